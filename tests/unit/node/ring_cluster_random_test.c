@@ -31,7 +31,7 @@ struct model {
 static struct model models[N_KEYS];
 static uint64_t seed;
 static int seconds = 12;
-static unsigned n_acked, n_refused, n_unknown, n_kills, n_cuts;
+static unsigned n_acked, n_refused, n_unknown, n_kills, n_lost, n_cuts;
 
 static uint64_t below(uint64_t n)
 {
@@ -124,6 +124,17 @@ static int n_running(void)
 	return n;
 }
 
+/* A voter that loses its log is gone for good, so those that keep theirs must be
+ * a majority. In a young cluster only the first node votes, and a node that
+ * does not run counts no voters. */
+static bool bears_lost_log(void)
+{
+	for (int i = 0; i < N; i++)
+		if (status_of(i).n_voters <= 2 * (n_lost + 1))
+			return false;
+	return true;
+}
+
 static void lose_log(int i)
 {
 	char command[1200];
@@ -132,23 +143,27 @@ static void lose_log(int i)
 		 hosts[i].dir, hosts[i].dir);
 	check_int(system(command), 0);
 	hosts[i].join = true;
+	n_lost++;
+}
+
+static void kill_one(int i)
+{
+	bool loses_log = bears_lost_log() && below(2) == 0;
+
+	kill_host(i);
+	n_kills++;
+	if (loses_log)
+		lose_log(i);
 }
 
 static void random_harm(void)
 {
 	int i = (int)below(N), j = (int)below(N);
-	static int n_lost;
 
 	switch (below(8)) {
 	case 0:
-		if (hosts[i].ring == NULL || n_running() < N - 1)
-			break;
-		kill_host(i);
-		n_kills++;
-		/* This removes a voter for good, so do it seldom, and never
-		 * with two down. */
-		if (below(6) == 0 && n_running() == N - 1 && n_lost++ < 2)
-			lose_log(i);
+		if (hosts[i].ring != NULL && n_running() >= N - 1)
+			kill_one(i);
 		break;
 	case 1:
 	case 2:
@@ -237,9 +252,9 @@ static void all(uint64_t given)
 	}
 	heal();
 	compare();
-	ok("%u acknowledged, %u refused, %u unknown; %u kills, %u cuts; one "
-	   "holder at %lu instants",
-	   n_acked, n_refused, n_unknown, n_kills, n_cuts, n_checks);
+	ok("%u acknowledged, %u refused, %u unknown; %u kills, %u lost logs, "
+	   "%u cuts; one holder at %lu instants",
+	   n_acked, n_refused, n_unknown, n_kills, n_lost, n_cuts, n_checks);
 	end_cluster();
 }
 
