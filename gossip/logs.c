@@ -15,8 +15,8 @@
 #include <assert.h>
 #include <errno.h>
 #include <string.h>
-#include <xxhash.h>
 
+#include "gossip/base/hash.h"
 #include "gossip/base/name.h"
 #include "gossip/logs_impl.h"
 
@@ -27,7 +27,7 @@
 
 static uint64_t hash_topic(const char *name)
 {
-	return XXH3_64bits(name, strlen(name));
+	return hash_bytes(name, strlen(name));
 }
 
 struct topic *logs_find_topic(const struct logs *l, const char *name)

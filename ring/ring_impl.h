@@ -36,6 +36,7 @@
 
 #include <string.h>
 
+#include "gossip/base/hash.h"
 #include "gossip/base/mem.h"
 #include "ring/leader/leader.h"
 #include "ring/lease/lease.h"
@@ -44,9 +45,6 @@
 #include "ring/node/message.h"
 #include "ring/node/request.h"
 #include "ring/run.h"
-
-#define uthash_malloc(size) xmalloc(size)
-#include <uthash.h>
 
 #define IN_FLIGHT_MAX 4		 /* entries, or messages, not yet applied */
 #define ENTRY_BYTES   (4u << 20) /* no request is added beyond this */

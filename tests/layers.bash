@@ -92,6 +92,7 @@ complain "these folders have no line here" "$(
 
 only_in 'raft(\.h|/)' 'ring/log/(group_impl|wire)\.h'
 only_in sqlite3 'gossip/base/db\.h'
+only_in uthash 'gossip/base/hash\.h'
 only_in sodium 'gossip/seal/crypto\.c'
 only_in jansson 'fs/'
 only_in uv 'fs/|gossip/(net/)?[a-z_]+\.[ch]'

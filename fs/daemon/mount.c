@@ -17,10 +17,8 @@
 #include "fs/daemon/log.h"
 #include "fs/daemon/mountpoint.h"
 #include "gossip/base/buf.h"
+#include "gossip/base/hash.h"
 #include "gossip/base/util.h"
-
-#define uthash_malloc(size) xmalloc(size)
-#include <uthash.h>
 
 /* Limits per turn of the loop, so that the cluster is not starved: number of
  * requests, and their size in bytes. The herald always has its next request

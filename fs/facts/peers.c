@@ -9,10 +9,8 @@
 #include <xxhash.h>
 
 #include "fs/daemon/log.h"
+#include "gossip/base/hash.h"
 #include "gossip/base/util.h"
-
-#define uthash_malloc(size) xmalloc(size)
-#include <uthash.h>
 
 /* The facts whose changes are reported as events. Those that change with every
  * packet or claim are not. */

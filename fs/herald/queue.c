@@ -8,10 +8,9 @@
 
 #include "fs/herald/wire.h"
 #include "gossip/base/buf.h"
+#include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
-#define uthash_malloc(size) xmalloc(size)
-#include <uthash.h>
 #include <utlist.h>
 
 enum record_state {

@@ -24,9 +24,9 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <xxhash.h>
 
 #include "fs/tree/quota.h"
+#include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
 #include <utlist.h>
@@ -266,7 +266,7 @@ void call_reply_text(struct call *c, size_t size, off_t off)
  * thousands of keys. */
 static struct call **bucket_of(struct tree *t, const char *name)
 {
-	return &t->waiting[XXH3_64bits(name, strlen(name)) % CALL_BUCKETS];
+	return &t->waiting[hash_bytes(name, strlen(name)) % CALL_BUCKETS];
 }
 
 struct call *call_waiting(struct tree *t, const char *name)

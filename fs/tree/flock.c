@@ -27,10 +27,9 @@
 #include <sys/file.h>
 
 #include "fs/tree/locks.h"
+#include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
-#define uthash_malloc(size) xmalloc(size)
-#include <uthash.h>
 #include <utlist.h>
 
 enum {

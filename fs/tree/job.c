@@ -8,10 +8,9 @@
 
 #include "fs/tree/ctl_nodes.h"
 #include "fs/tree/xattr.h"
+#include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
-#define uthash_malloc(size) xmalloc(size)
-#include <uthash.h>
 #include <utlist.h>
 
 /* A user with jobs. */

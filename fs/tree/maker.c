@@ -3,10 +3,9 @@
 
 #include <stdlib.h>
 
+#include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
-#define uthash_malloc(size) xmalloc(size)
-#include <uthash.h>
 #include <utlist.h>
 
 #define LINGERS_MS 1000

@@ -5,10 +5,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "gossip/base/hash.h"
 #include "gossip/base/util.h"
-
-#define uthash_malloc(size) xmalloc(size)
-#include <uthash.h>
 
 /* A user with something to count. */
 struct quota {

@@ -10,10 +10,8 @@
 #include "fs/facts/facts.h"
 #include "fs/tree/save.h"
 #include "fs/tree/status.h"
+#include "gossip/base/hash.h"
 #include "gossip/base/util.h"
-
-#define uthash_malloc(size) xmalloc(size)
-#include <uthash.h>
 
 /* A text that takes longer than HEAVY_US to render is not rendered again for 20
  * times as long. So reading the status of a large ring uses at most a twentieth

@@ -20,8 +20,7 @@
 
 #include "fs/tree/talk.h"
 #include "fs/tree/tree_impl.h"
-
-#include <uthash.h>
+#include "gossip/base/hash.h"
 
 struct parked;
 

@@ -5,10 +5,8 @@
 
 #include "fs/tree/talk.h"
 #include "fs/tree/talk_pipe.h"
+#include "gossip/base/hash.h"
 #include "gossip/base/mem.h"
-
-#define uthash_malloc(size) xmalloc(size)
-#include <uthash.h>
 
 struct talk {
 	struct talks *all;

@@ -34,12 +34,10 @@
 #include "fs/herald/herald.h"
 #include "fs/tree/tree.h"
 #include "gossip/base/buf.h"
+#include "gossip/base/hash.h"
 #include "gossip/base/mem.h"
 #include "gossip/base/text.h"
 #include "ring/ring.h"
-
-#define uthash_malloc(size) xmalloc(size)
-#include <uthash.h>
 
 struct call;
 struct handle;

@@ -9,9 +9,7 @@
 
 #include "fs/daemon/cluster.h"
 #include "fs/tree/tree_impl.h"
-
-#define uthash_malloc(size) xmalloc(size)
-#include <uthash.h>
+#include "gossip/base/hash.h"
 
 struct value {
 	uint64_t id;

@@ -11,10 +11,9 @@
 #include "fs/tree/errand.h"
 #include "fs/tree/keyfile.h"
 #include "fs/tree/permit.h"
+#include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
-#define uthash_malloc(size) xmalloc(size)
-#include <uthash.h>
 #include <utlist.h>
 
 enum {

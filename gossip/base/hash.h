@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: MIT */
+/* The hash for tables in memory, and uthash, which uses it.
+ *
+ * Users choose the names in most tables. If they could compute the hash, they
+ * could put them all into one bucket, and stop the loop of every node (Crosby,
+ * Wallach, "Denial of Service via Algorithmic Complexity Attacks", 2003). So it
+ * has a secret seed, which differs in each process. Nothing may depend on its
+ * values, or on the order of buckets; uthash iterates in the order of arrival. */
+#ifndef GOSSIP_BASE_HASH_H
+#define GOSSIP_BASE_HASH_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#include "gossip/base/mem.h"
+
+/* Hash n bytes. Thread: any. */
+uint64_t hash_bytes(const void *bytes, size_t n);
+
+#define HASH_FUNCTION(bytes, n, hash) ((hash) = (unsigned)hash_bytes(bytes, n))
+#define uthash_malloc(size)	      xmalloc(size)
+#include <uthash.h>
+
+#endif
