@@ -25,12 +25,10 @@
 #ifndef RING_MACHINE_MACHINE_IMPL_H
 #define RING_MACHINE_MACHINE_IMPL_H
 
+#include "gossip/base/hash.h"
 #include "gossip/base/mem.h"
 #include "gossip/base/name.h" /* for keys and nodes alike */
 #include "ring/machine/machine.h"
-
-#define uthash_malloc(size) xmalloc(size)
-#include <uthash.h>
 
 /* ---- Entries ---- */
 
@@ -100,6 +98,13 @@ enum list_kind {
 	N_LISTS
 };
 
+/* The tables in which a key is found. */
+enum table_kind {
+	TABLE_NAMES,
+	TABLE_LIVES,
+	N_TABLES
+};
+
 /* A growing array of lives. */
 struct ids {
 	uint64_t *at;
@@ -113,6 +118,7 @@ struct key_slot {
 	uint32_t pos[N_LISTS]; /* place in each list it stands in */
 	uint8_t dirty;	       /* it is in machine.dirty */
 	uint8_t stored;	       /* the store may have a record of this life */
+	struct ring_key *next[N_TABLES]; /* in the same bucket */
 };
 
 static inline struct key_slot *slot_of(const struct ring_key *key)
@@ -120,20 +126,19 @@ static inline struct key_slot *slot_of(const struct ring_key *key)
 	return (struct key_slot *)key - 1;
 }
 
-/* Open addressing, linear probing. */
-struct places {
-	struct ring_key **at; /* mask + 1 places, or NULL */
+struct buckets {
+	struct ring_key **at; /* the first keys of mask + 1 chains */
 	size_t mask;
 };
 
 /* Keys, found by one of their hashes. When the table has got another size, its
- * keys move to the new places gradually, with each change of the table: to move
+ * keys move to the new buckets gradually, with each change of the table: to move
  * 200,000 of them takes longer than any caller should wait. */
 struct table {
-	struct places now, old; /* old: keys that have not moved yet */
-	size_t first, next;	/* the old places from next to first are left */
+	enum table_kind kind;
+	struct buckets now, old; /* old.at is NULL when all keys have moved */
+	size_t n_moved;		 /* so many of the first old buckets have */
 	size_t n;
-	uint64_t (*hash)(const struct ring_key *key);
 };
 
 /* The answers to one request. */

@@ -1,19 +1,22 @@
 /* SPDX-License-Identifier: MIT */
-/* Keys in memory, and how they are found: by name and by life, in
- * open-addressed tables of pointers. A table is halved when three quarters of
- * its keys have gone, so that memory follows the number of keys. Lists of lives
- * shrink in the same way. */
+/* Keys in memory, and how they are found: by name and by life, in hash tables
+ * with chains. A table has one to four buckets for each key, so that memory
+ * follows the number of keys. Lists of lives shrink in the same way.
+ *
+ * Users choose the names, and by finishing the other keys also the lives. So
+ * both are hashed with a secret. */
 #include "ring/machine/machine_impl.h"
 
 #include <assert.h>
 #include <stdalign.h>
 #include <string.h>
-#include <xxhash.h>
 
+#include "gossip/base/hash.h"
 #include "gossip/base/mem.h"
 
-/* Old places that are emptied with each change of a table. */
-#define MOVES 8
+#define BUCKETS_MIN 64
+#define MOVES	    8 /* old buckets that are emptied with each change of a table */
+#define NEIGHBOURS  16 /* so many consecutive lives get consecutive buckets */
 
 static_assert(sizeof(struct key_slot) % alignof(struct ring_key) == 0,
 	      "a key can stand behind its slot");
@@ -41,202 +44,143 @@ void key_free(struct ring_key *key)
 
 /* ---- Tables ---- */
 
-static uint64_t hash_name(const struct ring_key *key)
-{
-	return XXH3_64bits(key->name, key->name_len);
-}
-
-/* Hash a life. Lives are numbered upwards, and keys are mostly looked for in
- * that order (by a listing, or after a node's death). So sixteen neighbours
- * stay neighbours, and the next one is mostly in the cache already. It must not
- * be more: a removal would have to walk to the end of a long run without a gap.
- * The golden ratio distributes consecutive groups evenly, so that they hardly
- * ever collide (Knuth, TAOCP 3, 6.4, theorem S). */
+/* Lives are numbered upwards, and keys are mostly looked for in that order: by
+ * a listing, or after a node's death. So neighbours stay neighbours, and the
+ * next bucket is mostly in the cache already. */
 static uint64_t hash_life(uint64_t id)
 {
-	uint64_t group = (id >> 4) * UINT64_C(0x9e3779b97f4a7c15);
+	uint64_t group = id / NEIGHBOURS;
 
-	return (group & ~UINT64_C(15)) | (id & 15);
+	return hash_bytes(&group, sizeof(group)) + id % NEIGHBOURS;
 }
 
-static uint64_t hash_id(const struct ring_key *key)
+static uint64_t hash_key(const struct table *t, const struct ring_key *key)
 {
-	return hash_life(key->id);
+	return t->kind == TABLE_NAMES ? hash_bytes(key->name, key->name_len)
+				      : hash_life(key->id);
 }
 
-/* Get the place where the search for a hash begins: the upper bits select one
- * of the groups of sixteen places, and the lowest four a place in it. */
-static uint64_t home(const struct places *p, uint64_t hash)
+static struct ring_key **next_of(const struct table *t,
+				 const struct ring_key *key)
 {
-	uint64_t i = (hash >> 32) * (p->mask + 1) >> 32;
-
-	return (i & ~UINT64_C(15)) | (hash & 15);
+	return &slot_of(key)->next[t->kind];
 }
 
-/* The last place is followed by the first one. */
-static struct ring_key **place(const struct places *p, uint64_t i)
+/* Get the one bucket in which keys with this hash are. */
+static struct ring_key **bucket_of(const struct table *t, uint64_t hash)
 {
-	return &p->at[i & p->mask];
+	bool has_moved = t->old.at == NULL || (hash & t->old.mask) < t->n_moved;
+	const struct buckets *b = has_moved ? &t->now : &t->old;
+
+	return &b->at[hash & b->mask];
 }
 
-static void places_put(const struct places *p, uint64_t hash,
-		       struct ring_key *key)
+static void put(const struct table *t, struct ring_key *key)
 {
-	uint64_t i = home(p, hash);
+	struct ring_key **bucket = bucket_of(t, hash_key(t, key));
 
-	while (*place(p, i) != NULL)
-		i++;
-	*place(p, i) = key;
+	*next_of(t, key) = *bucket;
+	*bucket = key;
 }
 
-/* Move the keys of at least n old places. Only whole runs without a gap are
- * moved, so that the remaining keys are still found. */
+/* Move the keys of n old buckets, or of as many as are left. */
 static void table_move(struct table *t, size_t n)
 {
-	while (t->old.at != NULL && (n > 0 || *place(&t->old, t->next))) {
-		struct ring_key **from = place(&t->old, t->next);
+	for (; t->old.at != NULL && n > 0; n--) {
+		struct ring_key *key = t->old.at[t->n_moved++], *next;
 
-		if (*from != NULL)
-			places_put(&t->now, t->hash(*from), *from);
-		*from = NULL;
-		t->next = (t->next + 1) & t->old.mask;
-		n -= n > 0;
-		if (t->next == t->first) {
+		for (; key != NULL; key = next) {
+			next = *next_of(t, key);
+			put(t, key);
+		}
+		if (t->n_moved > t->old.mask) {
 			free(t->old.at);
 			t->old.at = NULL;
 		}
 	}
 }
 
-static void table_resize(struct table *t, size_t places)
+static void table_resize(struct table *t, size_t n_buckets)
 {
 	table_move(t, SIZE_MAX);
 	t->old = t->now;
-	t->now.at = xcalloc(places, sizeof(struct ring_key *));
-	t->now.mask = places - 1;
-	t->first = 0;
-	while (t->old.at != NULL && *place(&t->old, t->first) != NULL)
-		t->first++;
-	t->next = t->first;
+	t->n_moved = 0;
+	t->now.at = xcalloc(n_buckets, sizeof(struct ring_key *));
+	t->now.mask = n_buckets - 1;
 }
 
 void table_reserve(struct table *t, size_t n)
 {
-	size_t places = 64;
+	size_t n_buckets = BUCKETS_MIN;
 
-	while (n * 4 > places * 3)
-		places *= 2;
-	table_resize(t, places);
+	while (n_buckets < n)
+		n_buckets *= 2;
+	table_resize(t, n_buckets);
 }
 
 void table_insert(struct table *t, struct ring_key *key)
 {
-	if (t->now.at == NULL)
-		table_resize(t, 64);
-	else if ((t->n + 1) * 4 > (t->now.mask + 1) * 3)
+	if (t->n++ > t->now.mask)
 		table_resize(t, (t->now.mask + 1) * 2);
 	table_move(t, MOVES);
-	places_put(&t->now, t->hash(key), key);
-	t->n++;
-}
-
-/* Empty place i, and move up those keys behind it whose probing leads over it.
- * So there are no tombstones (Knuth, TAOCP 3, 6.4, algorithm R). */
-static void close_gap(const struct table *t, const struct places *p, uint64_t i)
-{
-	uint64_t j = i;
-
-	for (;;) {
-		*place(p, i) = NULL;
-		do {
-			j++;
-			if (*place(p, j) == NULL)
-				return;
-		} while (((j - home(p, t->hash(*place(p, j)))) & p->mask) <
-			 ((j - i) & p->mask));
-		*place(p, i) = *place(p, j);
-		i = j;
-	}
-}
-
-static bool remove_from(const struct table *t, const struct places *p,
-			const struct ring_key *key)
-{
-	uint64_t i = home(p, t->hash(key));
-
-	while (*place(p, i) != key)
-		if (*place(p, i++) == NULL)
-			return false;
-	close_gap(t, p, i);
-	return true;
+	put(t, key);
 }
 
 void table_remove(struct table *t, const struct ring_key *key)
 {
-	bool is_removed = remove_from(t, &t->now, key) ||
-			  (t->old.at != NULL && remove_from(t, &t->old, key));
+	struct ring_key **at = bucket_of(t, hash_key(t, key));
 
-	assert(is_removed);
-	(void)is_removed;
+	while (*at != key) {
+		assert(*at != NULL);
+		at = next_of(t, *at);
+	}
+	*at = *next_of(t, key);
 	t->n--;
 	table_move(t, MOVES);
-	if (t->now.mask >= 64 && t->n * 16 < (t->now.mask + 1) * 3)
+	if (t->now.mask >= BUCKETS_MIN && t->n <= t->now.mask / 4)
 		table_resize(t, (t->now.mask + 1) / 2);
-}
-
-static struct ring_key *find_name(const struct places *p, uint64_t hash,
-				  const char *name, size_t len)
-{
-	struct ring_key *key = NULL;
-	uint64_t i = home(p, hash);
-
-	while (p->at != NULL && (key = *place(p, i++)) != NULL)
-		if (key->name_len == len && memcmp(key->name, name, len) == 0)
-			break;
-	return key;
 }
 
 struct ring_key *machine_find(const struct machine *k, const char *name,
 			      size_t len)
 {
-	uint64_t hash = XXH3_64bits(name, len);
-	struct ring_key *key = find_name(&k->by_name.now, hash, name, len);
+	struct ring_key *key = *bucket_of(&k->by_name, hash_bytes(name, len));
 
-	return key != NULL ? key : find_name(&k->by_name.old, hash, name, len);
-}
-
-static struct ring_key *find_id(const struct places *p, uint64_t id)
-{
-	struct ring_key *key = NULL;
-	uint64_t i = home(p, hash_life(id));
-
-	while (p->at != NULL && (key = *place(p, i++)) != NULL)
-		if (key->id == id)
-			break;
+	while (key != NULL &&
+	       (key->name_len != len || memcmp(key->name, name, len) != 0))
+		key = slot_of(key)->next[TABLE_NAMES];
 	return key;
 }
 
 struct ring_key *machine_find_id(const struct machine *k, uint64_t id)
 {
-	struct ring_key *key = find_id(&k->by_id.now, id);
+	struct ring_key *key = *bucket_of(&k->by_id, hash_life(id));
 
-	return key != NULL ? key : find_id(&k->by_id.old, id);
+	while (key != NULL && key->id != id)
+		key = slot_of(key)->next[TABLE_LIVES];
+	return key;
 }
 
 void table_init(struct machine *k)
 {
-	k->by_name.hash = hash_name;
-	k->by_id.hash = hash_id;
+	k->by_name.kind = TABLE_NAMES;
+	k->by_id.kind = TABLE_LIVES;
+	table_reserve(&k->by_name, 0);
+	table_reserve(&k->by_id, 0);
 }
 
 void table_finish(struct machine *k)
 {
-	table_move(&k->by_id, SIZE_MAX);
-	for (size_t i = 0; k->by_id.now.at != NULL && i <= k->by_id.now.mask;
-	     i++)
-		if (k->by_id.now.at[i] != NULL)
-			key_free(k->by_id.now.at[i]);
-	free(k->by_id.now.at);
+	struct table *t = &k->by_id;
+	struct ring_key *key;
+
+	table_move(t, SIZE_MAX);
+	for (size_t i = 0; i <= t->now.mask; i++)
+		while ((key = t->now.at[i]) != NULL) {
+			t->now.at[i] = *next_of(t, key);
+			key_free(key);
+		}
+	free(t->now.at);
 	free(k->by_name.now.at);
 	free(k->by_name.old.at);
 }

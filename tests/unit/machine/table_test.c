@@ -6,12 +6,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "ring/machine/placement.h"
 #include "tests/unit/check.h"
 
 enum {
 	N = 500,
 	STEPS = 20000,
-	MANY = 24000 /* nearly as many as fit into 32768 places */
+	MANY = 32000 /* nearly as many as fit into 32768 buckets */
 };
 
 static struct machine m;
@@ -76,42 +77,61 @@ static void test_random(uint64_t seed)
 	ok("each key is found, also while a table changes its size");
 }
 
-/* The longest row of places without a gap: the most that a search or a removal
- * looks at. */
-static size_t longest_run(const struct places *p)
+/* Count the keys that a search for each key of t looks at, on average. */
+static double cost_of(const struct table *t)
 {
-	size_t run = 0, longest = 0;
+	size_t sum = 0;
 
-	for (size_t i = 0; i <= p->mask; i++) {
-		run = p->at[i] != NULL ? run + 1 : 0;
-		longest = run > longest ? run : longest;
+	for (size_t i = 0; i <= t->now.mask; i++) {
+		size_t n = 0;
+
+		for (const struct ring_key *key = t->now.at[i]; key != NULL;
+		     key = slot_of(key)->next[t->kind])
+			sum += ++n;
 	}
-	return longest;
+	return (double)sum / (double)t->n;
 }
 
-static void test_consecutive(uint64_t gap)
+/* Get a new name in the first sixteenth of the ring. */
+static void choose_name(char name[16])
+{
+	static size_t i;
+
+	do
+		name_of(i++, name);
+	while (placement_vnode(name, strlen(name), 16) != 0);
+}
+
+static void test_chosen(uint64_t gap)
 {
 	static struct machine k;
+	char name[16];
 
 	k = (struct machine){0};
 	table_init(&k);
+	table_reserve(&k.by_name, MANY);
 	table_reserve(&k.by_id, MANY);
 	for (uint64_t i = 0; i < MANY; i++) {
-		struct ring_key *key = key_alloc("k", 1);
+		choose_name(name);
+		struct ring_key *key = key_alloc(name, strlen(name));
 
 		key->id = 1 + i * gap;
+		table_insert(&k.by_name, key);
 		table_insert(&k.by_id, key);
 	}
-	check(longest_run(&k.by_id.now) <= 100, "%zu places without a gap",
-	      longest_run(&k.by_id.now));
+	check(cost_of(&k.by_name) < 2, "%.1f names", cost_of(&k.by_name));
+	check(cost_of(&k.by_id) < 2, "%.1f lives", cost_of(&k.by_id));
 	table_finish(&k);
 }
 
 int main(int argc, char **argv)
 {
+	/* The last one defeats a multiplication by the golden ratio. */
+	static const uint64_t gaps[] = {1, 3, 16, 32768, 16 * 46368};
+
 	test_random(check_seed(argc, argv));
-	for (uint64_t gap = 1; gap <= 4; gap++)
-		test_consecutive(gap);
-	ok("consecutive lives hardly ever collide");
+	for (size_t i = 0; i < sizeof(gaps) / sizeof(gaps[0]); i++)
+		test_chosen(gaps[i]);
+	ok("names of one vnode, and lives at equal distances, do not collide");
 	return 0;
 }
