@@ -178,14 +178,20 @@ static unsigned first_of(unsigned l)
 	return n_entries[a] > 0 ? a : b;
 }
 
-/* The same, after the disk of node slow has been slow for a while. */
-static unsigned first_while_slow(unsigned l, unsigned slow)
+/* Let the leader learn how fast its followers are now. */
+static void measure_followers(unsigned l)
 {
-	rig.node[slow].log_delay = 10;
 	for (unsigned i = 0; i < 50; i++) {
 		check_int(rig_propose(l, next_id++, 64), 0);
 		rig_run(30);
 	}
+}
+
+/* As first_of(), after the disk of node slow has been slow for a while. */
+static unsigned first_while_slow(unsigned l, unsigned slow)
+{
+	rig.node[slow].log_delay = 10;
+	measure_followers(l);
 	unsigned first = first_of(l);
 
 	rig.node[slow].log_delay = 0;
@@ -198,8 +204,10 @@ static void test_one_is_enough(void)
 	rig.delay_ms = 0;
 	rig_run(500);
 	rig.on_send = count_entries;
-	unsigned l = rig_wait_leader(100), first = first_of(l);
-	unsigned other = 3 - l - first;
+	unsigned l = rig_wait_leader(100);
+
+	measure_followers(l); /* they joined over a network with delays */
+	unsigned first = first_of(l), other = 3 - l - first;
 
 	rig_run(8);
 	check(rig_are_equal(), "the other one has not got it");
