@@ -22,8 +22,9 @@ void fail_set_error(struct ring_key *key, const void *text, size_t len)
 	key->error = NULL;
 	if (len == 0)
 		return;
-	key->error = xcalloc(1, len + 1);
+	key->error = xmalloc(len + 1);
 	memcpy(key->error, text, len);
+	key->error[len] = '\0';
 }
 
 void fail_count(const struct machine *k, struct ring_key *key, const void *why,

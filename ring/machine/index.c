@@ -20,22 +20,22 @@ static void list_add(struct machine *k, struct ids *list, enum list_kind kind,
 	slot_of(key)->pos[kind] = list->n;
 	ids_push(list, key->id);
 	if (is_queue(k, list, key))
-		queue_settle(k, list, list->n - 1);
+		queue_settle(k, list, key);
 }
 
 static void list_remove(struct machine *k, struct ids *list,
 			enum list_kind kind, struct ring_key *key)
 {
 	uint32_t pos = slot_of(key)->pos[kind];
-	uint64_t last = list->at[--list->n];
 
-	assert(pos <= list->n);
-	if (pos != list->n) {
-		assert(list->at[pos] == key->id);
-		list->at[pos] = last;
-		slot_of(machine_find_id(k, last))->pos[kind] = pos;
-		if (is_queue(k, list, machine_find_id(k, last)))
-			queue_settle(k, list, pos);
+	assert(pos < list->n && list->at[pos] == key->id);
+	if (pos != --list->n) {
+		struct ring_key *last = machine_find_id(k, list->at[list->n]);
+
+		list->at[pos] = last->id;
+		slot_of(last)->pos[kind] = pos;
+		if (is_queue(k, list, last))
+			queue_settle(k, list, last);
 	}
 	ids_shrink(list);
 }
@@ -146,7 +146,7 @@ void index_move(struct machine *k, struct ring_key *key,
 		struct ids *to = list_of(k, kind, key, &now);
 
 		if (from == to && from != NULL && is_queue(k, from, key))
-			queue_settle(k, from, slot_of(key)->pos[kind]);
+			queue_settle(k, from, key);
 		if (from == to)
 			continue;
 		if (from != NULL)

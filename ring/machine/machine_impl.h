@@ -304,8 +304,8 @@ struct ring_key *queue_first(const struct machine *k, const struct ids *queue);
  * most. */
 size_t queue_count(const struct machine *k, const struct ids *queue,
 		   uint64_t now_ms, uint32_t i, size_t most);
-/* The key at i may be out of order: move it to its place. */
-void queue_settle(struct machine *k, struct ids *queue, uint32_t i);
+/* key may be out of order in queue: move it to its place. */
+void queue_settle(struct machine *k, struct ids *queue, struct ring_key *key);
 
 /* done.c */
 bool done_is_over(const struct machine *k, const struct ring_key *key);

@@ -48,9 +48,9 @@ static void put(struct ids *queue, uint32_t i, struct ring_key *key)
 
 /* Other keys make room for key, first upwards, then downwards. key itself is
  * put in its place only at the end. */
-void queue_settle(struct machine *k, struct ids *queue, uint32_t i)
+void queue_settle(struct machine *k, struct ids *queue, struct ring_key *key)
 {
-	struct ring_key *key = machine_find_id(k, queue->at[i]);
+	uint32_t i = slot_of(key)->pos[LIST_GROUP];
 
 	while (i > 0) {
 		uint32_t above = (i - 1) / 2;

@@ -16,7 +16,7 @@
 
 #define BUCKETS_MIN 64
 #define MOVES	    8 /* old buckets that are emptied with each change of a table */
-#define NEIGHBOURS  16 /* so many consecutive lives get consecutive buckets */
+#define NEIGHBOURS  256 /* so many consecutive lives get consecutive buckets */
 
 static_assert(sizeof(struct key_slot) % alignof(struct ring_key) == 0,
 	      "a key can stand behind its slot");
