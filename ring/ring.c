@@ -279,6 +279,7 @@ static void take_messages(struct ring *r)
 static void run_group(struct ring *r)
 {
 	r->is_settled = false; /* since the parts have run */
+	machine_move(r->keys);
 	if (r->is_woken) {
 		r->is_woken = false;
 		group_wake(r->group, r->now_ms);
@@ -372,7 +373,7 @@ uint32_t ring_due_ms(const struct ring *r, uint64_t now_ms)
 {
 	uint64_t next = least(group_due_ms(r->group), now_ms + MOST_MS);
 
-	if (r->has_input || r->applied.n > 0)
+	if (r->has_input || r->applied.n > 0 || machine_is_moving(r->keys))
 		return 0;
 	next = least(next, least(view_next_ms(r), request_next_ms(r)));
 	next = least(next, least(life_next_ms(r), leave_next_ms(r)));

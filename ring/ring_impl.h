@@ -121,6 +121,7 @@ struct log {
 	uint64_t base_ms;	      /* machine time when leadership began */
 	uint64_t leader_since_ms;     /* our clock at that moment (holes 23) */
 	uint64_t n_proposed;	      /* entries, by this node */
+	uint64_t move_proposed;	      /* the last of them that may be sliced */
 	bool is_relayed;	      /* items reach the leader by the feeder */
 	uint64_t turned_ms;	      /* when is_relayed was last changed */
 	unsigned in_flight;	      /* our proposals, not yet applied */
@@ -141,6 +142,11 @@ void log_on_applied(struct ring *r); /* an entry was applied */
 /* Propose an entry as the leader. Takes b's bytes if it succeeds, else leaves
  * them to the caller. */
 int ring_propose(struct ring *r, struct buf *b);
+/* The same for an entry with ups, downs or shares. */
+int ring_propose_move(struct ring *r, struct buf *b);
+/* Does the leader hold entries back, because many keys move, or are about to?
+ * The next entry would make all nodes move the rest at once (holes 31). */
+bool log_waits_for_move(const struct ring *r);
 void ring_begin_entry(struct ring *r, struct buf *b);
 /* Get the log's time. It is never ahead of the leader's; 0: unknown. */
 uint64_t ring_log_ms(const struct ring *r);

@@ -118,7 +118,8 @@ static bool is_under_way(const struct ring *r)
 static bool may_balance(const struct ring *r)
 {
 	return ring_settings(r)->claims == RING_CLAIMS_ANY &&
-	       machine_n_offered(r->keys) > 0 && !is_under_way(r);
+	       machine_n_offered(r->keys) > 0 && !is_under_way(r) &&
+	       !log_waits_for_move(r);
 }
 
 void balance_run(struct ring *r)

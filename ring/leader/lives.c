@@ -286,7 +286,7 @@ static void propose_changes(struct ring *r)
 		free(b.base);
 		return;
 	}
-	int rc = ring_propose(r, &b);
+	int rc = ring_propose_move(r, &b);
 
 	if (rc == 0)
 		drop_chosen_wishes(r);
@@ -322,7 +322,7 @@ void lives_on_leaving(struct ring *r, const struct machine_origin *o)
 		return;
 	ring_begin_entry(r, &b);
 	machine_put_down(&b, &o->id, o->boot, o->epoch, RING_LEFT);
-	if (ring_propose(r, &b) != 0)
+	if (ring_propose_move(r, &b) != 0)
 		lease_entry_void(r->life.lease, r->now_ms, &o->id);
 	free(b.base);
 }
@@ -355,7 +355,7 @@ void lives_take_downs(struct ring *r, const struct lease_out *out)
 				 out->downs[i].epoch,
 				 out->downs[i].was_stopped ? RING_LEFT
 							   : RING_DEAD);
-	int rc = r->log.status.in_contact ? ring_propose(r, &b) : -EAGAIN;
+	int rc = r->log.status.in_contact ? ring_propose_move(r, &b) : -EAGAIN;
 
 	for (size_t i = 0; i < out->n_downs; i++)
 		if (rc == 0)

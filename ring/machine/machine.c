@@ -13,6 +13,7 @@ struct machine *machine_create(const struct machine_events *events)
 
 	k->events = *events;
 	k->remember_ms = MACHINE_REMEMBER_MS;
+	k->slice = MACHINE_SLICE;
 	table_init(k);
 	election_init(k);
 	return k;
@@ -22,6 +23,7 @@ void machine_destroy(struct machine *k)
 {
 	if (k == NULL)
 		return;
+	move_destroy(k);
 	index_finish(k);
 	table_finish(k);
 	election_finish(k);
@@ -148,12 +150,14 @@ int machine_apply(struct machine *k, uint64_t index, const void *entry,
 	entry_head(&r, &head);
 	if (machine_check(entry, len) != 0 || !fits(k, r))
 		return -EBADMSG;
+	machine_move_all(k);
 	k->index = index;
 	k->wall_us = head.wall_us;
 	if (head.now_ms > k->now_ms)
 		k->now_ms = head.now_ms;
 	done_forget(k);
 	while (entry_next(&r, &item)) {
+		machine_move_all(k);
 		if (item.type == ITEM_SETTINGS) {
 			start(k, &item);
 		} else if (item.type == ITEM_UP) {

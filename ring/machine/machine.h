@@ -26,6 +26,7 @@
 #define MACHINE_NODES_MAX   16384    /* nodes known together; a power of two */
 #define MACHINE_REMEMBER_MS 86400000 /* how long a node that is down is known */
 #define MACHINE_BALANCE_MAX 256	     /* offers that one item moves */
+#define MACHINE_SLICE	    2048     /* keys that move at a time */
 
 struct machine;
 
@@ -154,8 +155,8 @@ struct machine_events {
 			  int rc, const struct machine_answer *answers,
 			  size_t n);
 	/* The node's life began or ended, and the placement changed with it.
-	 * The keys that moved were reported before. Or the node was forgotten:
-	 * machine_find_node() does not find it. */
+	 * The first slice of the keys that move was reported before. Or the
+	 * node was forgotten: machine_find_node() does not find it. */
 	void (*on_node)(void *data, const struct gossip_id *id);
 	/* The share of node has changed, and the placement with it. */
 	void (*on_share)(void *data, uint32_t node);
@@ -174,6 +175,17 @@ void machine_destroy(struct machine *k);
  * last one. 0; -EBADMSG: nothing was applied. */
 int machine_apply(struct machine *k, uint64_t index, const void *entry,
 		  size_t len);
+
+/* An up, a down or a share may leave keys that have not moved yet; everything
+ * else in the machine is as after the entry. machine_move() moves the next slice
+ * of them, with their events. The next entry, and machine_collect(), move all
+ * that are left first. */
+bool machine_is_moving(const struct machine *k);
+bool machine_may_slice(const struct machine *k); /* it has so many keys */
+void machine_move(struct machine *k);
+void machine_move_all(struct machine *k);
+/* Use another size than MACHINE_SLICE. Replicas need not agree on it. */
+void machine_set_slice(struct machine *k, uint32_t n_keys);
 
 /* Check an entry's shape without applying it. 0 or -EBADMSG. */
 int machine_check(const void *entry, size_t len);
@@ -236,7 +248,8 @@ void machine_memory(const struct machine *k, struct ring_memory *out);
 /* Hash everything that the machine knows. Equal machines give equal hashes, no
  * matter whether they have applied entries or were loaded. O(1): the keys are
  * summed as they change (the XXH3 of each record, added mod 2^64), and the
- * small rest is hashed here. Local fields (hidden, told) do not count. */
+ * small rest is hashed here. Local fields (hidden, told) do not count. It is 0
+ * while keys move. */
 uint64_t machine_hash(const struct machine *k);
 
 /* ---- To and from the store ---- */

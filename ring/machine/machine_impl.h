@@ -3,8 +3,9 @@
  *
  * machine.c  the machine; applies entries
  * ops.c      one function for each operation of a request
- * nodes.c    nodes up and down, placement, and the keys that move with it
+ * nodes.c    nodes up and down, and their placement
  * rows.c     to and from the store, and the hash
+ * moves.c    the keys that move with the nodes
  * known.c    the nodes that it knows, and which of them it forgets
  * election.c elections
  * read.c     what others may read
@@ -194,6 +195,8 @@ struct machine {
 	struct ids done;    /* a queue */
 	struct ids orphans; /* offered, but without a holder */
 	size_t n_offered;   /* with and without a holder */
+	struct move *move; /* of the last entry, while keys are left; or NULL */
+	uint32_t slice;	   /* so many keys move at a time */
 
 	uint32_t memory_mib; /* the limit for keys that was set; 0: none was */
 	uint64_t memory;     /* bytes that keys take */
@@ -336,6 +339,15 @@ void machine_node_share(struct machine *k, const struct item *item);
 void machine_balance(struct machine *k, const struct item *item);
 void machine_place_alloc(struct machine *k);
 void machine_place_count(struct machine *k);
+
+/* moves.c */
+/* Move keys, because the placement is new, and the life of node is over, for
+ * this reason; RING_NONE: no life is. Takes before, the former placement. */
+void move_begin(struct machine *k, uint32_t *before, uint32_t node,
+		enum ring_reason reason);
+void move_destroy(struct machine *k);
+/* Move up to n of the offers that have waited longest. */
+void move_balance(struct machine *k, uint32_t from, uint32_t to, uint32_t n);
 
 /* known.c */
 bool machine_node_has_room(const struct machine *k); /* for a new node */

@@ -120,6 +120,8 @@ uint64_t machine_hash(const struct machine *k)
 	struct buf b = {0};
 	uint64_t hash;
 
+	if (machine_is_moving(k))
+		return 0;
 	put_head(&b, k);
 	buf_u64(&b, n_keys(k));
 	buf_u64(&b, k->key_sum);
@@ -148,6 +150,7 @@ static void collect_key(struct machine *k, struct ring_key *key,
 
 void machine_collect(struct machine *k, struct store_batch *out)
 {
+	machine_move_all(k);
 	for (uint32_t i = 0; i < k->ended.n; i++) {
 		buf_u64(&out->records, k->ended.at[i]);
 		buf_u32(&out->records, 0);

@@ -125,8 +125,23 @@ struct machine *applied_machine(struct ring *r)
 					.on_share = on_share,
 					.on_election = elections_on_change,
 					.data = r};
+	struct machine *k = machine_create(&events);
 
-	return machine_create(&events);
+	if (r->config.slice > 0)
+		machine_set_slice(k, r->config.slice);
+	return k;
+}
+
+/* May keys move in later runs? Not when this node has just come up: it would
+ * show what its former life has held. Nor while it reads its own log, which
+ * is not reported. */
+static bool may_move_later(const struct ring *r)
+{
+	const struct ring_node *self = machine_node(
+		r->keys, machine_find_node(r->keys, &r->config.id));
+
+	return r->is_open && machine_index(r->keys) > r->succession.index &&
+	       (self == NULL || self->epoch != machine_index(r->keys));
 }
 
 int applied_entry(struct ring *r, uint64_t index, const void *bytes, size_t len)
@@ -134,6 +149,8 @@ int applied_entry(struct ring *r, uint64_t index, const void *bytes, size_t len)
 	bool first = machine_settings(r->keys) == NULL;
 	int rc = machine_apply(r->keys, index, bytes, len);
 
+	if (machine_is_moving(r->keys) && !may_move_later(r))
+		machine_move_all(r->keys);
 	if (rc == 0 && first)
 		add(r, APPLIED_SETTINGS);
 	log_on_applied(r);

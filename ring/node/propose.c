@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The state of the log, and how entries get into it. */
+#include <errno.h>
 #include <string.h>
 
 #include "gossip/base/util.h"
@@ -169,11 +170,27 @@ void ring_begin_entry(struct ring *r, struct buf *b)
 	machine_entry_begin(b, ring_log_ms(r), wall_us());
 }
 
+bool log_waits_for_move(const struct ring *r)
+{
+	return machine_is_moving(r->keys) ||
+	       r->log.n_proposed - r->log.in_flight < r->log.move_proposed;
+}
+
 int ring_propose(struct ring *r, struct buf *b)
 {
-	int rc = group_propose(r->group, r->now_ms, b);
+	int rc = log_waits_for_move(r) ? -EAGAIN
+				       : group_propose(r->group, r->now_ms, b);
 
 	r->log.in_flight += rc == 0;
 	r->log.n_proposed += rc == 0;
+	return rc;
+}
+
+int ring_propose_move(struct ring *r, struct buf *b)
+{
+	int rc = ring_propose(r, b);
+
+	if (rc == 0 && machine_may_slice(r->keys))
+		r->log.move_proposed = r->log.n_proposed;
 	return rc;
 }

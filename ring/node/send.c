@@ -80,7 +80,8 @@ static bool propose_batch(struct ring *r)
 	size_t most = r->requests.first ? ENTRY_BYTES / 2 : ENTRY_BYTES;
 	size_t n_ops, n;
 
-	if (r->inbox.first == NULL && first_waiting(r) == NULL)
+	if ((r->inbox.first == NULL && first_waiting(r) == NULL) ||
+	    log_waits_for_move(r))
 		return false;
 	ring_begin_entry(r, &b);
 	n = inbox_peek(r, &b, most, &n_ops);

@@ -23,7 +23,7 @@ bool ring_is_at_rest(const struct ring *r)
 	       r->forces.first == NULL && r->forces.wanted == NULL &&
 	       !r->handover.is_busy && r->applied.n == 0 && r->heards.n == 0 &&
 	       r->views.n_changed == 0 && r->views.n_to_tell == 0 &&
-	       r->elections.n_events == 0;
+	       r->elections.n_events == 0 && !machine_is_moving(r->keys);
 }
 
 static void put_leader(const struct ring *r, struct buf *out)

@@ -126,6 +126,7 @@ static void as_entry(const uint8_t *data, size_t size)
 	build(k);
 	add_candidates(k);
 	before = machine_hash(k);
+	machine_set_slice(k, 1);
 	if (machine_apply(k, 3, data, size) == 0)
 		load_same(k);
 	else if (machine_hash(k) != before)

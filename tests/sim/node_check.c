@@ -226,6 +226,10 @@ static void check_key(const struct copy *m, const struct ring_key *key,
 	}
 	if (is_moved(m, key, &l->before))
 		l->moved = l->before.token;
+	/* An entry with several ups may move it twice, and a node may be seen
+	 * between two slices. */
+	if (!history.by_request && is_moved(m, key, was))
+		l->moved = was->token;
 	l->token = key->token;
 	l->is_over = removed;
 	if (!removed)
@@ -338,13 +342,16 @@ static void on_election(void *data, const struct ring_election *e,
 }
 
 /* A run has minutes and few nodes, so in most of them machines forget nodes
- * sooner than after a day. */
+ * sooner than after a day. It has few keys, too, so these mostly move in small
+ * slices. */
 static struct machine *create(const struct machine_events *events)
 {
 	static const uint64_t memories[] = {0, 0, 5000, MACHINE_REMEMBER_MS};
 	struct machine *k = __real_machine_create(events);
 
 	machine_set_memory(k, memories[world.seed % 4]);
+	if (world.seed % 3 != 0)
+		machine_set_slice(k, (uint32_t)(world.seed % 3));
 	return k;
 }
 
@@ -408,7 +415,8 @@ static void note_entry(struct copy *m, uint64_t index, uint64_t sum)
  * difference persists. */
 static void check_hash(const struct copy *m, uint64_t index)
 {
-	if (world.plan.n_nodes > FLEET && index % world.plan.n_nodes != 0)
+	if (machine_is_moving(m->keys) ||
+	    (world.plan.n_nodes > FLEET && index % world.plan.n_nodes != 0))
 		return;
 	uint64_t hash = machine_hash(m->keys) | 1;
 
@@ -428,6 +436,7 @@ int __wrap_machine_apply(struct machine *k, uint64_t index, const void *entry,
 	if (world.planted == PLANTED_SKIP && m->node->number == 2 &&
 	    index % 100 == 99)
 		return 0;
+	machine_move_all(k); /* these keys are no part of the next entry */
 	note_entry(m, index, XXH3_64bits(entry, len) | 1);
 	history.request = NULL;
 	history.by_request = false;
@@ -436,6 +445,8 @@ int __wrap_machine_apply(struct machine *k, uint64_t index, const void *entry,
 	if (rc != 0)
 		broken("%s does not understand entry %llu", m->node->name,
 		       (unsigned long long)index);
+	if (history.is_first) /* the keys of the first machine are checked */
+		machine_move_all(k);
 	check_hash(m, index);
 	history.is_first = false;
 	history.index = 0;

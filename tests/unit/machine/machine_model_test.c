@@ -394,6 +394,15 @@ static void begin(struct machine *k, struct machine *replica, struct buf *e)
 	check_int(machine_apply(replica, 1, e->base, e->len), 0);
 }
 
+/* Move only some of the keys: the next entry has to do the rest. */
+static void apply_sliced(struct machine *replica, const struct buf *e)
+{
+	machine_set_slice(replica, 1 + (uint32_t)below(4));
+	check_int(machine_apply(replica, index_now, e->base, e->len), 0);
+	while (machine_is_moving(replica) && below(8) > 0)
+		machine_move(replica);
+}
+
 static void run(enum ring_claims mode, size_t n_ops)
 {
 	struct machine *k = machine_create(&watching);
@@ -407,9 +416,11 @@ static void run(enum ring_claims mode, size_t n_ops)
 	while (done < n_ops) {
 		random_entry(&e, &done);
 		check_int(machine_apply(k, index_now, e.base, e.len), 0);
-		check_int(machine_apply(replica, index_now, e.base, e.len), 0);
 		compare(k, n_entries % 4 == 0);
-		check(machine_hash(k) == machine_hash(replica),
+		apply_sliced(replica, &e);
+		check(machine_hash(replica) == (machine_is_moving(replica)
+							? 0
+							: machine_hash(k)),
 		      "after entry %zu both hashes are equal", n_entries);
 		n_entries++;
 		if (below(500) == 0) {

@@ -119,7 +119,10 @@ static inline int apply(struct rig *g)
 {
 	g->trace[0] = '\0';
 	g->n_keys = g->n_nodes = g->n_answers = 0;
-	return machine_apply(g->k, ++g->index, g->e.base, g->e.len);
+	int rc = machine_apply(g->k, ++g->index, g->e.base, g->e.len);
+
+	machine_move_all(g->k);
+	return rc;
 }
 
 static inline struct machine_up up_of(struct rig *g, int node)

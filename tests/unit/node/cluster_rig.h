@@ -86,6 +86,7 @@ static unsigned lose_percent, double_percent, delay_most_ms;
 static uint64_t net_seed = 1;
 static bool quiet_log = true;
 static uint32_t op_timeout_ms = 2000; /* see ring_config */
+static uint32_t slice;		      /* see ring_config */
 static uint32_t handover_ms;	      /* for the next new_cluster(); 0: never */
 /* If set, it changes the settings of the next new_cluster(). */
 static void (*tune)(struct ring_settings *settings);
@@ -336,6 +337,8 @@ static inline void check_hashes(void)
 			continue;
 		uint64_t hash = ring_hash(hosts[i].ring);
 
+		if (hash == 0) /* keys move */
+			continue;
 		if (hashes[s.index] == 0)
 			hashes[s.index] = hash;
 		check(hashes[s.index] == hash,
@@ -478,6 +481,7 @@ static inline int try_start(int i, char *errmsg)
 				     .passed = h->passed.base,
 				     .passed_len = h->passed.len,
 				     .inline_jobs = true,
+				     .slice = slice,
 				     .on_log = on_log,
 				     .wake = on_wake,
 				     .has_workers = has_workers,

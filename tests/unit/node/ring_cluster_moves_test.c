@@ -164,11 +164,84 @@ static void test_end_work(void)
 	end_cluster();
 }
 
+/* Let host claim so many keys that a move of one in each run outlasts a lease. */
+static size_t claim_many(int host)
+{
+	static struct ring_op ops[3 * LEASE_MS];
+	static char names[3 * LEASE_MS][16];
+	size_t n = sizeof(ops) / sizeof(*ops);
+	struct asked a = {0};
+
+	for (size_t i = 0; i < n; i++) {
+		snprintf(names[i], sizeof(names[i]), "many-%zu", i);
+		ops[i] = (struct ring_op){.type = RING_CLAIM, .name = names[i]};
+	}
+	a.req = (struct ring_request){
+		.ops = ops, .n_ops = n, .cb = on_asked, .data = &a};
+	ring_submit(hosts[host].ring, now_ms(), &a.req);
+	wait_until(5, a.done && all_even(), "the claims");
+	check_int(a.rc, 0);
+	return n;
+}
+
+static size_t n_offered(int a, int b)
+{
+	return n_in(a, RING_VIEW_RECOVER) + n_in(b, RING_VIEW_RECOVER);
+}
+
+static void test_many(void)
+{
+	slice = 1;
+	new_cluster(3, RING_CLAIMS_ANY);
+	wait_until(20, status_of(0).n_voters == 3 && all_even(), "voters");
+	int l = leader(), f = (l + 1) % 3, dead = (l + 2) % 3;
+	size_t n = claim_many(dead), before = 0;
+	struct asked a;
+
+	check_int(ask(f, RING_CLAIM, "job"), 0);
+	kill_host(dead);
+	wait_until(5, n_offered(l, f) > 0, "the first offer");
+	uint64_t begin_ms = now_ms();
+
+	begin(f, &a, RING_CLAIM, "meanwhile");
+	while (before < n) {
+		check(n_offered(l, f) - before <= 32, "%zu keys at once",
+		      n_offered(l, f) - before);
+		check(shows(f, "job", RING_VIEW_OWNED), "the lease holds");
+		check(now_ms() - begin_ms < 10 * LEASE_MS, "the move ends");
+		before = n_offered(l, f);
+		turn();
+	}
+	check(now_ms() - begin_ms > LEASE_MS, "it has outlasted a lease");
+	wait_until(5, a.done, "the claim that has waited");
+	check_int(a.rc, 0);
+	ok("holes 31: while many keys move, leases are renewed and claims "
+	   "wait");
+	end_cluster();
+	slice = 0;
+}
+
+static void test_many_restarted(void)
+{
+	slice = 1;
+	new_cluster(1, RING_CLAIMS_ANY);
+	size_t n = claim_many(0);
+
+	kill_host(0);
+	start_host(0);
+	wait_until(5, is_ready(0), "ready");
+	check_int(n_in(0, RING_VIEW_OWNED), 0);
+	check_int(n_in(0, RING_VIEW_RECOVER), n);
+	ok("holes 31: a node never shows what its former life has held");
+	end_cluster();
+	slice = 0;
+}
+
 static void all(uint64_t seed)
 {
-	static void (*const tests[])(void) = {test_never, test_handover,
-					      test_isolated, test_drain,
-					      test_end_work};
+	static void (*const tests[])(void) = {
+		test_never,    test_handover, test_isolated,	  test_drain,
+		test_end_work, test_many,     test_many_restarted};
 
 	run_tests(seed, tests, sizeof(tests) / sizeof(*tests));
 }

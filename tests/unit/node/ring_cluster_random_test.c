@@ -234,6 +234,7 @@ static void compare(void)
 static void all(uint64_t given)
 {
 	seed = net_seed = given;
+	slice = (uint32_t)(given / 2 % 3);
 	quiet_log = getenv("VERBOSE") == NULL;
 	for (int i = 0; i < N_KEYS; i++)
 		next_name(&models[i]);

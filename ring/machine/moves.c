@@ -1,0 +1,307 @@
+/* SPDX-License-Identifier: MIT */
+/* The keys that move when a node comes up, goes down, or changes its share.
+ *
+ * They move with that entry (holes 1, 4, 27):
+ *
+ * - The keys of a life that is over go to their heirs: the ring owners by the
+ *   new table, or nobody if no node may own anything. If the life was replaced
+ *   while it was up, they go to the node itself.
+ * - A key that is merely offered goes to its heir, if it was offered to the
+ *   owner before, or to a node that drains.
+ * - No key moves that any other node holds. Where claims=owner, its keys in
+ *   vnodes that have moved become releasing, or held again if the vnode came
+ *   back.
+ * - Keys without a holder go to their heirs, as soon as there are any.
+ *
+ * A million keys take longer than a lease lasts. So the keys that may move are
+ * listed first, and then moved a slice at a time. What happens to one of them
+ * depends on no other, and nothing else changes the machine before the last one
+ * has moved: so the result is the same for slices of any size. */
+#include "ring/machine/machine_impl.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "gossip/base/mem.h"
+
+struct move {
+	struct machine *k;
+	uint32_t node; /* whose life ends; RING_NONE: no life does */
+	enum ring_reason reason;
+	uint64_t token;	  /* for all keys that change holder */
+	uint32_t *before; /* the former owners of the vnodes */
+	struct ids keys;  /* those that may move; some are listed twice */
+	uint32_t n_seen;  /* of these */
+	char why[RING_ERROR_MAX +
+		 1]; /* the error of keys whose node has died */
+};
+
+/* ---- One key ---- */
+
+static void end_submission(const struct move *m, struct ring_key *key)
+{
+	if (!key->submitting || key->claimer != m->node)
+		return;
+	key->submitting = false;
+	key_stamp(m->k, key);
+}
+
+static void pass_offer(const struct move *m, struct ring_key *key,
+		       uint32_t holder)
+{
+	key_pass_offer(m->k, key, holder);
+	key->token = m->token;
+	end_submission(m, key);
+}
+
+/* The node has died while it worked on key: count that. May the key be tried
+ * again? */
+static bool count_death(const struct move *m, struct ring_key *key)
+{
+	fail_count(m->k, key, m->why, strlen(m->why));
+	return !fail_is_last(m->k, key);
+}
+
+/* Is the node back, and may it get its keys again? */
+static bool stays(const struct move *m, uint32_t heir)
+{
+	return m->reason == RING_RESTART &&
+	       (heir == RING_NONE || !node_at(m->k, m->node)->pub.is_draining);
+}
+
+/* Pass on a key that the node has worked on: to its heir; or to the node itself
+ * if that is back, since it can finish best what it has begun. The first death
+ * delays nobody. A key that has failed before has to wait, like all that have
+ * failed. */
+static void rehome_held(const struct move *m, struct ring_key *key)
+{
+	uint32_t heir = m->k->owners[key->vnode];
+	bool again = true;
+	struct machine_was was;
+
+	key_begin(m->k, key, &was);
+	key->backoff_ms = 0;
+	if (m->reason == RING_DEAD) {
+		again = count_death(m, key);
+		if (again)
+			key->backoff_ms = fail_backoff_ms(key->attempts - 1u);
+	}
+	if (again)
+		key_pass(m->k, key, RING_OFFERED,
+			 stays(m, heir) ? m->node : heir);
+	else
+		key_pass(m->k, key, RING_PARKED, RING_NONE);
+	key->token = m->token;
+	key->reason = (uint8_t)m->reason;
+	key_end(m->k, key, &was, false);
+}
+
+/* Pass on a key that was merely offered to the node, which is gone. */
+static void rehome_offered(const struct move *m, struct ring_key *key)
+{
+	struct machine_was was;
+
+	key_begin(m->k, key, &was);
+	if (!key->submitting)
+		key->reason = (uint8_t)m->reason;
+	pass_offer(m, key, m->k->owners[key->vnode]);
+	key_end(m->k, key, &was, false);
+}
+
+/* Ask key's holder to let go, because its vnode has moved to owner; or no
+ * longer, because the vnode came back. */
+static void ask(struct machine *k, struct ring_key *key, uint32_t owner)
+{
+	bool other = owner != RING_NONE && owner != key->holder;
+	struct machine_was was;
+
+	if (key->state != (other ? RING_HELD : RING_RELEASING))
+		return;
+	key_begin(k, key, &was);
+	key->state = other ? RING_RELEASING : RING_HELD;
+	key->since_us = k->wall_us;
+	key_end(k, key, &was, false);
+}
+
+static void move_offer(const struct move *m, struct ring_key *key, uint32_t to)
+{
+	struct machine_was was;
+
+	key_begin(m->k, key, &was);
+	pass_offer(m, key, to);
+	key_end(m->k, key, &was, false);
+}
+
+/* Should this offer go to the owner of its vnode? One that this entry has made
+ * stays where it is. So does one that was moved to another node because workers
+ * waited there, unless that node drains; and one that was opened to all. */
+static bool follows(const struct move *m, const struct ring_key *key)
+{
+	uint32_t owner = m->k->owners[key->vnode];
+
+	if (owner == RING_NONE || owner == key->holder ||
+	    key->token == m->token)
+		return false;
+	return key->holder == m->before[key->vnode] ||
+	       (key->holder != RING_NONE &&
+		node_at(m->k, key->holder)->pub.is_draining);
+}
+
+static void move_key(const struct move *m, struct ring_key *key)
+{
+	struct machine *k = m->k;
+	uint32_t owner = k->owners[key->vnode];
+	bool is_over = m->node != RING_NONE && key->holder == m->node;
+	struct machine_was was;
+
+	if (key->state != RING_OFFERED) {
+		if (is_over)
+			rehome_held(m, key);
+		else if (owner != m->before[key->vnode])
+			ask(k, key, owner);
+	} else if (is_over && m->reason != RING_RESTART) {
+		rehome_offered(m, key);
+	} else if (follows(m, key)) {
+		move_offer(m, key, owner);
+	} else if (key->submitting && key->claimer == m->node) {
+		key_begin(k, key, &was);
+		end_submission(m, key);
+		key_end(k, key, &was, false);
+	}
+}
+
+/* ---- The keys that may move ---- */
+
+static void add_all(struct move *m, const struct ids *list)
+{
+	for (uint32_t i = 0; i < list->n; i++)
+		ids_push(&m->keys, list->at[i]);
+}
+
+/* Keys leave a queue fastest from its end. */
+static void add_queue(struct move *m, const struct ids *queue)
+{
+	for (uint32_t i = queue->n; i-- > 0;)
+		ids_push(&m->keys, queue->at[i]);
+}
+
+/* Offers leave only a node that drains, or has lost a vnode. So a death costs
+ * no look at the offers of the survivors. */
+static void add_by_vnodes(struct move *m)
+{
+	const struct machine *k = m->k;
+	bool *has_lost = xcalloc(k->n_nodes, sizeof(*has_lost));
+	bool is_changed = false, had_none = false;
+
+	for (uint32_t v = 0; v < k->settings.vnodes; v++) {
+		if (m->before[v] == k->owners[v])
+			continue;
+		is_changed = true;
+		if (m->before[v] == RING_NONE)
+			had_none = true;
+		else
+			has_lost[m->before[v] % MACHINE_NODES_MAX] = true;
+	}
+	for (uint32_t i = 0; i < k->n_nodes; i++) {
+		const struct node *n = k->nodes[i];
+
+		if (!n->pub.up)
+			continue;
+		if (has_lost[i] || n->pub.is_draining)
+			add_queue(m, &n->offered);
+		if (is_changed && k->settings.claims == RING_CLAIMS_OWNER)
+			add_all(m, &n->held);
+	}
+	if (had_none)
+		add_all(m, &k->orphans);
+	free(has_lost);
+}
+
+/* The keys that the node has worked on come first, since they are the most
+ * urgent ones. */
+static void add_by_life(struct move *m)
+{
+	const struct node *n = node_at(m->k, m->node);
+
+	snprintf(m->why, sizeof(m->why), "the node died: %.240s", n->pub.name);
+	add_all(m, &n->held);
+	if (!n->pub.up)
+		add_queue(m, &n->offered);
+	add_all(m, &n->submitting);
+}
+
+/* ---- Moves ---- */
+
+void move_begin(struct machine *k, uint32_t *before, uint32_t node,
+		enum ring_reason reason)
+{
+	assert(k->move == NULL);
+	k->move = xmalloc(sizeof(*k->move));
+	*k->move = (struct move){.k = k,
+				 .node = node,
+				 .reason = reason,
+				 .token = ++k->token,
+				 .before = before};
+	if (node != RING_NONE)
+		add_by_life(k->move);
+	add_by_vnodes(k->move);
+	machine_move(k);
+}
+
+void move_destroy(struct machine *k)
+{
+	if (k->move == NULL)
+		return;
+	ids_finish(&k->move->keys);
+	free(k->move->before);
+	free(k->move);
+	k->move = NULL;
+}
+
+void move_balance(struct machine *k, uint32_t from, uint32_t to, uint32_t n)
+{
+	const struct move m = {.k = k, .node = RING_NONE, .token = ++k->token};
+
+	while (n-- > 0 && machine_waits_ms(k, from, k->now_ms) != UINT64_MAX)
+		move_offer(&m, queue_first(k, &node_at(k, from)->offered), to);
+}
+
+bool machine_is_moving(const struct machine *k)
+{
+	return k->move != NULL;
+}
+
+bool machine_may_slice(const struct machine *k)
+{
+	return k->all.n > k->slice;
+}
+
+void machine_move(struct machine *k)
+{
+	struct move *m = k->move;
+
+	if (m == NULL)
+		return;
+	for (uint32_t i = 0; i < k->slice && m->n_seen < m->keys.n; i++)
+		move_key(m, machine_find_id(k, m->keys.at[m->n_seen++]));
+	if (m->n_seen < m->keys.n)
+		return;
+	const struct node *n = node_at(k, m->node);
+
+	assert(n == NULL || n->pub.up || n->pub.n_keys == 0);
+	(void)n;
+	move_destroy(k);
+}
+
+void machine_move_all(struct machine *k)
+{
+	while (machine_is_moving(k))
+		machine_move(k);
+}
+
+void machine_set_slice(struct machine *k, uint32_t n_keys)
+{
+	assert(n_keys > 0);
+	k->slice = n_keys;
+}
