@@ -498,6 +498,7 @@ const struct dir dir_model = {
 	.unlink = unlink_value,
 	.move = move,
 	.receive = receive,
+	.init = values_init,
 	.finish = values_finish,
 	.save = values_save,
 	.load = load_values,

@@ -53,6 +53,9 @@ struct tree *tree_create(const struct tree_config *config)
 		t->changed[i] = t->started;
 	}
 	tree_lock_init(t);
+	for (unsigned i = 0; i < TREE_N_DIRS; i++)
+		if (table[i]->init != NULL)
+			table[i]->init(t);
 	return t;
 }
 

@@ -244,7 +244,8 @@ struct dir {
 	/* Called once per turn of the loop. Returns when the next call is due
 	 * at the latest; UINT64_MAX: never. */
 	uint64_t (*on_flush)(struct tree *t, uint64_t now_ms);
-	/* Release tree_data(). */
+	/* Make tree_data() when the tree is created, and release it. */
+	void (*init)(struct tree *t);
 	void (*finish)(struct tree *t);
 
 	/* Save the data of the directory for the process that takes over, and

@@ -32,30 +32,27 @@ static struct value *make(struct values *all, const char *name)
 	return v;
 }
 
-/* Add all values that exist when the tree is created. */
-static void load(struct tree *t, struct values *all)
+static struct values *values_of(struct tree *t)
 {
+	return *tree_data(t, TREE_MODEL);
+}
+
+/* The table cannot be filled at its first use: that may be the news of a change,
+ * which the table would then contain already, and nobody would announce it. */
+void values_init(struct tree *t)
+{
+	struct values *all = xcalloc(1, sizeof(*all));
 	struct gossip_value value;
 	char name[RING_NAME_MAX + 1];
 	size_t cursor = 0;
 
+	*tree_data(t, TREE_MODEL) = all;
 	while (t->cluster != NULL &&
 	       cluster_value_next(t->cluster, &cursor, &value)) {
 		memcpy(name, value.name, value.name_len);
 		name[value.name_len] = '\0';
 		make(all, name)->is_set = true;
 	}
-}
-
-static struct values *values_of(struct tree *t)
-{
-	void **data = tree_data(t, TREE_MODEL);
-
-	if (*data == NULL) {
-		*data = xcalloc(1, sizeof(struct values));
-		load(t, *data);
-	}
-	return *data;
 }
 
 struct value *values_find(struct tree *t, const char *name)
@@ -211,6 +208,7 @@ uint32_t values_load(struct tree *t, struct bytes_in *in)
 {
 	struct values *all = xcalloc(1, sizeof(*all));
 
+	values_finish(t); /* the kernel knows the ids of the saved table */
 	*tree_data(t, TREE_MODEL) = all;
 	all->last_id = bytes_u64(in);
 	return bytes_u32(in);
@@ -251,11 +249,9 @@ uint64_t values_version(const struct tree *t, const char *name)
 
 void values_finish(struct tree *t)
 {
-	struct values *all = *tree_data(t, TREE_MODEL);
+	struct values *all = values_of(t);
 	struct value *v, *next;
 
-	if (all == NULL)
-		return;
 	for (v = all->by_id; v != NULL; v = next) {
 		next = v->by_id.next;
 		v->n_open = v->n_makers = 0;

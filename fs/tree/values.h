@@ -24,6 +24,9 @@ struct value {
 	UT_hash_handle by_name, by_id;
 };
 
+/* The init() of model/: add all values that exist now. */
+void values_init(struct tree *t);
+
 /* Return the value shown as name, or NULL. */
 struct value *values_find(struct tree *t, const char *name);
 struct value *values_find_id(struct tree *t, uint64_t id);

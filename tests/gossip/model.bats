@@ -26,10 +26,10 @@ is() { # ID NAME VALUE
 
 # What happens in model/ of node ID, until a file "end" comes there.
 watch() { # ID
-	spawn inotifywait -qme create -e delete -e moved_to -e modify -e close_write \
+	spawn inotifywait -me create -e delete -e moved_to -e modify -e close_write \
 		--format '%e %f' "$1/mnt/model" >"$1.events" 2>"$1.watch"
 	WATCH=$!
-	sleep 0.3 # with -q it does not say when it is watching
+	wait_for 10 grep -q established "$1.watch"
 }
 
 watched() { # ID: the events so far
@@ -74,6 +74,27 @@ watched() { # ID: the events so far
 	run -0 watched n2
 	grep -q CLOSE_WRITE <<<"$output"
 	run -1 grep -vE '^(MODIFY|CLOSE_WRITE,CLOSE) limit$' <<<"$output"
+}
+
+# In these two tests nobody may look into model/ of n2 before the event.
+@test "the first value that arrives after the start is announced" {
+	nodes 2
+	watch n2
+	echo 1 >n1/mnt/model/first
+	wait_for 10 grep -qx 'CREATE first' n2.events
+	run -0 watched n2
+}
+
+@test "the first removal that arrives after a restart is announced" {
+	nodes 2
+	echo 1 >n2/mnt/model/old
+	wait_for 10 is n1 old 1
+	stop_node n2
+	join_node n2 n1
+	watch n2
+	rm n1/mnt/model/old
+	wait_for 10 grep -qx 'DELETE old' n2.events
+	run -0 watched n2
 }
 
 # An O_PATH descriptor holds the moment between looking up a name and opening the

@@ -141,6 +141,7 @@ static struct rig *begin(void)
 	memcpy(value, "text\n", 5);
 	value_len = 5;
 	is_set = true;
+	tree_on_value(r->tree, "v");
 	event_log = (struct gossip_log){
 		.id = 7, .topic = "t", .text = "event\n", .len = 6};
 	return r;
