@@ -502,10 +502,13 @@ bool herald_expects(const struct herald *h, unsigned dir, const char *name,
 	return herald_queue_expects(&h->queue, dir, name, what);
 }
 
-void herald_granted(struct herald *h, unsigned dir, const char *name,
-		    enum herald_what what)
+void herald_settled(struct herald *h, unsigned dir, const char *name,
+		    enum herald_what what, bool is_granted)
 {
-	herald_queue_granted(&h->queue, dir, name, what);
+	if (is_granted)
+		herald_queue_granted(&h->queue, dir, name, what);
+	else
+		herald_queue_refused(&h->queue, dir, name, what);
 }
 
 void herald_forget(struct herald *h, unsigned dir, const char *name)

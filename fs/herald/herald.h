@@ -25,7 +25,7 @@
  * never depends on the herald: listings are always right.
  *
  * Each record is announced exactly once. A record is settled when the tree has
- * answered its operation with success and called herald_granted(). From then on
+ * answered its operation with success and called herald_settled(). From then on
  * the kernel completes the system call and raises the event, even if the child
  * is killed meanwhile. Records that were sent but not granted when the child is
  * reaped have raised no event, and none of their operations can still arrive:
@@ -99,8 +99,9 @@ void herald_begin(struct herald *h);
  * Waiting records of the same name are combined. A DELETE cancels a CREATE,
  * since no event was raised for the name yet, and replaces a MODIFY. A MODIFY
  * is covered by a waiting CREATE, MODIFY or DELETE. A CREATE after a DELETE is
- * kept in addition, because a watcher that gave up on the name must be
- * woken. */
+ * kept in addition, because a watcher that gave up on the name must be woken.
+ * If that DELETE is refused because the name is back, watchers still know the
+ * name: then the next DELETE replaces the CREATE instead of cancelling it. */
 void herald_post(struct herald *h, unsigned dir, const char *name,
 		 enum herald_what what);
 
@@ -123,11 +124,11 @@ bool herald_expects(const struct herald *h, unsigned dir, const char *name,
 		    enum herald_what what);
 
 /* Settle the operation: the tree has answered it with success, and the kernel
- * took the answer. Also call this when the tree has refused the operation
- * because it is out of date: then the error is no reason to try again. Does
- * nothing if the operation was not expected. */
-void herald_granted(struct herald *h, unsigned dir, const char *name,
-		    enum herald_what what);
+ * took the answer (is_granted); or the tree has refused it because it is out of
+ * date: then the error is no reason to try again. Does nothing if the operation
+ * was not expected. */
+void herald_settled(struct herald *h, unsigned dir, const char *name,
+		    enum herald_what what, bool is_granted);
 
 /* Drop the waiting records for name in dir, because the kernel itself is just
  * raising an event for a newer change of it. */

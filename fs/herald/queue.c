@@ -28,6 +28,7 @@ struct herald_record {
 	uint8_t state;
 	uint8_t tries;
 	uint8_t len;
+	bool is_known; /* watchers take the name to exist before this event */
 	char name[];
 };
 
@@ -184,7 +185,8 @@ void herald_queue_post(struct herald_queue *q, unsigned dir, const char *name,
 	if (last != NULL && last->state == WAITING) {
 		if (last->what == what || what == HERALD_MODIFY)
 			return; /* covered by the waiting record */
-		if (last->what == HERALD_MODIFY) {
+		if (last->what == HERALD_MODIFY ||
+		    (last->what == HERALD_CREATE && last->is_known)) {
 			last->what = (uint8_t)what;
 			return;
 		}
@@ -208,15 +210,34 @@ bool herald_queue_expects(const struct herald_queue *q, unsigned dir,
 	return sent_of(q, dir, name, what) != NULL;
 }
 
+/* The tree has answered the operation of r, which may be NULL. is_known says
+ * whether watchers take the name to exist from now on. */
+static void answered(struct herald_queue_dir *d, struct herald_record *r,
+		     bool is_known)
+{
+	if (r == NULL)
+		return;
+	r->state = GRANTED;
+	d->turn = r->next;
+	if (r->younger != NULL)
+		r->younger->is_known = is_known;
+}
+
 void herald_queue_granted(struct herald_queue *q, unsigned dir,
+			  const char *name, enum herald_what what)
+{
+	answered(&q->dirs[dir], sent_of(q, dir, name, what),
+		 what != HERALD_DELETE);
+}
+
+void herald_queue_refused(struct herald_queue *q, unsigned dir,
 			  const char *name, enum herald_what what)
 {
 	struct herald_record *r = sent_of(q, dir, name, what);
 
-	if (r == NULL)
-		return;
-	r->state = GRANTED;
-	q->dirs[dir].turn = r->next;
+	if (r != NULL)
+		answered(&q->dirs[dir], r,
+			 what != HERALD_CREATE || r->is_known);
 }
 
 void herald_queue_forget(struct herald_queue *q, unsigned dir, const char *name)
@@ -395,6 +416,7 @@ static void load_record(struct herald_queue *q, struct herald_queue_dir *d,
 
 		r->state = (uint8_t)state;
 		r->tries = tries;
+		r->is_known = true; /* not saved; at worst a needless DELETE */
 		if (state != WAITING) {
 			leave_waiting(q, d, r);
 			DL_APPEND(d->flight, r);

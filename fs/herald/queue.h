@@ -51,13 +51,15 @@ struct herald_queue {
 void herald_queue_init(struct herald_queue *q, size_t best_effort);
 void herald_queue_finish(struct herald_queue *q);
 
-/* These work as herald_post(), herald_expects(), herald_granted() and
- * herald_forget(). */
+/* These work as herald_post(), herald_expects(), the two cases of
+ * herald_settled(), and herald_forget(). */
 void herald_queue_post(struct herald_queue *q, unsigned dir, const char *name,
 		       enum herald_what what);
 bool herald_queue_expects(const struct herald_queue *q, unsigned dir,
 			  const char *name, enum herald_what what);
 void herald_queue_granted(struct herald_queue *q, unsigned dir,
+			  const char *name, enum herald_what what);
+void herald_queue_refused(struct herald_queue *q, unsigned dir,
 			  const char *name, enum herald_what what);
 void herald_queue_forget(struct herald_queue *q, unsigned dir,
 			 const char *name);

@@ -27,7 +27,7 @@ static void herald_refuse(fuse_req_t req, const struct dir *d, const char *name,
 {
 	struct tree *t = fuse_req_userdata(req);
 
-	herald_granted(t->herald, d->which, name, what);
+	herald_settled(t->herald, d->which, name, what, false);
 	fuse_reply_err(req, ENOENT);
 }
 
@@ -79,7 +79,7 @@ void announce_mknod(fuse_req_t req, const struct dir *d, const char *name)
 		tree_ghost(t, d, &e);
 		if (fuse_reply_entry(req, &e) != 0)
 			return;
-		herald_granted(t->herald, d->which, name, HERALD_CREATE);
+		herald_settled(t->herald, d->which, name, HERALD_CREATE, true);
 		/* The CLOSE_WRITE that follows when a program writes a new
 		 * file: many watchers wait for nothing else. */
 		if (d->flags & DIR_REWRITTEN)
@@ -96,7 +96,7 @@ void announce_unlink(fuse_req_t req, const struct dir *d, const char *name)
 	else if (has(t, d, name))
 		herald_refuse(req, d, name, HERALD_DELETE);
 	else if (fuse_reply_err(req, 0) == 0)
-		herald_granted(t->herald, d->which, name, HERALD_DELETE);
+		herald_settled(t->herald, d->which, name, HERALD_DELETE, true);
 }
 
 /* Answer the change of time that raises a MODIFY. */
@@ -113,7 +113,7 @@ void announce_setattr(fuse_req_t req, const struct node *n)
 	    tree_attr(t, d, n->id, &st) != 0)
 		fuse_reply_err(req, EPERM);
 	else if (fuse_reply_attr(req, &st, 0) == 0)
-		herald_granted(t->herald, d->which, name, HERALD_MODIFY);
+		herald_settled(t->herald, d->which, name, HERALD_MODIFY, true);
 }
 
 const struct files announce_files;

@@ -102,6 +102,28 @@ count() { # DIR EVENT NAME
 	for i in 1 500 999; do heard owned CREATE $i; done
 }
 
+# With three writers at a time, the herald is often late for the first finish.
+@test "the last event of a key that was claimed and finished twice is no CREATE" {
+	local writer writers=() i
+	watch owned keys
+	for writer in a b c; do
+		for i in {1..100}; do
+			: >"$M/owned/$writer$i"
+			echo "finish $writer$i" >"$M/ctl"
+			echo "claim $writer$i" >"$M/ctl"
+			echo "finish $writer$i" >"$M/ctl"
+		done 3>&- &
+		writers+=($!)
+	done
+	for writer in "${writers[@]}"; do wait "$writer"; done
+	echo "claim end" >"$M/ctl"
+	wait_for 10 heard owned CREATE end
+	wait_for 10 heard keys CREATE end
+	run -0 awk '$3 != "end" { last[$1 $3] = $2 }
+		END { for (k in last) if (last[k] == "CREATE") print k }' "$EVENTS"
+	[ -z "$output" ] || fail "no DELETE for $output"
+}
+
 @test "a key made by a rename is announced once in each directory" {
 	watch keys owned
 	echo note >"$M/owned/.new"

@@ -155,12 +155,11 @@ static void test_outdated(void)
 	herald_queue_init(&q, 0);
 	herald_queue_post(&q, DIR_A, "a", HERALD_CREATE);
 	uint64_t seq = next_is(&q, DIR_A, "a", HERALD_CREATE);
-	herald_queue_granted(&q, DIR_A, "a", HERALD_CREATE);
+	herald_queue_refused(&q, DIR_A, "a", HERALD_CREATE);
 	check_int(herald_queue_done(&q, DIR_A, seq, ENOENT), 0);
 	next_is_none(&q, DIR_A);
 	check_int(q.failed + q.announced, 0);
-	ok("a record that the tree has granted and then refused is not "
-	   "repeated");
+	ok("a record that the tree has refused is not repeated");
 
 	herald_queue_post(&q, DIR_A, "b", HERALD_DELETE);
 	seq = next_is(&q, DIR_A, "b", HERALD_DELETE);
@@ -176,6 +175,41 @@ static void test_outdated(void)
 	herald_queue_finish(&q);
 	ok("waiting records for a name can be dropped, but not those under "
 	   "way");
+}
+
+/* The name comes back while a record for what is in flight, and goes again after
+ * the tree has answered. Return whether a DELETE follows. */
+static bool is_deleted_after(enum herald_what what, bool is_granted)
+{
+	struct herald_queue q;
+
+	herald_queue_init(&q, 0);
+	herald_queue_post(&q, DIR_A, "k", what);
+	uint64_t seq = next_is(&q, DIR_A, "k", what);
+	herald_queue_post(&q, DIR_A, "k", HERALD_CREATE);
+	if (is_granted)
+		herald_queue_granted(&q, DIR_A, "k", what);
+	else
+		herald_queue_refused(&q, DIR_A, "k", what);
+	check_int(herald_queue_done(&q, DIR_A, seq, is_granted ? 0 : ENOENT),
+		  0);
+	herald_queue_post(&q, DIR_A, "k", HERALD_DELETE);
+	bool is_deleted = q.n_waiting > 0;
+
+	if (is_deleted)
+		next_is(&q, DIR_A, "k", HERALD_DELETE);
+	check_int(q.n_waiting, 0);
+	herald_queue_finish(&q);
+	return is_deleted;
+}
+
+static void test_known(void)
+{
+	check(is_deleted_after(HERALD_DELETE, false), "no DELETE was raised");
+	check(!is_deleted_after(HERALD_DELETE, true), "one DELETE is enough");
+	/* Here a caller has removed the name in between, with its own event. */
+	check(is_deleted_after(HERALD_CREATE, true), "a CREATE was raised");
+	ok("a DELETE cancels no CREATE of a name that watchers still know");
 }
 
 /* The child skips a record if its operation fails before it reaches us. */
@@ -420,6 +454,7 @@ int main(int argc, char **argv)
 	test_settle();
 	test_errors();
 	test_outdated();
+	test_known();
 	test_skipped();
 	test_bounds();
 	test_delay();
