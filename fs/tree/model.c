@@ -66,6 +66,10 @@ static int attr(struct tree *t, uint64_t id, struct stat *st)
 		len = v->copy_len;
 		st->st_nlink = 0;
 	}
+	/* install, cp -p, mv and sed -i set an ACL on the file that they write.
+	 * The kernel refuses that to all but the owner, without asking us. */
+	if (v->writer != NULL)
+		st->st_uid = v->writer->uid;
 	st->st_size = (off_t)len;
 	st->st_mtim = st->st_ctim = v->mtime;
 	return 0;
@@ -73,13 +77,20 @@ static int attr(struct tree *t, uint64_t id, struct stat *st)
 
 /* ---- Open files ---- */
 
+static void count_open(struct value *v, const struct handle *h)
+{
+	v->n_open++;
+	if ((h->flags & O_ACCMODE) != O_RDONLY)
+		v->writer = h;
+}
+
 static struct draft *begin_draft(struct call *c, struct value *v)
 {
 	struct draft *d = xcalloc(1, sizeof(*d));
 
 	d->value = v;
 	v->copy_len = 0;
-	v->n_open++;
+	count_open(v, c->handle);
 	c->handle->data = d;
 	return d;
 }
@@ -204,6 +215,8 @@ static void release(struct tree *t, struct handle *h)
 	 * incomplete value. */
 	if ((d->is_written || d->is_cut) && !t->draining)
 		commit(t, h, &ticket); /* nobody waits for the ticket */
+	if (d->value->writer == h)
+		d->value->writer = NULL;
 	d->value->n_open--;
 	d->value->n_makers -= d->is_maker;
 	unmake(t, d->value);
@@ -420,7 +433,7 @@ static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 	d->is_written = bytes_u8(in) != 0;
 	d->is_cut = bytes_u8(in) != 0;
 	d->error = -(int)bytes_u8(in);
-	v->n_open++;
+	count_open(v, h);
 	v->n_makers += d->is_maker;
 }
 

@@ -43,15 +43,26 @@ static int check_mode(fuse_req_t req, const struct stat *st, unsigned rights)
 	return (rights & ~mode) != 0 ? EACCES : 0;
 }
 
+static bool is_shared(const struct node *n)
+{
+	return n->in != NULL && n->in->flags & DIR_SHARED;
+}
+
 /* Get the mode and the owner of n. 0 or an errno. */
 static int rights_of(struct tree *t, const struct node *n, struct stat *st)
 {
 	if (n->ghost)
 		return ENOENT;
-	if (n->files != NULL)
-		return -tree_attr_owner(t, n->in, n->id, st);
-	tree_attr_dir(t, n->dir, st);
-	return 0;
+	if (n->files == NULL) {
+		tree_attr_dir(t, n->dir, st);
+		return 0;
+	}
+	int rc = tree_attr_owner(t, n->in, n->id, st);
+
+	/* A value shows its writer as its owner, which changes no rights. */
+	if (is_shared(n))
+		st->st_uid = t->uid;
+	return -rc;
 }
 
 int permit(fuse_req_t req, const struct node *n, unsigned rights)
@@ -85,6 +96,10 @@ int permit_setattr(fuse_req_t req, const struct node *n, const struct stat *new,
 	struct stat st;
 
 	if (uid == 0 || rights_of(fuse_req_userdata(req), n, &st) != 0)
+		return 0;
+	/* Shared files ignore modes, owners and times. Programs set these on
+	 * files that they have written, and expect to be allowed to. */
+	if (is_shared(n) && check_mode(req, &st, PERMIT_WRITE) == 0)
 		return 0;
 	bool is_owner = uid == st.st_uid;
 

@@ -161,7 +161,8 @@ enum {
 	DIR_SERIALS = 16,   /* ids have a serial number above DIR_ID_BITS */
 	DIR_REWRITTEN = 32, /* a MODIFY includes a CLOSE_WRITE */
 	DIR_DELAYED = 64,   /* announced some ms later, if still true */
-	/* Files in it have mode 0664 if there is a group, else 0644. */
+	/* Files in it have mode 0664 if there is a group, else 0644. Whoever may
+	 * write one may call its setattr, which must store no attributes. */
 	DIR_SHARED = 128,
 	DIR_CONSTANT = 256, /* the attributes of its files never change */
 };

@@ -21,6 +21,8 @@ struct value {
 	size_t copy_len;     /* of the draft that was opened or resized last */
 	unsigned n_open;
 	unsigned n_makers; /* how many of these have made the name */
+	/* The one that was opened for writing last; NULL once it is closed. */
+	const struct handle *writer;
 	UT_hash_handle by_name, by_id;
 };
 

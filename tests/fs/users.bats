@@ -408,6 +408,42 @@ park-at $token k3"
 	[ "$(<"$M/recover/k3")" = note ]
 }
 
+@test "a member sets values with programs that also set modes, owners and times" {
+	start_node a --group "$GROUP"
+	mkdir home
+	echo old | tee home/file >home/moved
+	chown -R "$MEMBER:$MEMBER" home
+	echo first >"$M/model/roots"
+	run -0 as_member "$MEMBER" sh -ec '
+		install home/file "$0/installed"
+		cp -p home/file "$0/copied"
+		cp -p home/file "$0/roots"
+		sed -i s/old/new/ "$0/copied"
+		mv home/moved "$0/moved"
+		chmod 4777 "$0/moved"
+		chown "$1:$1" "$0/moved"
+		touch -d @1 "$0/moved"' "$M/model" "$MEMBER"
+	[ -z "$output" ] || fail "$output"
+	[ "$(cat "$M"/model/{installed,copied,moved})" = $'old\nnew\nold' ]
+	# The last close does not wait for the daemon.
+	wait_for 10 eval '[ "$(owner_of "$M/model/moved")" = "0:$GROUP" ]'
+	[ "$(stat -c %a "$M/model/moved")" = 664 ]
+	[ "$(stat -c %Y "$M/model/moved")" != 1 ]
+	refused 1 "Operation not permitted" as "$STRANGER" chmod 666 "$M/model/moved"
+}
+
+@test "a writer is shown as the owner of a value, and gains no rights by it" {
+	start_node a --group "$GROUP"
+	spawn setpriv --reuid "$MEMBER" --regid "$MEMBER" --groups "$GROUP" \
+		bash -c 'exec 8>"$0"; exec sleep 100' "$M/model/k"
+	local writer=$!
+	wait_for 10 eval '[ "$(owner_of "$M/model/k")" = "$MEMBER:$GROUP" ]'
+	refused 1 "Permission denied" as "$MEMBER" cp /dev/null "$M/model/k"
+	as_member "$COLLEAGUE" cp /dev/null "$M/model/k"
+	kill "$writer"
+	wait "$writer" || true
+}
+
 @test "root finishes, moves and writes what anybody claimed" {
 	start_node a --group "$GROUP"
 	as_member "$MEMBER" touch "$M/keys/k1" "$M/keys/k2"

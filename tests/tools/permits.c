@@ -8,7 +8,10 @@
  * same mode, owner and group. If the kernel refuses it in DIR, the ring must
  * refuse it, too; and the ring may say EACCES only if the kernel refuses it. (The
  * ring has further rules, and other errors for them.) Who, what and where are
- * random. Root runs it; the last user is also the mount's --group. */
+ * random. Root runs it; the last user is also the mount's --group.
+ *
+ * There is one exception. Values and logs ignore changes of mode, owner and times,
+ * and must accept them from exactly those who may write the file in DIR. */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -269,6 +272,15 @@ static void make_old_in(const char *path)
 	close(dir);
 }
 
+/* Return whether the ring ignores this deed in this place. */
+static bool is_ignored(const char *place, int (*try)(const char *, unsigned))
+{
+	return (strcmp(place, "model/value") == 0 ||
+		strcmp(place, "events/topic") == 0) &&
+	       (try == try_chmod || try == try_chown || try == try_chgrp ||
+		try == try_times);
+}
+
 static bool is_refusal(int error)
 {
 	return error == EACCES || error == EPERM;
@@ -312,10 +324,13 @@ int main(int argc, char **argv)
 		if (deeds[d].is_in_dir)
 			make_old_in(path);
 		become(&p);
-		int there = deeds[d].try("copy", x) == 0 ? 0 : errno;
+		bool ignores = is_ignored(place, deeds[d].try);
+		int rc = (ignores ? try_write : deeds[d].try)("copy", x);
+		int there = rc == 0 ? 0 : errno;
 		int here = deeds[d].try(path, x) == 0 ? 0 : errno;
 		n_refused += is_refusal(there);
-		if (is_refusal(there) ? here != 0 : here != EACCES)
+		bool is_allowed = ignores ? here == 0 : here != EACCES;
+		if (is_refusal(there) ? here != 0 : is_allowed)
 			continue;
 		printf("%u: user %u, group %u and %zu others, %s /%s (%o "
 		       "%u:%u) "
