@@ -23,7 +23,7 @@
 #define FS_DAEMON_PASSED_H
 
 #define PASSED_MAGIC  UINT64_C(0x7361702073667272)
-#define PASSED_FORMAT 5
+#define PASSED_FORMAT 6
 
 /* Run `ringfs takeover`. Return the exit status. */
 int successor_main(int argc, char **argv);

@@ -68,6 +68,11 @@ bool elect_is_ours(const struct tree *t, const struct ring_candidate *c)
 	       find(t, c->number) != NULL;
 }
 
+uid_t elect_user_of(const struct tree *t, const struct ring_candidate *c)
+{
+	return find(t, c->number)->uid;
+}
+
 bool elect_is_leading(const struct tree *t)
 {
 	const struct seat *s = elect_of(t)->by_number;
@@ -447,10 +452,12 @@ static void ask(struct call *c, struct seat *s, bool may_wait)
 			    .may_wait = may_wait,
 			    .until_ms = tree_wait_until(c->tree)};
 	DL_APPEND(s->askers, a);
-	if (s->number == 0)
+	if (s->number == 0) {
+		s->uid = c->uid;
 		stand(s);
-	else
+	} else {
 		mark(s);
+	}
 	c->drained = ENOLCK;
 	c->may_repeat = true;
 	call_wait(c, on_left, a);

@@ -36,6 +36,9 @@ bool elect_has_lost(const struct handle *h);
 /* Return whether c belongs to this process, and to an open file. */
 bool elect_is_ours(const struct tree *t, const struct ring_candidate *c);
 
+/* Return the user who stands as c, which must be ours. */
+uid_t elect_user_of(const struct tree *t, const struct ring_candidate *c);
+
 /* Return whether a caller on this node was told that it leads an election. */
 bool elect_is_leading(const struct tree *t);
 

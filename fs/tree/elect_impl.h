@@ -25,6 +25,7 @@ struct seat {
 	struct tree *tree;
 	uint64_t election;
 	bool as_owner;	 /* root or the mount's owner opened the file */
+	uid_t uid;	 /* the user whose lock made it a candidate */
 	uint64_t number; /* its number as a candidate; 0: it is none */
 	uint64_t term;	 /* term in which it was seen leading; or 0 */
 	bool is_asked;	 /* a request to stand is under way */

@@ -16,6 +16,7 @@ void elect_save(struct tree *t, const struct handle *h, struct buf *out)
 	if (s == NULL)
 		return;
 	buf_u64(out, s->election);
+	buf_u32(out, s->uid);
 	buf_u64(out, s->number);
 	buf_u64(out, s->term);
 	buf_u8(out, s->has_stood);
@@ -34,6 +35,7 @@ void elect_load(struct tree *t, struct handle *h, struct bytes_in *in)
 	struct seat *s = elect_seat_of(t, h);
 
 	s->election = bytes_u64(in);
+	s->uid = bytes_u32(in);
 	s->number = bytes_u64(in);
 	s->term = bytes_u64(in);
 	s->has_stood = bytes_u8(in) != 0;

@@ -109,6 +109,8 @@ static int attr(struct tree *t, uint64_t id, struct stat *st)
 
 	if (c == NULL)
 		return -ENOENT;
+	/* A write changes the value of c, so only its user may write. */
+	st->st_uid = elect_user_of(t, c);
 	st->st_mtim = tree_time_of(c->since_us);
 	return 0;
 }

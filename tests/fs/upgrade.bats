@@ -197,8 +197,8 @@ upgrade() {
 	one_node
 	printf 'rrfs pas\143\0\0\0' >message
 	run -78 "$OTHER" takeover --check 3<message
-	[[ $output == *"format 5, not in 99"* ]]
-	printf 'rrfs pas\5\0\0\0and so on, but nothing that would make sense' >message
+	[[ $output == *"format 6, not in 99"* ]]
+	printf 'rrfs pas\6\0\0\0and so on, but nothing that would make sense' >message
 	run -78 "$OTHER" takeover --check 3<message
 	[[ $output == *"does not understand"* ]]
 	run -64 "$OTHER" takeover --check 3</dev/null
@@ -209,7 +209,7 @@ upgrade() {
 	EOT
 	install_program other
 	run -1 upgrade
-	[[ $output == *"format 5, not in 99"* ]]
+	[[ $output == *"format 6, not in 99"* ]]
 	touch "$M/keys/k"
 }
 

@@ -444,6 +444,62 @@ park-at $token k3"
 	wait "$writer" || true
 }
 
+# The user leads election e, or waits for that, until the process $! is killed.
+stand_as() { # UID
+	spawn setpriv --reuid "$1" --regid "$1" --groups "$GROUP" \
+		bash -c 'exec 8<>"$0"; flock 8; exec sleep 100' "$M/leaders/e"
+}
+
+say_as() { # UID VALUE
+	as_member "$1" bash -c 'echo "$1" >"$0"' "$M/leading/e" "$2"
+}
+
+@test "a member who leads writes the value, and no other member does" {
+	start_node a --group "$GROUP"
+	stand_as "$MEMBER"
+	local first=$!
+	wait_for 10 test -e "$M/leading/e"
+	stand_as "$COLLEAGUE"
+	local second=$!
+	wait_for 10 grep -q waiting "$M/leaders/e"
+	say_as "$MEMBER" one
+	ringfs upgrade -m "$M"
+	say_as "$MEMBER" two
+	refused 1 "Permission denied" say_as "$COLLEAGUE" stolen
+	grep -qx "value two" "$M/leaders/e"
+	kill "$first"
+	wait_for 10 say_as "$COLLEAGUE" three
+	refused 1 "Permission denied" say_as "$MEMBER" stolen
+	grep -qx "value three" "$M/leaders/e"
+	kill "$second"
+	wait "$first" "$second" || true
+}
+
+@test "the user who locks an election leads it, not the one who has opened it" {
+	start_node a --group "$GROUP"
+	exec 8<>"$M/leaders/e"
+	as_member "$MEMBER" flock 8
+	as_member "$COLLEAGUE" flock 8 # it leads already: this changes nothing
+	say_as "$MEMBER" mine
+	refused 1 "Permission denied" say_as "$COLLEAGUE" stolen
+	exec 8>&-
+}
+
+@test "with two seats on a node, one leader cannot write the value of the other" {
+	start_node a --group "$GROUP"
+	touch "$M/leaders/e"
+	setfattr -n user.ring.seats -v 2 "$M/leaders/e"
+	exec 7<>"$M/leaders/e" 8<>"$M/leaders/e"
+	as_member "$MEMBER" flock 7
+	as_member "$COLLEAGUE" flock 8
+	say_as "$MEMBER" first
+	refused 1 "Permission denied" say_as "$COLLEAGUE" stolen
+	as_member "$COLLEAGUE" sh -c 'echo second >&8'
+	run -0 grep ^value "$M/leading/e"
+	output_is <<<$'value first\nvalue second'
+	exec 7>&- 8>&-
+}
+
 @test "root finishes, moves and writes what anybody claimed" {
 	start_node a --group "$GROUP"
 	as_member "$MEMBER" touch "$M/keys/k1" "$M/keys/k2"
