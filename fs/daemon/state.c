@@ -299,7 +299,7 @@ static int make_mark(const void *arg)
 
 static void mark_state(const struct state *s, const char *name)
 {
-	struct mark m;
+	struct mark m = {0};
 
 	snprintf(m.dir, sizeof(m.dir), "%s", s->dir);
 	snprintf(m.name, sizeof(m.name), "%s", name);

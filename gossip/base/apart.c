@@ -52,7 +52,8 @@ static struct {
 	pthread_mutex_t lock;
 	pthread_cond_t ended;
 	bool is_busy;
-	int rc; /* of the last task */
+	struct task *task; /* the last one, until a caller has its result */
+	int rc;		   /* of the last task */
 } the_thread = {
 	.lock = PTHREAD_MUTEX_INITIALIZER,
 	.ended = PTHREAD_COND_INITIALIZER,
@@ -65,14 +66,23 @@ static void *do_task(void *arg)
 	pthread_setname_np(pthread_self(), "ringfs-file");
 	int rc = task->work(task->arg);
 
-	explicit_bzero(task->arg, task->size);
-	free(task);
 	pthread_mutex_lock(&the_thread.lock);
 	the_thread.rc = rc;
 	the_thread.is_busy = false;
 	pthread_cond_signal(&the_thread.ended);
 	pthread_mutex_unlock(&the_thread.lock);
 	return NULL;
+}
+
+/* Call this with the lock, while no task runs. */
+static void forget_task(void)
+{
+	struct task *task = the_thread.task;
+
+	if (task != NULL)
+		explicit_bzero(task->arg, task->size);
+	free(task);
+	the_thread.task = NULL;
 }
 
 /* Call this with the lock. */
@@ -87,7 +97,10 @@ static int wait_for_task(void)
 		rc = -pthread_cond_clockwait(&the_thread.ended,
 					     &the_thread.lock, CLOCK_MONOTONIC,
 					     &until);
-	return the_thread.is_busy ? rc : the_thread.rc;
+	if (the_thread.is_busy)
+		return rc;
+	forget_task();
+	return the_thread.rc;
 }
 
 /* Call this with the lock. */
@@ -100,25 +113,43 @@ static int start_task(int (*work)(const void *arg), const void *arg,
 	task->work = work;
 	task->size = size;
 	memcpy(task->arg, arg, size);
+	forget_task();
+	the_thread.task = task;
 	int rc = apart_start(&thread, do_task, task);
 
 	the_thread.is_busy = rc == 0;
-	if (rc == 0) {
+	if (rc == 0)
 		pthread_detach(thread);
-	} else {
-		explicit_bzero(task->arg, size);
-		free(task);
-	}
+	else
+		forget_task();
 	return rc;
+}
+
+/* Call this with the lock, while no task runs. */
+static int run_task(int (*work)(const void *arg), const void *arg, size_t size)
+{
+	const struct task *late = the_thread.task;
+	bool is_repeated = late != NULL && late->work == work &&
+			   late->size == size &&
+			   memcmp(late->arg, arg, size) == 0;
+
+	if (is_repeated && the_thread.rc == 0) {
+		forget_task();
+		return 0;
+	}
+	int rc = start_task(work, arg, size);
+
+	if (rc != 0)
+		return rc;
+	/* Work that has failed late would stop the loop at each attempt. */
+	return is_repeated ? the_thread.rc : wait_for_task();
 }
 
 int apart_run(int (*work)(const void *arg), const void *arg, size_t size)
 {
 	pthread_mutex_lock(&the_thread.lock);
-	int rc = the_thread.is_busy ? -ETIMEDOUT : start_task(work, arg, size);
+	int rc = the_thread.is_busy ? -ETIMEDOUT : run_task(work, arg, size);
 
-	if (rc == 0)
-		rc = wait_for_task();
 	pthread_mutex_unlock(&the_thread.lock);
 	return rc;
 }

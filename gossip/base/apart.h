@@ -16,6 +16,10 @@ int apart_start(pthread_t *out, void *(*run)(void *arg), void *arg);
 /* Run work() in such a thread, with a copy of the size bytes at arg, and wait
  * for it, but not for ever. The copy is wiped afterwards. Thread: the loop.
  *
+ * If the next call after a late run has the same work and the same bytes,
+ * padding included, it gets the result of that run at once. After a failure it
+ * also starts the work again, for the call that follows.
+ *
  * What work() returns; -ETIMEDOUT: it may still be done, and all further calls
  * fail at once until then; -EAGAIN: there is no thread */
 int apart_run(int (*work)(const void *arg), const void *arg, size_t size);

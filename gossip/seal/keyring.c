@@ -241,7 +241,10 @@ static int save(const void *arg)
 int keyring_save(const char *path, const struct gossip_id *writer,
 		 const struct seal_key *keys, size_t n)
 {
-	struct save s = {.writer = *writer};
+	struct save s;
+
+	memset(&s, 0, sizeof(s)); /* apart_run() compares all bytes */
+	s.writer = *writer;
 	int len = snprintf(s.path, sizeof(s.path), "%s", path);
 
 	if (len < 0 || (size_t)len >= sizeof(s.path))

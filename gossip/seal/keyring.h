@@ -22,7 +22,8 @@ int keyring_load(const char *path, struct seal_key keys[SEAL_KEYS_MAX],
 /* Replace the file; the first key is the one in use. Mode 0600, synced. After a
  * crash there is either the old file or the new one. Several writers may do so
  * at the same time. 0 or a negative errno; -ETIMEDOUT: the disk does not answer,
- * and the file may still be replaced. Thread: the loop. */
+ * and the file may still be replaced; then the same call succeeds later.
+ * Thread: the loop. */
 int keyring_save(const char *path, const struct gossip_id *writer,
 		 const struct seal_key *keys, size_t n);
 

@@ -173,6 +173,20 @@ uses() { # ID KEY
 	[ "$(grep -c ^ringfs-key a/state/key)" = 6 ]
 }
 
+@test "a member gets a new key although it cannot wait for its slow disk" {
+	start_node a
+	RINGFS_DISK=$PWD/disk LD_PRELOAD=$TOOLS/../shim/disk.so \
+		ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 \
+		join_node b a
+	wait_for 10 peers_are a "a b self"
+	echo delay 1600 >disk # the file and its directory: more than 3 s
+	new=$(ringfs keys add -m a/mnt)
+	wait_for 30 grep -q "key $new: added" "$(log_of b)"
+	[ "$(grep -c ^ringfs-key b/state/key)" = 2 ]
+	rm disk
+	wait_for 10 lacks a "$new" 0
+}
+
 @test "a key that is added by hand is not sent, and must be added on all nodes" {
 	three_nodes
 	ringfs keygen key
