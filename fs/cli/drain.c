@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sysexits.h>
 
 #include "fs/cli/nodes.h"
@@ -26,7 +25,8 @@ static const struct cli_option options[] = {
 
 /* Return how many keys the node holds or is offered, or a negative errno. It is
  * -ETIMEDOUT while nobody can tell, because the daemon hangs, or hides its keys
- * while the node is cut off. */
+ * while the node has no lease. The state does not tell: such a node may also be
+ * joining or leaving, or have a full disk. */
 static long long n_held(const struct cli_mount *m)
 {
 	json_t *document;
@@ -34,7 +34,7 @@ static long long n_held(const struct cli_mount *m)
 
 	if (n != 0)
 		return n;
-	n = strcmp(nodes_word(document, "state"), "isolated") == 0
+	n = !json_is_true(json_object_get(document, "shows_keys"))
 		    ? -ETIMEDOUT
 		    : nodes_number(document, "owned") +
 			      nodes_number(document, "recovering");

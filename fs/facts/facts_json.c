@@ -313,6 +313,7 @@ static void set_status(struct json *j, const struct facts *f)
 
 	set_word(j, "state", facts_state(f));
 	set_bool(j, "writable", facts_writable(f));
+	set_bool(j, "shows_keys", s->is_shown);
 	set_bool(j, "disk_low", s->is_low);
 	set_shown(j, "reason", s->reason);
 	if (facts_node(f, s->leader) != NULL)

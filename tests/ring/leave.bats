@@ -72,6 +72,18 @@ stays() { # ID...: only one of them is left, which is $last
 	ended "$last"
 }
 
+@test "drain --wait does not succeed while a leaving node hides its keys" {
+	cluster 2
+	can_claim n2 k
+	kill -STOP "$(pid_of n1)"
+	wait_for 10 hides n2 owned k
+	echo leave >"$(mnt n2)/ctl"
+	is n2 leaving
+	run -124 ringfs drain --wait --timeout 1 -m "$(mnt n2)"
+	[[ $output == *"nobody can tell which keys it holds" ]]
+	kill -CONT "$(pid_of n1)"
+}
+
 @test "a drained node that cannot leave names the voter that is missing" {
 	cluster 3
 	ringfs drain -m "$(mnt n3)"
