@@ -50,6 +50,34 @@ static void add_holder(struct text *hint, int dir_fd, const char *key)
 	text_finish(&holder);
 }
 
+static bool needs_reason(int rc)
+{
+	return rc == -EAGAIN || rc == -EROFS || rc == -ENOSPC;
+}
+
+/* If you change the sentences of why_ready() in ring/node/status.c, also change
+ * them here. */
+bool ctl_reason_fits(const char *reason, int rc)
+{
+	static const char serves[] = "this node serves";
+
+	if (strncmp(reason, serves, strlen(serves)) != 0)
+		return true;
+	return rc == -ENOSPC && (strstr(reason, "disk is full") != NULL ||
+				 strstr(reason, "; keys take ") != NULL);
+}
+
+/* Read status/reason if one of n results needs it. Otherwise, and after an
+ * error, reason stays empty. */
+static void read_reason(int dir_fd, const int *rcs, size_t n,
+			struct text *reason)
+{
+	while (n > 0 && !needs_reason(rcs[n - 1]))
+		n--;
+	if (n > 0 && cli_read_file(dir_fd, "status/reason", reason) < 0)
+		reason->len = 0;
+}
+
 /* Look in the tree for details about rc. The hint begins with a space, or stays
  * empty. */
 static void find_hint(int dir_fd, const char *key, int rc, bool is_claim,
@@ -69,12 +97,6 @@ static void find_hint(int dir_fd, const char *key, int rc, bool is_claim,
 	case EEXIST:
 		add_holder(hint, dir_fd, key);
 		break;
-	case EAGAIN:
-	case EROFS:
-	case ENOSPC:
-		got = cli_read_file(dir_fd, "status/reason", &fact);
-		add_fact(hint, got, "", &fact, "");
-		break;
 	case ETIMEDOUT:
 		text_puts(hint, " (the outcome is unknown: check the key)");
 		break;
@@ -86,15 +108,30 @@ static void find_hint(int dir_fd, const char *key, int rc, bool is_claim,
 	text_finish(&fact);
 }
 
-int ctl_refused(const struct cli_mount *m, const char *verb, const char *key,
-		int rc)
+/* Like ctl_refused(), with what read_reason() has found. */
+static int say_refused(const struct cli_mount *m, const char *verb,
+		       const char *key, int rc, const struct text *reason)
 {
 	struct text hint = {0};
 
-	find_hint(m->fd, key, rc, strcmp(verb, "claim") == 0, &hint);
+	if (!needs_reason(rc))
+		find_hint(m->fd, key, rc, strcmp(verb, "claim") == 0, &hint);
+	else if (reason->len > 0 && ctl_reason_fits(reason->base, rc))
+		add_fact(&hint, 0, "", reason, "");
 	text_add(&hint, "", 1);
 	int status = cli_refused(verb, key, rc, hint.base);
 	text_finish(&hint);
+	return status;
+}
+
+int ctl_refused(const struct cli_mount *m, const char *verb, const char *key,
+		int rc)
+{
+	struct text reason = {0};
+
+	read_reason(m->fd, &rc, 1, &reason);
+	int status = say_refused(m, verb, key, rc, &reason);
+	text_finish(&reason);
 	return status;
 }
 
@@ -167,7 +204,7 @@ static void say_done(const struct cli *c, const char *key)
 
 /* Report an error of key, if there was one. Returns the exit status. */
 static int settle(const struct cli *c, const struct ctl_batch *b,
-		  const char *key, int rc)
+		  const char *key, int rc, const struct text *reason)
 {
 	/* If the key exists with another token, this is a real error. */
 	if (rc == -ENOENT && b->force &&
@@ -183,7 +220,7 @@ static int settle(const struct cli *c, const struct ctl_batch *b,
 		return cli_refused(
 			c->verb, key, rc,
 			" (the key has another token now, or is finished)");
-	return ctl_refused(&c->m, c->verb, key, rc);
+	return say_refused(&c->m, c->verb, key, rc, reason);
 }
 
 /* Get the result of each key. */
@@ -233,13 +270,17 @@ static int run_batch(const struct cli *c, const struct ctl_batch *b,
 		     char *const *keys, size_t n)
 {
 	int *rcs = xcalloc(n, sizeof(*rcs)), status = EX_OK;
+	struct text reason = {0};
 
 	ask_all(c, b, keys, n, rcs);
 	ask_again(c, b, keys, n, rcs);
+	/* The reason may change while the errors are printed. */
+	read_reason(c->m.fd, rcs, n, &reason);
 	for (size_t i = 0; i < n; i++) {
-		int s = settle(c, b, keys[i], rcs[i]);
+		int s = settle(c, b, keys[i], rcs[i], &reason);
 		status = s > status ? s : status;
 	}
+	text_finish(&reason);
 	free(rcs);
 	return status;
 }

@@ -13,6 +13,7 @@
 
 #include "fs/cli/cli.h"
 #include "fs/cli/ctl.h"
+#include "fs/cli/ctl.h"
 #include "fs/cli/nodes.h"
 #include "gossip/base/util.h"
 
@@ -183,8 +184,11 @@ char *work_refusal(const char *dir, int rc)
 	char *path = xasprintf("%s/status/reason", dir);
 	struct text why = {0};
 
-	if (rc != -EROFS || cli_read_file(-1, path, &why) < 0)
+	if (rc != -EROFS || cli_read_file(-1, path, &why) < 0 ||
+	    !ctl_reason_fits(why.base, rc)) {
+		why.len = 0;
 		text_puts(&why, strerror(-rc));
+	}
 	text_add(&why, "", 1);
 	why.base[strcspn(why.base, "\n")] = '\0';
 	char *shown = cli_printable(why.base);

@@ -410,6 +410,18 @@ batch() { # batch from standard input; prints the answers
 	[ "$(names keys | wc -l)" = 0 ]
 }
 
+@test "all keys of a refused batch get the reason of that moment" {
+	local said=$BATS_TEST_TMPDIR/said
+	ringfs drain
+	# The pipe is too small for all messages, so most are written after resume.
+	seq 5000 | ringfs claim - 2>&1 | {
+		read -r _
+		ringfs resume
+		cat >"$said"
+	}
+	[ "$(grep -c 'Read-only file system (this node is draining' "$said")" = 4999 ]
+}
+
 @test "names may be 255 bytes long, not 256" {
 	name=$(printf 'x%.0s' {1..255})
 	touch "$M/keys/$name"

@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: MIT */
+/* The hints that the verbs add to a refusal. A plain directory stands for the
+ * mount. */
+#include "fs/cli/ctl.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdbool.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "fs/cli/cli.h"
+#include "tests/unit/check.h"
+
+static struct cli_mount mount;
+
+/* Return whether the message about rc has the reason in it. */
+static bool is_told(int rc, const char *reason)
+{
+	int fd = openat(mount.fd, "status/reason", O_WRONLY | O_CREAT | O_TRUNC,
+			0600);
+	int said = memfd_create("said", 0), former = dup(STDERR_FILENO);
+	char line[512] = "";
+
+	dprintf(fd, "%s\n", reason);
+	close(fd);
+	dup2(said, STDERR_FILENO);
+	ctl_refused(&mount, "claim", "k", rc);
+	dup2(former, STDERR_FILENO);
+	close(former);
+	check(pread(said, line, sizeof(line) - 1, 0) > 0, "a message");
+	close(said);
+	check(strstr(line, strerror(-rc)) != NULL, "%s", line);
+	return strstr(line, reason) != NULL;
+}
+
+static void test_reasons(void)
+{
+	const char *memory = "this node serves; keys take 1 of 1 MiB of memory";
+	const char *store = "this node serves, but the store's disk is full";
+
+	check(is_told(-EROFS, "this node is draining"), "draining");
+	check(is_told(-ENOSPC, memory), "memory");
+	check(is_told(-ENOSPC, store), "store");
+	ok("a refusal comes with its reason");
+	check(!is_told(-EROFS, "this node serves"), "EROFS");
+	check(!is_told(-EAGAIN, "this node serves"), "EAGAIN");
+	check(!is_told(-ENOSPC, "this node serves; with two nodes"), "ENOSPC");
+	check(!is_told(-EROFS, memory), "memory");
+	ok("a node that serves again has no reason for a refusal");
+}
+
+int main(void)
+{
+	const char *tmp = getenv("TMPDIR");
+	char dir[256];
+
+	snprintf(dir, sizeof(dir), "%s/ctl_test.XXXXXX",
+		 tmp != NULL ? tmp : "/tmp");
+	check(mkdtemp(dir) != NULL, "%s", dir);
+	mount = (struct cli_mount){dir, open(dir, O_PATH)};
+	check_int(mkdirat(mount.fd, "status", 0700), 0);
+	test_reasons();
+	unlinkat(mount.fd, "status/reason", 0);
+	unlinkat(mount.fd, "status", AT_REMOVEDIR);
+	check_int(rmdir(dir), 0);
+	return 0;
+}
