@@ -412,6 +412,20 @@ static int watch(pid_t worker, int tell, const sigset_t *set)
 	}
 }
 
+/* The worker has ended with this wait status. If it was killed, end what it has
+ * left behind. Returns the exit status. */
+static int clear_up(const char *verb, int status)
+{
+	if (!WIFEXITED(status)) {
+		proc_end_all(); /* first, because writing may block */
+		cli_say(verb,
+			"the process that did the work was ended by signal %d; "
+			"its commands are stopped",
+			WTERMSIG(status));
+	}
+	return proc_exit_status(status);
+}
+
 int proc_guard(const char *verb, int (*run)(void *data, int asked), void *data)
 {
 	sigset_t set;
@@ -432,13 +446,27 @@ int proc_guard(const char *verb, int (*run)(void *data, int asked), void *data)
 	}
 	close(fds[0]);
 	sdnotify("READY=1");
-	int status = watch(worker, fds[1], &set);
-	if (!WIFEXITED(status)) {
-		cli_say(verb,
-			"the process that did the work was ended by signal %d; "
-			"its commands are stopped",
-			WTERMSIG(status));
-		proc_end_all();
+	return clear_up(verb, watch(worker, fds[1], &set));
+}
+
+void proc_add_keeper(const char *verb)
+{
+	int status;
+
+	fflush(NULL);
+	pid_t worker = fork();
+	if (worker < 0)
+		exit(cli_status_of(-errno));
+	if (worker == 0) {
+		prctl(PR_SET_CHILD_SUBREAPER, 1);
+		return;
 	}
-	return proc_exit_status(status);
+	/* A group of our own would not do. With a parent in another group of
+	 * its session, the verb's group would never count as orphaned, and
+	 * could stay stopped for ever after its shell has ended. */
+	setsid();
+	while (waitpid(worker, &status, 0) < 0)
+		if (errno != EINTR)
+			exit(cli_status_of(-errno));
+	exit(clear_up(verb, status));
 }

@@ -9,7 +9,8 @@
  * killed, the other notices and stops all commands, including their
  * descendants: both are subreapers, so orphaned descendants become their
  * children. If both are killed at once, the kernel sends CMD a SIGKILL, and
- * whatever CMD had started still holds the key's open file.
+ * whatever CMD had started still holds the key's open file. To prevent that,
+ * `work` has a third process between the two: see proc_add_keeper().
  *
  * Thread: the only one. */
 #ifndef FS_CLI_PROC_H
@@ -103,5 +104,11 @@ void proc_hear_children(int fd);
  * blocked. The service manager is notified that we are ready. */
 #define PROC_FROM_TERMINAL 0x80
 int proc_guard(const char *verb, int (*run)(void *data, int asked), void *data);
+
+/* Call this first in the run of proc_guard(). It returns in a child, which is
+ * the worker from then on. The calling process stays behind as its keeper, in a
+ * session of its own. So it survives a SIGKILL for the verb's process group,
+ * and kills the commands, which have other groups, and their descendants. */
+void proc_add_keeper(const char *verb);
 
 #endif

@@ -60,8 +60,11 @@ static int list(struct loop *l, char ***names, size_t *n)
 	return rc;
 }
 
-static int work(void *loop, int asked)
+static int work(void *data, int asked)
 {
+	struct loop *loop = data;
+
+	proc_add_keeper(loop->work.verb);
 	return loop_run(loop, asked);
 }
 

@@ -70,8 +70,12 @@ ends() { # STATUS: the worker must end within seconds
 	((status == $1)) || fail "the worker's status is $status, not $1"
 }
 
-inner() { # the process that does the work: the only child of the known one
+keeper() { # the only child of the known process
 	ps -o pid= --ppid "$WORKER" | tr -d " "
+}
+
+inner() { # the process that does the work
+	ps -o pid= --ppid "$(keeper)" | tr -d " "
 }
 
 children() { # the pids of the commands
@@ -200,7 +204,8 @@ AHEAD=': >"$SEEN/$1"
 		[ -e "$SEEN/${k##*/}" ] || [ ! -e "$k" ] || ahead=${k##*/}
 	done
 	[ -n "$ahead" ] || exit 0
-	read -r _ _ _ known _ <"/proc/$PPID/stat"
+	read -r _ _ _ keeper _ <"/proc/$PPID/stat"
+	read -r _ _ _ known _ <"/proc/$keeper/stat"
 	echo "$ahead" >"$AHEAD_FILE"'
 
 watch_ahead() {
@@ -586,6 +591,17 @@ family_is_gone() {
 	[ "$(xattr reason "$M/recover/k")" = given-back ]
 }
 
+@test "kill -9 of the process group of work has the same effect" {
+	submit k
+	set -m # work has a process group of its own
+	work -- sh -c "$FAMILY" work
+	set +m
+	wait_for 10 ran 2
+	kill -KILL -- "-$WORKER"
+	wait_for 10 family_is_gone
+	wait_for 10 test -e "$M/recover/k"
+}
+
 @test "kill -9 of work: a key whose command has succeeded is finished, although the daemon hung" {
 	submit k
 	work -- sh -c "$WAIT" work
@@ -665,12 +681,14 @@ family_is_gone() {
 	ends 0
 }
 
-@test "kill -9 of both processes: the key is not offered while a grandchild has its file open" {
+@test "kill -9 of all three processes: the key is not offered while a grandchild has its file open" {
 	submit k
 	work -- sh -c "$FAMILY" work
 	wait_for 10 ran 2
 	child=$(children)
-	kill -KILL "$WORKER" "$(inner)"
+	all=("$WORKER" "$(keeper)" "$(inner)")
+	kill -STOP "${all[@]}" # so that none of them sees another one end
+	kill -KILL "${all[@]}"
 	wait_for 10 gone "$child"
 	sleep 0.3 # negative control
 	[ -e "$M/owned/k" ]

@@ -13,8 +13,8 @@ work_on() { # ID ARG...: its pid is in $WORKER
 	WORKER=$!
 }
 
-signal_work() { # SIGNAL: to both of its processes, as the terminal does
-	kill "-$1" "$WORKER" "$(ps -o pid= --ppid "$WORKER" | tr -d " ")"
+signal_work() { # SIGNAL: to the processes of its group, as the terminal does
+	kill "-$1" "$WORKER" "$(pgrep -P "$(pgrep -P "$WORKER")")"
 }
 
 has_keys() { # N
