@@ -149,14 +149,17 @@ static void pause_line(struct line *l, bool on)
 
 /* ---- Holding requests ---- */
 
-/* Return whether a and b are of the same user, and wait in the same queue. */
+/* Return whether a and b are of the same user, and wait in the same queue. A
+ * node without a lease serves the requests for it as a member, but not those
+ * for keys. So these must not wait for each other. */
 static bool is_alike(const struct far *a, const struct far *b)
 {
 	const struct talk_topic *x = talk_topic(&a->end),
 				*y = talk_topic(&b->end);
 
 	return x->uid == y->uid && gossip_id_equal(&a->to, &b->to) &&
-	       strcmp(x->cmd, y->cmd) == 0;
+	       strcmp(x->cmd, y->cmd) == 0 &&
+	       (x->key[0] == '.') == (y->key[0] == '.');
 }
 
 /* Return whether f must be held. A caller that only writes waits until its
