@@ -121,25 +121,6 @@ static void wake(const struct line *l)
 	note_due(l->tree, 0);
 }
 
-/* Give l, which is free, to the next request that waits for such a line. */
-static void line_is_free(struct line *l)
-{
-	struct far *f;
-
-	l->state = LINE_FREE;
-	l->idle_ms = boot_ms();
-	note_due(l->tree, l->idle_ms + IDLE_MS);
-	if (gossip_line_is_former(&l->line)) {
-		wake(l);
-		return;
-	}
-	DL_FOREACH(fars_of(l->tree)->fars, f)
-	if (is_waiting(f, l)) {
-		line_begin(l, f);
-		return;
-	}
-}
-
 static void pause_line(struct line *l, bool on)
 {
 	if (l->is_paused != on)
@@ -199,6 +180,29 @@ static void let_next(const struct far *f)
 }
 
 /* ---- Requests ---- */
+
+/* Give l, which is free, to the next request that waits for such a line. */
+static void line_is_free(struct line *l)
+{
+	struct far *f;
+
+	l->state = LINE_FREE;
+	l->idle_ms = boot_ms();
+	note_due(l->tree, l->idle_ms + IDLE_MS);
+	if (gossip_line_is_former(&l->line)) {
+		wake(l);
+		return;
+	}
+	DL_FOREACH(fars_of(l->tree)->fars, f)
+	if (is_waiting(f, l)) {
+		/* Others of its kind may have got lines while it waited. */
+		f->is_held = must_hold(f);
+		if (f->is_held)
+			continue;
+		line_begin(l, f);
+		return;
+	}
+}
 
 /* Release f. Its conversation goes on without it, or has ended. */
 static void far_free(struct far *f, enum talk_code code)

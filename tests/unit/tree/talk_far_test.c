@@ -123,6 +123,14 @@ static void ask(const char *cmd, const char *key)
 	turn();
 }
 
+static void answer(unsigned line, enum talk_word word)
+{
+	const uint8_t bytes[] = {word, TALK_WHOLE};
+
+	lines[line]->on_heard(lines[line], bytes, word == TALK_DONE ? 2 : 1);
+	turn();
+}
+
 static void end_all(void)
 {
 	talk_far_drain(&tree);
@@ -146,10 +154,31 @@ static void test_member(void)
 	ok("requests for keys do not hold back those for a member");
 }
 
+static void test_free_lines(void)
+{
+	for (unsigned i = 0; i < LINES; i++) {
+		ask("long", "k");
+		answer(i, TALK_READY);
+	}
+	for (unsigned i = 0; i < 3 * AHEAD; i++)
+		ask("slow", "k");
+	check_int(n_sent, LINES);
+	for (unsigned i = 0; i < LINES; i++)
+		answer(i, TALK_DONE);
+	check_int(n_sent, LINES + AHEAD);
+	ok("requests that have waited for a line are held like others");
+	for (unsigned i = 0; i < 3 * AHEAD; i++)
+		answer(i, TALK_READY);
+	check_int(n_sent, LINES + 3 * AHEAD);
+	end_all();
+	ok("all of them are sent in the end");
+}
+
 int main(void)
 {
 	talks = talks_create(on_over, NULL);
 	test_member();
+	test_free_lines();
 	talks_destroy(talks);
 	return 0;
 }
