@@ -436,18 +436,20 @@ static bool is_dead(int root)
 
 /* Detach the dead mount, so that watchers get IN_UNMOUNT, but not one that a
  * new daemon has mounted there since. Uses a descriptor, because the path may
- * mean something else by now. False if the mount is still served.
+ * mean something else by now; the caller closes it, unless it is negative. False
+ * if the mount is still served.
  *
  * A daemon that was killed right after it had mounted has not told us the
  * mount's id. Then a dead mount is ours, as a daemon removes any other before
  * it mounts. */
-static bool detach(void)
+static bool detach(int *root)
 {
 	char path[32];
 	uint64_t id;
 	bool is_known = child.mount_id != 0;
 	int fd = is_known ? open_our_root() : open_root(&id);
 
+	*root = fd;
 	if (fd < 0)
 		return true;
 	bool dead = is_dead(fd);
@@ -457,21 +459,34 @@ static bool detach(void)
 		if (umount2(path, MNT_DETACH) != 0 && errno == EPERM)
 			fusermount();
 	}
-	close(fd);
 	return dead || !is_known;
 }
 
 /* Detach the mount under the lock of the mountpoint. If a new daemon has the
  * lock, it is mounting there: it removes the dead mount itself, and its own
  * mount must not be touched (holes 13). */
-static bool detach_alone(void)
+static bool detach_alone(int *root)
 {
 	if (!herald_place_lock(HERALD_FD_PLACE))
 		return true;
-	bool is_detached = detach();
+	bool is_detached = detach(root);
 
 	herald_place_unlock(HERALD_FD_PLACE);
 	return is_detached;
+}
+
+/* When the last descriptor of the mount is closed, the kernel frees every name
+ * that it has cached, which takes half a second for 300,000 keys. The heirs
+ * must not wait for that, nor the watchers for the heirs' answer. */
+static void bury(void)
+{
+	int root = -1;
+	bool is_told = detach_alone(&root) && obituary_begin(&child.obituary);
+
+	if (root >= 0)
+		close(root);
+	if (is_told)
+		obituary_repeat(&child.obituary);
 }
 
 /* Run as soon as there is something to do. This process needs little time,
@@ -516,8 +531,8 @@ int herald_main(int argc, char **argv)
 	signal(SIGHUP, SIG_IGN);
 	raise_priority();
 	read_packets();
-	if (daemon_is_gone() && detach_alone())
-		obituary_send(&child.obituary);
+	if (daemon_is_gone())
+		bury();
 	/* Not exit(): workers may hang in the mount, and still use all this. */
 	_exit(EXIT_SUCCESS);
 }

@@ -50,50 +50,57 @@ static int open_udp(bool *is_ipv4)
 }
 
 /* Ignores errors: a recipient may be reachable the next time. */
-static void tell(const struct obituary *o, int fd, bool is_ipv4,
-		 const struct sockaddr_in6 *to)
+static void tell(const struct obituary *o, const struct sockaddr_in6 *to)
 {
 	struct sockaddr_in in = {.sin_family = AF_INET,
 				 .sin_port = to->sin6_port};
 
-	if (!is_ipv4) {
-		sendto(fd, o->bytes, o->len, MSG_DONTWAIT,
+	if (!o->is_ipv4) {
+		sendto(o->fd, o->bytes, o->len, MSG_DONTWAIT,
 		       (const struct sockaddr *)to, sizeof(*to));
 	} else if (IN6_IS_ADDR_V4MAPPED(&to->sin6_addr)) {
 		memcpy(&in.sin_addr, &to->sin6_addr.s6_addr[12], 4);
-		sendto(fd, o->bytes, o->len, MSG_DONTWAIT,
+		sendto(o->fd, o->bytes, o->len, MSG_DONTWAIT,
 		       (const struct sockaddr *)&in, sizeof(in));
 	}
 }
 
 /* Return whether a recipient has answered with the receipt within wait_ms. */
-static bool is_heard(const struct obituary *o, int fd, int wait_ms)
+static bool is_heard(const struct obituary *o, int wait_ms)
 {
-	struct pollfd p = {.fd = fd, .events = POLLIN};
+	struct pollfd p = {.fd = o->fd, .events = POLLIN};
 	uint8_t answer[HERALD_RECEIPT_SIZE + 1];
 
 	if (poll(&p, 1, wait_ms) <= 0)
 		return false;
-	ssize_t n = recv(fd, answer, sizeof(answer), MSG_DONTWAIT);
+	ssize_t n = recv(o->fd, answer, sizeof(answer), MSG_DONTWAIT);
 
 	return n == HERALD_RECEIPT_SIZE &&
 	       memcmp(answer, o->receipt, (size_t)n) == 0;
 }
 
-void obituary_send(const struct obituary *o)
+static void tell_all(const struct obituary *o)
 {
-	bool is_ipv4;
-	int fd = o->n_to > 0 ? open_udp(&is_ipv4) : -1;
+	for (size_t i = 0; i < o->n_to; i++)
+		tell(o, &o->to[i]);
+}
+
+bool obituary_begin(struct obituary *o)
+{
+	o->fd = o->n_to > 0 ? open_udp(&o->is_ipv4) : -1;
+	if (o->fd >= 0)
+		tell_all(o);
+	return o->fd >= 0;
+}
+
+void obituary_repeat(const struct obituary *o)
+{
 	int pause_ms = TELL_FIRST_MS;
 
-	if (fd < 0)
-		return;
-	for (int waited_ms = 0; waited_ms < TELL_MS; waited_ms += pause_ms) {
-		for (size_t i = 0; i < o->n_to; i++)
-			tell(o, fd, is_ipv4, &o->to[i]);
-		if (is_heard(o, fd, pause_ms))
-			break;
+	for (int waited_ms = 0; waited_ms < TELL_MS && !is_heard(o, pause_ms);
+	     waited_ms += pause_ms) {
+		tell_all(o);
 		pause_ms *= pause_ms < TELL_LAST_MS ? 2 : 1;
 	}
-	close(fd);
+	close(o->fd);
 }

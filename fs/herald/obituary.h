@@ -17,13 +17,19 @@ struct obituary {
 	size_t n_to;
 	uint8_t bytes[HERALD_OBITUARY_MAX];
 	size_t len;
+	int fd; /* the socket, after obituary_begin() */
+	bool is_ipv4;
 };
 
 /* Read the rest of a packet OBITUARY (wire.h), as the daemon sent it. Sets
  * r->bad if it is invalid. */
 void obituary_read(struct obituary *o, struct bytes_in *r);
 
-/* Send it to all recipients until one of them has answered, or for 10 s. */
-void obituary_send(const struct obituary *o);
+/* Send it to all recipients once. Returns false if that is not possible. */
+bool obituary_begin(struct obituary *o);
+
+/* After obituary_begin(): send it again until a recipient has answered, or for
+ * 10 s. */
+void obituary_repeat(const struct obituary *o);
 
 #endif
