@@ -13,7 +13,6 @@
 
 #include "fs/cli/cli.h"
 #include "fs/cli/ctl.h"
-#include "fs/cli/ctl.h"
 #include "fs/cli/nodes.h"
 #include "gossip/base/util.h"
 
