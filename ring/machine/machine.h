@@ -26,7 +26,7 @@
 #define MACHINE_NODES_MAX   16384    /* nodes known together; a power of two */
 #define MACHINE_REMEMBER_MS 86400000 /* how long a node that is down is known */
 #define MACHINE_BALANCE_MAX 256	     /* offers that one item moves */
-#define MACHINE_SLICE	    2048     /* keys that move at a time */
+#define MACHINE_SLICE	    1024     /* keys that move at a time */
 
 struct machine;
 
