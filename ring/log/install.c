@@ -22,7 +22,7 @@
  *   a chunk out of order, or twice:  the state so far is acknowledged
  *   a chunk of an unknown copy:      lost; the sender begins again
  *   it cannot be written, or is damaged: thrown away; lost
- *   the sender is silent for long:   thrown away
+ *   the sender is silent for long:   thrown away, unless all has arrived
  *   the log has overtaken it:        thrown away; done
  *   step 1 or 2 fails:               the group fails */
 #include <assert.h>
@@ -46,6 +46,7 @@ struct arrival {
 	uint32_t next;			   /* the seq that is expected */
 	uint32_t written;		   /* all chunks below are written */
 	unsigned n_jobs;
+	bool is_whole; /* the last chunk has arrived */
 	bool sealed, broken, ended;
 	bool offered; /* the library has it, or does not want it */
 	uint64_t heard_ms;
@@ -273,6 +274,7 @@ static bool post_part(struct arrival *a, const struct wire_chunk *c)
 		return false;
 	}
 	a->n_jobs++;
+	a->is_whole |= c->part == WIRE_END;
 	disk_post(a->g->store_disk, &p->job);
 	return true;
 }
@@ -280,12 +282,14 @@ static bool post_part(struct arrival *a, const struct wire_chunk *c)
 /* ---- Receiving ---- */
 
 /* May a new copy begin now? There is only one at a time. A sender that begins
- * again has given up its copy before. */
+ * again has given up its copy before. A copy that is being loaded needs no
+ * sender, and takes as long as the next one would. */
 static bool may_begin(struct group *g, const struct peer *p)
 {
 	struct arrival *a = g->arrival;
 
-	if (g->raft.snapshot.installing)
+	if (g->raft.snapshot.installing ||
+	    (a != NULL && a->is_whole && !a->sealed))
 		return false;
 	if (a != NULL && a->server != p->server && !a->offered &&
 	    g->now_ms - a->heard_ms < SILENT_SENDER_MS)
@@ -508,7 +512,7 @@ void group_install_tick(struct group *g)
 {
 	struct arrival *a = g->arrival;
 
-	if (a != NULL && g->now_ms - a->heard_ms > GIVE_UP_MS && !a->sealed)
+	if (a != NULL && g->now_ms - a->heard_ms > GIVE_UP_MS && !a->is_whole)
 		end(a);
 	group_install_try(g);
 }

@@ -12,6 +12,7 @@
 #include <sys/syscall.h>
 #include <sys/uio.h>
 
+#include "ring/log/wire.h"
 #include "tests/unit/log/group_rig.h"
 
 static struct {
@@ -301,6 +302,45 @@ static bool stop_the_copy(unsigned from, unsigned to, bool bulk,
 	return to != receiver || !bulk || ++n_received <= 3;
 }
 
+/* Let the receiver's worker hang when the end of a copy is sent, and let no
+ * chunk through after that one. */
+static bool hang_at_end(unsigned from, unsigned to, bool bulk,
+			const uint8_t *bytes, size_t len)
+{
+	struct wire_message m;
+
+	(void)from, (void)bulk;
+	check_int(group_wire_decode(&m, bytes, len), 0);
+	bool is_chunk = to == receiver && m.kind == WIRE_CHUNK;
+	bool passes = !is_chunk || n_received == 0;
+
+	if (is_chunk && m.chunk.part == WIRE_END && n_received++ == 0)
+		rig.node[receiver].store_hangs = true;
+	group_wire_finish(&m);
+	return passes;
+}
+
+static void load_without_sender(uint64_t seed)
+{
+	receiver = begin(seed, false);
+	rig_cut_off(receiver, true);
+	write_some(100);
+	n_received = 0;
+	rig.on_send = hang_at_end;
+	rig_cut_off(receiver, false);
+	for (unsigned t = 0; t < 5000 && n_received == 0; t++)
+		rig_turn();
+	rig_run(100);
+	rig_cut_off(receiver, true);
+	rig_run(20000);
+	rig.node[receiver].store_hangs = false;
+	rig_run(100);
+	rig_cut_off(receiver, false);
+	rig_wait_equal(20000);
+	ok("a copy that has arrived is kept, however long it takes to load");
+	rig_end();
+}
+
 /* Stop the node, and return whether this thread still has all descriptors that
  * it has opened before. */
 static bool stops_alone(unsigned node)
@@ -345,6 +385,7 @@ static void body(uint64_t seed)
 		catch_up_under_load(seed + i);
 	ok("a node needs one copy to catch up, while others write");
 	close_while_receiving(seed);
+	load_without_sender(seed);
 	read_while_installing(seed);
 	stop_begin_everywhere(seed);
 	stop_everywhere(seed);
