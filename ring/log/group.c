@@ -228,6 +228,7 @@ void group_status(const struct group *g, struct group_status *out)
 				     .stalled = g->stalled,
 				     .full = is_full(g),
 				     .store_full = g->store_full,
+				     .copy_full = g->copy_full,
 				     .room = wal_room(g->wal),
 				     .free_bytes = g->free_bytes,
 				     .lacks_room = g->feed.sign.lacks_room,

@@ -136,15 +136,16 @@ uint64_t group_due_ms(const struct group *g);
 bool group_is_due(const struct group *g, uint64_t now_ms);
 
 struct group_status {
-	bool is_leader;	   /* and has committed in this term */
-	bool failed;	   /* mute; errmsg says why */
-	bool stalled;	   /* mute until the log's disk answers */
-	bool full;	   /* no room for the log; errmsg says where */
-	bool store_full;   /* no room for the store: the log cannot be cut */
-	bool in_contact;   /* as the leader: a majority was heard within the
+	bool is_leader;	  /* and has committed in this term */
+	bool failed;	  /* mute; errmsg says why */
+	bool stalled;	  /* mute until the log's disk answers */
+	bool full;	  /* no room for the log; errmsg says where */
+	bool store_full;  /* no room for the store: the log cannot be cut */
+	bool in_contact;  /* as the leader: a majority was heard within the
 			    * election timeout; else: a leader was */
-	bool has_leader;   /* leader is set: this node, or the one it follows */
-	bool is_changing;  /* a group_change() is under way */
+	bool has_leader;  /* leader is set: this node, or the one it follows */
+	bool is_changing; /* a group_change() is under way */
+	bool copy_full; /* no room for the last snapshot that was sent to it */
 	bool is_receiving; /* a snapshot is being received */
 	bool is_moved;	   /* the log may be a copy: mute, until all agree */
 	bool is_refuted;   /* the others go on without it: give it up */

@@ -217,6 +217,7 @@ struct group {
 	bool is_hurried;	  /* some peer is waiting */
 	bool is_urgent;		  /* messages leave at once: see send_now */
 	struct arrival *arrival;  /* a copy that is being received, or NULL */
+	bool copy_full;		  /* the last one found no room on the disk */
 	unsigned n_ending;	  /* earlier ones whose jobs are under way */
 	struct install_job *install_waiting; /* failed; released at our close */
 	bool is_moved;			     /* see moved.c */

@@ -204,6 +204,8 @@ static void part_done(struct disk_job *job)
 	a->n_jobs--;
 	a->written += rc == 0;
 	a->sealed = rc == 0 && p->part == WIRE_END;
+	if (a->sealed || rc == -ENOSPC)
+		a->g->copy_full = !a->sealed;
 	store_batch_finish(&p->batch);
 	free(p);
 	if (a->ended) {

@@ -196,6 +196,13 @@ static void put_leaderless(const struct ring *r, char out[RING_ERRMSG_SIZE])
 	put(out, "; check the link between the two");
 }
 
+static void put_copy_full(const struct ring *r, char out[RING_ERRMSG_SIZE])
+{
+	put(out, "this node needs a copy of all keys, but the disk of '");
+	put(out, r->dir);
+	put(out, "' has no room for it");
+}
+
 static void why_isolated(const struct ring *r, char out[RING_ERRMSG_SIZE])
 {
 	if (r->leave.is_leaving && r->leave.is_given) {
@@ -213,6 +220,10 @@ static void why_isolated(const struct ring *r, char out[RING_ERRMSG_SIZE])
 			put(out,
 			    "; a cluster of two nodes needs both of them: "
 			    "start the other one again, or see recover-quorum");
+	} else if (r->log.status.copy_full) {
+		put_copy_full(r, out);
+	} else if (r->log.status.is_receiving) {
+		put(out, "this node is far behind, and is receiving the keys");
 	} else if (r->requests.stalled || r->log.status.stalled) {
 		put(out, "the log has not answered in time");
 	} else if (r->life.is_name_taken) {
@@ -266,6 +277,8 @@ static void why_joining(const struct ring *r, char out[RING_ERRMSG_SIZE])
 		why_moved(r, out);
 	else if (!r->log.status.has_leader)
 		why_leaderless(r, out);
+	else if (r->log.status.copy_full)
+		put_copy_full(r, out);
 	else if (r->log.status.is_receiving)
 		put(out, "this node has not joined yet, because it is still "
 			 "receiving the keys");

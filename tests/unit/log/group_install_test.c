@@ -19,7 +19,8 @@ static struct {
 	bool armed, stopped;
 	int victim;
 	unsigned n, at;
-} stop = {.victim = -1};
+	int error; /* of the calls that have no effect */
+} stop = {.victim = -1, .error = EIO};
 
 /* The thread that has put a received store in place; 0: none, or the other
  * worker has been slowed down already. */
@@ -43,7 +44,7 @@ static bool is_off(void)
 	if (++stop.n >= stop.at)
 		stop.stopped = true;
 	if (stop.stopped)
-		errno = EIO;
+		errno = stop.error;
 	return stop.stopped;
 }
 
@@ -341,6 +342,27 @@ static void load_without_sender(uint64_t seed)
 	rig_end();
 }
 
+static void receive_without_room(uint64_t seed)
+{
+	unsigned f = begin(seed, false);
+
+	rig_cut_off(f, true);
+	write_some(100);
+	stop.victim = (int)f;
+	stop.at = 0;
+	stop.error = ENOSPC;
+	stop.armed = true;
+	rig_cut_off(f, false);
+	rig_run(3000);
+	check(rig_status(f).copy_full, "it does not say so");
+	stop.armed = stop.stopped = false;
+	stop.error = EIO;
+	rig_wait_equal(20000);
+	check(!rig_status(f).copy_full, "it still says so");
+	ok("a node says that it has no room for a copy, until it has");
+	rig_end();
+}
+
 /* Stop the node, and return whether this thread still has all descriptors that
  * it has opened before. */
 static bool stops_alone(unsigned node)
@@ -386,6 +408,7 @@ static void body(uint64_t seed)
 	ok("a node needs one copy to catch up, while others write");
 	close_while_receiving(seed);
 	load_without_sender(seed);
+	receive_without_room(seed);
 	read_while_installing(seed);
 	stop_begin_everywhere(seed);
 	stop_everywhere(seed);
