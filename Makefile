@@ -102,10 +102,13 @@ layers:
 # SECONDS of random input for each decoder.
 fuzz:
 	@tests/fuzz.bash $(or $(SECONDS),60)
-# Crashes under load, ROUNDS of them; membership's figures; twenty clusters,
+# Unit tests with twenty more seeds;
+# crashes under load, ROUNDS of them; membership's figures; twenty clusters,
 # from SEED on, that are broken for three minutes each; thousands of runs of
 # whole nodes in virtual time; an hour of random input for each decoder.
-soak: all tools build/tests/unit/log/group_random_test
+soak: all tools unit
+	@for seed in $$(seq 20); do \
+		SEED=$$(($(or $(SEED),1) + seed)) tests/run.bash unit || exit; done
 	@build/tests/unit/log/group_random_test $(or $(SEED),1) 5000
 	@ROUNDS=$(or $(ROUNDS),1000) BATS_TEST_TIMEOUT=86400 bats tests/ring/kill.bats
 	@KEYS=1000000 CANCELS=5000 BATS_TEST_TIMEOUT=86400 \

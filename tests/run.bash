@@ -7,6 +7,9 @@
 # interrupted.
 #
 # Parts can be named: tests/run.bash unit bats
+#
+# Random unit tests use the seed $SEED, by default 1, so that the same code always
+# has the same result. `make soak` tries other seeds.
 set -u
 cd "$(dirname "$0")/.." || exit
 export STRICT=${STRICT-} LC_ALL=C
@@ -126,7 +129,7 @@ part() { # NAME tap|one COMMAND...
 # ended it.
 unit_one() { # PROGRAM: its output goes to a file beside it
 	local begin=$EPOCHREALTIME status
-	timeout 900 "$1" >"$1.log" 2>&1
+	SEED=${SEED:-1} timeout 900 "$1" >"$1.log" 2>&1
 	status=$?
 	((status == 0)) || grep -q '^not ok' "$1.log" ||
 		echo "not ok - $1: status $status" >>"$1.log"
