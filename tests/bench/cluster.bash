@@ -26,7 +26,6 @@ SLOW_ROUNDS=${SLOW_ROUNDS:-3}
 N_MANY=${N_MANY:-100000}
 ETCD_PORT=23790 # and the next five ports
 ETCD=()
-LOAD=()    # busy()'s callers
 TELLERS=() # events.bash's
 ANSWERING=() # requests.bash's
 ALONE=()    # parts that start their own nodes
@@ -181,13 +180,13 @@ regain_cut() {
 	wait_for 20 is "n$1" ready
 }
 
-# Lose node nK, which holds N keys. Sets FIRST and LAST, in milliseconds, and
-# HEARD.
-lose() { # HOW K N
+# Lose node nK, and wait for N of its keys with PREFIX. Sets FIRST and LAST, in
+# milliseconds, and HEARD.
+lose() { # HOW K N PREFIX
 	local how=$1 k=$2 n=$3 id dirs=() old=- first last empty begin
 	for id in $(others 3 "n$k"); do dirs+=("$(mnt "$id")/recover"); done
 	[ "$how" != cut ] || old=$(mnt "n$k")/owned
-	exec {CLOCK}< <(exec "$BENCH/takeover" "$n" "$old" "${dirs[@]}" 3>&-)
+	exec {CLOCK}< <(exec "$BENCH/takeover" "$n" "$4" "$old" "${dirs[@]}" 3>&-)
 	read -rt 10 first <&"$CLOCK" || die "the clock does not start"
 	begin=${EPOCHREALTIME/./}
 	"lose_$how" "$k"
@@ -220,39 +219,41 @@ finish_all() { # ID...: finishes all keys that were offered to them
 	done
 }
 
-settled() {
+has_healed() {
 	local k id
 	for k in 1 2 3; do
 		is "n$k" ready && voters "n$k" 3 || return
-		[ -z "$({ names "n$k" recover && names "n$k" owned; } |
-			grep -vE '^(siege|kept)-')" ] || return
 	done
 	all_see 3 && id=$(leader n1) && [ -n "$id" ] &&
 		[ "$(leader n2)" = "$id" ] && [ "$(leader n3)" = "$id" ]
 }
 
-victim() { # leader|other|any: prints its number; "any" is never n1
+settled() {
+	local id
+	has_healed || return
+	for id in n1 n2 n3; do
+		[ -z "$({ names $id recover && names $id owned; } |
+			grep -v '^siege-')" ] || return
+	done
+}
+
+victim() { # leader|other: prints its number
 	local id
 	id=$(leader n1)
-	case $1 in
-	other) id=$(others 3 "$id" | shuf -n 1) ;;
-	any) id=$(others 3 n1 | shuf -n 1) ;;
-	esac
+	[ "$1" = leader ] || id=$(others 3 "$id" | shuf -n 1)
 	echo "${id#n}"
 }
 
-rounds() { # HOW leader|other|any N
+rounds() { # HOW leader|other N
 	local i k
 	FIRSTS=()
 	for ((i = 0; i < $3; i++)); do
 		must wait_for 30 settled
 		k=$(victim "$2")
 		claim_on "n$k" "r$i-" 16
-		[ "$2" != any ] || begin_load
-		lose "$1" "$k" 1
+		lose "$1" "$k" 1 "r$i-"
 		FIRSTS+=("$FIRST")
 		must "regain_$1" "$k"
-		[ "$2" != any ] || end_load
 		must wait_for 10 inherited_all "$i" 16
 		finish_all n1 n2 n3
 	done
@@ -281,36 +282,51 @@ kill_9() {
 	limit "kill -9 of the leader, p99" "$(worst 99)" ms "<=600"
 }
 
-# Four callers on each node claim and finish.
-begin_load() {
-	local id i
-	for id in n1 n2 n3; do
-		for i in 1 2 3 4; do
-			spawn "$BENCH/meter" serial "$(mnt $id)/keys" 1000000 \
-				>/dev/null 2>&1
-			LOAD+=($!)
-		done
+# Submit keys until N_MANY are unfinished, and wait until all are announced.
+refill() { # ROUND
+	must wait_for 30 has_healed
+	seq -f "$1-%.0f" $((N_MANY - $(<"$(mnt n1)/status/keys"))) |
+		must ringfs submit -m "$(mnt n1)" -
+	heralds_rest
+}
+
+# Its workers end with a node.
+hire() { # K
+	spawn "$RINGFS_BIN" work -j 4 -m "$(mnt "n$1")" \
+		-- "$BENCH/meter" job "$D/jobs" 20 2>>"$D/log/work"
+	CREW[$1]=$!
+}
+
+busy_rounds() { # leader|other N
+	local i k
+	FIRSTS=()
+	for ((i = 0; i < $2; i++)); do
+		refill "$1$i"
+		k=$(victim "$1")
+		claim_on "n$k" "held-$1$i-" 16
+		lose kill "$k" 1 "held-$1$i-"
+		FIRSTS+=("$FIRST")
+		wait "${CREW[k]}"
+		must regain_kill "$k"
+		hire "$k"
 	done
-	sleep 0.5
 }
 
-end_load() {
-	local id
-	kill "${LOAD[@]}" 2>/dev/null
-	wait "${LOAD[@]}"
-	LOAD=()
-	for id in n1 n2 n3; do find "$(mnt $id)/owned" -name 's*-*' -delete; done
-}
-
-# The same while all nodes work, and n1 holds many other keys.
+# The same while each node has four workers, and a third of many keys.
 busy() {
-	must wait_for 30 settled
-	claim_on n1 kept- "$N_MANY"
-	rounds kill any $(((ROUNDS + 2) / 3))
-	limit "the same under load, with $N_MANY keys, median" "$(worst 50)" ms "<=50"
+	local k CREW=() n=$(((ROUNDS + 4) / 5 + 1))
+	for k in 1 2 3; do hire $k; done
+	busy_rounds other $n
+	limit "12 workers, $N_MANY keys: kill -9 of a node, median of $n" \
+		"$(worst 50)" ms "<=50"
+	limit "the same, longest" "$(worst 100)" ms "<=150"
+	busy_rounds leader $n
+	limit "12 workers, $N_MANY keys: kill -9 of the leader, median" \
+		"$(worst 50)" ms "<=250"
 	limit "the same, longest" "$(worst 100)" ms "<=600"
-	seq -f 'kept-%.0f' "$N_MANY" | ringfs finish -m "$(mnt n1)" - >/dev/null ||
-		die "the keys cannot be finished"
+	kill "${CREW[@]}"
+	wait "${CREW[@]}"
+	names n1 keys | must ringfs finish --force -m "$(mnt n1)" - >/dev/null
 }
 
 freeze() {
@@ -358,12 +374,13 @@ many() {
 	k=$(victim other)
 	claim_on "n$k" "a-key-" "$N_MANY"
 	heralds_rest
-	lose kill "$k" "$N_MANY"
+	lose kill "$k" "$N_MANY" a-key-
 	for id in $(others 3 "n$k"); do
 		n=$((n + $(names "$id" recover | grep -c '^a-key-')))
 	done
+	limit "kill -9 of a node, the first of $N_MANY keys" "$FIRST" ms "<=50"
 	limit "kill -9 of a node, the last of $N_MANY keys" "$LAST" ms "<=3000"
-	echo "  first $FIRST ms; $((N_MANY - HEARD)) not heard," \
+	echo "  $((N_MANY - HEARD)) not heard," \
 		"$((N_MANY - n)) lost; a bare loop's mknods take" \
 		"$(awk -v n="$N_MANY" -v r="$rate" \
 			'BEGIN { printf "%.0f", 1000 * n / r }') ms"

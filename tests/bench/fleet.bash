@@ -8,7 +8,7 @@
 # every node writes each claim to its disk, and announces it in its mount. So there
 # are only a few claims at a time, and the states are in memory.
 # shellcheck shell=bash disable=SC2154 # set by cluster.bash
-N_FLEET=${N_FLEET:-40}
+N_FLEET=${N_FLEET:-50}
 N_CLAIMED=30 # by each leader in each round
 N_KILLED=${N_KILLED:-10}
 FLEET_STATES= # a folder in memory
@@ -114,7 +114,7 @@ last_create() { # N DIR COMMAND...
 	local n=$1 dir=$2 f dirs=() begin first last heard
 	shift 2
 	for f in "$D/c$N_FLEET"-*.pid; do dirs+=("${f%.pid}/mnt/$dir"); done
-	exec {CLOCK}< <(exec "$BENCH/takeover" "$n" - "${dirs[@]}" 3>&-)
+	exec {CLOCK}< <(exec "$BENCH/takeover" "$n" "" - "${dirs[@]}" 3>&-)
 	read -rt 10 first <&"$CLOCK" || die "the clock does not start"
 	begin=${EPOCHREALTIME/./}
 	"$@"

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* The clock of the benchmarks in which a node is lost.
  *
- *   takeover N OLD DIR...
+ *   takeover N PREFIX OLD DIR...
  *
- * Counts the IN_CREATEs in DIR..., the recover/ of the survivors, until there
- * are N. Meanwhile it lists OLD, the owned/ of the lost node, until that is
+ * Counts the IN_CREATEs of names with PREFIX in DIR..., the recover/ of the
+ * survivors, until there are N. Meanwhile it lists OLD, the owned/ of the lost node, until that is
  * empty or fails; with "-" it does not, because a stopped node would not
  * answer. The first line is "watching". The second line, at the end or after 20
  * s, has times in microseconds of the wall clock, or 0 for never:
@@ -25,7 +25,7 @@
 
 #define PATIENCE_MS 20000
 
-static const char *old;
+static const char *prefix, *old;
 static atomic_ullong old_empty;
 
 static uint64_t now_us(void)
@@ -84,7 +84,8 @@ static size_t creates(int fd)
 			errno = EOVERFLOW;
 			die("inotify");
 		}
-		heard += (e->mask & IN_CREATE) != 0;
+		heard += (e->mask & IN_CREATE) != 0 &&
+			 strncmp(e->name, prefix, strlen(prefix)) == 0;
 		p += sizeof(*e) + e->len;
 	}
 	return heard;
@@ -117,15 +118,16 @@ int main(int argc, char **argv)
 	int fd = inotify_init1(IN_CLOEXEC | IN_NONBLOCK);
 	pthread_t thread;
 
-	if (argc < 4 || atoi(argv[1]) <= 0) {
+	if (argc < 5 || atoi(argv[1]) <= 0) {
 		fprintf(stderr, "takeover: see the head of "
 				"tests/bench/takeover.c\n");
 		return 64;
 	}
-	for (int i = 3; i < argc; i++)
+	for (int i = 4; i < argc; i++)
 		if (inotify_add_watch(fd, argv[i], IN_CREATE) < 0)
 			die(argv[i]);
-	old = argv[2];
+	prefix = argv[2];
+	old = argv[3];
 	if (strcmp(old, "-") != 0 &&
 	    pthread_create(&thread, NULL, list, NULL) != 0)
 		die("thread");
