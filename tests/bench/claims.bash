@@ -88,7 +88,8 @@ batch() {
 isolated() {
 	local where=leader id half most append
 	for id in "$LEADER" "$FOLLOWER"; do
-		read -r half most < <("$BENCH/meter" isolated "$(mnt "$id")" 60)
+		read -r half most < <("$BENCH/meter" isolated "$(mnt "$id")" \
+			"${N_ISOLATED:-200}")
 		read -r append _ < <("$BENCH/meter" paced "$D/append" 30)
 		row "a claim after a pause on the $where, p99" "$most" "$append" \
 			us "a flush" "<=15"

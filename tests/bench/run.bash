@@ -153,12 +153,17 @@ herald() {
 		"$(quotient 100000 "$bare")" s "bare mknods" "<=1.2"
 }
 
+peak() { # prints the most kilobytes that the daemon ever had
+	awk '/^VmHWM/ { print $2 }' "/proc/$NODE/status"
+}
+
 rss() { # prints the kilobytes of the daemon, without mapped files
 	awk '/^RssAnon/ { print $2 }' "/proc/$NODE/status"
 }
 
 # The first value includes what a batch leaves behind: the log's tail in memory,
-# and free memory that was not returned to the system.
+# and free memory that was not returned to the system. After a start, all keys
+# wait to be announced, which takes memory for a while.
 memory() {
 	fresh_node
 	local before begin seconds bytes
@@ -176,10 +181,13 @@ memory() {
 	start_node
 	seconds=$(awk -v b="$begin" -v e="$EPOCHREALTIME" 'BEGIN {
 		printf "%.2f", e - b }')
+	herald_rests
 	bytes=$((($(rss) - before) * 1024 / N_MEMORY - 24))
 	[ "$(ls -f "$D/mnt/recover" | wc -l)" -ge "$N_MEMORY" ] ||
 		die "keys are missing after the start"
 	limit "memory per key, besides its name" $bytes bytes "<=250"
+	limit "the same at most, while all are announced" \
+		$((($(peak) - before) * 1024 / N_MEMORY - 24)) bytes
 	limit "start with $N_MEMORY keys" "$seconds" s "<=3"
 }
 
