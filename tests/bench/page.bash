@@ -215,7 +215,7 @@ print_page() {
 
 		    make bench                              # writes this page, in 16 minutes
 		    tests/bench/page.bash cluster-kill      # measures one part of it again
-		    make bench-quick                        # the ratios that matter, in 2 minutes
+		    make bench-quick                        # ten ratios that matter, in 2 minutes
 
 		This page is from $(machine). At the start, the load was
 		$LOAD. Times depend on the machine, and most of all on its disk; ratios hardly do.
