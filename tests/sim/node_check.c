@@ -41,13 +41,6 @@ int __real_machine_apply(struct machine *k, uint64_t index, const void *entry,
 			 size_t len);
 int __wrap_machine_apply(struct machine *k, uint64_t index, const void *entry,
 			 size_t len);
-bool __real_lease_is_held(const struct lease *l, uint64_t now_ms);
-bool __wrap_lease_is_held(const struct lease *l, uint64_t now_ms);
-
-uint64_t __real_lease_over_ms(const struct lease *l, const struct gossip_id *id,
-			      uint64_t boot, uint64_t ttl_ms);
-uint64_t __wrap_lease_over_ms(const struct lease *l, const struct gossip_id *id,
-			      uint64_t boot, uint64_t ttl_ms);
 
 struct key_life {
 	uint64_t id, token;
@@ -453,23 +446,6 @@ int __wrap_machine_apply(struct machine *k, uint64_t index, const void *entry,
 	return rc;
 }
 
-bool __wrap_lease_is_held(const struct lease *l, uint64_t now_ms)
-{
-	uint64_t more = world.planted == PLANTED_LEASE ? l->lease_ms : 0;
-
-	if (world.planted == PLANTED_BEHIND)
-		return now_ms < lease_until_ms(l);
-	return __real_lease_is_held(l, now_ms > more ? now_ms - more : 0);
-}
-
-uint64_t __wrap_lease_over_ms(const struct lease *l, const struct gossip_id *id,
-			      uint64_t boot, uint64_t ttl_ms)
-{
-	uint64_t at = __real_lease_over_ms(l, id, boot, ttl_ms);
-
-	return world.planted == PLANTED_TTL && at != UINT64_MAX ? 0 : at;
-}
-
 /* ---- After each event of a node ---- */
 
 /* True if a reader would see anything now. ring_check() says so, but is called
@@ -482,8 +458,7 @@ static bool shows(struct node *n)
 	if (!world.plan.is_calm || one_in(64))
 		return ring_check(n->ring, node_ms(n));
 	return r->views.shows &&
-	       (r->log.is_alone ||
-		__wrap_lease_is_held(r->life.lease, node_ms(n)));
+	       (r->log.is_alone || lease_is_held(r->life.lease, node_ms(n)));
 }
 
 static bool shows_key(struct node *n, const struct ring_key *key)

@@ -491,3 +491,30 @@ void faults_heal(void)
 	}
 	net_set();
 }
+
+/* ---- Faults that are planted in the leases ---- */
+
+bool __real_lease_is_held(const struct lease *l, uint64_t now_ms);
+bool __wrap_lease_is_held(const struct lease *l, uint64_t now_ms);
+
+uint64_t __real_lease_over_ms(const struct lease *l, const struct gossip_id *id,
+			      uint64_t boot, uint64_t ttl_ms);
+uint64_t __wrap_lease_over_ms(const struct lease *l, const struct gossip_id *id,
+			      uint64_t boot, uint64_t ttl_ms);
+
+bool __wrap_lease_is_held(const struct lease *l, uint64_t now_ms)
+{
+	uint64_t more = world.planted == PLANTED_LEASE ? l->lease_ms : 0;
+
+	if (world.planted == PLANTED_BEHIND)
+		return now_ms < lease_until_ms(l);
+	return __real_lease_is_held(l, now_ms > more ? now_ms - more : 0);
+}
+
+uint64_t __wrap_lease_over_ms(const struct lease *l, const struct gossip_id *id,
+			      uint64_t boot, uint64_t ttl_ms)
+{
+	uint64_t at = __real_lease_over_ms(l, id, boot, ttl_ms);
+
+	return world.planted == PLANTED_TTL && at != UINT64_MAX ? 0 : at;
+}
