@@ -24,12 +24,13 @@ claim_and_finish() { # MNT N
 	"$BENCH/meter" serial "$1/keys" "$2" | awk '{ print $1 + $2 }'
 }
 
+# The speed of a disk changes from second to second, so the turns are short.
 serial_at() { # WHERE ID ETCD-ADDR GOAL
 	local mine floor put ours=() floors=() puts=()
-	while ((${#ours[@]} < 5)); do
-		ours+=("$(claim_and_finish "$(mnt "$2")" 400)")
-		floors+=("$(claim_and_finish "$D/floor/mnt" 400)")
-		((${#ETCD[@]} == 0)) || puts+=("$("$BENCH/etcd" serial "$3" 250 |
+	while ((${#ours[@]} < 21)); do
+		ours+=("$(claim_and_finish "$(mnt "$2")" 100)")
+		floors+=("$(claim_and_finish "$D/floor/mnt" 100)")
+		((${#ETCD[@]} == 0)) || puts+=("$("$BENCH/etcd" serial "$3" 60 |
 			awk '{ print $1 + $2 }')")
 	done
 	mine=$(printf '%s\n' "${ours[@]}" | quantile 50)
