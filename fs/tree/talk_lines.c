@@ -94,7 +94,8 @@ int talk_route(struct tree *t, const char *key, struct gossip_id *id)
 		return route_to_member(t, key + 1, id);
 	if (!ring_is_shown(t->ring))
 		return why_hidden(t);
-	if (index == RING_NONE)
+	/* A holder that is down has its keys only until they have moved. */
+	if (index == RING_NONE || !ring_node(t->ring, index)->up)
 		index = ring_vnode_owner(t->ring,
 					 ring_vnode(t->ring, key, strlen(key)));
 	if (index == ring_self(t->ring))
