@@ -137,6 +137,7 @@ static int run(const char *dir, struct group_config *config,
 	int rc = what(config, &log, errmsg);
 
 	if (rc == 0) {
+		machine_move_all(keys);
 		put_log(keys, &log, config, out);
 		free(log.servers);
 	}
