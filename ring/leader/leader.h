@@ -52,6 +52,7 @@ struct wish {
 	struct machine_share share;
 	uint64_t heard_ms;
 	bool has_waited; /* it need not wait for calm any more */
+	bool is_chosen;	 /* for the entry that is being made */
 };
 
 struct lives {

@@ -14,7 +14,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "gossip/base/mem.h"
+#include "gossip/base/util.h"
 #include "ring/ring_impl.h"
 
 #define WAIT_MS	     100 /* before the lease is asked again */
@@ -159,7 +159,8 @@ static bool may_come_up(struct ring *r, struct arrival *a)
 	       (r->log.is_alone && ring_is_self(r, &up->id));
 }
 
-static size_t choose_arrivals(struct ring *r, struct buf *b, bool calm)
+static size_t choose_arrivals(struct ring *r, struct buf *b, bool calm,
+			      size_t most)
 {
 	size_t n = 0;
 
@@ -167,8 +168,8 @@ static size_t choose_arrivals(struct ring *r, struct buf *b, bool calm)
 		struct arrival *a = &r->lives.arrivals[i];
 
 		a->has_waited |= calm || is_urgent(r, &a->up);
-		a->is_chosen =
-			a->has_waited && !a->is_proposed && may_come_up(r, a);
+		a->is_chosen = n < most && a->has_waited && !a->is_proposed &&
+			       may_come_up(r, a);
 		if (!a->is_chosen)
 			continue;
 		a->up.name = a->name; /* the array may have moved */
@@ -241,7 +242,8 @@ static void forget_wishes(struct ring *r)
 	}
 }
 
-static size_t choose_wishes(struct ring *r, struct buf *b, bool calm)
+static size_t choose_wishes(struct ring *r, struct buf *b, bool calm,
+			    size_t most)
 {
 	size_t n = 0;
 
@@ -249,7 +251,8 @@ static size_t choose_wishes(struct ring *r, struct buf *b, bool calm)
 		struct wish *w = &r->lives.wishes[i];
 
 		w->has_waited |= calm;
-		if (!w->has_waited)
+		w->is_chosen = n < most && w->has_waited;
+		if (!w->is_chosen)
 			continue;
 		machine_put_share(b, &w->share);
 		n++;
@@ -261,11 +264,17 @@ static size_t choose_wishes(struct ring *r, struct buf *b, bool calm)
 static void drop_chosen_wishes(struct ring *r)
 {
 	for (size_t i = r->lives.n_wishes; i-- > 0;)
-		if (r->lives.wishes[i].has_waited)
+		if (r->lives.wishes[i].is_chosen)
 			remove_wish(r, &r->lives.wishes[i]);
 }
 
 /* ---- The entry for both ---- */
+
+/* Only the keys of an entry's last item move in slices (holes 31). */
+static size_t most_items(const struct ring *r)
+{
+	return machine_has_many_keys(r->keys) ? 1 : SIZE_MAX;
+}
 
 /* Propose everything whose turn it is, in one entry. The first entry of a
  * cluster begins with its settings. */
@@ -273,13 +282,17 @@ static void propose_changes(struct ring *r)
 {
 	bool calm = calm_due_ms(&r->lives.calm, ring_settings(r)->calm_ms) <=
 		    r->now_ms;
+	size_t most = most_items(r);
 	struct buf b = {0};
 
+	if (most == 1)
+		send_run(r); /* callers get a turn between two long moves */
 	ring_begin_entry(r, &b);
 	if (machine_settings(r->keys) == NULL)
 		machine_put_settings(&b, &r->config.cluster, &r->wanted);
-	size_t n = choose_arrivals(r, &b, calm) + choose_wishes(r, &b, calm);
+	size_t n = choose_arrivals(r, &b, calm, most);
 
+	n += choose_wishes(r, &b, calm, most - n);
 	if (calm)
 		calm_clear(&r->lives.calm);
 	if (n == 0) {
@@ -345,12 +358,13 @@ static void say_down(struct ring *r, const struct lease_down *d)
  * it proposes nothing, and is asked again. */
 void lives_take_downs(struct ring *r, const struct lease_out *out)
 {
+	size_t n = least(out->n_downs, most_items(r));
 	struct buf b = {0};
 
-	if (out->n_downs == 0)
+	if (n == 0)
 		return;
 	ring_begin_entry(r, &b);
-	for (size_t i = 0; i < out->n_downs; i++)
+	for (size_t i = 0; i < n; i++)
 		machine_put_down(&b, &out->downs[i].id, out->downs[i].boot,
 				 out->downs[i].epoch,
 				 out->downs[i].was_stopped ? RING_LEFT
@@ -358,7 +372,7 @@ void lives_take_downs(struct ring *r, const struct lease_out *out)
 	int rc = r->log.status.in_contact ? ring_propose_move(r, &b) : -EAGAIN;
 
 	for (size_t i = 0; i < out->n_downs; i++)
-		if (rc == 0)
+		if (rc == 0 && i < n)
 			say_down(r, &out->downs[i]);
 		else
 			lease_entry_void(r->life.lease, r->now_ms,

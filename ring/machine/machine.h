@@ -178,12 +178,13 @@ int machine_apply(struct machine *k, uint64_t index, const void *entry,
 
 /* An up, a down or a share may leave keys that have not moved yet; everything
  * else in the machine is as after the entry. machine_move() moves the next slice
- * of them, with their events. The next entry, and machine_collect(), move all
+ * of them, with their events. The next item, and machine_collect(), move all
  * that are left first. */
 bool machine_is_moving(const struct machine *k);
-bool machine_may_slice(const struct machine *k); /* it has so many keys */
 void machine_move(struct machine *k);
 void machine_move_all(struct machine *k);
+/* Would it take too long to move all keys in one go? */
+bool machine_has_many_keys(const struct machine *k);
 /* Use another size than MACHINE_SLICE. Replicas need not agree on it. */
 void machine_set_slice(struct machine *k, uint32_t n_keys);
 

@@ -25,6 +25,8 @@
 
 #include "gossip/base/mem.h"
 
+#define MANY_SLICES 16 /* so many in one go do no harm */
+
 struct move {
 	struct machine *k;
 	uint32_t node; /* whose life ends; RING_NONE: no life does */
@@ -272,9 +274,9 @@ bool machine_is_moving(const struct machine *k)
 	return k->move != NULL;
 }
 
-bool machine_may_slice(const struct machine *k)
+bool machine_has_many_keys(const struct machine *k)
 {
-	return k->all.n > k->slice;
+	return k->all.n > (uint64_t)MANY_SLICES * k->slice;
 }
 
 void machine_move(struct machine *k)

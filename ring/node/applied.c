@@ -132,16 +132,18 @@ struct machine *applied_machine(struct ring *r)
 	return k;
 }
 
-/* May keys move in later runs? Not when this node has just come up: it would
- * show what its former life has held. Nor while it reads its own log, which
- * is not reported. */
-static bool may_move_later(const struct ring *r)
+/* Must more keys move before the next run? They must if this node has just come
+ * up, and would show what its former life has held; and while it reads its own
+ * log, which is not reported. */
+static bool must_move_now(const struct ring *r)
 {
-	const struct ring_node *self = machine_node(
-		r->keys, machine_find_node(r->keys, &r->config.id));
+	uint32_t self = machine_find_node(r->keys, &r->config.id);
+	uint64_t index = machine_index(r->keys);
+	size_t n_held;
 
-	return r->is_open && machine_index(r->keys) > r->succession.index &&
-	       (self == NULL || self->epoch != machine_index(r->keys));
+	machine_list(r->keys, RING_VIEW_OWNED, self, &n_held);
+	return !r->is_open || index <= r->succession.index ||
+	       (n_held > 0 && machine_node(r->keys, self)->epoch == index);
 }
 
 int applied_entry(struct ring *r, uint64_t index, const void *bytes, size_t len)
@@ -149,8 +151,8 @@ int applied_entry(struct ring *r, uint64_t index, const void *bytes, size_t len)
 	bool first = machine_settings(r->keys) == NULL;
 	int rc = machine_apply(r->keys, index, bytes, len);
 
-	if (machine_is_moving(r->keys) && !may_move_later(r))
-		machine_move_all(r->keys);
+	while (machine_is_moving(r->keys) && must_move_now(r))
+		machine_move(r->keys);
 	if (rc == 0 && first)
 		add(r, APPLIED_SETTINGS);
 	log_on_applied(r);

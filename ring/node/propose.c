@@ -190,7 +190,7 @@ int ring_propose_move(struct ring *r, struct buf *b)
 {
 	int rc = ring_propose(r, b);
 
-	if (rc == 0 && machine_may_slice(r->keys))
+	if (rc == 0 && machine_has_many_keys(r->keys))
 		r->log.move_proposed = r->log.n_proposed;
 	return rc;
 }

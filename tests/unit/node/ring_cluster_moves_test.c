@@ -173,7 +173,7 @@ static size_t claim_many(int host)
 	struct asked a = {0};
 
 	for (size_t i = 0; i < n; i++) {
-		snprintf(names[i], sizeof(names[i]), "many-%zu", i);
+		snprintf(names[i], sizeof(names[i]), "%d-%zu", host, i);
 		ops[i] = (struct ring_op){.type = RING_CLAIM, .name = names[i]};
 	}
 	a.req = (struct ring_request){
@@ -184,41 +184,57 @@ static size_t claim_many(int host)
 	return n;
 }
 
-static size_t n_offered(int a, int b)
+static size_t n_offered(void)
 {
-	return n_in(a, RING_VIEW_RECOVER) + n_in(b, RING_VIEW_RECOVER);
+	size_t n = 0;
+
+	for (int i = 0; i < HOSTS_MAX; i++)
+		if (hosts[i].ring != NULL)
+			n += n_in(i, RING_VIEW_RECOVER);
+	return n;
 }
 
-static void test_many(void)
+/* Of five voters, n_dead die together, each with many keys. */
+static void lose_many(int n_dead)
 {
 	slice = 1;
-	new_cluster(3, RING_CLAIMS_ANY);
-	wait_until(20, status_of(0).n_voters == 3 && all_even(), "voters");
-	int l = leader(), f = (l + 1) % 3, dead = (l + 2) % 3;
-	size_t n = claim_many(dead), before = 0;
+	op_timeout_ms = 10 * LEASE_MS;
+	new_cluster(5, RING_CLAIMS_ANY);
+	wait_until(20, status_of(0).n_voters == 5 && all_even(), "voters");
+	int f = (leader() + 1) % 5;
+	size_t n = 0, before = 0;
 	struct asked a;
 
 	check_int(ask(f, RING_CLAIM, "job"), 0);
-	kill_host(dead);
-	wait_until(5, n_offered(l, f) > 0, "the first offer");
+	for (int i = 1; i <= n_dead; i++)
+		n += claim_many((f + i) % 5);
+	for (int i = 1; i <= n_dead; i++)
+		kill_host((f + i) % 5);
+	wait_until(5, n_offered() > 0, "the first offer");
 	uint64_t begin_ms = now_ms();
 
 	begin(f, &a, RING_CLAIM, "meanwhile");
 	while (before < n) {
-		check(n_offered(l, f) - before <= 32, "%zu keys at once",
-		      n_offered(l, f) - before);
+		check(n_offered() - before <= 32, "%zu keys at once",
+		      n_offered() - before);
 		check(shows(f, "job", RING_VIEW_OWNED), "the lease holds");
-		check(now_ms() - begin_ms < 10 * LEASE_MS, "the move ends");
-		before = n_offered(l, f);
+		check(now_ms() - begin_ms < op_timeout_ms, "the move ends");
+		before = n_offered();
 		turn();
 	}
 	check(now_ms() - begin_ms > LEASE_MS, "it has outlasted a lease");
 	wait_until(5, a.done, "the claim that has waited");
 	check_int(a.rc, 0);
+	end_cluster();
+}
+
+static void test_many(void)
+{
+	lose_many(1);
 	ok("holes 31: while many keys move, leases are renewed and claims "
 	   "wait");
-	end_cluster();
-	slice = 0;
+	lose_many(2);
+	ok("holes 31: the same if two nodes die together");
 }
 
 static void test_many_restarted(void)
@@ -234,7 +250,6 @@ static void test_many_restarted(void)
 	check_int(n_in(0, RING_VIEW_RECOVER), n);
 	ok("holes 31: a node never shows what its former life has held");
 	end_cluster();
-	slice = 0;
 }
 
 static void all(uint64_t seed)
