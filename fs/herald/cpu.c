@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/herald/cpu.h"
 
+#include "gossip/base/util.h"
+
+#define BOUND_MS 100
+
 static void set(const cpu_set_t *cpus, const pid_t *tids, size_t n_tids)
 {
 	sched_setaffinity(0, sizeof(*cpus), cpus);
@@ -13,13 +17,19 @@ void herald_cpu_bind(struct herald_cpu *c, const pid_t *tids, size_t n_tids)
 	cpu_set_t one;
 	int cpu = sched_getcpu();
 
-	if (c->together || cpu < 0 || cpu >= CPU_SETSIZE ||
+	if (c->together) {
+		if (boot_ms() - c->since_ms >= BOUND_MS)
+			herald_cpu_free(c, tids, n_tids);
+		return;
+	}
+	if (cpu < 0 || cpu >= CPU_SETSIZE ||
 	    sched_getaffinity(0, sizeof(c->before), &c->before) != 0)
 		return;
 	CPU_ZERO(&one);
 	CPU_SET(cpu, &one);
 	set(&one, tids, n_tids);
 	c->together = true;
+	c->since_ms = boot_ms();
 }
 
 void herald_cpu_free(struct herald_cpu *c, const pid_t *tids, size_t n_tids)
