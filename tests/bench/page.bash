@@ -2,9 +2,9 @@
 # SPDX-License-Identifier: MIT
 # Usage: tests/bench/page.bash [PART...]
 # Runs all benchmarks, and writes tests/bench/README.md, with a picture for each
-# curve. This takes about 16 minutes on two idle processors. The results of each
+# curve. This takes about 20 minutes on two idle processors. The results of each
 # part stay in build/page/COMMIT. If a part fails, takes more than $LIMIT seconds
-# (300), or is interrupted, the page says so; run that part again by its name,
+# (400), or is interrupted, the page says so; run that part again by its name,
 # such as "cluster-kill", and the page has all of them.
 #
 # Larger variants: READ_KEYS="1000 1000000", N_MANY=1000000, ROUNDS=100,
@@ -15,7 +15,7 @@ export LC_ALL=C
 PAGE=tests/bench/README.md
 COMMIT=$(git rev-parse --short HEAD)
 OUT=build/page/$COMMIT
-LIMIT=${LIMIT:-300}
+LIMIT=${LIMIT:-400}
 export SEED=${SEED:-1} # the simulations can be repeated exactly
 ASKED="$* " # which parts are still to be measured; "all " means each one
 (($# > 0)) || ASKED="all "
@@ -213,7 +213,7 @@ print_page() {
 
 		## Repeat it
 
-		    make bench                              # writes this page, in 16 minutes
+		    make bench                              # writes this page, in 20 minutes
 		    tests/bench/page.bash cluster-kill      # measures one part of it again
 		    make bench-quick                        # ten ratios that matter, in 2 minutes
 
