@@ -427,8 +427,10 @@ int __wrap_machine_apply(struct machine *k, uint64_t index, const void *entry,
 	if (m == NULL)
 		return __real_machine_apply(k, index, entry, len);
 	if (world.planted == PLANTED_SKIP && m->node->number == 2 &&
-	    index % 100 == 99)
+	    index % 100 == 99) {
+		check_hash(m, index); /* it may be the last entry of the run */
 		return 0;
+	}
 	machine_move_all(k); /* these keys are no part of the next entry */
 	note_entry(m, index, XXH3_64bits(entry, len) | 1);
 	history.request = NULL;
