@@ -10,7 +10,7 @@ set -u
 cd "$(dirname "$0")/../.." || exit
 KEPT=tests/bench/quick.tsv
 ROWS=$(mktemp) || exit
-export LC_ALL=C ROWS ROUNDS=10 N_ISOLATED=60 READ_KEYS=1000
+export LC_ALL=C ROWS ROUNDS=10 PAIRS=1 N_ISOLATED=60 READ_KEYS=1000
 trap 'rm -f "$ROWS"' EXIT
 
 tests/bench/run.bash durable read herald >/dev/null &&

@@ -144,11 +144,15 @@ reading() {
 
 # Each key that is claimed is announced in keys/ and in owned/.
 herald() {
-	local rate bare
-	fresh_node
-	start_bare 10
-	rate=$("$METER" heard "$D/mnt" 50000)
-	bare=$("$METER" mknod "$D/bare/keys" 100000)
+	local rate bare ours=() theirs=()
+	while ((${#ours[@]} < ${PAIRS:-5})); do
+		fresh_node
+		start_bare 10
+		ours+=("$("$METER" heard "$D/mnt" 50000)")
+		theirs+=("$("$METER" mknod "$D/bare/keys" 100000)")
+	done
+	rate=$(printf '%s\n' "${ours[@]}" | quantile 50)
+	bare=$(printf '%s\n' "${theirs[@]}" | quantile 50)
 	row "announce 100,000 names to inotify" "$(quotient 100000 "$rate")" \
 		"$(quotient 100000 "$bare")" s "bare mknods" "<=1.2"
 }
