@@ -69,8 +69,8 @@ struct ring_config {
 	size_t passed_len;
 	/* For a simulator: no threads. ring_disk_step() does their work. */
 	bool inline_jobs;
-	uint32_t
-		slice; /* for tests: keys that move in one run; 0: the default */
+	/* For tests: so many keys move in one run; 0: the default. */
+	uint32_t slice;
 
 	/* Log one line, which has no newline. level: 3 error .. 7 debug */
 	void (*on_log)(void *data, int level, const char *line);
