@@ -23,15 +23,15 @@
 #include "gossip/base/util.h"
 
 static bool all;
-static unsigned timeout_s;
+static uint64_t timeout_ms;
 
 static const struct cli_option options[] = {
 	{"all", .flag = &all,
 	 .help = "send the request to all nodes that serve CMD, at the same "
 		 "time, and print each line of the answers after the name of "
 		 "its node"},
-	CLI_TIMEOUT(&timeout_s, "with --all: wait at most S seconds for each "
-				"answer, 1 to 86400 (default: no limit)"),
+	CLI_TIMEOUT_MS(&timeout_ms, "with --all: wait at most TIME for each "
+				    "answer, up to 1d (default: no limit)"),
 	{0}};
 
 static char room[128 << 10];
@@ -176,7 +176,7 @@ static int ask_all(const struct cli *c)
 	if (rc != 0)
 		status = cli_refused(c->verb, "standard input", rc, "");
 	else
-		status = gather(c, names, n, request, timeout_s, ask_node);
+		status = gather(c, names, n, request, timeout_ms, ask_node);
 	if (status == GATHER_NOBODY)
 		status = say_end(c, c->args[0], -EOPNOTSUPP);
 	free(names);
@@ -197,7 +197,7 @@ static void check(const struct cli *c)
 		cli_usage(c->verb, "--all and a key are both given");
 	if (!all && c->n < 2)
 		cli_usage(c->verb, "the key is missing");
-	if (!all && timeout_s != 0)
+	if (!all && timeout_ms != 0)
 		cli_usage(c->verb, "--timeout can only be used with --all; "
 				   "otherwise use timeout(1)");
 	if (!all)

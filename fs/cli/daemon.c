@@ -66,9 +66,9 @@ int cli_daemon_stop(const struct cli_daemon *d)
 }
 
 int cli_daemon_wait(const char *verb, const struct cli_daemon *d,
-		    uint32_t timeout_s, const char *done)
+		    uint64_t timeout_ms, const char *done)
 {
-	uint64_t end = boot_ms() + (uint64_t)timeout_s * 1000, now;
+	uint64_t end = boot_ms() + timeout_ms, now;
 
 	if (d->mute) {
 		cli_say(verb,

@@ -27,6 +27,6 @@ int cli_daemon_stop(const struct cli_daemon *d);
  * begins the sentence that is printed on a timeout. Returns the exit status: 0,
  * or 124 after that sentence. */
 int cli_daemon_wait(const char *verb, const struct cli_daemon *d,
-		    uint32_t timeout_s, const char *done);
+		    uint64_t timeout_ms, const char *done);
 
 #endif

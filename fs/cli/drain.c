@@ -13,14 +13,15 @@
 #define LOOK_MS 100
 
 static bool waits;
-static unsigned timeout_s;
+static uint64_t timeout_ms;
 
 static const struct cli_option options[] = {
 	{"wait", .flag = &waits,
 	 .help = "wait until this node holds no more keys, that is, until "
 		 "owned/ and recover/ are empty"},
-	CLI_TIMEOUT(&timeout_s, "with --wait: wait at most S seconds, 1 to "
-				"86400 (default: no limit)"),
+	CLI_TIMEOUT_MS(
+		&timeout_ms,
+		"with --wait: wait at most TIME, up to 1d (default: no limit)"),
 	{0}};
 
 /* Return how many keys the node holds or is offered, or a negative errno. It is
@@ -44,8 +45,7 @@ static long long n_held(const struct cli_mount *m)
 
 static int wait_empty(const struct cli_mount *m)
 {
-	uint64_t end = timeout_s == 0 ? UINT64_MAX
-				      : boot_ms() + (uint64_t)timeout_s * 1000;
+	uint64_t end = timeout_ms == 0 ? UINT64_MAX : boot_ms() + timeout_ms;
 	long long n;
 
 	while (((n = n_held(m)) > 0 || n == -ETIMEDOUT) && boot_ms() < end)
@@ -56,20 +56,20 @@ static int wait_empty(const struct cli_mount *m)
 		return cli_refused("drain", m->dir, (int)n, "");
 	if (n < 0)
 		cli_say("drain",
-			"after %u s this node is cut off, or its daemon hangs, "
+			"after %g s this node is cut off, or its daemon hangs, "
 			"so nobody can tell which keys it holds",
-			timeout_s);
+			(double)timeout_ms / SECOND_MS);
 	else
 		cli_say("drain",
-			"after %u s this node still holds %lld key%s; it "
+			"after %g s this node still holds %lld key%s; it "
 			"continues to drain",
-			timeout_s, n, n == 1 ? "" : "s");
+			(double)timeout_ms / SECOND_MS, n, n == 1 ? "" : "s");
 	return CLI_LATE;
 }
 
 static void check(const struct cli *c)
 {
-	if (timeout_s != 0 && !waits)
+	if (timeout_ms != 0 && !waits)
 		cli_usage(c->verb, "--timeout can only be used with --wait");
 }
 

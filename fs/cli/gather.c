@@ -124,7 +124,7 @@ struct gathering {
 	struct asked *asked;
 	struct pollfd *polls; /* the stdout of each child; -1: it has ended */
 	size_t n, n_left, n_nobody;
-	unsigned timeout_s;
+	uint64_t timeout_ms;
 	int worst;
 };
 
@@ -157,8 +157,8 @@ static void end_late(struct gathering *g)
 			continue;
 		kill(g->asked[i].pid, SIGKILL);
 		end(&g->asked[i]);
-		cli_say(g->c->verb, "'%s': no answer in %u s", g->asked[i].name,
-			g->timeout_s);
+		cli_say(g->c->verb, "'%s': no answer in %g s", g->asked[i].name,
+			(double)g->timeout_ms / SECOND_MS);
 		note(g, i, CLI_LATE);
 	}
 }
@@ -173,12 +173,12 @@ static int ms_until(uint64_t until_ms)
 }
 
 int gather(const struct cli *c, const char *const *names, size_t n, int request,
-	   unsigned timeout_s,
+	   uint64_t timeout_ms,
 	   int (*ask)(const struct cli *c, const char *name))
 {
 	struct gathering g = {
-		.c = c, .n = n, .n_left = n, .timeout_s = timeout_s};
-	uint64_t until_ms = timeout_s == 0 ? 0 : boot_ms() + 1000 * timeout_s;
+		.c = c, .n = n, .n_left = n, .timeout_ms = timeout_ms};
+	uint64_t until_ms = timeout_ms == 0 ? 0 : boot_ms() + timeout_ms;
 
 	g.asked = xcalloc(n, sizeof(*g.asked));
 	g.polls = xcalloc(n, sizeof(*g.polls));

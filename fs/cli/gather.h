@@ -11,6 +11,7 @@
 #define FS_CLI_GATHER_H
 
 #include <stddef.h>
+#include <stdint.h>
 
 struct cli;
 
@@ -22,12 +23,12 @@ struct cli;
  * is not 0.
  *
  * request    a file
- * timeout_s  a child that runs longer is killed, and reported; 0: never
+ * timeout_ms a child that runs longer is killed, and reported; 0: never
  *
  * Returns the highest exit status, or GATHER_NOBODY if every child returned
  * that. */
 int gather(const struct cli *c, const char *const *names, size_t n, int request,
-	   unsigned timeout_s,
+	   uint64_t timeout_ms,
 	   int (*ask)(const struct cli *c, const char *name));
 
 #endif

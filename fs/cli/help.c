@@ -78,16 +78,22 @@ static void put_usage(const struct cli_verb *v)
 void cli_help(const struct cli_verb *v)
 {
 	bool finds = v->ring == CLI_ANY_RING;
+	bool has_time = false;
 
 	put_usage(v);
 	put_text(v->about);
 	puts("\nOptions:");
 	for (const struct cli_option *o = v->options;
-	     o != NULL && o->name != NULL; o++)
+	     o != NULL && o->name != NULL; o++) {
 		put_option(o->letter, o->name, o->value, o->help);
+		has_time |= o->duration_ms != NULL;
+	}
 	if (finds)
 		put_option('m', "mount", "DIR", "the ring mounted at DIR");
 	put_option('h', "help", NULL, "show this text");
+	if (has_time)
+		put_text("A TIME has the units ms, s, m, h or d, as in 90s or "
+			 "1h30m. A bare number means seconds.");
 	if (finds)
 		put_text("Without -m, the command uses the ring in $RINGFS, "
 			 "else the one that contains the working directory, "

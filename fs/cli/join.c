@@ -17,11 +17,12 @@
 
 #define LOOK_MS 100
 
-static unsigned timeout_s = 10;
+static uint64_t timeout_ms = 10 * SECOND_MS;
 
 static const struct cli_option options[] = {
-	CLI_TIMEOUT(&timeout_s, "wait at most S seconds for each member, 1 to "
-				"86400 (default: 10)"),
+	CLI_TIMEOUT_MS(
+		&timeout_ms,
+		"wait at most TIME for each member, up to 1d (default: 10s)"),
 	{0}};
 
 /* Return whether text is the address ai, written as in peers/. */
@@ -92,7 +93,7 @@ static int look(const struct cli_mount *m, const struct addrinfo *list)
 static int wait_heard(const struct cli_mount *m, const char *addr)
 {
 	struct addrinfo *list = resolve(addr);
-	uint64_t end = boot_ms() + (uint64_t)timeout_s * 1000;
+	uint64_t end = boot_ms() + timeout_ms;
 	int rc;
 
 	while ((rc = look(m, list)) == EX_TEMPFAIL && boot_ms() < end)
@@ -100,8 +101,8 @@ static int wait_heard(const struct cli_mount *m, const char *addr)
 	if (rc == EX_TEMPFAIL)
 		cli_say("join",
 			"'%s': no member of this cluster has answered at this "
-			"address after %u s; the daemon keeps trying",
-			addr, timeout_s);
+			"address after %g s; the daemon keeps trying",
+			addr, (double)timeout_ms / SECOND_MS);
 	freeaddrinfo(list);
 	return rc;
 }

@@ -17,20 +17,20 @@
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
-#define LOOK_MS	 500
-#define STEP_MS	 100
-#define REMOVE_S 10
+#define LOOK_MS	  500
+#define STEP_MS	  100
+#define REMOVE_MS 10000
 
 static bool json, by_hand;
-static unsigned timeout_s;
+static uint64_t timeout_ms;
 
 static const struct cli_option options[] = {
 	{"json", .flag = &json, .help = "list: print one JSON document"},
 	{"by-hand", .flag = &by_hand,
 	 .help = "add: do not send the key to other members, but wait until "
 		 "FILE has been added in the same way on every member"},
-	CLI_TIMEOUT(&timeout_s, "remove: wait at most S seconds for the "
-				"members, 1 to 86400 (default: 10)"),
+	CLI_TIMEOUT_MS(&timeout_ms, "remove: wait at most TIME for the "
+				    "members, up to 1d (default: 10s)"),
 	{0}};
 
 struct keys {
@@ -315,8 +315,7 @@ static bool is_changing(const struct keys *k, struct text *hint)
  * wait for them. */
 static int drop(const struct keys *k)
 {
-	uint64_t end =
-		boot_ms() + (timeout_s != 0 ? timeout_s : REMOVE_S) * 1000ull;
+	uint64_t end = boot_ms() + (timeout_ms != 0 ? timeout_ms : REMOVE_MS);
 	struct text hint = {0};
 	int rc;
 
@@ -367,7 +366,7 @@ static void check(const struct cli *c)
 			  a->word);
 	if (by_hand && (a->run != add || n == 0))
 		cli_usage(c->verb, "--by-hand can only be used with add FILE");
-	if (timeout_s != 0 && a->run != drop)
+	if (timeout_ms != 0 && a->run != drop)
 		cli_usage(c->verb, "--timeout can only be used with remove");
 	if (n > a->most)
 		cli_usage(c->verb, "'%s': too many arguments", c->args[n]);

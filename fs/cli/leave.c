@@ -18,12 +18,12 @@
 #define LOOK_MS 200
 #define ASK_MS	2000
 
-static unsigned timeout_s = 30;
+static uint64_t timeout_ms = 30 * SECOND_MS;
 static bool force;
 
 static const struct cli_option options[] = {
-	CLI_TIMEOUT(&timeout_s,
-		    "wait at most S seconds, 1 to 86400 (default: 30)"),
+	CLI_TIMEOUT_MS(&timeout_ms,
+		       "wait at most TIME, up to 1d (default: 30s)"),
 	{"force", .flag = &force,
 	 .help = "leave in any case: even if this is the last node, or if no "
 		 "majority confirms within 5 seconds. The command prints the "
@@ -125,9 +125,9 @@ static int end_late(struct leave *l)
 	json_decref(document);
 	document = look(&l->m); /* the reason without "this node is leaving" */
 	cli_say(l->verb,
-		"no majority has confirmed it after %u s, so this node stays: "
+		"no majority has confirmed it after %g s, so this node stays: "
 		"%s; --force leaves without",
-		timeout_s, nodes_word(document, "reason"));
+		(double)timeout_ms / SECOND_MS, nodes_word(document, "reason"));
 	json_decref(document);
 	return CLI_LATE;
 }
@@ -135,10 +135,10 @@ static int end_late(struct leave *l)
 /* Wait until the daemon has ended, or has given up leaving. */
 static int wait_left(struct leave *l)
 {
-	uint64_t end = boot_ms() + (uint64_t)timeout_s * 1000;
+	uint64_t end = boot_ms() + timeout_ms;
 
 	if (l->d.mute)
-		return cli_daemon_wait(l->verb, &l->d, timeout_s, "it leaves");
+		return cli_daemon_wait(l->verb, &l->d, timeout_ms, "it leaves");
 	while (!has_ended(l, LOOK_MS)) {
 		json_t *document = look(&l->m);
 		const char *state = nodes_word(document, "state");

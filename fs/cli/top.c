@@ -26,12 +26,13 @@
 #define OLDEST	  10
 #define LOOKED_AT 1000 /* keys of owned/ to look at: each costs two requests */
 
-static const char *delay_text;
+static uint64_t delay_ms = SECOND_MS;
 static unsigned n_frames;
 
 static const struct cli_option options[] = {
-	{"delay", 'd', .value = "S", .text = &delay_text,
-	 .help = "refresh every S seconds, 0.1 to 3600 (default: 1)"},
+	{"delay", 'd', .value = "TIME", .duration_ms = &delay_ms, .least = 100,
+	 .most = HOUR_MS,
+	 .help = "refresh every TIME, 100ms to 1h (default: 1s)"},
 	{"frames", 'n', .value = "N", .number = &n_frames, .least = 1,
 	 .most = 999999999, .help = "end after N refreshes"},
 	{0}};
@@ -299,7 +300,7 @@ static int next_frame(struct top *t)
 }
 
 /* Show n frames; 0: endlessly. */
-static int show(struct top *t, unsigned delay_ms, unsigned n)
+static int show(struct top *t, unsigned n)
 {
 	struct timespec delay = {.tv_sec = delay_ms / 1000,
 				 .tv_nsec = (long)(delay_ms % 1000) * 1000000};
@@ -325,24 +326,6 @@ static int show(struct top *t, unsigned delay_ms, unsigned n)
 	return rc;
 }
 
-static unsigned delay_ms(const char *verb)
-{
-	const char *s = delay_text;
-	char *end;
-
-	if (s == NULL)
-		return 1000;
-	double v = strspn(s, "0123456789.") == strlen(s) ? strtod(s, &end) : 0;
-	if (v < 0.1 || v > 3600 || *end != '\0')
-		cli_usage(verb, "-d %s: must be 0.1 to 3600 seconds", s);
-	return (unsigned)(v * 1000);
-}
-
-static void check(const struct cli *c)
-{
-	delay_ms(c->verb);
-}
-
 static int run(struct cli *c)
 {
 	struct top t = {.mount = c->m};
@@ -350,7 +333,7 @@ static int run(struct cli *c)
 	c->m.fd = -1; /* show() closes it */
 	if (n_frames == 0 && !is_screen())
 		n_frames = 1;
-	return show(&t, delay_ms(c->verb), n_frames);
+	return show(&t, n_frames);
 }
 
 const struct cli_verb verb_top = {
@@ -367,6 +350,5 @@ const struct cli_verb verb_top = {
 	.examples = {"ringfs top", "ringfs top -d 5 -m /srv/ring",
 		     "watch -d ringfs top -n 1"},
 	.ring = CLI_ANY_RING,
-	.check = check,
 	.run = run,
 };

@@ -27,11 +27,11 @@
 #define LATE_MS	 1000 /* a daemon that did not notice by then is told to end */
 #define BUSY_MAX 8    /* how many processes are listed */
 
-static unsigned timeout_s = 30;
+static uint64_t timeout_ms = 30 * SECOND_MS;
 
 static const struct cli_option options[] = {
-	CLI_TIMEOUT(&timeout_s,
-		    "wait at most S seconds, 1 to 86400 (default: 30)"),
+	CLI_TIMEOUT_MS(&timeout_ms,
+		       "wait at most TIME, up to 1d (default: 30s)"),
 	{0}};
 
 /* ---- Processes that keep the mount busy ---- */
@@ -232,7 +232,8 @@ static int run(struct cli *c)
 			 : cli_refused(c->verb, dir, -EPERM, "");
 	if (rc == 0) {
 		end_late(&d, device);
-		rc = cli_daemon_wait(c->verb, &d, timeout_s, "it is unmounted");
+		rc = cli_daemon_wait(c->verb, &d, timeout_ms,
+				     "it is unmounted");
 	}
 	cli_daemon_finish(&d);
 	free(device);

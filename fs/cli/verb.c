@@ -35,6 +35,16 @@ static unsigned parse_number(const char *verb, const struct cli_option *o)
 	return (unsigned)v;
 }
 
+static void parse_duration(const char *verb, const struct cli_option *o)
+{
+	struct duration_rule rule = {SECOND_MS, o->least, o->most,
+				     o->whole_seconds};
+	char why[GOSSIP_ERRMSG_SIZE];
+
+	if (duration_parse(optarg, &rule, o->duration_ms, why) < 0)
+		cli_usage(verb, "--%s %s: %s", o->name, optarg, why);
+}
+
 static void add_word(struct cli_words *w, const char *word)
 {
 	w->words = xrealloc(w->words, (w->n + 1) * sizeof(*w->words));
@@ -52,6 +62,8 @@ static void set(const struct cli_verb *v, const struct cli_option *o,
 		*o->text = optarg;
 	else if (o->words != NULL)
 		add_word(o->words, optarg);
+	else if (o->duration_ms != NULL)
+		parse_duration(v->name, o);
 	else
 		*o->number = parse_number(v->name, o);
 }

@@ -13,6 +13,7 @@
 #include <stdio.h>
 
 #include "fs/cli/cli.h"
+#include "gossip/base/duration.h"
 
 /* In the order of `ringfs help`. */
 #define CLI_VERBS(V)                                                           \
@@ -55,8 +56,8 @@ struct cli_words {
 	size_t n;
 };
 
-/* Exactly one of flag, text, words and number says where the value is
- * stored. */
+/* Exactly one of flag, text, words, number and duration_ms says where the value
+ * is stored. */
 struct cli_option {
 	const char *name;  /* without the dashes; NULL ends the list */
 	char letter;	   /* short option; 0: none */
@@ -67,7 +68,18 @@ struct cli_option {
 	const char **text;
 	struct cli_words *words;
 	unsigned *number, least, most; /* most: at most 999999999 */
+	/* A TIME such as 90s, from least to most milliseconds. A bare number
+	 * means seconds. */
+	uint64_t *duration_ms;
+	bool whole_seconds;
 };
+
+/* --timeout TIME: how long a verb waits, at most a day. */
+#define CLI_TIMEOUT_MS(where, what)                                            \
+	{                                                                      \
+		"timeout", .value = "TIME", .duration_ms = (where),            \
+			   .least = 1, .most = DAY_MS, .help = (what)          \
+	}
 
 /* --timeout S: how many seconds a verb waits. */
 #define CLI_TIMEOUT(where, what)                                               \

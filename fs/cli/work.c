@@ -13,7 +13,8 @@
 
 #include "gossip/base/util.h"
 
-static unsigned n_jobs = 1, attempts, timeout_s;
+static unsigned n_jobs = 1, attempts;
+static uint64_t timeout_ms;
 static bool once, keep;
 static struct cli_words only;
 
@@ -30,9 +31,9 @@ static const struct cli_option options[] = {
 	 .most = 65535,
 	 .help = "park a key when it fails for the Nth time or later (default: "
 		 "the ring's max-attempts)"},
-	{"timeout", .value = "S", .number = &timeout_s, .least = 1,
-	 .most = 604800,
-	 .help = "stop a CMD that runs for longer than S seconds, 1 to 604800"},
+	{"timeout", .value = "TIME", .duration_ms = &timeout_ms, .least = 1,
+	 .most = 7 * DAY_MS,
+	 .help = "stop a CMD that runs for longer than TIME, up to 7d"},
 	{"once", .flag = &once,
 	 .help = "work on all keys that are offered, here or on other nodes, "
 		 "then end"},
@@ -106,7 +107,7 @@ static int run(struct cli *c)
 				  .argc = c->n,
 				  .keep = keep,
 				  .attempts = attempts,
-				  .timeout_ms = (uint64_t)timeout_s * 1000},
+				  .timeout_ms = timeout_ms},
 			 .mount = cli_mount_leave(&c->m),
 			 .n_jobs = n_jobs,
 			 .once = once,

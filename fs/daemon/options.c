@@ -371,20 +371,21 @@ static int apply_word(const struct parse *p, size_t i, struct options *out)
 		[FROM_O] = "ringfs: mount: -o %s=%s: %s\n",
 	};
 	const struct word *w = &p->words[i];
-	char why[WHY_SIZE];
+	char why[WHY_SIZE] = "";
+	int rc = options_defs[i].set(out, &options_defs[i], w->value, why);
 
-	if (options_defs[i].set(out, &options_defs[i], w->value, why) == 0)
+	if (rc == 0 && why[0] == '\0')
 		return 0;
 	if (w->source == FROM_FILE) {
 		fprintf(stderr, "ringfs: mount: %s:%u: %s = %s: %s\n",
 			p->config, w->line, options_defs[i].name, w->value,
 			why);
-		return EX_CONFIG;
+		return rc == 0 ? 0 : EX_CONFIG;
 	}
 	fprintf(stderr,
 		w->source == FROM_O ? format[FROM_O] : format[FROM_FLAG],
 		options_defs[i].name, w->value, why);
-	return usage();
+	return rc == 0 ? 0 : usage();
 }
 
 static int default_name(struct options *o)

@@ -16,7 +16,7 @@
 struct options_def {
 	const char *name;
 	/* Store value in o. 0, or -EINVAL with the rest of the sentence "VALUE:
-	 * ..." in why. */
+	 * ..." in why. On success, why is left empty or gets a warning. */
 	int (*set)(struct options *o, const struct options_def *def,
 		   const char *value, char why[RING_ERRMSG_SIZE]);
 	size_t at; /* offset of the member in struct options */

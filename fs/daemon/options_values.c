@@ -12,6 +12,7 @@
 #include "fs/daemon/log.h"
 #include "fs/daemon/port.h"
 #include "fs/facts/peers.h"
+#include "gossip/base/duration.h"
 #include "gossip/base/util.h"
 
 static void *member(struct options *o, const struct options_def *def)
@@ -42,6 +43,33 @@ static int set_bounded(struct options *o, const struct options_def *def,
 	}
 	*(uint32_t *)member(o, def) = n;
 	return 0;
+}
+
+/* A bare number means milliseconds. */
+static int set_duration(struct options *o, const struct options_def *def,
+			const char *value, char why[RING_ERRMSG_SIZE])
+{
+	struct duration_rule rule = {1, def->min, def->max, false};
+	uint64_t ms;
+	int rc = duration_parse(value, &rule, &ms, why);
+
+	if (rc == 0)
+		*(uint32_t *)member(o, def) = (uint32_t)ms;
+	return rc;
+}
+
+/* Hardly any daemon is back in less than a second, so a small bare number was
+ * probably meant as seconds. */
+static int set_restart_grace(struct options *o, const struct options_def *def,
+			     const char *value, char why[RING_ERRMSG_SIZE])
+{
+	uint32_t n;
+
+	if (parse_u32(value, &n) && n > 0 && n < SECOND_MS)
+		snprintf(why, RING_ERRMSG_SIZE,
+			 "warning: this means %ums; for seconds, write %us", n,
+			 n);
+	return set_duration(o, def, value, why);
 }
 
 /* Set one of the settings of the whole cluster. */
@@ -367,12 +395,12 @@ const struct options_def options_defs[] = {
 	 .at = AT(weight),
 	 .max = RING_WEIGHT_MAX},
 	{.name = "op-timeout",
-	 .set = set_bounded,
+	 .set = set_duration,
 	 .at = AT(op_timeout_ms),
 	 .min = 10,
 	 .max = 600000},
 	{.name = "restart-grace",
-	 .set = set_bounded,
+	 .set = set_restart_grace,
 	 .at = AT(restart_grace_ms),
 	 .max = 3600000},
 	{.name = "claims", .set = set_setting},

@@ -9,6 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "gossip/base/duration.h"
+#include "gossip/base/util.h"
+
 #define DAY_S 86400
 
 _Static_assert(sizeof(struct ring_settings) ==
@@ -28,6 +31,7 @@ const struct ring_setting ring_setting_names[RING_N_SETTINGS] = {
 /* How users write a value. */
 enum form {
 	NUMBER,
+	MILLISECONDS,
 	POWER,	 /* a power of two */
 	CLAIMS,	 /* `owner` or `any` */
 	SECONDS, /* kept in milliseconds; 0 is `never` */
@@ -40,8 +44,8 @@ static const struct rule {
 } rules[RING_N_SETTINGS] = {
 	{POWER, 16, 65536, 4096},
 	{CLAIMS, RING_CLAIMS_OWNER, RING_CLAIMS_ANY, RING_CLAIMS_ANY},
-	{NUMBER, 100, 600000, 1500},
-	{NUMBER, 0, 600000, 500},
+	{MILLISECONDS, 100, 600000, 1500},
+	{MILLISECONDS, 0, 600000, 500},
 	{NUMBER, 1, 65535, 5},
 	{SECONDS, 0, 4000000000, 0},
 	{TIME, 0, 36500u * DAY_S, 7 * DAY_S},
@@ -81,26 +85,6 @@ struct ring_settings ring_settings_wanted(const struct ring_settings *asked)
 
 /* ---- Texts ---- */
 
-static const struct unit {
-	char letter;
-	uint32_t seconds;
-} units[] = {{'d', DAY_S}, {'h', 3600}, {'m', 60}, {'s', 1}};
-
-#define N_UNITS (sizeof(units) / sizeof(units[0]))
-
-static void put_time(uint32_t value, char out[RING_SETTING_SIZE])
-{
-	size_t i = 0;
-
-	while (value % units[i].seconds != 0)
-		i++;
-	if (value == 0)
-		snprintf(out, RING_SETTING_SIZE, "0");
-	else
-		snprintf(out, RING_SETTING_SIZE, "%" PRIu32 "%c",
-			 value / units[i].seconds, units[i].letter);
-}
-
 void ring_setting_text(size_t i, uint32_t value, char out[RING_SETTING_SIZE])
 {
 	enum form form = rules[i].form;
@@ -111,83 +95,63 @@ void ring_setting_text(size_t i, uint32_t value, char out[RING_SETTING_SIZE])
 	else if (form == SECONDS && value == 0)
 		snprintf(out, RING_SETTING_SIZE, "never");
 	else if (form == TIME)
-		put_time(value, out);
+		duration_format(value * SECOND_MS, out, RING_SETTING_SIZE);
 	else
 		snprintf(out, RING_SETTING_SIZE, "%" PRIu32,
 			 form == SECONDS ? value / 1000 : value);
 }
 
-/* Parse digits and, for a TIME, a unit behind them. RING_UNSET: it is no
- * number. */
-static uint32_t number_of(const char *text, enum form form)
+static int parse_number(size_t i, const char *text, uint32_t *value,
+			char why[RING_ERRMSG_SIZE])
 {
+	const struct rule *r = &rules[i];
 	size_t n = strspn(text, "0123456789");
-	uint64_t factor = form == SECONDS ? 1000 : 1;
 
-	if (n == 0 || n > 10)
-		return RING_UNSET;
-	for (size_t i = 0; form == TIME && i < N_UNITS; i++)
-		if (text[n] == units[i].letter) {
-			factor = units[i].seconds;
-			n++;
-			break;
-		}
-	uint64_t value = strtoull(text, NULL, 10) * factor;
-	return text[n] != '\0' || value > RING_UNSET ? RING_UNSET
-						     : (uint32_t)value;
+	*value = (uint32_t)least(strtoull(text, NULL, 10), RING_UNSET);
+	if (n > 0 && text[n] == '\0' && ring_setting_is_valid(i, *value))
+		return 0;
+	return gossip_refuse(why, -EINVAL, "must be %s%" PRIu32 " to %" PRIu32,
+			     r->form == POWER ? "a power of two, " : "", r->min,
+			     r->max);
 }
 
-static void explain(const struct rule *r, char why[RING_ERRMSG_SIZE])
+static int parse_duration(const struct rule *r, const char *text,
+			  uint32_t *value, char why[RING_ERRMSG_SIZE])
 {
-	switch (r->form) {
-	case POWER:
-		snprintf(why, RING_ERRMSG_SIZE,
-			 "must be a power of two, %" PRIu32 " to %" PRIu32,
-			 r->min, r->max);
-		break;
-	case CLAIMS:
-		snprintf(why, RING_ERRMSG_SIZE, "must be owner or any");
-		break;
-	case SECONDS:
-		snprintf(why, RING_ERRMSG_SIZE,
-			 "must be 1 to %" PRIu32 " seconds, or never",
-			 r->max / 1000);
-		break;
-	case TIME:
-		snprintf(why, RING_ERRMSG_SIZE,
-			 "must be a time as 90s, 15m, 12h or 7d, at most "
-			 "%" PRIu32 "d, or 0",
-			 r->max / DAY_S);
-		break;
-	case NUMBER:
-		snprintf(why, RING_ERRMSG_SIZE,
-			 "must be %" PRIu32 " to %" PRIu32, r->min, r->max);
-		break;
-	}
+	uint64_t kept_in_ms = r->form == TIME ? SECOND_MS : 1, ms;
+	struct duration_rule rule = {
+		.bare_ms = r->form == MILLISECONDS ? 1 : SECOND_MS,
+		.min_ms = r->form == SECONDS ? SECOND_MS : r->min * kept_in_ms,
+		.max_ms = r->max * kept_in_ms,
+		.whole_seconds = r->form != MILLISECONDS};
+	int rc = duration_parse(text, &rule, &ms, why);
+
+	if (rc == 0)
+		*value = (uint32_t)(ms / kept_in_ms);
+	else if (r->form == SECONDS)
+		snprintf(why + strlen(why), RING_ERRMSG_SIZE - strlen(why),
+			 ", or never");
+	return rc;
 }
 
 int ring_setting_parse(size_t i, const char *text, uint32_t *value,
 		       char why[RING_ERRMSG_SIZE])
 {
-	const struct rule *r = &rules[i];
-	bool is_word = true;
+	enum form form = rules[i].form;
 
-	if (r->form == CLAIMS && strcmp(text, "any") == 0)
+	if (form == NUMBER || form == POWER)
+		return parse_number(i, text, value, why);
+	if (form == CLAIMS && strcmp(text, "any") == 0)
 		*value = RING_CLAIMS_ANY;
-	else if (r->form == CLAIMS && strcmp(text, "owner") == 0)
+	else if (form == CLAIMS && strcmp(text, "owner") == 0)
 		*value = RING_CLAIMS_OWNER;
-	else if (r->form == SECONDS && strcmp(text, "never") == 0)
+	else if (form == CLAIMS)
+		return gossip_refuse(why, -EINVAL, "must be owner or any");
+	else if (form == SECONDS && strcmp(text, "never") == 0)
 		*value = 0;
 	else
-		is_word = false;
-	if (is_word)
-		return 0;
-	*value = r->form == CLAIMS ? RING_UNSET : number_of(text, r->form);
-	if (*value != RING_UNSET && ring_setting_is_valid(i, *value) &&
-	    !(r->form == SECONDS && *value == 0))
-		return 0;
-	explain(r, why);
-	return -EINVAL;
+		return parse_duration(&rules[i], text, value, why);
+	return 0;
 }
 
 int ring_settings_agree(const struct ring_settings *asked,

@@ -52,7 +52,9 @@ static int parse(const char *const words[])
 #define check_str(got, want)                                                   \
 	check(strcmp(got, want) == 0, "got '%s', want '%s'", got, want)
 
-#define TRY "Try 'ringfs mount --help'\n"
+#define IN_MS " (units: ms, s, m, h, d; a bare number is in ms)"
+#define IN_S  ", in whole seconds (units: ms, s, m, h, d; a bare number is in s)"
+#define TRY   "Try 'ringfs mount --help'\n"
 
 static void write_file(const char *name, const char *text)
 {
@@ -161,6 +163,34 @@ static void every_option(void)
 	check_int(PARSE("./none/../mnt"), 0);
 	check(o.mountpoint[0] == '/', "%s", o.mountpoint);
 	ok("the last of a repeated option wins; paths become absolute");
+}
+
+static void durations(void)
+{
+	check_int(PARSE("--lease=5s", "--calm=1m", "--op-timeout=1.5s",
+			"--restart-grace=1h", "--handover-timeout=2m",
+			"--keep=1d12h", "mnt"),
+		  0);
+	check_said("");
+	check_int(o.settings.lease_ms, 5000);
+	check_int(o.settings.calm_ms, 60000);
+	check_int(o.op_timeout_ms, 1500);
+	check_int(o.restart_grace_ms, 3600000);
+	check_int(o.settings.handover_timeout_ms, 120000);
+	check_int(o.settings.keep_s, 129600);
+	check_int(PARSE("--keep=1500ms", "mnt"), 64);
+	ok("every duration takes units");
+
+	write_file("conf", "restart-grace = 5\n");
+	check_int(PARSE("--config=conf", "mnt"), 0);
+	check_said("ringfs: mount: conf:1: restart-grace = 5: warning: this "
+		   "means 5ms; for seconds, write 5s\n");
+	check_int(o.restart_grace_ms, 5);
+	check_int(PARSE("--restart-grace=5ms", "mnt"), 0);
+	check_said("");
+	check_int(PARSE("--restart-grace=5000", "mnt"), 0);
+	check_said("");
+	ok("a restart grace that looks like seconds gives a warning");
 }
 
 static void tags(void)
@@ -280,27 +310,25 @@ static void ranges(void)
 		{"--weight=99999999999999999999",
 		 "--weight 99999999999999999999: must be 0 to 10000"},
 		{"--weight=1x", "--weight 1x: must be 0 to 10000"},
-		{"--op-timeout=9", "--op-timeout 9: must be 10 to 600000"},
+		{"--op-timeout=9", "--op-timeout 9: must be 10ms to 10m" IN_MS},
 		{"--vnodes=8",
 		 "--vnodes 8: must be a power of two, 16 to 65536"},
 		{"--vnodes=100",
 		 "--vnodes 100: must be a power of two, 16 to 65536"},
 		{"--vnodes=131072",
 		 "--vnodes 131072: must be a power of two, 16 to 65536"},
-		{"--calm=600001", "--calm 600001: must be 0 to 600000"},
-		{"--lease=99", "--lease 99: must be 100 to 600000"},
+		{"--calm=600001", "--calm 600001: must be 0 to 10m" IN_MS},
+		{"--lease=99", "--lease 99: must be 100ms to 10m" IN_MS},
 		{"--max-attempts=0", "--max-attempts 0: must be 1 to 65535"},
 		{"--handover-timeout=0",
-		 "--handover-timeout 0: must be 1 to 4000000 seconds, or "
-		 "never"},
+		 "--handover-timeout 0: must be 1s to 4000000s" IN_S
+		 ", or never"},
 		{"--handover-timeout=4000001",
-		 "--handover-timeout 4000001: must be 1 to 4000000 seconds, "
-		 "or never"},
+		 "--handover-timeout 4000001: must be 1s to 4000000s" IN_S
+		 ", or never"},
 		{"--claims=all", "--claims all: must be owner or any"},
-		{"--keep=4w", "--keep 4w: must be a time as 90s, 15m, 12h or "
-			      "7d, at most 36500d, or 0"},
-		{"--keep=36501d", "--keep 36501d: must be a time as 90s, 15m, "
-				  "12h or 7d, at most 36500d, or 0"},
+		{"--keep=4w", "--keep 4w: must be 0 to 36500d" IN_S},
+		{"--keep=36501d", "--keep 36501d: must be 0 to 36500d" IN_S},
 		{"--log-level=loud",
 		 "--log-level loud: must be error, warning, notice, info or "
 		 "debug"},
@@ -498,6 +526,7 @@ int main(void)
 	setenv("XDG_STATE_HOME", xdg, 1);
 	defaults();
 	every_option();
+	durations();
 	cluster();
 	ranges();
 	usage();

@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: MIT */
+#include "gossip/base/duration.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#define DIGITS "0123456789"
+/* This many days, and the sum of all units, fit into 64 bits of ms. */
+#define NUMBER_MAX UINT64_C(99999999999)
+/* Later digits of a fraction are worth less than a millisecond of a day. */
+#define FRACTION_SCALE_MAX UINT64_C(1000000000)
+
+static const struct unit {
+	const char *name;
+	uint64_t ms;
+} units[] = {{"d", DAY_MS},
+	     {"h", HOUR_MS},
+	     {"m", MINUTE_MS},
+	     {"s", SECOND_MS},
+	     {"ms", 1}};
+
+#define N_UNITS (sizeof(units) / sizeof(units[0]))
+
+/* The value is whole + fraction / scale. */
+struct decimal {
+	uint64_t whole;
+	uint64_t fraction;
+	uint64_t scale;
+};
+
+/* Read a number at *at and advance. False if there is none, or it is huge. */
+static bool take_decimal(const char **at, struct decimal *out)
+{
+	const char *p = *at;
+	size_t n_digits = strspn(p, DIGITS);
+
+	*out = (struct decimal){.scale = 1};
+	for (size_t i = 0; i < n_digits; i++) {
+		out->whole = out->whole * 10 + (uint64_t)(*p++ - '0');
+		if (out->whole > NUMBER_MAX)
+			return false;
+	}
+	size_t n_decimals = *p == '.' ? strspn(++p, DIGITS) : 0;
+	for (size_t i = 0; i < n_decimals && out->scale < FRACTION_SCALE_MAX;
+	     i++) {
+		out->fraction = out->fraction * 10 + (uint64_t)(p[i] - '0');
+		out->scale *= 10;
+	}
+	*at = p + n_decimals;
+	return n_digits + n_decimals > 0;
+}
+
+/* Read a unit at *at and advance. Returns its milliseconds; 0: it is none. */
+static uint64_t take_unit(const char **at)
+{
+	const char *name = *at + strspn(*at, " ");
+	size_t len = strcspn(name, DIGITS ". ");
+
+	*at = name + len + strspn(name + len, " ");
+	for (size_t i = 0; i < N_UNITS; i++)
+		if (strlen(units[i].name) == len &&
+		    memcmp(units[i].name, name, len) == 0)
+			return units[i].ms;
+	return 0;
+}
+
+static bool sum_terms(const char *text, uint64_t bare_ms, uint64_t *ms)
+{
+	bool is_bare = text[strspn(text, DIGITS ".")] == '\0';
+	uint64_t last_unit_ms = UINT64_MAX;
+	struct decimal n;
+
+	*ms = 0;
+	do {
+		if (!take_decimal(&text, &n))
+			return false;
+		uint64_t unit_ms = is_bare ? bare_ms : take_unit(&text);
+		/* Whoever writes 1.5 for milliseconds means seconds. */
+		if (unit_ms == 0 || unit_ms >= last_unit_ms ||
+		    (unit_ms == 1 && n.scale > 1))
+			return false;
+		*ms += n.whole * unit_ms + n.fraction * unit_ms / n.scale;
+		last_unit_ms = unit_ms;
+	} while (*text != '\0');
+	return true;
+}
+
+int duration_parse(const char *text, const struct duration_rule *rule,
+		   uint64_t *ms, char why[GOSSIP_ERRMSG_SIZE])
+{
+	char min[DURATION_TEXT_SIZE];
+	char max[DURATION_TEXT_SIZE];
+
+	if (sum_terms(text, rule->bare_ms, ms) && *ms >= rule->min_ms &&
+	    *ms <= rule->max_ms &&
+	    (!rule->whole_seconds || *ms % SECOND_MS == 0))
+		return 0;
+	duration_format(rule->min_ms, min, sizeof(min));
+	duration_format(rule->max_ms, max, sizeof(max));
+	return gossip_refuse(why, -EINVAL,
+			     "must be %s to %s%s (units: ms, s, m, h, d; a "
+			     "bare number is in %s)",
+			     min, max,
+			     rule->whole_seconds ? ", in whole seconds" : "",
+			     rule->bare_ms == 1 ? "ms" : "s");
+}
+
+void duration_format(uint64_t ms, char *out, size_t size)
+{
+	const struct unit *unit = units;
+
+	while (ms % unit->ms != 0)
+		unit++;
+	snprintf(out, size, "%" PRIu64 "%s", ms / unit->ms,
+		 ms == 0 ? "" : unit->name);
+}

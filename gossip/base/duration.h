@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: MIT */
+/* Durations as people write them: 500ms, 1.5s, 5m, 1h30m, 7d. Every option that
+ * takes a time is parsed here. */
+#ifndef GOSSIP_BASE_DURATION_H
+#define GOSSIP_BASE_DURATION_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "gossip/base/refuse.h"
+
+#define SECOND_MS UINT64_C(1000)
+#define MINUTE_MS (60 * SECOND_MS)
+#define HOUR_MS	  (60 * MINUTE_MS)
+#define DAY_MS	  (24 * HOUR_MS)
+
+/* Bytes for the text of any duration, NUL included. */
+#define DURATION_TEXT_SIZE 24
+
+/* What one option accepts. */
+struct duration_rule {
+	uint64_t bare_ms; /* unit of a number without one: 1 or SECOND_MS */
+	uint64_t min_ms;
+	uint64_t max_ms;
+	bool whole_seconds;
+};
+
+/* Parse a bare number, or numbers with the units d, h, m, s and ms, in this
+ * order. A number may have a fraction, unless it counts milliseconds.
+ *
+ * 0, or -EINVAL with "must be ..." in why. */
+int duration_parse(const char *text, const struct duration_rule *rule,
+		   uint64_t *ms, char why[GOSSIP_ERRMSG_SIZE]);
+
+/* Write ms in the largest unit that divides it, such as 90s or 2h; or 0. */
+void duration_format(uint64_t ms, char *out, size_t size);
+
+#endif
