@@ -13,8 +13,9 @@ O      = build$(if $(SAN),/san)
 VERSION = 1.0.0
 PKG_CONFIG ?= pkg-config
 PKGS   = fuse3 libuv libxxhash libsodium sqlite3 jansson
+# The checks set WERROR=-Werror; a warning does not stop a user's build.
 WARN   = -Wall -Wextra -Wpedantic -Wshadow -Wvla -Wstrict-prototypes \
-	 -Wmissing-prototypes -Wwrite-strings -Werror
+	 -Wmissing-prototypes -Wwrite-strings $(WERROR)
 CFLAGS ?= -O2 -g
 XCFLAGS = -std=c11 $(WARN) -I. -D_GNU_SOURCE -DFUSE_USE_VERSION=314 \
 	  -isystem /usr/include/uthash \
@@ -26,21 +27,6 @@ LIBS   = $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) $(RAFT) -linih -lpthr
 SRC    = $(wildcard fs/*/*.c ring/*.c ring/*/*.c gossip/*.c gossip/*/*.c)
 OBJ    = $(SRC:%.c=$O/%.o)
 LIB    = $O/ringfs.a
-UNIT   = $(patsubst %.c,$O/%,$(wildcard tests/unit/*/*_test.c))
-TOOL   = $(patsubst %.c,$O/%,$(wildcard tests/tools/*.c))
-BENCH  = $(patsubst %.c,$O/%,$(wildcard tests/bench/*.c))
-SIM    = $O/tests/sim/sim
-SIMOBJ = $(patsubst %.c,$O/%.o,$(wildcard tests/sim/*.c))
-# The whole node in the simulator has other files and settings below it.
-SIMWRAP = openat open close pwrite fdatasync fsync renameat unlinkat mkdirat \
-	  statvfs getrandom clock_gettime group_open group_close disk_create \
-	  disk_post wal_open wal_room store_open store_write store_copy_open \
-	  store_copy_seal store_swap store_remove machine_create \
-	  machine_destroy machine_apply placement_plan lease_create \
-	  lease_is_held lease_over_ms
-HASTY  = $O/tests/chaos/ringfs
-SHIM   = $(patsubst %.c,$O/%.so,$(wildcard tests/shim/*.c))
-FUZZ   = $(patsubst %.c,$O/%,$(wildcard tests/fuzz/*_fuzz.c))
 MAN    = $(wildcard man/*.[1-8])
 UNITS  = $(wildcard fs/units/*.service)
 CONF   = $(DESTDIR)$(sysconfdir)/ringfs.conf
@@ -58,75 +44,17 @@ $(LIB): $(filter-out $O/fs/cli/main.o,$(OBJ))
 $O/ringfs-static: $O/fs/cli/main.o $O/fs/cli/static.o $(LIB)
 	$(LINK) -static -o $@ $^ $(shell $(PKG_CONFIG) --static --libs \
 		$(PKGS:libuv=libuv-static)) -lraft -llz4 -linih
-# Tools and most benchmarks stand alone; unit tests and fuzz targets link the parts.
-$(TOOL) $(BENCH): %: %.o
-	$(LINK) -o $@ $^ $(LIBS)
-# One machine starts it thousands of times, in the place of a fleet.
-$O/tests/bench/meter: LIBS = -static -lpthread
-$O/tests/bench/snapshot: $(LIB)
-$(SIM): $(SIMOBJ) $(LIB)
-	$(LINK) $(SIMWRAP:%=-Wl,--wrap=%) -o $@ $^ $(LIBS)
-$(HASTY): $O/fs/cli/main.o $(HASTY).o $(LIB)
-	$(LINK) -Wl,--wrap=group_open -o $@ $^ $(LIBS)
-# Loaded into a daemon by LD_PRELOAD; never with sanitizers of its own.
-$(SHIM): $O/%.so: %.c Makefile
-	@mkdir -p $(@D)
-	$(CC) -std=c11 $(WARN) -D_GNU_SOURCE $(CFLAGS) -fPIC -shared -o $@ $<
-$(UNIT): %: %.o $(LIB)
-	$(LINK) -o $@ $^ $(LIBS)
-$(FUZZ): %: %.o $(LIB)
-	$(LINK) -fsanitize=fuzzer -o $@ $^ $(LIBS)
 $O/fs/%.o: XCFLAGS += -DVERSION='"$(VERSION)"'
 $O/%.o: %.c Makefile
 	@mkdir -p $(@D)
 	$(CC) $(XCFLAGS) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
 .PRECIOUS: $O/%.o
--include $(OBJ:.o=.d) $(SIMOBJ:.o=.d) $(UNIT:=.d) $(TOOL:=.d) $(BENCH:=.d) $(FUZZ:=.d) $(HASTY).d
+-include $(OBJ:.o=.d)
+include tests/tests.mk
 
 static:
 	@.ci/deps static
 	@$(MAKE) -s $O/ringfs-static
-unit: $(UNIT)
-tools: $(TOOL) $(SHIM) $(SIM) $(HASTY)
-benches: $(BENCH)
-fuzzers: $(FUZZ)
-
-# The whole proof; ends with one line "N passed, N failed".
-check:
-	@.ci/deps test
-	@tests/run.bash
-lint:
-	@tests/lint.bash
-layers:
-	@tests/layers.bash
-# SECONDS of random input for each decoder.
-fuzz:
-	@tests/fuzz.bash $(or $(SECONDS),60)
-# Unit tests with twenty more seeds;
-# crashes under load, ROUNDS of them; membership's figures; twenty clusters,
-# from SEED on, that are broken for three minutes each; thousands of runs of
-# whole nodes in virtual time; an hour of random input for each decoder.
-soak: all tools unit
-	@for seed in $$(seq 20); do \
-		SEED=$$(($(or $(SEED),1) + seed)) tests/run.bash unit || exit; done
-	@build/tests/unit/log/group_random_test $(or $(SEED),1) 5000
-	@ROUNDS=$(or $(ROUNDS),1000) BATS_TEST_TIMEOUT=86400 bats tests/ring/kill.bats
-	@KEYS=1000000 CANCELS=5000 BATS_TEST_TIMEOUT=86400 \
-		bats -f 'listed exactly|random cancels' tests/fs
-	@MOST=10000 REPEAT=10 tests/bench/swim.bash
-	@for seed in $$(seq $(or $(SEED),1) $$(($(or $(SEED),1) + 19))); do \
-		tests/chaos.bash $$seed 180 || exit; done
-	@ONLY=upgrade tests/chaos.bash $(or $(SEED),1) 180
-	@$(SIM) nodes 1-$(or $(SEEDS),5000)
-	@$(SIM) nodes --fleet 50 1-20
-	@$(SIM) nodes --fleet 1000 1
-	@$(SIM) reach 7 1000
-	@tests/fuzz.bash 3600
-bench: all benches tools
-	@tests/bench/page.bash
-# The ratios that matter, beside those kept last. KEEP=keep keeps these.
-bench-quick: all benches tools
-	@tests/bench/quick.bash $(KEEP)
 demo:
 	@.ci/deps
 	@[ -e $O/ringfs ] || echo "make: building ringfs, which takes about a minute"
@@ -170,5 +98,4 @@ check-rpm: rpm
 	@tests/package.bash build/ringfs-$(VERSION)-*.rpm
 clean:
 	rm -rf build
-.PHONY: all deps static unit tools benches fuzzers check lint layers fuzz soak bench \
-	bench-quick demo install uninstall deb rpm check-deb check-rpm clean
+.PHONY: all deps static demo install uninstall deb rpm check-deb check-rpm clean

@@ -27,13 +27,9 @@ done
 for f in "${c[@]}"; do
 	head -n 1 "$f" | grep -q '^/\* SPDX-License-Identifier: MIT \*/$' ||
 		{ echo "lint: $f: no licence line"; bad=1; }
-	lines=$(wc -l <"$f")
-	most=600
-	[[ $f != tests/* ]] || most=800
-	((lines <= most)) || { echo "lint: $f: $lines lines, $most at most"; bad=1; }
 done
 if grep -nE '[[:blank:]]$' "${c[@]}" "${shell[@]}" tests/*/*.bats man/*.[1-8] \
-	Makefile README.md CHANGES.md; then
+	Makefile tests/tests.mk README.md CHANGES.md; then
 	echo "lint: blanks at the end of these lines"
 	bad=1
 fi

@@ -219,7 +219,7 @@ run_bats() { # FOLDER all|some
 }
 
 make_part() {
-	make -s -j"$(nproc)" "$@"
+	make -s -j"$(nproc)" WERROR=-Werror "$@"
 }
 
 # Check that install creates exactly these files, and that uninstall removes
@@ -316,6 +316,7 @@ main() {
 		form)
 			part "layers" one tests/layers.bash
 			part "lint" one tests/lint.bash
+			part "tidy" one make -s tidy
 			;;
 		plain) plain ${#parts[@]} ;;
 		sanitized) sanitized ;;

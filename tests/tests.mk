@@ -1,0 +1,82 @@
+# The programs and targets of the tests; included by the Makefile.
+UNIT   = $(patsubst %.c,$O/%,$(wildcard tests/unit/*/*_test.c))
+TOOL   = $(patsubst %.c,$O/%,$(wildcard tests/tools/*.c))
+BENCH  = $(patsubst %.c,$O/%,$(wildcard tests/bench/*.c))
+SIM    = $O/tests/sim/sim
+SIMOBJ = $(patsubst %.c,$O/%.o,$(wildcard tests/sim/*.c))
+# The whole node in the simulator has other files and settings below it.
+SIMWRAP = openat open close pwrite fdatasync fsync renameat unlinkat mkdirat \
+	  statvfs getrandom clock_gettime group_open group_close disk_create \
+	  disk_post wal_open wal_room store_open store_write store_copy_open \
+	  store_copy_seal store_swap store_remove machine_create \
+	  machine_destroy machine_apply placement_plan lease_create \
+	  lease_is_held lease_over_ms
+HASTY  = $O/tests/chaos/ringfs
+SHIM   = $(patsubst %.c,$O/%.so,$(wildcard tests/shim/*.c))
+FUZZ   = $(patsubst %.c,$O/%,$(wildcard tests/fuzz/*_fuzz.c))
+
+# Tools and most benchmarks stand alone; unit tests and fuzz targets link the parts.
+$(TOOL) $(BENCH): %: %.o
+	$(LINK) -o $@ $^ $(LIBS)
+# One machine starts it thousands of times, in the place of a fleet.
+$O/tests/bench/meter: LIBS = -static -lpthread
+$O/tests/bench/snapshot: $(LIB)
+$(SIM): $(SIMOBJ) $(LIB)
+	$(LINK) $(SIMWRAP:%=-Wl,--wrap=%) -o $@ $^ $(LIBS)
+$(HASTY): $O/fs/cli/main.o $(HASTY).o $(LIB)
+	$(LINK) -Wl,--wrap=group_open -o $@ $^ $(LIBS)
+# Loaded into a daemon by LD_PRELOAD; never with sanitizers of its own.
+$(SHIM): $O/%.so: %.c Makefile
+	@mkdir -p $(@D)
+	$(CC) -std=c11 $(WARN) -D_GNU_SOURCE $(CFLAGS) -fPIC -shared -o $@ $<
+$(UNIT): %: %.o $(LIB)
+	$(LINK) -o $@ $^ $(LIBS)
+$(FUZZ): %: %.o $(LIB)
+	$(LINK) -fsanitize=fuzzer -o $@ $^ $(LIBS)
+-include $(SIMOBJ:.o=.d) $(UNIT:=.d) $(TOOL:=.d) $(BENCH:=.d) $(FUZZ:=.d) $(HASTY).d
+
+unit: $(UNIT)
+tools: $(TOOL) $(SHIM) $(SIM) $(HASTY)
+benches: $(BENCH)
+fuzzers: $(FUZZ)
+
+# The whole proof; ends with one line "N passed, N failed".
+check:
+	@.ci/deps test
+	@tests/run.bash
+lint:
+	@tests/lint.bash
+# clang-tidy on FILES, by default on all C files that are newer than 1.0.0.
+tidy:
+	@TIDY_FLAGS='$(XCFLAGS)' tests/tidy.bash $(FILES)
+layers:
+	@tests/layers.bash
+# SECONDS of random input for each decoder.
+fuzz:
+	@tests/fuzz.bash $(or $(SECONDS),60)
+# Unit tests with twenty more seeds;
+# crashes under load, ROUNDS of them; membership's figures; twenty clusters,
+# from SEED on, that are broken for three minutes each; thousands of runs of
+# whole nodes in virtual time; an hour of random input for each decoder.
+soak: all tools unit
+	@for seed in $$(seq 20); do \
+		SEED=$$(($(or $(SEED),1) + seed)) tests/run.bash unit || exit; done
+	@build/tests/unit/log/group_random_test $(or $(SEED),1) 5000
+	@ROUNDS=$(or $(ROUNDS),1000) BATS_TEST_TIMEOUT=86400 bats tests/ring/kill.bats
+	@KEYS=1000000 CANCELS=5000 BATS_TEST_TIMEOUT=86400 \
+		bats -f 'listed exactly|random cancels' tests/fs
+	@MOST=10000 REPEAT=10 tests/bench/swim.bash
+	@for seed in $$(seq $(or $(SEED),1) $$(($(or $(SEED),1) + 19))); do \
+		tests/chaos.bash $$seed 180 || exit; done
+	@ONLY=upgrade tests/chaos.bash $(or $(SEED),1) 180
+	@$(SIM) nodes 1-$(or $(SEEDS),5000)
+	@$(SIM) nodes --fleet 50 1-20
+	@$(SIM) nodes --fleet 1000 1
+	@$(SIM) reach 7 1000
+	@tests/fuzz.bash 3600
+bench: all benches tools
+	@tests/bench/page.bash
+# The ratios that matter, beside those kept last. KEEP=keep keeps these.
+bench-quick: all benches tools
+	@tests/bench/quick.bash $(KEEP)
+.PHONY: unit tools benches fuzzers check lint tidy layers fuzz soak bench bench-quick

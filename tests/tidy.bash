@@ -1,0 +1,48 @@
+#!/bin/bash
+# SPDX-License-Identifier: MIT
+# Usage: make tidy [FILES='FILE...']
+# Runs clang-tidy on the named files, by default on each C file and header that
+# did not exist in release 1.0.0. TIDY_FLAGS are the compiler's options.
+set -u -o pipefail
+cd "$(dirname "$0")/.." || exit
+base=${TIDY_BASE:-06d1d9d}
+
+# Print what was added and renamed since the base, oldest first. Renames are
+# followed commit by commit, because a file that was moved and then rewritten no
+# longer resembles its origin. The last step is the working tree, in an index of
+# its own, so that a file that was moved without git is recognized, too.
+changes() {
+	local index rc
+	git log --reverse --format= --name-status -M -l0 "$base..HEAD" || return
+	index=$(mktemp -u) || return
+	GIT_INDEX_FILE=$index git read-tree HEAD &&
+		GIT_INDEX_FILE=$index git add -A -N . &&
+		GIT_INDEX_FILE=$index git diff --name-status -M -l0 HEAD
+	rc=$?
+	rm -f "$index"
+	return $rc
+}
+
+new_files() {
+	changes | awk -F '\t' '
+		$1 == "A" { new[$2] }
+		$1 ~ /^R/ && $2 in new { new[$3] }
+		$1 ~ /^[RD]/ { delete new[$2] }
+		END { for (f in new) if (f ~ /\.[ch]$/) print f }' | sort
+}
+
+if (($#)); then
+	files=$(printf '%s\n' "$@")
+elif [ ! -e .git ]; then
+	echo "tidy: no file checked: only the history tells which ones are new; name them with FILES="
+	exit 0
+else
+	git cat-file -e "$base^{commit}" 2>/dev/null || {
+		echo "tidy: only uncommitted files are checked: this clone lacks commit $base (git fetch --unshallow)"
+		base=HEAD
+	}
+	files=$(new_files) || exit
+fi
+# shellcheck disable=SC2086 # a list of words
+xargs -r -P "$(nproc)" -I {} clang-tidy --quiet {} -- -x c $TIDY_FLAGS \
+	-DVERSION='"0"' -w -fno-caret-diagnostics <<<"$files"
