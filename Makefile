@@ -27,11 +27,14 @@ LIBS   = $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) $(RAFT) -linih -lpthr
 SRC    = $(wildcard fs/*/*.c ring/*.c ring/*/*.c gossip/*.c gossip/*/*.c)
 OBJ    = $(SRC:%.c=$O/%.o)
 LIB    = $O/ringfs.a
-MAN    = $(wildcard man/*.[1-8])
+MAN    = $(patsubst %.md,$O/%,$(wildcard man/*.[1-8].md))
+# Without lowdown, the program is built and installed without its manual.
+PAGES := $(if $(shell command -v lowdown),$(MAN))
 UNITS  = $(wildcard fs/units/*.service)
 CONF   = $(DESTDIR)$(sysconfdir)/ringfs.conf
 
-all: $O/ringfs
+all: $O/ringfs $(PAGES)
+man: $(MAN)
 
 deps:
 	@.ci/deps
@@ -48,6 +51,9 @@ $O/fs/%.o: XCFLAGS += -DVERSION='"$(VERSION)"'
 $O/%.o: %.c Makefile
 	@mkdir -p $(@D)
 	$(CC) $(XCFLAGS) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
+$O/man/%: man/%.md man/to-roff.sh Makefile
+	@mkdir -p $(@D)
+	man/to-roff.sh $< $(VERSION) >$@.new && mv $@.new $@
 .PRECIOUS: $O/%.o
 -include $(OBJ:.o=.d)
 include tests/tests.mk
@@ -65,7 +71,8 @@ install: all
 	install -D -m 755 $O/ringfs $(DESTDIR)$(bindir)/ringfs
 	install -d $(DESTDIR)$(sbindir)
 	ln -sf $(bindir)/ringfs $(DESTDIR)$(sbindir)/mount.ringfs
-	for m in $(MAN); do install -D -m 644 $$m \
+	$(if $(PAGES),,@echo "make: lowdown is missing, so the manual is not installed")
+	for m in $(PAGES); do install -D -m 644 $$m \
 		$(DESTDIR)$(mandir)/man$${m##*.}/$${m##*/} || exit; done
 	install -D -m 644 fs/cli/ringfs.bash-completion $(DESTDIR)$(COMPLETION)
 	install -d $(DESTDIR)$(unitdir) $(DESTDIR)$(sysconfdir)
@@ -98,4 +105,4 @@ check-rpm: rpm
 	@tests/package.bash build/ringfs-$(VERSION)-*.rpm
 clean:
 	rm -rf build
-.PHONY: all deps static demo install uninstall deb rpm check-deb check-rpm clean
+.PHONY: all man deps static demo install uninstall deb rpm check-deb check-rpm clean

@@ -13,6 +13,7 @@ License:        MIT%{?bundled: AND LGPL-2.1-only AND LGPL-3.0-only WITH LGPL-3.0
 Source0:        %{name}-%{version}.tar.gz
 
 BuildRequires:  gcc
+BuildRequires:  lowdown
 BuildRequires:  make
 BuildRequires:  pkgconfig
 BuildRequires:  systemd-rpm-macros

@@ -19,16 +19,16 @@ shellcheck -x -S warning "${shell[@]}" || bad=1
 # helper and bats use or set.
 shellcheck -S warning -e SC2030,SC2031,SC2034,SC2154 tests/*/*.bats || bad=1
 
-for page in man/*.[1-8]; do
-	said=$(groff -mdoc -ww -Tutf8 -z "$page" 2>&1)
-	[ -z "$said" ] || { printf '%s\n' "$said"; bad=1; }
+for page in man/*.[1-8].md; do
+	said=$({ man/to-roff.sh "$page" 0 | groff -man -ww -Tutf8 -z; } 2>&1)
+	[ -z "$said" ] || { printf '%s\n' "$page: $said"; bad=1; }
 done
 
 for f in "${c[@]}"; do
 	head -n 1 "$f" | grep -q '^/\* SPDX-License-Identifier: MIT \*/$' ||
 		{ echo "lint: $f: no licence line"; bad=1; }
 done
-if grep -nE '[[:blank:]]$' "${c[@]}" "${shell[@]}" tests/*/*.bats man/*.[1-8] \
+if grep -nE '[[:blank:]]$' "${c[@]}" "${shell[@]}" tests/*/*.bats man/*.md \
 	Makefile tests/tests.mk README.md CHANGES.md; then
 	echo "lint: blanks at the end of these lines"
 	bad=1

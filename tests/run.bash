@@ -236,7 +236,8 @@ install_and_back() {
 		for unit in fs/units/*.service; do
 			echo "usr/lib/systemd/system/${unit##*/}"
 		done
-		for page in man/*.[1-8]; do
+		for page in man/*.[1-8].md; do
+			page=${page%.md}
 			echo "usr/share/man/man${page##*.}/${page##*/}"
 		done
 	)

@@ -47,13 +47,20 @@ without_rings() {
 }
 
 @test "the manual has a form and a paragraph for each verb, and no others" {
-	local page=$ROOT/man/ringfs.1
-	[ "$(sed -n '/^\.Sh SYN/,/^\.Sh DESC/s/^\.Cm \([a-z-]*\)$/\1/p' \
-		"$page" | sort -u)" = "$(sort <<<"$VERBS")" ]
+	local page=$ROOT/man/ringfs.1.md
+	[ "$(sed -n 's/^### ringfs //p' "$page" | sort)" = "$(sort <<<"$VERBS")" ]
+	[ "$(sed -n '/^## Synopsis/,/^## Description/p' "$page" |
+		grep -oP '\(#ringfs-\K[a-z-]+' | sort)" = "$(sort <<<"$VERBS")" ]
 	for verb in $VERBS; do
-		grep -qE "^\.(Ss ringfs|It Cm|It Cm help , Cm) $verb( |$)" \
-			"$page" || fail "$verb is not explained"
+		section "$verb" | grep -qE "^ringfs $verb( |$)" || fail "$verb has no form"
+		section "$verb" | sed '1,/^```$/d' | sed '1,/^```$/d' | grep -q '^[A-Z]' ||
+			fail "$verb is not explained"
 	done
+}
+
+section() { # VERB: what ringfs(1) says under its heading
+	awk -v verb="$1" '/^##/ { inside = $0 == "### ringfs " verb } inside' \
+		"$ROOT/man/ringfs.1.md"
 }
 
 # Prints the short form of each option, or --name if there is none; without -h.
@@ -62,15 +69,12 @@ options_in_help() { # VERB
 		grep -vx -- -h | sort -u
 }
 
-options_in_manual() { # VERB: its usage lines; for mount: the list below them
+options_in_manual() { # VERB: its usage lines; for mount: the tables below them
 	if [ "$1" = mount ]; then
-		sed -n '/^\.Ss ringfs mount/,/^\.Ss Clusters/s/^\.It\( Fl f\)*/\1/p' |
-			sed 's/ , Fl .-foreground//'
+		section mount | sed -n 's/^| \(`[^|]*\).*/\1/p' | sed 's/, `--foreground`//'
 	else
-		awk -v verb="$1" '/^\.Sh DESC/ { exit } /^\.Nm/ { inside = 0 }
-			$1 == ".Cm" && NF == 2 { inside = $2 == verb } inside'
-	fi <"$ROOT/man/ringfs.1" | grep -oE '(Fl|\|) (\\-[a-z-]+|[a-z]\b)' |
-		sed -E 's/^(Fl|\|) (\\-)?/-\2/; s/\\//' | sort -u
+		section "$1" | awk '/^```/ { n++ } n == 1'
+	fi | grep -oP '(?<=[][ `])(--[a-z][a-z-]*|-[a-z]\b)' | sort -u
 }
 
 @test "the manual and the help of each verb name the same options" {

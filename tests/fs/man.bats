@@ -1,9 +1,10 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# Runs the EXAMPLES of the manual as they are printed. In a literal display, "$
-# " begins a command, "> " continues it, and all other lines are its complete
-# output, in which "..." stands for anything. A display after the comment `file:
-# NAME` is the contents of that file; other displays are not allowed there.
+# Runs the examples of the manual as they are printed. In a block of the kind
+# `console`, "$ " begins a command, "> " continues it, and all other lines are
+# its complete output, in which "..." stands for anything. A block after the
+# comment `file: NAME` is the contents of that file. Under the heading
+# "Examples" no other blocks are allowed.
 
 load ../helper
 
@@ -43,20 +44,19 @@ local_teardown() {
 # these.
 examples() { # PAGE
 	awk '
-		/^\.Sh / { inside = $2 == "EXAMPLES" }
-		!inside { next }
-		/^\.\\" file: / { name = $3; next }
-		/^\.Bd -literal/ {
-			literal = 1
+		!block && /^## / { strict = $2 == "Examples" }
+		!block && /^<!-- file: / { name = $3; next }
+		!block && /^ *```/ {
+			block = 1
+			played = strict || name != "" || /```console/
 			kind = name != "" ? "text" : ""
 			if (kind != "") print "file", name
 			name = ""
 			next
 		}
-		/^\.Ed/ { literal = 0; next }
-		/^\.Dl/ { print "bad", $0; next }
-		!literal { next }
-		{ gsub(/\\&/, ""); gsub(/\\-/, "-"); gsub(/\\e/, "\\") }
+		/^ *```/ { block = 0; next }
+		!block && strict && /^(    |\t)/ { print "bad", $0 }
+		!block || !played { next }
 		kind == "text" { print "text", $0; next }
 		/^\$ / { print "begin", substr($0, 3); kind = "says"; next }
 		/^>[ \t]/ && kind != "" { print "more", substr($0, 2); next }
@@ -83,7 +83,7 @@ play_one() {
 
 play() { # PAGE
 	local kind line file n=0
-	examples "$MAN/$1" >"$BATS_TEST_TMPDIR/examples"
+	examples "$MAN/$1.md" >"$BATS_TEST_TMPDIR/examples"
 	while IFS= read -r -u 9 line; do
 		kind=${line%% *} line=${line#"${line%% *}"}
 		line=${line# }
@@ -113,10 +113,12 @@ mount_ring() { # a node n1 for the examples
 		--bind 127.0.0.1:0 "$HOME/ring" 3>&-
 }
 
-@test "each page of the manual has EXAMPLES that are played here" {
-	for page in "$MAN"/*.[1-8]; do
-		grep -q "^	play ${page##*/}\$" "$BATS_TEST_FILENAME" ||
-			fail "${page##*/} is not played"
+@test "each page of the manual that has examples is played here" {
+	for page in "$MAN"/*.[1-8].md; do
+		[ -n "$(examples "$page")" ] || continue
+		page=$(basename "$page" .md)
+		grep -q "^	play $page\$" "$BATS_TEST_FILENAME" ||
+			fail "$page is not played"
 	done
 }
 
@@ -127,7 +129,7 @@ mount_ring() { # a node n1 for the examples
 
 @test "the line for fstab in ringfs(1) mounts" {
 	need mount
-	examples "$MAN/ringfs.1" | sed -n '/^file fstab/,/^[^t]/s/^text //p' |
+	examples "$MAN/ringfs.1.md" | sed -n '/^file fstab/,/^[^t]/s/^text //p' |
 		sed "s|/srv/ring|$HOME/ring|; s|/var/lib/ringfs|$HOME/state|" >fstab
 	read -r what where type options _ <fstab
 	[ "$type" = ringfs ]
@@ -151,7 +153,7 @@ run_unit() { # UNIT COMMAND
 	wait_for 10 grep -qx READY=1 "$1.said"
 }
 
-@test "each unit for systemd says READY, and does what ringfs(7) says" {
+@test "each unit for systemd says READY, and does what ringfs-operating(7) says" {
 	sed "\$a state = $HOME/state" "$ROOT/fs/units/ringfs.conf" >conf
 	for name in convert deploy get; do
 		printf '#!/bin/sh\necho %s "$@"; [ %s != deploy ] || exec sleep 60\n' $name $name >bin/$name
@@ -189,9 +191,34 @@ run_unit() { # UNIT COMMAND
 	play ringfs.conf.5
 }
 
-@test "ringfs(7), with the script that it prints" {
-	need inotifywait getfattr
+@test "ringfs(7)" {
 	rmdir ring
 	play ringfs.7
+}
+
+@test "ringfs-recipes(7), with the script that it prints" {
+	need inotifywait getfattr
+	play ringfs-recipes.7
 	diff <(sed '2,/^ring=/{/^#/d}' "$MAN/recover.sh") recover.sh
+}
+
+# Prints the name under which a browser finds each heading.
+anchors() { # FILE
+	awk '/^ *```/ { code = !code } !code && sub(/^#+ /, "")' "$1" |
+		tr 'A-Z ' 'a-z-' | tr -cd 'a-z0-9_\n-'
+}
+
+@test "each link in the documents leads to a file, and to a heading in it" {
+	local doc link file n=0
+	for doc in "$ROOT"/*.md "$ROOT"/{fs,ring,gossip,tests,man,tests/bench}/*.md; do
+		while read -r link; do
+			file=${doc%/*}/${link%%#*}
+			[[ $link != '#'* ]] || file=$doc
+			[ -e "$file" ] || fail "$doc: $link"
+			[[ $link != *'#'* ]] || anchors "$file" | grep -qx -- "${link#*#}" ||
+				fail "$doc: $link"
+			((++n))
+		done < <(grep -oP '\]\(\K(?!https?:)[^) ]+(?=\))' "$doc" | sort -u)
+	done
+	((n > 0))
 }
