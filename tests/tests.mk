@@ -74,7 +74,9 @@ soak: all tools unit
 	@$(SIM) nodes --fleet 1000 1
 	@$(SIM) reach 7 1000
 	@tests/fuzz.bash 3600
-bench: all benches tools
+bench:
+	@.ci/deps bench
+	@$(MAKE) -s -j$$(nproc) all benches tools
 	@tests/bench/page.bash
 # The ratios that matter, beside those kept last. KEEP=keep keeps these.
 bench-quick: all benches tools
