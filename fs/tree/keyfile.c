@@ -8,6 +8,7 @@
 
 #include "fs/daemon/log.h"
 #include "fs/tree/maker.h"
+#include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
 /* ---- Names ---- */
@@ -322,18 +323,6 @@ static void set_torn(const struct call *c, bool is_torn)
 		f->is_torn = is_torn;
 }
 
-static void on_note(struct call *c, int rc)
-{
-	if (rc == 0)
-		set_torn(c, false);
-	/* If the life is over, an open file gets another error than a path. */
-	if (rc == -ENOENT && c->handle != NULL && c->what != CALL_OPEN)
-		rc = -ESTALE;
-	if (rc == 0 && c->handle != NULL)
-		text_finish(&c->handle->text); /* the next read gets the new */
-	call_reply(c, rc);
-}
-
 /* Return the note as it will be after all pending writes. Each write replaces
  * the whole note, and writes to the same key in two directories do not wait for
  * each other. */
@@ -371,6 +360,87 @@ static void send_note(struct call *c, const struct ring_key *key, uid_t uid,
 	c->op.note = c->note.base;
 	c->op.note_len = (uint32_t)c->note.len;
 	call_commit(c, done);
+}
+
+static uint64_t hash_of(const struct text *note)
+{
+	return note->len > 0 ? hash_bytes(note->base, note->len) : 0;
+}
+
+/* The file of c is about to empty the note: keep a copy. 0 or -ENOSPC. */
+static int begin_replacing(struct call *c, const struct text *note)
+{
+	struct keyfile *f = c->handle->data;
+
+	f->refusal = 0;
+	if (f->replaces && note->len == 0)
+		return 0;
+	if (handle_charge(c->tree, c->handle, c->handle->text.len + note->len))
+		return -ENOSPC;
+	f->replaces = true;
+	f->old.len = 0;
+	text_add(&f->old, note->base, note->len);
+	f->hash = hash_of(note);
+	return 0;
+}
+
+static void end_replacing(struct tree *t, struct handle *h)
+{
+	struct keyfile *f = h->data;
+
+	f->replaces = false;
+	text_finish(&f->old);
+	handle_charge(t, h, h->text.len);
+}
+
+static void on_restored(struct call *c, int rc)
+{
+	const struct keyfile *f = c->handle->data;
+
+	/* The caller needs to know why its own change has failed. */
+	(void)rc;
+	call_reply(c, f->refusal != 0 ? f->refusal : -ENOSPC);
+}
+
+/* Refuse a change with rc. If it is part of a new note, put the old one back
+ * first, unless another file has written a note in the meantime. */
+static void refuse_note(struct call *c, int rc)
+{
+	struct keyfile *f = c->handle != NULL ? c->handle->data : NULL;
+	const struct ring_key *key =
+		f != NULL && f->replaces ? key_of(c->tree, c->handle) : NULL;
+	struct text now =
+		key != NULL ? note_of(c->tree, key) : (struct text){0};
+
+	if (key == NULL || c->what == CALL_OPEN || hash_of(&now) != f->hash) {
+		call_reply(c, rc);
+		return;
+	}
+	f->refusal = rc;
+	text_finish(&c->note);
+	take_note(c, &f->old, f->old.len);
+	end_replacing(c->tree, c->handle);
+	memcpy(c->name, key->name, key->name_len + 1u);
+	send_note(c, key, c->handle->uid, on_restored);
+}
+
+static void on_note(struct call *c, int rc)
+{
+	struct keyfile *f = c->handle != NULL ? c->handle->data : NULL;
+
+	if (rc == -ENOSPC) {
+		refuse_note(c, rc);
+		return;
+	}
+	if (rc == 0 && f != NULL) {
+		f->is_torn = false;
+		f->hash = hash_of(&c->note);
+		text_finish(&c->handle->text); /* the next read gets the new */
+	}
+	/* If the life is over, an open file gets another error than a path. */
+	if (rc == -ENOENT && c->handle != NULL && c->what != CALL_OPEN)
+		rc = -ESTALE;
+	call_reply(c, rc);
 }
 
 /* An open file may be written to by another user than the one whom the kernel
@@ -412,14 +482,17 @@ void keyfile_open(struct call *c)
 
 	f->token = key->token;
 	c->handle->data = f;
+	struct text now = note_of(c->tree, key);
+	bool cuts = c->fi.flags & O_TRUNC;
+	int rc = cuts ? begin_replacing(c, &now) : 0;
+
 	/* Truncate now, and not with the first write. The shell closes a copy
 	 * of the descriptor before it writes, so a close cannot tell `: > f`
 	 * from `echo > f`; and the former must be durable when it returns. */
-	if (c->fi.flags & O_TRUNC &&
-	    (key->note_len > 0 || note_of(c->tree, key).len > 0))
+	if (rc == 0 && cuts && (key->note_len > 0 || now.len > 0))
 		commit_note(c, key);
 	else
-		call_reply(c, 0);
+		call_reply(c, rc);
 }
 
 /* Update the text of an open file before a read. If the reader continues where
@@ -448,7 +521,7 @@ void keyfile_read(struct call *c, size_t size, off_t off)
 		return;
 	}
 	refresh(seen, key, off != 0 && off == f->next);
-	if (handle_charge(c->tree, c->handle, seen->len) != 0) {
+	if (handle_charge(c->tree, c->handle, seen->len + f->old.len) != 0) {
 		text_finish(seen);
 		call_reply(c, -ENOSPC);
 		return;
@@ -467,13 +540,18 @@ void keyfile_write(struct call *c, const char *bytes, size_t n, off_t off)
 		call_reply(c, -ESTALE);
 		return;
 	}
+	const struct keyfile *f = c->handle->data;
 	struct text old = note_of(c->tree, key);
 
 	set_torn(c, true);
+	if (f->refusal != 0) { /* the rest of a new note would damage the old */
+		call_reply(c, f->refusal);
+		return;
+	}
 	if (c->fi.flags & O_APPEND) /* current flags: fcntl() may change them */
 		off = (off_t)old.len;
 	if ((uint64_t)off > RING_NOTE_MAX || n > RING_NOTE_MAX - (size_t)off) {
-		call_reply(c, -EFBIG);
+		refuse_note(c, -EFBIG);
 		return;
 	}
 	size_t end = (size_t)off + n;
@@ -489,19 +567,21 @@ void keyfile_resize(struct call *c, off_t size)
 		c->handle != NULL ? key_of(c->tree, c->handle)
 				  : ring_find_id(c->tree->ring, c->id);
 
-	int rc = 0;
-
 	set_torn(c, true);
-	if (key == NULL)
-		rc = c->handle != NULL ? -ESTALE : -ENOENT;
-	else if ((uint64_t)size > RING_NOTE_MAX)
-		rc = -EFBIG;
-	if (rc != 0) {
-		call_reply(c, rc);
+	if (key == NULL) {
+		call_reply(c, c->handle != NULL ? -ESTALE : -ENOENT);
 		return;
 	}
+	const struct keyfile *f = c->handle != NULL ? c->handle->data : NULL;
 	struct text old = note_of(c->tree, key);
+	int rc = (uint64_t)size > RING_NOTE_MAX ? -EFBIG : 0;
 
+	if (rc == 0 && f != NULL)
+		rc = size == 0 ? begin_replacing(c, &old) : f->refusal;
+	if (rc != 0) {
+		refuse_note(c, rc);
+		return;
+	}
 	if ((size_t)size == old.len && old.base == key->note) {
 		set_torn(c, false);
 		call_reply(c, 0); /* no change */
@@ -526,7 +606,10 @@ static bool is_here(const struct tree *t, const struct ring_key *key)
 
 int keyfile_fsync(struct tree *t, struct handle *h)
 {
-	return key_of(t, h) == NULL ? -ESTALE : 0; /* notes are durable */
+	if (key_of(t, h) == NULL)
+		return -ESTALE;
+	end_replacing(t, h); /* the note is durable already; now it is final */
+	return 0;
 }
 
 int keyfile_lock(struct tree *t, const struct handle *h, uint64_t *ino,
@@ -578,6 +661,8 @@ void keyfile_release(struct tree *t, struct handle *h)
 
 	if (keyfile_created(h))
 		maker_close(t, f->maker);
+	if (f != NULL)
+		text_finish(&f->old);
 	free(f);
 }
 

@@ -4,7 +4,11 @@
  * The id of an entry is the life of its key. The contents are the current note;
  * a write commits the whole new note and waits for the result. An open file
  * belongs to one life and one token of the key. When either is over, the file
- * answers ESTALE. Thread: the loop. */
+ * answers ESTALE.
+ *
+ * A file that has emptied the note is replacing it, and keeps the old one until
+ * fsync(2). If a part of the new note is refused, the old one is put back.
+ * Thread: the loop. */
 #ifndef FS_TREE_KEYFILE_H
 #define FS_TREE_KEYFILE_H
 
@@ -16,6 +20,11 @@ struct keyfile {
 	struct maker *maker; /* if this handle made the key */
 	bool is_torn;	     /* the last write or truncation has failed */
 	off_t next;	     /* where the last read ended */
+
+	bool replaces;	 /* it has emptied the note, which was old */
+	struct text old; /* charged to the handle */
+	uint64_t hash;	 /* of the note as this file has left it */
+	int refusal;	 /* why old was put back; later writes fail, too */
 };
 
 /* Groups of setattr's to_set flags. */

@@ -1,0 +1,54 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# A note is a checkpoint: if a new one is refused, the old one stays.
+load ../helper
+
+local_setup() {
+	need fuse
+	one_node
+	cd "$BATS_TEST_TMPDIR" || return
+	head -c 65537 /dev/urandom >big
+	echo checkpoint >"$M/owned/k"
+}
+
+local_teardown() {
+	cd /
+}
+
+is_refused() { # MESSAGE COMMAND: and the checkpoint is still there
+	run ! bash -c "$2" - "$M/owned/k"
+	[[ $output == *"$1"* ]] || fail "$2: $output"
+	[ "$(<"$M/keys/k")" = checkpoint ] || fail "$2 has damaged the note"
+}
+
+# shellcheck disable=SC2016 # for the inner shell
+@test "a note that is too long leaves the old one, however it is written" {
+	is_refused 'too large' 'cp big "$1"'
+	is_refused 'too large' 'cat big >"$1"'
+	is_refused 'too large' 'dd if=big of="$1" bs=4096'
+	is_refused 'too large' '{ echo head; cat big; echo tail; } >"$1"'
+	is_refused 'too large' 'truncate -s 70000 big && cp --sparse=always big "$1"'
+	is_refused 'too large' 'perl -e "open F, q(+<), shift; truncate F, 0;
+		syswrite F, q(x) x 65537 or die \$!" "$1"'
+	stop_node a
+	start_node a
+	[ "$(<"$M/keys/k")" = checkpoint ]
+}
+
+# shellcheck disable=SC2016
+@test "a note for which there is no memory leaves the old one" {
+	echo memory 1 >"$M/ctl"
+	for i in {1..20}; do head -c 65536 big >"$M/owned/fill-$i" || break; done
+	is_refused 'No space' 'head -c 65536 big >"$1"'
+	is_refused 'No space' 'dd if=big of="$1" bs=4096 count=16'
+}
+
+@test "a refusal takes back neither what was synced or appended, nor another file's note" {
+	run ! perl -MIO::Handle -e 'open F, ">", shift; syswrite F, "synced";
+		F->sync; syswrite F, "x" x 65537 or die $!' "$M/owned/k"
+	[ "$(<"$M/keys/k")" = synced ]
+	{ printf +; cat big || true; } >>"$M/owned/k"
+	[ "$(<"$M/keys/k")" = synced+ ]
+	{ echo newer >"$M/owned/k"; cat big || true; } >"$M/owned/k"
+	[ "$(<"$M/keys/k")" = newer ]
+}
