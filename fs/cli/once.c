@@ -113,6 +113,10 @@ static int list(struct loop *l, char ***names, size_t *n)
 
 	*names = NULL;
 	*n = 0;
+	/* Another node may have retried or removed the key a moment ago. Without
+	 * a majority, what this node knows has to do. */
+	if (!is_new && work_is_in(dir, "done", key))
+		is_new = cli_catch_up(dir) == 0;
 	if (work_is_in(dir, "done", key)) {
 		end(l, EX_OK);
 		return 0;

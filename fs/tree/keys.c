@@ -18,11 +18,11 @@ static void receive(struct call *c)
 }
 
 /* Return whether key certainly exists. Only this node can finish the keys that
- * it holds; for others, our copy may be outdated. */
+ * it holds; for others, our copy may be outdated. That includes what is offered
+ * here, since an offer can move or be open to all nodes. */
 static bool is_ours(const struct tree *t, const struct ring_key *key)
 {
-	return key != NULL && (ring_shows(t->ring, key, RING_VIEW_OWNED) ||
-			       ring_shows(t->ring, key, RING_VIEW_RECOVER));
+	return key != NULL && ring_shows(t->ring, key, RING_VIEW_OWNED);
 }
 
 /* Refuse the open if the key still exists. Otherwise reply with ESTALE: the
