@@ -10,9 +10,9 @@ MEMBER_ARGS=()
 insist() { # COMMAND...
 	local said end=$((EPOCHSECONDS + 30 * PATIENCE))
 	until said=$("$@" 2>&1); do
-		[[ $said == *'Read-only file system'* ]] &&
-			((EPOCHSECONDS < end)) || fail "$said" || return
-		sleep 0.1
+		[[ $said == *'Read-only file system'* ]] || fail "$said" || return
+		((EPOCHSECONDS < end)) || late "$said" || return
+		pause 0.1
 	done
 }
 
@@ -90,8 +90,8 @@ inherited() { # "KEY..." ID...
 leader() { # ID
 	local name end=$((EPOCHSECONDS + 30 * PATIENCE))
 	until read -r name _ <"$(mnt "$1")/status/leader" && [ -n "$name" ]; do
-		((EPOCHSECONDS < end)) || fail "$1 knows no leader" || return
-		sleep 0.05
+		((EPOCHSECONDS < end)) || late "$1 knows no leader" || return
+		pause 0.05
 	done
 	echo "$name"
 }
@@ -177,10 +177,15 @@ back() { # K [ARG...]: the same, and waits until it is ready
 	wait_for 20 is "n$1" ready
 }
 
-# Simulate a power failure of the machine: the herald dies, too.
-cut_power() { # ID
-	kill -KILL "$(herald_of "$1")" "$(pid_of "$1")"
-	wait "$(pid_of "$1")" 2>/dev/null || true
-	rm "$BATS_TEST_TMPDIR/$1.pid"
-	detach "$(mnt "$1")"
+# Simulate a power failure of these machines at one moment: the herald dies, too,
+# so nobody else detaches the mount.
+cut_power() { # ID...
+	local id pids=()
+	for id; do pids+=("$(herald_of "$id")" "$(pid_of "$id")"); done
+	kill -KILL "${pids[@]}"
+	for id; do
+		wait "$(pid_of "$id")" 2>/dev/null || true
+		rm "$BATS_TEST_TMPDIR/$id.pid"
+		detach_now "$(mnt "$id")"
+	done
 }

@@ -10,13 +10,20 @@
 bats_require_minimum_version 1.8.0
 ROOT=$(realpath "${BASH_SOURCE[0]%/*}/..")
 RINGFS_BIN=$(realpath -m "${RINGFS_BIN:-$ROOT/build/ringfs}")
-TOOLS=$(dirname "$RINGFS_BIN")/tests/tools
+TOOLS=${RINGFS_BIN%/*}/tests/tools
 export RINGFS_BIN TOOLS
 export LC_ALL=C
 
 fail() {
 	printf 'FAIL: %s\n' "$*" >&2
 	return 1
+}
+
+# Fail because something has not happened yet, which a busy machine can explain.
+# Only a test that ends with this status (EX_TEMPFAIL) gets a second try.
+late() {
+	printf 'LATE: %s\n' "$*" >&2
+	return 75
 }
 
 # Compare $output with standard input; on failure the difference is shown.
@@ -43,22 +50,34 @@ need() { # fuse|root|loop|COMMAND...; if it is missing, the test is skipped
 }
 
 sanitized() { # its memory use is not that of the real program
-	nm "$RINGFS_BIN" | grep -q __asan
+	nm "$RINGFS_BIN" | grep -q '__[at]san'
 }
 
 # On a busy machine, timeouts are multiplied by PATIENCE.
 PATIENCE=${PATIENCE:-1}
 
-# Only a test that hangs waits in vain, so it is given 30 seconds at least.
+# Sleep without starting a process: nobody writes to the watchdog's pipe.
+pause() { # SECONDS
+	if [ -p "${BATS_TEST_TMPDIR-}/watchdog" ]; then
+		read -rt "$1" _ <>"$BATS_TEST_TMPDIR/watchdog" || true
+	else
+		sleep "$1"
+	fi
+}
+
+# Only a test that hangs waits in vain, so it is given 30 seconds at least. The
+# pauses grow from 20 to 150 ms, so that a long wait takes little processor time.
 wait_for() { # SECONDS COMMAND...
-	local seconds=$(($1 * PATIENCE)) end out
+	local seconds=$(($1 * PATIENCE)) end out ms=20
 	((seconds >= 30)) || seconds=30
 	end=$((${EPOCHREALTIME/./} + seconds * 1000000))
 	shift
 	until out=$("$@" 2>&1); do
 		((${EPOCHREALTIME/./} < end)) ||
-			fail "waited in vain for: $*: $out" || return
-		sleep 0.05
+			late "waited in vain for: $*: $out" || return
+		printf -v seconds '0.%03d' $ms
+		pause "$seconds"
+		ms=$((ms < 120 ? ms * 5 / 4 : 150))
 	done
 }
 
@@ -71,7 +90,7 @@ is_quick() { # MS COMMAND...
 		"${@:2}" || return
 		((${EPOCHREALTIME/./} - begin >= $1 * 1000)) || return 0
 	done
-	fail "it never took less than $1 ms: ${*:2}"
+	late "it never took less than $1 ms: ${*:2}"
 }
 
 # Run the program, marked as ours.
@@ -99,7 +118,7 @@ mounts() { # what is mounted below the test's folder
 }
 
 is_mounted() {
-	mounts | grep -qxF "$1"
+	[[ $'\n'$(mounts)$'\n' == *$'\n'"$1"$'\n'* ]]
 }
 
 gone() { # PID: it has ended, or is a zombie that we have to reap
@@ -150,7 +169,8 @@ launch_node() { # ID [ARG...]: starts it without waiting
 }
 
 started() { # ID: returns when it is ready
-	wait_for 20 serves "$1" && ! gone "$(pid_of "$1")" && return
+	wait_for 20 serves "$1" || return
+	gone "$(pid_of "$1")" || return 0
 	tail -n 20 "$(log_of "$1")" >&2
 	fail "node $1 does not serve"
 }
@@ -224,9 +244,13 @@ detach() { # DIR
 	local i
 	for ((i = 0; i < 50; i++)); do
 		is_mounted "$1" || return 0
-		sleep 0.02
+		pause 0.02
 	done
-	fusermount3 -uz "$1" 2>/dev/null || umount -l "$1"
+	detach_now "$1"
+}
+
+detach_now() { # DIR
+	fusermount3 -uz "$1" 2>/dev/null || ! is_mounted "$1" || umount -l "$1"
 }
 
 # Runs during every test: a daemon that hangs could keep the test in an
@@ -242,10 +266,26 @@ start_watchdog() {
 	WATCHDOG=$!
 }
 
+# Bats records a stack trace before each command, which takes more processor time
+# than most tests need themselves. Record it only when a command fails: twice,
+# because bats drops the latest one as that of its own trap.
+# shellcheck disable=SC2034 # read by bats
+trace_failures_only() {
+	declare -F bats_debug_trap >/dev/null || return 0
+	((${BATS_TRACE_LEVEL:-0} == 0)) || return 0
+	trap - DEBUG
+	BATS_DEBUG_LAST_STACK_TRACE=() BATS_DEBUG_LASTLAST_STACK_TRACE=()
+	trap 'FAILED_WITH=$?; bats_debug_trap "$BASH_SOURCE"; bats_debug_trap "$BASH_SOURCE"; (exit $FAILED_WITH) && :; bats_error_trap' ERR
+	[ -z "${BATS_TEST_TIMEOUT-}" ] ||
+		trap 'echo "FAIL: hangs in ${FUNCNAME[0]}: $BASH_COMMAND"; bats_timeout_trap' ABRT
+}
+
 setup() {
+	trace_failures_only
 	mkdir "$BATS_TEST_TMPDIR/log"
 	export ASAN_OPTIONS=detect_leaks=1:log_path=$BATS_TEST_TMPDIR/log/asan
 	export UBSAN_OPTIONS=print_stacktrace=1:log_path=$BATS_TEST_TMPDIR/log/ubsan
+	export TSAN_OPTIONS=log_path=$BATS_TEST_TMPDIR/log/tsan
 	start_watchdog
 	if declare -F local_setup >/dev/null; then local_setup; fi
 }
@@ -254,13 +294,11 @@ nothing_left() {
 	local left rc=0
 	left=$(mounts)
 	[ -z "$left" ] || fail "still mounted: $left" || rc=1
-	for left in $(mounts | tac); do
-		fusermount3 -uz "$left" 2>/dev/null || umount -l "$left"
-	done
+	[ -z "$left" ] || for left in $(mounts | tac); do detach_now "$left"; done
 	for _ in {1..50}; do
 		left=$(ours)
 		[ -n "$left" ] || return $rc
-		sleep 0.1
+		pause 0.1
 	done
 	for left in $left; do
 		fail "still running: $left $(tr '\0' ' ' <"/proc/$left/cmdline")"
@@ -270,7 +308,8 @@ nothing_left() {
 }
 
 logs_are_clean() {
-	! grep -rnE 'Sanitizer|runtime error:|Assertion' "$BATS_TEST_TMPDIR"/log
+	! grep -rnE 'Sanitizer|runtime error:|Assertion' "$BATS_TEST_TMPDIR"/log ||
+		fail "a log has a report"
 }
 
 teardown() {

@@ -39,20 +39,20 @@ start_on() { # K ID [ARG...]: a node on host K
 }
 
 make_host() { # K: its cable ends on the wire as wK
-	local k=$1 ns
+	local k=$1 ns mac
 	ns=$(host_ns "$k")
 	ip netns add "$ns"
-	on 0 ip link add "w$k" type veth peer name "e$k"
+	printf -v mac '02:00:00:00:00:%02x' "$k"
+	on 0 ip link add "w$k" type veth peer name eth0 address "$mac" netns "$ns"
 	on 0 "$TOOLS/wire" --plain "w$k"
-	on 0 "$TOOLS/wire" --plain "e$k"
-	on 0 ip link set "e$k" address "02:00:00:00:00:$(printf %02x "$k")"
-	on 0 ip link set "e$k" netns "$ns"
+	on "$k" "$TOOLS/wire" --plain eth0
 	on 0 ip link set "w$k" up
-	on "$k" ip link set lo up
-	on "$k" ip link set "e$k" name eth0
-	on "$k" ip link set eth0 up
-	on "$k" ip addr add "10.77.0.$k/24" dev eth0
-	on "$k" ip addr add "fd77::$k/64" dev eth0 nodad
+	on "$k" ip -batch - <<-EOF
+		link set lo up
+		link set eth0 up
+		addr add 10.77.0.$k/24 dev eth0
+		addr add fd77::$k/64 dev eth0 nodad
+	EOF
 }
 
 # Remove the namespaces of killed runs, whose process no longer exists.

@@ -306,8 +306,7 @@ lacking() { # ID KEY N: so many members lack the cluster's key
 	cluster 4
 	standby=$(grep -l '^role standby' "$(mnt n1)"/peers/n? | xargs basename)
 	read -r -d '' a b c <<<"$(others 4 "$standby")" || true
-	cut_power "$a"
-	cut_power "$b"
+	cut_power "$a" "$b"
 	wait_for 20 sees "$standby" "$a" dead
 	wait_for 20 sees "$standby" "$b" dead
 	wait_for 10 is "$standby" isolated
