@@ -18,6 +18,14 @@ shellcheck -x -S warning "${shell[@]}" || bad=1
 # SC2030, SC2031: each bats test is a subshell. SC2034, SC2154: names that the
 # helper and bats use or set.
 shellcheck -S warning -e SC2030,SC2031,SC2034,SC2154 tests/*/*.bats || bad=1
+awk -f tests/assertions.awk tests/*/*.bats ||
+	{ echo "lint: these lines cannot fail a test"; bad=1; }
+# Only the simulator can keep a test to a bound of time.
+if grep -LE '^load \.\./swim|^SIM=' tests/*/*.bats | xargs grep -HnE \
+	'^@test.* within ([0-9.]+|an?|one|two|three|five|ten) (ms|s|(milli)?seconds?)\b'; then
+	echo "lint: these names claim a time that is not virtual"
+	bad=1
+fi
 
 for page in man/*.[1-8].md; do
 	said=$({ man/to-roff.sh "$page" 0 | groff -man -ww -Tutf8 -z; } 2>&1)

@@ -116,7 +116,7 @@ ended_by() { # SIGNAL COMMAND...
 	[[ $status == @(124|137) ]] || fail "did not wait, but ended with $status: $*"
 	took=$(($(now_ms) - begin - 200))
 	echo "# $signal: $took ms: $*"
-	((took < LATE)) || fail "$signal came $took ms before the end: $*"
+	((took < LATE)) || late "$signal came $took ms before the end: $*"
 }
 
 answers() { # COMMAND...: at once; status and output are ignored
@@ -125,7 +125,7 @@ answers() { # COMMAND...: at once; status and output are ignored
 	timeout -s KILL 20 "$@" >/dev/null 2>&1 </dev/null || true
 	took=$(($(now_ms) - begin))
 	echo "# $took ms: $*"
-	((took < LATE)) || fail "$took ms: $*"
+	((took < LATE)) || late "$took ms: $*"
 }
 
 # Commands that are used as callers: WRITE TEXT FILE, and BATCH CTL VERB NAME...
@@ -255,7 +255,7 @@ none_in_d() {
 
 # ---- A disk that does not answer ----
 
-@test "while a claim waits, all other directories answer at once" {
+@test "while a claim waits, all other directories answer" {
 	start_on_disk --op-timeout 30000
 	echo note >"$M/keys/k"
 	disk stuck
@@ -281,7 +281,7 @@ none_in_d() {
 	for ((i = 0; i < 20; i++)); do wait_for 10 has_ended $i; done
 	echo "# the queue was drained in $(($(now_ms) - begin)) ms"
 	((${EPOCHREALTIME/./} / 1000 - begin < 1000 + LATE)) ||
-		fail "not drained in time"
+		late "not drained in time"
 	cat "$BATS_TEST_TMPDIR"/call.*.said >"$BATS_TEST_TMPDIR/said"
 	[ "$(grep -c 'timed out' "$BATS_TEST_TMPDIR/said")" = 1 ]
 	[ "$(grep -c 'Read-only' "$BATS_TEST_TMPDIR/said")" = 19 ]
@@ -620,7 +620,7 @@ kill_herald() { # there is none for a moment after the last one was killed
 	[ "$(mounts | grep -cxF "$M")" = 1 ]
 }
 
-@test "kill, restart, stop, umount, continue in a row: the daemon ends at once" {
+@test "kill, restart, stop, umount, continue in a row: the daemon ends" {
 	for i in 1 2 3; do
 		start_node a
 		kill -KILL "$(herald_of a)" "$(pid_of a)"

@@ -541,10 +541,10 @@ random_load() { # COUNT
 # more than SECONDS after it was submitted and the one before it was done.
 done_within() { # SECONDS
 	wait_for 30 empty keys
+	diff <(cut -d" " -f1 given | sort) <(cut -d" " -f1 worked | sort)
 	sort given | join - <(sort worked) | sort -k 3 | awk -v max="$1" '
 		$3 - ($2 > last ? $2 : last) > max { print "too late:", $0; bad = 1 }
-		{ last = $3 } END { exit bad }'
-	diff <(cut -d" " -f1 given | sort) <(cut -d" " -f1 worked | sort)
+		{ last = $3 } END { exit bad }' || late "a key had to wait"
 }
 
 # shellcheck disable=SC2016
@@ -570,7 +570,8 @@ WORK='echo "$1 $(date +%s.%N)" >>worked'
 			for k in "$M"/recover/*; do
 				k=${k##*/}
 				mv "$M/recover/$k" "$M/owned/" 2>/dev/null || continue
-				sh -c "$WORK" work "$k" && rm "$M/owned/$k"
+				sh -c "$WORK" work "$k" || continue
+				rm "$M/owned/$k"
 			done
 			inotifywait -qq -t 2 -e create -e moved_to -e unmount \
 				"$M/recover" || true
@@ -594,8 +595,9 @@ WORK='echo "$1 $(date +%s.%N)" >>worked'
 		while ! empty recover; do
 			for k in "$M"/recover/*; do
 				k=${k##*/}
-				mv "$M/recover/$k" "$M/owned/" &&
-					sh -c "$WORK" work "$k" && rm "$M/owned/$k"
+				mv "$M/recover/$k" "$M/owned/" || continue
+				sh -c "$WORK" work "$k" || continue
+				rm "$M/owned/$k"
 			done
 		done
 	}

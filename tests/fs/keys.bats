@@ -31,7 +31,9 @@ index() { # of the log: each commit raises it
 
 @test "names on stdin may contain newlines if they are terminated by NULs" {
 	printf 'a\nb\0c d\0-e' | ringfs submit -
-	[ -e "$M/keys/a"$'\n'b ] && [ -e "$M/keys/c d" ] && [ -e "$M/keys/-e" ]
+	[ -e "$M/keys/a"$'\n'b ]
+	[ -e "$M/keys/c d" ]
+	[ -e "$M/keys/-e" ]
 	[ "$(ls "$M/keys" | wc -l)" = 4 ] # one name has two lines
 }
 

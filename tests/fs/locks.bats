@@ -123,16 +123,15 @@ queue() { # LINE FLOCK-ARG...
 	for _ in {1..100}; do flock -n "$M/keys/k" true; done
 }
 
-# The promise is 50 ms; a busy machine may take longer.
 ends_soon() { # PID SIGNAL
 	local begin=${EPOCHREALTIME/./}
 	kill "-$2" "$1"
 	wait "$1" || true
 	((${EPOCHREALTIME/./} - begin < 2000000 * PATIENCE)) ||
-		fail "$2: $((${EPOCHREALTIME/./} - begin)) us"
+		late "$2: $((${EPOCHREALTIME/./} - begin)) us"
 }
 
-@test "a signal ends a wait within 50 ms, and the waiters behind it go on" {
+@test "a signal ends a wait, and the waiters behind it go on" {
 	touch "$M/keys/k"
 	hold one -s "$M/keys/k"
 	for signal in TERM KILL; do
@@ -264,6 +263,7 @@ inside() {
 	run -71 inside flock b/mnt/keys/k true
 	took=$(((${EPOCHREALTIME/./} - begin) / 1000))
 	output_is <<<"flock: b/mnt/keys/k: No locks available"
-	((took >= 4400 && took < 6000 * PATIENCE)) || fail "it took $took ms"
+	((took >= 4400)) || fail "it took $took ms"
+	((took < 6000 * PATIENCE)) || late "it took $took ms"
 	echo >b.held
 }

@@ -192,10 +192,10 @@ all_threads_use() { # LOG
 	[ "$(mounts | wc -l)" = 1 ]
 }
 
-@test "after kill -9 the herald detaches the dead mount within two seconds" {
+@test "after kill -9 the herald detaches the dead mount" {
 	start_node a
 	kill_node a
-	wait_for 5 eval "! is_mounted '$M'" # a busy machine gets more time
+	wait_for 5 eval "! is_mounted '$M'"
 }
 
 @test "a daemon that is killed as soon as it has mounted leaves no dead mount, either" {
@@ -399,15 +399,19 @@ write_at() { # OFFSET BYTES of standard input
 	done
 }
 
-@test "a waiting caller is answered within 50 ms of its signal" {
+@test "a caller that waits for a stopped daemon is ended by its signal" {
 	start_node a
 	kill -STOP "$(pid_of a)"
-	spawn touch "$M/keys/k"
+	# A command in the background inherits that SIGINT is ignored.
+	spawn env --default-signal=INT touch "$M/keys/k"
 	caller=$!
-	sleep 0.1
+	wait_for 10 grep -qE 'fuse|request_wait' "/proc/$caller/wchan"
 	kill -INT "$caller"
-	kill -CONT "$(pid_of a)"
 	wait_for 10 gone "$caller"
+	wait "$caller" || ended_with=$?
+	[ "$ended_with" = 130 ]
+	kill -CONT "$(pid_of a)"
+	[ ! -e "$M/keys/k" ]
 }
 
 @test "a stopped daemon that is continued has lost nothing" {

@@ -171,10 +171,12 @@ os.open(os.environ["M"] + "/serve/other", os.O_RDWR)'
 	rm -f asked
 	mkdir copy
 	timeout 60 find "$M" >names
-	timeout 60 grep -rs nothing "$M/call" "$M/serve" "$M/keys" && false
+	run timeout 60 grep -rs nothing "$M/call" "$M/serve" "$M/keys"
+	[[ $status == [12] ]] # it has ended, and found nothing
 	timeout 60 tar -cf all.tar -C "$M" call serve
 	timeout 60 cp -a "$M/call" "$M/serve" copy
-	timeout 60 grep -s nothing "$M/serve/spy" && false
+	run timeout 60 grep -s nothing "$M/serve/spy"
+	[[ $status == [12] ]]
 	[ -z "$(timeout 60 cat "$M/serve/spy")" ]
 	stat "$M/call/spy/k" "$M/serve/spy" >/dev/null
 	[ ! -e asked ]

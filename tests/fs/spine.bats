@@ -178,7 +178,7 @@ never_for() { # SECONDS COMMAND...: the command must fail during all that time
 	output_is <<<""
 }
 
-@test "a key given back is offered again after one second, not before" {
+@test "a key given back is offered again, but not before a second has passed" {
 	touch "$M/keys/k"
 	restart_node a
 	mv "$M/recover/k" "$M/owned/"

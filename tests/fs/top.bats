@@ -285,7 +285,7 @@ colons_complete() {
 	local begin=${EPOCHREALTIME/./}
 	run -0 completions show ord
 	output_is <<<""
-	((${EPOCHREALTIME/./} - begin < 5000000 * PATIENCE))
+	((${EPOCHREALTIME/./} - begin < 5000000 * PATIENCE)) || late "it waited"
 	kill -CONT "$(pid_of a)"
 }
 

@@ -33,7 +33,7 @@ offered_to_owner() { # KEY
 		done
 	done
 	cmp "$(mnt n1)/status/vnodes" "$(mnt n3)/status/vnodes"
-	for id in n1 n2 n3; do names $id owned && names $id recover; done |
+	for id in n1 n2 n3; do names $id owned; names $id recover; done |
 		sort >"$BATS_TEST_TMPDIR/all"
 	# Each key is in one of the directories, none is in two.
 	cmp "$BATS_TEST_TMPDIR/all" <(names n1 keys)
@@ -220,7 +220,7 @@ has_nothing() { # ID NAME: as ID shows it
 	done
 }
 
-@test "an outcome is unknown only while the log does not answer; then all further changes are refused at once" {
+@test "an outcome is unknown only while the log does not answer; then all further changes are refused" {
 	cluster 3
 	lead=$(leader n1)
 	mapfile -t rest < <(others 3 "$lead")

@@ -98,7 +98,7 @@ owner_of() { # FILE
 	wait "$locker" || true
 }
 
-@test "once and work end at once if the user may take nothing" {
+@test "once and work fail, instead of waiting, if the user may take nothing" {
 	start_node a --allow-other
 	touch "$M/submit/k"
 	wait_for 10 is_listed recover k

@@ -320,7 +320,7 @@ is_untouched() { # KEY: it is offered, and nobody has ever worked on it
 	[ "$(xattr state "$M/owned/k")" = held ]
 }
 
-@test "a command that ignores TERM is killed five seconds later, not before" {
+@test "a command that ignores TERM is killed, but not before five seconds have passed" {
 	submit k
 	work -- bash -c "$STUBBORN" work
 	wait_for 10 ran 1

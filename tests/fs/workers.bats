@@ -74,7 +74,7 @@ work_on() { # KEY [FLOCK-ARG...]
 		((took >= 150)) || break
 		rm "$M/keys/k" k.worker
 	done
-	((took < 150)) || fail "it took $took ms"
+	((took < 150)) || late "it took $took ms"
 	[ "$(getfattr --only-values -n user.ring.reason "$M/keys/k")" = given-back ]
 	[ "$(getfattr --only-values -n user.ring.error "$M/keys/k")" = "its worker has ended" ]
 	wait_for 10 test -e "$M/recover/k"

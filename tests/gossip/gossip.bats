@@ -173,7 +173,7 @@ on_disk() { # ID SQL: reads a copy, as nobody else can open a database in use
 	wait_for 10 sees a b alive
 }
 
-@test "leave is announced at once, unmounts, and keeps the state" {
+@test "leave is announced, unmounts, and keeps the state" {
 	three_nodes
 	pid=$(pid_of b)
 	rm b.pid

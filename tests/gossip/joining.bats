@@ -65,12 +65,13 @@ load members
 	join_node b a
 }
 
-@test "if nobody answers, the mount fails after ten seconds and names the address" {
+@test "if nobody answers, the mount keeps trying for a while, then fails and names the address" {
 	mkdir -p b/state b/mnt
 	ringfs keygen b/state/key
 	before=$SECONDS
 	refuses 75 b --join 127.0.0.1:1 --join 127.0.0.1:2
-	((SECONDS - before >= 9 && SECONDS - before <= 16 * PATIENCE))
+	((SECONDS - before >= 9))
+	((SECONDS - before <= 16 * PATIENCE)) || late "it took $((SECONDS - before)) s"
 	says "'127.0.0.1:1' or '127.0.0.1:2'"
 	# When the daemon runs in the background, the command waits.
 	run -75 ringfs mount --state b/state --bind 127.0.0.1:0 \

@@ -64,8 +64,10 @@ watched() { # ID: the events so far
 	reader=$!
 	for i in {1..40}; do
 		sed -i "s/.*/s$i/" n1/mnt/model/limit
-		echo "m$i" >f && mv f n1/mnt/model/limit
-		echo "i$i" >f && install f n1/mnt/model/limit
+		echo "m$i" >f
+		mv f n1/mnt/model/limit
+		echo "i$i" >f
+		install f n1/mnt/model/limit
 		sort -o n1/mnt/model/limit n1/mnt/model/limit
 	done
 	wait_for 2 is n2 limit i40

@@ -77,7 +77,7 @@ says() { # ID NAME LINE...
 	let_go x
 }
 
-@test "TE2, TE3, TE4: the candidates of all nodes lead in order, without delay" {
+@test "TE2, TE3, TE4: the candidates of all nodes lead in order, without waiting for the ttl" {
 	cluster 3
 	hold n1 q
 	i=0
@@ -87,7 +87,7 @@ says() { # ID NAME LINE...
 	begin=$(date +%s%3N)
 	let_go q
 	for i in 1 2 3 4; do wait_for 10 test -e "$BATS_TEST_TMPDIR/w$i"; done
-	(($(<"$BATS_TEST_TMPDIR/w1") - begin < 3000)) # the ttl is 10 s
+	(($(<"$BATS_TEST_TMPDIR/w1") - begin < 3000)) || late "w1 had to wait" # the ttl is 10 s
 	cat "$BATS_TEST_TMPDIR"/w? | sort -c
 }
 
@@ -108,7 +108,8 @@ says() { # ID NAME LINE...
 	queue n1 d last
 	wait_for 12 test -e "$BATS_TEST_TMPDIR/next"
 	took=$(($(<"$BATS_TEST_TMPDIR/next") - begin))
-	((took >= 2600 && took < 6000 * PATIENCE)) || fail "after $took ms"
+	((took >= 2600)) || fail "after $took ms"
+	((took < 6000 * PATIENCE)) || late "after $took ms"
 	wait_for 10 test -e "$BATS_TEST_TMPDIR/last"
 	(($(<"$BATS_TEST_TMPDIR/next") <= $(<"$BATS_TEST_TMPDIR/last")))
 	let_go d

@@ -121,7 +121,7 @@ WAIT='echo "$NODE" >>"$RAN"; read -r _ <>"$GO"'
 	wait_for 10 ringfs lead -n web -- true
 }
 
-@test "kill -9 of lead: the command ends, and another node leads at once" {
+@test "kill -9 of lead: the command ends, and another node leads before the ttl is over" {
 	cluster 3
 	lead 1 web -- sh -c "$WAIT"
 	wait_for 10 ran 1
@@ -131,7 +131,7 @@ WAIT='echo "$NODE" >>"$RAN"; read -r _ <>"$GO"'
 	begin=${EPOCHREALTIME/./}
 	kill -KILL "${LEAD[1]}"
 	wait_for 10 ran 2
-	((${EPOCHREALTIME/./} - begin < 1000000 * PATIENCE))
+	((${EPOCHREALTIME/./} - begin < 1000000 * PATIENCE)) || late "n2 had to wait"
 	kill -TERM "${LEAD[@]:2}"
 	ends "${LEAD[2]}" 143
 	ends "${LEAD[3]}" 143
@@ -148,7 +148,7 @@ WAIT='echo "$NODE" >>"$RAN"; read -r _ <>"$GO"'
 	ends "$leader" 0
 }
 
-@test "after a suspend of the machine, the command is stopped at once" {
+@test "after a suspend of the machine, the command is stopped before the ttl is over" {
 	one_node
 	RINGFS_LEAP=$BATS_TEST_TMPDIR/leap \
 		LD_PRELOAD=$TOOLS/../shim/leap.so \

@@ -220,7 +220,7 @@ held_somewhere() { # KEY: as n1 knows it
 	[ "$(xattr n1 parked state)" = offered ]
 }
 
-@test "finish --force of another user's key is refused at once, on every node" {
+@test "finish --force of another user's key is refused on every node" {
 	need root setpriv
 	MEMBER_ARGS=(--group 23456)
 	cluster 2

@@ -240,7 +240,7 @@ empty() { # ID DIR...
 	done
 	won=0
 	for i in 1 2 3 4; do
-		wait "${pids[$i]}" && won=$((won + 1))
+		if wait "${pids[$i]}"; then won=$((won + 1)); fi
 	done
 	[ "$won" = 1 ] || fail "$won did"
 	wait_for 5 inherited "$key" n1 n2

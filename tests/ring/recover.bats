@@ -128,14 +128,17 @@ refused() { # K [ARG...]: a start that ends with a message, in $output
 	stop_node n3
 	recover n3 $YES
 	start_third
-	for i in {1..5}; do touch "$(mnt n1)/keys/more$i" && sleep 0.5; done
+	for i in {1..5}; do
+		can_claim n1 "more$i"
+		sleep 0.5
+	done
 	wait_for 10 is n1 ready
 	wait_for 10 is n2 ready
 	wait_for 10 grep -q 'still has a majority' "$(log_of n1)" "$(log_of n2)"
 	run ! shows n3 keys more5
 }
 
-@test "if two nodes are recovered, one of them stops as soon as they meet" {
+@test "if two nodes are recovered, one of them stops when they meet" {
 	three
 	cp "$(key_of n1)" "$BATS_TEST_TMPDIR/key"
 	crash_node n1
@@ -198,6 +201,7 @@ refused() { # K [ARG...]: a start that ends with a message, in $output
 		pid=$!
 		sleep "$(printf '0.%04d' $((ms % 1000 * 10)))"
 		((ms < 1000)) || sleep 1
+		((ms < 1800)) || wait_for 30 gone $pid # the last one may finish
 		kill -KILL $pid 2>/dev/null || true
 		wait $pid 2>/dev/null || true
 		run -1 recover n3
@@ -343,5 +347,5 @@ refused() { # K [ARG...]: a start that ends with a message, in $output
 		for id in n1 n3; do
 			awk '/VmHWM/ { print $2 }' "/proc/$(pid_of $id)/status"
 		done | paste -s -d ' ')" >&3
-	((worst < 2000 * PATIENCE))
+	((worst < 2000 * PATIENCE)) || late "a claim took $worst ms"
 }
