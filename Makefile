@@ -2,28 +2,39 @@
 # User's CFLAGS, CPPFLAGS, LDFLAGS are added to ours. SAN=address,undefined
 # builds with sanitizers, into a folder of its own; O= names another.
 prefix ?= /usr/local
+override prefix := $(patsubst ~/%,$(HOME)/%,$(prefix))
+# An installation for one user stays below its prefix. One for the machine also has
+# files where the machine looks for them: in /etc, and for mount(8) in /sbin.
+FOR_USER := $(or $(filter $(HOME:%/=%)/%,$(filter-out /usr /usr/local,$(prefix))/), \
+	    $(if $(DESTDIR),,$(filter-out 0,$(shell id -u))))
 bindir ?= $(prefix)/bin
 sbindir ?= $(prefix)/sbin
 mandir ?= $(prefix)/share/man
 unitdir ?= $(prefix)/lib/systemd/system
-sysconfdir ?= /etc
+sysconfdir ?= $(if $(FOR_USER),$(prefix))/etc
+helperdir ?= $(if $(FOR_USER)$(filter /usr,$(prefix)),$(sbindir),$(realpath /sbin))
+HELPERS = $(sort $(DESTDIR)$(sbindir) $(DESTDIR)$(helperdir))
 COMPLETION = $(prefix)/share/bash-completion/completions/ringfs
 SAN    =
 O      = build$(if $(SAN),/san)
-VERSION = 1.0.0
+VERSION = 1.1.0
 PKG_CONFIG ?= pkg-config
-PKGS   = fuse3 libuv libxxhash libsodium sqlite3 jansson
+PKGS   = fuse3 libuv libxxhash libsodium sqlite3 jansson inih
 # The checks set WERROR=-Werror; a warning does not stop a user's build.
 WARN   = -Wall -Wextra -Wpedantic -Wshadow -Wvla -Wstrict-prototypes \
 	 -Wmissing-prototypes -Wwrite-strings $(WERROR)
 CFLAGS ?= -O2 -g
+# As system headers, those of the libraries need not satisfy our warnings.
+PKG_CFLAGS := $(shell $(PKG_CONFIG) --cflags $(PKGS) raft lmdb 2>/dev/null)
 XCFLAGS = -std=c11 $(WARN) -I. -D_GNU_SOURCE -DFUSE_USE_VERSION=314 \
 	  -isystem /usr/include/uthash \
-	  $(shell $(PKG_CONFIG) --cflags $(PKGS) 2>/dev/null) \
+	  $(PKG_CFLAGS:-I%=-isystem %) \
 	  $(if $(SAN),-fsanitize=$(SAN) -fno-omit-frame-pointer)
 LINK   = $(CC) $(LDFLAGS) $(if $(SAN),-fsanitize=$(SAN))
-RAFT  ?= -lraft
-LIBS   = $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) $(RAFT) -linih -lpthread
+# The libraries in BUNDLED, such as "raft lz4", become part of the program.
+RAFT  ?= $(shell $(PKG_CONFIG) --libs raft 2>/dev/null)
+SHARED = $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) $(RAFT)
+LIBS   = $(BUNDLED:%=-l:lib%.a) $(filter-out $(BUNDLED:%=-l%),$(SHARED)) -lpthread
 SRC    = $(wildcard fs/*/*.c ring/*.c ring/*/*.c gossip/*.c gossip/*/*.c)
 OBJ    = $(SRC:%.c=$O/%.o)
 LIB    = $O/ringfs.a
@@ -46,9 +57,13 @@ $(LIB): $(filter-out $O/fs/cli/main.o,$(OBJ))
 # One file for any Linux of this architecture, whatever its libraries are.
 $O/ringfs-static: $O/fs/cli/main.o $O/fs/cli/static.o $(LIB)
 	$(LINK) -static -o $@ $^ $(shell $(PKG_CONFIG) --static --libs \
-		$(PKGS:libuv=libuv-static)) -lraft -llz4 -linih
+		$(PKGS:libuv=libuv-static)) -lraft -llz4 -Wl,-u,mdb_env_open -llmdb
 $O/fs/%.o: XCFLAGS += -DVERSION='"$(VERSION)"'
-$O/%.o: %.c Makefile
+# Before the first file is compiled, name all that is missing.
+$O/deps-found:
+	@CC='$(CC)' PKG_CONFIG='$(PKG_CONFIG)' .ci/deps --check
+	@mkdir -p $(@D) && touch $@
+$O/%.o: %.c Makefile | $O/deps-found
 	@mkdir -p $(@D)
 	$(CC) $(XCFLAGS) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
 $O/man/%: man/%.md man/to-roff.sh Makefile
@@ -69,18 +84,22 @@ demo:
 
 install: all
 	install -D -m 755 $O/ringfs $(DESTDIR)$(bindir)/ringfs
-	install -d $(DESTDIR)$(sbindir)
-	ln -sf $(bindir)/ringfs $(DESTDIR)$(sbindir)/mount.ringfs
+	for d in $(HELPERS); do mkdir -p $$d && \
+		ln -sf $(bindir)/ringfs $$d/mount.ringfs || exit; done
 	$(if $(PAGES),,@echo "make: lowdown is missing, so the manual is not installed")
 	for m in $(PAGES); do install -D -m 644 $$m \
 		$(DESTDIR)$(mandir)/man$${m##*.}/$${m##*/} || exit; done
 	install -D -m 644 fs/cli/ringfs.bash-completion $(DESTDIR)$(COMPLETION)
 	install -d $(DESTDIR)$(unitdir) $(DESTDIR)$(sysconfdir)
-	install -m 644 $(UNITS) $(DESTDIR)$(unitdir)
+	for u in $(UNITS); do sed -e '/^Exec/s|=ringfs |=$(bindir)/ringfs |' \
+		-e 's| /etc/ringfs.conf| $(sysconfdir)/ringfs.conf|' $$u | \
+		install -m 644 /dev/stdin $(DESTDIR)$(unitdir)/$${u##*/} || exit; done
 	[ -e $(CONF) ] || install -m 644 fs/units/ringfs.conf $(CONF)
 uninstall:
-	rm -f $(DESTDIR)$(bindir)/ringfs $(DESTDIR)$(sbindir)/mount.ringfs \
-		$(DESTDIR)$(COMPLETION) $(UNITS:fs/units/%=$(DESTDIR)$(unitdir)/%)
+	rm -f $(DESTDIR)$(bindir)/ringfs $(DESTDIR)$(COMPLETION) \
+		$(UNITS:fs/units/%=$(DESTDIR)$(unitdir)/%)
+	for h in $(HELPERS:=/mount.ringfs); do \
+		[ "$$(readlink $$h)" != $(bindir)/ringfs ] || rm $$h; done
 	for m in $(MAN); do \
 		rm -f $(DESTDIR)$(mandir)/man$${m##*.}/$${m##*/}; done
 	! cmp -s fs/units/ringfs.conf $(CONF) || rm $(CONF)
@@ -99,10 +118,19 @@ rpm:
 # They are installed, upgraded and removed in a clean Debian, under systemd.
 check-deb: deb
 	@.ci/deps package
-	@tests/package.bash build/ringfs_$(VERSION)_$$(dpkg --print-architecture).deb
+	@for release in $(RELEASE); do tests/package.bash $$release \
+		build/ringfs_$(VERSION)_$$(dpkg --print-architecture).deb || exit; done
 check-rpm: rpm
 	@.ci/deps package
-	@tests/package.bash build/ringfs-$(VERSION)-*.rpm
+	@tests/package.bash 13 build/ringfs-$(VERSION)-*.rpm
+# The committed HEAD on each Debian in RELEASE, with nothing but git and make.
+check-bare:
+	@.ci/deps bare
+	@for release in $(RELEASE); do \
+		tests/bare.bash $$release "$$COMMANDS" || exit; done
+check-bare: export COMMANDS ?= make demo && make check
+RELEASE = 12 13
 clean:
 	rm -rf build
-.PHONY: all man deps static demo install uninstall deb rpm check-deb check-rpm clean
+.PHONY: all man deps static demo install uninstall deb rpm check-deb check-rpm \
+	check-bare clean
