@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "fs/daemon/mounts.h"
+#include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
 /* Return whether m is a ring's whole tree, not a part of it. */
@@ -74,24 +75,6 @@ static bool collect(void *data, const struct mounted *m)
 	return false;
 }
 
-/* Return the id of the mount that fd is in, or -1. */
-static int mount_id(int fd)
-{
-	char path[64], *line = NULL;
-	size_t cap = 0;
-	int id = -1;
-
-	snprintf(path, sizeof(path), "/proc/self/fdinfo/%d", fd);
-	FILE *f = fopen(path, "re");
-	while (f != NULL && id < 0 && getline(&line, &cap, f) > 0)
-		if (sscanf(line, "mnt_id: %d", &id) != 1)
-			id = -1;
-	free(line);
-	if (f != NULL)
-		fclose(f);
-	return id;
-}
-
 /* Find the ring that contains dir; *dir_of is NULL if there is none. 0 or a
  * negative errno. */
 static int ring_around(const char *dir, char **dir_of)
@@ -101,7 +84,7 @@ static int ring_around(const char *dir, char **dir_of)
 	*dir_of = NULL;
 	if (fd < 0)
 		return -errno;
-	struct by_id by = {.id = mount_id(fd)};
+	struct by_id by = {.id = fd_mount_id(fd)};
 	close(fd);
 	mounts_each(match_id, &by);
 	free(by.device);
@@ -204,7 +187,7 @@ int cli_mount_at(const char *verb, const char *dir, struct cli_mount *out)
 
 char *cli_mount_device(const struct cli_mount *m, uid_t *owner)
 {
-	struct by_id by = {.id = mount_id(m->fd)};
+	struct by_id by = {.id = fd_mount_id(m->fd)};
 
 	mounts_each(match_id, &by);
 	free(by.dir);
@@ -222,7 +205,7 @@ bool cli_mount_is_anywhere(const char *device)
 
 int cli_mount_leave(struct cli_mount *m)
 {
-	int id = mount_id(m->fd);
+	int id = fd_mount_id(m->fd);
 
 	close(m->fd);
 	m->fd = -1;

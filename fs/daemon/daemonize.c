@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "fs/daemon/log.h"
+#include "gossip/base/fd.h"
 
 /* Return the exit status of the parent when the child ended before it
  * served. */
@@ -115,8 +116,8 @@ static int be_child(struct daemonize *d, int fd, int said, pid_t parent)
 	/* Close the descriptors inherited from the caller: a lock on one of
 	 * them would be held for as long as the daemon runs. */
 	if (d->fd > 3)
-		close_range(3, (unsigned)d->fd - 1, 0);
-	close_range((unsigned)d->fd + 1, ~0U, 0);
+		fd_close_range(3, (unsigned)d->fd - 1);
+	fd_close_range((unsigned)d->fd + 1, ~0U);
 	return become_daemon(parent);
 }
 

@@ -31,6 +31,7 @@
 #include "fs/daemon/aside.h"
 #include "fs/daemon/cluster.h"
 #include "fs/daemon/exitcode.h"
+#include "fs/daemon/kernel.h"
 #include "fs/daemon/log.h"
 #include "fs/daemon/mountpoint.h"
 #include "fs/tree/tree.h"
@@ -313,9 +314,12 @@ int node_main(const struct options *o)
 	n->options = o;
 	n->state.lock_fd = -1;
 	log_set(o->log_level, o->log_json);
-	int status =
-		mountpoint_check(o->mountpoint, o->state, &n->place, errmsg);
+	n->place = -1;
+	int status = kernel_check(errmsg);
 
+	if (status == 0)
+		status = mountpoint_check(o->mountpoint, o->state, &n->place,
+					  errmsg);
 	if (status == 0) {
 		struct state_wish wish = {.key_file = o->key_file,
 					  .joins = o->n_joins > 0,

@@ -45,6 +45,7 @@
 
 #include "fs/herald/obituary.h"
 #include "fs/herald/wire.h"
+#include "gossip/base/fd.h"
 
 /* Records per opening of the directory, and per report. */
 #define BATCH 64
@@ -125,13 +126,19 @@ static int open_root(uint64_t *mount_id)
 
 	if (fd < 0)
 		return -errno;
-	if (statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, MNT_ID, &st) !=
-		    0 ||
-	    (st.stx_mask & MNT_ID) == 0) {
+	int rc = statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, MNT_ID, &st);
+
+	if (rc == 0 && (st.stx_mask & MNT_ID) != 0) {
+		*mount_id = st.stx_mnt_id;
+		return fd;
+	}
+	int id = rc == 0 ? fd_mount_id(fd) : -1; /* before Linux 5.8 */
+
+	if (id < 0) {
 		close(fd);
 		return -ENOTCONN;
 	}
-	*mount_id = st.stx_mnt_id;
+	*mount_id = (uint64_t)id + 1; /* 0 stands for an unknown mount */
 	return fd;
 }
 
@@ -520,7 +527,7 @@ int herald_main(int argc, char **argv)
 		fputs("ringfs herald: started by ringfs mount only\n", stderr);
 		return 64;
 	}
-	syscall(SYS_close_range, HERALD_FD_PLACE + 1, ~0U, 0);
+	fd_close_range(HERALD_FD_PLACE + 1, ~0U);
 	fcntl(HERALD_FD_SOCKET, F_SETFD, FD_CLOEXEC);
 	fcntl(HERALD_FD_DAEMON, F_SETFD, FD_CLOEXEC);
 	fcntl(HERALD_FD_PLACE, F_SETFD, FD_CLOEXEC);

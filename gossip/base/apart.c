@@ -5,10 +5,10 @@
 #include <signal.h>
 #include <stdbool.h>
 #include <string.h>
-#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "gossip/base/fd.h"
 #include "gossip/base/mem.h"
 
 #define WAIT_S 3 /* a flush may take a second on a busy machine */
@@ -23,7 +23,7 @@ static void *begin(void *arg)
 	struct start start = *(struct start *)arg;
 
 	free(arg);
-	syscall(SYS_close_range, STDERR_FILENO + 1, ~0U, CLOSE_RANGE_UNSHARE);
+	fd_unshare_below(STDERR_FILENO + 1);
 	return start.run(start.arg);
 }
 

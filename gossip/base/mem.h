@@ -4,6 +4,11 @@
 #ifndef GOSSIP_BASE_MEM_H
 #define GOSSIP_BASE_MEM_H
 
+/* The limits on input assume that a sum of sizes cannot overflow a size_t. */
+#if __SIZEOF_POINTER__ < 8
+#error "ringfs needs a 64-bit system"
+#endif
+
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/daemon/kernel.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+/* Tell whether valgrind runs this program. Before 3.20 it has no pidfds, and
+ * whoever profiles the daemon can do without them. */
+static bool is_under_valgrind(void)
+{
+	const char *preloaded = getenv("LD_PRELOAD");
+
+	return preloaded != NULL && strstr(preloaded, "/vgpreload_") != NULL;
+}
+
+/* Only by a pidfd does the herald learn that the daemon has ended. Without one,
+ * a crash leaves a dead mount, and `ringfs umount` does not wait for the daemon.
+ * The call is tried, because distributions add calls to old kernels, and
+ * containers forbid those of new ones. */
+int kernel_check(char errmsg[RING_ERRMSG_SIZE])
+{
+	if (access("/proc/self/exe", F_OK) != 0) {
+		snprintf(errmsg, RING_ERRMSG_SIZE,
+			 "ringfs needs /proc, which is not mounted");
+		return EX_CONFIG;
+	}
+	int self = (int)syscall(SYS_pidfd_open, getpid(), 0);
+
+	if (self >= 0)
+		close(self);
+	if (self >= 0 || (errno != ENOSYS && errno != EPERM) ||
+	    is_under_valgrind())
+		return 0;
+	snprintf(errmsg, RING_ERRMSG_SIZE,
+		 "ringfs needs Linux 5.3 or later, and a container must allow "
+		 "its calls: pidfd_open: %s",
+		 strerror(errno));
+	return EX_CONFIG;
+}

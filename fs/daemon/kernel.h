@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: MIT */
+/* What the daemon needs of the kernel, and has no substitute for. */
+#ifndef FS_DAEMON_KERNEL_H
+#define FS_DAEMON_KERNEL_H
+
+#include "ring/ring.h" /* RING_ERRMSG_SIZE */
+
+/* Check that the daemon can run here. 0; else the exit status, and errmsg says
+ * what is missing. */
+int kernel_check(char errmsg[RING_ERRMSG_SIZE]);
+
+#endif

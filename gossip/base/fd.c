@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: MIT */
+#include "gossip/base/fd.h"
+
+#include <dirent.h>
+#include <limits.h>
+#include <linux/close_range.h>
+#include <sched.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+/* Before Linux 5.9, or where a container forbids close_range(2). */
+static void close_listed(unsigned first, unsigned last)
+{
+	DIR *dir = opendir("/proc/thread-self/fd");
+	const struct dirent *entry;
+
+	if (dir == NULL)
+		return;
+	while ((entry = readdir(dir)) != NULL) {
+		char *end;
+		unsigned long fd = strtoul(entry->d_name, &end, 10);
+
+		if (*end == '\0' && fd >= first && fd <= last &&
+		    (int)fd != dirfd(dir))
+			close((int)fd);
+	}
+	closedir(dir);
+}
+
+void fd_close_range(unsigned first, unsigned last)
+{
+	if (syscall(SYS_close_range, first, last, 0) != 0)
+		close_listed(first, last);
+}
+
+void fd_unshare_below(unsigned first)
+{
+	if (syscall(SYS_close_range, first, UINT_MAX, CLOSE_RANGE_UNSHARE) !=
+		    0 &&
+	    unshare(CLONE_FILES) == 0)
+		close_listed(first, UINT_MAX);
+}
+
+int fd_mount_id(int fd)
+{
+	static const char title[] = "mnt_id:";
+	char path[64], line[128];
+	int id = -1;
+
+	snprintf(path, sizeof(path), "/proc/thread-self/fdinfo/%d", fd);
+	FILE *info = fopen(path, "re");
+
+	if (info == NULL)
+		return -1;
+	while (id < 0 && fgets(line, sizeof(line), info) != NULL)
+		if (strncmp(line, title, strlen(title)) == 0)
+			id = (int)strtol(line + strlen(title), NULL, 10);
+	fclose(info);
+	return id;
+}
