@@ -12,7 +12,6 @@ int exitcode_of(int rc)
 		return EX_NOPERM;
 	case -EBUSY:
 	case -EEXIST:
-	case -EADDRNOTAVAIL:
 	case -EINVAL:
 	case -ENOKEY:
 	case -ENOTDIR:
@@ -24,7 +23,8 @@ int exitcode_of(int rc)
 		return EX_CONFIG;
 	case -EAGAIN:
 	case -ETIMEDOUT:
-	case -EADDRINUSE: /* another program may end */
+	case -EADDRINUSE:    /* another program may end */
+	case -EADDRNOTAVAIL: /* the network may still be starting */
 		return EX_TEMPFAIL;
 	default:
 		return EX_OSERR;

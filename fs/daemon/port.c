@@ -192,7 +192,7 @@ static void explain_port(int rc, const struct address *a,
 			 "port %s is in use by another program; use --bind "
 			 "ADDR:PORT",
 			 a->service);
-	else if (rc == -EADDRNOTAVAIL && a->is_local)
+	else if (rc == -EINVAL && a->is_local)
 		snprintf(errmsg, RING_ERRMSG_SIZE,
 			 "'%.255s' is a loopback address here (see "
 			 "/etc/hosts), at which no other machine could reach "
@@ -225,7 +225,7 @@ static int bind_first(const struct addrinfo *list, struct address *a,
 		      struct port *out)
 {
 	bool any_port = strtoul(a->service, NULL, 10) == 0;
-	int rc = -EADDRNOTAVAIL;
+	int rc = -EINVAL; /* if all are loopback addresses */
 
 	for (const struct addrinfo *ai = list; ai != NULL; ai = ai->ai_next) {
 		if (a->is_name && is_loopback(ai->ai_addr)) {

@@ -30,10 +30,9 @@ int port_check(const char *bind, char errmsg[RING_ERRMSG_SIZE]);
 
 /* Bind both sockets. 0; else errmsg says what is wrong:
  *
- * -EINVAL         not ADDR:PORT
+ * -EINVAL         not ADDR:PORT, or a name that only leads to loopback addresses
  * -EADDRINUSE     another program uses the port
- * -EADDRNOTAVAIL  not an address of this machine, or an unknown name, or one
- *                 that only leads to a loopback address
+ * -EADDRNOTAVAIL  not an address of this machine, or an unknown name, so far
  * -EACCES         a port below 1024, without permission
  * -EMFILE, ... */
 int port_open(const char *bind, struct port *out,

@@ -13,7 +13,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "fs/daemon/log.h"
 #include "gossip/base/util.h"
+
+#define UNSEEN "only the main group of a caller counts, because "
 
 enum {
 	LONG_LIST = 16 << 10, /* bytes of a status */
@@ -77,10 +80,19 @@ bool groups_include(fuse_req_t req, gid_t gid)
 		return true;
 	uint64_t now_ms = boot_ms();
 
-	if (who->pid == 0 ||
-	    (now_ms < t->groups_rest_ms && !is_in_our_namespace(who->pid)))
+	if (who->pid == 0) {
+		log_warning(UNSEEN "it is outside the daemon's pid namespace");
+		return false;
+	}
+	if (now_ms < t->groups_rest_ms && !is_in_our_namespace(who->pid))
 		return false;
 	struct text status = read_proc(who->pid, "status");
+
+	if (status.base[0] == '\0')
+		log_warning(
+			UNSEEN
+			"/proc does not show it; with hidepid, the daemon "
+			"needs CAP_SYS_PTRACE or the group in /proc's gid=");
 	/* A worker thread of io_uring acts for its process, but has the groups
 	 * of the time when it was made: perhaps those of root. */
 	bool is_in = lists(&status, "\nUid:", who->uid) &&

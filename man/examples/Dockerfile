@@ -1,4 +1,4 @@
-# docker build -t ringfs -f man/examples/Dockerfile .
+# docker build -t ringfs:local -f man/examples/Dockerfile .
 FROM debian:12 AS build
 RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates make
 COPY . /ringfs

@@ -3,6 +3,13 @@
 groups:
   - name: ringfs
     rules:
+      # A daemon that is down has no numbers, so the other rules need one that runs.
+      - alert: RingfsDown
+        expr: absent(ringfs_writable)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No daemon of ringfs answers on any machine"
       - alert: RingfsReadOnly
         expr: ringfs_writable == 0
         for: 1m

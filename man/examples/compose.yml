@@ -1,6 +1,7 @@
-# Three nodes of one ring, each in a container: docker compose -f man/examples/compose.yml up
-#   docker compose exec n1 touch /srv/ring/keys/order-42
-#   docker compose exec n2 ls /srv/ring/keys
+# Three nodes of one ring, each in a container:
+#   docker compose -f man/examples/compose.yml up -d
+#   docker compose -f man/examples/compose.yml exec n1 touch /srv/ring/keys/order-42
+#   docker compose -f man/examples/compose.yml exec n2 ls /srv/ring/keys
 x-node: &node
   build: {context: ../.., dockerfile: man/examples/Dockerfile}
   devices: [/dev/fuse]

@@ -18,7 +18,9 @@ spec:
       hostPID: true # the daemon must see who calls
       containers:
         - name: ringfs
-          image: ringfs
+          # Built by Dockerfile. Load it on each machine, or name your registry.
+          image: ringfs:local
+          imagePullPolicy: IfNotPresent
           command:
             - sh
             - -c

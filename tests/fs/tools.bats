@@ -98,7 +98,8 @@ refused() { # STATUS COMMAND...
 	mv two "$M/submit/"
 	wait_for 10 is_listed recover two
 	cmp file "$M/recover/two"
-	[ ! -e one ] && [ ! -e two ]
+	[ ! -e one ]
+	[ ! -e two ]
 	cp file three
 	mv three "$M/owned/k"
 	cmp file "$M/keys/k"
@@ -335,7 +336,7 @@ refused() { # STATUS COMMAND...
 	before=$(token k)
 	printf '%s\n' s/song/lie/ w >script
 	run -1 ed -s "$M/keys/k" <script
-	[ "${lines[0]}" = "$M/keys/k: File exists" ]
+	grep -qxF "$M/keys/k: File exists" <<<"$output" # a newer ed warns first
 	if command -v vim >/dev/null; then
 		vim -es -u NONE -c s/song/tale/ -c wq "$M/owned/k" </dev/null
 		[ "$(<"$M/keys/k")" = "a tale" ]

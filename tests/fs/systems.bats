@@ -1,0 +1,136 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# ringfs on systems that differ from the developer's: an older kernel, a /proc that
+# hides processes, a network that comes late, and the tools that start and watch it.
+
+load ../helper
+
+local_setup() {
+	need fuse
+	cd "$BATS_TEST_TMPDIR" || return
+	M=$BATS_TEST_TMPDIR/a/mnt
+	S=$BATS_TEST_TMPDIR/a/state
+	mkdir -p "$M"
+	OLD_KERNEL="env LD_PRELOAD=${TOOLS%/*}/shim/old_kernel.so
+		ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0"
+}
+
+local_teardown() {
+	local pid
+	cd /
+	[ -n "${IN_BACKGROUND-}" ] && [ -s "$S/lock" ] || return 0
+	pid=$(<"$S/lock")
+	kill -TERM "$pid" 2>/dev/null || true
+	wait_for 10 gone "$pid"
+}
+
+marked() { # COMMAND...
+	RINGFS_TEST=$BATS_TEST_TMPDIR "$@" 3>&-
+}
+
+setting() { # UNIT NAME
+	sed -n "s/^$2=//p" "$ROOT/fs/units/$1.service"
+}
+
+@test "on Linux 5.3 a change by another node raises an event, and a crash leaves no mount" {
+	need root inotifywait
+	ON=$OLD_KERNEL start_node a
+	join_node b a
+	spawn inotifywait -m -e create --format %f "$M/keys" >events 2>watching
+	watcher=$!
+	wait_for 10 grep -q established watching
+	grep -q '^Seccomp:.2' "/proc/$(herald_of a)/status"
+	touch b/mnt/keys/k
+	wait_for 10 grep -qx k events
+	kill "$watcher"
+	kill_node a
+	wait_for 10 eval '! is_mounted "$M"'
+}
+
+@test "on Linux 5.3 the daemon keeps no descriptor of its caller, and its log's thread no mount" {
+	need root
+	IN_BACKGROUND=yes
+	marked $OLD_KERNEL "$RINGFS_BIN" mount --state "$S" --bind 127.0.0.1:0 "$M" \
+		4>inherited 200>inherited
+	for pid in $(ours); do readlink /proc/"$pid"/task/*/fd/* || true; done >open
+	run -1 grep inherited open
+	writer=$(grep -lx ringfs-writer /proc/"$(<"$S/lock")"/task/*/comm)
+	wait_for 10 eval '[ -z "$(find "${writer%comm}fd" -lname /dev/fuse)" ]'
+}
+
+@test "on Linux 5.2 the daemon refuses to start, and names the minimum" {
+	need root
+	RINGFS_NO_PIDFD=1 run -78 marked $OLD_KERNEL "$RINGFS_BIN" mount --state "$S" \
+		--bind 127.0.0.1:0 "$M"
+	[[ $output == *"needs Linux 5.3 or later"*pidfd_open* ]] || fail "$output"
+	[ ! -e "$S" ]
+}
+
+@test "a build for a 32-bit system is refused with the reason" {
+	run ! cc -E -U__SIZEOF_POINTER__ -D__SIZEOF_POINTER__=4 -o /dev/null \
+		"$ROOT/gossip/base/mem.h"
+	[[ $output == *"ringfs needs a 64-bit system"* ]]
+}
+
+@test "an address that the machine gets later is a failure after which the unit tries again" {
+	need root unshare ip
+	# shellcheck disable=SC2016 # the inner shell's
+	run -0 marked unshare -n bash -c '
+		ip link set lo up
+		"$@"; echo "status $?"
+		ip address add 10.7.0.1/32 dev lo
+		"$@" && "$1" umount "${@: -1}"' - \
+		"$RINGFS_BIN" mount --state "$S" --bind 10.7.0.1:7400 "$M"
+	[[ ${lines[0]} == *"'10.7.0.1' is no address of this machine"* ]]
+	[ "${lines[1]}" = "status 75" ]
+	run -75 ringfs mount --state "$S" --bind no..host:0 "$M"
+	[[ " $(setting ringfs RestartPreventExitStatus) " != *" 75 "* ]]
+}
+
+# Start node a with the capabilities CAP..., where /proc hides the processes of others.
+start_under_hidepid() { # CAP...
+	local capabilities
+	capabilities=$(printf ',+%s' "${@#CAP_}")
+	cat >hidden <<-EOT
+		mount -t proc -o hidepid=2,gid=54321 proc /proc &&
+			exec setpriv --bounding-set=-all${capabilities,,} "\$@"
+	EOT
+	chmod a+x "$BATS_RUN_TMPDIR"
+	ON="unshare -m sh hidden" launch_node a --group 23456
+	INSIDE=(nsenter -m -t "$(pid_of a)")
+	wait_for 20 "${INSIDE[@]}" grep -x ready "$M/status/state"
+	MEMBER=("${INSIDE[@]}" setpriv --reuid 12346 --regid 12346 --groups 23456)
+}
+
+@test "under hidepid=2 the unit's daemon knows the groups of its callers" {
+	need root unshare nsenter setpriv
+	# shellcheck disable=SC2046 # a list of words
+	start_under_hidepid $(setting ringfs CapabilityBoundingSet)
+	"${MEMBER[@]}" touch "$M/keys/k"
+	run -1 grep 'main group' "$(log_of a)"
+}
+
+@test "a daemon that cannot see the groups of a caller says why" {
+	need root unshare nsenter setpriv
+	start_under_hidepid CAP_SYS_ADMIN CAP_DAC_OVERRIDE
+	run -1 "${MEMBER[@]}" touch "$M/keys/k"
+	wait_for 10 grep 'only the main group.*hidepid.*CAP_SYS_PTRACE' "$(log_of a)"
+}
+
+@test "the name of a unit's instance is never an option" {
+	one_node
+	mkdir bin
+	printf '#!/bin/sh\ntouch "$UNIT.ran"\n' >bin/-x
+	chmod +x bin/-x
+	ln -s "$RINGFS_BIN" bin/ringfs
+	offer k
+	for unit in work lead serve; do
+		line=$(setting "ringfs-$unit@" ExecStart | sed 's/%i/-x/g; s/ $OPTIONS//')
+		UNIT=$BATS_TEST_TMPDIR/$unit PATH=$PWD/bin:$PATH spawn $line </dev/null
+		pid=$!
+		[ $unit != serve ] || wait_for 10 ringfs call -- -x k </dev/null
+		wait_for 10 test -e $unit.ran
+		kill "$pid" 2>/dev/null || true
+		wait "$pid" || true
+	done
+}
