@@ -1,0 +1,45 @@
+#!/bin/bash
+# SPDX-License-Identifier: MIT
+# Build a release from this repository's history, once, and print the path of
+# its program. Its sources, with its tests, are two folders above that.
+#
+#   tests/compat/release.bash NAME [MAKE_TARGET]...
+#
+# Releases are kept in build/releases, or in RINGFS_RELEASES. They are built
+# without optimization, which takes a third of the time.
+set -euo pipefail
+top=$(cd "$(dirname "$0")/../.." && pwd)
+
+declare -A commits=([a6dedb8]=a6dedb8 [1.0.0]=06d1d9d)
+
+die() {
+	echo "release.bash: $*" >&2
+	exit 1
+}
+
+name=${1:-none}
+commit=${commits[$name]:-}
+[ -n "$commit" ] || die "name one of the releases: ${!commits[*]}"
+releases=${RINGFS_RELEASES:-$top/build/releases}
+dir=$releases/$name
+
+# Tests that run side by side ask for the same release.
+mkdir -p "$releases"
+exec 9>"$dir.lock"
+flock 9
+
+if [ ! -d "$dir" ]; then
+	git -C "$top" cat-file -e "$commit^{commit}" 2>/dev/null ||
+		die "the history lacks $commit; run 'git fetch --unshallow'"
+	rm -rf "$dir.new"
+	mkdir "$dir.new"
+	git -C "$top" archive "$commit" | tar -x -C "$dir.new"
+	mv "$dir.new" "$dir"
+fi
+# The caller's make must not pass its variables on, and a newer compiler's
+# warnings are no errors in an old release.
+if [ ! -x "$dir/build/ringfs" ] || (($# > 1)); then
+	env -u MAKEFLAGS -u MAKELEVEL make -s -j"$(nproc)" -C "$dir" \
+		CFLAGS='-O0 -w' all "${@:2}" >&2 || die "$name cannot be built"
+fi
+echo "$dir/build/ringfs"
