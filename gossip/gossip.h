@@ -124,6 +124,8 @@ struct gossip_config {
 	size_t n_joins;
 	const void *hello; /* the layer above's request for the lobby; copied */
 	size_t hello_len;
+	size_t hello_tail; /* so many of its last bytes are left out by a lobby
+			    * of ringfs 1.0.0, which would refuse them */
 
 	/* Every callback may be NULL. Without on_asked, every node that asks is
 	 * admitted, with an empty answer.

@@ -11,6 +11,8 @@
  *	 4  version   v   its program's version, for people
  *	    h         2   length of
  *	    hello     h   bytes of the layer above
+ *	    t         2   length of
+ *	    tail      t   more of them; ringfs 1.0.0 has neither field
  *
  *	answer
  *	 0  format    1   1
@@ -41,7 +43,7 @@
 #include "gossip/swim/wire.h"
 
 #define FORMAT	   1
-#define ASK_MAX	   (6 + 255 + GOSSIP_HELLO_MAX)
+#define ASK_MAX	   (8 + 255 + GOSSIP_HELLO_MAX)
 #define ASK_US	   (SECOND / 5)
 #define ASK_MAX_US (5 * SECOND)
 #define MISS_US	   (5 * SECOND)
@@ -237,6 +239,8 @@ static void ask_lobby(struct gossip *g, const struct gossip_addr *to)
 	struct bytes_out out = bytes_out_of(bytes, sizeof(bytes));
 	const char *version = g->config.version;
 	size_t n = version != NULL ? strlen(version) : 0;
+	const uint8_t *hello = g->config.hello;
+	size_t head = g->config.hello_len - g->config.hello_tail;
 
 	n = n < 255 ? n : 255;
 	bytes_put_u8(&out, FORMAT);
@@ -244,8 +248,12 @@ static void ask_lobby(struct gossip *g, const struct gossip_addr *to)
 	bytes_put_u8(&out, WIRE_NEWEST);
 	bytes_put_u8(&out, (uint8_t)n);
 	bytes_put(&out, version, n);
-	bytes_put_u16(&out, (uint16_t)g->config.hello_len);
-	bytes_put(&out, g->config.hello, g->config.hello_len);
+	bytes_put_u16(&out, (uint16_t)head);
+	bytes_put(&out, hello, head);
+	if (g->config.hello_tail > 0) {
+		bytes_put_u16(&out, (uint16_t)g->config.hello_tail);
+		bytes_put(&out, hello + head, g->config.hello_tail);
+	}
 	assert(!out.full);
 	g->lobby.is_asking = true;
 	g->lobby.asked = *to;
@@ -380,7 +388,7 @@ static size_t put_answer(const struct gossip *g, uint8_t *answer, size_t cap,
 
 struct question {
 	unsigned oldest, newest;
-	struct bytes_in version, hello;
+	struct bytes_in version, hello, tail;
 	bool is_good;
 };
 
@@ -393,8 +401,14 @@ static struct question read_question(struct bytes_in in)
 	q.newest = bytes_u8(&in);
 	q.version = bytes_part(&in, bytes_u8(&in));
 	q.hello = bytes_part(&in, bytes_u16(&in));
-	q.is_good = !in.bad && q.oldest > 0 && q.oldest <= q.newest &&
-		    bytes_left(&q.hello) <= GOSSIP_HELLO_MAX;
+	if (bytes_left(&in) > 0) {
+		struct bytes_in rest = in;
+
+		q.tail = bytes_part(&rest, bytes_u16(&rest));
+	}
+	q.is_good =
+		!in.bad && q.oldest > 0 && q.oldest <= q.newest &&
+		bytes_left(&q.hello) + bytes_left(&q.tail) <= GOSSIP_HELLO_MAX;
 	return q;
 }
 
@@ -424,6 +438,18 @@ static int refuse_version(const struct gossip *g, const struct question *q,
 	return -EPROTONOSUPPORT;
 }
 
+static int ask_above(const struct gossip *g, const struct question *q,
+		     uint8_t answer[GOSSIP_HELLO_MAX],
+		     char why[GOSSIP_ERRMSG_SIZE])
+{
+	uint8_t hello[GOSSIP_HELLO_MAX];
+	struct bytes_out out = bytes_out_of(hello, sizeof(hello));
+
+	bytes_put(&out, q->hello.at, bytes_left(&q->hello));
+	bytes_put(&out, q->tail.at, bytes_left(&q->tail));
+	return g->config.on_asked(g->config.data, hello, out.len, answer, why);
+}
+
 size_t gossip_lobby_on_ask(void *data, const struct net_from *from,
 			   const uint8_t *bytes, size_t len, uint8_t *answer,
 			   size_t cap)
@@ -439,8 +465,7 @@ size_t gossip_lobby_on_ask(void *data, const struct net_from *from,
 	if (q.is_good && wire_common_version(q.oldest, q.newest) == 0)
 		n = refuse_version(g, &q, why);
 	else if (q.is_good && g->config.on_asked != NULL)
-		n = g->config.on_asked(g->config.data, q.hello.at,
-				       bytes_left(&q.hello), what, why);
+		n = ask_above(g, &q, what, why);
 	else if (q.is_good)
 		n = 0;
 	else

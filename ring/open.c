@@ -182,7 +182,7 @@ static struct ring *ring_create(const struct ring_config *config,
 	r->config = *config;
 	r->dir = mem_check(strdup(config->dir));
 	r->name = mem_check(strdup(config->name));
-	r->now_ms = now_ms;
+	r->now_ms = r->opened_ms = now_ms;
 	r->log.leaderless_ms = now_ms;
 	r->requests.next_seq = 1;
 	r->requests.tail = &r->requests.first;

@@ -22,6 +22,11 @@ uint32_t ring_generation(const struct ring *r)
 	return r->generation.number;
 }
 
+unsigned ring_level(const struct ring *r)
+{
+	return machine_level(r->keys);
+}
+
 /* ---- Received messages ---- */
 
 /* Call this after calls into the group, before anything else is done: the
@@ -38,6 +43,7 @@ static void settle(struct ring *r)
 		voters_unsend(r);
 		inbox_clear(r);
 		expire_again(r);
+		level_reset(r);
 		life_on_leader(r);
 	}
 	life_set_raft(r);
@@ -182,6 +188,12 @@ void ring_member(struct ring *r, uint64_t now_ms, const struct gossip_id *id,
 		life_forget(r, id);
 }
 
+void ring_member_level(struct ring *r, const struct gossip_id *id,
+		       unsigned level)
+{
+	member_set_level(r, id, level);
+}
+
 int ring_obituary(struct ring *r, uint64_t now_ms, const void *bytes,
 		  size_t len)
 {
@@ -304,6 +316,7 @@ static void run_parts(struct ring *r)
 	life_run(r);
 	if (r->log.status.is_leader) {
 		lives_run(r);
+		level_run(r);
 		forget_run(r);
 		voters_run(r);
 		expire_run(r);
@@ -382,7 +395,7 @@ uint32_t ring_due_ms(const struct ring *r, uint64_t now_ms)
 	if (r->log.status.is_leader) {
 		next = least(next, least(lives_next_ms(r), voters_next_ms(r)));
 		next = least(next, least(forget_next_ms(r), expire_next_ms(r)));
-		next = least(next, balance_next_ms(r));
+		next = least(next, least(balance_next_ms(r), level_next_ms(r)));
 	}
 	return next > now_ms ? (uint32_t)(next - now_ms) : 0;
 }

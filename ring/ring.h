@@ -62,6 +62,11 @@ enum ring_reason {
 	RING_RETRIED,
 };
 
+/* Bits that a key gets when it is made, and keeps. They need level 2. */
+enum ring_flag {
+	RING_FLAG_ONCE = 1,
+};
+
 /* A key. Read-only outside of machine/; the pointer is valid until the next
  * turn of the loop. Times in microseconds are wall clock time since the epoch,
  * from the leader's entries, for display only. Nodes are indexes for
@@ -88,6 +93,7 @@ struct ring_key {
 	uint8_t state;	    /* enum ring_state */
 	uint8_t reason;	    /* enum ring_reason */
 	uint8_t submitting; /* 1: the submission's handle is still open */
+	uint8_t flags;	    /* enum ring_flag */
 	uint8_t hidden;	    /* view.c: HIDDEN_ bits, why it is not shown */
 	uint8_t told;	    /* view.c: the views last reported to the daemon */
 	uint8_t name_len;
@@ -188,6 +194,12 @@ enum ring_op_type {
 	RING_OPS_END
 };
 
+/* Optional arguments of an operation; 0 means absent. Each needs a feature
+ * level (machine/schema.c). */
+struct ring_args {
+	uint8_t flags; /* RING_CLAIM, RING_SUBMIT: those of the new key */
+};
+
 /* One operation. The caller fills in all but the results. */
 struct ring_op {
 	enum ring_op_type type;
@@ -202,6 +214,7 @@ struct ring_op {
 	 * and for this node itself when it carries out what was allowed
 	 * before. */
 	bool as_owner;
+	struct ring_args args;
 	int rc;		 /* result: 0 or negative errno */
 	uint64_t got_id; /* result: the key's life, where there is one */
 	uint64_t got_token;
@@ -218,6 +231,8 @@ struct ring_request {
 	int rc; /* result. 0: each operation has its own. Otherwise no operation
 		 * has one.
 		 * -EROFS, -ENOSPC, -EAGAIN: nothing was done.
+		 * -EPROTONOSUPPORT: likewise; an operation needs a higher
+		 * feature level than the cluster has.
 		 * -ETIMEDOUT, -EINTR, -ECANCELED: the outcome is unknown. */
 	ring_request_cb cb; /* once, by ring_tell_answers() */
 	void *data;
@@ -358,6 +373,7 @@ struct ring_status {
 	uint64_t term;
 	uint64_t index; /* of the last entry applied */
 	uint64_t epoch; /* of the placement */
+	unsigned level; /* the cluster's feature level, up to RING_LEVEL */
 	uint32_t n_voters;
 	uint64_t log_bytes; /* on disk */
 	uint64_t n_entries; /* appended since the start */
@@ -365,6 +381,9 @@ struct ring_status {
 };
 
 void ring_status(const struct ring *r, struct ring_status *out);
+
+/* Get the cluster's feature level. The same as ring_status.level, but cheap. */
+unsigned ring_level(const struct ring *r);
 
 /* Does this node show what it holds? The same as ring_status.is_shown, but
  * cheap enough to ask for each call. */

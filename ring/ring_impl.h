@@ -19,6 +19,7 @@
  *	node/send.c          turns requests into entries, or into messages
  *	leader/voters.c      leader: which servers copy the log, and which vote
  *	leader/lives.c       leader: which nodes come up and go down
+ *	leader/level.c       leader: raises the feature level
  *	leader/balance.c     leader: moves offers to where workers wait
  *	leader/expire.c      leader: ends the terms of dead election leaders
  *	leader/forget.c      leader: makes the machine forget old done keys
@@ -161,6 +162,7 @@ struct member {
 	struct gossip_id id;
 	enum member_state state;
 	uint64_t since_ms;
+	unsigned level; /* the highest feature level that it understands */
 	UT_hash_handle hh;
 };
 
@@ -173,6 +175,8 @@ struct members {
 /* Record the state of a node. False: nothing changed. */
 bool member_set(struct ring *r, const struct gossip_id *id,
 		enum member_state state);
+void member_set_level(struct ring *r, const struct gossip_id *id,
+		      unsigned level);
 const struct member *member_find(const struct ring *r,
 				 const struct gossip_id *id);
 /* Drop a member that SWIM has forgotten. False: SWIM still knows it. */
@@ -412,6 +416,7 @@ void life_forget(struct ring *r, const struct gossip_id *id);
 void life_on_up_answer(struct ring *r, const struct machine_origin *o, int rc);
 void life_reload(struct ring *r); /* the machine was replaced */
 void life_on_settings(struct ring *r);
+void life_on_level(struct ring *r); /* the cluster's has risen */
 void life_set_raft(struct ring *r);
 void life_on_leader(struct ring *r); /* there is another leader */
 /* These do the work of ring_check(), ring_set_weight() and ring_drain(). */
@@ -496,7 +501,7 @@ struct ring {
 	struct machine *old_keys; /* before another node's store replaced it;
 				   * NULL: all parts know of that */
 	struct group *group;
-	uint64_t now_ms;
+	uint64_t now_ms, opened_ms;
 	char *errmsg; /* of ring_open, while it runs */
 	bool is_open;
 	bool has_input;	       /* an event was recorded since the run began */
@@ -529,6 +534,7 @@ struct ring {
 	struct lives lives;
 	struct voters voters;
 	struct balance balance;
+	struct level_wait level_wait;
 	uint64_t expire_at_ms;	  /* when elections are looked at again */
 	uint64_t forget_retry_ms; /* not before this time */
 };
@@ -537,6 +543,12 @@ static inline bool ring_is_self(const struct ring *r,
 				const struct gossip_id *id)
 {
 	return gossip_id_equal(&r->config.id, id);
+}
+
+/* Get the highest feature level that this node understands. */
+static inline unsigned ring_own_level(const struct ring *r)
+{
+	return r->config.level != 0 ? r->config.level : RING_LEVEL;
 }
 
 /* Return whether this process has yet to apply entries that the one before had

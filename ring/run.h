@@ -71,6 +71,8 @@ struct ring_config {
 	bool inline_jobs;
 	/* For tests: so many keys move in one run; 0: the default. */
 	uint32_t slice;
+	/* For tests: understand only this feature level; 0: RING_LEVEL. */
+	unsigned level;
 
 	/* Log one line, which has no newline. level: 3 error .. 7 debug */
 	void (*on_log)(void *data, int level, const char *line);
@@ -142,6 +144,11 @@ void ring_mark_stopped(uint8_t *obituary);
  * after ring_open. */
 void ring_member(struct ring *r, uint64_t now_ms, const struct gossip_id *id,
 		 enum member_state state);
+
+/* Report the highest feature level that a member understands, after
+ * ring_member(). Until then it counts as 1. */
+void ring_member_level(struct ring *r, const struct gossip_id *id,
+		       unsigned level);
 
 /* Does this node show what it holds, at this instant? Call it before you read
  * anything for a user: the lease may have run out while the process was stopped

@@ -74,12 +74,18 @@ static json_t *select_nodes(const json_t *document)
 	return wanted;
 }
 
-static void put_members(const json_t *nodes, struct text *out)
+/* While the cluster is being upgraded, there is a column for the level. */
+static bool shows_levels(const json_t *document)
 {
-	static const char *const titles[] = {"NAME",	"STATE",  "ROLE",
-					     "WEIGHT",	"KEYS",	  "SINCE",
-					     "VERSION", "ADDRESS"};
-	struct cli_table t = {.n_columns = 8, .left = 0xe7};
+	return json_object_get(document, "level_reason") != NULL;
+}
+
+static void put_members(const json_t *nodes, bool has_levels, struct text *out)
+{
+	static const char *const titles[] = {"NAME",	"STATE",   "ROLE",
+					     "WEIGHT",	"KEYS",	   "SINCE",
+					     "VERSION", "ADDRESS", "LEVEL"};
+	struct cli_table t = {.n_columns = has_levels ? 9 : 8, .left = 0xe7};
 	const json_t *node;
 	size_t i;
 
@@ -95,6 +101,8 @@ static void put_members(const json_t *nodes, struct text *out)
 		add_since(&t, node);
 		cli_table_add(&t, nodes_word(node, "version"));
 		cli_table_add(&t, nodes_word(node, "address"));
+		if (has_levels)
+			add_number(&t, node, "level");
 	}
 	cli_table_put(&t, out);
 	cli_table_finish(&t);
@@ -120,7 +128,7 @@ static int run(struct cli *c)
 	if (json)
 		nodes_print(json_pack("{s:O}", "nodes", nodes));
 	else
-		put_members(nodes, &text);
+		put_members(nodes, shows_levels(document), &text);
 	if (text.len > 0)
 		fwrite(text.base, 1, text.len, stdout);
 	text_finish(&text);
@@ -137,6 +145,8 @@ const struct cli_verb verb_members = {
 		 "are shown until they are forgotten. If a member can be "
 		 "reached only by TCP, its state is no-udp; if only by UDP, "
 		 "no-tcp. SINCE is the time in UTC when the state began. "
+		 "While members of an older ringfs hold the cluster's feature "
+		 "level back, LEVEL is the highest that each understands. "
 		 "Unknown values are shown as '-'.",
 	.options = options,
 	.status = "0 success",

@@ -102,7 +102,7 @@ static void show_text(const json_t *document, const char *word, const char *dir)
 	static const char *const names[] = {
 		"name", "state",   "writable",	 "reason",    "leader",
 		"keys", "owned",   "recovering", "releasing", "parked",
-		"done", "version", "pid"};
+		"done", "version", "pid",	 "level",     "level_reason"};
 	char *at = cli_printable(dir);
 
 	printf("%s\nmount %s\n", word, at);

@@ -20,7 +20,7 @@
 
 _Static_assert(PEER_ADDR_SIZE >= GOSSIP_ADDR_SIZE, "");
 _Static_assert(RING_ERRMSG_SIZE >= GOSSIP_ERRMSG_SIZE, "");
-_Static_assert(HELLO_MAX <= GOSSIP_HELLO_MAX, "");
+_Static_assert(HELLO_MAX + HELLO_TAIL_MAX <= GOSSIP_HELLO_MAX, "");
 _Static_assert(HERALD_RECEIPT_SIZE == GOSSIP_RECEIPT_SIZE, "");
 
 /* ---- The lobby ---- */
@@ -59,6 +59,13 @@ static int judge(const struct cluster *c, const struct hello *hello,
 
 	if (!c->has_settings)
 		return -EAGAIN; /* we have just joined ourselves */
+	if (hello->level < c->level) {
+		snprintf(why, RING_ERRMSG_SIZE,
+			 "the cluster has feature level %u, and the new node "
+			 "understands only level %u; install ringfs %s on it",
+			 c->level, hello->level, VERSION);
+		return -EPROTONOSUPPORT;
+	}
 	if (find_member_named(c, hello->name, &hello->id, &m)) {
 		snprintf(why, RING_ERRMSG_SIZE,
 			 "the name %s is taken by the member at %s; use --name",
@@ -144,7 +151,8 @@ static void tell_member(struct cluster *c, const struct gossip_member *was,
 	if (!c->is_watched || (is != NULL ? is : was)->is_self)
 		return;
 	c->config.on_member(c->config.data, id,
-			    is != NULL ? is->state : MEMBER_FORGOTTEN);
+			    is != NULL ? is->state : MEMBER_FORGOTTEN,
+			    is != NULL ? cluster_level_of(c->gossip, is) : 1);
 }
 
 void cluster_watch(struct cluster *c)
@@ -153,6 +161,7 @@ void cluster_watch(struct cluster *c)
 	uint32_t cursor = 0;
 
 	c->is_watched = true;
+	cluster_say_level(c);
 	while (gossip_next(c->gossip, &cursor, &m))
 		tell_member(c, NULL, &m);
 }
@@ -334,14 +343,20 @@ static enum gossip_seal seal_of(enum options_seal seal)
 	return GOSSIP_SEALED;
 }
 
-static size_t make_hello(const struct cluster_config *config,
-			 uint8_t out[HELLO_MAX])
+static void make_hello(const struct cluster_config *config,
+		       uint8_t bytes[GOSSIP_HELLO_MAX],
+		       struct gossip_config *out)
 {
 	struct hello hello = {.id = config->state->node,
-			      .wanted = config->options->settings};
+			      .wanted = config->options->settings,
+			      .level = RING_LEVEL};
 
 	snprintf(hello.name, sizeof(hello.name), "%s", config->options->name);
-	return hello_put(&hello, out);
+	size_t len = hello_put(&hello, bytes);
+
+	out->hello = bytes;
+	out->hello_tail = hello_put_tail(&hello, bytes + len);
+	out->hello_len = len + out->hello_tail;
 }
 
 static int create_gossip(struct cluster *c, const char *key,
@@ -349,7 +364,7 @@ static int create_gossip(struct cluster *c, const char *key,
 {
 	const struct options *o = c->config.options;
 	const struct state *s = c->config.state;
-	uint8_t hello[HELLO_MAX];
+	uint8_t hello[GOSSIP_HELLO_MAX];
 	struct gossip_config config = {
 		.loop = c->config.loop,
 		.udp_fd = c->config.port->udp_fd,
@@ -366,8 +381,6 @@ static int create_gossip(struct cluster *c, const char *key,
 		.version = VERSION,
 		.joins = (const char *const *)o->joins,
 		.n_joins = o->n_joins,
-		.hello = hello,
-		.hello_len = make_hello(&c->config, hello),
 		.on_asked = on_gossip_asked,
 		.on_joined = on_gossip_joined,
 		.on_refused = on_gossip_refused,
@@ -385,6 +398,7 @@ static int create_gossip(struct cluster *c, const char *key,
 		.data = c,
 	};
 
+	make_hello(&c->config, hello, &config);
 	if (!s->is_founder)
 		config.cluster = s->cluster;
 	int rc = gossip_create(&config, &c->gossip, errmsg);
@@ -453,6 +467,11 @@ void cluster_set_settings(struct cluster *c,
 	c->settings = *settings;
 	c->generation = generation;
 	c->has_settings = true;
+}
+
+void cluster_set_level(struct cluster *c, unsigned level)
+{
+	c->level = level;
 }
 
 /* ---- The ring's messages ---- */

@@ -19,6 +19,8 @@
  * publishes:
  *
  *	weight, vnodes, keys   decimal digits
+ *	level                  "LEVEL BOOT": the highest feature level that it
+ *			       understands, and the start that says so
  *	role                   voter, standby or client
  *	tag-0, tag-1, ...      NAME=VALUE, up to the first that is empty
  *
@@ -59,9 +61,10 @@ struct cluster_config {
 	void (*on_refused)(void *data, const char *why);
 	/* The members have changed, or what they publish. */
 	void (*on_change)(void *data);
-	/* SWIM reports a new state of another member. */
+	/* SWIM reports a new state of another member, or its traits changed.
+	 * level is the highest feature level that it understands. */
 	void (*on_member)(void *data, const struct gossip_id *id,
-			  enum member_state state);
+			  enum member_state state, unsigned level);
 	/* A message from another member's cluster_send(). bytes are
 	 * borrowed. */
 	void (*on_message)(void *data, const struct gossip_id *from,
@@ -110,6 +113,9 @@ const char *cluster_address(const struct cluster *c);
 void cluster_set_settings(struct cluster *c,
 			  const struct ring_settings *settings,
 			  uint32_t generation);
+
+/* Set the cluster's feature level. Nodes below it are not admitted. */
+void cluster_set_level(struct cluster *c, unsigned level);
 
 /* The traits that this node publishes. */
 struct cluster_self {

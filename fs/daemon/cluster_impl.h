@@ -20,6 +20,7 @@ struct cluster {
 	struct gossip_id id; /* id of the cluster, once known */
 	struct ring_settings settings;
 	uint32_t generation;
+	unsigned level;	   /* the cluster's feature level */
 	bool has_settings; /* other nodes may be admitted */
 	struct cluster_self said;
 	bool has_said;
@@ -28,5 +29,10 @@ struct cluster {
 	void (*close_cb)(void *data);
 	void *close_data;
 };
+
+/* Get the highest feature level that m understands, and publish our own. */
+unsigned cluster_level_of(const struct gossip *g,
+			  const struct gossip_member *m);
+void cluster_say_level(struct cluster *c);
 
 #endif

@@ -8,11 +8,13 @@
 #include <string.h>
 
 #include "fs/daemon/options.h"
+#include "fs/daemon/state.h"
 #include "gossip/base/bytes.h"
 #include "gossip/base/util.h"
 
 #define SAY_MS	      1000
 #define TAG_WORD_SIZE 16
+#define LEVEL_SIZE    32
 
 /* ---- Converting members to peers ---- */
 
@@ -44,6 +46,22 @@ static void said_text(const struct gossip *g, const struct gossip_id *id,
 	if (len > 0)
 		memcpy(out, text, len);
 	out[len] = '\0';
+}
+
+/* A trait outlives the start that has published it, and ringfs 1.0.0 would not
+ * take this one back. So it counts only for the start that it names. */
+unsigned cluster_level_of(const struct gossip *g, const struct gossip_member *m)
+{
+	char text[LEVEL_SIZE], *end;
+
+	if (m->is_self)
+		return RING_LEVEL;
+	said_text(g, &m->id, "level", text, sizeof(text));
+	unsigned long level = strtoul(text, &end, 10);
+	bool is_current = *end == ' ' && strtoul(end, NULL, 10) == m->boot;
+
+	return is_current && level > 1 && level <= UINT8_MAX ? (unsigned)level
+							     : 1;
 }
 
 static void said_role(const struct gossip *g, const struct gossip_id *id,
@@ -121,6 +139,7 @@ static void fill_peer(const struct gossip *g, const struct gossip_member *m,
 		.n_vnodes = said_number(g, &m->id, "vnodes"),
 		.n_keys = said_number(g, &m->id, "keys"),
 		.seals_with = said_key(g, &m->id),
+		.level = cluster_level_of(g, m),
 		.node = RING_NONE,
 		.is_self = m->is_self,
 	};
@@ -160,6 +179,15 @@ static void say_number(struct cluster *c, const char *word, uint32_t value)
 	int n = snprintf(digits, sizeof(digits), "%" PRIu32, value);
 
 	gossip_say(c->gossip, word, digits, (size_t)n);
+}
+
+void cluster_say_level(struct cluster *c)
+{
+	char text[LEVEL_SIZE];
+	int n = snprintf(text, sizeof(text), "%d %" PRIu32, RING_LEVEL,
+			 c->config.state->boot);
+
+	gossip_say(c->gossip, "level", text, (size_t)n);
 }
 
 /* Publish the tags. Those that only the former life had are set to be empty. */

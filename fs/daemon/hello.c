@@ -3,10 +3,11 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "fs/facts/peers.h"
-#include "gossip/base/bytes.h"
+#include "gossip/base/fields.h"
 
 /* All integers are little-endian.
  *
@@ -16,17 +17,26 @@
  *                           (ring.h); 2^32 - 1: not given
  *            u8  length     of the name, 1 to 255
  *            ..  name
+ *            ..  the tail: tagged fields, see enum hello_tag
  *
  *   answer   u16 version    1
  *            u32 x 7        the settings
  *            u32 generation
+ *            ..  tagged fields: none yet. A node whose hello has no tail must
+ *                not get any
  *
- * If the version differs, nothing after the first field is read. */
+ * If the version differs, nothing after the first field is read. Unknown fields
+ * are skipped. */
+
+enum hello_tag {
+	HELLO_LEVEL = 1,    /* without it: 1 */
+	HELLO_SETTINGS = 2, /* those that were given, also later ones */
+};
 
 static void put_hello_settings(struct bytes_out *out,
 			       const struct ring_settings *s)
 {
-	for (size_t i = 0; i < RING_N_SETTINGS; i++)
+	for (size_t i = 0; i < RING_N_FIXED_SETTINGS; i++)
 		bytes_put_u32(out, ring_setting_get(s, i));
 }
 
@@ -44,6 +54,20 @@ size_t hello_put(const struct hello *hello, uint8_t bytes[HELLO_MAX])
 	return out.len;
 }
 
+size_t hello_put_tail(const struct hello *hello, uint8_t bytes[HELLO_TAIL_MAX])
+{
+	struct buf tail = {0}, settings = {0};
+
+	field_put_number(&tail, HELLO_LEVEL, hello->level);
+	ring_settings_put(&settings, &hello->wanted, RING_LEVEL);
+	field_put_nested(&tail, HELLO_SETTINGS, &settings);
+	assert(tail.len <= HELLO_TAIL_MAX);
+	memcpy(bytes, tail.base, tail.len);
+	free(settings.base);
+	free(tail.base);
+	return tail.len;
+}
+
 size_t hello_put_answer(const struct ring_settings *s, uint32_t generation,
 			uint8_t bytes[HELLO_ANSWER])
 {
@@ -59,7 +83,8 @@ size_t hello_put_answer(const struct ring_settings *s, uint32_t generation,
 static void get_hello_settings(struct bytes_in *in, struct ring_settings *out,
 			       bool not_given)
 {
-	for (size_t i = 0; i < RING_N_SETTINGS; i++) {
+	*out = ring_settings_unset();
+	for (size_t i = 0; i < RING_N_FIXED_SETTINGS; i++) {
 		uint32_t v = bytes_u32(in);
 
 		if (!(not_given && v == RING_UNSET) &&
@@ -78,9 +103,19 @@ static int get_version(struct bytes_in *in, unsigned *version)
 					   : 0;
 }
 
-static int end_of_hello(const struct bytes_in *in)
+static void get_tail(struct bytes_in *in, struct hello *out)
 {
-	return in->bad || bytes_left(in) > 0 ? -EPROTO : 0;
+	struct ring_settings given = ring_settings_unset();
+	struct field f;
+
+	out->level = 1;
+	while (field_next(in, &f)) {
+		if (f.tag == HELLO_LEVEL)
+			out->level = (unsigned)field_number(in, f, UINT8_MAX);
+		else if (f.tag == HELLO_SETTINGS)
+			in->bad |= !ring_settings_get(f.value, &given);
+	}
+	ring_settings_add(&out->wanted, &given, 1);
 }
 
 int hello_get(const void *bytes, size_t len, struct hello *out,
@@ -98,7 +133,8 @@ int hello_get(const void *bytes, size_t len, struct hello *out,
 	bytes_copy(&in, out->name, n_name);
 	if (strlen(out->name) != n_name || peers_flaw(out->name) != NULL)
 		in.bad = true;
-	return end_of_hello(&in);
+	get_tail(&in, out);
+	return in.bad ? -EPROTO : 0;
 }
 
 int hello_get_answer(const void *bytes, size_t len, struct ring_settings *out,
@@ -113,5 +149,7 @@ int hello_get_answer(const void *bytes, size_t len, struct ring_settings *out,
 		return rc;
 	get_hello_settings(&in, out, false);
 	*generation = bytes_u32(&in);
-	return end_of_hello(&in);
+	for (struct field unknown; field_next(&in, &unknown);)
+		continue;
+	return in.bad ? -EPROTO : 0;
 }

@@ -2,7 +2,8 @@
 /* The messages in the lobby, between a node that wants to join and a member.
  *
  *	hello    the node's id and name, and the cluster settings that it was
- *		 started with
+ *		 started with; then a tail, which ringfs 1.0.0 neither sends nor
+ *		 sees, with the feature level that the node understands
  *	answer   the settings in force, and the cluster's generation
  *
  * The bytes come from nodes that have the cluster's key, and are trusted no
@@ -16,18 +17,21 @@
 
 #include "ring/ring.h"
 
-#define HELLO_VERSION 1
-#define HELLO_MAX     (2 + 16 + 28 + 1 + RING_NAME_MAX)
-#define HELLO_ANSWER  (2 + 28 + 4)
+#define HELLO_VERSION  1
+#define HELLO_MAX      (2 + 16 + 28 + 1 + RING_NAME_MAX)
+#define HELLO_ANSWER   (2 + 28 + 4)
+#define HELLO_TAIL_MAX 256
 
 struct hello {
 	struct gossip_id id;
 	struct ring_settings wanted; /* RING_UNSET: not given */
 	char name[RING_NAME_MAX + 1];
+	unsigned level;
 };
 
-/* Both return the length. */
+/* All return the length. */
 size_t hello_put(const struct hello *hello, uint8_t out[HELLO_MAX]);
+size_t hello_put_tail(const struct hello *hello, uint8_t out[HELLO_TAIL_MAX]);
 size_t hello_put_answer(const struct ring_settings *settings,
 			uint32_t generation, uint8_t out[HELLO_ANSWER]);
 

@@ -79,12 +79,14 @@ static void on_cluster_kept(void *data, uint64_t ticket, int rc)
 }
 
 static void on_cluster_member(void *data, const struct gossip_id *id,
-			      enum member_state state)
+			      enum member_state state, unsigned level)
 {
 	struct node *n = data;
 
-	if (n->ring != NULL && !n->stopping)
-		ring_member(n->ring, boot_ms(), id, state);
+	if (n->ring == NULL || n->stopping)
+		return;
+	ring_member(n->ring, boot_ms(), id, state);
+	ring_member_level(n->ring, id, level);
 }
 
 static void on_cluster_message(void *data, const struct gossip_id *from,

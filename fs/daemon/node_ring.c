@@ -83,6 +83,7 @@ void node_run_ring(struct node *n)
 
 	ring_run(n->ring, boot_ms(), &out);
 	n->has_news |= out.status;
+	cluster_set_level(n->cluster, ring_level(n->ring));
 	for (size_t i = 0; n->tree != NULL && i < out.n_changes; i++)
 		tree_on_change(n->tree, &out.changes[i]);
 	for (size_t i = 0; n->tree != NULL && i < out.n_elections; i++)

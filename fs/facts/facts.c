@@ -181,6 +181,32 @@ uint32_t facts_needed(const struct facts *f)
 	return f->status.n_voters / 2 + 1;
 }
 
+void facts_put_level_reason(const struct facts *f, struct text *out)
+{
+	size_t n = 0;
+
+	if (f->status.level >= RING_LEVEL)
+		return;
+	text_printf(out, "the cluster has feature level %u of %d",
+		    f->status.level, RING_LEVEL);
+	for (size_t i = 0; i < f->n_peers; i++) {
+		const struct peer *p = &f->peers[i];
+
+		if (p->level == 0 || p->level >= RING_LEVEL ||
+		    n++ >= FACTS_ROWS)
+			continue;
+		text_puts(out, n == 1 ? "; upgrade ringfs on " : ", ");
+		facts_put_name(out, p->shown);
+		if (p->state >= MEMBER_DEAD)
+			text_puts(out, " (or forget it)");
+	}
+	if (n > FACTS_ROWS)
+		text_printf(out, " and %zu more", n - FACTS_ROWS);
+	if (n == 0)
+		text_puts(out, "; it rises when the leader has heard from all "
+			       "members");
+}
+
 const struct ring_node *facts_node(const struct facts *f, uint32_t index)
 {
 	for (uint32_t i = 0; i < f->n_nodes; i++)

@@ -127,6 +127,9 @@ const char *facts_state(const struct facts *f);
 bool facts_writable(const struct facts *f);
 /* Return how many voters make a majority. */
 uint32_t facts_needed(const struct facts *f);
+/* Add a sentence that says why the cluster's feature level is below RING_LEVEL,
+ * and names the members to upgrade; nothing if it is not. Needs FACTS_PEERS. */
+void facts_put_level_reason(const struct facts *f, struct text *out);
 /* Return the node with this index, or NULL. */
 const struct ring_node *facts_node(const struct facts *f, uint32_t index);
 /* Return the node's name, or "" for RING_NONE. */

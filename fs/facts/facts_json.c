@@ -207,6 +207,8 @@ static void add_node(struct json *j, const struct peer *p)
 	if (p->rtt_us != 0)
 		set_count(j, "rtt_us", p->rtt_us);
 	set_said(j, "version", p->version);
+	if (p->level != 0)
+		set_count(j, "level", p->level);
 	set_said(j, "role", p->role);
 	set_said(j, "suspected_by", p->accuser);
 	if (p->seals_with != 0)
@@ -306,6 +308,19 @@ static void set_self(struct json *j, const struct facts *f)
 		set_shown(j, "address", f->address);
 }
 
+static void set_level(struct json *j, const struct facts *f)
+{
+	struct text reason = {0};
+
+	set_count(j, "level", f->status.level);
+	facts_put_level_reason(f, &reason);
+	if (reason.len > 0) {
+		next(j, "level_reason");
+		json_add_string(j->out, reason.base, reason.len);
+	}
+	text_finish(&reason);
+}
+
 /* Set the members that correspond to the one-line files. */
 static void set_status(struct json *j, const struct facts *f)
 {
@@ -324,6 +339,7 @@ static void set_status(struct json *j, const struct facts *f)
 	set_count(j, "index", s->index);
 	set_hex(j, "hash", f->hash);
 	set_count(j, "epoch", s->epoch);
+	set_level(j, f);
 	set_quorum(j, f);
 }
 

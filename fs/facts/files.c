@@ -54,6 +54,8 @@ void facts_peer(const struct peer *p, struct text *out)
 	if (p->rtt_us != 0)
 		text_printf(out, "rtt_us %" PRIu32 "\n", p->rtt_us);
 	put_said(out, "version", p->version);
+	if (p->level != 0)
+		text_printf(out, "level %u\n", p->level);
 	put_said(out, "role", p->role);
 	put_said(out, "suspected_by", p->accuser);
 	if (p->seals_with != 0)
@@ -215,6 +217,16 @@ static void render_version(const struct facts *f, struct text *out)
 	text_printf(out, "%s\n", f->version);
 }
 
+static void render_level(const struct facts *f, struct text *out)
+{
+	text_printf(out, "level %u\nhighest %d\n", f->status.level, RING_LEVEL);
+	if (f->status.level >= RING_LEVEL)
+		return;
+	text_puts(out, "reason ");
+	facts_put_level_reason(f, out);
+	text_puts(out, "\n");
+}
+
 static void render_upgrade(const struct facts *f, struct text *out)
 {
 	text_printf(out, "%s\n", f->upgrade);
@@ -260,5 +272,6 @@ const struct facts_file facts_files[] = {
 	{"index.html", facts_page, FACTS_PEERS | FACTS_LEADS | FACTS_LISTS},
 	{"log", render_log, 0},
 	{"upgrade", render_upgrade, FACTS_MOMENT},
+	{"level", render_level, FACTS_PEERS},
 	{NULL, NULL, 0},
 };

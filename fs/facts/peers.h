@@ -71,6 +71,8 @@ struct peer {
 	char accuser[RING_NAME_MAX + 1];   /* who suspects it, or "" */
 	struct peer_tag tags[PEER_TAGS_MAX];
 	uint32_t n_tags;
+	unsigned
+		level; /* the highest feature level it understands; 0: unknown */
 	uint32_t node; /* its node index, or RING_NONE */
 	bool is_self;
 	bool is_draining;
@@ -84,9 +86,6 @@ const char *peers_flaw(const char *name);
 /* Parse a tag of len bytes; out borrows them. Returns NULL, or what is wrong
  * with it, as the rest of a sentence that begins with the tag. */
 const char *peers_tag_flaw(const char *text, size_t len, struct peer_tag *out);
-
-/* Return alive, suspect, dead or left. */
-const char *member_state_name(enum member_state state);
 
 /* Return both, udp, tcp or "". */
 const char *peers_reach_name(enum peer_reach reach);

@@ -120,6 +120,18 @@ uint64_t expire_next_ms(const struct ring *r);
 void forget_run(struct ring *r);
 uint64_t forget_next_ms(const struct ring *r);
 
+/* ---- level.c ---- */
+
+struct level_wait {
+	unsigned level;	   /* that all members have had; 0: not known */
+	uint64_t since_ms; /* since then */
+	uint64_t look_ms;  /* time of the next look */
+};
+
+void level_reset(struct ring *r); /* the leader has changed */
+void level_run(struct ring *r);
+uint64_t level_next_ms(const struct ring *r);
+
 /* ---- balance.c ---- */
 
 struct balance {

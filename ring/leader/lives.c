@@ -98,7 +98,10 @@ void lives_on_arrival(struct ring *r, const struct machine_up *up)
 {
 	struct arrival *a = find_arrival(r, &up->id);
 
-	if (is_there(r, up))
+	/* An older program cannot read the log, and says so itself. A newer one
+	 * names its level when it has read that of the cluster. */
+	if (is_there(r, up) ||
+	    (machine_level(r->keys) > 1 && up->level < machine_level(r->keys)))
 		return;
 	if (a == NULL)
 		a = add_arrival(r, up);
@@ -276,8 +279,16 @@ static size_t most_items(const struct ring *r)
 	return machine_has_many_keys(r->keys) ? 1 : SIZE_MAX;
 }
 
-/* Propose everything whose turn it is, in one entry. The first entry of a
- * cluster begins with its settings. */
+/* The first entry of a cluster begins with its settings, and the highest level
+ * that its founder understands. */
+static void put_founding(const struct ring *r, struct buf *b)
+{
+	machine_put_settings(b, &r->config.cluster, &r->wanted);
+	if (ring_own_level(r) > 1)
+		machine_put_level(b, ring_own_level(r), &r->wanted);
+}
+
+/* Propose everything whose turn it is, in one entry. */
 static void propose_changes(struct ring *r)
 {
 	bool calm = calm_due_ms(&r->lives.calm, ring_settings(r)->calm_ms) <=
@@ -289,7 +300,7 @@ static void propose_changes(struct ring *r)
 		send_run(r); /* callers get a turn between two long moves */
 	ring_begin_entry(r, &b);
 	if (machine_settings(r->keys) == NULL)
-		machine_put_settings(&b, &r->config.cluster, &r->wanted);
+		put_founding(r, &b);
 	size_t n = choose_arrivals(r, &b, calm, most);
 
 	n += choose_wishes(r, &b, calm, most - n);

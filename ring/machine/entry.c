@@ -9,19 +9,25 @@
  *             | keep_s u32
  *   UP        2 u8 | node 16 | life 16 | boot u64 | weight u32
  *             | grace_ms u32 | flags u8 | host 32 | name
+ *             with flag 4: | fields. 1: the level that the node understands
  *   DOWN      3 u8 | node 16 | boot u64 | epoch u64 | reason u8
  *   REQUEST   4 u8 | node 16 | boot u64 | epoch u64 | seq u64 | floor u64
  *             | expires_ms u64 | n_ops u32 | n_ops operations
  *   SHARE     5 u8 | node 16 | boot u64 | epoch u64 | weight u32 | flags u8
  *   EXPIRE    6 u8 | election u64 | term u64
  *   BALANCE   7 u8 | from 16 | to 16 | epoch u64 | n u32
+ *   LEVEL     8 u8 | level u8 | fields: the settings (settings/codec.c)
  *
- *   flags     1: a client (UP only); 2: draining
+ *   flags     1: a client (UP only); 2: draining; 4: it has fields (UP only)
  *   operation type u8 | name | id u64 | token u64 | uid u32 | gid u32
  *             | as_owner u8
- *             CLAIM, SUBMIT, NOTE, GIVE, PARK, STAND, TRY, VALUE:
- *             | note_len u32 | note
+ *             if it has a note (schema.c): | note_len u32 | note
+ *             if 128 is added to the type: | fields (schema.c)
  *   name      len u16 | bytes
+ *   fields    len u32 | tagged fields (gossip/base/fields.h)
+ *
+ * LEVEL and all fields need feature level 2. An unknown item, operation, field
+ * or level is a wrong shape: the other replicas act on it, and this one cannot.
  *
  * This file checks the shape of an entry. A wrong shape makes the whole entry
  * malformed. If the shape is right but something is not allowed (a name with a
@@ -32,12 +38,17 @@
 #include <errno.h>
 #include <string.h>
 
+#include "gossip/base/fields.h"
+
 #define ENTRY_VERSION 1
+#define HAS_FIELDS    0x80U /* in the type of an operation */
+#define UP_LEVEL      1	    /* a tag */
 #define GRACE_MAX     3600000
 
 enum {
 	FLAG_CLIENT = 1,
 	FLAG_DRAINING = 2,
+	FLAG_FIELDS = 4,
 };
 
 static void put_name(struct buf *b, const char *name)
@@ -54,26 +65,31 @@ static void put_id(struct buf *b, const struct gossip_id *id)
 	buf_put(b, id->b, sizeof(id->b));
 }
 
-static bool has_note(enum ring_op_type type)
+/* Takes the bytes of fields. */
+static void put_fields(struct buf *b, struct buf *fields)
 {
-	return type == RING_CLAIM || type == RING_SUBMIT || type == RING_NOTE ||
-	       type == RING_GIVE || type == RING_PARK || type == RING_STAND ||
-	       type == RING_TRY || type == RING_VALUE;
+	buf_chunk(b, fields->base, fields->len);
+	free(fields->base);
 }
 
 static void put_op(struct buf *b, const struct ring_op *op)
 {
-	buf_u8(b, (uint8_t)op->type);
+	struct buf fields = {0};
+
+	schema_put(&schema_args, &fields, &op->args);
+	buf_u8(b, (uint8_t)(op->type | (fields.len > 0 ? HAS_FIELDS : 0)));
 	put_name(b, op->name);
 	buf_u64(b, op->id);
 	buf_u64(b, op->token);
 	buf_u32(b, op->uid);
 	buf_u32(b, op->gid);
 	buf_u8(b, op->as_owner);
-	if (has_note(op->type)) {
+	if (machine_op_is(op->type, OP_NOTE)) {
 		buf_u32(b, op->note_len);
 		buf_put(b, op->note, op->note_len);
 	}
+	if (fields.len > 0)
+		put_fields(b, &fields);
 }
 
 void machine_entry_begin(struct buf *b, uint64_t now_ms, uint64_t wall_us)
@@ -83,11 +99,8 @@ void machine_entry_begin(struct buf *b, uint64_t now_ms, uint64_t wall_us)
 	buf_u64(b, wall_us);
 }
 
-void machine_put_settings(struct buf *b, const struct gossip_id *cluster,
-			  const struct ring_settings *settings)
+void entry_put_settings(struct buf *b, const struct ring_settings *settings)
 {
-	buf_u8(b, ITEM_SETTINGS);
-	put_id(b, cluster);
 	buf_u32(b, settings->vnodes);
 	buf_u8(b, (uint8_t)settings->claims);
 	buf_u32(b, settings->lease_ms);
@@ -97,8 +110,31 @@ void machine_put_settings(struct buf *b, const struct gossip_id *cluster,
 	buf_u32(b, settings->keep_s);
 }
 
+void machine_put_settings(struct buf *b, const struct gossip_id *cluster,
+			  const struct ring_settings *settings)
+{
+	buf_u8(b, ITEM_SETTINGS);
+	put_id(b, cluster);
+	entry_put_settings(b, settings);
+}
+
+void machine_put_level(struct buf *b, unsigned level,
+		       const struct ring_settings *settings)
+{
+	struct buf fields = {0};
+
+	ring_settings_put(&fields, settings, level);
+	buf_u8(b, ITEM_LEVEL);
+	buf_u8(b, (uint8_t)level);
+	put_fields(b, &fields);
+}
+
 void machine_put_up(struct buf *b, const struct machine_up *up)
 {
+	struct buf fields = {0};
+
+	if (up->level > 1)
+		field_put_number(&fields, UP_LEVEL, up->level);
 	buf_u8(b, ITEM_UP);
 	put_id(b, &up->id);
 	put_id(b, &up->life);
@@ -106,9 +142,12 @@ void machine_put_up(struct buf *b, const struct machine_up *up)
 	buf_u32(b, up->weight);
 	buf_u32(b, up->grace_ms);
 	buf_u8(b, (uint8_t)((up->is_client ? FLAG_CLIENT : 0) |
-			    (up->is_draining ? FLAG_DRAINING : 0)));
+			    (up->is_draining ? FLAG_DRAINING : 0) |
+			    (fields.len > 0 ? FLAG_FIELDS : 0)));
 	buf_put(b, up->host, sizeof(up->host));
 	put_name(b, up->name);
+	if (fields.len > 0)
+		put_fields(b, &fields);
 }
 
 void machine_put_down(struct buf *b, const struct gossip_id *id, uint64_t boot,
@@ -180,28 +219,57 @@ static const char *get_name(struct bytes_in *r, size_t *len)
 	return (const char *)bytes_take(r, *len);
 }
 
-static void get_settings(struct bytes_in *r, struct item *item)
+struct ring_settings entry_get_settings(struct bytes_in *r)
 {
-	struct ring_settings *s = &item->settings;
+	struct ring_settings unset = ring_settings_unset();
+	struct ring_settings s = ring_settings_wanted(&unset);
 
-	get_id(r, &item->cluster);
-	s->vnodes = bytes_u32(r);
-	s->claims = bytes_u8(r);
-	s->lease_ms = bytes_u32(r);
-	s->calm_ms = bytes_u32(r);
-	s->max_attempts = bytes_u32(r);
-	s->handover_timeout_ms = bytes_u32(r);
-	s->keep_s = bytes_u32(r);
-	expect(r, entry_settings_valid(s));
+	s.vnodes = bytes_u32(r);
+	s.claims = bytes_u8(r);
+	s.lease_ms = bytes_u32(r);
+	s.calm_ms = bytes_u32(r);
+	s.max_attempts = bytes_u32(r);
+	s.handover_timeout_ms = bytes_u32(r);
+	s.keep_s = bytes_u32(r);
+	return s;
 }
 
-static void get_flags(struct bytes_in *r, struct item *item, unsigned allowed)
+static void get_settings(struct bytes_in *r, struct item *item)
+{
+	get_id(r, &item->cluster);
+	item->settings = entry_get_settings(r);
+	expect(r, entry_settings_valid(&item->settings));
+}
+
+static void get_level(struct bytes_in *r, struct item *item)
+{
+	item->level = bytes_u8(r);
+	item->settings = ring_settings_unset();
+	expect(r, item->level > 1 && item->level <= RING_LEVEL);
+	expect(r, ring_settings_get(bytes_chunk(r), &item->settings));
+}
+
+static unsigned get_flags(struct bytes_in *r, struct item *item,
+			  unsigned allowed)
 {
 	unsigned flags = bytes_u8(r);
 
 	expect(r, (flags & ~allowed) == 0);
 	item->is_client = flags & FLAG_CLIENT;
 	item->is_draining = flags & FLAG_DRAINING;
+	return flags;
+}
+
+static void get_up_fields(struct bytes_in *r, struct item *item)
+{
+	struct bytes_in fields = bytes_chunk(r);
+	struct field f;
+
+	while (field_next(&fields, &f)) {
+		expect(r, f.tag == UP_LEVEL);
+		item->level = (unsigned)field_number(r, f, UINT8_MAX);
+	}
+	expect(r, !fields.bad && item->level > 1);
 }
 
 static void get_up(struct bytes_in *r, struct item *item)
@@ -211,9 +279,13 @@ static void get_up(struct bytes_in *r, struct item *item)
 	item->origin.boot = bytes_u64(r);
 	item->weight = bytes_u32(r);
 	item->grace_ms = bytes_u32(r);
-	get_flags(r, item, FLAG_CLIENT | FLAG_DRAINING);
+	unsigned flags =
+		get_flags(r, item, FLAG_CLIENT | FLAG_DRAINING | FLAG_FIELDS);
+
 	item->host = bytes_take(r, RING_HOST_SIZE);
 	item->name = get_name(r, &item->name_len);
+	if ((flags & FLAG_FIELDS) != 0)
+		get_up_fields(r, item);
 	expect(r,
 	       item->weight <= RING_WEIGHT_MAX && item->grace_ms <= GRACE_MAX);
 }
@@ -277,6 +349,9 @@ bool entry_next(struct bytes_in *r, struct item *item)
 	case ITEM_SETTINGS:
 		get_settings(r, item);
 		break;
+	case ITEM_LEVEL:
+		get_level(r, item);
+		break;
 	case ITEM_UP:
 		get_up(r, item);
 		break;
@@ -304,9 +379,10 @@ bool entry_next(struct bytes_in *r, struct item *item)
 
 void entry_op(struct bytes_in *r, struct entry_op *op)
 {
-	*op = (struct entry_op){.type = bytes_u8(r)};
-	expect(r, (op->type >= RING_CLAIM && op->type < RING_N_OPS) ||
-			  (op->type >= RING_ELECT && op->type < RING_OPS_END));
+	unsigned type = bytes_u8(r);
+
+	*op = (struct entry_op){.type = type & ~HAS_FIELDS};
+	expect(r, machine_op_kind(op->type).level != 0);
 	op->name = get_name(r, &op->name_len);
 	op->id = bytes_u64(r);
 	op->token = bytes_u64(r);
@@ -316,10 +392,12 @@ void entry_op(struct bytes_in *r, struct entry_op *op)
 
 	expect(r, as_owner <= 1);
 	op->as_owner = as_owner;
-	if (has_note(op->type)) {
+	if (machine_op_is(op->type, OP_NOTE)) {
 		op->note_len = bytes_u32(r);
 		op->note = bytes_take(r, op->note_len);
 	}
+	if ((type & HAS_FIELDS) != 0)
+		expect(r, schema_get(&schema_args, bytes_chunk(r), &op->args));
 }
 
 bool entry_settings_valid(const struct ring_settings *s)

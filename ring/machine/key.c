@@ -19,6 +19,7 @@ static uint64_t record_sum(struct machine *k, const struct ring_key *key)
 {
 	k->scratch.len = 0;
 	key_put_record(&k->scratch, key);
+	schema_put(&schema_key, &k->scratch, key);
 	return XXH3_64bits(k->scratch.base, k->scratch.len);
 }
 
@@ -60,6 +61,7 @@ struct ring_key *key_create(struct machine *k, uint32_t node,
 	key->claimer = node;
 	key->uid = op->uid;
 	key->gid = op->gid;
+	key->flags = op->args.flags;
 	key_set_note(k, key, op->note, op->note_len);
 	return key;
 }
@@ -155,11 +157,10 @@ void key_dirty(struct machine *k, struct ring_key *key)
 	ids_push(&k->dirty, key->id);
 }
 
-void key_loaded(struct machine *k, struct ring_key *key, const void *record,
-		size_t len)
+void key_loaded(struct machine *k, struct ring_key *key)
 {
 	slot_of(key)->stored = true;
-	slot_of(key)->sum = XXH3_64bits(record, len);
+	slot_of(key)->sum = record_sum(k, key);
 	k->key_sum += slot_of(key)->sum + note_sum(key);
 	memory_count(k, &(struct machine_was){0}, key);
 }

@@ -13,6 +13,7 @@ struct machine *machine_create(const struct machine_events *events)
 
 	k->events = *events;
 	k->remember_ms = MACHINE_REMEMBER_MS;
+	k->level = 1;
 	k->slice = MACHINE_SLICE;
 	table_init(k);
 	election_init(k);
@@ -131,6 +132,14 @@ static void start(struct machine *k, const struct item *item)
 	machine_place_alloc(k);
 }
 
+static void raise_level(struct machine *k, const struct item *item)
+{
+	if (item->level <= k->level)
+		return;
+	ring_settings_add(&k->settings, &item->settings, k->level);
+	k->level = item->level;
+}
+
 /* Does an entry with these items fit? Settings come once, before anything else.
  * The entry's shape was checked before. */
 static bool fits(const struct machine *k, struct bytes_in items)
@@ -160,6 +169,8 @@ int machine_apply(struct machine *k, uint64_t index, const void *entry,
 		machine_move_all(k);
 		if (item.type == ITEM_SETTINGS) {
 			start(k, &item);
+		} else if (item.type == ITEM_LEVEL) {
+			raise_level(k, &item);
 		} else if (item.type == ITEM_UP) {
 			int rc = machine_node_up(k, &item);
 

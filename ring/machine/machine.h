@@ -30,6 +30,32 @@
 
 struct machine;
 
+/* ---- What operations do (schema.c) ---- */
+
+enum op_trait {
+	OP_KEY = 1,	 /* it is about the key with its name */
+	OP_ELECTION = 2, /* it is about an election */
+	OP_CREATES = 4,	 /* it begins a key's life */
+	OP_RELEASES = 8, /* it may take the key from the node that asks */
+	OP_NOTE = 16,	 /* it has a note */
+	OP_ERROR = 32,	 /* its note is the reason for a failure */
+	OP_STORES = 64,	 /* its name and note need room on the disks */
+};
+
+struct op_kind {
+	unsigned level;	 /* that introduces it; 0: there is no such operation */
+	unsigned traits; /* enum op_trait */
+};
+struct op_kind machine_op_kind(enum ring_op_type type);
+
+static inline bool machine_op_is(enum ring_op_type type, enum op_trait trait)
+{
+	return (machine_op_kind(type).traits & trait) != 0;
+}
+
+/* Get the feature level that an operation with these arguments needs. */
+unsigned machine_op_level(enum ring_op_type type, const struct ring_args *args);
+
 /* ---- Entries: header {version, machine time, wall time}, then items ----
  *
  * Each function appends to b, which must begin with machine_entry_begin().
@@ -44,6 +70,12 @@ void machine_entry_begin(struct buf *b, uint64_t now_ms, uint64_t wall_us);
 void machine_put_settings(struct buf *b, const struct gossip_id *cluster,
 			  const struct ring_settings *settings);
 
+/* Raise the feature level, to at most RING_LEVEL. Of settings, only those count
+ * that the cluster's former level did not have. It has no effect if the level
+ * is as high already. A program of a lower level cannot apply this entry. */
+void machine_put_level(struct buf *b, unsigned level,
+		       const struct ring_settings *settings);
+
 /* Begin a node's life: the node is up, with this boot and this random life, and
  * its epoch is the entry's index. If its former life was still up, what that
  * life held is offered to the node itself, with reason restart. The same life
@@ -54,7 +86,8 @@ void machine_put_settings(struct buf *b, const struct gossip_id *cluster,
  * origin. 0; -ESTALE: the machine has seen that boot, or a newer one, in
  * another life; -EEXIST: another node that is up has the name; -EINVAL or
  * -ENAMETOOLONG: the name is not valid; -ENOSPC: there are MACHINE_NODES_MAX
- * nodes, and none that could be forgotten. */
+ * nodes, and none that could be forgotten; -EPROTONOSUPPORT: the node is below
+ * the cluster's level. */
 struct machine_up {
 	struct gossip_id id;
 	struct gossip_id life;
@@ -65,6 +98,7 @@ struct machine_up {
 	bool is_draining;	      /* owns nothing until it says otherwise */
 	uint8_t host[RING_HOST_SIZE]; /* where it runs; zeros: unknown */
 	const char *name;
+	unsigned level; /* the highest that it understands; 0 means 1 */
 };
 void machine_put_up(struct buf *b, const struct machine_up *up);
 
@@ -126,7 +160,7 @@ struct machine_was {
 };
 
 /* The answer to one operation: 0, a refusal as in ring.h, or -EINVAL,
- * -ENAMETOOLONG, -EFBIG. id and token are those of the key after the operation,
+ * -ENAMETOOLONG, -EFBIG, -EPROTONOSUPPORT. id and token are those of the key after the operation,
  * or its last ones if the operation ended the life. They are also set with
  * EEXIST, EPERM and the EREMOTE of a finish; else they are 0. */
 struct machine_answer {
@@ -225,6 +259,7 @@ const struct ring_candidate *machine_candidate(const struct machine *k,
 /* These two give NULL before the first entry. */
 const struct ring_settings *machine_settings(const struct machine *k);
 const struct gossip_id *machine_cluster(const struct machine *k);
+unsigned machine_level(const struct machine *k); /* 1 until it is raised */
 uint64_t machine_index(const struct machine *k); /* last applied */
 uint64_t machine_epoch(const struct machine *k); /* of the placement */
 /* Get the largest number of nodes that were ever up together. */

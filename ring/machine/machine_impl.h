@@ -18,6 +18,7 @@
  * queue.c    the lists that are queues, the longest wait first
  * table.c    keys in memory: made, freed, found by name and by life
  * entry.c    encodes and decodes log entries
+ * schema.c   what operations do, and the tagged fields of them and of keys
  *
  * Two replicas may list the same keys in different order: one has applied the
  * whole log, the other has loaded a store. So nothing that is stored or hashed
@@ -31,6 +32,19 @@
 #include "gossip/base/name.h" /* for keys and nodes alike */
 #include "ring/machine/machine.h"
 
+/* ---- Tagged fields ---- */
+
+/* The fields of a struct ring_args, and of a struct ring_key. base is such a
+ * struct. */
+struct schema;
+extern const struct schema schema_args, schema_key;
+
+/* Get the feature level that the fields that are set need; 1: none is set. */
+unsigned schema_level(const struct schema *s, const void *base);
+void schema_put(const struct schema *s, struct buf *b, const void *base);
+/* False: a field is malformed, unknown, or out of order. */
+bool schema_get(const struct schema *s, struct bytes_in in, void *base);
+
 /* ---- Entries ---- */
 
 enum item_type {
@@ -41,13 +55,15 @@ enum item_type {
 	ITEM_SHARE,
 	ITEM_EXPIRE,
 	ITEM_BALANCE,
+	ITEM_LEVEL,
 };
 
 /* One decoded item. Fields that its type does not have are zero. */
 struct item {
 	enum item_type type;
 	struct gossip_id cluster;	/* SETTINGS */
-	struct ring_settings settings;	/* SETTINGS */
+	struct ring_settings settings;	/* SETTINGS, LEVEL */
+	unsigned level;			/* LEVEL, UP */
 	struct machine_origin origin;	/* REQUEST; others: id, boot, epoch */
 	struct gossip_id life;		/* UP */
 	uint32_t weight;		/* UP, SHARE */
@@ -73,6 +89,7 @@ struct entry_op {
 	uint32_t note_len;
 	uint32_t uid, gid;
 	bool as_owner;
+	struct ring_args args;
 };
 
 struct entry_head {
@@ -85,6 +102,10 @@ void entry_head(struct bytes_in *r, struct entry_head *head);
 bool entry_next(struct bytes_in *r, struct item *item);
 void entry_op(struct bytes_in *r, struct entry_op *op);
 
+/* The settings that have fixed places, in an entry and in the store. The later
+ * ones are read as their defaults. */
+void entry_put_settings(struct buf *b, const struct ring_settings *s);
+struct ring_settings entry_get_settings(struct bytes_in *r);
 /* Are these valid settings for a cluster? */
 bool entry_settings_valid(const struct ring_settings *s);
 
@@ -173,6 +194,7 @@ struct machine {
 	bool started; /* the settings are known */
 	struct gossip_id cluster;
 	struct ring_settings settings;
+	unsigned level; /* the feature level */
 
 	uint64_t index, now_ms, epoch;
 	uint32_t most_up; /* the most that were ever up together */
@@ -272,11 +294,9 @@ void key_pass(struct machine *k, struct ring_key *key, enum ring_state state,
  * the node that worked on the key, not the one that it was offered to. */
 void key_pass_offer(struct machine *k, struct ring_key *key, uint32_t holder);
 void key_dirty(struct machine *k, struct ring_key *key);
-/* Add a key that was read from the store to the sums. record has len bytes, as
- * key_put_record() has written them. */
-void key_loaded(struct machine *k, struct ring_key *key, const void *record,
-		size_t len);
-/* Without the note. */
+/* Add a key that was read from the store to the sums. */
+void key_loaded(struct machine *k, struct ring_key *key);
+/* Up to the note. */
 void key_put_record(struct buf *b, const struct ring_key *key);
 
 /* fail.c */

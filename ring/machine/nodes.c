@@ -109,6 +109,8 @@ static int admit(const struct machine *k, const struct item *item,
 
 	if (rc != 0)
 		return rc;
+	if (k->level > 1 && item->level < k->level)
+		return -EPROTONOSUPPORT;
 	if (is_name_taken(k, item, node))
 		return -EEXIST;
 	if (node == RING_NONE)

@@ -313,7 +313,7 @@ static int (*const op_run[RING_N_OPS])(struct act *a) = {
 
 static bool creates(const struct entry_op *op)
 {
-	return op->type == RING_CLAIM || op->type == RING_SUBMIT;
+	return machine_op_is(op->type, OP_CREATES);
 }
 
 /* Is key the life that is meant? An operation without an id means one that the
@@ -354,7 +354,7 @@ static int run(struct act *a, struct machine_answer *answer)
 
 	if (rc != 0)
 		return rc;
-	bool is_why = op->type == RING_GIVE || op->type == RING_PARK;
+	bool is_why = machine_op_is(op->type, OP_ERROR);
 
 	if (op->note_len > (is_why ? RING_ERROR_MAX : RING_NOTE_MAX))
 		return -EFBIG;
@@ -377,11 +377,15 @@ void machine_op(struct machine *k, uint32_t node, const struct entry_op *op,
 	struct act a = {.k = k, .node = node, .op = op};
 	int rc;
 
-	if (op->type >= RING_ELECT && op->type < RING_MEMORY) {
+	*answer = (struct machine_answer){0};
+	if (machine_op_level(op->type, &op->args) > k->level) {
+		answer->rc = -EPROTONOSUPPORT;
+		return;
+	}
+	if (machine_op_is(op->type, OP_ELECTION)) {
 		election_op(k, node, op, answer);
 		return;
 	}
-	*answer = (struct machine_answer){0};
 	if (op->type == RING_MEMORY) {
 		answer->rc = memory_set_limit(k, op);
 		return;

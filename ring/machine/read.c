@@ -96,6 +96,11 @@ const struct gossip_id *machine_cluster(const struct machine *k)
 	return k->started ? &k->cluster : NULL;
 }
 
+unsigned machine_level(const struct machine *k)
+{
+	return k->level;
+}
+
 uint64_t machine_index(const struct machine *k)
 {
 	return k->index;

@@ -5,10 +5,11 @@
  *           | note_us u64 | holder u32 | from u32 | claimer u32 | uid u32
  *           | gid u32 | backoff_ms u32 | attempts u16 | state u8 | reason u8
  *           | submitting u8 | name_len u8 | name | error_len u16 | error
- *           | note_len u32 | note
+ *           | note_len u32 | note | tagged fields (schema.c)
  *
- *   meta    version u8 = 1 | hash u64 | n_keys u64 | head | rows | elections
- *           | memory_mib u32, if it was ever set
+ *   meta    version u8 | hash u64 | n_keys u64 | head | rows | elections | tail
+ *   tail    version 1, at feature level 1: memory_mib u32, if it was ever set
+ *           version 2, above that: tagged fields, see enum meta_tag
  *   head    index u64 | now_ms u64 | epoch u64 | token u64 | most_up u32
  *           | cluster 16 | vnodes u32 (0: no first entry yet) | claims u8
  *           | lease_ms u32 | calm_ms u32 | max_attempts u32
@@ -21,7 +22,7 @@
  *   elections  as election_put()
  *
  * The hash covers the head, the number and the sum of all records, the sum of
- * all rows, that of the elections, and memory_mib if it was set. These include
+ * all rows, that of the elections, and the tail. These include
  * everything that decides what the next entry does. A machine that was loaded
  * is compared by its hash with the one that was collected. */
 #include "ring/machine/machine_impl.h"
@@ -31,29 +32,26 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "gossip/base/fields.h"
 #include "gossip/base/mem.h"
 #include "ring/disk/store.h"
 #include "ring/machine/placement.h"
 
-#define META_VERSION 1
 #define ROW_BYTES    (8 + 4)
 #define ANSWER_BYTES (4 + 8 + 8)
 
+enum meta_version {
+	META_FIXED = 1,
+	META_TAGGED = 2,
+};
+
+enum meta_tag {
+	META_LEVEL = 1,
+	META_MEMORY = 2,
+	META_SETTINGS = 3,
+};
+
 /* ---- To the store ---- */
-
-static void put_settings(struct buf *b, const struct machine *k)
-{
-	const struct ring_settings *s = &k->settings;
-
-	buf_put(b, k->cluster.b, sizeof(k->cluster.b));
-	buf_u32(b, s->vnodes);
-	buf_u8(b, (uint8_t)s->claims);
-	buf_u32(b, s->lease_ms);
-	buf_u32(b, s->calm_ms);
-	buf_u32(b, s->max_attempts);
-	buf_u32(b, s->handover_timeout_ms);
-	buf_u32(b, s->keep_s);
-}
 
 static void put_node(struct buf *b, const struct node *n)
 {
@@ -84,7 +82,8 @@ static void put_head(struct buf *b, const struct machine *k)
 	buf_u64(b, k->epoch);
 	buf_u64(b, k->token);
 	buf_u32(b, k->most_up);
-	put_settings(b, k);
+	buf_put(b, k->cluster.b, sizeof(k->cluster.b));
+	entry_put_settings(b, &k->settings);
 	buf_u32(b, k->n_nodes);
 	for (uint32_t i = 0; i < k->n_nodes; i++)
 		put_node(b, k->nodes[i]);
@@ -104,10 +103,21 @@ static void put_rows(struct buf *b, const struct node *n)
 			row_put(b, n->rows[i]);
 }
 
-static void put_memory(struct buf *b, const struct machine *k)
+static void put_tail(struct buf *b, const struct machine *k)
 {
+	struct buf settings = {0};
+
+	if (k->level == 1) {
+		if (k->memory_mib != 0)
+			buf_u32(b, k->memory_mib);
+		return;
+	}
+	field_put_number(b, META_LEVEL, k->level);
 	if (k->memory_mib != 0)
-		buf_u32(b, k->memory_mib);
+		field_put_number(b, META_MEMORY, k->memory_mib);
+	ring_settings_put(&settings, &k->settings, k->level);
+	field_put_nested(b, META_SETTINGS, &settings);
+	free(settings.base);
 }
 
 static uint64_t n_keys(const struct machine *k)
@@ -127,7 +137,7 @@ uint64_t machine_hash(const struct machine *k)
 	buf_u64(&b, k->key_sum);
 	buf_u64(&b, k->row_sum);
 	buf_u64(&b, election_sum(k));
-	put_memory(&b, k);
+	put_tail(&b, k);
 	hash = XXH3_64bits(b.base, b.len);
 	free(b.base);
 	return hash;
@@ -139,10 +149,10 @@ static void collect_key(struct machine *k, struct ring_key *key,
 	k->scratch.len = 0;
 	key_put_record(&k->scratch, key);
 	assert(k->scratch.base[STORE_NAME_AT] == key->name_len);
+	buf_put(&k->scratch, key->note, key->note_len);
+	schema_put(&schema_key, &k->scratch, key);
 	buf_u64(&out->records, key->id);
-	buf_u32(&out->records, (uint32_t)(k->scratch.len + key->note_len));
-	buf_put(&out->records, k->scratch.base, k->scratch.len);
-	buf_put(&out->records, key->note, key->note_len);
+	buf_chunk(&out->records, k->scratch.base, k->scratch.len);
 	out->n_records++;
 	slot_of(key)->dirty = false;
 	slot_of(key)->stored = true;
@@ -165,14 +175,14 @@ void machine_collect(struct machine *k, struct store_batch *out)
 	ids_finish(&k->ended);
 	ids_finish(&k->dirty);
 
-	buf_u8(&out->meta, META_VERSION);
+	buf_u8(&out->meta, k->level == 1 ? META_FIXED : META_TAGGED);
 	buf_u64(&out->meta, machine_hash(k));
 	buf_u64(&out->meta, n_keys(k));
 	put_head(&out->meta, k);
 	for (uint32_t i = 0; i < k->n_nodes; i++)
 		put_rows(&out->meta, k->nodes[i]);
 	election_put(&out->meta, k);
-	put_memory(&out->meta, k);
+	put_tail(&out->meta, k);
 }
 
 void machine_dirty_again(struct machine *k, const struct store_batch *batch)
@@ -259,7 +269,7 @@ int machine_load_key(struct machine *k, const void *record, size_t len)
 	error = bytes_take(&r, error_len);
 	note_len = bytes_u32(&r);
 	note = bytes_take(&r, note_len);
-	if (r.bad || bytes_left(&r) != 0 || note_len > RING_NOTE_MAX ||
+	if (!schema_get(&schema_key, r, &fields) || note_len > RING_NOTE_MAX ||
 	    error_len > RING_ERROR_MAX ||
 	    (error_len > 0 && memchr(error, '\0', error_len) != NULL) ||
 	    name_check(name, name_len) != 0 || !fields_valid(&fields) ||
@@ -273,22 +283,15 @@ int machine_load_key(struct machine *k, const void *record, size_t len)
 		key->note = xmalloc(note_len);
 		memcpy(key->note, note, note_len);
 	}
-	key_loaded(k, key, record, len - note_len);
+	key_loaded(k, key);
 	return 0;
 }
 
 static int get_settings(struct bytes_in *r, struct machine *k)
 {
 	const uint8_t *cluster = bytes_take(r, sizeof(k->cluster.b));
-	struct ring_settings s = {0};
+	struct ring_settings s = entry_get_settings(r);
 
-	s.vnodes = bytes_u32(r);
-	s.claims = bytes_u8(r);
-	s.lease_ms = bytes_u32(r);
-	s.calm_ms = bytes_u32(r);
-	s.max_attempts = bytes_u32(r);
-	s.handover_timeout_ms = bytes_u32(r);
-	s.keep_s = bytes_u32(r);
 	if (r->bad)
 		return -EBADMSG;
 	if (s.vnodes == 0)
@@ -406,14 +409,34 @@ static int get_memory(struct bytes_in *r, struct machine *k)
 			  k->memory_mib <= RING_MEMORY_MIB_MAX);
 }
 
+static int get_tagged(struct bytes_in *r, struct machine *k)
+{
+	struct ring_settings settings = ring_settings_unset();
+	struct field f;
+
+	while (field_next(r, &f)) {
+		if (f.tag == META_LEVEL)
+			k->level = (unsigned)field_number(r, f, RING_LEVEL);
+		else if (f.tag == META_MEMORY)
+			k->memory_mib = (uint32_t)field_number(
+				r, f, RING_MEMORY_MIB_MAX);
+		else if (f.tag != META_SETTINGS ||
+			 !ring_settings_get(f.value, &settings))
+			return -EBADMSG;
+	}
+	ring_settings_add(&k->settings, &settings, 1);
+	return bad_unless(k->level > 1);
+}
+
 int machine_load_meta(struct machine *k, const void *meta, size_t len)
 {
 	struct bytes_in r = bytes_in_of(meta, len);
+	unsigned version = bytes_u8(&r);
 	int rc;
 
 	k->loading = true;
-	rc = bad_unless(bytes_u8(&r) == META_VERSION && !k->started &&
-			k->n_nodes == 0);
+	rc = bad_unless((version == META_FIXED || version == META_TAGGED) &&
+			!k->started && k->n_nodes == 0);
 	if (rc != 0)
 		return rc;
 	k->loaded_hash = bytes_u64(&r);
@@ -436,7 +459,8 @@ int machine_load_meta(struct machine *k, const void *meta, size_t len)
 	if (rc == 0)
 		rc = election_get(&r, k);
 	if (rc == 0)
-		rc = get_memory(&r, k);
+		rc = version == META_FIXED ? get_memory(&r, k)
+					   : get_tagged(&r, k);
 	return rc == 0 ? bad_unless(!r.bad && bytes_left(&r) == 0) : rc;
 }
 

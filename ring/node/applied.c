@@ -18,6 +18,7 @@ enum applied_kind {
 	APPLIED_NODE,	  /* a node's life began or ended, or it is forgotten */
 	APPLIED_SHARE,	  /* a node's share, and so the placement, changed */
 	APPLIED_SETTINGS, /* the cluster's settings are known now */
+	APPLIED_LEVEL,	  /* the feature level has risen */
 	APPLIED_REPLACED, /* another node's store has replaced the machine */
 };
 
@@ -149,12 +150,15 @@ static bool must_move_now(const struct ring *r)
 int applied_entry(struct ring *r, uint64_t index, const void *bytes, size_t len)
 {
 	bool first = machine_settings(r->keys) == NULL;
+	unsigned level = machine_level(r->keys);
 	int rc = machine_apply(r->keys, index, bytes, len);
 
 	while (machine_is_moving(r->keys) && must_move_now(r))
 		machine_move(r->keys);
 	if (rc == 0 && first)
 		add(r, APPLIED_SETTINGS);
+	if (machine_level(r->keys) != level)
+		add(r, APPLIED_LEVEL);
 	log_on_applied(r);
 	return rc;
 }
@@ -249,6 +253,10 @@ static void tell(struct ring *r, const struct applied_event *e)
 		break;
 	case APPLIED_SETTINGS:
 		life_on_settings(r);
+		break;
+	case APPLIED_LEVEL:
+		life_on_level(r);
+		out_status(r);
 		break;
 	case APPLIED_REPLACED:
 		tell_replaced(r);

@@ -81,6 +81,15 @@ void life_on_settings(struct ring *r)
 		refuse(r, -EINVAL, "%s", text);
 }
 
+/* An up that was asked for without a level is ignored now. */
+void life_on_level(struct ring *r)
+{
+	r->life.ask_at_ms = 0;
+	if (r->life.is_up)
+		ring_say(r, 5, "the cluster's feature level is now %u",
+			 machine_level(r->keys));
+}
+
 /* ---- Applied changes ---- */
 
 /* The log does not know this node any more, or never did. When SWIM has
@@ -218,6 +227,8 @@ void life_on_up_answer(struct ring *r, const struct machine_origin *o, int rc)
 		return;
 	if (rc == -ESTALE)
 		refuse_copy(r);
+	else if (rc == -EPROTONOSUPPORT) /* the level rose meanwhile */
+		r->life.ask_at_ms = 0;
 	else if (rc == -EEXIST)
 		note_name_taken(r);
 	else
@@ -318,6 +329,16 @@ uint32_t ring_keeps_ms(const struct ring *r, uint64_t now_ms)
 
 /* ---- Coming up ---- */
 
+/* Get the level that this node names in its up. At level 1 it names none,
+ * because ringfs 1.0.0 could not read that; unless it founds the cluster. */
+static unsigned level_to_name(const struct ring *r)
+{
+	bool founds =
+		r->log.status.is_leader && machine_settings(r->keys) == NULL;
+
+	return founds || machine_level(r->keys) > 1 ? ring_own_level(r) : 0;
+}
+
 /* Ask the leader, which may be this node, to bring this life up. */
 static void ask_up(struct ring *r)
 {
@@ -328,6 +349,7 @@ static void ask_up(struct ring *r)
 				.grace_ms = r->config.restart_grace_ms,
 				.is_client = r->config.is_client,
 				.is_draining = r->life.is_draining,
+				.level = level_to_name(r),
 				.name = r->name};
 	struct buf b = {0};
 

@@ -24,6 +24,7 @@ static struct member *add(struct members *all, const struct gossip_id *id)
 	all->items = xgrown(all->items, all->n, &all->cap, sizeof(*all->items));
 	all->items[all->n++] = m;
 	m->id = *id;
+	m->level = 1;
 	HASH_ADD(hh, all->by_id, id, sizeof(m->id), m);
 	return m;
 }
@@ -41,6 +42,15 @@ bool member_set(struct ring *r, const struct gossip_id *id,
 	m->since_ms = r->now_ms;
 	r->members.n_changes++;
 	return true;
+}
+
+void member_set_level(struct ring *r, const struct gossip_id *id,
+		      unsigned level)
+{
+	struct member *m = find(r, id);
+
+	if (m != NULL)
+		m->level = level;
 }
 
 bool member_forget(struct ring *r, const struct gossip_id *id)

@@ -61,13 +61,14 @@ void message_put_kind(struct buf *b, enum message_kind kind)
 
 static void put_settings(struct buf *b, const struct ring_settings *s)
 {
-	for (size_t i = 0; i < RING_N_SETTINGS; i++)
+	for (size_t i = 0; i < RING_N_FIXED_SETTINGS; i++)
 		buf_u32(b, ring_setting_get(s, i));
 }
 
 static void get_settings(struct bytes_in *r, struct ring_settings *s)
 {
-	for (size_t i = 0; i < RING_N_SETTINGS; i++)
+	*s = ring_settings_unset();
+	for (size_t i = 0; i < RING_N_FIXED_SETTINGS; i++)
 		ring_setting_set(s, i, bytes_u32(r));
 }
 
@@ -219,6 +220,7 @@ static void take_up(const struct item *item, struct message_item *out)
 				      .boot = item->origin.boot,
 				      .weight = item->weight,
 				      .grace_ms = item->grace_ms,
+				      .level = item->level,
 				      .is_client = item->is_client,
 				      .is_draining = item->is_draining};
 	memcpy(out->up.host, item->host, sizeof(out->up.host));

@@ -151,7 +151,7 @@ bool ring_has_room(const struct ring *r, const struct ring_request *req)
 	for (size_t i = 0; i < req->n_ops; i++) {
 		const struct ring_op *op = &req->ops[i];
 
-		if (op->type <= RING_SUBMIT || op->type == RING_NOTE)
+		if (machine_op_is(op->type, OP_STORES))
 			n_added += strlen(op->name) + 1 + op->note_len;
 	}
 	return !s->full &&

@@ -84,11 +84,11 @@ static size_t copy_size(const struct ring_op *ops, size_t n)
 static uint64_t life_meant(const struct ring *r, const struct ring_op *ops,
 			   size_t i)
 {
-	bool behind = i > 0 && ops[i - 1].type <= RING_SUBMIT &&
+	bool behind = i > 0 && machine_op_is(ops[i - 1].type, OP_CREATES) &&
 		      strcmp(ops[i - 1].name, ops[i].name) == 0;
 
-	if (ops[i].id != 0 || ops[i].type <= RING_SUBMIT || behind ||
-	    ops[i].type >= RING_ELECT)
+	if (ops[i].id != 0 || machine_op_is(ops[i].type, OP_CREATES) ||
+	    behind || !machine_op_is(ops[i].type, OP_KEY))
 		return ops[i].id;
 	const struct ring_key *key =
 		machine_find(r->keys, ops[i].name, strlen(ops[i].name));
@@ -127,7 +127,7 @@ static struct ring_pending *pending_of(const struct ring *r,
 /* May op take a key away from this node? */
 static bool is_taking(const struct ring_op *op)
 {
-	return op->type >= RING_GIVE && op->type < RING_N_OPS;
+	return machine_op_is(op->type, OP_RELEASES);
 }
 
 /* Count the operations of p that may take a key away from this node. */
@@ -257,7 +257,8 @@ static void set_deadline(const struct ring *r, struct ring_pending *p)
 static bool is_lone_claim(const struct ring_op *ops, size_t n)
 {
 	return n == 1 && ops[0].note_len == 0 &&
-	       (ops[0].type == RING_CLAIM || ops[0].type == RING_SUBMIT);
+	       machine_op_level(ops[0].type, &ops[0].args) == 1 &&
+	       machine_op_is(ops[0].type, OP_CREATES);
 }
 
 /* If the same user submits an abandoned claim again while it is under way,
@@ -291,8 +292,7 @@ bool request_may_have_made(const struct ring *r, const struct ring_key *key,
 		return false;
 	for (const struct ring_pending *p = r->requests.first; p; p = p->next)
 		for (size_t i = 0; p != except && p->tried && i < p->n_ops; i++)
-			if ((p->ops[i].type == RING_CLAIM ||
-			     p->ops[i].type == RING_SUBMIT) &&
+			if (machine_op_is(p->ops[i].type, OP_CREATES) &&
 			    strcmp(p->ops[i].name, key->name) == 0)
 				return true;
 	return false;
@@ -518,9 +518,18 @@ void request_destroy(struct ring *r)
 static bool adds_work(const struct ring *r, const struct ring_request *req)
 {
 	for (size_t i = 0; i < req->n_ops; i++)
-		if (req->ops[i].type == RING_CLAIM ||
-		    req->ops[i].type == RING_SUBMIT ||
+		if (machine_op_is(req->ops[i].type, OP_CREATES) ||
 		    (req->ops[i].type == RING_TAKE && r->life.is_stopping))
+			return true;
+	return false;
+}
+
+static bool needs_higher_level(const struct ring *r,
+			       const struct ring_request *req)
+{
+	for (size_t i = 0; i < req->n_ops; i++)
+		if (machine_op_level(req->ops[i].type, &req->ops[i].args) >
+		    machine_level(r->keys))
 			return true;
 	return false;
 }
@@ -545,6 +554,8 @@ static int refusal(const struct ring *r, const struct ring_request *req)
 	case RING_READY:
 		break;
 	}
+	if (needs_higher_level(r, req))
+		return -EPROTONOSUPPORT;
 	return ring_has_room(r, req) ? 0 : -ENOSPC;
 }
 

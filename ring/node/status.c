@@ -429,6 +429,7 @@ void ring_status(const struct ring *r, struct ring_status *out)
 		.term = s->term,
 		.index = now.applied,
 		.epoch = machine_epoch(r->keys),
+		.level = machine_level(r->keys),
 		.n_voters = s->n_voters,
 		.log_bytes = now.log_bytes,
 		.n_entries = now.n_entries,

@@ -8,7 +8,15 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "gossip/base/bytes.h"
+
 #define RING_ERRMSG_SIZE 512 /* bytes in an error message, NUL included */
+
+/* The highest feature level that this program understands. A cluster has a
+ * level in its log, and uses nothing of a higher one. Level 1 is ringfs 1.0.0.
+ * What a release understands at a level never changes: to add something after a
+ * release, raise this number. */
+#define RING_LEVEL 2
 
 /* Nobody asked for this setting: the value in force counts, else the
  * default. */
@@ -34,6 +42,10 @@ struct ring_settings {
 #define RING_N_SETTINGS	  (sizeof(struct ring_settings) / sizeof(uint32_t))
 #define RING_SETTING_SIZE 16 /* bytes in its text, NUL included */
 
+/* So many settings have fixed places in entries, the store, and messages. Later
+ * ones travel only as tagged fields (codec.c). */
+#define RING_N_FIXED_SETTINGS 7
+
 struct ring_setting {
 	const char *option; /* the option of `ringfs mount`, without dashes */
 	const char *fact;   /* the name in status/limits, where it has the unit
@@ -58,5 +70,19 @@ int ring_settings_agree(const struct ring_settings *asked,
 
 /* Get asked, with the default in place of each RING_UNSET. */
 struct ring_settings ring_settings_wanted(const struct ring_settings *asked);
+
+/* Get settings of which none was asked for. */
+struct ring_settings ring_settings_unset(void);
+
+/* Append those settings that level has, and that are set, as tagged fields. */
+struct buf;
+void ring_settings_put(struct buf *b, const struct ring_settings *s,
+		       unsigned level);
+/* Overwrite the settings that in has; skip those of a later program. False: it
+ * is malformed. */
+bool ring_settings_get(struct bytes_in in, struct ring_settings *s);
+/* Copy the settings that came after old_level, as far as from has them. */
+void ring_settings_add(struct ring_settings *s,
+		       const struct ring_settings *from, unsigned old_level);
 
 #endif

@@ -34,7 +34,9 @@ static void try_hello(const uint8_t *bytes, size_t n)
 	if (rc != 0)
 		return;
 	must(peers_flaw(h.name) == NULL);
-	must(hello_put(&h, again) == n && memcmp(again, bytes, n) == 0);
+	size_t len = hello_put(&h, again); /* without the tail */
+
+	must(len <= n && memcmp(again, bytes, len) == 0);
 	rc = ring_settings_agree(&h.wanted, &in_force, why);
 	must(rc == 0 || (rc == -EINVAL && memchr(why, '\0', sizeof(why))));
 }
@@ -51,8 +53,8 @@ static void try_answer(const uint8_t *bytes, size_t n)
 	must(rc == 0 || rc == -EPROTO || rc == -EPROTONOSUPPORT);
 	if (rc != 0)
 		return;
-	must(hello_put_answer(&s, generation, again) == n &&
-	     memcmp(again, bytes, n) == 0);
+	must(hello_put_answer(&s, generation, again) <= n &&
+	     memcmp(again, bytes, sizeof(again)) == 0);
 	must(ring_settings_agree(&s, &s, why) == 0);
 }
 

@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: MIT */
+/* The leader raises the cluster's feature level, when all members that are not
+ * forgotten understand a higher one (holes 32).
+ *
+ * Gossip says what the members understand, and is a little behind: a node may
+ * just have gone back to an older program. So the condition must hold for a
+ * while. A node that is missed all the same stops at the entry, and is declared
+ * down like any other that falls silent. */
+#include <stdlib.h>
+
+#include "ring/ring_impl.h"
+
+#define LOOK_MS	  250
+#define STEADY_MS 2000	/* for which all must have had the level */
+#define RECALL_MS 10000 /* until gossip reports its former members as dead */
+
+static unsigned level_of_members(const struct ring *r)
+{
+	unsigned level = ring_own_level(r);
+
+	for (size_t i = 0; i < r->members.n; i++) {
+		const struct member *m = r->members.items[i];
+
+		if (m->state != MEMBER_FORGOTTEN && m->level < level &&
+		    !ring_is_self(r, &m->id))
+			level = m->level;
+	}
+	return level;
+}
+
+/* Has gossip yet to report a node that the log knows? A node that is down and
+ * stays unknown is forgotten. */
+static bool is_any_unknown(const struct ring *r)
+{
+	bool is_early = r->now_ms - r->opened_ms < RECALL_MS;
+	const struct ring_node *n = machine_next_node(r->keys, NULL);
+
+	for (; n != NULL; n = machine_next_node(r->keys, n)) {
+		const struct member *m = member_find(r, &n->id);
+
+		if (ring_is_self(r, &n->id))
+			continue;
+		if (m == NULL ? n->up || is_early
+			      : n->up && m->state == MEMBER_FORGOTTEN)
+			return true;
+	}
+	return false;
+}
+
+static void propose_level(struct ring *r, unsigned level)
+{
+	struct buf b = {0};
+
+	ring_begin_entry(r, &b);
+	machine_put_level(&b, level, machine_settings(r->keys));
+	if (ring_propose(r, &b) == 0)
+		r->level_wait.since_ms = r->now_ms;
+	free(b.base);
+}
+
+void level_reset(struct ring *r)
+{
+	r->level_wait.level = 0;
+}
+
+uint64_t level_next_ms(const struct ring *r)
+{
+	bool is_behind = machine_settings(r->keys) != NULL &&
+			 machine_level(r->keys) < ring_own_level(r);
+
+	return is_behind ? r->level_wait.look_ms : UINT64_MAX;
+}
+
+void level_run(struct ring *r)
+{
+	struct level_wait *u = &r->level_wait;
+
+	if (r->now_ms < level_next_ms(r))
+		return;
+	u->look_ms = r->now_ms + LOOK_MS;
+	unsigned level = is_any_unknown(r) ? 0 : level_of_members(r);
+
+	if (level != u->level) {
+		u->level = level;
+		u->since_ms = r->now_ms;
+	}
+	/* A node that is coming up may be one of an older program. */
+	if (level > machine_level(r->keys) && r->lives.n_arrivals == 0 &&
+	    r->now_ms - u->since_ms >= STEADY_MS)
+		propose_level(r, level);
+}
