@@ -151,6 +151,34 @@ static void versions(void)
 	ok("if the version differs, only its number is read");
 }
 
+static void tails(void)
+{
+	static const uint8_t later[] = {99, 2, 'h', 'i'};
+	uint8_t bytes[HELLO_MAX + HELLO_TAIL_MAX];
+	struct hello h = hello_of("n1"), got;
+	struct ring_settings settings;
+	uint32_t generation;
+	unsigned version;
+	size_t n = hello_put(&h, bytes);
+
+	check_int(hello_get(bytes, n, &got, &version), 0);
+	check_int(got.level, 1);
+	h.level = 7;
+	n += hello_put_tail(&h, bytes + n);
+	memcpy(bytes + n, later, sizeof(later));
+	check_int(hello_get(bytes, n + sizeof(later), &got, &version), 0);
+	check_int(got.level, 7);
+	check_int(hello_get(bytes, n + sizeof(later) - 1, &got, &version),
+		  -EPROTO);
+	n = hello_put_answer(&defaults, 7, bytes);
+	memcpy(bytes + n, later, sizeof(later));
+	check_int(hello_get_answer(bytes, n + sizeof(later), &settings,
+				   &generation, &version),
+		  0);
+	ok("a hello without a tail has level 1, and unknown fields are "
+	   "skipped");
+}
+
 static void agreeing(void)
 {
 	static const struct {
@@ -188,6 +216,7 @@ int main(void)
 	every_length();
 	wrong_values();
 	versions();
+	tails();
 	agreeing();
 	return 0;
 }

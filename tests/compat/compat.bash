@@ -1,0 +1,69 @@
+# SPDX-License-Identifier: MIT
+# Helpers for tests that run this program beside release 1.0.0. Load this file
+# after helper.bash, hosts.bash and cluster.bash.
+#
+# Node nK runs its own copy of a program, nK/ringfs, on host K. So each node can
+# be given another one, as a package manager would do it.
+# shellcheck shell=bash disable=SC2034,SC2154 # used by bats and tests
+
+setup_file() {
+	OLD=$("$ROOT/tests/compat/release.bash" 1.0.0)
+	export OLD NEW=$RINGFS_BIN
+}
+
+local_setup() {
+	need fuse jq
+	cd "$BATS_TEST_TMPDIR" || return
+}
+
+local_teardown() {
+	cd /
+}
+
+install_on() { # ID PROGRAM
+	mkdir -p "$BATS_TEST_TMPDIR/$1"
+	install "$2" "$BATS_TEST_TMPDIR/$1/ringfs.new"
+	mv "$BATS_TEST_TMPDIR/$1/ringfs.new" "$BATS_TEST_TMPDIR/$1/ringfs"
+}
+
+# Run a helper that starts node ID, with the program that is installed there.
+as() { # ID COMMAND...
+	RINGFS_BIN=$BATS_TEST_TMPDIR/$1/ringfs "${@:2}"
+}
+
+# Start a cluster with one node for each program; the first one founds it.
+cluster_of() { # PROGRAM...
+	local k
+	[ -n "${HOSTS-}" ] || hosts $#
+	for ((k = 1; k <= $#; k++)); do
+		install_on "n$k" "${!k}"
+		as "n$k" member "$k"
+	done
+	all_see $#
+	for ((k = 1; k <= $#; k++)); do wait_for 20 voters "n$k" $#; done
+}
+
+restart_with() { # K PROGRAM
+	stop_node "n$1"
+	install_on "n$1" "$2"
+	as "n$1" back "$1"
+}
+
+# Replace the program of a running node, by that program's own command.
+upgrade_to() { # ID PROGRAM
+	install_on "$1" "$2"
+	RINGFS_BIN=$2 ringfs upgrade -m "$(mnt "$1")"
+	runs "$1" "$2"
+}
+
+runs() { # ID PROGRAM
+	[ "ringfs $(<"$(mnt "$1")/status/version")" = "$("$2" --version | head -n 1)" ]
+}
+
+has_level() { # ID LEVEL
+	grep -qx "level $2" "$(mnt "$1")/status/level"
+}
+
+waits_for() { # ID TEXT: the end of the sentence that names the old members
+	grep -qx "reason .*; upgrade ringfs on $2" "$(mnt "$1")/status/level"
+}

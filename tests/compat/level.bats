@@ -1,0 +1,91 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# The feature level, with real nodes of release 1.0.0.
+
+load ../helper
+load ../hosts
+load ../cluster
+load compat
+
+fails_to_start() { # ID
+	local pid
+	pid=$(pid_of "$1")
+	wait_for 20 gone "$pid"
+	rm "$1.pid"
+	if wait "$pid"; then fail "$1 has ended with status 0"; fi
+}
+
+@test "short: restarted one by one, the nodes keep their keys, and the level rises" {
+	cluster_of "$OLD" "$OLD" "$NEW"
+	claim_some n1 2
+	claim_some n3 2
+	wait_for 10 waits_for n3 'n1, n2'
+	run -0 ringfs members -m "$(mnt n3)"
+	[ "$(awk '{ print $1, $NF }' <<<"$output" | sort | xargs)" = \
+		"NAME LEVEL n1 1 n2 1 n3 2" ]
+	run ringfs status -m "$(mnt n3)"
+	[[ $output == *$'\nlevel 1\n'*"upgrade ringfs on n1, n2"* ]]
+
+	restart_with 1 "$NEW"
+	wait_for 10 waits_for n3 n2
+	restart_with 3 "$OLD" # the way back
+	wait_for 10 waits_for n1 '\(n2, n3\|n3, n2\)'
+	wait_for 10 agree n1 n2 n3
+
+	restart_with 2 "$NEW"
+	restart_with 3 "$NEW"
+	for id in n1 n2 n3; do wait_for 20 has_level $id 2; done
+	wait_for 10 agree n1 n2 n3
+	[ "$(cat "$(mnt n2)"/keys/n{1,3}-2)" = $'note of n1-2\nnote of n3-2' ]
+}
+
+@test "short: a new cluster has the highest level, and refuses 1.0.0 at the door" {
+	hosts 2
+	cluster_of "$NEW"
+	has_level n1 2
+	install_on n2 "$OLD"
+	as n2 launch_member 2
+	fails_to_start n2
+	grep -q 'feature level 2, .* only level 1; install ringfs' "$(log_of n2)"
+	[ "$(names n1 peers | xargs)" = "n1 self" ]
+}
+
+@test "a dead old member holds the level back; forgotten, it cannot return" {
+	hosts 4
+	cluster_of "$OLD" "$NEW" "$NEW"
+	install_on n4 "$NEW"
+	as n4 member 4
+	claim_some n2 1
+	stop_node n1
+	wait_for 20 waits_for n2 'n1 (or forget it)'
+	sleep 4 # longer than the leader waits
+	has_level n2 1
+	ringfs forget -m "$(mnt n2)" n1
+	wait_for 20 has_level n2 2
+
+	as n1 launch_again 1
+	wait_for 20 grep -q 'a newer ringfs may have written it' "$(log_of n1)"
+	fails_to_start n1
+	claim_some n3 2
+	wait_for 10 agree n2 n3 n4
+
+	install_on n1 "$NEW"
+	as n1 back 1
+	[ "$(<"$(mnt n1)/keys/n3-2")" = "note of n3-2" ]
+}
+
+@test "1.0.0 refuses a state of level 2, and leaves it whole" {
+	local stop
+	cluster_of "$NEW"
+	claim_some n1 1
+	for stop in crash_node stop_node; do
+		$stop n1
+		install_on n1 "$OLD"
+		as n1 launch_again 1
+		fails_to_start n1
+		tail -n 3 "$(log_of n1)" | grep -E 'newer ringfs|another version'
+		install_on n1 "$NEW"
+		as n1 back 1
+		[ "$(<"$(mnt n1)/keys/n1-1")" = "note of n1-1" ]
+	done
+}
