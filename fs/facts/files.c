@@ -217,16 +217,6 @@ static void render_version(const struct facts *f, struct text *out)
 	text_printf(out, "%s\n", f->version);
 }
 
-static void render_level(const struct facts *f, struct text *out)
-{
-	text_printf(out, "level %u\nhighest %d\n", f->status.level, RING_LEVEL);
-	if (f->status.level >= RING_LEVEL)
-		return;
-	text_puts(out, "reason ");
-	facts_put_level_reason(f, out);
-	text_puts(out, "\n");
-}
-
 static void render_upgrade(const struct facts *f, struct text *out)
 {
 	text_printf(out, "%s\n", f->upgrade);
@@ -272,6 +262,5 @@ const struct facts_file facts_files[] = {
 	{"index.html", facts_page, FACTS_PEERS | FACTS_LEADS | FACTS_LISTS},
 	{"log", render_log, 0},
 	{"upgrade", render_upgrade, FACTS_MOMENT},
-	{"level", render_level, FACTS_PEERS},
 	{NULL, NULL, 0},
 };

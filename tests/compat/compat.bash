@@ -61,9 +61,10 @@ runs() { # ID PROGRAM
 }
 
 has_level() { # ID LEVEL
-	grep -qx "level $2" "$(mnt "$1")/status/level"
+	[ "$(jq .level "$(mnt "$1")/status/json")" = "$2" ]
 }
 
 waits_for() { # ID TEXT: the end of the sentence that names the old members
-	grep -qx "reason .*; upgrade ringfs on $2" "$(mnt "$1")/status/level"
+	jq -r .level_reason "$(mnt "$1")/status/json" |
+		grep -x ".*; upgrade ringfs on $2"
 }

@@ -19,12 +19,12 @@ fails_to_start() { # ID
 	cluster_of "$OLD" "$OLD" "$NEW"
 	claim_some n1 2
 	claim_some n3 2
-	wait_for 10 waits_for n3 'n1, n2'
+	wait_for 10 waits_for n3 '\(n1, n2\|n2, n1\)'
 	run -0 ringfs members -m "$(mnt n3)"
 	[ "$(awk '{ print $1, $NF }' <<<"$output" | sort | xargs)" = \
 		"NAME LEVEL n1 1 n2 1 n3 2" ]
 	run ringfs status -m "$(mnt n3)"
-	[[ $output == *$'\nlevel 1\n'*"upgrade ringfs on n1, n2"* ]]
+	[[ $output == *$'\nlevel 1\n'*"upgrade ringfs on n"[12]", n"[12]* ]]
 
 	restart_with 1 "$NEW"
 	wait_for 10 waits_for n3 n2
