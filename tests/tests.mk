@@ -65,7 +65,7 @@ soak: all tools unit
 	@ROUNDS=$(or $(ROUNDS),1000) BATS_TEST_TIMEOUT=86400 bats tests/ring/kill.bats
 	@KEYS=1000000 CANCELS=5000 BATS_TEST_TIMEOUT=86400 \
 		bats -f 'listed exactly|random cancels' tests/fs
-	@MOST=10000 REPEAT=10 tests/bench/swim.bash
+	@MOST=10000 REPEAT=10 tests/sim/statistics.bash
 	@for seed in $$(seq $(or $(SEED),1) $$(($(or $(SEED),1) + 19))); do \
 		tests/chaos.bash $$seed 180 || exit; done
 	@ONLY=upgrade tests/chaos.bash $(or $(SEED),1) 180

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* The least that a file system over libfuse can do: one directory `keys` with a
  * table of names, on libfuse's single-threaded loop. The tree of ringfs is
- * compared with it, with the same timeouts: keys/ itself may be cached for a
- * day, its entries not at all.
+ * compared with it, with the same mount options and timeouts: keys/ itself may
+ * be cached for a day, its names not at all, their attributes for one call.
  *
  *   bare MNT N    serves keys/k0 .. k<N-1>, each with the same 20 bytes
  *
@@ -21,6 +21,7 @@
 #define KEYS_DIR  2
 #define FIRST_KEY 16
 #define FOR_LONG  86400
+#define ONE_CALL  0.001 /* as ONE_CALL_S in fs/tree */
 
 static const char note[] = "twenty bytes of note";
 
@@ -49,11 +50,12 @@ static bool stat_of(fuse_ino_t ino, struct stat *st)
 
 static void reply_entry(fuse_req_t req, fuse_ino_t ino)
 {
-	double timeout = ino == KEYS_DIR ? FOR_LONG : 0;
+	bool is_dir = ino == KEYS_DIR;
 	struct fuse_entry_param e = {.ino = ino,
 				     .generation = 1,
-				     .attr_timeout = timeout,
-				     .entry_timeout = timeout};
+				     .attr_timeout =
+					     is_dir ? FOR_LONG : ONE_CALL,
+				     .entry_timeout = is_dir ? FOR_LONG : 0};
 
 	stat_of(ino, &e.attr);
 	fuse_reply_entry(req, &e);
@@ -81,7 +83,8 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino,
 
 	(void)fi;
 	if (stat_of(ino, &st))
-		fuse_reply_attr(req, &st, ino < FIRST_KEY ? FOR_LONG : 0);
+		fuse_reply_attr(req, &st,
+				ino < FIRST_KEY ? FOR_LONG : ONE_CALL);
 	else
 		fuse_reply_err(req, ENOENT);
 }
@@ -179,10 +182,8 @@ static void fill(size_t n)
 
 int main(int argc, char **argv)
 {
-	/* A file system for several users needs the kernel's checks. */
 	char *opts[] = {argv[0], (char[]){"-o"},
-			(char[]){"default_permissions,fsname=bare,nosuid,"
-				 "nodev,noexec"}};
+			(char[]){"fsname=bare,nosuid,nodev,noexec"}};
 	struct fuse_args args = FUSE_ARGS_INIT(3, opts);
 
 	if (argc != 3) {

@@ -78,7 +78,8 @@ batch() {
 		follows=$(printf '%s\n' "${followed[@]}" | quantile 50)
 		goal=(">=40" ">=0.75")
 		((size >= 1000)) || goal=("" "")
-		row "batches of $size claims on the leader" "$leads" "$theirs" \
+		UNLIKE="a batch is one commit, while each client of etcd puts single keys" \
+			row "batches of $size claims on the leader" "$leads" "$theirs" \
 			/s "etcd with 64 clients" "${goal[0]}"
 		row "batches of $size claims on the follower" "$follows" "$leads" \
 			/s "the leader" "${goal[1]}"
@@ -92,7 +93,8 @@ isolated() {
 		read -r half most < <("$BENCH/meter" isolated "$(mnt "$id")" \
 			"${N_ISOLATED:-200}")
 		read -r append _ < <("$BENCH/meter" paced "$D/append" 30)
-		row "a claim after a pause on the $where, p99" "$most" "$append" \
+		UNLIKE="the 99th percentile of three nodes beside the median of one disk" \
+			row "a claim after a pause on the $where, p99" "$most" "$append" \
 			us "a flush" "<=15"
 		echo "  its median: $half us"
 		where=follower

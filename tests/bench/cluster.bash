@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 # Usage: tests/bench/cluster.bash [PART...]
-# Parts: serial batch isolated elect waiters events requests grow behind work fleet
-# kill busy freeze siege many
+# Parts: serial batch isolated elect waiters events requests grow behind work
+# jobs_rate fleet kill busy freeze siege many
 #
 # Three real daemons on one disk. The first seven parts run on loopback. They
 # compare the daemons with the floor (floor.c) and with Debian's etcd: three
@@ -276,10 +276,10 @@ worst() { # "never" is the worst of all
 kill_9() {
 	rounds kill other "$ROUNDS"
 	limit "kill -9 of a node, median of $ROUNDS" "$(worst 50)" ms "<=50"
-	limit "kill -9 of a node, p99" "$(worst 99)" ms "<=150"
+	limit "kill -9 of a node, longest" "$(worst 100)" ms "<=150"
 	rounds kill leader "$ROUNDS"
 	limit "kill -9 of the leader, median" "$(worst 50)" ms "<=250"
-	limit "kill -9 of the leader, p99" "$(worst 99)" ms "<=600"
+	limit "kill -9 of the leader, longest" "$(worst 100)" ms "<=600"
 }
 
 # Submit keys until N_MANY are unfinished, and wait until all are announced.
@@ -343,7 +343,7 @@ freeze() {
 
 # Lose a node while all nodes are attacked in all ways.
 besieged() {
-	local peace n=$(((ROUNDS + 2) / 3)) # a median needs fewer than a p99
+	local peace n=$(((ROUNDS + 2) / 3))
 	rounds kill other $n
 	peace=$(worst 50)
 	siege
@@ -390,17 +390,17 @@ many() {
 
 need fuse root ip nsenter
 [ -x "$BENCH/takeover" ] || die "run it as 'make bench'"
-command -v etcd >/dev/null && command -v serf >/dev/null || .ci/deps bench
 (($# > 0)) || set -- serial batch isolated elect waiters events requests grow \
-	behind work fleet kill busy freeze siege many
+	behind work jobs_rate fleet kill busy freeze siege many
 trap clean_up EXIT
 trap 'exit 1' INT TERM
 rm -rf "$D"
 mkdir -p "$D/log"
 for part; do
 	case $part in
-	serial | batch | isolated | elect | waiters | events | requests) SPEED=1 ;;
-	grow | behind | work | fleet) ALONE+=("$part") ;;
+	serial | batch | elect | events) SPEED=1 WITH_ETCD=1 ;;
+	isolated | waiters | requests) SPEED=1 ;;
+	grow | behind | work | jobs_rate | fleet) ALONE+=("$part") ;;
 	kill) MANY+=(kill_9) ;;
 	siege) MANY+=(besieged) ;;
 	busy | freeze | many) MANY+=("$part") ;;
@@ -409,7 +409,7 @@ for part; do
 done
 header "3 nodes"
 if [ -n "${SPEED-}" ]; then
-	start_etcd || true
+	[ -z "${WITH_ETCD-}" ] || start_etcd || true
 	start_ring 3
 	for part; do
 		case $part in

@@ -168,7 +168,8 @@ compare_with_etcd() { # WHAT UNIT GOAL FUNCTION ARG...
 	local ours theirs=0
 	ours=$("$4" ring "${@:5}")
 	((${#ETCD[@]} == 0)) || theirs=$("$4" etcd "${@:5}")
-	row "$1" "$ours" "$theirs" "$2" etcdctl "$3"
+	UNLIKE="both include the client's process, and etcdctl is larger than flock" \
+		row "$1" "$ours" "$theirs" "$2" etcdctl "$3"
 }
 
 elect() {
@@ -178,8 +179,6 @@ elect() {
 	compare_with_etcd "100 commands, one after the other" ms ">=2" crowd 100
 	limit "the holder is killed: the next has the lock" \
 		"$(hand_over ring 10 kill)" ms "<=100"
-	((${#ETCD[@]} == 0)) ||
-		echo "  with etcdctl $(hand_over etcd 1 kill) ms: its ttl"
 }
 
 waiters() {

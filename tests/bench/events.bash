@@ -103,10 +103,11 @@ compare_ways() { # WHAT OURS THEIRS OTHER GOAL
 		mine[i]=$(tell "$2" "$2$i") || exit
 		[ -z "$3" ] || other[i]=$(tell "$3" "$3$i") || exit
 	done
-	for p in 50 99; do
-		a=$(printf '%s\n' "${mine[@]:1}" | quantile $p)
-		b=$(printf '%s\n' "${other[@]:1}" | quantile $p)
-		row "$1, p$p" "$a" "$b" ms "$4" "$5"
+	for p in median:50 longest:100; do
+		a=$(printf '%s\n' "${mine[@]:1}" | quantile ${p#*:})
+		b=$(printf '%s\n' "${other[@]:1}" | quantile ${p#*:})
+		UNLIKE="the other starts a client to send, while ringfs needs only echo" \
+			row "$1, ${p%:*}" "$a" "$b" ms "$4" "$5"
 	done
 }
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* The least that a durable claim can cost: a bare file system whose CREATE and
  * UNLINK return when a record of 128 bytes is on the disks of a majority.
- * Claims through ringfs are compared with it.
+ * Claims through ringfs are compared with it, so it has the same mount options
+ * and timeouts.
  *
  *   floor MNT DIR N    serves MNT/keys. N servers, this one included, append
  *                      to preallocated files in DIR.
@@ -32,6 +33,7 @@
 #define KEYS_DIR  2
 #define KEY	  3
 #define FOR_LONG  86400
+#define ONE_CALL  0.001 /* as ONE_CALL_S in fs/tree */
 
 static struct {
 	int fd;		   /* of the leader's own log */
@@ -185,10 +187,10 @@ static void replicate(void)
 
 static void fill_entry(fuse_ino_t ino, struct fuse_entry_param *e)
 {
-	double timeout = ino == KEY ? 0 : FOR_LONG;
-
 	*e = (struct fuse_entry_param){
-		.ino = ino, .attr_timeout = timeout, .entry_timeout = timeout};
+		.ino = ino,
+		.attr_timeout = ino == KEY ? ONE_CALL : FOR_LONG,
+		.entry_timeout = ino == KEY ? 0 : FOR_LONG};
 	e->attr.st_ino = ino;
 	e->attr.st_mode = ino == KEY ? S_IFREG | 0644 : S_IFDIR | 0755;
 	e->attr.st_nlink = 1;
@@ -258,7 +260,7 @@ static const struct fuse_lowlevel_ops ops = {
 int main(int argc, char **argv)
 {
 	char *opts[] = {argv[0], (char[]){"-o"},
-			(char[]){"default_permissions,fsname=floor"}};
+			(char[]){"fsname=floor,nosuid,nodev,noexec"}};
 	struct fuse_args args = FUSE_ARGS_INIT(3, opts);
 	int n = argc == 4 ? atoi(argv[3]) : 0;
 

@@ -21,7 +21,6 @@ need() { ((EUID == 0)) || fail "this bench needs root"; }
 # shellcheck source=tests/bench/rows.bash
 . tests/bench/rows.bash
 mkdir "$BATS_TEST_TMPDIR/log"
-command -v serf >/dev/null || .ci/deps bench
 declare -A PID RESULT
 
 now_ms() { echo $((${EPOCHREALTIME/./} / 1000)); }
@@ -115,10 +114,13 @@ result() { # WHAT VALUE
 	RESULT[$SYSTEM $1]=$2
 }
 
-# If it does not happen in a minute, the result is the minute.
+# If it does not happen within $WAIT_S seconds, the result is "never".
 time_since() { # BEGIN-MS WHAT COMMAND...
-	until_true 60 "${@:3}"
-	result "$2" $(($(now_ms) - $1))
+	if until_true "${WAIT_S-60}" "${@:3}"; then
+		result "$2" $(($(now_ms) - $1))
+	else
+		result "$2" never
+	fi
 }
 
 bytes_out() {
@@ -167,27 +169,34 @@ measure() { # uses $SYSTEM and $N
 	for ((k = 1; k < N; k++)); do
 		on "$k" ip route add blackhole "10.77.0.$N/32"
 	done
-	time_since "$(now_ms)" unreachable any_says "$N" dead
+	WAIT_S=15 time_since "$(now_ms)" unreachable any_says "$N" dead
 	for ((k = 1; k < N; k++)); do
 		on "$k" ip route del blackhole "10.77.0.$N/32"
 	done
-	time_since "$(now_ms)" reachable all_say "$N" alive
+	[ "$SYSTEM" = serf ] || time_since "$(now_ms)" reachable all_say "$N" alive
 	stop_all
 }
 
-compare() { # NAME WHAT [GOAL]
-	row "$2, $N members" "${RESULT[ringfs $1]}" "${RESULT[serf $1]-0}" ms serf "${3-}"
+compare() { # NAME WHAT GOAL
+	local ours=${RESULT[ringfs $1]} theirs=${RESULT[serf $1]-0}
+	if [ "$theirs" = never ]; then
+		print_row "$2, $N members" "$ours" "" ms "" "" "serf did not notice in time"
+	else
+		row "$2, $N members" "$ours" "$theirs" ms serf "$3"
+	fi
 }
 
 print_results() {
+	local UNLIKE="each with its defaults: ringfs probes five times as often, and its"
+	UNLIKE+=" herald reports a killed daemon; one trial"
 	compare first "killed: the first one knows" ">=1"
 	compare last "killed: all know" ">=1"
 	compare restart "restarted at another port: known" ">=1"
-	compare unreachable "no route, for 60 s: the first one knows" ">=1"
-	# Serf rarely notices this in a minute, so there is nothing to compare.
-	limit "the route is back: all know, $N members" \
+	compare unreachable "no route, for 15 s: the first one knows" ">=1"
+	# Serf rarely notices the loss, so there is nothing to compare.
+	UNLIKE='' limit "the route is back: all know, $N members" \
 		"${RESULT[ringfs reachable]}" ms "<=12000"
-	limit "stopped for 1.5 s: false deaths, $N members" \
+	UNLIKE='' limit "stopped for 1.5 s: false deaths, $N members" \
 		"${RESULT[ringfs stopped]}" "" "<=0"
 	row "sent by an idle member, $N members" "${RESULT[ringfs idle]}" \
 		"${RESULT[serf idle]-0}" B/s serf

@@ -1,42 +1,47 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# Usage: tests/bench/page.bash [PART...]
-# Runs all benchmarks, and writes tests/bench/README.md, with a picture for each
-# curve. This takes about 20 minutes on two idle processors. The results of each
-# part stay in build/page/COMMIT. If a part fails, takes more than $LIMIT seconds
-# (400), or is interrupted, the page says so; run that part again by its name,
-# such as "cluster-kill", and the page has all of them.
+# Usage: tests/bench/page.bash
+# Runs all benchmarks once, and writes tests/bench/README.md, with a picture for each
+# curve, and the table of figures in README.md. It needs root and a quiet machine.
 #
-# Larger variants: READ_KEYS="1000 1000000", N_MANY=1000000, ROUNDS=100,
-# SLOW_ROUNDS=10 and MOST=10000 (see run.bash, cluster.bash and swim.bash).
+# There is no way to measure a part again, or with other sizes: a page whose misses
+# were repeated until they passed would show luck. If a part fails, takes too long, or
+# is interrupted, the page says so. The output of each part stays in build/page. To
+# work on one figure, run its script, which writes no page.
 set -u
 cd "$(dirname "$0")/../.." || exit
 export LC_ALL=C
 PAGE=tests/bench/README.md
-COMMIT=$(git rev-parse --short HEAD)
-OUT=build/page/$COMMIT
-LIMIT=${LIMIT:-400}
-export SEED=${SEED:-1} # the simulations can be repeated exactly
-ASKED="$* " # which parts are still to be measured; "all " means each one
-(($# > 0)) || ASKED="all "
+COMMIT=$(git describe --always --dirty --exclude '*')
+OUT=build/page
+LIMIT_S=300 # for each part
 RUNNING='' INTERRUPTED='' FAILED=0
 
 # Call FUNCTION for each group of figures, with: TITLE SCRIPT PART...
 each_group() { # FUNCTION
-	"$1" "One node" run durable batch read herald beside memory keys snapshot
 	"$1" "Three nodes" cluster serial batch isolated grow behind
+	"$1" "Workers" cluster jobs_rate work
 	"$1" "Loss of a node, until others offer its keys" cluster kill busy freeze siege many
 	"$1" "Locks" cluster elect waiters
 	"$1" "Events and values" cluster events
 	"$1" "Requests" cluster requests
-	"$1" "Workers" cluster work
+	"$1" "One node" run memory durable batch read herald beside keys snapshot
 	"$1" "A large cluster" cluster fleet
 	"$1" "Membership" net 10
 }
 
-each_simulation() { # FUNCTION
-	"$1" "SWIM" swim probe spread detect guard bytes values oneway stopped heal
-}
+# The ten figures at the top: how the name of the row begins, what a user would call
+# it, and what it is compared with.
+HEADLINES='claim and finish on the follower, and etcd|claim a key and finish it, on a follower|etcd, put and delete
+batches of 1000 claims on the leader|claims in batches of 1,000|etcd, single puts of 64 clients
+jobs that do nothing|jobs that do nothing, by `ringfs work`|`xargs -P`, which stores nothing
+kill -9 of a node, median|a daemon is killed: others offer its keys (median)|
+the leader has its cable cut|the leader loses its network: the same (longest)|
+run a command under a free lock|run a command under a free lock of the cluster|`etcdctl lock`, a larger client
+a new value runs a handler, median|a new value runs a handler on another node|`etcdctl put` and `watch`, with the start of a client
+an answer from another node|a request is answered by another node|plain TCP
+memory per key|memory for each key, besides its name (one node)|
+processor time of an idle node|processor time of an idle node|'
 
 # ---- Measuring ----
 
@@ -45,20 +50,20 @@ interrupt() {
 	[ -z "$RUNNING" ] || kill "$RUNNING" 2>/dev/null
 }
 
-# Each part is a process of its own, so that no other part is lost with it. The
-# file *.missing says why a part has no results, or not all; it is empty if the
-# part is complete.
+# Each part is a process of its own, so that no other part is lost with it, and gets
+# no variables that would change its sizes. The file *.missing says why a part has no
+# results, or not all; it is empty if the part is complete.
 run_part() { # SCRIPT PART
 	local at=$OUT/$1-$2 status=0 begin=$SECONDS
-	rm -f "$at".*
 	echo interrupted >"$at.missing"
 	[ -z "$INTERRUPTED" ] || return
-	ROWS=$at.rows POINTS=$at.points timeout -k 30 "$LIMIT" \
-		"tests/bench/$1.bash" "$2" >"$at.log" 2>&1 &
+	env -i PATH="$PATH" HOME="$HOME" LC_ALL=C ROWS="$at.rows" POINTS="$at.points" \
+		timeout -k 30 $LIMIT_S "tests/bench/$1.bash" "$2" >"$at.log" 2>&1 &
 	RUNNING=$!
-	while kill -0 $RUNNING 2>/dev/null; do # a signal interrupts `wait`
+	while :; do # a signal interrupts `wait`
 		wait $RUNNING
 		status=$?
+		kill -0 $RUNNING 2>/dev/null || break
 	done
 	RUNNING=
 	cat "$at.log"
@@ -66,70 +71,99 @@ run_part() { # SCRIPT PART
 	[ -z "$INTERRUPTED" ] || return
 	case $status in
 	0) : >"$at.missing" ;;
-	124 | 137) echo "it took more than $LIMIT s" >"$at.missing" ;;
-	*) tail -n 1 "$at.log" >"$at.missing" ;;
+	124 | 137) echo "it took more than $LIMIT_S s" >"$at.missing" ;;
+	*) echo "it failed with status $status" >"$at.missing" ;;
 	esac
 }
 
 run_group() { # TITLE SCRIPT PART...
 	local part
-	for part in "${@:3}"; do
-		[[ $ASKED == "all " || " $ASKED" == *" $2-$part "* ]] || continue
-		ASKED=${ASKED/"$2-$part "/}
-		run_part "$2" "$part"
-	done
+	for part in "${@:3}"; do run_part "$2" "$part"; done
+}
+
+# Print how busy the processors are, in percent. The load average would still show
+# the build.
+busy_percent() {
+	{ head -n 1 /proc/stat && sleep 2 && head -n 1 /proc/stat; } | awk '
+		{ all = -all; idle = $5 + $6 - idle; for (i = 2; i <= 9; i++) all += $i }
+		END { printf "%.0f", 100 - 100 * idle / all }'
 }
 
 # ---- The page ----
 
-print_rows() { # FILE: as lines of a table
-	awk -F '\t' '
-		function number(v, tail) { # 1234567.8 is 1,234,567
-			if (v !~ /^[0-9.]+$/ || v < 100)
-				return v
-			v = sprintf("%.0f", v)
-			for (; length(v) > 3; v = substr(v, 1, length(v) - 3))
-				tail = "," substr(v, length(v) - 2) tail
-			return v tail
-		}
-		function numbers(text, n, i, word, all) {
-			n = split(text, word, " ")
-			for (i = 1; i <= n; i++)
-				all = all (i > 1 ? " " : "") number(word[i])
-			return all
-		}
-		function value(v, unit) { # with a space that does not break
-			return number(v) (v != "" && unit != "" ? "\302\240" unit : "")
-		}
-		{ printf "| %s | %s | %s | %s | %s |\n", numbers($1),
+# Functions of awk. 1234567.8 is 1,234,568, and a unit follows a space that does not
+# break.
+FORMAT='
+	function number(v, tail) {
+		if (v !~ /^[0-9.]+$/ || v + 0 < 100)
+			return v
+		v = sprintf("%.0f", v)
+		for (; length(v) > 3; v = substr(v, 1, length(v) - 3))
+			tail = "," substr(v, length(v) - 2) tail
+		return v tail
+	}
+	function numbers(text, n, i, word, all) {
+		n = split(text, word, " ")
+		for (i = 1; i <= n; i++)
+			all = all (i > 1 ? " " : "") number(word[i])
+		return all
+	}
+	function value(v, unit) {
+		return number(v) (v ~ /^[0-9.]+$/ && unit != "" ? "\302\240" unit : "")
+	}'
+
+all_rows() {
+	cat "$OUT"/*.rows 2>/dev/null
+}
+
+print_headlines() {
+	printf '| | ringfs | for comparison |\n|---|--:|---|\n'
+	all_rows | HEADLINES=$HEADLINES awk -F '\t' "$FORMAT"'
+		{ rows[NR] = $0 }
+		END {
+			n = split(ENVIRON["HEADLINES"], lines, "\n")
+			for (i = 1; i <= n; i++) {
+				split(lines[i], line, "|")
+				for (k = 1; k <= NR && index(rows[k], line[1]) != 1; k++)
+					;
+				split(rows[k], f, "\t")
+				printf "| %s | %s | %s |\n", line[2],
+					(k > NR ? "not measured" : value(f[2], f[4])),
+					(f[3] == "" ? "" : value(f[3], f[4]) ": " line[3])
+			}
+		}'
+}
+
+# Rows that compare unlike things get a mark, which is explained below their table.
+print_rows() { # as a table
+	awk -F '\t' "$FORMAT"'
+		NR == 1 { print "| | ringfs | other | goal | result |\n|---|--:|--:|---|---|" }
+		$8 != "" && !($8 in mark) { note[mark[$8] = ++n] = $8 }
+		{ printf "| %s%s | %s | %s | %s | %s |\n", numbers($1),
+			($8 != "" ? " (" mark[$8] ")" : ""),
 			value($2, $4), value($3, $4), numbers($6),
 			($7 == "MISSED" ? "**missed**" : $7) \
-			($7 != "" && $5 != "" ? ": " : "") number($5) }' "$1"
+			($7 != "" && $5 != "" ? ": " : "") number($5) }
+		END { for (i = 1; i <= n; i++) printf "\n(%d) Not alike: %s.\n", i, note[i] }'
 }
 
 print_group() { # TITLE SCRIPT PART...
-	local part at
-	echo "| **$1** | | | | |"
+	local part
+	printf '\n### %s\n\n' "$1"
+	for part in "${@:3}"; do cat "$OUT/$2-$part.rows" 2>/dev/null; done | print_rows
 	for part in "${@:3}"; do
-		at=$OUT/$2-$part
-		[ ! -e "$at.rows" ] || print_rows "$at.rows"
-		[ -e "$at.missing" ] || echo "not measured yet" >"$at.missing"
-		[ ! -s "$at.missing" ] || {
-			echo "| $2-$part | | | | **missing:** $(<"$at.missing") |"
-			FAILED=1
-		}
+		[ -s "$OUT/$2-$part.missing" ] || continue
+		printf '\n**The part `%s` is incomplete:** %s.\n' "$2.bash $part" \
+			"$(<"$OUT/$2-$part.missing")"
+		FAILED=1
 	done
 }
 
-print_table() { # EACH
-	printf '\n| | ringfs | other | goal | result |\n|---|--:|--:|---|---|\n'
-	"$1" print_group
-}
-
-# Curves are named in grow.bash and swim.bash, where they are measured.
+# Curves are named in grow.bash and run.bash, where they are measured.
 plot() { # NAME X-LABEL Y-LABEL CURVE...
 	local name=$1 x=$2 y=$3 curve lines=()
 	shift 3
+	rm -f "tests/bench/$name.svg" # no picture of an earlier run may stay
 	for curve; do
 		awk -F '\t' -v c="$curve" '$1 == c { print $2, $3 }' \
 			"$OUT"/*.points >"$OUT/$name-${#lines[@]}" 2>/dev/null
@@ -169,13 +203,10 @@ print_curves() {
 		"the store is written" "callers wait"
 	plot callers callers "claims per second" "in one directory" \
 		"in six, on three nodes"
-	plot members "simulated members" "milliseconds after a death" \
-		"all members know" "the first member knows"
 }
 
 count() { # VERDICT
-	cat "$OUT"/*.rows 2>/dev/null |
-		awk -F '\t' -v v="$1" '$7 == v { n++ } END { print n + 0 }'
+	all_rows | awk -F '\t' -v v="$1" '$7 == v { n++ } END { print n + 0 }'
 }
 
 machine() {
@@ -185,59 +216,72 @@ machine() {
 		"GiB of memory, $(df --output=fstype build | tail -n 1), Linux $(uname -r)"
 }
 
-print_page() {
-	cat <<-EOT
-		# Figures
-
-		Goals met: $(count met). Goals missed: $(count MISSED). All was measured on one
-		machine on $(date -I), at $COMMIT. "Other" is what ringfs is compared with, in the same
-		run and in turn; the goal names it. "The floor" is the least program that can do
-		the same (floor.c): a bare FUSE file system whose changes are on the disks of two out
-		of three servers. A missed goal is work to do.
-	EOT
-	print_table each_group
-	print_curves
-	cat <<-EOT
-
-		## SWIM in virtual time
-
-		Statistics of many simulated clusters, compared with theory and with published results
-		of other implementations. n is the number of members.
-
-		<details><summary>All figures</summary>
-	EOT
-	print_table each_simulation
-	cat <<-EOT
-
-		</details>
-
-		## Repeat it
-
-		    make bench                              # writes this page, in 20 minutes
-		    tests/bench/page.bash cluster-kill      # measures one part of it again
-		    make bench-quick                        # ten ratios that matter, in 2 minutes
-
-		This page is from $(machine). At the start, the load was
-		$LOAD. Times depend on the machine, and most of all on its disk; ratios hardly do.
+print_method() {
+	fold -s -w 90 <<-EOT | sed 's/ $//'
+		From one run of \`make bench\` on $(date -I), at $COMMIT. All nodes, and what they are compared with, share one machine: $(machine). There are three nodes unless a row says otherwise, and their network has no delay.
 	EOT
 }
 
-command -v gnuplot >/dev/null && command -v etcd >/dev/null &&
-	command -v serf >/dev/null || .ci/deps bench || exit
-read -r LOAD _ </proc/loadavg
+print_page() {
+	printf '# Figures\n\n'
+	print_headlines
+	echo
+	print_method
+	cat <<-EOT
+		Other programs used $BUSY % of the processors before the run, which took $(((SECONDS + 30) / 60)) minutes.
+		On real machines, add the network's round trip to each change. Times depend most of all
+		on how long the disk takes to flush.
+
+		## All figures
+
+		Goals met: $(count met). Goals missed: $(count MISSED). Each part ran once, with the repetitions that
+		its script fixes, and none was measured again.
+
+		"Other" is what ringfs is compared with in the same run; the goal names it. The number in
+		"result" is the ratio that the goal is about; without a goal it is ringfs divided by the
+		other. "The floor" (floor.c) is a bare FUSE file system whose changes are on the disks of
+		two out of three servers, and "a bare FUSE loop" (bare.c) serves a fixed table. Both have
+		the mount options and cache timeouts of ringfs, and neither checks permissions. etcd
+		$(etcd --version | sed -n 's/^etcd Version: //p') has three members with its defaults, and a client in C (etcd.c) unless a row names
+		etcdctl.
+	EOT
+	each_group print_group
+	print_curves
+	cat <<-EOT
+
+		## Repeat it
+
+		    make bench                       # as root: all parts, and this page
+		    make bench-quick                 # ten ratios, beside those in quick.tsv
+		    tests/bench/cluster.bash kill    # one part, which writes no page
+
+		\`make bench\` installs Debian's etcd, serf and gnuplot. Debian starts a service of etcd
+		then, which the bench does not use: \`systemctl disable --now etcd\` ends it.
+	EOT
+}
+
+print_readme() {
+	sed '/^<!-- figures/q' README.md
+	echo
+	print_headlines
+	echo
+	print_method
+	echo
+	sed -n '/^<!-- end of figures/,$p' README.md
+}
+
+(($# == 0)) || {
+	echo "usage: tests/bench/page.bash" >&2
+	exit 64
+}
+.ci/deps bench || exit
+BUSY=$(busy_percent)
 trap interrupt INT TERM HUP
-[ "$ASKED" != "all " ] || rm -rf build/page
+rm -rf "$OUT"
 mkdir -p "$OUT"
 each_group run_group >&2
-each_simulation run_group >&2
-case $ASKED in
-"all " | "") ;;
-*)
-	echo "bench: no part is named $ASKED" >&2
-	exit 64
-	;;
-esac
 print_page >"$OUT/page" && mv "$OUT/page" "$PAGE"
+print_readme >"$OUT/readme" && mv "$OUT/readme" README.md
 echo "$PAGE: $(count met) goals met, $(count MISSED) missed, in $((SECONDS / 60)) minutes"
 ((FAILED == 0)) || {
 	echo "bench: parts are missing; the page says which" >&2

@@ -53,7 +53,8 @@ compare_answers() { # WHAT CMD FIELD N CALLERS OTHER GOAL TALK-ARG...
 		read -ra fields < <("$BENCH/talk" "${@:8}")
 		bare+=("${fields[$3]}")
 	done
-	row "$1" "$(printf '%s\n' "${ours[@]}" | quantile 50)" \
+	UNLIKE="plain TCP, without encryption or routing" \
+		row "$1" "$(printf '%s\n' "${ours[@]}" | quantile 50)" \
 		"$(printf '%s\n' "${bare[@]}" | quantile 50)" "$unit" "$6" "$7"
 }
 

@@ -14,10 +14,11 @@ header() { # WHAT
 }
 
 # GOAL is "<=N", ">=N" or nothing, and is about RATIO, or about OURS if there is
-# no ratio.
+# no ratio. If the two sides do not do the same thing, $UNLIKE says how they
+# differ.
 print_row() { # WHAT OURS THEIRS UNIT RATIO GOAL PHRASE
 	awk -v what="$1" -v ours="$2" -v theirs="$3" -v unit="$4" -v ratio="$5" \
-		-v goal="$6" -v phrase="$7" -v rows="$ROWS" 'BEGIN {
+		-v goal="$6" -v phrase="$7" -v rows="$ROWS" -v unlike="${UNLIKE-}" 'BEGIN {
 		value = ratio != "" ? ratio : ours
 		bound = substr(goal, 3) + 0
 		is_most = goal ~ /^<=/
@@ -27,17 +28,18 @@ print_row() { # WHAT OURS THEIRS UNIT RATIO GOAL PHRASE
 		if (goal != "")
 			phrase = (is_most ? "at most " : "at least ") bound phrase
 		sub(/^at least 1 times/, "at least", phrase)
-		if (ratio != "")
+		if (ratio ~ /^[0-9.]+$/)
 			ratio = sprintf("%.2f", ratio)
 		printf "%-46s %10s %10s %-6s %7s  %-6s  %s\n", what, ours, theirs,
 			unit, ratio, verdict, phrase
 		OFS = "\t"
-		print what, ours, theirs, unit, ratio, phrase, verdict >>rows }'
+		print what, ours, theirs, unit, ratio, phrase, verdict, unlike >>rows }'
 }
 
 # The results of ringfs and of OTHER, measured in the same run in alternation.
 # GOAL is how many times as long as OTHER it may take ("<=2.5"), or how many
-# times as fast it has to be (">=0.8"). THEIRS is 0 if OTHER is not installed.
+# times as fast it has to be (">=0.8"). Without a goal, the ratio is OURS / THEIRS.
+# THEIRS is 0 if OTHER is not installed.
 row() { # WHAT OURS THEIRS UNIT OTHER [GOAL]
 	local ratio phrase=" times as fast as $5"
 	if [ "$3" = 0 ]; then
@@ -49,7 +51,7 @@ row() { # WHAT OURS THEIRS UNIT OTHER [GOAL]
 		ratio=$(quotient "$2" "$3")
 		phrase=" times as long as $5"
 		;;
-	*/s:*) ratio=$(quotient "$2" "$3") ;;
+	*/s:* | *:) ratio=$(quotient "$2" "$3") ;;
 	*) ratio=$(quotient "$3" "$2") ;;
 	esac
 	[ -n "${6-}" ] || phrase="beside $5"
@@ -65,8 +67,13 @@ point() { # CURVE X Y
 	(IFS=$'\t' && printf '%s\n' "$*" >>"$POINTS")
 }
 
+# A measurement that has failed gives "-", which meets no goal.
 quotient() {
-	awk -v a="$1" -v b="$2" 'BEGIN { printf "%.3f", (b > 0 ? a / b : 0) }'
+	awk -v a="$1" -v b="$2" 'BEGIN {
+		if (a ~ /^[0-9.]+$/ && b ~ /^[0-9.]+$/ && b > 0)
+			printf "%.3f", a / b
+		else
+			printf "-" }'
 }
 
 quantile() { # PERCENT: of the numbers on standard input

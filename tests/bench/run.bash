@@ -153,7 +153,7 @@ herald() {
 	done
 	rate=$(printf '%s\n' "${ours[@]}" | quantile 50)
 	bare=$(printf '%s\n' "${theirs[@]}" | quantile 50)
-	row "announce 100,000 names to inotify" "$(quotient 100000 "$rate")" \
+	UNLIKE="ringfs also has a watcher to wake" row "announce 100,000 names to inotify" "$(quotient 100000 "$rate")" \
 		"$(quotient 100000 "$bare")" s "bare mknods" "<=1.2"
 }
 
@@ -233,7 +233,8 @@ batch() {
 	for size in 64 1000 10000; do
 		herald_rests
 		rate=$("$METER" batch "$D/mnt" $size $((size * 20)))
-		row "claims in batches of $size" "$rate" "$one" /s \
+		UNLIKE="a batch is one commit, and so is each single claim" \
+			row "claims in batches of $size" "$rate" "$one" /s \
 			"single claims" ">=10"
 	done
 }

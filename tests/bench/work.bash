@@ -6,17 +6,6 @@
 N_WORK=${N_WORK:-5000}
 WORKERS=(1 8 2)
 
-# The same in virtual time, where only the balance matters.
-work_in_theory() {
-	local took best moved needed entries
-	read -r took best moved needed entries < <("$(dirname "$BENCH")/sim/sim" \
-		work "$N_WORK" 20 "${WORKERS[@]:0:2}" "+${WORKERS[2]}")
-	row "$N_WORK jobs in virtual time" "$took" "$best" s "perfect balance" "<=1.1"
-	limit "moves of keys between nodes, per move needed" \
-		"$(quotient "$moved" "$needed")" "" "<=1.2"
-	limit "log entries left when all is done" "$entries" "" "<=0"
-}
-
 work_on() { # K
 	spawn "$RINGFS_BIN" work -j "${WORKERS[$1 - 1]}" -m "$(mnt "w$1")" \
 		-- "$BENCH/meter" job "$D/jobs" 20 2>>"$D/log/work"
@@ -47,7 +36,6 @@ judge_work() { # JOINED: when the last node's workers came
 
 work() {
 	local first joined took best each
-	work_in_theory
 	CREW=()
 	: >"$D/jobs"
 	BIND=127.0.0.1:0 must start_node w1
@@ -69,4 +57,48 @@ work() {
 	wait "${CREW[@]}"
 	must stop_nodes
 	rm -rf "${D:?}"/w[123]
+}
+
+seconds_since() { # MICROSECONDS
+	quotient $((${EPOCHREALTIME/./} - $1)) 1000000
+}
+
+# Print the commands per second of four workers on each of three nodes, from the
+# submission until no key is left.
+jobs_by_ring() { # ROUND
+	local begin=${EPOCHREALTIME/./} end=$((SECONDS + 60))
+	seq -f "r$1-%.0f" "$N_WORK" | must ringfs submit -m "$(mnt "$LEADER")" -
+	until [ "$(<"$(mnt "$LEADER")/status/keys")" = 0 ]; do
+		((SECONDS < end)) || die "keys are left after a minute"
+		sleep 0.02
+	done
+	quotient "$N_WORK" "$(seconds_since "$begin")"
+}
+
+jobs_by_xargs() {
+	local begin=${EPOCHREALTIME/./}
+	seq "$N_WORK" | xargs -n 1 -P 12 /bin/true
+	quotient "$N_WORK" "$(seconds_since "$begin")"
+}
+
+# What a job costs besides its command.
+jobs_rate() {
+	local k crew=() ours=() theirs=()
+	start_ring 3
+	for k in 1 2 3; do
+		spawn "$RINGFS_BIN" work -j 4 -m "$(mnt "n$k")" -- /bin/true 2>>"$D/log/work"
+		crew+=($!)
+	done
+	for k in 0 1 2; do
+		ours[k]=$(jobs_by_ring $k) || exit
+		heralds_rest
+		theirs[k]=$(jobs_by_xargs)
+	done
+	UNLIKE="xargs runs on one machine, and stores nothing" \
+		row "jobs that do nothing, 12 at a time" \
+		"$(printf '%s\n' "${ours[@]}" | quantile 50)" \
+		"$(printf '%s\n' "${theirs[@]}" | quantile 50)" /s xargs
+	kill "${crew[@]}"
+	wait "${crew[@]}"
+	stop_ring
 }

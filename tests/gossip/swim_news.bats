@@ -319,3 +319,9 @@ load ../swim
 	awk '/to all after/ { for (i = 1; i < NF; i++) if ($i == "after") ms = $(i + 1) }
 		END { exit !(ms + 0 < 8000) }' <<<"$output"
 }
+
+# `make soak` runs all parts, with up to 10,000 members.
+@test "the statistics of clusters of up to ten members are within their bounds" {
+	MOST=10 SEED=1 REPEAT=1 RINGFS_BIN=$RINGFS_BIN "$ROOT/tests/sim/statistics.bash" \
+		probe spread detect bytes values oneway stopped heal
+}

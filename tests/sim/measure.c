@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Statistics over many runs in virtual time: speed and cost.
- * tests/bench/swim.bash compares them with their targets, and tests do
+ * statistics.bash compares them with their targets, and tests do
  * so loosely.
  *
  *	measure probe N ROUNDS       a kill: periods until a member probes it

@@ -1,24 +1,27 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# Usage: tests/bench/swim.bash [PART...]
-#	parts: probe spread detect guard bytes values oneway stopped heal big
-# Statistics of SWIM in virtual time, compared with theory and with other
-# implementations. MOST limits the number of members (default: 1000; 10000 needs
-# 12 GB of memory and several minutes). REPEAT multiplies the number of runs.
+# Usage: tests/sim/statistics.bash [PART...]
+#	parts: probe spread detect guard bytes values oneway stopped heal big balance
+# Tests the statistics of many clusters in virtual time against theory and against
+# other implementations; the status is 1 if one is out of its bound. MOST limits the
+# number of members (default: 1000; 10000 needs 12 GB of memory and several minutes).
+# REPEAT multiplies the number of runs. The same SEED (1) gives the same results.
 set -u
 cd "$(dirname "$0")/../.." || exit
 RINGFS_BIN=${RINGFS_BIN:-build/ringfs}
 SIM=$(dirname "$RINGFS_BIN")/tests/sim/sim
 REPEAT=${REPEAT:-1}
 MOST=${MOST:-1000}
-SEED=${SEED:-$RANDOM}
+SEED=${SEED:-1}
+ROWS=$(mktemp) || exit
+trap 'rm -f "$ROWS"' EXIT
 # shellcheck source=tests/bench/rows.bash
 . tests/bench/rows.bash
 
 # It is called in subshells, so a failure has to end the script by a signal.
 measure() {
 	"$SIM" --seed "$SEED" measure "$@" || {
-		echo "swim.bash: failed: sim --seed $SEED measure $*" >&2
+		echo "statistics.bash: failed: sim --seed $SEED measure $*" >&2
 		kill $$
 	}
 }
@@ -98,8 +101,6 @@ detect() {
 		((n > 100 || most <= 3000)) || most=3000
 		first=$(after median <<<"$out")
 		last=$(after median <<<"${out##*; all}")
-		point "the first member knows" "$n" "$first"
-		point "all members know" "$n" "$last"
 		limit "first to know of a death, n $n, median" "$first" ms \
 			"<=$((least + 200 + 316))"
 		((runs * REPEAT < 100)) ||
@@ -223,20 +224,31 @@ big() {
 	done
 }
 
+# Jobs of 20 ms for nodes with 1, 8 and 2 workers; the last one joins halfway.
+balance() {
+	local took best moved needed entries
+	read -r took best moved needed entries < <("$SIM" work 5000 20 1 8 +2)
+	row "5000 jobs" "$took" "$best" s "perfect balance" "<=1.1"
+	limit "moves of keys between nodes, per move needed" \
+		"$(quotient "$moved" "$needed")" "" "<=1.2"
+	limit "log entries left when all is done" "$entries" "" "<=0"
+}
+
 [ -x "$SIM" ] || {
-	echo "swim.bash: no $SIM; run it as 'make bench'" >&2
+	echo "statistics.bash: no $SIM; run it as 'make soak'" >&2
 	exit 1
 }
-header "SWIM in virtual time, seed $SEED"
-(($# > 0)) || set -- probe spread detect guard bytes values oneway stopped heal big
+header "virtual time, seed $SEED"
+(($# > 0)) || set -- probe spread detect guard bytes values oneway stopped heal big balance
 for part; do
 	case $part in
-	probe | spread | detect | guard | bytes | values | oneway | stopped | heal | big)
+	probe | spread | detect | guard | bytes | values | oneway | stopped | heal | big | balance)
 		$part
 		;;
 	*)
-		echo "swim.bash: no part named $part" >&2
+		echo "statistics.bash: no part named $part" >&2
 		exit 64
 		;;
 	esac
 done
+! grep -qw MISSED "$ROWS"
