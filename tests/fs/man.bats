@@ -197,7 +197,7 @@ run_unit() { # UNIT COMMAND
 }
 
 @test "ringfs-recipes(7), with the script that it prints" {
-	need inotifywait getfattr
+	need inotifywait getfattr python3
 	play ringfs-recipes.7
 	diff <(sed '2,/^ring=/{/^#/d}' "$MAN/recover.sh") recover.sh
 }
