@@ -16,11 +16,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <sysexits.h>
 #include <unistd.h>
 
 #include "gossip/base/util.h"
+
+#define KEPT_MIB_MAX 64 /* of a request that has to be kept in memory */
 
 static bool all;
 static uint64_t timeout_ms;
@@ -140,17 +143,39 @@ static int ask_node(const struct cli *c, const char *name)
 	return rc == -EOPNOTSUPP ? GATHER_NOBODY : say_end(c, name, rc);
 }
 
-/* Copy stdin into a file that every child can read. If stdin is a terminal, the
+/* Open stdin anew, if it is a file that is to be read from its beginning.
+ * Returns a descriptor, or -1. */
+static int reopen_stdin(void)
+{
+	struct stat st;
+
+	if (fstat(STDIN_FILENO, &st) < 0 || !S_ISREG(st.st_mode) ||
+	    st.st_size == 0 || lseek(STDIN_FILENO, 0, SEEK_CUR) != 0)
+		return -1;
+	return open("/proc/self/fd/0", O_RDONLY | O_CLOEXEC);
+}
+
+/* Get stdin as a file that every child can read. If stdin is a terminal, the
  * request is empty. 0 or a negative errno. */
 static int keep_request(int *out)
 {
+	size_t kept = 0;
 	ssize_t n = 0;
 
+	*out = reopen_stdin();
+	if (*out >= 0)
+		return 0;
 	*out = memfd_create("request", MFD_CLOEXEC);
 	int rc = *out < 0 ? -errno : 0;
 	while (rc == 0 && !isatty(STDIN_FILENO) &&
-	       (n = read(STDIN_FILENO, room, sizeof(room))) != 0)
-		rc = n < 0 ? -errno : write_all(*out, room, (size_t)n);
+	       (n = read(STDIN_FILENO, room, sizeof(room))) != 0) {
+		if (n < 0)
+			return -errno;
+		kept += (size_t)n;
+		rc = kept > KEPT_MIB_MAX << 20
+			     ? -EFBIG
+			     : write_all(*out, room, (size_t)n);
+	}
 	return rc;
 }
 
@@ -164,21 +189,27 @@ static int ask_all(const struct cli *c)
 	if (status != EX_OK)
 		return status;
 	json_t *nodes = json_object_get(document, "nodes");
-	const char **names =
-		xcalloc(json_array_size(nodes) + 1, sizeof(*names));
+	char **names = xcalloc(json_array_size(nodes) + 1, sizeof(*names));
 
 	json_array_foreach(nodes, i, node)
 	{
 		if (strcmp(nodes_word(node, "state"), "left") != 0)
-			names[n++] = nodes_word(node, "name");
+			names[n++] = nodes_name(node);
 	}
 	int rc = keep_request(&request);
 	if (rc != 0)
-		status = cli_refused(c->verb, "standard input", rc, "");
+		status = cli_refused(
+			c->verb, "standard input", rc,
+			rc == -EFBIG ? " (with --all, a request has at most 64 "
+				       "MiB, unless it is a file)"
+				     : "");
 	else
-		status = gather(c, names, n, request, timeout_ms, ask_node);
+		status = gather(c, (const char *const *)names, n, request,
+				timeout_ms, ask_node);
 	if (status == GATHER_NOBODY)
 		status = say_end(c, c->args[0], -EOPNOTSUPP);
+	while (n > 0)
+		free(names[--n]);
 	free(names);
 	json_decref(document);
 	return status;
@@ -213,7 +244,8 @@ const struct cli_verb verb_call = {
 		 "ring owner if nobody holds it. There it is handled by the "
 		 "program that 'ringfs serve CMD' runs.\n"
 		 "The request and the answer can have any length, and can be "
-		 "sent at the same time. To ask the member NAME, whatever it "
+		 "sent at the same time. With --all, a request that is not a "
+		 "file has at most 64 MiB. To ask the member NAME, whatever it "
 		 "holds, use .NAME as K.",
 	.options = options,
 	.status = "(for several nodes, the highest) 0 success; 1 the handler "

@@ -12,24 +12,26 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "gossip/base/quote.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 #include "ring/ring.h"
-
-static void say(const char *verb, const char *format, va_list args)
-{
-	fprintf(stderr, "ringfs: %s: ", verb);
-	vfprintf(stderr, format, args);
-	fputc('\n', stderr);
-}
 
 void cli_say(const char *verb, const char *format, ...)
 {
 	va_list args;
 
 	va_start(args, format);
-	say(verb, format, args);
+	quote_vsay(verb, format, args);
 	va_end(args);
+}
+
+int (*cli_on_usage)(void);
+
+void cli_exit_usage(const char *verb)
+{
+	fprintf(stderr, "Try 'ringfs %s --help'\n", verb);
+	exit(cli_on_usage != NULL ? cli_on_usage() : EX_USAGE);
 }
 
 void cli_usage(const char *verb, const char *format, ...)
@@ -37,10 +39,9 @@ void cli_usage(const char *verb, const char *format, ...)
 	va_list args;
 
 	va_start(args, format);
-	say(verb, format, args);
+	quote_vsay(verb, format, args);
 	va_end(args);
-	fprintf(stderr, "Try 'ringfs %s --help'\n", verb);
-	exit(EX_USAGE);
+	cli_exit_usage(verb);
 }
 
 int cli_status_of(int rc)
@@ -78,13 +79,10 @@ int cli_status_of(int rc)
 
 int cli_refused(const char *verb, const char *key, int rc, const char *hint)
 {
-	char *shown = cli_printable(key);
-
 	assert(rc < 0);
 	if (hint[0] == '\0' && cli_status_of(rc) == EX_UNAVAILABLE)
 		hint = " (the daemon is dead; mount again)";
-	cli_say(verb, "'%s': %s%s", shown, strerror(-rc), hint);
-	free(shown);
+	cli_say(verb, "'%s': %s%s", key, strerror(-rc), hint);
 	return cli_status_of(rc);
 }
 
@@ -100,17 +98,20 @@ void cli_put(const char *verb, const char *bytes, size_t n)
 
 char *cli_printable(const char *s)
 {
-	char *out = xmalloc(4 * strlen(s) + 1), *end = out;
+	return quote_string(s);
+}
 
-	for (; *s != '\0'; s++) {
-		unsigned char c = (unsigned char)*s;
-		if (c < ' ' || c == 0x7f)
-			end += snprintf(end, 5, "\\x%02x", c);
-		else
-			*end++ = *s;
+void cli_print_name(const char *name, size_t n)
+{
+	struct text quoted = {0};
+
+	if (n > 0 && isatty(STDOUT_FILENO)) {
+		quote_add(&quoted, name, n);
+		name = quoted.base;
+		n = quoted.len;
 	}
-	*end = '\0';
-	return out;
+	fwrite(name, 1, n, stdout);
+	text_finish(&quoted);
 }
 
 /* ---- Reading ---- */
@@ -264,15 +265,26 @@ int cli_write_ctl(int dir_fd, const char *line)
 	return rc;
 }
 
+const char *cli_key_flaw(const char *key)
+{
+	_Static_assert(RING_NAME_MAX == 255, "see the last sentence");
+	if (key[0] == '\0')
+		return "the name is empty";
+	if (strchr(key, '/') != NULL)
+		return "a name cannot contain a slash";
+	if (key[0] == '.')
+		return "a name cannot begin with a dot";
+	if (strlen(key) > RING_NAME_MAX)
+		return "a name cannot be longer than 255 bytes";
+	return NULL;
+}
+
 void cli_check_key(const char *verb, const char *key)
 {
-	if (key[0] == '\0')
-		cli_usage(verb, "the name is empty");
-	if (strchr(key, '/') != NULL)
-		cli_usage(verb, "'%s': a name cannot contain a slash", key);
-	if (key[0] == '.')
-		cli_usage(verb, "'%s': a name cannot begin with a dot", key);
-	if (strlen(key) > RING_NAME_MAX)
-		cli_usage(verb, "a name cannot be longer than %d bytes",
-			  RING_NAME_MAX);
+	const char *flaw = cli_key_flaw(key);
+
+	if (flaw != NULL && (key[0] == '\0' || strlen(key) > RING_NAME_MAX))
+		cli_usage(verb, "%s", flaw);
+	if (flaw != NULL)
+		cli_usage(verb, "'%s': %s", key, flaw);
 }

@@ -24,11 +24,18 @@ struct text;
 #define CLI_LATE                                                               \
 	124 /* exit status when a --timeout is over, as in timeout(1) */
 
-/* Print `ringfs: VERB: sentence` on stderr. */
+/* Print `ringfs: VERB: sentence` on stderr. Control characters in it are
+ * quoted. */
 void cli_say(const char *verb, const char *format, ...)
 	__attribute__((format(printf, 2, 3)));
 
-/* Like cli_say(), then print "Try 'ringfs VERB --help'" and exit with 64. */
+/* If set, returns the exit status for wrong usage, in the place of 64. */
+extern int (*cli_on_usage)(void);
+
+/* Print "Try 'ringfs VERB --help'" and exit with 64. */
+_Noreturn void cli_exit_usage(const char *verb);
+
+/* Call cli_say(), then cli_exit_usage(). */
 _Noreturn void cli_usage(const char *verb, const char *format, ...)
 	__attribute__((format(printf, 2, 3)));
 
@@ -45,6 +52,10 @@ void cli_put(const char *verb, const char *bytes, size_t n);
 /* Return a copy of s in which control characters are written as \xNN. free()
  * releases it. */
 char *cli_printable(const char *s);
+
+/* Print a name of n bytes on stdout: exact for a program, quoted for a
+ * terminal. */
+void cli_print_name(const char *name, size_t n);
 
 /* ---- Reading ----
  *
@@ -93,6 +104,9 @@ char *cli_key_path(int dir_fd, const char *key);
 
 /* Write line and a newline to ctl, as one command. 0 or a negative errno. */
 int cli_write_ctl(int dir_fd, const char *line);
+
+/* Return why key is not valid as a key's name, or NULL. */
+const char *cli_key_flaw(const char *key);
 
 /* Exit with 64 unless key is valid as a key's name. */
 void cli_check_key(const char *verb, const char *key);

@@ -27,9 +27,7 @@ static void add_fact(struct text *hint, int rc, const char *before,
 	if (rc < 0 || fact->len == 0)
 		return;
 	fact->base[strcspn(fact->base, "\n")] = '\0';
-	char *shown = cli_printable(fact->base);
-	text_printf(hint, " (%s%s%s)", before, shown, after);
-	free(shown);
+	text_printf(hint, " (%s%s%s)", before, fact->base, after);
 }
 
 /* Say which node has the key; or, if none has, why. */
@@ -195,11 +193,9 @@ static void say_done(const struct cli *c, const char *key)
 {
 	if (look_in(&c->m, "done", key) != 0)
 		return;
-	char *shown = cli_printable(key);
 	cli_say(c->verb,
-		"'%s': it is done already; 'rm done/%s' frees the name", shown,
-		shown);
-	free(shown);
+		"'%s': it is done already; 'rm done/%s' frees the name", key,
+		key);
 }
 
 /* Report an error of key, if there was one. Returns the exit status. */

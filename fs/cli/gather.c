@@ -66,7 +66,8 @@ static int start(struct asked *a, const struct cli *c, int request,
 
 static void print_line(struct asked *a, const char *bytes, size_t n)
 {
-	printf("%s: ", a->name);
+	cli_print_name(a->name, strlen(a->name));
+	fputs(": ", stdout);
 	fwrite(bytes, 1, n, stdout);
 	putchar('\n');
 	a->has_said = true;

@@ -102,7 +102,8 @@ void cli_help(const struct cli_verb *v)
 		put_text("Put -- before a name that begins with a dash.");
 	if (v->arguments == CLI_KEYS_OR_STDIN)
 		put_text("If K is -, names are read from stdin, one per line, "
-			 "or each terminated by a NUL byte.");
+			 "or each terminated by a NUL byte. Lines may end with "
+			 "CRLF, and blank ones are skipped.");
 	char *status = xasprintf(
 		"%s%s", v->status,
 		finds ? "; for all verbs: 64 wrong usage, 69 no daemon, 71 "

@@ -14,12 +14,15 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "gossip/base/shown.h"
 #include "gossip/base/text.h"
+#include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
 
-#define LOOK_MS	  500
-#define STEP_MS	  100
-#define REMOVE_MS 10000
+#define LOOK_MS	       500
+#define STEP_MS	       100
+#define REMOVE_MS      10000
+#define FILE_BYTES_MAX 8192 /* as for --key-file */
 
 static bool json, by_hand;
 static uint64_t timeout_ms;
@@ -94,32 +97,39 @@ static int list(const struct keys *k)
 
 /* Return the line with the key in the file at path: the first one that is not a
  * comment. On failure, reports it, sets *status and returns NULL. */
-static char *read_line(const char *path, int *status)
+static char *read_line(const char *path, unsigned *number, int *status)
 {
+	static const struct textfile_limits limits = {.max_bytes =
+							      FILE_BYTES_MAX};
 	bool is_stdin = strcmp(path, "-") == 0;
-	FILE *f = is_stdin ? stdin : fopen(path, "re");
-	char *line = NULL;
-	size_t cap = 0;
-	ssize_t n = -1;
+	int fd = is_stdin ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
+	char why[GOSSIP_ERRMSG_SIZE], *line = NULL;
+	struct textfile f;
+	struct text text;
 
-	if (f == NULL) {
+	if (fd < 0) {
 		*status = errno == EACCES ? EX_NOPERM : EX_OSERR;
 		cli_say("keys", "'%s': %s", path, strerror(errno));
 		return NULL;
 	}
-	while ((n = getline(&line, &cap, f)) >= 0) {
-		line[strcspn(line, "\n")] = '\0';
-		if (line[0] != '\0' && line[0] != '#')
-			break;
-	}
+	int rc = textfile_read(fd, &limits, &text, why);
 	if (!is_stdin)
-		fclose(f);
-	if (n >= 0)
-		return line;
-	free(line);
-	cli_say("keys", "'%s' contains no secret key", path);
+		close(fd);
 	*status = EX_USAGE;
-	return NULL;
+	if (rc < 0) {
+		cli_say("keys", "'%s': %s", path, why);
+		return NULL;
+	}
+	textfile_init(&f, (struct span){text.base, text.len});
+	while (line == NULL && textfile_next(&f))
+		if (span_trim(f.line).at[0] != '#')
+			line = xasprintf("%.*s", (int)f.line.len, f.line.at);
+	*number = f.number;
+	explicit_bzero(text.base, text.len);
+	text_finish(&text);
+	if (line == NULL)
+		cli_say("keys", "'%s' contains no secret key", path);
+	return line;
 }
 
 static bool has_key(const json_t *ring, const char *id)
@@ -157,8 +167,6 @@ static int print_new(const struct keys *k, const json_t *before)
 static const char *hint_of(int rc)
 {
 	switch (-rc) {
-	case EINVAL:
-		return " (this is not a line of a key file)";
 	case EEXIST:
 		return " (the members have this secret key already)";
 	case ENOENT:
@@ -217,14 +225,32 @@ static int settle(const struct keys *k, const json_t *before)
 	return rc == EX_OK && by_hand ? wait_for_all(k) : rc;
 }
 
+/* line is that of the key in its file; before is the keyring. */
+static int refuse_add(int rc, unsigned line, const json_t *before)
+{
+	char hint[96];
+
+	if (rc == -EINVAL)
+		snprintf(hint, sizeof(hint),
+			 " (line %u is not a line of a key file)", line);
+	else if (rc == -ENOSPC && json_array_size(before) >= GOSSIP_KEYS_MAX)
+		snprintf(hint, sizeof(hint),
+			 " (a cluster has at most %d secret keys; remove one)",
+			 GOSSIP_KEYS_MAX);
+	else
+		snprintf(hint, sizeof(hint), "%s", hint_of(rc));
+	return cli_refused("keys", "add", rc, hint);
+}
+
 static int add(const struct keys *k)
 {
 	char *key = NULL, *verb;
+	unsigned number = 0;
 	json_t *before;
 	int rc = EX_OK;
 
 	if (k->argument != NULL) {
-		key = read_line(k->argument, &rc);
+		key = read_line(k->argument, &number, &rc);
 		if (key == NULL)
 			return rc;
 	}
@@ -238,7 +264,7 @@ static int add(const struct keys *k)
 		free(verb);
 		if (by_hand && rc == -EEXIST)
 			rc = 0; /* an earlier attempt was interrupted */
-		rc = rc < 0 ? cli_refused("keys", "add", rc, hint_of(rc))
+		rc = rc < 0 ? refuse_add(rc, number, before)
 			    : settle(k, before);
 		json_decref(before);
 	}

@@ -118,14 +118,12 @@ int nodes_ask(const char *verb, const struct cli_mount *m, json_t **out)
 
 	if (rc == 0)
 		return EX_OK;
-	char *dir = cli_printable(m->dir);
-	cli_say(verb, "'%s': %s", dir,
+	cli_say(verb, "'%s': %s", m->dir,
 		rc == -ETIMEDOUT  ? "the daemon does not answer"
 		: rc == -ENOTCONN ? "the daemon is dead; mount again"
 		: rc == -EBADMSG  ? "status/json is not valid JSON"
 		: rc == -ENOENT	  ? "no ringfs is mounted here"
 				  : strerror(-rc));
-	free(dir);
 	return rc == -ETIMEDOUT || rc == -ENOENT ? EX_UNAVAILABLE
 						 : cli_status_of(rc);
 }
@@ -149,6 +147,25 @@ const char *nodes_word(const json_t *object, const char *name)
 	const char *s = json_string_value(json_object_get(object, name));
 
 	return s != NULL && s[0] != '\0' ? s : "-";
+}
+
+char *nodes_name(const json_t *node)
+{
+	const char *p = nodes_word(node, "name");
+	bool is_encoded = json_is_true(json_object_get(node, "name_encoded"));
+	char *name = xstrdup(p), *end = name;
+
+	for (; *p != '\0'; p++) {
+		if (is_encoded && *p == '%' && strnlen(p, 3) == 3) {
+			*end++ = (char)strtoul((char[]){p[1], p[2], 0}, NULL,
+					       16);
+			p += 2;
+		} else {
+			*end++ = *p;
+		}
+	}
+	*end = '\0';
+	return name;
 }
 
 const char *nodes_state(const json_t *node)

@@ -27,6 +27,10 @@ long long nodes_number(const json_t *object, const char *name);
  * from object. */
 const char *nodes_word(const json_t *object, const char *name);
 
+/* Return the name of node as it is in peers/, without percent-encoding. free()
+ * releases it. */
+char *nodes_name(const json_t *node);
+
 /* Return a node's state. A node that is only partly reachable, or draining,
  * gets a more telling word than "alive" or "dead": no-tcp, no-udp, draining. */
 const char *nodes_state(const json_t *node);

@@ -11,8 +11,10 @@ static int run(struct cli *c)
 	struct text name = {0};
 	int rc = cli_read_route(c->m.fd, c->args[0], &name);
 
-	if (rc == 0)
-		puts(name.base);
+	if (rc == 0) {
+		cli_print_name(name.base, name.len);
+		putchar('\n');
+	}
 	text_finish(&name);
 	return rc == 0 ? EX_OK : cli_refused(c->verb, c->args[0], rc, "");
 }

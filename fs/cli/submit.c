@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -74,10 +75,25 @@ static int submit(const struct cli *c, const char *key)
 				   : " (the key was not added)");
 }
 
+/* Return whether reading path would consume stdin, as /dev/stdin does. */
+static bool consumes_stdin(const char *path)
+{
+	struct stat file, in;
+
+	return strcmp(path, "-") == 0 ||
+	       (stat(path, &file) == 0 && fstat(STDIN_FILENO, &in) == 0 &&
+		file.st_dev == in.st_dev && file.st_ino == in.st_ino &&
+		!S_ISREG(in.st_mode) && !S_ISCHR(in.st_mode));
+}
+
 static void check(const struct cli *c)
 {
 	if (note_text != NULL && note_file != NULL)
 		cli_usage(c->verb, "--note and --note-file are both given");
+	for (size_t i = 0; i < c->n && note_file != NULL; i++)
+		if (strcmp(c->args[i], "-") == 0 && consumes_stdin(note_file))
+			cli_usage(c->verb, "standard input cannot be both the "
+					   "note and the list of names");
 	if (note_text != NULL)
 		text_puts(&note, note_text);
 	if (note_file != NULL)
@@ -114,6 +130,6 @@ const struct cli_verb verb_submit = {
 	.ring = CLI_ANY_RING,
 	.arguments = CLI_KEYS_OR_STDIN,
 	.most = CLI_MANY,
-	.check = check,
+	.check_early = check,
 	.run = run,
 };

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "gossip/base/quote.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
@@ -15,7 +16,8 @@
 static void add(struct cli_table *t, char *cell)
 {
 	t->cells = xgrown(t->cells, t->n_cells, &t->cap, sizeof(*t->cells));
-	t->cells[t->n_cells++] = cell;
+	t->cells[t->n_cells++] = quote_string(cell);
+	free(cell);
 }
 
 void cli_table_add(struct cli_table *t, const char *cell)

@@ -26,6 +26,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "gossip/base/shown.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
@@ -94,7 +95,8 @@ static int open_both(int dir, const char *topic, struct log *now,
 		rc = open_log(dir, topic, now);
 		if (rc == 0)
 			rc = open_log(dir, former_name, former);
-		if (rc == -ENOENT && now->fd >= 0)
+		/* 1.0.0 made topics for which T.1 is too long a name. */
+		if ((rc == -ENOENT || rc == -ENAMETOOLONG) && now->fd >= 0)
 			rc = 0;
 		if (rc == 0 && fstatat(dir, topic, &st, 0) < 0)
 			rc = -errno;
@@ -147,6 +149,11 @@ static int print_new(struct tail *t, const struct log *now,
 				"(user.ring.retain)",
 				t->topic);
 		rc = print_log(t, former, 0);
+	} else if (t->log != 0 && strlen(t->topic) > GOSSIP_TOPIC_MAX) {
+		cli_say(t->verb,
+			"'%s': some events may be missing, because the name "
+			"is longer than %d bytes",
+			t->topic, GOSSIP_TOPIC_MAX);
 	} /* else T.1 is from before this node was a member */
 	return rc == 0 ? print_log(t, now, 0) : rc;
 }

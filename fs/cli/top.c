@@ -174,7 +174,7 @@ static void find_oldest(int root, struct oldest *o)
 static void add_key(struct cli_table *t, int root, const struct owned *key)
 {
 	static const char *const names[] = {"token", "attempts", "reason"};
-	char *shown = cli_printable(key->name), when[32];
+	char when[32];
 	time_t since = (time_t)key->since;
 	struct tm tm;
 
@@ -186,8 +186,7 @@ static void add_key(struct cli_table *t, int root, const struct owned *key)
 		cli_table_add(t, value);
 		free(value);
 	}
-	cli_table_add(t, shown);
-	free(shown);
+	cli_table_add(t, key->name);
 }
 
 /* The name is the last column, because it may be long. */

@@ -35,7 +35,8 @@ static int look(const struct cli *c, struct text *last)
 	}
 	if (rc == 0 && (name.len != last->len ||
 			memcmp(name.base, last->base, name.len) != 0)) {
-		printf("%.*s\n", (int)name.len, name.base);
+		cli_print_name(name.base, name.len);
+		putchar('\n');
 		fflush(stdout);
 		text_finish(last);
 		text_add(last, name.base, name.len);

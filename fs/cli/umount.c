@@ -92,9 +92,7 @@ static void say_who(const char *pid, const char *dir)
 
 	cli_read_file(-1, path, &comm);
 	comm.base[strcspn(comm.base, "\n")] = '\0';
-	char *shown = cli_printable(comm.base);
-	cli_say("umount", "process %s (%s) is in '%s'", pid, shown, dir);
-	free(shown);
+	cli_say("umount", "process %s (%s) is in '%s'", pid, comm.base, dir);
 	text_finish(&comm);
 	free(path);
 }

@@ -10,8 +10,9 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/cli/names.h"
 #include "fs/cli/nodes.h"
-#include "gossip/base/text.h"
+#include "gossip/base/quote.h"
 #include "gossip/base/util.h"
 
 #define OPTIONS_MAX 16
@@ -124,15 +125,13 @@ static void read_options(const struct cli_verb *v, int argc, char **argv)
 	/* Makes getopt's own messages begin like ours. */
 	snprintf(program, sizeof(program), "ringfs: %s", v->name);
 	argv[0] = program;
-	while ((c = getopt_long(argc, argv, letters, longs, NULL)) >= 0) {
+	while ((c = quote_getopt(argc, argv, letters, longs)) >= 0) {
 		if (c == 'h') {
 			cli_help(v);
 			exit(EX_OK);
 		}
-		if (c == '?') {
-			fprintf(stderr, "Try 'ringfs %s --help'\n", v->name);
-			exit(EX_USAGE);
-		}
+		if (c == '?')
+			cli_exit_usage(v->name);
 		if (c == 'm' && v->ring == CLI_ANY_RING)
 			mount_dir = optarg;
 		else
@@ -141,56 +140,6 @@ static void read_options(const struct cli_verb *v, int argc, char **argv)
 }
 
 /* ---- Arguments ---- */
-
-struct names {
-	char **names;
-	size_t n;
-};
-
-static void add_name(struct names *l, const char *name)
-{
-	l->names = xrealloc(l->names, (l->n + 2) * sizeof(*l->names));
-	l->names[l->n++] = xstrdup(name);
-	l->names[l->n] = NULL;
-}
-
-/* Add the names on stdin: separated by NULs if there is any NUL, else by
- * newlines. */
-static void add_stdin(const char *verb, struct names *l)
-{
-	struct text all = {0};
-	int rc = cli_read_fd(STDIN_FILENO, &all);
-
-	if (rc < 0) {
-		cli_say(verb, "cannot read the names on stdin: %s",
-			strerror(-rc));
-		exit(EX_OSERR);
-	}
-	char end = all.len > 0 && memchr(all.base, '\0', all.len) ? '\0' : '\n';
-	if (all.len > 0 && all.base[all.len - 1] != end)
-		text_add(&all, &end, 1);
-	for (size_t at = 0; at < all.len;) {
-		char *eol = memchr(all.base + at, end, all.len - at);
-		*eol = '\0';
-		add_name(l, all.base + at);
-		at = (size_t)(eol + 1 - all.base);
-	}
-	text_finish(&all);
-}
-
-/* Replace each argument '-' with the names on stdin. */
-static void expand(struct cli *c)
-{
-	struct names l = {xcalloc(1, sizeof(*l.names)), 0};
-
-	for (size_t i = 0; i < c->n; i++)
-		if (strcmp(c->args[i], "-") == 0)
-			add_stdin(c->verb, &l);
-		else
-			add_name(&l, c->args[i]);
-	c->args = l.names;
-	c->n = l.n;
-}
 
 /* Turn the arguments K [--] CMD ... into K CMD ... */
 static void check_key_command(struct cli *c)
@@ -205,7 +154,8 @@ static void check_key_command(struct cli *c)
 		cli_usage(c->verb, "the command is missing");
 }
 
-static void check_arguments(const struct cli_verb *v, struct cli *c)
+static void check_arguments(const struct cli_verb *v, struct cli *c,
+			    struct names *names)
 {
 	bool keys =
 		v->arguments == CLI_KEYS || v->arguments == CLI_KEYS_OR_STDIN;
@@ -219,9 +169,12 @@ static void check_arguments(const struct cli_verb *v, struct cli *c)
 	if (c->n > v->most)
 		cli_usage(v->name, "'%s': one argument too many",
 			  c->args[v->most]);
-	if (v->arguments == CLI_KEYS_OR_STDIN)
-		expand(c);
-	for (size_t i = 0; keys && i < c->n; i++)
+	if (v->arguments == CLI_KEYS_OR_STDIN) {
+		names_init(names, v->name, c->args, c->n);
+		c->args = names->names;
+		c->n = names->n;
+	}
+	for (size_t i = 0; v->arguments == CLI_KEYS && i < c->n; i++)
 		cli_check_key(v->name, c->args[i]);
 	if (v->arguments == CLI_KEY_COMMAND)
 		check_key_command(c);
@@ -230,14 +183,6 @@ static void check_arguments(const struct cli_verb *v, struct cli *c)
 }
 
 /* ---- Running ---- */
-
-/* Release names that do not come from argv, but from stdin or a directory. */
-static void free_names(char **names)
-{
-	for (size_t i = 0; names[i] != NULL; i++)
-		free(names[i]);
-	free(names);
-}
 
 int cli_each(const struct cli *c,
 	     int (*run)(const struct cli *c, const char *argument))
@@ -254,12 +199,15 @@ int cli_each(const struct cli *c,
 int cli_run_verb(const struct cli_verb *v, int argc, char **argv)
 {
 	struct cli c = {.verb = v->name, .m = {.fd = -1}};
+	struct names names = {0};
 	int rc = EX_OK;
 
 	read_options(v, argc, argv);
 	c.args = argv + optind;
 	c.n = c.n_given = (size_t)(argc - optind);
-	check_arguments(v, &c);
+	if (v->check_early != NULL)
+		v->check_early(&c);
+	check_arguments(v, &c, &names);
 	if (v->ring == CLI_ANY_RING)
 		rc = cli_mount_find(v->name, mount_dir, &c.m);
 	if (v->ring == CLI_RING_AT)
@@ -268,10 +216,15 @@ int cli_run_verb(const struct cli_verb *v, int argc, char **argv)
 		rc = v->no_ring();
 	if (rc == EX_OK && v->administers)
 		rc = nodes_check(v->name, &c.m);
-	if (rc == EX_OK)
+	if (rc == EX_OK) {
+		names_prefer_existing(&names, c.m.fd);
 		rc = v->run(&c);
+	}
 	cli_mount_finish(&c.m);
-	if (v->arguments == CLI_KEYS_OR_STDIN)
-		free_names(c.args);
+	if (v->arguments == CLI_KEYS_OR_STDIN) {
+		names.names = c.args; /* the verb may have replaced them */
+		names.n = c.n;
+		names_finish(&names);
+	}
 	return rc;
 }

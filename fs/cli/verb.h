@@ -132,6 +132,8 @@ struct cli_verb {
 	const char *what; /* the first argument, in messages: "the command" */
 	/* Exits with 64 on wrong usage. May be NULL. */
 	void (*check)(const struct cli *c);
+	/* The same, before '-' is replaced by the names on stdin. */
+	void (*check_early)(const struct cli *c);
 	int (*run)(struct cli *c); /* returns the exit status */
 	/* Called when there is no ring, and returns the exit status; NULL:
 	 * 69. */

@@ -3,6 +3,7 @@
 #include "fs/cli/verb.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
 
@@ -47,9 +48,11 @@ int cli_run(int argc, char **argv)
 	if (v != NULL)
 		return v->main != NULL ? v->main(argc, argv)
 				       : cli_run_verb(v, argc, argv);
+	char *quoted = cli_printable(argv[0]);
 	fprintf(stderr, "ringfs: '%s': no such verb%s\nTry 'ringfs --help'\n",
-		argv[0],
+		quoted,
 		argv[0][0] == '-' ? "; options come after the verb" : "");
+	free(quoted);
 	return EX_USAGE;
 }
 

@@ -22,6 +22,7 @@
 #include "fs/daemon/repeats.h"
 #include "gossip/base/apart.h"
 #include "gossip/base/json.h"
+#include "gossip/base/quote.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
@@ -103,17 +104,6 @@ static void stamp(char out[STAMP_SIZE])
 		 (unsigned)(us / 1000 % 1000));
 }
 
-static void add_escaped(struct text *x, const char *line)
-{
-	for (const char *p = line; *p != '\0'; p++) {
-		unsigned char c = (unsigned char)*p;
-		if (c < ' ' || c == 0x7f)
-			text_printf(x, "\\x%02x", c);
-		else
-			text_add(x, p, 1);
-	}
-}
-
 static void add_json(struct text *x, int level, const char *line)
 {
 	char when[STAMP_SIZE];
@@ -132,7 +122,7 @@ static void add_text(struct text *x, int level, const char *line)
 
 	stamp(when);
 	text_printf(x, "%s %s: ", when, level_names[level]);
-	add_escaped(x, line);
+	quote_add(x, line, strlen(line));
 	text_puts(x, "\n");
 }
 
@@ -269,7 +259,7 @@ static void say_line(int level, const char *line)
 	keep_tail(kept.base, kept.len);
 	if (!the_log.json && is_journal()) { /* the journal adds the time */
 		text_printf(&journal, "<%d>", level);
-		add_escaped(&journal, line);
+		quote_add(&journal, line, strlen(line));
 		text_puts(&journal, "\n");
 		say_or_queue(&journal);
 	} else {

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "gossip/base/name.h"
+#include "gossip/base/textfile.h"
 #include "ring/ring.h" /* RING_NAME_MAX, RING_OPS_MAX */
 
 static const struct verb {
@@ -209,23 +210,66 @@ static const struct verb *find_verb(const char *word, size_t len)
 	return NULL;
 }
 
+static bool is_blank(const char *line, size_t len)
+{
+	return span_trim(textfile_clean((struct span){line, len})).len == 0;
+}
+
+/* Drop the blank lines at the end of a whole batch. */
+static void drop_blank_end(struct batch *b)
+{
+	while (b->len > 0 && separator(b) == '\n') {
+		size_t end = b->len - (b->base[b->len - 1] == '\n');
+		const char *newline = memrchr(b->base, '\n', end);
+		size_t start =
+			newline == NULL ? 0 : (size_t)(newline + 1 - b->base);
+
+		if (end - start > BATCH_LINE_MAX ||
+		    !is_blank(b->base + start, end - start))
+			break;
+		b->len = start;
+	}
+}
+
+static struct span unread(const struct batch *b)
+{
+	return (struct span){b->base + b->at, b->len - b->at};
+}
+
+/* Return the next record like record(), but skip blank lines. Between names
+ * they count, so that each answer is in the line of its name. */
+static char *next_record(struct batch *b, size_t *len)
+{
+	char *start;
+
+	while ((start = record(b, separator(b), len)) != NULL &&
+	       separator(b) == '\n' && *len <= BATCH_LINE_MAX && !b->named &&
+	       is_blank(start, *len))
+		step_over(b, start, *len);
+	return start;
+}
+
 /* At the beginning of a whole batch: check for a bare verb that is followed by
- * names. */
-static void read_header(struct batch *b)
+ * names. 0; -EINVAL if these are in UTF-16. */
+static int read_header(struct batch *b)
 {
 	size_t len, nul_len;
 	char *start = record(b, '\n', &len);
 
 	if (start == NULL)
-		return;
+		return 0;
 	if (record(b, '\0', &nul_len) && nul_len < len)
 		len = nul_len;
-	const struct verb *verb = find_verb(start, len);
+	struct span word = span_trim(textfile_clean((struct span){start, len}));
+	const struct verb *verb = find_verb(word.at, word.len);
 	if (verb == NULL || verb->token || verb->verb >= BATCH_MEMORY)
-		return;
+		return 0;
+	bool is_line = len < b->len - b->at && start[len] == '\n';
+
 	b->named = true;
 	b->verb = verb->verb;
 	step_over(b, start, len);
+	return is_line && textfile_is_wide(unread(b)) ? -EINVAL : 0;
 }
 
 /* Parse a decimal number above 0 and the space after it. Returns what
@@ -266,15 +310,18 @@ static bool is_help(const struct verb *verb, const char *s, size_t len)
 	return len > n && memcmp(s + len - n, verb->help, n) == 0;
 }
 
-/* Parse a verb with its arguments. */
-static int read_line(char *s, size_t len, struct batch_item *item)
+/* Parse a verb with its arguments. The verb is looked for in clean, a part of
+ * the record; the arguments reach to the record's end. */
+static int read_line(char *s, size_t len, struct span clean,
+		     struct batch_item *item)
 {
 	char *end = s + len;
 	char *space = memchr(s, ' ', len);
 	const struct verb *verb =
-		find_verb(s, space == NULL ? len : (size_t)(space - s));
+		find_verb(clean.at, space == NULL ? clean.len
+						  : (size_t)(space - clean.at));
 	if (verb == NULL || (space == NULL && verb->verb != BATCH_ADMIN) ||
-	    is_help(verb, s, len))
+	    is_help(verb, clean.at, clean.len))
 		return -EINVAL;
 	char *name = space == NULL ? end : space + 1;
 	if (verb->verb == BATCH_ADMIN)
@@ -292,28 +339,64 @@ static int read_line(char *s, size_t len, struct batch_item *item)
 	return 1;
 }
 
+/* Remove what an editor has added to the line of item: from its reason, and
+ * from its name, unless a key has those very bytes. */
+static void clean_item(struct batch *b, struct batch_item *item)
+{
+	struct span raw = {item->name, item->len};
+	struct span why = {item->why, strlen(item->why)};
+
+	if (why.len > 0) {
+		why = textfile_clean(why);
+		b->base[why.at + why.len - b->base] = '\0';
+	}
+	struct span name = textfile_clean(raw);
+	bool is_key = item->admin == NULL;
+	bool is_bad = is_key &&
+		      (textfile_flaw(name) != NULL || span_trim(name).len == 0);
+
+	if (!is_bad && name.len == raw.len)
+		return;
+	if (is_key && b->has_key != NULL && name_is_good(raw.at, raw.len) &&
+	    b->has_key(b->data, raw.at))
+		return;
+	b->base[name.at + name.len - b->base] = '\0';
+	item->name = name.at;
+	item->len = name.len;
+	item->rc = is_bad ? -EINVAL : 0;
+}
+
 int batch_next(struct batch *b, struct batch_item *item)
 {
 	size_t len;
 
 	if (b->whole && !b->ended)
 		return 0;
-	if (b->whole && b->at == 0)
-		read_header(b);
+	if (b->whole && b->at == 0) {
+		drop_blank_end(b);
+		next_record(b, &len);
+		if (read_header(b) < 0)
+			return -EINVAL;
+	}
 	*item = (struct batch_item){.verb = b->verb, .why = ""};
-	char *start = record(b, separator(b), &len);
+	char *start = next_record(b, &len);
 	if (start == NULL)
 		return 0;
 	if (len > BATCH_LINE_MAX)
 		return -EINVAL;
 	step_over(b, start, len);
-	if (b->named) {
-		item->name = start;
-		item->len = len;
-	} else if (read_line(start, len, item) < 0) {
+	bool is_line = separator(b) == '\n';
+	struct span raw = {start, len};
+
+	item->name = start;
+	item->len = len;
+	if (!b->named &&
+	    read_line(start, len, is_line ? textfile_clean(raw) : raw, item) <
+		    0)
 		return -EINVAL;
-	}
-	if (item->admin == NULL)
+	if (is_line)
+		clean_item(b, item);
+	if (item->admin == NULL && item->rc == 0)
 		item->rc = name_check(item->name, item->len);
 	return 1;
 }

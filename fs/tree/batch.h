@@ -13,6 +13,10 @@
  *           the first may end with a newline), else with a newline. The last
  *           record need not be terminated.
  *
+ * Records that end with a newline are lines as in gossip/base/textfile.h: a byte
+ * order mark and carriage returns around them are dropped, unless has_key()
+ * knows the name with them. Records that end with a NUL are exact.
+ *
  * The name of a key is everything after a single space: it may contain spaces
  * and, between NULs, newlines. The stream may be cut anywhere. This code knows
  * nothing of rings and files. Thread: any. */
@@ -71,6 +75,9 @@ struct batch {
 	size_t n_newlines, n_nuls;
 	bool whole, ended, named; /* named: records are names for verb */
 	enum batch_verb verb;
+	/* Says whether a key exists. May be set before batch_next(). */
+	bool (*has_key)(const void *data, const char *name);
+	const void *data;
 };
 
 /* Begin an empty stream, in the whole form or in that of lines. */

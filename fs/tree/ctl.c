@@ -40,6 +40,17 @@ struct ctl {
 	bool busy;	 /* write-only: a write is not finished */
 };
 
+static bool has_key(const void *ring, const char *name)
+{
+	return ring_find(ring, name) != NULL;
+}
+
+static void lend_keys(const struct call *c, struct batch *b)
+{
+	b->has_key = has_key;
+	b->data = c->tree->ring;
+}
+
 /* ---- Write-only: lines ---- */
 
 static void next_line(struct call *c);
@@ -75,6 +86,7 @@ static int next_item(struct call *c, struct batch *b, struct batch_item *item)
 {
 	int rc;
 
+	lend_keys(c, b);
 	while ((rc = batch_next(b, item)) == 1 && item->admin != NULL) {
 		rc = dir_ctl_admin(c, item->admin, item->name, item->len);
 		if (rc != 0)
@@ -191,6 +203,8 @@ static void run_batch(struct call *c, struct ctl *ctl)
 {
 	struct batch_item *items;
 	size_t n;
+
+	lend_keys(c, &ctl->batch);
 	int rc = read_items(&ctl->batch, &items, &n);
 
 	if (rc == 0) /* of short names they take far more than the text */

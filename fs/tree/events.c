@@ -63,6 +63,8 @@ static uint64_t *list(struct tree *t, const struct dir *d, size_t *n)
 	*n = 0;
 	while (t->cluster != NULL &&
 	       cluster_log_next(t->cluster, &cursor, &log)) {
+		if (log.is_former && strlen(log.topic) > GOSSIP_TOPIC_MAX)
+			continue; /* made by 1.0.0; T.1 is too long for a file */
 		if (*n % 64 == 0)
 			ids = xrealloc(ids, (*n + 64) * sizeof(*ids));
 		ids[(*n)++] = log.id;
@@ -264,6 +266,8 @@ static void on_made(struct call *c, int rc)
 
 static int make_topic(const struct call *c)
 {
+	if (strlen(c->name) > GOSSIP_TOPIC_MAX)
+		return -ENAMETOOLONG;
 	int rc = check_room(c->tree, c->uid, c->name, 0);
 
 	return rc != 0 ? rc : cluster_topic_make(c->tree->cluster, c->name, 0);

@@ -13,6 +13,8 @@
 #define GOSSIP_VALUE_MAX  (64u << 10)
 #define GOSSIP_EVENT_MAX  (8u << 10)
 #define GOSSIP_RETAIN_MAX 100000
+#define GOSSIP_KEYS_MAX	  8   /* secret keys of a cluster */
+#define GOSSIP_TOPIC_MAX  253 /* bytes in a new name; leaves room for ".1" */
 
 struct gossip_value {
 	const char *name; /* not terminated; all pointers are borrowed until

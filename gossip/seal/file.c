@@ -1,69 +1,60 @@
 /* SPDX-License-Identifier: MIT */
-/* The text of a key file. An administrator may have passed it through
- * editors and mail, so blanks around a line and CR are accepted, but no
- * other deviation. */
+/* The text of a key file. An administrator may have passed it through editors
+ * and mail, so any blanks may separate the words of a line, and a comment may
+ * follow them. */
 #include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 
+#include "gossip/base/textfile.h"
 #include "gossip/seal/seal_impl.h"
 
-#define PREFIX	     "ringfs-key-"
-#define PREFIX_BYTES 11
-#define CHECK_BYTES  8
-/* "ringfs-key-1 BASE64 CHECK" */
-#define LINE_BYTES (PREFIX_BYTES + 2 + SEAL_BASE64_BYTES + 1 + CHECK_BYTES)
-
-static bool is_blank(char c)
-{
-	return c == ' ' || c == '\t' || c == '\r';
-}
+#define PREFIX	    "ringfs-key-"
+#define CHECK_BYTES 8
 
 static uint32_t check_of(const struct seal_key *key)
 {
 	return (uint32_t)(seal_key_id(key) >> 32);
 }
 
-static int parse_line(const char *line, size_t len, struct seal_key *key)
+/* Parse "ringfs-key-1 BASE64 CHECK". */
+static int parse_line(struct span line, struct seal_key *key)
 {
-	char check[CHECK_BYTES + 1];
-	const char *base64 = line + PREFIX_BYTES + 2;
+	char expected[CHECK_BYTES + 1];
+	struct span kind = span_take_word(&line);
+	struct span base64 = span_take_word(&line);
+	struct span check = span_take_word(&line);
+	struct span more = span_take_word(&line);
 
-	if (len < PREFIX_BYTES + 2 || memcmp(line, PREFIX, PREFIX_BYTES) != 0)
+	if (!span_take(&kind, PREFIX) || kind.len == 0 || kind.at[0] < '1' ||
+	    kind.at[0] > '9')
 		return -EINVAL;
-	if (line[PREFIX_BYTES] != '1' || line[PREFIX_BYTES + 1] != ' ')
-		return line[PREFIX_BYTES] >= '1' && line[PREFIX_BYTES] <= '9'
-			       ? -EPROTONOSUPPORT
-			       : -EINVAL;
-	if (len != LINE_BYTES || base64[SEAL_BASE64_BYTES] != ' ' ||
-	    !seal_key_from_text(key, base64, SEAL_BASE64_BYTES))
+	if (kind.len > 1 || kind.at[0] != '1')
+		return kind.len <= 3 ? -EPROTONOSUPPORT : -EINVAL;
+	if (base64.len != SEAL_BASE64_BYTES || check.len != CHECK_BYTES ||
+	    (more.len > 0 && more.at[0] != '#') ||
+	    !seal_key_from_text(key, base64.at, base64.len))
 		return -EINVAL;
-	snprintf(check, sizeof(check), "%08x", check_of(key));
-	return memcmp(check, base64 + SEAL_BASE64_BYTES + 1, CHECK_BYTES) == 0
-		       ? 0
-		       : -EBADMSG;
+	snprintf(expected, sizeof(expected), "%08x", check_of(key));
+	return memcmp(expected, check.at, CHECK_BYTES) == 0 ? 0 : -EBADMSG;
 }
 
 static int parse_key_file(const char *text, size_t len, struct seal_key *keys,
 			  size_t *n, unsigned *line)
 {
-	for (const char *at = text, *end = text + len; at < end;) {
-		const char *next = memchr(at, '\n', (size_t)(end - at));
-		const char *stop = next != NULL ? next : end;
-		(*line)++;
-		while (at < stop && is_blank(*at))
-			at++;
-		while (stop > at && is_blank(stop[-1]))
-			stop--;
-		if (stop > at && *at != '#') {
-			if (*n == SEAL_KEYS_MAX)
-				return -E2BIG;
-			int rc = parse_line(at, (size_t)(stop - at), &keys[*n]);
-			if (rc != 0)
-				return rc;
-			(*n)++;
-		}
-		at = next != NULL ? next + 1 : end;
+	struct textfile f;
+
+	textfile_init(&f, (struct span){text, len});
+	while (textfile_next(&f)) {
+		if (span_trim(f.line).at[0] == '#')
+			continue;
+		*line = f.number;
+		if (*n == SEAL_KEYS_MAX)
+			return -E2BIG;
+		int rc = parse_line(f.line, &keys[*n]);
+		if (rc != 0)
+			return rc;
+		(*n)++;
 	}
 	return *n > 0 ? 0 : -EINVAL;
 }

@@ -12,9 +12,11 @@
 
 #include "gossip/base/apart.h"
 #include "gossip/base/refuse.h"
+#include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
 
 _Static_assert(GOSSIP_KEYFILE_SIZE > SEAL_FILE_MAX, "the longest key file");
+_Static_assert(GOSSIP_KEYS_MAX == SEAL_KEYS_MAX, "the limit that users see");
 
 /* ---- Reading ---- */
 
@@ -41,24 +43,6 @@ static int check_key_file(const char *path, const struct stat *st, char *errmsg)
 			"read and change it; run chown on it",
 			path, (unsigned long)st->st_uid);
 	return 0;
-}
-
-/* Read at most cap bytes; a longer file is not a key file. */
-static int read_key_text(int fd, char *text, size_t cap, size_t *len)
-{
-	*len = 0;
-	while (*len < cap) {
-		ssize_t n = read(fd, text + *len, cap - *len);
-
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n < 0)
-			return -errno;
-		if (n == 0)
-			return 0;
-		*len += (size_t)n;
-	}
-	return -E2BIG;
 }
 
 /* Turn the result of seal_file_parse() into a sentence. */
@@ -101,28 +85,29 @@ static int judge_key_file(const char *path, int rc, unsigned line, char *errmsg)
 static int read_keys(int fd, const char *path, struct seal_key *keys, size_t *n,
 		     char *errmsg)
 {
-	char text[8192];
+	static const struct textfile_limits limits = {.max_bytes = 8192};
+	char why[GOSSIP_ERRMSG_SIZE];
+	struct text text;
 	struct stat st;
 	unsigned line = 0;
-	size_t len;
 
 	int rc = fstat(fd, &st) != 0 ? -errno : 0;
 	if (rc == 0)
 		rc = check_key_file(path, &st, errmsg);
 	if (rc != 0)
 		return rc;
-	rc = read_key_text(fd, text, sizeof(text), &len);
-	bool is_read = rc == 0 || rc == -E2BIG;
-	if (rc == 0)
-		rc = seal_file_parse(text, len, keys, n, &line);
-	if (is_read)
-		rc = judge_key_file(path, rc, line, errmsg);
-	else
-		gossip_refuse(errmsg, rc,
-			      "cannot read the key file '%.300s': %s", path,
-			      strerror(-rc));
-	seal_wipe(text, sizeof(text));
-	return rc;
+	rc = textfile_read(fd, &limits, &text, why);
+	if (rc != 0)
+		return gossip_refuse(
+			errmsg,
+			rc == -EFBIG	? -E2BIG
+			: rc == -EILSEQ ? -EINVAL
+					: rc,
+			"cannot read the key file '%.300s': %.150s", path, why);
+	rc = seal_file_parse(text.base, text.len, keys, n, &line);
+	seal_wipe(text.base, text.len);
+	text_finish(&text);
+	return judge_key_file(path, rc, line, errmsg);
 }
 
 int keyring_load(const char *path, struct seal_key keys[SEAL_KEYS_MAX],

@@ -9,6 +9,8 @@
 #include "ring/ring.h"
 #include "tests/unit/check.h"
 
+#define BOM "\xef\xbb\xbf"
+
 /* Feed n bytes in pieces of `piece`, and read all items after each. Return a
  * line per item, "verb token name rc;", or the error. */
 static char *read_all(bool whole, const char *bytes, size_t n, size_t piece)
@@ -73,7 +75,6 @@ static void test_lines(void)
 	reads(false, "", "");
 	reads(false, "claim a\nclaim\nclaim b\n", "claim 0 a;EINVAL");
 	reads(false, "drainage\n", "EINVAL");
-	reads(false, "\n", "EINVAL");
 	reads(false, "claima\n", "EINVAL");
 	reads(false, "claim .a\nclaim a/b\nclaim \n",
 	      "claim 0 .a EINVAL;claim 0 a/b EINVAL;claim 0  EINVAL;");
@@ -85,6 +86,26 @@ static void test_lines(void)
 	check_int(item.rc, -EINVAL);
 	batch_finish(&b);
 	ok("written lines are read as verbs, in pieces of every size");
+}
+
+static void test_saved_lines(void)
+{
+	reads(false, "claim a\r\n\n \t\r\nfinish-at 3 b\r\r\n",
+	      "claim 0 a;finish 3 b;");
+	reads(false, BOM "claim a\nclaim " BOM "b\n", "claim 0 a;claim 0 b;");
+	reads(false, "give-at 1 k/10%\r20%\r\npark-at 2 k/\r\npark-at 3 k\r\n",
+	      "give 1 k (10%\r20%);park 2 k;park 3 k;");
+	reads(false, "claim a\rclaim b\r\nclaim  \n",
+	      "claim 0 a\rclaim b EINVAL;claim 0   EINVAL;");
+	reads(true, BOM "\r\nclaim\r\na\r\n" BOM "b\r\n\r\n \n",
+	      "claim 0 a;claim 0 b;");
+	reads(true, "claim\r\na\r\n \r\nb",
+	      "claim 0 a;claim 0   EINVAL;claim 0 b;");
+	reads(true, "claim a\r\n\r\nclaim b\r\n", "claim 0 a;claim 0 b;");
+	reads(true, "claim\n\xff\xfek\0\n\0", "EINVAL");
+	reads(true, "claim\0a\r\0" BOM "b\0 \0",
+	      "claim 0 a\r;claim 0 " BOM "b;claim 0  ;");
+	ok("lines are read as their editor showed them; NUL keeps names exact");
 }
 
 static void test_tokens(void)
@@ -388,6 +409,7 @@ int main(int argc, char **argv)
 	uint64_t seed = check_seed(argc, argv);
 
 	test_lines();
+	test_saved_lines();
 	test_tokens();
 	test_whole();
 	test_nuls();

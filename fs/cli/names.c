@@ -1,0 +1,157 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/names.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/cli/cli.h"
+#include "gossip/base/json.h"
+#include "gossip/base/name.h"
+#include "gossip/base/textfile.h"
+#include "gossip/base/util.h"
+
+/* Far more than a name, so that a line of many blanks is still skipped. */
+#define LINE_BYTES_MAX 4096
+
+static char *copy_of(struct span s)
+{
+	return mem_check(strndup(s.at, s.len));
+}
+
+/* Takes name. */
+static void add_name(struct names *l, char *name)
+{
+	l->names = xgrown(l->names, l->n + 1, &l->cap, sizeof(*l->names));
+	l->names[l->n++] = name;
+	l->names[l->n] = NULL;
+}
+
+/* what is "line" or "name". */
+static void add_listed(struct names *l, const char *verb, struct span name,
+		       const char *what, unsigned number)
+{
+	add_name(l, copy_of(name));
+	const char *flaw = cli_key_flaw(l->names[l->n - 1]);
+
+	if (flaw != NULL)
+		cli_usage(verb, "standard input, %s %u: '%.*s': %s", what,
+			  number, (int)least(name.len, NAME_BYTES_MAX), name.at,
+			  flaw);
+}
+
+static void add_exact(struct names *l, const char *verb, struct span list)
+{
+	for (unsigned number = 1; list.len > 0; number++) {
+		struct span name = {list.at, strnlen(list.at, list.len)};
+
+		add_listed(l, verb, name, "name", number);
+		list = span_after(list, least(name.len + 1, list.len));
+	}
+}
+
+/* Return what an editor may have done to a name, or NULL. File names can be
+ * like that, too, so the name is not changed. */
+static const char *doubt_about(struct span name)
+{
+	if (span_trim(name).len != name.len)
+		return "begins or ends with a blank";
+	return json_is_utf8(name.at, name.len) ? NULL : "is not UTF-8";
+}
+
+static void keep_raw(struct names *l, struct span raw)
+{
+	l->raws = xgrown(l->raws, l->n_raws, &l->raws_cap, sizeof(*l->raws));
+	l->raws[l->n_raws++] = (struct names_raw){l->n - 1, copy_of(raw)};
+}
+
+static void add_lines(struct names *l, const char *verb, struct span list)
+{
+	const char *doubt = NULL;
+	unsigned doubted_line = 0;
+	struct textfile f;
+
+	textfile_init(&f, list);
+	while (textfile_next(&f)) {
+		const char *flaw = textfile_flaw(f.line);
+
+		if (flaw != NULL)
+			cli_usage(verb,
+				  "standard input, line %u %s; for such names, "
+				  "end each with a NUL",
+				  f.number, flaw);
+		add_listed(l, verb, f.line, "line", f.number);
+		if (f.raw.len != f.line.len)
+			keep_raw(l, f.raw);
+		if (doubt == NULL) {
+			doubt = doubt_about(f.line);
+			doubted_line = f.number;
+		}
+	}
+	if (doubt != NULL)
+		cli_say(verb,
+			"warning: standard input, line %u %s; names are taken "
+			"as they are",
+			doubted_line, doubt);
+}
+
+static void add_stdin(struct names *l, const char *verb)
+{
+	static const struct textfile_limits limits = {
+		NAMES_LIST_BYTES_MAX, NAMES_LIST_MAX, LINE_BYTES_MAX};
+	char why[GOSSIP_ERRMSG_SIZE];
+	struct text all;
+	int rc = textfile_read(STDIN_FILENO, &limits, &all, why);
+
+	if (rc == -EFBIG || rc == -EILSEQ)
+		cli_usage(verb, "standard input: %s", why);
+	if (rc < 0) {
+		cli_say(verb, "cannot read the names on stdin: %s", why);
+		exit(EX_OSERR);
+	}
+	if (memchr(all.base, '\0', all.len) != NULL)
+		add_exact(l, verb, (struct span){all.base, all.len});
+	else
+		add_lines(l, verb, (struct span){all.base, all.len});
+	text_finish(&all);
+}
+
+void names_init(struct names *l, const char *verb, char *const *args, size_t n)
+{
+	*l = (struct names){.names = xcalloc(1, sizeof(*l->names)), .cap = 1};
+	for (size_t i = 0; i < n; i++) {
+		if (strcmp(args[i], "-") == 0) {
+			add_stdin(l, verb);
+			continue;
+		}
+		cli_check_key(verb, args[i]);
+		add_name(l, xstrdup(args[i]));
+	}
+}
+
+void names_prefer_existing(struct names *l, int dir_fd)
+{
+	for (size_t i = 0; i < l->n_raws; i++) {
+		struct names_raw *raw = &l->raws[i];
+		char *path = cli_key_path(dir_fd, raw->line);
+
+		if (faccessat(dir_fd, path, F_OK, AT_SYMLINK_NOFOLLOW) == 0) {
+			free(l->names[raw->index]);
+			l->names[raw->index] = xstrdup(raw->line);
+		}
+		free(path);
+	}
+}
+
+void names_finish(struct names *l)
+{
+	for (size_t i = 0; i < l->n; i++)
+		free(l->names[i]);
+	for (size_t i = 0; i < l->n_raws; i++)
+		free(l->raws[i].line);
+	free(l->names);
+	free(l->raws);
+}

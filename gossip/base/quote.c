@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: MIT */
+#include "gossip/base/quote.h"
+
+#include <getopt.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "gossip/base/text.h"
+#include "gossip/base/utf8.h"
+#include "gossip/base/util.h"
+
+void quote_add(struct text *out, const char *bytes, size_t n)
+{
+	for (size_t i = 0; i < n;) {
+		const unsigned char *p = (const unsigned char *)bytes + i;
+		size_t len = utf8_length(p, n - i);
+		/* A terminal for 8-bit text reads a stray byte as C1. */
+		bool is_control = len > 0 ? utf8_is_control(p) : *p < 0xa0;
+
+		for (size_t end = i + (len > 0 ? len : 1); i < end; i++)
+			if (is_control)
+				text_printf(out, "\\x%02x",
+					    (unsigned char)bytes[i]);
+			else
+				text_add(out, bytes + i, 1);
+	}
+}
+
+char *quote_string(const char *s)
+{
+	struct text out = {0};
+
+	quote_add(&out, s, strlen(s));
+	text_add(&out, "", 1);
+	return out.base;
+}
+
+void quote_vsay(const char *verb, const char *format, va_list args)
+{
+	char *message = NULL;
+
+	mem_check(vasprintf(&message, format, args) < 0 ? NULL : message);
+	char *quoted = quote_string(message);
+	fprintf(stderr, "ringfs: %s: %s\n", verb, quoted);
+	free(quoted);
+	free(message);
+}
+
+void quote_say(const char *verb, const char *format, ...)
+{
+	va_list args;
+
+	va_start(args, format);
+	quote_vsay(verb, format, args);
+	va_end(args);
+}
+
+/* Let getopt_long() find the error again, aloud, in quoted arguments. */
+static void say_wrong_option(int argc, char **argv, const char *letters,
+			     const struct option *longs)
+{
+	size_t n = (size_t)argc;
+
+	char **quoted = xcalloc(n + 1, sizeof(*quoted));
+	int c;
+
+	for (size_t i = 0; i < n; i++)
+		quoted[i] = quote_string(argv[i]);
+	opterr = 1;
+	optind = 0; /* restarts the scan */
+	do
+		c = getopt_long(argc, quoted, letters, longs, NULL);
+	while (c >= 0 && c != '?');
+	for (size_t i = 0; i < n; i++)
+		free(quoted[i]);
+	free(quoted);
+}
+
+int quote_getopt(int argc, char **argv, const char *letters,
+		 const struct option *longs)
+{
+	opterr = 0;
+	int c = getopt_long(argc, argv, letters, longs, NULL);
+
+	opterr = 1;
+	if (c == '?')
+		say_wrong_option(argc, argv, letters, longs);
+	return c;
+}

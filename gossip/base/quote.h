@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: MIT */
+/* Names for a terminal. A name may contain any bytes, and some of them would
+ * move the cursor or give the terminal commands. */
+#ifndef GOSSIP_BASE_QUOTE_H
+#define GOSSIP_BASE_QUOTE_H
+
+#include <stdarg.h>
+#include <stddef.h>
+
+struct option;
+struct text;
+
+/* Add n bytes to out, with \xNN for each byte of a control character: C0, DEL,
+ * and C1 as UTF-8 or as a single byte. Quoting twice changes nothing. */
+void quote_add(struct text *out, const char *bytes, size_t n);
+
+/* Return a quoted copy of s. free() releases it. */
+char *quote_string(const char *s);
+
+/* Print "ringfs: VERB: " and the quoted message as one line on stderr. */
+void quote_vsay(const char *verb, const char *format, va_list args)
+	__attribute__((format(printf, 2, 0)));
+void quote_say(const char *verb, const char *format, ...)
+	__attribute__((format(printf, 2, 3)));
+
+/* Like getopt_long(), but its message about a wrong option is quoted. After
+ * '?', the scan cannot be continued. */
+int quote_getopt(int argc, char **argv, const char *letters,
+		 const struct option *longs);
+
+#endif

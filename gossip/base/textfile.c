@@ -1,0 +1,315 @@
+/* SPDX-License-Identifier: MIT */
+#include "gossip/base/textfile.h"
+
+#include <errno.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "gossip/base/util.h"
+
+#define UTF8_BOM       "\xef\xbb\xbf"
+#define NO_BREAK_SPACE "\xc2\xa0"
+#define DOS_END	       "\x1a"
+#define FIRST_CAP      (128u << 10)
+
+/* ---- Words ---- */
+
+bool span_take(struct span *s, const char *prefix)
+{
+	size_t n = strlen(prefix);
+
+	if (s->len < n || memcmp(s->at, prefix, n) != 0)
+		return false;
+	*s = span_after(*s, n);
+	return true;
+}
+
+static bool drop_suffix(struct span *s, const char *suffix)
+{
+	size_t n = strlen(suffix);
+
+	if (s->len < n || memcmp(s->at + s->len - n, suffix, n) != 0)
+		return false;
+	s->len -= n;
+	return true;
+}
+
+static const char *const blanks[] = {" ",  "\t",	   "\f",
+				     "\v", NO_BREAK_SPACE, NULL};
+
+size_t span_blank(struct span s)
+{
+	for (const char *const *blank = blanks; *blank != NULL; blank++)
+		if (span_take(&s, *blank))
+			return strlen(*blank);
+	return 0;
+}
+
+static struct span skip_blanks(struct span s)
+{
+	for (size_t n; (n = span_blank(s)) > 0;)
+		s = span_after(s, n);
+	return s;
+}
+
+struct span span_trim(struct span s)
+{
+	s = skip_blanks(s);
+	for (const char *const *blank = blanks; *blank != NULL;)
+		blank = drop_suffix(&s, *blank) ? blanks : blank + 1;
+	return s;
+}
+
+struct span span_take_word(struct span *s)
+{
+	struct span word = skip_blanks(*s);
+
+	*s = word;
+	while (s->len > 0 && span_blank(*s) == 0)
+		*s = span_after(*s, 1);
+	word.len -= s->len;
+	return word;
+}
+
+/* ---- Lines ---- */
+
+/* A single CR in the middle is more likely part of a name than a line end. */
+static bool has_cr_lines(struct span text)
+{
+	if (text.len == 0 || memchr(text.at, '\n', text.len) != NULL)
+		return false;
+	return memchr(text.at, '\r', text.len) !=
+	       memrchr(text.at, '\r', text.len);
+}
+
+void textfile_init(struct textfile *f, struct span text)
+{
+	drop_suffix(&text, DOS_END);
+	*f = (struct textfile){.rest = text,
+			       .line_end = has_cr_lines(text) ? '\r' : '\n'};
+}
+
+bool textfile_next(struct textfile *f)
+{
+	while (f->rest.len > 0) {
+		const char *end = memchr(f->rest.at, f->line_end, f->rest.len);
+
+		f->raw = f->rest;
+		if (end != NULL)
+			f->raw.len = (size_t)(end - f->rest.at);
+		f->rest = span_after(f->rest, f->raw.len + (end != NULL));
+		f->line = textfile_clean(f->raw);
+		f->number++;
+		if (skip_blanks(f->line).len > 0)
+			return true;
+	}
+	return false;
+}
+
+struct span textfile_clean(struct span raw)
+{
+	while (span_take(&raw, UTF8_BOM) || drop_suffix(&raw, "\r"))
+		continue;
+	return raw;
+}
+
+const char *textfile_flaw(struct span line)
+{
+	if (memchr(line.at, '\0', line.len) != NULL)
+		return "has a NUL byte";
+	if (memchr(line.at, '\r', line.len) != NULL)
+		return "has a carriage return before its end";
+	return NULL;
+}
+
+/* ---- UTF-16 ---- */
+
+static bool has_utf16_bom(struct span text)
+{
+	return span_take(&text, "\xff\xfe") || span_take(&text, "\xfe\xff");
+}
+
+/* The first name of a list may happen to begin like a byte order mark. Such a
+ * list ends with its separator where UTF-16 would not. */
+static bool is_marked_utf16(struct span text)
+{
+	if (!has_utf16_bom(text))
+		return false;
+	if (memchr(text.at, '\0', text.len) == NULL)
+		return text.at[text.len - 1] != '\n';
+	return text.len % 2 == 0 || text.at[text.len - 1] != '\0';
+}
+
+/* Without its mark, UTF-16 would pass for a NUL-separated list of letters, one
+ * of which is a newline. */
+static bool is_unmarked_utf16(struct span text)
+{
+	size_t n_nuls = 0;
+
+	if (text.len % 2 != 0 ||
+	    (memmem(text.at, text.len, "\0\n\0", 3) == NULL))
+		return false;
+	for (size_t i = 0; i < text.len; i++)
+		n_nuls += text.at[i] == '\0';
+	return n_nuls * 5 > text.len * 2;
+}
+
+bool textfile_is_wide(struct span text)
+{
+	return is_marked_utf16(text) || is_unmarked_utf16(text);
+}
+
+/* Take one code unit; 0 if the text ends too early. */
+static uint32_t take_unit(struct span *s, bool is_big_endian)
+{
+	const unsigned char *p = (const unsigned char *)s->at;
+
+	if (s->len < 2)
+		return 0;
+	*s = span_after(*s, 2);
+	return (uint32_t)p[!is_big_endian] << 8 | p[is_big_endian];
+}
+
+/* Take one character; 0 if it is NUL or invalid (RFC 2781, 2.2). */
+static uint32_t take_character(struct span *s, bool is_big_endian)
+{
+	uint32_t high = take_unit(s, is_big_endian);
+
+	if (high < 0xd800 || high > 0xdfff)
+		return high;
+	uint32_t low = take_unit(s, is_big_endian);
+	if (high > 0xdbff || low < 0xdc00 || low > 0xdfff)
+		return 0;
+	return 0x10000 + ((high & 0x3ff) << 10 | (low & 0x3ff));
+}
+
+static void add_utf8(struct text *out, uint32_t c)
+{
+	static const unsigned char first[] = {0, 0xc0, 0xe0, 0xf0};
+	unsigned n_more = (c >= 0x80) + (c >= 0x800) + (c >= 0x10000);
+	unsigned char byte = (unsigned char)(first[n_more] | c >> 6 * n_more);
+
+	text_add(out, &byte, 1);
+	while (n_more-- > 0) {
+		byte = 0x80 | (c >> 6 * n_more & 0x3f);
+		text_add(out, &byte, 1);
+	}
+}
+
+/* Return an empty text that a small file never outgrows: growing would leave a
+ * copy behind. */
+static struct text make_room(void)
+{
+	return (struct text){.base = xmalloc(FIRST_CAP), .cap = FIRST_CAP};
+}
+
+static void wipe(struct text *x)
+{
+	explicit_bzero(x->base, x->len);
+	text_finish(x);
+}
+
+/* The C library's iconv() would load a module, which a static program lacks. */
+static int convert_utf16(struct text *x, char why[GOSSIP_ERRMSG_SIZE])
+{
+	struct span rest = {x->base + 2, x->len - 2};
+	bool is_big_endian = x->base[0] == '\xfe';
+	struct text utf8 = make_room();
+	unsigned line = 1;
+	uint32_t c = 1;
+
+	while (rest.len > 0 &&
+	       (c = take_character(&rest, is_big_endian)) != 0) {
+		add_utf8(&utf8, c);
+		line += c == '\n';
+	}
+	wipe(x);
+	*x = utf8;
+	if (c != 0)
+		return 0;
+	return gossip_refuse(why, -EILSEQ,
+			     "begins like UTF-16, but line %u is not; save it "
+			     "as UTF-8",
+			     line);
+}
+
+/* ---- Reading ---- */
+
+struct tally {
+	size_t n_bytes;
+	size_t n_lines;
+	size_t line_bytes;
+};
+
+/* Count the bytes that were added to x since the last call. */
+static int check_limits(const struct text *x,
+			const struct textfile_limits *limits, struct tally *t,
+			char why[GOSSIP_ERRMSG_SIZE])
+{
+	bool nul_ends = !has_utf16_bom((struct span){x->base, x->len});
+
+	for (; t->n_bytes < x->len; t->n_bytes++) {
+		char c = x->base[t->n_bytes];
+		bool is_end = c == '\n' || (c == '\0' && nul_ends);
+
+		t->n_lines += is_end;
+		t->line_bytes = is_end || c == '\r' ? 0 : t->line_bytes + 1;
+		if (limits->max_line_bytes > 0 &&
+		    t->line_bytes > limits->max_line_bytes)
+			return gossip_refuse(
+				why, -EFBIG,
+				"line %zu is longer than %zu bytes",
+				t->n_lines + 1, limits->max_line_bytes);
+	}
+	if (limits->max_lines > 0 && t->n_lines > limits->max_lines)
+		return gossip_refuse(why, -EFBIG, "has more than %zu lines",
+				     limits->max_lines);
+	if (x->len > limits->max_bytes)
+		return gossip_refuse(why, -EFBIG, "is longer than %zu bytes",
+				     limits->max_bytes);
+	return 0;
+}
+
+static int read_within(int fd, const struct textfile_limits *limits,
+		       struct text *out, char why[GOSSIP_ERRMSG_SIZE])
+{
+	struct tally tally = {0};
+	char piece[16 << 10];
+	ssize_t n;
+	int rc = 0;
+
+	while (rc == 0 && (n = read(fd, piece, sizeof(piece))) != 0) {
+		if (n > 0) {
+			text_add(out, piece, (size_t)n);
+			rc = check_limits(out, limits, &tally, why);
+		} else if (errno != EINTR) {
+			rc = gossip_refuse(why, -errno, "%s", strerror(errno));
+		}
+	}
+	explicit_bzero(piece, sizeof(piece));
+	return rc;
+}
+
+int textfile_read(int fd, const struct textfile_limits *limits,
+		  struct text *out, char why[GOSSIP_ERRMSG_SIZE])
+{
+	*out = make_room();
+	int rc = read_within(fd, limits, out, why);
+	struct span text = {out->base, out->len};
+
+	if (rc == 0 && is_marked_utf16(text))
+		rc = convert_utf16(out, why);
+	else if (rc == 0 && is_unmarked_utf16(text))
+		rc = gossip_refuse(why, -EILSEQ,
+				   "looks like UTF-16 without a byte order "
+				   "mark; save it as UTF-8");
+	if (rc != 0) {
+		wipe(out);
+		return rc;
+	}
+	text_add(out, "", 1);
+	out->len--;
+	return 0;
+}

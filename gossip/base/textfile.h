@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: MIT */
+/* Text as people's editors save it. Lists of names, ctl, the configuration and
+ * key files are all read by these rules:
+ *
+ * - Text that begins with the byte order mark of UTF-16 is converted to UTF-8.
+ *   All other bytes are left as they are.
+ * - A line ends with LF. Carriage returns before it are not part of the line.
+ *   In a text without any LF, CR ends the lines. The last line needs no end.
+ * - A byte order mark at the beginning of a line is dropped: after cat(1), any
+ *   line may have one. So is the Ctrl-Z with which DOS ends a file.
+ * - Lines of nothing but blanks are skipped. A blank is a space, a tab, a form
+ *   feed, or the no-break space of text that was copied from a web page.
+ *
+ * Thread: any. */
+#ifndef GOSSIP_BASE_TEXTFILE_H
+#define GOSSIP_BASE_TEXTFILE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "gossip/base/refuse.h"
+#include "gossip/base/text.h"
+
+/* Borrowed bytes; not terminated. */
+struct span {
+	const char *at;
+	size_t len;
+};
+
+/* ---- Reading ---- */
+
+struct textfile_limits {
+	size_t max_bytes;
+	size_t max_lines;      /* 0: only max_bytes limits them */
+	size_t max_line_bytes; /* likewise */
+};
+
+/* Read fd to its end, or only until it exceeds a limit. A NUL counts as the end
+ * of a line here. Text of up to 64 KiB leaves no copy in freed memory, so it
+ * may be a secret.
+ *
+ * out  empty; gives the text with a NUL behind it, which text_finish() releases
+ *
+ * 0; or, with the cause in why and nothing in out: -EFBIG (a limit), -EILSEQ
+ * (damaged UTF-16, or no byte order mark), or the error of read(2). */
+int textfile_read(int fd, const struct textfile_limits *limits,
+		  struct text *out, char why[GOSSIP_ERRMSG_SIZE]);
+
+/* Return whether text looks like UTF-16 or UTF-32, for a reader that does not
+ * convert it. */
+bool textfile_is_wide(struct span text);
+
+/* ---- Lines ---- */
+
+struct textfile {
+	struct span rest;
+	char line_end;
+	unsigned number;  /* of the current line; the first is 1 */
+	struct span line; /* as its writer saw it */
+	struct span raw;  /* the same with all its bytes, except for an LF */
+};
+
+/* text is borrowed for as long as the lines are used. */
+void textfile_init(struct textfile *f, struct span text);
+
+/* Go to the next line that is not blank. False at the end. */
+bool textfile_next(struct textfile *f);
+
+/* Return a raw line without its byte order mark and its carriage returns. */
+struct span textfile_clean(struct span raw);
+
+/* Return why a clean line is not text, such as "has a NUL byte"; or NULL. */
+const char *textfile_flaw(struct span line);
+
+/* ---- Words ---- */
+
+/* Return the bytes of the blank with which s begins; 0 if there is none. */
+size_t span_blank(struct span s);
+
+/* Return s without blanks at either end. */
+struct span span_trim(struct span s);
+
+/* If s begins with prefix, advance it past that and return true. */
+bool span_take(struct span *s, const char *prefix);
+
+/* Skip blanks, and take what comes before the next blank. Empty at the end. */
+struct span span_take_word(struct span *s);
+
+/* Return s without its first n bytes. */
+static inline struct span span_after(struct span s, size_t n)
+{
+	return (struct span){s.at + n, s.len - n};
+}
+
+#endif
