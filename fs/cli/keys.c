@@ -123,7 +123,7 @@ static char *read_line(const char *path, unsigned *number, int *status)
 	textfile_init(&f, (struct span){text.base, text.len});
 	while (line == NULL && textfile_next(&f))
 		if (span_trim(f.line).at[0] != '#')
-			line = xasprintf("%.*s", (int)f.line.len, f.line.at);
+			line = span_copy(f.line);
 	*number = f.number;
 	explicit_bzero(text.base, text.len);
 	text_finish(&text);

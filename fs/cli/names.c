@@ -17,11 +17,6 @@
 /* Far more than a name, so that a line of many blanks is still skipped. */
 #define LINE_BYTES_MAX 4096
 
-static char *copy_of(struct span s)
-{
-	return mem_check(strndup(s.at, s.len));
-}
-
 /* Takes name. */
 static void add_name(struct names *l, char *name)
 {
@@ -34,7 +29,7 @@ static void add_name(struct names *l, char *name)
 static void add_listed(struct names *l, const char *verb, struct span name,
 		       const char *what, unsigned number)
 {
-	add_name(l, copy_of(name));
+	add_name(l, span_copy(name));
 	const char *flaw = cli_key_flaw(l->names[l->n - 1]);
 
 	if (flaw != NULL)
@@ -65,7 +60,7 @@ static const char *doubt_about(struct span name)
 static void keep_raw(struct names *l, struct span raw)
 {
 	l->raws = xgrown(l->raws, l->n_raws, &l->raws_cap, sizeof(*l->raws));
-	l->raws[l->n_raws++] = (struct names_raw){l->n - 1, copy_of(raw)};
+	l->raws[l->n_raws++] = (struct names_raw){l->n - 1, span_copy(raw)};
 }
 
 static void add_lines(struct names *l, const char *verb, struct span list)

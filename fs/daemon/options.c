@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Parses the options. They are defined in one table. Three readers
- * (getopt_long, -o, inih) only collect words for it. The words are converted to
+ * (getopt_long, -o, config.c) only collect words for it. The words are converted to
  * values at the end, so that a message about a wrong value can say where it
  * came from. */
 #include "fs/daemon/options.h"
@@ -8,17 +8,17 @@
 #include <assert.h>
 #include <errno.h>
 #include <getopt.h>
-#include <ini.h>
 #include <limits.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/daemon/config.h"
 #include "fs/daemon/log.h"
 #include "fs/daemon/options_impl.h"
+#include "gossip/base/quote.h"
 #include "gossip/base/util.h"
 
 #define WHY_SIZE RING_ERRMSG_SIZE
@@ -32,14 +32,14 @@ enum source {
 	FROM_FLAG
 };
 
-struct word {
-	char *value;
-	enum source source;
-	unsigned line; /* FROM_FILE */
-};
-
 struct parse {
-	struct word words[OPTIONS_N];
+	/* Of each option, the words from its strongest source so far. Only a
+	 * list has more than one. */
+	struct given {
+		enum source source;
+		struct options_word *words;
+		size_t n, cap;
+	} given[OPTIONS_N];
 	char *config;
 	bool config_is_flag; /* it was not given by -o */
 	bool sloppy;	     /* mount(8) -s: ignore unknown names in -o */
@@ -64,26 +64,37 @@ static size_t def_of(const char *given)
 {
 	size_t i = 0;
 
-	while (i < OPTIONS_N && !same_name(given, options_defs[i].name))
+	while (i < OPTIONS_N && !same_name(given, options_defs[i].name) &&
+	       !(options_defs[i].alias &&
+		 same_name(given, options_defs[i].alias)))
 		i++;
 	return i;
 }
 
-static void put_word(struct parse *p, size_t i, const char *value,
-		     enum source source)
+static void drop_words(struct given *g)
 {
-	struct word *w = &p->words[i];
-	char *before = w->value;
+	for (; g->n > 0; g->n--) {
+		free(g->words[g->n - 1].value);
+		free(g->words[g->n - 1].literal);
+	}
+}
+
+/* Returns the word, or NULL if a stronger source has the option. */
+static struct options_word *put_word(struct parse *p, size_t i,
+				     const char *value, enum source source)
+{
+	struct given *g = &p->given[i];
 
 	assert(source != NOT_GIVEN);
-	if (source < w->source)
-		return;
-	if (options_defs[i].is_list && source == w->source)
-		w->value = xasprintf("%s %s", before, value);
-	else
-		w->value = xstrdup(value);
-	free(before);
-	w->source = source;
+	if (source < g->source)
+		return NULL;
+	if (source > g->source || !options_defs[i].is_list)
+		drop_words(g);
+	g->source = source;
+	g->words = xgrown(g->words, g->n, &g->cap, sizeof(*g->words));
+	g->words[g->n] = (struct options_word){.value = xstrdup(value),
+					       .literal = xstrdup(value)};
+	return &g->words[g->n++];
 }
 
 /* ---- -o ---- */
@@ -122,8 +133,8 @@ static int refuse_mount_option(const char *name)
 		      stderr);
 		return EX_USAGE;
 	}
-	fprintf(stderr, "ringfs: mount: -o %s: unknown option\nThere are",
-		name);
+	quote_say("mount", "-o %s: unknown option", name);
+	fputs("There are", stderr);
 	for (size_t i = 0; i < OPTIONS_N; i++)
 		fprintf(stderr, "%s %s", i > 0 ? "," : "",
 			options_defs[i].name);
@@ -183,103 +194,47 @@ static int put_mount_options(struct parse *p, const char *text)
 
 /* ---- --config FILE ---- */
 
-struct file {
-	struct parse *parse;
-	FILE *stream;
-	char *buf; /* for getline() */
-	size_t cap;
-	unsigned line;	   /* the current line */
-	unsigned bad_line; /* 0: none */
-	char why[WHY_SIZE];
-};
-
-static void __attribute__((format(printf, 2, 3)))
-blame(struct file *f, const char *format, ...)
+static int put_entry(struct parse *p, const char *name,
+		     const struct config_entry *e, char why[WHY_SIZE])
 {
-	va_list args;
-
-	if (f->bad_line != 0)
-		return; /* only the first error is reported */
-	f->bad_line = f->line;
-	va_start(args, format);
-	vsnprintf(f->why, sizeof(f->why), format, args);
-	va_end(args);
-}
-
-/* Read a line for inih. It would silently split long lines, and treat an
- * indented line as a continuation of the one before: this function refuses the
- * former, and removes the indentation. */
-static char *read_config_line(char *out, int size, void *data)
-{
-	struct file *f = data;
-	ssize_t n = getline(&f->buf, &f->cap, f->stream);
-
-	if (n < 0)
-		return NULL;
-	f->line++;
-	const char *text = f->buf + strspn(f->buf, " \t");
-	size_t len = (size_t)n - (size_t)(text - f->buf);
-	out[0] = '\0';
-	if (memchr(f->buf, '\0', (size_t)n) != NULL)
-		blame(f, "has a NUL byte");
-	else if (text[0] == '[')
-		blame(f, "%.*s]: this file has no sections",
-		      (int)strcspn(text, "]\n"), text);
-	else if (len >= (size_t)size)
-		blame(f, "is longer than %d bytes", size - 2);
-	else
-		memcpy(out, text, len + 1);
-	return out;
-}
-
-/* Handler for inih; returns 1 on success. */
-static int on_pair(void *data, const char *section, const char *name,
-		   const char *value)
-{
-	struct file *f = data;
+	struct span value = e->value;
 	size_t i = def_of(name);
 
-	(void)section; /* read_config_line() refuses sections */
 	if (i == OPTIONS_N)
-		return blame(f, "%s: unknown option", name), 0;
-	struct word *w = &f->parse->words[i];
-	if (w->source == FROM_FILE && !options_defs[i].is_list)
-		return blame(f, "%s: given in line %u already", name, w->line),
-		       0;
-	put_word(f->parse, i, value, FROM_FILE);
-	if (w->source == FROM_FILE)
-		w->line = f->line;
-	return 1;
+		return gossip_refuse(why, -EINVAL, "%s: unknown option", name);
+	/* In a list, each item may have quotes of its own. */
+	bool is_list = options_defs[i].is_list;
+
+	if (p->given[i].source == FROM_FILE && !is_list)
+		return gossip_refuse(why, -EINVAL,
+				     "%s: given in line %u already", name,
+				     p->given[i].words[0].line);
+	if (!is_list && !config_unquote(&value))
+		return gossip_refuse(why, -EINVAL,
+				     "%s: the quote must be closed at the end "
+				     "of the value",
+				     name);
+	char *text = span_copy(value);
+	struct options_word *w = put_word(p, i, text, FROM_FILE);
+
+	free(text);
+	if (w != NULL) {
+		free(w->literal);
+		w->literal = span_copy(e->literal);
+		w->line = e->line;
+		w->is_quoted = value.len != e->value.len;
+	}
+	return 0;
 }
 
-static int read_config(struct parse *p)
+static int on_entry(void *data, const struct config_entry *e,
+		    char why[WHY_SIZE])
 {
-	struct file f = {.parse = p, .stream = fopen(p->config, "re")};
+	char *name = span_copy(e->name);
+	int rc = put_entry(data, name, e, why);
 
-	if (f.stream == NULL) {
-		fprintf(stderr, "ringfs: mount: --config %s: %s\n", p->config,
-			strerror(errno));
-		return EX_CONFIG;
-	}
-	int rc = ini_parse_stream(read_config_line, &f, on_pair, &f);
-	bool failed = ferror(f.stream);
-	fclose(f.stream);
-	free(f.buf);
-	if (failed) {
-		fprintf(stderr, "ringfs: mount: --config %s: cannot be read\n",
-			p->config);
-		return EX_CONFIG;
-	}
-	/* rc is the first line that inih or on_pair() refused. */
-	if (rc > 0 && (f.bad_line == 0 || (unsigned)rc < f.bad_line)) {
-		f.bad_line = (unsigned)rc;
-		snprintf(f.why, sizeof(f.why), "expected NAME = VALUE");
-	}
-	if (f.bad_line == 0)
-		return 0;
-	fprintf(stderr, "ringfs: mount: %s:%u: %s\n", p->config, f.bad_line,
-		f.why);
-	return EX_CONFIG;
+	free(name);
+	return rc;
 }
 
 /* ---- The command line ---- */
@@ -346,8 +301,7 @@ static int read_command_line(struct parse *p, int argc, char **argv,
 	char *name = argv[0], program[] = "ringfs: mount";
 	argv[0] = program;
 	optind = 0; /* restarts the scan (glibc) */
-	while (rc == 0 &&
-	       (c = getopt_long(argc, argv, "fo:h", longs, NULL)) >= 0)
+	while (rc == 0 && (c = quote_getopt(argc, argv, "fo:h", longs)) >= 0)
 		rc = put_flag(p, c);
 	argv[0] = name;
 	if (rc != 0)
@@ -364,28 +318,40 @@ static int read_command_line(struct parse *p, int argc, char **argv,
 
 /* ---- Applying the words ---- */
 
-static int apply_word(const struct parse *p, size_t i, struct options *out)
+static int set_word(const struct options_def *def, const struct options_word *w,
+		    struct options *out, char why[WHY_SIZE])
 {
-	static const char *const format[] = {
-		[FROM_FLAG] = "ringfs: mount: --%s %s: %s\n",
-		[FROM_O] = "ringfs: mount: -o %s=%s: %s\n",
-	};
-	const struct word *w = &p->words[i];
+	char *path;
+
+	if (def->data_suffix == NULL)
+		return def->set(out, def, w->value, why);
+	int rc = options_find_path(def, w, &path, why);
+	if (rc == 0)
+		rc = def->set(out, def, path, why);
+	free(path);
+	return rc;
+}
+
+static int apply_word(const struct parse *p, size_t i,
+		      const struct options_word *w, struct options *out)
+{
+	enum source source = p->given[i].source;
+	const char *name = options_defs[i].name;
 	char why[WHY_SIZE] = "";
-	int rc = options_defs[i].set(out, &options_defs[i], w->value, why);
+	int rc = set_word(&options_defs[i], w, out, why);
 
 	if (rc == 0 && why[0] == '\0')
 		return 0;
-	if (w->source == FROM_FILE) {
-		fprintf(stderr, "ringfs: mount: %s:%u: %s = %s: %s\n",
-			p->config, w->line, options_defs[i].name, w->value,
-			why);
-		return rc == 0 ? 0 : EX_CONFIG;
-	}
-	fprintf(stderr,
-		w->source == FROM_O ? format[FROM_O] : format[FROM_FLAG],
-		options_defs[i].name, w->value, why);
-	return rc == 0 ? 0 : usage();
+	if (source == FROM_FILE)
+		quote_say("mount", "%s:%u: %s = %s: %s", p->config, w->line,
+			  name, w->value, why);
+	else if (source == FROM_O)
+		quote_say("mount", "-o %s=%s: %s", name, w->value, why);
+	else
+		quote_say("mount", "--%s %s: %s", name, w->value, why);
+	if (rc == 0)
+		return 0;
+	return source == FROM_FILE ? EX_CONFIG : usage();
 }
 
 static int default_name(struct options *o)
@@ -395,8 +361,7 @@ static int default_name(struct options *o)
 	gethostname(host, sizeof(host) - 1);
 	if (options_set_name(o, host, why) == 0)
 		return 0;
-	fprintf(stderr, "ringfs: mount: the host name '%s' %s; use --name\n",
-		host, why);
+	quote_say("mount", "the host name '%s' %s; use --name", host, why);
 	return EX_CONFIG;
 }
 
@@ -424,7 +389,7 @@ static int default_state(struct options *o)
 
 static bool is_given(const struct parse *p, const char *name)
 {
-	return p->words[def_of(name)].source != NOT_GIVEN;
+	return p->given[def_of(name)].source != NOT_GIVEN;
 }
 
 /* Refuse options that contradict each other. */
@@ -450,11 +415,11 @@ static int apply(struct parse *p, const char *dir, struct options *out)
 {
 	int rc = 0;
 
-	if (p->config != NULL)
-		rc = read_config(p);
-	for (size_t i = 0; i < OPTIONS_N && rc == 0; i++)
-		if (p->words[i].source != NOT_GIVEN)
-			rc = apply_word(p, i, out);
+	if (p->config != NULL && config_read(p->config, on_entry, p) < 0)
+		return EX_CONFIG;
+	for (size_t i = 0; i < OPTIONS_N; i++)
+		for (size_t k = 0; k < p->given[i].n && rc == 0; k++)
+			rc = apply_word(p, i, &p->given[i].words[k], out);
 	if (rc == 0)
 		rc = check_together(p, out);
 	if (rc == 0 && out->name == NULL)
@@ -486,8 +451,10 @@ int options_parse(int argc, char **argv, struct options *out)
 	int rc = read_command_line(&p, argc, argv, &dir);
 	if (rc == 0)
 		rc = apply(&p, dir, out);
-	for (size_t i = 0; i < OPTIONS_N; i++)
-		free(p.words[i].value);
+	for (size_t i = 0; i < OPTIONS_N; i++) {
+		drop_words(&p.given[i]);
+		free(p.given[i].words);
+	}
 	free(p.config);
 	if (rc != 0)
 		options_finish(out);

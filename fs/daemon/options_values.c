@@ -7,8 +7,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
+#include "fs/daemon/config.h"
 #include "fs/daemon/log.h"
 #include "fs/daemon/port.h"
 #include "fs/facts/peers.h"
@@ -87,9 +89,23 @@ static int set_setting(struct options *o, const struct options_def *def,
 	return rc;
 }
 
+/* Return "yes" or "no" for their usual spellings; any other value as it is. */
+static const char *plain_boolean(const char *value)
+{
+	static const char *const words[][2] = {
+		{"no", "yes"}, {"false", "true"}, {"off", "on"}, {"0", "1"}};
+
+	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+		for (size_t truth = 0; truth < 2; truth++)
+			if (strcasecmp(value, words[i][truth]) == 0)
+				return words[0][truth];
+	return value;
+}
+
 static int set_flag(struct options *o, const struct options_def *def,
 		    const char *value, char why[RING_ERRMSG_SIZE])
 {
+	value = plain_boolean(value);
 	bool yes = strcmp(value, "yes") == 0;
 
 	if (!yes && strcmp(value, "no") != 0) {
@@ -186,29 +202,80 @@ static int set_advertise(struct options *o, const struct options_def *def,
 	return 0;
 }
 
-/* value has one or more addresses, separated by blanks. */
-static int set_join(struct options *o, const struct options_def *def,
-		    const char *value, char why[RING_ERRMSG_SIZE])
-{
-	char *words = xstrdup(value), *rest = words, *word;
-	int rc = 0;
+struct list {
+	struct span rest;
+	const char *quote; /* the mark that closes the open quote; or NULL */
+	bool commas_in_items;
+};
 
-	(void)def;
-	while (rc == 0 && (word = strsep(&rest, " ")) != NULL) {
-		if (word[0] == '\0' && rest != NULL)
-			continue;
-		rc = check_peer(word, why);
-		if (rc < 0)
-			break;
-		o->joins = xrealloc(o->joins,
-				    (o->n_joins + 1) * sizeof(o->joins[0]));
-		o->joins[o->n_joins++] = xstrdup(word);
+/* Advance past one separator or quotation mark, if there is one. */
+static bool take_separator(struct list *l)
+{
+	struct span rest = l->rest, next = span_after(rest, rest.len > 0);
+
+	if (l->quote != NULL && span_take(&l->rest, l->quote)) {
+		l->quote = NULL;
+		return true;
 	}
-	free(words);
+	size_t n = span_blank(rest);
+	if (rest.len > 0 && rest.at[0] == ',' &&
+	    (!l->commas_in_items || next.len == 0 || span_blank(next) > 0))
+		n = 1;
+	l->rest = span_after(rest, n);
+	return n > 0;
+}
+
+/* Return the next item, or NULL. free() releases it. */
+static char *take_item(struct list *l)
+{
+	while (take_separator(l) || span_take(&l->rest, ",") ||
+	       (l->quote == NULL &&
+		(l->quote = config_take_quote(&l->rest)) != NULL))
+		continue;
+	struct span item = {l->rest.at, 0};
+
+	for (; l->rest.len > 0 && !take_separator(l); item.len++)
+		l->rest = span_after(l->rest, 1);
+	return item.len == 0 ? NULL : span_copy(item);
+}
+
+/* Call add for each item. Blanks and commas separate them; with
+ * commas_in_items, a comma does so only at the end of a word. */
+static int set_list(struct options *o, const char *value, bool commas_in_items,
+		    int (*add)(struct options *o, const char *item, char *why),
+		    char why[RING_ERRMSG_SIZE])
+{
+	struct list l = {{value, strlen(value)}, NULL, commas_in_items};
+	char *item = take_item(&l);
+	int rc = item == NULL ? add(o, value, why) : 0;
+
+	while (item != NULL) {
+		rc = add(o, item, why);
+		free(item);
+		item = rc == 0 ? take_item(&l) : NULL;
+	}
+	if (rc == 0 && l.quote != NULL)
+		return gossip_refuse(why, -EINVAL, "the quote is not closed");
 	return rc;
 }
 
-static const char *add_tag(struct options *o, const char *text)
+static int add_join(struct options *o, const char *address, char *why)
+{
+	if (check_peer(address, why) < 0)
+		return -EINVAL;
+	o->joins = xrealloc(o->joins, (o->n_joins + 1) * sizeof(o->joins[0]));
+	o->joins[o->n_joins++] = xstrdup(address);
+	return 0;
+}
+
+static int set_join(struct options *o, const struct options_def *def,
+		    const char *value, char why[RING_ERRMSG_SIZE])
+{
+	(void)def;
+	return set_list(o, value, false, add_join, why);
+}
+
+static const char *store_tag(struct options *o, const char *text)
 {
 	struct peer_tag tag, other;
 	const char *flaw = peers_tag_flaw(text, strlen(text), &tag);
@@ -228,22 +295,36 @@ static const char *add_tag(struct options *o, const char *text)
 	return NULL;
 }
 
-/* value has one or more tags, separated by blanks. */
+/* Quotes around the value are dropped. A comma in it is kept, as in a list of
+ * zones, but a=1,b=2 may well be meant as two tags. */
+static int add_tag(struct options *o, const char *text, char *why)
+{
+	int name_len = (int)strcspn(text, "=");
+	struct span value = {text + name_len, strlen(text + name_len)};
+	bool has_value = span_take(&value, "=");
+	size_t len = value.len;
+
+	config_unquote(&value);
+	char *tag = xasprintf("%.*s%.*s", name_len + has_value, text,
+			      (int)value.len, value.at);
+	const char *flaw = store_tag(o, tag), *comma = strchr(text, ',');
+
+	free(tag);
+	if (flaw != NULL)
+		return gossip_refuse(why, -EINVAL, "%s", flaw);
+	if (value.len == len && comma != NULL && strchr(comma, '=') != NULL)
+		snprintf(why, RING_ERRMSG_SIZE,
+			 "warning: %s is one tag; for two, put a blank after "
+			 "the comma; for one, put its value in quotes",
+			 text);
+	return 0;
+}
+
 static int set_tag(struct options *o, const struct options_def *def,
 		   const char *value, char why[RING_ERRMSG_SIZE])
 {
-	char *words = xstrdup(value), *rest = words, *word;
-	const char *flaw = NULL;
-
 	(void)def;
-	while (flaw == NULL && (word = strsep(&rest, " ")) != NULL)
-		if (word[0] != '\0' || rest == NULL)
-			flaw = add_tag(o, word);
-	free(words);
-	if (flaw == NULL)
-		return 0;
-	snprintf(why, RING_ERRMSG_SIZE, "%s", flaw);
-	return -EINVAL;
+	return set_list(o, value, true, add_tag, why);
 }
 
 static int set_key_file(struct options *o, const struct options_def *def,
@@ -266,7 +347,7 @@ static int word_in(const char *const words[], const char *value,
 	size_t n = 0;
 
 	for (int i = 0; words[i] != NULL; i++)
-		if (strcmp(words[i], value) == 0)
+		if (strcasecmp(words[i], value) == 0)
 			return i;
 	n += (size_t)snprintf(why, RING_ERRMSG_SIZE, "must be %s", words[0]);
 	for (int i = 1; words[i] != NULL; i++)
@@ -283,7 +364,7 @@ static int set_insecure(struct options *o, const struct options_def *def,
 					    [OPTIONS_SEALED_AND_CLEAR] = "both",
 					    [OPTIONS_CLEAR] = "yes",
 					    NULL};
-	int i = word_in(words, value, why);
+	int i = word_in(words, plain_boolean(value), why);
 
 	(void)def;
 	if (i < 0)
@@ -369,12 +450,12 @@ const struct options_def options_defs[] = {
 	 .at = AT(foreground),
 	 .is_flag = true},
 	{.name = "name", .set = set_own_name},
-	{.name = "state", .set = set_state_dir},
-	{.name = "bind", .set = set_bind},
+	{.name = "state", .set = set_state_dir, .data_suffix = "/identity"},
+	{.name = "bind", .alias = "listen", .set = set_bind},
 	{.name = "advertise", .set = set_advertise},
 	{.name = "join", .set = set_join, .is_list = true},
 	{.name = "tag", .set = set_tag, .is_list = true},
-	{.name = "key-file", .set = set_key_file},
+	{.name = "key-file", .set = set_key_file, .data_suffix = ""},
 	{.name = "insecure",
 	 .set = set_insecure,
 	 .is_flag = true,
@@ -414,7 +495,7 @@ const struct options_def options_defs[] = {
 	 .set = set_flag,
 	 .at = AT(allow_other),
 	 .is_flag = true},
-	{.name = "group", .set = set_group},
+	{.name = "group", .alias = "gid", .set = set_group},
 	{.name = "source", .set = set_source},
 	{.name = "log-level", .set = set_log_level},
 	{.name = "log-format", .set = set_log_format},

@@ -73,6 +73,11 @@ struct span span_take_word(struct span *s)
 	return word;
 }
 
+char *span_copy(struct span s)
+{
+	return mem_check(strndup(s.at, s.len));
+}
+
 /* ---- Lines ---- */
 
 /* A single CR in the middle is more likely part of a name than a line end. */

@@ -86,6 +86,9 @@ bool span_take(struct span *s, const char *prefix);
 /* Skip blanks, and take what comes before the next blank. Empty at the end. */
 struct span span_take_word(struct span *s);
 
+/* Return s as a string, up to its first NUL. free() releases it. */
+char *span_copy(struct span s);
+
 /* Return s without its first n bytes. */
 static inline struct span span_after(struct span s, size_t n)
 {

@@ -206,7 +206,7 @@ static void tags(void)
 		 "must be NAME=VALUE, NAME of letters, digits, - and _"},
 		{"a.b=c",
 		 "must be NAME=VALUE, NAME of letters, digits, - and _"},
-		{"a=b\tc", "must be of printable ASCII without blanks"},
+		{"a=b\xa7", "must be of printable ASCII without blanks"},
 		{"a=\xc3\xa4", "must be of printable ASCII without blanks"},
 		{"a=b a=c", "this tag has a value already"},
 		{"a=1 b=1 c=1 d=1 e=1 f=1 g=1 h=1 i=1 j=1 k=1 l=1 m=1 n=1 o=1 "
@@ -467,6 +467,116 @@ static void config_file(void)
 	ok("the command line overrides -o, and -o overrides the file");
 }
 
+/* Parse a file with this text, which must be accepted without a word. */
+static void accept_config(const char *text)
+{
+	write_file("conf", text);
+	check(PARSE("--config", "conf", "mnt") == 0, "%s: %s", text, said);
+	check_said("");
+}
+
+static void saved_config(void)
+{
+	static const char *const same[] = {
+		"state = \"/x y\"\nname = \"n1\"\n",
+		"state = '/x y' # big disk\nname='n1';first\n",
+		"state = /x y # big disk\nname = n1\t; first\n",
+		"state = \xe2\x80\x9c/x y\xe2\x80\x9d\nname\xc2\xa0=\xc2\xa0n1",
+		"\xef\xbb\xbfstate = /x y\r\n \r\n\tname: n1\r\n\x1a",
+		"# old Mac\rstate = /x y\rname = n1\r",
+	};
+	char text[1000];
+
+	for (size_t i = 0; i < sizeof(same) / sizeof(same[0]); i++) {
+		accept_config(same[i]);
+		check_str(o.state, "/x y");
+		check_str(o.name, "n1");
+	}
+	accept_config("state = \"/x #2\"\nname = #1\ntag = colour=#fff\n");
+	check_str(o.state, "/x #2");
+	check_str(o.name, "#1");
+	check_str(o.tags[0], "colour=#fff");
+	snprintf(text, sizeof(text), "# %0300d\ntag = a=%0254d\n", 0, 0);
+	accept_config(text);
+	check_int(strlen(o.tags[0]), 256);
+	ok("quotes, comments and line ends are not part of a value");
+
+	accept_config("allow-other = true\nclient = ON\nnew = Yes\n"
+		      "foreground = 0\ninsecure = False\n");
+	check(o.allow_other && o.is_client && o.is_new && !o.foreground,
+	      "flags");
+	check_int(o.seal, OPTIONS_SEALED);
+	accept_config("listen = 127.0.0.1:1\ngid = 7\n");
+	check_str(o.bind, "127.0.0.1:1");
+	check_int(o.group, 7);
+	ok("yes and no have their usual spellings, bind and group a second "
+	   "name");
+}
+
+static void saved_lists(void)
+{
+	static const char *const same[] = {
+		"tag = role=web, hall=3\njoin = a:1,[::1]:2\n",
+		"tag = role=web\thall=3\njoin = a:1\t[::1]:2, # two\n",
+		"tag = \"role=web\",\"hall=3\"\njoin = 'a:1', '[::1]:2'\n",
+		"tag = role=\"web\" hall='3'\njoin = \"a:1, [::1]:2\"\n",
+	};
+
+	for (size_t i = 0; i < sizeof(same) / sizeof(same[0]); i++) {
+		accept_config(same[i]);
+		check(o.n_tags == 2 && o.n_joins == 2, "%s", same[i]);
+		check_str(o.tags[0], "role=web");
+		check_str(o.tags[1], "hall=3");
+		check_str(o.joins[0], "a:1");
+		check_str(o.joins[1], "[::1]:2");
+	}
+	accept_config("tag = zones=a,b dn=\"c=d,e=f\"\n");
+	check_str(o.tags[0], "zones=a,b");
+	check_str(o.tags[1], "dn=c=d,e=f");
+	check_int(PARSE("--tag", "a=1,b=2", "mnt"), 0);
+	check_str(o.tags[0], "a=1,b=2");
+	check(strstr(said, "warning: a=1,b=2 is one tag") != NULL, "%s", said);
+	ok("blanks and commas separate a list, but a tag keeps an inner comma");
+}
+
+static void home_paths(void)
+{
+	setenv("HOME", "/no-such-home", 1);
+	accept_config("state = ~/x\nkey-file = \"~/k\"\n");
+	check_str(o.state, "/no-such-home/x");
+	check_str(o.key_file, "/no-such-home/k");
+	check_int(PARSE("-o", "state=~/y", "mnt"), 0);
+	check_str(o.state, "/no-such-home/y");
+	ok("~ is the home directory");
+}
+
+static void literal_paths(void)
+{
+	static const char *const odd[] = {"\"st\"", "st # big disk", "~",
+					  "st\rname = a\rweight = 1"};
+	char path[PATH_MAX], text[PATH_MAX];
+
+	for (size_t i = 0; i < sizeof(odd) / sizeof(odd[0]); i++) {
+		snprintf(path, sizeof(path), "%s/identity", odd[i]);
+		snprintf(text, sizeof(text), "state = %s", odd[i]);
+		check_int(mkdir(odd[i], 0700), 0);
+		accept_config(text);
+		write_file(path, "");
+		check_int(PARSE("--config", "conf", "mnt"), 78);
+		check(strstr(said, "has left its data in </") != NULL, "%s",
+		      said);
+		check(unlink(path) == 0 && rmdir(odd[i]) == 0, "%s", path);
+	}
+	write_file("key # secret", "");
+	write_file("conf", "key-file = key # secret\n");
+	check_int(PARSE("--config", "conf", "mnt"), 78);
+	accept_config("key-file = 'key # secret'\n");
+	check_int(rename("key # secret", "key;"), 0);
+	accept_config("key-file = key;\n");
+	check_int(unlink("key;"), 0);
+	ok("data at the path as 1.0.0 read it is never left behind in silence");
+}
+
 static void bad_config(void)
 {
 	static const struct {
@@ -486,10 +596,31 @@ static void bad_config(void)
 		 "conf:2: [mount]: this file has no sections"},
 		{"\nweight = 99999\n",
 		 "conf:2: weight = 99999: must be 0 to 10000"},
+		{"join = a\njoin = b:2\n",
+		 "conf:1: join = a: 'a' is not ADDR:PORT or [IPv6]:PORT: there "
+		 "is no colon"},
+		{"name = \"n1\n", "conf:1: name: the quote must be closed at "
+				  "the end of the value"},
+		{"tag = 'a=1\n", "conf:1: tag = 'a=1: the quote is not closed"},
+		{"state = # to do\n", "conf:1: state = : must not be empty"},
+		{"state = $HOME/x\n",
+		 "conf:1: state = $HOME/x: variables are not expanded; write "
+		 "~/ or the whole path"},
+		{"state = /x;\n",
+		 "conf:1: state = /x;: has stray punctuation; if that is part "
+		 "of the path, put the path in quotes"},
+		{"state = ~no-such-user/x\n",
+		 "conf:1: state = ~no-such-user/x: there is no such home "
+		 "directory"},
+		{"# a\rstate = /x\n",
+		 "conf:1: has a carriage return before its end"},
+		{"name = \033[2J\xc2\x9b\n",
+		 "conf:1: name = \\x1b[2J\\xc2\\x9b: must not have spaces or "
+		 "control characters"},
 		{"allow-other = maybe\n",
 		 "conf:1: allow-other = maybe: must be yes or no"},
 	};
-	char want[512], line[256];
+	char want[512], line[17000];
 
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
 		write_file("conf", bad[i].text);
@@ -503,16 +634,18 @@ static void bad_config(void)
 	check_int(PARSE("--config", ".", "mnt"), 78);
 	ok("an invalid file is refused, and the message names file and line");
 
-	/* inih would cut the line, and read the rest as another line. */
-	snprintf(line, sizeof(line), "state = /%0*d\n", 240, 0);
+	snprintf(line, sizeof(line), "state = /%0*d\n", 16384 - 8, 0);
 	write_file("conf", line);
 	check_int(PARSE("--config", "conf", "mnt"), 78);
-	check(strncmp(said, "ringfs: mount: conf:1: is longer than ", 38) == 0,
-	      "%s", said);
-	snprintf(line, sizeof(line), "state = /%0*d\n", 188, 0);
+	check_said("ringfs: mount: --config conf: line 1 is longer than 16384 "
+		   "bytes\n");
+	check_int(PARSE("--config", "/dev/zero", "mnt"), 78);
+	check_said("ringfs: mount: --config /dev/zero: is longer than 1048576 "
+		   "bytes\n");
+	snprintf(line, sizeof(line), "state = /%0*d\n", 16384 - 9, 0);
 	write_file("conf", line);
 	check_int(PARSE("--config", "conf", "mnt"), 0);
-	check_int(strlen(o.state), 189);
+	check_int(strlen(o.state), 16384 - 8);
 	ok("a line that is too long is refused, not cut");
 }
 
@@ -532,6 +665,10 @@ int main(void)
 	usage();
 	mount_options();
 	config_file();
+	saved_config();
+	saved_lists();
+	home_paths();
+	literal_paths();
 	bad_config();
 	options_finish(&o);
 	unlink("conf");
