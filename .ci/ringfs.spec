@@ -6,10 +6,10 @@
 # which 2.34 is enough. That one is the machine's own, because only it can look up
 # hosts and groups in all places that /etc/nsswitch.conf names.
 Name:           ringfs
-Version:        1.0.0
+Version:        1.1.0
 Release:        1%{?dist}
 Summary:        Who does what in a cluster, as files
-License:        MIT%{?bundled: AND LGPL-2.1-only AND LGPL-3.0-only WITH LGPL-3.0-linking-exception AND BSD-2-Clause AND BSD-3-Clause AND ISC AND blessing}
+License:        MIT%{?bundled: AND LGPL-2.1-only AND LGPL-3.0-only WITH LGPL-3.0-linking-exception AND BSD-1-Clause AND BSD-2-Clause AND BSD-3-Clause AND ISC AND blessing}
 Source0:        %{name}-%{version}.tar.gz
 
 BuildRequires:  gcc
@@ -24,11 +24,13 @@ BuildRequires:  pkgconfig(jansson)
 BuildRequires:  pkgconfig(libsodium)
 BuildRequires:  pkgconfig(libuv)
 BuildRequires:  pkgconfig(libxxhash)
+BuildRequires:  pkgconfig(lmdb)
 BuildRequires:  pkgconfig(raft) >= 0.22.1
 BuildRequires:  pkgconfig(sqlite3)
 Requires:       fuse3
 Suggests:       attr
 Suggests:       inotify-tools
+Suggests:       liblmdb.so.0()(64bit)
 %{?bundled:Provides: %{bundled}}
 
 %description
@@ -44,8 +46,7 @@ or for each piece of work.
 %autosetup
 
 %build
-# WARN: what a newer compiler warns of is no error here.
-%make_build WARN=-Wall CFLAGS="%{optflags}" LDFLAGS="%{?build_ldflags}" \
+%make_build CFLAGS="%{optflags}" LDFLAGS="%{?build_ldflags}" \
 	%{?bundled:LIBS="$(printf -- '-l:lib%%s.a ' fuse3 uv_a xxhash sodium sqlite3 jansson raft lz4 inih) -lm"}
 
 %install
@@ -90,5 +91,8 @@ build/ringfs version | grep -Fx 'ringfs %{version}'
 %dir %attr(700, root, root) %{_sharedstatedir}/ringfs
 
 %changelog
+* Sat Dec 26 2026 The ringfs authors <maintainers@ringfs.example> - 1.1.0-1
+- See CHANGES.md.
+
 * Wed Dec 23 2026 The ringfs authors <maintainers@ringfs.example> - 1.0.0-1
 - First release; see CHANGES.md.

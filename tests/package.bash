@@ -1,29 +1,29 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# Usage: tests/package.bash build/ringfs_VERSION_ARCH.deb
-#        tests/package.bash build/ringfs-VERSION-1.ARCH.rpm
+# Usage: tests/package.bash 12|13 build/ringfs_VERSION_ARCH.deb
+#        tests/package.bash 12|13 build/ringfs-VERSION-1.ARCH.rpm
 #
-# Tests a package on two clean systems with systemd as init, in containers: a deb on
-# Debian 12, and an rpm on Debian 13, because its libraries are not those that the
-# rpm was built with. The package is installed, the second machine joins the first as
+# Tests a package on two clean systems of that Debian release, in containers with
+# systemd as init. The package is installed, the second machine joins the first as
 # in README.md, and it is upgraded while it works, then removed. This needs root,
 # mmdebstrap and systemd-container, and takes minutes.
 set -u
-package=$(realpath "$1") || exit
+. "$(dirname "$0")/debian.bash"
+release=$1
+package=$(realpath "$2") || exit
 case $package in
 *.deb)
-	release=bookworm
 	depends=$(dpkg-deb -f "$package" Depends | sed 's/([^)]*)//g; s/ //g')
 	install='apt-get -q -y --no-install-recommends --reinstall install'
 	remove='apt-get -q -y remove'
 	;;
 *.rpm) # It cannot know that the packages of Debian are what it requires.
-	release=trixie
 	depends=rpm,fuse3
 	install='rpm -U --replacepkgs --nodeps'
 	remove='rpm -e'
 	;;
 esac
+((release < 13)) || depends+=,promtool
 D=$(mktemp -d "${TMPDIR:-/tmp}/ringfs-package.XXXXXX") || exit
 NET=ringfs-$$
 declare -A init # the pid of each machine's init
@@ -40,16 +40,9 @@ clean_up() {
 trap clean_up EXIT
 trap 'exit 130' INT TERM HUP
 
-# Use the package sources of this machine, without backports, and install the
-# dependencies of the package now: the container has no network.
+# Install the dependencies of the package now: the container has no network.
 make_root() {
-	local f options
-	options=(--variant=apt "--include=systemd-sysv,dbus,iproute2,procps,$depends")
-	for f in $(grep -l '^Acquire' /etc/apt/apt.conf.d/*); do
-		options+=(--aptopt="$f")
-	done
-	sed "s/bookworm/$release/" /etc/apt/sources.list.d/debian.sources |
-		mmdebstrap "${options[@]}" "$release" "$D/root" - &&
+	bootstrap "$release" "$D/root" "systemd-sysv,dbus,iproute2,procps,$depends" &&
 		chroot "$D/root" systemctl enable systemd-networkd
 }
 
@@ -62,7 +55,7 @@ build() { # MACHINE NUMBER
 		>"$D/$1/etc/systemd/network/10-host0.network"
 	# With version 1 of cgroups, systemd may miss the end of a service.
 	mkdir "$D/$1/etc/systemd/system.conf.d"
-	printf '[Manager]\nDefaultTimeoutStopSec=5\n' \
+	printf '%s\n' '[Manager]' DefaultTimeoutStopSec=5 DefaultTimeoutStartSec=20 \
 		>"$D/$1/etc/systemd/system.conf.d/timeout.conf"
 }
 
@@ -71,9 +64,7 @@ boot() { # MACHINE
 		-D "$D/$1" -M "$1" --boot --capability=all --bind=/dev/fuse \
 		--network-bridge=br0 </dev/null >"$D/$1.log" 2>&1 &
 	init[$1]=$!
-	# Degraded: a container cannot load kernel modules.
-	until within "$1" systemctl is-system-running --wait |
-		grep -qxE 'running|degraded'; do
+	until within "$1" systemctl -q is-active multi-user.target; do
 		sleep 0.2
 		kill -0 "${init[$1]}" || { cat "$D/$1.log" >&3; exit 1; }
 	done 3>&2 2>/dev/null
@@ -86,7 +77,7 @@ within() { # MACHINE COMMAND...
 }
 
 on() { # MACHINE SENTENCE COMMAND, which a shell runs there
-	if within "$1" sh -ec "$3" >"$D/log" 2>&1; then
+	if within "$1" timeout 300 sh -ec "$3" >"$D/log" 2>&1; then
 		echo "ok - $1: $2"
 		return
 	fi
@@ -109,6 +100,24 @@ on n1 "it installs, and starts nothing" '
 	$INSTALL
 	[ "$(systemctl is-active ringfs)" = inactive ]
 	[ "$(stat -c %a /var/lib/ringfs)" = 700 ]'
+on n1 "it has the licences of the libraries that it contains" '
+	for library in fuse raft uthash xxhash; do
+		find /usr/share/doc/ringfs /usr/share/licenses -ipath "*/licenses/*$library*" |
+			grep .
+	done'
+((release < 13)) || {
+	cp "$(dirname "$0")/alerts_test.yml" "$D/n1/"
+	on n1 "the rules for Prometheus raise their alerts" '
+		zcat -f /usr/share/doc/ringfs/examples/alerts.yml* >alerts.yml
+		promtool test rules alerts_test.yml'
+}
+on n1 "mount(8) mounts it by a line in fstab" '
+	mkdir /mnt/ring
+	echo "ring /mnt/ring ringfs state=/tmp/s,listen=127.0.0.1:7401,gid=adm,noauto" >>/etc/fstab
+	mount /mnt/ring
+	[ "$(stat -c %G /mnt/ring/keys)" = adm ]
+	grep -x "address 127.0.0.1:7401" /mnt/ring/peers/self
+	ringfs umount /mnt/ring'
 on n1 "it starts, and everybody sees the ring" '
 	systemctl enable --now ringfs
 	ringfs status
@@ -116,9 +125,13 @@ on n1 "it starts, and everybody sees the ring" '
 	su -s /bin/sh nobody -c "ls /srv/ring/keys"'
 on n2 "it installs" '$INSTALL'
 cp "$D/n1/var/lib/ringfs/key" "$D/n2/var/lib/ringfs/"
-on n2 "it joins" '
-	echo "join = n1:7400" >>/etc/ringfs.conf
-	systemctl enable --now ringfs
+on n2 "it joins, although the machine gets its address late" '
+	printf "%s\n" "join = n1:7400" "bind = 10.7.0.22:7400" >>/etc/ringfs.conf
+	systemctl enable --now --no-block ringfs
+	until [ "$(systemctl show -P NRestarts ringfs)" -ge 1 ]; do sleep 0.1; done
+	echo Address=10.7.0.22/24 >>/etc/systemd/network/10-host0.network
+	ip address add 10.7.0.22/24 dev host0
+	until systemctl is-active ringfs; do sleep 0.1; done
 	ringfs members | grep "^n1 *alive"'
 on n1 "a service works, also after the daemon was killed" '
 	printf "#!/bin/sh\nsleep 1\n" >/usr/local/bin/convert
@@ -155,8 +168,23 @@ within n2 systemctl reboot
 wait "${init[n2]}"
 boot n2
 on n2 "after a reboot it joins again, with its services" '
-	ringfs members | grep "^n1 *alive"
-	systemctl is-active ringfs-serve@where ringfs-lead@deploy'
+	for unit in ringfs ringfs-serve@where ringfs-lead@deploy; do
+		until systemctl is-active $unit; do sleep 0.1; done
+	done
+	ringfs members | grep "^n1 *alive"'
+within n1 systemctl stop ringfs
+within n2 systemctl reboot
+wait "${init[n2]}"
+boot n2
+on n2 "without a majority the machine boots, and the daemon outlasts the start time-out" '
+	until [ "$(systemctl show -P SubState ringfs)" = start ] && sleep 2 &&
+		pid=$(pgrep -f "^/usr/bin/ringfs mount"); do sleep 0.1; done
+	sleep 25
+	[ "$(systemctl show -P MainPID ringfs)" = "$pid" ]'
+on n1 "the cluster goes on when the majority is back" '
+	systemctl start ringfs
+	until ringfs status -m /srv/ring; do sleep 0.1; done
+	until systemctl is-active ringfs-work@convert; do sleep 0.1; done'
 on n1 "an upgrade interrupts nobody" '
 	ringfs submit c
 	until [ -e /srv/ring/owned/c ]; do sleep 0.1; done
