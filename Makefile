@@ -19,7 +19,7 @@ SAN    =
 O      = build$(if $(SAN),/san)
 VERSION = 1.1.0
 PKG_CONFIG ?= pkg-config
-PKGS   = fuse3 libuv libxxhash libsodium sqlite3 jansson inih
+PKGS   = fuse3 libuv libxxhash libsodium sqlite3 jansson
 # The checks set WERROR=-Werror; a warning does not stop a user's build.
 WARN   = -Wall -Wextra -Wpedantic -Wshadow -Wvla -Wstrict-prototypes \
 	 -Wmissing-prototypes -Wwrite-strings $(WERROR)

@@ -19,7 +19,6 @@ BuildRequires:  pkgconfig
 BuildRequires:  systemd-rpm-macros
 BuildRequires:  uthash-devel
 BuildRequires:  pkgconfig(fuse3)
-BuildRequires:  pkgconfig(inih)
 BuildRequires:  pkgconfig(jansson)
 BuildRequires:  pkgconfig(libsodium)
 BuildRequires:  pkgconfig(libuv)
@@ -47,7 +46,7 @@ or for each piece of work.
 
 %build
 %make_build CFLAGS="%{optflags}" LDFLAGS="%{?build_ldflags}" \
-	%{?bundled:LIBS="$(printf -- '-l:lib%%s.a ' fuse3 uv_a xxhash sodium sqlite3 jansson raft lz4 inih) -lm"}
+	%{?bundled:LIBS="$(printf -- '-l:lib%%s.a ' fuse3 uv_a xxhash sodium sqlite3 jansson raft lz4) -lm"}
 
 %install
 %make_install prefix=%{_prefix} sbindir=%{_sbindir} unitdir=%{_unitdir}
