@@ -16,7 +16,7 @@ static const struct cli_option options[] = {
 	{"check", .flag = &for_nagios,
 	 .help = "print one line for Nagios and similar monitors, and use "
 		 "their statuses: 0 ok; 1 degraded, or keys are parked; 2 "
-		 "isolated or down"},
+		 "isolated or down; 3 a wrong call, or no permission"},
 	{"json", .flag = &json,
 	 .help = "print one JSON document, with the condition in 'word'"},
 	{0}};
@@ -138,7 +138,8 @@ static void show_json(json_t *document, const char *word)
 enum {
 	CHECK_OK,
 	CHECK_WARNING,
-	CHECK_CRITICAL
+	CHECK_CRITICAL,
+	CHECK_UNKNOWN
 };
 
 /* "RINGFS WARNING: this node serves; n3 dead; 2 parked | keys=7 ...". */
@@ -180,6 +181,19 @@ static int show_down(void)
 	return EX_UNAVAILABLE;
 }
 
+/* These two say nothing about the ring, and return the exit status. */
+static int show_wrong_call(void)
+{
+	puts("RINGFS UNKNOWN: wrong usage; try 'ringfs status --help'");
+	return CHECK_UNKNOWN;
+}
+
+static int show_no_permission(void)
+{
+	puts("RINGFS UNKNOWN: this user may not read the ring");
+	return CHECK_UNKNOWN;
+}
+
 static void check(const struct cli *c)
 {
 	if (json && for_nagios)
@@ -191,7 +205,8 @@ static int run(struct cli *c)
 	json_t *document;
 	int status = nodes_ask(c->verb, &c->m, &document);
 
-	if (status == EX_UNAVAILABLE || (status != EX_OK && for_nagios))
+	if (status == EX_UNAVAILABLE ||
+	    (status != EX_OK && status != EX_NOPERM && for_nagios))
 		return show_down();
 	if (status != EX_OK)
 		return status;
@@ -203,6 +218,29 @@ static int run(struct cli *c)
 		show_text(document, word, c->m.dir);
 	json_decref(document);
 	return status;
+}
+
+static bool is_check_option(const char *word)
+{
+	size_t len = strcspn(word, "=");
+
+	return len > strlen("--") && strncmp(word, "--check", len) == 0;
+}
+
+extern const struct cli_verb verb_status;
+
+/* Look for --check first: the options before it may be wrong. */
+static int run_for_monitor_or_user(int argc, char **argv)
+{
+	for (int i = 1; i < argc; i++)
+		if (is_check_option(argv[i]))
+			cli_on_usage = show_wrong_call;
+	int status = cli_run_verb(&verb_status, argc, argv);
+
+	if (for_nagios && status == EX_USAGE)
+		return show_wrong_call();
+	return for_nagios && status == EX_NOPERM ? show_no_permission()
+						 : status;
 }
 
 const struct cli_verb verb_status = {
@@ -230,6 +268,7 @@ const struct cli_verb verb_status = {
 	.examples = {"ringfs status", "ringfs status --check",
 		     "ringfs status -m /srv/ring --json | jq .keys"},
 	.ring = CLI_ANY_RING,
+	.main = run_for_monitor_or_user,
 	.check = check,
 	.run = run,
 	.no_ring = show_down,

@@ -17,6 +17,7 @@
 
 #include "fs/daemon/log.h"
 #include "gossip/base/fd.h"
+#include "gossip/base/quote.h"
 
 /* Return the exit status of the parent when the child ended before it
  * served. */
@@ -183,7 +184,7 @@ void daemonize_ready(struct daemonize *d, const char *log_path)
 int daemonize_fail(struct daemonize *d, int status, const char *errmsg)
 {
 	assert(status != 0);
-	fprintf(stderr, "ringfs: mount: %s\n", errmsg);
+	quote_say("mount", "%s", errmsg);
 	if (d->fd >= 0)
 		close(d->fd);
 	d->fd = -1;

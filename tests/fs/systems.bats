@@ -134,3 +134,31 @@ start_under_hidepid() { # CAP...
 		wait "$pid" || true
 	done
 }
+
+@test "status --check is 3, unknown, for a wrong call and without permission" {
+	need root setpriv
+	one_node
+	for words in '--check --nonsense' '--nonsense --ch' '--check --json' \
+		'--check extra' '--check -m' --check=yes; do
+		run -3 --separate-stderr ringfs status $words
+		[[ $output == "RINGFS UNKNOWN: wrong usage"* ]] || fail "$words: $output"
+	done
+	run -64 ringfs status --nonsense
+	chmod a+x "$BATS_RUN_TMPDIR"
+	cp "$RINGFS_BIN" ringfs
+	stranger=(setpriv --reuid 12345 --regid 12345 --clear-groups ./ringfs)
+	run -3 --separate-stderr "${stranger[@]}" status --check
+	[ "$output" = "RINGFS UNKNOWN: this user may not read the ring" ]
+	run -77 "${stranger[@]}" status
+	run -0 ringfs status --check
+}
+
+@test "the examples have an alert for no daemon at all, a local image, and whole commands" {
+	cd "$ROOT/man/examples"
+	grep 'expr: absent(ringfs_writable)' alerts.yml
+	image=$(sed -n 's/^ *image: //p' daemonset.yml)
+	[[ $image == *:* && $image != *:latest ]]
+	grep -F "docker build -t $image " Dockerfile
+	[ "$(grep -c 'docker compose' compose.yml)" = \
+		"$(grep -c 'docker compose -f man/examples/compose.yml ' compose.yml)" ]
+}
