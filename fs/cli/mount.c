@@ -5,8 +5,11 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
+#include <mntent.h>
 #include <sched.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -47,6 +50,43 @@ static int enter_namespace(const char *path)
 	return EX_OSERR;
 }
 
+/* mount(8) passes the canonical form of a path in fstab. */
+static bool is_path_of(const char *path, const char *canonical)
+{
+	char resolved[PATH_MAX];
+
+	return realpath(path, resolved) != NULL &&
+	       strcmp(resolved, canonical) == 0;
+}
+
+/* Since util-linux 2.41, mount(8) removes group=G from the options without a
+ * word. The members of G would then be refused. */
+static void warn_of_dropped_group(const char *dir, char *passed)
+{
+	struct mntent given = {.mnt_opts = passed};
+	const struct mntent *line;
+
+	if (passed != NULL && (hasmntopt(&given, "group") != NULL ||
+			       hasmntopt(&given, "gid") != NULL))
+		return;
+	FILE *fstab = setmntent(_PATH_MNTTAB, "re");
+
+	if (fstab == NULL)
+		return;
+	while ((line = getmntent(fstab)) != NULL) {
+		const char *group = hasmntopt(line, "group");
+
+		if (group != NULL && group[strlen("group")] == '=' &&
+		    strcmp(line->mnt_type, "ringfs") == 0 &&
+		    is_path_of(line->mnt_dir, dir))
+			fputs("ringfs: mount: warning: mount(8) has not passed "
+			      "on group= from " _PATH_MNTTAB ", so the group "
+			      "has no access; write gid= instead\n",
+			      stderr);
+	}
+	endmntent(fstab);
+}
+
 int cli_mount_helper(int argc, char **argv)
 {
 	/* At most: mount --sloppy -o OPTIONS --source SOURCE -- DIR. */
@@ -73,6 +113,7 @@ int cli_mount_helper(int argc, char **argv)
 		      stderr);
 		return EX_USAGE;
 	}
+	warn_of_dropped_group(argv[optind + 1], text);
 	args[n++] = verb;
 	if (is_sloppy)
 		args[n++] = sloppy;
