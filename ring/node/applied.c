@@ -18,7 +18,7 @@ enum applied_kind {
 	APPLIED_NODE,	  /* a node's life began or ended, or it is forgotten */
 	APPLIED_SHARE,	  /* a node's share, and so the placement, changed */
 	APPLIED_SETTINGS, /* the cluster's settings are known now */
-	APPLIED_LEVEL,	  /* the feature level has risen */
+	APPLIED_LEVEL,	  /* the feature level is known, or has risen */
 	APPLIED_REPLACED, /* another node's store has replaced the machine */
 };
 
@@ -151,13 +151,16 @@ int applied_entry(struct ring *r, uint64_t index, const void *bytes, size_t len)
 {
 	bool first = machine_settings(r->keys) == NULL;
 	unsigned level = machine_level(r->keys);
+
+	if (first) /* it sets the level before it brings a node up */
+		add(r, APPLIED_LEVEL);
 	int rc = machine_apply(r->keys, index, bytes, len);
 
 	while (machine_is_moving(r->keys) && must_move_now(r))
 		machine_move(r->keys);
 	if (rc == 0 && first)
 		add(r, APPLIED_SETTINGS);
-	if (machine_level(r->keys) != level)
+	if (!first && machine_level(r->keys) != level)
 		add(r, APPLIED_LEVEL);
 	log_on_applied(r);
 	return rc;
