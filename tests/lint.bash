@@ -10,7 +10,13 @@ bad=0
 
 c=(fs/*/*.[ch] ring/*.[ch] ring/*/*.[ch] gossip/*.[ch] gossip/*/*.[ch] tests/*/*.[ch]
 	tests/unit/*/*.[ch])
-clang-format --dry-run -Werror "${c[@]}" || bad=1
+# Versions of clang-format contradict each other, so one decides: that of Debian 12.
+format=$(command -v clang-format-14 || command -v clang-format)
+if [[ $("$format" --version) == *" version 14."* ]]; then
+	"$format" --dry-run -Werror "${c[@]}" || bad=1
+else
+	echo "lint: the format of the C code is not checked: that needs clang-format 14"
+fi
 
 shell=(.ci/deps .ci/run .ci/deb .ci/rpm .ci/debian/ringfs.p* tests/*.bash tests/*.sh tests/*/*.bash tests/*/*.sh
 	man/*.sh fs/cli/*.bash-completion)

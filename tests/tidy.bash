@@ -43,6 +43,10 @@ else
 	}
 	files=$(new_files) || exit
 fi
+# Each version adds checks to the groups in .clang-tidy, so only that of Debian 12
+# decides. What another one finds is printed, and is no error.
+lenient=
+[[ $(clang-tidy --version) == *" version 14."* ]] || lenient='--warnings-as-errors=-*'
 # shellcheck disable=SC2086 # a list of words
-xargs -r -P "$(nproc)" -I {} clang-tidy --quiet {} -- -x c $TIDY_FLAGS \
+xargs -r -P "$(nproc)" -I {} clang-tidy --quiet ${lenient:+"$lenient"} {} -- -x c $TIDY_FLAGS \
 	-DVERSION='"0"' -w -fno-caret-diagnostics <<<"$files"

@@ -1,0 +1,190 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# What `make deps` and `make install` do to a machine, and what mount(8) makes of the
+# result. tests/bare.bash does the same with the real apt.
+
+load ../helper
+
+local_setup() {
+	cd "$BATS_TEST_TMPDIR" || return
+	T=$BATS_TEST_TMPDIR
+	chmod a+x "$BATS_RUN_TMPDIR" # another user needs to get through
+	MAKE="env -u MAKEFLAGS make -s -C $T/src -o all"
+	NOBODY=(setpriv --reuid 12345 --regid 12345 --clear-groups)
+}
+
+local_teardown() {
+	cd /
+}
+
+# Make src/, from which `make -o all install` installs the program under test.
+make_source() {
+	mkdir -p src/{build,fs/cli,tests}
+	cp "$ROOT/Makefile" src/
+	cp "$ROOT/tests/tests.mk" src/tests/
+	cp -r "$ROOT/fs/units" src/fs/
+	cp "$ROOT/fs/cli/ringfs.bash-completion" src/fs/cli/
+	cp "$RINGFS_BIN" src/build/ringfs
+	chmod -R a+rX src
+}
+
+# Run a script where changes to /etc and /usr are private, after `make install`.
+when_installed() { # SCRIPT
+	make_source
+	mkdir ring layers
+	RINGFS_TEST=$T unshare -m bash -ec "
+		mount -t tmpfs tmpfs layers
+		for d in etc usr; do
+			mkdir layers/\$d{,.work}
+			mount -t overlay overlay /\$d -o \
+				lowerdir=/\$d,upperdir=layers/\$d,workdir=layers/\$d.work
+		done
+		$MAKE install
+		trap '! mountpoint -q ring || /usr/local/bin/ringfs umount ring' EXIT
+		$1" 3>&-
+}
+
+# Make bin/, which has only these programs and those that .ci/deps always uses.
+only_programs() { # NAME...
+	local name
+	mkdir -p bin
+	for name in cc pkg-config make id sed sort mktemp chmod chown mkdir rm "$@"; do
+		ln -s "$(command -v "$name")" bin/
+	done
+}
+
+# pkg-config then misses these libraries, as long as the file hidden names them.
+hide_libraries() { # NAME...
+	printf '%s\n' "$@" >hidden
+	cat >pkg-config <<-EOT
+		#!/bin/sh
+		while read -r name; do
+			case \$* in *\$name*) exit 1 ;; esac
+		done <$T/hidden
+		exec $(command -v pkg-config) "\$@"
+	EOT
+	chmod +x pkg-config
+	export PKG_CONFIG=$T/pkg-config
+}
+
+# An apt like that of Debian 12, whose libraft is too old.
+fake_apt() { # COMMAND, which it runs to download
+	cat >bin/apt-get <<-EOT
+		#!/bin/sh
+		case \$* in
+		indextargets*'Origin: Debian'*) echo file:/mirror/ ;;
+		*download*) $1 ;;
+		*install*/libraft.deb) : >$T/hidden ;;
+		*SourceList=*) read -r line <"\${3#*=}" && echo "\$line" >$T/source ;;
+		esac
+	EOT
+	printf '#!/bin/sh\necho "  Candidate: 0.15.0-1"\n' >bin/apt-cache
+	chmod +x bin/apt-*
+}
+
+@test "deps needs neither root nor apt if all is there" {
+	need root setpriv
+	only_programs fusermount3 getfattr inotifywait ps as
+	cp "$ROOT/.ci/deps" .
+	run -0 "${NOBODY[@]}" env PATH="$T/bin" ./deps
+	[ -z "$output" ]
+}
+
+@test "without apt, deps names what is missing, and only a library stops the build" {
+	only_programs
+	run -0 env PATH="$T/bin" "$ROOT/.ci/deps"
+	[[ $output == *"the program inotifywait (Debian: inotify-tools)"* ]]
+	hide_libraries libsodium raft
+	run -1 env PATH="$T/bin" "$ROOT/.ci/deps"
+	[[ $output == *"library libsodium"*"library raft >= 0.22.1"*"package manager"*cowsql/raft* ]]
+}
+
+@test "make names a missing library before it compiles, and warnings do not stop it" {
+	hide_libraries jansson
+	run -2 env -u MAKEFLAGS make -C "$ROOT" O="$T/build"
+	[[ $output == *"the library jansson (Debian: libjansson-dev)"* ]]
+	[ ! -e build ]
+	run -0 env -u MAKEFLAGS -u WERROR -u CFLAGS make -n -C "$ROOT" O="$T/build"
+	[[ $output == *-Wall* && $output != *-Werror* ]]
+}
+
+@test "deps gets libraft from backports, and leaves no source however it ends" {
+	need root dpkg
+	only_programs fusermount3 getfattr inotifywait ps lowdown dpkg
+	mkdir tmp
+	before=$(ls -lR /etc/apt)
+	for ending in '1 exit 100' '1 kill -TERM $(($(sed "s/.*) . //; s/ .*//" /proc/$PPID/stat)))' \
+		'0 : >libraft.deb'; do
+		hide_libraries raft
+		fake_apt "${ending#* }"
+		run "-${ending%% *}" env PATH="$T/bin" TMPDIR="$T/tmp" "$ROOT/.ci/deps"
+		[[ $(<source) == "deb "*" file:/mirror bookworm-backports main" ]]
+		[ -z "$(ls tmp)" ]
+		[ "$(ls -lR /etc/apt)" = "$before" ]
+	done
+}
+
+@test "a user installs below ~/.local, and the units name its paths" {
+	need root setpriv
+	make_source
+	install -d -o 12345 home
+	HOME=$T/home "${NOBODY[@]}" $MAKE install 'prefix=~/.local'
+	prefix=$T/home/.local
+	"$prefix/bin/ringfs" version
+	[ -f "$prefix/etc/ringfs.conf" ]
+	grep -x "ExecStart=$prefix/bin/ringfs mount -f --config $prefix/etc/ringfs.conf /srv/ring" \
+		"$prefix/lib/systemd/system/ringfs.service"
+	run -1 grep '^Exec[A-Za-z]*=ringfs' "$prefix"/lib/systemd/system/*
+	HOME=$T/home "${NOBODY[@]}" $MAKE uninstall 'prefix=~/.local'
+	[ -z "$(find home ! -type d)" ]
+}
+
+@test "the units follow prefix and sysconfdir, and not DESTDIR" {
+	make_source
+	$MAKE install DESTDIR="$T/root" prefix=/opt/ring sysconfdir=/etc/opt
+	[ -f root/etc/opt/ringfs.conf ]
+	grep -x "ExecStart=/opt/ring/bin/ringfs mount -f --config /etc/opt/ringfs.conf /srv/ring" \
+		root/opt/ring/lib/systemd/system/ringfs.service
+	[ "$(readlink "root$(realpath /sbin)/mount.ringfs")" = /opt/ring/bin/ringfs ]
+}
+
+@test "after make install, mount(8) mounts the manual's line for fstab" {
+	need fuse root unshare mount
+	grep '^ring /srv/ring ringfs ' "$ROOT/man/ringfs.1.md" |
+		sed "s|/srv/ring|$T/ring|; s|/var/lib/ringfs|$T/state|
+			s| 0 0\$|,listen=127.0.0.1:0,gid=adm&|" >fstab
+	when_installed "cat fstab >/etc/fstab
+		mount $T/ring
+		stat -c %G ring/keys >group
+		cat ring/peers/self >self
+		ringfs umount ring
+		$MAKE uninstall
+		[ ! -L /sbin/mount.ringfs ]"
+	[ "$(<group)" = adm ]
+	grep '^address 127.0.0.1:' self
+}
+
+@test "mount(8) passes on every option, with listen for bind and gid for group" {
+	need root unshare mount
+	options=$(ringfs mount -o nonsense ring 2>&1 | sed -n 's/^There are //p' |
+		sed 's/ and /, /; s/\bbind\b/listen/; s/\bgroup\b/gid/; s/, /=1,/g; s/$/=1/')
+	[[ $options == *listen=1*gid=1*config=1 ]]
+	when_installed "rm /sbin/mount.ringfs
+		printf '#!/bin/sh\necho \"\$4\"\n' >/sbin/mount.ringfs
+		chmod +x /sbin/mount.ringfs
+		echo 'ring $T/ring ringfs $options' >/etc/fstab
+		mount $T/ring >passed"
+	[ "$(<passed)" = "rw,$options" ]
+}
+
+@test "a group= in fstab works, or else the mount says that mount(8) has dropped it" {
+	need fuse root unshare mount
+	echo "ring $T/ring ringfs state=$T/state,listen=127.0.0.1:0,group=adm" >fstab
+	when_installed "cat fstab >/etc/fstab
+		mount $T/ring 2>said
+		stat -c %G ring/keys >group
+		ringfs umount ring
+		mount.ringfs ring $T/ring -f -o rw,state=$T/state 2>dropped"
+	[[ $(<group)$(grep -c 'not passed on' said) == @(adm0|root1) ]]
+	grep 'not passed on group=.*write gid=' dropped
+}
