@@ -8,6 +8,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/cli/reason.h"
 #include "fs/cli/verb.h"
 #include "fs/tree/batch.h"
 #include "gossip/base/text.h"
@@ -53,27 +54,14 @@ static bool needs_reason(int rc)
 	return rc == -EAGAIN || rc == -EROFS || rc == -ENOSPC;
 }
 
-/* If you change the sentences of why_ready() in ring/node/status.c, also change
- * them here. */
-bool ctl_reason_fits(const char *reason, int rc)
-{
-	static const char serves[] = "this node serves";
-
-	if (strncmp(reason, serves, strlen(serves)) != 0)
-		return true;
-	return rc == -ENOSPC && (strstr(reason, "disk is full") != NULL ||
-				 strstr(reason, "; keys take ") != NULL);
-}
-
-/* Read status/reason if one of n results needs it. Otherwise, and after an
- * error, reason stays empty. */
+/* Read the reason if one of n results needs it. */
 static void read_reason(int dir_fd, const int *rcs, size_t n,
-			struct text *reason)
+			struct reason *reason)
 {
 	while (n > 0 && !needs_reason(rcs[n - 1]))
 		n--;
-	if (n > 0 && cli_read_file(dir_fd, "status/reason", reason) < 0)
-		reason->len = 0;
+	if (n > 0)
+		reason_read(dir_fd, reason);
 }
 
 /* Look in the tree for details about rc. The hint begins with a space, or stays
@@ -108,14 +96,14 @@ static void find_hint(int dir_fd, const char *key, int rc, bool is_claim,
 
 /* Like ctl_refused(), with what read_reason() has found. */
 static int say_refused(const struct cli_mount *m, const char *verb,
-		       const char *key, int rc, const struct text *reason)
+		       const char *key, int rc, const struct reason *reason)
 {
 	struct text hint = {0};
 
 	if (!needs_reason(rc))
 		find_hint(m->fd, key, rc, strcmp(verb, "claim") == 0, &hint);
-	else if (reason->len > 0 && ctl_reason_fits(reason->base, rc))
-		add_fact(&hint, 0, "", reason, "");
+	else if (reason_fits(reason, rc))
+		text_printf(&hint, " (%s)", reason->sentence);
 	text_add(&hint, "", 1);
 	int status = cli_refused(verb, key, rc, hint.base);
 	text_finish(&hint);
@@ -125,12 +113,10 @@ static int say_refused(const struct cli_mount *m, const char *verb,
 int ctl_refused(const struct cli_mount *m, const char *verb, const char *key,
 		int rc)
 {
-	struct text reason = {0};
+	struct reason reason = {0};
 
 	read_reason(m->fd, &rc, 1, &reason);
-	int status = say_refused(m, verb, key, rc, &reason);
-	text_finish(&reason);
-	return status;
+	return say_refused(m, verb, key, rc, &reason);
 }
 
 /* ---- Batches ---- */
@@ -200,7 +186,7 @@ static void say_done(const struct cli *c, const char *key)
 
 /* Report an error of key, if there was one. Returns the exit status. */
 static int settle(const struct cli *c, const struct ctl_batch *b,
-		  const char *key, int rc, const struct text *reason)
+		  const char *key, int rc, const struct reason *reason)
 {
 	/* If the key exists with another token, this is a real error. */
 	if (rc == -ENOENT && b->force &&
@@ -266,7 +252,7 @@ static int run_batch(const struct cli *c, const struct ctl_batch *b,
 		     char *const *keys, size_t n)
 {
 	int *rcs = xcalloc(n, sizeof(*rcs)), status = EX_OK;
-	struct text reason = {0};
+	struct reason reason = {0};
 
 	ask_all(c, b, keys, n, rcs);
 	ask_again(c, b, keys, n, rcs);
@@ -276,7 +262,6 @@ static int run_batch(const struct cli *c, const struct ctl_batch *b,
 		int s = settle(c, b, keys[i], rcs[i], &reason);
 		status = s > status ? s : status;
 	}
-	text_finish(&reason);
 	free(rcs);
 	return status;
 }

@@ -30,10 +30,6 @@ int ctl_converse(int dir_fd, const struct text *ask, struct text *answer);
  * NULs. */
 int ctl_next_answer(const struct text *answer, size_t *at);
 
-/* Return whether reason, from status/reason, can explain the refusal rc. It is
- * read after the refusal, and the node may serve again by then. */
-bool ctl_reason_fits(const char *reason, int rc);
-
 /* Like cli_refused(), with a hint that is looked up in the tree. */
 int ctl_refused(const struct cli_mount *m, const char *verb, const char *key,
 		int rc);

@@ -14,6 +14,7 @@
 #include "fs/cli/cli.h"
 #include "fs/cli/ctl.h"
 #include "fs/cli/nodes.h"
+#include "fs/cli/reason.h"
 #include "gossip/base/util.h"
 
 char *work_path(const char *dir, const char *folder, const char *key)
@@ -180,21 +181,15 @@ int work_number(const char *path, const char *name, uint64_t *out)
 
 char *work_refusal(const char *dir, int rc)
 {
-	char *path = xasprintf("%s/status/reason", dir);
-	struct text why = {0};
+	int fd = rc == -EROFS ? open(dir, O_PATH | O_CLOEXEC) : -1;
+	struct reason why = {0};
 
-	if (rc != -EROFS || cli_read_file(-1, path, &why) < 0 ||
-	    !ctl_reason_fits(why.base, rc)) {
-		why.len = 0;
-		text_puts(&why, strerror(-rc));
+	if (fd >= 0) {
+		reason_read(fd, &why);
+		close(fd);
 	}
-	text_add(&why, "", 1);
-	why.base[strcspn(why.base, "\n")] = '\0';
-	char *shown = cli_printable(why.base);
-
-	text_finish(&why);
-	free(path);
-	return shown;
+	return cli_printable(reason_fits(&why, rc) ? why.sentence
+						   : strerror(-rc));
 }
 
 bool work_may_pass(int rc)

@@ -52,6 +52,32 @@ static void test_reasons(void)
 	ok("a node that serves again has no reason for a refusal");
 }
 
+/* Return whether the message about rc has a sentence with that code. */
+static bool is_told_by(int rc, const char *code)
+{
+	const char *sentence = "in other words";
+	int fd = openat(mount.fd, "status/json", O_WRONLY | O_CREAT, 0600);
+
+	dprintf(fd, "{\"reason\": \"%s\", \"reason_code\": \"%s\"}", sentence,
+		code);
+	close(fd);
+	bool is = is_told(rc, sentence);
+
+	unlinkat(mount.fd, "status/json", 0);
+	return is;
+}
+
+static void test_codes(void)
+{
+	check(!is_told_by(-EROFS, "serves"), "serves");
+	check(!is_told_by(-EROFS, "memory"), "memory, but EROFS");
+	check(is_told_by(-ENOSPC, "memory"), "memory");
+	check(is_told_by(-ENOSPC, "store-full"), "store");
+	check(is_told_by(-EROFS, "draining"), "draining");
+	check(is_told_by(-EAGAIN, "later"), "a code of a later daemon");
+	ok("if the daemon has a code, that decides, whatever its sentence is");
+}
+
 int main(void)
 {
 	const char *tmp = getenv("TMPDIR");
@@ -63,6 +89,7 @@ int main(void)
 	mount = (struct cli_mount){dir, open(dir, O_PATH)};
 	check_int(mkdirat(mount.fd, "status", 0700), 0);
 	test_reasons();
+	test_codes();
 	unlinkat(mount.fd, "status/reason", 0);
 	unlinkat(mount.fd, "status", AT_REMOVEDIR);
 	check_int(rmdir(dir), 0);

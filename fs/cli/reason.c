@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/reason.h"
+
+#include <errno.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "fs/cli/cli.h"
+#include "fs/cli/nodes.h"
+#include "gossip/base/text.h"
+
+/* A code of a later daemon counts as a refusal, so its sentence is shown. */
+static enum reason_kind kind_of_code(const char *code)
+{
+	if (strcmp(code, "serves") == 0)
+		return REASON_NONE;
+	if (strcmp(code, "memory") == 0 || strcmp(code, "store-full") == 0)
+		return REASON_NO_ROOM;
+	return REASON_REFUSES;
+}
+
+/* False: the daemon gives no code. */
+static bool read_code(int dir_fd, struct text *text, struct reason *out)
+{
+	if (cli_read_file(dir_fd, "status/json", text) < 0)
+		return false;
+	json_t *document = json_loadb(text->base, text->len, 0, NULL);
+	const char *code =
+		json_string_value(json_object_get(document, "reason_code"));
+	bool has_code = code != NULL;
+
+	if (has_code) {
+		out->kind = kind_of_code(code);
+		snprintf(out->sentence, sizeof(out->sentence), "%s",
+			 nodes_word(document, "reason"));
+	}
+	json_decref(document);
+	return has_code;
+}
+
+/* The daemon of ringfs 1.0.0 has no codes, but its sentences never change. */
+static void read_sentence(int dir_fd, struct text *text, struct reason *out)
+{
+	static const char serves[] = "this node serves";
+
+	text->len = 0;
+	if (cli_read_file(dir_fd, "status/reason", text) < 0 || text->len == 0)
+		return;
+	snprintf(out->sentence, sizeof(out->sentence), "%.*s",
+		 (int)strcspn(text->base, "\n"), text->base);
+	if (strncmp(out->sentence, serves, strlen(serves)) != 0)
+		out->kind = REASON_REFUSES;
+	else if (strstr(out->sentence, "disk is full") != NULL ||
+		 strstr(out->sentence, "; keys take ") != NULL)
+		out->kind = REASON_NO_ROOM;
+}
+
+void reason_read(int dir_fd, struct reason *out)
+{
+	struct text text = {0};
+
+	*out = (struct reason){.kind = REASON_NONE};
+	if (!read_code(dir_fd, &text, out))
+		read_sentence(dir_fd, &text, out);
+	text_finish(&text);
+}
+
+bool reason_fits(const struct reason *reason, int rc)
+{
+	return reason->kind == REASON_REFUSES ||
+	       (reason->kind == REASON_NO_ROOM && rc == -ENOSPC);
+}

@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: MIT */
+/* Why the node refuses changes: the sentence for the user, and the code by
+ * which the command knows what the sentence is about. */
+#ifndef FS_CLI_REASON_H
+#define FS_CLI_REASON_H
+
+#include <stdbool.h>
+
+#include "ring/ring.h"
+
+enum reason_kind {
+	REASON_NONE,	/* the node serves, or its reason is not known */
+	REASON_NO_ROOM, /* it serves, but lacks memory or room for its store */
+	REASON_REFUSES,
+};
+
+struct reason {
+	enum reason_kind kind;
+	char sentence[RING_ERRMSG_SIZE];
+};
+
+/* Ask the mount at dir_fd. */
+void reason_read(int dir_fd, struct reason *out);
+
+/* Can reason explain the refusal rc? It is read after the refusal, and the node
+ * may serve again by then. */
+bool reason_fits(const struct reason *reason, int rc);
+
+#endif
