@@ -435,19 +435,23 @@ static int apply(struct parse *p, const char *dir, struct options *out)
 	return 0;
 }
 
+struct options options_defaults(void)
+{
+	return (struct options){
+		.weight = 100,
+		.op_timeout_ms = 2000,
+		.expect = 1,
+		.settings = ring_settings_unset(),
+		.log_level = LOG_LEVEL_INFO,
+	};
+}
+
 int options_parse(int argc, char **argv, struct options *out)
 {
 	struct parse p = {0};
 	const char *dir = NULL;
 
-	*out = (struct options){
-		.weight = 100,
-		.op_timeout_ms = 2000,
-		.expect = 1,
-		.log_level = LOG_LEVEL_INFO,
-	};
-	for (size_t i = 0; i < RING_N_SETTINGS; i++)
-		ring_setting_set(&out->settings, i, RING_UNSET);
+	*out = options_defaults();
 	int rc = read_command_line(&p, argc, argv, &dir);
 	if (rc == 0)
 		rc = apply(&p, dir, out);

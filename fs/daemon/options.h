@@ -10,6 +10,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "gossip/base/buf.h"
 #include "ring/ring.h"
 
 /* The use of sealing: --insecure. */
@@ -26,6 +27,8 @@ enum options_preset {
 	OPTIONS_WAN,
 };
 
+/* A new member that matters after the start needs a line in options_passed.c,
+ * or an upgrade resets it. */
 struct options {
 	char *mountpoint; /* absolute */
 	char *name;	  /* this node's name in peers/ */
@@ -64,12 +67,28 @@ struct options {
 int options_parse(int argc, char **argv, struct options *out);
 void options_finish(struct options *o);
 
-/* Save the options for the program that takes over, and restore them there
- * (options_passed.c). Malformed bytes set in->bad; options_finish() must be
- * called all the same. */
-struct buf;
-struct bytes_in;
+/* Get the options as they are if none is given. No word or list is set. */
+struct options options_defaults(void);
+
+/* ---- For the program that takes over (options_passed.c) ----
+ *
+ * After a load, call options_finish() even if it has failed. */
+
+#define OPTIONS_NAME_SIZE 64
+
+void options_save_named(const struct options *o, struct buf *out);
+/* False: the bytes are malformed; or they have an option that this program does
+ * not know, and then unknown has its name. */
+bool options_load_named(struct options *o, struct bytes_in in,
+			char unknown[OPTIONS_NAME_SIZE]);
+
+/* The same in the format of ringfs 1.0.0. */
 void options_save(const struct options *o, struct buf *out);
-void options_load(struct options *o, struct bytes_in *in);
+bool options_load_fixed(struct options *o, struct bytes_in in);
+/* Get how many bytes at the beginning of in are options in that format. */
+size_t options_fixed_size(struct bytes_in in);
+/* Get the name of an option that is set, and that has no place in that format;
+ * NULL if there is none. */
+const char *options_not_fixed(const struct options *o);
 
 #endif

@@ -28,6 +28,10 @@
 #define ENTER_MS 2000 /* callers wait no longer for the lease */
 #define HEAR_MS	 400  /* after that, the leader is asked by way of others */
 
+#define NOT_UNDERSTOOD                                                         \
+	"does not understand this daemon's state; restart the daemon "         \
+	"instead\n"
+
 /* Read the whole file. Return 0 or a negative errno. */
 static int read_file(int fd, struct buf *out)
 {
@@ -42,55 +46,92 @@ static int read_file(int fd, struct buf *out)
 	return n < 0 ? -errno : 0;
 }
 
-/* Check magic and format. Return 0, or the exit status after a message. */
-static int check_format(struct bytes_in *in)
+/* Split the message. Return 0, or the exit status after a message. */
+static int split(const struct buf *bytes, struct passed_message *m)
 {
-	uint64_t magic = bytes_u64(in);
-	uint32_t format = bytes_u32(in);
+	int rc = passed_get(bytes, m);
 
-	if (magic != PASSED_MAGIC) {
+	if (rc == -EINVAL) {
 		fputs("ringfs takeover: started by ringfs mount only\n",
 		      stderr);
 		return EX_USAGE;
 	}
-	if (format == PASSED_FORMAT)
-		return 0;
-	fprintf(stderr,
-		"version %s reads the state of a daemon in format %d, not in "
-		"%u; restart the daemon instead\n",
-		VERSION, PASSED_FORMAT, format);
-	return EX_CONFIG;
+	if (rc == -EPROTONOSUPPORT)
+		fprintf(stderr,
+			"version %s reads the state of a daemon in format %d "
+			"or format %d, not in %u; restart the daemon instead\n",
+			VERSION, PASSED_TAGGED, PASSED_FIXED, m->format);
+	else if (rc != 0)
+		fprintf(stderr, "version %s " NOT_UNDERSTOOD, VERSION);
+	return rc == 0 ? 0 : EX_CONFIG;
+}
+
+/* False: after a message. Call options_finish() in any case. */
+static bool take_options(const struct passed_message *m, struct options *o)
+{
+	char unknown[OPTIONS_NAME_SIZE] = "";
+	struct bytes_in in = m->parts[PASSED_OPTIONS];
+
+	if (m->format == PASSED_FIXED ? options_load_fixed(o, in)
+				      : options_load_named(o, in, unknown))
+		return true;
+	if (unknown[0] != '\0')
+		fprintf(stderr, "version %s has no option --%s\n", VERSION,
+			unknown);
+	else
+		fprintf(stderr, "version %s " NOT_UNDERSTOOD, VERSION);
+	return false;
+}
+
+/* Could this program go on with the mount and the key? False: after a
+ * message. */
+static bool can_serve(const struct passed_message *m, const struct options *o)
+{
+	const struct mount_config config = {.dir = o->mountpoint,
+					    .source = o->source,
+					    .allow_other = o->allow_other,
+					    .ops = &tree_ops};
+	struct bytes_in mount = m->parts[PASSED_MOUNT];
+	char errmsg[RING_ERRMSG_SIZE];
+	int rc = tree_has_dirs(m->parts[PASSED_DIRS])
+			 ? mount_check(&config, &mount)
+			 : -EPROTO;
+
+	if (rc == -EPROTO)
+		fprintf(stderr,
+			"version %s would set up the mount in another way; "
+			"restart the daemon instead\n",
+			VERSION);
+	else if (rc != 0)
+		fprintf(stderr, "version %s " NOT_UNDERSTOOD, VERSION);
+	else if ((rc = cluster_check_key(o, errmsg)) != 0)
+		fprintf(stderr, "%s\n", errmsg);
+	return rc == 0;
 }
 
 /* Check whether this program could take over. Return 0, or the exit status
  * after a message. */
-static int check(struct bytes_in *in)
+static int check(const struct buf *bytes)
 {
+	struct passed_message m;
 	struct options o;
-	int status = check_format(in);
+	int status = split(bytes, &m);
 
 	if (status != 0)
 		return status;
-	options_load(&o, in);
-	free(buf_string_of(in));
-	struct bytes_in mount = bytes_chunk(in);
-	const struct mount_config config = {.dir = o.mountpoint,
-					    .source = o.source,
-					    .allow_other = o.allow_other,
-					    .ops = &tree_ops};
-	char errmsg[RING_ERRMSG_SIZE];
-	int rc = in->bad ? -EBADMSG : mount_check(&config, &mount);
+	unsigned level = bytes_u8(&m.parts[PASSED_LEVEL]);
 
-	if (rc != 0)
-		fprintf(stderr, "version %s %s; restart the daemon instead\n",
-			VERSION,
-			rc == -EPROTO
-				? "would set up the mount in another way"
-				: "does not understand this daemon's state");
-	else if ((rc = cluster_check_key(&o, errmsg)) != 0)
-		fprintf(stderr, "%s\n", errmsg);
+	if (level > RING_LEVEL) {
+		fprintf(stderr,
+			"the cluster has feature level %u, and version %s "
+			"understands only level %d\n",
+			level, VERSION, RING_LEVEL);
+		return EX_CONFIG;
+	}
+	bool can = take_options(&m, &o) && can_serve(&m, &o);
+
 	options_finish(&o);
-	return rc == 0 ? 0 : EX_CONFIG;
+	return can ? 0 : EX_CONFIG;
 }
 
 static int take_fd(struct bytes_in *in)
@@ -102,20 +143,28 @@ static int take_fd(struct bytes_in *in)
 	return fd;
 }
 
-/* Read what follows the head into n. */
-static void take_rest(struct node *n, struct bytes_in *in,
-		      struct state_wish *wish)
+/* Read all parts but the options into n. False: they are not complete. */
+static bool take_parts(struct node *n, const struct passed_message *m,
+		       struct state_wish *wish)
 {
 	struct passed *p = n->passed;
+	struct bytes_in address = m->parts[PASSED_ADDRESS];
+	struct bytes_in fds = m->parts[PASSED_FDS];
 
-	p->device = aside_put(take_fd(in));
-	wish->lock_fd = take_fd(in);
-	n->place = take_fd(in);
-	n->udp_fd = take_fd(in);
-	n->tcp_fd = take_fd(in);
-	p->ring = bytes_chunk(in);
-	p->herald = bytes_chunk(in);
-	p->tree = bytes_chunk(in);
+	if (bytes_left(&address) == 0 || bytes_left(&fds) == 0)
+		return false;
+	snprintf(n->port.text, sizeof(n->port.text), "%.*s",
+		 (int)bytes_left(&address), (const char *)address.at);
+	p->device = aside_put(take_fd(&fds));
+	wish->lock_fd = take_fd(&fds);
+	n->place = take_fd(&fds);
+	n->udp_fd = take_fd(&fds);
+	n->tcp_fd = take_fd(&fds);
+	p->mount = m->parts[PASSED_MOUNT];
+	p->ring = m->parts[PASSED_RING];
+	p->herald = m->parts[PASSED_HERALD];
+	p->tree = m->parts[PASSED_TREE];
+	return !fds.bad;
 }
 
 /* Continue the log. A daemon in the background writes it to the state. */
@@ -132,17 +181,21 @@ static void begin_log(const struct options *o)
 
 static int go_on(struct buf *bytes)
 {
-	struct node *n = xcalloc(1, sizeof(*n));
+	struct passed_message m;
 	struct options o;
 	struct state_wish wish = {0};
-	struct bytes_in in = bytes_in_of(bytes->base, bytes->len);
 	char errmsg[RING_ERRMSG_SIZE] =
 		"the state of the former program is invalid";
-	int status = check_format(&in), rc;
+	int status = split(bytes, &m), rc;
 
 	if (status != 0)
 		return status;
-	options_load(&o, &in);
+	if (!take_options(&m, &o)) {
+		options_finish(&o);
+		return EX_CONFIG;
+	}
+	struct node *n = xcalloc(1, sizeof(*n));
+
 	n->options = &o;
 	n->passed = xcalloc(1, sizeof(*n->passed));
 	n->passed->bytes = *bytes;
@@ -150,15 +203,9 @@ static int go_on(struct buf *bytes)
 	n->passed->hear_ms = boot_ms() + HEAR_MS;
 	n->daemonize.fd = -1;
 	n->serving = true;
-	char *address = buf_string_of(&in);
-
-	snprintf(n->port.text, sizeof(n->port.text), "%s", address);
-	free(address);
-	n->passed->mount = bytes_chunk(&in);
-	take_rest(n, &in, &wish);
-	begin_log(&o);
-	if (in.bad)
+	if (!take_parts(n, &m, &wish))
 		status = EX_CONFIG;
+	begin_log(&o);
 	if (status == 0 &&
 	    (rc = state_open(o.state, &wish, &n->state, errmsg)) != 0)
 		status = exitcode_of(rc);
@@ -188,8 +235,7 @@ int successor_main(int argc, char **argv)
 	close(fd);
 	if (!is_trial)
 		return go_on(&bytes);
-	struct bytes_in in = bytes_in_of(bytes.base, bytes.len);
-	int status = check(&in);
+	int status = check(&bytes);
 
 	free(bytes.base);
 	return status;

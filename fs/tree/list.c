@@ -121,7 +121,7 @@ static void listing_take(struct listing *l, struct tree *t,
 {
 	listing_drop(l);
 	if (n->root)
-		l->n = TREE_N_SHOWN;
+		l->n = TREE_N_DIRS;
 	else if (n->dir->list != NULL)
 		l->ids = n->dir->list(t, n->dir, &l->n);
 	l->n_own = l->n;
@@ -138,6 +138,8 @@ static const char *listing_entry(const struct listing *l, struct tree *t,
 	if (n->root) {
 		const struct dir *d = t->dirs[i];
 
+		if (!tree_is_shown(d))
+			return NULL;
 		st->st_mode = d->flags & DIR_IS_FILE ? S_IFREG : S_IFDIR;
 		st->st_ino = tree_ino_of_dir(d->which);
 		return d->name;

@@ -15,9 +15,9 @@ static void lookup_in_root(fuse_req_t req, const char *name)
 	struct fuse_entry_param e = {0};
 	unsigned i = 0;
 
-	while (i < TREE_N_SHOWN && strcmp(t->dirs[i]->name, name) != 0)
+	while (i < TREE_N_DIRS && strcmp(t->dirs[i]->name, name) != 0)
 		i++;
-	if (i == TREE_N_SHOWN) {
+	if (i == TREE_N_DIRS || !tree_is_shown(t->dirs[i])) {
 		fuse_reply_err(req, ENOENT);
 		return;
 	}

@@ -101,7 +101,12 @@ static const char *status_name_of(struct tree *t, const struct dir *d,
 {
 	(void)d;
 	(void)t;
-	return facts_files[id & ((1u << DIR_ID_BITS) - 1)].name;
+	const struct facts_file *f = facts_files;
+
+	/* A listing that a later program has made may have more files. */
+	for (id &= (1u << DIR_ID_BITS) - 1; id > 0 && f->name != NULL; id--)
+		f++;
+	return f->name;
 }
 
 static void status_finish(struct tree *t)

@@ -201,6 +201,15 @@ static unsigned file_of(uint64_t id)
 	return (unsigned)(id & (FILES_MAX - 1));
 }
 
+/* The kernel may have a node id from a later program, which has more files. */
+static bool is_known(uint64_t id)
+{
+	for (unsigned i = 0; facts_files[i].name != NULL; i++)
+		if (i == file_of(id))
+			return true;
+	return false;
+}
+
 /* Return the text of a node. If that node was not looked up lately, this is the
  * current text. */
 static struct shown *text_of(struct tree *t, uint64_t id)
@@ -214,6 +223,8 @@ static struct shown *text_of(struct tree *t, uint64_t id)
 
 static int attr(struct tree *t, uint64_t id, struct stat *st)
 {
+	if (!is_known(id))
+		return -ENOENT;
 	const struct shown *s = text_of(t, id);
 
 	st->st_size = (off_t)s->text.len;
@@ -246,6 +257,10 @@ static void open_text(struct call *c)
 {
 	if ((c->fi.flags & O_ACCMODE) != O_RDONLY || c->fi.flags & O_TRUNC) {
 		call_reply(c, -EPERM);
+		return;
+	}
+	if (!is_known(c->id)) {
+		call_reply(c, -ENOENT);
 		return;
 	}
 	struct shown *s = hold(c->tree, c->id);

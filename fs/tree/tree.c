@@ -4,6 +4,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
 #include "fs/tree/errand.h"
@@ -11,6 +12,7 @@
 #include "fs/tree/scratch.h"
 #include "fs/tree/talk_lines.h"
 #include "fs/tree/turns.h"
+#include "gossip/base/buf.h"
 #include "gossip/base/util.h"
 
 static const struct dir *const table[TREE_N_DIRS] = {
@@ -26,7 +28,7 @@ static const struct dir *const table[TREE_N_DIRS] = {
 	[TREE_CALL_CMD] = &dir_call_cmd,
 };
 
-_Static_assert((int)TREE_N_SHOWN <= HERALD_DIRS, "the herald has room for all");
+_Static_assert((int)TREE_N_DIRS <= HERALD_DIRS, "the herald has room for all");
 
 struct tree *tree_create(const struct tree_config *config)
 {
@@ -80,10 +82,27 @@ void tree_destroy(struct tree *t)
 	free(t);
 }
 
+void tree_save_dirs(struct buf *out)
+{
+	for (size_t i = 0; i < TREE_N_DIRS; i++)
+		buf_string(out, table[i]->name);
+}
+
+bool tree_has_dirs(struct bytes_in in)
+{
+	for (size_t i = 0; bytes_left(&in) > 0; i++) {
+		char *name = buf_string_of(&in);
+
+		in.bad |= i == TREE_N_DIRS || strcmp(table[i]->name, name) != 0;
+		free(name);
+	}
+	return !in.bad;
+}
+
 void tree_herald_dirs(struct herald_config *config)
 {
-	for (size_t i = 0; i < TREE_N_SHOWN; i++) {
-		unsigned flags = table[i]->flags;
+	for (size_t i = 0; i < TREE_N_DIRS; i++) {
+		unsigned flags = tree_is_shown(table[i]) ? table[i]->flags : 0;
 
 		if (flags & DIR_HERALDED)
 			config->dirs[i] = table[i]->name;

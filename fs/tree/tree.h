@@ -98,10 +98,18 @@ bool tree_is_talking(const struct tree *t);
 void tree_hold(struct tree *t, bool on);
 
 /* Save the tree; and restore it, right after tree_create(). Return 0 or
- * -EBADMSG. */
+ * -EBADMSG. tree_save() writes the format of ringfs 1.0.0, and may be used only
+ * if tree_fits_fixed(). */
 struct buf;
 struct bytes_in;
+void tree_save_tagged(struct tree *t, struct buf *out);
 void tree_save(struct tree *t, struct buf *out);
 int tree_load(struct tree *t, struct bytes_in *in);
+bool tree_fits_fixed(void);
+
+/* Save the names of the directories; and return whether this program has all
+ * that were saved, under the same numbers. It may have more. */
+void tree_save_dirs(struct buf *out);
+bool tree_has_dirs(struct bytes_in in);
 
 #endif

@@ -68,12 +68,14 @@ enum tree_dir {
 	TREE_EVENTS,
 	TREE_CALL,
 	TREE_SERVE,
-	TREE_N_SHOWN,
 
 	/* Not in the root: scratch files exist in every writable directory, and
 	 * all directories in call/ are of the same kind. */
-	TREE_SCRATCH = TREE_N_SHOWN,
+	TREE_SCRATCH,
 	TREE_CALL_CMD,
+
+	/* A new directory goes here. The numbers are part of node ids, which
+	 * the kernel keeps across an upgrade. */
 	TREE_N_DIRS
 };
 
@@ -371,6 +373,7 @@ struct tree {
 	const struct dir *const *dirs;	      /* by enum tree_dir */
 	void *data[TREE_N_DIRS];	      /* see tree_data() */
 	struct timespec changed[TREE_N_DIRS]; /* mtime of each directory */
+	bool passes_fixed; /* it is saved or loaded as ringfs 1.0.0 does it */
 	bool warned_pid;
 };
 
@@ -379,6 +382,12 @@ struct tree {
 static inline bool tree_is_owner(const struct tree *t, uid_t uid)
 {
 	return uid == 0 || uid == t->uid;
+}
+
+/* Return whether the root has an entry for d. */
+static inline bool tree_is_shown(const struct dir *d)
+{
+	return d->which != TREE_SCRATCH && d->which != TREE_CALL_CMD;
 }
 
 /* Return a pointer to the data of directory d in this tree. It is NULL at

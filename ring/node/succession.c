@@ -78,7 +78,7 @@ int succession_begin(struct ring *r)
 	r->succession.heard.committed = bytes_u64(&in);
 	r->succession.is_quiet = true;
 	r->config.passed = NULL;
-	return in.bad || bytes_left(&in) > 0 ? -EBADMSG : 0;
+	return in.bad ? -EBADMSG : 0; /* a later program may have added more */
 }
 
 void ring_tell_changes(struct ring *r)
