@@ -130,6 +130,12 @@ check-bare:
 		tests/bare.bash $$release "$$COMMANDS" || exit; done
 check-bare: export COMMANDS ?= make demo && make check
 RELEASE = 12 13
+# This program beside its releases. PARTS: see tests/compat/run.bash.
+.PHONY: check-compat
+check-compat:
+	@.ci/deps test
+	@$(MAKE) -s -j$$(nproc) all tools
+	@tests/compat/run.bash $(PARTS)
 clean:
 	rm -rf build
 .PHONY: all man deps static demo install uninstall deb rpm check-deb check-rpm \

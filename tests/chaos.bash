@@ -15,7 +15,8 @@
 # The plan is printed. The same seed gives the same plan, but not the same run.
 # On failure the history and all logs are kept, and their folder is named.
 # PLAN=FILE plays the plan in a file instead, ONLY=FAULT a plan of that fault alone;
-# KEEP=1 always keeps everything.
+# KEEP=1 always keeps everything. OLD=PROGRAM OLD_NODES="1 K..." runs these nodes
+# with the program of a release (compat/run.bash).
 #
 # A line of the plan: NUMBER BEGIN_MS FOR_MS FAULT ARG...
 #	kill K, power K       kill -9 the daemon, or it and its herald; start it
@@ -71,6 +72,7 @@ case $((SEED % 5)) in
 4) MEMBER_ARGS+=(--handover-timeout 2 --lease 3000 --restart-grace 500) ;;
 esac
 ((SEED % 7 < 2)) || RINGFS_BIN=$(realpath "$TOOLS/../chaos/ringfs")
+((SEED % 7 < 2)) || [ -z "${OLD-}" ] || OLD=${OLD%/*}/tests/chaos/ringfs
 DISK=$( ((SEED % 7 % 3)) && echo uneven || echo ok)
 HISTORY=$D/history
 RUNS=()   # pids of the load
@@ -227,8 +229,9 @@ disk() { # K WORD: see shim/disk.c
 }
 
 on_disk() { # K COMMAND...: the daemon that it starts uses that disk
-	local k=$1
+	local k=$1 RINGFS_BIN=$RINGFS_BIN
 	shift
+	[[ " ${OLD_NODES-} " != *" $k "* ]] || RINGFS_BIN=$OLD
 	disk "$k" "$DISK"
 	RINGFS_DISK=$D/disk.$k LD_PRELOAD=$TOOLS/../shim/disk.so \
 		ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 "$@"

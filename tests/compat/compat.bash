@@ -68,3 +68,23 @@ waits_for() { # ID TEXT: the end of the sentence that names the old members
 	jq -r .level_reason "$(mnt "$1")/status/json" |
 		grep -x ".*; upgrade ringfs on $2"
 }
+
+store_bytes() { # ID
+	cat "$BATS_TEST_TMPDIR/$1"/state/store/keys.db* | wc -c
+}
+
+has_store() { # ID
+	(($(store_bytes "$1") > 1000000))
+}
+
+# Write so much to the log that the node takes a snapshot.
+fill_store() { # ID
+	local i note
+	printf -v note '%65000s' ''
+	for ((i = 0; i < 5000; i++)); do
+		((i % 50 != 49)) || ! has_store "$1" || return 0
+		((i >= 20)) || touch "$(mnt "$1")/keys/large-$i"
+		echo "$note" >"$(mnt "$1")/owned/large-$((i % 20))"
+	done
+	fail "$1 takes no snapshot"
+}

@@ -1,0 +1,108 @@
+#!/bin/bash
+# SPDX-License-Identifier: MIT
+# Print the names that users' programs can depend on, sorted, one in each line:
+# verbs, options and what their abbreviations stand for, paths, attributes, the
+# fields of files and of JSON, and metrics. Each line of a release must be in
+# the inventory of every later one.
+#
+#   tests/compat/inventory.bash PROGRAM DIR
+#
+# DIR is a new ring of PROGRAM's daemon, on a node named n1.
+set -u
+export LC_ALL=C
+program=$1 dir=$2
+
+# ---- The command ----
+
+# Print the option that the command takes WORD for, from its complaint about a
+# missing or superfluous value. No ring and no state is within its reach.
+resolve() { # VERB WORD...
+	local said pattern="'(--[a-z-]+)' (requires|doesn't allow)"
+	said=$(RINGFS=/dev/null XDG_STATE_HOME=/dev/null "$program" "$@" 2>&1 </dev/null)
+	[[ $said == *ambiguous* ]] && return 1
+	if [[ $said =~ $pattern ]]; then meant=${BASH_REMATCH[1]}; else meant=-; fi
+}
+
+abbreviations() { # VERB OPTION HAS_VALUE
+	local n meant
+	for ((n = ${#2}; n > 2; n--)); do
+		if [ -n "$3" ]; then
+			resolve "$1" "${2:0:n}"
+		else
+			resolve "$1" "${2:0:n}=x" --no-such-option
+		fi && echo "option $1 ${2:0:n} $meant"
+	done
+}
+
+options() { # VERB
+	local line pattern='^  (-[a-zA-Z0-9], |    )(--[a-z-]+)( [^ ]*[A-Z|])?'
+	"$program" "$1" --help | while IFS= read -r line; do
+		[[ $line =~ $pattern ]] || continue
+		set -- "$1" "${BASH_REMATCH[@]:1}"
+		[[ $2 != -* ]] || echo "option $1 ${2:0:2} $3"
+		abbreviations "$1" "$3" "$4"
+	done
+}
+
+verbs() {
+	local verb
+	for verb in $("$program" --help | awk '/^Examples/ { exit }
+		/^  [a-z][a-z-]*  / { print $1 }'); do
+		echo "verb $verb"
+		options "$verb"
+	done
+}
+
+# ---- The tree ----
+
+fill() {
+	touch keys/held keys/parked keys/done leaders/election &&
+		mv owned/parked parked/ && mv owned/done done/ &&
+		echo note >submit/offered && echo 1 >model/value &&
+		echo 1 >>events/topic
+}
+
+json() { # NAME: the document is on stdin
+	jq -r --arg name "$1" 'paths as $p | "json \($name) " +
+		($p | map(if type == "number" then "[]" else . end) | join(".")) +
+		" " + (getpath($p) | type)'
+}
+
+first_words() { # NAME: the text is on stdin
+	awk -v name="$1" '{ print "field", name, $1 }'
+}
+
+tree() {
+	local f
+	find . -path ./recover -prune -o -printf 'path %p %y %m\n'
+	for f in keys/* owned/* parked/* done/* leaders/*; do
+		getfattr -m - "$f" | awk -v f="$f" '/^user/ { print "attribute", f, $1 }'
+	done
+	for f in status/{quorum,events,limits,lease} peers/n1 leaders/election; do
+		first_words "$f" <"$f"
+	done
+	json status/json <status/json
+	awk '$2 == "TYPE" { print "metric", $3, $4 }
+		/^ringfs/ { sub(/ .*/, ""); gsub(/="[^"]*"/, ""); print "metric", $0 }' \
+		status/metrics.prom
+}
+
+answers() {
+	local verb
+	for verb in status members ring keys "show held"; do
+		# shellcheck disable=SC2086 # words
+		"$program" $verb --json | json "${verb% *}"
+	done
+	"$program" status | first_words status
+	"$program" show held | first_words show
+	"$program" members | awk 'NR == 1 { for (i = 1; i <= NF; i++)
+		print "column members", i, $i }'
+}
+
+cd "$dir" && fill || exit
+export RINGFS=$dir
+{
+	verbs
+	tree
+	answers
+} | sort -u

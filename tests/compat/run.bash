@@ -1,0 +1,43 @@
+#!/bin/bash
+# SPDX-License-Identifier: MIT
+# Test this program against its releases, which are built from the history.
+#
+#   tests/compat/run.bash [PART...]   by default: tests chaos suite
+#
+#   short   the tests of this folder whose names begin with "short:"
+#   tests   all of them
+#   chaos   mixed clusters under load and random faults
+#   suite   the shell tests of 1.0.0 (suite.bash)
+set -u
+cd "$(dirname "$0")/../.." || exit
+export BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-300}
+rc=0
+
+# Node 1 founds the cluster, so it must be old. Some of these seeds make the
+# nodes take many snapshots, and send them to each other.
+chaos() {
+	local old seed nodes
+	old=$(tests/compat/release.bash 1.0.0 build/tests/chaos/ringfs) || return
+	while read -r seed nodes; do
+		OLD=$old OLD_NODES=$nodes tests/chaos.bash "$seed" "${LASTS:-60}" \
+			</dev/null || return
+	done <<-'EOT'
+		3 1
+		9 1 2
+		10 1 3 5
+		14 1 2 4 7
+	EOT
+}
+
+(($# > 0)) || set -- tests chaos suite
+tests/compat/release.bash 1.0.0 >/dev/null || exit
+for part; do
+	case $part in
+	short) bats --tap --filter '^short:' tests/compat ;;
+	tests) bats --tap tests/compat ;;
+	chaos) chaos ;;
+	suite) tests/compat/suite.bash ;;
+	*) echo "run.bash: there is no part '$part'" >&2 && false ;;
+	esac || rc=1
+done
+exit $rc

@@ -1,0 +1,88 @@
+#!/bin/bash
+# SPDX-License-Identifier: MIT
+# Run the shell tests of release 1.0.0, as they were, against this program.
+#
+#   tests/compat/suite.bash [FILE...]   as fs/keys.bats; by default all
+#
+# A test may fail only if suite-1.0.0.tsv says why. If a test that is listed
+# there passes, that is an error, too. A test that fails beside others is run
+# again alone, because many of them measure time; the summary counts these. The
+# output is kept in build/compat.
+set -u
+export LC_ALL=C
+top=$(cd "$(dirname "$0")/../.." && pwd)
+listed=$top/tests/compat/suite-1.0.0.tsv
+out=$top/build/compat
+
+old=$("$top/tests/compat/release.bash" 1.0.0 tools) || exit
+old=${old%/build/ringfs}
+
+# The tests look for their tools beside the program: the tools of 1.0.0, but for
+# those that are made of the program's own parts.
+rm -rf "$out"
+mkdir -p "$out/tests"
+cp "$top/build/ringfs" "$out/"
+cp -r "$old"/build/tests/{tools,shim} "$top"/build/tests/{chaos,sim} "$out/tests/" ||
+	exit
+export RINGFS_BIN=$out/ringfs BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-300} out
+cd "$old/tests" || exit
+(($# > 0)) || set -- */*.bats
+
+run_file() { # FILE SUFFIX [OPTION...]
+	bats --tap "${@:3}" "$1" >"$out/${1//\//-}.$2" 2>&1 </dev/null
+}
+export -f run_file
+
+results() { # FILE SUFFIX WORD: prints "FILE<tab>NAME" of the tests with WORD
+	sed -n "/# skip/d; s|^$3 [0-9]* |$1\t|p" "$out/${1//\//-}.$2" |
+		sed 's/ # timeout after .*//'
+}
+
+is_complete() { # FILE: each test that was planned has a result
+	awk '/^1\.\./ { planned = substr($0, 4) } /^(not )?ok / { n++ }
+		END { exit planned == "" || n != planned + 0 }' "$out/${1//\//-}.tap"
+}
+
+passes_alone() { # FILE NAME NUMBER
+	local pattern
+	# shellcheck disable=SC2001 # a class of characters
+	pattern=$(sed 's/[^A-Za-z0-9 ]/./g' <<<"$2")
+	run_file "$1" "again-$3" --filter "^$pattern\$" &&
+		[ -n "$(results "$1" "again-$3" ok)" ]
+}
+
+# shellcheck disable=SC2016 # the inner shell's
+printf '%s\n' "$@" |
+	xargs -P "${JOBS:-$((2 * $(nproc)))}" -I {} bash -c 'run_file "$1" tap; :' - {}
+
+n_passed=0 n_again=0 n_listed=0 n_wrong=0
+is_listed() { # FILE NAME
+	cut -f 1,2 "$listed" | grep -qxF "$1"$'\t'"$2"
+}
+wrong() { # SENTENCE
+	echo "not ok: $*"
+	n_wrong=$((n_wrong + 1))
+}
+
+for file; do
+	is_complete "$file" || wrong "$file did not run to its end"
+	while IFS=$'\t' read -r _ name; do
+		n_passed=$((n_passed + 1))
+		! is_listed "$file" "$name" ||
+			wrong "it is listed, but passes: $file"$'\t'"$name"
+	done < <(results "$file" tap ok)
+	while IFS=$'\t' read -r _ name; do
+		if is_listed "$file" "$name"; then
+			n_listed=$((n_listed + 1))
+		elif passes_alone "$file" "$name" $((n_again + n_wrong)); then
+			echo "# it passes only alone: $file"$'\t'"$name"
+			n_again=$((n_again + 1))
+		else
+			wrong "$file"$'\t'"$name"
+		fi
+	done < <(results "$file" tap 'not ok')
+done
+echo "1.0.0's tests: $n_passed passed, $n_again passed alone," \
+	"$(cat "$out"/*.tap | grep -c '# skip') skipped, $n_listed failed as listed," \
+	"$n_wrong wrong"
+((n_wrong == 0))

@@ -1,0 +1,101 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# `ringfs upgrade` from release 1.0.0, and back to it.
+
+load ../helper
+load ../hosts
+load ../cluster
+load compat
+
+# Let programs of 1.0.0 use n1: a worker with a job, a lock and a caller that
+# waits for it, the leader of an election, an open file, and a watcher.
+begin_use() {
+	M=$(mnt n1)
+	can_claim n1 open
+	can_claim n1 locked
+	exec 7>>"$M/owned/open" 8<"$M/owned/locked"
+	flock 8
+	spawn flock "$M/owned/locked" touch got-lock 7>&- 8<&-
+	# shellcheck disable=SC2016 # the inner shell's
+	local stay='echo $$ >>"$0"; exec sleep 300'
+	spawn "$OLD" work -m "$M" -- sh -c "$stay" job 7>&- 8<&-
+	USERS=($!)
+	spawn "$OLD" lead -m "$M" db -- sh -c "$stay" service 7>&- 8<&-
+	USERS+=($!)
+	insist touch "$M/submit/task"
+	wait_for 20 test -s job
+	wait_for 20 test -s service
+	watch n1 keys 7>&- 8<&-
+	USERS+=("$WATCHER")
+	HERALD=$(herald_of n1)
+	OPTIONS=$(options_seen)
+}
+
+options_seen() {
+	jq -c '[.mountpoint, .address, .limits.restart_grace_ms,
+		(.nodes[] | select(.self) | .name, .weight)]' "$M/status/json"
+	stat -c '%g %a' "$M/keys"
+}
+
+has_tags() {
+	[ "$(fact n2 n1 tag.rack) $(fact n2 n1 tag.role)" = "7 web" ]
+}
+
+still_used() { # WORD: new in each call
+	[ "$(herald_of n1)" = "$HERALD" ]
+	[ "$(options_seen)" = "$OPTIONS" ]
+	wait_for 10 has_tags
+	[ "$(cat job service | wc -l)" = 2 ]
+	kill -0 "$(<job)" "$(<service)"
+	[ "$(xattr n1 task holder) $(xattr n1 task attempts)" = "n1 0" ]
+	[ -e "$M/leading/db" ]
+	run -1 flock -n "$M/owned/locked" true
+	[ ! -e got-lock ]
+	echo "$1" >&7
+	[ "$(tail -n 1 "$M/owned/open")" = "$1" ]
+	can_claim n2 "$1"
+	wait_for 10 grep -q "CREATE.*$1" n1.events
+}
+
+end_use() {
+	exec 7>&- 8<&-
+	wait_for 10 test -e got-lock
+	kill "${USERS[@]}" "$(<job)"
+	for pid in "${USERS[@]}"; do wait_for 20 gone "$pid"; done
+}
+
+@test "short: node by node from 1.0.0, and back until the level has risen" {
+	MEMBER_ARGS=(--tag rack=7 --tag role=web --weight 50 --group 1234
+		--restart-grace 20000 --lease 5000)
+	cluster_of "$OLD" "$OLD" "$OLD"
+	begin_use
+
+	upgrade_to n1 "$NEW"
+	still_used upgraded
+	upgrade_to n1 "$NEW"
+	still_used again
+	upgrade_to n2 "$NEW"
+	wait_for 10 waits_for n2 n3
+	upgrade_to n1 "$OLD"
+	still_used back
+
+	upgrade_to n3 "$NEW"
+	wait_for 10 waits_for n3 n1
+	upgrade_to n1 "$NEW"
+	for id in n1 n2 n3; do wait_for 20 has_level $id 2; done
+	still_used risen
+	wait_for 10 agree n1 n2 n3
+	end_use
+}
+
+@test "a program refuses a higher level, and an option that it lacks" {
+	local head='rrfs pas\7\0\0\0'
+	# shellcheck disable=SC2059 # escapes
+	printf "$head"'\10\1\143' >message
+	run -78 "$NEW" takeover --check 3<message
+	[[ $output == *"the cluster has feature level 99"* ]]
+	# shellcheck disable=SC2059 # escapes
+	printf "$head"'\143\2ab\1\15\5\0\0\0later\0\0\0\0' >message
+	run -78 "$NEW" takeover --check 3<message
+	[[ $output == *"has no option --later"* ]]
+}
