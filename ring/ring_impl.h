@@ -14,6 +14,7 @@
  *	node/share.c         the share of the ring that this node wants
  *	node/force.c         finishes keys that other nodes hold
  *	node/workers.c       whether workers wait on this node
+ *	node/retries.c       leaves keys that have failed here to other nodes
  *	node/handover.c      releases keys that this node is asked for, in time
  *	node/orphan.c        finishes keys whose claimer did not wait
  *	node/send.c          turns requests into entries, or into messages
@@ -55,17 +56,19 @@
 
 /* Reasons why this node does not show a key: bits of ring_key.hidden. */
 enum {
-	HIDDEN_BACKOFF = 1,   /* offered, but its back-off is not over */
-	HIDDEN_LEAVING = 2,   /* a request that finishes it or hands it over is
+	HIDDEN_BACKOFF = 1,    /* offered, but its back-off is not over */
+	HIDDEN_LEAVING = 2,    /* a request that finishes it or hands it over is
 			       * under way: the key is hidden before the request
 			       * is sent (holes 4). This raises no event: the
 			       * commit does, or nothing has happened */
-	HIDDEN_ABANDONED = 4, /* claimed by a caller that no longer waits: will
+	HIDDEN_ABANDONED = 4,  /* claimed by a caller that no longer waits: will
 			       * be finished (holes 24) */
-	HIDDEN_DOUBT = 8,     /* it came with another node's store, and one of
+	HIDDEN_DOUBT = 8,      /* it came with another node's store, and one of
 			       * our unanswered claims may have made it: whether
 			       * it is abandoned is known when that claim is
 			       * answered */
+	HIDDEN_HELD_BACK = 16, /* offered, but left to other nodes */
+	MARK_FAILED_HERE = 32, /* hides nothing: it has failed on this node */
 };
 
 /* ---- ring.c ---- */
@@ -209,8 +212,9 @@ struct views {
 				 * been once */
 	struct reveal *reveals; /* a heap by at_ms */
 	size_t n_reveals, cap_reveals;
-	size_t n_backoff;  /* keys with HIDDEN_BACKOFF */
-	uint64_t *to_tell; /* lives to look at, a part of them in each run */
+	size_t n_backoff;   /* keys with HIDDEN_BACKOFF */
+	size_t n_held_back; /* ... with HIDDEN_HELD_BACK */
+	uint64_t *to_tell;  /* lives to look at, a part of them in each run */
 	size_t n_to_tell;
 	struct changed *changed; /* in this run */
 	size_t n_changed, cap_changed;
@@ -238,6 +242,10 @@ size_t view_keep(struct ring *r, const struct ring_key *key);
 void view_on_gone(struct ring *r, size_t kept);
 /* Remove a mark with which this node hides key, if it has that mark. */
 void view_unmark(struct ring *r, struct ring_key *key, uint8_t mark);
+/* Hide an offer, or show it again. That also ends with its token. */
+void view_hold_back(struct ring *r, struct ring_key *key, bool on);
+/* Will this run report that key has come into RING_VIEW_RECOVER? */
+bool view_appears(const struct ring *r, const struct ring_key *key);
 void view_start_backoffs(struct ring *r);
 void view_run(struct ring *r);
 void view_tell(struct ring *r); /* fill changes */
@@ -286,13 +294,22 @@ void orphan_destroy(struct ring *r);
 
 #define WORKERS_OPS 256 /* in one request */
 
+/* An offer, by which to tell whether workers leave some alone. */
+struct sample {
+	uint64_t id, token;
+};
+
 struct workers {
-	bool is_open;	   /* a client says that workers wait */
-	uint64_t open_ms;  /* since when */
-	uint64_t until_ms; /* until then this node counts as having some */
+	bool is_open;	    /* a client says that workers wait */
+	uint64_t open_ms;   /* since when */
+	uint64_t until_ms;  /* until then this node counts as having some */
+	uint64_t active_ms; /* when they last waited, or took a key */
 
 	/* Offers that they do not take. */
-	uint64_t look_ms; /* time of the last look; 0: none since they wait */
+	uint64_t waited_ms, count_ms; /* they waited so long since then, not
+				       * counting the present wait */
+	struct sample sample;
+	uint64_t look_ms; /* time of the last look */
 	uint64_t seen;	  /* the highest token that was offered here then */
 	bool is_busy;	  /* the request is under way */
 	struct ring_op ops[WORKERS_OPS];
@@ -306,6 +323,27 @@ void workers_set(struct ring *r, bool wait);
 void workers_on_request(struct ring *r, const struct ring_request *req);
 void workers_run(struct ring *r);
 uint64_t workers_next_ms(const struct ring *r);
+
+/* ---- retries.c ---- */
+
+/* A key that is held back. */
+struct retry {
+	uint64_t id, token, since_ms;
+};
+
+struct retries {
+	struct retry *held; /* the first n_opened were opened to all nodes */
+	size_t n, n_opened, cap;
+	uint64_t sweep_ms;  /* when to see which of them are over */
+	uint64_t worked_ms; /* when a worker of another node last took a key */
+	uint64_t relieved_ms; /* ... one that has failed here */
+};
+
+/* Call this before the changes of the run are told. */
+void retries_run(struct ring *r);
+/* Get each key that is to be opened to all nodes, once; NULL: there is none. */
+const struct ring_key *retries_next_to_open(struct ring *r);
+uint64_t retries_next_ms(const struct ring *r);
 
 /* ---- handover.c ---- */
 
@@ -521,6 +559,7 @@ struct ring {
 	struct orphan *orphans;
 	struct handover handover;
 	struct workers workers;
+	struct retries retries;
 	struct forces forces;
 	struct succession succession;
 	struct life life;

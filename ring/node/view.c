@@ -15,6 +15,7 @@
 #define BIT(view)  (1u << (view))
 #define TELL_SLICE 4096	    /* keys looked at in one turn of the loop */
 #define KEEP_BYTES 1048576u /* a larger array is not kept for the next run */
+#define GOLDEN	   0x9e3779b9ULL /* spreads consecutive numbers */
 
 /* The views that belong to this node, and are empty outside its lease. */
 #define VIEWS_OURS                                                             \
@@ -43,7 +44,7 @@ static unsigned shown_now(const struct ring *r, const struct ring_key *key)
 	if (!ours || key->submitting)
 		return shown;
 	if (key->state == RING_OFFERED)
-		return key->hidden & HIDDEN_BACKOFF
+		return key->hidden & (HIDDEN_BACKOFF | HIDDEN_HELD_BACK)
 			       ? shown
 			       : shown | BIT(RING_VIEW_RECOVER);
 	shown |= BIT(RING_VIEW_OWNED);
@@ -83,6 +84,20 @@ void view_unmark(struct ring *r, struct ring_key *key, uint8_t mark)
 		return;
 	key->hidden &= (uint8_t)~mark;
 	tell(r, key, false);
+}
+
+void view_hold_back(struct ring *r, struct ring_key *key, bool on)
+{
+	if (on == ((key->hidden & HIDDEN_HELD_BACK) != 0))
+		return;
+	key->hidden ^= HIDDEN_HELD_BACK;
+	r->views.n_held_back += on ? 1 : (size_t)-1;
+	tell(r, key, false);
+}
+
+bool view_appears(const struct ring *r, const struct ring_key *key)
+{
+	return shown_now(r, key) & ~key->told & BIT(RING_VIEW_RECOVER);
 }
 
 size_t view_keep(struct ring *r, const struct ring_key *key)
@@ -177,6 +192,7 @@ void view_clear(struct ring *r)
 
 void view_destroy(struct ring *r)
 {
+	free(r->retries.held);
 	free(r->views.reveals);
 	free(r->views.to_tell);
 	free(r->views.changed);
@@ -264,6 +280,7 @@ static void carry_over(struct ring *r, struct ring_key *key,
 	key->told = was->told & TOLD_VIEWS;
 	if (key->token == was->token)
 		key->hidden = was->hidden & (HIDDEN_ABANDONED | HIDDEN_DOUBT);
+	key->hidden |= was->hidden & MARK_FAILED_HERE;
 	if (key->holder == r->life.self)
 		key->hidden |= was->hidden & HIDDEN_LEAVING;
 	if (key->note_us != was->note_us)
@@ -292,6 +309,7 @@ void view_replace(struct ring *r, const struct machine *old)
 	replace_all(r, old, RING_VIEW_KEYS);
 	replace_all(r, old, RING_VIEW_DONE);
 	r->views.n_reveals = r->views.n_backoff = r->views.n_to_tell = 0;
+	r->views.n_held_back = 0;
 	view_start_backoffs(r);
 	request_hide_all(r);
 	queue(r, RING_VIEW_KEYS, RING_NONE);
@@ -429,6 +447,8 @@ void view_on_key(struct ring *r, struct ring_key *key,
 	/* Pending finishes mean the old token, so they do not hide it. */
 	if (was->existed && was->token != key->token)
 		key->hidden &= (uint8_t) ~(HIDDEN_ABANDONED | HIDDEN_DOUBT);
+	if (was->token != key->token || key->state != RING_OFFERED)
+		view_hold_back(r, key, false);
 	if (is_backing_off(r, key)) {
 		if (was->state != RING_OFFERED || was->token != key->token)
 			start_backoff(r, key);
@@ -447,6 +467,7 @@ void view_on_gone(struct ring *r, size_t kept)
 	struct ring_key *key = (void *)(r->views.gone.base + kept);
 
 	r->views.n_backoff -= (key->hidden & HIDDEN_BACKOFF) != 0;
+	r->views.n_held_back -= (key->hidden & HIDDEN_HELD_BACK) != 0;
 	note_changed(r, (struct changed){key->id, kept});
 }
 
@@ -494,8 +515,12 @@ uint64_t *ring_list(const struct ring *r, enum ring_view view, size_t *n)
 
 	if (*n > 0)
 		memcpy(copy, ids, *n * sizeof(*copy));
-	if (n_open > 0)
-		memcpy(copy + *n, open, n_open * sizeof(*copy));
+	/* Workers take keys in the order of their listing. Each node begins the
+	 * open offers at another place, so that they seldom compete. */
+	size_t first = n_open > 0 ? r->life.self * GOLDEN % n_open : 0;
+
+	for (size_t i = 0; i < n_open; i++)
+		copy[*n + i] = open[(first + i) % n_open];
 	*n += n_open;
 	return copy;
 }
@@ -508,7 +533,12 @@ size_t ring_count(const struct ring *r, enum ring_view view)
 	list_open(r, view, &n_open);
 	if (!r->views.shows && BIT(view) & VIEWS_OURS)
 		return 0;
-	return view == RING_VIEW_RECOVER ? n + n_open - r->views.n_backoff : n;
+	if (view != RING_VIEW_RECOVER)
+		return n;
+	/* A node that drains does not list the open offers that it holds back. */
+	size_t n_hidden = r->views.n_backoff + r->views.n_held_back;
+
+	return n + n_open > n_hidden ? n + n_open - n_hidden : 0;
 }
 
 const struct ring_node *ring_node(const struct ring *r, uint32_t index)

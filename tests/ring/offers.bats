@@ -42,3 +42,85 @@ at() { # ID VERB ARG...
 	at "$second" once job -- sh -c 'echo >>"$RAN"'
 	ran 1
 }
+
+# ---- Retries, and keys of different kinds ----
+
+work_at() { # ID ARG...: until the end of the test
+	spawn "$RINGFS_BIN" work -m "$(mnt "$1")" "${@:2}" 2>>"$(log_of work)"
+	WORKERS+=($!)
+}
+
+local_teardown() {
+	kill "${WORKERS[@]}" 2>/dev/null || true
+}
+
+has_keys() { # NAME...: and no others
+	[ "$(names n1 keys | xargs)" = "$*" ]
+}
+
+key_of_node() { # ID PREFIX: prints a name of which ID is the ring owner
+	local i=0
+	until [ "$(at n1 route "$2$i")" = "$1" ]; do ((++i)); done
+	echo "$2$i"
+}
+
+NOTE='echo "$RINGFS_KEY $RINGFS_NODE" >>"$RAN"'
+
+@test "keys that fail on a broken node are retried on the others" {
+	MEMBER_ARGS=(--max-attempts 2) # a second failure would park them
+	cluster 3
+	work_at n1 -- sh -c "$NOTE; false"
+	for k in 2 3; do work_at n$k -- sh -c 'sleep 0.3'; done
+	at n1 submit k{1..24}
+	wait_for 20 has_keys
+	grep -q ' n1$' "$RAN"
+}
+
+@test "a key that has failed on two nodes is retried on the third" {
+	MEMBER_ARGS=(--max-attempts 3)
+	cluster 3
+	for k in 1 2; do work_at n$k -- sh -c "$NOTE; false"; done
+	work_at n3 -- sh -c 'sleep 0.2'
+	at n1 submit k{1..16}
+	wait_for 20 has_keys
+	[ -n "$(cut -d' ' -f1 "$RAN" | sort | uniq -d)" ]
+}
+
+@test "a key is retried on the same node if no other worker wants it" {
+	cluster 3
+	work_at n2 --only 'other-*' -- sh -c 'read -r _ <>"$GO"'
+	at n1 submit other-1
+	work_at n1 --only k -- sh -c "$NOTE"'; [ "$RINGFS_ATTEMPTS" = 1 ]'
+	at n1 submit k
+	wait_for 20 has_keys other-1 # although n2 is busy all the time
+	[ "$(<"$RAN")" = $'k n1\nk n1' ]
+	echo >"$GO"
+}
+
+@test "a key of one kind does not wait behind the backlog of another" {
+	cluster 3
+	mail=$(key_of_node n1 mail-)
+	work_at n1 --only 'video-*' -- sh -c "$NOTE; sleep 0.5"
+	work_at n2 --only 'mail-*' -- true
+	seq -f 'video-%g' 3000 | at n1 submit -
+	at n1 submit "$mail"
+	wait_for 10 hides n1 keys "$mail"
+	kill "${WORKERS[1]}"
+	wait "${WORKERS[1]}"
+	at n1 submit "$mail"
+	at n2 work --once --only 'mail-*' -- true
+	hides n2 keys "$mail"
+}
+
+@test "nor does it if its workers are idle only for moments" {
+	cluster 3
+	mail=$(key_of_node n1 mail-)
+	quick=$(key_of_node n2 mail-)
+	work_at n1 --only 'video-*' -- sh -c 'sleep 0.5'
+	work_at n2 --only 'mail-*' -- true
+	spawn sh -c 'while sleep 0.04; do touch "$0"; done' \
+		"$(mnt n2)/submit/$quick" 2>/dev/null
+	WORKERS+=($!)
+	at n1 submit video-{1..300} "$mail"
+	wait_for 10 hides n1 keys "$mail"
+}

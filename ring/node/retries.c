@@ -1,0 +1,184 @@
+/* SPDX-License-Identifier: MIT */
+/* A key that has failed on this node is left to the workers of other nodes
+ * (claims=any). A broken machine fails faster than the others work: without
+ * this, it would use up all attempts of good keys.
+ *
+ *   fails here -> back-off -> opened to all nodes, but held back here
+ *                                  |-> another node takes it
+ *                                  `-> none does in time: shown here, too
+ *
+ * No node knows which keys the workers of another one want, so trying is the
+ * only way to find out. If this node has no workers, nothing is held back: the
+ * leader moves its offers (leader/balance.c).
+ *
+ * The marks are in this node's memory only. If they are lost, a key may be
+ * tried here once more than necessary. */
+#include "ring/ring_impl.h"
+
+#define HOLD_MS	     1000  /* for a waiting worker to take an open offer */
+#define HOLD_MOST_MS 60000 /* for a busy one, as for the longest back-off */
+#define SWEEP_MS     250
+
+/* Was key taken by a worker, which has it now? */
+static bool is_worked_on(const struct ring_key *key)
+{
+	return key->state == RING_HELD && key->reason != RING_CLAIMED &&
+	       !(key->flags & RING_FLAG_ONCE);
+}
+
+static bool has_other_node(const struct ring *r)
+{
+	const struct ring_node *n = NULL;
+
+	while ((n = machine_next_node(r->keys, n)) != NULL)
+		if (n->up && !n->is_draining && n->index != r->life.self)
+			return true;
+	return false;
+}
+
+/* Are workers of other nodes busy? A node may hold a million claims, so only
+ * the key that it got last is looked at. */
+static bool others_work(const struct ring *r)
+{
+	const struct ring_node *node = NULL;
+
+	if (r->now_ms < r->retries.worked_ms + HOLD_MS)
+		return true;
+	while ((node = machine_next_node(r->keys, node)) != NULL) {
+		size_t n = 0;
+		const uint64_t *ids =
+			machine_list(r->keys, RING_VIEW_OWNED, node->index, &n);
+
+		if (node->index != r->life.self && n > 0 &&
+		    is_worked_on(machine_find_id(r->keys, ids[n - 1])))
+			return true;
+	}
+	return false;
+}
+
+/* ---- Holding back ---- */
+
+/* Should key, which has failed here and is about to be shown again, be held
+ * back? Only if workers were here during its back-off, or if it is open
+ * already. */
+static bool is_for_others(const struct ring *r, const struct ring_key *key)
+{
+	return (key->holder == RING_NONE ||
+		r->workers.active_ms + key->backoff_ms > r->now_ms) &&
+	       has_other_node(r);
+}
+
+static void hold_back(struct ring *r, struct ring_key *key)
+{
+	struct retries *all = &r->retries;
+
+	all->held = xgrown(all->held, all->n, &all->cap, sizeof(*all->held));
+	all->held[all->n++] = (struct retry){
+		.id = key->id, .token = key->token, .since_ms = r->now_ms};
+	view_hold_back(r, key, true);
+}
+
+static void on_change(struct ring *r, struct ring_key *key)
+{
+	bool has_failed = key->hidden & MARK_FAILED_HERE;
+
+	if (is_worked_on(key) && key->holder != r->life.self) {
+		r->retries.worked_ms = r->now_ms;
+		if (has_failed)
+			r->retries.relieved_ms = r->now_ms;
+	} else if (key->attempts == 0 || (key->flags & RING_FLAG_ONCE)) {
+		key->hidden &= (uint8_t)~MARK_FAILED_HERE;
+	} else if (key->hidden & HIDDEN_BACKOFF) {
+		if (key->reason == RING_GIVEN_BACK)
+			key->hidden |= MARK_FAILED_HERE;
+	} else if (has_failed && view_appears(r, key) &&
+		   is_for_others(r, key)) {
+		hold_back(r, key);
+	}
+}
+
+/* ---- Showing again ---- */
+
+/* Get the key of h; NULL if it is not held back any more. */
+static struct ring_key *key_of(const struct ring *r, const struct retry *h)
+{
+	struct ring_key *key = machine_find_id(r->keys, h->id);
+
+	return key != NULL && key->token == h->token &&
+			       key->hidden & HIDDEN_HELD_BACK
+		       ? key
+		       : NULL;
+}
+
+/* Get when key is shown here after all. Busy workers get four times its
+ * back-off, counted anew whenever they take another key that has failed here.
+ * There must be a limit, because they may never want this one. */
+static uint64_t until_ms(const struct ring *r, const struct retry *h,
+			 const struct ring_key *key, bool are_busy)
+{
+	uint64_t from = h->since_ms > r->retries.relieved_ms
+				? h->since_ms
+				: r->retries.relieved_ms;
+
+	if (!are_busy)
+		return h->since_ms + HOLD_MS;
+	return from + (key->attempts < 5 ? (2ULL * HOLD_MS) << key->attempts
+					 : HOLD_MOST_MS);
+}
+
+static void sweep(struct ring *r)
+{
+	struct retries *all = &r->retries;
+	bool are_busy = others_work(r);
+	size_t n = 0, n_opened = 0;
+
+	for (size_t i = 0; i < all->n; i++) {
+		struct ring_key *key = key_of(r, &all->held[i]);
+
+		if (key == NULL)
+			continue;
+		if (r->now_ms >= until_ms(r, &all->held[i], key, are_busy)) {
+			view_hold_back(r, key, false);
+			continue;
+		}
+		n_opened += i < all->n_opened;
+		all->held[n++] = all->held[i];
+	}
+	all->n = n;
+	all->n_opened = n_opened;
+	all->sweep_ms = r->now_ms + SWEEP_MS;
+}
+
+void retries_run(struct ring *r)
+{
+	if (ring_settings(r)->claims != RING_CLAIMS_ANY)
+		return;
+	for (size_t i = 0, n = r->views.n_changed; i < n; i++) {
+		struct ring_key *key =
+			machine_find_id(r->keys, r->views.changed[i].id);
+
+		if (key != NULL)
+			on_change(r, key);
+	}
+	if (r->now_ms >= retries_next_ms(r))
+		sweep(r);
+}
+
+const struct ring_key *retries_next_to_open(struct ring *r)
+{
+	struct retries *all = &r->retries;
+
+	while (all->n_opened < all->n) {
+		const struct ring_key *key =
+			key_of(r, &all->held[all->n_opened++]);
+
+		if (key != NULL && key->holder != RING_NONE)
+			return key;
+	}
+	return NULL;
+}
+
+uint64_t retries_next_ms(const struct ring *r)
+{
+	return r->retries.n > 0 ? r->retries.sweep_ms : UINT64_MAX;
+}
