@@ -19,6 +19,39 @@ static const struct cli_verb *find_verb(const char *name)
 	return NULL;
 }
 
+/* The last job has all verbs that no other one names. */
+static const struct {
+	const char *title, *names;
+} jobs[] = {
+	{"Keys", " claim finish submit retry "},
+	{"Running commands", " work once lead call serve "},
+	{"Looking", " status show route track tail members ring top help "
+		    "version "},
+	{"The cluster", NULL},
+};
+
+static size_t job_of(const struct cli_verb *v)
+{
+	char name[32];
+	size_t job = 0;
+
+	snprintf(name, sizeof(name), " %s ", v->name);
+	while (jobs[job].names != NULL && strstr(jobs[job].names, name) == NULL)
+		job++;
+	return job;
+}
+
+/* The completion for bash takes each line with two blanks in front for a verb,
+ * up to the first empty line. */
+static void list_job(FILE *out, size_t job)
+{
+	fprintf(out, " %s:\n", jobs[job].title);
+	for (size_t i = 0; verbs[i] != NULL; i++)
+		if (verbs[i]->summary != NULL && job_of(verbs[i]) == job)
+			fprintf(out, "  %-16s%s\n", verbs[i]->name,
+				verbs[i]->summary);
+}
+
 void cli_list_verbs(FILE *out)
 {
 	fputs("Usage: ringfs VERB [OPTION]... [ARGUMENT]...\n"
@@ -26,10 +59,8 @@ void cli_list_verbs(FILE *out)
 	      "\n"
 	      "Verbs:\n",
 	      out);
-	for (size_t i = 0; verbs[i] != NULL; i++)
-		if (verbs[i]->summary != NULL)
-			fprintf(out, "  %-16s%s\n", verbs[i]->name,
-				verbs[i]->summary);
+	for (size_t job = 0; job < sizeof(jobs) / sizeof(jobs[0]); job++)
+		list_job(out, job);
 	fputs("\n"
 	      "'ringfs help VERB' or 'ringfs VERB --help' says more.\n"
 	      "\n"

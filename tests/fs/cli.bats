@@ -37,6 +37,18 @@ without_rings() {
 	done
 }
 
+@test "help groups the verbs by job" {
+	run -0 ringfs --help
+	run -0 awk '/^ [A-Z]/ { job = $1 } /^  (claim|work|top|mount) / { print job, $1 }' \
+		<<<"$output"
+	output_is <<-'EOT'
+		Keys: claim
+		Running work
+		Looking: top
+		The mount
+	EOT
+}
+
 @test "help VERB says what VERB --help says" {
 	local verb want
 	for verb in $VERBS; do
