@@ -64,18 +64,6 @@ static void end_table(struct text *out)
 
 /* ---- Parts ---- */
 
-static void put_page_head(const struct facts *f, struct text *out)
-{
-	const char *state = facts_state(f);
-
-	text_puts(out, "<header><h1>");
-	facts_put_xml(out, facts_node_name(f, f->self), 0);
-	text_printf(out, " <b class=%s>%s</b></h1><p>",
-		    facts_writable(f) ? "good" : "bad", state);
-	facts_put_xml(out, f->status.reason, 0);
-	text_puts(out, "</header>\n");
-}
-
 static void put_tiles(const struct facts *f, struct text *out)
 {
 	static const struct {
@@ -111,6 +99,51 @@ static const char *word_of_peer(const struct peer *p)
 	if (p->state == MEMBER_ALIVE && p->is_draining)
 		return "draining";
 	return member_state_name(p->state);
+}
+
+static bool is_missing(const struct peer *p)
+{
+	return p->reach == PEER_TCP || p->reach == PEER_UDP ||
+	       (p->state != MEMBER_ALIVE && p->state != MEMBER_LEFT);
+}
+
+/* Return the word of `ringfs status`. If you change this, also change word_of()
+ * in fs/cli/status.c. */
+static const char *word_of_ring(const struct facts *f)
+{
+	const char *state = facts_state(f);
+
+	if (strcmp(state, "isolated") == 0)
+		return state;
+	if (strcmp(state, "ready") != 0 || !facts_writable(f) ||
+	    f->status.is_low)
+		return "degraded";
+	for (size_t i = 0; i < f->n_peers; i++)
+		if (is_missing(&f->peers[i]))
+			return "degraded";
+	return "ok";
+}
+
+static void put_page_head(const struct facts *f, struct text *out)
+{
+	const char *word = word_of_ring(f);
+	size_t n_missing = 0;
+
+	text_puts(out, "<header><h1>");
+	facts_put_xml(out, facts_node_name(f, f->self), 0);
+	text_printf(out, " <b class=%s>%s</b></h1><p>",
+		    strcmp(word, "ok") == 0 ? "good" : "bad", word);
+	facts_put_xml(out, f->status.reason, 0);
+	for (size_t i = 0; i < f->n_peers; i++) {
+		if (!is_missing(&f->peers[i]) || ++n_missing > FACTS_ROWS)
+			continue;
+		text_puts(out, "; ");
+		facts_put_xml(out, f->peers[i].shown, 40);
+		text_printf(out, ": %s", word_of_peer(&f->peers[i]));
+	}
+	if (n_missing > FACTS_ROWS)
+		text_printf(out, "; and %zu more", n_missing - FACTS_ROWS);
+	text_puts(out, "</header>\n");
 }
 
 static void put_node_row(const struct facts *f, struct text *out,
@@ -160,7 +193,19 @@ static void put_key_table(const struct facts *f, struct text *out,
 
 	if (rows->n == 0)
 		return;
-	begin_section(out, title, rows->n, rows->n_all);
+	/* Of many keys, only some were examined. */
+	size_t n_examined =
+		f->failed.n_all + f->waiting.n_all + f->worked_on.n_all;
+
+	if (n_examined >= f->counts[RING_VIEW_KEYS])
+		begin_section(out, title, rows->n, rows->n_all);
+	else if (has_failed)
+		begin_section(out, title, rows->n, f->counts[RING_VIEW_PARKED]);
+	else
+		text_printf(out,
+			    "<section><h2>%s <small>%zu of at least "
+			    "%zu</small></h2>\n",
+			    title, rows->n, rows->n_all);
 	begin_table(out, has_failed ? "failed" : "keys",
 		    has_failed ? "<th>key<th class=n>for<th class=n>attempts"
 				 "<th>why"
@@ -290,13 +335,13 @@ void facts_page(const struct facts *f, struct text *out)
 	text_puts(out, head);
 	text_puts(out, "<title>");
 	facts_put_xml(out, facts_node_name(f, f->self), 0);
-	text_printf(out, ": %s</title>\n<body>\n", facts_state(f));
+	text_printf(out, ": %s</title>\n<body>\n", word_of_ring(f));
 	put_page_head(f, out);
 	put_tiles(f, out);
 	put_node_table(f, out);
 	put_key_table(f, out, "Failed too often", &f->failed);
-	put_key_table(f, out, "Waiting for a worker", &f->waiting);
-	put_key_table(f, out, "Being worked on", &f->worked_on);
+	put_key_table(f, out, "Waiting, on all nodes", &f->waiting);
+	put_key_table(f, out, "Worked on, on all nodes", &f->worked_on);
 	put_elections(f, out);
 	put_log_lines(out);
 	text_puts(out, "<p><small>ringfs ");

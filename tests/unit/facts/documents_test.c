@@ -280,10 +280,39 @@ static void test_page(void)
 	   "and no external resources");
 }
 
+static void check_headline(const struct facts *f, const char *want)
+{
+	char *text = render(f, "index.html");
+
+	check(strstr(text, want) != NULL, "%s", text);
+	free(text);
+}
+
+static void test_page_word(void)
+{
+	struct facts f = make_facts(2);
+
+	make_peers(&f);
+	check_headline(&f, "<b class=good>ok</b></h1>");
+	f.peers[1].state = MEMBER_DEAD;
+	check_headline(&f, "<b class=bad>degraded</b></h1>");
+	check_headline(&f, ": dead</header>");
+	struct ring_key *key = make_key("k", RING_OFFERED);
+	f.waiting = (struct facts_rows){{key}, 1, 9995};
+	f.counts[RING_VIEW_KEYS] = 47650;
+	check_headline(&f, "<small>1 of at least 9995</small>");
+	f.status.health = RING_ISOLATED;
+	check_headline(&f, "<b class=bad>isolated</b></h1>");
+	free(key);
+	free_facts(&f);
+	ok("index.html has the word of status, and marks incomplete counts");
+}
+
 int main(void)
 {
 	test_metrics();
 	test_svg();
 	test_page();
+	test_page_word();
 	return 0;
 }
