@@ -10,7 +10,7 @@ shopt -s nullglob
 seconds=${1:-60}
 bad=0
 
-make -s -j2 O=build/fuzz CC=clang SAN=address,undefined,fuzzer-no-link \
+make -s -j"$(nproc)" WERROR=-Werror O=build/fuzz CC=clang SAN=address,undefined,fuzzer-no-link \
 	CFLAGS="-O1 -g" fuzzers || exit
 ((seconds > 0)) || exit 0
 mkdir -p build/fuzz/found

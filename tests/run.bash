@@ -1,22 +1,29 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# All tests, behind `make check`. Each part prints its results and its duration
-# in seconds; the last line is "N passed, N failed". With STRICT=1, as set by
-# .ci/run, a skipped test counts as failed. All files are created in build/ and
-# in a temporary folder, which is removed at the end, even if the run is
-# interrupted.
+# Usage: tests/run.bash [--continue] [STAGE...]
+# Runs the tests; tests/README.md has the kinds. The stages:
 #
-# Parts can be named: tests/run.bash unit bats
+#	check       `make check`, and the default
+#	rest        what `make check-all` adds
+#	unit, bats  these tests alone, as they were last built
+#	threads     a part of `make soak`, with ThreadSanitizer
+#	coverage    `make coverage`
 #
-# Random unit tests use the seed $SEED, by default 1, so that the same code always
-# has the same result. `make soak` tries other seeds.
+# Each part of a stage prints its result and its duration; its output is in
+# build/check/. The last line is "N passed, N failed"; with --continue it includes
+# the previous run. With STRICT=1, as set by .ci/run, a skipped test counts as
+# failed. All files are created in build/ and in a temporary folder, which is
+# removed at the end, even if the run is interrupted.
+#
+# Tests of real daemons mostly wait, but must get the processor when they want it.
+# So several of them run on each processor, and what only computes runs beside them
+# at idle priority.
 set -u
 cd "$(dirname "$0")/.." || exit
 export STRICT=${STRICT-} LC_ALL=C
 FUZZ_SECONDS=${FUZZ_SECONDS:-5} CHAOS_SECONDS=${CHAOS_SECONDS:-120}
-export LOG=build/check RINGFS_CHECK=$$ PATIENCE=${PATIENCE:-3}
-passed=0 failed=0 skipped=0
-SANITIZERS=address,undefined ahead=
+export RINGFS_CHECK=$$ PATIENCE=${PATIENCE:-3}
+LOG=build/check CPUS=$(nproc)
 
 die() {
 	printf 'check: %s\n' "$*" >&2
@@ -70,8 +77,7 @@ ours() { # prints the pids of all processes that we started, even if detached
 interrupted() {
 	local i pids
 	trap '' INT TERM HUP
-	mapfile -t pids < <(jobs -p)
-	kill -TERM "${pids[@]}" 2>/dev/null
+	: >"$LOG/tally/.interrupted" # no further part begins
 	for ((i = 0; i < 100; i++)); do # tests clean up after themselves
 		mapfile -t pids < <(ours)
 		((${#pids[@]})) || exit 143
@@ -82,144 +88,80 @@ interrupted() {
 	exit 143
 }
 
-# Count the TAP lines in FILE.
+# ---- Parts and their results ----
+
+# Print the numbers of passed, failed, skipped and repeated tests in a TAP file.
 count() { # FILE
-	local ok not skip
-	skip=$(grep -acE '^ok .*# skip' "$1")
-	ok=$(($(grep -acE '^ok ' "$1") - skip))
-	not=$(grep -acE '^not ok ' "$1")
-	if [ "$STRICT" = 1 ]; then
-		((failed += skip))
-	else
-		((skipped += skip))
-	fi
-	((passed += ok, failed += not))
+	awk -v strict="$STRICT" '
+		/^ok .*# skip/ { strict == 1 ? failed++ : skipped++; next }
+		/^ok / { passed++; again += /# second try$/ }
+		/^not ok/ { failed++ }
+		END { print passed + 0, failed + 0, skipped + 0, again + 0 }' "$1"
+}
+
+show_failures() { # FILE
 	awk '/^(not )?ok / { bad = /^not/ } bad' "$1" | head -n 200
 	[ "$STRICT" != 1 ] || grep -aE '^ok .*# skip' "$1"
-	grep -a '^# failed at first:' "$1"
-	((not == 0))
+	grep -aE '^# first try: (not ok|# LATE)|^ok .*# second try$' "$1"
 }
 
 # Run a part, and show its output if it fails. It counts as one check, unless it
-# prints TAP.
+# prints TAP. Parts run side by side, so each keeps its numbers in a file, which
+# says "failed" until the part has ended.
 part() { # NAME tap|one COMMAND...
-	local name=$1 kind=$2 begin=$EPOCHREALTIME rc file
-	shift 2
-	file=$LOG/${name// /-}.log
-	"$@" >"$file" 2>&1 &
-	wait $! # so that a signal is handled at once
+	local name=$1 kind=$2 begin=$EPOCHREALTIME rc report='' verdict=ok
+	local file=$LOG/${name// /-}.log tally=$LOG/tally/${name// /-}
+	local passed=1 failed=0 skipped=0 again=0 TIMEFORMAT='%0U %0S' user system
+	[ ! -e "$LOG/tally/.interrupted" ] || exit
+	echo 0 1 0 0 >"$tally"
+	(time "${@:3}" >"$file" 2>&1) 2>"$file.time"
 	rc=$?
+	read -r user system <"$file.time"
 	if [ "$kind" = tap ]; then
-		# A program that died without printing "not ok" counts as one
-		# failure.
-		count "$file" && ((rc != 0)) && { ((failed++)) || true; } &&
-			tail -n 40 "$file"
-	elif ((rc == 0)); then
-		((passed++))
-	else
-		((failed++))
-		grep -vE '^(cc|gcc|clang) ' "$file" | tail -n 60
+		read -r passed failed skipped again < <(count "$file")
+		report=$(show_failures "$file")
 	fi
-	awk -v n="$name" -v b="$begin" -v e="$EPOCHREALTIME" -v rc=$rc 'BEGIN {
-		printf "%-24s %6.1f s  %s\n", n, e - b, rc ? "FAILED" : "ok" }'
-	return $rc
-}
-
-# A failing program prints "not ok" itself, unless it crashed or a sanitizer
-# ended it.
-unit_one() { # PROGRAM: its output goes to a file beside it
-	local begin=$EPOCHREALTIME status
-	SEED=${SEED:-1} timeout 900 "$1" >"$1.log" 2>&1
-	status=$?
-	((status == 0)) || grep -q '^not ok' "$1.log" ||
-		echo "not ok - $1: status $status" >>"$1.log"
-	awk -v t="$1" -v b="$begin" -v e="$EPOCHREALTIME" 'BEGIN {
-		printf "# %s: %.1f s\n", t, e - b }' >>"$1.log"
-	return $status
-}
-export -f unit_one
-
-# Many unit tests wait for time to pass, so run more of them at once than there
-# are processors, and the longest first.
-unit() { # FOLDER
-	local t programs=() rc
-	local long='/(group_install|group_random|records|ring_cluster.*|store|wal_fault)_test$'
-	for t in tests/unit/*/*_test.c; do programs+=("$1/${t%.c}"); done
-	{
-		printf '%s\n' "${programs[@]}" | grep -E "$long"
-		printf '%s\n' "${programs[@]}" | grep -vE "$long"
-	} | xargs -P $((3 * $(nproc))) -I {} bash -c 'unit_one {}'
-	rc=$?
-	for t in "${programs[@]}"; do cat "$t.log"; done
-	return $rc
-}
-
-log_of() { # FILE: with its room, because names may repeat
-	local name=${1#tests/}
-	echo "$LOG/${name//\//-}.log"
-}
-
-bats_one() { # FILE [OPTION...]
-	bats --tap --timing "${@:2}" "$1" >"$(log_of "$1")" 2>&1
-}
-export -f log_of bats_one
-
-# Print a regular expression that matches the names of the failed tests.
-# shellcheck disable=SC2016
-failed_tests() { # LOG
-	sed -nE 's/^not ok [0-9]+ (.*) in [0-9]+ms.*/\1/p' "$1" |
-		sed 's/[][\.*^$(){}?+|]/\\&/g; s/.*/^&$/' | paste -sd '|'
-}
-
-# Tests that failed while all others were running, on a machine with other load,
-# are run once more alone. Only the second result counts, but what failed at
-# first is printed.
-bats_again() { # FILE
-	local log rc
-	log=$(log_of "$1")
-	mv "$log" "$log.first"
-	bats_one "$1" --filter "$(failed_tests "$log.first")"
-	rc=$?
-	mv "$log" "$log.again"
-	{
-		grep -a '^ok ' "$log.first"
-		awk '/^(not )?ok / { bad = /^not/ } bad' "$log.first" |
-			sed 's/^not ok [0-9]*//; s/^#*/# failed at first:/' |
-			head -n 60
-		cat "$log.again"
-	} >"$log"
-	return $rc
-}
-
-# Run files in parallel, more than there are processors, because most tests
-# wait. Start with the files that use several nodes, which take longest, then
-# the largest ones. With sanitizers, run only the tests of the tree and one
-# cluster: the protocols are covered by the simulator and the unit tests, which
-# also run with sanitizers.
-run_bats() { # FOLDER all|some
-	local several='^load ../(hosts|cluster)|^# Several nodes' only=. files f
-	local bad rc=0
-	export RINGFS_BIN=$PWD/$1/ringfs
-	export BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-600}
-	[ "$2" = all ] ||
-		only='/(fs/([^s]|s[^t]).*|gossip/(events|model|requests)|ring/cluster)\.bats$'
-	mapfile -t files < <({
-		grep -lE "$several" tests/*/*.bats | xargs ls -S
-		grep -LE "$several" tests/*/*.bats | xargs ls -S
-	} | grep -E "$only")
-	mapfile -t bad < <(printf '%s\n' "${files[@]}" |
-		xargs -P $((2 * $(nproc) + 1)) -I {} bash -c 'bats_one {} || echo {}')
-	if ((${#bad[@]} <= 8)); then # more cannot be accidents
-		for f in "${bad[@]}"; do bats_again "$f" || rc=1; done
-	else
-		rc=1
+	# Something died without printing "not ok", or no test has run.
+	if ((failed == 0 && (rc != 0 || passed + skipped == 0))); then
+		[ "$kind" = tap ] || passed=0
+		failed=1 report=$(tail -n 60 "$file")
 	fi
-	for f in "${files[@]}"; do cat "$(log_of "$f")"; done
-	return $rc
+	echo "$passed $failed $skipped $again" >"$tally"
+	((failed == 0)) || verdict=FAILED
+	printf '%s%-28s %5d s, %4d s of processor time  %s\n' "${report:+$report$'\n'}" \
+		"$name" $(((${EPOCHREALTIME/./} - ${begin/./}) / 1000000)) \
+		$((user + system)) $verdict
+	((failed == 0))
 }
 
-make_part() {
-	make -s -j"$(nproc)" WERROR=-Werror "$@"
+summary() {
+	cat "$LOG"/tally/* | awk '
+		{ passed += $1; failed += $2; skipped += $3; again += $4 }
+		END {
+			if (again) print again " passed only at the second try"
+			printf "%d passed, %d failed%s\n", passed, failed,
+				skipped ? ", " skipped " skipped" : ""
+			exit failed || !passed
+		}'
+}
+
+# Run a command with the processor time that nothing else wants. It may be kept
+# waiting for minutes, so limits that only end a hang are raised.
+idle() ( # COMMAND...
+	chrt --idle --pid 0 $BASHPID
+	BATS_TEST_TIMEOUT=3600 UNIT_TIMEOUT=3600 "$@"
+)
+
+# ---- What the parts do ----
+
+build() { # ARG...
+	make -s -j"$CPUS" WERROR=-Werror "$@"
+}
+
+# Full optimization would take twice as long. Without it, gcc does not see how
+# long a formatted number can be.
+build_with() { # SANITIZERS FOLDER TARGET...
+	build SAN="$1" O="$2" CC=gcc CFLAGS='-O1 -g1 -Wno-format-truncation' "${@:3}"
 }
 
 # Check that install creates exactly these files, and that uninstall removes
@@ -227,7 +169,7 @@ make_part() {
 install_and_back() {
 	local root=$PWD/$LOG/root want
 	rm -rf "$root"
-	make_part DESTDIR="$root" prefix=/usr install || return
+	build DESTDIR="$root" prefix=/usr install || return
 	want=$(
 		echo usr/bin/ringfs
 		echo usr/sbin/mount.ringfs
@@ -244,96 +186,170 @@ install_and_back() {
 	diff <(sort <<<"$want") <(cd "$root" && find . ! -type d -printf '%P\n' |
 		sort) || return
 	[ "$(readlink "$root/usr/sbin/mount.ringfs")" = /usr/bin/ringfs ] || return
-	make_part DESTDIR="$root" prefix=/usr uninstall || return
+	build DESTDIR="$root" prefix=/usr uninstall || return
 	[ -z "$(find "$root" ! -type d)" ]
 }
 
-# Full optimization would take twice as long. Without it, gcc does not see how
-# long a formatted number can be.
-make_sanitized() {
-	make_part SAN=$SANITIZERS CC=gcc \
-		CFLAGS='-O1 -g1 -Wno-format-truncation' all unit tools
+# Run the unit programs whose paths match PATTERN, or with -v all others.
+unit() { # FOLDER JOBS [-v] PATTERN
+	local programs
+	mapfile -t programs < <(printf '%s\n' tests/unit/*/*_test.c |
+		grep -E "${@:3}" | sed "s|^|$1/|; s|\.c\$||")
+	TMPDIR=$MEMORY tests/parallel.bash "$2" "$LOG/${1//\//-}" "${programs[@]}"
 }
 
-make_clang() { # for its warnings
-	make_part O=build/clang CC=clang CFLAGS=-O0 all unit tools benches
+# The unit tests of these folders only compute; others wait for real time to pass.
+VIRTUAL='^tests/unit/(facts|leader|lease|machine|node|records|recover|swim)/'
+
+# Print the bats files of real processes: first those with several nodes, which
+# take longest, and in each group the largest first.
+SIMULATED='^load \.\./swim|^SIM='
+real_files() {
+	local several='^load \.\./(hosts|cluster)|^# Several nodes' files
+	mapfile -t files < <(grep -LE "$SIMULATED" tests/*/*.bats |
+		grep -vE '^tests/(compat|guards)/' | xargs ls -S)
+	grep -lE "$several" "${files[@]}"
+	grep -LE "$several" "${files[@]}"
 }
 
-# Compile for the later parts while tests wait.
-compile_ahead() {
-	chrt --idle --pid 0 $BASHPID # daemons under test go first
-	make_sanitized
-	make_clang
-	tests/fuzz.bash 0
+# Run the bats files that are named on standard input, with the program in FOLDER.
+shell_tests() { # FOLDER JOBS
+	local files
+	mapfile -t files
+	RINGFS_BIN=$PWD/$1/ringfs BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-600} \
+		tests/parallel.bash "$2" "$LOG/${1//\//-}" "${files[@]}"
 }
 
-plain() { # PARTS: the number of parts
-	part "build gcc" one make_part CC=gcc all unit tools benches || return
-	part "install" one install_and_back
-	if (($1 > 1)); then
-		compile_ahead >/dev/null 2>&1 &
-		ahead=$!
+real_tests() { # FOLDER JOBS [PATTERN]
+	real_files | grep -E "${3-.}" | shell_tests "$1" "$2"
+}
+
+simulation() { # FOLDER
+	grep -lE "$SIMULATED" tests/*/*.bats | shell_tests "$1" "$CPUS"
+}
+
+guards() {
+	printf '%s\n' tests/guards/*.bats | shell_tests build "$CPUS"
+}
+
+# ---- Stages ----
+
+beside_shell_tests() {
+	part "layers" one idle tests/layers.bash
+	part "lint" one idle tests/lint.bash &
+	if part "build unit" one idle build CC=gcc unit; then
+		part "unit in real time" tap unit build $((2 * CPUS)) -v "$VIRTUAL" &
+		part "unit" tap idle unit build "$CPUS" "$VIRTUAL"
 	fi
-	TMPDIR=$MEMORY part "unit" tap unit build
-	TMPDIR=$DISK part "bats" tap run_bats build all
+	part "simulation" tap idle simulation build
+	part "install" one idle install_and_back
+	wait
 }
 
+stage_check() {
+	part "build" one build CC=gcc all tools || return
+	beside_shell_tests &
+	TMPDIR=$DISK part "bats" tap real_tests build $((4 * CPUS))
+	wait
+}
+
+# With sanitizers, run only the tests of the tree and one cluster: the protocols
+# are covered by the unit tests, which also run with sanitizers.
 sanitized() {
-	export ASAN_OPTIONS=detect_leaks=1 UBSAN_OPTIONS=print_stacktrace=1
-	part "build sanitized" one make_sanitized || return
-	UBSAN_OPTIONS=halt_on_error=1 TMPDIR=$MEMORY \
-		part "unit sanitized" tap unit build/san
+	local some='/(fs/([^s]|s[^t]).*|gossip/(events|model|requests)|ring/cluster)\.bats$'
+	export ASAN_OPTIONS=detect_leaks=1 UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1
+	{
+		part "build unit sanitized" one idle build_with address,undefined build/san unit &&
+			part "unit sanitized" tap idle unit build/san "$CPUS" "$VIRTUAL"
+	} &
 	ROUNDS=${ROUNDS:-5} TMPDIR=$MEMORY \
-		part "bats sanitized" tap run_bats build/san some
+		part "bats sanitized" tap real_tests build/san $((3 * CPUS)) "$some"
+	wait $!
+	part "unit sanitized in real time" tap unit build/san $((3 * CPUS)) -v "$VIRTUAL"
 }
 
-# Give random input to the decoders while a cluster is under load, with faults
-# and an attacker. This takes two minutes, but little processor time.
-fuzz_and_chaos() {
-	local chaos
-	SIEGE=1 RINGFS_BIN=$PWD/build/ringfs tests/chaos.bash 903 "$CHAOS_SECONDS" 5 owner \
-		>"$LOG/chaos.log" 2>&1 &
-	chaos=$!
-	tests/fuzz.bash "$FUZZ_SECONDS"
-	if wait $chaos; then
-		echo "ok - chaos: five nodes for $CHAOS_SECONDS s"
-	else
-		echo "not ok - chaos"
-		tail -n 60 "$LOG/chaos.log"
-	fi
+other_compilers() {
+	part "tidy" one idle make -s tidy
+	part "build benches" one idle build CC=gcc benches
+	part "build clang" one idle build O=build/clang CC=clang CFLAGS=-O0 \
+		all unit tools benches
+	part "build fuzzers" one idle tests/fuzz.bash 0
+}
+
+# Clusters under load and with faults. They take minutes, but little processor
+# time.
+broken_clusters() {
+	export RINGFS_BIN=$PWD/build/ringfs
+	SIEGE=1 part "chaos" one tests/chaos.bash 903 "$CHAOS_SECONDS" 5 owner
+}
+
+stage_rest() {
+	local built
+	build CC=gcc all tools unit >/dev/null 2>&1 # else `check` has reported it
+	(broken_clusters) &
+	part "guards" tap guards
+	part "build sanitized" one idle build_with address,undefined build/san all tools
+	built=$?
+	wait
+	other_compilers &
+	((built != 0)) || (sanitized)
+	wait
+	part "fuzz" tap tests/fuzz.bash "$FUZZ_SECONDS"
+}
+
+stage_unit() {
+	part "unit" tap unit build $((3 * CPUS)) .
+}
+
+stage_bats() {
+	part "simulation" tap idle simulation build &
+	TMPDIR=$DISK part "bats" tap real_tests build $((4 * CPUS))
+	wait
+}
+
+stage_threads() {
+	part "build threads" one build_with thread build/tsan all tools unit || return
+	part "unit threads" tap unit build/tsan "$CPUS" '/(disk|herald)/|/log_test'
+	TMPDIR=$MEMORY part "bats threads" tap real_tests build/tsan "$CPUS" \
+		'/(disk|upgrade|work)\.bats$'
+}
+
+# Other users run the program, too, and cannot write its counters; they must not
+# say so in the output that a test compares.
+stage_coverage() {
+	export GCOV_ERROR_FILE=/dev/null
+	part "build coverage" one build O=build/coverage CC=gcc LDFLAGS=--coverage \
+		CFLAGS='-Og -g --coverage -Wno-format-truncation' WERROR= all tools unit || return
+	find build/coverage -name '*.gcda' -delete
+	part "unit" tap unit build/coverage $((2 * CPUS)) .
+	part "simulation" tap idle simulation build/coverage &
+	TMPDIR=$MEMORY part "bats" tap real_tests build/coverage $((3 * CPUS))
+	wait
+	part "coverage" one tests/coverage.bash build/coverage && cat "$LOG/coverage.log"
 }
 
 main() {
-	local parts=("$@") p
-	((${#parts[@]})) || parts=(form plain sanitized clang fuzz)
+	local stage
+	if [ "${1-}" = --continue ]; then
+		[ -d "$LOG/tally" ] || die "there is no run to continue"
+		shift
+	else
+		rm -rf "$LOG/tally"
+	fi
+	(($#)) || set -- check
+	for stage; do
+		declare -F "stage_$stage" >/dev/null || die "no stage named $stage"
+	done
 	need_all
-	mkdir -p $LOG
+	mkdir -p "$LOG/tally"
 	make_folders
 	trap leave_nothing EXIT
 	trap interrupted INT TERM HUP
-	for p in "${parts[@]}"; do
-		[[ $p == @(form|plain) || -z $ahead ]] || wait "$ahead"
-		case $p in
-		form)
-			part "layers" one tests/layers.bash
-			part "lint" one tests/lint.bash
-			part "tidy" one make -s tidy
-			;;
-		plain) plain ${#parts[@]} ;;
-		sanitized) sanitized ;;
-		clang) part "build clang" one make_clang ;;
-		fuzz) part "fuzz and chaos" tap fuzz_and_chaos ;;
-		unit) TMPDIR=$MEMORY part "unit" tap unit build ;;
-		bats) TMPDIR=$DISK part "bats" tap run_bats build all ;;
-		*) die "no part named $p" ;;
-		esac
+	for stage; do
+		"stage_$stage" &
+		wait $! # so that a signal is handled at once
 	done
-	if ((skipped > 0)); then
-		echo "$passed passed, $failed failed, $skipped skipped"
-	else
-		echo "$passed passed, $failed failed"
-	fi
-	((failed == 0 && passed > 0))
+	summary
 }
 
-main "$@"
+[[ ${BASH_SOURCE[0]} != "$0" ]] || main "$@"

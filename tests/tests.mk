@@ -40,25 +40,32 @@ tools: $(TOOL) $(SHIM) $(SIM) $(HASTY)
 benches: $(BENCH)
 fuzzers: $(FUZZ)
 
-# The whole proof; ends with one line "N passed, N failed".
+# Each ends with one line "N passed, N failed"; README.md says what they run.
 check:
 	@.ci/deps test
-	@tests/run.bash
+	@tests/run.bash check
+check-all:
+	@.ci/deps test
+	@tests/run.bash check rest
+coverage:
+	@.ci/deps test
+	@tests/run.bash coverage
 lint:
 	@tests/lint.bash
 # clang-tidy on FILES, by default on all C files that are newer than 1.0.0.
 tidy:
 	@TIDY_FLAGS='$(XCFLAGS)' tests/tidy.bash $(FILES)
-layers:
+layers: $(OBJ)
 	@tests/layers.bash
 # SECONDS of random input for each decoder.
 fuzz:
 	@tests/fuzz.bash $(or $(SECONDS),60)
-# Unit tests with twenty more seeds;
+# Disk, upgrade and work under ThreadSanitizer; unit tests with twenty more seeds;
 # crashes under load, ROUNDS of them; membership's figures; twenty clusters,
 # from SEED on, that are broken for three minutes each; thousands of runs of
 # whole nodes in virtual time; an hour of random input for each decoder.
 soak: all tools unit
+	@tests/run.bash threads
 	@for seed in $$(seq 20); do \
 		SEED=$$(($(or $(SEED),1) + seed)) tests/run.bash unit || exit; done
 	@build/tests/unit/log/group_random_test $(or $(SEED),1) 5000
@@ -81,4 +88,5 @@ bench:
 # The ratios that matter, beside those kept last. KEEP=keep keeps these.
 bench-quick: all benches tools
 	@tests/bench/quick.bash $(KEEP)
-.PHONY: unit tools benches fuzzers check lint tidy layers fuzz soak bench bench-quick
+.PHONY: unit tools benches fuzzers check check-all coverage \
+	lint tidy layers fuzz soak bench bench-quick

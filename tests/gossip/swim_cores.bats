@@ -10,8 +10,8 @@ OBJ=$(dirname "$RINGFS_BIN")/gossip
 	[ -e "$OBJ/seal/seal.o" ]
 	for f in "$OBJ"/{swim,records,seal}/*.o; do
 		run -1 grep -E ' U (pthread|uv|mtx|thrd|sem)_' <(nm "$f")
-		# Sanitizers bring their own data; .data.rel.ro is constant.
-		! nm "$f" | grep -qE '__(asan|ubsan|tsan)' || continue
+		# Sanitizers and gcov bring their own data; .data.rel.ro is constant.
+		! nm "$f" | grep -qE '__(asan|ubsan|tsan|gcov)' || continue
 		run -0 awk '$1 ~ /^\.(t?data|t?bss)$/ && $2 > 0' <(size -A "$f")
 		[ -z "$output" ] || fail "$f: $output"
 	done

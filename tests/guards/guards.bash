@@ -1,0 +1,25 @@
+# SPDX-License-Identifier: MIT
+# Helpers for tests of the checks themselves. Each of them shows that a check
+# passes in a small copy of the tree, plants a fault there, and shows that the
+# check then fails and names it. Load this file after helper.bash.
+# shellcheck shell=bash disable=SC2154 # set by bats
+
+# Copy these paths of the repository to a new tree, which becomes the working
+# directory.
+small_tree() { # PATH...
+	mkdir "$BATS_TEST_TMPDIR/tree"
+	(cd "$ROOT" && cp -r --parents "$@" "$BATS_TEST_TMPDIR/tree")
+	cd "$BATS_TEST_TMPDIR/tree" || return
+}
+
+says() { # TEXT: $output contains it
+	[[ $output == *"$1"* ]] || fail "'$1' is not in: $output"
+}
+
+# Run a bats of its own, which must not see what ours has exported.
+without_bats() { # COMMAND...
+	env -i PATH="${PATH#"$BATS_LIBEXEC":}" TMPDIR="$BATS_TEST_TMPDIR" \
+		RINGFS_BIN="$RINGFS_BIN" RINGFS_CHECK="${RINGFS_CHECK-}" \
+		PATIENCE="$PATIENCE" BATS_TEST_TIMEOUT="${BATS_TEST_TIMEOUT:-60}" \
+		"$@" 3>&-
+}
