@@ -228,7 +228,7 @@ static int settle(const struct keys *k, const json_t *before)
 /* line is that of the key in its file; before is the keyring. */
 static int refuse_add(int rc, unsigned line, const json_t *before)
 {
-	char hint[96];
+	char hint[160];
 
 	if (rc == -EINVAL)
 		snprintf(hint, sizeof(hint),
