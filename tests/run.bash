@@ -287,7 +287,10 @@ stage_rest() {
 	local built
 	build CC=gcc all tools unit >/dev/null 2>&1 # else `check` has reported it
 	(broken_clusters) &
-	part "guards" tap guards
+	{
+		part "guards" tap guards
+		part "compat" tap tests/compat/run.bash short
+	} &
 	part "build sanitized" one idle build_with address,undefined build/san all tools
 	built=$?
 	wait
