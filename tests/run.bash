@@ -312,7 +312,8 @@ stage_bats() {
 
 stage_threads() {
 	part "build threads" one build_with thread build/tsan all tools unit || return
-	part "unit threads" tap unit build/tsan "$CPUS" '/(disk|herald)/|/log_test'
+	TSAN_OPTIONS=suppressions=$PWD/tests/tsan.supp \
+		part "unit threads" tap unit build/tsan "$CPUS" '/(disk|herald)/|/log_test'
 	TMPDIR=$MEMORY part "bats threads" tap real_tests build/tsan "$CPUS" \
 		'/(disk|upgrade|work)\.bats$'
 }

@@ -75,7 +75,7 @@ commands_work() { # COMMAND DAEMON
 contents() {
 	(
 		cd "$M" || exit
-		grep -r '' keys/held keys/offered parked done model events | sort
+		grep -r '' keys/held keys/offered parked 'done' model events | sort
 		find keys -type f | sort | cksum
 		getfattr -m 'ring\.(id|attempts|error|claimed|ttl)$' -d keys/held \
 			parked/* done/* leaders/*
