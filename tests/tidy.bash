@@ -31,6 +31,22 @@ new_files() {
 		END { for (f in new) if (f ~ /\.[ch]$/) print f }' | sort
 }
 
+# The analyzer follows calls into headers, and reports what it finds there. Older
+# headers are not ours to change and new ones have their own turn, so a file passes
+# if all findings are the analyzer's and lie in other files.
+check() { # FILE
+	local said errors
+	# shellcheck disable=SC2086 # a list of words
+	said=$(clang-tidy --quiet "$1" -- -x c $TIDY_FLAGS -DVERSION='"0"' -w \
+		-fno-caret-diagnostics 2>&1) && return
+	(($? == 1)) && errors=$(grep 'error: ' <<<"$said") &&
+		! grep -qv '\[clang-analyzer-' <<<"$errors" &&
+		! grep -qF "${1##*/}:" <<<"$errors" && return
+	printf '%s\n' "$said"
+	return 1
+}
+export -f check
+
 if (($#)); then
 	files=$(printf '%s\n' "$@")
 elif [ ! -e .git ]; then
@@ -47,6 +63,4 @@ fi
 # decides. What another one finds is printed, and is no error.
 lenient=
 [[ $(clang-tidy --version) == *" version 14."* ]] || lenient='--warnings-as-errors=-*'
-# shellcheck disable=SC2086 # a list of words
-xargs -r -P "$(nproc)" -I {} clang-tidy --quiet ${lenient:+"$lenient"} {} -- -x c $TIDY_FLAGS \
-	-DVERSION='"0"' -w -fno-caret-diagnostics <<<"$files"
+xargs -r -P "$(nproc)" -I {} bash -c 'check "$1"' - {} <<<"$files"
