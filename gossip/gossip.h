@@ -274,9 +274,6 @@ const void *gossip_said(const struct gossip *g, const struct gossip_id *id,
  * never by a clock, also after a partition. Reads are answered from memory, in
  * any minority. */
 
-#define GOSSIP_VALUES_MAX                                                      \
-	((uint64_t)256 << 20) /* bytes of all; one member: a quarter */
-
 /* Look up a value. False: there is none. */
 bool gossip_value_get(const struct gossip *g, const char *name,
 		      struct gossip_value *out);
@@ -322,7 +319,6 @@ void gossip_log_release(struct gossip *g, uint64_t id);
  * is invalid (it may not end in ".1"); -EFBIG; -ENOSPC.
  *
  * Make a topic, or change how many lines it retains; 0: 1000. */
-#define GOSSIP_TOPICS_MAX 4096
 int gossip_topic_make(struct gossip *g, const char *topic, uint32_t retain);
 int gossip_topic_forget(struct gossip *g, const char *topic); /* also -ENOENT */
 /* Add one line, without its newline. Call again no earlier than *not_before_us

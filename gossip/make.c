@@ -158,7 +158,8 @@ static int check_config(const struct gossip_config *c, char *errmsg)
 	if (c->hello_len > GOSSIP_HELLO_MAX || c->n_joins > JOINS_MAX)
 		return gossip_refuse(
 			errmsg, -EINVAL,
-			"too many addresses to join, or too long a request");
+			"more than %d addresses to join, or too long a request",
+			JOINS_MAX);
 	return check_joins(c, errmsg);
 }
 

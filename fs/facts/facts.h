@@ -154,7 +154,7 @@ struct facts_number {
 	const char *help; /* description of the metric */
 };
 enum {
-	FACTS_MAX_NUMBERS = 16
+	FACTS_MAX_NUMBERS = 40
 };
 typedef void facts_list(const struct facts *f,
 			struct facts_number out[FACTS_MAX_NUMBERS]);

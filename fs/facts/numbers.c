@@ -5,7 +5,9 @@
 
 #include <string.h>
 
+#include "fs/facts/bounds.h"
 #include "fs/tree/batch.h"
+#include "gossip/base/shown.h"
 
 void facts_list_events(const struct facts *f,
 		       struct facts_number out[FACTS_MAX_NUMBERS])
@@ -55,6 +57,8 @@ void facts_list_counts(const struct facts *f,
 	memcpy(out, all, sizeof(all));
 }
 
+#define SHARED_MIB (GOSSIP_VALUES_MAX / 4 * 3 >> 20)
+
 void facts_list_limits(const struct facts *f,
 		       struct facts_number out[FACTS_MAX_NUMBERS])
 {
@@ -65,6 +69,27 @@ void facts_list_limits(const struct facts *f,
 		{.word = "restart_grace_ms", .value = f->restart_grace_ms},
 		{.word = "memory_mib", .value = f->memory.limit >> 20},
 		{.word = "memory_used_mib", .value = f->memory.used >> 20},
+		{.word = "elections", .value = RING_ELECTIONS_MAX},
+		{.word = "candidates", .value = RING_CANDIDATES_MAX},
+		{.word = "leader_value_bytes", .value = RING_VALUE_MAX},
+		{.word = "value_bytes", .value = GOSSIP_VALUE_MAX},
+		{.word = "values_mib", .value = SHARED_MIB},
+		{.word = "node_values_mib",
+		 .value = GOSSIP_VALUES_MAX / 4 >> 20},
+		{.word = "topics", .value = GOSSIP_TOPICS_MAX},
+		{.word = "topic_bytes", .value = GOSSIP_TOPIC_MAX},
+		{.word = "event_bytes", .value = GOSSIP_EVENT_MAX},
+		{.word = "events_mib", .value = SHARED_MIB},
+		{.word = "retain_lines", .value = GOSSIP_RETAIN_MAX},
+		{.word = "secret_keys", .value = GOSSIP_KEYS_MAX},
+		{.word = "tags", .value = PEER_TAGS_MAX},
+		{.word = "tag_bytes", .value = PEER_TAG_MAX},
+		{.word = "scratch_files", .value = SCRATCH_FILES},
+		{.word = "scratch_mib", .value = SCRATCH_BYTES >> 20},
+		{.word = "user_scratch_files", .value = SCRATCH_USER_FILES},
+		{.word = "user_scratch_mib", .value = SCRATCH_USER_BYTES >> 20},
+		{.word = "user_open_files", .value = QUOTA_FILES},
+		{.word = "user_buffers_mib", .value = QUOTA_BYTES >> 20},
 		{.word = NULL},
 	};
 

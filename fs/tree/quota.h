@@ -8,11 +8,10 @@
 #ifndef FS_TREE_QUOTA_H
 #define FS_TREE_QUOTA_H
 
+#include "fs/facts/bounds.h"
 #include "fs/tree/tree_impl.h"
 
 enum {
-	QUOTA_FILES = 1024,
-	QUOTA_BYTES = 64 << 20,
 	/* For all users together, since one person may have thousands of uids
 	 * (subuid(5)). */
 	QUOTA_ALL_FILES = 16 * QUOTA_FILES,

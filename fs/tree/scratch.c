@@ -6,18 +6,11 @@
 #include <string.h>
 #include <time.h>
 
+#include "fs/facts/bounds.h"
 #include "fs/tree/save.h"
 #include "gossip/base/util.h"
 
 #include <utlist.h>
-
-/* The swap file of an editor for the longest note has 130 kB. */
-enum {
-	FILES_MAX = 1024,
-	FILES_PER_USER = 256,
-	BYTES_MAX = 64 << 20,
-	BYTES_PER_USER = 8 << 20,
-};
 
 struct scratch {
 	uint64_t id;
@@ -149,8 +142,9 @@ static bool has_room(struct tree *t, uid_t uid, size_t n)
 		his_bytes += his ? s->text.len : 0;
 	}
 	if (n == 0)
-		return n_files < FILES_MAX / part && n_his < FILES_PER_USER;
-	return bytes <= BYTES_MAX / part && his_bytes <= BYTES_PER_USER;
+		return n_files < SCRATCH_FILES / part &&
+		       n_his < SCRATCH_USER_FILES;
+	return bytes <= SCRATCH_BYTES / part && his_bytes <= SCRATCH_USER_BYTES;
 }
 
 void scratch_create(struct call *c)
@@ -254,7 +248,7 @@ static int resize(struct tree *t, struct scratch *s, uint64_t len)
 {
 	struct text *x = &s->text;
 
-	if (len > x->len && (len > BYTES_PER_USER ||
+	if (len > x->len && (len > SCRATCH_USER_BYTES ||
 			     !has_room(t, s->maker, (size_t)len - x->len)))
 		return -ENOSPC;
 	char *base = realloc(x->base, (size_t)len + 1);

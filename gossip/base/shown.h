@@ -13,6 +13,10 @@
 #define GOSSIP_VALUE_MAX  (64u << 10)
 #define GOSSIP_EVENT_MAX  (8u << 10)
 #define GOSSIP_RETAIN_MAX 100000
+#define GOSSIP_TOPICS_MAX 4096
+/* Bytes of all values, and of all events. New ones may fill three quarters of
+ * that, and the values of one member a quarter. */
+#define GOSSIP_VALUES_MAX ((uint64_t)256 << 20)
 #define GOSSIP_KEYS_MAX	  8   /* secret keys of a cluster */
 #define GOSSIP_TOPIC_MAX  253 /* bytes in a new name; leaves room for ".1" */
 

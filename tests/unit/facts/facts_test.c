@@ -32,8 +32,14 @@ static void test_one_line(void)
 	is(&f, "version", "1.2.3\n");
 	is(&f, "limits",
 	   "name_bytes 255\nnote_bytes 65536\nbatch_ops 200000\n"
-	   "restart_grace_ms 0\nmemory_mib 4096\nmemory_used_mib 1\nvnodes "
-	   "64\nclaims owner\nlease_ms 1500\n"
+	   "restart_grace_ms 0\nmemory_mib 4096\nmemory_used_mib 1\n"
+	   "elections 4096\ncandidates 65536\nleader_value_bytes 1024\n"
+	   "value_bytes 65536\nvalues_mib 192\nnode_values_mib 64\n"
+	   "topics 4096\ntopic_bytes 253\nevent_bytes 8192\nevents_mib 192\n"
+	   "retain_lines 100000\nsecret_keys 8\ntags 16\ntag_bytes 256\n"
+	   "scratch_files 1024\nscratch_mib 64\nuser_scratch_files 256\n"
+	   "user_scratch_mib 8\nuser_open_files 1024\nuser_buffers_mib 64\n"
+	   "vnodes 64\nclaims owner\nlease_ms 1500\n"
 	   "calm_ms 500\nmax_attempts 5\n"
 	   "handover_timeout_ms never\nkeep_s 604800\n");
 	is(&f, "lease", "");
