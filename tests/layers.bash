@@ -81,7 +81,8 @@ may_include fs/tree ring/ring.h fs/daemon/log.h fs/daemon/cluster.h \
 	fs/herald/herald.h fs/facts
 may_include fs/daemon ring/ring.h ring/run.h ring/recover/recover.h \
 	gossip/gossip.h fs/facts/peers.h fs/herald/herald.h fs/tree/tree.h
-may_include fs/cli ring/ring.h ring/recover/recover.h fs/daemon fs/herald/herald.h fs/tree/batch.h
+may_include fs/cli ring/ring.h ring/recover/recover.h fs/daemon fs/herald/herald.h fs/tree/batch.h \
+	fs/herald/fence.h
 
 one_way
 

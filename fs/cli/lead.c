@@ -1,23 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /* lead: run a command while this node leads an election.
  *
- * This process keeps the time itself, because the daemon may hang while another
- * node begins to lead:
- *
- *   0        the last renewal that was granted was sent
- *   2/3 ttl  leading/N is gone, left_ms is 0: the command gets TERM
- *   5/6 ttl  ... KILL
- *   ttl      another may lead
- *
- * For this reason this process does not touch the mount once the command runs.
- * A child waits for the lock on leaders/N, since a process that waits for a
- * lock can only be interrupted by killing it. Another child reads left_ms again
- * and again, and reports until when it is valid, counted from before it was
- * read. The open file of leaders/N is the candidacy. The command inherits it,
- * so nobody else leads while the command lives. */
+ * The supervisor stops the command before another node may lead. A child waits
+ * for the lock on leaders/N, since a process that waits for a lock can only be
+ * interrupted by killing it. The open file of leaders/N is the candidacy. The
+ * command inherits it, so nobody else leads while the command lives. */
 #include "fs/cli/ctl.h"
-#include "fs/cli/left.h"
-#include "fs/cli/proc.h"
+#include "fs/cli/supervisor.h"
 #include "fs/cli/verb.h"
 
 #include <errno.h>
@@ -34,30 +23,32 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/daemon/mounts.h"
 #include "gossip/base/util.h"
 #include "ring/ring.h" /* RING_VALUE_MAX */
 
 #define LOST	79   /* exit status */
-#define KILL_MS 1000 /* between repeated SIGKILLs */
 #define LOOK_MS 1000 /* timeouts do not count the time of a suspend */
 
 extern char **environ;
 
 static bool no_wait;
-static unsigned timeout_s, ttl_s, seats;
+static uint64_t timeout_ms, ttl_ms;
+static unsigned seats;
 static const char *value;
 
 static const struct cli_option options[] = {
 	{"no-wait", 'n', .flag = &no_wait,
 	 .help = "end with status 1 if somebody else leads"},
-	CLI_TIMEOUT(&timeout_s, "wait at most S seconds to become the leader, "
-				"1 to 86400 (default: no limit)"),
+	CLI_TIMEOUT_MS(&timeout_ms, "wait at most TIME to become the leader, "
+				    "up to 1d (default: no limit)"),
 	{"value", .value = "V", .text = &value,
 	 .help = "a line that everybody can read in leaders/N while this node "
 		 "leads"},
-	{"ttl", .value = "S", .number = &ttl_s, .least = 3, .most = 3600,
-	 .help = "setting of the election: another node leads S seconds after "
-		 "the leader's machine has died, 3 to 3600 (default: 10)"},
+	{"ttl", .value = "TIME", .duration_ms = &ttl_ms, .least = 3 * SECOND_MS,
+	 .most = HOUR_MS, .whole_seconds = true,
+	 .help = "setting of the election: another node leads TIME after the "
+		 "leader's machine has died, 3s to 1h (default: 10s)"},
 	{"seats", .value = "N", .number = &seats, .least = 1, .most = 65535,
 	 .help = "setting of the election: N nodes lead at the same time "
 		 "(default: 1)"},
@@ -67,15 +58,11 @@ struct lead {
 	const struct cli_mount *mount;
 	const char *verb, *dir, *name;
 	char **argv;
-	int asked;    /* from proc_guard(); -1: our parent process is dead */
+	int asked;    /* from supervise(); -1: the user's process is dead */
 	int children; /* readable when a child has ended */
 	int fd;	      /* leaders/N */
-	int reader;   /* pipe from the child that reads left_ms */
-	pid_t reader_pid;
+	int mount_id;
 	uint64_t ttl_ms;
-	uint64_t until_ms; /* this node leads at least until then */
-	uint64_t kill_ms;  /* when to send SIGKILL; 0: not stopped yet */
-	bool lost;
 	struct proc proc;
 };
 
@@ -131,7 +118,7 @@ static int enter(struct lead *l)
 	rc = l->fd < 0 ? refuse(l, -errno) : EX_OK;
 	free(path);
 	if (rc == EX_OK)
-		rc = want(l, "ttl", ttl_s);
+		rc = want(l, "ttl", (unsigned)(ttl_ms / SECOND_MS));
 	if (rc == EX_OK)
 		rc = want(l, "seats", seats);
 	if (rc == EX_OK && value != NULL) {
@@ -144,19 +131,16 @@ static int enter(struct lead *l)
 	return rc;
 }
 
-/* Wait until a child has ended, the reader has reported something, we are asked
- * to end, or the time is ms. May return early. Returns the byte from
- * proc_guard() that asks us to end, or 0. */
+/* Wait until a child has ended, we are asked to end, or the time is ms. May
+ * return early. Returns the signal that asks us to end, or 0. */
 static int wait_until(struct lead *l, uint64_t ms)
 {
 	struct pollfd p[] = {{.fd = l->asked, .events = POLLIN},
-			     {.fd = l->children, .events = POLLIN},
-			     {.fd = l->reader, .events = POLLIN}};
-	uint64_t now = boot_ms(), left = ms > now ? ms - now : 0;
-	int wait_ms = left < LOOK_MS ? (int)left : LOOK_MS;
+			     {.fd = l->children, .events = POLLIN}};
+	int wait_ms = (int)least(ms - least(ms, boot_ms()), LOOK_MS);
 	unsigned char byte = SIGTERM;
 
-	if (poll(p, 3, ms == UINT64_MAX ? -1 : wait_ms) < 0)
+	if (poll(p, 2, ms == UINT64_MAX ? -1 : wait_ms) < 0)
 		return 0;
 	if (p[1].revents)
 		proc_hear_children(l->children);
@@ -164,14 +148,13 @@ static int wait_until(struct lead *l, uint64_t ms)
 		return 0;
 	if (read(l->asked, &byte, 1) <= 0)
 		l->asked = -1;
-	return byte;
+	return byte & ~SUPERVISOR_URGENT;
 }
 
 /* Wait until this node leads. Returns EX_OK then, else the exit status. */
 static int stand(struct lead *l)
 {
-	uint64_t end = timeout_s == 0 ? UINT64_MAX
-				      : boot_ms() + (uint64_t)timeout_s * 1000;
+	uint64_t end = timeout_ms == 0 ? UINT64_MAX : boot_ms() + timeout_ms;
 	int status, signo = 0;
 	pid_t child = proc_fork();
 
@@ -186,8 +169,7 @@ static int stand(struct lead *l)
 		if (signo == 0 && boot_ms() < end)
 			continue;
 		kill(child, SIGKILL);
-		return signo != 0 ? 128 + (signo & ~PROC_FROM_TERMINAL)
-				  : CLI_LATE;
+		return signo != 0 ? 128 + signo : CLI_LATE;
 	}
 	if (!WIFEXITED(status))
 		return EX_OSERR;
@@ -197,89 +179,26 @@ static int stand(struct lead *l)
 					: refuse(l, -WEXITSTATUS(status));
 }
 
-/* ---- The remaining time ---- */
-
-static _Noreturn void read_on(const struct lead *l, int out)
-{
-	char *path = xasprintf("%s/leading/%s", l->dir, l->name);
-
-	close(l->fd); /* this child must not keep up the candidacy */
-	for (;;) {
-		struct left left;
-
-		if (left_read(path, &left) == 0 &&
-		    write(out, &left, sizeof(left)) < 0)
-			_exit(0);
-		poll(NULL, 0, (int)(l->ttl_ms / 10));
-	}
-}
-
-/* 0, or a negative errno; then l->reader is -1. */
-static int start_reader(struct lead *l)
-{
-	int fds[2];
-
-	l->reader = -1;
-	if (pipe2(fds, O_CLOEXEC) < 0)
-		return -errno;
-	l->reader_pid = proc_fork();
-	if (l->reader_pid == 0)
-		read_on(l, fds[1]);
-	close(fds[1]);
-	if (l->reader_pid < 0) {
-		close(fds[0]);
-		return l->reader_pid;
-	}
-	fcntl(fds[0], F_SETFL, O_NONBLOCK);
-	l->reader = fds[0];
-	return 0;
-}
-
-/* It is not waited for any longer, because it hangs when the daemon does. */
-static void end_reader(const struct lead *l)
-{
-	struct pollfd p = {.fd = l->children, .events = POLLIN};
-
-	if (l->reader < 0)
-		return;
-	kill(l->reader_pid, SIGKILL);
-	poll(&p, 1, 10);
-}
-
-/* Returns false if there is no report yet. If the reader was killed, it is
- * replaced. */
-static bool hear_reader(struct lead *l, uint64_t *term)
-{
-	struct left left;
-	ssize_t n = read(l->reader, &left, sizeof(left));
-
-	if (n == 0)
-		close(l->reader);
-	if (n == 0 || l->reader < 0)
-		start_reader(l);
-	if (n != sizeof(left))
-		return false;
-	if (left.until_ms > l->until_ms)
-		l->until_ms = left.until_ms;
-	*term = left.term;
-	return true;
-}
-
 /* ---- Leading ---- */
 
-/* Wait for the reader's first report, which says for how long this node leads.
- * 0, or the exit status. */
-static int wait_reader(struct lead *l, uint64_t *term)
+/* Wait until leading/N says for how long this node leads, and in which term. 0,
+ * or the exit status. */
+static int read_term(struct lead *l, uint64_t *term)
 {
 	uint64_t end = boot_ms() + l->ttl_ms;
+	struct left left;
 
-	while (!hear_reader(l, term)) {
-		int signo = wait_until(l, end);
+	supervisor_set_lease(&(struct lease_terms){.mount = l->mount_id,
+						   .look_ms = l->ttl_ms / 10,
+						   .kill_ms = l->ttl_ms / 6});
+	while (supervisor_read_lease(&left) < 0 || !supervisor_has_time()) {
+		int signo = wait_until(l, boot_ms() + l->ttl_ms / 10);
 		if (signo != 0)
-			return 128 + (signo & ~PROC_FROM_TERMINAL);
+			return 128 + signo;
 		if (boot_ms() >= end)
 			return refuse(l, -ETIMEDOUT);
 	}
+	*term = left.term;
 	return 0;
 }
 
@@ -291,87 +210,74 @@ static int start_command(struct lead *l, uint64_t term)
 	setenv("RINGFS_TERM", text, 1);
 	setenv("RINGFS_ELECTION", l->name, 1);
 	setenv("RINGFS_MOUNT", l->dir, 1);
-	return proc_start(&l->proc, &(struct proc_how){.argv = l->argv,
-						       .environment = environ,
-						       .in = -1,
-						       .out = -1,
-						       .err = -1,
-						       .keep = l->fd});
+	return supervisor_start(&l->proc,
+				(struct proc_how){.argv = l->argv,
+						  .environment = environ,
+						  .in = -1,
+						  .out = -1,
+						  .err = -1,
+						  .keep = l->fd},
+				0);
 }
 
-static void mind_time(struct lead *l)
+/* Reap the command, and the orphans of a service that runs for months. Nothing
+ * that the command has left behind may go on without leading. */
+static void reap(struct proc *p)
 {
-	uint64_t now = boot_ms();
+	int status;
+	pid_t pid;
 
-	if (l->kill_ms == 0 && now >= l->until_ms) {
-		cli_say(l->verb,
-			"'%s': this node may no longer lead; the command is "
-			"stopped",
-			l->name);
-		l->lost = true;
-		l->kill_ms = l->until_ms + l->ttl_ms / 6;
-		proc_signal(&l->proc, SIGTERM);
-		proc_signal(&l->proc, SIGCONT);
+	while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
+		if (pid != p->pid || p->reaped)
+			continue;
+		p->reaped = true;
+		p->status = status;
+		supervisor_stop(p);
 	}
-	if (l->kill_ms != 0 && now >= l->kill_ms) {
-		proc_signal(&l->proc, SIGKILL);
-		l->kill_ms = now + KILL_MS;
-	}
-}
-
-static void pass_on(struct lead *l, int signo)
-{
-	if (signo == 0)
-		return;
-	if (l->asked < 0) { /* our parent was killed: stop the command, too */
-		uint64_t over = l->until_ms + l->ttl_ms / 6;
-
-		l->kill_ms = boot_ms() + PROC_GRACE_MS;
-		l->kill_ms = over < l->kill_ms ? over : l->kill_ms;
-	}
-	if (!(signo & PROC_FROM_TERMINAL))
-		proc_signal(&l->proc, signo);
 }
 
 static int lead(struct lead *l)
 {
 	uint64_t term = 0;
-	int rc = start_reader(l), status;
+	bool is_lost = false;
+	int rc = read_term(l, &term);
 
-	if (rc < 0)
-		return refuse(l, rc);
-	status = wait_reader(l, &term);
-	if (status != 0)
-		return status;
+	if (rc != 0)
+		return rc;
 	rc = start_command(l, term);
 	if (rc < 0)
 		return proc_cannot_run(l->verb, l->argv[0], rc);
-	while (waitpid(l->proc.pid, &status, WNOHANG) == 0) {
-		pass_on(l, wait_until(l, l->kill_ms != 0 ? l->kill_ms
-							 : l->until_ms));
-		while (hear_reader(l, &term))
+	do {
+		wait_until(l, UINT64_MAX);
+		reap(&l->proc);
+		if (is_lost || supervisor_cause(&l->proc) != STOP_LEASE ||
+		    !supervisor_has_interrupted(&l->proc))
 			continue;
-		mind_time(l);
-	}
-	end_reader(l);
-	return l->lost ? LOST : proc_exit_status(status);
+		is_lost = true;
+		cli_say(l->verb,
+			"'%s': this node may no longer lead; the command is "
+			"stopped",
+			l->name);
+	} while (!supervisor_is_gone(&l->proc));
+	supervisor_release(&l->proc);
+	return is_lost ? LOST : proc_exit_status(l->proc.status);
 }
 
 static int work(void *data, int asked)
 {
 	struct lead *l = data;
-	int rc;
 
 	l->asked = asked;
 	l->children = proc_listen_to_children();
-	l->reader = -1;
-	rc = enter(l);
+	l->mount_id = mounts_ring_at(l->dir);
+	int rc = enter(l);
+
 	if (rc == EX_OK)
 		rc = stand(l);
-	if (rc == EX_OK) {
+	if (rc == EX_OK)
 		rc = lead(l);
-		proc_end_all(); /* nothing may go on without leading */
-	}
+	if (l->fd >= 0)
+		close(l->fd); /* the next leader does not wait for stderr */
 	return rc;
 }
 
@@ -383,7 +289,7 @@ static void check(const struct cli *c)
 			  "--value: must be one line of at most %d "
 			  "bytes",
 			  RING_VALUE_MAX);
-	if (no_wait && timeout_s != 0)
+	if (no_wait && timeout_ms != 0)
 		cli_usage(c->verb, "--no-wait and --timeout are both given");
 }
 
@@ -396,22 +302,34 @@ static int run(struct cli *c)
 			 .argv = c->args + 1};
 	int rc = proc_check_command(c->verb, l.argv[0]);
 
-	return rc != EX_OK ? rc : proc_guard(c->verb, work, &l);
+	if (rc != EX_OK)
+		return rc;
+	char *path = xasprintf("%s/leading/%s", l.dir, l.name);
+
+	rc = supervise(&(struct supervisor_config){.verb = c->verb,
+						   .kind = SUPERVISOR_SERVICE,
+						   .dir = l.dir,
+						   .lease_path = path},
+		       work, &l);
+	free(path);
+	return rc;
 }
 
 const struct cli_verb verb_lead = {
 	.name = "lead",
 	.summary = "run a command while this node leads an election",
 	.usage = "[OPTION]... N -- CMD [ARG]...",
-	.about = "Stand for the election N, and run CMD while this node leads. "
-		 "CMD runs on one node of the cluster at a time.\n"
-		 "If this node may no longer lead, because it is cut off or "
-		 "its daemon hangs, CMD gets TERM, and then KILL before "
-		 "another node leads. When CMD ends, all processes that it has "
-		 "left behind are stopped, and another node leads at once.\n"
-		 "The environment of CMD contains RINGFS_ELECTION, "
-		 "RINGFS_MOUNT and RINGFS_TERM, which only increases. Signals "
-		 "are passed on to CMD.",
+	.about =
+		"Stand for the election N, and run CMD while this node leads. "
+		"CMD runs on one node of the cluster at a time.\n"
+		"If this node may no longer lead, because it is cut off or "
+		"its daemon hangs, CMD gets TERM, and then KILL before "
+		"another node leads. When CMD ends, all processes that it has "
+		"left behind are stopped, and another node leads at once.\n"
+		"The environment of CMD contains RINGFS_ELECTION, "
+		"RINGFS_MOUNT and RINGFS_TERM, which only increases. TERM and "
+		"INT are passed on to CMD and its descendants; HUP, QUIT, USR1 "
+		"and USR2 to CMD alone.",
 	.options = options,
 	.status = "the status of CMD; 1 with -n: somebody else leads; 75 there "
 		  "is no majority, or this node drains; 78 the election has a "

@@ -199,7 +199,7 @@ static int run(struct cli *c)
 			 .list = list,
 			 .what = key,
 			 .is_for_one = true};
-	return proc_guard(c->verb, work, &l);
+	return loop_supervise(&l, work);
 }
 
 const struct cli_verb verb_once = {

@@ -5,12 +5,11 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <signal.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
@@ -19,7 +18,6 @@
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
-#include "fs/daemon/sdnotify.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
@@ -66,6 +64,16 @@ static void leave_group(void)
 	sigaction(SIGTSTP, &was, NULL);
 }
 
+/* A group in the background that reads its terminal is stopped, and nobody would
+ * continue it. Without a terminal, opening /dev/tty fails, as under cron. */
+static void leave_terminal(void)
+{
+	int fd = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+
+	if (fd >= 0)
+		ioctl(fd, TIOCNOTTY);
+}
+
 /* Runs in the child, and executes the command. The child shares our memory: on
  * failure, errno is left in *error. */
 static _Noreturn void become(const struct proc_how *how, pid_t parent,
@@ -73,11 +81,15 @@ static _Noreturn void become(const struct proc_how *how, pid_t parent,
 {
 	sigset_t none;
 
-	if (how->group)
+	if (how->group) {
 		leave_group();
+		leave_terminal();
+	}
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	if (getppid() != parent)
 		_exit(PROC_NOT_FOUND); /* the parent died before prctl() */
+	if (how->before_exec != NULL)
+		how->before_exec(how->data);
 	if (how->in >= 0)
 		dup2(how->in, STDIN_FILENO);
 	if (how->out >= 0)
@@ -168,137 +180,7 @@ int proc_check_command(const char *verb, const char *name)
 	return rc == 0 ? 0 : proc_cannot_run(verb, name, rc);
 }
 
-/* ---- Descendants ---- */
-
-struct process {
-	pid_t pid, parent;
-	bool is_ours;
-};
-
-struct processes {
-	struct process *all; /* ordered by pid, as in /proc */
-	size_t n;
-};
-
-pid_t proc_parent(const char *pid)
-{
-	char *path = xasprintf("/proc/%s/stat", pid), state = 'Z';
-	struct text stat = {0};
-	int parent = 0;
-
-	cli_read_file(-1, path, &stat);
-	const char *behind_name = strrchr(stat.base, ')');
-	if (behind_name == NULL ||
-	    sscanf(behind_name, ") %c %d", &state, &parent) != 2 ||
-	    state == 'Z')
-		parent = 0;
-	text_finish(&stat);
-	free(path);
-	return parent;
-}
-
-static void list_processes(struct processes *l)
-{
-	DIR *d = opendir("/proc");
-	const struct dirent *e;
-
-	*l = (struct processes){0};
-	while (d != NULL && (e = readdir(d)) != NULL) {
-		pid_t parent = isdigit((unsigned char)e->d_name[0])
-				       ? proc_parent(e->d_name)
-				       : 0;
-		if (parent == 0)
-			continue;
-		l->all = xrealloc(l->all, (l->n + 1) * sizeof(*l->all));
-		l->all[l->n++] = (struct process){atoi(e->d_name), parent,
-						  parent == getpid()};
-	}
-	if (d != NULL)
-		closedir(d);
-}
-
-static int by_pid(const void *a, const void *b)
-{
-	const struct process *x = a, *y = b;
-
-	return (x->pid > y->pid) - (x->pid < y->pid);
-}
-
-/* Mark the processes whose parent is marked. Returns whether any was found. */
-static bool mark_children(struct processes *l)
-{
-	bool found = false;
-
-	for (size_t i = 0; i < l->n; i++) {
-		struct process parent = {.pid = l->all[i].parent}, *p;
-		if (l->all[i].is_ours)
-			continue;
-		p = bsearch(&parent, l->all, l->n, sizeof(parent), by_pid);
-		if (p != NULL && p->is_ours)
-			l->all[i].is_ours = found = true;
-	}
-	return found;
-}
-
-/* Send signo to all descendants. Returns their number. */
-static size_t signal_all(int signo)
-{
-	struct processes l;
-	size_t n = 0;
-
-	list_processes(&l);
-	while (mark_children(&l))
-		continue;
-	for (size_t i = 0; i < l.n; i++)
-		if (l.all[i].is_ours && kill(l.all[i].pid, signo) == 0)
-			n++;
-	free(l.all);
-	return n;
-}
-
-void proc_signal(const struct proc *p, int signo)
-{
-	if (p->is_group)
-		kill(-p->pid, signo);
-	else
-		signal_all(signo);
-}
-
-bool proc_has_ended(const struct proc *p)
-{
-	siginfo_t info = {0};
-
-	return waitid(P_PID, (id_t)p->pid, &info, WEXITED | WNOHANG | WNOWAIT) <
-		       0 ||
-	       info.si_pid != 0;
-}
-
-bool proc_is_gone(const struct proc *p)
-{
-	if (!p->reaped)
-		return false;
-	return p->is_group ? kill(-p->pid, 0) < 0 && errno == ESRCH
-			   : signal_all(0) == 0;
-}
-
-/* Reap what has ended. Returns whether there are descendants: the orphans among
- * them are our children, as we are a subreaper. */
-static bool has_descendants(void)
-{
-	pid_t ended;
-
-	while ((ended = waitpid(-1, NULL, WNOHANG)) > 0)
-		continue;
-	return ended == 0;
-}
-
-void proc_end_all(void)
-{
-	uint64_t end = boot_ms() + PROC_GRACE_MS;
-
-	while (has_descendants() && signal_all(SIGKILL) > 0 && boot_ms() < end)
-		poll(NULL, 0, 10);
-}
+/* ---- The end of a child ---- */
 
 int proc_exit_status(int status)
 {
@@ -324,6 +206,23 @@ void proc_hear_children(int fd)
 }
 
 /* ---- Other processes ---- */
+
+pid_t proc_parent(const char *pid)
+{
+	char *path = xasprintf("/proc/%s/stat", pid), state = 'Z';
+	struct text stat = {0};
+	int parent = 0;
+
+	cli_read_file(-1, path, &stat);
+	const char *behind_name = strrchr(stat.base, ')');
+	if (behind_name == NULL ||
+	    sscanf(behind_name, ") %c %d", &state, &parent) != 2 ||
+	    state == 'Z')
+		parent = 0;
+	text_finish(&stat);
+	free(path);
+	return parent;
+}
 
 /* Return the value of NAME in a list of NAME=VALUE entries, each terminated by
  * a NUL; NULL if it is missing. */
@@ -363,110 +262,4 @@ void proc_find_values(const char *name, const char *if_name,
 	}
 	if (d != NULL)
 		closedir(d);
-}
-
-/* ---- The guard and its worker ---- */
-
-static void block_signals(sigset_t *set)
-{
-	struct sigaction hup;
-
-	sigemptyset(set);
-	sigaddset(set, SIGTERM);
-	sigaddset(set, SIGINT);
-	sigaddset(set, SIGCHLD);
-	sigaddset(set, SIGPIPE); /* from writing to a worker that has ended */
-	if (sigaction(SIGHUP, NULL, &hup) == 0 && hup.sa_handler != SIG_IGN)
-		sigaddset(set, SIGHUP); /* nohup ignores it */
-	sigprocmask(SIG_BLOCK, set, NULL);
-}
-
-/* Was the signal sent to our whole process group? The kernel sends those of a
- * terminal to all of it. But when the terminal is closed, it first tells the
- * leader of the session alone. */
-static bool is_for_group(const siginfo_t *info)
-{
-	return info->si_code == SI_KERNEL &&
-	       !(info->si_signo == SIGHUP && getsid(0) == getpid());
-}
-
-/* Forward the signals that ask us to end until the worker has ended. Returns
- * its wait status. */
-static int watch(pid_t worker, int tell, const sigset_t *set)
-{
-	siginfo_t info;
-	int status;
-
-	for (;;) {
-		int signo = sigwaitinfo(set, &info);
-		if (waitpid(worker, &status, WNOHANG) == worker)
-			return status;
-		if (signo < 0 || signo == SIGCHLD || signo == SIGPIPE)
-			continue;
-		unsigned char byte =
-			(unsigned char)(signo | (is_for_group(&info)
-							 ? PROC_FROM_TERMINAL
-							 : 0));
-		if (write(tell, &byte, 1) < 0)
-			continue; /* the worker is ending */
-	}
-}
-
-/* The worker has ended with this wait status. If it was killed, end what it has
- * left behind. Returns the exit status. */
-static int clear_up(const char *verb, int status)
-{
-	if (!WIFEXITED(status)) {
-		proc_end_all(); /* first, because writing may block */
-		cli_say(verb,
-			"the process that did the work was ended by signal %d; "
-			"its commands are stopped",
-			WTERMSIG(status));
-	}
-	return proc_exit_status(status);
-}
-
-int proc_guard(const char *verb, int (*run)(void *data, int asked), void *data)
-{
-	sigset_t set;
-	int fds[2];
-
-	if (pipe2(fds, O_CLOEXEC) < 0)
-		return cli_status_of(-errno);
-	block_signals(&set);
-	prctl(PR_SET_CHILD_SUBREAPER, 1);
-	fflush(NULL);
-	pid_t worker = fork();
-	if (worker < 0)
-		return cli_status_of(-errno);
-	if (worker == 0) {
-		close(fds[1]);
-		prctl(PR_SET_CHILD_SUBREAPER, 1); /* it is not inherited */
-		exit(run(data, fds[0]));
-	}
-	close(fds[0]);
-	sdnotify("READY=1");
-	return clear_up(verb, watch(worker, fds[1], &set));
-}
-
-void proc_add_keeper(const char *verb)
-{
-	int status;
-
-	fflush(NULL);
-	pid_t worker = fork();
-	if (worker < 0)
-		exit(cli_status_of(-errno));
-	if (worker == 0) {
-		prctl(PR_SET_CHILD_SUBREAPER, 1);
-		return;
-	}
-	/* A group of our own would not do. With a parent in another group of
-	 * its session, the verb's group would never count as orphaned, and
-	 * could stay stopped for ever after its shell has ended. */
-	setsid();
-	while (waitpid(worker, &status, 0) < 0)
-		if (errno != EINTR)
-			exit(cli_status_of(-errno));
-	exit(clear_up(verb, status));
 }

@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /* serve: run a command for each request.
  *
- *   ringfs serve --> its worker --> servers, -j of them --> PROG, one each
+ *   the supervisor's worker --> servers, -j of them --> PROG, one each
  *
  * A server opens serve/CMD. The open returns when there is a request, and the
  * open file is that request. PROG reads the request from the file itself, but
  * writes into a pipe, because cat(1) and others refuse to write to the file
- * that they read. The first two processes are those of proc_guard(). */
-#include "fs/cli/proc.h"
+ * that they read. */
+#include "fs/cli/proc_tree.h"
+#include "fs/cli/relay.h"
+#include "fs/cli/supervisor.h"
 #include "fs/cli/verb.h"
 
 #include <errno.h>
@@ -33,15 +35,15 @@ enum {
 };
 
 static unsigned n_jobs = 1;
-static unsigned timeout_s;
+static uint64_t timeout_ms;
 static bool is_repeatable;
 
 static const struct cli_option options[] = {
 	{"jobs", 'j', .value = "N", .number = &n_jobs, .least = 1,
 	 .most = MAX_JOBS,
 	 .help = "handle up to N requests at a time (default: 1)"},
-	CLI_TIMEOUT(&timeout_s, "stop a PROG that runs for longer than S "
-				"seconds, 1 to 86400"),
+	CLI_TIMEOUT_MS(&timeout_ms,
+		       "stop a PROG that runs for longer than TIME, up to 1d"),
 	{"repeatable", .flag = &is_repeatable,
 	 .help = "PROG may run twice for the same request: if PROG is killed "
 		 "or its machine dies before it has answered, another handler "
@@ -73,12 +75,13 @@ static void on_alarm(int signo)
 	(void)signo;
 }
 
-/* After s seconds, interrupt a write to a caller that does not read, again and
- * again; 0: never. */
-static void set_alarm(unsigned s)
+/* After ms, interrupt a write to a caller that does not read, again and again;
+ * 0: never. */
+static void set_alarm(uint64_t ms)
 {
-	struct itimerval timer = {.it_value.tv_sec = s,
-				  .it_interval.tv_sec = 1};
+	struct itimerval timer = {.it_value.tv_sec = (time_t)(ms / 1000),
+				  .it_value.tv_usec = (long)(ms % 1000 * 1000),
+				  .it_interval.tv_usec = REMIND_MS * 1000L};
 
 	setitimer(ITIMER_REAL, &timer, NULL);
 }
@@ -105,18 +108,14 @@ static bool is_cancelled(int fd)
 /* PROG, and the request that it handles. */
 struct handler {
 	struct proc proc;
-	int fd;		   /* the request */
-	int out;	   /* the output of PROG; -1: closed */
-	uint64_t look_ms;  /* when to look whether the caller is there */
-	uint64_t until_ms; /* 0: no limit */
-	bool is_late, is_stopped;
+	int fd;		  /* the request */
+	int out;	  /* the output of PROG; -1: closed */
+	uint64_t look_ms; /* when to look whether the caller is there */
 };
 
-/* Return whether PROG has run for longer than --timeout allows. */
-static bool is_time_up(struct handler *h)
+static bool is_stopped(const struct handler *h)
 {
-	h->is_late |= h->until_ms != 0 && h->until_ms <= boot_ms();
-	return h->is_late;
+	return supervisor_cause(&h->proc) != STOP_NONE;
 }
 
 /* Copy some output of PROG. Return false at its end, or if the caller takes no
@@ -132,37 +131,46 @@ static bool pass_on(struct handler *h)
 
 		if (more >= 0)
 			at += more;
-		else if (errno != EINTR || is_time_up(h))
+		else if (errno != EINTR || is_stopped(h))
 			return false;
 	}
 	return n > 0 || (n < 0 && errno == EINTR);
 }
 
-/* Stop PROG if it takes too long, or if the caller has given up. Otherwise a
- * PROG that hangs would occupy this server for ever. */
+/* Stop PROG if the caller has given up. Otherwise a PROG that hangs would occupy
+ * this server for ever. */
 static void look(struct handler *h)
 {
-	uint64_t now_ms = boot_ms();
+	if (boot_ms() < h->look_ms || is_stopped(h))
+		return;
+	h->look_ms = boot_ms() + LOOK_MS;
+	if (is_cancelled(h->fd))
+		supervisor_stop(&h->proc);
+}
 
-	if (now_ms < h->look_ms)
+/* What a killed PROG has started would keep the request open. */
+static void reap(struct proc *p)
+{
+	if (p->reaped || waitpid(p->pid, &p->status, WNOHANG) != p->pid)
 		return;
-	h->look_ms = now_ms + LOOK_MS;
-	if (!is_time_up(h) && !h->is_stopped && !is_cancelled(h->fd))
-		return;
-	proc_signal(&h->proc, h->is_stopped ? SIGKILL : SIGTERM);
-	if (!h->is_stopped)
-		h->look_ms = now_ms + PROC_GRACE_MS;
-	h->is_stopped = true;
-	if (h->proc.reaped && h->out >= 0) { /* a descendant has it open */
-		close(h->out);
-		h->out = -1;
-	}
+	p->reaped = true;
+	if (WIFSIGNALED(p->status))
+		supervisor_stop(p);
+}
+
+static bool is_over(const struct handler *h)
+{
+	if (!h->proc.reaped)
+		return false;
+	if (is_stopped(h) || WIFSIGNALED(h->proc.status))
+		return supervisor_is_gone(&h->proc);
+	return h->out < 0;
 }
 
 /* Wait until PROG has ended, and its output, too. */
 static void wait_for(struct handler *h, int children)
 {
-	while (h->out >= 0 || !h->proc.reaped) {
+	while (!is_over(h)) {
 		struct pollfd p[] = {{.fd = h->out, .events = POLLIN},
 				     {.fd = children, .events = POLLIN}};
 
@@ -172,11 +180,32 @@ static void wait_for(struct handler *h, int children)
 			h->out = -1;
 		}
 		proc_hear_children(children);
-		if (!h->proc.reaped)
-			h->proc.reaped = waitpid(h->proc.pid, &h->proc.status,
-						 WNOHANG) == h->proc.pid;
+		reap(&h->proc);
 		look(h);
 	}
+	if (h->out >= 0)
+		close(h->out);
+}
+
+/* Return the status for the caller; -1: PROG was killed. */
+static int status_of(const struct serve *s, const struct handler *h)
+{
+	enum stop_cause cause = supervisor_cause(&h->proc);
+	char time[DURATION_TEXT_SIZE];
+
+	if (cause == STOP_TIMEOUT) {
+		duration_format(timeout_ms, time, sizeof(time));
+		cli_say(s->verb, "'%s' was stopped after %s", s->argv[0], time);
+		return CLI_LATE;
+	}
+	if (cause == STOP_SIGNAL) /* whatever it says, its answer is cut off */
+		return -1;
+	if (WIFEXITED(h->proc.status))
+		return WEXITSTATUS(h->proc.status);
+	if (!is_cancelled(h->fd))
+		cli_say(s->verb, "'%s' was ended by signal %d", s->argv[0],
+			WTERMSIG(h->proc.status));
+	return -1;
 }
 
 /* Run PROG for the request fd. Returns its exit status; -1: it was killed. */
@@ -187,35 +216,25 @@ static int run_handler(const struct serve *s, int fd, int children)
 
 	if (pipe2(fds, O_CLOEXEC) < 0)
 		return PROC_NOT_FOUND;
-	int rc = proc_start(&h.proc, &(struct proc_how){.argv = s->argv,
-							.environment = environ,
-							.in = fd,
-							.out = fds[1],
-							.err = -1,
-							.keep = -1,
-							.group = true});
+	int rc = supervisor_start(&h.proc,
+				  (struct proc_how){.argv = s->argv,
+						    .environment = environ,
+						    .in = fd,
+						    .out = fds[1],
+						    .err = -1,
+						    .keep = -1},
+				  timeout_ms);
 	close(fds[1]);
 	h.out = fds[0];
 	if (rc != 0) {
 		close(h.out);
 		return proc_cannot_run(s->verb, s->argv[0], rc);
 	}
-	if (timeout_s > 0)
-		h.until_ms = boot_ms() + 1000ull * timeout_s;
-	set_alarm(timeout_s);
+	set_alarm(timeout_ms);
 	wait_for(&h, children);
 	set_alarm(0);
-	if (h.is_late) {
-		cli_say(s->verb, "'%s' was stopped after %u s", s->argv[0],
-			timeout_s);
-		return CLI_LATE;
-	}
-	if (WIFEXITED(h.proc.status))
-		return WEXITSTATUS(h.proc.status);
-	if (!is_cancelled(fd))
-		cli_say(s->verb, "'%s' was ended by signal %d", s->argv[0],
-			WTERMSIG(h.proc.status));
-	return -1;
+	supervisor_release(&h.proc);
+	return status_of(s, &h);
 }
 
 /* Serve the request fd. The status "-" stands until PROG has ended: if PROG or
@@ -245,25 +264,28 @@ static _Noreturn void serve(const struct serve *s)
 	struct sigaction term = {.sa_handler = on_term};
 	struct sigaction alarm = {.sa_handler = on_alarm};
 	sigset_t set;
-	int children = proc_listen_to_children();
+	int children = proc_listen_to_children(), error = 0;
 
 	sigaction(SIGTERM, &term, NULL);
 	sigaction(SIGALRM, &alarm, NULL);
 	sigemptyset(&set);
 	sigaddset(&set, SIGTERM);
+	sigaddset(&set, SIGALRM);
 	sigprocmask(SIG_UNBLOCK, &set, NULL);
-	while (!is_asked_to_end) {
+	relay_start();
+	while (!is_asked_to_end && error == 0) {
 		int fd = open(s->path, O_RDWR | O_CLOEXEC);
 
 		if (fd >= 0)
 			handle(s, fd, children);
 		else if (errno != EINTR && errno != ETIMEDOUT)
-			_exit(errno);
+			error = errno;
 	}
-	_exit(0);
+	relay_flush(-1);
+	_exit(error);
 }
 
-/* ---- The supervisor ---- */
+/* ---- The pool of servers ---- */
 
 static void start(struct serve *s, unsigned i)
 {
@@ -289,6 +311,7 @@ static void on_end(struct serve *s, pid_t pid, int status)
 			continue;
 		s->servers[i] = 0;
 		s->n--;
+		supervisor_abandon(pid);
 		if (WIFEXITED(status) && WEXITSTATUS(status) != 0) {
 			s->rc = -WEXITSTATUS(status);
 			s->stops = true;
@@ -311,11 +334,10 @@ static void remind(const struct serve *s)
  * our parent is gone. */
 static bool hear(struct serve *s, int asked)
 {
-	unsigned char signo;
-	bool is_first = !s->stops;
+	unsigned char byte;
 
 	s->stops = true;
-	return read(asked, &signo, 1) == 1 && is_first;
+	return read(asked, &byte, 1) == 1 && !(byte & SUPERVISOR_URGENT);
 }
 
 /* Report why the servers have ended. */
@@ -332,7 +354,7 @@ static int say_end(const struct serve *s)
 	return EX_UNAVAILABLE;
 }
 
-static int supervise(void *data, int asked)
+static int run_servers(void *data, int asked)
 {
 	struct serve *s = data;
 	struct pollfd p[] = {
@@ -347,7 +369,7 @@ static int supervise(void *data, int asked)
 	while (s->n > 0) {
 		poll(p, 2, s->stops ? REMIND_MS : -1);
 		if (p[0].revents != 0 && !hear(s, asked)) {
-			proc_end_all();
+			proc_tree_kill(NULL, PROC_GRACE_MS);
 			return EX_OK;
 		}
 		proc_hear_children(p[1].fd);
@@ -371,7 +393,10 @@ static int run(struct cli *c)
 	cli_mount_leave(&c->m);
 	setenv("RINGFS_CMD", s.cmd, 1);
 	if (rc == EX_OK)
-		rc = proc_guard(c->verb, supervise, &s);
+		rc = supervise(
+			&(struct supervisor_config){.verb = c->verb,
+						    .kind = SUPERVISOR_POOL},
+			run_servers, &s);
 	free(s.path);
 	return rc;
 }

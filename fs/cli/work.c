@@ -61,11 +61,8 @@ static int list(struct loop *l, char ***names, size_t *n)
 	return rc;
 }
 
-static int work(void *data, int asked)
+static int work(void *loop, int asked)
 {
-	struct loop *loop = data;
-
-	proc_add_keeper(loop->work.verb);
 	return loop_run(loop, asked);
 }
 
@@ -118,7 +115,7 @@ static int run(struct cli *c)
 			 .shows_progress = isatty(STDERR_FILENO)};
 	l.work.argv = xcalloc(c->n + 2, sizeof(char *));
 	memcpy(l.work.argv, c->args, c->n * sizeof(char *));
-	rc = proc_guard(c->verb, work, &l);
+	rc = loop_supervise(&l, work);
 	free(l.work.argv);
 	return rc;
 }

@@ -4,10 +4,12 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
+#include "fs/cli/relay.h"
 #include "gossip/base/util.h"
 #include "ring/ring.h"
 
@@ -141,20 +143,38 @@ static void keep_line(struct job *job, const char *bytes, size_t n)
 	}
 }
 
-void job_hear(struct work *w, struct job *job)
+/* Returns the number of bytes; 0: there are none now. */
+static size_t hear_piece(struct work *w, struct job *job)
 {
-	char piece[4096];
-	ssize_t n;
+	char piece[16384];
+	ssize_t n = job->err < 0 ? -1 : read(job->err, piece, sizeof(piece));
 
-	if (job->err < 0)
-		return;
-	while ((n = read(job->err, piece, sizeof(piece))) > 0) {
-		write_all(STDERR_FILENO, piece, (size_t)n);
+	if (n > 0) {
+		relay_put(piece, (size_t)n);
 		keep_line(job, piece, (size_t)n);
 		w->mid_line = piece[n - 1] != '\n';
+		return (size_t)n;
 	}
-	if (n < 0 && (errno == EAGAIN || errno == EINTR))
-		return;
-	close(job->err);
-	job->err = -1;
+	if (n == 0) {
+		close(job->err);
+		job->err = -1;
+	}
+	return 0;
+}
+
+void job_hear(struct work *w, struct job *job)
+{
+	hear_piece(w, job);
+}
+
+/* What the command has left behind may write for ever. */
+void job_hear_all(struct work *w, struct job *job)
+{
+	int there = 0;
+	size_t n = 1;
+
+	if (job->err >= 0)
+		ioctl(job->err, FIONREAD, &there);
+	for (size_t sum = 0; sum <= (size_t)there && n > 0; sum += n)
+		n = hear_piece(w, job);
 }

@@ -5,7 +5,6 @@
  *   work_loop.c      waits for events, and does what is due
  *   work_take.c      takes offered keys, some of them ahead of time
  *   work_job.c       a taken key, and the command that works on it
- *   work_time.c      stops commands in time when the daemon hangs
  *   work_settle.c    finishes or gives back the key after its command has ended
  *   work_round.c     sends what needs a commit, while commands are started
  *   work_given.c     a command's environment, its note, and its stderr
@@ -19,7 +18,7 @@
  * dead then, but the commands go on. The new daemon offers their keys with the
  * reason `restart`, and the loop takes them again.
  *
- * Thread: the main one; work_time.c and work_round.c have some of their own. */
+ * Thread: the main one; work_round.c has some of its own. */
 #ifndef FS_CLI_WORK_IMPL_H
 #define FS_CLI_WORK_IMPL_H
 
@@ -29,7 +28,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "fs/cli/proc.h"
+#include "fs/cli/supervisor.h"
 #include "gossip/base/text.h"
 #include "ring/ring.h" /* RING_ERROR_MAX */
 
@@ -129,8 +128,8 @@ void round_clear(struct round *r);
 /* ---- Jobs (work_job.c) ---- */
 
 enum job_stage {
-	JOB_RUNS,     /* due_ms: its time limit; 0: none */
-	JOB_STOPS,    /* SIGTERM was sent; due_ms: SIGKILL follows */
+	JOB_RUNS,
+	JOB_STOPS,    /* the supervisor stops it */
 	JOB_SETTLES,  /* the command has ended; due_ms: next attempt */
 	JOB_FINISHES, /* a round finishes the key */
 	JOB_TALKS,    /* settled, but its stderr is still open */
@@ -217,7 +216,7 @@ int job_start(struct work *w, const char *key, int lock);
  * ours. */
 void jobs_check(struct work *w, const char *name);
 
-/* Handle children that have ended. */
+/* Handle children that have ended, and commands that the supervisor stops. */
 void jobs_reap(struct work *w);
 
 /* Do what is due, and release the jobs that have ended. Keys to finish are
@@ -227,8 +226,9 @@ void jobs_advance(struct work *w);
 /* Handle the results of a round. */
 void jobs_hear(struct work *w);
 
-/* Send signo to all running commands; why is reported for each. */
-void jobs_stop(struct work *w, int signo, const char *why);
+/* Stop all running commands, through no fault of their keys; why is reported
+ * for each. */
+void jobs_stop(struct work *w, const char *why);
 
 /* The daemon is gone, and all locks with it: mark the jobs as adrift. */
 void jobs_drift(struct work *w);
@@ -250,39 +250,14 @@ void jobs_finish(struct work *w);
  * limit_ms. */
 uint64_t jobs_due(const struct work *w, uint64_t limit_ms);
 
-/* Used between these files: report what about the key; stop the job's command
- * (signo 0: it got the signal already); kill the rest of it; release job. */
+/* Used between these files: report what about the key; release job. */
 void job_say(const struct work *w, const struct job *job, const char *what,
 	     const char *more);
-void job_stop(struct work *w, struct job *job, int signo, const char *why);
-void job_kill(struct work *w, struct job *job);
 /* Return 0 if the key is still held in the life that was taken, even if owned/
  * does not show it; else -ENOENT. */
 int job_is_ours(const struct work *w, const struct job *job,
 		uint64_t *attempts);
 void job_destroy(struct job *job);
-
-/* ---- Time limits of commands (work_time.c) ---- */
-
-/* Start watching the time, for the ring that is mounted at dir. 0 or a negative
- * errno. */
-int time_init(const char *dir);
-
-/* Update the time for which this node keeps its keys. Returns whether enough of
- * it is left to start a command. */
-bool time_look(void);
-
-/* Return whether the daemon confirms right now that it still keeps its keys. */
-bool time_is_left(void);
-
-/* Register a running command: it is stopped when its time is up. time_end()
- * removes it, when all of its processes have ended. */
-void time_begin(const struct proc *p);
-void time_end(const struct proc *p);
-
-/* Return whether the command was stopped for this reason before it had ended by
- * itself. */
-bool time_was_up(const struct proc *p);
 
 /* ---- Input and output of commands (work_given.c) ---- */
 
@@ -296,8 +271,15 @@ void given_free(char **environment);
  * start, or a negative errno. */
 int given_note(const struct job *job);
 
-/* Forward what the job's command has written to stderr. */
+/* Forward what the job's command has written to stderr: a piece, or all that is
+ * there now. */
 void job_hear(struct work *w, struct job *job);
+void job_hear_all(struct work *w, struct job *job);
+
+/* While so much waits for the reader of our stderr, commands must wait with
+ * theirs; and no more commands begin. */
+#define WORK_BACKLOG_HEAR  (64 << 10)
+#define WORK_BACKLOG_BEGIN (4 << 20)
 
 /* Return the number of jobs in any stage. */
 size_t jobs_count(const struct work *w);
@@ -373,7 +355,10 @@ struct loop {
 	int status;	 /* exit status, if it is not 0 */
 };
 
-/* Run l. asked is the descriptor from proc_guard(). Returns the exit status. */
+/* Run l. asked is the descriptor from supervise(). Returns the exit status. */
 int loop_run(struct loop *l, int asked);
+
+/* Call work with l under the supervisor; it calls loop_run(). */
+int loop_supervise(struct loop *l, int (*work)(void *loop, int asked));
 
 #endif

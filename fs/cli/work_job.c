@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A taken key, and the command that works on it. Descendants that outlive the
- * command become our children, so SIGCHLD also tells when the last process of
- * its group has ended. A key is given back only then, or after SIGKILL. */
+/* A taken key, and the command that works on it. A key is given back only
+ * when the last process of its command has ended. */
 #include "fs/cli/work_impl.h"
 
 #include <assert.h>
@@ -84,7 +83,7 @@ static void settle_from(struct work *w, struct job *job)
 {
 	if (job->stage != JOB_SETTLES && job->proc.pid != 0) {
 		w->n_busy--;
-		time_end(&job->proc);
+		supervisor_release(&job->proc);
 	}
 	job->stage = JOB_SETTLES;
 	job->due_ms =
@@ -119,16 +118,14 @@ static int start_command(struct work *w, struct job *job, int note,
 		else
 			fcntl(fds[1], F_SETFL, 0);
 	}
-	int rc = proc_start(&job->proc,
-			    &(struct proc_how){.argv = w->argv,
-					       .environment = environment,
-					       .in = note,
-					       .out = -1,
-					       .err = fds[1],
-					       .keep = job->lock,
-					       .group = !w->is_bare});
-	if (rc == 0)
-		time_begin(&job->proc);
+	int rc = supervisor_start(&job->proc,
+				  (struct proc_how){.argv = w->argv,
+						    .environment = environment,
+						    .in = note,
+						    .out = -1,
+						    .err = fds[1],
+						    .keep = job->lock},
+				  w->timeout_ms);
 	w->argv[w->argc] = NULL;
 	free(argument);
 	if (fds[1] >= 0)
@@ -146,7 +143,6 @@ static void run(struct work *w, struct job *job, const char *facts, int note)
 	} else {
 		job->stage = JOB_RUNS;
 		job->begun_ms = boot_ms();
-		job->due_ms = w->timeout_ms ? job->begun_ms + w->timeout_ms : 0;
 		w->n_busy++;
 	}
 	given_free(environment);
@@ -161,7 +157,7 @@ static int begin(struct job *job, char facts[WORK_FACTS_SIZE])
 
 	if (rc == 0)
 		rc = read_life(job->lock, facts, &job->token, job->claimed);
-	if (rc == 0 && !time_look()) {
+	if (rc == 0 && !supervisor_has_time()) {
 		work_put_off(job->lock);
 		rc = -ENOENT;
 	}
@@ -215,43 +211,30 @@ int job_start(struct work *w, const char *key, int lock)
 
 /* ---- Stopping it ---- */
 
-void job_stop(struct work *w, struct job *job, int signo, const char *why)
+static void stop(struct work *w, struct job *job, const char *why)
 {
 	assert(job->stage == JOB_RUNS);
 	snprintf(job->why, sizeof(job->why), "%s", why);
 	w->failed = true;
 	job->finish = false;
 	job->stage = JOB_STOPS;
-	job->due_ms = boot_ms() + PROC_GRACE_MS;
-	if (signo == 0)
-		return; /* it got the signal already */
-	proc_signal(&job->proc, signo);
-	proc_signal(&job->proc, SIGCONT); /* wakes it if it is stopped */
+	supervisor_stop(&job->proc);
 }
 
-/* Kill the command. A process in its group that is not our child would never be
- * reported, so rely on SIGKILL, and settle. */
-void job_kill(struct work *w, struct job *job)
+void jobs_stop(struct work *w, const char *why)
 {
-	proc_signal(&job->proc, SIGKILL);
-	job->due_ms = 0;
-	if (job->proc.reaped)
-		settle_from(w, job);
-}
-
-void jobs_stop(struct work *w, int signo, const char *why)
-{
+	jobs_reap(w); /* a command that has succeeded is not run again */
 	for (struct job *job = w->jobs; job != NULL; job = job->next) {
 		if (job->stage != JOB_RUNS)
 			continue;
 		job->was_told = true;
-		job_stop(w, job, signo, why);
+		stop(w, job, why);
 	}
 }
 
 static void lose(struct work *w, struct job *job)
 {
-	bool late = time_was_up(&job->proc);
+	bool late = supervisor_cause(&job->proc) == STOP_LEASE;
 
 	job->lost = true;
 	job_say(w, job,
@@ -259,9 +242,27 @@ static void lose(struct work *w, struct job *job)
 		       "was stopped"
 		     : "it is no longer held here; its command is stopped",
 		"");
-	job_stop(w, job, SIGTERM,
-		 late ? "its node was cut off, or its daemon hung"
-		      : "its node did not show it for a while");
+	stop(w, job,
+	     late ? "its node was cut off, or its daemon hung"
+		  : "its node did not show it for a while");
+}
+
+/* Learn whether the supervisor has stopped the job's command. */
+static void follow(struct work *w, struct job *job)
+{
+	if (job->stage != JOB_RUNS || !supervisor_has_interrupted(&job->proc))
+		return;
+	enum stop_cause cause = supervisor_cause(&job->proc);
+
+	job->was_told = cause == STOP_SIGNAL || cause == STOP_DAEMON;
+	if (cause == STOP_LEASE)
+		lose(w, job);
+	else if (cause == STOP_TIMEOUT)
+		stop(w, job, "the command ran out of time");
+	else
+		stop(w, job,
+		     cause == STOP_DAEMON ? "its node stops"
+					  : "it was stopped");
 }
 
 int job_is_ours(const struct work *w, const struct job *job, uint64_t *attempts)
@@ -289,8 +290,10 @@ int job_is_ours(const struct work *w, const struct job *job, uint64_t *attempts)
 static bool is_unseen(const struct work *w, const struct job *job)
 {
 	uint64_t attempts;
+	struct left left;
 
-	return time_is_left() && job_is_ours(w, job, &attempts) == 0;
+	return supervisor_read_lease(&left) == 0 &&
+	       job_is_ours(w, job, &attempts) == 0;
 }
 
 static void check(struct work *w, struct job *job)
@@ -392,15 +395,14 @@ static void ended(struct work *w, struct job *job, int status)
 	uint64_t now_ms = boot_ms();
 	char why[64];
 
-	job_hear(w, job);
+	job_hear_all(w, job);
 	job->proc.reaped = true;
 	job->proc.status = status;
 	w->status = proc_exit_status(status);
 	w->brisk_ms = now_ms < job->begun_ms + WORK_BRISK_MS
 			      ? now_ms + WORK_BRISK_MS
 			      : 0;
-	if (job->stage == JOB_RUNS && time_was_up(&job->proc))
-		lose(w, job); /* this also stops what it left behind */
+	follow(w, job);
 	if (job->stage == JOB_RUNS && w->status == 0) {
 		job->finish = true;
 		settle_from(w, job);
@@ -419,10 +421,8 @@ static void ended(struct work *w, struct job *job, int status)
 			snprintf(why, sizeof(why),
 				 "the command was ended by signal %d",
 				 WTERMSIG(status));
-		job_stop(w, job, SIGTERM, why); /* stop what it left behind */
+		stop(w, job, why); /* what it has left behind */
 	}
-	if (job->due_ms == 0)
-		settle_from(w, job); /* SIGKILL was sent */
 }
 
 void jobs_reap(struct work *w)
@@ -438,9 +438,11 @@ void jobs_reap(struct work *w)
 		if (job != NULL) /* else it was a descendant of a command */
 			ended(w, job, status);
 	}
-	for (struct job *job = w->jobs; job != NULL; job = job->next)
-		if (job->stage == JOB_STOPS && proc_is_gone(&job->proc))
+	for (struct job *job = w->jobs; job != NULL; job = job->next) {
+		follow(w, job);
+		if (job->stage == JOB_STOPS && supervisor_is_gone(&job->proc))
 			settle_from(w, job);
+	}
 }
 
 size_t jobs_count(const struct work *w)

@@ -14,7 +14,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,13 +23,16 @@
 
 #include "fs/cli/cli.h"
 #include "fs/cli/progress.h"
+#include "fs/cli/relay.h"
 #include "fs/daemon/mounts.h"
 #include "gossip/base/util.h"
 
 #define RETURN_LOOK_MS 100   /* how often to check for the next daemon */
 #define TAKE_AGAIN_MS  10000 /* for the new daemon to offer our keys */
 #define PROGRESS_MS    1000
-#define UNSEEN_MS      500 /* one of our keys is invisible */
+#define UNSEEN_MS      500  /* one of our keys is invisible */
+#define DEAF_MS	       250  /* between two looks without inotify */
+#define LEASE_LOOK_MS  1000 /* at most, between two reads of the lease */
 
 struct ears {
 	int asked, children, inotify, mounts; /* descriptors; asked: borrowed */
@@ -47,11 +49,11 @@ struct state {
 	struct ears ears;
 	struct progress progress;
 	uint64_t progress_ms; /* time of the next update */
+	bool is_shown;	      /* ... the progress */
 	bool stopped;	      /* ... all commands, because the daemon ends */
-	bool asked_twice;
-	uint64_t grace_ms;  /* how long the node keeps our keys */
-	uint64_t return_ms; /* deadline for the next daemon to serve */
-	uint64_t again_ms;  /* deadline for it to offer our keys; or 0 */
+	uint64_t grace_ms;    /* how long the node keeps our keys */
+	uint64_t return_ms;   /* deadline for the next daemon to serve */
+	uint64_t again_ms;    /* deadline for it to offer our keys; or 0 */
 };
 
 /* ---- Event sources ---- */
@@ -73,23 +75,35 @@ static void close_fd(int *fd)
 	*fd = -1;
 }
 
-/* Watch the tree with inotify. 0 or a negative errno. */
-static int listen_to_tree(struct ears *e, const char *dir, bool done)
+static int watch_tree(struct ears *e, const char *dir, bool done)
 {
-	close_fd(&e->inotify);
 	e->inotify = inotify_init1(IN_CLOEXEC | IN_NONBLOCK);
 	if (e->inotify < 0)
 		return -errno;
 	e->recover = watch(e->inotify, dir, "recover", IN_CREATE | IN_MOVED_TO);
 	if (e->recover < 0)
 		return e->recover;
-	if (done && watch(e->inotify, dir, "done", IN_CREATE | IN_MOVED_TO) < 0)
-		return -ENOTCONN;
+	int rc = done ? watch(e->inotify, dir, "done", IN_CREATE | IN_MOVED_TO)
+		      : 0;
+	if (rc < 0)
+		return rc;
 	e->state = watch(e->inotify, dir, "status/state", IN_MODIFY);
 	if (e->state < 0)
 		return e->state;
 	e->owned = watch(e->inotify, dir, "owned", IN_DELETE | IN_MOVED_FROM);
 	return e->owned < 0 ? e->owned : 0;
+}
+
+/* Watch the tree with inotify. If the user has no instance or watch left, the
+ * loop does without, and looks often. 0 or a negative errno. */
+static int listen_to_tree(struct ears *e, const char *dir, bool done)
+{
+	close_fd(&e->inotify);
+	int rc = watch_tree(e, dir, done);
+
+	if (rc < 0)
+		close_fd(&e->inotify);
+	return rc == -EMFILE || rc == -ENOSPC ? 0 : rc;
 }
 
 static void ears_finish(struct ears *e)
@@ -115,13 +129,6 @@ static int ears_init(struct ears *e, const struct loop *l, int asked)
 
 /* ---- Requests to end ---- */
 
-static void stop_now(struct state *s, int signo)
-{
-	s->work->hurry = true;
-	jobs_stop(s->work, signo & PROC_FROM_TERMINAL ? 0 : signo,
-		  "it was stopped");
-}
-
 static void hear_asked(struct state *s)
 {
 	unsigned char byte;
@@ -133,16 +140,34 @@ static void hear_asked(struct state *s)
 	if (n == 0) {
 		s->work->is_alone = true;
 		s->ears.asked = -1; /* poll() ignores it */
-		stop_now(s, SIGTERM);
-		return;
+	} else if (s->loop->asked == 0) {
+		s->loop->asked = byte & ~SUPERVISOR_URGENT;
 	}
-	int signo = byte & ~PROC_FROM_TERMINAL;
-	if (s->loop->asked != 0 || !s->loop->is_patient) {
-		s->asked_twice = true;
-		stop_now(s, s->loop->is_patient ? SIGTERM : byte);
+	if (n == 0 || (byte & SUPERVISOR_URGENT)) {
+		s->work->hurry = true;
+		jobs_stop(s->work, "it was stopped");
 	}
-	if (s->loop->asked == 0)
-		s->loop->asked = signo;
+}
+
+/* ---- The lease ---- */
+
+/* Tell the supervisor how long the daemon that serves now keeps our keys. With
+ * --restart-grace that can be longer than the lease. */
+static void set_lease(struct state *s)
+{
+	uint64_t keep_ms = work_limit(s->work->dir, "lease_ms");
+
+	s->grace_ms = work_limit(s->work->dir, "restart_grace_ms");
+	if (s->grace_ms > keep_ms)
+		keep_ms = s->grace_ms;
+	uint64_t notice_ms = least(keep_ms / 5, PROC_GRACE_MS);
+
+	supervisor_set_lease(&(struct lease_terms){
+		.mount = s->ears.mount,
+		.look_ms = least(keep_ms / 10 + 1, LEASE_LOOK_MS),
+		.notice_ms = notice_ms,
+		.kill_ms = notice_ms - notice_ms / 4,
+		.ends_with_daemon = s->grace_ms == 0});
 }
 
 /* ---- Loss and return of the mount ---- */
@@ -158,7 +183,7 @@ static void stop_all(struct state *s, const char *why)
 	s->loop->is_over = s->work->is_ending = true;
 	s->stopped = true;
 	s->work->waits = false;
-	jobs_stop(s->work, SIGTERM, "its node stops");
+	jobs_stop(s->work, "its node stops");
 }
 
 /* Let the commands go on and wait for the next daemon. A command that still
@@ -215,12 +240,13 @@ static void mind_mount(struct state *s)
 	if (!s->work->gone || s->stopped)
 		return;
 	if (!s->work->waits) {
-		if (s->grace_ms == 0 || s->work->is_alone || s->asked_twice)
+		if (s->grace_ms == 0 || s->work->hurry)
 			stop_all(s, "it was unmounted, or its daemon is dead");
 		else
 			wait_for_next(s);
 	} else if (has_returned(s)) {
 		s->work->gone = s->work->waits = false;
+		set_lease(s);
 		s->loop->offers.is_stale = true;
 		s->again_ms = boot_ms() + TAKE_AGAIN_MS;
 	} else if (boot_ms() >= s->return_ms) {
@@ -243,6 +269,13 @@ static void mind_drifting(struct state *s)
 
 /* ---- Events ---- */
 
+/* The daemon waits for the commands, for some seconds. */
+static void look_at_state(struct state *s)
+{
+	if (!s->stopped && is_state(s, "stopping"))
+		stop_all(s, "its daemon stops");
+}
+
 static void hear_event(struct state *s, const struct inotify_event *e)
 {
 	if (e->mask & (IN_UNMOUNT | IN_IGNORED)) {
@@ -251,9 +284,7 @@ static void hear_event(struct state *s, const struct inotify_event *e)
 		s->loop->offers.is_stale = true;
 		jobs_check(s->work, NULL);
 	} else if (e->wd == s->ears.state) {
-		/* The daemon waits for the commands, for some seconds. */
-		if (!s->stopped && is_state(s, "stopping"))
-			stop_all(s, "its daemon stops");
+		look_at_state(s);
 	} else if (e->wd != s->ears.owned) {
 		s->loop->offers.is_stale = true;
 	} else if (e->len > 0) {
@@ -288,8 +319,13 @@ static void look(struct state *s)
 	s->loop->offers.look_ms = boot_ms() + s->loop->look_ms;
 	s->loop->offers.is_stale = true;
 	look_at_mount(s);
-	if (!s->work->gone)
-		jobs_check(s->work, NULL);
+	if (s->work->gone)
+		return;
+	if (s->ears.inotify < 0) {
+		listen_to_tree(&s->ears, s->work->dir, s->loop->is_for_one);
+		look_at_state(s);
+	}
+	jobs_check(s->work, NULL);
 }
 
 /* ---- Progress, on a terminal ---- */
@@ -297,7 +333,7 @@ static void look(struct state *s)
 static void read_progress(struct state *s)
 {
 	uint64_t now = boot_ms();
-	json_t *document = work_status(s->work->dir);
+	json_t *document = s->work->gone ? NULL : work_status(s->work->dir);
 
 	s->progress_ms = now + PROGRESS_MS;
 	if (document != NULL)
@@ -306,24 +342,28 @@ static void read_progress(struct state *s)
 }
 
 /* Show the progress on the last line; the next output overwrites it. */
-static void show_progress(struct state *s)
+static void show_progress(struct state *s, bool is_backlogged)
 {
 	struct text line = {0};
 
-	if (!s->loop->shows_progress || s->work->mid_line)
+	if (!s->loop->shows_progress)
 		return;
-	if (boot_ms() >= s->progress_ms && !s->work->gone)
+	if (boot_ms() >= s->progress_ms)
 		read_progress(s);
+	if (s->work->mid_line || is_backlogged)
+		return;
 	progress_put(&s->progress, &line);
 	text_puts(&line, "\033[K\r");
-	write_all(STDERR_FILENO, line.base, line.len);
+	relay_put(line.base, line.len);
+	s->is_shown = true;
 	text_finish(&line);
 }
 
-static void hide_progress(const struct state *s)
+static void hide_progress(struct state *s)
 {
-	if (s->loop->shows_progress && !s->work->mid_line)
-		write_all(STDERR_FILENO, "\033[K", 3);
+	if (s->is_shown)
+		relay_put("\033[K", 3);
+	s->is_shown = false;
 }
 
 /* ---- The loop ---- */
@@ -364,6 +404,14 @@ static size_t add_jobs(const struct work *w, struct pollfd *p, size_t n)
 	return n;
 }
 
+/* p is what add_jobs() has added, and poll() has filled in. */
+static void hear_jobs(struct work *w, const struct pollfd *p)
+{
+	for (struct job *job = w->jobs; job != NULL; job = job->next)
+		if (job->err >= 0 && (p++)->revents != 0)
+			job_hear(w, job);
+}
+
 static void hear_round(struct state *s)
 {
 	round_end(&s->work->round);
@@ -375,7 +423,7 @@ static void hear_round(struct state *s)
 /* Wait for events, unless there is more to take, and handle them. */
 static void hear(struct state *s)
 {
-	struct pollfd *p = xcalloc(5 + jobs_count(s->work), sizeof(*p));
+	struct pollfd *p = xcalloc(6 + jobs_count(s->work), sizeof(*p));
 
 	say_idle(s);
 	p[0] = (struct pollfd){.fd = s->ears.asked, .events = POLLIN};
@@ -383,15 +431,20 @@ static void hear(struct state *s)
 	p[2] = (struct pollfd){.fd = s->ears.inotify, .events = POLLIN};
 	p[3] = (struct pollfd){.fd = s->ears.mounts, .events = POLLPRI};
 	p[4] = (struct pollfd){.fd = s->work->round.over, .events = POLLIN};
-	size_t n = add_jobs(s->work, p, 5);
+	int written = relay_listen();
+	bool is_backlogged = relay_backlog() >= WORK_BACKLOG_HEAR;
+
+	p[5] = (struct pollfd){.fd = is_backlogged ? written : -1,
+			       .events = POLLIN};
+	size_t n = is_backlogged ? 6 : add_jobs(s->work, p, 6);
 	uint64_t now = boot_ms(), due = next_due(s);
 
-	show_progress(s);
+	show_progress(s, is_backlogged);
 	n = poll(p, n, due > now ? (int)(due - now) : 0) > 0 ? n : 0;
 	hide_progress(s);
 	if (n > 0) {
-		for (struct job *job = s->work->jobs; job; job = job->next)
-			job_hear(s->work, job);
+		if (!is_backlogged)
+			hear_jobs(s->work, p + 6);
 		if (p[0].revents)
 			hear_asked(s);
 		if (p[1].revents) {
@@ -444,6 +497,8 @@ static int run(struct state *s)
 		if (s->work->is_unseen)
 			take_look_in(s->loop, UNSEEN_MS);
 		s->work->is_unseen = false;
+		if (s->ears.inotify < 0)
+			take_look_in(s->loop, DEAF_MS);
 		if (s->work->gone && s->work->round.is_running)
 			hear_round(s); /* it fails soon */
 		mind_mount(s);
@@ -467,24 +522,39 @@ int loop_run(struct loop *l, int asked)
 	int rc = ears_init(&s.ears, l, asked);
 
 	if (rc == 0)
-		rc = time_init(l->work.dir);
-	if (rc == 0)
 		rc = round_init(&l->work.round, l->work.dir);
 	if (rc < 0) {
 		cli_say(l->work.verb, "'%s': %s", l->work.dir, strerror(-rc));
 		rc = work_is_gone(rc) || rc == -ENOENT ? EX_UNAVAILABLE
 						       : cli_status_of(rc);
 	} else {
-		s.grace_ms = work_limit(l->work.dir, "restart_grace_ms");
+		set_lease(&s);
 		/* If the node dies, all its keys count as failed. */
 		l->offers.may_wait =
 			work_limit(l->work.dir, "max_attempts") > 1;
 		rc = run(&s);
 	}
-	if (l->work.is_alone)
-		proc_end_all();
 	jobs_finish(&l->work);
 	ears_finish(&s.ears);
 	take_finish(l);
+	/* What commands have written is not dropped for a slow reader. */
+	if (!l->work.is_bare && !l->work.is_ending)
+		relay_flush(asked);
+	return rc;
+}
+
+int loop_supervise(struct loop *l, int (*work)(void *loop, int asked))
+{
+	char *path = work_path(l->work.dir, "status", "lease");
+	int rc = supervise(
+		&(struct supervisor_config){.verb = l->work.verb,
+					    .kind = l->is_patient
+							    ? SUPERVISOR_POOL
+							    : SUPERVISOR_JOB,
+					    .dir = l->work.dir,
+					    .lease_path = path},
+		work, l);
+
+	free(path);
 	return rc;
 }

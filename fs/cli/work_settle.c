@@ -4,7 +4,6 @@
 #include "fs/cli/work_impl.h"
 
 #include <errno.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -120,7 +119,7 @@ static bool let_talk(struct work *w, struct job *job)
 	job->lock = -1;
 	job->due_ms = 0;
 	job->stage = JOB_TALKS;
-	job_hear(w, job);
+	job_hear_all(w, job);
 	return job->err < 0;
 }
 
@@ -130,22 +129,11 @@ static bool advance(struct work *w, struct job *job, uint64_t now_ms)
 	bool due = job->due_ms != 0 && now_ms >= job->due_ms;
 
 	switch (job->stage) {
-	case JOB_RUNS:
-		/* If this process was held up, the command may have
-		 * ended in time, and is reaped soon. */
-		if (due && !proc_has_ended(&job->proc))
-			job_stop(w, job, SIGTERM,
-				 "the command ran out of time");
-		return false;
-	case JOB_STOPS:
-		if (due)
-			job_kill(w, job);
-		if (job->stage != JOB_SETTLES)
-			return false;
-		return try_settle(w, job) && let_talk(w, job);
 	case JOB_SETTLES:
 		return (job->due_ms == 0 || due || w->hurry || w->gone) &&
 		       try_settle(w, job) && let_talk(w, job);
+	case JOB_RUNS:
+	case JOB_STOPS:
 	case JOB_FINISHES:
 		return false;
 	case JOB_TALKS:
@@ -238,6 +226,7 @@ void jobs_finish(struct work *w)
 	while (w->jobs != NULL) {
 		struct job *job = w->jobs;
 		w->jobs = job->next;
+		job_hear_all(w, job);
 		job_destroy(job);
 	}
 }

@@ -23,6 +23,7 @@
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
+#include "fs/cli/relay.h"
 #include "gossip/base/util.h"
 
 #include <utlist.h>
@@ -132,7 +133,7 @@ static size_t room(const struct loop *l)
 	const struct offers *o = &l->offers;
 	size_t most = l->n_jobs, n = l->work.n_busy + o->n_taken;
 
-	if (is_off(l))
+	if (is_off(l) || relay_backlog() >= WORK_BACKLOG_BEGIN)
 		return 0;
 	if (o->may_wait && boot_ms() < l->work.brisk_ms &&
 	    o->n - o->n_seen >= LONG_LIST * l->n_jobs)

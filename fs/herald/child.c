@@ -20,6 +20,7 @@
  * Threads: the main thread, and one worker per directory. This code must not
  * use any state of the daemon, and it exits where the daemon would stop with an
  * error. */
+#include "fs/herald/fence.h"
 #include "fs/herald/herald.h"
 
 #include <errno.h>
@@ -54,7 +55,8 @@
 #define GONE_MS 10000
 
 /* How long to wait for the mount to answer whether it is dead. */
-#define DEAD_S 5
+#define COMMANDS_MS 5500 /* they get SIGKILL after 5 s; a new daemon waits 6 */
+#define DEAD_S	    5
 
 #define STACK_SIZE (128 * 1024)
 
@@ -478,6 +480,10 @@ static bool detach_alone(int *root)
 		return true;
 	bool is_detached = detach(root);
 
+	/* Wait for the commands, whose supervisors have now seen the mount go.
+	 * The lock keeps a new daemon from offering their keys meanwhile. */
+	if (is_detached && *root >= 0 && child.obituary.n_to > 0)
+		fence_wait(*root, COMMANDS_MS);
 	herald_place_unlock(HERALD_FD_PLACE);
 	return is_detached;
 }

@@ -137,13 +137,16 @@ WAIT='echo "$NODE" >>"$RAN"; read -r _ <>"$GO"'
 	ends "${LEAD[3]}" 143
 }
 
-@test "a process of lead that is killed costs no leadership" {
+@test "a process of lead that is stopped costs no leadership" {
 	one_node
 	spawn "$RINGFS_BIN" lead --ttl 3 web -- sh -c "$WAIT"
 	leader=$!
 	wait_for 10 ran 1
-	kill -KILL "$(pgrep -P "$(pgrep -P "$leader")" -f -- '--ttl')"
+	watchdog=$(pgrep -P "$leader")
+	worker=$(pgrep -P "$watchdog")
+	kill -STOP "$watchdog" "$worker"
 	sleep 4 # negative control
+	kill -CONT "$worker"
 	echo 1<>"$GO" # does not wait for a reader
 	ends "$leader" 0
 }

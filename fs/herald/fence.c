@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/herald/fence.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <stdbool.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+
+#include "gossip/base/util.h"
+
+#define FENCE_FILE "/dev/null"
+
+/* All mounts without a block device have the same major number. */
+static struct flock byte_of(unsigned minor_number, short type)
+{
+	return (struct flock){.l_type = type,
+			      .l_whence = SEEK_SET,
+			      .l_start = (off_t)minor_number,
+			      .l_len = 1};
+}
+
+int fence_hold(dev_t device)
+{
+	struct flock byte = byte_of(minor(device), F_RDLCK);
+	int fd = open(FENCE_FILE, O_RDONLY | O_CLOEXEC);
+
+	if (fd >= 0)
+		fcntl(fd, F_OFD_SETLK, &byte);
+	return fd;
+}
+
+static bool is_held(int file, unsigned minor_number)
+{
+	struct flock byte = byte_of(minor_number, F_WRLCK);
+
+	return fcntl(file, F_OFD_GETLK, &byte) == 0 && byte.l_type != F_UNLCK;
+}
+
+void fence_wait(int fd, unsigned limit_ms)
+{
+	uint64_t end_ms = boot_ms() + limit_ms;
+	struct statx st;
+
+	if (statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &st) < 0)
+		return;
+	int file = open(FENCE_FILE, O_RDONLY | O_CLOEXEC);
+
+	if (file < 0)
+		return;
+	while (is_held(file, st.stx_dev_minor) && boot_ms() < end_ms)
+		poll(NULL, 0, 1);
+	close(file);
+}

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: MIT */
+/* Holds back a dead daemon's obituary while commands of `ringfs work` or `ringfs
+ * once` still run on its mount. Their keys then move when the commands have
+ * ended, and no heir works beside them.
+ *
+ * The fence must outlive the daemon, and be open to every user. So it is a shared
+ * lock on one byte of /dev/null, whose offset is the device number of the mount.
+ * Whoever holds it for nothing only makes the others wait for the lease, as after
+ * a power failure. A container with a /dev of its own has no fence.
+ *
+ * Thread: any. */
+#ifndef FS_HERALD_FENCE_H
+#define FS_HERALD_FENCE_H
+
+#include <sys/types.h>
+
+/* Hold the fence of a mount until the result is closed; -1 if that fails. */
+int fence_hold(dev_t device);
+
+/* Wait until nobody holds the fence of the mount in which fd is, for at most
+ * limit_ms. Its daemon is not asked. */
+void fence_wait(int fd, unsigned limit_ms);
+
+#endif
