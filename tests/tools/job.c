@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: MIT */
+/* A command that records when it ran, for tests/jobs.bash.
+ *
+ *   job FOLDER VERB NODE MS [KEY]
+ *
+ * Runs for up to MS milliseconds, and says so on stderr. Its record
+ * in FOLDER is one line, which it rewrites every 10 ms, since it cannot write its
+ * end when it is killed:
+ *
+ *   NAME VERB NODE BEGIN_MS LAST_MS running|done
+ *
+ * NAME is its key or election. The times are those of /proc/uptime. One run in
+ * three ignores SIGTERM; one in three leaves the work to a child in a process
+ * group of its own, as timeout(1) does.
+ *
+ * Statuses: 0; 1 the record cannot be written; 64 usage. */
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#define BEAT_MS 10
+
+struct run {
+	const char *name, *verb, *node;
+	long long begin_ms;
+	int fd;
+};
+
+static long long now_ms(void)
+{
+	struct timespec t;
+
+	clock_gettime(CLOCK_BOOTTIME, &t);
+	return (long long)t.tv_sec * 1000 + t.tv_nsec / 1000000;
+}
+
+static void record(const struct run *r, const char *state)
+{
+	char line[512];
+	int n = snprintf(line, sizeof(line), "%s %s %s %lld %lld %-7s\n",
+			 r->name, r->verb, r->node, r->begin_ms, now_ms(),
+			 state);
+
+	if (n >= (int)sizeof(line) || pwrite(r->fd, line, (size_t)n, 0) != n)
+		_exit(1);
+}
+
+/* Only the child returns. */
+static void delegate(void)
+{
+	int status;
+	pid_t child = fork();
+
+	if (child == 0) {
+		setpgid(0, 0);
+		return;
+	}
+	_exit(child > 0 && waitpid(child, &status, 0) == child && status == 0
+		      ? 0
+		      : 1);
+}
+
+int main(int argc, char **argv)
+{
+	const char *key = getenv("RINGFS_KEY");
+	struct run r = {.name = key != NULL ? key : getenv("RINGFS_ELECTION"),
+			.begin_ms = now_ms()};
+	char path[4096];
+
+	if (argc < 5 || r.name == NULL)
+		return 64;
+	r.verb = argv[2];
+	r.node = argv[3];
+	long long most_ms = strtoll(argv[4], NULL, 10);
+	long long end_ms = r.begin_ms + getpid() * 7919LL % (most_ms + 1);
+
+	snprintf(path, sizeof(path), "%s/%lld.%d", argv[1], r.begin_ms,
+		 (int)getpid());
+	r.fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+	record(&r, "running");
+	if (r.begin_ms % 3 == 0)
+		signal(SIGTERM, SIG_IGN);
+	if (r.begin_ms % 3 == 1)
+		delegate();
+	fprintf(stderr, "%s %s begins\n", r.verb, r.name);
+	while (now_ms() < end_ms) {
+		poll(NULL, 0, BEAT_MS);
+		record(&r, "running");
+	}
+	record(&r, "done");
+	return 0;
+}
