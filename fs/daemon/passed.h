@@ -21,7 +21,6 @@
 #define PASSED_MAGIC  UINT64_C(0x7361702073667272)
 #define PASSED_FIXED  6 /* the format of ringfs 1.0.0 */
 #define PASSED_TAGGED 7
-#define PASSED_FORMAT PASSED_FIXED
 
 /* The parts of a message. The values are their tags. */
 enum passed_part {

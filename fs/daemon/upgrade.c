@@ -2,6 +2,7 @@
 /* Handing the node over to another program, while the mount stays.
  *
  *	ASKED    the installed program runs with --check: could it take over?
+ *		 If not, it is asked again, in the format of ringfs 1.0.0
  *	TRIED    it could. Leadership of the log goes to another voter,
  *		 conversations with other nodes end, and the disk shows that it
  *		 answers; callers notice nothing
@@ -26,6 +27,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sysexits.h>
 #include <unistd.h>
 
 #include "fs/daemon/log.h"
@@ -56,6 +58,8 @@ struct upgrade {
 	uint64_t until_ms;
 	char program[PATH_MAX];
 	struct buf bytes; /* the message to the next program */
+	uint32_t format;  /* of that message */
+	unsigned level;	  /* the cluster's, when the program was asked */
 	int device;
 	int signal; /* that arrived during the shutdown, or 0 */
 
@@ -126,17 +130,26 @@ static void find_program(char path[PATH_MAX])
 		*end_of = '\0';
 }
 
-static void put_head(const struct node *n, struct buf *out)
+/* Fill the parts that the check needs. */
+static void put_head(const struct node *n, struct buf parts[PASSED_N_PARTS])
 {
-	struct buf mount = {0};
+	if (n->upgrade->format == PASSED_FIXED)
+		options_save(n->options, &parts[PASSED_OPTIONS]);
+	else
+		options_save_named(n->options, &parts[PASSED_OPTIONS]);
+	buf_put(&parts[PASSED_ADDRESS], n->port.text, strlen(n->port.text));
+	mount_save(n->mount, &parts[PASSED_MOUNT]);
+	buf_u8(&parts[PASSED_LEVEL], (uint8_t)ring_level(n->ring));
+	tree_save_dirs(&parts[PASSED_DIRS]);
+}
 
-	buf_u64(out, PASSED_MAGIC);
-	buf_u32(out, PASSED_FORMAT);
-	options_save(n->options, out);
-	buf_string(out, n->port.text);
-	mount_save(n->mount, &mount);
-	buf_chunk(out, mount.base, mount.len);
-	free(mount.base);
+/* Make the message of parts, and release them. */
+static void put_message(struct upgrade *u, struct buf parts[PASSED_N_PARTS])
+{
+	u->bytes.len = 0;
+	passed_put(&u->bytes, u->format, parts);
+	for (unsigned i = 0; i < PASSED_N_PARTS; i++)
+		free(parts[i].base);
 }
 
 /* Make a file with the bytes of b. Return its descriptor or a negative
@@ -155,10 +168,38 @@ static int make_file(const struct buf *b)
 
 /* ---- The check ---- */
 
+static void try_format(struct node *n, uint32_t format);
+
+/* Refuse a program that takes only the format of ringfs 1.0.0, if that cannot
+ * have all that this daemon has. False: it can. */
+static bool refuse_old(struct node *n)
+{
+	const struct upgrade *u = n->upgrade;
+	const char *option = options_not_fixed(n->options);
+
+	if (u->level > 1)
+		refuse(n,
+		       "%s is too old for this cluster, whose feature level "
+		       "has risen to %u; install ringfs %s again",
+		       u->program, u->level, VERSION);
+	else if (option != NULL)
+		refuse(n, "%s has no option --%s", u->program, option);
+	else if (!tree_fits_fixed())
+		refuse(n, "%s lacks a directory; restart the daemon instead",
+		       u->program);
+	return n->upgrade == NULL;
+}
+
 static void on_tried(struct node *n)
 {
 	struct upgrade *u = n->upgrade;
 
+	if (u->status == EX_CONFIG && u->format == PASSED_TAGGED) {
+		try_format(n, PASSED_FIXED);
+		return;
+	}
+	if (u->status == 0 && u->format == PASSED_FIXED && refuse_old(n))
+		return;
 	text_add(&u->said, "", 1);
 	u->said.base[strcspn(u->said.base, "\n")] = '\0';
 	if (u->status == 0) {
@@ -250,6 +291,27 @@ static int start_trial(struct node *n, int fd)
 	return rc;
 }
 
+static void try_format(struct node *n, uint32_t format)
+{
+	struct upgrade *u = n->upgrade;
+	struct buf parts[PASSED_N_PARTS] = {0};
+
+	u->format = format;
+	u->level = ring_level(n->ring);
+	u->said.len = 0;
+	put_head(n, parts);
+	put_message(u, parts);
+	int fd = make_file(&u->bytes);
+	int rc = fd < 0 ? fd : start_trial(n, fd);
+
+	if (fd >= 0)
+		close(fd);
+	u->until_ms = boot_ms() + TRY_MS;
+	if (rc != 0)
+		refuse(n, "%s cannot be started: %s", u->program,
+		       strerror(-rc));
+}
+
 int node_upgrade(void *node)
 {
 	struct node *n = node;
@@ -267,57 +329,42 @@ int node_upgrade(void *node)
 		refuse(n, "%s", status.reason);
 		return 0;
 	}
-	put_head(n, &u->bytes);
-	int fd = make_file(&u->bytes);
-	int rc = fd < 0 ? fd : start_trial(n, fd);
-
-	if (fd >= 0)
-		close(fd);
-	u->until_ms = boot_ms() + TRY_MS;
-	if (rc != 0)
-		refuse(n, "%s cannot be started: %s", u->program,
-		       strerror(-rc));
+	try_format(n, PASSED_TAGGED);
 	node_wake_after(n, 0);
 	return 0;
 }
 
 /* ---- The handover ---- */
 
-static void put_chunk(struct buf *out, struct buf *chunk)
+static void put_rest(const struct node *n, struct buf parts[PASSED_N_PARTS])
 {
-	buf_chunk(out, chunk->base, chunk->len);
-	chunk->len = 0;
-}
+	struct buf *fds = &parts[PASSED_FDS];
 
-static void put_rest(const struct node *n, struct buf *out)
-{
-	struct buf chunk = {0};
-
-	buf_u32(out, (uint32_t)n->upgrade->device);
-	buf_u32(out, (uint32_t)n->state.lock_fd);
-	buf_u32(out, (uint32_t)n->place);
-	buf_u32(out, (uint32_t)n->udp_fd);
-	buf_u32(out, (uint32_t)n->tcp_fd);
-	ring_pass_on(n->ring, &chunk);
-	put_chunk(out, &chunk);
+	buf_u32(fds, (uint32_t)n->upgrade->device);
+	buf_u32(fds, (uint32_t)n->state.lock_fd);
+	buf_u32(fds, (uint32_t)n->place);
+	buf_u32(fds, (uint32_t)n->udp_fd);
+	buf_u32(fds, (uint32_t)n->tcp_fd);
+	ring_pass_on(n->ring, &parts[PASSED_RING]);
 	if (n->herald != NULL)
-		herald_pass_on(n->herald, &chunk);
-	put_chunk(out, &chunk);
-	tree_save(n->tree, &chunk);
-	put_chunk(out, &chunk);
-	free(chunk.base);
+		herald_pass_on(n->herald, &parts[PASSED_HERALD]);
+	if (n->upgrade->format == PASSED_FIXED)
+		tree_save(n->tree, &parts[PASSED_TREE]);
+	else
+		tree_save_tagged(n->tree, &parts[PASSED_TREE]);
 }
 
 /* Save the state, and shut down. There is no way back from here. */
 static void pass(struct node *n)
 {
 	struct upgrade *u = n->upgrade;
+	struct buf parts[PASSED_N_PARTS] = {0};
 
 	log_info("%s takes over", u->program);
-	u->bytes.len = 0;
 	u->device = mount_device(n->mount);
-	put_head(n, &u->bytes);
-	put_rest(n, &u->bytes);
+	put_head(n, parts);
+	put_rest(n, parts);
+	put_message(u, parts);
 	n->is_passing = true;
 	node_stop(n);
 }
@@ -373,6 +420,9 @@ static void look(struct node *n, uint64_t now_ms)
 
 	if (n->stop_ms != 0) {
 		refuse(n, "this node stops");
+	} else if (u->format == PASSED_FIXED &&
+		   ring_level(n->ring) != u->level) {
+		refuse(n, "the cluster's feature level has just risen");
 	} else if (why != NULL && now_ms >= u->until_ms) {
 		refuse(n, "%s", why);
 	} else if (why == NULL && u->step == PAUSED) {

@@ -308,6 +308,24 @@ static void set_self(struct json *j, const struct facts *f)
 		set_shown(j, "address", f->address);
 }
 
+/* Get what the reason is about. Programs read this, not the sentence. */
+static const char *reason_code(const struct facts *f)
+{
+	static const char *const codes[] = {
+		[RING_JOINING] = "joining",   [RING_DRAINING] = "draining",
+		[RING_STOPPING] = "stopping", [RING_ISOLATED] = "isolated",
+		[RING_FAILED] = "failed",     [RING_FULL] = "disk-full",
+	};
+
+	if (f->status.health != RING_READY)
+		return codes[f->status.health];
+	if (f->status.is_low)
+		return "store-full";
+	if (f->memory.is_refused || f->memory.used > f->memory.limit / 2)
+		return "memory";
+	return "serves";
+}
+
 static void set_level(struct json *j, const struct facts *f)
 {
 	struct text reason = {0};
@@ -331,6 +349,7 @@ static void set_status(struct json *j, const struct facts *f)
 	set_bool(j, "shows_keys", s->is_shown);
 	set_bool(j, "disk_low", s->is_low);
 	set_shown(j, "reason", s->reason);
+	set_word(j, "reason_code", reason_code(f));
 	if (facts_node(f, s->leader) != NULL)
 		set_node_name(j, "leader", facts_node_name(f, s->leader));
 	else

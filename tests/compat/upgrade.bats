@@ -84,6 +84,12 @@ end_use() {
 	upgrade_to n1 "$NEW"
 	for id in n1 n2 n3; do wait_for 20 has_level $id 2; done
 	still_used risen
+
+	install_on n1 "$OLD"
+	run -1 ringfs upgrade -m "$M"
+	[[ $output == *"too old for this cluster, whose feature level has risen"* ]]
+	upgrade_to n1 "$NEW"
+	still_used refused
 	wait_for 10 agree n1 n2 n3
 	end_use
 }
