@@ -16,10 +16,10 @@ complain() { # SENTENCE HITS
 may_include() { # ROOM [ROOM|HEADER]...
 	local room=$1 allowed=$1/ other
 	for other in gossip/base "${@:2}"; do
-		[[ $other == *.h ]] || other+='/[a-z_]+\.h'
+		[[ $other == *.h ]] || other+='/[a-z0-9_]+\.h'
 		allowed+="|$other"
 	done
-	allowed=${allowed/#$room\//$room/[a-z_]+\\.h}
+	allowed=${allowed/#$room\//$room/[a-z0-9_]+\\.h}
 	complain "$room may not include" "$(
 		grep -HnE '^#include "' "$room"/*.[ch] |
 			grep -vE "#include \"($allowed)\""
@@ -36,12 +36,15 @@ only_in() { # HEADER PATTERN
 }
 
 # Calls between files must not form a cycle; this is checked by the symbols of
-# the linker. Only files that have been built can be checked.
+# the linker, so all files must have been built.
 one_way() {
 	local objects defined
 	mapfile -t objects < <(find fs ring gossip -name '*.c' -printf 'build/%p\n' |
 		sed 's/c$/o/')
-	defined=$(nm -A --defined-only "${objects[@]}" 2>/dev/null) || return 0
+	defined=$(nm -A --defined-only "${objects[@]}") || {
+		complain "circles cannot be found" "files are not built; try 'make layers'"
+		return
+	}
 	complain "these files call each other in a circle" "$(
 		join <(nm -A -u "${objects[@]}" | awk '{ print $NF, $1 }' |
 			sort) <(awk '{ print $NF, $1 }' <<<"$defined" | sort) |

@@ -29,10 +29,12 @@ layers_tree() {
 	says 'these folders have no line here'
 }
 
-@test "layers: files that call each other" {
+@test "layers: files that call each other, and files that were not built" {
 	layers_tree
 	echo 'void egg(void); void hen(void) { egg(); }' >ring/hen.c
 	echo 'void hen(void); void egg(void) { hen(); }' >ring/egg.c
+	run -1 tests/layers.bash
+	says 'not built'
 	for f in hen egg; do cc -c -o build/ring/$f.o ring/$f.c; done
 	run -1 tests/layers.bash
 	says 'in a circle'
