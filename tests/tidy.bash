@@ -37,8 +37,11 @@ new_files() {
 check() { # FILE
 	local said errors
 	# shellcheck disable=SC2086 # a list of words
-	said=$(clang-tidy --quiet "$1" -- -x c $TIDY_FLAGS -DVERSION='"0"' -w \
-		-fno-caret-diagnostics 2>&1) && return
+	said=$(clang-tidy --quiet ${lenient:+"$lenient"} "$1" -- -x c $TIDY_FLAGS \
+		-DVERSION='"0"' -w -fno-caret-diagnostics 2>&1) && {
+		grep 'warning: ' <<<"$said"
+		return 0
+	}
 	(($? == 1)) && errors=$(grep 'error: ' <<<"$said") &&
 		! grep -qv '\[clang-analyzer-' <<<"$errors" &&
 		! grep -qF "${1##*/}:" <<<"$errors" && return
@@ -61,6 +64,6 @@ else
 fi
 # Each version adds checks to the groups in .clang-tidy, so only that of Debian 12
 # decides. What another one finds is printed, and is no error.
-lenient=
+export lenient=
 [[ $(clang-tidy --version) == *" version 14."* ]] || lenient='--warnings-as-errors=-*'
 xargs -r -P "$(nproc)" -I {} bash -c 'check "$1"' - {} <<<"$files"
