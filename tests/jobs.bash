@@ -26,7 +26,7 @@ BATS_TEST_TMPDIR=$D
 VERBS=(work once lead serve)
 FAULTS=(kill stop cut restart verbs upgrade kill stop cut none)
 HANDICAPS=(nothing stopped full slow)
-LOOPS=() READERS=() failed=0
+LOOPS=() READERS=() PRODUCER='' failed=0
 
 # Stand-ins for what bats provides to its tests.
 bats_require_minimum_version() { :; }
@@ -99,7 +99,7 @@ start_load() {
 	touch owed hung faults
 	for k in 1 2 3; do
 		mkfifo "stderr.$k"
-		spawn cat 0<>"stderr.$k" >"log/verbs$k"
+		spawn cat "stderr.$k" 4<>"stderr.$k" >"log/verbs$k"
 		READERS[k]=$!
 		for verb in "${VERBS[@]}"; do
 			keep_running "$verb" $k 2>/dev/null &
@@ -188,6 +188,7 @@ stop_load() {
 	local k
 	touch enough
 	wait "$PRODUCER"
+	PRODUCER=
 	for k in 1 2 3; do
 		read -r _ <"work.$k" && continue
 		run_verb work $k 3000 -j 3 --keep &
@@ -199,6 +200,7 @@ stop_load() {
 	for k in "${LOOPS[@]}"; do
 		wait_for 30 gone "$k" || broken "a verb does not end"
 	done
+	LOOPS=()
 	kill "${READERS[@]}"
 }
 
@@ -244,6 +246,7 @@ check() {
 clean_up() {
 	trap - EXIT
 	touch enough
+	kill "${LOOPS[@]}" "$PRODUCER" 2>/dev/null
 	stop_nodes || failed=1
 	hosts_gone
 	nothing_left || failed=1

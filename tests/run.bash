@@ -281,6 +281,7 @@ other_compilers() {
 broken_clusters() {
 	export RINGFS_BIN=$PWD/build/ringfs
 	SIEGE=1 part "chaos" one tests/chaos.bash 903 "$CHAOS_SECONDS" 5 owner
+	part "jobs" one tests/jobs.bash 1 60
 }
 
 stage_rest() {

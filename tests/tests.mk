@@ -75,6 +75,7 @@ soak: all tools unit
 	@MOST=10000 REPEAT=10 tests/sim/statistics.bash
 	@for seed in $$(seq $(or $(SEED),1) $$(($(or $(SEED),1) + 19))); do \
 		tests/chaos.bash $$seed 180 || exit; done
+	@tests/jobs.bash $(or $(SEED),1) 3600
 	@ONLY=upgrade tests/chaos.bash $(or $(SEED),1) 180
 	@$(SIM) nodes 1-$(or $(SEEDS),5000)
 	@$(SIM) nodes --fleet 50 1-20

@@ -81,13 +81,6 @@ struct cli_option {
 			   .least = 1, .most = DAY_MS, .help = (what)          \
 	}
 
-/* --timeout S: how many seconds a verb waits. */
-#define CLI_TIMEOUT(where, what)                                               \
-	{                                                                      \
-		"timeout", .value = "S", .number = (where), .least = 1,        \
-			   .most = 86400, .help = (what)                       \
-	}
-
 /* How a verb finds its ring. */
 enum cli_ring {
 	CLI_NO_RING,
