@@ -202,6 +202,7 @@ static void ring_destroy(struct ring *r)
 	force_destroy(r);
 	handover_destroy(r);
 	orphan_destroy(r);
+	retries_destroy(r);
 	view_destroy(r);
 	elections_destroy(r);
 	applied_destroy(r);

@@ -64,8 +64,15 @@ enum ring_reason {
 
 /* Bits that a key gets when it is made, and keeps. They need level 2. */
 enum ring_flag {
+	/* It is for `ringfs once`: no worker may take it, and it is not sent to
+	 * where workers wait. */
 	RING_FLAG_ONCE = 1,
 };
+
+/* The error of a key whose worker has ended, and the beginning of that of one
+ * whose node has died. They are stored with keys, so they must not change. */
+#define RING_ERROR_WORKER "its worker has ended"
+#define RING_ERROR_NODE	  "the node died: "
 
 /* A key. Read-only outside of machine/; the pointer is valid until the next
  * turn of the loop. Times in microseconds are wall clock time since the epoch,
@@ -99,6 +106,11 @@ struct ring_key {
 	uint8_t name_len;
 	char name[]; /* name_len bytes and a NUL */
 };
+
+static inline bool ring_key_is_once(const struct ring_key *key)
+{
+	return key->flags & RING_FLAG_ONCE;
+}
 
 /* A node known to the machine. */
 struct ring_node {
@@ -198,6 +210,8 @@ enum ring_op_type {
  * level (machine/schema.c). */
 struct ring_args {
 	uint8_t flags; /* RING_CLAIM, RING_SUBMIT: those of the new key */
+	/* RING_GIVE: record the reason, but otherwise act like RING_RETURN. */
+	uint8_t is_excused;
 };
 
 /* One operation. The caller fills in all but the results. */
@@ -375,6 +389,8 @@ struct ring_status {
 	uint64_t epoch; /* of the placement */
 	unsigned level; /* the cluster's feature level, up to RING_LEVEL */
 	uint32_t n_voters;
+	/* Keys of `once` that were begun, and are offered again. */
+	size_t n_once_failed;
 	uint64_t log_bytes; /* on disk */
 	uint64_t n_entries; /* appended since the start */
 	uint64_t n_syncs;   /* flushes of the log since the start */

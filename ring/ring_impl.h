@@ -344,6 +344,7 @@ void retries_run(struct ring *r);
 /* Get each key that is to be opened to all nodes, once; NULL: there is none. */
 const struct ring_key *retries_next_to_open(struct ring *r);
 uint64_t retries_next_ms(const struct ring *r);
+void retries_destroy(struct ring *r);
 
 /* ---- handover.c ---- */
 

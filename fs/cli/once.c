@@ -14,7 +14,8 @@
  *                  `---> parked: 1
  *
  * If only the ring owner may claim a key, the key is offered to that node
- * alone. */
+ * alone. The key is marked, so that no worker takes it, whatever happens to
+ * it. */
 #include "fs/cli/nodes.h"
 #include "fs/cli/verb.h"
 #include "fs/cli/work_impl.h"
@@ -44,8 +45,10 @@ static uint64_t offered; /* token of the offer last seen elsewhere */
 /* Make the key, offered to this node if that is allowed. */
 static int make(const char *dir)
 {
-	int rc = work_do(dir, is_any ? "offer" : "submit", 0, key, NULL);
+	int rc = work_do(dir, "once", 0, key, NULL);
 
+	if (rc == -EINVAL) /* the daemon is that of 1.0.0 */
+		rc = work_do(dir, is_any ? "offer" : "submit", 0, key, NULL);
 	return rc == -EEXIST ? 0 : rc; /* another caller was faster */
 }
 
@@ -189,6 +192,7 @@ static int run(struct cli *c)
 				  .argv = argv,
 				  .argc = c->n - 1,
 				  .is_bare = true,
+				  .is_once = true,
 				  .keep = true},
 			 .mount = cli_mount_leave(&c->m),
 			 .n_jobs = 1,
@@ -213,7 +217,8 @@ const struct cli_verb verb_once = {
 		"On the other nodes the command waits until K is done. If CMD "
 		"fails or its node dies, one of the waiting nodes runs its "
 		"CMD. If K is already done, the command ends at once. It "
-		"prints nothing unless there is a problem.\n"
+		"prints nothing unless there is a problem. 'ringfs work' does "
+		"not take K.\n"
 		"CMD uses the stdin, stdout and stderr of this command. Its "
 		"environment contains RINGFS_KEY and the other variables of "
 		"'ringfs work'. A signal that ends this command also ends CMD.",

@@ -45,8 +45,8 @@ static bool is_number(const char *s)
  * only look like a number. */
 static bool is_numeric(const char *name)
 {
-	static const char *const numeric[] = {"token", "vnode", "attempts",
-					      "since", "claimed"};
+	static const char *const numeric[] = {"token", "vnode",	  "attempts",
+					      "since", "claimed", "once"};
 
 	for (size_t i = 0; i < sizeof(numeric) / sizeof(numeric[0]); i++)
 		if (strcmp(name, numeric[i]) == 0)
@@ -134,6 +134,16 @@ static int put_facts(struct shown *s, int dir_fd)
 	return rc;
 }
 
+/* Only keys of `once` have this attribute, so it is not listed. */
+static void put_once(struct shown *s, int dir_fd)
+{
+	struct text value = {0};
+
+	if (cli_read_xattr(dir_fd, s->path, "once", &value) == 0)
+		put_fact(s, "once", value.base);
+	text_finish(&value);
+}
+
 static int gather(struct shown *s, int dir_fd)
 {
 	struct text note = {0};
@@ -149,6 +159,8 @@ static int gather(struct shown *s, int dir_fd)
 		put_fact(s, "key", s->key);
 	if (rc == 0)
 		rc = put_facts(s, dir_fd);
+	if (rc == 0)
+		put_once(s, dir_fd);
 	if (rc == 0 && json) {
 		put_bytes(&s->out, "note", note.base, note.len);
 		text_puts(&s->out, "\n}\n");

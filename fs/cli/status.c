@@ -15,8 +15,9 @@ static bool json, for_nagios;
 static const struct cli_option options[] = {
 	{"check", .flag = &for_nagios,
 	 .help = "print one line for Nagios and similar monitors, and use "
-		 "their statuses: 0 ok; 1 degraded, or keys are parked; 2 "
-		 "isolated or down; 3 a wrong call, or no permission"},
+		 "their statuses: 0 ok; 1 degraded, keys are parked, or a once "
+		 "has failed; 2 isolated or down; 3 a wrong call, or no "
+		 "permission"},
 	{"json", .flag = &json,
 	 .help = "print one JSON document, with the condition in 'word'"},
 	{0}};
@@ -147,13 +148,14 @@ static int show_check(const json_t *document, const char *word)
 {
 	static const char *const levels[] = {"OK", "WARNING", "CRITICAL"};
 	long long parked = nodes_number(document, "parked");
+	long long failed = nodes_number(document, "once_failed");
 	int level = word[0] == 'o'   ? CHECK_OK
 		    : word[0] == 'd' ? CHECK_WARNING
 				     : CHECK_CRITICAL;
 	const json_t *node;
 	size_t i;
 
-	if (level == CHECK_OK && parked > 0)
+	if (level == CHECK_OK && (parked > 0 || failed > 0))
 		level = CHECK_WARNING;
 	printf("RINGFS %s: %s", levels[level], nodes_word(document, "reason"));
 	json_array_foreach(json_object_get(document, "nodes"), i, node)
@@ -164,6 +166,8 @@ static int show_check(const json_t *document, const char *word)
 	}
 	if (parked > 0)
 		printf("; %lld parked", parked);
+	if (failed > 0)
+		printf("; %lld of once failed", failed);
 	printf(" | keys=%lld owned=%lld recovering=%lld parked=%lld\n",
 	       nodes_number(document, "keys"), nodes_number(document, "owned"),
 	       nodes_number(document, "recovering"), parked);

@@ -29,8 +29,8 @@ static const struct cli_option options[] = {
 		 "work again"},
 	{"attempts", .value = "N", .number = &attempts, .least = 1,
 	 .most = 65535,
-	 .help = "park a key when it fails for the Nth time or later (default: "
-		 "the ring's max-attempts)"},
+	 .help = "park a key when it fails for the Nth time or later (default, "
+		 "and at most: the ring's max-attempts)"},
 	{"timeout", .value = "TIME", .duration_ms = &timeout_ms, .least = 1,
 	 .most = 7 * DAY_MS,
 	 .help = "stop a CMD that runs for longer than TIME, up to 7d"},
@@ -89,6 +89,17 @@ static int allow_files(const struct cli *c)
 	return EX_OSERR;
 }
 
+static void check_attempts(const struct cli *c)
+{
+	uint64_t most = attempts > 0 ? work_limit(c->m.dir, "max_attempts") : 0;
+
+	if (most > 0 && attempts > most)
+		cli_say(c->verb,
+			"--attempts %u has no effect: this ring parks a key "
+			"after %u (--max-attempts)",
+			attempts, (unsigned)most);
+}
+
 static int run(struct cli *c)
 {
 	int rc = proc_check_command(c->verb, c->args[0]);
@@ -99,6 +110,7 @@ static int run(struct cli *c)
 		rc = allow_files(c);
 	if (rc != EX_OK)
 		return rc;
+	check_attempts(c);
 	struct loop l = {.work = {.verb = c->verb,
 				  .dir = c->m.dir,
 				  .argc = c->n,
@@ -129,7 +141,8 @@ const struct cli_verb verb_work = {
 		 "begins with a dash. Its stdin is the key's note.\n"
 		 "If CMD ends with status 0, the key is finished. Otherwise "
 		 "the key is given back, and offered again after a back-off of "
-		 "1, 2, 4 ... seconds. If the key is lost while CMD runs, CMD "
+		 "1, 2, 4 ... seconds, first to the workers of other nodes. If "
+		 "the key is lost while CMD runs, CMD "
 		 "and its process group get TERM, and KILL 5 seconds later.\n"
 		 "The environment of CMD contains RINGFS_KEY, RINGFS_TOKEN, "
 		 "RINGFS_ATTEMPTS, RINGFS_REASON, RINGFS_FROM, RINGFS_NODE and "

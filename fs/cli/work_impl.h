@@ -4,6 +4,7 @@
  *   work.c, once.c   the verbs, which configure the loop
  *   work_loop.c      waits for events, and does what is due
  *   work_take.c      takes offered keys, some of them ahead of time
+ *   work_pick.c      decides which of them to leave, for now or for good
  *   work_job.c       a taken key, and the command that works on it
  *   work_settle.c    finishes or gives back the key after its command has ended
  *   work_round.c     sends what needs a commit, while commands are started
@@ -29,6 +30,7 @@
 #include <sys/types.h>
 
 #include "fs/cli/supervisor.h"
+#include "fs/cli/work_pick.h"
 #include "gossip/base/text.h"
 #include "ring/ring.h" /* RING_ERROR_MAX */
 
@@ -49,8 +51,9 @@ int work_list(const char *dir, const char *folder, char ***names, size_t *n);
 
 /* Reserve a key by locking its file. Returns the open file, or -ENOENT if
  * another worker was faster, or another error. Closing the file gives the key
- * back. Before work_begin() this is no failure. */
-int work_take(const char *dir, const char *key);
+ * back. Before work_begin() this is no failure. A key of `once` can be taken
+ * only with is_once. */
+int work_take(const char *dir, const char *key, bool is_once);
 /* Work on the key that lock has reserved. -ENOENT: it was taken away. */
 int work_begin(int lock);
 /* Only reserve it again, so that closing the file is no failure. */
@@ -58,7 +61,7 @@ void work_put_off(int lock);
 
 /* Apply the verb WORD of ctl to key. A verb that ends in -at applies to the
  * life with this token only (-ENOENT: that life is over); for others token is
- * 0. why is the reason for give-at and park-at, or NULL. */
+ * 0. why is the reason for the verbs that have one, or NULL. */
 int work_do(const char *dir, const char *word, uint64_t token, const char *key,
 	    const char *why);
 
@@ -104,6 +107,7 @@ struct round {
 	struct round_take {
 		const char *dir; /* borrowed */
 		char *key;
+		bool is_once;
 		int lock; /* result of work_take() */
 	} takes[ROUND_TAKES_MAX];
 	size_t n_takes;
@@ -174,6 +178,7 @@ struct work {
 	/* Run the command exactly as the caller wrote it: it shares our streams
 	 * and terminal, and gets the key in its environment only. */
 	bool is_bare;
+	bool is_once;	   /* the verb is `once` */
 	bool keep;	   /* move finished keys to done/ */
 	uint64_t attempts; /* park after so many; 0: the ring's limit */
 	uint64_t timeout_ms;
@@ -302,6 +307,11 @@ struct offers {
 	struct taken *taken; /* reserved keys whose commands have not begun */
 	size_t n_taken;
 	bool may_wait; /* keys may be taken ahead */
+	struct picker picker;
+	/* Of the last listing: */
+	bool is_last;	 /* --once ends if it has no key to take */
+	bool has_picked; /* it had one */
+	bool has_later;	 /* it had one that must wait for a command to end */
 };
 
 struct loop;

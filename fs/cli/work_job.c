@@ -349,7 +349,7 @@ void jobs_drift(struct work *w)
 /* The new daemon offers the job's key: take it before anybody else does. */
 static void take_again(struct work *w, struct job *job)
 {
-	int lock = work_take(w->dir, job->key);
+	int lock = work_take(w->dir, job->key, w->is_once);
 	char facts[WORK_FACTS_SIZE], claimed[32];
 	uint64_t token;
 

@@ -529,9 +529,10 @@ int loop_run(struct loop *l, int asked)
 						       : cli_status_of(rc);
 	} else {
 		set_lease(&s);
+		l->offers.picker.max_attempts =
+			work_limit(l->work.dir, "max_attempts");
 		/* If the node dies, all its keys count as failed. */
-		l->offers.may_wait =
-			work_limit(l->work.dir, "max_attempts") > 1;
+		l->offers.may_wait = l->offers.picker.max_attempts > 1;
 		rc = run(&s);
 	}
 	jobs_finish(&l->work);

@@ -18,7 +18,7 @@ static void *take(void *data)
 {
 	struct round_take *t = data;
 
-	t->lock = work_take(t->dir, t->key);
+	t->lock = work_take(t->dir, t->key, t->is_once);
 	return NULL;
 }
 

@@ -35,6 +35,19 @@ static bool cannot_run(const struct work *w, const struct job *job)
 			       w->status == PROC_NOT_EXECUTABLE));
 }
 
+/* Give the key back without a failure. Nobody may come for a key of `once`, so
+ * it keeps the reason, if the daemon knows that verb. */
+static int decline(const struct work *w, const struct job *job, const char *why)
+{
+	int rc = -EINVAL;
+
+	if (w->is_once)
+		rc = work_do(w->dir, "decline-at", job->token, job->key, why);
+	if (rc == -EINVAL)
+		rc = work_do(w->dir, "return-at", job->token, job->key, NULL);
+	return rc;
+}
+
 static int give_back(struct work *w, const struct job *job)
 {
 	char why[WORK_ERROR_SIZE];
@@ -53,7 +66,7 @@ static int give_back(struct work *w, const struct job *job)
 
 	w->cannot_run |= is_unable;
 	if (is_unable || (job->was_told && w->is_ending))
-		rc = work_do(w->dir, "return-at", job->token, job->key, NULL);
+		rc = decline(w, job, why);
 	else if (w->attempts != 0 && attempts + 1 >= w->attempts)
 		rc = work_do(w->dir, "park-at", job->token, job->key, why);
 	else

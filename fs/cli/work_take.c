@@ -32,6 +32,7 @@
 #define LINGER_MS     800  /* with --once: wait for keys of other nodes */
 #define REST_MS	      5000 /* until the command may be there again */
 #define LONG_LIST     4	   /* names for each command that may run */
+#define PICKS_MAX     256  /* names looked at before events are handled */
 #define AHEAD_MS      (2 * WORK_BRISK_MS) /* for a taken key to wait */
 
 struct taken {
@@ -110,6 +111,8 @@ static void list(struct loop *l)
 	int rc = 0;
 
 	forget_names(o); /* even an empty listing has an array */
+	o->is_last = l->once && !o->is_stale;
+	o->has_picked = o->has_later = false;
 	l->look_again = false;
 	/* --once promises to see what was offered before it began, but this
 	 * node may not have heard of it yet. No command waits for us here. */
@@ -123,8 +126,19 @@ static void list(struct loop *l)
 	else if (rc < 0)
 		refused(l, l->what, rc);
 	o->linger_ms = boot_ms();
-	if (l->once && o->n == 0 && work_is_elsewhere(l->work.dir))
-		o->linger_ms += LINGER_MS;
+}
+
+/* With --once: the listing had no key to take. Decide when to list again. */
+static void found_none(struct loop *l)
+{
+	struct offers *o = &l->offers;
+
+	if (o->has_later)
+		o->linger_ms = UINT64_MAX;
+	else if (o->is_last && !o->is_stale)
+		l->is_over = true;
+	else if (work_is_elsewhere(l->work.dir))
+		o->linger_ms = boot_ms() + LINGER_MS;
 }
 
 /* Return how many more keys may be taken now. */
@@ -155,27 +169,45 @@ bool take_may(const struct loop *l)
 	return round_is_next(&l->work.round) && room(l) > 0 && has_more(l);
 }
 
+/* Add key to the next round, if it is to be taken now. */
+static void consider(struct loop *l, const char *key)
+{
+	struct offers *o = &l->offers;
+	struct work *w = &l->work;
+
+	if (job_is_left(w, key)) {
+		take_look_in(l, STILL_BUSY_MS);
+		return;
+	}
+	enum pick pick =
+		w->is_once ? PICK_TAKE : pick_offer(&o->picker, w->dir, key);
+
+	o->has_later |= pick == PICK_LATER;
+	o->has_picked |= pick == PICK_TAKE;
+	if (pick == PICK_TAKE)
+		w->round.takes[w->round.n_takes++] =
+			(struct round_take){.dir = w->dir,
+					    .key = xstrdup(key),
+					    .is_once = w->is_once};
+}
+
 void take_next(struct loop *l)
 {
 	struct offers *o = &l->offers;
-	struct round *r = &l->work.round;
-	bool is_last = l->once && o->n == 0 && !o->is_stale;
+	const struct round *r = &l->work.round;
 
 	if (o->n == 0)
 		list(l);
-	for (size_t n = room(l); r->n_takes < n && o->n_seen < o->n &&
-				 r->n_takes < ROUND_TAKES_MAX;) {
-		char *key = o->names[o->n_seen++];
+	size_t most = room(l) < ROUND_TAKES_MAX ? room(l) : ROUND_TAKES_MAX;
 
-		if (job_is_left(&l->work, key))
-			take_look_in(l, STILL_BUSY_MS);
-		else
-			r->takes[r->n_takes++] = (struct round_take){
-				.dir = l->work.dir, .key = xstrdup(key)};
-	}
-	if (o->n_seen == o->n)
-		forget_names(o);
-	l->is_over |= is_last && r->n_takes == 0 && !o->is_stale;
+	for (int i = 0; i < PICKS_MAX && r->n_takes < most && o->n_seen < o->n;
+	     i++)
+		consider(l, o->names[o->n_seen++]);
+	if (o->n_seen < o->n)
+		return;
+	forget_names(o);
+	if (l->once && !o->has_picked)
+		found_none(l);
 }
 
 /* Handle the result of an attempt to take key, or to begin with it. */
@@ -215,7 +247,25 @@ void take_hear(struct loop *l)
 	}
 }
 
-void take_begin(struct loop *l)
+/* Return whether key is being taken, or is taken, or its command runs. */
+static bool has_key(const void *loop, const char *key)
+{
+	const struct loop *l = loop;
+
+	for (size_t i = 0; i < l->work.round.n_takes; i++)
+		if (strcmp(l->work.round.takes[i].key, key) == 0)
+			return true;
+	for (const struct taken *k = l->offers.taken; k != NULL; k = k->next)
+		if (strcmp(k->key, key) == 0)
+			return true;
+	for (const struct job *j = l->work.jobs; j != NULL; j = j->next)
+		if ((j->stage == JOB_RUNS || j->stage == JOB_STOPS) &&
+		    strcmp(j->key, key) == 0)
+			return true;
+	return false;
+}
+
+static void begin_taken(struct loop *l)
 {
 	struct offers *o = &l->offers;
 	struct taken *k;
@@ -238,6 +288,15 @@ void take_begin(struct loop *l)
 	}
 	if (l->work.n_busy < l->n_jobs)
 		l->work.round.next_ms = 0; /* a worker waits */
+}
+
+void take_begin(struct loop *l)
+{
+	struct offers *o = &l->offers;
+
+	begin_taken(l);
+	if (pick_forget(&o->picker, has_key, l) && o->has_later)
+		o->is_stale = true;
 }
 
 bool take_is_idle(const struct loop *l)
@@ -269,6 +328,7 @@ uint64_t take_due(const struct loop *l)
 
 void take_finish(struct loop *l)
 {
-	take_begin(l); /* gives back what is left */
+	begin_taken(l); /* gives back what is left */
+	pick_forget(&l->offers.picker, NULL, NULL);
 	forget_names(&l->offers);
 }

@@ -70,10 +70,10 @@ static int lock(int fd, int how)
 						   : rc;
 }
 
-int work_take(const char *dir, const char *key)
+int work_take(const char *dir, const char *key, bool is_once)
 {
 	char *path = work_path(dir, "recover", key);
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	int fd = open(path, O_RDONLY | O_CLOEXEC | (is_once ? O_SYNC : 0));
 	int rc = fd < 0 ? -errno : lock(fd, LOCK_SH);
 
 	free(path);

@@ -358,6 +358,8 @@ static void set_status(struct json *j, const struct facts *f)
 	set_count(j, "index", s->index);
 	set_hex(j, "hash", f->hash);
 	set_count(j, "epoch", s->epoch);
+	if (s->n_once_failed > 0)
+		set_count(j, "once_failed", s->n_once_failed);
 	set_level(j, f);
 	set_quorum(j, f);
 }

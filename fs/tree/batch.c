@@ -35,6 +35,8 @@ static const struct verb {
 	 "the same, if its token is still T"},
 	{"offer", BATCH_OFFER, false, "offer K",
 	 "add K, and offer it to this node"},
+	{"once", BATCH_ONCE, false, "once K",
+	 "add K for 'ringfs once': no worker takes it"},
 	{"take-at", BATCH_TAKE, true, "take-at T K",
 	 "take K from recover, if its token is still T"},
 	{"give-at", BATCH_GIVE, true, "give-at T K[/WHY]",
@@ -42,6 +44,8 @@ static const struct verb {
 	 "reason WHY"},
 	{"return-at", BATCH_RETURN, true, "return-at T K",
 	 "the same, but does not count as a failure"},
+	{"decline-at", BATCH_DECLINE, true, "decline-at T K/WHY",
+	 "like return-at, and record the reason WHY"},
 	{"park-at", BATCH_PARK, true, "park-at T K[/WHY]",
 	 "park K, if its token is still T"},
 	{"open-at", BATCH_OPEN, true, "open-at T K",
@@ -334,7 +338,8 @@ static int read_line(char *s, size_t len, struct span clean,
 	item->verb = verb->verb;
 	item->name = name;
 	item->len = (size_t)(end - name);
-	if (verb->verb == BATCH_GIVE || verb->verb == BATCH_PARK)
+	if (verb->verb == BATCH_GIVE || verb->verb == BATCH_DECLINE ||
+	    verb->verb == BATCH_PARK)
 		split_reason(item, name);
 	return 1;
 }
@@ -406,7 +411,10 @@ size_t batch_n_ops(const struct batch_item *item)
 	if (item->rc != 0 || item->verb == BATCH_ADMIN)
 		return 0;
 	/* The second operation offers the key. */
-	return item->verb == BATCH_SUBMIT || item->verb == BATCH_OFFER ? 2 : 1;
+	bool offers = item->verb == BATCH_SUBMIT || item->verb == BATCH_OFFER ||
+		      item->verb == BATCH_ONCE;
+
+	return offers ? 2 : 1;
 }
 
 static bool is_forced(const struct batch_item *item)

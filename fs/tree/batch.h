@@ -37,12 +37,14 @@ enum batch_verb {
 	BATCH_CLAIM,
 	BATCH_SUBMIT,
 	BATCH_OFFER, /* claim, and offer it to this node */
+	BATCH_ONCE,  /* add it for `ringfs once` */
 	BATCH_FINISH,
 	BATCH_RETRY, /* a parked or done key */
 	BATCH_KEEP,  /* finish and remember */
 	BATCH_TAKE,
 	BATCH_GIVE,
-	BATCH_RETURN, /* give back without having begun */
+	BATCH_RETURN,  /* give back without having begun */
+	BATCH_DECLINE, /* the same, with a reason */
 	BATCH_PARK,
 	BATCH_OPEN,   /* offer on all nodes */
 	BATCH_FORCE,  /* finish, whichever node holds it */

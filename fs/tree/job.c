@@ -41,8 +41,10 @@ static const struct act {
 	[BATCH_FORCE] = {RING_FINISH, 1u << RING_VIEW_KEYS},
 	[BATCH_TAKE] = {RING_TAKE, 1u << RING_VIEW_RECOVER},
 	[BATCH_OFFER] = {RING_CLAIM, 0},
+	[BATCH_ONCE] = {RING_CLAIM, 0},
 	[BATCH_GIVE] = {RING_GIVE, 1u << RING_VIEW_OWNED},
 	[BATCH_RETURN] = {RING_RETURN, 1u << RING_VIEW_OWNED},
+	[BATCH_DECLINE] = {RING_GIVE, 1u << RING_VIEW_OWNED},
 	[BATCH_PARK] = {RING_PARK,
 			1u << RING_VIEW_OWNED | 1u << RING_VIEW_RECOVER},
 	[BATCH_MEMORY] = {RING_MEMORY, 0},
@@ -52,7 +54,7 @@ static const struct act {
 static bool makes_key(const struct batch_item *item)
 {
 	return item->verb == BATCH_CLAIM || item->verb == BATCH_SUBMIT ||
-	       item->verb == BATCH_OFFER;
+	       item->verb == BATCH_OFFER || item->verb == BATCH_ONCE;
 }
 
 /* Is it about a key that must be there? */
@@ -85,8 +87,28 @@ static int check_item(const struct call *c, const struct batch_item *item,
 
 	if (key == NULL)
 		return makes ? 0 : -ENOENT;
-	return shown_in(c->tree->ring, key, acts[item->verb].views) ? 0
-								    : -ENOENT;
+	if (!shown_in(c->tree->ring, key, acts[item->verb].views))
+		return -ENOENT;
+	return item->verb == BATCH_TAKE && ring_key_is_once(key) ? -EBUSY : 0;
+}
+
+/* Adapt the operation of an item to the ring. Below level 2 the log has no room
+ * for the mark of `once`, nor for a reason that is no failure. */
+static void adapt_op(const struct ring *r, const struct batch_item *item,
+		     struct ring_op *op)
+{
+	if (item->verb == BATCH_ONCE &&
+	    ring_settings(r)->claims == RING_CLAIMS_OWNER)
+		op->type = RING_SUBMIT;
+	if (item->verb == BATCH_ONCE && ring_level(r) >= 2)
+		op->args.flags = RING_FLAG_ONCE;
+	if (item->verb != BATCH_DECLINE)
+		return;
+	op->args.is_excused = ring_level(r) >= 2;
+	if (!op->args.is_excused) {
+		op->type = RING_RETURN;
+		op->note_len = 0;
+	}
 }
 
 /* Fill in the operations of an item. As for rm, they apply to the life of the
@@ -106,11 +128,12 @@ static void fill_ops(const struct call *c, const struct batch_item *item,
 		.gid = c->gid,
 		.as_owner = call_may_administer(c) == 0,
 	};
-	if (batch_n_ops(item) == 2) {
+	if (batch_n_ops(item) == 2)
 		op[1] = op[0];
+	adapt_op(c->tree->ring, item, &op[0]);
+	if (batch_n_ops(item) == 2)
 		op[1].type =
-			item->verb == BATCH_SUBMIT ? RING_OFFER : RING_RETURN;
-	}
+			op[0].type == RING_SUBMIT ? RING_OFFER : RING_RETURN;
 	const struct ring_key *key =
 		needs_key(item) ? ring_find(c->tree->ring, item->name) : NULL;
 

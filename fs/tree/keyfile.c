@@ -70,13 +70,16 @@ void keyfile_create(struct call *c, enum ring_op_type op)
 	keyfile_receive(c, op, on_created);
 }
 
-/* Fill in c->op: apply op to key, which must be visible in view. 0 or
- * -ENOENT. */
+/* Fill in c->op: apply op to key, which must be visible in view. 0, -ENOENT or
+ * -EBUSY. */
 static int mean(struct call *c, const struct ring_key *key, enum ring_view view,
 		enum ring_op_type op)
 {
 	if (key == NULL || !ring_shows(c->tree->ring, key, view))
 		return -ENOENT;
+	if (op == RING_TAKE && ring_key_is_once(key) &&
+	    (c->handle == NULL || (c->handle->flags & O_SYNC) != O_SYNC))
+		return -EBUSY;
 	c->op.type = op;
 	c->op.id = key->id;
 	c->op.token = key->token;
@@ -232,6 +235,8 @@ static void put_xattr(const struct tree *t, const struct ring_key *key, int i,
 static void put_all(const struct tree *t, const struct ring_key *key,
 		    struct text *out)
 {
+	if (ring_key_is_once(key))
+		text_puts(out, "once 1\n");
 	for (int i = 0; i < N_XATTRS; i++) {
 		text_printf(out, "%s ",
 			    strrchr(keyfile_xattr_names[i], '.') + 1);
@@ -247,6 +252,11 @@ int keyfile_xattr(struct tree *t, uint64_t id, const char *name,
 	bool is_all = strcmp(name, "user.ring") == 0;
 	int i = 0;
 
+	if (strcmp(name, "user.ring.once") == 0 && key != NULL &&
+	    ring_key_is_once(key)) {
+		text_puts(out, "1");
+		return 0;
+	}
 	while (!is_all && i < N_XATTRS &&
 	       strcmp(name, keyfile_xattr_names[i]) != 0)
 		i++;

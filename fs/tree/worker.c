@@ -35,6 +35,8 @@ struct worker {
 	uint64_t token; /* token of the key it has taken, or 0 */
 	bool is_told;	/* the caller knows that it has the key */
 	bool has_begun; /* ... and works on it; else it must call again */
+	pid_t tid;	/* the thread that has begun; 0: unknown */
+	bool is_shared; /* that thread had other keys when it lost one */
 	bool is_kept;	/* until until_ms, for that call */
 	uint64_t until_ms;
 	struct worker *prev, *next; /* list of those with is_kept */
@@ -98,11 +100,38 @@ static void keep(struct worker *w)
 	DL_INSERT_INORDER(all->kept, w, is_later);
 }
 
+/* The worker of w has ended. Mark all keys that the same thread works on: any
+ * of them may be the cause. */
+static void mark_shared(struct worker *w)
+{
+	if (w->tid == 0 || w->is_shared)
+		return;
+	for (struct handle *h = w->tree->handles; h != NULL; h = h->hh.next) {
+		struct worker *other = h->worker;
+
+		if (other != NULL && other != w && other->tid == w->tid &&
+		    other->has_begun && held_by(other) != NULL)
+			other->is_shared = w->is_shared = true;
+	}
+}
+
+/* A key is not parked for the first end of a worker that had other keys, too.
+ * It keeps the reason, so that `ringfs work` runs it apart from them. */
+static bool is_excused(const struct worker *w, const struct ring_key *key)
+{
+	const struct ring *r = w->tree->ring;
+
+	return w->has_begun && w->is_shared && ring_level(r) >= 2 &&
+	       key->attempts + 1u >= ring_settings(r)->max_attempts &&
+	       (key->error == NULL ||
+		strcmp(key->error, RING_ERROR_WORKER) != 0);
+}
+
 /* Make the operation that gives the key back. If nobody has begun to work on
  * it, it does not count as a failure. */
 static struct ring_op giving(const struct worker *w, const struct ring_key *key)
 {
-	static const char why[] = "its worker has ended";
+	static const char why[] = RING_ERROR_WORKER;
 
 	return (struct ring_op){
 		.type = w->has_begun ? RING_GIVE : RING_RETURN,
@@ -112,6 +141,7 @@ static struct ring_op giving(const struct worker *w, const struct ring_key *key)
 		.note = w->has_begun ? why : NULL,
 		.note_len = w->has_begun ? sizeof(why) - 1 : 0,
 		.as_owner = true,
+		.args.is_excused = is_excused(w, key),
 	};
 }
 
@@ -168,7 +198,7 @@ static void took(struct worker *w, const struct call *c)
  * flock(1) prints nothing. */
 static int refusal(int rc)
 {
-	if (rc == -ENOENT || rc == -ESTALE)
+	if (rc == -ENOENT || rc == -ESTALE || rc == -EBUSY)
 		return -EWOULDBLOCK;
 	return rc == -EPERM ? rc : -ENOLCK;
 }
@@ -254,6 +284,7 @@ void worker_flock(struct call *c, int op)
 		tree_lock_drop(w->tree, h);
 		return;
 	}
+	w->tid = c->pid;
 	if (held_by(w) != NULL) {
 		tell(w, is_exclusive);
 		call_reply(c, 0);
@@ -275,6 +306,8 @@ void worker_release(struct tree *t, struct handle *h)
 
 	if (w != NULL) {
 		/* When draining, it is too late: see errand.h. */
+		if (!t->draining && w->has_begun && held_by(w) != NULL)
+			mark_shared(w);
 		if (!t->draining)
 			give_back(w, NULL);
 		unkeep(w);

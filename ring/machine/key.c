@@ -30,6 +30,12 @@ static uint64_t note_sum(const struct ring_key *key)
 	return XXH3_64bits_withSeed(key->note, key->note_len, key->id);
 }
 
+static bool is_once_failed(const struct ring_key *key)
+{
+	return ring_key_is_once(key) && key->state == RING_OFFERED &&
+	       key->reason != RING_SUBMITTED && key->reason != RING_RETRIED;
+}
+
 static void tell(struct machine *k, struct ring_key *key,
 		 const struct machine_was *was, bool note, bool removed)
 {
@@ -70,6 +76,7 @@ void key_begin(struct machine *k, struct ring_key *key, struct machine_was *was)
 {
 	*was = was_of(key);
 	k->key_sum -= slot_of(key)->sum;
+	k->n_once_failed -= is_once_failed(key);
 }
 
 void key_end(struct machine *k, struct ring_key *key,
@@ -86,6 +93,7 @@ void key_end(struct machine *k, struct ring_key *key,
 	}
 	slot_of(key)->sum = record_sum(k, key);
 	k->key_sum += slot_of(key)->sum;
+	k->n_once_failed += is_once_failed(key);
 	memory_count(k, was, key);
 	key_dirty(k, key);
 	tell(k, key, was, note, false);
@@ -96,6 +104,7 @@ void key_destroy(struct machine *k, struct ring_key *key)
 	struct machine_was was = was_of(key);
 
 	k->key_sum -= slot_of(key)->sum + note_sum(key);
+	k->n_once_failed -= is_once_failed(key);
 	memory_count(k, &was, NULL);
 	index_remove(k, key);
 	if (slot_of(key)->stored)
@@ -162,6 +171,7 @@ void key_loaded(struct machine *k, struct ring_key *key)
 	slot_of(key)->stored = true;
 	slot_of(key)->sum = record_sum(k, key);
 	k->key_sum += slot_of(key)->sum + note_sum(key);
+	k->n_once_failed += is_once_failed(key);
 	memory_count(k, &(struct machine_was){0}, key);
 }
 

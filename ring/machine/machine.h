@@ -266,6 +266,7 @@ uint64_t machine_epoch(const struct machine *k); /* of the placement */
 uint32_t machine_most_up(const struct machine *k);
 uint64_t machine_now_ms(const struct machine *k); /* machine time */
 size_t machine_n_offered(const struct machine *k);
+size_t machine_n_once_failed(const struct machine *k); /* as in ring_status */
 /* Get the time since when the offer that has waited longest at node has waited,
  * after its back-off. UINT64_MAX: none waits at now_ms, which can be later than
  * the last entry. */

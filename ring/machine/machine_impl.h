@@ -214,9 +214,10 @@ struct machine {
 
 	struct table by_name, by_id;
 	struct ids all, parked;
-	struct ids done;    /* a queue */
-	struct ids orphans; /* offered, but without a holder */
-	size_t n_offered;   /* with and without a holder */
+	struct ids done;      /* a queue */
+	struct ids orphans;   /* offered, but without a holder */
+	size_t n_offered;     /* with and without a holder */
+	size_t n_once_failed; /* see struct ring_status */
 	struct move *move; /* of the last entry, while keys are left; or NULL */
 	uint32_t slice;	   /* so many keys move at a time */
 

@@ -226,7 +226,7 @@ static void add_by_life(struct move *m)
 {
 	const struct node *n = node_at(m->k, m->node);
 
-	snprintf(m->why, sizeof(m->why), "the node died: %.240s", n->pub.name);
+	snprintf(m->why, sizeof(m->why), RING_ERROR_NODE "%.240s", n->pub.name);
 	add_all(m, &n->held);
 	if (!n->pub.up)
 		add_queue(m, &n->offered);

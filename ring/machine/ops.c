@@ -183,25 +183,33 @@ static int op_give(struct act *a)
 	if (!works_on(a))
 		return -ENOENT;
 	key_begin(a->k, key, &was);
-	fail_count(a->k, key, a->op->note, a->op->note_len);
-	if (fail_is_last(a->k, key))
-		put_away(a, RING_PARKED);
-	else
-		offer_again(a, fail_backoff_ms(key->attempts));
+	if (a->op->args.is_excused) {
+		fail_set_error(key, a->op->note, a->op->note_len);
+		offer_again(a, 0);
+	} else {
+		fail_count(a->k, key, a->op->note, a->op->note_len);
+		if (fail_is_last(a->k, key))
+			put_away(a, RING_PARKED);
+		else
+			offer_again(a, fail_backoff_ms(key->attempts));
+	}
 	key->reason = RING_GIVEN_BACK;
 	key_end(a->k, key, &was, false);
 	return 0;
 }
 
+/* A request that claims a key and returns it submits the key to its own node.
+ * At level 1 that, too, counts as giving back. */
 static int op_return(struct act *a)
 {
+	bool is_new = a->key->id > a->k->before_request && a->k->level >= 2;
 	struct machine_was was;
 
 	if (!works_on(a))
 		return -ENOENT;
 	key_begin(a->k, a->key, &was);
 	offer_again(a, 0);
-	a->key->reason = RING_GIVEN_BACK;
+	a->key->reason = is_new ? RING_SUBMITTED : RING_GIVEN_BACK;
 	key_end(a->k, a->key, &was, false);
 	return 0;
 }
@@ -242,8 +250,8 @@ static int open_offer(struct act *a)
 	struct machine_was was;
 
 	if (a->k->settings.claims != RING_CLAIMS_ANY ||
-	    a->key->holder == RING_NONE ||
-	    queue_since_ms(a->key) > a->k->now_ms)
+	    a->key->holder == RING_NONE || a->key->submitting ||
+	    a->key->since_ms + a->key->backoff_ms > a->k->now_ms)
 		return -ENOENT;
 	key_begin(a->k, a->key, &was);
 	key_pass_offer(a->k, a->key, RING_NONE);

@@ -12,6 +12,8 @@ uint64_t queue_since_ms(const struct ring_key *key)
 {
 	if (key->submitting) /* it is not ready, whatever the time */
 		return UINT64_MAX;
+	if (key->state == RING_OFFERED && ring_key_is_once(key))
+		return UINT64_MAX; /* it waits for no worker, so it is not sent */
 	return key->since_ms + key->backoff_ms;
 }
 

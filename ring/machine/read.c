@@ -121,6 +121,11 @@ size_t machine_n_offered(const struct machine *k)
 	return k->n_offered;
 }
 
+size_t machine_n_once_failed(const struct machine *k)
+{
+	return k->n_once_failed;
+}
+
 uint64_t machine_waits_ms(const struct machine *k, uint32_t node,
 			  uint64_t now_ms)
 {

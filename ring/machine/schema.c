@@ -46,6 +46,7 @@ struct column {
 
 static const struct column arg_columns[] = {
 	{1, 2, FIELD_MEMBER(struct ring_args, flags)},
+	{2, 2, FIELD_MEMBER(struct ring_args, is_excused)},
 };
 
 static const struct column key_columns[] = {

@@ -23,7 +23,7 @@
 static bool is_worked_on(const struct ring_key *key)
 {
 	return key->state == RING_HELD && key->reason != RING_CLAIMED &&
-	       !(key->flags & RING_FLAG_ONCE);
+	       !ring_key_is_once(key);
 }
 
 static bool has_other_node(const struct ring *r)
@@ -86,7 +86,7 @@ static void on_change(struct ring *r, struct ring_key *key)
 		r->retries.worked_ms = r->now_ms;
 		if (has_failed)
 			r->retries.relieved_ms = r->now_ms;
-	} else if (key->attempts == 0 || (key->flags & RING_FLAG_ONCE)) {
+	} else if (key->attempts == 0 || ring_key_is_once(key)) {
 		key->hidden &= (uint8_t)~MARK_FAILED_HERE;
 	} else if (key->hidden & HIDDEN_BACKOFF) {
 		if (key->reason == RING_GIVEN_BACK)
@@ -181,4 +181,9 @@ const struct ring_key *retries_next_to_open(struct ring *r)
 uint64_t retries_next_ms(const struct ring *r)
 {
 	return r->retries.n > 0 ? r->retries.sweep_ms : UINT64_MAX;
+}
+
+void retries_destroy(struct ring *r)
+{
+	free(r->retries.held);
 }

@@ -431,6 +431,7 @@ void ring_status(const struct ring *r, struct ring_status *out)
 		.epoch = machine_epoch(r->keys),
 		.level = machine_level(r->keys),
 		.n_voters = s->n_voters,
+		.n_once_failed = machine_n_once_failed(r->keys),
 		.log_bytes = now.log_bytes,
 		.n_entries = now.n_entries,
 		.n_syncs = now.n_syncs,

@@ -192,7 +192,6 @@ void view_clear(struct ring *r)
 
 void view_destroy(struct ring *r)
 {
-	free(r->retries.held);
 	free(r->views.reveals);
 	free(r->views.to_tell);
 	free(r->views.changed);

@@ -93,7 +93,7 @@ void workers_on_request(struct ring *r, const struct ring_request *req)
 		const struct ring_op *op = &req->ops[i];
 		const struct ring_key *key = ring_find_id(r, op->id);
 
-		if (key != NULL && (key->flags & RING_FLAG_ONCE))
+		if (key != NULL && ring_key_is_once(key))
 			continue; /* `once` takes no other key */
 		if (is_workers(r, op))
 			r->workers.until_ms = r->now_ms + TOOK_MS;
@@ -149,7 +149,7 @@ static bool has_waited(const struct ring *r, const struct ring_key *key,
 static bool is_available(const struct ring *r, const struct ring_key *key)
 {
 	return key != NULL && ring_shows(r, key, RING_VIEW_RECOVER) &&
-	       !(key->flags & RING_FLAG_ONCE);
+	       !ring_key_is_once(key);
 }
 
 /* Open what was offered here at the last look, and still is. Returns the
@@ -188,7 +188,7 @@ static void open_at(struct ring *r, uint32_t node)
 	while (n-- > 0 && !is_full(&r->workers)) {
 		const struct ring_key *key = machine_find_id(r->keys, ids[n]);
 
-		if (!key->submitting && !(key->flags & RING_FLAG_ONCE) &&
+		if (!key->submitting && !ring_key_is_once(key) &&
 		    has_waited(r, key,
 			       key->reason == RING_RESTART ? BACK_MS
 							   : LOOK_MS / 2))

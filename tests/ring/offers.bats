@@ -124,3 +124,50 @@ NOTE='echo "$RINGFS_KEY $RINGFS_NODE" >>"$RAN"'
 	at n1 submit video-{1..300} "$mail"
 	wait_for 10 hides n1 keys "$mail"
 }
+
+# ---- Keys of once ----
+
+@test "workers on all nodes leave the keys of once alone" {
+	cluster 3
+	for k in 1 2 3; do work_at n$k --keep -- sh -c 'echo work >>"$RAN"'; done
+	for day in {1..10}; do
+		pids=()
+		for k in 1 2 3; do
+			spawn "$RINGFS_BIN" once -m "$(mnt n$k)" "backup-$day" -- \
+				sh -c 'echo "$RINGFS_KEY" >>"$RAN"'
+			pids+=($!)
+		done
+		for pid in "${pids[@]}"; do wait "$pid"; done
+	done
+	diff <(printf 'backup-%s\n' {1..10}) "$RAN"
+	at n1 show backup-1 | grep -x 'reason submitted'
+}
+
+waits_at() { # ID KEY: and it still does when workers would have moved it
+	wait_for 10 shows "$1" recover "$2"
+	sleep 1.5
+	[ "$(xattr "$1" "$2" holder) $(xattr "$1" "$2" state)" = "$1 offered" ]
+}
+
+@test "a key of once that has failed, lost its node or was retried waits for once, and is a warning" {
+	cluster 3
+	job=$(key_of_node n2 job-)
+	for k in 1 2; do work_at n$k -- sh -c 'echo work >>"$RAN"'; done
+	run -3 at n3 once "$job" -- sh -c 'exit 3'
+	waits_at n3 "$job"
+	run -1 at n1 status --check
+	[[ $output == "RINGFS WARNING: "*"; 1 of once failed | "* ]]
+	at n1 show "$job" | grep -x 'error the command ended with status 3'
+
+	spawn "$RINGFS_BIN" once -m "$(mnt n3)" "$job" -- sleep 100 2>/dev/null
+	wait_for 10 shows n3 owned "$job"
+	crash_node n3
+	waits_at n2 "$job"
+	at n1 once "$job" -- sh -c "$NOTE"
+	at n1 retry "$job"
+	waits_at n2 "$job"
+	at n2 once "$job" -- sh -c "$NOTE"
+	[ "$(<"$RAN")" = "$job n1"$'\n'"$job n2" ]
+	run at n2 status --check
+	[[ $output != *once* ]]
+}

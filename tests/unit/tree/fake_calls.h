@@ -224,6 +224,12 @@ uint32_t ring_keeps_ms(const struct ring *r, uint64_t now_ms)
 	return 0;
 }
 
+unsigned ring_level(const struct ring *r)
+{
+	(void)r;
+	return 1; /* it does not know the arguments of operations */
+}
+
 const struct ring_settings *ring_settings(const struct ring *r)
 {
 	return &r->settings;
