@@ -9,6 +9,7 @@
 #include "fs/cli/supervisor.h"
 #include "fs/cli/verb.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -76,6 +77,34 @@ static int refuse(const struct lead *l, int rc)
 			   " (there is no majority, or this node drains)");
 }
 
+static size_t count_elections(const struct lead *l)
+{
+	char *path = xasprintf("%s/leaders", l->dir);
+	DIR *d = opendir(path);
+	const struct dirent *e;
+	size_t n = 0;
+
+	free(path);
+	if (d == NULL)
+		return 0;
+	while ((e = readdir(d)) != NULL)
+		n += e->d_name[0] != '.';
+	closedir(d);
+	return n;
+}
+
+/* A full disk and the limit of elections have the same errno. */
+static int refuse_entry(const struct lead *l, int rc)
+{
+	if (rc != -ENOSPC || count_elections(l) < RING_ELECTIONS_MAX)
+		return refuse(l, rc);
+	cli_say(l->verb,
+		"'%s': a cluster has at most %d elections; remove some from "
+		"leaders/",
+		l->name, RING_ELECTIONS_MAX);
+	return cli_status_of(rc);
+}
+
 static unsigned setting(const struct lead *l, const char *name)
 {
 	char text[32] = "", *full = xasprintf("user.ring.%s", name);
@@ -115,7 +144,7 @@ static int enter(struct lead *l)
 	int rc;
 
 	l->fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
-	rc = l->fd < 0 ? refuse(l, -errno) : EX_OK;
+	rc = l->fd < 0 ? refuse_entry(l, -errno) : EX_OK;
 	free(path);
 	if (rc == EX_OK)
 		rc = want(l, "ttl", (unsigned)(ttl_ms / SECOND_MS));

@@ -180,3 +180,11 @@ WAIT='echo "$NODE" >>"$RAN"; read -r _ <>"$GO"'
 	grep -q "'web': this node may no longer lead" "$BATS_TEST_TMPDIR/err1"
 	kill -CONT "$(pid_of n1)"
 }
+
+@test "the election that is one too many is refused with the limit" {
+	one_node
+	(cd "$M/leaders" && seq 4096 | xargs touch)
+	run -71 ringfs lead web -- true
+	[[ $output == *"'web': a cluster has at most 4096 elections"* ]]
+	ringfs lead 1 -- true
+}
