@@ -85,7 +85,8 @@ keep_running() { # VERB K
 produce() {
 	local n=0 dir
 	until [ -e enough ]; do
-		dir=$(mnt "n$((++n % 3 + 1))")
+		((++n))
+		dir=$(mnt "n$((n % 3 + 1))")
 		! ringfs submit -m "$dir" "key-$n" || echo "key-$n work" >>owed
 		RINGFS_TEST=$D timeout -s KILL 60 "$RINGFS_BIN" call -m "$dir" ask "request-$n" </dev/null
 		(($? != 137)) || echo "the caller of request-$n hung" >>hung
@@ -236,8 +237,8 @@ check() {
 				wrong(key " was skipped")
 		printf "# commands: work %d, once %d, lead %d, serve %d; stopped: %d\n",
 			runs["work"], runs["once"], runs["lead"], runs["serve"], stopped
-		if (!runs["work"] || !runs["once"] || !runs["lead"] || !runs["serve"])
-			wrong("a verb has run nothing")
+		if (runs["work"] < 10 || !runs["once"] || !runs["lead"] || !runs["serve"])
+			wrong("a verb has had next to nothing to do")
 		exit bad
 	}' faults owed records || failed=1
 	[ ! -s hung ] || broken "$(<hung)"
