@@ -38,14 +38,33 @@ static void add_listed(struct names *l, const char *verb, struct span name,
 			  flaw);
 }
 
+/* One stray NUL makes a list of lines look like a list of exact names. */
+static bool looks_like_lines(const char *name)
+{
+	size_t len = strlen(name);
+
+	return name[len - 1] == '\n' || strstr(name, "\r\n") != NULL ||
+	       strncmp(name, "\xef\xbb\xbf", 3) == 0;
+}
+
 static void add_exact(struct names *l, const char *verb, struct span list)
 {
+	unsigned doubted = 0;
+
 	for (unsigned number = 1; list.len > 0; number++) {
 		struct span name = {list.at, strnlen(list.at, list.len)};
 
 		add_listed(l, verb, name, "name", number);
+		if (doubted == 0 && looks_like_lines(l->names[l->n - 1]))
+			doubted = number;
 		list = span_after(list, least(name.len + 1, list.len));
 	}
+	if (doubted != 0)
+		cli_say(verb,
+			"warning: standard input, name %u has a line end or a "
+			"byte order mark; the input contains a NUL, so names "
+			"end there, and are taken as they are",
+			doubted);
 }
 
 /* Return what an editor may have done to a name, or NULL. File names can be
