@@ -247,7 +247,8 @@ bool facts_is_clean(const char *name)
 	return true;
 }
 
-void facts_put_name(struct text *out, const char *s)
+/* Bytes below lowest are encoded. */
+static void put_encoded(struct text *out, const char *s, unsigned char lowest)
 {
 	if (facts_is_clean(s)) {
 		text_puts(out, s);
@@ -255,11 +256,21 @@ void facts_put_name(struct text *out, const char *s)
 	}
 	for (; *s; s++) {
 		unsigned char c = (unsigned char)*s;
-		if (c > 0x20 && c < 0x7f && c != '%')
+		if (c >= lowest && c < 0x7f && c != '%')
 			text_add(out, s, 1);
 		else
 			text_printf(out, "%%%02X", c);
 	}
+}
+
+void facts_put_name(struct text *out, const char *s)
+{
+	put_encoded(out, s, '!');
+}
+
+void facts_put_sentence(struct text *out, const char *s)
+{
+	put_encoded(out, s, ' ');
 }
 
 bool facts_setting_word(const struct facts *f, size_t i,

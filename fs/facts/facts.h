@@ -142,6 +142,8 @@ void facts_put_id(struct text *out, const struct gossip_id *id);
 bool facts_is_clean(const char *s);
 /* Add s, percent-encoded if it is not clean. */
 void facts_put_name(struct text *out, const char *s);
+/* The same, but its blanks stay. */
+void facts_put_sentence(struct text *out, const char *s);
 
 /* A number that status/ shows (numbers.c). Lists of them are terminated by an
  * entry without a word. */

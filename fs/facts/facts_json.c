@@ -308,6 +308,16 @@ static void set_self(struct json *j, const struct facts *f)
 		set_shown(j, "address", f->address);
 }
 
+static void set_sentence(struct json *j, const char *key, const char *value)
+{
+	struct text shown = {0};
+
+	facts_put_sentence(&shown, value);
+	next(j, key);
+	json_add_string(j->out, shown.base, shown.len);
+	text_finish(&shown);
+}
+
 /* Get what the reason is about. Programs read this, not the sentence. */
 static const char *reason_code(const struct facts *f)
 {
@@ -348,7 +358,7 @@ static void set_status(struct json *j, const struct facts *f)
 	set_bool(j, "writable", facts_writable(f));
 	set_bool(j, "shows_keys", s->is_shown);
 	set_bool(j, "disk_low", s->is_low);
-	set_shown(j, "reason", s->reason);
+	set_sentence(j, "reason", s->reason);
 	set_word(j, "reason_code", reason_code(f));
 	if (facts_node(f, s->leader) != NULL)
 		set_node_name(j, "leader", facts_node_name(f, s->leader));
