@@ -142,6 +142,19 @@ static int refuse_mount_option(const char *name)
 	return usage();
 }
 
+/* mount(8) leaves the quotes of fstab in a value. Lists remove their own. */
+static void unquote_word(size_t i, struct options_word *w)
+{
+	if (w == NULL || options_defs[i].is_list)
+		return;
+	struct span value = {w->literal, strlen(w->literal)};
+
+	if (!config_unquote(&value))
+		return;
+	free(w->value);
+	w->value = span_copy(value);
+}
+
 static int put_mount_option(struct parse *p, char *name)
 {
 	char *value = strchr(name, '=');
@@ -158,7 +171,7 @@ static int put_mount_option(struct parse *p, char *name)
 	}
 	size_t i = def_of(name);
 	if (i < OPTIONS_N && (value != NULL || options_defs[i].is_flag)) {
-		put_word(p, i, text, FROM_O);
+		unquote_word(i, put_word(p, i, text, FROM_O));
 		return 0;
 	}
 	if (i == OPTIONS_N && (p->sloppy || is_generic(name)))
@@ -169,7 +182,8 @@ static int put_mount_option(struct parse *p, char *name)
 	return usage();
 }
 
-/* Parse NAME[=VALUE],... A backslash makes a comma part of the value. */
+/* Parse NAME[=VALUE],... A backslash makes a comma part of the value, and so
+ * do double quotes around the value. */
 static int put_mount_options(struct parse *p, const char *text)
 {
 	char *item = xmalloc(strlen(text) + 1);
@@ -177,7 +191,14 @@ static int put_mount_options(struct parse *p, const char *text)
 
 	while (*text != '\0' && rc == 0) {
 		size_t n = 0;
-		for (; *text != '\0' && *text != ','; text++) {
+		const char *value = text + strcspn(text, "=,");
+		const char *quote_end = strncmp(value, "=\"", 2) == 0
+						? strchr(value + 2, '"')
+						: NULL;
+		if (quote_end == NULL)
+			quote_end = text;
+		for (; *text != '\0' && (*text != ',' || text < quote_end);
+		     text++) {
 			if (text[0] == '\\' &&
 			    (text[1] == ',' || text[1] == '\\'))
 				text++;

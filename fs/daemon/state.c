@@ -72,6 +72,13 @@ static int check_key(const struct opening *o)
 	if (o->wish->is_new ||
 	    (key == NULL && faccessat(o->fd, "key", F_OK, AT_EACCESS) < 0))
 		return 0;
+	if (key != NULL && access(key, F_OK) < 0 && errno == ENOENT)
+		return state_refuse(
+			o, -EINVAL,
+			"the key file '%.300s' does not exist; correct "
+			"its path, or start a new cluster with --new, "
+			"which creates it",
+			key);
 	return state_refuse(o, -EINVAL,
 			    "this node has a secret key, '%.300s%s', but no "
 			    "state; join the cluster of that key with --join "

@@ -217,3 +217,37 @@ answers_all() { # TEXT
 	run -64 ringfs work --timeout 8d -- true
 	[[ $output == *'must be 1ms to 7d (units: ms, s, m, h, d; a bare number is in s)'* ]]
 }
+
+@test "a list of lines with a stray NUL is not taken in silence" {
+	one_node
+	for list in 'a\nb\n\0' 'c\0d\0\n' '\xef\xbb\xbfe\0' 'f\r\ng\0'; do
+		# shellcheck disable=SC2059 # escapes
+		run -0 ringfs claim - < <(printf "$list")
+		[[ $output == *"warning: standard input, name "[13]" has a line end"* ]]
+	done
+}
+
+@test "quotes around a value of -o are removed, and protect its commas" {
+	mkdir m
+	ringfs mount --bind 127.0.0.1:0 -o "state=\"$PWD/s,1\",name=\"n1\",tag=\"zones=a,b\"" m
+	local name tags
+	name=$(readlink m/peers/self) tags=$(grep zones m/peers/self) || true
+	ringfs umount m
+	[ -e s,1/identity ]
+	[ "$name" = n1 ]
+	[[ $tags == *zones?a,b ]]
+}
+
+@test "a key file that does not exist is not taken for a key" {
+	mkdir m
+	run -78 ringfs mount --bind 127.0.0.1:0 --state s --key-file nosuch m
+	[[ $output == *"nosuch' does not exist"* ]]
+}
+
+@test "a reason that names a node whose name is not UTF-8 stays readable" {
+	one_node
+	join_node b a --name $'b\xe9'
+	wait_for 20 grep -qx 'voters 2' "$M/status/quorum"
+	crash_node b
+	wait_for 20 eval 'ringfs status | grep "^reason .* b%E9"'
+}

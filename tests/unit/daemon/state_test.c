@@ -271,7 +271,7 @@ static void founding(void)
 	remove_state();
 	wish.key_file = "/else/where";
 	check_int(open_state(&s), -EINVAL);
-	check_said("'/else/where', but no state");
+	check_said("'/else/where' does not exist");
 	wish.is_new = true;
 	check_int(open_state(&s), 0);
 	state_close(&s);
