@@ -60,10 +60,10 @@ static bool others_work(const struct ring *r)
 
 /* Should key, which has failed here and is about to be shown again, be held
  * back? Only if workers were here during its back-off, or if it is open
- * already. */
+ * already. Callers of `once` do not count as workers, but may be here, too. */
 static bool is_for_others(const struct ring *r, const struct ring_key *key)
 {
-	return (key->holder == RING_NONE ||
+	return (key->holder == RING_NONE || ring_key_is_once(key) ||
 		r->workers.active_ms + key->backoff_ms > r->now_ms) &&
 	       has_other_node(r);
 }
@@ -86,7 +86,7 @@ static void on_change(struct ring *r, struct ring_key *key)
 		r->retries.worked_ms = r->now_ms;
 		if (has_failed)
 			r->retries.relieved_ms = r->now_ms;
-	} else if (key->attempts == 0 || ring_key_is_once(key)) {
+	} else if (key->attempts == 0) {
 		key->hidden &= (uint8_t)~MARK_FAILED_HERE;
 	} else if (key->hidden & HIDDEN_BACKOFF) {
 		if (key->reason == RING_GIVEN_BACK)
@@ -120,7 +120,7 @@ static uint64_t until_ms(const struct ring *r, const struct retry *h,
 				? h->since_ms
 				: r->retries.relieved_ms;
 
-	if (!are_busy)
+	if (!are_busy || ring_key_is_once(key)) /* its callers are never busy */
 		return h->since_ms + HOLD_MS;
 	return from + (key->attempts < 5 ? (2ULL * HOLD_MS) << key->attempts
 					 : HOLD_MOST_MS);

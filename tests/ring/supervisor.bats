@@ -76,3 +76,22 @@ hand_over() { # VERB FAULT STATUS
 @test "work: its daemon is killed, and another one starts at once" {
 	hand_over work 'kill_node n1; back 1' 69
 }
+
+@test "several callers of once on a broken node leave the next attempt to another node" {
+	MEMBER_ARGS=(--max-attempts 3)
+	cluster 3
+	local callers=() pid
+	for _ in 1 2 3; do
+		spawn "$RINGFS_BIN" once -m "$(mnt n1)" k -- \
+			bash -c 'echo bad >>"$RAN"; read -r _ <>"$GO"; exit 3' 2>/dev/null
+		callers+=($!)
+	done
+	wait_for 10 has_said bad
+	spawn "$RINGFS_BIN" once -m "$(mnt n2)" k -- bash -c 'echo good >>"$RAN"'
+	VERB=$!
+	exec 8<>"$GO"
+	seq 3 >&8
+	ends 0
+	for pid in "${callers[@]}"; do wait_for 10 gone "$pid"; done
+	[ "$(tail -n 1 "$RAN")" = good ]
+}
