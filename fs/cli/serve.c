@@ -7,7 +7,6 @@
  * open file is that request. PROG reads the request from the file itself, but
  * writes into a pipe, because cat(1) and others refuse to write to the file
  * that they read. */
-#include "fs/cli/proc_tree.h"
 #include "fs/cli/relay.h"
 #include "fs/cli/supervisor.h"
 #include "fs/cli/verb.h"
@@ -322,22 +321,16 @@ static void on_end(struct serve *s, pid_t pid, int status)
 	}
 }
 
-/* Tell the servers to end. Those that have a request complete it first. */
+/* Tell the servers to end. Those that have a request complete it first, unless
+ * the supervisor stops its program. */
 static void remind(const struct serve *s)
 {
-	for (unsigned i = 0; i < n_jobs; i++)
-		if (s->servers[i] != 0)
-			kill(s->servers[i], SIGTERM);
-}
-
-/* Return false if everything must be killed now: we were asked to end twice, or
- * our parent is gone. */
-static bool hear(struct serve *s, int asked)
-{
-	unsigned char byte;
-
-	s->stops = true;
-	return read(asked, &byte, 1) == 1 && !(byte & SUPERVISOR_URGENT);
+	for (unsigned i = 0; i < n_jobs; i++) {
+		if (s->servers[i] == 0)
+			continue;
+		kill(s->servers[i], SIGTERM);
+		kill(s->servers[i], SIGCONT);
+	}
 }
 
 /* Report why the servers have ended. */
@@ -368,9 +361,9 @@ static int run_servers(void *data, int asked)
 		start(s, i);
 	while (s->n > 0) {
 		poll(p, 2, s->stops ? REMIND_MS : -1);
-		if (p[0].revents != 0 && !hear(s, asked)) {
-			proc_tree_kill(NULL, PROC_GRACE_MS);
-			return EX_OK;
+		if (p[0].revents != 0) {
+			s->stops = true;
+			p[0].fd = -1; /* further signals are the supervisor's */
 		}
 		proc_hear_children(p[1].fd);
 		while ((pid = waitpid(-1, &status, WNOHANG)) > 0)

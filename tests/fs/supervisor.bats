@@ -48,6 +48,20 @@ load ../verbs
 	done
 }
 
+@test "a command that is stopped for a signal has time to clean up" {
+	one_node
+	for verb in work serve; do
+		for signal in QUIT KILL; do
+			start_verb "$verb" 'trap "sleep 0.3; echo clean >>\"\$RAN\"; exit" TERM; '"$FAMILY"
+			kill "-$signal" "$VERB"
+			wait_for 10 has_said clean
+			wait_for 10 gone "$VERB"
+			wait_for 10 eval '[ -z "$(ls "$M/owned")" ]'
+			rm -f "$M/keys/k"
+		done
+	done
+}
+
 @test "a lead that waits ignores USR1, and ends at TERM" {
 	one_node
 	start_verb lead "$FAMILY"
@@ -101,9 +115,8 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 		kill -KILL "${pids[line]}"
 		VERB=$CALLER ends 75
 		for pid in $(<"$RAN.group"); do wait_for 10 gone "$pid"; done
-		kill -QUIT "$VERB"
-		ends 0
-		family_is_gone
+		kill -KILL "$VERB"
+		wait_for 10 family_is_gone
 	done
 }
 
