@@ -269,11 +269,14 @@ static int lead(struct lead *l)
 {
 	uint64_t term = 0;
 	bool is_lost = false;
-	int rc = read_term(l, &term);
+	int rc;
 
-	if (rc != 0)
-		return rc;
-	rc = start_command(l, term);
+	do {
+		rc = read_term(l, &term);
+		if (rc != 0)
+			return rc;
+		rc = start_command(l, term);
+	} while (rc == -ETIME);
 	if (rc < 0)
 		return proc_cannot_run(l->verb, l->argv[0], rc);
 	do {

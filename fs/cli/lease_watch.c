@@ -17,6 +17,9 @@
  * stopped itself; the daemon waits for 8 s. */
 #define STATE_MS 1000
 
+/* Many verbs that read without a pause would keep the daemon from renewing. */
+#define PAUSE_MIN_MS 10
+
 /* ---- The thread ---- */
 
 static bool is_stopping(const char *dir)
@@ -83,7 +86,7 @@ static int pause_ms(struct lease_watch *w, uint64_t look_ms)
 
 	if (now_ms >= term_ms)
 		return (int)look_ms;
-	return (int)least(look_ms, (term_ms - now_ms) / 2 + 2);
+	return (int)least(look_ms, (term_ms - now_ms) / 2 + PAUSE_MIN_MS);
 }
 
 static void *read_on(void *data)

@@ -89,7 +89,9 @@ static _Noreturn void become(const struct proc_how *how, pid_t parent,
 	if (getppid() != parent)
 		_exit(PROC_NOT_FOUND); /* the parent died before prctl() */
 	if (how->before_exec != NULL)
-		how->before_exec(how->data);
+		*error = -how->before_exec(how->data);
+	if (*error != 0)
+		_exit(PROC_NOT_FOUND);
 	if (how->in >= 0)
 		dup2(how->in, STDIN_FILENO);
 	if (how->out >= 0)

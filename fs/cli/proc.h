@@ -35,8 +35,9 @@ struct proc_how {
 	int in, out, err; /* its standard streams; -1: inherit ours */
 	int keep;	  /* descriptor to inherit as it is; -1: none */
 	bool group; /* it gets a process group of its own, and no terminal */
-	/* Called in the child, which shares our memory; or NULL. */
-	void (*before_exec)(void *data);
+	/* Called in the child, which shares our memory; or NULL. A negative
+	 * errno is the result of the start. */
+	int (*before_exec)(void *data);
 	void *data;
 };
 

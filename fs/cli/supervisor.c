@@ -232,25 +232,33 @@ int supervisor_read_lease(struct left *out)
 	return rc;
 }
 
+static bool is_time_left(void)
+{
+	return boot_ms() + supervisor.terms.notice_ms <
+	       supervisor.left.until_ms;
+}
+
 bool supervisor_has_time(void)
 {
 	struct left left;
 
 	if (boot_ms() >= supervisor.left.asked_ms + supervisor.terms.look_ms)
 		supervisor_read_lease(&left);
-	return boot_ms() + supervisor.terms.notice_ms <
-	       supervisor.left.until_ms;
+	return is_time_left();
 }
 
 /* Runs in the child, so that no command is ever unknown to the watchdog, even
  * if the worker is stopped right after the fork. */
-static void announce(void *data)
+static int announce(void *data)
 {
 	struct watchdog_message *m = data;
 
+	if (supervisor.config->lease_path != NULL && !is_time_left())
+		return -ETIME;
 	m->pid = getpid();
 	supervisor.board->verdicts[m->pid] = STOP_NONE;
 	tell(m);
+	return 0;
 }
 
 int supervisor_start(struct proc *p, struct proc_how how, uint64_t timeout_ms)

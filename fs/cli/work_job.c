@@ -118,14 +118,19 @@ static int start_command(struct work *w, struct job *job, int note,
 		else
 			fcntl(fds[1], F_SETFL, 0);
 	}
-	int rc = supervisor_start(&job->proc,
-				  (struct proc_how){.argv = w->argv,
-						    .environment = environment,
-						    .in = note,
-						    .out = -1,
-						    .err = fds[1],
-						    .keep = job->lock},
-				  w->timeout_ms);
+	struct proc_how how = {.argv = w->argv,
+			       .environment = environment,
+			       .in = note,
+			       .out = -1,
+			       .err = fds[1],
+			       .keep = job->lock};
+	uint64_t attempts;
+	int rc;
+
+	do
+		rc = supervisor_start(&job->proc, how, w->timeout_ms);
+	while (rc == -ETIME && supervisor_has_time() &&
+	       job_is_ours(w, job, &attempts) == 0);
 	w->argv[w->argc] = NULL;
 	free(argument);
 	if (fds[1] >= 0)
