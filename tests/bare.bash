@@ -71,7 +71,9 @@ add_vendor() {
 }
 
 furnish() {
-	cp /etc/hosts "$ROOT/etc/" && add_vendor &&
+	# A system that has booted has /etc/mtab, which fusermount3 reads.
+	ln -sf ../proc/self/mounts "$ROOT/etc/mtab" &&
+		cp /etc/hosts "$ROOT/etc/" && add_vendor &&
 		git clone -q --no-local . "$ROOT/root/ringfs" &&
 		cp -a "$ROOT/etc/apt" "$D/apt"
 }

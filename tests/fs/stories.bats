@@ -248,12 +248,12 @@ stop_workers() {
 		read -r _ <>"$(dirname "$0")/go"
 	EOT
 	chmod +x "$BATS_TEST_TMPDIR/job"
-	for k in 1 2 3; do
+	echo "offer k" >"$(mnt n2)/ctl"
+	for k in 2 1 3; do # a worker that waits first would attract the key
 		spawn "$RINGFS_BIN" work --keep -m "$(mnt n$k)" -- "$BATS_TEST_TMPDIR/job" 2>>"$BATS_TEST_TMPDIR/log/work$k"
 		WORKER[$k]=$!
+		wait_for 10 test -s "$BATS_TEST_TMPDIR/begun"
 	done
-	echo "offer k" >"$(mnt n2)/ctl"
-	wait_for 10 test -s "$BATS_TEST_TMPDIR/begun"
 	stop_node n2
 	launch_again 2
 	started n2

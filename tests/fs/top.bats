@@ -24,7 +24,7 @@ local_setup() {
 	touch "$M/keys/k"
 	run -0 --separate-stderr ringfs ring --json
 	run -0 jq -c '[.vnodes, .unowned, .nodes[0].name, .nodes[0].vnodes,
-		.nodes[0].share, .nodes[0].keys, .nodes[0].weight,
+		.nodes[0].share + 0, .nodes[0].keys, .nodes[0].weight,
 		.nodes[0].state]' <<<"$output"
 	output_is <<<'[4096,0,"a",4096,100,1,100,"alive"]'
 }

@@ -252,7 +252,8 @@ is_untouched() { # KEY: it is offered, and nobody has ever worked on it
 	sleep 0.6 # negative control
 	[ "$(ls "$M/recover" | wc -l)" = 21 ]
 	kill -TERM "$WORKER"
-	echo >"$GO"
+	exec 8<>"$GO"
+	seq 22 >&8 # more commands may begin before the signal has arrived
 	ends 0
 }
 
@@ -576,9 +577,11 @@ sleeps_for_a_second() {
 FAMILY='echo "$1" >>"$RAN"; (read -r _ <>"$GO") &
 	setsid sh -c "echo far >>\"\$RAN\"; read -r _ <>\"\$GO\"" & wait'
 
-family_is_gone() {
-	! pgrep -u "$EUID" -f "far >>" >/dev/null &&
-		[ -z "$(grep -lzxF "RINGFS_KEY=k" /proc/[0-9]*/environ 2>/dev/null)" ]
+family_is_gone() { # other tests have a key k, too
+	local pid
+	for pid in $(ours); do
+		! grep -qszxF "RINGFS_KEY=k" "/proc/$pid/environ" || return
+	done
 }
 
 @test "kill -9 of work also ends its commands and their descendants, and the key is offered again" {

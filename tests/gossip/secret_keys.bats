@@ -47,9 +47,11 @@ uses() { # ID KEY
 	: >a/state/key
 	refuses_key "contains no secret key"
 	head -c 60 key >a/state/key
-	refuses_key "line 1: this is not a secret key"
+	refuses_key "contains no secret key" # but a part of its comment
+	head -c -20 key >a/state/key
+	refuses_key "line 3: this is not a secret key"
 	head -c 100000 /dev/zero >a/state/key
-	refuses_key "or is not a key file"
+	refuses_key "is longer than 8192 bytes"
 	tr 'a-m' 'n-z' <key >a/state/key
 	refuses_key "line "
 	rm a/state/key

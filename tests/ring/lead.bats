@@ -98,14 +98,14 @@ WAIT='echo "$NODE" >>"$RAN"; read -r _ <>"$GO"'
 	one_node
 	# shellcheck disable=SC2016
 	spawn "$RINGFS_BIN" lead web -- sh -c 'trap "exit 7" TERM
-		setsid sh -c "echo far >>\"\$RAN\"; read -r _ <>\"\$GO\"" &
+		setsid sh -c "echo \$\$ >>\"\$RAN\"; read -r _ <>\"\$GO\"" &
 		wait'
 	leader=$!
 	wait_for 10 ran 1
 	kill -TERM "$leader"
 	ends "$leader" 7
 	run -0 ringfs lead -n web -- true
-	! pgrep -f "echo far" || fail "it is still there"
+	gone "$(<"$RAN")" || fail "it is still there"
 }
 
 @test "the command ends when its terminal is closed" {

@@ -357,12 +357,25 @@ static void check_present(struct worker *w, unsigned i, size_t len)
 	k->where = OFFERED;
 }
 
+/* The log's time stands still between entries. So a back-off that was over
+ * before the kill can begin again after it. */
+static bool was_given_back(const struct worker *w, unsigned i)
+{
+	char path[PATH_MAX], reason[32] = "";
+
+	path_of(w, "keys", i, path);
+	return getxattr(path, "user.ring.reason", reason, sizeof(reason) - 1) >
+		       0 &&
+	       strcmp(reason, "given-back") == 0;
+}
+
 static void check_key(struct worker *w, unsigned i)
 {
 	struct key *k = &w->keys[i];
 	ssize_t len = read_note(w, "recover", i);
 	ssize_t in_keys = read_note(w, "keys", i);
-	bool given = k->where == BACK || k->trying == OP_GIVE;
+	bool given = k->where == BACK || k->trying == OP_GIVE ||
+		     (k->where == OFFERED && was_given_back(w, i));
 
 	if (given && len == -ENOENT && in_keys >= 0) {
 		k->where = BACK;
