@@ -72,20 +72,24 @@ may_include ring/leader ring/ring.h ring/ring_impl.h ring/machine \
 	ring/node/message.h
 may_include ring/recover ring/ring.h ring/machine ring/disk/wal.h \
 	ring/log/group.h
+may_include ring/backup ring/ring.h ring/ring_impl.h ring/machine/dump.h \
+	ring/log/seed.h
 may_include ring/node ring/ring.h ring/ring_impl.h ring/machine ring/disk/wal.h \
 	ring/log/group.h
 may_include ring ring/settings ring/machine ring/log/group.h ring/lease/lease.h \
 	ring/leader ring/node
 
+may_include fs/backup ring/ring.h ring/backup/backup.h gossip/image.h
 may_include fs/herald fs/daemon/log.h
 may_include fs/facts ring/ring.h fs/daemon/log.h fs/daemon/cluster.h \
 	fs/herald/herald.h fs/tree/batch.h
 may_include fs/tree ring/ring.h fs/daemon/log.h fs/daemon/cluster.h \
 	fs/herald/herald.h fs/facts
-may_include fs/daemon ring/ring.h ring/run.h ring/recover/recover.h \
+may_include fs/daemon fs/backup/backup.h \
+	ring/ring.h ring/run.h ring/recover/recover.h \
 	gossip/gossip.h fs/facts/peers.h fs/herald/herald.h fs/tree/tree.h
 may_include fs/cli ring/ring.h ring/recover/recover.h fs/daemon fs/herald/herald.h fs/tree/batch.h \
-	fs/herald/fence.h
+	fs/herald/fence.h fs/backup/format.h
 
 one_way
 

@@ -44,6 +44,7 @@
 	V(forget)                                                              \
 	V(keygen)                                                              \
 	V(keys)                                                                \
+	V(backup)                                                              \
 	V(recover_quorum)                                                      \
 	V(help)                                                                \
 	V(version)                                                             \

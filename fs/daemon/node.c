@@ -28,6 +28,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/backup/backup.h"
 #include "fs/daemon/aside.h"
 #include "fs/daemon/cluster.h"
 #include "fs/daemon/exitcode.h"
@@ -35,6 +36,7 @@
 #include "fs/daemon/log.h"
 #include "fs/daemon/mountpoint.h"
 #include "fs/tree/tree.h"
+#include "gossip/base/quote.h"
 #include "gossip/base/util.h"
 
 #define FILES_WANTED 16384
@@ -298,8 +300,51 @@ int node_end(struct node *n, int status, const char *errmsg)
 	return status;
 }
 
+/* Standard input must be read before the process goes to the background. Returns
+ * the exit status. */
+static int read_piped_backup(const struct options *o, struct backup **out)
+{
+	char errmsg[RING_ERRMSG_SIZE];
+
+	if (o->restore == NULL || strcmp(o->restore, "-") != 0)
+		return 0;
+	int rc = backup_read(o->restore, out, errmsg);
+
+	if (rc != 0)
+		quote_say("mount", "%s", errmsg);
+	return rc == 0 ? 0 : exitcode_of(rc);
+}
+
+static int open_state(struct node *n, struct backup *backup, char *errmsg)
+{
+	const struct options *o = n->options;
+	struct state_wish wish = {.key_file = o->key_file,
+				  .joins = o->n_joins > 0,
+				  .is_new = o->is_new,
+				  .is_client = o->is_client,
+				  .restore = o->restore,
+				  .backup = backup};
+	int rc = state_open(o->state, &wish, &n->state, errmsg);
+
+	if (rc != 0)
+		return exitcode_of(rc);
+	if (n->state.is_restored)
+		log_info("founding a new cluster from the backup '%s'",
+			 o->restore);
+	else if (o->restore != NULL)
+		log_warning("the state was restored from '%s' before, and is "
+			    "used as it is; the option restore can be removed",
+			    o->restore);
+	return 0;
+}
+
 int node_main(const struct options *o)
 {
+	struct backup *backup = NULL;
+	int status = read_piped_backup(o, &backup);
+
+	if (status != 0)
+		return status;
 	struct node *n = xcalloc(1, sizeof(*n));
 	char errmsg[RING_ERRMSG_SIZE] = "";
 	int rc = daemonize_begin(&n->daemonize, !o->foreground);
@@ -308,6 +353,7 @@ int node_main(const struct options *o)
 		fprintf(stderr,
 			"ringfs: mount: cannot go to the background: %s\n",
 			strerror(-rc));
+		backup_destroy(backup);
 		free(n);
 		return EX_OSERR;
 	}
@@ -315,20 +361,13 @@ int node_main(const struct options *o)
 	n->state.lock_fd = -1;
 	log_set(o->log_level, o->log_json);
 	n->place = -1;
-	int status = kernel_check(errmsg);
-
+	status = kernel_check(errmsg);
 	if (status == 0)
 		status = mountpoint_check(o->mountpoint, o->state, &n->place,
 					  errmsg);
-	if (status == 0) {
-		struct state_wish wish = {.key_file = o->key_file,
-					  .joins = o->n_joins > 0,
-					  .is_new = o->is_new,
-					  .is_client = o->is_client};
-
-		rc = state_open(o->state, &wish, &n->state, errmsg);
-		status = rc == 0 ? 0 : exitcode_of(rc);
-	}
+	if (status == 0)
+		status = open_state(n, backup, errmsg);
+	backup_destroy(backup);
 	if (status == 0)
 		status =
 			mountpoint_check_state(o->mountpoint, o->state, errmsg);

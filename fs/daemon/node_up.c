@@ -8,7 +8,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "fs/daemon/cluster.h"
+#include "fs/backup/backup.h"
+#include "fs/daemon/cluster_impl.h"
 #include "fs/daemon/log.h"
 #include "fs/daemon/mount.h"
 #include "fs/daemon/sdnotify.h"
@@ -134,6 +135,13 @@ static int resume_mount(struct node *n, const struct mount_config *config,
 	return 0;
 }
 
+static int write_backup(void *data, int fd)
+{
+	struct node *n = data;
+
+	return backup_dump(n->ring, n->cluster->gossip, fd);
+}
+
 static void start_tree(struct node *n)
 {
 	const struct options *o = n->options;
@@ -149,6 +157,7 @@ static void start_tree(struct node *n)
 				     .expect = o->expect,
 				     .restart_grace_ms = o->restart_grace_ms,
 				     .on_upgrade = node_upgrade,
+				     .write_backup = write_backup,
 				     .data = n};
 	struct mount_config mount = {.loop = &n->loop,
 				     .dir = o->mountpoint,

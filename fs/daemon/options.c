@@ -18,6 +18,7 @@
 #include "fs/daemon/config.h"
 #include "fs/daemon/log.h"
 #include "fs/daemon/options_impl.h"
+#include "gossip/base/abbreviations.h"
 #include "gossip/base/quote.h"
 #include "gossip/base/util.h"
 
@@ -266,22 +267,27 @@ enum {
 	OPT_DEF
 }; /* above any letter */
 
-static void fill_mount_getopt(struct option longs[OPTIONS_N + 4])
-{
-	size_t i;
+#define LONGS_MAX (OPTIONS_N + ABBREVIATIONS_MAX)
 
-	for (i = 0; i < OPTIONS_N; i++)
-		longs[i] = (struct option){
+static void fill_mount_getopt(struct option longs[LONGS_MAX + 4])
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < OPTIONS_N; i++) {
+		longs[n++] = (struct option){
 			options_defs[i].name,
 			!options_defs[i].is_flag    ? required_argument
 			: options_defs[i].has_value ? optional_argument
 						    : no_argument,
 			NULL, OPT_DEF + (int)i};
-	longs[i++] =
+		n = abbreviations_add(longs, n, LONGS_MAX,
+				      options_defs[i].abbreviations);
+	}
+	longs[n++] =
 		(struct option){"config", required_argument, NULL, OPT_CONFIG};
-	longs[i++] = (struct option){"sloppy", no_argument, NULL, OPT_SLOPPY};
-	longs[i++] = (struct option){"help", no_argument, NULL, 'h'};
-	longs[i] = (struct option){NULL, 0, NULL, 0};
+	longs[n++] = (struct option){"sloppy", no_argument, NULL, OPT_SLOPPY};
+	longs[n++] = (struct option){"help", no_argument, NULL, 'h'};
+	longs[n] = (struct option){NULL, 0, NULL, 0};
 }
 
 static int put_flag(struct parse *p, int c)
@@ -314,7 +320,7 @@ static int put_flag(struct parse *p, int c)
 static int read_command_line(struct parse *p, int argc, char **argv,
 			     const char **dir)
 {
-	struct option longs[OPTIONS_N + 4];
+	struct option longs[LONGS_MAX + 4];
 	int c, rc = 0;
 
 	fill_mount_getopt(longs);
@@ -426,6 +432,11 @@ static int check_together(const struct parse *p, struct options *o)
 		      "owns nothing";
 	if (o->is_client)
 		o->weight = 0;
+	/* In a file, the option may have been left from an earlier restore. If
+	 * the state is lost then, the key must keep the node from founding a
+	 * second cluster (holes 22). */
+	if (p->given[def_of("restore")].source == FROM_FLAG && o->n_joins == 0)
+		o->is_new = true;
 	if (why == NULL)
 		return 0;
 	fprintf(stderr, "ringfs: mount: %s\n", why);
@@ -494,6 +505,7 @@ void options_finish(struct options *o)
 	free(o->bind);
 	free(o->advertise);
 	free(o->key_file);
+	free(o->restore);
 	free(o->source);
 	for (size_t i = 0; i < o->n_joins; i++)
 		free(o->joins[i]);

@@ -40,6 +40,7 @@ struct options {
 	char **tags; /* n_tags, each NAME=VALUE */
 	size_t n_tags;
 	char *key_file; /* absolute; NULL: `key` in the state directory */
+	char *restore;	/* absolute, or "-"; not passed on in an upgrade */
 	enum options_seal seal;
 	enum options_preset preset;
 	uint32_t expect; /* do not claim before so many nodes were seen */

@@ -11,13 +11,14 @@
 
 #include "fs/daemon/options.h"
 
-#define OPTIONS_N 28
+#define OPTIONS_N 29
 
 struct options_def {
 	const char *name;
 	/* A second name for -o and the file: mount(8) takes the first for its
 	 * own. May be NULL. */
 	const char *alias;
+	const char *const *abbreviations; /* see abbreviations_add() */
 	/* Store value in o. 0, or -EINVAL with the rest of the sentence "VALUE:
 	 * ..." in why. On success, why is left empty or gets a warning. */
 	int (*set)(struct options *o, const struct options_def *def,

@@ -14,6 +14,7 @@
 #include "fs/daemon/log.h"
 #include "fs/daemon/port.h"
 #include "fs/facts/peers.h"
+#include "gossip/base/abbreviations.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/util.h"
 
@@ -339,6 +340,25 @@ static int set_key_file(struct options *o, const struct options_def *def,
 	return 0;
 }
 
+/* Links are not resolved: the path must be the same at the next start, when a
+ * link to the latest backup leads elsewhere. */
+static int set_restore(struct options *o, const struct options_def *def,
+		       const char *value, char why[RING_ERRMSG_SIZE])
+{
+	(void)def;
+	if (value[0] == '\0')
+		return gossip_refuse(why, -EINVAL, "must not be empty");
+	if (value[0] == '/' || strcmp(value, "-") == 0) {
+		o->restore = xstrdup(value);
+		return 0;
+	}
+	char *here = options_absolute(".");
+
+	o->restore = xasprintf("%s/%s", here, value);
+	free(here);
+	return 0;
+}
+
 /* Return the index of value in words, which ends with NULL; or -1, with the
  * reason in why. */
 static int word_in(const char *const words[], const char *value,
@@ -456,6 +476,7 @@ const struct options_def options_defs[] = {
 	{.name = "join", .set = set_join, .is_list = true},
 	{.name = "tag", .set = set_tag, .is_list = true},
 	{.name = "key-file", .set = set_key_file, .data_suffix = ""},
+	{.name = "restore", .set = set_restore, .data_suffix = ""},
 	{.name = "insecure",
 	 .set = set_insecure,
 	 .is_flag = true,
@@ -481,6 +502,7 @@ const struct options_def options_defs[] = {
 	 .min = 10,
 	 .max = 600000},
 	{.name = "restart-grace",
+	 .abbreviations = ABBREVIATIONS("r", "re", "res", "rest"),
 	 .set = set_restart_grace,
 	 .at = AT(restart_grace_ms),
 	 .max = 3600000},

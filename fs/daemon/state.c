@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "fs/backup/backup.h"
 #include "fs/daemon/location.h"
 #include "fs/daemon/log.h"
 #include "gossip/base/apart.h"
@@ -35,7 +36,7 @@ enum format {
 	FOUNDING = '3', /* made by this node, which has not served yet */
 };
 
-static int write_identity(const struct opening *o, const struct state *s)
+int state_write_identity(const struct opening *o, const struct state *s)
 {
 	char bytes[FILE_MAX];
 	enum format format = s->has_joined   ? JOINED
@@ -104,7 +105,7 @@ static int make_identity(const struct opening *o, struct state *s)
 	if (rc < 0)
 		return rc;
 	random_fill(&s->node, sizeof(s->node));
-	return write_identity(o, s);
+	return state_write_identity(o, s);
 }
 
 /* Handle a state that was made to join a cluster, but never did. */
@@ -119,7 +120,7 @@ static int found_late(const struct opening *o, struct state *s)
 			"use --join ADDR:PORT, or start one with --new",
 			o->dir);
 	int rc = found(o, s);
-	return rc < 0 ? rc : write_identity(o, s);
+	return rc < 0 ? rc : state_write_identity(o, s);
 }
 
 /* The last start made a cluster, but failed before it served. Ignore that
@@ -128,6 +129,8 @@ static int begin_again(const struct opening *o, struct state *s)
 {
 	int rc = ring_remove_log(o->dir);
 
+	if (rc == 0)
+		rc = state_remove_restored(o);
 	if (rc == 0 && unlinkat(o->fd, "started", 0) < 0 && errno != ENOENT)
 		rc = -errno;
 	if (rc < 0)
@@ -135,18 +138,16 @@ static int begin_again(const struct opening *o, struct state *s)
 	s->cluster = (struct gossip_id){0};
 	if (!o->wish->joins)
 		rc = found(o, s);
-	return rc < 0 ? rc : write_identity(o, s);
+	return rc < 0 ? rc : state_write_identity(o, s);
 }
 
-static int read_identity(struct opening *o, struct state *s)
+int state_read_identity(struct opening *o, struct state *s)
 {
 	char head[] = "format 1\ncluster ";
 	char bytes[FILE_MAX];
 	struct scan scan;
 	int rc = state_load(o, "identity", bytes, &scan);
 
-	if (rc == -ENOENT)
-		return make_identity(o, s);
 	if (rc < 0)
 		return rc;
 	if (scan.len > 7 && bytes[7] >= FOUNDED && bytes[7] <= FOUNDING)
@@ -159,8 +160,28 @@ static int read_identity(struct opening *o, struct state *s)
 	scan_id(&scan, &s->node);
 	scan_word(&scan, "\n");
 	scan_check(&scan);
-	if (scan.bad)
-		return state_refuse_damage(o, "identity", &scan);
+	return scan.bad ? state_refuse_damage(o, "identity", &scan) : 0;
+}
+
+/* Read the identity, or make it. A backup is read before anything is written,
+ * so that a bad one leaves the state as it is. */
+static int settle_identity(struct opening *o, struct state *s)
+{
+	int rc = state_read_identity(o, s);
+	bool is_missing = rc == -ENOENT;
+
+	if (rc < 0 && !is_missing)
+		return rc;
+	bool is_empty = !state_has_cluster(s) || o->is_unserved;
+
+	if (o->wish->restore != NULL) {
+		s->is_restored = is_empty;
+		rc = is_empty ? state_read_backup(o) : state_check_restored(o);
+		if (rc < 0)
+			return rc;
+	}
+	if (is_missing)
+		return make_identity(o, s);
 	return state_has_cluster(s) ? 0 : found_late(o, s);
 }
 
@@ -248,7 +269,7 @@ static bool read_place(const struct opening *o, struct location *out)
 
 /* Return whether the state is at another place than before. A state without a
  * log never is: a copy of it could not have lost anything. */
-static bool was_moved(const struct opening *o)
+bool state_was_moved(const struct opening *o)
 {
 	struct location was, is;
 
@@ -279,7 +300,7 @@ int state_settle(struct state *s, char errmsg[RING_ERRMSG_SIZE])
 	s->is_moved = false;
 	if (rc == 0 && s->is_founder) {
 		s->is_founder = false;
-		rc = write_identity(&o, s);
+		rc = state_write_identity(&o, s);
 	}
 	close(o.fd);
 	return rc;
@@ -357,13 +378,16 @@ int state_open(const char *dir, const struct state_wish *wish,
 	}
 	rc = check_marks(&o);
 	if (rc == 0)
-		rc = read_identity(&o, out);
+		rc = settle_identity(&o, out);
 	if (rc == 0 && o.is_unserved)
 		rc = begin_again(&o, out);
 	if (rc == 0)
 		rc = count_start(&o, out);
+	if (rc == 0 && out->is_restored)
+		rc = state_restore(&o, out);
+	backup_destroy(o.backup);
 	out->has_gossip = state_first_of(o.fd, gossip) != NULL;
-	out->is_moved = was_moved(&o);
+	out->is_moved = state_was_moved(&o);
 	if (rc == 0) {
 		out->dir = xstrdup(dir);
 	} else {
@@ -383,21 +407,13 @@ int state_look(const char *dir, struct state *out,
 	struct opening o = {.dir = dir, .wish = &none, .errmsg = errmsg};
 
 	*out = (struct state){.lock_fd = -1};
-	o.fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (o.fd < 0)
-		return state_refuse(&o, -errno, "'%.300s': %s", dir,
-				    strerror(errno));
-	int rc = state_check_owner(&o);
-	if (rc == 0 && faccessat(o.fd, "identity", F_OK, AT_EACCESS) < 0)
-		rc = state_refuse(&o, -errno,
-				  "'%.300s' is not the state of a node: its "
-				  "file 'identity': %s",
-				  dir, strerror(errno));
+	int rc = state_open_existing(&o);
 	if (rc == 0) {
 		out->lock_fd = state_take_lock(&o);
-		rc = out->lock_fd < 0 ? out->lock_fd : read_identity(&o, out);
+		rc = out->lock_fd < 0 ? out->lock_fd : settle_identity(&o, out);
 	}
-	close(o.fd);
+	if (o.fd >= 0)
+		close(o.fd);
 	if (rc == 0)
 		out->dir = xstrdup(dir);
 	else if (out->lock_fd >= 0)
@@ -415,7 +431,7 @@ int state_join(struct state *s, const struct gossip_id *cluster,
 		return state_refuse_file(&o, -errno, "identity");
 	s->cluster = *cluster;
 	s->has_joined = true;
-	int rc = write_identity(&o, s);
+	int rc = state_write_identity(&o, s);
 	close(o.fd);
 	return rc;
 }

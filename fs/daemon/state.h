@@ -10,6 +10,8 @@
  *                 it was last known to be good; see state_settle()
  * DIR/copied      there was a newer life of this node: the state is unusable
  * DIR/left        the node has left by force: only recover-quorum may use it
+ * DIR/restored    the cluster was founded from a backup (state_restore.c)
+ * DIR/migrating DIR/before-migration   see state_migrate.c
  * DIR/key         the cluster's secret; belongs to gossip
  * DIR/gossip      members and what they publish; belongs to gossip
  * DIR/started DIR/wal DIR/store   belong to the ring
@@ -38,7 +40,10 @@ struct state {
 	bool has_joined; /* the cluster was made by other nodes */
 	bool has_gossip; /* this node has talked to others before */
 	bool is_moved;	 /* it is at another place: maybe a copy, or outdated */
+	bool is_restored; /* this start has filled it from a backup */
 };
+
+struct backup;
 
 /* How the user started the node. */
 struct state_wish {
@@ -46,6 +51,9 @@ struct state_wish {
 	bool joins;	      /* join an existing cluster */
 	bool is_new;	      /* start a new one, although there is a key */
 	bool is_client;	      /* never start a cluster */
+	const char *restore;  /* path of a backup to begin with, or NULL */
+	struct backup
+		*backup; /* that backup, if it was read already; borrowed */
 	int lock_fd; /* the lock, if the process before left it to this one; 0:
 		      * take it */
 };
@@ -54,13 +62,13 @@ struct state_wish {
  * Lock it, read or make the identity, and count the start. A node that neither
  * joins nor has a state makes a cluster. It does not if there is a key, because
  * that suggests that the node had a cluster (holes 22), unless wish->is_new is
- * set.
+ * set. With wish->restore, that cluster has the contents of the backup.
  *
  * 0; else errmsg says what is wrong and what to do: -EBUSY (another daemon,
  * with its pid), -EPERM (other users could change it), -EACCES, -ENOSPC,
  * -EUCLEAN (a file is damaged, with the offset, or required but missing),
  * -ENOTDIR, -EINVAL (it is not clear whether to start a cluster or to join
- * one), ... */
+ * one), -EEXIST (it is not empty, and was not restored from that path), ... */
 int state_open(const char *dir, const struct state_wish *wish,
 	       struct state *out, char errmsg[RING_ERRMSG_SIZE]);
 /* Open and lock an existing state, for a program that is not the daemon:

@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <ftw.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -111,6 +112,47 @@ int state_open_dir(struct opening *o)
 			"DIR",
 			o->dir, strerror(errno));
 	return state_check_owner(o);
+}
+
+bool state_has(const struct opening *o, const char *name)
+{
+	return state_first_of(o->fd, (const char *const[]){name, NULL}) != NULL;
+}
+
+int state_open_existing(struct opening *o)
+{
+	o->fd = open(o->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (o->fd < 0)
+		return state_refuse(o, -errno, "'%.300s': %s", o->dir,
+				    strerror(errno));
+	int rc = state_check_owner(o);
+	if (rc == 0 && faccessat(o->fd, "identity", F_OK, AT_EACCESS) < 0)
+		rc = state_refuse(o, -errno,
+				  "'%.300s' is not the state of a node: its "
+				  "file 'identity': %s",
+				  o->dir, strerror(errno));
+	return rc;
+}
+
+static int remove_one(const char *path, const struct stat *st, int type,
+		      struct FTW *walk)
+{
+	(void)st;
+	(void)type;
+	(void)walk;
+	return remove(path);
+}
+
+int state_remove_tree(const struct opening *o, const char *name)
+{
+	char *path = xasprintf("%s/%s", o->dir, name);
+	int rc = nftw(path, remove_one, 8, FTW_DEPTH | FTW_PHYS) == 0 ||
+				 errno == ENOENT
+			 ? 0
+			 : -errno;
+
+	free(path);
+	return rc;
 }
 
 static int refuse_locked(const struct opening *o, int lock_fd)

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* Declarations shared by the files of the state:
  *
- *	state.c       identity, number of starts, place
- *	state_dir.c   the directory and its lock
- *	state_file.c  the small files: format, reading and replacing */
+ *	state.c          identity, number of starts, place
+ *	state_restore.c  fills an empty state from a backup
+ *	state_dir.c      the directory and its lock
+ *	state_file.c     the small files: format, reading and replacing */
 #ifndef FS_DAEMON_STATE_IMPL_H
 #define FS_DAEMON_STATE_IMPL_H
 
@@ -15,12 +16,15 @@
 
 #define FILE_MAX 256 /* in bytes; none of our files is longer */
 
+#define STATE_RESTORED "restored"
+
 /* A state that is being opened. */
 struct opening {
 	const char *dir; /* as given by the user */
 	const struct state_wish *wish;
 	int fd;
-	bool is_unserved; /* the node made its cluster, but never served */
+	bool is_unserved;      /* the node made its cluster, but never served */
+	struct backup *backup; /* read from wish->restore, or NULL */
 	char *errmsg;
 };
 
@@ -29,12 +33,37 @@ int state_refuse(const struct opening *o, int rc, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
 int state_refuse_file(const struct opening *o, int rc, const char *name);
 
+/* ---- state.c ---- */
+
+/* Read DIR/identity into s. As state_load(). */
+int state_read_identity(struct opening *o, struct state *s);
+int state_write_identity(const struct opening *o, const struct state *s);
+bool state_was_moved(const struct opening *o);
+
+/* ---- state_restore.c ---- */
+
+/* Check that a state which has served came from wish->restore. */
+int state_check_restored(const struct opening *o);
+/* Read the backup for an empty state. */
+int state_read_backup(struct opening *o);
+/* Write it into the state s, whose identity and number of starts are on disk. */
+int state_restore(const struct opening *o, const struct state *s);
+/* Remove what that has written, if anything. 0 or a negative errno, without a
+ * message. */
+int state_remove_restored(const struct opening *o);
+
 /* ---- state_dir.c ---- */
 
 /* Make the directory if it is missing, and open it as o->fd. */
 int state_open_dir(struct opening *o);
 /* Check that no other user can change the contents. */
 int state_check_owner(const struct opening *o);
+/* Open a state that must exist as o->fd, which is negative or to be closed. */
+int state_open_existing(struct opening *o);
+bool state_has(const struct opening *o, const char *name);
+/* Remove name with all that is in it, if it exists. 0 or a negative errno,
+ * without a message. */
+int state_remove_tree(const struct opening *o, const char *name);
 /* Lock the directory. Returns the descriptor that holds the lock. */
 int state_take_lock(const struct opening *o);
 

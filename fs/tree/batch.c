@@ -453,6 +453,8 @@ void batch_help(struct text *out)
 {
 	for (size_t i = 0; i < N_VERBS; i++)
 		text_printf(out, "%-17s %s\n", verbs[i].usage, verbs[i].help);
+	text_printf(out, "%-17s %s\n", "backup",
+		    "alone in a batch: its answer is a backup of the cluster");
 }
 
 const char *batch_errno_name(int err)

@@ -9,7 +9,8 @@
  *                write is dropped, with any incomplete line
  *   read-write   writes are collected. The first read submits them to the ring
  *                and waits; then the answers are read as a stream. The next
- *                write begins a new batch
+ *                write begins a new batch. After the single write `backup`,
+ *                reads give a backup instead (backup.h)
  *
  * A batch is submitted in parts, each of them one commit, so that others are
  * served in between. The result of a part is reported for each name in it. The
@@ -27,6 +28,7 @@
 #include <string.h>
 
 #include "fs/daemon/log.h"
+#include "fs/tree/backup.h"
 #include "fs/tree/ctl_nodes.h"
 #include "fs/tree/job.h"
 #include "gossip/base/util.h"
@@ -38,6 +40,7 @@ struct ctl {
 	bool collecting; /* read-write: the batch is being written */
 	int error;	 /* of that batch: it will not be carried out */
 	bool busy;	 /* write-only: a write is not finished */
+	struct tree_backup *backup; /* read-write: being read; or NULL */
 };
 
 static bool has_key(const void *ring, const char *name)
@@ -221,8 +224,16 @@ static void run_batch(struct call *c, struct ctl *ctl)
 
 static void write_batch(struct call *c, const char *bytes, size_t n)
 {
+	static const char backup[] = "backup\n";
 	struct ctl *ctl = c->handle->data;
 
+	tree_backup_end(ctl->backup);
+	ctl->backup = NULL;
+	if (!ctl->collecting && n == strlen(backup) &&
+	    memcmp(bytes, backup, n) == 0) {
+		call_reply(c, tree_backup_begin(c, &ctl->backup));
+		return;
+	}
 	if (!ctl->collecting) {
 		batch_reset(&ctl->batch);
 		text_finish(&c->handle->text); /* the last answers */
@@ -278,6 +289,10 @@ static void ctl_read(struct call *c, size_t size, off_t off)
 
 	if (ctl == NULL) {
 		call_reply_slice(c, &c->handle->text, size, off);
+		return;
+	}
+	if (ctl->backup != NULL) {
+		tree_backup_read(c, ctl->backup, size);
 		return;
 	}
 	if (!ctl->collecting) {
@@ -341,22 +356,24 @@ static void ctl_release(struct tree *t, struct handle *h)
 		log_warning(
 			"the last line that was written to ctl was not carried "
 			"out, because it did not end with a newline");
+	tree_backup_end(ctl->backup);
 	batch_finish(&ctl->batch);
 	free(ctl);
 }
 
-/* Save also what was written and not carried out yet. */
+/* Save also what was written and not carried out yet. A backup is not passed on:
+ * it becomes a batch that has failed. */
 static void save(struct tree *t, const struct handle *h, struct buf *out)
 {
 	const struct ctl *ctl = h->data;
 
-	(void)t;
+	tree_backups_cancel(t);
 	buf_u8(out, ctl != NULL);
 	if (ctl == NULL)
 		return;
 	buf_u8(out, ctl->batch.whole);
-	buf_u8(out, ctl->collecting);
-	buf_u32(out, (uint32_t)-ctl->error);
+	buf_u8(out, ctl->collecting || ctl->backup != NULL);
+	buf_u32(out, ctl->backup != NULL ? ECANCELED : (uint32_t)-ctl->error);
 	buf_u64(out, ctl->at);
 	buf_chunk(out, ctl->batch.base + ctl->batch.at,
 		  ctl->batch.len - ctl->batch.at);
@@ -397,4 +414,6 @@ const struct dir dir_ctl = {
 	.name = "ctl",
 	.flags = DIR_IS_FILE | DIR_SHARED,
 	.files = &files_ctl,
+	.on_flush = tree_backups_reap,
+	.finish = tree_backups_cancel,
 };

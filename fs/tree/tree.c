@@ -44,6 +44,7 @@ struct tree *tree_create(const struct tree_config *config)
 	t->address = xstrdup(config->address);
 	t->upgrade = xstrdup("none");
 	t->on_upgrade = config->on_upgrade;
+	t->write_backup = config->write_backup;
 	t->data_of_owner = config->data;
 	t->cluster = config->cluster;
 	t->expect = config->expect;

@@ -46,6 +46,9 @@ struct tree_config {
 	/* Begin an upgrade, and report its progress by tree_on_upgrade().
 	 * Return 0 or -EBUSY. May be NULL. */
 	int (*on_upgrade)(void *data);
+	/* Write a backup to fd, in a forked child. Return 0 or a negative errno.
+	 * May be NULL. */
+	int (*write_backup)(void *data, int fd);
 	void *data;
 };
 

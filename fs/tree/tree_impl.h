@@ -345,8 +345,10 @@ struct tree {
 	gid_t gid;
 	mode_t write_mode;
 	char *version, *address;
-	char *upgrade;		       /* content of status/upgrade */
-	int (*on_upgrade)(void *data); /* may be NULL */
+	char *upgrade;				 /* content of status/upgrade */
+	int (*on_upgrade)(void *data);		 /* may be NULL */
+	int (*write_backup)(void *data, int fd); /* may be NULL */
+	struct tree_backup *backups;		 /* a list */
 	void *data_of_owner;
 	struct cluster *cluster; /* may be NULL */
 	uint32_t expect, restart_grace_ms;

@@ -42,6 +42,7 @@ struct wal_config {
 	const char *dir;	  /* borrowed during wal_open */
 	struct gossip_id cluster; /* written into every segment, and checked */
 	struct gossip_id node;	  /* the same */
+	uint64_t server;	  /* raft id of a new log; 0: a random one */
 	uint32_t generation;	  /* of a new log */
 	size_t segment_bytes;	  /* of new segments; a multiple of 4096 */
 };

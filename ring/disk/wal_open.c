@@ -92,6 +92,7 @@ int wal_open(const struct wal_config *config, bool create, struct wal **out,
 	snprintf(o.path, sizeof(o.path), "%s/wal", config->dir);
 	w->cluster = config->cluster;
 	w->node = config->node;
+	w->server = config->server;
 	w->generation = config->generation;
 	w->segment_bytes = config->segment_bytes;
 	w->dirfd = w->fd = w->spare_fd = -1;

@@ -301,6 +301,9 @@ struct store_batch;
 void machine_collect(struct machine *k, struct store_batch *out);
 void machine_dirty_again(struct machine *k, const struct store_batch *batch);
 
+/* Replace the contents of record by the record of key, as it is collected. */
+void machine_encode_key(struct buf *record, const struct ring_key *key);
+
 /* Load each record and the meta, as they were collected, in any order, into an
  * empty machine. Then machine_load_end() builds the indexes and checks the
  * hash. There are no events. 0; -EBADMSG: the machine may only be destroyed. */

@@ -143,14 +143,19 @@ uint64_t machine_hash(const struct machine *k)
 	return hash;
 }
 
+void machine_encode_key(struct buf *record, const struct ring_key *key)
+{
+	record->len = 0;
+	key_put_record(record, key);
+	assert(record->base[STORE_NAME_AT] == key->name_len);
+	buf_put(record, key->note, key->note_len);
+	schema_put(&schema_key, record, key);
+}
+
 static void collect_key(struct machine *k, struct ring_key *key,
 			struct store_batch *out)
 {
-	k->scratch.len = 0;
-	key_put_record(&k->scratch, key);
-	assert(k->scratch.base[STORE_NAME_AT] == key->name_len);
-	buf_put(&k->scratch, key->note, key->note_len);
-	schema_put(&schema_key, &k->scratch, key);
+	machine_encode_key(&k->scratch, key);
 	buf_u64(&out->records, key->id);
 	buf_chunk(&out->records, k->scratch.base, k->scratch.len);
 	out->n_records++;

@@ -23,11 +23,23 @@ resolve() { # VERB WORD...
 	if [[ $said =~ $pattern ]]; then meant=${BASH_REMATCH[1]}; else meant=-; fi
 }
 
+# An abbreviation that was kept beside a later option is an option of its own to
+# getopt. The complaint about a wrong value names the one that it stands for.
+resolve_kept() { # VERB WORD
+	local said pattern='(--[a-z-]+) wrong:'
+	said=$(RINGFS=/dev/null XDG_STATE_HOME=/dev/null \
+		"$program" "$1" "$2=wrong" /dev/null 2>&1 </dev/null)
+	[[ ! $said =~ $pattern ]] || meant=${BASH_REMATCH[1]}
+}
+
 abbreviations() { # VERB OPTION HAS_VALUE
 	local n meant
 	for ((n = ${#2}; n > 2; n--)); do
 		if [ -n "$3" ]; then
-			resolve "$1" "${2:0:n}"
+			resolve "$1" "${2:0:n}" &&
+				if [[ $meant != "$2" && $meant == "${2:0:n}" ]]; then
+					resolve_kept "$1" "$meant"
+				fi
 		else
 			resolve "$1" "${2:0:n}=x" --no-such-option
 		fi && echo "option $1 ${2:0:n} $meant"

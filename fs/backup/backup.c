@@ -1,0 +1,197 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/backup/backup.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/backup/format.h"
+#include "gossip/base/util.h"
+#include "gossip/image.h"
+#include "ring/backup/backup.h"
+
+#define TAKEN_MAX_US (UINT64_C(1) << 53) /* in the year 2255 */
+
+/* ---- Writing ---- */
+
+static void put_meta(void *writer, const void *bytes, size_t len)
+{
+	backup_write(writer, BACKUP_META, bytes, len);
+}
+
+static void put_key(void *writer, const void *bytes, size_t len)
+{
+	backup_write(writer, BACKUP_KEY, bytes, len);
+}
+
+static void put_row(void *writer, const void *bytes, size_t len)
+{
+	backup_write(writer, BACKUP_GOSSIP, bytes, len);
+}
+
+int backup_dump(struct ring *ring, struct gossip *gossip, int fd)
+{
+	struct backup_writer w;
+	struct buf head = {0};
+
+	buf_u64(&head, wall_us());
+	buf_string(&head, VERSION);
+	backup_write_begin(&w, fd);
+	backup_write(&w, BACKUP_HEAD, head.base, head.len);
+	free(head.base);
+	int rc = gossip_dump(gossip, put_row, &w);
+
+	if (rc == 0)
+		ring_dump(ring, put_meta, put_key, &w);
+	else if (w.rc == 0)
+		w.rc = rc;
+	return backup_write_end(&w);
+}
+
+/* ---- Reading ---- */
+
+struct backup {
+	bool has_head;
+	uint64_t taken_us;
+	char version[32]; /* of the program that wrote it; printable */
+	struct ring_image *ring;
+	struct gossip_image *gossip;
+};
+
+static int get_head(struct backup *b, const void *bytes, size_t len)
+{
+	struct bytes_in in = bytes_in_of(bytes, len);
+
+	b->taken_us = bytes_u64(&in);
+	struct bytes_in version = bytes_chunk(&in);
+
+	for (size_t i = 0;
+	     i + 1 < sizeof(b->version) && bytes_left(&version) > 0; i++) {
+		uint8_t c = bytes_u8(&version);
+
+		b->version[i] = (char)(c > ' ' && c <= '~' ? c : '?');
+	}
+	b->has_head = true;
+	return in.bad || b->taken_us > TAKEN_MAX_US ? -EBADMSG : 0;
+}
+
+static int on_item(void *data, unsigned type, const void *bytes, size_t len)
+{
+	struct backup *b = data;
+
+	if (b->has_head == (type == BACKUP_HEAD))
+		return -EBADMSG;
+	switch (type) {
+	case BACKUP_HEAD:
+		return get_head(b, bytes, len);
+	case BACKUP_META:
+		return ring_image_meta(b->ring, bytes, len);
+	case BACKUP_KEY:
+		return ring_image_record(b->ring, bytes, len);
+	case BACKUP_GOSSIP:
+		return gossip_image_row(b->gossip, bytes, len);
+	default:
+		return (type & BACKUP_OPTIONAL) != 0 ? 0 : -EBADMSG;
+	}
+}
+
+/* As backup_feed(); -ENODATA: the file ends too early. */
+static int read_all(int fd, struct backup_reader *r)
+{
+	char bytes[64 << 10];
+	ssize_t n;
+	int rc = 0;
+
+	while (rc == 0 && (n = read(fd, bytes, sizeof(bytes))) != 0) {
+		if (n > 0)
+			rc = backup_feed(r, bytes, (size_t)n);
+		else if (errno != EINTR)
+			rc = -errno;
+	}
+	return rc == 0 && !r->is_complete ? -ENODATA : rc;
+}
+
+static int refuse(const struct backup *b, const struct backup_reader *r,
+		  const char *path, int rc, char *errmsg)
+{
+	char *why;
+
+	if (rc == -EMEDIUMTYPE)
+		why = xstrdup("it is not a backup of ringfs");
+	else if (rc == -EPROTONOSUPPORT)
+		why = xstrdup("it has the format of a later ringfs, or is "
+			      "damaged");
+	else if (rc == -EBADMSG)
+		why = xasprintf("it was written by ringfs %s, and contains "
+				"something that " VERSION
+				" does not understand",
+				b->version);
+	else if (rc == -EUCLEAN)
+		why = xasprintf("it is damaged at or after byte %" PRIu64,
+				r->offset);
+	else if (rc == -ENODATA)
+		why = xasprintf("it is incomplete: it ends after %" PRIu64
+				" bytes",
+				r->offset + r->part.len);
+	else
+		return gossip_refuse(errmsg, rc == -EISDIR ? -EINVAL : rc,
+				     "cannot read the backup '%.300s': %s",
+				     path, strerror(-rc));
+	gossip_refuse(errmsg, rc, "cannot restore '%.300s': %s", path, why);
+	free(why);
+	return -EUCLEAN;
+}
+
+int backup_read(const char *path, struct backup **out,
+		char errmsg[RING_ERRMSG_SIZE])
+{
+	struct backup *b = xcalloc(1, sizeof(*b));
+	struct backup_reader r = {.on_item = on_item, .data = b};
+	int fd = strcmp(path, "-") == 0
+			 ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)
+			 : open(path, O_RDONLY | O_CLOEXEC);
+	int rc = fd < 0 ? -errno : 0;
+
+	b->ring = ring_image_create();
+	b->gossip = gossip_image_create();
+	if (fd >= 0) {
+		rc = read_all(fd, &r);
+		close(fd);
+	}
+	if (rc == 0)
+		rc = ring_image_end(b->ring);
+	if (rc != 0) {
+		rc = refuse(b, &r, path, rc, errmsg);
+		backup_destroy(b);
+		b = NULL;
+	}
+	backup_reader_finish(&r);
+	*out = b;
+	return rc;
+}
+
+void backup_destroy(struct backup *b)
+{
+	if (b == NULL)
+		return;
+	ring_image_destroy(b->ring);
+	gossip_image_destroy(b->gossip);
+	free(b);
+}
+
+int backup_restore(struct backup *b, const char *dir,
+		   const struct gossip_id *cluster,
+		   const struct gossip_id *node, char errmsg[RING_ERRMSG_SIZE])
+{
+	struct ring_founding founding = {.dir = dir,
+					 .cluster = *cluster,
+					 .node = *node,
+					 .taken_us = b->taken_us,
+					 .now_us = wall_us()};
+	int rc = gossip_image_write(b->gossip, dir, errmsg);
+
+	return rc != 0 ? rc : ring_image_found(b->ring, &founding, errmsg);
+}

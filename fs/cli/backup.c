@@ -1,0 +1,280 @@
+/* SPDX-License-Identifier: MIT */
+/* backup: read a backup from ctl, check it on the way, and put it in place.
+ *
+ *   catch up with the cluster -> write `backup` to ctl -> read, check, write ...
+ *      to a file: flush it -> give it its name
+ *
+ * A file has no name until it is complete, so whatever ends this program, the
+ * former backup of that name stays, and nothing is left beside it. */
+#include "fs/cli/verb.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/backup/format.h"
+#include "gossip/base/util.h"
+
+#define READ_BYTES (1u << 20)
+#define PAUSE_MS   1
+
+static bool allows_stale;
+
+static const struct cli_option options[] = {
+	{"stale", .flag = &allows_stale,
+	 .help = "if the node has no majority, write what it knows, which may "
+		 "lack the latest changes"},
+	{0}};
+
+/* ---- Where the backup goes ---- */
+
+struct output {
+	int fd;
+	char *path;  /* of the file to replace; NULL: fd is written as it is */
+	char *draft; /* its name until then, in the same directory */
+	bool has_draft; /* that name exists */
+};
+
+static int open_directory(const char *path, int flags)
+{
+	char *copy = xstrdup(path);
+	int fd = open(dirname(copy), flags | O_CLOEXEC, 0600);
+	int rc = fd < 0 ? -errno : fd;
+
+	free(copy);
+	return rc;
+}
+
+static int open_draft(struct output *o, const char *name)
+{
+	char *real = realpath(name, NULL); /* a link stays a link */
+	uint32_t unique;
+
+	random_fill(&unique, sizeof(unique));
+	o->path = real != NULL ? real : xstrdup(name);
+	o->draft = xasprintf("%s.%08x", o->path, unique);
+	o->fd = open_directory(o->path, O_WRONLY | O_TMPFILE);
+	if (o->fd != -EOPNOTSUPP && o->fd != -EISDIR)
+		return o->fd < 0 ? o->fd : 0;
+	/* This file system has no files without a name. */
+	o->fd = open(o->draft, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	o->has_draft = o->fd >= 0;
+	return o->fd < 0 ? -errno : 0;
+}
+
+static int open_output(struct output *o, const char *name)
+{
+	struct stat st;
+
+	if (strcmp(name, "-") == 0)
+		o->fd = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0);
+	else if (stat(name, &st) == 0 && !S_ISREG(st.st_mode))
+		o->fd = open(name, O_WRONLY | O_NOCTTY | O_CLOEXEC);
+	else
+		return open_draft(o, name);
+	return o->fd < 0 ? -errno : 0;
+}
+
+static int name_draft(struct output *o)
+{
+	char *self = xasprintf("/proc/self/fd/%d", o->fd);
+	int rc = linkat(AT_FDCWD, self, AT_FDCWD, o->draft, AT_SYMLINK_FOLLOW) <
+				 0
+			 ? -errno
+			 : 0;
+
+	free(self);
+	o->has_draft = rc == 0;
+	return rc;
+}
+
+static int commit_output(struct output *o)
+{
+	/* Pipes and terminals cannot be flushed. */
+	int rc = fsync(o->fd) < 0 && errno != EINVAL ? -errno : 0;
+
+	if (rc != 0 || o->path == NULL)
+		return rc;
+	if (!o->has_draft)
+		rc = name_draft(o);
+	if (rc == 0 && rename(o->draft, o->path) < 0)
+		rc = -errno;
+	if (rc != 0)
+		return rc;
+	o->has_draft = false;
+	int dir = open_directory(o->path, O_RDONLY | O_DIRECTORY);
+
+	if (dir < 0) /* a drop box: it may be written to, but not read */
+		return dir == -EACCES ? 0 : dir;
+	rc = fsync(dir) < 0 && errno != EINVAL ? -errno : 0;
+	close(dir);
+	return rc;
+}
+
+static void close_output(struct output *o)
+{
+	if (o->has_draft)
+		unlink(o->draft);
+	if (o->fd >= 0)
+		close(o->fd);
+	free(o->draft);
+	free(o->path);
+}
+
+static int refuse_output(const struct cli *c, int rc)
+{
+	cli_say(c->verb, "cannot write '%s': %s", c->args[0], strerror(-rc));
+	return rc == -EACCES || rc == -EPERM ? EX_NOPERM : EX_OSERR;
+}
+
+/* ---- Where it comes from ---- */
+
+static int refuse_node(const struct cli *c, int rc)
+{
+	static const struct {
+		int rc, status;
+		const char *why;
+	} known[] = {
+		{-EPERM, EX_NOPERM,
+		 "only the mount's owner and root may do this"},
+		{-EACCES, EX_NOPERM,
+		 "only the mount's owner and root may do this"},
+		{-EINVAL, EX_UNAVAILABLE,
+		 "the daemon is too old for this; run 'ringfs upgrade'"},
+		{-EBUSY, EX_TEMPFAIL, "too many backups are under way"},
+		{-ENODATA, EX_TEMPFAIL,
+		 "the node is fetching values and events; try again"},
+		{-ECANCELED, EX_TEMPFAIL,
+		 "the node has given up, because it was upgraded or the "
+		 "process that writes the backup was killed; try again"},
+		{-EUCLEAN, EX_OSERR, "the node sent a damaged backup"},
+	};
+
+	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
+		if (known[i].rc != rc)
+			continue;
+		cli_say(c->verb, "'%s': %s", c->m.dir, known[i].why);
+		return known[i].status;
+	}
+	return cli_refused(c->verb, c->m.dir, rc, "");
+}
+
+/* Make sure that the node has every change that was acknowledged anywhere.
+ * Returns the exit status. */
+static int catch_up(const struct cli *c)
+{
+	int rc = cli_catch_up(c->m.dir);
+
+	if (rc == 0)
+		return EX_OK;
+	if (cli_status_of(rc) != EX_TEMPFAIL && rc != -ENOSPC && rc != -EIO)
+		return refuse_node(c, rc);
+	cli_say(c->verb,
+		"the node cannot make sure that it has the latest changes "
+		"(%s)%s",
+		strerror(-rc),
+		allows_stale ? "; the backup may lack some"
+			     : "; with --stale, it writes what it has");
+	return allows_stale ? EX_OK : EX_TEMPFAIL;
+}
+
+/* Returns the exit status. */
+static int copy(const struct cli *c, int ctl, int out)
+{
+	struct backup_reader checker = {0};
+	char *bytes = xmalloc(READ_BYTES);
+	int rc = write_all(ctl, "backup\n", 7), written = 0;
+	ssize_t n;
+
+	while (rc == 0 && written == 0 &&
+	       (n = read(ctl, bytes, READ_BYTES)) != 0) {
+		if (n > 0 && backup_feed(&checker, bytes, (size_t)n) != 0)
+			rc = -EUCLEAN;
+		else if (n > 0)
+			written = write_all(out, bytes, (size_t)n);
+		else if (errno == EAGAIN || errno == EINTR)
+			poll(NULL, 0, PAUSE_MS);
+		else
+			rc = -errno;
+	}
+	free(bytes);
+	backup_reader_finish(&checker);
+	if (written != 0)
+		return refuse_output(c, written);
+	if (rc == 0 && !checker.is_complete)
+		rc = -EUCLEAN;
+	return rc == 0 ? EX_OK : refuse_node(c, rc);
+}
+
+static int fetch(const struct cli *c, int out)
+{
+	int ctl = openat(c->m.fd, "ctl", O_RDWR | O_CLOEXEC);
+
+	if (ctl < 0)
+		return refuse_node(c, -errno);
+	int status = catch_up(c);
+
+	if (status == EX_OK)
+		status = copy(c, ctl, out);
+	close(ctl);
+	return status;
+}
+
+static void check(const struct cli *c)
+{
+	if (c->args[0][0] == '\0')
+		cli_usage(c->verb, "the name of the file is empty");
+	if (strcmp(c->args[0], "-") == 0 && isatty(STDOUT_FILENO))
+		cli_usage(c->verb, "a backup is not written to a terminal");
+}
+
+static int run(struct cli *c)
+{
+	struct output o = {.fd = -1};
+
+	/* A reader that dies, or a limit on files, gets its message. */
+	signal(SIGPIPE, SIG_IGN);
+	signal(SIGXFSZ, SIG_IGN);
+	int rc = open_output(&o, c->args[0]);
+	int status = rc == 0 ? fetch(c, o.fd) : EX_OK;
+
+	if (rc == 0 && status == EX_OK)
+		rc = commit_output(&o);
+	close_output(&o);
+	return rc != 0 ? refuse_output(c, rc) : status;
+}
+
+const struct cli_verb verb_backup = {
+	.name = "backup",
+	.summary = "write the cluster's data to a file",
+	.usage = "[OPTION]... FILE",
+	.about = "Write all keys with their notes and results, the elections, "
+		 "the values and the events to FILE, as they are at one "
+		 "moment. With -, write to standard output. The node goes on "
+		 "serving meanwhile. FILE is replaced only by a complete "
+		 "backup, and only its owner may read it. It contains no "
+		 "secret key.\n"
+		 "'ringfs mount --restore FILE' founds a new cluster from it.",
+	.options = options,
+	.status = "0 success; 71 FILE cannot be written; 75 the node has no "
+		  "majority, or the backup was interrupted; 77 you are neither "
+		  "the mount's owner nor root",
+	.examples = {"ringfs backup /var/backups/ring.backup",
+		     "ringfs backup - | gzip > ring.backup.gz",
+		     "ringfs backup --stale -m /srv/ring last.backup"},
+	.ring = CLI_ANY_RING,
+	.least = 1,
+	.most = 1,
+	.what = "the file",
+	.administers = true,
+	.check = check,
+	.run = run,
+};

@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: MIT */
+#include "ring/backup/backup.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "gossip/base/mem.h"
+#include "ring/log/seed.h"
+#include "ring/machine/dump.h"
+#include "ring/ring_impl.h"
+
+/* Tokens stay below 2^53 for two centuries, which JSON's numbers hold exactly.
+ * The tree has 56 bits for the id of a key. */
+#define TOKEN_MAX (UINT64_C(1) << 55)
+
+/* Added if the clock is behind the dump, and so says nothing of its age: what
+ * a million tokens a second come to in a year. */
+#define BLIND_MARGIN (UINT64_C(1) << 45)
+
+struct ring_image {
+	struct machine *machine;
+};
+
+void ring_dump(struct ring *r, ring_dump_cb on_meta, ring_dump_cb on_record,
+	       void *data)
+{
+	machine_dump(r->keys, on_meta, on_record, data);
+}
+
+struct ring_image *ring_image_create(void)
+{
+	struct ring_image *image = xmalloc(sizeof(*image));
+
+	image->machine = machine_create(&(struct machine_events){0});
+	return image;
+}
+
+void ring_image_destroy(struct ring_image *image)
+{
+	if (image == NULL)
+		return;
+	machine_destroy(image->machine);
+	free(image);
+}
+
+int ring_image_meta(struct ring_image *image, const void *bytes, size_t len)
+{
+	return machine_load_meta(image->machine, bytes, len);
+}
+
+int ring_image_record(struct ring_image *image, const void *bytes, size_t len)
+{
+	return machine_load_key(image->machine, bytes, len);
+}
+
+int ring_image_end(struct ring_image *image)
+{
+	struct machine *k = image->machine;
+
+	if (machine_settings(k) == NULL || machine_index(k) <= 1 ||
+	    machine_last_token(k) > TOKEN_MAX)
+		return -EBADMSG;
+	return machine_load_end(k);
+}
+
+/* Nobody knows how many tokens the old cluster gave out after the dump, or
+ * another cluster that was restored before this one. But no cluster keeps up a
+ * million a second. So if each restored cluster begins at the number of
+ * microseconds since 1970, it is above all earlier ones, from whichever dump
+ * they came. */
+uint64_t ring_first_token(uint64_t last, uint64_t taken_us, uint64_t now_us)
+{
+	uint64_t at_dump = last > taken_us ? last : taken_us;
+
+	return at_dump + (now_us > taken_us ? now_us - taken_us : BLIND_MARGIN);
+}
+
+int ring_image_found(struct ring_image *image, const struct ring_founding *f,
+		     char errmsg[RING_ERRMSG_SIZE])
+{
+	struct machine *k = image->machine;
+	struct machine_founding founding = {
+		.cluster = f->cluster,
+		.token = ring_first_token(machine_last_token(k), f->taken_us,
+					  f->now_us),
+		.wall_us = f->now_us};
+	struct group_seed seed = {.dir = f->dir,
+				  .cluster = f->cluster,
+				  .node = f->node,
+				  .term = SEED_TERM,
+				  .index = machine_index(k)};
+	struct store_batch batch = {0};
+
+	machine_refound(k, &founding);
+	machine_collect(k, &batch);
+	int rc = group_seed(&seed, &batch, errmsg);
+
+	store_batch_finish(&batch);
+	return rc;
+}

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: MIT */
+/* The ring's part of a backup: the machine's meta and its records, in the form
+ * in which the store has them. So every release that opens a store of this one
+ * reads them, and a new field of a key needs nothing here. */
+#ifndef RING_BACKUP_BACKUP_H
+#define RING_BACKUP_BACKUP_H
+
+#include "ring/ring.h"
+
+/* bytes are borrowed for the call. */
+typedef void (*ring_dump_cb)(void *data, const void *bytes, size_t len);
+
+/* Give the meta, then the record of each key. r is of no use afterwards: call
+ * this in a forked child. */
+void ring_dump(struct ring *r, ring_dump_cb on_meta, ring_dump_cb on_record,
+	       void *data);
+
+/* What a dump contained, in memory. */
+struct ring_image;
+
+struct ring_image *ring_image_create(void);
+void ring_image_destroy(struct ring_image *image); /* accepts NULL */
+
+/* Add what ring_dump() gave; the bytes are copied. ring_image_end() checks that
+ * it is complete and consistent. 0; -EBADMSG: the image may only be
+ * destroyed. */
+int ring_image_meta(struct ring_image *image, const void *bytes, size_t len);
+int ring_image_record(struct ring_image *image, const void *bytes, size_t len);
+int ring_image_end(struct ring_image *image);
+
+struct ring_founding {
+	const char *dir; /* has neither a log nor a store */
+	struct gossip_id cluster, node;
+	uint64_t taken_us, now_us; /* wall clock: of the dump, and now */
+};
+
+/* Write the log and the store of a new cluster, whose only voter is f->node.
+ * Blocks. 0; else errmsg is filled: -ENOSPC, -EIO, ... */
+int ring_image_found(struct ring_image *image, const struct ring_founding *f,
+		     char errmsg[RING_ERRMSG_SIZE]);
+
+/* Get the token at which a cluster begins that is restored at now_us from a dump
+ * whose last token was last. */
+uint64_t ring_first_token(uint64_t last, uint64_t taken_us, uint64_t now_us);
+
+#endif

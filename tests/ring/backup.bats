@@ -1,0 +1,124 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# `ringfs backup` and `ringfs mount --restore`.
+
+load ../helper
+load ../hosts
+load ../cluster
+
+GOLDEN=$ROOT/tests/golden/1.1.0.backup
+
+local_setup() {
+	need fuse
+	cd "$BATS_TEST_TMPDIR" || return
+}
+
+local_teardown() {
+	cd /
+}
+
+fill() {
+	echo "two of three" >"$M/keys/claimed"
+	offer offered failed finished
+	echo "park-at $(xattr a failed token) failed" >"$M/ctl"
+	mv "$M/recover/finished" "$M/owned/"
+	mv "$M/owned/finished" "$M/done/"
+	echo 300 >"$M/model/limit"
+	echo build-7 >>"$M/events/deploy"
+	touch "$M/leaders/deploy"
+}
+
+has_all() { # ID
+	run -0 env -C "$1/mnt" sh -c 'grep . recover/* parked/* done/* model/* events/*'
+	output_is <<-'EOF'
+		recover/claimed:two of three
+		recover/offered:note of offered
+		parked/failed:note of failed
+		done/finished:note of finished
+		model/limit:300
+		events/deploy:build-7
+	EOF
+	[ -e "$1/mnt/leaders/deploy" ]
+}
+
+@test "a backup founds a new cluster with higher tokens, which others can join" {
+	one_node
+	fill
+	ringfs backup file
+	[ "$(stat -c %a file)" = 600 ]
+	[ -z "${KEEP_BACKUP-}" ] || cp file "$KEEP_BACKUP"
+	touch "$M/keys/later"
+	start_node b --restore file
+	has_all b
+	(($(xattr b claimed token) > $(xattr a later token)))
+	start_node c --restore file
+	(($(xattr c claimed token) > $(xattr b claimed token)))
+	(($(ringfs lead -m b/mnt deploy -- printenv RINGFS_TERM) > $(xattr a later token)))
+	join_node d b
+	[ "$(<d/mnt/keys/claimed)" = "two of three" ]
+	wait_for 10 grep -qx 300 d/mnt/model/limit
+}
+
+@test "the backup of 1.1.0 is restored; the option may stay, but replaces nothing" {
+	cp "$GOLDEN" file
+	start_node b --restore file
+	has_all b
+	touch b/mnt/keys/new
+	stop_node b
+	rm file
+	run -78 ringfs mount -f --state b/state --restore "$GOLDEN" b/mnt
+	[[ $output == *"is not replaced"* ]]
+	start_node b --restore file
+	shows b keys new
+}
+
+@test "any member makes the backup; its state is refused by the new cluster" {
+	one_node
+	join_node b a
+	echo "at a" >"$M/keys/one"
+	echo "at b" >b/mnt/keys/two
+	ringfs backup -m b/mnt file
+	run -1 grep -qF "$(tail -n 1 a/state/key)" file
+	stop_node b
+	stop_node a
+	start_node c --restore file --key-file a/state/key
+	[ "$(cat c/mnt/recover/{one,two} | xargs)" = "at a at b" ]
+	run -78 timeout 60 "$RINGFS_BIN" mount -f --name b --state b/state \
+		--bind 127.0.0.1:0 b/mnt \
+		--join "$(awk '/^address/ { print $2 }' c/mnt/peers/self)"
+	[[ $output == *"belongs to another cluster"* ]]
+	[ ! -e c/mnt/peers/b ]
+}
+
+@test "a damaged or cut backup is refused, and founds nothing" {
+	mkdir mnt
+	cp "$GOLDEN" damaged
+	flip damaged 200
+	head -c -16 "$GOLDEN" >cut
+	run -78 ringfs mount -f --state state --restore damaged mnt
+	[[ $output == *"is damaged"* ]]
+	run -78 ringfs mount -f --state state --restore - mnt <cut
+	[[ $output == *"is incomplete"* ]]
+	[ "$(ls state)" = lock ]
+}
+
+@test "a reader that stalls and dies, or a full disk, harms only the backup" {
+	one_node
+	for i in {1..60}; do head -c 65536 /dev/zero >"$M/keys/$i"; done
+	mkfifo pipe
+	spawn "$RINGFS_BIN" backup pipe
+	writer=$!
+	exec {reader}<pipe
+	read -rN 6 -u "$reader" word
+	[ "$word" = ringfs ]
+	touch "$M/keys/meanwhile"
+	exec {reader}<&-
+	status=0
+	wait "$writer" || status=$?
+	((status == 71))
+	run -71 ringfs backup /dev/full
+	[[ $output == *"No space left"* ]]
+	ringfs backup - >file
+	start_node b --restore file
+	shows b keys meanwhile
+}
