@@ -74,18 +74,22 @@ may_include ring/recover ring/ring.h ring/machine ring/disk/wal.h \
 	ring/log/group.h
 may_include ring/backup ring/ring.h ring/ring_impl.h ring/machine/dump.h \
 	ring/log/seed.h
+may_include ring/migrate ring/ring.h ring/machine/placement.h ring/disk \
+	ring/log/seed.h
 may_include ring/node ring/ring.h ring/ring_impl.h ring/machine ring/disk/wal.h \
 	ring/log/group.h
 may_include ring ring/settings ring/machine ring/log/group.h ring/lease/lease.h \
 	ring/leader ring/node
 
 may_include fs/backup ring/ring.h ring/backup/backup.h gossip/image.h
+may_include fs/migrate ring/ring.h ring/migrate/migrate.h \
+	ring/recover/recover.h gossip/image.h
 may_include fs/herald fs/daemon/log.h
 may_include fs/facts ring/ring.h fs/daemon/log.h fs/daemon/cluster.h \
 	fs/herald/herald.h fs/tree/batch.h
 may_include fs/tree ring/ring.h fs/daemon/log.h fs/daemon/cluster.h \
 	fs/herald/herald.h fs/facts
-may_include fs/daemon fs/backup/backup.h \
+may_include fs/daemon fs/backup/backup.h fs/migrate/convert.h \
 	ring/ring.h ring/run.h ring/recover/recover.h \
 	gossip/gossip.h fs/facts/peers.h fs/herald/herald.h fs/tree/tree.h
 may_include fs/cli ring/ring.h ring/recover/recover.h fs/daemon fs/herald/herald.h fs/tree/batch.h \
@@ -99,6 +103,7 @@ complain "these folders have no line here" "$(
 )"
 
 only_in 'raft(\.h|/)' 'ring/log/(group_impl|wire)\.h'
+only_in lmdb 'fs/migrate/table\.c'
 only_in sqlite3 'gossip/base/db\.h'
 only_in uthash 'gossip/base/hash\.h'
 only_in sodium 'gossip/seal/crypto\.c'

@@ -70,6 +70,7 @@ soak: all tools unit
 		SEED=$$(($(or $(SEED),1) + seed)) tests/run.bash unit || exit; done
 	@build/tests/unit/log/group_random_test $(or $(SEED),1) 5000
 	@ROUNDS=$(or $(ROUNDS),1000) BATS_TEST_TIMEOUT=86400 bats tests/ring/kill.bats
+	@CALLS=all BATS_TEST_TIMEOUT=86400 bats -f 'killed at any' tests/ring/migrate.bats
 	@KEYS=1000000 CANCELS=5000 BATS_TEST_TIMEOUT=86400 \
 		bats -f 'listed exactly|random cancels' tests/fs
 	@MOST=10000 REPEAT=10 tests/sim/statistics.bash

@@ -86,11 +86,12 @@ static void fill_getopt(const struct cli_verb *v, char *letters,
 	letters += sprintf(letters, has_command(v) ? "+h" : "h");
 	for (const struct cli_option *o = v->options;
 	     o != NULL && o->name != NULL; o++) {
-		assert(n < OPTIONS_MAX);
+		assert(o - v->options < OPTIONS_MAX);
 		bool has_value = o->flag == NULL;
-		longs[n] = (struct option){o->name, has_value, NULL,
-					   LONG + (int)n};
-		n++;
+		longs[n++] = (struct option){o->name, has_value, NULL,
+					     LONG + (int)(o - v->options)};
+		n = abbreviations_add(longs, n, OPTIONS_MAX + ABBREVIATIONS_MAX,
+				      o->abbreviations);
 		if (o->letter != 0)
 			letters += sprintf(letters, "%c%s", o->letter,
 					   has_value ? ":" : "");
@@ -118,7 +119,7 @@ static const struct cli_option *find_option(const struct cli_verb *v, int c)
 static void read_options(const struct cli_verb *v, int argc, char **argv)
 {
 	char letters[2 * OPTIONS_MAX + 8], program[64];
-	struct option longs[OPTIONS_MAX + 3];
+	struct option longs[OPTIONS_MAX + ABBREVIATIONS_MAX + 3];
 	int c;
 
 	fill_getopt(v, letters, longs);

@@ -13,6 +13,7 @@
 #include <stdio.h>
 
 #include "fs/cli/cli.h"
+#include "gossip/base/abbreviations.h"
 #include "gossip/base/duration.h"
 
 /* In the order of `ringfs help`. */
@@ -45,6 +46,7 @@
 	V(keygen)                                                              \
 	V(keys)                                                                \
 	V(backup)                                                              \
+	V(migrate)                                                             \
 	V(recover_quorum)                                                      \
 	V(help)                                                                \
 	V(version)                                                             \
@@ -65,6 +67,7 @@ struct cli_option {
 	bool in_full;	   /* abbreviations are refused */
 	const char *value; /* its name in the help text; NULL for a flag */
 	const char *help;
+	const char *const *abbreviations; /* see abbreviations_add() */
 	bool *flag;
 	const char **text;
 	struct cli_words *words;

@@ -34,7 +34,7 @@ static const struct cli_option options[] = {
 	{"timeout", .value = "TIME", .duration_ms = &timeout_ms, .least = 1,
 	 .most = 7 * DAY_MS,
 	 .help = "stop a CMD that runs for longer than TIME, up to 7d"},
-	{"once", .flag = &once,
+	{"once", .abbreviations = ABBREVIATIONS("o", "on"), .flag = &once,
 	 .help = "work on all keys that are offered, here or on other nodes, "
 		 "then end"},
 	{0}};

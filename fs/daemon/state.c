@@ -369,6 +369,8 @@ int state_open(const char *dir, const struct state_wish *wish,
 	assert(dir[0] == '/' && !(wish->joins && wish->is_new));
 	*out = (struct state){.lock_fd = -1};
 	int rc = state_open_dir(&o);
+	if (rc == 0)
+		rc = state_refuse_old(&o);
 	if (rc < 0)
 		goto out_fd;
 	out->lock_fd = state_take_lock(&o);
@@ -408,6 +410,8 @@ int state_look(const char *dir, struct state *out,
 
 	*out = (struct state){.lock_fd = -1};
 	int rc = state_open_existing(&o);
+	if (rc == 0)
+		rc = state_refuse_old(&o);
 	if (rc == 0) {
 		out->lock_fd = state_take_lock(&o);
 		rc = out->lock_fd < 0 ? out->lock_fd : settle_identity(&o, out);

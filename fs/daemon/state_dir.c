@@ -126,12 +126,39 @@ int state_open_existing(struct opening *o)
 		return state_refuse(o, -errno, "'%.300s': %s", o->dir,
 				    strerror(errno));
 	int rc = state_check_owner(o);
-	if (rc == 0 && faccessat(o->fd, "identity", F_OK, AT_EACCESS) < 0)
+	if (rc == 0 && !state_is_old(o) &&
+	    faccessat(o->fd, "identity", F_OK, AT_EACCESS) < 0)
 		rc = state_refuse(o, -errno,
 				  "'%.300s' is not the state of a node: its "
 				  "file 'identity': %s",
 				  o->dir, strerror(errno));
 	return rc;
+}
+
+bool state_is_old(const struct opening *o)
+{
+	if (!state_has(o, "identity"))
+		return state_has(o, STATE_MIGRATING);
+	if (state_has(o, "store"))
+		return state_has(o, "store/data.mdb") &&
+		       !state_has(o, "store/keys.db");
+	return state_has(o, "store.old/data.mdb");
+}
+
+int state_refuse_old(const struct opening *o)
+{
+	if (!state_is_old(o))
+		return 0;
+	return state_refuse(
+		o, -EUCLEAN,
+		"the state in '%.160s' %s; it was not changed. Stop "
+		"all nodes, and run on each: ringfs migrate --state "
+		"%.160s",
+		o->dir,
+		state_has(o, "identity")
+			? "was written by a ringfs before 1.0.0"
+			: "is only half converted",
+		o->dir);
 }
 
 static int remove_one(const char *path, const struct stat *st, int type,

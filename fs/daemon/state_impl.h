@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Declarations shared by the files of the state:
  *
+ *	state_migrate.c  converts a state of release a6dedb8
  *	state.c          identity, number of starts, place
  *	state_restore.c  fills an empty state from a backup
  *	state_dir.c      the directory and its lock
@@ -16,7 +17,8 @@
 
 #define FILE_MAX 256 /* in bytes; none of our files is longer */
 
-#define STATE_RESTORED "restored"
+#define STATE_MIGRATING "migrating"
+#define STATE_RESTORED	"restored"
 
 /* A state that is being opened. */
 struct opening {
@@ -61,6 +63,10 @@ int state_check_owner(const struct opening *o);
 /* Open a state that must exist as o->fd, which is negative or to be closed. */
 int state_open_existing(struct opening *o);
 bool state_has(const struct opening *o, const char *name);
+/* Return whether the state is of release a6dedb8, or is being converted. */
+bool state_is_old(const struct opening *o);
+/* Refuse such a state, and name the command that converts it. */
+int state_refuse_old(const struct opening *o);
 /* Remove name with all that is in it, if it exists. 0 or a negative errno,
  * without a message. */
 int state_remove_tree(const struct opening *o, const char *name);

@@ -392,6 +392,8 @@ void facts_json(const struct facts *f, struct text *out)
 	set_list(&j, f, facts_list_counts);
 	set_count(&j, "elections", f->n_elections);
 	set_leads(&j, f);
+	set_word(&j, "claims",
+		 f->settings.claims == RING_CLAIMS_ANY ? "any" : "owner");
 	set_limits(&j, f);
 	set_object(&j, "events", f, facts_list_events);
 	set_herald(&j, f);

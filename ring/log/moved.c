@@ -21,8 +21,15 @@
  * copied, or that was copied with it, and a candidate without that entry gets
  * no vote from there. If there is a leader, it says no. If a majority was set
  * back to a backup, nobody can tell. If a voter is missing, this server waits
- * for it, or for a user's decision (fs/daemon/state.h). */
+ * for it, or for a user's decision (fs/daemon/state.h).
+ *
+ * A log that begins with a seed (seed.h) counts as moved when a leader turns out
+ * to have an older seed. Each server of a converted cluster has made its own,
+ * of entries that may never have been committed, and no leader can take back a
+ * part of a snapshot. */
 #include "ring/log/group_impl.h"
+
+#include "ring/log/seed.h"
 
 #define HEARD_MS   1000 /* after a longer break, a leader is heard anew */
 #define REFUTED_MS 2000
@@ -144,10 +151,45 @@ static void note_grant(struct group *g, struct peer *p,
 	p->granted_index = r->vote_granted ? raft_last_index(&g->raft) : 0;
 }
 
+/* Does m come from a leader whose log begins before our seed? One that has our
+ * seed or a newer one has nothing before it to speak of. Or does the
+ * leader's seed reach into entries of ours? */
+static bool contradicts_seed(const struct group *g,
+			     const struct wire_message *m)
+{
+	const struct raft_append_entries *a = &m->raft.append_entries;
+	const struct raft_install_snapshot *s = &m->raft.install_snapshot;
+	uint64_t seed = g->raft.trail.snapshot.index, index, term;
+
+	if (g->raft.trail.snapshot.term != SEED_TERM || seed <= 1)
+		return false;
+	if (m->kind == RAFT_APPEND_ENTRIES &&
+	    a->term >= raft_current_term(&g->raft)) {
+		index = a->prev_log_index;
+		term = a->prev_log_term;
+	} else if (m->kind == RAFT_INSTALL_SNAPSHOT &&
+		   s->term >= raft_current_term(&g->raft)) {
+		index = s->last_index;
+		term = s->last_term;
+		/* We have led on an older seed, and committed nothing. The
+		 * library would take our entries for those of the snapshot. */
+		if (term == SEED_TERM && index > seed &&
+		    index <= raft_last_index((struct raft *)&g->raft))
+			return true;
+	} else {
+		return false;
+	}
+	/* A feeder's heartbeat may name no entry at all. */
+	return (index > 0 && index < seed) ||
+	       (index == seed && term != SEED_TERM);
+}
+
 bool group_moved_takes(struct group *g, struct peer *p,
 		       const struct wire_message *m)
 {
 	note_grant(g, p, m);
+	if (contradicts_seed(g, m))
+		g->is_moved = true;
 	if (!g->is_moved)
 		return true;
 	switch (m->kind) {

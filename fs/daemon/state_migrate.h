@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: MIT */
+/* Converts the state directory of a node of release a6dedb8, in place. Thread:
+ * the only one; blocks. */
+#ifndef FS_DAEMON_STATE_MIGRATE_H
+#define FS_DAEMON_STATE_MIGRATE_H
+
+#include "ring/ring.h"
+
+/* The folder in the state that has the original afterwards: a complete state,
+ * which the old program can use. */
+#define STATE_ORIGINAL "before-migration"
+
+struct state_migration {
+	bool was_needed;
+	bool was_resumed; /* an earlier run had converted it: no numbers */
+	size_t n_keys, n_members;
+	bool has_lost_members; /* their file is damaged */
+};
+
+/* Convert the state in dir, or finish a conversion that was interrupted. After
+ * a failure or a crash, either the state is as it was, or no program opens it
+ * until this was called again.
+ *
+ * 0; else errmsg is filled: as state_look(); -EEXIST: STATE_ORIGINAL is in the
+ * way; -ELIBACC: liblmdb is missing. */
+int state_migrate(const char *dir, struct state_migration *out,
+		  char errmsg[RING_ERRMSG_SIZE]);
+
+#endif

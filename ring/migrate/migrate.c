@@ -1,0 +1,183 @@
+/* SPDX-License-Identifier: MIT */
+/* The segments of the old log, the frame of its entries and the meta of its
+ * snapshot have the same form as today's (ring/disk/wal_format.c, ring/log/). */
+#include "ring/migrate/migrate.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "gossip/base/refuse.h"
+#include "ring/disk/wal.h"
+#include "ring/log/seed.h"
+#include "ring/migrate/old.h"
+
+/* The consensus library's types of entries. */
+#define ENTRY_COMMAND 1
+#define ENTRY_SERVERS 3
+
+/* More entries than a leader can have appended without committing them. */
+#define INDEXES_PER_TERM (UINT64_C(1) << 24)
+
+struct ring_migration {
+	struct old_machine machine;
+	uint64_t index, term; /* of the last entry that the machine has */
+	struct buf servers;   /* the configuration that is in force then */
+	bool is_installed;    /* the store came from another node */
+};
+
+struct ring_migration *ring_migration_create(void)
+{
+	return xcalloc(1, sizeof(struct ring_migration));
+}
+
+void ring_migration_destroy(struct ring_migration *m)
+{
+	old_keys_finish(&m->machine);
+	free(m->machine.nodes);
+	free(m->machine.owners);
+	free(m->servers.base);
+	free(m);
+}
+
+int ring_migration_key(struct ring_migration *m, const void *bytes, size_t len)
+{
+	return old_load_key(&m->machine, bytes, len);
+}
+
+int ring_migration_meta(struct ring_migration *m, const void *bytes, size_t len)
+{
+	return old_load_meta(&m->machine, bytes, len);
+}
+
+int ring_migration_snapshot(struct ring_migration *m, const void *bytes,
+			    size_t len)
+{
+	struct bytes_in in = bytes_in_of(bytes, len);
+
+	m->index = bytes_u64(&in);
+	m->term = bytes_u64(&in);
+	bytes_u64(&in); /* the index of the configuration */
+	struct bytes_in servers = bytes_chunk(&in);
+
+	buf_put(&m->servers, servers.at, bytes_left(&servers));
+	m->is_installed = bytes_left(&in) > 0;
+	return in.bad ? -EBADMSG : 0;
+}
+
+static int apply(struct ring_migration *m, const struct wal_entry *e)
+{
+	struct bytes_in in = bytes_in_of(e->data, e->len);
+	uint32_t len = bytes_u32(&in);
+
+	m->index = m->machine.index = e->index;
+	m->term = e->term;
+	if (e->type == ENTRY_SERVERS) {
+		m->servers.len = 0;
+		buf_put(&m->servers, e->data, e->len);
+	}
+	if (e->type != ENTRY_COMMAND)
+		return 0;
+	bytes_u32(&in);
+	const uint8_t *bytes = bytes_take(&in, len);
+
+	return bytes == NULL ? -EBADMSG : old_apply(&m->machine, bytes, len);
+}
+
+static int replay(struct ring_migration *m, const struct wal_found *log,
+		  char *errmsg)
+{
+	/* A crash came before the log began anew behind a store that was
+	 * received: its entries no longer count. */
+	if (m->is_installed && log->first <= m->index)
+		return 0;
+	if (log->first > m->index + 1 ||
+	    log->first + log->n_entries <= m->index)
+		return gossip_refuse(errmsg, -EUCLEAN,
+				     "entries are missing between the store, "
+				     "which is as of entry %" PRIu64
+				     ", and the log",
+				     m->index);
+	for (size_t i = 0; i < log->n_entries; i++)
+		if (log->entry[i].index > m->index &&
+		    apply(m, &log->entry[i]) != 0)
+			return gossip_refuse(errmsg, -EUCLEAN,
+					     "entry %" PRIu64
+					     " of the log is not understood",
+					     m->index);
+	return 0;
+}
+
+/* All seeds have the same term, so their indexes must say which log was the most
+ * up to date: the one with the higher term, then the longer one. */
+static uint64_t seed_index(const struct ring_migration *m)
+{
+	return m->term * INDEXES_PER_TERM + m->index;
+}
+
+static int write_seed(struct ring_migration *m, const struct wal_found *log,
+		      const char *dir, const struct ring_migration_ids *ids,
+		      char *errmsg)
+{
+	struct group_seed seed = {.dir = dir,
+				  .cluster = ids->new_cluster,
+				  .node = ids->node,
+				  .server = log->server,
+				  .generation = log->generation,
+				  .term = log->term > SEED_TERM ? log->term
+								: SEED_TERM,
+				  .index = seed_index(m),
+				  .configuration = m->servers};
+	struct store_batch batch = {0};
+
+	m->machine.index = seed.index;
+	m->machine.cluster = ids->new_cluster;
+	old_convert(&m->machine, &batch);
+	int rc = group_seed(&seed, &batch, errmsg);
+
+	store_batch_finish(&batch);
+	return rc;
+}
+
+int ring_migration_run(struct ring_migration *m, const char *from,
+		       const char *to, const struct ring_migration_ids *ids,
+		       char errmsg[RING_ERRMSG_SIZE])
+{
+	struct wal_config config = {.dir = from,
+				    .cluster = ids->old_cluster,
+				    .node = ids->node,
+				    .segment_bytes = WAL_SEGMENT_BYTES};
+	struct wal_found log;
+	struct wal *wal;
+	int rc = wal_open(&config, false, &wal, &log, errmsg);
+
+	/* The log's own message speaks of the copy, and advises removing a state
+	 * that may be the only one. */
+	if (rc == -EUCLEAN || rc == -ENOENT || rc == -EXDEV ||
+	    rc == -EPROTONOSUPPORT)
+		return gossip_refuse(
+			errmsg, -EUCLEAN,
+			"the log in the state's folder 'wal' is "
+			"damaged or incomplete; nothing was changed");
+	if (rc != 0)
+		return rc;
+	wal_close(wal);
+	rc = replay(m, &log, errmsg);
+	if (rc == 0 && m->machine.vnodes != 0)
+		rc = write_seed(m, &log, to, ids, errmsg);
+	wal_found_finish(&log);
+	return rc;
+}
+
+size_t ring_migration_n_keys(const struct ring_migration *m)
+{
+	return HASH_COUNT(m->machine.keys);
+}
+
+const char *ring_migration_name(const struct ring_migration *m,
+				const struct gossip_id *node)
+{
+	uint32_t index = old_node_find(&m->machine, node);
+
+	return index != RING_NONE ? m->machine.nodes[index].name : NULL;
+}
