@@ -75,7 +75,8 @@ watched() { # ID: the events so far
 	wait "$reader"
 	run -0 watched n2
 	grep -q CLOSE_WRITE <<<"$output"
-	run -1 grep -vE '^(MODIFY|CLOSE_WRITE,CLOSE) limit$' <<<"$output"
+	# The event of the first value may have come after the watch was set.
+	run -1 grep -vE '^(MODIFY|CLOSE_WRITE,CLOSE) limit$' <<<"${output#$'CREATE limit\n'}"
 }
 
 # In these two tests nobody may look into model/ of n2 before the event.
