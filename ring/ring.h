@@ -398,6 +398,10 @@ struct ring_status {
 
 void ring_status(const struct ring *r, struct ring_status *out);
 
+/* From level 2 on, a lease lasts so much longer than the setting says: the time
+ * in which a silent leader of the log is replaced. */
+#define RING_ELECTION_MS 1000
+
 /* Get the cluster's feature level. The same as ring_status.level, but cheap. */
 unsigned ring_level(const struct ring *r);
 

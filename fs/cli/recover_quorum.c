@@ -121,7 +121,7 @@ static void show_way(void)
  * drift. */
 static void wait_lease(const struct ring_log *log)
 {
-	uint64_t ms = (uint64_t)log->lease_ms + log->lease_ms / 10;
+	uint64_t ms = ((uint64_t)log->lease_ms + RING_ELECTION_MS) * 11 / 10;
 	uint64_t end = boot_ms() + ms;
 
 	fprintf(stderr,

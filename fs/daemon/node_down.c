@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Stopping: workers are given time to end, because their keys go to other nodes
- * afterwards. Then waiting callers are answered, and the mount is closed.
+ * afterwards. A leader of the log hands over, so that the others need no
+ * election. Then waiting callers are answered, and the mount is closed.
  * Without a mount this node shows nothing any more, and tells the others so:
  * they need not wait for its lease. Next come the herald, which may still be
  * inside the mount, and the cluster. Finally node.c closes the ring, and waits
@@ -22,7 +23,8 @@
 #include "fs/tree/tree.h"
 #include "gossip/base/util.h"
 
-#define CLOSE_MS 1000 /* time for writing the members' latest records */
+#define CLOSE_MS     1000 /* time for writing the members' latest records */
+#define HAND_OVER_MS 800  /* time for another voter to take over the log */
 
 static void close_handle(uv_handle_t *handle, void *data)
 {
@@ -123,26 +125,64 @@ static bool must_wait(struct node *n)
 	       ring_is_shown(n->ring) && node_has_workers(n);
 }
 
+/* Return whether this node still has to hand the log over. Without its vote, the
+ * other one of two voters could not lead anyway. */
+static bool must_hand_over(const struct node *n)
+{
+	struct ring_status status;
+
+	if (n->ring == NULL || n->tree == NULL)
+		return false;
+	ring_status(n->ring, &status);
+	if (status.leader == RING_NONE) /* the next one may need this vote */
+		return n->hands_over;
+	return status.leader == ring_self(n->ring) && status.has_quorum &&
+	       status.n_voters > 2;
+}
+
+void node_stop_after_hand_over(struct node *n)
+{
+	if (n->stopping || !must_hand_over(n)) {
+		node_stop(n);
+	} else if (!n->hands_over) {
+		n->hands_over = true;
+		n->stop_ms = boot_ms() + HAND_OVER_MS;
+		ring_yield(n->ring, boot_ms(), true);
+	}
+}
+
 void node_stop_after_work(struct node *n)
 {
-	if (n->stopping || n->stop_ms != 0 || !must_wait(n)) {
+	if (n->stopping || n->stop_ms != 0) {
 		node_stop(n);
-		return;
+	} else if (must_wait(n)) {
+		n->stop_ms = boot_ms() + RING_WORK_MS;
+		ring_end_work(n->ring, boot_ms());
+	} else {
+		node_stop_after_hand_over(n);
 	}
-	n->stop_ms = boot_ms() + RING_WORK_MS;
-	ring_end_work(n->ring, boot_ms());
 }
 
 uint32_t node_stop_when_ready(struct node *n, uint64_t now_ms)
 {
 	if (n->stop_ms == 0)
 		return UINT32_MAX;
-	if (now_ms < n->stop_ms && must_wait(n))
-		return (uint32_t)(n->stop_ms - now_ms);
-	if (now_ms >= n->stop_ms)
-		log_warning("stopping, although workers here still have keys");
-	node_stop(n);
-	return 0;
+	bool is_late = now_ms >= n->stop_ms;
+
+	if (n->hands_over) {
+		bool is_done = !must_hand_over(n);
+
+		if (is_done && !gossip_id_equal(node_leader(n), &n->state.node))
+			log_info("another voter leads the log now");
+		if (is_done || is_late)
+			node_stop(n);
+	} else if (is_late || !must_wait(n)) {
+		if (is_late)
+			log_warning("stopping, although workers here still "
+				    "have keys");
+		node_stop_after_hand_over(n);
+	}
+	return n->stopping ? 0 : (uint32_t)(n->stop_ms - now_ms);
 }
 
 void node_fail(struct node *n, int rc, const char *format, ...)

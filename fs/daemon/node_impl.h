@@ -76,6 +76,7 @@ struct node {
 	bool has_terminal; /* the process has a terminal */
 	bool is_mounted, serving, stopping;
 	uint64_t stop_ms; /* it stops by then, and waits for workers; or 0 */
+	bool hands_over;  /* it waits for the log's next leader instead */
 	bool has_news;	  /* the ring's status has changed */
 	bool told_leave;  /* the ring has left, and so does the cluster */
 	struct {
@@ -162,6 +163,8 @@ void node_stop(struct node *n);
 /* Stop it as soon as the workers here have ended, or after some seconds, or
  * when this is called again. */
 void node_stop_after_work(struct node *n);
+/* Stop, but if this node leads the log, let another voter take over first. */
+void node_stop_after_hand_over(struct node *n);
 /* Do so when that time has come. Call this once per turn; returns the
  * milliseconds until the next call is due. */
 uint32_t node_stop_when_ready(struct node *n, uint64_t now_ms);

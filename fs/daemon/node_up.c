@@ -89,7 +89,7 @@ static void on_mount_end(void *data)
 	struct node *n = data;
 
 	log_info("unmounted");
-	node_stop(n);
+	node_stop_after_hand_over(n);
 }
 
 /* The process may have been stopped, or the machine suspended, since the last

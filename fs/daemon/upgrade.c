@@ -43,6 +43,7 @@ enum {
 	PAUSE_MS = 1000, /* for requests under way; callers wait */
 	LOOK_MS = 10,
 	START_MS = 300,	   /* until the next program can renew the lease */
+	AMPLE_MS = 2000,   /* with so much to spare, no renewal is awaited */
 	KEYS_PER_MS = 200, /* read at the start; measured 400 */
 	EXEC_S = 10,	   /* for the last threads to end */
 };
@@ -56,6 +57,7 @@ enum step {
 struct upgrade {
 	enum step step;
 	uint64_t until_ms;
+	uint64_t keeps_until_ms; /* as of the last look; 0 before the first */
 	char program[PATH_MAX];
 	struct buf bytes; /* the message to the next program */
 	uint32_t format;  /* of that message */
@@ -369,20 +371,60 @@ static void pass(struct node *n)
 	node_stop(n);
 }
 
-/* Return whether the next program will have read the keys before other nodes
- * could be offered them. */
-static bool is_fast_enough(const struct node *n)
+/* Get the time until a command here is stopped, if the lease is not renewed.
+ * The verbs stop it a fifth of the lease or of the restart grace before the
+ * keys go, and when the lead of an election ends. */
+static uint64_t time_left_ms(const struct node *n, uint64_t now_ms)
+{
+	uint64_t lease_ms = ring_settings(n->ring)->lease_ms;
+	uint64_t grace_ms = n->options->restart_grace_ms;
+	uint64_t notice_ms = (lease_ms > grace_ms ? lease_ms : grace_ms) / 5;
+	uint64_t ms = ring_keeps_ms(n->ring, now_ms);
+	const struct ring_election *e = NULL;
+
+	ms -= least(ms, notice_ms);
+	while ((e = ring_next_election(n->ring, e)) != NULL)
+		for (const struct ring_candidate *c = e->candidates;
+		     c != NULL && c->term != 0; c = c->next)
+			if (c->node == ring_self(n->ring))
+				ms = least(ms,
+					   ring_leads_ms(n->ring, now_ms, e));
+	return ms;
+}
+
+/* Get the time that the next program needs until it has renewed the lease. */
+static uint64_t time_needed_ms(const struct node *n)
 {
 	size_t n_keys = ring_count(n->ring, RING_VIEW_KEYS) +
 			ring_count(n->ring, RING_VIEW_DONE);
 
-	return START_MS + n_keys / KEYS_PER_MS <=
-	       ring_keeps_ms(n->ring, boot_ms());
+	return START_MS + n_keys / KEYS_PER_MS;
+}
+
+/* Return why the next program would be too late, or NULL. */
+static const char *why_too_slow(const struct node *n, uint64_t now_ms)
+{
+	if (time_needed_ms(n) > time_left_ms(n, now_ms))
+		return "the new program would need longer to start than this "
+		       "node may keep its keys; see --restart-grace";
+	return NULL;
+}
+
+/* Return whether the lease was renewed since the last look. That is the moment
+ * at which the next program has most time. */
+static bool is_just_renewed(const struct node *n, uint64_t now_ms)
+{
+	struct upgrade *u = n->upgrade;
+	uint64_t before_ms = u->keeps_until_ms;
+
+	u->keeps_until_ms = now_ms + ring_keeps_ms(n->ring, now_ms);
+	return before_ms != 0 && u->keeps_until_ms > before_ms;
 }
 
 /* Return why the mount cannot be paused yet, or NULL. */
-static const char *why_not_paused(const struct node *n)
+static const char *why_not_paused(const struct node *n, uint64_t now_ms)
 {
+	bool is_renewed = is_just_renewed(n, now_ms);
 	struct ring_status status;
 
 	ring_status(n->ring, &status);
@@ -393,30 +435,34 @@ static const char *why_not_paused(const struct node *n)
 	if (status.n_voters > 1 && status.leader == ring_self(n->ring))
 		return "this node leads the cluster's log, and no other node "
 		       "can take over";
-	if (!is_fast_enough(n))
-		return "the new program would need longer to start than this "
-		       "node may keep its keys; see --restart-grace";
 	if (tree_is_talking(n->tree))
 		return "a request between two nodes ('ringfs call') does not "
 		       "end";
-	return NULL;
+	const char *why = why_too_slow(n, now_ms);
+
+	if (why != NULL || is_renewed)
+		return why;
+	/* A long lease may not be renewed while the upgrade waits. */
+	if (time_needed_ms(n) + AMPLE_MS <= time_left_ms(n, now_ms))
+		return NULL;
+	return "the lease is not renewed";
 }
 
 /* Return why the state cannot be saved yet, or NULL. */
-static const char *why_not_passed(const struct node *n)
+static const char *why_not_passed(const struct node *n, uint64_t now_ms)
 {
 	if (!ring_is_at_rest(n->ring) || tree_is_busy(n->tree))
 		return "a change that has begun does not end";
 	if (n->herald != NULL && !herald_is_steady(n->herald))
 		return "the herald is not ready yet";
-	return NULL;
+	return why_too_slow(n, now_ms);
 }
 
 static void look(struct node *n, uint64_t now_ms)
 {
 	struct upgrade *u = n->upgrade;
-	const char *why =
-		u->step == TRIED ? why_not_paused(n) : why_not_passed(n);
+	const char *why = u->step == TRIED ? why_not_paused(n, now_ms)
+					   : why_not_passed(n, now_ms);
 
 	if (n->stop_ms != 0) {
 		refuse(n, "this node stops");

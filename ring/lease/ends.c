@@ -53,7 +53,7 @@ uint64_t lease_over_ms(const struct lease *l, const struct gossip_id *id,
 
 static uint64_t row_out_ms(const struct lease *l, const struct row *row)
 {
-	return lease_out_ms(row->base_ms, l->since_ms, l->lease_ms);
+	return lease_out_ms(row->base_ms, l->since_ms, lease_grant_ms(l));
 }
 
 /* Get the time at which row is to be declared down as things stand, and the
@@ -63,7 +63,7 @@ static uint64_t due_ms(const struct lease *l, const struct row *row,
 {
 	uint64_t grace = row->life.grace_ms;
 	uint64_t at = lease_out_ms(most(row->base_ms, row->heard_ms),
-				   l->since_ms, l->lease_ms) +
+				   l->since_ms, lease_grant_ms(l)) +
 		      most((uint64_t)SILENT_LEASES * l->lease_ms, grace);
 	/* A node that SWIM cannot reach may still renew, by way of a relay. */
 	uint64_t last = most(most(row->base_ms, l->since_ms), row->dead_ms);

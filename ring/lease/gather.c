@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Renewals on their way to the leader. A node renews every quarter of a lease.
+/* Renewals on their way to the leader. A node renews once in each period.
  * It sends its own renewal together with those of its children, the nodes that
  * renew by way of it.
  *
@@ -21,14 +21,8 @@
 #define RELAYS_MAX  3
 #define ORIGINS_MAX 256 /* in one message */
 #define HOPS_MAX    16	/* more than these are a loop */
-#define WAIT_PART   16	/* of a lease: how long expected children are awaited */
-#define PAUSE_PART  32 /* of a lease: between messages without an own renewal */
-#define PERIOD_PART 4
-
-static uint64_t period_ms(const struct lease *l)
-{
-	return (l->lease_ms + PERIOD_PART - 1) / PERIOD_PART;
-}
+#define WAIT_PART   4 /* of a period: how long expected children are awaited */
+#define PAUSE_PART  8 /* of a period: between messages without an own renewal */
 
 void gather_finish(struct lease *l)
 {
@@ -63,8 +57,8 @@ static void await_children(struct lease *l)
 		struct child c = g->children[i];
 		uint64_t ago = l->now_ms - c.came_ms;
 
-		c.is_awaited = ago > period_ms(l) / 2;
-		if (ago <= period_ms(l) * 3 / 2)
+		c.is_awaited = ago > lease_period_ms(l) / 2;
+		if (ago <= lease_period_ms(l) * 3 / 2)
 			g->children[n++] = c;
 	}
 	g->n_children = n;
@@ -82,7 +76,8 @@ static bool awaits_any(const struct gather *g)
 void gather_on_child(struct lease *l, const struct gossip_id *from)
 {
 	note_child(&l->gather, from, l->now_ms);
-	if (!l->gather.has_own && l->renew_ms < l->now_ms + period_ms(l) / 2)
+	if (!l->gather.has_own &&
+	    l->renew_ms < l->now_ms + lease_period_ms(l) / 2)
 		l->renew_ms = l->now_ms;
 }
 
@@ -286,7 +281,7 @@ static void begin_wave(struct lease *l)
 		l->n_missed++;
 	l->gather.has_own = true;
 	l->gather.wave_ms = l->now_ms;
-	l->renew_ms = l->now_ms + period_ms(l);
+	l->renew_ms = l->now_ms + lease_period_ms(l);
 	await_children(l);
 }
 
@@ -298,8 +293,10 @@ static uint64_t due_ms(const struct lease *l)
 	if (l->is_telling)
 		return UINT64_MAX;
 	if (g->has_own)
-		return awaits_any(g) ? g->wave_ms + l->lease_ms / WAIT_PART : 0;
-	return g->n_origins > 0 ? g->passed_ms + l->lease_ms / PAUSE_PART
+		return awaits_any(g)
+			       ? g->wave_ms + lease_period_ms(l) / WAIT_PART
+			       : 0;
+	return g->n_origins > 0 ? g->passed_ms + lease_period_ms(l) / PAUSE_PART
 				: UINT64_MAX;
 }
 
@@ -329,7 +326,7 @@ uint64_t gather_next_ms(const struct lease *l)
  * chooses the one that is about a period after its last renewal. */
 static void align(struct lease *l, uint32_t next_ms)
 {
-	uint64_t period = period_ms(l), at = l->now_ms + next_ms;
+	uint64_t period = lease_period_ms(l), at = l->now_ms + next_ms;
 	uint64_t least = l->gather.wave_ms + period / 4;
 
 	if (at < least)

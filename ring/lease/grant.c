@@ -99,7 +99,7 @@ static void answer(struct lease *l, const struct asked *a, uint64_t round)
 				       .term = l->raft.term,
 				       .changed = l->changed,
 				       .applied = l->raft.applied,
-				       .duration_ms = l->lease_ms,
+				       .duration_ms = lease_grant_ms(l),
 				       .next_ms = (uint32_t)next_ms,
 				       .log_ms = l->now_ms +
 						 l->raft.log_offset_ms,
@@ -148,7 +148,7 @@ static bool wants_round(const struct lease *l)
 
 static uint64_t round_again_ms(const struct lease *l)
 {
-	return l->round_ms + most(l->lease_ms / 8, ROUND_LEAST_MS);
+	return l->round_ms + most(lease_period_ms(l) / 2, ROUND_LEAST_MS);
 }
 
 static void begin_round(struct lease *l)

@@ -13,7 +13,7 @@
  *
  *	hold.c     the holder: what was granted to it; the voter: confirms the
  *	           term that is on its disk (2)
- *	gather.c   renews every lease/4, and passes on the renewals of others in
+ *	gather.c   renews at intervals, and passes on the renewals of others in
  *	           one message: the leader hears a few nodes, not a thousand (7)
  *	grant.c    the leader: grants after a round that began after the renewal
  *	           came (2), by what its own machine says (1, 3)
@@ -116,6 +116,11 @@ void lease_load(struct lease *l, struct bytes_in *in);
 /* Set the duration of the cluster's leases: 1 to LEASE_MS_MAX. Nothing happens
  * before this call, and the duration never changes afterwards (5). */
 void lease_set_duration(struct lease *l, uint32_t lease_ms);
+
+/* From now on, each grant lasts RING_ELECTION_MS longer than the duration, and
+ * this node waits as much longer when it leads (33). Call this only when every
+ * node that can lead from now on does the same. */
+void lease_extend(struct lease *l);
 
 /* ---- Input ---- */
 

@@ -86,26 +86,18 @@ int group_transfer(struct group *g, uint64_t now_ms, uint64_t server)
 		return -EAGAIN;
 	if (g->raft.transfer != NULL || raft_transferee(&g->raft) != 0)
 		return -EBUSY;
+	if (server == 0) {
+		const struct peer *next = group_next_leader(g);
+
+		if (!group_net_hears(g, next))
+			return -ENOENT;
+		server = next->server;
+	}
 	memset(&g->transfer, 0, sizeof(g->transfer));
 	int rc = raft_transfer(&g->raft, &g->transfer, server, NULL);
 
 	group_after(g);
 	return err_of(rc);
-}
-
-/* Make the message by which a leader tells a follower to stand for election. The
- * follower does so only if this is its last entry, too. */
-static struct raft_message stand(struct group *g)
-{
-	struct raft *r = &g->raft;
-	raft_index last = raft_last_index(r);
-
-	return (struct raft_message){
-		.type = RAFT_TIMEOUT_NOW,
-		.timeout_now = {.version = 1,
-				.term = raft_current_term(r),
-				.last_log_index = last,
-				.last_log_term = group_net_term(r, last)}};
 }
 
 /* The library tells the next leader to stand as soon as that one acknowledges
@@ -117,7 +109,7 @@ void group_change_urge(struct group *g, const struct peer *p)
 	    raft_transferee(&g->raft) != p->server ||
 	    group_net_match(g, p) < raft_last_index(&g->raft))
 		return;
-	struct raft_message m = stand(g);
+	struct raft_message m = group_timeout_now(g);
 
 	group_net_message(g, p, false, &m);
 }
@@ -128,7 +120,7 @@ void group_change_urge(struct group *g, const struct peer *p)
 int group_campaign(struct group *g, uint64_t now_ms)
 {
 	struct raft *r = &g->raft;
-	struct raft_message m = stand(g);
+	struct raft_message m = group_timeout_now(g);
 	const struct raft_server *self = group_net_server(g, r->id);
 	char address[33];
 	raft_id leader = 0;

@@ -3,10 +3,12 @@
 #include "ring/log/group_impl.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <string.h>
 #include <sys/statvfs.h>
 
 #include "gossip/base/mem.h"
+#include "gossip/base/util.h"
 
 #define ROOM_LOW 65536u /* with less, and no spare segment, it is full */
 
@@ -36,10 +38,15 @@ static void check_leader(struct group *g)
 		memset(&g->barrier, 0, sizeof(g->barrier));
 		g->barrier_sent =
 			raft_barrier(&g->raft, &g->barrier, NULL) == 0;
+		g->tick_at_ms = g->now_ms + HEARTBEAT_MS; /* which sends it */
 	} else if (!g->confirmed &&
 		   raft_last_applied(&g->raft) >= g->barrier.index) {
 		g->confirmed = true;
 	}
+	/* Until a peer has answered, the library counts the whole log as in
+	 * flight, and would hold the barrier back for a round trip. */
+	raft_set_max_inflight_entries(&g->raft,
+				      g->confirmed ? MAX_INFLIGHT : UINT_MAX);
 }
 
 static bool is_full(const struct group *g)
@@ -111,6 +118,7 @@ void group_after(struct group *g)
 		return;
 	forget_applied(g);
 	check_leader(g);
+	group_election_note_term(g);
 	group_install_try(g);
 	group_net_commit(g);
 	look_at_disk(g);
@@ -165,8 +173,8 @@ uint64_t group_due_ms(const struct group *g)
 {
 	if (g->feeds_more)
 		return g->now_ms;
-	return g->notice_at_ms < g->tick_at_ms ? g->notice_at_ms
-					       : g->tick_at_ms;
+	return least(least(g->notice_at_ms, g->tick_at_ms),
+		     group_election_due_ms(g));
 }
 
 /* A leader that is awake anyway sends its heartbeat a little early. */
@@ -204,11 +212,12 @@ void group_tick(struct group *g, uint64_t now_ms)
 		group_roles_check_disk(g);
 		g->is_ticking = true;
 		if (!g->failed)
-			g->tick_cb(&g->io);
+			group_election_tick_library(g);
 		g->is_ticking = false;
 		group_copy_tick(g);
 		group_install_tick(g);
 	}
+	group_election_tick(g);
 	group_net_tick(g);
 	group_io_retry(g);
 	group_after(g);

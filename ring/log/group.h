@@ -115,6 +115,10 @@ void group_wake(struct group *g, uint64_t now_ms);
 void group_recv(struct group *g, uint64_t now_ms, const struct gossip_id *from,
 		const void *bytes, size_t len);
 
+/* Say how long the cluster's leases are: a silent leader must be replaced well
+ * within that time. */
+void group_set_lease(struct group *g, uint32_t lease_ms);
+
 /* Do what is due. */
 void group_tick(struct group *g, uint64_t now_ms);
 
@@ -202,10 +206,10 @@ enum group_change_kind {
 int group_change(struct group *g, uint64_t now_ms, enum group_change_kind kind,
 		 uint64_t server, const struct gossip_id *node);
 
-/* Hand leadership to a voter; 0: to any. Until this is done, or given up after
- * an election timeout, group_propose gives -EAGAIN.
+/* Hand leadership to a voter; 0: to one that answers. Until this is done, or
+ * given up after an election timeout, group_propose gives -EAGAIN.
  * 0; -EAGAIN: this server does not lead; -EBUSY; -ENOENT: there is no such
- * voter, or no other one. */
+ * voter, or no other one answers. */
 int group_transfer(struct group *g, uint64_t now_ms, uint64_t server);
 
 /* Find out whether the log's disk answers: it does when group_is_trying_disk()

@@ -8,6 +8,7 @@
  *   change.c    changes who is in the group, and who leads it
  *   readers.c   carries out what feed.c decides: who reads the log from whom
  *   group.c     runs the group: what has to follow each call into the library
+ *   election.c  replaces a silent leader in time
  *   io.c        struct raft_io
  *   entries.c   entries on their way to the library
  *   send.c      sends what the library wants to send
@@ -57,6 +58,7 @@
 #define TICK_LED_MS   250
 #define TICK_ALONE_MS 250 /* no server waits for a sole one's heartbeat */
 #define TICK_LOST_MS  50
+#define MAX_INFLIGHT  256
 #define NEVER	      UINT64_MAX
 
 /* A snapshot is due after so many entries, or so many bytes, whichever comes
@@ -151,6 +153,15 @@ struct peer {
 	uint64_t granted_ms, granted_index;
 };
 
+/* See election.c. */
+struct election {
+	uint64_t stood_ms;	  /* when it was last made to stand */
+	uint64_t yields_until_ms; /* to a better candidate */
+	uint64_t term, term_ms;	  /* the current one, and when it began here */
+	uint64_t split_ms;	  /* when a worse one stood in it, too; or 0 */
+	uint64_t keepalive_ms;	  /* when the next ones are due */
+};
+
 struct group {
 	struct group_config config;
 	char *dir;
@@ -224,6 +235,8 @@ struct group {
 	uint64_t moved_leader, moved_term, moved_since_ms, moved_heard_ms;
 	struct raft_change change;
 	struct raft_transfer transfer;
+	struct election election;
+	uint32_t lease_ms; /* see group_set_lease() */
 
 	uint64_t slow_since_ms; /* when it became slow, as we led; or NEVER */
 	bool was_full, failed, closing;
@@ -396,6 +409,25 @@ void group_net_entries(struct group *g, struct peer *p, struct wire_message *m);
 
 /* Fill g->io and g->fsm. */
 void group_io_set(struct group *g);
+
+/* ---- election.c ---- */
+
+/* May the library have this request for a vote, or this answer to one? A
+ * request may be changed. */
+bool group_election_takes(struct group *g, const struct peer *p,
+			  struct raft_message *m);
+/* Get the time at which this server is to stand, or NEVER. */
+uint64_t group_election_due_ms(const struct group *g);
+/* Call this when the term may have changed. */
+void group_election_note_term(struct group *g);
+/* Make the message by which a leader tells a follower to stand for election. The
+ * follower does so only if this is its last entry, too. */
+struct raft_message group_timeout_now(struct group *g);
+/* Get the other voter that was heard last, or NULL. */
+const struct peer *group_next_leader(const struct group *g);
+/* Call the library's tick. */
+void group_election_tick_library(struct group *g);
+void group_election_tick(struct group *g);
 
 /* ---- group.c ---- */
 

@@ -11,7 +11,6 @@
 
 #include "gossip/base/mem.h"
 
-#define MAX_INFLIGHT	256
 #define CATCH_UP_ROUNDS 100
 #define CATCH_UP_MS	10000
 #define INSTALL_MS	10000 /* then the library asks again; a copy goes on */
@@ -55,7 +54,6 @@ static int start_server(struct group *g, char *errmsg)
 	}
 	raft_set_election_timeout(&g->raft, (unsigned)group_election_ms(g));
 	raft_set_heartbeat_timeout(&g->raft, HEARTBEAT_MS);
-	raft_set_max_inflight_entries(&g->raft, MAX_INFLIGHT);
 	raft_set_pre_vote(&g->raft, true);
 	raft_set_max_catch_up_rounds(&g->raft, CATCH_UP_ROUNDS);
 	raft_set_max_catch_up_round_duration(&g->raft, CATCH_UP_MS);

@@ -163,10 +163,12 @@ static void dispatch(struct group *g, struct peer *p, struct wire_message *m)
 	case RAFT_REQUEST_VOTE:
 		if (!g->is_moved)
 			tell_term(g, p, &m->raft.request_vote);
-		deliver_vote(g, p, &m->raft);
+		if (group_election_takes(g, p, &m->raft))
+			deliver_vote(g, p, &m->raft);
 		break;
 	case RAFT_REQUEST_VOTE_RESULT:
-		if (raft_state(&g->raft) == RAFT_CANDIDATE)
+		if (raft_state(&g->raft) == RAFT_CANDIDATE &&
+		    group_election_takes(g, p, &m->raft))
 			group_net_deliver(g, p, &m->raft);
 		break;
 	default:

@@ -55,6 +55,9 @@ void campaign_run(struct ring *r)
 	if (r->now_ms < r->campaign.at_ms)
 		return;
 	r->campaign.at_ms = UINT64_MAX;
+	/* The one that has our vote needs a round trip until it is heard. */
+	if (s->has_voted && s->term != r->campaign.term)
+		return;
 	if (s->has_leader &&
 	    !gossip_id_equal(&s->leader, &r->campaign.dead_leader))
 		return;

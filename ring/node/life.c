@@ -241,6 +241,7 @@ void life_on_up_answer(struct ring *r, const struct machine_origin *o, int rc)
 void life_set_raft(struct ring *r)
 {
 	const struct group_status *s = &r->log.status;
+	const struct ring_settings *settings = machine_settings(r->keys);
 	struct lease_raft raft = {.term = s->term,
 				  .durable_term = s->durable_term,
 				  .server = group_server_id(r->group),
@@ -256,9 +257,12 @@ void life_set_raft(struct ring *r)
 
 	if (s->has_leader)
 		raft.leader = s->leader;
-	if (machine_settings(r->keys) != NULL)
-		lease_set_duration(r->life.lease,
-				   machine_settings(r->keys)->lease_ms);
+	if (settings != NULL) {
+		lease_set_duration(r->life.lease, settings->lease_ms);
+		group_set_lease(r->group, settings->lease_ms);
+	}
+	if (machine_level(r->keys) >= 2) /* 1.0.0 would not wait so long */
+		lease_extend(r->life.lease);
 	lease_set_raft(r->life.lease, r->now_ms, &raft);
 }
 

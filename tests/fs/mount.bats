@@ -419,7 +419,7 @@ write_at() { # OFFSET BYTES of standard input
 	kill -STOP "$(pid_of a)"
 	spawn touch "$M/keys/k"
 	caller=$!
-	sleep 2 # longer than the lease
+	sleep 3 # longer than the lease
 	kill -CONT "$(pid_of a)"
 	wait "$caller"
 	[ -e "$M/owned/k" ]

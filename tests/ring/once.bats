@@ -281,7 +281,7 @@ hang() {
 	wait_for 10 test -s "$RAN"
 	first=$(awk '{ print $2; exit }' "$RAN")
 	kill -STOP "$(pid_of "$first")"
-	sleep 3 # twice its lease
+	sleep 5 # twice its lease
 	kill -CONT "$(pid_of "$first")"
 	wait_for 10 is "$first" ready
 	sleep 1 # a second command would show now

@@ -315,7 +315,7 @@ disjoint() { # ID...
 	claim_some "${rest[1]}" 3
 	wait_for 10 shows "$lead" keys "${rest[1]}-3"
 	wire cut "${rest[1]#n}" "${lead#n}"
-	for i in {1..20}; do # longer than its lease
+	for i in {1..30}; do # longer than its lease
 		disjoint n1 n2 n3
 		sleep 0.1
 	done

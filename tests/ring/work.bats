@@ -27,7 +27,7 @@ has_keys() { # N
 	ringfs submit -m "$(mnt n1)" k
 	wait_for 10 ran 1
 	signal_work STOP
-	sleep 2
+	sleep 3
 	signal_work CONT
 	sleep 0.5 # negative control
 	echo >"$GO"
@@ -52,7 +52,7 @@ is_stopped() { # PID
 		ringfs submit -m "$(mnt n1)" "$signal"
 		wait_for 10 is_stopped "$WORKER"
 		[ "$signal" = STOP ] || wait_for 10 ran $((n + 1))
-		sleep 2 # longer than the lease
+		sleep 3 # longer than the lease
 		kill -CONT -- "-$WORKER"
 		wait_for 10 ran $((++n))
 		echo >"$GO"

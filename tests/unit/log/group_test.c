@@ -324,7 +324,7 @@ static void test_roles(void)
 	check_int(group_change(g, rig.now_ms, GROUP_TO_SPARE, server, NULL),
 		  -EBUSY);
 	rig_change(GROUP_TO_STANDBY, f, server, RING_ROLE_STANDBY);
-	rig_run(200);
+	rig_run(300); /* it learns of that after the next heartbeat */
 	check_int(rig_status(f).role, RING_ROLE_STANDBY);
 	check_int(group_campaign(rig.node[f].g, rig.now_ms), -EAGAIN);
 	check_int(group_transfer(g, rig.now_ms, server), -ENOENT);

@@ -27,6 +27,8 @@ enum {
 	DEAD_MS = 400, /* until the simulated SWIM says dead */
 	LEASE_MS = 600,
 	CALM_MS = 60,
+	RESEND_MS =
+		200, /* Linux adds this to the round trip for TCP's timeout */
 	HASHES = 65536,
 	KEYS_MAX = 4096,
 	/* Tests wait so many times longer, and allow so much delay, because an
@@ -83,6 +85,10 @@ static struct host hosts[HOSTS_MAX];
 static struct packet *lanes[HOSTS_MAX][HOSTS_MAX][2];
 static bool cut[HOSTS_MAX][HOSTS_MAX]; /* from, to */
 static unsigned lose_percent, double_percent, delay_most_ms;
+/* As on a stream: each message takes at least so long, and some are lost and
+ * sent again, while those behind them wait. */
+static unsigned delay_least_ms, resend_percent;
+static bool is_distant; /* see ring_config */
 static uint64_t net_seed = 1;
 static bool quiet_log = true;
 static uint32_t op_timeout_ms = 2000; /* see ring_config */
@@ -136,7 +142,10 @@ static inline void enqueue(struct packet *p)
 {
 	struct packet **at = &lanes[p->from][p->to][p->bulk];
 
-	p->due_ms = now_ms();
+	p->due_ms = now_ms() + delay_least_ms;
+	while (resend_percent > 0 &&
+	       check_random(&net_seed) % 100 < resend_percent)
+		p->due_ms += RESEND_MS + 2 * delay_least_ms;
 	if (delay_most_ms > 0)
 		p->due_ms += check_random(&net_seed) % (delay_most_ms + 1);
 	while (*at != NULL) {
@@ -476,6 +485,7 @@ static inline int try_start(int i, char *errmsg)
 				     .weight = 100,
 				     .settings = h->settings,
 				     .op_timeout_ms = op_timeout_ms,
+				     .is_distant = is_distant,
 				     .join = h->join,
 				     .is_moved = h->is_moved,
 				     .passed = h->passed.base,
@@ -585,6 +595,7 @@ static inline void new_cluster(int n, enum ring_claims claims)
 	memset(hashes, 0, sizeof(hashes));
 	memset(cut, 0, sizeof(cut));
 	lose_percent = double_percent = delay_most_ms = 0;
+	delay_least_ms = resend_percent = 0;
 	serial++;
 	for (int i = 0; i < HOSTS_MAX; i++) {
 		struct host *h = &hosts[i];

@@ -7,7 +7,7 @@
 #include "tests/unit/node/cluster_rig.h"
 
 enum {
-	LONG_CALM_MS = 1500,
+	LONG_CALM_MS = 1500 + RING_ELECTION_MS,
 	ELECTION_MS = 500, /* nobody stands for election earlier */
 	NEXT_MS = 50,	   /* between two voters that stand for election */
 };

@@ -199,7 +199,7 @@ static void test_cut(bool cut_leader)
 	uint64_t at = now_ms();
 
 	wait_until(5, !shows(one, "c0", RING_VIEW_OWNED), "its lease");
-	check(now_ms() - at <= LEASE_MS + LATE_MS, "%d ms",
+	check(now_ms() - at <= LEASE_MS + RING_ELECTION_MS + LATE_MS, "%d ms",
 	      (int)(now_ms() - at));
 	check_int(count(one, RING_VIEW_OWNED), 0);
 	check_int(count(one, RING_VIEW_KEYS), 20);

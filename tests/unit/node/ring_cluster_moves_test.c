@@ -83,7 +83,7 @@ static void test_handover(void)
  * it can do so again. */
 static void test_isolated(void)
 {
-	handover_ms = HANDOVER_MS;
+	handover_ms = HANDOVER_MS + RING_ELECTION_MS; /* outlasts the lease */
 	new_cluster(3, RING_CLAIMS_OWNER);
 	wait_until(5, status_of(0).n_voters == 3, "three voters");
 	int one = follower(), other = (one + 1) % 3, third = (one + 2) % 3;
@@ -94,7 +94,7 @@ static void test_isolated(void)
 	ring_drain(hosts[one].ring, now_ms(), true);
 	wait_until(5, n_in(one, RING_VIEW_RELEASE) == n, "it is asked for all");
 	cut_one(one, true);
-	run_for(HANDOVER_MS + 500);
+	run_for(handover_ms + 500);
 	check_int(n_in(one, RING_VIEW_OWNED), 0);
 	check_int(n_in(other, RING_VIEW_RECOVER), 0);
 	check_int(n_in(third, RING_VIEW_RECOVER), 0);

@@ -1,0 +1,257 @@
+/* SPDX-License-Identifier: MIT */
+/* Replaces a leader that has fallen silent, before the leases that it granted
+ * run out (rule 33).
+ *
+ * The library waits for one to two election timeouts, refuses every vote until
+ * its own timer has expired, and resolves a split vote by waiting as long
+ * again. That often takes longer than a lease. So after the leader has been
+ * silent for a fixed time, all voters stand at once, and agree on the better
+ * candidate: the one with the longer log, or else with the lower raft id.
+ *
+ *   a better one asks for a pre-vote   it gets it, and this one gives way
+ *   a worse one asks for a pre-vote    it gets no answer, and this one stands
+ *   a worse one splits the vote        this one stands again soon
+ *
+ * This only decides when to stand, and drops messages, so it cannot make an
+ * election unsafe. The better candidate may be unable to reach a majority; so
+ * after a few rounds, the library's random timeouts decide alone. */
+#include "ring/log/group_impl.h"
+
+#include "gossip/base/util.h"
+
+#define SILENCE_PART 12 /* of a lease, if the servers are distant */
+#define QUORUM_PART                                                            \
+	2 /* of a lease: how long a distant leader waits for answers */
+#define SILENCES     4	  /* after so many, the library decides alone */
+#define KEEPALIVE_MS 2000 /* between messages to the other followers */
+
+static uint64_t later(uint64_t a_ms, uint64_t b_ms)
+{
+	return a_ms > b_ms ? a_ms : b_ms;
+}
+
+/* Get the time without a heartbeat after which the leader is replaced. A longer
+ * lease leaves room for a network that holds messages up for longer. */
+static uint64_t silence_ms(const struct group *g)
+{
+	return later(least(g->lease_ms / SILENCE_PART, group_election_ms(g)),
+		     SILENT_MS);
+}
+
+static uint64_t round_ms(const struct group *g)
+{
+	return silence_ms(g) / 2;
+}
+
+static bool votes(const struct group *g)
+{
+	const struct raft_server *self = group_net_server(g, g->raft.id);
+
+	return self != NULL && self->role == RAFT_VOTER;
+}
+
+/* Was the last leader heard so recently that this file acts at that time? */
+static bool is_recent(const struct group *g, uint64_t at_ms)
+{
+	return g->feed.direct_at_ms != 0 && g->raft.state != RAFT_LEADER &&
+	       at_ms < g->feed.direct_at_ms + SILENCES * silence_ms(g) &&
+	       !g->is_moved && !g->failed && !g->stalled && votes(g);
+}
+
+/* Get the time from which a leader is overdue: after its last message, or after
+ * the last vote has begun. Only the leader's own messages count: if a majority
+ * hears it only by way of others, it cannot commit. */
+static uint64_t overdue_ms(const struct group *g)
+{
+	return later(g->feed.direct_at_ms, g->election.term_ms) + silence_ms(g);
+}
+
+static bool is_in_vote(const struct group *g)
+{
+	return g->raft.state == RAFT_CANDIDATE &&
+	       !g->raft.candidate_state.in_pre_vote;
+}
+
+/* Make the library's election timer expire now. */
+static void stand(struct group *g)
+{
+	g->election.stood_ms = g->now_ms;
+	if (g->raft.state == RAFT_CANDIDATE)
+		g->raft.candidate_state.randomized_election_timeout = 0;
+	else
+		g->raft.follower_state.randomized_election_timeout = 0;
+	g->tick_cb(&g->io);
+}
+
+/* Is this server a better candidate than p, which has sent that request? */
+static bool is_better(struct group *g, const struct peer *p,
+		      const struct raft_request_vote *request)
+{
+	uint64_t last = raft_last_index(&g->raft);
+	uint64_t term = group_net_term(&g->raft, last);
+
+	if (term != request->last_log_term)
+		return term > request->last_log_term;
+	if (last != request->last_log_index)
+		return last > request->last_log_index;
+	/* The library does not stand while it writes. */
+	return g->raft.id < p->server && g->raft.last_stored == last &&
+	       !g->raft.snapshot.installing;
+}
+
+static bool takes_request(struct group *g, const struct peer *p,
+			  struct raft_request_vote *request)
+{
+	if (is_in_vote(g) && !request->pre_vote &&
+	    request->term == raft_current_term(&g->raft) &&
+	    is_better(g, p, request))
+		g->election.split_ms = g->now_ms;
+	if (!is_recent(g, g->now_ms) || g->now_ms < overdue_ms(g) ||
+	    is_in_vote(g))
+		return true;
+	if (request->pre_vote && request->term > raft_current_term(&g->raft)) {
+		if (is_better(g, p, request)) {
+			stand(g);
+			return false;
+		}
+		g->election.yields_until_ms = g->now_ms + round_ms(g);
+	}
+	request->disrupt_leader = true; /* the library may still follow it */
+	return true;
+}
+
+bool group_election_takes(struct group *g, const struct peer *p,
+			  struct raft_message *m)
+{
+	if (m->type == RAFT_REQUEST_VOTE)
+		return takes_request(g, p, &m->request_vote);
+	const struct raft_request_vote_result *result = &m->request_vote_result;
+
+	/* The library would count a late yes to the pre-vote of the term before,
+	 * and depose the leader that was elected since. */
+	return !result->pre_vote ||
+	       (result->term > raft_current_term(&g->raft) &&
+		g->now_ms >= g->election.yields_until_ms);
+}
+
+/* A voter that hears the leader by way of others does not stand. */
+uint64_t group_election_due_ms(const struct group *g)
+{
+	const struct election *e = &g->election;
+	uint64_t at_ms = overdue_ms(g);
+
+	if (is_in_vote(g)) {
+		if (e->split_ms == 0)
+			return NEVER;
+		at_ms = e->split_ms + round_ms(g);
+	}
+	at_ms = later(at_ms, e->stood_ms + round_ms(g));
+	if (g->leader_heard_ms != NEVER)
+		at_ms = later(at_ms, g->leader_heard_ms + round_ms(g));
+	return is_recent(g, later(at_ms, g->now_ms)) ? at_ms : NEVER;
+}
+
+void group_election_note_term(struct group *g)
+{
+	if (g->election.term == raft_current_term(&g->raft))
+		return;
+	g->election.term = raft_current_term(&g->raft);
+	g->election.term_ms = g->now_ms;
+	g->election.split_ms = 0;
+}
+
+/* Followers have nothing to say to each other, so their streams would be closed
+ * when an election needs them; and one lost packet delays a new stream by a
+ * second. The message says that this server does not read from the other. */
+static void keep_streams(struct group *g)
+{
+	const struct raft_configuration *c = &g->raft.configuration;
+	bool is_voter = votes(g);
+
+	g->election.keepalive_ms = g->now_ms + KEEPALIVE_MS;
+	for (unsigned i = 0; i < c->n; i++) {
+		const struct raft_server *s = &c->servers[i];
+		struct wire_message m = {.from = g->raft.id,
+					 .to = s->id,
+					 .kind = WIRE_ASK,
+					 .ask.is_over = true};
+		struct gossip_id node;
+
+		if (s->id != g->raft.id && s->id != g->feed.sign.server &&
+		    (is_voter ? s->role != RAFT_SPARE
+			      : s->role == RAFT_VOTER) &&
+		    group_net_node(g, s->id, s->address, &node))
+			group_net_post(g, &node, false, &m);
+	}
+}
+
+struct raft_message group_timeout_now(struct group *g)
+{
+	struct raft *r = &g->raft;
+	raft_index last = raft_last_index(r);
+
+	return (struct raft_message){
+		.type = RAFT_TIMEOUT_NOW,
+		.timeout_now = {.version = 1,
+				.term = raft_current_term(r),
+				.last_log_index = last,
+				.last_log_term = group_net_term(r, last)}};
+}
+
+/* The library would choose the first voter that has all entries, even if that
+ * one has died since. */
+const struct peer *group_next_leader(const struct group *g)
+{
+	const struct raft_configuration *c = &g->raft.configuration;
+	const struct peer *best = NULL;
+
+	for (unsigned i = 0; i < c->n; i++) {
+		const struct peer *p = group_net_peer(g, c->servers[i].id);
+
+		if (c->servers[i].role == RAFT_VOTER && p != NULL &&
+		    p->heard_ms != NEVER &&
+		    (best == NULL || p->heard_ms > best->heard_ms))
+			best = p;
+	}
+	return best;
+}
+
+/* A leader that hears no majority steps down. The others may still hear it, and
+ * would only begin to wait for it then; so it tells one of them to stand. */
+void group_election_tick_library(struct group *g)
+{
+	struct raft *r = &g->raft;
+
+	if (r->state != RAFT_LEADER) {
+		g->tick_cb(&g->io);
+		return;
+	}
+	const struct peer *next = group_next_leader(g);
+
+	if (g->lease_ms != 0)
+		r->election_timeout = (unsigned)least(
+			later(g->lease_ms / QUORUM_PART, ELECTION_MS),
+			group_election_ms(g));
+	g->tick_cb(&g->io);
+	r->election_timeout = (unsigned)group_election_ms(g);
+	if (r->state == RAFT_LEADER || next == NULL)
+		return;
+	struct raft_message m = group_timeout_now(g);
+
+	group_net_message(g, next, false, &m);
+}
+
+void group_election_tick(struct group *g)
+{
+	if (g->now_ms >= group_election_due_ms(g))
+		stand(g);
+	if (g->now_ms >= g->election.keepalive_ms &&
+	    g->raft.state == RAFT_FOLLOWER && !g->feed.has_feeder &&
+	    feed_is_direct(&g->feed, g->now_ms))
+		keep_streams(g);
+}
+
+void group_set_lease(struct group *g, uint32_t lease_ms)
+{
+	g->lease_ms = lease_ms;
+}
