@@ -61,7 +61,8 @@ layers: $(OBJ)
 fuzz:
 	@tests/fuzz.bash $(or $(SECONDS),60)
 # Disk, upgrade and work under ThreadSanitizer; unit tests with twenty more seeds;
-# crashes under load, ROUNDS of them; membership's figures; twenty clusters,
+# crashes under load, ROUNDS of them; a hundred failovers of each kind;
+# membership's figures; twenty clusters,
 # from SEED on, that are broken for three minutes each; thousands of runs of
 # whole nodes in virtual time; an hour of random input for each decoder.
 soak: all tools unit
@@ -71,6 +72,8 @@ soak: all tools unit
 	@build/tests/unit/log/group_random_test $(or $(SEED),1) 5000
 	@ROUNDS=$(or $(ROUNDS),1000) BATS_TEST_TIMEOUT=86400 bats tests/ring/kill.bats
 	@CALLS=all BATS_TEST_TIMEOUT=86400 bats -f 'killed at any' tests/ring/migrate.bats
+	@ROUNDS=100 build/tests/unit/node/ring_failover_test $(or $(SEED),1)
+	@ROUNDS=100 KEYS=150000 BATS_TEST_TIMEOUT=86400 bats tests/ring/failover.bats
 	@KEYS=1000000 CANCELS=5000 BATS_TEST_TIMEOUT=86400 \
 		bats -f 'listed exactly|random cancels' tests/fs
 	@MOST=10000 REPEAT=10 tests/sim/statistics.bash
