@@ -262,9 +262,10 @@ sanitized() {
 		part "build unit sanitized" one idle build_with address,undefined build/san unit &&
 			part "unit sanitized" tap idle unit build/san "$CPUS" "$VIRTUAL"
 	} &
+	local unit=$! # each part has process substitutions, which change $!
 	ROUNDS=${ROUNDS:-5} TMPDIR=$MEMORY \
 		part "bats sanitized" tap real_tests build/san $((3 * CPUS)) "$some"
-	wait $!
+	wait $unit
 	part "unit sanitized in real time" tap unit build/san $((3 * CPUS)) -v "$VIRTUAL"
 }
 
