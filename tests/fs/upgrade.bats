@@ -368,7 +368,7 @@ $id-3" ]
 	split 1 "2 3"
 	touch cut
 	refused n1 new
-	[ -z "$(names n1 owned)" ]
+	wait_for 10 shows_nothing n1 # when its lease has run out
 	run ! gone "$(pid_of n1)"
 	heal
 	can_claim n1 new

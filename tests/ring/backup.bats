@@ -94,10 +94,10 @@ has_all() { # ID
 	mkdir mnt
 	cp "$GOLDEN" damaged
 	flip damaged 200
-	head -c -16 "$GOLDEN" >cut
+	head -c -16 "$GOLDEN" >short
 	run -78 ringfs mount -f --state state --restore damaged mnt
 	[[ $output == *"is damaged"* ]]
-	run -78 ringfs mount -f --state state --restore - mnt <cut
+	run -78 ringfs mount -f --state state --restore - mnt <short
 	[[ $output == *"is incomplete"* ]]
 	[ "$(ls state)" = lock ]
 }

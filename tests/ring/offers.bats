@@ -154,7 +154,9 @@ waits_at() { # ID KEY: and it still does when workers would have moved it
 	job=$(key_of_node n2 job-)
 	for k in 1 2; do work_at n$k -- sh -c 'echo work >>"$RAN"'; done
 	run -3 at n3 once "$job" -- sh -c 'exit 3'
-	waits_at n3 "$job"
+	for k in 1 2 3; do wait_for 10 shows n$k recover "$job"; done
+	sleep 1.5 # workers would have taken it
+	[ "$(xattr n3 "$job" state)" = offered ]
 	run -1 at n1 status --check
 	[[ $output == "RINGFS WARNING: "*"; 1 of once failed | "* ]]
 	at n1 show "$job" | grep -x 'error the command ended with status 3'
