@@ -44,7 +44,7 @@ enum {
 	LOOK_MS = 10,
 	START_MS = 300,	   /* until the next program can renew the lease */
 	AMPLE_MS = 2000,   /* with so much to spare, no renewal is awaited */
-	KEYS_PER_MS = 200, /* read at the start; measured 400 */
+	KEYS_PER_MS = 100, /* read at the start; measured 400 at best */
 	EXEC_S = 10,	   /* for the last threads to end */
 };
 
@@ -392,13 +392,22 @@ static uint64_t time_left_ms(const struct node *n, uint64_t now_ms)
 	return ms;
 }
 
+/* Get the number of processes that share a processor, at least 1. */
+static uint64_t slowdown(void)
+{
+	double load = 0;
+
+	getloadavg(&load, 1);
+	return 1 + (uint64_t)load / (uint64_t)sysconf(_SC_NPROCESSORS_ONLN);
+}
+
 /* Get the time that the next program needs until it has renewed the lease. */
 static uint64_t time_needed_ms(const struct node *n)
 {
 	size_t n_keys = ring_count(n->ring, RING_VIEW_KEYS) +
 			ring_count(n->ring, RING_VIEW_DONE);
 
-	return START_MS + n_keys / KEYS_PER_MS;
+	return START_MS + n_keys / KEYS_PER_MS * slowdown();
 }
 
 /* Return why the next program would be too late, or NULL. */
