@@ -7,22 +7,23 @@ VERBS=(work once lead serve)
 
 # A command, its child, and a grandchild in a session of its own. Their pids are
 # in $RAN.pids. All of them end at a line in $GO.
-FAMILY='echo $$ >>"$RAN.pids"
+FAMILY='echo $$ >>"$RAN.pids"; exec 6<>"$GO.child"
 	read -r _ <>"$GO.child" & echo $! >>"$RAN.pids"
 	setsid bash -c "echo \$\$ >>\"\$RAN.pids\"; echo ready >>\"\$RAN\"
 		read -r _ <>\"\$GO.child\"" &
 	read -r _ <>"$GO"; printf "\n\n" 1<>"$GO.child"; wait'
 
-# A command and its helper, which write down the signals that they get.
+# A command and its helper, which write down the signals that they get. They end
+# when $GO.end exists: a read with a time limit can lose a line.
 LISTENER='listen() {
 		for s in HUP QUIT TERM USR1 USR2; do trap "echo $1 $s >>\"\$RAN\"" $s; done
 	}
 	set -m # or the helper ignores QUIT
 	(listen helper; echo ready >>"$RAN"
-		until read -rt 0.1 _ <>"$GO.child"; do :; done) &
+		until [ -e "$GO.end" ]; do read -rt 0.1 _ <>"$GO"; done) &
 	set +m
 	listen command; echo listens >>"$RAN"
-	until read -rt 0.1 _ <>"$GO"; do :; done; echo >"$GO.child"; wait'
+	until [ -e "$GO.end" ]; do read -rt 0.1 _ <>"$GO"; done; wait'
 
 local_setup() {
 	need fuse setsid
@@ -44,7 +45,8 @@ child_of() { # PID
 # its pid and its process group; $CALLER waits for the answer of serve.
 start_verb() { # VERB SCRIPT [OPTION]...
 	local name=(k)
-	RUNNING=$1
+	RUNNING=$1 SCRIPT=$2
+	rm -f "$GO.end"
 	: >"$RAN"
 	: >"$RAN.pids"
 	[ "$1" != work ] || name=()
@@ -71,7 +73,7 @@ ends() { # STATUS: of $VERB
 }
 
 end_family() {
-	echo >"$GO"
+	if [ "$SCRIPT" = "$LISTENER" ]; then : >"$GO.end"; else echo >"$GO"; fi
 }
 
 # Let the command succeed, and the verb end.

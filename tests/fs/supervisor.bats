@@ -29,7 +29,7 @@ load ../verbs
 		wait_for 10 has_said "command $signal"
 	done
 	wait_for 10 has_said "helper TERM"
-	echo >"$GO"
+	end_family
 	ends 0
 }
 
@@ -216,15 +216,16 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 	need script
 	one_node
 	export COUNT='trap "echo INT >>\"\$RAN\"" INT; echo ready >>"$RAN"
-		until read -rt 0.1 _ <>"$GO"; do :; done'
+		until [ -e "$GO.end" ]; do read -rt 0.1 _ <>"$GO"; done'
 	for verb in once lead; do
 		: >"$RAN"
+		rm -f "$GO.end"
 		{
 			wait_for 10 has_said ready
 			printf '\3'
 			wait_for 10 has_said INT
 			sleep 0.3 # a second one would show now
-			echo >"$GO"
+			: >"$GO.end"
 		} | in_terminal "$verb"' k -- bash -c "$COUNT"' || true
 		[ "$(<"$RAN")" = $'ready\nINT' ]
 	done

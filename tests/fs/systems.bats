@@ -43,8 +43,10 @@ setting() { # UNIT NAME
 	touch b/mnt/keys/k
 	wait_for 10 grep -qx k events
 	kill "$watcher"
+	herald=$(herald_of a)
 	kill_node a
 	wait_for 10 eval '! is_mounted "$M"'
+	wait_for 10 gone "$herald" # it waits for b's answer
 }
 
 @test "on Linux 5.3 the daemon keeps no descriptor of its caller, and its log's thread no mount" {
