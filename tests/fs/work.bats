@@ -497,14 +497,13 @@ is_untouched() { # KEY: it is offered, and nobody has ever worked on it
 	said "'k': it was stopped; given back"
 }
 
-@test "a daemon that dies together with its herald is noticed when a key is settled" {
+@test "a daemon that dies together with its herald is noticed, although its mount stays" {
 	submit k
 	work -- sh -c "$WAIT" work
 	wait_for 10 ran 1
 	kill -STOP "$(pid_of a)" # or it starts another herald
 	kill -KILL "$(herald_of a)"
 	kill_node a
-	echo >"$GO"
 	ends 69
 	detach "$M"
 }
