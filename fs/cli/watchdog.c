@@ -408,12 +408,14 @@ static void on_signal(struct watchdog *w, int signo, bool is_from_terminal)
  * commands have succeeded. */
 static void on_orphaned(struct watchdog *w)
 {
+	/* Not later: while the worker ends, a leak checker may be stopping it,
+	 * and would wait for ever. */
+	kill(w->config.worker, SIGCONT);
 	close(w->config.signals);
 	close(w->config.asked);
 	w->config.signals = w->config.asked = -1;
 	w->ending = SIGKILL;
 	stop_all(w, STOP_SIGNAL, SIGTERM);
-	kill(w->config.worker, SIGCONT);
 }
 
 static void hear_signal(struct watchdog *w)
