@@ -161,7 +161,8 @@ serves() { # ID
 launch_node() { # ID [ARG...]: starts it without waiting
 	local id=$1 dir=$BATS_TEST_TMPDIR/$1
 	shift
-	mkdir -p "$dir/mnt"
+	mkdir -p "$dir"
+	mkdir "$dir/mnt" 2>/dev/null || true # a dead mount cannot be looked at
 	spawn ${ON-} "$RINGFS_BIN" mount -f --state "$dir/state" --name "$id" \
 		--bind "${BIND:-127.0.0.1:0}" "$@" "$dir/mnt" </dev/null \
 		>>"$(log_of "$id")" 2>&1
