@@ -35,20 +35,21 @@ LINK   = $(CC) $(LDFLAGS) $(if $(SAN),-fsanitize=$(SAN))
 RAFT  ?= $(shell $(PKG_CONFIG) --libs raft 2>/dev/null)
 SHARED = $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) $(RAFT)
 LIBS   = $(BUNDLED:%=-l:lib%.a) $(filter-out $(BUNDLED:%=-l%),$(SHARED)) -lpthread
-SRC    = $(wildcard fs/*/*.c ring/*.c ring/*/*.c gossip/*.c gossip/*/*.c)
+SRC    = $(wildcard fs/*/*.c fs/*/*/*.c ring/*.c ring/*/*.c \
+	 gossip/*.c gossip/*/*.c)
 OBJ    = $(SRC:%.c=$O/%.o)
 LIB    = $O/ringfs.a
 MAN    = $(patsubst %.md,$O/%,$(wildcard man/*.[1-8].md))
 # Without lowdown, the program is built and installed without its manual.
 PAGES := $(if $(shell command -v lowdown),$(MAN))
-UNITS  = $(wildcard fs/units/*.service)
+UNITS  = $(wildcard fs/packaging/units/*.service)
 CONF   = $(DESTDIR)$(sysconfdir)/ringfs.conf
 
 all: $O/ringfs $(PAGES)
 man: $(MAN)
 
 deps:
-	@.ci/deps
+	@fs/packaging/deps
 
 $O/ringfs: $O/fs/cli/main.o $(LIB)
 	$(LINK) -o $@ $^ $(LIBS)
@@ -61,7 +62,7 @@ $O/ringfs-static: $O/fs/cli/main.o $O/fs/cli/static.o $(LIB)
 $O/fs/%.o: XCFLAGS += -DVERSION='"$(VERSION)"'
 # Before the first file is compiled, name all that is missing.
 $O/deps-found:
-	@CC='$(CC)' PKG_CONFIG='$(PKG_CONFIG)' .ci/deps --check
+	@CC='$(CC)' PKG_CONFIG='$(PKG_CONFIG)' fs/packaging/deps --check
 	@mkdir -p $(@D) && touch $@
 $O/%.o: %.c Makefile | $O/deps-found
 	@mkdir -p $(@D)
@@ -74,10 +75,10 @@ $O/man/%: man/%.md man/to-roff.sh Makefile
 include tests/tests.mk
 
 static:
-	@.ci/deps static
+	@fs/packaging/deps static
 	@$(MAKE) -s $O/ringfs-static
 demo:
-	@.ci/deps
+	@fs/packaging/deps
 	@[ -e $O/ringfs ] || echo "make: building ringfs, which takes about a minute"
 	@$(MAKE) -s -j$$(nproc) all
 	@tests/demo.sh $(PICTURE)
@@ -94,38 +95,38 @@ install: all
 	for u in $(UNITS); do sed -e '/^Exec/s|=ringfs |=$(bindir)/ringfs |' \
 		-e 's| /etc/ringfs.conf| $(sysconfdir)/ringfs.conf|' $$u | \
 		install -m 644 /dev/stdin $(DESTDIR)$(unitdir)/$${u##*/} || exit; done
-	[ -e $(CONF) ] || install -m 644 fs/units/ringfs.conf $(CONF)
+	[ -e $(CONF) ] || install -m 644 fs/packaging/units/ringfs.conf $(CONF)
 uninstall:
 	rm -f $(DESTDIR)$(bindir)/ringfs $(DESTDIR)$(COMPLETION) \
-		$(UNITS:fs/units/%=$(DESTDIR)$(unitdir)/%)
+		$(UNITS:fs/packaging/units/%=$(DESTDIR)$(unitdir)/%)
 	for h in $(HELPERS:=/mount.ringfs); do \
 		[ "$$(readlink $$h)" != $(bindir)/ringfs ] || rm $$h; done
 	for m in $(MAN); do \
 		rm -f $(DESTDIR)$(mandir)/man$${m##*.}/$${m##*/}; done
-	! cmp -s fs/units/ringfs.conf $(CONF) || rm $(CONF)
+	! cmp -s fs/packaging/units/ringfs.conf $(CONF) || rm $(CONF)
 # The Debian package, build/ringfs_*.deb. With ARCH=arm64 it is for that architecture.
 # This needs crossbuild-essential-arm64, pkgconf:arm64, and the libraries in
-# .ci/debian/control for arm64.
+# fs/packaging/debian/control for arm64.
 deb:
-	@.ci/deps deb
+	@fs/packaging/deps deb
 	@echo "make: building the package, which takes a minute or two"
-	@.ci/deb $(VERSION) $(ARCH)
+	@fs/packaging/deb $(VERSION) $(ARCH)
 # One rpm for Fedora, openSUSE and RHEL 9, build/ringfs-*.rpm, built on Debian, too.
 rpm:
-	@.ci/deps rpm
+	@fs/packaging/deps rpm
 	@echo "make: building the package, which takes a minute or two"
-	@.ci/rpm $(VERSION)
+	@fs/packaging/rpm $(VERSION)
 # They are installed, upgraded and removed in a clean Debian, under systemd.
 check-deb: deb
-	@.ci/deps package
+	@fs/packaging/deps package
 	@for release in $(RELEASE); do tests/package.bash $$release \
 		build/ringfs_$(VERSION)_$$(dpkg --print-architecture).deb || exit; done
 check-rpm: rpm
-	@.ci/deps package
+	@fs/packaging/deps package
 	@tests/package.bash 13 build/ringfs-$(VERSION)-*.rpm
 # The committed HEAD on each Debian in RELEASE, with nothing but git and make.
 check-bare:
-	@.ci/deps bare
+	@fs/packaging/deps bare
 	@for release in $(RELEASE); do \
 		tests/bare.bash $$release "$$COMMANDS" || exit; done
 check-bare: export COMMANDS ?= make demo && make check
@@ -133,7 +134,7 @@ RELEASE = 12 13
 # This program beside its releases. PARTS: see tests/compat/run.bash.
 .PHONY: check-compat
 check-compat:
-	@.ci/deps test
+	@fs/packaging/deps test
 	@$(MAKE) -s -j$$(nproc) all tools
 	@tests/compat/run.bash $(PARTS)
 clean:

@@ -84,16 +84,24 @@ may_include ring ring/settings ring/machine ring/log/group.h ring/lease/lease.h 
 may_include fs/backup ring/ring.h ring/backup/backup.h gossip/image.h
 may_include fs/migrate ring/ring.h ring/migrate/migrate.h \
 	ring/recover/recover.h gossip/image.h
-may_include fs/herald fs/daemon/log.h
-may_include fs/facts ring/ring.h fs/daemon/log.h fs/daemon/cluster.h \
-	fs/herald/herald.h fs/tree/batch.h
-may_include fs/tree ring/ring.h fs/daemon/log.h fs/daemon/cluster.h \
-	fs/herald/herald.h fs/facts
-may_include fs/daemon fs/backup/backup.h fs/migrate/convert.h \
-	ring/ring.h ring/run.h ring/recover/recover.h \
-	gossip/gossip.h fs/facts/peers.h fs/herald/herald.h fs/tree/tree.h
-may_include fs/cli ring/ring.h ring/recover/recover.h fs/daemon fs/herald/herald.h fs/tree/batch.h \
-	fs/herald/fence.h fs/backup/format.h
+may_include fs/log
+may_include fs/herald fs/log/log.h
+for room in vfs posix status rpc values election ctl keys; do
+	may_include fs/$room ring/ring.h fs/log/log.h fs/cluster/cluster.h \
+		fs/herald/herald.h fs/{vfs,posix,status,rpc,values,election,ctl,keys}
+done
+for room in cluster daemon daemon/{config,state,mount,upgrade}; do
+	may_include fs/$room fs/backup/backup.h fs/migrate/convert.h \
+		ring/ring.h ring/run.h ring/recover/recover.h gossip/gossip.h \
+		fs/status/peers.h fs/herald/herald.h fs/vfs/tree.h \
+		fs/{log,cluster,daemon} fs/daemon/{config,state,mount,upgrade}
+done
+for room in cli cli/{keys,admin,report,run,work}; do
+	may_include fs/$room ring/ring.h ring/recover/recover.h \
+		fs/herald/{herald,fence}.h fs/ctl/batch.h fs/backup/format.h \
+		fs/{cluster,daemon,cli} fs/daemon/{config,state,mount,upgrade} \
+		fs/cli/{run,work}
+done
 
 one_way
 
@@ -109,5 +117,5 @@ only_in uthash 'gossip/base/hash\.h'
 only_in sodium 'gossip/seal/crypto\.c'
 only_in jansson 'fs/'
 only_in uv 'fs/|gossip/(net/)?[a-z_]+\.[ch]'
-only_in '(fuse3/)?fuse' 'fs/(daemon/mount|tree/)'
+only_in '(fuse3/)?fuse' 'fs/(daemon/mount|vfs|posix|status|rpc|values|election|ctl|keys)/'
 exit $bad

@@ -8,8 +8,8 @@ cd "$(dirname "$0")/.." || exit
 shopt -s nullglob
 bad=0
 
-c=(fs/*/*.[ch] ring/*.[ch] ring/*/*.[ch] gossip/*.[ch] gossip/*/*.[ch] tests/*/*.[ch]
-	tests/unit/*/*.[ch])
+c=(fs/*/*.[ch] fs/*/*/*.[ch] ring/*.[ch] ring/*/*.[ch] gossip/*.[ch] gossip/*/*.[ch]
+	tests/*/*.[ch] tests/unit/*/*.[ch])
 # Versions of clang-format contradict each other, so one decides: that of Debian 12.
 format=$(command -v clang-format-14 || command -v clang-format)
 if [[ $("$format" --version) == *" version 14."* ]]; then
@@ -18,7 +18,8 @@ else
 	echo "lint: the format of the C code is not checked: that needs clang-format 14"
 fi
 
-shell=(.ci/deps .ci/run .ci/deb .ci/rpm .ci/debian/ringfs.p* tests/*.bash tests/*.sh tests/*/*.bash tests/*/*.sh
+shell=(.ci/run fs/packaging/{deps,deb,rpm} fs/packaging/debian/ringfs.p*
+	tests/*.bash tests/*.sh tests/*/*.bash tests/*/*.sh
 	man/*.sh fs/cli/*.bash-completion)
 shellcheck -x -S warning "${shell[@]}" || bad=1
 # SC2030, SC2031: each bats test is a subshell. SC2034, SC2154: names that the

@@ -35,7 +35,7 @@ need_all() {
 	for tool in gcc clang clang-format make pkg-config bats shellcheck groff jq \
 		getfattr inotifywait fsnotifywait entr fusermount3 setpriv; do
 		command -v "$tool" >/dev/null ||
-			die "$tool is missing; 'make deps' and '.ci/deps test' install what is needed"
+			die "$tool is missing; 'make deps' and 'fs/packaging/deps test' install what is needed"
 	done
 	[ -e /dev/fuse ] || die "/dev/fuse is missing: the kernel has no FUSE here, or this container was not given the device (--device /dev/fuse --cap-add SYS_ADMIN)"
 	{ : <>/dev/fuse; } 2>/dev/null ||
@@ -175,7 +175,7 @@ install_and_back() {
 		echo usr/sbin/mount.ringfs
 		echo usr/share/bash-completion/completions/ringfs
 		echo etc/ringfs.conf
-		for unit in fs/units/*.service; do
+		for unit in fs/packaging/units/*.service; do
 			echo "usr/lib/systemd/system/${unit##*/}"
 		done
 		for page in man/*.[1-8].md; do
@@ -199,7 +199,7 @@ unit() { # FOLDER JOBS [-v] PATTERN
 }
 
 # The unit tests of these folders only compute; others wait for real time to pass.
-VIRTUAL='^tests/unit/(facts|leader|lease|machine|node|records|recover|swim)/'
+VIRTUAL='^tests/unit/(leader|lease|machine|node|records|recover|status|swim)/'
 
 # Print the bats files of real processes: first those with several nodes, which
 # take longest, and in each group the largest first.

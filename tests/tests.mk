@@ -42,13 +42,13 @@ fuzzers: $(FUZZ)
 
 # Each ends with one line "N passed, N failed"; README.md says what they run.
 check:
-	@.ci/deps test
+	@fs/packaging/deps test
 	@tests/run.bash check
 check-all:
-	@.ci/deps test
+	@fs/packaging/deps test
 	@tests/run.bash check rest
 coverage:
-	@.ci/deps test
+	@fs/packaging/deps test
 	@tests/run.bash coverage
 lint:
 	@tests/lint.bash
@@ -87,7 +87,7 @@ soak: all tools unit
 	@$(SIM) reach 7 1000
 	@tests/fuzz.bash 3600
 bench:
-	@.ci/deps bench
+	@fs/packaging/deps bench
 	@$(MAKE) -s -j$$(nproc) all benches tools
 	@tests/bench/page.bash
 # The ratios that matter, beside those kept last. KEEP=keep keeps these.

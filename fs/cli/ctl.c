@@ -10,7 +10,7 @@
 
 #include "fs/cli/reason.h"
 #include "fs/cli/verb.h"
-#include "fs/tree/batch.h"
+#include "fs/ctl/batch.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 

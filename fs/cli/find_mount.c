@@ -12,7 +12,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "fs/daemon/mounts.h"
+#include "fs/daemon/mount/mounts.h"
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 

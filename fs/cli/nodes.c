@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
-#include "fs/cli/proc.h"
+#include "fs/cli/run/proc.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 

@@ -15,7 +15,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "fs/daemon/log.h"
+#include "fs/log/log.h"
 #include "gossip/base/fd.h"
 #include "gossip/base/quote.h"
 

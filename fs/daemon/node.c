@@ -29,13 +29,13 @@
 #include <unistd.h>
 
 #include "fs/backup/backup.h"
-#include "fs/daemon/aside.h"
-#include "fs/daemon/cluster.h"
+#include "fs/daemon/upgrade/aside.h"
+#include "fs/cluster/cluster.h"
 #include "fs/daemon/exitcode.h"
 #include "fs/daemon/kernel.h"
-#include "fs/daemon/log.h"
-#include "fs/daemon/mountpoint.h"
-#include "fs/tree/tree.h"
+#include "fs/log/log.h"
+#include "fs/daemon/mount/mountpoint.h"
+#include "fs/vfs/tree.h"
 #include "gossip/base/quote.h"
 #include "gossip/base/util.h"
 

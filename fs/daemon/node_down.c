@@ -14,13 +14,13 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/daemon/cluster.h"
+#include "fs/cluster/cluster.h"
 #include "fs/daemon/exitcode.h"
-#include "fs/daemon/log.h"
-#include "fs/daemon/mount.h"
-#include "fs/daemon/mountpoint.h"
+#include "fs/log/log.h"
+#include "fs/daemon/mount/mount.h"
+#include "fs/daemon/mount/mountpoint.h"
 #include "fs/daemon/sdnotify.h"
-#include "fs/tree/tree.h"
+#include "fs/vfs/tree.h"
 #include "gossip/base/util.h"
 
 #define CLOSE_MS     1000 /* time for writing the members' latest records */

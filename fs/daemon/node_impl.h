@@ -19,9 +19,9 @@
 
 #include "fs/daemon/daemonize.h"
 #include "fs/daemon/node.h"
-#include "fs/daemon/options.h"
-#include "fs/daemon/port.h"
-#include "fs/daemon/state.h"
+#include "fs/daemon/config/options.h"
+#include "fs/cluster/port.h"
+#include "fs/daemon/state/state.h"
 #include "fs/herald/herald.h"
 #include "gossip/base/buf.h"
 #include "ring/run.h"

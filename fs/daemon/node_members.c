@@ -6,9 +6,9 @@
 #include <assert.h>
 #include <errno.h>
 
-#include "fs/daemon/cluster.h"
-#include "fs/daemon/log.h"
-#include "fs/tree/tree.h"
+#include "fs/cluster/cluster.h"
+#include "fs/log/log.h"
+#include "fs/vfs/tree.h"
 #include "gossip/base/util.h"
 
 /* Open the ring before writing the cluster to the state: after a crash, a state

@@ -7,11 +7,11 @@
 #include <assert.h>
 #include <string.h>
 
-#include "fs/daemon/cluster.h"
-#include "fs/daemon/log.h"
-#include "fs/daemon/mount.h"
-#include "fs/facts/peers.h"
-#include "fs/tree/tree.h"
+#include "fs/cluster/cluster.h"
+#include "fs/log/log.h"
+#include "fs/daemon/mount/mount.h"
+#include "fs/status/peers.h"
+#include "fs/vfs/tree.h"
 #include "gossip/base/util.h"
 
 static void on_ring_log(void *data, int level, const char *line)

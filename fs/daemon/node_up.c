@@ -9,12 +9,12 @@
 #include <unistd.h>
 
 #include "fs/backup/backup.h"
-#include "fs/daemon/cluster_impl.h"
-#include "fs/daemon/log.h"
-#include "fs/daemon/mount.h"
+#include "fs/cluster/cluster_impl.h"
+#include "fs/log/log.h"
+#include "fs/daemon/mount/mount.h"
 #include "fs/daemon/sdnotify.h"
-#include "fs/facts/peers.h"
-#include "fs/tree/tree.h"
+#include "fs/status/peers.h"
+#include "fs/vfs/tree.h"
 #include "gossip/base/util.h"
 
 #define JOIN_MS	   10000

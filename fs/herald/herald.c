@@ -32,7 +32,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "fs/daemon/log.h"
+#include "fs/log/log.h"
 #include "fs/herald/herald_impl.h"
 #include "fs/herald/link.h"
 #include "gossip/base/util.h"

@@ -152,7 +152,7 @@ int net_udp_start(struct net *n, int fd)
 		return rc;
 	}
 	/* libuv allows others to share the port; we do not
-	 * (fs/daemon/port.h). */
+	 * (fs/cluster/port.h). */
 	setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &off, sizeof(off));
 	if (n->family == AF_INET)
 		rc = setsockopt(fd, IPPROTO_IP, IP_RECVERR, &on, sizeof(on));

@@ -21,7 +21,7 @@
  * copied, or that was copied with it, and a candidate without that entry gets
  * no vote from there. If there is a leader, it says no. If a majority was set
  * back to a backup, nobody can tell. If a voter is missing, this server waits
- * for it, or for a user's decision (fs/daemon/state.h).
+ * for it, or for a user's decision (fs/daemon/state/state.h).
  *
  * A log that begins with a seed (seed.h) counts as moved when a leader turns out
  * to have an older seed. Each server of a converted cluster has made its own,

@@ -21,7 +21,7 @@
 #define KEYS_DIR  2
 #define FIRST_KEY 16
 #define FOR_LONG  86400
-#define ONE_CALL  0.001 /* as ONE_CALL_S in fs/tree */
+#define ONE_CALL  0.001 /* as ONE_CALL_S in fs/vfs */
 
 static const char note[] = "twenty bytes of note";
 

@@ -33,7 +33,7 @@
 #define KEYS_DIR  2
 #define KEY	  3
 #define FOR_LONG  86400
-#define ONE_CALL  0.001 /* as ONE_CALL_S in fs/tree */
+#define ONE_CALL  0.001 /* as ONE_CALL_S in fs/vfs */
 
 static struct {
 	int fd;		   /* of the leader's own log */

@@ -274,7 +274,7 @@ print_readme() {
 	echo "usage: tests/bench/page.bash" >&2
 	exit 64
 }
-.ci/deps bench || exit
+fs/packaging/deps bench || exit
 BUSY=$(busy_percent)
 trap interrupt INT TERM HUP
 rm -rf "$OUT"

@@ -19,10 +19,10 @@ local_teardown() {
 
 # Make src/, from which `make -o all install` installs the program under test.
 make_source() {
-	mkdir -p src/{build,fs/cli,tests}
+	mkdir -p src/{build,fs/cli,fs/packaging,tests}
 	cp "$ROOT/Makefile" src/
 	cp "$ROOT/tests/tests.mk" src/tests/
-	cp -r "$ROOT/fs/units" src/fs/
+	cp -r "$ROOT/fs/packaging/units" src/fs/packaging/
 	cp "$ROOT/fs/cli/ringfs.bash-completion" src/fs/cli/
 	cp "$RINGFS_BIN" src/build/ringfs
 	chmod -R a+rX src
@@ -44,7 +44,7 @@ when_installed() { # SCRIPT
 		$1" 3>&-
 }
 
-# Make bin/, which has only these programs and those that .ci/deps always uses.
+# Make bin/, which has only these programs and those that fs/packaging/deps always uses.
 only_programs() { # NAME...
 	local name
 	mkdir -p bin
@@ -85,17 +85,17 @@ fake_apt() { # COMMAND, which it runs to download
 @test "deps needs neither root nor apt if all is there" {
 	need root setpriv
 	only_programs fusermount3 getfattr inotifywait ps as
-	cp "$ROOT/.ci/deps" .
+	cp "$ROOT/fs/packaging/deps" .
 	run -0 "${NOBODY[@]}" env PATH="$T/bin" ./deps
 	[ -z "$output" ]
 }
 
 @test "without apt, deps names what is missing, and only a library stops the build" {
 	only_programs
-	run -0 env PATH="$T/bin" "$ROOT/.ci/deps"
+	run -0 env PATH="$T/bin" "$ROOT/fs/packaging/deps"
 	[[ $output == *"the program inotifywait (Debian: inotify-tools)"* ]]
 	hide_libraries libsodium raft
-	run -1 env PATH="$T/bin" "$ROOT/.ci/deps"
+	run -1 env PATH="$T/bin" "$ROOT/fs/packaging/deps"
 	[[ $output == *"library libsodium"*"library raft >= 0.22.1"*"package manager"*cowsql/raft* ]]
 }
 
@@ -117,7 +117,7 @@ fake_apt() { # COMMAND, which it runs to download
 		'0 : >libraft.deb'; do
 		hide_libraries raft
 		fake_apt "${ending#* }"
-		run "-${ending%% *}" env PATH="$T/bin" TMPDIR="$T/tmp" "$ROOT/.ci/deps"
+		run "-${ending%% *}" env PATH="$T/bin" TMPDIR="$T/tmp" "$ROOT/fs/packaging/deps"
 		[[ $(<source) == "deb "*" file:/mirror bookworm-backports main" ]]
 		[ -z "$(ls tmp)" ]
 		[ "$(ls -lR /etc/apt)" = "$before" ]

@@ -143,7 +143,7 @@ mount_ring() { # a node n1 for the examples
 # Runs a unit as systemd would, except for the paths.
 run_unit() { # UNIT COMMAND
 	local line
-	line=$(sed -n "s/%i/$2/g; s/ \$OPTIONS//; s/^ExecStart=//p" "$ROOT/fs/units/$1.service")
+	line=$(sed -n "s/%i/$2/g; s/ \$OPTIONS//; s/^ExecStart=//p" "$ROOT/fs/packaging/units/$1.service")
 	line=${line//"/etc/ringfs.conf /srv/ring"/"$HOME/conf $HOME/ring"}
 	spawn "$TOOLS/listen" "$HOME/$1.notify" >"$1.said"
 	wait_for 10 test -S "$1.notify"
@@ -154,7 +154,7 @@ run_unit() { # UNIT COMMAND
 }
 
 @test "each unit for systemd says READY, and does what ringfs-operating(7) says" {
-	sed "\$a state = $HOME/state" "$ROOT/fs/units/ringfs.conf" >conf
+	sed "\$a state = $HOME/state" "$ROOT/fs/packaging/units/ringfs.conf" >conf
 	for name in convert deploy get; do
 		printf '#!/bin/sh\necho %s "$@"; [ %s != deploy ] || exec sleep 60\n' $name $name >bin/$name
 		chmod +x bin/$name

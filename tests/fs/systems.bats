@@ -29,7 +29,7 @@ marked() { # COMMAND...
 }
 
 setting() { # UNIT NAME
-	sed -n "s/^$2=//p" "$ROOT/fs/units/$1.service"
+	sed -n "s/^$2=//p" "$ROOT/fs/packaging/units/$1.service"
 }
 
 @test "on Linux 5.3 a change by another node raises an event, and a crash leaves no mount" {

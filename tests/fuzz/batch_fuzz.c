@@ -2,7 +2,7 @@
 /* libFuzzer on the language of ctl. The first byte chooses the form, the second
  * the size of the pieces; the items must be the same as from one piece, and a
  * name that passes must be one a key may have. */
-#include "fs/tree/batch.h"
+#include "fs/ctl/batch.h"
 
 #include <stdlib.h>
 #include <string.h>

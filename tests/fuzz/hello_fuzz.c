@@ -2,13 +2,13 @@
 /* libFuzzer on what is said in the lobby. The first byte chooses hello or
  * answer; what can be read must come out again as the same bytes, and agree
  * with itself. */
-#include "fs/daemon/hello.h"
+#include "fs/cluster/hello.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/facts/peers.h"
+#include "fs/status/peers.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,7 +2,7 @@
 /* libFuzzer on the small files of a state, one of them the input: identity,
  * boot, place, or the keys. By the first byte, too, the last line of it is the
  * right check of what is before. */
-#include "fs/daemon/state_impl.h"
+#include "fs/daemon/state/state_impl.h"
 #include "gossip/seal/seal.h"
 #include "tests/fuzz/files.h"
 

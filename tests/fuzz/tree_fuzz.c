@@ -21,7 +21,7 @@
  * are read and files read and written by handles that were opened for it.
  * Anything else is free: offsets, sizes, flags, modes, names, callers, the
  * order of it all. */
-#include "tests/unit/tree/tree_rig.h"
+#include "tests/unit/vfs/tree_rig.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -16,7 +16,7 @@ layers_tree() {
 
 @test "layers: a forbidden include, a library in the wrong room, an unknown room" {
 	layers_tree
-	echo '#include "fs/tree/tree.h"' >ring/lease/planted.h
+	echo '#include "fs/vfs/tree.h"' >ring/lease/planted.h
 	run -1 tests/layers.bash
 	says 'ring/lease may not include'
 	echo '#include <sqlite3.h>' >ring/lease/planted.h
@@ -46,10 +46,10 @@ layers_tree() {
 # One file of each kind. The tests that quote rules are reduced to their names.
 lint_tree() {
 	local f
-	small_tree .clang-format .ci tests/{lint.bash,assertions.awk,tests.mk} \
+	small_tree .clang-format .ci fs/packaging tests/{lint.bash,assertions.awk,tests.mk} \
 		man/{to-roff.sh,ringfs.conf.5.md} gossip/base/hash.c \
 		{fs,ring}/README.md Makefile README.md CHANGES.md
-	for f in $(grep -rl '^#!' .ci); do echo '#!/bin/sh' >"$f"; done
+	for f in $(grep -rl '^#!' .ci fs/packaging); do echo '#!/bin/sh' >"$f"; done
 	mkdir tests/fs
 	{
 		echo '#!/usr/bin/env bats'

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* A node and its loop. It uses the ring like fs/daemon/cluster.c and
+/* A node and its loop. It uses the ring like fs/cluster/cluster.c and
  * fs/daemon/node.c, in the same order: ring_check() before anything is read;
  * ring_run() once per turn; SWIM's news as differences, and about all members
  * when the ring was opened. To leave, first the ring, then SWIM, then the

@@ -2,7 +2,7 @@
 /* Whole nodes in one process, in virtual time. Each has a real ring (machine,
  * leases, roles, the log over C-Raft, write-ahead log and store in a real
  * directory) and SWIM as sim.h runs it. In between, this program does what
- * fs/daemon/cluster.c and fs/daemon/node.c do.
+ * fs/cluster/cluster.c and fs/daemon/node.c do.
  *
  *	node.c        a node: its loop, its life, and the news that it gets
  *	node_said.c   news from SWIM

@@ -290,7 +290,7 @@ struct herald {
 	unsigned n_users; /* datagrams on the way, and the herald itself */
 };
 
-/* Like fs/daemon/cluster.c: the leader comes first, then some live members. */
+/* Like fs/cluster/cluster.c: the leader comes first, then some live members. */
 void net_entrust(struct node *n, const void *bytes, size_t len)
 {
 	uint32_t leader = 0;

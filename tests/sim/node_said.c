@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* News from SWIM. As fs/daemon/cluster.c does, this file tells the ring only
+/* News from SWIM. As fs/cluster/cluster.c does, this file tells the ring only
  * what differs from what it was told before. */
 #include <stdlib.h>
 

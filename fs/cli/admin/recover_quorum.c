@@ -1,0 +1,231 @@
+/* SPDX-License-Identifier: MIT */
+/* recover-quorum: let one node go on alone after the majority was lost for
+ * good. Unlike all other verbs, it works on the state of a node whose daemon is
+ * not running.
+ *
+ *   lock the state -> read log and store -> show what is known
+ *      it is the only voter already -> nothing to recover (1)
+ *      no confirmation given -> explain what to do first (1)
+ *      confirmed -> wait for one lease -> recover (0)
+ *
+ * The wait comes before the write. So whichever node starts afterwards, however
+ * this program ended, no surviving node shows a key any more by then: since the
+ * majority was lost, no lease has been granted (holes 22). */
+#include "fs/cli/verb.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sysexits.h>
+#include <time.h>
+
+#include "fs/daemon/state/state.h"
+#include "gossip/base/util.h"
+#include "ring/recover/recover.h"
+
+static const char *state_dir;
+static bool is_told;
+
+static const struct cli_option options[] = {
+	{"state", .value = "DIR", .text = &state_dir,
+	 .help = "the state directory of the node"},
+	{"yes-lose-what-only-they-had", .in_full = true, .flag = &is_told,
+	 .help = "change the state; without this option, only show it"},
+	{0}};
+
+static int status_of(int rc)
+{
+	switch (rc) {
+	case 0:
+		return EX_OK;
+	case -EACCES:
+	case -EPERM:
+		return EX_NOPERM;
+	case -EIO:
+	case -ENOSPC:
+		return EX_OSERR;
+	default:
+		return EX_CONFIG;
+	}
+}
+
+/* ---- Showing the state ---- */
+
+static void show_time(uint64_t us)
+{
+	time_t s = (time_t)(us / 1000000);
+	char text[64];
+	struct tm tm;
+
+	if (us == 0 || localtime_r(&s, &tm) == NULL ||
+	    strftime(text, sizeof(text), "%Y-%m-%d %H:%M:%S %z", &tm) == 0)
+		return;
+	printf("last written: %s\n", text);
+}
+
+static void show_server(const struct ring_server *s)
+{
+	char id[GOSSIP_ID_SIZE];
+
+	gossip_id_text(&s->id, id);
+	printf("server: %s, %s, %" PRIu32 " keys: %s\n",
+	       s->name[0] != '\0' ? s->name : id,
+	       s->role == RING_ROLE_VOTER ? "votes" : "does not vote",
+	       s->n_keys, s->is_self ? "stays (this node)" : "is dropped");
+}
+
+static void show(const struct state *s, const struct ring_log *log)
+{
+	printf("state: %s\n", s->dir);
+	printf("term and index: %" PRIu64 " %" PRIu64 "\n", log->term,
+	       log->index);
+	show_time(log->written_us);
+	printf("generation: %" PRIu32 "\n", log->n_recoveries);
+	printf("keys: %zu\n", log->n_keys);
+	printf("voters: %zu\n", log->n_voters);
+	for (size_t i = 0; i < log->n_servers; i++)
+		show_server(&log->servers[i]);
+}
+
+static bool is_alone(const struct ring_log *log)
+{
+	for (size_t i = 0; i < log->n_servers; i++)
+		if (log->servers[i].role == RING_ROLE_VOTER &&
+		    !log->servers[i].is_self)
+			return false;
+	return true;
+}
+
+static void show_way(void)
+{
+	fputs("ringfs: recover-quorum: nothing was changed. Only when a "
+	      "majority of these voters will never come back:\n"
+	      "1. Stop every node that is left.\n"
+	      "2. Run this on each, and compare 'term and index': the highest "
+	      "term wins, among equal ones the highest index.\n"
+	      "3. On that ONE node, run it with "
+	      "--yes-lose-what-only-they-had. Operations that were "
+	      "acknowledged but are not in its log are lost. Then start it.\n"
+	      "4. On all others, remove everything in the state directory but "
+	      "the file 'key', and start with --join.\n",
+	      stderr);
+}
+
+/* ---- Recovering ---- */
+
+/* Wait for the longest possible lease, including the leader's margin for clock
+ * drift. */
+static void wait_lease(const struct ring_log *log)
+{
+	uint64_t ms = ((uint64_t)log->lease_ms + RING_ELECTION_MS) * 11 / 10;
+	uint64_t end = boot_ms() + ms;
+
+	fprintf(stderr,
+		"ringfs: recover-quorum: waiting %" PRIu64
+		" ms, until the leases of all other nodes have run out\n",
+		ms);
+	for (uint64_t now = boot_ms(); now < end; now = boot_ms())
+		poll(NULL, 0, (int)(end - now));
+}
+
+static int recover(const struct state *s, const struct ring_log *log,
+		   char errmsg[RING_ERRMSG_SIZE])
+{
+	wait_lease(log);
+	int rc = ring_recover(s->dir, &s->cluster, &s->node, errmsg);
+	if (rc == 0)
+		rc = state_unmark_left(s, errmsg);
+	if (rc != 0)
+		return rc;
+	printf("recovered: generation %" PRIu32 "; start this node, remove the "
+	       "state of all others, and let them join\n",
+	       log->n_recoveries + 1);
+	return 0;
+}
+
+static int go_on(const char *verb, const struct state *s)
+{
+	char errmsg[RING_ERRMSG_SIZE];
+	struct ring_log log;
+	int rc = ring_look(s->dir, &s->cluster, &s->node, &log, errmsg);
+	int status = 1;
+
+	if (rc != 0)
+		goto failed;
+	show(s, &log);
+	if (is_alone(&log)) {
+		cli_say(verb, "there is nothing to recover: no other node "
+			      "votes; just start this one");
+		if (is_told)
+			rc = state_unmark_left(s, errmsg);
+	} else if (!is_told) {
+		show_way();
+	} else {
+		rc = recover(s, &log, errmsg);
+		status = 0;
+	}
+	ring_log_finish(&log);
+	if (rc == 0)
+		return status;
+failed:
+	cli_say(verb, "%s", errmsg);
+	return status_of(rc);
+}
+
+static void check(const struct cli *c)
+{
+	if (state_dir == NULL || state_dir[0] == '\0')
+		cli_usage(c->verb, "--state DIR is missing");
+}
+
+static int run(struct cli *c)
+{
+	char errmsg[RING_ERRMSG_SIZE], dir[PATH_MAX];
+	struct state state;
+	/* If the path cannot be resolved, opening it fails, too, with a better
+	 * message. */
+	bool resolves = realpath(state_dir, dir) != NULL;
+	int rc = state_look(resolves ? dir : state_dir, &state, errmsg);
+
+	if (rc < 0) {
+		cli_say(c->verb, "%s", errmsg);
+		return status_of(rc);
+	}
+	int status = go_on(c->verb, &state);
+	state_close(&state);
+	return status;
+}
+
+const struct cli_verb verb_recover_quorum = {
+	.name = "recover-quorum",
+	.summary = "continue with one node when a majority is lost",
+	.usage = "--state DIR [OPTION]...",
+	.about = "Use this only when a majority of the voters is lost for "
+		 "good. The command makes one node the only voter, and the "
+		 "cluster continues from what the log of this node contains. "
+		 "The node's state is in DIR, and its daemon must not run. "
+		 "Changes that only the lost voters had in their logs are "
+		 "lost, although they were acknowledged. Without "
+		 "--yes-lose-what-only-they-had, the command only prints what "
+		 "the log contains, and changes nothing.\n\n"
+		 "Do this on only ONE of the remaining nodes: the one with the "
+		 "highest term, and among equal terms the one with the highest "
+		 "index. Stop all other remaining nodes, remove their state, "
+		 "and start them with --join.",
+	.options = options,
+	.status = "0 success; 1 nothing was changed, because the option was "
+		  "missing or there is nothing to recover; 64 wrong usage; 71 "
+		  "system error; 77 permission denied; 78 the daemon runs, or "
+		  "the state is damaged or missing.",
+	.examples = {"ringfs recover-quorum --state /var/lib/ringfs",
+		     "ssh n2 ringfs recover-quorum --state /var/lib/ringfs | "
+		     "grep '^term'",
+		     "ringfs recover-quorum --state DIR "
+		     "--yes-lose-what-only-they-had"},
+	.check = check,
+	.run = run,
+};

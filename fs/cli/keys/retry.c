@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: MIT */
+/* retry: offer parked keys again. */
+#include "fs/cli/ctl.h"
+#include "fs/cli/verb.h"
+#include "fs/cli/work/work_impl.h"
+
+#include <stdlib.h>
+
+static int run(struct cli *c)
+{
+	if (c->n_given == 0) {
+		int rc = cli_catch_up(c->m.dir);
+		if (rc == 0) {
+			free(c->args); /* the empty list from verb.c */
+			rc = work_list(c->m.dir, "parked", &c->args, &c->n);
+		}
+		if (rc < 0)
+			return ctl_refused(&c->m, c->verb, "parked", rc);
+	}
+	return ctl_run(c, &(struct ctl_batch){.word = "retry"});
+}
+
+const struct cli_verb verb_retry = {
+	.name = "retry",
+	.summary = "offer parked keys again",
+	.usage = "[OPTION]... [K]...",
+	.about = "Offer keys again that are parked because they failed too "
+		 "often, or that are done, in one commit. Their count of "
+		 "attempts is reset to zero. Without K, all parked keys are "
+		 "offered. 'ringfs show K' says why a key is parked.",
+	.status =
+		"(for several keys, the highest) 0 offered; 1 there is no such "
+		"key, or it is neither parked nor done; 75 try again (there is "
+		"no majority, or the outcome is unknown: check the key first)",
+	.examples = {"ringfs retry", "ringfs show order-42 | grep error",
+		     "ls parked | grep ^thumb- | ringfs retry -"},
+	.ring = CLI_ANY_RING,
+	.arguments = CLI_KEYS_OR_STDIN,
+	.most = CLI_MANY,
+	.may_lack = true,
+	.run = run,
+};

@@ -1,0 +1,381 @@
+/* SPDX-License-Identifier: MIT */
+/* lead: run a command while this node leads an election.
+ *
+ * The supervisor stops the command before another node may lead. A child waits
+ * for the lock on leaders/N, since a process that waits for a lock can only be
+ * interrupted by killing it. The open file of leaders/N is the candidacy. The
+ * command inherits it, so nobody else leads while the command lives. */
+#include "fs/cli/ctl.h"
+#include "fs/cli/run/supervisor.h"
+#include "fs/cli/verb.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/wait.h>
+#include <sys/xattr.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/daemon/mount/mounts.h"
+#include "gossip/base/util.h"
+#include "ring/ring.h" /* RING_VALUE_MAX */
+
+#define LOST	79   /* exit status */
+#define LOOK_MS 1000 /* timeouts do not count the time of a suspend */
+
+extern char **environ;
+
+static bool no_wait;
+static uint64_t timeout_ms, ttl_ms;
+static unsigned seats;
+static const char *value;
+
+static const struct cli_option options[] = {
+	{"no-wait", 'n', .flag = &no_wait,
+	 .help = "end with status 1 if somebody else leads"},
+	CLI_TIMEOUT_MS(&timeout_ms, "wait at most TIME to become the leader, "
+				    "up to 1d (default: no limit)"),
+	{"value", .value = "V", .text = &value,
+	 .help = "a line that everybody can read in leaders/N while this node "
+		 "leads"},
+	{"ttl", .value = "TIME", .duration_ms = &ttl_ms, .least = 3 * SECOND_MS,
+	 .most = HOUR_MS, .whole_seconds = true,
+	 .help = "setting of the election: another node leads TIME after the "
+		 "leader's machine has died, 3s to 1h (default: 10s)"},
+	{"seats", .value = "N", .number = &seats, .least = 1, .most = 65535,
+	 .help = "setting of the election: N nodes lead at the same time "
+		 "(default: 1)"},
+	{0}};
+
+struct lead {
+	const struct cli_mount *mount;
+	const char *verb, *dir, *name;
+	char **argv;
+	int asked;    /* from supervise(); -1: the user's process is dead */
+	int children; /* readable when a child has ended */
+	int fd;	      /* leaders/N */
+	int mount_id;
+	uint64_t ttl_ms;
+	struct proc proc;
+};
+
+/* ---- Standing for election ---- */
+
+static int refuse(const struct lead *l, int rc)
+{
+	if (rc != -ENOLCK)
+		return ctl_refused(l->mount, l->verb, l->name, rc);
+	return cli_refused(l->verb, l->name, rc,
+			   " (there is no majority, or this node drains)");
+}
+
+static size_t count_elections(const struct lead *l)
+{
+	char *path = xasprintf("%s/leaders", l->dir);
+	DIR *d = opendir(path);
+	const struct dirent *e;
+	size_t n = 0;
+
+	free(path);
+	if (d == NULL)
+		return 0;
+	while ((e = readdir(d)) != NULL)
+		n += e->d_name[0] != '.';
+	closedir(d);
+	return n;
+}
+
+/* A full disk and the limit of elections have the same errno. */
+static int refuse_entry(const struct lead *l, int rc)
+{
+	if (rc != -ENOSPC || count_elections(l) < RING_ELECTIONS_MAX)
+		return refuse(l, rc);
+	cli_say(l->verb,
+		"'%s': a cluster has at most %d elections; remove some from "
+		"leaders/",
+		l->name, RING_ELECTIONS_MAX);
+	return cli_status_of(rc);
+}
+
+static unsigned setting(const struct lead *l, const char *name)
+{
+	char text[32] = "", *full = xasprintf("user.ring.%s", name);
+
+	if (fgetxattr(l->fd, full, text, sizeof(text) - 1) < 0)
+		text[0] = '\0';
+	free(full);
+	return (unsigned)strtoul(text, NULL, 10);
+}
+
+/* Change a setting of the election; 0 leaves it as it is. While anybody stands
+ * for the election, its settings cannot be changed. */
+static int want(const struct lead *l, const char *name, unsigned wanted)
+{
+	char text[32], *full;
+	int rc = 0;
+
+	if (wanted == 0 || setting(l, name) == wanted)
+		return EX_OK;
+	snprintf(text, sizeof(text), "%u", wanted);
+	full = xasprintf("user.ring.%s", name);
+	if (fsetxattr(l->fd, full, text, strlen(text), 0) < 0)
+		rc = -errno;
+	free(full);
+	if (rc != -EBUSY)
+		return rc < 0 ? refuse(l, rc) : EX_OK;
+	cli_say(l->verb,
+		"'%s': --%s %u: the election has the value %u, which cannot "
+		"change while anybody stands for it",
+		l->name, name, wanted, setting(l, name));
+	return EX_CONFIG;
+}
+
+static int enter(struct lead *l)
+{
+	char *path = xasprintf("%s/leaders/%s", l->dir, l->name);
+	int rc;
+
+	l->fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
+	rc = l->fd < 0 ? refuse_entry(l, -errno) : EX_OK;
+	free(path);
+	if (rc == EX_OK)
+		rc = want(l, "ttl", (unsigned)(ttl_ms / SECOND_MS));
+	if (rc == EX_OK)
+		rc = want(l, "seats", seats);
+	if (rc == EX_OK && value != NULL) {
+		char *line = xasprintf("%s\n", value);
+		int got = write_all(l->fd, line, strlen(line));
+		rc = got < 0 ? refuse(l, got) : EX_OK;
+		free(line);
+	}
+	l->ttl_ms = (uint64_t)setting(l, "ttl") * 1000;
+	return rc;
+}
+
+/* Wait until a child has ended, we are asked to end, or the time is ms. May
+ * return early. Returns the signal that asks us to end, or 0. */
+static int wait_until(struct lead *l, uint64_t ms)
+{
+	struct pollfd p[] = {{.fd = l->asked, .events = POLLIN},
+			     {.fd = l->children, .events = POLLIN}};
+	int wait_ms = (int)least(ms - least(ms, boot_ms()), LOOK_MS);
+	unsigned char byte = SIGTERM;
+
+	if (poll(p, 2, ms == UINT64_MAX ? -1 : wait_ms) < 0)
+		return 0;
+	if (p[1].revents)
+		proc_hear_children(l->children);
+	if (!p[0].revents)
+		return 0;
+	if (read(l->asked, &byte, 1) <= 0)
+		l->asked = -1;
+	return byte & ~SUPERVISOR_URGENT;
+}
+
+/* Wait until this node leads. Returns EX_OK then, else the exit status. */
+static int stand(struct lead *l)
+{
+	uint64_t end = timeout_ms == 0 ? UINT64_MAX : boot_ms() + timeout_ms;
+	int status, signo = 0;
+	pid_t child = proc_fork();
+
+	if (child < 0)
+		return refuse(l, child);
+	if (child == 0)
+		_exit(flock(l->fd, LOCK_EX | (no_wait ? LOCK_NB : 0)) < 0
+			      ? errno
+			      : 0);
+	while (waitpid(child, &status, WNOHANG) == 0) {
+		signo = wait_until(l, end);
+		if (signo == 0 && boot_ms() < end)
+			continue;
+		kill(child, SIGKILL);
+		return signo != 0 ? 128 + signo : CLI_LATE;
+	}
+	if (!WIFEXITED(status))
+		return EX_OSERR;
+	if (WEXITSTATUS(status) == EWOULDBLOCK)
+		return 1; /* the status that -n promises */
+	return WEXITSTATUS(status) == 0 ? EX_OK
+					: refuse(l, -WEXITSTATUS(status));
+}
+
+/* ---- Leading ---- */
+
+/* Wait until leading/N says for how long this node leads, and in which term. 0,
+ * or the exit status. */
+static int read_term(struct lead *l, uint64_t *term)
+{
+	uint64_t end = boot_ms() + l->ttl_ms;
+	struct left left;
+
+	supervisor_set_lease(&(struct lease_terms){.mount = l->mount_id,
+						   .look_ms = l->ttl_ms / 10,
+						   .kill_ms = l->ttl_ms / 6});
+	while (supervisor_read_lease(&left) < 0 || !supervisor_has_time()) {
+		int signo = wait_until(l, boot_ms() + l->ttl_ms / 10);
+		if (signo != 0)
+			return 128 + signo;
+		if (boot_ms() >= end)
+			return refuse(l, -ETIMEDOUT);
+	}
+	*term = left.term;
+	return 0;
+}
+
+static int start_command(struct lead *l, uint64_t term)
+{
+	char text[32];
+
+	snprintf(text, sizeof(text), "%llu", (unsigned long long)term);
+	setenv("RINGFS_TERM", text, 1);
+	setenv("RINGFS_ELECTION", l->name, 1);
+	setenv("RINGFS_MOUNT", l->dir, 1);
+	return supervisor_start(&l->proc,
+				(struct proc_how){.argv = l->argv,
+						  .environment = environ,
+						  .in = -1,
+						  .out = -1,
+						  .err = -1,
+						  .keep = l->fd},
+				0);
+}
+
+/* Reap the command, and the orphans of a service that runs for months. Nothing
+ * that the command has left behind may go on without leading. */
+static void reap(struct proc *p)
+{
+	int status;
+	pid_t pid;
+
+	while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
+		if (pid != p->pid || p->reaped)
+			continue;
+		p->reaped = true;
+		p->status = status;
+		supervisor_stop(p);
+	}
+}
+
+static int lead(struct lead *l)
+{
+	uint64_t term = 0;
+	bool is_lost = false;
+	int rc;
+
+	do {
+		rc = read_term(l, &term);
+		if (rc != 0)
+			return rc;
+		rc = start_command(l, term);
+	} while (rc == -ETIME);
+	if (rc < 0)
+		return proc_cannot_run(l->verb, l->argv[0], rc);
+	do {
+		wait_until(l, UINT64_MAX);
+		reap(&l->proc);
+		if (is_lost || supervisor_cause(&l->proc) != STOP_LEASE ||
+		    !supervisor_has_interrupted(&l->proc))
+			continue;
+		is_lost = true;
+		cli_say(l->verb,
+			"'%s': this node may no longer lead; the command is "
+			"stopped",
+			l->name);
+	} while (!supervisor_is_gone(&l->proc));
+	supervisor_release(&l->proc);
+	return is_lost ? LOST : proc_exit_status(l->proc.status);
+}
+
+static int work(void *data, int asked)
+{
+	struct lead *l = data;
+
+	l->asked = asked;
+	l->children = proc_listen_to_children();
+	l->mount_id = mounts_ring_at(l->dir);
+	int rc = enter(l);
+
+	if (rc == EX_OK)
+		rc = stand(l);
+	if (rc == EX_OK)
+		rc = lead(l);
+	if (l->fd >= 0)
+		close(l->fd); /* the next leader does not wait for stderr */
+	return rc;
+}
+
+static void check(const struct cli *c)
+{
+	if (value != NULL &&
+	    (strchr(value, '\n') != NULL || strlen(value) > RING_VALUE_MAX))
+		cli_usage(c->verb,
+			  "--value: must be one line of at most %d "
+			  "bytes",
+			  RING_VALUE_MAX);
+	if (no_wait && timeout_ms != 0)
+		cli_usage(c->verb, "--no-wait and --timeout are both given");
+}
+
+static int run(struct cli *c)
+{
+	struct lead l = {.mount = &c->m,
+			 .verb = c->verb,
+			 .dir = c->m.dir,
+			 .name = c->args[0],
+			 .argv = c->args + 1};
+	int rc = proc_check_command(c->verb, l.argv[0]);
+
+	if (rc != EX_OK)
+		return rc;
+	char *path = xasprintf("%s/leading/%s", l.dir, l.name);
+
+	rc = supervise(&(struct supervisor_config){.verb = c->verb,
+						   .kind = SUPERVISOR_SERVICE,
+						   .dir = l.dir,
+						   .lease_path = path},
+		       work, &l);
+	free(path);
+	return rc;
+}
+
+const struct cli_verb verb_lead = {
+	.name = "lead",
+	.summary = "run a command while this node leads an election",
+	.usage = "[OPTION]... N -- CMD [ARG]...",
+	.about =
+		"Stand for the election N, and run CMD while this node leads. "
+		"CMD runs on one node of the cluster at a time.\n"
+		"If this node may no longer lead, because it is cut off or "
+		"its daemon hangs, CMD gets TERM, and then KILL before "
+		"another node leads. When CMD ends, all processes that it has "
+		"left behind are stopped, and another node leads at once.\n"
+		"The environment of CMD contains RINGFS_ELECTION, "
+		"RINGFS_MOUNT and RINGFS_TERM, which only increases. TERM and "
+		"INT are passed on to CMD and its descendants; HUP, QUIT, USR1 "
+		"and USR2 to CMD alone.",
+	.options = options,
+	.status = "the status of CMD; 1 with -n: somebody else leads; 75 there "
+		  "is no majority, or this node drains; 78 the election has a "
+		  "different ttl or number of seats; 79 this node may no "
+		  "longer lead; 124 this node did not lead in time; 126, 127 "
+		  "CMD cannot be run, or does not exist",
+	.examples = {"ringfs lead web -- /usr/sbin/webd",
+		     "ringfs lead -n nightly -- backup /srv",
+		     "ringfs lead --value $HOSTNAME:80 web -- webd"},
+	.ring = CLI_ANY_RING,
+	.arguments = CLI_KEY_COMMAND,
+	.least = 1,
+	.most = CLI_MANY,
+	.what = "the name of the election",
+	.check = check,
+	.run = run,
+};

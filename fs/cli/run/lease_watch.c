@@ -1,0 +1,192 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/run/lease_watch.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+
+#include "fs/cli/cli.h"
+#include "fs/daemon/mount/mounts.h"
+#include "gossip/base/text.h"
+#include "gossip/base/util.h"
+
+/* The worker hears at once that the daemon stops. This is for a worker that is
+ * stopped itself; the daemon waits for 8 s. */
+#define STATE_MS 1000
+
+/* Many verbs that read without a pause would keep the daemon from renewing. */
+#define PAUSE_MIN_MS 10
+
+/* ---- The thread ---- */
+
+static bool is_stopping(const char *dir)
+{
+	char *path = xasprintf("%s/status/state", dir);
+	struct text state = {0};
+
+	cli_read_file(-1, path, &state);
+	bool is = strcmp(state.base, "stopping\n") == 0;
+
+	text_finish(&state);
+	free(path);
+	return is;
+}
+
+/* A later daemon at the same path has a lease, too, but not our keys. */
+static void take(struct lease_watch *w, const struct left *left)
+{
+	if (!w->is_gone && left->asked_ms >= w->left.asked_ms)
+		w->left = *left;
+}
+
+static struct lease_terms wait_until_wanted(struct lease_watch *w)
+{
+	pthread_mutex_lock(&w->lock);
+	while (!w->is_wanted)
+		pthread_cond_wait(&w->wanted, &w->lock);
+	struct lease_terms terms = w->terms;
+
+	pthread_mutex_unlock(&w->lock);
+	return terms;
+}
+
+/* If the daemon has no lease to report, the previous report remains valid. */
+static void read_lease(struct lease_watch *w, int mount, bool with_state)
+{
+	struct left left;
+	int rc = left_read(w->path, &left);
+	bool is_dead = rc == -ENOTCONN || rc == -ECONNABORTED;
+
+	pthread_mutex_lock(&w->lock);
+	if (rc == 0)
+		take(w, &left);
+	w->tried_ms = left.asked_ms;
+	pthread_mutex_unlock(&w->lock);
+	bool stops = with_state && is_stopping(w->dir);
+
+	if (!is_dead && !stops)
+		return;
+	pthread_mutex_lock(&w->lock);
+	if (mount == w->terms.mount) {
+		w->is_gone |= is_dead;
+		w->is_stopping |= stops;
+	}
+	pthread_mutex_unlock(&w->lock);
+	eventfd_write(w->news, 1);
+}
+
+/* Read more often as the end comes near, so that a renewal that is just in time
+ * is not missed. */
+static int pause_ms(struct lease_watch *w, uint64_t look_ms)
+{
+	uint64_t now_ms = boot_ms(), term_ms = lease_watch_deadlines(w).term_ms;
+
+	if (now_ms >= term_ms)
+		return (int)look_ms;
+	return (int)least(look_ms, (term_ms - now_ms) / 2 + PAUSE_MIN_MS);
+}
+
+static void *read_on(void *data)
+{
+	struct lease_watch *w = data;
+	uint64_t state_ms = 0;
+
+	for (;;) {
+		struct lease_terms terms = wait_until_wanted(w);
+		bool with_state =
+			terms.ends_with_daemon && boot_ms() >= state_ms;
+
+		if (with_state)
+			state_ms = boot_ms() + STATE_MS;
+		read_lease(w, terms.mount, with_state);
+		poll(NULL, 0, pause_ms(w, terms.look_ms));
+	}
+	return NULL;
+}
+
+/* ---- For the watchdog ---- */
+
+int lease_watch_start(struct lease_watch *w, const char *dir, const char *path)
+{
+	pthread_t thread;
+
+	*w = (struct lease_watch){
+		.dir = dir,
+		.path = path,
+		.news = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK),
+		.mounts = open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC),
+		.lock = PTHREAD_MUTEX_INITIALIZER,
+		.wanted = PTHREAD_COND_INITIALIZER};
+	if (w->news < 0 || w->mounts < 0)
+		return -errno;
+	int rc = pthread_create(&thread, NULL, read_on, w);
+
+	return rc != 0 ? -rc : -pthread_detach(thread);
+}
+
+void lease_watch_set(struct lease_watch *w, const struct lease_terms *terms)
+{
+	pthread_mutex_lock(&w->lock);
+	w->terms = *terms;
+	w->is_gone = w->is_stopping = false;
+	pthread_mutex_unlock(&w->lock);
+	lease_watch_hear(w);
+}
+
+void lease_watch_report(struct lease_watch *w, const struct left *left)
+{
+	pthread_mutex_lock(&w->lock);
+	take(w, left);
+	pthread_mutex_unlock(&w->lock);
+}
+
+void lease_watch_want(struct lease_watch *w, bool is_wanted)
+{
+	pthread_mutex_lock(&w->lock);
+	w->is_wanted = is_wanted;
+	if (is_wanted)
+		pthread_cond_signal(&w->wanted);
+	pthread_mutex_unlock(&w->lock);
+}
+
+void lease_watch_hear(struct lease_watch *w)
+{
+	eventfd_t n;
+	int mount = mounts_ring_at(w->dir);
+
+	eventfd_read(w->news, &n);
+	pthread_mutex_lock(&w->lock);
+	w->is_gone |= mount != w->terms.mount;
+	pthread_mutex_unlock(&w->lock);
+}
+
+void lease_watch_refresh(struct lease_watch *w, uint64_t end_ms)
+{
+	uint64_t now_ms = boot_ms();
+	bool is_old = true;
+
+	while (is_old && boot_ms() < end_ms) {
+		poll(NULL, 0, 2);
+		pthread_mutex_lock(&w->lock);
+		is_old = w->tried_ms + w->terms.look_ms < now_ms;
+		pthread_mutex_unlock(&w->lock);
+	}
+}
+
+struct lease_deadlines lease_watch_deadlines(struct lease_watch *w)
+{
+	pthread_mutex_lock(&w->lock);
+	uint64_t term_ms =
+		w->left.until_ms - least(w->left.until_ms, w->terms.notice_ms);
+	struct lease_deadlines d = {.term_ms = term_ms,
+				    .kill_ms = term_ms + w->terms.kill_ms,
+				    .has_ended =
+					    w->terms.ends_with_daemon &&
+					    (w->is_gone || w->is_stopping)};
+
+	pthread_mutex_unlock(&w->lock);
+	return d;
+}

@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: MIT */
+/* Follows a node's lease for the watchdog. A thread reads the lease again and
+ * again while commands run, and hangs when the daemon does. The time is kept by
+ * our own clock:
+ *
+ *              keys (work, once)     elections (lead)
+ *   0          the last renewal that was granted was sent
+ *   SIGTERM    4/5 lease             2/3 ttl
+ *   SIGKILL    19/20 lease           5/6 ttl
+ *   the heir   lease                 ttl
+ *
+ * Thread: the main one, on which nothing here waits for the daemon. */
+#ifndef FS_CLI_RUN_LEASE_WATCH_H
+#define FS_CLI_RUN_LEASE_WATCH_H
+
+#include <pthread.h>
+
+#include "fs/cli/run/supervisor.h"
+
+struct lease_watch {
+	const char *dir, *path; /* borrowed */
+	int news;		/* readable when the daemon has ended */
+	int mounts;		/* has POLLPRI when any mount has changed */
+
+	pthread_mutex_t lock; /* protects the rest */
+	pthread_cond_t wanted;
+	bool is_wanted;
+	struct lease_terms terms;
+	struct left left;  /* the latest report */
+	uint64_t tried_ms; /* when the latest read that is over began */
+	bool is_stopping;  /* the daemon waits for the commands to end */
+	bool is_gone;
+};
+
+/* Start to follow the lease in the file path of the ring at dir. w lives as long
+ * as the process. 0 or a negative errno. */
+int lease_watch_start(struct lease_watch *w, const char *dir, const char *path);
+
+/* Follow another daemon. The time that the former one has promised stays. */
+void lease_watch_set(struct lease_watch *w, const struct lease_terms *terms);
+
+/* Take a report that another process has read, if it is newer than ours. */
+void lease_watch_report(struct lease_watch *w, const struct left *left);
+
+/* Let the thread read, or rest. */
+void lease_watch_want(struct lease_watch *w, bool is_wanted);
+
+/* Call this when news or mounts is ready. */
+void lease_watch_hear(struct lease_watch *w);
+
+/* Wait until the latest read is a recent one, but not beyond end_ms. */
+void lease_watch_refresh(struct lease_watch *w, uint64_t end_ms);
+
+struct lease_deadlines {
+	uint64_t term_ms, kill_ms; /* when commands must get these signals */
+	bool has_ended;		   /* they must be stopped now */
+};
+struct lease_deadlines lease_watch_deadlines(struct lease_watch *w);
+
+#endif

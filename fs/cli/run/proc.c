@@ -1,0 +1,267 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/run/proc.h"
+
+#include <ctype.h>
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/signalfd.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "fs/cli/cli.h"
+#include "gossip/base/text.h"
+#include "gossip/base/util.h"
+
+/* ---- Starting a child ---- */
+
+pid_t proc_fork(void)
+{
+	pid_t self = getpid();
+
+	fflush(NULL);
+	pid_t child = fork();
+	if (child == 0) {
+		prctl(PR_SET_PDEATHSIG, SIGKILL);
+		if (getppid() != self)
+			_exit(1); /* the parent died before prctl() */
+	}
+	return child < 0 ? -errno : child;
+}
+
+static struct rlimit files; /* for commands; {0}: as for us */
+
+int proc_allow_files(unsigned n)
+{
+	struct rlimit ours;
+
+	if (getrlimit(RLIMIT_NOFILE, &ours) < 0)
+		return -errno;
+	if (ours.rlim_cur >= n)
+		return 0;
+	files = ours;
+	ours.rlim_cur = n;
+	return setrlimit(RLIMIT_NOFILE, &ours) < 0 ? -errno : 0;
+}
+
+/* Leave the verb's process group. A ^Z that came before this was meant for the
+ * verb. It is still pending, because proc_start() has blocked SIGTSTP, and is
+ * discarded when the signal is ignored. */
+static void leave_group(void)
+{
+	struct sigaction was, ignore = {.sa_handler = SIG_IGN};
+
+	setpgid(0, 0);
+	sigaction(SIGTSTP, &ignore, &was);
+	sigaction(SIGTSTP, &was, NULL);
+}
+
+/* A group in the background that reads its terminal is stopped, and nobody would
+ * continue it. Without a terminal, opening /dev/tty fails, as under cron. */
+static void leave_terminal(void)
+{
+	int fd = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+
+	if (fd >= 0)
+		ioctl(fd, TIOCNOTTY);
+}
+
+/* Runs in the child, and executes the command. The child shares our memory: on
+ * failure, errno is left in *error. */
+static _Noreturn void become(const struct proc_how *how, pid_t parent,
+			     volatile int *error)
+{
+	sigset_t none;
+
+	if (how->group) {
+		leave_group();
+		leave_terminal();
+	}
+	prctl(PR_SET_PDEATHSIG, SIGKILL);
+	if (getppid() != parent)
+		_exit(PROC_NOT_FOUND); /* the parent died before prctl() */
+	if (how->before_exec != NULL)
+		*error = -how->before_exec(how->data);
+	if (*error != 0)
+		_exit(PROC_NOT_FOUND);
+	if (how->in >= 0)
+		dup2(how->in, STDIN_FILENO);
+	if (how->out >= 0)
+		dup2(how->out, STDOUT_FILENO);
+	if (how->err >= 0)
+		dup2(how->err, STDERR_FILENO);
+	if (how->keep >= 0)
+		fcntl(how->keep, F_SETFD, 0);
+	if (files.rlim_max != 0)
+		setrlimit(RLIMIT_NOFILE, &files);
+	sigemptyset(&none);
+	sigprocmask(SIG_SETMASK, &none, NULL);
+	execvpe(how->argv[0], how->argv, how->environment);
+	*error = errno;
+	_exit(PROC_NOT_FOUND);
+}
+
+int proc_start(struct proc *p, const struct proc_how *how)
+{
+	static volatile int error; /* the child changes it */
+	pid_t self = getpid();
+	sigset_t stop, was;
+
+	*p = (struct proc){.is_group = how->group};
+	error = 0;
+	fflush(NULL);
+	sigemptyset(&stop);
+	sigaddset(&stop, SIGTSTP);
+	sigprocmask(SIG_BLOCK, &stop, &was);
+	/* vfork() returns when the child has executed the command, or
+	 * exited. */
+	pid_t pid = vfork();
+	if (pid == 0)
+		become(how, self, &error);
+	sigprocmask(SIG_SETMASK, &was, NULL);
+	if (pid < 0)
+		return -errno;
+	if (error == 0) {
+		p->pid = pid;
+		return 0;
+	}
+	waitpid(pid, NULL, 0);
+	return -error;
+}
+
+static int executable(const char *path)
+{
+	struct stat st;
+
+	if (stat(path, &st) < 0)
+		return -errno;
+	if (!S_ISREG(st.st_mode) || access(path, X_OK) < 0)
+		return -EACCES;
+	return 0;
+}
+
+/* Search for the command like execvp(3). 0; -ENOENT, -EACCES. */
+static int find_command(const char *name)
+{
+	const char *path = getenv("PATH");
+	int rc = -ENOENT;
+
+	if (strchr(name, '/') != NULL)
+		return executable(name);
+	char *all = xstrdup(path != NULL ? path : "/bin:/usr/bin");
+	char *rest = all, *dir;
+	while (rc != 0 && (dir = strsep(&rest, ":")) != NULL) {
+		char *file = xasprintf("%s/%s", dir[0] ? dir : ".", name);
+		int got = executable(file);
+		if (got == 0 || got == -EACCES)
+			rc = got;
+		free(file);
+	}
+	free(all);
+	return rc;
+}
+
+int proc_cannot_run(const char *verb, const char *name, int rc)
+{
+	cli_refused(verb, name, rc, "");
+	return rc == -ENOENT ? PROC_NOT_FOUND : PROC_NOT_EXECUTABLE;
+}
+
+int proc_check_command(const char *verb, const char *name)
+{
+	int rc = find_command(name);
+
+	return rc == 0 ? 0 : proc_cannot_run(verb, name, rc);
+}
+
+/* ---- The end of a child ---- */
+
+int proc_exit_status(int status)
+{
+	return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}
+
+int proc_listen_to_children(void)
+{
+	sigset_t set;
+
+	sigemptyset(&set);
+	sigaddset(&set, SIGCHLD);
+	int fd = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+	return fd < 0 ? -errno : fd;
+}
+
+void proc_hear_children(int fd)
+{
+	struct signalfd_siginfo info;
+
+	while (read(fd, &info, sizeof(info)) == sizeof(info))
+		continue;
+}
+
+/* ---- Other processes ---- */
+
+pid_t proc_parent(const char *pid)
+{
+	char *path = xasprintf("/proc/%s/stat", pid), state = 'Z';
+	struct text stat = {0};
+	int parent = 0;
+
+	cli_read_file(-1, path, &stat);
+	const char *behind_name = strrchr(stat.base, ')');
+	if (behind_name == NULL ||
+	    sscanf(behind_name, ") %c %d", &state, &parent) != 2 ||
+	    state == 'Z')
+		parent = 0;
+	text_finish(&stat);
+	free(path);
+	return parent;
+}
+
+/* Return the value of NAME in a list of NAME=VALUE entries, each terminated by
+ * a NUL; NULL if it is missing. */
+static const char *value_in(const struct text *list, const char *name)
+{
+	size_t n = strlen(name);
+
+	for (size_t at = 0; at < list->len; at += strlen(list->base + at) + 1)
+		if (strncmp(list->base + at, name, n) == 0 &&
+		    list->base[at + n] == '=')
+			return list->base + at + n + 1;
+	return NULL;
+}
+
+void proc_find_values(const char *name, const char *if_name,
+		      const char *if_value, struct text *out)
+{
+	DIR *d = opendir("/proc");
+	const struct dirent *e;
+
+	while (d != NULL && (e = readdir(d)) != NULL) {
+		struct text environment = {0};
+		struct stat st;
+		if (!isdigit((unsigned char)e->d_name[0]) ||
+		    fstatat(dirfd(d), e->d_name, &st, 0) < 0 ||
+		    st.st_uid != geteuid())
+			continue;
+		char *path = xasprintf("%s/environ", e->d_name);
+		cli_read_file(dirfd(d), path, &environment);
+		const char *value = value_in(&environment, name);
+		const char *other = value_in(&environment, if_name);
+		if (value != NULL && other != NULL &&
+		    strcmp(other, if_value) == 0)
+			text_add(out, value, strlen(value) + 1);
+		text_finish(&environment);
+		free(path);
+	}
+	if (d != NULL)
+		closedir(d);
+}

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: MIT */
+/* The descendants of this process.
+ *
+ * They are found through /proc/PID/task/TID/children, and not by a search of
+ * all of /proc. Reading the file stat of a process blocks while that process
+ * hangs in exec(2), which it may do on a mount whose daemon hangs.
+ *
+ * Thread: any. Nothing here blocks on a file system. */
+#ifndef FS_CLI_RUN_PROC_TREE_H
+#define FS_CLI_RUN_PROC_TREE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <sys/types.h>
+
+struct proc_entry {
+	pid_t pid, group;
+	size_t parent;	/* its index in the tree */
+	bool is_marked; /* for the caller */
+};
+
+/* Entry 0 is this process. A parent comes before its children. */
+struct proc_tree {
+	struct proc_entry *all;
+	size_t n, cap;
+};
+
+/* Replace the contents of t, which starts from {0}. A process whose parent ends
+ * meanwhile may be missed. */
+void proc_tree_read(struct proc_tree *t);
+void proc_tree_finish(struct proc_tree *t);
+
+/* Return whether pid exists, and is no zombie. */
+bool proc_is_running(pid_t pid);
+
+/* Kill all descendants, and wait until they have ended, for at most limit_ms.
+ * Those in spared, which may be NULL, and their descendants go on. The caller
+ * must be a subreaper. */
+void proc_tree_kill(const struct proc_tree *spared, unsigned limit_ms);
+
+#endif

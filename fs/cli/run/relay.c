@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/run/relay.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <poll.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "gossip/base/text.h"
+#include "gossip/base/util.h"
+
+#define STALL_MS 1000
+
+static struct relay {
+	pthread_mutex_t lock; /* protects queue */
+	pthread_cond_t filled;
+	struct text queue;
+	atomic_size_t backlog; /* queued, or in the hands of the thread */
+	int progress;	       /* eventfd */
+	bool has_thread;
+} relay;
+
+/* What cannot be written is dropped: nobody could be told. */
+static void write_out(const char *bytes, size_t n)
+{
+	struct pollfd room = {.fd = STDERR_FILENO, .events = POLLOUT};
+
+	while (n > 0) {
+		/* Small pieces show that a slow reader is still there. */
+		ssize_t got = write(STDERR_FILENO, bytes, least(n, PIPE_BUF));
+
+		if (got < 0 && (errno == EAGAIN || errno == EINTR)) {
+			poll(&room, 1, -1);
+			continue;
+		}
+		size_t done = got < 0 ? n : (size_t)got;
+
+		bytes += done;
+		n -= done;
+		relay.backlog -= done;
+		eventfd_write(relay.progress, 1);
+	}
+}
+
+static void *write_queue(void *data)
+{
+	for (;;) {
+		pthread_mutex_lock(&relay.lock);
+		while (relay.queue.len == 0)
+			pthread_cond_wait(&relay.filled, &relay.lock);
+		struct text taken = relay.queue;
+
+		relay.queue = (struct text){0};
+		pthread_mutex_unlock(&relay.lock);
+		write_out(taken.base, taken.len);
+		text_finish(&taken);
+	}
+	return data;
+}
+
+/* The thread takes no signal from the main one. SIGTTOU is left, because a
+ * terminal sends it to the thread that writes. */
+static bool start_thread(void)
+{
+	sigset_t all, was;
+	pthread_t thread;
+
+	sigfillset(&all);
+	sigdelset(&all, SIGTTOU);
+	pthread_sigmask(SIG_BLOCK, &all, &was);
+	int rc = pthread_create(&thread, NULL, write_queue, NULL);
+
+	pthread_sigmask(SIG_SETMASK, &was, NULL);
+	return rc == 0 && pthread_detach(thread) == 0;
+}
+
+void relay_put(const char *bytes, size_t n)
+{
+	if (!relay.has_thread)
+		relay.has_thread = start_thread();
+	relay.backlog += n;
+	if (!relay.has_thread) {
+		write_out(bytes, n); /* the user's limit of processes */
+		return;
+	}
+	pthread_mutex_lock(&relay.lock);
+	text_add(&relay.queue, bytes, n);
+	pthread_cond_signal(&relay.filled);
+	pthread_mutex_unlock(&relay.lock);
+}
+
+static ssize_t on_print(void *data, const char *bytes, size_t n)
+{
+	(void)data;
+	relay_put(bytes, n);
+	return (ssize_t)n;
+}
+
+void relay_start(void)
+{
+	FILE *stream = fopencookie(NULL, "w",
+				   (cookie_io_functions_t){.write = on_print});
+
+	relay = (struct relay){.lock = PTHREAD_MUTEX_INITIALIZER,
+			       .filled = PTHREAD_COND_INITIALIZER,
+			       .progress =
+				       eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
+	if (stream != NULL && setvbuf(stream, NULL, _IOLBF, 0) == 0)
+		stderr = stream;
+}
+
+size_t relay_backlog(void)
+{
+	return relay.backlog;
+}
+
+int relay_listen(void)
+{
+	eventfd_t n;
+
+	if (relay.backlog > 0)
+		eventfd_read(relay.progress, &n);
+	return relay.progress;
+}
+
+void relay_flush(int hurry)
+{
+	struct pollfd p[] = {{.fd = relay.progress, .events = POLLIN},
+			     {.fd = hurry, .events = POLLIN}};
+
+	for (relay_listen(); relay.backlog > 0; relay_listen()) {
+		if (poll(p, 2, p[1].fd < 0 ? STALL_MS : -1) == 0)
+			return;
+		if (p[1].revents != 0)
+			p[1].fd = -1;
+	}
+}

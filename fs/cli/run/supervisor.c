@@ -1,0 +1,333 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/run/supervisor.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/cli/cli.h"
+#include "fs/cli/run/proc_tree.h"
+#include "fs/cli/run/relay.h"
+#include "fs/cli/run/watchdog.h"
+#include "fs/daemon/sdnotify.h"
+#include "gossip/base/util.h"
+
+static struct {
+	const struct supervisor_config *config;
+	struct watchdog_board *board;
+	int messages; /* to the watchdog */
+	struct lease_terms terms;
+	struct left left; /* the latest lease that the worker has read */
+} supervisor;
+
+static int cannot_start(void)
+{
+	cli_say(supervisor.config->verb, "cannot start: %s", strerror(errno));
+	return EX_OSERR;
+}
+
+/* ---- The watchdog and the worker begin ---- */
+
+static _Noreturn void be_worker(int (*run)(void *data, int asked), void *data,
+				int asked)
+{
+	prctl(PR_SET_CHILD_SUBREAPER, 1);
+	relay_start();
+	int status = run(data, asked);
+
+	relay_flush(-1);
+	exit(status);
+}
+
+static int be_watchdog(int (*run)(void *data, int asked), void *data,
+		       int signals)
+{
+	int messages[2], asked[2];
+
+	if (pipe2(messages, O_CLOEXEC) < 0 || pipe2(asked, O_CLOEXEC) < 0)
+		return cannot_start();
+	prctl(PR_SET_CHILD_SUBREAPER, 1);
+	pid_t group = getpgrp(), worker = proc_fork();
+
+	if (worker < 0)
+		return cannot_start();
+	if (worker == 0) {
+		close(signals);
+		close(messages[0]);
+		close(asked[1]);
+		supervisor.messages = messages[1];
+		be_worker(run, data, asked[0]);
+	}
+	/* A group of our own would not do. With a parent in another group of
+	 * its session, the verb's group would never count as orphaned, and
+	 * could stay stopped for ever after its shell has ended. */
+	setsid();
+	close(asked[0]);
+	int status = watchdog_run(
+		&(struct watchdog_config){.verb = supervisor.config,
+					  .board = supervisor.board,
+					  .worker = worker,
+					  .verb_group = group,
+					  .signals = signals,
+					  .messages = messages[0],
+					  .asked = asked[1]});
+
+	errno = EAGAIN;
+	return status < 0 ? cannot_start() : status;
+}
+
+/* ---- The user's process ---- */
+
+static void block_signals(sigset_t *set)
+{
+	static const int all[] = {SIGTERM, SIGINT,   SIGQUIT, SIGUSR1, SIGUSR2,
+				  SIGALRM, SIGWINCH, SIGCHLD, SIGPIPE};
+	struct sigaction hup;
+
+	sigemptyset(set);
+	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+		sigaddset(set, all[i]);
+	if (sigaction(SIGHUP, NULL, &hup) == 0 && hup.sa_handler != SIG_IGN)
+		sigaddset(set, SIGHUP); /* nohup ignores it */
+	sigprocmask(SIG_BLOCK, set, NULL);
+}
+
+/* Was the signal sent to our whole process group? The kernel sends those of a
+ * terminal to all of it. But when the terminal is closed, it first tells the
+ * leader of the session alone, and an alarm is never for a group. */
+static bool is_from_terminal(const siginfo_t *info)
+{
+	return info->si_code == SI_KERNEL && info->si_signo != SIGALRM &&
+	       !(info->si_signo == SIGHUP && getsid(0) == getpid());
+}
+
+/* Reap all children: the first process of a container has any number. Returns
+ * whether the watchdog was among them. */
+static bool has_ended(pid_t watchdog, int *status)
+{
+	pid_t pid;
+
+	while ((pid = waitpid(-1, status, WNOHANG | WUNTRACED)) > 0) {
+		if (pid != watchdog)
+			continue;
+		if (!WIFSTOPPED(*status))
+			return true;
+		kill(watchdog, SIGCONT); /* it must keep the time */
+	}
+	return false;
+}
+
+/* Pass signals on until the watchdog has ended. Returns its wait status. */
+static int pass_signals(pid_t watchdog, int signals, const sigset_t *set)
+{
+	siginfo_t info;
+	int status;
+
+	while (!has_ended(watchdog, &status)) {
+		int signo = sigwaitinfo(set, &info);
+
+		if (signo < 0 || signo == SIGCHLD || signo == SIGPIPE)
+			continue;
+		if (is_from_terminal(&info))
+			signo |= WATCHDOG_FROM_TERMINAL;
+		write_all(signals, &(char){(char)signo}, 1);
+	}
+	return status;
+}
+
+/* Return the exit status for the watchdog's wait status. Children that we had
+ * before the watchdog are the shell's, as in 2> >(logger). */
+static int conclude(int status, const struct proc_tree *inherited)
+{
+	int signo = supervisor.board->fatal_signal;
+
+	if (WIFSIGNALED(status)) {
+		signo = WTERMSIG(status);
+		proc_tree_kill(inherited, PROC_GRACE_MS);
+	}
+	if (signo != 0) {
+		relay_start();
+		cli_say(supervisor.config->verb,
+			"the process that did the work was ended by signal %d; "
+			"its commands are stopped",
+			signo);
+		relay_flush(-1);
+	}
+	return proc_exit_status(status);
+}
+
+int supervise(const struct supervisor_config *config,
+	      int (*run)(void *data, int asked), void *data)
+{
+	struct proc_tree inherited = {0};
+	sigset_t set;
+	int signals[2];
+
+	supervisor.config = config;
+	/* Only the pages that are used take memory. */
+	supervisor.board =
+		mmap(NULL, sizeof(*supervisor.board), PROT_READ | PROT_WRITE,
+		     MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+	if (supervisor.board == MAP_FAILED || pipe2(signals, O_CLOEXEC) < 0)
+		return cannot_start();
+	block_signals(&set);
+	prctl(PR_SET_CHILD_SUBREAPER, 1);
+	proc_tree_read(&inherited);
+	fflush(NULL);
+	pid_t watchdog = fork();
+
+	if (watchdog == 0) {
+		proc_tree_finish(&inherited);
+		close(signals[1]);
+		/* Not exit(): a thread of it may hang in the mount. */
+		_exit(be_watchdog(run, data, signals[0]));
+	}
+	int status = watchdog < 0 ? cannot_start() : EX_OK;
+
+	close(signals[0]);
+	if (status == EX_OK) {
+		sdnotify("READY=1");
+		status = conclude(pass_signals(watchdog, signals[1], &set),
+				  &inherited);
+	}
+	proc_tree_finish(&inherited);
+	return status;
+}
+
+/* ---- For the worker ---- */
+
+/* If the watchdog is gone, this process is being killed. */
+static void tell(const struct watchdog_message *m)
+{
+	write_all(supervisor.messages, (const char *)m, sizeof(*m));
+}
+
+void supervisor_set_lease(const struct lease_terms *terms)
+{
+	struct stat st = {0};
+
+	stat(supervisor.config->dir, &st);
+	supervisor.terms = *terms;
+	supervisor.left = (struct left){0};
+	tell(&(struct watchdog_message){.request = WATCHDOG_LEASE,
+					.terms = *terms,
+					.device = st.st_dev});
+}
+
+int supervisor_read_lease(struct left *out)
+{
+	int rc = left_read(supervisor.config->lease_path, out);
+
+	if (rc == 0)
+		supervisor.left = *out;
+	return rc;
+}
+
+static bool is_time_left(void)
+{
+	return boot_ms() + supervisor.terms.notice_ms <
+	       supervisor.left.until_ms;
+}
+
+bool supervisor_has_time(void)
+{
+	struct left left;
+
+	if (boot_ms() >= supervisor.left.asked_ms + supervisor.terms.look_ms)
+		supervisor_read_lease(&left);
+	return is_time_left();
+}
+
+/* Runs in the child, so that no command is ever unknown to the watchdog, even
+ * if the worker is stopped right after the fork. */
+static int announce(void *data)
+{
+	struct watchdog_message *m = data;
+
+	if (supervisor.config->lease_path != NULL && !is_time_left())
+		return -ETIME;
+	m->pid = getpid();
+	supervisor.board->verdicts[m->pid] = STOP_NONE;
+	tell(m);
+	return 0;
+}
+
+int supervisor_start(struct proc *p, struct proc_how how, uint64_t timeout_ms)
+{
+	struct watchdog_message m = {.request = WATCHDOG_START,
+				     .owner = getpid(),
+				     .timeout_ms = timeout_ms,
+				     .left = supervisor.left};
+
+	how.group = supervisor.config->kind == SUPERVISOR_POOL;
+	how.before_exec = announce;
+	how.data = &m;
+	int rc = proc_start(p, &how);
+
+	if (rc < 0 && m.pid != 0)
+		supervisor_release(&(struct proc){.pid = m.pid});
+	return rc;
+}
+
+/* Return whether a reaped command has left nothing behind. This spares the
+ * watchdog a look at all processes for each command that fails. */
+static bool has_left_nothing(const struct proc *p)
+{
+	siginfo_t info;
+
+	if (!p->reaped)
+		return false;
+	if (p->is_group)
+		return kill(-p->pid, 0) < 0 && errno == ESRCH;
+	return waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) < 0;
+}
+
+void supervisor_stop(const struct proc *p)
+{
+	unsigned char none = STOP_NONE;
+
+	if (has_left_nothing(p))
+		atomic_compare_exchange_strong(
+			&supervisor.board->verdicts[p->pid], &none,
+			STOP_ASKED | VERDICT_GONE);
+	else
+		tell(&(struct watchdog_message){.request = WATCHDOG_STOP,
+						.pid = p->pid});
+}
+
+enum stop_cause supervisor_cause(const struct proc *p)
+{
+	return supervisor.board->verdicts[p->pid] & VERDICT_CAUSE;
+}
+
+bool supervisor_has_interrupted(const struct proc *p)
+{
+	return (supervisor.board->verdicts[p->pid] & VERDICT_INTERRUPTED) != 0;
+}
+
+bool supervisor_is_gone(const struct proc *p)
+{
+	return p->reaped &&
+	       (supervisor.board->verdicts[p->pid] & VERDICT_GONE) != 0;
+}
+
+void supervisor_release(const struct proc *p)
+{
+	tell(&(struct watchdog_message){.request = WATCHDOG_RELEASE,
+					.pid = p->pid});
+}
+
+void supervisor_abandon(pid_t child)
+{
+	tell(&(struct watchdog_message){.request = WATCHDOG_ABANDON,
+					.owner = child});
+}

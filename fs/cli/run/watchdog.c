@@ -1,0 +1,520 @@
+/* SPDX-License-Identifier: MIT */
+/* The process that stops commands. It prints nothing, and its main thread
+ * touches no file but those of /proc.
+ *
+ *   runs -- a cause --> stops: SIGTERM -- all have ended --> gone
+ *                         `-- its grace or the lease is over: SIGKILL --'
+ *
+ * In a pool, a command's processes are those of its process group, and the
+ * groups of their descendants: timeout(1) and shells make such groups. They are
+ * noted before the first signal, while the parents still live. A single command
+ * has all processes below the worker. */
+#include "fs/cli/run/watchdog.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "fs/cli/run/lease_watch.h"
+#include "fs/cli/run/proc_tree.h"
+#include "fs/herald/fence.h"
+#include "gossip/base/util.h"
+
+#include <utlist.h>
+
+#define NEVER	    UINT64_MAX
+#define TURN_MS	    1000  /* timeouts do not count the time of a suspend */
+#define LOOK_MAX_MS 100	  /* between two looks at commands that stop */
+#define STUCK_MS    1000  /* after SIGKILL: the rest hangs in the kernel */
+#define FROZEN_MS   100	  /* a wait that is so late was no ordinary one */
+#define REFRESH_MS  200	  /* to ask for the lease after that */
+#define WORKER_MS   10000 /* for the worker to end when asked urgently */
+#define NICE	    (-10)
+
+struct command {
+	pid_t pid, owner; /* owner 0: it has ended */
+	pid_t *groups;
+	size_t n_groups, cap;
+	uint64_t timeout_ms; /* when its time is up */
+	enum stop_cause cause;
+	uint64_t stopped_ms, kill_ms;
+	bool is_gone;
+	struct command *prev, *next;
+};
+
+struct watchdog {
+	struct watchdog_config config;
+	struct command *commands;
+	struct proc_tree tree;
+	bool is_tree_read; /* ... in this turn */
+	struct lease_watch lease;
+	bool has_lease;
+	dev_t device; /* whose fence is to be held; 0: none */
+	int fence;    /* -1: not held */
+	bool was_asked;
+	int ending;	     /* the signal for which all is stopped; or 0 */
+	uint64_t give_up_ms; /* when to kill the worker */
+};
+
+/* ---- The processes of a command ---- */
+
+static bool has_group(const struct command *c, pid_t group)
+{
+	for (size_t i = 0; i < c->n_groups; i++)
+		if (c->groups[i] == group)
+			return true;
+	return false;
+}
+
+static void add_group(struct command *c, pid_t group)
+{
+	c->groups = xgrown(c->groups, c->n_groups, &c->cap, sizeof(group));
+	c->groups[c->n_groups++] = group;
+}
+
+static bool is_pool(const struct watchdog *w)
+{
+	return w->config.verb->kind == SUPERVISOR_POOL;
+}
+
+/* Mark the processes of c in the tree, and note their groups. */
+static void mark(struct watchdog *w, struct command *c)
+{
+	if (!w->is_tree_read)
+		proc_tree_read(&w->tree);
+	w->is_tree_read = true;
+	for (size_t i = 1; i < w->tree.n; i++) {
+		struct proc_entry *e = &w->tree.all[i];
+		bool is_known = has_group(c, e->group);
+
+		e->is_marked =
+			is_pool(w)
+				? is_known || w->tree.all[e->parent].is_marked
+				: e->pid != w->config.worker;
+		if (is_pool(w) && e->is_marked && !is_known && e->group > 1 &&
+		    e->group != w->config.verb_group)
+			add_group(c, e->group);
+	}
+}
+
+/* Send signo to the groups that are noted, or to the marked processes. */
+static void signal_marked(const struct watchdog *w, const struct command *c,
+			  int signo)
+{
+	for (size_t i = 0; i < c->n_groups; i++)
+		kill(-c->groups[i], signo);
+	if (is_pool(w))
+		return;
+	kill(c->pid, signo);
+	for (size_t i = 1; i < w->tree.n; i++)
+		if (w->tree.all[i].is_marked && w->tree.all[i].pid != c->pid)
+			kill(w->tree.all[i].pid, signo);
+}
+
+static bool is_any_running(struct watchdog *w, struct command *c)
+{
+	mark(w, c);
+	for (size_t i = 1; i < w->tree.n; i++)
+		if (w->tree.all[i].is_marked &&
+		    proc_is_running(w->tree.all[i].pid))
+			return true;
+	return false;
+}
+
+/* ---- Stopping ---- */
+
+static void publish(const struct watchdog *w, const struct command *c,
+		    unsigned bits)
+{
+	w->config.board->verdicts[c->pid] |= (unsigned char)bits;
+	if (c->owner != 0)
+		kill(c->owner, SIGCHLD);
+}
+
+/* Begin to stop c with signo; 0: it has got a signal already. */
+static void stop(struct watchdog *w, struct command *c, enum stop_cause cause,
+		 int signo)
+{
+	unsigned char none = STOP_NONE;
+
+	if (c->cause != STOP_NONE)
+		return;
+	c->cause = cause;
+	c->stopped_ms = boot_ms();
+	c->kill_ms =
+		cause == STOP_LEASE ? NEVER : c->stopped_ms + PROC_GRACE_MS;
+	mark(w, c);
+	/* The owner may have found that nothing is left. */
+	c->is_gone = !atomic_compare_exchange_strong(
+		&w->config.board->verdicts[c->pid], &none,
+		cause | (proc_is_running(c->pid) ? VERDICT_INTERRUPTED : 0));
+	if (c->is_gone)
+		return;
+	signal_marked(w, c, signo);
+	signal_marked(w, c, SIGCONT);
+	publish(w, c, 0);
+}
+
+static void stop_all(struct watchdog *w, enum stop_cause cause, int signo)
+{
+	for (struct command *c = w->commands; c != NULL; c = c->next)
+		stop(w, c, cause, signo);
+}
+
+static void forget(struct watchdog *w, struct command *c)
+{
+	/* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): c is listed */
+	DL_DELETE(w->commands, c);
+	free(c->groups);
+	free(c);
+}
+
+static bool is_stopping(const struct command *c)
+{
+	return c->cause != STOP_NONE && !c->is_gone;
+}
+
+/* Send SIGKILL where it is due. */
+static void kill_late(struct watchdog *w, uint64_t lease_kill_ms)
+{
+	uint64_t now_ms = boot_ms();
+
+	for (struct command *c = w->commands; c != NULL; c = c->next) {
+		if (!is_stopping(c))
+			continue;
+		if (now_ms >= lease_kill_ms)
+			c->kill_ms = least(c->kill_ms, now_ms);
+		if (now_ms < c->kill_ms)
+			continue;
+		if (!is_pool(w))
+			mark(w, c); /* a pool's groups need not wait for it */
+		signal_marked(w, c, SIGKILL);
+	}
+}
+
+/* Find the commands that are gone. One look at the tree can miss a process that
+ * moves to another parent, so it takes two. */
+static void find_gone(struct watchdog *w)
+{
+	struct command *c, *next;
+	bool is_any = false;
+
+	for (c = w->commands; c != NULL; c = c->next)
+		is_any |= is_stopping(c) && !is_any_running(w, c);
+	w->is_tree_read &= !is_any;
+	DL_FOREACH_SAFE(w->commands, c, next)
+	{
+		bool is_stuck = c->kill_ms < boot_ms() - STUCK_MS;
+
+		if (is_stopping(c) &&
+		    (is_stuck || (is_any && !is_any_running(w, c)))) {
+			c->is_gone = true;
+			publish(w, c, VERDICT_GONE);
+		}
+		if (c->is_gone && c->owner == 0)
+			forget(w, c);
+	}
+}
+
+/* Return when c needs attention next. Most commands end soon after their
+ * signal, so the first looks are the closest. */
+static uint64_t due_of(const struct command *c, const struct lease_deadlines *d)
+{
+	uint64_t now_ms = boot_ms(), kill_ms = least(c->kill_ms, d->kill_ms);
+
+	if (c->cause == STOP_NONE)
+		return least(c->timeout_ms, d->term_ms);
+	if (c->is_gone)
+		return NEVER;
+	uint64_t last_ms = kill_ms <= now_ms ? c->kill_ms : c->stopped_ms;
+	uint64_t waited_ms = now_ms - least(now_ms, last_ms);
+	uint64_t look_ms = now_ms + least(1 + waited_ms / 4, LOOK_MAX_MS);
+
+	return kill_ms > now_ms ? least(look_ms, kill_ms) : look_ms;
+}
+
+/* Hold the fence, and read the lease, as long as any command lives. */
+static void follow_commands(struct watchdog *w)
+{
+	bool is_any = false;
+
+	for (const struct command *c = w->commands; c != NULL; c = c->next)
+		is_any |= !c->is_gone;
+	if (w->has_lease)
+		lease_watch_want(&w->lease, is_any);
+	if (is_any && w->fence < 0 && w->device != 0)
+		w->fence = fence_hold(w->device);
+	if (!is_any && w->fence >= 0) {
+		close(w->fence);
+		w->fence = -1;
+	}
+	if (is_any || w->ending == 0 || w->config.signals < 0)
+		w->give_up_ms = NEVER;
+	else
+		w->give_up_ms = least(w->give_up_ms, boot_ms() + WORKER_MS);
+}
+
+static struct lease_deadlines deadlines(struct watchdog *w)
+{
+	if (!w->has_lease)
+		return (struct lease_deadlines){NEVER, NEVER, false};
+	return lease_watch_deadlines(&w->lease);
+}
+
+/* Do what is due. Returns when the next thing is. */
+static uint64_t advance(struct watchdog *w)
+{
+	struct lease_deadlines d = deadlines(w);
+	struct command *c;
+
+	if (d.has_ended)
+		stop_all(w, STOP_DAEMON, SIGTERM);
+	if (boot_ms() >= d.term_ms)
+		stop_all(w, STOP_LEASE, SIGTERM);
+	for (c = w->commands; c != NULL; c = c->next) {
+		if (boot_ms() >= c->timeout_ms)
+			stop(w, c, STOP_TIMEOUT, SIGTERM);
+		if (c->cause == STOP_LEASE) /* even if the lease comes back */
+			c->kill_ms = least(c->kill_ms, d.kill_ms);
+	}
+	kill_late(w, d.kill_ms);
+	find_gone(w);
+	follow_commands(w);
+	uint64_t due_ms = w->give_up_ms;
+
+	for (c = w->commands; c != NULL; c = c->next)
+		due_ms = least(due_ms, due_of(c, &d));
+	return due_ms;
+}
+
+/* ---- Messages ---- */
+
+static void add(struct watchdog *w, const struct watchdog_message *m)
+{
+	struct command *c = xcalloc(1, sizeof(*c));
+
+	c->pid = m->pid;
+	c->owner = m->owner;
+	c->timeout_ms = m->timeout_ms != 0 ? boot_ms() + m->timeout_ms : NEVER;
+	c->kill_ms = NEVER;
+	if (is_pool(w))
+		add_group(c, c->pid);
+	DL_APPEND(w->commands, c);
+	if (w->has_lease)
+		lease_watch_report(&w->lease, &m->left);
+	if (w->ending != 0) /* the worker had not heard of it yet */
+		stop(w, c, STOP_SIGNAL, SIGTERM);
+}
+
+static void handle(struct watchdog *w, const struct watchdog_message *m)
+{
+	struct command *c;
+
+	DL_SEARCH_SCALAR(w->commands, c, pid, m->pid);
+	switch (m->request) {
+	case WATCHDOG_LEASE:
+		lease_watch_set(&w->lease, &m->terms);
+		w->device = m->terms.ends_with_daemon ? m->device : 0;
+		break;
+	case WATCHDOG_START:
+		add(w, m);
+		break;
+	case WATCHDOG_STOP:
+		/* To many services a second SIGTERM means: do not clean up. */
+		if (c != NULL)
+			stop(w, c, STOP_ASKED,
+			     w->ending == SIGTERM ? 0 : SIGTERM);
+		break;
+	case WATCHDOG_RELEASE:
+		if (c != NULL)
+			forget(w, c);
+		break;
+	case WATCHDOG_ABANDON:
+		DL_SEARCH_SCALAR(w->commands, c, owner, m->owner);
+		if (c == NULL)
+			break;
+		c->owner = 0;
+		stop(w, c, STOP_ASKED, SIGKILL);
+		c->kill_ms = boot_ms();
+		break;
+	}
+}
+
+static void hear_messages(struct watchdog *w)
+{
+	struct watchdog_message m;
+
+	while (read(w->config.messages, &m, sizeof(m)) == sizeof(m))
+		handle(w, &m);
+}
+
+/* ---- Signals ---- */
+
+static void tell_worker(const struct watchdog *w, int byte)
+{
+	write_all(w->config.asked, &(char){(char)byte}, 1);
+}
+
+static void end_urgently(struct watchdog *w, int signo)
+{
+	w->ending = signo;
+	tell_worker(w, signo | SUPERVISOR_URGENT);
+}
+
+/* Return whether signo is for the command alone, which may take it as an order
+ * to reload, or to reopen its log. */
+static bool is_for_command(const struct watchdog *w, int signo)
+{
+	enum supervisor_kind kind = w->config.verb->kind;
+
+	if (signo == SIGHUP)
+		return kind == SUPERVISOR_SERVICE && w->commands != NULL;
+	if (signo == SIGQUIT)
+		return kind != SUPERVISOR_POOL && w->commands != NULL;
+	return signo != SIGTERM && signo != SIGINT;
+}
+
+static void on_signal(struct watchdog *w, int signo, bool is_from_terminal)
+{
+	struct command *c = w->commands;
+
+	if (is_for_command(w, signo)) {
+		for (; c != NULL && !is_from_terminal; c = c->next)
+			kill(c->pid, signo);
+	} else if (is_pool(w) && !w->was_asked && signo != SIGQUIT) {
+		w->was_asked = true;
+		tell_worker(w, signo);
+	} else if (is_pool(w)) {
+		end_urgently(w, signo);
+		stop_all(w, STOP_SIGNAL, SIGTERM);
+	} else if (w->config.verb->kind == SUPERVISOR_JOB) {
+		end_urgently(w, signo);
+		stop_all(w, STOP_SIGNAL, is_from_terminal ? 0 : signo);
+	} else {
+		end_urgently(w, signo);
+		if (c != NULL && !is_from_terminal) {
+			mark(w, c);
+			signal_marked(w, c, signo);
+		}
+	}
+}
+
+/* The user's process was killed. The worker still finishes the keys whose
+ * commands have succeeded. */
+static void on_orphaned(struct watchdog *w)
+{
+	/* Not later: while the worker ends, a leak checker may be stopping it,
+	 * and would wait for ever. */
+	kill(w->config.worker, SIGCONT);
+	close(w->config.signals);
+	close(w->config.asked);
+	w->config.signals = w->config.asked = -1;
+	w->ending = SIGKILL;
+	stop_all(w, STOP_SIGNAL, SIGTERM);
+}
+
+static void hear_signal(struct watchdog *w)
+{
+	unsigned char byte;
+
+	if (read(w->config.signals, &byte, 1) != 1)
+		on_orphaned(w);
+	else
+		on_signal(w, byte & ~WATCHDOG_FROM_TERMINAL,
+			  (byte & WATCHDOG_FROM_TERMINAL) != 0);
+}
+
+/* ---- The loop ---- */
+
+static uint64_t awake_ms(void)
+{
+	struct timespec t;
+
+	clock_gettime(CLOCK_MONOTONIC, &t);
+	return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+}
+
+/* This process was frozen, as by `docker pause`, and its daemon perhaps not. No
+ * command is stopped for a report from before that. */
+static void catch_up(struct watchdog *w)
+{
+	struct lease_deadlines d = deadlines(w);
+	uint64_t now_ms = boot_ms(), end_ms = now_ms + REFRESH_MS;
+
+	if (now_ms >= d.term_ms)
+		lease_watch_refresh(
+			&w->lease,
+			now_ms < d.kill_ms ? least(end_ms, d.kill_ms) : end_ms);
+}
+
+/* Wait until due_ms or an event, and handle the events. */
+static void hear(struct watchdog *w, int children, uint64_t due_ms)
+{
+	bool is_busy = w->has_lease && w->commands != NULL;
+	struct pollfd p[] = {
+		{.fd = w->config.signals, .events = POLLIN},
+		{.fd = w->config.messages, .events = POLLIN},
+		{.fd = children, .events = POLLIN},
+		{.fd = is_busy ? w->lease.news : -1, .events = POLLIN},
+		{.fd = is_busy ? w->lease.mounts : -1, .events = POLLPRI}};
+	uint64_t wait_ms = least(due_ms - least(due_ms, boot_ms()), TURN_MS);
+	uint64_t late_ms = awake_ms() + wait_ms + FROZEN_MS;
+
+	poll(p, sizeof(p) / sizeof(p[0]), due_ms == NEVER ? -1 : (int)wait_ms);
+	w->is_tree_read = false;
+	hear_messages(w);
+	if (p[0].revents != 0)
+		hear_signal(w);
+	if (p[2].revents != 0)
+		proc_hear_children(children);
+	if (p[3].revents != 0 || p[4].revents != 0)
+		lease_watch_hear(&w->lease);
+	if (is_busy && awake_ms() > late_ms)
+		catch_up(w);
+}
+
+/* The worker has ended with this wait status. Returns the verb's. */
+static int conclude(const struct watchdog *w, int status)
+{
+	if (WIFSIGNALED(status) || w->commands != NULL || w->config.signals < 0)
+		proc_tree_kill(NULL, PROC_GRACE_MS);
+	if (WIFSIGNALED(status))
+		w->config.board->fatal_signal = WTERMSIG(status);
+	return proc_exit_status(status);
+}
+
+int watchdog_run(const struct watchdog_config *config)
+{
+	static struct watchdog w; /* a thread uses it to the end */
+	int children = proc_listen_to_children(), status;
+	const char *path = config->verb->lease_path;
+
+	w = (struct watchdog){.config = *config,
+			      .has_lease = path != NULL,
+			      .fence = -1,
+			      .give_up_ms = NEVER};
+	/* Commands may keep all processors busy. Only root may do this. */
+	setpriority(PRIO_PROCESS, 0, NICE);
+	fcntl(config->messages, F_SETFL, O_NONBLOCK);
+	fcntl(config->asked, F_SETFL, O_NONBLOCK);
+	if (children < 0 ||
+	    (w.has_lease &&
+	     lease_watch_start(&w.lease, config->verb->dir, path) < 0)) {
+		proc_tree_kill(NULL, PROC_GRACE_MS);
+		return -1;
+	}
+	while (waitpid(config->worker, &status, WNOHANG) == 0) {
+		if (boot_ms() >= w.give_up_ms) { /* it hangs with the daemon */
+			kill(config->worker, SIGKILL);
+			return 128 + w.ending;
+		}
+		hear(&w, children, advance(&w));
+	}
+	hear_messages(&w);
+	return conclude(&w, status);
+}

@@ -1,0 +1,561 @@
+/* SPDX-License-Identifier: MIT */
+/* The loop over recover/, in the correct order: watch, list, take, work, wait.
+ * Every wait has a limit, after which the loop lists again.
+ *
+ * The end of the mount is noticed by IN_UNMOUNT, or, when an open descriptor
+ * keeps the tree alive, by a change of the mount table. If the node keeps its
+ * keys for some time without a daemon (--restart-grace), the loop then waits
+ * for the next mount:
+ *
+ *   serves -> gone -> waits -> serves: take the held keys again
+ *                       |----> too long: stop all commands, 69 */
+#include "fs/cli/work/work_impl.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/inotify.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/cli/cli.h"
+#include "fs/cli/work/progress.h"
+#include "fs/cli/run/relay.h"
+#include "fs/daemon/mount/mounts.h"
+#include "gossip/base/util.h"
+
+#define RETURN_LOOK_MS 100   /* how often to check for the next daemon */
+#define TAKE_AGAIN_MS  10000 /* for the new daemon to offer our keys */
+#define PROGRESS_MS    1000
+#define UNSEEN_MS      500  /* one of our keys is invisible */
+#define DEAF_MS	       250  /* between two looks without inotify */
+#define LEASE_LOOK_MS  1000 /* at most, between two reads of the lease */
+
+struct ears {
+	int asked, children, inotify, mounts; /* descriptors; asked: borrowed */
+	int recover, owned, state;	      /* inotify watches */
+	int mount;			      /* mount id */
+	/* recover/, open while workers wait: this attracts keys from other
+	 * nodes. */
+	int idle;
+};
+
+struct state {
+	struct loop *loop;
+	struct work *work;
+	struct ears ears;
+	struct progress progress;
+	uint64_t progress_ms; /* time of the next update */
+	bool is_shown;	      /* ... the progress */
+	bool stopped;	      /* ... all commands, because the daemon ends */
+	uint64_t grace_ms;    /* how long the node keeps our keys */
+	uint64_t return_ms;   /* deadline for the next daemon to serve */
+	uint64_t again_ms;    /* deadline for it to offer our keys; or 0 */
+};
+
+/* ---- Event sources ---- */
+
+static int watch(int fd, const char *dir, const char *name, uint32_t mask)
+{
+	char *path = xasprintf("%s/%s", dir, name);
+	int wd = inotify_add_watch(fd, path, mask);
+	int rc = wd < 0 ? -errno : wd;
+
+	free(path);
+	return rc;
+}
+
+static void close_fd(int *fd)
+{
+	if (*fd >= 0)
+		close(*fd);
+	*fd = -1;
+}
+
+static int watch_tree(struct ears *e, const char *dir, bool done)
+{
+	e->inotify = inotify_init1(IN_CLOEXEC | IN_NONBLOCK);
+	if (e->inotify < 0)
+		return -errno;
+	e->recover = watch(e->inotify, dir, "recover", IN_CREATE | IN_MOVED_TO);
+	if (e->recover < 0)
+		return e->recover;
+	int rc = done ? watch(e->inotify, dir, "done", IN_CREATE | IN_MOVED_TO)
+		      : 0;
+	if (rc < 0)
+		return rc;
+	e->state = watch(e->inotify, dir, "status/state", IN_MODIFY);
+	if (e->state < 0)
+		return e->state;
+	e->owned = watch(e->inotify, dir, "owned", IN_DELETE | IN_MOVED_FROM);
+	return e->owned < 0 ? e->owned : 0;
+}
+
+/* Watch the tree with inotify. If the user has no instance or watch left, the
+ * loop does without, and looks often. 0 or a negative errno. */
+static int listen_to_tree(struct ears *e, const char *dir, bool done)
+{
+	close_fd(&e->inotify);
+	int rc = watch_tree(e, dir, done);
+
+	if (rc < 0)
+		close_fd(&e->inotify);
+	return rc == -EMFILE || rc == -ENOSPC ? 0 : rc;
+}
+
+static void ears_finish(struct ears *e)
+{
+	close_fd(&e->children);
+	close_fd(&e->inotify);
+	close_fd(&e->mounts);
+	close_fd(&e->idle);
+}
+
+/* 0 or a negative errno. */
+static int ears_init(struct ears *e, const struct loop *l, int asked)
+{
+	*e = (struct ears){asked, -1, -1, -1, -1, -1, -1, l->mount, -1};
+	e->children = proc_listen_to_children();
+	if (e->children < 0)
+		return e->children;
+	/* The kernel reports changes since this open. */
+	e->mounts = open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC);
+	return e->mounts < 0 ? -errno
+			     : listen_to_tree(e, l->work.dir, l->is_for_one);
+}
+
+/* ---- Requests to end ---- */
+
+static void hear_asked(struct state *s)
+{
+	unsigned char byte;
+	ssize_t n = read(s->ears.asked, &byte, 1);
+
+	if (n < 0)
+		return;
+	s->loop->is_over = s->work->is_ending = true;
+	if (n == 0) {
+		s->work->is_alone = true;
+		s->ears.asked = -1; /* poll() ignores it */
+	} else if (s->loop->asked == 0) {
+		s->loop->asked = byte & ~SUPERVISOR_URGENT;
+	}
+	if (n == 0 || (byte & SUPERVISOR_URGENT)) {
+		s->work->hurry = true;
+		jobs_stop(s->work, "it was stopped");
+	}
+}
+
+/* ---- The lease ---- */
+
+/* Tell the supervisor how long the daemon that serves now keeps our keys. With
+ * --restart-grace that can be longer than the lease. */
+static void set_lease(struct state *s)
+{
+	uint64_t keep_ms = work_limit(s->work->dir, "lease_ms");
+
+	s->grace_ms = work_limit(s->work->dir, "restart_grace_ms");
+	if (s->grace_ms > keep_ms)
+		keep_ms = s->grace_ms;
+	uint64_t notice_ms = least(keep_ms / 5, PROC_GRACE_MS);
+
+	supervisor_set_lease(&(struct lease_terms){
+		.mount = s->ears.mount,
+		.look_ms = least(keep_ms / 10 + 1, LEASE_LOOK_MS),
+		.notice_ms = notice_ms,
+		.kill_ms = notice_ms - notice_ms / 4,
+		.ends_with_daemon = s->grace_ms == 0});
+}
+
+/* ---- Loss and return of the mount ---- */
+
+/* Stop all commands. Their keys can only be given back if the tree is still
+ * there. */
+static void stop_all(struct state *s, const char *why)
+{
+	char *shown = cli_printable(s->work->dir);
+
+	cli_say(s->work->verb, "'%s': %s", shown, why);
+	free(shown);
+	s->loop->is_over = s->work->is_ending = true;
+	s->stopped = true;
+	s->work->waits = false;
+	jobs_stop(s->work, "its node stops");
+}
+
+/* Let the commands go on and wait for the next daemon. A command that still
+ * runs after the grace works at the same time as the key's heir, so leave
+ * enough of the grace for stopping the commands. */
+static void wait_for_next(struct state *s)
+{
+	uint64_t ms = s->grace_ms > 2 * PROC_GRACE_MS
+			      ? s->grace_ms - PROC_GRACE_MS
+			      : s->grace_ms / 2;
+
+	s->return_ms = boot_ms() + ms;
+	s->work->waits = true;
+	close_fd(&s->ears.inotify);
+	close_fd(&s->ears.idle);
+	jobs_drift(s->work);
+	cli_say(s->work->verb,
+		"the daemon is gone; its commands go on, and are stopped if no "
+		"other daemon starts within %llu s",
+		(unsigned long long)(ms + 999) / 1000);
+}
+
+/* Return whether status/state has this word. */
+static bool is_state(const struct state *s, const char *word)
+{
+	char *path = xasprintf("%s/status/state", s->work->dir);
+	struct text text = {0};
+
+	cli_read_file(-1, path, &text);
+	text.base[strcspn(text.base, "\n")] = '\0';
+	bool is = strcmp(text.base, word) == 0;
+
+	text_finish(&text);
+	free(path);
+	return is;
+}
+
+/* If the next daemon serves, watch its tree. Returns whether it does. */
+static bool has_returned(struct state *s)
+{
+	int mount = mounts_ring_at(s->work->dir);
+	bool has =
+		mount >= 0 && mount != s->ears.mount && is_state(s, "ready") &&
+		listen_to_tree(&s->ears, s->work->dir, s->loop->is_for_one) ==
+			0;
+
+	if (has)
+		s->ears.mount = mount;
+	return has;
+}
+
+static void mind_mount(struct state *s)
+{
+	if (!s->work->gone || s->stopped)
+		return;
+	if (!s->work->waits) {
+		if (s->grace_ms == 0 || s->work->hurry)
+			stop_all(s, "it was unmounted, or its daemon is dead");
+		else
+			wait_for_next(s);
+	} else if (has_returned(s)) {
+		s->work->gone = s->work->waits = false;
+		set_lease(s);
+		s->loop->offers.is_stale = true;
+		s->again_ms = boot_ms() + TAKE_AGAIN_MS;
+	} else if (boot_ms() >= s->return_ms) {
+		stop_all(s, "no other daemon has come");
+	}
+}
+
+/* Take back the keys of commands that went on without a daemon. */
+static void mind_drifting(struct state *s)
+{
+	if (s->again_ms == 0 || s->work->gone)
+		return;
+	if (!jobs_take_again(s->work)) {
+		s->again_ms = 0;
+	} else if (boot_ms() >= s->again_ms) {
+		jobs_give_up_drifting(s->work);
+		s->again_ms = 0;
+	}
+}
+
+/* ---- Events ---- */
+
+/* The daemon waits for the commands, for some seconds. */
+static void look_at_state(struct state *s)
+{
+	if (!s->stopped && is_state(s, "stopping"))
+		stop_all(s, "its daemon stops");
+}
+
+static void hear_event(struct state *s, const struct inotify_event *e)
+{
+	if (e->mask & (IN_UNMOUNT | IN_IGNORED)) {
+		s->work->gone = true;
+	} else if (e->mask & IN_Q_OVERFLOW) {
+		s->loop->offers.is_stale = true;
+		jobs_check(s->work, NULL);
+	} else if (e->wd == s->ears.state) {
+		look_at_state(s);
+	} else if (e->wd != s->ears.owned) {
+		s->loop->offers.is_stale = true;
+	} else if (e->len > 0) {
+		jobs_check(s->work, e->name);
+	}
+}
+
+static void hear_events(struct state *s)
+{
+	_Alignas(struct inotify_event) char room[16384];
+	ssize_t n;
+
+	while ((n = read(s->ears.inotify, room, sizeof(room))) > 0) {
+		for (char *p = room; p < room + n;) {
+			/* inotify(7) guarantees the alignment. */
+			const struct inotify_event *e = (const void *)p;
+			hear_event(s, e);
+			p += sizeof(*e) + e->len;
+		}
+	}
+}
+
+static void look_at_mount(struct state *s)
+{
+	if (!s->work->gone && mounts_ring_at(s->work->dir) != s->ears.mount)
+		s->work->gone = true;
+}
+
+/* Check everything again, in case an event was missed. */
+static void look(struct state *s)
+{
+	s->loop->offers.look_ms = boot_ms() + s->loop->look_ms;
+	s->loop->offers.is_stale = true;
+	look_at_mount(s);
+	if (s->work->gone)
+		return;
+	if (s->ears.inotify < 0) {
+		listen_to_tree(&s->ears, s->work->dir, s->loop->is_for_one);
+		look_at_state(s);
+	}
+	jobs_check(s->work, NULL);
+}
+
+/* ---- Progress, on a terminal ---- */
+
+static void read_progress(struct state *s)
+{
+	uint64_t now = boot_ms();
+	json_t *document = s->work->gone ? NULL : work_status(s->work->dir);
+
+	s->progress_ms = now + PROGRESS_MS;
+	if (document != NULL)
+		progress_read(&s->progress, document, now);
+	json_decref(document);
+}
+
+/* Show the progress on the last line; the next output overwrites it. */
+static void show_progress(struct state *s, bool is_backlogged)
+{
+	struct text line = {0};
+
+	if (!s->loop->shows_progress)
+		return;
+	if (boot_ms() >= s->progress_ms)
+		read_progress(s);
+	if (s->work->mid_line || is_backlogged)
+		return;
+	progress_put(&s->progress, &line);
+	text_puts(&line, "\033[K\r");
+	relay_put(line.base, line.len);
+	s->is_shown = true;
+	text_finish(&line);
+}
+
+static void hide_progress(struct state *s)
+{
+	if (s->is_shown)
+		relay_put("\033[K", 3);
+	s->is_shown = false;
+}
+
+/* ---- The loop ---- */
+
+/* Keep recover/ open while workers wait. This tells the ring that they wait,
+ * and it sends keys from nodes without workers (ringfs-tree.5). */
+static void say_idle(struct state *s)
+{
+	bool idle = take_is_idle(s->loop);
+
+	if (!idle)
+		close_fd(&s->ears.idle);
+	if (!idle || s->ears.idle >= 0)
+		return;
+	char *path = xasprintf("%s/recover", s->work->dir);
+	s->ears.idle = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	free(path);
+}
+
+static uint64_t next_due(struct state *s)
+{
+	uint64_t now = boot_ms(), due = jobs_due(s->work, take_due(s->loop));
+
+	if (s->work->waits || s->again_ms != 0)
+		due = due < now + RETURN_LOOK_MS ? due : now + RETURN_LOOK_MS;
+	if (s->loop->shows_progress && s->progress_ms < due)
+		due = s->progress_ms;
+	return due;
+}
+
+/* Add the stderr of each job to p, behind its first n entries. */
+static size_t add_jobs(const struct work *w, struct pollfd *p, size_t n)
+{
+	for (const struct job *job = w->jobs; job != NULL; job = job->next)
+		if (job->err >= 0)
+			p[n++] = (struct pollfd){.fd = job->err,
+						 .events = POLLIN};
+	return n;
+}
+
+/* p is what add_jobs() has added, and poll() has filled in. */
+static void hear_jobs(struct work *w, const struct pollfd *p)
+{
+	for (struct job *job = w->jobs; job != NULL; job = job->next)
+		if (job->err >= 0 && (p++)->revents != 0)
+			job_hear(w, job);
+}
+
+static void hear_round(struct state *s)
+{
+	round_end(&s->work->round);
+	jobs_hear(s->work);
+	take_hear(s->loop);
+	round_clear(&s->work->round);
+}
+
+/* Wait for events, unless there is more to take, and handle them. */
+static void hear(struct state *s)
+{
+	struct pollfd *p = xcalloc(6 + jobs_count(s->work), sizeof(*p));
+
+	say_idle(s);
+	p[0] = (struct pollfd){.fd = s->ears.asked, .events = POLLIN};
+	p[1] = (struct pollfd){.fd = s->ears.children, .events = POLLIN};
+	p[2] = (struct pollfd){.fd = s->ears.inotify, .events = POLLIN};
+	p[3] = (struct pollfd){.fd = s->ears.mounts, .events = POLLPRI};
+	p[4] = (struct pollfd){.fd = s->work->round.over, .events = POLLIN};
+	int written = relay_listen();
+	bool is_backlogged = relay_backlog() >= WORK_BACKLOG_HEAR;
+
+	p[5] = (struct pollfd){.fd = is_backlogged ? written : -1,
+			       .events = POLLIN};
+	size_t n = is_backlogged ? 6 : add_jobs(s->work, p, 6);
+	uint64_t now = boot_ms(), due = next_due(s);
+
+	show_progress(s, is_backlogged);
+	n = poll(p, n, due > now ? (int)(due - now) : 0) > 0 ? n : 0;
+	hide_progress(s);
+	if (n > 0) {
+		if (!is_backlogged)
+			hear_jobs(s->work, p + 6);
+		if (p[0].revents)
+			hear_asked(s);
+		if (p[1].revents) {
+			proc_hear_children(s->ears.children);
+			jobs_reap(s->work);
+		}
+		if (p[2].revents)
+			hear_events(s);
+		if (p[3].revents)
+			look_at_mount(s);
+		if (p[4].revents)
+			hear_round(s);
+	}
+	free(p);
+}
+
+static int result(const struct state *s)
+{
+	const struct loop *l = s->loop;
+
+	if (s->work->gone || s->stopped)
+		return EX_UNAVAILABLE;
+	if (l->status != EX_OK)
+		return l->status;
+	if (s->work->unsettled)
+		return EX_TEMPFAIL;
+	return l->once && s->work->failed ? 1 : EX_OK;
+}
+
+/* Decide how to go on after keys were settled. */
+static void mind_settled(struct loop *l)
+{
+	struct work *w = &l->work;
+
+	if (w->cannot_run && l->is_patient && !l->once)
+		take_rest(l);
+	else if (w->cannot_run || (l->is_single && w->n_done + w->n_given > 0))
+		l->is_over = true;
+	w->cannot_run = false;
+}
+
+static int run(struct state *s)
+{
+	s->loop->offers.is_stale = true;
+	s->loop->offers.look_ms = boot_ms() + s->loop->look_ms;
+	look_at_mount(s); /* it may have gone before the watches were set */
+	for (;;) {
+		if (boot_ms() >= s->loop->offers.look_ms)
+			look(s);
+		if (s->work->is_unseen)
+			take_look_in(s->loop, UNSEEN_MS);
+		s->work->is_unseen = false;
+		if (s->ears.inotify < 0)
+			take_look_in(s->loop, DEAF_MS);
+		if (s->work->gone && s->work->round.is_running)
+			hear_round(s); /* it fails soon */
+		mind_mount(s);
+		mind_drifting(s);
+		take_begin(s->loop);
+		if (take_may(s->loop))
+			take_next(s->loop);
+		jobs_advance(s->work);
+		round_begin(&s->work->round);
+		mind_settled(s->loop);
+		if (s->loop->is_over && !jobs_left(s->work) &&
+		    !s->work->round.is_running)
+			return result(s);
+		hear(s);
+	}
+}
+
+int loop_run(struct loop *l, int asked)
+{
+	struct state s = {.loop = l, .work = &l->work};
+	int rc = ears_init(&s.ears, l, asked);
+
+	if (rc == 0)
+		rc = round_init(&l->work.round, l->work.dir);
+	if (rc < 0) {
+		cli_say(l->work.verb, "'%s': %s", l->work.dir, strerror(-rc));
+		rc = work_is_gone(rc) || rc == -ENOENT ? EX_UNAVAILABLE
+						       : cli_status_of(rc);
+	} else {
+		set_lease(&s);
+		l->offers.picker.max_attempts =
+			work_limit(l->work.dir, "max_attempts");
+		/* If the node dies, all its keys count as failed. */
+		l->offers.may_wait = l->offers.picker.max_attempts > 1;
+		rc = run(&s);
+	}
+	jobs_finish(&l->work);
+	ears_finish(&s.ears);
+	take_finish(l);
+	/* What commands have written is not dropped for a slow reader. */
+	if (!l->work.is_bare && !l->work.is_ending)
+		relay_flush(asked);
+	return rc;
+}
+
+int loop_supervise(struct loop *l, int (*work)(void *loop, int asked))
+{
+	char *path = work_path(l->work.dir, "status", "lease");
+	int rc = supervise(
+		&(struct supervisor_config){.verb = l->work.verb,
+					    .kind = l->is_patient
+							    ? SUPERVISOR_POOL
+							    : SUPERVISOR_JOB,
+					    .dir = l->work.dir,
+					    .lease_path = path},
+		work, l);
+
+	free(path);
+	return rc;
+}

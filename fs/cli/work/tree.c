@@ -1,0 +1,212 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/work/work_impl.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include "fs/cli/cli.h"
+#include "fs/cli/ctl.h"
+#include "fs/cli/nodes.h"
+#include "fs/cli/reason.h"
+#include "gossip/base/util.h"
+
+char *work_path(const char *dir, const char *folder, const char *key)
+{
+	return xasprintf("%s/%s/%s", dir, folder, key);
+}
+
+int work_list(const char *dir, const char *folder, char ***names, size_t *n)
+{
+	char *path = xasprintf("%s/%s", dir, folder);
+	DIR *d = opendir(path);
+	size_t cap = 0;
+	int rc = d == NULL ? -errno : 0;
+
+	free(path);
+	*names = xcalloc(1, sizeof(**names));
+	*n = 0;
+	while (d != NULL) {
+		errno = 0;
+		const struct dirent *e = readdir(d);
+		if (e == NULL)
+			break;
+		if (e->d_name[0] == '.')
+			continue; /* names of keys never begin with a dot */
+		*names = xgrown(*names, *n + 1, &cap, sizeof(**names));
+		(*names)[(*n)++] = xstrdup(e->d_name);
+		(*names)[*n] = NULL;
+	}
+	if (d != NULL) {
+		rc = -errno;
+		closedir(d);
+	}
+	return rc;
+}
+
+bool work_is_in(const char *dir, const char *folder, const char *key)
+{
+	char *path = work_path(dir, folder, key);
+	bool is = access(path, F_OK) == 0;
+
+	free(path);
+	return is;
+}
+
+/* ESTALE and EWOULDBLOCK: another worker was faster. ENOLCK: the ring is
+ * read-only. */
+static int lock(int fd, int how)
+{
+	int rc = flock(fd, how | LOCK_NB) < 0 ? -errno : 0;
+
+	return rc == -EWOULDBLOCK || rc == -ESTALE ? -ENOENT
+	       : rc == -ENOLCK			   ? -EROFS
+						   : rc;
+}
+
+int work_take(const char *dir, const char *key, bool is_once)
+{
+	char *path = work_path(dir, "recover", key);
+	int fd = open(path, O_RDONLY | O_CLOEXEC | (is_once ? O_SYNC : 0));
+	int rc = fd < 0 ? -errno : lock(fd, LOCK_SH);
+
+	free(path);
+	if (rc == 0)
+		return fd;
+	if (fd >= 0)
+		close(fd);
+	return rc == -ESTALE ? -ENOENT : rc;
+}
+
+int work_begin(int fd)
+{
+	return lock(fd, LOCK_EX);
+}
+
+void work_put_off(int fd)
+{
+	lock(fd, LOCK_SH);
+}
+
+/* Sends a batch of one record, because a name may contain a newline. */
+int work_do(const char *dir, const char *word, uint64_t token, const char *key,
+	    const char *why)
+{
+	struct text ask = {0}, answer = {0};
+	size_t at = 0;
+	int fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	int rc = fd < 0 ? -errno : 0;
+
+	text_printf(&ask, "%s ", word);
+	if (token != 0)
+		text_printf(&ask, "%llu ", (unsigned long long)token);
+	text_puts(&ask, key);
+	if (why != NULL)
+		text_printf(&ask, "/%s", why);
+	text_add(&ask, "", 1);
+	if (rc == 0)
+		rc = ctl_converse(fd, &ask, &answer);
+	if (fd >= 0)
+		close(fd);
+	if (rc == 0)
+		rc = ctl_next_answer(&answer, &at);
+	text_finish(&ask);
+	text_finish(&answer);
+	return rc;
+}
+
+uint64_t work_limit(const char *dir, const char *name)
+{
+	char *path = xasprintf("%s/status/limits", dir);
+	struct text text = {0};
+
+	cli_read_file(-1, path, &text);
+	uint64_t n = cli_number_in(text.base, name);
+	text_finish(&text);
+	free(path);
+	return n;
+}
+
+json_t *work_status(const char *dir)
+{
+	char *path = xasprintf("%s/status/json", dir);
+	struct text text = {0};
+
+	cli_read_file(-1, path, &text);
+	json_t *document = json_loadb(text.base, text.len, 0, NULL);
+	text_finish(&text);
+	free(path);
+	return document;
+}
+
+bool work_is_elsewhere(const char *dir)
+{
+	json_t *document = work_status(dir), *node;
+	size_t i;
+	bool is = false;
+
+	json_array_foreach(json_object_get(document, "nodes"), i, node) is |=
+		!json_is_true(json_object_get(node, "self")) &&
+		nodes_number(node, "keys") > 0;
+	is = is &&
+	     strcmp(nodes_word(json_object_get(document, "limits"), "claims"),
+		    "any") == 0;
+	json_decref(document);
+	return is;
+}
+
+int work_facts(int fd, char facts[WORK_FACTS_SIZE])
+{
+	ssize_t n = fgetxattr(fd, "user.ring", facts, WORK_FACTS_SIZE - 1);
+
+	facts[n < 0 ? 0 : n] = '\0';
+	return n < 0 ? -errno : 0;
+}
+
+int work_number(const char *path, const char *name, uint64_t *out)
+{
+	struct text value = {0};
+	int rc = cli_read_xattr(-1, path, name, &value);
+
+	*out = strtoull(value.base, NULL, 10);
+	text_finish(&value);
+	return rc;
+}
+
+char *work_refusal(const char *dir, int rc)
+{
+	int fd = rc == -EROFS ? open(dir, O_PATH | O_CLOEXEC) : -1;
+	struct reason why = {0};
+
+	if (fd >= 0) {
+		reason_read(fd, &why);
+		close(fd);
+	}
+	return cli_printable(reason_fits(&why, rc) ? why.sentence
+						   : strerror(-rc));
+}
+
+bool work_may_pass(int rc)
+{
+	switch (-rc) {
+	case EROFS:
+	case EAGAIN:
+	case ETIMEDOUT:
+	case ENOSPC:
+	case EINTR:
+		return true;
+	default:
+		return false;
+	}
+}
+
+bool work_is_gone(int rc)
+{
+	return rc == -ENOTCONN || rc == -ECONNABORTED || rc == -ENOTDIR;
+}

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: MIT */
+/* Declarations shared by the files of the cluster:
+ *
+ *	cluster.c        life cycle, the lobby, the ring's messages
+ *	peers.c  what is known about members, and what we publish
+ *	ask.c    requests of users: members, keys
+ *	shown.c  values and events, for the tree */
+#ifndef FS_CLUSTER_CLUSTER_IMPL_H
+#define FS_CLUSTER_CLUSTER_IMPL_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "fs/cluster/cluster.h"
+#include "gossip/gossip.h"
+
+struct cluster {
+	struct gossip *gossip;
+	struct cluster_config config;
+	struct gossip_id id; /* id of the cluster, once known */
+	struct ring_settings settings;
+	uint32_t generation;
+	unsigned level;	   /* the cluster's feature level */
+	bool has_settings; /* other nodes may be admitted */
+	struct cluster_self said;
+	bool has_said;
+	uint64_t say_ms; /* earliest time of the next cluster_say() */
+	bool is_watched; /* on_member is called */
+	void (*close_cb)(void *data);
+	void *close_data;
+};
+
+/* Get the highest feature level that m understands, and publish our own. */
+unsigned cluster_level_of(const struct gossip *g,
+			  const struct gossip_member *m);
+void cluster_say_level(struct cluster *c);
+
+#endif

@@ -1,0 +1,419 @@
+/* SPDX-License-Identifier: MIT */
+/* ctl: single verbs by the line, and whole batches of names.
+ *
+ * batch.c parses the bytes; this file makes operations of the ring from them.
+ *
+ *   read-only    reads give the help text
+ *   write-only   write -> line -> ring -> line -> ring ... -> the write returns.
+ *                The first refusal is the errno of the write; the rest of that
+ *                write is dropped, with any incomplete line
+ *   read-write   writes are collected. The first read submits them to the ring
+ *                and waits; then the answers are read as a stream. The next
+ *                write begins a new batch. After the single write `backup`,
+ *                reads give a backup instead (backup.h)
+ *
+ * A batch is submitted in parts, each of them one commit, so that others are
+ * served in between. The result of a part is reported for each name in it. The
+ * read itself fails only if no part was carried out. It can be interrupted
+ * between two parts.
+ *
+ * Offsets are ignored, because reads and writes move the same offset of the
+ * descriptor. The data of a commit is stored in a job of its own, because an
+ * interrupted caller may be gone, with its handle, when the ring answers. */
+#include "fs/vfs/tree_impl.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/log/log.h"
+#include "fs/ctl/backup.h"
+#include "fs/ctl/nodes.h"
+#include "fs/ctl/job.h"
+#include "gossip/base/util.h"
+
+/* Data of a ctl that is open for writing. */
+struct ctl {
+	struct batch batch;
+	size_t at;	 /* offset of the next read in the handle's text */
+	bool collecting; /* read-write: the batch is being written */
+	int error;	 /* of that batch: it will not be carried out */
+	bool busy;	 /* write-only: a write is not finished */
+	struct tree_backup *backup; /* read-write: being read; or NULL */
+};
+
+static bool has_key(const void *ring, const char *name)
+{
+	return ring_find(ring, name) != NULL;
+}
+
+static void lend_keys(const struct call *c, struct batch *b)
+{
+	b->has_key = has_key;
+	b->data = c->tree->ring;
+}
+
+/* ---- Write-only: lines ---- */
+
+static void next_line(struct call *c);
+
+/* End the write with rc, and drop the rest of it. */
+static void stop_lines(struct call *c, int rc)
+{
+	struct ctl *ctl = c->handle->data;
+
+	ctl->busy = false;
+	batch_reset(&ctl->batch);
+	call_reply(c, rc);
+}
+
+static void line_done(struct job *job)
+{
+	struct call *c = job->call;
+	int rc = job->items[0].rc;
+
+	job_free(job);
+	if (c->req == NULL)
+		call_reply(c, rc); /* interrupted; the handle may be gone */
+	else if (rc != 0)
+		stop_lines(c, rc);
+	else
+		next_line(c);
+}
+
+/* Get the next line about a key, as batch_next() does. The lines before it are
+ * carried out here, or refused with a negative errno: a job for each of them
+ * would end at once and call next_line() again, until the stack is full. */
+static int next_item(struct call *c, struct batch *b, struct batch_item *item)
+{
+	int rc;
+
+	lend_keys(c, b);
+	while ((rc = batch_next(b, item)) == 1 && item->admin != NULL) {
+		rc = dir_ctl_admin(c, item->admin, item->name, item->len);
+		if (rc != 0)
+			break;
+	}
+	return rc;
+}
+
+static void next_line(struct call *c)
+{
+	struct ctl *ctl = c->handle->data;
+	struct batch_item item;
+	int more = next_item(c, &ctl->batch, &item);
+
+	if (more == 0) {
+		ctl->busy = false;
+		call_reply(c, 0);
+		return;
+	}
+	if (more < 0) {
+		stop_lines(c, more);
+		return;
+	}
+	/* The ring copies the name, and no answer contains it. */
+	struct batch_item *copy = xmalloc(sizeof(*copy));
+	*copy = item;
+	job_run(c, copy, 1, line_done, NULL);
+}
+
+static void write_lines(struct call *c, const char *bytes, size_t n)
+{
+	struct ctl *ctl = c->handle->data;
+
+	if (ctl->busy) /* the previous write was interrupted */
+		batch_reset(&ctl->batch);
+	ctl->busy = true;
+	int rc = handle_charge(c->tree, c->handle, ctl->batch.len + n);
+
+	if (rc == 0)
+		rc = batch_feed(&ctl->batch, bytes, n);
+	if (rc != 0)
+		stop_lines(c, rc);
+	else
+		next_line(c);
+}
+
+/* ---- Read-write: whole batches ---- */
+
+/* Reply with the next part of the handle's text. */
+static void give(struct call *c, size_t size)
+{
+	struct ctl *ctl = c->handle->data;
+	size_t at = ctl->at, left = c->handle->text.len - at;
+
+	ctl->at += left < size ? left : size;
+	call_reply_slice(c, &c->handle->text, size, (off_t)at);
+}
+
+static void batch_done(struct job *job)
+{
+	struct call *c = job->call;
+	int rc = job_rc(job);
+	bool waits = c->req != NULL;
+
+	if (waits && rc == 0)
+		for (size_t i = 0; i < job->n_items; i++)
+			batch_answer(&job->batch, &job->items[i],
+				     job->items[i].rc, &c->handle->text);
+	job_free(job);
+	if (waits && rc == 0)
+		give(c, c->size);
+	else
+		call_reply(c, rc);
+}
+
+/* Parse all items of b into a new array of *n. 0; or -EINVAL or -EFBIG without
+ * an array: then no part of the batch is carried out. */
+static int read_items(struct batch *b, struct batch_item **out, size_t *n)
+{
+	size_t max = (b->n_nuls ? b->n_nuls : b->n_newlines) + 1, n_ops = 0;
+	struct batch_item *items = xcalloc(max, sizeof(*items));
+	int rc = 0;
+
+	*n = 0;
+	batch_end(b);
+	while (*n < max && (rc = batch_next(b, &items[*n])) == 1)
+		n_ops += batch_n_ops(&items[(*n)++]);
+	if (*n < max && rc < 0)
+		goto err_items;
+	rc = -EFBIG;
+	if (n_ops > BATCH_OPS_MAX)
+		goto err_items;
+	*out = items;
+	return 0;
+
+err_items:
+	free(items);
+	return rc;
+}
+
+/* Let the handle's user have them, or free them. */
+static int charge_items(struct call *c, struct batch_item *items, size_t n)
+{
+	const struct ctl *ctl = c->handle->data;
+	int rc = handle_charge(c->tree, c->handle,
+			       ctl->batch.len + n * sizeof(*items));
+
+	if (rc != 0)
+		free(items);
+	return rc;
+}
+
+static void run_batch(struct call *c, struct ctl *ctl)
+{
+	struct batch_item *items;
+	size_t n;
+
+	lend_keys(c, &ctl->batch);
+	int rc = read_items(&ctl->batch, &items, &n);
+
+	if (rc == 0) /* of short names they take far more than the text */
+		rc = charge_items(c, items, n);
+	if (rc != 0) {
+		call_reply(c, rc);
+		return;
+	}
+	struct batch batch = ctl->batch;
+
+	batch_init(&ctl->batch, true);
+	job_run(c, items, n, batch_done, &batch);
+}
+
+static void write_batch(struct call *c, const char *bytes, size_t n)
+{
+	static const char backup[] = "backup\n";
+	struct ctl *ctl = c->handle->data;
+
+	tree_backup_end(ctl->backup);
+	ctl->backup = NULL;
+	if (!ctl->collecting && n == strlen(backup) &&
+	    memcmp(bytes, backup, n) == 0) {
+		call_reply(c, tree_backup_begin(c, &ctl->backup));
+		return;
+	}
+	if (!ctl->collecting) {
+		batch_reset(&ctl->batch);
+		text_finish(&c->handle->text); /* the last answers */
+		ctl->at = 0;
+		ctl->error = 0;
+		ctl->collecting = true;
+	}
+	if (ctl->error == 0)
+		ctl->error =
+			handle_charge(c->tree, c->handle, ctl->batch.len + n);
+	if (ctl->error == 0)
+		ctl->error = batch_feed(&ctl->batch, bytes, n);
+	if (ctl->error != 0) { /* release the memory, which may be large */
+		batch_reset(&ctl->batch);
+		handle_charge(c->tree, c->handle, 0);
+	}
+	call_reply(c, ctl->error);
+}
+
+/* ---- The file ---- */
+
+static int ctl_render(struct tree *t, uint64_t id, struct text *out)
+{
+	(void)t;
+	(void)id;
+	batch_help(out);
+	return 0;
+}
+
+static void ctl_open(struct call *c)
+{
+	int access = c->fi.flags & O_ACCMODE;
+
+	if (access != O_WRONLY)
+		batch_help(&c->handle->text);
+	if (access != O_RDONLY) {
+		struct ctl *ctl = xcalloc(1, sizeof(*ctl));
+
+		batch_init(&ctl->batch, access == O_RDWR);
+		c->handle->data = ctl;
+		/* Otherwise a shell reads 4096 bytes ahead, and seeks back. */
+		c->fi.nonseekable = 1;
+	}
+	call_reply(c, 0);
+}
+
+/* Valid replies: buf; err EINVAL, EFBIG, EINTR, and errors with which the ring
+ * refuses a whole request: then nothing was done, or the results are unknown
+ * for all names. */
+static void ctl_read(struct call *c, size_t size, off_t off)
+{
+	struct ctl *ctl = c->handle->data;
+
+	if (ctl == NULL) {
+		call_reply_slice(c, &c->handle->text, size, off);
+		return;
+	}
+	if (ctl->backup != NULL) {
+		tree_backup_read(c, ctl->backup, size);
+		return;
+	}
+	if (!ctl->collecting) {
+		give(c, size);
+		return;
+	}
+	ctl->collecting = false;
+	c->size = size;
+	if (ctl->error != 0)
+		call_reply(c, ctl->error);
+	else
+		run_batch(c, ctl);
+}
+
+/* Valid replies: write; err EINVAL, ENAMETOOLONG, EFBIG, EPERM, EINTR and the
+ * ring's errors. */
+static void ctl_write(struct call *c, const char *bytes, size_t n, off_t off)
+{
+	(void)off;
+	if ((c->handle->flags & O_ACCMODE) == O_RDWR)
+		write_batch(c, bytes, n);
+	else
+		write_lines(c, bytes, n);
+}
+
+/* A truncation, as by > in the shell, succeeds without effect. */
+static void ctl_setattr(struct call *c, const struct stat *st, int to_set)
+{
+	(void)st;
+	call_reply(c, to_set & FUSE_SET_ATTR_SIZE ? 0 : -EPERM);
+}
+
+/* Return whether the last line was written without its newline, so that it was
+ * not carried out. */
+static bool is_cut(const struct ctl *ctl)
+{
+	return !ctl->batch.whole && !ctl->busy &&
+	       ctl->batch.at < ctl->batch.len;
+}
+
+/* Valid replies: err 0, EINVAL. Without this error, a program that forgets the
+ * newline of `claim K` would believe that it has K. */
+static void ctl_flush(struct call *c)
+{
+	const struct ctl *ctl = c->handle->data;
+
+	call_reply(c, ctl != NULL && is_cut(ctl) ? -EINVAL : 0);
+}
+
+static void ctl_release(struct tree *t, struct handle *h)
+{
+	struct ctl *ctl = h->data;
+
+	(void)t;
+	if (ctl == NULL)
+		return;
+	if (ctl->collecting)
+		log_warning("a batch that was written to ctl was not carried "
+			    "out, because its answers were never read");
+	else if (is_cut(ctl))
+		log_warning(
+			"the last line that was written to ctl was not carried "
+			"out, because it did not end with a newline");
+	tree_backup_end(ctl->backup);
+	batch_finish(&ctl->batch);
+	free(ctl);
+}
+
+/* Save also what was written and not carried out yet. A backup is not passed on:
+ * it becomes a batch that has failed. */
+static void save(struct tree *t, const struct handle *h, struct buf *out)
+{
+	const struct ctl *ctl = h->data;
+
+	tree_backups_cancel(t);
+	buf_u8(out, ctl != NULL);
+	if (ctl == NULL)
+		return;
+	buf_u8(out, ctl->batch.whole);
+	buf_u8(out, ctl->collecting || ctl->backup != NULL);
+	buf_u32(out, ctl->backup != NULL ? ECANCELED : (uint32_t)-ctl->error);
+	buf_u64(out, ctl->at);
+	buf_chunk(out, ctl->batch.base + ctl->batch.at,
+		  ctl->batch.len - ctl->batch.at);
+}
+
+static void load(struct tree *t, struct handle *h, struct bytes_in *in)
+{
+	(void)t;
+	if (bytes_u8(in) == 0)
+		return;
+	struct ctl *ctl = h->data = xcalloc(1, sizeof(*ctl));
+
+	batch_init(&ctl->batch, bytes_u8(in) != 0);
+	ctl->collecting = bytes_u8(in) != 0;
+	ctl->error = -(int)bytes_u32(in);
+	ctl->at = (size_t)bytes_u64(in);
+	struct bytes_in chunk = bytes_chunk(in);
+	size_t n = bytes_left(&chunk);
+
+	if (n > 0 && batch_feed(&ctl->batch, bytes_take(&chunk, n), n) != 0)
+		in->bad = true;
+}
+
+static const struct files files_ctl = {
+	.render = ctl_render,
+	.open = ctl_open,
+	.read = ctl_read,
+	.write = ctl_write,
+	.setattr = ctl_setattr,
+	.flush = ctl_flush,
+	.release = ctl_release,
+	.save = save,
+	.load = load,
+};
+
+const struct dir dir_ctl = {
+	.which = TREE_CTL,
+	.name = "ctl",
+	.flags = DIR_IS_FILE | DIR_SHARED,
+	.files = &files_ctl,
+	.on_flush = tree_backups_reap,
+	.finish = tree_backups_cancel,
+};

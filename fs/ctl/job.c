@@ -1,0 +1,377 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/ctl/job.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/ctl/nodes.h"
+#include "fs/vfs/xattr.h"
+#include "gossip/base/hash.h"
+#include "gossip/base/util.h"
+
+#include <utlist.h>
+
+/* A user with jobs. */
+struct sender {
+	struct tree *tree;
+	uid_t uid;
+	size_t n_parts;	  /* parts under way */
+	struct job *jobs; /* jobs with more to send, the next one first */
+	bool is_serving;
+	UT_hash_handle hh;
+};
+
+/* ---- Converting items to operations ---- */
+
+/* The operation of each verb, and the views of which one must show the key; 0:
+ * any. A late finish does not remove a key that is already done; only rm
+ * does. */
+static const struct act {
+	enum ring_op_type op;
+	unsigned views;
+} acts[] = {
+	[BATCH_CLAIM] = {RING_CLAIM, 0},
+	[BATCH_SUBMIT] = {RING_SUBMIT, 0},
+	[BATCH_FINISH] = {RING_FINISH, 1u << RING_VIEW_KEYS},
+	[BATCH_KEEP] = {RING_KEEP, 1u << RING_VIEW_KEYS},
+	[BATCH_RETRY] = {RING_RETRY,
+			 1u << RING_VIEW_PARKED | 1u << RING_VIEW_DONE},
+	[BATCH_FORCE] = {RING_FINISH, 1u << RING_VIEW_KEYS},
+	[BATCH_TAKE] = {RING_TAKE, 1u << RING_VIEW_RECOVER},
+	[BATCH_OFFER] = {RING_CLAIM, 0},
+	[BATCH_ONCE] = {RING_CLAIM, 0},
+	[BATCH_GIVE] = {RING_GIVE, 1u << RING_VIEW_OWNED},
+	[BATCH_RETURN] = {RING_RETURN, 1u << RING_VIEW_OWNED},
+	[BATCH_DECLINE] = {RING_GIVE, 1u << RING_VIEW_OWNED},
+	[BATCH_PARK] = {RING_PARK,
+			1u << RING_VIEW_OWNED | 1u << RING_VIEW_RECOVER},
+	[BATCH_MEMORY] = {RING_MEMORY, 0},
+	[BATCH_OPEN] = {RING_LET, 1u << RING_VIEW_KEYS},
+};
+
+static bool makes_key(const struct batch_item *item)
+{
+	return item->verb == BATCH_CLAIM || item->verb == BATCH_SUBMIT ||
+	       item->verb == BATCH_OFFER || item->verb == BATCH_ONCE;
+}
+
+/* Is it about a key that must be there? */
+static bool needs_key(const struct batch_item *item)
+{
+	return !makes_key(item) && item->verb != BATCH_MEMORY;
+}
+
+static bool shown_in(const struct ring *r, const struct ring_key *key,
+		     unsigned views)
+{
+	for (enum ring_view v = 0; v < RING_N_VIEWS; v++)
+		if (views & 1u << v && ring_shows(r, key, v))
+			return true;
+	return views == 0;
+}
+
+/* Check an item before it is sent. 0 or a negative errno. Whether the caller
+ * has permission is decided by the ring. Verbs that are about no key run here,
+ * exactly once. makes: an earlier item of the same request makes a key, which
+ * may be the one that is meant. */
+static int check_item(const struct call *c, const struct batch_item *item,
+		      bool makes)
+{
+	if (item->rc != 0 || !needs_key(item))
+		return item->rc;
+	if (item->verb == BATCH_ADMIN)
+		return dir_ctl_admin(c, item->admin, item->name, item->len);
+	const struct ring_key *key = ring_find(c->tree->ring, item->name);
+
+	if (key == NULL)
+		return makes ? 0 : -ENOENT;
+	if (!shown_in(c->tree->ring, key, acts[item->verb].views))
+		return -ENOENT;
+	return item->verb == BATCH_TAKE && ring_key_is_once(key) ? -EBUSY : 0;
+}
+
+/* Adapt the operation of an item to the ring. Below level 2 the log has no room
+ * for the mark of `once`, nor for a reason that is no failure. */
+static void adapt_op(const struct ring *r, const struct batch_item *item,
+		     struct ring_op *op)
+{
+	if (item->verb == BATCH_ONCE &&
+	    ring_settings(r)->claims == RING_CLAIMS_OWNER)
+		op->type = RING_SUBMIT;
+	if (item->verb == BATCH_ONCE && ring_level(r) >= 2)
+		op->args.flags = RING_FLAG_ONCE;
+	if (item->verb != BATCH_DECLINE)
+		return;
+	op->args.is_excused = ring_level(r) >= 2;
+	if (!op->args.is_excused) {
+		op->type = RING_RETURN;
+		op->note_len = 0;
+	}
+}
+
+/* Fill in the operations of an item. As for rm, they apply to the life of the
+ * key that is visible now: if there is another one when they are applied, the
+ * answer is ENOENT. A forced finish applies to that life whichever node holds
+ * it. */
+static void fill_ops(const struct call *c, const struct batch_item *item,
+		     struct ring_op *op)
+{
+	op[0] = (struct ring_op){
+		.type = acts[item->verb].op,
+		.name = item->name,
+		.token = item->token,
+		.note = item->why,
+		.note_len = (uint32_t)strlen(item->why),
+		.uid = c->uid,
+		.gid = c->gid,
+		.as_owner = call_may_administer(c) == 0,
+	};
+	if (batch_n_ops(item) == 2)
+		op[1] = op[0];
+	adapt_op(c->tree->ring, item, &op[0]);
+	if (batch_n_ops(item) == 2)
+		op[1].type =
+			op[0].type == RING_SUBMIT ? RING_OFFER : RING_RETURN;
+	const struct ring_key *key =
+		needs_key(item) ? ring_find(c->tree->ring, item->name) : NULL;
+
+	if (item->verb == BATCH_MEMORY)
+		op[0].token = xattr_number(item->name, item->len);
+	if (key == NULL)
+		return;
+	op[0].id = key->id;
+	if (item->token == 0 && item->verb != BATCH_FORCE)
+		op[0].token = key->token;
+}
+
+static int rc_of_ops(const struct batch_item *item, const struct ring_op *op)
+{
+	if (batch_n_ops(item) == 2 && op[0].rc == 0)
+		return op[1].rc;
+	return op[0].rc;
+}
+
+/* ---- Parts ---- */
+
+static void on_part(struct ring_request *request);
+
+/* Send the items of p. Returns false if none of them needs an operation. */
+static bool part_send(struct job_part *p)
+{
+	struct call *c = p->job->call;
+	size_t n_ops = 0, at = 0;
+	bool makes = false;
+
+	for (size_t i = 0; i < p->n_items; i++) {
+		makes |= makes_key(&p->items[i]);
+		p->items[i].rc = check_item(c, &p->items[i], makes);
+		n_ops += batch_n_ops(&p->items[i]);
+	}
+	if (n_ops == 0)
+		return false;
+	p->ops = xcalloc(n_ops, sizeof(*p->ops));
+	for (size_t i = 0; i < p->n_items; i++) {
+		if (p->items[i].rc == 0)
+			fill_ops(c, &p->items[i], &p->ops[at]);
+		at += batch_n_ops(&p->items[i]);
+	}
+	p->request = (struct ring_request){
+		.ops = p->ops, .n_ops = n_ops, .cb = on_part, .data = p};
+	if (p->items[0].verb == BATCH_FORCE)
+		ring_force(c->tree->ring, boot_ms(), &p->request);
+	else
+		ring_submit(c->tree->ring, boot_ms(), &p->request);
+	return true;
+}
+
+/* Store the result of each item in its rc. */
+static void part_settle(struct job_part *p)
+{
+	const struct ring_op *op = p->ops;
+	int rc = p->request.rc;
+
+	for (size_t i = 0; i < p->n_items; i++) {
+		struct batch_item *item = &p->items[i];
+		size_t n_ops = batch_n_ops(item);
+
+		if (n_ops > 0)
+			item->rc = rc != 0 ? rc : rc_of_ops(item, op);
+		op += n_ops;
+	}
+	if (rc == 0)
+		p->job->carried_out = true;
+	else if (p->job->refusal == 0 || rc == -ETIMEDOUT)
+		p->job->refusal = rc;
+	free(p->ops);
+	p->ops = NULL;
+}
+
+/* ---- Taking turns ---- */
+
+static struct sender *sender_of(struct tree *t, uid_t uid)
+{
+	struct sender **all = (struct sender **)tree_data(t, TREE_CTL), *s;
+
+	HASH_FIND(hh, *all, &uid, sizeof(uid), s);
+	if (s != NULL)
+		return s;
+	s = xcalloc(1, sizeof(*s));
+	s->tree = t;
+	s->uid = uid;
+	HASH_ADD(hh, *all, uid, sizeof(s->uid), s);
+	return s;
+}
+
+static void free_if_idle(struct sender *s)
+{
+	struct sender **all = (struct sender **)tree_data(s->tree, TREE_CTL);
+
+	if (s->n_parts > 0 || s->jobs != NULL || s->is_serving)
+		return;
+	HASH_DEL(*all, s);
+	free(s);
+}
+
+static void has_no_more(struct job *job)
+{
+	if (job->has_more)
+		DL_DELETE(job->sender->jobs, job);
+	job->has_more = false;
+}
+
+static bool is_over(const struct job *job)
+{
+	return !job->has_more && job->n_open == 0;
+}
+
+static void end(struct job *job)
+{
+	if (job->waits)
+		call_go_on(job->call);
+	job->done(job);
+}
+
+/* Forced items go to other nodes, so they are never sent together with other
+ * parts. */
+static bool may_send(const struct job *job)
+{
+	bool force = job->items[job->n_sent].verb == BATCH_FORCE;
+
+	for (size_t i = 0; i < N_PARTS; i++)
+		if (job->parts[i].ops != NULL &&
+		    (force || job->parts[i].items[0].verb == BATCH_FORCE))
+			return false;
+	return true;
+}
+
+static void send_next(struct job *job)
+{
+	struct job_part *p = job->parts;
+	size_t n_ops;
+
+	while (p->ops != NULL)
+		p++;
+	p->job = job;
+	p->items = job->items + job->n_sent;
+	p->n_items = batch_part(p->items, job->n_items - job->n_sent, &n_ops);
+	job->n_sent += p->n_items;
+	if (part_send(p)) {
+		job->n_open++;
+		job->sender->n_parts++;
+	}
+	DL_DELETE(job->sender->jobs, job);
+	job->has_more = job->n_sent < job->n_items;
+	if (job->has_more)
+		DL_APPEND(job->sender->jobs, job);
+}
+
+/* Send parts while the user may have more under way. A job that ends in here
+ * may begin another one, which is served in the same loop. */
+static void serve(struct sender *s)
+{
+	if (s->is_serving)
+		return;
+	s->is_serving = true;
+	while (s->n_parts < N_PARTS) {
+		struct job *job = s->jobs;
+
+		while (job != NULL && !may_send(job))
+			job = job->next;
+		if (job == NULL)
+			break;
+		send_next(job);
+		if (is_over(job) && job->waits)
+			end(job);
+	}
+	s->is_serving = false;
+	free_if_idle(s);
+}
+
+static void on_part(struct ring_request *request)
+{
+	struct job_part *p = request->data;
+	struct job *job = p->job;
+	struct sender *s = job->sender;
+
+	part_settle(p);
+	job->n_open--;
+	if (is_over(job))
+		end(job);
+	s->n_parts--; /* only now, or s could have been freed */
+	serve(s);
+}
+
+/* The caller was interrupted. */
+static void on_left(void *data)
+{
+	struct job *job = data;
+	struct sender *s = job->sender;
+
+	for (size_t i = 0; i < N_PARTS; i++)
+		if (job->parts[i].ops != NULL)
+			ring_abandon(job->call->tree->ring,
+				     &job->parts[i].request);
+	has_no_more(job);
+	if (is_over(job))
+		end(job);
+	free_if_idle(s);
+}
+
+void job_run(struct call *c, struct batch_item *items, size_t n,
+	     void (*done)(struct job *job), const struct batch *batch)
+{
+	struct job *job = xcalloc(1, sizeof(*job));
+
+	job->call = c;
+	job->items = items;
+	job->n_items = n;
+	job->done = done;
+	if (batch != NULL)
+		job->batch = *batch;
+	if (n > 0) {
+		job->sender = sender_of(c->tree, c->uid);
+		job->has_more = true;
+		DL_APPEND(job->sender->jobs, job);
+		serve(job->sender);
+	}
+	if (is_over(job)) {
+		end(job);
+	} else {
+		job->waits = true;
+		call_wait(c, on_left, job);
+	}
+}
+
+int job_rc(const struct job *job)
+{
+	return job->carried_out ? 0 : job->refusal;
+}
+
+void job_free(struct job *job)
+{
+	batch_finish(&job->batch);
+	free(job->items);
+	free(job);
+}

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: MIT */
+/* Jobs: a batch of ctl is submitted to the ring in parts, each of them one
+ * commit, so that others are served in between.
+ *
+ * A user has at most N_PARTS parts under way; if the user has several jobs,
+ * they take turns. So a caller with a single key waits for no more than N_PARTS
+ * parts of each other user. The result of a part is recorded in each of its
+ * items. After a failure the next part is sent all the same, because it
+ * concerns other names. Thread: the loop. */
+#ifndef FS_CTL_JOB_H
+#define FS_CTL_JOB_H
+
+#include "fs/ctl/batch.h"
+#include "fs/vfs/tree_impl.h"
+
+struct job;
+struct sender;
+
+/* A request to the ring, for some items of a job. */
+struct job_part {
+	struct job *job;
+	struct batch_item *items;
+	size_t n_items;
+	struct ring_op *ops; /* NULL: not under way */
+	struct ring_request request;
+};
+
+/* Parts that a user may have under way: while one is applied, the next is being
+ * written to disk. */
+enum {
+	N_PARTS = 2
+};
+
+struct job {
+	struct call *call;
+	struct batch batch;	  /* owns the names, if it is a whole batch */
+	struct batch_item *items; /* rc of each is its result */
+	size_t n_items;
+
+	/* Private to job.c. */
+	size_t n_sent;
+	bool carried_out; /* at least one part was */
+	int refusal;	  /* error of a part; an unknown outcome has priority */
+	void (*done)(struct job *job);
+	size_t n_open; /* parts under way */
+	struct job_part parts[N_PARTS];
+	struct sender *sender;
+	bool has_more, waits;
+	struct job *prev, *next; /* list of the sender's jobs that have more */
+};
+
+/* Carry out n items for c, and take them. Then done() is called, which must end
+ * with job_free(). batch is taken, if it is not NULL. If the call was
+ * interrupted, it has no req by then: requests under way were abandoned, and
+ * the rest was not sent. */
+void job_run(struct call *c, struct batch_item *items, size_t n,
+	     void (*done)(struct job *job), const struct batch *batch);
+
+/* Return 0, or the error if no part is known to have been carried out. */
+int job_rc(const struct job *job);
+
+void job_free(struct job *job);
+
+#endif

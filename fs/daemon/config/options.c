@@ -1,0 +1,517 @@
+/* SPDX-License-Identifier: MIT */
+/* Parses the options. They are defined in one table. Three readers
+ * (getopt_long, -o, config.c) only collect words for it. The words are converted to
+ * values at the end, so that a message about a wrong value can say where it
+ * came from. */
+#include "fs/daemon/config/options.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <getopt.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/daemon/config/config.h"
+#include "fs/log/log.h"
+#include "fs/daemon/config/options_impl.h"
+#include "gossip/base/abbreviations.h"
+#include "gossip/base/quote.h"
+#include "gossip/base/util.h"
+
+#define WHY_SIZE RING_ERRMSG_SIZE
+
+/* ---- Words and their sources ---- */
+
+enum source {
+	NOT_GIVEN,
+	FROM_FILE,
+	FROM_O,
+	FROM_FLAG
+};
+
+struct parse {
+	/* Of each option, the words from its strongest source so far. Only a
+	 * list has more than one. */
+	struct given {
+		enum source source;
+		struct options_word *words;
+		size_t n, cap;
+	} given[OPTIONS_N];
+	char *config;
+	bool config_is_flag; /* it was not given by -o */
+	bool sloppy;	     /* mount(8) -s: ignore unknown names in -o */
+};
+
+static int usage(void)
+{
+	fputs("Try 'ringfs mount --help'\n", stderr);
+	return EX_USAGE;
+}
+
+/* -o and the file also accept underscores: allow_other is allow-other. */
+static bool same_name(const char *given, const char *name)
+{
+	for (; *given != '\0' && *name != '\0'; given++, name++)
+		if (*given != *name && !(*given == '_' && *name == '-'))
+			return false;
+	return *given == *name;
+}
+
+static size_t def_of(const char *given)
+{
+	size_t i = 0;
+
+	while (i < OPTIONS_N && !same_name(given, options_defs[i].name) &&
+	       !(options_defs[i].alias &&
+		 same_name(given, options_defs[i].alias)))
+		i++;
+	return i;
+}
+
+static void drop_words(struct given *g)
+{
+	for (; g->n > 0; g->n--) {
+		free(g->words[g->n - 1].value);
+		free(g->words[g->n - 1].literal);
+	}
+}
+
+/* Returns the word, or NULL if a stronger source has the option. */
+static struct options_word *put_word(struct parse *p, size_t i,
+				     const char *value, enum source source)
+{
+	struct given *g = &p->given[i];
+
+	assert(source != NOT_GIVEN);
+	if (source < g->source)
+		return NULL;
+	if (source > g->source || !options_defs[i].is_list)
+		drop_words(g);
+	g->source = source;
+	g->words = xgrown(g->words, g->n, &g->cap, sizeof(*g->words));
+	g->words[g->n] = (struct options_word){.value = xstrdup(value),
+					       .literal = xstrdup(value)};
+	return &g->words[g->n++];
+}
+
+/* ---- -o ---- */
+
+/* Options that mount(8) and fstab pass to every file system. A ring is always
+ * nodev, nosuid and noexec. */
+static bool is_generic(const char *name)
+{
+	static const char *const generic[] = {
+		"rw",	   "defaults", "auto",	      "noauto",	   "user",
+		"nouser",  "users",    "owner",	      "nofail",	   "_netdev",
+		"dev",	   "nodev",    "exec",	      "noexec",	   "suid",
+		"nosuid",  "async",    "atime",	      "noatime",   "diratime",
+		"silent",  "loud",     "nodiratime",  "relatime",  "norelatime",
+		"comment", "nomand",   "strictatime", "nolazytime"};
+
+	for (size_t i = 0; i < sizeof(generic) / sizeof(generic[0]); i++)
+		if (strcmp(name, generic[i]) == 0)
+			return true;
+	return strncmp(name, "x-", 2) == 0 || strncmp(name, "X-", 2) == 0;
+}
+
+/* Report that there is no option name, and list those that exist. */
+static int refuse_mount_option(const char *name)
+{
+	if (strcmp(name, "ro") == 0) {
+		fputs("ringfs: mount: -o ro: a ring cannot be mounted "
+		      "read-only\n",
+		      stderr);
+		return usage();
+	}
+	if (strcmp(name, "remount") == 0) {
+		fputs("ringfs: mount: -o remount: a ring keeps its options "
+		      "until it is unmounted; only its weight can be changed "
+		      "before, by: echo weight N > DIR/ctl\n",
+		      stderr);
+		return EX_USAGE;
+	}
+	quote_say("mount", "-o %s: unknown option", name);
+	fputs("There are", stderr);
+	for (size_t i = 0; i < OPTIONS_N; i++)
+		fprintf(stderr, "%s %s", i > 0 ? "," : "",
+			options_defs[i].name);
+	fputs(" and config\n", stderr);
+	return usage();
+}
+
+/* mount(8) leaves the quotes of fstab in a value. Lists remove their own. */
+static void unquote_word(size_t i, struct options_word *w)
+{
+	if (w == NULL || options_defs[i].is_list)
+		return;
+	struct span value = {w->literal, strlen(w->literal)};
+
+	if (!config_unquote(&value))
+		return;
+	free(w->value);
+	w->value = span_copy(value);
+}
+
+static int put_mount_option(struct parse *p, char *name)
+{
+	char *value = strchr(name, '=');
+	const char *text = value == NULL ? "yes" : value + 1;
+
+	if (value != NULL)
+		*value = '\0';
+	if (strcmp(name, "config") == 0 && value != NULL) {
+		if (!p->config_is_flag) {
+			free(p->config);
+			p->config = xstrdup(text);
+		}
+		return 0;
+	}
+	size_t i = def_of(name);
+	if (i < OPTIONS_N && (value != NULL || options_defs[i].is_flag)) {
+		unquote_word(i, put_word(p, i, text, FROM_O));
+		return 0;
+	}
+	if (i == OPTIONS_N && (p->sloppy || is_generic(name)))
+		return 0;
+	if (i == OPTIONS_N && strcmp(name, "config") != 0)
+		return refuse_mount_option(name);
+	fprintf(stderr, "ringfs: mount: -o %s: needs =VALUE\n", name);
+	return usage();
+}
+
+/* Parse NAME[=VALUE],... A backslash makes a comma part of the value, and so
+ * do double quotes around the value. */
+static int put_mount_options(struct parse *p, const char *text)
+{
+	char *item = xmalloc(strlen(text) + 1);
+	int rc = 0;
+
+	while (*text != '\0' && rc == 0) {
+		size_t n = 0;
+		const char *value = text + strcspn(text, "=,");
+		const char *quote_end = strncmp(value, "=\"", 2) == 0
+						? strchr(value + 2, '"')
+						: NULL;
+		if (quote_end == NULL)
+			quote_end = text;
+		for (; *text != '\0' && (*text != ',' || text < quote_end);
+		     text++) {
+			if (text[0] == '\\' &&
+			    (text[1] == ',' || text[1] == '\\'))
+				text++;
+			item[n++] = *text;
+		}
+		item[n] = '\0';
+		text += *text == ',';
+		if (n > 0)
+			rc = put_mount_option(p, item);
+	}
+	free(item);
+	return rc;
+}
+
+/* ---- --config FILE ---- */
+
+static int put_entry(struct parse *p, const char *name,
+		     const struct config_entry *e, char why[WHY_SIZE])
+{
+	struct span value = e->value;
+	size_t i = def_of(name);
+
+	if (i == OPTIONS_N)
+		return gossip_refuse(why, -EINVAL, "%s: unknown option", name);
+	/* In a list, each item may have quotes of its own. */
+	bool is_list = options_defs[i].is_list;
+
+	if (p->given[i].source == FROM_FILE && !is_list)
+		return gossip_refuse(why, -EINVAL,
+				     "%s: given in line %u already", name,
+				     p->given[i].words[0].line);
+	if (!is_list && !config_unquote(&value))
+		return gossip_refuse(why, -EINVAL,
+				     "%s: the quote must be closed at the end "
+				     "of the value",
+				     name);
+	char *text = span_copy(value);
+	struct options_word *w = put_word(p, i, text, FROM_FILE);
+
+	free(text);
+	if (w != NULL) {
+		free(w->literal);
+		w->literal = span_copy(e->literal);
+		w->line = e->line;
+		w->is_quoted = value.len != e->value.len;
+	}
+	return 0;
+}
+
+static int on_entry(void *data, const struct config_entry *e,
+		    char why[WHY_SIZE])
+{
+	char *name = span_copy(e->name);
+	int rc = put_entry(data, name, e, why);
+
+	free(name);
+	return rc;
+}
+
+/* ---- The command line ---- */
+
+enum {
+	OPT_CONFIG = 512,
+	OPT_SLOPPY,
+	OPT_DEF
+}; /* above any letter */
+
+#define LONGS_MAX (OPTIONS_N + ABBREVIATIONS_MAX)
+
+static void fill_mount_getopt(struct option longs[LONGS_MAX + 4])
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < OPTIONS_N; i++) {
+		longs[n++] = (struct option){
+			options_defs[i].name,
+			!options_defs[i].is_flag    ? required_argument
+			: options_defs[i].has_value ? optional_argument
+						    : no_argument,
+			NULL, OPT_DEF + (int)i};
+		n = abbreviations_add(longs, n, LONGS_MAX,
+				      options_defs[i].abbreviations);
+	}
+	longs[n++] =
+		(struct option){"config", required_argument, NULL, OPT_CONFIG};
+	longs[n++] = (struct option){"sloppy", no_argument, NULL, OPT_SLOPPY};
+	longs[n++] = (struct option){"help", no_argument, NULL, 'h'};
+	longs[n] = (struct option){NULL, 0, NULL, 0};
+}
+
+static int put_flag(struct parse *p, int c)
+{
+	if (c == 'f')
+		c = OPT_DEF + (int)def_of("foreground");
+	if (c == 'h') {
+		options_put_help();
+		return -1;
+	}
+	if (c == '?')
+		return usage();
+	if (c == 'o')
+		return put_mount_options(p, optarg);
+	if (c == OPT_SLOPPY) {
+		p->sloppy = true;
+	} else if (c == OPT_CONFIG) {
+		free(p->config);
+		p->config = xstrdup(optarg);
+		p->config_is_flag = true;
+	} else {
+		assert(c >= OPT_DEF && c < OPT_DEF + (int)OPTIONS_N);
+		put_word(p, (size_t)(c - OPT_DEF), optarg ? optarg : "yes",
+			 FROM_FLAG);
+	}
+	return 0;
+}
+
+/* Stores DIR in *dir. */
+static int read_command_line(struct parse *p, int argc, char **argv,
+			     const char **dir)
+{
+	struct option longs[LONGS_MAX + 4];
+	int c, rc = 0;
+
+	fill_mount_getopt(longs);
+	/* Makes getopt's own messages begin like ours. */
+	char *name = argv[0], program[] = "ringfs: mount";
+	argv[0] = program;
+	optind = 0; /* restarts the scan (glibc) */
+	while (rc == 0 && (c = quote_getopt(argc, argv, "fo:h", longs)) >= 0)
+		rc = put_flag(p, c);
+	argv[0] = name;
+	if (rc != 0)
+		return rc;
+	if (argc - optind == 1 && argv[optind][0] != '\0') {
+		*dir = argv[optind];
+		return 0;
+	}
+	fprintf(stderr, "ringfs: mount: %s\n",
+		argc == optind ? "the directory to mount on is missing"
+			       : "more than one directory was given");
+	return usage();
+}
+
+/* ---- Applying the words ---- */
+
+static int set_word(const struct options_def *def, const struct options_word *w,
+		    struct options *out, char why[WHY_SIZE])
+{
+	char *path;
+
+	if (def->data_suffix == NULL)
+		return def->set(out, def, w->value, why);
+	int rc = options_find_path(def, w, &path, why);
+	if (rc == 0)
+		rc = def->set(out, def, path, why);
+	free(path);
+	return rc;
+}
+
+static int apply_word(const struct parse *p, size_t i,
+		      const struct options_word *w, struct options *out)
+{
+	enum source source = p->given[i].source;
+	const char *name = options_defs[i].name;
+	char why[WHY_SIZE] = "";
+	int rc = set_word(&options_defs[i], w, out, why);
+
+	if (rc == 0 && why[0] == '\0')
+		return 0;
+	if (source == FROM_FILE)
+		quote_say("mount", "%s:%u: %s = %s: %s", p->config, w->line,
+			  name, w->value, why);
+	else if (source == FROM_O)
+		quote_say("mount", "-o %s=%s: %s", name, w->value, why);
+	else
+		quote_say("mount", "--%s %s: %s", name, w->value, why);
+	if (rc == 0)
+		return 0;
+	return source == FROM_FILE ? EX_CONFIG : usage();
+}
+
+static int default_name(struct options *o)
+{
+	char host[HOST_NAME_MAX + 1] = "", why[WHY_SIZE];
+
+	gethostname(host, sizeof(host) - 1);
+	if (options_set_name(o, host, why) == 0)
+		return 0;
+	quote_say("mount", "the host name '%s' %s; use --name", host, why);
+	return EX_CONFIG;
+}
+
+static int default_state(struct options *o)
+{
+	const char *xdg = getenv("XDG_STATE_HOME"), *home = getenv("HOME");
+	char *dir = NULL;
+
+	if (xdg != NULL && xdg[0] == '/') /* relative paths must be ignored */
+		dir = xasprintf("%s/ringfs", xdg);
+	else if (geteuid() == 0)
+		dir = xstrdup("/var/lib/ringfs");
+	else if (home != NULL && home[0] == '/')
+		dir = xasprintf("%s/.local/state/ringfs", home);
+	if (dir == NULL) {
+		fputs("ringfs: mount: neither XDG_STATE_HOME nor HOME is set; "
+		      "use --state DIR\n",
+		      stderr);
+		return EX_CONFIG;
+	}
+	o->state = options_absolute(dir);
+	free(dir);
+	return 0;
+}
+
+static bool is_given(const struct parse *p, const char *name)
+{
+	return p->given[def_of(name)].source != NOT_GIVEN;
+}
+
+/* Refuse options that contradict each other. */
+static int check_together(const struct parse *p, struct options *o)
+{
+	const char *why = NULL;
+
+	if (o->is_new && o->n_joins > 0)
+		why = "--new and --join contradict each other: start a cluster "
+		      "or join one";
+	else if (o->is_client && is_given(p, "weight") && o->weight != 0)
+		why = "--client and --weight contradict each other: a client "
+		      "owns nothing";
+	if (o->is_client)
+		o->weight = 0;
+	/* In a file, the option may have been left from an earlier restore. If
+	 * the state is lost then, the key must keep the node from founding a
+	 * second cluster (holes 22). */
+	if (p->given[def_of("restore")].source == FROM_FLAG && o->n_joins == 0)
+		o->is_new = true;
+	if (why == NULL)
+		return 0;
+	fprintf(stderr, "ringfs: mount: %s\n", why);
+	return usage();
+}
+
+static int apply(struct parse *p, const char *dir, struct options *out)
+{
+	int rc = 0;
+
+	if (p->config != NULL && config_read(p->config, on_entry, p) < 0)
+		return EX_CONFIG;
+	for (size_t i = 0; i < OPTIONS_N; i++)
+		for (size_t k = 0; k < p->given[i].n && rc == 0; k++)
+			rc = apply_word(p, i, &p->given[i].words[k], out);
+	if (rc == 0)
+		rc = check_together(p, out);
+	if (rc == 0 && out->name == NULL)
+		rc = default_name(out);
+	if (rc == 0 && out->state == NULL)
+		rc = default_state(out);
+	if (rc != 0)
+		return rc;
+	if (out->bind == NULL)
+		out->bind = xstrdup("0.0.0.0:7400");
+	out->allow_other |= out->has_group;
+	out->mountpoint = options_absolute(dir);
+	return 0;
+}
+
+struct options options_defaults(void)
+{
+	return (struct options){
+		.weight = 100,
+		.op_timeout_ms = 2000,
+		.expect = 1,
+		.settings = ring_settings_unset(),
+		.log_level = LOG_LEVEL_INFO,
+	};
+}
+
+int options_parse(int argc, char **argv, struct options *out)
+{
+	struct parse p = {0};
+	const char *dir = NULL;
+
+	*out = options_defaults();
+	int rc = read_command_line(&p, argc, argv, &dir);
+	if (rc == 0)
+		rc = apply(&p, dir, out);
+	for (size_t i = 0; i < OPTIONS_N; i++) {
+		drop_words(&p.given[i]);
+		free(p.given[i].words);
+	}
+	free(p.config);
+	if (rc != 0)
+		options_finish(out);
+	return rc;
+}
+
+void options_finish(struct options *o)
+{
+	free(o->mountpoint);
+	free(o->name);
+	free(o->state);
+	free(o->bind);
+	free(o->advertise);
+	free(o->key_file);
+	free(o->restore);
+	free(o->source);
+	for (size_t i = 0; i < o->n_joins; i++)
+		free(o->joins[i]);
+	free(o->joins);
+	for (size_t i = 0; i < o->n_tags; i++)
+		free(o->tags[i]);
+	free(o->tags);
+	*o = (struct options){0};
+}

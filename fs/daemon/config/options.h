@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: MIT */
+/* The options of `ringfs mount`. They come from the command line, from -o
+ * name=value, and from --config FILE; the first of these that has an option
+ * wins. */
+#ifndef FS_DAEMON_CONFIG_OPTIONS_H
+#define FS_DAEMON_CONFIG_OPTIONS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#include "gossip/base/buf.h"
+#include "ring/ring.h"
+
+/* The use of sealing: --insecure. */
+enum options_seal {
+	OPTIONS_SEALED,
+	OPTIONS_SEALED_AND_CLEAR, /* accept both, during a change */
+	OPTIONS_CLEAR,
+};
+
+/* Timing of the failure detector. */
+enum options_preset {
+	OPTIONS_LAN,
+	OPTIONS_LOCAL,
+	OPTIONS_WAN,
+};
+
+/* A new member that matters after the start needs a line in options_passed.c,
+ * or an upgrade resets it. */
+struct options {
+	char *mountpoint; /* absolute */
+	char *name;	  /* this node's name in peers/ */
+	char *state;	  /* absolute; the state directory */
+	char *bind;	  /* ADDR:PORT; port 0: any free one */
+	char *advertise;  /* ADDR:PORT for others; NULL: as bound */
+	char **joins;	  /* n_joins, each ADDR:PORT of a member */
+	size_t n_joins;
+	char **tags; /* n_tags, each NAME=VALUE */
+	size_t n_tags;
+	char *key_file; /* absolute; NULL: `key` in the state directory */
+	char *restore;	/* absolute, or "-"; not passed on in an upgrade */
+	enum options_seal seal;
+	enum options_preset preset;
+	uint32_t expect; /* do not claim before so many nodes were seen */
+	bool is_new;	 /* start a new cluster although there is a key */
+	bool is_client;	 /* owns nothing; implies weight 0 */
+	bool foreground;
+	char *source; /* what mount(8) shows; NULL: ringfs */
+	bool allow_other;
+	bool has_group;
+	gid_t group; /* its members may write, with has_group */
+	uint32_t weight;
+	uint32_t op_timeout_ms;
+	uint32_t restart_grace_ms;
+	struct ring_settings settings; /* RING_UNSET: not given */
+	int log_level;
+	bool log_json;
+};
+
+/* Parse the options into out, with defaults for those that are missing.
+ * Accesses the disk only to read the config file, and to resolve the path of
+ * the state directory.
+ *
+ * 0; or after one line on stderr the exit status (64 usage, 78 configuration);
+ * -1: --help was shown, exit with 0. */
+int options_parse(int argc, char **argv, struct options *out);
+void options_finish(struct options *o);
+
+/* Get the options as they are if none is given. No word or list is set. */
+struct options options_defaults(void);
+
+/* ---- For the program that takes over (options_passed.c) ----
+ *
+ * After a load, call options_finish() even if it has failed. */
+
+#define OPTIONS_NAME_SIZE 64
+
+void options_save_named(const struct options *o, struct buf *out);
+/* False: the bytes are malformed; or they have an option that this program does
+ * not know, and then unknown has its name. */
+bool options_load_named(struct options *o, struct bytes_in in,
+			char unknown[OPTIONS_NAME_SIZE]);
+
+/* The same in the format of ringfs 1.0.0. */
+void options_save(const struct options *o, struct buf *out);
+bool options_load_fixed(struct options *o, struct bytes_in in);
+/* Get how many bytes at the beginning of in are options in that format. */
+size_t options_fixed_size(struct bytes_in in);
+/* Get the name of an option that is set, and that has no place in that format;
+ * NULL if there is none. */
+const char *options_not_fixed(const struct options *o);
+
+#endif

@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: MIT */
+/* The options whose value is a path. A misread path does not fail: the node
+ * finds no state there, and founds a new cluster. So a path that may be meant
+ * otherwise is refused, and so is one whose data is somewhere else. */
+#include "fs/daemon/config/options_impl.h"
+
+#include <errno.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "gossip/base/refuse.h"
+#include "gossip/base/util.h"
+
+static bool has_data(const struct options_def *def, const char *path)
+{
+	char *file = xasprintf("%s%s", path, def->data_suffix);
+	bool has = path[0] != '\0' && access(file, F_OK) == 0;
+
+	free(file);
+	return has;
+}
+
+/* Return the home of the user whose name has len bytes, or ours for none. NULL
+ * if it is unknown. */
+static const char *home_of(const char *name, size_t len)
+{
+	const char *home = getenv("HOME");
+
+	if (len == 0 && home != NULL && home[0] == '/')
+		return home;
+	char *user = mem_check(strndup(name, len));
+	const struct passwd *entry =
+		len == 0 ? getpwuid(geteuid()) : getpwnam(user);
+
+	free(user);
+	return entry == NULL ? NULL : entry->pw_dir;
+}
+
+/* Expand ~ and ~USER as a shell does. NULL if there is no such home. */
+static char *expand_home(const char *path)
+{
+	if (path[0] != '~')
+		return xstrdup(path);
+	size_t len = strcspn(path + 1, "/");
+	const char *home = home_of(path + 1, len);
+
+	return home == NULL ? NULL : xasprintf("%s%s", home, path + 1 + len);
+}
+
+/* Return what looks like the syntax of another kind of file, or NULL. */
+static const char *doubt_about(const struct options_word *w)
+{
+	const char *path = w->value;
+	size_t len = strlen(path);
+
+	if (len == 0 || w->line == 0)
+		return NULL;
+	if (path[0] == '$' || strstr(path, "/$") != NULL)
+		return "variables are not expanded; write ~/ or the whole path";
+	if (!w->is_quoted &&
+	    (strchr("=#", path[0]) != NULL ||
+	     strchr(",;\\\"'", path[len - 1]) != NULL ||
+	     strstr(path, "# ") != NULL || strstr(path, "; ") != NULL ||
+	     strstr(path, " //") != NULL))
+		return "has stray punctuation; if that is part of the path, "
+		       "put "
+		       "the path in quotes";
+	return NULL;
+}
+
+static int refuse_literal(const char *meant, const char *literal,
+			  char why[RING_ERRMSG_SIZE])
+{
+	char *found = options_absolute(literal);
+
+	gossip_refuse(why, 0,
+		      "this means <%.160s>, but ringfs 1.0 took it literally, "
+		      "and has left its data in <%.160s>; move that there, or "
+		      "give its whole path in quotes",
+		      meant, found);
+	free(found);
+	return -EINVAL;
+}
+
+int options_find_path(const struct options_def *def,
+		      const struct options_word *w, char **out,
+		      char why[RING_ERRMSG_SIZE])
+{
+	const char *doubt = doubt_about(w);
+
+	*out = expand_home(w->value);
+	if (*out == NULL) {
+		*out = xstrdup(w->value);
+		doubt = "there is no such home directory";
+	}
+	if (strcmp(*out, w->literal) != 0 && has_data(def, w->literal))
+		return refuse_literal(*out, w->literal, why);
+	if (doubt != NULL && !has_data(def, *out))
+		return gossip_refuse(why, -EINVAL, "%s", doubt);
+	return 0;
+}

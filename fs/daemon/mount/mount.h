@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: MIT */
+/* The FUSE session on the loop: mounting, receiving requests, unmounting.
+ *
+ * One uv_poll watches the session's descriptor. The number of requests per turn
+ * is limited, so that cluster traffic is not starved. When anybody unmounts,
+ * poll reports an error, and on_end is called. fs/daemon/mount/mountpoint.h checks
+ * the mountpoint beforehand. Thread: the loop. */
+#ifndef FS_DAEMON_MOUNT_MOUNT_H
+#define FS_DAEMON_MOUNT_MOUNT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "ring/ring.h" /* RING_ERRMSG_SIZE */
+
+struct uv_loop_s;
+struct fuse_lowlevel_ops;
+struct mount;
+
+struct mount_config {
+	struct uv_loop_s *loop; /* borrowed; outlives the mount */
+	const char *dir;	/* absolute; copied */
+	/* What mount(8) shows; NULL: ringfs. mount_start() borrows it. */
+	const char *source;
+	bool allow_other;
+	const struct fuse_lowlevel_ops *ops; /* borrowed */
+	void *userdata;			     /* for the session */
+	void (*on_request)(void *data);	     /* before each request */
+	void (*on_ready)(void *data);	     /* INIT was answered */
+	void (*on_end)(void *data); /* unmounted by somebody, or aborted */
+	void *data;
+};
+
+/* Mount and begin to serve. 0; else errmsg says why: -ENOENT (/dev/fuse or
+ * fusermount3 is missing), -EACCES, ... */
+int mount_start(const struct mount_config *config, struct mount **out,
+		char errmsg[RING_ERRMSG_SIZE]);
+
+/* Receive fewer requests per turn of the loop for some ms, because the cluster
+ * needs it, too. */
+void mount_yield(struct mount *m);
+
+/* Unmount (lazily if busy), answer no more requests, release m, then call
+ * cb. */
+void mount_close(struct mount *m, void (*cb)(void *data), void *data);
+
+/* ---- Takeover by another process ----
+ *
+ * A request that has no reply yet is handed over as the kernel sent it, and the
+ * next process handles it from the beginning. */
+
+struct buf;
+struct bytes_in;
+
+/* Stop to receive requests while on is true. Callers wait. */
+void mount_pause(struct mount *m, bool on);
+
+/* Append to out what mount_resume() needs. */
+void mount_save(const struct mount *m, struct buf *out);
+
+/* Return a duplicate of the descriptor of /dev/fuse, for the next process. */
+int mount_device(const struct mount *m);
+
+/* Release m as mount_close() does, but without an unmount. No reply is sent
+ * from here on. */
+void mount_leave(struct mount *m, void (*cb)(void *data), void *data);
+
+/* Check whether this program would reply to the INIT message as the running one
+ * did. Uses only the mount options of config. Return 0, -EPROTO if not, or
+ * -EBADMSG. */
+int mount_check(const struct mount_config *config, struct bytes_in *in);
+
+/* Take over the mount at config->dir, in place of mount_start(). fd is its
+ * device, and belongs to the mount from here on. No request is received before
+ * mount_go_on(). Errors are those of mount_check() and mount_start(). */
+int mount_resume(const struct mount_config *config, int fd, struct bytes_in *in,
+		 struct mount **out, char errmsg[RING_ERRMSG_SIZE]);
+/* Handle the requests that were handed over, and receive new ones. */
+void mount_go_on(struct mount *m);
+
+#endif

@@ -1,0 +1,374 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/daemon/mount/mountpoint.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/log/log.h"
+#include "fs/daemon/mount/mounts.h"
+#include "fs/herald/herald.h"
+#include "gossip/base/util.h"
+
+/* A mount that does not answer for so long counts as hung. */
+#define ALIVE_MS      2000
+#define ALIVE_STEP_MS 5
+
+/* A herald that detaches a dead mount holds the lock for at most this long. */
+#define PLACE_MS      6000
+#define PLACE_STEP_MS 10
+
+static int refuse_mountpoint(int status, char errmsg[RING_ERRMSG_SIZE],
+			     const char *format, ...)
+	__attribute__((format(printf, 3, 4)));
+
+static int refuse_mountpoint(int status, char errmsg[RING_ERRMSG_SIZE],
+			     const char *format, ...)
+{
+	va_list args;
+
+	va_start(args, format);
+	vsnprintf(errmsg, RING_ERRMSG_SIZE, format, args);
+	va_end(args);
+	return status;
+}
+
+/* Run f(dir) in a child process, and return its exit status; -ETIMEDOUT if it
+ * hangs. Then the child is killed, but stays until the mount answers. The
+ * parent itself never touches a mount that may not answer, and uses nothing
+ * that an old kernel may lack. */
+static int in_child(int (*f)(const char *dir), const char *dir)
+{
+	int status;
+	pid_t pid = fork();
+
+	if (pid < 0)
+		return -errno;
+	if (pid == 0)
+		_exit(f(dir));
+	for (int ms = 0; ms < ALIVE_MS; ms += ALIVE_STEP_MS) {
+		pid_t ended = waitpid(pid, &status, WNOHANG);
+
+		if (ended == pid)
+			return WIFEXITED(status) ? WEXITSTATUS(status) : -EINTR;
+		if (ended < 0 && errno != EINTR)
+			return -errno;
+		poll(NULL, 0, ALIVE_STEP_MS);
+	}
+	kill(pid, SIGKILL);
+	return -ETIMEDOUT;
+}
+
+/* Open the directory, because a stat might be answered from the kernel's
+ * cache. */
+static int child_open(const char *dir)
+{
+	return open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC) >= 0 ? 0 : errno;
+}
+
+static int child_fusermount(const char *dir)
+{
+	execlp("fusermount3", "fusermount3", "-uz", "--", dir, (char *)NULL);
+	return umount2(dir, MNT_DETACH | UMOUNT_NOFOLLOW) == 0 ? 0 : 127;
+}
+
+int mountpoint_detach(const char *dir)
+{
+	if (geteuid() == 0)
+		return umount2(dir, MNT_DETACH) == 0 ? 0 : errno;
+	return in_child(child_fusermount, dir);
+}
+
+static int detach_dead(const char *dir)
+{
+	int rc = mountpoint_detach(dir);
+
+	if (rc == 0)
+		log_info("the dead mount of an earlier ringfs was detached "
+			 "from %s",
+			 dir);
+	return rc;
+}
+
+/* Judge the ringfs mounted at dir; answer is the result of opening it. Returns
+ * 0 if it was dead and is now detached, else an exit status with errmsg. */
+static int judge_mounted(const char *dir, int answer,
+			 char errmsg[RING_ERRMSG_SIZE])
+{
+	switch (answer) {
+	case ENOTCONN:
+	case ECONNABORTED: /* it died while it served the request */
+		if (detach_dead(dir) == 0)
+			return 0;
+		return refuse_mountpoint(
+			EX_NOPERM, errmsg,
+			"%s is the mount of a ringfs that has died and "
+			"cannot be detached; do it with: fusermount3 "
+			"-uz %s",
+			dir, dir);
+	case -ETIMEDOUT:
+		return refuse_mountpoint(
+			EX_TEMPFAIL, errmsg,
+			"a ringfs is mounted at %s but does not answer; "
+			"continue or end its daemon first",
+			dir);
+	case EACCES:
+		return refuse_mountpoint(
+			EX_NOPERM, errmsg,
+			"another user's ringfs is mounted at %s; choose "
+			"another directory",
+			dir);
+	default:
+		return refuse_mountpoint(
+			EX_CONFIG, errmsg,
+			"a ringfs is mounted at %s already; unmount it "
+			"with: ringfs umount %s",
+			dir, dir);
+	}
+}
+
+/* Return 0 when no ringfs is mounted at dir any more, after detaching dead
+ * ones. The herald of a dead one may detach it at any moment: then the
+ * directory below was opened, and that result does not count. */
+static int check_mounted(const char *dir, char errmsg[RING_ERRMSG_SIZE])
+{
+	int id;
+
+	while ((id = mounts_ring_at(dir)) >= 0) {
+		int rc = judge_mounted(dir, in_child(child_open, dir), errmsg);
+
+		if (rc != 0 && mounts_ring_at(dir) == id)
+			return rc;
+	}
+	return 0;
+}
+
+static bool is_empty(const char *dir)
+{
+	DIR *d = opendir(dir);
+	struct dirent *e;
+	bool empty = true;
+
+	if (d == NULL)
+		return true; /* not readable, so not ours: see below */
+	while (empty && (e = readdir(d)) != NULL)
+		empty = strcmp(e->d_name, ".") == 0 ||
+			strcmp(e->d_name, "..") == 0;
+	closedir(d);
+	return empty;
+}
+
+/* Return whether path is dir itself, or below it. */
+static bool is_path_inside(const char *path, const char *dir)
+{
+	size_t n = strlen(dir);
+
+	return strncmp(path, dir, n) == 0 &&
+	       (path[n] == '\0' || path[n] == '/' || dir[n - 1] == '/');
+}
+
+static int check_apart(const char *dir, const char *state_dir,
+		       char errmsg[RING_ERRMSG_SIZE])
+{
+	if (is_path_inside(dir, state_dir))
+		return refuse_mountpoint(
+			EX_CONFIG, errmsg,
+			"the mountpoint %s is inside the state "
+			"directory %s; choose another of the two",
+			dir, state_dir);
+	if (is_path_inside(state_dir, dir))
+		return refuse_mountpoint(
+			EX_CONFIG, errmsg,
+			"the state directory %s is inside the "
+			"mountpoint %s, which would hide it; choose "
+			"another of the two",
+			state_dir, dir);
+	return 0;
+}
+
+static int check_directory(const char *dir, const char *state_dir,
+			   char errmsg[RING_ERRMSG_SIZE])
+{
+	struct stat st;
+
+	if (stat(dir, &st) != 0 && errno == ENOENT)
+		return refuse_mountpoint(
+			EX_CONFIG, errmsg,
+			"%s does not exist; make it with: mkdir -p %s", dir,
+			dir);
+	if (stat(dir, &st) != 0)
+		return refuse_mountpoint(
+			errno == EACCES ? EX_NOPERM : EX_CONFIG, errmsg,
+			"cannot use %s as mountpoint: %s", dir,
+			strerror(errno));
+	if (!S_ISDIR(st.st_mode))
+		return refuse_mountpoint(
+			EX_CONFIG, errmsg,
+			"%s is not a directory; a mountpoint must be an "
+			"empty one",
+			dir);
+	int rc = check_apart(dir, state_dir, errmsg);
+
+	if (rc != 0)
+		return rc;
+	if (!is_empty(dir))
+		return refuse_mountpoint(
+			EX_CONFIG, errmsg,
+			"%s is not empty; the mount would hide what is "
+			"in it: choose an empty directory",
+			dir);
+	if (geteuid() != 0 &&
+	    (st.st_uid != geteuid() || access(dir, W_OK) != 0))
+		return refuse_mountpoint(
+			EX_NOPERM, errmsg,
+			"%s is not yours to mount on; choose a directory "
+			"that you own and may write to",
+			dir);
+	return 0;
+}
+
+static bool in_path(const char *program)
+{
+	const char *path = getenv("PATH");
+	char *copy = xstrdup(path != NULL ? path : "/usr/bin:/bin");
+	char *save;
+	bool found = false;
+
+	for (char *d = strtok_r(copy, ":", &save); d != NULL && !found;
+	     d = strtok_r(NULL, ":", &save)) {
+		char *full = xasprintf("%s/%s", d, program);
+
+		found = access(full, X_OK) == 0;
+		free(full);
+	}
+	free(copy);
+	return found;
+}
+
+static int check_fuse(char errmsg[RING_ERRMSG_SIZE])
+{
+	int fd = open("/dev/fuse", O_RDWR | O_CLOEXEC);
+
+	if (fd < 0 && (errno == EACCES || errno == EPERM))
+		return refuse_mountpoint(
+			EX_NOPERM, errmsg,
+			"/dev/fuse may not be opened (%s); it needs "
+			"mode 0666 and, in a container, permission for "
+			"the device",
+			strerror(errno));
+	if (fd < 0)
+		return refuse_mountpoint(
+			EX_CONFIG, errmsg,
+			"/dev/fuse is not there (%s); load the kernel's "
+			"module with: modprobe fuse",
+			strerror(errno));
+	close(fd);
+	if (geteuid() != 0 && access("/usr/bin/fusermount3", X_OK) != 0 &&
+	    !in_path("fusermount3"))
+		return refuse_mountpoint(
+			EX_CONFIG, errmsg,
+			"fusermount3 is missing, and only root can mount "
+			"without it; install the package fuse3");
+	return 0;
+}
+
+/* Return the path of dir as the kernel shows it. Resolves only the parent,
+ * because dir may be a dead mount. */
+static char *resolve_mountpoint(const char *dir)
+{
+	char *copy = xstrdup(dir);
+	size_t n = strlen(copy);
+
+	while (n > 1 && copy[n - 1] == '/')
+		copy[--n] = '\0';
+	char *slash = strrchr(copy, '/');
+
+	if (slash == NULL || slash[1] == '\0' || strcmp(slash, "/.") == 0 ||
+	    strcmp(slash, "/..") == 0)
+		return copy;
+	*slash = '\0';
+	char *parent = realpath(slash == copy ? "/" : copy, NULL);
+	char *full;
+
+	*slash = '/';
+	if (parent == NULL)
+		return copy;
+	full = xasprintf("%s%s", strcmp(parent, "/") == 0 ? "" : parent, slash);
+	free(parent);
+	free(copy);
+	return full;
+}
+
+/* Lock the mountpoint. Another ringfs may have checked it and not mounted yet;
+ * or the herald of a former one is about to detach its mount (holes 13). */
+static int lock_place(const char *dir, int *place,
+		      char errmsg[RING_ERRMSG_SIZE])
+{
+	*place = herald_place_open(dir);
+	if (*place < 0)
+		return 0; /* check_directory() reports what is wrong */
+	for (int ms = 0; ms < PLACE_MS; ms += PLACE_STEP_MS) {
+		if (herald_place_lock(*place))
+			return 0;
+		poll(NULL, 0, PLACE_STEP_MS);
+	}
+	close(*place);
+	*place = -1;
+	return refuse_mountpoint(
+		EX_TEMPFAIL, errmsg,
+		"another ringfs is being mounted at %s; try again later", dir);
+}
+
+int mountpoint_check_state(const char *dir, const char *state_dir,
+			   char errmsg[RING_ERRMSG_SIZE])
+{
+	char *real_dir = realpath(dir, NULL);
+	char *real_state = realpath(state_dir, NULL);
+	int rc = 0;
+
+	if (real_dir != NULL && real_state != NULL)
+		rc = check_apart(real_dir, real_state, errmsg);
+	free(real_dir);
+	free(real_state);
+	return rc;
+}
+
+int mountpoint_check(const char *dir, const char *state_dir, int *place,
+		     char errmsg[RING_ERRMSG_SIZE])
+{
+	char *real_dir = resolve_mountpoint(dir);
+	char *real_state = resolve_mountpoint(state_dir);
+	int rc = check_mounted(real_dir, errmsg);
+
+	*place = -1;
+	if (rc == 0)
+		rc = lock_place(real_dir, place, errmsg);
+	if (rc == 0)
+		rc = check_mounted(real_dir, errmsg);
+	if (rc == 0)
+		rc = check_directory(real_dir, real_state, errmsg);
+	if (rc == 0)
+		rc = check_fuse(errmsg);
+	if (rc != 0 && *place >= 0) {
+		/* A child that hangs in a mount still has a copy of the
+		 * descriptor. */
+		herald_place_unlock(*place);
+		close(*place);
+		*place = -1;
+	}
+	free(real_dir);
+	free(real_state);
+	return rc;
+}

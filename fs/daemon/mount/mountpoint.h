@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: MIT */
+/* Checks whether a ring can be mounted on a directory.
+ *
+ * The dead mount of a ringfs that crashed ("Transport endpoint is not
+ * connected") is detached first. A mountpoint with a living mount is refused
+ * with a message, and so is one that is missing, not a directory, not empty,
+ * not ours, or inside the state. Temporary obstacles are waited for: a dying
+ * mount, the herald that detaches it, another ringfs that is just mounting
+ * there.
+ *
+ * Thread: before the loop. Blocks, for some seconds at most. */
+#ifndef FS_DAEMON_MOUNT_MOUNTPOINT_H
+#define FS_DAEMON_MOUNT_MOUNTPOINT_H
+
+#include "ring/ring.h" /* RING_ERRMSG_SIZE */
+
+/* Detach a dead mount at dir, and check that dir can be mounted on. Returns 0,
+ * or an exit status with errmsg. Call this before anything else is started.
+ *
+ * *place is the lock on dir (herald_place_open()), which keeps other ringfs
+ * from mounting there at the same time. Unlock and close it when the mount is
+ * made. -1 on failure. */
+int mountpoint_check(const char *dir, const char *state_dir, int *place,
+		     char errmsg[RING_ERRMSG_SIZE]);
+
+/* Detach the mount at dir, which no process serves any more. Return 0 or a
+ * positive errno. */
+int mountpoint_detach(const char *dir);
+
+/* Repeat the check that the mount would not hide the state. Now the state
+ * directory exists, so symbolic links to it can be resolved. */
+int mountpoint_check_state(const char *dir, const char *state_dir,
+			   char errmsg[RING_ERRMSG_SIZE]);
+
+#endif

@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/daemon/mount/mounts.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* Decode octal escapes, such as \040 for a space, in place. */
+static void unescape(char *s)
+{
+	char *to = s;
+	unsigned c;
+
+	for (; *s != '\0'; s++) {
+		if (s[0] == '\\' && sscanf(s + 1, "%3o", &c) == 1) {
+			*to++ = (char)c;
+			s += 3;
+		} else {
+			*to++ = *s;
+		}
+	}
+	*to = '\0';
+}
+
+/* Split a line of mountinfo (proc(5)):
+ *
+ *   id parent device root dir options [tag...] - type source super-options
+ *
+ * The owner is only looked for in the last field, because any user can choose
+ * the source. */
+static bool parse(char *line, struct mounted *m)
+{
+	char *words[5], *rest = line, *word;
+
+	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+		words[i] = strsep(&rest, " ");
+	do
+		word = strsep(&rest, " ");
+	while (word != NULL && strcmp(word, "-") != 0);
+	const char *type = strsep(&rest, " ");
+	strsep(&rest, " ");
+	if (rest == NULL)
+		return false;
+	const char *owner = strstr(rest, "user_id=");
+	*m = (struct mounted){
+		.id = atoi(words[0]),
+		.device = words[2],
+		.root = words[3],
+		.dir = words[4],
+		.is_ring = strcmp(type, "fuse.ringfs") == 0,
+		.owner = owner != NULL ? (uid_t)strtoul(owner + 8, NULL, 10)
+				       : 0};
+	unescape(m->dir);
+	return true;
+}
+
+void mounts_each(bool (*each)(void *data, const struct mounted *m), void *data)
+{
+	FILE *f = fopen("/proc/self/mountinfo", "re");
+	char *line = NULL;
+	size_t cap = 0;
+	bool found = false;
+
+	while (f != NULL && !found && getline(&line, &cap, f) > 0) {
+		struct mounted m;
+		line[strcspn(line, "\n")] = '\0';
+		found = parse(line, &m) && each(data, &m);
+	}
+	free(line);
+	if (f != NULL)
+		fclose(f);
+}
+
+struct at {
+	const char *dir;
+	int id; /* result */
+};
+
+static bool is_at(void *data, const struct mounted *m)
+{
+	struct at *at = data;
+
+	if (strcmp(m->dir, at->dir) == 0)
+		at->id = m->is_ring ? m->id : -1;
+	return false;
+}
+
+int mounts_ring_at(const char *dir)
+{
+	struct at at = {.dir = dir, .id = -1};
+
+	mounts_each(is_at, &at);
+	return at.id;
+}

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: MIT */
+/* What is mounted, as the kernel lists it in /proc/self/mountinfo. Reading the
+ * list does not involve any daemon, so it also works while one hangs or is
+ * dead. Thread: any. */
+#ifndef FS_DAEMON_MOUNT_MOUNTS_H
+#define FS_DAEMON_MOUNT_MOUNTS_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+struct mounted {
+	int id;
+	char *device; /* "major:minor": the same wherever it is mounted */
+	char *root;   /* which part of the file system is mounted */
+	char *dir;    /* mountpoint */
+	bool is_ring;
+	uid_t owner; /* the user who mounted it, if it is a ring */
+};
+
+/* Call each(data, m) for every mount, in the order in which they cover each
+ * other, until it returns true. */
+void mounts_each(bool (*each)(void *data, const struct mounted *m), void *data);
+
+/* Return the id of the ring that is mounted at dir itself, and not covered by
+ * another mount; or -1. */
+int mounts_ring_at(const char *dir);
+
+#endif

@@ -1,0 +1,265 @@
+/* SPDX-License-Identifier: MIT */
+/* The steps, each of which is on disk before the next begins:
+ *
+ *   1. DIR/migrating is made anew. It gets the new files, and a folder
+ *      `original` with copies of the small ones that both states need.
+ *   2. DIR/identity moves into `original`. From now on no release opens DIR, and
+ *      another run goes on from here.
+ *   3. The old data follows, and `original` becomes DIR/before-migration.
+ *   4. The new files move into DIR, the identity last.
+ *
+ * DIR itself is not renamed, since it may be a mountpoint. */
+#include "fs/daemon/state/migrate.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "fs/daemon/state/state_impl.h"
+#include "fs/migrate/convert.h"
+#include "gossip/base/util.h"
+
+#define NEW	 STATE_MIGRATING
+#define ORIGINAL NEW "/original"
+#define SCRATCH	 NEW "/scratch"
+
+/* ---- Files, named relative to DIR. All return 0 or a negative errno ---- */
+
+static int flush(const struct opening *o, const char *name)
+{
+	int fd = openat(o->fd, name, O_RDONLY | O_CLOEXEC);
+	int rc = fd < 0 || fsync(fd) < 0 ? -errno : 0;
+
+	if (fd >= 0)
+		close(fd);
+	return rc;
+}
+
+static int copy_bytes(int from, int to)
+{
+	char bytes[64 << 10];
+	ssize_t n;
+	int rc = 0;
+
+	while (rc == 0 && (n = read(from, bytes, sizeof(bytes))) != 0)
+		rc = n < 0 ? -errno : write_all(to, bytes, (size_t)n);
+	return rc == 0 && fsync(to) < 0 ? -errno : rc;
+}
+
+/* Copy the file name into folder, under the same name, if it exists. */
+static int copy_file(const struct opening *o, const char *name,
+		     const char *folder)
+{
+	int from = openat(o->fd, name, O_RDONLY | O_CLOEXEC);
+
+	if (from < 0)
+		return errno == ENOENT ? 0 : -errno;
+	char *path = xasprintf("%s/%s", folder, name);
+	int to = openat(o->fd, path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
+			0600);
+	int rc = to < 0 ? -errno : copy_bytes(from, to);
+
+	if (to >= 0)
+		close(to);
+	close(from);
+	free(path);
+	return rc;
+}
+
+/* Move each of names that exists from one folder to the other, durably. */
+static int move_all(const struct opening *o, const char *const names[],
+		    const char *from, const char *to)
+{
+	int rc = 0;
+
+	for (; rc == 0 && *names != NULL; names++) {
+		char *old = xasprintf("%s/%s", from, *names);
+		char *new = xasprintf("%s/%s", to, *names);
+
+		if (renameat(o->fd, old, o->fd, new) < 0 && errno != ENOENT)
+			rc = -errno;
+		free(old);
+		free(new);
+	}
+	if (rc == 0)
+		rc = flush(o, to);
+	return rc == 0 ? flush(o, from) : rc;
+}
+
+/* ---- Step 1 ---- */
+
+static int copy_log(const struct opening *o)
+{
+	char *path = xasprintf("%s/wal", o->dir);
+	DIR *wal = opendir(path);
+	int rc = wal == NULL ? -errno : 0;
+
+	free(path);
+	if (wal == NULL)
+		return rc;
+	for (struct dirent *e; rc == 0 && (e = readdir(wal)) != NULL;) {
+		if (strstr(e->d_name, ".seg") == NULL)
+			continue;
+		path = xasprintf("wal/%s", e->d_name);
+		rc = copy_file(o, path, SCRATCH);
+		free(path);
+	}
+	closedir(wal);
+	return rc;
+}
+
+static int make_folders(const struct opening *o)
+{
+	static const char *const folders[] = {NEW, ORIGINAL, SCRATCH,
+					      SCRATCH "/wal", NULL};
+	static const char *const shared[] = {"boot", "key",    "started",
+					     "left", "copied", NULL};
+	int rc = state_remove_tree(o, NEW);
+
+	for (size_t i = 0; rc == 0 && folders[i] != NULL; i++)
+		rc = mkdirat(o->fd, folders[i], 0700) < 0 ? -errno : 0;
+	for (size_t i = 0; rc == 0 && shared[i] != NULL; i++)
+		rc = copy_file(o, shared[i], ORIGINAL);
+	/* The new log is at another place in any case. That must make the state
+	 * count as a copy only if it did before. */
+	if (rc == 0 && state_was_moved(o))
+		rc = copy_file(o, "place", NEW);
+	return rc == 0 ? copy_log(o) : rc;
+}
+
+static int convert(const struct opening *o, struct state *s,
+		   struct state_migration *out)
+{
+	char *log = xasprintf("%s/" SCRATCH, o->dir);
+	char *to = xasprintf("%s/" NEW, o->dir);
+	struct conversion c = {
+		.from = o->dir,
+		.log = log,
+		.to = to,
+		.ids = {.node = s->node, .old_cluster = s->cluster}};
+	struct opening new = {.dir = to, .errmsg = o->errmsg};
+
+	convert_cluster_id(&s->cluster, &c.ids.new_cluster);
+	s->cluster = c.ids.new_cluster;
+	int rc = convert_run(&c, o->errmsg);
+
+	if (rc == 0) {
+		new.fd = openat(o->fd, NEW, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+		rc = state_write_identity(&new, s);
+		close(new.fd);
+	}
+	out->n_keys = c.n_keys;
+	out->n_members = c.n_members;
+	out->has_lost_members = c.has_lost_members;
+	free(log);
+	free(to);
+	return rc;
+}
+
+static int prepare(struct opening *o, struct state_migration *out)
+{
+	struct state s = {0};
+
+	if (state_has(o, STATE_ORIGINAL))
+		return state_refuse(o, -EEXIST,
+				    "'%.300s/" STATE_ORIGINAL
+				    "' is in the way; move it elsewhere",
+				    o->dir);
+	int rc = state_read_identity(o, &s);
+
+	if (rc != 0)
+		return rc;
+	rc = make_folders(o);
+	if (rc != 0)
+		state_refuse(o, rc, "cannot copy the log in '%.300s': %s",
+			     o->dir, strerror(-rc));
+	if (rc == 0)
+		rc = convert(o, &s, out);
+	state_remove_tree(o, rc == 0 ? SCRATCH : NEW);
+	return rc;
+}
+
+/* ---- Steps 2 to 4 ---- */
+
+static const char *const identity[] = {"identity", NULL};
+
+static int retire_original(const struct opening *o)
+{
+	static const char *const old[] = {"wal",	"store",  "store.old",
+					  "store.copy", "gossip", NULL};
+	int rc = flush(o, NEW);
+
+	if (rc == 0)
+		rc = move_all(o, identity, ".", ORIGINAL);
+	if (rc == 0 && unlinkat(o->fd, "place", 0) < 0 && errno != ENOENT)
+		rc = -errno;
+	/* A node that had no entry yet gets no log, and must not miss one. */
+	if (rc == 0 && !state_has(o, NEW "/wal") &&
+	    unlinkat(o->fd, "started", 0) < 0 && errno != ENOENT)
+		rc = -errno;
+	if (rc == 0)
+		rc = move_all(o, old, ".", ORIGINAL);
+	if (rc == 0 && renameat(o->fd, ORIGINAL, o->fd, STATE_ORIGINAL) < 0)
+		rc = -errno;
+	if (rc == 0)
+		rc = flush(o, NEW);
+	return rc == 0 ? flush(o, ".") : rc;
+}
+
+static int swap(const struct opening *o)
+{
+	static const char *const new[] = {"wal", "store", "gossip", "place",
+					  NULL};
+	int rc = flush(o, ".");
+
+	if (rc == 0 && state_has(o, ORIGINAL))
+		rc = retire_original(o);
+	if (rc == 0)
+		rc = move_all(o, new, NEW, ".");
+	if (rc == 0)
+		rc = move_all(o, identity, NEW, ".");
+	if (rc != 0)
+		state_refuse(o, rc,
+			     "cannot put the new files in place in '%.300s': "
+			     "%s; run this command again",
+			     o->dir, strerror(-rc));
+	return rc;
+}
+
+static int run_locked(struct opening *o, struct state_migration *out)
+{
+	int rc = 0;
+
+	out->was_needed = state_is_old(o);
+	out->was_resumed = !state_has(o, "identity");
+	if (out->was_needed && !out->was_resumed)
+		rc = prepare(o, out);
+	if (out->was_needed && rc == 0)
+		rc = swap(o);
+	if (rc == 0)
+		state_remove_tree(o, NEW);
+	return rc;
+}
+
+int state_migrate(const char *dir, struct state_migration *out,
+		  char errmsg[RING_ERRMSG_SIZE])
+{
+	const struct state_wish none = {0};
+	struct opening o = {.dir = dir, .wish = &none, .errmsg = errmsg};
+
+	*out = (struct state_migration){0};
+	int rc = state_open_existing(&o);
+	int lock_fd = rc == 0 ? state_take_lock(&o) : rc;
+
+	rc = lock_fd < 0 ? lock_fd : run_locked(&o, out);
+	if (lock_fd >= 0)
+		close(lock_fd);
+	if (o.fd >= 0)
+		close(o.fd);
+	return rc;
+}

@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: MIT */
+/* Fills an empty state from a backup.
+ *
+ * The state counts as unserved until the node serves (state.c), so after a crash
+ * before that the next start removes all that was written here. DIR/restored
+ * has a hash of the backup's path. The option may stay in a unit or in the
+ * configuration, and the file may be replaced or removed: a later start with the
+ * same path does not read it. */
+#include "fs/daemon/state/state_impl.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <xxhash.h>
+
+#include "fs/backup/backup.h"
+
+static size_t put_mark(const struct opening *o, char bytes[FILE_MAX])
+{
+	const char *path = o->wish->restore;
+
+	return (size_t)snprintf(bytes, FILE_MAX, "path %016" PRIx64 "\n",
+				(uint64_t)XXH3_64bits(path, strlen(path)));
+}
+
+int state_check_restored(const struct opening *o)
+{
+	char want[FILE_MAX], have[FILE_MAX];
+	size_t len = put_mark(o, want), have_len = 0;
+
+	if (o->wish->backup == NULL &&
+	    state_read_file(o->fd, STATE_RESTORED, have, &have_len) == 0 &&
+	    have_len == len && memcmp(want, have, len) == 0)
+		return 0;
+	return state_refuse(o, -EEXIST,
+			    "the state in '%.300s' belongs to a cluster "
+			    "already, and is not replaced; start without "
+			    "--restore, or with an empty --state",
+			    o->dir);
+}
+
+int state_read_backup(struct opening *o)
+{
+	if (o->wish->joins)
+		return state_refuse(o, -EINVAL,
+				    "--restore and --join contradict each "
+				    "other: one node restores the backup, and "
+				    "the others join it");
+	if (o->wish->backup != NULL)
+		return 0;
+	return backup_read(o->wish->restore, &o->backup, o->errmsg);
+}
+
+int state_restore(const struct opening *o, const struct state *s)
+{
+	struct backup *b = o->backup != NULL ? o->backup : o->wish->backup;
+	char mark[FILE_MAX];
+	int rc = state_replace_file(o->fd, STATE_RESTORED, mark,
+				    put_mark(o, mark));
+
+	if (rc != 0)
+		return state_refuse_file(o, rc, STATE_RESTORED);
+	rc = backup_restore(b, o->dir, &s->cluster, &s->node, o->errmsg);
+	if (rc != 0) /* on a full disk, the room is needed for the next start */
+		state_remove_restored(o);
+	return rc;
+}
+
+int state_remove_restored(const struct opening *o)
+{
+	static const char *const written[] = {
+		"wal", "store", "store.new", "gossip", STATE_RESTORED, NULL};
+	int rc = 0;
+
+	if (!state_has(o, STATE_RESTORED))
+		return 0;
+	for (size_t i = 0; rc == 0 && written[i] != NULL; i++)
+		rc = state_remove_tree(o, written[i]);
+	return rc;
+}

@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: MIT */
+/* The message from a daemon to the program that takes over from it. It is a
+ * memfd, whose descriptor is inherited:
+ *
+ *	ringfs takeover --check   could this program take over? It reads the
+ *				  message, without its rest, from descriptor 3,
+ *				  and prints the reason if it could not
+ *	ringfs takeover FD DIR    take over the mount at DIR
+ *
+ * passed.c draws the bytes. The message is made of tagged fields, and so are
+ * the options and the tree in it. A reader skips the fields that it does not
+ * know, so add a field rather than change one.
+ *
+ * ringfs 1.0.0 has another format, without tags. Every program reads it, and
+ * writes it for a successor that refuses the tagged one. */
+#ifndef FS_DAEMON_UPGRADE_PASSED_H
+#define FS_DAEMON_UPGRADE_PASSED_H
+
+#include "gossip/base/buf.h"
+
+#define PASSED_MAGIC  UINT64_C(0x7361702073667272)
+#define PASSED_FIXED  6 /* the format of ringfs 1.0.0 */
+#define PASSED_TAGGED 7
+
+/* The parts of a message. The values are their tags. */
+enum passed_part {
+	PASSED_OPTIONS = 1, /* options_save_named() */
+	PASSED_ADDRESS,	    /* as text */
+	PASSED_MOUNT,	    /* mount_save() */
+
+	/* The rest, which the check does not get. */
+	PASSED_FDS,    /* u32 each: the FUSE device, the lock of the state, the
+		     * lock of the place, the UDP and the TCP socket */
+	PASSED_RING,   /* ring_pass_on() */
+	PASSED_HERALD, /* herald_pass_on() */
+	PASSED_TREE,   /* tree_save() */
+
+	/* For the check, in the tagged format only. */
+	PASSED_LEVEL, /* u8: the cluster's feature level */
+	PASSED_DIRS,  /* tree_save_dirs() */
+	PASSED_N_PARTS
+};
+
+/* Append a message to out. Parts that are empty are left out. */
+void passed_put(struct buf *out, uint32_t format,
+		const struct buf parts[PASSED_N_PARTS]);
+
+struct passed_message {
+	uint32_t format;
+	struct bytes_in parts[PASSED_N_PARTS]; /* borrowed; empty if missing */
+};
+
+/* Split a message into its parts. 0; -EINVAL: it is none; -EPROTONOSUPPORT: its
+ * format is unknown; -EBADMSG. */
+int passed_get(const struct buf *bytes, struct passed_message *out);
+
+/* Run `ringfs takeover`. Return the exit status. */
+int successor_main(int argc, char **argv);
+
+#endif

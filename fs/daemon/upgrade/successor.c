@@ -1,0 +1,242 @@
+/* SPDX-License-Identifier: MIT */
+/* The start of a program that takes over from another one. It runs in the same
+ * process, and continues with the same mount, state and port.
+ * fs/daemon/upgrade/passed.h describes what it receives. */
+#include "fs/daemon/upgrade/passed.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/daemon/upgrade/aside.h"
+#include "fs/cluster/cluster.h"
+#include "fs/daemon/exitcode.h"
+#include "fs/log/log.h"
+#include "fs/daemon/mount/mount.h"
+#include "fs/daemon/node_impl.h"
+#include "fs/vfs/tree.h"
+#include "gossip/base/util.h"
+
+#define TRIAL_FD 3
+#define ENTER_MS 2000 /* callers wait no longer for the lease */
+#define HEAR_MS	 400  /* after that, the leader is asked by way of others */
+
+#define NOT_UNDERSTOOD                                                         \
+	"does not understand this daemon's state; restart the daemon "         \
+	"instead\n"
+
+/* Read the whole file. Return 0 or a negative errno. */
+static int read_file(int fd, struct buf *out)
+{
+	struct stat st;
+	uint8_t piece[4096];
+	ssize_t n;
+
+	if (fstat(fd, &st) < 0 || !S_ISREG(st.st_mode))
+		return -EINVAL;
+	while ((n = read(fd, piece, sizeof(piece))) > 0)
+		buf_put(out, piece, (size_t)n);
+	return n < 0 ? -errno : 0;
+}
+
+/* Split the message. Return 0, or the exit status after a message. */
+static int split(const struct buf *bytes, struct passed_message *m)
+{
+	int rc = passed_get(bytes, m);
+
+	if (rc == -EINVAL) {
+		fputs("ringfs takeover: started by ringfs mount only\n",
+		      stderr);
+		return EX_USAGE;
+	}
+	if (rc == -EPROTONOSUPPORT)
+		fprintf(stderr,
+			"version %s reads the state of a daemon in format %d "
+			"or format %d, not in %u; restart the daemon instead\n",
+			VERSION, PASSED_TAGGED, PASSED_FIXED, m->format);
+	else if (rc != 0)
+		fprintf(stderr, "version %s " NOT_UNDERSTOOD, VERSION);
+	return rc == 0 ? 0 : EX_CONFIG;
+}
+
+/* False: after a message. Call options_finish() in any case. */
+static bool take_options(const struct passed_message *m, struct options *o)
+{
+	char unknown[OPTIONS_NAME_SIZE] = "";
+	struct bytes_in in = m->parts[PASSED_OPTIONS];
+
+	if (m->format == PASSED_FIXED ? options_load_fixed(o, in)
+				      : options_load_named(o, in, unknown))
+		return true;
+	if (unknown[0] != '\0')
+		fprintf(stderr, "version %s has no option --%s\n", VERSION,
+			unknown);
+	else
+		fprintf(stderr, "version %s " NOT_UNDERSTOOD, VERSION);
+	return false;
+}
+
+/* Could this program go on with the mount and the key? False: after a
+ * message. */
+static bool can_serve(const struct passed_message *m, const struct options *o)
+{
+	const struct mount_config config = {.dir = o->mountpoint,
+					    .source = o->source,
+					    .allow_other = o->allow_other,
+					    .ops = &tree_ops};
+	struct bytes_in mount = m->parts[PASSED_MOUNT];
+	char errmsg[RING_ERRMSG_SIZE];
+	int rc = tree_has_dirs(m->parts[PASSED_DIRS])
+			 ? mount_check(&config, &mount)
+			 : -EPROTO;
+
+	if (rc == -EPROTO)
+		fprintf(stderr,
+			"version %s would set up the mount in another way; "
+			"restart the daemon instead\n",
+			VERSION);
+	else if (rc != 0)
+		fprintf(stderr, "version %s " NOT_UNDERSTOOD, VERSION);
+	else if ((rc = cluster_check_key(o, errmsg)) != 0)
+		fprintf(stderr, "%s\n", errmsg);
+	return rc == 0;
+}
+
+/* Check whether this program could take over. Return 0, or the exit status
+ * after a message. */
+static int check(const struct buf *bytes)
+{
+	struct passed_message m;
+	struct options o;
+	int status = split(bytes, &m);
+
+	if (status != 0)
+		return status;
+	unsigned level = bytes_u8(&m.parts[PASSED_LEVEL]);
+
+	if (level > RING_LEVEL) {
+		fprintf(stderr,
+			"the cluster has feature level %u, and version %s "
+			"understands only level %d\n",
+			level, VERSION, RING_LEVEL);
+		return EX_CONFIG;
+	}
+	bool can = take_options(&m, &o) && can_serve(&m, &o);
+
+	options_finish(&o);
+	return can ? 0 : EX_CONFIG;
+}
+
+static int take_fd(struct bytes_in *in)
+{
+	int fd = (int)bytes_u32(in);
+
+	if (fd >= 0)
+		fcntl(fd, F_SETFD, FD_CLOEXEC);
+	return fd;
+}
+
+/* Read all parts but the options into n. False: they are not complete. */
+static bool take_parts(struct node *n, const struct passed_message *m,
+		       struct state_wish *wish)
+{
+	struct passed *p = n->passed;
+	struct bytes_in address = m->parts[PASSED_ADDRESS];
+	struct bytes_in fds = m->parts[PASSED_FDS];
+
+	if (bytes_left(&address) == 0 || bytes_left(&fds) == 0)
+		return false;
+	snprintf(n->port.text, sizeof(n->port.text), "%.*s",
+		 (int)bytes_left(&address), (const char *)address.at);
+	p->device = aside_put(take_fd(&fds));
+	wish->lock_fd = take_fd(&fds);
+	n->place = take_fd(&fds);
+	n->udp_fd = take_fd(&fds);
+	n->tcp_fd = take_fd(&fds);
+	p->mount = m->parts[PASSED_MOUNT];
+	p->ring = m->parts[PASSED_RING];
+	p->herald = m->parts[PASSED_HERALD];
+	p->tree = m->parts[PASSED_TREE];
+	return !fds.bad;
+}
+
+/* Continue the log. A daemon in the background writes it to the state. */
+static void begin_log(const struct options *o)
+{
+	char *path = xasprintf("%s/log", o->state);
+
+	log_set(o->log_level, o->log_json);
+	if (!o->foreground)
+		log_open(path);
+	log_begin();
+	free(path);
+}
+
+static int go_on(struct buf *bytes)
+{
+	struct passed_message m;
+	struct options o;
+	struct state_wish wish = {0};
+	char errmsg[RING_ERRMSG_SIZE] =
+		"the state of the former program is invalid";
+	int status = split(bytes, &m), rc;
+
+	if (status != 0)
+		return status;
+	if (!take_options(&m, &o)) {
+		options_finish(&o);
+		return EX_CONFIG;
+	}
+	struct node *n = xcalloc(1, sizeof(*n));
+
+	n->options = &o;
+	n->passed = xcalloc(1, sizeof(*n->passed));
+	n->passed->bytes = *bytes;
+	n->passed->until_ms = boot_ms() + ENTER_MS;
+	n->passed->hear_ms = boot_ms() + HEAR_MS;
+	n->daemonize.fd = -1;
+	n->serving = true;
+	if (!take_parts(n, &m, &wish))
+		status = EX_CONFIG;
+	begin_log(&o);
+	if (status == 0 &&
+	    (rc = state_open(o.state, &wish, &n->state, errmsg)) != 0)
+		status = exitcode_of(rc);
+	if (status == 0)
+		status = node_run(n, errmsg);
+	if (status != 0 && errmsg[0] != '\0') /* else it is in the log */
+		log_error("%s", errmsg);
+	node_drop_passed(n);
+	status = node_end(n, status, errmsg);
+	options_finish(&o);
+	return status;
+}
+
+int successor_main(int argc, char **argv)
+{
+	struct buf bytes = {0};
+	bool is_trial = argc == 2 && strcmp(argv[1], "--check") == 0;
+	int fd = is_trial ? TRIAL_FD : argc == 3 ? atoi(argv[1]) : -1;
+
+	alarm(0);		      /* upgrade_exec() has set one */
+	prctl(PR_SET_NAME, "ringfs"); /* it may have been /proc/self/exe */
+	if (read_file(fd, &bytes) != 0) {
+		fputs("ringfs takeover: started by ringfs mount only\n",
+		      stderr);
+		return EX_USAGE;
+	}
+	close(fd);
+	if (!is_trial)
+		return go_on(&bytes);
+	int status = check(&bytes);
+
+	free(bytes.base);
+	return status;
+}

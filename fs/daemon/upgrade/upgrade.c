@@ -1,0 +1,568 @@
+/* SPDX-License-Identifier: MIT */
+/* Handing the node over to another program, while the mount stays.
+ *
+ *	ASKED    the installed program runs with --check: could it take over?
+ *		 If not, it is asked again, in the format of ringfs 1.0.0
+ *	TRIED    it could. Leadership of the log goes to another voter,
+ *		 conversations with other nodes end, and the disk shows that it
+ *		 answers; callers notice nothing
+ *	PAUSED   no request is received until nothing is under way
+ *	passing  the state is saved for the next program. This one shuts down
+ *		 as usual, but does not unmount, and tells no other node
+ *	exec     the next program runs in the same process. So it has the same
+ *		 process id, and inherits the descriptors
+ *
+ * If a step before the last two fails or takes too long, the daemon continues
+ * as before, and status/upgrade has the reason. If exec fails, this program
+ * takes over from itself. */
+#include "fs/daemon/node_impl.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/log/log.h"
+#include "fs/daemon/mount/mount.h"
+#include "fs/daemon/upgrade/passed.h"
+#include "fs/vfs/tree.h"
+#include "gossip/base/text.h"
+#include "gossip/base/util.h"
+
+enum {
+	TRY_MS = 5000,	 /* for the check */
+	REST_MS = 2000,	 /* for leadership and conversations */
+	PAUSE_MS = 1000, /* for requests under way; callers wait */
+	LOOK_MS = 10,
+	START_MS = 300,	   /* until the next program can renew the lease */
+	AMPLE_MS = 2000,   /* with so much to spare, no renewal is awaited */
+	KEYS_PER_MS = 100, /* read at the start; measured 400 at best */
+	EXEC_S = 10,	   /* for the last threads to end */
+};
+
+enum step {
+	ASKED,
+	TRIED,
+	PAUSED,
+};
+
+struct upgrade {
+	enum step step;
+	uint64_t until_ms;
+	uint64_t keeps_until_ms; /* as of the last look; 0 before the first */
+	char program[PATH_MAX];
+	struct buf bytes; /* the message to the next program */
+	uint32_t format;  /* of that message */
+	unsigned level;	  /* the cluster's, when the program was asked */
+	int device;
+	int signal; /* that arrived during the shutdown, or 0 */
+
+	/* The check. */
+	uv_process_t process;
+	uv_pipe_t pipe;
+	unsigned n_open; /* open handles of these two */
+	bool is_over;	 /* release this when they are closed */
+	int status;	 /* exit status, or minus the signal that ended it */
+	struct text said;
+	char piece[512];
+};
+
+/* ---- The end of an upgrade ---- */
+
+static void release(struct upgrade *u)
+{
+	text_finish(&u->said);
+	free(u->bytes.base);
+	free(u);
+}
+
+/* Continue as before. The handles of the check may be open still. */
+static void end(struct node *n)
+{
+	struct upgrade *u = n->upgrade;
+
+	n->upgrade = NULL;
+	if (u->step > ASKED) {
+		ring_yield(n->ring, boot_ms(), false);
+		tree_hold(n->tree, false);
+	}
+	if (u->step == PAUSED)
+		mount_pause(n->mount, false);
+	u->is_over = true;
+	if (u->n_open == 0)
+		release(u);
+}
+
+__attribute__((format(printf, 2, 3))) static void
+refuse(struct node *n, const char *format, ...)
+{
+	char text[RING_ERRMSG_SIZE] = "refused ";
+	size_t len = strlen(text);
+	va_list args;
+
+	va_start(args, format);
+	vsnprintf(text + len, sizeof(text) - len, format, args);
+	va_end(args);
+	log_warning("no upgrade: %s", text + len);
+	tree_on_upgrade(n->tree, text);
+	end(n);
+}
+
+/* ---- The program ---- */
+
+/* Get the path that this program was started from. By now another program may
+ * be installed there. */
+static void find_program(char path[PATH_MAX])
+{
+	static const char deleted[] = " (deleted)";
+	ssize_t len = readlink("/proc/self/exe", path, PATH_MAX - 1);
+
+	path[len > 0 ? len : 0] = '\0';
+	char *end_of = strstr(path, deleted);
+
+	if (end_of != NULL && end_of[sizeof(deleted) - 1] == '\0')
+		*end_of = '\0';
+}
+
+/* Fill the parts that the check needs. */
+static void put_head(const struct node *n, struct buf parts[PASSED_N_PARTS])
+{
+	if (n->upgrade->format == PASSED_FIXED)
+		options_save(n->options, &parts[PASSED_OPTIONS]);
+	else
+		options_save_named(n->options, &parts[PASSED_OPTIONS]);
+	buf_put(&parts[PASSED_ADDRESS], n->port.text, strlen(n->port.text));
+	mount_save(n->mount, &parts[PASSED_MOUNT]);
+	buf_u8(&parts[PASSED_LEVEL], (uint8_t)ring_level(n->ring));
+	tree_save_dirs(&parts[PASSED_DIRS]);
+}
+
+/* Make the message of parts, and release them. */
+static void put_message(struct upgrade *u, struct buf parts[PASSED_N_PARTS])
+{
+	u->bytes.len = 0;
+	passed_put(&u->bytes, u->format, parts);
+	for (unsigned i = 0; i < PASSED_N_PARTS; i++)
+		free(parts[i].base);
+}
+
+/* Make a file with the bytes of b. Return its descriptor or a negative
+ * errno. */
+static int make_file(const struct buf *b)
+{
+	int fd = memfd_create("ringfs", MFD_CLOEXEC);
+	int rc = fd < 0 ? -errno : write_all(fd, (char *)b->base, b->len);
+
+	if (rc == 0 && lseek(fd, 0, SEEK_SET) == 0)
+		return fd;
+	if (fd >= 0)
+		close(fd);
+	return rc < 0 ? rc : -EIO;
+}
+
+/* ---- The check ---- */
+
+static void try_format(struct node *n, uint32_t format);
+
+/* Refuse a program that takes only the format of ringfs 1.0.0, if that cannot
+ * have all that this daemon has. False: it can. */
+static bool refuse_old(struct node *n)
+{
+	const struct upgrade *u = n->upgrade;
+	const char *option = options_not_fixed(n->options);
+
+	if (u->level > 1)
+		refuse(n,
+		       "%s is too old for this cluster, whose feature level "
+		       "has risen to %u; install ringfs %s again",
+		       u->program, u->level, VERSION);
+	else if (option != NULL)
+		refuse(n, "%s has no option --%s", u->program, option);
+	else if (!tree_fits_fixed())
+		refuse(n, "%s lacks a directory; restart the daemon instead",
+		       u->program);
+	return n->upgrade == NULL;
+}
+
+static void on_tried(struct node *n)
+{
+	struct upgrade *u = n->upgrade;
+
+	if (u->status == EX_CONFIG && u->format == PASSED_TAGGED) {
+		try_format(n, PASSED_FIXED);
+		return;
+	}
+	if (u->status == 0 && u->format == PASSED_FIXED && refuse_old(n))
+		return;
+	text_add(&u->said, "", 1);
+	u->said.base[strcspn(u->said.base, "\n")] = '\0';
+	if (u->status == 0) {
+		u->step = TRIED;
+		u->until_ms = boot_ms() + REST_MS;
+		ring_yield(n->ring, boot_ms(), true);
+		tree_hold(n->tree, true);
+	} else if (u->status < 0) {
+		refuse(n, "%s was ended by signal %d (%s)", u->program,
+		       -u->status, strsignal(-u->status));
+	} else {
+		refuse(n, "%s cannot take over: %s", u->program,
+		       u->said.base[0] != '\0' ? u->said.base
+					       : "it gave no reason");
+	}
+}
+
+static void on_closed(uv_handle_t *handle)
+{
+	struct upgrade *u = handle->data;
+	struct node *n = handle->loop->data;
+
+	if (--u->n_open > 0)
+		return;
+	if (u->is_over)
+		release(u);
+	else
+		on_tried(n);
+}
+
+static void on_exit_cb(uv_process_t *process, int64_t status, int signum)
+{
+	struct upgrade *u = process->data;
+
+	u->status = signum != 0 ? -signum : (int)status;
+	uv_close((uv_handle_t *)process, on_closed);
+}
+
+static void on_room(uv_handle_t *handle, size_t size, uv_buf_t *out)
+{
+	struct upgrade *u = handle->data;
+
+	(void)size;
+	*out = uv_buf_init(u->piece, sizeof(u->piece));
+}
+
+static void on_said(uv_stream_t *stream, ssize_t n, const uv_buf_t *bytes)
+{
+	struct upgrade *u = stream->data;
+
+	if (n < 0)
+		uv_close((uv_handle_t *)stream, on_closed);
+	else if (u->said.len < RING_ERRMSG_SIZE)
+		text_add(&u->said, bytes->base, (size_t)n);
+}
+
+/* Run the program with --check and fd. Return 0 or a negative errno. */
+static int start_trial(struct node *n, int fd)
+{
+	struct upgrade *u = n->upgrade;
+	char name[] = "ringfs", verb[] = "takeover", check[] = "--check";
+	char *args[] = {name, verb, check, NULL};
+	uv_stdio_container_t stdio[] = {
+		{.flags = UV_IGNORE},
+		{.flags = UV_IGNORE},
+		{.flags = UV_CREATE_PIPE | UV_WRITABLE_PIPE,
+		 .data.stream = (uv_stream_t *)&u->pipe},
+		{.flags = UV_INHERIT_FD, .data.fd = fd},
+	};
+	uv_process_options_t options = {.exit_cb = on_exit_cb,
+					.file = u->program,
+					.args = args,
+					.cwd = "/",
+					.stdio_count = 4,
+					.stdio = stdio};
+
+	n->loop.data = n;
+	u->process.data = u->pipe.data = u;
+	u->n_open = 2;
+	uv_pipe_init(&n->loop, &u->pipe, 0);
+	int rc = uv_spawn(&n->loop, &u->process, &options);
+
+	if (rc == 0)
+		rc = uv_read_start((uv_stream_t *)&u->pipe, on_room, on_said);
+	if (rc == 0)
+		return 0;
+	uv_close((uv_handle_t *)&u->process, on_closed);
+	uv_close((uv_handle_t *)&u->pipe, on_closed);
+	return rc;
+}
+
+static void try_format(struct node *n, uint32_t format)
+{
+	struct upgrade *u = n->upgrade;
+	struct buf parts[PASSED_N_PARTS] = {0};
+
+	u->format = format;
+	u->level = ring_level(n->ring);
+	u->said.len = 0;
+	put_head(n, parts);
+	put_message(u, parts);
+	int fd = make_file(&u->bytes);
+	int rc = fd < 0 ? fd : start_trial(n, fd);
+
+	if (fd >= 0)
+		close(fd);
+	u->until_ms = boot_ms() + TRY_MS;
+	if (rc != 0)
+		refuse(n, "%s cannot be started: %s", u->program,
+		       strerror(-rc));
+}
+
+int node_upgrade(void *node)
+{
+	struct node *n = node;
+	struct ring_status status;
+
+	if (n->upgrade != NULL || n->stopping || n->stop_ms != 0)
+		return -EBUSY;
+	struct upgrade *u = n->upgrade = xcalloc(1, sizeof(*u));
+
+	u->device = -1;
+	tree_on_upgrade(n->tree, "running");
+	find_program(u->program);
+	ring_status(n->ring, &status);
+	if (status.is_leaving) {
+		refuse(n, "%s", status.reason);
+		return 0;
+	}
+	try_format(n, PASSED_TAGGED);
+	node_wake_after(n, 0);
+	return 0;
+}
+
+/* ---- The handover ---- */
+
+static void put_rest(const struct node *n, struct buf parts[PASSED_N_PARTS])
+{
+	struct buf *fds = &parts[PASSED_FDS];
+
+	buf_u32(fds, (uint32_t)n->upgrade->device);
+	buf_u32(fds, (uint32_t)n->state.lock_fd);
+	buf_u32(fds, (uint32_t)n->place);
+	buf_u32(fds, (uint32_t)n->udp_fd);
+	buf_u32(fds, (uint32_t)n->tcp_fd);
+	ring_pass_on(n->ring, &parts[PASSED_RING]);
+	if (n->herald != NULL)
+		herald_pass_on(n->herald, &parts[PASSED_HERALD]);
+	if (n->upgrade->format == PASSED_FIXED)
+		tree_save(n->tree, &parts[PASSED_TREE]);
+	else
+		tree_save_tagged(n->tree, &parts[PASSED_TREE]);
+}
+
+/* Save the state, and shut down. There is no way back from here. */
+static void pass(struct node *n)
+{
+	struct upgrade *u = n->upgrade;
+	struct buf parts[PASSED_N_PARTS] = {0};
+
+	log_info("%s takes over", u->program);
+	u->device = mount_device(n->mount);
+	put_head(n, parts);
+	put_rest(n, parts);
+	put_message(u, parts);
+	n->is_passing = true;
+	node_stop(n);
+}
+
+/* Get the time until a command here is stopped, if the lease is not renewed.
+ * The verbs stop it a fifth of the lease or of the restart grace before the
+ * keys go, and when the lead of an election ends. */
+static uint64_t time_left_ms(const struct node *n, uint64_t now_ms)
+{
+	uint64_t lease_ms = ring_settings(n->ring)->lease_ms;
+	uint64_t grace_ms = n->options->restart_grace_ms;
+	uint64_t notice_ms = (lease_ms > grace_ms ? lease_ms : grace_ms) / 5;
+	uint64_t ms = ring_keeps_ms(n->ring, now_ms);
+	const struct ring_election *e = NULL;
+
+	ms -= least(ms, notice_ms);
+	while ((e = ring_next_election(n->ring, e)) != NULL)
+		for (const struct ring_candidate *c = e->candidates;
+		     c != NULL && c->term != 0; c = c->next)
+			if (c->node == ring_self(n->ring))
+				ms = least(ms,
+					   ring_leads_ms(n->ring, now_ms, e));
+	return ms;
+}
+
+/* Get the number of processes that share a processor, at least 1. */
+static uint64_t slowdown(void)
+{
+	double load = 0;
+
+	getloadavg(&load, 1);
+	return 1 + (uint64_t)load / (uint64_t)sysconf(_SC_NPROCESSORS_ONLN);
+}
+
+/* Get the time that the next program needs until it has renewed the lease. */
+static uint64_t time_needed_ms(const struct node *n)
+{
+	size_t n_keys = ring_count(n->ring, RING_VIEW_KEYS) +
+			ring_count(n->ring, RING_VIEW_DONE);
+
+	return START_MS + n_keys / KEYS_PER_MS * slowdown();
+}
+
+/* Return why the next program would be too late, or NULL. */
+static const char *why_too_slow(const struct node *n, uint64_t now_ms)
+{
+	if (time_needed_ms(n) > time_left_ms(n, now_ms))
+		return "the new program would need longer to start than this "
+		       "node may keep its keys; see --restart-grace";
+	return NULL;
+}
+
+/* Return whether the lease was renewed since the last look. That is the moment
+ * at which the next program has most time. */
+static bool is_just_renewed(const struct node *n, uint64_t now_ms)
+{
+	struct upgrade *u = n->upgrade;
+	uint64_t before_ms = u->keeps_until_ms;
+
+	u->keeps_until_ms = now_ms + ring_keeps_ms(n->ring, now_ms);
+	return before_ms != 0 && u->keeps_until_ms > before_ms;
+}
+
+/* Return why the mount cannot be paused yet, or NULL. */
+static const char *why_not_paused(const struct node *n, uint64_t now_ms)
+{
+	bool is_renewed = is_just_renewed(n, now_ms);
+	struct ring_status status;
+
+	ring_status(n->ring, &status);
+	if (!ring_has_disk(n->ring)) /* the old program could not end */
+		return "the disk with this node's state does not answer";
+	if (!status.is_shown || !status.has_quorum)
+		return "this node has no lease, or cannot reach a majority";
+	if (status.n_voters > 1 && status.leader == ring_self(n->ring))
+		return "this node leads the cluster's log, and no other node "
+		       "can take over";
+	if (tree_is_talking(n->tree))
+		return "a request between two nodes ('ringfs call') does not "
+		       "end";
+	const char *why = why_too_slow(n, now_ms);
+
+	if (why != NULL || is_renewed)
+		return why;
+	/* A long lease may not be renewed while the upgrade waits. */
+	if (time_needed_ms(n) + AMPLE_MS <= time_left_ms(n, now_ms))
+		return NULL;
+	return "the lease is not renewed";
+}
+
+/* Return why the state cannot be saved yet, or NULL. */
+static const char *why_not_passed(const struct node *n, uint64_t now_ms)
+{
+	if (!ring_is_at_rest(n->ring) || tree_is_busy(n->tree))
+		return "a change that has begun does not end";
+	if (n->herald != NULL && !herald_is_steady(n->herald))
+		return "the herald is not ready yet";
+	return why_too_slow(n, now_ms);
+}
+
+static void look(struct node *n, uint64_t now_ms)
+{
+	struct upgrade *u = n->upgrade;
+	const char *why = u->step == TRIED ? why_not_paused(n, now_ms)
+					   : why_not_passed(n, now_ms);
+
+	if (n->stop_ms != 0) {
+		refuse(n, "this node stops");
+	} else if (u->format == PASSED_FIXED &&
+		   ring_level(n->ring) != u->level) {
+		refuse(n, "the cluster's feature level has just risen");
+	} else if (why != NULL && now_ms >= u->until_ms) {
+		refuse(n, "%s", why);
+	} else if (why == NULL && u->step == PAUSED) {
+		pass(n);
+	} else if (why == NULL) {
+		u->step = PAUSED;
+		u->until_ms = now_ms + PAUSE_MS;
+		mount_pause(n->mount, true);
+	}
+}
+
+uint32_t upgrade_run(struct node *n, uint64_t now_ms)
+{
+	struct upgrade *u = n->upgrade;
+
+	if (u == NULL)
+		return UINT32_MAX;
+	if (u->step == ASKED && now_ms >= u->until_ms) {
+		uv_process_kill(&u->process, SIGKILL);
+		u->until_ms = UINT64_MAX;
+	}
+	if (u->step != ASKED)
+		look(n, now_ms);
+	return LOOK_MS;
+}
+
+/* ---- Running the next program ---- */
+
+static void keep_open(int fd)
+{
+	if (fd >= 0)
+		fcntl(fd, F_SETFD, 0);
+}
+
+void upgrade_hold_signals(bool on)
+{
+	sigset_t set;
+
+	sigemptyset(&set);
+	sigaddset(&set, SIGTERM);
+	sigaddset(&set, SIGINT);
+	sigaddset(&set, SIGHUP);
+	sigprocmask(on ? SIG_BLOCK : SIG_UNBLOCK, &set, NULL);
+}
+
+void upgrade_on_signal(struct node *n, int signum)
+{
+	n->upgrade->signal = signum;
+}
+
+void upgrade_exec(struct node *n)
+{
+	struct upgrade *u = n->upgrade;
+	char name[] = "ringfs", verb[] = "takeover";
+	int fd = make_file(&u->bytes);
+	char *number = xasprintf("%d", fd);
+	char *args[] = {name, verb, number, n->options->mountpoint, NULL};
+
+	keep_open(fd);
+	keep_open(u->device);
+	keep_open(n->state.lock_fd);
+	keep_open(n->place);
+	keep_open(n->udp_fd);
+	keep_open(n->tcp_fd);
+	upgrade_hold_signals(true);
+	if (u->signal != 0)
+		kill(getpid(), u->signal);
+	/* exec waits for all threads, and callers wait for it. If the disk has
+	 * died since it was tried, a thread cannot end. */
+	alarm(EXEC_S);
+	if (fd >= 0) {
+		execv(u->program, args);
+		fprintf(stderr, "ringfs: %s: %s\n", u->program,
+			strerror(errno));
+		execv("/proc/self/exe", args);
+	}
+	free(number);
+}
+
+void upgrade_finish(struct node *n)
+{
+	if (n->upgrade == NULL)
+		return;
+	if (n->upgrade->device >= 0)
+		close(n->upgrade->device);
+	release(n->upgrade);
+	n->upgrade = NULL;
+}

@@ -1,0 +1,548 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/election/elect_impl.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+
+#include "fs/vfs/errand.h"
+#include "fs/posix/permit.h"
+#include "gossip/base/util.h"
+
+#include <utlist.h>
+
+enum {
+	/* How often to check a leader whose lease may be over, and a candidate
+	 * that cannot stand at the moment. */
+	AGAIN_MS = 200,
+};
+
+struct elect *elect_of(const struct tree *t)
+{
+	struct elect **all =
+		(struct elect **)tree_data((struct tree *)t, TREE_LEADERS);
+
+	if (*all == NULL)
+		*all = xcalloc(1, sizeof(**all));
+	return *all;
+}
+
+static void look_by(struct elect *all, uint64_t ms)
+{
+	if (ms < all->look_ms)
+		all->look_ms = ms;
+}
+
+static struct seat *find(const struct tree *t, uint64_t number)
+{
+	struct seat *s;
+
+	HASH_FIND(hh, elect_of(t)->by_number, &number, sizeof(number), s);
+	return s;
+}
+
+static void mark(struct seat *s)
+{
+	if (!s->is_marked)
+		DL_APPEND(elect_of(s->tree)->marked, s);
+	s->is_marked = true;
+}
+
+static void unmark(struct seat *s)
+{
+	if (s->is_marked)
+		DL_DELETE(elect_of(s->tree)->marked, s);
+	s->is_marked = false;
+}
+
+/* ---- leading/ ---- */
+
+bool elect_is_ours(const struct tree *t, const struct ring_candidate *c)
+{
+	const struct ring_election *of;
+
+	return c->node == ring_self(t->ring) &&
+	       ring_candidate(t->ring, c->number, &of) == c &&
+	       find(t, c->number) != NULL;
+}
+
+uid_t elect_user_of(const struct tree *t, const struct ring_candidate *c)
+{
+	return find(t, c->number)->uid;
+}
+
+bool elect_is_leading(const struct tree *t)
+{
+	const struct seat *s = elect_of(t)->by_number;
+
+	while (s != NULL && !s->is_told)
+		s = s->hh.next;
+	return s != NULL;
+}
+
+/* Show or hide s in leading/. The name of an election appears with the first
+ * seat that leads it, and disappears with the last. */
+static void show(struct seat *s, bool on)
+{
+	enum herald_what what = on ? HERALD_CREATE : HERALD_DELETE;
+	struct tree *t = s->tree;
+
+	if (s->is_shown == on)
+		return;
+	s->is_shown = on;
+	const struct ring_election *e = ring_election_id(t->ring, s->election);
+
+	if (e == NULL)
+		return;
+	for (const struct ring_candidate *c = e->candidates;
+	     c != NULL && c->term != 0; c = c->next)
+		if (c->number != s->number && elect_is_ours(t, c) &&
+		    find(t, c->number)->is_shown)
+			what = HERALD_MODIFY;
+	tree_post(t, TREE_LEADING, e->name, what);
+}
+
+/* ---- Waiting callers ---- */
+
+static void asker_end(struct asker *a, int rc)
+{
+	struct call *c = a->call;
+
+	DL_DELETE(a->seat->askers, a);
+	tree_wait_end(c->tree, c->uid);
+	free(a);
+	call_go_on(c);
+	call_reply(c, rc);
+}
+
+/* The caller got a signal, or the mount ends. */
+static void on_left(void *data)
+{
+	struct asker *a = data;
+	struct seat *s = a->seat;
+
+	asker_end(a, 0); /* it was answered: this only releases the call */
+	s->until_ms = boot_ms() + ELECT_GRACE_MS;
+	if (s->askers == NULL)
+		look_by(elect_of(s->tree), s->until_ms);
+}
+
+static void answer_all(struct seat *s, int rc)
+{
+	struct asker *a, *next;
+
+	DL_FOREACH_SAFE(s->askers, a, next)
+	asker_end(a, rc);
+}
+
+/* Answer the callers that do not want to wait. */
+static void answer_impatient(struct seat *s, int rc)
+{
+	struct asker *a, *next;
+
+	DL_FOREACH_SAFE(s->askers, a, next)
+	if (!a->may_wait)
+		asker_end(a, rc);
+}
+
+static void end_overdue(struct seat *s, uint64_t now_ms)
+{
+	while (s->askers != NULL && s->askers->until_ms <= now_ms)
+		asker_end(s->askers, -ENOLCK);
+}
+
+/* ---- Standing ---- */
+
+/* Give up the number of s. Nobody handles the ring's answers for that number
+ * from now on. */
+static void withdraw(struct seat *s)
+{
+	if (s->number == 0)
+		return;
+	show(s, false);
+	unmark(s);
+	HASH_DEL(elect_of(s->tree)->by_number, s);
+	s->number = s->term = 0;
+	s->is_asked = s->has_stood = s->is_told = false;
+}
+
+static void take_back(struct tree *t, uint64_t election, uint64_t number,
+		      struct call *c)
+{
+	errand_run(t,
+		   &(struct ring_op){.type = RING_RESIGN,
+				     .name = "",
+				     .id = election,
+				     .token = number},
+		   c);
+}
+
+static void resign(struct seat *s, struct call *c)
+{
+	uint64_t number = s->number;
+
+	withdraw(s);
+	take_back(s->tree, s->election, number, c);
+}
+
+/* A request to stand that is under way. Its seat may be closed before the
+ * answer arrives. */
+struct standing {
+	struct tree *tree;
+	struct ring_op op;
+	struct ring_request request;
+};
+
+static void on_stood(struct ring_request *request);
+
+static void stand(struct seat *s)
+{
+	struct elect *all = elect_of(s->tree);
+	struct standing *q = xcalloc(1, sizeof(*q));
+	bool waits = false;
+
+	if (s->number == 0) {
+		s->number = ++all->last_number;
+		HASH_ADD(hh, all->by_number, number, sizeof(s->number), s);
+	}
+	for (const struct asker *a = s->askers; a != NULL; a = a->next)
+		waits |= a->may_wait;
+	q->tree = s->tree;
+	q->op = (struct ring_op){.type = waits ? RING_STAND : RING_TRY,
+				 .name = "",
+				 .id = s->election,
+				 .token = s->number,
+				 .note = s->value.base,
+				 .note_len = (uint32_t)s->value.len,
+				 .as_owner = s->as_owner};
+	q->request = (struct ring_request){
+		.ops = &q->op, .n_ops = 1, .cb = on_stood, .data = q};
+	s->is_asked = true;
+	ring_submit(s->tree->ring, boot_ms(), &q->request);
+}
+
+/* Handle the refusal of a request to stand. A caller that was already waiting
+ * goes on waiting, since the ring may recover before its timeout (E17). */
+static void refused(struct seat *s, int rc)
+{
+	struct elect *all = elect_of(s->tree);
+
+	if (rc == -EWOULDBLOCK) {
+		answer_impatient(s, rc);
+	} else if (rc == -ENOENT) {
+		answer_all(s, -ESTALE);
+	} else if (s->has_stood) {
+		answer_impatient(s, -ENOLCK);
+		look_by(all, boot_ms() + AGAIN_MS);
+		return;
+	} else {
+		answer_all(s, -ENOLCK);
+	}
+	if (rc == -ETIMEDOUT) /* it may be a candidate all the same */
+		resign(s, NULL);
+	else
+		withdraw(s);
+	if (s->askers != NULL)
+		stand(s);
+}
+
+static void on_stood(struct ring_request *request)
+{
+	struct standing *q = request->data;
+	struct seat *s = find(q->tree, q->op.token);
+	int rc = request->rc != 0 ? request->rc : q->op.rc;
+	bool stands = rc == 0 || rc == -EINPROGRESS;
+
+	if (s == NULL && stands) {
+		take_back(q->tree, q->op.id, q->op.token, NULL);
+	} else if (s != NULL) {
+		s->is_asked = false;
+		if (stands)
+			mark(s);
+		else
+			refused(s, rc);
+	}
+	free(q);
+}
+
+/* ---- Comparison with the ring ---- */
+
+/* The file leads. The caller is told so only while its time lasts: the ring's
+ * news may be old (E10). */
+static void lead(struct seat *s, uint64_t now_ms, const struct ring_election *e,
+		 const struct ring_candidate *c)
+{
+	uint32_t left_ms = ring_leads_ms(s->tree->ring, now_ms, e);
+
+	s->term = c->term;
+	show(s, left_ms > 0);
+	if (left_ms > 0 && s->askers != NULL) {
+		s->is_told = true;
+		answer_all(s, 0);
+	} else {
+		answer_impatient(s, -ENOLCK);
+	}
+	look_by(elect_of(s->tree), now_ms + (left_ms > 0 ? left_ms : AGAIN_MS));
+}
+
+/* The file is not a candidate, or no longer. */
+static void gone(struct seat *s)
+{
+	bool had_led = s->term != 0;
+
+	if (had_led && s->is_told)
+		s->is_lost = true;
+	if (had_led) {
+		withdraw(s);
+		answer_all(s, -ESTALE);
+	} else if (s->askers != NULL) { /* our life had ended, and began anew */
+		stand(s);
+	}
+}
+
+/* Compare s with the ring and act on the differences. */
+static void look(struct seat *s, uint64_t now_ms)
+{
+	struct elect *all = elect_of(s->tree);
+	const struct ring_election *e = NULL;
+	const struct ring_candidate *c =
+		ring_candidate(s->tree->ring, s->number, &e);
+
+	end_overdue(s, now_ms);
+	if (s->askers == NULL && !s->is_told && s->until_ms <= now_ms) {
+		resign(s, NULL);
+		return;
+	}
+	s->has_stood |= c != NULL;
+	if (c != NULL && c->term != 0) {
+		lead(s, now_ms, e, c);
+	} else if (all->is_draining) {
+		answer_all(s, -ENOLCK);
+		resign(s, NULL);
+		return;
+	} else if (c != NULL) {
+		answer_impatient(s, -EWOULDBLOCK);
+	} else if (!s->is_asked) {
+		gone(s);
+	}
+	if (s->askers != NULL)
+		look_by(all, s->askers->until_ms);
+	else if (!s->is_told)
+		look_by(all, s->until_ms);
+}
+
+static void look_at_all(struct tree *t, uint64_t now_ms)
+{
+	struct elect *all = elect_of(t);
+	struct seat *s, *next;
+
+	all->look_ms = UINT64_MAX;
+	HASH_ITER (hh, all->by_number, s, next)
+		look(s, now_ms);
+}
+
+uint64_t elect_tick(struct tree *t, uint64_t now_ms)
+{
+	struct elect *all = elect_of(t);
+
+	while (all->marked != NULL) {
+		struct seat *s = all->marked;
+
+		unmark(s);
+		look(s, now_ms);
+	}
+	if (all->look_ms <= now_ms)
+		look_at_all(t, now_ms);
+	return all->look_ms;
+}
+
+/* ---- Events of the ring ---- */
+
+/* Check the seat of a candidate of this node. If there is no open file for it,
+ * withdraw the candidate: the ring's answer came too late. */
+static void note_candidate(struct tree *t, const struct ring_election *e,
+			   const struct ring_candidate *c)
+{
+	const struct ring_election *of;
+
+	if (c->node != ring_self(t->ring) ||
+	    ring_candidate(t->ring, c->number, &of) != c)
+		return;
+	struct seat *s = find(t, c->number);
+
+	if (s != NULL)
+		mark(s);
+	else
+		take_back(t, e->id, c->number, NULL);
+}
+
+void elect_on_election(struct tree *t,
+		       const struct ring_election_change *change)
+{
+	const struct ring_candidate *c = change->candidate;
+
+	if (c == NULL) {
+		elect_of(t)->look_ms = 0;
+		for (c = change->election->candidates; c != NULL; c = c->next)
+			note_candidate(t, change->election, c);
+	} else if (change->news != RING_ELECTION_LEFT) {
+		note_candidate(t, change->election, c);
+	} else if (c->node == ring_self(t->ring)) {
+		struct seat *s = find(t, c->number);
+
+		if (s != NULL)
+			mark(s);
+	}
+}
+
+void elect_on_status(struct tree *t)
+{
+	struct elect *all = elect_of(t);
+	struct ring_status status;
+
+	ring_status(t->ring, &status);
+	all->is_draining = status.health == RING_DRAINING ||
+			   status.health == RING_STOPPING || status.is_leaving;
+	all->look_ms = 0;
+}
+
+/* ---- Open files ---- */
+
+/* Return the seat of h, which is made when it is first needed. */
+struct seat *elect_seat_of(struct tree *t, struct handle *h)
+{
+	struct seat *s = h->data;
+
+	if (s == NULL) {
+		s = h->data = xcalloc(1, sizeof(*s));
+		s->tree = t;
+		s->election = h->id;
+		s->as_owner = tree_is_owner(t, h->uid);
+	}
+	return s;
+}
+
+bool elect_has_lost(const struct handle *h)
+{
+	const struct seat *s = h->data;
+
+	return s != NULL && s->is_lost;
+}
+
+/* Check that c may stand. Whoever may read a file can open and lock it; but
+ * standing is reserved for users who may create files here. */
+static int may_stand(const struct call *c, const struct seat *s, int op)
+{
+	if (s->is_lost)
+		return -ESTALE;
+	if (!(op & LOCK_EX) || elect_of(c->tree)->is_draining ||
+	    s->election == 0 || !permit_change(c->req))
+		return -ENOLCK;
+	return 0;
+}
+
+static void ask(struct call *c, struct seat *s, bool may_wait)
+{
+	struct asker *a = xcalloc(1, sizeof(*a));
+
+	*a = (struct asker){.seat = s,
+			    .call = c,
+			    .may_wait = may_wait,
+			    .until_ms = tree_wait_until(c->tree)};
+	DL_APPEND(s->askers, a);
+	if (s->number == 0) {
+		s->uid = c->uid;
+		stand(s);
+	} else {
+		mark(s);
+	}
+	c->drained = ENOLCK;
+	c->may_repeat = true;
+	call_wait(c, on_left, a);
+}
+
+void elect_flock(struct call *c, int op)
+{
+	struct seat *s = elect_seat_of(c->tree, c->handle);
+	int rc = may_stand(c, s, op);
+
+	if (op & LOCK_UN) {
+		/* While another thread waits, there is nothing to unlock. */
+		if (s->number != 0 && s->askers == NULL)
+			resign(s, c);
+		else
+			call_reply(c, 0);
+	} else if (rc != 0) {
+		call_reply(c, rc);
+	} else if (s->number != 0 && s->term == 0 && op & LOCK_NB) {
+		call_reply(c, -EWOULDBLOCK);
+	} else if (!tree_wait_begin(c->tree, c->uid)) {
+		tree_wait_end(c->tree, c->uid);
+		call_reply(c, -ENOLCK);
+	} else {
+		ask(c, s, !(op & LOCK_NB));
+	}
+}
+
+static void on_said(struct call *c, int rc)
+{
+	/* If it does not stand yet, the value is sent when it does. */
+	call_reply(c, rc == -ENOENT ? 0 : rc);
+}
+
+void elect_write(struct call *c, const char *bytes, size_t n)
+{
+	struct seat *s = elect_seat_of(c->tree, c->handle);
+	size_t len = n > 0 && bytes[n - 1] == '\n' ? n - 1 : n;
+	int rc = 0;
+
+	if (s->is_lost)
+		rc = -ESTALE;
+	else if (len > RING_VALUE_MAX)
+		rc = -EFBIG;
+	else if (memchr(bytes, '\n', len) != NULL)
+		rc = -EINVAL;
+	if (rc == 0) {
+		s->value.len = 0;
+		text_add(&s->value, bytes, len);
+	}
+	if (rc != 0 || s->number == 0) {
+		call_reply(c, rc);
+		return;
+	}
+	c->op = (struct ring_op){.type = RING_VALUE,
+				 .name = "",
+				 .id = s->election,
+				 .token = s->number,
+				 .note = s->value.base,
+				 .note_len = (uint32_t)len};
+	call_commit(c, on_said);
+}
+
+/* The end of the mount does not end a leadership: the command may go on. */
+void elect_release(struct tree *t, struct handle *h)
+{
+	struct seat *s = h->data;
+
+	if (s == NULL)
+		return;
+	assert(s->askers == NULL);
+	s->is_shown &= !t->draining; /* also, the ring may be gone by then */
+	if (s->number != 0 && !t->draining)
+		resign(s, NULL);
+	else
+		withdraw(s);
+	text_finish(&s->value);
+	free(s);
+	h->data = NULL;
+}
+
+void elect_finish(struct tree *t)
+{
+	struct elect *all = elect_of(t);
+
+	assert(all->by_number == NULL);
+	free(all);
+}

@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: MIT */
+/* Standing for election: locking an open file in leaders/ (ringfs-tree.5).
+ *
+ *   flock -> stands -> leads -> 0
+ *                   -> waits -> leads -> 0
+ *                   -> EWOULDBLOCK, ENOLCK, ESTALE
+ *   ... -> EINTR: a signal. The place is kept for GRACE_MS, for the same file
+ *   LOCK_UN, or the last close: stands no more, and the next one leads
+ *
+ * After each change, the state of an open file is derived anew by comparing it
+ * with the ring. A caller is told that it leads only if the ring says so, and
+ * the node's own clock agrees. A candidate of this node without an open file is
+ * withdrawn, however it came to stand.
+ *
+ * Thread: the loop. */
+#ifndef FS_ELECTION_ELECT_H
+#define FS_ELECTION_ELECT_H
+
+#include "fs/vfs/tree_impl.h"
+
+/* For struct files. Replies: 0, EWOULDBLOCK, EINTR, ESTALE (it led, and does so
+ * no more; or the election is gone), and ENOLCK (everything else). */
+void elect_flock(struct call *c, int op);
+void elect_release(struct tree *t, struct handle *h);
+void elect_save(struct tree *t, const struct handle *h, struct buf *out);
+void elect_load(struct tree *t, struct handle *h, struct bytes_in *in);
+
+/* Set the value of c->handle, which is one line; before the file stands, this
+ * is the value for later. Replies with c->size; err EINVAL, EFBIG, ESTALE and
+ * the ring's. */
+void elect_write(struct call *c, const char *bytes, size_t n);
+
+/* Return whether the file led and does so no more. */
+bool elect_has_lost(const struct handle *h);
+
+/* Return whether c belongs to this process, and to an open file. */
+bool elect_is_ours(const struct tree *t, const struct ring_candidate *c);
+
+/* Return the user who stands as c, which must be ours. */
+uid_t elect_user_of(const struct tree *t, const struct ring_candidate *c);
+
+/* Return whether a caller on this node was told that it leads an election. */
+bool elect_is_leading(const struct tree *t);
+
+/* For struct dir of leaders/. */
+void elect_on_election(struct tree *t,
+		       const struct ring_election_change *change);
+void elect_on_status(struct tree *t);
+uint64_t elect_tick(struct tree *t, uint64_t now_ms);
+void elect_finish(struct tree *t);
+void elect_save_all(struct tree *t, struct buf *out);
+void elect_load_all(struct tree *t, struct bytes_in *in);
+bool elect_is_busy(const struct tree *t);
+
+#endif

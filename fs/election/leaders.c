@@ -1,0 +1,238 @@
+/* SPDX-License-Identifier: MIT */
+/* leaders/: elections. The caller that has the lock of a file leads; there is
+ * one leader at a time in the whole cluster. The contents say who leads, in
+ * which term, and who waits. */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/election/elect.h"
+#include "fs/vfs/xattr.h"
+#include "gossip/base/util.h"
+
+static int lookup(struct tree *t, const struct dir *d, const char *name,
+		  uint64_t *id)
+{
+	const struct ring_election *e = ring_election(t->ring, name);
+
+	(void)d;
+	if (e == NULL)
+		return -ENOENT;
+	*id = e->id;
+	return 0;
+}
+
+static uint64_t *list(struct tree *t, const struct dir *d, size_t *n)
+{
+	uint64_t *ids = xcalloc(RING_ELECTIONS_MAX, sizeof(*ids));
+	const struct ring_election *e = NULL;
+
+	(void)d;
+	*n = 0;
+	while ((e = ring_next_election(t->ring, e)) != NULL)
+		ids[(*n)++] = e->id;
+	return ids;
+}
+
+static const char *name_of(struct tree *t, const struct dir *d, uint64_t id)
+{
+	const struct ring_election *e = ring_election_id(t->ring, id);
+
+	(void)d;
+	return e != NULL ? e->name : NULL;
+}
+
+/* ---- Making and removing ---- */
+
+/* Handle the result of a creation. flock(1) opens the file with O_CREAT. If
+ * another caller has just made the election, ESTALE lets the kernel look up the
+ * name again and open that file. If the ring cannot be written, flock(2) must
+ * report this, so the open succeeds with a file that has no election. */
+static void on_made(struct call *c, int rc)
+{
+	bool reads =
+		c->what == CALL_CREATE && (c->fi.flags & O_ACCMODE) == O_RDONLY;
+
+	if (rc == -EEXIST && !(c->fi.flags & O_EXCL))
+		rc = -ESTALE;
+	else if (rc != 0 && reads && rc != -EEXIST && rc != -EINVAL)
+		rc = 0;
+	else
+		c->id = c->op.got_id;
+	if (rc == 0)
+		tree_forget(c->tree, TREE_LEADERS, c->name);
+	call_reply(c, rc);
+}
+
+static void create(struct call *c)
+{
+	c->op.type = RING_ELECT;
+	c->op.as_owner = call_may_administer(c) == 0;
+	call_commit(c, on_made);
+}
+
+static void on_removed(struct call *c, int rc)
+{
+	if (rc == 0)
+		tree_forget(c->tree, TREE_LEADERS, c->name);
+	call_reply(c, rc);
+}
+
+static void remove_election(struct call *c)
+{
+	int rc = lookup(c->tree, c->dir, c->name, &c->op.id);
+
+	if (rc != 0) {
+		call_reply(c, rc);
+		return;
+	}
+	c->op.type = RING_REMOVE;
+	call_commit(c, on_removed);
+}
+
+/* ---- Contents ---- */
+
+static void put_leader(const struct tree *t, const struct ring_candidate *c,
+		       struct text *out)
+{
+	text_printf(out, "leader %s\nterm %" PRIu64 "\nvalue ",
+		    tree_node_name(t, c->node), c->term);
+	text_add(out, c->value, c->value_len);
+	text_printf(out, "\nsince %" PRIu64 ".%06" PRIu64 "\n",
+		    c->since_us / 1000000, c->since_us % 1000000);
+}
+
+static int render(struct tree *t, uint64_t id, struct text *out)
+{
+	const struct ring_election *e = ring_election_id(t->ring, id);
+	const struct ring_candidate *c = e != NULL ? e->candidates : NULL;
+
+	if (c == NULL)
+		text_puts(out, "leader \nterm \nvalue \nsince \n");
+	for (; c != NULL && c->term != 0; c = c->next)
+		put_leader(t, c, out);
+	for (; c != NULL; c = c->next)
+		text_printf(out, "waiting %s\n", tree_node_name(t, c->node));
+	return 0;
+}
+
+static int attr(struct tree *t, uint64_t id, struct stat *st)
+{
+	const struct ring_election *e = ring_election_id(t->ring, id);
+
+	if (e != NULL && e->candidates != NULL)
+		st->st_mtim = tree_time_of(e->candidates->since_us);
+	return 0; /* even if it is gone: flock() reports that */
+}
+
+static void open_election(struct call *c)
+{
+	call_reply(c, 0);
+}
+
+static void read_election(struct call *c, size_t size, off_t off)
+{
+	if (elect_has_lost(c->handle))
+		call_reply(c, -ESTALE);
+	else
+		call_reply_text(c, size, off);
+}
+
+static void write_value(struct call *c, const char *bytes, size_t n, off_t off)
+{
+	(void)off;
+	elect_write(c, bytes, n);
+}
+
+static int fsync_election(struct tree *t, struct handle *h)
+{
+	(void)t;
+	return elect_has_lost(h) ? -ESTALE : 0;
+}
+
+/* ---- Extended attributes ---- */
+
+static const char ttl[] = "user.ring.ttl", seats[] = "user.ring.seats";
+static const char *const xattr_names[] = {ttl, seats, NULL};
+
+static int xattr(struct tree *t, uint64_t id, const char *name,
+		 struct text *out)
+{
+	const struct ring_election *e = ring_election_id(t->ring, id);
+
+	if (e == NULL)
+		return -ENOENT;
+	if (strcmp(name, ttl) == 0)
+		text_printf(out, "%" PRIu32, e->ttl_ms / 1000);
+	else if (strcmp(name, seats) == 0)
+		text_printf(out, "%" PRIu32, e->n_seats);
+	else
+		return -ENODATA;
+	return 0;
+}
+
+static void set_xattr(struct call *c, const char *value, size_t len)
+{
+	bool is_ttl = strcmp(c->name, ttl) == 0;
+
+	if (!is_ttl && strcmp(c->name, seats) != 0) {
+		call_reply(c, -EOPNOTSUPP);
+		return;
+	}
+	c->op.type = is_ttl ? RING_SET_TTL : RING_SET_SEATS;
+	c->op.id = c->id;
+	c->op.token = xattr_number(value, len) * (is_ttl ? 1000 : 1);
+	call_commit(c, NULL);
+}
+
+/* ---- Events of the ring ---- */
+
+static void on_election(struct tree *t,
+			const struct ring_election_change *change)
+{
+	enum herald_what what = HERALD_MODIFY;
+
+	if (change->news == RING_ELECTION_MADE)
+		what = HERALD_CREATE;
+	else if (change->news == RING_ELECTION_REMOVED)
+		what = HERALD_DELETE;
+	tree_post(t, TREE_LEADERS, change->election->name, what);
+	elect_on_election(t, change);
+}
+
+static const struct files election_files = {
+	.attr = attr,
+	.render = render,
+	.open = open_election,
+	.read = read_election,
+	.write = write_value,
+	.setattr = xattr_accept,
+	.fsync = fsync_election,
+	.flock = elect_flock,
+	.release = elect_release,
+	.save = elect_save,
+	.load = elect_load,
+	.xattr_names = xattr_names,
+	.xattr = xattr,
+	.set_xattr = set_xattr,
+};
+
+const struct dir dir_leaders = {
+	.which = TREE_LEADERS,
+	.name = "leaders",
+	.flags = DIR_WRITABLE | DIR_SHARED | DIR_HERALDED | DIR_DELAYED,
+	.files = &election_files,
+	.lookup = lookup,
+	.list = list,
+	.name_of = name_of,
+	.create = create,
+	.unlink = remove_election,
+	.on_election = on_election,
+	.on_status = elect_on_status,
+	.on_flush = elect_tick,
+	.finish = elect_finish,
+	.save = elect_save_all,
+	.load = elect_load_all,
+	.is_busy = elect_is_busy,
+};

@@ -1,0 +1,683 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/keys/keyfile.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/log/log.h"
+#include "fs/posix/maker.h"
+#include "gossip/base/hash.h"
+#include "gossip/base/util.h"
+
+/* ---- Names ---- */
+
+int keyfile_lookup(struct tree *t, const struct dir *d, const char *name,
+		   uint64_t *id)
+{
+	const struct ring_key *key = ring_find(t->ring, name);
+
+	if (key == NULL || !ring_shows(t->ring, key, d->view))
+		return -ENOENT;
+	*id = key->id;
+	return 0;
+}
+
+uint64_t *keyfile_list(struct tree *t, const struct dir *d, size_t *n)
+{
+	return ring_list(t->ring, d->view, n);
+}
+
+const char *keyfile_name_of(struct tree *t, const struct dir *d, uint64_t id)
+{
+	const struct ring_key *key = ring_find_id(t->ring, id);
+
+	if (key == NULL || !ring_shows(t->ring, key, d->view))
+		return NULL;
+	return key->name;
+}
+
+static void on_created(struct call *c, int rc)
+{
+	if (rc == 0) {
+		c->id = c->op.got_id;
+		if (c->handle != NULL) {
+			struct keyfile *f = xcalloc(1, sizeof(*f));
+
+			f->token = c->op.got_token;
+			f->maker = maker_add(c);
+			c->handle->data = f;
+		}
+	}
+	call_reply(c, rc);
+}
+
+void keyfile_receive(struct call *c, enum ring_op_type op,
+		     void (*done)(struct call *c, int rc))
+{
+	c->op.type = op;
+	c->op.uid = c->uid;
+	c->op.gid = c->gid;
+	c->op.as_owner = call_may_administer(c) == 0;
+	c->op.note = c->note.base;
+	c->op.note_len = (uint32_t)c->note.len;
+	call_commit(c, done);
+}
+
+void keyfile_create(struct call *c, enum ring_op_type op)
+{
+	keyfile_receive(c, op, on_created);
+}
+
+/* Fill in c->op: apply op to key, which must be visible in view. 0, -ENOENT or
+ * -EBUSY. */
+static int mean(struct call *c, const struct ring_key *key, enum ring_view view,
+		enum ring_op_type op)
+{
+	if (key == NULL || !ring_shows(c->tree->ring, key, view))
+		return -ENOENT;
+	if (op == RING_TAKE && ring_key_is_once(key) &&
+	    (c->handle == NULL || (c->handle->flags & O_SYNC) != O_SYNC))
+		return -EBUSY;
+	c->op.type = op;
+	c->op.id = key->id;
+	c->op.token = key->token;
+	c->op.uid = c->uid;
+	c->op.gid = c->gid;
+	c->op.as_owner = call_may_administer(c) == 0;
+	return 0;
+}
+
+void keyfile_act(struct call *c, enum ring_op_type op)
+{
+	enum ring_view view = c->dir->view;
+	int rc = mean(c, ring_find(c->tree->ring, c->name), view, op);
+
+	c->deletes = 1u << view;
+	if (rc != 0)
+		call_reply(c, rc);
+	else
+		call_commit(c, NULL);
+}
+
+void keyfile_finish(struct call *c)
+{
+	keyfile_act(c, RING_FINISH);
+}
+
+/* The operation for a rename between two directories; 0: there is none. */
+static const enum ring_op_type moves[RING_N_VIEWS][RING_N_VIEWS] = {
+	[RING_VIEW_OWNED] = {[RING_VIEW_RECOVER] = RING_GIVE,
+			     [RING_VIEW_PARKED] = RING_PARK,
+			     [RING_VIEW_DONE] = RING_KEEP},
+	[RING_VIEW_RECOVER] = {[RING_VIEW_OWNED] = RING_TAKE,
+			       [RING_VIEW_PARKED] = RING_PARK,
+			       [RING_VIEW_DONE] = RING_KEEP},
+	[RING_VIEW_PARKED] = {[RING_VIEW_RECOVER] = RING_RETRY,
+			      [RING_VIEW_DONE] = RING_KEEP},
+	[RING_VIEW_DONE] = {[RING_VIEW_RECOVER] = RING_RETRY},
+};
+
+void keyfile_move(struct call *c)
+{
+	enum ring_view from = c->dir->view, to = c->to->view;
+
+	if (moves[from][to] == 0) {
+		call_reply(c, -EPERM);
+		return;
+	}
+	c->creates = 1u << to;
+	keyfile_act(c, moves[from][to]);
+}
+
+/* ---- Attributes ---- */
+
+int keyfile_attr(struct tree *t, uint64_t id, struct stat *st)
+{
+	const struct ring_key *key = ring_find_id(t->ring, id);
+
+	/* During open(2), the kernel asks for the attributes after creating the
+	 * file. If it were told that the key is finished by now, it would
+	 * create it again. */
+	if (key == NULL)
+		return maker_of(t, id) == MAKER_OPEN ? 0 : -ENOENT;
+	/* An offered key has no worker yet, so it belongs to the mount's
+	 * owner. */
+	if (key->state == RING_HELD || key->state == RING_RELEASING) {
+		st->st_uid = key->uid;
+		st->st_gid = key->gid;
+	}
+	st->st_size = key->note_len;
+	st->st_mtim = st->st_atim = tree_time_of(key->note_us);
+	st->st_ctim = tree_time_of(key->claimed_us);
+	return 0;
+}
+
+enum {
+	XATTR_TOKEN,
+	XATTR_HOLDER,
+	XATTR_HEIR,
+	XATTR_VNODE,
+	XATTR_STATE,
+	XATTR_REASON,
+	XATTR_FROM,
+	XATTR_ATTEMPTS,
+	XATTR_SINCE,
+	XATTR_CLAIMED,
+	XATTR_ERROR, /* the last one, because it may contain newlines */
+	N_XATTRS,
+};
+
+const char *const keyfile_xattr_names[N_XATTRS + 1] = {
+	[XATTR_TOKEN] = "user.ring.token",
+	[XATTR_HOLDER] = "user.ring.holder",
+	[XATTR_HEIR] = "user.ring.heir",
+	[XATTR_VNODE] = "user.ring.vnode",
+	[XATTR_STATE] = "user.ring.state",
+	[XATTR_REASON] = "user.ring.reason",
+	[XATTR_FROM] = "user.ring.from",
+	[XATTR_ATTEMPTS] = "user.ring.attempts",
+	[XATTR_SINCE] = "user.ring.since",
+	[XATTR_CLAIMED] = "user.ring.claimed",
+	[XATTR_ERROR] = "user.ring.error",
+};
+
+/* In the format of `date -d @...`. */
+static void put_time(struct text *out, uint64_t us)
+{
+	text_printf(out, "%llu.%06llu", (unsigned long long)(us / 1000000),
+		    (unsigned long long)(us % 1000000));
+}
+
+static void put_xattr(const struct tree *t, const struct ring_key *key, int i,
+		      struct text *out)
+{
+	switch (i) {
+	case XATTR_TOKEN:
+		text_printf(out, "%llu", (unsigned long long)key->token);
+		break;
+	case XATTR_HOLDER:
+		text_puts(out, tree_node_name(t, key->holder));
+		break;
+	case XATTR_HEIR:
+		text_puts(out, tree_node_name(t, ring_vnode_owner(t->ring,
+								  key->vnode)));
+		break;
+	case XATTR_VNODE:
+		text_printf(out, "%u", key->vnode);
+		break;
+	case XATTR_STATE:
+		text_puts(out, ring_state_name(key->state));
+		break;
+	case XATTR_REASON:
+		text_puts(out, ring_reason_name(key->reason));
+		break;
+	case XATTR_FROM:
+		text_puts(out, tree_node_name(t, key->from));
+		break;
+	case XATTR_ATTEMPTS:
+		text_printf(out, "%u", key->attempts);
+		break;
+	case XATTR_ERROR:
+		text_puts(out, key->error != NULL ? key->error : "");
+		break;
+	case XATTR_SINCE:
+		put_time(out, key->since_us);
+		break;
+	case XATTR_CLAIMED:
+		put_time(out, key->claimed_us);
+		break;
+	}
+}
+
+/* Put a line "NAME VALUE" for each attribute. */
+static void put_all(const struct tree *t, const struct ring_key *key,
+		    struct text *out)
+{
+	if (ring_key_is_once(key))
+		text_puts(out, "once 1\n");
+	for (int i = 0; i < N_XATTRS; i++) {
+		text_printf(out, "%s ",
+			    strrchr(keyfile_xattr_names[i], '.') + 1);
+		put_xattr(t, key, i, out);
+		text_puts(out, "\n");
+	}
+}
+
+int keyfile_xattr(struct tree *t, uint64_t id, const char *name,
+		  struct text *out)
+{
+	const struct ring_key *key = ring_find_id(t->ring, id);
+	bool is_all = strcmp(name, "user.ring") == 0;
+	int i = 0;
+
+	if (strcmp(name, "user.ring.once") == 0 && key != NULL &&
+	    ring_key_is_once(key)) {
+		text_puts(out, "1");
+		return 0;
+	}
+	while (!is_all && i < N_XATTRS &&
+	       strcmp(name, keyfile_xattr_names[i]) != 0)
+		i++;
+	if (i == N_XATTRS)
+		return -ENODATA;
+	if (key == NULL)
+		return -ENOENT;
+	if (is_all)
+		put_all(t, key, out);
+	else
+		put_xattr(t, key, i, out);
+	return 0;
+}
+
+bool keyfile_same(const struct ring_key *key, const struct stat *st, int to_set)
+{
+	if (to_set & FUSE_SET_ATTR_MODE && (st->st_mode & 07777) != 0644)
+		return false;
+	if (to_set & FUSE_SET_ATTR_UID && st->st_uid != key->uid)
+		return false;
+	return !(to_set & FUSE_SET_ATTR_GID) || st->st_gid == key->gid;
+}
+
+void keyfile_setattr(struct call *c, const struct stat *st, int to_set)
+{
+	struct tree *t = c->tree;
+	const struct ring_key *key = ring_find_id(t->ring, c->id);
+	enum maker_state maker = maker_is(c, c->id);
+	int rc = 0;
+
+	if (key == NULL) {
+		rc = c->handle != NULL ? -ESTALE : -ENOENT;
+	} else if (to_set & FUSE_SET_ATTR_SIZE) {
+		if (c->handle != NULL) {
+			keyfile_resize(c, st->st_size);
+			return;
+		}
+		rc = -EEXIST;
+	} else if (to_set & KEYFILE_TIMES && maker != MAKER_OPEN) {
+		/* Answer as for an existing key: this caller has not claimed
+		 * it. */
+		rc = -EEXIST;
+		if (c->pid == 0 && !t->warned_pid) {
+			t->warned_pid = true;
+			log_warning(
+				"touch reports an error outside the daemon's "
+				"pid namespace, although it has claimed the "
+				"key; use 'set -C; : > keys/K' there");
+		}
+	} else if (to_set & KEYFILE_OWNER && maker == MAKER_NONE &&
+		   !keyfile_same(key, st, to_set)) {
+		rc = -EPERM;
+	}
+	call_reply(c, rc);
+}
+
+/* ---- Notes ---- */
+
+/* Return the key of an open file, or NULL if that life is over. */
+static const struct ring_key *key_of(const struct tree *t,
+				     const struct handle *h)
+{
+	const struct keyfile *f = h->data; /* NULL: opened too late */
+	const struct ring_key *key = ring_find_id(t->ring, h->id);
+
+	return key != NULL && f != NULL && key->token == f->token ? key : NULL;
+}
+
+static void set_torn(const struct call *c, bool is_torn)
+{
+	struct keyfile *f = c->handle != NULL ? c->handle->data : NULL;
+
+	if (f != NULL)
+		f->is_torn = is_torn;
+}
+
+/* Return the note as it will be after all pending writes. Each write replaces
+ * the whole note, and writes to the same key in two directories do not wait for
+ * each other. */
+static struct text note_of(struct tree *t, const struct ring_key *key)
+{
+	const struct call *c = call_waiting(t, key->name);
+
+	for (; c != NULL; c = c->next)
+		if (c->op.type == RING_NOTE && c->op.id == key->id &&
+		    c->op.token == key->token)
+			return c->note; /* the newest write comes first */
+	return (struct text){.base = key->note, .len = key->note_len};
+}
+
+/* Make c->note from old, truncated or extended to len. */
+static void take_note(struct call *c, const struct text *old, size_t len)
+{
+	assert(len <= RING_NOTE_MAX);
+	c->note = (struct text){
+		.base = xcalloc(1, len + 1), .len = len, .cap = len + 1};
+	if (old->len > 0)
+		memcpy(c->note.base, old->base,
+		       old->len < len ? old->len : len);
+}
+
+static void send_note(struct call *c, const struct ring_key *key, uid_t uid,
+		      void (*done)(struct call *c, int rc))
+{
+	c->op.type = RING_NOTE;
+	c->op.id = key->id;
+	c->op.token = key->token;
+	c->op.uid = uid;
+	c->op.gid = c->gid;
+	c->op.as_owner = tree_is_owner(c->tree, uid);
+	c->op.note = c->note.base;
+	c->op.note_len = (uint32_t)c->note.len;
+	call_commit(c, done);
+}
+
+static uint64_t hash_of(const struct text *note)
+{
+	return note->len > 0 ? hash_bytes(note->base, note->len) : 0;
+}
+
+/* The file of c is about to empty the note: keep a copy. 0 or -ENOSPC. */
+static int begin_replacing(struct call *c, const struct text *note)
+{
+	struct keyfile *f = c->handle->data;
+
+	f->refusal = 0;
+	if (f->replaces && note->len == 0)
+		return 0;
+	if (handle_charge(c->tree, c->handle, c->handle->text.len + note->len))
+		return -ENOSPC;
+	f->replaces = true;
+	f->old.len = 0;
+	text_add(&f->old, note->base, note->len);
+	f->hash = hash_of(note);
+	return 0;
+}
+
+static void end_replacing(struct tree *t, struct handle *h)
+{
+	struct keyfile *f = h->data;
+
+	f->replaces = false;
+	text_finish(&f->old);
+	handle_charge(t, h, h->text.len);
+}
+
+static void on_restored(struct call *c, int rc)
+{
+	const struct keyfile *f = c->handle->data;
+
+	/* The caller needs to know why its own change has failed. */
+	(void)rc;
+	call_reply(c, f->refusal != 0 ? f->refusal : -ENOSPC);
+}
+
+/* Refuse a change with rc. If it is part of a new note, put the old one back
+ * first, unless another file has written a note in the meantime. */
+static void refuse_note(struct call *c, int rc)
+{
+	struct keyfile *f = c->handle != NULL ? c->handle->data : NULL;
+	const struct ring_key *key =
+		f != NULL && f->replaces ? key_of(c->tree, c->handle) : NULL;
+	struct text now =
+		key != NULL ? note_of(c->tree, key) : (struct text){0};
+
+	if (key == NULL || c->what == CALL_OPEN || hash_of(&now) != f->hash) {
+		call_reply(c, rc);
+		return;
+	}
+	f->refusal = rc;
+	text_finish(&c->note);
+	take_note(c, &f->old, f->old.len);
+	end_replacing(c->tree, c->handle);
+	memcpy(c->name, key->name, key->name_len + 1u);
+	send_note(c, key, c->handle->uid, on_restored);
+}
+
+static void on_note(struct call *c, int rc)
+{
+	struct keyfile *f = c->handle != NULL ? c->handle->data : NULL;
+
+	if (rc == -ENOSPC) {
+		refuse_note(c, rc);
+		return;
+	}
+	if (rc == 0 && f != NULL) {
+		f->is_torn = false;
+		f->hash = hash_of(&c->note);
+		text_finish(&c->handle->text); /* the next read gets the new */
+	}
+	/* If the life is over, an open file gets another error than a path. */
+	if (rc == -ENOENT && c->handle != NULL && c->what != CALL_OPEN)
+		rc = -ESTALE;
+	call_reply(c, rc);
+}
+
+/* An open file may be written to by another user than the one whom the kernel
+ * has let open it. */
+static void commit_note(struct call *c, const struct ring_key *key)
+{
+	memcpy(c->name, key->name, key->name_len + 1u);
+	send_note(c, key, c->handle != NULL ? c->handle->uid : c->uid, on_note);
+}
+
+void keyfile_replace(struct call *c, const struct ring_key *key)
+{
+	send_note(c, key, c->uid, tree_received);
+}
+
+void keyfile_touch(struct call *c)
+{
+	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
+
+	if (key == NULL) {
+		call_reply(c, -ENOENT);
+		return;
+	}
+	struct text now = note_of(c->tree, key);
+
+	take_note(c, &now, now.len);
+	commit_note(c, key);
+}
+
+void keyfile_open(struct call *c)
+{
+	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
+
+	if (key == NULL) {
+		call_reply(c, -ENOENT);
+		return;
+	}
+	struct keyfile *f = xcalloc(1, sizeof(*f));
+
+	f->token = key->token;
+	c->handle->data = f;
+	struct text now = note_of(c->tree, key);
+	bool cuts = c->fi.flags & O_TRUNC;
+	int rc = cuts ? begin_replacing(c, &now) : 0;
+
+	/* Truncate now, and not with the first write. The shell closes a copy
+	 * of the descriptor before it writes, so a close cannot tell `: > f`
+	 * from `echo > f`; and the former must be durable when it returns. */
+	if (rc == 0 && cuts && (key->note_len > 0 || now.len > 0))
+		commit_note(c, key);
+	else
+		call_reply(c, rc);
+}
+
+/* Update the text of an open file before a read. If the reader continues where
+ * it stopped, it keeps the note that it began with, so that it never gets parts
+ * of two notes; but text that was appended since then is added. Any other read
+ * gets the current note. */
+static void refresh(struct text *seen, const struct ring_key *key,
+		    bool reads_on)
+{
+	if (reads_on &&
+	    (key->note_len <= seen->len ||
+	     (seen->len > 0 && memcmp(seen->base, key->note, seen->len) != 0)))
+		return;
+	seen->len = 0;
+	text_add(seen, key->note, key->note_len);
+}
+
+void keyfile_read(struct call *c, size_t size, off_t off)
+{
+	const struct ring_key *key = key_of(c->tree, c->handle);
+	struct keyfile *f = c->handle->data;
+	struct text *seen = &c->handle->text;
+
+	if (key == NULL) {
+		call_reply(c, -ESTALE);
+		return;
+	}
+	refresh(seen, key, off != 0 && off == f->next);
+	if (handle_charge(c->tree, c->handle, seen->len + f->old.len) != 0) {
+		text_finish(seen);
+		call_reply(c, -ENOSPC);
+		return;
+	}
+	f->next = (off_t)seen->len;
+	if (off < f->next && size < (size_t)(f->next - off))
+		f->next = off + (off_t)size;
+	call_reply_slice(c, seen, size, off);
+}
+
+void keyfile_write(struct call *c, const char *bytes, size_t n, off_t off)
+{
+	const struct ring_key *key = key_of(c->tree, c->handle);
+
+	if (key == NULL) {
+		call_reply(c, -ESTALE);
+		return;
+	}
+	const struct keyfile *f = c->handle->data;
+	struct text old = note_of(c->tree, key);
+
+	set_torn(c, true);
+	if (f->refusal != 0) { /* the rest of a new note would damage the old */
+		call_reply(c, f->refusal);
+		return;
+	}
+	if (c->fi.flags & O_APPEND) /* current flags: fcntl() may change them */
+		off = (off_t)old.len;
+	if ((uint64_t)off > RING_NOTE_MAX || n > RING_NOTE_MAX - (size_t)off) {
+		refuse_note(c, -EFBIG);
+		return;
+	}
+	size_t end = (size_t)off + n;
+
+	take_note(c, &old, end > old.len ? end : old.len);
+	memcpy(c->note.base + off, bytes, n);
+	commit_note(c, key);
+}
+
+void keyfile_resize(struct call *c, off_t size)
+{
+	const struct ring_key *key =
+		c->handle != NULL ? key_of(c->tree, c->handle)
+				  : ring_find_id(c->tree->ring, c->id);
+
+	set_torn(c, true);
+	if (key == NULL) {
+		call_reply(c, c->handle != NULL ? -ESTALE : -ENOENT);
+		return;
+	}
+	const struct keyfile *f = c->handle != NULL ? c->handle->data : NULL;
+	struct text old = note_of(c->tree, key);
+	int rc = (uint64_t)size > RING_NOTE_MAX ? -EFBIG : 0;
+
+	if (rc == 0 && f != NULL)
+		rc = size == 0 ? begin_replacing(c, &old) : f->refusal;
+	if (rc != 0) {
+		refuse_note(c, rc);
+		return;
+	}
+	if ((size_t)size == old.len && old.base == key->note) {
+		set_torn(c, false);
+		call_reply(c, 0); /* no change */
+		return;
+	}
+	take_note(c, &old, (size_t)size);
+	commit_note(c, key);
+}
+
+static uint64_t lock_of(const struct ring_key *key)
+{
+	return tree_ino_of(TREE_KEYS, key->id);
+}
+
+/* Return whether the key is held by this node or offered to it. */
+static bool is_here(const struct tree *t, const struct ring_key *key)
+{
+	uint32_t whose = key->submitting ? key->claimer : key->holder;
+
+	return whose == ring_self(t->ring);
+}
+
+int keyfile_fsync(struct tree *t, struct handle *h)
+{
+	if (key_of(t, h) == NULL)
+		return -ESTALE;
+	end_replacing(t, h); /* the note is durable already; now it is final */
+	return 0;
+}
+
+int keyfile_lock(struct tree *t, const struct handle *h, uint64_t *ino,
+		 uint64_t *version)
+{
+	const struct ring_key *key = key_of(t, h);
+
+	if (key == NULL)
+		return -ESTALE;
+	*ino = lock_of(key);
+	*version = key->token;
+	return is_here(t, key) ? 0 : -ENOLCK;
+}
+
+int keyfile_mean(struct call *c, enum ring_view view, enum ring_op_type op)
+{
+	const struct ring_key *key = key_of(c->tree, c->handle);
+
+	if (key != NULL)
+		memcpy(c->name, key->name, key->name_len + 1u);
+	c->op.name = c->name;
+	return mean(c, key, view, op);
+}
+
+void keyfile_follow(struct handle *h, uint64_t token)
+{
+	struct keyfile *f = h->data;
+
+	f->token = token;
+}
+
+bool keyfile_created(const struct handle *h)
+{
+	const struct keyfile *f = h->data;
+
+	return f != NULL && f->maker != NULL;
+}
+
+bool keyfile_is_torn(const struct handle *h)
+{
+	const struct keyfile *f = h->data;
+
+	return f != NULL && f->is_torn;
+}
+
+void keyfile_release(struct tree *t, struct handle *h)
+{
+	struct keyfile *f = h->data;
+
+	if (keyfile_created(h))
+		maker_close(t, f->maker);
+	if (f != NULL)
+		text_finish(&f->old);
+	free(f);
+}
+
+void keyfile_on_change(struct tree *t, const struct ring_change *change)
+{
+	tree_lock_renew(t, lock_of(change->key),
+			change->removed ? 0 : change->key->token);
+}

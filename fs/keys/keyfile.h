@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: MIT */
+/* Keys as files: code that the directories of keys share.
+ *
+ * The id of an entry is the life of its key. The contents are the current note;
+ * a write commits the whole new note and waits for the result. An open file
+ * belongs to one life and one token of the key. When either is over, the file
+ * answers ESTALE.
+ *
+ * A file that has emptied the note is replacing it, and keeps the old one until
+ * fsync(2). If a part of the new note is refused, the old one is put back.
+ * Thread: the loop. */
+#ifndef FS_KEYS_KEYFILE_H
+#define FS_KEYS_KEYFILE_H
+
+#include "fs/vfs/tree_impl.h"
+
+/* The data of an open file, private to keyfile.c and keyfile_passed.c. */
+struct keyfile {
+	uint64_t token;
+	struct maker *maker; /* if this handle made the key */
+	bool is_torn;	     /* the last write or truncation has failed */
+	off_t next;	     /* where the last read ended */
+
+	bool replaces;	 /* it has emptied the note, which was old */
+	struct text old; /* charged to the handle */
+	uint64_t hash;	 /* of the note as this file has left it */
+	int refusal;	 /* why old was put back; later writes fail, too */
+};
+
+/* Groups of setattr's to_set flags. */
+enum {
+	KEYFILE_TIMES = FUSE_SET_ATTR_ATIME | FUSE_SET_ATTR_MTIME |
+			FUSE_SET_ATTR_ATIME_NOW | FUSE_SET_ATTR_MTIME_NOW,
+	KEYFILE_OWNER =
+		FUSE_SET_ATTR_MODE | FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID,
+};
+
+/* For a struct dir that shows the view d->view. */
+int keyfile_lookup(struct tree *t, const struct dir *d, const char *name,
+		   uint64_t *id);
+uint64_t *keyfile_list(struct tree *t, const struct dir *d, size_t *n);
+const char *keyfile_name_of(struct tree *t, const struct dir *d, uint64_t id);
+
+/* Make the key c->name. op is RING_CLAIM or RING_SUBMIT. */
+void keyfile_create(struct call *c, enum ring_op_type op);
+/* Like keyfile_create(), with the note c->note, for receive(). Then done() is
+ * called. */
+void keyfile_receive(struct call *c, enum ring_op_type op,
+		     void (*done)(struct call *c, int rc));
+/* Replace the note of key by c->note, for receive(). */
+void keyfile_replace(struct call *c, const struct ring_key *key);
+/* Apply op, which removes the key from c->dir, to the life that c->dir shows as
+ * c->name now. */
+void keyfile_act(struct call *c, enum ring_op_type op);
+/* For unlink(). */
+void keyfile_finish(struct call *c);
+/* For rename(): from the view of c->dir to that of c->to. */
+void keyfile_move(struct call *c);
+/* Fill in c->op: apply op to the key of c->handle, which must be visible in
+ * view. 0; -ENOENT; -EBUSY: a key of `once` can only be taken through a file
+ * that was opened with O_SYNC, which no other reader has a reason to use. */
+int keyfile_mean(struct call *c, enum ring_view view, enum ring_op_type op);
+
+/* For struct files. */
+int keyfile_attr(struct tree *t, uint64_t id, struct stat *st);
+extern const char *const keyfile_xattr_names[];
+int keyfile_xattr(struct tree *t, uint64_t id, const char *name,
+		  struct text *out);
+/* Open the current life. With O_TRUNC the note is emptied first. */
+void keyfile_open(struct call *c);
+void keyfile_read(struct call *c, size_t size, off_t off);
+void keyfile_write(struct call *c, const char *bytes, size_t n, off_t off);
+/* Set the time of the note to the current time. */
+void keyfile_touch(struct call *c);
+/* Truncate or extend the note, by handle or by path. */
+void keyfile_resize(struct call *c, off_t size);
+/* For a file that only the creating handle may change: everything else is
+ * EEXIST. */
+void keyfile_setattr(struct call *c, const struct stat *st, int to_set);
+int keyfile_fsync(struct tree *t, struct handle *h);
+/* There is one lock per life, for all directories, and a fresh one each time
+ * the key is taken. It is for processes on the machine that has the key. */
+int keyfile_lock(struct tree *t, const struct handle *h, uint64_t *ino,
+		 uint64_t *version);
+void keyfile_release(struct tree *t, struct handle *h);
+void keyfile_save(struct tree *t, const struct handle *h, struct buf *out);
+void keyfile_load(struct tree *t, struct handle *h, struct bytes_in *in);
+
+/* The handle itself has changed its key, which has this token now. */
+void keyfile_follow(struct handle *h, uint64_t token);
+/* Return whether the handle has made its key. */
+bool keyfile_created(const struct handle *h);
+/* Return whether the last write through h failed, so that the note is
+ * incomplete. */
+bool keyfile_is_torn(const struct handle *h);
+/* Return whether this would leave mode, uid and gid unchanged. */
+bool keyfile_same(const struct ring_key *key, const struct stat *st,
+		  int to_set);
+/* For struct dir; one directory calls it for all. */
+void keyfile_on_change(struct tree *t, const struct ring_change *change);
+
+#endif

@@ -1,0 +1,494 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/keys/worker.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+
+#include "fs/vfs/errand.h"
+#include "fs/keys/keyfile.h"
+#include "fs/posix/permit.h"
+#include "gossip/base/hash.h"
+#include "gossip/base/util.h"
+
+#include <utlist.h>
+
+enum {
+	/* After a signal with SA_RESTART, the kernel asks again at once. */
+	GRACE_MS = 100,
+	/* A worker that has reserved a key may be stopped, as by ^Z. */
+	RESERVED_MS = 5000,
+	/* The two lookups of one open(2) are microseconds apart. */
+	LATE_MS = 1000,
+	LATE_MAX = 1024,
+};
+
+/* An open file that has asked for its key. */
+struct worker {
+	struct tree *tree;
+	struct handle *handle; /* NULL: closed */
+	size_t n_asked;	       /* takes under way */
+	uint64_t id;
+	uint64_t token; /* token of the key it has taken, or 0 */
+	bool is_told;	/* the caller knows that it has the key */
+	bool has_begun; /* ... and works on it; else it must call again */
+	pid_t tid;	/* the thread that has begun; 0: unknown */
+	bool is_shared; /* that thread had other keys when it lost one */
+	bool is_kept;	/* until until_ms, for that call */
+	uint64_t until_ms;
+	struct worker *prev, *next; /* list of those with is_kept */
+};
+
+/* A thread that was sent to look up a name again, because the key was gone. */
+struct late {
+	pid_t tid;
+	uint64_t until_ms;
+	UT_hash_handle hh;
+	char name[RING_NAME_MAX + 1];
+};
+
+struct workers {
+	struct worker *kept; /* the one with the least until_ms first */
+	struct late *late;   /* by tid; also oldest first */
+};
+
+static struct workers *workers_of(struct tree *t)
+{
+	struct workers **all = (struct workers **)tree_data(t, TREE_RECOVER);
+
+	if (*all == NULL)
+		*all = xcalloc(1, sizeof(**all));
+	return *all;
+}
+
+/* ---- Holding ---- */
+
+/* Return the key that w has taken, or NULL if it does not have it any more. */
+static const struct ring_key *held_by(const struct worker *w)
+{
+	const struct ring_key *key = ring_find_id(w->tree->ring, w->id);
+
+	if (w->token == 0 || key == NULL || key->token != w->token ||
+	    key->holder != ring_self(w->tree->ring) ||
+	    (key->state != RING_HELD && key->state != RING_RELEASING))
+		return NULL;
+	return key;
+}
+
+static void unkeep(struct worker *w)
+{
+	if (w->is_kept)
+		DL_DELETE(workers_of(w->tree)->kept, w);
+	w->is_kept = false;
+}
+
+static int is_later(const struct worker *a, const struct worker *b)
+{
+	return a->until_ms < b->until_ms ? -1 : a->until_ms > b->until_ms;
+}
+
+/* Give the key back unless the caller asks again in time. */
+static void keep(struct worker *w)
+{
+	struct workers *all = workers_of(w->tree);
+
+	w->is_kept = true;
+	w->until_ms = boot_ms() + (w->is_told ? RESERVED_MS : GRACE_MS);
+	DL_INSERT_INORDER(all->kept, w, is_later);
+}
+
+/* The worker of w has ended. Mark all keys that the same thread works on: any
+ * of them may be the cause. */
+static void mark_shared(struct worker *w)
+{
+	if (w->tid == 0 || w->is_shared)
+		return;
+	for (struct handle *h = w->tree->handles; h != NULL; h = h->hh.next) {
+		struct worker *other = h->worker;
+
+		if (other != NULL && other != w && other->tid == w->tid &&
+		    other->has_begun && held_by(other) != NULL)
+			other->is_shared = w->is_shared = true;
+	}
+}
+
+/* A key is not parked for the first end of a worker that had other keys, too.
+ * It keeps the reason, so that `ringfs work` runs it apart from them. */
+static bool is_excused(const struct worker *w, const struct ring_key *key)
+{
+	const struct ring *r = w->tree->ring;
+
+	return w->has_begun && w->is_shared && ring_level(r) >= 2 &&
+	       key->attempts + 1u >= ring_settings(r)->max_attempts &&
+	       (key->error == NULL ||
+		strcmp(key->error, RING_ERROR_WORKER) != 0);
+}
+
+/* Make the operation that gives the key back. If nobody has begun to work on
+ * it, it does not count as a failure. */
+static struct ring_op giving(const struct worker *w, const struct ring_key *key)
+{
+	static const char why[] = RING_ERROR_WORKER;
+
+	return (struct ring_op){
+		.type = w->has_begun ? RING_GIVE : RING_RETURN,
+		.name = key->name,
+		.id = key->id,
+		.token = key->token,
+		.note = w->has_begun ? why : NULL,
+		.note_len = w->has_begun ? sizeof(why) - 1 : 0,
+		.as_owner = true,
+		.args.is_excused = is_excused(w, key),
+	};
+}
+
+/* Give back the key of w. From now on w has nothing, and a flock in the
+ * meantime must not be told otherwise. c, if not NULL, is answered when it is
+ * done. */
+static void give_back(struct worker *w, struct call *c)
+{
+	const struct ring_key *key = held_by(w);
+	uint64_t lock, version;
+
+	unkeep(w);
+	w->token = 0;
+	if (key == NULL) { /* finished, or moved on */
+		if (c != NULL)
+			call_reply(c, 0);
+		return;
+	}
+	/* Callers that wait for the lock through owned/ must not get it now. */
+	if (w->handle != NULL &&
+	    keyfile_lock(w->tree, w->handle, &lock, &version) == 0)
+		tree_lock_renew(w->tree, lock, 0);
+	struct ring_op op = giving(w, key);
+
+	w->has_begun = false;
+	errand_run(w->tree, &op, c);
+}
+
+static void free_if_over(struct worker *w)
+{
+	if (w->handle == NULL && w->n_asked == 0)
+		free(w);
+}
+
+/* ---- Taking ---- */
+
+static void took(struct worker *w, const struct call *c)
+{
+	unkeep(w);
+	w->is_told = false;
+	w->token = c->op.got_token;
+	if (w->handle == NULL) {
+		give_back(w, NULL);
+		return;
+	}
+	keyfile_follow(w->handle, w->token);
+	tree_lock_take(w->tree, w->handle);
+	if (c->req == NULL)
+		keep(w);
+}
+
+/* Convert an error for the caller of flock(2). If another caller has taken the
+ * key, that is no error of this one: EWOULDBLOCK is the only errno about which
+ * flock(1) prints nothing. */
+static int refusal(int rc)
+{
+	if (rc == -ENOENT || rc == -ESTALE || rc == -EBUSY)
+		return -EWOULDBLOCK;
+	return rc == -EPERM ? rc : -ENOLCK;
+}
+
+/* The caller knows that it has the key. With an exclusive lock it works on it,
+ * with a shared one it does not yet. */
+static void tell(struct worker *w, bool is_exclusive)
+{
+	unkeep(w);
+	w->is_told = true;
+	w->has_begun = is_exclusive;
+	if (!is_exclusive)
+		keep(w);
+}
+
+static void settle(struct ring_request *request, bool is_exclusive)
+{
+	struct call *c = request->data;
+	struct worker *w = c->left_data;
+	int rc = request->rc != 0 ? request->rc : c->op.rc;
+
+	call_go_on(c);
+	w->n_asked--;
+	if (rc == 0)
+		took(w, c);
+	else if (c->req != NULL && held_by(w) != NULL)
+		rc = 0; /* taken by its request before a signal */
+	if (rc == 0 && c->req != NULL)
+		tell(w, is_exclusive);
+	call_reply(c, rc == 0 ? 0 : refusal(rc));
+	free_if_over(w);
+}
+
+static void on_taken(struct ring_request *request)
+{
+	settle(request, true);
+}
+
+static void on_reserved(struct ring_request *request)
+{
+	settle(request, false);
+}
+
+/* The caller was interrupted. The take goes on: see settle(). */
+static void on_left(void *worker)
+{
+	(void)worker;
+}
+
+static void take(struct call *c, struct worker *w, bool is_exclusive)
+{
+	c->drained = ENOLCK;
+	c->request = (struct ring_request){
+		.ops = &c->op,
+		.n_ops = 1,
+		.cb = is_exclusive ? on_taken : on_reserved,
+		.data = c,
+	};
+	w->n_asked++;
+	ring_submit(w->tree->ring, boot_ms(), &c->request);
+	call_wait(c, on_left, w);
+}
+
+static struct worker *worker_of(struct tree *t, struct handle *h)
+{
+	if (h->worker == NULL) {
+		h->worker = xcalloc(1, sizeof(*h->worker));
+		*h->worker =
+			(struct worker){.tree = t, .handle = h, .id = h->id};
+	}
+	return h->worker;
+}
+
+void worker_flock(struct call *c, int op)
+{
+	struct worker *w = worker_of(c->tree, c->handle);
+	bool is_exclusive = (op & LOCK_EX) != 0;
+
+	if (op & LOCK_UN) {
+		struct handle *h = w->handle;
+
+		give_back(w, c);
+		tree_lock_drop(w->tree, h);
+		return;
+	}
+	w->tid = c->pid;
+	if (held_by(w) != NULL) {
+		tell(w, is_exclusive);
+		call_reply(c, 0);
+		return;
+	}
+	int rc = permit_change(c->req) ? 0 : -EPERM;
+
+	if (rc == 0)
+		rc = keyfile_mean(c, RING_VIEW_RECOVER, RING_TAKE);
+	if (rc == 0)
+		take(c, w, is_exclusive);
+	else
+		call_reply(c, refusal(rc));
+}
+
+void worker_release(struct tree *t, struct handle *h)
+{
+	struct worker *w = h->worker;
+
+	if (w != NULL) {
+		/* When draining, it is too late: see errand.h. */
+		if (!t->draining && w->has_begun && held_by(w) != NULL)
+			mark_shared(w);
+		if (!t->draining)
+			give_back(w, NULL);
+		unkeep(w);
+		w->handle = NULL;
+		free_if_over(w);
+	}
+	keyfile_release(t, h);
+}
+
+void worker_save(struct tree *t, const struct handle *h, struct buf *out)
+{
+	const struct worker *w = h->worker;
+
+	keyfile_save(t, h, out);
+	buf_u64(out, w != NULL ? w->token : 0);
+	buf_u8(out, w != NULL && w->has_begun);
+}
+
+void worker_load(struct tree *t, struct handle *h, struct bytes_in *in)
+{
+	keyfile_load(t, h, in);
+	uint64_t token = bytes_u64(in);
+	bool has_begun = bytes_u8(in) != 0;
+
+	if (token == 0)
+		return;
+	worker_of(t, h)->token = token;
+	tell(h->worker, has_begun);
+}
+
+/* ---- The end of the node ---- */
+
+/* Return whether a process works on a key through h. One that took the key in
+ * recover/ does so until it closes the file, even if the key is finished by
+ * then: it may still read the answer. Through other directories, it does so
+ * while it has locked a key that this node holds, and may finish: other users can
+ * lock it, too, but not keep the daemon from stopping. */
+static bool works(const struct tree *t, const struct handle *h)
+{
+	if (h->worker != NULL)
+		return h->worker->has_begun;
+	if (h->files->lock != keyfile_lock || !tree_lock_is_held(h))
+		return false;
+	const struct ring_key *key = ring_find_id(t->ring, h->id);
+
+	return key != NULL && key->holder == ring_self(t->ring) &&
+	       (key->state == RING_HELD || key->state == RING_RELEASING) &&
+	       (key->uid == h->uid || tree_is_owner(t, h->uid));
+}
+
+bool tree_has_workers(const struct tree *t)
+{
+	for (const struct handle *h = t->handles; h != NULL; h = h->hh.next)
+		if (works(t, h))
+			return true;
+	return false;
+}
+
+/* ---- Late callers ---- */
+
+static void forget_late(struct workers *all, struct late *l)
+{
+	HASH_DEL(all->late, l);
+	free(l);
+}
+
+static void forget_old(struct workers *all, uint64_t now_ms)
+{
+	while (all->late != NULL && all->late->until_ms <= now_ms)
+		forget_late(all, all->late);
+}
+
+static struct late *find_late(const struct workers *all, pid_t tid)
+{
+	struct late *l;
+
+	HASH_FIND(hh, all->late, &tid, sizeof(tid), l);
+	return l;
+}
+
+static struct late *add_late(struct workers *all, pid_t tid, const char *name)
+{
+	struct late *l = find_late(all, tid);
+
+	if (l == NULL && HASH_COUNT(all->late) == LATE_MAX)
+		l = all->late;
+	if (l != NULL)
+		forget_late(all, l);
+	l = xcalloc(1, sizeof(*l));
+	l->tid = tid;
+	l->until_ms = boot_ms() + LATE_MS;
+	snprintf(l->name, sizeof(l->name), "%s", name);
+	HASH_ADD(hh, all->late, tid, sizeof(l->tid), l);
+	return l;
+}
+
+void worker_create(struct call *c)
+{
+	if (c->handle == NULL || (c->fi.flags & O_ACCMODE) != O_RDONLY ||
+	    c->fi.flags & (O_EXCL | O_TRUNC)) {
+		call_reply(c, -EPERM);
+	} else if (c->pid == 0) {
+		/* From outside our pid namespace: the thread could not be
+		 * recognized at the second lookup. So let the kernel create the
+		 * file, with an event. */
+		c->id = WORKER_LATE_ID;
+		call_reply(c, 0);
+	} else {
+		add_late(workers_of(c->tree), c->pid, c->name);
+		call_reply(c, -ESTALE);
+	}
+}
+
+bool worker_is_late(struct tree *t, const char *name, pid_t tid)
+{
+	const struct late *l = find_late(workers_of(t), tid);
+
+	return l != NULL && strcmp(l->name, name) == 0;
+}
+
+void worker_open_late(struct call *c)
+{
+	struct workers *all = workers_of(c->tree);
+	struct late *l = find_late(all, c->pid);
+
+	if (l != NULL)
+		forget_late(all, l);
+	call_reply(c, 0);
+}
+
+void worker_save_late(struct tree *t, struct buf *out)
+{
+	const struct workers *all = workers_of(t);
+
+	buf_u32(out, HASH_COUNT(all->late));
+	for (const struct late *l = all->late; l != NULL; l = l->hh.next) {
+		buf_u32(out, (uint32_t)l->tid);
+		buf_u64(out, l->until_ms);
+		buf_string(out, l->name);
+	}
+}
+
+void worker_load_late(struct tree *t, struct bytes_in *in)
+{
+	for (uint32_t n = bytes_u32(in); n > 0 && !in->bad; n--) {
+		pid_t tid = (pid_t)bytes_u32(in);
+		uint64_t until_ms = bytes_u64(in);
+		char *name = buf_string_of(in);
+
+		add_late(workers_of(t), tid, name)->until_ms = until_ms;
+		free(name);
+	}
+}
+
+/* ---- Timeouts ---- */
+
+uint64_t worker_tick(struct tree *t, uint64_t now_ms)
+{
+	struct workers *all = workers_of(t);
+
+	while (all->kept != NULL && all->kept->until_ms <= now_ms)
+		give_back(all->kept, NULL);
+	forget_old(all, now_ms);
+	return all->kept != NULL ? all->kept->until_ms : UINT64_MAX;
+}
+
+bool worker_is_busy(const struct tree *t)
+{
+	for (const struct worker *w = workers_of((struct tree *)t)->kept;
+	     w != NULL; w = w->next)
+		if (!w->is_told)
+			return true;
+	return false;
+}
+
+void worker_finish(struct tree *t)
+{
+	struct workers *all = workers_of(t);
+
+	assert(all->kept == NULL);
+	while (all->late != NULL)
+		forget_late(all, all->late);
+	free(all);
+}

@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: MIT */
+/* Locks as workers (ringfs-tree.5).
+ *
+ * A caller that gets an exclusive flock on a file in recover/ has taken the
+ * key, as by mv to owned/. The last close of that open file gives the key back,
+ * if the caller still has it. So the key is held exactly as long as any process
+ * has the file open, however the processes end.
+ *
+ * A shared lock takes the key, too, but only reserves it: as long as the file
+ * has no exclusive lock, nobody works on the key, and its end is no failure. If
+ * that lock is not asked for within RESERVED_MS, the key is given back.
+ *
+ *   flock -> take -> 0                   the key belongs to this file
+ *                 -> EWOULDBLOCK         another caller was first
+ *   ... -> EINTR -> take -> GRACE_MS     a signal: the next flock of the file is
+ *                                        answered 0, or the key is given back
+ *   ... -> closed -> take -> give        killed during the request
+ *   LOCK_UN, the last close -> give      repeated until it is done (errand.h)
+ *
+ * A flock never waits for another worker: when that worker is ready, the key is
+ * finished, or offered again and must be listed anew.
+ *
+ * Thread: the loop. */
+#ifndef FS_KEYS_WORKER_H
+#define FS_KEYS_WORKER_H
+
+#include "fs/vfs/tree_impl.h"
+
+/* For struct files of recover/. Replies: 0, EWOULDBLOCK, EINTR, ENOLCK (the
+ * ring is not available) and EPERM. */
+void worker_flock(struct call *c, int op);
+void worker_release(struct tree *t, struct handle *h);
+void worker_save(struct tree *t, const struct handle *h, struct buf *out);
+void worker_load(struct tree *t, struct handle *h, struct bytes_in *in);
+
+/* Handling of flock(1), which opens the file with O_CREAT. If the key was taken
+ * a moment ago, the kernel wants to create the file. This must succeed, and
+ * leave neither a file nor an event.
+ *
+ * So CREATE is answered with ESTALE. The kernel then looks up the name once
+ * more, but only once, and finds a file without a key, whose flock gives
+ * EWOULDBLOCK. All late callers get the same file: if the id changed between
+ * lookups, the kernel would assume that the file is gone again.
+ *
+ * worker_is_late() returns whether this lookup of name by this thread is that
+ * second one. Opening the file ends this state. */
+enum {
+	WORKER_LATE_ID = 0
+};
+void worker_create(struct call *c);
+bool worker_is_late(struct tree *t, const char *name, pid_t tid);
+void worker_open_late(struct call *c);
+
+/* Give back keys whose callers did not return. Returns when the next call is
+ * due. */
+uint64_t worker_tick(struct tree *t, uint64_t now_ms);
+void worker_finish(struct tree *t);
+/* The save() and load() of recover/: late callers. */
+void worker_save_late(struct tree *t, struct buf *out);
+void worker_load_late(struct tree *t, struct bytes_in *in);
+bool worker_is_busy(const struct tree *t);
+
+#endif

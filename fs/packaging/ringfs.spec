@@ -1,0 +1,97 @@
+# A distribution builds this with its own libraries. Of them, raft must be at least
+# 0.22.1 (https://raft.readthedocs.io), because older ones lose entries.
+#
+# Few distributions have that version, and `make rpm` builds one package for all. It
+# defines `bundled`: then the program contains all libraries but the C library, of
+# which 2.34 is enough. That one is the machine's own, because only it can look up
+# hosts and groups in all places that /etc/nsswitch.conf names.
+Name:           ringfs
+Version:        1.1.0
+Release:        1%{?dist}
+Summary:        Who does what in a cluster, as files
+License:        MIT%{?bundled: AND LGPL-2.1-only AND LGPL-3.0-only WITH LGPL-3.0-linking-exception AND BSD-1-Clause AND BSD-2-Clause AND BSD-3-Clause AND ISC AND blessing}
+Source0:        %{name}-%{version}.tar.gz
+
+BuildRequires:  gcc
+BuildRequires:  lowdown
+BuildRequires:  make
+BuildRequires:  pkgconfig
+BuildRequires:  systemd-rpm-macros
+BuildRequires:  uthash-devel
+BuildRequires:  pkgconfig(fuse3)
+BuildRequires:  pkgconfig(jansson)
+BuildRequires:  pkgconfig(libsodium)
+BuildRequires:  pkgconfig(libuv)
+BuildRequires:  pkgconfig(libxxhash)
+BuildRequires:  pkgconfig(lmdb)
+BuildRequires:  pkgconfig(raft) >= 0.22.1
+BuildRequires:  pkgconfig(sqlite3)
+Requires:       fuse3
+Suggests:       attr
+Suggests:       inotify-tools
+Suggests:       liblmdb.so.0()(64bit)
+%{?bundled:Provides: %{bundled}}
+
+%description
+Every machine mounts the same ring, and a piece of work is a file in it: one
+machine gets it by touch, notes how far it is, and finishes it by rm. What a
+machine was doing when it died turns up on the others, notes included.
+
+There are elections, values that all machines know, events and requests, too,
+and a command that runs others once in the cluster, on one machine at a time,
+or for each piece of work.
+
+%prep
+%autosetup
+
+%build
+%make_build CFLAGS="%{optflags}" LDFLAGS="%{?build_ldflags}" \
+	%{?bundled:LIBS="$(printf -- '-l:lib%%s.a ' fuse3 uv_a xxhash sodium sqlite3 jansson raft lz4) -lm"}
+
+%install
+%make_install prefix=%{_prefix} sbindir=%{_sbindir} unitdir=%{_unitdir}
+ln -sf ../bin/ringfs %{buildroot}%{_sbindir}/mount.ringfs
+install -d %{buildroot}%{_mandir}/man8 %{buildroot}%{_sharedstatedir}/ringfs
+ln -s ../man1/ringfs.1 %{buildroot}%{_mandir}/man8/mount.ringfs.8
+install -D -p -m 644 fs/packaging/debian/updatedb.conf \
+	%{buildroot}%{_unitdir}/plocate-updatedb.service.d/ringfs.conf
+cp -p man/recover.sh man/examples/
+
+%check
+build/ringfs version | grep -Fx 'ringfs %{version}'
+
+# A machine that is to join a ring must not begin one of its own before it is told
+# so; and whoever works with a mount decides when its daemon is replaced. So nothing
+# is started here, or restarted.
+%if 0%{?suse_version}
+%pre
+%systemd_pre ringfs.service
+%endif
+
+%post
+%systemd_post ringfs.service
+
+%preun
+%systemd_preun ringfs.service ringfs-work@.service ringfs-lead@.service ringfs-serve@.service
+
+%postun
+%systemd_postun ringfs.service
+
+%files
+%license LICENSE %{?bundled:licenses}
+%doc CHANGES.md README.md man/examples
+%config(noreplace) %{_sysconfdir}/ringfs.conf
+%{_bindir}/ringfs
+%{_sbindir}/mount.ringfs
+%{_datadir}/bash-completion/completions/ringfs
+%{_mandir}/man*/*ringfs*
+%{_unitdir}/ringfs*.service
+%{_unitdir}/plocate-updatedb.service.d/
+%dir %attr(700, root, root) %{_sharedstatedir}/ringfs
+
+%changelog
+* Sat Dec 26 2026 The ringfs authors <maintainers@ringfs.example> - 1.1.0-1
+- See CHANGES.md.
+
+* Wed Dec 23 2026 The ringfs authors <maintainers@ringfs.example> - 1.0.0-1
+- First release; see CHANGES.md.

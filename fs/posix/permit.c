@@ -1,0 +1,129 @@
+/* SPDX-License-Identifier: MIT */
+/* Who may do what, by mode, owner and group, as on any file system.
+ *
+ * The kernel could decide it (default_permissions), but then it asks for the
+ * attributes of a directory before each change in it, and each claim takes a
+ * tenth longer. So it asks us instead, with the change itself.
+ *
+ * Everybody who may enter the mount may search and read its directories. So
+ * lookups and listings are not checked, and what the kernel has cached for one
+ * user is right for all.
+ *
+ * Unlike the kernel, we know no capabilities: root may do everything, and others
+ * what their ids permit. */
+#include "fs/posix/permit.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "fs/posix/groups.h"
+
+enum {
+	ANY_EXECUTE = S_IXUSR | S_IXGRP | S_IXOTH,
+	TOUCH = FUSE_SET_ATTR_ATIME_NOW | FUSE_SET_ATTR_MTIME_NOW,
+	TIMES = FUSE_SET_ATTR_ATIME | FUSE_SET_ATTR_MTIME | TOUCH,
+};
+
+/* Return 0 or EACCES. */
+static int check_mode(fuse_req_t req, const struct stat *st, unsigned rights)
+{
+	uid_t uid = fuse_req_ctx(req)->uid;
+	unsigned mode = st->st_mode, of_group = mode >> 3;
+
+	if (uid == 0)
+		return rights & PERMIT_EXECUTE && !S_ISDIR(mode) &&
+				       (mode & ANY_EXECUTE) == 0
+			       ? EACCES
+			       : 0;
+	if (uid == st->st_uid)
+		mode >>= 6;
+	else if (((mode ^ of_group) & rights) != 0 &&
+		 groups_include(req, st->st_gid))
+		mode = of_group;
+	return (rights & ~mode) != 0 ? EACCES : 0;
+}
+
+static bool is_shared(const struct node *n)
+{
+	return n->in != NULL && n->in->flags & DIR_SHARED;
+}
+
+/* Get the mode and the owner of n. 0 or an errno. */
+static int rights_of(struct tree *t, const struct node *n, struct stat *st)
+{
+	if (n->ghost)
+		return ENOENT;
+	if (n->files == NULL) {
+		tree_attr_dir(t, n->dir, st);
+		return 0;
+	}
+	int rc = tree_attr_owner(t, n->in, n->id, st);
+
+	/* A value shows its writer as its owner, which changes no rights. */
+	if (is_shared(n))
+		st->st_uid = t->uid;
+	return -rc;
+}
+
+int permit(fuse_req_t req, const struct node *n, unsigned rights)
+{
+	struct tree *t = fuse_req_userdata(req);
+	struct stat st;
+	int error = rights_of(t, n, &st);
+
+	/* What is gone has no mode. The operation itself will say so. */
+	return error != 0 ? 0 : check_mode(req, &st, rights);
+}
+
+int permit_name(fuse_req_t req, const struct node *n, const char *name)
+{
+	const struct tree *t = fuse_req_userdata(req);
+	int error = permit(req, n, PERMIT_WRITE);
+
+	if (error != 0)
+		return error;
+	if (strlen(name) > RING_NAME_MAX)
+		return ENAMETOOLONG;
+	if (n->dir == NULL)
+		return EPERM;
+	return t->draining ? EROFS : 0;
+}
+
+int permit_setattr(fuse_req_t req, const struct node *n, const struct stat *new,
+		   int to_set)
+{
+	uid_t uid = fuse_req_ctx(req)->uid;
+	struct stat st;
+
+	if (uid == 0 || rights_of(fuse_req_userdata(req), n, &st) != 0)
+		return 0;
+	/* Shared files ignore modes, owners and times. Programs set these on
+	 * files that they have written, and expect to be allowed to. */
+	if (is_shared(n) && check_mode(req, &st, PERMIT_WRITE) == 0)
+		return 0;
+	bool is_owner = uid == st.st_uid;
+
+	if (to_set & FUSE_SET_ATTR_UID &&
+	    (!is_owner || new->st_uid != st.st_uid))
+		return EPERM;
+	if (to_set & FUSE_SET_ATTR_GID &&
+	    (!is_owner ||
+	     (new->st_gid != st.st_gid && !groups_include(req, new->st_gid))))
+		return EPERM;
+	if (to_set & FUSE_SET_ATTR_MODE && !is_owner)
+		return EPERM;
+	/* Whoever may write may also set both times to now, but no others. */
+	if (to_set & TIMES && (to_set & TOUCH) != TOUCH && !is_owner)
+		return EPERM;
+	if (to_set & FUSE_SET_ATTR_SIZE || (to_set & TIMES && !is_owner))
+		return check_mode(req, &st, PERMIT_WRITE);
+	return 0;
+}
+
+bool permit_change(fuse_req_t req)
+{
+	const struct tree *t = fuse_req_userdata(req);
+	const struct node writable = {.dir = t->dirs[TREE_KEYS]};
+
+	return permit(req, &writable, PERMIT_WRITE) == 0;
+}

@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: MIT */
+/* Permissions (permit.c). Each function answers for the caller of req, with 0 or
+ * an errno: EACCES, or EPERM for what only an owner may do. Thread: the loop. */
+#ifndef FS_POSIX_PERMIT_H
+#define FS_POSIX_PERMIT_H
+
+#include "fs/vfs/tree_impl.h"
+
+/* These are the bits of access(2) and of a mode. */
+enum permit_rights {
+	PERMIT_EXECUTE = 1,
+	PERMIT_WRITE = 2,
+	PERMIT_READ = 4,
+};
+
+/* To change the names in a directory needs PERMIT_WRITE. */
+int permit(fuse_req_t req, const struct node *n, unsigned rights);
+/* To create or remove name in directory n, or to move it there. */
+int permit_name(fuse_req_t req, const struct node *n, const char *name);
+/* For a file that is not open. new and to_set are those of setattr. */
+int permit_setattr(fuse_req_t req, const struct node *n, const struct stat *new,
+		   int to_set);
+
+/* Return whether the caller may create and remove files, by the mode of the
+ * directories. This is for operations that are open to everybody who may
+ * read. */
+bool permit_change(fuse_req_t req);
+
+#endif

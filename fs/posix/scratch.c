@@ -1,0 +1,435 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/posix/scratch.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "fs/vfs/bounds.h"
+#include "fs/vfs/save.h"
+#include "gossip/base/util.h"
+
+#include <utlist.h>
+
+struct scratch {
+	uint64_t id;
+	const struct dir *dir; /* NULL: it has no name any more */
+	char *name;
+	struct text text;
+	uid_t maker; /* the user to whom its size is charged */
+	mode_t mode;
+	uid_t uid;
+	gid_t gid;
+	struct timespec mtime, ctime;
+	unsigned n_open;
+	struct scratch *prev, *next;
+};
+
+struct scratches {
+	struct scratch *files;
+	uint64_t last_id;
+};
+
+static struct scratches *scratches(struct tree *t)
+{
+	void **data = tree_data(t, TREE_SCRATCH);
+
+	if (*data == NULL)
+		*data = xcalloc(1, sizeof(struct scratches));
+	return *data;
+}
+
+/* ---- Names ---- */
+
+bool scratch_is_name(const struct dir *d, const char *name)
+{
+	return d != NULL && d->flags & DIR_WRITABLE && name[0] == '.';
+}
+
+static struct scratch *find(struct tree *t, const struct dir *d,
+			    const char *name)
+{
+	struct scratch *s;
+
+	DL_FOREACH(scratches(t)->files, s)
+	if (s->dir == d && strcmp(s->name, name) == 0)
+		return s;
+	return NULL;
+}
+
+static struct scratch *find_id(struct tree *t, uint64_t id)
+{
+	struct scratch *s;
+
+	DL_SEARCH_SCALAR(scratches(t)->files, s, id, id);
+	return s;
+}
+
+int scratch_lookup(struct tree *t, const struct dir *d, const char *name,
+		   uint64_t *id)
+{
+	const struct scratch *s = find(t, d, name);
+
+	if (s == NULL)
+		return -ENOENT;
+	*id = s->id;
+	return 0;
+}
+
+void scratch_list(struct tree *t, const struct dir *d, uint64_t **ids,
+		  size_t *n)
+{
+	const struct scratch *s;
+
+	DL_FOREACH(scratches(t)->files, s)
+	{
+		if (s->dir != d)
+			continue;
+		*ids = xrealloc(*ids, (*n + 1) * sizeof(**ids));
+		(*ids)[(*n)++] = s->id;
+	}
+}
+
+const char *scratch_name_of(struct tree *t, uint64_t id)
+{
+	const struct scratch *s = find_id(t, id);
+
+	return s == NULL || s->dir == NULL ? NULL : s->name;
+}
+
+/* ---- Making and removing ---- */
+
+static void free_if_unused(struct tree *t, struct scratch *s)
+{
+	if (s->dir != NULL || s->n_open > 0)
+		return;
+	DL_DELETE(scratches(t)->files, s);
+	text_finish(&s->text);
+	free(s->name);
+	free(s);
+}
+
+static void touch(struct scratch *s)
+{
+	clock_gettime(CLOCK_REALTIME, &s->ctime);
+	s->mtime = s->ctime;
+}
+
+static void remove_name(struct tree *t, struct scratch *s)
+{
+	tree_touch(t, s->dir->which);
+	s->dir = NULL;
+	free_if_unused(t, s);
+}
+
+/* Return whether there is room for n more bytes of user uid, or, if n is 0, for
+ * another file. Users other than root and the mount's owner leave half of the
+ * room to those. */
+static bool has_room(struct tree *t, uid_t uid, size_t n)
+{
+	size_t n_files = 0, n_his = 0, bytes = n, his_bytes = n;
+	size_t part = tree_is_owner(t, uid) ? 1 : 2;
+	const struct scratch *s;
+
+	DL_FOREACH(scratches(t)->files, s)
+	{
+		bool his = s->maker == uid;
+
+		n_files++;
+		n_his += his;
+		bytes += s->text.len;
+		his_bytes += his ? s->text.len : 0;
+	}
+	if (n == 0)
+		return n_files < SCRATCH_FILES / part &&
+		       n_his < SCRATCH_USER_FILES;
+	return bytes <= SCRATCH_BYTES / part && his_bytes <= SCRATCH_USER_BYTES;
+}
+
+void scratch_create(struct call *c)
+{
+	struct tree *t = c->tree;
+
+	if (!has_room(t, c->uid, 0)) {
+		call_reply(c, -ENOSPC);
+		return;
+	}
+	struct scratch *s = xcalloc(1, sizeof(*s));
+
+	s->id = ++scratches(t)->last_id;
+	s->dir = c->dir;
+	s->name = xstrdup(c->name);
+	s->maker = s->uid = c->uid;
+	s->gid = c->gid;
+	s->mode = c->mode & 0777;
+	touch(s);
+	DL_APPEND(scratches(t)->files, s);
+	tree_touch(t, s->dir->which);
+	c->dir = &dir_scratch;
+	c->id = s->id;
+	if (c->handle != NULL) {
+		c->handle->data = s;
+		s->n_open++;
+	}
+	call_reply(c, 0);
+}
+
+int scratch_unlink(const struct call *c)
+{
+	struct scratch *s = find(c->tree, c->dir, c->name);
+
+	if (s == NULL)
+		return -ENOENT;
+	int rc = call_may(c, s->uid);
+
+	if (rc == 0)
+		remove_name(c->tree, s);
+	return rc;
+}
+
+int scratch_move(const struct call *c, uint64_t id, const char *name)
+{
+	struct tree *t = c->tree;
+	struct scratch *s = find_id(t, id), *old = find(t, c->to, name);
+	int rc = s == NULL ? -ENOENT : call_may(c, s->uid);
+
+	if (rc == 0 && old != NULL)
+		rc = call_may(c, old->uid);
+	if (rc != 0 || old == s)
+		return rc;
+	if (old != NULL)
+		remove_name(t, old);
+	tree_touch(t, s->dir->which);
+	tree_touch(t, c->to->which);
+	s->dir = c->to;
+	free(s->name);
+	s->name = xstrdup(name);
+	return 0;
+}
+
+int scratch_text(const struct call *c, uint64_t id, const struct text **out)
+{
+	const struct scratch *s = find_id(c->tree, id);
+
+	if (s == NULL)
+		return -ENOENT;
+	*out = &s->text;
+	return call_may(c, s->uid);
+}
+
+void scratch_remove(struct tree *t, uint64_t id)
+{
+	struct scratch *s = find_id(t, id);
+
+	if (s != NULL && s->dir != NULL)
+		remove_name(t, s);
+}
+
+/* ---- The files ---- */
+
+static int attr(struct tree *t, uint64_t id, struct stat *st)
+{
+	const struct scratch *s = find_id(t, id);
+
+	if (s == NULL)
+		return -ENOENT;
+	st->st_mode = S_IFREG | s->mode;
+	st->st_uid = s->uid;
+	st->st_gid = s->gid;
+	st->st_mtim = st->st_atim = s->mtime;
+	st->st_ctim = s->ctime;
+	st->st_size = (off_t)s->text.len;
+	return 0;
+}
+
+/* Truncate the file, or extend it with zeros. 0, or -ENOSPC. */
+static int resize(struct tree *t, struct scratch *s, uint64_t len)
+{
+	struct text *x = &s->text;
+
+	if (len > x->len && (len > SCRATCH_USER_BYTES ||
+			     !has_room(t, s->maker, (size_t)len - x->len)))
+		return -ENOSPC;
+	char *base = realloc(x->base, (size_t)len + 1);
+
+	if (base == NULL)
+		return -ENOSPC; /* untested: needs a machine without memory */
+	if (len > x->len)
+		memset(base + x->len, 0, (size_t)len - x->len);
+	x->base = base;
+	x->len = x->cap = (size_t)len;
+	touch(s);
+	return 0;
+}
+
+static void open_file(struct call *c)
+{
+	struct scratch *s = find_id(c->tree, c->id);
+	int rc = s == NULL ? -ENOENT : 0;
+
+	if (rc == 0) {
+		c->handle->data = s;
+		s->n_open++;
+		if (c->fi.flags & O_TRUNC)
+			rc = resize(c->tree, s, 0);
+	}
+	call_reply(c, rc);
+}
+
+static void read_file(struct call *c, size_t size, off_t off)
+{
+	const struct scratch *s = c->handle->data;
+
+	call_reply_slice(c, &s->text, size, off);
+}
+
+static void write_file(struct call *c, const char *bytes, size_t n, off_t off)
+{
+	struct scratch *s = c->handle->data;
+	uint64_t at = c->fi.flags & O_APPEND ? s->text.len : (uint64_t)off;
+	int rc = at + n > s->text.len ? resize(c->tree, s, at + n) : 0;
+
+	if (rc == 0 && n > 0) {
+		memcpy(s->text.base + at, bytes, n);
+		touch(s);
+	}
+	call_reply(c, rc);
+}
+
+static void set_attr(struct call *c, const struct stat *st, int to_set)
+{
+	struct scratch *s = find_id(c->tree, c->id);
+	int rc = s == NULL ? -ENOENT : 0;
+
+	if (rc == 0 && to_set & FUSE_SET_ATTR_SIZE)
+		rc = resize(c->tree, s, (uint64_t)st->st_size);
+	if (rc != 0) {
+		call_reply(c, rc);
+		return;
+	}
+	if (to_set & FUSE_SET_ATTR_MODE)
+		s->mode = st->st_mode & 0777;
+	if (to_set & FUSE_SET_ATTR_UID)
+		s->uid = st->st_uid;
+	if (to_set & FUSE_SET_ATTR_GID)
+		s->gid = st->st_gid;
+	if (to_set & FUSE_SET_ATTR_MTIME_NOW)
+		touch(s);
+	else if (to_set & FUSE_SET_ATTR_MTIME)
+		s->mtime = st->st_mtim;
+	call_reply(c, 0);
+}
+
+static void release(struct tree *t, struct handle *h)
+{
+	struct scratch *s = h->data;
+
+	if (s == NULL) /* it could not be created */
+		return;
+	s->n_open--;
+	free_if_unused(t, s);
+}
+
+static void finish(struct tree *t)
+{
+	struct scratches *all = *tree_data(t, TREE_SCRATCH);
+
+	while (all != NULL && all->files != NULL) {
+		all->files->n_open = 0;
+		all->files->dir = NULL;
+		free_if_unused(t, all->files);
+	}
+	free(all);
+}
+
+/* ---- Takeover by another process ---- */
+
+/* Save all files. One without a name is needed as long as it is open. */
+static void save_all(struct tree *t, struct buf *out)
+{
+	const struct scratches *all = scratches(t);
+	const struct scratch *s;
+	uint32_t n = 0;
+
+	DL_FOREACH(all->files, s)
+	n++;
+	buf_u64(out, all->last_id);
+	buf_u32(out, n);
+	DL_FOREACH(all->files, s)
+	{
+		buf_u64(out, s->id);
+		buf_u8(out,
+		       s->dir != NULL ? (uint8_t)s->dir->which : TREE_N_DIRS);
+		buf_string(out, s->name);
+		tree_save_text(&s->text, out);
+		buf_u32(out, s->maker);
+		buf_u32(out, s->mode);
+		buf_u32(out, s->uid);
+		buf_u32(out, s->gid);
+		tree_save_time(&s->mtime, out);
+		tree_save_time(&s->ctime, out);
+	}
+}
+
+static void load_all(struct tree *t, struct bytes_in *in)
+{
+	struct scratches *all = scratches(t);
+
+	all->last_id = bytes_u64(in);
+	for (uint32_t n = bytes_u32(in); n > 0 && !in->bad; n--) {
+		struct scratch *s = xcalloc(1, sizeof(*s));
+
+		s->id = bytes_u64(in);
+		unsigned dir = bytes_u8(in);
+
+		s->dir = dir < TREE_N_DIRS ? t->dirs[dir] : NULL;
+		s->name = buf_string_of(in);
+		tree_load_text(&s->text, in);
+		s->maker = bytes_u32(in);
+		s->mode = bytes_u32(in);
+		s->uid = bytes_u32(in);
+		s->gid = bytes_u32(in);
+		tree_load_time(&s->mtime, in);
+		tree_load_time(&s->ctime, in);
+		DL_APPEND(all->files, s);
+	}
+}
+
+static void save(struct tree *t, const struct handle *h, struct buf *out)
+{
+	const struct scratch *s = h->data;
+
+	(void)t;
+	buf_u64(out, s->id);
+}
+
+static void load(struct tree *t, struct handle *h, struct bytes_in *in)
+{
+	struct scratch *s = find_id(t, bytes_u64(in));
+
+	in->bad |= s == NULL;
+	h->data = s;
+	if (s != NULL)
+		s->n_open++;
+}
+
+static const struct files scratch_files = {
+	.attr = attr,
+	.open = open_file,
+	.read = read_file,
+	.write = write_file,
+	.setattr = set_attr,
+	.release = release,
+	.save = save,
+	.load = load,
+};
+
+const struct dir dir_scratch = {
+	.which = TREE_SCRATCH,
+	.name = "",
+	.files = &scratch_files,
+	.finish = finish,
+	.save = save_all,
+	.load = load_all,
+};

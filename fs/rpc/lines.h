@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: MIT */
+/* Conversations between two nodes, with one line for each (gossip/base/line.h).
+ *
+ *	asking node (client.c)	answering node (server.c)
+ *	ASK cmd, key ->			not my key, not served, ...: DONE
+ *	CONFIRM ->			for a caller that does not read
+ *				     <-	QUEUED
+ *				     <-	READY: a handler would get it now
+ *	GO ->				only now the handler gets it
+ *	DATA ..., END ->
+ *				     <-	REPEAT: it may be handled twice
+ *				     <-	DATA ..., DONE: how it ended
+ *
+ * A short request need not wait for READY. If the other node was heard a moment
+ * ago, GO, DATA and END follow ASK at once. If no handler is free there, that
+ * node ignores them:
+ *
+ *	ASK, GO, DATA, END ->
+ *				     <-	WAITS, and later READY
+ *
+ * After DONE the line can be used for the next request. A caller that gives up
+ * earlier releases it as follows:
+ *
+ *	LEAVE ->
+ *				     <-	GONE
+ *
+ * Before GO and after WAITS, nothing can have begun, whatever happens to the
+ * other node. So the request can be sent again, to the node that has the key by
+ * then. After GO, a broken line means ECONNRESET, unless there was a REPEAT and
+ * no part of an answer. A node that stops, or is upgraded, can do better. It
+ * says so on each line on which no handler is at work, and reads no more from
+ * it:
+ *
+ *				     <-	CLOSING: nothing has begun
+ *
+ * Only the node that has dialled a line hangs up, a minute after the last
+ * conversation. A member that was declared dead counts as having hung up, even
+ * if its machine is only frozen. Thread: the loop. */
+#ifndef FS_RPC_LINES_H
+#define FS_RPC_LINES_H
+
+#include "fs/rpc/talk.h"
+#include "fs/vfs/tree_impl.h"
+
+/* The first byte of a message, and what follows it. */
+enum talk_word {
+	TALK_ASK = 1, /* size of cmd: 1 byte; cmd; key */
+	TALK_GO,
+	TALK_END,
+	TALK_LEAVE, /* 1 byte, enum talk_code */
+	TALK_QUEUED,
+	TALK_READY,
+	TALK_DONE, /* 1 byte, enum talk_code */
+	TALK_GONE,
+	TALK_REPEAT,
+	TALK_DATA, /* bytes */
+	TALK_CONFIRM,
+	TALK_WAITS,
+	TALK_CLOSING,
+};
+
+/* How a side has left. */
+enum talk_code {
+	TALK_WHOLE,
+	TALK_FAILED,
+	TALK_BROKEN,
+	TALK_UNSERVED,
+	TALK_BUSY,
+	TALK_ELSEWHERE, /* this node is not responsible for the key */
+	TALK_N_CODES,
+};
+
+/* Convert a code to an errno and back: 0, -EIO, -ECONNRESET, -EOPNOTSUPP,
+ * -EBUSY, -EREMOTE. */
+int talk_errno_of(uint8_t code);
+enum talk_code talk_code_of(int rc);
+
+/* Send a word and len more bytes. The line must have room. */
+void talk_say(struct gossip_line *line, enum talk_word word, const void *bytes,
+	      size_t len);
+
+/* Forward what e reads, as long as there is room. -EAGAIN: there may be more
+ * later; else the end, as from talk_read(). */
+int talk_relay(struct talk_end *e, struct gossip_line *line);
+
+/* Find the node that answers for key. 0: this node; 1: the node *id; -EROFS,
+ * -EAGAIN: this node cannot tell at the moment; -EHOSTUNREACH: there is none.
+ *
+ * The name .NAME stands for the member NAME, whatever keys it holds. The name
+ * of a key never begins with a dot. */
+int talk_route(struct tree *t, const char *key, struct gossip_id *id);
+
+/* ---- The asking node ---- */
+
+/* Send asker's request to the node id. */
+void talk_far_ask(struct tree *t, struct talk_end *asker,
+		  const struct gossip_id *id);
+uint64_t talk_far_tick(struct tree *t, uint64_t now_ms);
+void talk_far_on_peers(struct tree *t);
+void talk_far_drain(struct tree *t);
+/* Return whether a handler of another node may have begun. */
+bool talk_far_is_busy(const struct tree *t);
+/* Continue with requests that tree_hold() has held back. */
+void talk_far_go_on(struct tree *t);
+
+/* ---- The answering node ---- */
+
+void talk_near_on_peers(struct tree *t);
+void talk_near_drain(struct tree *t);
+/* Return whether a handler of this node has begun a request of another node, to
+ * which the whole answer was not sent yet. */
+bool talk_near_is_busy(const struct tree *t);
+
+/* Return whether the member is alive, as far as this node knows. */
+bool talk_is_alive(const struct tree *t, const struct gossip_id *id);
+
+#endif

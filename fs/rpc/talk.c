@@ -1,0 +1,564 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/rpc/talk.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/rpc/talk_impl.h"
+#include "gossip/base/util.h"
+
+#include <utlist.h>
+
+/* Handlers that may get the same request, if they leave without looking or are
+ * killed. */
+#define MAX_GIVEN 3
+
+/* ---- News ---- */
+
+static void tell(struct talks *ts, struct talk_end *e)
+{
+	if (e == NULL || e->has_news)
+		return;
+	e->has_news = true;
+	DL_APPEND2(ts->news, e, prev_news, next_news);
+}
+
+static void untell(struct talks *ts, struct talk_end *e)
+{
+	if (e->has_news)
+		DL_DELETE2(ts->news, e, prev_news, next_news);
+	e->has_news = false;
+}
+
+struct talk_end *talks_next(struct talks *ts)
+{
+	struct talk_end *e = ts->news;
+
+	if (e != NULL)
+		untell(ts, e);
+	return e;
+}
+
+/* ---- Queues ---- */
+
+static void queue_remove(struct talk *t)
+{
+	DL_DELETE(t->desk->queue, t);
+	t->desk->n_queue--;
+	t->desk = NULL;
+}
+
+static bool is_same(const struct talk_topic *a, const struct talk_topic *b)
+{
+	return a->uid == b->uid && strcmp(a->from, b->from) == 0;
+}
+
+/* Queue t. Users take turns: a user's next request is placed one round
+ * later. */
+void talk_queue(struct talk_desk *desk, struct talk *t)
+{
+	struct talk *q, *before = NULL;
+
+	t->round = desk->round;
+	DL_FOREACH(desk->queue, q)
+	if (q->round >= t->round && is_same(&q->topic, &t->topic))
+		t->round = q->round + 1;
+	DL_FOREACH(desk->queue, q)
+	if (before == NULL && q->round > t->round)
+		before = q;
+	if (before != NULL)
+		DL_PREPEND_ELEM(desk->queue, before, t);
+	else
+		DL_APPEND(desk->queue, t);
+	t->desk = desk;
+	desk->n_queue++;
+}
+
+/* Return t to the head of the queue, because nothing has begun. */
+static void queue_return(struct talk_desk *desk, struct talk *t)
+{
+	t->round = desk->round;
+	DL_PREPEND(desk->queue, t);
+	t->desk = desk;
+	desk->n_queue++;
+}
+
+/* ---- Desks ---- */
+
+static struct talk_desk *desk_find(const struct talks *ts, const char *cmd)
+{
+	struct talk_desk *desk;
+
+	HASH_FIND_STR(ts->desks, cmd, desk);
+	return desk;
+}
+
+struct talk_desk *talk_desk_make(struct talks *ts, const char *cmd)
+{
+	struct talk_desk *desk = desk_find(ts, cmd);
+
+	if (desk != NULL)
+		return desk;
+	desk = xcalloc(1, sizeof(*desk));
+	desk->cmd = xstrdup(cmd);
+	HASH_ADD_KEYPTR(hh, ts->desks, desk->cmd, strlen(desk->cmd), desk);
+	return desk;
+}
+
+static void desk_free(struct talks *ts, struct talk_desk *desk)
+{
+	assert(desk->n_handlers == 0 && desk->queue == NULL);
+	HASH_DEL(ts->desks, desk);
+	free(desk->cmd);
+	free(desk);
+}
+
+/* Return the next request that may be handed out, or NULL. */
+static struct talk *desk_next(const struct talks *ts,
+			      const struct talk_desk *desk)
+{
+	struct talk *t = ts->holds_all ? NULL : desk->queue;
+
+	while (ts->holds_keys && t != NULL && t->topic.key[0] != '.')
+		t = t->next;
+	return t;
+}
+
+/* Hand waiting requests to waiting handlers. */
+static void desk_match(struct talks *ts, struct talk_desk *desk)
+{
+	struct talk *t;
+
+	while (desk->seats != NULL && (t = desk_next(ts, desk)) != NULL) {
+		struct talk_end *e = desk->seats;
+
+		desk->round = t->round;
+		queue_remove(t);
+		DL_DELETE(desk->seats, e);
+		e->sits = false;
+		e->talk = t;
+		t->ends[TALK_HANDLER] = e;
+		t->n_given++;
+		tell(ts, e);
+		if (t->is_held_back)
+			tell(ts, t->ends[TALK_ASKER]);
+	}
+}
+
+static void desk_leave(struct talk_end *e, uint64_t now_ms)
+{
+	struct talk_desk *desk = e->desk;
+
+	if (e->sits)
+		DL_DELETE(desk->seats, e);
+	e->sits = false;
+	e->desk = NULL;
+	if (--desk->n_handlers == 0)
+		desk->until_ms = now_ms + TALK_PAUSE_MS;
+}
+
+/* ---- Conversations ---- */
+
+static void talk_free(struct talk *t)
+{
+	assert(t->desk == NULL);
+	DL_DELETE2(t->all->talks, t, prev_of_all, next_of_all);
+	t->all->on_over(t->all->data, &t->topic);
+	text_finish(&t->to[TALK_ASKER].text);
+	text_finish(&t->to[TALK_HANDLER].text);
+	free((char *)t->topic.cmd);
+	free((char *)t->topic.key);
+	free((char *)t->topic.from);
+	free(t);
+}
+
+static void free_if_over(struct talk *t)
+{
+	if (t->ends[TALK_ASKER] == NULL && t->ends[TALK_HANDLER] == NULL &&
+	    t->desk == NULL)
+		talk_free(t);
+}
+
+/* Refuse a request that waits: no handler will get it. */
+static void refuse(struct talk *t, int rc)
+{
+	queue_remove(t);
+	pipe_end(&t->to[TALK_ASKER], rc);
+	pipe_deafen(&t->to[TALK_HANDLER], rc);
+	tell(t->all, t->ends[TALK_ASKER]);
+	free_if_over(t);
+}
+
+/* ---- All conversations of a node ---- */
+
+struct talks *talks_create(void (*on_over)(void *data,
+					   const struct talk_topic *topic),
+			   void *data)
+{
+	struct talks *ts = xcalloc(1, sizeof(*ts));
+
+	ts->on_over = on_over;
+	ts->data = data;
+	return ts;
+}
+
+void talks_destroy(struct talks *ts)
+{
+	struct talk_desk *desk, *next;
+
+	if (ts == NULL)
+		return;
+	HASH_ITER (hh, ts->desks, desk, next) {
+		while (desk->queue != NULL)
+			refuse(desk->queue, -ECONNRESET);
+		desk_free(ts, desk);
+	}
+	assert(ts->talks == NULL && ts->news == NULL);
+	free(ts);
+}
+
+void talks_hold(struct talks *ts, bool keys, bool all)
+{
+	struct talk_desk *desk, *next;
+
+	ts->holds_keys = keys;
+	ts->holds_all = all;
+	HASH_ITER (hh, ts->desks, desk, next)
+		desk_match(ts, desk);
+}
+
+uint64_t talks_tick(struct talks *ts, uint64_t now_ms)
+{
+	struct talk_desk *desk, *next;
+	uint64_t due_ms = UINT64_MAX;
+
+	HASH_ITER (hh, ts->desks, desk, next) {
+		if (desk->n_handlers > 0)
+			continue;
+		if (desk->until_ms > now_ms) {
+			if (desk->until_ms < due_ms)
+				due_ms = desk->until_ms;
+			continue;
+		}
+		while (desk->queue != NULL)
+			refuse(desk->queue, -EOPNOTSUPP);
+		desk_free(ts, desk);
+	}
+	return due_ms;
+}
+
+/* ---- The asking side ---- */
+
+void talk_begin(struct talks *ts, struct talk_end *e,
+		const struct talk_topic *topic)
+{
+	struct talk *t = xcalloc(1, sizeof(*t));
+
+	assert(e->talk == NULL && e->desk == NULL);
+	t->all = ts;
+	t->topic = (struct talk_topic){
+		.cmd = xstrdup(topic->cmd),
+		.key = xstrdup(topic->key),
+		.from = xstrdup(topic->from),
+		.uid = topic->uid,
+	};
+	t->to[TALK_HANDLER].is_kept = true;
+	t->ends[TALK_ASKER] = e;
+	DL_APPEND2(ts->talks, t, prev_of_all, next_of_all);
+	e->side = TALK_ASKER;
+	e->talk = t;
+}
+
+/* Queue the request at the desk of this node. 0, -EOPNOTSUPP, -EBUSY. */
+static int place(struct talk *t, uint64_t now_ms)
+{
+	struct talk_desk *desk = desk_find(t->all, t->topic.cmd);
+
+	assert(t->desk == NULL && t->n_given == 0);
+	if (desk == NULL || (desk->n_handlers == 0 && desk->until_ms <= now_ms))
+		return -EOPNOTSUPP;
+	if (desk->n_queue >= TALK_QUEUE)
+		return -EBUSY;
+	t->is_placed = true;
+	talk_queue(desk, t);
+	desk_match(t->all, desk);
+	return 0;
+}
+
+int talk_ask(struct talk_end *e, uint64_t now_ms)
+{
+	assert(e->side == TALK_ASKER);
+	return place(e->talk, now_ms);
+}
+
+void talk_want_placed(struct talk_end *e)
+{
+	e->talk->wants_placed = true;
+	tell(e->talk->all, e->talk->ends[TALK_HANDLER]);
+}
+
+bool talk_wants_placed(const struct talk_end *e)
+{
+	return e->talk->wants_placed && !e->talk->is_placed;
+}
+
+int talk_is_placed(const struct talk_end *e)
+{
+	const struct talk *t = e->talk;
+
+	if (t->is_placed)
+		return 0;
+	return t->to[TALK_HANDLER].is_deaf ? t->to[TALK_HANDLER].refusal
+					   : -EAGAIN;
+}
+
+void talk_hold_back(struct talk_end *e)
+{
+	e->talk->is_held_back = true;
+}
+
+bool talk_is_held_back(const struct talk_end *e)
+{
+	return e->talk->is_held_back;
+}
+
+void talk_let_go(struct talk_end *e)
+{
+	e->talk->is_held_back = false;
+	tell(e->talk->all, e->talk->ends[TALK_HANDLER]);
+}
+
+bool talk_is_called(const struct talk_end *e)
+{
+	return e->talk->ends[TALK_HANDLER] != NULL;
+}
+
+/* ---- The answering side ---- */
+
+void talk_sit(struct talks *ts, struct talk_end *e, const char *cmd)
+{
+	struct talk_desk *desk = talk_desk_make(ts, cmd);
+
+	assert(e->talk == NULL && e->desk == NULL);
+	e->side = TALK_HANDLER;
+	e->desk = desk;
+	e->sits = true;
+	desk->n_handlers++;
+	DL_APPEND(desk->seats, e);
+	desk_match(ts, desk);
+}
+
+bool talk_has_come(const struct talk_end *e)
+{
+	return e->talk != NULL && !e->talk->is_held_back;
+}
+
+void talk_attend(struct talk_end *e, struct talk_end *asker)
+{
+	struct talk *t = asker->talk;
+
+	assert(e->talk == NULL && t->ends[TALK_HANDLER] == NULL);
+	e->side = TALK_HANDLER;
+	e->talk = t;
+	t->ends[TALK_HANDLER] = e;
+}
+
+void talk_place(struct talk_end *e)
+{
+	e->talk->is_placed = true;
+	tell(e->talk->all, e->talk->ends[TALK_ASKER]);
+}
+
+void talk_look(struct talk_end *e)
+{
+	if (e->side == TALK_HANDLER)
+		e->talk->has_begun = true;
+}
+
+const struct talk_topic *talk_topic(const struct talk_end *e)
+{
+	return &e->talk->topic;
+}
+
+/* ---- Both sides ---- */
+
+bool talk_may_write(const struct talk_end *e, size_t n)
+{
+	const struct pipe *p = &e->talk->to[!e->side];
+
+	return p->is_whole || p->is_deaf || pipe_waiting(p) == 0 ||
+	       pipe_waiting(p) + n <= TALK_ROOM;
+}
+
+int talk_write(struct talk_end *e, const char *bytes, size_t n)
+{
+	struct pipe *p = &e->talk->to[!e->side];
+
+	talk_look(e);
+	e->talk->has_answered |= e->side == TALK_HANDLER;
+	if (p->is_whole)
+		return -EPIPE;
+	if (p->is_deaf)
+		return p->refusal;
+	pipe_make_room(p, n);
+	text_add(&p->text, bytes, n);
+	tell(e->talk->all, e->talk->ends[!e->side]);
+	return 0;
+}
+
+int talk_read(const struct talk_end *e, const char **bytes, size_t *n)
+{
+	const struct pipe *p = &e->talk->to[e->side];
+
+	*n = pipe_waiting(p);
+	*bytes = *n == 0 ? NULL : p->text.base + p->at;
+	if (*n > 0)
+		return 0;
+	if (p->rc != 0)
+		return p->rc;
+	return p->is_whole ? 0 : -EAGAIN;
+}
+
+void talk_take(struct talk_end *e, size_t n)
+{
+	struct pipe *p = &e->talk->to[e->side];
+
+	assert(n <= pipe_waiting(p));
+	talk_look(e);
+	p->at += n;
+	if (pipe_waiting(p) == 0)
+		pipe_make_room(p, 0);
+	tell(e->talk->all, e->talk->ends[!e->side]);
+}
+
+bool talk_is_alone(const struct talk_end *e, int *rc)
+{
+	const struct pipe *p = &e->talk->to[!e->side];
+
+	*rc = p->refusal;
+	return p->is_deaf;
+}
+
+void talk_finish(struct talk_end *e)
+{
+	struct pipe *p = &e->talk->to[!e->side];
+
+	if (p->is_whole)
+		return;
+	pipe_end(p, 0);
+	tell(e->talk->all, e->talk->ends[!e->side]);
+}
+
+void talk_repeat(struct talk_end *e)
+{
+	e->talk->is_repeatable = true;
+	tell(e->talk->all, e->talk->ends[TALK_ASKER]);
+}
+
+bool talk_is_repeatable(const struct talk_end *e)
+{
+	return e->talk->is_repeatable;
+}
+
+bool talk_is_short(const struct talk_end *e)
+{
+	return pipe_is_kept(&e->talk->to[TALK_HANDLER]);
+}
+
+void talk_unread(struct talk_end *e)
+{
+	e->talk->to[TALK_HANDLER].at = 0;
+	e->talk->has_begun = false;
+}
+
+bool talk_rewind(struct talk_end *e)
+{
+	struct talk *t = e->talk;
+	struct pipe *p = &t->to[TALK_HANDLER];
+
+	if (!t->is_repeatable || t->has_answered || p->is_cut || p->rc != 0)
+		return false;
+	talk_unread(e);
+	return true;
+}
+
+/* Pass the request to another handler, if that is allowed. Returns whether it
+ * is. */
+static bool hand_on(struct talk *t, struct talk_desk *desk)
+{
+	if (t->has_begun || t->n_given >= MAX_GIVEN ||
+	    t->to[TALK_HANDLER].rc != 0)
+		return false;
+	queue_return(desk, t);
+	desk_match(t->all, desk);
+	return true;
+}
+
+/* Record for the other side how this one has left. */
+static void close_side(struct talk *t, enum talk_side side, int rc)
+{
+	int refusal = rc;
+
+	if (side == TALK_HANDLER && (rc == 0 || rc == -EIO))
+		refusal = -EPIPE; /* it did not want to read more */
+	pipe_end(&t->to[!side], rc);
+	pipe_deafen(&t->to[side], refusal);
+	tell(t->all, t->ends[!side]);
+}
+
+/* The asker has left before the request could begin: the handler returns to its
+ * place at the desk. */
+static void seat_again(struct talk *t)
+{
+	struct talk_end *e = t->ends[TALK_HANDLER];
+	struct talk_desk *desk = e->desk;
+
+	untell(t->all, e);
+	t->ends[TALK_HANDLER] = NULL;
+	e->talk = NULL;
+	e->sits = true;
+	DL_PREPEND(desk->seats, e);
+	desk_match(t->all, desk);
+}
+
+void talk_pass(struct talk_end *e, uint64_t now_ms)
+{
+	struct talk *t = e->talk;
+
+	untell(t->all, e);
+	e->talk = NULL;
+	t->ends[TALK_HANDLER] = NULL;
+	int rc = place(t, now_ms);
+
+	if (rc == 0)
+		return;
+	close_side(t, TALK_HANDLER, rc);
+	free_if_over(t);
+}
+
+void talk_leave(struct talk_end *e, int rc, uint64_t now_ms)
+{
+	struct talk *t = e->talk;
+	struct talk_desk *desk = e->desk;
+
+	if (desk != NULL)
+		desk_leave(e, now_ms);
+	if (t == NULL)
+		return;
+	if (desk != NULL && rc == -ECONNRESET)
+		talk_rewind(e);
+	untell(t->all, e);
+	e->talk = NULL;
+	t->ends[e->side] = NULL;
+	if (desk != NULL && hand_on(t, desk))
+		return;
+	if (e->side == TALK_ASKER && t->is_held_back &&
+	    t->ends[TALK_HANDLER] != NULL)
+		seat_again(t);
+	close_side(t, e->side, rc);
+	if (t->desk != NULL && rc != 0)
+		queue_remove(t); /* nobody waits for the answer any more */
+	free_if_over(t);
+}

@@ -1,0 +1,281 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/status/facts.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "gossip/base/json.h"
+#include "gossip/base/util.h"
+
+#define BIT(view) (1u << (view))
+#define LOOKED_AT 10000 /* number of keys among which the oldest are searched */
+
+/* A new key becomes visible with its first token, and with the reason for which
+ * it was made; it disappears when its life is over. Only the node that holds a
+ * key sees TAKE and GIVE. A key also disappears from owned/ when the lease has
+ * run out, so a GIVE is recognized by the key's state. */
+void facts_count(struct facts_events *e, const struct ring_change *change)
+{
+	const struct ring_key *key = change->key;
+	unsigned gone = change->before & ~change->after;
+	unsigned come = change->after & ~change->before;
+
+	e->changes++;
+	e->notes += change->note;
+	e->finishes += (come & BIT(RING_VIEW_DONE)) != 0 ||
+		       (change->removed && key->state != RING_DONE);
+	if (change->removed)
+		return;
+	if (come & BIT(RING_VIEW_KEYS)) {
+		e->claims +=
+			key->reason == RING_CLAIMED && key->token == key->id;
+		e->submits += key->reason == RING_SUBMITTED;
+	}
+	e->parks += (come & BIT(RING_VIEW_PARKED)) != 0;
+	e->retries +=
+		(gone & (BIT(RING_VIEW_PARKED) | BIT(RING_VIEW_DONE))) != 0 &&
+		key->reason == RING_RETRIED;
+	e->offers += (come & BIT(RING_VIEW_RECOVER)) != 0;
+	e->takes += (gone & BIT(RING_VIEW_RECOVER)) != 0 &&
+		    (come & BIT(RING_VIEW_OWNED)) != 0;
+	e->gives += (gone & BIT(RING_VIEW_OWNED)) != 0 &&
+		    key->state == RING_OFFERED &&
+		    key->reason == RING_GIVEN_BACK;
+}
+
+/* Insert key by age. If there is no room, the youngest key is dropped. */
+static void insert_key(struct facts_rows *rows, const struct ring_key *key)
+{
+	size_t at = rows->n;
+
+	rows->n_all++;
+	while (at > 0 && key->since_us < rows->keys[at - 1]->since_us)
+		at--;
+	if (at == FACTS_ROWS)
+		return;
+	if (rows->n < FACTS_ROWS)
+		rows->n++;
+	memmove(&rows->keys[at + 1], &rows->keys[at],
+		(rows->n - at - 1) * sizeof(rows->keys[0]));
+	rows->keys[at] = key;
+}
+
+static void gather_rows(struct facts *f, const struct ring *r)
+{
+	const struct ring_election *e = NULL;
+	size_t n;
+	uint64_t *ids = ring_list(r, RING_VIEW_KEYS, &n);
+
+	for (size_t i = 0; i < n && i < LOOKED_AT; i++) {
+		const struct ring_key *key = ring_find_id(r, ids[i]);
+
+		if (key == NULL || !ring_shows(r, key, RING_VIEW_KEYS))
+			continue;
+		if (key->state == RING_PARKED)
+			insert_key(&f->failed, key);
+		else if (key->state == RING_OFFERED)
+			insert_key(&f->waiting, key);
+		else
+			insert_key(&f->worked_on, key);
+	}
+	free(ids);
+	f->n_shown_elections = 0;
+	while (f->n_shown_elections < FACTS_ROWS &&
+	       (e = ring_next_election(r, e)) != NULL)
+		f->elections[f->n_shown_elections++] = e;
+}
+
+static void gather_nodes(struct facts *f, const struct ring *r)
+{
+	const struct ring_node *n = NULL;
+	size_t cap = 0;
+
+	f->nodes = NULL;
+	f->n_nodes = f->n_standbys = 0;
+	while ((n = ring_next_node(r, n)) != NULL) {
+		f->nodes =
+			xgrown(f->nodes, f->n_nodes, &cap, sizeof(f->nodes[0]));
+		f->nodes[f->n_nodes++] = n;
+		f->n_standbys += n->up && !n->is_client &&
+				 ring_node_role(r, n->index) != RING_ROLE_VOTER;
+	}
+}
+
+void facts_gather(struct facts *f, const struct ring *r, const struct herald *h,
+		  unsigned needs)
+{
+	ring_status(r, &f->status);
+	f->hash = needs & FACTS_HASH ? ring_hash(r) : 0;
+	f->settings = *ring_settings(r);
+	ring_memory(r, &f->memory);
+	f->self = ring_self(r);
+	for (int view = 0; view < RING_N_VIEWS; view++)
+		f->counts[view] = ring_count(r, (enum ring_view)view);
+	f->herald = (struct herald_stats){0};
+	if (h)
+		herald_stats(h, &f->herald);
+
+	gather_nodes(f, r);
+
+	if (needs & FACTS_LISTS)
+		gather_rows(f, r);
+	f->owners = NULL;
+	if (!(needs & FACTS_OWNERS))
+		return;
+	f->owners = xcalloc(f->settings.vnodes, sizeof(f->owners[0]));
+	for (uint32_t v = 0; v < f->settings.vnodes; v++)
+		f->owners[v] = ring_node(r, ring_vnode_owner(r, v));
+}
+
+void facts_finish(struct facts *f)
+{
+	free(f->nodes);
+	free(f->owners);
+	free(f->peers);
+	free(f->leads);
+	cluster_stats_finish(&f->gossip);
+	f->nodes = NULL;
+	f->owners = NULL;
+	f->peers = NULL;
+	f->leads = NULL;
+}
+
+/* ---- Helpers of the renderers ---- */
+
+/* The word `isolated` means that the node does not show what it holds, because
+ * it has no majority or the cluster refuses it. A node with a full or failed
+ * disk is still part of the cluster and answers every read: its state is
+ * `ready`, and `writable` and `reason` say what it refuses. */
+const char *facts_state(const struct facts *f)
+{
+	if (f->status.is_leaving && f->status.health != RING_STOPPING)
+		return "leaving";
+	switch (f->status.health) {
+	case RING_JOINING:
+		return "joining";
+	case RING_ISOLATED:
+		return "isolated";
+	case RING_DRAINING:
+		return "draining";
+	case RING_STOPPING:
+		return "stopping";
+	case RING_FAILED:
+		if (!f->status.is_shown)
+			return "isolated";
+		break;
+	case RING_READY:
+	case RING_FULL:
+		break;
+	}
+	return "ready";
+}
+
+bool facts_writable(const struct facts *f)
+{
+	return f->status.health == RING_READY;
+}
+
+uint32_t facts_needed(const struct facts *f)
+{
+	return f->status.n_voters / 2 + 1;
+}
+
+void facts_put_level_reason(const struct facts *f, struct text *out)
+{
+	size_t n = 0;
+
+	if (f->status.level >= RING_LEVEL)
+		return;
+	text_printf(out, "the cluster has feature level %u of %d",
+		    f->status.level, RING_LEVEL);
+	for (size_t i = 0; i < f->n_peers; i++) {
+		const struct peer *p = &f->peers[i];
+
+		if (p->level == 0 || p->level >= RING_LEVEL ||
+		    n++ >= FACTS_ROWS)
+			continue;
+		text_puts(out, n == 1 ? "; upgrade ringfs on " : ", ");
+		facts_put_name(out, p->shown);
+		if (p->state >= MEMBER_DEAD)
+			text_puts(out, " (or forget it)");
+	}
+	if (n > FACTS_ROWS)
+		text_printf(out, " and %zu more", n - FACTS_ROWS);
+	if (n == 0)
+		text_puts(out, "; it rises when the leader has heard from all "
+			       "members");
+}
+
+const struct ring_node *facts_node(const struct facts *f, uint32_t index)
+{
+	for (uint32_t i = 0; i < f->n_nodes; i++)
+		if (f->nodes[i]->index == index)
+			return f->nodes[i];
+	return NULL;
+}
+
+const char *facts_node_name(const struct facts *f, uint32_t index)
+{
+	const struct ring_node *n = facts_node(f, index);
+
+	return n != NULL ? n->name : "";
+}
+
+void facts_put_id(struct text *out, const struct gossip_id *id)
+{
+	char hex[GOSSIP_ID_SIZE];
+
+	gossip_id_text(id, hex);
+	text_puts(out, hex);
+}
+
+bool facts_is_clean(const char *name)
+{
+	const unsigned char *s = (const unsigned char *)name;
+
+	if (!json_is_utf8(name, strlen(name)))
+		return false;
+	for (; *s; s++) {
+		if (*s < 0x20 || *s == 0x7f)
+			return false;
+		if (s[0] == 0xc2 && s[1] < 0xa0) /* U+0080 to U+009F */
+			return false;
+		if (s[0] == 0xef && s[1] == 0xbf && s[2] >= 0xbe)
+			return false; /* U+FFFE, U+FFFF: not allowed in XML */
+	}
+	return true;
+}
+
+/* Bytes below lowest are encoded. */
+static void put_encoded(struct text *out, const char *s, unsigned char lowest)
+{
+	if (facts_is_clean(s)) {
+		text_puts(out, s);
+		return;
+	}
+	for (; *s; s++) {
+		unsigned char c = (unsigned char)*s;
+		if (c >= lowest && c < 0x7f && c != '%')
+			text_add(out, s, 1);
+		else
+			text_printf(out, "%%%02X", c);
+	}
+}
+
+void facts_put_name(struct text *out, const char *s)
+{
+	put_encoded(out, s, '!');
+}
+
+void facts_put_sentence(struct text *out, const char *s)
+{
+	put_encoded(out, s, ' ');
+}
+
+bool facts_setting_word(const struct facts *f, size_t i,
+			char word[RING_SETTING_SIZE])
+{
+	ring_setting_text(i, ring_setting_get(&f->settings, i), word);
+	return word[0] < '0' || word[0] > '9';
+}

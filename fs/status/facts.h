@@ -1,0 +1,190 @@
+/* SPDX-License-Identifier: MIT */
+/* The contents of the files in status/ and peers/, as text.
+ *
+ * A struct facts is the state at one instant, filled from the ring by
+ * facts_gather(), or by a test. Renderers read nothing else, so a text never
+ * mixes two instants. A file has either a single value on its line, or lines of
+ * the form `key value`, to be read by key. Unknown values are left out, never
+ * invented.
+ *
+ * The name of a node may consist of any bytes except / and NUL. A name that is
+ * not UTF-8, or contains control characters, is shown percent-encoded; every
+ * other name is shown unchanged, including any '%'. Formats with room for a
+ * flag (json) say which of the two it is.
+ *
+ * This code knows nothing of FUSE. Thread: the loop, for facts_gather(); else
+ * any. */
+#ifndef FS_STATUS_FACTS_H
+#define FS_STATUS_FACTS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#include "fs/cluster/cluster.h"
+#include "fs/status/peers.h"
+#include "fs/herald/herald.h"
+#include "gossip/base/text.h"
+#include "ring/ring.h"
+
+/* Counters of changes to keys that this daemon has seen since its start. */
+struct facts_events {
+	uint64_t claims, submits, finishes; /* keys of the whole cluster */
+	uint64_t offers, takes, gives;	    /* keys of this node */
+	uint64_t parks, retries;	    /* keys of the whole cluster */
+	uint64_t notes;
+	uint64_t changes; /* all changes, including those not counted above */
+	uint64_t status;  /* changes of health, leader or nodes */
+};
+
+/* Add one change to the counters. */
+void facts_count(struct facts_events *e, const struct ring_change *change);
+
+/* The oldest of a group of keys. At most 10,000 keys are examined. */
+#define FACTS_ROWS 10
+struct facts_rows {
+	const struct ring_key *keys[FACTS_ROWS]; /* n keys, oldest first */
+	size_t n, n_all;
+};
+
+struct facts {
+	/* Set by the caller; borrowed. */
+	const char *version, *mountpoint, *address;
+	const char *upgrade; /* result of the last one: a word and a sentence */
+	pid_t pid;
+	struct facts_events events;
+	uint32_t expect; /* nodes that should be seen together; 0: not set */
+	uint32_t restart_grace_ms; /* how long this node keeps its keys */
+	uint32_t keeps_ms;	   /* ring_keeps_ms() */
+
+	/* Allocated by the caller, and released by facts_finish(). */
+	struct peer *peers; /* n_peers, in order of their arrival */
+	size_t n_peers;
+	/* Names of the elections that this node leads, and the number of all
+	 * elections. */
+	const char **leads;
+	size_t n_leads, n_elections;
+	struct cluster_stats gossip;
+	bool has_gossip; /* the member gossip is filled */
+
+	/* Filled by facts_gather(). Pointers are borrowed from the ring until
+	 * the next turn of the loop. */
+	struct ring_status status;
+	uint64_t hash;
+	struct ring_settings settings;
+	struct ring_memory memory;
+	struct herald_stats herald;
+	const struct ring_node **nodes; /* n_nodes; the array is ours */
+	uint32_t n_nodes;
+	uint32_t n_standbys; /* nodes that could replace a voter */
+	uint32_t self;	     /* node index, or RING_NONE */
+	/* The owner of each vnode, NULL if it has none; or NULL. Ours. */
+	const struct ring_node **owners;
+	size_t counts[RING_N_VIEWS];
+
+	/* Only with FACTS_LISTS; for the whole cluster. */
+	struct facts_rows failed, waiting, worked_on;
+	const struct ring_election *elections[FACTS_ROWS];
+	size_t n_shown_elections;
+};
+
+/* Fill the last two groups of f from r and h (NULL: there is no herald). needs:
+ * the FACTS_... flags of what will be rendered. facts_finish() releases
+ * everything. */
+void facts_gather(struct facts *f, const struct ring *r, const struct herald *h,
+		  unsigned needs);
+void facts_finish(struct facts *f);
+
+/* ---- The files of status/ and peers/ (files.c) ---- */
+
+enum {
+	FACTS_OWNERS = 1,  /* the renderer reads f->owners */
+	FACTS_PEERS = 2,   /* ... f->peers */
+	FACTS_LEADS = 4,   /* ... f->leads */
+	FACTS_LISTS = 8,   /* ... the rows of keys and elections */
+	FACTS_GOSSIP = 16, /* ... f->gossip */
+	FACTS_HASH = 32,   /* ... f->hash */
+	FACTS_MOMENT = 64, /* the text is true for an instant only */
+};
+
+struct facts_file {
+	const char *name;
+	void (*render)(const struct facts *f, struct text *out);
+	unsigned needs; /* FACTS_... */
+};
+
+/* Terminated by an entry without a name. */
+extern const struct facts_file facts_files[];
+
+/* Add the contents of peers/NAME for member p. */
+void facts_peer(const struct peer *p, struct text *out);
+
+/* ---- Helpers of the renderers ---- */
+
+/* Return the word that status/state shows. */
+const char *facts_state(const struct facts *f);
+bool facts_writable(const struct facts *f);
+/* Return how many voters make a majority. */
+uint32_t facts_needed(const struct facts *f);
+/* Add a sentence that says why the cluster's feature level is below RING_LEVEL,
+ * and names the members to upgrade; nothing if it is not. Needs FACTS_PEERS. */
+void facts_put_level_reason(const struct facts *f, struct text *out);
+/* Return the node with this index, or NULL. */
+const struct ring_node *facts_node(const struct facts *f, uint32_t index);
+/* Return the node's name, or "" for RING_NONE. */
+const char *facts_node_name(const struct facts *f, uint32_t index);
+/* Add the id as 32 hex digits. */
+void facts_put_id(struct text *out, const struct gossip_id *id);
+
+/* Return whether s is UTF-8 without control characters, and without characters
+ * that XML 1.0 forbids. */
+bool facts_is_clean(const char *s);
+/* Add s, percent-encoded if it is not clean. */
+void facts_put_name(struct text *out, const char *s);
+/* The same, but its blanks stay. */
+void facts_put_sentence(struct text *out, const char *s);
+
+/* A number that status/ shows (numbers.c). Lists of them are terminated by an
+ * entry without a word. */
+struct facts_number {
+	const char *word;
+	uint64_t value;
+	/* Name of its metric, without "ringfs_"; NULL: none. A name that ends
+	 * in _total makes it a counter. */
+	const char *metric;
+	const char *help; /* description of the metric */
+};
+enum {
+	FACTS_MAX_NUMBERS = 40
+};
+typedef void facts_list(const struct facts *f,
+			struct facts_number out[FACTS_MAX_NUMBERS]);
+facts_list facts_list_events, facts_list_counts, facts_list_log,
+	facts_list_herald, facts_list_gossip;
+/* The limits, without the cluster's settings, some of which are words. */
+facts_list facts_list_limits;
+facts_list facts_list_members; /* known members, by state */
+
+/* Return whether setting i is a word, such as `never`, and write it to word.
+ * Otherwise it is a number, in the unit that its name says. */
+bool facts_setting_word(const struct facts *f, size_t i,
+			char word[RING_SETTING_SIZE]);
+
+/* Add at most max characters of name (0: all), escaped for XML. */
+void facts_put_xml(struct text *out, const char *name, size_t max);
+
+/* Add status/json: a document with everything (facts_json.c). */
+void facts_json(const struct facts *f, struct text *out);
+/* Add the metrics in Prometheus text format 0.0.4 (metrics.c). */
+void facts_metrics(const struct facts *f, struct text *out);
+/* Add a picture of the shares of the ring (svg.c): with a legend, as a document
+ * of its own; or the donut alone, for a page. */
+void facts_svg(const struct facts *f, struct text *out);
+void facts_donut(const struct facts *f, struct text *out);
+/* Add the colour of node index, or of nobody (RING_NONE), in that picture. */
+void facts_put_colour(struct text *out, uint32_t index);
+/* Add an HTML page with everything (page.c). */
+void facts_page(const struct facts *f, struct text *out);
+
+#endif

@@ -1,0 +1,412 @@
+/* SPDX-License-Identifier: MIT */
+/* status/json: everything from status/ and peers/ in one document.
+ *
+ * JSON is Unicode, but a name is bytes. So each name has a companion
+ * NAME_encoded, which is true if the string is percent-encoded. Words are the
+ * same as in the flat-keyed files. The hash is a string, because readers
+ * convert large numbers to doubles. */
+#include "fs/status/facts.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "gossip/base/json.h"
+#include "gossip/base/util.h"
+
+/* ---- The writer ---- */
+
+/* The document is written from start to end, without a tree in memory: with a
+ * thousand nodes, that would keep the event loop busy for too long. */
+struct json {
+	struct text *out;
+	size_t depth;  /* objects and arrays that have begun */
+	bool is_empty; /* the innermost of them has no value yet */
+};
+
+static void new_line(struct json *j)
+{
+	static const char spaces[] = "          ";
+
+	assert(2 * j->depth < sizeof(spaces));
+	text_add(j->out, "\n", 1);
+	text_add(j->out, spaces, 2 * j->depth);
+}
+
+/* Write everything in front of a value. key is NULL in an array. */
+static void next(struct json *j, const char *key)
+{
+	if (!j->is_empty)
+		text_add(j->out, ",", 1);
+	j->is_empty = false;
+	new_line(j);
+	if (key == NULL)
+		return;
+	json_add_string(j->out, key, strlen(key));
+	text_add(j->out, ": ", 2);
+}
+
+/* Begin the object or array key, or an element of an array if key is NULL. */
+static void begin(struct json *j, const char *key, const char *bracket)
+{
+	next(j, key);
+	text_puts(j->out, bracket);
+	j->depth++;
+	j->is_empty = true;
+}
+
+static void end(struct json *j, const char *bracket)
+{
+	j->depth--;
+	if (!j->is_empty)
+		new_line(j);
+	text_puts(j->out, bracket);
+	j->is_empty = false;
+}
+
+static void set_word(struct json *j, const char *key, const char *value)
+{
+	next(j, key);
+	json_add_string(j->out, value, strlen(value));
+}
+
+static void set_count(struct json *j, const char *key, uint64_t value)
+{
+	char digits[21];
+
+	next(j, key);
+	snprintf(digits, sizeof(digits), "%" PRIu64, value);
+	text_puts(j->out, digits);
+}
+
+static void set_bool(struct json *j, const char *key, bool value)
+{
+	next(j, key);
+	text_puts(j->out, value ? "true" : "false");
+}
+
+static void set_null(struct json *j, const char *key)
+{
+	next(j, key);
+	text_puts(j->out, "null");
+}
+
+/* ---- Values of several kinds ---- */
+
+static void set_list(struct json *j, const struct facts *f, facts_list *list)
+{
+	struct facts_number numbers[FACTS_MAX_NUMBERS];
+
+	list(f, numbers);
+	for (size_t i = 0; numbers[i].word != NULL; i++)
+		set_count(j, numbers[i].word, numbers[i].value);
+}
+
+static void set_shown(struct json *j, const char *key, const char *value)
+{
+	struct text shown = {0};
+
+	facts_put_name(&shown, value);
+	next(j, key);
+	json_add_string(j->out, shown.base, shown.len);
+	text_finish(&shown);
+}
+
+/* Set a name that a program may want to open, and the flag that says whether it
+ * is encoded. */
+static void set_node_name(struct json *j, const char *key, const char *name)
+{
+	char *flag = xasprintf("%s_encoded", key);
+
+	set_shown(j, key, name);
+	set_bool(j, flag, !facts_is_clean(name));
+	free(flag);
+}
+
+/* Set 64 bits as a string. */
+static void set_hex(struct json *j, const char *key, uint64_t value)
+{
+	char hex[17];
+
+	snprintf(hex, sizeof(hex), "%016" PRIx64, value);
+	set_word(j, key, hex);
+}
+
+static void set_id(struct json *j, const char *key, const struct gossip_id *id)
+{
+	struct text hex = {0};
+
+	facts_put_id(&hex, id);
+	next(j, key);
+	json_add_string(j->out, hex.base, hex.len);
+	text_finish(&hex);
+}
+
+/* Set a time in seconds. */
+static void set_time(struct json *j, const char *key, uint64_t us)
+{
+	char seconds[32];
+
+	next(j, key);
+	snprintf(seconds, sizeof(seconds), "%" PRIu64 ".%06" PRIu64,
+		 us / 1000000, us % 1000000);
+	text_puts(j->out, seconds);
+}
+
+static void set_known(struct json *j, const char *key, uint64_t value)
+{
+	if (value != PEER_UNKNOWN)
+		set_count(j, key, value);
+}
+
+static void set_said(struct json *j, const char *key, const char *value)
+{
+	if (value[0] != '\0')
+		set_shown(j, key, value);
+}
+
+/* ---- Parts of the document ---- */
+
+static void set_tags(struct json *j, const struct peer *p)
+{
+	begin(j, "tags", "{");
+	for (uint32_t i = 0; i < p->n_tags; i++) {
+		const struct peer_tag *tag = &p->tags[i];
+		char *name = xasprintf("%.*s", (int)tag->name_len, tag->text);
+
+		next(j, name);
+		json_add_string(j->out, tag->text + tag->name_len + 1,
+				tag->len - tag->name_len - 1);
+		free(name);
+	}
+	end(j, "}");
+}
+
+/* The member "placed" is true if the node is part of this node's ring. */
+static void add_node(struct json *j, const struct peer *p)
+{
+	begin(j, NULL, "{");
+	set_node_name(j, "name", p->shown);
+	set_id(j, "id", &p->id);
+	set_bool(j, "self", p->is_self);
+	set_bool(j, "placed", p->node != RING_NONE);
+	set_said(j, "address", p->address);
+	set_word(j, "state", member_state_name(p->state));
+	if (p->incarnation != 0)
+		set_count(j, "incarnation", p->incarnation);
+	set_count(j, "boot", p->boot);
+	set_time(j, "since", p->since_us);
+	set_said(j, "reach", peers_reach_name(p->reach));
+	set_known(j, "weight", p->weight);
+	if (p->node != RING_NONE)
+		set_bool(j, "draining", p->is_draining);
+	set_known(j, "vnodes", p->n_vnodes);
+	set_known(j, "keys", p->n_keys);
+	if (p->rtt_us != 0)
+		set_count(j, "rtt_us", p->rtt_us);
+	set_said(j, "version", p->version);
+	if (p->level != 0)
+		set_count(j, "level", p->level);
+	set_said(j, "role", p->role);
+	set_said(j, "suspected_by", p->accuser);
+	if (p->seals_with != 0)
+		set_hex(j, "seals_with", p->seals_with);
+	set_tags(j, p);
+	end(j, "}");
+}
+
+static void set_keyring(struct json *j, const struct cluster_stats *s)
+{
+	begin(j, "keyring", "[");
+	for (size_t i = 0; i < s->n_keys; i++) {
+		begin(j, NULL, "{");
+		set_hex(j, "id", s->keys[i].id);
+		set_bool(j, "used", s->keys[i].is_used);
+		set_count(j, "lack", s->keys[i].n_lack);
+		end(j, "}");
+	}
+	end(j, "]");
+}
+
+static void set_gossip(struct json *j, const struct facts *f)
+{
+	const struct cluster_stats *s = &f->gossip;
+
+	begin(j, "gossip", "{");
+	set_word(j, "seal", s->seal);
+	set_list(j, f, facts_list_members);
+	set_bool(j, "isolated", s->is_isolated);
+	set_list(j, f, facts_list_gossip);
+	begin(j, "refused", "{");
+	for (size_t i = 0; s->refused[i].reason != NULL; i++)
+		set_count(j, s->refused[i].reason, s->refused[i].n);
+	end(j, "}");
+	end(j, "}");
+}
+
+static void set_quorum(struct json *j, const struct facts *f)
+{
+	begin(j, "quorum", "{");
+	set_count(j, "voters", f->status.n_voters);
+	set_count(j, "standbys", f->n_standbys);
+	set_count(j, "needed", facts_needed(f));
+	if (f->expect != 0)
+		set_count(j, "expect", f->expect);
+	end(j, "}");
+}
+
+static void set_limits(struct json *j, const struct facts *f)
+{
+	begin(j, "limits", "{");
+	set_list(j, f, facts_list_limits);
+	for (size_t i = 0; i < RING_N_SETTINGS; i++) {
+		const char *name = ring_setting_names[i].fact;
+		char word[RING_SETTING_SIZE];
+
+		if (facts_setting_word(f, i, word))
+			set_word(j, name, word);
+		else
+			set_count(j, name, ring_setting_get(&f->settings, i));
+	}
+	end(j, "}");
+}
+
+static void set_herald(struct json *j, const struct facts *f)
+{
+	begin(j, "herald", "{");
+	if (f->herald.pid != 0)
+		set_count(j, "pid", (uint64_t)f->herald.pid);
+	else
+		set_null(j, "pid"); /* it is being replaced */
+	set_list(j, f, facts_list_herald);
+	end(j, "}");
+}
+
+/* Set the elections that this node leads. */
+static void set_leads(struct json *j, const struct facts *f)
+{
+	begin(j, "leads", "[");
+	for (size_t i = 0; i < f->n_leads; i++) {
+		begin(j, NULL, "{");
+		set_node_name(j, "name", f->leads[i]);
+		end(j, "}");
+	}
+	end(j, "]");
+}
+
+/* Set the members about this node and its process. */
+static void set_self(struct json *j, const struct facts *f)
+{
+	if (facts_node(f, f->self) != NULL)
+		set_node_name(j, "name", facts_node_name(f, f->self));
+	set_word(j, "version", f->version);
+	set_count(j, "pid", (uint64_t)f->pid);
+	set_node_name(j, "mountpoint", f->mountpoint);
+	if (f->address)
+		set_shown(j, "address", f->address);
+}
+
+static void set_sentence(struct json *j, const char *key, const char *value)
+{
+	struct text shown = {0};
+
+	facts_put_sentence(&shown, value);
+	next(j, key);
+	json_add_string(j->out, shown.base, shown.len);
+	text_finish(&shown);
+}
+
+/* Get what the reason is about. Programs read this, not the sentence. */
+static const char *reason_code(const struct facts *f)
+{
+	static const char *const codes[] = {
+		[RING_JOINING] = "joining",   [RING_DRAINING] = "draining",
+		[RING_STOPPING] = "stopping", [RING_ISOLATED] = "isolated",
+		[RING_FAILED] = "failed",     [RING_FULL] = "disk-full",
+	};
+
+	if (f->status.health != RING_READY)
+		return codes[f->status.health];
+	if (f->status.is_low)
+		return "store-full";
+	if (f->memory.is_refused || f->memory.used > f->memory.limit / 2)
+		return "memory";
+	return "serves";
+}
+
+static void set_level(struct json *j, const struct facts *f)
+{
+	struct text reason = {0};
+
+	set_count(j, "level", f->status.level);
+	facts_put_level_reason(f, &reason);
+	if (reason.len > 0) {
+		next(j, "level_reason");
+		json_add_string(j->out, reason.base, reason.len);
+	}
+	text_finish(&reason);
+}
+
+/* Set the members that correspond to the one-line files. */
+static void set_status(struct json *j, const struct facts *f)
+{
+	const struct ring_status *s = &f->status;
+
+	set_word(j, "state", facts_state(f));
+	set_bool(j, "writable", facts_writable(f));
+	set_bool(j, "shows_keys", s->is_shown);
+	set_bool(j, "disk_low", s->is_low);
+	set_sentence(j, "reason", s->reason);
+	set_word(j, "reason_code", reason_code(f));
+	if (facts_node(f, s->leader) != NULL)
+		set_node_name(j, "leader", facts_node_name(f, s->leader));
+	else
+		set_null(j, "leader");
+	set_count(j, "term", s->term);
+	set_count(j, "index", s->index);
+	set_hex(j, "hash", f->hash);
+	set_count(j, "epoch", s->epoch);
+	if (s->n_once_failed > 0)
+		set_count(j, "once_failed", s->n_once_failed);
+	set_level(j, f);
+	set_quorum(j, f);
+}
+
+static void set_object(struct json *j, const char *key, const struct facts *f,
+		       facts_list *list)
+{
+	begin(j, key, "{");
+	set_list(j, f, list);
+	end(j, "}");
+}
+
+void facts_json(const struct facts *f, struct text *out)
+{
+	struct json j = {.out = out, .depth = 1, .is_empty = true};
+
+	text_puts(out, "{");
+	set_self(&j, f);
+	set_status(&j, f);
+	set_list(&j, f, facts_list_counts);
+	set_count(&j, "elections", f->n_elections);
+	set_leads(&j, f);
+	set_word(&j, "claims",
+		 f->settings.claims == RING_CLAIMS_ANY ? "any" : "owner");
+	set_limits(&j, f);
+	set_object(&j, "events", f, facts_list_events);
+	set_herald(&j, f);
+	set_object(&j, "log", f, facts_list_log);
+	if (f->has_gossip) {
+		set_id(&j, "cluster", &f->gossip.cluster);
+		set_gossip(&j, f);
+		set_keyring(&j, &f->gossip);
+	}
+	begin(&j, "nodes", "[");
+	for (size_t i = 0; i < f->n_peers; i++)
+		add_node(&j, &f->peers[i]);
+	end(&j, "]");
+	end(&j, "}");
+	text_puts(out, "\n");
+}

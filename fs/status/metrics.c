@@ -1,0 +1,210 @@
+/* SPDX-License-Identifier: MIT */
+/* status/metrics.prom: Prometheus text format 0.0.4.
+ *
+ * A collector rejects the whole file because of a single bad line, so the tests
+ * check it with a strict parser. Units are base units, and the names of
+ * counters end in _total. The name of a key is never used as a label, because
+ * the number of keys has no limit. */
+#include "fs/status/facts.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+static void head(struct text *out, const char *name, const char *type,
+		 const char *help)
+{
+	text_printf(out, "# HELP ringfs_%s %s\n# TYPE ringfs_%s %s\n", name,
+		    help, name, type);
+}
+
+static void gauge(struct text *out, const char *name, uint64_t value,
+		  const char *help)
+{
+	head(out, name, "gauge", help);
+	text_printf(out, "ringfs_%s %" PRIu64 "\n", name, value);
+}
+
+/* Add those numbers of the list that have a metric. */
+static void put_list(const struct facts *f, struct text *out, facts_list *list)
+{
+	struct facts_number numbers[FACTS_MAX_NUMBERS];
+
+	list(f, numbers);
+	for (const struct facts_number *n = numbers; n->word; n++) {
+		size_t len = n->metric != NULL ? strlen(n->metric) : 0;
+		bool counts =
+			len > 6 && strcmp(n->metric + len - 6, "_total") == 0;
+
+		if (n->metric == NULL)
+			continue;
+		head(out, n->metric, counts ? "counter" : "gauge", n->help);
+		text_printf(out, "ringfs_%s %" PRIu64 "\n", n->metric,
+			    n->value);
+	}
+}
+
+/* Add the value of a label: UTF-8 with backslash and quote escaped. A clean
+ * name contains no newline. */
+static void put_label(struct text *out, const char *name)
+{
+	struct text shown = {0};
+
+	facts_put_name(&shown, name);
+	for (size_t i = 0; i < shown.len; i++) {
+		if (shown.base[i] == '\\' || shown.base[i] == '"')
+			text_add(out, "\\", 1);
+		text_add(out, &shown.base[i], 1);
+	}
+	text_finish(&shown);
+}
+
+/* A node that has left has no value here, so that it raises no alert. */
+static uint64_t alive_of(const struct peer *p)
+{
+	return p->state == MEMBER_LEFT ? PEER_UNKNOWN
+				       : p->state == MEMBER_ALIVE;
+}
+
+static uint64_t peer_weight(const struct peer *p)
+{
+	return p->weight;
+}
+
+static uint64_t vnodes_of(const struct peer *p)
+{
+	return p->n_vnodes;
+}
+
+static uint64_t keys_of(const struct peer *p)
+{
+	return p->n_keys;
+}
+
+static uint64_t draining_of(const struct peer *p)
+{
+	return p->node != RING_NONE ? p->is_draining : PEER_UNKNOWN;
+}
+
+/* Write the head only if there is a sample: some readers reject a metric
+ * without samples. */
+static void node_family(const struct facts *f, struct text *out,
+			const char *name, const char *help,
+			uint64_t (*value_of)(const struct peer *p))
+{
+	bool begun = false;
+
+	for (size_t i = 0; i < f->n_peers; i++) {
+		uint64_t value = value_of(&f->peers[i]);
+
+		if (value == PEER_UNKNOWN)
+			continue;
+		if (!begun)
+			head(out, name, "gauge", help);
+		begun = true;
+		text_printf(out, "ringfs_%s{node=\"", name);
+		put_label(out, f->peers[i].shown);
+		text_printf(out, "\"} %" PRIu64 "\n", value);
+	}
+}
+
+static void put_nodes(const struct facts *f, struct text *out)
+{
+	gauge(out, "nodes", f->n_peers, "Nodes known.");
+	node_family(f, out, "node_alive",
+		    "Whether the node is alive, unless it has left.", alive_of);
+	node_family(
+		f, out, "node_draining",
+		"Whether the node owns nothing because it drains or leaves.",
+		draining_of);
+	node_family(f, out, "node_weight", "Share of the ring asked for.",
+		    peer_weight);
+	node_family(f, out, "node_vnodes", "Vnodes owned by the node.",
+		    vnodes_of);
+	node_family(f, out, "node_keys",
+		    "Keys held by the node or offered to it.", keys_of);
+}
+
+static void put_member_metrics(const struct facts *f, struct text *out)
+{
+	struct facts_number states[FACTS_MAX_NUMBERS];
+
+	facts_list_members(f, states);
+	head(out, "members", "gauge", "Members heard, by state.");
+	for (size_t i = 0; states[i].word != NULL; i++)
+		text_printf(out, "ringfs_members{state=\"%s\"} %" PRIu64 "\n",
+			    states[i].word, states[i].value);
+	gauge(out, "gossip_isolated", f->gossip.is_isolated,
+	      "Whether no other member is heard.");
+}
+
+static void put_refused_metrics(const struct cluster_stats *s, struct text *out)
+{
+	if (s->refused[0].reason == NULL)
+		return;
+	head(out, "gossip_refused_total", "counter",
+	     "Packets and streams that were not taken, by reason.");
+	for (size_t i = 0; s->refused[i].reason != NULL; i++) {
+		text_puts(out, "ringfs_gossip_refused_total{reason=\"");
+		put_label(out, s->refused[i].reason);
+		text_printf(out, "\"} %" PRIu64 "\n", s->refused[i].n);
+	}
+}
+
+static void put_keyring(const struct cluster_stats *s, struct text *out)
+{
+	if (s->n_keys == 0)
+		return;
+	head(out, "keyring_lack", "gauge",
+	     "Known members that have not confirmed the key.");
+	for (size_t i = 0; i < s->n_keys; i++)
+		text_printf(out,
+			    "ringfs_keyring_lack{key=\"%016" PRIx64
+			    "\",used=\"%d\"} %" PRIu32 "\n",
+			    s->keys[i].id, s->keys[i].is_used,
+			    s->keys[i].n_lack);
+}
+
+static void put_status(const struct facts *f, struct text *out)
+{
+	const struct ring_status *s = &f->status;
+
+	head(out, "build_info", "gauge", "Always 1; the version is a label.");
+	text_puts(out, "ringfs_build_info{version=\"");
+	put_label(out, f->version);
+	text_puts(out, "\"} 1\n");
+	gauge(out, "ready", strcmp(facts_state(f), "ready") == 0,
+	      "Whether status/state reads ready.");
+	gauge(out, "writable", facts_writable(f),
+	      "Whether changes are accepted.");
+	gauge(out, "leader", f->self != RING_NONE && s->leader == f->self,
+	      "Whether this node leads the log.");
+	gauge(out, "term", s->term, "Term of the log.");
+	gauge(out, "index", s->index, "Last entry of the log applied.");
+	gauge(out, "epoch", s->epoch, "Epoch of the placement.");
+	gauge(out, "vnodes", f->settings.vnodes, "Vnodes of the ring.");
+	gauge(out, "voters", s->n_voters, "Nodes that vote on the log.");
+	gauge(out, "standbys", f->n_standbys,
+	      "Nodes that follow the log without a vote.");
+}
+
+void facts_metrics(const struct facts *f, struct text *out)
+{
+	put_status(f, out);
+	put_list(f, out, facts_list_log);
+	put_nodes(f, out);
+	put_list(f, out, facts_list_counts);
+	gauge(out, "keys_bytes", f->memory.used,
+	      "Memory that keys take on each node.");
+	gauge(out, "keys_bytes_limit", f->memory.limit,
+	      "Memory that keys may take on each node.");
+	gauge(out, "elections", f->n_elections, "Elections of the cluster.");
+	gauge(out, "elections_led", f->n_leads, "Elections this node leads.");
+	put_list(f, out, facts_list_events);
+	put_list(f, out, facts_list_herald);
+	if (!f->has_gossip)
+		return;
+	put_member_metrics(f, out);
+	put_list(f, out, facts_list_gossip);
+	put_refused_metrics(&f->gossip, out);
+	put_keyring(&f->gossip, out);
+}

@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: MIT */
+/* status/NAME: the texts of status/files.c. An id is an index of their table,
+ * with a serial number (text.h).
+ *
+ * Changes of state and events are announced: state at once, events together and
+ * at most every EVENTS_MS, because an announcement costs as much as a change of
+ * a key. */
+#include "fs/status/status.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/log/log.h"
+#include "fs/status/facts.h"
+#include "fs/status/text.h"
+#include "fs/vfs/tree_impl.h"
+#include "gossip/base/util.h"
+
+#define EVENTS_MS 100
+
+static void changed(struct tree *t, const char *name)
+{
+	assert(dir_status_is_announced(name));
+	status_text_changed(t, name);
+	tree_post(t, TREE_STATUS, name, HERALD_MODIFY);
+}
+
+static void status_on_change(struct tree *t, const struct ring_change *change)
+{
+	struct status *s = status_of(t);
+
+	status_text_key_news(t);
+	facts_count(&s->events, change);
+	s->events_owed = true;
+}
+
+static uint64_t status_on_flush(struct tree *t, uint64_t now_ms)
+{
+	struct status *s = status_of(t);
+
+	if (!s->events_owed)
+		return UINT64_MAX;
+	if (now_ms < s->events_next_ms)
+		return s->events_next_ms;
+	s->events_owed = false;
+	s->events_next_ms = now_ms + EVENTS_MS;
+	changed(t, "events");
+	return UINT64_MAX;
+}
+
+/* Log changes of the node's health, so that the log tells since when it is so.
+ * Not logged here: a failed disk, which the ring logs, and the end of joining,
+ * which is logged when the node begins to serve. */
+static void log_health(enum ring_health before, const struct ring_status *now)
+{
+	if (now->health == before)
+		return;
+	if (now->health == RING_ISOLATED)
+		log_warning("isolated: %s", now->reason);
+	else if (now->health == RING_FULL)
+		log_warning("refuses changes: %s", now->reason);
+	else if (now->health == RING_DRAINING || now->health == RING_STOPPING)
+		log_info("%s", now->reason);
+	else if (now->health == RING_READY && before != RING_JOINING)
+		log_info("ready: %s", now->reason);
+}
+
+static void status_on_status(struct tree *t)
+{
+	struct status *s = status_of(t);
+	struct ring_status now;
+
+	status_text_node_news(t);
+	s->events.status++;
+	s->events_owed = true;
+	ring_status(t->ring, &now);
+	if (now.health == s->health && strcmp(now.reason, s->reason) == 0)
+		return;
+	log_health(s->health, &now);
+	s->health = now.health;
+	memcpy(s->reason, now.reason, sizeof(s->reason));
+	changed(t, "state");
+}
+
+static uint64_t *status_list(struct tree *t, const struct dir *d, size_t *n)
+{
+	(void)d;
+	(void)t;
+	*n = 0;
+	while (facts_files[*n].name)
+		++*n;
+	uint64_t *ids = xcalloc(*n, sizeof(*ids));
+	for (size_t i = 0; i < *n; i++)
+		ids[i] = i;
+	return ids;
+}
+
+static const char *status_name_of(struct tree *t, const struct dir *d,
+				  uint64_t id)
+{
+	(void)d;
+	(void)t;
+	const struct facts_file *f = facts_files;
+
+	/* A listing that a later program has made may have more files. */
+	for (id &= (1u << DIR_ID_BITS) - 1; id > 0 && f->name != NULL; id--)
+		f++;
+	return f->name;
+}
+
+static void status_finish(struct tree *t)
+{
+	struct status *s = *tree_data(t, TREE_STATUS);
+
+	if (s != NULL)
+		status_texts_destroy(s->texts);
+	free(s);
+}
+
+const struct dir dir_status = {
+	.which = TREE_STATUS,
+	.name = "status",
+	.flags = DIR_HERALDED | DIR_SERIALS,
+	.files = &status_text_files,
+	.lookup = status_text_lookup,
+	.list = status_list,
+	.name_of = status_name_of,
+	.on_change = status_on_change,
+	.on_status = status_on_status,
+	.on_peers = status_text_node_news,
+	.on_flush = status_on_flush,
+	.finish = status_finish,
+};

@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: MIT */
+/* Gathers the facts for status/: everything that the node knows now. */
+#include "fs/status/status.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/vfs/tree_impl.h"
+#include "gossip/base/util.h"
+
+struct status *status_of(struct tree *t)
+{
+	void **data = tree_data(t, TREE_STATUS);
+
+	if (*data == NULL)
+		*data = xcalloc(1, sizeof(struct status));
+	return *data;
+}
+
+bool dir_status_is_announced(const char *name)
+{
+	return strcmp(name, "state") == 0 || strcmp(name, "events") == 0;
+}
+
+void dir_status_facts(struct tree *t, unsigned needs, struct facts *out)
+{
+	*out = (struct facts){
+		.version = t->version,
+		.mountpoint = t->mountpoint,
+		.address = t->address,
+		.upgrade = t->upgrade,
+		.pid = getpid(),
+		.events = status_of(t)->events,
+		.expect = t->expect,
+		.restart_grace_ms = t->restart_grace_ms,
+		.keeps_ms = ring_keeps_ms(t->ring, boot_ms()),
+		.has_gossip = needs & FACTS_GOSSIP && t->cluster != NULL,
+	};
+	if (t->cluster != NULL)
+		out->address = cluster_address(t->cluster);
+	if (out->has_gossip)
+		cluster_stats(t->cluster, &out->gossip);
+	if (needs & FACTS_PEERS)
+		out->peers = dir_peers_all(t, &out->n_peers);
+	if (needs & FACTS_LEADS)
+		out->leads =
+			dir_leading_all(t, &out->n_leads, &out->n_elections);
+	facts_gather(out, t->ring, t->herald, needs);
+}

@@ -1,0 +1,491 @@
+/* SPDX-License-Identifier: MIT */
+/* events/: logs that every node keeps. Each line is an event; the order is that
+ * of arrival on this node. T is the current log of a topic, T.1 the former one.
+ *
+ * Writes are assembled to lines per open file. A write returns when its lines
+ * are on disk, and not faster than the other nodes can follow. */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/cluster/cluster.h"
+#include "fs/values/kept.h"
+#include "fs/vfs/xattr.h"
+#include "gossip/base/util.h"
+
+#define US_PER_MS 1000
+
+/* Data of a handle that is open for writing. An incomplete line is in the
+ * handle's text. */
+struct writer {
+	char topic[RING_NAME_MAX + 1];
+	bool skips; /* drop the rest of a line that was too long */
+	uint64_t not_before_us;
+};
+
+/* ---- Names ---- */
+
+/* Find the log called name, which is TOPIC or TOPIC.1. */
+static bool find_log(struct tree *t, const char *name, struct gossip_log *out)
+{
+	char topic[RING_NAME_MAX + 1];
+	size_t len = strlen(name);
+
+	if (t->cluster == NULL)
+		return false;
+	if (len < 3 || strcmp(name + len - 2, ".1") != 0)
+		return cluster_log_find(t->cluster, name, false, out);
+	memcpy(topic, name, len - 2);
+	topic[len - 2] = '\0';
+	return cluster_log_find(t->cluster, topic, true, out);
+}
+
+static int lookup(struct tree *t, const struct dir *d, const char *name,
+		  uint64_t *id)
+{
+	struct gossip_log log;
+
+	(void)d;
+	if (!find_log(t, name, &log))
+		return -ENOENT;
+	*id = log.id;
+	return 0;
+}
+
+static uint64_t *list(struct tree *t, const struct dir *d, size_t *n)
+{
+	uint64_t *ids = NULL;
+	struct gossip_log log;
+	size_t cursor = 0;
+
+	(void)d;
+	*n = 0;
+	while (t->cluster != NULL &&
+	       cluster_log_next(t->cluster, &cursor, &log)) {
+		if (log.is_former && strlen(log.topic) > GOSSIP_TOPIC_MAX)
+			continue; /* made by 1.0.0; T.1 is too long for a file */
+		if (*n % 64 == 0)
+			ids = xrealloc(ids, (*n + 64) * sizeof(*ids));
+		ids[(*n)++] = log.id;
+	}
+	return ids;
+}
+
+static const char *name_of(struct tree *t, const struct dir *d, uint64_t id)
+{
+	static char name[RING_NAME_MAX + 3];
+	struct gossip_log log;
+
+	(void)d;
+	if (!cluster_log_get(t->cluster, id, &log) || log.topic == NULL)
+		return NULL;
+	snprintf(name, sizeof(name), "%s%s", log.topic,
+		 log.is_former ? ".1" : "");
+	return name;
+}
+
+static int attr(struct tree *t, uint64_t id, struct stat *st)
+{
+	struct gossip_log log;
+
+	if (!cluster_log_get(t->cluster, id, &log))
+		return -ENOENT;
+	if (log.topic == NULL) /* removed, but still open */
+		st->st_nlink = 0;
+	st->st_size = (off_t)log.len;
+	st->st_mtim = st->st_ctim = tree_time_of(log.changed_us);
+	return 0;
+}
+
+/* ---- Reading the current contents ---- */
+
+static void read_log(struct call *c, size_t size, off_t off)
+{
+	struct gossip_log log;
+	struct text text = {0};
+
+	if (cluster_log_get(c->tree->cluster, c->handle->id, &log)) {
+		text.base = (char *)(uintptr_t)log.text;
+		text.len = log.len;
+	}
+	call_reply_slice(c, &text, size, off);
+}
+
+/* ---- Writing ---- */
+
+static void begin_writer(struct call *c, const char *topic)
+{
+	struct writer *w = xcalloc(1, sizeof(*w));
+
+	memcpy(w->topic, topic, strlen(topic) + 1);
+	c->handle->data = w;
+}
+
+/* Return whether the topic got a line in the last second, so that its log may
+ * just have become the former one. */
+static bool is_busy(const struct tree *t, const char *topic)
+{
+	struct gossip_log now;
+
+	return cluster_log_find(t->cluster, topic, false, &now) &&
+	       now.changed_us + 1000000 > wall_us();
+}
+
+/* The kernel may open the log that had this name a moment ago. After ESTALE it
+ * looks the name up again. */
+static void open_log(struct call *c)
+{
+	struct gossip_log log;
+	bool writes = (c->fi.flags & O_ACCMODE) != O_RDONLY;
+	int rc = 0;
+
+	if (!cluster_log_get(c->tree->cluster, c->id, &log) ||
+	    log.topic == NULL)
+		rc = -ESTALE;
+	else if (writes && log.is_former)
+		rc = is_busy(c->tree, log.topic) ? -ESTALE : -EPERM;
+	else if (writes && !cluster_value_room(c->tree->cluster))
+		rc = -ENOSPC;
+	else if (writes)
+		begin_writer(c, log.topic);
+	if (rc == 0) {
+		cluster_log_hold(c->tree->cluster, c->id);
+		c->handle->is_held = true;
+	}
+	call_reply(c, rc);
+}
+
+/* Users other than root and the mount's owner leave half of the room to
+ * those. */
+static int check_room(const struct tree *t, uid_t uid, const char *topic,
+		      size_t len)
+{
+	return tree_is_owner(t, uid) ||
+			       cluster_event_is_fair(t->cluster, topic, len)
+		       ? 0
+		       : -ENOSPC;
+}
+
+static int add_event(struct tree *t, struct handle *h)
+{
+	struct writer *w = h->data;
+	int rc = check_room(t, h->uid, w->topic, h->text.len);
+
+	if (rc == 0)
+		rc = cluster_event_add(t->cluster, w->topic, h->text.base,
+				       h->text.len, &w->not_before_us);
+
+	h->text.len = 0;
+	return rc;
+}
+
+/* Take bytes up to the end of the line, or all of them if there is none.
+ * Returns the number of bytes taken, or a negative errno. */
+static ssize_t take_line(struct tree *t, struct handle *h, const char *bytes,
+			 size_t n)
+{
+	struct writer *w = h->data;
+	const char *end = memchr(bytes, '\n', n);
+	size_t len = end != NULL ? (size_t)(end - bytes) : n;
+
+	if (!w->skips && h->text.len + len > GOSSIP_EVENT_MAX) {
+		h->text.len = 0;
+		w->skips = end == NULL;
+		return -EFBIG;
+	}
+	if (!w->skips)
+		text_add(&h->text, bytes, len);
+	int rc = end != NULL && !w->skips ? add_event(t, h) : 0;
+	w->skips &= end == NULL;
+	return rc != 0 ? rc : (ssize_t)(end != NULL ? len + 1 : len);
+}
+
+/* Write lines. An invalid line is only reported if it is the first one of a
+ * write, so that the valid lines before it count. If a writer is faster than
+ * the other nodes can follow, the write is partial, and the writer goes on
+ * later. */
+static void write_lines(struct call *c, const char *bytes, size_t n, off_t off)
+{
+	struct writer *w = c->handle->data;
+	size_t done = 0;
+	ssize_t rc = 0;
+
+	(void)off;
+	while (done < n) {
+		bool is_whole = memchr(bytes + done, '\n', n - done) != NULL;
+
+		if (done > 0 && !is_whole && n - done > GOSSIP_EVENT_MAX)
+			break;
+		rc = take_line(c->tree, c->handle, bytes + done, n - done);
+		if (rc < 0)
+			break;
+		done += (size_t)rc;
+		if (w->not_before_us > boot_us())
+			break;
+	}
+	if (done == 0 && rc < 0) {
+		call_reply(c, (int)rc);
+		return;
+	}
+	c->size = done;
+	kept_wait(c, cluster_keep(c->tree->cluster),
+		  w->not_before_us / US_PER_MS, call_reply);
+}
+
+/* A last line without newline is an event, too, unless the daemon is ending:
+ * then the line may be cut off, and the cluster may be gone. */
+static void release(struct tree *t, struct handle *h)
+{
+	struct writer *w = h->data;
+
+	if (w != NULL && h->text.len > 0 && !t->draining) {
+		add_event(t, h);
+		cluster_keep(t->cluster);
+	}
+	if (h->is_held && !t->draining)
+		cluster_log_release(t->cluster, h->id);
+	free(w);
+}
+
+/* ---- Making and removing ---- */
+
+static void on_made(struct call *c, int rc)
+{
+	if (rc == 0)
+		rc = lookup(c->tree, c->dir, c->name, &c->id);
+	if (rc == 0 && c->handle != NULL) {
+		c->handle->id = c->id;
+		cluster_log_hold(c->tree->cluster, c->id);
+		c->handle->is_held = true;
+	}
+	if (rc == 0)
+		tree_forget(c->tree, TREE_EVENTS, c->name);
+	call_reply(c, rc);
+}
+
+static int make_topic(const struct call *c)
+{
+	if (strlen(c->name) > GOSSIP_TOPIC_MAX)
+		return -ENAMETOOLONG;
+	int rc = check_room(c->tree, c->uid, c->name, 0);
+
+	return rc != 0 ? rc : cluster_topic_make(c->tree->cluster, c->name, 0);
+}
+
+static void create(struct call *c)
+{
+	struct gossip_log log;
+	int rc = 0;
+
+	if (c->tree->cluster == NULL)
+		rc = -EROFS;
+	else if (find_log(c->tree, c->name, &log))
+		rc = c->fi.flags & O_EXCL ? -EEXIST : 0;
+	else
+		rc = make_topic(c);
+	if (rc != 0) {
+		call_reply(c, rc);
+		return;
+	}
+	if (c->handle != NULL && (c->fi.flags & O_ACCMODE) != O_RDONLY)
+		begin_writer(c, c->name);
+	kept_wait(c, cluster_keep(c->tree->cluster), 0, on_made);
+}
+
+static void on_removed(struct call *c, int rc)
+{
+	if (rc == 0)
+		tree_forget(c->tree, TREE_EVENTS, c->name);
+	call_reply(c, rc);
+}
+
+static void remove_topic(struct call *c)
+{
+	struct gossip_log log;
+	int rc = find_log(c->tree, c->name, &log) ? 0 : -ENOENT;
+
+	if (rc == 0)
+		rc = log.is_former
+			     ? -EPERM
+			     : cluster_topic_forget(c->tree->cluster, c->name);
+	if (rc != 0)
+		call_reply(c, rc);
+	else
+		kept_wait(c, cluster_keep(c->tree->cluster), 0, on_removed);
+}
+
+/* ---- Extended attributes ---- */
+
+static const char retain[] = "user.ring.retain";
+static const char *const xattr_names[] = {retain, NULL};
+
+static int xattr(struct tree *t, uint64_t id, const char *name,
+		 struct text *out)
+{
+	struct gossip_log log;
+
+	if (!cluster_log_get(t->cluster, id, &log) || log.topic == NULL)
+		return -ENOENT;
+	if (strcmp(name, retain) != 0)
+		return -ENODATA;
+	text_printf(out, "%" PRIu32, log.retain);
+	return 0;
+}
+
+static void set_xattr(struct call *c, const char *value, size_t len)
+{
+	struct gossip_log log;
+	uint64_t n = xattr_number(value, len);
+	int rc = 0;
+
+	if (strcmp(c->name, retain) != 0)
+		rc = -EOPNOTSUPP;
+	else if (n == 0 || n > GOSSIP_RETAIN_MAX)
+		rc = -EINVAL;
+	else if (!cluster_log_get(c->tree->cluster, c->id, &log) ||
+		 log.topic == NULL)
+		rc = -ENOENT;
+	if (rc == 0)
+		rc = cluster_topic_make(c->tree->cluster, log.topic,
+					(uint32_t)n);
+	if (rc != 0)
+		call_reply(c, rc);
+	else
+		kept_wait(c, cluster_keep(c->tree->cluster), 0, call_reply);
+}
+
+/* ---- Events of the cluster ---- */
+
+void tree_on_topic(struct tree *t, const char *topic, enum gossip_topic news)
+{
+	char former[RING_NAME_MAX + 3];
+
+	tree_touch(t, TREE_EVENTS);
+	snprintf(former, sizeof(former), "%s.1", topic);
+	if (news == GOSSIP_TOPIC_MADE)
+		tree_post(t, TREE_EVENTS, topic, HERALD_CREATE);
+	if (news == GOSSIP_TOPIC_ADDED || news == GOSSIP_TOPIC_ROTATED)
+		tree_post(t, TREE_EVENTS, topic, HERALD_MODIFY);
+	if (strlen(former) > RING_NAME_MAX)
+		return;
+	if (news == GOSSIP_TOPIC_FORMER || news == GOSSIP_TOPIC_ROTATED)
+		tree_post(t, TREE_EVENTS, former, HERALD_CREATE);
+	if (news == GOSSIP_TOPIC_GONE) {
+		tree_post(t, TREE_EVENTS, topic, HERALD_DELETE);
+		tree_post(t, TREE_EVENTS, former, HERALD_DELETE);
+	}
+}
+
+/* ---- Takeover by another process ---- */
+
+/* Save the length of each log, so that the next process can announce what was
+ * added in the meantime. */
+static void save_logs(struct tree *t, struct buf *out)
+{
+	struct gossip_log log;
+	size_t cursor = 0;
+
+	while (t->cluster != NULL &&
+	       cluster_log_next(t->cluster, &cursor, &log)) {
+		buf_u64(out, log.id);
+		buf_u64(out, log.len);
+	}
+	buf_u64(out, 0);
+}
+
+/* Return the saved length of log id, or UINT64_MAX if it is a new one. */
+static uint64_t len_of(struct bytes_in saved, uint64_t id)
+{
+	uint64_t other, len;
+
+	while ((other = bytes_u64(&saved)) != 0) {
+		len = bytes_u64(&saved);
+		if (other == id)
+			return len;
+	}
+	return UINT64_MAX;
+}
+
+static void load_logs(struct tree *t, struct bytes_in *in)
+{
+	const struct bytes_in saved = *in;
+	struct gossip_log log;
+	size_t cursor = 0;
+
+	while (bytes_u64(in) != 0)
+		bytes_u64(in);
+	while (t->cluster != NULL && !in->bad &&
+	       cluster_log_next(t->cluster, &cursor, &log)) {
+		uint64_t len = len_of(saved, log.id);
+		struct gossip_log former;
+
+		if (len == log.len || log.is_former)
+			continue;
+		if (len != UINT64_MAX)
+			tree_on_topic(t, log.topic, GOSSIP_TOPIC_ADDED);
+		else if (cluster_log_find(t->cluster, log.topic, true, &former))
+			tree_on_topic(t, log.topic, GOSSIP_TOPIC_ROTATED);
+		else
+			tree_on_topic(t, log.topic, GOSSIP_TOPIC_MADE);
+	}
+}
+
+static void save(struct tree *t, const struct handle *h, struct buf *out)
+{
+	const struct writer *w = h->data;
+
+	(void)t;
+	buf_u8(out, w != NULL);
+	if (w == NULL)
+		return;
+	buf_string(out, w->topic);
+	buf_u8(out, w->skips);
+	buf_u64(out, w->not_before_us);
+}
+
+static void load(struct tree *t, struct handle *h, struct bytes_in *in)
+{
+	struct gossip_log log;
+
+	h->is_held = h->is_held && cluster_log_get(t->cluster, h->id, &log);
+	if (h->is_held)
+		cluster_log_hold(t->cluster, h->id);
+	if (bytes_u8(in) == 0)
+		return;
+	struct writer *w = h->data = xcalloc(1, sizeof(*w));
+	char *topic = buf_string_of(in);
+
+	snprintf(w->topic, sizeof(w->topic), "%s", topic);
+	free(topic);
+	w->skips = bytes_u8(in) != 0;
+	w->not_before_us = bytes_u64(in);
+}
+
+static const struct files log_files = {
+	.attr = attr,
+	.open = open_log,
+	.read = read_log,
+	.write = write_lines,
+	.setattr = xattr_accept, /* `>` appends as well */
+	.release = release,
+	.save = save,
+	.load = load,
+	.xattr_names = xattr_names,
+	.xattr = xattr,
+	.set_xattr = set_xattr,
+};
+
+const struct dir dir_events = {
+	.which = TREE_EVENTS,
+	.name = "events",
+	.flags = DIR_WRITABLE | DIR_SHARED | DIR_HERALDED | DIR_REWRITTEN,
+	.files = &log_files,
+	.lookup = lookup,
+	.list = list,
+	.name_of = name_of,
+	.create = create,
+	.unlink = remove_topic,
+	.save = save_logs,
+	.load = load_logs,
+};

@@ -1,0 +1,518 @@
+/* SPDX-License-Identifier: MIT */
+/* model/: values that all nodes know. A value is what one open file has written
+ * until it was closed: nobody sees a part of it, and the close returns when it
+ * is on disk.
+ *
+ *	OPEN, CREATE   the handle gets a copy of the value, empty with O_TRUNC
+ *	WRITE          changes the copy. If this fails, the copy is incomplete:
+ *	               it never becomes the value, and every later write fails
+ *	FLUSH          at each close: a copy that was changed becomes the value
+ *	RELEASE        at the last close: a copy that was only truncated becomes
+ *	               the value. Not earlier, because `echo x > K` has a FLUSH
+ *	               before its WRITE */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/values/kept.h"
+#include "fs/values/values.h"
+#include "gossip/base/util.h"
+
+/* The data of an open file. Its copy is the handle's text. */
+struct draft {
+	struct value *value;
+	bool is_maker, is_written, is_cut;
+	int error; /* of the write that failed; 0: none */
+};
+
+/* ---- Names ---- */
+
+static int lookup(struct tree *t, const struct dir *d, const char *name,
+		  uint64_t *id)
+{
+	const struct value *v = values_find(t, name);
+
+	(void)d;
+	if (!values_is_shown(v))
+		return -ENOENT;
+	*id = v->id;
+	return 0;
+}
+
+static uint64_t *list(struct tree *t, const struct dir *d, size_t *n)
+{
+	(void)d;
+	return values_list(t, n);
+}
+
+static const char *name_of(struct tree *t, const struct dir *d, uint64_t id)
+{
+	const struct value *v = values_find_id(t, id);
+
+	(void)d;
+	return values_is_shown(v) ? v->name : NULL;
+}
+
+static int attr(struct tree *t, uint64_t id, struct stat *st)
+{
+	const struct value *v = values_find_id(t, id);
+	size_t len;
+
+	if (v == NULL)
+		return -ENOENT;
+	values_text(t, v, &len);
+	if (!values_is_shown(v)) { /* removed, but still open */
+		len = v->copy_len;
+		st->st_nlink = 0;
+	}
+	/* install, cp -p, mv and sed -i set an ACL on the file that they write.
+	 * The kernel refuses that to all but the owner, without asking us. */
+	if (v->writer != NULL)
+		st->st_uid = v->writer->uid;
+	st->st_size = (off_t)len;
+	st->st_mtim = st->st_ctim = v->mtime;
+	return 0;
+}
+
+/* ---- Open files ---- */
+
+static void count_open(struct value *v, const struct handle *h)
+{
+	v->n_open++;
+	if ((h->flags & O_ACCMODE) != O_RDONLY)
+		v->writer = h;
+}
+
+static struct draft *begin_draft(struct call *c, struct value *v)
+{
+	struct draft *d = xcalloc(1, sizeof(*d));
+
+	d->value = v;
+	v->copy_len = 0;
+	count_open(v, c->handle);
+	c->handle->data = d;
+	return d;
+}
+
+static int take_text(struct call *c, struct value *v)
+{
+	size_t len;
+	const void *bytes = values_text(c->tree, v, &len);
+	int rc = handle_charge(c->tree, c->handle, len);
+
+	if (rc == 0)
+		text_add(&c->handle->text, bytes, len);
+	v->copy_len = c->handle->text.len;
+	return rc;
+}
+
+/* If another file has just got the name, by rename(2), the kernel may still open
+ * this one. After ESTALE it looks the name up again. */
+static void open_value(struct call *c)
+{
+	struct value *v = values_find_id(c->tree, c->id);
+	bool writes = (c->fi.flags & O_ACCMODE) != O_RDONLY;
+	bool cuts = writes && c->fi.flags & O_TRUNC;
+	int rc = 0;
+
+	if (!values_is_shown(v))
+		rc = -ESTALE;
+	else if (writes && !cluster_value_room(c->tree->cluster))
+		rc = -ENOSPC;
+	else
+		begin_draft(c, v)->is_cut = cuts;
+	if (rc == 0 && !cuts)
+		rc = take_text(c, v);
+	call_reply(c, rc);
+}
+
+/* Truncate the copy, or extend it with zeros. */
+static int resize(struct tree *t, struct handle *h, uint64_t len)
+{
+	static const char zeros[4096];
+	struct draft *d = h->data;
+	struct text *x = &h->text;
+
+	if (len > GOSSIP_VALUE_MAX)
+		return -EFBIG;
+	int rc = handle_charge(t, h, (size_t)len);
+	while (rc == 0 && x->len < len)
+		text_add(x, zeros,
+			 len - x->len < sizeof(zeros) ? len - x->len
+						      : sizeof(zeros));
+	if (rc == 0)
+		d->value->copy_len = x->len = (size_t)len;
+	return rc;
+}
+
+static void write_value(struct call *c, const char *bytes, size_t n, off_t off)
+{
+	struct handle *h = c->handle;
+	struct draft *d = h->data;
+	uint64_t at = h->flags & O_APPEND ? h->text.len : (uint64_t)off;
+
+	if (d->error == 0 && !cluster_value_room(c->tree->cluster))
+		d->error = -ENOSPC;
+	if (d->error == 0 && at + n > h->text.len)
+		d->error = resize(c->tree, h, at + n);
+	if (d->error == 0 && n > 0)
+		memcpy(h->text.base + at, bytes, n);
+	d->is_written |= d->error == 0;
+	call_reply(c, d->error);
+}
+
+/* Make the copy the value. If the name was removed in the meantime, it stays
+ * removed. */
+static int commit(struct tree *t, struct handle *h, uint64_t *ticket)
+{
+	struct draft *d = h->data;
+
+	*ticket = 0;
+	d->is_written = d->is_cut = false;
+	if (d->value->name == NULL || d->error != 0)
+		return 0;
+	int rc = values_check_room(t, h->uid, h->text.len);
+
+	return rc != 0 ? rc
+		       : values_set(t, d->value, h->text.base, h->text.len,
+				    ticket);
+}
+
+static void flush_value(struct call *c)
+{
+	struct draft *d = c->handle->data;
+	uint64_t ticket = 0, rest_ms = 0;
+	int rc = 0;
+
+	if (d != NULL && d->is_written) {
+		rc = commit(c->tree, c->handle, &ticket);
+		rest_ms = values_rest_ms(d->value);
+	}
+	if (rc != 0)
+		call_reply(c, rc);
+	else
+		kept_wait(c, ticket, rest_ms, call_reply);
+}
+
+/* Remove the name of a new file that never got a value. */
+static void unmake(struct tree *t, const struct value *v)
+{
+	if (t->draining || v->name == NULL || values_is_shown(v))
+		return;
+	tree_touch(t, TREE_MODEL);
+	tree_post(t, TREE_MODEL, v->name, HERALD_DELETE);
+}
+
+static void release(struct tree *t, struct handle *h)
+{
+	struct draft *d = h->data;
+	uint64_t ticket;
+
+	if (d == NULL)
+		return;
+	/* When draining, the file was not closed by its program: ignore an
+	 * incomplete value. */
+	if ((d->is_written || d->is_cut) && !t->draining)
+		commit(t, h, &ticket); /* nobody waits for the ticket */
+	if (d->value->writer == h)
+		d->value->writer = NULL;
+	d->value->n_open--;
+	d->value->n_makers -= d->is_maker;
+	unmake(t, d->value);
+	values_tidy(t, d->value);
+	free(d);
+}
+
+/* Handle truncate(2), which uses a path. */
+static void cut_value(struct call *c, uint64_t len)
+{
+	struct value *v = values_find_id(c->tree, c->id);
+	uint64_t ticket = 0;
+	size_t was;
+	int rc = values_is_shown(v) ? 0 : -ENOENT;
+
+	if (rc == 0 && len > GOSSIP_VALUE_MAX)
+		rc = -EFBIG;
+	if (rc == 0)
+		rc = values_check_room(c->tree, c->uid, (size_t)len);
+	if (rc == 0) {
+		char *bytes = xcalloc(1, (size_t)len + 1);
+		const void *text = values_text(c->tree, v, &was);
+
+		if (was > 0)
+			memcpy(bytes, text, was < len ? was : (size_t)len);
+		rc = values_set(c->tree, v, bytes, (size_t)len, &ticket);
+		free(bytes);
+	}
+	if (rc != 0)
+		call_reply(c, rc);
+	else
+		kept_wait(c, ticket, 0, call_reply);
+}
+
+/* Accept changes of mode, owner and times without effect, because cp -p,
+ * install and rsync make them. */
+static void set_attr(struct call *c, const struct stat *st, int to_set)
+{
+	struct draft *d = c->handle != NULL ? c->handle->data : NULL;
+
+	if (!(to_set & FUSE_SET_ATTR_SIZE)) {
+		call_reply(c, 0);
+	} else if (d == NULL) {
+		cut_value(c, (uint64_t)st->st_size);
+	} else {
+		d->is_cut = true;
+		call_reply(c,
+			   resize(c->tree, c->handle, (uint64_t)st->st_size));
+	}
+}
+
+/* ---- Making, removing, renaming ---- */
+
+static void create(struct call *c)
+{
+	struct tree *t = c->tree;
+	struct value *v = values_find(t, c->name);
+	uint64_t ticket = 0;
+	int rc = 0;
+
+	if (t->cluster == NULL)
+		rc = -EROFS;
+	else if (!cluster_value_room(t->cluster))
+		rc = -ENOSPC;
+	else if (values_is_shown(v) && c->fi.flags & O_EXCL)
+		rc = -EEXIST;
+	else
+		rc = values_check_room(t, c->uid, 0);
+	if (rc != 0) {
+		call_reply(c, rc);
+		return;
+	}
+	v = values_add(t, c->name);
+	c->id = v->id;
+	if (c->handle == NULL) {
+		rc = v->is_set ? -EEXIST : values_set(t, v, "", 0, &ticket);
+		values_tidy(t, v);
+	} else {
+		struct draft *d = begin_draft(c, v);
+
+		d->is_cut = !v->is_set || c->fi.flags & O_TRUNC;
+		d->is_maker = true;
+		v->n_makers++;
+		if (!d->is_cut) /* another node was faster */
+			rc = take_text(c, v);
+		values_touch(t, v);
+	}
+	if (rc == 0)
+		tree_forget(t, TREE_MODEL, c->name);
+	call_reply(c, rc);
+}
+
+/* This does not wait for the disk: a program that replaces a file by removing
+ * and creating it (mv, install) should be done before other nodes hear of the
+ * removal. */
+static void unlink_value(struct call *c)
+{
+	struct value *v = values_find(c->tree, c->name);
+	uint64_t ticket;
+	int rc = values_is_shown(v) ? 0 : -ENOENT;
+
+	if (rc == 0 && v->is_set)
+		rc = cluster_value_set(c->tree->cluster, c->name, NULL, 0,
+				       &ticket);
+	if (rc == 0) {
+		values_remove(c->tree, v);
+		tree_touch(c->tree, TREE_MODEL);
+		tree_forget(c->tree, TREE_MODEL, c->name);
+	}
+	call_reply(c, rc);
+}
+
+/* Rename a value within model/. An existing value of the new name is replaced
+ * by the same change. */
+static void move(struct call *c, const char *new_name)
+{
+	struct tree *t = c->tree;
+	struct value *v = values_find(t, c->name);
+	uint64_t ticket = 0, removed;
+	size_t len;
+	int rc = values_is_shown(v) ? 0 : -ENOENT;
+
+	if (rc == 0 && v->is_set) {
+		const void *text = values_text(t, v, &len);
+		void *bytes =
+			memcpy(xmalloc(len + 1), len > 0 ? text : "", len);
+
+		rc = values_check_room(t, c->uid, len);
+		if (rc == 0)
+			rc = cluster_value_set(t->cluster, new_name, bytes, len,
+					       &ticket);
+		if (rc == 0)
+			cluster_value_set(t->cluster, c->name, NULL, 0,
+					  &removed);
+		free(bytes);
+	}
+	if (rc != 0) {
+		call_reply(c, rc);
+		return;
+	}
+	values_rename(t, v, new_name);
+	values_touch(t, v);
+	tree_forget(t, TREE_MODEL, c->name);
+	tree_forget(t, TREE_MODEL, new_name);
+	kept_wait(c, ticket, values_rest_ms(v), call_reply);
+}
+
+/* A scratch file was renamed to c->name: its contents become the value. */
+static void receive(struct call *c)
+{
+	struct value *v = values_add(c->tree, c->name);
+	uint64_t ticket = 0, rest_ms = values_rest_ms(v);
+	int rc = values_check_room(c->tree, c->uid, c->note.len);
+
+	if (rc == 0)
+		rc = values_set(c->tree, v, c->note.base, c->note.len, &ticket);
+	values_tidy(c->tree, v);
+	if (rc != 0) {
+		tree_received(c, rc);
+		return;
+	}
+	tree_forget(c->tree, TREE_MODEL, c->name);
+	kept_wait(c, ticket, rest_ms, tree_received);
+}
+
+/* ---- Events of the cluster ---- */
+
+void tree_on_value(struct tree *t, const char *name)
+{
+	struct gossip_value value;
+	bool is_set = cluster_value_get(t->cluster, name, &value);
+	struct value *v = values_find(t, name);
+	bool was_shown = values_is_shown(v);
+
+	if (v == NULL && !is_set)
+		return;
+	if (v == NULL)
+		v = values_add(t, name);
+	v->is_set = is_set;
+	values_touch(t, v);
+	if (is_set)
+		tree_post(t, TREE_MODEL, name,
+			  was_shown ? HERALD_MODIFY : HERALD_CREATE);
+	else if (was_shown && !values_is_shown(v))
+		tree_post(t, TREE_MODEL, name, HERALD_DELETE);
+	values_tidy(t, v);
+}
+
+/* ---- Takeover by another process ---- */
+
+static void save(struct tree *t, const struct handle *h, struct buf *out)
+{
+	const struct draft *d = h->data;
+
+	(void)t;
+	buf_u64(out, d->value->id);
+	buf_u8(out, d->is_maker);
+	buf_u8(out, d->is_written);
+	buf_u8(out, d->is_cut);
+	buf_u8(out, (uint8_t)-d->error);
+}
+
+static void load(struct tree *t, struct handle *h, struct bytes_in *in)
+{
+	struct value *v = values_find_id(t, bytes_u64(in));
+
+	in->bad |= v == NULL;
+	if (v == NULL)
+		return;
+	struct draft *d = h->data = xcalloc(1, sizeof(*d));
+
+	d->value = v;
+	d->is_maker = bytes_u8(in) != 0;
+	d->is_written = bytes_u8(in) != 0;
+	d->is_cut = bytes_u8(in) != 0;
+	d->error = -(int)bytes_u8(in);
+	count_open(v, h);
+	v->n_makers += d->is_maker;
+}
+
+/* Restore the names, and announce what other nodes changed in the meantime. */
+static void load_values(struct tree *t, struct bytes_in *in)
+{
+	struct gossip_value value;
+	uint64_t version;
+	size_t cursor = 0;
+
+	for (uint32_t n = values_load(t, in); n > 0 && !in->bad; n--) {
+		const struct value *v = values_load_one(t, in, &version);
+
+		if (v->name != NULL && version != values_version(t, v->name))
+			tree_on_value(t, v->name);
+	}
+	while (t->cluster != NULL &&
+	       cluster_value_next(t->cluster, &cursor, &value)) {
+		char name[RING_NAME_MAX + 1];
+
+		memcpy(name, value.name, value.name_len);
+		name[value.name_len] = '\0';
+		if (values_find(t, name) == NULL)
+			tree_on_value(t, name);
+	}
+}
+
+/* ---- Extended attributes ---- */
+
+static const char source[] = "user.ring.source",
+		  version[] = "user.ring.version";
+static const char *const xattr_names[] = {source, version, NULL};
+
+static int xattr(struct tree *t, uint64_t id, const char *name,
+		 struct text *out)
+{
+	const struct value *v = values_find_id(t, id);
+	struct gossip_value value;
+	struct peer peer;
+
+	if (v == NULL || v->name == NULL || !v->is_set ||
+	    !cluster_value_get(t->cluster, v->name, &value))
+		return v == NULL ? -ENOENT : -ENODATA;
+	if (strcmp(name, version) == 0)
+		text_printf(out, "%" PRIu64, value.version);
+	else if (strcmp(name, source) != 0)
+		return -ENODATA;
+	else if (cluster_find(t->cluster, &value.writer, &peer))
+		text_puts(out, peer.name);
+	return 0;
+}
+
+static const struct files value_files = {
+	.attr = attr,
+	.open = open_value,
+	.write = write_value,
+	.flush = flush_value,
+	.setattr = set_attr,
+	.release = release,
+	.save = save,
+	.load = load,
+	.xattr_names = xattr_names,
+	.xattr = xattr,
+};
+
+const struct dir dir_model = {
+	.which = TREE_MODEL,
+	.name = "model",
+	.flags = DIR_WRITABLE | DIR_SHARED | DIR_HERALDED | DIR_REWRITTEN,
+	.files = &value_files,
+	.lookup = lookup,
+	.list = list,
+	.name_of = name_of,
+	.create = create,
+	.unlink = unlink_value,
+	.move = move,
+	.receive = receive,
+	.init = values_init,
+	.finish = values_finish,
+	.save = values_save,
+	.load = load_values,
+};

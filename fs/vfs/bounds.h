@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: MIT */
+/* Limits that the tree enforces and status/limits shows. */
+#ifndef FS_VFS_BOUNDS_H
+#define FS_VFS_BOUNDS_H
+
+enum {
+	/* The swap file of an editor for the longest note has 130 kB. */
+	SCRATCH_FILES = 1024,
+	SCRATCH_BYTES = 64 << 20,
+	SCRATCH_USER_FILES = 256,
+	SCRATCH_USER_BYTES = 8 << 20,
+	/* For each user who is neither root nor the mount's owner. */
+	QUOTA_FILES = 1024,
+	QUOTA_BYTES = 64 << 20,
+};
+
+#endif

@@ -1,0 +1,484 @@
+/* SPDX-License-Identifier: MIT */
+/* Calls that wait for the ring, and the events for what they change.
+ *
+ * A call goes one of these ways:
+ *
+ *   call_make -> handler -> call_reply                      at once
+ *   call_make -> call_commit -> ring -> done -> call_reply  after the commit
+ *   ... -> call_commit -> interrupted -> ring -> call_reply within GRACE_MS
+ *   ... -> call_commit -> interrupted -> GRACE_MS: EINTR -> ring -> released
+ *   ... -> call_commit -> drained: ETIMEDOUT -> ring -> released
+ *
+ * or, if the handler submits requests of its own, through call_wait() and
+ * call_go_on().
+ *
+ * If the caller of a waiting call makes a change, the kernel raises the event,
+ * in the directory where the change was made, once we answer with success. The
+ * herald announces everything else: changes by others, the other directories
+ * that show the key, events of the kernel that are already outdated, and
+ * changes that the kernel did not announce after all because the answer became
+ * an error. */
+#include "fs/vfs/tree_impl.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/posix/quota.h"
+#include "gossip/base/hash.h"
+#include "gossip/base/util.h"
+
+#include <utlist.h>
+
+/* A signal ends a call within 50 ms (ringfs-tree.5). A healthy ring answers
+ * sooner, and then the caller gets the result, as on any file system. */
+#define GRACE_MS 45
+
+/* ---- Making and answering ---- */
+
+struct call *call_make(fuse_req_t req, enum call_what what)
+{
+	struct call *c = xcalloc(1, sizeof(*c));
+
+	c->tree = fuse_req_userdata(req);
+	c->req = req;
+	c->what = what;
+	const struct fuse_ctx *ctx = fuse_req_ctx(req);
+	c->uid = ctx->uid;
+	c->gid = ctx->gid;
+	c->pid = ctx->pid;
+	return c;
+}
+
+struct call *call_in(fuse_req_t req, enum call_what what, const struct dir *d,
+		     const char *name)
+{
+	struct call *c = call_make(req, what);
+
+	c->dir = d;
+	c->files = d->files;
+	assert(strlen(name) <= RING_NAME_MAX);
+	memcpy(c->name, name, strlen(name) + 1);
+	return c;
+}
+
+static void call_free(struct call *c)
+{
+	assert(c->req == NULL && !c->waits);
+	quota_give(c->tree, c->uid, 0, c->n_bytes);
+	text_finish(&c->note);
+	free(c);
+}
+
+static bool opens(const struct call *c)
+{
+	return c->what == CALL_CREATE || c->what == CALL_OPEN;
+}
+
+/* Answer an open with FOPEN_STREAM. libfuse 3.14 has no field for this flag, so
+ * the reply is built by hand. Without the flag, a writer waits for a concurrent
+ * reader, and cannot be killed. */
+static int reply_open_stream(struct call *c)
+{
+	enum {
+		DIRECT_IO = 1 << 0,
+		NONSEEKABLE = 1 << 2, /* else a shell seeks back after a read */
+		STREAM = 1 << 4,
+		NOFLUSH = 1 << 5,
+	};
+	struct {
+		uint64_t fh;
+		uint32_t open_flags, padding;
+	} out = {
+		.fh = c->fi.fh,
+		.open_flags = DIRECT_IO | NONSEEKABLE | STREAM | NOFLUSH,
+	};
+
+	return fuse_reply_buf(c->req, (const char *)&out, sizeof(out));
+}
+
+/* Reply to the kernel with success. Fails if the kernel no longer waits for the
+ * reply. */
+static int reply_success(struct call *c)
+{
+	struct fuse_entry_param e;
+	int rc;
+
+	switch (c->what) {
+	case CALL_CREATE:
+	case CALL_MKNOD:
+		rc = tree_entry(c->tree, c->dir, c->id, &e);
+		if (rc != 0) { /* already gone again: a write will say so */
+			tree_attr_default(c->tree, &e.attr);
+			e.attr.st_ino = e.ino;
+		}
+		if (c->what == CALL_MKNOD)
+			return fuse_reply_entry(c->req, &e);
+		c->handle->id = c->id;
+		return fuse_reply_create(c->req, &e, &c->fi);
+	case CALL_OPEN:
+		return c->is_stream ? reply_open_stream(c)
+				    : fuse_reply_open(c->req, &c->fi);
+	case CALL_WRITE:
+		return fuse_reply_write(c->req, c->size);
+	case CALL_ATTR:
+		rc = tree_attr(c->tree, c->dir, c->id, &e.attr);
+		return rc != 0 ? fuse_reply_err(c->req, -rc)
+			       : fuse_reply_attr(c->req, &e.attr, 0);
+	case CALL_READ:
+		return fuse_reply_buf(c->req, NULL, 0);
+	case CALL_PLAIN:
+		return fuse_reply_err(c->req, 0);
+	}
+	return 0;
+}
+
+static void set_fi(struct call *c)
+{
+	/* Sizes change at any time, so the kernel must not cache pages. Few
+	 * files need a flush; for the others close(2) should not wait. */
+	c->fi.fh = c->handle->number;
+	c->fi.direct_io = 1;
+	c->fi.noflush = (c->fi.flags & O_ACCMODE) == O_RDONLY ||
+			c->handle->files->flush == NULL;
+}
+
+/* Return whether the key name is visible in view now. */
+static bool shown(const struct tree *t, const char *name, enum ring_view view)
+{
+	const struct ring_key *key = ring_find(t->ring, name);
+
+	return key != NULL && ring_shows(t->ring, key, view);
+}
+
+static const enum tree_dir dir_of[RING_N_VIEWS] = {
+	[RING_VIEW_KEYS] = TREE_KEYS,	    [RING_VIEW_OWNED] = TREE_OWNED,
+	[RING_VIEW_RECOVER] = TREE_RECOVER, [RING_VIEW_RELEASE] = TREE_RELEASE,
+	[RING_VIEW_PARKED] = TREE_PARKED,   [RING_VIEW_DONE] = TREE_DONE,
+};
+
+static void post_views(struct tree *t, const char *name, unsigned views,
+		       enum herald_what what)
+{
+	for (enum ring_view v = 0; v < RING_N_VIEWS; v++)
+		if (views & 1u << v)
+			tree_post(t, dir_of[v], name, what);
+}
+
+/* The kernel raises events now for what c makes and removes. This is the latest
+ * news of these names, so pending announcements are dropped. If the event does
+ * not match the present state, it is corrected afterwards: for example, a key
+ * that was given back appears in recover/ only after its back-off. */
+static void settle_announced(struct call *c)
+{
+	struct tree *t = c->tree;
+	unsigned views = c->creates | c->deletes;
+
+	for (enum ring_view v = 0; v < RING_N_VIEWS; v++) {
+		if ((views & 1u << v) == 0)
+			continue;
+		tree_forget(t, dir_of[v], c->name);
+		if (c->creates & 1u << v && !shown(t, c->name, v))
+			tree_post(t, dir_of[v], c->name, HERALD_DELETE);
+		if (c->deletes & 1u << v && shown(t, c->name, v))
+			tree_post(t, dir_of[v], c->name, HERALD_CREATE);
+	}
+}
+
+/* Settle the announcements after the kernel was answered. Without success it
+ * raises no events, so the herald must announce what had been left to the
+ * kernel. */
+static void settle(struct call *c, bool success)
+{
+	if (success) {
+		settle_announced(c);
+	} else {
+		post_views(c->tree, c->name, c->heard_deletes, HERALD_DELETE);
+		post_views(c->tree, c->name, c->heard_creates, HERALD_CREATE);
+		post_views(c->tree, c->name, c->heard_modifies, HERALD_MODIFY);
+	}
+	c->creates = c->deletes = c->modifies = 0;
+	c->heard_creates = c->heard_deletes = c->heard_modifies = 0;
+}
+
+/* Convert a result to an errno for the user. The outcome is unknown in these
+ * cases. EINTR is only for signals, and those were answered when they
+ * arrived. */
+static int errno_of(int rc)
+{
+	return rc == -ECANCELED || rc == -EINTR ? ETIMEDOUT : -rc;
+}
+
+void call_reply(struct call *c, int rc)
+{
+	assert(rc <= 0 && !c->waits);
+	bool kept = false;
+
+	if (c->req != NULL && rc == 0) {
+		if (opens(c))
+			set_fi(c);
+		kept = reply_success(c) == 0;
+	} else if (c->req != NULL) {
+		fuse_reply_err(c->req, errno_of(rc));
+	}
+	c->req = NULL;
+	settle(c, kept);
+	/* For the kernel the file was not opened, so there will be no
+	 * release. */
+	if (opens(c) && !kept && c->handle != NULL)
+		handle_free(c->tree, c->handle);
+	call_free(c);
+}
+
+void call_reply_bytes(struct call *c, const void *bytes, size_t n)
+{
+	assert(c->what == CALL_READ && !c->waits);
+	if (c->req != NULL)
+		fuse_reply_buf(c->req, bytes, n);
+	c->req = NULL;
+	call_free(c);
+}
+
+void call_reply_slice(struct call *c, const struct text *text, size_t size,
+		      off_t off)
+{
+	size_t at = (uint64_t)off < text->len ? (size_t)off : text->len;
+	size_t n = text->len - at < size ? text->len - at : size;
+
+	call_reply_bytes(c, n == 0 ? NULL : text->base + at, n);
+}
+
+void call_reply_text(struct call *c, size_t size, off_t off)
+{
+	int rc = off == 0 ? handle_render(c->tree, c->handle) : 0;
+
+	if (rc != 0)
+		call_reply(c, rc);
+	else
+		call_reply_slice(c, &c->handle->text, size, off);
+}
+
+/* ---- Waiting ---- */
+
+/* Waiting calls are hashed by name, because each change of a key looks for the
+ * calls that made it: there may be a thousand callers, and a batch with
+ * thousands of keys. */
+static struct call **bucket_of(struct tree *t, const char *name)
+{
+	return &t->waiting[hash_bytes(name, strlen(name)) % CALL_BUCKETS];
+}
+
+struct call *call_waiting(struct tree *t, const char *name)
+{
+	return *bucket_of(t, name);
+}
+
+static void waiting_add(struct call *c)
+{
+	struct call **first = bucket_of(c->tree, c->name);
+
+	c->waits = true;
+	c->prev = NULL;
+	c->next = *first;
+	if (c->next != NULL)
+		c->next->prev = c;
+	*first = c;
+}
+
+static void waiting_remove(struct call *c)
+{
+	assert(c->waits);
+	if (c->prev != NULL)
+		c->prev->next = c->next;
+	else
+		*bucket_of(c->tree, c->name) = c->next;
+	if (c->next != NULL)
+		c->next->prev = c->prev;
+	c->waits = false;
+}
+
+/* Start the grace period of a call whose caller was interrupted or killed. All
+ * steps of the call count from the same signal. */
+static void hurry(struct call *c)
+{
+	struct call **first = &c->tree->hurried;
+	struct call *at = *first == NULL ? NULL : (*first)->earlier;
+
+	if (c->until_ms == 0)
+		c->until_ms = boot_ms() + GRACE_MS;
+	while (at != NULL && at->until_ms > c->until_ms)
+		at = at == *first ? NULL : at->earlier;
+	DL_APPEND_ELEM2(*first, at, c, earlier, later);
+	c->hurries = true;
+}
+
+static void calm(struct call *c)
+{
+	if (c->hurries)
+		DL_DELETE2(c->tree->hurried, c, earlier, later);
+	c->hurries = false;
+}
+
+/* Answer c now. When the ring answers, c is only released. */
+static void leave(struct call *c, int error)
+{
+	assert(c->waits && c->req != NULL);
+	calm(c);
+	fuse_reply_err(c->req, error);
+	c->req = NULL;
+	if (!opens(c))
+		c->handle = NULL; /* the kernel may release it before us */
+	settle(c, false);
+	c->left(c->left_data);
+}
+
+/* This runs inside libfuse, which holds the lock of the request, so no function
+ * may be called on the request (fuse 2). */
+static void on_interrupt(fuse_req_t req, void *data)
+{
+	struct call *c = data;
+
+	(void)req;
+	if (!c->hurries)
+		hurry(c);
+}
+
+uint64_t call_tick(struct tree *t, uint64_t now_ms)
+{
+	while (t->hurried != NULL && t->hurried->until_ms <= now_ms)
+		leave(t->hurried, EINTR);
+	return t->hurried == NULL ? UINT64_MAX : t->hurried->until_ms;
+}
+
+void call_wait(struct call *c, void (*left)(void *data), void *data)
+{
+	c->left = left;
+	c->left_data = data;
+	waiting_add(c);
+	if (c->tree->draining)
+		leave(c, c->drained != 0 ? c->drained : ETIMEDOUT);
+	else /* calls it at once if the signal came earlier */
+		fuse_req_interrupt_func(c->req, on_interrupt, c);
+}
+
+void call_go_on(struct call *c)
+{
+	calm(c);
+	waiting_remove(c);
+}
+
+static void on_request(struct ring_request *request)
+{
+	struct call *c = request->data;
+	int rc = request->rc != 0 ? request->rc : c->op.rc;
+
+	call_go_on(c);
+	if (c->done != NULL && c->req != NULL)
+		c->done(c, rc);
+	else
+		call_reply(c, rc);
+}
+
+static void abandon(void *data)
+{
+	struct call *c = data;
+
+	ring_abandon(c->tree->ring, &c->request);
+}
+
+void call_commit(struct call *c, void (*done)(struct call *c, int rc))
+{
+	if (c->n_bytes == 0 && c->note.len > 0) {
+		if (quota_take(c->tree, c->uid, 0, c->note.len) != 0) {
+			(done != NULL ? done : call_reply)(c, -ENOSPC);
+			return;
+		}
+		c->n_bytes = c->note.len;
+	}
+	if (c->op.name == NULL)
+		c->op.name = c->name;
+	c->done = done;
+	c->request = (struct ring_request){
+		.ops = &c->op,
+		.n_ops = 1,
+		.cb = on_request,
+		.data = c,
+	};
+	ring_submit(c->tree->ring, boot_ms(), &c->request);
+	call_wait(c, abandon, c);
+}
+
+static void on_caught_up(struct call *c, int rc)
+{
+	c->caught_up(c, rc == -ENOENT ? 0 : rc);
+}
+
+/* Submit an operation that can only be refused. The answer comes when
+ * everything before it in the log has been applied. */
+void call_catch_up(struct call *c, void (*done)(struct call *c, int rc))
+{
+	c->caught_up = done;
+	c->op = (struct ring_op){
+		.type = RING_FINISH,
+		.name = "no key",
+		.id = UINT64_MAX, /* no life has this id */
+	};
+	call_commit(c, on_caught_up);
+}
+
+int call_may(const struct call *c, uid_t uid)
+{
+	return c->uid == uid || tree_is_owner(c->tree, c->uid) ? 0 : -EPERM;
+}
+
+int call_may_administer(const struct call *c)
+{
+	return call_may(c, c->tree->uid);
+}
+
+static void drain_bucket(struct call *c)
+{
+	while (c != NULL) {
+		struct call *next = c->next; /* left() may release c */
+
+		if (c->req != NULL)
+			leave(c, c->drained != 0 ? c->drained : ETIMEDOUT);
+		c = next;
+	}
+}
+
+void call_drain(struct tree *t)
+{
+	for (size_t i = 0; i < CALL_BUCKETS; i++)
+		drain_bucket(t->waiting[i]);
+}
+
+/* ---- Changes ---- */
+
+void call_hear(struct tree *t, const struct ring_change *change)
+{
+	const char *name = change->key->name;
+	unsigned came = change->after & ~change->before;
+	unsigned went = change->before & ~change->after;
+	unsigned wrote = change->note ? change->before & change->after : 0;
+
+	for (enum ring_view v = 0; v < RING_N_VIEWS; v++)
+		if ((came | went) & 1u << v)
+			tree_touch(t, dir_of[v]);
+	/* release/K contains the heir, not the note. */
+	wrote &= ~(1u << RING_VIEW_RELEASE);
+	for (struct call *c = call_waiting(t, name); c != NULL; c = c->next) {
+		if (c->req == NULL || strcmp(c->name, name) != 0)
+			continue;
+		c->heard_creates |= came & c->creates;
+		c->heard_deletes |= went & c->deletes;
+		c->heard_modifies |= wrote & c->modifies;
+		came &= ~c->creates;
+		went &= ~c->deletes;
+		wrote &= ~c->modifies;
+	}
+	post_views(t, name, went, HERALD_DELETE);
+	post_views(t, name, came, HERALD_CREATE);
+	post_views(t, name, wrote, HERALD_MODIFY);
+}

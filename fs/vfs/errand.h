@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: MIT */
+/* Errands: operations that the ring must carry out although no caller may wait
+ * for them any more, for example after a file was closed. An errand is repeated
+ * until the ring has carried it out, or says that there is nothing left to do.
+ *
+ * The end of the mount also ends the errands: the other nodes, or the next
+ * start of this one, offer again what this node has left behind. Thread: the
+ * loop. */
+#ifndef FS_VFS_ERRAND_H
+#define FS_VFS_ERRAND_H
+
+#include "fs/vfs/tree_impl.h"
+
+/* Submit op until it is carried out. It must have an id and concern at most one
+ * change, so that carrying it out twice has the same effect as once. op and its
+ * name are copied, its note must stay valid. c, if not NULL, is answered after
+ * the first attempt, always with 0: the ring may be unavailable for long. */
+void errand_run(struct tree *t, const struct ring_op *op, struct call *c);
+
+/* Repeat the errands that were refused. Returns when the next call is due. */
+uint64_t errand_tick(struct tree *t, uint64_t now_ms);
+
+/* Release all errands. No request may be under way. */
+void errand_finish(struct tree *t);
+
+#endif

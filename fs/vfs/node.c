@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: MIT */
+/* Node ids, and the attributes of the objects that they stand for.
+ *
+ * A node id is class << 56 | id. Class 0 is the tree itself: id 1 is the root,
+ * then comes one id for each directory. Class 255 is for ghosts, with one id for
+ * each directory, too: see tree_ghost(). The other classes are 1 + the directory
+ * that contains the entry. */
+#include "fs/vfs/tree_impl.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <string.h>
+
+enum {
+	ID_BITS = 56,
+	CLASS_TREE = 0,
+	CLASS_GHOST = 255,
+	FIRST_DIR = FUSE_ROOT_ID + 1,
+};
+
+static fuse_ino_t ino_of(unsigned class, uint64_t id)
+{
+	assert(id >> ID_BITS == 0);
+	return (fuse_ino_t) class << ID_BITS | id;
+}
+
+fuse_ino_t tree_ino_of_dir(enum tree_dir d)
+{
+	return ino_of(CLASS_TREE, FIRST_DIR + d);
+}
+
+fuse_ino_t tree_ino_of(enum tree_dir d, uint64_t id)
+{
+	return ino_of(1 + d, id);
+}
+
+fuse_ino_t tree_number_of(const struct dir *d, uint64_t id)
+{
+	if (d->flags & DIR_IS_FILE)
+		return tree_ino_of_dir(d->which);
+	if (d->flags & DIR_SERIALS)
+		id &= (1u << DIR_ID_BITS) - 1;
+	return tree_ino_of(d->which, id);
+}
+
+const struct dir *tree_dir_of(const struct tree *t, fuse_ino_t ino)
+{
+	unsigned class = (unsigned)(ino >> ID_BITS);
+
+	return class == CLASS_TREE || class == CLASS_GHOST ? NULL
+							   : t->dirs[class - 1];
+}
+
+struct node tree_node(const struct tree *t, fuse_ino_t ino)
+{
+	unsigned class = (unsigned)(ino >> ID_BITS);
+	struct node n = {.id = ino & ((UINT64_C(1) << ID_BITS) - 1)};
+
+	if (class == CLASS_GHOST) {
+		n.ghost = true;
+	} else if (class != CLASS_TREE) {
+		assert(class <= TREE_N_DIRS);
+		n.in = t->dirs[class - 1];
+		n.dir = n.in->below;
+		if (n.dir != NULL)
+			n.in = NULL;
+	} else if (n.id == FUSE_ROOT_ID) {
+		n.root = true;
+	} else {
+		assert(n.id >= FIRST_DIR && n.id < FIRST_DIR + TREE_N_DIRS);
+		const struct dir *d = t->dirs[n.id - FIRST_DIR];
+
+		if (d->flags & DIR_IS_FILE) {
+			n.in = d;
+			n.id = 0;
+		} else {
+			n.dir = d;
+		}
+	}
+	n.files = n.in == NULL ? NULL : n.in->files;
+	return n;
+}
+
+/* ---- Attributes ---- */
+
+struct timespec tree_time_of(uint64_t us)
+{
+	return (struct timespec){
+		.tv_sec = (time_t)(us / 1000000),
+		.tv_nsec = (long)(us % 1000000) * 1000,
+	};
+}
+
+void tree_attr_default(const struct tree *t, struct stat *st)
+{
+	*st = (struct stat){
+		.st_mode = S_IFREG | 0644,
+		.st_nlink = 1,
+		.st_uid = t->uid,
+		.st_gid = t->gid,
+		.st_blksize = 4096,
+		.st_atim = t->started,
+		.st_mtim = t->started,
+		.st_ctim = t->started,
+	};
+}
+
+void tree_attr_dir(const struct tree *t, const struct dir *d, struct stat *st)
+{
+	tree_attr_default(t, st);
+	st->st_mode = S_IFDIR | 0755;
+	if (d != NULL && d->flags & DIR_WRITABLE)
+		st->st_mode = S_IFDIR | t->write_mode;
+	st->st_nlink = 2;
+	st->st_ino = d == NULL ? FUSE_ROOT_ID : tree_ino_of_dir(d->which);
+	if (d != NULL)
+		st->st_mtim = st->st_ctim = t->changed[d->which];
+}
+
+int tree_attr_owner(struct tree *t, const struct dir *d, uint64_t id,
+		    struct stat *st)
+{
+	tree_attr_default(t, st);
+	if (d->flags & DIR_SHARED)
+		st->st_mode = S_IFREG | (t->write_mode & 0666);
+	st->st_size = -1;
+	return d->files->attr == NULL ? 0 : d->files->attr(t, id, st);
+}
+
+int tree_attr(struct tree *t, const struct dir *d, uint64_t id, struct stat *st)
+{
+	const struct files *files = d->files;
+
+	if (d->below != NULL) {
+		tree_attr_dir(t, d->below, st);
+		st->st_ino = tree_ino_of(d->which, id);
+		return 0;
+	}
+	int rc = tree_attr_owner(t, d, id, st);
+
+	if (rc != 0)
+		return rc;
+	if (st->st_size < 0) {
+		struct text x = {0};
+
+		if (S_ISLNK(st->st_mode) && files->readlink != NULL)
+			rc = files->readlink(t, id, &x);
+		else if (files->render != NULL)
+			rc = files->render(t, id, &x);
+		st->st_size = (off_t)x.len;
+		text_finish(&x);
+	}
+	if (st->st_ino == 0)
+		st->st_ino = tree_number_of(d, id);
+	st->st_blocks = (st->st_size + 511) / 512;
+	return rc;
+}
+
+double tree_attr_timeout(const struct dir *d)
+{
+	return d->below != NULL || d->flags & DIR_CONSTANT ? CACHED_S
+							   : ONE_CALL_S;
+}
+
+int tree_entry(struct tree *t, const struct dir *d, uint64_t id,
+	       struct fuse_entry_param *e)
+{
+	*e = (struct fuse_entry_param){0};
+	int rc = tree_attr(t, d, id, &e->attr);
+
+	e->ino = tree_ino_of(d->which, id);
+	if (d->below != NULL)
+		e->entry_timeout = CACHED_S;
+	e->attr_timeout = tree_attr_timeout(d);
+	return rc;
+}
+
+int tree_find(struct tree *t, const struct dir *d, const char *name,
+	      struct fuse_entry_param *e)
+{
+	uint64_t id;
+
+	return d->lookup == NULL || d->lookup(t, d, name, &id) != 0
+		       ? -ENOENT
+		       : tree_entry(t, d, id, e);
+}
+
+void tree_ghost(const struct tree *t, const struct dir *d,
+		struct fuse_entry_param *e)
+{
+	*e = (struct fuse_entry_param){0};
+	tree_attr_default(t, &e->attr);
+	e->ino = e->attr.st_ino = ino_of(CLASS_GHOST, d->which);
+}
+
+const char *tree_node_name(const struct tree *t, uint32_t index)
+{
+	const struct ring_node *node =
+		index == RING_NONE ? NULL : ring_node(t->ring, index);
+
+	return node == NULL ? "" : node->name;
+}

@@ -1,0 +1,243 @@
+/* SPDX-License-Identifier: MIT */
+/* The functions of ring.h over fake_ring.h, which includes this. */
+#ifndef TESTS_UNIT_VFS_FAKE_CALLS_H
+#define TESTS_UNIT_VFS_FAKE_CALLS_H
+
+void ring_submit(struct ring *r, uint64_t now_ms, struct ring_request *req)
+{
+	struct ring_pending *p = xcalloc(1, sizeof(*p));
+
+	(void)now_ms;
+	assert(!r->telling && req->n_ops >= 1 && req->n_ops <= RING_OPS_MAX);
+	p->n = req->n_ops;
+	p->ops = xcalloc(p->n, sizeof(*p->ops));
+	for (size_t i = 0; i < p->n; i++) {
+		p->ops[i] = req->ops[i];
+		p->ops[i].name = xstrdup(req->ops[i].name);
+		p->ops[i].note = NULL;
+		if (req->ops[i].note_len > 0)
+			p->ops[i].note =
+				memcpy(xmalloc(req->ops[i].note_len),
+				       req->ops[i].note, req->ops[i].note_len);
+	}
+	req->pending = p;
+	req->next = NULL;
+	*r->last = req;
+	r->last = &req->next;
+	r->n_submitted++;
+}
+
+void ring_force(struct ring *r, uint64_t now_ms, struct ring_request *req)
+{
+	ring_submit(r, now_ms, req);
+	req->pending->force = true;
+}
+
+void ring_abandon(struct ring *r, struct ring_request *req)
+{
+	(void)r;
+	assert(req->pending != NULL);
+	req->pending->abandoned = -EINTR;
+}
+
+enum ring_role ring_node_role(const struct ring *r, uint32_t index)
+{
+	return index < FAKE_NODES && r->nodes[index].up ? RING_ROLE_VOTER
+							: RING_ROLE_NONE;
+}
+
+int ring_leave(struct ring *r, uint64_t now_ms, bool force)
+{
+	(void)now_ms;
+	if (r->n_keys > 0 && !force)
+		return -EBUSY;
+	r->status.is_leaving = true;
+	return 0;
+}
+
+int ring_stay(struct ring *r, uint64_t now_ms)
+{
+	(void)now_ms;
+	r->status.is_leaving = false;
+	return 0;
+}
+
+void ring_set_workers(struct ring *r, uint64_t now_ms, bool wait)
+{
+	(void)r;
+	(void)now_ms;
+	(void)wait;
+}
+
+void ring_drain(struct ring *r, uint64_t now_ms, bool on)
+{
+	(void)now_ms;
+	r->nodes[r->self].is_draining = on;
+	r->status.health = on ? RING_DRAINING : RING_READY;
+}
+
+int ring_set_weight(struct ring *r, uint64_t now_ms, uint32_t weight)
+{
+	(void)now_ms;
+	if (weight > RING_WEIGHT_MAX)
+		return -EINVAL;
+	r->nodes[r->self].weight = weight;
+	return 0;
+}
+
+const struct ring_key *ring_find(const struct ring *r, const char *name)
+{
+	return fake_get(r, name);
+}
+
+const struct ring_key *ring_find_id(const struct ring *r, uint64_t id)
+{
+	for (size_t i = 0; i < r->n_keys; i++)
+		if (r->keys[i]->id == id)
+			return r->keys[i];
+	return NULL;
+}
+
+bool ring_shows(const struct ring *r, const struct ring_key *key,
+		enum ring_view view)
+{
+	return fake_views(r, key) & 1u << view;
+}
+
+uint64_t *ring_list(const struct ring *r, enum ring_view view, size_t *n)
+{
+	uint64_t *ids = xcalloc(r->n_keys + 1, sizeof(*ids));
+
+	*n = 0;
+	for (size_t i = 0; i < r->n_keys; i++)
+		if (ring_shows(r, r->keys[i], view))
+			ids[(*n)++] = r->keys[i]->id;
+	return ids;
+}
+
+size_t ring_count(const struct ring *r, enum ring_view view)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < r->n_keys; i++)
+		n += ring_shows(r, r->keys[i], view);
+	return n;
+}
+
+const struct ring_node *ring_node(const struct ring *r, uint32_t index)
+{
+	return index < FAKE_NODES ? &r->nodes[index] : NULL;
+}
+
+const struct ring_node *ring_next_node(const struct ring *r,
+				       const struct ring_node *n)
+{
+	return ring_node(r, n != NULL ? n->index + 1 : 0);
+}
+
+uint32_t ring_self(const struct ring *r)
+{
+	return r->self;
+}
+
+uint32_t ring_vnode(const struct ring *r, const char *name, size_t len)
+{
+	(void)r;
+	return len > 0 ? (uint8_t)name[0] : 0;
+}
+
+uint32_t ring_vnode_owner(const struct ring *r, uint32_t vnode)
+{
+	assert(vnode < FAKE_VNODES);
+	return r->owners[vnode];
+}
+
+const char *ring_state_name(enum ring_state state)
+{
+	static const char *const names[] = {"held", "offered", "releasing",
+					    "parked", "done"};
+
+	return names[state];
+}
+
+const char *ring_reason_name(enum ring_reason reason)
+{
+	static const char *const names[] = {
+		"claimed", "submitted", "dead",	      "left",
+		"moved",   "restart",	"given-back", "retried"};
+
+	return names[reason];
+}
+
+void ring_status(const struct ring *r, struct ring_status *out)
+{
+	*out = r->status;
+}
+
+uint64_t ring_hash(const struct ring *r)
+{
+	(void)r;
+	return 0;
+}
+
+bool ring_is_shown(const struct ring *r)
+{
+	return r->status.is_shown;
+}
+
+const struct ring_election *ring_election(const struct ring *r,
+					  const char *name)
+{
+	return machine_election(r->elections.k, name, strlen(name));
+}
+
+const struct ring_election *ring_election_id(const struct ring *r, uint64_t id)
+{
+	return machine_election_id(r->elections.k, id);
+}
+
+const struct ring_election *ring_next_election(const struct ring *r,
+					       const struct ring_election *e)
+{
+	return machine_next_election(r->elections.k, e);
+}
+
+const struct ring_candidate *ring_candidate(const struct ring *r,
+					    uint64_t number,
+					    const struct ring_election **of)
+{
+	return machine_candidate(r->elections.k, r->self, number, of);
+}
+
+uint32_t ring_leads_ms(const struct ring *r, uint64_t now_ms,
+		       const struct ring_election *e)
+{
+	(void)now_ms;
+	(void)e;
+	return r->elections.leads_ms;
+}
+
+uint32_t ring_keeps_ms(const struct ring *r, uint64_t now_ms)
+{
+	(void)r;
+	(void)now_ms;
+	return 0;
+}
+
+unsigned ring_level(const struct ring *r)
+{
+	(void)r;
+	return 1; /* it does not know the arguments of operations */
+}
+
+const struct ring_settings *ring_settings(const struct ring *r)
+{
+	return &r->settings;
+}
+
+void ring_memory(const struct ring *r, struct ring_memory *out)
+{
+	*out = (struct ring_memory){.limit = r->memory_mib << 20};
+}
+
+#endif
