@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: MIT */
+#include "gossip/base/item.h"
+
+#include <sodium.h>
+
+#include "gossip/base/utf8.h"
+
+#define READABLE_BYTES 64 /* of the item's end, in its name */
+
+const char *item_flaw(const char *item)
+{
+	_Static_assert(ITEM_BYTES_MAX == 4096, "see the last sentence");
+	if (item[0] == '\0')
+		return "the name is empty";
+	if (strlen(item) > ITEM_BYTES_MAX)
+		return "a name cannot be longer than 4096 bytes";
+	return NULL;
+}
+
+/* Can the character of len bytes at p stand in a name that needs no quotes in a
+ * shell? Not isalnum(), which depends on the locale. */
+static bool is_plain(const unsigned char *p, size_t len)
+{
+	if (len != 1)
+		return len > 1 && !utf8_is_control(p);
+	return (*p >= 'a' && *p <= 'z') || (*p >= 'A' && *p <= 'Z') ||
+	       (*p >= '0' && *p <= '9') || strchr("+,-.:=@_", *p) != NULL;
+}
+
+/* Write the end of item to out, with '_' for each byte that is not plain, and
+ * without '.', '-' or '_' in front. Returns the end of what was written. */
+static char *put_readable(const char *item, size_t n, char *out)
+{
+	size_t at = n > READABLE_BYTES ? n - READABLE_BYTES : 0;
+	char *end = out;
+
+	while (at < n) {
+		const unsigned char *p = (const unsigned char *)item + at;
+		size_t len = utf8_length(p, n - at);
+		const char *shown = item + at;
+
+		if (!is_plain(p, len)) {
+			shown = "_";
+			len = 1;
+		}
+		if (end > out || strchr(".-_", *shown) == NULL)
+			end = mempcpy(end, shown, len);
+		at += len;
+	}
+	if (end == out)
+		*end++ = '_'; /* a shell would expand a leading tilde */
+	return end;
+}
+
+const char *item_name(const char *item, char room[ITEM_NAME_SIZE])
+{
+	size_t n = strlen(item);
+
+	if (name_is_good(item, n))
+		return item;
+	char *end = put_readable(item, n, room);
+
+	*end++ = '~';
+	item_digest(item, n, end);
+	return room;
+}
+
+void item_digest(const void *bytes, size_t n, char out[ITEM_DIGEST_SIZE])
+{
+	unsigned char digest[ITEM_DIGEST_SIZE / 2];
+
+	/* Without sodium_init(), this uses the portable implementation. */
+	crypto_generichash_blake2b(digest, sizeof(digest), bytes, n, NULL, 0);
+	sodium_bin2hex(out, ITEM_DIGEST_SIZE, digest, sizeof(digest));
+}
