@@ -39,6 +39,7 @@
 #include <string.h>
 
 #include "gossip/base/hash.h"
+#include "gossip/base/heap.h"
 #include "gossip/base/mem.h"
 #include "ring/leader/leader.h"
 #include "ring/lease/lease.h"
@@ -208,13 +209,12 @@ struct changed {
 };
 
 struct views {
-	bool shows, has_shown;	/* this node is up and inside its lease; it has
+	bool shows, has_shown; /* this node is up and inside its lease; it has
 				 * been once */
-	struct reveal *reveals; /* a heap by at_ms */
-	size_t n_reveals, cap_reveals;
-	size_t n_backoff;   /* keys with HIDDEN_BACKOFF */
-	size_t n_held_back; /* ... with HIDDEN_HELD_BACK */
-	uint64_t *to_tell;  /* lives to look at, a part of them in each run */
+	struct heap reveals;   /* of struct reveal, by at_ms */
+	size_t n_backoff;      /* keys with HIDDEN_BACKOFF */
+	size_t n_held_back;    /* ... with HIDDEN_HELD_BACK */
+	uint64_t *to_tell; /* lives to look at, a part of them in each run */
 	size_t n_to_tell;
 	struct changed *changed; /* in this run */
 	size_t n_changed, cap_changed;

@@ -14,6 +14,7 @@
 #include <errno.h>
 #include <xxhash.h>
 
+#include "gossip/base/heap.h"
 #include "gossip/base/index.h"
 #include "gossip/base/name.h"
 #include "gossip/records/stamp.h"
@@ -25,8 +26,7 @@ enum kind {
 };
 
 struct topic {
-	struct sb_record **heap; /* the log, lowest stamp on top */
-	uint32_t n, cap;
+	struct heap log; /* of struct sb_record *, the lowest stamp first */
 	uint32_t retain;
 	uint32_t n_said;	     /* events written in our present life */
 	struct sb_record *opened;    /* the newest OPEN record, or NULL */
@@ -98,14 +98,14 @@ static struct topic *topic_of(struct events *e, const char *name, size_t len)
 
 static void free_topic(struct topic *t)
 {
-	free(t->heap);
+	heap_finish(&t->log);
 	free(t);
 }
 
 /* Free the topic if it has no records left. */
 static void tidy(struct events *e, struct topic *t)
 {
-	if (t->n > 0 || t->opened != NULL || t->forgotten != NULL)
+	if (t->log.n > 0 || t->opened != NULL || t->forgotten != NULL)
 		return;
 	index_remove(&e->topics, hash_topic(e, t->name, t->len), t);
 	free_topic(t);
@@ -113,82 +113,51 @@ static void tidy(struct events *e, struct topic *t)
 
 static bool exists(const struct topic *t)
 {
-	return t != NULL && (t->n > 0 || t->opened != NULL);
+	return t != NULL && (t->log.n > 0 || t->opened != NULL);
 }
 
 /* ---- A topic's log: a heap of records that know their positions ---- */
 
-static void heap_set(struct topic *t, uint32_t at, struct sb_record *r)
+static bool is_older(const void *a, const void *b, const void *data)
 {
-	t->heap[at] = r;
-	r->at = at;
+	(void)data;
+	return stamp_compare(*(struct sb_record *const *)a,
+			     *(struct sb_record *const *)b) < 0;
 }
 
-static void heap_up(struct topic *t, uint32_t at, struct sb_record *r)
+static void on_move(const void *item, uint32_t at, const void *data)
 {
-	while (at > 0) {
-		uint32_t above = (at - 1) / 2;
-		if (stamp_compare(t->heap[above], r) < 0)
-			break;
-		heap_set(t, at, t->heap[above]);
-		at = above;
-	}
-	heap_set(t, at, r);
+	(void)data;
+	(*(struct sb_record *const *)item)->at = at;
 }
 
-static void heap_down(struct topic *t, uint32_t at, struct sb_record *r)
-{
-	for (;;) {
-		uint32_t below = 2 * at + 1;
-		if (below + 1 < t->n &&
-		    stamp_compare(t->heap[below + 1], t->heap[below]) < 0)
-			below++;
-		if (below >= t->n || stamp_compare(r, t->heap[below]) < 0)
-			break;
-		heap_set(t, at, t->heap[below]);
-		at = below;
-	}
-	heap_set(t, at, r);
-}
+static const struct heap_order oldest_first = {
+	.size = sizeof(struct sb_record *),
+	.is_before = is_older,
+	.on_move = on_move,
+};
 
-static void heap_add(struct topic *t, struct sb_record *r)
+static struct sb_record *oldest(const struct topic *t)
 {
-	if (t->n == t->cap) {
-		t->cap += t->cap + 8;
-		t->heap =
-			xrealloc(t->heap, t->cap * sizeof(struct sb_record *));
-	}
-	heap_up(t, t->n++, r);
-}
-
-static void heap_remove(struct topic *t, const struct sb_record *r)
-{
-	uint32_t at = r->at;
-	struct sb_record *last = t->heap[--t->n];
-
-	assert(t->heap[at] == r);
-	if (last == r)
-		return;
-	heap_down(t, at, last);
-	heap_up(t, last->at, last);
+	return *(struct sb_record **)heap_first(&t->log);
 }
 
 static void trim(struct events *e, struct topic *t, uint32_t n)
 {
-	while (t->n > n)
-		sb_drop(e->sb, t->heap[0]);
+	while (t->log.n > n)
+		sb_drop(e->sb, oldest(t));
 }
 
 /* ---- The class ---- */
 
 static bool apply_event(struct events *e, struct topic *t, struct sb_record *r)
 {
-	if (t->n >= t->retain) {
-		if (stamp_compare(r, t->heap[0]) < 0)
+	if (t->log.n >= t->retain) {
+		if (stamp_compare(r, oldest(t)) < 0)
 			return false;
 		trim(e, t, t->retain - 1);
 	}
-	heap_add(t, r);
+	heap_push(&t->log, &oldest_first, &r);
 	return true;
 }
 
@@ -208,8 +177,8 @@ static bool apply_newest(struct events *e, struct sb_record **place,
 
 static void drop_forgotten(struct events *e, struct topic *t)
 {
-	while (t->n > 0 && stamp_compare(t->heap[0], t->forgotten) < 0)
-		sb_drop(e->sb, t->heap[0]);
+	while (t->log.n > 0 && stamp_compare(oldest(t), t->forgotten) < 0)
+		sb_drop(e->sb, oldest(t));
 	if (t->opened != NULL && stamp_compare(t->opened, t->forgotten) < 0)
 		sb_drop(e->sb, t->opened);
 }
@@ -327,7 +296,7 @@ static void events_on_drop(void *user, struct sb_record *r)
 	read_event_body(r, &event, &kind);
 	struct topic *t = find_topic(e, event.topic, event.topic_len);
 	if (kind == EVENT)
-		heap_remove(t, r);
+		heap_remove(&t->log, &oldest_first, r->at);
 	else if (kind == OPEN && t->opened == r)
 		t->opened = NULL;
 	else if (kind == FORGET && t->forgotten == r)
@@ -393,8 +362,8 @@ static uint64_t next_counter(const struct events *e, const struct event *event)
 
 	if (t == NULL)
 		return counter + 1;
-	if (t->n > 0)
-		counter = stamp_after(counter, t->heap[0]) - 1;
+	if (t->log.n > 0)
+		counter = stamp_after(counter, oldest(t)) - 1;
 	counter = stamp_after(counter, t->opened) - 1;
 	return stamp_after(counter, t->forgotten);
 }
@@ -462,8 +431,10 @@ int events_forget(struct events *e, const char *topic, size_t len)
 
 static void view(const struct topic *t, struct events_topic *topic)
 {
-	*topic = (struct events_topic){
-		.name = t->name, .len = t->len, .n = t->n, .retain = t->retain};
+	*topic = (struct events_topic){.name = t->name,
+				       .len = t->len,
+				       .n = t->log.n,
+				       .retain = t->retain};
 }
 
 bool events_next(const struct events *e, size_t *cursor,
@@ -502,13 +473,14 @@ size_t events_list(const struct events *e, const char *topic, size_t len,
 	const struct topic *t = find_topic(e, topic, len);
 	uint8_t kind;
 
-	if (t == NULL || t->n == 0)
+	if (t == NULL || t->log.n == 0)
 		return 0;
-	struct sb_record **sorted = xmalloc(t->n * sizeof(struct sb_record *));
-	memcpy(sorted, t->heap, t->n * sizeof(struct sb_record *));
-	qsort(sorted, t->n, sizeof(struct sb_record *), by_stamp);
-	for (size_t i = 0; i < n && i < t->n; i++)
+	struct sb_record **sorted =
+		xmalloc(t->log.n * sizeof(struct sb_record *));
+	memcpy(sorted, t->log.items, t->log.n * sizeof(struct sb_record *));
+	qsort(sorted, t->log.n, sizeof(struct sb_record *), by_stamp);
+	for (size_t i = 0; i < n && i < t->log.n; i++)
 		read_event_body(sorted[i], &list[i], &kind);
 	free(sorted);
-	return t->n < n ? t->n : n;
+	return t->log.n < n ? t->log.n : n;
 }

@@ -28,7 +28,7 @@ void members_finish(struct members *m)
 	}
 	for (unsigned i = 0; i < N_SETS; i++)
 		free(m->sets[i].slots);
-	free(m->heap);
+	heap_finish(&m->verdicts);
 	free(m->index);
 	free(m->slots);
 }
@@ -366,41 +366,28 @@ void members_fade(struct members *m, uint32_t slot)
 
 /* ---- Verdicts: a binary heap by deadline ---- */
 
-static void heap_put(struct members *m, uint32_t i, struct verdict *v)
+static bool is_due_before(const void *a, const void *b, const void *data)
 {
-	m->heap[i] = v;
-	v->heap_at = i;
+	(void)data;
+	return (*(struct verdict *const *)a)->due_us <
+	       (*(struct verdict *const *)b)->due_us;
 }
 
-static void due_up(struct members *m, uint32_t i)
+static void on_move(const void *item, uint32_t at, const void *data)
 {
-	struct verdict *v = m->heap[i];
-
-	for (; i > 0 && m->heap[(i - 1) / 2]->due_us > v->due_us;
-	     i = (i - 1) / 2)
-		heap_put(m, i, m->heap[(i - 1) / 2]);
-	heap_put(m, i, v);
+	(void)data;
+	(*(struct verdict *const *)item)->heap_at = at;
 }
 
-static void due_down(struct members *m, uint32_t i)
-{
-	struct verdict *v = m->heap[i];
+static const struct heap_order by_due = {
+	.size = sizeof(struct verdict *),
+	.is_before = is_due_before,
+	.on_move = on_move,
+};
 
-	for (uint32_t child; (child = 2 * i + 1) < m->n_heap; i = child) {
-		if (child + 1 < m->n_heap &&
-		    m->heap[child + 1]->due_us < m->heap[child]->due_us)
-			child++;
-		if (m->heap[child]->due_us >= v->due_us)
-			break;
-		heap_put(m, i, m->heap[child]);
-	}
-	heap_put(m, i, v);
-}
-
-static void heap_settle(struct members *m, struct verdict *v)
+static struct verdict *verdict_at(const struct members *m, uint32_t i)
 {
-	due_up(m, v->heap_at);
-	due_down(m, v->heap_at);
+	return ((struct verdict **)m->verdicts.items)[i];
 }
 
 struct verdict *members_verdict(struct members *m, uint32_t slot)
@@ -413,11 +400,7 @@ struct verdict *members_verdict(struct members *m, uint32_t slot)
 	v->slot = slot;
 	v->due_us = UINT64_MAX;
 	member->verdict = v;
-	if (m->n_heap == m->cap_heap) {
-		m->cap_heap = m->cap_heap > 0 ? 2 * m->cap_heap : 4;
-		m->heap = xrealloc(m->heap, m->cap_heap * sizeof(*m->heap));
-	}
-	heap_put(m, m->n_heap++, v);
+	heap_push(&m->verdicts, &by_due, &v);
 	return v;
 }
 
@@ -426,7 +409,7 @@ void members_set_due(struct members *m, uint32_t slot, uint64_t due_us)
 	struct verdict *v = members_verdict(m, slot);
 
 	v->due_us = due_us;
-	heap_settle(m, v);
+	heap_replace(&m->verdicts, &by_due, v->heap_at, &v);
 }
 
 void members_clear_verdict(struct members *m, uint32_t slot)
@@ -435,35 +418,29 @@ void members_clear_verdict(struct members *m, uint32_t slot)
 
 	if (v == NULL)
 		return;
-	uint32_t i = v->heap_at;
-	struct verdict *last = m->heap[--m->n_heap];
-	if (last != v) {
-		heap_put(m, i, last);
-		heap_settle(m, last);
-	}
+	heap_remove(&m->verdicts, &by_due, v->heap_at);
 	m->slots[slot].verdict = NULL;
 	free(v);
 }
 
 struct verdict *members_first_due(const struct members *m)
 {
-	return m->n_heap > 0 ? m->heap[0] : NULL;
+	return m->verdicts.n > 0 ? verdict_at(m, 0) : NULL;
 }
 
 void members_shift_due(struct members *m, uint64_t by_us)
 {
 	/* Suspicions only: a tombstone's time continues while we are
 	 * stopped. */
-	for (uint32_t i = 0; i < m->n_heap; i++) {
-		struct member *member = &m->slots[m->heap[i]->slot];
+	for (uint32_t i = 0; i < m->verdicts.n; i++) {
+		struct member *member = &m->slots[verdict_at(m, i)->slot];
 
 		if (member->status != MEMBER_SUSPECT)
 			continue;
-		m->heap[i]->due_us += by_us;
+		verdict_at(m, i)->due_us += by_us;
 		member->since_us += by_us; /* due is counted from here */
 	}
-	for (uint32_t i = m->n_heap / 2; i-- > 0;)
-		due_down(m, i);
+	heap_rebuild(&m->verdicts, &by_due);
 }
 
 /* ---- News: a list per number of times sent, newest first ---- */
@@ -550,7 +527,7 @@ static void check_member(const struct members *m, uint32_t slot)
 	       slot == MEMBER_SELF);
 	assert(x->facts->version <= x->incarnation);
 	if (x->verdict != NULL)
-		assert(m->heap[x->verdict->heap_at] == x->verdict &&
+		assert(verdict_at(m, x->verdict->heap_at) == x->verdict &&
 		       x->verdict->slot == slot);
 	for (unsigned pair = 0; pair < 2; pair++) {
 		if (slot != MEMBER_SELF)
@@ -577,6 +554,7 @@ void members_check(const struct members *m)
 		n_news += x->is_news;
 	}
 	assert(n == m->n && digest == m->digest && n_news == m->n_news);
-	for (uint32_t i = 1; i < m->n_heap; i++)
-		assert(m->heap[(i - 1) / 2]->due_us <= m->heap[i]->due_us);
+	for (uint32_t i = 1; i < m->verdicts.n; i++)
+		assert(verdict_at(m, (i - 1) / 2)->due_us <=
+		       verdict_at(m, i)->due_us);
 }

@@ -26,6 +26,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "gossip/base/heap.h"
 #include "gossip/base/random.h"
 #include "gossip/swim/facts.h"
 #include "gossip/swim/wire.h"
@@ -93,8 +94,7 @@ struct members {
 	uint32_t newest[MEMBER_SENT_MAX]; /* news lists by times sent */
 	uint32_t oldest[MEMBER_SENT_MAX];
 	uint32_t n_news;
-	struct verdict **heap; /* by due_us */
-	uint32_t n_heap, cap_heap;
+	struct heap verdicts; /* of struct verdict *, by due_us */
 	uint64_t digest, buckets[WIRE_BUCKETS];
 	uint32_t successor;	 /* MEMBER_NONE: to be found again */
 	struct facts_pool *pool; /* borrowed */

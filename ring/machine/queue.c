@@ -6,6 +6,7 @@
  * that is the same. So the longest wait comes first, and all replicas take the
  * keys in the same order. A key that joins has mostly waited least, and stays
  * at the end. A key that leaves from the end costs nothing, others O(log n). */
+#include "gossip/base/heap.h"
 #include "ring/machine/machine_impl.h"
 
 uint64_t queue_since_ms(const struct ring_key *key)
@@ -35,52 +36,27 @@ size_t queue_count(const struct machine *k, const struct ids *queue,
 	return n + queue_count(k, queue, now_ms, 2 * i + 2, most - n);
 }
 
-static bool is_before(const struct ring_key *a, const struct ring_key *b)
+static bool is_before(const void *id_a, const void *id_b, const void *k)
 {
+	const struct ring_key *a = machine_find_id(k, *(const uint64_t *)id_a);
+	const struct ring_key *b = machine_find_id(k, *(const uint64_t *)id_b);
 	uint64_t since_a = queue_since_ms(a), since_b = queue_since_ms(b);
 
 	return since_a != since_b ? since_a < since_b : a->id < b->id;
 }
 
-static void put(struct ids *queue, uint32_t i, struct ring_key *key)
+static void on_move(const void *id, uint32_t at, const void *k)
 {
-	queue->at[i] = key->id;
-	slot_of(key)->pos[LIST_GROUP] = i;
+	struct ring_key *key = machine_find_id(k, *(const uint64_t *)id);
+
+	slot_of(key)->pos[LIST_GROUP] = at;
 }
 
-/* Other keys make room for key, first upwards, then downwards. key itself is
- * put in its place only at the end. */
 void queue_settle(struct machine *k, struct ids *queue, struct ring_key *key)
 {
-	uint32_t i = slot_of(key)->pos[LIST_GROUP];
+	const struct heap_order order = {sizeof(key->id), is_before, on_move,
+					 k};
+	struct heap heap = {queue->at, queue->n, queue->cap};
 
-	while (i > 0) {
-		uint32_t above = (i - 1) / 2;
-		struct ring_key *parent = machine_find_id(k, queue->at[above]);
-
-		if (!is_before(key, parent))
-			break;
-		put(queue, i, parent);
-		i = above;
-	}
-	for (;;) {
-		struct ring_key *first = key;
-		uint32_t at = i;
-
-		for (uint32_t c = 2 * i + 1; c < queue->n && c <= 2 * i + 2;
-		     c++) {
-			struct ring_key *child =
-				machine_find_id(k, queue->at[c]);
-
-			if (!is_before(child, first))
-				continue;
-			first = child;
-			at = c;
-		}
-		if (at == i)
-			break;
-		put(queue, i, first);
-		i = at;
-	}
-	put(queue, i, key);
+	heap_replace(&heap, &order, slot_of(key)->pos[LIST_GROUP], &key->id);
 }

@@ -192,7 +192,7 @@ void view_clear(struct ring *r)
 
 void view_destroy(struct ring *r)
 {
-	free(r->views.reveals);
+	heap_finish(&r->views.reveals);
 	free(r->views.to_tell);
 	free(r->views.changed);
 	free(r->views.changes);
@@ -307,7 +307,7 @@ void view_replace(struct ring *r, const struct machine *old)
 {
 	replace_all(r, old, RING_VIEW_KEYS);
 	replace_all(r, old, RING_VIEW_DONE);
-	r->views.n_reveals = r->views.n_backoff = r->views.n_to_tell = 0;
+	r->views.reveals.n = r->views.n_backoff = r->views.n_to_tell = 0;
 	r->views.n_held_back = 0;
 	view_start_backoffs(r);
 	request_hide_all(r);
@@ -317,48 +317,17 @@ void view_replace(struct ring *r, const struct machine *old)
 
 /* ---- Back-offs ---- */
 
-static void reveal_swap(struct reveal *a, struct reveal *b)
+static bool is_sooner(const void *a, const void *b, const void *data)
 {
-	struct reveal t = *a;
-
-	*a = *b;
-	*b = t;
+	(void)data;
+	return ((const struct reveal *)a)->at_ms <
+	       ((const struct reveal *)b)->at_ms;
 }
 
-static void reveal_push(struct ring *r, struct reveal item)
-{
-	struct views *v = &r->views;
-
-	v->reveals = xgrown(v->reveals, v->n_reveals, &v->cap_reveals,
-			    sizeof(*v->reveals));
-	size_t i = v->n_reveals++;
-	struct reveal *heap = v->reveals;
-
-	heap[i] = item;
-	while (i > 0 && heap[i].at_ms < heap[(i - 1) / 2].at_ms) {
-		reveal_swap(&heap[i], &heap[(i - 1) / 2]);
-		i = (i - 1) / 2;
-	}
-}
-
-static struct reveal reveal_pop(struct ring *r)
-{
-	struct reveal *heap = r->views.reveals, first = heap[0];
-	size_t i = 0, n = --r->views.n_reveals;
-
-	heap[0] = heap[n];
-	for (;;) {
-		size_t least = i, left = 2 * i + 1;
-
-		for (size_t c = left; c < n && c <= left + 1; c++)
-			if (heap[c].at_ms < heap[least].at_ms)
-				least = c;
-		if (least == i)
-			return first;
-		reveal_swap(&heap[i], &heap[least]);
-		i = least;
-	}
-}
+static const struct heap_order soonest_first = {
+	.size = sizeof(struct reveal),
+	.is_before = is_sooner,
+};
 
 /* Hide a key that is offered here until its back-off is over, or stop hiding
  * it. */
@@ -375,10 +344,12 @@ static void set_backoff(struct ring *r, struct ring_key *key, bool on)
 
 static void start_backoff(struct ring *r, struct ring_key *key)
 {
+	struct reveal reveal = {.at_ms = r->now_ms + key->backoff_ms,
+				.id = key->id,
+				.token = key->token};
+
 	set_backoff(r, key, true);
-	reveal_push(r, (struct reveal){.at_ms = r->now_ms + key->backoff_ms,
-				       .id = key->id,
-				       .token = key->token});
+	heap_push(&r->views.reveals, &soonest_first, &reveal);
 }
 
 static bool is_backing_off(const struct ring *r, const struct ring_key *key)
@@ -405,9 +376,13 @@ void view_start_backoffs(struct ring *r)
 
 void view_run(struct ring *r)
 {
-	while (r->views.n_reveals > 0 &&
-	       r->views.reveals[0].at_ms <= r->now_ms) {
-		struct reveal due = reveal_pop(r);
+	const struct reveal *first;
+
+	while ((first = heap_first(&r->views.reveals)) != NULL &&
+	       first->at_ms <= r->now_ms) {
+		struct reveal due;
+
+		heap_pop(&r->views.reveals, &soonest_first, &due);
 		struct ring_key *key = machine_find_id(r->keys, due.id);
 
 		if (key == NULL || key->token != due.token ||
@@ -423,7 +398,9 @@ uint64_t view_next_ms(const struct ring *r)
 {
 	if (r->views.n_to_tell > 0)
 		return r->now_ms;
-	return r->views.n_reveals > 0 ? r->views.reveals[0].at_ms : UINT64_MAX;
+	const struct reveal *first = heap_first(&r->views.reveals);
+
+	return first != NULL ? first->at_ms : UINT64_MAX;
 }
 
 /* ---- Changes ---- */

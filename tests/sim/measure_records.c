@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "gossip/base/heap.h"
 #include "gossip/base/mem.h"
 #include "gossip/records/model.h"
 #include "gossip/seal/seal.h"
@@ -43,46 +44,35 @@ struct world {
 	uint64_t now_us, order;
 	struct member *members;
 	uint32_t n;
-	struct event *heap;
-	size_t n_events, cap_events;
+	struct heap events;
 	struct sb_out out;
 	uint64_t last_us; /* when the last value arrived */
 };
 
 /* ---- Time ---- */
 
-static bool is_before(const struct event *a, const struct event *b)
+static bool is_before(const void *x, const void *y, const void *data)
 {
+	const struct event *a = x, *b = y;
+
+	(void)data;
 	return a->at_us != b->at_us ? a->at_us < b->at_us : a->order < b->order;
 }
 
+static const struct heap_order by_time = {.size = sizeof(struct event),
+					  .is_before = is_before};
+
 static void post(struct world *w, struct event e)
 {
-	if (w->n_events == w->cap_events) {
-		w->cap_events = 2 * w->cap_events + 64;
-		w->heap = xrealloc(w->heap, w->cap_events * sizeof(e));
-	}
 	e.order = w->order++;
-	size_t i = w->n_events++;
-	for (; i > 0 && is_before(&e, &w->heap[(i - 1) / 2]); i = (i - 1) / 2)
-		w->heap[i] = w->heap[(i - 1) / 2];
-	w->heap[i] = e;
+	heap_push(&w->events, &by_time, &e);
 }
 
 static struct event pop(struct world *w)
 {
-	struct event first = w->heap[0], last = w->heap[--w->n_events];
-	size_t i = 0, c;
+	struct event first;
 
-	while ((c = 2 * i + 1) < w->n_events) {
-		c += c + 1 < w->n_events &&
-		     is_before(&w->heap[c + 1], &w->heap[c]);
-		if (!is_before(&w->heap[c], &last))
-			break;
-		w->heap[i] = w->heap[c];
-		i = c;
-	}
-	w->heap[i] = last;
+	heap_pop(&w->events, &by_time, &first);
 	return first;
 }
 
@@ -113,7 +103,7 @@ static void run(struct world *w, uint64_t us)
 {
 	uint64_t end_us = w->now_us + us;
 
-	while (w->heap[0].at_us <= end_us) {
+	while (((struct event *)heap_first(&w->events))->at_us <= end_us) {
 		struct event e = pop(w);
 		struct member *m = &w->members[e.to];
 
@@ -222,10 +212,10 @@ static void finish(struct world *w)
 {
 	for (uint32_t i = 0; i < w->n; i++)
 		model_destroy(w->members[i].model);
-	while (w->n_events > 0)
+	while (w->events.n > 0)
 		free((void *)pop(w).msg.bytes);
 	free(w->members);
-	free(w->heap);
+	heap_finish(&w->events);
 	sb_out_finish(&w->out);
 }
 

@@ -37,40 +37,27 @@ void __wrap_disk_post(struct disk *d, struct disk_job *job);
 
 /* ---- Events ---- */
 
-static bool is_before(const struct event *a, const struct event *b)
+static bool is_before(const void *x, const void *y, const void *data)
 {
+	const struct event *a = x, *b = y;
+
+	(void)data;
 	return a->at_us != b->at_us ? a->at_us < b->at_us : a->order < b->order;
 }
 
+static const struct heap_order by_time = {.size = sizeof(struct event),
+					  .is_before = is_before};
+
 static void push(struct event e)
 {
-	if (world.n_heap == world.cap_heap) {
-		world.cap_heap = world.cap_heap > 0 ? 2 * world.cap_heap : 256;
-		world.heap = realloc(world.heap,
-				     world.cap_heap * sizeof(*world.heap));
-	}
-	size_t i = world.n_heap++;
-
-	for (; i > 0 && is_before(&e, &world.heap[(i - 1) / 2]);
-	     i = (i - 1) / 2)
-		world.heap[i] = world.heap[(i - 1) / 2];
-	world.heap[i] = e;
+	heap_push(&world.events, &by_time, &e);
 }
 
 static struct event pop(void)
 {
-	struct event first = world.heap[0], last = world.heap[--world.n_heap];
-	size_t i = 0;
+	struct event first;
 
-	for (size_t child; (child = 2 * i + 1) < world.n_heap; i = child) {
-		if (child + 1 < world.n_heap &&
-		    is_before(&world.heap[child + 1], &world.heap[child]))
-			child++;
-		if (!is_before(&world.heap[child], &last))
-			break;
-		world.heap[i] = world.heap[child];
-	}
-	world.heap[i] = last;
+	heap_pop(&world.events, &by_time, &first);
 	return first;
 }
 
@@ -662,10 +649,10 @@ void world_run(uint64_t until_us)
 	struct sim *sim = &world.sim;
 
 	for (;;) {
-		uint64_t mine =
-			world.n_heap > 0 ? world.heap[0].at_us : NEVER_US;
-		uint64_t swims =
-			sim->n_heap > 0 ? sim->heap[0].at_us : NEVER_US;
+		const struct event *my = heap_first(&world.events);
+		const struct sim_event *swim = heap_first(&sim->events);
+		uint64_t mine = my != NULL ? my->at_us : NEVER_US;
+		uint64_t swims = swim != NULL ? swim->at_us : NEVER_US;
 		uint64_t next = mine < swims ? mine : swims;
 
 		if (next > until_us)
@@ -743,12 +730,12 @@ void world_finish(void)
 	elect_finish();
 	check_finish();
 	plans_finish();
-	while (world.n_heap > 0) {
+	while (world.events.n > 0) {
 		struct event e = pop();
 
 		if (e.kind == EVENT_TELL || e.kind == EVENT_OBITUARY)
 			net_release(e.data);
 	}
-	free(world.heap);
+	heap_finish(&world.events);
 	sim_finish(&world.sim);
 }

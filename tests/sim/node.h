@@ -266,8 +266,7 @@ struct world {
 	struct gossip_id cluster;
 	struct node nodes[NODES_MAX + 1]; /* from 1 */
 	struct node *now;		  /* whose code runs, or NULL */
-	struct event *heap;
-	size_t n_heap, cap_heap;
+	struct heap events;		  /* of struct event */
 	uint64_t n_events, n_run, hash;
 	struct lane *lanes;			/* those that were ever used */
 	bool cut[NODES_MAX + 1][NODES_MAX + 1]; /* by sender and receiver */

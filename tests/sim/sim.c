@@ -89,41 +89,28 @@ uint64_t sim_true_us(const struct sim *sim, const struct sim_node *n,
 
 /* ---- The heap of events, by (time, number) ---- */
 
-static bool is_before(const struct sim_event *a, const struct sim_event *b)
+static bool is_before(const void *x, const void *y, const void *data)
 {
+	const struct sim_event *a = x, *b = y;
+
+	(void)data;
 	return a->at_us != b->at_us ? a->at_us < b->at_us : a->id < b->id;
 }
 
+static const struct heap_order by_time = {.size = sizeof(struct sim_event),
+					  .is_before = is_before};
+
 static void push(struct sim *sim, struct sim_event event)
 {
-	if (sim->n_heap == sim->cap_heap) {
-		sim->cap_heap = sim->cap_heap > 0 ? 2 * sim->cap_heap : 256;
-		sim->heap =
-			xrealloc(sim->heap, sim->cap_heap * sizeof(*sim->heap));
-	}
-	size_t i = sim->n_heap++;
 	event.id = sim->n_events++;
-	for (; i > 0 && is_before(&event, &sim->heap[(i - 1) / 2]);
-	     i = (i - 1) / 2)
-		sim->heap[i] = sim->heap[(i - 1) / 2];
-	sim->heap[i] = event;
+	heap_push(&sim->events, &by_time, &event);
 }
 
 static struct sim_event pop(struct sim *sim)
 {
-	struct sim_event first = sim->heap[0];
-	struct sim_event last = sim->heap[--sim->n_heap];
-	size_t i = 0;
+	struct sim_event first;
 
-	for (size_t child; (child = 2 * i + 1) < sim->n_heap; i = child) {
-		if (child + 1 < sim->n_heap &&
-		    is_before(&sim->heap[child + 1], &sim->heap[child]))
-			child++;
-		if (!is_before(&sim->heap[child], &last))
-			break;
-		sim->heap[i] = sim->heap[child];
-	}
-	sim->heap[i] = last;
+	heap_pop(&sim->events, &by_time, &first);
 	return first;
 }
 
@@ -631,7 +618,9 @@ static void arrive(struct sim *sim, uint32_t node, struct sim_packet *p)
 
 bool sim_step(struct sim *sim, uint64_t until_us)
 {
-	if (sim->n_heap == 0 || sim->heap[0].at_us > until_us) {
+	const struct sim_event *next = heap_first(&sim->events);
+
+	if (next == NULL || next->at_us > until_us) {
 		sim->now_us = until_us;
 		return false;
 	}
@@ -688,14 +677,14 @@ void sim_finish(struct sim *sim)
 {
 	for (uint32_t i = 1; i <= sim->n_nodes; i++)
 		sim_kill(sim, i);
-	while (sim->n_heap > 0)
+	while (sim->events.n > 0)
 		free(pop(sim).packet);
 	sim_check_finish(sim);
 	if (sim->codec != NULL && sim->codec->finish != NULL)
 		sim->codec->finish(sim->codec->data);
 	for (uint32_t i = 0; i < sim->n_nodes; i++)
 		free(sim->nodes[i]);
-	free(sim->heap);
+	heap_finish(&sim->events);
 	free(sim->nodes);
 	swim_out_finish(&sim->out);
 	facts_pool_finish(&sim->pool);

@@ -17,6 +17,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#include "gossip/base/heap.h"
 #include "gossip/base/random.h"
 #include "gossip/swim/swim.h"
 
@@ -125,8 +126,7 @@ struct sim {
 	/* Optional: says whether a link is cut, regardless of the rules. */
 	bool (*is_cut)(uint32_t from, uint32_t to);
 	const struct sim_codec *codec;
-	struct sim_event *heap;
-	size_t n_heap, cap_heap;
+	struct heap events; /* of struct sim_event */
 	uint64_t n_events;
 	struct swim_out out;
 	FILE *trace;

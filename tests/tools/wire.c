@@ -35,6 +35,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "gossip/base/heap.h"
+
 #define PORTS_MAX  32
 #define FRAME_MAX  2048
 #define FRAMES_MAX 65536 /* under way; more are lost */
@@ -53,8 +55,7 @@ struct wire {
 	bool cut[PORTS_MAX][PORTS_MAX];	  /* [from][to] */
 	bool no_udp[PORTS_MAX], no_tcp[PORTS_MAX];
 	unsigned delay_us, jitter_us, loss, copy, mtu;
-	struct frame *heap[FRAMES_MAX];
-	size_t n_heap;
+	struct heap frames; /* of struct frame * */
 	uint64_t n_frames;
 	char line[256];
 	size_t n_line;
@@ -76,41 +77,26 @@ static void die(const char *what)
 
 /* ---- A heap of frames under way ---- */
 
-static bool is_before(const struct frame *a, const struct frame *b)
+static bool is_before(const void *x, const void *y, const void *data)
 {
+	const struct frame *a = *(struct frame *const *)x;
+	const struct frame *b = *(struct frame *const *)y;
+
+	(void)data;
 	return a->at_us != b->at_us ? a->at_us < b->at_us : a->order < b->order;
 }
 
-static void push(struct wire *w, struct frame *f)
+static const struct heap_order by_time = {.size = sizeof(struct frame *),
+					  .is_before = is_before};
+
+static uint64_t first_us(const struct wire *w)
 {
-	size_t i = w->n_heap++;
-
-	for (; i > 0 && is_before(f, w->heap[(i - 1) / 2]); i = (i - 1) / 2)
-		w->heap[i] = w->heap[(i - 1) / 2];
-	w->heap[i] = f;
-}
-
-static struct frame *pop(struct wire *w)
-{
-	struct frame *first = w->heap[0], *last = w->heap[--w->n_heap];
-	size_t i = 0, child;
-
-	while ((child = 2 * i + 1) < w->n_heap) {
-		if (child + 1 < w->n_heap &&
-		    is_before(w->heap[child + 1], w->heap[child]))
-			child++;
-		if (!is_before(w->heap[child], last))
-			break;
-		w->heap[i] = w->heap[child];
-		i = child;
-	}
-	w->heap[i] = last;
-	return first;
+	return (*(struct frame **)heap_first(&w->frames))->at_us;
 }
 
 static void queue(struct wire *w, unsigned to, const uint8_t *bytes, size_t len)
 {
-	if (w->n_heap == FRAMES_MAX)
+	if (w->frames.n == FRAMES_MAX)
 		return;
 	struct frame *f = malloc(sizeof(*f) + len);
 
@@ -123,14 +109,15 @@ static void queue(struct wire *w, unsigned to, const uint8_t *bytes, size_t len)
 	f->to = to;
 	f->len = len;
 	memcpy(f->bytes, bytes, len);
-	push(w, f);
+	heap_push(&w->frames, &by_time, &f);
 }
 
 static void send_due(struct wire *w)
 {
-	while (w->n_heap > 0 && w->heap[0]->at_us <= now_us()) {
-		struct frame *f = pop(w);
+	while (w->frames.n > 0 && first_us(w) <= now_us()) {
+		struct frame *f;
 
+		heap_pop(&w->frames, &by_time, &f);
 		/* If the host is down, the frame is lost, as on a real
 		 * network. */
 		if (send(w->fds[f->to].fd, f->bytes, f->len, MSG_DONTWAIT) <
@@ -292,9 +279,9 @@ static void read_commands(struct wire *w)
 
 static int wait_ms(const struct wire *w)
 {
-	if (w->n_heap == 0)
+	if (w->frames.n == 0)
 		return -1;
-	uint64_t now = now_us(), at = w->heap[0]->at_us;
+	uint64_t now = now_us(), at = first_us(w);
 
 	return at <= now ? 0 : (int)((at - now + 999) / 1000);
 }

@@ -548,7 +548,8 @@ static void play(uint64_t us)
 {
 	uint64_t end = now + us;
 
-	while (n_events > 0 && events[0].at_us <= end) {
+	while (events.n > 0 &&
+	       ((struct event *)heap_first(&events))->at_us <= end) {
 		struct event e = pop();
 
 		demand(e.at_us >= now, "time");
@@ -598,7 +599,8 @@ static void run_end(void)
 		lease_destroy(nodes[i].l);
 		lease_out_finish(&nodes[i].out);
 	}
-	n_events = n_parked = n_pending = n_log = 0;
+	events.n = 0;
+	n_parked = n_pending = n_log = 0;
 	memset(nodes, 0, sizeof(nodes));
 	memset(truth, 0, sizeof(truth));
 	memset(cut, 0, sizeof(cut));
@@ -645,7 +647,7 @@ int main(int argc, char **argv)
 	verbose = argc > 3;
 	for (unsigned i = 0; i < n; i++)
 		run(seed + i);
-	free(events);
+	heap_finish(&events);
 	free(parked);
 	printf("# %lu elections (%lu with a rival), %lu kills, %lu heralds, "
 	       "%lu stops\n",

@@ -8,6 +8,7 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "gossip/base/heap.h"
 #include "gossip/base/mem.h"
 #include "ring/lease/lease.h"
 #include "tests/unit/check.h"
@@ -85,8 +86,7 @@ static size_t n_log;
 static struct entry pending[256];
 static size_t n_pending;
 static struct view truth[N_MAX];
-static struct event *events; /* a heap */
-static size_t n_events, cap_events;
+static struct heap events;   /* of struct event */
 static struct event *parked; /* for nodes that are stopped */
 static size_t n_parked, cap_parked;
 static uint64_t now, order, rng, lease_us, wrong_swim;
@@ -133,54 +133,30 @@ static void say(const char *format, ...)
 
 /* ---- Events ---- */
 
-static bool earlier(const struct event *a, const struct event *b)
+static bool is_before(const void *x, const void *y, const void *data)
 {
+	const struct event *a = x, *b = y;
+
+	(void)data;
 	return a->at_us != b->at_us ? a->at_us < b->at_us : a->order < b->order;
 }
 
-static void heap_up(size_t i)
-{
-	for (; i > 0 && earlier(&events[i], &events[(i - 1) / 2]);
-	     i = (i - 1) / 2) {
-		struct event e = events[i];
-
-		events[i] = events[(i - 1) / 2];
-		events[(i - 1) / 2] = e;
-	}
-}
+static const struct heap_order by_time = {.size = sizeof(struct event),
+					  .is_before = is_before};
 
 static struct event pop(void)
 {
-	struct event first = events[0];
-	size_t i = 0;
+	struct event first;
 
-	events[0] = events[--n_events];
-	for (;;) {
-		size_t least = i;
-
-		for (size_t c = 2 * i + 1; c <= 2 * i + 2 && c < n_events; c++)
-			if (earlier(&events[c], &events[least]))
-				least = c;
-		if (least == i)
-			return first;
-		struct event e = events[i];
-
-		events[i] = events[least];
-		events[least] = e;
-		i = least;
-	}
+	heap_pop(&events, &by_time, &first);
+	return first;
 }
 
 static void push(struct event e, uint64_t at_us)
 {
-	if (n_events == cap_events) {
-		cap_events = cap_events ? 2 * cap_events : 256;
-		events = xrealloc(events, cap_events * sizeof(*events));
-	}
 	e.at_us = at_us;
 	e.order = order++;
-	events[n_events] = e;
-	heap_up(n_events++);
+	heap_push(&events, &by_time, &e);
 }
 
 static void park(const struct event *e)
