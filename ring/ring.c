@@ -315,6 +315,8 @@ static void run_parts(struct ring *r)
 	workers_run(r);
 	life_run(r);
 	if (r->log.status.is_leader) {
+		if (lives_may_move_many(r))
+			send_run(r); /* callers get a turn between long moves */
 		lives_run(r);
 		level_run(r);
 		forget_run(r);

@@ -18,6 +18,11 @@
  *	node/handover.c      releases keys that this node is asked for, in time
  *	node/orphan.c        finishes keys whose claimer did not wait
  *	node/send.c          turns requests into entries, or into messages
+ *	node/doubt.c         keys that a request without an answer may have made
+ *	node/view.c          which keys this node shows
+ *	node/elections.c     what this node knows of elections
+ *	node/request.c       requests: each is carried out once, and answered
+ *	node/status.c        health, and the sentences that explain it
  *	leader/voters.c      leader: which servers copy the log, and which vote
  *	leader/lives.c       leader: which nodes come up and go down
  *	leader/level.c       leader: raises the feature level
@@ -25,14 +30,9 @@
  *	leader/expire.c      leader: ends the terms of dead election leaders
  *	leader/forget.c      leader: makes the machine forget old done keys
  *	leader/inbox.c       leader: other nodes' requests, not yet proposed
- *	node/doubt.c         keys that a request without an answer may have made
- *	node/view.c          which keys this node shows
- *	node/elections.c     what this node knows of elections
- *	node/request.c       requests: each is carried out once, and answered
- *	node/status.c        health, and the sentences that explain it
- *	node/member.c        SWIM's state of each node
- *	node/propose.c       the state of the log, and entries for it
- *	node/out.c           collects what the daemon has to do */
+ *	common/member.c      SWIM's state of each node
+ *	common/propose.c     the state of the log, and entries for it
+ *	common/out.c         collects what the daemon has to do */
 #ifndef RING_RING_IMPL_H
 #define RING_RING_IMPL_H
 
@@ -41,11 +41,11 @@
 #include "gossip/base/hash.h"
 #include "gossip/base/heap.h"
 #include "gossip/base/mem.h"
+#include "ring/common/common.h"
 #include "ring/leader/leader.h"
 #include "ring/lease/lease.h"
 #include "ring/log/group.h"
 #include "ring/machine/machine.h"
-#include "ring/node/message.h"
 #include "ring/node/request.h"
 #include "ring/run.h"
 
@@ -85,109 +85,6 @@ struct heards {
 	size_t n, cap;
 	struct buf bytes;
 };
-
-/* ---- out.c ---- */
-
-struct output {
-	struct ring_message *messages;
-	size_t n_messages, cap_messages;
-	struct buf bytes, obituary;
-	bool status;
-};
-
-void out_obituary(struct ring *r, const void *bytes, size_t len);
-void out_status(struct ring *r); /* ring_status() may have changed */
-/* Send a message of the group, which decides itself what is bulk. */
-void out_group(struct ring *r, const struct gossip_id *to, bool bulk,
-	       const void *bytes, size_t len);
-/* Send the message that was added last at once, if the daemon can do that. */
-void out_now(struct ring *r);
-void out_clear(struct ring *r);
-void out_destroy(struct ring *r);
-/* Send b to another node; do nothing if to is this node. */
-void ring_send(struct ring *r, const struct gossip_id *to, const struct buf *b);
-__attribute__((format(printf, 3, 4))) void
-ring_say(const struct ring *r, int level, const char *format, ...);
-
-/* ---- propose.c ---- */
-
-/* The state of the log after the last call into the group. */
-struct log {
-	struct group_status status;
-	struct group_server *servers;
-	size_t n_servers, cap_servers;
-	struct lease_voter *voters;
-	size_t n_voters;
-	bool is_alone;		/* this node is the only voter */
-	uint64_t receiving_ms;	/* a store was being received then; 0: never */
-	uint64_t leaderless_ms; /* since when there is no leader; UINT64_MAX:
-				 * there is one */
-	struct gossip_id last_leader; /* not this node; zeros: none yet */
-	uint64_t base_ms;	      /* machine time when leadership began */
-	uint64_t leader_since_ms;     /* our clock at that moment (holes 23) */
-	uint64_t n_proposed;	      /* entries, by this node */
-	uint64_t move_proposed;	      /* the last of them that may be sliced */
-	bool is_relayed;	      /* items reach the leader by the feeder */
-	uint64_t turned_ms;	      /* when is_relayed was last changed */
-	unsigned in_flight;	      /* our proposals, not yet applied */
-};
-
-/* Read the state of the group again. True: there is another leader, or another
- * term of the same one, so everything that was sent must be sent again. */
-bool log_refresh(struct ring *r);
-void log_destroy(struct ring *r);
-/* Send items to the leader, which is another node: directly or, after that has
- * failed, by way of the node that feeds this one. */
-void ring_send_items(struct ring *r, const struct buf *items);
-void log_on_silence(struct ring *r); /* the items were not answered */
-void log_on_calm(struct ring *r);    /* what waited for calm is applied */
-void log_on_relay(struct ring *r, struct bytes_in *body,
-		  const struct message_relay *relay);
-void log_on_applied(struct ring *r); /* an entry was applied */
-/* Propose an entry as the leader. Takes b's bytes if it succeeds, else leaves
- * them to the caller. */
-int ring_propose(struct ring *r, struct buf *b);
-/* The same for an entry with ups, downs or shares. */
-int ring_propose_move(struct ring *r, struct buf *b);
-/* Does the leader hold entries back, because many keys move, or are about to?
- * The next entry would make all nodes move the rest at once (holes 31). */
-bool log_waits_for_move(const struct ring *r);
-void ring_begin_entry(struct ring *r, struct buf *b);
-/* Get the log's time. It is never ahead of the leader's; 0: unknown. */
-uint64_t ring_log_ms(const struct ring *r);
-/* Has the disk room for req? What adds no key and no note may use the
- * reserve. */
-bool ring_has_room(const struct ring *r, const struct ring_request *req);
-
-/* ---- member.c ---- */
-
-/* SWIM's state of a node. */
-struct member {
-	struct gossip_id id;
-	enum member_state state;
-	uint64_t since_ms;
-	unsigned level; /* the highest feature level that it understands */
-	UT_hash_handle hh;
-};
-
-struct members {
-	struct member **items, *by_id;
-	size_t n, cap, next; /* the one whose turn it is */
-	uint64_t n_changes;
-};
-
-/* Record the state of a node. False: nothing changed. */
-bool member_set(struct ring *r, const struct gossip_id *id,
-		enum member_state state);
-void member_set_level(struct ring *r, const struct gossip_id *id,
-		      unsigned level);
-const struct member *member_find(const struct ring *r,
-				 const struct gossip_id *id);
-/* Drop a member that SWIM has forgotten. False: SWIM still knows it. */
-bool member_forget(struct ring *r, const struct gossip_id *id);
-/* Get another member that is alive, in rotation; NULL if there is none. */
-const struct member *member_next_alive(struct ring *r);
-void member_destroy(struct ring *r);
 
 /* ---- status.c ---- */
 
@@ -316,9 +213,6 @@ struct workers {
 	struct ring_request req;
 };
 
-/* Get the time until which node keeps what it is offered, so that the workers
- * of a daemon that was replaced find their keys again. */
-uint64_t workers_back_ms(const struct ring *r, const struct ring_node *node);
 void workers_set(struct ring *r, bool wait);
 void workers_on_request(struct ring *r, const struct ring_request *req);
 void workers_run(struct ring *r);

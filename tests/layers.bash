@@ -68,8 +68,9 @@ may_include ring/disk ring/ring.h
 may_include ring/machine ring/ring.h ring/disk/store.h
 may_include ring/log ring/ring.h ring/disk
 may_include ring/lease ring/ring.h
-may_include ring/leader ring/ring.h ring/ring_impl.h ring/machine \
-	ring/node/message.h
+may_include ring/common ring/{ring,run,ring_impl}.h ring/machine ring/log/group.h \
+	ring/lease/lease.h
+may_include ring/leader ring/ring.h ring/ring_impl.h ring/machine ring/common
 may_include ring/recover ring/ring.h ring/machine ring/disk/wal.h \
 	ring/log/group.h
 may_include ring/backup ring/ring.h ring/ring_impl.h ring/machine/dump.h \
@@ -77,8 +78,8 @@ may_include ring/backup ring/ring.h ring/ring_impl.h ring/machine/dump.h \
 may_include ring/migrate ring/ring.h ring/machine/placement.h ring/disk \
 	ring/log/seed.h
 may_include ring/node ring/ring.h ring/ring_impl.h ring/machine ring/disk/wal.h \
-	ring/log/group.h
-may_include ring ring/settings ring/machine ring/log/group.h ring/lease/lease.h \
+	ring/log/group.h ring/common
+may_include ring ring/common ring/settings ring/machine ring/log/group.h ring/lease/lease.h \
 	ring/leader ring/node
 
 may_include fs/backup ring/ring.h ring/backup/backup.h gossip/image.h
@@ -114,7 +115,7 @@ only_in 'raft(\.h|/)' 'ring/log/(group_impl|wire)\.h'
 only_in lmdb 'fs/migrate/table\.c'
 only_in sqlite3 'gossip/base/db\.h'
 only_in uthash 'gossip/base/hash\.h'
-only_in sodium 'gossip/seal/crypto\.c'
+only_in sodium 'gossip/(seal/crypto|base/item)\.c'
 only_in jansson 'fs/'
 only_in uv 'fs/|gossip/(net/)?[a-z_]+\.[ch]'
 only_in '(fuse3/)?fuse' 'fs/(daemon/mount|vfs|posix|status|rpc|values|election|ctl|keys)/'

@@ -58,13 +58,20 @@ static size_t spare(const struct ring *r, uint32_t node, uint32_t n_working)
 		       : (n + n_working - 1) / n_working;
 }
 
+uint64_t balance_back_ms(const struct ring *r, const struct ring_node *node)
+{
+	return node->boot == 1
+		       ? 0
+		       : lease_up_ms(r->life.lease, &node->id) + BACK_MS;
+}
+
 /* May offers be taken from this node? */
 static bool is_source(const struct ring *r, uint32_t node)
 {
 	const struct ring_node *n = machine_node(r->keys, node);
 
 	return n->up && has_offers(r, node) &&
-	       r->now_ms >= workers_back_ms(r, n);
+	       r->now_ms >= balance_back_ms(r, n);
 }
 
 /* Find the node that can spare the most offers. Nodes without workers come

@@ -6,7 +6,7 @@
 
 #include "ring/leader/calm.h"
 #include "ring/machine/machine.h"
-#include "ring/node/message.h"
+#include "ring/common/message.h"
 
 struct lease_out;
 
@@ -70,6 +70,8 @@ void lives_on_leaving(struct ring *r, const struct machine_origin *o);
 void lives_on_share(struct ring *r, const struct machine_share *share);
 void lives_take_downs(struct ring *r, const struct lease_out *out);
 void lives_unsend(struct ring *r); /* the leadership is over */
+/* May lives_run() propose an entry that moves keys for a long time? */
+bool lives_may_move_many(const struct ring *r);
 void lives_run(struct ring *r);
 uint64_t lives_next_ms(const struct ring *r);
 
@@ -134,11 +136,16 @@ uint64_t level_next_ms(const struct ring *r);
 
 /* ---- balance.c ---- */
 
+#define BACK_MS 5000 /* for workers to take their keys after a restart */
+
 struct balance {
 	uint64_t look_ms, index; /* time and entry of the last look */
 	uint64_t proposed;	 /* our last entry, as log.n_proposed counts */
 };
 
+/* Get the time until which node keeps what it is offered, so that the workers
+ * of a daemon that was replaced find their keys again. */
+uint64_t balance_back_ms(const struct ring *r, const struct ring_node *node);
 void balance_run(struct ring *r);
 uint64_t balance_next_ms(const struct ring *r);
 

@@ -296,8 +296,6 @@ static void propose_changes(struct ring *r)
 	size_t most = most_items(r);
 	struct buf b = {0};
 
-	if (most == 1)
-		send_run(r); /* callers get a turn between two long moves */
 	ring_begin_entry(r, &b);
 	if (machine_settings(r->keys) == NULL)
 		put_founding(r, &b);
@@ -397,6 +395,12 @@ void lives_unsend(struct ring *r)
 {
 	r->lives.n_arrivals = r->lives.n_wishes = 0;
 	calm_clear(&r->lives.calm);
+}
+
+bool lives_may_move_many(const struct ring *r)
+{
+	return r->lives.n_arrivals + r->lives.n_wishes > 0 &&
+	       most_items(r) == 1;
 }
 
 void lives_run(struct ring *r)

@@ -458,10 +458,3 @@ enum ring_role ring_node_role(const struct ring *r, uint32_t index)
 			return r->log.servers[i].role;
 	return n != NULL && n->up ? RING_ROLE_STANDBY : RING_ROLE_NONE;
 }
-
-const struct ring_settings *ring_settings(const struct ring *r)
-{
-	const struct ring_settings *s = machine_settings(r->keys);
-
-	return s != NULL ? s : &r->wanted;
-}

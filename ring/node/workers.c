@@ -15,15 +15,7 @@
 
 #define OPEN_MS 100  /* a shorter wait does not count */
 #define TOOK_MS 1500 /* after a take, or its end, there are workers */
-#define BACK_MS 5000 /* for workers to take their keys after a restart */
 #define LOOK_MS 500  /* for waiting workers to take what is offered */
-
-uint64_t workers_back_ms(const struct ring *r, const struct ring_node *node)
-{
-	return node->boot == 1
-		       ? 0
-		       : lease_up_ms(r->life.lease, &node->id) + BACK_MS;
-}
 
 /* Get for how long workers have waited since the last look. */
 static uint64_t waited_ms(const struct ring *r)
@@ -116,7 +108,7 @@ static uint64_t look_due_ms(const struct ring *r)
 	    ring_count(r, RING_VIEW_RECOVER) == 0)
 		return UINT64_MAX;
 	uint64_t waited = waited_ms(r), due = w->look_ms + LOOK_MS;
-	uint64_t back = workers_back_ms(r, machine_node(r->keys, r->life.self));
+	uint64_t back = balance_back_ms(r, machine_node(r->keys, r->life.self));
 
 	if (waited < OPEN_MS && r->now_ms + OPEN_MS - waited > due)
 		due = r->now_ms + OPEN_MS - waited;

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "ring/node/message.h"
+#include "ring/common/message.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,7 +3,7 @@
  * checks at every instant that no two nodes show the same key.
  *
  * holes_cluster_test [SEED]; ONLY=N runs one test, VERBOSE=1 shows the logs. */
-#include "ring/node/message.h"
+#include "ring/common/message.h"
 #include "tests/unit/node/cluster_rig.h"
 
 enum {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Messages between nodes: they come back as they were written, and each kind of
  * wrong one is refused. */
-#include "ring/node/message.h"
+#include "ring/common/message.h"
 
 #include <errno.h>
 #include <string.h>

@@ -3,7 +3,7 @@
  * The rig checks at every instant that no two nodes show the same key.
  *
  * ring_cluster_late_test [SEED]; ONLY=N runs one test. */
-#include "ring/node/message.h"
+#include "ring/common/message.h"
 #include "tests/unit/node/cluster_rig.h"
 
 /* A node's requests are lost again and again, for longer than their callers

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "ring/disk/wal.h"
-#include "ring/node/message.h"
+#include "ring/common/message.h"
 #include "ring/run.h"
 #include "tests/unit/scratch.h"
 

@@ -20,7 +20,7 @@
  *             | max_attempts u32 | handover_timeout_ms u32 | keep_s u32
  *
  * A JOIN, REFUSAL, FAREWELL or LEAVE that is longer or shorter is malformed. */
-#include "ring/node/message.h"
+#include "ring/common/message.h"
 
 #include <errno.h>
 #include <string.h>

@@ -194,3 +194,10 @@ int ring_propose_move(struct ring *r, struct buf *b)
 		r->log.move_proposed = r->log.n_proposed;
 	return rc;
 }
+
+const struct ring_settings *ring_settings(const struct ring *r)
+{
+	const struct ring_settings *s = machine_settings(r->keys);
+
+	return s != NULL ? s : &r->wanted;
+}

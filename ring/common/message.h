@@ -10,8 +10,8 @@
  * and is answered only if it is refused.
  *
  * Pure. The decoders are bounded, and give -EBADMSG for anything malformed. */
-#ifndef RING_NODE_MESSAGE_H
-#define RING_NODE_MESSAGE_H
+#ifndef RING_COMMON_MESSAGE_H
+#define RING_COMMON_MESSAGE_H
 
 #include <stdbool.h>
 
