@@ -29,34 +29,24 @@ static int err_of(int rc)
 	}
 }
 
-static int change_role(struct group *g, const struct raft_server *s, int role)
-{
-	int rc = raft_assign(&g->raft, &g->change, s->id, role, NULL);
-
-	if (rc != 0 && g->raft.legacy.change == &g->change)
-		g->raft.legacy.change = NULL; /* the library leaves it set */
-	return rc;
-}
-
 static int change(struct group *g, enum group_change_kind kind, uint64_t server,
 		  const struct gossip_id *node)
 {
-	const struct raft_server *s = group_net_server(g, server);
 	char address[33];
 
 	if (kind == GROUP_ADD) {
 		gossip_id_text(node, address);
 		return raft_add(&g->raft, &g->change, server, address, NULL);
 	}
-	if (s == NULL)
+	if (group_net_server(g, server) == NULL)
 		return RAFT_NOTFOUND;
 	switch (kind) {
 	case GROUP_TO_STANDBY:
-		return change_role(g, s, RAFT_STANDBY);
+		return libraft_assign(g, server, RAFT_STANDBY);
 	case GROUP_TO_VOTER:
-		return change_role(g, s, RAFT_VOTER);
+		return libraft_assign(g, server, RAFT_VOTER);
 	case GROUP_TO_SPARE:
-		return change_role(g, s, RAFT_SPARE);
+		return libraft_assign(g, server, RAFT_SPARE);
 	default:
 		return raft_remove(&g->raft, &g->change, server, NULL);
 	}
@@ -68,10 +58,10 @@ int group_change(struct group *g, uint64_t now_ms, enum group_change_kind kind,
 	group_set_time(g, now_ms);
 	if (!group_leads(g) || !g->confirmed)
 		return -EAGAIN;
-	if (group_is_changing(g) || raft_transferee(&g->raft) != 0)
+	if (libraft_is_changing(g) || raft_transferee(&g->raft) != 0)
 		return -EBUSY;
-	if (server == 0 || (server == g->raft.id && kind != GROUP_ADD))
-		return -EINVAL; /* a leader must not demote itself: B13 */
+	if (server == 0 || (server == group_server_id(g) && kind != GROUP_ADD))
+		return -EINVAL; /* a leader must not demote itself: libraft 13 */
 	memset(&g->change, 0, sizeof(g->change));
 	int rc = change(g, kind, server, node);
 
@@ -84,7 +74,7 @@ int group_transfer(struct group *g, uint64_t now_ms, uint64_t server)
 	group_set_time(g, now_ms);
 	if (!group_leads(g))
 		return -EAGAIN;
-	if (g->raft.transfer != NULL || raft_transferee(&g->raft) != 0)
+	if (libraft_is_transferring(g))
 		return -EBUSY;
 	if (server == 0) {
 		const struct peer *next = group_next_leader(g);
@@ -119,18 +109,17 @@ void group_change_urge(struct group *g, const struct peer *p)
  * candidate has ended. */
 int group_campaign(struct group *g, uint64_t now_ms)
 {
-	struct raft *r = &g->raft;
 	struct raft_message m = group_timeout_now(g);
-	const struct raft_server *self = group_net_server(g, r->id);
+	const struct raft_server *self =
+		group_net_server(g, group_server_id(g));
 	char address[33];
 	raft_id leader = 0;
 
 	group_set_time(g, now_ms);
-	if (g->failed || g->stalled || r->state != RAFT_FOLLOWER ||
-	    self == NULL || self->role != RAFT_VOTER ||
-	    r->last_stored < raft_last_index(r) || r->snapshot.installing)
+	if (g->failed || g->stalled || libraft_state(g) != RAFT_FOLLOWER ||
+	    self == NULL || self->role != RAFT_VOTER || !libraft_can_stand(g))
 		return -EAGAIN;
-	raft_leader(r, &leader, &m.server_address);
+	libraft_leader(g, &leader, &m.server_address);
 	if (leader == 0 || m.server_address == NULL)
 		return -EAGAIN;
 	snprintf(address, sizeof(address), "%s", m.server_address);
@@ -138,7 +127,7 @@ int group_campaign(struct group *g, uint64_t now_ms)
 	m.server_id = leader;
 	g->recv_cb(&g->io, &m);
 	group_after(g);
-	return r->state == RAFT_FOLLOWER ? -EAGAIN : 0;
+	return libraft_state(g) == RAFT_FOLLOWER ? -EAGAIN : 0;
 }
 
 /* Deliver a heartbeat that the leader could have sent: all that it says was
@@ -146,20 +135,20 @@ int group_campaign(struct group *g, uint64_t now_ms)
 void group_recall(struct group *g, uint64_t now_ms,
 		  const struct group_heard *heard)
 {
-	struct raft *r = &g->raft;
-	uint64_t last = heard->committed < r->last_stored ? heard->committed
-							  : r->last_stored;
+	uint64_t last = heard->committed < libraft_last_stored(g)
+				? heard->committed
+				: libraft_last_stored(g);
 	struct raft_message m = {
 		.type = RAFT_APPEND_ENTRIES,
 		.append_entries = {.version = 1,
 				   .term = heard->term,
 				   .prev_log_index = last,
-				   .prev_log_term = group_net_term(r, last),
+				   .prev_log_term = libraft_term_at(g, last),
 				   .leader_commit = heard->committed}};
 
 	group_set_time(g, now_ms);
-	if (g->failed || r->state != RAFT_FOLLOWER ||
-	    raft_current_term(r) != heard->term ||
+	if (g->failed || libraft_state(g) != RAFT_FOLLOWER ||
+	    raft_current_term(&g->raft) != heard->term ||
 	    m.append_entries.prev_log_term == 0 ||
 	    group_net_server(g, heard->server) == NULL)
 		return;
@@ -168,6 +157,6 @@ void group_recall(struct group *g, uint64_t now_ms,
 	if (p == NULL)
 		return;
 	g->leader_heard_ms = g->now_ms;
-	group_net_deliver(g, p, &m);
+	libraft_deliver(g, p, &m);
 	group_after(g);
 }

@@ -143,7 +143,7 @@ static void keep(struct copy *c, struct wire_message *m)
 {
 	struct buf *b = &c->kept[c->next % WINDOW];
 
-	m->from = c->g->raft.id;
+	m->from = group_server_id(c->g);
 	m->to = c->peer->server;
 	b->len = 0;
 	group_wire_encode(m, b);

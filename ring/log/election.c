@@ -45,7 +45,8 @@ static uint64_t round_ms(const struct group *g)
 
 static bool votes(const struct group *g)
 {
-	const struct raft_server *self = group_net_server(g, g->raft.id);
+	const struct raft_server *self =
+		group_net_server(g, group_server_id(g));
 
 	return self != NULL && self->role == RAFT_VOTER;
 }
@@ -53,7 +54,7 @@ static bool votes(const struct group *g)
 /* Was the last leader heard so recently that this file acts at that time? */
 static bool is_recent(const struct group *g, uint64_t at_ms)
 {
-	return g->feed.direct_at_ms != 0 && g->raft.state != RAFT_LEADER &&
+	return g->feed.direct_at_ms != 0 && libraft_state(g) != RAFT_LEADER &&
 	       at_ms < g->feed.direct_at_ms + SILENCES * silence_ms(g) &&
 	       !g->is_moved && !g->failed && !g->stalled && votes(g);
 }
@@ -66,21 +67,11 @@ static uint64_t overdue_ms(const struct group *g)
 	return later(g->feed.direct_at_ms, g->election.term_ms) + silence_ms(g);
 }
 
-static bool is_in_vote(const struct group *g)
-{
-	return g->raft.state == RAFT_CANDIDATE &&
-	       !g->raft.candidate_state.in_pre_vote;
-}
-
 /* Make the library's election timer expire now. */
 static void stand(struct group *g)
 {
 	g->election.stood_ms = g->now_ms;
-	if (g->raft.state == RAFT_CANDIDATE)
-		g->raft.candidate_state.randomized_election_timeout = 0;
-	else
-		g->raft.follower_state.randomized_election_timeout = 0;
-	g->tick_cb(&g->io);
+	libraft_stand(g);
 }
 
 /* Is this server a better candidate than p, which has sent that request? */
@@ -88,26 +79,24 @@ static bool is_better(struct group *g, const struct peer *p,
 		      const struct raft_request_vote *request)
 {
 	uint64_t last = raft_last_index(&g->raft);
-	uint64_t term = group_net_term(&g->raft, last);
+	uint64_t term = libraft_term_at(g, last);
 
 	if (term != request->last_log_term)
 		return term > request->last_log_term;
 	if (last != request->last_log_index)
 		return last > request->last_log_index;
-	/* The library does not stand while it writes. */
-	return g->raft.id < p->server && g->raft.last_stored == last &&
-	       !g->raft.snapshot.installing;
+	return group_server_id(g) < p->server && libraft_can_stand(g);
 }
 
 static bool takes_request(struct group *g, const struct peer *p,
 			  struct raft_request_vote *request)
 {
-	if (is_in_vote(g) && !request->pre_vote &&
+	if (libraft_is_in_vote(g) && !request->pre_vote &&
 	    request->term == raft_current_term(&g->raft) &&
 	    is_better(g, p, request))
 		g->election.split_ms = g->now_ms;
 	if (!is_recent(g, g->now_ms) || g->now_ms < overdue_ms(g) ||
-	    is_in_vote(g))
+	    libraft_is_in_vote(g))
 		return true;
 	if (request->pre_vote && request->term > raft_current_term(&g->raft)) {
 		if (is_better(g, p, request)) {
@@ -125,13 +114,8 @@ bool group_election_takes(struct group *g, const struct peer *p,
 {
 	if (m->type == RAFT_REQUEST_VOTE)
 		return takes_request(g, p, &m->request_vote);
-	const struct raft_request_vote_result *result = &m->request_vote_result;
-
-	/* The library would count a late yes to the pre-vote of the term before,
-	 * and depose the leader that was elected since. */
-	return !result->pre_vote ||
-	       (result->term > raft_current_term(&g->raft) &&
-		g->now_ms >= g->election.yields_until_ms);
+	return !m->request_vote_result.pre_vote ||
+	       g->now_ms >= g->election.yields_until_ms;
 }
 
 /* A voter that hears the leader by way of others does not stand. */
@@ -140,7 +124,7 @@ uint64_t group_election_due_ms(const struct group *g)
 	const struct election *e = &g->election;
 	uint64_t at_ms = overdue_ms(g);
 
-	if (is_in_vote(g)) {
+	if (libraft_is_in_vote(g)) {
 		if (e->split_ms == 0)
 			return NEVER;
 		at_ms = e->split_ms + round_ms(g);
@@ -165,19 +149,20 @@ void group_election_note_term(struct group *g)
  * second. The message says that this server does not read from the other. */
 static void keep_streams(struct group *g)
 {
-	const struct raft_configuration *c = &g->raft.configuration;
+	const struct raft_configuration *c = libraft_servers(g);
 	bool is_voter = votes(g);
 
 	g->election.keepalive_ms = g->now_ms + KEEPALIVE_MS;
 	for (unsigned i = 0; i < c->n; i++) {
 		const struct raft_server *s = &c->servers[i];
-		struct wire_message m = {.from = g->raft.id,
+		struct wire_message m = {.from = group_server_id(g),
 					 .to = s->id,
 					 .kind = WIRE_ASK,
 					 .ask.is_over = true};
 		struct gossip_id node;
 
-		if (s->id != g->raft.id && s->id != g->feed.sign.server &&
+		if (s->id != group_server_id(g) &&
+		    s->id != g->feed.sign.server &&
 		    (is_voter ? s->role != RAFT_SPARE
 			      : s->role == RAFT_VOTER) &&
 		    group_net_node(g, s->id, s->address, &node))
@@ -187,22 +172,21 @@ static void keep_streams(struct group *g)
 
 struct raft_message group_timeout_now(struct group *g)
 {
-	struct raft *r = &g->raft;
-	raft_index last = raft_last_index(r);
+	raft_index last = libraft_last_index(g);
 
 	return (struct raft_message){
 		.type = RAFT_TIMEOUT_NOW,
 		.timeout_now = {.version = 1,
-				.term = raft_current_term(r),
+				.term = raft_current_term(&g->raft),
 				.last_log_index = last,
-				.last_log_term = group_net_term(r, last)}};
+				.last_log_term = libraft_term_at(g, last)}};
 }
 
 /* The library would choose the first voter that has all entries, even if that
  * one has died since. */
 const struct peer *group_next_leader(const struct group *g)
 {
-	const struct raft_configuration *c = &g->raft.configuration;
+	const struct raft_configuration *c = libraft_servers(g);
 	const struct peer *best = NULL;
 
 	for (unsigned i = 0; i < c->n; i++) {
@@ -220,21 +204,18 @@ const struct peer *group_next_leader(const struct group *g)
  * would only begin to wait for it then; so it tells one of them to stand. */
 void group_election_tick_library(struct group *g)
 {
-	struct raft *r = &g->raft;
-
-	if (r->state != RAFT_LEADER) {
+	if (libraft_state(g) != RAFT_LEADER) {
 		g->tick_cb(&g->io);
 		return;
 	}
 	const struct peer *next = group_next_leader(g);
+	uint64_t quorum_ms = group_election_ms(g);
 
 	if (g->lease_ms != 0)
-		r->election_timeout = (unsigned)least(
-			later(g->lease_ms / QUORUM_PART, ELECTION_MS),
-			group_election_ms(g));
-	g->tick_cb(&g->io);
-	r->election_timeout = (unsigned)group_election_ms(g);
-	if (r->state == RAFT_LEADER || next == NULL)
+		quorum_ms = least(later(g->lease_ms / QUORUM_PART, ELECTION_MS),
+				  quorum_ms);
+	libraft_tick_leader(g, quorum_ms);
+	if (libraft_state(g) == RAFT_LEADER || next == NULL)
 		return;
 	struct raft_message m = group_timeout_now(g);
 
@@ -246,7 +227,7 @@ void group_election_tick(struct group *g)
 	if (g->now_ms >= group_election_due_ms(g))
 		stand(g);
 	if (g->now_ms >= g->election.keepalive_ms &&
-	    g->raft.state == RAFT_FOLLOWER && !g->feed.has_feeder &&
+	    libraft_state(g) == RAFT_FOLLOWER && !g->feed.has_feeder &&
 	    feed_is_direct(&g->feed, g->now_ms))
 		keep_streams(g);
 }

@@ -88,8 +88,7 @@ static void check_full(struct group *g)
  * servers that are a little behind. */
 static unsigned trailing(const struct group *g)
 {
-	struct raft *r = (struct raft *)&g->raft; /* read only */
-	uint64_t n = raft_last_applied(r) - g->applied_at_snapshot + 1;
+	uint64_t n = libraft_last_applied(g) - g->applied_at_snapshot + 1;
 	uint64_t each = g->bytes_since_snapshot / n + 1;
 	uint64_t keep = TRAILING_BYTES / each;
 
@@ -108,7 +107,7 @@ static void check_snapshot(struct group *g)
 	    (g->bytes_since_snapshot > 0 && g->free_bytes < TIGHT_BYTES &&
 	     is_late))
 		raft_set_snapshot_threshold(&g->raft, 1);
-	if (!g->raft.legacy.snapshot_taking)
+	if (!libraft_is_taking_snapshot(g))
 		raft_set_snapshot_trailing(&g->raft, trailing(g));
 }
 
@@ -196,12 +195,12 @@ static uint32_t tick_interval(const struct group *g)
 	bool alone =
 		g->confirmed && group_is_alone(g) && g->feed.n_readers == 0;
 
-	if (raft_state((struct raft *)&g->raft) == RAFT_LEADER)
+	if (libraft_state(g) == RAFT_LEADER)
 		return alone ? TICK_ALONE_MS : TICK_MS;
 	return g->leader_heard_ms != NEVER &&
 			       g->now_ms - g->leader_heard_ms < TICK_LED_MS
 		       ? TICK_LED_MS
-		       : TICK_LOST_MS + g->raft.id % TICK_LOST_MS / 2;
+		       : TICK_LOST_MS + group_server_id(g) % TICK_LOST_MS / 2;
 }
 
 void group_tick(struct group *g, uint64_t now_ms)
@@ -230,28 +229,26 @@ bool group_disk_step(struct group *g, bool log)
 
 void group_status(const struct group *g, struct group_status *out)
 {
-	struct raft *r = (struct raft *)&g->raft; /* read only */
-
-	*out = (struct group_status){.is_leader = g->confirmed && !g->stalled,
-				     .failed = g->failed,
-				     .stalled = g->stalled,
-				     .full = is_full(g),
-				     .store_full = g->store_full,
-				     .copy_full = g->copy_full,
-				     .room = wal_room(g->wal),
-				     .free_bytes = g->free_bytes,
-				     .lacks_room = g->feed.sign.lacks_room,
-				     .term = raft_current_term(r),
-				     .durable_term =
-					     g->n_votes == g->n_votes_done
-						     ? raft_current_term(r)
-						     : 0,
-				     .has_voted = raft_voted_for(r) != 0,
-				     .applied = raft_last_applied(r),
-				     .committed = raft_commit_index(r),
-				     .log_bytes = wal_bytes(g->wal),
-				     .n_entries = g->n_entries,
-				     .n_syncs = g->n_syncs,
-				     .errmsg = g->errmsg};
+	*out = (struct group_status){
+		.is_leader = g->confirmed && !g->stalled,
+		.failed = g->failed,
+		.stalled = g->stalled,
+		.full = is_full(g),
+		.store_full = g->store_full,
+		.copy_full = g->copy_full,
+		.room = wal_room(g->wal),
+		.free_bytes = g->free_bytes,
+		.lacks_room = g->feed.sign.lacks_room,
+		.term = raft_current_term(&g->raft),
+		.durable_term = g->n_votes == g->n_votes_done
+					? raft_current_term(&g->raft)
+					: 0,
+		.has_voted = raft_voted_for(&g->raft) != 0,
+		.applied = libraft_last_applied(g),
+		.committed = raft_commit_index(&g->raft),
+		.log_bytes = wal_bytes(g->wal),
+		.n_entries = g->n_entries,
+		.n_syncs = g->n_syncs,
+		.errmsg = g->errmsg};
 	group_roles_status(g, out);
 }

@@ -10,7 +10,6 @@
  *   group.c     runs the group: what has to follow each call into the library
  *   election.c  replaces a silent leader in time
  *   io.c        struct raft_io
- *   entries.c   entries on their way to the library
  *   send.c      sends what the library wants to send
  *   later.c     small entries that a peer need not have at once
  *   copy.c      sends the content of a snapshot
@@ -23,6 +22,7 @@
  *   peers.c     the other servers, as they are known here
  *   machine.c   the caller's machine
  *   meta.c      the snapshot and the configuration, as they are on disk
+ *   libraft.c   the library's private fields, and its faults
  *   fail.c      log lines, and failures
  *   feed.c, tail.c, wire.c are pure */
 #ifndef RING_LOG_GROUP_IMPL_H
@@ -260,6 +260,67 @@ __attribute__((format(printf, 2, 3))) void group_fail(struct group *g,
 /* Set the time, unless that is earlier than before. */
 void group_set_time(struct group *g, uint64_t now_ms);
 
+/* ---- libraft.c ---- */
+
+struct libraft_place {
+	uint64_t index, term;
+};
+
+/* Get the configuration in force, committed or not. */
+const struct raft_configuration *libraft_servers(const struct group *g);
+enum raft_state libraft_state(const struct group *g);
+void libraft_leader(const struct group *g, raft_id *id, const char **address);
+uint64_t libraft_last_index(const struct group *g);
+uint64_t libraft_last_applied(const struct group *g);
+uint64_t libraft_last_stored(const struct group *g); /* on the disk */
+/* Get the term of an entry; 0: the library does not know it. */
+uint64_t libraft_term_at(const struct group *g, uint64_t index);
+void libraft_stop_tracing(struct group *g);
+
+struct libraft_place libraft_snapshot(const struct group *g); /* the last */
+bool libraft_is_taking_snapshot(const struct group *g);
+bool libraft_is_installing(const struct group *g);
+/* Has the snapshot that it wants stored come from another server? */
+bool libraft_puts_received(const struct group *g);
+bool libraft_can_install(const struct group *g);
+bool libraft_can_snapshot(const struct group *g);
+
+bool libraft_is_changing(const struct group *g);
+bool libraft_is_transferring(const struct group *g);
+/* Like raft_assign(), with g->change. */
+int libraft_assign(struct group *g, uint64_t server, int role);
+/* Shorten entries for p, so that they do not take its vote away too soon. */
+void libraft_keep_vote(const struct group *g, const struct peer *p,
+		       struct raft_append_entries *a);
+
+/* Give a message from p to the library: any, as it is; an AppendEntries, whose
+ * memory is taken; or the answer to one. */
+void libraft_deliver(struct group *g, const struct peer *p,
+		     struct raft_message *m);
+void libraft_deliver_entries(struct group *g, struct peer *p,
+			     struct wire_message *m);
+void libraft_deliver_result(struct group *g, struct peer *p,
+			    struct raft_message *m);
+/* Fill in what the library has left out of its own answer. */
+void libraft_complete_result(const struct group *g,
+			     struct raft_append_entries_result *result);
+
+bool libraft_is_in_vote(const struct group *g); /* past the pre-vote */
+bool libraft_can_stand(const struct group *g);	/* not while it writes */
+/* Make the election timer expire now. */
+void libraft_stand(struct group *g);
+/* Tick as a leader that steps down after quorum_ms without a majority. */
+void libraft_tick_leader(struct group *g, uint64_t quorum_ms);
+bool libraft_takes_vote_result(const struct group *g,
+			       const struct raft_message *m);
+/* Make the message that tells p our term. False: p needs none. */
+bool libraft_tell_term(const struct group *g, const struct peer *p,
+		       const struct raft_request_vote *asked,
+		       struct wire_message *out);
+/* Give it a request for a vote, while no leader is heard. */
+void libraft_deliver_vote(struct group *g, struct peer *p,
+			  struct raft_message *m);
+
 /* ---- meta.c ---- */
 
 /* Decode what the store says of the library's snapshot; the caller closes its
@@ -306,8 +367,6 @@ bool group_net_node(const struct group *g, uint64_t server, const char *address,
 /* Get a peer, or create it if it is new; NULL: there are too many. */
 struct peer *group_net_add(struct group *g, uint64_t server,
 			   const struct gossip_id *node);
-/* Get the term of an entry from the library; 0: it does not know that. */
-uint64_t group_net_term(const struct raft *r, uint64_t index);
 /* Get the last entry that p has acknowledged; 0: unknown. */
 uint64_t group_net_match(const struct group *g, const struct peer *p);
 /* Has p been silent for several ticks? */
@@ -395,15 +454,6 @@ void group_net_finish(struct group *g);
 
 /* p has answered: if it is to lead next, and has all entries, tell it to. */
 void group_change_urge(struct group *g, const struct peer *p);
-
-/* ---- entries.c ---- */
-
-/* Give a message from p to the library. */
-void group_net_deliver(struct group *g, const struct peer *p,
-		       struct raft_message *m);
-/* Give an AppendEntries of the leader p to the library. Takes the memory of
- * m. */
-void group_net_entries(struct group *g, struct peer *p, struct wire_message *m);
 
 /* ---- io.c ---- */
 
@@ -519,7 +569,6 @@ enum ring_role group_role_of(int role);
 bool group_is_alone(const struct group *g); /* it is the only server */
 bool group_in_contact(const struct group *g);
 bool group_leads(const struct group *g); /* and is not mute */
-bool group_is_changing(const struct group *g);
 void group_roles_status(const struct group *g, struct group_status *out);
 /* Rule 16: stop leading if the log's disk does not answer. */
 void group_roles_check_disk(struct group *g);

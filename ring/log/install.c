@@ -6,7 +6,7 @@
  *        store beside ours; they are acknowledged when they are written
  *   the census: shows that everything is there and undamaged; flushed, and the
  *        machine is loaded
- *   the library follows a leader, and is not taking a snapshot itself (B2): it
+ *   the library follows a leader, and is not taking a snapshot itself (libraft 11): it
  *        gets the InstallSnapshot, as if from that leader, whoever has sent the
  *        content: what is committed is in every leader's log
  *   the library wants the snapshot stored:
@@ -72,7 +72,7 @@ struct install_job {
 static void acknowledge(struct group *g, const struct gossip_id *to,
 			uint64_t server, const struct wire_ack *ack)
 {
-	struct wire_message m = {.from = g->raft.id,
+	struct wire_message m = {.from = group_server_id(g),
 				 .to = server,
 				 .kind = WIRE_ACK,
 				 .ack = *ack};
@@ -290,7 +290,7 @@ static bool may_begin(struct group *g, const struct peer *p)
 {
 	struct arrival *a = g->arrival;
 
-	if (g->raft.snapshot.installing ||
+	if (libraft_is_installing(g) ||
 	    (a != NULL && a->is_whole && !a->sealed))
 		return false;
 	if (a != NULL && a->server != p->server && !a->offered &&
@@ -347,7 +347,7 @@ void group_install_chunk(struct group *g, const struct peer *p,
 	struct wire_ack ack = {.copy = c->copy, .state = WIRE_LOST};
 
 	if (a == NULL || a->number != c->copy) {
-		if (!g->raft.snapshot.installing)
+		if (!libraft_is_installing(g))
 			acknowledge(g, &p->node, p->server, &ack);
 		return;
 	}
@@ -367,12 +367,9 @@ void group_install_chunk(struct group *g, const struct peer *p,
  * else NULL. */
 static const char *leader_for(struct group *g, raft_id *id)
 {
-	const struct raft *r = &g->raft;
 	const char *address = NULL;
 
-	if (g->failed || raft_state(&g->raft) != RAFT_FOLLOWER ||
-	    r->legacy.snapshot_taking || r->legacy.snapshot_install ||
-	    r->snapshot.installing)
+	if (g->failed || !libraft_can_install(g))
 		return NULL;
 	*id = 0;
 	raft_leader(&g->raft, id, &address);

@@ -54,7 +54,7 @@ static bool is_ahead(const struct group *g, const struct peer *q,
  * them is the leader, unless its own disk is slow. */
 static bool can_wait(const struct group *g, const struct peer *p)
 {
-	const struct raft_configuration *c = &g->raft.configuration;
+	const struct raft_configuration *c = libraft_servers(g);
 	unsigned n_voters = 0;
 	unsigned n_first =
 		pace_ms(&g->writes) <= pace_ms(&p->answers) + SLOWER_MS;
@@ -116,7 +116,7 @@ bool group_later_take(struct group *g, struct peer *p, struct raft_message *out)
 	if (first == 0)
 		return false;
 	p->later_first = 0;
-	uint64_t term = group_net_term(&g->raft, first - 1);
+	uint64_t term = libraft_term_at(g, first - 1);
 
 	if (raft_state(&g->raft) != RAFT_LEADER || (term == 0 && first > 1) ||
 	    tail_at(&g->tail, first) == NULL || tail_at(&g->tail, last) == NULL)

@@ -47,20 +47,20 @@ static bool has_granted(const struct group *g, uint64_t server)
 	const struct peer *p = group_net_peer(g, server);
 
 	return p != NULL && p->granted_index != 0 &&
-	       p->granted_index == raft_last_index((struct raft *)&g->raft) &&
+	       p->granted_index == libraft_last_index(g) &&
 	       g->now_ms - p->granted_ms <= GRANT_MS;
 }
 
 bool group_moved_has_all(const struct group *g)
 {
-	const struct raft_configuration *c = &g->raft.configuration;
+	const struct raft_configuration *c = libraft_servers(g);
 
 	for (unsigned i = 0; i < c->n; i++)
 		if (c->servers[i].role == RAFT_VOTER &&
-		    c->servers[i].id != g->raft.id &&
+		    c->servers[i].id != group_server_id(g) &&
 		    !has_granted(g, c->servers[i].id))
 			return false;
-	return votes(g, g->raft.id);
+	return votes(g, group_server_id(g));
 }
 
 static void go_on(struct group *g, const char *why)
@@ -74,14 +74,14 @@ static void go_on(struct group *g, const char *why)
 
 void group_moved_open(struct group *g)
 {
-	const struct raft_configuration *c = &g->raft.configuration;
+	const struct raft_configuration *c = libraft_servers(g);
 	unsigned n = 0;
 
 	g->is_moved = g->config.is_moved && c->n > 0;
 	g->moved_heard_ms = NEVER;
 	for (unsigned i = 0; i < c->n; i++)
 		n += c->servers[i].role == RAFT_VOTER;
-	if (g->is_moved && n == 1 && votes(g, g->raft.id))
+	if (g->is_moved && n == 1 && votes(g, group_server_id(g)))
 		go_on(g, "no other node votes");
 }
 
@@ -159,9 +159,9 @@ static bool contradicts_seed(const struct group *g,
 {
 	const struct raft_append_entries *a = &m->raft.append_entries;
 	const struct raft_install_snapshot *s = &m->raft.install_snapshot;
-	uint64_t seed = g->raft.trail.snapshot.index, index, term;
+	uint64_t seed = libraft_snapshot(g).index, index, term;
 
-	if (g->raft.trail.snapshot.term != SEED_TERM || seed <= 1)
+	if (libraft_snapshot(g).term != SEED_TERM || seed <= 1)
 		return false;
 	if (m->kind == RAFT_APPEND_ENTRIES &&
 	    a->term >= raft_current_term(&g->raft)) {
@@ -174,7 +174,7 @@ static bool contradicts_seed(const struct group *g,
 		/* We have led on an older seed, and committed nothing. The
 		 * library would take our entries for those of the snapshot. */
 		if (term == SEED_TERM && index > seed &&
-		    index <= raft_last_index((struct raft *)&g->raft))
+		    index <= libraft_last_index(g))
 			return true;
 	} else {
 		return false;

@@ -61,8 +61,7 @@ static int start_server(struct group *g, char *errmsg)
 	raft_set_capacity_threshold(&g->raft, 0);
 	raft_set_snapshot_threshold(&g->raft, g->config.snapshot_entries);
 	raft_set_snapshot_trailing(&g->raft, g->config.trailing_entries);
-	/* Its default formats a text at each step, and then throws it away. */
-	g->raft.tracer = NULL;
+	libraft_stop_tracing(g);
 	return 0;
 }
 

@@ -9,27 +9,12 @@
 const struct raft_server *group_net_server(const struct group *g,
 					   uint64_t server)
 {
-	const struct raft_configuration *c = &g->raft.configuration;
+	const struct raft_configuration *c = libraft_servers(g);
 
 	for (unsigned i = 0; i < c->n; i++)
 		if (c->servers[i].id == server)
 			return &c->servers[i];
 	return NULL;
-}
-
-uint64_t group_net_term(const struct raft *r, uint64_t index)
-{
-	const struct raft_trail *t = &r->trail;
-	unsigned n = t->front <= t->back ? t->back - t->front
-					 : t->size - t->front + t->back;
-
-	for (unsigned i = 0; index > t->offset && i < n; i++) {
-		unsigned at = (t->front + i) % t->size;
-
-		if (index <= t->records[at].index)
-			return t->records[at].term;
-	}
-	return index == t->snapshot.index ? t->snapshot.term : 0;
 }
 
 struct peer *group_net_peer(const struct group *g, uint64_t server)
@@ -45,7 +30,7 @@ bool group_net_node(const struct group *g, uint64_t server, const char *address,
 {
 	const struct peer *p = group_net_peer(g, server);
 
-	if (server == g->raft.id)
+	if (server == group_server_id(g))
 		*out = g->config.node;
 	else if (p != NULL)
 		*out = p->node;
@@ -95,14 +80,14 @@ bool group_net_hears(const struct group *g, const struct peer *p)
  * these: the low ones have to write in its place. */
 bool group_lacks_room(const struct group *g)
 {
-	const struct raft_configuration *c = &g->raft.configuration;
+	const struct raft_configuration *c = libraft_servers(g);
 	unsigned n_voters = 0, n_low = 0, n_ready = 0;
 
 	for (unsigned i = 0; i < c->n; i++) {
 		if (c->servers[i].role != RAFT_VOTER)
 			continue;
 		const struct peer *p = group_net_peer(g, c->servers[i].id);
-		bool is_self = c->servers[i].id == g->raft.id;
+		bool is_self = c->servers[i].id == group_server_id(g);
 		bool is_low =
 			is_self ? g->free_bytes == 0 : p != NULL && p->is_low;
 

@@ -73,7 +73,7 @@ static void post(struct group *g, const struct peer *p, bool bulk,
 		 const struct raft_message *m, bool is_notice)
 {
 	struct wire_message w = {
-		.from = g->raft.id,
+		.from = group_server_id(g),
 		.to = p->server,
 		.kind = m->type,
 		.by_all =

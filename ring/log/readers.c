@@ -21,7 +21,7 @@
  * feeds no reader itself. */
 static const struct gossip_id *follower(struct group *g)
 {
-	const struct raft_configuration *c = &g->raft.configuration;
+	const struct raft_configuration *c = libraft_servers(g);
 
 	for (unsigned i = 0; i < c->n; i++) {
 		const struct raft_server *s =
@@ -36,25 +36,24 @@ static const struct gossip_id *follower(struct group *g)
 
 static struct feed_log log_of(struct group *g)
 {
-	struct raft *r = &g->raft;
-	bool leads = raft_state(r) == RAFT_LEADER;
+	bool leads = libraft_state(g) == RAFT_LEADER;
 
-	uint64_t commit = raft_commit_index(r);
+	uint64_t commit = raft_commit_index(&g->raft);
 
 	/* While a store is being put in place, the library is ahead of the
 	 * tail, which may have entries that were never committed. Two logs that
 	 * agree in the term of an entry agree in all entries before it (Ongaro,
 	 * Ousterhout, 5.3). */
-	if (tail_term(&g->tail, commit) != group_net_term(r, commit))
+	if (tail_term(&g->tail, commit) != libraft_term_at(g, commit))
 		commit = g->tail.first - 1;
 	return (struct feed_log){
 		.tail = &g->tail,
 		.commit = commit,
-		.last = raft_last_index(r),
-		.last_term = group_net_term(r, raft_last_index(r)),
+		.last = libraft_last_index(g),
+		.last_term = libraft_term_at(g, libraft_last_index(g)),
 		.leads = leads,
 		.other = leads ? follower(g) : NULL,
-		.is_receiving = g->arrival != NULL || r->snapshot.installing};
+		.is_receiving = g->arrival != NULL || libraft_is_installing(g)};
 }
 
 /* ---- Sending ---- */
@@ -79,7 +78,7 @@ static void put_entries(struct group *g, const struct feed_send *s,
 static void send_entries(struct group *g, const struct feed_send *s)
 {
 	struct wire_message m = {
-		.from = g->raft.id, .to = s->server, .kind = WIRE_FEED};
+		.from = group_server_id(g), .to = s->server, .kind = WIRE_FEED};
 
 	put_entries(g, s, &m);
 	group_net_post(g, &s->to, s->is_bulk, &m);
@@ -111,7 +110,7 @@ static void start_copy(struct group *g, const struct feed_send *s)
 
 static void carry_out(struct group *g, const struct feed_send *s)
 {
-	struct wire_message m = {.from = g->raft.id, .to = s->server};
+	struct wire_message m = {.from = group_server_id(g), .to = s->server};
 
 	switch (s->what) {
 	case FEED_ASK:
@@ -164,7 +163,7 @@ static bool takes(struct group *g, const struct gossip_id *from,
 		a->entries = NULL;
 		a->n_entries = 0;
 		a->prev_log_index = log.commit;
-		a->prev_log_term = group_net_term(&g->raft, log.commit);
+		a->prev_log_term = libraft_term_at(g, log.commit);
 		return true;
 	default:
 		return false;
@@ -182,7 +181,8 @@ static void recv_entries(struct group *g, const struct gossip_id *from,
 	struct peer leader = {.server = m->sign.server, .node = m->sign.leader};
 	struct feed_sign was = g->feed.sign;
 
-	if (m->sign.server == g->raft.id || !takes(g, from, a, m, len, out)) {
+	if (m->sign.server == group_server_id(g) ||
+	    !takes(g, from, a, m, len, out)) {
 		group_wire_finish(m);
 		return;
 	}
@@ -194,7 +194,7 @@ static void recv_entries(struct group *g, const struct gossip_id *from,
 	m->kind = RAFT_APPEND_ENTRIES;
 	m->raft.type = RAFT_APPEND_ENTRIES;
 	if (group_moved_takes(g, &leader, m))
-		group_net_entries(g, &leader, m);
+		libraft_deliver_entries(g, &leader, m);
 	else
 		group_wire_finish(m);
 }
@@ -207,7 +207,7 @@ bool group_readers_recv(struct group *g, const struct gossip_id *from,
 	const struct feed_log log = log_of(g);
 	struct feed_out out = {0};
 
-	if (m->to != 0 && m->to != g->raft.id)
+	if (m->to != 0 && m->to != group_server_id(g))
 		group_wire_finish(m);
 	else if (m->kind == WIRE_ASK)
 		feed_on_ask(&g->feed, g->now_ms, from, m->from, &m->ask, &log,
@@ -250,7 +250,7 @@ static void sign(struct group *g)
 {
 	struct feed_sign s = {.term = raft_current_term(&g->raft),
 			      .ms = g->now_ms,
-			      .server = g->raft.id,
+			      .server = group_server_id(g),
 			      .leader = g->config.node,
 			      .lacks_room = group_lacks_room(g)};
 

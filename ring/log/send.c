@@ -11,7 +11,7 @@
  * - Small entries that a commit does not need go to a peer with the next notice:
  *   see later.c.
  * - If the commit index has risen, and no message has told a peer so within 2
- *   ms, a heartbeat does: so followers apply soon (B7). If an entry is large,
+ *   ms, a heartbeat does: so followers apply soon (libraft 14). If an entry is large,
  *   they are told before it is applied here.
  *
  * It is always safe to drop a message, to send fewer entries, or to send a
@@ -98,21 +98,20 @@ static bool is_known(const struct group *g, const struct peer *p)
 static void send_heartbeat(struct group *g, struct peer *p, uint64_t index,
 			   bool bulk)
 {
-	struct raft *r = &g->raft;
-	uint64_t term = index > 0 ? group_net_term(r, index) : 0;
+	uint64_t term = index > 0 ? libraft_term_at(g, index) : 0;
 
-	if (raft_state(r) != RAFT_LEADER || term == 0)
+	if (libraft_state(g) != RAFT_LEADER || term == 0)
 		return;
 	struct raft_message m = {.type = RAFT_APPEND_ENTRIES};
 
 	m.append_entries.version = 1;
-	m.append_entries.term = raft_current_term(r);
+	m.append_entries.term = raft_current_term(&g->raft);
 	m.append_entries.prev_log_index = index;
 	m.append_entries.prev_log_term = term;
-	m.append_entries.leader_commit = raft_commit_index(r);
+	m.append_entries.leader_commit = raft_commit_index(&g->raft);
 	if (!bulk)
 		p->keepalive_ms = g->now_ms;
-	p->told_commit = least(index, raft_commit_index(r));
+	p->told_commit = least(index, raft_commit_index(&g->raft));
 	if (!bulk && is_known(g, p))
 		group_net_notice(g, p, &m);
 	else
@@ -191,31 +190,6 @@ static void skip_flying(const struct peer *p, struct raft_append_entries *a)
 	a->n_entries -= (unsigned)skip;
 }
 
-static bool votes_in(const struct raft_configuration *c, uint64_t server)
-{
-	for (unsigned i = 0; i < c->n; i++)
-		if (c->servers[i].id == server)
-			return c->servers[i].role == RAFT_VOTER;
-	return false;
-}
-
-/* If a change takes p's vote away, hold it back until it is committed.
- * Otherwise p might be the only one that has it when we die: then the others
- * would need its vote, but have the shorter log, and p would not stand for
- * election (B13). */
-static void keep_vote(const struct group *g, const struct peer *p,
-		      struct raft_append_entries *a)
-{
-	const struct raft *r = &g->raft;
-	uint64_t index = r->configuration_uncommitted_index;
-
-	if (index > a->prev_log_index &&
-	    index <= a->prev_log_index + a->n_entries &&
-	    votes_in(&r->configuration_committed, p->server) &&
-	    !votes_in(&r->configuration, p->server))
-		a->n_entries = (unsigned)(index - a->prev_log_index - 1);
-}
-
 /* The library sends a heartbeat after almost every answer, because it sees its
  * interval of 1 ms as over. A peer that has acknowledged everything does not
  * need it: it hears the next tick, and notice() tells it the commit index. */
@@ -243,7 +217,7 @@ static void append(struct group *g, struct peer *p,
 	struct raft_append_entries a = m->append_entries;
 
 	skip_flying(p, &a);
-	keep_vote(g, p, &a);
+	libraft_keep_vote(g, p, &a);
 	/* Entries are useless to a peer that is being sent the store, and would
 	 * delay that. */
 	if (a.n_entries > 0 && !group_net_is_silent(g, p) && p->copy == NULL) {
@@ -295,9 +269,7 @@ static void send_snapshot(struct group *g, struct peer *p,
 	group_copy_start(g, p);
 }
 
-/* Send an answer at once, because the leader's callers wait for it. When the
- * library refuses a message for its term, it leaves the last index unset: set
- * it. A leader that we hear only through others does not wait for our
+/* Send an answer at once, because the leader's callers wait for it. A leader that we hear only through others does not wait for our
  * answers. */
 static void send_result(struct group *g, const struct peer *p,
 			const struct raft_message *m)
@@ -307,9 +279,7 @@ static void send_result(struct group *g, const struct peer *p,
 	if (!feed_is_direct(&g->feed, g->now_ms) ||
 	    (g->is_noticed && result.append_entries_result.rejected == 0))
 		return;
-	if (result.append_entries_result.rejected > 0)
-		result.append_entries_result.last_log_index =
-			raft_last_index(&g->raft);
+	libraft_complete_result(g, &result.append_entries_result);
 	g->is_urgent = true;
 	group_net_message(g, p, false, &result);
 	g->is_urgent = false;
@@ -384,13 +354,13 @@ static void tell_waiting(struct group *g)
 
 static void notice(struct group *g)
 {
-	const struct raft_configuration *c = &g->raft.configuration;
+	const struct raft_configuration *c = libraft_servers(g);
 
 	g->notice_at_ms = NEVER;
 	for (unsigned i = 0; i < c->n; i++) {
 		struct peer *p = group_net_peer(g, c->servers[i].id);
 
-		if (p != NULL && p->server != g->raft.id &&
+		if (p != NULL && p->server != group_server_id(g) &&
 		    !group_net_is_silent(g, p))
 			tell(g, p);
 	}
@@ -417,7 +387,7 @@ void group_net_commit(struct group *g)
 	if (raft_state(&g->raft) != RAFT_LEADER || commit == g->noticed)
 		return;
 	g->noticed = commit;
-	if (g->raft.configuration.n > 1)
+	if (libraft_servers(g)->n > 1)
 		notify_soon(g);
 }
 

@@ -23,7 +23,7 @@ enum ring_role group_role_of(int role)
 
 static unsigned count_voters(const struct group *g)
 {
-	const struct raft_configuration *c = &g->raft.configuration;
+	const struct raft_configuration *c = libraft_servers(g);
 	unsigned n = 0;
 
 	for (unsigned i = 0; i < c->n; i++)
@@ -33,15 +33,15 @@ static unsigned count_voters(const struct group *g)
 
 bool group_is_alone(const struct group *g)
 {
-	const struct raft_configuration *c = &g->raft.configuration;
+	const struct raft_configuration *c = libraft_servers(g);
 
-	return c->n == 1 && c->servers[0].id == g->raft.id &&
+	return c->n == 1 && c->servers[0].id == group_server_id(g) &&
 	       c->servers[0].role == RAFT_VOTER;
 }
 
 bool group_leads(const struct group *g)
 {
-	return g->raft.state == RAFT_LEADER && !g->failed && !g->stalled;
+	return libraft_state(g) == RAFT_LEADER && !g->failed && !g->stalled;
 }
 
 /* A leader that is heard through other nodes is heard less often. */
@@ -56,65 +56,49 @@ static bool hears_leader(const struct group *g)
 
 bool group_in_contact(const struct group *g)
 {
-	const struct raft_configuration *c = &g->raft.configuration;
+	const struct raft_configuration *c = libraft_servers(g);
 	unsigned n = 0;
 
 	if (g->failed || g->stalled)
 		return false;
-	if (g->raft.state != RAFT_LEADER)
+	if (libraft_state(g) != RAFT_LEADER)
 		return hears_leader(g);
 	for (unsigned i = 0; i < c->n; i++) {
 		if (c->servers[i].role != RAFT_VOTER)
 			continue;
-		n += c->servers[i].id == g->raft.id ||
+		n += c->servers[i].id == group_server_id(g) ||
 		     group_net_hears(g, group_net_peer(g, c->servers[i].id));
 	}
 	return n > count_voters(g) / 2;
 }
 
-bool group_is_changing(const struct group *g)
-{
-	const struct raft *r = &g->raft;
-
-	return r->legacy.change != NULL ||
-	       r->configuration_uncommitted_index != 0 ||
-	       (r->state == RAFT_LEADER && r->leader_state.promotee_id != 0);
-}
-
 void group_roles_status(const struct group *g, struct group_status *out)
 {
-	struct raft *r = (struct raft *)&g->raft; /* read only */
-	const struct raft_server *self = group_net_server(g, r->id);
+	const struct raft_server *self =
+		group_net_server(g, group_server_id(g));
 	const char *address = NULL;
 	raft_id leader = 0;
 
-	raft_leader(r, &leader, &address);
+	libraft_leader(g, &leader, &address);
 	out->has_leader = leader != 0 &&
 			  group_net_node(g, leader, address, &out->leader) &&
-			  (r->state == RAFT_LEADER || hears_leader(g));
+			  (libraft_state(g) == RAFT_LEADER || hears_leader(g));
 	out->is_fed = g->feed.is_fed;
 	out->feeder = g->feed.feeder;
 	out->in_contact = group_in_contact(g);
-	out->is_changing = group_is_changing(g);
-	out->is_receiving = g->arrival != NULL || r->snapshot.installing;
+	out->is_changing = libraft_is_changing(g);
+	out->is_receiving = g->arrival != NULL || libraft_is_installing(g);
 	out->is_moved = g->is_moved;
 	out->is_refuted = group_moved_is_refuted(g);
 	out->role = self != NULL ? group_role_of(self->role) : RING_ROLE_NONE;
 	out->n_voters = count_voters(g);
 }
 
-uint64_t group_server_id(const struct group *g)
-{
-	return g->raft.id;
-}
-
 size_t group_servers(const struct group *g, struct group_server *out,
 		     size_t max)
 {
-	const struct raft *r = &g->raft;
-
-	for (unsigned i = 0; i < r->configuration.n && i < max; i++) {
-		const struct raft_server *s = &r->configuration.servers[i];
+	for (unsigned i = 0; i < libraft_servers(g)->n && i < max; i++) {
+		const struct raft_server *s = &libraft_servers(g)->servers[i];
 		struct peer *p = group_net_peer(g, s->id);
 		raft_index match = 0;
 
@@ -127,11 +111,11 @@ size_t group_servers(const struct group *g, struct group_server *out,
 
 		assert(is_node); /* checked when it was decoded */
 		(void)is_node;
-		if (r->state == RAFT_LEADER &&
-		    raft_match_index(r, s->id, &match) == 0)
+		if (libraft_state(g) == RAFT_LEADER &&
+		    raft_match_index(&g->raft, s->id, &match) == 0)
 			out[i].match = match;
 	}
-	return r->configuration.n;
+	return libraft_servers(g)->n;
 }
 
 /* ---- Rule 16 ---- */
@@ -154,7 +138,7 @@ static void set_stalled(struct group *g, bool stalled)
 void group_roles_check_disk(struct group *g)
 {
 	uint64_t oldest = group_io_oldest(g);
-	bool leader = g->raft.state == RAFT_LEADER;
+	bool leader = libraft_state(g) == RAFT_LEADER;
 
 	if (oldest == NEVER || g->now_ms - oldest <= DISK_SLOW_MS) {
 		set_stalled(g, false);
@@ -166,7 +150,7 @@ void group_roles_check_disk(struct group *g)
 	} else if (leader && count_voters(g) > 1) {
 		g->slow_since_ms = g->now_ms;
 		memset(&g->transfer, 0, sizeof(g->transfer));
-		if (g->raft.transfer == NULL && raft_transferee(&g->raft) == 0)
+		if (!libraft_is_transferring(g))
 			raft_transfer(&g->raft, &g->transfer, 0, NULL);
 	}
 }

@@ -206,7 +206,7 @@ int group_io_snapshot_put(struct raft_io *io, unsigned trailing,
 	req->cb = cb;
 	if (g->closing) /* an append that ends while we close may ask for one */
 		return RAFT_CANCELED;
-	if (g->raft.legacy.snapshot_install) {
+	if (libraft_puts_received(g)) {
 		group_install_put(g, req, snapshot);
 		return 0;
 	}
@@ -222,7 +222,7 @@ int group_io_snapshot_put(struct raft_io *io, unsigned trailing,
 	g->snapshot_ms = g->now_ms;
 	g->applied_at_snapshot = snapshot->index;
 	raft_set_snapshot_threshold(&g->raft, g->config.snapshot_entries);
-	if (g->raft.last_stored >= snapshot->index) {
+	if (libraft_last_stored(g) >= snapshot->index) {
 		post_put(p);
 		return 0;
 	}
@@ -260,13 +260,8 @@ int group_fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[],
 		       unsigned *n_bufs)
 {
 	struct group *g = fsm->data;
-	const struct raft *r = &g->raft;
 
-	/* If a configuration is committed, but the library has not noted that
-	 * yet, it would be missing from the snapshot. */
-	if (g->failed ||
-	    (r->configuration_uncommitted_index != 0 &&
-	     r->configuration_uncommitted_index <= r->commit_index))
+	if (g->failed || !libraft_can_snapshot(g))
 		return RAFT_BUSY;
 	*bufs = mem_check(raft_malloc(sizeof(**bufs)));
 	(*bufs)[0] = group_io_descriptor(raft_last_applied(&g->raft));

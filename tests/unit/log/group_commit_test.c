@@ -38,7 +38,7 @@ static void test_soon(void)
 	       "most\n",
 	       worst);
 	check(worst <= 12, "%u ms", worst);
-	ok("followers apply an isolated entry at once (B7)");
+	ok("followers apply an isolated entry at once (libraft 14)");
 	rig_end();
 }
 

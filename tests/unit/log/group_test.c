@@ -139,7 +139,8 @@ static void test_far_behind_under_load(void)
 	 * off. */
 	check(rig.node[f].n_resets == 1 || rig.node[f].n_resets == 2,
 	      "%u times", rig.node[f].n_resets);
-	ok("holes 17: a snapshot is sent once, however long it takes (B3)");
+	ok("holes 17: a snapshot is sent once, however long it takes (libraft "
+	   "6)");
 	rig_end();
 }
 
