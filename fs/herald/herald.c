@@ -27,15 +27,153 @@
 #include <limits.h>
 #include <malloc.h>
 #include <signal.h>
+#include <stddef.h>
+#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
 #include <unistd.h>
+#include <uv.h>
 
+#include "fs/herald/cpu.h"
+#include "fs/herald/queue.h"
+#include "fs/herald/wire.h"
 #include "fs/log/log.h"
-#include "fs/herald/herald_impl.h"
-#include "fs/herald/link.h"
+#include "gossip/base/buf.h"
 #include "gossip/base/util.h"
+
+enum child_state {
+	DOWN,
+	STARTING,
+	IDLE,
+	SERVING,
+	DYING
+};
+
+struct herald {
+	uv_loop_t *loop;
+	char *mountpoint;
+	char *dirs[HERALD_DIRS];
+	size_t rewritten;
+	struct herald_queue queue;
+
+	enum child_state state;
+	pid_t pid; /* of the child, until it is reaped */
+	union {
+		uv_process_t process;
+		uv_poll_t
+			adopted; /* its pidfd, if another process started it */
+	} life;
+	int pidfd; /* of an adopted child; else -1 */
+	uv_poll_t poll;
+	int fd;		     /* our end of the socket, or -1 */
+	int place;	     /* config->place, or -1 */
+	unsigned n_child;    /* open handles of life and poll */
+	bool wants_write;    /* poll also waits for room in the socket */
+	unsigned n_silent;   /* ticks since the child's last packet */
+	uint64_t backoff_ms; /* until the next start */
+	uint64_t restarts;
+	pid_t tids[HERALD_DIRS];
+	size_t n_tids;
+	struct herald_packet out;      /* len 0: empty; else not sent yet */
+	struct herald_packet obituary; /* len 0: none */
+	bool owes_obituary;	       /* the child lacks the latest one */
+	struct herald_cpu cpu;
+	uint64_t trimmed; /* count of records when memory was last returned */
+
+	bool begun;	   /* the mount serves */
+	bool gone;	   /* the mount is missing, or covered by another */
+	unsigned n_gone;   /* ticks since it was last there */
+	uint64_t mount_id; /* 0 until the first child has reported it */
+
+	uv_timer_t
+		timer;	 /* DOWN: next start; else ticks; closing: time limit */
+	uv_idle_t flush; /* active: posted records can be sent */
+	uv_timer_t delay; /* active: some records are delayed */
+	unsigned n_open;  /* open handles of timer, flush and delay */
+	bool closing;
+	bool is_left; /* the child is left to the next process */
+	void (*close_cb)(void *data);
+	void *close_data;
+};
+
+static void herald_start(struct herald *h);
+
+/* ---- Starting the child, and receiving its packets ---- */
+
+/* Fork and exec the child, which inherits socket and, if it is not negative,
+ * place. The caller must close process in any case. 0, or a negative errno. */
+static int herald_spawn(uv_loop_t *loop, uv_process_t *process,
+			uv_exit_cb on_exit, int socket, int place)
+{
+	char name[] = "ringfs", verb[] = "herald";
+	char *args[] = {name, verb, NULL};
+	/* The child identifies us by this pidfd, because a pid may be
+	 * reused. */
+	int self = (int)syscall(SYS_pidfd_open, getpid(), 0);
+	uv_stdio_container_t stdio[] = {
+		[STDIN_FILENO] = {.flags = UV_IGNORE},
+		[STDOUT_FILENO] = {.flags = UV_IGNORE},
+		[STDERR_FILENO] = {.flags = UV_INHERIT_FD,
+				   .data.fd = STDERR_FILENO},
+		[HERALD_FD_SOCKET] = {.flags = UV_INHERIT_FD,
+				      .data.fd = socket},
+		[HERALD_FD_DAEMON] = {.flags = self < 0 ? UV_IGNORE
+							: UV_INHERIT_FD,
+				      .data.fd = self},
+		[HERALD_FD_PLACE] = {.flags = place < 0 ? UV_IGNORE
+							: UV_INHERIT_FD,
+				     .data.fd = place},
+	};
+	uv_process_options_t options = {
+		.exit_cb = on_exit,
+		.file = "/proc/self/exe",
+		.args = args,
+		.cwd = "/",
+		/* In a session of its own it gets no signals from a
+		 * terminal. */
+		.flags = UV_PROCESS_DETACHED,
+		.stdio_count = sizeof(stdio) / sizeof(stdio[0]),
+		.stdio = stdio,
+	};
+
+	int rc = uv_spawn(loop, process, &options);
+	if (self >= 0)
+		close(self);
+	return rc;
+}
+
+/* Receive up to n packets from the socket fd and pass each to on_packet, which
+ * returns 0 or -EPROTO.
+ *
+ * 0        there may be more packets
+ * -EAGAIN  there are none at the moment
+ * -EPIPE   the child has closed its end
+ * -EPROTO  a packet was invalid */
+static int herald_receive(int fd, size_t n,
+			  int (*on_packet)(void *data, const uint8_t *packet,
+					   size_t len),
+			  void *data)
+{
+	while (n-- > 0) {
+		uint8_t packet[HERALD_PACKET_SIZE];
+		ssize_t len = recv(fd, packet, sizeof(packet), MSG_TRUNC);
+
+		if (len < 0)
+			return errno == EINTR ? 0 : -errno;
+		if (len == 0)
+			return -EPIPE;
+		if ((size_t)len > sizeof(packet))
+			return -EPROTO;
+		int rc = on_packet(data, packet, (size_t)len);
+
+		if (rc != 0)
+			return rc;
+	}
+	return 0;
+}
 
 #define BACKOFF_MIN_MS 100
 #define BACKOFF_MAX_MS 5000
@@ -334,7 +472,8 @@ static void on_poll(uv_poll_t *poll, int status, int events)
 		kill_child(h, rc == -EPROTO ? "sends nonsense" : "hangs up");
 }
 
-void herald_on_exit(struct herald *h, int status, int signal)
+/* Handle the end of the child, which was reaped. */
+static void herald_on_exit(struct herald *h, int status, int signal)
 {
 	/* Reports that were sent before its death count. After that nothing is
 	 * in flight, because the child was reaped. */
@@ -366,7 +505,8 @@ static void on_exit_cb(uv_process_t *process, int64_t status, int signal)
 	herald_on_exit(process->data, (int)status, signal);
 }
 
-void herald_listen(struct herald *h)
+/* Begin to receive packets of the child. */
+static void herald_listen(struct herald *h)
 {
 	h->wants_write = false;
 	uv_poll_start(&h->poll, UV_READABLE, on_poll);
@@ -375,7 +515,7 @@ void herald_listen(struct herald *h)
 		uv_idle_start(&h->flush, on_flush);
 }
 
-void herald_start(struct herald *h)
+static void herald_start(struct herald *h)
 {
 	int pair[2];
 
@@ -424,7 +564,8 @@ static void on_delay(uv_timer_t *delay)
 	pump(h);
 }
 
-int herald_make(const struct herald_config *config, struct herald **out)
+/* Make a herald without a child; herald_start() starts the child. */
+static int herald_make(const struct herald_config *config, struct herald **out)
 {
 	if (strlen(config->mountpoint) >= PATH_MAX)
 		return -ENAMETOOLONG;
@@ -596,4 +737,94 @@ void herald_close(struct herald *h, void (*cb)(void *data), void *data)
 	kill(h->pid, SIGKILL);
 	h->state = DYING;
 	uv_timer_start(&h->timer, on_close_limit, CLOSE_MS, 0);
+}
+
+/* ---- Upgrades ---- */
+
+bool herald_is_steady(const struct herald *h)
+{
+	return h->state == DOWN ||
+	       (h->state == SERVING && !h->gone && h->out.len == 0);
+}
+
+/* From now on the child's packets are for the next program. */
+static void leave_child(struct herald *h)
+{
+	h->is_left = true;
+	h->state = DYING;
+	uv_poll_stop(&h->poll);
+	uv_idle_stop(&h->flush);
+	uv_timer_stop(&h->timer);
+}
+
+void herald_pass_on(struct herald *h, struct buf *out)
+{
+	int fd = h->state == SERVING ? fcntl(h->fd, F_DUPFD, 0) : -1;
+
+	if (fd >= 0)
+		leave_child(h);
+	herald_cpu_free(&h->cpu, h->tids, h->n_tids);
+	herald_queue_save(&h->queue, out);
+	buf_u32(out, (uint32_t)fd);
+	buf_u32(out, (uint32_t)h->pid);
+	buf_u64(out, h->mount_id);
+	buf_u32(out, (uint32_t)h->n_tids);
+	for (size_t i = 0; i < h->n_tids; i++)
+		buf_u32(out, (uint32_t)h->tids[i]);
+}
+
+static void on_ended(uv_poll_t *poll, int status, int events)
+{
+	struct herald *h = poll->data;
+	int how = 0;
+
+	(void)status;
+	(void)events;
+	if (waitpid(h->pid, &how, WNOHANG) == 0)
+		return;
+	uv_poll_stop(poll);
+	herald_on_exit(h, WIFEXITED(how) ? WEXITSTATUS(how) : 0,
+		       WIFSIGNALED(how) ? WTERMSIG(how) : 0);
+}
+
+static bool adopt(struct herald *h, struct bytes_in *in)
+{
+	herald_queue_load(&h->queue, in);
+	h->fd = (int)bytes_u32(in);
+	h->pid = (pid_t)bytes_u32(in);
+	h->mount_id = bytes_u64(in);
+	for (uint32_t n = bytes_u32(in); n > 0 && h->n_tids < HERALD_DIRS; n--)
+		h->tids[h->n_tids++] = (pid_t)bytes_u32(in);
+	h->begun = true;
+	if (!in->bad && h->fd >= 0)
+		h->pidfd = (int)syscall(SYS_pidfd_open, h->pid, 0);
+	if (h->pidfd < 0) { /* it has ended, or there was none */
+		if (h->fd >= 0)
+			close(h->fd);
+		h->fd = -1;
+		h->n_tids = 0;
+		herald_queue_settle(&h->queue);
+		return false;
+	}
+	fcntl(h->fd, F_SETFD, FD_CLOEXEC);
+	if (uv_poll_init(h->loop, &h->life.adopted, h->pidfd) != 0 ||
+	    uv_poll_init(h->loop, &h->poll, h->fd) != 0)
+		abort(); /* untested: out of descriptors */
+	h->life.adopted.data = h;
+	h->poll.data = h;
+	h->n_child = 2;
+	h->state = SERVING;
+	uv_poll_start(&h->life.adopted, UV_READABLE, on_ended);
+	herald_listen(h);
+	return true;
+}
+
+int herald_adopt(const struct herald_config *config, struct bytes_in *in,
+		 struct herald **out)
+{
+	int rc = herald_make(config, out);
+
+	if (rc == 0 && !adopt(*out, in))
+		herald_start(*out);
+	return rc;
 }

@@ -2,9 +2,9 @@
 /* What the files of the log share: the structs of the format, and a few system
  * calls.
  *
- * wal.c appends, wal_open.c opens or creates a log, wal_read.c reads one back,
+ * wal.c appends, wal_read.c creates a log or reads one back,
  * wal_format.c encodes and decodes, wal_file.c makes the system calls. Private
- * to these five files. */
+ * to these four files. */
 #ifndef RING_DISK_WAL_IMPL_H
 #define RING_DISK_WAL_IMPL_H
 
@@ -147,15 +147,6 @@ struct wal_opening {
 	size_t at;	 /* index of the one being read */
 	bool first_seen; /* found->first is known */
 };
-
-/* ---- wal_read.c ---- */
-
-/* Write into o->errmsg what is wrong. Returns rc. */
-__attribute__((format(printf, 3, 4))) int
-wal_fail(const struct wal_opening *o, int rc, const char *format, ...);
-int wal_list(struct wal_opening *o); /* finds the segments */
-/* Read all segments, and prepare the last one for appends. */
-int wal_read(struct wal_opening *o);
 
 /* wal.c: the offset or the segment has changed. */
 void wal_moved(struct wal *w);

@@ -11,7 +11,6 @@
  *   election.c  replaces a silent leader in time
  *   io.c        struct raft_io
  *   send.c      sends what the library wants to send
- *   later.c     small entries that a peer need not have at once
  *   copy.c      sends the content of a snapshot
  *   snapshot.c  writes the store, and makes and removes segments
  *   install.c   receives a snapshot, and puts it in the store's place
@@ -20,8 +19,7 @@
  *   post.c      messages, which wait for the votes before them
  *   moved.c     a log that may be a copy
  *   peers.c     the other servers, as they are known here
- *   machine.c   the caller's machine
- *   meta.c      the snapshot and the configuration, as they are on disk
+ *   machine.c   the caller's machine, and what the store says of its snapshot
  *   libraft.c   the library's private fields, and its faults
  *   fail.c      log lines, and failures
  *   feed.c, tail.c, wire.c are pure */
@@ -119,7 +117,7 @@ struct peer {
 	uint64_t told_commit; /* the last commit index that it was told */
 	bool is_waiting;      /* for the next commit: see group_hurry() */
 	uint64_t expects_ms;  /* when it asked for an entry, or 0 */
-	/* Entries that it gets with the next notice (later.c); 0: none. */
+	/* Entries that it gets with the next notice (send.c); 0: none. */
 	uint64_t later_first, later_last;
 	/* How fast it answers: the index whose answer is timed (0: none), and
 	 * when that was sent. */
@@ -321,7 +319,7 @@ bool libraft_tell_term(const struct group *g, const struct peer *p,
 void libraft_deliver_vote(struct group *g, struct peer *p,
 			  struct raft_message *m);
 
-/* ---- meta.c ---- */
+/* ---- machine.c ---- */
 
 /* Decode what the store says of the library's snapshot; the caller closes its
  * configuration. replaced: the store came from another node, and the log does
@@ -337,8 +335,6 @@ struct raft_buffer group_io_descriptor(uint64_t index);
  * it. 0; -EUCLEAN; -ENODATA: there is none. */
 int group_recover_configuration(const struct group *g,
 				struct raft_configuration *out);
-
-/* ---- machine.c ---- */
 
 /* An entry: u32 length, u32 zero, the bytes, zeros up to a multiple of 8. The
  * library accepts no other size. */
@@ -440,6 +436,8 @@ int group_net_send(struct raft_io *io, struct raft_io_send *req,
 /* The peer has everything up to index; or forget everything in flight to it. */
 void group_net_land(struct group *g, struct peer *p, uint64_t index);
 void group_net_land_all(struct peer *p);
+/* The peer has acknowledged entries, up to last. */
+void group_later_answered(const struct group *g, struct peer *p, uint64_t last);
 /* A committed entry of len bytes is about to be applied. */
 void group_net_apply(struct group *g, size_t len);
 /* The commit index may have risen: tell the others soon. */
@@ -504,19 +502,6 @@ bool group_readers_recv(struct group *g, const struct gossip_id *from,
 /* The leader p itself was heard. */
 void group_readers_sign(struct group *g, const struct peer *p,
 			const struct feed_sign *sign);
-
-/* ---- later.c ---- */
-
-/* Entries were sent to p, up to last; or it has acknowledged them. */
-void group_later_sent(const struct group *g, struct peer *p, uint64_t last);
-void group_later_answered(const struct group *g, struct peer *p, uint64_t last);
-/* Leave these entries for later, if a commit does not need p. */
-bool group_later_put(const struct group *g, struct peer *p,
-		     const struct raft_append_entries *a);
-/* Make a message of what was left for later. False: there is nothing. The caller
- * frees the array of entries. */
-bool group_later_take(struct group *g, struct peer *p,
-		      struct raft_message *out);
 
 /* ---- copy.c ---- */
 

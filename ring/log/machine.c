@@ -1,11 +1,98 @@
 /* SPDX-License-Identifier: MIT */
-/* The caller's machine: gives it entries, and loads it from the store. */
+/* The caller's machine: gives it entries, and loads it from the store, with what
+ * the store says of the library's snapshot. */
 #include "ring/log/group_impl.h"
 
 #include <errno.h>
 #include <inttypes.h>
+#include <string.h>
 
 #include "gossip/base/mem.h"
+
+/* ---- The library's snapshot, as it is on disk ---- */
+
+/* The store's snapshot meta:
+ *   u64 index, u64 term, u64 configuration index, u32 n, n bytes configuration,
+ *   u8 1 if it came from another node; else nothing */
+void group_io_put_snapshot(struct buf *b, const struct raft_snapshot *s,
+			   bool replaced)
+{
+	struct raft_buffer conf;
+
+	mem_check(raft_configuration_encode(&s->configuration, &conf) == 0
+			  ? conf.base
+			  : NULL);
+	buf_u64(b, s->index);
+	buf_u64(b, s->term);
+	buf_u64(b, s->configuration_index);
+	buf_u32(b, (uint32_t)conf.len);
+	buf_put(b, conf.base, conf.len);
+	if (replaced)
+		buf_u8(b, 1);
+	raft_free(conf.base);
+}
+
+int group_io_snapshot(const struct buf *b, struct raft_snapshot *s,
+		      bool *replaced)
+{
+	struct bytes_in r = bytes_in_of(b->base, b->len);
+
+	s->index = bytes_u64(&r);
+	s->term = bytes_u64(&r);
+	s->configuration_index = bytes_u64(&r);
+	uint32_t n = bytes_u32(&r);
+	const uint8_t *bytes = bytes_take(&r, n);
+
+	*replaced = bytes_left(&r) > 0;
+	if (*replaced && bytes_u8(&r) != 1)
+		r.bad = true;
+	if (r.bad || bytes_left(&r) != 0 || n == 0)
+		return -EBADMSG;
+	struct raft_buffer conf = {.base = xmalloc(n), .len = n};
+
+	memcpy(conf.base, bytes, n);
+	raft_configuration_init(&s->configuration);
+	int rc = raft_configuration_decode(&conf, &s->configuration);
+
+	free(conf.base);
+	return rc == 0 ? 0 : -EBADMSG;
+}
+
+/* Rule 17: the library only passes a descriptor around; the content is the
+ * store. */
+struct raft_buffer group_io_descriptor(uint64_t index)
+{
+	struct raft_buffer b = {.base = raft_malloc(8), .len = 8};
+
+	memcpy(mem_check(b.base), &index, 8);
+	return b;
+}
+
+int group_recover_configuration(const struct group *g,
+				struct raft_configuration *out)
+{
+	const struct wal_found *f = &g->found;
+	struct raft_snapshot s = {0};
+	bool replaced;
+
+	for (size_t i = f->n_entries; i-- > 0;) {
+		struct raft_buffer b = {.base = (void *)f->entry[i].data,
+					.len = f->entry[i].len};
+
+		if (f->entry[i].type != RAFT_CHANGE)
+			continue;
+		raft_configuration_init(out);
+		return raft_configuration_decode(&b, out) == 0 ? 0 : -EUCLEAN;
+	}
+	if (g->meta.snapshot.len == 0)
+		return -ENODATA;
+	if (group_io_snapshot(&g->meta.snapshot, &s, &replaced) != 0)
+		return -EUCLEAN;
+	*out = s.configuration;
+	return 0;
+}
+
+/* ---- The machine ---- */
 
 const uint8_t *group_entry_bytes(const struct raft_buffer *b, size_t *len)
 {

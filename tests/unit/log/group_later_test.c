@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Some followers get small entries a moment later (ring/log/later.c). That
+/* Some followers get small entries a moment later (ring/log/send.c). That
  * must not delay what depends on their logs.
  *
  * group_later_test [SEED] */
