@@ -12,63 +12,14 @@
  * A full log becomes the former one, and a new one begins. Events from
  * before this node joined go directly into the former log, because nobody
  * should act on them. */
+#include "gossip/logs_impl.h"
+
 #include <assert.h>
 #include <errno.h>
 #include <string.h>
 
 #include "gossip/base/hash.h"
 #include "gossip/base/name.h"
-#include "gossip/base/text.h"
-#include "gossip/gossip_impl.h"
-
-struct log {
-	uint64_t id;
-	struct text text;
-	uint64_t changed_us;
-	unsigned n_held;  /* readers */
-	struct log *next; /* in logs.held */
-};
-
-/* A topic: the logs that are shown, and the state after all pending edits. */
-struct topic {
-	char *name;
-	struct log *now, *former;   /* shown; NULL: not yet, or none */
-	uint64_t now_id, former_id; /* after all edits; 0: none */
-	uint64_t n_now, n_former;   /* their lines, after all edits */
-	uint64_t due_us;	    /* limits the pace of our own events */
-	struct topic *next;
-};
-
-enum what {
-	MAKE,	/* a new current log */
-	FORMER, /* a former log, for events from before this node */
-	LINE,
-	ROTATE, /* the current log becomes the former; a new one begins */
-	GONE
-};
-
-struct edit {
-	struct edit *next;
-	struct topic *topic;
-	enum what what;
-	uint64_t id, old_id; /* old_id: the log that is removed */
-	uint64_t former_id;  /* of a ROTATE: the log that becomes the former */
-	uint64_t number, at_us;
-	size_t len;
-	char line[];
-};
-
-struct logs {
-	struct events *events;
-	struct topic *topics;
-	struct index by_name; /* except deleted topics */
-	struct log *held;
-	size_t n_bytes; /* size of the edits */
-	uint64_t last_id;
-	struct edit *first, **last;
-	struct edit *to_write; /* the first one that is in no batch */
-	size_t n_written;      /* edits in the batch */
-};
 
 #define EDITS_MAX ((size_t)64 << 20) /* bytes waiting for the disk */
 #define HELD_MAX  ((size_t)16 << 20) /* bytes of removed logs with readers */
