@@ -298,7 +298,7 @@ struct sb_stats {
 };
 void sb_stats(const struct sb *s, struct sb_stats *stats);
 
-/* ---- Saving to disk (SB-9) ---- */
+/* ---- Saving to disk ---- */
 
 /* Receives all changes for the disk, in the order in which they happened. The
  * functions must not write. */
