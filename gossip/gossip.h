@@ -17,7 +17,7 @@
  * cores.c    carries out what the cores ask for
  * keep.c     what is kept on disk; kept.c: what is kept of the members
  * values.c   values that all members know
- * logs.c     events as logs
+ * logs.c     events as logs; log_files.c makes them readable
  * figures.c  statistics
  * turn.c     lets each of them ask for another turn of the loop
  *

@@ -12,14 +12,13 @@
  * A full log becomes the former one, and a new one begins. Events from
  * before this node joined go directly into the former log, because nobody
  * should act on them. */
-#include "gossip/logs_impl.h"
-
 #include <assert.h>
 #include <errno.h>
 #include <string.h>
 
 #include "gossip/base/hash.h"
 #include "gossip/base/name.h"
+#include "gossip/logs_impl.h"
 
 #define EDITS_MAX ((size_t)64 << 20) /* bytes waiting for the disk */
 #define HELD_MAX  ((size_t)16 << 20) /* bytes of removed logs with readers */
@@ -31,8 +30,7 @@ static uint64_t hash_topic(const char *name)
 	return hash_bytes(name, strlen(name));
 }
 
-/* Find a topic as it is after all edits; NULL: there is none. */
-static struct topic *logs_find_topic(const struct logs *l, const char *name)
+struct topic *logs_find_topic(const struct logs *l, const char *name)
 {
 	uint64_t hash = hash_topic(name);
 	struct topic *t;
@@ -137,7 +135,7 @@ static void copy_name(char name[NAME_BYTES_MAX + 1], const char *from,
 	name[len] = '\0';
 }
 
-static void logs_remove_topic(struct gossip *g, struct topic *t)
+void logs_remove_topic(struct gossip *g, struct topic *t)
 {
 	struct edit *e = add_edit(g, t, GONE, NULL, 0);
 
@@ -267,7 +265,7 @@ static struct log *make_log(uint64_t id)
 	return log;
 }
 
-static void logs_free_log(struct log *log)
+void logs_free_log(struct log *log)
 {
 	text_finish(&log->text);
 	free(log);
@@ -386,10 +384,8 @@ void gossip_logs_kept(struct gossip *g)
 	}
 }
 
-/* Find a log that is shown, and its topic; or one that is only held,
- * without a topic. */
-static struct log *logs_find_log(const struct gossip *g, uint64_t id,
-				 const struct topic **of)
+struct log *logs_find_log(const struct gossip *g, uint64_t id,
+			  const struct topic **of)
 {
 	struct log *log = g->logs->held;
 
@@ -516,172 +512,4 @@ void gossip_logs_finish(struct gossip *g)
 	events_destroy(l->events);
 	index_finish(&l->by_name);
 	free(l);
-}
-
-/* ---- What the layer above reads ---- */
-
-static void show_log(const struct gossip *g, const struct topic *t,
-		     const struct log *log, struct gossip_log *out)
-{
-	struct events_topic is = {.retain = EVENTS_RETAIN};
-
-	*out = (struct gossip_log){.id = log->id,
-				   .text = log->text.base,
-				   .len = log->text.len,
-				   .changed_us = log->changed_us};
-	if (t == NULL)
-		return;
-	out->topic = t->name;
-	out->is_former = log == t->former;
-	events_find(g->logs->events, t->name, strlen(t->name), &is);
-	out->retain = is.retain;
-}
-
-bool gossip_log_find(const struct gossip *g, const char *topic, bool is_former,
-		     struct gossip_log *out)
-{
-	const struct topic *t = logs_find_topic(g->logs, topic);
-	const struct log *log = t == NULL   ? NULL
-				: is_former ? t->former
-					    : t->now;
-
-	if (log != NULL)
-		show_log(g, t, log, out);
-	return log != NULL;
-}
-
-bool gossip_log_get(const struct gossip *g, uint64_t id, struct gossip_log *out)
-{
-	const struct topic *t;
-	const struct log *log = logs_find_log(g, id, &t);
-
-	if (log != NULL)
-		show_log(g, t, log, out);
-	return log != NULL;
-}
-
-void gossip_log_hold(struct gossip *g, uint64_t id)
-{
-	const struct topic *t;
-
-	logs_find_log(g, id, &t)->n_held++;
-}
-
-void gossip_log_release(struct gossip *g, uint64_t id)
-{
-	struct log **at = &g->logs->held;
-	const struct topic *t;
-	struct log *log = logs_find_log(g, id, &t);
-
-	if (--log->n_held > 0 || t != NULL)
-		return;
-	while (*at != log)
-		at = &(*at)->next;
-	*at = log->next;
-	logs_free_log(log);
-}
-
-bool gossip_log_next(const struct gossip *g, size_t *cursor,
-		     struct gossip_log *out)
-{
-	const struct topic *t = g->logs->topics;
-	size_t at = 0;
-
-	for (; t != NULL; t = t->next) {
-		const struct log *both[] = {t->now, t->former};
-
-		for (size_t i = 0; i < 2; i++) {
-			if (both[i] == NULL || at++ < *cursor)
-				continue;
-			++*cursor;
-			show_log(g, t, both[i], out);
-			return true;
-		}
-	}
-	return false;
-}
-
-static int check_topic(const struct gossip *g, const char *topic)
-{
-	size_t len = strlen(topic);
-
-	if (len > 2 && strcmp(topic + len - 2, ".1") == 0)
-		return -EINVAL;
-	return g->is_full ? -ENOSPC : 0;
-}
-
-/* Return whether there are n topics or more, and this is none of them. */
-static bool has_topics(const struct gossip *g, const char *topic, size_t n)
-{
-	return g->logs->by_name.n >= n &&
-	       logs_find_topic(g->logs, topic) == NULL;
-}
-
-bool gossip_event_is_fair(const struct gossip *g, const char *topic, size_t len)
-{
-	return sb_may_write(events_sb(g->logs->events), len, 2) &&
-	       !has_topics(g, topic, GOSSIP_TOPICS_MAX / 2);
-}
-
-/* Send our changes to the other members. */
-static void say(struct gossip *g)
-{
-	if (g->phase == PHASE_MEMBER)
-		gossip_channel_tick(g, &g->channels[CHANNEL_EVENTS], boot_us());
-}
-
-int gossip_topic_make(struct gossip *g, const char *topic, uint32_t retain)
-{
-	int rc = check_topic(g, topic);
-
-	if (rc == 0 && has_topics(g, topic, GOSSIP_TOPICS_MAX))
-		rc = -ENOSPC;
-	if (rc == 0)
-		rc = events_open(g->logs->events, topic, strlen(topic), retain);
-	say(g);
-	return rc;
-}
-
-int gossip_topic_forget(struct gossip *g, const char *topic)
-{
-	int rc = events_forget(g->logs->events, topic, strlen(topic));
-	struct topic *t = logs_find_topic(g->logs, topic);
-
-	if (rc == -ENOENT && t != NULL) { /* only we still have it */
-		logs_remove_topic(g, t);
-		rc = 0;
-	}
-	say(g);
-	return rc;
-}
-
-/* Limit the pace of our events to as many per second as the topic keeps, and
- * half of that at once. So no member that is awake misses any. */
-static uint64_t pace(const struct gossip *g, const char *topic)
-{
-	struct topic *t = logs_find_topic(g->logs, topic);
-	struct events_topic is = {.retain = EVENTS_RETAIN};
-	uint64_t now_us = boot_us();
-
-	if (t == NULL)
-		return now_us;
-	events_find(g->logs->events, topic, strlen(topic), &is);
-	if (t->due_us + SECOND / 2 < now_us)
-		t->due_us = now_us - SECOND / 2;
-	t->due_us += SECOND / is.retain + 1;
-	return t->due_us;
-}
-
-int gossip_event_add(struct gossip *g, const char *topic, const void *bytes,
-		     size_t len, uint64_t *not_before_us)
-{
-	int rc = check_topic(g, topic);
-
-	if (rc == 0)
-		rc = events_emit(g->logs->events, topic, strlen(topic), bytes,
-				 len);
-	if (rc == 0)
-		*not_before_us = pace(g, topic);
-	say(g);
-	return rc;
 }

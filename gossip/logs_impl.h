@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The internal state of event logs, which logs.c builds, and image.c puts into a
- * backup. */
+/* The internal state of event logs, shared by logs.c (how they are built) and
+ * log_files.c (the interface for the layer above). */
 #ifndef GOSSIP_LOGS_IMPL_H
 #define GOSSIP_LOGS_IMPL_H
 
@@ -55,5 +55,14 @@ struct logs {
 	struct edit *to_write; /* the first one that is in no batch */
 	size_t n_written;      /* edits in the batch */
 };
+
+/* Find a topic as it is after all edits; NULL: there is none. */
+struct topic *logs_find_topic(const struct logs *l, const char *name);
+void logs_remove_topic(struct gossip *g, struct topic *t);
+/* Find a log that is shown, and its topic; or one that is only held,
+ * without a topic. */
+struct log *logs_find_log(const struct gossip *g, uint64_t id,
+			  const struct topic **of);
+void logs_free_log(struct log *log);
 
 #endif

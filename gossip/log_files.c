@@ -1,0 +1,173 @@
+/* SPDX-License-Identifier: MIT */
+/* The interface of event logs for the layer above: finding and reading logs,
+ * making topics, adding events. */
+#include <errno.h>
+#include <string.h>
+
+#include "gossip/logs_impl.h"
+
+static void show_log(const struct gossip *g, const struct topic *t,
+		     const struct log *log, struct gossip_log *out)
+{
+	struct events_topic is = {.retain = EVENTS_RETAIN};
+
+	*out = (struct gossip_log){.id = log->id,
+				   .text = log->text.base,
+				   .len = log->text.len,
+				   .changed_us = log->changed_us};
+	if (t == NULL)
+		return;
+	out->topic = t->name;
+	out->is_former = log == t->former;
+	events_find(g->logs->events, t->name, strlen(t->name), &is);
+	out->retain = is.retain;
+}
+
+bool gossip_log_find(const struct gossip *g, const char *topic, bool is_former,
+		     struct gossip_log *out)
+{
+	const struct topic *t = logs_find_topic(g->logs, topic);
+	const struct log *log = t == NULL   ? NULL
+				: is_former ? t->former
+					    : t->now;
+
+	if (log != NULL)
+		show_log(g, t, log, out);
+	return log != NULL;
+}
+
+bool gossip_log_get(const struct gossip *g, uint64_t id, struct gossip_log *out)
+{
+	const struct topic *t;
+	const struct log *log = logs_find_log(g, id, &t);
+
+	if (log != NULL)
+		show_log(g, t, log, out);
+	return log != NULL;
+}
+
+void gossip_log_hold(struct gossip *g, uint64_t id)
+{
+	const struct topic *t;
+
+	logs_find_log(g, id, &t)->n_held++;
+}
+
+void gossip_log_release(struct gossip *g, uint64_t id)
+{
+	struct log **at = &g->logs->held;
+	const struct topic *t;
+	struct log *log = logs_find_log(g, id, &t);
+
+	if (--log->n_held > 0 || t != NULL)
+		return;
+	while (*at != log)
+		at = &(*at)->next;
+	*at = log->next;
+	logs_free_log(log);
+}
+
+bool gossip_log_next(const struct gossip *g, size_t *cursor,
+		     struct gossip_log *out)
+{
+	const struct topic *t = g->logs->topics;
+	size_t at = 0;
+
+	for (; t != NULL; t = t->next) {
+		const struct log *both[] = {t->now, t->former};
+
+		for (size_t i = 0; i < 2; i++) {
+			if (both[i] == NULL || at++ < *cursor)
+				continue;
+			++*cursor;
+			show_log(g, t, both[i], out);
+			return true;
+		}
+	}
+	return false;
+}
+
+static int check_topic(const struct gossip *g, const char *topic)
+{
+	size_t len = strlen(topic);
+
+	if (len > 2 && strcmp(topic + len - 2, ".1") == 0)
+		return -EINVAL;
+	return g->is_full ? -ENOSPC : 0;
+}
+
+/* Return whether there are n topics or more, and this is none of them. */
+static bool has_topics(const struct gossip *g, const char *topic, size_t n)
+{
+	return g->logs->by_name.n >= n &&
+	       logs_find_topic(g->logs, topic) == NULL;
+}
+
+bool gossip_event_is_fair(const struct gossip *g, const char *topic, size_t len)
+{
+	return sb_may_write(events_sb(g->logs->events), len, 2) &&
+	       !has_topics(g, topic, GOSSIP_TOPICS_MAX / 2);
+}
+
+/* Send our changes to the other members. */
+static void say(struct gossip *g)
+{
+	if (g->phase == PHASE_MEMBER)
+		gossip_channel_tick(g, &g->channels[CHANNEL_EVENTS], boot_us());
+}
+
+int gossip_topic_make(struct gossip *g, const char *topic, uint32_t retain)
+{
+	int rc = check_topic(g, topic);
+
+	if (rc == 0 && has_topics(g, topic, GOSSIP_TOPICS_MAX))
+		rc = -ENOSPC;
+	if (rc == 0)
+		rc = events_open(g->logs->events, topic, strlen(topic), retain);
+	say(g);
+	return rc;
+}
+
+int gossip_topic_forget(struct gossip *g, const char *topic)
+{
+	int rc = events_forget(g->logs->events, topic, strlen(topic));
+	struct topic *t = logs_find_topic(g->logs, topic);
+
+	if (rc == -ENOENT && t != NULL) { /* only we still have it */
+		logs_remove_topic(g, t);
+		rc = 0;
+	}
+	say(g);
+	return rc;
+}
+
+/* Limit the pace of our events to as many per second as the topic keeps, and
+ * half of that at once. So no member that is awake misses any. */
+static uint64_t pace(const struct gossip *g, const char *topic)
+{
+	struct topic *t = logs_find_topic(g->logs, topic);
+	struct events_topic is = {.retain = EVENTS_RETAIN};
+	uint64_t now_us = boot_us();
+
+	if (t == NULL)
+		return now_us;
+	events_find(g->logs->events, topic, strlen(topic), &is);
+	if (t->due_us + SECOND / 2 < now_us)
+		t->due_us = now_us - SECOND / 2;
+	t->due_us += SECOND / is.retain + 1;
+	return t->due_us;
+}
+
+int gossip_event_add(struct gossip *g, const char *topic, const void *bytes,
+		     size_t len, uint64_t *not_before_us)
+{
+	int rc = check_topic(g, topic);
+
+	if (rc == 0)
+		rc = events_emit(g->logs->events, topic, strlen(topic), bytes,
+				 len);
+	if (rc == 0)
+		*not_before_us = pace(g, topic);
+	say(g);
+	return rc;
+}
