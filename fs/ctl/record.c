@@ -1,0 +1,153 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/ctl/record.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "gossip/base/util.h"
+
+#define DIGITS_MAX 20 /* of a uint64_t */
+
+static struct span take_name(struct span *s)
+{
+	struct span name = {s->at, 0};
+
+	for (; name.len < s->len; name.len++) {
+		char c = s->at[name.len];
+
+		if ((c < 'a' || c > 'z') && c != '_' && c != '-')
+			break;
+	}
+	*s = span_after(*s, name.len);
+	return name;
+}
+
+/* False: there is no digit, or the number is too large. */
+static bool take_number(struct span *s, uint64_t *out)
+{
+	size_t n = 0;
+
+	for (*out = 0; n < s->len && s->at[n] >= '0' && s->at[n] <= '9'; n++)
+		if (__builtin_mul_overflow(*out, 10, out) ||
+		    __builtin_add_overflow(*out, s->at[n] - '0', out))
+			return false;
+	*s = span_after(*s, n);
+	return n > 0;
+}
+
+/* Results as of record_take(). */
+static int take_field(struct span *s, struct span *name, struct span *value)
+{
+	uint64_t len = 0;
+
+	if (!span_take(s, " "))
+		return s->len == 0 ? 0 : -EINVAL;
+	*name = take_name(s);
+	if (name->len == 0 || !span_take(s, "=") || !take_number(s, &len) ||
+	    !span_take(s, ":"))
+		return s->len == 0 ? 0 : -EINVAL;
+	if (len > s->len)
+		return len > RECORD_BYTES_MAX ? -EINVAL : 0;
+	*value = (struct span){s->at, len};
+	*s = span_after(*s, len);
+	return 1;
+}
+
+int record_take(struct span *stream, struct record *out)
+{
+	struct span s = {stream->at, least(stream->len, RECORD_BYTES_MAX)};
+	struct span name;
+	struct span value;
+	int rc = 1;
+
+	if (s.len == 0)
+		return 0;
+	out->word = take_name(&s);
+	out->fields = s;
+	if (out->word.len == 0)
+		return -EINVAL;
+	while (rc == 1 && !span_take(&s, "\n"))
+		rc = take_field(&s, &name, &value);
+	if (rc != 1)
+		return stream->len >= RECORD_BYTES_MAX ? -EINVAL : rc;
+	out->fields.len = (size_t)(s.at - 1 - out->fields.at);
+	*stream = span_after(*stream, (size_t)(s.at - stream->at));
+	return 1;
+}
+
+static bool equals(struct span s, const char *word)
+{
+	return span_take(&s, word) && s.len == 0;
+}
+
+bool record_is(const struct record *r, const char *word)
+{
+	return equals(r->word, word);
+}
+
+bool record_next(struct span *fields, const char *name, struct span *value)
+{
+	struct span found;
+
+	while (take_field(fields, &found, value) == 1)
+		if (equals(found, name))
+			return true;
+	*value = (struct span){NULL, 0};
+	return false;
+}
+
+struct span record_get(const struct record *r, const char *name)
+{
+	struct span fields = r->fields;
+	struct span value;
+
+	record_next(&fields, name, &value);
+	return value;
+}
+
+uint64_t record_number(const struct record *r, const char *name)
+{
+	struct span value = record_get(r, name);
+	uint64_t number = 0;
+
+	if (value.len == 0 || !take_number(&value, &number) || value.len > 0)
+		return 0;
+	return number;
+}
+
+/* Write number so that it ends at end, and return where it begins. With many
+ * small records, printf() would take most of the time. */
+static char *put_digits(char *end, uint64_t number)
+{
+	do {
+		*--end = (char)('0' + number % 10);
+		number /= 10;
+	} while (number > 0);
+	return end;
+}
+
+void record_add(struct text *out, const char *name, const void *bytes, size_t n)
+{
+	char room[DIGITS_MAX + 2] = {[DIGITS_MAX + 1] = ':'};
+	char *head = put_digits(room + DIGITS_MAX + 1, n) - 1;
+
+	*head = '=';
+	text_add(out, " ", 1);
+	text_puts(out, name);
+	text_add(out, head, (size_t)(room + sizeof(room) - head));
+	if (n > 0)
+		text_add(out, bytes, n);
+}
+
+void record_add_string(struct text *out, const char *name, const char *s)
+{
+	record_add(out, name, s, strlen(s));
+}
+
+void record_add_number(struct text *out, const char *name, uint64_t number)
+{
+	char room[DIGITS_MAX];
+	const char *digits = put_digits(room + DIGITS_MAX, number);
+
+	record_add(out, name, digits, (size_t)(room + DIGITS_MAX - digits));
+}

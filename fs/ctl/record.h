@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: MIT */
+/* Records: the form in which ctl and its clients exchange values that may
+ * contain any bytes.
+ *
+ *   record = WORD { " " NAME "=" LENGTH ":" BYTES } "\n"
+ *
+ *   submit key=2:42 priority=1:5 note=5:hello
+ *
+ * WORD and NAME consist of a-z, '_' and '-'. LENGTH, and a value that is a
+ * number, are decimal. A name may be repeated. Thread: any. */
+#ifndef FS_CTL_RECORD_H
+#define FS_CTL_RECORD_H
+
+#include <stdint.h>
+
+#include "gossip/base/textfile.h"
+
+#define RECORD_BYTES_MAX (256 << 10)
+
+/* Both are borrowed from the stream. */
+struct record {
+	struct span word;
+	struct span fields;
+};
+
+/* Take the first record from stream. 1; 0 if it is not complete yet; -EINVAL if
+ * it is malformed, or longer than RECORD_BYTES_MAX. */
+int record_take(struct span *stream, struct record *out);
+
+bool record_is(const struct record *r, const char *word);
+
+/* Take the next field of this name from fields, which begins as a copy of a
+ * record's. Returns whether there is one. */
+bool record_next(struct span *fields, const char *name, struct span *value);
+
+/* Get the first field of this name. If there is none, its `at` is NULL. */
+struct span record_get(const struct record *r, const char *name);
+
+/* Like record_get(); 0 if it is missing or not a number. */
+uint64_t record_number(const struct record *r, const char *name);
+
+/* To write a record, add its word to out, then its fields, then a newline. */
+void record_add(struct text *out, const char *name, const void *bytes,
+		size_t n);
+void record_add_string(struct text *out, const char *name, const char *s);
+void record_add_number(struct text *out, const char *name, uint64_t number);
+
+#endif
