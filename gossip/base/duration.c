@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #define DIGITS "0123456789"
 /* This many days, and the sum of all units, fit into 64 bits of ms. */
@@ -115,4 +116,85 @@ void duration_format(uint64_t ms, char *out, size_t size)
 		unit++;
 	snprintf(out, size, "%" PRIu64 "%s", ms / unit->ms,
 		 ms == 0 ? "" : unit->name);
+}
+
+/* ---- Points in time ---- */
+
+#define INSTANT_MAX_US UINT64_C(32503680000000000) /* the year 3000 */
+
+/* If the text at *at has the shape of form, in which 0 is any digit, read it
+ * into tm by the format of strptime(), and advance. */
+static bool take_form(const char **at, const char *form, const char *format,
+		      struct tm *tm)
+{
+	size_t n = 0;
+
+	for (; form[n] != '\0'; n++) {
+		bool is_digit = (*at)[n] >= '0' && (*at)[n] <= '9';
+
+		if (form[n] == '0' ? !is_digit : (*at)[n] != form[n])
+			return false;
+	}
+	if (strptime(*at, format, tm) != *at + n)
+		return false;
+	*at += n;
+	return true;
+}
+
+static uint64_t fraction_us(const struct decimal *d)
+{
+	return d->fraction * 1000000 / d->scale;
+}
+
+static bool parse_date(const char *at, uint64_t *us)
+{
+	struct decimal part = {.scale = 1};
+	struct tm tm = {.tm_isdst = -1};
+	struct tm zone = {0};
+
+	if (!take_form(&at, "0000-00-00", "%F", &tm))
+		return false;
+	if ((take_form(&at, "T00:00", "T%R", &tm) ||
+	     take_form(&at, " 00:00", " %R", &tm)) &&
+	    take_form(&at, ":00", ":%S", &tm) && *at == '.' &&
+	    !take_decimal(&at, &part))
+		return false;
+	const char *end = *at == '\0' ? at : strptime(at, "%z", &zone);
+	struct tm day = {.tm_year = tm.tm_year,
+			 .tm_mon = tm.tm_mon,
+			 .tm_mday = tm.tm_mday};
+
+	timegm(&day); /* turns February 30 into a day of March */
+	if (end == NULL || *end != '\0' || day.tm_mon != tm.tm_mon)
+		return false;
+	time_t s = *at == '\0' ? mktime(&tm) : timegm(&tm) - zone.tm_gmtoff;
+
+	*us = (uint64_t)s * 1000000 + fraction_us(&part);
+	return s >= 0;
+}
+
+int instant_parse(const char *text, uint64_t now_us, uint64_t *us,
+		  char why[GOSSIP_ERRMSG_SIZE])
+{
+	const char *rest = text + 1;
+	struct decimal seconds = {.scale = 1};
+	bool is_valid = false;
+	uint64_t ms = 0;
+
+	if (text[0] == '+') {
+		is_valid = sum_terms(rest, SECOND_MS, &ms);
+		*us = ms < INSTANT_MAX_US / 1000 ? now_us + ms * 1000
+						 : UINT64_MAX;
+	} else if (text[0] == '@') {
+		is_valid = take_decimal(&rest, &seconds) && *rest == '\0';
+		*us = seconds.whole * 1000000 + fraction_us(&seconds);
+	} else {
+		is_valid = parse_date(text, us);
+	}
+	if (is_valid && *us < INSTANT_MAX_US)
+		return 0;
+	return gossip_refuse(
+		why, -EINVAL,
+		"must be a time from 1970 to 2999, such as +10m, "
+		"2027-01-05T03:00Z, '2027-01-05 03:00' or @1799118000");
 }

@@ -36,4 +36,16 @@ int duration_parse(const char *text, const struct duration_rule *rule,
 /* Write ms in the largest unit that divides it, such as 90s or 2h; or 0. */
 void duration_format(uint64_t ms, char *out, size_t size);
 
+/* Parse a point in time into microseconds since the epoch:
+ *
+ *   +10m                    a duration after now_us
+ *   @1799118000.5           seconds since the epoch
+ *   2027-01-05T03:00:00Z    ISO 8601; the time, or its seconds, may be left out,
+ *                           and a blank may stand for T. The zone is Z, +01:00
+ *                           or +0100; without one, the time is local
+ *
+ * 0, or -EINVAL with "must be ..." in why. */
+int instant_parse(const char *text, uint64_t now_us, uint64_t *us,
+		  char why[GOSSIP_ERRMSG_SIZE]);
+
 #endif

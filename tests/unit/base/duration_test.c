@@ -90,11 +90,58 @@ static void test_range(void)
 	ok("a refusal names the range and the units");
 }
 
+/* Return the microseconds, or -EINVAL. */
+static long long instant(const char *text)
+{
+	uint64_t us = 0;
+	int rc = instant_parse(text, 5000000, &us, why);
+
+	return rc < 0 ? rc : (long long)us;
+}
+
+static void test_instants(void)
+{
+	static const char *const wrong[] = {"",
+					    "+",
+					    "@",
+					    "10m",
+					    "+-1s",
+					    "@1x",
+					    "@-1",
+					    "tomorrow",
+					    "2027-1-5",
+					    "2027-02-30",
+					    "2027-13-01",
+					    "2027-01-05T24:00",
+					    "2027-01-05T03",
+					    "2027-01-05T03:00Zx",
+					    "1969-12-31T00:00Z",
+					    "3000-01-02",
+					    "+99999999999d"};
+	const long long three = 1799118000000000;
+
+	setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1);
+	check_int(instant("+10m"), 605000000);
+	check_int(instant("+2"), 7000000);
+	check_int(instant("@1799118000.25"), three + 250000);
+	check_int(instant("2027-01-05T03:00Z"), three);
+	check_int(instant("2027-01-05T03:00:01.5Z"), three + 1500000);
+	check_int(instant("2027-01-05T05:30+02:30"), three);
+	check_int(instant("2027-01-04 22:00:00 -0500"), three);
+	check_int(instant("2027-01-05 04:00"), three);
+	check_int(instant("2027-01-05"), three - 4 * 3600000000LL);
+	check_int(instant("2027-07-05 04:00"), instant("2027-07-05T02:00Z"));
+	for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++)
+		check(instant(wrong[i]) == -EINVAL, "'%s'", wrong[i]);
+	ok("a point in time is relative, in seconds, or a date in some zone");
+}
+
 int main(void)
 {
 	test_units();
 	test_bare_numbers();
 	test_malformed();
 	test_range();
+	test_instants();
 	return 0;
 }
