@@ -8,7 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 #include "gossip/base/util.h"
 
 #define BACKUPS_MAX 4 /* at once, as each may double the memory */

@@ -27,11 +27,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "fs/vfs/bounds.h"
 #include "gossip/base/text.h"
-
-#define BATCH_LINE_MAX	(4096 + 255)	   /* bytes in a record */
-#define BATCH_BYTES_MAX (50 * 1024 * 1024) /* bytes in a whole batch */
-#define BATCH_OPS_MAX	200000		   /* ring operations in it */
 
 enum batch_verb {
 	BATCH_CLAIM,

@@ -20,7 +20,7 @@
  * Offsets are ignored, because reads and writes move the same offset of the
  * descriptor. The data of a commit is stored in a job of its own, because an
  * interrupted caller may be gone, with its handle, when the ring answers. */
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -412,7 +412,7 @@ static const struct files files_ctl = {
 const struct dir dir_ctl = {
 	.which = TREE_CTL,
 	.name = "ctl",
-	.flags = DIR_IS_FILE | DIR_SHARED,
+	.flags = DIR_IS_FILE | DIR_SHARED | DIR_IN_QUEUES,
 	.files = &files_ctl,
 	.on_flush = tree_backups_reap,
 	.finish = tree_backups_cancel,

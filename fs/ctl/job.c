@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "fs/ctl/nodes.h"
-#include "fs/vfs/xattr.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 

@@ -11,7 +11,7 @@
 #define FS_CTL_JOB_H
 
 #include "fs/ctl/batch.h"
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 
 struct job;
 struct sender;

@@ -9,7 +9,7 @@
 #include "fs/cluster/cluster.h"
 #include "fs/election/elect.h"
 #include "fs/status/status.h"
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 #include "gossip/base/util.h"
 
 static int join(struct tree *t, const char *argument)

@@ -35,7 +35,7 @@
 #include "fs/daemon/kernel.h"
 #include "fs/log/log.h"
 #include "fs/daemon/mount/mountpoint.h"
-#include "fs/vfs/tree.h"
+#include "fs/daemon/dirs.h"
 #include "gossip/base/quote.h"
 #include "gossip/base/util.h"
 
@@ -183,7 +183,7 @@ static int start_herald(struct node *n)
 				       .mountpoint = n->options->mountpoint,
 				       .place = n->place};
 
-	tree_herald_dirs(&config);
+	tree_herald_dirs(daemon_dirs, &config);
 	if (n->passed != NULL && bytes_left(&n->passed->herald) > 0)
 		return herald_adopt(&config, &n->passed->herald, &n->herald);
 	return herald_create(&config, &n->herald);

@@ -8,7 +8,7 @@
 
 #include "fs/cluster/cluster.h"
 #include "fs/log/log.h"
-#include "fs/vfs/tree.h"
+#include "fs/daemon/dirs.h"
 #include "gossip/base/util.h"
 
 /* Open the ring before writing the cluster to the state: after a crash, a state

@@ -11,7 +11,7 @@
 #include "fs/log/log.h"
 #include "fs/daemon/mount/mount.h"
 #include "fs/status/peers.h"
-#include "fs/vfs/tree.h"
+#include "fs/daemon/dirs.h"
 #include "gossip/base/util.h"
 
 static void on_ring_log(void *data, int level, const char *line)

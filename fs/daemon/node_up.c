@@ -14,7 +14,7 @@
 #include "fs/daemon/mount/mount.h"
 #include "fs/daemon/sdnotify.h"
 #include "fs/status/peers.h"
-#include "fs/vfs/tree.h"
+#include "fs/daemon/dirs.h"
 #include "gossip/base/util.h"
 
 #define JOIN_MS	   10000
@@ -145,7 +145,8 @@ static int write_backup(void *data, int fd)
 static void start_tree(struct node *n)
 {
 	const struct options *o = n->options;
-	struct tree_config config = {.ring = n->ring,
+	struct tree_config config = {.dirs = daemon_dirs,
+				     .ring = n->ring,
 				     .herald = n->herald,
 				     .mountpoint = o->mountpoint,
 				     .uid = getuid(),

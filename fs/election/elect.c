@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/election/elect_impl.h"
+#include "fs/election/elect.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -9,6 +9,7 @@
 
 #include "fs/vfs/errand.h"
 #include "fs/posix/permit.h"
+#include "fs/vfs/save.h"
 #include "gossip/base/util.h"
 
 #include <utlist.h>
@@ -17,9 +18,50 @@ enum {
 	/* How often to check a leader whose lease may be over, and a candidate
 	 * that cannot stand at the moment. */
 	AGAIN_MS = 200,
+	/* As for local locks: a signal whose handler returns does not cost the
+	 * place. */
+	ELECT_GRACE_MS = 100,
 };
 
-struct elect *elect_of(const struct tree *t)
+/* A flock that waits for its answer. */
+struct asker {
+	struct seat *seat;
+	struct call *call;
+	bool may_wait;	   /* false: LOCK_NB */
+	uint64_t until_ms; /* the kernel would end the wait then */
+	struct asker *prev, *next;
+};
+
+/* The state of an open file. */
+struct seat {
+	struct tree *tree;
+	uint64_t election;
+	bool as_owner;	 /* root or the mount's owner opened the file */
+	uid_t uid;	 /* the user whose lock made it a candidate */
+	uint64_t number; /* its number as a candidate; 0: it is none */
+	uint64_t term;	 /* term in which it was seen leading; or 0 */
+	bool is_asked;	 /* a request to stand is under way */
+	bool has_stood;	 /* this number has been a candidate */
+	bool is_told;	 /* a caller knows that it leads, and acts on it */
+	bool is_lost;
+	bool is_shown; /* announced in leading/ */
+	bool is_marked;
+	struct text value;
+	struct asker *askers;	  /* oldest first */
+	uint64_t until_ms;	  /* without askers: end of its grace period */
+	struct seat *prev, *next; /* list of marked ones */
+	UT_hash_handle hh;
+};
+
+struct elect {
+	struct seat *by_number; /* all that stand, or want to */
+	struct seat *marked;	/* to be checked in this turn */
+	uint64_t last_number;
+	uint64_t look_ms; /* when to check all of them */
+	bool is_draining;
+};
+
+static struct elect *elect_of(const struct tree *t)
 {
 	struct elect **all =
 		(struct elect **)tree_data((struct tree *)t, TREE_LEADERS);
@@ -411,7 +453,8 @@ void elect_on_status(struct tree *t)
 /* ---- Open files ---- */
 
 /* Return the seat of h, which is made when it is first needed. */
-struct seat *elect_seat_of(struct tree *t, struct handle *h)
+/* Return the seat of h, which is made when it is first needed. */
+static struct seat *elect_seat_of(struct tree *t, struct handle *h)
 {
 	struct seat *s = h->data;
 
@@ -545,4 +588,72 @@ void elect_finish(struct tree *t)
 
 	assert(all->by_number == NULL);
 	free(all);
+}
+
+/* ---- Checkpoint for an upgrade ---- */
+
+/* A caller that waits will ask the next process again, which keeps its place
+ * until then. */
+void elect_save(struct tree *t, const struct handle *h, struct buf *out)
+{
+	const struct seat *s = h->data;
+
+	(void)t;
+	buf_u8(out, s != NULL);
+	if (s == NULL)
+		return;
+	buf_u64(out, s->election);
+	buf_u32(out, s->uid);
+	buf_u64(out, s->number);
+	buf_u64(out, s->term);
+	buf_u8(out, s->has_stood);
+	buf_u8(out, s->is_told);
+	buf_u8(out, s->is_lost);
+	buf_u8(out, s->is_shown);
+	tree_save_text(&s->value, out);
+}
+
+void elect_load(struct tree *t, struct handle *h, struct bytes_in *in)
+{
+	struct elect *all = elect_of(t);
+
+	if (bytes_u8(in) == 0)
+		return;
+	struct seat *s = elect_seat_of(t, h);
+
+	s->election = bytes_u64(in);
+	s->uid = bytes_u32(in);
+	s->number = bytes_u64(in);
+	s->term = bytes_u64(in);
+	s->has_stood = bytes_u8(in) != 0;
+	s->is_told = bytes_u8(in) != 0;
+	s->is_lost = bytes_u8(in) != 0;
+	s->is_shown = bytes_u8(in) != 0;
+	tree_load_text(&s->value, in);
+	s->until_ms = boot_ms() + ELECT_GRACE_MS;
+	if (s->number != 0)
+		HASH_ADD(hh, all->by_number, number, sizeof(s->number), s);
+	all->look_ms = 0;
+}
+
+void elect_save_all(struct tree *t, struct buf *out)
+{
+	buf_u64(out, elect_of(t)->last_number);
+}
+
+void elect_load_all(struct tree *t, struct bytes_in *in)
+{
+	elect_of(t)->last_number = bytes_u64(in);
+}
+
+/* Return whether a place is kept for an interrupted caller, or a request to
+ * stand is under way. */
+bool elect_is_busy(const struct tree *t)
+{
+	const struct seat *s = elect_of(t)->by_number;
+
+	while (s != NULL && !s->is_asked && !s->is_marked &&
+	       (s->is_told || s->askers != NULL))
+		s = s->hh.next;
+	return s != NULL;
 }

@@ -16,7 +16,7 @@
 #ifndef FS_ELECTION_ELECT_H
 #define FS_ELECTION_ELECT_H
 
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 
 /* For struct files. Replies: 0, EWOULDBLOCK, EINTR, ESTALE (it led, and does so
  * no more; or the election is gone), and ENOLCK (everything else). */
@@ -51,5 +51,10 @@ void elect_finish(struct tree *t);
 void elect_save_all(struct tree *t, struct buf *out);
 void elect_load_all(struct tree *t, struct bytes_in *in);
 bool elect_is_busy(const struct tree *t);
+
+/* Return the names of the elections that this node leads, as a new array of *n
+ * that free() releases, and the number of all elections. The names are borrowed
+ * until the next turn of the loop. */
+const char **dir_leading_all(struct tree *t, size_t *n, size_t *n_elections);
 
 #endif

@@ -8,38 +8,37 @@
 #include <string.h>
 
 #include "fs/election/elect.h"
-#include "fs/vfs/xattr.h"
 #include "gossip/base/util.h"
 
-static int lookup(struct tree *t, const struct dir *d, const char *name,
+static int lookup(struct tree *t, const struct node *at, const char *name,
 		  uint64_t *id)
 {
 	const struct ring_election *e = ring_election(t->ring, name);
 
-	(void)d;
+	(void)at;
 	if (e == NULL)
 		return -ENOENT;
 	*id = e->id;
 	return 0;
 }
 
-static uint64_t *list(struct tree *t, const struct dir *d, size_t *n)
+static uint64_t *list(struct tree *t, const struct node *at, size_t *n)
 {
 	uint64_t *ids = xcalloc(RING_ELECTIONS_MAX, sizeof(*ids));
 	const struct ring_election *e = NULL;
 
-	(void)d;
+	(void)at;
 	*n = 0;
 	while ((e = ring_next_election(t->ring, e)) != NULL)
 		ids[(*n)++] = e->id;
 	return ids;
 }
 
-static const char *name_of(struct tree *t, const struct dir *d, uint64_t id)
+static const char *name_of(struct tree *t, const struct node *at, uint64_t id)
 {
 	const struct ring_election *e = ring_election_id(t->ring, id);
 
-	(void)d;
+	(void)at;
 	return e != NULL ? e->name : NULL;
 }
 
@@ -81,7 +80,7 @@ static void on_removed(struct call *c, int rc)
 
 static void remove_election(struct call *c)
 {
-	int rc = lookup(c->tree, c->dir, c->name, &c->op.id);
+	int rc = lookup(c->tree, NULL, c->name, &c->op.id);
 
 	if (rc != 0) {
 		call_reply(c, rc);

@@ -8,8 +8,6 @@
 #include <string.h>
 
 #include "fs/election/elect.h"
-#include "fs/status/status.h"
-#include "fs/vfs/xattr.h"
 #include "gossip/base/util.h"
 
 /* Return the first candidate, from c on, with which this node leads. */
@@ -38,24 +36,24 @@ static const struct ring_candidate *leading(const struct tree *t, uint64_t id,
 	return *e != NULL ? leads(t, *e) : NULL;
 }
 
-static int lookup(struct tree *t, const struct dir *d, const char *name,
+static int lookup(struct tree *t, const struct node *at, const char *name,
 		  uint64_t *id)
 {
 	const struct ring_election *e = ring_election(t->ring, name);
 
-	(void)d;
+	(void)at;
 	if (e == NULL || leads(t, e) == NULL)
 		return -ENOENT;
 	*id = e->id;
 	return 0;
 }
 
-static uint64_t *list(struct tree *t, const struct dir *d, size_t *n)
+static uint64_t *list(struct tree *t, const struct node *at, size_t *n)
 {
 	uint64_t *ids = xcalloc(RING_ELECTIONS_MAX, sizeof(*ids));
 	const struct ring_election *e = NULL;
 
-	(void)d;
+	(void)at;
 	*n = 0;
 	while ((e = ring_next_election(t->ring, e)) != NULL)
 		if (leads(t, e) != NULL)
@@ -77,11 +75,11 @@ const char **dir_leading_all(struct tree *t, size_t *n, size_t *n_elections)
 	return names;
 }
 
-static const char *name_of(struct tree *t, const struct dir *d, uint64_t id)
+static const char *name_of(struct tree *t, const struct node *at, uint64_t id)
 {
 	const struct ring_election *e;
 
-	(void)d;
+	(void)at;
 	return leading(t, id, &e) != NULL ? e->name : NULL;
 }
 

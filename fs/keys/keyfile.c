@@ -7,33 +7,46 @@
 #include <string.h>
 
 #include "fs/log/log.h"
-#include "fs/posix/maker.h"
+#include "fs/keys/maker.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
+/* The data of an open file. */
+struct keyfile {
+	uint64_t token;
+	struct maker *maker; /* if this handle made the key */
+	bool is_torn;	     /* the last write or truncation has failed */
+	off_t next;	     /* where the last read ended */
+
+	bool replaces;	 /* it has emptied the note, which was old */
+	struct text old; /* charged to the handle */
+	uint64_t hash;	 /* of the note as this file has left it */
+	int refusal;	 /* why old was put back; later writes fail, too */
+};
+
 /* ---- Names ---- */
 
-int keyfile_lookup(struct tree *t, const struct dir *d, const char *name,
+int keyfile_lookup(struct tree *t, const struct node *at, const char *name,
 		   uint64_t *id)
 {
 	const struct ring_key *key = ring_find(t->ring, name);
 
-	if (key == NULL || !ring_shows(t->ring, key, d->view))
+	if (key == NULL || !ring_shows(t->ring, key, at->dir->view))
 		return -ENOENT;
 	*id = key->id;
 	return 0;
 }
 
-uint64_t *keyfile_list(struct tree *t, const struct dir *d, size_t *n)
+uint64_t *keyfile_list(struct tree *t, const struct node *at, size_t *n)
 {
-	return ring_list(t->ring, d->view, n);
+	return ring_list(t->ring, at->dir->view, n);
 }
 
-const char *keyfile_name_of(struct tree *t, const struct dir *d, uint64_t id)
+const char *keyfile_name_of(struct tree *t, const struct node *at, uint64_t id)
 {
 	const struct ring_key *key = ring_find_id(t->ring, id);
 
-	if (key == NULL || !ring_shows(t->ring, key, d->view))
+	if (key == NULL || !ring_shows(t->ring, key, at->dir->view))
 		return NULL;
 	return key->name;
 }
@@ -681,3 +694,120 @@ void keyfile_on_change(struct tree *t, const struct ring_change *change)
 	tree_lock_renew(t, lock_of(change->key),
 			change->removed ? 0 : change->key->token);
 }
+
+/* ---- Checkpoint for an upgrade ---- */
+
+void keyfile_save(struct tree *t, const struct handle *h, struct buf *out)
+{
+	const struct keyfile *f = h->data;
+
+	(void)t;
+	buf_u8(out, f != NULL);
+	if (f == NULL)
+		return;
+	buf_u64(out, f->token);
+	buf_u8(out, f->maker != NULL);
+	buf_u8(out, f->is_torn);
+	buf_u64(out, (uint64_t)f->next);
+}
+
+void keyfile_load(struct tree *t, struct handle *h, struct bytes_in *in)
+{
+	if (bytes_u8(in) == 0)
+		return;
+	struct keyfile *f = h->data = xcalloc(1, sizeof(*f));
+
+	f->token = bytes_u64(in);
+	f->maker = bytes_u8(in) != 0 ? maker_loaded(t, h->id) : NULL;
+	f->is_torn = bytes_u8(in) != 0;
+	f->next = (off_t)bytes_u64(in);
+}
+
+/* ---- The files in owned/, parked/ and done/ ---- */
+
+/* Check that the note may be written: only the node that works on the key may
+ * do that, so the key must be in owned/. */
+static int may_write(const struct call *c)
+{
+	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
+
+	if (key == NULL)
+		return c->what == CALL_WRITE ? -ESTALE : -ENOENT;
+	if (key->state == RING_HELD || key->state == RING_RELEASING)
+		return 0;
+	return c->what == CALL_WRITE ? -ESTALE : -EPERM;
+}
+
+void held_open(struct call *c)
+{
+	bool writes =
+		(c->fi.flags & O_ACCMODE) != O_RDONLY || c->fi.flags & O_TRUNC;
+	int rc = writes ? may_write(c) : 0;
+
+	if (rc != 0) {
+		call_reply(c, rc);
+		return;
+	}
+	c->modifies = 1u << RING_VIEW_OWNED;
+	keyfile_open(c);
+}
+
+void held_write(struct call *c, const char *bytes, size_t n, off_t off)
+{
+	int rc = may_write(c);
+
+	if (rc != 0) {
+		call_reply(c, rc);
+		return;
+	}
+	c->modifies = 1u << RING_VIEW_OWNED;
+	keyfile_write(c, bytes, n, off);
+}
+
+/* Changes of times and modes are accepted for files that may be written, for cp
+ * -p, install and rsync. But only the current time is stored: touch says that
+ * the work goes on. If the same touch has just made the key, that is already
+ * recorded. */
+static void set_others(struct call *c, int to_set)
+{
+	if (to_set & FUSE_SET_ATTR_MTIME_NOW &&
+	    maker_is(c, c->id) != MAKER_OPEN)
+		keyfile_touch(c);
+	else
+		call_reply(c, 0);
+}
+
+void held_setattr(struct call *c, const struct stat *st, int to_set)
+{
+	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
+	int rc = key == NULL ? -ENOENT : may_write(c);
+
+	if (rc == -ENOENT && c->handle != NULL)
+		rc = -ESTALE;
+	if (rc == -EPERM && (to_set & ~KEYFILE_OWNER) == 0 &&
+	    keyfile_same(key, st, to_set))
+		call_reply(c, 0); /* no change */
+	else if (rc != 0)
+		call_reply(c, rc);
+	else if (to_set & FUSE_SET_ATTR_SIZE) {
+		c->modifies = 1u << RING_VIEW_OWNED;
+		keyfile_resize(c, st->st_size);
+	} else {
+		set_others(c, to_set);
+	}
+}
+
+const struct files held_files = {
+	.attr = keyfile_attr,
+	.open = held_open,
+	.read = keyfile_read,
+	.write = held_write,
+	.setattr = held_setattr,
+	.fsync = keyfile_fsync,
+	.lock = keyfile_lock,
+	.release = keyfile_release,
+	.save = keyfile_save,
+	.load = keyfile_load,
+	.xattr_names = keyfile_xattr_names,
+	.xattr = keyfile_xattr,
+};

@@ -12,20 +12,7 @@
 #ifndef FS_KEYS_KEYFILE_H
 #define FS_KEYS_KEYFILE_H
 
-#include "fs/vfs/tree_impl.h"
-
-/* The data of an open file, private to keyfile.c and keyfile_passed.c. */
-struct keyfile {
-	uint64_t token;
-	struct maker *maker; /* if this handle made the key */
-	bool is_torn;	     /* the last write or truncation has failed */
-	off_t next;	     /* where the last read ended */
-
-	bool replaces;	 /* it has emptied the note, which was old */
-	struct text old; /* charged to the handle */
-	uint64_t hash;	 /* of the note as this file has left it */
-	int refusal;	 /* why old was put back; later writes fail, too */
-};
+#include "fs/vfs/vfs.h"
 
 /* Groups of setattr's to_set flags. */
 enum {
@@ -35,11 +22,11 @@ enum {
 		FUSE_SET_ATTR_MODE | FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID,
 };
 
-/* For a struct dir that shows the view d->view. */
-int keyfile_lookup(struct tree *t, const struct dir *d, const char *name,
+/* For a struct dir that shows the view at->dir->view. */
+int keyfile_lookup(struct tree *t, const struct node *at, const char *name,
 		   uint64_t *id);
-uint64_t *keyfile_list(struct tree *t, const struct dir *d, size_t *n);
-const char *keyfile_name_of(struct tree *t, const struct dir *d, uint64_t id);
+uint64_t *keyfile_list(struct tree *t, const struct node *at, size_t *n);
+const char *keyfile_name_of(struct tree *t, const struct node *at, uint64_t id);
 
 /* Make the key c->name. op is RING_CLAIM or RING_SUBMIT. */
 void keyfile_create(struct call *c, enum ring_op_type op);
@@ -98,5 +85,12 @@ bool keyfile_same(const struct ring_key *key, const struct stat *st,
 		  int to_set);
 /* For struct dir; one directory calls it for all. */
 void keyfile_on_change(struct tree *t, const struct ring_change *change);
+
+/* The files in owned/, parked/ and done/, and what those in recover/ share with
+ * them. */
+extern const struct files held_files;
+void held_open(struct call *c);
+void held_write(struct call *c, const char *bytes, size_t n, off_t off);
+void held_setattr(struct call *c, const struct stat *st, int to_set);
 
 #endif

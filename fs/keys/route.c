@@ -4,7 +4,7 @@
  * Nothing is listed, since every name exists. The id consists of the vnode, in
  * the lowest bits, and 40 bits of a hash of the name. So different names have
  * different inodes, and the link can be derived from the id alone. */
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 
 #include <errno.h>
 #include <string.h>
@@ -20,10 +20,10 @@ static const char *owner_of(const struct tree *t, uint64_t id)
 	return tree_node_name(t, ring_vnode_owner(t->ring, vnode));
 }
 
-static int route_lookup(struct tree *t, const struct dir *d, const char *name,
+static int route_lookup(struct tree *t, const struct node *at, const char *name,
 			uint64_t *id)
 {
-	(void)d;
+	(void)at;
 	if (name[0] == '.') /* shells and editors look for such names */
 		return -ENOENT;
 	/* The vnode consists of the top bits of the hash. */

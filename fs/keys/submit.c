@@ -5,7 +5,7 @@
 
 #include "fs/vfs/errand.h"
 #include "fs/keys/keyfile.h"
-#include "fs/posix/maker.h"
+#include "fs/keys/maker.h"
 
 /* End a submission: offer the key, or finish it if its note is incomplete.
  * Nobody waits for the result. */
@@ -46,10 +46,10 @@ static void receive(struct call *c)
 
 /* Nothing is listed. But install(1) sets the mode by path after closing the
  * file, so a name can be looked up for a short time after its submission. */
-static int lookup(struct tree *t, const struct dir *d, const char *name,
+static int lookup(struct tree *t, const struct node *at, const char *name,
 		  uint64_t *id)
 {
-	(void)d;
+	(void)at;
 	const struct ring_key *key = ring_find(t->ring, name);
 
 	if (key == NULL || key->reason != RING_SUBMITTED ||
@@ -126,7 +126,7 @@ static const struct files submit_files = {
 const struct dir dir_submit = {
 	.which = TREE_SUBMIT,
 	.name = "submit",
-	.flags = DIR_WRITABLE,
+	.flags = DIR_WRITABLE | DIR_IN_QUEUES,
 	.files = &submit_files,
 	.lookup = lookup,
 	.create = create,

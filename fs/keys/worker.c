@@ -9,6 +9,7 @@
 #include <sys/file.h>
 
 #include "fs/vfs/errand.h"
+#include "fs/keys/dirs.h"
 #include "fs/keys/keyfile.h"
 #include "fs/posix/permit.h"
 #include "gossip/base/hash.h"
@@ -421,10 +422,12 @@ void worker_create(struct call *c)
 	}
 }
 
-bool worker_is_late(struct tree *t, const char *name, pid_t tid)
+bool worker_lookup_late(struct tree *t, const char *name, pid_t tid,
+			uint64_t *id)
 {
 	const struct late *l = find_late(workers_of(t), tid);
 
+	*id = WORKER_LATE_ID;
 	return l != NULL && strcmp(l->name, name) == 0;
 }
 

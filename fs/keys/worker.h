@@ -24,7 +24,7 @@
 #ifndef FS_KEYS_WORKER_H
 #define FS_KEYS_WORKER_H
 
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 
 /* For struct files of recover/. Replies: 0, EWOULDBLOCK, EINTR, ENOLCK (the
  * ring is not available) and EPERM. */
@@ -42,13 +42,14 @@ void worker_load(struct tree *t, struct handle *h, struct bytes_in *in);
  * EWOULDBLOCK. All late callers get the same file: if the id changed between
  * lookups, the kernel would assume that the file is gone again.
  *
- * worker_is_late() returns whether this lookup of name by this thread is that
- * second one. Opening the file ends this state. */
+ * worker_lookup_late() returns whether this lookup of name by this thread is
+ * that second one. Opening the file ends this state. */
 enum {
 	WORKER_LATE_ID = 0
 };
 void worker_create(struct call *c);
-bool worker_is_late(struct tree *t, const char *name, pid_t tid);
+bool worker_lookup_late(struct tree *t, const char *name, pid_t tid,
+			uint64_t *id);
 void worker_open_late(struct call *c);
 
 /* Give back keys whose callers did not return. Returns when the next call is

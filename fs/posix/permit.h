@@ -4,7 +4,7 @@
 #ifndef FS_POSIX_PERMIT_H
 #define FS_POSIX_PERMIT_H
 
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 
 /* These are the bits of access(2) and of a mode. */
 enum permit_rights {

@@ -15,6 +15,7 @@
 struct scratch {
 	uint64_t id;
 	const struct dir *dir; /* NULL: it has no name any more */
+	uint32_t queue;
 	char *name;
 	struct text text;
 	uid_t maker; /* the user to whom its size is charged */
@@ -47,13 +48,13 @@ bool scratch_is_name(const struct dir *d, const char *name)
 	return d != NULL && d->flags & DIR_WRITABLE && name[0] == '.';
 }
 
-static struct scratch *find(struct tree *t, const struct dir *d,
+static struct scratch *find(struct tree *t, const struct dir *d, uint32_t queue,
 			    const char *name)
 {
 	struct scratch *s;
 
 	DL_FOREACH(scratches(t)->files, s)
-	if (s->dir == d && strcmp(s->name, name) == 0)
+	if (s->dir == d && s->queue == queue && strcmp(s->name, name) == 0)
 		return s;
 	return NULL;
 }
@@ -66,10 +67,10 @@ static struct scratch *find_id(struct tree *t, uint64_t id)
 	return s;
 }
 
-int scratch_lookup(struct tree *t, const struct dir *d, const char *name,
+int scratch_lookup(struct tree *t, const struct node *at, const char *name,
 		   uint64_t *id)
 {
-	const struct scratch *s = find(t, d, name);
+	const struct scratch *s = find(t, at->dir, at->queue, name);
 
 	if (s == NULL)
 		return -ENOENT;
@@ -77,14 +78,14 @@ int scratch_lookup(struct tree *t, const struct dir *d, const char *name,
 	return 0;
 }
 
-void scratch_list(struct tree *t, const struct dir *d, uint64_t **ids,
+void scratch_list(struct tree *t, const struct node *at, uint64_t **ids,
 		  size_t *n)
 {
 	const struct scratch *s;
 
 	DL_FOREACH(scratches(t)->files, s)
 	{
-		if (s->dir != d)
+		if (s->dir != at->dir || s->queue != at->queue)
 			continue;
 		*ids = xrealloc(*ids, (*n + 1) * sizeof(**ids));
 		(*ids)[(*n)++] = s->id;
@@ -118,7 +119,7 @@ static void touch(struct scratch *s)
 
 static void remove_name(struct tree *t, struct scratch *s)
 {
-	tree_touch(t, s->dir->which);
+	tree_touch_in(t, s->queue, s->dir->which);
 	s->dir = NULL;
 	free_if_unused(t, s);
 }
@@ -159,13 +160,14 @@ void scratch_create(struct call *c)
 
 	s->id = ++scratches(t)->last_id;
 	s->dir = c->dir;
+	s->queue = c->queue;
 	s->name = xstrdup(c->name);
 	s->maker = s->uid = c->uid;
 	s->gid = c->gid;
 	s->mode = c->mode & 0777;
 	touch(s);
 	DL_APPEND(scratches(t)->files, s);
-	tree_touch(t, s->dir->which);
+	tree_touch_in(t, s->queue, s->dir->which);
 	c->dir = &dir_scratch;
 	c->id = s->id;
 	if (c->handle != NULL) {
@@ -175,55 +177,62 @@ void scratch_create(struct call *c)
 	call_reply(c, 0);
 }
 
-int scratch_unlink(const struct call *c)
+void scratch_unlink(struct call *c)
 {
-	struct scratch *s = find(c->tree, c->dir, c->name);
-
-	if (s == NULL)
-		return -ENOENT;
-	int rc = call_may(c, s->uid);
+	struct scratch *s = find(c->tree, c->dir, c->queue, c->name);
+	int rc = s == NULL ? -ENOENT : call_may(c, s->uid);
 
 	if (rc == 0)
 		remove_name(c->tree, s);
-	return rc;
+	call_reply(c, rc);
 }
 
-int scratch_move(const struct call *c, uint64_t id, const char *name)
+/* Give s another name, which may replace a file. */
+static int move(const struct call *c, struct scratch *s, const char *name)
 {
 	struct tree *t = c->tree;
-	struct scratch *s = find_id(t, id), *old = find(t, c->to, name);
-	int rc = s == NULL ? -ENOENT : call_may(c, s->uid);
+	struct scratch *old = find(t, c->to, c->queue, name);
+	int rc = old != NULL ? call_may(c, old->uid) : 0;
 
-	if (rc == 0 && old != NULL)
-		rc = call_may(c, old->uid);
 	if (rc != 0 || old == s)
 		return rc;
 	if (old != NULL)
 		remove_name(t, old);
-	tree_touch(t, s->dir->which);
-	tree_touch(t, c->to->which);
+	tree_touch_in(t, s->queue, s->dir->which);
+	tree_touch_in(t, c->queue, c->to->which);
 	s->dir = c->to;
+	s->queue = c->queue;
 	free(s->name);
 	s->name = xstrdup(name);
 	return 0;
 }
 
-int scratch_text(const struct call *c, uint64_t id, const struct text **out)
+/* The file has become something else, unless rc says otherwise. */
+static void on_received(struct call *c, int rc)
 {
-	const struct scratch *s = find_id(c->tree, id);
+	struct scratch *s = find_id(c->tree, c->id);
 
-	if (s == NULL)
-		return -ENOENT;
-	*out = &s->text;
-	return call_may(c, s->uid);
+	if (rc == 0 && s != NULL && s->dir != NULL)
+		remove_name(c->tree, s);
+	call_reply(c, rc);
 }
 
-void scratch_remove(struct tree *t, uint64_t id)
+void scratch_rename(struct call *c, const struct node *to, const char *name)
 {
-	struct scratch *s = find_id(t, id);
+	struct scratch *s = find(c->tree, c->dir, c->queue, c->name);
+	int rc = s == NULL ? -ENOENT : call_may(c, s->uid);
 
-	if (s != NULL && s->dir != NULL)
-		remove_name(t, s);
+	c->queue = to->queue;
+	if (rc != 0) {
+		call_reply(c, rc);
+	} else if (scratch_is_name(c->to, name)) {
+		call_reply(c, move(c, s, name));
+	} else if (c->to->receive == NULL) {
+		call_reply(c, -EPERM);
+	} else {
+		c->id = s->id;
+		call_hand_over(c, name, &s->text, on_received);
+	}
 }
 
 /* ---- The files ---- */
@@ -428,6 +437,7 @@ static const struct files scratch_files = {
 const struct dir dir_scratch = {
 	.which = TREE_SCRATCH,
 	.name = "",
+	.flags = DIR_NOT_AT_TOP,
 	.files = &scratch_files,
 	.finish = finish,
 	.save = save_all,

@@ -3,8 +3,8 @@
  *
  * rsync, editors and shells make such files next to the file that they are
  * about to replace. They exist only in the memory of this node, are not shown
- * to others, and vanish with the daemon. Only a rename turns one into a key
- * (rename.c). Mode, owner and times are stored, because the programs check
+ * to others, and vanish with the daemon. Only a rename turns one into a key.
+ * Mode, owner and times are stored, because the programs check
  * them.
  *
  * Any user who may write to a directory can make them, so their number and size
@@ -12,18 +12,18 @@
 #ifndef FS_POSIX_SCRATCH_H
 #define FS_POSIX_SCRATCH_H
 
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 
 /* Return whether name in d is that of a scratch file. d may be NULL. */
 bool scratch_is_name(const struct dir *d, const char *name);
 
-/* Find the id of name in d. 0 or -ENOENT. */
-int scratch_lookup(struct tree *t, const struct dir *d, const char *name,
+/* Find the id of name in at. 0 or -ENOENT. */
+int scratch_lookup(struct tree *t, const struct node *at, const char *name,
 		   uint64_t *id);
 
-/* Append the ids of all scratch files in d to ids, an array of *n that may
+/* Append the ids of all scratch files in at to ids, an array of *n that may
  * move. */
-void scratch_list(struct tree *t, const struct dir *d, uint64_t **ids,
+void scratch_list(struct tree *t, const struct node *at, uint64_t **ids,
 		  size_t *n);
 
 /* Return the name of id, borrowed until the next turn of the loop, or NULL. */
@@ -32,19 +32,12 @@ const char *scratch_name_of(struct tree *t, uint64_t id);
 /* Make c->name in c->dir. Ends with call_reply(): 0 or -ENOSPC. */
 void scratch_create(struct call *c);
 
-/* Remove a file. 0; -ENOENT; -EPERM: it belongs to another user. */
-int scratch_unlink(const struct call *c);
+/* Remove c->name. Replies: 0; ENOENT; EPERM: it belongs to another user. */
+void scratch_unlink(struct call *c);
 
-/* Rename id to name in c->to, replacing an existing file. Errors as above. */
-int scratch_move(const struct call *c, uint64_t id, const char *name);
-
-/* Check that c may remove id, with the errors of scratch_unlink(), and return
- * its contents, borrowed. */
-int scratch_text(const struct call *c, uint64_t id, const struct text **out);
-
-/* Remove id, because it has become something else. Does nothing if it is
- * gone. */
-void scratch_remove(struct tree *t, uint64_t id);
+/* Rename c->name to name in to: to another scratch file, or to something that
+ * receives its contents. Errors as above, and those of the receiver. */
+void scratch_rename(struct call *c, const struct node *to, const char *name);
 
 /* In the table only for the node ids of scratch files; not shown. */
 extern const struct dir dir_scratch;

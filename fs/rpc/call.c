@@ -18,11 +18,10 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "fs/posix/quota.h"
+#include "fs/vfs/quota.h"
 #include "fs/status/status.h"
 #include "fs/rpc/file.h"
 #include "fs/rpc/lines.h"
-#include "fs/vfs/xattr.h"
 #include "gossip/base/util.h"
 
 enum {
@@ -333,7 +332,7 @@ static const struct files call_files = {
 const struct dir dir_call_cmd = {
 	.which = TREE_CALL_CMD,
 	.name = "call/CMD",
-	.flags = DIR_SHARED | DIR_CONSTANT,
+	.flags = DIR_SHARED | DIR_CONSTANT | DIR_NOT_AT_TOP | DIR_TAKES_TURNS,
 	.files = &call_files,
 	.refer = key_refer,
 	.forget = talk_file_forget,
@@ -348,9 +347,22 @@ static void on_peers(struct tree *t)
 	talk_near_on_peers(t);
 }
 
-static bool is_talking(const struct tree *t)
+bool tree_is_talking(const struct tree *t)
 {
 	return talk_far_is_busy(t) || talk_near_is_busy(t);
+}
+
+static void on_hold(struct tree *t)
+{
+	talk_file_on_status(t);
+	if (!t->is_held)
+		talk_far_go_on(t);
+}
+
+static void drain(struct tree *t)
+{
+	talk_far_drain(t);
+	talk_near_drain(t);
 }
 
 const struct dir dir_call = {
@@ -362,8 +374,10 @@ const struct dir dir_call = {
 	.on_status = talk_file_on_status,
 	.on_peers = on_peers,
 	.on_flush = talk_file_tick,
+	.on_hold = on_hold,
+	.drain = drain,
 	.finish = talk_file_finish,
 	.save = talk_file_save_all,
 	.load = talk_file_load_all,
-	.is_busy = is_talking,
+	.is_busy = tree_is_talking,
 };

@@ -266,7 +266,7 @@ static bool is_quick(const struct far *f, const struct line *l)
 {
 	const struct fars *all = fars_of(f->tree);
 
-	return all->fars == f && f->next == NULL && !f->tree->holds_talks &&
+	return all->fars == f && f->next == NULL && !f->tree->is_held &&
 	       boot_ms() - l->idle_ms <= RECENT_MS && talk_is_short(&f->end);
 }
 
@@ -296,7 +296,7 @@ static void say_request(struct far *f, struct line *l)
 		talk_say(&l->line, TALK_CONFIRM, NULL, 0);
 		f->wants_queued = true;
 	}
-	if (!f->is_ready || (!f->has_gone && f->tree->holds_talks))
+	if (!f->is_ready || (!f->has_gone && f->tree->is_held))
 		return;
 	if (!f->has_gone)
 		talk_say(&l->line, TALK_GO, NULL, 0);

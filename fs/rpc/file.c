@@ -7,9 +7,9 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "fs/posix/quota.h"
+#include "fs/vfs/quota.h"
 #include "fs/rpc/lines.h"
-#include "fs/rpc/turns.h"
+#include "fs/vfs/turns.h"
 #include "gossip/base/util.h"
 
 #include <utlist.h>
@@ -361,7 +361,7 @@ int talk_file_attr(struct tree *t, uint64_t id, struct stat *st)
  * have them by now. */
 void talk_file_on_status(struct tree *t)
 {
-	talks_hold(talk_file_talks(t), !ring_is_shown(t->ring), t->holds_talks);
+	talks_hold(talk_file_talks(t), !ring_is_shown(t->ring), t->is_held);
 }
 
 /* ---- Takeover by another process ---- */

@@ -19,7 +19,7 @@
 #define FS_RPC_FILE_H
 
 #include "fs/rpc/talk.h"
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 #include "gossip/base/hash.h"
 
 struct parked;

@@ -39,8 +39,9 @@
 #ifndef FS_RPC_LINES_H
 #define FS_RPC_LINES_H
 
+#include "fs/rpc/dirs.h"
 #include "fs/rpc/talk.h"
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 
 /* The first byte of a message, and what follows it. */
 enum talk_word {

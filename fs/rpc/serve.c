@@ -10,7 +10,6 @@
 #include <string.h>
 
 #include "fs/rpc/file.h"
-#include "fs/vfs/xattr.h"
 #include "gossip/base/util.h"
 
 static int serve_refer(struct tree *t, uint64_t parent, const char *name,
@@ -198,7 +197,7 @@ static const struct files serve_files = {
 const struct dir dir_serve = {
 	.which = TREE_SERVE,
 	.name = "serve",
-	.flags = DIR_SHARED | DIR_CONSTANT,
+	.flags = DIR_SHARED | DIR_CONSTANT | DIR_TAKES_TURNS,
 	.files = &serve_files,
 	.refer = serve_refer,
 	.forget = talk_file_forget,

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "fs/vfs/bounds.h"
-#include "fs/ctl/batch.h"
 #include "gossip/base/shown.h"
 
 void facts_list_events(const struct facts *f,

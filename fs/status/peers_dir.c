@@ -9,7 +9,7 @@
  * thousands of members it rests in between, because filling it for every single
  * change would cost a CPU. Ids: 0 is self, the others are the numbers of the
  * table. */
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -273,13 +273,13 @@ static bool line_of(struct tree *t, uint64_t id, struct peers_line *out)
 			  : peers_by_number(table_of(t), id, out);
 }
 
-static int peers_lookup(struct tree *t, const struct dir *d, const char *name,
+static int peers_lookup(struct tree *t, const struct node *at, const char *name,
 			uint64_t *id)
 {
 	struct peers_line line;
 	bool found;
 
-	(void)d;
+	(void)at;
 	if (strcmp(name, self_name) == 0) {
 		found = self_line(t, &line);
 		*id = SELF;
@@ -295,20 +295,20 @@ bool dir_peers_find(struct tree *t, const char *name, struct gossip_id *id)
 	struct peers_line line;
 	uint64_t number;
 
-	if (peers_lookup(t, &dir_peers, name, &number) != 0 ||
+	if (peers_lookup(t, NULL, name, &number) != 0 ||
 	    !line_of(t, number, &line))
 		return false;
 	*id = line.id;
 	return true;
 }
 
-static uint64_t *peers_list(struct tree *t, const struct dir *d, size_t *n)
+static uint64_t *peers_list(struct tree *t, const struct node *at, size_t *n)
 {
 	const struct peers *table = table_of(t);
 	uint64_t *ids = xcalloc(1, sizeof(*ids)), cursor = 0;
 	struct peers_line line;
 
-	(void)d;
+	(void)at;
 	*n = 0;
 	if (self_line(t, &line))
 		ids[(*n)++] = SELF;
@@ -319,12 +319,12 @@ static uint64_t *peers_list(struct tree *t, const struct dir *d, size_t *n)
 	return ids;
 }
 
-static const char *peers_name_of(struct tree *t, const struct dir *d,
+static const char *peers_name_of(struct tree *t, const struct node *at,
 				 uint64_t id)
 {
 	struct peers_line line;
 
-	(void)d;
+	(void)at;
 	if (!line_of(t, id, &line))
 		return NULL;
 	return id == SELF ? self_name : line.shown;
@@ -370,7 +370,7 @@ static int peers_render(struct tree *t, uint64_t id, struct text *out)
 static void peers_unlink(struct call *c)
 {
 	uint64_t id;
-	int rc = peers_lookup(c->tree, c->dir, c->name, &id);
+	int rc = peers_lookup(c->tree, NULL, c->name, &id);
 
 	if (rc == 0)
 		rc = id == SELF ? -EBUSY : call_may_administer(c);

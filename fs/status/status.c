@@ -14,7 +14,7 @@
 #include "fs/log/log.h"
 #include "fs/status/facts.h"
 #include "fs/status/text.h"
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 #include "gossip/base/util.h"
 
 #define EVENTS_MS 100
@@ -83,9 +83,9 @@ static void status_on_status(struct tree *t)
 	changed(t, "state");
 }
 
-static uint64_t *status_list(struct tree *t, const struct dir *d, size_t *n)
+static uint64_t *status_list(struct tree *t, const struct node *at, size_t *n)
 {
-	(void)d;
+	(void)at;
 	(void)t;
 	*n = 0;
 	while (facts_files[*n].name)
@@ -96,10 +96,10 @@ static uint64_t *status_list(struct tree *t, const struct dir *d, size_t *n)
 	return ids;
 }
 
-static const char *status_name_of(struct tree *t, const struct dir *d,
+static const char *status_name_of(struct tree *t, const struct node *at,
 				  uint64_t id)
 {
-	(void)d;
+	(void)at;
 	(void)t;
 	const struct facts_file *f = facts_files;
 

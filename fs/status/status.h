@@ -45,10 +45,6 @@ bool dir_status_is_announced(const char *name);
  * releases. Pointers in it are borrowed until the next turn of the loop. */
 struct peer *dir_peers_all(struct tree *t, size_t *n);
 
-/* Return the names of the elections that this node leads, in the same way, and
- * the number of all elections. */
-const char **dir_leading_all(struct tree *t, size_t *n, size_t *n_elections);
-
 /* Forget the member shown as name. is_unlink: the kernel raises the event. 0;
  * -ENOENT; -EBUSY: it is alive. */
 int dir_peers_forget(struct tree *t, const char *name, bool is_unlink);

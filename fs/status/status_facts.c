@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/vfs/tree_impl.h"
+#include "fs/election/elect.h"
 #include "gossip/base/util.h"
 
 struct status *status_of(struct tree *t)

@@ -180,12 +180,12 @@ void status_text_changed(struct tree *t, const char *name)
 		refresh(t, file);
 }
 
-int status_text_lookup(struct tree *t, const struct dir *d, const char *name,
+int status_text_lookup(struct tree *t, const struct node *at, const char *name,
 		       uint64_t *id)
 {
 	unsigned file;
 
-	(void)d;
+	(void)at;
 	if (find_file(name, &file) != 0)
 		return -ENOENT;
 	const struct shown *s = refresh(t, file);

@@ -13,7 +13,7 @@
 #ifndef FS_STATUS_TEXT_H
 #define FS_STATUS_TEXT_H
 
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 
 struct status_texts;
 
@@ -29,7 +29,7 @@ void status_text_node_news(struct tree *t);
 void status_text_changed(struct tree *t, const char *name);
 
 /* For struct dir: find the current id of name. 0 or -ENOENT. */
-int status_text_lookup(struct tree *t, const struct dir *d, const char *name,
+int status_text_lookup(struct tree *t, const struct node *at, const char *name,
 		       uint64_t *id);
 
 extern const struct files status_text_files;

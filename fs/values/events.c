@@ -11,7 +11,6 @@
 
 #include "fs/cluster/cluster.h"
 #include "fs/values/kept.h"
-#include "fs/vfs/xattr.h"
 #include "gossip/base/util.h"
 
 #define US_PER_MS 1000
@@ -41,25 +40,25 @@ static bool find_log(struct tree *t, const char *name, struct gossip_log *out)
 	return cluster_log_find(t->cluster, topic, true, out);
 }
 
-static int lookup(struct tree *t, const struct dir *d, const char *name,
+static int lookup(struct tree *t, const struct node *at, const char *name,
 		  uint64_t *id)
 {
 	struct gossip_log log;
 
-	(void)d;
+	(void)at;
 	if (!find_log(t, name, &log))
 		return -ENOENT;
 	*id = log.id;
 	return 0;
 }
 
-static uint64_t *list(struct tree *t, const struct dir *d, size_t *n)
+static uint64_t *list(struct tree *t, const struct node *at, size_t *n)
 {
 	uint64_t *ids = NULL;
 	struct gossip_log log;
 	size_t cursor = 0;
 
-	(void)d;
+	(void)at;
 	*n = 0;
 	while (t->cluster != NULL &&
 	       cluster_log_next(t->cluster, &cursor, &log)) {
@@ -72,12 +71,12 @@ static uint64_t *list(struct tree *t, const struct dir *d, size_t *n)
 	return ids;
 }
 
-static const char *name_of(struct tree *t, const struct dir *d, uint64_t id)
+static const char *name_of(struct tree *t, const struct node *at, uint64_t id)
 {
 	static char name[RING_NAME_MAX + 3];
 	struct gossip_log log;
 
-	(void)d;
+	(void)at;
 	if (!cluster_log_get(t->cluster, id, &log) || log.topic == NULL)
 		return NULL;
 	snprintf(name, sizeof(name), "%s%s", log.topic,
@@ -253,7 +252,7 @@ static void release(struct tree *t, struct handle *h)
 static void on_made(struct call *c, int rc)
 {
 	if (rc == 0)
-		rc = lookup(c->tree, c->dir, c->name, &c->id);
+		rc = lookup(c->tree, NULL, c->name, &c->id);
 	if (rc == 0 && c->handle != NULL) {
 		c->handle->id = c->id;
 		cluster_log_hold(c->tree->cluster, c->id);

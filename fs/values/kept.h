@@ -4,7 +4,8 @@
 #ifndef FS_VALUES_KEPT_H
 #define FS_VALUES_KEPT_H
 
-#include "fs/vfs/tree_impl.h"
+#include "fs/values/dirs.h"
+#include "fs/vfs/vfs.h"
 
 /* Call done(c, rc) when everything up to ticket is on disk (0 always is) and
  * boot_ms() has reached not_before_ms. After 10 s, rc is -ETIMEDOUT: the

@@ -28,29 +28,29 @@ struct draft {
 
 /* ---- Names ---- */
 
-static int lookup(struct tree *t, const struct dir *d, const char *name,
+static int lookup(struct tree *t, const struct node *at, const char *name,
 		  uint64_t *id)
 {
 	const struct value *v = values_find(t, name);
 
-	(void)d;
+	(void)at;
 	if (!values_is_shown(v))
 		return -ENOENT;
 	*id = v->id;
 	return 0;
 }
 
-static uint64_t *list(struct tree *t, const struct dir *d, size_t *n)
+static uint64_t *list(struct tree *t, const struct node *at, size_t *n)
 {
-	(void)d;
+	(void)at;
 	return values_list(t, n);
 }
 
-static const char *name_of(struct tree *t, const struct dir *d, uint64_t id)
+static const char *name_of(struct tree *t, const struct node *at, uint64_t id)
 {
 	const struct value *v = values_find_id(t, id);
 
-	(void)d;
+	(void)at;
 	return values_is_shown(v) ? v->name : NULL;
 }
 
@@ -511,6 +511,7 @@ const struct dir dir_model = {
 	.unlink = unlink_value,
 	.move = move,
 	.receive = receive,
+	.on_flush = kept_tick,
 	.init = values_init,
 	.finish = values_finish,
 	.save = values_save,

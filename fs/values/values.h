@@ -8,7 +8,7 @@
 #define FS_VALUES_VALUES_H
 
 #include "fs/cluster/cluster.h"
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 #include "gossip/base/hash.h"
 
 struct value {

@@ -14,4 +14,9 @@ enum {
 	QUOTA_BYTES = 64 << 20,
 };
 
+/* For ctl. */
+#define BATCH_LINE_MAX	(4096 + 255)	   /* bytes in a record */
+#define BATCH_BYTES_MAX (50 * 1024 * 1024) /* bytes in a whole batch */
+#define BATCH_OPS_MAX	200000		   /* ring operations in it */
+
 #endif

@@ -18,14 +18,14 @@
  * that show the key, events of the kernel that are already outdated, and
  * changes that the kernel did not announce after all because the answer became
  * an error. */
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/posix/quota.h"
+#include "fs/vfs/quota.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
@@ -51,13 +51,14 @@ struct call *call_make(fuse_req_t req, enum call_what what)
 	return c;
 }
 
-struct call *call_in(fuse_req_t req, enum call_what what, const struct dir *d,
+struct call *call_in(fuse_req_t req, enum call_what what, const struct node *at,
 		     const char *name)
 {
 	struct call *c = call_make(req, what);
 
-	c->dir = d;
-	c->files = d->files;
+	c->dir = at->dir != NULL ? at->dir : at->in;
+	c->files = c->dir->files;
+	c->queue = at->queue;
 	assert(strlen(name) <= RING_NAME_MAX);
 	memcpy(c->name, name, strlen(name) + 1);
 	return c;
@@ -152,18 +153,12 @@ static bool shown(const struct tree *t, const char *name, enum ring_view view)
 	return key != NULL && ring_shows(t->ring, key, view);
 }
 
-static const enum tree_dir dir_of[RING_N_VIEWS] = {
-	[RING_VIEW_KEYS] = TREE_KEYS,	    [RING_VIEW_OWNED] = TREE_OWNED,
-	[RING_VIEW_RECOVER] = TREE_RECOVER, [RING_VIEW_RELEASE] = TREE_RELEASE,
-	[RING_VIEW_PARKED] = TREE_PARKED,   [RING_VIEW_DONE] = TREE_DONE,
-};
-
 static void post_views(struct tree *t, const char *name, unsigned views,
 		       enum herald_what what)
 {
 	for (enum ring_view v = 0; v < RING_N_VIEWS; v++)
 		if (views & 1u << v)
-			tree_post(t, dir_of[v], name, what);
+			tree_post(t, t->views[v], name, what);
 }
 
 /* The kernel raises events now for what c makes and removes. This is the latest
@@ -178,11 +173,11 @@ static void settle_announced(struct call *c)
 	for (enum ring_view v = 0; v < RING_N_VIEWS; v++) {
 		if ((views & 1u << v) == 0)
 			continue;
-		tree_forget(t, dir_of[v], c->name);
+		tree_forget(t, t->views[v], c->name);
 		if (c->creates & 1u << v && !shown(t, c->name, v))
-			tree_post(t, dir_of[v], c->name, HERALD_DELETE);
+			tree_post(t, t->views[v], c->name, HERALD_DELETE);
 		if (c->deletes & 1u << v && shown(t, c->name, v))
-			tree_post(t, dir_of[v], c->name, HERALD_CREATE);
+			tree_post(t, t->views[v], c->name, HERALD_CREATE);
 	}
 }
 
@@ -257,6 +252,43 @@ void call_reply_text(struct call *c, size_t size, off_t off)
 		call_reply(c, rc);
 	else
 		call_reply_slice(c, &c->handle->text, size, off);
+}
+
+uint64_t xattr_number(const char *value, size_t len)
+{
+	uint64_t n = 0;
+
+	for (size_t i = 0; i < len; i++) {
+		if (value[i] < '0' || value[i] > '9' || len > 9)
+			return 0;
+		n = n * 10 + (uint64_t)(value[i] - '0');
+	}
+	return n;
+}
+
+void xattr_accept(struct call *c, const struct stat *st, int to_set)
+{
+	(void)st;
+	(void)to_set;
+	call_reply(c, 0);
+}
+
+void call_hand_over(struct call *c, const char *name, const struct text *text,
+		    void (*received)(struct call *c, int rc))
+{
+	if (text->len > RING_NOTE_MAX) {
+		call_reply(c, -EFBIG);
+		return;
+	}
+	memcpy(c->name, name, strlen(name) + 1);
+	text_add(&c->note, text->base, text->len);
+	c->received = received;
+	c->to->receive(c);
+}
+
+void tree_received(struct call *c, int rc)
+{
+	c->received(c, rc);
 }
 
 /* ---- Waiting ---- */
@@ -465,7 +497,7 @@ void call_hear(struct tree *t, const struct ring_change *change)
 
 	for (enum ring_view v = 0; v < RING_N_VIEWS; v++)
 		if ((came | went) & 1u << v)
-			tree_touch(t, dir_of[v]);
+			tree_touch(t, t->views[v]);
 	/* release/K contains the heir, not the note. */
 	wrote &= ~(1u << RING_VIEW_RELEASE);
 	for (struct call *c = call_waiting(t, name); c != NULL; c = c->next) {

@@ -9,7 +9,7 @@
 #ifndef FS_VFS_ERRAND_H
 #define FS_VFS_ERRAND_H
 
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 
 /* Submit op until it is carried out. It must have an id and concern at most one
  * change, so that carrying it out twice has the same effect as once. op and its

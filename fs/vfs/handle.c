@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* Open files, from the kernel's open or create to its release. */
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
-#include "fs/posix/quota.h"
+#include "fs/vfs/quota.h"
 #include "gossip/base/util.h"
 
 struct handle *handle_add(struct tree *t, const struct files *files,

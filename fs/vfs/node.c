@@ -2,10 +2,11 @@
 /* Node ids, and the attributes of the objects that they stand for.
  *
  * A node id is class << 56 | id. Class 0 is the tree itself: id 1 is the root,
- * then comes one id for each directory. Class 255 is for ghosts, with one id for
- * each directory, too: see tree_ghost(). The other classes are 1 + the directory
- * that contains the entry. */
-#include "fs/vfs/tree_impl.h"
+ * then comes one id for each directory; those of a queue have its number above
+ * the lowest byte. Class 255 is for ghosts, with one id for each directory: see
+ * tree_ghost(). The other classes are 1 + the directory that contains the
+ * entry. */
+#include "fs/vfs/vfs.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -16,7 +17,10 @@ enum {
 	CLASS_TREE = 0,
 	CLASS_GHOST = 255,
 	FIRST_DIR = FUSE_ROOT_ID + 1,
+	SERIAL_BITS = 23, /* in the id of a DIR_IS_FILE, below its queue */
 };
+
+#define IN_QUEUE (UINT64_C(1) << (ID_BITS - 1)) /* marks such an id */
 
 static fuse_ino_t ino_of(unsigned class, uint64_t id)
 {
@@ -24,9 +28,31 @@ static fuse_ino_t ino_of(unsigned class, uint64_t id)
 	return (fuse_ino_t) class << ID_BITS | id;
 }
 
-fuse_ino_t tree_ino_of_dir(enum tree_dir d)
+bool tree_is_shown(const struct dir *d, uint32_t queue)
 {
-	return ino_of(CLASS_TREE, FIRST_DIR + d);
+	return queue != 0 ? d->flags & DIR_IN_QUEUES
+			  : !(d->flags & DIR_NOT_AT_TOP);
+}
+
+fuse_ino_t tree_ino_of_dir(const struct dir *d, uint32_t queue)
+{
+	return ino_of(CLASS_TREE,
+		      (uint64_t)queue << 8 | (FIRST_DIR + d->which));
+}
+
+uint64_t tree_serial(struct tree *t, uint32_t queue)
+{
+	uint64_t serial = ++t->last_serial;
+
+	if (queue == 0)
+		return serial;
+	return IN_QUEUE | (uint64_t)queue << SERIAL_BITS |
+	       (serial & ((1u << SERIAL_BITS) - 1));
+}
+
+static uint32_t queue_of_serial(uint64_t id)
+{
+	return id & IN_QUEUE ? (uint32_t)(id >> SERIAL_BITS) : 0;
 }
 
 fuse_ino_t tree_ino_of(enum tree_dir d, uint64_t id)
@@ -37,7 +63,7 @@ fuse_ino_t tree_ino_of(enum tree_dir d, uint64_t id)
 fuse_ino_t tree_number_of(const struct dir *d, uint64_t id)
 {
 	if (d->flags & DIR_IS_FILE)
-		return tree_ino_of_dir(d->which);
+		return tree_ino_of_dir(d, queue_of_serial(id));
 	if (d->flags & DIR_SERIALS)
 		id &= (1u << DIR_ID_BITS) - 1;
 	return tree_ino_of(d->which, id);
@@ -62,14 +88,17 @@ struct node tree_node(const struct tree *t, fuse_ino_t ino)
 		assert(class <= TREE_N_DIRS);
 		n.in = t->dirs[class - 1];
 		n.dir = n.in->below;
+		if (n.in->flags & DIR_IS_FILE)
+			n.queue = queue_of_serial(n.id);
 		if (n.dir != NULL)
 			n.in = NULL;
 	} else if (n.id == FUSE_ROOT_ID) {
 		n.root = true;
 	} else {
-		assert(n.id >= FIRST_DIR && n.id < FIRST_DIR + TREE_N_DIRS);
-		const struct dir *d = t->dirs[n.id - FIRST_DIR];
+		assert((uint8_t)(n.id - FIRST_DIR) < TREE_N_DIRS);
+		const struct dir *d = t->dirs[(uint8_t)(n.id - FIRST_DIR)];
 
+		n.queue = (uint32_t)(n.id >> 8);
 		if (d->flags & DIR_IS_FILE) {
 			n.in = d;
 			n.id = 0;
@@ -105,14 +134,15 @@ void tree_attr_default(const struct tree *t, struct stat *st)
 	};
 }
 
-void tree_attr_dir(const struct tree *t, const struct dir *d, struct stat *st)
+void tree_attr_dir(const struct tree *t, const struct dir *d, uint32_t queue,
+		   struct stat *st)
 {
 	tree_attr_default(t, st);
 	st->st_mode = S_IFDIR | 0755;
 	if (d != NULL && d->flags & DIR_WRITABLE)
 		st->st_mode = S_IFDIR | t->write_mode;
 	st->st_nlink = 2;
-	st->st_ino = d == NULL ? FUSE_ROOT_ID : tree_ino_of_dir(d->which);
+	st->st_ino = d == NULL ? FUSE_ROOT_ID : tree_ino_of_dir(d, queue);
 	if (d != NULL)
 		st->st_mtim = st->st_ctim = t->changed[d->which];
 }
@@ -132,7 +162,7 @@ int tree_attr(struct tree *t, const struct dir *d, uint64_t id, struct stat *st)
 	const struct files *files = d->files;
 
 	if (d->below != NULL) {
-		tree_attr_dir(t, d->below, st);
+		tree_attr_dir(t, d->below, 0, st);
 		st->st_ino = tree_ino_of(d->which, id);
 		return 0;
 	}
@@ -175,12 +205,13 @@ int tree_entry(struct tree *t, const struct dir *d, uint64_t id,
 	return rc;
 }
 
-int tree_find(struct tree *t, const struct dir *d, const char *name,
+int tree_find(struct tree *t, const struct node *at, const char *name,
 	      struct fuse_entry_param *e)
 {
+	const struct dir *d = at->dir;
 	uint64_t id;
 
-	return d->lookup == NULL || d->lookup(t, d, name, &id) != 0
+	return d->lookup == NULL || d->lookup(t, at, name, &id) != 0
 		       ? -ENOENT
 		       : tree_entry(t, d, id, e);
 }

@@ -3,7 +3,7 @@
 #ifndef FS_VFS_SAVE_H
 #define FS_VFS_SAVE_H
 
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 
 void tree_save_text(const struct text *x, struct buf *out);
 void tree_load_text(struct text *x, struct bytes_in *in);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The table of directories, and the distribution of events to them. */
-#include "fs/vfs/tree_impl.h"
+/* The life of the tree, and the distribution of events to its directories. */
+#include "fs/vfs/vfs.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -8,25 +8,9 @@
 #include <time.h>
 
 #include "fs/vfs/errand.h"
-#include "fs/values/kept.h"
-#include "fs/posix/scratch.h"
-#include "fs/rpc/lines.h"
-#include "fs/rpc/turns.h"
+#include "fs/vfs/turns.h"
 #include "gossip/base/buf.h"
 #include "gossip/base/util.h"
-
-static const struct dir *const table[TREE_N_DIRS] = {
-	[TREE_KEYS] = &dir_keys,	 [TREE_OWNED] = &dir_owned,
-	[TREE_RECOVER] = &dir_recover,	 [TREE_RELEASE] = &dir_release,
-	[TREE_PARKED] = &dir_parked,	 [TREE_DONE] = &dir_done,
-	[TREE_SUBMIT] = &dir_submit,	 [TREE_PEERS] = &dir_peers,
-	[TREE_ROUTE] = &dir_route,	 [TREE_STATUS] = &dir_status,
-	[TREE_CTL] = &dir_ctl,		 [TREE_LEADERS] = &dir_leaders,
-	[TREE_LEADING] = &dir_leading,	 [TREE_MODEL] = &dir_model,
-	[TREE_EVENTS] = &dir_events,	 [TREE_CALL] = &dir_call,
-	[TREE_SERVE] = &dir_serve,	 [TREE_SCRATCH] = &dir_scratch,
-	[TREE_CALL_CMD] = &dir_call_cmd,
-};
 
 _Static_assert((int)TREE_N_DIRS <= HERALD_DIRS, "the herald has room for all");
 
@@ -50,15 +34,17 @@ struct tree *tree_create(const struct tree_config *config)
 	t->expect = config->expect;
 	t->restart_grace_ms = config->restart_grace_ms;
 	clock_gettime(CLOCK_REALTIME, &t->started);
-	t->dirs = table;
+	t->dirs = config->dirs;
 	for (unsigned i = 0; i < TREE_N_DIRS; i++) {
-		assert(table[i]->which == i);
+		assert(t->dirs[i]->which == i);
 		t->changed[i] = t->started;
+		if (t->dirs[i]->flags & DIR_VIEW)
+			t->views[t->dirs[i]->view] = i;
 	}
 	tree_lock_init(t);
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
-		if (table[i]->init != NULL)
-			table[i]->init(t);
+		if (t->dirs[i]->init != NULL)
+			t->dirs[i]->init(t);
 	return t;
 }
 
@@ -74,8 +60,8 @@ void tree_destroy(struct tree *t)
 	tree_lock_finish(t);
 	turns_finish(t);
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
-		if (table[i]->finish != NULL)
-			table[i]->finish(t);
+		if (t->dirs[i]->finish != NULL)
+			t->dirs[i]->finish(t);
 	free(t->upgrade);
 	free(t->address);
 	free(t->version);
@@ -83,30 +69,14 @@ void tree_destroy(struct tree *t)
 	free(t);
 }
 
-void tree_save_dirs(struct buf *out)
-{
-	for (size_t i = 0; i < TREE_N_DIRS; i++)
-		buf_string(out, table[i]->name);
-}
-
-bool tree_has_dirs(struct bytes_in in)
-{
-	for (size_t i = 0; bytes_left(&in) > 0; i++) {
-		char *name = buf_string_of(&in);
-
-		in.bad |= i == TREE_N_DIRS || strcmp(table[i]->name, name) != 0;
-		free(name);
-	}
-	return !in.bad;
-}
-
-void tree_herald_dirs(struct herald_config *config)
+void tree_herald_dirs(const struct dir *const *dirs,
+		      struct herald_config *config)
 {
 	for (size_t i = 0; i < TREE_N_DIRS; i++) {
-		unsigned flags = tree_is_shown(table[i]) ? table[i]->flags : 0;
+		unsigned flags = dirs[i]->flags;
 
 		if (flags & DIR_HERALDED)
-			config->dirs[i] = table[i]->name;
+			config->dirs[i] = dirs[i]->name;
 		if (flags & DIR_HERALDED && flags & DIR_BEST_EFFORT)
 			config->best_effort |= (size_t)1 << i;
 		if (flags & DIR_DELAYED)
@@ -120,29 +90,29 @@ void tree_on_change(struct tree *t, const struct ring_change *change)
 {
 	call_hear(t, change);
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
-		if (table[i]->on_change != NULL)
-			table[i]->on_change(t, change);
+		if (t->dirs[i]->on_change != NULL)
+			t->dirs[i]->on_change(t, change);
 }
 
 void tree_on_status(struct tree *t)
 {
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
-		if (table[i]->on_status != NULL)
-			table[i]->on_status(t);
+		if (t->dirs[i]->on_status != NULL)
+			t->dirs[i]->on_status(t);
 }
 
 void tree_on_election(struct tree *t, const struct ring_election_change *change)
 {
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
-		if (table[i]->on_election != NULL)
-			table[i]->on_election(t, change);
+		if (t->dirs[i]->on_election != NULL)
+			t->dirs[i]->on_election(t, change);
 }
 
 void tree_on_peers(struct tree *t)
 {
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
-		if (table[i]->on_peers != NULL)
-			table[i]->on_peers(t);
+		if (t->dirs[i]->on_peers != NULL)
+			t->dirs[i]->on_peers(t);
 }
 
 void tree_on_upgrade(struct tree *t, const char *said)
@@ -158,13 +128,20 @@ uint32_t tree_flush(struct tree *t, uint64_t now_ms)
 
 	due_ms = least(due_ms, call_tick(t, now_ms));
 	due_ms = least(due_ms, turns_tick(t, now_ms));
-	due_ms = least(due_ms, kept_tick(t, now_ms));
 	due_ms = least(due_ms, errand_tick(t, now_ms));
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
-		if (table[i]->on_flush != NULL)
-			due_ms = least(due_ms, table[i]->on_flush(t, now_ms));
+		if (t->dirs[i]->on_flush != NULL)
+			due_ms = least(due_ms, t->dirs[i]->on_flush(t, now_ms));
 	return due_ms <= now_ms ? 0
 				: (uint32_t)least(due_ms - now_ms, UINT32_MAX);
+}
+
+void tree_hold(struct tree *t, bool on)
+{
+	t->is_held = on;
+	for (unsigned i = 0; i < TREE_N_DIRS; i++)
+		if (t->dirs[i]->on_hold != NULL)
+			t->dirs[i]->on_hold(t);
 }
 
 void tree_drain(struct tree *t)
@@ -172,7 +149,8 @@ void tree_drain(struct tree *t)
 	t->draining = true;
 	tree_lock_drain(t);
 	turns_drain(t);
-	talk_far_drain(t);
-	talk_near_drain(t);
+	for (unsigned i = 0; i < TREE_N_DIRS; i++)
+		if (t->dirs[i]->drain != NULL)
+			t->dirs[i]->drain(t);
 	call_drain(t);
 }

@@ -20,18 +20,15 @@
 #include <sys/stat.h>
 #include <sys/types.h>
 
-#include "gossip/base/line.h"
-#include "gossip/base/shown.h"
 #include "ring/ring.h"
 
 struct tree;
 struct cluster;
 struct herald;
-struct fuse_lowlevel_ops;
-
-extern const struct fuse_lowlevel_ops tree_ops;
+struct dir;
 
 struct tree_config {
+	const struct dir *const *dirs; /* by enum tree_dir; borrowed */
 	struct ring *ring;
 	struct herald *herald;
 	const char *mountpoint; /* copied */
@@ -58,28 +55,23 @@ void tree_destroy(struct tree *t);
 /* Fill in which directories the herald announces, and how, by index in the
  * table. */
 struct herald_config;
-void tree_herald_dirs(struct herald_config *config);
+void tree_herald_dirs(const struct dir *const *dirs,
+		      struct herald_config *config);
 
 /* Called for events of the ring. */
 void tree_on_change(struct tree *t, const struct ring_change *change);
 void tree_on_status(struct tree *t);
 void tree_on_election(struct tree *t,
 		      const struct ring_election_change *change);
-/* Called for events of the cluster. */
+/* Called when members have arrived, changed or gone. */
 void tree_on_peers(struct tree *t);
-void tree_on_value(struct tree *t, const char *name);
-void tree_on_topic(struct tree *t, const char *topic, enum gossip_topic news);
-void tree_on_kept(struct tree *t, uint64_t ticket, int rc);
-struct gossip_line *tree_on_dialled(struct tree *t,
-				    const struct gossip_id *from);
 
 /* Answer callers that have waited too long. Call this once per turn, before the
  * loop sleeps. Returns the milliseconds until the next call is due. */
 uint32_t tree_flush(struct tree *t, uint64_t now_ms);
 
-/* Return whether a process works on a key that this node holds, as far as the
- * locks on its files tell. */
-bool tree_has_workers(const struct tree *t);
+/* While this is on, begin nothing that an upgrade could not save. */
+void tree_hold(struct tree *t, bool on);
 
 /* Refuse new calls, and abandon those that wait. Call this before
  * unmounting. */
@@ -87,32 +79,5 @@ void tree_drain(struct tree *t);
 
 /* Set the content of status/upgrade: a word and a sentence, copied. */
 void tree_on_upgrade(struct tree *t, const char *said);
-
-/* ---- Takeover by another process (passed.c) ---- */
-
-/* Return whether something is under way that cannot be saved. It ends soon,
- * even if no request is received. */
-bool tree_is_busy(const struct tree *t);
-
-/* Return whether a conversation with another node is under way. It cannot be
- * saved, and ends only if requests are received. While tree_hold() is on, none
- * begins. */
-bool tree_is_talking(const struct tree *t);
-void tree_hold(struct tree *t, bool on);
-
-/* Save the tree; and restore it, right after tree_create(). Return 0 or
- * -EBADMSG. tree_save() writes the format of ringfs 1.0.0, and may be used only
- * if tree_fits_fixed(). */
-struct buf;
-struct bytes_in;
-void tree_save_tagged(struct tree *t, struct buf *out);
-void tree_save(struct tree *t, struct buf *out);
-int tree_load(struct tree *t, struct bytes_in *in);
-bool tree_fits_fixed(void);
-
-/* Save the names of the directories; and return whether this program has all
- * that were saved, under the same numbers. It may have more. */
-void tree_save_dirs(struct buf *out);
-bool tree_has_dirs(struct bytes_in in);
 
 #endif

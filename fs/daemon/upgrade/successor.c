@@ -21,7 +21,7 @@
 #include "fs/log/log.h"
 #include "fs/daemon/mount/mount.h"
 #include "fs/daemon/node_impl.h"
-#include "fs/vfs/tree.h"
+#include "fs/daemon/dirs.h"
 #include "gossip/base/util.h"
 
 #define TRIAL_FD 3
@@ -93,7 +93,7 @@ static bool can_serve(const struct passed_message *m, const struct options *o)
 					    .ops = &tree_ops};
 	struct bytes_in mount = m->parts[PASSED_MOUNT];
 	char errmsg[RING_ERRMSG_SIZE];
-	int rc = tree_has_dirs(m->parts[PASSED_DIRS])
+	int rc = tree_has_dirs(daemon_dirs, m->parts[PASSED_DIRS])
 			 ? mount_check(&config, &mount)
 			 : -EPROTO;
 

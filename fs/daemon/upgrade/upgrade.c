@@ -33,7 +33,7 @@
 #include "fs/log/log.h"
 #include "fs/daemon/mount/mount.h"
 #include "fs/daemon/upgrade/passed.h"
-#include "fs/vfs/tree.h"
+#include "fs/daemon/dirs.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
@@ -142,7 +142,7 @@ static void put_head(const struct node *n, struct buf parts[PASSED_N_PARTS])
 	buf_put(&parts[PASSED_ADDRESS], n->port.text, strlen(n->port.text));
 	mount_save(n->mount, &parts[PASSED_MOUNT]);
 	buf_u8(&parts[PASSED_LEVEL], (uint8_t)ring_level(n->ring));
-	tree_save_dirs(&parts[PASSED_DIRS]);
+	tree_save_dirs(n->tree, &parts[PASSED_DIRS]);
 }
 
 /* Make the message of parts, and release them. */

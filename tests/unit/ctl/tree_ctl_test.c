@@ -2,7 +2,7 @@
 /* ctl without a mount: batches that are cut into parts, and what happens to the
  * rest if one part is refused, interrupted or drained; verbs that name a
  * token. */
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 #include "tests/unit/vfs/tree_rig.h"
 
 enum {

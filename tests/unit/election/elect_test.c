@@ -3,7 +3,7 @@
  * ring keeps no candidates of closed files. Two other nodes stand, too. */
 #include <sys/file.h>
 
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 #include "tests/unit/vfs/tree_rig.h"
 
 enum {

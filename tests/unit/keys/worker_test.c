@@ -2,7 +2,7 @@
 /* Locks of workers: what a flock in recover/ takes, and how it is given back,
  * however the worker ends. Also local locks: on whose keys they are possible,
  * and the place of an interrupted waiter. */
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 #include "tests/unit/vfs/tree_rig.h"
 
 enum {

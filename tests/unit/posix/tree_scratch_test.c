@@ -3,7 +3,7 @@
  * rsync, sed -i and editors. */
 #include <malloc.h>
 
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 #include "tests/unit/vfs/tree_rig.h"
 
 /* What a program does: write text into a new file. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Requests through call/ and serve/ on one node. */
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 #include "tests/unit/vfs/tree_rig.h"
 
 static struct rig *begin(void)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Threads that open the same name in call/ take turns (fs/rpc/turns.h). */
-#include "fs/vfs/tree_impl.h"
+/* Threads that open the same name in call/ take turns (fs/vfs/turns.h). */
+#include "fs/vfs/vfs.h"
 #include "tests/unit/vfs/tree_rig.h"
 
 enum {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* The texts of status/ while they change, the nodes of ctl, and how much memory
  * another user can make the daemon use. */
-#include "fs/posix/quota.h"
+#include "fs/vfs/quota.h"
 #include "tests/unit/vfs/tree_rig.h"
 
 static void make_key(struct rig *r, int i)

@@ -3,7 +3,7 @@
  * or for the other nodes, and the verbs of ctl about nodes. */
 #include <sys/resource.h>
 
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 #include "tests/unit/vfs/fake_cluster.h"
 #include "tests/unit/vfs/tree_rig.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* model/ and events/, on top of a fake of gossip's storage with one value and
  * one log. */
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 #include "tests/unit/vfs/tree_rig.h"
 
 #include "fs/cluster/cluster.h"

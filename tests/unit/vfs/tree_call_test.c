@@ -3,7 +3,7 @@
  * that can happen meanwhile: each refusal, an interrupt at any moment, a kernel
  * that no longer needs the answer, and the end of the mount. The rig checks
  * that each request is answered once. */
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 #include "tests/unit/vfs/tree_rig.h"
 
 /* ---- Operations that wait ---- */

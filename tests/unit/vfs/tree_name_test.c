@@ -2,7 +2,7 @@
 /* Edge cases of the protocol, without a mount: names of any length and with any
  * bytes, extended attributes and listings with buffers of any size, and
  * messages that no kernel sends. */
-#include "fs/posix/quota.h"
+#include "fs/vfs/quota.h"
 #include "fs/rpc/file.h"
 #include "fs/rpc/lines.h"
 #include "tests/unit/vfs/tree_rig.h"

@@ -8,7 +8,7 @@
 #ifndef TESTS_UNIT_VFS_TREE_RIG_H
 #define TESTS_UNIT_VFS_TREE_RIG_H
 
-#include "fs/vfs/tree_impl.h"
+#include "fs/vfs/vfs.h"
 #include "tests/unit/vfs/tree_session.h"
 
 /* Return the node id of a name, which must exist. */

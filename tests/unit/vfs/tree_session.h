@@ -29,7 +29,7 @@
 #include <unistd.h>
 
 #include "fs/log/log.h"
-#include "fs/vfs/tree.h"
+#include "fs/daemon/dirs.h"
 #include "tests/unit/check.h"
 #include "tests/unit/vfs/fake_ring.h"
 
@@ -465,6 +465,7 @@ static inline struct rig *rig_create_raw(void)
 	r->bytes = bytes;
 	the_rig = r;
 	struct tree_config config = {
+		.dirs = daemon_dirs,
 		.ring = r->ring,
 		.mountpoint = "/nowhere",
 		.uid = RIG_OWNER,

@@ -1,0 +1,145 @@
+/* SPDX-License-Identifier: MIT */
+/* Answers the herald's requests to its own mount. Each of them is the system
+ * call that raises an event, and changes nothing (fs/herald/herald.h). */
+#include <errno.h>
+
+#include "fs/fuse/requests.h"
+
+bool announce_asks(const struct tree *t, fuse_req_t req)
+{
+	return t->herald != NULL &&
+	       herald_is(t->herald, fuse_req_ctx(req)->pid);
+}
+
+static bool expects(const struct tree *t, const struct node *at,
+		    const char *name, enum herald_what what)
+{
+	return at->dir != NULL && at->dir->flags & DIR_HERALDED &&
+	       herald_expects(t->herald, at->dir->which, name, what);
+}
+
+/* Refuse an announcement that is out of date: a caller's own operation came
+ * first, and the kernel has raised an event for that. A DELETE is announced
+ * only while the name is gone, and a CREATE only while it exists, so the last
+ * event of a name always agrees with the listing. */
+static void herald_refuse(fuse_req_t req, const struct node *at,
+			  const char *name, enum herald_what what)
+{
+	struct tree *t = fuse_req_userdata(req);
+
+	herald_settled(t->herald, at->dir->which, name, what, false);
+	fuse_reply_err(req, ENOENT);
+}
+
+/* Return whether at shows the name now. */
+static bool has(struct tree *t, const struct node *at, const char *name)
+{
+	uint64_t id;
+
+	return at->dir->lookup(t, at, name, &id) == 0;
+}
+
+/* Answer a lookup of the herald: a name that it is about to create does not
+ * exist yet, and one that it is about to remove still does. */
+void announce_lookup(fuse_req_t req, const struct node *at, const char *name)
+{
+	struct tree *t = fuse_req_userdata(req);
+	struct fuse_entry_param e;
+
+	if (expects(t, at, name, HERALD_CREATE)) {
+		fuse_reply_err(req, ENOENT);
+	} else if (expects(t, at, name, HERALD_DELETE)) {
+		if (has(t, at, name)) {
+			herald_refuse(req, at, name, HERALD_DELETE);
+			return;
+		}
+		tree_ghost(t, at->dir, &e);
+		fuse_reply_entry(req, &e);
+	} else if (expects(t, at, name, HERALD_MODIFY)) {
+		if (tree_find(t, at, name, &e) != 0) {
+			herald_refuse(req, at, name, HERALD_MODIFY);
+			return;
+		}
+		fuse_reply_entry(req, &e);
+	} else {
+		fuse_reply_err(req, ENOENT);
+	}
+}
+
+void announce_mknod(fuse_req_t req, const struct node *at, const char *name)
+{
+	struct tree *t = fuse_req_userdata(req);
+	struct fuse_entry_param e;
+
+	if (!expects(t, at, name, HERALD_CREATE)) {
+		fuse_reply_err(req, EPERM);
+	} else if (!has(t, at, name)) {
+		herald_refuse(req, at, name, HERALD_CREATE);
+	} else {
+		tree_ghost(t, at->dir, &e);
+		if (fuse_reply_entry(req, &e) != 0)
+			return;
+		herald_settled(t->herald, at->dir->which, name, HERALD_CREATE,
+			       true);
+		/* The CLOSE_WRITE that follows when a program writes a new
+		 * file: many watchers wait for nothing else. */
+		if (at->dir->flags & DIR_REWRITTEN)
+			tree_post(t, at->dir->which, name, HERALD_MODIFY);
+	}
+}
+
+void announce_unlink(fuse_req_t req, const struct node *at, const char *name)
+{
+	struct tree *t = fuse_req_userdata(req);
+
+	if (!expects(t, at, name, HERALD_DELETE))
+		fuse_reply_err(req, EPERM);
+	else if (has(t, at, name))
+		herald_refuse(req, at, name, HERALD_DELETE);
+	else if (fuse_reply_err(req, 0) == 0)
+		herald_settled(t->herald, at->dir->which, name, HERALD_DELETE,
+			       true);
+}
+
+/* Answer the change of time that raises a MODIFY. */
+void announce_setattr(fuse_req_t req, const struct node *n)
+{
+	struct tree *t = fuse_req_userdata(req);
+	const struct dir *d = n->in;
+	const struct node at = {.dir = d};
+	const char *name = d != NULL && d->name_of != NULL
+				   ? d->name_of(t, &at, n->id)
+				   : NULL;
+	struct stat st;
+
+	if (name == NULL || !expects(t, &at, name, HERALD_MODIFY) ||
+	    tree_attr(t, d, n->id, &st) != 0)
+		fuse_reply_err(req, EPERM);
+	else if (fuse_reply_attr(req, &st, 0) == 0)
+		herald_settled(t->herald, d->which, name, HERALD_MODIFY, true);
+}
+
+const struct files announce_files;
+
+/* Open a file that is also announced with a CLOSE_WRITE. */
+void announce_open(fuse_req_t req, const struct node *n,
+		   struct fuse_file_info *fi)
+{
+	struct tree *t = fuse_req_userdata(req);
+	const struct dir *d = n->in;
+	const struct node at = {.dir = d};
+	const char *name =
+		d->flags & DIR_REWRITTEN ? d->name_of(t, &at, n->id) : NULL;
+	struct handle *h = NULL;
+
+	if (name != NULL && expects(t, &at, name, HERALD_MODIFY))
+		h = handle_make(req, &announce_files, n->id, fi->flags);
+	if (h == NULL) {
+		fuse_reply_err(req, EPERM);
+		return;
+	}
+	fi->fh = h->number;
+	fi->direct_io = fi->noflush = 1;
+	if (fuse_reply_open(req, fi) != 0)
+		handle_free(t, h);
+}

@@ -1,0 +1,200 @@
+/* SPDX-License-Identifier: MIT */
+/* Listings: the contents of a directory when reading began.
+ *
+ * Offset 1 stands for ".", 2 for "..", and 3 + index for the ids; each offset
+ * names the next entry. An id is converted to a name when it is returned. So a
+ * listing is complete and has no duplicates, whatever happens in the
+ * meantime. */
+#include "fs/fuse/requests.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "fs/posix/permit.h"
+#include "fs/posix/scratch.h"
+#include "gossip/base/util.h"
+
+struct listing {
+	uint64_t *ids; /* NULL in the root, which lists the table */
+	size_t n;
+	size_t n_own; /* the rest are scratch files */
+	bool waits;   /* DIR_AWAITED, open but not read: a worker */
+};
+
+/* End the waiting of a worker. A program that reads the directory only looks,
+ * or removes what it finds; keys that were sent to it would be lost. */
+static void stop_waiting(struct tree *t, struct listing *l)
+{
+	if (l->waits && --t->n_waiting == 0 && !t->draining)
+		ring_set_workers(t->ring, boot_ms(), false);
+	l->waits = false;
+}
+
+static void listing_release(struct tree *t, struct handle *h)
+{
+	struct listing *l = h->data;
+
+	stop_waiting(t, l);
+	free(l->ids);
+	free(l);
+}
+
+static void listing_begin(struct tree *t, struct listing *l)
+{
+	if (l->waits && t->n_waiting++ == 0)
+		ring_set_workers(t->ring, boot_ms(), true);
+}
+
+static void listing_save(struct tree *t, const struct handle *h,
+			 struct buf *out)
+{
+	const struct listing *l = h->data;
+	size_t n = l->ids != NULL ? l->n : 0;
+
+	(void)t;
+	buf_u8(out, l->waits);
+	buf_u64(out, l->n);
+	buf_u64(out, l->n_own);
+	buf_u64(out, n);
+	for (size_t i = 0; i < n; i++)
+		buf_u64(out, l->ids[i]);
+}
+
+static void listing_load(struct tree *t, struct handle *h, struct bytes_in *in)
+{
+	struct listing *l = h->data = xcalloc(1, sizeof(*l));
+
+	l->waits = bytes_u8(in) != 0;
+	l->n = (size_t)bytes_u64(in);
+	l->n_own = (size_t)bytes_u64(in);
+	uint64_t n = bytes_u64(in);
+
+	in->bad |= n > bytes_left(in) / sizeof(*l->ids);
+	if (n > 0 && !in->bad)
+		l->ids = xcalloc((size_t)n, sizeof(*l->ids));
+	for (size_t i = 0; l->ids != NULL && i < n; i++)
+		l->ids[i] = bytes_u64(in);
+	listing_begin(t, l);
+}
+
+const struct files listing_files = {
+	.release = listing_release,
+	.save = listing_save,
+	.load = listing_load,
+};
+
+/* Valid replies: open; err ENOTDIR, ENOSPC. */
+void tree_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+	struct tree *t = fuse_req_userdata(req); /* req ends with the reply */
+	struct node n = tree_node(t, ino);
+
+	if (!n.root && n.dir == NULL) {
+		fuse_reply_err(req, ENOTDIR);
+		return;
+	}
+	struct handle *h = handle_make(req, &listing_files, 0, fi->flags);
+
+	if (h == NULL) {
+		fuse_reply_err(req, ENOSPC);
+		return;
+	}
+	struct listing *l = xcalloc(1, sizeof(*l));
+
+	h->data = l;
+	/* Work comes to where workers wait: who may take none is no worker. */
+	l->waits = !n.root && n.dir->flags & DIR_AWAITED && n.queue == 0 &&
+		   permit_change(req);
+	listing_begin(t, l);
+	fi->fh = h->number;
+	if (fuse_reply_open(req, fi) != 0)
+		handle_free(t, h);
+}
+
+static void listing_drop(struct listing *l)
+{
+	free(l->ids);
+	*l = (struct listing){0};
+}
+
+static void listing_take(struct listing *l, struct tree *t,
+			 const struct node *n)
+{
+	listing_drop(l);
+	if (n->root)
+		l->n = TREE_N_DIRS;
+	else if (n->dir->list != NULL)
+		l->ids = n->dir->list(t, n, &l->n);
+	l->n_own = l->n;
+	if (!n->root)
+		scratch_list(t, n, &l->ids, &l->n);
+}
+
+/* Return the name of entry i, and its inode number and type; NULL: it is not
+ * shown any more. */
+static const char *listing_entry(const struct listing *l, struct tree *t,
+				 const struct node *n, size_t i,
+				 struct stat *st)
+{
+	if (n->root) {
+		const struct dir *d = t->dirs[i];
+
+		if (!tree_is_shown(d, n->queue))
+			return NULL;
+		st->st_mode = d->flags & DIR_IS_FILE ? S_IFREG : S_IFDIR;
+		st->st_ino = tree_ino_of_dir(d, n->queue);
+		return d->name;
+	}
+	st->st_mode = S_IFREG;
+	if (i >= l->n_own) {
+		st->st_ino = tree_ino_of(dir_scratch.which, l->ids[i]);
+		return scratch_name_of(t, l->ids[i]);
+	}
+	if (n->dir->files->readlink != NULL &&
+	    tree_attr(t, n->dir, l->ids[i], st) != 0)
+		return NULL;
+	st->st_ino = tree_ino_of(n->dir->which, l->ids[i]);
+	return n->dir->name_of(t, n, l->ids[i]);
+}
+
+/* Valid replies: buf; err ENOSPC. */
+void tree_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
+		  struct fuse_file_info *fi)
+{
+	struct tree *t = fuse_req_userdata(req);
+	struct handle *h = handle_find(t, fi->fh);
+	struct listing *l = h->data;
+	struct node n = tree_node(t, ino);
+
+	stop_waiting(t, l);
+	if (off == 0)
+		listing_take(l, t, &n);
+	if (handle_charge(t, h, l->n * sizeof(l->ids[0])) != 0) {
+		listing_drop(l);
+		fuse_reply_err(req, ENOSPC);
+		return;
+	}
+	char *buf = xmalloc(size);
+	size_t used = 0;
+	struct stat st = {0}; /* cleared once: it is larger than an entry */
+
+	for (size_t i = (size_t)off; i < l->n + 2; i++) {
+		const char *name = i == 0 ? "." : "..";
+
+		if (i < 2) {
+			st.st_ino = i == 0 ? ino : FUSE_ROOT_ID;
+			st.st_mode = S_IFDIR;
+		} else {
+			name = listing_entry(l, t, &n, i - 2, &st);
+		}
+		if (name == NULL)
+			continue;
+		size_t need = fuse_add_direntry(req, buf + used, size - used,
+						name, &st, (off_t)i + 1);
+		if (need > size - used)
+			break;
+		used += need;
+	}
+	fuse_reply_buf(req, buf, used);
+	free(buf);
+}

@@ -1,0 +1,501 @@
+/* SPDX-License-Identifier: MIT */
+/* Passes requests of the kernel to the directory or file that they concern. */
+#include "fs/fuse/requests.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/statvfs.h>
+
+#include "fs/posix/permit.h"
+#include "fs/posix/scratch.h"
+#include "gossip/base/util.h"
+
+/* The kernel limits the number of background requests, and these include
+ * closes. Writes that wait for a reader must not use them up, or no file could
+ * be closed any more. */
+static void on_init(void *userdata, struct fuse_conn_info *conn)
+{
+	(void)userdata;
+	conn->want &= ~(unsigned)FUSE_CAP_ASYNC_DIO;
+}
+
+/* ---- Creating and removing names ---- */
+
+/* Valid replies: entry or create; err EPERM, ENAMETOOLONG, EROFS and the
+ * directory's. */
+static void create_in(fuse_req_t req, const struct node *n, const char *name,
+		      mode_t mode, const struct fuse_file_info *fi)
+{
+	int error = permit_name(req, n, name);
+	bool scratch = scratch_is_name(n->dir, name);
+
+	if (error == 0 && !scratch && n->dir->create == NULL)
+		error = EPERM;
+	if (error != 0) {
+		fuse_reply_err(req, error);
+		return;
+	}
+	const struct files *files = scratch ? dir_scratch.files : n->dir->files;
+	struct handle *h =
+		fi != NULL ? handle_make(req, files, 0, fi->flags) : NULL;
+
+	if (fi != NULL && h == NULL) {
+		fuse_reply_err(req, ENOSPC);
+		return;
+	}
+	struct call *c =
+		call_in(req, fi != NULL ? CALL_CREATE : CALL_MKNOD, n, name);
+
+	c->mode = mode;
+	c->files = files;
+	c->handle = h;
+	if (fi != NULL)
+		c->fi = *fi;
+	(scratch ? scratch_create : n->dir->create)(c);
+}
+
+static void on_create(fuse_req_t req, fuse_ino_t parent, const char *name,
+		      mode_t mode, struct fuse_file_info *fi)
+{
+	struct node n = tree_node(fuse_req_userdata(req), parent);
+
+	if (announce_asks(fuse_req_userdata(req), req))
+		fuse_reply_err(req, EPERM);
+	else
+		create_in(req, &n, name, mode, fi);
+}
+
+static void on_mknod(fuse_req_t req, fuse_ino_t parent, const char *name,
+		     mode_t mode, dev_t rdev)
+{
+	struct node n = tree_node(fuse_req_userdata(req), parent);
+
+	(void)rdev;
+	if (announce_asks(fuse_req_userdata(req), req))
+		announce_mknod(req, &n, name);
+	else if (!S_ISREG(mode))
+		fuse_reply_err(req, EPERM);
+	else
+		create_in(req, &n, name, mode, NULL);
+}
+
+/* Valid replies: err 0, EPERM, EROFS, ENOENT and the directory's. */
+static void on_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+	struct tree *t = fuse_req_userdata(req);
+	struct node n = tree_node(t, parent);
+
+	if (announce_asks(t, req)) {
+		announce_unlink(req, &n, name);
+		return;
+	}
+	int error = permit_name(req, &n, name);
+	bool scratch = scratch_is_name(n.dir, name);
+
+	if (error == 0 && !scratch && n.dir->unlink == NULL)
+		error = EPERM;
+	if (error != 0)
+		fuse_reply_err(req, error);
+	else
+		(scratch ? scratch_unlink
+			 : n.dir->unlink)(call_in(req, CALL_PLAIN, &n, name));
+}
+
+/* The tree never supports these operations. */
+static void on_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name,
+		     mode_t mode)
+{
+	(void)parent;
+	(void)name;
+	(void)mode;
+	fuse_reply_err(req, EPERM);
+}
+
+static void on_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+	(void)parent;
+	(void)name;
+	fuse_reply_err(req, EPERM);
+}
+
+static void on_symlink(fuse_req_t req, const char *link, fuse_ino_t parent,
+		       const char *name)
+{
+	(void)link;
+	(void)parent;
+	(void)name;
+	fuse_reply_err(req, EPERM);
+}
+
+static void on_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t new_parent,
+		    const char *new_name)
+{
+	(void)ino;
+	(void)new_parent;
+	(void)new_name;
+	fuse_reply_err(req, EPERM);
+}
+
+/* ---- Attributes ---- */
+
+/* Valid replies: attr; err ESTALE. For an open file this is correct; for a
+ * path, it lets the kernel look up the name again and find that it is gone. */
+static void on_getattr(fuse_req_t req, fuse_ino_t ino,
+		       struct fuse_file_info *fi)
+{
+	struct tree *t = fuse_req_userdata(req);
+	struct node n = tree_node(t, ino);
+	struct stat st;
+
+	(void)fi;
+	if (n.ghost) {
+		tree_attr_default(t, &st);
+		st.st_ino = ino;
+	} else if (n.files == NULL) {
+		tree_attr_dir(t, n.dir, n.queue, &st);
+		st.st_ino = ino;
+		fuse_reply_attr(req, &st, CACHED_S);
+		return;
+	} else if (tree_attr(t, n.in, n.id, &st) != 0) {
+		fuse_reply_err(req, ESTALE);
+		return;
+	}
+	fuse_reply_attr(req, &st, n.ghost ? 0 : tree_attr_timeout(n.in));
+}
+
+/* Make a call about a file; fi is NULL if it is not open. */
+static struct call *call_on(fuse_req_t req, enum call_what what,
+			    const struct node *n,
+			    const struct fuse_file_info *fi)
+{
+	struct call *c = call_make(req, what);
+
+	c->dir = n->in;
+	c->files = n->files;
+	c->id = n->id;
+	c->queue = n->queue;
+	if (fi != NULL) {
+		c->fi = *fi;
+		c->handle = handle_find(c->tree, fi->fh);
+	}
+	return c;
+}
+
+/* rsync and tar set mode and times of directories that they have written to.
+ * These are not stored, but that is no reason to fail. */
+static void setattr_dir(fuse_req_t req, const struct node *n)
+{
+	const struct dir *d = n->dir;
+	struct stat st;
+
+	if (d == NULL || (d->flags & DIR_WRITABLE) == 0) {
+		fuse_reply_err(req, EPERM);
+		return;
+	}
+	tree_attr_dir(fuse_req_userdata(req), d, n->queue, &st);
+	fuse_reply_attr(req, &st, CACHED_S);
+}
+
+/* Valid replies: attr; err EPERM, ENOENT, EROFS and the files'. */
+static void on_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st,
+		       int to_set, struct fuse_file_info *fi)
+{
+	struct tree *t = fuse_req_userdata(req);
+	struct node n = tree_node(t, ino);
+
+	if (announce_asks(t, req)) {
+		announce_setattr(req, &n);
+		return;
+	}
+	/* What is open for writing may also be truncated. */
+	int error = fi != NULL ? 0 : permit_setattr(req, &n, st, to_set);
+
+	if (error != 0)
+		fuse_reply_err(req, error);
+	else if (n.files == NULL)
+		setattr_dir(req, &n);
+	else if (n.files->setattr == NULL)
+		fuse_reply_err(req, EPERM);
+	else if (t->draining)
+		fuse_reply_err(req, EROFS);
+	else
+		n.files->setattr(call_on(req, CALL_ATTR, &n, fi), st, to_set);
+}
+
+/* The kernel asks this for access(2) and chdir(2). Valid replies: err 0,
+ * EACCES. */
+static void on_access(fuse_req_t req, fuse_ino_t ino, int mask)
+{
+	struct node n = tree_node(fuse_req_userdata(req), ino);
+
+	fuse_reply_err(req, permit(req, &n, (unsigned)mask));
+}
+
+/* Valid replies: readlink; err EINVAL, ENOENT. */
+static void on_readlink(fuse_req_t req, fuse_ino_t ino)
+{
+	struct tree *t = fuse_req_userdata(req);
+	struct node n = tree_node(t, ino);
+	struct text x = {0};
+	int rc = -EINVAL;
+
+	if (n.files != NULL && n.files->readlink != NULL)
+		rc = n.files->readlink(t, n.id, &x);
+	text_add(&x, "", 1); /* libfuse needs a NUL */
+	if (rc != 0)
+		fuse_reply_err(req, -rc);
+	else
+		fuse_reply_readlink(req, x.base);
+	text_finish(&x);
+}
+
+/* Valid replies: statfs. Reports free space, so that df shows the mount. */
+static void on_statfs(fuse_req_t req, fuse_ino_t ino)
+{
+	struct tree *t = fuse_req_userdata(req);
+	struct statvfs st = {
+		.f_bsize = 4096,
+		.f_frsize = 4096,
+		.f_blocks = 1 << 20,
+		.f_bfree = 1 << 20,
+		.f_bavail = 1 << 20,
+		.f_ffree = 1 << 20,
+		.f_favail = 1 << 20,
+		.f_namemax = RING_NAME_MAX,
+	};
+
+	(void)ino;
+	st.f_files = st.f_ffree + ring_count(t->ring, RING_VIEW_KEYS);
+	fuse_reply_statfs(req, &st);
+}
+
+/* ---- Open files ---- */
+
+static bool for_writing(int flags)
+{
+	return (flags & O_ACCMODE) != O_RDONLY || flags & O_TRUNC;
+}
+
+static unsigned rights_for(int flags)
+{
+	unsigned read = (flags & O_ACCMODE) != O_WRONLY ? PERMIT_READ : 0;
+
+	return for_writing(flags) ? read | PERMIT_WRITE : read;
+}
+
+static void open_rendered(struct call *c)
+{
+	int rc = 0;
+
+	if (for_writing(c->fi.flags))
+		rc = -EPERM;
+	else if (c->files->render != NULL)
+		rc = handle_render(c->tree, c->handle);
+	call_reply(c, rc);
+}
+
+static void open_file(fuse_req_t req, const struct node *n,
+		      struct fuse_file_info *fi)
+{
+	struct handle *h = handle_make(req, n->files, n->id, fi->flags);
+
+	if (h == NULL) {
+		fuse_reply_err(req, ENOSPC);
+		return;
+	}
+	struct call *c = call_on(req, CALL_OPEN, n, fi);
+
+	c->handle = h;
+	if (n->files->open != NULL)
+		n->files->open(c);
+	else
+		open_rendered(c);
+}
+
+/* Valid replies: open; err EPERM, EROFS, ENOENT, ENOSPC and the files'. After
+ * ESTALE the kernel would look up the name and repeat the request, so no key may
+ * reply that. */
+static void on_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+	struct tree *t = fuse_req_userdata(req);
+	struct node n = tree_node(t, ino);
+	int error;
+
+	if (n.ghost || n.files == NULL) {
+		fuse_reply_err(req, ENOENT);
+	} else if (announce_asks(t, req)) {
+		announce_open(req, &n, fi);
+	} else if ((error = permit(req, &n, rights_for(fi->flags))) != 0) {
+		fuse_reply_err(req, error);
+	} else if (t->draining && for_writing(fi->flags)) {
+		fuse_reply_err(req, EROFS);
+	} else {
+		open_file(req, &n, fi);
+	}
+}
+
+/* Valid replies: buf; err ESTALE and the files'. */
+static void on_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
+		    struct fuse_file_info *fi)
+{
+	struct node n = tree_node(fuse_req_userdata(req), ino);
+	struct call *c = call_on(req, CALL_READ, &n, fi);
+
+	if (n.files->read == NULL)
+		call_reply_slice(c, &c->handle->text, size, off);
+	else
+		n.files->read(c, size, off);
+}
+
+/* Valid replies: write; err EPERM, EFBIG, ESTALE, EROFS and the files'. */
+static void on_write(fuse_req_t req, fuse_ino_t ino, const char *bytes,
+		     size_t size, off_t off, struct fuse_file_info *fi)
+{
+	struct tree *t = fuse_req_userdata(req);
+	struct node n = tree_node(t, ino);
+
+	if (n.files->write == NULL) {
+		fuse_reply_err(req, EPERM);
+	} else if (t->draining) {
+		fuse_reply_err(req, EROFS);
+	} else {
+		struct call *c = call_on(req, CALL_WRITE, &n, fi);
+
+		c->size = size;
+		n.files->write(c, bytes, size, off);
+	}
+}
+
+/* Valid replies: err 0 and the files'. */
+static void on_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+	struct tree *t = fuse_req_userdata(req);
+	struct node n = tree_node(t, ino);
+
+	if (n.files == NULL || n.files->flush == NULL ||
+	    handle_find(t, fi->fh)->files != n.files)
+		fuse_reply_err(req, 0);
+	else
+		n.files->flush(call_on(req, CALL_PLAIN, &n, fi));
+}
+
+/* Valid replies: err 0, ESTALE and the files'. */
+static void on_fsync(fuse_req_t req, fuse_ino_t ino, int datasync,
+		     struct fuse_file_info *fi)
+{
+	struct tree *t = fuse_req_userdata(req);
+	struct node n = tree_node(t, ino);
+	int rc = 0;
+
+	(void)datasync;
+	if (n.files->fsync != NULL)
+		rc = n.files->fsync(t, handle_find(t, fi->fh));
+	fuse_reply_err(req, -rc);
+}
+
+/* For files and directories. */
+static void on_release(fuse_req_t req, fuse_ino_t ino,
+		       struct fuse_file_info *fi)
+{
+	struct tree *t = fuse_req_userdata(req);
+
+	(void)ino;
+	handle_free(t, handle_find(t, fi->fh));
+	fuse_reply_err(req, 0);
+}
+
+/* ---- Locks ---- */
+
+/* Valid replies: err 0, EWOULDBLOCK, EINTR, ENOLCK, ESTALE. */
+static void on_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi,
+		     int op)
+{
+	struct handle *h = handle_find(fuse_req_userdata(req), fi->fh);
+
+	if (h->files->flock == NULL) {
+		tree_lock_ask(req, ino, h, op);
+		return;
+	}
+	struct call *c = call_make(req, CALL_PLAIN);
+
+	c->files = h->files;
+	c->id = h->id;
+	c->handle = h;
+	h->files->flock(c, op);
+}
+
+/* Valid replies: err ENOLCK. */
+static void on_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi,
+		     struct flock *lock, int sleep)
+{
+	(void)ino;
+	(void)fi;
+	(void)lock;
+	(void)sleep;
+	fuse_reply_err(req, ENOLCK);
+}
+
+static void on_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi,
+		     struct flock *lock)
+{
+	on_setlk(req, ino, fi, lock, 0);
+}
+
+/* ---- Directories ---- */
+
+/* fsync(2) of a directory is a barrier: everything that any node had committed
+ * before is visible here afterwards. Valid replies: err 0 and the ring's. */
+static void on_fsyncdir(fuse_req_t req, fuse_ino_t ino, int datasync,
+			struct fuse_file_info *fi)
+{
+	const struct tree *t = fuse_req_userdata(req);
+
+	(void)ino;
+	(void)datasync;
+	(void)fi;
+	if (t->draining)
+		fuse_reply_err(req, EROFS);
+	else
+		call_catch_up(call_make(req, CALL_PLAIN), call_reply);
+}
+
+/* Not implemented: write_buf (it would use pipes), readdirplus (it would count
+ * lookups), lseek and poll (the kernel's defaults are correct). */
+const struct fuse_lowlevel_ops tree_ops = {
+	.init = on_init,
+	.lookup = tree_lookup,
+	.forget = tree_forget_refs,
+	.forget_multi = tree_forget_batch,
+	.getattr = on_getattr,
+	.setattr = on_setattr,
+	.access = on_access,
+	.readlink = on_readlink,
+	.mknod = on_mknod,
+	.mkdir = on_mkdir,
+	.unlink = on_unlink,
+	.rmdir = on_rmdir,
+	.symlink = on_symlink,
+	.rename = tree_rename,
+	.link = on_link,
+	.open = on_open,
+	.read = on_read,
+	.write = on_write,
+	.flush = on_flush,
+	.release = on_release,
+	.fsync = on_fsync,
+	.opendir = tree_opendir,
+	.readdir = tree_readdir,
+	.releasedir = on_release,
+	.fsyncdir = on_fsyncdir,
+	.statfs = on_statfs,
+	.setxattr = tree_setxattr,
+	.getxattr = tree_getxattr,
+	.listxattr = tree_listxattr,
+	.removexattr = tree_removexattr,
+	.create = on_create,
+	.getlk = on_getlk,
+	.setlk = on_setlk,
+	.flock = on_flock,
+};

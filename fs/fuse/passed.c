@@ -1,0 +1,304 @@
+/* SPDX-License-Identifier: MIT */
+/* Handing the tree over to another process while the mount stays.
+ *
+ * The kernel continues to use the same node ids and file handles. Node ids are
+ * derived from the log, or are saved by their directory; handles have numbers.
+ * A call that waits is not saved. Instead the next process handles the request
+ * of the kernel from the beginning (fs/daemon/mount/mount.h). So a call may wait
+ * during a takeover only if it has changed nothing yet, or if repeating it does
+ * no harm.
+ *
+ * Saved are, in this order: counters whose values must not be used twice; the
+ * data of each directory, by its save(); all open files, each with its local
+ * lock and what the save() of its kind adds. Each of these is a tagged field,
+ * in which directories and kinds go by their names. A reader skips the fields
+ * that it does not know, and what is left at the end of the others.
+ *
+ * The fixed format, of ringfs 1.0.0, has the same contents without tags, names
+ * or lengths: its directories by position, then the number of open files. */
+#include "fs/fuse/requests.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/vfs/quota.h"
+#include "fs/vfs/save.h"
+#include "gossip/base/fields.h"
+#include "gossip/base/util.h"
+
+#define N_FIXED_DIRS 19 /* those of ringfs 1.0.0 */
+
+/* The fields follow this number, with which the fixed format never begins. */
+#define TAGGED UINT64_MAX
+
+enum tag {
+	TAG_COUNTERS = 1,
+	TAG_DIR = 2,
+	TAG_HANDLE = 3,
+};
+
+/* Kinds of open files that belong to no directory; the others are numbered by
+ * enum tree_dir. */
+enum {
+	KIND_LISTING = TREE_N_DIRS,
+	KIND_HERALD,
+	N_KINDS
+};
+
+static const struct files *files_of(const struct tree *t, unsigned kind)
+{
+	if (kind == KIND_LISTING)
+		return &listing_files;
+	if (kind == KIND_HERALD)
+		return &announce_files;
+	return t->dirs[kind]->files;
+}
+
+/* Several directories may have the same kind of files; then this returns the
+ * first. */
+static unsigned kind_of(const struct tree *t, const struct files *files)
+{
+	unsigned kind = 0;
+
+	while (files_of(t, kind) != files)
+		kind++;
+	return kind;
+}
+
+static const char *name_of(const struct tree *t, unsigned kind)
+{
+	if (kind == KIND_LISTING)
+		return "/listing";
+	return kind == KIND_HERALD ? "/herald" : t->dirs[kind]->name;
+}
+
+/* Read the name of a kind or a directory. N_KINDS: it is unknown. */
+static unsigned take_kind(const struct tree *t, struct bytes_in *in)
+{
+	char *name = buf_string_of(in);
+	unsigned kind = 0;
+
+	while (kind < N_KINDS && strcmp(name_of(t, kind), name) != 0)
+		kind++;
+	free(name);
+	return kind;
+}
+
+void tree_save_dirs(const struct tree *t, struct buf *out)
+{
+	for (size_t i = 0; i < TREE_N_DIRS; i++)
+		buf_string(out, t->dirs[i]->name);
+}
+
+bool tree_has_dirs(const struct dir *const *dirs, struct bytes_in in)
+{
+	for (size_t i = 0; bytes_left(&in) > 0; i++) {
+		char *name = buf_string_of(&in);
+
+		in.bad |= i == TREE_N_DIRS || strcmp(dirs[i]->name, name) != 0;
+		free(name);
+	}
+	return !in.bad;
+}
+
+/* ---- Saving ---- */
+
+/* Return whether a call waits that must not be repeated. */
+static bool has_such(const struct tree *t)
+{
+	for (size_t i = 0; i < CALL_BUCKETS; i++)
+		for (const struct call *c = t->waiting[i]; c; c = c->next)
+			if (!c->may_repeat || c->hurries)
+				return true;
+	return false;
+}
+
+bool tree_is_busy(const struct tree *t)
+{
+	for (unsigned i = 0; i < TREE_N_DIRS; i++)
+		if (t->dirs[i]->is_busy != NULL && t->dirs[i]->is_busy(t))
+			return true;
+	return has_such(t) || t->errands != NULL || tree_lock_is_busy(t);
+}
+
+static void save_handle(struct tree *t, const struct handle *h, struct buf *out)
+{
+	buf_u64(out, h->number);
+	buf_u64(out, h->id);
+	buf_u32(out, (uint32_t)h->flags);
+	buf_u32(out, h->uid);
+	buf_u64(out, h->n_bytes);
+	buf_u8(out, h->is_held);
+	tree_save_text(&h->text, out);
+	tree_lock_save(h, out);
+	if (h->files->save != NULL)
+		h->files->save(t, h, out);
+}
+
+/* Mark the files whose open(2) waits, and return their number. The kernel does
+ * not have them yet, and the next program handles their open again. */
+static size_t mark_opening(struct tree *t)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < CALL_BUCKETS; i++)
+		for (const struct call *c = t->waiting[i]; c; c = c->next)
+			if (c->what == CALL_OPEN || c->what == CALL_CREATE) {
+				c->handle->is_opening = true;
+				n++;
+			}
+	return n;
+}
+
+bool tree_fits_fixed(void)
+{
+	return TREE_N_DIRS == N_FIXED_DIRS;
+}
+
+static void save_dir(struct tree *t, unsigned i, struct buf *out)
+{
+	tree_save_time(&t->changed[i], out);
+	if (t->dirs[i]->save != NULL)
+		t->dirs[i]->save(t, out);
+}
+
+/* Move item to out: as a field with that tag, or as it is. */
+static void put_item(const struct tree *t, struct buf *out, enum tag tag,
+		     struct buf *item)
+{
+	if (t->passes_fixed)
+		buf_put(out, item->base, item->len);
+	else
+		field_put(out, tag, item->base, item->len);
+	item->len = 0;
+}
+
+static void save(struct tree *t, struct buf *out, bool is_fixed)
+{
+	size_t n_handles = HASH_COUNT(t->handles) - mark_opening(t);
+	struct buf item = {0};
+
+	assert(!is_fixed || tree_fits_fixed());
+	t->passes_fixed = is_fixed;
+	if (!is_fixed)
+		buf_u64(out, TAGGED);
+	buf_u64(&item, t->last_handle);
+	buf_u64(&item, t->last_serial);
+	tree_save_time(&t->started, &item);
+	put_item(t, out, TAG_COUNTERS, &item);
+	for (unsigned i = 0; i < TREE_N_DIRS; i++) {
+		if (!is_fixed)
+			buf_string(&item, name_of(t, i));
+		save_dir(t, i, &item);
+		put_item(t, out, TAG_DIR, &item);
+	}
+	if (is_fixed)
+		buf_u64(out, n_handles);
+	for (const struct handle *h = t->handles; h != NULL; h = h->hh.next) {
+		if (h->is_opening)
+			continue;
+		if (is_fixed)
+			buf_u8(&item, (uint8_t)kind_of(t, h->files));
+		else
+			buf_string(&item, name_of(t, kind_of(t, h->files)));
+		save_handle(t, h, &item);
+		put_item(t, out, TAG_HANDLE, &item);
+	}
+	free(item.base);
+}
+
+void tree_save_tagged(struct tree *t, struct buf *out)
+{
+	save(t, out, false);
+}
+
+void tree_save(struct tree *t, struct buf *out)
+{
+	save(t, out, true);
+}
+
+/* ---- Loading ---- */
+
+static void load_handle(struct tree *t, unsigned kind, struct bytes_in *in)
+{
+	uint64_t number = bytes_u64(in);
+
+	if (kind >= N_KINDS || files_of(t, kind) == NULL) {
+		in->bad = true;
+		return;
+	}
+	struct handle *h = handle_add(t, files_of(t, kind), number);
+
+	h->id = bytes_u64(in);
+	h->flags = (int)bytes_u32(in);
+	h->uid = bytes_u32(in);
+	h->n_bytes = (size_t)bytes_u64(in);
+	h->is_held = bytes_u8(in) != 0;
+	tree_load_text(&h->text, in);
+	quota_keep(t, h->uid, 1, h->n_bytes);
+	tree_lock_load(t, h, in);
+	if (h->files->load != NULL)
+		h->files->load(t, h, in);
+}
+
+static void load_counters(struct tree *t, struct bytes_in *in)
+{
+	t->last_handle = bytes_u64(in);
+	t->last_serial = bytes_u64(in);
+	tree_load_time(&t->started, in);
+}
+
+static void load_dir(struct tree *t, unsigned i, struct bytes_in *in)
+{
+	if (i >= TREE_N_DIRS) {
+		in->bad = true;
+		return;
+	}
+	tree_load_time(&t->changed[i], in);
+	if (t->dirs[i]->load != NULL)
+		t->dirs[i]->load(t, in);
+}
+
+static void load_fixed(struct tree *t, struct bytes_in *in)
+{
+	load_counters(t, in);
+	for (unsigned i = 0; i < N_FIXED_DIRS && !in->bad; i++)
+		load_dir(t, i, in);
+	for (uint64_t n = bytes_u64(in); n > 0 && !in->bad; n--) {
+		unsigned kind = bytes_u8(in);
+
+		if (kind >= N_FIXED_DIRS)
+			kind += KIND_LISTING - N_FIXED_DIRS;
+		load_handle(t, kind, in);
+	}
+}
+
+static void load_tagged(struct tree *t, struct bytes_in *in)
+{
+	struct field f;
+
+	bytes_u64(in); /* TAGGED */
+	while (field_next(in, &f)) {
+		if (f.tag == TAG_COUNTERS)
+			load_counters(t, &f.value);
+		else if (f.tag == TAG_DIR)
+			load_dir(t, take_kind(t, &f.value), &f.value);
+		else if (f.tag == TAG_HANDLE)
+			load_handle(t, take_kind(t, &f.value), &f.value);
+		in->bad |= f.value.bad;
+	}
+}
+
+int tree_load(struct tree *t, struct bytes_in *in)
+{
+	struct bytes_in ahead = *in;
+
+	t->passes_fixed = bytes_u64(&ahead) != TAGGED;
+	if (t->passes_fixed)
+		load_fixed(t, in);
+	else
+		load_tagged(t, in);
+	return in->bad ? -EBADMSG : 0;
+}

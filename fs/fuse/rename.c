@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: MIT */
+/* Renames: keys move between directories, and notes within owned/.
+ *
+ *   recover/K  owned/K      the directory's rename(): take, give back, park ...
+ *   .K.tmp     .K.old       another name for a scratch file
+ *   .K.tmp     owned/K      its contents become K's note; without a K, it is
+ *                           claimed with this note, as in keys/ and submit/
+ *   owned/tmp  owned/K      the same; afterwards tmp is finished
+ *
+ * So programs that write a new file and rename it over the old one, such as sed
+ * -i, rsync and patch, change the note of a key and not its life. */
+#include <errno.h>
+#include <stdio.h> /* RENAME_NOREPLACE */
+#include <string.h>
+
+#include "fs/fuse/requests.h"
+#include "fs/posix/permit.h"
+#include "fs/posix/scratch.h"
+
+static bool is_move(const struct node *from, const struct node *to,
+		    const char *new_name)
+{
+	return from->dir == to->dir && from->dir->move != NULL &&
+	       !scratch_is_name(to->dir, new_name);
+}
+
+void tree_rename(fuse_req_t req, fuse_ino_t parent, const char *name,
+		 fuse_ino_t new_parent, const char *new_name,
+		 unsigned int flags)
+{
+	struct tree *t = fuse_req_userdata(req);
+	struct node from = tree_node(t, parent), to = tree_node(t, new_parent);
+	bool scratch = scratch_is_name(from.dir, name);
+	bool moves = strcmp(name, new_name) == 0;
+	int error = permit(req, &from, PERMIT_WRITE);
+
+	if (error == 0)
+		error = permit_name(req, &to, new_name);
+	if (error == 0 && flags & ~(unsigned)RENAME_NOREPLACE)
+		error = EINVAL;
+	if (error == 0 && (from.dir == NULL || announce_asks(t, req)))
+		error = EPERM;
+	if (error == 0 && !scratch && from.queue != to.queue)
+		error = EPERM;
+	if (error == 0 && !scratch && !is_move(&from, &to, new_name) &&
+	    (!moves || from.dir->rename == NULL))
+		error = EPERM;
+	if (error != 0) {
+		fuse_reply_err(req, error);
+		return;
+	}
+	struct call *c = call_in(req, CALL_PLAIN, &from, name);
+
+	c->to = to.dir;
+	if (scratch)
+		scratch_rename(c, &to, new_name);
+	else if (is_move(&from, &to, new_name))
+		from.dir->move(c, new_name);
+	else
+		from.dir->rename(c);
+}

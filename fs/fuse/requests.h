@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: MIT */
+/* Interfaces between ops.c and the files that answer some of the kernel's
+ * requests for it. Thread: the loop. */
+#ifndef FS_FUSE_REQUESTS_H
+#define FS_FUSE_REQUESTS_H
+
+#include "fs/fuse/ops.h"
+#include "fs/vfs/vfs.h"
+
+/* Look up a name. Replies: entry; err ENOENT, ENAMETOOLONG, ENOSPC. */
+void tree_lookup(fuse_req_t req, fuse_ino_t parent, const char *name);
+/* The kernel drops nlookup references that it got from lookups. */
+void tree_forget_refs(fuse_req_t req, fuse_ino_t ino, uint64_t nlookup);
+void tree_forget_batch(fuse_req_t req, size_t n,
+		       struct fuse_forget_data *forgets);
+
+/* Return whether the request comes from the herald. The herald may only send
+ * the following requests; all others get EPERM. */
+bool announce_asks(const struct tree *t, fuse_req_t req);
+void announce_lookup(fuse_req_t req, const struct node *at, const char *name);
+void announce_mknod(fuse_req_t req, const struct node *at, const char *name);
+void announce_unlink(fuse_req_t req, const struct node *at, const char *name);
+void announce_setattr(fuse_req_t req, const struct node *n);
+void announce_open(fuse_req_t req, const struct node *n,
+		   struct fuse_file_info *fi);
+
+/* Replies: err 0, EPERM, EINVAL, ENAMETOOLONG, EFBIG, EROFS, ENOENT and the
+ * directory's. Never EXDEV, after which mv would copy and delete. */
+void tree_rename(fuse_req_t req, fuse_ino_t parent, const char *name,
+		 fuse_ino_t new_parent, const char *new_name,
+		 unsigned int flags);
+
+extern const struct files announce_files;
+
+/* Listings. Replies: open, err ENOTDIR; buf. */
+extern const struct files listing_files;
+void tree_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
+void tree_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
+		  struct fuse_file_info *fi);
+
+/* Extended attributes. Replies: buf, xattr; err ENODATA, ENOENT, ERANGE.
+ * Setting one: 0, EPERM and the files' errors; or EOPNOTSUPP, after which cp -p
+ * uses chmod. */
+void tree_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name,
+		   size_t size);
+void tree_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size);
+void tree_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name,
+		   const char *value, size_t size, int flags);
+void tree_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name);
+
+#endif

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: MIT */
+/* The directories of keys, for the daemon. Thread: the loop. */
+#ifndef FS_KEYS_DIRS_H
+#define FS_KEYS_DIRS_H
+
+#include "fs/vfs/tree.h"
+
+extern const struct dir dir_keys, dir_owned, dir_recover, dir_release,
+	dir_parked, dir_done, dir_submit, dir_route;
+
+/* Return whether a process works on a key that this node holds, as far as the
+ * locks on its files tell. */
+bool tree_has_workers(const struct tree *t);
+
+#endif

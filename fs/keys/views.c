@@ -1,0 +1,354 @@
+/* SPDX-License-Identifier: MIT */
+/* The directories that list keys, one for each view of the ring. The top level
+ * and each queue have all of them. */
+#include "fs/keys/dirs.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/keys/keyfile.h"
+#include "fs/keys/maker.h"
+#include "fs/keys/worker.h"
+#include "gossip/base/util.h"
+
+#define VIEW_FLAGS (DIR_VIEW | DIR_WRITABLE | DIR_HERALDED | DIR_IN_QUEUES)
+#define SHOWS(v)                                                               \
+	.view = (v), .lookup = keyfile_lookup, .list = keyfile_list,           \
+	.name_of = keyfile_name_of
+
+/* keys/: all unfinished keys of the cluster. Creating a file claims the key. */
+
+static void keys_create(struct call *c)
+{
+	c->creates = 1u << RING_VIEW_KEYS;
+	keyfile_create(c, RING_CLAIM);
+}
+
+static void keys_receive(struct call *c)
+{
+	c->creates = 1u << RING_VIEW_KEYS;
+	keyfile_receive(c, RING_CLAIM, tree_received);
+}
+
+/* Return whether key certainly exists. Only this node can finish the keys that
+ * it holds; for others, our copy may be outdated. That includes what is offered
+ * here, since an offer can move or be open to all nodes. */
+static bool is_ours(const struct tree *t, const struct ring_key *key)
+{
+	return key != NULL && ring_shows(t->ring, key, RING_VIEW_OWNED);
+}
+
+/* Refuse the open if the key still exists. Otherwise reply with ESTALE: the
+ * kernel then looks up the name again, finds nothing, and creates it. */
+static void refuse_if_there(struct call *c, int rc)
+{
+	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
+
+	if (rc == 0)
+		rc = key != NULL && ring_shows(c->tree->ring, key,
+					       RING_VIEW_KEYS)
+			     ? -EEXIST
+			     : -ESTALE;
+	call_reply(c, rc);
+}
+
+/* Open a key. A plain touch of an existing key is an open for writing, and must
+ * not look like a claim (fuse 6). But it must not be refused because of a key
+ * that was finished on another node before the call began. */
+static void open_key(struct call *c)
+{
+	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
+
+	if ((c->fi.flags & O_ACCMODE) == O_RDONLY && !(c->fi.flags & O_TRUNC))
+		keyfile_open(c);
+	else if (is_ours(c->tree, key))
+		call_reply(c, -EEXIST);
+	else
+		call_catch_up(c, refuse_if_there);
+}
+
+static void write_note(struct call *c, const char *bytes, size_t n, off_t off)
+{
+	c->modifies = 1u << RING_VIEW_KEYS;
+	keyfile_write(c, bytes, n, off);
+}
+
+static void set_attr(struct call *c, const struct stat *st, int to_set)
+{
+	c->modifies = 1u << RING_VIEW_KEYS;
+	keyfile_setattr(c, st, to_set);
+}
+
+static const struct files key_files = {
+	.attr = keyfile_attr,
+	.open = open_key,
+	.read = keyfile_read,
+	.write = write_note,
+	.setattr = set_attr,
+	.fsync = keyfile_fsync,
+	.lock = keyfile_lock,
+	.release = keyfile_release,
+	.save = keyfile_save,
+	.load = keyfile_load,
+	.xattr_names = keyfile_xattr_names,
+	.xattr = keyfile_xattr,
+};
+
+const struct dir dir_keys = {
+	.which = TREE_KEYS,
+	.name = "keys",
+	.flags = VIEW_FLAGS | DIR_BEST_EFFORT | DIR_DELAYED,
+	.files = &key_files,
+	SHOWS(RING_VIEW_KEYS),
+	.create = keys_create,
+	.unlink = keyfile_finish,
+	.receive = keys_receive,
+	.on_change = keyfile_on_change,
+	.finish = maker_finish,
+	.save = maker_save,
+	.load = maker_load,
+};
+
+/* owned/: the keys this node works on. Creating a file claims the key, removing
+ * it finishes the key. Moving it to recover/ gives the key back, to parked/
+ * parks it, and to done/ finishes and remembers it. */
+
+static void owned_create(struct call *c)
+{
+	c->creates = 1u << RING_VIEW_OWNED;
+	keyfile_create(c, RING_CLAIM);
+}
+
+static void owned_receive(struct call *c)
+{
+	const struct ring_key *key = ring_find(c->tree->ring, c->name);
+
+	if (key != NULL && ring_shows(c->tree->ring, key, RING_VIEW_OWNED)) {
+		keyfile_replace(c, key);
+		return;
+	}
+	c->creates = 1u << RING_VIEW_OWNED;
+	keyfile_receive(c, RING_CLAIM, tree_received);
+}
+
+/* The note has arrived, so the key that had it is not needed any more. If both
+ * changes were one commit, the key would be gone even if the note came too
+ * late. */
+static void finish_source(struct call *c, int rc)
+{
+	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
+
+	if (rc != 0 || key == NULL) {
+		call_reply(c, rc);
+		return;
+	}
+	memcpy(c->name, key->name, key->name_len + 1u);
+	c->creates = 0;
+	c->deletes = 1u << RING_VIEW_OWNED;
+	c->op = (struct ring_op){
+		.type = RING_FINISH,
+		.id = key->id,
+		.token = key->token,
+		.uid = c->uid,
+		.gid = c->gid,
+		.as_owner = call_may_administer(c) == 0,
+	};
+	call_commit(c, NULL);
+}
+
+/* The note of c->name becomes that of new_name; then c->name is finished. */
+static void owned_move(struct call *c, const char *new_name)
+{
+	const struct ring_key *key = ring_find(c->tree->ring, c->name);
+	int rc = strcmp(c->name, new_name) == 0 ? -EPERM : -ENOENT;
+
+	/* The ring checks this only for the second step, when the note has
+	 * moved already. */
+	if (rc == -ENOENT && key != NULL &&
+	    ring_shows(c->tree->ring, key, RING_VIEW_OWNED))
+		rc = call_may(c, key->uid);
+	if (rc != 0) {
+		call_reply(c, rc);
+		return;
+	}
+	c->id = key->id;
+	call_hand_over(c, new_name,
+		       &(struct text){.base = key->note, .len = key->note_len},
+		       finish_source);
+}
+
+const struct dir dir_owned = {
+	.which = TREE_OWNED,
+	.name = "owned",
+	.flags = VIEW_FLAGS | DIR_DELAYED,
+	.files = &held_files,
+	SHOWS(RING_VIEW_OWNED),
+	.create = owned_create,
+	.unlink = keyfile_finish,
+	.receive = owned_receive,
+	.move = owned_move,
+	.rename = keyfile_move,
+};
+
+/* recover/: keys that are offered to this node and not yet taken by a worker.
+ * Moving one to owned/ takes it, and so does flock. If many try, one wins. */
+
+/* Attributes never fail here. A program that opens a file to lock it may be too
+ * late at any step: the lookup found the key, and now it is finished. It still
+ * gets a file, which has no key, and flock(2) reports the rest: see
+ * worker.h. */
+static int recover_attr(struct tree *t, uint64_t id, struct stat *st)
+{
+	keyfile_attr(t, id, st);
+	return 0;
+}
+
+static void open_offered(struct call *c)
+{
+	bool reads = (c->fi.flags & O_ACCMODE) == O_RDONLY;
+
+	if (reads && ring_find_id(c->tree->ring, c->id) == NULL)
+		worker_open_late(c);
+	else
+		held_open(c);
+}
+
+static const struct files recover_files = {
+	.attr = recover_attr,
+	.open = open_offered,
+	.read = keyfile_read,
+	.write = held_write,
+	.setattr = held_setattr,
+	.fsync = keyfile_fsync,
+	.flock = worker_flock,
+	.lock = keyfile_lock,
+	.release = worker_release,
+	.save = worker_save,
+	.load = worker_load,
+	.xattr_names = keyfile_xattr_names,
+	.xattr = keyfile_xattr,
+};
+
+const struct dir dir_recover = {
+	.which = TREE_RECOVER,
+	.name = "recover",
+	.flags = VIEW_FLAGS | DIR_AWAITED,
+	.files = &recover_files,
+	SHOWS(RING_VIEW_RECOVER),
+	.lookup_late = worker_lookup_late,
+	.create = worker_create,
+	.unlink = keyfile_finish,
+	.rename = keyfile_move,
+	.on_flush = worker_tick,
+	.finish = worker_finish,
+	.save = worker_save_late,
+	.load = worker_load_late,
+	.is_busy = worker_is_busy,
+};
+
+/* release/: keys that are held here, but this node is asked to let go of them.
+ * The contents name the heir. Removing a file lets go. */
+
+static int release_attr(struct tree *t, uint64_t id, struct stat *st)
+{
+	int rc = keyfile_attr(t, id, st);
+
+	st->st_size = -1; /* that of the rendered text */
+	return rc;
+}
+
+static int release_render(struct tree *t, uint64_t id, struct text *out)
+{
+	const struct ring_key *key = ring_find_id(t->ring, id);
+
+	if (key == NULL)
+		return -ENOENT;
+	uint32_t heir = ring_vnode_owner(t->ring, key->vnode);
+
+	text_printf(out, "%s\n", tree_node_name(t, heir));
+	return 0;
+}
+
+static void let_go(struct call *c)
+{
+	keyfile_act(c, RING_LET);
+}
+
+/* After a change of the placement, the files may name other heirs. An
+ * unnecessary MODIFY does no harm, so only the latest placement is
+ * remembered. */
+static void release_on_status(struct tree *t)
+{
+	uint64_t **told = (uint64_t **)tree_data(t, TREE_RELEASE);
+	const struct node at = {.dir = &dir_release};
+	struct ring_status status;
+	size_t n;
+
+	if (*told == NULL)
+		*told = xcalloc(1, sizeof(**told));
+	ring_status(t->ring, &status);
+	if (**told == status.epoch)
+		return;
+	**told = status.epoch;
+	uint64_t *ids = keyfile_list(t, &at, &n);
+
+	for (size_t i = 0; i < n; i++) {
+		const char *name = keyfile_name_of(t, &at, ids[i]);
+
+		if (name != NULL)
+			tree_post(t, TREE_RELEASE, name, HERALD_MODIFY);
+	}
+	free(ids);
+}
+
+static void release_finish(struct tree *t)
+{
+	free(*tree_data(t, TREE_RELEASE));
+}
+
+static const struct files release_files = {
+	.attr = release_attr,
+	.render = release_render,
+	.xattr_names = keyfile_xattr_names,
+	.xattr = keyfile_xattr,
+};
+
+const struct dir dir_release = {
+	.which = TREE_RELEASE,
+	.name = "release",
+	.flags = VIEW_FLAGS,
+	.files = &release_files,
+	SHOWS(RING_VIEW_RELEASE),
+	.unlink = let_go,
+	.on_status = release_on_status,
+	.finish = release_finish,
+};
+
+/* parked/: keys that failed too often and are offered to nobody. Moving one to
+ * recover/ offers it again. */
+
+const struct dir dir_parked = {
+	.which = TREE_PARKED,
+	.name = "parked",
+	.flags = VIEW_FLAGS,
+	.files = &held_files,
+	SHOWS(RING_VIEW_PARKED),
+	.unlink = keyfile_finish,
+	.rename = keyfile_move,
+};
+
+/* done/: keys that are finished, and remembered for `keep`, so that nobody does
+ * them again. All nodes show the same. The contents are the last note: the
+ * result. Removing a file frees its name; moving it to recover/ offers the key
+ * again. */
+
+const struct dir dir_done = {
+	.which = TREE_DONE,
+	.name = "done",
+	.flags = VIEW_FLAGS | DIR_BEST_EFFORT,
+	.files = &held_files,
+	SHOWS(RING_VIEW_DONE),
+	.unlink = keyfile_finish,
+	.rename = keyfile_move,
+};

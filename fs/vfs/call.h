@@ -1,0 +1,143 @@
+/* SPDX-License-Identifier: MIT */
+/* Requests of the kernel, until they are answered. Thread: the loop. */
+#ifndef FS_VFS_CALL_H
+#define FS_VFS_CALL_H
+
+#include "fs/vfs/dir.h"
+
+enum call_what {
+	CALL_CREATE, /* reply: entry of c->id, and c->handle */
+	CALL_MKNOD,  /* reply: entry of c->id */
+	CALL_OPEN,   /* reply: c->handle */
+	CALL_READ,   /* reply: bytes, with call_reply_bytes() */
+	CALL_WRITE,  /* reply: c->size */
+	CALL_ATTR,   /* reply: attributes of c->id */
+	CALL_PLAIN,  /* reply: success */
+};
+
+/* A request from the kernel, until it is answered. call_make() makes it and
+ * call_reply() releases it. If an interrupted call has no result within 50 ms,
+ * it is answered with EINTR, and lives on without req until the result
+ * arrives. */
+struct call {
+	struct tree *tree;
+	fuse_req_t req; /* NULL: answered, but the ring is not done yet */
+	enum call_what what;
+	const struct dir *dir; /* that of the request, or of the file */
+	const struct dir *to;  /* target directory of a rename */
+	const struct files *files;
+	uint32_t queue; /* of dir and to */
+	uint64_t id;
+	char name[RING_NAME_MAX + 1];
+	mode_t mode; /* mode of the new file */
+	uid_t uid;
+	gid_t gid;
+	pid_t pid; /* id of the thread; 0 from outside our pid namespace */
+	struct handle *handle;
+	struct fuse_file_info fi;
+	size_t size;
+	bool is_stream;	 /* the file is read and written in parallel */
+	bool may_repeat; /* it waits, and may be repeated after a takeover */
+
+	/* The views (bit sets of 1 << enum ring_view) in which the kernel
+	 * itself raises an event if this call succeeds. Set them before
+	 * call_commit(). */
+	unsigned creates, deletes, modifies;
+
+	/* Private to call.c. */
+	unsigned heard_creates, heard_deletes, heard_modifies;
+	struct ring_op op; /* filled in by the handler, for call_commit() */
+	struct text note;  /* memory of op.note */
+	size_t n_bytes;	   /* size of the note, for quota.h */
+	struct ring_request request;
+	void (*done)(struct call *c, int rc);
+	void (*received)(struct call *c, int rc);
+	void (*caught_up)(struct call *c, int rc);
+	void (*left)(void *data); /* from call_wait() */
+	void *left_data;
+	int drained;		  /* errno if the mount ends; 0: ETIMEDOUT */
+	struct call *next, *prev; /* list of waiting calls */
+	bool waits, hurries;
+	uint64_t until_ms;	      /* interrupted: time of the EINTR; or 0 */
+	struct call *earlier, *later; /* list of interrupted calls */
+};
+
+/* Make a call for the kernel's request. Never NULL; ends with call_reply(). */
+struct call *call_make(fuse_req_t req, enum call_what what);
+/* Like call_make(), for a request about name in the directory at, or about the
+ * attribute name of the file at. */
+struct call *call_in(fuse_req_t req, enum call_what what, const struct node *at,
+		     const char *name);
+
+/* Answer c and release it. rc: 0, or a negative errno. If a call fails to open
+ * a file, its handle is released as by a last close. */
+void call_reply(struct call *c, int rc);
+
+/* Answer a CALL_READ. bytes are borrowed during the call. */
+void call_reply_bytes(struct call *c, const void *bytes, size_t n);
+
+/* Answer a CALL_READ at offset off of a file whose contents are text. */
+void call_reply_slice(struct call *c, const struct text *text, size_t size,
+		      off_t off);
+/* The same for the handle's text. A read from the beginning renders it anew. */
+void call_reply_text(struct call *c, size_t size, off_t off);
+
+/* Submit c->op to the ring. Then done(c, rc) is called, which must end with
+ * call_reply(); if done is NULL, call_reply() is called directly. If the caller
+ * has too much under way (-ENOSPC), this happens inside this function. done is
+ * not called if the call was interrupted in the meantime. Data borrowed by op
+ * may be released when this function returns. */
+void call_commit(struct call *c, void (*done)(struct call *c, int rc));
+
+/* Wait until everything that any node had committed before now has been applied
+ * here. Then done(c, rc) is called, as in call_commit(). */
+void call_catch_up(struct call *c, void (*done)(struct call *c, int rc));
+
+/* Let c wait until call_go_on(), for code that submits its own requests to the
+ * ring. If c is interrupted and still waits some ms later, or the mount ends
+ * (in that case also inside this function), c is answered, c->req becomes NULL,
+ * and left(data) is called once, to abandon the requests. It may end c at
+ * once. */
+void call_wait(struct call *c, void (*left)(void *data), void *data);
+
+/* End the waiting of c, because none of its requests is under way any more.
+ * Afterwards c ends with call_reply(), which only releases it if c->req is
+ * NULL. */
+void call_go_on(struct call *c);
+
+/* Return the first of the calls that wait for the ring and concern name, linked
+ * by next, newest first. The list may contain a few calls about other names. */
+struct call *call_waiting(struct tree *t, const char *name);
+
+/* A key has changed: announce this to the watchers that get no event from the
+ * kernel. */
+void call_hear(struct tree *t, const struct ring_change *change);
+/* Answer EINTR to callers that were interrupted and have waited long enough.
+ * Returns when the next call is due. */
+uint64_t call_tick(struct tree *t, uint64_t now_ms);
+void call_drain(struct tree *t);
+
+/* Check that the caller may touch what belongs to uid: it must be uid, the
+ * mount's owner, or root. 0 or -EPERM. */
+int call_may(const struct call *c, uid_t uid);
+
+/* Check that the caller may administer the node: it must be the mount's owner
+ * or root. 0 or -EPERM. */
+int call_may_administer(const struct call *c);
+
+/* Continue a rename: pass text, which is copied, to c->to as the contents of
+ * name. Then received(c, rc) is called, which must end with call_reply(). */
+void call_hand_over(struct call *c, const char *name, const struct text *text,
+		    void (*received)(struct call *c, int rc));
+/* End a receive(). */
+void tree_received(struct call *c, int rc);
+
+/* Parse the value of an extended attribute: a decimal number of at most 9
+ * digits. Returns 0 if it is none. */
+uint64_t xattr_number(const char *value, size_t len);
+
+/* For struct files: accept every change of attributes without effect, because
+ * cp -p, install, touch and the `>` of a shell make them. */
+void xattr_accept(struct call *c, const struct stat *st, int to_set);
+
+#endif

@@ -1,0 +1,266 @@
+/* SPDX-License-Identifier: MIT */
+/* What a directory of the tree consists of.
+ *
+ * A directory has one `const struct dir` and, for the files in it, one `const
+ * struct files`. Both are tables of functions. A missing function (NULL)
+ * refuses the operation (EPERM), or has the default given below. To add a
+ * directory, give it a number here and a line in fs/daemon/dirs.c.
+ *
+ * The root is the directory of the default queue, whose number is 0. Every
+ * other queue has a root, too, with the directories that are DIR_IN_QUEUES. One
+ * struct dir serves all queues; the node or the call says which one is meant.
+ *
+ * An entry is identified by a number of 56 bits, its id. The directory chooses
+ * it, and never uses it for something else while the daemon runs. node.c makes
+ * the node id by adding the class, which identifies the directory. So a key has
+ * a different node id in each directory. If it had the same in two of them, the
+ * kernel would consider a rename from one to the other as done, and not ask us.
+ *
+ * Before calling a directory, fs/fuse/ has handled names over 255 bytes
+ * (ENAMETOOLONG), scratch files, the herald's own operations, and
+ * interrupts.
+ *
+ * Thread: the loop. */
+#ifndef FS_VFS_DIR_H
+#define FS_VFS_DIR_H
+
+#include <fuse_lowlevel.h>
+#include <stdbool.h>
+
+#include "gossip/base/buf.h"
+#include "gossip/base/text.h"
+#include "ring/ring.h"
+
+struct call;
+struct handle;
+struct node;
+struct tree;
+
+/* The directories. The herald uses the same numbers. */
+enum tree_dir {
+	TREE_KEYS,
+	TREE_OWNED,
+	TREE_RECOVER,
+	TREE_RELEASE,
+	TREE_PARKED,
+	TREE_DONE,
+	TREE_SUBMIT,
+	TREE_PEERS,
+	TREE_ROUTE,
+	TREE_STATUS,
+	TREE_CTL,
+	TREE_LEADERS,
+	TREE_LEADING,
+	TREE_MODEL,
+	TREE_EVENTS,
+	TREE_CALL,
+	TREE_SERVE,
+
+	/* Not in the root: scratch files exist in every writable directory, and
+	 * all directories in call/ are of the same kind. */
+	TREE_SCRATCH,
+	TREE_CALL_CMD,
+
+	/* A new directory goes here. The numbers are part of node ids, which
+	 * the kernel keeps across an upgrade. */
+	TREE_N_DIRS
+};
+
+/* The files in a directory. Each function may be NULL. */
+struct files {
+	/* Fill in the attributes that differ from the default (regular file,
+	 * 0644, nlink 1, the mount's owner, times of the daemon's start, size
+	 * of the rendered text). 0; -ENOENT if the entry is gone. NULL: always
+	 * there, with the default. */
+	int (*attr)(struct tree *t, uint64_t id, struct stat *st);
+
+	/* Add the whole contents. Called when the file is opened, for the text
+	 * of the handle, and for the size in every getattr unless attr has set
+	 * one: keep it cheap. 0 or -ENOENT. NULL: the file is empty. */
+	int (*render)(struct tree *t, uint64_t id, struct text *out);
+
+	/* Add the target of a symbolic link. 0 or -ENOENT. NULL: EINVAL. */
+	int (*readlink)(struct tree *t, uint64_t id, struct text *out);
+
+	/* Open the file: c->handle exists with an empty text, and c->fi.flags
+	 * are the flags. NULL: allow only reading, of the rendered text;
+	 * opening for writing is EPERM. */
+	void (*open)(struct call *c);
+
+	/* Reply with call_reply_bytes(). NULL: read the handle's text. */
+	void (*read)(struct call *c, size_t size, off_t off);
+
+	/* A reply of 0 tells the caller that all n bytes were written. bytes
+	 * are borrowed during the call. NULL: EPERM. */
+	void (*write)(struct call *c, const char *bytes, size_t n, off_t off);
+
+	/* Change attributes. c->handle is NULL if the caller used a path.
+	 * to_set: FUSE_SET_ATTR_*. A reply of 0 sends the resulting attributes.
+	 * NULL: EPERM. */
+	void (*setattr)(struct call *c, const struct stat *st, int to_set);
+
+	/* NULL: 0. */
+	int (*fsync)(struct tree *t, struct handle *h);
+
+	/* A copy of the open file c->handle, which is open for writing, is
+	 * closed; close(2) waits for the reply. NULL: do nothing; the kernel
+	 * does not even ask. */
+	void (*flush)(struct call *c);
+
+	/* Handle flock(2) of c->handle, if the lock is not local to this
+	 * machine. op: LOCK_SH, LOCK_EX or LOCK_UN, possibly with LOCK_NB.
+	 * NULL: use a local lock. */
+	void (*flock)(struct call *c, int op);
+
+	/* Determine the local lock of an open file: the lock belongs to node id
+	 * *ino, and expires when the version changes. 0, -ESTALE; -ENOLCK:
+	 * there is none. NULL: the file's own lock. */
+	int (*lock)(struct tree *t, const struct handle *h, uint64_t *ino,
+		    uint64_t *version);
+
+	/* The last close. The tree frees the handle afterwards. */
+	void (*release)(struct tree *t, struct handle *h);
+
+	/* Save h->data for the process that takes over, and restore it there
+	 * (passed.c). Malformed bytes set in->bad. NULL: there is no data. */
+	void (*save)(struct tree *t, const struct handle *h, struct buf *out);
+	void (*load)(struct tree *t, struct handle *h, struct bytes_in *in);
+
+	/* The names of the attributes, terminated by NULL, and a function that
+	 * adds the value of one, without newline. 0; -ENODATA (also for unknown
+	 * names) or -ENOENT. */
+	const char *const *xattr_names;
+	int (*xattr)(struct tree *t, uint64_t id, const char *name,
+		     struct text *out);
+	/* Set the attribute c->name. value is borrowed during the call. NULL:
+	 * EPERM. */
+	void (*set_xattr)(struct call *c, const char *value, size_t len);
+};
+
+enum {
+	/* Mode 0775 if there is a group, else 0755. Names with a leading dot
+	 * are scratch files. (Other directories always have 0755.) */
+	DIR_WRITABLE = 1,
+	DIR_HERALDED = 2,    /* changes in it may be announced */
+	DIR_BEST_EFFORT = 4, /* ... and dropped when too many wait */
+	/* Not a directory, but a file in the root. Each lookup gives it another
+	 * id, so that each open has a node of its own, because the kernel locks
+	 * the node during a write. */
+	DIR_IS_FILE = 8,
+	DIR_SERIALS = 16,   /* ids have a serial number above DIR_ID_BITS */
+	DIR_REWRITTEN = 32, /* a MODIFY includes a CLOSE_WRITE */
+	DIR_DELAYED = 64,   /* announced some ms later, if still true */
+	/* Files in it have mode 0664 if there is a group, else 0644. Whoever may
+	 * write one may call its setattr, which must store no attributes. */
+	DIR_SHARED = 128,
+	DIR_CONSTANT = 256, /* the attributes of its files never change */
+	DIR_VIEW = 1 << 9,  /* it lists the keys of a view of the ring */
+	/* Who has opened it at the top level, and does not read it, is a worker
+	 * that waits for keys. */
+	DIR_AWAITED = 1 << 10,
+	DIR_NOT_AT_TOP = 1 << 11,  /* the root of the mount does not show it */
+	DIR_IN_QUEUES = 1 << 12,   /* the roots of the other queues show it */
+	DIR_TAKES_TURNS = 1 << 13, /* lookups are throttled: see turns.h */
+};
+
+#define CACHED_S 86400.0 /* the kernel may cache for a day what never changes */
+/* Attributes that may change are valid for the system call that looked up the
+ * name. Otherwise open(2) and stat(2) ask for them once more. The kernel rounds
+ * this up to one or two ticks of its clock. */
+#define ONE_CALL_S 0.001
+
+/* With DIR_SERIALS, the lowest bits of an id identify the file. The bits above
+ * only distinguish nodes, and are not part of the inode number. */
+enum {
+	DIR_ID_BITS = 8
+};
+
+/* A directory. Each function may be NULL. */
+struct dir {
+	enum tree_dir which;
+	const char *name;
+	unsigned flags;
+	const struct files *files;
+	enum ring_view view; /* with DIR_VIEW */
+
+	/* If the entries are directories: their description, which is an entry
+	 * of the table that the root does not show. NULL: the entries are
+	 * files. */
+	const struct dir *below;
+
+	/* Replaces lookup where every name exists, and is remembered only while
+	 * the kernel refers to it. Count one more reference to name. parent is
+	 * the id of the directory, if that is a subdirectory; uid is the user
+	 * who looks the name up, and is charged for it (quota.h). 0; -ENOENT,
+	 * -ENOSPC. */
+	int (*refer)(struct tree *t, uint64_t parent, const char *name,
+		     uid_t uid, uint64_t *id);
+	/* The kernel drops n references to id, an entry of this directory. Set
+	 * where refer is. */
+	void (*forget)(struct tree *t, uint64_t id, uint64_t n);
+
+	/* Find the id of name in the directory at. 0 or -ENOENT. */
+	int (*lookup)(struct tree *t, const struct node *at, const char *name,
+		      uint64_t *id);
+
+	/* Return whether the thread tid gets the entry *id for a name that
+	 * lookup() has not found. */
+	bool (*lookup_late)(struct tree *t, const char *name, pid_t tid,
+			    uint64_t *id);
+
+	/* Return the ids of all entries, as a new array of *n that free()
+	 * releases (or NULL and 0). Called once per opendir. Each entry is
+	 * asked for its name later, so the array may contain entries that are
+	 * gone by then. NULL: the directory is empty. */
+	uint64_t *(*list)(struct tree *t, const struct node *at, size_t *n);
+
+	/* Return the name of id, borrowed until the next turn of the loop; NULL
+	 * if this directory does not show it now. */
+	const char *(*name_of)(struct tree *t, const struct node *at,
+			       uint64_t id);
+
+	/* Make c->name: set c->id, then call call_reply(c, 0). c->handle is
+	 * NULL for mknod. */
+	void (*create)(struct call *c);
+	void (*unlink)(struct call *c);
+	/* Rename from c->dir to c->to; the name is c->name in both. */
+	void (*rename)(struct call *c);
+	/* Rename within the directory. */
+	void (*move)(struct call *c, const char *new_name);
+	/* A file from elsewhere was renamed to c->name in this directory, and
+	 * c->note is its contents: make a key of it, or replace the note of
+	 * that key. Ends with tree_received(). */
+	void (*receive)(struct call *c);
+
+	/* These are called after each change of a key, and after changes of
+	 * nodes, placement, health or leader. They announce CREATE, DELETE and
+	 * MODIFY. The tree itself announces changes of the directories that
+	 * show keys. */
+	void (*on_change)(struct tree *t, const struct ring_change *change);
+	void (*on_status)(struct tree *t);
+	/* Called after each change of an election. */
+	void (*on_election)(struct tree *t,
+			    const struct ring_election_change *change);
+	/* Called when members have arrived, changed or gone. */
+	void (*on_peers)(struct tree *t);
+	/* Called once per turn of the loop. Returns when the next call is due
+	 * at the latest; UINT64_MAX: never. */
+	uint64_t (*on_flush)(struct tree *t, uint64_t now_ms);
+	/* Called when tree->is_held has changed. */
+	void (*on_hold)(struct tree *t);
+	/* The mount ends: answer the callers that call_wait() does not know. */
+	void (*drain)(struct tree *t);
+	/* Make tree_data() when the tree is created, and release it. */
+	void (*init)(struct tree *t);
+	void (*finish)(struct tree *t);
+
+	/* Save the data of the directory for the process that takes over, and
+	 * restore it there, before any open file (passed.c). */
+	void (*save)(struct tree *t, struct buf *out);
+	void (*load)(struct tree *t, struct bytes_in *in);
+	/* Return whether something is under way that cannot be saved. It must
+	 * end soon. NULL: never. */
+	bool (*is_busy)(const struct tree *t);
+};
+
+#endif

@@ -1,0 +1,468 @@
+/* SPDX-License-Identifier: MIT */
+/* flock(2): the kernel passes all locks on files of the mount to us. If the
+ * lock of a file belongs to the cluster, the file handles it itself
+ * (files->flock). All others are local locks, as on any file system. The kernel
+ * handles locks on directories itself.
+ *
+ * A lock is identified by a node id. For keys there is one lock per life,
+ * whichever directory the file was opened in, and a fresh one each time the key
+ * changes hands. A request goes one of these ways:
+ *
+ *   ask -> 0, EWOULDBLOCK, ESTALE, ENOLCK         at once
+ *   ask -> waits -> granted -> 0                  or ESTALE, see settle_one()
+ *   ask -> waits -> EINTR -> asks again -> waits  a signal was handled
+ *   ask -> waits -> EINTR -> GRACE_MS             a signal ended the wait
+ *   ask -> waits -> ESTALE                        the life is over
+ *   ask -> waits -> ENOLCK                        the mount ends, or the kernel
+ *                                                 would end it: see limit_ms()
+ *
+ * POSIX record locks are refused. The kernel asks us about them, because
+ * otherwise it would grant them as if they were the same. */
+#include "fs/vfs/vfs.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+
+#include "fs/vfs/locks.h"
+#include "gossip/base/hash.h"
+#include "gossip/base/util.h"
+
+#include <utlist.h>
+
+enum {
+	/* After a signal with SA_RESTART, the kernel asks again at once, from
+	 * the same open file. Its place in the queue is kept for this long. */
+	GRACE_MS = 100,
+	/* Waiting calls per user; further ones get ENOLCK. */
+	WAITERS_MAX = 4096,
+	/* Callers answered per turn of the loop: thousands may wait for a
+	 * lock. */
+	SLICE = 256,
+};
+
+/* The number of waiting calls of a user. */
+struct person {
+	uid_t uid;
+	size_t n_waiters;
+	UT_hash_handle hh;
+};
+
+/* A caller that waits, or was interrupted a moment ago. */
+struct waiter {
+	struct lock_wish wish;
+	struct tree *tree;
+	struct handle *handle;
+	uid_t uid;
+	bool is_counted;   /* included in the count of uid */
+	fuse_req_t req;	   /* NULL: interrupted, and its place is kept */
+	bool is_granted;   /* it got the lock in the meantime */
+	uint64_t until_ms; /* end of the wait, or of the kept place */
+	struct waiter *prev, *next;
+};
+
+/* The lock of an open file. */
+struct file_lock {
+	struct lock_owner owner;
+	bool is_told; /* the caller knows that it has the lock */
+	struct waiter *kept;
+};
+
+struct tree_locks {
+	struct locks *locks;
+	struct person *people;
+	/* Oldest first. */
+	struct waiter *waiters;
+	struct waiter *kept;
+	uint64_t limit_ms; /* longest possible wait; 0: no limit */
+};
+
+/* ---- Limits of waiting ---- */
+
+/* Read a timeout in seconds; 0 if it is not set, or this kernel does not have
+ * it. */
+static uint64_t request_timeout(const char *file)
+{
+	FILE *f = fopen(file, "re");
+	uint64_t s = 0;
+
+	if (f == NULL)
+		return 0;
+	if (fscanf(f, "%" SCNu64, &s) != 1)
+		s = 0;
+	fclose(f);
+	return s;
+}
+
+/* Return how long a request may wait. If the kernel limits the time of
+ * requests, it aborts the whole mount when one takes too long (fuse 9). So we
+ * end the wait well before that. */
+static uint64_t limit_ms(void)
+{
+	uint64_t usual =
+		request_timeout("/proc/sys/fs/fuse/default_request_timeout");
+	uint64_t most =
+		request_timeout("/proc/sys/fs/fuse/max_request_timeout");
+
+	if (usual == 0 || (most != 0 && most < usual))
+		usual = most;
+	return usual * 1000 / 4 * 3;
+}
+
+/* ---- Waiting ---- */
+
+static struct waiter *waiter_of(struct lock_wish *wish)
+{
+	char *base = (char *)wish;
+
+	return (struct waiter *)(void *)(base - offsetof(struct waiter, wish));
+}
+
+bool tree_wait_begin(struct tree *t, uid_t uid)
+{
+	struct tree_locks *l = t->locks;
+	struct person *p;
+
+	HASH_FIND(hh, l->people, &uid, sizeof(uid), p);
+	if (p == NULL) {
+		p = xcalloc(1, sizeof(*p));
+		p->uid = uid;
+		HASH_ADD(hh, l->people, uid, sizeof(p->uid), p);
+	}
+	return ++p->n_waiters <= WAITERS_MAX;
+}
+
+void tree_wait_end(struct tree *t, uid_t uid)
+{
+	struct tree_locks *l = t->locks;
+	struct person *p;
+
+	HASH_FIND(hh, l->people, &uid, sizeof(uid), p);
+	if (--p->n_waiters == 0) {
+		HASH_DEL(l->people, p);
+		free(p);
+	}
+}
+
+uint64_t tree_wait_until(const struct tree *t)
+{
+	return t->locks->limit_ms == 0 ? UINT64_MAX
+				       : boot_ms() + t->locks->limit_ms;
+}
+
+static void waiter_free(struct waiter *w)
+{
+	if (w->is_counted)
+		tree_wait_end(w->tree, w->uid);
+	free(w);
+}
+
+/* Determine the lock that a flock of h concerns now. By default, wish->id
+ * remains that of h itself. */
+static int lock_of(struct tree *t, const struct handle *h,
+		   struct lock_wish *wish)
+{
+	return h->files->lock == NULL
+		       ? 0
+		       : h->files->lock(t, h, &wish->id, &wish->version);
+}
+
+/* Answer the call of w, and release w. */
+static void answer(struct waiter *w, int error)
+{
+	DL_DELETE(w->tree->locks->waiters, w);
+	w->handle->lock->is_told |= error == 0;
+	fuse_reply_err(w->req, error);
+	waiter_free(w);
+}
+
+/* Give up the place of w, because the caller did not return. */
+static void leave_place(struct waiter *w)
+{
+	struct tree_locks *l = w->tree->locks;
+	struct file_lock *f = w->handle->lock;
+
+	f->kept = NULL;
+	DL_DELETE(l->kept, w);
+	if (!w->is_granted)
+		locks_cancel(l->locks, &w->wish);
+	else if (!f->is_told)
+		locks_drop(l->locks, &f->owner);
+	waiter_free(w);
+}
+
+/* Handle the result of locks_next() for w. Some changes are not reported (a key
+ * that was passed on and came back); they are noticed here. */
+static void settle_one(struct waiter *w, int rc)
+{
+	struct lock_wish now = {0};
+
+	if (rc == 0)
+		rc = lock_of(w->tree, w->handle, &now);
+	if (rc == 0 && now.version != w->wish.version)
+		rc = -ESTALE;
+	if (rc != 0)
+		locks_drop(w->tree->locks->locks, &w->handle->lock->owner);
+	if (w->req != NULL)
+		answer(w, -rc);
+	else
+		w->is_granted = true; /* or not: then asking again tells */
+}
+
+/* Answer the callers that have got their lock; if there are many, the rest in
+ * the next turn of the loop. */
+static void settle(struct tree *t)
+{
+	struct lock_wish *wish;
+	int rc;
+
+	for (int i = 0; i < SLICE; i++) {
+		wish = locks_next(t->locks->locks, &rc);
+		if (wish == NULL)
+			return;
+		settle_one(waiter_of(wish), rc);
+	}
+}
+
+static void give_up(struct waiter *w, int error)
+{
+	locks_cancel(w->tree->locks->locks, &w->wish);
+	answer(w, error);
+}
+
+/* Like on_interrupt() in call.c, but w can be answered here. A file has only
+ * one kept place, that of the thread that was interrupted last. */
+static void on_interrupt(fuse_req_t req, void *data)
+{
+	struct waiter *w = data;
+	struct tree_locks *l = w->tree->locks;
+	struct file_lock *f = w->handle->lock;
+
+	if (f->kept != NULL)
+		leave_place(f->kept);
+	f->kept = w;
+	w->req = NULL;
+	w->until_ms = boot_ms() + GRACE_MS;
+	DL_DELETE(l->waiters, w);
+	DL_APPEND(l->kept, w);
+	fuse_reply_err(req, EINTR);
+}
+
+static void wait_for_it(struct waiter *w)
+{
+	struct tree *t = w->tree;
+	bool may = w->is_counted || tree_wait_begin(t, w->uid);
+
+	w->is_counted = true;
+	w->until_ms = tree_wait_until(t);
+	DL_APPEND(t->locks->waiters, w);
+	if (t->draining || !may)
+		give_up(w, ENOLCK);
+	else if (fuse_req_interrupted(w->req))
+		on_interrupt(w->req, w);
+	else
+		fuse_req_interrupt_func(w->req, on_interrupt, w);
+}
+
+/* If the caller returns to its kept place with the same request, let it go on
+ * waiting there, and return true. */
+static bool comes_back(fuse_req_t req, struct handle *h,
+		       const struct lock_wish *wish)
+{
+	struct waiter *w = h->lock->kept;
+
+	if (w == NULL)
+		return false;
+	if (w->is_granted || w->wish.exclusive != wish->exclusive ||
+	    w->wish.id != wish->id || w->wish.version != wish->version) {
+		h->lock->is_told |= w->is_granted; /* leave_place() keeps it */
+		leave_place(w);
+		return false;
+	}
+	h->lock->kept = NULL;
+	DL_DELETE(w->tree->locks->kept, w);
+	w->req = req;
+	wait_for_it(w);
+	return true;
+}
+
+/* Request the lock. Returns 0, -EWOULDBLOCK or -EINPROGRESS. */
+static int ask(struct tree *t, struct waiter *w, bool may_wait)
+{
+	struct file_lock *f = w->handle->lock;
+	int rc = locks_ask(t->locks->locks, &w->wish, may_wait);
+
+	f->is_told = rc == 0;
+	return rc;
+}
+
+static void ask_for(fuse_req_t req, struct handle *h,
+		    const struct lock_wish *wish, bool may_wait)
+{
+	struct tree *t = fuse_req_userdata(req);
+	struct waiter *w = xcalloc(1, sizeof(*w));
+
+	*w = (struct waiter){.wish = *wish, .tree = t, .handle = h, .req = req};
+	w->uid = fuse_req_ctx(req)->uid;
+	int rc = ask(t, w, may_wait);
+
+	if (rc == -EINPROGRESS) {
+		wait_for_it(w);
+	} else {
+		fuse_reply_err(req, -rc);
+		waiter_free(w);
+	}
+}
+
+static struct file_lock *file_lock(struct handle *h)
+{
+	if (h->lock == NULL)
+		h->lock = xcalloc(1, sizeof(*h->lock));
+	return h->lock;
+}
+
+void tree_lock_ask(fuse_req_t req, fuse_ino_t ino, struct handle *h, int op)
+{
+	struct tree *t = fuse_req_userdata(req);
+
+	if (op & LOCK_UN) {
+		tree_lock_drop(t, h);
+		fuse_reply_err(req, 0);
+		return;
+	}
+	struct node n = tree_node(t, ino);
+	struct lock_wish wish = {
+		.id = n.in != NULL ? tree_number_of(n.in, n.id) : ino,
+		.owner = &file_lock(h)->owner,
+		.exclusive = (op & LOCK_EX) != 0,
+	};
+	int rc = lock_of(t, h, &wish);
+
+	if (rc != 0)
+		fuse_reply_err(req, -rc);
+	else if (op & LOCK_NB || !comes_back(req, h, &wish))
+		ask_for(req, h, &wish, !(op & LOCK_NB));
+	settle(t); /* a lock that h held in the other mode may be free now */
+}
+
+/* ---- Life cycle ---- */
+
+void tree_lock_init(struct tree *t)
+{
+	t->locks = xcalloc(1, sizeof(*t->locks));
+	t->locks->locks = locks_create();
+	t->locks->limit_ms = limit_ms();
+}
+
+void tree_lock_finish(struct tree *t)
+{
+	locks_destroy(t->locks->locks);
+	free(t->locks);
+}
+
+void tree_lock_take(struct tree *t, struct handle *h)
+{
+	struct lock_wish wish = {.owner = &file_lock(h)->owner,
+				 .exclusive = true};
+
+	if (lock_of(t, h, &wish) == 0)
+		h->lock->is_told =
+			locks_ask(t->locks->locks, &wish, false) == 0;
+}
+
+void tree_lock_drop(struct tree *t, struct handle *h)
+{
+	struct file_lock *f = h->lock;
+
+	if (f == NULL)
+		return;
+	if (f->kept != NULL)
+		leave_place(f->kept);
+	f->is_told = false;
+	locks_drop(t->locks->locks, &f->owner);
+	settle(t);
+}
+
+void tree_lock_close(struct tree *t, struct handle *h)
+{
+	tree_lock_drop(t, h);
+	free(h->lock);
+	h->lock = NULL;
+}
+
+void tree_lock_save(const struct handle *h, struct buf *out)
+{
+	struct lock_wish held = {0};
+	bool holds = h->lock != NULL && locks_held(&h->lock->owner, &held);
+
+	buf_u8(out, holds);
+	if (!holds)
+		return;
+	buf_u64(out, held.id);
+	buf_u64(out, held.version);
+	buf_u8(out, held.exclusive);
+}
+
+void tree_lock_load(struct tree *t, struct handle *h, struct bytes_in *in)
+{
+	if (bytes_u8(in) == 0)
+		return;
+	struct lock_wish wish = {.owner = &file_lock(h)->owner};
+
+	wish.id = bytes_u64(in);
+	wish.version = bytes_u64(in);
+	wish.exclusive = bytes_u8(in) != 0;
+	h->lock->is_told = locks_ask(t->locks->locks, &wish, false) == 0;
+}
+
+bool tree_lock_is_held(const struct handle *h)
+{
+	struct lock_wish held = {0};
+
+	return h->lock != NULL && locks_held(&h->lock->owner, &held) &&
+	       held.exclusive;
+}
+
+bool tree_lock_is_busy(const struct tree *t)
+{
+	return t->locks->kept != NULL || locks_has_next(t->locks->locks);
+}
+
+void tree_lock_renew(struct tree *t, uint64_t id, uint64_t version)
+{
+	locks_renew(t->locks->locks, id, version);
+	settle(t);
+}
+
+void tree_lock_drain(struct tree *t)
+{
+	while (t->locks->waiters != NULL)
+		give_up(t->locks->waiters, ENOLCK);
+	while (t->locks->kept != NULL)
+		leave_place(t->locks->kept);
+}
+
+static bool is_due(const struct waiter *w, uint64_t now_ms)
+{
+	return w != NULL && w->until_ms <= now_ms;
+}
+
+uint64_t tree_lock_tick(struct tree *t, uint64_t now_ms)
+{
+	struct tree_locks *l = t->locks;
+
+	for (int i = 0; i < SLICE && is_due(l->waiters, now_ms); i++)
+		give_up(l->waiters, ENOLCK);
+	for (int i = 0; i < SLICE && is_due(l->kept, now_ms); i++)
+		leave_place(l->kept);
+	settle(t);
+	uint64_t due_ms = locks_has_next(l->locks) ? now_ms : UINT64_MAX;
+
+	if (l->waiters != NULL && l->waiters->until_ms < due_ms)
+		due_ms = l->waiters->until_ms;
+	if (l->kept != NULL && l->kept->until_ms < due_ms)
+		due_ms = l->kept->until_ms;
+	return due_ms;
+}

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: MIT */
+/* Local locks, and the limits of callers that wait. Thread: the loop. */
+#ifndef FS_VFS_FLOCK_H
+#define FS_VFS_FLOCK_H
+
+#include "fs/vfs/dir.h"
+
+void tree_lock_init(struct tree *t);
+void tree_lock_finish(struct tree *t);
+
+/* Handle flock(2) of h, whose node is ino, as a local lock. Replies: err 0,
+ * EWOULDBLOCK, EINTR, ENOLCK, ESTALE. Unlocking never fails. */
+void tree_lock_ask(fuse_req_t req, fuse_ino_t ino, struct handle *h, int op);
+/* Give h an exclusive lock, if the lock is free. */
+void tree_lock_take(struct tree *t, struct handle *h);
+/* Take the lock away from h. */
+void tree_lock_drop(struct tree *t, struct handle *h);
+/* Handle the last close of h. */
+void tree_lock_close(struct tree *t, struct handle *h);
+/* The object of the local lock ino has this version now. Callers that wait for
+ * another version are told so. */
+void tree_lock_renew(struct tree *t, uint64_t ino, uint64_t version);
+
+/* Answer callers that have waited too long. Returns when the next call is
+ * due. */
+uint64_t tree_lock_tick(struct tree *t, uint64_t now_ms);
+void tree_lock_drain(struct tree *t);
+
+/* Count a call of user uid that waits for another caller, as for a lock.
+ * Returns false if the user has too many of them; call tree_wait_end() in any
+ * case. */
+bool tree_wait_begin(struct tree *t, uid_t uid);
+void tree_wait_end(struct tree *t, uid_t uid);
+/* Return until when a call that begins now may wait, because the kernel may
+ * have a limit. */
+uint64_t tree_wait_until(const struct tree *t);
+
+/* Return whether h has an exclusive local lock. */
+bool tree_lock_is_held(const struct handle *h);
+/* Save the local lock that h holds, and restore it. */
+void tree_lock_save(const struct handle *h, struct buf *out);
+void tree_lock_load(struct tree *t, struct handle *h, struct bytes_in *in);
+/* Return whether a place is kept for an interrupted caller, or a lock is about
+ * to be granted. */
+bool tree_lock_is_busy(const struct tree *t);
+
+#endif

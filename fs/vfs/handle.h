@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: MIT */
+/* Open files, from the kernel's open or create to its release. Thread: the
+ * loop. */
+#ifndef FS_VFS_HANDLE_H
+#define FS_VFS_HANDLE_H
+
+#include "fs/vfs/dir.h"
+#include "gossip/base/hash.h"
+
+/* An open file. */
+struct handle {
+	const struct files *files;
+	uint64_t id;
+	int flags;		/* flags of open(2) */
+	uid_t uid;		/* its user, for quota.h */
+	size_t n_bytes;		/* also for quota.h; see handle_charge() */
+	struct text text;	/* contents for read; fixed at open */
+	void *data;		/* for the functions in files */
+	bool is_held;		/* also for them */
+	bool is_opening;	/* private to passed.c */
+	struct file_lock *lock; /* private to flock.c */
+	struct worker *worker;	/* private to worker.c */
+
+	uint64_t number; /* struct fuse_file_info's fh */
+	UT_hash_handle hh;
+};
+
+/* Make an open file for the requesting user. Returns NULL if the user has too
+ * many (ENOSPC). */
+struct handle *handle_make(fuse_req_t req, const struct files *files,
+			   uint64_t id, int flags);
+void handle_free(struct tree *t, struct handle *h);
+/* Add an open file with the number that the kernel knows. The caller fills
+ * it. */
+struct handle *handle_add(struct tree *t, const struct files *files,
+			  uint64_t number);
+/* Return the open file with that number, which is fh of struct
+ * fuse_file_info. */
+struct handle *handle_find(const struct tree *t, uint64_t number);
+
+/* Record that the open file h uses n_bytes of memory from now on. 0, or
+ * -ENOSPC: the user has too much already, so this is not allowed. */
+int handle_charge(struct tree *t, struct handle *h, size_t n_bytes);
+
+/* Replace the text of h by what its file contains now. 0; -ENOENT; -ENOSPC as
+ * above. */
+int handle_render(struct tree *t, struct handle *h);
+
+#endif

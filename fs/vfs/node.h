@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: MIT */
+/* Node ids, and the attributes of what they stand for. Thread: the loop. */
+#ifndef FS_VFS_NODE_H
+#define FS_VFS_NODE_H
+
+#include "fs/vfs/dir.h"
+
+/* The meaning of a node id. */
+struct node {
+	const struct dir *dir;	   /* for a directory other than the root */
+	const struct dir *in;	   /* for a file: its directory */
+	const struct files *files; /* for a file: in->files */
+	uint64_t id;
+	uint32_t queue; /* of a directory, a root, or a DIR_IS_FILE */
+	bool root, ghost;
+};
+
+struct node tree_node(const struct tree *t, fuse_ino_t ino);
+/* The directory that has ino as an entry; NULL: the tree itself, or nobody. */
+const struct dir *tree_dir_of(const struct tree *t, fuse_ino_t ino);
+/* Return whether the root of queue has an entry for d. */
+bool tree_is_shown(const struct dir *d, uint32_t queue);
+fuse_ino_t tree_ino_of_dir(const struct dir *d, uint32_t queue);
+/* Return a new id for a DIR_IS_FILE of queue. */
+uint64_t tree_serial(struct tree *t, uint32_t queue);
+fuse_ino_t tree_ino_of(enum tree_dir d, uint64_t id);
+/* Return the inode number for stat(2), which is the same for each lookup of a
+ * name. */
+fuse_ino_t tree_number_of(const struct dir *d, uint64_t id);
+
+/* Convert a time in microseconds, for a struct stat. */
+struct timespec tree_time_of(uint64_t us);
+void tree_attr_default(const struct tree *t, struct stat *st);
+/* Fill in the attributes of directory d, or for NULL of the root. For a
+ * subdirectory, the caller must set the inode number. */
+void tree_attr_dir(const struct tree *t, const struct dir *d, uint32_t queue,
+		   struct stat *st);
+/* Get the type, mode and owner of an entry of d. 0, or -ENOENT if it is gone. */
+int tree_attr_owner(struct tree *t, const struct dir *d, uint64_t id,
+		    struct stat *st);
+/* Get all its attributes. */
+int tree_attr(struct tree *t, const struct dir *d, uint64_t id,
+	      struct stat *st);
+/* Return how long the kernel may cache the attributes of an entry of d, in
+ * seconds. */
+double tree_attr_timeout(const struct dir *d);
+/* Like tree_attr(), as an entry. The kernel may cache subdirectories, but no
+ * files. */
+int tree_entry(struct tree *t, const struct dir *d, uint64_t id,
+	       struct fuse_entry_param *e);
+/* Find name in at, as an entry. 0 or a negative errno. */
+int tree_find(struct tree *t, const struct node *at, const char *name,
+	      struct fuse_entry_param *e);
+/* Make an entry for a name in d that has no node of its own, because it is gone
+ * again, or because only the herald has asked for it. All of these names share
+ * one node: the kernel needs about 1 KiB for each node that it knows. When
+ * somebody else looks the name up, the kernel replaces the node. */
+void tree_ghost(const struct tree *t, const struct dir *d,
+		struct fuse_entry_param *e);
+
+/* Return the name of a node of the cluster, or "" for RING_NONE. */
+const char *tree_node_name(const struct tree *t, uint32_t index);
+
+#endif

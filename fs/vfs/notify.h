@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: MIT */
+/* Announcements to the watchers of a directory, and its times for stat(2).
+ *
+ * An inotify watch pins its inode. So nobody watches a directory of a queue
+ * unless the kernel has looked it up and not forgotten it, and changes in all
+ * others cost nothing here. Thread: the loop. */
+#ifndef FS_VFS_NOTIFY_H
+#define FS_VFS_NOTIFY_H
+
+#include "fs/herald/herald.h"
+#include "fs/vfs/dir.h"
+
+/* Update the mtime of directory d, because its listing has changed. */
+void tree_touch_in(struct tree *t, uint32_t queue, enum tree_dir d);
+/* Let the herald announce to watchers that this happened to name in d. */
+void tree_post_in(struct tree *t, uint32_t queue, enum tree_dir d,
+		  const char *name, enum herald_what what);
+/* Drop the pending announcements for name in d, because the kernel itself is
+ * just raising an event for it. */
+void tree_forget_in(struct tree *t, uint32_t queue, enum tree_dir d,
+		    const char *name);
+
+/* The same at the top level. */
+#define tree_touch(t, d)	    tree_touch_in(t, 0, d)
+#define tree_post(t, d, name, what) tree_post_in(t, 0, d, name, what)
+#define tree_forget(t, d, name)	    tree_forget_in(t, 0, d, name)
+
+#endif

@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/vfs/quota.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+
+#include "gossip/base/hash.h"
+#include "gossip/base/util.h"
+
+/* A user with something to count. */
+struct quota {
+	uid_t uid;
+	size_t n_files, n_bytes;
+	UT_hash_handle hh;
+};
+
+static struct quota *find(const struct tree *t, uid_t uid)
+{
+	struct quota *q;
+
+	HASH_FIND(hh, t->quotas, &uid, sizeof(uid), q);
+	return q;
+}
+
+static bool fits(size_t had, size_t n, size_t limit)
+{
+	return had <= limit && n <= limit - had;
+}
+
+void quota_keep(struct tree *t, uid_t uid, size_t n_files, size_t n_bytes)
+{
+	if (tree_is_owner(t, uid))
+		return;
+	struct quota *q = find(t, uid);
+
+	if (q == NULL) {
+		q = xcalloc(1, sizeof(*q));
+		q->uid = uid;
+		HASH_ADD(hh, t->quotas, uid, sizeof(q->uid), q);
+	}
+	q->n_files += n_files;
+	q->n_bytes += n_bytes;
+	t->n_quota_files += n_files;
+	t->n_quota_bytes += n_bytes;
+}
+
+int quota_take(struct tree *t, uid_t uid, size_t n_files, size_t n_bytes)
+{
+	if (tree_is_owner(t, uid))
+		return 0;
+	const struct quota *q = find(t, uid);
+
+	if (!fits(q == NULL ? 0 : q->n_files, n_files, QUOTA_FILES) ||
+	    !fits(q == NULL ? 0 : q->n_bytes, n_bytes, QUOTA_BYTES) ||
+	    !fits(t->n_quota_files, n_files, QUOTA_ALL_FILES) ||
+	    !fits(t->n_quota_bytes, n_bytes, QUOTA_ALL_BYTES))
+		return -ENOSPC;
+	quota_keep(t, uid, n_files, n_bytes);
+	return 0;
+}
+
+void quota_give(struct tree *t, uid_t uid, size_t n_files, size_t n_bytes)
+{
+	struct quota *q = tree_is_owner(t, uid) ? NULL : find(t, uid);
+
+	if (q == NULL) {
+		assert(tree_is_owner(t, uid) || (n_files == 0 && n_bytes == 0));
+		return;
+	}
+	assert(q->n_files >= n_files && q->n_bytes >= n_bytes);
+	q->n_files -= n_files;
+	q->n_bytes -= n_bytes;
+	t->n_quota_files -= n_files;
+	t->n_quota_bytes -= n_bytes;
+	if (q->n_files > 0 || q->n_bytes > 0)
+		return;
+	HASH_DEL(t->quotas, q);
+	free(q);
+}

@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: MIT */
+/* What the directories are built on: the state of the tree, and the headers of
+ * this room, of which dir.h is the one to read first. Thread: the loop. */
+#ifndef FS_VFS_VFS_H
+#define FS_VFS_VFS_H
+
+#include <fcntl.h>
+
+#include "fs/vfs/call.h"
+#include "fs/vfs/flock.h"
+#include "fs/vfs/handle.h"
+#include "fs/vfs/node.h"
+#include "fs/vfs/notify.h"
+#include "fs/vfs/tree.h"
+#include "gossip/base/mem.h"
+
+enum {
+	CALL_BUCKETS = 256
+};
+
+struct tree {
+	struct ring *ring;
+	struct herald *herald; /* may be NULL: then nothing is announced */
+	char *mountpoint;
+	uid_t uid;
+	gid_t gid;
+	mode_t write_mode;
+	char *version, *address;
+	char *upgrade;				 /* content of status/upgrade */
+	int (*on_upgrade)(void *data);		 /* may be NULL */
+	int (*write_backup)(void *data, int fd); /* may be NULL */
+	struct tree_backup *backups;		 /* a list */
+	void *data_of_owner;
+	struct cluster *cluster; /* may be NULL */
+	uint32_t expect, restart_grace_ms;
+	struct timespec started;
+	bool draining;
+	struct call *waiting[CALL_BUCKETS]; /* by name; private to call.c */
+	struct call *hurried;	/* interrupted calls, oldest first; private */
+	struct handle *handles; /* by number */
+	uint64_t last_handle;
+	unsigned n_waiting; /* unread listings of a DIR_AWAITED */
+	struct tree_locks *locks;
+	struct quota *quotas;
+	size_t n_quota_files, n_quota_bytes; /* sum over all users */
+	uint64_t turn;			     /* counts the turns of the loop */
+	uint64_t last_serial;
+	struct errand *errands;
+	uint64_t errands_ms; /* when to repeat refused ones */
+	struct kept_waiter *kept_waiters;
+	struct turns *turns;		      /* private to turns.c */
+	struct fars *fars;		      /* private to rpc/client.c */
+	struct near *nears;		      /* private to rpc/server.c */
+	bool is_held;			      /* see tree_hold() */
+	uint64_t groups_rest_ms;	      /* private to permit.c */
+	const struct dir *const *dirs;	      /* by enum tree_dir */
+	enum tree_dir views[RING_N_VIEWS];    /* the directory of each */
+	void *data[TREE_N_DIRS];	      /* see tree_data() */
+	struct timespec changed[TREE_N_DIRS]; /* mtime of each directory */
+	bool passes_fixed; /* it is saved or loaded as ringfs 1.0.0 does it */
+	bool warned_pid;
+};
+
+/* Return whether uid is root or the mount's owner. No quota limits them: they
+ * could just as well end the daemon. */
+static inline bool tree_is_owner(const struct tree *t, uid_t uid)
+{
+	return uid == 0 || uid == t->uid;
+}
+
+/* Return a pointer to the data of directory d in this tree. It is NULL at
+ * first; the directory's finish() frees it. */
+static inline void **tree_data(struct tree *t, enum tree_dir d)
+{
+	return &t->data[d];
+}
+
+#endif
