@@ -4,8 +4,8 @@
  * election. Then waiting callers are answered, and the mount is closed.
  * Without a mount this node shows nothing any more, and tells the others so:
  * they need not wait for its lease. Next come the herald, which may still be
- * inside the mount, and the cluster. Finally node.c closes the ring, and waits
- * for its last writes. */
+ * inside the mount, the cluster, and the store of output. Finally node.c closes
+ * the ring, and waits for its last writes. */
 #include "fs/daemon/node_impl.h"
 
 #include <assert.h>
@@ -20,6 +20,7 @@
 #include "fs/daemon/mount/mount.h"
 #include "fs/daemon/mount/mountpoint.h"
 #include "fs/daemon/sdnotify.h"
+#include "fs/output/spool.h"
 #include "fs/vfs/tree.h"
 #include "gossip/base/util.h"
 
@@ -33,23 +34,34 @@ static void close_handle(uv_handle_t *handle, void *data)
 		uv_close(handle, NULL);
 }
 
+static void on_output_closed(void *data)
+{
+	struct node *n = data;
+
+	n->output = NULL;
+	uv_walk(&n->loop, close_handle, NULL); /* this ends the loop */
+}
+
 static void on_cluster_closed(void *data)
 {
 	struct node *n = data;
 
 	n->cluster = NULL;
-	uv_walk(&n->loop, close_handle, NULL); /* this ends the loop */
+	if (n->output != NULL)
+		output_spool_close(n->output, on_output_closed, n);
+	else
+		on_output_closed(n);
 }
 
-/* The cluster waits for the disk, or for a name server. Its thread cannot be
- * stopped, so the process ends without it. */
+/* A thread waits for the disk, or for a name server. It cannot be stopped, so
+ * the process ends without it. */
 static void on_close_timeout(uv_timer_t *handle)
 {
 	struct node *n = handle->data;
 
 	log_warning(
 		"the disk or a name server does not answer: the last records "
-		"of other members may not be saved");
+		"of other members may not be saved, nor the last output");
 	n->stuck = true;
 	uv_stop(&n->loop);
 }

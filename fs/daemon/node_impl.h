@@ -70,6 +70,7 @@ struct node {
 	struct cluster *cluster;
 	struct herald *herald;
 	struct ring *ring;
+	struct output_spool *output;
 	struct tree *tree;
 	struct mount *mount;
 	int place;	   /* the lock on the mountpoint, or -1 */

@@ -13,6 +13,7 @@
 #include "fs/log/log.h"
 #include "fs/daemon/mount/mount.h"
 #include "fs/daemon/sdnotify.h"
+#include "fs/output/spool.h"
 #include "fs/status/peers.h"
 #include "fs/daemon/dirs.h"
 #include "gossip/base/util.h"
@@ -171,6 +172,8 @@ static void start_tree(struct node *n)
 				     .data = n};
 	char errmsg[RING_ERRMSG_SIZE];
 
+	n->output = output_spool_create(&n->loop, n->state.dir, 1u << 30);
+	config.output = n->output;
 	n->tree = tree_create(&config);
 	mount.userdata = n->tree;
 	int rc = n->passed != NULL ? resume_mount(n, &mount, errmsg)

@@ -33,6 +33,9 @@
  *
  *				     <-	CLOSING: nothing has begun
  *
+ * A command that begins with a dot is served by the daemon itself. Its
+ * conversations are in the tree's builtin_talks, which an upgrade does not save.
+ *
  * Only the node that has dialled a line hangs up, a minute after the last
  * conversation. A member that was declared dead counts as having hung up, even
  * if its machine is only frozen. Thread: the loop. */

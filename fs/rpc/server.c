@@ -120,11 +120,18 @@ static void on_news(struct talk_end *e)
 
 /* ---- Receiving ---- */
 
+static bool is_name(const uint8_t *bytes, size_t len)
+{
+	size_t n_dot = len > 1 && bytes[0] == '.';
+
+	return name_is_good(bytes + n_dot, len - n_dot);
+}
+
 /* Parse cmd and key, and terminate each with a NUL. Handlers use them in paths,
- * so they must be valid names, whatever the other node sends. The key may be a
- * member: a dot and a name. */
+ * so they must be valid names, whatever the other node sends. Each may have a
+ * dot in front: a builtin command, or a member. */
 static bool parse_ask(const uint8_t *bytes, size_t len,
-		      char cmd[RING_NAME_MAX + 1], char key[RING_NAME_MAX + 1])
+		      char cmd[RING_NAME_MAX + 1], char key[RING_NAME_MAX + 2])
 {
 	struct bytes_in in = bytes_in_of(bytes, len);
 	size_t n_cmd = bytes_u8(&in);
@@ -132,10 +139,8 @@ static bool parse_ask(const uint8_t *bytes, size_t len,
 	size_t n_key = bytes_left(&in);
 
 	const uint8_t *rest = bytes_take(&in, n_key);
-	size_t n_dot = n_key > 1 && rest[0] == '.';
 
-	if (at == NULL || !name_is_good(at, n_cmd) ||
-	    !name_is_good(rest + n_dot, n_key - n_dot))
+	if (at == NULL || !is_name(at, n_cmd) || !is_name(rest, n_key))
 		return false;
 	memcpy(cmd, at, n_cmd);
 	cmd[n_cmd] = '\0';
@@ -146,11 +151,18 @@ static bool parse_ask(const uint8_t *bytes, size_t len,
 
 static void on_ask(struct near *n, const uint8_t *bytes, size_t len)
 {
-	char cmd[RING_NAME_MAX + 1], key[RING_NAME_MAX + 1];
+	char cmd[RING_NAME_MAX + 1], key[RING_NAME_MAX + 2];
 	struct peer peer;
 
 	if (n->end.talk != NULL || !parse_ask(bytes, len, cmd, key)) {
 		done(n, -ECONNRESET);
+		return;
+	}
+	struct talks *talks = cmd[0] == '.' ? n->tree->builtin_talks
+					    : talk_file_talks(n->tree);
+
+	if (talks == NULL) {
+		done(n, -EOPNOTSUPP);
 		return;
 	}
 	n->has_called = n->has_repeat = n->is_going = false;
@@ -162,7 +174,7 @@ static void on_ask(struct near *n, const uint8_t *bytes, size_t len)
 				: "",
 		.uid = n->tree->uid, /* this user has no quota */
 	};
-	talk_begin(talk_file_talks(n->tree), &n->end, &topic);
+	talk_begin(talks, &n->end, &topic);
 	talk_hold_back(&n->end);
 	int rc = is_ours(n) ? talk_ask(&n->end, boot_ms()) : -EREMOTE;
 

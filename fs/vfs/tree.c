@@ -31,6 +31,7 @@ struct tree *tree_create(const struct tree_config *config)
 	t->write_backup = config->write_backup;
 	t->data_of_owner = config->data;
 	t->cluster = config->cluster;
+	t->output = config->output;
 	t->expect = config->expect;
 	t->restart_grace_ms = config->restart_grace_ms;
 	clock_gettime(CLOCK_REALTIME, &t->started);
@@ -147,6 +148,7 @@ void tree_hold(struct tree *t, bool on)
 void tree_drain(struct tree *t)
 {
 	t->draining = true;
+	t->output = NULL;
 	tree_lock_drain(t);
 	turns_drain(t);
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)

@@ -25,6 +25,7 @@
 struct tree;
 struct cluster;
 struct herald;
+struct output_spool;
 struct dir;
 
 struct tree_config {
@@ -36,10 +37,11 @@ struct tree_config {
 	gid_t gid;
 	mode_t write_mode; /* 0755, or 0775 with a group */
 	const char *version;
-	const char *address;	   /* ADDR:PORT of this node */
-	struct cluster *cluster;   /* borrowed; NULL: there is no cluster */
-	uint32_t expect;	   /* expected number of nodes, for status/ */
-	uint32_t restart_grace_ms; /* for status/limits */
+	const char *address;	     /* ADDR:PORT of this node */
+	struct cluster *cluster;     /* borrowed; NULL: there is no cluster */
+	struct output_spool *output; /* borrowed until tree_drain(); or NULL */
+	uint32_t expect;	     /* expected number of nodes, for status/ */
+	uint32_t restart_grace_ms;   /* for status/limits */
 	/* Begin an upgrade, and report its progress by tree_on_upgrade().
 	 * Return 0 or -EBUSY. May be NULL. */
 	int (*on_upgrade)(void *data);

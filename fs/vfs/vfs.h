@@ -31,7 +31,8 @@ struct tree {
 	int (*write_backup)(void *data, int fd); /* may be NULL */
 	struct tree_backup *backups;		 /* a list */
 	void *data_of_owner;
-	struct cluster *cluster; /* may be NULL */
+	struct cluster *cluster;     /* may be NULL */
+	struct output_spool *output; /* may be NULL */
 	uint32_t expect, restart_grace_ms;
 	struct timespec started;
 	bool draining;
@@ -51,6 +52,7 @@ struct tree {
 	struct turns *turns;		      /* private to turns.c */
 	struct fars *fars;		      /* private to rpc/client.c */
 	struct near *nears;		      /* private to rpc/server.c */
+	struct talks *builtin_talks;	      /* see rpc/lines.h; may be NULL */
 	bool is_held;			      /* see tree_hold() */
 	uint64_t groups_rest_ms;	      /* private to permit.c */
 	const struct dir *const *dirs;	      /* by enum tree_dir */

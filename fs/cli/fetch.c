@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/fetch.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "gossip/base/util.h"
+
+int fetch_open(const char *dir)
+{
+	char *path = xasprintf("%s/" OUTPUT_CTL, dir);
+	int fd = open(path, O_RDWR | O_CLOEXEC);
+
+	if (fd < 0)
+		fd = -errno;
+	free(path);
+	return fd;
+}
+
+void fetch_init(struct fetch *f, const char *queue, const char *key,
+		enum output_stream stream)
+{
+	struct output_query *q = &f->cursor.query;
+
+	*f = (struct fetch){.cursor.query.stream = stream};
+	snprintf(q->queue, sizeof(q->queue), "%s", queue != NULL ? queue : "");
+	snprintf(q->key, sizeof(q->key), "%s", key);
+}
+
+void fetch_finish(struct fetch *f)
+{
+	text_finish(&f->bytes);
+}
+
+static int ask(int fd, struct fetch *const *all, size_t n)
+{
+	struct buf message = {0};
+
+	buf_u8(&message, OUTPUT_QUERY);
+	for (size_t i = 0; i < n; i++)
+		output_put_query(&message, &all[i]->cursor.query);
+	int rc = write(fd, message.base, message.len) < 0 ? -errno : 0;
+
+	free(message.base);
+	return rc;
+}
+
+int fetch_next(int fd, struct fetch *const *all, size_t n)
+{
+	static char room[OUTPUT_READ_BYTES];
+	/* The kernel pins each page of the buffer. */
+	size_t size = least(n * (OUTPUT_PIECE_BYTES + OUTPUT_ANSWER_BYTES) + 1,
+			    sizeof(room));
+	int rc = ask(fd, all, n);
+
+	assert(n >= 1 && n <= OUTPUT_QUERIES_MAX);
+	if (rc != 0)
+		return rc;
+	ssize_t len = read(fd, room, size);
+
+	if (len < 0)
+		return -errno;
+	struct bytes_in in = bytes_in_of(room, (size_t)len);
+
+	for (size_t i = 0; i < n; i++) {
+		struct fetch *f = all[i];
+		struct output_answer a;
+
+		if (!output_get_answer(&in, &a))
+			return -EPROTO;
+		output_advance(&f->cursor, &a, &f->bytes);
+		f->size = a.size;
+		memcpy(f->node, a.node, strlen(a.node) + 1);
+	}
+	return 0;
+}
+
+char *fetch_why(const struct fetch *f)
+{
+	const struct output_query *q = &f->cursor.query;
+	const char *node = f->node[0] != '\0' ? f->node : "a forgotten node";
+	unsigned attempt = q->name.attempt;
+
+	switch (f->cursor.state) {
+	case OUTPUT_WHOLE:
+	case OUTPUT_RUNNING:
+		return xasprintf("attempt %u is running on %s", attempt, node);
+	case OUTPUT_CUT:
+		return xasprintf("attempt %u printed %" PRIu64 " bytes, and %s "
+				 "has dropped the middle; see --output-mib",
+				 attempt, f->size, node);
+	case OUTPUT_PARTIAL:
+		return xasprintf("the output of attempt %u is incomplete: its "
+				 "worker or %s has died, or had no room",
+				 attempt, node);
+	case OUTPUT_NO_KEY:
+		return xstrdup("there is no such key, or it is forgotten");
+	case OUTPUT_NO_ATTEMPT:
+		return attempt == 0 ? xstrdup("it has not run yet")
+				    : xasprintf("its history has no attempt %u",
+						attempt);
+	case OUTPUT_NOT_STORED:
+		return xasprintf("%s has no output of attempt %u: its worker "
+				 "kept none, it was dropped as the oldest, or "
+				 "lost in a crash or on a full disk",
+				 node, attempt);
+	case OUTPUT_NODE_DOWN:
+		return xasprintf("the output of attempt %u is on %s, which is "
+				 "down or cannot be reached",
+				 attempt, node);
+	default:
+		return xasprintf("the output of attempt %u is on %s, which "
+				 "does not answer, or cannot read it",
+				 attempt, node);
+	}
+}

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: MIT */
+/* The event loop's side of the store (store.h), which works in a thread of
+ * libuv. Appends wait in memory, and many share one commit. A read sees all
+ * appends that were accepted before it. The output of keys that the ring has
+ * forgotten is removed in the background.
+ *
+ * Thread: the loop. */
+#ifndef FS_OUTPUT_SPOOL_H
+#define FS_OUTPUT_SPOOL_H
+
+#include "fs/output/wire.h"
+
+struct output_spool;
+struct uv_loop_s;
+
+/* Make a spool for the store in dir, which is copied. Touches no disk. */
+struct output_spool *output_spool_create(struct uv_loop_s *loop,
+					 const char *dir, uint64_t limit_bytes);
+
+/* Do all that was accepted, and release s. cb runs once, later; never if the
+ * disk hangs. */
+void output_spool_close(struct output_spool *s, void (*cb)(void *data),
+			void *data);
+
+uint64_t output_spool_limit(const struct output_spool *s);
+
+/* Return whether more appends may be added, or too much waits for the disk. */
+bool output_spool_has_room(const struct output_spool *s);
+void output_spool_append(struct output_spool *s, const struct output_append *a);
+
+/* Owned by the caller; it stays in place, and untouched, until done. */
+struct output_read {
+	struct buf queries;
+	struct buf answers; /* result: one for each query is added */
+	void (*done)(struct output_read *r);
+	struct output_read *next; /* private */
+};
+void output_spool_read(struct output_spool *s, struct output_read *r);
+
+/* Note that the ring has forgotten a key. */
+void output_spool_on_removed(struct output_spool *s);
+
+/* Start what is due. Call it in each turn of the loop; returns when the next
+ * call is due at the latest. */
+uint64_t output_spool_run(struct output_spool *s, const struct ring *ring,
+			  uint64_t now_ms);
+
+#endif

@@ -1,0 +1,393 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/output/store.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "gossip/base/db.h"
+#include "gossip/base/util.h"
+
+/* The ring needs the disk more. With less free space than this, nothing is
+ * written; with less than twice as much, the file does not grow. */
+#define RESERVE_BYTES (UINT64_C(64) << 20)
+#define N_ATTEMPTS    16 /* the latest of a key that are kept, besides its first */
+
+/* Each append replaces the row in outputs, so the lowest rowid is the output
+ * that was written longest ago. */
+static const struct db_tables tables = {
+	.schema = "CREATE TABLE outputs (id INTEGER, attempt INTEGER,"
+		  " claimed_us INTEGER, stdout_size INTEGER,"
+		  " stderr_size INTEGER, has_ended INTEGER,"
+		  " UNIQUE (id, attempt));"
+		  "CREATE TABLE pieces (id INTEGER, attempt INTEGER,"
+		  " stream INTEGER, at INTEGER, bytes BLOB,"
+		  " UNIQUE (id, attempt, stream, at));",
+	.application = 0x72664f75,
+	.format = 1,
+};
+
+enum statement {
+	PUT_OUTPUT,
+	PUT_PIECE,
+	GET_OUTPUT,
+	GET_PIECES,
+	DROP_OUTPUTS,
+	DROP_PIECES,
+	DROP_MIDDLE,
+	RENAME_OUTPUT,
+	RENAME_PIECES,
+	GET_OLDEST,
+	GET_SIZES,
+	LIST_IDS,
+	N_STATEMENTS
+};
+
+#define OF_ATTEMPT  " WHERE id = ?1 AND attempt = ?2"
+#define OF_ATTEMPTS " WHERE id = ?1 AND attempt BETWEEN ?2 AND ?3"
+#define OF_STREAM   OF_ATTEMPT " AND stream = ?3"
+
+static const char *const sql[N_STATEMENTS] = {
+	[PUT_OUTPUT] = "REPLACE INTO outputs VALUES (?, ?, ?, ?, ?, ?)",
+	[PUT_PIECE] = "REPLACE INTO pieces VALUES (?, ?, ?, ?, ?)",
+	[GET_OUTPUT] = "SELECT stdout_size, stderr_size, has_ended"
+		       " FROM outputs" OF_ATTEMPT " AND claimed_us = ?3",
+	[GET_PIECES] = "SELECT at, bytes FROM pieces" OF_STREAM " AND at >="
+		       " (SELECT ifnull(max(at), 0) FROM pieces" OF_STREAM
+		       " AND at <= ?4) ORDER BY at",
+	[DROP_OUTPUTS] = "DELETE FROM outputs" OF_ATTEMPTS,
+	[DROP_PIECES] = "DELETE FROM pieces" OF_ATTEMPTS,
+	[DROP_MIDDLE] = "DELETE FROM pieces" OF_STREAM " AND at >= ?4"
+			" AND at < ?5 AND at + length(bytes) <= ?5",
+	[RENAME_OUTPUT] =
+		"UPDATE OR REPLACE outputs SET attempt = ?3" OF_ATTEMPT,
+	[RENAME_PIECES] =
+		"UPDATE OR REPLACE pieces SET attempt = ?3" OF_ATTEMPT,
+	[GET_OLDEST] = "SELECT id, attempt FROM outputs ORDER BY rowid LIMIT 1",
+	[GET_SIZES] = "SELECT page_count * page_size,"
+		      " (page_count - freelist_count) * page_size FROM"
+		      " pragma_page_count, pragma_freelist_count,"
+		      " pragma_page_size",
+	[LIST_IDS] = "SELECT DISTINCT id FROM outputs WHERE id > ? ORDER BY id",
+};
+
+struct output_store {
+	char *dir, *path;
+	uint64_t limit_bytes, head_bytes;
+	sqlite3 *db; /* NULL: not open */
+	sqlite3_stmt *statements[N_STATEMENTS];
+	/* The first error of the current call. No statement runs after it. */
+	int rc;
+};
+
+/* ---- Statements ---- */
+
+/* The parameters of a statement. */
+#define WITH(...) ((const uint64_t[6]){__VA_ARGS__})
+
+static bool next_row(struct output_store *s, sqlite3_stmt *st)
+{
+	int rc = s->rc == 0 ? sqlite3_step(st) : SQLITE_DONE;
+
+	if (rc != SQLITE_ROW && rc != SQLITE_DONE)
+		s->rc = db_err(s->db, rc);
+	return rc == SQLITE_ROW;
+}
+
+/* The caller resets the statement. */
+static sqlite3_stmt *bound(const struct output_store *s, enum statement which,
+			   const uint64_t values[6])
+{
+	sqlite3_stmt *st = s->statements[which];
+
+	for (int i = 0; i < sqlite3_bind_parameter_count(st); i++)
+		sqlite3_bind_int64(st, i + 1, (int64_t)values[i]);
+	return st;
+}
+
+/* Run a statement, and return whether it has a row; that is copied to row. */
+static bool get(struct output_store *s, enum statement which,
+		const uint64_t values[6], uint64_t row[3])
+{
+	sqlite3_stmt *st = bound(s, which, values);
+	bool has_row = next_row(s, st);
+
+	for (int i = 0; has_row && i < sqlite3_column_count(st); i++)
+		row[i] = (uint64_t)sqlite3_column_int64(st, i);
+	sqlite3_reset(st);
+	return has_row;
+}
+
+static void change(struct output_store *s, enum statement which,
+		   const uint64_t values[6])
+{
+	uint64_t none[3];
+
+	get(s, which, values, none);
+}
+
+/* ---- The file ---- */
+
+static void close_file(struct output_store *s)
+{
+	for (int i = 0; i < N_STATEMENTS; i++) {
+		sqlite3_finalize(s->statements[i]);
+		s->statements[i] = NULL;
+	}
+	sqlite3_close(s->db);
+	s->db = NULL;
+}
+
+static int open_file(struct output_store *s)
+{
+	int rc = db_open(s->path, &s->db);
+
+	if (rc == 0)
+		rc = db_run(s->db, "PRAGMA synchronous = NORMAL;"
+				   "PRAGMA temp_store = MEMORY");
+	if (rc == 0)
+		rc = db_make_tables(s->db, &tables);
+	for (int i = 0; rc == 0 && i < N_STATEMENTS; i++)
+		rc = db_err(s->db, sqlite3_prepare_v2(s->db, sql[i], -1,
+						      &s->statements[i], NULL));
+	if (rc != 0)
+		close_file(s);
+	else /* a daemon that stops need not wait for a flush */
+		sqlite3_db_config(s->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1,
+				  NULL);
+	return rc;
+}
+
+static void remove_file(struct output_store *s)
+{
+	char *log = xasprintf("%s-wal", s->path);
+
+	close_file(s);
+	unlink(log);
+	unlink(s->path);
+	free(log);
+}
+
+/* Begin a call, and its transaction. False if there is no file, or s->rc is
+ * set. end() follows in any case. */
+static bool begin(struct output_store *s, bool makes_file)
+{
+	s->rc = 0;
+	if (s->db == NULL && (makes_file || access(s->path, F_OK) == 0))
+		s->rc = open_file(s);
+	if (s->db != NULL)
+		s->rc = db_run(s->db, "BEGIN");
+	return s->db != NULL && s->rc == 0;
+}
+
+static int end(struct output_store *s)
+{
+	if (s->db != NULL && s->rc == 0)
+		s->rc = db_run(s->db, "COMMIT");
+	if (s->db != NULL && s->rc != 0)
+		db_run(s->db, "ROLLBACK");
+	if (s->rc == -EUCLEAN)
+		remove_file(s);
+	return s->rc;
+}
+
+struct output_store *output_store_create(const char *dir, uint64_t limit_bytes)
+{
+	struct output_store *s = xcalloc(1, sizeof(*s));
+
+	s->dir = xstrdup(dir);
+	s->path = xasprintf("%s/" OUTPUT_STORE_FILE, dir);
+	s->limit_bytes = limit_bytes;
+	s->head_bytes = limit_bytes / OUTPUT_HEAD_SHARE;
+	return s;
+}
+
+void output_store_destroy(struct output_store *s)
+{
+	if (s == NULL)
+		return;
+	close_file(s);
+	free(s->path);
+	free(s->dir);
+	free(s);
+}
+
+/* ---- Writing ---- */
+
+static void drop(struct output_store *s, uint64_t id, uint64_t first_attempt,
+		 uint64_t last_attempt)
+{
+	change(s, DROP_OUTPUTS, WITH(id, first_attempt, last_attempt));
+	change(s, DROP_PIECES, WITH(id, first_attempt, last_attempt));
+}
+
+static void make_room(struct output_store *s, uint64_t n_bytes,
+		      uint64_t free_bytes, uint64_t *n_dropped)
+{
+	uint64_t sizes[3] = {0}, oldest[3] = {0}; /* sizes: of the file; used */
+
+	get(s, GET_SIZES, WITH(0), sizes);
+	uint64_t growth = free_bytes - least(free_bytes, 2 * RESERVE_BYTES);
+	uint64_t room = least(s->limit_bytes, sizes[0] + growth);
+
+	if (s->rc == 0 && n_bytes > room)
+		s->rc = -ENOSPC;
+	while (sizes[1] + n_bytes > room &&
+	       get(s, GET_OLDEST, WITH(0), oldest)) {
+		drop(s, oldest[0], oldest[1], oldest[1]);
+		get(s, GET_SIZES, WITH(0), sizes);
+		++*n_dropped;
+	}
+}
+
+static void put_piece(struct output_store *s, const struct output_append *a)
+{
+	uint64_t id = a->name.id, attempt = a->name.attempt;
+	uint64_t size = a->sizes[a->stream];
+	sqlite3_stmt *st = bound(s, PUT_PIECE,
+				 WITH(id, attempt, a->stream, size - a->len));
+
+	sqlite3_bind_blob(st, 5, a->bytes, (int)a->len, SQLITE_STATIC);
+	next_row(s, st);
+	sqlite3_reset(st);
+	if (size > s->head_bytes + OUTPUT_TAIL_BYTES)
+		change(s, DROP_MIDDLE,
+		       WITH(id, attempt, a->stream, s->head_bytes,
+			    size - OUTPUT_TAIL_BYTES));
+}
+
+static void append(struct output_store *s, const struct output_append *a)
+{
+	uint64_t id = a->name.id, attempt = a->name.attempt;
+
+	if (a->flags & OUTPUT_FIRST)
+		change(s, DROP_PIECES, WITH(id, attempt, attempt));
+	if (a->flags & OUTPUT_FIRST && attempt > N_ATTEMPTS)
+		drop(s, id, 2, attempt - N_ATTEMPTS);
+	if (a->former != 0) {
+		change(s, RENAME_OUTPUT, WITH(id, a->former, attempt));
+		change(s, RENAME_PIECES, WITH(id, a->former, attempt));
+	}
+	if (a->len > 0)
+		put_piece(s, a);
+	change(s, PUT_OUTPUT,
+	       WITH(id, attempt, a->name.claimed_us, a->sizes[OUTPUT_STDOUT],
+		    a->sizes[OUTPUT_STDERR], (a->flags & OUTPUT_LAST) != 0));
+}
+
+int output_store_write(struct output_store *s, struct bytes_in appends,
+		       uint64_t *n_dropped)
+{
+	struct output_append a;
+	struct statvfs disk;
+
+	if (statvfs(s->dir, &disk) != 0)
+		return -errno;
+	uint64_t free_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
+
+	if (free_bytes < RESERVE_BYTES)
+		return -ENOSPC;
+	if (begin(s, true))
+		make_room(s, bytes_left(&appends), free_bytes, n_dropped);
+	while (s->rc == 0 && output_get_append(&appends, &a))
+		append(s, &a);
+	return end(s);
+}
+
+/* ---- Reading ---- */
+
+/* Collect the first bytes at or behind q->at, up to the next gap. Returns their
+ * position. */
+static uint64_t get_bytes(struct output_store *s, const struct output_query *q,
+			  struct buf *bytes)
+{
+	sqlite3_stmt *st =
+		bound(s, GET_PIECES,
+		      WITH(q->name.id, q->name.attempt, q->stream, q->at));
+	uint64_t next = q->at;
+
+	while (bytes->len < q->max_len && next_row(s, st)) {
+		uint64_t at = (uint64_t)sqlite3_column_int64(st, 0);
+		const char *piece = sqlite3_column_blob(st, 1);
+		uint64_t behind = at + (uint64_t)sqlite3_column_bytes(st, 1);
+
+		if (at > next && bytes->len > 0)
+			break;
+		if (at > next)
+			next = at;
+		if (behind <= next)
+			continue;
+		size_t n = least(behind - next, q->max_len - bytes->len);
+
+		buf_put(bytes, piece + (next - at), n);
+		next += n;
+	}
+	sqlite3_reset(st);
+	return next - bytes->len;
+}
+
+static void answer(struct output_store *s, const struct output_query *q,
+		   struct buf *out)
+{
+	struct output_answer a = {.state = OUTPUT_NOT_STORED, .name = q->name};
+	struct buf bytes = {0};
+	uint64_t row[3] = {0}; /* the sizes of the streams; has_ended */
+
+	if (s->db != NULL &&
+	    get(s, GET_OUTPUT,
+		WITH(q->name.id, q->name.attempt, q->name.claimed_us), row)) {
+		a.state = row[2] != 0 ? OUTPUT_WHOLE : OUTPUT_RUNNING;
+		a.size = row[q->stream];
+		a.is_over_limit = a.size > s->head_bytes + OUTPUT_TAIL_BYTES;
+	}
+	if (q->at < a.size)
+		a.at = get_bytes(s, q, &bytes);
+	if (bytes.len == 0)
+		a.at = a.size;
+	a.bytes = bytes.base;
+	a.len = (uint32_t)bytes.len;
+	if (s->rc != 0)
+		a = (struct output_answer){.state = OUTPUT_UNREADABLE,
+					   .name = q->name};
+	output_put_answer(out, &a);
+	free(bytes.base);
+}
+
+int output_store_read(struct output_store *s, struct bytes_in queries,
+		      struct buf *out)
+{
+	struct output_query q;
+
+	begin(s, false);
+	while (output_get_query(&queries, &q))
+		answer(s, &q, out);
+	return end(s);
+}
+
+/* ---- Cleaning up ---- */
+
+int output_store_list(struct output_store *s, uint64_t after,
+		      uint64_t ids[OUTPUT_LIST_MAX], size_t *n)
+{
+	*n = 0;
+	if (begin(s, false)) {
+		sqlite3_stmt *st = bound(s, LIST_IDS, WITH(after));
+
+		while (*n < OUTPUT_LIST_MAX && next_row(s, st))
+			ids[(*n)++] = (uint64_t)sqlite3_column_int64(st, 0);
+		sqlite3_reset(st);
+	}
+	return end(s);
+}
+
+int output_store_remove(struct output_store *s, const uint64_t *ids, size_t n)
+{
+	bool is_open = begin(s, false);
+
+	for (size_t i = 0; is_open && i < n; i++)
+		drop(s, ids[i], 0, UINT32_MAX);
+	if (end(s) == 0 && is_open)
+		db_shrink(s->db);
+	return s->rc;
+}

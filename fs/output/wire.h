@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: MIT */
+/* The messages about the output of commands: what a worker stores, what a
+ * reader asks for, and the answers. Workers and readers exchange them with
+ * their daemon through output/.ctl, and daemons with each other.
+ *
+ * Each attempt of a key has two streams. A position counts all bytes that the
+ * command wrote to its stream, also those that were dropped. So a reader sees
+ * each gap, and an output is whole only if its end was stored, too. Pure. */
+#ifndef FS_OUTPUT_WIRE_H
+#define FS_OUTPUT_WIRE_H
+
+#include "gossip/base/buf.h"
+#include "gossip/base/text.h"
+#include "ring/ring.h"
+
+/* A write to this file is one enum output_verb, and its records. A read gives
+ * the answers to the queries that were written last; before there are any, the
+ * size of the head of a stream, in 8 bytes. */
+#define OUTPUT_CTL_NAME ".ctl"
+#define OUTPUT_CTL	"output/" OUTPUT_CTL_NAME
+
+enum output_verb {
+	OUTPUT_STORE = 1, /* appends. EAGAIN: none was accepted; try again */
+	OUTPUT_QUERY,
+};
+
+/* A stream keeps its head, which is a share of the node's limit, and its
+ * tail. */
+#define OUTPUT_HEAD_SHARE  16
+#define OUTPUT_TAIL_BYTES  (1u << 20)
+#define OUTPUT_PIECE_BYTES (64u << 10)	/* at most, in an append or an answer */
+#define OUTPUT_QUERIES_MAX 128		/* in one write */
+#define OUTPUT_READ_BYTES  (512u << 10) /* at most, in all their answers */
+
+enum output_stream {
+	OUTPUT_STDOUT,
+	OUTPUT_STDERR,
+	OUTPUT_N_STREAMS
+};
+
+/* The numbers are sent, so a new one goes to the end. */
+enum output_state {
+	OUTPUT_WHOLE,	/* the command has ended, and this is all it wrote */
+	OUTPUT_RUNNING, /* more may come */
+	OUTPUT_CUT,	/* it was over the limit, and lacks its middle */
+	OUTPUT_PARTIAL, /* parts were lost, or the end may have been */
+	/* With these there are no bytes. */
+	OUTPUT_NO_KEY,
+	OUTPUT_NO_ATTEMPT, /* not begun, or no longer in the history */
+	OUTPUT_NOT_STORED, /* never kept, dropped as the oldest, or lost */
+	OUTPUT_NODE_DOWN,
+	OUTPUT_UNREADABLE, /* the node or its disk fails, or does not answer */
+	OUTPUT_N_STATES
+};
+
+/* One attempt of a key. */
+struct output_name {
+	uint64_t id;
+	/* Set by the daemon. After recover-quorum, an id may be given again. */
+	uint64_t claimed_us;
+	uint32_t attempt;
+};
+
+enum output_append_flag {
+	OUTPUT_FIRST = 1, /* discard what is stored under this name */
+	OUTPUT_LAST = 2,  /* the command has ended, and sizes are final */
+};
+
+/* The next bytes of a stream, if any. */
+struct output_append {
+	struct output_name name;
+	/* If not 0: the command began in this attempt, and has outlived a
+	 * restart of the daemon. What is stored for it gets the new name. */
+	uint32_t former;
+	uint8_t flags, stream;
+	/* How much of each stream was sent or dropped, with these bytes. */
+	uint64_t sizes[OUTPUT_N_STREAMS];
+	const void *bytes; /* borrowed */
+	uint32_t len;
+};
+
+struct output_query {
+	/* With id 0, queue and key name the key. Attempt 0 is the latest. */
+	struct output_name name;
+	char queue[RING_NAME_MAX + 1], key[RING_NAME_MAX + 1];
+	uint8_t stream;
+	uint64_t at;
+	uint32_t max_len; /* set by the daemon */
+};
+
+struct output_answer {
+	/* What holds after the last byte of the stream, if the reader has seen
+	 * no gap. */
+	enum output_state state;
+	bool is_over_limit;
+	struct output_name name;
+	char node[RING_NAME_MAX + 1]; /* where the attempt ran */
+	uint64_t size;		      /* of the stream, so far */
+	uint64_t at;	   /* of bytes; behind a gap, if there is one */
+	const void *bytes; /* borrowed */
+	uint32_t len;
+};
+
+/* The size of an answer without its bytes, at most. */
+#define OUTPUT_ANSWER_BYTES (47 + RING_NAME_MAX)
+
+/* Each get returns false at the end, and sets in->bad for a malformed record. */
+void output_put_append(struct buf *out, const struct output_append *a);
+bool output_get_append(struct bytes_in *in, struct output_append *a);
+void output_put_query(struct buf *out, const struct output_query *q);
+bool output_get_query(struct bytes_in *in, struct output_query *q);
+void output_put_answer(struct buf *out, const struct output_answer *a);
+bool output_get_answer(struct bytes_in *in, struct output_answer *a);
+
+/* A reader's way through a stream. Start from {0}, and fill in the query. */
+struct output_cursor {
+	struct output_query query; /* for the next bytes */
+	bool has_gap;
+	bool is_at_end;		 /* for now, if state is OUTPUT_RUNNING */
+	enum output_state state; /* final if is_at_end */
+};
+
+/* Move c behind the answer to its query, and add the bytes to out. A gap
+ * becomes a line that says how many bytes are missing. */
+void output_advance(struct output_cursor *c, const struct output_answer *a,
+		    struct text *out);
+
+#endif
