@@ -35,7 +35,7 @@ LINK   = $(CC) $(LDFLAGS) $(if $(SAN),-fsanitize=$(SAN))
 RAFT  ?= $(shell $(PKG_CONFIG) --libs raft 2>/dev/null)
 SHARED = $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) $(RAFT)
 LIBS   = $(BUNDLED:%=-l:lib%.a) $(filter-out $(BUNDLED:%=-l%),$(SHARED)) -lpthread
-SRC    = $(wildcard fs/*/*.c fs/*/*/*.c ring/*.c ring/*/*.c \
+SRC    = $(wildcard fs/*.c fs/*/*.c fs/*/*/*.c ring/*.c ring/*/*.c \
 	 gossip/*.c gossip/*/*.c)
 OBJ    = $(SRC:%.c=$O/%.o)
 LIB    = $O/ringfs.a
@@ -51,12 +51,12 @@ man: $(MAN)
 deps:
 	@fs/packaging/deps
 
-$O/ringfs: $O/fs/cli/main.o $(LIB)
+$O/ringfs: $O/fs/main.o $(LIB)
 	$(LINK) -o $@ $^ $(LIBS)
-$(LIB): $(filter-out $O/fs/cli/main.o,$(OBJ))
+$(LIB): $(filter-out $O/fs/main.o,$(OBJ))
 	rm -f $@ && $(AR) qcs $@ $^
 # One file for any Linux of this architecture, whatever its libraries are.
-$O/ringfs-static: $O/fs/cli/main.o $O/fs/cli/static.o $(LIB)
+$O/ringfs-static: $O/fs/main.o $O/fs/cli/static.o $(LIB)
 	$(LINK) -static -o $@ $^ $(shell $(PKG_CONFIG) --static --libs \
 		$(PKGS:libuv=libuv-static)) -lraft -llz4 -Wl,-u,mdb_env_open -llmdb
 $O/fs/%.o: XCFLAGS += -DVERSION='"$(VERSION)"'

@@ -23,7 +23,7 @@ $O/tests/bench/meter: LIBS = -static -lpthread
 $O/tests/bench/snapshot: $(LIB)
 $(SIM): $(SIMOBJ) $(LIB)
 	$(LINK) $(SIMWRAP:%=-Wl,--wrap=%) -o $@ $^ $(LIBS)
-$(HASTY): $O/fs/cli/main.o $(HASTY).o $(LIB)
+$(HASTY): $O/fs/main.o $(HASTY).o $(LIB)
 	$(LINK) -Wl,--wrap=group_open -o $@ $^ $(LIBS)
 # Loaded into a daemon by LD_PRELOAD; never with sanitizers of its own.
 $(SHIM): $O/%.so: %.c Makefile

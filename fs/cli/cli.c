@@ -11,11 +11,13 @@
 #include <sys/xattr.h>
 #include <sysexits.h>
 #include <unistd.h>
+#include <dirent.h>
 
 #include "gossip/base/quote.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 #include "ring/ring.h"
+#include "fs/daemon/config/cmdline.h"
 
 void cli_say(const char *verb, const char *format, ...)
 {
@@ -28,9 +30,8 @@ void cli_say(const char *verb, const char *format, ...)
 
 int (*cli_on_usage)(void);
 
-void cli_exit_usage(const char *verb)
+void cli_exit_usage(void)
 {
-	fprintf(stderr, "Try 'ringfs %s --help'\n", verb);
 	exit(cli_on_usage != NULL ? cli_on_usage() : EX_USAGE);
 }
 
@@ -41,7 +42,8 @@ void cli_usage(const char *verb, const char *format, ...)
 	va_start(args, format);
 	quote_vsay(verb, format, args);
 	va_end(args);
-	cli_exit_usage(verb);
+	cmdline_hint(verb);
+	cli_exit_usage();
 }
 
 int cli_status_of(int rc)
@@ -200,6 +202,55 @@ long long cli_read_number(int dir_fd, const char *path)
 
 	text_finish(&text);
 	return n;
+}
+
+int cli_list(const char *dir, const char *folder, char ***names, size_t *n)
+{
+	char *path = xasprintf("%s/%s", dir, folder);
+	DIR *d = opendir(path);
+	size_t cap = 0;
+	int rc = d == NULL ? -errno : 0;
+
+	free(path);
+	*names = xcalloc(1, sizeof(**names));
+	*n = 0;
+	while (d != NULL) {
+		errno = 0;
+		const struct dirent *e = readdir(d);
+		if (e == NULL)
+			break;
+		if (e->d_name[0] == '.')
+			continue; /* names of keys never begin with a dot */
+		*names = xgrown(*names, *n + 1, &cap, sizeof(**names));
+		(*names)[(*n)++] = xstrdup(e->d_name);
+		(*names)[*n] = NULL;
+	}
+	if (d != NULL) {
+		rc = -errno;
+		closedir(d);
+	}
+	return rc;
+}
+
+void cli_list_free(char **names, size_t n)
+{
+	for (size_t i = 0; i < n; i++)
+		free(names[i]);
+	free(names);
+}
+
+bool cli_is_state(const char *dir, const char *word)
+{
+	char *path = xasprintf("%s/status/state", dir);
+	struct text text = {0};
+
+	cli_read_file(-1, path, &text);
+	text.base[strcspn(text.base, "\n")] = '\0';
+	bool is = strcmp(text.base, word) == 0;
+
+	text_finish(&text);
+	free(path);
+	return is;
 }
 
 const char *cli_fact_in(const char *facts, const char *name, int *len)

@@ -32,10 +32,10 @@ void cli_say(const char *verb, const char *format, ...)
 /* If set, returns the exit status for wrong usage, in the place of 64. */
 extern int (*cli_on_usage)(void);
 
-/* Print "Try 'ringfs VERB --help'" and exit with 64. */
-_Noreturn void cli_exit_usage(const char *verb);
+/* Exit with 64, or as cli_on_usage says. */
+_Noreturn void cli_exit_usage(void);
 
-/* Call cli_say(), then cli_exit_usage(). */
+/* Call cli_say(), point to the verb's help, and call cli_exit_usage(). */
 _Noreturn void cli_usage(const char *verb, const char *format, ...)
 	__attribute__((format(printf, 2, 3)));
 
@@ -85,6 +85,14 @@ int cli_read_route(int dir_fd, const char *key, struct text *out);
 /* Return the number at the beginning of the file at path, below dir_fd, or a
  * negative errno. */
 long long cli_read_number(int dir_fd, const char *path);
+
+/* List the names in DIR/FOLDER: an array of *n strings, terminated by NULL.
+ * cli_list_free() releases it, even after an error. */
+int cli_list(const char *dir, const char *folder, char ***names, size_t *n);
+void cli_list_free(char **names, size_t n);
+
+/* Return whether status/state of the ring at dir has this word. */
+bool cli_is_state(const char *dir, const char *word);
 
 /* Return the value of name in facts, which are lines of NAME VALUE. The value
  * has *len bytes; it is empty if there is none. */

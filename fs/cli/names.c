@@ -162,10 +162,8 @@ void names_prefer_existing(struct names *l, int dir_fd)
 
 void names_finish(struct names *l)
 {
-	for (size_t i = 0; i < l->n; i++)
-		free(l->names[i]);
 	for (size_t i = 0; i < l->n_raws; i++)
 		free(l->raws[i].line);
-	free(l->names);
+	cli_list_free(l->names, l->n);
 	free(l->raws);
 }

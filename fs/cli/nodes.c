@@ -13,9 +13,10 @@
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
-#include "fs/cli/run/proc.h"
+#include "fs/cli/proc.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
+#include "gossip/base/utf8.h"
 
 #define ASK_MS 5000 /* no answer for so long counts as a dead daemon */
 
@@ -185,9 +186,16 @@ const char *nodes_state(const json_t *node)
 
 void nodes_print(json_t *document)
 {
-	if (document == NULL)
-		abort(); /* untested: needs a machine out of memory */
-	json_dumpf(document, stdout, JSON_INDENT(2) | JSON_REAL_PRECISION(16));
+	char *text = mem_check(json_dumps(
+		mem_check(document), JSON_INDENT(2) | JSON_REAL_PRECISION(16)));
+
+	/* jansson leaves DEL and C1 as they are, and a terminal obeys them. */
+	for (const unsigned char *p = (unsigned char *)text; *p != '\0'; p++)
+		if (*p >= 0x7f && utf8_is_control(p))
+			printf("\\u%04X", *p == 0x7f ? *p : *++p);
+		else
+			putchar(*p);
 	putchar('\n');
+	free(text);
 	json_decref(document);
 }

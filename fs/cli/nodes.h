@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The document status/json, as the verbs read it (nodes.c), and the tables that
- * several verbs make of it (ring.c, plan.c). */
+/* The document status/json, as the verbs read it. */
 #ifndef FS_CLI_NODES_H
 #define FS_CLI_NODES_H
 
@@ -8,7 +7,6 @@
 #include <stdbool.h>
 
 struct cli_mount;
-struct text;
 
 /* Read the document, from a daemon that may be stopped or dead. json_decref()
  * releases it. 0; -ETIMEDOUT when there was no answer for wait_ms; -ENOTCONN,
@@ -37,16 +35,5 @@ const char *nodes_state(const json_t *node);
 
 /* Print document on stdout; takes it. */
 void nodes_print(json_t *document);
-
-/* Exit with 64 unless all n changes have the form NAME:WEIGHT. */
-void nodes_check_changes(const char *verb, char **changes, int n);
-
-/* Print what these changes would move, as a table or as JSON. Returns the exit
- * status. */
-int nodes_plan(const struct cli_mount *m, char **changes, int n_changes,
-	       bool json);
-
-/* Add a table of the shares of all nodes to out. */
-void nodes_put_shares(const json_t *document, struct text *out);
 
 #endif

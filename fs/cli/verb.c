@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/cli/verb.h"
 
-#include <assert.h>
-#include <getopt.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,132 +9,110 @@
 
 #include "fs/cli/names.h"
 #include "fs/cli/nodes.h"
-#include "gossip/base/quote.h"
 #include "gossip/base/util.h"
-
-#define OPTIONS_MAX 16
-#define LONG	    256 /* getopt's value of a verb's first option */
 
 /* ---- Options ---- */
 
-/* Set by -m, an option of every verb that looks for its ring. */
 static const char *mount_dir;
 
-static unsigned parse_number(const char *verb, const struct cli_option *o)
-{
-	size_t n = strspn(optarg, "0123456789");
-	unsigned long v = n > 0 && n < 10 && optarg[n] == '\0'
-				  ? strtoul(optarg, NULL, 10)
-				  : ULONG_MAX;
+/* Of every verb that looks for its ring, and of all verbs. */
+static const struct cli_option mount_options[] = {
+	{"mount", 'm', .value = "DIR", .text = &mount_dir,
+	 .help = "the ring mounted at DIR"},
+	{0}};
+static const struct cli_option help_options[] = {
+	{"help", 'h', .help = "show this text"},
+	{0}};
 
-	if (v < o->least || v > o->most)
-		cli_usage(verb, "--%s %s: must be %u to %u", o->name, optarg,
-			  o->least, o->most);
-	return (unsigned)v;
+static void put_usage(const struct cli_verb *v)
+{
+	const char *before = "Usage:";
+
+	for (const char *s = v->usage; s != NULL;) {
+		size_t n = strcspn(s, "\n");
+		printf("%s ringfs %s %.*s\n", before, v->name, (int)n, s);
+		before = "      ";
+		s = s[n] == '\n' ? s + n + 1 : NULL;
+	}
 }
 
-static void parse_duration(const char *verb, const struct cli_option *o)
+static void put_help(const struct cli_verb *v, const struct cmdline *line)
 {
-	struct duration_rule rule = {SECOND_MS, o->least, o->most,
-				     o->whole_seconds};
+	bool finds = v->ring == CLI_ANY_RING;
+	bool has_time = false;
+
+	put_usage(v);
+	cmdline_put_text(v->about);
+	puts("\nOptions:");
+	for (size_t i = 0; i < CMDLINE_TABLES; i++)
+		for (const struct cli_option *o = line->tables[i];
+		     o != NULL && o->name != NULL; o++) {
+			cmdline_put_option(o);
+			has_time |= o->duration_ms != NULL;
+		}
+	if (has_time)
+		cmdline_put_text(
+			"A TIME has the units ms, s, m, h or d, as in 90s or "
+			"1h30m. A bare number means seconds.");
+	if (finds)
+		cmdline_put_text(
+			"Without -m, the command uses the ring in $RINGFS, "
+			"else the one that contains the working directory, "
+			"else the only one that is mounted.");
+	if (v->arguments == CLI_KEYS || v->arguments == CLI_KEYS_OR_STDIN)
+		cmdline_put_text(
+			"Put -- before a name that begins with a dash.");
+	if (v->arguments == CLI_KEYS_OR_STDIN)
+		cmdline_put_text(
+			"If K is -, names are read from stdin, one per line, "
+			"or each terminated by a NUL byte. Lines may end with "
+			"CRLF, and blank ones are skipped.");
+	char *status = xasprintf(
+		"\nExit status: %s%s", v->status,
+		finds ? "; for all verbs: 64 wrong usage, 69 no daemon, 71 "
+			"system error, 77 permission denied."
+		      : "");
+	cmdline_put_text(status);
+	free(status);
+	puts("\nExamples:");
+	for (size_t i = 0; i < 3; i++)
+		printf("  %s\n", v->examples[i]);
+}
+
+/* Returns -1 for --help. */
+static int on_option(void *data, const struct cli_option *o, const char *value)
+{
+	const struct cli *c = data;
 	char why[GOSSIP_ERRMSG_SIZE];
 
-	if (duration_parse(optarg, &rule, o->duration_ms, why) < 0)
-		cli_usage(verb, "--%s %s: %s", o->name, optarg, why);
-}
-
-static void add_word(struct cli_words *w, const char *word)
-{
-	w->words = xrealloc(w->words, (w->n + 1) * sizeof(*w->words));
-	w->words[w->n++] = word;
-}
-
-static void set(const struct cli_verb *v, const struct cli_option *o,
-		const char *written)
-{
-	if (o->in_full && strcmp(written + strspn(written, "-"), o->name) != 0)
-		cli_usage(v->name, "write --%s in full", o->name);
-	if (o->flag != NULL)
-		*o->flag = true;
-	else if (o->text != NULL)
-		*o->text = optarg;
-	else if (o->words != NULL)
-		add_word(o->words, optarg);
-	else if (o->duration_ms != NULL)
-		parse_duration(v->name, o);
-	else
-		*o->number = parse_number(v->name, o);
-}
-
-static bool has_command(const struct cli_verb *v)
-{
-	return v->arguments == CLI_COMMAND || v->arguments == CLI_KEY_COMMAND;
-}
-
-/* Fill in the arguments of getopt_long(): the verb's own options, then -m and
- * -h. */
-static void fill_getopt(const struct cli_verb *v, char *letters,
-			struct option *longs)
-{
-	size_t n = 0;
-
-	/* With '+', getopt stops at the command, so that its options stay its
-	 * own. */
-	letters += sprintf(letters, has_command(v) ? "+h" : "h");
-	for (const struct cli_option *o = v->options;
-	     o != NULL && o->name != NULL; o++) {
-		assert(o - v->options < OPTIONS_MAX);
-		bool has_value = o->flag == NULL;
-		longs[n++] = (struct option){o->name, has_value, NULL,
-					     LONG + (int)(o - v->options)};
-		n = abbreviations_add(longs, n, OPTIONS_MAX + ABBREVIATIONS_MAX,
-				      o->abbreviations);
-		if (o->letter != 0)
-			letters += sprintf(letters, "%c%s", o->letter,
-					   has_value ? ":" : "");
-	}
-	if (v->ring == CLI_ANY_RING) {
-		strcpy(letters, "m:");
-		longs[n++] = (struct option){"mount", true, NULL, 'm'};
-	}
-	longs[n++] = (struct option){"help", false, NULL, 'h'};
-	longs[n] = (struct option){NULL, 0, NULL, 0};
-}
-
-static const struct cli_option *find_option(const struct cli_verb *v, int c)
-{
-	const struct cli_option *o = v->options;
-
-	if (c >= LONG)
-		return &o[c - LONG];
-	while (o->letter != c)
-		o++;
-	return o;
+	if (o == help_options)
+		return -1;
+	if (cmdline_set(o, value, why) < 0)
+		cli_usage(c->verb, "--%s %s: %s", o->name, value, why);
+	return 0;
 }
 
 /* Parse the options. Afterwards the arguments begin at optind. */
-static void read_options(const struct cli_verb *v, int argc, char **argv)
+static void read_options(const struct cli_verb *v, struct cli *c, int argc,
+			 char **argv)
 {
-	char letters[2 * OPTIONS_MAX + 8], program[64];
-	struct option longs[OPTIONS_MAX + ABBREVIATIONS_MAX + 3];
-	int c;
+	struct cmdline line = {
+		.verb = v->name,
+		.tables = {v->options,
+			   v->ring == CLI_ANY_RING ? mount_options : NULL,
+			   help_options},
+		.has_command = v->arguments == CLI_COMMAND ||
+			       v->arguments == CLI_KEY_COMMAND,
+		.on_option = on_option,
+		.data = c};
+	int rc = cmdline_read(&line, argc, argv);
 
-	fill_getopt(v, letters, longs);
-	/* Makes getopt's own messages begin like ours. */
-	snprintf(program, sizeof(program), "ringfs: %s", v->name);
-	argv[0] = program;
-	while ((c = quote_getopt(argc, argv, letters, longs)) >= 0) {
-		if (c == 'h') {
-			cli_help(v);
-			exit(EX_OK);
-		}
-		if (c == '?')
-			cli_exit_usage(v->name);
-		if (c == 'm' && v->ring == CLI_ANY_RING)
-			mount_dir = optarg;
-		else
-			set(v, find_option(v, c), argv[optind - 1]);
+	if (rc < 0) {
+		put_help(v, &line);
+		exit(EX_OK);
 	}
+	if (rc > 0)
+		cli_exit_usage();
 }
 
 /* ---- Arguments ---- */
@@ -203,7 +178,7 @@ int cli_run_verb(const struct cli_verb *v, int argc, char **argv)
 	struct names names = {0};
 	int rc = EX_OK;
 
-	read_options(v, argc, argv);
+	read_options(v, &c, argc, argv);
 	c.args = argv + optind;
 	c.n = c.n_given = (size_t)(argc - optind);
 	if (v->check_early != NULL)

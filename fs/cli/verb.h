@@ -1,82 +1,19 @@
 /* SPDX-License-Identifier: MIT */
-/* The verbs: one table for main(), `help`, --help and the bash completion.
+/* What a verb is.
  *
- * A verb is one file, which defines `struct cli_verb verb_NAME`, and one line
- * in CLI_VERBS. verb.c parses its options, checks the number of arguments,
- * finds the ring and calls run(). One verb runs per process, so a verb keeps
- * the values of its options in static variables. */
+ * A verb defines `struct cli_verb verb_NAME`, and has one line in the table of
+ * fs/main.c. verb.c parses its options, checks the number of arguments, finds
+ * the ring and calls run(). One verb runs per process, so a verb keeps the
+ * values of its options in static variables. */
 #ifndef FS_CLI_VERB_H
 #define FS_CLI_VERB_H
 
 #include <stdbool.h>
 #include <stddef.h>
-#include <stdio.h>
 
 #include "fs/cli/cli.h"
-#include "gossip/base/abbreviations.h"
+#include "fs/daemon/config/cmdline.h"
 #include "gossip/base/duration.h"
-
-/* In the order of `ringfs help`. */
-#define CLI_VERBS(V)                                                           \
-	V(mount)                                                               \
-	V(umount)                                                              \
-	V(status)                                                              \
-	V(claim)                                                               \
-	V(finish)                                                              \
-	V(submit)                                                              \
-	V(retry)                                                               \
-	V(show)                                                                \
-	V(route)                                                               \
-	V(track)                                                               \
-	V(tail)                                                                \
-	V(work)                                                                \
-	V(once)                                                                \
-	V(lead)                                                                \
-	V(call)                                                                \
-	V(serve)                                                               \
-	V(members)                                                             \
-	V(ring)                                                                \
-	V(top)                                                                 \
-	V(join)                                                                \
-	V(drain)                                                               \
-	V(resume)                                                              \
-	V(upgrade)                                                             \
-	V(leave)                                                               \
-	V(forget)                                                              \
-	V(keygen)                                                              \
-	V(keys)                                                                \
-	V(backup)                                                              \
-	V(migrate)                                                             \
-	V(recover_quorum)                                                      \
-	V(help)                                                                \
-	V(version)                                                             \
-	V(herald)                                                              \
-	V(takeover)
-
-/* The values of an option that may be repeated. */
-struct cli_words {
-	const char **words;
-	size_t n;
-};
-
-/* Exactly one of flag, text, words, number and duration_ms says where the value
- * is stored. */
-struct cli_option {
-	const char *name;  /* without the dashes; NULL ends the list */
-	char letter;	   /* short option; 0: none */
-	bool in_full;	   /* abbreviations are refused */
-	const char *value; /* its name in the help text; NULL for a flag */
-	const char *help;
-	const char *const *abbreviations; /* see abbreviations_add() */
-	bool *flag;
-	const char **text;
-	struct cli_words *words;
-	unsigned *number, least, most; /* most: at most 999999999 */
-	/* A TIME such as 90s, from least to most milliseconds. A bare number
-	 * means seconds. */
-	uint64_t *duration_ms;
-	bool whole_seconds;
-};
 
 /* --timeout TIME: how long a verb waits, at most a day. */
 #define CLI_TIMEOUT_MS(where, what)                                            \
@@ -139,28 +76,14 @@ struct cli_verb {
 
 #define CLI_MANY 0xffffffff
 
-#define CLI_DECLARE(verb) extern const struct cli_verb verb_##verb;
-CLI_VERBS(CLI_DECLARE)
-#undef CLI_DECLARE
-
-/* Run the verb that argv[0] names and return the exit status (verbs.c). */
-int cli_run(int argc, char **argv);
-
-/* Print the verbs, one per line (verbs.c). */
-void cli_list_verbs(FILE *out);
-
-/* Run v, which has no main; argv[0] is its name. Returns the exit status
- * (verb.c). */
+/* Run v, which has no main; argv[0] is its name. Returns the exit status. */
 int cli_run_verb(const struct cli_verb *v, int argc, char **argv);
 
-/* Call run for each argument. Returns the highest exit status (verb.c). */
+/* Call run for each argument. Returns the highest exit status. */
 int cli_each(const struct cli *c,
 	     int (*run)(const struct cli *c, const char *argument));
 
-/* Print the text of --help for v (help.c). */
-void cli_help(const struct cli_verb *v);
-
-/* Run `mount.ringfs SOURCE DIR ...`, as mount(8) calls it (mount.c). */
+/* Run `mount.ringfs SOURCE DIR ...`, as mount(8) calls it (admin/mount.c). */
 int cli_mount_helper(int argc, char **argv);
 
 #endif

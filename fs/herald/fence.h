@@ -12,7 +12,15 @@
 #ifndef FS_HERALD_FENCE_H
 #define FS_HERALD_FENCE_H
 
+#include <stdint.h>
 #include <sys/types.h>
+
+/* Return how long before the end of a lease, or of a longer restart grace, of
+ * keep_ms the verbs stop their commands: a fifth of it, and at most 5 s. */
+static inline uint64_t fence_notice_ms(uint64_t keep_ms)
+{
+	return keep_ms < 25000 ? keep_ms / 5 : 5000;
+}
 
 /* Hold the fence of a mount until the result is closed; -1 if that fails. */
 int fence_hold(dev_t device);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "gossip/base/quote.h"
 
-#include <getopt.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -55,37 +54,4 @@ void quote_say(const char *verb, const char *format, ...)
 	va_start(args, format);
 	quote_vsay(verb, format, args);
 	va_end(args);
-}
-
-/* Let getopt_long() find the error again, aloud, in quoted arguments. */
-static void say_wrong_option(int argc, char **argv, const char *letters,
-			     const struct option *longs)
-{
-	size_t n = (size_t)argc;
-
-	char **quoted = xcalloc(n + 1, sizeof(*quoted));
-	int c;
-
-	for (size_t i = 0; i < n; i++)
-		quoted[i] = quote_string(argv[i]);
-	opterr = 1;
-	optind = 0; /* restarts the scan */
-	do
-		c = getopt_long(argc, quoted, letters, longs, NULL);
-	while (c >= 0 && c != '?');
-	for (size_t i = 0; i < n; i++)
-		free(quoted[i]);
-	free(quoted);
-}
-
-int quote_getopt(int argc, char **argv, const char *letters,
-		 const struct option *longs)
-{
-	opterr = 0;
-	int c = getopt_long(argc, argv, letters, longs, NULL);
-
-	opterr = 1;
-	if (c == '?')
-		say_wrong_option(argc, argv, letters, longs);
-	return c;
 }

@@ -7,7 +7,6 @@
 #include <stdarg.h>
 #include <stddef.h>
 
-struct option;
 struct text;
 
 /* Add n bytes to out, with \xNN for each byte of a control character: C0, DEL,
@@ -22,10 +21,5 @@ void quote_vsay(const char *verb, const char *format, va_list args)
 	__attribute__((format(printf, 2, 0)));
 void quote_say(const char *verb, const char *format, ...)
 	__attribute__((format(printf, 2, 3)));
-
-/* Like getopt_long(), but its message about a wrong option is quoted. After
- * '?', the scan cannot be continued. */
-int quote_getopt(int argc, char **argv, const char *letters,
-		 const struct option *longs);
 
 #endif

@@ -185,7 +185,7 @@ is_quoted() { # $output has the name quoted, and no control character
 	run -0 ringfs top
 	is_quoted
 	run -0 ringfs show --json "$name"
-	[[ $output == *'"\u001b[2J\u009b"'* ]]
+	[[ $output == *'"\u001B[2J\u009B"'* ]]
 }
 
 @test "a node's name is exact for a program, and quoted for a terminal" {

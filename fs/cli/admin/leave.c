@@ -2,7 +2,7 @@
 /* leave: leave the cluster, with the consent of the others or by force. The
  * daemon does the work; this verb waits for it, and cancels it after the
  * timeout. */
-#include "fs/cli/daemon.h"
+#include "fs/cli/admin/daemon.h"
 #include "fs/cli/nodes.h"
 #include "fs/cli/verb.h"
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* umount: unmount a ring. fusermount3 detaches the mount, the daemon notices
  * this and ends, and this verb waits for that. */
-#include "fs/cli/daemon.h"
-#include "fs/cli/run/proc.h"
+#include "fs/cli/admin/daemon.h"
+#include "fs/cli/proc.h"
 #include "fs/cli/verb.h"
 
 #include <ctype.h>

@@ -2,7 +2,6 @@
 /* retry: offer parked keys again. */
 #include "fs/cli/ctl.h"
 #include "fs/cli/verb.h"
-#include "fs/cli/work/work_impl.h"
 
 #include <stdlib.h>
 
@@ -12,7 +11,7 @@ static int run(struct cli *c)
 		int rc = cli_catch_up(c->m.dir);
 		if (rc == 0) {
 			free(c->args); /* the empty list from verb.c */
-			rc = work_list(c->m.dir, "parked", &c->args, &c->n);
+			rc = cli_list(c->m.dir, "parked", &c->args, &c->n);
 		}
 		if (rc < 0)
 			return ctl_refused(&c->m, c->verb, "parked", rc);

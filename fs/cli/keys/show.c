@@ -12,6 +12,8 @@
 #include "gossip/base/json.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
+#include "fs/cli/nodes.h"
+#include "gossip/base/utf8.h"
 
 #define LIST_MAX 4096 /* size of the list of a key's attribute names */
 
@@ -26,20 +28,8 @@ struct shown {
 	const char *key;
 	char *path; /* path of its file, below the mountpoint */
 	struct text out;
+	json_t *object; /* with --json */
 };
-
-/* Return whether s is a number in JSON. */
-static bool is_number(const char *s)
-{
-	size_t n = strspn(s, "0123456789");
-
-	if (n == 0 || (s[0] == '0' && n > 1))
-		return false;
-	if (s[n] != '.')
-		return s[n] == '\0';
-	size_t m = strspn(s + n + 1, "0123456789");
-	return m > 0 && s[n + 1 + m] == '\0';
-}
 
 /* These facts are numbers whenever they exist. The value of another one may
  * only look like a number. */
@@ -54,16 +44,25 @@ static bool is_numeric(const char *name)
 	return false;
 }
 
-static void put_member(struct text *out, const char *name)
+/* Make a JSON string of n bytes. Each byte that is not UTF-8 becomes U+FFFD. */
+static json_t *string_of(const char *bytes, size_t n)
 {
-	text_puts(out, out->len == 0 ? "{\n  " : ",\n  ");
-	json_add_string(out, name, strlen(name));
-	text_puts(out, ": ");
+	struct text valid = {0};
+
+	for (size_t i = 0, len = 0; i<n; i += len> 0 ? len : 1) {
+		len = utf8_length((const unsigned char *)bytes + i, n - i);
+		text_add(&valid, len > 0 ? bytes + i : "\xef\xbf\xbd",
+			 len > 0 ? len : 3);
+	}
+	json_t *string = json_stringn(n > 0 ? valid.base : "", valid.len);
+
+	text_finish(&valid);
+	return string;
 }
 
 /* Add a string of arbitrary bytes, and a flag that says whether it is
  * percent-encoded. */
-static void put_bytes(struct text *out, const char *name, const char *bytes,
+static void put_bytes(json_t *object, const char *name, const char *bytes,
 		      size_t n)
 {
 	bool encoded = !json_is_utf8(bytes, n);
@@ -77,10 +76,8 @@ static void put_bytes(struct text *out, const char *name, const char *bytes,
 		else
 			text_add(&safe, bytes + i, 1);
 	}
-	put_member(out, name);
-	json_add_string(out, safe.base == NULL ? "" : safe.base, safe.len);
-	put_member(out, flag);
-	text_puts(out, encoded ? "true" : "false");
+	json_object_set_new(object, name, string_of(safe.base, safe.len));
+	json_object_set_new(object, flag, json_boolean(encoded));
 	text_finish(&safe);
 	free(flag);
 }
@@ -98,13 +95,17 @@ static void put_fact(struct shown *s, const char *name, const char *value)
 		text_printf(&s->out, "%s %s\n", name, safe);
 		free(safe);
 	} else if (is_name(name)) {
-		put_bytes(&s->out, name, value, strlen(value));
-	} else if (is_numeric(name) && is_number(value)) {
-		put_member(&s->out, name);
-		text_puts(&s->out, value);
+		put_bytes(s->object, name, value, strlen(value));
 	} else {
-		put_member(&s->out, name);
-		json_add_string(&s->out, value, strlen(value));
+		json_t *number =
+			is_numeric(name)
+				? json_loads(value, JSON_DECODE_ANY, NULL)
+				: NULL;
+
+		json_object_set_new(s->object, name,
+				    number != NULL
+					    ? number
+					    : string_of(value, strlen(value)));
 	}
 }
 
@@ -151,37 +152,39 @@ static int gather(struct shown *s, int dir_fd)
 	free(s->path);
 	s->path = cli_key_path(dir_fd, s->key);
 	text_finish(&s->out);
+	json_object_clear(s->object);
 	int rc = cli_read_file(dir_fd, s->path, &note);
 
 	if (rc == 0 && json)
-		put_bytes(&s->out, "key", s->key, strlen(s->key));
+		put_bytes(s->object, "key", s->key, strlen(s->key));
 	else if (rc == 0)
 		put_fact(s, "key", s->key);
 	if (rc == 0)
 		rc = put_facts(s, dir_fd);
 	if (rc == 0)
 		put_once(s, dir_fd);
-	if (rc == 0 && json) {
-		put_bytes(&s->out, "note", note.base, note.len);
-		text_puts(&s->out, "\n}\n");
-	} else if (rc == 0) {
+	if (rc == 0 && json)
+		put_bytes(s->object, "note", note.base, note.len);
+	else if (rc == 0)
 		text_printf(&s->out, "note_bytes %zu\n", note.len);
-	}
 	text_finish(&note);
 	return rc;
 }
 
 static int run(struct cli *c)
 {
-	struct shown s = {.key = c->args[0]};
+	struct shown s = {.key = c->args[0], .object = json_object()};
 	int rc = gather(&s, c->m.fd);
 
 	/* Another node may have added the key a moment ago. */
 	if (rc == -ENOENT && cli_catch_up(c->m.dir) == 0)
 		rc = gather(&s, c->m.fd);
-	if (rc == 0)
+	if (rc == 0 && json)
+		nodes_print(json_incref(s.object));
+	else if (rc == 0)
 		fwrite(s.out.base, 1, s.out.len, stdout);
 	text_finish(&s.out);
+	json_decref(s.object);
 	free(s.path);
 	return rc == 0 ? EX_OK : cli_refused(c->verb, s.key, rc, "");
 }

@@ -6,7 +6,7 @@
  * only difference: a new node has no id yet, so when shares are equal, another
  * node than predicted may get the one extra vnode. */
 #include "fs/cli/cli.h"
-#include "fs/cli/nodes.h"
+#include "fs/cli/report/shares.h"
 #include "fs/cli/table.h"
 
 #include <dirent.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* ring: show who owns how much. Everything comes from a single reading of
  * status/json, so that all numbers are from the same instant. */
-#include "fs/cli/nodes.h"
+#include "fs/cli/report/shares.h"
 #include "fs/cli/table.h"
 #include "fs/cli/verb.h"
 

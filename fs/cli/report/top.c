@@ -2,8 +2,8 @@
 /* top: show what happens, again and again. No clock is shown, so that `watch
  * -d` highlights only real changes. No descriptor of the tree stays open
  * between two frames, so that it can be unmounted. */
-#include "fs/cli/nodes.h"
-#include "fs/cli/work/progress.h"
+#include "fs/cli/report/shares.h"
+#include "fs/cli/progress.h"
 #include "fs/cli/table.h"
 #include "fs/cli/verb.h"
 

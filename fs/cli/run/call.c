@@ -7,7 +7,7 @@
 #include "fs/cli/ctl.h"
 #include "fs/cli/run/gather.h"
 #include "fs/cli/nodes.h"
-#include "fs/cli/run/proc.h"
+#include "fs/cli/proc.h"
 #include "fs/cli/verb.h"
 
 #include <errno.h>

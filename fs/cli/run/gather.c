@@ -12,7 +12,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "fs/cli/run/proc.h"
+#include "fs/cli/proc.h"
 #include "fs/cli/verb.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"

@@ -9,7 +9,6 @@
 #include "fs/cli/run/supervisor.h"
 #include "fs/cli/verb.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -77,26 +76,16 @@ static int refuse(const struct lead *l, int rc)
 			   " (there is no majority, or this node drains)");
 }
 
-static size_t count_elections(const struct lead *l)
-{
-	char *path = xasprintf("%s/leaders", l->dir);
-	DIR *d = opendir(path);
-	const struct dirent *e;
-	size_t n = 0;
-
-	free(path);
-	if (d == NULL)
-		return 0;
-	while ((e = readdir(d)) != NULL)
-		n += e->d_name[0] != '.';
-	closedir(d);
-	return n;
-}
-
 /* A full disk and the limit of elections have the same errno. */
 static int refuse_entry(const struct lead *l, int rc)
 {
-	if (rc != -ENOSPC || count_elections(l) < RING_ELECTIONS_MAX)
+	char **names = NULL;
+	size_t n = 0;
+
+	if (rc == -ENOSPC)
+		cli_list(l->dir, "leaders", &names, &n);
+	cli_list_free(names, n);
+	if (n < RING_ELECTIONS_MAX)
 		return refuse(l, rc);
 	cli_say(l->verb,
 		"'%s': a cluster has at most %d elections; remove some from "

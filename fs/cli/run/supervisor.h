@@ -23,8 +23,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "fs/cli/run/left.h"
-#include "fs/cli/run/proc.h"
+#include "fs/cli/run/lease.h"
+#include "fs/cli/proc.h"
 
 enum supervisor_kind {
 	/* Many commands, each in a process group of its own and without a
@@ -58,15 +58,6 @@ int supervise(const struct supervisor_config *config,
 	      int (*run)(void *data, int asked), void *data);
 
 /* ---- The lease ---- */
-
-struct lease_terms {
-	int mount;	    /* id of the mount whose daemon is believed */
-	uint64_t look_ms;   /* read the file so often */
-	uint64_t notice_ms; /* SIGTERM is sent so long before left_ms is 0 */
-	uint64_t kill_ms;   /* SIGKILL follows so much later */
-	/* Other nodes take over as soon as the daemon is gone. */
-	bool ends_with_daemon;
-};
 
 /* Set the terms before the first command, and again for each new daemon. */
 void supervisor_set_lease(const struct lease_terms *terms);

@@ -20,7 +20,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "fs/cli/run/lease_watch.h"
+#include "fs/cli/run/lease.h"
 #include "fs/cli/run/proc_tree.h"
 #include "fs/herald/fence.h"
 #include "gossip/base/util.h"

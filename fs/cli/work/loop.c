@@ -22,10 +22,11 @@
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
-#include "fs/cli/work/progress.h"
+#include "fs/cli/progress.h"
 #include "fs/cli/run/relay.h"
 #include "fs/daemon/mount/mounts.h"
 #include "gossip/base/util.h"
+#include "fs/herald/fence.h"
 
 #define RETURN_LOOK_MS 100   /* how often to check for the next daemon */
 #define TAKE_AGAIN_MS  10000 /* for the new daemon to offer our keys */
@@ -155,12 +156,11 @@ static void hear_asked(struct state *s)
  * --restart-grace that can be longer than the lease. */
 static void set_lease(struct state *s)
 {
-	uint64_t keep_ms = work_limit(s->work->dir, "lease_ms");
+	uint64_t lease_ms = work_limit(s->work->dir, "lease_ms");
 
 	s->grace_ms = work_limit(s->work->dir, "restart_grace_ms");
-	if (s->grace_ms > keep_ms)
-		keep_ms = s->grace_ms;
-	uint64_t notice_ms = least(keep_ms / 5, PROC_GRACE_MS);
+	uint64_t keep_ms = s->grace_ms > lease_ms ? s->grace_ms : lease_ms;
+	uint64_t notice_ms = fence_notice_ms(keep_ms);
 
 	supervisor_set_lease(&(struct lease_terms){
 		.mount = s->ears.mount,
@@ -206,29 +206,14 @@ static void wait_for_next(struct state *s)
 		(unsigned long long)(ms + 999) / 1000);
 }
 
-/* Return whether status/state has this word. */
-static bool is_state(const struct state *s, const char *word)
-{
-	char *path = xasprintf("%s/status/state", s->work->dir);
-	struct text text = {0};
-
-	cli_read_file(-1, path, &text);
-	text.base[strcspn(text.base, "\n")] = '\0';
-	bool is = strcmp(text.base, word) == 0;
-
-	text_finish(&text);
-	free(path);
-	return is;
-}
-
 /* If the next daemon serves, watch its tree. Returns whether it does. */
 static bool has_returned(struct state *s)
 {
 	int mount = mounts_ring_at(s->work->dir);
-	bool has =
-		mount >= 0 && mount != s->ears.mount && is_state(s, "ready") &&
-		listen_to_tree(&s->ears, s->work->dir, s->loop->is_for_one) ==
-			0;
+	bool has = mount >= 0 && mount != s->ears.mount &&
+		   cli_is_state(s->work->dir, "ready") &&
+		   listen_to_tree(&s->ears, s->work->dir,
+				  s->loop->is_for_one) == 0;
 
 	if (has)
 		s->ears.mount = mount;
@@ -272,7 +257,7 @@ static void mind_drifting(struct state *s)
 /* The daemon waits for the commands, for some seconds. */
 static void look_at_state(struct state *s)
 {
-	if (!s->stopped && is_state(s, "stopping"))
+	if (!s->stopped && cli_is_state(s->work->dir, "stopping"))
 		stop_all(s, "its daemon stops");
 }
 

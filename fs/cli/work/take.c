@@ -44,9 +44,7 @@ struct taken {
 
 static void forget_names(struct offers *o)
 {
-	for (size_t i = 0; i < o->n; i++)
-		free(o->names[i]);
-	free(o->names);
+	cli_list_free(o->names, o->n);
 	o->names = NULL;
 	o->n = o->n_seen = 0;
 }

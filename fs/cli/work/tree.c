@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/cli/work/work_impl.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -20,34 +19,6 @@
 char *work_path(const char *dir, const char *folder, const char *key)
 {
 	return xasprintf("%s/%s/%s", dir, folder, key);
-}
-
-int work_list(const char *dir, const char *folder, char ***names, size_t *n)
-{
-	char *path = xasprintf("%s/%s", dir, folder);
-	DIR *d = opendir(path);
-	size_t cap = 0;
-	int rc = d == NULL ? -errno : 0;
-
-	free(path);
-	*names = xcalloc(1, sizeof(**names));
-	*n = 0;
-	while (d != NULL) {
-		errno = 0;
-		const struct dirent *e = readdir(d);
-		if (e == NULL)
-			break;
-		if (e->d_name[0] == '.')
-			continue; /* names of keys never begin with a dot */
-		*names = xgrown(*names, *n + 1, &cap, sizeof(**names));
-		(*names)[(*n)++] = xstrdup(e->d_name);
-		(*names)[*n] = NULL;
-	}
-	if (d != NULL) {
-		rc = -errno;
-		closedir(d);
-	}
-	return rc;
 }
 
 bool work_is_in(const char *dir, const char *folder, const char *key)

@@ -49,7 +49,7 @@ static bool is_wanted(const char *name)
 
 static int list(struct loop *l, char ***names, size_t *n)
 {
-	int rc = work_list(l->work.dir, "recover", names, n);
+	int rc = cli_list(l->work.dir, "recover", names, n);
 	size_t wanted = 0;
 
 	for (size_t i = 0; i < *n; i++)

@@ -2,14 +2,13 @@
 /* The loop over recover/ that `work` and `once` share.
  *
  *   work.c, once.c   the verbs, which configure the loop
- *   loop.c      waits for events, and does what is due
- *   take.c      takes offered keys, some of them ahead of time
- *   pick.c      decides which of them to leave, for now or for good
- *   job.c       a taken key, and the command that works on it
- *   settle.c    finishes or gives back the key after its command has ended
- *   round.c     sends what needs a commit, while commands are started
- *   given.c     a command's environment, its note, and its stderr
- *   tree.c      operations on the tree
+ *   loop.c           waits for events, and does what is due
+ *   take.c           takes offered keys, some of them ahead of time
+ *   pick.c           decides which of them to leave, for now or for good
+ *   job.c            a taken key and its command, until the key is settled
+ *   round.c          sends what needs a commit, while commands are started
+ *   given.c          a command's environment, its note, and its stderr
+ *   tree.c           operations on the tree
  *
  * A key is held by the exclusive lock on its file in recover/, and the command
  * inherits that open file (ringfs-tree.5). Whoever is killed, the ring offers
@@ -44,10 +43,6 @@
 /* ---- The tree (tree.c) ----
  *
  * Functions that return int give 0 or a negative errno. */
-
-/* List the names in FOLDER: a new array of *n new strings, terminated by
- * NULL. */
-int work_list(const char *dir, const char *folder, char ***names, size_t *n);
 
 /* Reserve a key by locking its file. Returns the open file, or -ENOENT if
  * another worker was faster, or another error. Closing the file gives the key
@@ -255,15 +250,6 @@ void jobs_finish(struct work *w);
  * limit_ms. */
 uint64_t jobs_due(const struct work *w, uint64_t limit_ms);
 
-/* Used between these files: report what about the key; release job. */
-void job_say(const struct work *w, const struct job *job, const char *what,
-	     const char *more);
-/* Return 0 if the key is still held in the life that was taken, even if owned/
- * does not show it; else -ENOENT. */
-int job_is_ours(const struct work *w, const struct job *job,
-		uint64_t *attempts);
-void job_destroy(struct job *job);
-
 /* ---- Input and output of commands (given.c) ---- */
 
 /* Make the environment of the job's command: ours, and RINGFS_KEY and the other
@@ -346,7 +332,7 @@ struct loop {
 	bool once;	  /* process what is offered, then end */
 	bool is_single;	  /* end after the first key that was settled */
 	unsigned look_ms; /* list again so often without events */
-	/* Gives the names to take, like work_list(). what is the name of what
+	/* Gives the names to take, like cli_list(). what is the name of what
 	 * it looks for, in messages. */
 	int (*list)(struct loop *l, char ***names, size_t *n);
 	const char *what;

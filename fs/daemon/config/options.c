@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /* Parses the options. They are defined in one table. Three readers
- * (getopt_long, -o, config.c) only collect words for it. The words are converted to
+ * (cmdline.c, -o, config.c) only collect words for it. The words are converted to
  * values at the end, so that a message about a wrong value can say where it
  * came from. */
 #include "fs/daemon/config/options.h"
 
 #include <assert.h>
 #include <errno.h>
-#include <getopt.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,7 +17,6 @@
 #include "fs/daemon/config/config.h"
 #include "fs/log/log.h"
 #include "fs/daemon/config/options_impl.h"
-#include "gossip/base/abbreviations.h"
 #include "gossip/base/quote.h"
 #include "gossip/base/util.h"
 
@@ -48,8 +46,7 @@ struct parse {
 
 static int usage(void)
 {
-	fputs("Try 'ringfs mount --help'\n", stderr);
-	return EX_USAGE;
+	return cmdline_hint("mount");
 }
 
 /* -o and the file also accept underscores: allow_other is allow-other. */
@@ -171,7 +168,10 @@ static int put_mount_option(struct parse *p, char *name)
 		return 0;
 	}
 	size_t i = def_of(name);
-	if (i < OPTIONS_N && (value != NULL || options_defs[i].is_flag)) {
+	const char *needed = options_defs[i].value;
+
+	if (i < OPTIONS_N &&
+	    (value != NULL || needed == NULL || needed[0] == '[')) {
 		unquote_word(i, put_word(p, i, text, FROM_O));
 		return 0;
 	}
@@ -261,57 +261,24 @@ static int on_entry(void *data, const struct config_entry *e,
 
 /* ---- The command line ---- */
 
-enum {
-	OPT_CONFIG = 512,
-	OPT_SLOPPY,
-	OPT_DEF
-}; /* above any letter */
-
-#define LONGS_MAX (OPTIONS_N + ABBREVIATIONS_MAX)
-
-static void fill_mount_getopt(struct option longs[LONGS_MAX + 4])
+static int on_option(void *data, const struct cli_option *o, const char *value)
 {
-	size_t n = 0;
+	struct parse *p = data;
 
-	for (size_t i = 0; i < OPTIONS_N; i++) {
-		longs[n++] = (struct option){
-			options_defs[i].name,
-			!options_defs[i].is_flag    ? required_argument
-			: options_defs[i].has_value ? optional_argument
-						    : no_argument,
-			NULL, OPT_DEF + (int)i};
-		n = abbreviations_add(longs, n, LONGS_MAX,
-				      options_defs[i].abbreviations);
-	}
-	longs[n++] =
-		(struct option){"config", required_argument, NULL, OPT_CONFIG};
-	longs[n++] = (struct option){"sloppy", no_argument, NULL, OPT_SLOPPY};
-	longs[n++] = (struct option){"help", no_argument, NULL, 'h'};
-	longs[n] = (struct option){NULL, 0, NULL, 0};
-}
-
-static int put_flag(struct parse *p, int c)
-{
-	if (c == 'f')
-		c = OPT_DEF + (int)def_of("foreground");
-	if (c == 'h') {
+	if (o == &options_sources[OPTIONS_HELP]) {
 		options_put_help();
 		return -1;
 	}
-	if (c == '?')
-		return usage();
-	if (c == 'o')
-		return put_mount_options(p, optarg);
-	if (c == OPT_SLOPPY) {
+	if (o == &options_sources[OPTIONS_O])
+		return put_mount_options(p, value);
+	if (o == &options_sources[OPTIONS_SLOPPY]) {
 		p->sloppy = true;
-	} else if (c == OPT_CONFIG) {
+	} else if (o == &options_sources[OPTIONS_CONFIG]) {
 		free(p->config);
-		p->config = xstrdup(optarg);
+		p->config = xstrdup(value);
 		p->config_is_flag = true;
 	} else {
-		assert(c >= OPT_DEF && c < OPT_DEF + (int)OPTIONS_N);
-		put_word(p, (size_t)(c - OPT_DEF), optarg ? optarg : "yes",
-			 FROM_FLAG);
+		put_word(p, (size_t)(o - options_defs), value, FROM_FLAG);
 	}
 	return 0;
 }
@@ -320,17 +287,12 @@ static int put_flag(struct parse *p, int c)
 static int read_command_line(struct parse *p, int argc, char **argv,
 			     const char **dir)
 {
-	struct option longs[LONGS_MAX + 4];
-	int c, rc = 0;
+	struct cmdline line = {.verb = "mount",
+			       .tables = {options_defs, options_sources},
+			       .on_option = on_option,
+			       .data = p};
+	int rc = cmdline_read(&line, argc, argv);
 
-	fill_mount_getopt(longs);
-	/* Makes getopt's own messages begin like ours. */
-	char *name = argv[0], program[] = "ringfs: mount";
-	argv[0] = program;
-	optind = 0; /* restarts the scan (glibc) */
-	while (rc == 0 && (c = quote_getopt(argc, argv, "fo:h", longs)) >= 0)
-		rc = put_flag(p, c);
-	argv[0] = name;
 	if (rc != 0)
 		return rc;
 	if (argc - optind == 1 && argv[optind][0] != '\0') {
@@ -345,27 +307,27 @@ static int read_command_line(struct parse *p, int argc, char **argv,
 
 /* ---- Applying the words ---- */
 
-static int set_word(const struct options_def *def, const struct options_word *w,
-		    struct options *out, char why[WHY_SIZE])
+static int set_word(const struct cli_option *def, const struct options_word *w,
+		    char why[WHY_SIZE])
 {
 	char *path;
 
 	if (def->data_suffix == NULL)
-		return def->set(out, def, w->value, why);
+		return cmdline_set(def, w->value, why);
 	int rc = options_find_path(def, w, &path, why);
 	if (rc == 0)
-		rc = def->set(out, def, path, why);
+		rc = cmdline_set(def, path, why);
 	free(path);
 	return rc;
 }
 
 static int apply_word(const struct parse *p, size_t i,
-		      const struct options_word *w, struct options *out)
+		      const struct options_word *w)
 {
 	enum source source = p->given[i].source;
 	const char *name = options_defs[i].name;
 	char why[WHY_SIZE] = "";
-	int rc = set_word(&options_defs[i], w, out, why);
+	int rc = set_word(&options_defs[i], w, why);
 
 	if (rc == 0 && why[0] == '\0')
 		return 0;
@@ -381,12 +343,12 @@ static int apply_word(const struct parse *p, size_t i,
 	return source == FROM_FILE ? EX_CONFIG : usage();
 }
 
-static int default_name(struct options *o)
+static int default_name(void)
 {
 	char host[HOST_NAME_MAX + 1] = "", why[WHY_SIZE];
 
 	gethostname(host, sizeof(host) - 1);
-	if (options_set_name(o, host, why) == 0)
+	if (cmdline_set(&options_defs[def_of("name")], host, why) == 0)
 		return 0;
 	quote_say("mount", "the host name '%s' %s; use --name", host, why);
 	return EX_CONFIG;
@@ -451,11 +413,11 @@ static int apply(struct parse *p, const char *dir, struct options *out)
 		return EX_CONFIG;
 	for (size_t i = 0; i < OPTIONS_N; i++)
 		for (size_t k = 0; k < p->given[i].n && rc == 0; k++)
-			rc = apply_word(p, i, &p->given[i].words[k], out);
+			rc = apply_word(p, i, &p->given[i].words[k]);
 	if (rc == 0)
 		rc = check_together(p, out);
 	if (rc == 0 && out->name == NULL)
-		rc = default_name(out);
+		rc = default_name();
 	if (rc == 0 && out->state == NULL)
 		rc = default_state(out);
 	if (rc != 0)
@@ -483,10 +445,12 @@ int options_parse(int argc, char **argv, struct options *out)
 	struct parse p = {0};
 	const char *dir = NULL;
 
-	*out = options_defaults();
+	options_parsed = options_defaults();
 	int rc = read_command_line(&p, argc, argv, &dir);
 	if (rc == 0)
-		rc = apply(&p, dir, out);
+		rc = apply(&p, dir, &options_parsed);
+	*out = options_parsed;
+	options_parsed = (struct options){0};
 	for (size_t i = 0; i < OPTIONS_N; i++) {
 		drop_words(&p.given[i]);
 		free(p.given[i].words);

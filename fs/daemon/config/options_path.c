@@ -13,7 +13,7 @@
 #include "gossip/base/refuse.h"
 #include "gossip/base/util.h"
 
-static bool has_data(const struct options_def *def, const char *path)
+static bool has_data(const struct cli_option *def, const char *path)
 {
 	char *file = xasprintf("%s%s", path, def->data_suffix);
 	bool has = path[0] != '\0' && access(file, F_OK) == 0;
@@ -84,7 +84,7 @@ static int refuse_literal(const char *meant, const char *literal,
 	return -EINVAL;
 }
 
-int options_find_path(const struct options_def *def,
+int options_find_path(const struct cli_option *def,
 		      const struct options_word *w, char **out,
 		      char why[RING_ERRMSG_SIZE])
 {

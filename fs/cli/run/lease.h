@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Follows a node's lease for the watchdog. A thread reads the lease again and
- * again while commands run, and hangs when the daemon does. The time is kept by
+/* A node's lease. For the watchdog, a thread reads it again and again
+ * while commands run, and hangs when the daemon does. The time is kept by
  * our own clock:
  *
  *              keys (work, once)     elections (lead)
@@ -9,13 +9,34 @@
  *   SIGKILL    19/20 lease           5/6 ttl
  *   the heir   lease                 ttl
  *
- * Thread: the main one, on which nothing here waits for the daemon. */
-#ifndef FS_CLI_RUN_LEASE_WATCH_H
-#define FS_CLI_RUN_LEASE_WATCH_H
+ * Thread: the main one, on which only left_read() waits for the daemon. */
+#ifndef FS_CLI_RUN_LEASE_H
+#define FS_CLI_RUN_LEASE_H
 
 #include <pthread.h>
+#include <stdbool.h>
+#include <stdint.h>
 
-#include "fs/cli/run/supervisor.h"
+/* How long this node is certain to keep something, measured by our own clock,
+ * because the daemon that reports it may hang at any moment. */
+struct left {
+	uint64_t asked_ms, until_ms; /* as boot_ms() counts */
+	uint64_t term;		     /* of the election; 0 for a lease */
+};
+
+/* Read left_ms from the file at path and count it from before the file was
+ * read, so that a delay cannot prolong it. Blocks for as long as the daemon
+ * hangs. 0; -ENODATA: the file has no left_ms; or the error of reading it. */
+int left_read(const char *path, struct left *out);
+
+struct lease_terms {
+	int mount;	    /* id of the mount whose daemon is believed */
+	uint64_t look_ms;   /* read the file so often */
+	uint64_t notice_ms; /* SIGTERM is sent so long before left_ms is 0 */
+	uint64_t kill_ms;   /* SIGKILL follows so much later */
+	/* Other nodes take over as soon as the daemon is gone. */
+	bool ends_with_daemon;
+};
 
 struct lease_watch {
 	const char *dir, *path; /* borrowed */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/cli/work/progress.h"
+#include "fs/cli/progress.h"
 
 #include "fs/cli/nodes.h"
 #include "gossip/base/text.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* The daemon's process, for verbs that wait until it has ended. Thread: the
  * only one. */
-#ifndef FS_CLI_DAEMON_H
-#define FS_CLI_DAEMON_H
+#ifndef FS_CLI_ADMIN_DAEMON_H
+#define FS_CLI_ADMIN_DAEMON_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -3,8 +3,8 @@
  * the commands of a verb under control.
  *
  * Thread: the only one. */
-#ifndef FS_CLI_RUN_PROC_H
-#define FS_CLI_RUN_PROC_H
+#ifndef FS_CLI_PROC_H
+#define FS_CLI_PROC_H
 
 #include <stdbool.h>
 #include <stddef.h>

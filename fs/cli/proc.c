@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/cli/run/proc.h"
+#include "fs/cli/proc.h"
 
 #include <ctype.h>
 #include <dirent.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/cli/run/lease_watch.h"
+#include "fs/cli/run/lease.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -20,20 +20,22 @@
 /* Many verbs that read without a pause would keep the daemon from renewing. */
 #define PAUSE_MIN_MS 10
 
-/* ---- The thread ---- */
-
-static bool is_stopping(const char *dir)
+int left_read(const char *path, struct left *out)
 {
-	char *path = xasprintf("%s/status/state", dir);
-	struct text state = {0};
+	struct text text = {0};
+	uint64_t now_ms = boot_ms();
+	int len, rc = cli_read_file(-1, path, &text);
 
-	cli_read_file(-1, path, &state);
-	bool is = strcmp(state.base, "stopping\n") == 0;
-
-	text_finish(&state);
-	free(path);
-	return is;
+	cli_fact_in(text.base, "left_ms", &len);
+	*out = (struct left){.asked_ms = now_ms,
+			     .until_ms = now_ms +
+					 cli_number_in(text.base, "left_ms"),
+			     .term = cli_number_in(text.base, "term")};
+	text_finish(&text);
+	return rc == 0 && len == 0 ? -ENODATA : rc;
 }
+
+/* ---- The thread ---- */
 
 /* A later daemon at the same path has a lease, too, but not our keys. */
 static void take(struct lease_watch *w, const struct left *left)
@@ -65,7 +67,7 @@ static void read_lease(struct lease_watch *w, int mount, bool with_state)
 		take(w, &left);
 	w->tried_ms = left.asked_ms;
 	pthread_mutex_unlock(&w->lock);
-	bool stops = with_state && is_stopping(w->dir);
+	bool stops = with_state && cli_is_state(w->dir, "stopping");
 
 	if (!is_dead && !stops)
 		return;

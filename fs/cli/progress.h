@@ -2,8 +2,8 @@
 /* The progress of all keys of the cluster, from status/json: "120 of 5000 done,
  * 12.5 a second, 6 min left". It begins with the first reading, because done/
  * has the keys of other days, and not those that are merely finished. */
-#ifndef FS_CLI_WORK_PROGRESS_H
-#define FS_CLI_WORK_PROGRESS_H
+#ifndef FS_CLI_PROGRESS_H
+#define FS_CLI_PROGRESS_H
 
 #include <jansson.h>
 #include <stdbool.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/cli/daemon.h"
+#include "fs/cli/admin/daemon.h"
 
 #include <errno.h>
 #include <poll.h>

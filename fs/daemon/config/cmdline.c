@@ -1,0 +1,227 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/daemon/config/cmdline.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <getopt.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <sysexits.h>
+
+#include "gossip/base/duration.h"
+#include "gossip/base/quote.h"
+#include "gossip/base/util.h"
+
+#define NAMES_MAX 64  /* of one verb, with their abbreviations */
+#define LONG	  256 /* getopt's value of the first option without a letter */
+#define WIDTH	  72
+#define MEANINGS  21 /* column at which an option's description begins */
+
+/* ---- Parsing ---- */
+
+/* The arguments of getopt_long(), and the option for each of its results. */
+struct names {
+	char letters[2 * NAMES_MAX + 2];
+	struct option longs[NAMES_MAX + 1];
+	size_t n;
+	const struct cli_option *options[LONG + NAMES_MAX];
+};
+
+static void add_option(struct names *all, const struct cli_option *o)
+{
+	struct option name = {o->name, no_argument, NULL,
+			      o->letter != 0 ? o->letter : LONG + (int)all->n};
+	size_t len = strlen(all->letters);
+
+	if (o->value != NULL)
+		name.has_arg = o->value[0] == '[' ? optional_argument
+						  : required_argument;
+	if (o->letter != 0)
+		snprintf(all->letters + len, sizeof(all->letters) - len, "%c%s",
+			 o->letter, o->value != NULL ? ":" : "");
+	/* getopt_long() prefers an abbreviation that matches exactly. */
+	for (size_t i = 0; name.name != NULL && name.name[0] != '\0'; i++) {
+		assert(all->n < NAMES_MAX);
+		all->longs[all->n++] = name;
+		name.name = o->abbreviations ? o->abbreviations[i] : NULL;
+	}
+	all->options[name.val] = o;
+}
+
+/* Let getopt_long() find the error again, aloud, in quoted arguments. */
+static void say_wrong_option(const char *verb, const struct names *all,
+			     int argc, char **argv)
+{
+	char **quoted = xcalloc((size_t)argc + 1, sizeof(*quoted));
+	int c = 0;
+
+	quoted[0] = xasprintf("ringfs: %s", verb);
+	for (int i = 1; i < argc; i++)
+		quoted[i] = quote_string(argv[i]);
+	opterr = 1;
+	optind = 0;
+	while (c >= 0 && c != '?')
+		c = getopt_long(argc, quoted, all->letters, all->longs, NULL);
+	for (int i = 0; i < argc; i++)
+		free(quoted[i]);
+	free(quoted);
+}
+
+static int handle_option(const struct cmdline *line, const struct cli_option *o,
+			 const char *written)
+{
+	assert(o != NULL);
+	if (o->in_full &&
+	    strcmp(written + strspn(written, "-"), o->name) != 0) {
+		quote_say(line->verb, "write --%s in full", o->name);
+		return cmdline_hint(line->verb);
+	}
+	return line->on_option(line->data, o, optarg != NULL ? optarg : "yes");
+}
+
+int cmdline_read(const struct cmdline *line, int argc, char **argv)
+{
+	/* With '+', getopt stops at the command, so that its options stay its
+	 * own. */
+	struct names all = {.letters = {line->has_command ? '+' : '\0'}};
+	int rc = 0;
+
+	for (size_t i = 0; i < CMDLINE_TABLES; i++)
+		for (const struct cli_option *o = line->tables[i];
+		     o != NULL && o->name != NULL; o++)
+			add_option(&all, o);
+	opterr = 0;
+	optind = 0; /* restarts the scan */
+	while (rc == 0) {
+		int c = getopt_long(argc, argv, all.letters, all.longs, NULL);
+
+		if (c < 0)
+			break;
+		if (c == '?') {
+			say_wrong_option(line->verb, &all, argc, argv);
+			return cmdline_hint(line->verb);
+		}
+		rc = handle_option(line, all.options[c], argv[optind - 1]);
+	}
+	return rc;
+}
+
+int cmdline_hint(const char *verb)
+{
+	fprintf(stderr, "Try 'ringfs %s --help'\n", verb);
+	return EX_USAGE;
+}
+
+/* ---- Values ---- */
+
+bool cmdline_number(const char *s, uint32_t *out)
+{
+	size_t n = strspn(s, "0123456789");
+
+	if (n == 0 || n > 10 || s[n] != '\0')
+		return false;
+	unsigned long long v = strtoull(s, NULL, 10);
+
+	*out = (uint32_t)v;
+	return v <= UINT32_MAX;
+}
+
+const char *cmdline_boolean(const char *value)
+{
+	static const char *const words[][2] = {
+		{"no", "yes"}, {"false", "true"}, {"off", "on"}, {"0", "1"}};
+
+	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+		for (size_t truth = 0; truth < 2; truth++)
+			if (strcasecmp(value, words[i][truth]) == 0)
+				return words[0][truth];
+	return value;
+}
+
+static int set_flag(bool *flag, const char *word, char *why)
+{
+	*flag = strcmp(word, "yes") == 0;
+	if (!*flag && strcmp(word, "no") != 0)
+		return gossip_refuse(why, -EINVAL, "must be yes or no");
+	return 0;
+}
+
+int cmdline_set(const struct cli_option *o, const char *value,
+		char why[GOSSIP_ERRMSG_SIZE])
+{
+	struct duration_rule rule = {SECOND_MS, o->least, o->most,
+				     o->whole_seconds};
+	struct cli_words *w = o->words;
+
+	if (o->set != NULL)
+		return o->set(o, value, why);
+	if (o->flag != NULL)
+		return set_flag(o->flag, cmdline_boolean(value), why);
+	if (o->duration_ms != NULL)
+		return duration_parse(value, &rule, o->duration_ms, why);
+	if (o->text != NULL) {
+		*o->text = value;
+	} else if (w != NULL) {
+		w->words = xrealloc(w->words, (w->n + 1) * sizeof(*w->words));
+		w->words[w->n++] = value;
+	} else if (!cmdline_number(value, o->number) || *o->number < o->least ||
+		   *o->number > o->most) {
+		return gossip_refuse(why, -EINVAL, "must be %u to %u", o->least,
+				     o->most);
+	}
+	return 0;
+}
+
+/* ---- Help ---- */
+
+/* Print the n bytes at s, wrapped at WIDTH columns. The cursor is at the column
+ * indent, and so begin the other lines. */
+static void wrap(const char *s, size_t n, int indent)
+{
+	const char *end = s + n;
+
+	for (int at = indent; s < end;) {
+		const char *blank = memchr(s, ' ', (size_t)(end - s));
+		int word = (int)((blank != NULL ? blank : end) - s);
+
+		if (at > indent && at + 1 + word > WIDTH)
+			at = printf("\n%*s", indent, "") - 1;
+		at += printf("%s%.*s", at > indent ? " " : "", word, s);
+		s += word + (blank != NULL);
+	}
+	putchar('\n');
+}
+
+void cmdline_put_option(const struct cli_option *o)
+{
+	bool is_long = o->name[0] != '\0';
+	int at = o->letter != 0
+			 ? printf("  -%c%s", o->letter, is_long ? ", " : "")
+			 : printf("      ");
+
+	if (is_long)
+		at += printf("--%s", o->name);
+	if (o->value != NULL)
+		at += printf("%s%s", o->value[0] == '[' ? "" : " ", o->value);
+	if (at + 2 > MEANINGS) {
+		putchar('\n');
+		at = 0;
+	}
+	printf("%*s", MEANINGS - at, "");
+	wrap(o->help, strlen(o->help), MEANINGS);
+}
+
+void cmdline_put_text(const char *s)
+{
+	while (*s != '\0') {
+		size_t n = strcspn(s, "\n");
+
+		if (*s == ' ')
+			printf("%.*s\n", (int)n, s);
+		else
+			wrap(s, n, 0);
+		s += n + (s[n] == '\n');
+	}
+}

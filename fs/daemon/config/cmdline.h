@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: MIT */
+/* The options of a command line, for the daemon and for all other verbs: one
+ * kind of table, from which they are parsed, converted and described. */
+#ifndef FS_DAEMON_CONFIG_CMDLINE_H
+#define FS_DAEMON_CONFIG_CMDLINE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "gossip/base/refuse.h"
+
+#define ABBREVIATIONS(...) ((const char *const[]){__VA_ARGS__, NULL})
+
+/* The values of an option that may be repeated. */
+struct cli_words {
+	const char **words;
+	size_t n;
+};
+
+/* A row of a table, which ends with {0}. */
+struct cli_option {
+	const char *name; /* without the dashes; "": it has only a letter */
+	char letter;	  /* short option; 0: none */
+	bool in_full;	  /* abbreviations are refused */
+	/* Its name in the help text, or "[=NAME]" if it may be left out; NULL
+	 * for a flag. */
+	const char *value;
+	const char *help;
+	/* Abbreviations that keep their meaning, although a later option begins
+	 * with the same letters. */
+	const char *const *abbreviations;
+
+	/* Exactly one of these says where the value is stored. */
+	bool *flag;
+	const char **text;
+	struct cli_words *words;
+	unsigned *number, least, most;
+	/* A TIME such as 90s, from least to most milliseconds. A bare number
+	 * means seconds. */
+	uint64_t *duration_ms;
+	bool whole_seconds;
+	/* Results as of cmdline_set(). */
+	int (*set)(const struct cli_option *o, const char *value, char *why);
+
+	/* For the daemon, whose options also come from -o and from a file. */
+	const char *alias; /* there, if mount(8) takes the name for its own */
+	bool is_list;	   /* may be repeated; set() is called for each */
+	/* For a path: if a file exists at the path with this suffix, the path
+	 * is in use. */
+	const char *data_suffix;
+	unsigned section; /* of the help text */
+};
+
+#define CMDLINE_TABLES 4
+
+struct cmdline {
+	const char *verb;
+	const struct cli_option *tables[CMDLINE_TABLES]; /* any may be NULL */
+	bool has_command; /* options end at the first argument */
+	/* Called for each option; a flag has the value "yes". Returns 0 to go
+	 * on. */
+	int (*on_option)(void *data, const struct cli_option *o,
+			 const char *value);
+	void *data;
+};
+
+/* Parse the options; afterwards the arguments begin at optind. Returns 0, the
+ * first other result of on_option(), or that of cmdline_hint(). */
+int cmdline_read(const struct cmdline *line, int argc, char **argv);
+
+/* Print "Try 'ringfs VERB --help'", and return 64. */
+int cmdline_hint(const char *verb);
+
+/* Store value, which is borrowed. 0, or -EINVAL with the rest of the sentence
+ * "VALUE: ..." in why. On success, why stays as it is, or gets a warning. */
+int cmdline_set(const struct cli_option *o, const char *value,
+		char why[GOSSIP_ERRMSG_SIZE]);
+
+/* Return whether s is a decimal number that fits into *out. */
+bool cmdline_number(const char *s, uint32_t *out);
+
+/* Return "yes" or "no" for their usual spellings; any other value as it is. */
+const char *cmdline_boolean(const char *value);
+
+/* Print the lines of --help for o. */
+void cmdline_put_option(const struct cli_option *o);
+
+/* Print s for --help. Each line is a paragraph to wrap, except for lines that
+ * begin with a blank. */
+void cmdline_put_text(const char *s);
+
+#endif

@@ -1,0 +1,564 @@
+/* SPDX-License-Identifier: MIT */
+/* The options of `ringfs mount`: their values, and their help. */
+#include "fs/daemon/config/options_impl.h"
+
+#include <errno.h>
+#include <grp.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "fs/daemon/config/config.h"
+#include "fs/log/log.h"
+#include "fs/cluster/port.h"
+#include "fs/status/peers.h"
+#include "gossip/base/duration.h"
+#include "gossip/base/util.h"
+
+struct options options_parsed;
+static struct options *const o = &options_parsed;
+
+/* A bare number means milliseconds. */
+static int set_duration(const struct cli_option *def, const char *value,
+			char *why)
+{
+	struct duration_rule rule = {1, def->least, def->most, false};
+	uint64_t ms;
+	int rc = duration_parse(value, &rule, &ms, why);
+
+	if (rc == 0)
+		*def->number = (uint32_t)ms;
+	return rc;
+}
+
+/* Hardly any daemon is back in less than a second, so a small bare number was
+ * probably meant as seconds. */
+static int set_restart_grace(const struct cli_option *def, const char *value,
+			     char *why)
+{
+	uint32_t n;
+
+	if (cmdline_number(value, &n) && n > 0 && n < SECOND_MS)
+		snprintf(why, RING_ERRMSG_SIZE,
+			 "warning: this means %ums; for seconds, write %us", n,
+			 n);
+	return set_duration(def, value, why);
+}
+
+/* Set one of the settings of the whole cluster. */
+static int set_setting(const struct cli_option *def, const char *value,
+		       char *why)
+{
+	uint32_t n;
+	size_t i = 0;
+
+	while (strcmp(ring_setting_names[i].option, def->name) != 0)
+		i++;
+	int rc = ring_setting_parse(i, value, &n, why);
+	if (rc == 0)
+		ring_setting_set(&o->settings, i, n);
+	return rc;
+}
+
+static int set_own_name(const struct cli_option *def, const char *value,
+			char *why)
+{
+	const char *flaw = peers_flaw(value);
+
+	(void)def;
+	if (flaw != NULL)
+		return gossip_refuse(why, -EINVAL, "%s", flaw);
+	o->name = xstrdup(value);
+	return 0;
+}
+
+char *options_absolute(const char *path)
+{
+	char *out = realpath(path, NULL);
+
+	if (out != NULL)
+		return out;
+	char *for_dir = xstrdup(path), *for_base = xstrdup(path);
+	const char *base = basename(for_base);
+	char *dir = realpath(dirname(for_dir), NULL);
+	char *cwd = path[0] == '/' ? NULL : getcwd(NULL, 0);
+	if (dir != NULL && strcmp(base, "..") != 0)
+		out = xasprintf("%s/%s", dir[1] == '\0' ? "" : dir, base);
+	else if (cwd != NULL)
+		out = xasprintf("%s/%s", cwd, path);
+	else
+		out = xstrdup(path);
+	free(cwd);
+	free(dir);
+	free(for_base);
+	free(for_dir);
+	return out;
+}
+
+static int set_state_dir(const struct cli_option *def, const char *value,
+			 char *why)
+{
+	(void)def;
+	if (value[0] == '\0')
+		return gossip_refuse(why, -EINVAL, "must not be empty");
+	o->state = options_absolute(value);
+	return 0;
+}
+
+static int set_bind(const struct cli_option *def, const char *value, char *why)
+{
+	(void)def;
+	if (port_check(value, why) < 0)
+		return -EINVAL;
+	o->bind = xstrdup(value);
+	return 0;
+}
+
+/* Check the address of another member: its port cannot be 0. */
+static int check_peer(const char *value, char why[RING_ERRMSG_SIZE])
+{
+	if (port_check(value, why) < 0)
+		return -EINVAL;
+	if (strtoul(strrchr(value, ':') + 1, NULL, 10) != 0)
+		return 0;
+	snprintf(why, RING_ERRMSG_SIZE, "the port must be 1 to 65535");
+	return -EINVAL;
+}
+
+static int set_advertise(const struct cli_option *def, const char *value,
+			 char *why)
+{
+	(void)def;
+	if (check_peer(value, why) < 0)
+		return -EINVAL;
+	o->advertise = xstrdup(value);
+	return 0;
+}
+
+struct list {
+	struct span rest;
+	const char *quote; /* the mark that closes the open quote; or NULL */
+	bool commas_in_items;
+};
+
+/* Advance past one separator or quotation mark, if there is one. */
+static bool take_separator(struct list *l)
+{
+	struct span rest = l->rest, next = span_after(rest, rest.len > 0);
+
+	if (l->quote != NULL && span_take(&l->rest, l->quote)) {
+		l->quote = NULL;
+		return true;
+	}
+	size_t n = span_blank(rest);
+	if (rest.len > 0 && rest.at[0] == ',' &&
+	    (!l->commas_in_items || next.len == 0 || span_blank(next) > 0))
+		n = 1;
+	l->rest = span_after(rest, n);
+	return n > 0;
+}
+
+/* Return the next item, or NULL. free() releases it. */
+static char *take_item(struct list *l)
+{
+	while (take_separator(l) || span_take(&l->rest, ",") ||
+	       (l->quote == NULL &&
+		(l->quote = config_take_quote(&l->rest)) != NULL))
+		continue;
+	struct span item = {l->rest.at, 0};
+
+	for (; l->rest.len > 0 && !take_separator(l); item.len++)
+		l->rest = span_after(l->rest, 1);
+	return item.len == 0 ? NULL : span_copy(item);
+}
+
+/* Call add for each item. Blanks and commas separate them; with
+ * commas_in_items, a comma does so only at the end of a word. */
+static int set_list(const char *value, bool commas_in_items,
+		    int (*add)(const char *item, char *why),
+		    char why[RING_ERRMSG_SIZE])
+{
+	struct list l = {{value, strlen(value)}, NULL, commas_in_items};
+	char *item = take_item(&l);
+	int rc = item == NULL ? add(value, why) : 0;
+
+	while (item != NULL) {
+		rc = add(item, why);
+		free(item);
+		item = rc == 0 ? take_item(&l) : NULL;
+	}
+	if (rc == 0 && l.quote != NULL)
+		return gossip_refuse(why, -EINVAL, "the quote is not closed");
+	return rc;
+}
+
+static int add_join(const char *address, char *why)
+{
+	if (check_peer(address, why) < 0)
+		return -EINVAL;
+	o->joins = xrealloc(o->joins, (o->n_joins + 1) * sizeof(o->joins[0]));
+	o->joins[o->n_joins++] = xstrdup(address);
+	return 0;
+}
+
+static int set_join(const struct cli_option *def, const char *value, char *why)
+{
+	(void)def;
+	return set_list(value, false, add_join, why);
+}
+
+static const char *store_tag(const char *text)
+{
+	struct peer_tag tag, other;
+	const char *flaw = peers_tag_flaw(text, strlen(text), &tag);
+
+	if (flaw != NULL)
+		return flaw;
+	if (o->n_tags == PEER_TAGS_MAX)
+		return "a node can have at most 16 tags";
+	for (size_t i = 0; i < o->n_tags; i++) {
+		peers_tag_flaw(o->tags[i], strlen(o->tags[i]), &other);
+		if (other.name_len == tag.name_len &&
+		    memcmp(other.text, text, tag.name_len) == 0)
+			return "this tag has a value already";
+	}
+	o->tags = xrealloc(o->tags, (o->n_tags + 1) * sizeof(o->tags[0]));
+	o->tags[o->n_tags++] = xstrdup(text);
+	return NULL;
+}
+
+/* Quotes around the value are dropped. A comma in it is kept, as in a list of
+ * zones, but a=1,b=2 may well be meant as two tags. */
+static int add_tag(const char *text, char *why)
+{
+	int name_len = (int)strcspn(text, "=");
+	struct span value = {text + name_len, strlen(text + name_len)};
+	bool has_value = span_take(&value, "=");
+	size_t len = value.len;
+
+	config_unquote(&value);
+	char *tag = xasprintf("%.*s%.*s", name_len + has_value, text,
+			      (int)value.len, value.at);
+	const char *flaw = store_tag(tag), *comma = strchr(text, ',');
+
+	free(tag);
+	if (flaw != NULL)
+		return gossip_refuse(why, -EINVAL, "%s", flaw);
+	if (value.len == len && comma != NULL && strchr(comma, '=') != NULL)
+		snprintf(why, RING_ERRMSG_SIZE,
+			 "warning: %s is one tag; for two, put a blank after "
+			 "the comma; for one, put its value in quotes",
+			 text);
+	return 0;
+}
+
+static int set_tag(const struct cli_option *def, const char *value, char *why)
+{
+	(void)def;
+	return set_list(value, true, add_tag, why);
+}
+
+static int set_key_file(const struct cli_option *def, const char *value,
+			char *why)
+{
+	(void)def;
+	if (value[0] == '\0')
+		return gossip_refuse(why, -EINVAL, "must not be empty");
+	o->key_file = options_absolute(value);
+	return 0;
+}
+
+/* Links are not resolved: the path must be the same at the next start, when a
+ * link to the latest backup leads elsewhere. */
+static int set_restore(const struct cli_option *def, const char *value,
+		       char *why)
+{
+	(void)def;
+	if (value[0] == '\0')
+		return gossip_refuse(why, -EINVAL, "must not be empty");
+	if (value[0] == '/' || strcmp(value, "-") == 0) {
+		o->restore = xstrdup(value);
+		return 0;
+	}
+	char *here = options_absolute(".");
+
+	o->restore = xasprintf("%s/%s", here, value);
+	free(here);
+	return 0;
+}
+
+/* Return the index of value in words, which ends with NULL; or -1, with the
+ * reason in why. */
+static int word_in(const char *const words[], const char *value,
+		   char why[RING_ERRMSG_SIZE])
+{
+	size_t n = 0;
+
+	for (int i = 0; words[i] != NULL; i++)
+		if (strcasecmp(words[i], value) == 0)
+			return i;
+	n += (size_t)snprintf(why, RING_ERRMSG_SIZE, "must be %s", words[0]);
+	for (int i = 1; words[i] != NULL; i++)
+		n += (size_t)snprintf(why + n, RING_ERRMSG_SIZE - n, "%s%s",
+				      words[i + 1] == NULL ? " or " : ", ",
+				      words[i]);
+	return -1;
+}
+
+static int set_insecure(const struct cli_option *def, const char *value,
+			char *why)
+{
+	static const char *const words[] = {[OPTIONS_SEALED] = "no",
+					    [OPTIONS_SEALED_AND_CLEAR] = "both",
+					    [OPTIONS_CLEAR] = "yes",
+					    NULL};
+	int i = word_in(words, cmdline_boolean(value), why);
+
+	(void)def;
+	if (i < 0)
+		return -EINVAL;
+	o->seal = (enum options_seal)i;
+	return 0;
+}
+
+static int set_preset(const struct cli_option *def, const char *value,
+		      char *why)
+{
+	static const char *const words[] = {[OPTIONS_LAN] = "lan",
+					    [OPTIONS_LOCAL] = "local",
+					    [OPTIONS_WAN] = "wan",
+					    NULL};
+	int i = word_in(words, value, why);
+
+	(void)def;
+	if (i < 0)
+		return -EINVAL;
+	o->preset = (enum options_preset)i;
+	return 0;
+}
+
+static int set_group(const struct cli_option *def, const char *value, char *why)
+{
+	(void)def;
+	const struct group *g = getgrnam(value);
+	uint32_t gid;
+	if (g != NULL) {
+		o->group = g->gr_gid;
+	} else if (cmdline_number(value, &gid) && gid != UINT32_MAX) {
+		o->group = gid;
+	} else {
+		snprintf(why, RING_ERRMSG_SIZE, "there is no such group");
+		return -EINVAL;
+	}
+	o->has_group = true;
+	return 0;
+}
+
+static int set_source(const struct cli_option *def, const char *value,
+		      char *why)
+{
+	(void)def;
+	if (value[0] == '\0')
+		return gossip_refuse(why, -EINVAL, "must not be empty");
+	o->source = xstrdup(value);
+	return 0;
+}
+
+static int set_log_level(const struct cli_option *def, const char *value,
+			 char *why)
+{
+	(void)def;
+	o->log_level = log_level_of(value);
+	if (o->log_level >= 0)
+		return 0;
+	snprintf(why, RING_ERRMSG_SIZE,
+		 "must be error, warning, notice, info or debug");
+	return -EINVAL;
+}
+
+static int set_log_format(const struct cli_option *def, const char *value,
+			  char *why)
+{
+	(void)def;
+	o->log_json = strcmp(value, "json") == 0;
+	if (o->log_json || strcmp(value, "text") == 0)
+		return 0;
+	snprintf(why, RING_ERRMSG_SIZE, "must be text or json");
+	return -EINVAL;
+}
+
+/* ---- The table ---- */
+
+enum {
+	NODE,
+	CLUSTER,
+	SETTINGS,
+	ACCESS,
+	N_SECTIONS
+};
+
+const struct cli_option options_defs[] = {
+	{"foreground", 'f', .flag = &options_parsed.foreground, .section = NODE,
+	 .help = "stay in the foreground, and log to stderr"},
+	{"name", .value = "NAME", .set = set_own_name, .section = NODE,
+	 .help = "name of this node in peers/ (default: host name)"},
+	{"state", .value = "DIR", .set = set_state_dir,
+	 .data_suffix = "/identity", .section = NODE,
+	 .help = "where this node stores all its data (default: "
+		 "$XDG_STATE_HOME/ringfs; if that is not set, /var/lib/ringfs "
+		 "for root, and ~/.local/state/ringfs for other users)"},
+	{"bind", .value = "ADDR:PORT", .alias = "listen", .set = set_bind,
+	 .section = NODE,
+	 .help = "listen here for UDP and TCP, at an IPv4 or [IPv6] address; "
+		 "port 0 means any free port (default: 0.0.0.0:7400)"},
+	{"advertise", .value = "ADDR:PORT", .set = set_advertise,
+	 .section = NODE,
+	 .help = "numeric address at which other nodes reach this one "
+		 "(default: the address in --bind)"},
+	{"join", .value = "ADDR:PORT", .set = set_join, .is_list = true,
+	 .section = CLUSTER,
+	 .help = "join the cluster of this member; may be repeated. A node "
+		 "without this option and without a state creates a new "
+		 "cluster"},
+	{"tag", .value = "NAME=VALUE", .set = set_tag, .is_list = true,
+	 .section = NODE,
+	 .help = "tag of this node, which all nodes show in peers/ and by "
+		 "which nodes can be selected; may be repeated"},
+	{"key-file", .value = "FILE", .abbreviations = ABBREVIATIONS("k", "ke"),
+	 .set = set_key_file, .data_suffix = "", .section = CLUSTER,
+	 .help = "the cluster's secret key (default: the file key in the state "
+		 "directory). The node that creates the cluster creates it; "
+		 "copy it to the others"},
+	{"restore", .value = "FILE", .set = set_restore, .data_suffix = "",
+	 .section = CLUSTER,
+	 .help = "with an empty state, create a new cluster from this backup; "
+		 "- is standard input"},
+	{"insecure", .value = "[=both]", .set = set_insecure,
+	 .section = CLUSTER,
+	 .help = "send unencrypted packets, and accept both kinds; with both, "
+		 "send encrypted packets and accept both kinds, as a step "
+		 "towards encryption"},
+	{"preset", .value = "P", .set = set_preset, .section = CLUSTER,
+	 .help = "timings of failure detection: lan, local or wan (default: "
+		 "lan)"},
+	{"expect", .value = "N", .number = &options_parsed.expect, .least = 1,
+	 .most = 65535, .section = CLUSTER,
+	 .help = "do not claim keys until N nodes have been up at the same "
+		 "time, 1 to 65535 (default: 1)"},
+	{"new", .flag = &options_parsed.is_new, .section = CLUSTER,
+	 .help = "create a new cluster even if there is a key file"},
+	{"client", .flag = &options_parsed.is_client, .section = NODE,
+	 .help = "never own a part of the ring, and never vote"},
+	{"weight", .value = "W", .number = &options_parsed.weight,
+	 .most = RING_WEIGHT_MAX, .section = NODE,
+	 .help = "share of the ring, relative to the other nodes, 0 to 10000 "
+		 "(default: 100)"},
+	{"op-timeout", .value = "TIME", .set = set_duration,
+	 .number = &options_parsed.op_timeout_ms, .least = 10, .most = 600000,
+	 .section = NODE,
+	 .help = "longest wait for the result of a change, 10ms to 10m "
+		 "(default: 2s)"},
+	{"restart-grace", .value = "TIME",
+	 .abbreviations = ABBREVIATIONS("r", "re", "res", "rest"),
+	 .set = set_restart_grace, .number = &options_parsed.restart_grace_ms,
+	 .most = 3600000, .section = NODE,
+	 .help = "if the daemon is killed and is back within this time, the "
+		 "node keeps its keys, 0 to 1h (default: 0)"},
+	{"claims", .value = "any|owner", .set = set_setting,
+	 .section = SETTINGS,
+	 .help = "who may claim a key: any node, or only its ring owner "
+		 "(default: any)"},
+	{"vnodes", .value = "N", .set = set_setting, .section = SETTINGS,
+	 .help = "number of parts of the ring, a power of two, 16 to 65536 "
+		 "(default: 4096)"},
+	{"calm", .value = "TIME", .set = set_setting, .section = SETTINGS,
+	 .help = "time without further changes after which keys move, 0 to 10m "
+		 "(default: 500ms)"},
+	{"lease", .value = "TIME", .set = set_setting, .section = SETTINGS,
+	 .help = "time without contact after which a node no longer shows keys "
+		 "as its own, 100ms to 10m; 1s is added for elections "
+		 "(default: 1500ms, with wan 10s)"},
+	{"handover-timeout", .value = "TIME|never", .set = set_setting,
+	 .section = SETTINGS,
+	 .help = "time after which a holder that is alive loses a key that has "
+		 "moved to another node, 1s to 4000000s (default: never)"},
+	{"max-attempts", .value = "N", .set = set_setting, .section = SETTINGS,
+	 .help = "number of failures after which a key is parked, 1 to 65535 "
+		 "(default: 5)"},
+	{"keep", .value = "TIME", .set = set_setting, .section = SETTINGS,
+	 .help = "how long a key in done/ is remembered, such as 90s, 15m, 12h "
+		 "or 7d; with 0, finished keys are not remembered (default: "
+		 "7d)"},
+	{"allow-other", .flag = &options_parsed.allow_other, .section = ACCESS,
+	 .help = "give other users access to the mount"},
+	{"group", .value = "G", .alias = "gid", .set = set_group,
+	 .section = ACCESS,
+	 .help = "give the members of group G write access; implies "
+		 "--allow-other"},
+	{"source", .value = "NAME", .set = set_source, .section = ACCESS,
+	 .help = "source of the mount that mount(8) shows (default: ringfs)"},
+	{"log-level", .value = "L", .set = set_log_level, .section = ACCESS,
+	 .help = "error, warning, notice, info or debug (default: info)"},
+	{"log-format", .value = "F", .set = set_log_format, .section = ACCESS,
+	 .help = "text or json (default: text)"},
+	{0}};
+
+const struct cli_option options_sources[] = {
+	[OPTIONS_O] = {"", 'o', .value = "NAME[=VALUE],...",
+		       .help = "any long option above, in the form for fstab"},
+	[OPTIONS_CONFIG] = {"config", .value = "FILE",
+			    .help = "read long options from FILE, one NAME = "
+				    "VALUE per line"},
+	[OPTIONS_SLOPPY] = {.name = "sloppy"},
+	[OPTIONS_HELP] = {"help", 'h', .help = "show this text"},
+	{0}};
+
+void options_put_help(void)
+{
+	static const char *const titles[N_SECTIONS] = {
+		"Node", "Cluster",
+		"Settings of the whole cluster, fixed when it is first started",
+		"Access and log"};
+
+	cmdline_put_text(
+		"Usage: ringfs mount [OPTION]... DIR\n"
+		"Mount a ring at DIR and serve it. Without -f, the command "
+		"returns with status 0 as soon as the mount is ready, and the "
+		"daemon continues in the background.");
+	for (unsigned section = 0; section < N_SECTIONS; section++) {
+		printf("\n%s:\n", titles[section]);
+		for (size_t i = 0; i < OPTIONS_N; i++)
+			if (options_defs[i].section == section)
+				cmdline_put_option(&options_defs[i]);
+	}
+	puts("\nWhere options come from:");
+	for (size_t i = 0; i <= OPTIONS_HELP; i++)
+		if (options_sources[i].help != NULL)
+			cmdline_put_option(&options_sources[i]);
+	cmdline_put_text(
+		"The command line overrides -o, and -o overrides FILE. In -o "
+		"and FILE, the values of foreground, allow-other, client and "
+		"new are yes or no, and the value of insecure is yes, no or "
+		"both. The options join and tag can be repeated there. -o "
+		"ignores the options of mount(8) that have no meaning for a "
+		"ring. In fstab, write listen for bind and gid for group: "
+		"mount(8) takes those two names for its own.\n\n"
+		"A TIME has the units ms, s, m, h or d, as in 90s or 1h30m. A "
+		"bare number means seconds for --handover-timeout and --keep, "
+		"else milliseconds.\n\n"
+		"Exit status: 0 the mount is ready, or (with -f) the daemon "
+		"was stopped; 64 wrong usage; 71 system error; 75 not ready in "
+		"time, no member answered, the port is in use, or the machine "
+		"lacks the address; 77 permission denied; 78 the "
+		"configuration, DIR, the state, the secret key or the kernel "
+		"cannot be used, the cluster refused the node, or the state "
+		"was copied.\n\n"
+		"Examples:\n"
+		"  ringfs mount /srv/ring\n"
+		"  ringfs mount --join 10.0.0.1:7400 --key-file ring.key "
+		"/srv/ring\n"
+		"  ringfs mount -f --state ./n1 --bind 127.0.0.1:0 ./mnt\n");
+}

@@ -1,0 +1,244 @@
+/* SPDX-License-Identifier: MIT */
+/* The main program. It has verbs, like git. When called as mount.ringfs it
+ * behaves like `ringfs mount` with the arguments of mount(8). */
+#include "fs/cli/verb.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <malloc.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/herald/herald.h"
+#include "fs/daemon/upgrade/passed.h"
+
+/* ---- The table of verbs ---- */
+
+enum job {
+	KEYS,
+	COMMANDS,
+	LOOKING,
+	CLUSTER,
+	N_JOBS
+};
+
+/* In the order of `ringfs help`. */
+#define VERBS(V)                                                               \
+	V(KEYS, claim)                                                         \
+	V(KEYS, finish)                                                        \
+	V(KEYS, submit)                                                        \
+	V(KEYS, retry)                                                         \
+	V(COMMANDS, work)                                                      \
+	V(COMMANDS, once)                                                      \
+	V(COMMANDS, lead)                                                      \
+	V(COMMANDS, call)                                                      \
+	V(COMMANDS, serve)                                                     \
+	V(LOOKING, status)                                                     \
+	V(LOOKING, show)                                                       \
+	V(LOOKING, route)                                                      \
+	V(LOOKING, track)                                                      \
+	V(LOOKING, tail)                                                       \
+	V(LOOKING, members)                                                    \
+	V(LOOKING, ring)                                                       \
+	V(LOOKING, top)                                                        \
+	V(LOOKING, help)                                                       \
+	V(LOOKING, version)                                                    \
+	V(CLUSTER, mount)                                                      \
+	V(CLUSTER, umount)                                                     \
+	V(CLUSTER, join)                                                       \
+	V(CLUSTER, drain)                                                      \
+	V(CLUSTER, resume)                                                     \
+	V(CLUSTER, upgrade)                                                    \
+	V(CLUSTER, leave)                                                      \
+	V(CLUSTER, forget)                                                     \
+	V(CLUSTER, keygen)                                                     \
+	V(CLUSTER, keys)                                                       \
+	V(CLUSTER, backup)                                                     \
+	V(CLUSTER, migrate)                                                    \
+	V(CLUSTER, recover_quorum)                                             \
+	V(CLUSTER, herald)                                                     \
+	V(CLUSTER, takeover)
+
+#define DECLARE(job, name) extern const struct cli_verb verb_##name;
+VERBS(DECLARE)
+
+#define ROW(job, name) {job, &verb_##name},
+static const struct row {
+	enum job job;
+	const struct cli_verb *verb;
+} rows[] = {VERBS(ROW){N_JOBS, NULL}};
+
+static const struct cli_verb *find_verb(const char *name)
+{
+	const struct row *r = rows;
+
+	while (r->verb != NULL && strcmp(r->verb->name, name) != 0)
+		r++;
+	return r->verb;
+}
+
+/* The completion for bash takes each line with two blanks in front for a verb,
+ * up to the first empty line. */
+static void list_verbs(FILE *out)
+{
+	static const char *const titles[N_JOBS] = {"Keys", "Running commands",
+						   "Looking", "The cluster"};
+
+	fputs("Usage: ringfs VERB [OPTION]... [ARGUMENT]...\n"
+	      "Show the ownership of a cluster's work as files.\n"
+	      "\n"
+	      "Verbs:\n",
+	      out);
+	for (const struct row *r = rows; r->verb != NULL; r++) {
+		if (r == rows || r->job != r[-1].job)
+			fprintf(out, " %s:\n", titles[r->job]);
+		if (r->verb->summary != NULL)
+			fprintf(out, "  %-16s%s\n", r->verb->name,
+				r->verb->summary);
+	}
+	fputs("\n"
+	      "'ringfs help VERB' or 'ringfs VERB --help' says more.\n"
+	      "\n"
+	      "Examples:\n"
+	      "  ringfs mount /srv/ring\n"
+	      "  ringfs claim order-42 && ship order-42 && "
+	      "ringfs finish order-42\n"
+	      "  ringfs status\n",
+	      out);
+}
+
+/* Run the verb that argv[0] names, and return the exit status. */
+static int run_verb(int argc, char **argv)
+{
+	const struct cli_verb *v = find_verb(argv[0]);
+
+	if (v != NULL)
+		return v->main != NULL ? v->main(argc, argv)
+				       : cli_run_verb(v, argc, argv);
+	char *quoted = cli_printable(argv[0]);
+	fprintf(stderr, "ringfs: '%s': no such verb%s\nTry 'ringfs --help'\n",
+		quoted,
+		argv[0][0] == '-' ? "; options come after the verb" : "");
+	free(quoted);
+	return EX_USAGE;
+}
+
+/* ---- Verbs about the program ---- */
+
+static int run_help(struct cli *c)
+{
+	char ask[] = "--help", *argv[] = {c->args[0], ask, NULL};
+
+	if (c->n == 0) {
+		list_verbs(stdout);
+		return EX_OK;
+	}
+	const struct cli_verb *v = find_verb(argv[0]);
+
+	if (v != NULL && v->summary == NULL)
+		cli_usage(c->verb, "'%s': only the daemon uses this verb",
+			  argv[0]);
+	return run_verb(2, argv);
+}
+
+const struct cli_verb verb_help = {
+	.name = "help",
+	.summary = "show this text, or the help of a verb",
+	.usage = "[VERB]",
+	.about = "List all verbs, or show the help of one verb.",
+	.status = "0 success; 64 wrong usage, or no such verb.",
+	.examples = {"ringfs help", "ringfs help work", "ringfs work --help"},
+	.most = 1,
+	.run = run_help,
+};
+
+static int run_version(struct cli *c)
+{
+	(void)c;
+	printf("ringfs %s\n", VERSION);
+	return EX_OK;
+}
+
+const struct cli_verb verb_version = {
+	.name = "version",
+	.summary = "print the version",
+	.usage = "[OPTION]...",
+	.about = "Print the version.",
+	.status = "0 success; 64 wrong usage.",
+	.examples = {"ringfs version", "ringfs --version",
+		     "ringfs version | cut -d ' ' -f 2"},
+	.run = run_version,
+};
+
+const struct cli_verb verb_herald = {.name = "herald", .main = herald_main};
+const struct cli_verb verb_takeover = {.name = "takeover",
+				       .main = successor_main};
+
+/* ---- The process ---- */
+
+/* Open the first three descriptors if they are closed. Otherwise the program's
+ * own files would take their numbers, and messages would be written into
+ * them. */
+static void fill_first_three(void)
+{
+	int fd;
+
+	do
+		fd = open("/dev/null", O_RDWR);
+	while (fd >= 0 && fd <= STDERR_FILENO);
+	if (fd >= 0)
+		close(fd);
+}
+
+/* Return large blocks to the system as soon as they are freed. By default the C
+ * library soon keeps blocks of many megabytes, and then a daemon's keys lie
+ * between what its largest batches have left. */
+static void return_large_blocks(void)
+{
+	mallopt(M_MMAP_THRESHOLD, 1 << 20);
+	mallopt(M_TRIM_THRESHOLD, 8 << 20);
+}
+
+/* If the answer could not be written completely, fail. */
+static void close_stdout(void)
+{
+	if (fflush(stdout) == 0 && !ferror(stdout))
+		return;
+	fprintf(stderr, "ringfs: cannot write the answer: %s\n",
+		strerror(errno));
+	_exit(EX_OSERR);
+}
+
+static const char *base_name(const char *path)
+{
+	const char *slash = strrchr(path, '/');
+
+	return slash == NULL ? path : slash + 1;
+}
+
+int main(int argc, char **argv)
+{
+	char help[] = "help", version[] = "version";
+
+	fill_first_three();
+	/* If our parent ignores it, the kernel would reap our children, and
+	 * nobody would learn how they have ended. */
+	signal(SIGCHLD, SIG_DFL);
+	return_large_blocks();
+	atexit(close_stdout);
+	if (argc > 0 && strcmp(base_name(argv[0]), "mount.ringfs") == 0)
+		return cli_mount_helper(argc, argv);
+	if (argc < 2) {
+		list_verbs(stderr);
+		return EX_USAGE;
+	}
+	if (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0)
+		argv[1] = help;
+	if (strcmp(argv[1], "--version") == 0)
+		argv[1] = version;
+	return run_verb(argc - 1, argv + 1);
+}
