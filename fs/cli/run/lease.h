@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* A node's lease. For the watchdog, a thread reads it again and again
- * while commands run, and hangs when the daemon does. The time is kept by
- * our own clock:
+/* A node's lease. For the watchdog, a thread reads it again and again while
+ * commands run, and hangs when the daemon does. The time is kept by our own
+ * clock:
  *
  *              keys (work, once)     elections (lead)
  *   0          the last renewal that was granted was sent
