@@ -97,12 +97,15 @@ for room in cluster daemon daemon/{config,state,mount,upgrade}; do
 		fs/status/peers.h fs/herald/herald.h fs/vfs/tree.h \
 		fs/{log,cluster,daemon} fs/daemon/{config,state,mount,upgrade}
 done
-for room in cli cli/{keys,admin,report,run,work}; do
-	may_include fs/$room ring/ring.h ring/recover/recover.h \
-		fs/herald/{herald,fence}.h fs/ctl/batch.h fs/backup/format.h \
-		fs/{cluster,daemon,cli} fs/daemon/{config,state,mount,upgrade} \
-		fs/cli/{run,work}
+may_include fs/cli ring/ring.h fs/ctl/{batch,record}.h fs/daemon/{config,mount}
+for room in cli/{keys,admin,report,run}; do
+	may_include fs/$room ring/ring.h ring/settings ring/recover/recover.h \
+		fs/herald/fence.h fs/ctl/record.h fs/backup/format.h \
+		fs/{cluster,daemon,cli} fs/daemon/{config,state,mount}
 done
+may_include fs/cli/work ring/ring.h fs/herald/fence.h fs/ctl/record.h \
+	fs/daemon/mount fs/cli fs/cli/run
+may_include fs fs/cli fs/herald/herald.h fs/daemon/upgrade
 
 one_way
 
