@@ -87,7 +87,7 @@ may_include fs/migrate ring/ring.h ring/migrate/migrate.h \
 	ring/recover/recover.h gossip/image.h
 may_include fs/log
 may_include fs/herald fs/log/log.h
-for room in vfs posix status rpc values election ctl keys; do
+for room in fuse vfs posix status rpc values election ctl keys; do
 	may_include fs/$room ring/ring.h fs/log/log.h fs/cluster/cluster.h \
 		fs/herald/herald.h fs/{vfs,posix,status,rpc,values,election,ctl,keys}
 done

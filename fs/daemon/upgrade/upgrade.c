@@ -36,6 +36,7 @@
 #include "fs/daemon/dirs.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
+#include "fs/herald/fence.h"
 
 enum {
 	TRY_MS = 5000,	 /* for the check */
@@ -372,13 +373,14 @@ static void pass(struct node *n)
 }
 
 /* Get the time until a command here is stopped, if the lease is not renewed.
- * The verbs stop it a fifth of the lease or of the restart grace before the
- * keys go, and when the lead of an election ends. */
+ * The verbs stop it some time before the keys go, and when the lead of an
+ * election ends. */
 static uint64_t time_left_ms(const struct node *n, uint64_t now_ms)
 {
 	uint64_t lease_ms = ring_settings(n->ring)->lease_ms;
 	uint64_t grace_ms = n->options->restart_grace_ms;
-	uint64_t notice_ms = (lease_ms > grace_ms ? lease_ms : grace_ms) / 5;
+	uint64_t notice_ms =
+		fence_notice_ms(lease_ms > grace_ms ? lease_ms : grace_ms);
 	uint64_t ms = ring_keeps_ms(n->ring, now_ms);
 	const struct ring_election *e = NULL;
 
