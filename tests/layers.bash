@@ -94,7 +94,8 @@ done
 for room in cluster daemon daemon/{config,state,mount,upgrade}; do
 	may_include fs/$room fs/backup/backup.h fs/migrate/convert.h \
 		ring/ring.h ring/run.h ring/recover/recover.h gossip/gossip.h \
-		fs/status/peers.h fs/herald/herald.h fs/vfs/tree.h \
+		fs/status/peers.h fs/herald/{herald,fence}.h fs/vfs/{tree,dir}.h \
+		fs/fuse/ops.h fs/{keys,rpc,values}/dirs.h \
 		fs/{log,cluster,daemon} fs/daemon/{config,state,mount,upgrade}
 done
 may_include fs/cli ring/ring.h fs/ctl/{batch,record}.h fs/daemon/{config,mount}
