@@ -91,17 +91,19 @@ for room in fuse vfs posix status rpc values election ctl keys; do
 	may_include fs/$room ring/ring.h fs/log/log.h fs/cluster/cluster.h \
 		fs/herald/herald.h fs/{vfs,posix,status,rpc,values,election,ctl,keys}
 done
+may_include fs/output ring/{ring,queues}.h fs/log/log.h fs/vfs fs/rpc/lines.h
 for room in cluster daemon daemon/{config,state,mount,upgrade}; do
 	may_include fs/$room fs/backup/backup.h fs/migrate/convert.h \
 		ring/ring.h ring/run.h ring/recover/recover.h gossip/gossip.h \
 		fs/status/peers.h fs/herald/{herald,fence}.h fs/vfs/{tree,dir}.h \
-		fs/fuse/ops.h fs/{keys,rpc,values}/dirs.h \
+		fs/fuse/ops.h fs/{keys,rpc,values}/dirs.h fs/output/spool.h \
 		fs/{log,cluster,daemon} fs/daemon/{config,state,mount,upgrade}
 done
-may_include fs/cli ring/ring.h fs/ctl/{batch,record}.h fs/daemon/{config,mount}
+may_include fs/cli ring/ring.h fs/ctl/{batch,record}.h fs/output/wire.h \
+	fs/daemon/{config,mount}
 for room in cli/{keys,admin,report,run}; do
 	may_include fs/$room ring/ring.h ring/settings ring/recover/recover.h \
-		fs/herald/fence.h fs/ctl/record.h fs/backup/format.h \
+		fs/herald/fence.h fs/ctl/record.h fs/backup/format.h fs/output/wire.h \
 		fs/{cluster,daemon,cli} fs/daemon/{config,state,mount}
 done
 may_include fs/cli/work ring/ring.h fs/herald/fence.h fs/ctl/record.h \

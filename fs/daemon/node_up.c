@@ -172,7 +172,8 @@ static void start_tree(struct node *n)
 				     .data = n};
 	char errmsg[RING_ERRMSG_SIZE];
 
-	n->output = output_spool_create(&n->loop, n->state.dir, 1u << 30);
+	n->output = output_spool_create(&n->loop, n->state.dir,
+					(uint64_t)o->output_mib << 20);
 	config.output = n->output;
 	n->tree = tree_create(&config);
 	mount.userdata = n->tree;

@@ -8,10 +8,11 @@
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "gossip/base/text.h"
+#include "gossip/base/buf.h"
 #include "gossip/base/util.h"
 
 #define STALL_MS 1000
@@ -19,20 +20,21 @@
 static struct relay {
 	pthread_mutex_t lock; /* protects queue */
 	pthread_cond_t filled;
-	struct text queue;
+	struct buf
+		queue; /* a descriptor in one byte, and a chunk for it; ... */
 	atomic_size_t backlog; /* queued, or in the hands of the thread */
 	int progress;	       /* eventfd */
 	bool has_thread;
 } relay;
 
 /* What cannot be written is dropped: nobody could be told. */
-static void write_out(const char *bytes, size_t n)
+static void write_out(int fd, const char *bytes, size_t n)
 {
-	struct pollfd room = {.fd = STDERR_FILENO, .events = POLLOUT};
+	struct pollfd room = {.fd = fd, .events = POLLOUT};
 
 	while (n > 0) {
 		/* Small pieces show that a slow reader is still there. */
-		ssize_t got = write(STDERR_FILENO, bytes, least(n, PIPE_BUF));
+		ssize_t got = write(fd, bytes, least(n, PIPE_BUF));
 
 		if (got < 0 && (errno == EAGAIN || errno == EINTR)) {
 			poll(&room, 1, -1);
@@ -53,12 +55,19 @@ static void *write_queue(void *data)
 		pthread_mutex_lock(&relay.lock);
 		while (relay.queue.len == 0)
 			pthread_cond_wait(&relay.filled, &relay.lock);
-		struct text taken = relay.queue;
+		struct buf taken = relay.queue;
 
-		relay.queue = (struct text){0};
+		relay.queue = (struct buf){0};
 		pthread_mutex_unlock(&relay.lock);
-		write_out(taken.base, taken.len);
-		text_finish(&taken);
+		for (struct bytes_in in = bytes_in_of(taken.base, taken.len);
+		     bytes_left(&in) > 0;) {
+			int fd = bytes_u8(&in);
+			struct bytes_in chunk = bytes_chunk(&in);
+
+			write_out(fd, (const char *)chunk.at,
+				  bytes_left(&chunk));
+		}
+		free(taken.base);
 	}
 	return data;
 }
@@ -79,19 +88,25 @@ static bool start_thread(void)
 	return rc == 0 && pthread_detach(thread) == 0;
 }
 
-void relay_put(const char *bytes, size_t n)
+void relay_put_to(int fd, const char *bytes, size_t n)
 {
 	if (!relay.has_thread)
 		relay.has_thread = start_thread();
 	relay.backlog += n;
 	if (!relay.has_thread) {
-		write_out(bytes, n); /* the user's limit of processes */
+		write_out(fd, bytes, n); /* the user's limit of processes */
 		return;
 	}
 	pthread_mutex_lock(&relay.lock);
-	text_add(&relay.queue, bytes, n);
+	buf_u8(&relay.queue, (uint8_t)fd);
+	buf_chunk(&relay.queue, bytes, n);
 	pthread_cond_signal(&relay.filled);
 	pthread_mutex_unlock(&relay.lock);
+}
+
+void relay_put(const char *bytes, size_t n)
+{
+	relay_put_to(STDERR_FILENO, bytes, n);
 }
 
 static ssize_t on_print(void *data, const char *bytes, size_t n)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Standard error for a process that must not wait for its reader: a queue, and
- * a thread that writes it. Whoever adds much must look at relay_backlog(), and
+/* Standard error and output for a process that must not wait for their readers:
+ * one queue, and a thread that writes it. Whoever adds much must look at relay_backlog(), and
  * hold back.
  *
  * Thread: the main one. */
@@ -14,6 +14,8 @@
  * stays as it is. A child that was forked must call this again. */
 void relay_start(void);
 
+/* Queue bytes for fd, which is 1 or 2; or for stderr. */
+void relay_put_to(int fd, const char *bytes, size_t n);
 void relay_put(const char *bytes, size_t n);
 
 /* Return the number of bytes that are not written yet. */

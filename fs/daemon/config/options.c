@@ -434,6 +434,7 @@ struct options options_defaults(void)
 	return (struct options){
 		.weight = 100,
 		.op_timeout_ms = 2000,
+		.output_mib = 1024,
 		.expect = 1,
 		.settings = ring_settings_unset(),
 		.log_level = LOG_LEVEL_INFO,

@@ -456,9 +456,9 @@ const struct cli_option options_defs[] = {
 	 .most = RING_WEIGHT_MAX, .section = NODE,
 	 .help = "share of the ring, relative to the other nodes, 0 to 10000 "
 		 "(default: 100)"},
-	{"op-timeout", .value = "TIME", .set = set_duration,
-	 .number = &options_parsed.op_timeout_ms, .least = 10, .most = 600000,
-	 .section = NODE,
+	{"op-timeout", .value = "TIME", .abbreviations = ABBREVIATIONS("o"),
+	 .set = set_duration, .number = &options_parsed.op_timeout_ms,
+	 .least = 10, .most = 600000, .section = NODE,
 	 .help = "longest wait for the result of a change, 10ms to 10m "
 		 "(default: 2s)"},
 	{"restart-grace", .value = "TIME",
@@ -467,6 +467,11 @@ const struct cli_option options_defs[] = {
 	 .most = 3600000, .section = NODE,
 	 .help = "if the daemon is killed and is back within this time, the "
 		 "node keeps its keys, 0 to 1h (default: 0)"},
+	{"output-mib", .value = "N", .number = &options_parsed.output_mib,
+	 .least = 16, .most = 1u << 24, .section = NODE,
+	 .help = "keep N MiB of the output of commands, 16 to 16777216; of one "
+		 "stream, the first sixteenth of that and the last MiB "
+		 "(default: 1024)"},
 	{"claims", .value = "any|owner", .set = set_setting,
 	 .section = SETTINGS,
 	 .help = "who may claim a key: any node, or only its ring owner "

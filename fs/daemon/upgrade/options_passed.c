@@ -91,6 +91,7 @@ static const struct passed_option table[] = {
 	{"keep", NUMBER, FIXED(settings.keep_s)},
 	{"log-level", NUMBER, FIXED(log_level)},
 	{"log-json", NUMBER, FIXED(log_json)},
+	{"output-mib", NUMBER, MEMBER(output_mib)},
 };
 
 #define TABLE_END (table + sizeof(table) / sizeof(table[0]))

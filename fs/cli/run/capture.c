@@ -1,0 +1,512 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/run/capture.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/epoll.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <utlist.h>
+
+#include "fs/cli/run/relay.h"
+#include "fs/output/wire.h"
+#include "gossip/base/util.h"
+
+#define SEND_MS	       200 /* output of a running command may wait so long */
+#define BUSY_MS	       5   /* until a daemon without room is asked again */
+#define RETRY_MS       100 /* the same after other errors */
+#define IDLE_MS	       200 /* until the file is closed: it keeps the mount busy */
+#define WRITE_BYTES    (96u << 10) /* the kernel would split a longer write */
+#define RELAY_BYTES    (64u << 10) /* with more to pass on, commands wait */
+#define PIPE_BYTES     (1u << 20)  /* an unprivileged pipe holds no more */
+#define EVENTS_AT_ONCE 64
+
+struct stream {
+	struct capture *capture;
+	int fd; /* the read end of its pipe; -1: none */
+	bool is_watched;
+	uint64_t size;	   /* of all that was read */
+	struct buf unsent; /* its last bytes, from at on */
+	size_t at;
+	uint32_t n_sending; /* of them, in the write that is being made */
+};
+
+struct capture {
+	struct captures *all;
+	struct stream streams[OUTPUT_N_STREAMS];
+	uint64_t id;
+	uint32_t attempt, former;
+	uint64_t send_ms; /* when to send to the daemon; 0: nothing to send */
+	bool is_sending, has_sent, has_ended, is_released;
+	size_t tail_len;
+	char tail[CAPTURE_TAIL_BYTES];
+	struct capture *prev, *next;
+};
+
+struct captures {
+	struct captures_config config;
+	bool passes_on[OUTPUT_N_STREAMS];
+	bool prints_to_terminal, is_mid_line;
+	struct capture *captures;
+	int epoll;
+	bool watches_relay;
+	int ctl; /* the daemon's file; -1: closed */
+	uint64_t head_bytes;
+	uint64_t used_ms;    /* of the last write, or the last try */
+	uint64_t retry_ms;   /* no write before */
+	uint64_t failing_ms; /* since when writes fail; 0: they do not */
+};
+
+static enum output_stream which(const struct stream *s)
+{
+	return s == s->capture->streams ? OUTPUT_STDOUT : OUTPUT_STDERR;
+}
+
+static size_t n_unsent(const struct stream *s)
+{
+	return s->unsent.len - s->at;
+}
+
+static bool is_stalled(const struct captures *all)
+{
+	return all->failing_ms != 0 &&
+	       all->used_ms >= all->failing_ms + CAPTURE_STALL_MS;
+}
+
+/* Behind its head, the daemon keeps only the tail of a stream. So nothing else
+ * need be sent, and a command that floods runs at the speed of its pipe. */
+static bool is_behind_head(const struct stream *s)
+{
+	return s->size - n_unsent(s) >= s->capture->all->head_bytes;
+}
+
+static bool may_drop(const struct stream *s)
+{
+	return is_behind_head(s) || is_stalled(s->capture->all);
+}
+
+/* ---- Reading the pipes ---- */
+
+static void watch(struct stream *s, bool on)
+{
+	struct epoll_event e = {.events = EPOLLIN, .data.ptr = s};
+
+	if (s->is_watched != on)
+		epoll_ctl(s->capture->all->epoll,
+			  on ? EPOLL_CTL_ADD : EPOLL_CTL_DEL, s->fd, &e);
+	s->is_watched = on;
+}
+
+static void close_pipe(struct stream *s)
+{
+	if (s->fd < 0)
+		return;
+	watch(s, false); /* a child that is being started has a copy */
+	close(s->fd);
+	s->fd = -1;
+}
+
+static void keep_tail(struct capture *c, const char *bytes, size_t n)
+{
+	size_t n_new = least(n, sizeof(c->tail));
+	size_t n_old = least(c->tail_len, sizeof(c->tail) - n_new);
+
+	memmove(c->tail, c->tail + c->tail_len - n_old, n_old);
+	memcpy(c->tail + n_old, bytes + n - n_new, n_new);
+	c->tail_len = n_old + n_new;
+}
+
+static void keep(struct stream *s, const char *bytes, size_t n)
+{
+	struct capture *c = s->capture;
+
+	if (may_drop(s) && n_unsent(s) > OUTPUT_TAIL_BYTES)
+		s->at = s->unsent.len - OUTPUT_TAIL_BYTES;
+	if (s->at > 0 && s->at >= n_unsent(s)) {
+		s->unsent.len -= s->at;
+		memmove(s->unsent.base, s->unsent.base + s->at, s->unsent.len);
+		s->at = 0;
+	}
+	buf_put(&s->unsent, bytes, n);
+	s->size += n;
+	if (n_unsent(s) >= OUTPUT_PIECE_BYTES && !is_behind_head(s))
+		c->send_ms = boot_ms();
+	else if (c->send_ms == 0)
+		c->send_ms = boot_ms() + SEND_MS;
+}
+
+/* Returns the number of bytes; 0: there are none now. */
+static size_t read_piece(struct stream *s)
+{
+	static char piece[OUTPUT_PIECE_BYTES];
+	struct capture *c = s->capture;
+	bool is_stderr = which(s) == OUTPUT_STDERR;
+	ssize_t n = s->fd < 0 ? -1 : read(s->fd, piece, sizeof(piece));
+
+	if (n == 0)
+		close_pipe(s);
+	if (n <= 0)
+		return 0;
+	if (c->all->passes_on[which(s)])
+		relay_put_to(is_stderr ? STDERR_FILENO : STDOUT_FILENO, piece,
+			     (size_t)n);
+	if (c->all->passes_on[which(s)] &&
+	    (is_stderr || c->all->prints_to_terminal))
+		c->all->is_mid_line = piece[n - 1] != '\n';
+	if (is_stderr)
+		keep_tail(c, piece, (size_t)n);
+	if (c->all->config.keeps && !c->has_ended)
+		keep(s, piece, (size_t)n);
+	return (size_t)n;
+}
+
+/* Read what is there now. What the command has left behind may write for
+ * ever. */
+static void drain(struct capture *c)
+{
+	for (size_t i = 0; i < OUTPUT_N_STREAMS; i++)
+		for (size_t sum = 0, n = 1; n > 0 && sum <= PIPE_BYTES;
+		     sum += n)
+			n = read_piece(&c->streams[i]);
+}
+
+static void read_ready(const struct captures *all)
+{
+	struct epoll_event events[EVENTS_AT_ONCE];
+	int n = epoll_wait(all->epoll, events, EVENTS_AT_ONCE, 0);
+
+	for (int i = 0; i < n; i++)
+		if (events[i].data.ptr != NULL)
+			read_piece(events[i].data.ptr);
+}
+
+/* Watch the pipes for whose bytes there is room. */
+static void watch_all(struct captures *all)
+{
+	struct epoll_event e = {.events = EPOLLIN};
+	int relay = relay_listen();
+	bool is_full = relay_backlog() >= RELAY_BYTES;
+
+	if (all->watches_relay != is_full)
+		epoll_ctl(all->epoll, is_full ? EPOLL_CTL_ADD : EPOLL_CTL_DEL,
+			  relay, &e);
+	all->watches_relay = is_full;
+	for (struct capture *c = all->captures; c != NULL; c = c->next)
+		for (size_t i = 0; i < OUTPUT_N_STREAMS; i++) {
+			struct stream *s = &c->streams[i];
+			bool has_room =
+				n_unsent(s) < OUTPUT_TAIL_BYTES || may_drop(s);
+
+			watch(s, s->fd >= 0 && has_room &&
+					 !(is_full && all->passes_on[i]));
+		}
+}
+
+/* ---- Writing to the daemon ---- */
+
+static void close_ctl(struct captures *all)
+{
+	if (all->ctl >= 0)
+		close(all->ctl);
+	all->ctl = -1;
+}
+
+static int write_ctl(struct captures *all, const struct buf *message)
+{
+	if (all->ctl < 0) {
+		char *path = xasprintf("%s/" OUTPUT_CTL, all->config.dir);
+		uint64_t head;
+
+		all->ctl = open(path, O_RDWR | O_CLOEXEC);
+		free(path);
+		if (all->ctl < 0 || read(all->ctl, &head, sizeof(head)) != 8)
+			return -ENOTCONN;
+		all->head_bytes = le64toh(head);
+	}
+	return write(all->ctl, message->base, message->len) < 0 ? -errno : 0;
+}
+
+/* Add to message the next piece of each stream of c, as far as there is
+ * room. */
+static void put_appends(struct capture *c, struct buf *message)
+{
+	struct output_append a = {.name = {.id = c->id, .attempt = c->attempt},
+				  .former = c->former,
+				  .flags = c->has_sent ? 0 : OUTPUT_FIRST};
+	size_t room = WRITE_BYTES - message->len;
+	bool is_last = c->has_ended;
+
+	for (size_t i = 0; i < OUTPUT_N_STREAMS; i++) {
+		struct stream *s = &c->streams[i];
+
+		s->n_sending =
+			least(n_unsent(s), least(room, OUTPUT_PIECE_BYTES));
+		room -= s->n_sending;
+		is_last &= s->n_sending == n_unsent(s);
+		a.sizes[i] = s->size - n_unsent(s);
+	}
+	for (uint8_t i = 0; i < OUTPUT_N_STREAMS; i++) {
+		const struct stream *s = &c->streams[i];
+		bool is_final = i == OUTPUT_STDERR ||
+				c->streams[OUTPUT_STDERR].n_sending == 0;
+
+		if (s->n_sending == 0 && !is_final)
+			continue;
+		a.stream = i;
+		a.len = s->n_sending;
+		a.bytes = a.len > 0 ? s->unsent.base + s->at : NULL;
+		a.sizes[i] += a.len;
+		a.flags |= is_final && is_last ? OUTPUT_LAST : 0;
+		output_put_append(message, &a);
+		if (is_final)
+			return;
+		a.flags = a.former = 0;
+	}
+}
+
+/* The daemon has taken what put_appends() added. Others come first next. */
+static void on_sent(struct capture *c)
+{
+	size_t n_left = 0;
+
+	for (size_t i = 0; i < OUTPUT_N_STREAMS; i++) {
+		c->streams[i].at += c->streams[i].n_sending;
+		n_left += n_unsent(&c->streams[i]);
+	}
+	c->has_sent = true;
+	c->former = 0;
+	if (n_left == 0)
+		c->send_ms = 0;
+	DL_DELETE(c->all->captures, c);
+	DL_APPEND(c->all->captures, c);
+}
+
+static void note_result(struct captures *all, int rc)
+{
+	uint64_t now_ms = boot_ms();
+
+	if (rc == 0)
+		all->failing_ms = 0;
+	else if (all->failing_ms == 0 ||
+		 now_ms > all->used_ms + CAPTURE_STALL_MS)
+		all->failing_ms = now_ms;
+	all->used_ms = now_ms;
+	if (rc != 0)
+		all->retry_ms = now_ms + (rc == -EAGAIN ? BUSY_MS : RETRY_MS);
+	if (rc != 0 && rc != -EAGAIN)
+		close_ctl(all);
+}
+
+/* Make one write with what is due. Returns whether there was one, and it
+ * succeeded. */
+static bool send_due(struct captures *all, uint64_t now_ms)
+{
+	struct buf message = {0};
+	struct capture *c, *next;
+
+	for (c = all->captures; c != NULL && message.len < WRITE_BYTES;
+	     c = c->next) {
+		c->is_sending = c->send_ms != 0 && c->send_ms <= now_ms;
+		if (c->is_sending && message.len == 0)
+			buf_u8(&message, OUTPUT_STORE);
+		if (c->is_sending)
+			put_appends(c, &message);
+	}
+	if (message.len == 0)
+		return false;
+	int rc = write_ctl(all, &message);
+
+	free(message.base);
+	note_result(all, rc);
+	DL_FOREACH_SAFE(all->captures, c, next)
+	{
+		if (c->is_sending && rc == 0)
+			on_sent(c);
+		c->is_sending = false;
+	}
+	return rc == 0;
+}
+
+/* ---- All captures ---- */
+
+static void capture_free(struct capture *c)
+{
+	for (size_t i = 0; i < OUTPUT_N_STREAMS; i++) {
+		close_pipe(&c->streams[i]);
+		free(c->streams[i].unsent.base);
+	}
+	DL_DELETE(c->all->captures, c);
+	free(c);
+}
+
+static bool is_over(const struct capture *c)
+{
+	return c->is_released && c->streams[OUTPUT_STDOUT].fd < 0 &&
+	       c->streams[OUTPUT_STDERR].fd < 0;
+}
+
+static bool is_null(int fd)
+{
+	struct stat st, null;
+
+	return fstat(fd, &st) == 0 && stat("/dev/null", &null) == 0 &&
+	       S_ISCHR(st.st_mode) && st.st_rdev == null.st_rdev;
+}
+
+struct captures *captures_create(const struct captures_config *config)
+{
+	int epoll = epoll_create1(EPOLL_CLOEXEC);
+
+	if (epoll < 0)
+		return NULL;
+	struct captures *all = xmalloc(sizeof(*all));
+
+	*all = (struct captures){
+		.config = *config,
+		.passes_on = {!config->is_quiet && !is_null(STDOUT_FILENO),
+			      !config->is_quiet && !is_null(STDERR_FILENO)},
+		.prints_to_terminal = isatty(STDOUT_FILENO),
+		.epoll = epoll,
+		.ctl = -1,
+		.head_bytes = UINT64_MAX};
+	return all;
+}
+
+void captures_destroy(struct captures *all)
+{
+	struct capture *c, *next;
+
+	if (all == NULL)
+		return;
+	DL_FOREACH_SAFE(all->captures, c, next)
+	{
+		c->has_ended = true;
+		drain(c);
+		capture_free(c);
+	}
+	close_ctl(all);
+	close(all->epoll);
+	free(all);
+}
+
+int captures_fd(const struct captures *all)
+{
+	return all->epoll;
+}
+
+bool captures_is_mid_line(const struct captures *all)
+{
+	return all->is_mid_line;
+}
+
+uint64_t captures_run(struct captures *all, bool is_readable)
+{
+	uint64_t due_ms = UINT64_MAX;
+	struct capture *c, *next;
+
+	if (is_readable)
+		read_ready(all);
+	uint64_t now_ms = boot_ms();
+
+	while (now_ms >= all->retry_ms && send_due(all, now_ms))
+		continue;
+	watch_all(all);
+	DL_FOREACH_SAFE(all->captures, c, next)
+	if (is_over(c))
+		capture_free(c);
+	else if (c->send_ms != 0)
+		due_ms = least(due_ms, c->send_ms);
+	if (due_ms != UINT64_MAX)
+		return due_ms > all->retry_ms ? due_ms : all->retry_ms;
+	if (now_ms >= all->used_ms + IDLE_MS)
+		close_ctl(all);
+	return all->ctl >= 0 ? all->used_ms + IDLE_MS : UINT64_MAX;
+}
+
+/* ---- One capture ---- */
+
+/* Returns the write end, or -1. */
+static int make_pipe(struct stream *s)
+{
+	int ends[2];
+
+	if (pipe2(ends, O_CLOEXEC) < 0)
+		return -1;
+	fcntl(ends[0], F_SETFL, O_NONBLOCK);
+	s->fd = ends[0];
+	return ends[1];
+}
+
+struct capture *capture_begin(struct captures *all, uint64_t id,
+			      uint32_t attempt, int fds[2])
+{
+	struct capture *c = xcalloc(1, sizeof(*c));
+
+	c->all = all;
+	c->id = id;
+	c->attempt = attempt;
+	for (size_t i = 0; i < OUTPUT_N_STREAMS; i++)
+		c->streams[i] = (struct stream){.capture = c, .fd = -1};
+	DL_APPEND(all->captures, c);
+	fds[0] = all->config.keeps ? make_pipe(&c->streams[OUTPUT_STDOUT]) : -1;
+	fds[1] = fds[0] >= 0 || !all->config.keeps
+			 ? make_pipe(&c->streams[OUTPUT_STDERR])
+			 : -1;
+	if (fds[1] >= 0) {
+		watch_all(all);
+		return c;
+	}
+	if (fds[0] >= 0)
+		close(fds[0]);
+	fds[0] = -1;
+	capture_free(c);
+	return NULL;
+}
+
+void capture_resume(struct capture *c, uint32_t attempt)
+{
+	if (!c->all->config.keeps)
+		return;
+	if (c->has_sent && c->former == 0 && attempt != c->attempt)
+		c->former = c->attempt;
+	c->attempt = attempt;
+	c->send_ms = boot_ms();
+	c->all->failing_ms = c->all->retry_ms = 0;
+}
+
+void capture_end(struct capture *c)
+{
+	if (c->has_ended)
+		return;
+	drain(c);
+	c->has_ended = true;
+	if (c->all->config.keeps)
+		c->send_ms = boot_ms();
+}
+
+bool capture_is_stored(const struct capture *c)
+{
+	return c->send_ms == 0 || is_stalled(c->all);
+}
+
+const char *capture_tail(const struct capture *c, size_t *len)
+{
+	*len = c->tail_len;
+	return c->tail;
+}
+
+void capture_release(struct capture *c)
+{
+	if (c == NULL)
+		return;
+	c->has_ended = c->is_released = true;
+	c->send_ms = 0;
+	for (size_t i = 0; i < OUTPUT_N_STREAMS; i++) {
+		free(c->streams[i].unsent.base);
+		c->streams[i].unsent = (struct buf){0};
+		c->streams[i].at = 0;
+	}
+	if (is_over(c))
+		capture_free(c);
+}

@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: MIT */
+/* The standard output and error of a worker's commands: they are read from
+ * pipes, passed on to the worker's own streams, and stored by the daemon.
+ *
+ * Nothing here waits for a reader or a disk. If either is slow, the pipes are
+ * not read, so that the command waits. If the daemon takes nothing for
+ * CAPTURE_STALL_MS, output is dropped instead, and its readers see the gap.
+ *
+ * Thread: the main one of the worker. */
+#ifndef FS_CLI_RUN_CAPTURE_H
+#define FS_CLI_RUN_CAPTURE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define CAPTURE_STALL_MS   10000
+#define CAPTURE_TAIL_BYTES 2048
+
+struct capture;	 /* of one command */
+struct captures; /* of all */
+
+struct captures_config {
+	const char *dir; /* the mountpoint; borrowed */
+	bool keeps;	 /* store the output; else only stderr is a pipe */
+	bool is_quiet;	 /* pass nothing on */
+};
+
+/* NULL, with errno, if there is no descriptor left. */
+struct captures *captures_create(const struct captures_config *config);
+/* Pass on what is in the pipes now, and release all captures. Accepts NULL. */
+void captures_destroy(struct captures *all);
+
+/* Get the descriptor that is readable when captures_run() has work. */
+int captures_fd(const struct captures *all);
+
+/* Return whether what was passed on last has left its line unfinished. */
+bool captures_is_mid_line(const struct captures *all);
+
+/* Do what is due. Call it in each turn of the loop, after capture_end() and
+ * before capture_is_stored(); is_readable says whether captures_fd() was.
+ * Returns when the next call is due; UINT64_MAX: never. */
+uint64_t captures_run(struct captures *all, bool is_readable);
+
+/* Make the pipes for the command of this attempt. fds gets its stdout and its
+ * stderr, or -1 for one that it inherits; the caller closes them after the
+ * start. NULL, with errno, if there is no descriptor left. */
+struct capture *capture_begin(struct captures *all, uint64_t id,
+			      uint32_t attempt, int fds[2]);
+
+/* The key was taken again from a new daemon, as this attempt. */
+void capture_resume(struct capture *c, uint32_t attempt);
+
+/* The command has ended. What its descendants write later is only passed on. */
+void capture_end(struct capture *c);
+
+/* Return whether the result of the command may be sent: the daemon has all of
+ * its output, or will not get it. */
+bool capture_is_stored(const struct capture *c);
+
+/* Get the last CAPTURE_TAIL_BYTES of its stderr; borrowed until the next call
+ * of these functions. */
+const char *capture_tail(const struct capture *c, size_t *len);
+
+/* Give c up; accepts NULL. Its pipes are read as long as descendants have them
+ * open, since their next write would kill them otherwise. */
+void capture_release(struct capture *c);
+
+#endif
