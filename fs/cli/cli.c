@@ -74,6 +74,8 @@ int cli_status_of(int rc)
 	case ENOTCONN:
 	case ECONNABORTED: /* the daemon ended while we waited for it */
 		return EX_UNAVAILABLE;
+	case EPROTONOSUPPORT: /* the cluster's feature level is too low */
+		return EX_CONFIG;
 	default:
 		return EX_OSERR;
 	}

@@ -49,16 +49,11 @@ static void add_holder(struct text *hint, int dir_fd, const char *key)
 	text_finish(&holder);
 }
 
-static bool needs_reason(int rc)
-{
-	return rc == -EAGAIN || rc == -EROFS || rc == -ENOSPC;
-}
-
 /* Read the reason if one of n results needs it. */
 static void read_reason(int dir_fd, const int *rcs, size_t n,
 			struct reason *reason)
 {
-	while (n > 0 && !needs_reason(rcs[n - 1]))
+	while (n > 0 && !reason_is_needed(rcs[n - 1]))
 		n--;
 	if (n > 0)
 		reason_read(dir_fd, reason);
@@ -99,11 +94,12 @@ static int say_refused(const struct cli_mount *m, const char *verb,
 		       const char *key, int rc, const struct reason *reason)
 {
 	struct text hint = {0};
+	const char *sentence = reason_for(reason, rc);
 
-	if (!needs_reason(rc))
+	if (!reason_is_needed(rc))
 		find_hint(m->fd, key, rc, strcmp(verb, "claim") == 0, &hint);
-	else if (reason_fits(reason, rc))
-		text_printf(&hint, " (%s)", reason->sentence);
+	else if (sentence != NULL)
+		text_printf(&hint, " (%s)", sentence);
 	text_add(&hint, "", 1);
 	int status = cli_refused(verb, key, rc, hint.base);
 	text_finish(&hint);

@@ -35,6 +35,9 @@ static bool read_code(int dir_fd, struct text *text, struct reason *out)
 		snprintf(out->sentence, sizeof(out->sentence), "%s",
 			 nodes_word(document, "reason"));
 	}
+	if (json_object_get(document, "level_reason") != NULL)
+		snprintf(out->level, sizeof(out->level), "%s",
+			 nodes_word(document, "level_reason"));
 	json_decref(document);
 	return has_code;
 }
@@ -56,6 +59,12 @@ static void read_sentence(int dir_fd, struct text *text, struct reason *out)
 		out->kind = REASON_NO_ROOM;
 }
 
+bool reason_is_needed(int rc)
+{
+	return rc == -EAGAIN || rc == -EROFS || rc == -ENOSPC ||
+	       rc == -EPROTONOSUPPORT;
+}
+
 void reason_read(int dir_fd, struct reason *out)
 {
 	struct text text = {0};
@@ -66,8 +75,15 @@ void reason_read(int dir_fd, struct reason *out)
 	text_finish(&text);
 }
 
-bool reason_fits(const struct reason *reason, int rc)
+const char *reason_for(const struct reason *reason, int rc)
 {
-	return reason->kind == REASON_REFUSES ||
-	       (reason->kind == REASON_NO_ROOM && rc == -ENOSPC);
+	if (rc == -EPROTONOSUPPORT)
+		return reason->level[0] != '\0'
+			       ? reason->level
+			       : "the cluster's feature level has just risen; "
+				 "try again";
+	bool fits = reason->kind == REASON_REFUSES ||
+		    (reason->kind == REASON_NO_ROOM && rc == -ENOSPC);
+
+	return fits ? reason->sentence : NULL;
 }

@@ -17,13 +17,17 @@ enum reason_kind {
 struct reason {
 	enum reason_kind kind;
 	char sentence[RING_ERRMSG_SIZE];
+	char level[RING_ERRMSG_SIZE]; /* who holds the feature level back */
 };
+
+/* Is rc a refusal that the node can explain? */
+bool reason_is_needed(int rc);
 
 /* Ask the mount at dir_fd. */
 void reason_read(int dir_fd, struct reason *out);
 
-/* Can reason explain the refusal rc? It is read after the refusal, and the node
- * may serve again by then. */
-bool reason_fits(const struct reason *reason, int rc);
+/* Get the sentence of reason that explains the refusal rc, or NULL. It is read
+ * after the refusal, and the node may serve again by then. */
+const char *reason_for(const struct reason *reason, int rc);
 
 #endif

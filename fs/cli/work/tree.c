@@ -152,15 +152,17 @@ int work_number(const char *path, const char *name, uint64_t *out)
 
 char *work_refusal(const char *dir, int rc)
 {
-	int fd = rc == -EROFS ? open(dir, O_PATH | O_CLOEXEC) : -1;
+	bool asks = rc == -EROFS || rc == -EPROTONOSUPPORT;
+	int fd = asks ? open(dir, O_PATH | O_CLOEXEC) : -1;
 	struct reason why = {0};
 
 	if (fd >= 0) {
 		reason_read(fd, &why);
 		close(fd);
 	}
-	return cli_printable(reason_fits(&why, rc) ? why.sentence
-						   : strerror(-rc));
+	const char *sentence = reason_for(&why, rc);
+
+	return cli_printable(sentence != NULL ? sentence : strerror(-rc));
 }
 
 bool work_may_pass(int rc)

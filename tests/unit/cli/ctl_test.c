@@ -78,6 +78,22 @@ static void test_codes(void)
 	ok("if the daemon has a code, that decides, whatever its sentence is");
 }
 
+static void test_level(void)
+{
+	const char *sentence = "feature level 1 of 2; upgrade ringfs on n1, n2";
+	int fd = openat(mount.fd, "status/json", O_WRONLY | O_CREAT, 0600);
+
+	dprintf(fd, "{\"reason_code\": \"serves\", \"level_reason\": \"%s\"}",
+		sentence);
+	close(fd);
+	check(is_told(-EPROTONOSUPPORT, sentence), "the level");
+	check(!is_told(-EROFS, sentence), "another refusal");
+	unlinkat(mount.fd, "status/json", 0);
+	check(is_told(-EPROTONOSUPPORT, "try again"), "it has risen since");
+	check_int(cli_status_of(-EPROTONOSUPPORT), 78);
+	ok("a refusal for the feature level names the nodes to upgrade");
+}
+
 int main(void)
 {
 	const char *tmp = getenv("TMPDIR");
@@ -90,6 +106,7 @@ int main(void)
 	check_int(mkdirat(mount.fd, "status", 0700), 0);
 	test_reasons();
 	test_codes();
+	test_level();
 	unlinkat(mount.fd, "status/reason", 0);
 	unlinkat(mount.fd, "status", AT_REMOVEDIR);
 	check_int(rmdir(dir), 0);
