@@ -32,6 +32,8 @@ static void recv_result(struct group *g, struct peer *p, struct raft_message *m)
 			p->asked = 0;
 	} else {
 		group_net_land_all(p);
+		if (a->rejected == p->copied) /* it has lost that copy */
+			p->copied = 0;
 	}
 	libraft_deliver_result(g, p, m);
 	group_change_urge(g, p);

@@ -402,12 +402,28 @@ static void send_entries(struct group *g, struct peer *p,
 	append(g, p, m);
 }
 
+/* Has p received a copy that it has not acknowledged as a part of its log, and
+ * are the entries behind that copy still here? */
+static bool may_be_installing(const struct group *g, const struct peer *p)
+{
+	return p->copy == NULL && p->copied > group_net_match(g, p) &&
+	       libraft_term_at(g, p->copied) != 0;
+}
+
+/* The library probes a peer at its latest snapshot, and asks for a copy whenever
+ * that is rejected (libraft 7). So a peer that installs a copy more slowly than we
+ * take the next snapshot would get one after the other, and never an entry.
+ * Probe it at the copy that it has. It gets another one only if it rejects that,
+ * too (recv.c). */
 static void send_snapshot(struct group *g, struct peer *p,
 			  const struct raft_message *m)
 {
 	p->asked = m->install_snapshot.last_index;
 	p->reads = false;
-	group_copy_start(g, p);
+	if (may_be_installing(g, p))
+		send_heartbeat(g, p, p->copied, true);
+	else
+		group_copy_start(g, p);
 }
 
 /* Send an answer at once, because the leader's callers wait for it. A leader that we hear only through others does not wait for our

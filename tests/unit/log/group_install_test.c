@@ -292,6 +292,35 @@ static void catch_up_under_load(uint64_t seed)
 	rig_end();
 }
 
+/* The receiver's log hangs while it installs a copy, and meanwhile the leader
+ * takes more snapshots. Returns the receiver. */
+static unsigned fall_behind_while_installing(uint64_t seed)
+{
+	unsigned f = begin(seed, false);
+
+	write_some(10);
+	rig_cut_off(f, true);
+	write_some(100);
+	rig.node[f].log_hangs = true;
+	rig_cut_off(f, false);
+	rig_run(1000);
+	write_some(100);
+	rig_run(1000);
+	check_int(rig.node[f].n_resets, 0);
+	return f;
+}
+
+static void install_slowly(uint64_t seed)
+{
+	unsigned f = fall_behind_while_installing(seed);
+
+	rig.node[f].log_hangs = false;
+	rig_wait_equal(5000);
+	check_int(rig.node[f].n_resets, 1);
+	ok("a node that is slow to install a copy gets no second one");
+	rig_end();
+}
+
 static unsigned receiver, n_received;
 
 static bool stop_the_copy(unsigned from, unsigned to, bool bulk,
@@ -319,6 +348,39 @@ static bool hang_at_end(unsigned from, unsigned to, bool bulk,
 		rig.node[receiver].store_hangs = true;
 	group_wire_finish(&m);
 	return passes;
+}
+
+/* Let the receiver's store hang when it has said that it has the whole copy. */
+static bool hang_when_done(unsigned from, unsigned to, bool bulk,
+			   const uint8_t *bytes, size_t len)
+{
+	struct wire_message m;
+
+	(void)to, (void)bulk;
+	check_int(group_wire_decode(&m, bytes, len), 0);
+	if (from == receiver && m.kind == WIRE_ACK && m.ack.state == WIRE_DONE)
+		rig.node[receiver].store_hangs = true;
+	group_wire_finish(&m);
+	return true;
+}
+
+static void lose_before_installing(uint64_t seed)
+{
+	receiver = begin(seed, false);
+	rig_cut_off(receiver, true);
+	write_some(100);
+	rig.on_send = hang_when_done;
+	rig_cut_off(receiver, false);
+	rig_run(2000);
+	check(rig.node[receiver].store_hangs, "no copy has arrived");
+	write_some(100);
+	rig.on_send = NULL;
+	rig_kill(receiver);
+	rig_start(receiver, false);
+	rig_wait_equal(3000);
+	check_int(rig.node[receiver].n_resets, 1);
+	ok("a node that is killed before it installs its copy gets another");
+	rig_end();
 }
 
 static void load_without_sender(uint64_t seed)
@@ -406,6 +468,8 @@ static void body(uint64_t seed)
 	for (unsigned i = 0; i < 20; i++)
 		catch_up_under_load(seed + i);
 	ok("a node needs one copy to catch up, while others write");
+	install_slowly(seed);
+	lose_before_installing(seed);
 	close_while_receiving(seed);
 	load_without_sender(seed);
 	receive_without_room(seed);
