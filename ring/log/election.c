@@ -161,11 +161,13 @@ static void keep_streams(struct group *g)
 					 .ask.is_over = true};
 		struct gossip_id node;
 
-		if (s->id != group_server_id(g) &&
-		    s->id != g->feed.sign.server &&
+		/* Compare nodes: one that has lost its log may find its former
+		 * server here. */
+		if (s->id != g->feed.sign.server &&
 		    (is_voter ? s->role != RAFT_SPARE
 			      : s->role == RAFT_VOTER) &&
-		    group_net_node(g, s->id, s->address, &node))
+		    group_net_node(g, s->id, s->address, &node) &&
+		    !gossip_id_equal(&node, &g->config.node))
 			group_net_post(g, &node, false, &m);
 	}
 }
