@@ -152,8 +152,7 @@ static void note_grant(struct group *g, struct peer *p,
 }
 
 /* Does m come from a leader whose log begins before our seed? One that has our
- * seed or a newer one has nothing before it to speak of. Or does the
- * leader's seed reach into entries of ours? */
+ * seed or a newer one has nothing before it to speak of. */
 static bool contradicts_seed(const struct group *g,
 			     const struct wire_message *m)
 {
@@ -171,11 +170,6 @@ static bool contradicts_seed(const struct group *g,
 		   s->term >= raft_current_term(&g->raft)) {
 		index = s->last_index;
 		term = s->last_term;
-		/* We have led on an older seed, and committed nothing. The
-		 * library would take our entries for those of the snapshot. */
-		if (term == SEED_TERM && index > seed &&
-		    index <= libraft_last_index(g))
-			return true;
 	} else {
 		return false;
 	}
