@@ -71,7 +71,8 @@ soak: all tools unit
 		SEED=$$(($(or $(SEED),1) + seed)) tests/run.bash unit || exit; done
 	@build/tests/unit/log/group_random_test $(or $(SEED),1) 5000
 	@ROUNDS=$(or $(ROUNDS),1000) BATS_TEST_TIMEOUT=86400 bats tests/ring/kill.bats
-	@CALLS=all BATS_TEST_TIMEOUT=86400 bats -f 'killed at any' tests/ring/migrate.bats
+	@CALLS=all BATS_TEST_TIMEOUT=86400 bats -f 'killed at any' \
+		tests/ring/migrate.bats tests/ring/backup.bats
 	@ROUNDS=100 build/tests/unit/node/ring_failover_test $(or $(SEED),1)
 	@ROUNDS=100 KEYS=150000 BATS_TEST_TIMEOUT=86400 bats tests/ring/failover.bats
 	@KEYS=1000000 CANCELS=5000 BATS_TEST_TIMEOUT=86400 \

@@ -122,3 +122,70 @@ has_all() { # ID
 	start_node b --restore file
 	shows b keys meanwhile
 }
+
+@test "without a majority, a backup is written only with --stale" {
+	cluster 3
+	claim_noted n1 k
+	cut_power n2 n3
+	wait_for 20 is n1 isolated
+	echo former >file
+	run -75 ringfs backup -m n1/mnt file
+	[[ $output == *"with --stale"* ]]
+	[ "$(<file)" = former ]
+	run -0 ringfs backup --stale -m n1/mnt file
+	[[ $output == *"may lack some" ]]
+	start_node b --restore file
+	[ "$(<b/mnt/recover/k)" = "note of k" ]
+}
+
+@test "an upgrade cancels the backups under way, and the next one is whole" {
+	local i word writers=() readers=()
+	one_node
+	for i in {1..60}; do head -c 65536 /dev/zero >"$M/keys/$i"; done
+	for i in 0 1; do
+		mkfifo "pipe$i"
+		spawn "$RINGFS_BIN" backup "pipe$i" 2>"said$i"
+		writers+=($!)
+		exec {reader}<"pipe$i"
+		readers+=("$reader")
+		read -rN 6 -u "$reader" word
+	done
+	ringfs upgrade
+	for i in 0 1; do
+		{ printf %s "$word" && cat; } <&"${readers[i]}" >part
+		status=0
+		wait "${writers[i]}" || status=$?
+		((status == 75))
+		[[ $(<"said$i") == *"because it was upgraded"* ]] || fail "$(<"said$i")"
+	done
+	[ "$(herald_of a | wc -l)" = 1 ] # it has no other child
+	mkdir mnt
+	run -78 ringfs mount -f --state state --restore part mnt
+	[[ $output == *"is incomplete"* ]]
+	ringfs backup file
+	start_node b --restore file
+	[ "$(names b keys | wc -l)" = 60 ]
+}
+
+# CALLS=all, as in `make soak`, kills it at every call that changes a file.
+@test "killed at any step of a restore, the node is started again and has all" {
+	need strace
+	local call n was_killed calls=(renameat)
+	[ "${CALLS-}" != all ] || calls+=(rename mkdir mkdirat unlink unlinkat
+		fsync fdatasync ftruncate)
+	for call in "${calls[@]}"; do
+		for ((n = 1, was_killed = 1; was_killed; n++)); do
+			rm -rf b/state
+			ON="strace -D -qq -o /dev/null -e trace=?$call
+				-e inject=?$call:signal=KILL:when=$n" \
+				launch_node b --restore "$GOLDEN"
+			wait_for 20 serves b
+			gone "$(pid_of b)" || was_killed=0
+			crash_node b 2>/dev/null || detach "$PWD/b/mnt"
+			start_node b --restore "$GOLDEN"
+			has_all b
+			stop_node b
+		done
+		[ "$call" != renameat ] || ((n > 5))
+	done
+}

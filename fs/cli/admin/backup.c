@@ -152,7 +152,7 @@ static int refuse_node(const struct cli *c, int rc)
 		{-EBUSY, EX_TEMPFAIL, "too many backups are under way"},
 		{-ENODATA, EX_TEMPFAIL,
 		 "the node is fetching values and events; try again"},
-		{-ECANCELED, EX_TEMPFAIL,
+		{-ETIMEDOUT, EX_TEMPFAIL,
 		 "the node has given up, because it was upgraded or the "
 		 "process that writes the backup was killed; try again"},
 		{-EUCLEAN, EX_OSERR, "the node sent a damaged backup"},
