@@ -31,6 +31,8 @@ $(SHIM): $O/%.so: %.c Makefile
 	$(CC) -std=c11 $(WARN) -D_GNU_SOURCE $(CFLAGS) -fPIC -shared -o $@ $<
 $(UNIT): %: %.o $(LIB)
 	$(LINK) -o $@ $^ $(LIBS)
+# These have functions of their own in the place of some of gossip's.
+$(filter $O/tests/unit/values/%,$(UNIT)): LIBS += -Wl,-z,muldefs
 $(FUZZ): %: %.o $(LIB)
 	$(LINK) -fsanitize=fuzzer -o $@ $^ $(LIBS)
 -include $(SIMOBJ:.o=.d) $(UNIT:=.d) $(TOOL:=.d) $(BENCH:=.d) $(FUZZ:=.d) $(HASTY).d

@@ -11,9 +11,7 @@
 
 #include "fs/cluster/hello.h"
 #include "fs/log/log.h"
-#include "fs/daemon/config/options.h"
 #include "fs/cluster/port.h"
-#include "fs/daemon/state/state.h"
 #include "fs/herald/herald.h"
 #include "gossip/base/util.h"
 #include "ring/run.h"
@@ -266,92 +264,15 @@ static void on_gossip_log(void *data, int level, const char *line)
 
 /* ---- Life cycle ---- */
 
-static char *key_path(const struct options *o, const char *state)
-{
-	return o->key_file != NULL ? xstrdup(o->key_file)
-				   : xasprintf("%s/key", state);
-}
-
-int cluster_check_key(const struct options *o, char errmsg[RING_ERRMSG_SIZE])
-{
-	char *path = key_path(o, o->state);
-	int rc = gossip_keyfile_check(path, errmsg);
-
-	free(path);
-	return rc == -ENOKEY && o->seal == OPTIONS_CLEAR ? 0 : rc;
-}
-
-/* Return whether this node makes the cluster's key. That is the founder, and
- * also the first node of a cluster from the time before nodes talked to each
- * other, which has no key yet. */
-static bool makes_cluster_key(const struct cluster_config *config)
-{
-	const struct state *s = config->state;
-
-	return s->is_founder || (state_has_cluster(s) && !s->has_gossip &&
-				 config->options->n_joins == 0);
-}
-
-/* Make sure that there is a key, if one is needed. 0, or a negative errno with
- * errmsg. */
-static int prepare_key(const struct cluster_config *config, const char *path,
-		       char errmsg[RING_ERRMSG_SIZE])
-{
-	if (access(path, F_OK) == 0 || errno != ENOENT ||
-	    config->options->seal == OPTIONS_CLEAR)
-		return 0; /* if it is unusable, gossip reports that */
-	if (makes_cluster_key(config))
-		return gossip_keygen_file(path, errmsg);
-	if (state_has_cluster(config->state))
-		snprintf(errmsg, RING_ERRMSG_SIZE,
-			 "the cluster's secret key, '%.300s', is missing; copy "
-			 "the file from another member's state, or name it "
-			 "with --key-file",
-			 path);
-	else
-		snprintf(errmsg, RING_ERRMSG_SIZE,
-			 "this node needs the cluster's secret key to join; "
-			 "copy the file 'key' from a member's state to "
-			 "'%.250s', or name it with --key-file",
-			 path);
-	return -ENOKEY;
-}
-
-static enum gossip_preset preset_of(enum options_preset preset)
-{
-	switch (preset) {
-	case OPTIONS_LOCAL:
-		return GOSSIP_LOCAL;
-	case OPTIONS_WAN:
-		return GOSSIP_WAN;
-	case OPTIONS_LAN:
-		break;
-	}
-	return GOSSIP_LAN;
-}
-
-static enum gossip_seal seal_of(enum options_seal seal)
-{
-	switch (seal) {
-	case OPTIONS_CLEAR:
-		return GOSSIP_CLEAR;
-	case OPTIONS_SEALED_AND_CLEAR:
-		return GOSSIP_BOTH;
-	case OPTIONS_SEALED:
-		break;
-	}
-	return GOSSIP_SEALED;
-}
-
 static void make_hello(const struct cluster_config *config,
 		       uint8_t bytes[GOSSIP_HELLO_MAX],
 		       struct gossip_config *out)
 {
-	struct hello hello = {.id = config->state->node,
-			      .wanted = config->options->settings,
+	struct hello hello = {.id = config->gossip.self,
+			      .wanted = config->wanted,
 			      .level = RING_LEVEL};
 
-	snprintf(hello.name, sizeof(hello.name), "%s", config->options->name);
+	snprintf(hello.name, sizeof(hello.name), "%s", config->gossip.name);
 	size_t len = hello_put(&hello, bytes);
 
 	out->hello = bytes;
@@ -359,51 +280,35 @@ static void make_hello(const struct cluster_config *config,
 	out->hello_len = len + out->hello_tail;
 }
 
-static int create_gossip(struct cluster *c, const char *key,
-			 char errmsg[RING_ERRMSG_SIZE])
+static int create_gossip(struct cluster *c, char errmsg[RING_ERRMSG_SIZE])
 {
-	const struct options *o = c->config.options;
-	const struct state *s = c->config.state;
+	struct gossip_config config = c->config.gossip;
 	uint8_t hello[GOSSIP_HELLO_MAX];
-	struct gossip_config config = {
-		.loop = c->config.loop,
-		.udp_fd = c->config.port->udp_fd,
-		.tcp_fd = c->config.port->tcp_fd,
-		.bound = c->config.port->text,
-		.advertise = o->advertise,
-		.dir = s->dir,
-		.key_file = key,
-		.seal = seal_of(o->seal),
-		.preset = preset_of(o->preset),
-		.self = s->node,
-		.boot = s->boot,
-		.name = o->name,
-		.version = VERSION,
-		.joins = (const char *const *)o->joins,
-		.n_joins = o->n_joins,
-		.on_asked = on_gossip_asked,
-		.on_joined = on_gossip_joined,
-		.on_refused = on_gossip_refused,
-		.on_member = on_gossip_member,
-		.on_isolated = on_gossip_isolated,
-		.on_copied = on_gossip_copied,
-		.on_left = on_gossip_left,
-		.on_message = on_gossip_message,
-		.on_dialled = on_gossip_dialled,
-		.on_value = on_gossip_value,
-		.on_topic = on_gossip_topic,
-		.on_kept = on_gossip_kept,
-		.on_obituary = on_gossip_obituary,
-		.on_log = on_gossip_log,
-		.data = c,
-	};
 
+	config.udp_fd = c->config.port->udp_fd;
+	config.tcp_fd = c->config.port->tcp_fd;
+	config.bound = c->config.port->text;
+	config.on_asked = on_gossip_asked;
+	config.on_joined = on_gossip_joined;
+	config.on_refused = on_gossip_refused;
+	config.on_member = on_gossip_member;
+	config.on_isolated = on_gossip_isolated;
+	config.on_copied = on_gossip_copied;
+	config.on_left = on_gossip_left;
+	config.on_message = on_gossip_message;
+	config.on_dialled = on_gossip_dialled;
+	config.on_value = on_gossip_value;
+	config.on_topic = on_gossip_topic;
+	config.on_kept = on_gossip_kept;
+	config.on_obituary = on_gossip_obituary;
+	config.on_log = on_gossip_log;
+	config.data = c;
 	make_hello(&c->config, hello, &config);
-	if (!s->is_founder)
-		config.cluster = s->cluster;
+	if (c->config.is_founder)
+		config.cluster = (struct gossip_id){0};
 	int rc = gossip_create(&config, &c->gossip, errmsg);
-	if (rc == 0 && s->is_founder)
-		gossip_found(c->gossip, &s->cluster);
+	if (rc == 0 && c->config.is_founder)
+		gossip_found(c->gossip, &c->id);
 	return rc;
 }
 
@@ -411,14 +316,10 @@ int cluster_create(const struct cluster_config *config, struct cluster **out,
 		   char errmsg[RING_ERRMSG_SIZE])
 {
 	struct cluster *c = xcalloc(1, sizeof(*c));
-	char *key = key_path(config->options, config->state->dir);
 
 	c->config = *config;
-	c->id = config->state->cluster;
-	int rc = prepare_key(config, key, errmsg);
-	if (rc == 0)
-		rc = create_gossip(c, key, errmsg);
-	free(key);
+	c->id = config->gossip.cluster;
+	int rc = create_gossip(c, errmsg);
 	if (rc == 0)
 		*out = c;
 	else
@@ -453,6 +354,21 @@ void cluster_close(struct cluster *c, void (*cb)(void *data), void *data)
 	c->close_cb = cb;
 	c->close_data = data;
 	gossip_close(c->gossip, on_gossip_closed, c);
+}
+
+struct gossip *cluster_gossip(const struct cluster *c)
+{
+	return c->gossip;
+}
+
+const char *cluster_waits(const struct cluster *c, bool *is_proved)
+{
+	return gossip_join_waits(c->gossip, is_proved);
+}
+
+bool cluster_is_unsure(const struct cluster *c)
+{
+	return gossip_join_is_unsure(c->gossip);
 }
 
 const char *cluster_address(const struct cluster *c)

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The cluster as the daemon sees it: joining, members, values, events, secret
- * keys.
+/* The cluster as the daemon sees it: joining, members, and the ring's messages.
  *
- * This is the only part of fs/ that knows gossip/gossip.h. It owns the gossip
- * instance, converts members to peers, publishes this node's own traits,
+ * It owns the gossip instance, converts members to peers, publishes this node's own traits,
  * answers nodes that ask in our lobby (fs/cluster/hello.h), and asks in the
  * lobbies of others. It knows nothing of files: the tree calls it, and
  * on_change tells the tree that peers/ may have changed.
@@ -32,22 +30,22 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "fs/status/peers.h"
-#include "gossip/base/line.h"
-#include "gossip/base/shown.h"
+#include "fs/cluster/peers.h"
+#include "gossip/gossip.h"
 #include "ring/ring.h"
 
 struct cluster;
-struct options;
 struct port;
 struct ring_message;
-struct state;
-struct uv_loop_s;
 
 struct cluster_config {
-	struct uv_loop_s *loop; /* all borrowed; they outlive it */
-	const struct options *options;
-	const struct state *state;
+	/* Without sockets, hello and callbacks. Its pointers are borrowed only
+	 * by cluster_create(), except for the loop. */
+	struct gossip_config gossip;
+	bool is_founder; /* of the cluster that gossip names */
+	struct ring_settings wanted;
+	char *const *tags; /* n_tags; these and the port outlive the cluster */
+	size_t n_tags;
 	struct port *port; /* cluster_start() takes its sockets */
 
 	/* Callbacks are never called from inside a call of these functions. */
@@ -84,25 +82,25 @@ struct cluster_config {
 	void (*on_value)(void *data, const char *name);
 	/* The visible contents of a topic of events have changed. */
 	void (*on_topic)(void *data, const char *topic, enum gossip_topic news);
-	/* Everything up to ticket, from cluster_value_set(), is on disk (rc 0),
+	/* Everything up to ticket, from gossip_value_set(), is on disk (rc 0),
 	 * or could not be written, but is in force. */
 	void (*on_kept)(void *data, uint64_t ticket, int rc);
 	void *data;
 };
 
-/* Make an idle cluster. For a founder this also makes the key, if there is
- * none. Blocks while reading files.
+/* Make an idle cluster. Blocks while reading files.
  *
  * 0; else errmsg says what is wrong and what to do: -ENOKEY, -EACCES, ... */
 int cluster_create(const struct cluster_config *config, struct cluster **out,
 		   char errmsg[RING_ERRMSG_SIZE]);
-/* Check that a member with these options could read the cluster's key. 0; else
- * errmsg says what is wrong. */
-int cluster_check_key(const struct options *o, char errmsg[RING_ERRMSG_SIZE]);
 int cluster_start(struct cluster *c, char errmsg[RING_ERRMSG_SIZE]);
 /* Stop without notifying the others. cb runs once, later, when c has been
  * released; no other callback runs any more. */
 void cluster_close(struct cluster *c, void (*cb)(void *data), void *data);
+
+/* Get the instance, to ask it for values, events and secret keys, or to join,
+ * leave and forget. */
+struct gossip *cluster_gossip(const struct cluster *c);
 
 /* Return the address at which others reach this node; borrowed until the next
  * turn of the loop. */
@@ -163,8 +161,6 @@ bool cluster_find(const struct cluster *c, const struct gossip_id *id,
 bool cluster_has_name(const struct cluster *c, const char *name,
 		      const struct gossip_id *self);
 
-/* Contact the node at addr, too. 0; -EINVAL. */
-int cluster_join(struct cluster *c, const char *addr);
 /* Return why no member has admitted us yet, or "". Borrowed until the next turn
  * of the loop. is_proved: a member says so; otherwise it may come from
  * anybody. */
@@ -172,79 +168,14 @@ const char *cluster_waits(const struct cluster *c, bool *is_proved);
 /* Return whether this node is alone, and may have been told to join another
  * cluster than its own. Then it must not serve anybody. */
 bool cluster_is_unsure(const struct cluster *c);
-/* Leave the cluster. on_left follows. */
-void cluster_leave(struct cluster *c);
-/* Forget a dead or left member on all nodes. 0; -ENOENT; -EBUSY: it is
- * alive. */
-int cluster_forget(struct cluster *c, const struct gossip_id *id);
 
-/* ---- Values, shown in model/ ---- */
-
-/* Returns false if there is no such value. */
-bool cluster_value_get(const struct cluster *c, const char *name,
-		       struct gossip_value *out);
-/* Get the next value. Start with cursor 0; false at the end. */
-bool cluster_value_next(const struct cluster *c, size_t *cursor,
-			struct gossip_value *out);
-/* Set a value, or remove it if bytes is NULL. Other nodes are told when it is
- * on our disk.
- *
- * ticket  result: on_kept reports it when the value, and everything before it,
- *         is on disk; 0: that is so already
- *
- * 0; -EINVAL, -EFBIG, -ENOSPC, -ENOENT */
-int cluster_value_set(struct cluster *c, const char *name, const void *bytes,
-		      size_t len, uint64_t *ticket);
-/* Return whether the disk accepts values and events at the moment. */
-bool cluster_value_room(const struct cluster *c);
-/* Return whether a value of len bytes would leave half of the room free. */
-bool cluster_value_is_fair(const struct cluster *c, size_t len);
-
-/* ---- Events, shown in events/ ----
- *
- * These functions work like those of gossip.h. */
-
-bool cluster_log_find(const struct cluster *c, const char *topic,
-		      bool is_former, struct gossip_log *out);
-bool cluster_log_get(const struct cluster *c, uint64_t id,
-		     struct gossip_log *out);
-bool cluster_log_next(const struct cluster *c, size_t *cursor,
-		      struct gossip_log *out);
-void cluster_log_hold(struct cluster *c, uint64_t id);
-void cluster_log_release(struct cluster *c, uint64_t id);
-int cluster_topic_make(struct cluster *c, const char *topic, uint32_t retain);
-int cluster_topic_forget(struct cluster *c, const char *topic);
-int cluster_event_add(struct cluster *c, const char *topic, const void *bytes,
-		      size_t len, uint64_t *not_before_us);
-bool cluster_event_is_fair(const struct cluster *c, const char *topic,
-			   size_t len);
-/* Return a ticket, as from cluster_value_set(), for all changes so far. */
-uint64_t cluster_keep(struct cluster *c);
-
-/* ---- The cluster's secret keys ---- */
-
-/* Change the key ring.
- *
- * line     a line of a key file; NULL: generate a key
- * by_hand  do not send the key to other members
- *
- * 0; -EEXIST; -ENOSPC; -EINVAL; -ENOENT; -EBUSY: members lack the key, or it is
- * in use; or an error of the file system. */
-int cluster_key_add(struct cluster *c, const char *line, bool by_hand);
-int cluster_key_use(struct cluster *c, uint64_t id);
-int cluster_key_remove(struct cluster *c, uint64_t id);
+/* ---- Statistics ---- */
 
 struct cluster_key {
 	uint64_t id;
 	bool is_used;
 	uint32_t n_lack; /* known members that have not confirmed it */
 };
-
-/* Generate a key and write it to path, which must not exist, with mode 0600 and
- * synced; for NULL, to stdout. 0; else errmsg says why. Needs no cluster. */
-int cluster_keygen(const char *path, char errmsg[RING_ERRMSG_SIZE]);
-
-/* ---- Statistics ---- */
 
 enum {
 	CLUSTER_REFUSALS = 16

@@ -2,9 +2,7 @@
 /* Declarations shared by the files of the cluster:
  *
  *	cluster.c        life cycle, the lobby, the ring's messages
- *	peers.c  what is known about members, and what we publish
- *	ask.c    requests of users: members, keys
- *	shown.c  values and events, for the tree */
+ *	members.c        what is known about members, and what we publish */
 #ifndef FS_CLUSTER_CLUSTER_IMPL_H
 #define FS_CLUSTER_CLUSTER_IMPL_H
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/status/peers.h"
+#include "fs/cluster/peers.h"
 #include "gossip/base/fields.h"
 
 /* All integers are little-endian.

@@ -1,307 +1,406 @@
 /* SPDX-License-Identifier: MIT */
-/* What is known about the members, and what this node publishes. */
-#include "fs/cluster/cluster_impl.h"
+#include "fs/cluster/peers.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
-#include "fs/daemon/config/options.h"
-#include "fs/daemon/state/state.h"
-#include "gossip/base/bytes.h"
+#include "fs/log/log.h"
+#include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
-#define SAY_MS	      1000
-#define TAG_WORD_SIZE 16
-#define LEVEL_SIZE    32
+/* The facts whose changes are reported as events. Those that change with every
+ * packet or claim are not. */
+struct told {
+	enum member_state state;
+	uint64_t incarnation, weight, n_vnodes, tags_hash;
+	char address[PEER_ADDR_SIZE];
+};
 
-/* ---- Converting members to peers ---- */
+struct entry {
+	struct gossip_id id;
+	uint64_t number;
+	uint64_t since_us;
+	uint32_t node;
+	char *name;  /* "" if it cannot be a file name */
+	char *shown; /* NULL: not decided yet */
+	struct told told, now;
+	bool is_new, is_there;
+	UT_hash_handle by_id, by_number, by_shown;
+};
 
-static uint64_t said_number(const struct gossip *g, const struct gossip_id *id,
-			    const char *word)
+struct peers {
+	struct entry *ids;     /* in order of arrival */
+	struct entry *numbers; /* in order of arrival */
+	struct entry *shown;
+	uint64_t last_number;
+	void (*on_event)(void *data, const char *shown, enum peers_event event);
+	void *data;
+};
+
+const char *peers_flaw(const char *name)
 {
-	size_t len;
-	const char *digits = gossip_said(g, id, word, &len);
-	uint64_t v = 0;
-
-	if (digits == NULL || len == 0 || len > 10)
-		return PEER_UNKNOWN;
-	for (size_t i = 0; i < len; i++) {
-		if (digits[i] < '0' || digits[i] > '9')
-			return PEER_UNKNOWN;
-		v = v * 10 + (uint64_t)(digits[i] - '0');
-	}
-	return v;
+	if (name[0] == '\0')
+		return "must not be empty";
+	if (strlen(name) > RING_NAME_MAX)
+		return "must not be longer than 255 bytes";
+	if (name[0] == '.')
+		return "must not begin with a dot";
+	if (strchr(name, '/') != NULL)
+		return "must not have a slash";
+	if (strcmp(name, "self") == 0)
+		return "is the link peers/self";
+	for (const char *p = name; *p != '\0'; p++)
+		if ((unsigned char)*p <= ' ' || *p == 0x7f)
+			return "must not have spaces or control characters";
+	return NULL;
 }
 
-static void said_text(const struct gossip *g, const struct gossip_id *id,
-		      const char *word, char *out, size_t size)
+static bool is_tag_letter(char c)
 {
-	size_t len;
-	const char *text = gossip_said(g, id, word, &len);
-
-	if (text == NULL || len >= size || memchr(text, '\0', len) != NULL)
-		len = 0;
-	if (len > 0)
-		memcpy(out, text, len);
-	out[len] = '\0';
+	return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
+	       (c >= '0' && c <= '9') || c == '-' || c == '_';
 }
 
-/* A trait outlives the start that has published it, and ringfs 1.0.0 would not
- * take this one back. So it counts only for the start that it names. */
-unsigned cluster_level_of(const struct gossip *g, const struct gossip_member *m)
+const char *peers_tag_flaw(const char *text, size_t len, struct peer_tag *out)
 {
-	char text[LEVEL_SIZE], *end;
+	size_t n = 0;
 
-	if (m->is_self)
-		return RING_LEVEL;
-	said_text(g, &m->id, "level", text, sizeof(text));
-	unsigned long level = strtoul(text, &end, 10);
-	bool is_current = *end == ' ' && strtoul(end, NULL, 10) == m->boot;
-
-	return is_current && level > 1 && level <= UINT8_MAX ? (unsigned)level
-							     : 1;
+	while (n < len && is_tag_letter(text[n]))
+		n++;
+	if (n == 0 || len < n + 2 || text[n] != '=')
+		return "must be NAME=VALUE, NAME of letters, digits, - and _";
+	if (len > PEER_TAG_MAX)
+		return "must not be longer than 256 bytes";
+	for (size_t i = n + 1; i < len; i++)
+		if (text[i] <= ' ' || text[i] > '~')
+			return "must be of printable ASCII without blanks";
+	*out = (struct peer_tag){text, len, n};
+	return NULL;
 }
 
-static void said_role(const struct gossip *g, const struct gossip_id *id,
-		      char out[PEER_ROLE_SIZE])
+const char *peers_reach_name(enum peer_reach reach)
 {
-	said_text(g, id, "role", out, PEER_ROLE_SIZE);
-	if (strcmp(out, "voter") != 0 && strcmp(out, "standby") != 0 &&
-	    strcmp(out, "client") != 0)
-		out[0] = '\0';
-}
-
-/* The first of the member's keys is the one that it seals with (gossip.h). */
-static uint64_t said_key(const struct gossip *g, const struct gossip_id *id)
-{
-	size_t len;
-	const void *ids = gossip_said(g, id, "key-ids", &len);
-	struct bytes_in in = bytes_in_of(ids, ids != NULL ? len : 0);
-
-	return bytes_u64(&in);
-}
-
-static void tag_word(unsigned i, char word[TAG_WORD_SIZE])
-{
-	snprintf(word, TAG_WORD_SIZE, "tag-%u", i);
-}
-
-static void said_tags(const struct gossip *g, const struct gossip_id *id,
-		      struct peer *out)
-{
-	char word[TAG_WORD_SIZE];
-	const char *text;
-	size_t len;
-
-	for (unsigned i = 0; i < PEER_TAGS_MAX; i++) {
-		tag_word(i, word);
-		text = gossip_said(g, id, word, &len);
-		if (len == 0)
-			return;
-		if (peers_tag_flaw(text, len, &out->tags[out->n_tags]) == NULL)
-			out->n_tags++;
-	}
-}
-
-/* Show the accuser's name, or its id if the name is unknown. */
-static void put_accuser(const struct gossip *g, const struct gossip_member *m,
-			struct peer *out)
-{
-	struct gossip_member accuser;
-
-	if (!m->is_accused)
-		return;
-	if (gossip_find(g, &m->accuser, &accuser)) {
-		snprintf(out->accuser, sizeof(out->accuser), "%s",
-			 accuser.name);
-		return;
-	}
-	gossip_id_text(&m->accuser, out->accuser);
-}
-
-static void fill_peer(const struct gossip *g, const struct gossip_member *m,
-		      struct peer *out)
-{
-	*out = (struct peer){
-		.id = m->id,
-		.name = m->name,
-		.state = m->state,
-		.reach = m->state != MEMBER_ALIVE ? PEER_NOT
-			 : m->is_streamless	  ? PEER_UDP
-						  : PEER_BOTH,
-		.incarnation = m->incarnation,
-		.boot = m->boot,
-		.since_us = m->since_us,
-		.rtt_us = m->rtt_us,
-		.weight = said_number(g, &m->id, "weight"),
-		.n_vnodes = said_number(g, &m->id, "vnodes"),
-		.n_keys = said_number(g, &m->id, "keys"),
-		.seals_with = said_key(g, &m->id),
-		.level = cluster_level_of(g, m),
-		.node = RING_NONE,
-		.is_self = m->is_self,
+	static const char *const names[] = {
+		[PEER_NOT] = "",
+		[PEER_BOTH] = "both",
+		[PEER_UDP] = "udp",
+		[PEER_TCP] = "tcp",
 	};
-	snprintf(out->address, sizeof(out->address), "%s", m->address);
-	said_text(g, &m->id, "version", out->version, sizeof(out->version));
-	said_role(g, &m->id, out->role);
-	said_tags(g, &m->id, out);
-	put_accuser(g, m, out);
+
+	return names[reach];
 }
 
-bool cluster_next(const struct cluster *c, uint32_t *cursor, struct peer *out)
+const char *peers_role_name(enum ring_role role)
 {
-	struct gossip_member m;
+	switch (role) {
+	case RING_ROLE_VOTER:
+		return "voter";
+	case RING_ROLE_STANDBY:
+	case RING_ROLE_SPARE:
+		return "standby";
+	case RING_ROLE_NONE:
+		break;
+	}
+	return "";
+}
 
-	if (!gossip_next(c->gossip, cursor, &m))
+/* ---- Names ---- */
+
+static bool lives(const struct entry *e)
+{
+	return e->now.state == MEMBER_ALIVE || e->now.state == MEMBER_SUSPECT;
+}
+
+static struct entry *who_shows(const struct peers *p, const char *shown)
+{
+	struct entry *e;
+
+	HASH_FIND(by_shown, p->shown, shown, strlen(shown), e);
+	return e;
+}
+
+static bool has_own_name(const struct entry *e)
+{
+	return e->shown != NULL && strcmp(e->shown, e->name) == 0;
+}
+
+static void drop_shown_name(struct peers *p, struct entry *e)
+{
+	if (e->shown == NULL)
+		return;
+	HASH_DELETE(by_shown, p->shown, e);
+	p->on_event(p->data, e->shown, PEERS_DELETE);
+	free(e->shown);
+	e->shown = NULL;
+}
+
+/* Takes shown. */
+static void give_name(struct peers *p, struct entry *e, char *shown)
+{
+	assert(e->shown == NULL && who_shows(p, shown) == NULL);
+	e->shown = shown;
+	HASH_ADD_KEYPTR(by_shown, p->shown, e->shown, strlen(e->shown), e);
+	p->on_event(p->data, e->shown, PEERS_CREATE);
+	e->told = e->now; /* whoever gets the event reads the current facts */
+}
+
+/* Return NAME~ with n hex digits of the id. If another member really has that
+ * name, again adds a number. The result has at most 255 bytes. */
+static char *other_name(const struct entry *e, int n, unsigned again)
+{
+	char hex[GOSSIP_ID_SIZE], tail[64];
+
+	gossip_id_text(&e->id, hex);
+	int len = snprintf(tail, sizeof(tail), "~%.*s", n, hex);
+	if (again > 0)
+		len += snprintf(tail + len, sizeof(tail) - (size_t)len, "-%u",
+				again);
+	return xasprintf("%.*s%s", RING_NAME_MAX - len, e->name, tail);
+}
+
+static void give_other_name(struct peers *p, struct entry *e)
+{
+	char *shown = other_name(e, 8, 0);
+
+	for (unsigned again = 0; who_shows(p, shown) != NULL; again++) {
+		free(shown);
+		shown = other_name(e, 2 * sizeof(e->id.b), again);
+	}
+	if (e->name[0] == '\0')
+		log_warning(
+			"the name of a member is not valid for a file; it is "
+			"shown as peers/%s",
+			shown);
+	else
+		log_warning("two members have the name %s; the other one is "
+			    "shown as peers/%s",
+			    e->name, shown);
+	give_name(p, e, shown);
+}
+
+/* Return whether e can have the name it has chosen. If a member that is not
+ * alive has it, that member loses it. */
+static bool win_name(struct peers *p, const struct entry *e)
+{
+	struct entry *owner = who_shows(p, e->name);
+
+	if (owner == NULL)
+		return true;
+	/* Another member may really be called NAME~XXXXXXXX. */
+	if (lives(owner) || !lives(e) || !has_own_name(owner))
 		return false;
-	fill_peer(c->gossip, &m, out);
+	drop_shown_name(p, owner); /* peers_end() gives it another */
 	return true;
 }
 
-bool cluster_find(const struct cluster *c, const struct gossip_id *id,
-		  struct peer *out)
+/* Returns true if a name has changed, so that another one may have become
+ * free. */
+static bool settle_name(struct peers *p, struct entry *e)
 {
-	struct gossip_member m;
-
-	if (!gossip_find(c->gossip, id, &m))
+	if (e->name[0] == '\0' || has_own_name(e) || !win_name(p, e))
 		return false;
-	fill_peer(c->gossip, &m, out);
+	drop_shown_name(p, e);
+	give_name(p, e, xstrdup(e->name));
 	return true;
 }
 
-/* ---- Publishing our traits ---- */
-
-static void say_number(struct cluster *c, const char *word, uint32_t value)
+/* Give the members their own names where possible, living members first. This
+ * terminates, since no member takes a name twice. */
+static void settle_names(struct peers *p)
 {
-	char digits[16];
-	int n = snprintf(digits, sizeof(digits), "%" PRIu32, value);
+	struct entry *e, *next;
+	bool again = true;
 
-	gossip_say(c->gossip, word, digits, (size_t)n);
+	while (again) {
+		again = false;
+		HASH_ITER (by_id, p->ids, e, next)
+			if (lives(e))
+				again |= settle_name(p, e);
+		HASH_ITER (by_id, p->ids, e, next)
+			again |= settle_name(p, e);
+	}
 }
 
-void cluster_say_level(struct cluster *c)
-{
-	char text[LEVEL_SIZE];
-	int n = snprintf(text, sizeof(text), "%d %" PRIu32, RING_LEVEL,
-			 c->config.state->boot);
+/* ---- Filling the table ---- */
 
-	gossip_say(c->gossip, "level", text, (size_t)n);
+static uint64_t hash_tags(const struct peer *peer)
+{
+	uint64_t hash = peer->n_tags;
+
+	for (uint32_t i = 0; i < peer->n_tags; i++)
+		hash = XXH3_64bits_withSeed(peer->tags[i].text,
+					    peer->tags[i].len, hash);
+	return hash;
 }
 
-/* Publish the tags. Those that only the former life had are set to be empty. */
-static void say_tags(struct cluster *c)
+struct peers *peers_create(void)
 {
-	const struct options *o = c->config.options;
-	char word[TAG_WORD_SIZE];
-	uint32_t cursor = 0;
-	struct gossip_member self;
-	size_t len;
+	return xcalloc(1, sizeof(struct peers));
+}
 
-	if (!gossip_next(c->gossip, &cursor, &self))
+static void remove_entry(struct peers *p, struct entry *e)
+{
+	HASH_DELETE(by_id, p->ids, e);
+	HASH_DELETE(by_number, p->numbers, e);
+	free(e->name);
+	free(e);
+}
+
+static void no_event(void *data, const char *shown, enum peers_event event)
+{
+	(void)data;
+	(void)shown;
+	(void)event;
+}
+
+void peers_destroy(struct peers *p)
+{
+	struct entry *e, *next;
+
+	if (p == NULL)
 		return;
-	for (unsigned i = 0; i < PEER_TAGS_MAX; i++) {
-		tag_word(i, word);
-		if (i < o->n_tags)
-			gossip_say(c->gossip, word, o->tags[i],
-				   strlen(o->tags[i]));
-		else if (gossip_said(c->gossip, &self.id, word, &len) != NULL)
-			gossip_say(c->gossip, word, "", 0);
+	p->on_event = no_event;
+	HASH_ITER (by_id, p->ids, e, next) {
+		drop_shown_name(p, e);
+		remove_entry(p, e);
+	}
+	free(p);
+}
+
+void peers_begin(struct peers *p)
+{
+	struct entry *e, *next;
+
+	HASH_ITER (by_id, p->ids, e, next)
+		e->is_there = false;
+}
+
+static struct entry *entry_of(struct peers *p, const struct gossip_id *id)
+{
+	struct entry *e;
+
+	HASH_FIND(by_id, p->ids, id, sizeof(*id), e);
+	if (e != NULL)
+		return e;
+	e = xcalloc(1, sizeof(*e));
+	e->id = *id;
+	e->number = ++p->last_number;
+	HASH_ADD(by_id, p->ids, id, sizeof(e->id), e);
+	HASH_ADD(by_number, p->numbers, number, sizeof(e->number), e);
+	return e;
+}
+
+void peers_put(struct peers *p, const struct peer *peer)
+{
+	struct entry *e = entry_of(p, &peer->id);
+
+	if (e->is_there)
+		return;
+	e->is_there = true;
+	e->node = peer->node;
+	if (e->since_us == 0 || e->now.state != peer->state ||
+	    e->now.incarnation != peer->incarnation)
+		e->since_us = peer->since_us;
+	e->now = (struct told){.state = peer->state,
+			       .incarnation = peer->incarnation,
+			       .weight = peer->weight,
+			       .n_vnodes = peer->n_vnodes,
+			       .tags_hash = hash_tags(peer)};
+	snprintf(e->now.address, sizeof(e->now.address), "%s", peer->address);
+	const char *name = peers_flaw(peer->name) == NULL ? peer->name : "";
+	if (e->name == NULL || strcmp(e->name, name) != 0) {
+		/* peers_end() removes the old name, where this can be
+		 * reported. */
+		free(e->name);
+		e->name = xstrdup(name);
+		e->is_new = true;
 	}
 }
 
-uint32_t cluster_say(struct cluster *c, uint64_t now_ms,
-		     const struct cluster_self *self)
+static bool is_told(const struct told *a, const struct told *b)
 {
-	const struct cluster_self *said = &c->said;
-
-	if (c->has_said && said->weight == self->weight &&
-	    said->n_vnodes == self->n_vnodes && said->n_keys == self->n_keys &&
-	    said->role == self->role)
-		return UINT32_MAX;
-	if (now_ms < c->say_ms)
-		return (uint32_t)(c->say_ms - now_ms);
-	if (!c->has_said)
-		say_tags(c);
-	say_number(c, "weight", self->weight);
-	say_number(c, "vnodes", self->n_vnodes);
-	say_number(c, "keys", self->n_keys);
-	gossip_say(c->gossip, "role", self->role, strlen(self->role));
-	c->said = *self;
-	c->has_said = true;
-	c->say_ms = now_ms + SAY_MS;
-	return UINT32_MAX;
+	return a->state == b->state && a->incarnation == b->incarnation &&
+	       a->weight == b->weight && a->n_vnodes == b->n_vnodes &&
+	       a->tags_hash == b->tags_hash &&
+	       strcmp(a->address, b->address) == 0;
 }
 
-/* ---- Statistics ---- */
-
-static void put_keyring(const struct cluster *c, struct cluster_stats *out)
+void peers_end(struct peers *p,
+	       void (*on_event)(void *data, const char *shown,
+				enum peers_event event),
+	       void *data)
 {
-	struct gossip_key key;
-	size_t cursor = 0;
+	struct entry *e, *next;
 
-	while (gossip_key_next(c->gossip, &cursor, &key)) {
-		out->keys = xrealloc(out->keys,
-				     (out->n_keys + 1) * sizeof(out->keys[0]));
-		out->keys[out->n_keys++] =
-			(struct cluster_key){key.id, key.is_used, key.n_lack};
+	p->on_event = on_event;
+	p->data = data;
+	HASH_ITER (by_id, p->ids, e, next) {
+		if (!e->is_there || e->is_new)
+			drop_shown_name(p, e);
+		if (!e->is_there)
+			remove_entry(p, e);
+		else
+			e->is_new = false;
+	}
+	settle_names(p);
+	HASH_ITER (by_id, p->ids, e, next) {
+		if (e->shown == NULL)
+			give_other_name(p, e);
+		if (is_told(&e->now, &e->told))
+			continue;
+		e->told = e->now;
+		on_event(data, e->shown, PEERS_MODIFY);
 	}
 }
 
-/* Index 0 stands for accepted packets, so it is skipped. */
-static void put_refusals(const struct gossip_stats *s,
-			 struct cluster_stats *out)
-{
-	const char *reason;
+/* ---- Lookups ---- */
 
-	for (unsigned i = 1;
-	     i < CLUSTER_REFUSALS && (reason = gossip_refused_name(i)) != NULL;
-	     i++) {
-		out->refused[i - 1].reason = reason;
-		out->refused[i - 1].n = s->refused[i];
+static bool give_line(const struct entry *e, struct peers_line *out)
+{
+	if (e != NULL)
+		*out = (struct peers_line){e->number, e->id, e->node,
+					   e->since_us, e->shown};
+	return e != NULL;
+}
+
+bool peers_next(const struct peers *p, uint64_t *cursor, struct peers_line *out)
+{
+	const struct entry *e = p->numbers;
+
+	if (*cursor != 0) {
+		HASH_FIND(by_number, p->numbers, cursor, sizeof(*cursor), e);
+		assert(e != NULL);
+		e = e->by_number.next;
 	}
+	if (e != NULL)
+		*cursor = e->number;
+	return give_line(e, out);
 }
 
-void cluster_stats(const struct cluster *c, struct cluster_stats *out)
+bool peers_by_name(const struct peers *p, const char *shown,
+		   struct peers_line *out)
 {
-	static const char *const seals[] = {
-		[OPTIONS_SEALED] = "sealed",
-		[OPTIONS_SEALED_AND_CLEAR] = "both",
-		[OPTIONS_CLEAR] = "clear",
-	};
-	struct gossip_stats s;
-
-	gossip_stats(c->gossip, &s);
-	*out = (struct cluster_stats){
-		.cluster = c->id,
-		.seal = seals[c->config.options->seal],
-		.n_members = s.n_members,
-		.n_alive = s.n_alive,
-		.n_suspect = s.n_suspect,
-		.n_dead = s.n_dead,
-		.n_left = s.n_left,
-		.health = s.health,
-		.is_isolated = s.is_isolated,
-		.n_packets_in = s.n_packets_in,
-		.n_packets_out = s.n_packets_out,
-		.bytes_in = s.bytes_in,
-		.bytes_out = s.bytes_out,
-		.n_streams_in = s.n_streams_in,
-		.n_streams_out = s.n_streams_out,
-		.stream_bytes_in = s.stream_bytes_in,
-		.stream_bytes_out = s.stream_bytes_out,
-		.n_send_errors = s.n_send_errors,
-		.n_records = s.n_records,
-		.record_bytes = s.record_bytes,
-	};
-	put_refusals(&s, out);
-	put_keyring(c, out);
+	return give_line(who_shows(p, shown), out);
 }
 
-void cluster_stats_finish(struct cluster_stats *s)
+bool peers_by_number(const struct peers *p, uint64_t number,
+		     struct peers_line *out)
 {
-	free(s->keys);
-	s->keys = NULL;
-	s->n_keys = 0;
+	const struct entry *e;
+
+	HASH_FIND(by_number, p->numbers, &number, sizeof(number), e);
+	return give_line(e, out);
+}
+
+bool peers_by_id(const struct peers *p, const struct gossip_id *id,
+		 struct peers_line *out)
+{
+	const struct entry *e;
+
+	HASH_FIND(by_id, p->ids, id, sizeof(*id), e);
+	return give_line(e, out);
 }

@@ -14,7 +14,7 @@
 
 static int join(struct tree *t, const char *argument)
 {
-	return cluster_join(t->cluster, argument);
+	return gossip_join(cluster_gossip(t->cluster), argument);
 }
 
 /* Leave the cluster. The node stops when its keys have moved and the other
@@ -79,13 +79,18 @@ static int forget(struct tree *t, const char *argument)
 
 static int key_add(struct tree *t, const char *argument)
 {
-	return cluster_key_add(t->cluster,
-			       argument[0] == '\0' ? NULL : argument, false);
+	uint64_t id;
+
+	return gossip_key_add(cluster_gossip(t->cluster),
+			      argument[0] == '\0' ? NULL : argument, false,
+			      &id);
 }
 
 static int key_put(struct tree *t, const char *argument)
 {
-	return cluster_key_add(t->cluster, argument, true);
+	uint64_t id;
+
+	return gossip_key_add(cluster_gossip(t->cluster), argument, true, &id);
 }
 
 /* Parse 16 hex digits. 0 or -EINVAL. */
@@ -111,7 +116,7 @@ static int key_use(struct tree *t, const char *argument)
 	uint64_t id;
 	int rc = parse_id(argument, &id);
 
-	return rc == 0 ? cluster_key_use(t->cluster, id) : rc;
+	return rc == 0 ? gossip_key_use(cluster_gossip(t->cluster), id) : rc;
 }
 
 static int key_remove(struct tree *t, const char *argument)
@@ -119,7 +124,7 @@ static int key_remove(struct tree *t, const char *argument)
 	uint64_t id;
 	int rc = parse_id(argument, &id);
 
-	return rc == 0 ? cluster_key_remove(t->cluster, id) : rc;
+	return rc == 0 ? gossip_key_remove(cluster_gossip(t->cluster), id) : rc;
 }
 
 int dir_ctl_admin(const struct call *c, const char *verb, const char *argument,

@@ -118,6 +118,9 @@ void node_limit_start(struct node *n);
 
 /* Create the cluster. 0, or an error of cluster_create(). */
 int node_make_cluster(struct node *n, char *errmsg);
+/* Check that a member with these options could read the cluster's key. 0; else
+ * errmsg says what is wrong. */
+int node_check_key(const struct options *o, char *errmsg);
 
 /* ---- node_ring.c ---- */
 

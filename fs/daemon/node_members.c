@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* Callbacks for events from other members. Each passes the event to the part
- * that handles it. */
+/* Makes the cluster from the options and the state. Each of its callbacks passes
+ * an event from other members to the part that handles it. */
 #include "fs/daemon/node_impl.h"
 
 #include <assert.h>
 #include <errno.h>
+#include <unistd.h>
 
 #include "fs/cluster/cluster.h"
 #include "fs/log/log.h"
@@ -137,11 +138,107 @@ static void on_cluster_left(void *data)
 	node_stop(n);
 }
 
+/* ---- Making the cluster ---- */
+
+static char *key_path(const struct options *o, const char *state)
+{
+	return o->key_file != NULL ? xstrdup(o->key_file)
+				   : xasprintf("%s/key", state);
+}
+
+int node_check_key(const struct options *o, char *errmsg)
+{
+	char *path = key_path(o, o->state);
+	int rc = gossip_keyfile_check(path, errmsg);
+
+	free(path);
+	return rc == -ENOKEY && o->seal == OPTIONS_CLEAR ? 0 : rc;
+}
+
+/* Return whether this node makes the cluster's key. That is the founder, and
+ * also the first node of a cluster from the time before nodes talked to each
+ * other, which has no key yet. */
+static bool makes_cluster_key(const struct node *n)
+{
+	const struct state *s = &n->state;
+
+	return s->is_founder || (state_has_cluster(s) && !s->has_gossip &&
+				 n->options->n_joins == 0);
+}
+
+/* Make sure that there is a key, if one is needed. 0, or a negative errno with
+ * errmsg. */
+static int prepare_key(const struct node *n, const char *path, char *errmsg)
+{
+	if (access(path, F_OK) == 0 || errno != ENOENT ||
+	    n->options->seal == OPTIONS_CLEAR)
+		return 0; /* if it is unusable, gossip reports that */
+	if (makes_cluster_key(n))
+		return gossip_keygen_file(path, errmsg);
+	if (state_has_cluster(&n->state))
+		snprintf(errmsg, RING_ERRMSG_SIZE,
+			 "the cluster's secret key, '%.300s', is missing; copy "
+			 "the file from another member's state, or name it "
+			 "with --key-file",
+			 path);
+	else
+		snprintf(errmsg, RING_ERRMSG_SIZE,
+			 "this node needs the cluster's secret key to join; "
+			 "copy the file 'key' from a member's state to "
+			 "'%.250s', or name it with --key-file",
+			 path);
+	return -ENOKEY;
+}
+
+static enum gossip_preset preset_of(enum options_preset preset)
+{
+	switch (preset) {
+	case OPTIONS_LOCAL:
+		return GOSSIP_LOCAL;
+	case OPTIONS_WAN:
+		return GOSSIP_WAN;
+	case OPTIONS_LAN:
+		break;
+	}
+	return GOSSIP_LAN;
+}
+
+static enum gossip_seal seal_of(enum options_seal seal)
+{
+	switch (seal) {
+	case OPTIONS_CLEAR:
+		return GOSSIP_CLEAR;
+	case OPTIONS_SEALED_AND_CLEAR:
+		return GOSSIP_BOTH;
+	case OPTIONS_SEALED:
+		break;
+	}
+	return GOSSIP_SEALED;
+}
+
 int node_make_cluster(struct node *n, char *errmsg)
 {
-	struct cluster_config config = {.loop = &n->loop,
-					.options = n->options,
-					.state = &n->state,
+	const struct options *o = n->options;
+	const struct state *s = &n->state;
+	char *key = key_path(o, s->dir);
+	struct gossip_config gossip = {.loop = &n->loop,
+				       .advertise = o->advertise,
+				       .dir = s->dir,
+				       .key_file = key,
+				       .seal = seal_of(o->seal),
+				       .preset = preset_of(o->preset),
+				       .cluster = s->cluster,
+				       .self = s->node,
+				       .boot = s->boot,
+				       .name = o->name,
+				       .version = VERSION,
+				       .joins = (const char *const *)o->joins,
+				       .n_joins = o->n_joins};
+	struct cluster_config config = {.gossip = gossip,
+					.is_founder = s->is_founder,
+					.wanted = o->settings,
+					.tags = o->tags,
+					.n_tags = o->n_tags,
 					.port = &n->port,
 					.on_joined = on_cluster_joined,
 					.on_refused = on_cluster_refused,
@@ -156,6 +253,10 @@ int node_make_cluster(struct node *n, char *errmsg)
 					.on_topic = on_cluster_topic,
 					.on_kept = on_cluster_kept,
 					.data = n};
+	int rc = prepare_key(n, key, errmsg);
 
-	return cluster_create(&config, &n->cluster, errmsg);
+	if (rc == 0)
+		rc = cluster_create(&config, &n->cluster, errmsg);
+	free(key);
+	return rc;
 }

@@ -10,7 +10,7 @@
 #include "fs/cluster/cluster.h"
 #include "fs/log/log.h"
 #include "fs/daemon/mount/mount.h"
-#include "fs/status/peers.h"
+#include "fs/cluster/peers.h"
 #include "fs/daemon/dirs.h"
 #include "gossip/base/util.h"
 
@@ -130,7 +130,7 @@ void node_leave_when_ready(struct node *n)
 	if (status.is_unconfirmed)
 		state_mark_left(&n->state);
 	if (n->told_leave)
-		cluster_leave(n->cluster);
+		gossip_leave(cluster_gossip(n->cluster));
 }
 
 int node_open_ring(struct node *n, struct ring_config config, char *errmsg)

@@ -9,12 +9,12 @@
 #include <unistd.h>
 
 #include "fs/backup/backup.h"
-#include "fs/cluster/cluster_impl.h"
+#include "fs/cluster/cluster.h"
 #include "fs/log/log.h"
 #include "fs/daemon/mount/mount.h"
 #include "fs/daemon/sdnotify.h"
 #include "fs/output/spool.h"
-#include "fs/status/peers.h"
+#include "fs/cluster/peers.h"
 #include "fs/daemon/dirs.h"
 #include "gossip/base/util.h"
 
@@ -140,7 +140,7 @@ static int write_backup(void *data, int fd)
 {
 	struct node *n = data;
 
-	return backup_dump(n->ring, n->cluster->gossip, fd);
+	return backup_dump(n->ring, cluster_gossip(n->cluster), fd);
 }
 
 static void start_tree(struct node *n)

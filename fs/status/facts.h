@@ -23,7 +23,7 @@
 #include <sys/types.h>
 
 #include "fs/cluster/cluster.h"
-#include "fs/status/peers.h"
+#include "fs/cluster/peers.h"
 #include "fs/herald/herald.h"
 #include "gossip/base/text.h"
 #include "ring/ring.h"

@@ -4,7 +4,7 @@
  *
  * A member is known to gossip, to the ring, or to both. The ring's values for
  * weight, vnodes and keys take precedence over what the member publishes. Names
- * and ids come from the table (fs/status/peers.h). After a change it is filled
+ * and ids come from the table (fs/cluster/peers.h). After a change it is filled
  * again before it is next used, and at the latest at the end of the turn. With
  * thousands of members it rests in between, because filling it for every single
  * change would cost a CPU. Ids: 0 is self, the others are the numbers of the
@@ -19,7 +19,7 @@
 
 #include "fs/cluster/cluster.h"
 #include "fs/status/facts.h"
-#include "fs/status/peers.h"
+#include "fs/cluster/peers.h"
 #include "fs/status/status.h"
 #include "gossip/base/util.h"
 
@@ -244,7 +244,7 @@ int dir_peers_forget(struct tree *t, const char *name, bool is_unlink)
 		return -ENOENT;
 	if (t->cluster == NULL || peer.reach == PEER_TCP)
 		return -EBUSY; /* a cluster of one node, or it has its lease */
-	int rc = cluster_forget(t->cluster, &line.id);
+	int rc = gossip_forget(cluster_gossip(t->cluster), &line.id);
 	if (rc != 0)
 		return rc;
 	if (is_unlink) {

@@ -34,10 +34,11 @@ static bool find_log(struct tree *t, const char *name, struct gossip_log *out)
 	if (t->cluster == NULL)
 		return false;
 	if (len < 3 || strcmp(name + len - 2, ".1") != 0)
-		return cluster_log_find(t->cluster, name, false, out);
+		return gossip_log_find(cluster_gossip(t->cluster), name, false,
+				       out);
 	memcpy(topic, name, len - 2);
 	topic[len - 2] = '\0';
-	return cluster_log_find(t->cluster, topic, true, out);
+	return gossip_log_find(cluster_gossip(t->cluster), topic, true, out);
 }
 
 static int lookup(struct tree *t, const struct node *at, const char *name,
@@ -61,7 +62,7 @@ static uint64_t *list(struct tree *t, const struct node *at, size_t *n)
 	(void)at;
 	*n = 0;
 	while (t->cluster != NULL &&
-	       cluster_log_next(t->cluster, &cursor, &log)) {
+	       gossip_log_next(cluster_gossip(t->cluster), &cursor, &log)) {
 		if (log.is_former && strlen(log.topic) > GOSSIP_TOPIC_MAX)
 			continue; /* made by 1.0.0; T.1 is too long for a file */
 		if (*n % 64 == 0)
@@ -77,7 +78,8 @@ static const char *name_of(struct tree *t, const struct node *at, uint64_t id)
 	struct gossip_log log;
 
 	(void)at;
-	if (!cluster_log_get(t->cluster, id, &log) || log.topic == NULL)
+	if (!gossip_log_get(cluster_gossip(t->cluster), id, &log) ||
+	    log.topic == NULL)
 		return NULL;
 	snprintf(name, sizeof(name), "%s%s", log.topic,
 		 log.is_former ? ".1" : "");
@@ -88,7 +90,7 @@ static int attr(struct tree *t, uint64_t id, struct stat *st)
 {
 	struct gossip_log log;
 
-	if (!cluster_log_get(t->cluster, id, &log))
+	if (!gossip_log_get(cluster_gossip(t->cluster), id, &log))
 		return -ENOENT;
 	if (log.topic == NULL) /* removed, but still open */
 		st->st_nlink = 0;
@@ -104,7 +106,8 @@ static void read_log(struct call *c, size_t size, off_t off)
 	struct gossip_log log;
 	struct text text = {0};
 
-	if (cluster_log_get(c->tree->cluster, c->handle->id, &log)) {
+	if (gossip_log_get(cluster_gossip(c->tree->cluster), c->handle->id,
+			   &log)) {
 		text.base = (char *)(uintptr_t)log.text;
 		text.len = log.len;
 	}
@@ -127,7 +130,8 @@ static bool is_busy(const struct tree *t, const char *topic)
 {
 	struct gossip_log now;
 
-	return cluster_log_find(t->cluster, topic, false, &now) &&
+	return gossip_log_find(cluster_gossip(t->cluster), topic, false,
+			       &now) &&
 	       now.changed_us + 1000000 > wall_us();
 }
 
@@ -139,17 +143,17 @@ static void open_log(struct call *c)
 	bool writes = (c->fi.flags & O_ACCMODE) != O_RDONLY;
 	int rc = 0;
 
-	if (!cluster_log_get(c->tree->cluster, c->id, &log) ||
+	if (!gossip_log_get(cluster_gossip(c->tree->cluster), c->id, &log) ||
 	    log.topic == NULL)
 		rc = -ESTALE;
 	else if (writes && log.is_former)
 		rc = is_busy(c->tree, log.topic) ? -ESTALE : -EPERM;
-	else if (writes && !cluster_value_room(c->tree->cluster))
+	else if (writes && !gossip_value_room(cluster_gossip(c->tree->cluster)))
 		rc = -ENOSPC;
 	else if (writes)
 		begin_writer(c, log.topic);
 	if (rc == 0) {
-		cluster_log_hold(c->tree->cluster, c->id);
+		gossip_log_hold(cluster_gossip(c->tree->cluster), c->id);
 		c->handle->is_held = true;
 	}
 	call_reply(c, rc);
@@ -161,7 +165,8 @@ static int check_room(const struct tree *t, uid_t uid, const char *topic,
 		      size_t len)
 {
 	return tree_is_owner(t, uid) ||
-			       cluster_event_is_fair(t->cluster, topic, len)
+			       gossip_event_is_fair(cluster_gossip(t->cluster),
+						    topic, len)
 		       ? 0
 		       : -ENOSPC;
 }
@@ -172,8 +177,9 @@ static int add_event(struct tree *t, struct handle *h)
 	int rc = check_room(t, h->uid, w->topic, h->text.len);
 
 	if (rc == 0)
-		rc = cluster_event_add(t->cluster, w->topic, h->text.base,
-				       h->text.len, &w->not_before_us);
+		rc = gossip_event_add(cluster_gossip(t->cluster), w->topic,
+				      h->text.base, h->text.len,
+				      &w->not_before_us);
 
 	h->text.len = 0;
 	return rc;
@@ -228,7 +234,7 @@ static void write_lines(struct call *c, const char *bytes, size_t n, off_t off)
 		return;
 	}
 	c->size = done;
-	kept_wait(c, cluster_keep(c->tree->cluster),
+	kept_wait(c, gossip_keep(cluster_gossip(c->tree->cluster)),
 		  w->not_before_us / US_PER_MS, call_reply);
 }
 
@@ -240,10 +246,10 @@ static void release(struct tree *t, struct handle *h)
 
 	if (w != NULL && h->text.len > 0 && !t->draining) {
 		add_event(t, h);
-		cluster_keep(t->cluster);
+		gossip_keep(cluster_gossip(t->cluster));
 	}
 	if (h->is_held && !t->draining)
-		cluster_log_release(t->cluster, h->id);
+		gossip_log_release(cluster_gossip(t->cluster), h->id);
 	free(w);
 }
 
@@ -255,7 +261,7 @@ static void on_made(struct call *c, int rc)
 		rc = lookup(c->tree, NULL, c->name, &c->id);
 	if (rc == 0 && c->handle != NULL) {
 		c->handle->id = c->id;
-		cluster_log_hold(c->tree->cluster, c->id);
+		gossip_log_hold(cluster_gossip(c->tree->cluster), c->id);
 		c->handle->is_held = true;
 	}
 	if (rc == 0)
@@ -269,7 +275,9 @@ static int make_topic(const struct call *c)
 		return -ENAMETOOLONG;
 	int rc = check_room(c->tree, c->uid, c->name, 0);
 
-	return rc != 0 ? rc : cluster_topic_make(c->tree->cluster, c->name, 0);
+	return rc != 0 ? rc
+		       : gossip_topic_make(cluster_gossip(c->tree->cluster),
+					   c->name, 0);
 }
 
 static void create(struct call *c)
@@ -289,7 +297,7 @@ static void create(struct call *c)
 	}
 	if (c->handle != NULL && (c->fi.flags & O_ACCMODE) != O_RDONLY)
 		begin_writer(c, c->name);
-	kept_wait(c, cluster_keep(c->tree->cluster), 0, on_made);
+	kept_wait(c, gossip_keep(cluster_gossip(c->tree->cluster)), 0, on_made);
 }
 
 static void on_removed(struct call *c, int rc)
@@ -305,13 +313,15 @@ static void remove_topic(struct call *c)
 	int rc = find_log(c->tree, c->name, &log) ? 0 : -ENOENT;
 
 	if (rc == 0)
-		rc = log.is_former
-			     ? -EPERM
-			     : cluster_topic_forget(c->tree->cluster, c->name);
+		rc = log.is_former ? -EPERM
+				   : gossip_topic_forget(
+					     cluster_gossip(c->tree->cluster),
+					     c->name);
 	if (rc != 0)
 		call_reply(c, rc);
 	else
-		kept_wait(c, cluster_keep(c->tree->cluster), 0, on_removed);
+		kept_wait(c, gossip_keep(cluster_gossip(c->tree->cluster)), 0,
+			  on_removed);
 }
 
 /* ---- Extended attributes ---- */
@@ -324,7 +334,8 @@ static int xattr(struct tree *t, uint64_t id, const char *name,
 {
 	struct gossip_log log;
 
-	if (!cluster_log_get(t->cluster, id, &log) || log.topic == NULL)
+	if (!gossip_log_get(cluster_gossip(t->cluster), id, &log) ||
+	    log.topic == NULL)
 		return -ENOENT;
 	if (strcmp(name, retain) != 0)
 		return -ENODATA;
@@ -342,16 +353,18 @@ static void set_xattr(struct call *c, const char *value, size_t len)
 		rc = -EOPNOTSUPP;
 	else if (n == 0 || n > GOSSIP_RETAIN_MAX)
 		rc = -EINVAL;
-	else if (!cluster_log_get(c->tree->cluster, c->id, &log) ||
+	else if (!gossip_log_get(cluster_gossip(c->tree->cluster), c->id,
+				 &log) ||
 		 log.topic == NULL)
 		rc = -ENOENT;
 	if (rc == 0)
-		rc = cluster_topic_make(c->tree->cluster, log.topic,
-					(uint32_t)n);
+		rc = gossip_topic_make(cluster_gossip(c->tree->cluster),
+				       log.topic, (uint32_t)n);
 	if (rc != 0)
 		call_reply(c, rc);
 	else
-		kept_wait(c, cluster_keep(c->tree->cluster), 0, call_reply);
+		kept_wait(c, gossip_keep(cluster_gossip(c->tree->cluster)), 0,
+			  call_reply);
 }
 
 /* ---- Events of the cluster ---- */
@@ -386,7 +399,7 @@ static void save_logs(struct tree *t, struct buf *out)
 	size_t cursor = 0;
 
 	while (t->cluster != NULL &&
-	       cluster_log_next(t->cluster, &cursor, &log)) {
+	       gossip_log_next(cluster_gossip(t->cluster), &cursor, &log)) {
 		buf_u64(out, log.id);
 		buf_u64(out, log.len);
 	}
@@ -415,7 +428,7 @@ static void load_logs(struct tree *t, struct bytes_in *in)
 	while (bytes_u64(in) != 0)
 		bytes_u64(in);
 	while (t->cluster != NULL && !in->bad &&
-	       cluster_log_next(t->cluster, &cursor, &log)) {
+	       gossip_log_next(cluster_gossip(t->cluster), &cursor, &log)) {
 		uint64_t len = len_of(saved, log.id);
 		struct gossip_log former;
 
@@ -423,7 +436,8 @@ static void load_logs(struct tree *t, struct bytes_in *in)
 			continue;
 		if (len != UINT64_MAX)
 			tree_on_topic(t, log.topic, GOSSIP_TOPIC_ADDED);
-		else if (cluster_log_find(t->cluster, log.topic, true, &former))
+		else if (gossip_log_find(cluster_gossip(t->cluster), log.topic,
+					 true, &former))
 			tree_on_topic(t, log.topic, GOSSIP_TOPIC_ROTATED);
 		else
 			tree_on_topic(t, log.topic, GOSSIP_TOPIC_MADE);
@@ -447,9 +461,10 @@ static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 {
 	struct gossip_log log;
 
-	h->is_held = h->is_held && cluster_log_get(t->cluster, h->id, &log);
+	h->is_held = h->is_held &&
+		     gossip_log_get(cluster_gossip(t->cluster), h->id, &log);
 	if (h->is_held)
-		cluster_log_hold(t->cluster, h->id);
+		gossip_log_hold(cluster_gossip(t->cluster), h->id);
 	if (bytes_u8(in) == 0)
 		return;
 	struct writer *w = h->data = xcalloc(1, sizeof(*w));

@@ -118,7 +118,7 @@ static void open_value(struct call *c)
 
 	if (!values_is_shown(v))
 		rc = -ESTALE;
-	else if (writes && !cluster_value_room(c->tree->cluster))
+	else if (writes && !gossip_value_room(cluster_gossip(c->tree->cluster)))
 		rc = -ENOSPC;
 	else
 		begin_draft(c, v)->is_cut = cuts;
@@ -152,7 +152,8 @@ static void write_value(struct call *c, const char *bytes, size_t n, off_t off)
 	struct draft *d = h->data;
 	uint64_t at = h->flags & O_APPEND ? h->text.len : (uint64_t)off;
 
-	if (d->error == 0 && !cluster_value_room(c->tree->cluster))
+	if (d->error == 0 &&
+	    !gossip_value_room(cluster_gossip(c->tree->cluster)))
 		d->error = -ENOSPC;
 	if (d->error == 0 && at + n > h->text.len)
 		d->error = resize(c->tree, h, at + n);
@@ -279,7 +280,7 @@ static void create(struct call *c)
 
 	if (t->cluster == NULL)
 		rc = -EROFS;
-	else if (!cluster_value_room(t->cluster))
+	else if (!gossip_value_room(cluster_gossip(t->cluster)))
 		rc = -ENOSPC;
 	else if (values_is_shown(v) && c->fi.flags & O_EXCL)
 		rc = -EEXIST;
@@ -319,8 +320,8 @@ static void unlink_value(struct call *c)
 	int rc = values_is_shown(v) ? 0 : -ENOENT;
 
 	if (rc == 0 && v->is_set)
-		rc = cluster_value_set(c->tree->cluster, c->name, NULL, 0,
-				       &ticket);
+		rc = gossip_value_set(cluster_gossip(c->tree->cluster), c->name,
+				      NULL, 0, &ticket);
 	if (rc == 0) {
 		values_remove(c->tree, v);
 		tree_touch(c->tree, TREE_MODEL);
@@ -346,11 +347,11 @@ static void move(struct call *c, const char *new_name)
 
 		rc = values_check_room(t, c->uid, len);
 		if (rc == 0)
-			rc = cluster_value_set(t->cluster, new_name, bytes, len,
-					       &ticket);
+			rc = gossip_value_set(cluster_gossip(t->cluster),
+					      new_name, bytes, len, &ticket);
 		if (rc == 0)
-			cluster_value_set(t->cluster, c->name, NULL, 0,
-					  &removed);
+			gossip_value_set(cluster_gossip(t->cluster), c->name,
+					 NULL, 0, &removed);
 		free(bytes);
 	}
 	if (rc != 0) {
@@ -387,7 +388,8 @@ static void receive(struct call *c)
 void tree_on_value(struct tree *t, const char *name)
 {
 	struct gossip_value value;
-	bool is_set = cluster_value_get(t->cluster, name, &value);
+	bool is_set =
+		gossip_value_get(cluster_gossip(t->cluster), name, &value);
 	struct value *v = values_find(t, name);
 	bool was_shown = values_is_shown(v);
 
@@ -451,7 +453,7 @@ static void load_values(struct tree *t, struct bytes_in *in)
 			tree_on_value(t, v->name);
 	}
 	while (t->cluster != NULL &&
-	       cluster_value_next(t->cluster, &cursor, &value)) {
+	       gossip_value_next(cluster_gossip(t->cluster), &cursor, &value)) {
 		char name[RING_NAME_MAX + 1];
 
 		memcpy(name, value.name, value.name_len);
@@ -475,7 +477,7 @@ static int xattr(struct tree *t, uint64_t id, const char *name,
 	struct peer peer;
 
 	if (v == NULL || v->name == NULL || !v->is_set ||
-	    !cluster_value_get(t->cluster, v->name, &value))
+	    !gossip_value_get(cluster_gossip(t->cluster), v->name, &value))
 		return v == NULL ? -ENOENT : -ENODATA;
 	if (strcmp(name, version) == 0)
 		text_printf(out, "%" PRIu64, value.version);

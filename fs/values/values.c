@@ -48,7 +48,7 @@ void values_init(struct tree *t)
 
 	*tree_data(t, TREE_MODEL) = all;
 	while (t->cluster != NULL &&
-	       cluster_value_next(t->cluster, &cursor, &value)) {
+	       gossip_value_next(cluster_gossip(t->cluster), &cursor, &value)) {
 		memcpy(name, value.name, value.name_len);
 		name[value.name_len] = '\0';
 		make(all, name)->is_set = true;
@@ -149,7 +149,7 @@ const void *values_text(struct tree *t, const struct value *v, size_t *len)
 
 	*len = 0;
 	if (!v->is_set || v->name == NULL ||
-	    !cluster_value_get(t->cluster, v->name, &value))
+	    !gossip_value_get(cluster_gossip(t->cluster), v->name, &value))
 		return NULL;
 	*len = value.len;
 	return value.bytes;
@@ -158,7 +158,7 @@ const void *values_text(struct tree *t, const struct value *v, size_t *len)
 int values_check_room(const struct tree *t, uid_t uid, size_t len)
 {
 	if (t->cluster == NULL || tree_is_owner(t, uid) ||
-	    cluster_value_is_fair(t->cluster, len))
+	    gossip_value_is_fair(cluster_gossip(t->cluster), len))
 		return 0;
 	return -ENOSPC;
 }
@@ -168,8 +168,8 @@ int values_set(struct tree *t, struct value *v, const void *bytes, size_t len,
 {
 	if (t->cluster == NULL)
 		return -EROFS;
-	int rc = cluster_value_set(t->cluster, v->name,
-				   bytes != NULL ? bytes : "", len, ticket);
+	int rc = gossip_value_set(cluster_gossip(t->cluster), v->name,
+				  bytes != NULL ? bytes : "", len, ticket);
 
 	if (rc != 0)
 		return rc;
@@ -242,7 +242,9 @@ uint64_t values_version(const struct tree *t, const char *name)
 {
 	struct gossip_value value;
 
-	return t->cluster != NULL && cluster_value_get(t->cluster, name, &value)
+	return t->cluster != NULL &&
+			       gossip_value_get(cluster_gossip(t->cluster),
+						name, &value)
 		       ? value.version
 		       : 0;
 }

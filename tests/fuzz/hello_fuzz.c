@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/status/peers.h"
+#include "fs/cluster/peers.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

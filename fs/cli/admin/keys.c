@@ -14,11 +14,10 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "gossip/base/shown.h"
 #include "gossip/base/text.h"
 #include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
-#include "fs/cluster/cluster.h"
+#include "gossip/gossip.h"
 
 #define LOOK_MS	       500
 #define STEP_MS	       100
@@ -452,11 +451,26 @@ const struct cli_verb verb_keys = {
 
 /* ---- keygen ---- */
 
+static int print_new_key(char errmsg[GOSSIP_ERRMSG_SIZE])
+{
+	char text[GOSSIP_KEYFILE_SIZE];
+	int rc = gossip_keygen(text);
+
+	if (rc == 0)
+		fputs(text, stdout);
+	else
+		snprintf(errmsg, GOSSIP_ERRMSG_SIZE, "no random numbers: %s",
+			 strerror(-rc));
+	explicit_bzero(text, sizeof(text));
+	return rc;
+}
+
 static int run_keygen(struct cli *c)
 {
-	char errmsg[RING_ERRMSG_SIZE];
+	char errmsg[GOSSIP_ERRMSG_SIZE];
 	bool to_stdout = c->n == 0 || strcmp(c->args[0], "-") == 0;
-	int rc = cluster_keygen(to_stdout ? NULL : c->args[0], errmsg);
+	int rc = to_stdout ? print_new_key(errmsg)
+			   : gossip_keygen_file(c->args[0], errmsg);
 
 	if (rc == 0)
 		return EX_OK;

@@ -14,7 +14,7 @@
 #include "fs/daemon/config/config.h"
 #include "fs/log/log.h"
 #include "fs/cluster/port.h"
-#include "fs/status/peers.h"
+#include "fs/cluster/peers.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/util.h"
 

@@ -31,10 +31,10 @@ static void test_refused(void)
 {
 	struct rig *r = begin();
 
-	cluster.refuse = -ENOSPC;
+	cluster.gossip.refuse = -ENOSPC;
 	check_int(rig_mknod(r, model, "k", S_IFREG | 0644), ENOSPC);
 	check_int(rig_lookup(r, model, "k"), ENOENT);
-	cluster.refuse = 0;
+	cluster.gossip.refuse = 0;
 	check_int(rig_mknod(r, model, "k", S_IFREG | 0644), 0);
 	check_int(rig_lookup(r, model, "k"), 0);
 	rig_destroy(r);
@@ -57,7 +57,7 @@ static void test_signal(void)
 	struct rig *r = begin();
 	struct rig_file f;
 
-	cluster.not_before_us = (r->boot_ms + 1000) * 1000;
+	cluster.gossip.not_before_us = (r->boot_ms + 1000) * 1000;
 	uint64_t unique = say(r, &f);
 
 	rig_interrupt(r, unique);
@@ -66,7 +66,7 @@ static void test_signal(void)
 	check_int(r->n_written, 5);
 	rig_close(r, &f);
 
-	cluster.ticket = 7;
+	cluster.gossip.ticket = 7;
 	unique = say(r, &f);
 	rig_interrupt(r, unique);
 	tree_flush(r->tree, r->boot_ms);

@@ -11,10 +11,16 @@ static size_t value_len;
 static bool is_set;
 static struct gossip_log event_log;
 
-/* ---- All functions of cluster/shown.c ---- */
+/* ---- All functions of gossip.h that the tree calls ---- */
 
-bool cluster_value_get(const struct cluster *c, const char *name,
-		       struct gossip_value *out)
+struct gossip *cluster_gossip(const struct cluster *c)
+{
+	(void)c;
+	return NULL;
+}
+
+bool gossip_value_get(const struct gossip *c, const char *name,
+		      struct gossip_value *out)
 {
 	(void)c;
 	*out = (struct gossip_value){.name = name,
@@ -24,14 +30,14 @@ bool cluster_value_get(const struct cluster *c, const char *name,
 	return is_set && strcmp(name, "v") == 0;
 }
 
-bool cluster_value_next(const struct cluster *c, size_t *cursor,
-			struct gossip_value *out)
+bool gossip_value_next(const struct gossip *c, size_t *cursor,
+		       struct gossip_value *out)
 {
-	return (*cursor)++ == 0 && cluster_value_get(c, "v", out);
+	return (*cursor)++ == 0 && gossip_value_get(c, "v", out);
 }
 
-int cluster_value_set(struct cluster *c, const char *name, const void *bytes,
-		      size_t len, uint64_t *ticket)
+int gossip_value_set(struct gossip *c, const char *name, const void *bytes,
+		     size_t len, uint64_t *ticket)
 {
 	(void)c;
 	check(strcmp(name, "v") == 0 && len <= sizeof(value), "%s", name);
@@ -43,20 +49,20 @@ int cluster_value_set(struct cluster *c, const char *name, const void *bytes,
 	return 0;
 }
 
-bool cluster_value_room(const struct cluster *c)
+bool gossip_value_room(const struct gossip *c)
 {
 	(void)c;
 	return true;
 }
 
-bool cluster_value_is_fair(const struct cluster *c, size_t len)
+bool gossip_value_is_fair(const struct gossip *c, size_t len)
 {
 	(void)c;
 	return len == 0;
 }
 
-bool cluster_log_find(const struct cluster *c, const char *topic,
-		      bool is_former, struct gossip_log *out)
+bool gossip_log_find(const struct gossip *c, const char *topic, bool is_former,
+		     struct gossip_log *out)
 {
 	(void)c;
 	*out = event_log;
@@ -64,32 +70,31 @@ bool cluster_log_find(const struct cluster *c, const char *topic,
 	       strcmp(event_log.topic, topic) == 0;
 }
 
-bool cluster_log_get(const struct cluster *c, uint64_t id,
-		     struct gossip_log *out)
+bool gossip_log_get(const struct gossip *c, uint64_t id, struct gossip_log *out)
 {
 	(void)c;
 	*out = event_log;
 	return event_log.id == id;
 }
 
-bool cluster_log_next(const struct cluster *c, size_t *cursor,
-		      struct gossip_log *out)
+bool gossip_log_next(const struct gossip *c, size_t *cursor,
+		     struct gossip_log *out)
 {
-	return (*cursor)++ == 0 && cluster_log_get(c, event_log.id, out);
+	return (*cursor)++ == 0 && gossip_log_get(c, event_log.id, out);
 }
 
-void cluster_log_hold(struct cluster *c, uint64_t id)
+void gossip_log_hold(struct gossip *c, uint64_t id)
 {
 	(void)c;
 	check_int(id, event_log.id);
 }
 
-void cluster_log_release(struct cluster *c, uint64_t id)
+void gossip_log_release(struct gossip *c, uint64_t id)
 {
-	cluster_log_hold(c, id);
+	gossip_log_hold(c, id);
 }
 
-int cluster_topic_make(struct cluster *c, const char *topic, uint32_t retain)
+int gossip_topic_make(struct gossip *c, const char *topic, uint32_t retain)
 {
 	(void)c;
 	(void)topic;
@@ -97,7 +102,7 @@ int cluster_topic_make(struct cluster *c, const char *topic, uint32_t retain)
 	return -EROFS;
 }
 
-int cluster_topic_forget(struct cluster *c, const char *topic)
+int gossip_topic_forget(struct gossip *c, const char *topic)
 {
 	(void)c;
 	(void)topic;
@@ -105,8 +110,8 @@ int cluster_topic_forget(struct cluster *c, const char *topic)
 	return 0;
 }
 
-int cluster_event_add(struct cluster *c, const char *topic, const void *bytes,
-		      size_t len, uint64_t *not_before_us)
+int gossip_event_add(struct gossip *c, const char *topic, const void *bytes,
+		     size_t len, uint64_t *not_before_us)
 {
 	(void)c;
 	(void)topic;
@@ -116,15 +121,14 @@ int cluster_event_add(struct cluster *c, const char *topic, const void *bytes,
 	return -EROFS;
 }
 
-bool cluster_event_is_fair(const struct cluster *c, const char *topic,
-			   size_t len)
+bool gossip_event_is_fair(const struct gossip *c, const char *topic, size_t len)
 {
 	(void)c;
 	(void)topic;
 	return len == 0;
 }
 
-uint64_t cluster_keep(struct cluster *c)
+uint64_t gossip_keep(struct gossip *c)
 {
 	(void)c;
 	return 0;

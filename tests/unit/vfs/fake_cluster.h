@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* Values and events for tests of the tree, without other nodes: the functions
- * of cluster.h that model/ and events/ call. There is one value at most, and
+ * of gossip.h that model/ and events/ call. There is one value at most, and
  * one topic, "log". A test decides how long a change takes.
  *
- * Include this in one file of a program. The linker then leaves out the
- * functions of the archive. */
+ * Include this in one file of a program. The linker takes these functions
+ * instead of those of the archive (tests.mk). */
 #ifndef TESTS_UNIT_VFS_FAKE_CLUSTER_H
 #define TESTS_UNIT_VFS_FAKE_CLUSTER_H
 
@@ -13,7 +13,7 @@
 
 #include "fs/cluster/cluster.h"
 
-struct cluster {
+struct gossip {
 	/* Set by the test. */
 	int refuse;	 /* the error of the next changes */
 	uint64_t ticket; /* of each change; 0: it is on disk at once */
@@ -25,8 +25,17 @@ struct cluster {
 	unsigned n_events;
 };
 
-bool cluster_value_get(const struct cluster *c, const char *name,
-		       struct gossip_value *out)
+struct cluster {
+	struct gossip gossip;
+};
+
+struct gossip *cluster_gossip(const struct cluster *c)
+{
+	return (struct gossip *)&c->gossip;
+}
+
+bool gossip_value_get(const struct gossip *c, const char *name,
+		      struct gossip_value *out)
 {
 	*out = (struct gossip_value){.name = c->name,
 				     .name_len = strlen(c->name),
@@ -35,14 +44,14 @@ bool cluster_value_get(const struct cluster *c, const char *name,
 	return c->name[0] != '\0' && strcmp(c->name, name) == 0;
 }
 
-bool cluster_value_next(const struct cluster *c, size_t *cursor,
-			struct gossip_value *out)
+bool gossip_value_next(const struct gossip *c, size_t *cursor,
+		       struct gossip_value *out)
 {
-	return (*cursor)++ == 0 && cluster_value_get(c, c->name, out);
+	return (*cursor)++ == 0 && gossip_value_get(c, c->name, out);
 }
 
-int cluster_value_set(struct cluster *c, const char *name, const void *bytes,
-		      size_t len, uint64_t *ticket)
+int gossip_value_set(struct gossip *c, const char *name, const void *bytes,
+		     size_t len, uint64_t *ticket)
 {
 	*ticket = c->ticket;
 	if (c->refuse != 0)
@@ -54,67 +63,66 @@ int cluster_value_set(struct cluster *c, const char *name, const void *bytes,
 	return 0;
 }
 
-bool cluster_value_room(const struct cluster *c)
+bool gossip_value_room(const struct gossip *c)
 {
 	(void)c;
 	return true;
 }
 
-bool cluster_value_is_fair(const struct cluster *c, size_t len)
+bool gossip_value_is_fair(const struct gossip *c, size_t len)
 {
 	(void)c;
 	(void)len;
 	return true;
 }
 
-bool cluster_log_get(const struct cluster *c, uint64_t id,
-		     struct gossip_log *out)
+bool gossip_log_get(const struct gossip *c, uint64_t id, struct gossip_log *out)
 {
 	(void)c;
 	*out = (struct gossip_log){.id = 1, .topic = "log", .retain = 1000};
 	return id == 1;
 }
 
-bool cluster_log_find(const struct cluster *c, const char *topic,
-		      bool is_former, struct gossip_log *out)
+bool gossip_log_find(const struct gossip *c, const char *topic, bool is_former,
+		     struct gossip_log *out)
 {
 	return !is_former && strcmp(topic, "log") == 0 &&
-	       cluster_log_get(c, 1, out);
+	       gossip_log_get(c, 1, out);
 }
 
-bool cluster_log_next(const struct cluster *c, size_t *cursor,
-		      struct gossip_log *out)
+bool gossip_log_next(const struct gossip *c, size_t *cursor,
+		     struct gossip_log *out)
 {
-	return cluster_log_get(c, ++*cursor, out);
+	return gossip_log_get(c, ++*cursor, out);
 }
 
-void cluster_log_hold(struct cluster *c, uint64_t id)
-{
-	(void)c;
-	(void)id;
-}
-
-void cluster_log_release(struct cluster *c, uint64_t id)
+void gossip_log_hold(struct gossip *c, uint64_t id)
 {
 	(void)c;
 	(void)id;
 }
 
-int cluster_topic_make(struct cluster *c, const char *topic, uint32_t retain)
+void gossip_log_release(struct gossip *c, uint64_t id)
+{
+	(void)c;
+	(void)id;
+}
+
+int gossip_topic_make(struct gossip *c, const char *topic, uint32_t retain)
 {
 	(void)topic;
 	(void)retain;
 	return c->refuse;
 }
 
-int cluster_topic_forget(struct cluster *c, const char *topic)
+int gossip_topic_forget(struct gossip *c, const char *topic)
 {
 	(void)topic;
 	return c->refuse;
 }
 
-int cluster_event_add(struct cluster *c, const char *topic, const void *bytes,
-		      size_t len, uint64_t *not_before_us)
+int gossip_event_add(struct gossip *c, const char *topic, const void *bytes,
+		     size_t len, uint64_t *not_before_us)
 {
 	(void)topic;
 	(void)bytes;
@@ -124,8 +132,7 @@ int cluster_event_add(struct cluster *c, const char *topic, const void *bytes,
 	return c->refuse;
 }
 
-bool cluster_event_is_fair(const struct cluster *c, const char *topic,
-			   size_t len)
+bool gossip_event_is_fair(const struct gossip *c, const char *topic, size_t len)
 {
 	(void)c;
 	(void)topic;
@@ -133,7 +140,7 @@ bool cluster_event_is_fair(const struct cluster *c, const char *topic,
 	return true;
 }
 
-uint64_t cluster_keep(struct cluster *c)
+uint64_t gossip_keep(struct gossip *c)
 {
 	return c->ticket;
 }

@@ -104,7 +104,7 @@ static bool can_serve(const struct passed_message *m, const struct options *o)
 			VERSION);
 	else if (rc != 0)
 		fprintf(stderr, "version %s " NOT_UNDERSTOOD, VERSION);
-	else if ((rc = cluster_check_key(o, errmsg)) != 0)
+	else if ((rc = node_check_key(o, errmsg)) != 0)
 		fprintf(stderr, "%s\n", errmsg);
 	return rc == 0;
 }

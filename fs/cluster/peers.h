@@ -17,8 +17,8 @@
  * Differences to the previous contents are reported as create, delete and
  * modify, like inotify events. This code knows nothing of gossip, ring and
  * files. Thread: the loop. */
-#ifndef FS_STATUS_PEERS_H
-#define FS_STATUS_PEERS_H
+#ifndef FS_CLUSTER_PEERS_H
+#define FS_CLUSTER_PEERS_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* How members get file names: who owns a name, who loses it, and which changes
  * are reported. */
-#include "fs/status/peers.h"
+#include "fs/cluster/peers.h"
 
 #include <string.h>
 

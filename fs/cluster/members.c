@@ -1,0 +1,305 @@
+/* SPDX-License-Identifier: MIT */
+/* What is known about the members, and what this node publishes. */
+#include "fs/cluster/cluster_impl.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "gossip/base/bytes.h"
+#include "gossip/base/util.h"
+
+#define SAY_MS	      1000
+#define TAG_WORD_SIZE 16
+#define LEVEL_SIZE    32
+
+/* ---- Converting members to peers ---- */
+
+static uint64_t said_number(const struct gossip *g, const struct gossip_id *id,
+			    const char *word)
+{
+	size_t len;
+	const char *digits = gossip_said(g, id, word, &len);
+	uint64_t v = 0;
+
+	if (digits == NULL || len == 0 || len > 10)
+		return PEER_UNKNOWN;
+	for (size_t i = 0; i < len; i++) {
+		if (digits[i] < '0' || digits[i] > '9')
+			return PEER_UNKNOWN;
+		v = v * 10 + (uint64_t)(digits[i] - '0');
+	}
+	return v;
+}
+
+static void said_text(const struct gossip *g, const struct gossip_id *id,
+		      const char *word, char *out, size_t size)
+{
+	size_t len;
+	const char *text = gossip_said(g, id, word, &len);
+
+	if (text == NULL || len >= size || memchr(text, '\0', len) != NULL)
+		len = 0;
+	if (len > 0)
+		memcpy(out, text, len);
+	out[len] = '\0';
+}
+
+/* A trait outlives the start that has published it, and ringfs 1.0.0 would not
+ * take this one back. So it counts only for the start that it names. */
+unsigned cluster_level_of(const struct gossip *g, const struct gossip_member *m)
+{
+	char text[LEVEL_SIZE], *end;
+
+	if (m->is_self)
+		return RING_LEVEL;
+	said_text(g, &m->id, "level", text, sizeof(text));
+	unsigned long level = strtoul(text, &end, 10);
+	bool is_current = *end == ' ' && strtoul(end, NULL, 10) == m->boot;
+
+	return is_current && level > 1 && level <= UINT8_MAX ? (unsigned)level
+							     : 1;
+}
+
+static void said_role(const struct gossip *g, const struct gossip_id *id,
+		      char out[PEER_ROLE_SIZE])
+{
+	said_text(g, id, "role", out, PEER_ROLE_SIZE);
+	if (strcmp(out, "voter") != 0 && strcmp(out, "standby") != 0 &&
+	    strcmp(out, "client") != 0)
+		out[0] = '\0';
+}
+
+/* The first of the member's keys is the one that it seals with (gossip.h). */
+static uint64_t said_key(const struct gossip *g, const struct gossip_id *id)
+{
+	size_t len;
+	const void *ids = gossip_said(g, id, "key-ids", &len);
+	struct bytes_in in = bytes_in_of(ids, ids != NULL ? len : 0);
+
+	return bytes_u64(&in);
+}
+
+static void tag_word(unsigned i, char word[TAG_WORD_SIZE])
+{
+	snprintf(word, TAG_WORD_SIZE, "tag-%u", i);
+}
+
+static void said_tags(const struct gossip *g, const struct gossip_id *id,
+		      struct peer *out)
+{
+	char word[TAG_WORD_SIZE];
+	const char *text;
+	size_t len;
+
+	for (unsigned i = 0; i < PEER_TAGS_MAX; i++) {
+		tag_word(i, word);
+		text = gossip_said(g, id, word, &len);
+		if (len == 0)
+			return;
+		if (peers_tag_flaw(text, len, &out->tags[out->n_tags]) == NULL)
+			out->n_tags++;
+	}
+}
+
+/* Show the accuser's name, or its id if the name is unknown. */
+static void put_accuser(const struct gossip *g, const struct gossip_member *m,
+			struct peer *out)
+{
+	struct gossip_member accuser;
+
+	if (!m->is_accused)
+		return;
+	if (gossip_find(g, &m->accuser, &accuser)) {
+		snprintf(out->accuser, sizeof(out->accuser), "%s",
+			 accuser.name);
+		return;
+	}
+	gossip_id_text(&m->accuser, out->accuser);
+}
+
+static void fill_peer(const struct gossip *g, const struct gossip_member *m,
+		      struct peer *out)
+{
+	*out = (struct peer){
+		.id = m->id,
+		.name = m->name,
+		.state = m->state,
+		.reach = m->state != MEMBER_ALIVE ? PEER_NOT
+			 : m->is_streamless	  ? PEER_UDP
+						  : PEER_BOTH,
+		.incarnation = m->incarnation,
+		.boot = m->boot,
+		.since_us = m->since_us,
+		.rtt_us = m->rtt_us,
+		.weight = said_number(g, &m->id, "weight"),
+		.n_vnodes = said_number(g, &m->id, "vnodes"),
+		.n_keys = said_number(g, &m->id, "keys"),
+		.seals_with = said_key(g, &m->id),
+		.level = cluster_level_of(g, m),
+		.node = RING_NONE,
+		.is_self = m->is_self,
+	};
+	snprintf(out->address, sizeof(out->address), "%s", m->address);
+	said_text(g, &m->id, "version", out->version, sizeof(out->version));
+	said_role(g, &m->id, out->role);
+	said_tags(g, &m->id, out);
+	put_accuser(g, m, out);
+}
+
+bool cluster_next(const struct cluster *c, uint32_t *cursor, struct peer *out)
+{
+	struct gossip_member m;
+
+	if (!gossip_next(c->gossip, cursor, &m))
+		return false;
+	fill_peer(c->gossip, &m, out);
+	return true;
+}
+
+bool cluster_find(const struct cluster *c, const struct gossip_id *id,
+		  struct peer *out)
+{
+	struct gossip_member m;
+
+	if (!gossip_find(c->gossip, id, &m))
+		return false;
+	fill_peer(c->gossip, &m, out);
+	return true;
+}
+
+/* ---- Publishing our traits ---- */
+
+static void say_number(struct cluster *c, const char *word, uint32_t value)
+{
+	char digits[16];
+	int n = snprintf(digits, sizeof(digits), "%" PRIu32, value);
+
+	gossip_say(c->gossip, word, digits, (size_t)n);
+}
+
+void cluster_say_level(struct cluster *c)
+{
+	char text[LEVEL_SIZE];
+	int n = snprintf(text, sizeof(text), "%d %" PRIu32, RING_LEVEL,
+			 c->config.gossip.boot);
+
+	gossip_say(c->gossip, "level", text, (size_t)n);
+}
+
+/* Publish the tags. Those that only the former life had are set to be empty. */
+static void say_tags(struct cluster *c)
+{
+	const struct cluster_config *o = &c->config;
+	char word[TAG_WORD_SIZE];
+	uint32_t cursor = 0;
+	struct gossip_member self;
+	size_t len;
+
+	if (!gossip_next(c->gossip, &cursor, &self))
+		return;
+	for (unsigned i = 0; i < PEER_TAGS_MAX; i++) {
+		tag_word(i, word);
+		if (i < o->n_tags)
+			gossip_say(c->gossip, word, o->tags[i],
+				   strlen(o->tags[i]));
+		else if (gossip_said(c->gossip, &self.id, word, &len) != NULL)
+			gossip_say(c->gossip, word, "", 0);
+	}
+}
+
+uint32_t cluster_say(struct cluster *c, uint64_t now_ms,
+		     const struct cluster_self *self)
+{
+	const struct cluster_self *said = &c->said;
+
+	if (c->has_said && said->weight == self->weight &&
+	    said->n_vnodes == self->n_vnodes && said->n_keys == self->n_keys &&
+	    said->role == self->role)
+		return UINT32_MAX;
+	if (now_ms < c->say_ms)
+		return (uint32_t)(c->say_ms - now_ms);
+	if (!c->has_said)
+		say_tags(c);
+	say_number(c, "weight", self->weight);
+	say_number(c, "vnodes", self->n_vnodes);
+	say_number(c, "keys", self->n_keys);
+	gossip_say(c->gossip, "role", self->role, strlen(self->role));
+	c->said = *self;
+	c->has_said = true;
+	c->say_ms = now_ms + SAY_MS;
+	return UINT32_MAX;
+}
+
+/* ---- Statistics ---- */
+
+static void put_keyring(const struct cluster *c, struct cluster_stats *out)
+{
+	struct gossip_key key;
+	size_t cursor = 0;
+
+	while (gossip_key_next(c->gossip, &cursor, &key)) {
+		out->keys = xrealloc(out->keys,
+				     (out->n_keys + 1) * sizeof(out->keys[0]));
+		out->keys[out->n_keys++] =
+			(struct cluster_key){key.id, key.is_used, key.n_lack};
+	}
+}
+
+/* Index 0 stands for accepted packets, so it is skipped. */
+static void put_refusals(const struct gossip_stats *s,
+			 struct cluster_stats *out)
+{
+	const char *reason;
+
+	for (unsigned i = 1;
+	     i < CLUSTER_REFUSALS && (reason = gossip_refused_name(i)) != NULL;
+	     i++) {
+		out->refused[i - 1].reason = reason;
+		out->refused[i - 1].n = s->refused[i];
+	}
+}
+
+void cluster_stats(const struct cluster *c, struct cluster_stats *out)
+{
+	static const char *const seals[] = {
+		[GOSSIP_SEALED] = "sealed",
+		[GOSSIP_BOTH] = "both",
+		[GOSSIP_CLEAR] = "clear",
+	};
+	struct gossip_stats s;
+
+	gossip_stats(c->gossip, &s);
+	*out = (struct cluster_stats){
+		.cluster = c->id,
+		.seal = seals[c->config.gossip.seal],
+		.n_members = s.n_members,
+		.n_alive = s.n_alive,
+		.n_suspect = s.n_suspect,
+		.n_dead = s.n_dead,
+		.n_left = s.n_left,
+		.health = s.health,
+		.is_isolated = s.is_isolated,
+		.n_packets_in = s.n_packets_in,
+		.n_packets_out = s.n_packets_out,
+		.bytes_in = s.bytes_in,
+		.bytes_out = s.bytes_out,
+		.n_streams_in = s.n_streams_in,
+		.n_streams_out = s.n_streams_out,
+		.stream_bytes_in = s.stream_bytes_in,
+		.stream_bytes_out = s.stream_bytes_out,
+		.n_send_errors = s.n_send_errors,
+		.n_records = s.n_records,
+		.record_bytes = s.record_bytes,
+	};
+	put_refusals(&s, out);
+	put_keyring(c, out);
+}
+
+void cluster_stats_finish(struct cluster_stats *s)
+{
+	free(s->keys);
+	s->keys = NULL;
+	s->n_keys = 0;
+}
