@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "gossip/base/refuse.h"
+#include "gossip/base/util.h"
 #include "gossip/gossip_impl.h"
 
 #define TOPIC_BYTES  1

@@ -13,11 +13,11 @@
 #include <unistd.h>
 #include <dirent.h>
 
-#include "gossip/base/quote.h"
+#include "fs/daemon/config/cmdline.h"
+#include "fs/text/quote.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 #include "ring/ring.h"
-#include "fs/daemon/config/cmdline.h"
 
 void cli_say(const char *verb, const char *format, ...)
 {

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
-#include "gossip/base/json.h"
+#include "fs/text/json.h"
 #include "gossip/base/name.h"
 #include "gossip/base/textfile.h"
 #include "gossip/base/util.h"

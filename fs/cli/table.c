@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "gossip/base/quote.h"
+#include "fs/text/quote.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 

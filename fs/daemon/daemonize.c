@@ -16,8 +16,8 @@
 #include <unistd.h>
 
 #include "fs/log/log.h"
+#include "fs/text/quote.h"
 #include "gossip/base/fd.h"
-#include "gossip/base/quote.h"
 
 /* Return the exit status of the parent when the child ended before it
  * served. */

@@ -29,14 +29,14 @@
 #include <unistd.h>
 
 #include "fs/backup/backup.h"
-#include "fs/daemon/upgrade/aside.h"
 #include "fs/cluster/cluster.h"
+#include "fs/daemon/dirs.h"
 #include "fs/daemon/exitcode.h"
 #include "fs/daemon/kernel.h"
-#include "fs/log/log.h"
 #include "fs/daemon/mount/mountpoint.h"
-#include "fs/daemon/dirs.h"
-#include "gossip/base/quote.h"
+#include "fs/daemon/upgrade/aside.h"
+#include "fs/log/log.h"
+#include "fs/text/quote.h"
 #include "gossip/base/util.h"
 
 #define FILES_WANTED 16384

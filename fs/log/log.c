@@ -20,9 +20,9 @@
 #include <unistd.h>
 
 #include "fs/log/repeats.h"
+#include "fs/text/json.h"
+#include "fs/text/quote.h"
 #include "gossip/base/apart.h"
-#include "gossip/base/json.h"
-#include "gossip/base/quote.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 

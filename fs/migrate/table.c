@@ -16,7 +16,6 @@
 #include <unistd.h>
 #include <xxhash.h>
 
-#include "gossip/base/refuse.h"
 #include "gossip/base/util.h"
 
 #define LIBRARY "liblmdb.so.0"

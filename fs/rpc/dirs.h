@@ -4,7 +4,7 @@
 #define FS_RPC_DIRS_H
 
 #include "fs/vfs/tree.h"
-#include "gossip/base/line.h"
+#include "gossip/line.h"
 
 extern const struct dir dir_call, dir_call_cmd, dir_serve;
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Conversations between two nodes, with one line for each (gossip/base/line.h).
+/* Conversations between two nodes, with one line for each (gossip/line.h).
  *
  *	asking node (client.c)	answering node (server.c)
  *	ASK cmd, key ->			not my key, not served, ...: DONE

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "gossip/base/json.h"
+#include "fs/text/json.h"
 #include "gossip/base/util.h"
 
 #define BIT(view) (1u << (view))

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "fs/vfs/bounds.h"
-#include "gossip/base/shown.h"
+#include "gossip/gossip.h"
 
 void facts_list_events(const struct facts *f,
 		       struct facts_number out[FACTS_MAX_NUMBERS])

@@ -4,7 +4,7 @@
 #define FS_VALUES_DIRS_H
 
 #include "fs/vfs/tree.h"
-#include "gossip/base/shown.h"
+#include "gossip/gossip.h"
 
 extern const struct dir dir_model, dir_events;
 

@@ -18,8 +18,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "gossip/base/refuse.h"
 #include "gossip/base/text.h"
+#include "gossip/base/util.h"
 
 /* Borrowed bytes; not terminated. */
 struct span {

@@ -86,3 +86,14 @@ char *xlist(char *const *words, size_t n)
 	}
 	return all;
 }
+
+int gossip_refuse(char errmsg[GOSSIP_ERRMSG_SIZE], int rc, const char *format,
+		  ...)
+{
+	va_list args;
+
+	va_start(args, format);
+	vsnprintf(errmsg, GOSSIP_ERRMSG_SIZE, format, args);
+	va_end(args);
+	return rc;
+}

@@ -34,4 +34,11 @@ uint64_t wall_us(void);
  * free() releases it. */
 char *xlist(char *const *words, size_t n);
 
+/* Bytes for a sentence that says why something was refused, NUL included. */
+#define GOSSIP_ERRMSG_SIZE 512
+
+/* Format the sentence into errmsg, and return rc. */
+int gossip_refuse(char errmsg[GOSSIP_ERRMSG_SIZE], int rc, const char *format,
+		  ...) __attribute__((format(printf, 3, 4)));
+
 #endif

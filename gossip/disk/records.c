@@ -13,7 +13,7 @@
 #include "gossip/base/buf.h"
 #include "gossip/base/db.h"
 #include "gossip/base/mem.h"
-#include "gossip/base/refuse.h"
+#include "gossip/base/util.h"
 
 enum records_verb {
 	RECORDS_PUT_MEMBER,

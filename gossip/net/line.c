@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Lines (gossip/base/line.h): each has a connection that carries messages
+/* Lines (gossip/line.h): each has a connection that carries messages
  * both ways.
  *
  *	net_dial: called -> proved: our address; on_room -> messages
@@ -273,7 +273,7 @@ int net_line_take(struct net_conn *c, const struct net_message *m)
 	return line_on_message(c, m);
 }
 
-/* ---- Interface (gossip/base/line.h) ---- */
+/* ---- Interface (gossip/line.h) ---- */
 
 void gossip_line_want(struct gossip_line *line)
 {

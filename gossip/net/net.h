@@ -41,8 +41,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "gossip/base/line.h"
 #include "gossip/gossip.h"
+#include "gossip/line.h"
 #include "gossip/seal/seal.h"
 
 /* The subject of a packet or message: its first byte. */
@@ -53,7 +53,7 @@ enum net_topic {
 	NET_KEYS,
 	NET_LOBBY,    /* to and from a node that is not a member yet */
 	NET_OBITUARY, /* sealed in advance, sent after its author has ended */
-	NET_LINE,     /* gossip/base/line.h */
+	NET_LINE,     /* gossip/line.h */
 };
 
 #define NET_PACKET_MAX (SEAL_PACKET_MAX - SEAL_PACKET_EXTRA - 1) /* bytes */

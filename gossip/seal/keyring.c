@@ -11,7 +11,6 @@
 #include <unistd.h>
 
 #include "gossip/base/apart.h"
-#include "gossip/base/refuse.h"
 #include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
 

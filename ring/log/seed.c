@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "gossip/base/refuse.h"
+#include "gossip/base/util.h"
 #include "ring/log/group_impl.h"
 
 static int put_snapshot(const struct group_seed *seed, uint64_t server,

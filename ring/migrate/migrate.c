@@ -7,7 +7,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "gossip/base/refuse.h"
+#include "gossip/base/util.h"
 #include "ring/disk/wal.h"
 #include "ring/log/seed.h"
 #include "ring/migrate/old.h"

@@ -9,11 +9,11 @@
 #include <sys/xattr.h>
 #include <sysexits.h>
 
-#include "gossip/base/json.h"
-#include "gossip/base/text.h"
-#include "gossip/base/util.h"
 #include "fs/cli/nodes.h"
+#include "fs/text/json.h"
+#include "gossip/base/text.h"
 #include "gossip/base/utf8.h"
+#include "gossip/base/util.h"
 
 #define LIST_MAX 4096 /* size of the list of a key's attribute names */
 

@@ -26,9 +26,9 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "gossip/base/shown.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
+#include "gossip/gossip.h"
 
 #define LOOK_MS	  1000 /* look again, whatever was heard */
 #define RETURN_MS 100  /* is the next daemon there? */

@@ -10,8 +10,8 @@
 #include <strings.h>
 #include <sysexits.h>
 
+#include "fs/text/quote.h"
 #include "gossip/base/duration.h"
-#include "gossip/base/quote.h"
 #include "gossip/base/util.h"
 
 #define NAMES_MAX 64  /* of one verb, with their abbreviations */

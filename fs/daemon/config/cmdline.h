@@ -8,7 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "gossip/base/refuse.h"
+#include "gossip/base/util.h"
 
 #define ABBREVIATIONS(...) ((const char *const[]){__VA_ARGS__, NULL})
 

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "gossip/base/quote.h"
+#include "fs/text/quote.h"
 
 /* A line has room for the longest path, and for all tags. */
 static const struct textfile_limits limits = {.max_bytes = 1 << 20,

@@ -15,9 +15,9 @@
 #include <unistd.h>
 
 #include "fs/daemon/config/config.h"
-#include "fs/log/log.h"
 #include "fs/daemon/config/options_impl.h"
-#include "gossip/base/quote.h"
+#include "fs/log/log.h"
+#include "fs/text/quote.h"
 #include "gossip/base/util.h"
 
 #define WHY_SIZE RING_ERRMSG_SIZE

@@ -10,7 +10,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "gossip/base/refuse.h"
 #include "gossip/base/util.h"
 
 static bool has_data(const struct cli_option *def, const char *path)

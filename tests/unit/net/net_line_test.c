@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Lines between two instances of net: both ways, paused, hung up, refused. */
-#include "gossip/base/line.h"
+#include "gossip/line.h"
 
 #include <errno.h>
 #include <string.h>

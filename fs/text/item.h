@@ -9,8 +9,8 @@
  * Such names are stored, so the rule must never change. The digest is a
  * cryptographic one because strangers may choose the items, as with URLs.
  * Thread: any. */
-#ifndef GOSSIP_BASE_ITEM_H
-#define GOSSIP_BASE_ITEM_H
+#ifndef FS_TEXT_ITEM_H
+#define FS_TEXT_ITEM_H
 
 #include <stddef.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "gossip/base/json.h"
+#include "fs/text/json.h"
 
 #include "gossip/base/text.h"
 #include "gossip/base/utf8.h"

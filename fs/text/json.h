@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* JSON strings, for code that writes a single line or a flat object. */
-#ifndef GOSSIP_BASE_JSON_H
-#define GOSSIP_BASE_JSON_H
+#ifndef FS_TEXT_JSON_H
+#define FS_TEXT_JSON_H
 
 #include <stdbool.h>
 #include <stddef.h>

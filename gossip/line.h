@@ -10,8 +10,8 @@
  * them hangs up.
  *
  * Thread: the loop. */
-#ifndef GOSSIP_BASE_LINE_H
-#define GOSSIP_BASE_LINE_H
+#ifndef GOSSIP_LINE_H
+#define GOSSIP_LINE_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-#include "gossip/base/item.h"
+#include "fs/text/item.h"
 
-#include "gossip/base/json.h"
+#include "fs/text/json.h"
 #include "tests/unit/check.h"
 
 static char room[ITEM_NAME_SIZE];

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "gossip/base/quote.h"
+#include "fs/text/quote.h"
 
 #include <stdbool.h>
 #include <stdio.h>

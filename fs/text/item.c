@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "gossip/base/item.h"
+#include "fs/text/item.h"
 
 #include <sodium.h>
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Names for a terminal. A name may contain any bytes, and some of them would
  * move the cursor or give the terminal commands. */
-#ifndef GOSSIP_BASE_QUOTE_H
-#define GOSSIP_BASE_QUOTE_H
+#ifndef FS_TEXT_QUOTE_H
+#define FS_TEXT_QUOTE_H
 
 #include <stdarg.h>
 #include <stddef.h>
