@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# Which rooms may include which others. The include lines of a room are its
-# dependencies: each room has one line here, and everything else is refused. The
-# same holds for foreign libraries.
+# Which room may use which. Each room has one line here, from the bottom up. It
+# may call only the rooms before it, so there is no circle, and include only what
+# its line names. Foreign libraries are confined likewise.
 set -u
 cd "$(dirname "$0")/.." || exit
 bad=0
@@ -13,18 +13,23 @@ complain() { # SENTENCE HITS
 
 # ROOM may include its own headers, those of gossip/base/, and the ones listed:
 # of a whole room, or a single header.
-may_include() { # ROOM [ROOM|HEADER]...
-	local room=$1 allowed=$1/ other
-	for other in gossip/base "${@:2}"; do
+room() { # ROOM [ROOM|HEADER]...
+	local room=$1 allowed='' other
+	for other in "${@:2}"; do
+		# The headers of a whole folder declare what its rooms implement.
+		[[ $other =~ ^(ring|gossip)/[a-z_]+\.h$ ||
+			" ${rooms[*]} " == *" ${other%/*.h} "* ]] ||
+			complain "$room may not use what is not below it" "$other"
+	done
+	for other in "$room" gossip/base "${@:2}"; do
 		[[ $other == *.h ]] || other+='/[a-z0-9_]+\.h'
 		allowed+="|$other"
 	done
-	allowed=${allowed/#$room\//$room/[a-z0-9_]+\\.h}
 	complain "$room may not include" "$(
 		grep -HnE '^#include "' "$room"/*.[ch] |
-			grep -vE "#include \"($allowed)\""
+			grep -vE "#include \"(${allowed#|})\""
 	)"
-	rooms+=" $room"
+	rooms+=("$room")
 }
 
 # Only the files that match PATTERN may include the HEADER of a library.
@@ -35,94 +40,125 @@ only_in() { # HEADER PATTERN
 	)"
 }
 
-# Calls between files must not form a cycle; this is checked by the symbols of
-# the linker, so all files must have been built.
-one_way() {
+# Print "CALLER CALLEE SYMBOL" for all files. This goes by the symbols of the
+# linker, so they must have been built.
+calls() {
 	local objects defined
 	mapfile -t objects < <(find fs ring gossip -name '*.c' -printf 'build/%p\n' |
 		sed 's/c$/o/')
-	defined=$(nm -A --defined-only "${objects[@]}") || {
+	defined=$(nm -Ag --defined-only "${objects[@]}") || return
+	join <(nm -A -u "${objects[@]}" | awk '{ print $NF, $1 }' | sort) \
+		<(awk '{ print $NF, $1 }' <<<"$defined" | sort) |
+		sed 's/:[0-9a-f]*//g; s, build/, ,g' | awk '{ print $2, $3, $1 }'
+}
+
+one_way() {
+	local all
+	all=$(calls) || {
 		complain "circles cannot be found" "files are not built; try 'make layers'"
 		return
 	}
 	complain "these files call each other in a circle" "$(
-		join <(nm -A -u "${objects[@]}" | awk '{ print $NF, $1 }' |
-			sort) <(awk '{ print $NF, $1 }' <<<"$defined" | sort) |
-			sed 's/:[0-9a-f]*//g' |
-			awk '$2 != $3 { print $2, $3 }' | sort -u |
-			tsort 2>&1 >/dev/null | sed -n 's/^tsort: build/ /p'
+		cut -d ' ' -f 1,2 <<<"$all" | sort -u |
+			tsort 2>&1 >/dev/null | sed -n 's/^tsort: \(.*\.o\)$/ \1/p'
+	)"
+	complain "these files call a room above their own" "$(
+		awk -v rooms="${rooms[*]}" '
+			function floor(file) { sub("/[^/]*$", "", file); return at[file] }
+			BEGIN { for (n = split(rooms, list); n > 0; n--) at[list[n]] = n }
+			floor($1) && floor($1) < floor($2) { print " " $1, "calls", $3, "of", $2 }
+		' <<<"$all"
 	)"
 }
 
-rooms=
-may_include gossip/base
-may_include gossip/swim
-may_include gossip/records
-may_include gossip/seal gossip/gossip.h
-may_include gossip/net gossip/gossip.h gossip/seal/seal.h
-may_include gossip/disk gossip/gossip.h
-may_include gossip gossip/swim gossip/records gossip/seal gossip/net gossip/disk
+rooms=()
+room gossip/base
+room gossip/swim
+room gossip/records
+room gossip/seal gossip/gossip.h
+room gossip/net gossip/{gossip,line}.h gossip/seal/seal.h
+room gossip/disk gossip/gossip.h
+room gossip gossip/{swim,records,seal,net,disk}
 
-may_include ring/settings
-may_include ring/disk ring/ring.h
-may_include ring/machine ring/ring.h ring/disk/store.h
-may_include ring/log ring/ring.h ring/disk
-may_include ring/lease ring/ring.h
-may_include ring/common ring/{ring,run,ring_impl}.h ring/machine ring/log/group.h \
+room ring/settings
+room ring/disk ring/ring.h
+room ring/machine ring/ring.h ring/disk/store.h
+room ring/log ring/ring.h ring/disk
+room ring/lease ring/ring.h
+room ring/common ring/{ring,run,ring_impl}.h ring/machine ring/log/group.h \
 	ring/lease/lease.h
-may_include ring/leader ring/ring.h ring/ring_impl.h ring/machine ring/common
-may_include ring/recover ring/ring.h ring/machine ring/disk/wal.h \
+room ring/leader ring/{ring,ring_impl}.h ring/{machine,common}
+room ring/node ring/{ring,ring_impl}.h ring/{machine,common} ring/disk/wal.h \
 	ring/log/group.h
-may_include ring/backup ring/ring.h ring/ring_impl.h ring/machine/dump.h \
-	ring/log/seed.h
-may_include ring/migrate ring/ring.h ring/machine/placement.h ring/disk \
-	ring/log/seed.h
-may_include ring/node ring/ring.h ring/ring_impl.h ring/machine ring/disk/wal.h \
-	ring/log/group.h ring/common
-may_include ring ring/common ring/settings ring/machine ring/log/group.h ring/lease/lease.h \
-	ring/leader ring/node
+room ring ring/{settings,machine,common,leader,node} ring/log/group.h \
+	ring/lease/lease.h
+room ring/recover ring/ring.h ring/machine ring/disk/wal.h ring/log/group.h
+room ring/backup ring/{ring,ring_impl}.h ring/machine/dump.h ring/log/seed.h
+room ring/migrate ring/ring.h ring/machine/placement.h ring/disk ring/log/seed.h
 
-may_include fs/backup ring/ring.h ring/backup/backup.h gossip/image.h
-may_include fs/migrate ring/ring.h ring/migrate/migrate.h \
-	ring/recover/recover.h gossip/image.h
-may_include fs/log
-may_include fs/herald fs/log/log.h
-for room in fuse vfs posix status rpc values election ctl keys; do
-	may_include fs/$room ring/ring.h fs/log/log.h fs/cluster/cluster.h \
-		fs/herald/herald.h fs/{vfs,posix,status,rpc,values,election,ctl,keys}
-done
-may_include fs/output ring/{ring,queues}.h fs/log/log.h fs/vfs fs/rpc/lines.h
-for room in cluster daemon daemon/{config,state,mount,upgrade}; do
-	may_include fs/$room fs/backup/backup.h fs/migrate/convert.h \
-		ring/ring.h ring/run.h ring/recover/recover.h gossip/gossip.h \
-		fs/status/peers.h fs/herald/{herald,fence}.h fs/vfs/{tree,dir}.h \
-		fs/fuse/ops.h fs/{keys,rpc,values}/dirs.h fs/output/spool.h \
-		fs/{log,cluster,daemon} fs/daemon/{config,state,mount,upgrade}
-done
-may_include fs/cli ring/ring.h fs/ctl/{batch,record}.h fs/output/wire.h \
-	fs/daemon/{config,mount}
-for room in cli/{keys,admin,report,run}; do
-	may_include fs/$room ring/ring.h ring/settings ring/recover/recover.h \
-		fs/herald/fence.h fs/ctl/record.h fs/backup/format.h fs/output/wire.h \
-		fs/{cluster,daemon,cli} fs/daemon/{config,state,mount}
-done
-may_include fs/cli/work ring/ring.h fs/herald/fence.h fs/ctl/record.h \
-	fs/daemon/mount fs/cli fs/cli/run
-may_include fs fs/cli fs/herald/herald.h fs/daemon/upgrade
+room fs/text
+room fs/log fs/text
+room fs/backup ring/ring.h ring/backup/backup.h gossip/image.h
+room fs/migrate ring/ring.h ring/migrate/migrate.h ring/recover/recover.h \
+	gossip/image.h
+room fs/herald fs/log/log.h
+room fs/cluster ring/{ring,run}.h gossip/{gossip,line}.h fs/log fs/herald/herald.h
+
+# The tree. What a directory knows of the layers below it:
+below=(ring/{ring,queues,shards}.h gossip/{gossip,line}.h fs/text fs/log/log.h
+	fs/cluster/{cluster,peers}.h fs/{vfs,posix})
+room fs/vfs ring/{ring,queues}.h fs/herald/herald.h
+room fs/posix ring/{ring,queues}.h fs/log/log.h fs/vfs
+room fs/fuse ring/{ring,queues}.h fs/{vfs,posix}
+room fs/election "${below[@]}"
+room fs/status "${below[@]}" fs/herald/herald.h fs/election/elect.h
+room fs/values "${below[@]}"
+room fs/rpc "${below[@]}" fs/status/status.h
+room fs/output "${below[@]}" fs/rpc/lines.h
+room fs/keys "${below[@]}" fs/status/status.h fs/output
+room fs/ctl "${below[@]}" fs/status/status.h fs/election/elect.h fs/keys
+
+room fs/daemon/config ring/ring.h fs/text fs/log/log.h fs/cluster/{peers,port}.h
+room fs/daemon/state ring/ring.h ring/recover/recover.h fs/log/log.h \
+	fs/backup/backup.h fs/migrate/convert.h
+room fs/daemon/mount ring/ring.h fs/log/log.h fs/herald/herald.h
+room fs/daemon/upgrade fs/daemon/config
+room fs/daemon ring/{ring,run,queues}.h fs/{text,log,output} fs/backup/backup.h \
+	fs/cluster/{cluster,peers,port}.h fs/herald/{herald,fence}.h \
+	fs/vfs/{tree,dir}.h fs/fuse/ops.h fs/{keys,rpc,values}/dirs.h \
+	fs/daemon/{config,state,mount,upgrade}
+
+# The command. What a verb knows:
+verb=(ring/{ring,queues}.h ring/settings fs/{text,cli} fs/ctl/record.h)
+room fs/cli ring/{ring,queues}.h fs/text fs/ctl/{batch,record}.h fs/output/wire.h \
+	fs/status/word.h fs/daemon/config/cmdline.h fs/daemon/mount/mounts.h
+room fs/cli/keys "${verb[@]}" gossip/gossip.h fs/output/wire.h
+room fs/cli/report "${verb[@]}" ring/shards.h fs/status/word.h
+room fs/cli/admin "${verb[@]}" ring/recover/recover.h gossip/gossip.h \
+	fs/backup/format.h fs/cluster/port.h fs/daemon fs/daemon/{config,state}
+room fs/cli/run "${verb[@]}" fs/herald/fence.h fs/daemon/sdnotify.h \
+	fs/daemon/mount/mounts.h fs/output/wire.h
+room fs/cli/work "${verb[@]}" fs/herald/fence.h fs/daemon/mount/mounts.h \
+	fs/output/wire.h fs/cli/run
+room fs fs/cli fs/herald/herald.h fs/daemon/upgrade/passed.h
 
 one_way
 
 complain "these folders have no line here" "$(
 	find fs ring gossip -name '*.[ch]' -printf '%h\n' | sort -u |
-		grep -vxF "${rooms// /$'\n'}"
+		grep -vxF "$(printf '%s\n' "${rooms[@]}")"
 )"
 
 only_in 'raft(\.h|/)' 'ring/log/(group_impl|wire)\.h'
+complain "only ring/log/libraft.c may look into struct raft" "$(
+	grep -nE 'g->raft\.|struct raft \*[a-z_]+ =' ring/log/*.[ch] |
+		grep -v '^ring/log/libraft\.c:'
+)"
 only_in lmdb 'fs/migrate/table\.c'
 only_in sqlite3 'gossip/base/db\.h'
 only_in uthash 'gossip/base/hash\.h'
-only_in sodium 'gossip/(seal/crypto|base/item)\.c'
+only_in sodium 'gossip/seal/crypto\.c|fs/text/item\.c'
 only_in jansson 'fs/'
 only_in uv 'fs/|gossip/(net/)?[a-z_]+\.[ch]'
-only_in '(fuse3/)?fuse' 'fs/(daemon/mount|vfs|posix|status|rpc|values|election|ctl|keys)/'
+only_in '(fuse3/)?fuse' 'fs/(daemon/mount|fuse|vfs|posix|status|rpc|values|election|ctl|keys|output)/'
 exit $bad

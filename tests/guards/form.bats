@@ -41,6 +41,25 @@ layers_tree() {
 	says ring/hen.o
 }
 
+@test "layers: a call of a room above, and a line that names one" {
+	layers_tree
+	echo 'void send_run(void *); void hen(void) { send_run(0); }' >ring/leader/hen.c
+	cc -c -o build/ring/leader/hen.o ring/leader/hen.c
+	run -1 tests/layers.bash
+	says 'ring/leader/hen.o calls send_run of ring/node/send.o'
+	rm ring/leader/hen.c
+	sed -i 's|^room ring/lease |&ring/node |' tests/layers.bash
+	run -1 tests/layers.bash
+	says 'ring/lease may not use what is not below it'
+}
+
+@test "layers: a private field of libraft in another file" {
+	layers_tree
+	echo '#define STORED g->raft.last_stored' >ring/log/planted.h
+	run -1 tests/layers.bash
+	says 'may look into struct raft'
+}
+
 # ---- Lint ----
 
 # One file of each kind. The tests that quote rules are reduced to their names.
@@ -77,6 +96,15 @@ refused() { # FILE TEXT COMPLAINT: lint fails if TEXT is added to FILE
 	sed -i 1d gossip/base/hash.c
 	run -1 tests/lint.bash
 	says 'no licence line'
+}
+
+@test "lint: a folder with more than 30 files" {
+	lint_tree
+	touch gossip/base/{2..30}
+	run -0 tests/lint.bash
+	touch gossip/base/31
+	run -1 tests/lint.bash
+	says 'gossip/base has more than 30 files'
 }
 
 @test "lint: faults in tests" {
