@@ -207,6 +207,8 @@ static void ring_destroy(struct ring *r)
 	life_destroy(r);
 	force_destroy(r);
 	handover_destroy(r);
+	next_destroy(r);
+	queues_destroy(r);
 	orphan_destroy(r);
 	retries_destroy(r);
 	view_destroy(r);
@@ -281,6 +283,7 @@ bool ring_close(struct ring *r)
 		return true;
 	bool ended = group_close(r->group);
 
+	next_cancel(r);
 	request_destroy(r);
 	force_cancel(r);
 	ring_tell_answers(request_take_done(r));

@@ -136,6 +136,11 @@ static void note_input(struct ring *r, uint64_t now_ms)
 void ring_submit(struct ring *r, uint64_t now_ms, struct ring_request *req)
 {
 	note_input(r, now_ms);
+	req->taker = NULL;
+	if (req->ops[0].type == RING_NEXT) {
+		next_submit(r, req);
+		return;
+	}
 	workers_on_request(r, req);
 	request_submit(r, req);
 }
@@ -151,6 +156,8 @@ void ring_abandon(struct ring *r, struct ring_request *req)
 	note_input(r, 0);
 	if (req->force != NULL)
 		force_abandon(r, req);
+	else if (req->taker != NULL)
+		next_abandon(r, req);
 	else
 		request_abandon(r, req);
 }
@@ -319,12 +326,14 @@ static void run_parts(struct ring *r)
 			send_run(r); /* callers get a turn between long moves */
 		lives_run(r);
 		level_run(r);
-		forget_run(r);
+		timer_run(r);
 		voters_run(r);
 		expire_run(r);
 		balance_run(r);
 	}
 	generation_run(r);
+	next_run(r);
+	queues_run(r);
 	orphan_run(r);
 	force_run(r);
 	handover_run(r);
@@ -352,6 +361,8 @@ void ring_run(struct ring *r, uint64_t now_ms, struct ring_out *out)
 	out_clear(r);
 	view_clear(r);
 	elections_clear(r);
+	if (r->queues.is_told)
+		r->queues.n_changes = 0;
 	note_input(r, now_ms);
 	r->has_input = false;
 	run_group(r);
@@ -360,18 +371,22 @@ void ring_run(struct ring *r, uint64_t now_ms, struct ring_out *out)
 		view_tell(r);
 		elections_tell(r);
 	}
+	r->queues.is_told = !r->succession.is_quiet;
 	check_status(r);
-	*out = (struct ring_out){.obituary = r->output.obituary.base,
-				 .obituary_len = r->output.obituary.len,
-				 .messages = r->output.messages,
-				 .n_messages = r->output.n_messages,
-				 .bytes = r->output.bytes.base,
-				 .changes = r->views.changes,
-				 .n_changes = r->views.n_changes,
-				 .elections = r->elections.changes,
-				 .n_elections = r->elections.n_changes,
-				 .status = r->output.status,
-				 .answers = request_take_done(r)};
+	*out = (struct ring_out){
+		.obituary = r->output.obituary.base,
+		.obituary_len = r->output.obituary.len,
+		.messages = r->output.messages,
+		.n_messages = r->output.n_messages,
+		.bytes = r->output.bytes.base,
+		.changes = r->views.changes,
+		.n_changes = r->views.n_changes,
+		.elections = r->elections.changes,
+		.n_elections = r->elections.n_changes,
+		.queues = r->queues.changes,
+		.n_queues = r->queues.is_told ? r->queues.n_changes : 0,
+		.status = r->output.status,
+		.answers = request_take_done(r)};
 }
 
 void ring_tell_answers(struct ring_request *answers)
@@ -394,9 +409,10 @@ uint32_t ring_due_ms(const struct ring *r, uint64_t now_ms)
 	next = least(next, least(life_next_ms(r), leave_next_ms(r)));
 	next = least(next, least(handover_next_ms(r), force_next_ms(r)));
 	next = least(next, least(orphan_next_ms(r), workers_next_ms(r)));
+	next = least(next, next_due_ms(r));
 	if (r->log.status.is_leader) {
 		next = least(next, least(lives_next_ms(r), voters_next_ms(r)));
-		next = least(next, least(forget_next_ms(r), expire_next_ms(r)));
+		next = least(next, least(timer_next_ms(r), expire_next_ms(r)));
 		next = least(next, least(balance_next_ms(r), level_next_ms(r)));
 	}
 	return next > now_ms ? (uint32_t)(next - now_ms) : 0;

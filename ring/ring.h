@@ -4,7 +4,8 @@
  * A struct ring is one node's copy of the key machine (machine/). The log feeds
  * it (log/, over C-Raft) and the disk keeps it (disk/). It knows nodes, keys
  * and vnodes; it knows nothing of files, sockets or failure detection. This
- * header has what can be asked of a ring; ring/run.h has what makes it work.
+ * header has what can be asked of a ring, ring/queues.h adds queues, and
+ * ring/run.h has what makes it work.
  *
  * A caller asks for a change with ring_submit(), on any node. The answer comes
  * when a majority of the voters has the change on disk and it has been applied
@@ -32,6 +33,11 @@
 #define RING_NAME_MAX	    255	  /* bytes in a key or node name */
 #define RING_NOTE_MAX	    65536 /* bytes in a note */
 #define RING_ERROR_MAX	    256	  /* bytes in the reason of a failure */
+#define RING_ITEM_MAX	    4096  /* bytes in the item of a key */
+#define RING_STDERR_MAX	    2048  /* bytes kept of a failed command's stderr */
+#define RING_AFTER_MAX	    1024  /* dependencies of a key */
+#define RING_PRIORITY_MAX   1000  /* and as many below 0 */
+#define RING_TOP	    0	  /* the queue that is the top level */
 #define RING_OPS_MAX	    4096  /* operations in one request */
 #define RING_WEIGHT_MAX	    10000
 #define RING_MEMORY_MIB	    4096 /* limit for all keys, if none was set */
@@ -45,10 +51,12 @@ struct ring;
  * of it. */
 enum ring_state {
 	RING_HELD,	/* the holder works on it */
-	RING_OFFERED,	/* the holder may take it */
+	RING_OFFERED,	/* the holder may take it; in a queue it has none */
 	RING_RELEASING, /* held; the holder is asked to let go */
 	RING_PARKED,	/* failed too often; no holder */
 	RING_DONE,	/* finished, and remembered for keep_s; no holder */
+	RING_DELAYED,	/* waits for a time, or a back-off; no holder */
+	RING_BLOCKED,	/* waits for other keys; no holder */
 };
 
 enum ring_reason {
@@ -62,21 +70,70 @@ enum ring_reason {
 	RING_RETRIED,
 };
 
-/* Bits that a key gets when it is made, and keeps. They need level 2. */
+/* Bits of a key. When it is made, RING_FLAG_ONCE (level 2) and RING_FLAG_PARTIAL
+ * can be asked for. */
 enum ring_flag {
 	/* It is for `ringfs once`: no worker may take it, and it is not sent to
 	 * where workers wait. */
 	RING_FLAG_ONCE = 1,
+	/* It is parked by RING_CANCEL; or is releasing, and will be parked. */
+	RING_FLAG_CANCELLED = 2,
+	/* Its holder got it for a caller of RING_NEXT. */
+	RING_FLAG_DISPATCHED = 4,
+	/* It is being submitted to a queue, and its note is incomplete. If the
+	 * submitting node dies, it is parked, not offered. Each RING_NOTE of the
+	 * submission sets or clears it. */
+	RING_FLAG_PARTIAL = 8,
+};
+
+/* How an attempt has ended. The numbers are stored. */
+enum ring_outcome {
+	RING_OUTCOME_FAILED, /* given back or parked; see status and why */
+	RING_OUTCOME_SUCCEEDED,
+	RING_OUTCOME_TIMEOUT,
+	RING_OUTCOME_WORKER_DIED,
+	RING_OUTCOME_NODE_DIED,
+	RING_OUTCOME_STOPPED, /* interrupted through no fault of the key */
+	RING_OUTCOME_MOVED,
+	RING_OUTCOME_POSTPONED,
+	RING_OUTCOME_CANCELLED,
+	RING_OUTCOME_SKIPPED, /* done without having run */
+	RING_OUTCOME_RETRIED, /* no attempt: a user has retried the key */
+	RING_N_OUTCOMES
+};
+
+#define RING_HISTORY_MAX 16 /* the first event of a key, and the last 15 */
+
+/* An event in the history of a key. */
+struct ring_attempt {
+	uint64_t began_us, ended_us; /* equal if it was no attempt */
+	char *why;		     /* text, or NULL */
+	uint32_t number;	     /* 1, 2 ...; 0: it was no attempt */
+	uint32_t node;		     /* may be forgotten, or RING_NONE */
+	int16_t status;	 /* exit status; below 0 a signal; 0: not known */
+	uint8_t outcome; /* enum ring_outcome */
+};
+
+/* What most keys do not have. ring/queues.h has the functions that read it. */
+struct ring_extra {
+	uint64_t at_us;	   /* it does not start before this time; 0: no limit */
+	char *item;	   /* what the name was derived from, or NULL */
+	char *stderr_tail; /* of the last failed attempt: text, or NULL */
+	struct ring_attempt *history;
+	struct after *after; /* private to machine/ */
+	uint32_t n_history;
+	uint32_t n_attempts; /* that have ended, those not kept included */
 };
 
 /* The error of a key whose worker has ended, and the beginning of that of one
  * whose node has died. They are stored with keys, so they must not change. */
-#define RING_ERROR_WORKER "its worker has ended"
-#define RING_ERROR_NODE	  "the node died: "
+#define RING_ERROR_WORKER    "its worker has ended"
+#define RING_ERROR_NODE	     "the node died: "
+#define RING_ERROR_CANCELLED "cancelled"
 
 /* A key. Read-only outside of machine/; the pointer is valid until the next
  * turn of the loop. Times in microseconds are wall clock time since the epoch,
- * from the leader's entries, for display only. Nodes are indexes for
+ * from the leader's entries; only at_us decides anything. Nodes are indexes for
  * ring_node(). */
 struct ring_key {
 	uint64_t id;	/* unique to this life, from the claim to the finish */
@@ -86,9 +143,16 @@ struct ring_key {
 	uint64_t since_ms; /* machine time since when it has been worked on,
 			    * offered, parked or done, by any node */
 	uint64_t note_us;  /* of the last note, or of the claim */
-	char *note;	   /* note_len bytes, not terminated; NULL if empty */
-	char *error;	   /* why the last attempt failed: text, or NULL */
+	union {
+		uint64_t place;	   /* in its queue's order; 0: it has none */
+		uint64_t began_us; /* if it is done and has no history: when the
+				    * one attempt began, or 0 */
+	};
+	struct ring_extra *extra; /* or NULL */
+	char *note;  /* note_len bytes, not terminated; NULL if empty */
+	char *error; /* why the last attempt failed: text, or NULL */
 	uint32_t note_len;
+	uint32_t queue;	     /* the id of its queue, or RING_TOP */
 	uint32_t holder;     /* or RING_NONE */
 	uint32_t from;	     /* the previous holder, or RING_NONE; it may be
 			      * forgotten */
@@ -97,6 +161,7 @@ struct ring_key {
 	uint32_t backoff_ms; /* an offer is shown only after this delay */
 	uint16_t attempts;   /* failed ones since the claim or the last retry */
 	uint16_t vnode;
+	int16_t priority;
 	uint8_t state;	    /* enum ring_state */
 	uint8_t reason;	    /* enum ring_reason */
 	uint8_t submitting; /* 1: the submission's handle is still open */
@@ -110,6 +175,12 @@ struct ring_key {
 static inline bool ring_key_is_once(const struct ring_key *key)
 {
 	return key->flags & RING_FLAG_ONCE;
+}
+
+/* Does a node work on key? */
+static inline bool ring_key_is_running(const struct ring_key *key)
+{
+	return key->state == RING_HELD || key->state == RING_RELEASING;
 }
 
 /* A node known to the machine. */
@@ -128,12 +199,12 @@ struct ring_node {
 	char name[RING_NAME_MAX + 1];
 };
 
-/* One node's views of the keys: what its directories list. A key may be in
- * several. */
+/* One node's views of the keys of a queue: what its directories list. A key may
+ * be in several. */
 enum ring_view {
-	RING_VIEW_KEYS,	   /* every unfinished key of the cluster */
+	RING_VIEW_KEYS,	   /* every unfinished key of the queue */
 	RING_VIEW_OWNED,   /* held or releasing here */
-	RING_VIEW_RECOVER, /* offered here */
+	RING_VIEW_RECOVER, /* offered here; in a queue: may start now */
 	RING_VIEW_RELEASE, /* releasing here */
 	RING_VIEW_PARKED,
 	RING_VIEW_DONE, /* the same on every node */
@@ -155,12 +226,17 @@ struct ring_change {
  * user, who is then the key's. Each line lists the results. */
 enum ring_op_type {
 	RING_CLAIM = 1, /* 0; EEXIST; ENOSPC; EREMOTE: with claims=owner, this
-			 * node is not the ring owner */
-	RING_SUBMIT,	/* 0; EEXIST; ENOSPC. Not offered before RING_OFFER */
+			 * node is not the ring owner; EBUSY: the queue's policy
+			 * lets nothing start now */
+	RING_SUBMIT,	/* 0; EEXIST; ENOSPC. Not offered before RING_OFFER,
+			 * unless args.is_complete is set. EINVAL, ESRCH: as for
+			 * RING_SET */
 	RING_OFFER,	/* the submission is complete. 0; ENOENT */
 	RING_NOTE,	/* 0; ENOENT if id or token do not match; ENOSPC */
 	RING_TAKE,	/* take a key that is offered here, or on all nodes. 0;
-		      * ENOENT */
+		      * ENOENT, also if the policy lets nothing start. A node
+		      * whose daemon was restarted may take the keys of queues
+		      * that it held again, while they are delayed for that */
 	RING_GIVE,	/* give back a key that is held here, after a failure;
 			 * note: the reason. It is offered again after a
 			 * back-off, or parked when attempts reach max_attempts.
@@ -183,6 +259,14 @@ enum ring_op_type {
 	RING_RETURN, /* give back a key that is held here and on which no work
 		      * was begun: offered again at once, without counting a
 		      * failure. 0; ENOENT */
+	RING_SET,    /* set the attributes named by args.sets, until the key is
+		      * taken; its holder may set `at`, which makes giving back
+		      * a postponement; `after` is replaced. 0; ENOENT; EBUSY: it runs or is done;
+		      * EINVAL; ENOSPC; ESRCH: a dependency does not exist;
+		      * ELOOP: it is not older than the key */
+	RING_CANCEL, /* park the key, whichever node has it. One that runs is
+		      * releasing first, and parked when it is let go or given
+		      * back. 0; ENOENT, also if it is parked or done */
 	RING_N_OPS,
 
 	/* Elections. id is the election's, except for RING_ELECT. token
@@ -203,7 +287,38 @@ enum ring_op_type {
 
 	RING_MEMORY, /* limit the memory of all keys; token: MiB on each node.
 		      * 0; EINVAL; EPERM: not as_owner */
+
+	/* Queues. Only a queue's user and as_owner may change or remove it;
+	 * others get EPERM. */
+	RING_MAKE_QUEUE,   /* name: its name; got_id: its id. 0; EEXIST, ENOSPC,
+			    * EINVAL */
+	RING_REMOVE_QUEUE, /* 0; ENOENT; ENOTEMPTY: it has unfinished keys */
+	RING_SET_POLICY,   /* id: an enum ring_policy; token: the value. 0;
+			    * ENOENT, EINVAL */
+	RING_DEMAND,	   /* private to ring/: this node wants token more keys
+			    * for this user, and id fewer */
+	/* Wait until this caller has taken the next key of the queue. It must be
+	 * the only operation of its request, which has no deadline, and outlasts
+	 * the loss of the majority or the lease; ring_abandon() ends it, and
+	 * then it takes nothing. 0: got_id and got_token are those of a key that
+	 * is held here for the user. ENOENT: there is no such queue any more.
+	 * With args.is_nowait: EAGAIN if no key may start. */
+	RING_NEXT,
 	RING_OPS_END
+};
+
+/* Bytes that are borrowed until ring_submit returns. */
+struct ring_bytes {
+	const char *base;
+	size_t len;
+};
+
+/* The attributes that RING_SET changes. */
+enum ring_attribute {
+	RING_SETS_PRIORITY = 1,
+	RING_SETS_AT = 2,
+	RING_SETS_AFTER = 4,
+	RING_SETS_ITEM = 8, /* only while it is being submitted */
 };
 
 /* Optional arguments of an operation; 0 means absent. Each needs a feature
@@ -212,6 +327,27 @@ struct ring_args {
 	uint8_t flags; /* RING_CLAIM, RING_SUBMIT: those of the new key */
 	/* RING_GIVE: record the reason, but otherwise act like RING_RETURN. */
 	uint8_t is_excused;
+	uint8_t is_complete; /* RING_SUBMIT: no RING_OFFER follows */
+	uint8_t is_nowait;   /* RING_NEXT */
+	uint8_t sets;	     /* RING_SET: enum ring_attribute */
+	/* The queue. An operation that names the id of a key needs none. ENOENT
+	 * if it does not exist. */
+	uint32_t queue;
+
+	/* RING_SUBMIT, RING_SET; the item also RING_CLAIM. */
+	int16_t priority; /* in queues only */
+	uint64_t at_us;
+	/* Dependencies, each ended by a NUL: K of the same queue; Q/K; Q/ for
+	 * all that are unfinished in Q now. The top level's keys are /K. */
+	struct ring_bytes after;
+	struct ring_bytes item; /* without a NUL */
+
+	/* RING_GIVE, RING_PARK: for the history. RING_KEEP: only
+	 * RING_OUTCOME_SKIPPED counts. These are dropped, not refused, below the
+	 * level that they need. */
+	uint8_t outcome; /* FAILED, TIMEOUT, WORKER_DIED or SKIPPED */
+	int16_t status;
+	struct ring_bytes stderr_tail; /* without a NUL */
 };
 
 /* One operation. The caller fills in all but the results. */
@@ -255,6 +391,7 @@ struct ring_request {
 	bool is_answered;
 	struct ring_pending *pending;
 	struct force *force;
+	struct taker *taker;
 	struct ring_request *next;
 };
 
@@ -280,8 +417,9 @@ void ring_abandon(struct ring *r, struct ring_request *req);
 
 /* ---- Reads ---- */
 
-/* Find the key with this name. NULL if there is none, or if this node shows it
- * in no view. */
+/* Find the key of the top level with this name. NULL if there is none, or if
+ * this node shows it in no view. ring_find(), ring_list() and ring_count() are
+ * short for the functions of ring/queues.h with RING_TOP. */
 const struct ring_key *ring_find(const struct ring *r, const char *name);
 
 /* Find the key whose life is id. NULL if that life is over. */

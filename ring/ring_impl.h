@@ -16,6 +16,8 @@
  *	node/workers.c       whether workers wait on this node
  *	node/retries.c       leaves keys that have failed here to other nodes
  *	node/handover.c      releases keys that this node is asked for, in time
+ *	node/next.c          callers that wait for the next key of a queue
+ *	node/queues.c        what this node reports of queues
  *	node/orphan.c        finishes keys whose claimer did not wait
  *	node/send.c          turns requests into entries, or into messages
  *	node/doubt.c         keys that a request without an answer may have made
@@ -28,7 +30,7 @@
  *	leader/level.c       leader: raises the feature level
  *	leader/balance.c     leader: moves offers to where workers wait
  *	leader/expire.c      leader: ends the terms of dead election leaders
- *	leader/forget.c      leader: makes the machine forget old done keys
+ *	leader/timer.c       leader: proposes an entry when something is due
  *	leader/inbox.c       leader: other nodes' requests, not yet proposed
  *	common/member.c      SWIM's state of each node
  *	common/propose.c     the state of the log, and entries for it
@@ -70,6 +72,7 @@ enum {
 			       * answered */
 	HIDDEN_HELD_BACK = 16, /* offered, but left to other nodes */
 	MARK_FAILED_HERE = 32, /* hides nothing: it has failed on this node */
+	MARK_WINDOW = 64, /* it is among the first of a queue that is watched */
 };
 
 /* ---- ring.c ---- */
@@ -123,8 +126,8 @@ struct views {
 /* A key's change, as the machine reported it. */
 struct view_event {
 	struct machine_was was;
-	const struct ring_pending *by; /* our request, or NULL */
-	bool note, submitting;	       /* as they were at that moment */
+	const struct ring_pending *by;	/* our request, or NULL */
+	bool note, submitting, is_held; /* as they were at that moment */
 };
 
 void view_open(struct ring *r);
@@ -143,6 +146,12 @@ void view_unmark(struct ring *r, struct ring_key *key, uint8_t mark);
 void view_hold_back(struct ring *r, struct ring_key *key, bool on);
 /* Will this run report that key has come into RING_VIEW_RECOVER? */
 bool view_appears(const struct ring *r, const struct ring_key *key);
+/* Set or clear MARK_WINDOW. With is_quiet that counts as reported. */
+void view_mark_window(struct ring *r, struct ring_key *key, bool on,
+		      bool is_quiet);
+/* May this node take keys of queues? Now, from this queue? */
+bool view_may_take(const struct ring *r);
+bool view_may_start(const struct ring *r, uint32_t queue);
 void view_start_backoffs(struct ring *r);
 void view_run(struct ring *r);
 void view_tell(struct ring *r); /* fill changes */
@@ -176,6 +185,46 @@ void elections_replace(struct ring *r, const struct machine *old);
 void elections_tell(struct ring *r); /* fill changes */
 void elections_clear(struct ring *r);
 void elections_destroy(struct ring *r);
+
+/* ---- queues.c ---- */
+
+struct queues {
+	struct window *windows;
+	uint64_t index; /* these three as of the last look at the windows */
+	bool was_moving, may_take;
+	struct ring_queue_change *changes; /* for the daemon */
+	size_t n_changes, cap_changes;
+	bool is_told; /* the daemon has got them */
+};
+
+void queues_on_change(void *ring, const struct ring_queue *q,
+		      enum ring_queue_news news);
+void queues_replace(struct ring *r, const struct machine *old);
+void queues_run(struct ring *r);
+void queues_destroy(struct ring *r);
+
+/* ---- next.c ---- */
+
+struct takers {
+	struct pool *pools, *dirty;
+	struct ask *asks;
+	struct heap arrived; /* keys that were dispatched to this node */
+	uint64_t token;	     /* all up to this one were handed on */
+	uint64_t retry_ms;
+	uint64_t epoch; /* these two as of the last run */
+	bool may_take;
+	bool is_reviewed;
+};
+
+void next_submit(struct ring *r, struct ring_request *req);
+void next_abandon(struct ring *r, struct ring_request *req);
+void next_on_key(struct ring *r, const struct ring_key *key);
+/* The demand of this node may have changed without its knowledge. */
+void next_review(struct ring *r);
+void next_run(struct ring *r);
+uint64_t next_due_ms(const struct ring *r); /* UINT64_MAX: none */
+void next_cancel(struct ring *r);	    /* answers all callers */
+void next_destroy(struct ring *r);
 
 /* ---- send.c ---- */
 
@@ -451,6 +500,8 @@ struct ring {
 	struct views views;
 	uint64_t doubt_seq; /* private to doubt.c */
 	struct elections elections;
+	struct queues queues;
+	struct takers takers;
 	struct orphan *orphans;
 	struct handover handover;
 	struct workers workers;
@@ -469,8 +520,8 @@ struct ring {
 	struct voters voters;
 	struct balance balance;
 	struct level_wait level_wait;
-	uint64_t expire_at_ms;	  /* when elections are looked at again */
-	uint64_t forget_retry_ms; /* not before this time */
+	uint64_t expire_at_ms;	 /* when elections are looked at again */
+	uint64_t timer_retry_ms; /* not before this time */
 };
 
 static inline bool ring_is_self(const struct ring *r,

@@ -13,7 +13,7 @@
 #define RING_RUN_H
 
 #include "gossip/base/member.h"
-#include "ring/ring.h"
+#include "ring/queues.h"
 
 /* Time for workers to end before their keys go to the heirs. 'ringfs work' kills
  * its commands after 5 s, and 'docker stop' kills the daemon after 10 s. */
@@ -167,6 +167,10 @@ struct ring_out {
 	size_t n_changes;
 	const struct ring_election_change *elections;
 	size_t n_elections;
+	/* Queues that were made, changed or removed. The changes above may be
+	 * about the keys of any of them. */
+	const struct ring_queue_change *queues;
+	size_t n_queues;
 	bool status; /* nodes, placement, health or leader have changed */
 	/* Answered requests, for ring_tell_answers(). */
 	struct ring_request *answers;

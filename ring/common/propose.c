@@ -152,7 +152,8 @@ bool ring_has_room(const struct ring *r, const struct ring_request *req)
 		const struct ring_op *op = &req->ops[i];
 
 		if (machine_op_is(op->type, OP_STORES))
-			n_added += strlen(op->name) + 1 + op->note_len;
+			n_added += strlen(op->name) + 1 + op->note_len +
+				   op->args.item.len;
 	}
 	return !s->full &&
 	       (n_added == 0 || (!s->lacks_room && n_added < s->free_bytes));

@@ -113,14 +113,14 @@ bool voters_want(struct ring *r);
 void voters_run(struct ring *r);
 uint64_t voters_next_ms(const struct ring *r);
 
-/* ---- expire.c, forget.c ---- */
+/* ---- expire.c, timer.c ---- */
 
 void expire_again(struct ring *r); /* a life, or the leader, has changed */
 void expire_run(struct ring *r);
 uint64_t expire_next_ms(const struct ring *r);
 
-void forget_run(struct ring *r);
-uint64_t forget_next_ms(const struct ring *r);
+void timer_run(struct ring *r);
+uint64_t timer_next_ms(const struct ring *r);
 
 /* ---- level.c ---- */
 

@@ -4,11 +4,10 @@
  * many that the entry is still applied at once. */
 #include "ring/machine/machine_impl.h"
 
-#define FORGET_MAX 256 /* in one entry */
-
 static uint64_t end_ms(const struct machine *k, const struct ring_key *key)
 {
-	return key->since_ms + k->settings.keep_s * UINT64_C(1000);
+	return key->since_ms +
+	       queue_policy(k, queue_of(k, key), RING_POLICY_KEEP) * 1000;
 }
 
 bool done_is_over(const struct machine *k, const struct ring_key *key)
@@ -16,17 +15,23 @@ bool done_is_over(const struct machine *k, const struct ring_key *key)
 	return key->state == RING_DONE && k->now_ms >= end_ms(k, key);
 }
 
-uint64_t machine_forget_ms(const struct machine *k)
+uint64_t done_due_ms(const struct machine *k, const struct queue *q)
 {
-	const struct ring_key *oldest = queue_first(k, &k->done);
+	const struct ring_key *oldest = order_first(k, &q->groups[GROUP_DONE]);
 
 	return oldest != NULL ? end_ms(k, oldest) : UINT64_MAX;
 }
 
-void done_forget(struct machine *k)
+uint64_t machine_forget_ms(const struct machine *k)
 {
-	for (int i = 0; i < FORGET_MAX; i++) {
-		struct ring_key *oldest = queue_first(k, &k->done);
+	return done_due_ms(k, &k->top);
+}
+
+void done_forget(struct machine *k, struct queue *q, size_t most)
+{
+	while (most-- > 0) {
+		struct ring_key *oldest =
+			order_first(k, &q->groups[GROUP_DONE]);
 
 		if (oldest == NULL || !done_is_over(k, oldest))
 			return;

@@ -7,16 +7,19 @@
 #include "ring/disk/store.h"
 #include "ring/machine/machine_impl.h"
 
-static void dump_keys(const struct machine *k, const struct ids *list,
-		      machine_dump_cb on_record, void *data)
+static void dump_keys(const struct machine *k, machine_dump_cb on_record,
+		      void *data)
 {
 	struct buf record = {0};
+	size_t n;
+	uint64_t *ids = machine_list_all(k, &n);
 
-	for (uint32_t i = 0; i < list->n; i++) {
-		machine_encode_key(&record, machine_find_id(k, list->at[i]));
+	for (size_t i = 0; i < n; i++) {
+		machine_encode_key(&record, machine_find_id(k, ids[i]));
 		on_record(data, record.base, record.len);
 	}
 	free(record.base);
+	free(ids);
 }
 
 void machine_dump(struct machine *k, machine_dump_cb on_meta,
@@ -31,8 +34,7 @@ void machine_dump(struct machine *k, machine_dump_cb on_meta,
 	machine_collect(k, &batch);
 	on_meta(data, batch.meta.base, batch.meta.len);
 	store_batch_finish(&batch);
-	dump_keys(k, &k->all, on_record, data);
-	dump_keys(k, &k->done, on_record, data);
+	dump_keys(k, on_record, data);
 }
 
 uint64_t machine_last_token(const struct machine *k)
@@ -46,7 +48,14 @@ static void release_key(struct machine *k, struct ring_key *key)
 	struct machine_was was;
 
 	key_begin(k, key, &was);
-	if (key->state == RING_OFFERED) {
+	if (ring_key_is_running(key) && key->flags & RING_FLAG_CANCELLED) {
+		schedule_cancel(k, key, k->token, &(struct ending){0});
+	} else if (ring_key_is_running(key) && schedule_decides(key)) {
+		schedule_admit(k, key, k->token);
+	} else if (key->submitting && schedule_decides(key)) {
+		schedule_adopt(k, key, k->token);
+	}
+	if (key->state == RING_OFFERED && key->queue == RING_TOP) {
 		key_pass_offer(k, key, RING_NONE);
 	} else if (key->holder != RING_NONE) {
 		key_pass(k, key, RING_OFFERED, RING_NONE);
@@ -61,6 +70,7 @@ static void release_key(struct machine *k, struct ring_key *key)
 	 * of its submissions. New nodes will get the indexes of the old ones. */
 	key_begin(k, key, &was);
 	key->from = key->claimer = RING_NONE;
+	history_forget_nodes(key);
 	key_end(k, key, &was, false);
 }
 
@@ -98,11 +108,13 @@ void machine_refound(struct machine *k, const struct machine_founding *f)
 	k->cluster = f->cluster;
 	k->token = f->token;
 	k->wall_us = f->wall_us;
-	/* No key joins or leaves these two lists, or changes its place. */
-	for (uint32_t i = 0; i < k->all.n; i++)
-		release_key(k, machine_find_id(k, k->all.at[i]));
-	for (uint32_t i = 0; i < k->done.n; i++)
-		release_key(k, machine_find_id(k, k->done.at[i]));
+	size_t n;
+	uint64_t *ids = machine_list_all(k, &n);
+
+	for (size_t i = 0; i < n; i++)
+		release_key(k, machine_find_id(k, ids[i]));
+	free(ids);
+	queues_on_life(k, RING_NONE);
 	end_candidates(k);
 	forget_nodes(k);
 }

@@ -396,8 +396,12 @@ void entry_op(struct bytes_in *r, struct entry_op *op)
 		op->note_len = bytes_u32(r);
 		op->note = bytes_take(r, op->note_len);
 	}
-	if ((type & HAS_FIELDS) != 0)
-		expect(r, schema_get(&schema_args, bytes_chunk(r), &op->args));
+	if ((type & HAS_FIELDS) == 0)
+		return;
+	struct bytes_in fields = bytes_chunk(r);
+
+	expect(r, schema_get(&schema_args, &fields, &op->args) &&
+			  bytes_left(&fields) == 0);
 }
 
 bool entry_settings_valid(const struct ring_settings *s)

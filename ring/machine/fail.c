@@ -8,45 +8,50 @@
  * key that kills its machine does not go on to the next machine for ever. */
 #include "ring/machine/machine_impl.h"
 
-#include <string.h>
+#include <xxhash.h>
 
-#include "gossip/base/mem.h"
+#include "gossip/base/util.h"
 
-#define LONG_MS	       3600000
-#define BACKOFF_MS     1000u
-#define BACKOFF_MAX_MS 60000u
+#define LONG_MS 3600000
 
-void fail_set_error(struct ring_key *key, const void *text, size_t len)
-{
-	free(key->error);
-	key->error = NULL;
-	if (len == 0)
-		return;
-	key->error = xmalloc(len + 1);
-	memcpy(key->error, text, len);
-	key->error[len] = '\0';
-}
-
-void fail_count(const struct machine *k, struct ring_key *key, const void *why,
+void fail_count(struct machine *k, struct ring_key *key, const void *why,
 		size_t len)
 {
 	if (k->now_ms - key->since_ms >= LONG_MS)
 		key->attempts = 0;
 	if (key->attempts < UINT16_MAX)
 		key->attempts++;
-	fail_set_error(key, why, len);
+	text_replace(&key->error, why, len);
+	if (key->queue != RING_TOP)
+		queue_of(k, key)->pub.n_failed++;
 }
 
 bool fail_is_last(const struct machine *k, const struct ring_key *key)
 {
-	return key->attempts >= k->settings.max_attempts;
+	uint64_t most = queue_policy(k, queue_of(k, key), RING_POLICY_ATTEMPTS);
+
+	return most != 0 && key->attempts >= most;
 }
 
-/* Get the back-off after that many failures: 1, 2, 4 ... s, at most a
- * minute. */
-uint32_t fail_backoff_ms(unsigned failures)
+/* The back-off doubles from the first to the longest. In a queue it varies by up
+ * to a quarter within these bounds, so that keys that have failed together do
+ * not come back together. */
+uint32_t fail_backoff_ms(const struct machine *k, const struct ring_key *key,
+			 unsigned failures)
 {
+	uint64_t pair = queue_policy(k, queue_of(k, key), RING_POLICY_BACKOFF);
+	uint64_t first = ring_pair_first(pair),
+		 longest = ring_pair_second(pair);
+
 	if (failures == 0)
 		return 0;
-	return failures <= 6 ? BACKOFF_MS << (failures - 1) : BACKOFF_MAX_MS;
+	uint64_t ms = least(first << least(failures - 1, 31), longest);
+
+	if (key->queue == RING_TOP)
+		return (uint32_t)ms;
+	uint64_t high = least(ms + ms / 4, longest);
+	uint64_t low = high - high / 5 > first ? high - high / 5 : first;
+	uint64_t dice = XXH3_64bits_withSeed(NULL, 0, key->token + key->id);
+
+	return (uint32_t)(low + dice % (high - low + 1));
 }

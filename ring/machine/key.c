@@ -19,7 +19,7 @@ static uint64_t record_sum(struct machine *k, const struct ring_key *key)
 {
 	k->scratch.len = 0;
 	key_put_record(&k->scratch, key);
-	schema_put(&schema_key, &k->scratch, key);
+	key_put_fields(&k->scratch, key);
 	return XXH3_64bits(k->scratch.base, k->scratch.len);
 }
 
@@ -48,6 +48,7 @@ static struct machine_was was_of(const struct ring_key *key)
 	return (struct machine_was){.existed = true,
 				    .state = key->state,
 				    .submitting = key->submitting,
+				    .group = slot_of(key)->group,
 				    .holder = key->holder,
 				    .token = key->token,
 				    .uid = key->uid,
@@ -68,6 +69,11 @@ struct ring_key *key_create(struct machine *k, uint32_t node,
 	key->uid = op->uid;
 	key->gid = op->gid;
 	key->flags = op->args.flags;
+	if (k->level >= RING_QUEUES_LEVEL)
+		key->flags &= RING_FLAG_ONCE;
+	key->queue = op->args.queue;
+	if (key->queue != RING_TOP)
+		queue_of(k, key)->newest = key->id;
 	key_set_note(k, key, op->note, op->note_len);
 	return key;
 }
@@ -79,14 +85,30 @@ void key_begin(struct machine *k, struct ring_key *key, struct machine_was *was)
 	k->n_once_failed -= is_once_failed(key);
 }
 
+/* Tell the keys that wait for key what has become of it. */
+static void tell_dependents(struct machine *k, const struct ring_key *key,
+			    const struct machine_was *was, uint64_t oldest)
+{
+	if ((was->state == RING_DONE) != (key->state == RING_DONE))
+		depend_on_end(k, key, oldest);
+	if (was->state != RING_PARKED && key->state == RING_PARKED &&
+	    key->flags & RING_FLAG_CANCELLED && k->level >= RING_QUEUES_LEVEL)
+		depend_fail(k, key, "cancelled");
+}
+
 void key_end(struct machine *k, struct ring_key *key,
 	     const struct machine_was *was, bool note)
 {
 	assert(key->holder != RING_NONE || key->state == RING_OFFERED ||
 	       key->state >= RING_PARKED);
 	assert(!key->submitting || key->state == RING_OFFERED);
+	extra_trim(key);
+	depend_link(k, key);
 	if (was->existed) {
+		uint64_t oldest = depend_oldest(queue_of(k, key));
+
 		index_move(k, key, was);
+		tell_dependents(k, key, was, oldest);
 	} else {
 		index_name(k, key);
 		index_list(k, key);
@@ -106,7 +128,11 @@ void key_destroy(struct machine *k, struct ring_key *key)
 	k->key_sum -= slot_of(key)->sum + note_sum(key);
 	k->n_once_failed -= is_once_failed(key);
 	memory_count(k, &was, NULL);
+	uint64_t oldest = depend_oldest(queue_of(k, key));
+
+	depend_unlink(k, key);
 	index_remove(k, key);
+	depend_on_end(k, key, oldest);
 	if (slot_of(key)->stored)
 		ids_push(&k->ended, key->id);
 	tell(k, key, &was, false, true);
@@ -173,6 +199,12 @@ void key_loaded(struct machine *k, struct ring_key *key)
 	k->key_sum += slot_of(key)->sum + note_sum(key);
 	k->n_once_failed += is_once_failed(key);
 	memory_count(k, &(struct machine_was){0}, key);
+}
+
+void key_put_fields(struct buf *b, const struct ring_key *key)
+{
+	schema_put(&schema_key, b, key);
+	extra_put(b, key->extra);
 }
 
 /* Write the fields as rows.c draws them, up to the note. */

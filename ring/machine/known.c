@@ -154,6 +154,7 @@ void machine_node_free(struct node *n)
 	rows_free(n);
 	ids_finish(&n->held);
 	ids_finish(&n->offered);
+	ids_finish(&n->jobs);
 	ids_finish(&n->releasing);
 	ids_finish(&n->submitting);
 	free(n);

@@ -7,6 +7,8 @@
 
 #include "gossip/base/mem.h"
 
+#define FORGET_MAX 256 /* done keys of the top level, in one entry */
+
 struct machine *machine_create(const struct machine_events *events)
 {
 	struct machine *k = xcalloc(1, sizeof(*k));
@@ -15,6 +17,7 @@ struct machine *machine_create(const struct machine_events *events)
 	k->remember_ms = MACHINE_REMEMBER_MS;
 	k->level = 1;
 	k->slice = MACHINE_SLICE;
+	k->due = (struct machine_due){UINT64_MAX, UINT64_MAX};
 	table_init(k);
 	election_init(k);
 	return k;
@@ -25,7 +28,8 @@ void machine_destroy(struct machine *k)
 	if (k == NULL)
 		return;
 	move_destroy(k);
-	index_finish(k);
+	depend_finish(k);
+	queues_finish(k);
 	table_finish(k);
 	election_finish(k);
 	memory_finish(k);
@@ -164,7 +168,7 @@ int machine_apply(struct machine *k, uint64_t index, const void *entry,
 	k->wall_us = head.wall_us;
 	if (head.now_ms > k->now_ms)
 		k->now_ms = head.now_ms;
-	done_forget(k);
+	done_forget(k, &k->top, FORGET_MAX);
 	while (entry_next(&r, &item)) {
 		machine_move_all(k);
 		if (item.type == ITEM_SETTINGS) {
@@ -188,5 +192,8 @@ int machine_apply(struct machine *k, uint64_t index, const void *entry,
 		}
 	}
 	assert(!r.bad);
+	k->owes_schedule = machine_is_moving(k);
+	if (!k->owes_schedule)
+		schedule_run(k);
 	return 0;
 }

@@ -19,7 +19,7 @@
 #define RING_MACHINE_MACHINE_H
 
 #include "gossip/base/buf.h"
-#include "ring/ring.h"
+#include "ring/queues.h"
 
 #define MACHINE_WINDOW	    1024     /* answered requests kept, per node */
 #define MACHINE_ANSWERS_MAX 1048576  /* their operations together, per node */
@@ -40,6 +40,7 @@ enum op_trait {
 	OP_NOTE = 16,	 /* it has a note */
 	OP_ERROR = 32,	 /* its note is the reason for a failure */
 	OP_STORES = 64,	 /* its name and note need room on the disks */
+	OP_QUEUE = 128,	 /* it is about a queue */
 };
 
 struct op_kind {
@@ -154,6 +155,7 @@ void machine_put_expire(struct buf *b, uint64_t election, uint64_t term);
 struct machine_was {
 	bool existed;
 	uint8_t state, submitting;
+	uint8_t group; /* the list in which it stood: index.c */
 	uint32_t holder;
 	uint64_t token;
 	uint32_t uid, bytes; /* what it took, and whose it was: memory.c */
@@ -198,6 +200,8 @@ struct machine_events {
 	void (*on_election)(void *data, const struct ring_election *e,
 			    const struct ring_candidate *c,
 			    enum ring_election_news news);
+	void (*on_queue)(void *data, const struct ring_queue *q,
+			 enum ring_queue_news news);
 	void *data;
 };
 
@@ -225,8 +229,13 @@ void machine_set_slice(struct machine *k, uint32_t n_keys);
 /* Check an entry's shape without applying it. 0 or -EBADMSG. */
 int machine_check(const void *entry, size_t len);
 
-struct ring_key *machine_find(const struct machine *k, const char *name,
-			      size_t len);
+struct ring_key *machine_find_in(const struct machine *k, uint32_t queue,
+				 const char *name, size_t len);
+static inline struct ring_key *machine_find(const struct machine *k,
+					    const char *name, size_t len)
+{
+	return machine_find_in(k, RING_TOP, name, len);
+}
 struct ring_key *machine_find_id(const struct machine *k, uint64_t id);
 /* These two work as in ring.h. */
 const struct ring_node *machine_node(const struct machine *k, uint32_t node);
@@ -239,11 +248,53 @@ void machine_get_up(const struct machine *k, uint32_t node,
 uint32_t machine_find_node(const struct machine *k, const struct gossip_id *id);
 uint32_t machine_vnode_owner(const struct machine *k, uint32_t vnode);
 
-/* List lives, in no order. The list is borrowed until the next apply. node
+/* List lives of the top level, in no order, until the next apply. node
  * matters only for views that belong to one node; RING_VIEW_RECOVER of
  * RING_NONE has the offers without a holder. */
 const uint64_t *machine_list(const struct machine *k, enum ring_view view,
 			     uint32_t node, size_t *n);
+
+/* The same for the views of a queue that are equal on all nodes: KEYS, PARKED
+ * and DONE. */
+const uint64_t *machine_list_in(const struct machine *k, uint32_t queue,
+				enum ring_view view, size_t *n);
+/* List all lives of all queues, the done ones last, as a new array of *n; free()
+ * releases it. */
+uint64_t *machine_list_all(const struct machine *k, size_t *n);
+size_t machine_n_unfinished(const struct machine *k); /* in all queues */
+
+/* These work as in ring/queues.h. */
+const struct ring_queue *machine_queue(const struct machine *k,
+				       const char *name);
+const struct ring_queue *machine_queue_id(const struct machine *k, uint32_t id);
+const struct ring_queue *machine_next_queue(const struct machine *k,
+					    const struct ring_queue *q);
+uint64_t machine_oldest_us(const struct machine *k, uint32_t queue);
+const uint64_t *machine_jobs(const struct machine *k, uint32_t node, size_t *n);
+size_t machine_key_after(const struct machine *k, const struct ring_key *key,
+			 struct ring_after out[RING_AFTER_MAX]);
+uint64_t *machine_list_stuck(struct machine *k, uint32_t queue, size_t *n);
+
+/* Does the policy of the queue let a key start? */
+bool machine_may_start(const struct machine *k, uint32_t queue);
+/* Get the first keys that wait for a worker, in order. Returns their number. */
+size_t machine_window(const struct machine *k, uint32_t queue,
+		      uint64_t out[RING_WINDOW]);
+/* Get a number that changes with the queue. Replicas do not agree on it. */
+uint64_t machine_queue_version(const struct machine *k, uint32_t queue);
+
+/* The workers of one user on one node. */
+struct machine_user {
+	uint32_t node, uid, gid;
+};
+/* Get how many keys of the queue they wait for. */
+uint32_t machine_demand(const struct machine *k, uint32_t queue,
+			const struct machine_user *user);
+/* Call cb for each user and queue for which node wants keys. */
+typedef void (*machine_demand_cb)(void *data, uint32_t queue,
+				  const struct machine_user *user);
+void machine_each_demand(const struct machine *k, uint32_t node,
+			 machine_demand_cb cb, void *data);
 
 /* These work as in ring.h. node: a candidate is found in its present life. */
 const struct ring_election *machine_election(const struct machine *k,
@@ -278,6 +329,12 @@ size_t machine_n_waiting(const struct machine *k, uint32_t node,
 /* Get the machine time from which an entry, even an empty one, makes the
  * machine forget some done keys; UINT64_MAX: there are none. */
 uint64_t machine_forget_ms(const struct machine *k);
+/* Get a machine time and a wall clock time. Before one of them has come, an
+ * empty entry changes no key. UINT64_MAX: never. */
+struct machine_due {
+	uint64_t ms, us;
+};
+struct machine_due machine_due(const struct machine *k);
 
 /* Get how much memory the keys take. */
 void machine_memory(const struct machine *k, struct ring_memory *out);

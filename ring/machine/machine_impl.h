@@ -6,6 +6,7 @@
  * nodes.c    nodes up and down, and their placement
  * rows.c     to and from the store, and the hash
  * moves.c    the keys that move with the nodes
+ * schedule.c when a key may start, and on which node
  * known.c    the nodes that it knows, and which of them it forgets
  * election.c elections
  * read.c     what others may read
@@ -14,9 +15,12 @@
  * fail.c     what counts as a failure, and its consequences
  * memory.c   how much memory the keys take, and who may add to it
  * key.c      one key's life: made, changed, ended; sums and events
+ * depend.c   keys that wait for other keys
  * index.c    the lists that keys stand in
- * queue.c    the lists that are queues, the longest wait first
+ * order.c    the lists that have an order
+ * queues.c   queues, their policy, and the demand of their workers
  * table.c    keys in memory: made, freed, found by name and by life
+ * extra.c    what few keys have: a time, an item, a history
  * entry.c    encodes and decodes log entries
  * schema.c   what operations do, and the tagged fields of them and of keys
  *
@@ -34,16 +38,18 @@
 
 /* ---- Tagged fields ---- */
 
-/* The fields of a struct ring_args, and of a struct ring_key. base is such a
- * struct. */
+/* The fields of a struct ring_args, a struct ring_key and a struct queue. base is
+ * such a struct. Fields with tags from SCHEMA_TAGS on may follow them. */
 struct schema;
-extern const struct schema schema_args, schema_key;
+extern const struct schema schema_args, schema_key, schema_queue;
+#define SCHEMA_TAGS 64
 
 /* Get the feature level that the fields that are set need; 1: none is set. */
 unsigned schema_level(const struct schema *s, const void *base);
 void schema_put(const struct schema *s, struct buf *b, const void *base);
-/* False: a field is malformed, unknown, or out of order. */
-bool schema_get(const struct schema *s, struct bytes_in in, void *base);
+/* Read up to the first field that follows. Bytes are borrowed from in. False: a
+ * field is malformed, unknown, or out of order. */
+bool schema_get(const struct schema *s, struct bytes_in *in, void *base);
 
 /* ---- Entries ---- */
 
@@ -114,10 +120,40 @@ bool entry_settings_valid(const struct ring_settings *s);
 /* The kinds of lists in which a key stands; it remembers its place in each. */
 enum list_kind {
 	LIST_ALL,   /* unless it is done */
-	LIST_GROUP, /* its holder's held or offered; or orphans, parked, done */
-	LIST_ASIDE, /* its holder's, while releasing; or its claimer's, while
-		     * submitting. It is never both */
+	LIST_GROUP, /* see enum group */
+	LIST_ASIDE, /* its claimer's, while submitting; its queue's by age, while
+		     * ready; at the top level its holder's, while releasing */
 	N_LISTS
+};
+
+/* Each key is in one of these lists. */
+enum group {
+	/* Lists of its queue. */
+	GROUP_OPEN,  /* at the top level offered to no node; else submitting */
+	GROUP_READY, /* waits for a worker of its queue */
+	GROUP_ONCE,  /* the same, but for `ringfs once` */
+	GROUP_TIMED,
+	GROUP_BACKOFF,
+	GROUP_BLOCKED,
+	GROUP_UNBLOCKED, /* still blocked, but its wait is decided */
+	GROUP_PARKED,
+	GROUP_DONE,
+	N_QUEUE_GROUPS,
+
+	/* Lists of its holder. */
+	GROUP_HELD = N_QUEUE_GROUPS,
+	GROUP_OFFERED,
+	GROUP_JOBS, /* held, and in a queue */
+	N_GROUPS
+};
+
+enum order {
+	ORDER_NONE,
+	ORDER_ID,
+	ORDER_SINCE, /* by order_since_ms() */
+	ORDER_AT,
+	ORDER_PLACE,
+	ORDER_TURN, /* by priority, then by place */
 };
 
 /* The tables in which a key is found. */
@@ -133,6 +169,13 @@ struct ids {
 	uint32_t n, cap;
 };
 
+/* A list, and how keys stand in it. */
+struct list {
+	struct ids *ids; /* NULL: there is none */
+	enum list_kind kind;
+	enum order order;
+};
+
 /* What the machine knows of a key besides its record. It lies in memory right
  * in front of the struct ring_key. */
 struct key_slot {
@@ -140,6 +183,7 @@ struct key_slot {
 	uint32_t pos[N_LISTS]; /* place in each list it stands in */
 	uint8_t dirty;	       /* it is in machine.dirty */
 	uint8_t stored;	       /* the store may have a record of this life */
+	uint8_t group;	       /* enum group */
 	struct ring_key *next[N_TABLES]; /* in the same bucket */
 };
 
@@ -147,6 +191,57 @@ static inline struct key_slot *slot_of(const struct ring_key *key)
 {
 	return (struct key_slot *)key - 1;
 }
+
+/* What a key waits for: one life, or all keys of a queue up to that life. */
+struct target {
+	uint32_t queue; /* RING_TOP: it is one life, of whichever queue */
+	uint64_t id;
+};
+
+/* The dependencies of a key. Only the targets are stored. */
+struct after {
+	uint32_t n;
+	bool is_linked;
+	bool is_decided; /* all have succeeded, or one has failed */
+	bool is_stuck;	 /* as machine_list_stuck() found in this walk */
+	uint64_t walk;
+	struct edge {
+		struct target target;
+		struct ring_key *key;
+		struct dependency *on;
+		struct edge *prev, *next;
+	} edges[];
+};
+
+static inline struct after *key_after(const struct ring_key *key)
+{
+	return key->extra != NULL ? key->extra->after : NULL;
+}
+
+static inline uint64_t key_at_us(const struct ring_key *key)
+{
+	return key->extra != NULL ? key->extra->at_us : 0;
+}
+
+/* Workers that wait for n keys. */
+struct demand {
+	struct machine_user user;
+	uint32_t n;
+	struct demand *prev, *next;
+};
+
+struct queue {
+	struct ring_queue pub;
+	bool is_removed;  /* but done keys are left */
+	uint64_t newest;  /* the life that was made last */
+	uint64_t busy_us; /* machine time up to which its rate is used up */
+	struct demand *demands; /* in turn */
+
+	struct ids all, by_age, groups[N_QUEUE_GROUPS];
+	uint64_t version;
+	bool is_touched; /* it is in machine.touched */
+	UT_hash_handle by_name;
+};
 
 struct buckets {
 	struct ring_key **at; /* the first keys of mask + 1 chains */
@@ -181,7 +276,8 @@ struct node {
 	uint32_t cap_rows;  /* a power of two, or 0 */
 	size_t n_answers;   /* in all rows */
 	struct ids held;    /* and those that are releasing */
-	struct ids offered; /* a queue */
+	struct ids offered; /* the longest wait first */
+	struct ids jobs;    /* held or releasing, of all queues but the top */
 	struct ids releasing;
 	struct ids submitting; /* submitted by this node, not offered yet */
 	uint64_t down_ms;      /* since when it is down */
@@ -213,13 +309,28 @@ struct machine {
 	uint32_t *owners;	    /* settings.vnodes node indexes */
 
 	struct table by_name, by_id;
-	struct ids all, parked;
-	struct ids done;      /* a queue */
-	struct ids orphans;   /* offered, but without a holder */
-	size_t n_offered;     /* with and without a holder */
+	size_t n_offered;     /* at the top level, with and without a holder */
 	size_t n_once_failed; /* see struct ring_status */
 	struct move *move; /* of the last entry, while keys are left; or NULL */
 	uint32_t slice;	   /* so many keys move at a time */
+
+	struct queue top;
+	struct queue **queues; /* by id */
+	size_t n_queues, cap_queues;
+	struct queue *queues_by_name;
+	uint32_t last_queue; /* the last id that was given */
+	size_t n_demands;
+	struct ids touched;	/* queues that schedule.c has to look at */
+	struct machine_due due; /* of the other queues */
+	bool owes_schedule;	/* it runs when the last key has moved */
+
+	/* Private to depend.c. */
+	struct dependency *awaited;   /* single lives */
+	struct dependency **barriers; /* by queue and life */
+	size_t n_barriers, cap_barriers;
+	size_t n_failures;
+	struct buf loaded_failures;
+	uint64_t n_walks;
 
 	uint32_t memory_mib; /* the limit for keys that was set; 0: none was */
 	uint64_t memory;     /* bytes that keys take */
@@ -250,6 +361,35 @@ static inline struct node *node_at(const struct machine *k, uint32_t index)
 		       : NULL;
 }
 
+/* How work on a key has ended, for its history. */
+struct ending {
+	enum ring_outcome outcome;
+	uint32_t node;	 /* that asks; it counts unless the key was running */
+	bool is_unbegun; /* the key was held, but nobody began to work on it */
+	int16_t status;
+	struct ring_bytes why, stderr_tail;
+};
+
+/* extra.c */
+/* Replace a string that is NULL if it is empty. */
+void text_replace(char **text, const void *bytes, size_t len);
+/* Are these at most so many bytes, without a NUL? */
+bool text_fits(const void *bytes, size_t len, size_t most);
+struct ring_extra *extra_of(struct ring_key *key); /* makes it if need be */
+void extra_trim(struct ring_key *key);		   /* frees it if it is empty */
+void extra_free(struct ring_extra *x);
+/* What counts for the limit of memory. */
+uint32_t extra_bytes(const struct ring_extra *x);
+uint64_t extra_bytes_added(const struct ring_args *args);
+void extra_put(struct buf *b, const struct ring_extra *x);
+bool extra_get(struct bytes_in in, struct ring_key *key);
+struct after *after_create(size_t n); /* free() releases it */
+/* Between begin and end, before the key's state changes. */
+void history_add(const struct machine *k, struct ring_key *key,
+		 const struct ending *e);
+void history_add_success(const struct machine *k, struct ring_key *key);
+void history_forget_nodes(struct ring_key *key);
+
 /* table.c */
 struct ring_key *key_alloc(const char *name, size_t len);
 void key_free(struct ring_key *key);
@@ -262,14 +402,74 @@ void ids_push(struct ids *ids, uint64_t id);
 void ids_shrink(struct ids *ids); /* call it after n was lowered */
 void ids_finish(struct ids *ids);
 
+/* queues.c */
+struct queue *queue_at(const struct machine *k, uint32_t id); /* or NULL */
+struct queue *queue_live(const struct machine *k,
+			 uint32_t id); /* not removed */
+struct queue *queue_named(const struct machine *k, const char *name,
+			  size_t len);
+/* Walk through all queues, removed ones too, from the top level on. */
+struct queue *queue_next(const struct machine *k, const struct queue *q);
+static inline struct queue *queue_of(const struct machine *k,
+				     const struct ring_key *key)
+{
+	return queue_at(k, key->queue);
+}
+void queue_touch(struct machine *k, struct queue *q); /* it has changed */
+/* Get a value of the policy; the top level has the ring's settings. */
+uint64_t queue_policy(const struct machine *k, const struct queue *q,
+		      enum ring_policy p);
+bool queue_may_start(const struct machine *k, const struct queue *q);
+/* Get the machine time from which its rate lets a key start. */
+uint64_t queue_opens_ms(const struct queue *q);
+void queue_count_start(const struct machine *k, struct queue *q);
+void queue_destroy(struct machine *k, struct queue *q); /* it has no name */
+void queue_put(struct buf *b, const struct queue *q);
+bool queue_get(struct bytes_in in, struct machine *k); /* after the nodes */
+struct demand *demand_find(const struct queue *q, const struct machine_user *u);
+/* d has got a key: it wants one less, and its turn is over. */
+void demand_serve(struct machine *k, struct queue *q, struct demand *d);
+int queues_op(struct machine *k, uint32_t node, const struct entry_op *op,
+	      struct machine_answer *answer);
+/* The life of node is over, or it drains: drop its demands. */
+void queues_on_life(struct machine *k, uint32_t node);
+void queues_finish(struct machine *k);
+
 /* index.c */
-void index_finish(struct machine *k);
 void index_name(struct machine *k, struct ring_key *key); /* the tables only */
 void index_list(struct machine *k, struct ring_key *key); /* the lists only */
 void index_remove(struct machine *k, struct ring_key *key);
 /* key was in the state was: move it to the lists that it belongs to now. */
 void index_move(struct machine *k, struct ring_key *key,
 		const struct machine_was *was);
+
+/* Only the reason for which key waits has changed. */
+void index_regroup(struct machine *k, struct ring_key *key);
+
+/* depend.c */
+/* Read the dependencies that a user wrote for this life of a key of q. Gives
+ * *out, or NULL if there are none. 0; -EINVAL, -ESRCH, -ELOOP. */
+int depend_parse(const struct machine *k, const struct queue *q, uint64_t life,
+		 struct ring_bytes text, struct after **out);
+/* Between begin and end: replace the dependencies of key. Takes after. */
+void depend_set(struct machine *k, struct ring_key *key, struct after *after);
+bool depend_must_wait(const struct machine *k, const struct ring_key *key);
+/* Get the reason why key waits in vain, or NULL. */
+const char *depend_failure(const struct ring_key *key);
+/* Link key to its dependencies, or unlink it, as its state asks for. */
+void depend_link(struct machine *k, struct ring_key *key);
+void depend_unlink(struct machine *k, struct ring_key *key);
+/* Get the oldest unfinished life of q; UINT64_MAX: there is none. */
+uint64_t depend_oldest(const struct queue *q);
+/* key is finished, or unfinished again, and the lists show that already. */
+void depend_on_end(struct machine *k, const struct ring_key *key,
+		   uint64_t oldest_before);
+/* key will not succeed, because it was `how`. */
+void depend_fail(struct machine *k, const struct ring_key *key,
+		 const char *how);
+void depend_put(struct buf *b, const struct machine *k); /* the failures */
+bool depend_load_end(struct machine *k, const struct ids *keys);
+void depend_finish(struct machine *k);
 
 /* key.c */
 /* Begin a new life, held or offered. Fills was for key_end. */
@@ -297,17 +497,19 @@ void key_pass_offer(struct machine *k, struct ring_key *key, uint32_t holder);
 void key_dirty(struct machine *k, struct ring_key *key);
 /* Add a key that was read from the store to the sums. */
 void key_loaded(struct machine *k, struct ring_key *key);
+void key_put_fields(struct buf *b, const struct ring_key *key); /* tagged */
 /* Up to the note. */
 void key_put_record(struct buf *b, const struct ring_key *key);
 
 /* fail.c */
 /* Between begin and end, before the key is stamped: count a failure of a key
  * that was worked on. why has len bytes of text, at most RING_ERROR_MAX. */
-void fail_count(const struct machine *k, struct ring_key *key, const void *why,
+void fail_count(struct machine *k, struct ring_key *key, const void *why,
 		size_t len);
-void fail_set_error(struct ring_key *key, const void *text, size_t len);
 bool fail_is_last(const struct machine *k, const struct ring_key *key);
-uint32_t fail_backoff_ms(unsigned failures); /* in a row */
+/* Get the back-off of key after so many failures in a row. */
+uint32_t fail_backoff_ms(const struct machine *k, const struct ring_key *key,
+			 unsigned failures);
 
 /* memory.c */
 uint32_t memory_of(const struct ring_key *key); /* bytes that it counts for */
@@ -321,19 +523,42 @@ bool memory_has_room(struct machine *k, const struct entry_op *op,
 int memory_set_limit(struct machine *k, const struct entry_op *op);
 void memory_finish(struct machine *k);
 
-/* queue.c */
-uint64_t queue_since_ms(const struct ring_key *key);
-struct ring_key *queue_first(const struct machine *k, const struct ids *queue);
+/* order.c */
+uint64_t order_since_ms(const struct ring_key *key); /* since when it waits */
+struct ring_key *order_first(const struct machine *k, const struct ids *list);
 /* Count the keys that wait at now_ms, from i on downwards in the heap, up to
  * most. */
-size_t queue_count(const struct machine *k, const struct ids *queue,
+size_t order_count(const struct machine *k, const struct ids *list,
 		   uint64_t now_ms, uint32_t i, size_t most);
-/* key may be out of order in queue: move it to its place. */
-void queue_settle(struct machine *k, struct ids *queue, struct ring_key *key);
+/* Get the first of the ready keys, in order. Returns their number. */
+size_t order_turns(const struct machine *k, const struct ids *ready,
+		   uint64_t *out, size_t most);
+/* key may be out of order in list: move it to its place. */
+void order_settle(const struct machine *k, struct list list,
+		  struct ring_key *key);
 
 /* done.c */
 bool done_is_over(const struct machine *k, const struct ring_key *key);
-void done_forget(struct machine *k); /* some of what is over */
+uint64_t done_due_ms(const struct machine *k, const struct queue *q);
+void done_forget(struct machine *k, struct queue *q, size_t most);
+
+/* schedule.c. The functions about a key are called between begin and end. token
+ * is new; it becomes the key's if the holder changes, and its place if it needs
+ * one. */
+/* Must key pass schedule_admit()? Other keys go straight to a node. */
+bool schedule_decides(const struct ring_key *key);
+/* Let key wait: for its dependencies, its time, its backoff_ms, or a worker. */
+void schedule_admit(struct machine *k, struct ring_key *key, uint64_t token);
+/* The same for a submission that its node has not completed. */
+void schedule_adopt(struct machine *k, struct ring_key *key, uint64_t token);
+void schedule_park(struct machine *k, struct ring_key *key, uint64_t token);
+void schedule_cancel(struct machine *k, struct ring_key *key, uint64_t token,
+		     const struct ending *e);
+/* Let this user's node hold key. */
+void schedule_start(struct machine *k, struct ring_key *key,
+		    const struct machine_user *user);
+void schedule_run(struct machine *k);  /* at the end of an entry */
+void schedule_look(struct machine *k); /* only bring k->due up to date */
 
 /* ops.c */
 void machine_op(struct machine *k, uint32_t node, const struct entry_op *op,

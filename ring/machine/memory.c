@@ -27,7 +27,8 @@ uint32_t memory_of(const struct ring_key *key)
 {
 	size_t error_len = key->error != NULL ? strlen(key->error) : 0;
 
-	return KEY_BYTES + key->name_len + key->note_len + (uint32_t)error_len;
+	return KEY_BYTES + key->name_len + key->note_len + (uint32_t)error_len +
+	       extra_bytes(key->extra);
 }
 
 static uint64_t limit_of(const struct machine *k)
@@ -86,12 +87,16 @@ void memory_count(struct machine *k, const struct machine_was *was,
 }
 
 /* Return how many bytes op adds to key, or takes for a new one. */
-static uint32_t bytes_added(const struct entry_op *op,
+static uint64_t bytes_added(const struct entry_op *op,
 			    const struct ring_key *key)
 {
+	uint64_t extra = extra_bytes_added(&op->args);
+
 	if (key == NULL)
-		return KEY_BYTES + (uint32_t)op->name_len + op->note_len;
-	return op->note_len > key->note_len ? op->note_len - key->note_len : 0;
+		return KEY_BYTES + op->name_len + op->note_len + extra;
+	return extra + (op->note_len > key->note_len
+				? op->note_len - key->note_len
+				: 0);
 }
 
 bool memory_has_room(struct machine *k, const struct entry_op *op,

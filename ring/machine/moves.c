@@ -12,6 +12,8 @@
  *   vnodes that have moved become releasing, or held again if the vnode came
  *   back.
  * - Keys without a holder go to their heirs, as soon as there are any.
+ * - Keys of queues have no heirs. Those of a life that is over go back to their
+ *   places in their queues.
  *
  * A million keys take longer than a lease lasts. So the keys that may move are
  * listed first, and then moved a slice at a time. What happens to one of them
@@ -26,6 +28,10 @@
 #include "gossip/base/mem.h"
 
 #define MANY_SLICES 16 /* so many in one go do no harm */
+
+/* Commands may outlive their daemon. After a restart, their keys wait so long
+ * for the same workers before their queue gives them to others. */
+#define RESTART_MS 6000
 
 struct move {
 	struct machine *k;
@@ -47,6 +53,8 @@ static void end_submission(const struct move *m, struct ring_key *key)
 		return;
 	key->submitting = false;
 	key_stamp(m->k, key);
+	if (schedule_decides(key))
+		schedule_adopt(m->k, key, m->token);
 }
 
 static void pass_offer(const struct move *m, struct ring_key *key,
@@ -55,14 +63,6 @@ static void pass_offer(const struct move *m, struct ring_key *key,
 	key_pass_offer(m->k, key, holder);
 	key->token = m->token;
 	end_submission(m, key);
-}
-
-/* The node has died while it worked on key: count that. May the key be tried
- * again? */
-static bool count_death(const struct move *m, struct ring_key *key)
-{
-	fail_count(m->k, key, m->why, strlen(m->why));
-	return !fail_is_last(m->k, key);
 }
 
 /* Is the node back, and may it get its keys again? */
@@ -78,22 +78,34 @@ static bool stays(const struct move *m, uint32_t heir)
  * failed. */
 static void rehome_held(const struct move *m, struct ring_key *key)
 {
-	uint32_t heir = m->k->owners[key->vnode];
-	bool again = true;
+	struct machine *k = m->k;
+	uint32_t heir = k->owners[key->vnode];
+	bool is_dead = m->reason == RING_DEAD;
+	const struct ending ending = {.outcome =
+					      is_dead ? RING_OUTCOME_NODE_DIED
+						      : RING_OUTCOME_STOPPED};
 	struct machine_was was;
 
-	key_begin(m->k, key, &was);
+	key_begin(k, key, &was);
 	key->backoff_ms = 0;
-	if (m->reason == RING_DEAD) {
-		again = count_death(m, key);
-		if (again)
-			key->backoff_ms = fail_backoff_ms(key->attempts - 1u);
+	if (key->flags & RING_FLAG_CANCELLED) {
+		schedule_cancel(k, key, m->token, &ending);
+		key_end(k, key, &was, false);
+		return;
 	}
-	if (again)
-		key_pass(m->k, key, RING_OFFERED,
-			 stays(m, heir) ? m->node : heir);
+	history_add(k, key, &ending);
+	if (is_dead) {
+		fail_count(k, key, m->why, strlen(m->why));
+		key->backoff_ms = fail_backoff_ms(k, key, key->attempts - 1u);
+	} else if (m->reason == RING_RESTART && key->queue != RING_TOP) {
+		key->backoff_ms = RESTART_MS;
+	}
+	if (is_dead && fail_is_last(k, key))
+		schedule_park(k, key, m->token);
+	else if (schedule_decides(key))
+		schedule_admit(k, key, m->token);
 	else
-		key_pass(m->k, key, RING_PARKED, RING_NONE);
+		key_pass(k, key, RING_OFFERED, stays(m, heir) ? m->node : heir);
 	key->token = m->token;
 	key->reason = (uint8_t)m->reason;
 	key_end(m->k, key, &was, false);
@@ -118,7 +130,8 @@ static void ask(struct machine *k, struct ring_key *key, uint32_t owner)
 	bool other = owner != RING_NONE && owner != key->holder;
 	struct machine_was was;
 
-	if (key->state != (other ? RING_HELD : RING_RELEASING))
+	if (key->state != (other ? RING_HELD : RING_RELEASING) ||
+	    key->flags & RING_FLAG_CANCELLED)
 		return;
 	key_begin(k, key, &was);
 	key->state = other ? RING_RELEASING : RING_HELD;
@@ -143,7 +156,7 @@ static bool follows(const struct move *m, const struct ring_key *key)
 	uint32_t owner = m->k->owners[key->vnode];
 
 	if (owner == RING_NONE || owner == key->holder ||
-	    key->token == m->token)
+	    key->token == m->token || key->queue != RING_TOP)
 		return false;
 	return key->holder == m->before[key->vnode] ||
 	       (key->holder != RING_NONE &&
@@ -216,7 +229,7 @@ static void add_by_vnodes(struct move *m)
 			add_all(m, &n->held);
 	}
 	if (had_none)
-		add_all(m, &k->orphans);
+		add_all(m, &k->top.groups[GROUP_OPEN]);
 	free(has_lost);
 }
 
@@ -227,6 +240,7 @@ static void add_by_life(struct move *m)
 	const struct node *n = node_at(m->k, m->node);
 
 	snprintf(m->why, sizeof(m->why), RING_ERROR_NODE "%.240s", n->pub.name);
+	add_all(m, &n->jobs);
 	add_all(m, &n->held);
 	if (!n->pub.up)
 		add_queue(m, &n->offered);
@@ -266,7 +280,7 @@ void move_balance(struct machine *k, uint32_t from, uint32_t to, uint32_t n)
 	const struct move m = {.k = k, .node = RING_NONE, .token = ++k->token};
 
 	while (n-- > 0 && machine_waits_ms(k, from, k->now_ms) != UINT64_MAX)
-		move_offer(&m, queue_first(k, &node_at(k, from)->offered), to);
+		move_offer(&m, order_first(k, &node_at(k, from)->offered), to);
 }
 
 bool machine_is_moving(const struct machine *k)
@@ -276,7 +290,11 @@ bool machine_is_moving(const struct machine *k)
 
 bool machine_has_many_keys(const struct machine *k)
 {
-	return k->all.n > (uint64_t)MANY_SLICES * k->slice;
+	uint64_t n = k->top.all.n;
+
+	for (size_t i = 0; i < k->n_queues; i++)
+		n += k->queues[i]->pub.n_running;
+	return n > (uint64_t)MANY_SLICES * k->slice;
 }
 
 void machine_move(struct machine *k)
@@ -294,6 +312,9 @@ void machine_move(struct machine *k)
 	assert(n == NULL || n->pub.up || n->pub.n_keys == 0);
 	(void)n;
 	move_destroy(k);
+	if (k->owes_schedule)
+		schedule_run(k);
+	k->owes_schedule = false;
 }
 
 void machine_move_all(struct machine *k)

@@ -81,6 +81,7 @@ static void settle(struct machine *k, uint32_t node, enum ring_reason reason)
 {
 	move_begin(k, replan(k), node, reason);
 	election_on_life(k, node);
+	queues_on_life(k, node);
 	rows_clear(k, node_at(k, node));
 	if (k->events.on_node != NULL)
 		k->events.on_node(k->events.data, &node_at(k, node)->pub.id);
@@ -184,8 +185,10 @@ void machine_node_share(struct machine *k, const struct item *item)
 	n->weight = item->weight;
 	n->is_draining = item->is_draining;
 	move_begin(k, replan(k), RING_NONE, 0);
-	if (n->is_draining)
+	if (n->is_draining) {
 		election_on_life(k, node);
+		queues_on_life(k, node);
+	}
 	if (k->events.on_share != NULL)
 		k->events.on_share(k->events.data, node);
 }

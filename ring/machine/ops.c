@@ -30,8 +30,7 @@ static uint32_t heir(const struct machine *k, const struct ring_key *key)
 
 static bool works_on(const struct act *a)
 {
-	return a->key->holder == a->node &&
-	       (a->key->state == RING_HELD || a->key->state == RING_RELEASING);
+	return a->key->holder == a->node && ring_key_is_running(a->key);
 }
 
 /* May the node take the key? An open offer, which has no holder, is for all
@@ -40,7 +39,8 @@ static bool is_offered_to(const struct act *a)
 {
 	const struct ring_key *key = a->key;
 	bool is_open = key->holder == RING_NONE &&
-		       a->k->settings.claims == RING_CLAIMS_ANY;
+		       (a->k->settings.claims == RING_CLAIMS_ANY ||
+			key->queue != RING_TOP);
 
 	return key->state == RING_OFFERED && !key->submitting &&
 	       (key->holder == a->node || is_open);
@@ -51,40 +51,153 @@ static bool submits(const struct act *a)
 	return a->key->submitting && a->key->claimer == a->node;
 }
 
+static bool is_waiting(const struct ring_key *key)
+{
+	return key->state == RING_DELAYED || key->state == RING_BLOCKED;
+}
+
+/* ---- Attributes ---- */
+
+/* Check the attributes of the operation for this life of a key of q. Gives
+ * *after. */
+static int check_attributes(const struct act *a, const struct queue *q,
+			    uint64_t life, struct after **after)
+{
+	const struct ring_args *args = &a->op->args;
+
+	if (args->priority < -RING_PRIORITY_MAX ||
+	    args->priority > RING_PRIORITY_MAX ||
+	    (args->priority != 0 && q->pub.id == RING_TOP) ||
+	    !text_fits(args->item.base, args->item.len, RING_ITEM_MAX))
+		return -EINVAL;
+	if (!memory_has_room(a->k, a->op, a->key))
+		return -ENOSPC;
+	return depend_parse(a->k, q, life, args->after, after);
+}
+
+/* Set those that are named by sets. Takes after. */
+static void set_attributes(struct act *a, unsigned sets, struct after *after)
+{
+	const struct ring_args *args = &a->op->args;
+	struct ring_key *key = a->key;
+
+	if (sets & RING_SETS_PRIORITY)
+		key->priority = args->priority;
+	if (sets & RING_SETS_AT && args->at_us != key_at_us(key))
+		extra_of(key)->at_us = args->at_us;
+	if (sets & RING_SETS_ITEM && (args->item.len > 0 || key->extra != NULL))
+		text_replace(&extra_of(key)->item, args->item.base,
+			     args->item.len);
+	if (sets & RING_SETS_AFTER)
+		depend_set(a->k, key, after);
+	else
+		free(after);
+}
+
+static int op_set(struct act *a)
+{
+	struct ring_key *key = a->key;
+	unsigned sets = a->op->args.sets;
+	struct after *after;
+	struct machine_was was;
+
+	if (key->state == RING_DONE ||
+	    (ring_key_is_running(key) &&
+	     (!works_on(a) || sets != RING_SETS_AT)) ||
+	    (sets & RING_SETS_ITEM && !submits(a)))
+		return -EBUSY;
+	int rc = check_attributes(a, queue_of(a->k, key), key->id, &after);
+
+	if (rc != 0)
+		return rc;
+	key_begin(a->k, key, &was);
+	set_attributes(a, sets, after);
+	if (sets & (RING_SETS_AT | RING_SETS_AFTER) && !key->submitting &&
+	    (key->state == RING_OFFERED || is_waiting(key))) {
+		key->backoff_ms = 0;
+		schedule_admit(a->k, key, ++a->k->token);
+	}
+	key_end(a->k, key, &was, false);
+	return 0;
+}
+
+/* ---- Making a key ---- */
+
+/* May this node claim a key of q whose ring owner is owner? */
+static int check_claim(const struct act *a, const struct queue *q,
+		       uint32_t owner)
+{
+	const struct ring_args *args = &a->op->args;
+
+	if (args->at_us != 0 || args->after.len > 0)
+		return -EINVAL;
+	if (q->pub.id != RING_TOP)
+		return queue_may_start(a->k, q) ? 0 : -EBUSY;
+	return owner != a->node && a->k->settings.claims == RING_CLAIMS_OWNER
+		       ? -EREMOTE
+		       : 0;
+}
+
+/* The submission is complete, or goes on with this note. */
+static void mark_partial(struct act *a)
+{
+	if (a->key->queue == RING_TOP || !a->key->submitting)
+		return;
+	a->key->flags &= (uint8_t)~RING_FLAG_PARTIAL;
+	a->key->flags |= a->op->args.flags & RING_FLAG_PARTIAL;
+}
+
+static void begin_life(struct act *a, struct queue *q, uint32_t owner)
+{
+	struct ring_key *key = a->key;
+
+	if (a->op->type == RING_CLAIM) {
+		key->state = RING_HELD;
+		key->holder = a->node;
+		key->reason = RING_CLAIMED;
+		key->place = key->queue != RING_TOP ? key->id : 0;
+		queue_count_start(a->k, q);
+		return;
+	}
+	key->state = RING_OFFERED;
+	key->holder = key->queue == RING_TOP ? owner : RING_NONE;
+	key->reason = RING_SUBMITTED;
+	key->submitting = a->op->args.is_complete == 0;
+	mark_partial(a);
+	if (!key->submitting && schedule_decides(key))
+		schedule_admit(a->k, key, key->id);
+}
+
 /* Claim or submit a key. These are the two operations that make a life. */
 static int op_create(struct act *a)
 {
 	struct machine *k = a->k;
 	const struct entry_op *op = a->op;
-	uint32_t vnode, owner;
+	struct queue *q = queue_live(k, op->args.queue);
+	struct after *after;
 	struct machine_was was;
 
+	if (q == NULL)
+		return -ENOENT;
 	if (a->key != NULL && done_is_over(k, a->key)) {
 		key_destroy(k, a->key);
 		a->key = NULL;
 	}
 	if (a->key != NULL)
 		return -EEXIST;
-	vnode = placement_vnode(op->name, op->name_len, k->settings.vnodes);
-	owner = k->owners[vnode];
-	if (op->type == RING_CLAIM && owner != a->node &&
-	    k->settings.claims == RING_CLAIMS_OWNER)
-		return -EREMOTE;
-	if (!memory_has_room(k, op, NULL))
-		return -ENOSPC;
+	uint32_t vnode =
+		placement_vnode(op->name, op->name_len, k->settings.vnodes);
+	int rc = op->type == RING_CLAIM ? check_claim(a, q, k->owners[vnode])
+					: 0;
 
+	if (rc == 0)
+		rc = check_attributes(a, q, k->token + 1, &after);
+	if (rc != 0)
+		return rc;
 	a->key = key_create(k, a->node, op, &was);
 	a->key->vnode = (uint16_t)vnode;
-	if (op->type == RING_CLAIM) {
-		a->key->state = RING_HELD;
-		a->key->holder = a->node;
-		a->key->reason = RING_CLAIMED;
-	} else {
-		a->key->state = RING_OFFERED;
-		a->key->holder = owner;
-		a->key->reason = RING_SUBMITTED;
-		a->key->submitting = true;
-	}
+	set_attributes(a, ~0U, after);
+	begin_life(a, q, k->owners[vnode]);
 	key_end(k, a->key, &was, op->note_len > 0);
 	return 0;
 }
@@ -98,9 +211,13 @@ static int op_offer(struct act *a)
 	key_begin(a->k, a->key, &was);
 	a->key->submitting = false;
 	key_stamp(a->k, a->key);
+	if (schedule_decides(a->key))
+		schedule_admit(a->k, a->key, ++a->k->token);
 	key_end(a->k, a->key, &was, false);
 	return 0;
 }
+
+/* ---- Working on it ---- */
 
 static int op_note(struct act *a)
 {
@@ -113,6 +230,7 @@ static int op_note(struct act *a)
 	key_begin(a->k, a->key, &was);
 	key_set_note(a->k, a->key, a->op->note, a->op->note_len);
 	a->key->note_us = a->k->wall_us;
+	mark_partial(a);
 	key_end(a->k, a->key, &was, true);
 	return 0;
 }
@@ -124,41 +242,35 @@ static bool has_moved(const struct act *a)
 	uint32_t owner = heir(a->k, a->key);
 
 	return a->k->settings.claims == RING_CLAIMS_OWNER &&
-	       owner != RING_NONE && owner != a->node;
+	       a->key->queue == RING_TOP && owner != RING_NONE &&
+	       owner != a->node;
+}
+
+/* Is the key one that this node held before its daemon was restarted? Its
+ * command may still run, whatever the policy says now. */
+static bool is_kept_for(const struct act *a)
+{
+	return a->key->state == RING_DELAYED && a->key->backoff_ms > 0 &&
+	       a->key->reason == RING_RESTART && a->key->from == a->node;
 }
 
 static int op_take(struct act *a)
 {
+	const struct machine_user user = {a->node, a->op->uid, a->op->gid};
 	struct machine_was was;
 
-	if (!is_offered_to(a))
+	if (!is_kept_for(a) && (!is_offered_to(a) ||
+				!queue_may_start(a->k, queue_of(a->k, a->key))))
 		return -ENOENT;
 	key_begin(a->k, a->key, &was);
-	a->key->token = ++a->k->token;
-	a->key->holder = a->node;
-	a->key->state = has_moved(a) ? RING_RELEASING : RING_HELD;
-	a->key->uid = a->op->uid;
-	a->key->gid = a->op->gid;
-	a->key->backoff_ms = 0;
-	key_stamp(a->k, a->key);
+	schedule_start(a->k, a->key, &user);
+	if (has_moved(a))
+		a->key->state = RING_RELEASING;
 	key_end(a->k, a->key, &was, false);
 	return 0;
 }
 
-/* Take the key away from its holder, without a new one: it is parked or
- * done. */
-static void put_away(struct act *a, enum ring_state state)
-{
-	key_pass(a->k, a->key, state, RING_NONE);
-	a->key->token = ++a->k->token;
-	a->key->backoff_ms = 0;
-}
-
-static bool is_text(const struct entry_op *op)
-{
-	return op->note_len == 0 ||
-	       memchr(op->note, '\0', op->note_len) == NULL;
-}
+/* ---- Letting go of it ---- */
 
 /* Offer the key to the same node again; or to the heir, if the node drains and
  * so gets no offers. */
@@ -166,35 +278,108 @@ static void offer_again(struct act *a, uint32_t backoff_ms)
 {
 	bool drains = node_at(a->k, a->node)->pub.is_draining;
 
+	a->key->backoff_ms = backoff_ms;
+	if (schedule_decides(a->key)) {
+		schedule_admit(a->k, a->key, ++a->k->token);
+		return;
+	}
 	if (drains && heir(a->k, a->key) != RING_NONE) {
 		key_pass(a->k, a->key, RING_OFFERED, heir(a->k, a->key));
 		a->key->token = ++a->k->token;
 	}
 	a->key->state = RING_OFFERED;
-	a->key->backoff_ms = backoff_ms;
 	key_stamp(a->k, a->key);
+}
+
+/* Describe how the operation ends the work on its key. */
+static struct ending ending_of(const struct act *a, enum ring_outcome outcome)
+{
+	const struct entry_op *op = a->op;
+	struct ending e = {.outcome = outcome,
+			   .node = a->node,
+			   .is_unbegun = op->type == RING_RETURN,
+			   .status = op->args.status,
+			   .why = {op->note, op->note_len},
+			   .stderr_tail = op->args.stderr_tail};
+
+	if (outcome != RING_OUTCOME_FAILED)
+		return e;
+	if (op->args.outcome == RING_OUTCOME_TIMEOUT ||
+	    op->args.outcome == RING_OUTCOME_WORKER_DIED)
+		e.outcome = op->args.outcome;
+	if (e.why.len == strlen(RING_ERROR_WORKER) &&
+	    memcmp(e.why.base, RING_ERROR_WORKER, e.why.len) == 0)
+		e.outcome = RING_OUTCOME_WORKER_DIED;
+	return e;
+}
+
+static void record(struct act *a, enum ring_outcome outcome)
+{
+	const struct ending e = ending_of(a, outcome);
+
+	history_add(a->k, a->key, &e);
+}
+
+/* Park the key if it was cancelled. False: it was not. */
+static bool end_cancelled(struct act *a)
+{
+	const struct ending e = ending_of(a, RING_OUTCOME_CANCELLED);
+
+	if (!(a->key->flags & RING_FLAG_CANCELLED))
+		return false;
+	schedule_cancel(a->k, a->key, ++a->k->token, &e);
+	return true;
+}
+
+/* Delay the key if its holder has set a time. False: it has not. */
+static bool end_postponed(struct act *a)
+{
+	if (key_at_us(a->key) == 0)
+		return false;
+	record(a, RING_OUTCOME_POSTPONED);
+	a->key->place = 0;
+	offer_again(a, 0);
+	return true;
+}
+
+/* In a queue, a worker's death is treated like a node's: the key keeps its
+ * place, and only repeated failures delay it. */
+static void end_failed(struct act *a)
+{
+	struct ring_key *key = a->key;
+	const struct ending e = ending_of(a, RING_OUTCOME_FAILED);
+	bool has_died =
+		key->queue != RING_TOP && e.outcome == RING_OUTCOME_WORKER_DIED;
+
+	history_add(a->k, key, &e);
+	fail_count(a->k, key, a->op->note, a->op->note_len);
+	if (!has_died)
+		key->place = 0;
+	if (fail_is_last(a->k, key))
+		schedule_park(a->k, key, ++a->k->token);
+	else
+		offer_again(a, fail_backoff_ms(a->k, key,
+					       key->attempts - has_died));
+}
+
+static void end_excused(struct act *a)
+{
+	record(a, RING_OUTCOME_STOPPED);
+	text_replace(&a->key->error, a->op->note, a->op->note_len);
+	offer_again(a, 0);
 }
 
 static int op_give(struct act *a)
 {
-	struct ring_key *key = a->key;
 	struct machine_was was;
 
 	if (!works_on(a))
 		return -ENOENT;
-	key_begin(a->k, key, &was);
-	if (a->op->args.is_excused) {
-		fail_set_error(key, a->op->note, a->op->note_len);
-		offer_again(a, 0);
-	} else {
-		fail_count(a->k, key, a->op->note, a->op->note_len);
-		if (fail_is_last(a->k, key))
-			put_away(a, RING_PARKED);
-		else
-			offer_again(a, fail_backoff_ms(key->attempts));
-	}
-	key->reason = RING_GIVEN_BACK;
-	key_end(a->k, key, &was, false);
+	key_begin(a->k, a->key, &was);
+	if (!end_cancelled(a) && !end_postponed(a))
+		(a->op->args.is_excused ? end_excused : end_failed)(a);
+	a->key->reason = RING_GIVEN_BACK;
+	key_end(a->k, a->key, &was, false);
 	return 0;
 }
 
@@ -208,7 +393,8 @@ static int op_return(struct act *a)
 	if (!works_on(a))
 		return -ENOENT;
 	key_begin(a->k, a->key, &was);
-	offer_again(a, 0);
+	if (!end_cancelled(a) && !end_postponed(a))
+		offer_again(a, 0);
 	a->key->reason = is_new ? RING_SUBMITTED : RING_GIVEN_BACK;
 	key_end(a->k, a->key, &was, false);
 	return 0;
@@ -216,16 +402,54 @@ static int op_return(struct act *a)
 
 static int op_park(struct act *a)
 {
+	bool has_failed = works_on(a) && a->op->note_len > 0;
 	struct machine_was was;
 
-	if (!works_on(a) && !is_offered_to(a))
+	if (!works_on(a) && !is_offered_to(a) && !is_waiting(a->key))
 		return -ENOENT;
 	key_begin(a->k, a->key, &was);
-	if (works_on(a) && a->op->note_len > 0)
-		fail_count(a->k, a->key, a->op->note, a->op->note_len);
-	put_away(a, RING_PARKED);
+	if (!end_cancelled(a)) {
+		if (works_on(a))
+			record(a, has_failed ? RING_OUTCOME_FAILED
+					     : RING_OUTCOME_STOPPED);
+		if (has_failed)
+			fail_count(a->k, a->key, a->op->note, a->op->note_len);
+		schedule_park(a->k, a->key, ++a->k->token);
+	}
 	key_end(a->k, a->key, &was, false);
 	return 0;
+}
+
+/* No entry takes a key from a node that works on it (holes 4), so the holder is
+ * asked for it. */
+static int op_cancel(struct act *a)
+{
+	struct ring_key *key = a->key;
+	struct machine_was was;
+
+	if (key->state == RING_PARKED || key->state == RING_DONE)
+		return -ENOENT;
+	key_begin(a->k, key, &was);
+	key->flags |= RING_FLAG_CANCELLED;
+	if (key->state == RING_HELD) {
+		key->state = RING_RELEASING;
+		key->since_us = a->k->wall_us;
+	} else if (key->state != RING_RELEASING) {
+		end_cancelled(a);
+	}
+	key_end(a->k, key, &was, false);
+	return 0;
+}
+
+/* Offer the key to its heir, or let it wait in its queue. */
+static void offer_anew(struct act *a)
+{
+	if (schedule_decides(a->key)) {
+		schedule_admit(a->k, a->key, ++a->k->token);
+	} else {
+		key_pass(a->k, a->key, RING_OFFERED, heir(a->k, a->key));
+		a->key->token = ++a->k->token;
+	}
 }
 
 static int op_retry(struct act *a)
@@ -235,8 +459,11 @@ static int op_retry(struct act *a)
 	if (a->key->state != RING_PARKED && a->key->state != RING_DONE)
 		return -ENOENT;
 	key_begin(a->k, a->key, &was);
-	key_pass(a->k, a->key, RING_OFFERED, heir(a->k, a->key));
-	a->key->token = ++a->k->token;
+	record(a, RING_OUTCOME_RETRIED);
+	a->key->flags &= (uint8_t)~RING_FLAG_CANCELLED;
+	a->key->place = 0;
+	offer_anew(a);
+	a->key->token = a->k->token;
 	a->key->attempts = 0;
 	a->key->reason = RING_RETRIED;
 	key_end(a->k, a->key, &was, false);
@@ -268,12 +495,16 @@ static int op_let(struct act *a)
 	if (!works_on(a) || a->key->state != RING_RELEASING)
 		return -ENOENT;
 	key_begin(a->k, a->key, &was);
-	key_pass(a->k, a->key, RING_OFFERED, heir(a->k, a->key));
-	a->key->token = ++a->k->token;
-	a->key->reason = RING_MOVED;
+	if (!end_cancelled(a)) {
+		record(a, RING_OUTCOME_MOVED);
+		offer_anew(a);
+		a->key->reason = RING_MOVED;
+	}
 	key_end(a->k, a->key, &was, false);
 	return 0;
 }
+
+/* ---- Ending it ---- */
 
 /* Must another node finish the key? A key that is parked or done belongs to
  * none. */
@@ -285,10 +516,24 @@ static bool is_remote(const struct act *a)
 	return whose != RING_NONE && whose != a->node;
 }
 
+static void count_success(struct act *a)
+{
+	struct ring_queue *q = &queue_of(a->k, a->key)->pub;
+
+	if (q->id == RING_TOP)
+		return;
+	q->n_succeeded++;
+	q->last_done_us = a->k->wall_us;
+}
+
 static int op_finish(struct act *a)
 {
 	if (is_remote(a))
 		return -EREMOTE;
+	if (a->op->type == RING_FINISH && ring_key_is_discarded(a->key))
+		depend_fail(a->k, a->key, "discarded");
+	else if (a->key->state != RING_DONE)
+		count_success(a);
 	key_destroy(a->k, a->key);
 	a->key = NULL;
 	return 0;
@@ -296,19 +541,36 @@ static int op_finish(struct act *a)
 
 static int op_keep(struct act *a)
 {
+	struct ring_key *key = a->key;
 	struct machine_was was;
 
-	if (a->key->state == RING_DONE)
+	if (key->state == RING_DONE)
 		return -ENOENT;
-	if (is_remote(a) || a->k->settings.keep_s == 0)
+	if (is_remote(a) ||
+	    queue_policy(a->k, queue_of(a->k, key), RING_POLICY_KEEP) == 0)
 		return op_finish(a);
-	key_begin(a->k, a->key, &was);
-	a->key->submitting = false;
-	fail_set_error(a->key, NULL, 0);
-	put_away(a, RING_DONE);
-	key_end(a->k, a->key, &was, false);
+	key_begin(a->k, key, &was);
+	count_success(a);
+	if (a->op->args.outcome == RING_OUTCOME_SKIPPED) {
+		record(a, RING_OUTCOME_SKIPPED);
+		key->began_us = 0;
+	} else {
+		history_add_success(a->k, key);
+	}
+	depend_set(a->k, key, NULL);
+	if (key->extra != NULL)
+		key->extra->at_us = 0;
+	key->flags &= (uint8_t) ~(RING_FLAG_CANCELLED | RING_FLAG_PARTIAL);
+	key->submitting = false;
+	text_replace(&key->error, NULL, 0);
+	key_pass(a->k, key, RING_DONE, RING_NONE);
+	key->token = ++a->k->token;
+	key->backoff_ms = 0;
+	key_end(a->k, key, &was, false);
 	return 0;
 }
+
+/* ---- All operations ---- */
 
 static int (*const op_run[RING_N_OPS])(struct act *a) = {
 	[RING_CLAIM] = op_create, [RING_SUBMIT] = op_create,
@@ -317,6 +579,7 @@ static int (*const op_run[RING_N_OPS])(struct act *a) = {
 	[RING_PARK] = op_park,	  [RING_RETRY] = op_retry,
 	[RING_LET] = op_let,	  [RING_FINISH] = op_finish,
 	[RING_KEEP] = op_keep,	  [RING_RETURN] = op_return,
+	[RING_SET] = op_set,	  [RING_CANCEL] = op_cancel,
 };
 
 static bool creates(const struct entry_op *op)
@@ -332,7 +595,8 @@ static bool is_meant(const struct act *a)
 	const struct entry_op *op = a->op;
 	const struct ring_key *key = a->key;
 
-	if (key == NULL || (op->token != 0 && op->token != key->token))
+	if (key == NULL || (op->token != 0 && op->token != key->token) ||
+	    queue_of(a->k, key)->is_removed)
 		return false;
 	return op->id != 0 ? op->id == key->id : key->id > a->k->before_request;
 }
@@ -355,6 +619,19 @@ static void answer_key(struct machine_answer *answer,
 	answer->token = key->token;
 }
 
+/* Find the key with the operation's name. An id stands for the queue, too. */
+static struct ring_key *find(const struct act *a)
+{
+	const struct entry_op *op = a->op;
+	const struct ring_key *known = op->id != 0 && !creates(op)
+					       ? machine_find_id(a->k, op->id)
+					       : NULL;
+
+	return machine_find_in(a->k,
+			       known != NULL ? known->queue : op->args.queue,
+			       op->name, op->name_len);
+}
+
 static int run(struct act *a, struct machine_answer *answer)
 {
 	const struct entry_op *op = a->op;
@@ -366,9 +643,11 @@ static int run(struct act *a, struct machine_answer *answer)
 
 	if (op->note_len > (is_why ? RING_ERROR_MAX : RING_NOTE_MAX))
 		return -EFBIG;
-	if (is_why && !is_text(op))
+	if ((is_why && !text_fits(op->note, op->note_len, RING_ERROR_MAX)) ||
+	    !text_fits(op->args.stderr_tail.base, op->args.stderr_tail.len,
+		       RING_STDERR_MAX))
 		return -EINVAL;
-	a->key = machine_find(a->k, op->name, op->name_len);
+	a->key = find(a);
 	if (!creates(op) && !is_meant(a))
 		return -ENOENT;
 	answer_key(answer, a->key); /* as it was before the operation */
@@ -392,6 +671,10 @@ void machine_op(struct machine *k, uint32_t node, const struct entry_op *op,
 	}
 	if (machine_op_is(op->type, OP_ELECTION)) {
 		election_op(k, node, op, answer);
+		return;
+	}
+	if (machine_op_is(op->type, OP_QUEUE)) {
+		answer->rc = queues_op(k, node, op, answer);
 		return;
 	}
 	if (op->type == RING_MEMORY) {

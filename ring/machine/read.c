@@ -5,6 +5,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "gossip/base/util.h"
+
 const struct ring_node *machine_node(const struct machine *k, uint32_t node)
 {
 	const struct node *n = node_at(k, node);
@@ -52,23 +54,21 @@ uint32_t machine_vnode_owner(const struct machine *k, uint32_t vnode)
 	return k->owners[vnode];
 }
 
-static const struct ids *view_list(const struct machine *k, enum ring_view view,
-				   uint32_t node)
+static const struct ids *view_list(const struct queue *q, enum ring_view view,
+				   const struct node *n, bool is_open)
 {
-	const struct node *n = node_at(k, node);
-
 	switch (view) {
 	case RING_VIEW_KEYS:
-		return &k->all;
+		return &q->all;
 	case RING_VIEW_PARKED:
-		return &k->parked;
+		return &q->groups[GROUP_PARKED];
 	case RING_VIEW_DONE:
-		return &k->done;
+		return &q->groups[GROUP_DONE];
 	case RING_VIEW_OWNED:
 		return n != NULL ? &n->held : NULL;
 	case RING_VIEW_RECOVER:
-		if (node == RING_NONE)
-			return &k->orphans;
+		if (is_open)
+			return &q->groups[GROUP_OPEN];
 		return n != NULL ? &n->offered : NULL;
 	case RING_VIEW_RELEASE:
 		return n != NULL ? &n->releasing : NULL;
@@ -77,13 +77,148 @@ static const struct ids *view_list(const struct machine *k, enum ring_view view,
 	}
 }
 
+static const uint64_t *lend(const struct ids *list, size_t *n)
+{
+	*n = list != NULL ? list->n : 0;
+	return list != NULL ? list->at : NULL;
+}
+
 const uint64_t *machine_list(const struct machine *k, enum ring_view view,
 			     uint32_t node, size_t *n)
 {
-	const struct ids *list = view_list(k, view, node);
+	return lend(
+		view_list(&k->top, view, node_at(k, node), node == RING_NONE),
+		n);
+}
 
-	*n = list != NULL ? list->n : 0;
-	return list != NULL ? list->at : NULL;
+const uint64_t *machine_list_in(const struct machine *k, uint32_t queue,
+				enum ring_view view, size_t *n)
+{
+	const struct queue *q = queue_live(k, queue);
+
+	return lend(q != NULL ? view_list(q, view, NULL, false) : NULL, n);
+}
+
+const uint64_t *machine_jobs(const struct machine *k, uint32_t node, size_t *n)
+{
+	const struct node *of = node_at(k, node);
+
+	return lend(of != NULL ? &of->jobs : NULL, n);
+}
+
+uint64_t *machine_list_all(const struct machine *k, size_t *n)
+{
+	static const enum ring_view views[] = {RING_VIEW_KEYS, RING_VIEW_DONE};
+	uint64_t *ids = xmalloc((k->by_id.n + 1) * sizeof(*ids));
+
+	*n = 0;
+	for (size_t v = 0; v < 2; v++)
+		for (const struct queue *q = &k->top; q; q = queue_next(k, q)) {
+			const struct ids *list =
+				view_list(q, views[v], NULL, false);
+
+			for (uint32_t i = 0; i < list->n; i++)
+				ids[(*n)++] = list->at[i];
+		}
+	return ids;
+}
+
+size_t machine_n_unfinished(const struct machine *k)
+{
+	size_t n = 0;
+
+	for (const struct queue *q = &k->top; q != NULL; q = queue_next(k, q))
+		n += q->all.n;
+	return n;
+}
+
+const struct ring_queue *machine_queue(const struct machine *k,
+				       const char *name)
+{
+	const struct queue *q = queue_named(k, name, strlen(name));
+
+	return q != NULL ? &q->pub : NULL;
+}
+
+const struct ring_queue *machine_queue_id(const struct machine *k, uint32_t id)
+{
+	const struct queue *q = queue_live(k, id);
+
+	return q != NULL ? &q->pub : NULL;
+}
+
+const struct ring_queue *machine_next_queue(const struct machine *k,
+					    const struct ring_queue *pub)
+{
+	const struct queue *q =
+		pub != NULL ? (const struct queue *)pub : &k->top;
+
+	do
+		q = queue_next(k, q);
+	while (q != NULL && q->is_removed);
+	return q != NULL ? &q->pub : NULL;
+}
+
+uint64_t machine_oldest_us(const struct machine *k, uint32_t queue)
+{
+	const struct queue *q = queue_live(k, queue);
+	const struct ring_key *key =
+		q != NULL ? order_first(k, &q->by_age) : NULL;
+
+	return key != NULL ? key->since_us : 0;
+}
+
+bool machine_may_start(const struct machine *k, uint32_t queue)
+{
+	const struct queue *q = queue_live(k, queue);
+
+	return q != NULL && queue_may_start(k, q);
+}
+
+size_t machine_window(const struct machine *k, uint32_t queue,
+		      uint64_t out[RING_WINDOW])
+{
+	const struct queue *q = queue_live(k, queue);
+
+	if (q == NULL)
+		return 0;
+	const struct ids *once = &q->groups[GROUP_ONCE];
+	size_t n = order_turns(k, &q->groups[GROUP_READY], out, RING_WINDOW);
+
+	for (uint32_t i = 0; i < once->n && n < RING_WINDOW; i++)
+		out[n++] = once->at[i];
+	return n;
+}
+
+uint64_t machine_queue_version(const struct machine *k, uint32_t queue)
+{
+	const struct queue *q = queue_live(k, queue);
+
+	return q != NULL ? q->version : 0;
+}
+
+uint32_t machine_demand(const struct machine *k, uint32_t queue,
+			const struct machine_user *user)
+{
+	const struct queue *q = queue_live(k, queue);
+	const struct demand *d = q != NULL ? demand_find(q, user) : NULL;
+
+	return d != NULL ? d->n : 0;
+}
+
+void machine_each_demand(const struct machine *k, uint32_t node,
+			 machine_demand_cb cb, void *data)
+{
+	for (const struct queue *q = &k->top; q != NULL; q = queue_next(k, q))
+		for (const struct demand *d = q->demands; d; d = d->next)
+			if (d->user.node == node)
+				cb(data, q->pub.id, &d->user);
+}
+
+struct machine_due machine_due(const struct machine *k)
+{
+	return (struct machine_due){least(k->due.ms, machine_forget_ms(k)),
+				    k->due.us};
 }
 
 const struct ring_settings *machine_settings(const struct machine *k)
@@ -131,11 +266,11 @@ uint64_t machine_waits_ms(const struct machine *k, uint32_t node,
 {
 	const struct node *n = node_at(k, node);
 	const struct ring_key *first =
-		n != NULL ? queue_first(k, &n->offered) : NULL;
+		n != NULL ? order_first(k, &n->offered) : NULL;
 
-	if (first == NULL || queue_since_ms(first) > now_ms)
+	if (first == NULL || order_since_ms(first) > now_ms)
 		return UINT64_MAX;
-	return queue_since_ms(first);
+	return order_since_ms(first);
 }
 
 size_t machine_n_waiting(const struct machine *k, uint32_t node,
@@ -143,7 +278,7 @@ size_t machine_n_waiting(const struct machine *k, uint32_t node,
 {
 	const struct node *n = node_at(k, node);
 
-	return n != NULL ? queue_count(k, &n->offered, now_ms, 0, most) : 0;
+	return n != NULL ? order_count(k, &n->offered, now_ms, 0, most) : 0;
 }
 
 uint64_t machine_now_ms(const struct machine *k)

@@ -5,7 +5,7 @@
  *           | note_us u64 | holder u32 | from u32 | claimer u32 | uid u32
  *           | gid u32 | backoff_ms u32 | attempts u16 | state u8 | reason u8
  *           | submitting u8 | name_len u8 | name | error_len u16 | error
- *           | note_len u32 | note | tagged fields (schema.c)
+ *           | note_len u32 | note | tagged fields (schema.c, extra.c)
  *
  *   meta    version u8 | hash u64 | n_keys u64 | head | rows | elections | tail
  *   tail    version 1, at feature level 1: memory_mib u32, if it was ever set
@@ -49,6 +49,9 @@ enum meta_tag {
 	META_LEVEL = 1,
 	META_MEMORY = 2,
 	META_SETTINGS = 3,
+	META_LAST_QUEUE = 4,
+	META_QUEUE = 5,	   /* one for each: see queues.c */
+	META_FAILURES = 6, /* see depend.c */
 };
 
 /* ---- To the store ---- */
@@ -103,6 +106,23 @@ static void put_rows(struct buf *b, const struct node *n)
 			row_put(b, n->rows[i]);
 }
 
+static void put_queues(struct buf *b, const struct machine *k)
+{
+	struct buf inner = {0};
+
+	if (k->last_queue != 0)
+		field_put_number(b, META_LAST_QUEUE, k->last_queue);
+	for (size_t i = 0; i < k->n_queues; i++) {
+		queue_put(&inner, k->queues[i]);
+		field_put_nested(b, META_QUEUE, &inner);
+	}
+	if (k->n_failures > 0) {
+		depend_put(&inner, k);
+		field_put_nested(b, META_FAILURES, &inner);
+	}
+	free(inner.base);
+}
+
 static void put_tail(struct buf *b, const struct machine *k)
 {
 	struct buf settings = {0};
@@ -118,11 +138,12 @@ static void put_tail(struct buf *b, const struct machine *k)
 	ring_settings_put(&settings, &k->settings, k->level);
 	field_put_nested(b, META_SETTINGS, &settings);
 	free(settings.base);
+	put_queues(b, k);
 }
 
 static uint64_t n_keys(const struct machine *k)
 {
-	return (uint64_t)k->all.n + k->done.n;
+	return k->by_id.n;
 }
 
 uint64_t machine_hash(const struct machine *k)
@@ -149,7 +170,7 @@ void machine_encode_key(struct buf *record, const struct ring_key *key)
 	key_put_record(record, key);
 	assert(record->base[STORE_NAME_AT] == key->name_len);
 	buf_put(record, key->note, key->note_len);
-	schema_put(&schema_key, record, key);
+	key_put_fields(record, key);
 }
 
 static void collect_key(struct machine *k, struct ring_key *key,
@@ -239,9 +260,10 @@ static bool fields_valid(const struct ring_key *key)
 	bool held = key->state == RING_HELD || key->state == RING_RELEASING;
 
 	return key->id > 0 && key->id <= key->token &&
-	       key->state <= RING_DONE && key->reason <= RING_RETRIED &&
+	       key->state <= RING_BLOCKED && key->reason <= RING_RETRIED &&
 	       (!held || key->holder != RING_NONE) &&
 	       (key->state < RING_PARKED || key->holder == RING_NONE) &&
+	       (held || key->queue == RING_TOP || key->holder == RING_NONE) &&
 	       key->submitting <= (key->state == RING_OFFERED);
 }
 
@@ -253,7 +275,7 @@ static struct ring_key *get_key(struct machine *k,
 
 	memcpy(key, fields, offsetof(struct ring_key, name_len));
 	table_insert(&k->by_id, key);
-	ids_push(&k->all, key->id); /* until the lists are built */
+	ids_push(&k->top.all, key->id); /* until the lists are built */
 	return key;
 }
 
@@ -274,20 +296,21 @@ int machine_load_key(struct machine *k, const void *record, size_t len)
 	error = bytes_take(&r, error_len);
 	note_len = bytes_u32(&r);
 	note = bytes_take(&r, note_len);
-	if (!schema_get(&schema_key, r, &fields) || note_len > RING_NOTE_MAX ||
-	    error_len > RING_ERROR_MAX ||
-	    (error_len > 0 && memchr(error, '\0', error_len) != NULL) ||
+	if (!schema_get(&schema_key, &r, &fields) || note_len > RING_NOTE_MAX ||
+	    !text_fits(error, error_len, RING_ERROR_MAX) ||
 	    name_check(name, name_len) != 0 || !fields_valid(&fields) ||
 	    machine_find_id(k, fields.id) != NULL)
 		return -EBADMSG;
 
 	key = get_key(k, &fields, name, name_len);
-	fail_set_error(key, error, error_len);
+	text_replace(&key->error, error, error_len);
 	key->note_len = note_len;
 	if (note_len > 0) {
 		key->note = xmalloc(note_len);
 		memcpy(key->note, note, note_len);
 	}
+	if (!extra_get(r, key))
+		return -EBADMSG;
 	key_loaded(k, key);
 	return 0;
 }
@@ -414,6 +437,17 @@ static int get_memory(struct bytes_in *r, struct machine *k)
 			  k->memory_mib <= RING_MEMORY_MIB_MAX);
 }
 
+static bool get_queues(struct bytes_in *r, struct field f, struct machine *k)
+{
+	if (f.tag == META_LAST_QUEUE)
+		k->last_queue = (uint32_t)field_number(r, f, RING_NONE - 1);
+	else if (f.tag == META_FAILURES)
+		buf_put(&k->loaded_failures, f.value.at, bytes_left(&f.value));
+	else
+		return f.tag == META_QUEUE && queue_get(f.value, k);
+	return true;
+}
+
 static int get_tagged(struct bytes_in *r, struct machine *k)
 {
 	struct ring_settings settings = ring_settings_unset();
@@ -425,8 +459,9 @@ static int get_tagged(struct bytes_in *r, struct machine *k)
 		else if (f.tag == META_MEMORY)
 			k->memory_mib = (uint32_t)field_number(
 				r, f, RING_MEMORY_MIB_MAX);
-		else if (f.tag != META_SETTINGS ||
-			 !ring_settings_get(f.value, &settings))
+		else if (f.tag == META_SETTINGS
+				 ? !ring_settings_get(f.value, &settings)
+				 : !get_queues(r, f, k))
 			return -EBADMSG;
 	}
 	ring_settings_add(&k->settings, &settings, 1);
@@ -474,8 +509,8 @@ static int list_key(struct machine *k, struct ring_key *key)
 {
 	if (!is_node(k, key->holder) ||
 	    (key->submitting && node_at(k, key->claimer) == NULL) ||
-	    key->token > k->token ||
-	    machine_find(k, key->name, key->name_len) != NULL)
+	    key->token > k->token || queue_of(k, key) == NULL ||
+	    machine_find_in(k, key->queue, key->name, key->name_len) != NULL)
 		return -EBADMSG;
 	table_insert(&k->by_name, key);
 	key->vnode = (uint16_t)placement_vnode(key->name, key->name_len,
@@ -486,15 +521,18 @@ static int list_key(struct machine *k, struct ring_key *key)
 
 int machine_load_end(struct machine *k)
 {
-	struct ids loaded = k->all;
+	struct ids loaded = k->top.all;
 	int rc = bad_unless(loaded.n == k->loaded_keys &&
 			    (k->started || loaded.n == 0));
 
-	k->all = (struct ids){0};
+	k->top.all = (struct ids){0};
 	table_reserve(&k->by_name, loaded.n);
 	for (uint32_t i = 0; rc == 0 && i < loaded.n; i++)
 		rc = list_key(k, machine_find_id(k, loaded.at[i]));
+	if (rc == 0)
+		rc = bad_unless(depend_load_end(k, &loaded));
 	ids_finish(&loaded);
+	schedule_look(k);
 	if (rc == 0)
 		rc = bad_unless(machine_hash(k) == k->loaded_hash);
 	if (rc == 0)

@@ -25,6 +25,8 @@ static const struct op_kind op_kinds[RING_OPS_END] = {
 	[RING_FINISH] = {1, OP_KEY | OP_RELEASES},
 	[RING_KEEP] = {1, OP_KEY | OP_RELEASES},
 	[RING_RETURN] = {1, OP_KEY | OP_RELEASES},
+	[RING_SET] = {3, OP_KEY},
+	[RING_CANCEL] = {3, OP_KEY},
 
 	[RING_ELECT] = {1, OP_ELECTION},
 	[RING_SET_TTL] = {1, OP_ELECTION},
@@ -36,21 +38,60 @@ static const struct op_kind op_kinds[RING_OPS_END] = {
 	[RING_REMOVE] = {1, OP_ELECTION},
 
 	[RING_MEMORY] = {1, 0},
+
+	[RING_MAKE_QUEUE] = {3, OP_QUEUE | OP_STORES},
+	[RING_REMOVE_QUEUE] = {3, OP_QUEUE},
+	[RING_SET_POLICY] = {3, OP_QUEUE},
+	[RING_DEMAND] = {3, OP_QUEUE},
 };
 
 struct column {
 	uint32_t tag;
 	unsigned level;
-	struct field_member member;
+	struct field_member member; /* a number, or a struct ring_bytes */
 };
 
 static const struct column arg_columns[] = {
 	{1, 2, FIELD_MEMBER(struct ring_args, flags)},
 	{2, 2, FIELD_MEMBER(struct ring_args, is_excused)},
+	{3, 3, FIELD_MEMBER(struct ring_args, queue)},
+	{4, 3, FIELD_MEMBER(struct ring_args, is_complete)},
+	{5, 3, FIELD_MEMBER(struct ring_args, sets)},
+	{6, 3, FIELD_MEMBER(struct ring_args, priority)},
+	{7, 3, FIELD_MEMBER(struct ring_args, at_us)},
+	{8, 3, FIELD_MEMBER(struct ring_args, after)},
+	{9, 3, FIELD_MEMBER(struct ring_args, item)},
+	{10, 3, FIELD_MEMBER(struct ring_args, outcome)},
+	{11, 3, FIELD_MEMBER(struct ring_args, status)},
+	{12, 3, FIELD_MEMBER(struct ring_args, stderr_tail)},
 };
 
 static const struct column key_columns[] = {
 	{1, 2, FIELD_MEMBER(struct ring_key, flags)},
+	{2, 3, FIELD_MEMBER(struct ring_key, queue)},
+	{3, 3, FIELD_MEMBER(struct ring_key, priority)},
+	{4, 3, FIELD_MEMBER(struct ring_key, place)},
+};
+
+static const struct column queue_columns[] = {
+	{1, 3, FIELD_MEMBER(struct queue, pub.id)},
+	{2, 3, FIELD_MEMBER(struct queue, pub.uid)},
+	{3, 3, FIELD_MEMBER(struct queue, pub.gid)},
+	{4, 3, FIELD_MEMBER(struct queue, pub.made_us)},
+	{5, 3, FIELD_MEMBER(struct queue, pub.n_succeeded)},
+	{6, 3, FIELD_MEMBER(struct queue, pub.n_failed)},
+	{7, 3, FIELD_MEMBER(struct queue, pub.last_done_us)},
+	{8, 3, FIELD_MEMBER(struct queue, is_removed)},
+	{9, 3, FIELD_MEMBER(struct queue, newest)},
+	{10, 3, FIELD_MEMBER(struct queue, busy_us)},
+	{32, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_LIMIT])},
+	{33, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_RATE])},
+	{34, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_PAUSED])},
+	{35, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_ATTEMPTS])},
+	{36, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_BACKOFF])},
+	{37, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_TIMEOUT])},
+	{38, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_KEEP])},
+	{39, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_SPREAD])},
 };
 
 struct schema {
@@ -60,13 +101,31 @@ struct schema {
 
 const struct schema schema_args = {arg_columns, N_OF(arg_columns)};
 const struct schema schema_key = {key_columns, N_OF(key_columns)};
+const struct schema schema_queue = {queue_columns, N_OF(queue_columns)};
+
+static bool is_bytes(const struct column *c)
+{
+	return c->member.size == sizeof(struct ring_bytes);
+}
+
+static struct ring_bytes *bytes_of(const struct column *c, const void *base)
+{
+	return (struct ring_bytes *)((const char *)base + c->member.offset);
+}
+
+/* Get the number in a column, or the length of its bytes. */
+static uint64_t value_of(const struct column *c, const void *base)
+{
+	return is_bytes(c) ? bytes_of(c, base)->len
+			   : field_member_get(c->member, base);
+}
 
 unsigned schema_level(const struct schema *s, const void *base)
 {
 	unsigned level = 1;
 
 	for (const struct column *c = s->columns; c < s->columns + s->n; c++)
-		if (c->level > level && field_member_get(c->member, base) != 0)
+		if (c->level > level && value_of(c, base) != 0)
 			level = c->level;
 	return level;
 }
@@ -74,30 +133,42 @@ unsigned schema_level(const struct schema *s, const void *base)
 void schema_put(const struct schema *s, struct buf *b, const void *base)
 {
 	for (const struct column *c = s->columns; c < s->columns + s->n; c++) {
-		uint64_t number = field_member_get(c->member, base);
+		uint64_t value = value_of(c, base);
 
-		if (number != 0)
-			field_put_number(b, c->tag, number);
+		if (value != 0 && is_bytes(c))
+			field_put(b, c->tag, bytes_of(c, base)->base, value);
+		else if (value != 0)
+			field_put_number(b, c->tag, value);
 	}
 }
 
-bool schema_get(const struct schema *s, struct bytes_in in, void *base)
+static bool get_column(const struct column *c, struct bytes_in *in,
+		       struct field f, void *base)
+{
+	if (is_bytes(c))
+		*bytes_of(c, base) = (struct ring_bytes){
+			(const char *)f.value.at, bytes_left(&f.value)};
+	else if (!field_member_set(c->member, base,
+				   field_number(in, f, UINT64_MAX)))
+		return false;
+	return value_of(c, base) != 0;
+}
+
+bool schema_get(const struct schema *s, struct bytes_in *in, void *base)
 {
 	const struct column *c = s->columns;
 	const struct column *end = c + s->n;
+	struct bytes_in rest = *in;
 	struct field f;
 
-	while (field_next(&in, &f)) {
-		uint64_t number = field_number(&in, f, UINT64_MAX);
-
+	for (; field_next(&rest, &f) && f.tag < SCHEMA_TAGS; c++) {
 		while (c < end && c->tag != f.tag)
 			c++;
-		if (c == end || number == 0 ||
-		    !field_member_set(c->member, base, number))
+		if (c == end || !get_column(c, &rest, f, base))
 			return false;
-		c++;
+		*in = rest;
 	}
-	return !in.bad;
+	return !rest.bad;
 }
 
 struct op_kind machine_op_kind(enum ring_op_type type)

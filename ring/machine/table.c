@@ -39,6 +39,7 @@ void key_free(struct ring_key *key)
 {
 	free(key->note);
 	free(key->error);
+	extra_free(key->extra);
 	free(slot_of(key));
 }
 
@@ -54,10 +55,20 @@ static uint64_t hash_life(uint64_t id)
 	return hash_bytes(&group, sizeof(group)) + id % NEIGHBOURS;
 }
 
+/* The same name in many queues must not fill one bucket. */
+static uint64_t hash_name(uint32_t queue, const char *name, size_t len)
+{
+	uint64_t hash = hash_bytes(name, len);
+
+	return queue == RING_TOP ? hash
+				 : hash ^ hash_bytes(&queue, sizeof(queue));
+}
+
 static uint64_t hash_key(const struct table *t, const struct ring_key *key)
 {
-	return t->kind == TABLE_NAMES ? hash_bytes(key->name, key->name_len)
-				      : hash_life(key->id);
+	return t->kind == TABLE_NAMES
+		       ? hash_name(key->queue, key->name, key->name_len)
+		       : hash_life(key->id);
 }
 
 static struct ring_key **next_of(const struct table *t,
@@ -141,13 +152,14 @@ void table_remove(struct table *t, const struct ring_key *key)
 		table_resize(t, (t->now.mask + 1) / 2);
 }
 
-struct ring_key *machine_find(const struct machine *k, const char *name,
-			      size_t len)
+struct ring_key *machine_find_in(const struct machine *k, uint32_t queue,
+				 const char *name, size_t len)
 {
-	struct ring_key *key = *bucket_of(&k->by_name, hash_bytes(name, len));
+	struct ring_key *key =
+		*bucket_of(&k->by_name, hash_name(queue, name, len));
 
-	while (key != NULL &&
-	       (key->name_len != len || memcmp(key->name, name, len) != 0))
+	while (key != NULL && (key->queue != queue || key->name_len != len ||
+			       memcmp(key->name, name, len) != 0))
 		key = slot_of(key)->next[TABLE_NAMES];
 	return key;
 }

@@ -28,7 +28,7 @@ struct applied_event {
 		struct {
 			uint64_t id, by; /* by: number of our request, or 0 */
 			struct machine_was was;
-			bool note, submitting;
+			bool note, submitting, is_held;
 		} key;
 		struct {
 			struct machine_origin origin;
@@ -73,6 +73,12 @@ static void on_key(void *ring, struct ring_key *key,
 	e->key.was = *was;
 	e->key.note = note;
 	e->key.submitting = key->submitting;
+	e->key.is_held = key->state == RING_HELD;
+	/* A worker waits for it, as a caller does for its answer. */
+	if (key->flags & RING_FLAG_DISPATCHED && e->key.is_held &&
+	    was->token != key->token && key->holder != r->life.self &&
+	    r->log.status.is_leader)
+		group_hurry(r->group, &machine_node(r->keys, key->holder)->id);
 }
 
 static void on_request(void *ring, const struct machine_origin *origin)
@@ -125,6 +131,7 @@ struct machine *applied_machine(struct ring *r)
 					.on_node = on_node,
 					.on_share = on_share,
 					.on_election = elections_on_change,
+					.on_queue = queues_on_change,
 					.data = r};
 	struct machine *k = machine_create(&events);
 
@@ -140,11 +147,13 @@ static bool must_move_now(const struct ring *r)
 {
 	uint32_t self = machine_find_node(r->keys, &r->config.id);
 	uint64_t index = machine_index(r->keys);
-	size_t n_held;
+	size_t n_held, n_jobs;
 
 	machine_list(r->keys, RING_VIEW_OWNED, self, &n_held);
+	machine_jobs(r->keys, self, &n_jobs);
 	return !r->is_open || index <= r->succession.index ||
-	       (n_held > 0 && machine_node(r->keys, self)->epoch == index);
+	       (n_held + n_jobs > 0 &&
+		machine_node(r->keys, self)->epoch == index);
 }
 
 int applied_entry(struct ring *r, uint64_t index, const void *bytes, size_t len)
@@ -181,11 +190,13 @@ static void tell_key(struct ring *r, const struct applied_event *e)
 		.by = e->key.by != 0 ? request_find(r, e->key.by) : NULL,
 		.note = e->key.note,
 		.submitting = e->key.submitting,
+		.is_held = e->key.is_held,
 	};
 
 	if (key == NULL)
 		return; /* its life is over: a later event says so */
 	view_on_key(r, key, &event);
+	next_on_key(r, key);
 	if (e->key.was.state != key->state)
 		handover_on_key(r, key);
 }
@@ -209,6 +220,8 @@ static void tell_answer(struct ring *r, const struct applied_event *e)
 
 	if (p == NULL) /* a repeat, which was answered before */
 		return;
+	if (p->req == NULL && p->ops[0].type == RING_DEMAND)
+		next_review(r);
 	if (e->answer.rc == 0)
 		doubt_on_answer(r, p, answers);
 	request_on_answer(r, p, e->answer.rc, answers, e->answer.n);
@@ -221,7 +234,9 @@ static void tell_replaced(struct ring *r)
 		view_replace(r, r->old_keys);
 		doubt_on_replaced(r, r->old_keys);
 		elections_replace(r, r->old_keys);
+		queues_replace(r, r->old_keys);
 	}
+	next_review(r);
 	expire_again(r);
 	handover_start(r);
 	life_reload(r);
@@ -250,6 +265,7 @@ static void tell(struct ring *r, const struct applied_event *e)
 	case APPLIED_SHARE:
 		if (e->node == r->life.self) {
 			view_on_share(r);
+			next_review(r);
 			log_on_calm(r);
 		}
 		out_status(r);

@@ -11,18 +11,19 @@
 void doubt_on_replaced(struct ring *r, const struct machine *old)
 {
 	size_t n;
-	const uint64_t *ids =
-		machine_list(r->keys, RING_VIEW_KEYS, RING_NONE, &n);
+	uint64_t *ids = machine_list_all(r->keys, &n);
 
 	for (size_t i = 0; i < n; i++) {
 		struct ring_key *key = machine_find_id(r->keys, ids[i]);
 
-		if (machine_find_id(old, ids[i]) == NULL &&
+		if (key->state != RING_DONE &&
+		    machine_find_id(old, ids[i]) == NULL &&
 		    request_may_have_made(r, key, NULL)) {
 			key->hidden |= HIDDEN_DOUBT;
 			r->doubt_seq = r->requests.next_seq;
 		}
 	}
+	free(ids);
 }
 
 /* Operation i of p was answered, and may have made a doubtful key. If it did
@@ -31,8 +32,7 @@ void doubt_on_replaced(struct ring *r, const struct machine *old)
 static void settle(struct ring *r, const struct ring_pending *p, size_t i,
 		   const struct machine_answer *a)
 {
-	const char *name = p->ops[i].name;
-	struct ring_key *key = machine_find(r->keys, name, strlen(name));
+	struct ring_key *key = request_key(r, &p->ops[i]);
 
 	if (key == NULL || !(key->hidden & HIDDEN_DOUBT))
 		return;
@@ -62,12 +62,13 @@ void doubt_run(struct ring *r)
 {
 	const struct ring_pending *first = r->requests.first;
 	size_t n;
-	const uint64_t *ids;
+	uint64_t *ids;
 
 	if (r->doubt_seq == 0 || (first != NULL && first->seq < r->doubt_seq))
 		return;
 	r->doubt_seq = 0;
-	ids = machine_list(r->keys, RING_VIEW_KEYS, RING_NONE, &n);
+	ids = machine_list_all(r->keys, &n);
 	for (size_t i = 0; i < n; i++)
 		view_unmark(r, machine_find_id(r->keys, ids[i]), HIDDEN_DOUBT);
+	free(ids);
 }

@@ -68,6 +68,9 @@ void handover_start(struct ring *r)
 	h->head = h->n = h->n_sent = 0;
 	for (size_t i = 0; i < n; i++)
 		handover_on_key(r, machine_find_id(r->keys, ids[i]));
+	ids = machine_jobs(r->keys, r->life.self, &n);
+	for (size_t i = 0; i < n; i++)
+		handover_on_key(r, machine_find_id(r->keys, ids[i]));
 }
 
 static void take_answer(struct ring *r)

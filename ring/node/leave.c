@@ -82,9 +82,8 @@ static bool is_last(const struct ring *r)
 static bool would_lose(struct ring *r)
 {
 	int n = n_behind(r);
-	size_t n_keys;
+	size_t n_keys = machine_n_unfinished(r->keys);
 
-	machine_list(r->keys, RING_VIEW_KEYS, RING_NONE, &n_keys);
 	if (n_keys > 0)
 		snprintf(r->leave.why, sizeof(r->leave.why),
 			 "no other node could take over the %zu unfinished "

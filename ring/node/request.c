@@ -74,8 +74,42 @@ static size_t copy_size(const struct ring_op *ops, size_t n)
 	size_t size = 0;
 
 	for (size_t i = 0; i < n; i++)
-		size += strlen(ops[i].name) + 1 + ops[i].note_len;
+		size += strlen(ops[i].name) + 1 + ops[i].note_len +
+			ops[i].args.after.len + ops[i].args.item.len +
+			ops[i].args.stderr_tail.len;
 	return size;
+}
+
+struct ring_key *request_key(const struct ring *r, const struct ring_op *op)
+{
+	const struct ring_key *known =
+		op->id != 0 ? machine_find_id(r->keys, op->id) : NULL;
+
+	return machine_find_in(r->keys,
+			       known != NULL ? known->queue : op->args.queue,
+			       op->name, strlen(op->name));
+}
+
+/* Get the arguments of op without those that only describe an attempt, if the
+ * cluster keeps no history yet. */
+static struct ring_args args_of(const struct ring *r, const struct ring_op *op)
+{
+	struct ring_args args = op->args;
+
+	if (machine_level(r->keys) < RING_QUEUES_LEVEL) {
+		args.outcome = 0;
+		args.status = 0;
+		args.stderr_tail.len = 0;
+	}
+	return args;
+}
+
+/* Copy the bytes to *at, and move that on. */
+static void copy_bytes(struct ring_bytes *bytes, char **at)
+{
+	if (bytes->len > 0)
+		bytes->base = memcpy(*at, bytes->base, bytes->len);
+	*at += bytes->len;
 }
 
 /* Get the life that operation i means. If the caller names none, that is the
@@ -90,8 +124,7 @@ static uint64_t life_meant(const struct ring *r, const struct ring_op *ops,
 	if (ops[i].id != 0 || machine_op_is(ops[i].type, OP_CREATES) ||
 	    behind || !machine_op_is(ops[i].type, OP_KEY))
 		return ops[i].id;
-	const struct ring_key *key =
-		machine_find(r->keys, ops[i].name, strlen(ops[i].name));
+	const struct ring_key *key = request_key(r, &ops[i]);
 
 	return key != NULL ? key->id : 0;
 }
@@ -120,8 +153,22 @@ static struct ring_pending *pending_of(const struct ring *r,
 			op->note = memcpy(at, op->note, op->note_len);
 			at += op->note_len;
 		}
+		op->args = args_of(r, op);
+		copy_bytes(&op->args.after, &at);
+		copy_bytes(&op->args.item, &at);
+		copy_bytes(&op->args.stderr_tail, &at);
 	}
 	return p;
+}
+
+void request_undo(struct ring *r, struct ring_op *op)
+{
+	struct ring_request req = {.ops = op, .n_ops = 1};
+	struct ring_pending *p = pending_of(r, &req);
+
+	p->req = NULL;
+	p->next = r->requests.unwanted;
+	r->requests.unwanted = p;
 }
 
 /* May op take a key away from this node? */
@@ -192,8 +239,7 @@ static bool set_leaving(struct ring *r, const struct ring_op *op, bool on)
 {
 	if (!is_taking(op))
 		return false;
-	struct ring_key *key =
-		machine_find(r->keys, op->name, strlen(op->name));
+	struct ring_key *key = request_key(r, op);
 
 	if (key == NULL || key->holder != r->life.self ||
 	    (on && (!is_meant(op, key) || is_anothers(op, key) ||
@@ -293,6 +339,7 @@ bool request_may_have_made(const struct ring *r, const struct ring_key *key,
 	for (const struct ring_pending *p = r->requests.first; p; p = p->next)
 		for (size_t i = 0; p != except && p->tried && i < p->n_ops; i++)
 			if (machine_op_is(p->ops[i].type, OP_CREATES) &&
+			    p->ops[i].args.queue == key->queue &&
 			    strcmp(p->ops[i].name, key->name) == 0)
 				return true;
 	return false;
@@ -527,10 +574,15 @@ static bool adds_work(const struct ring *r, const struct ring_request *req)
 static bool needs_higher_level(const struct ring *r,
 			       const struct ring_request *req)
 {
-	for (size_t i = 0; i < req->n_ops; i++)
-		if (machine_op_level(req->ops[i].type, &req->ops[i].args) >
+	if (machine_level(r->keys) == RING_LEVEL)
+		return false;
+	for (size_t i = 0; i < req->n_ops; i++) {
+		const struct ring_args args = args_of(r, &req->ops[i]);
+
+		if (machine_op_level(req->ops[i].type, &args) >
 		    machine_level(r->keys))
 			return true;
+	}
 	return false;
 }
 

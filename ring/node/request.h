@@ -50,6 +50,10 @@ bool request_accept(struct ring *r, struct ring_request *req);
 void request_answer(struct ring *r, struct ring_request *req, int rc);
 struct ring_request *request_take_done(struct ring *r);
 struct ring_pending *request_take_unwanted(struct ring *r);
+/* Have orphan.c carry out op, however many tries that takes. */
+void request_undo(struct ring *r, struct ring_op *op);
+/* Find the key with the name of op, in its queue. */
+struct ring_key *request_key(const struct ring *r, const struct ring_op *op);
 void request_run(struct ring *r);
 uint64_t request_next_ms(const struct ring *r);
 void request_destroy(struct ring *r); /* answers all remaining requests */

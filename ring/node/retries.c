@@ -157,7 +157,7 @@ void retries_run(struct ring *r)
 		struct ring_key *key =
 			machine_find_id(r->keys, r->views.changed[i].id);
 
-		if (key != NULL)
+		if (key != NULL && key->queue == RING_TOP)
 			on_change(r, key);
 	}
 	if (r->now_ms >= retries_next_ms(r))

@@ -23,6 +23,7 @@ bool ring_is_at_rest(const struct ring *r)
 	       r->forces.first == NULL && r->forces.wanted == NULL &&
 	       !r->handover.is_busy && r->applied.n == 0 && r->heards.n == 0 &&
 	       r->views.n_changed == 0 && r->views.n_to_tell == 0 &&
+	       r->takers.arrived.n == 0 && r->takers.asks == NULL &&
 	       r->elections.n_events == 0 && !machine_is_moving(r->keys);
 }
 
@@ -52,6 +53,8 @@ void ring_pass_on(const struct ring *r, struct buf *out)
 	buf_u32(out, r->life.weight);
 	lease_save(r->life.lease, out);
 	put_leader(r, out);
+	if (machine_level(r->keys) >= RING_QUEUES_LEVEL)
+		buf_u64(out, r->takers.token);
 }
 
 /* ---- Restoring ---- */
@@ -76,6 +79,8 @@ int succession_begin(struct ring *r)
 		   sizeof(r->succession.heard.node));
 	r->succession.heard.term = bytes_u64(&in);
 	r->succession.heard.committed = bytes_u64(&in);
+	if (bytes_left(&in) > 0)
+		r->takers.token = bytes_u64(&in);
 	r->succession.is_quiet = true;
 	r->config.passed = NULL;
 	return in.bad ? -EBADMSG : 0; /* a later program may have added more */

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "gossip/base/mem.h"
+#include "gossip/base/util.h"
 #include "ring/ring_impl.h"
 
 #define BIT(view)  (1u << (view))
@@ -28,6 +29,24 @@ static bool sees_open(const struct ring *r)
 	       !machine_node(r->keys, r->life.self)->is_draining;
 }
 
+bool view_may_take(const struct ring *r)
+{
+	return r->views.shows && !r->life.is_draining && !r->leave.is_leaving &&
+	       !machine_node(r->keys, r->life.self)->is_draining;
+}
+
+bool view_may_start(const struct ring *r, uint32_t queue)
+{
+	return view_may_take(r) && machine_may_start(r->keys, queue);
+}
+
+/* Does key wait for a worker of its queue? */
+static bool is_ready(const struct ring_key *key)
+{
+	return key->queue != RING_TOP && key->state == RING_OFFERED &&
+	       !key->submitting;
+}
+
 static unsigned shown_now(const struct ring *r, const struct ring_key *key)
 {
 	unsigned shown = BIT(RING_VIEW_KEYS);
@@ -41,7 +60,12 @@ static unsigned shown_now(const struct ring *r, const struct ring_key *key)
 		return BIT(RING_VIEW_DONE);
 	if (key->state == RING_PARKED)
 		return shown | BIT(RING_VIEW_PARKED);
-	if (!ours || key->submitting)
+	if (is_ready(key))
+		return key->hidden & MARK_WINDOW
+			       ? shown | BIT(RING_VIEW_RECOVER)
+			       : shown;
+	if (!ours || key->submitting || key->state == RING_DELAYED ||
+	    key->state == RING_BLOCKED)
 		return shown;
 	if (key->state == RING_OFFERED)
 		return key->hidden & (HIDDEN_BACKOFF | HIDDEN_HELD_BACK)
@@ -95,6 +119,19 @@ void view_hold_back(struct ring *r, struct ring_key *key, bool on)
 	tell(r, key, false);
 }
 
+void view_mark_window(struct ring *r, struct ring_key *key, bool on,
+		      bool is_quiet)
+{
+	key->hidden &= (uint8_t)~MARK_WINDOW;
+	key->hidden |= on ? MARK_WINDOW : 0;
+	if (!is_quiet) {
+		tell(r, key, false);
+		return;
+	}
+	key->told &= (uint8_t)~BIT(RING_VIEW_RECOVER);
+	key->told |= shown_now(r, key) & BIT(RING_VIEW_RECOVER);
+}
+
 bool view_appears(const struct ring *r, const struct ring_key *key)
 {
 	return shown_now(r, key) & ~key->told & BIT(RING_VIEW_RECOVER);
@@ -145,7 +182,8 @@ static void tell_gone(struct ring *r, struct ring_key *key)
 		.removed = true,
 	};
 
-	key->note = NULL; /* it was released with the key */
+	key->note = key->error = NULL; /* they were released with the key */
+	key->extra = NULL;
 	key->note_len = 0;
 	add_change(r, &change);
 }
@@ -204,11 +242,8 @@ void view_destroy(struct ring *r)
 /* Queue the keys in view, to be reported in several runs. A key that changes
  * meanwhile is reported at once; when its turn comes, there is nothing left to
  * report. */
-static void queue(struct ring *r, enum ring_view view, uint32_t node)
+static void queue_ids(struct ring *r, const uint64_t *ids, size_t n)
 {
-	size_t n;
-	const uint64_t *ids = machine_list(r->keys, view, node, &n);
-
 	if (n == 0)
 		return;
 	r->views.to_tell =
@@ -218,8 +253,19 @@ static void queue(struct ring *r, enum ring_view view, uint32_t node)
 	r->views.n_to_tell += n;
 }
 
+static void queue(struct ring *r, enum ring_view view, uint32_t node)
+{
+	size_t n;
+	const uint64_t *ids = machine_list(r->keys, view, node, &n);
+
+	queue_ids(r, ids, n);
+}
+
 void view_show(struct ring *r, bool on)
 {
+	size_t n_jobs;
+	const uint64_t *jobs = machine_jobs(r->keys, r->life.self, &n_jobs);
+
 	if (r->views.shows == on)
 		return;
 	r->views.shows = on;
@@ -227,6 +273,7 @@ void view_show(struct ring *r, bool on)
 	queue(r, RING_VIEW_RECOVER, r->life.self);
 	queue(r, RING_VIEW_RECOVER, RING_NONE);
 	queue(r, RING_VIEW_OWNED, r->life.self);
+	queue_ids(r, jobs, n_jobs);
 }
 
 void view_on_share(struct ring *r)
@@ -250,16 +297,17 @@ static void tell_slice(struct ring *r)
 }
 
 /* Treat what is shown at the start as reported. */
-static void set_told(struct ring *r, enum ring_view view)
+static void set_told(struct ring *r)
 {
 	size_t n;
-	const uint64_t *ids = machine_list(r->keys, view, RING_NONE, &n);
+	uint64_t *ids = machine_list_all(r->keys, &n);
 
 	for (size_t i = 0; i < n; i++) {
 		struct ring_key *key = machine_find_id(r->keys, ids[i]);
 
 		key->told = (uint8_t)shown_now(r, key);
 	}
+	free(ids);
 }
 
 void view_open(struct ring *r)
@@ -267,8 +315,7 @@ void view_open(struct ring *r)
 	if (r->life.is_up && r->succession.shows)
 		r->views.shows = r->views.has_shown = true;
 	r->views.n_changed = 0;
-	set_told(r, RING_VIEW_KEYS);
-	set_told(r, RING_VIEW_DONE);
+	set_told(r);
 }
 
 /* Carry over this node's own marks of a key that exists both in the old machine
@@ -286,11 +333,10 @@ static void carry_over(struct ring *r, struct ring_key *key,
 		tell(r, key, true);
 }
 
-static void replace_all(struct ring *r, const struct machine *old,
-			enum ring_view view)
+static void replace_all(struct ring *r, const struct machine *old)
 {
 	size_t n;
-	const uint64_t *ids = machine_list(old, view, RING_NONE, &n);
+	uint64_t *ids = machine_list_all(old, &n);
 
 	for (size_t i = 0; i < n; i++) {
 		struct ring_key *was = machine_find_id(old, ids[i]);
@@ -301,18 +347,21 @@ static void replace_all(struct ring *r, const struct machine *old,
 		else
 			view_on_gone(r, view_keep(r, was));
 	}
+	free(ids);
 }
 
 void view_replace(struct ring *r, const struct machine *old)
 {
-	replace_all(r, old, RING_VIEW_KEYS);
-	replace_all(r, old, RING_VIEW_DONE);
+	size_t n;
+	uint64_t *ids = machine_list_all(r->keys, &n);
+
+	replace_all(r, old);
 	r->views.reveals.n = r->views.n_backoff = r->views.n_to_tell = 0;
 	r->views.n_held_back = 0;
 	view_start_backoffs(r);
 	request_hide_all(r);
-	queue(r, RING_VIEW_KEYS, RING_NONE);
-	queue(r, RING_VIEW_DONE, RING_NONE);
+	queue_ids(r, ids, n);
+	free(ids);
 }
 
 /* ---- Back-offs ---- */
@@ -410,7 +459,7 @@ uint64_t view_next_ms(const struct ring *r)
 static bool is_for_nobody(const struct view_event *e)
 {
 	return !e->was.existed && e->by != NULL && e->by->req == NULL &&
-	       (!e->submitting || e->by->n_ops == 1);
+	       (e->is_held || (e->submitting && e->by->n_ops == 1));
 }
 
 void view_on_key(struct ring *r, struct ring_key *key,
@@ -449,11 +498,18 @@ void view_on_gone(struct ring *r, size_t kept)
 
 /* ---- Reading ---- */
 
-const struct ring_key *ring_find(const struct ring *r, const char *name)
+const struct ring_key *ring_find_in(const struct ring *r, uint32_t queue,
+				    const char *name)
 {
-	const struct ring_key *key = machine_find(r->keys, name, strlen(name));
+	const struct ring_key *key =
+		machine_find_in(r->keys, queue, name, strlen(name));
 
 	return key != NULL && shown_now(r, key) != 0 ? key : NULL;
+}
+
+const struct ring_key *ring_find(const struct ring *r, const char *name)
+{
+	return ring_find_in(r, RING_TOP, name);
 }
 
 const struct ring_key *ring_find_id(const struct ring *r, uint64_t id)
@@ -466,6 +522,8 @@ bool ring_shows(const struct ring *r, const struct ring_key *key,
 {
 	if (key->hidden & HIDDEN_LEAVING && view != RING_VIEW_KEYS)
 		return false;
+	if (view == RING_VIEW_RECOVER && is_ready(key))
+		return shown_now(r, key) != 0 && view_may_start(r, key->queue);
 	return shown_now(r, key) & BIT(view);
 }
 
@@ -517,6 +575,62 @@ size_t ring_count(const struct ring *r, enum ring_view view)
 	return n + n_open > n_hidden ? n + n_open - n_hidden : 0;
 }
 
+/* Get the keys of a queue that this node shows in one of its own views, if out
+ * is not NULL. Returns their number. */
+static size_t list_jobs(const struct ring *r, uint32_t queue,
+			enum ring_view view, uint64_t *out)
+{
+	size_t n_jobs, n = 0;
+	const uint64_t *jobs = machine_jobs(r->keys, r->life.self, &n_jobs);
+
+	for (size_t i = 0; i < n_jobs; i++) {
+		const struct ring_key *key = machine_find_id(r->keys, jobs[i]);
+
+		if (key->queue != queue || !(shown_now(r, key) & BIT(view)))
+			continue;
+		if (out != NULL)
+			out[n] = key->id;
+		n++;
+	}
+	return n;
+}
+
+size_t ring_count_in(const struct ring *r, uint32_t queue, enum ring_view view)
+{
+	size_t n;
+
+	if (queue == RING_TOP)
+		return ring_count(r, view);
+	if (view == RING_VIEW_RECOVER)
+		return view_may_start(r, queue)
+			       ? least(machine_queue_id(r->keys, queue)
+					       ->n_waiting,
+				       RING_WINDOW)
+			       : 0;
+	if (BIT(view) & VIEWS_OURS)
+		return list_jobs(r, queue, view, NULL);
+	machine_list_in(r->keys, queue, view, &n);
+	return n;
+}
+
+uint64_t *ring_list_in(const struct ring *r, uint32_t queue,
+		       enum ring_view view, size_t *n)
+{
+	if (queue == RING_TOP)
+		return ring_list(r, view, n);
+	*n = ring_count_in(r, queue, view);
+	uint64_t *ids = xmalloc((*n + RING_WINDOW) * sizeof(*ids));
+
+	if (*n > 0 && view == RING_VIEW_RECOVER)
+		machine_window(r->keys, queue, ids);
+	else if (BIT(view) & VIEWS_OURS)
+		list_jobs(r, queue, view, ids);
+	else if (*n > 0)
+		memcpy(ids, machine_list_in(r->keys, queue, view, &(size_t){0}),
+		       *n * sizeof(*ids));
+	return ids;
+}
+
 const struct ring_node *ring_node(const struct ring *r, uint32_t index)
 {
 	return machine_node(r->keys, index);
@@ -540,11 +654,11 @@ uint32_t ring_vnode_owner(const struct ring *r, uint32_t vnode)
 
 const char *ring_state_name(enum ring_state state)
 {
-	static const char *const names[] = {[RING_HELD] = "held",
-					    [RING_OFFERED] = "offered",
-					    [RING_RELEASING] = "releasing",
-					    [RING_PARKED] = "parked",
-					    [RING_DONE] = "done"};
+	static const char *const names[] = {
+		[RING_HELD] = "held",		[RING_OFFERED] = "offered",
+		[RING_RELEASING] = "releasing", [RING_PARKED] = "parked",
+		[RING_DONE] = "done",		[RING_DELAYED] = "delayed",
+		[RING_BLOCKED] = "blocked"};
 
 	return names[state];
 }

@@ -87,6 +87,8 @@ void workers_on_request(struct ring *r, const struct ring_request *req)
 
 		if (key != NULL && ring_key_is_once(key))
 			continue; /* `once` takes no other key */
+		if ((key != NULL ? key->queue : op->args.queue) != RING_TOP)
+			continue; /* nor do the workers of a queue */
 		if (is_workers(r, op))
 			r->workers.until_ms = r->now_ms + TOOK_MS;
 		else if (op->type == RING_RETURN && is_taken(r, op))

@@ -105,7 +105,7 @@ static void put_log(const struct machine *keys, const struct group_log *log,
 	out->term = log->term;
 	out->n_recoveries = log->generation >> WAL_GENERATION_BITS;
 	out->lease_ms = s != NULL ? s->lease_ms : 0;
-	machine_list(keys, RING_VIEW_KEYS, RING_NONE, &out->n_keys);
+	out->n_keys = machine_n_unfinished(keys);
 	out->servers = xcalloc(log->n_servers + 1, sizeof(*out->servers));
 	out->n_servers = log->n_servers;
 	for (size_t i = 0; i < log->n_servers; i++) {

@@ -16,7 +16,7 @@
  * level in its log, and uses nothing of a higher one. Level 1 is ringfs 1.0.0.
  * What a release understands at a level never changes: to add something after a
  * release, raise this number. */
-#define RING_LEVEL 2
+#define RING_LEVEL 3
 
 /* Nobody asked for this setting: the value in force counts, else the
  * default. */

@@ -1,0 +1,452 @@
+/* SPDX-License-Identifier: MIT */
+/* Dependencies between keys.
+ *
+ * A key's record lists what it waits for: lives, and barriers. A barrier stands
+ * for all keys of a queue up to some life. Either is open while such a key is
+ * unfinished, so the records alone say whether a key may go on. Dependencies are
+ * always older than the key, so there are no cycles.
+ *
+ * While a key is blocked or being submitted, it is linked to what it waits for.
+ * When that changes, the key only moves between two lists, which is cheap.
+ * schedule.c then changes the keys whose wait is decided, a slice at a time.
+ *
+ * A key that is gone looks like one that has succeeded. So if it was discarded or
+ * cancelled, that is stored as a failure until no linked key is left:
+ *
+ *   failure  queue u32 | id u64 | cause u64 | why */
+#include "ring/machine/machine_impl.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <utlist.h>
+
+#include "gossip/base/fields.h"
+#include "gossip/base/util.h"
+
+struct dependency {
+	struct target target;
+	struct edge *edges;
+	char *why;	/* it has failed; or NULL */
+	uint64_t cause; /* the life that why is about */
+	UT_hash_handle hh;
+};
+
+static bool is_barrier(struct target t)
+{
+	return t.queue != RING_TOP;
+}
+
+static bool is_before(struct target a, struct target b)
+{
+	return a.queue != b.queue ? a.queue < b.queue : a.id < b.id;
+}
+
+/* Get the oldest key that keeps t open, or NULL. */
+static struct ring_key *blocker_of(const struct machine *k, struct target t)
+{
+	if (!is_barrier(t)) {
+		struct ring_key *key = machine_find_id(k, t.id);
+
+		return key != NULL && key->state != RING_DONE ? key : NULL;
+	}
+	const struct queue *q = queue_at(k, t.queue);
+
+	return q != NULL && depend_oldest(q) <= t.id ? order_first(k, &q->all)
+						     : NULL;
+}
+
+/* ---- The dependencies that have linked keys ---- */
+
+/* Count the barriers before t. */
+static size_t rank_of(const struct machine *k, struct target t)
+{
+	size_t low = 0, high = k->n_barriers;
+
+	while (low < high) {
+		size_t middle = low + (high - low) / 2;
+
+		if (is_before(k->barriers[middle]->target, t))
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
+}
+
+static struct dependency *find(const struct machine *k, struct target t)
+{
+	struct dependency *d;
+
+	if (!is_barrier(t)) {
+		HASH_FIND(hh, k->awaited, &t.id, sizeof(t.id), d);
+		return d;
+	}
+	size_t at = rank_of(k, t);
+
+	return at < k->n_barriers && !is_before(t, k->barriers[at]->target)
+		       ? k->barriers[at]
+		       : NULL;
+}
+
+static struct dependency *create(struct machine *k, struct target t)
+{
+	struct dependency *d = xcalloc(1, sizeof(*d));
+
+	d->target = t;
+	if (!is_barrier(t)) {
+		HASH_ADD(hh, k->awaited, target.id, sizeof(t.id), d);
+		return d;
+	}
+	size_t at = rank_of(k, t);
+
+	k->barriers = xgrown((void *)k->barriers, k->n_barriers,
+			     &k->cap_barriers, sizeof(struct dependency *));
+	memmove((void *)&k->barriers[at + 1], (void *)&k->barriers[at],
+		(k->n_barriers++ - at) * sizeof(struct dependency *));
+	k->barriers[at] = d;
+	return d;
+}
+
+static void destroy(struct machine *k, struct dependency *d)
+{
+	if (is_barrier(d->target)) {
+		size_t at = rank_of(k, d->target);
+
+		memmove((void *)&k->barriers[at], (void *)&k->barriers[at + 1],
+			(--k->n_barriers - at) * sizeof(struct dependency *));
+	} else {
+		HASH_DEL(k->awaited, d);
+	}
+	k->n_failures -= d->why != NULL;
+	free(d->why);
+	free(d);
+}
+
+void depend_finish(struct machine *k)
+{
+	struct dependency *d, *next;
+
+	HASH_ITER (hh, k->awaited, d, next)
+		destroy(k, d);
+	while (k->n_barriers > 0)
+		destroy(k, k->barriers[k->n_barriers - 1]);
+	free((void *)k->barriers);
+	free(k->loaded_failures.base);
+}
+
+/* ---- A key that waits ---- */
+
+const char *depend_failure(const struct ring_key *key)
+{
+	const struct after *a = key_after(key);
+
+	for (uint32_t i = 0; a != NULL && a->is_linked && i < a->n; i++)
+		if (a->edges[i].on->why != NULL)
+			return a->edges[i].on->why;
+	return NULL;
+}
+
+/* Get a key for which key waits, or NULL. */
+static struct ring_key *first_blocker(const struct machine *k,
+				      const struct ring_key *key)
+{
+	const struct after *a = key_after(key);
+	struct ring_key *blocker = NULL;
+
+	for (uint32_t i = 0; a != NULL && blocker == NULL && i < a->n; i++)
+		blocker = blocker_of(k, a->edges[i].target);
+	return blocker;
+}
+
+bool depend_must_wait(const struct machine *k, const struct ring_key *key)
+{
+	return depend_failure(key) != NULL || first_blocker(k, key) != NULL;
+}
+
+static bool is_decided(const struct machine *k, const struct ring_key *key)
+{
+	return depend_failure(key) != NULL || first_blocker(k, key) == NULL;
+}
+
+void depend_unlink(struct machine *k, struct ring_key *key)
+{
+	struct after *a = key_after(key);
+
+	if (a == NULL || !a->is_linked)
+		return;
+	for (struct edge *e = a->edges; e < a->edges + a->n; e++) {
+		DL_DELETE(e->on->edges, e);
+		if (e->on->edges == NULL)
+			destroy(k, e->on);
+	}
+	a->is_linked = false;
+}
+
+void depend_link(struct machine *k, struct ring_key *key)
+{
+	struct after *a = key_after(key);
+
+	if (key->state != RING_BLOCKED && !key->submitting) {
+		depend_unlink(k, key);
+		return;
+	}
+	if (a == NULL || a->is_linked)
+		return;
+	for (struct edge *e = a->edges; e < a->edges + a->n; e++) {
+		e->key = key;
+		e->on = find(k, e->target);
+		if (e->on == NULL)
+			e->on = create(k, e->target);
+		DL_APPEND(e->on->edges, e);
+	}
+	a->is_linked = true;
+	a->is_decided = is_decided(k, key);
+}
+
+void depend_set(struct machine *k, struct ring_key *key, struct after *after)
+{
+	depend_unlink(k, key);
+	free(key_after(key));
+	if (after != NULL || key->extra != NULL)
+		extra_of(key)->after = after;
+}
+
+/* ---- What users write ---- */
+
+/* Find what "K", "Q/K" or "Q/" means for a key of q with this life. */
+static int resolve(const struct machine *k, const struct queue *q,
+		   uint64_t life, const char *text, struct target *out)
+{
+	const char *slash = strchr(text, '/');
+	const char *name = slash != NULL ? slash + 1 : text;
+
+	if (slash != NULL)
+		q = slash == text
+			    ? &k->top
+			    : queue_named(k, text, (size_t)(slash - text));
+	if (q == NULL)
+		return -ESRCH;
+	if (name[0] == '\0') {
+		*out = (struct target){.queue = q->pub.id,
+				       .id = least(q->newest, life - 1)};
+		return slash != NULL && q != &k->top ? 0 : -EINVAL;
+	}
+	const struct ring_key *key =
+		machine_find_in(k, q->pub.id, name, strlen(name));
+
+	if (key == NULL)
+		return -ESRCH;
+	*out = (struct target){.id = key->id};
+	return key->id < life ? 0 : -ELOOP;
+}
+
+int depend_parse(const struct machine *k, const struct queue *q, uint64_t life,
+		 struct ring_bytes text, struct after **out)
+{
+	size_t n = 0;
+	int rc = 0;
+
+	*out = NULL;
+	if (text.len == 0)
+		return 0;
+	for (size_t i = 0; i < text.len; i++)
+		n += text.base[i] == '\0';
+	if (text.base[text.len - 1] != '\0' || n > RING_AFTER_MAX)
+		return -EINVAL;
+	struct after *a = after_create(n);
+	const char *at = text.base;
+
+	for (size_t i = 0; rc == 0 && i < n; i++, at += strlen(at) + 1)
+		rc = resolve(k, q, life, at, &a->edges[i].target);
+	if (rc != 0)
+		free(a);
+	else
+		*out = a;
+	return rc;
+}
+
+/* ---- A key that others wait for ---- */
+
+static void tell_keys(struct machine *k, const struct dependency *d)
+{
+	for (struct edge *e = d->edges; e != NULL; e = e->next) {
+		struct after *a = key_after(e->key);
+
+		if (a->is_decided == is_decided(k, e->key))
+			continue;
+		a->is_decided = !a->is_decided;
+		index_regroup(k, e->key);
+	}
+}
+
+uint64_t depend_oldest(const struct queue *q)
+{
+	return q->all.n > 0 ? q->all.at[0] : UINT64_MAX;
+}
+
+/* The barriers that have opened or closed are those from the key up to the
+ * oldest of the other unfinished keys. */
+void depend_on_end(struct machine *k, const struct ring_key *key,
+		   uint64_t oldest_before)
+{
+	const struct dependency *d = find(k, (struct target){.id = key->id});
+	uint64_t oldest = depend_oldest(queue_of(k, key));
+	struct target from = {key->queue, least(oldest, oldest_before)};
+	struct target to = {key->queue,
+			    oldest > oldest_before ? oldest : oldest_before};
+
+	if (d != NULL)
+		tell_keys(k, d);
+	if (key->queue == RING_TOP)
+		return;
+	for (size_t i = rank_of(k, from), end = rank_of(k, to); i < end; i++)
+		tell_keys(k, k->barriers[i]);
+}
+
+/* The oldest cause wins, because the keys of a move come in no order. */
+static void fail(struct machine *k, struct dependency *d, uint64_t cause,
+		 const char *why, size_t len)
+{
+	if (d->why != NULL && d->cause <= cause)
+		return;
+	k->n_failures += d->why == NULL;
+	text_replace(&d->why, why, len);
+	d->cause = cause;
+	tell_keys(k, d);
+}
+
+void depend_fail(struct machine *k, const struct ring_key *key, const char *how)
+{
+	struct dependency *d = find(k, (struct target){.id = key->id});
+	size_t at = rank_of(k, (struct target){key->queue, key->id});
+	size_t end = rank_of(k, (struct target){key->queue, UINT64_MAX});
+	char why[RING_ERROR_MAX + 1];
+
+	if (d == NULL && at == end)
+		return;
+	(void)snprintf(why, sizeof(why), "a dependency was %s: %.60s/%.160s",
+		       how, queue_of(k, key)->pub.name, ring_key_item(key));
+	if (d != NULL)
+		fail(k, d, key->id, why, strlen(why));
+	for (; at < end; at++)
+		fail(k, k->barriers[at], key->id, why, strlen(why));
+}
+
+/* ---- Reading ---- */
+
+size_t machine_key_after(const struct machine *k, const struct ring_key *key,
+			 struct ring_after out[RING_AFTER_MAX])
+{
+	const struct after *a = key_after(key);
+	size_t n = 0;
+
+	for (uint32_t i = 0; a != NULL && i < a->n; i++) {
+		struct target t = a->edges[i].target;
+		const struct ring_key *blocker = blocker_of(k, t);
+
+		if (blocker != NULL)
+			out[n++] = (struct ring_after){blocker->queue,
+						       is_barrier(t), blocker};
+	}
+	return n;
+}
+
+/* Follow the first open dependency of each key, to one that is not blocked. The
+ * keys on the way remember the result, so a long chain is walked once. */
+static bool is_stuck(struct machine *k, struct ring_key *key)
+{
+	struct ring_key *end = key;
+
+	while (end != NULL && slot_of(end)->group == GROUP_BLOCKED &&
+	       key_after(end)->walk != k->n_walks)
+		end = first_blocker(k, end);
+	bool result = end != NULL && (slot_of(end)->group == GROUP_BLOCKED
+					      ? key_after(end)->is_stuck
+					      : end->state == RING_PARKED);
+
+	for (; key != end && key != NULL; key = first_blocker(k, key)) {
+		key_after(key)->walk = k->n_walks;
+		key_after(key)->is_stuck = result;
+	}
+	return result;
+}
+
+uint64_t *machine_list_stuck(struct machine *k, uint32_t queue, size_t *n)
+{
+	const struct queue *q = queue_live(k, queue);
+	size_t n_blocked = q != NULL ? q->groups[GROUP_BLOCKED].n : 0;
+	uint64_t *out = xmalloc((n_blocked + 1) * sizeof(*out));
+
+	k->n_walks++;
+	*n = 0;
+	for (size_t i = 0; i < n_blocked; i++) {
+		uint64_t id = q->groups[GROUP_BLOCKED].at[i];
+
+		if (is_stuck(k, machine_find_id(k, id)))
+			out[(*n)++] = id;
+	}
+	return out;
+}
+
+/* ---- The store ---- */
+
+static int by_target(const void *a, const void *b)
+{
+	struct target of_a = (*(const struct dependency *const *)a)->target;
+	struct target of_b = (*(const struct dependency *const *)b)->target;
+
+	return is_before(of_b, of_a) - is_before(of_a, of_b);
+}
+
+void depend_put(struct buf *b, const struct machine *k)
+{
+	const size_t size = sizeof(struct dependency *);
+	const struct dependency **failed =
+		(const struct dependency **)xcalloc(k->n_failures + 1, size);
+	size_t n = 0;
+
+	for (const struct dependency *d = k->awaited; d != NULL; d = d->hh.next)
+		if (d->why != NULL)
+			failed[n++] = d;
+	for (size_t i = 0; i < k->n_barriers; i++)
+		if (k->barriers[i]->why != NULL)
+			failed[n++] = k->barriers[i];
+	qsort((void *)failed, n, size, by_target);
+	for (size_t i = 0; i < n; i++) {
+		buf_u32(b, failed[i]->target.queue);
+		buf_u64(b, failed[i]->target.id);
+		buf_u64(b, failed[i]->cause);
+		buf_string(b, failed[i]->why);
+	}
+	free((void *)failed);
+}
+
+bool depend_load_end(struct machine *k, const struct ids *keys)
+{
+	struct bytes_in in =
+		bytes_in_of(k->loaded_failures.base, k->loaded_failures.len);
+
+	for (uint32_t i = 0; i < keys->n; i++) {
+		struct ring_key *key = machine_find_id(k, keys->at[i]);
+
+		if (key_after(key) == NULL)
+			continue;
+		depend_link(k, key);
+		index_regroup(k, key);
+	}
+	while (bytes_left(&in) > 0) {
+		struct target t = {.queue = bytes_u32(&in)};
+
+		t.id = bytes_u64(&in);
+		uint64_t cause = bytes_u64(&in);
+		struct bytes_in why = bytes_chunk(&in);
+		struct dependency *d = find(k, t);
+		size_t len = bytes_left(&why);
+
+		if (d == NULL || len == 0 || len > RING_ERROR_MAX)
+			return false;
+		fail(k, d, cause, (const char *)why.at, len);
+	}
+	return !in.bad;
+}

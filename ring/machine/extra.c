@@ -1,0 +1,359 @@
+/* SPDX-License-Identifier: MIT */
+/* What most keys do not have: a time, an item, dependencies, a history. In a
+ * key's record these follow the fields of schema.c, each only if it is set:
+ *
+ *   64  at_us
+ *   65  the item
+ *   66  for each dependency: queue u32 | id u64
+ *   67  the number of attempts that have ended
+ *   68  for each event: began_us u64 | ended_us u64 | number u32 | node u32
+ *       | status i16 | outcome u8 | why_len u32 | why
+ *   69  the end of stderr
+ *
+ * A key that succeeds at its first attempt needs none of this. Its record has
+ * the node and the end anyway, and the begin takes the room of its place. */
+#include "ring/machine/machine_impl.h"
+
+#include <string.h>
+
+#include "gossip/base/fields.h"
+
+/* What these count for in the limit of memory. The numbers are part of the
+ * log's rules, so they do not follow the sizes of the structs. */
+#define EXTRA_BYTES 64
+#define EVENT_BYTES 48
+#define EDGE_BYTES  64
+
+#define TARGET_BYTES (4 + 8)
+
+enum {
+	TAG_AT = SCHEMA_TAGS,
+	TAG_ITEM,
+	TAG_AFTER,
+	TAG_ATTEMPTS,
+	TAG_HISTORY,
+	TAG_STDERR,
+};
+
+static size_t length(const char *text)
+{
+	return text != NULL ? strlen(text) : 0;
+}
+
+void text_replace(char **text, const void *bytes, size_t len)
+{
+	free(*text);
+	*text = NULL;
+	if (len == 0)
+		return;
+	*text = xmalloc(len + 1);
+	memcpy(*text, bytes, len);
+	(*text)[len] = '\0';
+}
+
+bool text_fits(const void *bytes, size_t len, size_t most)
+{
+	return len == 0 || (len <= most && memchr(bytes, '\0', len) == NULL);
+}
+
+struct ring_extra *extra_of(struct ring_key *key)
+{
+	if (key->extra == NULL)
+		key->extra = xcalloc(1, sizeof(*key->extra));
+	return key->extra;
+}
+
+void extra_free(struct ring_extra *x)
+{
+	if (x == NULL)
+		return;
+	for (uint32_t i = 0; i < x->n_history; i++)
+		free(x->history[i].why);
+	free(x->history);
+	free(x->item);
+	free(x->stderr_tail);
+	free(x->after);
+	free(x);
+}
+
+void extra_trim(struct ring_key *key)
+{
+	const struct ring_extra *x = key->extra;
+
+	if (x == NULL || x->at_us != 0 || x->item != NULL || x->after != NULL ||
+	    x->n_history > 0 || x->stderr_tail != NULL)
+		return;
+	extra_free(key->extra);
+	key->extra = NULL;
+}
+
+uint32_t extra_bytes(const struct ring_extra *x)
+{
+	if (x == NULL)
+		return 0;
+	size_t n = EXTRA_BYTES + length(x->item) + length(x->stderr_tail) +
+		   (x->after != NULL ? x->after->n * (size_t)EDGE_BYTES : 0);
+
+	for (uint32_t i = 0; i < x->n_history; i++)
+		n += EVENT_BYTES + length(x->history[i].why);
+	return (uint32_t)n;
+}
+
+uint64_t extra_bytes_added(const struct ring_args *args)
+{
+	uint64_t n = args->item.len;
+
+	for (size_t i = 0; i < args->after.len; i++)
+		n += args->after.base[i] == '\0' ? EDGE_BYTES : 0;
+	return n > 0 || args->at_us != 0 ? n + EXTRA_BYTES : 0;
+}
+
+struct after *after_create(size_t n)
+{
+	struct after *a = xcalloc(1, sizeof(*a) + n * sizeof(*a->edges));
+
+	a->n = (uint32_t)n;
+	return a;
+}
+
+/* ---- History ---- */
+
+static bool has_history(const struct ring_key *key)
+{
+	return key->extra != NULL && key->extra->n_history > 0;
+}
+
+/* Takes the event's why. */
+static void append(struct ring_key *key, const struct ring_attempt *event)
+{
+	struct ring_extra *x = extra_of(key);
+
+	if (x->n_history == RING_HISTORY_MAX) {
+		free(x->history[1].why);
+		memmove(&x->history[1], &x->history[2],
+			(RING_HISTORY_MAX - 2) * sizeof(*event));
+		x->n_history--;
+	}
+	x->history = xrealloc(x->history, (x->n_history + 1) * sizeof(*event));
+	x->history[x->n_history++] = *event;
+	if (event->number != 0)
+		x->n_attempts = event->number;
+}
+
+size_t ring_key_history(const struct ring_key *key,
+			struct ring_attempt out[RING_HISTORY_MAX])
+{
+	if (has_history(key)) {
+		memcpy(out, key->extra->history,
+		       key->extra->n_history * sizeof(*out));
+		return key->extra->n_history;
+	}
+	if (key->state != RING_DONE || key->began_us == 0)
+		return 0;
+	out[0] = (struct ring_attempt){.began_us = key->began_us,
+				       .ended_us = key->since_us,
+				       .number = 1,
+				       .node = key->from,
+				       .outcome = RING_OUTCOME_SUCCEEDED};
+	return 1;
+}
+
+/* Being asked to let go changes since_us, but not since_ms. */
+static uint64_t began_us(const struct machine *k, const struct ring_key *key)
+{
+	uint64_t ran_us = (k->now_ms - key->since_ms) * 1000;
+
+	return key->state == RING_HELD || ran_us > k->wall_us
+		       ? key->since_us
+		       : k->wall_us - ran_us;
+}
+
+void history_add(const struct machine *k, struct ring_key *key,
+		 const struct ending *e)
+{
+	struct ring_attempt before[RING_HISTORY_MAX];
+	struct ring_attempt event = {.began_us = k->wall_us,
+				     .ended_us = k->wall_us,
+				     .node = e->node,
+				     .status = e->status,
+				     .outcome = (uint8_t)e->outcome};
+
+	if (k->level < RING_QUEUES_LEVEL)
+		return;
+	if (!has_history(key) && ring_key_history(key, before) > 0)
+		append(key, &before[0]);
+	if (ring_key_is_running(key) && !e->is_unbegun) {
+		event.began_us = began_us(k, key);
+		event.number = ring_key_attempt(key);
+		event.node = key->holder;
+	}
+	text_replace(&event.why, e->why.base, e->why.len);
+	append(key, &event);
+	if (event.number != 0)
+		text_replace(&key->extra->stderr_tail, e->stderr_tail.base,
+			     e->stderr_tail.len);
+}
+
+void history_add_success(const struct machine *k, struct ring_key *key)
+{
+	key->began_us = 0;
+	if (k->level < RING_QUEUES_LEVEL || !ring_key_is_running(key))
+		return;
+	if (has_history(key))
+		history_add(
+			k, key,
+			&(struct ending){.outcome = RING_OUTCOME_SUCCEEDED});
+	else
+		key->began_us = began_us(k, key);
+}
+
+void history_forget_nodes(struct ring_key *key)
+{
+	for (uint32_t i = 0; has_history(key) && i < key->extra->n_history; i++)
+		key->extra->history[i].node = RING_NONE;
+}
+
+const char *ring_outcome_name(enum ring_outcome outcome)
+{
+	static const char *const names[RING_N_OUTCOMES] = {
+		[RING_OUTCOME_FAILED] = "failed",
+		[RING_OUTCOME_SUCCEEDED] = "succeeded",
+		[RING_OUTCOME_TIMEOUT] = "timeout",
+		[RING_OUTCOME_WORKER_DIED] = "worker-died",
+		[RING_OUTCOME_NODE_DIED] = "node-died",
+		[RING_OUTCOME_STOPPED] = "stopped",
+		[RING_OUTCOME_MOVED] = "moved",
+		[RING_OUTCOME_POSTPONED] = "postponed",
+		[RING_OUTCOME_CANCELLED] = "cancelled",
+		[RING_OUTCOME_SKIPPED] = "skipped",
+		[RING_OUTCOME_RETRIED] = "retried",
+	};
+
+	return names[outcome];
+}
+
+/* ---- The store ---- */
+
+static void put_text(struct buf *b, uint32_t tag, const char *text)
+{
+	if (text != NULL)
+		field_put(b, tag, text, strlen(text));
+}
+
+static void put_event(struct buf *b, const struct ring_attempt *e)
+{
+	buf_u64(b, e->began_us);
+	buf_u64(b, e->ended_us);
+	buf_u32(b, e->number);
+	buf_u32(b, e->node);
+	buf_u16(b, (uint16_t)e->status);
+	buf_u8(b, e->outcome);
+	buf_chunk(b, e->why, length(e->why));
+}
+
+void extra_put(struct buf *b, const struct ring_extra *x)
+{
+	struct buf list = {0};
+
+	if (x == NULL)
+		return;
+	if (x->at_us != 0)
+		field_put_number(b, TAG_AT, x->at_us);
+	put_text(b, TAG_ITEM, x->item);
+	for (uint32_t i = 0; x->after != NULL && i < x->after->n; i++) {
+		buf_u32(&list, x->after->edges[i].target.queue);
+		buf_u64(&list, x->after->edges[i].target.id);
+	}
+	if (list.len > 0)
+		field_put_nested(b, TAG_AFTER, &list);
+	if (x->n_attempts != 0)
+		field_put_number(b, TAG_ATTEMPTS, x->n_attempts);
+	for (uint32_t i = 0; i < x->n_history; i++)
+		put_event(&list, &x->history[i]);
+	if (list.len > 0)
+		field_put_nested(b, TAG_HISTORY, &list);
+	put_text(b, TAG_STDERR, x->stderr_tail);
+	free(list.base);
+}
+
+static bool get_text(struct bytes_in in, size_t most, char **out)
+{
+	if (in.bad || !text_fits(in.at, bytes_left(&in), most))
+		return false;
+	text_replace(out, in.at, bytes_left(&in));
+	return true;
+}
+
+static bool get_after(struct bytes_in in, struct ring_key *key)
+{
+	size_t n = bytes_left(&in) / TARGET_BYTES;
+
+	if (n == 0 || n > RING_AFTER_MAX)
+		return false;
+	key->extra->after = after_create(n);
+	for (size_t i = 0; i < n; i++) {
+		struct target *t = &key->extra->after->edges[i].target;
+
+		t->queue = bytes_u32(&in);
+		t->id = bytes_u64(&in);
+		if (t->id >= key->id)
+			return false;
+	}
+	return bytes_left(&in) == 0;
+}
+
+static bool get_history(struct bytes_in in, struct ring_key *key)
+{
+	uint32_t n_attempts = key->extra->n_attempts;
+
+	while (bytes_left(&in) > 0) {
+		struct ring_attempt e = {.began_us = bytes_u64(&in)};
+
+		e.ended_us = bytes_u64(&in);
+		e.number = bytes_u32(&in);
+		e.node = bytes_u32(&in);
+		e.status = (int16_t)bytes_u16(&in);
+		e.outcome = bytes_u8(&in);
+		if (e.outcome >= RING_N_OUTCOMES ||
+		    key->extra->n_history == RING_HISTORY_MAX ||
+		    !get_text(bytes_chunk(&in), RING_ERROR_MAX, &e.why))
+			return false;
+		append(key, &e);
+	}
+	key->extra->n_attempts = n_attempts;
+	return !in.bad;
+}
+
+static bool get_field(struct bytes_in *in, struct field f, struct ring_key *key)
+{
+	struct ring_extra *x = extra_of(key);
+
+	switch (f.tag) {
+	case TAG_AT:
+		x->at_us = field_number(in, f, UINT64_MAX);
+		return true;
+	case TAG_ITEM:
+		return get_text(f.value, RING_ITEM_MAX, &x->item);
+	case TAG_AFTER:
+		return get_after(f.value, key);
+	case TAG_ATTEMPTS:
+		x->n_attempts = (uint32_t)field_number(in, f, UINT32_MAX);
+		return true;
+	case TAG_HISTORY:
+		return get_history(f.value, key);
+	case TAG_STDERR:
+		return get_text(f.value, RING_STDERR_MAX, &x->stderr_tail);
+	default:
+		return false;
+	}
+}
+
+bool extra_get(struct bytes_in in, struct ring_key *key)
+{
+	struct field f;
+
+	for (uint32_t last = 0; field_next(&in, &f); last = f.tag)
+		if (f.tag <= last || !get_field(&in, f, key))
+			return false;
+	return !in.bad;
+}

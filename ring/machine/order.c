@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: MIT */
+/* The lists of keys that have an order. Each is a binary heap, and keys that are
+ * equal in its order go by their lives, so that all replicas take the keys in
+ * the same order. A key that joins is mostly the last one, and stays at the end.
+ * A key that leaves from the end costs nothing, others O(log n). */
+#include "gossip/base/heap.h"
+#include "ring/machine/machine_impl.h"
+
+struct sorting {
+	const struct machine *k;
+	struct list list;
+};
+
+uint64_t order_since_ms(const struct ring_key *key)
+{
+	if (key->submitting) /* it is not ready, whatever the time */
+		return UINT64_MAX;
+	if (key->state == RING_OFFERED && ring_key_is_once(key))
+		return UINT64_MAX; /* it waits for no worker, so it is not sent */
+	return key->since_ms + key->backoff_ms;
+}
+
+static uint64_t rank_of(enum order order, const struct ring_key *key)
+{
+	if (order == ORDER_SINCE)
+		return order_since_ms(key);
+	return order == ORDER_AT ? key_at_us(key) : key->place;
+}
+
+static bool is_before(const void *item_a, const void *item_b, const void *data)
+{
+	const struct sorting *s = data;
+	uint64_t id_a = *(const uint64_t *)item_a;
+	uint64_t id_b = *(const uint64_t *)item_b;
+
+	if (s->list.order == ORDER_ID)
+		return id_a < id_b;
+	const struct ring_key *a = machine_find_id(s->k, id_a);
+	const struct ring_key *b = machine_find_id(s->k, id_b);
+	uint64_t rank_a = rank_of(s->list.order, a);
+	uint64_t rank_b = rank_of(s->list.order, b);
+
+	if (s->list.order == ORDER_TURN && a->priority != b->priority)
+		return a->priority > b->priority;
+	return rank_a != rank_b ? rank_a < rank_b : id_a < id_b;
+}
+
+static void on_move(const void *id, uint32_t at, const void *data)
+{
+	const struct sorting *s = data;
+	struct ring_key *key = machine_find_id(s->k, *(const uint64_t *)id);
+
+	slot_of(key)->pos[s->list.kind] = at;
+}
+
+void order_settle(const struct machine *k, struct list list,
+		  struct ring_key *key)
+{
+	const struct sorting s = {k, list};
+	const struct heap_order order = {sizeof(key->id), is_before, on_move,
+					 &s};
+	struct heap heap = {list.ids->at, list.ids->n, list.ids->cap};
+
+	if (list.order != ORDER_NONE)
+		heap_replace(&heap, &order, slot_of(key)->pos[list.kind],
+			     &key->id);
+}
+
+struct ring_key *order_first(const struct machine *k, const struct ids *list)
+{
+	return list->n > 0 ? machine_find_id(k, list->at[0]) : NULL;
+}
+
+/* If a key does not wait yet, no key below it in the heap does. */
+size_t order_count(const struct machine *k, const struct ids *list,
+		   uint64_t now_ms, uint32_t i, size_t most)
+{
+	size_t n = 1;
+
+	if (i >= list->n || most == 0 ||
+	    order_since_ms(machine_find_id(k, list->at[i])) > now_ms)
+		return 0;
+	n += order_count(k, list, now_ms, 2 * i + 1, most - n);
+	return n + order_count(k, list, now_ms, 2 * i + 2, most - n);
+}
+
+/* The next key is always a child of one that was taken before, so a second heap
+ * holds these children. */
+size_t order_turns(const struct machine *k, const struct ids *ready,
+		   uint64_t *out, size_t most)
+{
+	const struct sorting s = {k, {.order = ORDER_TURN}};
+	const struct heap_order order = {sizeof(*out), is_before, NULL, &s};
+	struct heap next = {0};
+	size_t n = 0;
+
+	if (ready->n > 0)
+		heap_push(&next, &order, &ready->at[0]);
+	for (; n < most && next.n > 0; n++) {
+		heap_pop(&next, &order, &out[n]);
+		size_t at =
+			slot_of(machine_find_id(k, out[n]))->pos[LIST_GROUP];
+
+		for (size_t c = 2 * at + 1; c <= 2 * at + 2 && c < ready->n;
+		     c++)
+			heap_push(&next, &order, &ready->at[c]);
+	}
+	heap_finish(&next);
+	return n;
+}

@@ -1,0 +1,412 @@
+/* SPDX-License-Identifier: MIT */
+/* The queues: made, changed and removed; what their policy lets start; and the
+ * demand of each node's workers.
+ *
+ * A queue in the store is a run of tagged fields: its numbers (schema.c), then
+ *
+ *   64  its name
+ *   65  for each demand, in turn: node u32 | uid u32 | gid u32 | n u32 */
+#include "ring/machine/machine_impl.h"
+
+#include <errno.h>
+#include <string.h>
+#include <utlist.h>
+
+#include "gossip/base/fields.h"
+#include "gossip/base/util.h"
+
+#define DEMANDS_MAX 65536   /* in all queues */
+#define WANTED_MAX  1048576 /* keys that the workers of a queue wait for */
+#define BURST_MS    20	    /* a rate makes up for commits that are so late */
+
+enum {
+	TAG_NAME = SCHEMA_TAGS,
+	TAG_DEMANDS,
+};
+
+/* ---- Finding ---- */
+
+/* Count the queues whose id is below id. */
+static size_t rank_of(const struct machine *k, uint64_t id)
+{
+	size_t low = 0, high = k->n_queues;
+
+	while (low < high) {
+		size_t middle = low + (high - low) / 2;
+
+		if (k->queues[middle]->pub.id < id)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
+}
+
+struct queue *queue_at(const struct machine *k, uint32_t id)
+{
+	if (id == RING_TOP)
+		return (struct queue *)&k->top;
+	size_t at = rank_of(k, id);
+
+	return at < k->n_queues && k->queues[at]->pub.id == id ? k->queues[at]
+							       : NULL;
+}
+
+struct queue *queue_live(const struct machine *k, uint32_t id)
+{
+	struct queue *q = queue_at(k, id);
+
+	return q != NULL && !q->is_removed ? q : NULL;
+}
+
+struct queue *queue_named(const struct machine *k, const char *name, size_t len)
+{
+	struct queue *q;
+
+	HASH_FIND(by_name, k->queues_by_name, name, len, q);
+	return q;
+}
+
+struct queue *queue_next(const struct machine *k, const struct queue *q)
+{
+	size_t at = rank_of(k, (uint64_t)q->pub.id + 1);
+
+	return at < k->n_queues ? k->queues[at] : NULL;
+}
+
+void queue_touch(struct machine *k, struct queue *q)
+{
+	q->version++;
+	if (q->is_touched)
+		return;
+	q->is_touched = true;
+	ids_push(&k->touched, q->pub.id);
+}
+
+/* ---- Policy ----
+ *
+ * A rate is kept by the generic cell rate algorithm (ITU-T I.371): each take
+ * pushes busy_us forward by one interval. High rates get a small burst, because
+ * takes happen only when an entry is applied. Their interval is longer by as
+ * much, so that no period has more takes than the rate says. */
+
+struct pace {
+	uint64_t interval_us, burst_us;
+};
+
+static struct pace pace_of(const struct queue *q)
+{
+	uint64_t n = ring_pair_first(q->pub.policy[RING_POLICY_RATE]);
+	uint64_t ms = ring_pair_second(q->pub.policy[RING_POLICY_RATE]);
+
+	if (n == 0 || ms == 0)
+		return (struct pace){0};
+	uint64_t burst = least(n * BURST_MS / ms, n / 10);
+	uint64_t interval_us = (ms * 1000 + n - burst - 1) / (n - burst);
+
+	return (struct pace){interval_us, burst * interval_us};
+}
+
+uint64_t queue_opens_ms(const struct queue *q)
+{
+	uint64_t burst_us = pace_of(q).burst_us;
+
+	return q->busy_us > burst_us ? (q->busy_us - burst_us + 999) / 1000 : 0;
+}
+
+bool queue_may_start(const struct machine *k, const struct queue *q)
+{
+	uint64_t limit = q->pub.policy[RING_POLICY_LIMIT];
+
+	return q->pub.policy[RING_POLICY_PAUSED] == 0 &&
+	       (limit == 0 || q->pub.n_running < limit) &&
+	       queue_opens_ms(q) <= k->now_ms;
+}
+
+void queue_count_start(const struct machine *k, struct queue *q)
+{
+	uint64_t now_us = k->now_ms * 1000;
+
+	if (q->pub.policy[RING_POLICY_RATE] != 0)
+		q->busy_us = (q->busy_us > now_us ? q->busy_us : now_us) +
+			     pace_of(q).interval_us;
+}
+
+uint64_t queue_policy(const struct machine *k, const struct queue *q,
+		      enum ring_policy p)
+{
+	return q == &k->top ? ring_policy_default(p, &k->settings)
+			    : q->pub.policy[p];
+}
+
+/* ---- Demand ---- */
+
+struct demand *demand_find(const struct queue *q, const struct machine_user *u)
+{
+	struct demand *d = q->demands;
+
+	while (d != NULL && memcmp(&d->user, u, sizeof(*u)) != 0)
+		d = d->next;
+	return d;
+}
+
+static struct demand *demand_add(struct machine *k, struct queue *q,
+				 const struct machine_user *u)
+{
+	struct demand *d = xcalloc(1, sizeof(*d));
+
+	d->user = *u;
+	DL_APPEND(q->demands, d);
+	k->n_demands++;
+	return d;
+}
+
+static void demand_set(struct machine *k, struct queue *q, struct demand *d,
+		       uint32_t n)
+{
+	q->pub.n_idle += n - d->n;
+	d->n = n;
+	if (n > 0)
+		return;
+	DL_DELETE(q->demands, d);
+	k->n_demands--;
+	free(d);
+}
+
+void demand_serve(struct machine *k, struct queue *q, struct demand *d)
+{
+	DL_DELETE(q->demands, d);
+	DL_APPEND(q->demands, d);
+	demand_set(k, q, d, d->n - 1);
+}
+
+/* Drop the demands of node; RING_NONE: of all nodes. */
+static void demands_drop(struct machine *k, struct queue *q, uint32_t node)
+{
+	struct demand *d, *next;
+
+	DL_FOREACH_SAFE(q->demands, d, next)
+	if (node == RING_NONE || d->user.node == node)
+		demand_set(k, q, d, 0);
+}
+
+void queues_on_life(struct machine *k, uint32_t node)
+{
+	for (size_t i = 0; k->n_demands > 0 && i < k->n_queues; i++)
+		demands_drop(k, k->queues[i], node);
+}
+
+static int op_demand(struct machine *k, struct queue *q, uint32_t node,
+		     const struct entry_op *op)
+{
+	const struct machine_user user = {node, op->uid, op->gid};
+	struct demand *d = demand_find(q, &user);
+
+	if (op->token > 0 && node_at(k, node)->pub.is_draining)
+		return -EROFS;
+	if (op->token > WANTED_MAX - q->pub.n_idle ||
+	    (d == NULL && k->n_demands >= DEMANDS_MAX))
+		return -ENOSPC;
+	if (d == NULL)
+		d = demand_add(k, q, &user);
+	uint64_t n = d->n + op->token;
+
+	demand_set(k, q, d, (uint32_t)(n - least(n, op->id)));
+	return 0;
+}
+
+/* ---- A queue's life ---- */
+
+static void tell(struct machine *k, const struct queue *q,
+		 enum ring_queue_news news)
+{
+	if (k->events.on_queue != NULL)
+		k->events.on_queue(k->events.data, &q->pub, news);
+}
+
+/* Takes q, whose id is the highest. */
+static void add(struct machine *k, struct queue *q)
+{
+	k->queues = xgrown((void *)k->queues, k->n_queues, &k->cap_queues,
+			   sizeof(struct queue *));
+	k->queues[k->n_queues++] = q;
+	if (!q->is_removed)
+		HASH_ADD(by_name, k->queues_by_name, pub.name[0],
+			 strlen(q->pub.name), q);
+}
+
+static void finish(struct machine *k, struct queue *q)
+{
+	demands_drop(k, q, RING_NONE);
+	ids_finish(&q->all);
+	ids_finish(&q->by_age);
+	for (int g = 0; g < N_QUEUE_GROUPS; g++)
+		ids_finish(&q->groups[g]);
+}
+
+void queue_destroy(struct machine *k, struct queue *q)
+{
+	size_t at = rank_of(k, q->pub.id);
+
+	memmove((void *)&k->queues[at], (void *)&k->queues[at + 1],
+		(--k->n_queues - at) * sizeof(struct queue *));
+	finish(k, q);
+	free(q);
+}
+
+void queues_finish(struct machine *k)
+{
+	HASH_CLEAR(by_name, k->queues_by_name);
+	while (k->n_queues > 0)
+		queue_destroy(k, k->queues[k->n_queues - 1]);
+	free((void *)k->queues);
+	finish(k, &k->top);
+	ids_finish(&k->touched);
+}
+
+static int op_make(struct machine *k, const struct entry_op *op,
+		   struct machine_answer *answer)
+{
+	int rc = name_check(op->name, op->name_len);
+
+	if (rc != 0)
+		return rc;
+	struct queue *q = queue_named(k, op->name, op->name_len);
+
+	if (q != NULL) {
+		answer->id = q->pub.id;
+		return -EEXIST;
+	}
+	if (k->last_queue == RING_NONE - 1 ||
+	    HASH_CNT(by_name, k->queues_by_name) >=
+		    (op->as_owner ? RING_QUEUES_MAX : RING_QUEUES_MAX / 2))
+		return -ENOSPC;
+	q = xcalloc(1, sizeof(*q));
+	q->pub = (struct ring_queue){.id = ++k->last_queue,
+				     .uid = op->uid,
+				     .gid = op->gid,
+				     .made_us = k->wall_us};
+	memcpy(q->pub.name, op->name, op->name_len);
+	for (enum ring_policy p = 0; p < RING_N_POLICIES; p++)
+		q->pub.policy[p] = ring_policy_default(p, &k->settings);
+	add(k, q);
+	tell(k, q, RING_QUEUE_MADE);
+	answer->id = q->pub.id;
+	return 0;
+}
+
+/* The queue stays, without a name, until its done keys are forgotten. */
+static int op_remove(struct machine *k, struct queue *q)
+{
+	if (q->all.n > 0)
+		return -ENOTEMPTY;
+	HASH_DELETE(by_name, k->queues_by_name, q);
+	demands_drop(k, q, RING_NONE);
+	q->is_removed = true;
+	q->pub.policy[RING_POLICY_KEEP] = 0;
+	tell(k, q, RING_QUEUE_REMOVED);
+	return 0;
+}
+
+static int op_set_policy(struct machine *k, struct queue *q,
+			 const struct entry_op *op)
+{
+	if (op->id >= RING_N_POLICIES ||
+	    !ring_policy_is_valid((enum ring_policy)op->id, op->token))
+		return -EINVAL;
+	q->pub.policy[op->id] = op->token;
+	/* The next take waits no longer than the new rate asks for. */
+	struct pace pace = pace_of(q);
+
+	q->busy_us = least(q->busy_us,
+			   k->now_ms * 1000 + pace.interval_us + pace.burst_us);
+	tell(k, q, RING_QUEUE_CHANGED);
+	return 0;
+}
+
+int queues_op(struct machine *k, uint32_t node, const struct entry_op *op,
+	      struct machine_answer *answer)
+{
+	struct queue *q = queue_live(k, op->args.queue);
+
+	if (op->type == RING_MAKE_QUEUE)
+		return op_make(k, op, answer);
+	if (q == NULL || q == &k->top)
+		return -ENOENT;
+	queue_touch(k, q);
+	if (op->type == RING_DEMAND)
+		return op_demand(k, q, node, op);
+	if (!op->as_owner && op->uid != q->pub.uid)
+		return -EPERM;
+	return op->type == RING_REMOVE_QUEUE ? op_remove(k, q)
+					     : op_set_policy(k, q, op);
+}
+
+/* ---- The store ---- */
+
+void queue_put(struct buf *b, const struct queue *q)
+{
+	struct buf demands = {0};
+
+	schema_put(&schema_queue, b, q);
+	field_put(b, TAG_NAME, q->pub.name, strlen(q->pub.name));
+	for (const struct demand *d = q->demands; d != NULL; d = d->next) {
+		buf_u32(&demands, d->user.node);
+		buf_u32(&demands, d->user.uid);
+		buf_u32(&demands, d->user.gid);
+		buf_u32(&demands, d->n);
+	}
+	field_put_nested(b, TAG_DEMANDS, &demands);
+	free(demands.base);
+}
+
+static bool get_demands(struct bytes_in in, struct machine *k, struct queue *q)
+{
+	while (bytes_left(&in) > 0) {
+		struct machine_user user = {.node = bytes_u32(&in)};
+
+		user.uid = bytes_u32(&in);
+		user.gid = bytes_u32(&in);
+		uint32_t n = bytes_u32(&in);
+		const struct node *node = node_at(k, user.node);
+
+		if (node == NULL || !node->pub.up || n == 0 ||
+		    n > WANTED_MAX - q->pub.n_idle)
+			return false;
+		demand_set(k, q, demand_add(k, q, &user), n);
+	}
+	return !in.bad;
+}
+
+/* Is q, which was read, fit to be added? */
+static bool is_valid(const struct machine *k, const struct queue *q)
+{
+	for (enum ring_policy p = 0; p < RING_N_POLICIES; p++)
+		if (!ring_policy_is_valid(p, q->pub.policy[p]))
+			return false;
+	return q->pub.id != RING_TOP && q->pub.id <= k->last_queue &&
+	       rank_of(k, q->pub.id) == k->n_queues &&
+	       (q->is_removed ||
+		queue_named(k, q->pub.name, strlen(q->pub.name)) == NULL);
+}
+
+bool queue_get(struct bytes_in in, struct machine *k)
+{
+	struct queue *q = xcalloc(1, sizeof(*q));
+	struct field name, demands;
+	bool is_good = schema_get(&schema_queue, &in, q) &&
+		       field_next(&in, &name) && name.tag == TAG_NAME &&
+		       name_is_good(name.value.at, bytes_left(&name.value)) &&
+		       field_next(&in, &demands) &&
+		       demands.tag == TAG_DEMANDS && bytes_left(&in) == 0;
+
+	if (is_good)
+		memcpy(q->pub.name, name.value.at, bytes_left(&name.value));
+	if (!is_good || !is_valid(k, q)) {
+		free(q);
+		return false;
+	}
+	add(k, q);
+	queue_touch(k, q);
+	return get_demands(demands.value, k, q);
+}

@@ -1,0 +1,294 @@
+/* SPDX-License-Identifier: MIT */
+/* When a key may start, and on which node.
+ *
+ *   submitted -> blocked -> delayed -> ready -> held
+ *                              ^                 |
+ *                              `---- back-off ---'
+ *
+ * At the end of each entry, every queue that has something to do does a slice of
+ * it: keys whose dependencies or times have come become ready, ready keys go to
+ * the nodes whose workers wait, and old done keys are forgotten. The queues share
+ * the slice, so that the backlog of one delays no other. If work is left, or
+ * when a time has come, the leader proposes an empty entry (leader/timer.c).
+ *
+ * `at` is compared with the leader's wall clock. Back-offs and rates go by
+ * machine time, so that a leader with a wrong clock cannot prolong them. */
+#include "ring/machine/machine_impl.h"
+
+#include <string.h>
+
+#include "gossip/base/util.h"
+
+#define STEPS_MAX 1024 /* of each kind, in one entry */
+
+/* ---- One key ---- */
+
+bool schedule_decides(const struct ring_key *key)
+{
+	return key->queue != RING_TOP || key_at_us(key) != 0 ||
+	       key_after(key) != NULL;
+}
+
+/* Get the state in which key has to wait, and drop the reasons that are over. */
+static enum ring_state next_state(struct machine *k, struct ring_key *key)
+{
+	if (depend_must_wait(k, key))
+		return RING_BLOCKED;
+	depend_set(k, key, NULL);
+	if (key_at_us(key) > k->wall_us)
+		return RING_DELAYED;
+	if (key->extra != NULL)
+		key->extra->at_us = 0;
+	return RING_OFFERED;
+}
+
+void schedule_admit(struct machine *k, struct ring_key *key, uint64_t token)
+{
+	enum ring_state state = next_state(k, key);
+	uint32_t holder = RING_NONE;
+
+	if (state != RING_OFFERED)
+		key->place = key->backoff_ms = 0;
+	else if (key->queue == RING_TOP)
+		holder = k->owners[key->vnode];
+	else if (key->backoff_ms > 0)
+		state = RING_DELAYED;
+	else if (key->place == 0)
+		key->place = token;
+	if (ring_key_is_running(key))
+		key->from = key->holder;
+	if (key->holder != holder || ring_key_is_running(key))
+		key->token = token;
+	key->holder = holder;
+	key->state = (uint8_t)state;
+	key->submitting = false;
+	key->flags &= (uint8_t)~RING_FLAG_PARTIAL;
+	key_stamp(k, key);
+}
+
+void schedule_park(struct machine *k, struct ring_key *key, uint64_t token)
+{
+	key_pass(k, key, RING_PARKED, RING_NONE);
+	key->token = token;
+	key->place = key->backoff_ms = 0;
+	key->submitting = false;
+	key->flags &= (uint8_t)~RING_FLAG_PARTIAL;
+}
+
+static void park_for(struct machine *k, struct ring_key *key, uint64_t token,
+		     const char *why)
+{
+	text_replace(&key->error, why, strlen(why));
+	schedule_park(k, key, token);
+}
+
+void schedule_cancel(struct machine *k, struct ring_key *key, uint64_t token,
+		     const struct ending *e)
+{
+	struct ending cancelled = *e;
+
+	cancelled.outcome = RING_OUTCOME_CANCELLED;
+	history_add(k, key, &cancelled);
+	key->flags |= RING_FLAG_CANCELLED;
+	park_for(k, key, token, RING_ERROR_CANCELLED);
+}
+
+void schedule_adopt(struct machine *k, struct ring_key *key, uint64_t token)
+{
+	if (key->flags & RING_FLAG_PARTIAL)
+		park_for(k, key, token,
+			 "its note may be incomplete: the node that submitted "
+			 "it has ended");
+	else
+		schedule_admit(k, key, token);
+}
+
+void schedule_start(struct machine *k, struct ring_key *key,
+		    const struct machine_user *user)
+{
+	queue_count_start(k, queue_of(k, key));
+	key->token = ++k->token;
+	key->holder = user->node;
+	key->state = RING_HELD;
+	key->uid = user->uid;
+	key->gid = user->gid;
+	key->backoff_ms = 0;
+	key->flags &= (uint8_t)~RING_FLAG_DISPATCHED;
+	key_stamp(k, key);
+}
+
+/* ---- One queue ---- */
+
+static uint64_t backoff_due_ms(const struct machine *k, const struct queue *q)
+{
+	const struct ring_key *key = order_first(k, &q->groups[GROUP_BACKOFF]);
+
+	return key != NULL ? order_since_ms(key) : UINT64_MAX;
+}
+
+static uint64_t timed_due_us(const struct machine *k, const struct queue *q)
+{
+	const struct ring_key *key = order_first(k, &q->groups[GROUP_TIMED]);
+
+	return key != NULL ? key_at_us(key) : UINT64_MAX;
+}
+
+/* Get a key whose wait is over, or NULL. */
+static struct ring_key *next_awake(const struct machine *k,
+				   const struct queue *q)
+{
+	if (backoff_due_ms(k, q) <= k->now_ms)
+		return order_first(k, &q->groups[GROUP_BACKOFF]);
+	if (timed_due_us(k, q) <= k->wall_us && q->groups[GROUP_TIMED].n > 0)
+		return order_first(k, &q->groups[GROUP_TIMED]);
+	return order_first(k, &q->groups[GROUP_UNBLOCKED]);
+}
+
+static void wake(struct machine *k, struct ring_key *key)
+{
+	const char *failure = depend_failure(key);
+	struct machine_was was;
+
+	key_begin(k, key, &was);
+	key->backoff_ms = 0;
+	if (failure != NULL)
+		park_for(k, key, ++k->token, failure);
+	else
+		schedule_admit(k, key, ++k->token);
+	key_end(k, key, &was, false);
+}
+
+static bool may_dispatch(const struct machine *k, const struct queue *q)
+{
+	return q->demands != NULL && q->groups[GROUP_READY].n > 0 &&
+	       queue_may_start(k, q);
+}
+
+/* Choose the workers whose turn it is. A key that has failed goes to another
+ * node, if workers wait on one. */
+static struct demand *choose(const struct queue *q, const struct ring_key *key)
+{
+	struct demand *d = q->demands;
+
+	while (d != NULL && key->attempts > 0 && d->user.node == key->from)
+		d = d->next;
+	return d != NULL ? d : q->demands;
+}
+
+static void dispatch(struct machine *k, struct queue *q)
+{
+	struct ring_key *key = order_first(k, &q->groups[GROUP_READY]);
+	struct demand *d = choose(q, key);
+	struct machine_was was;
+
+	key_begin(k, key, &was);
+	schedule_start(k, key, &d->user);
+	key->flags |= RING_FLAG_DISPATCHED;
+	demand_serve(k, q, d);
+	key_end(k, key, &was, false);
+}
+
+static bool is_spent(const struct queue *q)
+{
+	return q->is_removed && q->all.n == 0 && q->groups[GROUP_DONE].n == 0;
+}
+
+static void work(struct machine *k, struct queue *q, size_t n_steps)
+{
+	struct ring_key *key;
+
+	for (size_t i = 0; i < n_steps && (key = next_awake(k, q)) != NULL; i++)
+		wake(k, key);
+	for (size_t i = 0; i < n_steps && may_dispatch(k, q); i++)
+		dispatch(k, q);
+	if (q != &k->top)
+		done_forget(k, q, n_steps);
+	if (is_spent(q))
+		queue_destroy(k, q);
+}
+
+/* Get the times at which q has something to do. The end of a rate's pause is
+ * among them even if no worker waits, since recover/ fills then. */
+static struct machine_due due_of(const struct machine *k, const struct queue *q)
+{
+	struct machine_due due = {backoff_due_ms(k, q), timed_due_us(k, q)};
+
+	if (q != &k->top)
+		due.ms = least(due.ms, done_due_ms(k, q));
+	if (q->pub.n_waiting > 0 && queue_opens_ms(q) > k->now_ms)
+		due.ms = least(due.ms, queue_opens_ms(q));
+	if (q->groups[GROUP_UNBLOCKED].n > 0 || may_dispatch(k, q) ||
+	    is_spent(q))
+		due.ms = 0;
+	return due;
+}
+
+/* ---- All queues ----
+ *
+ * k->due is never later than the times of any queue that is not touched. It may
+ * be earlier, and differ between replicas, since it only decides when all
+ * queues are looked at. */
+
+static bool has_come(const struct machine *k, struct machine_due due)
+{
+	return (due.ms <= k->now_ms && due.ms != UINT64_MAX) ||
+	       (due.us <= k->wall_us && due.us != UINT64_MAX);
+}
+
+/* Take the times of the touched queues into k->due. With busy, those that have
+ * come are listed there instead. */
+static void look(struct machine *k, struct ids *busy)
+{
+	for (uint32_t i = 0; i < k->touched.n; i++) {
+		struct queue *q = queue_at(k, (uint32_t)k->touched.at[i]);
+
+		if (q == NULL)
+			continue;
+		struct machine_due due = due_of(k, q);
+
+		q->is_touched = false;
+		if (busy != NULL && has_come(k, due)) {
+			ids_push(busy, q->pub.id);
+			continue;
+		}
+		k->due.ms = least(k->due.ms, due.ms);
+		k->due.us = least(k->due.us, due.us);
+	}
+	k->touched.n = 0;
+}
+
+static int by_number(const void *a, const void *b)
+{
+	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+	return (x > y) - (x < y);
+}
+
+void schedule_look(struct machine *k)
+{
+	look(k, NULL);
+}
+
+void schedule_run(struct machine *k)
+{
+	struct ids busy = {0};
+
+	if (has_come(k, k->due)) {
+		k->due = (struct machine_due){UINT64_MAX, UINT64_MAX};
+		queue_touch(k, &k->top);
+		for (size_t i = 0; i < k->n_queues; i++)
+			queue_touch(k, k->queues[i]);
+	}
+	look(k, &busy);
+	if (busy.n == 0)
+		return;
+	qsort(busy.at, busy.n, sizeof(*busy.at), by_number);
+	for (uint32_t i = 0; i < busy.n; i++) {
+		struct queue *q = queue_at(k, (uint32_t)busy.at[i]);
+
+		queue_touch(k, q);
+		work(k, q, (STEPS_MAX + busy.n - 1) / busy.n);
+	}
+	ids_finish(&busy);
+	look(k, NULL);
+}

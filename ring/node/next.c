@@ -1,0 +1,352 @@
+/* SPDX-License-Identifier: MIT */
+/* Callers that wait for the next key of a queue (RING_NEXT).
+ *
+ * The log does not know the callers, only how many keys this node wants for each
+ * user and queue. This file keeps that number equal to the callers that wait,
+ * by comparing the two whenever one may have changed. So it does not matter
+ * whether a request was lost, came late, or outlived its process.
+ *
+ * A key that the machine dispatches to this node goes to the caller that has
+ * waited longest. If there is none, it is returned, and keeps its place. Tokens
+ * only rise, so one number tells which keys were handed on already: no key goes
+ * to two callers, even after a store was received or the program replaced. */
+#include <errno.h>
+#include <utlist.h>
+
+#include "gossip/base/util.h"
+#include "ring/ring_impl.h"
+
+#define RETRY_MS 200
+
+struct taker {
+	struct ring_request *req;
+	struct pool *pool;
+	struct taker *prev, *next;
+};
+
+/* The callers of one user that wait in one queue. */
+struct pool {
+	struct pool_key {
+		uint32_t queue, uid, gid;
+	} key;
+	struct taker *takers;
+	uint32_t n_takers;
+	uint32_t n_asks;
+	int64_t asked; /* what the asks under way add to the demand */
+	bool is_dirty;
+	struct pool *next_dirty;
+	UT_hash_handle hh;
+};
+
+/* A request that changes the demand of a pool. */
+struct ask {
+	struct ring_request req;
+	struct ring_op op;
+	struct pool *pool;
+	int64_t change;
+	struct ask *prev, *next;
+};
+
+/* ---- Pools ---- */
+
+static void mark(struct ring *r, struct pool *p)
+{
+	if (p->is_dirty)
+		return;
+	p->is_dirty = true;
+	LL_PREPEND2(r->takers.dirty, p, next_dirty);
+}
+
+/* Find or make a pool, which is about to change. */
+static struct pool *pool_of(struct ring *r, struct pool_key key)
+{
+	struct pool *p;
+
+	HASH_FIND(hh, r->takers.pools, &key, sizeof(key), p);
+	if (p == NULL) {
+		p = xcalloc(1, sizeof(*p));
+		p->key = key;
+		HASH_ADD(hh, r->takers.pools, key, sizeof(key), p);
+	}
+	mark(r, p);
+	return p;
+}
+
+/* rc is the result of the whole request, op_rc that of its operation. */
+static void answer(struct ring *r, struct taker *t, int rc, int op_rc)
+{
+	DL_DELETE(t->pool->takers, t);
+	t->pool->n_takers--;
+	t->req->taker = NULL;
+	t->req->ops[0].rc = op_rc;
+	request_answer(r, t->req, rc);
+	free(t);
+}
+
+static void answer_hasty(struct ring *r, struct pool *p, int rc, int op_rc)
+{
+	struct taker *t, *next;
+
+	DL_FOREACH_SAFE(p->takers, t, next)
+	if (t->req->ops[0].args.is_nowait)
+		answer(r, t, rc, op_rc);
+}
+
+/* ---- Callers ---- */
+
+void next_submit(struct ring *r, struct ring_request *req)
+{
+	struct ring_op *op = &req->ops[0];
+	const struct ring_queue *q = machine_queue_id(r->keys, op->args.queue);
+
+	req->is_answered = false;
+	if (op->args.is_nowait && !request_accept(r, req))
+		return;
+	op->rc = 0;
+	if (q == NULL || q->id == RING_TOP)
+		op->rc = -ENOENT;
+	else if (op->args.is_nowait &&
+		 (q->n_waiting == 0 || !view_may_start(r, q->id)))
+		op->rc = -EAGAIN;
+	if (op->rc != 0) {
+		request_answer(r, req, 0);
+		return;
+	}
+	struct taker *t = xcalloc(1, sizeof(*t));
+
+	t->req = req;
+	t->pool = pool_of(r, (struct pool_key){q->id, op->uid, op->gid});
+	DL_APPEND(t->pool->takers, t);
+	t->pool->n_takers++;
+	req->taker = t;
+}
+
+void next_abandon(struct ring *r, struct ring_request *req)
+{
+	mark(r, req->taker->pool);
+	answer(r, req->taker, -EINTR, 0);
+}
+
+/* ---- Keys ---- */
+
+struct dispatch {
+	uint64_t token, id;
+};
+
+static bool is_older(const void *a, const void *b, const void *data)
+{
+	(void)data;
+	return ((const struct dispatch *)a)->token <
+	       ((const struct dispatch *)b)->token;
+}
+
+static const struct heap_order by_token = {
+	.size = sizeof(struct dispatch),
+	.is_before = is_older,
+};
+
+static bool is_new_here(const struct ring *r, const struct ring_key *key)
+{
+	return key != NULL && key->flags & RING_FLAG_DISPATCHED &&
+	       key->holder == r->life.self && key->token > r->takers.token;
+}
+
+void next_on_key(struct ring *r, const struct ring_key *key)
+{
+	const struct dispatch arrived = {key->token, key->id};
+
+	if (is_new_here(r, key))
+		heap_push(&r->takers.arrived, &by_token, &arrived);
+}
+
+static void hand_on(struct ring *r, const struct ring_key *key)
+{
+	struct pool *p =
+		pool_of(r, (struct pool_key){key->queue, key->uid, key->gid});
+
+	r->takers.token = key->token;
+	if (p->takers != NULL && key->state == RING_HELD && view_may_take(r)) {
+		p->takers->req->ops[0].got_id = key->id;
+		p->takers->req->ops[0].got_token = key->token;
+		answer(r, p->takers, 0, 0);
+		return;
+	}
+	request_undo(r, &(struct ring_op){.type = RING_RETURN,
+					  .name = key->name,
+					  .id = key->id,
+					  .token = key->token,
+					  .as_owner = true});
+}
+
+/* While this life is not up, the keys are those of a former one. */
+static void hand_on_all(struct ring *r)
+{
+	while (r->takers.arrived.n > 0) {
+		struct dispatch arrived;
+
+		heap_pop(&r->takers.arrived, &by_token, &arrived);
+		const struct ring_key *key =
+			machine_find_id(r->keys, arrived.id);
+
+		if (r->life.is_up && is_new_here(r, key) &&
+		    key->token == arrived.token)
+			hand_on(r, key);
+	}
+}
+
+/* ---- Demand ---- */
+
+static void ask(struct ring *r, struct pool *p, int64_t change)
+{
+	struct ask *a = xcalloc(1, sizeof(*a));
+
+	a->op = (struct ring_op){.type = RING_DEMAND,
+				 .name = "",
+				 .token = change > 0 ? (uint64_t)change : 0,
+				 .id = change < 0 ? (uint64_t)-change : 0,
+				 .uid = p->key.uid,
+				 .gid = p->key.gid,
+				 .args.queue = p->key.queue};
+	a->req = (struct ring_request){.ops = &a->op, .n_ops = 1};
+	a->pool = p;
+	a->change = change;
+	p->asked += change;
+	p->n_asks++;
+	DL_APPEND(r->takers.asks, a);
+	request_submit(r, &a->req);
+}
+
+static void take_answers(struct ring *r)
+{
+	struct ask *a, *next;
+
+	DL_FOREACH_SAFE(r->takers.asks, a, next)
+	{
+		if (!a->req.is_answered)
+			continue;
+		if (a->req.rc != 0 || (a->op.rc != 0 && a->op.rc != -ENOENT)) {
+			answer_hasty(r, a->pool, a->req.rc, a->op.rc);
+			r->takers.retry_ms = r->now_ms + RETRY_MS;
+		}
+		a->pool->asked -= a->change;
+		a->pool->n_asks--;
+		mark(r, a->pool);
+		DL_DELETE(r->takers.asks, a);
+		free(a);
+	}
+}
+
+/* Make the demand of p fit its callers. False: that has to wait. */
+static bool adjust(struct ring *r, struct pool *p)
+{
+	const struct machine_user user = {r->life.self, p->key.uid, p->key.gid};
+	int64_t wanted = view_may_take(r) ? p->n_takers : 0;
+	int64_t demand = machine_demand(r->keys, p->key.queue, &user);
+
+	if (machine_queue_id(r->keys, p->key.queue) == NULL) {
+		while (p->takers != NULL)
+			answer(r, p->takers, 0, -ENOENT);
+		return true;
+	}
+	if (wanted != demand + p->asked) {
+		if (r->now_ms < r->takers.retry_ms)
+			return false;
+		if (r->life.is_up)
+			ask(r, p, wanted - demand - p->asked);
+	} else if (p->n_asks == 0 && p->takers != NULL) {
+		answer_hasty(r, p, 0, -EAGAIN);
+		if (wanted > p->n_takers)
+			ask(r, p, p->n_takers - wanted);
+	}
+	return true;
+}
+
+static void adjust_all(struct ring *r)
+{
+	struct pool *p = r->takers.dirty, *next;
+
+	for (r->takers.dirty = NULL; p != NULL; p = next) {
+		next = p->next_dirty;
+		p->is_dirty = false;
+		if (!adjust(r, p)) {
+			mark(r, p);
+		} else if (p->takers == NULL && p->n_asks == 0) {
+			HASH_DEL(r->takers.pools, p);
+			free(p);
+		}
+	}
+}
+
+static void on_demand(void *ring, uint32_t queue, const struct machine_user *u)
+{
+	pool_of(ring, (struct pool_key){queue, u->uid, u->gid});
+}
+
+/* Look at everything that the machine has for this node. */
+static void review(struct ring *r)
+{
+	size_t n;
+	const uint64_t *jobs = machine_jobs(r->keys, r->life.self, &n);
+
+	for (size_t i = 0; i < n; i++)
+		next_on_key(r, machine_find_id(r->keys, jobs[i]));
+	for (struct pool *p = r->takers.pools; p != NULL; p = p->hh.next)
+		mark(r, p);
+	machine_each_demand(r->keys, r->life.self, on_demand, r);
+}
+
+void next_review(struct ring *r)
+{
+	r->takers.is_reviewed = false;
+}
+
+void next_run(struct ring *r)
+{
+	struct takers *t = &r->takers;
+
+	if (ring_is_behind(r))
+		return;
+	if (!t->is_reviewed || t->may_take != view_may_take(r) ||
+	    t->epoch != r->life.epoch)
+		review(r);
+	t->is_reviewed = true;
+	t->may_take = view_may_take(r);
+	t->epoch = r->life.epoch;
+	hand_on_all(r);
+	take_answers(r);
+	adjust_all(r);
+	take_answers(r); /* those that were refused at once */
+}
+
+uint64_t next_due_ms(const struct ring *r)
+{
+	const struct ask *oldest = r->takers.asks;
+
+	if (ring_is_behind(r))
+		return UINT64_MAX;
+	if (oldest != NULL && oldest->req.is_answered)
+		return r->now_ms;
+	return r->takers.dirty != NULL ? r->takers.retry_ms : UINT64_MAX;
+}
+
+void next_cancel(struct ring *r)
+{
+	for (struct pool *p = r->takers.pools; p != NULL; p = p->hh.next)
+		while (p->takers != NULL)
+			answer(r, p->takers, -ECANCELED, 0);
+}
+
+void next_destroy(struct ring *r)
+{
+	struct pool *p = r->takers.pools, *next_pool;
+	struct ask *a, *next;
+
+	DL_FOREACH_SAFE(r->takers.asks, a, next)
+	free(a);
+	HASH_CLEAR(hh, r->takers.pools);
+	for (; p != NULL; p = next_pool) {
+		next_pool = p->hh.next;
+		free(p);
+	}
+	heap_finish(&r->takers.arrived);
+}

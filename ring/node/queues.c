@@ -1,0 +1,167 @@
+/* SPDX-License-Identifier: MIT */
+/* What this node reports of queues: that they come and go, and the first keys of
+ * those whose recover/ is watched. */
+#include <utlist.h>
+
+#include "ring/ring_impl.h"
+
+/* The keys that were last reported in RING_VIEW_RECOVER of a queue. */
+struct window {
+	uint32_t queue;
+	uint64_t version; /* of the queue at that time */
+	bool may_start;
+	size_t n;
+	uint64_t ids[RING_WINDOW];
+	struct window *next;
+};
+
+/* ---- Windows ---- */
+
+static void mark(struct ring *r, const struct window *w, bool on, bool is_quiet)
+{
+	for (size_t i = 0; i < w->n; i++) {
+		struct ring_key *key = machine_find_id(r->keys, w->ids[i]);
+
+		if (key != NULL)
+			view_mark_window(r, key, on, is_quiet);
+	}
+}
+
+static void fill(struct ring *r, struct window *w, bool is_quiet)
+{
+	mark(r, w, false, is_quiet);
+	w->version = machine_queue_version(r->keys, w->queue);
+	w->may_start = view_may_start(r, w->queue);
+	w->n = w->may_start ? machine_window(r->keys, w->queue, w->ids) : 0;
+	mark(r, w, true, is_quiet);
+}
+
+void ring_watch_queue(struct ring *r, uint32_t queue, bool on)
+{
+	struct window *w;
+
+	LL_SEARCH_SCALAR(r->queues.windows, w, queue, queue);
+	if (on && w == NULL && queue != RING_TOP) {
+		w = xcalloc(1, sizeof(*w));
+		w->queue = queue;
+		LL_PREPEND(r->queues.windows, w);
+		fill(r, w, true);
+	} else if (!on && w != NULL) {
+		mark(r, w, false, true);
+		LL_DELETE(r->queues.windows, w);
+		free(w);
+	}
+}
+
+/* ---- News ---- */
+
+void queues_on_change(void *ring, const struct ring_queue *q,
+		      enum ring_queue_news news)
+{
+	struct ring *r = ring;
+	struct queues *all = &r->queues;
+
+	if (news == RING_QUEUE_REMOVED)
+		r->takers.is_reviewed = false;
+	/* What this process reads from its own log is no news. */
+	if (!r->is_open || machine_index(r->keys) <= r->succession.index)
+		return;
+	all->changes = xgrown(all->changes, all->n_changes, &all->cap_changes,
+			      sizeof(*all->changes));
+	struct ring_queue_change *c = &all->changes[all->n_changes++];
+
+	*c = (struct ring_queue_change){.news = news, .id = q->id};
+	memcpy(c->name, q->name, sizeof(c->name));
+}
+
+void queues_replace(struct ring *r, const struct machine *old)
+{
+	const struct ring_queue *q = NULL;
+
+	while ((q = machine_next_queue(old, q)) != NULL)
+		if (machine_queue_id(r->keys, q->id) == NULL)
+			queues_on_change(r, q, RING_QUEUE_REMOVED);
+	while ((q = machine_next_queue(r->keys, q)) != NULL) {
+		const struct ring_queue *was = machine_queue_id(old, q->id);
+
+		if (was == NULL)
+			queues_on_change(r, q, RING_QUEUE_MADE);
+		else if (memcmp(was->policy, q->policy, sizeof(q->policy)) != 0)
+			queues_on_change(r, q, RING_QUEUE_CHANGED);
+	}
+	for (struct window *w = r->queues.windows; w != NULL; w = w->next)
+		fill(r, w, false);
+}
+
+void queues_run(struct ring *r)
+{
+	const struct machine *k = r->keys;
+	struct queues *all = &r->queues;
+
+	if (all->index == machine_index(k) && !all->was_moving &&
+	    all->may_take == view_may_take(r))
+		return;
+	all->index = machine_index(k);
+	all->was_moving = machine_is_moving(k);
+	all->may_take = view_may_take(r);
+	for (struct window *w = all->windows; w != NULL; w = w->next)
+		if (w->version != machine_queue_version(k, w->queue) ||
+		    w->may_start != view_may_start(r, w->queue))
+			fill(r, w, false);
+}
+
+void queues_destroy(struct ring *r)
+{
+	struct window *w, *next;
+
+	LL_FOREACH_SAFE(r->queues.windows, w, next)
+	free(w);
+	free(r->queues.changes);
+}
+
+/* ---- Reading ---- */
+
+const struct ring_queue *ring_queue(const struct ring *r, const char *name)
+{
+	return machine_queue(r->keys, name);
+}
+
+const struct ring_queue *ring_queue_id(const struct ring *r, uint32_t id)
+{
+	return machine_queue_id(r->keys, id);
+}
+
+const struct ring_queue *ring_next_queue(const struct ring *r,
+					 const struct ring_queue *q)
+{
+	return machine_next_queue(r->keys, q);
+}
+
+uint64_t ring_oldest_us(const struct ring *r, uint32_t queue)
+{
+	return machine_oldest_us(r->keys, queue);
+}
+
+const uint64_t *ring_jobs(const struct ring *r, uint32_t node, size_t *n)
+{
+	return machine_jobs(r->keys, node, n);
+}
+
+uint64_t ring_ready_us(const struct ring *r, const struct ring_key *key)
+{
+	(void)r;
+	if (key->backoff_ms > 0)
+		return key->since_us + key->backoff_ms * UINT64_C(1000);
+	return key->extra != NULL ? key->extra->at_us : 0;
+}
+
+size_t ring_key_after(const struct ring *r, const struct ring_key *key,
+		      struct ring_after out[RING_AFTER_MAX])
+{
+	return machine_key_after(r->keys, key, out);
+}
+
+uint64_t *ring_list_stuck(const struct ring *r, uint32_t queue, size_t *n)
+{
+	return machine_list_stuck(r->keys, queue, n);
+}

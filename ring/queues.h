@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: MIT */
+/* Reading queues, what keys wait for, and their history. The operations that
+ * change them are in ring.h, whose rules hold here, too.
+ *
+ * A queue is a name space of keys with an order and a policy. A key that waits
+ * in it belongs to no node. Each node tells the log how many of its callers
+ * wait for a key (RING_NEXT), and the entry in which a key may start also hands
+ * it to one of these nodes, in turn. All of this needs RING_QUEUES_LEVEL. */
+#ifndef RING_QUEUES_H
+#define RING_QUEUES_H
+
+#include "ring/ring.h"
+#include "ring/settings/policy.h"
+
+#define RING_QUEUES_LEVEL 3
+#define RING_QUEUES_MAX	  4096 /* users other than as_owner can make half */
+#define RING_WINDOW	  256 /* keys that RING_VIEW_RECOVER of a queue lists */
+
+/* A queue. The counts are those of the whole cluster. A key that is still being
+ * submitted is in none of them but n_keys. */
+struct ring_queue {
+	uint32_t id;	   /* never given to another queue */
+	uint32_t uid, gid; /* of who made it */
+	uint64_t made_us;
+	uint64_t policy[RING_N_POLICIES];
+
+	uint32_t n_keys;    /* unfinished ones, in whatever state */
+	uint32_t n_waiting; /* for a worker only */
+	uint32_t n_delayed; /* for a time, or the end of a back-off */
+	uint32_t n_blocked; /* for other keys */
+	uint32_t n_running, n_parked, n_done;
+	uint32_t n_idle; /* workers that wait; with n_running, all workers */
+	/* Since the queue was made: keys that have succeeded, and attempts that
+	 * have failed. */
+	uint64_t n_succeeded, n_failed;
+	uint64_t last_done_us; /* 0: none has succeeded yet */
+	char name[RING_NAME_MAX + 1];
+};
+
+/* A queue was made, has another policy, or was removed. */
+struct ring_queue_change {
+	enum ring_queue_news {
+		RING_QUEUE_MADE,
+		RING_QUEUE_CHANGED,
+		RING_QUEUE_REMOVED,
+	} news;
+	uint32_t id;
+	char name[RING_NAME_MAX + 1];
+};
+
+/* ---- Queues ---- */
+
+/* Find a queue by its name or by its id; NULL if there is none. RING_TOP has an
+ * empty name, and of all the rest only n_keys, n_delayed, n_blocked, n_parked
+ * and n_done. */
+const struct ring_queue *ring_queue(const struct ring *r, const char *name);
+const struct ring_queue *ring_queue_id(const struct ring *r, uint32_t id);
+
+/* Walk through all queues but RING_TOP, the oldest first: pass NULL to get the
+ * first; NULL is the end. */
+const struct ring_queue *ring_next_queue(const struct ring *r,
+					 const struct ring_queue *q);
+
+/* Get the wall clock time since when the key that has waited longest for a
+ * worker has waited; 0: none waits. */
+uint64_t ring_oldest_us(const struct ring *r, uint32_t queue);
+
+/* Report changes of RING_VIEW_RECOVER in this queue, or stop that. It costs
+ * time with each change of the queue, so it is off at first. The keys that are
+ * listed when it is turned on count as reported. */
+void ring_watch_queue(struct ring *r, uint32_t queue, bool on);
+
+/* ---- Keys of a queue ---- */
+
+/* These work as ring_find(), ring_list() and ring_count(). In a queue,
+ * RING_VIEW_RECOVER lists the first RING_WINDOW keys in the order in which they
+ * will start, and is empty while the policy lets none start; ring_shows() is
+ * true for the keys behind them, too. */
+const struct ring_key *ring_find_in(const struct ring *r, uint32_t queue,
+				    const char *name);
+uint64_t *ring_list_in(const struct ring *r, uint32_t queue,
+		       enum ring_view view, size_t *n);
+size_t ring_count_in(const struct ring *r, uint32_t queue, enum ring_view view);
+
+/* Get the lives of all queues but RING_TOP that node works on, in no order.
+ * Borrowed until the next turn of the loop. */
+const uint64_t *ring_jobs(const struct ring *r, uint32_t node, size_t *n);
+
+/* Get what people and commands know key by: its item, else its name. */
+static inline const char *ring_key_item(const struct ring_key *key)
+{
+	return key->extra != NULL && key->extra->item != NULL ? key->extra->item
+							      : key->name;
+}
+
+/* Was key, which a change reports as removed, thrown away instead of finished?
+ * That is so unless a node worked on it, it was done, or it was offered at the
+ * top level. */
+static inline bool ring_key_is_discarded(const struct ring_key *key)
+{
+	return !ring_key_is_running(key) && key->state != RING_DONE &&
+	       (key->state != RING_OFFERED || key->queue != RING_TOP);
+}
+
+/* ---- What a key waits for ---- */
+
+/* Get the wall clock time at which a key that is delayed becomes ready. */
+uint64_t ring_ready_us(const struct ring *r, const struct ring_key *key);
+
+/* A dependency that has not succeeded yet. */
+struct ring_after {
+	uint32_t queue;
+	bool is_all; /* all keys that the queue had; key is the oldest left */
+	const struct ring_key *key;
+};
+
+/* Get the dependencies for which key still waits. Returns their number. */
+size_t ring_key_after(const struct ring *r, const struct ring_key *key,
+		      struct ring_after out[RING_AFTER_MAX]);
+
+/* List the blocked keys of a queue that wait for a parked key, directly or
+ * through other blocked keys, as a new array of *n; free() releases it. One that
+ * also waits for keys that can run may be listed only when those have ended.
+ * It takes time for each blocked key. */
+uint64_t *ring_list_stuck(const struct ring *r, uint32_t queue, size_t *n);
+
+/* ---- History ---- */
+
+/* Get the events of key, the oldest first; the attempt that runs is not among
+ * them. Returns their number. The texts are borrowed like the key. */
+size_t ring_key_history(const struct ring_key *key,
+			struct ring_attempt out[RING_HISTORY_MAX]);
+
+/* Get the number of the attempt that runs, or else will run next. With the id
+ * of the key, it names the attempt. An attempt that was never begun
+ * (RING_RETURN) leaves its number to the next one. */
+static inline uint32_t ring_key_attempt(const struct ring_key *key)
+{
+	if (key->extra != NULL && key->extra->n_history > 0)
+		return key->extra->n_attempts + 1;
+	return key->state == RING_DONE && key->began_us != 0 ? 2 : 1;
+}
+
+/* Name an outcome with the words of ringfs-tree(5). */
+const char *ring_outcome_name(enum ring_outcome outcome);
+
+#endif
