@@ -276,7 +276,7 @@ static void tell_keys(struct machine *k, const struct dependency *d)
 		if (a->is_decided == is_decided(k, e->key))
 			continue;
 		a->is_decided = !a->is_decided;
-		index_regroup(k, e->key);
+		index_restage(k, e->key);
 	}
 }
 
@@ -358,10 +358,10 @@ static bool is_stuck(struct machine *k, struct ring_key *key)
 {
 	struct ring_key *end = key;
 
-	while (end != NULL && slot_of(end)->group == GROUP_BLOCKED &&
+	while (end != NULL && slot_of(end)->stage == STAGE_BLOCKED &&
 	       key_after(end)->walk != k->n_walks)
 		end = first_blocker(k, end);
-	bool result = end != NULL && (slot_of(end)->group == GROUP_BLOCKED
+	bool result = end != NULL && (slot_of(end)->stage == STAGE_BLOCKED
 					      ? key_after(end)->is_stuck
 					      : end->state == RING_PARKED);
 
@@ -375,13 +375,13 @@ static bool is_stuck(struct machine *k, struct ring_key *key)
 uint64_t *machine_list_stuck(struct machine *k, uint32_t queue, size_t *n)
 {
 	const struct queue *q = queue_live(k, queue);
-	size_t n_blocked = q != NULL ? q->groups[GROUP_BLOCKED].n : 0;
+	size_t n_blocked = q != NULL ? q->stages[STAGE_BLOCKED].n : 0;
 	uint64_t *out = xmalloc((n_blocked + 1) * sizeof(*out));
 
 	k->n_walks++;
 	*n = 0;
 	for (size_t i = 0; i < n_blocked; i++) {
-		uint64_t id = q->groups[GROUP_BLOCKED].at[i];
+		uint64_t id = q->stages[STAGE_BLOCKED].at[i];
 
 		if (is_stuck(k, machine_find_id(k, id)))
 			out[(*n)++] = id;
@@ -433,7 +433,7 @@ bool depend_load_end(struct machine *k, const struct ids *keys)
 		if (key_after(key) == NULL)
 			continue;
 		depend_link(k, key);
-		index_regroup(k, key);
+		index_restage(k, key);
 	}
 	while (bytes_left(&in) > 0) {
 		struct target t = {.queue = bytes_u32(&in)};

@@ -17,7 +17,7 @@ bool done_is_over(const struct machine *k, const struct ring_key *key)
 
 uint64_t done_due_ms(const struct machine *k, const struct queue *q)
 {
-	const struct ring_key *oldest = order_first(k, &q->groups[GROUP_DONE]);
+	const struct ring_key *oldest = order_first(k, &q->stages[STAGE_DONE]);
 
 	return oldest != NULL ? end_ms(k, oldest) : UINT64_MAX;
 }
@@ -31,7 +31,7 @@ void done_forget(struct machine *k, struct queue *q, size_t most)
 {
 	while (most-- > 0) {
 		struct ring_key *oldest =
-			order_first(k, &q->groups[GROUP_DONE]);
+			order_first(k, &q->stages[STAGE_DONE]);
 
 		if (oldest == NULL || !done_is_over(k, oldest))
 			return;

@@ -6,10 +6,10 @@
 #include <assert.h>
 #include <stdlib.h>
 
-static const enum order group_orders[N_GROUPS] = {
-	[GROUP_READY] = ORDER_TURN,    [GROUP_TIMED] = ORDER_AT,
-	[GROUP_BACKOFF] = ORDER_SINCE, [GROUP_UNBLOCKED] = ORDER_ID,
-	[GROUP_DONE] = ORDER_SINCE,    [GROUP_OFFERED] = ORDER_SINCE,
+static const enum order stage_orders[N_STAGES] = {
+	[STAGE_READY] = ORDER_TURN,    [STAGE_TIMED] = ORDER_AT,
+	[STAGE_BACKOFF] = ORDER_SINCE, [STAGE_UNBLOCKED] = ORDER_ID,
+	[STAGE_DONE] = ORDER_SINCE,    [STAGE_OFFERED] = ORDER_SINCE,
 };
 
 static void list_add(struct machine *k, struct list list, struct ring_key *key)
@@ -40,48 +40,48 @@ static void list_remove(struct machine *k, struct list list,
 	ids_shrink(ids);
 }
 
-static enum group offer_group(const struct ring_key *key)
+static enum stage offer_stage(const struct ring_key *key)
 {
 	if (key->queue == RING_TOP)
-		return key->holder == RING_NONE ? GROUP_OPEN : GROUP_OFFERED;
+		return key->holder == RING_NONE ? STAGE_OPEN : STAGE_OFFERED;
 	if (key->submitting)
-		return GROUP_OPEN;
-	return ring_key_is_once(key) ? GROUP_ONCE : GROUP_READY;
+		return STAGE_OPEN;
+	return ring_key_is_once(key) ? STAGE_ONCE : STAGE_READY;
 }
 
-static enum group group_of(const struct ring_key *key)
+static enum stage stage_of(const struct ring_key *key)
 {
 	const struct after *after = key_after(key);
 
 	switch (key->state) {
 	case RING_OFFERED:
-		return offer_group(key);
+		return offer_stage(key);
 	case RING_DELAYED:
-		return key->backoff_ms > 0 ? GROUP_BACKOFF : GROUP_TIMED;
+		return key->backoff_ms > 0 ? STAGE_BACKOFF : STAGE_TIMED;
 	case RING_BLOCKED:
-		return after == NULL || after->is_decided ? GROUP_UNBLOCKED
-							  : GROUP_BLOCKED;
+		return after == NULL || after->is_decided ? STAGE_UNBLOCKED
+							  : STAGE_BLOCKED;
 	case RING_PARKED:
-		return GROUP_PARKED;
+		return STAGE_PARKED;
 	case RING_DONE:
-		return GROUP_DONE;
+		return STAGE_DONE;
 	default:
-		return key->queue == RING_TOP ? GROUP_HELD : GROUP_JOBS;
+		return key->queue == RING_TOP ? STAGE_HELD : STAGE_JOBS;
 	}
 }
 
-static struct ids *group_ids(struct machine *k, struct queue *q,
+static struct ids *stage_ids(struct machine *k, struct queue *q,
 			     const struct machine_was *was)
 {
-	switch (was->group) {
-	case GROUP_HELD:
+	switch (was->stage) {
+	case STAGE_HELD:
 		return &node_at(k, was->holder)->held;
-	case GROUP_OFFERED:
+	case STAGE_OFFERED:
 		return &node_at(k, was->holder)->offered;
-	case GROUP_JOBS:
+	case STAGE_JOBS:
 		return &node_at(k, was->holder)->jobs;
 	default:
-		return &q->groups[was->group];
+		return &q->stages[was->stage];
 	}
 }
 
@@ -96,15 +96,15 @@ static struct list list_of(struct machine *k, enum list_kind kind,
 	if (kind == LIST_ALL) {
 		list.ids = was->state != RING_DONE ? &q->all : NULL;
 		list.order = key->queue != RING_TOP ? ORDER_ID : ORDER_NONE;
-	} else if (kind == LIST_GROUP) {
-		list.ids = group_ids(k, q, was);
-		list.order = group_orders[was->group];
+	} else if (kind == LIST_STAGE) {
+		list.ids = stage_ids(k, q, was);
+		list.order = stage_orders[was->stage];
 	} else if (was->submitting) {
 		list.ids = &node_at(k, key->claimer)->submitting;
-	} else if (was->group == GROUP_READY) {
+	} else if (was->stage == STAGE_READY) {
 		list.ids = &q->by_age;
 		list.order = ORDER_PLACE;
-	} else if (was->group == GROUP_HELD && was->state == RING_RELEASING) {
+	} else if (was->stage == STAGE_HELD && was->state == RING_RELEASING) {
 		list.ids = &node_at(k, was->holder)->releasing;
 	}
 	return list;
@@ -115,7 +115,7 @@ static struct machine_was as_listed(const struct ring_key *key)
 {
 	return (struct machine_was){.state = key->state,
 				    .submitting = key->submitting,
-				    .group = slot_of(key)->group,
+				    .stage = slot_of(key)->stage,
 				    .holder = key->holder};
 }
 
@@ -124,22 +124,22 @@ static struct machine_was as_listed(const struct ring_key *key)
 static void count(struct machine *k, struct queue *q,
 		  const struct machine_was *was, int n)
 {
-	const struct ids *g = q->groups;
+	const struct ids *s = q->stages;
 	struct node *node = node_at(k, was->holder);
 
 	if (q == &k->top && was->state == RING_OFFERED)
 		k->n_offered += (size_t)n;
-	if (was->group == GROUP_JOBS)
+	if (was->stage == STAGE_JOBS)
 		q->pub.n_running += (uint32_t)n;
 	if (was->holder != RING_NONE)
 		node->pub.n_keys =
 			node->held.n + node->offered.n + node->jobs.n;
 	q->pub.n_keys = q->all.n;
-	q->pub.n_waiting = g[GROUP_READY].n + g[GROUP_ONCE].n;
-	q->pub.n_delayed = g[GROUP_TIMED].n + g[GROUP_BACKOFF].n;
-	q->pub.n_blocked = g[GROUP_BLOCKED].n + g[GROUP_UNBLOCKED].n;
-	q->pub.n_parked = g[GROUP_PARKED].n;
-	q->pub.n_done = g[GROUP_DONE].n;
+	q->pub.n_waiting = s[STAGE_READY].n + s[STAGE_ONCE].n;
+	q->pub.n_delayed = s[STAGE_TIMED].n + s[STAGE_BACKOFF].n;
+	q->pub.n_blocked = s[STAGE_BLOCKED].n + s[STAGE_UNBLOCKED].n;
+	q->pub.n_parked = s[STAGE_PARKED].n;
+	q->pub.n_done = s[STAGE_DONE].n;
 	queue_touch(k, q);
 }
 
@@ -151,7 +151,7 @@ void index_name(struct machine *k, struct ring_key *key)
 
 void index_list(struct machine *k, struct ring_key *key)
 {
-	slot_of(key)->group = (uint8_t)group_of(key);
+	slot_of(key)->stage = (uint8_t)stage_of(key);
 	struct machine_was now = as_listed(key);
 
 	for (enum list_kind kind = 0; kind < N_LISTS; kind++)
@@ -173,7 +173,7 @@ void index_remove(struct machine *k, struct ring_key *key)
 void index_move(struct machine *k, struct ring_key *key,
 		const struct machine_was *was)
 {
-	slot_of(key)->group = (uint8_t)group_of(key);
+	slot_of(key)->stage = (uint8_t)stage_of(key);
 	struct machine_was now = as_listed(key);
 
 	for (enum list_kind kind = 0; kind < N_LISTS; kind++) {
@@ -191,7 +191,7 @@ void index_move(struct machine *k, struct ring_key *key,
 	count(k, queue_of(k, key), &now, 1);
 }
 
-void index_regroup(struct machine *k, struct ring_key *key)
+void index_restage(struct machine *k, struct ring_key *key)
 {
 	struct machine_was was = as_listed(key);
 

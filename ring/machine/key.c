@@ -48,7 +48,7 @@ static struct machine_was was_of(const struct ring_key *key)
 	return (struct machine_was){.existed = true,
 				    .state = key->state,
 				    .submitting = key->submitting,
-				    .group = slot_of(key)->group,
+				    .stage = slot_of(key)->stage,
 				    .holder = key->holder,
 				    .token = key->token,
 				    .uid = key->uid,

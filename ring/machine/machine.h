@@ -155,7 +155,7 @@ void machine_put_expire(struct buf *b, uint64_t election, uint64_t term);
 struct machine_was {
 	bool existed;
 	uint8_t state, submitting;
-	uint8_t group; /* the list in which it stood: index.c */
+	uint8_t stage; /* the list in which it stood: index.c */
 	uint32_t holder;
 	uint64_t token;
 	uint32_t uid, bytes; /* what it took, and whose it was: memory.c */

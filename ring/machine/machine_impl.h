@@ -120,31 +120,31 @@ bool entry_settings_valid(const struct ring_settings *s);
 /* The kinds of lists in which a key stands; it remembers its place in each. */
 enum list_kind {
 	LIST_ALL,   /* unless it is done */
-	LIST_GROUP, /* see enum group */
+	LIST_STAGE, /* see enum stage */
 	LIST_ASIDE, /* its claimer's, while submitting; its queue's by age, while
 		     * ready; at the top level its holder's, while releasing */
 	N_LISTS
 };
 
 /* Each key is in one of these lists. */
-enum group {
+enum stage {
 	/* Lists of its queue. */
-	GROUP_OPEN,  /* at the top level offered to no node; else submitting */
-	GROUP_READY, /* waits for a worker of its queue */
-	GROUP_ONCE,  /* the same, but for `ringfs once` */
-	GROUP_TIMED,
-	GROUP_BACKOFF,
-	GROUP_BLOCKED,
-	GROUP_UNBLOCKED, /* still blocked, but its wait is decided */
-	GROUP_PARKED,
-	GROUP_DONE,
-	N_QUEUE_GROUPS,
+	STAGE_OPEN,  /* at the top level offered to no node; else submitting */
+	STAGE_READY, /* waits for a worker of its queue */
+	STAGE_ONCE,  /* the same, but for `ringfs once` */
+	STAGE_TIMED,
+	STAGE_BACKOFF,
+	STAGE_BLOCKED,
+	STAGE_UNBLOCKED, /* still blocked, but its wait is decided */
+	STAGE_PARKED,
+	STAGE_DONE,
+	N_QUEUE_STAGES,
 
 	/* Lists of its holder. */
-	GROUP_HELD = N_QUEUE_GROUPS,
-	GROUP_OFFERED,
-	GROUP_JOBS, /* held, and in a queue */
-	N_GROUPS
+	STAGE_HELD = N_QUEUE_STAGES,
+	STAGE_OFFERED,
+	STAGE_JOBS, /* held, and in a queue */
+	N_STAGES
 };
 
 enum order {
@@ -183,7 +183,7 @@ struct key_slot {
 	uint32_t pos[N_LISTS]; /* place in each list it stands in */
 	uint8_t dirty;	       /* it is in machine.dirty */
 	uint8_t stored;	       /* the store may have a record of this life */
-	uint8_t group;	       /* enum group */
+	uint8_t stage;	       /* enum stage */
 	struct ring_key *next[N_TABLES]; /* in the same bucket */
 };
 
@@ -237,7 +237,7 @@ struct queue {
 	uint64_t busy_us; /* machine time up to which its rate is used up */
 	struct demand *demands; /* in turn */
 
-	struct ids all, by_age, groups[N_QUEUE_GROUPS];
+	struct ids all, by_age, stages[N_QUEUE_STAGES];
 	uint64_t version;
 	bool is_touched; /* it is in machine.touched */
 	UT_hash_handle by_name;
@@ -444,7 +444,7 @@ void index_move(struct machine *k, struct ring_key *key,
 		const struct machine_was *was);
 
 /* Only the reason for which key waits has changed. */
-void index_regroup(struct machine *k, struct ring_key *key);
+void index_restage(struct machine *k, struct ring_key *key);
 
 /* depend.c */
 /* Read the dependencies that a user wrote for this life of a key of q. Gives

@@ -229,7 +229,7 @@ static void add_by_vnodes(struct move *m)
 			add_all(m, &n->held);
 	}
 	if (had_none)
-		add_all(m, &k->top.groups[GROUP_OPEN]);
+		add_all(m, &k->top.stages[STAGE_OPEN]);
 	free(has_lost);
 }
 

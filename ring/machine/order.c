@@ -99,7 +99,7 @@ size_t order_turns(const struct machine *k, const struct ids *ready,
 	for (; n < most && next.n > 0; n++) {
 		heap_pop(&next, &order, &out[n]);
 		size_t at =
-			slot_of(machine_find_id(k, out[n]))->pos[LIST_GROUP];
+			slot_of(machine_find_id(k, out[n]))->pos[LIST_STAGE];
 
 		for (size_t c = 2 * at + 1; c <= 2 * at + 2 && c < ready->n;
 		     c++)

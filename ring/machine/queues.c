@@ -240,8 +240,8 @@ static void finish(struct machine *k, struct queue *q)
 	demands_drop(k, q, RING_NONE);
 	ids_finish(&q->all);
 	ids_finish(&q->by_age);
-	for (int g = 0; g < N_QUEUE_GROUPS; g++)
-		ids_finish(&q->groups[g]);
+	for (int i = 0; i < N_QUEUE_STAGES; i++)
+		ids_finish(&q->stages[i]);
 }
 
 void queue_destroy(struct machine *k, struct queue *q)

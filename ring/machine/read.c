@@ -61,14 +61,14 @@ static const struct ids *view_list(const struct queue *q, enum ring_view view,
 	case RING_VIEW_KEYS:
 		return &q->all;
 	case RING_VIEW_PARKED:
-		return &q->groups[GROUP_PARKED];
+		return &q->stages[STAGE_PARKED];
 	case RING_VIEW_DONE:
-		return &q->groups[GROUP_DONE];
+		return &q->stages[STAGE_DONE];
 	case RING_VIEW_OWNED:
 		return n != NULL ? &n->held : NULL;
 	case RING_VIEW_RECOVER:
 		if (is_open)
-			return &q->groups[GROUP_OPEN];
+			return &q->stages[STAGE_OPEN];
 		return n != NULL ? &n->offered : NULL;
 	case RING_VIEW_RELEASE:
 		return n != NULL ? &n->releasing : NULL;
@@ -182,8 +182,8 @@ size_t machine_window(const struct machine *k, uint32_t queue,
 
 	if (q == NULL)
 		return 0;
-	const struct ids *once = &q->groups[GROUP_ONCE];
-	size_t n = order_turns(k, &q->groups[GROUP_READY], out, RING_WINDOW);
+	const struct ids *once = &q->stages[STAGE_ONCE];
+	size_t n = order_turns(k, &q->stages[STAGE_READY], out, RING_WINDOW);
 
 	for (uint32_t i = 0; i < once->n && n < RING_WINDOW; i++)
 		out[n++] = once->at[i];

@@ -121,14 +121,14 @@ void schedule_start(struct machine *k, struct ring_key *key,
 
 static uint64_t backoff_due_ms(const struct machine *k, const struct queue *q)
 {
-	const struct ring_key *key = order_first(k, &q->groups[GROUP_BACKOFF]);
+	const struct ring_key *key = order_first(k, &q->stages[STAGE_BACKOFF]);
 
 	return key != NULL ? order_since_ms(key) : UINT64_MAX;
 }
 
 static uint64_t timed_due_us(const struct machine *k, const struct queue *q)
 {
-	const struct ring_key *key = order_first(k, &q->groups[GROUP_TIMED]);
+	const struct ring_key *key = order_first(k, &q->stages[STAGE_TIMED]);
 
 	return key != NULL ? key_at_us(key) : UINT64_MAX;
 }
@@ -138,10 +138,10 @@ static struct ring_key *next_awake(const struct machine *k,
 				   const struct queue *q)
 {
 	if (backoff_due_ms(k, q) <= k->now_ms)
-		return order_first(k, &q->groups[GROUP_BACKOFF]);
-	if (timed_due_us(k, q) <= k->wall_us && q->groups[GROUP_TIMED].n > 0)
-		return order_first(k, &q->groups[GROUP_TIMED]);
-	return order_first(k, &q->groups[GROUP_UNBLOCKED]);
+		return order_first(k, &q->stages[STAGE_BACKOFF]);
+	if (timed_due_us(k, q) <= k->wall_us && q->stages[STAGE_TIMED].n > 0)
+		return order_first(k, &q->stages[STAGE_TIMED]);
+	return order_first(k, &q->stages[STAGE_UNBLOCKED]);
 }
 
 static void wake(struct machine *k, struct ring_key *key)
@@ -160,7 +160,7 @@ static void wake(struct machine *k, struct ring_key *key)
 
 static bool may_dispatch(const struct machine *k, const struct queue *q)
 {
-	return q->demands != NULL && q->groups[GROUP_READY].n > 0 &&
+	return q->demands != NULL && q->stages[STAGE_READY].n > 0 &&
 	       queue_may_start(k, q);
 }
 
@@ -177,7 +177,7 @@ static struct demand *choose(const struct queue *q, const struct ring_key *key)
 
 static void dispatch(struct machine *k, struct queue *q)
 {
-	struct ring_key *key = order_first(k, &q->groups[GROUP_READY]);
+	struct ring_key *key = order_first(k, &q->stages[STAGE_READY]);
 	struct demand *d = choose(q, key);
 	struct machine_was was;
 
@@ -190,7 +190,7 @@ static void dispatch(struct machine *k, struct queue *q)
 
 static bool is_spent(const struct queue *q)
 {
-	return q->is_removed && q->all.n == 0 && q->groups[GROUP_DONE].n == 0;
+	return q->is_removed && q->all.n == 0 && q->stages[STAGE_DONE].n == 0;
 }
 
 static void work(struct machine *k, struct queue *q, size_t n_steps)
@@ -217,7 +217,7 @@ static struct machine_due due_of(const struct machine *k, const struct queue *q)
 		due.ms = least(due.ms, done_due_ms(k, q));
 	if (q->pub.n_waiting > 0 && queue_opens_ms(q) > k->now_ms)
 		due.ms = least(due.ms, queue_opens_ms(q));
-	if (q->groups[GROUP_UNBLOCKED].n > 0 || may_dispatch(k, q) ||
+	if (q->stages[STAGE_UNBLOCKED].n > 0 || may_dispatch(k, q) ||
 	    is_spent(q))
 		due.ms = 0;
 	return due;

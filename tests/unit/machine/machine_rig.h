@@ -47,8 +47,9 @@ struct rig {
 static inline const char *at(uint8_t state, bool sub, uint32_t holder,
 			     char out[32])
 {
-	static const char *const words[] = {"held", "offered", "releasing",
-					    "parked", "done"};
+	static const char *const words[] = {"held",   "offered", "releasing",
+					    "parked", "done",	 "delayed",
+					    "blocked"};
 	char node[12] = "-";
 
 	if (holder != RING_NONE)

@@ -1,0 +1,526 @@
+/* SPDX-License-Identifier: MIT */
+/* Queues in the machine. After most entries a second machine is loaded from the
+ * store, and must come to the same hash with the next entry. */
+#include <errno.h>
+
+#include "tests/unit/machine/machine_rig.h"
+#include "tests/unit/machine/mem_store.h"
+
+#define AFTER(text) ((struct ring_bytes){text, sizeof(text)})
+
+static struct rig *g;
+static struct mem_store store;
+static struct machine *twin;
+static bool has_twin;
+static uint32_t q; /* the queue that operations are about */
+
+/* Let the twin apply the last entry, compare it, and load it anew. */
+static void follow(void)
+{
+	struct store_batch b = {0};
+
+	if (twin != NULL) {
+		machine_set_slice(twin, 1);
+		check_int(machine_apply(twin, g->index, g->e.base, g->e.len),
+			  0);
+		machine_move_all(twin);
+		check(machine_hash(twin) == machine_hash(g->k), "replicas");
+	}
+	machine_destroy(twin);
+	twin = NULL;
+	if (!has_twin)
+		return;
+	machine_collect(g->k, &b);
+	mem_store_write(&store, &b);
+	mem_batch_finish(&b);
+	twin = mem_store_load(&store, &(struct machine_events){0});
+	check(twin != NULL, "the store loads");
+}
+
+static struct ring_key *key(const char *name)
+{
+	return machine_find_in(g->k, q, name, strlen(name));
+}
+
+static const struct ring_queue *queue(void)
+{
+	return machine_queue_id(g->k, q);
+}
+
+static int run(int node, struct ring_op o)
+{
+	o.name = o.name != NULL ? o.name : "";
+	o.args.queue = q;
+	o.as_owner = o.uid == 0;
+	if (o.id == 0 && machine_op_is(o.type, OP_KEY) && key(o.name) != NULL)
+		o.id = key(o.name)->id;
+	check_int(ask_all(g, &g->me[node], &o, 1), 0);
+	g->me[node].floor = ++g->me[node].seq;
+	follow();
+	return g->answer.rc;
+}
+
+static int act(int node, enum ring_op_type type, const char *name)
+{
+	return run(node, (struct ring_op){.type = type, .name = name});
+}
+
+static int submit(const char *name, struct ring_args args)
+{
+	args.is_complete = 1;
+	return run(0, (struct ring_op){
+			      .type = RING_SUBMIT, .name = name, .args = args});
+}
+
+static void add(const char *name)
+{
+	check_int(submit(name, (struct ring_args){0}), 0);
+}
+
+static void want(int node, uint64_t n)
+{
+	check_int(run(node, (struct ring_op){.type = RING_DEMAND, .token = n}),
+		  0);
+}
+
+static void policy(const char *name, const char *text)
+{
+	struct ring_op o = {.type = RING_SET_POLICY,
+			    .id = ring_policy_find(name)};
+	char why[RING_ERRMSG_SIZE];
+
+	check_int(
+		ring_policy_parse((enum ring_policy)o.id, text, &o.token, why),
+		0);
+	check_int(run(0, o), 0);
+}
+
+static uint32_t make(const char *name)
+{
+	check_int(act(0, RING_MAKE_QUEUE, name), 0);
+	return q = (uint32_t)g->answer.id;
+}
+
+static void pass(uint64_t ms)
+{
+	g->wall += (ms - 1) * 1000;
+	entry(g);
+	check_int(apply(g), 0);
+	follow();
+}
+
+static void come_up(int node)
+{
+	g->me[node].boot++;
+	g->me[node].seq = g->me[node].floor = 1;
+	struct machine_up u = up_of(g, node);
+
+	u.level = RING_LEVEL;
+	check_int(up(g, node, &u), 0);
+	follow();
+}
+
+static void begin(void)
+{
+	g = rig_new(RING_CLAIMS_ANY, 3);
+	g->quiet = has_twin = true;
+	q = RING_TOP;
+	check_int(act(0, RING_MAKE_QUEUE, "q"), -EPROTONOSUPPORT);
+	entry(g);
+	machine_put_level(&g->e, RING_LEVEL, machine_settings(g->k));
+	check_int(apply(g), 0);
+	follow();
+	make("q");
+}
+
+static void end(const char *what)
+{
+	machine_destroy(twin);
+	twin = NULL;
+	mem_store_finish(&store);
+	store = (struct mem_store){0};
+	rig_free(g);
+	ok("%s", what);
+}
+
+static void order_is(const char *wanted)
+{
+	uint64_t ids[RING_WINDOW];
+	size_t n = machine_window(g->k, q, ids);
+	char got[RING_WINDOW + 1] = "";
+
+	for (size_t i = 0; i < n; i++)
+		got[i] = machine_find_id(g->k, ids[i])->name[0];
+	check(strcmp(got, wanted) == 0, "got %s, want %s", got, wanted);
+}
+
+static void test_order(void)
+{
+	begin();
+	check_int(submit("a", (struct ring_args){.at_us = g->wall + 50000}), 0);
+	add("b");
+	check_int(submit("c", (struct ring_args){.priority = -1}), 0);
+	check_int(submit("d", (struct ring_args){.priority = 1}), 0);
+	add("e");
+	order_is("dbec");
+	pass(50);
+	order_is("dbeac");
+	want(1, 2);
+	order_is("eac");
+	down(g, 1, RING_DEAD);
+	follow();
+	order_is("dbeac");
+	end("priority, then readiness; a dead node's keys keep their places");
+
+	begin();
+	want(1, 2);
+	want(2, 1);
+	add("a");
+	add("b");
+	add("c");
+	check(key("a")->holder == 1 && key("b")->holder == 2 &&
+		      key("c")->holder == 1,
+	      "in turn");
+	check_int(queue()->n_idle, 0);
+	want(1, 1);
+	want(2, 1);
+	check_int(act(1, RING_GIVE, "a"), 0);
+	pass(900);
+	check_int(key("a")->state, RING_DELAYED);
+	pass(400);
+	check_int(key("a")->holder, 2);
+	end("nodes are served in turn, and a retry goes to another one");
+}
+
+static void test_policy(void)
+{
+	begin();
+	policy("limit", "2");
+	for (char name[] = "a"; name[0] <= 'e'; name[0]++)
+		add(name);
+	want(1, 9);
+	check_int(queue()->n_running, 2);
+	check_int(act(0, RING_TAKE, "c"), -ENOENT);
+	check_int(act(0, RING_CLAIM, "x"), -EBUSY);
+	policy("limit", "1");
+	check_int(act(1, RING_FINISH, "a"), 0);
+	check_int(queue()->n_running, 1);
+	policy("paused", "1");
+	check_int(act(1, RING_FINISH, "b"), 0);
+	check_int(queue()->n_running, 0);
+	policy("limit", "none");
+	policy("rate", "2/s");
+	policy("paused", "0");
+	check_int(machine_due(g->k).ms, machine_now_ms(g->k) + 500);
+	pass(499);
+	check_int(queue()->n_running, 1);
+	pass(1);
+	check_int(queue()->n_running, 2);
+	end("limit, pause and rate count from the next take on");
+
+	begin();
+	add("a");
+	check_int(act(0, RING_REMOVE_QUEUE, ""), -ENOTEMPTY);
+	check_int(act(0, RING_KEEP, "a"), 0);
+	check_int(run(0, (struct ring_op){.type = RING_REMOVE_QUEUE, .uid = 7}),
+		  -EPERM);
+	check_int(act(0, RING_REMOVE_QUEUE, ""), 0);
+	check(key("a") == NULL && queue() == NULL, "gone");
+	check_int(submit("a", (struct ring_args){0}), -ENOENT);
+	check_int(make("q"), 2);
+	end("a queue is removed with its done keys, but not with others");
+}
+
+static void test_texts(void)
+{
+	static const char *const good[][2] = {
+		{"rate", "100/m"},	{"rate", "5/10s"},  {"limit", "none"},
+		{"backoff", "30s..6h"}, {"keep", "7d"},	    {"keep", "0"},
+		{"timeout", "90s"},	{"spread", "even"}, {"attempts", "0"}};
+	static const char *const bad[][2] = {
+		{"rate", "0/s"},       {"rate", "1/0s"},   {"rate", "5"},
+		{"limit", "0"},	       {"limit", "-1"},	   {"limit", ""},
+		{"backoff", "2s..1s"}, {"keep", "1500ms"}, {"paused", "2"},
+		{"attempts", "65536"}};
+	char why[RING_ERRMSG_SIZE], text[RING_POLICY_SIZE];
+	uint64_t value;
+
+	for (size_t i = 0; i < sizeof(good) / sizeof(*good); i++) {
+		enum ring_policy p = ring_policy_find(good[i][0]);
+
+		check_int(ring_policy_parse(p, good[i][1], &value, why), 0);
+		ring_policy_text(p, value, text);
+		check(strcmp(text, good[i][1]) == 0, "%s", text);
+	}
+	for (size_t i = 0; i < sizeof(bad) / sizeof(*bad); i++)
+		check(ring_policy_parse(ring_policy_find(bad[i][0]), bad[i][1],
+					&value, why) == -EINVAL,
+		      "%s", bad[i][1]);
+	ok("a policy reads back as it was written, and nonsense is refused");
+}
+
+static void test_after(void)
+{
+	size_t n;
+
+	begin();
+	add("a");
+	add("b");
+	uint32_t first = q, second = make("r");
+
+	check_int(submit("m", (struct ring_args){.after = AFTER("q/x")}),
+		  -ESRCH);
+	check_int(submit("m", (struct ring_args){.after = AFTER("q/")}), 0);
+	check_int(submit("p", (struct ring_args){.after = AFTER("m")}), 0);
+	check_int(run(0, (struct ring_op){.type = RING_SET,
+					  .name = "m",
+					  .args = {.sets = RING_SETS_AFTER,
+						   .after = AFTER("p")}}),
+		  -ELOOP);
+	q = first;
+	add("late");
+	check_int(act(0, RING_KEEP, "b"), 0);
+	check_int(act(0, RING_PARK, "a"), 0);
+	free(machine_list_stuck(g->k, second, &n));
+	check_int(n, 2);
+	check_int(act(0, RING_KEEP, "a"), 0);
+	q = second;
+	order_is("m");
+	check_int(act(0, RING_CANCEL, "m"), 0);
+	check(strcmp(key("p")->error, "a dependency was cancelled: r/m") == 0,
+	      "why");
+	check_int(act(0, RING_RETRY, "p"), 0);
+	check_int(key("p")->state, RING_BLOCKED);
+	check_int(act(0, RING_FINISH, "m"), 0);
+	check(strcmp(key("p")->error, "a dependency was discarded: r/m") == 0,
+	      "why");
+	end("a key waits for others, and is parked if they will never succeed");
+}
+
+/* Submit n keys in few requests. Each waits for the one before, or for "a". */
+static void add_dependents(size_t n, bool is_chain)
+{
+	static struct ring_op ops[RING_OPS_MAX];
+	static char names[RING_OPS_MAX + 1][24];
+
+	memcpy(names[0], "a", sizeof("a"));
+	for (size_t done = 0, i; done < n; done += i) {
+		for (i = 0; i < RING_OPS_MAX && done + i < n; i++) {
+			const char *on = is_chain ? names[i] : "a";
+
+			(void)snprintf(names[i + 1], sizeof(names[i]), "%zu",
+				       done + i);
+			ops[i] = (struct ring_op){
+				.type = RING_SUBMIT,
+				.name = names[i + 1],
+				.as_owner = true,
+				.args = {.queue = q,
+					 .is_complete = 1,
+					 .after = {on, strlen(on) + 1}}};
+		}
+		check_int(ask_all(g, &g->me[0], ops, i), 0);
+		g->me[0].floor = ++g->me[0].seq;
+		follow();
+		memcpy(names[0], names[i], sizeof(names[0]));
+	}
+}
+
+static void test_many(void)
+{
+	char name[24] = "a";
+	size_t n;
+
+	begin();
+	add("a");
+	add_dependents(3000, false);
+	check_int(act(0, RING_FINISH, "a"), 0);
+	check_int(queue()->n_parked, 1024);
+	uint32_t first = q;
+
+	make("other");
+	want(1, 1);
+	check(machine_queue_id(g->k, first)->n_blocked == 0, "three slices");
+	end("a failure reaches many dependents in slices, also after a "
+	    "restart");
+
+	begin();
+	add("a");
+	has_twin = false;
+	add_dependents(100000, true);
+	check_int(act(0, RING_PARK, "a"), 0);
+	free(machine_list_stuck(g->k, q, &n));
+	check_int(n, 100000);
+	for (size_t i = 0; i < 100000; i++) {
+		check_int(act(0, RING_KEEP, name), 0);
+		(void)snprintf(name, sizeof(name), "%zu", i);
+		check(queue()->n_waiting == 1 &&
+			      key(name)->state == RING_OFFERED,
+		      "%s", name);
+	}
+	end("a chain of 100,000 keys runs one after the other");
+}
+
+static void test_history(void)
+{
+	struct ring_attempt h[RING_HISTORY_MAX];
+	const struct ring_op fail = {
+		.type = RING_GIVE,
+		.name = "a",
+		.note = "no",
+		.note_len = 2,
+		.args = {.status = 3, .stderr_tail = {"tail", 4}}};
+
+	begin();
+	policy("attempts", "0");
+	policy("backoff", "0");
+	want(1, 99);
+	add("a");
+	check_int(act(1, RING_KEEP, "a"), 0);
+	check(key("a")->extra == NULL, "a success needs no memory");
+	check_int(act(0, RING_RETRY, "a"), 0);
+	for (int i = 0; i < 20; i++)
+		check_int(run(1, fail), 0);
+	check_int(ring_key_history(key("a"), h), RING_HISTORY_MAX);
+	check(h[0].number == 1 && h[0].node == 1 &&
+		      h[0].ended_us - h[0].began_us == 1000 &&
+		      h[0].outcome == RING_OUTCOME_SUCCEEDED,
+	      "the first");
+	check(h[15].number == 21 && h[15].status == 3 &&
+		      strcmp(h[15].why, "no") == 0,
+	      "the last");
+	check(strcmp(key("a")->extra->stderr_tail, "tail") == 0, "stderr");
+	check_int(run(1, (struct ring_op){.type = RING_SET,
+					  .name = "a",
+					  .args = {.sets = RING_SETS_AT,
+						   .at_us = g->wall + 9000}}),
+		  0);
+	check_int(run(1, fail), 0);
+	check(key("a")->state == RING_DELAYED && key("a")->attempts == 20,
+	      "postponed");
+	pass(9);
+	check_int(act(0, RING_CANCEL, "a"), 0);
+	check(key("a")->state == RING_RELEASING && key("a")->holder == 1,
+	      "holes 4");
+	check_int(act(1, RING_LET, "a"), 0);
+	ring_key_history(key("a"), h);
+	check(key("a")->state == RING_PARKED &&
+		      h[14].outcome == RING_OUTCOME_POSTPONED &&
+		      h[15].outcome == RING_OUTCOME_CANCELLED,
+	      "cancelled");
+	end("a key remembers its first attempt and the last 15");
+}
+
+static void test_lives(void)
+{
+	begin();
+	check_int(act(1, RING_SUBMIT, "a"), 0);
+	check_int(run(1, (struct ring_op){.type = RING_SUBMIT,
+					  .name = "b",
+					  .args.flags = RING_FLAG_PARTIAL}),
+		  0);
+	check_int(act(1, RING_CLAIM, "c"), 0);
+	want(1, 1);
+	come_up(1);
+	order_is("a");
+	check_int(key("b")->state, RING_PARKED);
+	check_int(queue()->n_idle, 0);
+	check_int(act(2, RING_TAKE, "c"), -ENOENT);
+	check_int(act(1, RING_TAKE, "c"), 0);
+	end("a restart offers no half note, and keeps running keys for the "
+	    "node");
+
+	begin();
+	q = RING_TOP;
+	check_int(submit("a", (struct ring_args){.priority = 1}), -EINVAL);
+	check_int(submit("a", (struct ring_args){.at_us = g->wall + 9000}), 0);
+	check_int(key("a")->holder, RING_NONE);
+	pass(9);
+	check_int(key("a")->holder, machine_vnode_owner(g->k, key("a")->vnode));
+	end("at the top level a delayed key goes to its heir when it is due");
+}
+
+/* ---- Random operations ---- */
+
+static uint64_t seed;
+
+static unsigned dice(unsigned n)
+{
+	return (unsigned)(check_random(&seed) % n);
+}
+
+static struct ring_args random_args(void)
+{
+	static const char *const afters[] = {"a", "b", "q/", "r/", "r/c", "/d"};
+	const char *after = afters[dice(6)];
+
+	return (struct ring_args){
+		.flags = (uint8_t)(dice(8) == 0 ? dice(16) : 0),
+		.is_complete = dice(3) > 0,
+		.sets = (uint8_t)dice(8),
+		.priority = (int16_t)(q != RING_TOP ? dice(2) : 0),
+		.at_us = dice(4) == 0 ? g->wall + dice(20000) : 0,
+		.after = {after, dice(3) == 0 ? strlen(after) + 1 : 0}};
+}
+
+static void random_step(void)
+{
+	int node = (int)dice(3);
+	const char name[] = {(char)('a' + dice(6)), '\0'};
+	const struct ring_queue *of = machine_queue(g->k, dice(2) ? "q" : "r");
+	unsigned what = dice(40);
+
+	q = of != NULL && dice(4) > 0 ? of->id : RING_TOP;
+	if (key(name) != NULL && key(name)->holder != RING_NONE)
+		node = (int)key(name)->holder;
+	if (!machine_node(g->k, (uint32_t)node)->up || what == 0) {
+		come_up(node);
+	} else if (what == 1) {
+		down(g, node, RING_DEAD);
+		follow();
+	} else if (what < 4) {
+		pass(1 + dice(3000));
+	} else if (what < 7) {
+		run(node, (struct ring_op){.type = RING_DEMAND,
+					   .token = dice(3),
+					   .id = dice(2)});
+	} else if (what == 7) {
+		act(node, dice(2) ? RING_MAKE_QUEUE : RING_REMOVE_QUEUE,
+		    dice(2) ? "q" : "r");
+	} else if (what == 8) {
+		run(node, (struct ring_op){.type = RING_SET_POLICY,
+					   .id = dice(RING_POLICY_SPREAD),
+					   .token = dice(3)});
+	} else {
+		run(node, (struct ring_op){
+				  .type = what < 16 ? RING_SUBMIT
+						    : 1 + dice(RING_N_OPS - 1),
+				  .name = name,
+				  .args = random_args()});
+	}
+	if (q != RING_TOP && queue() != NULL && queue()->n_idle > 0 &&
+	    machine_may_start(g->k, q)) {
+		uint64_t ids[RING_WINDOW];
+
+		check(machine_window(g->k, q, ids) == 0 ||
+			      ring_key_is_once(machine_find_id(g->k, ids[0])),
+		      "no key waits beside an idle worker");
+	}
+}
+
+int main(int argc, char **argv)
+{
+	seed = check_seed(argc, argv);
+	test_order();
+	test_policy();
+	test_texts();
+	test_after();
+	test_many();
+	test_history();
+	test_lives();
+	begin();
+	make("r");
+	for (int i = 0; i < 20000; i++)
+		random_step();
+	end("a replica that is loaded after each random entry stays equal");
+	return 0;
+}
