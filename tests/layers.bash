@@ -82,19 +82,19 @@ room gossip gossip/{swim,records,seal,net,disk}
 
 room ring/settings
 room ring/disk ring/ring.h
-room ring/machine ring/ring.h ring/disk/store.h
+room ring/machine ring/{ring,queues}.h ring/disk/store.h
 room ring/log ring/ring.h ring/disk
 room ring/lease ring/ring.h
-room ring/common ring/{ring,run,ring_impl}.h ring/machine ring/log/group.h \
+room ring/common ring/{ring,queues,run,ring_impl}.h ring/machine ring/log/group.h \
 	ring/lease/lease.h
-room ring/leader ring/{ring,ring_impl}.h ring/{machine,common}
-room ring/node ring/{ring,ring_impl}.h ring/{machine,common} ring/disk/wal.h \
+room ring/leader ring/{ring,queues,ring_impl}.h ring/{machine,common}
+room ring/node ring/{ring,queues,ring_impl}.h ring/{machine,common} ring/disk/wal.h \
 	ring/log/group.h
 room ring ring/{settings,machine,common,leader,node} ring/log/group.h \
 	ring/lease/lease.h
-room ring/recover ring/ring.h ring/machine ring/disk/wal.h ring/log/group.h
-room ring/backup ring/{ring,ring_impl}.h ring/machine/dump.h ring/log/seed.h
-room ring/migrate ring/ring.h ring/machine/placement.h ring/disk ring/log/seed.h
+room ring/recover ring/{ring,queues}.h ring/machine ring/disk/wal.h ring/log/group.h
+room ring/backup ring/{ring,queues,ring_impl}.h ring/machine/dump.h ring/log/seed.h
+room ring/migrate ring/{ring,queues}.h ring/machine/placement.h ring/disk ring/log/seed.h
 
 room fs/text
 room fs/log fs/text

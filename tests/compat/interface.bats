@@ -101,7 +101,7 @@ contents() {
 
 	alone "$NEW"
 	contents | diff before -
-	wait_for 20 has_level n1 2
+	wait_for 20 has_level n1 3
 	crash_node n1
 	alone "$NEW"
 	contents | diff before -

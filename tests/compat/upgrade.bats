@@ -82,7 +82,7 @@ end_use() {
 	upgrade_to n3 "$NEW"
 	wait_for 10 waits_for n3 n1
 	upgrade_to n1 "$NEW"
-	for id in n1 n2 n3; do wait_for 20 has_level $id 2; done
+	for id in n1 n2 n3; do wait_for 20 has_level $id 3; done
 	still_used risen
 
 	install_on n1 "$OLD"

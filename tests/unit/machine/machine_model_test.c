@@ -77,7 +77,7 @@ static void random_op(struct ring_op *op)
 	static const char notes[] = "a note of words";
 	int i = (int)below(N_NAMES);
 
-	*op = (struct ring_op){.type = 1 + below(RING_N_OPS - 1)};
+	*op = (struct ring_op){.type = 1 + below(RING_RETURN)};
 	op->name = below(200) == 0 ? "a/b" : names[i];
 	op->id = some_id(&keys[i], keys[i].id, 1);
 	op->token = some_id(&keys[i], keys[i].token, 8);

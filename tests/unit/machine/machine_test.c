@@ -210,7 +210,7 @@ static void test_who(void)
 
 	check_int(ask(g, 0, &o), 0);
 	o.uid = 1001;
-	for (o.type = RING_OFFER; o.type < RING_N_OPS; o.type++) {
+	for (o.type = RING_OFFER; o.type <= RING_RETURN; o.type++) {
 		check_int(ask(g, 0, &o),
 			  o.type == RING_TAKE ? -ENOENT : -EPERM);
 		trace_is(g, "");
