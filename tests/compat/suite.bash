@@ -24,6 +24,7 @@ mkdir -p "$out/tests"
 cp "$top/build/ringfs" "$out/"
 cp -r "$old"/build/tests/{tools,shim} "$top"/build/tests/{chaos,sim} "$out/tests/" ||
 	exit
+ln -s "$top/build/gossip" "$out/" # a test inspects these objects
 export RINGFS_BIN=$out/ringfs BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-300} out
 cd "$old/tests" || exit
 (($# > 0)) || set -- */*.bats
