@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -46,6 +47,9 @@ static _Noreturn void run_child(const struct tree *t, int fd, pid_t daemon)
 		_exit(ECANCELED);
 	prctl(PR_SET_NAME, "ringfs-backup");
 	offer_to_oom_killer();
+	setsid(); /* the daemon's session may have its priority, too */
+	if (getpriority(PRIO_PROCESS, 0) < 0)
+		set_priority(0);
 	int rc = t->write_backup(t->data_of_owner, STDOUT_FILENO);
 
 	_exit(rc == -EAGAIN ? ENODATA : -rc);

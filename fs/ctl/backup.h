@@ -23,7 +23,7 @@ int tree_backup_begin(const struct call *c, struct tree_backup **out);
 
 /* Answer a read with the next bytes of b; it never waits. Valid replies: buf,
  * which is empty at the end; err EAGAIN: there are none yet; ENODATA: the node
- * lacks some values or events for the moment; ECANCELED: the child was
+ * lacks some values or events for the moment; ETIMEDOUT: the child was
  * ended. */
 void tree_backup_read(struct call *c, struct tree_backup *b, size_t size);
 

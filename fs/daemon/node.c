@@ -40,6 +40,7 @@
 #include "gossip/base/util.h"
 
 #define FILES_WANTED 16384
+#define NICE	     (-15)
 
 /* Return whether this process had a terminal that is gone. */
 static bool has_lost_terminal(const struct node *n)
@@ -226,8 +227,18 @@ static void close_port(struct node *n)
 	close(n->tcp_fd);
 }
 
+/* Commands are stopped if the daemon renews its lease too late, so it must not
+ * wait behind them, nor behind their watchdogs, which have nice -10. A value
+ * that the user has chosen stays. */
+static void raise_priority(void)
+{
+	if (getpriority(PRIO_PROCESS, 0) == 0)
+		set_priority(NICE);
+}
+
 int node_run(struct node *n, char *errmsg)
 {
+	raise_priority();
 	int rc = open_port(n, errmsg);
 
 	if (rc != 0)

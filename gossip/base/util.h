@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Additions to the C library: the lesser of two numbers, strings that cannot
- * fail, complete writes, randomness, and the two clocks. */
+ * fail, complete writes, randomness, priority, and the two clocks. */
 #ifndef GOSSIP_BASE_UTIL_H
 #define GOSSIP_BASE_UTIL_H
 
@@ -23,6 +23,11 @@ int write_all(int fd, const char *bytes, size_t n);
 
 /* Fill bytes with n unpredictable bytes, at most 256. */
 void random_fill(void *bytes, size_t n);
+
+/* Set the nice value of this thread, and of those that it starts later, if that
+ * is permitted. The scheduler may first divide the time among sessions (sched(7),
+ * autogroup), so a session's leader sets the value of its session, too. */
+void set_priority(int nice);
 
 /* CLOCK_BOOTTIME, which continues while the machine is suspended. */
 uint64_t boot_us(void);

@@ -344,6 +344,23 @@ empty() { # DIR
 	wait_for 10 herald_has "$want"
 }
 
+@test "so has the daemon, unless the user has chosen one; a backup has none" {
+	local want pid
+	want=$(sh -c '[ "$(nice)" != 0 ] || renice -n -15 $$ >/dev/null 2>&1; nice')
+	nice_is() { [ "$(ps -o ni= -p "$1")" -eq "$2" ]; }
+	nice_is "$(pid_of a)" "$want"
+	ON="nice -n 3" start_node b
+	nice_is "$(pid_of b)" "$(nice -n 3 nice)"
+
+	for i in {1..20}; do head -c 65536 /dev/zero >"$M/keys/$i"; done
+	exec {ctl}<>"$M/ctl"
+	echo backup >&"$ctl" # and nobody reads it
+	pid=$(herald_of a | tail -n 1)
+	wait_for 10 grep -qx ringfs-backup "/proc/$pid/comm"
+	wait_for 10 nice_is "$pid" $((want < 0 ? 0 : want))
+	exec {ctl}>&-
+}
+
 # rename(2) does nothing if the kernel considers both names as one file (fuse 7).
 @test "announced names are different files, even if nobody has looked them up" {
 	printf '%s\n' a b | batch claim
