@@ -78,7 +78,7 @@ is_ok() { # ID
 	need inotifywait
 	start_node a
 	watch a
-	join_node b a
+	join_node b a --client # a voter's stop would leave a without a majority
 	wait_for 10 heard a CREATE b
 	run ! heard a CREATE a
 	stop_node b

@@ -190,9 +190,12 @@ refused() { # K [ARG...]: a start that ends with a message, in $output
 
 @test "recover-quorum, killed at any time, has done nothing or everything" {
 	local done=0
+	MEMBER_ARGS+=(--lease 500)
 	three
 	lose_two
 	cp -r "$(state_dir n3)" "$BATS_TEST_TMPDIR/saved"
+	run -0 recover n3 $YES
+	[[ $output == *"waiting 1650 ms"* ]] # and then it writes
 	for ms in 0 1 2 3 5 8 {1640..1700..6} 1800; do
 		rm -r "$(state_dir n3)"
 		cp -r "$BATS_TEST_TMPDIR/saved" "$(state_dir n3)"
