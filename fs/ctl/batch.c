@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "gossip/base/mem.h"
 #include "gossip/base/name.h"
 #include "gossip/base/textfile.h"
 #include "ring/ring.h" /* RING_NAME_MAX, RING_OPS_MAX */
@@ -50,6 +51,10 @@ static const struct verb {
 	 "park K, if its token is still T"},
 	{"open-at", BATCH_OPEN, true, "open-at T K",
 	 "offer K on all nodes, if its token is still T"},
+	{"let-at", BATCH_LET, true, "let-at T K",
+	 "let go of K in release, if its token is still T"},
+	{"cancel", BATCH_CANCEL, false, "cancel K",
+	 "park K; if it runs, ask its worker to stop first"},
 	{"memory", BATCH_MEMORY, false, "memory MIB",
 	 "limit the memory that all keys take on each node"},
 	{"join", BATCH_ADMIN, false, "join ADDR:PORT",
@@ -87,7 +92,8 @@ void batch_init(struct batch *b, bool whole)
 void batch_finish(struct batch *b)
 {
 	free(b->base);
-	b->base = NULL;
+	free(b->strings);
+	b->base = b->strings = NULL;
 }
 
 void batch_reset(struct batch *b)
@@ -146,6 +152,14 @@ static size_t tail_len(const struct batch *b)
 	return nl ? b->len - (size_t)(nl - b->base) - 1 : b->len;
 }
 
+#define RECORDS "records\n"
+
+static bool has_records(const struct batch *b)
+{
+	return b->whole && b->len >= strlen(RECORDS) &&
+	       memcmp(b->base, RECORDS, strlen(RECORDS)) == 0;
+}
+
 int batch_feed(struct batch *b, const void *bytes, size_t n)
 {
 	assert(!b->ended);
@@ -165,6 +179,8 @@ int batch_feed(struct batch *b, const void *bytes, size_t n)
 	b->n_newlines += count(bytes, n, '\n');
 	b->n_nuls += count(bytes, n, '\0');
 	size_t records = b->n_nuls ? b->n_nuls : b->n_newlines;
+	if (has_records(b)) /* their values may contain anything */
+		return 0;
 	return records > BATCH_OPS_MAX + 1 ? -EFBIG : 0; /* 1: bare verb */
 }
 
@@ -176,7 +192,7 @@ void batch_end(struct batch *b)
 
 static char separator(const struct batch *b)
 {
-	return b->n_nuls > 0 ? '\0' : '\n';
+	return b->n_nuls > 0 || has_records(b) ? '\0' : '\n';
 }
 
 /* Return the record at b->at, of *len bytes, without consuming it; NULL if it
@@ -371,19 +387,80 @@ static void clean_item(struct batch *b, struct batch_item *item)
 	item->rc = is_bad ? -EINVAL : 0;
 }
 
+/* ---- Records ---- */
+
+/* Find the verb of r. False: it is none about a key. */
+static bool verb_of_record(const struct record *r, enum batch_verb *out)
+{
+	*out = BATCH_SET;
+	for (size_t i = 0; i < N_VERBS; i++)
+		if (verbs[i].verb < BATCH_MEMORY &&
+		    strcspn(verbs[i].word, "-") == r->word.len &&
+		    memcmp(verbs[i].word, r->word.at, r->word.len) == 0)
+			*out = verbs[i].verb;
+	return *out != BATCH_SET || record_is(r, "set");
+}
+
+static const char *keep_string(struct batch *b, struct span s)
+{
+	char *copy = b->strings + b->strings_len;
+
+	if (s.len == 0)
+		return "";
+	memcpy(copy, s.at, s.len);
+	copy[s.len] = '\0';
+	b->strings_len += s.len + 1;
+	return copy;
+}
+
+static int next_of_records(struct batch *b, struct batch_item *item)
+{
+	struct record r;
+
+	if (b->at == 0) {
+		b->at = strlen(RECORDS);
+		b->strings = xmalloc(b->len); /* they are parts of the input */
+	}
+	struct span rest = unread(b);
+
+	if (rest.len == 0)
+		return 0;
+	*item = (struct batch_item){.is_in_queue = b->is_in_queue};
+	if (record_take(&rest, &r) != 1 || !verb_of_record(&r, &item->verb))
+		return -EINVAL;
+	b->at = b->len - rest.len;
+	struct span name = record_get(&r, "key"), why = record_get(&r, "why");
+
+	item->fields = r.fields;
+	item->token = record_number(&r, "token");
+	item->name = keep_string(b, name);
+	item->len = strlen(item->name);
+	item->why = keep_string(b, why);
+	item->rc = name_check(name.at, name.len);
+	/* A token that cannot be read must not turn into "any". */
+	if (item->token == 0 && record_get(&r, "token").at != NULL)
+		item->rc = -EINVAL;
+	if (why.len > RING_ERROR_MAX)
+		item->rc = -EFBIG;
+	return 1;
+}
+
 int batch_next(struct batch *b, struct batch_item *item)
 {
 	size_t len;
 
 	if (b->whole && !b->ended)
 		return 0;
+	if (has_records(b))
+		return next_of_records(b, item);
 	if (b->whole && b->at == 0) {
 		drop_blank_end(b);
 		next_record(b, &len);
 		if (read_header(b) < 0)
 			return -EINVAL;
 	}
-	*item = (struct batch_item){.verb = b->verb, .why = ""};
+	*item = (struct batch_item){
+		.verb = b->verb, .why = "", .is_in_queue = b->is_in_queue};
 	char *start = next_record(b, &len);
 	if (start == NULL)
 		return 0;
@@ -410,11 +487,11 @@ size_t batch_n_ops(const struct batch_item *item)
 {
 	if (item->rc != 0 || item->verb == BATCH_ADMIN)
 		return 0;
-	/* The second operation offers the key. */
+	/* At the top level, a second operation offers the key. */
 	bool offers = item->verb == BATCH_SUBMIT || item->verb == BATCH_OFFER ||
 		      item->verb == BATCH_ONCE;
 
-	return offers ? 2 : 1;
+	return offers && !item->is_in_queue ? 2 : 1;
 }
 
 static bool is_forced(const struct batch_item *item)
@@ -424,15 +501,16 @@ static bool is_forced(const struct batch_item *item)
 
 size_t batch_part(const struct batch_item *items, size_t n, size_t *n_ops)
 {
-	size_t i, sum = 0;
+	size_t i, sum = 0, n_bytes = 0;
 
 	for (i = 0; i < n; i++) {
 		size_t more = batch_n_ops(&items[i]);
 
-		if (more > RING_OPS_MAX - sum ||
+		if (more > RING_OPS_MAX - sum || n_bytes >= BATCH_PART_BYTES ||
 		    is_forced(&items[i]) != is_forced(&items[0]))
 			break;
 		sum += more;
+		n_bytes += items[i].fields.len;
 	}
 	*n_ops = sum;
 	return i;
@@ -457,46 +535,23 @@ void batch_help(struct text *out)
 		    "alone in a batch: its answer is a backup of the cluster");
 }
 
+#define NAMED(error) [error] = #error
+
 const char *batch_errno_name(int err)
 {
-	switch (err < 0 ? -err : err) {
-	case 0:
-		return "ok";
-	case EAGAIN:
-		return "EAGAIN";
-	case EBUSY:
-		return "EBUSY";
-	case ECANCELED:
-		return "ECANCELED";
-	case ECONNRESET:
-		return "ECONNRESET";
-	case EEXIST:
-		return "EEXIST";
-	case EFBIG:
-		return "EFBIG";
-	case EHOSTUNREACH:
-		return "EHOSTUNREACH";
-	case EINTR:
-		return "EINTR";
-	case EINVAL:
-		return "EINVAL";
-	case ENAMETOOLONG:
-		return "ENAMETOOLONG";
-	case ENOENT:
-		return "ENOENT";
-	case ENOSPC:
-		return "ENOSPC";
-	case EPERM:
-		return "EPERM";
-	case EREMOTE:
-		return "EREMOTE";
-	case EROFS:
-		return "EROFS";
-	case ESTALE:
-		return "ESTALE";
-	case ETIMEDOUT:
-		return "ETIMEDOUT";
-	default:
-		return "EIO";
-	}
+	static const char *const names[] = {
+		[0] = "ok",	     NAMED(E2BIG),     NAMED(EAGAIN),
+		NAMED(EBUSY),	     NAMED(ECANCELED), NAMED(ECONNRESET),
+		NAMED(EEXIST),	     NAMED(EFBIG),     NAMED(EHOSTUNREACH),
+		NAMED(EINTR),	     NAMED(EINVAL),    NAMED(ELOOP),
+		NAMED(ENAMETOOLONG), NAMED(ENOENT),    NAMED(ENOSPC),
+		NAMED(EOPNOTSUPP),   NAMED(EPERM),     NAMED(EPROTONOSUPPORT),
+		NAMED(EREMOTE),	     NAMED(EROFS),     NAMED(ESRCH),
+		NAMED(ESTALE),	     NAMED(ETIMEDOUT),
+	};
+	size_t i = (size_t)llabs(err);
+
+	return i < sizeof(names) / sizeof(names[0]) && names[i] != NULL
+		       ? names[i]
+		       : "EIO";
 }

@@ -12,6 +12,9 @@
  *           arguments. Records end with a NUL if the batch contains one (but
  *           the first may end with a newline), else with a newline. The last
  *           record need not be terminated.
+ *           After the first line `records`, each record is one of record.h: its
+ *           word is a verb about a key, without -at, and its fields are the
+ *           arguments. Answers end with a NUL.
  *
  * Records that end with a newline are lines as in gossip/base/textfile.h: a byte
  * order mark and carriage returns around them are dropped, unless has_key()
@@ -27,8 +30,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "fs/ctl/record.h"
 #include "fs/vfs/bounds.h"
 #include "gossip/base/text.h"
+
+#define BATCH_PART_BYTES (2 << 20)
 
 enum batch_verb {
 	BATCH_CLAIM,
@@ -43,7 +49,10 @@ enum batch_verb {
 	BATCH_RETURN,  /* give back without having begun */
 	BATCH_DECLINE, /* the same, with a reason */
 	BATCH_PARK,
-	BATCH_OPEN,   /* offer on all nodes */
+	BATCH_OPEN, /* offer on all nodes */
+	BATCH_LET,  /* let go of a key of release/ */
+	BATCH_SET,  /* set attributes; only as a record */
+	BATCH_CANCEL,
 	BATCH_FORCE,  /* finish, whichever node holds it */
 	BATCH_MEMORY, /* limit the memory of all keys; the name is a number */
 	BATCH_ADMIN,  /* a verb about the node: see item.admin */
@@ -60,6 +69,8 @@ struct batch_item {
 	/* The reason, for verbs that give back and park; borrowed likewise. ""
 	 * if there is none. */
 	const char *why;
+	struct span fields; /* of its record, borrowed likewise; or empty */
+	bool is_in_queue;
 	const char *admin; /* the verb, a static string; or NULL */
 	/* 0; -EINVAL, -ENAMETOOLONG: the name is not valid for a key. The
 	 * caller may set other errors, which also mean that nothing is to be
@@ -74,6 +85,9 @@ struct batch {
 	size_t n_newlines, n_nuls;
 	bool whole, ended, named; /* named: records are names for verb */
 	enum batch_verb verb;
+	char *strings; /* for records: their names and reasons, terminated */
+	size_t strings_len;
+	bool is_in_queue; /* may be set before batch_next() */
 	/* Says whether a key exists. May be set before batch_next(). */
 	bool (*has_key)(const void *data, const char *name);
 	const void *data;
@@ -106,7 +120,7 @@ size_t batch_n_ops(const struct batch_item *item);
 
 /* Return how many of the n items, from the first on, fit into one request of
  * the ring, and store their number of operations in *n_ops. A request has at
- * most RING_OPS_MAX operations, and all or none of its items are BATCH_FORCE.
+ * most RING_OPS_MAX operations, its records about BATCH_PART_BYTES, and all or none of its items are BATCH_FORCE.
  * The result is above 0 if n is. */
 size_t batch_part(const struct batch_item *items, size_t n, size_t *n_ops);
 

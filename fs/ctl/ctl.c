@@ -10,7 +10,8 @@
  *   read-write   writes are collected. The first read submits them to the ring
  *                and waits; then the answers are read as a stream. The next
  *                write begins a new batch. After the single write `backup`,
- *                reads give a backup instead (backup.h)
+ *                reads give a backup instead (backup.h). After a first line
+ *                that names a form of stream.h, the file is such a stream
  *
  * A batch is submitted in parts, each of them one commit, so that others are
  * served in between. The result of a part is reported for each name in it. The
@@ -31,6 +32,9 @@
 #include "fs/ctl/backup.h"
 #include "fs/ctl/nodes.h"
 #include "fs/ctl/job.h"
+#include "fs/ctl/session.h"
+#include "fs/vfs/save.h"
+#include "gossip/base/fields.h"
 #include "gossip/base/util.h"
 
 /* Data of a ctl that is open for writing. */
@@ -41,17 +45,25 @@ struct ctl {
 	int error;	 /* of that batch: it will not be carried out */
 	bool busy;	 /* write-only: a write is not finished */
 	struct tree_backup *backup; /* read-write: being read; or NULL */
+	struct stream *stream;	    /* read-write: it has become one; or NULL */
 };
 
-static bool has_key(const void *ring, const char *name)
+static const struct stream_form *const forms[] = {&session_form};
+
+#define N_FORMS (sizeof(forms) / sizeof(forms[0]))
+
+static bool has_key(const void *call, const char *name)
 {
-	return ring_find(ring, name) != NULL;
+	const struct call *c = call;
+
+	return ring_find_in(c->tree->ring, c->queue, name) != NULL;
 }
 
 static void lend_keys(const struct call *c, struct batch *b)
 {
 	b->has_key = has_key;
-	b->data = c->tree->ring;
+	b->data = c;
+	b->is_in_queue = c->queue != RING_TOP;
 }
 
 /* ---- Write-only: lines ---- */
@@ -154,6 +166,9 @@ static void batch_done(struct job *job)
 	int rc = job_rc(job);
 	bool waits = c->req != NULL;
 
+	/* Another thread has made the file a stream meanwhile. */
+	if (waits && ((struct ctl *)c->handle->data)->stream != NULL)
+		rc = -EBUSY;
 	if (waits && rc == 0)
 		for (size_t i = 0; i < job->n_items; i++)
 			batch_answer(&job->batch, &job->items[i],
@@ -169,7 +184,8 @@ static void batch_done(struct job *job)
  * an array: then no part of the batch is carried out. */
 static int read_items(struct batch *b, struct batch_item **out, size_t *n)
 {
-	size_t max = (b->n_nuls ? b->n_nuls : b->n_newlines) + 1, n_ops = 0;
+	size_t max = least(b->n_nuls + b->n_newlines, BATCH_OPS_MAX + 1) + 1;
+	size_t n_ops = 0;
 	struct batch_item *items = xcalloc(max, sizeof(*items));
 	int rc = 0;
 
@@ -180,7 +196,7 @@ static int read_items(struct batch *b, struct batch_item **out, size_t *n)
 	if (*n < max && rc < 0)
 		goto err_items;
 	rc = -EFBIG;
-	if (n_ops > BATCH_OPS_MAX)
+	if (n_ops > BATCH_OPS_MAX || *n > BATCH_OPS_MAX + 1)
 		goto err_items;
 	*out = items;
 	return 0;
@@ -222,6 +238,15 @@ static void run_batch(struct call *c, struct ctl *ctl)
 	job_run(c, items, n, batch_done, &batch);
 }
 
+/* Return the form whose line begins text, and remove that from text; or NULL. */
+static const struct stream_form *take_form(struct span *text)
+{
+	for (size_t i = 0; i < N_FORMS; i++)
+		if (span_take(text, forms[i]->line))
+			return forms[i];
+	return NULL;
+}
+
 static void write_batch(struct call *c, const char *bytes, size_t n)
 {
 	static const char backup[] = "backup\n";
@@ -229,6 +254,17 @@ static void write_batch(struct call *c, const char *bytes, size_t n)
 
 	tree_backup_end(ctl->backup);
 	ctl->backup = NULL;
+	struct span rest = {bytes, n};
+	const struct stream_form *form =
+		ctl->collecting ? NULL : take_form(&rest);
+
+	if (form != NULL) {
+		int rc = stream_begin(c, form, &ctl->stream);
+
+		call_reply(c,
+			   rc != 0 ? rc : stream_write(ctl->stream, c, rest));
+		return;
+	}
 	if (!ctl->collecting && n == strlen(backup) &&
 	    memcmp(bytes, backup, n) == 0) {
 		call_reply(c, tree_backup_begin(c, &ctl->backup));
@@ -276,6 +312,7 @@ static void ctl_open(struct call *c)
 		c->handle->data = ctl;
 		/* Otherwise a shell reads 4096 bytes ahead, and seeks back. */
 		c->fi.nonseekable = 1;
+		c->is_stream = access == O_RDWR;
 	}
 	call_reply(c, 0);
 }
@@ -289,6 +326,10 @@ static void ctl_read(struct call *c, size_t size, off_t off)
 
 	if (ctl == NULL) {
 		call_reply_slice(c, &c->handle->text, size, off);
+		return;
+	}
+	if (ctl->stream != NULL) {
+		stream_read(ctl->stream, c, size);
 		return;
 	}
 	if (ctl->backup != NULL) {
@@ -311,8 +352,13 @@ static void ctl_read(struct call *c, size_t size, off_t off)
  * ring's errors. */
 static void ctl_write(struct call *c, const char *bytes, size_t n, off_t off)
 {
+	const struct ctl *ctl = c->handle->data;
+
 	(void)off;
-	if ((c->handle->flags & O_ACCMODE) == O_RDWR)
+	if (ctl->stream != NULL)
+		call_reply(c, stream_write(ctl->stream, c,
+					   (struct span){bytes, n}));
+	else if ((c->handle->flags & O_ACCMODE) == O_RDWR)
 		write_batch(c, bytes, n);
 	else
 		write_lines(c, bytes, n);
@@ -356,10 +402,15 @@ static void ctl_release(struct tree *t, struct handle *h)
 		log_warning(
 			"the last line that was written to ctl was not carried "
 			"out, because it did not end with a newline");
+	stream_end(ctl->stream);
 	tree_backup_end(ctl->backup);
 	batch_finish(&ctl->batch);
 	free(ctl);
 }
+
+enum {
+	TAG_STREAM = 1
+};
 
 /* Save also what was written and not carried out yet. A backup is not passed on:
  * it becomes a batch that has failed. */
@@ -377,11 +428,32 @@ static void save(struct tree *t, const struct handle *h, struct buf *out)
 	buf_u64(out, ctl->at);
 	buf_chunk(out, ctl->batch.base + ctl->batch.at,
 		  ctl->batch.len - ctl->batch.at);
+	struct buf fields = {0}, stream = {0};
+
+	if (ctl->stream != NULL) {
+		buf_string(&stream, ctl->stream->form->line);
+		stream_save(ctl->stream, &stream);
+		field_put_nested(&fields, TAG_STREAM, &stream);
+	}
+	free(stream.base);
+	tree_save_fields(t, &fields, out);
+}
+
+static void load_stream(struct tree *t, struct handle *h, struct bytes_in *in)
+{
+	struct ctl *ctl = h->data;
+	char *line = buf_string_of(in);
+	const struct stream_form *form =
+		take_form(&(struct span){line, strlen(line)});
+
+	free(line);
+	in->bad |= form == NULL;
+	if (form != NULL)
+		ctl->stream = stream_load(t, h, form, in);
 }
 
 static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 {
-	(void)t;
 	if (bytes_u8(in) == 0)
 		return;
 	struct ctl *ctl = h->data = xcalloc(1, sizeof(*ctl));
@@ -395,6 +467,32 @@ static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 
 	if (n > 0 && batch_feed(&ctl->batch, bytes_take(&chunk, n), n) != 0)
 		in->bad = true;
+	struct bytes_in fields = tree_load_fields(t, in);
+	struct field f;
+
+	while (field_next(&fields, &f)) {
+		if (f.tag == TAG_STREAM)
+			load_stream(t, h, &f.value);
+		in->bad |= f.value.bad;
+	}
+}
+
+static void on_change(struct tree *t, const struct ring_change *change)
+{
+	for (size_t i = 0; t->streams != NULL && i < N_FORMS; i++)
+		forms[i]->on_change(t, change);
+}
+
+static uint64_t on_flush(struct tree *t, uint64_t now_ms)
+{
+	streams_flush(t);
+	return tree_backups_reap(t, now_ms);
+}
+
+static void finish(struct tree *t)
+{
+	tree_backups_cancel(t);
+	streams_finish(t);
 }
 
 static const struct files files_ctl = {
@@ -414,6 +512,10 @@ const struct dir dir_ctl = {
 	.name = "ctl",
 	.flags = DIR_IS_FILE | DIR_SHARED | DIR_IN_QUEUES,
 	.files = &files_ctl,
-	.on_flush = tree_backups_reap,
-	.finish = tree_backups_cancel,
+	.on_change = on_change,
+	.on_status = streams_on_status,
+	.on_queue = streams_on_queue,
+	.on_flush = on_flush,
+	.finish = finish,
+	.is_busy = streams_are_busy,
 };

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "fs/ctl/nodes.h"
+#include "fs/keys/attributes.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
@@ -48,6 +49,9 @@ static const struct act {
 			1u << RING_VIEW_OWNED | 1u << RING_VIEW_RECOVER},
 	[BATCH_MEMORY] = {RING_MEMORY, 0},
 	[BATCH_OPEN] = {RING_LET, 1u << RING_VIEW_KEYS},
+	[BATCH_LET] = {RING_LET, 1u << RING_VIEW_RELEASE},
+	[BATCH_SET] = {RING_SET, 1u << RING_VIEW_KEYS},
+	[BATCH_CANCEL] = {RING_CANCEL, 1u << RING_VIEW_KEYS},
 };
 
 static bool makes_key(const struct batch_item *item)
@@ -78,11 +82,14 @@ static bool shown_in(const struct ring *r, const struct ring_key *key,
 static int check_item(const struct call *c, const struct batch_item *item,
 		      bool makes)
 {
+	if (item->verb == BATCH_MEMORY && item->is_in_queue)
+		return -EINVAL;
 	if (item->rc != 0 || !needs_key(item))
 		return item->rc;
 	if (item->verb == BATCH_ADMIN)
 		return dir_ctl_admin(c, item->admin, item->name, item->len);
-	const struct ring_key *key = ring_find(c->tree->ring, item->name);
+	const struct ring_key *key =
+		ring_find_in(c->tree->ring, c->queue, item->name);
 
 	if (key == NULL)
 		return makes ? 0 : -ENOENT;
@@ -99,6 +106,10 @@ static void adapt_op(const struct ring *r, const struct batch_item *item,
 	if (item->verb == BATCH_ONCE &&
 	    ring_settings(r)->claims == RING_CLAIMS_OWNER)
 		op->type = RING_SUBMIT;
+	if (item->is_in_queue && makes_key(item) && item->verb != BATCH_CLAIM) {
+		op->type = RING_SUBMIT;
+		op->args.is_complete = 1;
+	}
 	if (item->verb == BATCH_ONCE && ring_level(r) >= 2)
 		op->args.flags = RING_FLAG_ONCE;
 	if (item->verb != BATCH_DECLINE)
@@ -108,6 +119,60 @@ static void adapt_op(const struct ring *r, const struct batch_item *item,
 		op->type = RING_RETURN;
 		op->note_len = 0;
 	}
+}
+
+int job_put_outcome(const struct record *r, struct ring_op *op)
+{
+	struct span status = record_get(r, "status"),
+		    tail = record_get(r, "stderr");
+	uint64_t outcome = record_number(r, "outcome");
+	int sign = status.len > 0 && span_take(&status, "-") ? -1 : 1;
+	int n = 0;
+
+	for (size_t i = 0; i < status.len; i++) {
+		if (status.at[i] < '0' || status.at[i] > '9' || i == 4)
+			return -EINVAL;
+		n = n * 10 + (status.at[i] - '0');
+	}
+	if (tail.len > RING_STDERR_MAX)
+		tail = span_after(tail, tail.len - RING_STDERR_MAX);
+	if (outcome >= RING_N_OUTCOMES ||
+	    (tail.len > 0 && memchr(tail.at, '\0', tail.len) != NULL))
+		return -EINVAL;
+	op->args.outcome = (uint8_t)outcome;
+	op->args.status = (int16_t)(sign * n);
+	op->args.stderr_tail = (struct ring_bytes){tail.at, tail.len};
+	return 0;
+}
+
+/* Put the fields of the record of item into op, which borrows from a. 0, or why
+ * they are refused. */
+static int put_fields(const struct call *c, const struct batch_item *item,
+		      struct attributes *a, struct ring_op *op)
+{
+	static const char *const words[] = {"priority", "at", "after", "item"};
+	const struct record r = {.fields = item->fields};
+	struct span note = record_get(&r, "note"), value;
+	int rc = 0;
+
+	if (!makes_key(item) && item->verb != BATCH_SET)
+		return job_put_outcome(&r, op);
+	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+		for (struct span rest = r.fields;
+		     rc == 0 && record_next(&rest, words[i], &value);)
+			rc = attributes_parse(a, c->queue, words[i], value.at,
+					      value.len);
+	attributes_lend(a, &op->args);
+	if (item->verb == BATCH_SET) {
+		op->args.sets = a->sets;
+		return rc;
+	}
+	/* A claim begins now, so it cannot wait. */
+	if (rc == 0 && op->type == RING_CLAIM && a->sets & ~RING_SETS_ITEM)
+		rc = -EINVAL;
+	op->note = note.at;
+	op->note_len = (uint32_t)note.len;
+	return note.len > RING_NOTE_MAX ? -EFBIG : rc;
 }
 
 /* Fill in the operations of an item. As for rm, they apply to the life of the
@@ -134,14 +199,19 @@ static void fill_ops(const struct call *c, const struct batch_item *item,
 		op[1].type =
 			op[0].type == RING_SUBMIT ? RING_OFFER : RING_RETURN;
 	const struct ring_key *key =
-		needs_key(item) ? ring_find(c->tree->ring, item->name) : NULL;
+		needs_key(item)
+			? ring_find_in(c->tree->ring, c->queue, item->name)
+			: NULL;
 
 	if (item->verb == BATCH_MEMORY)
 		op[0].token = xattr_number(item->name, item->len);
-	if (key == NULL)
+	if (key == NULL) {
+		op[0].args.queue = c->queue;
 		return;
+	}
 	op[0].id = key->id;
-	if (item->token == 0 && item->verb != BATCH_FORCE)
+	if (item->token == 0 && item->verb != BATCH_FORCE &&
+	    item->verb != BATCH_CANCEL)
 		op[0].token = key->token;
 }
 
@@ -171,18 +241,31 @@ static bool part_send(struct job_part *p)
 	if (n_ops == 0)
 		return false;
 	p->ops = xcalloc(n_ops, sizeof(*p->ops));
+	struct attributes *lent = xcalloc(p->n_items, sizeof(*lent));
+
 	for (size_t i = 0; i < p->n_items; i++) {
-		if (p->items[i].rc == 0)
-			fill_ops(c, &p->items[i], &p->ops[at]);
-		at += batch_n_ops(&p->items[i]);
+		struct batch_item *item = &p->items[i];
+
+		if (item->rc == 0)
+			fill_ops(c, item, &p->ops[at]);
+		if (item->rc == 0 && item->fields.len > 0)
+			item->rc = put_fields(c, item, &lent[i], &p->ops[at]);
+		at += batch_n_ops(item);
 	}
 	p->request = (struct ring_request){
-		.ops = p->ops, .n_ops = n_ops, .cb = on_part, .data = p};
-	if (p->items[0].verb == BATCH_FORCE)
+		.ops = p->ops, .n_ops = at, .cb = on_part, .data = p};
+	if (at == 0) {
+		free(p->ops);
+		p->ops = NULL;
+	} else if (p->items[0].verb == BATCH_FORCE) {
 		ring_force(c->tree->ring, boot_ms(), &p->request);
-	else
+	} else {
 		ring_submit(c->tree->ring, boot_ms(), &p->request);
-	return true;
+	}
+	for (size_t i = 0; i < p->n_items; i++)
+		attributes_finish(&lent[i]);
+	free(lent);
+	return at > 0;
 }
 
 /* Store the result of each item in its rc. */

@@ -147,7 +147,8 @@ int dir_ctl_admin(const struct call *c, const char *verb, const char *argument,
 
 	if (rc != 0)
 		return rc;
-	if (t->cluster == NULL || strlen(argument) != len)
+	if (t->cluster == NULL || c->queue != RING_TOP ||
+	    strlen(argument) != len)
 		return -EINVAL;
 	while (strcmp(verbs[i].verb, verb) != 0) {
 		i++;

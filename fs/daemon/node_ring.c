@@ -86,6 +86,8 @@ void node_run_ring(struct node *n)
 	cluster_set_level(n->cluster, ring_level(n->ring));
 	for (size_t i = 0; n->tree != NULL && i < out.n_changes; i++)
 		tree_on_change(n->tree, &out.changes[i]);
+	for (size_t i = 0; n->tree != NULL && i < out.n_queues; i++)
+		tree_on_queue(n->tree, &out.queues[i]);
 	for (size_t i = 0; n->tree != NULL && i < out.n_elections; i++)
 		tree_on_election(n->tree, &out.elections[i]);
 	if (n->tree != NULL && out.status)

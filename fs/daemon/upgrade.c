@@ -187,7 +187,7 @@ static bool refuse_old(struct node *n)
 		       u->program, u->level, VERSION);
 	else if (option != NULL)
 		refuse(n, "%s has no option --%s", u->program, option);
-	else if (!tree_fits_fixed())
+	else if (!tree_fits_fixed(n->tree))
 		refuse(n, "%s lacks a directory; restart the daemon instead",
 		       u->program);
 	return n->upgrade == NULL;
@@ -477,8 +477,7 @@ static void look(struct node *n, uint64_t now_ms)
 
 	if (n->stop_ms != 0) {
 		refuse(n, "this node stops");
-	} else if (u->format == PASSED_FIXED &&
-		   ring_level(n->ring) != u->level) {
+	} else if (ring_level(n->ring) != u->level) {
 		refuse(n, "the cluster's feature level has just risen");
 	} else if (why != NULL && now_ms >= u->until_ms) {
 		refuse(n, "%s", why);

@@ -2,6 +2,7 @@
 /* Answers the herald's requests to its own mount. Each of them is the system
  * call that raises an event, and changes nothing (fs/herald/herald.h). */
 #include <errno.h>
+#include <string.h>
 
 #include "fs/fuse/requests.h"
 
@@ -11,11 +12,44 @@ bool announce_asks(const struct tree *t, fuse_req_t req)
 	       herald_is(t->herald, fuse_req_ctx(req)->pid);
 }
 
+bool announce_looks_up(const struct tree *t, fuse_req_t req,
+		       const struct dir *d)
+{
+	return announce_asks(t, req) &&
+	       (!(d->flags & DIR_QUEUES) ||
+		herald_works_in(t->herald, fuse_req_ctx(req)->pid, d->which));
+}
+
 static bool expects(const struct tree *t, const struct node *at,
 		    const char *name, enum herald_what what)
 {
+	char path[HERALD_PATH_SIZE];
+
 	return at->dir != NULL && at->dir->flags & DIR_HERALDED &&
-	       herald_expects(t->herald, at->dir->which, name, what);
+	       strlen(name) <= RING_NAME_MAX &&
+	       tree_herald_name(t, at->queue, name, path) &&
+	       herald_expects(t->herald, at->dir->which, path, what);
+}
+
+static void settle(struct tree *t, const struct node *at, const char *name,
+		   enum herald_what what, bool is_granted)
+{
+	char path[HERALD_PATH_SIZE];
+
+	if (tree_herald_name(t, at->queue, name, path))
+		herald_settled(t->herald, at->dir->which, path, what,
+			       is_granted);
+}
+
+/* Return the directory of the file n. */
+static struct node parent_of(struct tree *t, const struct node *n)
+{
+	const struct dir *d = n->in;
+
+	return (struct node){.dir = d,
+			     .queue = d != NULL && d->queue_of != NULL
+					      ? d->queue_of(t, n->id)
+					      : RING_TOP};
 }
 
 /* Refuse an announcement that is out of date: a caller's own operation came
@@ -27,7 +61,7 @@ static void herald_refuse(fuse_req_t req, const struct node *at,
 {
 	struct tree *t = fuse_req_userdata(req);
 
-	herald_settled(t->herald, at->dir->which, name, what, false);
+	settle(t, at, name, what, false);
 	fuse_reply_err(req, ENOENT);
 }
 
@@ -76,11 +110,14 @@ void announce_mknod(fuse_req_t req, const struct node *at, const char *name)
 	} else if (!has(t, at, name)) {
 		herald_refuse(req, at, name, HERALD_CREATE);
 	} else {
-		tree_ghost(t, at->dir, &e);
+		/* A process may be in the directory of the queue already. */
+		if (at->dir->flags & DIR_QUEUES)
+			tree_find(t, at, name, &e);
+		else
+			tree_ghost(t, at->dir, &e);
 		if (fuse_reply_entry(req, &e) != 0)
 			return;
-		herald_settled(t->herald, at->dir->which, name, HERALD_CREATE,
-			       true);
+		settle(t, at, name, HERALD_CREATE, true);
 		/* The CLOSE_WRITE that follows when a program writes a new
 		 * file: many watchers wait for nothing else. */
 		if (at->dir->flags & DIR_REWRITTEN)
@@ -97,8 +134,7 @@ void announce_unlink(fuse_req_t req, const struct node *at, const char *name)
 	else if (has(t, at, name))
 		herald_refuse(req, at, name, HERALD_DELETE);
 	else if (fuse_reply_err(req, 0) == 0)
-		herald_settled(t->herald, at->dir->which, name, HERALD_DELETE,
-			       true);
+		settle(t, at, name, HERALD_DELETE, true);
 }
 
 /* Answer the change of time that raises a MODIFY. */
@@ -106,7 +142,7 @@ void announce_setattr(fuse_req_t req, const struct node *n)
 {
 	struct tree *t = fuse_req_userdata(req);
 	const struct dir *d = n->in;
-	const struct node at = {.dir = d};
+	const struct node at = parent_of(t, n);
 	const char *name = d != NULL && d->name_of != NULL
 				   ? d->name_of(t, &at, n->id)
 				   : NULL;
@@ -116,7 +152,7 @@ void announce_setattr(fuse_req_t req, const struct node *n)
 	    tree_attr(t, d, n->id, &st) != 0)
 		fuse_reply_err(req, EPERM);
 	else if (fuse_reply_attr(req, &st, 0) == 0)
-		herald_settled(t->herald, d->which, name, HERALD_MODIFY, true);
+		settle(t, &at, name, HERALD_MODIFY, true);
 }
 
 const struct files announce_files;
@@ -127,7 +163,7 @@ void announce_open(fuse_req_t req, const struct node *n,
 {
 	struct tree *t = fuse_req_userdata(req);
 	const struct dir *d = n->in;
-	const struct node at = {.dir = d};
+	const struct node at = parent_of(t, n);
 	const char *name =
 		d->flags & DIR_REWRITTEN ? d->name_of(t, &at, n->id) : NULL;
 	struct handle *h = NULL;

@@ -51,9 +51,9 @@ static void listing_save(struct tree *t, const struct handle *h,
 	const struct listing *l = h->data;
 	size_t n = l->ids != NULL ? l->n : 0;
 
-	(void)t;
+	/* The next program may lack the directories that are not saved. */
 	buf_u8(out, l->waits);
-	buf_u64(out, l->n);
+	buf_u64(out, l->ids != NULL ? n : least(l->n, tree_n_live_dirs(t)));
 	buf_u64(out, l->n_own);
 	buf_u64(out, n);
 	for (size_t i = 0; i < n; i++)
@@ -93,7 +93,7 @@ void tree_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		fuse_reply_err(req, ENOTDIR);
 		return;
 	}
-	struct handle *h = handle_make(req, &listing_files, 0, fi->flags);
+	struct handle *h = handle_make(req, &listing_files, ino, fi->flags);
 
 	if (h == NULL) {
 		fuse_reply_err(req, ENOSPC);
@@ -122,7 +122,10 @@ static void listing_take(struct listing *l, struct tree *t,
 {
 	listing_drop(l);
 	if (n->root)
-		l->n = TREE_N_DIRS;
+		l->n = n->queue == RING_TOP ||
+				       tree_queue_name(t, n->queue) != NULL
+			       ? TREE_N_DIRS
+			       : 0;
 	else if (n->dir->list != NULL)
 		l->ids = n->dir->list(t, n, &l->n);
 	l->n_own = l->n;
@@ -143,9 +146,9 @@ static const char *listing_entry(const struct listing *l, struct tree *t,
 			return NULL;
 		st->st_mode = d->flags & DIR_IS_FILE ? S_IFREG : S_IFDIR;
 		st->st_ino = tree_ino_of_dir(d, n->queue);
-		return d->name;
+		return tree_dir_name(d);
 	}
-	st->st_mode = S_IFREG;
+	st->st_mode = n->dir->flags & DIR_QUEUES ? S_IFDIR : S_IFREG;
 	if (i >= l->n_own) {
 		st->st_ino = tree_ino_of(dir_scratch.which, l->ids[i]);
 		return scratch_name_of(t, l->ids[i]);
@@ -182,7 +185,7 @@ void tree_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 		const char *name = i == 0 ? "." : "..";
 
 		if (i < 2) {
-			st.st_ino = i == 0 ? ino : FUSE_ROOT_ID;
+			st.st_ino = i == 0 ? ino : tree_parent_of(t, &n);
 			st.st_mode = S_IFDIR;
 		} else {
 			name = listing_entry(l, t, &n, i - 2, &st);

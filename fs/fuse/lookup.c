@@ -8,29 +8,61 @@
 #include "fs/posix/scratch.h"
 #include "fs/vfs/turns.h"
 
-static void lookup_in_root(fuse_req_t req, uint32_t queue, const char *name)
+/* Find the directory name in the root of queue. */
+static const struct dir *dir_named(const struct tree *t, uint32_t queue,
+				   const char *name)
+{
+	if (queue != RING_TOP && tree_queue_name(t, queue) == NULL)
+		return NULL;
+	for (unsigned i = 0; i < TREE_N_DIRS; i++)
+		if (tree_is_shown(t->dirs[i], queue) &&
+		    strcmp(tree_dir_name(t->dirs[i]), name) == 0)
+			return t->dirs[i];
+	return NULL;
+}
+
+static void reply_dir(fuse_req_t req, const struct dir *d, uint32_t queue)
 {
 	struct tree *t = fuse_req_userdata(req);
+	const struct node n = {.dir = d, .queue = queue};
 	struct fuse_entry_param e = {0};
-	unsigned i = 0;
 
-	while (i < TREE_N_DIRS && (strcmp(t->dirs[i]->name, name) != 0 ||
-				   !tree_is_shown(t->dirs[i], queue)))
-		i++;
-	if (i == TREE_N_DIRS) {
+	tree_known_add(t, &n, 1);
+	tree_attr_dir(t, d, queue, &e.attr);
+	e.ino = e.attr.st_ino;
+	e.attr_timeout = CACHED_S;
+	if (tree_is_live(t, d))
+		e.entry_timeout = CACHED_S;
+	if (fuse_reply_entry(req, &e) == -ENOENT)
+		tree_known_add(t, &n, -1);
+}
+
+static void lookup_in_root(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+	struct tree *t = fuse_req_userdata(req);
+	uint32_t queue = tree_node(t, parent).queue;
+	const struct dir *d = dir_named(t, queue, name);
+	struct fuse_entry_param e;
+
+	if (d == NULL) {
 		fuse_reply_err(req, ENOENT);
-		return;
-	}
-	const struct dir *d = t->dirs[i];
-
-	if (d->flags & DIR_IS_FILE) {
+	} else if (d->flags & DIR_IS_FILE) {
 		tree_entry(t, d, tree_serial(t, queue), &e);
+		fuse_reply_entry(req, &e);
 	} else {
-		tree_attr_dir(t, d, queue, &e.attr);
-		e.ino = e.attr.st_ino;
-		e.attr_timeout = e.entry_timeout = CACHED_S;
+		reply_dir(req, d, queue);
 	}
-	fuse_reply_entry(req, &e);
+}
+
+/* Return whether the lookup may be answered now; else look_up() is called
+ * later. */
+static bool has_turn(fuse_req_t req, const struct dir *d, fuse_ino_t parent,
+		     const char *name,
+		     void (*look_up)(fuse_req_t req, fuse_ino_t parent,
+				     const char *name))
+{
+	return d == NULL || !(d->flags & DIR_TAKES_TURNS) ||
+	       turns_begin(req, parent, name, look_up);
 }
 
 /* The kernel must not cache an ENOENT: the name may appear at any moment. */
@@ -45,9 +77,14 @@ static void find_name(fuse_req_t req, const struct node *n, const char *name)
 		rc = tree_find(t, n, name, &e);
 	else if (scratch_lookup(t, n, name, &id) == 0)
 		rc = tree_entry(t, &dir_scratch, id, &e);
-	if (rc != 0 && n->dir->lookup_late != NULL &&
-	    n->dir->lookup_late(t, name, fuse_req_ctx(req)->pid, &id))
-		rc = tree_entry(t, n->dir, id, &e);
+	fuse_ino_t ino = rc != 0 && n->dir->lookup_unlisted != NULL
+				 ? n->dir->lookup_unlisted(
+					   t, n, name, fuse_req_ctx(req)->pid)
+				 : 0;
+
+	if (ino != 0)
+		rc = tree_entry(t, tree_dir_of(t, ino), tree_node(t, ino).id,
+				&e);
 	if (rc != 0)
 		fuse_reply_err(req, ENOENT);
 	else
@@ -81,14 +118,15 @@ void tree_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	if (strlen(name) > RING_NAME_MAX) {
 		fuse_reply_err(req, ENAMETOOLONG);
 	} else if (n.root) {
-		lookup_in_root(req, n.queue, name);
+		if (has_turn(req, dir_named(t, n.queue, name), parent, name,
+			     lookup_in_root))
+			lookup_in_root(req, parent, name);
 	} else if (n.dir == NULL) {
 		fuse_reply_err(req, ENOTDIR);
-	} else if (announce_asks(t, req)) {
+	} else if (announce_looks_up(t, req, n.dir)) {
 		announce_lookup(req, &n, name);
 	} else if (n.dir->refer != NULL) {
-		if (!(n.dir->flags & DIR_TAKES_TURNS) ||
-		    turns_begin(req, parent, name, refer_to))
+		if (has_turn(req, n.dir, parent, name, refer_to))
 			refer_to(req, parent, name);
 	} else {
 		find_name(req, &n, name);
@@ -98,9 +136,11 @@ void tree_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 static void forget(struct tree *t, fuse_ino_t ino, uint64_t nlookup)
 {
 	const struct dir *d = tree_dir_of(t, ino);
+	struct node n = tree_node(t, ino);
 
+	tree_known_add(t, &n, -(int64_t)(nlookup & INT64_MAX));
 	if (d != NULL && d->forget != NULL)
-		d->forget(t, tree_node(t, ino).id, nlookup);
+		d->forget(t, n.id, nlookup);
 }
 
 void tree_forget_refs(fuse_req_t req, fuse_ino_t ino, uint64_t nlookup)

@@ -103,23 +103,43 @@ static void on_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 			 : n.dir->unlink)(call_in(req, CALL_PLAIN, &n, name));
 }
 
-/* The tree never supports these operations. */
+/* Valid replies: those of the directory; err EPERM, ENAMETOOLONG, EROFS. */
+static void change_dir(fuse_req_t req, const struct node *n, const char *name,
+		       enum call_what what, void (*change)(struct call *c))
+{
+	int error = change == NULL ? EPERM : permit_name(req, n, name);
+
+	if (error != 0)
+		fuse_reply_err(req, error);
+	else
+		change(call_in(req, what, n, name));
+}
+
 static void on_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name,
 		     mode_t mode)
 {
-	(void)parent;
-	(void)name;
+	struct node n = tree_node(fuse_req_userdata(req), parent);
+
 	(void)mode;
-	fuse_reply_err(req, EPERM);
+	if (announce_asks(fuse_req_userdata(req), req))
+		announce_mknod(req, &n, name);
+	else
+		change_dir(req, &n, name, CALL_MKNOD,
+			   n.dir != NULL ? n.dir->mkdir : NULL);
 }
 
 static void on_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
-	(void)parent;
-	(void)name;
-	fuse_reply_err(req, EPERM);
+	struct node n = tree_node(fuse_req_userdata(req), parent);
+
+	if (announce_asks(fuse_req_userdata(req), req))
+		announce_unlink(req, &n, name);
+	else
+		change_dir(req, &n, name, CALL_PLAIN,
+			   n.dir != NULL ? n.dir->rmdir : NULL);
 }
 
+/* The tree never supports these operations. */
 static void on_symlink(fuse_req_t req, const char *link, fuse_ino_t parent,
 		       const char *name)
 {
@@ -151,8 +171,10 @@ static void on_getattr(fuse_req_t req, fuse_ino_t ino,
 
 	(void)fi;
 	if (n.ghost) {
-		tree_attr_default(t, &st);
-		st.st_ino = ino;
+		struct fuse_entry_param e;
+
+		tree_ghost(t, t->dirs[n.id], &e);
+		st = e.attr;
 	} else if (n.files == NULL) {
 		tree_attr_dir(t, n.dir, n.queue, &st);
 		st.st_ino = ino;
@@ -323,7 +345,7 @@ static void on_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	struct node n = tree_node(t, ino);
 	int error;
 
-	if (n.ghost || n.files == NULL) {
+	if (n.ghost || n.root || n.files == NULL) {
 		fuse_reply_err(req, ENOENT);
 	} else if (announce_asks(t, req)) {
 		announce_open(req, &n, fi);

@@ -23,7 +23,7 @@ struct bytes_in;
 void tree_save_tagged(struct tree *t, struct buf *out);
 void tree_save(struct tree *t, struct buf *out);
 int tree_load(struct tree *t, struct bytes_in *in);
-bool tree_fits_fixed(void);
+bool tree_fits_fixed(const struct tree *t);
 
 /* Save the names of the directories; and return whether this program has all
  * that were saved, under the same numbers. It may have more. */

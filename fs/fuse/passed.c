@@ -37,6 +37,7 @@ enum tag {
 	TAG_COUNTERS = 1,
 	TAG_DIR = 2,
 	TAG_HANDLE = 3,
+	TAG_KNOWN_DIRS = 4,
 };
 
 /* Kinds of open files that belong to no directory; the others are numbered by
@@ -88,7 +89,7 @@ static unsigned take_kind(const struct tree *t, struct bytes_in *in)
 
 void tree_save_dirs(const struct tree *t, struct buf *out)
 {
-	for (size_t i = 0; i < TREE_N_DIRS; i++)
+	for (size_t i = 0; i < tree_n_live_dirs(t); i++)
 		buf_string(out, t->dirs[i]->name);
 }
 
@@ -115,12 +116,27 @@ static bool has_such(const struct tree *t)
 	return false;
 }
 
+/* Return whether a directory is open that the next program may lack. */
+static bool lists_new_dir(const struct tree *t)
+{
+	for (const struct handle *h = t->handles; h != NULL; h = h->hh.next) {
+		const struct dir *d = h->files == &listing_files && h->id != 0
+					      ? tree_node(t, h->id).dir
+					      : NULL;
+
+		if (d != NULL && !tree_is_live(t, d))
+			return true;
+	}
+	return false;
+}
+
 bool tree_is_busy(const struct tree *t)
 {
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
 		if (t->dirs[i]->is_busy != NULL && t->dirs[i]->is_busy(t))
 			return true;
-	return has_such(t) || t->errands != NULL || tree_lock_is_busy(t);
+	return has_such(t) || lists_new_dir(t) || t->errands != NULL ||
+	       tree_lock_is_busy(t);
 }
 
 static void save_handle(struct tree *t, const struct handle *h, struct buf *out)
@@ -152,9 +168,16 @@ static size_t mark_opening(struct tree *t)
 	return n;
 }
 
-bool tree_fits_fixed(void)
+bool tree_fits_fixed(const struct tree *t)
 {
-	return TREE_N_DIRS == N_FIXED_DIRS;
+	return tree_n_live_dirs(t) == N_FIXED_DIRS;
+}
+
+static uint8_t fixed_kind(unsigned kind)
+{
+	return (uint8_t)(kind < KIND_LISTING
+				 ? kind
+				 : kind - KIND_LISTING + N_FIXED_DIRS);
 }
 
 static void save_dir(struct tree *t, unsigned i, struct buf *out)
@@ -180,7 +203,7 @@ static void save(struct tree *t, struct buf *out, bool is_fixed)
 	size_t n_handles = HASH_COUNT(t->handles) - mark_opening(t);
 	struct buf item = {0};
 
-	assert(!is_fixed || tree_fits_fixed());
+	assert(!is_fixed || tree_fits_fixed(t));
 	t->passes_fixed = is_fixed;
 	if (!is_fixed)
 		buf_u64(out, TAGGED);
@@ -188,7 +211,7 @@ static void save(struct tree *t, struct buf *out, bool is_fixed)
 	buf_u64(&item, t->last_serial);
 	tree_save_time(&t->started, &item);
 	put_item(t, out, TAG_COUNTERS, &item);
-	for (unsigned i = 0; i < TREE_N_DIRS; i++) {
+	for (unsigned i = 0; i < tree_n_live_dirs(t); i++) {
 		if (!is_fixed)
 			buf_string(&item, name_of(t, i));
 		save_dir(t, i, &item);
@@ -196,11 +219,14 @@ static void save(struct tree *t, struct buf *out, bool is_fixed)
 	}
 	if (is_fixed)
 		buf_u64(out, n_handles);
+	tree_known_save(t, &item);
+	if (item.len > 0)
+		put_item(t, out, TAG_KNOWN_DIRS, &item);
 	for (const struct handle *h = t->handles; h != NULL; h = h->hh.next) {
 		if (h->is_opening)
 			continue;
 		if (is_fixed)
-			buf_u8(&item, (uint8_t)kind_of(t, h->files));
+			buf_u8(&item, fixed_kind(kind_of(t, h->files)));
 		else
 			buf_string(&item, name_of(t, kind_of(t, h->files)));
 		save_handle(t, h, &item);
@@ -287,6 +313,8 @@ static void load_tagged(struct tree *t, struct bytes_in *in)
 			load_dir(t, take_kind(t, &f.value), &f.value);
 		else if (f.tag == TAG_HANDLE)
 			load_handle(t, take_kind(t, &f.value), &f.value);
+		else if (f.tag == TAG_KNOWN_DIRS)
+			tree_known_load(t, &f.value);
 		in->bad |= f.value.bad;
 	}
 }

@@ -17,6 +17,10 @@ void tree_forget_batch(fuse_req_t req, size_t n,
 /* Return whether the request comes from the herald. The herald may only send
  * the following requests; all others get EPERM. */
 bool announce_asks(const struct tree *t, fuse_req_t req);
+/* Return whether it is a lookup in d for an announcement, and not one on the
+ * way to the directory of a queue. */
+bool announce_looks_up(const struct tree *t, fuse_req_t req,
+		       const struct dir *d);
 void announce_lookup(fuse_req_t req, const struct node *at, const char *name);
 void announce_mknod(fuse_req_t req, const struct node *at, const char *name);
 void announce_unlink(fuse_req_t req, const struct node *at, const char *name);

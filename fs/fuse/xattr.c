@@ -38,51 +38,76 @@ void tree_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name,
 /* Valid replies: buf, xattr; err ERANGE. */
 void tree_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 {
-	struct node n = tree_node(fuse_req_userdata(req), ino);
+	struct tree *t = fuse_req_userdata(req);
+	struct node n = tree_node(t, ino);
+	const char *const *names =
+		n.files != NULL ? n.files->xattr_names : NULL;
 	struct text x = {0};
 
-	if (n.files != NULL && n.files->xattr_names != NULL) {
-		for (size_t i = 0; n.files->xattr_names[i] != NULL; i++) {
-			text_puts(&x, n.files->xattr_names[i]);
-			text_add(&x, "", 1);
-		}
+	for (size_t i = 0; names != NULL && names[i] != NULL; i++) {
+		struct text value = {0};
+
+		if (n.files->xattr(t, n.id, names[i], &value) != -ENODATA)
+			text_add(&x, names[i], strlen(names[i]) + 1);
+		text_finish(&value);
 	}
 	reply_xattr(req, &x, size);
 	text_finish(&x);
 }
 
-/* An attribute that cannot be set is not supported: mv(1) copies attributes, and
- * complains of any other error. Valid replies: err 0, EACCES, EOPNOTSUPP, EROFS
- * and the files'. */
-void tree_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name,
-		   const char *value, size_t size, int flags)
+/* Make the call that sets or removes an attribute. NULL: it is refused. An
+ * attribute that cannot be set is not supported: mv(1) copies attributes, and
+ * complains of any other error. */
+static struct call *call_for(fuse_req_t req, const struct node *n,
+			     const char *name, bool is_supported)
 {
-	struct tree *t = fuse_req_userdata(req);
-	struct node n = tree_node(t, ino);
+	const struct tree *t = fuse_req_userdata(req);
 	/* After this answer for an ACL, cp -p uses chmod. With EACCES it would
 	 * fail if the file is read-only. */
 	bool is_acl = strncmp(name, "system.", 7) == 0;
-	int error = is_acl ? EOPNOTSUPP : permit(req, &n, PERMIT_WRITE);
+	int error = is_acl ? EOPNOTSUPP : permit(req, n, PERMIT_WRITE);
 
-	(void)flags;
-	if (error == 0 && (n.files == NULL || n.files->set_xattr == NULL ||
-			   strlen(name) > RING_NAME_MAX))
+	/* A key that waits looks like the mount's; the ring knows its user. */
+	if (error == EACCES && n->in != NULL && n->in->flags & DIR_VIEW &&
+	    permit_change(req))
+		error = 0;
+	if (error == 0 && (!is_supported || strlen(name) > RING_NAME_MAX))
 		error = EOPNOTSUPP;
+	if (error == 0 && t->draining)
+		error = EROFS;
 	if (error != 0) {
 		fuse_reply_err(req, error);
-	} else if (t->draining) {
-		fuse_reply_err(req, EROFS);
-	} else {
-		struct call *c = call_in(req, CALL_PLAIN, &n, name);
-
-		c->id = n.id;
-		n.files->set_xattr(c, value, size);
+		return NULL;
 	}
+	struct call *c = call_in(req, CALL_PLAIN, n, name);
+
+	c->id = n->id;
+	return c;
+}
+
+/* Valid replies: err 0, EACCES, EOPNOTSUPP, EROFS and the files'. */
+void tree_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name,
+		   const char *value, size_t size, int flags)
+{
+	struct node n = tree_node(fuse_req_userdata(req), ino);
+	struct call *c = call_for(
+		req, &n, name, n.files != NULL && n.files->set_xattr != NULL);
+
+	(void)flags;
+	if (c != NULL)
+		n.files->set_xattr(c, value, size);
 }
 
 void tree_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name)
 {
-	(void)ino;
-	(void)name;
-	fuse_reply_err(req, EOPNOTSUPP);
+	struct node n = tree_node(fuse_req_userdata(req), ino);
+
+	if (n.files == NULL || n.files->remove_xattr == NULL) {
+		fuse_reply_err(req, EOPNOTSUPP);
+		return;
+	}
+	struct call *c = call_for(req, &n, name, true);
+
+	if (c != NULL)
+		n.files->remove_xattr(c);
 }

@@ -75,13 +75,14 @@ extern char **environ;
 struct job {
 	uint64_t seq;
 	enum herald_what what;
+	char queue[HERALD_NAME_MAX + 1]; /* "": the top level */
 	char name[HERALD_NAME_MAX + 1];
 };
 
 struct worker {
 	char dir[HERALD_NAME_MAX + 1]; /* "": unused */
 	unsigned index;
-	bool rewrites; /* a MODIFY opens and closes the file */
+	enum herald_kind kind;
 	pid_t tid;
 	pthread_mutex_t lock; /* protects the ring buffer */
 	pthread_cond_t filled;
@@ -94,6 +95,7 @@ static struct {
 	char mountpoint[PATH_MAX];
 	_Atomic uint64_t mount_id; /* set before the first record arrives */
 	struct worker workers[HERALD_DIRS];
+	const char *queues; /* the name of the directory of HERALD_QUEUES */
 	pthread_barrier_t started;
 	struct obituary obituary;
 } child;
@@ -159,15 +161,19 @@ static int open_our_root(void)
 	return fd;
 }
 
-/* Open the worker's directory in our mount: a descriptor or a negative
+/* Open the worker's directory of queue in our mount: a descriptor or a negative
  * errno. */
-static int open_dir(const struct worker *w)
+static int open_dir(const struct worker *w, const char *queue)
 {
+	char path[3 * (HERALD_NAME_MAX + 1)];
 	int root = open_our_root();
 
 	if (root < 0)
 		return root;
-	int fd = openat(root, w->dir,
+	if (queue[0] != '\0')
+		snprintf(path, sizeof(path), "%s/%s/%s", child.queues, queue,
+			 w->dir);
+	int fd = openat(root, queue[0] != '\0' ? path : w->dir,
 			O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	int rc = fd < 0 ? -errno : fd;
 
@@ -200,27 +206,33 @@ static int do_job(int dir, const struct worker *w, const struct job *job)
 
 	switch (job->what) {
 	case HERALD_CREATE:
-		rc = mknodat(dir, job->name, S_IFREG | 0644, 0);
+		rc = w->kind == HERALD_QUEUES
+			     ? mkdirat(dir, job->name, 0755)
+			     : mknodat(dir, job->name, S_IFREG | 0644, 0);
 		break;
 	case HERALD_DELETE:
-		rc = unlinkat(dir, job->name, 0);
+		rc = unlinkat(dir, job->name,
+			      w->kind == HERALD_QUEUES ? AT_REMOVEDIR : 0);
 		break;
 	case HERALD_MODIFY:
-		rc = w->rewrites ? rewrite(dir, job->name)
-				 : utimensat(dir, job->name, mtime,
-					     AT_SYMLINK_NOFOLLOW);
+		rc = w->kind == HERALD_REWRITTEN_FILES
+			     ? rewrite(dir, job->name)
+			     : utimensat(dir, job->name, mtime,
+					 AT_SYMLINK_NOFOLLOW);
 		break;
 	}
 	return rc == 0 ? 0 : errno;
 }
 
-/* Take the next job. If there is none, wait for one, or return false. */
+/* Take the next job. If there is none, wait for one; or return false, also if it
+ * is for another queue than job was. */
 static bool take_job(struct worker *w, bool wait, struct job *job)
 {
 	pthread_mutex_lock(&w->lock);
 	while (wait && w->n_jobs == 0)
 		pthread_cond_wait(&w->filled, &w->lock);
-	bool taken = w->n_jobs > 0;
+	bool taken = w->n_jobs > 0 &&
+		     (wait || strcmp(w->ring[w->first].queue, job->queue) == 0);
 	if (taken) {
 		*job = w->ring[w->first];
 		w->first = (w->first + 1) % HERALD_WINDOW;
@@ -237,7 +249,7 @@ static void work_batch(struct worker *w)
 	struct job job;
 
 	take_job(w, true, &job);
-	int dir = open_dir(w);
+	int dir = open_dir(w, job.queue);
 	size_t n = 0;
 
 	herald_put_uint(&done, HERALD_DONE, 1);
@@ -290,14 +302,16 @@ static void on_start(struct bytes_in *r)
 	herald_get_path(r, len, child.mountpoint, sizeof(child.mountpoint));
 	while (bytes_left(r) > 0) {
 		size_t index = bytes_u8(r);
-		bool rewrites = bytes_u8(r) != 0;
+		enum herald_kind kind = bytes_u8(r);
 
 		len = bytes_u8(r);
 		if (index >= HERALD_DIRS || child.workers[index].dir[0] != '\0')
 			die("a directory has an invalid number, or was given "
 			    "twice");
 		child.workers[index].index = (unsigned)index;
-		child.workers[index].rewrites = rewrites;
+		child.workers[index].kind = kind;
+		if (kind == HERALD_QUEUES)
+			child.queues = child.workers[index].dir;
 		herald_get_name(r, len, child.workers[index].dir);
 		n++;
 	}
@@ -352,6 +366,11 @@ static void on_records(struct bytes_in *r)
 		uint64_t what = bytes_u8(r);
 
 		job.seq = bytes_u64(r);
+		job.queue[0] = '\0';
+		if (what & HERALD_IN_QUEUE && child.queues != NULL) {
+			herald_get_name(r, bytes_u8(r), job.queue);
+			what -= HERALD_IN_QUEUE;
+		}
 		herald_get_name(r, bytes_u8(r), job.name);
 		if (r->bad)
 			return;

@@ -56,7 +56,7 @@ struct herald {
 	uv_loop_t *loop;
 	char *mountpoint;
 	char *dirs[HERALD_DIRS];
-	size_t rewritten;
+	size_t rewritten, queues;
 	struct herald_queue queue;
 
 	enum child_state state;
@@ -551,7 +551,8 @@ static void herald_start(struct herald *h)
 	h->state = STARTING;
 	h->pid = h->life.process.pid;
 	herald_listen(h);
-	herald_put_start(&h->out, h->mountpoint, h->dirs, h->rewritten);
+	herald_put_start(&h->out, h->mountpoint, h->dirs, h->rewritten,
+			 h->queues);
 	pump(h);
 }
 
@@ -577,6 +578,7 @@ static int herald_make(const struct herald_config *config, struct herald **out)
 		if (config->dirs[i] != NULL)
 			h->dirs[i] = xstrdup(config->dirs[i]);
 	h->rewritten = config->rewritten;
+	h->queues = config->queues;
 	herald_queue_init(&h->queue, config->best_effort);
 	h->queue.delayed = config->delayed;
 	h->fd = h->pidfd = -1;
@@ -613,10 +615,31 @@ void herald_begin(struct herald *h)
 		send_begin(h);
 }
 
+/* Count the directories before dir. The child has a thread for each. */
+static size_t n_dirs_before(const struct herald *h, unsigned dir)
+{
+	size_t n = 0;
+
+	for (unsigned i = 0; i < dir; i++)
+		n += h->dirs[i] != NULL;
+	return n;
+}
+
+/* Return whether the child cannot do this record, because a program without
+ * queues has started it. Until then there is no reason to disturb it. */
+static bool is_outdated_for(const struct herald *h, unsigned dir,
+			    const char *name)
+{
+	return (h->queues >> dir & 1 || strchr(name, '/') != NULL) &&
+	       h->state == SERVING && h->n_tids < n_dirs_before(h, HERALD_DIRS);
+}
+
 void herald_post(struct herald *h, unsigned dir, const char *name,
 		 enum herald_what what)
 {
 	assert(dir < HERALD_DIRS && h->dirs[dir] != NULL);
+	if (is_outdated_for(h, dir, name))
+		kill_child(h, "is that of an earlier version");
 	herald_queue_post(&h->queue, dir, name, what);
 	if (h->queue.delayed >> dir & 1) {
 		if (!uv_is_active((uv_handle_t *)&h->delay))
@@ -635,6 +658,13 @@ bool herald_is(const struct herald *h, pid_t tid)
 		if (h->tids[i] == tid)
 			return true;
 	return false;
+}
+
+bool herald_works_in(const struct herald *h, pid_t tid, unsigned dir)
+{
+	size_t i = n_dirs_before(h, dir);
+
+	return i < h->n_tids && h->tids[i] == tid;
 }
 
 bool herald_expects(const struct herald *h, unsigned dir, const char *name,

@@ -62,7 +62,10 @@ enum herald_what {
 
 /* The largest number of directories. They are identified by their index in the
  * tree's table. */
-#define HERALD_DIRS 24
+#define HERALD_DIRS 32
+
+/* Bytes for a name with its queue, as Q/K, and a NUL. */
+#define HERALD_PATH_SIZE 512
 
 struct herald_config {
 	struct uv_loop_s *loop;	       /* borrowed; outlives the herald */
@@ -74,6 +77,9 @@ struct herald_config {
 	/* Bit set of directories in which a MODIFY opens and closes the file:
 	 * entr and path units of systemd wait for that. */
 	size_t rewritten;
+	/* The bit of the directory whose entries are directories, one for each
+	 * queue. Each of those may have directories with the names above. */
+	size_t queues;
 	size_t delayed; /* bit set: announced some ms later */
 	/* The lock of the mountpoint, from herald_place_open(), or -1. Mounting
 	 * there, or detaching a mount, requires this lock (holes 13).
@@ -94,7 +100,7 @@ void herald_begin(struct herald *h);
 
 /* Announce what happened to name in dir. Never blocks; operations of the child
  * begin only after this function has returned. name is copied: 1 to 255 bytes,
- * no '/' (asserted).
+ * no '/'; or Q/K, for K in that directory of the queue Q.
  *
  * Waiting records of the same name are combined. A DELETE cancels a CREATE,
  * since no event was raised for the name yet, and replaces a MODIFY. A MODIFY
@@ -107,6 +113,9 @@ void herald_post(struct herald *h, unsigned dir, const char *name,
 
 /* Return whether the thread tid belongs to the herald. */
 bool herald_is(const struct herald *h, pid_t tid);
+
+/* Return whether tid is the thread that announces in dir. */
+bool herald_works_in(const struct herald *h, pid_t tid, unsigned dir);
 
 /* Return whether the herald was sent to do this operation on the name, and it
  * was not granted yet. At most one operation per name is in flight.

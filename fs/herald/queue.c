@@ -27,7 +27,7 @@ struct herald_record {
 	uint8_t what;
 	uint8_t state;
 	uint8_t tries;
-	uint8_t len;
+	uint16_t len;
 	bool is_known; /* watchers take the name to exist before this event */
 	char name[];
 };
@@ -80,7 +80,7 @@ static void append(struct herald_queue *q, struct herald_queue_dir *d,
 	r->seq = ++q->last_seq;
 	r->what = (uint8_t)what;
 	r->state = WAITING;
-	r->len = (uint8_t)len;
+	r->len = (uint16_t)len;
 	memcpy(r->name, name, len + 1);
 	if (older != NULL)
 		older->younger = r;
@@ -177,8 +177,7 @@ void herald_queue_post(struct herald_queue *q, unsigned dir, const char *name,
 		       enum herald_what what)
 {
 	assert(dir < HERALD_DIRS);
-	assert(name[0] != '\0' && strlen(name) <= HERALD_NAME_MAX);
-	assert(strchr(name, '/') == NULL);
+	assert(name[0] != '\0' && strlen(name) < HERALD_PATH_SIZE);
 	struct herald_queue_dir *d = &q->dirs[dir];
 	struct herald_record *last = youngest_of(oldest_of(d, name));
 
@@ -291,11 +290,18 @@ bool herald_queue_ripen(struct herald_queue *q)
 static void put_record(struct herald_packet *p, unsigned dir,
 		       const struct herald_item *item)
 {
+	size_t len = strcspn(item->name, "/");
+	bool is_in_queue = len < item->len;
+
 	herald_put_uint(p, dir, 1);
-	herald_put_uint(p, item->what, 1);
+	herald_put_uint(p, item->what | (is_in_queue ? HERALD_IN_QUEUE : 0), 1);
 	herald_put_uint(p, item->seq, 8);
-	herald_put_uint(p, item->len, 1);
-	herald_put(p, item->name, item->len);
+	herald_put_uint(p, len, 1);
+	herald_put(p, item->name, len);
+	if (is_in_queue) {
+		herald_put_uint(p, item->len - len - 1, 1);
+		herald_put(p, item->name + len + 1, item->len - len - 1);
+	}
 }
 
 /* Append records of the directories in the bit set dirs. Returns false if one
@@ -341,8 +347,9 @@ int herald_queue_done(struct herald_queue *q, unsigned dir, uint64_t seq,
 	if (error == 0) {
 		q->announced++;
 		forget(d, r);
-	} else if (r->state == GRANTED) {
-		forget(d, r); /* the tree knew that it was out of date */
+	} else if (r->state == GRANTED ||
+		   (error == ENOENT && strchr(r->name, '/') != NULL)) {
+		forget(d, r); /* it is out of date, or its queue is gone */
 	} else if (error == ENOTCONN || error == ECONNABORTED ||
 		   ++r->tries < HERALD_TRIES) {
 		wait_again(q, d, r);
@@ -407,7 +414,7 @@ static void load_record(struct herald_queue *q, struct herald_queue_dir *d,
 	char *name = buf_string_of(in);
 
 	in->bad |= seq == 0 || what > HERALD_MODIFY || state > GRANTED ||
-		   name[0] == '\0' || strlen(name) > HERALD_NAME_MAX;
+		   name[0] == '\0' || strlen(name) >= HERALD_PATH_SIZE;
 	if (!in->bad) {
 		q->last_seq = seq - 1;
 		append(q, d, name, (enum herald_what)what,

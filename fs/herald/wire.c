@@ -24,7 +24,8 @@ size_t herald_room(const struct herald_packet *p)
 }
 
 void herald_put_start(struct herald_packet *p, const char *mountpoint,
-		      char *const dirs[HERALD_DIRS], size_t rewritten)
+		      char *const dirs[HERALD_DIRS], size_t rewritten,
+		      size_t queues)
 {
 	size_t len = strlen(mountpoint);
 
@@ -36,7 +37,9 @@ void herald_put_start(struct herald_packet *p, const char *mountpoint,
 			continue;
 		len = strlen(dirs[i]);
 		herald_put_uint(p, i, 1);
-		herald_put_uint(p, rewritten >> i & 1, 1);
+		herald_put_uint(
+			p, queues >> i & 1 ? HERALD_QUEUES : rewritten >> i & 1,
+			1);
 		herald_put_uint(p, len, 1);
 		herald_put(p, dirs[i], len);
 	}

@@ -3,14 +3,16 @@
  *
  * They are sent over a pair of SOCK_SEQPACKET sockets, so a packet is one
  * message, never cut and never empty. Integers are little-endian. Neither side
- * trusts the other: a packet that does not parse ends the child. Both sides are
- * the same binary, so there is no version.
+ * trusts the other: a packet that does not parse ends the child. A child outlasts
+ * an upgrade, so what older programs send keeps its meaning.
  *
  *   daemon -> child
  *   START    type:1  path length:2  mountpoint
- *            then per directory   dir:1  is rewritten:1  length:1  name
+ *            then per directory   dir:1  enum herald_kind:1  length:1  name
  *   BEGIN    type:1  mount id:8 (0: find it out)
  *   RECORDS  type:1  then per record   dir:1  what:1  seq:8  length:1  name
+ *            with HERALD_IN_QUEUE in what, the name is that of a queue, and
+ *            another length and name follow
  *   OBITUARY type:1  receipt:16  number:1  then per recipient  ip:16  port:2
  *            then the bytes to send
  *
@@ -48,7 +50,15 @@ enum herald_packet_type {
 
 #define HERALD_NAME_MAX	   255
 #define HERALD_PACKET_SIZE 16384
-#define HERALD_RECORD_SIZE (1 + 1 + 8 + 1 + HERALD_NAME_MAX) /* at most */
+#define HERALD_RECORD_SIZE (1 + 1 + 8 + HERALD_PATH_SIZE) /* at most */
+#define HERALD_IN_QUEUE	   0x80
+
+/* What the entries of a directory are. */
+enum herald_kind {
+	HERALD_FILES,
+	HERALD_REWRITTEN_FILES,
+	HERALD_QUEUES,
+};
 
 /* The child's descriptors. */
 #define HERALD_FD_SOCKET 3
@@ -68,7 +78,8 @@ size_t herald_room(const struct herald_packet *p);
 
 /* Append complete packets. */
 void herald_put_start(struct herald_packet *p, const char *mountpoint,
-		      char *const dirs[HERALD_DIRS], size_t rewritten);
+		      char *const dirs[HERALD_DIRS], size_t rewritten,
+		      size_t queues);
 void herald_put_obituary(struct herald_packet *p,
 			 const struct herald_obituary *o);
 

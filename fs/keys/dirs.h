@@ -6,7 +6,8 @@
 #include "fs/vfs/tree.h"
 
 extern const struct dir dir_keys, dir_owned, dir_recover, dir_release,
-	dir_parked, dir_done, dir_submit, dir_route;
+	dir_parked, dir_done, dir_submit, dir_route, dir_queues,
+	dir_queue_status, dir_next, dir_draft;
 
 /* Return whether a process works on a key that this node holds, as far as the
  * locks on its files tell. */

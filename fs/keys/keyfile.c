@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/keys/attributes.h"
 #include "fs/log/log.h"
 #include "fs/keys/maker.h"
 #include "gossip/base/hash.h"
@@ -29,7 +30,7 @@ struct keyfile {
 int keyfile_lookup(struct tree *t, const struct node *at, const char *name,
 		   uint64_t *id)
 {
-	const struct ring_key *key = ring_find(t->ring, name);
+	const struct ring_key *key = ring_find_in(t->ring, at->queue, name);
 
 	if (key == NULL || !ring_shows(t->ring, key, at->dir->view))
 		return -ENOENT;
@@ -39,7 +40,7 @@ int keyfile_lookup(struct tree *t, const struct node *at, const char *name,
 
 uint64_t *keyfile_list(struct tree *t, const struct node *at, size_t *n)
 {
-	return ring_list(t->ring, at->dir->view, n);
+	return ring_list_in(t->ring, at->queue, at->dir->view, n);
 }
 
 const char *keyfile_name_of(struct tree *t, const struct node *at, uint64_t id)
@@ -51,6 +52,20 @@ const char *keyfile_name_of(struct tree *t, const struct node *at, uint64_t id)
 	return key->name;
 }
 
+uint32_t keyfile_queue_of(struct tree *t, uint64_t id)
+{
+	const struct ring_key *key = ring_find_id(t->ring, id);
+
+	return key != NULL ? key->queue : RING_TOP;
+}
+
+/* Let a call about a file say which key that is. */
+static void concern(struct call *c, const struct ring_key *key)
+{
+	memcpy(c->name, key->name, key->name_len + 1u);
+	c->queue = key->queue;
+}
+
 static void on_created(struct call *c, int rc)
 {
 	if (rc == 0) {
@@ -59,7 +74,7 @@ static void on_created(struct call *c, int rc)
 			struct keyfile *f = xcalloc(1, sizeof(*f));
 
 			f->token = c->op.got_token;
-			f->maker = maker_add(c);
+			f->maker = maker_add(c->tree, c->id, c->pid);
 			c->handle->data = f;
 		}
 	}
@@ -75,6 +90,7 @@ void keyfile_receive(struct call *c, enum ring_op_type op,
 	c->op.as_owner = call_may_administer(c) == 0;
 	c->op.note = c->note.base;
 	c->op.note_len = (uint32_t)c->note.len;
+	c->op.args.queue = c->queue;
 	call_commit(c, done);
 }
 
@@ -105,7 +121,8 @@ static int mean(struct call *c, const struct ring_key *key, enum ring_view view,
 void keyfile_act(struct call *c, enum ring_op_type op)
 {
 	enum ring_view view = c->dir->view;
-	int rc = mean(c, ring_find(c->tree->ring, c->name), view, op);
+	int rc = mean(c, ring_find_in(c->tree->ring, c->queue, c->name), view,
+		      op);
 
 	c->deletes = 1u << view;
 	if (rc != 0)
@@ -157,130 +174,13 @@ int keyfile_attr(struct tree *t, uint64_t id, struct stat *st)
 		return maker_of(t, id) == MAKER_OPEN ? 0 : -ENOENT;
 	/* An offered key has no worker yet, so it belongs to the mount's
 	 * owner. */
-	if (key->state == RING_HELD || key->state == RING_RELEASING) {
+	if (ring_key_is_running(key)) {
 		st->st_uid = key->uid;
 		st->st_gid = key->gid;
 	}
 	st->st_size = key->note_len;
 	st->st_mtim = st->st_atim = tree_time_of(key->note_us);
 	st->st_ctim = tree_time_of(key->claimed_us);
-	return 0;
-}
-
-enum {
-	XATTR_TOKEN,
-	XATTR_HOLDER,
-	XATTR_HEIR,
-	XATTR_VNODE,
-	XATTR_STATE,
-	XATTR_REASON,
-	XATTR_FROM,
-	XATTR_ATTEMPTS,
-	XATTR_SINCE,
-	XATTR_CLAIMED,
-	XATTR_ERROR, /* the last one, because it may contain newlines */
-	N_XATTRS,
-};
-
-const char *const keyfile_xattr_names[N_XATTRS + 1] = {
-	[XATTR_TOKEN] = "user.ring.token",
-	[XATTR_HOLDER] = "user.ring.holder",
-	[XATTR_HEIR] = "user.ring.heir",
-	[XATTR_VNODE] = "user.ring.vnode",
-	[XATTR_STATE] = "user.ring.state",
-	[XATTR_REASON] = "user.ring.reason",
-	[XATTR_FROM] = "user.ring.from",
-	[XATTR_ATTEMPTS] = "user.ring.attempts",
-	[XATTR_SINCE] = "user.ring.since",
-	[XATTR_CLAIMED] = "user.ring.claimed",
-	[XATTR_ERROR] = "user.ring.error",
-};
-
-/* In the format of `date -d @...`. */
-static void put_time(struct text *out, uint64_t us)
-{
-	text_printf(out, "%llu.%06llu", (unsigned long long)(us / 1000000),
-		    (unsigned long long)(us % 1000000));
-}
-
-static void put_xattr(const struct tree *t, const struct ring_key *key, int i,
-		      struct text *out)
-{
-	switch (i) {
-	case XATTR_TOKEN:
-		text_printf(out, "%llu", (unsigned long long)key->token);
-		break;
-	case XATTR_HOLDER:
-		text_puts(out, tree_node_name(t, key->holder));
-		break;
-	case XATTR_HEIR:
-		text_puts(out, tree_node_name(t, ring_vnode_owner(t->ring,
-								  key->vnode)));
-		break;
-	case XATTR_VNODE:
-		text_printf(out, "%u", key->vnode);
-		break;
-	case XATTR_STATE:
-		text_puts(out, ring_state_name(key->state));
-		break;
-	case XATTR_REASON:
-		text_puts(out, ring_reason_name(key->reason));
-		break;
-	case XATTR_FROM:
-		text_puts(out, tree_node_name(t, key->from));
-		break;
-	case XATTR_ATTEMPTS:
-		text_printf(out, "%u", key->attempts);
-		break;
-	case XATTR_ERROR:
-		text_puts(out, key->error != NULL ? key->error : "");
-		break;
-	case XATTR_SINCE:
-		put_time(out, key->since_us);
-		break;
-	case XATTR_CLAIMED:
-		put_time(out, key->claimed_us);
-		break;
-	}
-}
-
-/* Put a line "NAME VALUE" for each attribute. */
-static void put_all(const struct tree *t, const struct ring_key *key,
-		    struct text *out)
-{
-	if (ring_key_is_once(key))
-		text_puts(out, "once 1\n");
-	for (int i = 0; i < N_XATTRS; i++) {
-		text_printf(out, "%s ",
-			    strrchr(keyfile_xattr_names[i], '.') + 1);
-		put_xattr(t, key, i, out);
-		text_puts(out, "\n");
-	}
-}
-
-int keyfile_xattr(struct tree *t, uint64_t id, const char *name,
-		  struct text *out)
-{
-	const struct ring_key *key = ring_find_id(t->ring, id);
-	bool is_all = strcmp(name, "user.ring") == 0;
-	int i = 0;
-
-	if (strcmp(name, "user.ring.once") == 0 && key != NULL &&
-	    ring_key_is_once(key)) {
-		text_puts(out, "1");
-		return 0;
-	}
-	while (!is_all && i < N_XATTRS &&
-	       strcmp(name, keyfile_xattr_names[i]) != 0)
-		i++;
-	if (i == N_XATTRS)
-		return -ENODATA;
-	if (key == NULL)
-		return -ENOENT;
-	if (is_all)
-		put_all(t, key, out);
-	else
-		put_xattr(t, key, i, out);
 	return 0;
 }
 
@@ -443,7 +343,7 @@ static void refuse_note(struct call *c, int rc)
 	text_finish(&c->note);
 	take_note(c, &f->old, f->old.len);
 	end_replacing(c->tree, c->handle);
-	memcpy(c->name, key->name, key->name_len + 1u);
+	concern(c, key);
 	send_note(c, key, c->handle->uid, on_restored);
 }
 
@@ -470,7 +370,7 @@ static void on_note(struct call *c, int rc)
  * has let open it. */
 static void commit_note(struct call *c, const struct ring_key *key)
 {
-	memcpy(c->name, key->name, key->name_len + 1u);
+	concern(c, key);
 	send_note(c, key, c->handle != NULL ? c->handle->uid : c->uid, on_note);
 }
 
@@ -652,9 +552,17 @@ int keyfile_mean(struct call *c, enum ring_view view, enum ring_op_type op)
 	const struct ring_key *key = key_of(c->tree, c->handle);
 
 	if (key != NULL)
-		memcpy(c->name, key->name, key->name_len + 1u);
+		concern(c, key);
 	c->op.name = c->name;
 	return mean(c, key, view, op);
+}
+
+void keyfile_adopt(struct handle *h, const struct ring_key *key)
+{
+	h->node_id = h->id;
+	h->id = key->id;
+	h->data = xcalloc(1, sizeof(struct keyfile));
+	keyfile_follow(h, key->token);
 }
 
 void keyfile_follow(struct handle *h, uint64_t token)
@@ -733,7 +641,7 @@ static int may_write(const struct call *c)
 
 	if (key == NULL)
 		return c->what == CALL_WRITE ? -ESTALE : -ENOENT;
-	if (key->state == RING_HELD || key->state == RING_RELEASING)
+	if (ring_key_is_running(key))
 		return 0;
 	return c->what == CALL_WRITE ? -ESTALE : -EPERM;
 }
@@ -808,6 +716,7 @@ const struct files held_files = {
 	.release = keyfile_release,
 	.save = keyfile_save,
 	.load = keyfile_load,
-	.xattr_names = keyfile_xattr_names,
-	.xattr = keyfile_xattr,
+	.xattr_names = attributes_names,
+	.xattr = attributes_get,
+	.set_xattr = attributes_set,
 };

@@ -27,6 +27,7 @@ int keyfile_lookup(struct tree *t, const struct node *at, const char *name,
 		   uint64_t *id);
 uint64_t *keyfile_list(struct tree *t, const struct node *at, size_t *n);
 const char *keyfile_name_of(struct tree *t, const struct node *at, uint64_t id);
+uint32_t keyfile_queue_of(struct tree *t, uint64_t id);
 
 /* Make the key c->name. op is RING_CLAIM or RING_SUBMIT. */
 void keyfile_create(struct call *c, enum ring_op_type op);
@@ -50,9 +51,6 @@ int keyfile_mean(struct call *c, enum ring_view view, enum ring_op_type op);
 
 /* For struct files. */
 int keyfile_attr(struct tree *t, uint64_t id, struct stat *st);
-extern const char *const keyfile_xattr_names[];
-int keyfile_xattr(struct tree *t, uint64_t id, const char *name,
-		  struct text *out);
 /* Open the current life. With O_TRUNC the note is emptied first. */
 void keyfile_open(struct call *c);
 void keyfile_read(struct call *c, size_t size, off_t off);
@@ -73,6 +71,8 @@ void keyfile_release(struct tree *t, struct handle *h);
 void keyfile_save(struct tree *t, const struct handle *h, struct buf *out);
 void keyfile_load(struct tree *t, struct handle *h, struct bytes_in *in);
 
+/* Make h, an open file of another kind, one of key. */
+void keyfile_adopt(struct handle *h, const struct ring_key *key);
 /* The handle itself has changed its key, which has this token now. */
 void keyfile_follow(struct handle *h, uint64_t token);
 /* Return whether the handle has made its key. */

@@ -50,14 +50,14 @@ static void expire(struct makers *all)
 		forget(all, all->closed);
 }
 
-struct maker *maker_add(const struct call *c)
+struct maker *maker_add(struct tree *t, uint64_t id, pid_t tid)
 {
-	struct makers *all = makers_of(c->tree);
+	struct makers *all = makers_of(t);
 	struct maker *m = xcalloc(1, sizeof(*m));
 
 	expire(all);
-	m->id = c->id;
-	m->tid = c->pid;
+	m->id = id;
+	m->tid = tid;
 	m->is_open = true;
 	HASH_ADD(hh, all->by_id, id, sizeof(m->id), m);
 	return m;

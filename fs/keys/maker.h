@@ -12,9 +12,9 @@
 
 struct maker;
 
-/* Record that the caller has made c->id and has it open. Ends with
+/* Record that the thread tid has made id and has it open. Ends with
  * maker_close(). */
-struct maker *maker_add(const struct call *c);
+struct maker *maker_add(struct tree *t, uint64_t id, pid_t tid);
 void maker_close(struct tree *t, struct maker *m);
 
 enum maker_state {

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /* submit/: adds keys from any node, and lists nothing. When the creating file
- * is closed, the key is offered to its ring owner. */
+ * is closed, the key is offered to its ring owner, or joins its queue. */
 #include <errno.h>
 
 #include "fs/vfs/errand.h"
+#include "fs/keys/attributes.h"
+#include "fs/keys/draft.h"
 #include "fs/keys/keyfile.h"
 #include "fs/keys/maker.h"
 
@@ -49,8 +51,7 @@ static void receive(struct call *c)
 static int lookup(struct tree *t, const struct node *at, const char *name,
 		  uint64_t *id)
 {
-	(void)at;
-	const struct ring_key *key = ring_find(t->ring, name);
+	const struct ring_key *key = ring_find_in(t->ring, at->queue, name);
 
 	if (key == NULL || key->reason != RING_SUBMITTED ||
 	    maker_of(t, key->id) == MAKER_NONE)
@@ -78,15 +79,12 @@ static int attr(struct tree *t, uint64_t id, struct stat *st)
 
 static void create(struct call *c)
 {
-	if (c->handle != NULL) {
+	if (c->handle == NULL)
+		keyfile_receive(c, RING_SUBMIT, on_made);
+	else if (c->queue != RING_TOP && (c->fi.flags & O_ACCMODE) != O_RDONLY)
+		draft_create(c);
+	else
 		keyfile_create(c, RING_SUBMIT);
-		return;
-	}
-	c->op.type = RING_SUBMIT;
-	c->op.uid = c->uid;
-	c->op.gid = c->gid;
-	c->op.as_owner = call_may_administer(c) == 0;
-	call_commit(c, on_made);
 }
 
 static void release(struct tree *t, struct handle *h)
@@ -119,8 +117,9 @@ static const struct files submit_files = {
 	.release = release,
 	.save = keyfile_save,
 	.load = keyfile_load,
-	.xattr_names = keyfile_xattr_names,
-	.xattr = keyfile_xattr,
+	.xattr_names = attributes_names,
+	.xattr = attributes_get,
+	.set_xattr = attributes_set,
 };
 
 const struct dir dir_submit = {
@@ -129,6 +128,7 @@ const struct dir dir_submit = {
 	.flags = DIR_WRITABLE | DIR_IN_QUEUES,
 	.files = &submit_files,
 	.lookup = lookup,
+	.lookup_unlisted = draft_lookup,
 	.create = create,
 	.receive = receive,
 };

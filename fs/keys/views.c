@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/keys/attributes.h"
 #include "fs/keys/keyfile.h"
 #include "fs/keys/maker.h"
 #include "fs/keys/worker.h"
@@ -15,7 +16,7 @@
 #define VIEW_FLAGS (DIR_VIEW | DIR_WRITABLE | DIR_HERALDED | DIR_IN_QUEUES)
 #define SHOWS(v)                                                               \
 	.view = (v), .lookup = keyfile_lookup, .list = keyfile_list,           \
-	.name_of = keyfile_name_of
+	.name_of = keyfile_name_of, .queue_of = keyfile_queue_of
 
 /* keys/: all unfinished keys of the cluster. Creating a file claims the key. */
 
@@ -91,8 +92,9 @@ static const struct files key_files = {
 	.release = keyfile_release,
 	.save = keyfile_save,
 	.load = keyfile_load,
-	.xattr_names = keyfile_xattr_names,
-	.xattr = keyfile_xattr,
+	.xattr_names = attributes_names,
+	.xattr = attributes_get,
+	.set_xattr = attributes_set,
 };
 
 const struct dir dir_keys = {
@@ -122,7 +124,8 @@ static void owned_create(struct call *c)
 
 static void owned_receive(struct call *c)
 {
-	const struct ring_key *key = ring_find(c->tree->ring, c->name);
+	const struct ring_key *key =
+		ring_find_in(c->tree->ring, c->queue, c->name);
 
 	if (key != NULL && ring_shows(c->tree->ring, key, RING_VIEW_OWNED)) {
 		keyfile_replace(c, key);
@@ -160,7 +163,8 @@ static void finish_source(struct call *c, int rc)
 /* The note of c->name becomes that of new_name; then c->name is finished. */
 static void owned_move(struct call *c, const char *new_name)
 {
-	const struct ring_key *key = ring_find(c->tree->ring, c->name);
+	const struct ring_key *key =
+		ring_find_in(c->tree->ring, c->queue, c->name);
 	int rc = strcmp(c->name, new_name) == 0 ? -EPERM : -ENOENT;
 
 	/* The ring checks this only for the second step, when the note has
@@ -226,9 +230,15 @@ static const struct files recover_files = {
 	.release = worker_release,
 	.save = worker_save,
 	.load = worker_load,
-	.xattr_names = keyfile_xattr_names,
-	.xattr = keyfile_xattr,
+	.xattr_names = attributes_names,
+	.xattr = attributes_get,
+	.set_xattr = attributes_set,
 };
+
+static void recover_on_watch(struct tree *t, uint32_t queue, bool on)
+{
+	ring_watch_queue(t->ring, queue, on);
+}
 
 const struct dir dir_recover = {
 	.which = TREE_RECOVER,
@@ -236,10 +246,11 @@ const struct dir dir_recover = {
 	.flags = VIEW_FLAGS | DIR_AWAITED,
 	.files = &recover_files,
 	SHOWS(RING_VIEW_RECOVER),
-	.lookup_late = worker_lookup_late,
+	.lookup_unlisted = worker_lookup_late,
 	.create = worker_create,
 	.unlink = keyfile_finish,
 	.rename = keyfile_move,
+	.on_watch = recover_on_watch,
 	.on_flush = worker_tick,
 	.finish = worker_finish,
 	.save = worker_save_late,
@@ -310,8 +321,9 @@ static void release_finish(struct tree *t)
 static const struct files release_files = {
 	.attr = release_attr,
 	.render = release_render,
-	.xattr_names = keyfile_xattr_names,
-	.xattr = keyfile_xattr,
+	.xattr_names = attributes_names,
+	.xattr = attributes_get,
+	.set_xattr = attributes_set,
 };
 
 const struct dir dir_release = {

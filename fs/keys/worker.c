@@ -27,10 +27,10 @@ enum {
 	LATE_MAX = 1024,
 };
 
-/* An open file that has asked for its key. */
+/* An open file that has asked for its key, or a key of a session of ctl. */
 struct worker {
 	struct tree *tree;
-	struct handle *handle; /* NULL: closed */
+	struct handle *handle; /* NULL: closed, or of a session */
 	size_t n_asked;	       /* takes under way */
 	uint64_t id;
 	uint64_t token; /* token of the key it has taken, or 0 */
@@ -41,6 +41,7 @@ struct worker {
 	bool is_kept;	/* until until_ms, for that call */
 	uint64_t until_ms;
 	struct worker *prev, *next; /* list of those with is_kept */
+	UT_hash_handle hh;	    /* by token, unless that is 0 */
 };
 
 /* A thread that was sent to look up a name again, because the key was gone. */
@@ -52,6 +53,7 @@ struct late {
 };
 
 struct workers {
+	struct worker *by_token;
 	struct worker *kept; /* the one with the least until_ms first */
 	struct late *late;   /* by tid; also oldest first */
 };
@@ -74,9 +76,29 @@ static const struct ring_key *held_by(const struct worker *w)
 
 	if (w->token == 0 || key == NULL || key->token != w->token ||
 	    key->holder != ring_self(w->tree->ring) ||
-	    (key->state != RING_HELD && key->state != RING_RELEASING))
+	    !ring_key_is_running(key))
 		return NULL;
 	return key;
+}
+
+static void set_token(struct worker *w, uint64_t token)
+{
+	struct workers *all = workers_of(w->tree);
+
+	if (w->token != 0)
+		HASH_DEL(all->by_token, w);
+	w->token = token;
+	if (token != 0)
+		HASH_ADD(hh, all->by_token, token, sizeof(token), w);
+}
+
+struct worker *worker_of_key(struct tree *t, const struct ring_key *key)
+{
+	struct worker *w;
+
+	HASH_FIND(hh, workers_of(t)->by_token, &key->token, sizeof(key->token),
+		  w);
+	return w;
 }
 
 static void unkeep(struct worker *w)
@@ -107,13 +129,12 @@ static void mark_shared(struct worker *w)
 {
 	if (w->tid == 0 || w->is_shared)
 		return;
-	for (struct handle *h = w->tree->handles; h != NULL; h = h->hh.next) {
-		struct worker *other = h->worker;
+	struct worker *other = workers_of(w->tree)->by_token;
 
-		if (other != NULL && other != w && other->tid == w->tid &&
-		    other->has_begun && held_by(other) != NULL)
+	for (; other != NULL; other = other->hh.next)
+		if (other != w && other->tid == w->tid && other->has_begun &&
+		    held_by(other) != NULL)
 			other->is_shared = w->is_shared = true;
-	}
 }
 
 /* A key is not parked for the first end of a worker that had other keys, too.
@@ -121,9 +142,13 @@ static void mark_shared(struct worker *w)
 static bool is_excused(const struct worker *w, const struct ring_key *key)
 {
 	const struct ring *r = w->tree->ring;
+	const struct ring_queue *q =
+		key->queue == RING_TOP ? NULL : ring_queue_id(r, key->queue);
+	uint64_t max = q != NULL ? q->policy[RING_POLICY_ATTEMPTS]
+				 : ring_settings(r)->max_attempts;
 
 	return w->has_begun && w->is_shared && ring_level(r) >= 2 &&
-	       key->attempts + 1u >= ring_settings(r)->max_attempts &&
+	       (max != 0 || q == NULL) && key->attempts + 1u >= max &&
 	       (key->error == NULL ||
 		strcmp(key->error, RING_ERROR_WORKER) != 0);
 }
@@ -155,7 +180,7 @@ static void give_back(struct worker *w, struct call *c)
 	uint64_t lock, version;
 
 	unkeep(w);
-	w->token = 0;
+	set_token(w, 0);
 	if (key == NULL) { /* finished, or moved on */
 		if (c != NULL)
 			call_reply(c, 0);
@@ -183,7 +208,7 @@ static void took(struct worker *w, const struct call *c)
 {
 	unkeep(w);
 	w->is_told = false;
-	w->token = c->op.got_token;
+	set_token(w, c->op.got_token);
 	if (w->handle == NULL) {
 		give_back(w, NULL);
 		return;
@@ -301,20 +326,58 @@ void worker_flock(struct call *c, int op)
 		call_reply(c, refusal(rc));
 }
 
+struct worker *worker_make(struct tree *t, uint64_t id, uint64_t token)
+{
+	struct worker *w = xcalloc(1, sizeof(*w));
+
+	*w = (struct worker){.tree = t, .id = id};
+	set_token(w, token);
+	tell(w, false);
+	return w;
+}
+
+void worker_adopt(struct call *c, const struct ring_key *key)
+{
+	struct handle *h = c->handle;
+
+	keyfile_adopt(h, key);
+	h->worker = worker_make(c->tree, key->id, key->token);
+	h->worker->handle = h;
+	worker_begin(h->worker, c->pid);
+	tree_lock_take(c->tree, h);
+}
+
+bool worker_begin(struct worker *w, pid_t tid)
+{
+	if (held_by(w) == NULL)
+		return false;
+	w->tid = tid;
+	tell(w, true);
+	return true;
+}
+
+bool worker_has_begun(const struct worker *w)
+{
+	return w->has_begun;
+}
+
+void worker_end(struct worker *w)
+{
+	/* When draining, it is too late: see errand.h. */
+	if (!w->tree->draining && w->has_begun && held_by(w) != NULL)
+		mark_shared(w);
+	if (!w->tree->draining)
+		give_back(w, NULL);
+	unkeep(w);
+	set_token(w, 0);
+	w->handle = NULL;
+	free_if_over(w);
+}
+
 void worker_release(struct tree *t, struct handle *h)
 {
-	struct worker *w = h->worker;
-
-	if (w != NULL) {
-		/* When draining, it is too late: see errand.h. */
-		if (!t->draining && w->has_begun && held_by(w) != NULL)
-			mark_shared(w);
-		if (!t->draining)
-			give_back(w, NULL);
-		unkeep(w);
-		w->handle = NULL;
-		free_if_over(w);
-	}
+	if (h->worker != NULL)
+		worker_end(h->worker);
 	keyfile_release(t, h);
 }
 
@@ -335,7 +398,7 @@ void worker_load(struct tree *t, struct handle *h, struct bytes_in *in)
 
 	if (token == 0)
 		return;
-	worker_of(t, h)->token = token;
+	set_token(worker_of(t, h), token);
 	tell(h->worker, has_begun);
 }
 
@@ -355,7 +418,7 @@ static bool works(const struct tree *t, const struct handle *h)
 	const struct ring_key *key = ring_find_id(t->ring, h->id);
 
 	return key != NULL && key->holder == ring_self(t->ring) &&
-	       (key->state == RING_HELD || key->state == RING_RELEASING) &&
+	       ring_key_is_running(key) &&
 	       (key->uid == h->uid || tree_is_owner(t, h->uid));
 }
 
@@ -363,6 +426,11 @@ bool tree_has_workers(const struct tree *t)
 {
 	for (const struct handle *h = t->handles; h != NULL; h = h->hh.next)
 		if (works(t, h))
+			return true;
+	const struct worker *w = workers_of((struct tree *)t)->by_token;
+
+	for (; w != NULL; w = w->hh.next)
+		if (w->has_begun)
 			return true;
 	return false;
 }
@@ -422,13 +490,14 @@ void worker_create(struct call *c)
 	}
 }
 
-bool worker_lookup_late(struct tree *t, const char *name, pid_t tid,
-			uint64_t *id)
+fuse_ino_t worker_lookup_late(struct tree *t, const struct node *at,
+			      const char *name, pid_t tid)
 {
 	const struct late *l = find_late(workers_of(t), tid);
 
-	*id = WORKER_LATE_ID;
-	return l != NULL && strcmp(l->name, name) == 0;
+	return l != NULL && strcmp(l->name, name) == 0
+		       ? tree_ino_of(at->dir->which, WORKER_LATE_ID)
+		       : 0;
 }
 
 void worker_open_late(struct call *c)

@@ -33,6 +33,20 @@ void worker_release(struct tree *t, struct handle *h);
 void worker_save(struct tree *t, const struct handle *h, struct buf *out);
 void worker_load(struct tree *t, struct handle *h, struct bytes_in *in);
 
+/* Make the file that c opens the worker of key, which was taken for it. */
+void worker_adopt(struct call *c, const struct ring_key *key);
+
+/* Make a worker without a file, for a key that was taken for it. The key is only
+ * reserved until worker_begin(), which returns false if it is lost by then.
+ * worker_end() acts like a last close, and releases w. */
+struct worker *worker_make(struct tree *t, uint64_t id, uint64_t token);
+bool worker_begin(struct worker *w, pid_t tid);
+bool worker_has_begun(const struct worker *w);
+void worker_end(struct worker *w);
+
+/* Find the worker that has taken key; NULL if there is none. */
+struct worker *worker_of_key(struct tree *t, const struct ring_key *key);
+
 /* Handling of flock(1), which opens the file with O_CREAT. If the key was taken
  * a moment ago, the kernel wants to create the file. This must succeed, and
  * leave neither a file nor an event.
@@ -42,14 +56,14 @@ void worker_load(struct tree *t, struct handle *h, struct bytes_in *in);
  * EWOULDBLOCK. All late callers get the same file: if the id changed between
  * lookups, the kernel would assume that the file is gone again.
  *
- * worker_lookup_late() returns whether this lookup of name by this thread is
- * that second one. Opening the file ends this state. */
+ * worker_lookup_late() returns that file if this lookup of name by this thread
+ * is the second one. Opening the file ends this state. */
 enum {
 	WORKER_LATE_ID = 0
 };
 void worker_create(struct call *c);
-bool worker_lookup_late(struct tree *t, const char *name, pid_t tid,
-			uint64_t *id);
+fuse_ino_t worker_lookup_late(struct tree *t, const struct node *at,
+			      const char *name, pid_t tid);
 void worker_open_late(struct call *c);
 
 /* Give back keys whose callers did not return. Returns when the next call is

@@ -8,6 +8,7 @@
 
 #include "fs/vfs/bounds.h"
 #include "fs/vfs/save.h"
+#include "gossip/base/fields.h"
 #include "gossip/base/util.h"
 
 #include <utlist.h>
@@ -45,7 +46,8 @@ static struct scratches *scratches(struct tree *t)
 
 bool scratch_is_name(const struct dir *d, const char *name)
 {
-	return d != NULL && d->flags & DIR_WRITABLE && name[0] == '.';
+	return d != NULL && d->flags & DIR_WRITABLE &&
+	       !(d->flags & DIR_QUEUES) && name[0] == '.';
 }
 
 static struct scratch *find(struct tree *t, const struct dir *d, uint32_t queue,
@@ -354,11 +356,16 @@ static void finish(struct tree *t)
 
 /* ---- Takeover by another process ---- */
 
+enum {
+	TAG_QUEUE = 1 /* one for each file, in their order */
+};
+
 /* Save all files. One without a name is needed as long as it is open. */
 static void save_all(struct tree *t, struct buf *out)
 {
 	const struct scratches *all = scratches(t);
 	const struct scratch *s;
+	struct buf queues = {0};
 	uint32_t n = 0;
 
 	DL_FOREACH(all->files, s)
@@ -369,7 +376,7 @@ static void save_all(struct tree *t, struct buf *out)
 	{
 		buf_u64(out, s->id);
 		buf_u8(out,
-		       s->dir != NULL ? (uint8_t)s->dir->which : TREE_N_DIRS);
+		       s->dir != NULL ? (uint8_t)s->dir->which : UINT8_MAX);
 		buf_string(out, s->name);
 		tree_save_text(&s->text, out);
 		buf_u32(out, s->maker);
@@ -378,7 +385,9 @@ static void save_all(struct tree *t, struct buf *out)
 		buf_u32(out, s->gid);
 		tree_save_time(&s->mtime, out);
 		tree_save_time(&s->ctime, out);
+		field_put_number(&queues, TAG_QUEUE, s->queue);
 	}
+	tree_save_fields(t, &queues, out);
 }
 
 static void load_all(struct tree *t, struct bytes_in *in)
@@ -392,7 +401,10 @@ static void load_all(struct tree *t, struct bytes_in *in)
 		s->id = bytes_u64(in);
 		unsigned dir = bytes_u8(in);
 
-		s->dir = dir < TREE_N_DIRS ? t->dirs[dir] : NULL;
+		/* For none, older programs write the number of their
+		 * directories. */
+		if (dir < TREE_N_DIRS && scratch_is_name(t->dirs[dir], "."))
+			s->dir = t->dirs[dir];
 		s->name = buf_string_of(in);
 		tree_load_text(&s->text, in);
 		s->maker = bytes_u32(in);
@@ -403,6 +415,15 @@ static void load_all(struct tree *t, struct bytes_in *in)
 		tree_load_time(&s->ctime, in);
 		DL_APPEND(all->files, s);
 	}
+	struct bytes_in fields = tree_load_fields(t, in);
+	struct scratch *next = all->files;
+	struct field f;
+
+	while (next != NULL && field_next(&fields, &f))
+		if (f.tag == TAG_QUEUE) {
+			next->queue = (uint32_t)field_number(in, f, UINT32_MAX);
+			next = next->next;
+		}
 }
 
 static void save(struct tree *t, const struct handle *h, struct buf *out)

@@ -145,20 +145,21 @@ static void set_fi(struct call *c)
 			c->handle->files->flush == NULL;
 }
 
-/* Return whether the key name is visible in view now. */
-static bool shown(const struct tree *t, const char *name, enum ring_view view)
+/* Return whether the key of c is visible in view now. */
+static bool shown(const struct call *c, enum ring_view view)
 {
-	const struct ring_key *key = ring_find(t->ring, name);
+	const struct tree *t = c->tree;
+	const struct ring_key *key = ring_find_in(t->ring, c->queue, c->name);
 
 	return key != NULL && ring_shows(t->ring, key, view);
 }
 
-static void post_views(struct tree *t, const char *name, unsigned views,
-		       enum herald_what what)
+static void post_views(struct tree *t, uint32_t queue, const char *name,
+		       unsigned views, enum herald_what what)
 {
 	for (enum ring_view v = 0; v < RING_N_VIEWS; v++)
 		if (views & 1u << v)
-			tree_post(t, t->views[v], name, what);
+			tree_post_in(t, queue, t->views[v], name, what);
 }
 
 /* The kernel raises events now for what c makes and removes. This is the latest
@@ -173,11 +174,13 @@ static void settle_announced(struct call *c)
 	for (enum ring_view v = 0; v < RING_N_VIEWS; v++) {
 		if ((views & 1u << v) == 0)
 			continue;
-		tree_forget(t, t->views[v], c->name);
-		if (c->creates & 1u << v && !shown(t, c->name, v))
-			tree_post(t, t->views[v], c->name, HERALD_DELETE);
-		if (c->deletes & 1u << v && shown(t, c->name, v))
-			tree_post(t, t->views[v], c->name, HERALD_CREATE);
+		tree_forget_in(t, c->queue, t->views[v], c->name);
+		if (c->creates & 1u << v && !shown(c, v))
+			tree_post_in(t, c->queue, t->views[v], c->name,
+				     HERALD_DELETE);
+		if (c->deletes & 1u << v && shown(c, v))
+			tree_post_in(t, c->queue, t->views[v], c->name,
+				     HERALD_CREATE);
 	}
 }
 
@@ -189,9 +192,12 @@ static void settle(struct call *c, bool success)
 	if (success) {
 		settle_announced(c);
 	} else {
-		post_views(c->tree, c->name, c->heard_deletes, HERALD_DELETE);
-		post_views(c->tree, c->name, c->heard_creates, HERALD_CREATE);
-		post_views(c->tree, c->name, c->heard_modifies, HERALD_MODIFY);
+		post_views(c->tree, c->queue, c->name, c->heard_deletes,
+			   HERALD_DELETE);
+		post_views(c->tree, c->queue, c->name, c->heard_creates,
+			   HERALD_CREATE);
+		post_views(c->tree, c->queue, c->name, c->heard_modifies,
+			   HERALD_MODIFY);
 	}
 	c->creates = c->deletes = c->modifies = 0;
 	c->heard_creates = c->heard_deletes = c->heard_modifies = 0;
@@ -338,7 +344,7 @@ static void hurry(struct call *c)
 	struct call *at = *first == NULL ? NULL : (*first)->earlier;
 
 	if (c->until_ms == 0)
-		c->until_ms = boot_ms() + GRACE_MS;
+		c->until_ms = boot_ms() + (c->limit_ms != 0 ? 0 : GRACE_MS);
 	while (at != NULL && at->until_ms > c->until_ms)
 		at = at == *first ? NULL : at->earlier;
 	DL_APPEND_ELEM2(*first, at, c, earlier, later);
@@ -376,11 +382,30 @@ static void on_interrupt(fuse_req_t req, void *data)
 		hurry(c);
 }
 
+/* Answer the calls that have reached their limit. */
+static void enforce_limits(struct tree *t, uint64_t now_ms)
+{
+	t->limit_ms = UINT64_MAX;
+	for (size_t i = 0; i < CALL_BUCKETS; i++)
+		for (struct call *c = t->waiting[i], *next; c; c = next) {
+			next = c->next; /* left() may release c */
+			if (c->req == NULL || c->limit_ms == 0)
+				continue;
+			if (c->limit_ms <= now_ms)
+				leave(c, EAGAIN);
+			else
+				t->limit_ms = least(t->limit_ms, c->limit_ms);
+		}
+}
+
 uint64_t call_tick(struct tree *t, uint64_t now_ms)
 {
 	while (t->hurried != NULL && t->hurried->until_ms <= now_ms)
 		leave(t->hurried, EINTR);
-	return t->hurried == NULL ? UINT64_MAX : t->hurried->until_ms;
+	if (t->limit_ms <= now_ms)
+		enforce_limits(t, now_ms);
+	return least(t->limit_ms,
+		     t->hurried == NULL ? UINT64_MAX : t->hurried->until_ms);
 }
 
 void call_wait(struct call *c, void (*left)(void *data), void *data)
@@ -392,6 +417,15 @@ void call_wait(struct call *c, void (*left)(void *data), void *data)
 		leave(c, c->drained != 0 ? c->drained : ETIMEDOUT);
 	else /* calls it at once if the signal came earlier */
 		fuse_req_interrupt_func(c->req, on_interrupt, c);
+}
+
+void call_wait_long(struct call *c, void (*left)(void *data), void *data)
+{
+	c->may_repeat = true;
+	c->drained = EROFS;
+	c->limit_ms = tree_wait_until(c->tree);
+	c->tree->limit_ms = least(c->tree->limit_ms, c->limit_ms);
+	call_wait(c, left, data);
 }
 
 void call_go_on(struct call *c)
@@ -446,16 +480,24 @@ static void on_caught_up(struct call *c, int rc)
 	c->caught_up(c, rc == -ENOENT ? 0 : rc);
 }
 
-/* Submit an operation that can only be refused. The answer comes when
- * everything before it in the log has been applied. */
-void call_catch_up(struct call *c, void (*done)(struct call *c, int rc))
+struct ring_op call_barrier(void)
 {
-	c->caught_up = done;
-	c->op = (struct ring_op){
+	return (struct ring_op){
 		.type = RING_FINISH,
 		.name = "no key",
 		.id = UINT64_MAX, /* no life has this id */
 	};
+}
+
+bool call_is_barrier(const struct ring_op *op)
+{
+	return op->id == UINT64_MAX;
+}
+
+void call_catch_up(struct call *c, void (*done)(struct call *c, int rc))
+{
+	c->caught_up = done;
+	c->op = call_barrier();
 	call_commit(c, on_caught_up);
 }
 
@@ -491,17 +533,19 @@ void call_drain(struct tree *t)
 void call_hear(struct tree *t, const struct ring_change *change)
 {
 	const char *name = change->key->name;
+	uint32_t queue = change->key->queue;
 	unsigned came = change->after & ~change->before;
 	unsigned went = change->before & ~change->after;
 	unsigned wrote = change->note ? change->before & change->after : 0;
 
 	for (enum ring_view v = 0; v < RING_N_VIEWS; v++)
 		if ((came | went) & 1u << v)
-			tree_touch(t, t->views[v]);
+			tree_touch_in(t, queue, t->views[v]);
 	/* release/K contains the heir, not the note. */
 	wrote &= ~(1u << RING_VIEW_RELEASE);
 	for (struct call *c = call_waiting(t, name); c != NULL; c = c->next) {
-		if (c->req == NULL || strcmp(c->name, name) != 0)
+		if (c->req == NULL || c->queue != queue ||
+		    strcmp(c->name, name) != 0)
 			continue;
 		c->heard_creates |= came & c->creates;
 		c->heard_deletes |= went & c->deletes;
@@ -510,7 +554,7 @@ void call_hear(struct tree *t, const struct ring_change *change)
 		went &= ~c->deletes;
 		wrote &= ~c->modifies;
 	}
-	post_views(t, name, went, HERALD_DELETE);
-	post_views(t, name, came, HERALD_CREATE);
-	post_views(t, name, wrote, HERALD_MODIFY);
+	post_views(t, queue, name, went, HERALD_DELETE);
+	post_views(t, queue, name, came, HERALD_CREATE);
+	post_views(t, queue, name, wrote, HERALD_MODIFY);
 }

@@ -58,6 +58,7 @@ struct call {
 	int drained;		  /* errno if the mount ends; 0: ETIMEDOUT */
 	struct call *next, *prev; /* list of waiting calls */
 	bool waits, hurries;
+	uint64_t limit_ms;	      /* from call_wait_long(); or 0 */
 	uint64_t until_ms;	      /* interrupted: time of the EINTR; or 0 */
 	struct call *earlier, *later; /* list of interrupted calls */
 };
@@ -89,6 +90,11 @@ void call_reply_text(struct call *c, size_t size, off_t off);
  * may be released when this function returns. */
 void call_commit(struct call *c, void (*done)(struct call *c, int rc));
 
+/* Make, and recognize, an operation that can only be refused. Its answer comes
+ * when everything before it in the log has been applied. */
+struct ring_op call_barrier(void);
+bool call_is_barrier(const struct ring_op *op);
+
 /* Wait until everything that any node had committed before now has been applied
  * here. Then done(c, rc) is called, as in call_commit(). */
 void call_catch_up(struct call *c, void (*done)(struct call *c, int rc));
@@ -99,6 +105,11 @@ void call_catch_up(struct call *c, void (*done)(struct call *c, int rc));
  * and left(data) is called once, to abandon the requests. It may end c at
  * once. */
 void call_wait(struct call *c, void (*left)(void *data), void *data);
+
+/* Like call_wait(), for a caller that waits for others and has changed nothing.
+ * A signal ends it at once, and an upgrade repeats it. If the kernel limits the
+ * time of requests, it gets EAGAIN before that (fuse 9). */
+void call_wait_long(struct call *c, void (*left)(void *data), void *data);
 
 /* End the waiting of c, because none of its requests is under way any more.
  * Afterwards c ends with call_reply(), which only releases it if c->req is

@@ -29,7 +29,7 @@
 
 #include "gossip/base/buf.h"
 #include "gossip/base/text.h"
-#include "ring/ring.h"
+#include "ring/queues.h"
 
 struct call;
 struct handle;
@@ -60,6 +60,11 @@ enum tree_dir {
 	 * all directories in call/ are of the same kind. */
 	TREE_SCRATCH,
 	TREE_CALL_CMD,
+
+	TREE_QUEUES,
+	TREE_NEXT,
+	TREE_DRAFT,
+	TREE_QUEUE_STATUS,
 
 	/* A new directory goes here. The numbers are part of node ids, which
 	 * the kernel keeps across an upgrade. */
@@ -128,13 +133,14 @@ struct files {
 
 	/* The names of the attributes, terminated by NULL, and a function that
 	 * adds the value of one, without newline. 0; -ENODATA (also for unknown
-	 * names) or -ENOENT. */
+	 * names; then it is not listed) or -ENOENT. */
 	const char *const *xattr_names;
 	int (*xattr)(struct tree *t, uint64_t id, const char *name,
 		     struct text *out);
 	/* Set the attribute c->name. value is borrowed during the call. NULL:
 	 * EPERM. */
 	void (*set_xattr)(struct call *c, const char *value, size_t len);
+	void (*remove_xattr)(struct call *c);
 };
 
 enum {
@@ -161,6 +167,8 @@ enum {
 	DIR_NOT_AT_TOP = 1 << 11,  /* the root of the mount does not show it */
 	DIR_IN_QUEUES = 1 << 12,   /* the roots of the other queues show it */
 	DIR_TAKES_TURNS = 1 << 13, /* lookups are throttled: see turns.h */
+	DIR_QUEUES =
+		1 << 14, /* its entries are the roots of the queues, by id */
 };
 
 #define CACHED_S 86400.0 /* the kernel may cache for a day what never changes */
@@ -178,7 +186,11 @@ enum {
 /* A directory. Each function may be NULL. */
 struct dir {
 	enum tree_dir which;
+	/* Unique. What comes before a slash is not shown. */
 	const char *name;
+	/* The feature level below which it is empty. Until then the mount can
+	 * go back to a program that lacks it. Such directories come last. */
+	unsigned level;
 	unsigned flags;
 	const struct files *files;
 	enum ring_view view; /* with DIR_VIEW */
@@ -203,10 +215,10 @@ struct dir {
 	int (*lookup)(struct tree *t, const struct node *at, const char *name,
 		      uint64_t *id);
 
-	/* Return whether the thread tid gets the entry *id for a name that
-	 * lookup() has not found. */
-	bool (*lookup_late)(struct tree *t, const char *name, pid_t tid,
-			    uint64_t *id);
+	/* Return the node id that the thread tid gets for a name that lookup()
+	 * has not found; 0: none. */
+	fuse_ino_t (*lookup_unlisted)(struct tree *t, const struct node *at,
+				      const char *name, pid_t tid);
 
 	/* Return the ids of all entries, as a new array of *n that free()
 	 * releases (or NULL and 0). Called once per opendir. Each entry is
@@ -219,10 +231,15 @@ struct dir {
 	const char *(*name_of)(struct tree *t, const struct node *at,
 			       uint64_t id);
 
+	/* Return the queue of the entry id. NULL: the top level. */
+	uint32_t (*queue_of)(struct tree *t, uint64_t id);
+
 	/* Make c->name: set c->id, then call call_reply(c, 0). c->handle is
 	 * NULL for mknod. */
 	void (*create)(struct call *c);
 	void (*unlink)(struct call *c);
+	void (*mkdir)(struct call *c);
+	void (*rmdir)(struct call *c);
 	/* Rename from c->dir to c->to; the name is c->name in both. */
 	void (*rename)(struct call *c);
 	/* Rename within the directory. */
@@ -241,6 +258,12 @@ struct dir {
 	/* Called after each change of an election. */
 	void (*on_election)(struct tree *t,
 			    const struct ring_election_change *change);
+	/* Called after each change of a queue itself. */
+	void (*on_queue)(struct tree *t,
+			 const struct ring_queue_change *change);
+	/* Called when this directory of a queue can have watchers from now on,
+	 * and when it cannot any more (notify.h). */
+	void (*on_watch)(struct tree *t, uint32_t queue, bool on);
 	/* Called when members have arrived, changed or gone. */
 	void (*on_peers)(struct tree *t);
 	/* Called once per turn of the loop. Returns when the next call is due

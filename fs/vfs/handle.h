@@ -11,9 +11,11 @@
 struct handle {
 	const struct files *files;
 	uint64_t id;
-	int flags;		/* flags of open(2) */
-	uid_t uid;		/* its user, for quota.h */
-	size_t n_bytes;		/* also for quota.h; see handle_charge() */
+	uint64_t
+		node_id; /* of its file, if id has become that of a key; or 0 */
+	int flags;	 /* flags of open(2) */
+	uid_t uid;	 /* its user, for quota.h */
+	size_t n_bytes;	 /* also for quota.h; see handle_charge() */
 	struct text text;	/* contents for read; fixed at open */
 	void *data;		/* for the functions in files */
 	bool is_held;		/* also for them */

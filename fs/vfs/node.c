@@ -5,7 +5,11 @@
  * then comes one id for each directory; those of a queue have its number above
  * the lowest byte. Class 255 is for ghosts, with one id for each directory: see
  * tree_ghost(). The other classes are 1 + the directory that contains the
- * entry. */
+ * entry.
+ *
+ * The kernel keeps node ids when the mount goes back to ringfs 1.0.0, which
+ * survives unknown ones only as ghosts. So the newer directories of the top
+ * level are in that class, from NEW_DIRS on. */
 #include "fs/vfs/vfs.h"
 
 #include <assert.h>
@@ -17,6 +21,7 @@ enum {
 	CLASS_TREE = 0,
 	CLASS_GHOST = 255,
 	FIRST_DIR = FUSE_ROOT_ID + 1,
+	NEW_DIRS = 256,
 	SERIAL_BITS = 23, /* in the id of a DIR_IS_FILE, below its queue */
 };
 
@@ -28,6 +33,30 @@ static fuse_ino_t ino_of(unsigned class, uint64_t id)
 	return (fuse_ino_t) class << ID_BITS | id;
 }
 
+unsigned tree_n_live_dirs(const struct tree *t)
+{
+	unsigned n = TREE_N_DIRS;
+
+	while (!tree_is_live(t, t->dirs[n - 1]))
+		n--;
+	return n;
+}
+
+const char *tree_dir_name(const struct dir *d)
+{
+	const char *slash = strchr(d->name, '/');
+
+	return slash != NULL ? slash + 1 : d->name;
+}
+
+const char *tree_queue_name(const struct tree *t, uint32_t queue)
+{
+	const struct ring_queue *q =
+		queue == RING_TOP ? NULL : ring_queue_id(t->ring, queue);
+
+	return q != NULL ? q->name : NULL;
+}
+
 bool tree_is_shown(const struct dir *d, uint32_t queue)
 {
 	return queue != 0 ? d->flags & DIR_IN_QUEUES
@@ -36,8 +65,29 @@ bool tree_is_shown(const struct dir *d, uint32_t queue)
 
 fuse_ino_t tree_ino_of_dir(const struct dir *d, uint32_t queue)
 {
+	if (queue == RING_TOP && d->level > 0)
+		return ino_of(CLASS_GHOST, NEW_DIRS + d->which);
 	return ino_of(CLASS_TREE,
 		      (uint64_t)queue << 8 | (FIRST_DIR + d->which));
+}
+
+fuse_ino_t tree_parent_of(const struct tree *t, const struct node *n)
+{
+	if (n->queue == RING_TOP)
+		return FUSE_ROOT_ID;
+	return n->root ? tree_ino_of_dir(t->queues, RING_TOP)
+		       : tree_ino_of(t->queues->which, n->queue);
+}
+
+struct known_dir *tree_known(const struct tree *t, uint32_t queue,
+			     enum tree_dir d)
+{
+	uint64_t ino = tree_ino_of_dir(t->dirs[d], queue);
+	struct known_dir *k = NULL;
+
+	if (queue != RING_TOP)
+		HASH_FIND(hh, t->known_dirs, &ino, sizeof(ino), k);
+	return k;
 }
 
 uint64_t tree_serial(struct tree *t, uint32_t queue)
@@ -73,41 +123,45 @@ const struct dir *tree_dir_of(const struct tree *t, fuse_ino_t ino)
 {
 	unsigned class = (unsigned)(ino >> ID_BITS);
 
-	return class == CLASS_TREE || class == CLASS_GHOST ? NULL
-							   : t->dirs[class - 1];
+	return class == CLASS_TREE || class > TREE_N_DIRS ? NULL
+							  : t->dirs[class - 1];
+}
+
+static struct node entry_of(const struct dir *d, uint64_t id)
+{
+	struct node n = {.in = d, .files = d->files, .id = id};
+
+	if (d->below != NULL)
+		return (struct node){.dir = d->below, .id = id};
+	n.root = d->flags & DIR_QUEUES;
+	if (n.root)
+		n.queue = (uint32_t)id;
+	if (d->flags & DIR_IS_FILE)
+		n.queue = queue_of_serial(id);
+	return n;
 }
 
 struct node tree_node(const struct tree *t, fuse_ino_t ino)
 {
 	unsigned class = (unsigned)(ino >> ID_BITS);
-	struct node n = {.id = ino & ((UINT64_C(1) << ID_BITS) - 1)};
+	uint64_t id = ino & ((UINT64_C(1) << ID_BITS) - 1);
+	uint8_t which = (uint8_t)(id - FIRST_DIR);
 
-	if (class == CLASS_GHOST) {
-		n.ghost = true;
-	} else if (class != CLASS_TREE) {
-		assert(class <= TREE_N_DIRS);
-		n.in = t->dirs[class - 1];
-		n.dir = n.in->below;
-		if (n.in->flags & DIR_IS_FILE)
-			n.queue = queue_of_serial(n.id);
-		if (n.dir != NULL)
-			n.in = NULL;
-	} else if (n.id == FUSE_ROOT_ID) {
-		n.root = true;
-	} else {
-		assert((uint8_t)(n.id - FIRST_DIR) < TREE_N_DIRS);
-		const struct dir *d = t->dirs[(uint8_t)(n.id - FIRST_DIR)];
+	if (tree_dir_of(t, ino) != NULL)
+		return entry_of(tree_dir_of(t, ino), id);
+	if (ino == FUSE_ROOT_ID)
+		return (struct node){.root = true, .id = id};
+	if (class == CLASS_GHOST && id - NEW_DIRS < TREE_N_DIRS)
+		return (struct node){.dir = t->dirs[id - NEW_DIRS], .id = id};
+	/* A node that only a later program knows is a ghost, too. */
+	if (class != CLASS_TREE || which >= TREE_N_DIRS)
+		return (struct node){.ghost = true,
+				     .id = id < TREE_N_DIRS ? id : 0};
+	const struct dir *d = t->dirs[which];
 
-		n.queue = (uint32_t)(n.id >> 8);
-		if (d->flags & DIR_IS_FILE) {
-			n.in = d;
-			n.id = 0;
-		} else {
-			n.dir = d;
-		}
-	}
-	n.files = n.in == NULL ? NULL : n.in->files;
-	return n;
+	if (d->flags & DIR_IS_FILE)
+		return entry_of(d, 0);
+	return (struct node){.dir = d, .id = id, .queue = (uint32_t)(id >> 8)};
 }
 
 /* ---- Attributes ---- */
@@ -143,8 +197,12 @@ void tree_attr_dir(const struct tree *t, const struct dir *d, uint32_t queue,
 		st->st_mode = S_IFDIR | t->write_mode;
 	st->st_nlink = 2;
 	st->st_ino = d == NULL ? FUSE_ROOT_ID : tree_ino_of_dir(d, queue);
-	if (d != NULL)
-		st->st_mtim = st->st_ctim = t->changed[d->which];
+	if (d == NULL)
+		return;
+	const struct known_dir *k = tree_known(t, queue, d->which);
+
+	st->st_mtim = st->st_ctim =
+		k != NULL ? k->changed : t->changed[d->which];
 }
 
 int tree_attr_owner(struct tree *t, const struct dir *d, uint64_t id,
@@ -222,6 +280,8 @@ void tree_ghost(const struct tree *t, const struct dir *d,
 	*e = (struct fuse_entry_param){0};
 	tree_attr_default(t, &e->attr);
 	e->ino = e->attr.st_ino = ino_of(CLASS_GHOST, d->which);
+	if (d->flags & DIR_QUEUES)
+		e->attr.st_mode = S_IFDIR | 0755;
 }
 
 const char *tree_node_name(const struct tree *t, uint32_t index)

@@ -4,8 +4,10 @@
 #define FS_VFS_NODE_H
 
 #include "fs/vfs/dir.h"
+#include "gossip/base/hash.h"
 
-/* The meaning of a node id. */
+/* The meaning of a node id. The root of a queue is also an entry of queues/, so
+ * it has all that a file has. */
 struct node {
 	const struct dir *dir;	   /* for a directory other than the root */
 	const struct dir *in;	   /* for a file: its directory */
@@ -15,12 +17,32 @@ struct node {
 	bool root, ghost;
 };
 
+/* A directory of a queue that the kernel knows; notify.h counts them. */
+struct known_dir {
+	uint64_t ino;
+	uint64_t n_refs;
+	struct timespec changed;
+	UT_hash_handle hh;
+};
+
 struct node tree_node(const struct tree *t, fuse_ino_t ino);
 /* The directory that has ino as an entry; NULL: the tree itself, or nobody. */
 const struct dir *tree_dir_of(const struct tree *t, fuse_ino_t ino);
+/* Count the directories that have reached their feature level. */
+unsigned tree_n_live_dirs(const struct tree *t);
+/* Return the name by which roots show d. */
+const char *tree_dir_name(const struct dir *d);
+/* Return the name of a queue, borrowed until the next turn of the loop; NULL if
+ * it is gone, or the top level. */
+const char *tree_queue_name(const struct tree *t, uint32_t queue);
 /* Return whether the root of queue has an entry for d. */
 bool tree_is_shown(const struct dir *d, uint32_t queue);
 fuse_ino_t tree_ino_of_dir(const struct dir *d, uint32_t queue);
+/* Return the node id of the parent of the directory n. */
+fuse_ino_t tree_parent_of(const struct tree *t, const struct node *n);
+/* Find directory d of queue, if the kernel knows it; NULL for the top level. */
+struct known_dir *tree_known(const struct tree *t, uint32_t queue,
+			     enum tree_dir d);
 /* Return a new id for a DIR_IS_FILE of queue. */
 uint64_t tree_serial(struct tree *t, uint32_t queue);
 fuse_ino_t tree_ino_of(enum tree_dir d, uint64_t id);

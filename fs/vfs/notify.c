@@ -2,25 +2,116 @@
 #include "fs/vfs/vfs.h"
 
 #include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <time.h>
 
 void tree_touch_in(struct tree *t, uint32_t queue, enum tree_dir d)
 {
-	if (queue == 0)
+	struct known_dir *k = tree_known(t, queue, d);
+
+	if (queue == RING_TOP)
 		clock_gettime(CLOCK_REALTIME, &t->changed[d]);
+	else if (k != NULL)
+		clock_gettime(CLOCK_REALTIME, &k->changed);
+}
+
+bool tree_herald_name(const struct tree *t, uint32_t queue, const char *name,
+		      char out[HERALD_PATH_SIZE])
+{
+	if (queue != RING_TOP) {
+		const char *queue_name = tree_queue_name(t, queue);
+
+		if (queue_name == NULL)
+			return false;
+		out = mempcpy(out, queue_name, strlen(queue_name));
+		*out++ = '/';
+	}
+	memcpy(out, name, strlen(name) + 1);
+	return true;
+}
+
+static bool may_be_watched(const struct tree *t, uint32_t queue,
+			   enum tree_dir d)
+{
+	return t->herald != NULL &&
+	       (queue == RING_TOP || tree_known(t, queue, d) != NULL);
 }
 
 void tree_post_in(struct tree *t, uint32_t queue, enum tree_dir d,
 		  const char *name, enum herald_what what)
 {
+	char path[HERALD_PATH_SIZE];
+
 	assert(t->dirs[d]->flags & DIR_HERALDED);
-	if (t->herald != NULL && queue == 0)
-		herald_post(t->herald, d, name, what);
+	if (may_be_watched(t, queue, d) &&
+	    tree_herald_name(t, queue, name, path))
+		herald_post(t->herald, d, path, what);
 }
 
 void tree_forget_in(struct tree *t, uint32_t queue, enum tree_dir d,
 		    const char *name)
 {
-	if (t->herald != NULL && queue == 0)
-		herald_forget(t->herald, d, name);
+	char path[HERALD_PATH_SIZE];
+
+	if (may_be_watched(t, queue, d) &&
+	    tree_herald_name(t, queue, name, path))
+		herald_forget(t->herald, d, path);
+}
+
+void tree_known_add(struct tree *t, const struct node *at, int64_t n)
+{
+	const struct dir *d = at->dir;
+
+	if (d == NULL || at->queue == RING_TOP || !(d->flags & DIR_HERALDED))
+		return;
+	struct known_dir *k = tree_known(t, at->queue, d->which);
+	bool was_known = k != NULL;
+
+	if (k == NULL && n <= 0)
+		return;
+	if (k == NULL) {
+		k = xcalloc(1, sizeof(*k));
+		k->ino = tree_ino_of_dir(d, at->queue);
+		/* Its changes were not followed so far. */
+		clock_gettime(CLOCK_REALTIME, &k->changed);
+		HASH_ADD(hh, t->known_dirs, ino, sizeof(k->ino), k);
+	}
+	k->n_refs += (uint64_t)n;
+	bool is_known = (int64_t)k->n_refs > 0;
+
+	if (!is_known) {
+		HASH_DEL(t->known_dirs, k);
+		free(k);
+	}
+	if (is_known != was_known && d->on_watch != NULL && !t->draining)
+		d->on_watch(t, at->queue, is_known);
+}
+
+void tree_known_save(const struct tree *t, struct buf *out)
+{
+	for (const struct known_dir *k = t->known_dirs; k; k = k->hh.next) {
+		buf_u64(out, k->ino);
+		buf_u64(out, k->n_refs);
+	}
+}
+
+void tree_known_load(struct tree *t, struct bytes_in *in)
+{
+	while (bytes_left(in) >= 2 * sizeof(uint64_t)) {
+		struct node at = tree_node(t, bytes_u64(in));
+
+		tree_known_add(t, &at, (int64_t)bytes_u64(in));
+	}
+}
+
+void tree_known_finish(struct tree *t)
+{
+	struct known_dir *k = t->known_dirs, *next = NULL;
+
+	HASH_CLEAR(hh, t->known_dirs);
+	for (; k != NULL; k = next) {
+		next = k->hh.next;
+		free(k);
+	}
 }

@@ -20,7 +20,18 @@ void tree_post_in(struct tree *t, uint32_t queue, enum tree_dir d,
 void tree_forget_in(struct tree *t, uint32_t queue, enum tree_dir d,
 		    const char *name);
 
-/* The same at the top level. */
+/* The kernel has got n more references to the directory at, or dropped -n. */
+void tree_known_add(struct tree *t, const struct node *at, int64_t n);
+/* Save these references for the program that takes over, and restore them. */
+void tree_known_save(const struct tree *t, struct buf *out);
+void tree_known_load(struct tree *t, struct bytes_in *in);
+void tree_known_finish(struct tree *t);
+
+/* Write name as the herald knows it. False: the queue is gone. */
+bool tree_herald_name(const struct tree *t, uint32_t queue, const char *name,
+		      char out[HERALD_PATH_SIZE]);
+
+/* The first three at the top level. */
 #define tree_touch(t, d)	    tree_touch_in(t, 0, d)
 #define tree_post(t, d, name, what) tree_post_in(t, 0, d, name, what)
 #define tree_forget(t, d, name)	    tree_forget_in(t, 0, d, name)

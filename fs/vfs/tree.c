@@ -39,6 +39,8 @@ struct tree *tree_create(const struct tree_config *config)
 	for (unsigned i = 0; i < TREE_N_DIRS; i++) {
 		assert(t->dirs[i]->which == i);
 		t->changed[i] = t->started;
+		if (t->dirs[i]->flags & DIR_QUEUES)
+			t->queues = t->dirs[i];
 		if (t->dirs[i]->flags & DIR_VIEW)
 			t->views[t->dirs[i]->view] = i;
 	}
@@ -60,6 +62,7 @@ void tree_destroy(struct tree *t)
 		handle_free(t, t->handles);
 	tree_lock_finish(t);
 	turns_finish(t);
+	tree_known_finish(t);
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
 		if (t->dirs[i]->finish != NULL)
 			t->dirs[i]->finish(t);
@@ -77,7 +80,9 @@ void tree_herald_dirs(const struct dir *const *dirs,
 		unsigned flags = dirs[i]->flags;
 
 		if (flags & DIR_HERALDED)
-			config->dirs[i] = dirs[i]->name;
+			config->dirs[i] = tree_dir_name(dirs[i]);
+		if (flags & DIR_QUEUES)
+			config->queues = (size_t)1 << i;
 		if (flags & DIR_HERALDED && flags & DIR_BEST_EFFORT)
 			config->best_effort |= (size_t)1 << i;
 		if (flags & DIR_DELAYED)
@@ -93,6 +98,13 @@ void tree_on_change(struct tree *t, const struct ring_change *change)
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
 		if (t->dirs[i]->on_change != NULL)
 			t->dirs[i]->on_change(t, change);
+}
+
+void tree_on_queue(struct tree *t, const struct ring_queue_change *change)
+{
+	for (unsigned i = 0; i < TREE_N_DIRS; i++)
+		if (t->dirs[i]->on_queue != NULL)
+			t->dirs[i]->on_queue(t, change);
 }
 
 void tree_on_status(struct tree *t)

@@ -20,7 +20,7 @@
 #include <sys/stat.h>
 #include <sys/types.h>
 
-#include "ring/ring.h"
+#include "ring/queues.h"
 
 struct tree;
 struct cluster;
@@ -62,6 +62,7 @@ void tree_herald_dirs(const struct dir *const *dirs,
 
 /* Called for events of the ring. */
 void tree_on_change(struct tree *t, const struct ring_change *change);
+void tree_on_queue(struct tree *t, const struct ring_queue_change *change);
 void tree_on_status(struct tree *t);
 void tree_on_election(struct tree *t,
 		      const struct ring_election_change *change);

@@ -37,7 +37,9 @@ struct tree {
 	struct timespec started;
 	bool draining;
 	struct call *waiting[CALL_BUCKETS]; /* by name; private to call.c */
-	struct call *hurried;	/* interrupted calls, oldest first; private */
+	struct call *hurried; /* interrupted calls, oldest first; private */
+	uint64_t
+		limit_ms; /* no waiting call reaches its limit before; private */
 	struct handle *handles; /* by number */
 	uint64_t last_handle;
 	unsigned n_waiting; /* unread listings of a DIR_AWAITED */
@@ -49,6 +51,10 @@ struct tree {
 	struct errand *errands;
 	uint64_t errands_ms; /* when to repeat refused ones */
 	struct kept_waiter *kept_waiters;
+	const struct dir *queues;	      /* the one with DIR_QUEUES */
+	struct known_dir *known_dirs;	      /* by node id */
+	struct streams *streams;	      /* private to ctl/stream.c */
+	struct assignment *assignments;	      /* private to ctl/session.c */
 	struct turns *turns;		      /* private to turns.c */
 	struct fars *fars;		      /* private to rpc/client.c */
 	struct near *nears;		      /* private to rpc/server.c */
@@ -68,6 +74,12 @@ struct tree {
 static inline bool tree_is_owner(const struct tree *t, uid_t uid)
 {
 	return uid == 0 || uid == t->uid;
+}
+
+/* Return whether the cluster has reached the feature level of d. */
+static inline bool tree_is_live(const struct tree *t, const struct dir *d)
+{
+	return d->level == 0 || d->level <= ring_level(t->ring);
 }
 
 /* Return a pointer to the data of directory d in this tree. It is NULL at

@@ -240,4 +240,67 @@ void ring_memory(const struct ring *r, struct ring_memory *out)
 	*out = (struct ring_memory){.limit = r->memory_mib << 20};
 }
 
+/* ---- ring/queues.h, for a ring below the level of queues ---- */
+
+const struct ring_key *ring_find_in(const struct ring *r, uint32_t queue,
+				    const char *name)
+{
+	assert(queue == RING_TOP);
+	return ring_find(r, name);
+}
+
+uint64_t *ring_list_in(const struct ring *r, uint32_t queue,
+		       enum ring_view view, size_t *n)
+{
+	assert(queue == RING_TOP);
+	return ring_list(r, view, n);
+}
+
+const struct ring_queue *ring_queue(const struct ring *r, const char *name)
+{
+	(void)name;
+	return ring_next_queue(r, NULL);
+}
+
+const struct ring_queue *ring_queue_id(const struct ring *r, uint32_t id)
+{
+	(void)id;
+	return ring_next_queue(r, NULL);
+}
+
+const struct ring_queue *ring_next_queue(const struct ring *r,
+					 const struct ring_queue *q)
+{
+	(void)r;
+	(void)q;
+	return NULL;
+}
+
+/* Nothing may ask for these without a queue or a key that waits. */
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wunused-parameter"
+
+uint64_t ring_oldest_us(const struct ring *r, uint32_t queue)
+{
+	abort();
+}
+
+void ring_watch_queue(struct ring *r, uint32_t queue, bool on)
+{
+	abort();
+}
+
+uint64_t ring_ready_us(const struct ring *r, const struct ring_key *key)
+{
+	abort();
+}
+
+size_t ring_key_after(const struct ring *r, const struct ring_key *key,
+		      struct ring_after out[RING_AFTER_MAX])
+{
+	abort();
+}
+
+#pragma GCC diagnostic pop
+
 #endif

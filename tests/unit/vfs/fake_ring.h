@@ -23,7 +23,7 @@
 #include <string.h>
 
 #include "gossip/base/util.h"
-#include "ring/ring.h"
+#include "ring/queues.h"
 #include "tests/unit/vfs/fake_elections.h"
 
 enum {

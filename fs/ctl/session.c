@@ -1,0 +1,609 @@
+/* SPDX-License-Identifier: MIT */
+/* A key of a session goes one of these ways:
+ *
+ *   want -> key -> begin -> keep, give ... -> done
+ *               -> no begin for 5 s -> lost          (keys/worker.h)
+ *           ... -> forced, or moved by a path -> lost
+ *           ... -> release -> let -> done
+ *           ... -> the last close
+ *
+ * The results of one write are one request of the ring. */
+#include "fs/ctl/session.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/ctl/job.h"
+#include "fs/keys/attributes.h"
+#include "fs/keys/next.h"
+#include "fs/keys/worker.h"
+#include "gossip/base/util.h"
+
+#include <utlist.h>
+
+enum {
+	WANTS_MAX = 4096,
+	/* What a wanted key counts for in the quota: its note comes later. */
+	WANT_BYTES = RING_NOTE_MAX / 2,
+};
+
+struct session {
+	struct tree *tree;
+	struct stream *stream; /* NULL: closed, but requests are under way */
+	struct want *wants;
+	size_t n_wants, n_requests;
+	struct assignment *by_token;
+	bool is_stopping;
+};
+
+struct want {
+	struct session *session;
+	struct taker *taker;
+	struct want *prev, *next;
+};
+
+/* A key that a session has. */
+struct assignment {
+	uint64_t id, token;
+	struct session *session;
+	struct worker *worker;
+	bool is_settling;     /* its result is under way */
+	bool is_released;     /* the record `release` was sent */
+	UT_hash_handle hh;    /* in the session, by token */
+	UT_hash_handle by_id; /* in the tree, while it is the key's latest */
+	bool is_latest;
+};
+
+/* The operations of one write. */
+struct results {
+	struct session *session;
+	struct ring_request request;
+	size_t cap;
+};
+
+static const struct {
+	const char *word;
+	enum ring_op_type op;
+} endings[] = {
+	{"finish", RING_FINISH}, {"keep", RING_KEEP}, {"return", RING_RETURN},
+	{"let", RING_LET},	 {"give", RING_GIVE}, {"park", RING_PARK},
+	{"decline", RING_GIVE},
+};
+
+/* ---- Records for the worker ---- */
+
+static struct text *begin_record(struct session *s, const char *word)
+{
+	struct text *out = stream_output(s->stream);
+
+	text_puts(out, word);
+	return out;
+}
+
+static void end_record(struct text *out)
+{
+	text_puts(out, "\n");
+}
+
+static void send_token(struct session *s, const char *word, uint64_t token,
+		       const char *flag)
+{
+	struct text *out = begin_record(s, word);
+
+	record_add_number(out, "token", token);
+	if (flag != NULL)
+		record_add_number(out, flag, 1);
+	end_record(out);
+}
+
+static void send_done(struct session *s, uint64_t token, int rc, bool is_parked)
+{
+	struct text *out = begin_record(s, "done");
+
+	record_add_number(out, "token", token);
+	record_add_number(out, "errno", (uint64_t)-rc);
+	if (is_parked)
+		record_add_number(out, "parked", 1);
+	end_record(out);
+}
+
+static const struct ring_queue *queue_of(const struct session *s)
+{
+	static const struct ring_queue removed;
+	const struct ring_queue *q =
+		ring_queue_id(s->tree->ring, s->stream->queue);
+
+	return q != NULL ? q : &removed;
+}
+
+static void send_key(struct session *s, const struct ring_key *key)
+{
+	struct text *out = begin_record(s, "key"), facts = {0};
+
+	attributes_get(s->tree, key->id, "user.ring", &facts);
+	record_add_string(out, "key", key->name);
+	record_add_number(out, "token", key->token);
+	record_add_number(out, "id", key->id);
+	record_add_number(out, "attempt", ring_key_attempt(key));
+	if (ring_key_item(key) != key->name)
+		record_add_string(out, "item", ring_key_item(key));
+	record_add(out, "note", key->note, key->note_len);
+	record_add(out, "facts", facts.base, facts.len);
+	record_add_number(out, "waiting", queue_of(s)->n_waiting);
+	end_record(out);
+	text_finish(&facts);
+}
+
+static void send_policy(struct session *s)
+{
+	static const char *const names[RING_N_POLICIES] = {
+		"limit",   "rate",	 "paused", "attempts",
+		"backoff", "timeout_ms", "keep_s", "spread",
+	};
+	struct text *out = begin_record(s, "policy");
+
+	for (enum ring_policy p = 0; p < RING_N_POLICIES; p++)
+		record_add_number(out, names[p], queue_of(s)->policy[p]);
+	end_record(out);
+}
+
+static void send_counts(struct session *s, int rc)
+{
+	const struct ring_queue *q = queue_of(s);
+	struct text *out = begin_record(s, "counts");
+
+	record_add_number(out, "waiting", q->n_waiting);
+	record_add_number(out, "delayed", q->n_delayed);
+	record_add_number(out, "blocked", q->n_blocked);
+	record_add_number(out, "running", q->n_running);
+	record_add_number(out, "parked", q->n_parked);
+	if (rc != 0) /* they may be out of date */
+		record_add_number(out, "errno", (uint64_t)-rc);
+	end_record(out);
+}
+
+static void send_missed(struct session *s, const char *name, size_t len)
+{
+	struct text *out = begin_record(s, "missed");
+
+	record_add(out, "key", name, len);
+	end_record(out);
+}
+
+/* ---- Keys ---- */
+
+static struct assignment *find(const struct session *s, uint64_t token)
+{
+	struct assignment *a = NULL;
+
+	HASH_FIND(hh, s->by_token, &token, sizeof(token), a);
+	return a;
+}
+
+static struct assignment *latest_of(const struct tree *t, uint64_t id)
+{
+	struct assignment *a = NULL;
+
+	HASH_FIND(by_id, t->assignments, &id, sizeof(id), a);
+	return a;
+}
+
+static void supersede(struct tree *t, struct assignment *a)
+{
+	if (a == NULL || !a->is_latest)
+		return;
+	HASH_DELETE(by_id, t->assignments, a);
+	a->is_latest = false;
+}
+
+static struct assignment *assign(struct session *s, uint64_t id, uint64_t token)
+{
+	struct assignment *a = xcalloc(1, sizeof(*a));
+
+	*a = (struct assignment){
+		.id = id, .token = token, .session = s, .is_latest = true};
+	a->worker = worker_make(s->tree, id, token);
+	supersede(s->tree, latest_of(s->tree, id));
+	HASH_ADD(hh, s->by_token, token, sizeof(token), a);
+	HASH_ADD(by_id, s->tree->assignments, id, sizeof(id), a);
+	return a;
+}
+
+/* Forget a, and give its key back if the session still has it. */
+static void drop(struct session *s, struct assignment *a)
+{
+	supersede(s->tree, a);
+	HASH_DEL(s->by_token, a);
+	worker_end(a->worker);
+	free(a);
+}
+
+/* Tell the worker what others have done to its key. */
+static void review(struct assignment *a)
+{
+	struct session *s = a->session;
+	const struct ring_key *key = ring_find_id(s->tree->ring, a->id);
+
+	if (a->is_settling || s->stream == NULL)
+		return;
+	if (key == NULL || key->token != a->token ||
+	    !ring_key_is_running(key)) {
+		send_token(s, "lost", a->token, NULL);
+		drop(s, a);
+	} else if (key->state == RING_RELEASING && !a->is_released) {
+		a->is_released = true;
+		send_token(s, "release", a->token,
+			   key->flags & RING_FLAG_CANCELLED ? "cancelled"
+							    : NULL);
+	} else if (key->state != RING_RELEASING) {
+		a->is_released = false;
+	}
+}
+
+static void hand_out(struct session *s, const struct ring_key *key)
+{
+	send_key(s, key);
+	review(assign(s, key->id, key->token));
+}
+
+/* ---- Wanting ---- */
+
+static void want_free(struct session *s, struct want *w)
+{
+	DL_DELETE(s->wants, w);
+	s->n_wants--;
+	s->stream->n_bytes -= WANT_BYTES;
+	free(w);
+}
+
+static bool on_taken(void *data, const struct ring_key *key, int rc)
+{
+	struct want *w = data;
+	struct session *s = w->session;
+
+	want_free(s, w);
+	if (rc == 0) /* else the record `removed` tells */
+		hand_out(s, key);
+	return true;
+}
+
+static void add_want(struct session *s)
+{
+	struct want *w = xcalloc(1, sizeof(*w));
+	const struct taker_config config = {
+		.queue = s->stream->queue,
+		.uid = s->stream->uid,
+		.gid = s->stream->gid,
+		.on_taken = on_taken,
+		.data = w,
+	};
+
+	w->session = s;
+	w->taker = taker_start(s->tree, &config);
+	DL_APPEND(s->wants, w);
+	s->n_wants++;
+}
+
+static int want(struct session *s, uint64_t n)
+{
+	if (n > WANTS_MAX - s->n_wants ||
+	    stream_charge(s->stream, n * WANT_BYTES) != 0)
+		return -ENOSPC;
+	while (n-- > 0)
+		add_want(s);
+	return 0;
+}
+
+static void rest(struct session *s)
+{
+	while (s->wants != NULL) {
+		taker_cancel(s->wants->taker);
+		want_free(s, s->wants);
+	}
+}
+
+/* ---- Results ---- */
+
+static void on_took(struct session *s, const struct ring_op *op, int rc)
+{
+	const struct ring_key *key = ring_find_id(s->tree->ring, op->id);
+
+	if (rc == 0 && s->stream == NULL)
+		worker_end(worker_make(s->tree, op->id, op->got_token));
+	else if (rc == 0 && key != NULL && key->token == op->got_token)
+		hand_out(s, key);
+	else if (s->stream != NULL)
+		send_missed(s, op->name, strlen(op->name));
+}
+
+static void on_settled(struct session *s, const struct ring_op *op, int rc)
+{
+	const struct ring_key *key = ring_find_id(s->tree->ring, op->id);
+	struct assignment *a = find(s, op->token);
+
+	a->is_settling = false;
+	if (s->stream != NULL)
+		send_done(s, op->token, rc,
+			  key != NULL && key->state == RING_PARKED);
+	if (rc == 0 || rc == -ENOENT || s->stream == NULL)
+		drop(s, a);
+	else
+		review(a);
+}
+
+static void on_results(struct ring_request *request)
+{
+	struct results *results = request->data;
+	struct session *s = results->session;
+
+	for (size_t i = 0; i < request->n_ops; i++) {
+		const struct ring_op *op = &request->ops[i];
+		int rc = request->rc != 0 ? request->rc : op->rc;
+
+		if (op->type == RING_TAKE)
+			on_took(s, op, rc);
+		else if (!call_is_barrier(op))
+			on_settled(s, op, rc);
+		else if (s->stream != NULL)
+			send_counts(s, request->rc);
+		if (op->type == RING_TAKE)
+			free((char *)op->name);
+	}
+	free(request->ops);
+	free(results);
+	if (--s->n_requests == 0 && s->stream == NULL)
+		free(s);
+}
+
+static void submit(struct session *s, struct results **results)
+{
+	if (*results == NULL)
+		return;
+	s->n_requests++;
+	ring_submit(s->tree->ring, boot_ms(), &(*results)->request);
+	*results = NULL;
+}
+
+static void add_op(struct session *s, struct results **results,
+		   struct ring_op op)
+{
+	struct results *r = *results;
+
+	if (r == NULL) {
+		r = *results = xcalloc(1, sizeof(*r));
+		r->session = s;
+		r->request = (struct ring_request){.cb = on_results, .data = r};
+	}
+	if (r->request.n_ops == r->cap) {
+		r->cap = 2 * r->cap + 1;
+		r->request.ops = xrealloc(r->request.ops, r->cap * sizeof(op));
+	}
+	op.uid = s->stream->uid;
+	op.gid = s->stream->gid;
+	op.as_owner = tree_is_owner(s->tree, op.uid);
+	r->request.ops[r->request.n_ops++] = op;
+	if (r->request.n_ops == RING_OPS_MAX)
+		submit(s, results);
+}
+
+static void settle(struct session *s, const struct record *r,
+		   enum ring_op_type type, struct results **results)
+{
+	struct ring_op op = {.type = type, .token = record_number(r, "token")};
+	struct assignment *a = find(s, op.token);
+	const struct ring_key *key =
+		a != NULL ? ring_find_id(s->tree->ring, a->id) : NULL;
+	struct span why = record_get(r, "why");
+	int rc = why.len > RING_ERROR_MAX ? -EFBIG : job_put_outcome(r, &op);
+
+	if (key == NULL || a->is_settling)
+		rc = key == NULL ? -ENOENT : -EBUSY;
+	if (rc != 0) {
+		send_done(s, op.token, rc, false);
+		return;
+	}
+	op.name = key->name;
+	op.args.is_excused = record_is(r, "decline");
+	op.id = key->id;
+	if (type == RING_GIVE || type == RING_PARK) {
+		op.note = why.at;
+		op.note_len = (uint32_t)why.len;
+	}
+	a->is_settling = true;
+	add_op(s, results, op);
+}
+
+static void take(struct session *s, const struct record *r,
+		 struct results **results)
+{
+	struct span wanted = record_get(r, "key");
+	char *name = wanted.len > 0 ? span_copy(wanted) : xstrdup("");
+	const struct ring *ring = s->tree->ring;
+	const struct ring_key *key =
+		strlen(name) == wanted.len
+			? ring_find_in(ring, s->stream->queue, name)
+			: NULL;
+
+	if (key != NULL && !ring_key_is_once(key)) {
+		add_op(s, results,
+		       (struct ring_op){.type = RING_TAKE,
+					.name = name,
+					.id = key->id,
+					.token = key->token});
+		return;
+	}
+	send_missed(s, wanted.at, wanted.len);
+	free(name);
+}
+
+static int begin_work(struct session *s, uint64_t token, pid_t tid)
+{
+	struct assignment *a = find(s, token);
+
+	if (a != NULL && !a->is_settling && worker_begin(a->worker, tid))
+		return 0;
+	if (a != NULL && a->is_settling)
+		return -ESTALE;
+	send_token(s, "lost", token, NULL);
+	if (a != NULL)
+		drop(s, a);
+	return -ESTALE;
+}
+
+static int carry_out(struct session *s, const struct call *c,
+		     const struct record *r, struct results **results)
+{
+	for (size_t i = 0; i < sizeof(endings) / sizeof(endings[0]); i++)
+		if (record_is(r, endings[i].word)) {
+			settle(s, r, endings[i].op, results);
+			return 0;
+		}
+	if (record_is(r, "want"))
+		return want(s, record_number(r, "n"));
+	if (record_is(r, "begin"))
+		return begin_work(s, record_number(r, "token"), c->pid);
+	if (record_is(r, "rest"))
+		rest(s);
+	else if (record_is(r, "take"))
+		take(s, r, results);
+	else if (record_is(r, "count"))
+		add_op(s, results, call_barrier());
+	else
+		return -EINVAL;
+	return 0;
+}
+
+/* ---- The stream ---- */
+
+/* All records are carried out. The result is the first error. */
+static int write_records(struct stream *stream, const struct call *c,
+			 struct span *input)
+{
+	struct results *results = NULL;
+	struct record r;
+	int first = 0;
+
+	while (record_take(input, &r) == 1) {
+		int rc = carry_out(stream->data, c, &r, &results);
+
+		first = first != 0 ? first : rc;
+	}
+	submit(stream->data, &results);
+	return first;
+}
+
+static void on_change(struct tree *t, const struct ring_change *change)
+{
+	struct assignment *a = latest_of(t, change->key->id);
+
+	if (a != NULL)
+		review(a);
+}
+
+static void on_news(struct stream *stream,
+		    const struct ring_queue_change *change)
+{
+	struct session *s = stream->data;
+	struct ring_status status;
+
+	if (change != NULL) {
+		if (change->news == RING_QUEUE_REMOVED)
+			end_record(begin_record(s, "removed"));
+		else
+			send_policy(s);
+		return;
+	}
+	/* Keys that were hidden for want of a lease may be gone unreported. */
+	for (struct assignment *a = s->by_token, *next = NULL; a; a = next) {
+		next = a->hh.next;
+		review(a);
+	}
+	ring_status(s->tree->ring, &status);
+	if (status.health == RING_STOPPING && !s->is_stopping)
+		end_record(begin_record(s, "stopping"));
+	s->is_stopping = status.health == RING_STOPPING;
+}
+
+static struct session *make(struct stream *stream)
+{
+	struct session *s = xcalloc(1, sizeof(*s));
+
+	*s = (struct session){.tree = stream->tree, .stream = stream};
+	stream->data = s;
+	return s;
+}
+
+static int begin(struct stream *stream)
+{
+	if (tree_queue_name(stream->tree, stream->queue) == NULL)
+		return stream->queue == RING_TOP ? -EINVAL : -ENOENT;
+	send_policy(make(stream));
+	on_news(stream, NULL);
+	return 0;
+}
+
+static void end(struct stream *stream)
+{
+	struct session *s = stream->data;
+
+	rest(s);
+	s->stream = NULL;
+	for (struct assignment *a = s->by_token, *next = NULL; a; a = next) {
+		next = a->hh.next;
+		if (!a->is_settling)
+			drop(s, a);
+	}
+	if (s->n_requests == 0)
+		free(s);
+}
+
+static void save(const struct stream *stream, struct buf *out)
+{
+	const struct session *s = stream->data;
+
+	buf_u32(out, (uint32_t)s->n_wants);
+	buf_u32(out, HASH_COUNT(s->by_token));
+	for (const struct assignment *a = s->by_token; a; a = a->hh.next) {
+		buf_u64(out, a->id);
+		buf_u64(out, a->token);
+		buf_u8(out, worker_has_begun(a->worker));
+		buf_u8(out, a->is_released);
+	}
+}
+
+static void load(struct stream *stream, struct bytes_in *in)
+{
+	struct session *s = make(stream);
+
+	for (uint64_t n = least(bytes_u32(in), WANTS_MAX); n > 0; n--)
+		add_want(s);
+	stream->n_bytes = s->n_wants * WANT_BYTES;
+	for (uint32_t n = bytes_u32(in); n > 0 && !in->bad; n--) {
+		uint64_t id = bytes_u64(in);
+		struct assignment *a = assign(s, id, bytes_u64(in));
+
+		if (bytes_u8(in) != 0)
+			worker_begin(a->worker, 0);
+		a->is_released = bytes_u8(in) != 0;
+	}
+}
+
+static bool is_busy(const struct stream *stream)
+{
+	const struct session *s = stream->data;
+
+	return s->n_requests > 0;
+}
+
+const struct stream_form session_form = {
+	.line = "worker\n",
+	.begin = begin,
+	.write = write_records,
+	.end = end,
+	.on_change = on_change,
+	.on_news = on_news,
+	.save = save,
+	.load = load,
+	.is_busy = is_busy,
+};

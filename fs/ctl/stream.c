@@ -1,0 +1,223 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/ctl/stream.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/vfs/bounds.h"
+#include "fs/vfs/save.h"
+#include "gossip/base/util.h"
+
+#include <utlist.h>
+
+struct streams {
+	struct stream *all;
+	struct stream *due; /* their output has grown in this turn */
+};
+
+static struct stream *first_of(const struct tree *t)
+{
+	return t->streams != NULL ? t->streams->all : NULL;
+}
+
+static struct stream *make(struct tree *t, struct handle *h,
+			   const struct stream_form *form)
+{
+	struct stream *s = xcalloc(1, sizeof(*s));
+
+	*s = (struct stream){
+		.form = form, .tree = t, .handle = h, .uid = h->uid};
+	if (t->streams == NULL)
+		t->streams = xcalloc(1, sizeof(*t->streams));
+	DL_APPEND(t->streams->all, s);
+	return s;
+}
+
+static void destroy(struct stream *s)
+{
+	struct streams *streams = s->tree->streams;
+
+	if (s->is_due)
+		DL_DELETE2(streams->due, s, prev_due, next_due);
+	DL_DELETE(streams->all, s);
+	text_finish(&s->input);
+	free(s);
+}
+
+struct text *stream_output(struct stream *s)
+{
+	if (!s->is_due)
+		DL_APPEND2(s->tree->streams->due, s, prev_due, next_due);
+	s->is_due = true;
+	return &s->handle->text;
+}
+
+int stream_charge(struct stream *s, size_t n)
+{
+	int rc = handle_charge(s->tree, s->handle,
+			       s->handle->text.len + s->input.len + s->n_bytes +
+				       n);
+
+	if (rc == 0)
+		s->n_bytes += n;
+	return rc;
+}
+
+int stream_begin(const struct call *c, const struct stream_form *form,
+		 struct stream **out)
+{
+	struct stream *s = make(c->tree, c->handle, form);
+	struct text before = c->handle->text;
+
+	s->queue = c->queue;
+	s->gid = c->gid;
+	c->handle->text = (struct text){0};
+	int rc = form->begin(s);
+
+	if (rc != 0) {
+		text_finish(&c->handle->text);
+		c->handle->text = before;
+		destroy(s);
+		return rc;
+	}
+	text_finish(&before);
+	*out = s;
+	return 0;
+}
+
+int stream_write(struct stream *s, const struct call *c, struct span bytes)
+{
+	struct record r;
+
+	if (s->handle->text.len - s->at > BATCH_BYTES_MAX ||
+	    stream_charge(s, 0) != 0)
+		return -ENOSPC;
+	if (bytes.len == 0)
+		return 0;
+	text_add(&s->input, bytes.at, bytes.len);
+	struct span rest = {s->input.base, s->input.len};
+	int rc = s->form->write(s, c, &rest);
+	struct span ahead = rest;
+
+	if (record_take(&ahead, &r) != 0) {
+		rc = rc != 0 ? rc : -EINVAL;
+		rest.len = 0;
+	}
+	memmove(s->input.base, rest.at, rest.len);
+	s->input.len = rest.len;
+	return rc;
+}
+
+static void give(struct stream *s, struct call *c)
+{
+	struct text *output = &s->handle->text;
+	size_t n = least(c->size, output->len - s->at);
+
+	call_reply_bytes(c, output->base + s->at, n);
+	s->at += n;
+	if (s->at < output->len - s->at)
+		return;
+	memmove(output->base, output->base + s->at, output->len - s->at);
+	output->len -= s->at;
+	s->at = 0;
+	if (output->len == 0)
+		text_finish(output);
+}
+
+static struct call *take_reader(struct stream *s)
+{
+	struct call *c = s->reader;
+
+	s->reader = NULL;
+	call_go_on(c);
+	return c;
+}
+
+static void on_left(void *stream)
+{
+	call_reply(take_reader(stream), 0);
+}
+
+void stream_read(struct stream *s, struct call *c, size_t size)
+{
+	c->size = size;
+	if (s->reader != NULL) {
+		call_reply(c, -EBUSY);
+	} else if (s->at < s->handle->text.len) {
+		give(s, c);
+	} else if (c->fi.flags & O_NONBLOCK) {
+		call_reply(c, -EAGAIN);
+	} else {
+		s->reader = c;
+		call_wait_long(c, on_left, s);
+	}
+}
+
+void stream_end(struct stream *s)
+{
+	if (s == NULL)
+		return;
+	s->form->end(s);
+	destroy(s);
+}
+
+void stream_save(const struct stream *s, struct buf *out)
+{
+	buf_u32(out, s->queue);
+	buf_u32(out, s->gid);
+	buf_u64(out, s->at);
+	tree_save_text(&s->input, out);
+	s->form->save(s, out);
+}
+
+struct stream *stream_load(struct tree *t, struct handle *h,
+			   const struct stream_form *form, struct bytes_in *in)
+{
+	struct stream *s = make(t, h, form);
+
+	s->queue = bytes_u32(in);
+	s->gid = bytes_u32(in);
+	s->at = least(bytes_u64(in), h->text.len);
+	tree_load_text(&s->input, in);
+	form->load(s, in);
+	return s;
+}
+
+void streams_on_status(struct tree *t)
+{
+	for (struct stream *s = first_of(t); s != NULL; s = s->next)
+		s->form->on_news(s, NULL);
+}
+
+void streams_on_queue(struct tree *t, const struct ring_queue_change *change)
+{
+	for (struct stream *s = first_of(t); s != NULL; s = s->next)
+		if (s->queue == change->id)
+			s->form->on_news(s, change);
+}
+
+void streams_flush(struct tree *t)
+{
+	while (t->streams != NULL && t->streams->due != NULL) {
+		struct stream *s = t->streams->due;
+
+		DL_DELETE2(t->streams->due, s, prev_due, next_due);
+		s->is_due = false;
+		if (s->reader != NULL && s->at < s->handle->text.len)
+			give(s, take_reader(s));
+	}
+}
+
+bool streams_are_busy(const struct tree *t)
+{
+	for (const struct stream *s = first_of(t); s != NULL; s = s->next)
+		if (s->form->is_busy != NULL && s->form->is_busy(s))
+			return true;
+	return false;
+}
+
+void streams_finish(struct tree *t)
+{
+	free(t->streams);
+}

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: MIT */
+/* The extended attributes of a key, as ringfs-tree(5) names them. Thread: the
+ * loop. */
+#ifndef FS_KEYS_ATTRIBUTES_H
+#define FS_KEYS_ATTRIBUTES_H
+
+#include "fs/vfs/vfs.h"
+
+#define ATTRIBUTE_PREFIX "user.ring."
+
+/* Return what follows ATTRIBUTE_PREFIX in name; "" if it has another one. */
+const char *attributes_word(const char *name);
+
+/* Add a time as `date -d @...` reads it. */
+void attributes_put_time(struct text *out, uint64_t us);
+
+/* For struct files. Setting one replies: 0; EOPNOTSUPP, EINVAL, E2BIG, and the
+ * errors of RING_SET. */
+extern const char *const attributes_names[];
+int attributes_get(struct tree *t, uint64_t id, const char *name,
+		   struct text *out);
+void attributes_set(struct call *c, const char *value, size_t len);
+
+/* The attributes that a user has set, before the ring has them. Start from {0};
+ * attributes_finish() releases them. */
+struct attributes {
+	uint8_t sets; /* enum ring_attribute */
+	int16_t priority;
+	uint64_t at_us;
+	struct text after, item; /* as in struct ring_args */
+};
+
+/* Set the attribute word of a key of queue. An `after` is added to those that a
+ * has. 0; otherwise a is unchanged: -EOPNOTSUPP, there is no such attribute;
+ * -EINVAL; -E2BIG, the item is too long, or the dependencies are too many. */
+int attributes_parse(struct attributes *a, uint32_t queue, const char *word,
+		     const char *value, size_t len);
+
+/* Lend a to an operation. */
+void attributes_lend(const struct attributes *a, struct ring_args *args);
+void attributes_finish(struct attributes *a);
+
+#endif

@@ -1,0 +1,575 @@
+/* SPDX-License-Identifier: MIT */
+/* The kernel locks a directory during a CREATE (fuse 5). So that producers can
+ * share commits, a new file in the submit/ of a queue is only a draft, and these
+ * calls bring the ring up to date, and wait for it:
+ *
+ *   write, truncation    the key with its note and attributes; or a newer note
+ *   change of times      the key, as by touch(1)
+ *   close of any copy    the key, if there is none yet; its note is whole
+ *   a new attribute      only if the key exists; else it goes with the key
+ *
+ * The last close, for which nobody can wait, lets the key join its queue. It
+ * withdraws the key instead if a part was refused, or the writer was killed.
+ *
+ * If the node dies before that, the key is offered unless it is RING_FLAG_PARTIAL.
+ * It is so while more of the note is likely to come: before the first write,
+ * since a shell closes a copy of the file then; and from the second write, or a
+ * full buffer, to the next close. A single short write cannot wait for the close
+ * to confirm it, because bash ignores errors of that. */
+#include "fs/keys/draft.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/keys/attributes.h"
+#include "fs/keys/dirs.h"
+#include "fs/keys/keyfile.h"
+#include "fs/keys/maker.h"
+#include "fs/vfs/errand.h"
+#include "fs/vfs/save.h"
+#include "gossip/base/util.h"
+
+#include <utlist.h>
+
+#define BUFFER_BYTES 4096 /* programs write in multiples of this */
+
+/* A call that waits for the ring. */
+struct waiter {
+	struct call *call;
+	bool brings_data; /* the submission is incomplete without it */
+	struct waiter *next;
+};
+
+/* All bytes of it are the key of a hash. */
+struct draft_name {
+	uint32_t queue;
+	char name[RING_NAME_MAX + 1];
+};
+
+struct draft {
+	struct tree *tree;
+	uint64_t id;
+	struct draft_name is;
+	struct handle *handle; /* its text is the note; NULL: closed */
+	uid_t uid;
+	gid_t gid;
+	pid_t tid; /* of its creator */
+	uint64_t
+		writer; /* the lock owner of the last write; 0: there was none */
+	struct attributes attributes; /* those that were not sent yet */
+
+	uint64_t key_id; /* 0: the ring has no key yet */
+	bool is_partial;
+	bool is_dirty;	/* the note or is_partial was not sent yet */
+	bool is_torn;	/* the last call that brought data was interrupted */
+	bool is_killed; /* the last close was the death of its writer */
+	int error;	/* the ring has refused a part; all later calls fail */
+
+	struct waiter
+		*sent; /* for the request under way; NULL: there is none */
+	struct waiter *waiting; /* for the next one */
+	struct ring_op ops[2];
+	struct ring_request request;
+	UT_hash_handle hh, by_name;
+};
+
+struct drafts {
+	struct draft *by_id, *by_name;
+};
+
+static struct drafts *drafts_of(const struct tree *t)
+{
+	return t->data[TREE_DRAFT];
+}
+
+static struct draft *find(const struct tree *t, uint64_t id)
+{
+	struct draft *d = NULL;
+
+	HASH_FIND(hh, drafts_of(t)->by_id, &id, sizeof(id), d);
+	return d;
+}
+
+static struct draft_name name_in(uint32_t queue, const char *name)
+{
+	struct draft_name is = {.queue = queue};
+
+	memcpy(is.name, name, strnlen(name, RING_NAME_MAX));
+	return is;
+}
+
+static struct draft *add(struct tree *t, struct handle *h, uint32_t queue,
+			 const char *name)
+{
+	struct draft *d = xcalloc(1, sizeof(*d));
+
+	d->tree = t;
+	d->id = h->id;
+	d->is = name_in(queue, name);
+	d->handle = h;
+	d->uid = h->uid;
+	h->data = d;
+	HASH_ADD(hh, drafts_of(t)->by_id, id, sizeof(d->id), d);
+	HASH_ADD(by_name, drafts_of(t)->by_name, is, sizeof(d->is), d);
+	return d;
+}
+
+/* Offer or withdraw the key, and release d. */
+static void end(struct draft *d)
+{
+	struct tree *t = d->tree;
+	bool is_whole = d->error == 0 && !d->is_torn && !d->is_killed;
+	const struct ring_op op = {
+		.type = is_whole ? RING_OFFER : RING_FINISH,
+		.name = d->is.name,
+		.id = d->key_id,
+		.as_owner = true,
+	};
+
+	if (d->key_id != 0 && !t->draining) {
+		errand_run(t, &op, NULL);
+		if (is_whole)
+			maker_close(t, maker_add(t, d->key_id, d->tid));
+	}
+	HASH_DELETE(hh, drafts_of(t)->by_id, d);
+	attributes_finish(&d->attributes);
+	free(d);
+}
+
+/* ---- Committing ---- */
+
+static void answer(struct draft *d, struct waiter *w, int rc)
+{
+	for (struct waiter *next = NULL; w != NULL; w = next) {
+		next = w->next;
+		if (w->brings_data)
+			d->is_torn = w->call->req == NULL;
+		call_go_on(w->call);
+		call_reply(w->call, rc);
+		free(w);
+	}
+}
+
+static void on_answer(struct ring_request *request);
+
+static bool has_news(const struct draft *d)
+{
+	return d->is_dirty || d->attributes.sets != 0;
+}
+
+static void send_news(struct draft *d)
+{
+	const struct ring_op about = {
+		.name = d->is.name,
+		.id = d->key_id,
+		.uid = d->uid,
+		.gid = d->gid,
+		.as_owner = tree_is_owner(d->tree, d->uid),
+	};
+	struct ring_op *op = d->ops;
+
+	*op = about;
+	if (d->is_dirty) {
+		op->type = d->key_id == 0 ? RING_SUBMIT : RING_NOTE;
+		op->note = d->handle->text.base;
+		op->note_len = (uint32_t)d->handle->text.len;
+		op->args.flags = d->is_partial ? RING_FLAG_PARTIAL : 0;
+	}
+	if (d->key_id == 0) {
+		op->args.queue = d->is.queue;
+		attributes_lend(&d->attributes, &op->args);
+	} else if (d->attributes.sets != 0) {
+		op += d->is_dirty;
+		*op = about;
+		op->type = RING_SET;
+		op->args.sets = d->attributes.sets;
+		attributes_lend(&d->attributes, &op->args);
+	}
+	d->request = (struct ring_request){.ops = d->ops,
+					   .n_ops = (size_t)(op - d->ops) + 1,
+					   .cb = on_answer,
+					   .data = d};
+	ring_submit(d->tree->ring, boot_ms(), &d->request);
+	attributes_finish(&d->attributes);
+	d->is_dirty = false;
+	d->sent = d->waiting;
+	d->waiting = NULL;
+}
+
+static void on_answer(struct ring_request *request)
+{
+	struct draft *d = request->data;
+	struct waiter *sent = d->sent;
+	bool is_needed = d->key_id == 0;
+	int rc = request->rc;
+
+	for (size_t i = 0; rc == 0 && i < request->n_ops; i++)
+		rc = d->ops[i].rc;
+	if (d->key_id == 0 && rc == 0)
+		d->key_id = d->ops[0].got_id;
+	else if (d->key_id != 0 && rc == -ENOENT)
+		rc = -ESTALE;
+	/* A close that only confirms the note must not withdraw the key if it
+	 * fails: bash has reported success by then. */
+	for (const struct waiter *w = sent; w != NULL; w = w->next)
+		is_needed |= w->brings_data;
+	if (is_needed && d->error == 0)
+		d->error = rc;
+	d->sent = NULL;
+	answer(d, sent, rc);
+	if (d->waiting != NULL && d->error == 0 && has_news(d) &&
+	    d->handle != NULL && !d->tree->draining) {
+		send_news(d);
+		return;
+	}
+	answer(d, d->waiting, d->error != 0 ? d->error : rc);
+	d->waiting = NULL;
+	if (d->handle == NULL)
+		end(d);
+}
+
+/* The caller was interrupted. The request goes on. */
+static void on_left(void *data)
+{
+	(void)data;
+}
+
+/* Answer c when the ring has all of d. */
+static void commit(struct draft *d, struct call *c, bool brings_data)
+{
+	if (d->error != 0 || (d->sent == NULL && !has_news(d))) {
+		call_reply(c, d->error);
+		return;
+	}
+	if (c->tree->draining) {
+		call_reply(c, -EROFS);
+		return;
+	}
+	struct waiter *w = xcalloc(1, sizeof(*w));
+
+	*w = (struct waiter){.call = c, .brings_data = brings_data};
+	LL_APPEND(d->waiting, w);
+	if (d->sent == NULL)
+		send_news(d);
+	call_wait(c, on_left, d);
+}
+
+static void set_partial(struct draft *d, bool is_partial)
+{
+	d->is_dirty |= d->is_partial != is_partial;
+	d->is_partial = is_partial;
+}
+
+/* ---- Names ---- */
+
+/* Return why the ring would refuse a new key, as far as this node knows. */
+static int refusal(const struct call *c)
+{
+	struct ring_status status;
+
+	if (tree_queue_name(c->tree, c->queue) == NULL)
+		return -ENOENT;
+	if (ring_find_in(c->tree->ring, c->queue, c->name) != NULL)
+		return -EEXIST;
+	ring_status(c->tree->ring, &status);
+	if (status.health == RING_READY)
+		return 0;
+	if (status.health == RING_JOINING)
+		return -EAGAIN;
+	return status.health == RING_FULL ? -ENOSPC : -EROFS;
+}
+
+void draft_create(struct call *c)
+{
+	int rc = refusal(c);
+
+	if (rc == 0) {
+		c->dir = &dir_draft;
+		c->files = c->handle->files = dir_draft.files;
+		c->id = c->handle->id = ++c->tree->last_serial;
+		struct draft *d = add(c->tree, c->handle, c->queue, c->name);
+
+		d->gid = c->gid;
+		d->tid = c->pid;
+		d->is_dirty = d->is_partial = true;
+	}
+	call_reply(c, rc);
+}
+
+fuse_ino_t draft_lookup(struct tree *t, const struct node *at, const char *name,
+			pid_t tid)
+{
+	struct draft_name is = name_in(at->queue, name);
+	const struct draft *d = NULL;
+
+	(void)tid;
+	HASH_FIND(by_name, drafts_of(t)->by_name, &is, sizeof(is), d);
+	return d != NULL ? tree_ino_of(TREE_DRAFT, d->id) : 0;
+}
+
+/* ---- The file ---- */
+
+static int attr(struct tree *t, uint64_t id, struct stat *st)
+{
+	const struct draft *d = find(t, id);
+
+	if (d == NULL || d->handle == NULL)
+		return -ENOENT;
+	st->st_uid = d->uid;
+	st->st_gid = d->gid;
+	st->st_size = (off_t)d->handle->text.len;
+	return 0;
+}
+
+static void open_again(struct call *c)
+{
+	call_reply(c,
+		   (c->fi.flags & O_ACCMODE) == O_RDONLY ? -ENOENT : -EEXIST);
+}
+
+/* Truncate the note, or extend it with zeros. A refusal is kept in d. */
+static void resize(struct draft *d, uint64_t len)
+{
+	static const char zeros[RING_NOTE_MAX];
+	struct text *note = &d->handle->text;
+
+	if (d->error == 0)
+		d->error = len > RING_NOTE_MAX
+				   ? -EFBIG
+				   : handle_charge(d->tree, d->handle, len);
+	if (d->error != 0 || len == note->len)
+		return;
+	if (len > note->len)
+		text_add(note, zeros, len - note->len);
+	note->len = len;
+	d->is_dirty = true;
+}
+
+static void write_note(struct call *c, const char *bytes, size_t n, off_t off)
+{
+	struct draft *d = c->handle->data;
+	struct text *note = &c->handle->text;
+
+	if ((uint64_t)off + n > note->len)
+		resize(d, (uint64_t)off + n);
+	if (d->error == 0 && n > 0) {
+		memcpy(note->base + off, bytes, n);
+		d->is_partial = d->writer != 0 || n % BUFFER_BYTES == 0;
+		d->is_dirty = true;
+		d->writer = c->fi.lock_owner | 1;
+	}
+	commit(d, c, true);
+}
+
+static void set_attr(struct call *c, const struct stat *st, int to_set)
+{
+	struct draft *d = find(c->tree, c->id);
+
+	if (d == NULL || d->handle == NULL) {
+		call_reply(c, -ESTALE);
+	} else if (to_set & FUSE_SET_ATTR_SIZE && c->handle != NULL) {
+		resize(d, (uint64_t)st->st_size);
+		commit(d, c, true);
+	} else if (!(to_set & (FUSE_SET_ATTR_SIZE | KEYFILE_TIMES))) {
+		call_reply(c, 0);
+	} else if (to_set & FUSE_SET_ATTR_SIZE || c->pid != d->tid) {
+		call_reply(c,
+			   -EEXIST); /* a second touch has not submitted it */
+	} else {
+		set_partial(d, false);
+		commit(d, c, false);
+	}
+}
+
+/* Read the beginning of /proc/TID/name into text. */
+static bool read_proc(pid_t tid, const char *name, char *text, size_t size)
+{
+	snprintf(text, size, "/proc/%d/%s", (int)tid, name);
+	int fd = open(text, O_RDONLY | O_CLOEXEC);
+	ssize_t n = fd < 0 ? -1 : read(fd, text, size - 1);
+
+	if (fd >= 0)
+		close(fd);
+	text[n > 0 ? n : 0] = '\0';
+	return n > 0;
+}
+
+/* Return whether the thread tid closes its files because a signal has killed it.
+ * Reading `stat` waits for an execve(2) of the process, which may wait for us
+ * (fuse 1). So `statm` comes first: a process that ends has no memory left. */
+static bool is_dying(pid_t tid)
+{
+	enum {
+		EXIT_CODE_FIELD = 52,
+		SIGNAL_MASK = 0x7f
+	};
+	char text[2048];
+
+	if (tid == 0 || !read_proc(tid, "statm", text, sizeof(text)) ||
+	    text[0] != '0' || !read_proc(tid, "stat", text, sizeof(text)))
+		return false;
+	const char *field = strrchr(text, ')'); /* the end of the second one */
+
+	for (int i = 2; field != NULL && i < EXIT_CODE_FIELD; i++)
+		field = strchr(field + 1, ' ');
+	return field != NULL && (strtol(field, NULL, 10) & SIGNAL_MASK) != 0;
+}
+
+static void flush(struct call *c)
+{
+	struct draft *d = c->handle->data;
+	bool is_writer = d->writer != 0 ? d->writer == (c->fi.lock_owner | 1)
+					: d->key_id == 0 || c->pid == d->tid;
+
+	/* The death of a child that has merely inherited the file is harmless. */
+	d->is_killed = is_writer && is_dying(c->pid);
+	if (d->is_killed) {
+		call_reply(c, 0);
+		return;
+	}
+	if (d->writer != 0)
+		set_partial(d, false);
+	commit(d, c, false);
+}
+
+static int sync_note(struct tree *t, struct handle *h)
+{
+	const struct draft *d = h->data;
+
+	(void)t;
+	return d->error;
+}
+
+static int get_xattr(struct tree *t, uint64_t id, const char *name,
+		     struct text *out)
+{
+	const struct draft *d = find(t, id);
+
+	return d != NULL && d->key_id != 0
+		       ? attributes_get(t, d->key_id, name, out)
+		       : -ENODATA;
+}
+
+static void set_xattr(struct call *c, const char *value, size_t len)
+{
+	struct draft *d = find(c->tree, c->id);
+
+	if (d == NULL || d->handle == NULL) {
+		call_reply(c, -ESTALE);
+		return;
+	}
+	const char *word = attributes_word(c->name);
+	struct text after = d->attributes.after;
+	bool replaces = strcmp(word, "after") == 0;
+
+	if (replaces)
+		d->attributes.after = (struct text){0};
+	int rc =
+		attributes_parse(&d->attributes, d->is.queue, word, value, len);
+
+	if (replaces)
+		text_finish(rc == 0 ? &after : &d->attributes.after);
+	if (replaces && rc != 0)
+		d->attributes.after = after;
+	if (rc == 0 && (d->key_id != 0 || d->sent != NULL))
+		commit(d, c, true);
+	else
+		call_reply(c, rc != 0 ? rc : d->error);
+}
+
+static void release(struct tree *t, struct handle *h)
+{
+	struct draft *d = h->data;
+
+	if (d == NULL) /* a second open, which was refused */
+		return;
+	d->handle = NULL;
+	HASH_DELETE(by_name, drafts_of(t)->by_name, d);
+	if (d->sent == NULL)
+		end(d);
+}
+
+/* No request is under way now, since its callers would wait. */
+static void save(struct tree *t, const struct handle *h, struct buf *out)
+{
+	const struct draft *d = h->data;
+
+	(void)t;
+	buf_u32(out, d->is.queue);
+	buf_string(out, d->is.name);
+	buf_u32(out, d->gid);
+	buf_u32(out, (uint32_t)d->tid);
+	buf_u64(out, d->writer);
+	buf_u64(out, d->key_id);
+	buf_u8(out, d->is_partial);
+	buf_u8(out, d->is_dirty);
+	buf_u8(out, d->is_torn);
+	buf_u8(out, d->is_killed);
+	buf_u32(out, (uint32_t)-d->error);
+	buf_u8(out, d->attributes.sets);
+	buf_u16(out, (uint16_t)d->attributes.priority);
+	buf_u64(out, d->attributes.at_us);
+	tree_save_text(&d->attributes.after, out);
+	tree_save_text(&d->attributes.item, out);
+}
+
+static void load(struct tree *t, struct handle *h, struct bytes_in *in)
+{
+	uint32_t queue = bytes_u32(in);
+	char *name = buf_string_of(in);
+	struct draft *d = add(t, h, queue, name);
+
+	free(name);
+	d->gid = bytes_u32(in);
+	d->tid = (pid_t)bytes_u32(in);
+	d->writer = bytes_u64(in);
+	d->key_id = bytes_u64(in);
+	d->is_partial = bytes_u8(in) != 0;
+	d->is_dirty = bytes_u8(in) != 0;
+	d->is_torn = bytes_u8(in) != 0;
+	d->is_killed = bytes_u8(in) != 0;
+	d->error = -(int)bytes_u32(in);
+	d->attributes.sets = bytes_u8(in);
+	d->attributes.priority = (int16_t)bytes_u16(in);
+	d->attributes.at_us = bytes_u64(in);
+	tree_load_text(&d->attributes.after, in);
+	tree_load_text(&d->attributes.item, in);
+}
+
+static void init(struct tree *t)
+{
+	*tree_data(t, TREE_DRAFT) = xcalloc(1, sizeof(struct drafts));
+}
+
+static void finish(struct tree *t)
+{
+	free(drafts_of(t));
+}
+
+static const struct files draft_files = {
+	.attr = attr,
+	.open = open_again,
+	.write = write_note,
+	.setattr = set_attr,
+	.fsync = sync_note,
+	.flush = flush,
+	.release = release,
+	.save = save,
+	.load = load,
+	.xattr = get_xattr,
+	.set_xattr = set_xattr,
+};
+
+/* In the table only for the node ids of drafts; not shown. */
+const struct dir dir_draft = {
+	.which = TREE_DRAFT,
+	.name = "Q/draft",
+	.level = RING_QUEUES_LEVEL,
+	.flags = DIR_NOT_AT_TOP,
+	.files = &draft_files,
+	.init = init,
+	.finish = finish,
+};

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: MIT */
+/* Files in the submit/ of a queue, while they are open. Thread: the loop. */
+#ifndef FS_KEYS_DRAFT_H
+#define FS_KEYS_DRAFT_H
+
+#include "fs/vfs/vfs.h"
+
+/* For the struct dir of submit/. Creating replies at once: 0; EEXIST, ENOENT,
+ * EROFS, ENOSPC, EAGAIN. */
+void draft_create(struct call *c);
+fuse_ino_t draft_lookup(struct tree *t, const struct node *at, const char *name,
+			pid_t tid);
+
+#endif

@@ -1,0 +1,338 @@
+/* SPDX-License-Identifier: MIT */
+/* queues/: a directory for each queue, whose attributes are its policy; and
+ * status/ in each of them. The id of an entry of queues/ is that of its queue. */
+#include "fs/keys/dirs.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/keys/attributes.h"
+#include "gossip/base/name.h"
+#include "gossip/base/textfile.h"
+#include "gossip/base/util.h"
+
+static int lookup(struct tree *t, const struct node *at, const char *name,
+		  uint64_t *id)
+{
+	const struct ring_queue *q = ring_queue(t->ring, name);
+
+	(void)at;
+	if (q == NULL || q->id == RING_TOP)
+		return -ENOENT;
+	*id = q->id;
+	return 0;
+}
+
+static uint64_t *list(struct tree *t, const struct node *at, size_t *n)
+{
+	uint64_t *ids = xcalloc(RING_QUEUES_MAX, sizeof(*ids));
+	const struct ring_queue *q = ring_next_queue(t->ring, NULL);
+
+	(void)at;
+	for (*n = 0; q != NULL && *n < RING_QUEUES_MAX;
+	     q = ring_next_queue(t->ring, q))
+		ids[(*n)++] = q->id;
+	return xrealloc(ids, (*n + 1) * sizeof(*ids));
+}
+
+static const char *name_of(struct tree *t, const struct node *at, uint64_t id)
+{
+	(void)at;
+	return tree_queue_name(t, (uint32_t)id);
+}
+
+static void commit(struct call *c, enum ring_op_type type, uint32_t queue,
+		   void (*done)(struct call *c, int rc))
+{
+	c->op.type = type;
+	c->op.uid = c->uid;
+	c->op.gid = c->gid;
+	c->op.as_owner = call_may_administer(c) == 0;
+	c->op.args.queue = queue;
+	call_commit(c, done);
+}
+
+static void on_made_or_removed(struct call *c, int rc)
+{
+	c->id = c->op.got_id;
+	if (rc == 0)
+		tree_forget(c->tree, TREE_QUEUES, c->name);
+	call_reply(c, rc);
+}
+
+static void make(struct call *c)
+{
+	if (name_is_good(c->name, strlen(c->name)))
+		commit(c, RING_MAKE_QUEUE, RING_TOP, on_made_or_removed);
+	else
+		call_reply(c, -EINVAL);
+}
+
+static void remove_queue(struct call *c)
+{
+	if (lookup(c->tree, NULL, c->name, &c->id) == 0)
+		commit(c, RING_REMOVE_QUEUE, (uint32_t)c->id,
+		       on_made_or_removed);
+	else
+		call_reply(c, -ENOENT);
+}
+
+static void on_queue(struct tree *t, const struct ring_queue_change *change)
+{
+	if (change->news == RING_QUEUE_CHANGED) {
+		tree_post_in(t, change->id, TREE_QUEUE_STATUS, "json",
+			     HERALD_MODIFY);
+		return;
+	}
+	tree_touch(t, TREE_QUEUES);
+	tree_post(t, TREE_QUEUES, change->name,
+		  change->news == RING_QUEUE_MADE ? HERALD_CREATE
+						  : HERALD_DELETE);
+}
+
+/* A queue that is gone still has attributes, like any removed directory that a
+ * process is in. */
+static int attr(struct tree *t, uint64_t id, struct stat *st)
+{
+	const struct ring_queue *q = ring_queue_id(t->ring, (uint32_t)id);
+
+	st->st_mode = S_IFDIR | t->write_mode;
+	st->st_nlink = 2;
+	st->st_size = 0;
+	if (q != NULL) {
+		st->st_uid = q->uid;
+		st->st_atim = st->st_mtim = st->st_ctim =
+			tree_time_of(q->made_us);
+	}
+	return 0;
+}
+
+/* ---- Policy ---- */
+
+static const char *const policy_attributes[RING_N_POLICIES + 1] = {
+	"user.ring.limit",    "user.ring.rate",	   "user.ring.paused",
+	"user.ring.attempts", "user.ring.backoff", "user.ring.timeout",
+	"user.ring.keep",     "user.ring.spread",
+};
+
+/* Add the whole policy: as the members of an object, or as lines. */
+static void put_policy(const struct ring_queue *q, bool is_json,
+		       struct text *out)
+{
+	char value[RING_POLICY_SIZE];
+
+	for (enum ring_policy p = 0; p < RING_N_POLICIES; p++) {
+		ring_policy_text(p, q->policy[p], value);
+		if (is_json)
+			text_printf(out, "%s\"%s\":\"%s\"", p > 0 ? "," : "",
+				    ring_policy_names[p], value);
+		else
+			text_printf(out, "%s %s\n", ring_policy_names[p],
+				    value);
+	}
+}
+
+static int get_policy(struct tree *t, uint64_t id, const char *name,
+		      struct text *out)
+{
+	const struct ring_queue *q = ring_queue_id(t->ring, (uint32_t)id);
+	enum ring_policy p = ring_policy_find(attributes_word(name));
+	char value[RING_POLICY_SIZE];
+
+	if (p == RING_N_POLICIES && strcmp(name, "user.ring") != 0)
+		return -ENODATA;
+	if (q == NULL)
+		return -ENOENT;
+	if (p == RING_N_POLICIES) {
+		put_policy(q, false, out);
+		return 0;
+	}
+	ring_policy_text(p, q->policy[p], value);
+	text_puts(out, value);
+	return 0;
+}
+
+/* Set the policy c->name to text; NULL: to its default. */
+static void change_policy(struct call *c, const char *text)
+{
+	enum ring_policy p = ring_policy_find(attributes_word(c->name));
+	char why[RING_ERRMSG_SIZE];
+	int rc = p == RING_N_POLICIES ? -EOPNOTSUPP : 0;
+
+	if (rc == 0 && text == NULL)
+		c->op.token =
+			ring_policy_default(p, ring_settings(c->tree->ring));
+	else if (rc == 0)
+		rc = ring_policy_parse(p, text, &c->op.token, why);
+	c->op.id = p;
+	if (rc == 0)
+		commit(c, RING_SET_POLICY, c->queue, NULL);
+	else
+		call_reply(c, rc);
+}
+
+static void set_policy(struct call *c, const char *value, size_t len)
+{
+	if (len > 0 && value[len - 1] == '\n')
+		len--;
+	char *text = span_copy((struct span){len > 0 ? value : "", len});
+
+	if (strlen(text) == len)
+		change_policy(c, text);
+	else
+		call_reply(c, -EINVAL);
+	free(text);
+}
+
+static void reset_policy(struct call *c)
+{
+	change_policy(c, NULL);
+}
+
+static const struct files queue_files = {
+	.attr = attr,
+	.setattr = xattr_accept,
+	.xattr_names = policy_attributes,
+	.xattr = get_policy,
+	.set_xattr = set_policy,
+	.remove_xattr = reset_policy,
+};
+
+const struct dir dir_queues = {
+	.which = TREE_QUEUES,
+	.name = "queues",
+	.level = RING_QUEUES_LEVEL,
+	.flags = DIR_QUEUES | DIR_WRITABLE | DIR_HERALDED,
+	.files = &queue_files,
+	.lookup = lookup,
+	.list = list,
+	.name_of = name_of,
+	.mkdir = make,
+	.rmdir = remove_queue,
+	.on_queue = on_queue,
+};
+
+/* ---- status/ ----
+ *
+ * An id is the queue, above the byte with the number of the file. */
+
+enum status_file {
+	WAITING,
+	DELAYED,
+	BLOCKED,
+	RUNNING,
+	PARKED,
+	DONE,
+	OLDEST_S,
+	WORKERS,
+	LAST_DONE,
+	JSON,
+	N_FILES,
+};
+
+static const char *const status_names[N_FILES] = {
+	"waiting", "delayed",  "blocked", "running",   "parked",
+	"done",	   "oldest_s", "workers", "last_done", "json",
+};
+
+static int status_lookup(struct tree *t, const struct node *at,
+			 const char *name, uint64_t *id)
+{
+	for (unsigned i = 0; i < N_FILES; i++)
+		if (strcmp(name, status_names[i]) == 0) {
+			*id = (uint64_t)at->queue << 8 | i;
+			return tree_queue_name(t, at->queue) != NULL ? 0
+								     : -ENOENT;
+		}
+	return -ENOENT;
+}
+
+static uint64_t *status_list(struct tree *t, const struct node *at, size_t *n)
+{
+	uint64_t *ids = xcalloc(N_FILES, sizeof(*ids));
+
+	(void)t;
+	for (*n = 0; *n < N_FILES; ++*n)
+		ids[*n] = (uint64_t)at->queue << 8 | *n;
+	return ids;
+}
+
+static uint32_t status_queue_of(struct tree *t, uint64_t id)
+{
+	(void)t;
+	return (uint32_t)(id >> 8);
+}
+
+static const char *status_name_of(struct tree *t, const struct node *at,
+				  uint64_t id)
+{
+	bool is_there = tree_queue_name(t, at->queue) != NULL;
+
+	return is_there && (uint8_t)id < N_FILES ? status_names[(uint8_t)id]
+						 : NULL;
+}
+
+static int status_render(struct tree *t, uint64_t id, struct text *out)
+{
+	const struct ring_queue *q =
+		ring_queue_id(t->ring, status_queue_of(t, id));
+	unsigned file = (uint8_t)id;
+
+	if (q == NULL || file >= N_FILES)
+		return -ENOENT;
+	uint64_t oldest_us = ring_oldest_us(t->ring, q->id), now_us = wall_us();
+	const uint64_t values[JSON] = {
+		[WAITING] = q->n_waiting,
+		[DELAYED] = q->n_delayed,
+		[BLOCKED] = q->n_blocked,
+		[RUNNING] = q->n_running,
+		[PARKED] = q->n_parked,
+		[DONE] = q->n_done,
+		[OLDEST_S] =
+			oldest_us == 0
+				? 0
+				: (now_us - least(oldest_us, now_us)) / 1000000,
+		[WORKERS] = (uint64_t)q->n_idle + q->n_running,
+		[LAST_DONE] = q->last_done_us / 1000000,
+	};
+
+	if (file != JSON) {
+		text_printf(out, "%" PRIu64 "\n", values[file]);
+		return 0;
+	}
+	text_printf(out, "{\"keys\":%u,", q->n_keys);
+	for (unsigned i = 0; i < JSON; i++)
+		text_printf(out, "\"%s\":%" PRIu64 ",", status_names[i],
+			    values[i]);
+	text_printf(out,
+		    "\"succeeded\":%" PRIu64 ",\"failed\":%" PRIu64
+		    ",\"policy\":{",
+		    q->n_succeeded, q->n_failed);
+	put_policy(q, true, out);
+	text_puts(out, "}}\n");
+	return 0;
+}
+
+static void status_on_change(struct tree *t, const struct ring_change *change)
+{
+	if (change->key->queue != RING_TOP)
+		tree_post_in(t, change->key->queue, TREE_QUEUE_STATUS, "json",
+			     HERALD_MODIFY);
+}
+
+static const struct files status_files = {.render = status_render};
+
+const struct dir dir_queue_status = {
+	.which = TREE_QUEUE_STATUS,
+	.name = "Q/status",
+	.level = RING_QUEUES_LEVEL,
+	.flags = DIR_NOT_AT_TOP | DIR_IN_QUEUES | DIR_HERALDED | DIR_DELAYED,
+	.files = &status_files,
+	.lookup = status_lookup,
+	.list = status_list,
+	.name_of = status_name_of,
+	.queue_of = status_queue_of,
+	.on_change = status_on_change,
+};
