@@ -37,7 +37,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -47,6 +46,7 @@
 #include "fs/herald/obituary.h"
 #include "fs/herald/wire.h"
 #include "gossip/base/fd.h"
+#include "gossip/base/util.h"
 
 /* Records per opening of the directory, and per report. */
 #define BATCH 64
@@ -60,7 +60,11 @@
 
 #define STACK_SIZE (128 * 1024)
 
-/* The value of nice for this process. */
+/* Run as soon as there is something to do. This process needs little time,
+ * because it mostly waits for the daemon. But if it runs at once when the daemon
+ * has answered, its next request is there before the daemon looks for one.
+ * Otherwise the daemon goes to sleep after each answer, and an announcement
+ * takes both of them 62 us instead of 45 (measured). */
 #define NICE -19
 
 /* Available since Linux 6.8: an id that is never reused. Older kernels only
@@ -521,25 +525,6 @@ static void bury(void)
 		obituary_repeat(&child.obituary);
 }
 
-/* Run as soon as there is something to do. This process needs little time,
- * because it mostly waits for the daemon. But if it runs at once when the daemon
- * has answered, its next request is there before the daemon looks for one.
- * Otherwise the daemon goes to sleep after each answer, and an announcement
- * takes both of them 62 us instead of 45 (measured).
- *
- * The scheduler may first compare sessions, and this process has one of its own.
- * Without the privilege, announcements are just slower. */
-static void raise_priority(void)
-{
-	int fd = open("/proc/self/autogroup", O_WRONLY | O_CLOEXEC);
-
-	setpriority(PRIO_PROCESS, 0, NICE);
-	if (fd >= 0) {
-		dprintf(fd, "%d", NICE);
-		close(fd);
-	}
-}
-
 int herald_main(int argc, char **argv)
 {
 	int type = 0;
@@ -561,7 +546,7 @@ int herald_main(int argc, char **argv)
 	signal(SIGINT, SIG_IGN);
 	signal(SIGTERM, SIG_IGN);
 	signal(SIGHUP, SIG_IGN);
-	raise_priority();
+	set_priority(NICE);
 	read_packets();
 	if (daemon_is_gone())
 		bury();
