@@ -16,6 +16,7 @@
  *   failure  queue u32 | id u64 | cause u64 | why */
 #include "ring/machine/machine_impl.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -116,6 +117,7 @@ static void destroy(struct machine *k, struct dependency *d)
 		memmove((void *)&k->barriers[at], (void *)&k->barriers[at + 1],
 			(--k->n_barriers - at) * sizeof(struct dependency *));
 	} else {
+		assert(k->awaited != NULL);
 		HASH_DEL(k->awaited, d);
 	}
 	k->n_failures -= d->why != NULL;

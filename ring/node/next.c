@@ -10,6 +10,7 @@
  * waited longest. If there is none, it is returned, and keeps its place. Tokens
  * only rise, so one number tells which keys were handed on already: no key goes
  * to two callers, even after a store was received or the program replaced. */
+#include <assert.h>
 #include <errno.h>
 #include <utlist.h>
 
@@ -83,6 +84,15 @@ static void answer(struct ring *r, struct taker *t, int rc, int op_rc)
 	free(t);
 }
 
+static void answer_all(struct ring *r, struct pool *p, int rc, int op_rc)
+{
+	struct taker *t, *next;
+
+	DL_FOREACH_SAFE(p->takers, t, next)
+	answer(r, t, rc, op_rc);
+}
+
+/* Answer those that do not want to wait. */
 static void answer_hasty(struct ring *r, struct pool *p, int rc, int op_rc)
 {
 	struct taker *t, *next;
@@ -244,8 +254,7 @@ static bool adjust(struct ring *r, struct pool *p)
 	int64_t demand = machine_demand(r->keys, p->key.queue, &user);
 
 	if (machine_queue_id(r->keys, p->key.queue) == NULL) {
-		while (p->takers != NULL)
-			answer(r, p->takers, 0, -ENOENT);
+		answer_all(r, p, 0, -ENOENT);
 		return true;
 	}
 	if (wanted != demand + p->asked) {
@@ -271,6 +280,7 @@ static void adjust_all(struct ring *r)
 		if (!adjust(r, p)) {
 			mark(r, p);
 		} else if (p->takers == NULL && p->n_asks == 0) {
+			assert(r->takers.pools != NULL);
 			HASH_DEL(r->takers.pools, p);
 			free(p);
 		}
@@ -332,8 +342,7 @@ uint64_t next_due_ms(const struct ring *r)
 void next_cancel(struct ring *r)
 {
 	for (struct pool *p = r->takers.pools; p != NULL; p = p->hh.next)
-		while (p->takers != NULL)
-			answer(r, p->takers, -ECANCELED, 0);
+		answer_all(r, p, -ECANCELED, 0);
 }
 
 void next_destroy(struct ring *r)
