@@ -204,6 +204,7 @@ static void ring_destroy(struct ring *r)
 	inbox_clear(r);
 	voters_destroy(r);
 	lives_destroy(r);
+	rebalance_reset(r);
 	life_destroy(r);
 	force_destroy(r);
 	handover_destroy(r);

@@ -11,6 +11,7 @@
 
 #include "ring/ring.h"
 #include "ring/settings/policy.h"
+#include "ring/shards.h"
 
 #define RING_QUEUES_LEVEL 3
 #define RING_QUEUES_MAX	  4096 /* users other than as_owner can make half */
@@ -24,10 +25,11 @@ struct ring_queue {
 	uint64_t made_us;
 	uint64_t policy[RING_N_POLICIES];
 
-	uint32_t n_keys;    /* unfinished ones, in whatever state */
-	uint32_t n_waiting; /* for a worker only */
-	uint32_t n_delayed; /* for a time, or the end of a back-off */
-	uint32_t n_blocked; /* for other keys */
+	uint32_t n_keys;     /* unfinished ones, in whatever state */
+	uint32_t n_waiting;  /* for a worker only */
+	uint32_t n_delayed;  /* for a time, or the end of a back-off */
+	uint32_t n_retrying; /* of the delayed ones, those in a back-off */
+	uint32_t n_blocked;  /* for other keys */
 	uint32_t n_running, n_parked, n_done;
 	uint32_t n_idle; /* workers that wait; with n_running, all workers */
 	/* Since the queue was made: keys that have succeeded, and attempts that

@@ -44,6 +44,7 @@ static void settle(struct ring *r)
 		inbox_clear(r);
 		expire_again(r);
 		level_reset(r);
+		rebalance_reset(r);
 		life_on_leader(r);
 	}
 	life_set_raft(r);
@@ -330,6 +331,7 @@ static void run_parts(struct ring *r)
 		voters_run(r);
 		expire_run(r);
 		balance_run(r);
+		rebalance_run(r);
 	}
 	generation_run(r);
 	next_run(r);
@@ -414,6 +416,7 @@ uint32_t ring_due_ms(const struct ring *r, uint64_t now_ms)
 		next = least(next, least(lives_next_ms(r), voters_next_ms(r)));
 		next = least(next, least(timer_next_ms(r), expire_next_ms(r)));
 		next = least(next, least(balance_next_ms(r), level_next_ms(r)));
+		next = least(next, rebalance_next_ms(r));
 	}
 	return next > now_ms ? (uint32_t)(next - now_ms) : 0;
 }

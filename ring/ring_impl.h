@@ -29,6 +29,7 @@
  *	leader/lives.c       leader: which nodes come up and go down
  *	leader/level.c       leader: raises the feature level
  *	leader/balance.c     leader: moves offers to where workers wait
+ *	leader/rebalance.c   leader: asks nodes for their surplus of shards
  *	leader/expire.c      leader: ends the terms of dead election leaders
  *	leader/timer.c       leader: proposes an entry when something is due
  *	leader/inbox.c       leader: other nodes' requests, not yet proposed
@@ -519,6 +520,7 @@ struct ring {
 	struct lives lives;
 	struct voters voters;
 	struct balance balance;
+	struct rebalance rebalance;
 	struct level_wait level_wait;
 	uint64_t expire_at_ms;	 /* when elections are looked at again */
 	uint64_t timer_retry_ms; /* not before this time */

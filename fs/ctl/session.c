@@ -155,6 +155,7 @@ static void send_counts(struct session *s, int rc)
 
 	record_add_number(out, "waiting", q->n_waiting);
 	record_add_number(out, "delayed", q->n_delayed);
+	record_add_number(out, "retrying", q->n_retrying);
 	record_add_number(out, "blocked", q->n_blocked);
 	record_add_number(out, "running", q->n_running);
 	record_add_number(out, "parked", q->n_parked);

@@ -149,4 +149,18 @@ uint64_t balance_back_ms(const struct ring *r, const struct ring_node *node);
 void balance_run(struct ring *r);
 uint64_t balance_next_ms(const struct ring *r);
 
+/* ---- rebalance.c ---- */
+
+struct rebalance {
+	struct spread_queue *queues; /* by id */
+	uint64_t n_looks, index;     /* the entry of the last look */
+	uint64_t pause_ms; /* no entry causes a look before this time */
+	uint64_t due_ms;   /* of a look that no entry causes */
+	uint64_t proposed; /* our last entry, as log.n_proposed counts */
+};
+
+void rebalance_reset(struct ring *r); /* forget all, and release it */
+void rebalance_run(struct ring *r);
+uint64_t rebalance_next_ms(const struct ring *r);
+
 #endif

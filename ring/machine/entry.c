@@ -17,6 +17,7 @@
  *   EXPIRE    6 u8 | election u64 | term u64
  *   BALANCE   7 u8 | from 16 | to 16 | epoch u64 | n u32
  *   LEVEL     8 u8 | level u8 | fields: the settings (settings/codec.c)
+ *   RELEASE   9 u8 | id u64 | token u64
  *
  *   flags     1: a client (UP only); 2: draining; 4: it has fields (UP only)
  *   operation type u8 | name | id u64 | token u64 | uid u32 | gid u32
@@ -184,6 +185,13 @@ void machine_put_balance(struct buf *b, const struct machine_balance *balance)
 	put_id(b, &balance->to);
 	buf_u64(b, balance->epoch);
 	buf_u32(b, balance->n);
+}
+
+void machine_put_release(struct buf *b, uint64_t id, uint64_t token)
+{
+	buf_u8(b, ITEM_RELEASE);
+	buf_u64(b, id);
+	buf_u64(b, token);
 }
 
 void machine_put_request(struct buf *b, const struct machine_origin *origin,
@@ -366,6 +374,10 @@ bool entry_next(struct bytes_in *r, struct item *item)
 		break;
 	case ITEM_BALANCE:
 		get_balance(r, &item->balance);
+		break;
+	case ITEM_RELEASE:
+		item->key = bytes_u64(r);
+		item->token = bytes_u64(r);
 		break;
 	case ITEM_EXPIRE:
 		item->election = bytes_u64(r);

@@ -13,11 +13,14 @@
 #include "gossip/base/util.h"
 
 #define LONG_MS 3600000
+/* A shard runs for ever, so its failures would add up sooner. */
+#define SHARD_LONG_MS 60000
 
 void fail_count(struct machine *k, struct ring_key *key, const void *why,
 		size_t len)
 {
-	if (k->now_ms - key->since_ms >= LONG_MS)
+	if (k->now_ms - key->since_ms >=
+	    (queue_is_spread(queue_of(k, key)) ? SHARD_LONG_MS : LONG_MS))
 		key->attempts = 0;
 	if (key->attempts < UINT16_MAX)
 		key->attempts++;

@@ -116,7 +116,8 @@ static struct machine_was as_listed(const struct ring_key *key)
 	return (struct machine_was){.state = key->state,
 				    .submitting = key->submitting,
 				    .stage = slot_of(key)->stage,
-				    .holder = key->holder};
+				    .holder = key->holder,
+				    .from = key->from};
 }
 
 /* Bring the counts up to date: a key has come to be as was describes it (n = 1),
@@ -137,9 +138,11 @@ static void count(struct machine *k, struct queue *q,
 	q->pub.n_keys = q->all.n;
 	q->pub.n_waiting = s[STAGE_READY].n + s[STAGE_ONCE].n;
 	q->pub.n_delayed = s[STAGE_TIMED].n + s[STAGE_BACKOFF].n;
+	q->pub.n_retrying = s[STAGE_BACKOFF].n;
 	q->pub.n_blocked = s[STAGE_BLOCKED].n + s[STAGE_UNBLOCKED].n;
 	q->pub.n_parked = s[STAGE_PARKED].n;
 	q->pub.n_done = s[STAGE_DONE].n;
+	queue_count_load(q, was, n);
 	queue_touch(k, q);
 }
 

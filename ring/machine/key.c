@@ -50,6 +50,7 @@ static struct machine_was was_of(const struct ring_key *key)
 				    .submitting = key->submitting,
 				    .stage = slot_of(key)->stage,
 				    .holder = key->holder,
+				    .from = key->from,
 				    .token = key->token,
 				    .uid = key->uid,
 				    .bytes = memory_of(key)};

@@ -187,6 +187,8 @@ int machine_apply(struct machine *k, uint64_t index, const void *entry,
 			machine_balance(k, &item);
 		} else if (item.type == ITEM_EXPIRE) {
 			election_expire(k, &item);
+		} else if (item.type == ITEM_RELEASE) {
+			shards_release(k, item.key, item.token);
 		} else {
 			request(k, &item, &r);
 		}

@@ -130,6 +130,10 @@ struct machine_balance {
 };
 void machine_put_balance(struct buf *b, const struct machine_balance *balance);
 
+/* Ask the holder of a shard to let go of it. It has no effect unless that life
+ * is held with that token, in a queue that is spread. */
+void machine_put_release(struct buf *b, uint64_t id, uint64_t token);
+
 /* Add a request of a node; n_ops is 1 to RING_OPS_MAX. A request that may have
  * been sent in one epoch must not be sent again in a later one, because the
  * answers of the earlier epoch are gone. */
@@ -156,7 +160,7 @@ struct machine_was {
 	bool existed;
 	uint8_t state, submitting;
 	uint8_t stage; /* the list in which it stood: index.c */
-	uint32_t holder;
+	uint32_t holder, from;
 	uint64_t token;
 	uint32_t uid, bytes; /* what it took, and whose it was: memory.c */
 };
@@ -271,6 +275,8 @@ const struct ring_queue *machine_next_queue(const struct machine *k,
 					    const struct ring_queue *q);
 uint64_t machine_oldest_us(const struct machine *k, uint32_t queue);
 const uint64_t *machine_jobs(const struct machine *k, uint32_t node, size_t *n);
+bool machine_shards(const struct machine *k, uint32_t queue,
+		    struct ring_shards *out);
 size_t machine_key_after(const struct machine *k, const struct ring_key *key,
 			 struct ring_after out[RING_AFTER_MAX]);
 uint64_t *machine_list_stuck(struct machine *k, uint32_t queue, size_t *n);

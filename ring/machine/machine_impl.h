@@ -7,6 +7,7 @@
  * rows.c     to and from the store, and the hash
  * moves.c    the keys that move with the nodes
  * schedule.c when a key may start, and on which node
+ * shards.c   the same for queues that are spread; apportion.c has the shares
  * known.c    the nodes that it knows, and which of them it forgets
  * election.c elections
  * read.c     what others may read
@@ -62,6 +63,7 @@ enum item_type {
 	ITEM_EXPIRE,
 	ITEM_BALANCE,
 	ITEM_LEVEL,
+	ITEM_RELEASE,
 };
 
 /* One decoded item. Fields that its type does not have are zero. */
@@ -82,6 +84,7 @@ struct item {
 	enum ring_reason reason;	/* DOWN */
 	uint64_t election, term;	/* EXPIRE */
 	struct machine_balance balance; /* BALANCE */
+	uint64_t key, token;		/* RELEASE */
 	uint32_t n_ops; /* REQUEST: entry_op() reads them next */
 };
 
@@ -230,6 +233,14 @@ struct demand {
 	struct demand *prev, *next;
 };
 
+/* The keys of a queue that a node has. */
+struct load {
+	uint32_t node;
+	uint32_t n_held, n_releasing;
+	uint32_t n_resting; /* in their back-off, after they ran there */
+	UT_hash_handle hh;
+};
+
 struct queue {
 	struct ring_queue pub;
 	bool is_removed;  /* but done keys are left */
@@ -238,6 +249,7 @@ struct queue {
 	struct demand *demands; /* in turn */
 
 	struct ids all, by_age, stages[N_QUEUE_STAGES];
+	struct load *loads; /* by node */
 	uint64_t version;
 	bool is_touched; /* it is in machine.touched */
 	UT_hash_handle by_name;
@@ -402,7 +414,20 @@ void ids_push(struct ids *ids, uint64_t id);
 void ids_shrink(struct ids *ids); /* call it after n was lowered */
 void ids_finish(struct ids *ids);
 
+/* shards.c */
+/* Choose the workers that get key, and count that in s, which machine_shards()
+ * has made. Workers must wait. */
+struct demand *shards_choose(const struct queue *q, const struct ring_key *key,
+			     struct ring_shards *s);
+void shards_release(struct machine *k, uint64_t id, uint64_t token);
+
 /* queues.c */
+/* A key has come to be as was describes it (n = 1), or is so no longer (-1). */
+void queue_count_load(struct queue *q, const struct machine_was *was, int n);
+static inline bool queue_is_spread(const struct queue *q)
+{
+	return q->pub.policy[RING_POLICY_SPREAD] == RING_SPREAD_EVEN;
+}
 struct queue *queue_at(const struct machine *k, uint32_t id); /* or NULL */
 struct queue *queue_live(const struct machine *k,
 			 uint32_t id); /* not removed */

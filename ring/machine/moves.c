@@ -75,7 +75,7 @@ static bool stays(const struct move *m, uint32_t heir)
 /* Pass on a key that the node has worked on: to its heir; or to the node itself
  * if that is back, since it can finish best what it has begun. The first death
  * delays nobody. A key that has failed before has to wait, like all that have
- * failed. */
+ * failed; but not a shard, which meets many deaths of nodes in its life. */
 static void rehome_held(const struct move *m, struct ring_key *key)
 {
 	struct machine *k = m->k;
@@ -96,7 +96,9 @@ static void rehome_held(const struct move *m, struct ring_key *key)
 	history_add(k, key, &ending);
 	if (is_dead) {
 		fail_count(k, key, m->why, strlen(m->why));
-		key->backoff_ms = fail_backoff_ms(k, key, key->attempts - 1u);
+		if (!queue_is_spread(queue_of(k, key)))
+			key->backoff_ms =
+				fail_backoff_ms(k, key, key->attempts - 1u);
 	} else if (m->reason == RING_RESTART && key->queue != RING_TOP) {
 		key->backoff_ms = RESTART_MS;
 	}

@@ -343,7 +343,8 @@ static bool end_postponed(struct act *a)
 }
 
 /* In a queue, a worker's death is treated like a node's: the key keeps its
- * place, and only repeated failures delay it. */
+ * place, and only repeated failures delay it. A shard waits for the calm time,
+ * in which its worker may come back. */
 static void end_failed(struct act *a)
 {
 	struct ring_key *key = a->key;
@@ -355,11 +356,15 @@ static void end_failed(struct act *a)
 	fail_count(a->k, key, a->op->note, a->op->note_len);
 	if (!has_died)
 		key->place = 0;
+	uint32_t backoff_ms =
+		fail_backoff_ms(a->k, key, key->attempts - has_died);
+
+	if (backoff_ms == 0 && queue_is_spread(queue_of(a->k, key)))
+		backoff_ms = a->k->settings.calm_ms;
 	if (fail_is_last(a->k, key))
 		schedule_park(a->k, key, ++a->k->token);
 	else
-		offer_again(a, fail_backoff_ms(a->k, key,
-					       key->attempts - has_died));
+		offer_again(a, backoff_ms);
 }
 
 static void end_excused(struct act *a)
@@ -499,6 +504,9 @@ static int op_let(struct act *a)
 		record(a, RING_OUTCOME_MOVED);
 		offer_anew(a);
 		a->key->reason = RING_MOVED;
+		/* Its command has run until it was told to stop. */
+		if (queue_is_spread(queue_of(a->k, a->key)))
+			a->key->attempts = 0;
 	}
 	key_end(a->k, a->key, &was, false);
 	return 0;

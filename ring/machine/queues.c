@@ -215,6 +215,44 @@ static int op_demand(struct machine *k, struct queue *q, uint32_t node,
 	return 0;
 }
 
+/* ---- Load ---- */
+
+static struct load *load_of(struct queue *q, uint32_t node)
+{
+	struct load *load;
+
+	HASH_FIND(hh, q->loads, &node, sizeof(node), load);
+	if (load == NULL) {
+		load = xcalloc(1, sizeof(*load));
+		load->node = node;
+		HASH_ADD(hh, q->loads, node, sizeof(node), load);
+	}
+	return load;
+}
+
+static void load_free(struct queue *q, struct load *load)
+{
+	HASH_DEL(q->loads, load);
+	free(load);
+}
+
+void queue_count_load(struct queue *q, const struct machine_was *was, int n)
+{
+	if (was->stage != STAGE_JOBS && was->stage != STAGE_BACKOFF)
+		return;
+	struct load *load =
+		load_of(q, was->stage == STAGE_JOBS ? was->holder : was->from);
+
+	if (was->stage == STAGE_BACKOFF)
+		load->n_resting += (uint32_t)n;
+	else if (was->state == RING_RELEASING)
+		load->n_releasing += (uint32_t)n;
+	else
+		load->n_held += (uint32_t)n;
+	if (load->n_held + load->n_releasing + load->n_resting == 0)
+		load_free(q, load);
+}
+
 /* ---- A queue's life ---- */
 
 static void tell(struct machine *k, const struct queue *q,
@@ -238,6 +276,8 @@ static void add(struct machine *k, struct queue *q)
 static void finish(struct machine *k, struct queue *q)
 {
 	demands_drop(k, q, RING_NONE);
+	while (q->loads != NULL)
+		load_free(q, q->loads);
 	ids_finish(&q->all);
 	ids_finish(&q->by_age);
 	for (int i = 0; i < N_QUEUE_STAGES; i++)

@@ -175,10 +175,11 @@ static struct demand *choose(const struct queue *q, const struct ring_key *key)
 	return d != NULL ? d : q->demands;
 }
 
-static void dispatch(struct machine *k, struct queue *q)
+static void dispatch(struct machine *k, struct queue *q, struct ring_shards *s)
 {
 	struct ring_key *key = order_first(k, &q->stages[STAGE_READY]);
-	struct demand *d = choose(q, key);
+	struct demand *d =
+		queue_is_spread(q) ? shards_choose(q, key, s) : choose(q, key);
 	struct machine_was was;
 
 	key_begin(k, key, &was);
@@ -195,12 +196,16 @@ static bool is_spent(const struct queue *q)
 
 static void work(struct machine *k, struct queue *q, size_t n_steps)
 {
+	struct ring_shards shards = {0};
 	struct ring_key *key;
 
 	for (size_t i = 0; i < n_steps && (key = next_awake(k, q)) != NULL; i++)
 		wake(k, key);
+	if (may_dispatch(k, q))
+		machine_shards(k, q->pub.id, &shards);
 	for (size_t i = 0; i < n_steps && may_dispatch(k, q); i++)
-		dispatch(k, q);
+		dispatch(k, q, &shards);
+	free(shards.nodes);
 	if (q != &k->top)
 		done_forget(k, q, n_steps);
 	if (is_spent(q))

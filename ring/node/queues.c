@@ -147,6 +147,11 @@ const uint64_t *ring_jobs(const struct ring *r, uint32_t node, size_t *n)
 	return machine_jobs(r->keys, node, n);
 }
 
+bool ring_shards(const struct ring *r, uint32_t queue, struct ring_shards *out)
+{
+	return machine_shards(r->keys, queue, out);
+}
+
 uint64_t ring_ready_us(const struct ring *r, const struct ring_key *key)
 {
 	(void)r;

@@ -1,0 +1,316 @@
+/* SPDX-License-Identifier: MIT */
+/* The leader asks nodes for the shards that they have above their shares
+ * (machine/shards.c). Each move interrupts a consumer, so it is cautious:
+ *
+ * - it begins when the nodes of the queue have been the same for the calm time;
+ * - a node that keeps going and coming back has to stay twice as long each time
+ *   before keys are moved to it, as in route flap damping (RFC 2439);
+ * - only a few keys of a queue are asked for at a time.
+ *
+ * A new leader knows nothing of this, and begins with the calm time. */
+#include <stdlib.h>
+
+#include "gossip/base/util.h"
+#include "ring/ring_impl.h"
+
+#define LOOK_MS	     10	   /* between two looks, after an entry was applied */
+#define NODES_PER_MS 100   /* looked at: so many make that pause 1 ms longer */
+#define MOVING_PART  10	   /* one of so many shards may move at a time, */
+#define MOVING_MAX   64	   /* but no more than these */
+#define STUCK_MS     30000 /* keys that stay so long no longer hold up others */
+#define DAMPING_MAX  6	   /* doublings of the calm time */
+#define FLAP_MS	     120000 /* a node that returns again so soon flaps */
+
+/* A node that has or had workers for a queue. */
+struct attendee {
+	uint32_t node, weight;
+	bool is_present;
+	uint64_t look;	      /* the last one at which it was present */
+	unsigned n_flaps;     /* returns in a row, after the first */
+	uint64_t returned_ms; /* 0: it has not been away */
+	UT_hash_handle hh;
+};
+
+struct spread_queue {
+	uint32_t id;
+	uint64_t look; /* the last one at which it was spread */
+	struct attendee *attendees;
+	struct calm calm;
+	bool is_moving; /* the calm time is over, and keys are left to move */
+	uint64_t asked_ms;
+	uint32_t n_stuck;
+	UT_hash_handle hh;
+};
+
+static void drop_attendee(struct spread_queue *q, struct attendee *a)
+{
+	HASH_DEL(q->attendees, a);
+	free(a);
+}
+
+static void drop_queue(struct rebalance *b, struct spread_queue *q)
+{
+	while (q->attendees != NULL)
+		drop_attendee(q, q->attendees);
+	HASH_DEL(b->queues, q);
+	free(q);
+}
+
+void rebalance_reset(struct ring *r)
+{
+	while (r->rebalance.queues != NULL)
+		drop_queue(&r->rebalance, r->rebalance.queues);
+	r->rebalance = (struct rebalance){.due_ms = UINT64_MAX};
+}
+
+/* ---- When to move ---- */
+
+static struct attendee *attendee_of(const struct spread_queue *q, uint32_t node)
+{
+	struct attendee *a;
+
+	HASH_FIND(hh, q->attendees, &node, sizeof(node), a);
+	return a;
+}
+
+/* Note that n is there. Returns whether that, or its weight, is news. */
+static bool attend(const struct ring *r, struct spread_queue *q,
+		   const struct ring_shard_node *n)
+{
+	struct attendee *a = attendee_of(q, n->node);
+
+	if (a == NULL) {
+		a = xcalloc(1, sizeof(*a));
+		a->node = n->node;
+		HASH_ADD(hh, q->attendees, node, sizeof(a->node), a);
+	} else if (!a->is_present) {
+		bool flaps = a->returned_ms != 0 &&
+			     r->now_ms - a->returned_ms < FLAP_MS;
+
+		a->n_flaps = flaps ? least(a->n_flaps + 1, DAMPING_MAX) : 0;
+		a->returned_ms = r->now_ms;
+	}
+	bool is_news = !a->is_present || a->weight != n->weight;
+
+	a->is_present = true;
+	a->weight = n->weight;
+	a->look = r->rebalance.n_looks;
+	return is_news;
+}
+
+/* Returns whether the nodes are others than at the last look. */
+static bool call_roll(const struct ring *r, struct spread_queue *q,
+		      const struct ring_shards *s)
+{
+	struct attendee *a, *next;
+	bool has_changed = false;
+
+	for (size_t i = 0; i < s->n_nodes; i++)
+		if (!s->nodes[i].is_draining)
+			has_changed |= attend(r, q, &s->nodes[i]);
+	HASH_ITER (hh, q->attendees, a, next) {
+		if (a->look == r->rebalance.n_looks)
+			continue;
+		has_changed |= a->is_present;
+		a->is_present = false;
+		if (machine_node(r->keys, a->node) == NULL)
+			drop_attendee(q, a);
+	}
+	return has_changed;
+}
+
+/* Get the time at which moves may begin. A drain waits for no node that
+ * flaps. */
+static uint64_t begin_ms(const struct ring *r, const struct spread_queue *q,
+			 const struct ring_shards *s)
+{
+	uint64_t calm_ms = ring_settings(r)->calm_ms;
+	uint64_t calmed_ms = calm_due_ms(&q->calm, (uint32_t)calm_ms);
+	uint64_t at_ms = calmed_ms;
+
+	for (size_t i = 0; i < s->n_nodes; i++) {
+		const struct ring_shard_node *n = &s->nodes[i];
+
+		if (n->is_draining && ring_shard_surplus(n) > 0)
+			return calmed_ms;
+		if (n->share <= n->n_held)
+			continue;
+		const struct attendee *a = attendee_of(q, n->node);
+
+		if (a->returned_ms + (calm_ms << a->n_flaps) > at_ms)
+			at_ms = a->returned_ms + (calm_ms << a->n_flaps);
+	}
+	return at_ms;
+}
+
+/* Returns whether at_ms has come; else there is another look then. */
+static bool has_come(struct ring *r, uint64_t at_ms)
+{
+	if (at_ms > r->now_ms)
+		r->rebalance.due_ms = least(r->rebalance.due_ms, at_ms);
+	return at_ms <= r->now_ms;
+}
+
+static bool is_time(struct ring *r, struct spread_queue *q,
+		    const struct ring_shards *s)
+{
+	bool has_changed = call_roll(r, q, s);
+
+	if (has_changed || s->n_surplus == 0)
+		q->is_moving = false;
+	if (s->n_surplus == 0 || q->is_moving) {
+		calm_clear(&q->calm);
+		return q->is_moving;
+	}
+	if (has_changed || !q->calm.is_waiting)
+		calm_note(&q->calm, r->now_ms);
+	q->is_moving = has_come(r, begin_ms(r, q, s));
+	return q->is_moving;
+}
+
+/* ---- What to move ---- */
+
+/* Get how many more keys may be asked for now. None is stopped that the policy
+ * would not let start again at once. */
+static uint32_t allowance(struct ring *r, struct spread_queue *q,
+			  const struct ring_shards *s)
+{
+	const struct ring_queue *queue = machine_queue_id(r->keys, q->id);
+	const uint64_t *policy = queue->policy;
+	uint64_t limit = policy[RING_POLICY_LIMIT];
+	uint32_t most = (uint32_t)least(
+		(s->n_shards + MOVING_PART - 1) / MOVING_PART, MOVING_MAX);
+
+	if (policy[RING_POLICY_PAUSED] || (limit && queue->n_running > limit))
+		return 0;
+	if (policy[RING_POLICY_RATE] != 0) {
+		uint64_t rate = policy[RING_POLICY_RATE];
+
+		most = 1;
+		if (!has_come(r, q->asked_ms + ring_pair_second(rate) /
+						       ring_pair_first(rate)))
+			return 0;
+	}
+	q->n_stuck = (uint32_t)least(q->n_stuck, s->n_moving);
+	if (s->n_moving - q->n_stuck >= most &&
+	    has_come(r, q->asked_ms + STUCK_MS))
+		q->n_stuck = s->n_moving;
+	return most - (uint32_t)least(most, s->n_moving - q->n_stuck);
+}
+
+/* Add items that ask node for up to n keys of the queue. Returns their
+ * number. */
+static uint32_t ask(const struct ring *r, struct buf *entry, uint32_t queue,
+		    uint32_t node, uint32_t n)
+{
+	size_t i;
+	const uint64_t *ids = machine_jobs(r->keys, node, &i);
+	uint32_t n_asked = 0;
+
+	while (n_asked < n && i-- > 0) {
+		const struct ring_key *key = machine_find_id(r->keys, ids[i]);
+
+		if (key->queue != queue || key->state != RING_HELD ||
+		    ring_key_is_once(key))
+			continue;
+		machine_put_release(entry, key->id, key->token);
+		n_asked++;
+	}
+	return n_asked;
+}
+
+/* Ask each node in proportion to its surplus. Returns whether any was asked. */
+static bool ask_all(struct ring *r, struct buf *entry, struct spread_queue *q,
+		    const struct ring_shards *s)
+{
+	uint64_t n_allowed = least(allowance(r, q, s), s->n_surplus);
+	uint64_t n_seen = 0;
+	uint32_t n_asked = 0;
+
+	for (size_t i = 0; i < s->n_nodes; i++) {
+		uint32_t surplus = ring_shard_surplus(&s->nodes[i]);
+
+		n_seen += surplus;
+		n_asked +=
+			ask(r, entry, q->id, s->nodes[i].node,
+			    least(surplus,
+				  n_allowed * n_seen / s->n_surplus - n_asked));
+	}
+	if (n_asked > 0)
+		q->asked_ms = r->now_ms;
+	return n_asked > 0;
+}
+
+/* ---- Looking ---- */
+
+static struct spread_queue *spread_queue_of(struct ring *r, uint32_t id)
+{
+	struct spread_queue *q;
+
+	HASH_FIND(hh, r->rebalance.queues, &id, sizeof(id), q);
+	if (q == NULL) {
+		q = xcalloc(1, sizeof(*q));
+		q->id = id;
+		q->asked_ms = r->now_ms;
+		HASH_ADD(hh, r->rebalance.queues, id, sizeof(id), q);
+	}
+	q->look = r->rebalance.n_looks;
+	return q;
+}
+
+/* Returns whether entry asks for any key. */
+static bool look(struct ring *r, struct buf *entry)
+{
+	struct rebalance *b = &r->rebalance;
+	struct spread_queue *q, *next;
+	struct ring_shards s;
+	size_t n_seen = 0;
+	bool asks = false;
+
+	for (const struct ring_queue *queue = machine_next_queue(r->keys, NULL);
+	     queue != NULL;
+	     queue = machine_next_queue(r->keys, queue), n_seen++) {
+		if (!machine_shards(r->keys, queue->id, &s))
+			continue;
+		q = spread_queue_of(r, queue->id);
+		if (is_time(r, q, &s))
+			asks |= ask_all(r, entry, q, &s);
+		n_seen += s.n_nodes;
+		free(s.nodes);
+	}
+	HASH_ITER (hh, b->queues, q, next)
+		if (q->look != b->n_looks)
+			drop_queue(b, q);
+	b->pause_ms = r->now_ms + LOOK_MS + n_seen / NODES_PER_MS;
+	return asks;
+}
+
+uint64_t rebalance_next_ms(const struct ring *r)
+{
+	const struct rebalance *b = &r->rebalance;
+
+	if (machine_next_queue(r->keys, NULL) == NULL ||
+	    log_waits_for_move(r) ||
+	    r->log.n_proposed - r->log.in_flight < b->proposed)
+		return UINT64_MAX;
+	return b->index != machine_index(r->keys) ? b->pause_ms : b->due_ms;
+}
+
+void rebalance_run(struct ring *r)
+{
+	struct rebalance *b = &r->rebalance;
+	struct buf entry = {0};
+
+	if (r->now_ms < rebalance_next_ms(r))
+		return;
+	b->n_looks++;
+	b->index = machine_index(r->keys);
+	b->due_ms = UINT64_MAX;
+	ring_begin_entry(r, &entry);
+	if (look(r, &entry)) {
+		b->due_ms = b->pause_ms; /* in case the entry is lost */
+		if (ring_propose(r, &entry) == 0)
+			b->proposed = r->log.n_proposed;
+	}
+	free(entry.base);
+}

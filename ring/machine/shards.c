@@ -1,0 +1,187 @@
+/* SPDX-License-Identifier: MIT */
+/* Queues with spread=even: which node gets a key that may start.
+ *
+ * No assignment is stored. The shares follow from what the nodes run and how
+ * many of their workers wait (apportion.c), and a key goes to a node that is
+ * below its share. So a key never waits for one node while a worker of another
+ * is idle. When nodes are above their shares, the leader asks them for keys
+ * (leader/rebalance.c), which then start elsewhere like any other.
+ *
+ * A key that has failed counts for its node during the back-off, and starts
+ * there again. So a crash moves nothing. */
+#include "ring/machine/machine_impl.h"
+
+#include "gossip/base/util.h"
+
+/* ---- The shares ---- */
+
+static int by_node(const void *a, const void *b)
+{
+	uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
+
+	return (x > y) - (x < y);
+}
+
+_Static_assert(offsetof(struct ring_shard_node, node) == 0, "for by_node()");
+
+/* List the nodes that have workers, by index. capacity has the idle ones. */
+static void list_nodes(const struct queue *q, struct ring_shards *s)
+{
+	size_t n = 0, cap = 0;
+
+	for (const struct demand *d = q->demands; d != NULL; d = d->next) {
+		s->nodes = xgrown(s->nodes, n, &cap, sizeof(*s->nodes));
+		s->nodes[n++] = (struct ring_shard_node){.node = d->user.node,
+							 .capacity = d->n};
+	}
+	for (const struct load *l = q->loads; l != NULL; l = l->hh.next) {
+		s->nodes = xgrown(s->nodes, n, &cap, sizeof(*s->nodes));
+		if (l->n_held + l->n_releasing > 0)
+			s->nodes[n++] =
+				(struct ring_shard_node){.node = l->node};
+	}
+	if (n == 0)
+		return;
+	qsort(s->nodes, n, sizeof(*s->nodes), by_node);
+	s->n_nodes = 1;
+	for (size_t i = 1; i < n; i++) {
+		struct ring_shard_node *last = &s->nodes[s->n_nodes - 1];
+
+		if (s->nodes[i].node == last->node)
+			last->capacity += s->nodes[i].capacity;
+		else
+			s->nodes[s->n_nodes++] = s->nodes[i];
+	}
+}
+
+/* A key in its back-off counts only as long as a worker there waits for it. */
+static void add_load(const struct queue *q, struct ring_shard_node *n)
+{
+	const struct load *load;
+
+	HASH_FIND(hh, q->loads, &n->node, sizeof(n->node), load);
+	if (load == NULL)
+		return;
+	n->n_held =
+		load->n_held + (uint32_t)least(load->n_resting, n->capacity);
+	n->n_releasing = load->n_releasing;
+	n->capacity += load->n_held + load->n_releasing;
+}
+
+static void describe_nodes(const struct machine *k, const struct queue *q,
+			   struct ring_shards *s)
+{
+	uint64_t newest_epoch = 0;
+
+	for (size_t i = 0; i < s->n_nodes; i++) {
+		struct ring_shard_node *n = &s->nodes[i];
+		const struct ring_node *node = machine_node(k, n->node);
+
+		add_load(q, n);
+		n->weight = node->is_client ? 0 : node->weight;
+		n->is_draining = node->is_draining;
+		if (node->epoch > newest_epoch)
+			newest_epoch = node->epoch;
+		s->n_shards += n->n_held + n->n_releasing;
+		s->n_moving += n->n_releasing;
+	}
+	for (size_t i = 0; i < s->n_nodes; i++)
+		s->nodes[i].is_newest =
+			machine_node(k, s->nodes[i].node)->epoch ==
+			newest_epoch;
+}
+
+/* Count the keys that wait, as far as the limit lets them join n_placed. */
+static uint32_t n_admitted(const struct queue *q, uint32_t n_placed)
+{
+	uint64_t limit = q->pub.policy[RING_POLICY_LIMIT];
+	uint32_t n = q->stages[STAGE_READY].n;
+
+	return limit == 0 ? n
+			  : (uint32_t)least(n, limit - least(limit, n_placed));
+}
+
+bool machine_shards(const struct machine *k, uint32_t queue,
+		    struct ring_shards *out)
+{
+	const struct queue *q = queue_live(k, queue);
+
+	*out = (struct ring_shards){0};
+	if (q == NULL || !queue_is_spread(q))
+		return false;
+	list_nodes(q, out);
+	describe_nodes(k, q, out);
+	out->n_shards += n_admitted(q, out->n_shards);
+	ring_apportion(out->nodes, out->n_nodes, out->n_shards);
+	out->n_unplaced = out->n_shards;
+	for (size_t i = 0; i < out->n_nodes; i++) {
+		out->n_surplus += ring_shard_surplus(&out->nodes[i]);
+		out->n_unplaced -= out->nodes[i].share;
+	}
+	return true;
+}
+
+const char *ring_shard_reason(const struct ring_shards *s,
+			      const struct ring_shard_node *n)
+{
+	bool gives = n->n_releasing > 0 || n->n_held > n->share;
+
+	if (n->is_draining)
+		return n->share > 0 ? "drains, but no other node has a free "
+				      "worker"
+				    : "drains";
+	if (gives)
+		return n->weight > 0 ? "above its share" : "has weight 0";
+	if (n->n_held < n->share)
+		return "below its share";
+	if (n->share == n->capacity)
+		return s->n_unplaced > 0 ? "too few workers"
+					 : "all its workers are busy";
+	return n->weight > 0 ? NULL : "has weight 0";
+}
+
+/* ---- Starting and asking ---- */
+
+static struct ring_shard_node *node_of(const struct ring_shards *s,
+				       const struct demand *d)
+{
+	return bsearch(&d->user.node, s->nodes, s->n_nodes, sizeof(*s->nodes),
+		       by_node);
+}
+
+/* Was key interrupted on a node whose workers go on? */
+static bool returns(const struct ring_key *key)
+{
+	return key->reason == RING_GIVEN_BACK || key->reason == RING_RESTART;
+}
+
+struct demand *shards_choose(const struct queue *q, const struct ring_key *key,
+			     struct ring_shards *s)
+{
+	struct demand *d = returns(key) ? q->demands : NULL;
+
+	while (d != NULL && d->user.node != key->from)
+		d = d->next;
+	for (struct demand *other = q->demands; d == NULL && other != NULL;
+	     other = other->next)
+		if (node_of(s, other)->n_held < node_of(s, other)->share)
+			d = other;
+	if (d == NULL) /* all idle workers wait for keys in their back-off */
+		d = q->demands;
+	node_of(s, d)->n_held++;
+	return d;
+}
+
+void shards_release(struct machine *k, uint64_t id, uint64_t token)
+{
+	struct ring_key *key = machine_find_id(k, id);
+	struct machine_was was;
+
+	if (key == NULL || key->token != token || key->state != RING_HELD ||
+	    !queue_is_spread(queue_of(k, key)))
+		return;
+	key_begin(k, key, &was);
+	key->state = RING_RELEASING;
+	key->since_us = k->wall_us;
+	key_end(k, key, &was, false);
+}
