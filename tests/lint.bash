@@ -10,7 +10,7 @@ bad=0
 
 c=(fs/*.c fs/*/*.[ch] fs/*/*/*.[ch] ring/*.[ch] ring/*/*.[ch]
 	gossip/*.[ch] gossip/*/*.[ch]
-	tests/*/*.[ch] tests/unit/*/*.[ch])
+	tests/*/*.[ch] tests/{unit,sim}/*/*.[ch])
 # Versions of clang-format contradict each other, so one decides: that of Debian 12.
 format=$(command -v clang-format-14 || command -v clang-format)
 if [[ $("$format" --version) == *" version 14."* ]]; then

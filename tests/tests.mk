@@ -3,7 +3,7 @@ UNIT   = $(patsubst %.c,$O/%,$(wildcard tests/unit/*/*_test.c))
 TOOL   = $(patsubst %.c,$O/%,$(wildcard tests/tools/*.c))
 BENCH  = $(patsubst %.c,$O/%,$(wildcard tests/bench/*.c))
 SIM    = $O/tests/sim/sim
-SIMOBJ = $(patsubst %.c,$O/%.o,$(wildcard tests/sim/*.c))
+SIMOBJ = $(patsubst %.c,$O/%.o,$(wildcard tests/sim/*.c tests/sim/*/*.c))
 # The whole node in the simulator has other files and settings below it.
 SIMWRAP = openat open close pwrite fdatasync fsync renameat unlinkat mkdirat \
 	  statvfs getrandom clock_gettime group_open group_close disk_create \

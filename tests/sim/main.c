@@ -5,12 +5,13 @@
  * sim [--seed N] work ...		see node_work.c
  * sim [--seed N] reach ...		see node_reach.c
  * sim [--seed N] detour ...		see node_detour.c
+ * sim [--seed N] queue < SCRIPT	see queue/script.c
  *
  * The seed may also come from $SEED; without either it is 1. */
 #include <stdlib.h>
 #include <string.h>
 
-#include "tests/sim/node.h"
+#include "tests/sim/queue/queue.h"
 
 static int usage(void)
 {
@@ -22,7 +23,8 @@ static int usage(void)
 	      "       sim nodes ...\n"
 	      "       sim [--seed N] work ...\n"
 	      "       sim [--seed N] reach ...\n"
-	      "       sim [--seed N] detour ...\n",
+	      "       sim [--seed N] detour ...\n"
+	      "       sim [--seed N] queue < SCRIPT\n",
 	      stderr);
 	return 64;
 }
@@ -46,6 +48,8 @@ int main(int argc, char **argv)
 		return reach_main(seed, argc - 1, argv + 1);
 	if (argc > 1 && strcmp(argv[1], "detour") == 0)
 		return detour_main(seed, argc - 1, argv + 1);
+	if (argc > 1 && strcmp(argv[1], "queue") == 0)
+		return queue_main(seed, argc - 1, argv + 1);
 	if (argc > 2 && strcmp(argv[1], "measure") == 0)
 		return measure(seed, argc - 2, argv + 2) ? 0 : usage();
 	if (argc > 1)

@@ -15,8 +15,11 @@
 #include <unistd.h>
 #include <xxhash.h>
 
-#define LOOP_US	 200 /* the longest turn of a busy loop */
-#define CONTACTS 4   /* nodes that a new node of a fleet joins by */
+#include "tests/sim/queue/queue.h"
+
+#define LOOP_US	 200	 /* the longest turn of a busy loop */
+#define REST_US	 3000000 /* an upgrade waits so long for the node to rest */
+#define CONTACTS 4	 /* nodes that a new node of a fleet joins by */
 
 struct world world;
 
@@ -103,6 +106,11 @@ void say(const char *format, ...)
 uint64_t node_us(const struct node *n)
 {
 	return sim_local_us(&world.sim, sim_node(&world.sim, n->number));
+}
+
+uint64_t true_wall_us(void)
+{
+	return EPOCH * SECOND + world.sim.now_us;
 }
 
 static struct gossip_id ring_id_of(const struct gossip_id *id)
@@ -268,6 +276,10 @@ static void run_ring(struct node *n)
 	for (size_t i = 0; i < out.n_messages; i++)
 		net_send(n, &out.messages[i], out.bytes + out.messages[i].at);
 	for (size_t i = 0; i < out.n_changes; i++) {
+		if (out.changes[i].key->queue != RING_TOP) {
+			crew_on_change(n, &out.changes[i]);
+			continue;
+		}
 		work_on_change(&out.changes[i]);
 		for (int v = 0; v < RING_N_VIEWS; v++)
 			n->shown[v] += ((out.changes[i].after >> v) & 1) -
@@ -343,6 +355,8 @@ static int open_ring(struct node *n, char *errmsg)
 		.settings = n->has_joined ? unset : world.plan.settings,
 		.op_timeout_ms = world.plan.op_timeout_ms,
 		.join = n->has_joined,
+		.passed = n->passed.base,
+		.passed_len = n->passed.len,
 		.on_log = on_log,
 		.wake = on_wake,
 		.send_now = on_send_now,
@@ -380,6 +394,7 @@ void node_start(struct node *n)
 	n->is_dark = n->is_leaving = n->told_leave = n->has_left = false;
 	n->is_drained = n->is_ending = n->flush_posted = n->is_woken = false;
 	n->is_member_posted = false;
+	n->upgrade_us = 0;
 	n->bytes_seen = n->n_seen = 0;
 	n->checked_index = NEVER_US;
 	n->checked = NULL;
@@ -449,13 +464,16 @@ void node_end(struct node *n, enum end how)
 		ring_close(n->ring);
 	n->ring = NULL;
 	n->group = NULL;
+	if (n->passed.len == 0)
+		crew_on_end(n);
 	n->serial++;
 	drop_held(n);
 	sim_kill(&world.sim, n->number);
 	net_on_end(n->number, how);
 	if (how == END_POWER)
 		files_lose(n);
-	else if ((how == END_KILL && !n->has_no_herald) || how == END_TERM)
+	else if ((how == END_KILL && !n->has_no_herald) ||
+		 (how == END_TERM && n->passed.len == 0))
 		net_herald(n, how == END_TERM);
 	n->files.fail_at = n->files.eio_at = NEVER_US;
 	n->files.is_off = false;
@@ -473,6 +491,55 @@ void node_wipe(struct node *n, bool all)
 		return;
 	n->identity++;
 	sim_wipe(&world.sim, n->number);
+}
+
+void node_upgrade(struct node *n)
+{
+	say("%s is to be upgraded", n->name);
+	n->upgrade_us = world.sim.now_us + REST_US;
+	ring_yield(n->ring, node_ms(n), true);
+	crew_on_upgrade(n);
+	post_node(EVENT_UPGRADE, n, MS);
+}
+
+/* The next process has what the mount showed, and needs some time to start. */
+static void take_over(struct node *n)
+{
+	const struct node before = *n;
+
+	ring_pass_on(n->ring, &n->passed);
+	node_end(n, END_TERM);
+	node_start(n);
+	free(n->passed.base);
+	n->passed = (struct buf){0};
+	world.now = n;
+	memcpy(n->shown, before.shown, sizeof(n->shown));
+	n->is_drained = before.is_drained;
+	ring_tell_changes(n->ring);
+	node_stop(n);
+	net_set();
+	post((struct event){.kind = EVENT_CONTINUE, .node = n->number},
+	     below(200 * MS));
+}
+
+static void go_on_upgrading(struct node *n)
+{
+	bool is_safe = n->files.fail_at == NEVER_US && !n->files.is_full &&
+		       n->files.eio_at == NEVER_US;
+
+	if (is_safe && ring_check(n->ring, node_ms(n)) && !n->flush_posted &&
+	    ring_has_disk(n->ring) && ring_is_at_rest(n->ring)) {
+		take_over(n);
+		return;
+	}
+	if (world.sim.now_us < n->upgrade_us) {
+		post_node(EVENT_UPGRADE, n, 2 * MS);
+	} else {
+		say("%s is not upgraded", n->name);
+		n->upgrade_us = 0;
+		ring_yield(n->ring, node_ms(n), false);
+	}
+	node_turn(n);
 }
 
 void node_stop(struct node *n)
@@ -546,6 +613,9 @@ static void run_node(struct node *n, struct event *e)
 	case EVENT_WORK:
 		work_run(n);
 		break;
+	case EVENT_UPGRADE:
+		go_on_upgrading(n);
+		break;
 	case EVENT_HINT:
 		swim_hint(sim_node(&world.sim, n->number)->swim,
 			  &sim_node(&world.sim, e->a)->id);
@@ -575,6 +645,7 @@ static bool is_of_process(enum event_kind kind)
 	case EVENT_TOLD:
 	case EVENT_HINT:
 	case EVENT_WORK:
+	case EVENT_UPGRADE:
 	case EVENT_POWER:
 		return true;
 	default:
@@ -635,6 +706,12 @@ static void run(struct event *e)
 	case EVENT_CALL:
 		calls_run();
 		break;
+	case EVENT_WORKER:
+		crew_run(e);
+		break;
+	case EVENT_PRODUCE:
+		users_run();
+		break;
 	case EVENT_ABANDON:
 		calls_abandon(e->data);
 		break;
@@ -673,7 +750,7 @@ void world_run(uint64_t until_us)
 void world_init(uint64_t seed, const struct plan *plan)
 {
 	enum planted planted = world.planted;
-	bool log = world.log;
+	bool log = world.log, has_queues = world.has_queues;
 	char dir[sizeof(world.dir)];
 
 	memcpy(dir, world.dir, sizeof(dir));
@@ -681,6 +758,7 @@ void world_init(uint64_t seed, const struct plan *plan)
 	memcpy(world.dir, dir, sizeof(dir));
 	world.planted = planted;
 	world.log = log;
+	world.has_queues = has_queues;
 	world.seed = seed;
 	world.random.state = seed * 2 + 1;
 	world.kernel.state = seed ^ 0x6b65726e656c;
@@ -728,6 +806,7 @@ void world_finish(void)
 	net_finish();
 	calls_finish();
 	elect_finish();
+	users_finish();
 	check_finish();
 	plans_finish();
 	while (world.events.n > 0) {

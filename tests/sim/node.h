@@ -20,6 +20,8 @@
  *	              the leader: `sim reach ...`
  *	node_detour.c a node that is cut off from the leader alone: `sim detour ...`
  *
+ * queue/queue.h adds the users of queues, and their checks.
+ *
  * True time is in microseconds from 0. Each node has its own clock, with
  * another offset and rate. All random numbers come from the seed, including
  * those of the library and of the kernel (getrandom), and the wall clock is
@@ -46,6 +48,7 @@
 #define RECIPIENTS   8	/* of an obituary, as in fs/herald/herald.h */
 #define DISKS	     2	/* of the log and of the store */
 #define OBITUARY_MAX 256
+#define EPOCH	     1700000000u /* of the wall clocks, in seconds */
 #define NEVER_US     UINT64_MAX
 
 /* ---- Files that are not flushed (node_disk.c) ---- */
@@ -159,6 +162,9 @@ struct node {
 	uint64_t hash;		       /* of its machine, when last checked */
 	uint64_t n_messages, n_bytes;  /* on its streams, in and out */
 	bool is_member_posted;
+	int64_t wall_skew_us; /* with queues: how wrong its wall clock is */
+	uint64_t upgrade_us;  /* an upgrade waits until then; 0: none does */
+	struct buf passed;    /* for the process that takes over */
 };
 
 /* ---- Events ---- */
@@ -180,8 +186,11 @@ enum event_kind {
 	EVENT_FAULT,
 	EVENT_START,
 	EVENT_CONTINUE,
-	EVENT_POWER, /* off, unless it is off already */
-	EVENT_END,   /* of a fault; a: which */
+	EVENT_POWER,   /* off, unless it is off already */
+	EVENT_END,     /* of a fault; a: which */
+	EVENT_WORKER,  /* of a queue; data: the worker */
+	EVENT_PRODUCE, /* a producer or an operator acts */
+	EVENT_UPGRADE, /* see whether the node is at rest */
 	EVENT_N
 };
 
@@ -239,18 +248,36 @@ enum family {
 	FAMILY_WIPE,  /* loss of states and logs */
 	FAMILY_MOVE,  /* joins, leaves, drains, weights */
 	FAMILY_ALL,   /* all nodes at once */
+	/* Only runs with queues have the following. */
+	FAMILY_UPGRADE, /* another process continues a node's life */
+	FAMILY_CLOCK,	/* wall clocks are set, by seconds or by a year */
 	FAMILY_N
 };
 
 /* Deliberate bugs, which the checks must find. */
 enum planted {
 	PLANTED_NONE,
-	PLANTED_NOSYNC, /* flushes do nothing */
-	PLANTED_LEASE,	/* a node uses its lease after its end */
-	PLANTED_BEHIND, /* or before it has caught up */
-	PLANTED_LIAR,	/* a herald reports the death of a stopped daemon */
-	PLANTED_SKIP,	/* a machine skips an entry */
-	PLANTED_TTL,	/* a death ends an election at once */
+	PLANTED_NOSYNC,	  /* flushes do nothing */
+	PLANTED_LEASE,	  /* a node uses its lease after its end */
+	PLANTED_BEHIND,	  /* or before it has caught up */
+	PLANTED_LIAR,	  /* a herald reports the death of a stopped daemon */
+	PLANTED_SKIP,	  /* a machine skips an entry */
+	PLANTED_TTL,	  /* a death ends an election at once */
+	PLANTED_PRIORITY, /* a queue ignores priorities */
+	PLANTED_PLACE,	  /* the key of a dead worker loses its place */
+	PLANTED_LIMIT,	  /* a queue ignores its limit, */
+	PLANTED_RATE,	  /* its rate, */
+	PLANTED_PAUSE,	  /* that it is paused, */
+	PLANTED_UNEVEN,	  /* that it is to be spread, */
+	PLANTED_EARLY,	  /* the times of keys, */
+	PLANTED_AFTER,	  /* or their dependencies */
+	PLANTED_IDLE,	  /* the machine holds keys back from idle workers */
+	PLANTED_DEAF,	  /* a node does not tell the log of its workers */
+	PLANTED_TWICE,	  /* two callers get one key */
+	PLANTED_DROPPED,  /* a key is taken, and its caller is not told */
+	PLANTED_LOST,	  /* a key that is given back is finished */
+	PLANTED_NOTE,	  /* a checkpoint is acknowledged, and not stored */
+	PLANTED_HERD,	  /* each key wakes all workers */
 	PLANTED_N
 };
 
@@ -262,6 +289,7 @@ struct world {
 	struct plan plan;
 	enum planted planted;
 	bool log;
+	bool has_queues;
 	char dir[256];
 	struct gossip_id cluster;
 	struct node nodes[NODES_MAX + 1]; /* from 1 */
@@ -303,6 +331,7 @@ static inline uint64_t node_ms(const struct node *n)
 {
 	return node_us(n) / 1000;
 }
+uint64_t true_wall_us(void);
 uint32_t number_of(const struct gossip_id *id); /* 0: no current node has it */
 struct gossip_id id_of(uint32_t node);
 void node_start(struct node *n);
@@ -314,6 +343,8 @@ enum end {
 };
 void node_end(struct node *n, enum end how);
 void node_wipe(struct node *n, bool all); /* all, or only the log */
+/* Let another process take over, if the node comes to rest soon. */
+void node_upgrade(struct node *n);
 void node_stop(struct node *n);
 void node_continue(struct node *n);
 /* Call this after every call of the node's ring, as the loop would then
@@ -422,6 +453,7 @@ void faults_heal(void);
 /* Make a plan for n nodes with a daemon's settings, without faults. */
 struct plan nodes_plan(uint32_t n);
 int nodes_main(int argc, char **argv);
+bool nodes_plant(const char *name); /* false: there is no such bug */
 bool nodes_make_dir(void); /* makes world.dir; false: stderr says why */
 
 /* ---- node_work.c ---- */

@@ -75,7 +75,8 @@ void calls_print(void)
 		[RING_TAKE] = "take",	[RING_GIVE] = "give",
 		[RING_PARK] = "park",	[RING_RETRY] = "retry",
 		[RING_LET] = "let",	[RING_FINISH] = "finish",
-		[RING_KEEP] = "keep",	[RING_RETURN] = "return"};
+		[RING_KEEP] = "keep",	[RING_RETURN] = "return",
+		[RING_SET] = "set",	[RING_CANCEL] = "cancel"};
 
 	printf("#");
 	for (int i = 1; i < RING_N_OPS; i++)
@@ -292,7 +293,8 @@ void calls_run(void)
 	if (!world.is_over)
 		post((struct event){.kind = EVENT_CALL},
 		     1 + below(2 * world.plan.think_us));
-	if (n->state != NODE_UP || n->ring == NULL || n_calls >= CALLS_MAX)
+	if (n->state != NODE_UP || n->ring == NULL || n_calls >= CALLS_MAX ||
+	    n->upgrade_us != 0)
 		return;
 	world.now = n;
 	ring_check(n->ring, node_ms(n));

@@ -26,6 +26,8 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "tests/sim/queue/queue.h"
+
 #define INDEXES	  (1u << 20)
 #define EFFECTS	  65536u
 #define LIVES	  65536u
@@ -86,8 +88,10 @@ void broken(const char *format, ...)
 	vfprintf(stderr, format, args);
 	va_end(args);
 	fprintf(stderr,
-		"\nseed %llu: again with its log: sim nodes --log %llu\n",
-		(unsigned long long)world.seed, (unsigned long long)world.seed);
+		"\nseed %llu: again with its log: sim nodes --log %s%llu\n",
+		(unsigned long long)world.seed,
+		world.has_queues ? "--queues " : "",
+		(unsigned long long)world.seed);
 	exit(1);
 }
 
@@ -248,6 +252,8 @@ static void on_key(void *data, struct ring_key *key,
 
 	if (history.is_first)
 		check_key(m, key, was, removed);
+	if (history.is_first && key->queue != RING_TOP)
+		model_on_key(key, removed);
 	m->events.on_key(m->events.data, key, was, note, removed);
 }
 
@@ -286,6 +292,8 @@ static void on_request(void *data, const struct machine_origin *o)
 			       (unsigned long long)history.index);
 		e->index = history.index;
 	}
+	if (history.is_first)
+		model_on_request(o);
 	history.request = e;
 	history.by_request = true;
 	m->events.on_request(m->events.data, o);
@@ -307,6 +315,7 @@ static void on_answer(void *data, const struct machine_origin *o, int rc,
 	}
 	history.request = NULL;
 	history.by_request = false;
+	model_on_answer();
 	m->events.on_answer(m->events.data, o, rc, answers, n);
 }
 
@@ -334,6 +343,14 @@ static void on_election(void *data, const struct ring_election *e,
 	m->events.on_election(m->events.data, e, c, news);
 }
 
+static void on_queue(void *data, const struct ring_queue *q,
+		     enum ring_queue_news news)
+{
+	struct copy *m = data;
+
+	m->events.on_queue(m->events.data, q, news);
+}
+
 /* A run has minutes and few nodes, so in most of them machines forget nodes
  * sooner than after a day. It has few keys, too, so these mostly move in small
  * slices. */
@@ -355,7 +372,8 @@ struct machine *__wrap_machine_create(const struct machine_events *events)
 				      .on_answer = on_answer,
 				      .on_node = on_node,
 				      .on_share = on_share,
-				      .on_election = on_election};
+				      .on_election = on_election,
+				      .on_queue = on_queue};
 	size_t i = 0;
 
 	if (world.now == NULL || events->data == NULL)
@@ -435,6 +453,8 @@ int __wrap_machine_apply(struct machine *k, uint64_t index, const void *entry,
 	note_entry(m, index, XXH3_64bits(entry, len) | 1);
 	history.request = NULL;
 	history.by_request = false;
+	if (history.is_first)
+		model_on_entry(k, entry, len);
 	int rc = __real_machine_apply(k, index, entry, len);
 
 	if (rc != 0)
@@ -442,6 +462,8 @@ int __wrap_machine_apply(struct machine *k, uint64_t index, const void *entry,
 		       (unsigned long long)index);
 	if (history.is_first) /* the keys of the first machine are checked */
 		machine_move_all(k);
+	if (history.is_first)
+		model_on_applied();
 	check_hash(m, index);
 	history.is_first = false;
 	history.index = 0;

@@ -35,7 +35,6 @@
 #define PAGE		 4096
 #define LOG_HEADER	 32 /* SQLite's */
 #define FDS		 4096
-#define EPOCH		 1700000000u
 #define ENTRY_BYTES_MORE 160u /* at most, per entry or vote in the log */
 
 int __real_openat(int dirfd, const char *name, int flags, ...);
@@ -552,9 +551,12 @@ int __wrap_clock_gettime(clockid_t clock, struct timespec *out)
 {
 	if (world.now == NULL)
 		return __real_clock_gettime(clock, out);
-	uint64_t us = node_us(world.now);
+	uint64_t us =
+		world.has_queues && clock == CLOCK_REALTIME
+			? true_wall_us() + (uint64_t)world.now->wall_skew_us
+			: EPOCH * 1000000ull + node_us(world.now);
 
-	*out = (struct timespec){EPOCH + (time_t)(us / 1000000),
+	*out = (struct timespec){(time_t)(us / 1000000),
 				 (long)(us % 1000000 * 1000)};
 	return 0;
 }

@@ -51,7 +51,7 @@ static struct {
 
 static bool is_on(void)
 {
-	return world.seed % 3 == 0;
+	return world.seed % 3 == 0 && !world.has_queues;
 }
 
 static uint32_t draw(uint32_t n)

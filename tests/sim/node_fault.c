@@ -19,6 +19,11 @@ static bool is_drawn(unsigned family)
 	return world.plan.families >> family & 1;
 }
 
+static unsigned n_families(void)
+{
+	return world.has_queues ? FAMILY_N : FAMILY_UPGRADE;
+}
+
 static uint32_t one_of(const uint32_t *values, uint32_t n)
 {
 	return values[below(n)];
@@ -34,7 +39,8 @@ void faults_plan(void)
 	*p = (struct plan){
 		.n_nodes = ONE_OF(1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 7),
 		.faults_us = 40 * SECOND,
-		.families = below(1u << FAMILY_N) & below(1u << FAMILY_N),
+		.families =
+			below(1u << n_families()) & below(1u << n_families()),
 		.is_calm = one_in(2),
 		.op_timeout_ms = ONE_OF(1500, 3000, 5000),
 		.snapshot_entries = ONE_OF(8, 32, 100, 500, 8192),
@@ -45,7 +51,7 @@ void faults_plan(void)
 		.fault_us = ONE_OF(200, 500, 1500, 4000) * MS,
 		.fan_bits = ONE_OF(0, 1, 1),
 	};
-	p->families |= 1u << below(FAMILY_N);
+	p->families |= 1u << below(n_families());
 	p->settings = (struct ring_settings){
 		.vnodes = ONE_OF(16, 64, 256),
 		.claims = below(2),
@@ -322,6 +328,26 @@ static void move_one(struct node *n)
 	world.now = NULL;
 }
 
+static void upgrade_one(struct node *n)
+{
+	if (n->state != NODE_UP || n->is_leaving || n->upgrade_us != 0 ||
+	    !may_lose_one())
+		return;
+	world.now = n;
+	node_upgrade(n);
+	node_turn(n);
+	world.now = NULL;
+}
+
+static void set_clock(struct node *n)
+{
+	int64_t seconds = ONE_OF(0, 0, 1, 3, 60, 365 * 86400);
+
+	n->wall_skew_us = (one_in(2) ? seconds : -seconds) * SECOND;
+	say("%s: the wall clock is off by %lld s", n->name,
+	    (long long)n->wall_skew_us / SECOND);
+}
+
 static void all_at_once(void)
 {
 	bool power = one_in(2);
@@ -340,10 +366,10 @@ static void all_at_once(void)
 
 static void fault(void)
 {
-	unsigned family = below(FAMILY_N);
+	unsigned family = below(n_families());
 
 	while (!is_drawn(family))
-		family = below(FAMILY_N);
+		family = below(n_families());
 	switch ((enum family)family) {
 	case FAMILY_KILL:
 		kill_one(any());
@@ -372,6 +398,12 @@ static void fault(void)
 	case FAMILY_ALL:
 		if (one_in(8))
 			all_at_once();
+		break;
+	case FAMILY_UPGRADE:
+		upgrade_one(any());
+		break;
+	case FAMILY_CLOCK:
+		set_clock(any());
 		break;
 	case FAMILY_N:
 		break;
@@ -457,7 +489,9 @@ void faults_begin(void)
 		start_in(n, i == 1 ? 0 : below(2 * SECOND));
 	}
 	post((struct event){.kind = EVENT_CALL}, SECOND);
-	post((struct event){.kind = EVENT_FAULT}, 4 * SECOND);
+	/* Queues need the time in which the feature level rises. */
+	post((struct event){.kind = EVENT_FAULT},
+	     (world.has_queues ? 8 : 4) * SECOND);
 }
 
 /* The end of all faults: every node runs, is connected, and has room. */
@@ -474,6 +508,7 @@ void faults_heal(void)
 
 		mend_disk(n);
 		n->files.eio_at = NEVER_US;
+		n->wall_skew_us = 0;
 		go_on(n);
 		if (n->state == NODE_UP && n->ring->log.status.failed)
 			node_end(n, END_KILL);

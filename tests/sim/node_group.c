@@ -34,3 +34,14 @@ void machine_set_memory(struct machine *k, uint64_t ms)
 {
 	k->remember_ms = ms;
 }
+
+void entry_times(const void *entry, size_t len, uint64_t *now_ms,
+		 uint64_t *wall_us)
+{
+	struct bytes_in in = bytes_in_of(entry, len);
+	struct entry_head head;
+
+	entry_head(&in, &head);
+	*now_ms = head.now_ms;
+	*wall_us = head.wall_us;
+}

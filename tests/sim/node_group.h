@@ -6,6 +6,7 @@
 #define TESTS_SIM_NODE_GROUP_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 struct group;
@@ -26,5 +27,9 @@ bool group_feeds(const struct group *g);
 
 /* Forget a node that has been down for so long when a new one comes. */
 void machine_set_memory(struct machine *k, uint64_t ms);
+
+/* Get the leader's machine time and wall clock time from an entry. */
+void entry_times(const void *entry, size_t len, uint64_t *now_ms,
+		 uint64_t *wall_us);
 
 #endif

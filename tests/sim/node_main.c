@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /* sim nodes [--log] [--twice] [--break NAME] [--only FAMILY,...] [--fleet N]
- *	SEED[-SEED]...
+ *	[--queues] SEED[-SEED]...
  *
  * Runs each seed in a process of its own, one after the other, until one fails;
  * then stderr says what was broken, and the seed. --log prints the events;
  * --twice runs each seed twice, and expects the same trace; --break plants a
  * bug (node.h), which must be found; --only selects families of faults; --fleet
- * sets the number of nodes, with a daemon's settings. */
+ * sets the number of nodes, with a daemon's settings; --queues adds the users of
+ * queues (queue.h), upgrades and wrong wall clocks. */
 #include "tests/sim/node.h"
 
 #include <errno.h>
@@ -18,23 +19,33 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define SECOND	  1000000u
+#include "tests/sim/queue/queue.h"
+
 #define HEAL_US	  (90 * (uint64_t)SECOND)
 #define STEP_US	  (100000)
 #define SETTLE_US (2 * (uint64_t)SECOND)
 
 static const char *const planted_names[] = {
-	[PLANTED_NOSYNC] = "nosync", [PLANTED_LEASE] = "lease",
-	[PLANTED_LIAR] = "liar",     [PLANTED_SKIP] = "skip",
-	[PLANTED_TTL] = "ttl",	     [PLANTED_BEHIND] = "behind",
+	[PLANTED_NOSYNC] = "nosync",	 [PLANTED_LEASE] = "lease",
+	[PLANTED_LIAR] = "liar",	 [PLANTED_SKIP] = "skip",
+	[PLANTED_TTL] = "ttl",		 [PLANTED_BEHIND] = "behind",
+	[PLANTED_PRIORITY] = "priority", [PLANTED_PLACE] = "place",
+	[PLANTED_LIMIT] = "limit",	 [PLANTED_RATE] = "rate",
+	[PLANTED_PAUSE] = "pause",	 [PLANTED_UNEVEN] = "uneven",
+	[PLANTED_EARLY] = "early",	 [PLANTED_AFTER] = "after",
+	[PLANTED_IDLE] = "idle",	 [PLANTED_DEAF] = "deaf",
+	[PLANTED_TWICE] = "twice",	 [PLANTED_DROPPED] = "dropped",
+	[PLANTED_LOST] = "lost",	 [PLANTED_NOTE] = "note",
+	[PLANTED_HERD] = "herd",
 };
 
 static const char *const family_names[] = {
-	[FAMILY_KILL] = "kill", [FAMILY_POWER] = "power",
-	[FAMILY_STOP] = "stop", [FAMILY_CUT] = "cut",
-	[FAMILY_LINK] = "link", [FAMILY_DISK] = "disk",
-	[FAMILY_WIPE] = "wipe", [FAMILY_MOVE] = "move",
-	[FAMILY_ALL] = "all",
+	[FAMILY_KILL] = "kill",	  [FAMILY_POWER] = "power",
+	[FAMILY_STOP] = "stop",	  [FAMILY_CUT] = "cut",
+	[FAMILY_LINK] = "link",	  [FAMILY_DISK] = "disk",
+	[FAMILY_WIPE] = "wipe",	  [FAMILY_MOVE] = "move",
+	[FAMILY_ALL] = "all",	  [FAMILY_UPGRADE] = "upgrade",
+	[FAMILY_CLOCK] = "clock",
 };
 
 static unsigned only;  /* families; 0: as drawn */
@@ -87,6 +98,8 @@ static void print_end(void)
 	       (unsigned long long)(world.hash ^ world.sim.hash),
 	       (unsigned long long)world.n_run, (unsigned long long)check_top(),
 	       check_instants(), (double)world.sim.now_us / SECOND);
+	if (world.has_queues)
+		printf("# %lu keys of queues have started\n", model_n_starts());
 	if (world.log) {
 		calls_print();
 		printf("# %lu times somebody began to lead\n", elect_led());
@@ -137,12 +150,16 @@ static void run_seed(uint64_t seed, int fd)
 	if (only != 0)
 		world.plan.families = only;
 	faults_begin();
+	if (world.has_queues)
+		users_begin();
 	world_run(world.plan.faults_us);
 	faults_heal();
 	converge();
 	world_run(world.sim.now_us + SETTLE_US);
 	converge();
 	probe_all();
+	if (world.has_queues)
+		users_end();
 	converge();
 	print_end();
 	fflush(stdout);
@@ -222,6 +239,14 @@ static unsigned find_name(const char *name, size_t len,
 	return n;
 }
 
+bool nodes_plant(const char *name)
+{
+	world.planted = name != NULL ? find_name(name, strlen(name),
+						 planted_names, PLANTED_N)
+				     : PLANTED_N;
+	return world.planted != PLANTED_N;
+}
+
 static bool set_only(const char *list)
 {
 	while (*list != '\0') {
@@ -239,7 +264,7 @@ static bool set_only(const char *list)
 static int usage(void)
 {
 	fputs("usage: sim nodes [--log] [--twice] [--break NAME] "
-	      "[--only FAMILY,...] [--fleet N] SEED[-SEED]...\n",
+	      "[--only FAMILY,...] [--fleet N] [--queues] SEED[-SEED]...\n",
 	      stderr);
 	return 64;
 }
@@ -265,10 +290,10 @@ int nodes_main(int argc, char **argv)
 			world.log = true;
 		else if (strcmp(argv[i], "--twice") == 0)
 			twice = true;
-		else if (strcmp(argv[i], "--break") == 0 && i + 1 < argc)
-			world.planted =
-				find_name(argv[i + 1], strlen(argv[i + 1]),
-					  planted_names, PLANTED_N),
+		else if (strcmp(argv[i], "--queues") == 0)
+			world.has_queues = true;
+		else if (strcmp(argv[i], "--break") == 0 &&
+			 nodes_plant(argv[i + 1]))
 			i++;
 		else if (strcmp(argv[i], "--only") == 0 && i + 1 < argc &&
 			 set_only(argv[i + 1]))
@@ -278,7 +303,8 @@ int nodes_main(int argc, char **argv)
 		else
 			return usage();
 	}
-	if (i == argc || world.planted == PLANTED_N || fleet > NODES_MAX)
+	if (i == argc || fleet > NODES_MAX ||
+	    (only >> FAMILY_UPGRADE != 0 && !world.has_queues))
 		return usage();
 	begin_anew(argv);
 	setvbuf(stdout, NULL, _IOLBF, 0);

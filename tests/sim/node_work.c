@@ -65,7 +65,8 @@ struct effect *work_ask(struct node *n, struct ring_request *req)
 					req->pending->seq);
 
 	e->is_asked = true;
-	e->has_finish = req->ops[0].type == RING_FINISH;
+	e->has_finish = req->ops[0].type == RING_FINISH ||
+			req->ops[0].type == RING_KEEP;
 	return e;
 }
 

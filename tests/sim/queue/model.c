@@ -1,0 +1,538 @@
+/* SPDX-License-Identifier: MIT */
+/* A model of the queues: plain lists, which are searched from end to end. It
+ * follows the first machine that applies each entry; node_check.c proves that
+ * the others are equal. Whenever a key starts:
+ *
+ * - no key that is ready comes before it, unless it was taken by name;
+ * - its queue is not paused, and is below its limit and its rate;
+ * - its time has come, by the clock of a leader;
+ * - all that it waits for have succeeded.
+ *
+ * After each entry no key that may start waits while a worker is idle, and the
+ * counts of each queue are right. A key ends only as its users asked. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "tests/sim/queue/queue.h"
+
+#define QUEUES_MAX 256 /* ids in one run */
+#define RATE_MAX   64  /* starts in the window of a rate */
+#define PLACE_BITS 20  /* a place is an index, and a count within the entry */
+
+struct model_queue {
+	uint64_t policy[RING_N_POLICIES];
+	uint64_t started_ms[RATE_MAX]; /* the last starts, as a ring buffer */
+	uint64_t n_starts;	       /* since the rate was set */
+	uint64_t last_start_ms;
+	uint32_t n_running;
+};
+
+/* A request that was made, until the end of the run. */
+struct known_request {
+	struct request_id {
+		struct gossip_id node;
+		uint64_t boot, seq;
+	} origin;
+	struct intent intent;
+	UT_hash_handle hh;
+};
+
+static struct {
+	struct job **jobs; /* by number */
+	size_t n_jobs, cap_jobs;
+	struct job **unfinished;
+	size_t n_unfinished, cap_unfinished;
+	struct model_queue queues[QUEUES_MAX];
+	uint32_t n_queues; /* above the highest id that was used */
+	struct known_request *asked;
+	unsigned long n_starts;
+
+	/* Valid while an entry is applied. */
+	const struct machine *machine;
+	uint64_t now_ms, wall_us;
+	uint64_t entry_place, n_placed;
+	const struct intent *intent; /* of the request, or NULL */
+} model;
+
+static struct model_queue *queue_of(uint32_t id)
+{
+	if (id >= QUEUES_MAX)
+		broken("too many queues");
+	if (id >= model.n_queues)
+		model.n_queues = id + 1;
+	return &model.queues[id];
+}
+
+void model_finish(void)
+{
+	struct known_request *a = model.asked;
+
+	HASH_CLEAR(hh, model.asked);
+	for (struct known_request *next; a != NULL; a = next) {
+		next = a->hh.next;
+		free(a);
+	}
+	for (size_t i = 0; i < model.n_jobs; i++) {
+		free(model.jobs[i]->after.at);
+		free(model.jobs[i]);
+	}
+	free(model.jobs);
+	free(model.unfinished);
+	memset(&model, 0, sizeof(model));
+}
+
+/* ---- Jobs ---- */
+
+struct job *job_create(uint32_t queue)
+{
+	struct job *job = xcalloc(1, sizeof(*job));
+
+	job->number = (uint32_t)model.n_jobs;
+	job->queue = queue;
+	snprintf(job->name, sizeof(job->name), "j%u", job->number);
+	model.jobs = xgrown(model.jobs, model.n_jobs, &model.cap_jobs,
+			    sizeof(*model.jobs));
+	model.jobs[model.n_jobs++] = job;
+	return job;
+}
+
+static struct job *job_named(const char *name)
+{
+	unsigned long number = strtoul(name + 1, NULL, 10);
+
+	if (name[0] != 'j' || number >= model.n_jobs)
+		broken("nobody has submitted %s", name);
+	return model.jobs[number];
+}
+
+struct job *job_of(const struct ring_key *key)
+{
+	return job_named(key->name);
+}
+
+struct job *const *jobs_unfinished(size_t *n)
+{
+	*n = model.n_unfinished;
+	return model.unfinished;
+}
+
+struct ring_op job_op(const struct job *job, enum ring_op_type type)
+{
+	return (struct ring_op){.type = type,
+				.name = job->name,
+				.id = job->id,
+				.as_owner = true};
+}
+
+static bool is_unfinished(const struct job *job)
+{
+	return job->id != 0 && !job->is_over && job->state != RING_DONE;
+}
+
+static bool is_ready(const struct job *job)
+{
+	return is_unfinished(job) && job->state == RING_OFFERED &&
+	       !job->is_submitting;
+}
+
+static bool is_running(const struct job *job)
+{
+	return is_unfinished(job) &&
+	       (job->state == RING_HELD || job->state == RING_RELEASING);
+}
+
+/* ---- Requests ---- */
+
+/* Plant a bug: the ring does not get all that the user asked for, which looks
+ * as if it ignored that. */
+static void plant(struct ring_op *op)
+{
+	static const enum planted by_policy[RING_N_POLICIES] = {
+		[RING_POLICY_LIMIT] = PLANTED_LIMIT,
+		[RING_POLICY_RATE] = PLANTED_RATE,
+		[RING_POLICY_PAUSED] = PLANTED_PAUSE,
+		[RING_POLICY_SPREAD] = PLANTED_UNEVEN};
+
+	if (world.planted == PLANTED_NONE)
+		return;
+	if (op->type == RING_SET_POLICY && by_policy[op->id] == world.planted)
+		op->token = 0;
+	if (op->type == RING_SET_POLICY && op->id == RING_POLICY_LIMIT &&
+	    world.planted == PLANTED_IDLE)
+		op->token = 1;
+	if (world.planted == PLANTED_PRIORITY)
+		op->args.priority = 0;
+	if (world.planted == PLANTED_EARLY)
+		op->args.at_us = 0;
+	if (world.planted == PLANTED_AFTER)
+		op->args.after = (struct ring_bytes){0};
+	if (world.planted == PLANTED_LOST && op->type == RING_GIVE)
+		op->type = RING_FINISH;
+	if (world.planted == PLANTED_PLACE && op->type == RING_GIVE)
+		op->args.outcome = RING_OUTCOME_FAILED;
+}
+
+static struct intent intent_of(const struct ring_op *op)
+{
+	bool has_job = machine_op_is(op->type, OP_KEY);
+
+	return (struct intent){.type = op->type,
+			       .job = has_job ? job_named(op->name) : NULL,
+			       .args = op->args,
+			       .policy = (enum ring_policy)op->id,
+			       .value = op->token};
+}
+
+void model_ask(struct node *n, struct ring_request *req)
+{
+	const struct intent intent = intent_of(&req->ops[0]);
+
+	for (size_t i = 0; i < req->n_ops; i++)
+		plant(&req->ops[i]);
+	const struct effect *e = work_ask(n, req);
+
+	if (e == NULL)
+		return;
+	struct known_request *a = xcalloc(1, sizeof(*a));
+
+	a->origin = (struct request_id){id_of(n->number), e->boot, e->seq};
+	a->intent = intent;
+	HASH_ADD(hh, model.asked, origin, sizeof(a->origin), a);
+}
+
+static bool is_asked(const struct job *job, enum ring_op_type type)
+{
+	return model.intent != NULL && model.intent->type == type &&
+	       model.intent->job == job;
+}
+
+/* ---- Policy ---- */
+
+/* Get the start that has to leave the window of the rate before the next one,
+ * in machine time. False: there is none. */
+static bool rate_edge_ms(const struct model_queue *q, uint64_t *ms)
+{
+	uint32_t n = ring_pair_first(q->policy[RING_POLICY_RATE]);
+
+	if (n == 0 || q->n_starts < n)
+		return false;
+	*ms = q->started_ms[(q->n_starts - n) % RATE_MAX];
+	return true;
+}
+
+static bool is_full(const struct model_queue *q)
+{
+	uint64_t limit = q->policy[RING_POLICY_LIMIT];
+
+	return limit != 0 && q->n_running >= limit;
+}
+
+/* The ring may space starts evenly, so only a whole window without any is sure
+ * to allow one. */
+static bool is_rested(const struct model_queue *q)
+{
+	return q->policy[RING_POLICY_RATE] == 0 ||
+	       model.now_ms >
+		       q->last_start_ms +
+			       ring_pair_second(q->policy[RING_POLICY_RATE]);
+}
+
+bool model_may_start(uint32_t queue)
+{
+	const struct model_queue *q = queue_of(queue);
+
+	if (q->policy[RING_POLICY_PAUSED] != 0 || is_full(q) || !is_rested(q))
+		return false;
+	for (size_t i = 0; i < model.n_unfinished; i++)
+		if (model.unfinished[i]->queue == queue &&
+		    is_ready(model.unfinished[i]))
+			return true;
+	return false;
+}
+
+bool model_is_spread(uint32_t queue)
+{
+	return queue_of(queue)->policy[RING_POLICY_SPREAD] == RING_SPREAD_EVEN;
+}
+
+unsigned long model_n_starts(void)
+{
+	return model.n_starts;
+}
+
+/* ---- A key starts ---- */
+
+static void check_policy(const struct job *job)
+{
+	struct model_queue *q = queue_of(job->queue);
+	uint32_t window_ms = ring_pair_second(q->policy[RING_POLICY_RATE]);
+	uint64_t edge_ms;
+
+	if (q->policy[RING_POLICY_PAUSED] != 0)
+		broken("%s starts in a queue that is paused", job->name);
+	if (is_full(q))
+		broken("%s starts above the limit: %u run", job->name,
+		       q->n_running);
+	if (rate_edge_ms(q, &edge_ms) && model.now_ms < edge_ms + window_ms)
+		broken("%s starts above the rate, %llu ms too early", job->name,
+		       (unsigned long long)(edge_ms + window_ms -
+					    model.now_ms));
+	q->started_ms[q->n_starts++ % RATE_MAX] = model.now_ms;
+	q->last_start_ms = model.now_ms;
+}
+
+static bool comes_before(const struct job *a, const struct job *b)
+{
+	return a->priority != b->priority ? a->priority > b->priority
+					  : a->last_place < b->first_place;
+}
+
+static void check_order(const struct job *job)
+{
+	for (size_t i = 0; i < model.n_unfinished; i++) {
+		const struct job *other = model.unfinished[i];
+
+		if (other->queue == job->queue && is_ready(other) &&
+		    comes_before(other, job))
+			broken("%s (priority %d) starts out of order, before "
+			       "%s (%d)",
+			       job->name, job->priority, other->name,
+			       other->priority);
+	}
+}
+
+/* A user who retries a key that was parked for the loss of a dependency wants
+ * it to run without that. */
+static void check_dependencies(const struct job *job)
+{
+	for (size_t i = 0; i < job->after.n; i++) {
+		const struct job *other = model.jobs[job->after.at[i]];
+
+		if (!other->has_succeeded &&
+		    !(other->was_given_up && job->was_parked))
+			broken("%s starts before its dependency %s", job->name,
+			       other->name);
+	}
+}
+
+static void on_start(struct job *job, const struct ring_key *key)
+{
+	if (!is_ready(job))
+		broken("%s starts, and was %s", job->name,
+		       ring_state_name((enum ring_state)job->state));
+	if (!job->is_due)
+		broken("%s starts before its time", job->name);
+	check_dependencies(job);
+	if (key->flags & RING_FLAG_DISPATCHED)
+		check_order(job);
+	check_policy(job);
+	job->keeps_place = true;
+	model.n_starts++;
+}
+
+/* ---- Other changes of a key ---- */
+
+static void set_at(struct job *job, uint64_t at_us)
+{
+	job->at_us = at_us;
+	job->is_due = at_us <= model.wall_us;
+}
+
+static void on_made(struct job *job, const struct ring_key *key)
+{
+	job->id = key->id;
+	job->state = RING_BLOCKED;
+	set_at(job, job->at_us);
+	for (size_t i = 0; i < model.n_unfinished; i++)
+		if (model.unfinished[i]->queue == job->after_queue &&
+		    !model.unfinished[i]->is_submitting)
+			note_number(&job->after, model.unfinished[i]->number);
+}
+
+static uint64_t end_of_entry(void)
+{
+	return model.entry_place + (1u << PLACE_BITS) - 1;
+}
+
+/* The attributes of job are set, by the request that is carried out. */
+static void on_set(struct job *job, const struct ring_args *args)
+{
+	if (args->sets & RING_SETS_PRIORITY)
+		job->priority = args->priority;
+	if (args->sets & RING_SETS_AT)
+		set_at(job, args->at_us);
+	job->last_place = end_of_entry();
+	job->keeps_place = false;
+}
+
+/* Submissions of one entry are in their order. Keys that become ready for other
+ * reasons may stand anywhere among them. */
+static void on_ready(struct job *job, bool is_new)
+{
+	if (is_new) {
+		job->first_place = model.entry_place + ++model.n_placed;
+		job->last_place = job->first_place;
+	} else if (!job->keeps_place || !is_running(job)) {
+		job->last_place = end_of_entry();
+		if (job->first_place == 0)
+			job->first_place = model.entry_place;
+	}
+}
+
+static void on_removed(struct job *job)
+{
+	if (job->state == RING_DONE || !job->is_acknowledged)
+		return;
+	if (!is_asked(job, RING_FINISH) && !is_asked(job, RING_KEEP))
+		broken("%s is lost: nobody has finished it", job->name);
+}
+
+static void list(struct job *job)
+{
+	model.unfinished =
+		xgrown(model.unfinished, model.n_unfinished,
+		       &model.cap_unfinished, sizeof(*model.unfinished));
+	model.unfinished[model.n_unfinished++] = job;
+}
+
+static void unlist(const struct job *job)
+{
+	size_t i = 0;
+
+	while (model.unfinished[i] != job)
+		i++;
+	model.unfinished[i] = model.unfinished[--model.n_unfinished];
+}
+
+/* Note what the change means for those that wait for job, and for its place. */
+static void note_fate(struct job *job, const struct ring_key *key,
+		      bool is_removed)
+{
+	bool ends = is_removed || key->state == RING_DONE;
+
+	job->has_succeeded |= ends && is_running(job);
+	job->was_given_up |= (ends && !job->has_succeeded) ||
+			     key->flags & RING_FLAG_CANCELLED;
+	job->was_parked |= key->state == RING_PARKED;
+	if (key->state == RING_PARKED ||
+	    (is_asked(job, RING_GIVE) && !model.intent->args.is_excused &&
+	     model.intent->args.outcome == RING_OUTCOME_FAILED)) {
+		job->keeps_place = false;
+		job->first_place = 0;
+	}
+}
+
+static void take_over(struct job *job, const struct ring_key *key,
+		      bool is_removed)
+{
+	struct model_queue *q = queue_of(job->queue);
+
+	q->n_running -= is_running(job);
+	job->state = key->state;
+	job->is_submitting = key->submitting;
+	job->is_over = is_removed;
+	q->n_running += is_running(job);
+}
+
+void model_on_key(const struct ring_key *key, bool is_removed)
+{
+	struct job *job = job_of(key);
+	bool is_new = job->id == 0, was_listed = is_unfinished(job);
+
+	if (is_new)
+		on_made(job, key);
+	if (key->id != job->id || key->queue != job->queue)
+		broken("%s exists twice", job->name);
+	if (is_asked(job, RING_SET)) {
+		on_set(job, &model.intent->args);
+		model.intent = NULL;
+	}
+	note_fate(job, key, is_removed);
+	if (is_removed)
+		on_removed(job);
+	else if (ring_key_is_running(key) && !is_running(job))
+		on_start(job, key);
+	else if (key->state == RING_OFFERED && !key->submitting &&
+		 !is_ready(job))
+		on_ready(job, is_new);
+	take_over(job, key, is_removed);
+	if (was_listed && !is_unfinished(job))
+		unlist(job);
+	else if (!was_listed && is_unfinished(job))
+		list(job);
+}
+
+/* ---- Entries ---- */
+
+void model_on_entry(const struct machine *k, const void *entry, size_t len)
+{
+	uint64_t now_ms;
+
+	model.machine = k;
+	model.intent = NULL;
+	model.entry_place += 1u << PLACE_BITS;
+	model.n_placed = 0;
+	entry_times(entry, len, &now_ms, &model.wall_us);
+	if (now_ms > model.now_ms)
+		model.now_ms = now_ms;
+	for (size_t i = 0; i < model.n_unfinished; i++)
+		model.unfinished[i]->is_due |=
+			model.unfinished[i]->at_us <= model.wall_us;
+}
+
+void model_on_request(const struct machine_origin *origin)
+{
+	const struct request_id wanted = {origin->id, origin->boot,
+					  origin->seq};
+	struct known_request *a;
+
+	HASH_FIND(hh, model.asked, &wanted, sizeof(wanted), a);
+	model.intent = a != NULL ? &a->intent : NULL;
+	if (a == NULL || a->intent.type != RING_SET_POLICY)
+		return;
+	struct model_queue *q = queue_of(a->intent.args.queue);
+
+	q->policy[a->intent.policy] = a->intent.value;
+	if (a->intent.policy == RING_POLICY_RATE) {
+		q->n_starts = 0;
+		q->last_start_ms = model.now_ms;
+	}
+}
+
+void model_on_answer(void)
+{
+	model.intent = NULL;
+}
+
+static void check_counts(const struct ring_queue *q)
+{
+	uint32_t n[RING_BLOCKED + 1] = {0}, n_keys = 0;
+
+	for (size_t i = 0; i < model.n_unfinished; i++) {
+		const struct job *job = model.unfinished[i];
+
+		n_keys += job->queue == q->id;
+		n[job->state] += job->queue == q->id && !job->is_submitting;
+	}
+	if (q->n_keys != n_keys || q->n_waiting != n[RING_OFFERED] ||
+	    q->n_running != n[RING_HELD] + n[RING_RELEASING] ||
+	    q->n_delayed != n[RING_DELAYED] ||
+	    q->n_blocked != n[RING_BLOCKED] || q->n_parked != n[RING_PARKED])
+		broken("the counts of queue %s are wrong", q->name);
+}
+
+void model_on_applied(void)
+{
+	for (uint32_t id = 1; id < model.n_queues; id++) {
+		const struct ring_queue *q =
+			machine_queue_id(model.machine, id);
+
+		if (q == NULL)
+			continue;
+		check_counts(q);
+		if (q->n_idle > 0 && model_may_start(id))
+			broken("a key of %s waits in the log while %u workers "
+			       "are idle",
+			       q->name, q->n_idle);
+	}
+}

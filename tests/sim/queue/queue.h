@@ -1,0 +1,135 @@
+/* SPDX-License-Identifier: MIT */
+/* Queues on whole nodes (node.h). Producers, workers and operators use only
+ * ring/ring.h and ring/queues.h, as the tree does.
+ *
+ *	model.c    what users have asked for, and the checks of each entry
+ *	worker.c   workers, and the checks of what they are given
+ *	random.c   random producers and operators: `sim nodes --queues`
+ *	script.c   one story, told step by step: `sim queue < SCRIPT`
+ *
+ * The checks take priorities, times, dependencies and policies from the
+ * requests as users meant them, never from the machine. */
+#ifndef TESTS_SIM_QUEUE_QUEUE_H
+#define TESTS_SIM_QUEUE_QUEUE_H
+
+#include "tests/sim/node.h"
+
+#define MS	      1000ull /* in microseconds */
+#define SECOND	      (1000 * MS)
+#define JOB_NAME_SIZE 16
+#define JOB_AFTER_MAX 3
+
+/* A key of a queue. Its name is "j" and its number, so each has one life. */
+struct job {
+	uint32_t number;
+	char name[JOB_NAME_SIZE];
+
+	/* As users have asked for it. */
+	uint32_t queue;
+	int16_t priority;
+	uint64_t at_us;
+	struct numbers after; /* jobs */
+	uint32_t after_queue; /* and all that it has at the submission; or 0 */
+	bool is_endless;      /* its command never ends by itself */
+	bool is_acknowledged; /* its producer was told that it exists */
+
+	/* As the log has it. */
+	uint64_t id; /* 0: it was not made yet */
+	uint8_t state;
+	bool is_submitting, is_over;
+	bool has_succeeded;
+	bool was_given_up; /* cancelled or discarded */
+	bool was_parked;
+	bool is_due;	  /* a leader's clock has reached at_us */
+	bool keeps_place; /* when it is ready the next time */
+	/* Its place in the order of readiness lies between these two. Where the
+	 * contract leaves a choice, they differ. */
+	uint64_t first_place, last_place;
+
+	/* As its workers have seen it. */
+	struct worker *worker; /* the last one that began it */
+	uint32_t last_node;
+	uint64_t token;	     /* of that worker */
+	uint32_t checkpoint; /* the last one that was acknowledged */
+	uint64_t ended_us;   /* when its last command ended; 0: none has */
+};
+
+/* One operation, as its user meant it. */
+struct intent {
+	enum ring_op_type type;
+	struct job *job; /* or NULL */
+	struct ring_args args;
+	enum ring_policy policy;
+	uint64_t value;
+};
+
+/* ---- model.c ---- */
+
+void model_finish(void);
+struct job *job_create(uint32_t queue);
+struct job *job_of(const struct ring_key *key);
+/* Get the jobs that the log has and that are not done, in no order. */
+struct job *const *jobs_unfinished(size_t *n);
+/* Make an operation on the present life of job, with all rights. */
+struct ring_op job_op(const struct job *job, enum ring_op_type type);
+/* Submit req, which has at most one operation that is no submission. */
+void model_ask(struct node *n, struct ring_request *req);
+/* Is a key of the queue ready, and would limit, rate and pause let it start? */
+bool model_may_start(uint32_t queue);
+bool model_is_spread(uint32_t queue);
+unsigned long model_n_starts(void);
+
+/* For the first machine that applies an entry, in this order. */
+void model_on_entry(const struct machine *k, const void *entry, size_t len);
+void model_on_request(const struct machine_origin *origin);
+void model_on_key(const struct ring_key *key, bool is_removed);
+void model_on_answer(void);
+void model_on_applied(void);
+
+/* ---- worker.c ---- */
+
+/* How workers behave. */
+struct manners {
+	bool is_erratic;	/* they fail, die, postpone and stop waiting */
+	uint64_t run_us;	/* of a command that ends by itself */
+	uint64_t stop_us;	/* from SIGTERM to the end of a command */
+	uint64_t checkpoint_us; /* between two; 0: only when it stops */
+};
+
+/* What workers have seen since crew_take_tally(). */
+struct tally {
+	unsigned n_starts, n_requests;
+	unsigned n_moves; /* starts on another node than the last time */
+	unsigned most_stopping;
+	uint64_t longest_gap_us; /* between two commands of one key */
+};
+
+void crew_set_manners(const struct manners *manners);
+/* Start count workers for the queue of that name, which is borrowed. */
+void crew_add(struct node *n, const char *queue, unsigned count);
+/* End all workers of n: as by SIGTERM, or as by SIGKILL. */
+void crew_remove(struct node *n, bool is_killed);
+void crew_crash(const struct job *job); /* its command fails now */
+void crew_finish(void);
+void crew_run(const struct event *e); /* EVENT_WORKER */
+void crew_on_change(struct node *n, const struct ring_change *c);
+void crew_on_upgrade(struct node *n); /* it begins */
+void crew_on_end(struct node *n);     /* of its life */
+unsigned crew_n_waiting(const struct node *n, uint32_t queue);
+unsigned crew_n_running(const struct node *n, uint32_t queue);
+bool crew_have(const struct job *job);
+struct tally crew_take_tally(void);
+
+/* ---- random.c ---- */
+
+void users_begin(void);
+void users_run(void); /* EVENT_PRODUCE */
+/* After the faults: go on for a while, then let all jobs end. */
+void users_end(void);
+void users_finish(void);
+
+/* ---- script.c ---- */
+
+int queue_main(uint64_t seed, int argc, char **argv);
+
+#endif

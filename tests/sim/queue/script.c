@@ -1,0 +1,327 @@
+/* SPDX-License-Identifier: MIT */
+/* sim [--seed N] queue [--log] [--break NAME] < SCRIPT
+ *
+ * Tells the story of one queue on whole nodes with a daemon's settings. The
+ * checks of queue.h are in force. The first line is `nodes N`; then follow:
+ *
+ *	set NAME=VALUE     the policy
+ *	jobs N, shards N   submit keys that end after 10 ms, or never
+ *	stop-ms MS         so long a command needs after SIGTERM; at first 50
+ *	work NODE N        start N workers there; NODE 0: on all nodes
+ *	term NODE          its workers get SIGTERM
+ *	slay NODE          its workers get SIGKILL
+ *	crash N            the command of the Nth key fails
+ *	kill, start, cut, heal, drain, resume, leave, upgrade NODE
+ *	weight NODE N
+ *	run MS
+ *	show WHAT...       print a line with figures since the last one:
+ *	   counts            commands on each node, as 22/21/21
+ *	   range             the least and the most of those, as 21..22
+ *	   starts, moves     commands begun; those on another node than before
+ *	   failures          failed attempts
+ *	   stopping          the most commands that were being stopped at once
+ *	   gap               the longest time without a command for a key, in ms
+ *	   requests, entries of workers; in the log
+ *	   nodes             how many have begun a command
+ *
+ * `WHAT<N` prints itself if the figure is below N, else the figure. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "tests/sim/queue/queue.h"
+
+#define QUEUE "q"
+#define BATCH 1000
+
+static struct {
+	struct manners manners;
+	uint32_t queue;
+	uint64_t n_failed, index; /* at the last show */
+	struct job **jobs;
+	size_t n_jobs, cap_jobs;
+} story = {.manners = {.run_us = 10 * MS, .stop_us = 50 * MS}};
+
+static void run_ms(uint64_t ms)
+{
+	world_run(world.sim.now_us + ms * MS);
+}
+
+static struct node *any_ready(void)
+{
+	for (uint32_t i = 1; i <= world.plan.n_nodes; i++)
+		if (world.nodes[i].state == NODE_UP &&
+		    ring_is_shown(world.nodes[i].ring))
+			return &world.nodes[i];
+	broken("no node is ready");
+}
+
+/* ---- The queue ---- */
+
+static void on_answer(struct ring_request *req)
+{
+	for (size_t i = 0; i < req->n_ops; i++)
+		if (req->rc != 0 || req->ops[i].rc != 0)
+			broken("a request fails: %d, %d", req->rc,
+			       req->ops[i].rc);
+	*(bool *)req->data = true;
+}
+
+static void commit(struct ring_op *ops, size_t n_ops)
+{
+	bool is_done = false;
+	struct ring_request req = {
+		.ops = ops, .n_ops = n_ops, .cb = on_answer, .data = &is_done};
+
+	world.now = any_ready();
+	model_ask(world.now, &req);
+	node_turn(world.now);
+	world.now = NULL;
+	while (!is_done)
+		run_ms(1);
+}
+
+static void begin(uint64_t seed, uint32_t n_nodes)
+{
+	struct ring_op op = {.type = RING_MAKE_QUEUE, .name = QUEUE};
+
+	reach_begin(seed, n_nodes);
+	while (ring_level(any_ready()->ring) < RING_QUEUES_LEVEL)
+		run_ms(100);
+	commit(&op, 1);
+	story.queue = (uint32_t)op.got_id;
+	crew_set_manners(&story.manners);
+	run_ms(100);
+}
+
+static bool set_policy(char *text)
+{
+	const char *name = strsep(&text, "=");
+	char why[RING_ERRMSG_SIZE];
+	struct ring_op op = {.type = RING_SET_POLICY,
+			     .name = "",
+			     .id = ring_policy_find(name),
+			     .as_owner = true,
+			     .args.queue = story.queue};
+
+	if (text == NULL || op.id == RING_N_POLICIES ||
+	    ring_policy_parse((enum ring_policy)op.id, text, &op.token, why))
+		return false;
+	commit(&op, 1);
+	return true;
+}
+
+static void submit(uint32_t count, bool is_endless)
+{
+	static struct ring_op ops[BATCH];
+	size_t n_ops = 0;
+
+	while (count-- > 0) {
+		struct job *job = job_create(story.queue);
+
+		story.jobs = xgrown(story.jobs, story.n_jobs, &story.cap_jobs,
+				    sizeof(*story.jobs));
+		story.jobs[story.n_jobs++] = job;
+		job->is_endless = is_endless;
+		job->is_acknowledged = true;
+		ops[n_ops] = job_op(job, RING_SUBMIT);
+		ops[n_ops++].args = (struct ring_args){.queue = story.queue,
+						       .is_complete = true};
+		if (n_ops == BATCH || count == 0) {
+			commit(ops, n_ops);
+			n_ops = 0;
+		}
+	}
+}
+
+/* ---- Nodes ---- */
+
+static void set_cut(const struct node *n, bool is_cut)
+{
+	for (uint32_t i = 1; i <= world.plan.n_nodes; i++)
+		world.cut[i][n->number] = world.cut[n->number][i] =
+			is_cut && i != n->number;
+	net_set();
+}
+
+static bool tell_ring(struct node *n, const char *verb, uint32_t value)
+{
+	if (strcmp(verb, "drain") == 0 || strcmp(verb, "resume") == 0)
+		ring_drain(n->ring, node_ms(n), verb[0] == 'd');
+	else if (strcmp(verb, "weight") == 0)
+		ring_set_weight(n->ring, node_ms(n), n->weight = value);
+	else if (strcmp(verb, "leave") == 0)
+		n->is_leaving = ring_leave(n->ring, node_ms(n), false) == 0;
+	else if (strcmp(verb, "upgrade") == 0)
+		node_upgrade(n);
+	else
+		return false;
+	node_turn(n);
+	return true;
+}
+
+static bool on_node(struct node *n, const char *verb, uint32_t value)
+{
+	if (strcmp(verb, "work") == 0)
+		crew_add(n, QUEUE, value);
+	else if (strcmp(verb, "term") == 0 || strcmp(verb, "slay") == 0)
+		crew_remove(n, verb[0] == 's');
+	else if (strcmp(verb, "cut") == 0 || strcmp(verb, "heal") == 0)
+		set_cut(n, verb[0] == 'c');
+	else if (strcmp(verb, "start") == 0 && n->state == NODE_OFF)
+		node_start(n);
+	else if (n->state != NODE_UP)
+		return false;
+	else if (strcmp(verb, "kill") == 0)
+		node_end(n, END_KILL);
+	else
+		return tell_ring(world.now = n, verb, value);
+	net_set();
+	return true;
+}
+
+static bool on_nodes(const char *verb, uint32_t node, uint32_t value)
+{
+	bool is_good = node <= world.plan.n_nodes;
+
+	for (uint32_t i = 1; is_good && i <= world.plan.n_nodes; i++)
+		if (node == 0 || node == i)
+			is_good = on_node(&world.nodes[i], verb, value);
+	world.now = NULL;
+	return is_good;
+}
+
+/* ---- Figures ---- */
+
+static void print_counts(bool as_range)
+{
+	unsigned least = UINT32_MAX, most = 0;
+
+	for (uint32_t i = 1; i <= world.plan.n_nodes; i++) {
+		unsigned n = crew_n_running(&world.nodes[i], story.queue);
+
+		if (!as_range)
+			printf("%s%u", i > 1 ? "/" : "", n);
+		least = n > 0 && n < least ? n : least;
+		most = n > most ? n : most;
+	}
+	if (as_range)
+		printf("%u..%u", least < most ? least : most, most);
+}
+
+static unsigned count_nodes(void)
+{
+	bool has_begun[NODES_MAX + 1] = {true};
+	unsigned n = 0;
+
+	for (size_t i = 0; i < story.n_jobs; i++) {
+		n += !has_begun[story.jobs[i]->last_node];
+		has_begun[story.jobs[i]->last_node] = true;
+	}
+	return n;
+}
+
+static bool print_figure(char *word, const struct tally *t, uint64_t n_failed)
+{
+	const struct {
+		const char *name;
+		uint64_t value;
+	} figures[] = {
+		{"starts", t->n_starts},
+		{"moves", t->n_moves},
+		{"failures", n_failed - story.n_failed},
+		{"stopping", t->most_stopping},
+		{"gap", t->longest_gap_us / MS},
+		{"requests", t->n_requests},
+		{"entries", check_top() - story.index},
+		{"nodes", count_nodes()},
+	};
+	const char *name = strsep(&word, "<");
+
+	for (size_t i = 0; i < sizeof(figures) / sizeof(*figures); i++) {
+		if (strcmp(name, figures[i].name) != 0)
+			continue;
+		if (word != NULL && figures[i].value < strtoull(word, NULL, 10))
+			printf("%s<%s", name, word);
+		else
+			printf("%s=%llu", name,
+			       (unsigned long long)figures[i].value);
+		return true;
+	}
+	return false;
+}
+
+static bool show(char *words)
+{
+	const struct tally tally = crew_take_tally();
+	uint64_t n_failed = ring_queue(any_ready()->ring, QUEUE)->n_failed;
+
+	while (words != NULL) {
+		char *word = strsep(&words, " ");
+
+		if (strcmp(word, "counts") == 0 || strcmp(word, "range") == 0)
+			print_counts(word[0] == 'r');
+		else if (!print_figure(word, &tally, n_failed))
+			return false;
+		putchar(words != NULL ? ' ' : '\n');
+	}
+	story.n_failed = n_failed;
+	story.index = check_top();
+	return true;
+}
+
+/* ---- The script ---- */
+
+static bool carry_out(uint64_t seed, char *line)
+{
+	const char *verb = strsep(&line, " ");
+	char none[] = "", *rest = line != NULL ? line : none;
+	uint32_t n = (uint32_t)strtoul(rest, &rest, 10);
+
+	if (story.queue == 0 && strcmp(verb, "nodes") == 0 && n - 1 < NODES_MAX)
+		begin(seed, n);
+	else if (story.queue == 0)
+		return false;
+	else if (strcmp(verb, "set") == 0)
+		return set_policy(rest);
+	else if (strcmp(verb, "show") == 0)
+		return show(line);
+	else if (strcmp(verb, "jobs") == 0 || strcmp(verb, "shards") == 0)
+		submit(n, verb[0] == 's');
+	else if (strcmp(verb, "run") == 0)
+		run_ms(n);
+	else if (strcmp(verb, "crash") == 0 && n - 1 < story.n_jobs)
+		crew_crash(story.jobs[n - 1]);
+	else if (strcmp(verb, "stop-ms") == 0)
+		story.manners.stop_us = n * MS;
+	else
+		return on_nodes(verb, n, (uint32_t)strtoul(rest, NULL, 10));
+	crew_set_manners(&story.manners);
+	return true;
+}
+
+int queue_main(uint64_t seed, int argc, char **argv)
+{
+	char line[200];
+	bool is_good = true;
+
+	for (int i = 1; i < argc; i++)
+		if (strcmp(argv[i], "--log") == 0)
+			world.log = true;
+		else if (strcmp(argv[i], "--break") != 0 ||
+			 !nodes_plant(argv[++i]))
+			return 64;
+	world.has_queues = true;
+	if (!nodes_make_dir())
+		return 1;
+	for (unsigned n = 1; is_good && fgets(line, sizeof(line), stdin); n++) {
+		line[strcspn(line, "#\n")] = '\0';
+		is_good = line[0] == '\0' || carry_out(seed, line);
+		if (!is_good)
+			fprintf(stderr, "line %u cannot be carried out\n", n);
+	}
+	if (story.queue != 0)
+		world_finish();
+	remove_tree(world.dir);
+	free(story.jobs);
+	return is_good ? 0 : 64;
+}
