@@ -437,6 +437,13 @@ uint64_t *ring_list(const struct ring *r, enum ring_view view, size_t *n);
 /* Count the keys in view, including those that are just leaving it. */
 size_t ring_count(const struct ring *r, enum ring_view view);
 
+/* Get the lives in a view of any node, as the log has them, whatever that node
+ * shows. RING_VIEW_RECOVER of RING_NONE has the open offers. Of a queue other
+ * than RING_TOP there are only the views that all nodes share. It takes no time:
+ * the list is borrowed until the next turn of the loop. */
+const uint64_t *ring_lives(const struct ring *r, uint32_t queue,
+			   enum ring_view view, uint32_t node, size_t *n);
+
 /* Get the node with this index. NULL: there is none, or it is forgotten. When a
  * node has been down for a day, a new one may take its place. */
 const struct ring_node *ring_node(const struct ring *r, uint32_t index);
@@ -542,6 +549,10 @@ void ring_status(const struct ring *r, struct ring_status *out);
 
 /* Get the cluster's feature level. The same as ring_status.level, but cheap. */
 unsigned ring_level(const struct ring *r);
+
+/* Get the log's time at the last ring_run(). It passes alike on all nodes that
+ * have a lease, and is never ahead of the leader's; 0: unknown. */
+uint64_t ring_log_ms(const struct ring *r);
 
 /* Does this node show what it holds? The same as ring_status.is_shown, but
  * cheap enough to ask for each call. */

@@ -19,6 +19,7 @@
  *	weight, vnodes, keys   decimal digits
  *	level                  "LEVEL BOOT": the highest feature level that it
  *			       understands, and the start that says so
+ *	clock                  "ORIGIN BOOT": see cluster_say_clock()
  *	role                   voter, standby or client
  *	tag-0, tag-1, ...      NAME=VALUE, up to the first that is empty
  *
@@ -124,6 +125,12 @@ struct cluster_self {
  * milliseconds until the next call is due, or UINT32_MAX. */
 uint32_t cluster_say(struct cluster *c, uint64_t now_ms,
 		     const struct cluster_self *self);
+
+/* Publish this node's wall clock, as the time at which the log's time was 0 by
+ * that clock. All nodes know the log's time, so their origins differ as their
+ * clocks do, and an origin changes only when its clock is set or drifts. log_ms is
+ * the log's time at now_ms. */
+void cluster_say_clock(struct cluster *c, uint64_t now_ms, uint64_t log_ms);
 
 /* ---- The ring's messages ---- */
 

@@ -22,8 +22,10 @@ struct cluster {
 	bool has_settings; /* other nodes may be admitted */
 	struct cluster_self said;
 	bool has_said;
-	uint64_t say_ms; /* earliest time of the next cluster_say() */
-	bool is_watched; /* on_member is called */
+	uint64_t say_ms;	/* earliest time of the next cluster_say() */
+	int64_t origin_ms;	/* of the clock, as published; 0: none yet */
+	uint64_t clock_look_ms; /* when the clock is looked at again */
+	bool is_watched;	/* on_member is called */
 	void (*close_cb)(void *data);
 	void *close_data;
 };

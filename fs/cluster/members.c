@@ -13,6 +13,9 @@
 #define SAY_MS	      1000
 #define TAG_WORD_SIZE 16
 #define LEVEL_SIZE    32
+#define CLOCK_SIZE    40
+#define CLOCK_STEP_MS 500 /* a smaller change of the clock is not published */
+#define CLOCK_MAX_MS  ((int64_t)1 << 60)
 
 /* ---- Converting members to peers ---- */
 
@@ -60,6 +63,21 @@ unsigned cluster_level_of(const struct gossip *g, const struct gossip_member *m)
 
 	return is_current && level > 1 && level <= UINT8_MAX ? (unsigned)level
 							     : 1;
+}
+
+/* Like the level, the clock counts only for the start that it names. */
+static void said_clock(const struct cluster *c, const struct gossip_member *m,
+		       struct peer *out)
+{
+	char text[CLOCK_SIZE], *end;
+
+	said_text(c->gossip, &m->id, "clock", text, sizeof(text));
+	int64_t origin_ms = strtoll(text, &end, 10);
+
+	out->has_clock = m->state == MEMBER_ALIVE && c->origin_ms != 0 &&
+			 *end == ' ' && strtoul(end, NULL, 10) == m->boot &&
+			 origin_ms > -CLOCK_MAX_MS && origin_ms < CLOCK_MAX_MS;
+	out->clock_ms = out->has_clock ? origin_ms - c->origin_ms : 0;
 }
 
 static void said_role(const struct gossip *g, const struct gossip_id *id,
@@ -119,9 +137,11 @@ static void put_accuser(const struct gossip *g, const struct gossip_member *m,
 	gossip_id_text(&m->accuser, out->accuser);
 }
 
-static void fill_peer(const struct gossip *g, const struct gossip_member *m,
+static void fill_peer(const struct cluster *c, const struct gossip_member *m,
 		      struct peer *out)
 {
+	const struct gossip *g = c->gossip;
+
 	*out = (struct peer){
 		.id = m->id,
 		.name = m->name,
@@ -145,6 +165,7 @@ static void fill_peer(const struct gossip *g, const struct gossip_member *m,
 	said_text(g, &m->id, "version", out->version, sizeof(out->version));
 	said_role(g, &m->id, out->role);
 	said_tags(g, &m->id, out);
+	said_clock(c, m, out);
 	put_accuser(g, m, out);
 }
 
@@ -154,7 +175,7 @@ bool cluster_next(const struct cluster *c, uint32_t *cursor, struct peer *out)
 
 	if (!gossip_next(c->gossip, cursor, &m))
 		return false;
-	fill_peer(c->gossip, &m, out);
+	fill_peer(c, &m, out);
 	return true;
 }
 
@@ -165,7 +186,7 @@ bool cluster_find(const struct cluster *c, const struct gossip_id *id,
 
 	if (!gossip_find(c->gossip, id, &m))
 		return false;
-	fill_peer(c->gossip, &m, out);
+	fill_peer(c, &m, out);
 	return true;
 }
 
@@ -186,6 +207,25 @@ void cluster_say_level(struct cluster *c)
 			 c->config.gossip.boot);
 
 	gossip_say(c->gossip, "level", text, (size_t)n);
+}
+
+void cluster_say_clock(struct cluster *c, uint64_t now_ms, uint64_t log_ms)
+{
+	char text[CLOCK_SIZE];
+
+	if (now_ms < c->clock_look_ms)
+		return;
+	c->clock_look_ms = now_ms + SAY_MS;
+	int64_t origin_ms = (int64_t)(wall_us() / 1000) -
+			    (int64_t)(log_ms + (boot_ms() - now_ms));
+
+	if (llabs(origin_ms - c->origin_ms) < CLOCK_STEP_MS)
+		return;
+	int n = snprintf(text, sizeof(text), "%" PRId64 " %" PRIu32, origin_ms,
+			 c->config.gossip.boot);
+
+	gossip_say(c->gossip, "clock", text, (size_t)n);
+	c->origin_ms = origin_ms;
 }
 
 /* Publish the tags. Those that only the former life had are set to be empty. */

@@ -76,6 +76,12 @@ struct peer {
 	uint32_t node; /* its node index, or RING_NONE */
 	bool is_self;
 	bool is_draining;
+
+	uint64_t n_running; /* keys that it works on, for status/ */
+	/* By how much its wall clock is ahead of this node's. Only known of
+	 * members that are alive. */
+	int64_t clock_ms;
+	bool has_clock;
 };
 
 /* Return why name cannot be the name of a node, as the rest of a sentence that

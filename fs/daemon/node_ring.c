@@ -77,11 +77,21 @@ static void entrust(struct node *n, const void *bytes, size_t len)
 		herald_entrust(n->herald, &o);
 }
 
+/* Without a lease, this node's estimate of the log's time drifts. */
+static void say_clock(struct node *n, uint64_t run_ms)
+{
+	uint64_t log_ms = ring_log_ms(n->ring);
+
+	if (log_ms != 0 && ring_is_shown(n->ring))
+		cluster_say_clock(n->cluster, run_ms, log_ms);
+}
+
 void node_run_ring(struct node *n)
 {
+	uint64_t now_ms = boot_ms();
 	struct ring_out out;
 
-	ring_run(n->ring, boot_ms(), &out);
+	ring_run(n->ring, now_ms, &out);
 	n->has_news |= out.status;
 	cluster_set_level(n->cluster, ring_level(n->ring));
 	for (size_t i = 0; n->tree != NULL && i < out.n_changes; i++)
@@ -98,6 +108,7 @@ void node_run_ring(struct node *n)
 	for (size_t i = 0; i < out.n_messages; i++)
 		cluster_send(n->cluster, &out.messages[i],
 			     out.bytes + out.messages[i].at);
+	say_clock(n, now_ms);
 	/* More changes may follow, and a caller waits for each. */
 	if (out.n_changes > 0)
 		cluster_lines_yield(n->cluster);

@@ -78,8 +78,6 @@ int ring_propose_move(struct ring *r, struct buf *b);
  * The next entry would make all nodes move the rest at once (holes 31). */
 bool log_waits_for_move(const struct ring *r);
 void ring_begin_entry(struct ring *r, struct buf *b);
-/* Get the log's time. It is never ahead of the leader's; 0: unknown. */
-uint64_t ring_log_ms(const struct ring *r);
 /* Has the disk room for req? What adds no key and no note may use the
  * reserve. */
 bool ring_has_room(const struct ring *r, const struct ring_request *req);

@@ -595,6 +595,13 @@ static size_t list_jobs(const struct ring *r, uint32_t queue,
 	return n;
 }
 
+const uint64_t *ring_lives(const struct ring *r, uint32_t queue,
+			   enum ring_view view, uint32_t node, size_t *n)
+{
+	return queue == RING_TOP ? machine_list(r->keys, view, node, n)
+				 : machine_list_in(r->keys, queue, view, n);
+}
+
 size_t ring_count_in(const struct ring *r, uint32_t queue, enum ring_view view)
 {
 	size_t n;
