@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "fs/keys/attributes.h"
+#include "fs/status/status.h"
 #include "gossip/base/name.h"
 #include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
@@ -117,20 +118,14 @@ static const char *const policy_attributes[RING_N_POLICIES + 1] = {
 	"user.ring.keep",     "user.ring.spread",
 };
 
-/* Add the whole policy: as the members of an object, or as lines. */
-static void put_policy(const struct ring_queue *q, bool is_json,
-		       struct text *out)
+/* Add the whole policy, as lines. */
+static void put_policy(const struct ring_queue *q, struct text *out)
 {
 	char value[RING_POLICY_SIZE];
 
 	for (enum ring_policy p = 0; p < RING_N_POLICIES; p++) {
 		ring_policy_text(p, q->policy[p], value);
-		if (is_json)
-			text_printf(out, "%s\"%s\":\"%s\"", p > 0 ? "," : "",
-				    ring_policy_names[p], value);
-		else
-			text_printf(out, "%s %s\n", ring_policy_names[p],
-				    value);
+		text_printf(out, "%s %s\n", ring_policy_names[p], value);
 	}
 }
 
@@ -146,7 +141,7 @@ static int get_policy(struct tree *t, uint64_t id, const char *name,
 	if (q == NULL)
 		return -ENOENT;
 	if (p == RING_N_POLICIES) {
-		put_policy(q, false, out);
+		put_policy(q, out);
 		return 0;
 	}
 	ring_policy_text(p, q->policy[p], value);
@@ -218,30 +213,11 @@ const struct dir dir_queues = {
  *
  * An id is the queue, above the byte with the number of the file. */
 
-enum status_file {
-	WAITING,
-	DELAYED,
-	BLOCKED,
-	RUNNING,
-	PARKED,
-	DONE,
-	OLDEST_S,
-	WORKERS,
-	LAST_DONE,
-	JSON,
-	N_FILES,
-};
-
-static const char *const status_names[N_FILES] = {
-	"waiting", "delayed",  "blocked", "running",   "parked",
-	"done",	   "oldest_s", "workers", "last_done", "json",
-};
-
 static int status_lookup(struct tree *t, const struct node *at,
 			 const char *name, uint64_t *id)
 {
-	for (unsigned i = 0; i < N_FILES; i++)
-		if (strcmp(name, status_names[i]) == 0) {
+	for (unsigned i = 0; i < FACTS_QUEUE_FILES; i++)
+		if (strcmp(name, facts_queue_files[i]) == 0) {
 			*id = (uint64_t)at->queue << 8 | i;
 			return tree_queue_name(t, at->queue) != NULL ? 0
 								     : -ENOENT;
@@ -251,10 +227,10 @@ static int status_lookup(struct tree *t, const struct node *at,
 
 static uint64_t *status_list(struct tree *t, const struct node *at, size_t *n)
 {
-	uint64_t *ids = xcalloc(N_FILES, sizeof(*ids));
+	uint64_t *ids = xcalloc(FACTS_QUEUE_FILES, sizeof(*ids));
 
 	(void)t;
-	for (*n = 0; *n < N_FILES; ++*n)
+	for (*n = 0; *n < FACTS_QUEUE_FILES; ++*n)
 		ids[*n] = (uint64_t)at->queue << 8 | *n;
 	return ids;
 }
@@ -270,49 +246,14 @@ static const char *status_name_of(struct tree *t, const struct node *at,
 {
 	bool is_there = tree_queue_name(t, at->queue) != NULL;
 
-	return is_there && (uint8_t)id < N_FILES ? status_names[(uint8_t)id]
-						 : NULL;
+	return is_there && (uint8_t)id < FACTS_QUEUE_FILES
+		       ? facts_queue_files[(uint8_t)id]
+		       : NULL;
 }
 
 static int status_render(struct tree *t, uint64_t id, struct text *out)
 {
-	const struct ring_queue *q =
-		ring_queue_id(t->ring, status_queue_of(t, id));
-	unsigned file = (uint8_t)id;
-
-	if (q == NULL || file >= N_FILES)
-		return -ENOENT;
-	uint64_t oldest_us = ring_oldest_us(t->ring, q->id), now_us = wall_us();
-	const uint64_t values[JSON] = {
-		[WAITING] = q->n_waiting,
-		[DELAYED] = q->n_delayed,
-		[BLOCKED] = q->n_blocked,
-		[RUNNING] = q->n_running,
-		[PARKED] = q->n_parked,
-		[DONE] = q->n_done,
-		[OLDEST_S] =
-			oldest_us == 0
-				? 0
-				: (now_us - least(oldest_us, now_us)) / 1000000,
-		[WORKERS] = (uint64_t)q->n_idle + q->n_running,
-		[LAST_DONE] = q->last_done_us / 1000000,
-	};
-
-	if (file != JSON) {
-		text_printf(out, "%" PRIu64 "\n", values[file]);
-		return 0;
-	}
-	text_printf(out, "{\"keys\":%u,", q->n_keys);
-	for (unsigned i = 0; i < JSON; i++)
-		text_printf(out, "\"%s\":%" PRIu64 ",", status_names[i],
-			    values[i]);
-	text_printf(out,
-		    "\"succeeded\":%" PRIu64 ",\"failed\":%" PRIu64
-		    ",\"policy\":{",
-		    q->n_succeeded, q->n_failed);
-	put_policy(q, true, out);
-	text_puts(out, "}}\n");
-	return 0;
+	return status_queue_text(t, status_queue_of(t, id), (uint8_t)id, out);
 }
 
 static void status_on_change(struct tree *t, const struct ring_change *change)

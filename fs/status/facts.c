@@ -5,11 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/status/word.h"
 #include "fs/text/json.h"
+#include "gossip/base/duration.h"
 #include "gossip/base/util.h"
 
 #define BIT(view) (1u << (view))
-#define LOOKED_AT 10000 /* number of keys among which the oldest are searched */
 
 /* A new key becomes visible with its first token, and with the reason for which
  * it was made; it disappears when its life is over. Only the node that holds a
@@ -22,6 +23,8 @@ void facts_count(struct facts_events *e, const struct ring_change *change)
 	unsigned come = change->after & ~change->before;
 
 	e->changes++;
+	if (key->queue != RING_TOP) /* queues have counts of their own */
+		return;
 	e->notes += change->note;
 	e->finishes += (come & BIT(RING_VIEW_DONE)) != 0 ||
 		       (change->removed && key->state != RING_DONE);
@@ -44,49 +47,18 @@ void facts_count(struct facts_events *e, const struct ring_change *change)
 		    key->reason == RING_GIVEN_BACK;
 }
 
-/* Insert key by age. If there is no room, the youngest key is dropped. */
-static void insert_key(struct facts_rows *rows, const struct ring_key *key)
-{
-	size_t at = rows->n;
-
-	rows->n_all++;
-	while (at > 0 && key->since_us < rows->keys[at - 1]->since_us)
-		at--;
-	if (at == FACTS_ROWS)
-		return;
-	if (rows->n < FACTS_ROWS)
-		rows->n++;
-	memmove(&rows->keys[at + 1], &rows->keys[at],
-		(rows->n - at - 1) * sizeof(rows->keys[0]));
-	rows->keys[at] = key;
-}
-
 static void gather_rows(struct facts *f, const struct ring *r)
 {
 	const struct ring_election *e = NULL;
-	size_t n;
-	uint64_t *ids = ring_list(r, RING_VIEW_KEYS, &n);
 
-	for (size_t i = 0; i < n && i < LOOKED_AT; i++) {
-		const struct ring_key *key = ring_find_id(r, ids[i]);
-
-		if (key == NULL || !ring_shows(r, key, RING_VIEW_KEYS))
-			continue;
-		if (key->state == RING_PARKED)
-			insert_key(&f->failed, key);
-		else if (key->state == RING_OFFERED)
-			insert_key(&f->waiting, key);
-		else
-			insert_key(&f->worked_on, key);
-	}
-	free(ids);
+	facts_gather_keys(f, r);
 	f->n_shown_elections = 0;
 	while (f->n_shown_elections < FACTS_ROWS &&
 	       (e = ring_next_election(r, e)) != NULL)
 		f->elections[f->n_shown_elections++] = e;
 }
 
-static void gather_nodes(struct facts *f, const struct ring *r)
+void facts_gather_nodes(struct facts *f, const struct ring *r)
 {
 	const struct ring_node *n = NULL;
 	size_t cap = 0;
@@ -116,8 +88,10 @@ void facts_gather(struct facts *f, const struct ring *r, const struct herald *h,
 	if (h)
 		herald_stats(h, &f->herald);
 
-	gather_nodes(f, r);
+	facts_gather_nodes(f, r);
 
+	if (needs & FACTS_QUEUES)
+		facts_gather_queues(f, r);
 	if (needs & FACTS_LISTS)
 		gather_rows(f, r);
 	f->owners = NULL;
@@ -130,11 +104,15 @@ void facts_gather(struct facts *f, const struct ring *r, const struct herald *h,
 
 void facts_finish(struct facts *f)
 {
+	while (f->n_queues > 0)
+		free(f->queues[--f->n_queues].shards.nodes);
+	free(f->queues);
 	free(f->nodes);
 	free(f->owners);
 	free(f->peers);
 	free(f->leads);
 	cluster_stats_finish(&f->gossip);
+	f->queues = NULL;
 	f->nodes = NULL;
 	f->owners = NULL;
 	f->peers = NULL;
@@ -174,6 +152,81 @@ const char *facts_state(const struct facts *f)
 bool facts_writable(const struct facts *f)
 {
 	return f->status.health == RING_READY;
+}
+
+const char *facts_peer_word(const struct peer *p)
+{
+	return word_of_member(member_state_name(p->state),
+			      peers_reach_name(p->reach), p->is_draining);
+}
+
+const char *facts_word(const struct facts *f)
+{
+	bool is_complete = true;
+
+	for (size_t i = 0; i < f->n_peers && is_complete; i++)
+		is_complete = !word_is_missing(facts_peer_word(&f->peers[i]));
+	return word_of_cluster(facts_state(f),
+			       facts_writable(f) && !f->status.is_low,
+			       is_complete);
+}
+
+/* Find the members whose clocks are behind and ahead of all others, and return
+ * the difference. */
+static uint64_t find_skew(const struct facts *f, const struct peer **behind,
+			  const struct peer **ahead)
+{
+	*behind = *ahead = NULL;
+	for (const struct peer *p = f->peers;
+	     p != NULL && p < f->peers + f->n_peers; p++) {
+		if (!p->has_clock)
+			continue;
+		if (*behind == NULL || p->clock_ms < (*behind)->clock_ms)
+			*behind = p;
+		if (*ahead == NULL || p->clock_ms > (*ahead)->clock_ms)
+			*ahead = p;
+	}
+	return *ahead != NULL
+		       ? (uint64_t)((*ahead)->clock_ms - (*behind)->clock_ms)
+		       : 0;
+}
+
+uint64_t facts_clock_skew_ms(const struct facts *f)
+{
+	const struct peer *behind, *ahead;
+
+	return find_skew(f, &behind, &ahead);
+}
+
+static void put_clock_owner(const struct facts *f, const struct peer *p,
+			    struct text *out)
+{
+	facts_put_name(out, p->shown);
+	if (p->node != RING_NONE && p->node == f->status.leader)
+		text_puts(out, " (the leader)");
+}
+
+void facts_put_clock_reason(const struct facts *f, struct text *out)
+{
+	const struct peer *behind, *ahead;
+	uint64_t skew_ms = find_skew(f, &behind, &ahead);
+	char time[DURATION_TEXT_SIZE];
+
+	if (skew_ms < FACTS_SKEW_MS)
+		return;
+	text_puts(out, "clocks differ: ");
+	put_clock_owner(f, ahead, out);
+	text_printf(out, " is %s ahead of ",
+		    duration_round((double)skew_ms / 1000, time));
+	put_clock_owner(f, behind, out);
+}
+
+const char *facts_queue_name(const struct facts *f, uint32_t id)
+{
+	for (size_t i = 0; i < f->n_queues; i++)
+		if (f->queues[i].queue->id == id)
+			return f->queues[i].queue->name;
+	return "";
 }
 
 uint32_t facts_needed(const struct facts *f)

@@ -25,8 +25,11 @@
 #include "fs/cluster/cluster.h"
 #include "fs/cluster/peers.h"
 #include "fs/herald/herald.h"
+#include "fs/status/rates.h"
 #include "gossip/base/text.h"
+#include "ring/queues.h"
 #include "ring/ring.h"
+#include "ring/shards.h"
 
 /* Counters of changes to keys that this daemon has seen since its start. */
 struct facts_events {
@@ -41,11 +44,28 @@ struct facts_events {
 /* Add one change to the counters. */
 void facts_count(struct facts_events *e, const struct ring_change *change);
 
-/* The oldest of a group of keys. At most 10,000 keys are examined. */
+/* Some keys of one kind, and the number of all. */
 #define FACTS_ROWS 10
 struct facts_rows {
-	const struct ring_key *keys[FACTS_ROWS]; /* n keys, oldest first */
+	const struct ring_key *keys[FACTS_ROWS]; /* n keys */
 	size_t n, n_all;
+};
+
+/* Keys of the whole cluster, by state. */
+struct facts_counts {
+	uint64_t keys; /* all that are unfinished */
+	uint64_t waiting, delayed, blocked, running, parked, done;
+};
+
+struct facts_queue {
+	const struct ring_queue *queue;
+	const char *state; /* paused, no-worker, at-limit, working or idle */
+	struct facts_counts counts;
+	uint64_t n_workers;
+	uint64_t oldest_s; /* the longest wait for a worker */
+	double rate;	   /* keys that succeed, per second */
+	bool is_spread;
+	struct ring_shards shards;
 };
 
 struct facts {
@@ -54,6 +74,7 @@ struct facts {
 	const char *upgrade; /* result of the last one: a word and a sentence */
 	pid_t pid;
 	struct facts_events events;
+	const struct rates *rates;
 	uint32_t expect; /* nodes that should be seen together; 0: not set */
 	uint32_t restart_grace_ms; /* how long this node keeps its keys */
 	uint32_t keeps_ms;	   /* ring_keeps_ms() */
@@ -83,29 +104,45 @@ struct facts {
 	const struct ring_node **owners;
 	size_t counts[RING_N_VIEWS];
 
-	/* Only with FACTS_LISTS; for the whole cluster. */
-	struct facts_rows failed, waiting, worked_on;
+	/* Only with FACTS_QUEUES. The totals include the top level. */
+	struct facts_queue *queues; /* n_queues, the oldest first. Ours. */
+	size_t n_queues, cap_queues;
+	struct facts_counts top, totals;
+
+	/* Only with FACTS_LISTS; for the whole cluster. Those that wait are of
+	 * the top level. Those that are retried have no n_all. */
+	struct facts_rows failed, retrying, waiting, worked_on;
 	const struct ring_election *elections[FACTS_ROWS];
 	size_t n_shown_elections;
 };
 
-/* Fill the last two groups of f from r and h (NULL: there is no herald). needs:
+/* Fill the last three groups of f from r and h (NULL: there is no herald). needs:
  * the FACTS_... flags of what will be rendered. facts_finish() releases
  * everything. */
 void facts_gather(struct facts *f, const struct ring *r, const struct herald *h,
 		  unsigned needs);
 void facts_finish(struct facts *f);
 
+/* Parts of that: the nodes; FACTS_QUEUES, and FACTS_LISTS (survey.c). */
+void facts_gather_nodes(struct facts *f, const struct ring *r);
+void facts_gather_queues(struct facts *f, const struct ring *r);
+void facts_gather_keys(struct facts *f, const struct ring *r);
+/* Add one queue to f->queues. Of f it needs only the rates. */
+void facts_add_queue(struct facts *f, const struct ring *r,
+		     const struct ring_queue *q);
+
 /* ---- The files of status/ and peers/ (files.c) ---- */
 
 enum {
-	FACTS_OWNERS = 1,  /* the renderer reads f->owners */
-	FACTS_PEERS = 2,   /* ... f->peers */
-	FACTS_LEADS = 4,   /* ... f->leads */
-	FACTS_LISTS = 8,   /* ... the rows of keys and elections */
-	FACTS_GOSSIP = 16, /* ... f->gossip */
-	FACTS_HASH = 32,   /* ... f->hash */
-	FACTS_MOMENT = 64, /* the text is true for an instant only */
+	FACTS_OWNERS = 1, /* the renderer reads f->owners */
+	FACTS_PEERS = 2,  /* ... f->peers */
+	FACTS_LEADS = 4,  /* ... f->leads */
+	FACTS_LISTS =
+		8, /* ... the rows of keys and elections; needs FACTS_QUEUES */
+	FACTS_GOSSIP = 16,  /* ... f->gossip */
+	FACTS_HASH = 32,    /* ... f->hash */
+	FACTS_MOMENT = 64,  /* the text is true for an instant only */
+	FACTS_QUEUES = 128, /* the renderer reads f->queues, or the totals */
 };
 
 struct facts_file {
@@ -117,6 +154,13 @@ struct facts_file {
 /* Terminated by an entry without a name. */
 extern const struct facts_file facts_files[];
 
+/* The names in queues/Q/status/. A new one goes to the end.
+ * facts_queue_file() adds the text of one, by its index. */
+#define FACTS_QUEUE_FILES 10
+extern const char *const facts_queue_files[FACTS_QUEUE_FILES];
+void facts_queue_file(const struct facts *f, const struct facts_queue *q,
+		      size_t file, struct text *out);
+
 /* Add the contents of peers/NAME for member p. */
 void facts_peer(const struct peer *p, struct text *out);
 
@@ -125,6 +169,18 @@ void facts_peer(const struct peer *p, struct text *out);
 /* Return the word that status/state shows. */
 const char *facts_state(const struct facts *f);
 bool facts_writable(const struct facts *f);
+/* Return the word of `ringfs status`, or the one for a member (word.h). */
+const char *facts_word(const struct facts *f);
+const char *facts_peer_word(const struct peer *p);
+/* Return by how much the wall clocks of the living members differ, as far as
+ * they are known. */
+uint64_t facts_clock_skew_ms(const struct facts *f);
+/* Add a sentence about the two clocks that differ most; nothing if all agree
+ * within FACTS_SKEW_MS. */
+#define FACTS_SKEW_MS 2000
+void facts_put_clock_reason(const struct facts *f, struct text *out);
+/* Return the name of a queue, or "" for the top level. */
+const char *facts_queue_name(const struct facts *f, uint32_t id);
 /* Return how many voters make a majority. */
 uint32_t facts_needed(const struct facts *f);
 /* Add a sentence that says why the cluster's feature level is below RING_LEVEL,
@@ -166,6 +222,13 @@ facts_list facts_list_events, facts_list_counts, facts_list_log,
 facts_list facts_list_limits;
 facts_list facts_list_members; /* known members, by state */
 
+/* The keys by state; all numbers of a queue, whose metrics have its name as a
+ * label. */
+void facts_list_states(const struct facts_counts *c,
+		       struct facts_number out[FACTS_MAX_NUMBERS]);
+void facts_list_queue(const struct facts_queue *q,
+		      struct facts_number out[FACTS_MAX_NUMBERS]);
+
 /* Return whether setting i is a word, such as `never`, and write it to word.
  * Otherwise it is a number, in the unit that its name says. */
 bool facts_setting_word(const struct facts *f, size_t i,
@@ -176,6 +239,9 @@ void facts_put_xml(struct text *out, const char *name, size_t max);
 
 /* Add status/json: a document with everything (facts_json.c). */
 void facts_json(const struct facts *f, struct text *out);
+/* Add the object of one queue in it, as a document of its own. */
+void facts_queue_json(const struct facts *f, const struct facts_queue *q,
+		      struct text *out);
 /* Add the metrics in Prometheus text format 0.0.4 (metrics.c). */
 void facts_metrics(const struct facts *f, struct text *out);
 /* Add a picture of the shares of the ring (svg.c): with a legend, as a document

@@ -28,7 +28,7 @@ struct json {
 
 static void new_line(struct json *j)
 {
-	static const char spaces[] = "          ";
+	static const char spaces[] = "              ";
 
 	assert(2 * j->depth < sizeof(spaces));
 	text_add(j->out, "\n", 1);
@@ -95,23 +95,35 @@ static void set_null(struct json *j, const char *key)
 
 /* ---- Values of several kinds ---- */
 
+static void set_numbers(struct json *j, const struct facts_number *numbers)
+{
+	for (size_t i = 0; numbers[i].word != NULL; i++)
+		set_count(j, numbers[i].word, numbers[i].value);
+}
+
 static void set_list(struct json *j, const struct facts *f, facts_list *list)
 {
 	struct facts_number numbers[FACTS_MAX_NUMBERS];
 
 	list(f, numbers);
-	for (size_t i = 0; numbers[i].word != NULL; i++)
-		set_count(j, numbers[i].word, numbers[i].value);
+	set_numbers(j, numbers);
+}
+
+/* Set a string, as put() shows it. */
+static void set_as(struct json *j, const char *key, const char *value,
+		   void (*put)(struct text *out, const char *s))
+{
+	struct text shown = {0};
+
+	put(&shown, value);
+	next(j, key);
+	json_add_string(j->out, shown.base, shown.len);
+	text_finish(&shown);
 }
 
 static void set_shown(struct json *j, const char *key, const char *value)
 {
-	struct text shown = {0};
-
-	facts_put_name(&shown, value);
-	next(j, key);
-	json_add_string(j->out, shown.base, shown.len);
-	text_finish(&shown);
+	set_as(j, key, value, facts_put_name);
 }
 
 /* Set a name that a program may want to open, and the flag that says whether it
@@ -136,12 +148,10 @@ static void set_hex(struct json *j, const char *key, uint64_t value)
 
 static void set_id(struct json *j, const char *key, const struct gossip_id *id)
 {
-	struct text hex = {0};
+	char hex[GOSSIP_ID_SIZE];
 
-	facts_put_id(&hex, id);
-	next(j, key);
-	json_add_string(j->out, hex.base, hex.len);
-	text_finish(&hex);
+	gossip_id_text(id, hex);
+	set_word(j, key, hex);
 }
 
 /* Set a time in seconds. */
@@ -204,6 +214,12 @@ static void add_node(struct json *j, const struct peer *p)
 		set_bool(j, "draining", p->is_draining);
 	set_known(j, "vnodes", p->n_vnodes);
 	set_known(j, "keys", p->n_keys);
+	if (p->node != RING_NONE)
+		set_count(j, "running", p->n_running);
+	if (p->has_clock) {
+		next(j, "clock_ahead_ms");
+		text_printf(j->out, "%" PRId64, p->clock_ms);
+	}
 	if (p->rtt_us != 0)
 		set_count(j, "rtt_us", p->rtt_us);
 	set_said(j, "version", p->version);
@@ -308,16 +324,6 @@ static void set_self(struct json *j, const struct facts *f)
 		set_shown(j, "address", f->address);
 }
 
-static void set_sentence(struct json *j, const char *key, const char *value)
-{
-	struct text shown = {0};
-
-	facts_put_sentence(&shown, value);
-	next(j, key);
-	json_add_string(j->out, shown.base, shown.len);
-	text_finish(&shown);
-}
-
 /* Get what the reason is about. Programs read this, not the sentence. */
 static const char *reason_code(const struct facts *f)
 {
@@ -336,14 +342,15 @@ static const char *reason_code(const struct facts *f)
 	return "serves";
 }
 
-static void set_level(struct json *j, const struct facts *f)
+/* Set the sentence that put() makes, if it makes one. */
+static void set_reason(struct json *j, const char *key, const struct facts *f,
+		       void (*put)(const struct facts *f, struct text *out))
 {
 	struct text reason = {0};
 
-	set_count(j, "level", f->status.level);
-	facts_put_level_reason(f, &reason);
+	put(f, &reason);
 	if (reason.len > 0) {
-		next(j, "level_reason");
+		next(j, key);
 		json_add_string(j->out, reason.base, reason.len);
 	}
 	text_finish(&reason);
@@ -354,11 +361,12 @@ static void set_status(struct json *j, const struct facts *f)
 {
 	const struct ring_status *s = &f->status;
 
+	set_word(j, "word", facts_word(f));
 	set_word(j, "state", facts_state(f));
 	set_bool(j, "writable", facts_writable(f));
 	set_bool(j, "shows_keys", s->is_shown);
 	set_bool(j, "disk_low", s->is_low);
-	set_sentence(j, "reason", s->reason);
+	set_as(j, "reason", s->reason, facts_put_sentence);
 	set_word(j, "reason_code", reason_code(f));
 	if (facts_node(f, s->leader) != NULL)
 		set_node_name(j, "leader", facts_node_name(f, s->leader));
@@ -370,7 +378,10 @@ static void set_status(struct json *j, const struct facts *f)
 	set_count(j, "epoch", s->epoch);
 	if (s->n_once_failed > 0)
 		set_count(j, "once_failed", s->n_once_failed);
-	set_level(j, f);
+	set_count(j, "level", s->level);
+	set_reason(j, "level_reason", f, facts_put_level_reason);
+	set_count(j, "clock_skew_ms", facts_clock_skew_ms(f));
+	set_reason(j, "clock_reason", f, facts_put_clock_reason);
 	set_quorum(j, f);
 }
 
@@ -380,6 +391,131 @@ static void set_object(struct json *j, const char *key, const struct facts *f,
 	begin(j, key, "{");
 	set_list(j, f, list);
 	end(j, "}");
+}
+
+/* ---- Queues and keys ---- */
+
+static void set_states(struct json *j, const char *key,
+		       const struct facts_counts *counts)
+{
+	struct facts_number numbers[FACTS_MAX_NUMBERS];
+
+	facts_list_states(counts, numbers);
+	begin(j, key, "{");
+	set_numbers(j, numbers);
+	end(j, "}");
+}
+
+static void set_policy(struct json *j, const struct ring_queue *q)
+{
+	char value[RING_POLICY_SIZE];
+
+	begin(j, "policy", "{");
+	for (enum ring_policy p = 0; p < RING_N_POLICIES; p++) {
+		ring_policy_text(p, q->policy[p], value);
+		set_word(j, ring_policy_names[p], value);
+	}
+	end(j, "}");
+}
+
+/* `ring --plan` divides the shards anew from these members. */
+static void add_shard_node(struct json *j, const struct facts *f,
+			   const struct ring_shards *s,
+			   const struct ring_shard_node *n)
+{
+	const char *reason = ring_shard_reason(s, n);
+
+	begin(j, NULL, "{");
+	set_node_name(j, "name", facts_node_name(f, n->node));
+	set_count(j, "held", n->n_held);
+	set_count(j, "moving", n->n_releasing);
+	set_count(j, "share", n->share);
+	set_count(j, "capacity", n->capacity);
+	set_count(j, "weight", n->weight);
+	set_bool(j, "draining", n->is_draining);
+	set_bool(j, "newest", n->is_newest);
+	if (reason != NULL)
+		set_word(j, "reason", reason);
+	end(j, "}");
+}
+
+static void set_shards(struct json *j, const struct facts *f,
+		       const struct ring_shards *s)
+{
+	begin(j, "shards", "{");
+	set_count(j, "count", s->n_shards);
+	set_count(j, "moving", s->n_moving);
+	set_count(j, "surplus", s->n_surplus);
+	set_count(j, "unplaced", s->n_unplaced);
+	begin(j, "nodes", "[");
+	for (size_t i = 0; i < s->n_nodes; i++)
+		add_shard_node(j, f, s, &s->nodes[i]);
+	end(j, "]");
+	end(j, "}");
+}
+
+static void set_queue(struct json *j, const struct facts *f,
+		      const struct facts_queue *q)
+{
+	struct facts_number numbers[FACTS_MAX_NUMBERS];
+
+	set_node_name(j, "name", q->queue->name);
+	set_word(j, "state", q->state);
+	facts_list_queue(q, numbers);
+	for (const struct facts_number *n = numbers; n->word != NULL; n++)
+		if (strcmp(n->word, "paused") == 0)
+			set_bool(j, n->word, n->value != 0);
+		else
+			set_count(j, n->word, n->value);
+	next(j, "rate");
+	text_printf(j->out, "%.3f", q->rate);
+	set_policy(j, q->queue);
+	if (q->is_spread)
+		set_shards(j, f, &q->shards);
+}
+
+static void add_key(struct json *j, const struct facts *f,
+		    const struct ring_key *key)
+{
+	begin(j, NULL, "{");
+	set_node_name(j, "name", key->name);
+	set_as(j, "item", ring_key_item(key), facts_put_sentence);
+	if (key->queue != RING_TOP)
+		set_node_name(j, "queue", facts_queue_name(f, key->queue));
+	if (facts_node(f, key->holder) != NULL)
+		set_node_name(j, "node", facts_node_name(f, key->holder));
+	set_time(j, "since", key->since_us);
+	set_count(j, "token", key->token);
+	set_count(j, "attempts", key->attempts);
+	set_word(j, "reason", ring_reason_name(key->reason));
+	if (key->error != NULL)
+		set_as(j, "error", key->error, facts_put_sentence);
+	end(j, "}");
+}
+
+static void set_keys(struct json *j, const char *key, const struct facts *f,
+		     const struct facts_rows *rows)
+{
+	begin(j, key, "[");
+	for (size_t i = 0; i < rows->n; i++)
+		add_key(j, f, rows->keys[i]);
+	end(j, "]");
+}
+
+static void set_work(struct json *j, const struct facts *f)
+{
+	set_states(j, "totals", &f->totals);
+	set_states(j, "top_level", &f->top);
+	begin(j, "queues", "[");
+	for (size_t i = 0; i < f->n_queues; i++) {
+		begin(j, NULL, "{");
+		set_queue(j, f, &f->queues[i]);
+		end(j, "}");
+	}
+	end(j, "]");
+	set_keys(j, "running_keys", f, &f->worked_on);
+	set_keys(j, "retrying_keys", f, &f->retrying);
+	set_keys(j, "parked_keys", f, &f->failed);
 }
 
 void facts_json(const struct facts *f, struct text *out)
@@ -403,10 +539,22 @@ void facts_json(const struct facts *f, struct text *out)
 		set_gossip(&j, f);
 		set_keyring(&j, &f->gossip);
 	}
+	set_work(&j, f);
 	begin(&j, "nodes", "[");
 	for (size_t i = 0; i < f->n_peers; i++)
 		add_node(&j, &f->peers[i]);
 	end(&j, "]");
+	end(&j, "}");
+	text_puts(out, "\n");
+}
+
+void facts_queue_json(const struct facts *f, const struct facts_queue *q,
+		      struct text *out)
+{
+	struct json j = {.out = out, .depth = 1, .is_empty = true};
+
+	text_puts(out, "{");
+	set_queue(&j, f, q);
 	end(&j, "}");
 	text_puts(out, "\n");
 }

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* The plain files of status/ and peers/: those with a single value, and those
+/* The plain files of status/, peers/ and queues/Q/status/: those with a single value, and those
  * read by key. The larger documents have source files of their own. */
 #include "fs/status/facts.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "fs/log/log.h"
 
@@ -255,12 +256,34 @@ const struct facts_file facts_files[] = {
 	{"lease", render_lease, FACTS_MOMENT},
 	{"version", render_version, 0},
 	{"json", facts_json,
-	 FACTS_PEERS | FACTS_LEADS | FACTS_GOSSIP | FACTS_HASH},
+	 FACTS_PEERS | FACTS_LEADS | FACTS_GOSSIP | FACTS_HASH | FACTS_QUEUES |
+		 FACTS_LISTS},
 	{"metrics.prom", facts_metrics,
-	 FACTS_PEERS | FACTS_LEADS | FACTS_GOSSIP},
+	 FACTS_PEERS | FACTS_LEADS | FACTS_GOSSIP | FACTS_QUEUES},
 	{"ring.svg", facts_svg, 0},
-	{"index.html", facts_page, FACTS_PEERS | FACTS_LEADS | FACTS_LISTS},
+	{"index.html", facts_page,
+	 FACTS_PEERS | FACTS_LEADS | FACTS_QUEUES | FACTS_LISTS},
 	{"log", render_log, 0},
 	{"upgrade", render_upgrade, FACTS_MOMENT},
 	{NULL, NULL, 0},
 };
+
+/* ---- queues/Q/status/ ---- */
+
+const char *const facts_queue_files[FACTS_QUEUE_FILES] = {
+	"waiting", "delayed",  "blocked", "running",   "parked",
+	"done",	   "oldest_s", "workers", "last_done", "json"};
+
+void facts_queue_file(const struct facts *f, const struct facts_queue *q,
+		      size_t file, struct text *out)
+{
+	const char *name = facts_queue_files[file];
+	struct facts_number numbers[FACTS_MAX_NUMBERS];
+
+	if (strcmp(name, "json") == 0)
+		facts_queue_json(f, q, out);
+	facts_list_queue(q, numbers);
+	for (const struct facts_number *n = numbers; n->word != NULL; n++)
+		if (strcmp(name, n->word) == 0)
+			put_u64(out, n->value);
+}

@@ -24,6 +24,14 @@ static void gauge(struct text *out, const char *name, uint64_t value,
 	text_printf(out, "ringfs_%s %" PRIu64 "\n", name, value);
 }
 
+static void number_head(struct text *out, const struct facts_number *n)
+{
+	size_t len = strlen(n->metric);
+	bool counts = len > 6 && strcmp(n->metric + len - 6, "_total") == 0;
+
+	head(out, n->metric, counts ? "counter" : "gauge", n->help);
+}
+
 /* Add those numbers of the list that have a metric. */
 static void put_list(const struct facts *f, struct text *out, facts_list *list)
 {
@@ -31,13 +39,9 @@ static void put_list(const struct facts *f, struct text *out, facts_list *list)
 
 	list(f, numbers);
 	for (const struct facts_number *n = numbers; n->word; n++) {
-		size_t len = n->metric != NULL ? strlen(n->metric) : 0;
-		bool counts =
-			len > 6 && strcmp(n->metric + len - 6, "_total") == 0;
-
 		if (n->metric == NULL)
 			continue;
-		head(out, n->metric, counts ? "counter" : "gauge", n->help);
+		number_head(out, n);
 		text_printf(out, "ringfs_%s %" PRIu64 "\n", n->metric,
 			    n->value);
 	}
@@ -78,6 +82,11 @@ static uint64_t vnodes_of(const struct peer *p)
 static uint64_t keys_of(const struct peer *p)
 {
 	return p->n_keys;
+}
+
+static uint64_t running_of(const struct peer *p)
+{
+	return p->node != RING_NONE ? p->n_running : PEER_UNKNOWN;
 }
 
 static uint64_t draining_of(const struct peer *p)
@@ -122,6 +131,12 @@ static void put_nodes(const struct facts *f, struct text *out)
 		    vnodes_of);
 	node_family(f, out, "node_keys",
 		    "Keys held by the node or offered to it.", keys_of);
+	node_family(f, out, "node_running",
+		    "Keys that the node works on, in all queues.", running_of);
+	head(out, "clock_skew_seconds", "gauge",
+	     "Largest difference between the wall clocks of two nodes.");
+	text_printf(out, "ringfs_clock_skew_seconds %.3f\n",
+		    (double)facts_clock_skew_ms(f) / 1000);
 }
 
 static void put_member_metrics(const struct facts *f, struct text *out)
@@ -174,6 +189,8 @@ static void put_status(const struct facts *f, struct text *out)
 	text_puts(out, "\"} 1\n");
 	gauge(out, "ready", strcmp(facts_state(f), "ready") == 0,
 	      "Whether status/state reads ready.");
+	gauge(out, "ok", strcmp(facts_word(f), "ok") == 0,
+	      "Whether ringfs status says ok.");
 	gauge(out, "writable", facts_writable(f),
 	      "Whether changes are accepted.");
 	gauge(out, "leader", f->self != RING_NONE && s->leader == f->self,
@@ -187,12 +204,71 @@ static void put_status(const struct facts *f, struct text *out)
 	      "Nodes that follow the log without a vote.");
 }
 
+/* ---- Queues ---- */
+
+/* Begin a sample of a queue, up to the end of that label's value. Every user can
+ * name a queue, and two samples with the same labels would spoil the file. So a
+ * '%' in a clean name is encoded, too. */
+static void begin_sample(struct text *out, const char *metric, const char *name)
+{
+	struct text label = {0};
+	bool is_clean = facts_is_clean(name);
+
+	put_label(&label, name);
+	text_printf(out, "ringfs_%s{queue=\"", metric);
+	for (size_t i = 0; i < label.len; i++) {
+		text_add(out, &label.base[i], 1);
+		if (is_clean && label.base[i] == '%')
+			text_puts(out, "25");
+	}
+	text_finish(&label);
+}
+
+/* The samples of a metric must stand together, so each has a text of its own. */
+static void put_queues(const struct facts *f, struct text *out)
+{
+	struct text families[FACTS_MAX_NUMBERS] = {{0}};
+	struct facts_number numbers[FACTS_MAX_NUMBERS];
+
+	for (size_t q = 0; q < f->n_queues; q++) {
+		facts_list_queue(&f->queues[q], numbers);
+		for (size_t i = 0; numbers[i].word != NULL; i++) {
+			if (q == 0)
+				number_head(&families[i], &numbers[i]);
+			begin_sample(&families[i], numbers[i].metric,
+				     f->queues[q].queue->name);
+			text_printf(&families[i], "\"} %" PRIu64 "\n",
+				    numbers[i].value);
+		}
+	}
+	for (size_t i = 0; i < FACTS_MAX_NUMBERS; i++) {
+		text_add(out, families[i].base, families[i].len);
+		text_finish(&families[i]);
+	}
+}
+
+static void put_totals(const struct facts *f, struct text *out)
+{
+	struct facts_number states[FACTS_MAX_NUMBERS];
+
+	facts_list_states(&f->totals, states);
+	head(out, "cluster_keys", "gauge",
+	     "Keys of the top level and of all queues, by state.");
+	/* The first number is a sum of others. */
+	for (size_t i = 1; states[i].word != NULL; i++)
+		text_printf(out,
+			    "ringfs_cluster_keys{state=\"%s\"} %" PRIu64 "\n",
+			    states[i].word, states[i].value);
+}
+
 void facts_metrics(const struct facts *f, struct text *out)
 {
 	put_status(f, out);
 	put_list(f, out, facts_list_log);
 	put_nodes(f, out);
 	put_list(f, out, facts_list_counts);
+	put_totals(f, out);
+	put_queues(f, out);
 	gauge(out, "keys_bytes", f->memory.used,
 	      "Memory that keys take on each node.");
 	gauge(out, "keys_bytes_limit", f->memory.limit,

@@ -181,3 +181,57 @@ void facts_list_members(const struct facts *f,
 
 	memcpy(out, all, sizeof(all));
 }
+
+void facts_list_states(const struct facts_counts *c,
+		       struct facts_number out[FACTS_MAX_NUMBERS])
+{
+	const struct facts_number all[FACTS_MAX_NUMBERS] = {
+		{"keys", c->keys, "queue_keys",
+		 "Unfinished keys of the queue."},
+		{"waiting", c->waiting, "queue_waiting",
+		 "Keys that wait only for a worker."},
+		{"delayed", c->delayed, "queue_delayed",
+		 "Keys that wait for a time, or for their next attempt."},
+		{"blocked", c->blocked, "queue_blocked",
+		 "Keys that wait for other keys."},
+		{"running", c->running, "queue_running",
+		 "Keys that are worked on."},
+		{"parked", c->parked, "queue_parked",
+		 "Keys that failed too often, or were cancelled."},
+		{"done", c->done, "queue_done",
+		 "Keys that are finished and remembered."},
+		{.word = NULL},
+	};
+
+	memcpy(out, all, sizeof(all));
+}
+
+void facts_list_queue(const struct facts_queue *q,
+		      struct facts_number out[FACTS_MAX_NUMBERS])
+{
+	const struct facts_number more[] = {
+		{"succeeded", q->queue->n_succeeded, "queue_succeeded_total",
+		 "Keys that have succeeded."},
+		{"failed", q->queue->n_failed, "queue_failures_total",
+		 "Attempts that have failed."},
+		{"retrying", q->queue->n_retrying, "queue_retrying",
+		 "Delayed keys that wait for their next attempt."},
+		{"last_done", q->queue->last_done_us / 1000000,
+		 "queue_last_done_timestamp_seconds",
+		 "When a key has last succeeded, or 0."},
+		{"workers", q->n_workers, "queue_workers",
+		 "Workers that run a key or wait for one."},
+		{"oldest_s", q->oldest_s, "queue_oldest_seconds",
+		 "Longest time that a key has waited for a worker."},
+		{"paused", q->queue->policy[RING_POLICY_PAUSED], "queue_paused",
+		 "Whether the queue is paused."},
+		{"moving", q->shards.n_moving, "queue_moving",
+		 "Shards that are being handed over."},
+		{.word = NULL},
+	};
+
+	facts_list_states(&q->counts, out);
+	while (out->word != NULL)
+		out++;
+	memcpy(out, more, sizeof(more));
+}

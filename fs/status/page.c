@@ -3,8 +3,7 @@
  *
  * The page has no script and loads nothing from elsewhere, so it works from
  * file:// and from any web server; the browser reloads it by itself. The lists
- * are limited: if there are many keys, only those that have waited, or been
- * worked on, for longest are shown.
+ * are limited, and say of how many things they show a part.
  *
  * If you change the classes, also change the style sheet at the end. */
 #include "fs/status/facts.h"
@@ -14,26 +13,46 @@
 #include <string.h>
 
 #include "fs/log/log.h"
+#include "fs/status/word.h"
+#include "gossip/base/duration.h"
 #include "gossip/base/util.h"
 
-#define LOG_LINES 12
+#define LOG_LINES  12
+#define QUEUE_ROWS 50
+#define ITEM_SHOWN 160 /* characters */
 
 /* ---- Pieces ---- */
 
+/* On a narrow screen, a cell is shown with its label in place of the column's
+ * head. */
+static void put_number(struct text *out, const char *label, uint64_t n)
+{
+	text_printf(out, "<td class=\"n%s\" data-label=%s>%" PRIu64,
+		    n == 0			   ? " soft"
+		    : strcmp(label, "parked") == 0 ? " bad"
+						   : "",
+		    label, n);
+}
+
+static void put_time(struct text *out, const char *label, uint64_t seconds)
+{
+	char time[DURATION_TEXT_SIZE];
+
+	text_printf(out, "<td class=n data-label=%s>%s", label,
+		    duration_round((double)seconds, time));
+}
+
 static void put_age(struct text *out, uint64_t since_us)
 {
-	static const struct {
-		uint64_t seconds;
-		const char *unit;
-	} units[] = {{86400, "d"}, {3600, "h"}, {60, "min"}, {1, "s"}};
-	uint64_t now_us = wall_us(), s;
-	size_t i = 0;
+	uint64_t now_us = wall_us();
 
-	s = now_us > since_us ? (now_us - since_us) / 1000000 : 0;
-	while (i < 3 && s < 2 * units[i].seconds)
-		i++;
-	text_printf(out, "<td class=n>%" PRIu64 " %s", s / units[i].seconds,
-		    units[i].unit);
+	put_time(out, "for", (now_us - least(now_us, since_us)) / 1000000);
+}
+
+static void put_name_cell(struct text *out, const char *label, const char *s)
+{
+	text_printf(out, s[0] != '\0' ? "<td data-label=%s>" : "<td>", label);
+	facts_put_xml(out, s, 40);
 }
 
 static void put_text_cell(struct text *out, const char *s, size_t max)
@@ -42,14 +61,17 @@ static void put_text_cell(struct text *out, const char *s, size_t max)
 	facts_put_xml(out, s, max);
 }
 
-/* Begin a section with a list that shows n_shown of n things. */
+/* Begin a section with a list that shows n_shown of n things. n is 0 if it is
+ * not known. */
 static void begin_section(struct text *out, const char *title, size_t n_shown,
 			  size_t n)
 {
 	text_printf(out, "<section><h2>%s <small>", title);
 	if (n_shown < n)
 		text_printf(out, "%zu of ", n_shown);
-	text_printf(out, "%zu</small></h2>\n", n);
+	if (n > 0)
+		text_printf(out, "%zu", n);
+	text_puts(out, "</small></h2>\n");
 }
 
 static void begin_table(struct text *out, const char *look, const char *heads)
@@ -64,69 +86,47 @@ static void end_table(struct text *out)
 
 /* ---- Parts ---- */
 
+static void put_tile(struct text *out, uint64_t n, const char *what,
+		     bool is_bad)
+{
+	text_printf(out, "<li%s><b>%" PRIu64 "</b> %s",
+		    is_bad && n > 0 ? " class=bad" : "", n, what);
+}
+
 static void put_tiles(const struct facts *f, struct text *out)
 {
-	static const struct {
-		const char *what;
-		enum ring_view view;
-	} tiles[] = {
-		{"unfinished keys", RING_VIEW_KEYS},
-		{"worked on here", RING_VIEW_OWNED},
-		{"offered here", RING_VIEW_RECOVER},
-		{"failed", RING_VIEW_PARKED},
-		{"done", RING_VIEW_DONE},
-	};
+	const struct facts_counts *c = &f->totals;
 
 	text_puts(out, "<ul>");
-	for (size_t i = 0; i < sizeof(tiles) / sizeof(tiles[0]); i++)
-		text_printf(out, "<li%s><b>%zu</b> %s",
-			    tiles[i].view == RING_VIEW_PARKED &&
-					    f->counts[RING_VIEW_PARKED] > 0
-				    ? " class=bad"
-				    : "",
-			    f->counts[tiles[i].view], tiles[i].what);
-	text_puts(out, "</ul>\n");
+	put_tile(out, c->keys, "unfinished", false);
+	put_tile(out, c->waiting, "waiting", false);
+	put_tile(out, c->delayed + c->blocked, "not ready", false);
+	put_tile(out, c->running, "running", false);
+	put_tile(out, c->parked, "parked", true);
+	put_tile(out, c->done, "done", false);
+	text_printf(out,
+		    "</ul>\n<p><small>Keys of the whole cluster. At the top "
+		    "level, %zu are worked on here, and %zu offered here."
+		    "</small>\n",
+		    f->counts[RING_VIEW_OWNED], f->counts[RING_VIEW_RECOVER]);
 }
 
-/* Return the word that says most about a member: its state, or the problem of a
- * member that is alive. */
-static const char *word_of_peer(const struct peer *p)
+static void put_clock_warning(const struct facts *f, struct text *out)
 {
-	if (p->reach == PEER_TCP)
-		return "no UDP";
-	if (p->reach == PEER_UDP)
-		return "no TCP";
-	if (p->state == MEMBER_ALIVE && p->is_draining)
-		return "draining";
-	return member_state_name(p->state);
-}
+	struct text reason = {0};
 
-static bool is_missing(const struct peer *p)
-{
-	return p->reach == PEER_TCP || p->reach == PEER_UDP ||
-	       (p->state != MEMBER_ALIVE && p->state != MEMBER_LEFT);
-}
-
-/* Return the word of `ringfs status`. If you change this, also change word_of()
- * in fs/cli/report/status.c. */
-static const char *word_of_ring(const struct facts *f)
-{
-	const char *state = facts_state(f);
-
-	if (strcmp(state, "isolated") == 0)
-		return state;
-	if (strcmp(state, "ready") != 0 || !facts_writable(f) ||
-	    f->status.is_low)
-		return "degraded";
-	for (size_t i = 0; i < f->n_peers; i++)
-		if (is_missing(&f->peers[i]))
-			return "degraded";
-	return "ok";
+	facts_put_clock_reason(f, &reason);
+	if (reason.len == 0)
+		return;
+	text_add(&reason, "", 1);
+	text_puts(out, "<p class=bad>");
+	facts_put_xml(out, reason.base, 0);
+	text_finish(&reason);
 }
 
 static void put_page_head(const struct facts *f, struct text *out)
 {
-	const char *word = word_of_ring(f);
+	const char *word = facts_word(f);
 	size_t n_missing = 0;
 
 	text_puts(out, "<header><h1>");
@@ -135,26 +135,162 @@ static void put_page_head(const struct facts *f, struct text *out)
 		    strcmp(word, "ok") == 0 ? "good" : "bad", word);
 	facts_put_xml(out, f->status.reason, 0);
 	for (size_t i = 0; i < f->n_peers; i++) {
-		if (!is_missing(&f->peers[i]) || ++n_missing > FACTS_ROWS)
+		word = facts_peer_word(&f->peers[i]);
+		if (!word_is_missing(word) || ++n_missing > FACTS_ROWS)
 			continue;
 		text_puts(out, "; ");
 		facts_put_xml(out, f->peers[i].shown, 40);
-		text_printf(out, ": %s", word_of_peer(&f->peers[i]));
+		text_printf(out, ": %s", word);
 	}
 	if (n_missing > FACTS_ROWS)
 		text_printf(out, "; and %zu more", n_missing - FACTS_ROWS);
+	put_clock_warning(f, out);
 	text_puts(out, "</header>\n");
+}
+
+/* Shards never finish, so their progress is how many of them run. */
+static void put_progress(const struct facts_queue *q, struct text *out)
+{
+	uint64_t n = q->is_spread ? q->counts.running : q->queue->n_succeeded;
+	uint64_t all = q->counts.keys + (q->is_spread ? 0 : n);
+	uint64_t left = q->counts.waiting + q->counts.running;
+	char time[DURATION_TEXT_SIZE];
+
+	text_puts(out, "<td>");
+	if (all == 0)
+		return;
+	text_printf(out,
+		    "<progress value=%" PRIu64 " max=%" PRIu64
+		    "></progress> %" PRIu64 " of %" PRIu64 " %s",
+		    n, all, n, all, q->is_spread ? "run" : "done");
+	if (!q->is_spread && q->counts.running > 0 && q->rate > 0)
+		text_printf(out, ", %s left",
+			    duration_round((double)left / q->rate, time));
+}
+
+static void put_counts(const struct facts_counts *c, struct text *out)
+{
+	put_number(out, "waiting", c->waiting);
+	put_number(out, "delayed", c->delayed);
+	put_number(out, "blocked", c->blocked);
+	put_number(out, "running", c->running);
+	put_number(out, "parked", c->parked);
+}
+
+static void put_queue_row(const struct facts_queue *q, struct text *out)
+{
+	bool is_stuck = strcmp(q->state, "no-worker") == 0;
+
+	text_puts(out, "<tr>");
+	put_text_cell(out, q->queue->name, 60);
+	text_printf(out, "<td><b class=%s>%s</b>",
+		    is_stuck		    ? "bad"
+		    : q->counts.running > 0 ? "good"
+					    : "soft",
+		    q->state);
+	put_counts(&q->counts, out);
+	put_time(out, "oldest", q->oldest_s);
+	text_printf(out, "<td class=n data-label=rate>%.*f/s",
+		    q->rate > 0 && q->rate < 1 ? 2 : q->rate < 100, q->rate);
+	put_number(out, "workers", q->n_workers);
+	put_progress(q, out);
+	text_puts(out, "\n");
+}
+
+/* Those with more unfinished keys come first, else the older ones. */
+static int by_keys(const void *x, const void *y)
+{
+	const struct facts_queue *a = x, *b = y;
+
+	if (a->counts.keys != b->counts.keys)
+		return a->counts.keys > b->counts.keys ? -1 : 1;
+	return a->queue->id < b->queue->id ? -1 : 1;
+}
+
+/* Rows keep their places from one reload to the next, unless some must be left
+ * out. */
+static void put_queue_table(const struct facts *f, struct text *out)
+{
+	size_t n = least(f->n_queues, QUEUE_ROWS);
+
+	if (n == 0)
+		return;
+	struct facts_queue *rows = xcalloc(f->n_queues, sizeof(*rows));
+
+	memcpy(rows, f->queues, f->n_queues * sizeof(*rows));
+	if (n < f->n_queues)
+		qsort(rows, f->n_queues, sizeof(*rows), by_keys);
+	begin_section(out, "Queues", n, f->n_queues);
+	begin_table(out, "queues",
+		    "<th>queue<th>state<th class=n>waiting<th class=n>delayed"
+		    "<th class=n>blocked<th class=n>running<th class=n>parked"
+		    "<th class=n>oldest<th class=n>rate<th class=n>workers"
+		    "<th>progress");
+	for (size_t i = 0; i < n; i++)
+		put_queue_row(&rows[i], out);
+	if (f->top.keys > 0) {
+		text_puts(out, "<tr><td class=soft>top level<td>");
+		put_counts(&f->top, out);
+		text_puts(out, "<td><td><td><td>\n");
+	}
+	end_table(out);
+	free(rows);
+}
+
+static void put_shard_table(const struct facts *f, const struct facts_queue *q,
+			    struct text *out)
+{
+	const struct ring_shards *s = &q->shards;
+
+	text_puts(out, "<section><h2>Shards of ");
+	facts_put_xml(out, q->queue->name, 60);
+	text_printf(out, " <small>%" PRIu32, s->n_shards);
+	if (s->n_moving + s->n_surplus > 0)
+		text_printf(out,
+			    "; %" PRIu32 " moving, %" PRIu32 " more to move",
+			    s->n_moving, s->n_surplus);
+	if (s->n_unplaced > 0)
+		text_printf(out,
+			    "; <b class=bad>%" PRIu32 " without a worker</b>",
+			    s->n_unplaced);
+	text_puts(out, "</small></h2>\n");
+	begin_table(
+		out, "shards",
+		"<th>node<th class=n>held<th class=n>moving<th class=n>share"
+		"<th class=n>capacity<th>why");
+	for (const struct ring_shard_node *n = s->nodes;
+	     n != NULL && n < s->nodes + s->n_nodes; n++) {
+		const char *why = ring_shard_reason(s, n);
+
+		text_puts(out, "<tr>");
+		put_text_cell(out, facts_node_name(f, n->node), 40);
+		put_number(out, "held", n->n_held);
+		put_number(out, "moving", n->n_releasing);
+		put_number(out, "share", n->share);
+		put_number(out, "capacity", n->capacity);
+		put_text_cell(out, why != NULL ? why : "", 0);
+		text_puts(out, "\n");
+	}
+	end_table(out);
+}
+
+static void put_shard_tables(const struct facts *f, struct text *out)
+{
+	for (size_t i = 0, n = 0; i < f->n_queues && n < FACTS_ROWS; i++) {
+		if (f->queues[i].shards.n_shards == 0)
+			continue;
+		put_shard_table(f, &f->queues[i], out);
+		n++;
+	}
 }
 
 static void put_node_row(const struct facts *f, struct text *out,
 			 const struct peer *p)
 {
-	const char *word = word_of_peer(p);
-	const char *look =
-		strcmp(word, "alive") == 0 ? "good"
-		: strcmp(word, "left") == 0 || strcmp(word, "draining") == 0
-			? "soft"
-			: "bad";
+	const char *word = facts_peer_word(p);
+	const char *look = word_is_missing(word)	? "bad"
+			   : strcmp(word, "alive") == 0 ? "good"
+							: "soft";
 	bool leads = p->node != RING_NONE && p->node == f->status.leader;
 
 	text_puts(out, "<tr><td><i style=background:");
@@ -163,12 +299,14 @@ static void put_node_row(const struct facts *f, struct text *out,
 	facts_put_xml(out, p->shown, 40);
 	text_printf(out, "<td><b class=%s>%s</b>", look, word);
 	put_age(out, p->since_us);
-	if (p->node == RING_NONE)
-		text_puts(out, "<td><td>");
-	else
-		text_printf(out, "<td class=n>%" PRIu64 "<td class=n>%.1f %%",
-			    p->n_keys,
+	if (p->node == RING_NONE) {
+		text_puts(out, "<td><td><td>");
+	} else {
+		put_number(out, "running", p->n_running);
+		put_number(out, "keys", p->n_keys);
+		text_printf(out, "<td class=n data-label=share>%.1f %%",
 			    100.0 * (double)p->n_vnodes / f->settings.vnodes);
+	}
 	put_text_cell(out, leads ? "leader" : p->role, 0);
 	put_text_cell(out, p->address, 0);
 	text_puts(out, "\n");
@@ -179,53 +317,47 @@ static void put_node_table(const struct facts *f, struct text *out)
 	begin_section(out, "Nodes", f->n_peers, f->n_peers);
 	facts_donut(f, out);
 	begin_table(out, "nodes",
-		    "<th>name<th>state<th class=n>for<th class=n>keys"
-		    "<th class=n>share<th>role<th>address");
+		    "<th>name<th>state<th class=n>for<th class=n>running"
+		    "<th class=n>keys<th class=n>share<th>role<th>address");
 	for (size_t i = 0; i < f->n_peers; i++)
 		put_node_row(f, out, &f->peers[i]);
 	end_table(out);
 }
 
+static void put_key_row(const struct facts *f, struct text *out,
+			const struct ring_key *key, bool has_failed)
+{
+	text_puts(out, "<tr>");
+	put_text_cell(out, ring_key_item(key), ITEM_SHOWN);
+	if (f->n_queues > 0)
+		put_name_cell(out, "queue", facts_queue_name(f, key->queue));
+	put_age(out, key->since_us);
+	put_number(out, "attempts", key->attempts);
+	if (has_failed)
+		put_text_cell(out, key->error != NULL ? key->error : "", 200);
+	else
+		put_name_cell(out, "node", facts_node_name(f, key->holder));
+	text_puts(out, "\n");
+}
+
 static void put_key_table(const struct facts *f, struct text *out,
 			  const char *title, const struct facts_rows *rows)
 {
-	bool has_failed = rows == &f->failed;
+	bool has_failed = rows == &f->failed || rows == &f->retrying;
 
 	if (rows->n == 0)
 		return;
-	/* Of many keys, only some were examined. */
-	size_t n_examined =
-		f->failed.n_all + f->waiting.n_all + f->worked_on.n_all;
+	char *heads =
+		xasprintf("<th>key%s<th class=n>for<th class=n>attempts<th>%s",
+			  f->n_queues > 0 ? "<th>queue" : "",
+			  has_failed ? "why" : "node");
 
-	if (n_examined >= f->counts[RING_VIEW_KEYS])
-		begin_section(out, title, rows->n, rows->n_all);
-	else if (has_failed)
-		begin_section(out, title, rows->n, f->counts[RING_VIEW_PARKED]);
-	else
-		text_printf(out,
-			    "<section><h2>%s <small>%zu of at least "
-			    "%zu</small></h2>\n",
-			    title, rows->n, rows->n_all);
-	begin_table(out, has_failed ? "failed" : "keys",
-		    has_failed ? "<th>key<th class=n>for<th class=n>attempts"
-				 "<th>why"
-			       : "<th>key<th class=n>for<th class=n>attempts"
-				 "<th>node");
-	for (size_t i = 0; i < rows->n; i++) {
-		const struct ring_key *key = rows->keys[i];
-
-		text_puts(out, "<tr>");
-		put_text_cell(out, key->name, 60);
-		put_age(out, key->since_us);
-		text_printf(out, "<td class=n>%u", key->attempts);
-		if (!has_failed)
-			put_text_cell(out, facts_node_name(f, key->holder), 40);
-		else
-			put_text_cell(out, key->error != NULL ? key->error : "",
-				      200);
-		text_puts(out, "\n");
-	}
+	begin_section(out, title, rows->n, rows->n_all);
+	begin_table(out, has_failed ? "failed" : "keys", heads);
+	for (size_t i = 0; i < rows->n; i++)
+		put_key_row(f, out, rows->keys[i], has_failed);
 	end_table(out);
+	free(heads);
 }
 
 static void put_leaders(const struct facts *f, struct text *out,
@@ -256,8 +388,8 @@ static void put_elections(const struct facts *f, struct text *out)
 			put_age(out, e->candidates->since_us);
 		else
 			text_puts(out, "<td>");
-		text_printf(out, "<td class=n>%" PRIu32 "<td>",
-			    e->n_candidates - e->n_leaders);
+		put_number(out, "waiting", e->n_candidates - e->n_leaders);
+		text_puts(out, "<td data-label=leader>");
 		put_leaders(f, out, e);
 		text_puts(out, "\n");
 	}
@@ -302,32 +434,44 @@ static const char head[] =
 	"p{margin:.2em 0 1em}\n"
 	"small,th,.soft{color:var(--dim);font-weight:normal}\n"
 	".good{color:var(--good)}.bad{color:var(--bad)}\n"
-	"ul{display:grid;grid-template-columns:repeat(5,1fr);gap:.6em;\n"
+	"ul{display:grid;grid-template-columns:repeat(6,1fr);gap:.6em;\n"
 	"list-style:none;margin:0;padding:0}\n"
-	"li{overflow-wrap:anywhere}\n"
+	"h1,h2,p,li{overflow-wrap:anywhere}\n"
 	"ul li{background:var(--tile);border-radius:.5em;padding:.6em .8em}\n"
 	"ul b{display:block;font-size:1.6em}\n"
 	"section{display:flow-root}div{overflow-x:auto}\n"
 	"table{border-collapse:collapse;width:100%}\n"
 	"td,th{text-align:left;vertical-align:top;white-space:nowrap;\n"
 	"padding:.3em 1.5em .3em 0;border-bottom:1px solid var(--line)}\n"
-	"td:first-child{min-width:11em}\n"
-	"td:last-child{width:99%;white-space:normal;padding-right:0}\n"
+	"td:first-child,td:last-child{white-space:normal;overflow-wrap:"
+	"anywhere}\n"
+	"td:first-child{min-width:7em}\n"
+	"td:last-child{width:99%;min-width:8em;padding-right:0}\n"
+	":is(.keys,.failed) td:first-child{min-width:22em}\n"
+	".queues :is(td,th):not(:last-child){padding-right:1em}\n"
+	"progress{width:5em;margin-right:.3em;accent-color:var(--good)}\n"
 	".n{text-align:right;font-variant-numeric:tabular-nums}\n"
 	"i{display:inline-block;width:.7em;height:.7em;margin-right:.6em;\n"
 	"border-radius:.2em}\n"
 	"svg{float:right;width:9em;margin:1.6em 0 0 2em}\n"
 	"ol{list-style:none;padding:0;font:13px/1.5 ui-monospace,monospace}\n"
-	"@media(max-width:40em){ul{grid-template-columns:1fr 1fr}\n"
-	"ul li:first-child{grid-column:span 2}\n"
+	/* On a phone, each row becomes a card of labelled cells. */
+	"@media(max-width:56em){ul{grid-template-columns:repeat(3,1fr)}\n"
+	"ul li{padding:.5em}ul b{font-size:1.3em}\n"
 	"svg{float:none;display:block;margin:1em auto}\n"
-	"td,th{padding-right:1em}td:first-child{min-width:0}\n"
-	".nodes :is(td,th):last-child,.failed th:last-child{display:none}\n"
-	".failed table,.failed tbody{display:block}\n"
-	".failed tr{display:grid;grid-template-columns:1fr 5em 6em;\n"
-	"border-bottom:1px solid var(--line)}\n"
-	".failed td,.failed th{border:0}\n"
-	".failed td:last-child{grid-column:1/-1;width:auto}}\n"
+	"table,tbody{display:block}\n"
+	"tr{display:flex;flex-wrap:wrap;gap:.1em 1em;padding:.5em 0;\n"
+	"border-top:1px solid var(--line)}\n"
+	"tr:first-child,td:empty{display:none}\n"
+	"body div tr td:nth-child(n){border:0;padding:0!important;width:auto;\n"
+	"min-width:0;text-align:left;white-space:normal;overflow-wrap:anywhere}"
+	"\n"
+	"td:first-child{font-weight:600}\n"
+	"td[data-label]::before{content:attr(data-label) ' "
+	"';color:var(--dim)}\n"
+	":is(.keys,.failed,.elections) td:first-child,\n"
+	":is(.failed,.queues,.shards) td:last-child{flex-basis:100%}\n"
+	":is(.queues,.nodes) td:nth-child(2){flex:1 0 50%}}\n"
 	"</style>\n";
 
 void facts_page(const struct facts *f, struct text *out)
@@ -335,13 +479,16 @@ void facts_page(const struct facts *f, struct text *out)
 	text_puts(out, head);
 	text_puts(out, "<title>");
 	facts_put_xml(out, facts_node_name(f, f->self), 0);
-	text_printf(out, ": %s</title>\n<body>\n", word_of_ring(f));
+	text_printf(out, ": %s</title>\n<body>\n", facts_word(f));
 	put_page_head(f, out);
 	put_tiles(f, out);
+	put_queue_table(f, out);
 	put_node_table(f, out);
-	put_key_table(f, out, "Failed too often", &f->failed);
-	put_key_table(f, out, "Waiting, on all nodes", &f->waiting);
-	put_key_table(f, out, "Worked on, on all nodes", &f->worked_on);
+	put_shard_tables(f, out);
+	put_key_table(f, out, "Parked", &f->failed);
+	put_key_table(f, out, "Failed, to be tried again", &f->retrying);
+	put_key_table(f, out, "Running", &f->worked_on);
+	put_key_table(f, out, "Waiting at the top level", &f->waiting);
 	put_elections(f, out);
 	put_log_lines(out);
 	text_puts(out, "<p><small>ringfs ");

@@ -29,10 +29,21 @@ static void changed(struct tree *t, const char *name)
 static void status_on_change(struct tree *t, const struct ring_change *change)
 {
 	struct status *s = status_of(t);
+	const struct ring_queue *q = ring_queue_id(t->ring, change->key->queue);
 
+	if (q != NULL && q->id != RING_TOP)
+		rates_note(&s->rates, q->id, q->n_succeeded, boot_ms());
 	status_text_key_news(t);
 	facts_count(&s->events, change);
 	s->events_owed = true;
+}
+
+static void status_on_queue(struct tree *t,
+			    const struct ring_queue_change *change)
+{
+	if (change->news == RING_QUEUE_REMOVED)
+		rates_forget(&status_of(t)->rates, change->id);
+	status_text_key_news(t);
 }
 
 static uint64_t status_on_flush(struct tree *t, uint64_t now_ms)
@@ -113,8 +124,10 @@ static void status_finish(struct tree *t)
 {
 	struct status *s = *tree_data(t, TREE_STATUS);
 
-	if (s != NULL)
-		status_texts_destroy(s->texts);
+	if (s == NULL)
+		return;
+	status_texts_destroy(s->texts);
+	rates_finish(&s->rates);
 	free(s);
 }
 
@@ -127,6 +140,7 @@ const struct dir dir_status = {
 	.list = status_list,
 	.name_of = status_name_of,
 	.on_change = status_on_change,
+	.on_queue = status_on_queue,
 	.on_status = status_on_status,
 	.on_peers = status_text_node_news,
 	.on_flush = status_on_flush,

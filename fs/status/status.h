@@ -21,8 +21,9 @@ struct status {
 	enum ring_health health;
 	char reason[RING_ERRMSG_SIZE];
 	struct status_texts *texts; /* private to text.c */
-	bool events_owed;	    /* a change has not been announced yet */
-	uint64_t events_next_ms;    /* earliest time of the next announcement */
+	struct rates rates;
+	bool events_owed;	 /* a change has not been announced yet */
+	uint64_t events_next_ms; /* earliest time of the next announcement */
 };
 struct status *status_of(struct tree *t);
 
@@ -37,6 +38,11 @@ static inline uint64_t status_spent_us(void)
 
 /* Gather all current facts. needs: FACTS_... facts_finish() releases them. */
 void dir_status_facts(struct tree *t, unsigned needs, struct facts *out);
+
+/* Add the text of queues/Q/status/NAME; file is the index of NAME in
+ * facts_queue_files. 0; -ENOENT: there is no such queue, or file. */
+int status_queue_text(struct tree *t, uint32_t queue, size_t file,
+		      struct text *out);
 
 /* Return whether changes of status/name are announced to watchers. */
 bool dir_status_is_announced(const char *name);

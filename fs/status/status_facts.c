@@ -2,6 +2,7 @@
 /* Gathers the facts for status/: everything that the node knows now. */
 #include "fs/status/status.h"
 
+#include <errno.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -31,6 +32,7 @@ void dir_status_facts(struct tree *t, unsigned needs, struct facts *out)
 		.upgrade = t->upgrade,
 		.pid = getpid(),
 		.events = status_of(t)->events,
+		.rates = &status_of(t)->rates,
 		.expect = t->expect,
 		.restart_grace_ms = t->restart_grace_ms,
 		.keeps_ms = ring_keeps_ms(t->ring, boot_ms()),
@@ -46,4 +48,20 @@ void dir_status_facts(struct tree *t, unsigned needs, struct facts *out)
 		out->leads =
 			dir_leading_all(t, &out->n_leads, &out->n_elections);
 	facts_gather(out, t->ring, t->herald, needs);
+}
+
+int status_queue_text(struct tree *t, uint32_t queue, size_t file,
+		      struct text *out)
+{
+	const struct ring_queue *q = ring_queue_id(t->ring, queue);
+	struct facts f = {.rates = &status_of(t)->rates};
+
+	if (q == NULL || file >= FACTS_QUEUE_FILES)
+		return -ENOENT;
+	facts_add_queue(&f, t->ring, q);
+	if (f.queues[0].is_spread)
+		facts_gather_nodes(&f, t->ring);
+	facts_queue_file(&f, &f.queues[0], file, out);
+	facts_finish(&f);
+	return 0;
 }

@@ -198,3 +198,18 @@ int instant_parse(const char *text, uint64_t now_us, uint64_t *us,
 		"must be a time from 1970 to 2999, such as +10m, "
 		"2027-01-05T03:00Z, '2027-01-05 03:00' or @1799118000");
 }
+
+const char *duration_round(double seconds, char out[DURATION_TEXT_SIZE])
+{
+	static const struct {
+		double seconds;
+		const char *name;
+	} steps[] = {{86400, "d"}, {3600, "h"}, {60, "min"}, {1, "s"}};
+	size_t i = 0;
+
+	while (i < 3 && seconds < 2 * steps[i].seconds)
+		i++;
+	snprintf(out, DURATION_TEXT_SIZE, "%.0f %s", seconds / steps[i].seconds,
+		 steps[i].name);
+	return out;
+}

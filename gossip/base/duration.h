@@ -36,6 +36,9 @@ int duration_parse(const char *text, const struct duration_rule *rule,
 /* Write ms in the largest unit that divides it, such as 90s or 2h; or 0. */
 void duration_format(uint64_t ms, char *out, size_t size);
 
+/* Write a time roughly, for people: 90 s, 5 min, 30 h, 3 d. Returns out. */
+const char *duration_round(double seconds, char out[DURATION_TEXT_SIZE]);
+
 /* Parse a point in time into microseconds since the epoch:
  *
  *   +10m                    a duration after now_us

@@ -280,11 +280,11 @@ static void test_page(void)
 	   "and no external resources");
 }
 
-static void check_headline(const struct facts *f, const char *want)
+static void check_has(const struct facts *f, const char *name, const char *want)
 {
-	char *text = render(f, "index.html");
+	char *text = render(f, name);
 
-	check(strstr(text, want) != NULL, "%s", text);
+	check(strstr(text, want) != NULL, "no \"%s\" in %s", want, text);
 	free(text);
 }
 
@@ -293,19 +293,97 @@ static void test_page_word(void)
 	struct facts f = make_facts(2);
 
 	make_peers(&f);
-	check_headline(&f, "<b class=good>ok</b></h1>");
+	check_has(&f, "index.html", "<b class=good>ok</b></h1>");
 	f.peers[1].state = MEMBER_DEAD;
-	check_headline(&f, "<b class=bad>degraded</b></h1>");
-	check_headline(&f, ": dead</header>");
+	check_has(&f, "index.html", "<b class=bad>degraded</b></h1>");
+	check_has(&f, "index.html", ": dead</header>");
 	struct ring_key *key = make_key("k", RING_OFFERED);
-	f.waiting = (struct facts_rows){{key}, 1, 9995};
-	f.counts[RING_VIEW_KEYS] = 47650;
-	check_headline(&f, "<small>1 of at least 9995</small>");
+	f.waiting = (struct facts_rows){{key}, 1, 47650};
+	f.totals.waiting = 47650;
+	check_has(&f, "index.html", "<small>1 of 47650</small>");
+	check_has(&f, "index.html", "<b>47650</b> waiting");
 	f.status.health = RING_ISOLATED;
-	check_headline(&f, "<b class=bad>isolated</b></h1>");
+	check_has(&f, "index.html", "<b class=bad>isolated</b></h1>");
 	free(key);
 	free_facts(&f);
-	ok("index.html has the word of status, and marks incomplete counts");
+	ok("index.html has the word of status, and true totals");
+}
+
+/* ---- Queues and clocks ---- */
+
+/* Give f these n queues. */
+static void make_queues(struct facts *f, struct ring_queue *all, size_t n)
+{
+	f->queues = xcalloc(n, sizeof(*f->queues));
+	f->n_queues = n;
+	for (size_t i = 0; i < n; i++) {
+		all[i].id = (uint32_t)i + 1;
+		f->queues[i] =
+			(struct facts_queue){.queue = &all[i], .state = "idle"};
+	}
+}
+
+static void test_queue_metrics(void)
+{
+	struct ring_queue all[] = {{.name = "mail", .n_succeeded = 12},
+				   {.name = "a\1"},
+				   {.name = "a%01"},
+				   {.name = "\"x\""}};
+	struct facts f = make_facts(1);
+
+	make_queues(&f, all, 4);
+	f.queues[0].counts.waiting = 5;
+	char *text = render(&f, "metrics.prom");
+
+	read_metrics(text);
+	free(text);
+	check_has(&f, "metrics.prom",
+		  "ringfs_queue_waiting{queue=\"mail\"} 5\n"
+		  "ringfs_queue_waiting{queue=\"a%01\"} 0\n"
+		  "ringfs_queue_waiting{queue=\"a%2501\"} 0\n"
+		  "ringfs_queue_waiting{queue=\"\\\"x\\\"\"} 0\n");
+	check_has(&f, "metrics.prom", "_succeeded_total{queue=\"mail\"} 12\n");
+	free_facts(&f);
+	ok("each queue has its metrics, and no two have the same label");
+}
+
+static void test_many_queues(void)
+{
+	struct ring_queue *all = xcalloc(RING_QUEUES_MAX, sizeof(*all));
+	struct facts f = make_facts(1);
+
+	make_queues(&f, all, RING_QUEUES_MAX);
+	strcpy(all[4000].name, "busy");
+	f.queues[4000].counts.keys = 1;
+	check_has(&f, "index.html", "Queues <small>50 of 4096</small>");
+	check_has(&f, "index.html", "progress\n<tr><td>busy<td>");
+	free_facts(&f);
+	free(all);
+	ok("of many queues, the page shows those that have work");
+}
+
+static void test_clocks(void)
+{
+	struct facts f = make_facts(3);
+	struct text reason = {0};
+
+	make_peers(&f);
+	f.peers[0].has_clock = f.peers[1].has_clock = true;
+	f.peers[1].clock_ms = -(FACTS_SKEW_MS - 1);
+	f.peers[2].clock_ms = 99000; /* which is not known */
+	facts_put_clock_reason(&f, &reason);
+	check_int(reason.len, 0);
+	f.peers[1].clock_ms--;
+	check_has(
+		&f, "json",
+		"\"clocks differ: node0 (the leader) is 2 s ahead of node1\"");
+	check_has(&f, "json", "\"clock_ahead_ms\": -2000,");
+	f.peers[2].has_clock = true;
+	check_has(&f, "index.html",
+		  "clocks differ: node2 is 101 s ahead of node1");
+	check_has(&f, "metrics.prom", "\nringfs_clock_skew_seconds 101.000\n");
+	free_facts(&f);
+	ok("clocks that differ by two seconds are named");
 }
 
 int main(void)
@@ -314,5 +392,8 @@ int main(void)
 	test_svg();
 	test_page();
 	test_page_word();
+	test_queue_metrics();
+	test_many_queues();
+	test_clocks();
 	return 0;
 }

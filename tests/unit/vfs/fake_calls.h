@@ -264,8 +264,9 @@ const struct ring_queue *ring_queue(const struct ring *r, const char *name)
 
 const struct ring_queue *ring_queue_id(const struct ring *r, uint32_t id)
 {
-	(void)id;
-	return ring_next_queue(r, NULL);
+	static const struct ring_queue top;
+
+	return id == RING_TOP ? &top : ring_next_queue(r, NULL);
 }
 
 const struct ring_queue *ring_next_queue(const struct ring *r,
@@ -276,9 +277,31 @@ const struct ring_queue *ring_next_queue(const struct ring *r,
 	return NULL;
 }
 
+/* The keys of all nodes are left out of status/. */
+const uint64_t *ring_lives(const struct ring *r, uint32_t queue,
+			   enum ring_view view, uint32_t node, size_t *n)
+{
+	(void)queue;
+	(void)view;
+	return ring_jobs(r, node, n);
+}
+
+const uint64_t *ring_jobs(const struct ring *r, uint32_t node, size_t *n)
+{
+	(void)r;
+	(void)node;
+	*n = 0;
+	return NULL;
+}
+
 /* Nothing may ask for these without a queue or a key that waits. */
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wunused-parameter"
+
+bool ring_shards(const struct ring *r, uint32_t queue, struct ring_shards *out)
+{
+	abort();
+}
 
 uint64_t ring_oldest_us(const struct ring *r, uint32_t queue)
 {

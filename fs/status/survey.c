@@ -1,0 +1,258 @@
+/* SPDX-License-Identifier: MIT */
+/* Gathers the facts about the work of the whole cluster: queues, totals, and a
+ * few keys of each kind. The totals are exact, and cost time for each queue and
+ * each node. The keys are chosen from a sample, so that a million of them cost
+ * no more than a few thousand. */
+#include "fs/status/facts.h"
+
+#include <string.h>
+
+#include "gossip/base/util.h"
+
+#define SAMPLE 2000 /* keys that are examined for each list */
+
+/* ---- Counts ---- */
+
+static struct facts_counts counts_of(const struct ring_queue *q)
+{
+	return (struct facts_counts){.keys = q->n_keys,
+				     .waiting = q->n_waiting,
+				     .delayed = q->n_delayed,
+				     .blocked = q->n_blocked,
+				     .running = q->n_running,
+				     .parked = q->n_parked,
+				     .done = q->n_done};
+}
+
+static void add_counts(struct facts_counts *sum, const struct facts_counts *c)
+{
+	sum->keys += c->keys;
+	sum->waiting += c->waiting;
+	sum->delayed += c->delayed;
+	sum->blocked += c->blocked;
+	sum->running += c->running;
+	sum->parked += c->parked;
+	sum->done += c->done;
+}
+
+static size_t count(const struct ring *r, enum ring_view view, uint32_t node)
+{
+	size_t n;
+
+	ring_lives(r, RING_TOP, view, node, &n);
+	return n;
+}
+
+/* The keys of the top level that wait or run are kept by node. */
+static void count_top(struct facts *f, const struct ring *r)
+{
+	f->top = counts_of(ring_queue_id(r, RING_TOP));
+	f->top.running = 0;
+	f->top.waiting = count(r, RING_VIEW_RECOVER, RING_NONE);
+	for (uint32_t i = 0; i < f->n_nodes; i++) {
+		f->top.running += count(r, RING_VIEW_OWNED, f->nodes[i]->index);
+		f->top.waiting +=
+			count(r, RING_VIEW_RECOVER, f->nodes[i]->index);
+	}
+}
+
+static void count_by_peer(struct facts *f, const struct ring *r)
+{
+	for (size_t i = 0; i < f->n_peers; i++) {
+		struct peer *p = &f->peers[i];
+		size_t n;
+
+		if (p->node == RING_NONE)
+			continue;
+		ring_jobs(r, p->node, &n);
+		p->n_running = n + count(r, RING_VIEW_OWNED, p->node);
+	}
+}
+
+/* ---- Queues ---- */
+
+static const char *state_of(const struct ring_queue *q)
+{
+	uint64_t limit = q->policy[RING_POLICY_LIMIT];
+
+	if (q->policy[RING_POLICY_PAUSED] != 0)
+		return "paused";
+	if (q->n_waiting > 0 && q->n_running + q->n_idle == 0)
+		return "no-worker";
+	if (q->n_waiting > 0 && limit != 0 && q->n_running >= limit)
+		return "at-limit";
+	return q->n_waiting + q->n_running > 0 ? "working" : "idle";
+}
+
+void facts_add_queue(struct facts *f, const struct ring *r,
+		     const struct ring_queue *q)
+{
+	uint64_t oldest_us = ring_oldest_us(r, q->id), now_us = wall_us();
+
+	f->queues = xgrown(f->queues, f->n_queues, &f->cap_queues,
+			   sizeof(*f->queues));
+	struct facts_queue *out = &f->queues[f->n_queues++];
+
+	*out = (struct facts_queue){
+		.queue = q,
+		.state = state_of(q),
+		.counts = counts_of(q),
+		.n_workers = (uint64_t)q->n_idle + q->n_running,
+		.rate = rates_get(f->rates, q->id, boot_ms()),
+	};
+	if (oldest_us != 0 && oldest_us < now_us)
+		out->oldest_s = (now_us - oldest_us) / 1000000;
+	out->is_spread = ring_shards(r, q->id, &out->shards);
+}
+
+void facts_gather_queues(struct facts *f, const struct ring *r)
+{
+	const struct ring_queue *q = NULL;
+
+	count_top(f, r);
+	count_by_peer(f, r);
+	f->totals = f->top;
+	while ((q = ring_next_queue(r, q)) != NULL) {
+		facts_add_queue(f, r, q);
+		add_counts(&f->totals, &f->queues[f->n_queues - 1].counts);
+	}
+}
+
+/* ---- Lists of keys ---- */
+
+/* The keys with the lowest ranks are listed; UINT64_MAX: not this key. */
+typedef uint64_t rank_fn(const struct ring *r, const struct ring_key *key);
+
+struct survey {
+	const struct ring *ring;
+	struct facts_rows *rows;
+	rank_fn *rank_of;
+	size_t n_all; /* keys in all the lists that will be examined */
+	uint64_t ranks[FACTS_ROWS];
+};
+
+static void consider(struct survey *s, const struct ring_key *key)
+{
+	struct facts_rows *rows = s->rows;
+	uint64_t rank = s->rank_of(s->ring, key);
+	size_t at = rows->n;
+
+	while (at > 0 && rank < s->ranks[at - 1])
+		at--;
+	if (at == FACTS_ROWS || rank == UINT64_MAX)
+		return;
+	rows->n += rows->n < FACTS_ROWS;
+	for (size_t i = rows->n - 1; i > at; i--) {
+		rows->keys[i] = rows->keys[i - 1];
+		s->ranks[i] = s->ranks[i - 1];
+	}
+	rows->keys[at] = key;
+	s->ranks[at] = rank;
+}
+
+/* Examine a list's part of the sample, and at least one key. Lists mostly have
+ * their oldest keys first, so it is taken from both ends. */
+static void examine(struct survey *s, const uint64_t *ids, size_t n)
+{
+	size_t part = s->n_all <= SAMPLE ? n : n * SAMPLE / s->n_all + 1;
+
+	for (size_t i = 0; i < least(part, n); i++)
+		consider(s,
+			 ring_find_id(s->ring,
+				      ids[i % 2 == 0 ? i / 2 : n - 1 - i / 2]));
+}
+
+static void examine_view(struct survey *s, uint32_t queue, enum ring_view view,
+			 uint32_t node)
+{
+	size_t n;
+	const uint64_t *ids = ring_lives(s->ring, queue, view, node, &n);
+
+	examine(s, ids, n);
+}
+
+static uint64_t newest_first(const struct ring *r, const struct ring_key *key)
+{
+	(void)r;
+	return UINT64_MAX - 1 - key->since_us;
+}
+
+/* Shards never end, and would hide the keys that should. */
+static uint64_t oldest_first(const struct ring *r, const struct ring_key *key)
+{
+	const struct ring_queue *q = ring_queue_id(r, key->queue);
+	bool is_shard = q->policy[RING_POLICY_SPREAD] != RING_SPREAD_NONE;
+
+	return key->since_us | (uint64_t)is_shard << 63;
+}
+
+static uint64_t last_failed_first(const struct ring *r,
+				  const struct ring_key *key)
+{
+	bool waits = key->state == RING_OFFERED || key->state == RING_DELAYED;
+
+	return waits && key->attempts > 0 && key->error != NULL
+		       ? newest_first(r, key)
+		       : UINT64_MAX;
+}
+
+static void list_running(struct facts *f, const struct ring *r)
+{
+	struct survey s = {
+		r, &f->worked_on, oldest_first, f->totals.running, {0}};
+
+	f->worked_on.n_all = s.n_all;
+	for (uint32_t i = 0; i < f->n_nodes; i++) {
+		size_t n;
+		const uint64_t *ids = ring_jobs(r, f->nodes[i]->index, &n);
+
+		examine(&s, ids, n);
+		examine_view(&s, RING_TOP, RING_VIEW_OWNED, f->nodes[i]->index);
+	}
+}
+
+static void list_waiting(struct facts *f, const struct ring *r)
+{
+	struct survey s = {r, &f->waiting, oldest_first, f->top.waiting, {0}};
+
+	f->waiting.n_all = s.n_all;
+	examine_view(&s, RING_TOP, RING_VIEW_RECOVER, RING_NONE);
+	for (uint32_t i = 0; i < f->n_nodes; i++)
+		examine_view(&s, RING_TOP, RING_VIEW_RECOVER,
+			     f->nodes[i]->index);
+}
+
+static void list_parked(struct facts *f, const struct ring *r)
+{
+	struct survey s = {r, &f->failed, newest_first, f->totals.parked, {0}};
+
+	f->failed.n_all = s.n_all;
+	examine_view(&s, RING_TOP, RING_VIEW_PARKED, RING_NONE);
+	for (size_t i = 0; i < f->n_queues; i++)
+		examine_view(&s, f->queues[i].queue->id, RING_VIEW_PARKED,
+			     RING_NONE);
+}
+
+/* The ring does not count the keys that wait for another attempt. */
+static void list_retrying(struct facts *f, const struct ring *r)
+{
+	struct survey s = {
+		r, &f->retrying, last_failed_first, f->top.keys, {0}};
+
+	for (size_t i = 0; i < f->n_queues; i++)
+		if (f->queues[i].queue->n_failed > 0)
+			s.n_all += f->queues[i].counts.keys;
+	examine_view(&s, RING_TOP, RING_VIEW_KEYS, RING_NONE);
+	for (size_t i = 0; i < f->n_queues; i++)
+		if (f->queues[i].queue->n_failed > 0)
+			examine_view(&s, f->queues[i].queue->id, RING_VIEW_KEYS,
+				     RING_NONE);
+}
+
+void facts_gather_keys(struct facts *f, const struct ring *r)
+{
+	list_running(f, r);
+	list_waiting(f, r);
+	list_parked(f, r);
+	list_retrying(f, r);
+}

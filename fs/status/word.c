@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/status/word.h"
+
+#include <string.h>
+
+static bool is(const char *a, const char *b)
+{
+	return strcmp(a, b) == 0;
+}
+
+const char *word_of_cluster(const char *state, bool is_healthy,
+			    bool is_complete)
+{
+	if (is(state, "isolated"))
+		return "isolated";
+	return is(state, "ready") && is_healthy && is_complete ? "ok"
+							       : "degraded";
+}
+
+const char *word_of_member(const char *state, const char *reach,
+			   bool is_draining)
+{
+	if (is(reach, "tcp"))
+		return "no-udp";
+	if (is(reach, "udp"))
+		return "no-tcp";
+	return is(state, "alive") && is_draining ? "draining" : state;
+}
+
+bool word_is_missing(const char *word)
+{
+	return !is(word, "alive") && !is(word, "left") && !is(word, "draining");
+}

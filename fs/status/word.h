@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: MIT */
+/* The word of `ringfs status`, and the words for members that it rests on.
+ *
+ * The daemon shows them in its documents. The command derives them from the
+ * members of status/json, because a daemon of an older release does not show
+ * them. So the arguments are the words of that document. Pure. */
+#ifndef FS_STATUS_WORD_H
+#define FS_STATUS_WORD_H
+
+#include <stdbool.h>
+
+/* Get "ok", "degraded" or "isolated".
+ *
+ * state        the word of status/state
+ * is_healthy   this node accepts changes, and its disk has room
+ * is_complete  no member is missing */
+const char *word_of_cluster(const char *state, bool is_healthy,
+			    bool is_complete);
+
+/* Get a member's state, or the more telling no-tcp, no-udp or draining. */
+const char *word_of_member(const char *state, const char *reach,
+			   bool is_draining);
+
+/* Does a member with this word make the cluster degraded? */
+bool word_is_missing(const char *word);
+
+#endif
