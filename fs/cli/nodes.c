@@ -14,6 +14,7 @@
 
 #include "fs/cli/cli.h"
 #include "fs/cli/proc.h"
+#include "fs/status/word.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 #include "gossip/base/utf8.h"
@@ -171,17 +172,9 @@ char *nodes_name(const json_t *node)
 
 const char *nodes_state(const json_t *node)
 {
-	const char *reach = nodes_word(node, "reach");
-	const char *state = nodes_word(node, "state");
-
-	if (strcmp(reach, "tcp") == 0)
-		return "no-udp";
-	if (strcmp(reach, "udp") == 0)
-		return "no-tcp";
-	if (strcmp(state, "alive") == 0 &&
-	    json_is_true(json_object_get(node, "draining")))
-		return "draining";
-	return state;
+	return word_of_member(nodes_word(node, "state"),
+			      nodes_word(node, "reach"),
+			      json_is_true(json_object_get(node, "draining")));
 }
 
 void nodes_print(json_t *document)

@@ -2,6 +2,7 @@
 #include "fs/cli/progress.h"
 
 #include "fs/cli/nodes.h"
+#include "gossip/base/duration.h"
 #include "gossip/base/text.h"
 
 #define SMOOTH 0.2 /* weight of the latest reading in the average */
@@ -28,14 +29,13 @@ void progress_read(struct progress *p, const json_t *document, uint64_t now_ms)
 		  nodes_number(document, "parked");
 }
 
-static void put_time(double s, struct text *out)
+void progress_put_left(long long left, double rate, struct text *out)
 {
-	if (s < 120)
-		text_printf(out, "%.0f s", s);
-	else if (s < 7200)
-		text_printf(out, "%.0f min", s / 60);
-	else
-		text_printf(out, "%.0f h", s / 3600);
+	char time[DURATION_TEXT_SIZE];
+
+	if (rate > 0 && rate * 1e6 >= (double)left)
+		text_printf(out, ", %s left",
+			    duration_round((double)left / rate, time));
 }
 
 void progress_put(const struct progress *p, struct text *out)
@@ -46,9 +46,5 @@ void progress_put(const struct progress *p, struct text *out)
 	if (p->rate < 0 || p->left == 0)
 		return;
 	text_printf(out, ", %.1f a second", p->rate);
-	if (p->rate * 1e6 < (double)p->left)
-		return; /* practically no progress */
-	text_puts(out, ", ");
-	put_time((double)p->left / p->rate, out);
-	text_puts(out, " left");
+	progress_put_left(p->left, p->rate, out);
 }

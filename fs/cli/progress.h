@@ -26,4 +26,8 @@ void progress_read(struct progress *p, const json_t *document, uint64_t now_ms);
 /* Add the progress line without a newline, or nothing if there are no keys. */
 void progress_put(const struct progress *p, struct text *out);
 
+/* Add ", 6 min left" for so many keys at that rate per second; nothing if there
+ * is practically no progress. */
+void progress_put_left(long long left, double rate, struct text *out);
+
 #endif

@@ -70,11 +70,12 @@ local_setup() {
 	[ "${lines[1]}" = "node a, leader a, mount $M" ]
 	[ "${lines[2]}" = "keys 2, owned 2, recovering 0, releasing 0, parked 0, done 0" ]
 	[ "${lines[3]}" = "0 of 2 done" ]
+	[ "${lines[4]}" = "the cluster is ok: 0 waiting, 0 delayed, 0 blocked, 2 running, 0 parked, 0 done" ]
 	[[ $output != *$'\033'* ]]
 	grep -qE '^all +2 ' <<<"$output"
 	grep -qE '^per second +- ' <<<"$output"
 	grep -qE '^a +4096 +100\.00 +2 ' <<<"$output"
-	grep -qE 'Z +[0-9]+ +0 +claimed +k2$' <<<"$output"
+	grep -qE 'Z +[0-9]+ +0 +claimed +a +- +k2$' <<<"$output"
 	local want=$output
 	run -0 ringfs top -n 1
 	[ "$output" = "$want" ] # so watch -d would highlight nothing

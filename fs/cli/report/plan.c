@@ -4,7 +4,8 @@
  *
  * The plan comes from ring_plan(), which every node uses for such a change. The
  * only difference: a new node has no id yet, so when shares are equal, another
- * node than predicted may get the one extra vnode. */
+ * node than predicted may get the one extra vnode. The shards of queues with
+ * spread=even are divided by ring_apportion(), as in the cluster. */
 #include "fs/cli/cli.h"
 #include "fs/cli/report/shares.h"
 #include "fs/cli/table.h"
@@ -21,6 +22,7 @@
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 #include "ring/ring.h"
+#include "ring/shards.h"
 
 #define TRIES 5 /* attempts to read a consistent placement */
 
@@ -32,6 +34,7 @@ struct plan {
 	uint32_t n;
 	uint32_t n_vnodes;
 	uint32_t *before, *after; /* for each vnode, the index of its owner */
+	json_t *document;	  /* status/json, at that placement */
 	uint32_t *keys;		  /* number of keys in each vnode */
 };
 
@@ -44,6 +47,7 @@ static void plan_finish(struct plan *p)
 	free(p->before);
 	free(p->after);
 	free(p->keys);
+	json_decref(p->document);
 }
 
 /* ---- Changes: NAME:WEIGHT ---- */
@@ -211,8 +215,8 @@ static int read_all(struct plan *p, const struct cli_mount *m)
 			return rc;
 		long long epoch = nodes_number(document, "epoch");
 
+		p->document = document;
 		rc = read_once(p, m, document);
-		json_decref(document);
 		if (rc != 0)
 			return cli_refused("ring", m->dir, rc, "");
 		if (cli_read_number(m->fd, "status/epoch") == epoch)
@@ -222,6 +226,175 @@ static int read_all(struct plan *p, const struct cli_mount *m)
 	}
 	cli_say("ring", "the placement changes all the time; try again");
 	return EX_TEMPFAIL;
+}
+
+/* ---- Shards ---- */
+
+/* The nodes of a queue with spread=even, as they would be. */
+struct spread {
+	struct ring_shard_node *nodes;
+	char **names;
+	size_t n;
+};
+
+static void read_spread(struct spread *s, const json_t *nodes, int n_changes)
+{
+	size_t most = json_array_size(nodes) + (size_t)n_changes;
+	const json_t *node;
+	size_t i;
+
+	s->nodes = xcalloc(most, sizeof(*s->nodes));
+	s->names = xcalloc(most, sizeof(*s->names));
+	s->n = json_array_size(nodes);
+	json_array_foreach(nodes, i, node)
+	{
+		s->names[i] = xstrdup(nodes_word(node, "name"));
+		s->nodes[i] = (struct ring_shard_node){
+			.node = (uint32_t)i,
+			.weight = (uint32_t)nodes_number(node, "weight"),
+			.n_held = (uint32_t)nodes_number(node, "held"),
+			.n_releasing = (uint32_t)nodes_number(node, "moving"),
+			.capacity = (uint32_t)nodes_number(node, "capacity"),
+			.is_draining =
+				json_is_true(json_object_get(node, "draining")),
+			.is_newest =
+				json_is_true(json_object_get(node, "newest"))};
+	}
+}
+
+/* A node with weight 0 leaves. A new one is taken to have as many workers as the
+ * node that has most; a member without workers for the queue stays without. */
+static void change_spread(struct spread *s, const char *text, bool is_new)
+{
+	const char *digits = weight_in(text);
+	char *name = xasprintf("%.*s", (int)(digits - 1 - text), text);
+	uint32_t weight = (uint32_t)strtoul(digits, NULL, 10), capacity = 0;
+	size_t i = 0;
+
+	for (; i < s->n && strcmp(s->names[i], name) != 0; i++)
+		if (s->nodes[i].capacity > capacity)
+			capacity = s->nodes[i].capacity;
+	if (i == s->n && is_new) {
+		for (size_t k = 0; k < s->n; k++)
+			s->nodes[k].is_newest = false;
+		s->names[s->n] = xstrdup(name);
+		s->nodes[s->n++] =
+			(struct ring_shard_node){.node = (uint32_t)i,
+						 .capacity = capacity,
+						 .is_newest = true};
+	}
+	if (i < s->n) {
+		s->nodes[i].weight = weight;
+		s->nodes[i].is_draining = weight == 0;
+		if (weight == 0)
+			s->nodes[i].capacity = 0;
+	}
+	free(name);
+}
+
+static const char *why_of(const struct ring_shard_node *n)
+{
+	if (n->is_draining)
+		return n->capacity == 0 ? "leaves" : "drains";
+	if (n->share == n->capacity)
+		return "all its workers are busy";
+	return n->share > n->n_held   ? "below its share"
+	       : n->share < n->n_held ? "above its share"
+				      : "even";
+}
+
+/* Return whether the change is about a node that is no member yet. */
+static bool is_new_node(const json_t *document, const char *change)
+{
+	size_t len = (size_t)(weight_in(change) - 1 - change), i;
+	const json_t *node;
+
+	json_array_foreach(json_object_get(document, "nodes"), i, node)
+	{
+		const char *name = nodes_word(node, "name");
+
+		if (counts(node) && strlen(name) == len &&
+		    memcmp(name, change, len) == 0)
+			return false;
+	}
+	return true;
+}
+
+/* Add a row for each node of a queue to rows. Shards for which there would be no
+ * worker get a row without a node. */
+static void plan_queue(const json_t *document, const json_t *queue,
+		       char **changes, int n_changes, json_t *rows)
+{
+	const json_t *shards = json_object_get(queue, "shards");
+	const char *name = nodes_word(queue, "name");
+	json_int_t left = nodes_number(shards, "count");
+	struct spread s;
+
+	read_spread(&s, json_object_get(shards, "nodes"), n_changes);
+	for (int i = 0; i < n_changes; i++)
+		change_spread(&s, changes[i],
+			      is_new_node(document, changes[i]));
+	ring_apportion(s.nodes, s.n, (uint32_t)left);
+	for (size_t i = 0; i < s.n; i++) {
+		const struct ring_shard_node *n = &s.nodes[i];
+
+		json_array_append_new(
+			rows, json_pack("{s:s, s:s, s:I, s:I, s:s}", "queue",
+					name, "node", s.names[i], "now",
+					(json_int_t)n->n_held + n->n_releasing,
+					"then", (json_int_t)n->share, "why",
+					why_of(n)));
+		left -= n->share;
+		free(s.names[i]);
+	}
+	if (left > 0)
+		json_array_append_new(
+			rows, json_pack("{s:s, s:n, s:I, s:I, s:s}", "queue",
+					name, "node", "now",
+					nodes_number(shards, "unplaced"),
+					"then", left, "why", "no worker"));
+	free(s.names);
+	free(s.nodes);
+}
+
+static json_t *plan_shards(const json_t *document, char **changes,
+			   int n_changes)
+{
+	json_t *rows = json_array();
+	const json_t *queue;
+	size_t i;
+
+	json_array_foreach(json_object_get(document, "queues"), i, queue)
+	{
+		if (json_object_get(queue, "shards") != NULL)
+			plan_queue(document, queue, changes, n_changes, rows);
+	}
+	return rows;
+}
+
+static void put_shards(const json_t *rows, struct text *out)
+{
+	static const char *const titles[] = {"QUEUE", "NODE", "NOW", "THEN",
+					     "WHY"};
+	struct cli_table t = {.n_columns = 5, .left = 3 | 1U << 4};
+	const json_t *row;
+	size_t i;
+
+	if (json_array_size(rows) == 0)
+		return;
+	for (i = 0; i < t.n_columns; i++)
+		cli_table_add(&t, titles[i]);
+	json_array_foreach(rows, i, row)
+	{
+		cli_table_add(&t, nodes_word(row, "queue"));
+		cli_table_add(&t, nodes_word(row, "node"));
+		cli_table_printf(&t, "%lld", nodes_number(row, "now"));
+		cli_table_printf(&t, "%lld", nodes_number(row, "then"));
+		cli_table_add(&t, nodes_word(row, "why"));
+	}
+	text_puts(out, "\n");
+	cli_table_put(&t, out);
+	cli_table_finish(&t);
 }
 
 /* ---- The result ---- */
@@ -262,7 +435,8 @@ static struct moved *sum_up(const struct plan *p, size_t *n)
 	return all;
 }
 
-static void put_table(const struct plan *p, const struct moved *all, size_t n)
+static void put_table(const struct plan *p, const struct moved *all, size_t n,
+		      json_t *shards)
 {
 	static const char *const titles[] = {"FROM", "TO", "VNODES", "KEYS"};
 	struct cli_table t = {.n_columns = 4, .left = 3};
@@ -278,6 +452,7 @@ static void put_table(const struct plan *p, const struct moved *all, size_t n)
 	}
 	cli_table_put(&t, &text);
 	cli_table_finish(&t);
+	put_shards(shards, &text);
 	fwrite(text.base, 1, text.len, stdout);
 	text_finish(&text);
 }
@@ -287,7 +462,8 @@ static json_t *json_name(const struct plan *p, uint32_t i)
 	return i == RING_NONE ? json_null() : json_string(p->names[i]);
 }
 
-static void put_json(const struct plan *p, const struct moved *all, size_t n)
+static void put_json(const struct plan *p, const struct moved *all, size_t n,
+		     json_t *shards)
 {
 	json_t *moves = json_array();
 	long long vnodes = 0, keys = 0;
@@ -302,8 +478,10 @@ static void put_json(const struct plan *p, const struct moved *all, size_t n)
 					 (json_int_t)all[i].vnodes, "keys",
 					 (json_int_t)all[i].keys));
 	}
-	nodes_print(json_pack("{s:I, s:I, s:o}", "vnodes", (json_int_t)vnodes,
-			      "keys", (json_int_t)keys, "moves", moves));
+	nodes_print(json_pack("{s:I, s:I, s:o, s:O*}", "vnodes",
+			      (json_int_t)vnodes, "keys", (json_int_t)keys,
+			      "moves", moves, "shards",
+			      json_array_size(shards) > 0 ? shards : NULL));
 }
 
 int nodes_plan(const struct cli_mount *m, char **changes, int n_changes,
@@ -320,11 +498,13 @@ int nodes_plan(const struct cli_mount *m, char **changes, int n_changes,
 		memcpy(p.after, p.before, p.n_vnodes * sizeof(*p.after));
 		ring_plan(p.after, p.n_vnodes, p.nodes, p.n);
 		struct moved *all = sum_up(&p, &n);
+		json_t *shards = plan_shards(p.document, changes, n_changes);
 
 		if (json)
-			put_json(&p, all, n);
+			put_json(&p, all, n, shards);
 		else
-			put_table(&p, all, n);
+			put_table(&p, all, n, shards);
+		json_decref(shards);
 		free(all);
 	}
 	plan_finish(&p);

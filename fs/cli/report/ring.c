@@ -177,7 +177,9 @@ const struct cli_verb verb_ring = {
 		 "node NAME had the given WEIGHT. Use weight 0 for a node that "
 		 "will leave, and a new NAME for a node that will join. Each "
 		 "line names the old and the new owner, and the number of "
-		 "vnodes and unfinished keys that would move. Nothing is "
+		 "vnodes and unfinished keys that would move. For each queue "
+		 "with spread=even, a second table has the shards of each "
+		 "node, now and then. Nothing is "
 		 "changed.",
 	.options = options,
 	.status = "0 success; 1 --plan: there is no such node; 75 --plan: the "

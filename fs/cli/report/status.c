@@ -2,6 +2,7 @@
 /* status: print how the ring is. Everything comes from a single reading of
  * status/json, so that all lines describe the same instant. */
 #include "fs/cli/nodes.h"
+#include "fs/cli/overview.h"
 #include "fs/cli/verb.h"
 
 #include <jansson.h>
@@ -10,53 +11,21 @@
 #include <string.h>
 #include <sysexits.h>
 
+#include "fs/status/word.h"
+#include "gossip/base/text.h"
+
 static bool json, for_nagios;
 
 static const struct cli_option options[] = {
 	{"check", .flag = &for_nagios,
 	 .help = "print one line for Nagios and similar monitors, and use "
-		 "their statuses: 0 ok; 1 degraded, keys are parked, or a once "
-		 "has failed; 2 isolated or down; 3 a wrong call, or no "
+		 "their statuses: 0 ok; 1 degraded, keys are parked, a once "
+		 "has failed, or clocks differ; 2 isolated or down; 3 a wrong "
+		 "call, or no "
 		 "permission"},
 	{"json", .flag = &json,
 	 .help = "print one JSON document, with the condition in 'word'"},
 	{0}};
-
-static bool is_there(const json_t *node)
-{
-	const char *state = nodes_state(node);
-
-	return strcmp(state, "alive") == 0 || strcmp(state, "left") == 0 ||
-	       strcmp(state, "draining") == 0;
-}
-
-static bool is_complete(const json_t *document)
-{
-	const json_t *node;
-	size_t i;
-
-	json_array_foreach(json_object_get(document, "nodes"), i, node)
-	{
-		if (!is_there(node))
-			return false;
-	}
-	return true;
-}
-
-static const char *word_of(const json_t *document)
-{
-	const char *state =
-		json_string_value(json_object_get(document, "state"));
-
-	if (state != NULL && strcmp(state, "isolated") == 0)
-		return "isolated";
-	if (state != NULL && strcmp(state, "ready") == 0 &&
-	    json_is_true(json_object_get(document, "writable")) &&
-	    !json_is_true(json_object_get(document, "disk_low")) &&
-	    is_complete(document))
-		return "ok";
-	return "degraded";
-}
 
 static int status_of_word(const char *word)
 {
@@ -80,7 +49,7 @@ static void show_missing(const json_t *document)
 	{
 		const char *state = nodes_state(node);
 
-		if (!is_there(node))
+		if (word_is_missing(state))
 			printf("%s %s\n",
 			       strncmp(state, "no-", 3) == 0 ? state
 							     : "missing",
@@ -97,13 +66,36 @@ static void show_leads(const json_t *document)
 		printf("leads %s\n", nodes_word(election, "name"));
 }
 
+/* A name may have blanks, so it ends the line. */
+static void show_queues(const json_t *document)
+{
+	static const char *const numbers[] = {"waiting", "delayed", "blocked",
+					      "running", "parked",  "oldest_s",
+					      "workers"};
+	const json_t *queue;
+	size_t i;
+
+	json_array_foreach(json_object_get(document, "queues"), i, queue)
+	{
+		printf("queue");
+		for (size_t k = 0; k < sizeof(numbers) / sizeof(numbers[0]);
+		     k++)
+			printf(" %s=%lld", numbers[k],
+			       nodes_number(queue, numbers[k]));
+		printf(" rate=%.2f state=%s %s\n",
+		       json_number_value(json_object_get(queue, "rate")),
+		       nodes_word(queue, "state"), nodes_word(queue, "name"));
+	}
+}
+
 /* Print the document's simple members. */
 static void show_text(const json_t *document, const char *word, const char *dir)
 {
 	static const char *const names[] = {
-		"name", "state",   "writable",	 "reason",    "leader",
-		"keys", "owned",   "recovering", "releasing", "parked",
-		"done", "version", "pid",	 "level",     "level_reason"};
+		"name",	     "state",  "writable",     "reason",
+		"leader",    "keys",   "owned",	       "recovering",
+		"releasing", "parked", "done",	       "version",
+		"pid",	     "level",  "level_reason", "clock_reason"};
 	char *at = cli_printable(dir);
 
 	printf("%s\nmount %s\n", word, at);
@@ -122,6 +114,7 @@ static void show_text(const json_t *document, const char *word, const char *dir)
 	       json_array_size(json_object_get(document, "nodes")));
 	show_leads(document);
 	show_missing(document);
+	show_queues(document);
 }
 
 /* Print the document, with the word as its first member. */
@@ -147,23 +140,26 @@ enum {
 static int show_check(const json_t *document, const char *word)
 {
 	static const char *const levels[] = {"OK", "WARNING", "CRITICAL"};
-	long long parked = nodes_number(document, "parked");
+	const json_t *totals = json_object_get(document, "totals");
+	const char *clocks =
+		json_string_value(json_object_get(document, "clock_reason"));
+	long long parked =
+		nodes_number(totals != NULL ? totals : document, "parked");
 	long long failed = nodes_number(document, "once_failed");
 	int level = word[0] == 'o'   ? CHECK_OK
 		    : word[0] == 'd' ? CHECK_WARNING
 				     : CHECK_CRITICAL;
-	const json_t *node;
-	size_t i;
+	struct text missing = {0};
 
-	if (level == CHECK_OK && (parked > 0 || failed > 0))
+	if (level == CHECK_OK && (parked > 0 || failed > 0 || clocks != NULL))
 		level = CHECK_WARNING;
-	printf("RINGFS %s: %s", levels[level], nodes_word(document, "reason"));
-	json_array_foreach(json_object_get(document, "nodes"), i, node)
-	{
-		if (!is_there(node))
-			printf("; %s %s", nodes_word(node, "name"),
-			       nodes_state(node));
-	}
+	overview_put_missing(document, &missing);
+	text_add(&missing, "", 1);
+	printf("RINGFS %s: %s%s", levels[level], nodes_word(document, "reason"),
+	       missing.base);
+	text_finish(&missing);
+	if (clocks != NULL)
+		printf("; %s", clocks);
 	if (parked > 0)
 		printf("; %lld parked", parked);
 	if (failed > 0)
@@ -214,7 +210,7 @@ static int run(struct cli *c)
 		return show_down();
 	if (status != EX_OK)
 		return status;
-	const char *word = word_of(document);
+	const char *word = overview_word(document);
 	status = for_nagios ? show_check(document, word) : status_of_word(word);
 	if (json)
 		show_json(document, word);
@@ -251,22 +247,25 @@ const struct cli_verb verb_status = {
 	.name = "status",
 	.summary = "show the condition of the ring",
 	.usage = "[OPTION]...",
-	.about = "Print the condition of the ring in one word, then details, "
-		 "as lines of NAME VALUE:\n"
-		 "  ok         this node can change keys, and all members are "
-		 "alive\n"
-		 "  degraded   the ring works, but not completely: 'reason' "
-		 "says why this\n"
-		 "             node cannot change keys, and each line "
-		 "'missing' names a\n"
-		 "             member that is suspected or dead; a line "
-		 "'no-udp' or\n"
-		 "             'no-tcp' names a member for which a firewall "
-		 "blocks this\n"
-		 "             protocol\n"
-		 "  isolated   this node reaches no majority: nothing can be "
-		 "changed\n"
-		 "  down       there is no ring, or its daemon does not answer",
+	.about =
+		"Print the condition of the ring in one word, then details, "
+		"as lines of NAME VALUE:\n"
+		"  ok         this node can change keys, and all members are "
+		"alive\n"
+		"  degraded   the ring works, but not completely: 'reason' "
+		"says why this\n"
+		"             node cannot change keys, and each line "
+		"'missing' names a\n"
+		"             member that is suspected or dead; a line "
+		"'no-udp' or\n"
+		"             'no-tcp' names a member for which a firewall "
+		"blocks this\n"
+		"             protocol\n"
+		"  isolated   this node reaches no majority: nothing can be "
+		"changed\n"
+		"  down       there is no ring, or its daemon does not answer\n"
+		"Each queue has a line, with its name at the end. A line "
+		"'clock_reason' says that the clocks of two nodes differ.",
 	.options = options,
 	.status = "0 ok; 1 degraded; 69 down; 75 isolated",
 	.examples = {"ringfs status", "ringfs status --check",

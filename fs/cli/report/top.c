@@ -2,12 +2,12 @@
 /* top: show what happens, again and again. No clock is shown, so that `watch
  * -d` highlights only real changes. No descriptor of the tree stays open
  * between two frames, so that it can be unmounted. */
+#include "fs/cli/overview.h"
 #include "fs/cli/report/shares.h"
 #include "fs/cli/progress.h"
 #include "fs/cli/table.h"
 #include "fs/cli/verb.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -15,16 +15,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
-#include <sys/stat.h>
 #include <sysexits.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
-
-#define OLDEST	  10
-#define LOOKED_AT 1000 /* keys of owned/ to look at: each costs two requests */
 
 static uint64_t delay_ms = SECOND_MS;
 static unsigned n_frames;
@@ -59,8 +55,14 @@ static void put_state(const json_t *document, const char *dir, struct text *out)
 		"keys", "owned", "recovering", "releasing", "parked", "done"};
 	char *at = cli_printable(dir);
 
-	text_printf(out, "%s: %s\n", nodes_word(document, "state"),
+	text_printf(out, "%s: %s", nodes_word(document, "state"),
 		    nodes_word(document, "reason"));
+	if (strcmp(overview_word(document), "degraded") == 0)
+		text_puts(out, "; the cluster is degraded");
+	overview_put_missing(document, out);
+	if (json_object_get(document, "clock_reason") != NULL)
+		text_printf(out, "; %s", nodes_word(document, "clock_reason"));
+	text_puts(out, "\n");
 	text_printf(out, "node %s, leader %s, mount %s\n",
 		    nodes_word(document, "name"),
 		    nodes_word(document, "leader"), at);
@@ -113,101 +115,104 @@ static void put_events(const struct readings *r, struct text *out)
 	text_puts(out, "\n");
 }
 
-struct owned {
-	char *name;
-	double since; /* in seconds since the epoch */
-};
-
-struct oldest {
-	struct owned keys[OLDEST]; /* oldest first */
-	size_t n, n_looked;
-};
-
-static void sort_in(struct oldest *o, const char *name, double since)
+/* The lines before have only the top level, and partly only this node. */
+static void put_totals(const json_t *document, struct text *out)
 {
-	size_t at = o->n;
+	static const char *const states[] = {"waiting", "delayed", "blocked",
+					     "running", "parked",  "done"};
+	const json_t *totals = json_object_get(document, "totals");
 
-	while (at > 0 && since < o->keys[at - 1].since)
-		at--;
-	if (at == OLDEST)
+	if (totals == NULL)
 		return;
-	if (o->n == OLDEST)
-		free(o->keys[--o->n].name);
-	memmove(&o->keys[at + 1], &o->keys[at],
-		(o->n - at) * sizeof(o->keys[0]));
-	o->keys[at] = (struct owned){xstrdup(name), since};
-	o->n++;
+	text_printf(out, "the cluster is %s", overview_word(document));
+	for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++)
+		text_printf(out, "%s %lld %s", i == 0 ? ":" : ",",
+			    nodes_number(totals, states[i]), states[i]);
+	text_puts(out, "\n");
 }
 
-/* Return a fact of owned/KEY, or "-" if there is none. free() releases it. */
-static char *fact(int root, const char *key, const char *name)
+static void put_queues(const json_t *document, size_t most, struct text *out)
 {
-	char *path = xasprintf("owned/%s", key);
-	struct text value = {0};
-	int rc = cli_read_xattr(root, path, name, &value);
-	char *s = xstrdup(rc == 0 ? value.base : "-");
-	text_finish(&value);
-	free(path);
-	return s;
-}
+	const json_t *queues = json_object_get(document, "queues"), *queue;
+	size_t i, n_spread = 0;
 
-static void find_oldest(int root, struct oldest *o)
-{
-	int fd = openat(root, "owned", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	DIR *d = fd < 0 ? NULL : fdopendir(fd);
-	const struct dirent *e;
-
-	while (d != NULL && o->n_looked < LOOKED_AT &&
-	       (e = readdir(d)) != NULL) {
-		if (e->d_name[0] == '.')
+	if (json_array_size(queues) == 0)
+		return;
+	overview_put_queues(document, most, out);
+	text_puts(out, "\n");
+	json_array_foreach(queues, i, queue)
+	{
+		if (nodes_number(json_object_get(queue, "shards"), "count") ==
+			    0 ||
+		    n_spread++ > most / 4)
 			continue;
-		char *since = fact(root, e->d_name, "since");
-		if (strcmp(since, "-") != 0) /* else it is gone by now */
-			sort_in(o, e->d_name, strtod(since, NULL));
-		free(since);
-		o->n_looked++;
+		overview_put_shards(queue, most, out);
+		text_puts(out, "\n");
 	}
-	if (d != NULL)
-		closedir(d);
 }
 
-static void add_key(struct cli_table *t, int root, const struct owned *key)
+static void add_since(struct cli_table *t, const json_t *key)
 {
-	static const char *const names[] = {"token", "attempts", "reason"};
+	time_t since = (time_t)json_number_value(json_object_get(key, "since"));
 	char when[32];
-	time_t since = (time_t)key->since;
 	struct tm tm;
 
 	gmtime_r(&since, &tm);
 	strftime(when, sizeof(when), "%Y-%m-%dT%H:%M:%SZ", &tm);
 	cli_table_add(t, when);
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-		char *value = fact(root, key->name, names[i]);
-		cli_table_add(t, value);
-		free(value);
-	}
-	cli_table_add(t, key->name);
 }
 
-/* The name is the last column, because it may be long. */
-static void put_oldest(int root, struct text *out)
+/* Add the first most keys of a list, each on a line with its error. */
+static void put_failed(const json_t *keys, const char *title, size_t most,
+		       struct text *out)
 {
-	static const char *const titles[] = {"SINCE", "TOKEN", "ATTEMPTS",
-					     "REASON", "OLDEST IN OWNED"};
-	struct cli_table t = {.n_columns = 5, .left = 1u | 1u << 3 | 1u << 4};
-	struct oldest o = {.n = 0};
+	struct cli_table t = {.n_columns = 4, .left = 1U | 1U << 2 | 1U << 3};
 
-	find_oldest(root, &o);
-	for (size_t i = 0; i < t.n_columns; i++)
+	if (json_array_size(keys) == 0)
+		return;
+	cli_table_add(&t, title);
+	cli_table_add(&t, "ATTEMPTS");
+	cli_table_add(&t, "QUEUE");
+	cli_table_add(&t, "KEY: WHY");
+	for (size_t i = 0; i < least(json_array_size(keys), most); i++) {
+		const json_t *key = json_array_get(keys, i);
+
+		add_since(&t, key);
+		cli_table_printf(&t, "%lld", nodes_number(key, "attempts"));
+		cli_table_add(&t, nodes_word(key, "queue"));
+		cli_table_printf(&t, "%s: %s", nodes_word(key, "item"),
+				 nodes_word(key, "error"));
+	}
+	cli_table_put(&t, out);
+	cli_table_finish(&t);
+	text_puts(out, "\n");
+}
+
+/* The item is the last column, because it may be long. */
+static void put_running(const json_t *document, struct text *out)
+{
+	static const char *const titles[] = {
+		"SINCE", "TOKEN", "ATTEMPTS",	   "REASON",
+		"NODE",	 "QUEUE", "OLDEST RUNNING"};
+	static const char *const words[] = {"reason", "node", "queue", "item"};
+	struct cli_table t = {.n_columns = 7, .left = 1U | 0xfU << 3};
+	const json_t *keys = json_object_get(document, "running_keys"), *key;
+	size_t i;
+
+	if (keys == NULL)
+		return;
+	for (i = 0; i < t.n_columns; i++)
 		cli_table_add(&t, titles[i]);
-	for (size_t i = 0; i < o.n; i++) {
-		add_key(&t, root, &o.keys[i]);
-		free(o.keys[i].name);
+	json_array_foreach(keys, i, key)
+	{
+		add_since(&t, key);
+		cli_table_printf(&t, "%lld", nodes_number(key, "token"));
+		cli_table_printf(&t, "%lld", nodes_number(key, "attempts"));
+		for (size_t k = 0; k < sizeof(words) / sizeof(words[0]); k++)
+			cli_table_add(&t, nodes_word(key, words[k]));
 	}
 	text_puts(out, "\n");
 	cli_table_put(&t, out);
-	if (o.n_looked == LOOKED_AT)
-		text_printf(out, "(of %d that were looked at)\n", LOOKED_AT);
 	cli_table_finish(&t);
 }
 
@@ -221,18 +226,25 @@ static bool is_screen(void)
 	       strcmp(term, "dumb") != 0;
 }
 
+static size_t screen_rows(void)
+{
+	struct winsize size;
+
+	if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) < 0 || size.ws_row < 2)
+		return 24;
+	return size.ws_row;
+}
+
 /* Draw the frame over the previous one. Clearing each line only behind its
  * text, and the rest of the screen at the end, avoids flicker. The terminal
  * cuts long lines; surplus lines are cut here. */
 static void draw(const struct text *frame)
 {
-	struct winsize size = {.ws_row = 24};
+	size_t n_rows = screen_rows();
 	const char *p = frame->base, *end = p + frame->len;
 
-	if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) < 0 || size.ws_row < 2)
-		size.ws_row = 24;
 	fputs("\033[?7l\033[H", stdout);
-	for (int row = 1; p < end && row < size.ws_row; row++) {
+	for (size_t row = 1; p < end && row < n_rows; row++) {
 		const char *eol = memchr(p, '\n', (size_t)(end - p));
 		size_t n = (size_t)((eol != NULL ? eol : end) - p);
 		fwrite(p, 1, n, stdout);
@@ -252,6 +264,20 @@ struct top {
 	unsigned n_shown;
 };
 
+/* On a screen, no table of the work may push the others out: each has at most so
+ * many rows. */
+static void put_tables(const struct readings *r, size_t most, struct text *out)
+{
+	put_queues(r->now, most, out);
+	put_failed(json_object_get(r->now, "parked_keys"), "PARKED",
+		   most / 2 + 1, out);
+	put_failed(json_object_get(r->now, "retrying_keys"),
+		   "FAILED, TO BE RETRIED", most / 2 + 1, out);
+	put_events(r, out);
+	nodes_put_shares(r->now, out);
+	put_running(r->now, out);
+}
+
 static int show_frame(struct top *t)
 {
 	struct readings *r = &t->readings;
@@ -268,10 +294,11 @@ static int show_frame(struct top *t)
 	put_state(now, t->mount.dir, &frame);
 	progress_read(&t->progress, now, now_ms);
 	progress_put(&t->progress, &frame);
-	text_puts(&frame, "\n\n");
-	put_events(r, &frame);
-	nodes_put_shares(now, &frame);
-	put_oldest(t->mount.fd, &frame);
+	if (frame.base[frame.len - 1] != '\n')
+		text_puts(&frame, "\n");
+	put_totals(now, &frame);
+	text_puts(&frame, "\n");
+	put_tables(r, t->screen ? screen_rows() / 5 + 1 : SIZE_MAX, &frame);
 	if (t->screen) {
 		draw(&frame);
 	} else {
@@ -339,11 +366,16 @@ const struct cli_verb verb_top = {
 	.name = "top",
 	.summary = "show an overview that is refreshed regularly",
 	.usage = "[OPTION]...",
-	.about = "Show an overview: the state of this node, the counts of "
-		 "keys, the progress of all work, the rate of events that this "
-		 "node sees, the nodes, and the keys that have been in owned/ "
-		 "for longest. On a terminal the overview is refreshed "
-		 "regularly; elsewhere it is printed once.",
+	.about =
+		"Show the whole cluster: its condition, the counts of keys, "
+		"each "
+		"queue with its progress, who has how many shards, what has "
+		"failed and why, the rate of events at the top level, the "
+		"nodes, "
+		"and the keys that have run for longest, with their nodes. On "
+		"a "
+		"terminal the overview is refreshed regularly; elsewhere it is "
+		"printed once.",
 	.options = options,
 	.status = "0 success, or stopped by INT or TERM",
 	.examples = {"ringfs top", "ringfs top -d 5 -m /srv/ring",

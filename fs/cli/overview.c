@@ -1,0 +1,192 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/overview.h"
+
+#include <string.h>
+
+#include "fs/cli/nodes.h"
+#include "fs/cli/progress.h"
+#include "fs/cli/table.h"
+#include "fs/status/word.h"
+#include "gossip/base/duration.h"
+#include "gossip/base/text.h"
+#include "gossip/base/util.h"
+
+const char *overview_word(const json_t *document)
+{
+	struct text missing = {0};
+
+	overview_put_missing(document, &missing);
+	bool is_complete = missing.len == 0;
+	bool is_healthy = json_is_true(json_object_get(document, "writable")) &&
+			  !json_is_true(json_object_get(document, "disk_low"));
+
+	text_finish(&missing);
+	return word_of_cluster(nodes_word(document, "state"), is_healthy,
+			       is_complete);
+}
+
+void overview_put_missing(const json_t *document, struct text *out)
+{
+	const json_t *node;
+	size_t i;
+
+	json_array_foreach(json_object_get(document, "nodes"), i, node)
+	{
+		if (word_is_missing(nodes_state(node)))
+			text_printf(out, "; %s %s", nodes_word(node, "name"),
+				    nodes_state(node));
+	}
+}
+
+/* ---- Choosing rows ---- */
+
+struct row {
+	const json_t *object;
+	long long weight;
+	size_t place;
+};
+
+static int heaviest_first(const void *x, const void *y)
+{
+	const struct row *a = x, *b = y;
+
+	if (a->weight != b->weight)
+		return a->weight > b->weight ? -1 : 1;
+	return a->place < b->place ? -1 : 1;
+}
+
+/* Get the objects of array as rows; free() releases them. They keep their order,
+ * so that they do not jump about, unless there are more than most. */
+static struct row *choose(const json_t *array, size_t most,
+			  long long (*weigh)(const json_t *object))
+{
+	size_t n = json_array_size(array);
+	struct row *rows = xcalloc(n + 1, sizeof(*rows));
+
+	for (size_t i = 0; i < n; i++) {
+		const json_t *object = json_array_get(array, i);
+
+		rows[i] = (struct row){object, weigh(object), i};
+	}
+	if (n > most)
+		qsort(rows, n, sizeof(*rows), heaviest_first);
+	return rows;
+}
+
+/* Add t, which shows at most most of n rows, and release it. */
+static void put_part(struct cli_table *t, size_t most, size_t n,
+		     struct text *out)
+{
+	cli_table_put(t, out);
+	cli_table_finish(t);
+	if (n > most)
+		text_printf(out, "(and %zu more)\n", n - most);
+}
+
+/* ---- Queues ---- */
+
+static const char *const states[] = {"waiting", "delayed", "blocked", "running",
+				     "parked"};
+
+#define N_STATES (sizeof(states) / sizeof(states[0]))
+
+static long long keys_of(const json_t *queue)
+{
+	return nodes_number(queue, "keys");
+}
+
+/* Shards never finish, so their progress is how many of them run. */
+static void add_progress(struct cli_table *t, const json_t *queue, double rate)
+{
+	long long running = nodes_number(queue, "running");
+	long long done = nodes_number(queue, "succeeded");
+	long long left = nodes_number(queue, "waiting") + running;
+	struct text cell = {0};
+
+	text_puts(&cell, nodes_word(queue, "state"));
+	if (json_object_get(queue, "shards") != NULL) {
+		text_printf(&cell, ", %lld of %lld run", running,
+			    keys_of(queue));
+	} else if (done + keys_of(queue) > 0) {
+		text_printf(&cell, ", %lld of %lld done", done,
+			    done + keys_of(queue));
+		if (running > 0)
+			progress_put_left(left, rate, &cell);
+	}
+	cli_table_printf(t, "%.*s", (int)cell.len, cell.base);
+	text_finish(&cell);
+}
+
+static void add_queue(struct cli_table *t, const json_t *queue)
+{
+	double rate = json_number_value(json_object_get(queue, "rate"));
+	char time[DURATION_TEXT_SIZE];
+
+	cli_table_add(t, nodes_word(queue, "name"));
+	for (size_t i = 0; i < N_STATES; i++)
+		cli_table_printf(t, "%lld", nodes_number(queue, states[i]));
+	cli_table_add(t, duration_round((double)nodes_number(queue, "oldest_s"),
+					time));
+	cli_table_printf(t, "%.*f/s", rate > 0 && rate < 1 ? 2 : rate < 100,
+			 rate);
+	cli_table_printf(t, "%lld", nodes_number(queue, "workers"));
+	add_progress(t, queue, rate);
+}
+
+void overview_put_queues(const json_t *document, size_t most, struct text *out)
+{
+	static const char *const titles[] = {
+		"QUEUE",  "WAITING", "DELAYED", "BLOCKED", "RUNNING",
+		"PARKED", "OLDEST",  "RATE",	"WORKERS", "STATE"};
+	const json_t *queues = json_object_get(document, "queues");
+	struct cli_table t = {.n_columns = 10, .left = 1U | 1U << 9};
+	struct row *rows = choose(queues, most, keys_of);
+	size_t n = json_array_size(queues);
+
+	for (size_t i = 0; i < t.n_columns; i++)
+		cli_table_add(&t, titles[i]);
+	for (size_t i = 0; i < least(n, most); i++)
+		add_queue(&t, rows[i].object);
+	put_part(&t, most, n, out);
+	free(rows);
+}
+
+/* ---- Shards ---- */
+
+static long long has_reason(const json_t *node)
+{
+	return json_object_get(node, "reason") != NULL;
+}
+
+void overview_put_shards(const json_t *queue, size_t most, struct text *out)
+{
+	static const char *const titles[] = {"NODE",  "HELD",	  "MOVING",
+					     "SHARE", "CAPACITY", "WHY"};
+	static const char *const numbers[] = {"held", "moving", "share",
+					      "capacity"};
+	const json_t *shards = json_object_get(queue, "shards");
+	const json_t *nodes = json_object_get(shards, "nodes");
+	struct cli_table t = {.n_columns = 6, .left = 1U | 1U << 5};
+	struct row *rows = choose(nodes, most, has_reason);
+	size_t n = json_array_size(nodes);
+
+	text_printf(out,
+		    "%s has %lld shards: %lld moving, %lld more to move, %lld "
+		    "without a worker\n",
+		    nodes_word(queue, "name"), nodes_number(shards, "count"),
+		    nodes_number(shards, "moving"),
+		    nodes_number(shards, "surplus"),
+		    nodes_number(shards, "unplaced"));
+	for (size_t i = 0; n > 0 && i < t.n_columns; i++)
+		cli_table_add(&t, titles[i]);
+	for (size_t i = 0; i < least(n, most); i++) {
+		cli_table_add(&t, nodes_word(rows[i].object, "name"));
+		for (size_t k = 0; k < 4; k++)
+			cli_table_printf(
+				&t, "%lld",
+				nodes_number(rows[i].object, numbers[k]));
+		cli_table_add(&t, nodes_word(rows[i].object, "reason"));
+	}
+	put_part(&t, most, n, out);
+	free(rows);
+}
