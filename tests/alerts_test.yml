@@ -13,3 +13,59 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations: {summary: No daemon of ringfs answers on any machine}
+  - name: mail loses its worker and gets another; the other queues are empty or paused
+    interval: 1m
+    input_series:
+      - {series: 'ringfs_queue_waiting{instance="n1",queue="mail"}', values: 7x30}
+      - {series: 'ringfs_queue_waiting{instance="n2",queue="mail"}', values: 7x30}
+      - {series: 'ringfs_queue_workers{instance="n1",queue="mail"}', values: 1x4 0x9 1x9}
+      - {series: 'ringfs_queue_paused{instance="n1",queue="mail"}', values: 0x30}
+      - {series: 'ringfs_queue_waiting{instance="n1",queue="empty"}', values: 0x30}
+      - {series: 'ringfs_queue_workers{instance="n1",queue="empty"}', values: 0x30}
+      - {series: 'ringfs_queue_paused{instance="n1",queue="empty"}', values: 0x30}
+      - {series: 'ringfs_queue_waiting{instance="n1",queue="held"}', values: 9x30}
+      - {series: 'ringfs_queue_workers{instance="n1",queue="held"}', values: 0x30}
+      - {series: 'ringfs_queue_paused{instance="n1",queue="held"}', values: 1x30}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: RingfsQueueHasNoWorker, exp_alerts: []}
+      - eval_time: 11m
+        alertname: RingfsQueueHasNoWorker
+        exp_alerts:
+          - exp_labels: {severity: warning, queue: mail}
+            exp_annotations: {summary: "7 keys wait in mail, and it has no worker"}
+      - {eval_time: 16m, alertname: RingfsQueueHasNoWorker, exp_alerts: []}
+  - name: mail grows old; so does a paused queue, and one on a node that is cut off
+    interval: 1m
+    input_series:
+      - {series: 'ringfs_queue_oldest_seconds{instance="n1",queue="mail"}', values: 0+60x30}
+      - {series: 'ringfs_queue_oldest_seconds{instance="n1",queue="held"}', values: 0+60x30}
+      - {series: 'ringfs_queue_paused{instance="n1",queue="held"}', values: 1x30}
+      - {series: 'ringfs_queue_oldest_seconds{instance="n1",queue="ocr"}', values: 3x30}
+      - {series: 'ringfs_queue_oldest_seconds{instance="n2",queue="ocr"}', values: 0+60x30}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: RingfsQueueGrowsOld, exp_alerts: []}
+      - eval_time: 22m
+        alertname: RingfsQueueGrowsOld
+        exp_alerts:
+          - exp_labels: {severity: warning, queue: mail}
+            exp_annotations: {summary: A key has waited in mail for 22m 0s}
+  - name: a key of a queue is parked, and a clock is set wrongly
+    interval: 1m
+    input_series:
+      - {series: 'ringfs_keys_parked{instance="n1"}', values: 0x30}
+      - {series: 'ringfs_cluster_keys{instance="n1",state="waiting"}', values: 9x30}
+      - {series: 'ringfs_cluster_keys{instance="n1",state="parked"}', values: 0x4 2x25}
+      - {series: 'ringfs_clock_skew_seconds{instance="n1"}', values: 0.4x9 90x20}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: RingfsKeysParked, exp_alerts: []}
+      - eval_time: 6m
+        alertname: RingfsKeysParked
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: 2 keys have failed too often; ringfs show says why}
+      - {eval_time: 14m, alertname: RingfsClocksDiffer, exp_alerts: []}
+      - eval_time: 16m
+        alertname: RingfsClocksDiffer
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: Clocks differ by 1m 30s; ringfs status says whose}

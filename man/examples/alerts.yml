@@ -29,7 +29,7 @@ groups:
         annotations:
           summary: "Only {{ $value }} nodes vote: the next failure may stop all changes"
       - alert: RingfsKeysParked
-        expr: max(ringfs_keys_parked) > 0
+        expr: max(ringfs_cluster_keys{state="parked"} or ringfs_keys_parked) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} keys have failed too often; ringfs show says why"
@@ -44,3 +44,26 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} keys are offered on {{ $labels.instance }}, and nobody works"
+      # Every node has the numbers of all queues, and one that is cut off has old ones.
+      - alert: RingfsQueueHasNoWorker
+        expr: >-
+          min by (queue) (ringfs_queue_waiting) > 0
+          unless max by (queue) (ringfs_queue_workers + ringfs_queue_paused) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} keys wait in {{ $labels.queue }}, and it has no worker"
+      - alert: RingfsQueueGrowsOld
+        expr: >-
+          min by (queue) (ringfs_queue_oldest_seconds) > 900
+          unless max by (queue) (ringfs_queue_paused) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A key has waited in {{ $labels.queue }} for {{ $value | humanizeDuration }}"
+      - alert: RingfsClocksDiffer
+        expr: max(ringfs_clock_skew_seconds) >= 2
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Clocks differ by {{ $value | humanizeDuration }}; ringfs status says whose"

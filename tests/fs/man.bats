@@ -176,6 +176,7 @@ run_unit() { # UNIT COMMAND
 
 @test "the metrics in the examples for Prometheus and Grafana exist" {
 	mount_ring
+	wait_for 10 mkdir ring/queues/q
 	for name in $(grep -ohE 'ringfs_[a-z_]+' "$MAN"/examples/* | sort -u); do
 		grep -q "^# TYPE $name " ring/status/metrics.prom || fail "$name"
 	done
