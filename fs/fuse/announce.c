@@ -80,9 +80,8 @@ void announce_lookup(fuse_req_t req, const struct node *at, const char *name)
 	struct tree *t = fuse_req_userdata(req);
 	struct fuse_entry_param e;
 
-	if (expects(t, at, name, HERALD_CREATE)) {
-		fuse_reply_err(req, ENOENT);
-	} else if (expects(t, at, name, HERALD_DELETE)) {
+	/* At most one record of a name is expected. */
+	if (expects(t, at, name, HERALD_DELETE)) {
 		if (has(t, at, name)) {
 			herald_refuse(req, at, name, HERALD_DELETE);
 			return;

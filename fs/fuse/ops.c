@@ -290,6 +290,9 @@ static void on_statfs(fuse_req_t req, fuse_ino_t ino)
 
 	(void)ino;
 	st.f_files = st.f_ffree + ring_count(t->ring, RING_VIEW_KEYS);
+	for (const struct ring_queue *q = ring_next_queue(t->ring, NULL);
+	     q != NULL; q = ring_next_queue(t->ring, q))
+		st.f_files += q->n_keys;
 	fuse_reply_statfs(req, &st);
 }
 

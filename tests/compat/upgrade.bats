@@ -76,8 +76,11 @@ end_use() {
 	still_used again
 	upgrade_to n2 "$NEW"
 	wait_for 10 waits_for n2 n3
+	run -1 mkdir "$M/queues/q"
+	[[ $output == *"Protocol not supported"* ]]
 	upgrade_to n1 "$OLD"
 	still_used back
+	[ ! -e "$M/queues" ]
 
 	upgrade_to n3 "$NEW"
 	wait_for 10 waits_for n3 n1
@@ -92,6 +95,14 @@ end_use() {
 	still_used refused
 	wait_for 10 agree n1 n2 n3
 	end_use
+
+	# The herald is still that of 1.0.0, which knows no queues.
+	mkdir "$(mnt n2)/queues/q"
+	wait_for 10 test -d "$M/queues/q"
+	watch n1 queues/q/keys
+	touch "$(mnt n2)/queues/q/submit/job"
+	wait_for 10 grep -q "CREATE.*job" n1.events
+	kill "$WATCHER"
 }
 
 @test "a program refuses a higher level, and an option that it lacks" {

@@ -252,6 +252,15 @@ inside() {
 	nsenter -t "$(pid_of b)" -m --wdns="$PWD" "$@"
 }
 
+@test "where the kernel limits the time of requests, an open of next ends before" {
+	need root unshare nsenter
+	start_impatient 2 0
+	wait_for 10 inside mkdir b/mnt/queues/q
+	run -1 inside bash -c 'exec 7<>b/mnt/queues/q/next'
+	[[ $output == *"temporarily unavailable"* ]]
+	wait_for 10 inside grep -qx 0 b/mnt/queues/q/status/workers
+}
+
 @test "where the kernel limits the time of requests, a wait ends before: No locks available" {
 	need root unshare nsenter
 	start_impatient 60 6

@@ -299,6 +299,40 @@ upgrade() {
 	[ "$(cat "$B/keys/k")" = a ]
 }
 
+@test "after a crash, a note that was still being written is parked, not offered" {
+	one_queue
+	spawn perl -e 'open U, ">submit/unwritten"; open COPY, ">&U"; close COPY;
+		open S, ">submit/short"; syswrite S, "all";
+		open P, ">submit/parts"; syswrite P, $_ for 1, 2;
+		open C, ">submit/closed"; syswrite C, $_ for 1, 2;
+		open COPY, ">&C"; close COPY; mkdir $ARGV[0]; sleep 50' "$T/written"
+	local producer=$!
+	wait_for 10 test -d "$T/written"
+	cd "$T"
+	crash_node a
+	end $producer
+	start_node a
+	wait_for 10 counts waiting 2
+	[ "$(ls "$Q/recover" | xargs)" = "closed short" ]
+	[ "$(ls "$Q/parked" | xargs)" = "parts unwritten" ]
+}
+
+@test "without a majority, submitting fails and leaves nothing, and workers wait" {
+	shared_queue
+	start_worker
+	wait_for 10 counts workers 1
+	kill -STOP "$(pid_of b)" "$(pid_of c)"
+	run -1 bash -c 'echo lost >submit/k'
+	wait_for 20 grep -qx isolated "$M/status/state"
+	refused 'Read-only' touch submit/l
+	kill -CONT "$(pid_of b)" "$(pid_of c)"
+	wait_for 30 bash -c 'echo again >submit/k'
+	wait_for 30 test -e done/k
+	[ "$(<"$T/worked")" = "k: again" ]
+	[ -z "$(ls keys)" ]
+	end $WORKER
+}
+
 @test "a batch carries notes and attributes, and answers for each key" {
 	one_queue
 	run -0 batch < <(
@@ -435,6 +469,19 @@ upgrade() {
 	wait_for 10 counts waiting 2
 	has keys/d attempts 1
 	has keys/e attempts 0
+}
+
+@test "a daemon that stops tells those who wait" {
+	one_queue
+	start_worker
+	start_session
+	record want n=2 >&7
+	wait_for 10 counts workers 3
+	cd "$T"
+	stop_node a
+	wait_for 10 gone $WORKER
+	wait_for 10 gone $READER
+	exec 7>&-
 }
 
 # ---- Events ----

@@ -23,7 +23,7 @@ static void check_item(const struct batch_item *item)
 
 	must(item->verb <= BATCH_ADMIN && is_admin == (item->admin != NULL));
 	must(item->verb < BATCH_TAKE || item->verb > BATCH_PARK ||
-	     item->token > 0);
+	     item->token > 0 || item->fields.at != NULL);
 	must(batch_n_ops(item) <= (is_admin ? 0 : 2));
 	must(item->name[item->len] == '\0');
 	if (item->rc != 0 || is_admin)

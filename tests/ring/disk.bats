@@ -68,6 +68,22 @@ can_claim() {
 	rm "$M/owned/before"
 }
 
+@test "on a full disk a submission to a queue fails, and its keys can be worked on" {
+	small_disk 96M
+	start_node a
+	wait_for 10 mkdir "$M/queues/q"
+	echo note >"$M/queues/q/submit/before"
+	fill
+	claim_until_refused 60000 f
+	run -1 cp "$BATS_TEST_TMPDIR/note" "$M/queues/q/submit/late"
+	[[ $output == *"No space left on device"* ]]
+	exec 7<>"$M/queues/q/next"
+	[ "$(cat <&7)" = note ]
+	rm "$M/queues/q/owned/before"
+	exec 7<&-
+	[ -z "$(ls "$M/queues/q/keys")" ]
+}
+
 @test "if new keys find no room, submit and status say so" {
 	small_disk 96M
 	start_node a

@@ -404,6 +404,23 @@ static void test_help(void)
 	ok("the help has one line per verb");
 }
 
+static void test_records(void)
+{
+	reads(true,
+	      "records\nsubmit note=3:\n\0\n key=3:a\nb\n"
+	      "give key=1:c token=1:7 why=3:a/b\n",
+	      "submit 0 a\nb;give 7 c (a/b);");
+	reads(true, "records\n", "");
+	reads(true,
+	      "records\nsubmit\nsubmit key=3:a\0b\nkeep key=1:k token=1:x\n",
+	      "submit 0  EINVAL;submit 0 a EINVAL;keep 0 k EINVAL;");
+	reads(true, "records\nsubmit key=1:a\nsubmit key=1:b",
+	      "submit 0 a;EINVAL");
+	reads(true, "records\ndrain key=1:a\n", "EINVAL");
+	reads(false, "records\n", "EINVAL");
+	ok("records carry any bytes; a bad value fails one, a bad form all");
+}
+
 int main(int argc, char **argv)
 {
 	uint64_t seed = check_seed(argc, argv);
@@ -413,6 +430,7 @@ int main(int argc, char **argv)
 	test_tokens();
 	test_whole();
 	test_nuls();
+	test_records();
 	test_answers();
 	test_limits();
 	test_many();

@@ -445,6 +445,25 @@ static void test_order(void)
 	ok("best-effort directories wait while another one has a burst");
 }
 
+static void test_queues(void)
+{
+	char path[HERALD_PATH_SIZE] = "";
+	struct herald_packet packet = {0};
+	struct herald_queue q;
+
+	memset(path, 'x', sizeof(path) - 1);
+	path[HERALD_NAME_MAX] = '/';
+	herald_queue_init(&q, 0);
+	herald_queue_post(&q, DIR_A, path, HERALD_DELETE);
+	check(herald_queue_fill(&q, &packet), "nothing is sent");
+	check_int(packet.len, 1 + HERALD_RECORD_SIZE);
+	check_int(packet.data[2], HERALD_DELETE | HERALD_IN_QUEUE);
+	check_int(herald_queue_done(&q, DIR_A, q.last_seq, ENOENT), 0);
+	check_int(q.n_waiting + q.n_flight + q.failed, 0);
+	herald_queue_finish(&q);
+	ok("the longest record of a queue fits, and ends with its queue");
+}
+
 int main(int argc, char **argv)
 {
 	uint64_t seed = check_seed(argc, argv);
@@ -459,6 +478,7 @@ int main(int argc, char **argv)
 	test_bounds();
 	test_delay();
 	test_order();
+	test_queues();
 	test_random(seed);
 	return 0;
 }
