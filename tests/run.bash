@@ -312,8 +312,11 @@ stage_bats() {
 	wait
 }
 
+# ThreadSanitizer would turn vfork() into fork(), whose child cannot tell its
+# parent why a command does not start.
 stage_threads() {
-	part "build threads" one build_with thread build/tsan all tools unit || return
+	part "build threads" one build_with thread build/tsan \
+		CPPFLAGS=-Dvfork=__vfork all tools unit || return
 	TSAN_OPTIONS=suppressions=$PWD/tests/tsan.supp \
 		part "unit threads" tap unit build/tsan "$CPUS" '/(disk|herald)/|/log_test'
 	TMPDIR=$MEMORY part "bats threads" tap real_tests build/tsan "$CPUS" \
