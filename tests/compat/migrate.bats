@@ -58,8 +58,8 @@ force_snapshot() { # ID
 	local i size
 	size=$(stat -c %s "$1/state/store/data.mdb")
 	for ((i = 0; i < 4200; i++)); do
-		printf 'submit filler\nforce filler\n' >"$(mnt "$1")/ctl" || true
-		(($(stat -c %s "$1/state/store/data.mdb") == size)) || return 0
+		printf 'submit filler\nforce filler\n' >"$1/mnt/ctl" || true
+		((i % 100 > 0)) || ! has_grown "$1" "$size" || return 0
 	done
 	wait_for 20 has_grown "$1" "$size"
 }
