@@ -52,24 +52,28 @@ static long uneven_ms(void)
 /* 0, or the errno the caller gets instead of a flush. */
 static int before_flush(void)
 {
-	const struct timespec step = {.tv_nsec = STEP_MS * 1000000L};
 	const long uneven = uneven_ms();
 	char word[16], arg[16];
 
-	for (long waited_ms = 0;; waited_ms += STEP_MS) {
+	for (long waited_ms = 0;;) {
+		long step_ms = STEP_MS;
+
 		ask(word, arg);
 		if (strcmp(word, "error") == 0)
 			return strcmp(arg, "ENOSPC") == 0 ? ENOSPC : EIO;
 		if (strcmp(word, "delay") == 0) {
 			if (waited_ms >= atol(arg))
 				return 0;
+			if (waited_ms + step_ms > atol(arg))
+				step_ms = atol(arg) - waited_ms;
 		} else if (strcmp(word, "uneven") == 0) {
 			if (waited_ms >= uneven)
 				return 0;
 		} else if (strcmp(word, "stuck") != 0) {
 			return 0;
 		}
-		nanosleep(&step, NULL);
+		usleep((useconds_t)step_ms * 1000);
+		waited_ms += step_ms;
 	}
 }
 
