@@ -7,7 +7,8 @@
  *   bare MNT N    serves keys/k0 .. k<N-1>, each with the same 20 bytes
  *
  * To measure the rate of the herald, mknod and unlink return success, but do
- * not change the listing. */
+ * not change the listing. To measure producers, files can be created and written
+ * in submit/, which stores nothing. */
 #include <errno.h>
 #include <fuse_lowlevel.h>
 #include <stdbool.h>
@@ -18,10 +19,11 @@
 #include <sys/stat.h>
 #include <uthash.h>
 
-#define KEYS_DIR  2
-#define FIRST_KEY 16
-#define FOR_LONG  86400
-#define ONE_CALL  0.001 /* as ONE_CALL_S in fs/vfs */
+#define KEYS_DIR   2
+#define SUBMIT_DIR 3
+#define FIRST_KEY  16
+#define FOR_LONG   86400
+#define ONE_CALL   0.001 /* as ONE_CALL_S in fs/vfs */
 
 static const char note[] = "twenty bytes of note";
 
@@ -37,7 +39,7 @@ static size_t n_entries;
 static bool stat_of(fuse_ino_t ino, struct stat *st)
 {
 	*st = (struct stat){.st_ino = ino};
-	if (ino == FUSE_ROOT_ID || ino == KEYS_DIR) {
+	if (ino <= SUBMIT_DIR) {
 		st->st_mode = S_IFDIR | 0755;
 		st->st_nlink = 2;
 		return true;
@@ -50,7 +52,7 @@ static bool stat_of(fuse_ino_t ino, struct stat *st)
 
 static void reply_entry(fuse_req_t req, fuse_ino_t ino)
 {
-	bool is_dir = ino == KEYS_DIR;
+	bool is_dir = ino <= SUBMIT_DIR;
 	struct fuse_entry_param e = {.ino = ino,
 				     .generation = 1,
 				     .attr_timeout =
@@ -67,6 +69,10 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 
 	if (parent == FUSE_ROOT_ID && strcmp(name, "keys") == 0) {
 		reply_entry(req, KEYS_DIR);
+		return;
+	}
+	if (parent == FUSE_ROOT_ID && strcmp(name, "submit") == 0) {
+		reply_entry(req, SUBMIT_DIR);
 		return;
 	}
 	HASH_FIND_STR(by_name, name, found);
@@ -148,6 +154,39 @@ static void op_mknod(fuse_req_t req, fuse_ino_t parent, const char *name,
 	reply_entry(req, ++next);
 }
 
+static void op_create(fuse_req_t req, fuse_ino_t parent, const char *name,
+		      mode_t mode, struct fuse_file_info *fi)
+{
+	static fuse_ino_t next = (fuse_ino_t)1 << 40;
+	struct fuse_entry_param e = {
+		.ino = ++next, .generation = 1, .attr_timeout = ONE_CALL};
+
+	(void)parent;
+	(void)name;
+	(void)mode;
+	stat_of(e.ino, &e.attr);
+	fi->direct_io = 1;
+	fuse_reply_create(req, &e, fi);
+}
+
+static void op_write(fuse_req_t req, fuse_ino_t ino, const char *bytes,
+		     size_t size, off_t off, struct fuse_file_info *fi)
+{
+	(void)ino;
+	(void)bytes;
+	(void)off;
+	(void)fi;
+	fuse_reply_write(req, size);
+}
+
+/* Without it the kernel would stop asking, and close could report no error. */
+static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+	(void)ino;
+	(void)fi;
+	fuse_reply_err(req, 0);
+}
+
 static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
 	(void)parent;
@@ -162,6 +201,9 @@ static const struct fuse_lowlevel_ops ops = {
 	.read = op_read,
 	.readdir = op_readdir,
 	.mknod = op_mknod,
+	.create = op_create,
+	.write = op_write,
+	.flush = op_flush,
 	.unlink = op_unlink,
 };
 

@@ -2,16 +2,18 @@
 # SPDX-License-Identifier: MIT
 # Usage: tests/bench/cluster.bash [PART...]
 # Parts: serial batch isolated elect waiters events requests grow behind work
-# jobs_rate fleet kill busy freeze siege many
+# jobs_rate crowds commands growth release_claims fleet slow_link release_failover
+# kill busy freeze siege many
 #
 # Three real daemons on one disk. The first seven parts run on loopback. They
 # compare the daemons with the floor (floor.c) and with Debian's etcd: three
 # members on the same disk, in the same run, in alternation; a client in C asks
 # them in gRPC over a connection that stays open. `grow` uses more nodes and
 # callers, and makes the curves of README.md; `behind` has a node that missed
-# many claims; `fleet` compares a large cluster with a small one. The last five
-# parts run on separate hosts: they lose a node, and measure the time from the loss
-# to the first IN_CREATE in recover/ of a surviving node.
+# many claims; `fleet` compares a large cluster with a small one. queues.bash,
+# commands.bash and release.bash describe their parts. The last seven parts run on
+# separate hosts. All but the first of them lose a node, and measure the time from
+# the loss to the first IN_CREATE in recover/ of a surviving node.
 #
 # There are ROUNDS of kill -9 (30), and SLOW_ROUNDS of the other losses (3). A
 # missed goal is printed, but is not a failure. This needs root; without etcd
@@ -65,6 +67,14 @@ BATS_TEST_TMPDIR=$D
 . tests/bench/fleet.bash
 # shellcheck source=tests/bench/requests.bash
 . tests/bench/requests.bash
+# shellcheck source=tests/bench/peers.bash
+. tests/bench/peers.bash
+# shellcheck source=tests/bench/queues.bash
+. tests/bench/queues.bash
+# shellcheck source=tests/bench/commands.bash
+. tests/bench/commands.bash
+# shellcheck source=tests/bench/release.bash
+. tests/bench/release.bash
 
 clean_up() {
 	local pid left
@@ -72,6 +82,7 @@ clean_up() {
 	stop_listeners
 	stop_answering
 	stop_etcd
+	stop_peers
 	siege_ends
 	stop_nodes >/dev/null 2>&1
 	hosts_gone
@@ -354,15 +365,9 @@ besieged() {
 }
 
 bare_mknods() { # prints them per second, through a bare libfuse loop
-	mkdir -p "$D/bare"
-	spawn "$BENCH/bare" "$D/bare" 10 >>"$D/log/bare" 2>&1
-	local pid=$! rate
-	must wait_for 10 test -e "$D/bare/keys"
-	rate=$("$BENCH/meter" mknod "$D/bare/keys" 100000)
-	kill "$pid"
-	wait "$pid"
-	! grep -q " $D/bare " /proc/self/mounts || fusermount3 -uz "$D/bare"
-	echo "$rate"
+	start_bare
+	"$BENCH/meter" mknod "$D/bare/keys" 100000
+	stop_peers
 }
 
 # Each survivor gets about half of the keys, and announces them with its own
@@ -391,7 +396,8 @@ many() {
 need fuse root ip nsenter
 [ -x "$BENCH/takeover" ] || die "run it as 'make bench'"
 (($# > 0)) || set -- serial batch isolated elect waiters events requests grow \
-	behind work jobs_rate fleet kill busy freeze siege many
+	behind work jobs_rate crowds commands growth release_claims fleet slow_link \
+	release_failover kill busy freeze siege many
 trap clean_up EXIT
 trap 'exit 1' INT TERM
 rm -rf "$D"
@@ -401,9 +407,10 @@ for part; do
 	serial | batch | elect | events) SPEED=1 WITH_ETCD=1 ;;
 	isolated | waiters | requests) SPEED=1 ;;
 	grow | behind | work | jobs_rate | fleet) ALONE+=("$part") ;;
+	crowds | commands | growth | release_claims) ALONE+=("$part") ;;
 	kill) MANY+=(kill_9) ;;
 	siege) MANY+=(besieged) ;;
-	busy | freeze | many) MANY+=("$part") ;;
+	busy | freeze | many | slow_link | release_failover) MANY+=("$part") ;;
 	*) die "no part named $part" ;;
 	esac
 done
@@ -419,7 +426,10 @@ if [ -n "${SPEED-}" ]; then
 	stop_etcd
 	stop_ring
 fi
-for part in "${ALONE[@]}"; do $part; done
+for part in "${ALONE[@]}"; do
+	forget_samples
+	$part
+done
 if ((${#MANY[@]} > 0)); then
 	must hosts 4 # the last one is the attacker's
 	MEMBER_ARGS+=(--group "$SIEGE_GROUP")

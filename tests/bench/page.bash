@@ -20,7 +20,10 @@ RUNNING='' INTERRUPTED='' FAILED=0
 # Call FUNCTION for each group of figures, with: TITLE SCRIPT PART...
 each_group() { # FUNCTION
 	"$1" "Three nodes" cluster serial batch isolated grow behind
-	"$1" "Workers" cluster jobs_rate work
+	"$1" "Queues: producers and workers" cluster crowds slow_link growth
+	"$1" "Queues: the command" cluster commands
+	"$1" "Queues: a long backlog, on one node" run backlog
+	"$1" "Workers at the top level" cluster jobs_rate work
 	"$1" "Loss of a node, until others offer its keys" cluster kill busy freeze siege many
 	"$1" "Locks" cluster elect waiters
 	"$1" "Events and values" cluster events
@@ -28,19 +31,25 @@ each_group() { # FUNCTION
 	"$1" "One node" run memory durable batch read herald beside keys snapshot
 	"$1" "A large cluster" cluster fleet
 	"$1" "Membership" net 10
+	"$1" "Beside release 1.0.0" cluster release_claims release_failover
+	"$1" "Beside release 1.0.0, on one node" run release
 }
 
-# The ten figures at the top: how the name of the row begins, what a user would call
+# The figures at the top: how the name of the row begins, what a user would call
 # it, and what it is compared with.
-HEADLINES='claim and finish on the follower, and etcd|claim a key and finish it, on a follower|etcd, put and delete
-batches of 1000 claims on the leader|claims in batches of 1,000|etcd, single puts of 64 clients
-jobs that do nothing|jobs that do nothing, by `ringfs work`|`xargs -P`, which stores nothing
+HEADLINES='64 producers, a record|jobs submitted one by one, by 64 producers|NATS JetStream, which does not wait for its disks
+64 workers take and finish|jobs taken and finished, by 64 workers|NATS JetStream
+slow disk: 64 workers, and beanstalkd|the same if a flush takes 3 ms more|`beanstalkd -f0`, on one server
+ringfs submit of|`ringfs submit` of 100,000 jobs with notes|
+ringfs work runs true|commands that do nothing, by `ringfs work`|`xargs -P`, which stores nothing
+from a submission to an idle worker|a job reaches an idle worker on another node|a claim
+an urgent job|an urgent job starts, with 50,000 waiting (longest)|
+claim and finish on the follower, and etcd|claim a key and finish it, on a follower|etcd, put and delete
 kill -9 of a node, median|a daemon is killed: others offer its keys (median)|
 the leader has its cable cut|the leader loses its network: the same (longest)|
 run a command under a free lock|run a command under a free lock of the cluster|`etcdctl lock`, a larger client
-a new value runs a handler, median|a new value runs a handler on another node|`etcdctl put` and `watch`, with the start of a client
 an answer from another node|a request is answered by another node|plain TCP
-memory per key|memory for each key, besides its name (one node)|
+memory per key in a queue|memory for each waiting job, besides its name (one node)|
 processor time of an idle node|processor time of an idle node|'
 
 # ---- Measuring ----
@@ -57,7 +66,8 @@ run_part() { # SCRIPT PART
 	local at=$OUT/$1-$2 status=0 begin=$SECONDS
 	echo interrupted >"$at.missing"
 	[ -z "$INTERRUPTED" ] || return
-	env -i PATH="$PATH" HOME="$HOME" LC_ALL=C ROWS="$at.rows" POINTS="$at.points" \
+	env -i PATH="$PATH" HOME="$HOME" LC_ALL=C \
+		RINGFS_RELEASES="${RINGFS_RELEASES-}" ROWS="$at.rows" POINTS="$at.points" \
 		timeout -k 30 $LIMIT_S "tests/bench/$1.bash" "$2" >"$at.log" 2>&1 &
 	RUNNING=$!
 	while :; do # a signal interrupts `wait`
@@ -159,7 +169,7 @@ print_group() { # TITLE SCRIPT PART...
 	done
 }
 
-# Curves are named in grow.bash and run.bash, where they are measured.
+# Curves are named in grow.bash, queues.bash and run.bash, where they are measured.
 plot() { # NAME X-LABEL Y-LABEL CURVE...
 	local name=$1 x=$2 y=$3 curve lines=()
 	shift 3
@@ -203,6 +213,10 @@ print_curves() {
 		"the store is written" "callers wait"
 	plot callers callers "claims per second" "in one directory" \
 		"in six, on three nodes"
+	plot crowd callers "jobs per second" "producers on ctl" workers \
+		"producers in submit/"
+	plot queues queues "jobs per second" "files in submit/" "next, and rm in owned/"
+	plot backlog "waiting keys" microseconds "take and finish" "a flush"
 }
 
 count() { # VERDICT
@@ -244,6 +258,12 @@ print_page() {
 		the mount options and cache timeouts of ringfs, and neither checks permissions. etcd
 		$(etcd --version | sed -n 's/^etcd Version: //p') has three members with its defaults, and a client in C (etcd.c) unless a row names
 		etcdctl.
+
+		Jobs have notes of 100 bytes, and one client in C (crowd.c) serves all queues. NATS
+		$(nats-server -v | sed 's/.* v//') has three servers with their defaults, and a work queue in files with three
+		replicas. $(beanstalkd -v) has its log on the same disk. "Slow disk" adds 3 ms to each
+		flush. "Slow link" delays each frame between two servers by 1 ms in each direction, in a
+		program that shares the processors.
 	EOT
 	each_group print_group
 	print_curves
@@ -255,8 +275,9 @@ print_page() {
 		    make bench-quick                 # ten ratios, beside those in quick.tsv
 		    tests/bench/cluster.bash kill    # one part, which writes no page
 
-		\`make bench\` installs Debian's etcd, serf and gnuplot. Debian starts a service of etcd
-		then, which the bench does not use: \`systemctl disable --now etcd\` ends it.
+		\`make bench\` installs Debian's etcd, serf, nats-server, beanstalkd, parallel and gnuplot,
+		and turns off the services that come with those that were missing. It builds release
+		1.0.0 from the history.
 	EOT
 }
 
@@ -275,6 +296,8 @@ print_readme() {
 	exit 64
 }
 fs/packaging/deps bench || exit
+RINGFS_RELEASE_OPT=-O2 tests/compat/release.bash 1.0.0 >/dev/null # not on a part's time
+SECONDS=0
 BUSY=$(busy_percent)
 trap interrupt INT TERM HUP
 rm -rf "$OUT"

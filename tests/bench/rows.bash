@@ -76,6 +76,22 @@ quotient() {
 			printf "-" }'
 }
 
+# Measurements that are taken in turns are collected by name.
+declare -A SAMPLES
+
+sample() { SAMPLES[$1]+=$2$'\n'; } # NAME VALUE
+samples() { printf %s "${SAMPLES[$1]}"; }
+median() { samples "$1" | quantile 50; }
+forget_samples() { SAMPLES=(); }
+
+versus() { # WHAT OURS THEIRS UNIT OTHER [GOAL]: a row of the medians of two samples
+	row "$1" "$(median "$2")" "$(median "$3")" "${@:4}"
+}
+
+optimized_release() { # prints the path of 1.0.0, built as this program is
+	RINGFS_RELEASE_OPT=-O2 tests/compat/release.bash 1.0.0
+}
+
 quantile() { # PERCENT: of the numbers on standard input
 	sort -n | awk -v p="$1" '{ v[NR] = $1 }
 		END { i = int((NR * p + 99) / 100); print v[i < 1 ? 1 : i] }'

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 # Usage: tests/bench/run.bash [PART...]
-# Parts: durable read herald memory batch beside keys snapshot
+# Parts: durable read herald memory batch beside keys snapshot backlog release
 # Ratios between ringfs and a bare equivalent, measured in alternation in the
 # same run. A missed goal is printed, but is not a failure. The state is in
 # $BENCH_DIR, by default below build/, so that a real disk is measured.
@@ -78,17 +78,22 @@ start_bare() { # N
 	until_there 10 "$D/bare/keys"
 }
 
-claim_many() { # N PREFIX, one batch per 100,000
-	local at
+claim_many() { # N PREFIX
+	add_many claim "$D/mnt" "$@"
+}
+
+add_many() { # VERB DIR N PREFIX, one batch per 100,000
+	local at verb=$1 ctl=$2/ctl
+	shift 2
 	for ((at = 0; at < $1; at += 100000)); do
 		{
-			echo claim
+			echo "$verb"
 			seq -f "$2%.0f" $at $(($1 < at + 100000 ? $1 - 1 : at + 99999))
 		} >"$D/in"
-		exec 8<>"$D/mnt/ctl"
+		exec 8<>"$ctl"
 		cat "$D/in" >&8
 		[ "$(grep -c '^ok ' <&8)" = $(($(wc -l <"$D/in") - 1)) ] ||
-			die "a batch of claims failed"
+			die "a batch of $verb failed"
 		exec 8>&-
 	done
 }
@@ -212,6 +217,80 @@ growing() {
 	done
 }
 
+make_queue() { # a new node has the feature level a moment after its start
+	local i
+	for ((i = 0; i < 1000; i++)); do
+		! mkdir "$D/mnt/queues/q" 2>/dev/null || return 0
+		sleep 0.01
+	done
+	die "there are no queues"
+}
+
+cpu_ms() {
+	awk '{ ns += $1 } END { printf "%.0f", ns / 1e6 }' "/proc/$NODE"/task/*/schedstat
+}
+
+node_rests() { # waits for the end of a snapshot
+	local i before
+	for ((i = 0; i < 120; i++)); do
+		before=$(cpu_ms)
+		sleep 0.5
+		(($(cpu_ms) - before > 10)) || return 0
+	done
+	die "the node does not come to rest"
+}
+
+# Sample the bytes per key, besides its name, after a start with N_MEMORY keys.
+weigh() { # NAME claim|submit DIR
+	local before
+	stop_node
+	start_node
+	before=$(rss)
+	add_many "$2" "$3" "$N_MEMORY" "a-key-of-20-bytes-"
+	stop_node
+	start_node
+	herald_rests
+	sample "$1" $((($(rss) - before) * 1024 / N_MEMORY - 24))
+}
+
+# One worker takes and finishes 500 jobs, while more and more keys wait. The speed
+# of the disk drifts, so the goal is about the time relative to a flush.
+backlog() {
+	local n from=0 queue=$D/mnt/queues/q take append costs=()
+	fresh_node
+	make_queue
+	weigh queue submit "$queue"
+	limit "memory per key in a queue, besides its name" "$(median queue)" bytes "<=300"
+	fresh_node
+	make_queue
+	for n in "${N_KEYS[@]}"; do
+		add_many submit "$queue" $((n - from)) "grow$n-"
+		from=$((n - 500))
+		node_rests
+		read -r _ _ append < <("$METER" durable "$D/mnt" "$D/append" 500)
+		read -r _ _ take < <("$BENCH/crowd" session 1 20 500 "$queue") ||
+			die "no key is taken"
+		point "take and finish" "$n" "$take"
+		point "a flush" "$n" "$append"
+		costs+=("$(quotient "$take" "$append")")
+	done
+	row "take and finish with $n keys waiting" "${costs[-1]}" "${costs[0]}" flushes \
+		"with ${N_KEYS[0]}" "<=1.3"
+}
+
+release() {
+	local new=$RINGFS_BIN old name
+	old=$(optimized_release) || exit
+	for name in old new; do
+		RINGFS_BIN=${!name}
+		fresh_node
+		weigh $name claim "$D/mnt"
+	done
+	print_row "memory per key at the top, and 1.0.0" "$(median new)" "$(median old)" \
+		bytes "$(quotient "$(median new)" "$(median old)")" "<=1.02" \
+		" times as much as 1.0.0"
+}
+
 # Up to 50,000 keys have changed when a snapshot is due.
 snapshot() {
 	local n collected written
@@ -266,10 +345,11 @@ trap 'exit 1' INT TERM
 rm -rf "$D"
 mkdir -p "$D/mnt" "$D/bare" "$D/state"
 header "1 node"
-(($# > 0)) || set -- durable read herald memory batch beside keys snapshot
+(($# > 0)) || set -- durable read herald memory batch beside keys snapshot \
+	backlog release
 for part; do
 	case $part in
-	durable | herald | memory | batch | beside | snapshot) $part ;;
+	durable | herald | memory | batch | beside | snapshot | backlog | release) $part ;;
 	read) reading ;;
 	keys) growing ;;
 	*) die "no part named $part" ;;

@@ -6,7 +6,8 @@
 #   tests/compat/release.bash NAME [MAKE_TARGET]...
 #
 # Releases are kept in build/releases, or in RINGFS_RELEASES. They are built
-# without optimization, which takes a third of the time.
+# without optimization, which takes a third of the time, unless
+# RINGFS_RELEASE_OPT is a flag such as -O2.
 set -euo pipefail
 top=$(cd "$(dirname "$0")/../.." && pwd)
 
@@ -21,7 +22,7 @@ name=${1:-none}
 commit=${commits[$name]:-}
 [ -n "$commit" ] || die "name one of the releases: ${!commits[*]}"
 releases=${RINGFS_RELEASES:-$top/build/releases}
-dir=$releases/$name
+dir=$releases/$name${RINGFS_RELEASE_OPT-}
 
 # Tests that run side by side ask for the same release.
 mkdir -p "$releases"
@@ -40,6 +41,6 @@ fi
 # warnings are no errors in an old release.
 if [ ! -x "$dir/build/ringfs" ] || (($# > 1)); then
 	env -u MAKEFLAGS -u MAKELEVEL make -s -j"$(nproc)" -C "$dir" \
-		CFLAGS='-O0 -w' all "${@:2}" >&2 || die "$name cannot be built"
+		CFLAGS="${RINGFS_RELEASE_OPT:--O0} -w" all "${@:2}" >&2 || die "$name cannot be built"
 fi
 echo "$dir/build/ringfs"

@@ -1,0 +1,132 @@
+# SPDX-License-Identifier: MIT
+# Jobs as the command submits and runs them, for cluster.bash.
+# shellcheck shell=bash disable=SC2154 # set by cluster.bash
+N_NOTED=${N_NOTED:-100000}
+N_AGAIN=${N_AGAIN:-20000}
+N_TRUE=${N_TRUE:-3000}
+N_BEHIND=${N_BEHIND:-50000}
+N_UNWATCHED=${N_UNWATCHED:-200000}
+
+timed() { # NAME COMMAND...: samples its seconds
+	local begin=${EPOCHREALTIME/./}
+	must "${@:2}" >/dev/null
+	sample "$1" "$(seconds_since "$begin")"
+}
+
+submit_to() { # QUEUE ARG...: by a follower
+	ringfs submit -m "$(mnt "$FOLLOWER")" -Q "$@"
+}
+
+submit_noted() {
+	local i
+	seq -f "{\"key\":\"k%.0f\",\"note\":\"$(printf '%0100d' 0)\"}" "$N_NOTED" >"$D/in"
+	for i in 1 2 3; do timed noted submit_to "noted$i" --jsonl - <"$D/in"; done
+	[ "$(<"$(mnt "$FOLLOWER")/queues/noted3/status/waiting")" = "$N_NOTED" ] ||
+		die "jobs are missing"
+	limit "ringfs submit of $N_NOTED jobs with notes of 100 bytes" \
+		"$(median noted)" s "<=2"
+}
+
+# The command says that the keys exist, and its status may say so, too.
+resubmit() { # QUEUE
+	submit_to "$1" - 2>/dev/null || true
+}
+
+submit_again() {
+	local i
+	seq -f 'k%.0f' "$N_AGAIN" >"$D/in"
+	for ((i = 0; i < TURNS; i++)); do
+		make_queue "again$i"
+		timed first submit_to "again$i" - <"$D/in"
+		timed again resubmit "again$i" <"$D/in"
+	done
+	versus "$N_AGAIN names that exist are submitted again" again first s \
+		"the first time" "<=2"
+}
+
+by_work() { # PREFIX: the queue remembers the names of earlier turns
+	sed "s/^/$1/" | submit_to true - && ringfs wait -m "$(mnt "$FOLLOWER")" -Q true
+}
+
+# Sample the commands per second.
+run_all() { # NAME N COMMAND...
+	seq "$2" >"$D/in"
+	local begin=${EPOCHREALTIME/./}
+	must "${@:3}" <"$D/in" >/dev/null
+	sample "$1" "$(quotient "$2" "$(seconds_since "$begin")")"
+}
+
+# GNU parallel gets fewer commands, to save time.
+run_true() {
+	local i k crew=() UNLIKE="xargs and parallel run on one machine, and store nothing"
+	make_queue true
+	for k in 0 1 2; do
+		spawn "$RINGFS_BIN" work -j 4 -m "${QUEUE[k]%/queues/*}" -Q true \
+			-- /bin/true 2>>"$D/log/work"
+		crew+=($!)
+	done
+	for ((i = 0; i < TURNS; i += 2)); do
+		run_all work "$N_TRUE" by_work "$i-"
+		run_all xargs "$N_TRUE" xargs -n 1 -P 12 /bin/true
+		run_all map "$N_TRUE" ringfs map -m "$(mnt "$FOLLOWER")" -Q "map$i" -j 12 \
+			-- /bin/true
+		run_all parallel $((N_TRUE / 6)) env PARALLEL_HOME="$D" parallel -j 12 /bin/true
+	done
+	kill "${crew[@]}"
+	wait "${crew[@]}"
+	versus "ringfs work runs true, 12 at a time, and keeps the output" work xargs /s \
+		xargs ">=0.8"
+	versus "ringfs map does the same, on one node" map xargs /s xargs ">=0.8"
+	versus "ringfs map, and GNU parallel" map parallel /s parallel
+}
+
+# Four workers are busy with jobs of 10 ms. The time includes the start of `ringfs
+# submit` and that of the job's shell.
+urgent() {
+	local i worker begin started fifo
+	mkfifo "$D/started"
+	exec {fifo}<>"$D/started"
+	seq -f 'k%.0f' "$N_BEHIND" | must submit_to urgent -
+	# shellcheck disable=SC2016 # the inner shell's
+	spawn "$RINGFS_BIN" work -j 4 -m "$(mnt "$LEADER")" -Q urgent -- bash -c \
+		'[[ $1 == k* ]] && exec sleep 0.01; echo "${EPOCHREALTIME/./}" >"$0"' \
+		"$D/started" 2>>"$D/log/work"
+	worker=$!
+	must wait_for 10 grep -qx 4 "$(mnt "$LEADER")/queues/urgent/status/running"
+	for ((i = 0; i < 20; i++)); do
+		begin=${EPOCHREALTIME/./}
+		must submit_to urgent --priority 1 "urgent$i"
+		read -rt 10 started <&"$fifo" || die "the urgent job does not start"
+		sample urgent "$(quotient $((started - begin)) 1000)"
+	done
+	exec {fifo}>&-
+	kill "$worker"
+	wait "$worker"
+	limit "an urgent job behind $N_BEHIND starts, longest of 20" \
+		"$(samples urgent | quantile 100 | xargs printf %.1f)" ms "<=100"
+}
+
+# Measure the processor time of all nodes from when all have the keys until their
+# heralds rest, and for a second at least. The goal allows for a snapshot.
+unwatched() { # WHERE [OPTION...]
+	local id before
+	seq -f 'k%.0f' "$N_UNWATCHED" |
+		must ringfs submit -m "$(mnt "$LEADER")" "${@:2}" -
+	for id in n1 n2 n3; do must sync "$(mnt $id)"; done
+	before=$(cpu_us)
+	sleep 1
+	heralds_rest
+	limit "processor time after $N_UNWATCHED submissions $1, which nobody watches" \
+		"$(quotient $(($(cpu_us) - before)) 1000000)" s "<=0.5"
+}
+
+commands() {
+	start_ring 3
+	run_true
+	submit_again
+	urgent
+	unwatched "to a queue" -Q unwatched
+	unwatched "at the top"
+	submit_noted
+	stop_ring
+}

@@ -1,0 +1,571 @@
+/* SPDX-License-Identifier: MIT */
+/* Many callers of a job queue. It is one client for ringfs, NATS JetStream and
+ * beanstalkd, so that all pay the same for it: a caller is a thread with a
+ * connection of its own, has one job at a time, and waits for each answer. A job
+ * has a note of 100 bytes.
+ *
+ *   crowd FORM CALLERS SECONDS N TARGET...
+ *      prints jobs per second, their number, and the median time of one in
+ *      microseconds. It ends after SECONDS or N jobs. The callers share the
+ *      targets.
+ *   crowd wake FORM WORKERS N FROM TO
+ *      prints the median and the 99th percentile of the microseconds from a
+ *      submission by FORM in FROM until one of the idle WORKERS in TO has it.
+ *   crowd stream TARGET
+ *      makes the stream of NATS, with three replicas, and its consumer.
+ *
+ *   producers  workers   TARGET
+ *   file       next      a queue's directory; DIR*N is DIR0, DIR1 ... in turn
+ *   record     session   a queue's directory, whose ctl is used
+ *   publish    pull      NATS: ADDR:PORT, or ADDR:PORT@NETNS
+ *   put        reserve   beanstalkd: ADDR:PORT
+ *
+ * Except with `next`, a worker reports a job and asks for another in one write,
+ * and waits for both answers. */
+#include <arpa/inet.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <netinet/tcp.h>
+#include <pthread.h>
+#include <sched.h>
+#include <semaphore.h>
+#include <stdarg.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/xattr.h>
+#include <time.h>
+#include <unistd.h>
+
+#define TEN  "0123456789"
+#define NOTE TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN
+
+enum {
+	LINE_BYTES = 4096,
+	TIMES_MAX = 1 << 16, /* jobs whose time is kept */
+	PATIENCE_S = 30,     /* after which a missing answer ends the program */
+};
+
+struct caller {
+	const struct form *form;
+	const char *target;
+	size_t number;
+	pthread_t thread;
+	int fd;
+	FILE *in;
+	char line[LINE_BYTES];
+	char job[256]; /* what names the job that a worker has; or empty */
+};
+
+struct form {
+	const char *name;
+	void (*connect)(struct caller *c); /* or NULL */
+	/* Submit or take the job with this number. A worker finishes the one
+	 * that it has; with LAST, it only does that. */
+	void (*step)(struct caller *c, size_t job);
+};
+
+#define LAST SIZE_MAX
+
+static int run_id; /* makes names and inboxes unique */
+static size_t n_jobs;
+static double deadline, times[TIMES_MAX];
+static atomic_size_t n_begun;
+static pthread_barrier_t start;
+
+static _Noreturn void die(const char *what)
+{
+	fprintf(stderr, "crowd: %s: %s\n", what,
+		errno != 0 ? strerror(errno) : "not expected");
+	_exit(1);
+}
+
+static void expect(bool is_right, const char *answer)
+{
+	errno = 0;
+	if (!is_right)
+		die(answer);
+}
+
+static double now(void)
+{
+	struct timespec ts;
+
+	clock_gettime(CLOCK_MONOTONIC, &ts);
+	return (double)ts.tv_sec + (double)ts.tv_nsec / 1e9;
+}
+
+static bool begins(const char *text, const char *prefix)
+{
+	return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+static void __attribute__((format(printf, 2, 3)))
+say(const struct caller *c, const char *format, ...)
+{
+	char text[LINE_BYTES];
+	va_list args;
+
+	va_start(args, format);
+	int n = vsnprintf(text, sizeof(text), format, args);
+	va_end(args);
+	if (n > 0 && write(c->fd, text, (size_t)n) != n)
+		die(c->target);
+}
+
+/* Read up to one of the bytes in ends, into c->line. Returns that byte. */
+static int read_until(struct caller *c, const char *ends)
+{
+	for (size_t n = 0; n < sizeof(c->line); n++) {
+		int byte = getc_unlocked(c->in);
+
+		if (byte == EOF)
+			break;
+		c->line[n] = (char)byte;
+		if (byte == '\0' || byte == ends[0] || byte == ends[1]) {
+			c->line[n] = '\0';
+			return byte;
+		}
+	}
+	die(c->target);
+}
+
+static void read_bytes(struct caller *c, size_t n)
+{
+	if (n >= sizeof(c->line) || fread_unlocked(c->line, 1, n, c->in) != n)
+		die(c->target);
+	c->line[n] = '\0';
+}
+
+static void keep_job(struct caller *c, const char *text, size_t n)
+{
+	snprintf(c->job, sizeof(c->job), "%.*s", (int)n, text);
+}
+
+static void attach(struct caller *c, int fd)
+{
+	c->fd = fd;
+	c->in = fd >= 0 ? fdopen(fd, "r") : NULL;
+	if (c->in == NULL)
+		die(c->target);
+}
+
+/* ---- ringfs ---- */
+
+static void path_of(const struct caller *c, size_t job, const char *entry,
+		    char path[PATH_MAX])
+{
+	const char *star = strrchr(c->target, '*');
+
+	if (star == NULL)
+		snprintf(path, PATH_MAX, "%s/%s", c->target, entry);
+	else
+		snprintf(path, PATH_MAX, "%.*s%zu/%s", (int)(star - c->target),
+			 c->target, job % strtoul(star + 1, NULL, 10), entry);
+}
+
+static void submit_file(struct caller *c, size_t job)
+{
+	char entry[64], path[PATH_MAX];
+
+	if (job == LAST)
+		return;
+	snprintf(entry, sizeof(entry), "submit/%08x-%08zx", run_id, job);
+	path_of(c, job, entry, path);
+	int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+
+	if (fd < 0 || write(fd, NOTE, strlen(NOTE)) < 0 || close(fd) != 0)
+		die(path);
+}
+
+static void take_next(struct caller *c, size_t job)
+{
+	char entry[512] = "owned/", path[PATH_MAX];
+
+	if (job == LAST)
+		return;
+	path_of(c, job, "next", path);
+	int fd = open(path, O_RDWR | O_CLOEXEC);
+
+	if (fd < 0 || read(fd, c->line, sizeof(c->line)) < 0 ||
+	    fgetxattr(fd, "user.ring.key", entry + strlen(entry), 256) < 0)
+		die(path);
+	path_of(c, job, entry, path);
+	if (unlink(path) != 0 || close(fd) != 0)
+		die(path);
+}
+
+static void open_ctl(struct caller *c)
+{
+	char path[PATH_MAX];
+
+	path_of(c, 0, "ctl", path);
+	attach(c, open(path, O_RDWR | O_CLOEXEC));
+}
+
+static void submit_record(struct caller *c, size_t job)
+{
+	if (job == LAST)
+		return;
+	say(c, "records\nsubmit key=17:%08x-%08zx note=100:" NOTE "\n", run_id,
+	    job);
+	read_until(c, "\n");
+	expect(begins(c->line, "ok "), c->line);
+}
+
+static void open_session(struct caller *c)
+{
+	open_ctl(c);
+	say(c, "worker\n");
+}
+
+/* Read a record of a session. Returns whether it answers `want` or `finish`. */
+static bool read_record(struct caller *c)
+{
+	int end = read_until(c, " \n");
+	bool is_key = strcmp(c->line, "key") == 0;
+	bool is_done = strcmp(c->line, "done") == 0;
+
+	expect(is_key || is_done || strcmp(c->line, "policy") == 0, c->line);
+	for (; end == ' '; end = getc_unlocked(c->in)) {
+		read_until(c, "=");
+		bool is_token = strcmp(c->line, "token") == 0;
+		bool is_errno = strcmp(c->line, "errno") == 0;
+
+		read_until(c, ":");
+		read_bytes(c, strtoul(c->line, NULL, 10));
+		if (is_key && is_token)
+			keep_job(c, c->line, strlen(c->line));
+		expect(!is_errno || strcmp(c->line, "0") == 0, "finish");
+	}
+	return is_key || is_done;
+}
+
+static int n_answers(const struct caller *c, size_t job)
+{
+	return (c->job[0] != '\0') + (job != LAST);
+}
+
+static void take_session(struct caller *c, size_t job)
+{
+	const char *want = job != LAST ? "want n=1:1\n" : "";
+
+	if (c->job[0] != '\0')
+		say(c, "finish token=%zu:%s\n%s", strlen(c->job), c->job, want);
+	else
+		say(c, "%s", want);
+	for (int n = n_answers(c, job); n > 0;)
+		n -= read_record(c);
+}
+
+/* ---- NATS and beanstalkd ---- */
+
+static void dial(struct caller *c)
+{
+	const char *netns = strchr(c->target, '@');
+	const char *port = strchr(c->target, ':');
+	struct sockaddr_in to = {.sin_family = AF_INET};
+	const int on = 1;
+
+	expect(port != NULL, c->target);
+	keep_job(c, c->target, (size_t)(port - c->target));
+	expect(inet_pton(AF_INET, c->job, &to.sin_addr) == 1, c->target);
+	c->job[0] = '\0';
+	to.sin_port = htons((uint16_t)strtoul(port + 1, NULL, 10));
+	if (netns != NULL &&
+	    setns(open(netns + 1, O_RDONLY | O_CLOEXEC), CLONE_NEWNET) != 0)
+		die(netns + 1);
+	attach(c, socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+	if (setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)) != 0 ||
+	    connect(c->fd, (struct sockaddr *)&to, sizeof(to)) != 0)
+		die(c->target);
+}
+
+#define INBOX "in.%x.%zu"
+
+static void dial_nats(struct caller *c)
+{
+	dial(c);
+	say(c, "CONNECT {\"verbose\":false}\r\nSUB " INBOX " 1\r\nPING\r\n",
+	    run_id, c->number);
+	do
+		read_until(c, "\n");
+	while (!begins(c->line, "PONG"));
+}
+
+/* Read the next message into c->line. A job has a subject for its
+ * acknowledgement, which is kept. */
+static void read_message(struct caller *c)
+{
+	for (read_until(c, "\n"); !begins(c->line, "MSG ");
+	     read_until(c, "\n")) {
+		expect(!begins(c->line, "-ERR"), c->line);
+		if (begins(c->line, "PING"))
+			say(c, "PONG\r\n");
+	}
+	const char *ack = strstr(c->line, "$JS.ACK.");
+
+	if (ack != NULL)
+		keep_job(c, ack, strcspn(ack, " "));
+	read_bytes(c, strtoul(strrchr(c->line, ' '), NULL, 10) + 2);
+	expect(strstr(c->line, "\"error\"") == NULL, c->line);
+}
+
+static void request(struct caller *c, const char *subject, const char *body)
+{
+	say(c, "PUB %s " INBOX " %zu\r\n%s\r\n", subject, run_id, c->number,
+	    strlen(body), body);
+	read_message(c);
+}
+
+static void publish(struct caller *c, size_t job)
+{
+	if (job != LAST)
+		request(c, "jobs", NOTE);
+}
+
+static void pull(struct caller *c, size_t job)
+{
+	char next[128] = "";
+
+	if (job != LAST)
+		snprintf(next, sizeof(next),
+			 "PUB $JS.API.CONSUMER.MSG.NEXT.jobs.crew " INBOX
+			 " 1\r\n1\r\n",
+			 run_id, c->number);
+	if (c->job[0] != '\0')
+		say(c, "PUB %s " INBOX " 0\r\n\r\n%s", c->job, run_id,
+		    c->number, next);
+	else
+		say(c, "%s", next);
+	for (int n = n_answers(c, job); n > 0; n--)
+		read_message(c);
+}
+
+/* A server that does not know a leader yet gives no answer. */
+static void make_stream(const char *target)
+{
+	struct caller c = {.target = target};
+
+	alarm(2);
+	dial_nats(&c);
+	request(&c, "$JS.API.STREAM.CREATE.jobs",
+		"{\"name\":\"jobs\",\"subjects\":[\"jobs\"],\"num_replicas\":3,"
+		"\"retention\":\"workqueue\",\"storage\":\"file\"}");
+	request(&c, "$JS.API.CONSUMER.DURABLE.CREATE.jobs.crew",
+		"{\"stream_name\":\"jobs\",\"config\":{\"durable_name\":"
+		"\"crew\",\"ack_policy\":\"explicit\"}}");
+}
+
+static void put(struct caller *c, size_t job)
+{
+	if (job == LAST)
+		return;
+	say(c, "put 0 0 60 100\r\n" NOTE "\r\n");
+	read_until(c, "\n");
+	expect(begins(c->line, "INSERTED "), c->line);
+}
+
+static void reserve(struct caller *c, size_t job)
+{
+	const char *next = job != LAST ? "reserve\r\n" : "";
+
+	if (c->job[0] != '\0')
+		say(c, "delete %s\r\n%s", c->job, next);
+	else
+		say(c, "%s", next);
+	for (int n = n_answers(c, job); n > 0; n--) {
+		read_until(c, "\n");
+		if (begins(c->line, "DELETED"))
+			continue;
+		expect(begins(c->line, "RESERVED "), c->line);
+		const char *id = strchr(c->line, ' ') + 1;
+
+		keep_job(c, id, strcspn(id, " "));
+		read_bytes(c, strlen(NOTE) + 2);
+	}
+}
+
+/* ---- Measuring ---- */
+
+static const struct form *form_named(const char *name)
+{
+	static const struct form forms[] = {
+		{"file", NULL, submit_file},
+		{"next", NULL, take_next},
+		{"record", open_ctl, submit_record},
+		{"session", open_session, take_session},
+		{"publish", dial_nats, publish},
+		{"pull", dial_nats, pull},
+		{"put", dial, put},
+		{"reserve", dial, reserve},
+	};
+
+	for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++)
+		if (strcmp(forms[i].name, name) == 0)
+			return &forms[i];
+	errno = EINVAL;
+	die(name);
+}
+
+static int by_time(const void *a, const void *b)
+{
+	return (*(const double *)a > *(const double *)b) -
+	       (*(const double *)a < *(const double *)b);
+}
+
+static double percentile_us(size_t n, size_t percent)
+{
+	n = n < TIMES_MAX ? n : TIMES_MAX;
+	qsort(times, n, sizeof(*times), by_time);
+	return times[n * percent / 100] * 1e6;
+}
+
+static void *call(void *data)
+{
+	struct caller *c = data;
+
+	if (c->form->connect != NULL)
+		c->form->connect(c);
+	pthread_barrier_wait(&start); /* all are connected */
+	pthread_barrier_wait(&start); /* the deadline is set */
+	for (double begin = now(); begin < deadline;) {
+		size_t job = n_begun++;
+
+		if (job >= n_jobs)
+			break;
+		c->form->step(c, job);
+		double end = now();
+
+		if (job < TIMES_MAX)
+			times[job] = end - begin;
+		begin = end;
+	}
+	c->form->step(c, LAST);
+	return NULL;
+}
+
+/* Start n threads, and return when all are connected. targets ends with NULL. */
+static struct caller *gather(size_t n, const struct form *form, char **targets,
+			     void *(*run)(void *))
+{
+	struct caller *callers = calloc(n, sizeof(*callers));
+	char **target = targets;
+
+	if (callers == NULL ||
+	    pthread_barrier_init(&start, NULL, (unsigned)n + 1) != 0)
+		die("callers");
+	for (size_t i = 0; i < n; i++) {
+		callers[i].form = form;
+		callers[i].number = i;
+		callers[i].target = *target;
+		target = target[1] != NULL ? target + 1 : targets;
+		errno = pthread_create(&callers[i].thread, NULL, run,
+				       &callers[i]);
+		if (errno != 0)
+			die("thread");
+	}
+	pthread_barrier_wait(&start);
+	return callers;
+}
+
+static void measure_rate(const struct form *form, size_t n_callers,
+			 double seconds, char **targets)
+{
+	alarm((unsigned)seconds + PATIENCE_S);
+	struct caller *callers = gather(n_callers, form, targets, call);
+	double begin = now();
+
+	deadline = begin + seconds;
+	pthread_barrier_wait(&start);
+	for (size_t i = 0; i < n_callers; i++)
+		pthread_join(callers[i].thread, NULL);
+	size_t n = n_begun < n_jobs ? n_begun : n_jobs;
+	double rate = (double)n / (now() - begin);
+
+	printf("%.0f %zu %.0f\n", rate, n, percentile_us(n, 50));
+	free(callers);
+}
+
+static sem_t woken;
+static double woken_at;
+
+static void *wait_for_jobs(void *data)
+{
+	struct caller *c = data;
+
+	open_session(c);
+	say(c, "want n=1:1\n");
+	pthread_barrier_wait(&start);
+	for (;;) {
+		c->job[0] = '\0';
+		while (c->job[0] == '\0')
+			read_record(c);
+		woken_at = now();
+		say(c, "finish token=%zu:%s\nwant n=1:1\n", strlen(c->job),
+		    c->job);
+		read_record(c);
+		sem_post(&woken);
+	}
+	return NULL;
+}
+
+static void measure_waking(const struct form *form, size_t n_workers,
+			   char **targets)
+{
+	/* All nodes apply the finish of a job before the next one comes. */
+	const struct timespec pause = {.tv_nsec = 1000000};
+	struct caller producer = {.target = targets[0]};
+	static struct caller *workers; /* they run until the end */
+
+	alarm(PATIENCE_S);
+	sem_init(&woken, 0, 0);
+	workers = gather(n_workers, NULL, targets + 1, wait_for_jobs);
+	(void)workers;
+	if (form->connect != NULL)
+		form->connect(&producer);
+	for (size_t job = 0; job < n_jobs; job++) {
+		nanosleep(&pause, NULL);
+		double begin = now();
+
+		form->step(&producer, job);
+		sem_wait(&woken);
+		times[job % TIMES_MAX] = woken_at - begin;
+	}
+	printf("%.0f %.0f\n", percentile_us(n_jobs, 50),
+	       percentile_us(n_jobs, 99));
+	fflush(stdout);
+	_exit(0); /* exit() would wait for the streams that the workers read */
+}
+
+static size_t count(const char *text)
+{
+	size_t n = strtoul(text, NULL, 10);
+
+	expect(n > 0, text);
+	return n;
+}
+
+int main(int argc, char **argv)
+{
+	run_id = (int)((long long)(now() * 1e3) & INT_MAX);
+	if (argc == 3 && strcmp(argv[1], "stream") == 0) {
+		make_stream(argv[2]);
+	} else if (argc == 7 && strcmp(argv[1], "wake") == 0) {
+		n_jobs = count(argv[4]);
+		measure_waking(form_named(argv[2]), count(argv[3]), argv + 5);
+	} else if (argc >= 6) {
+		n_jobs = count(argv[4]);
+		measure_rate(form_named(argv[1]), count(argv[2]),
+			     strtod(argv[3], NULL), argv + 5);
+	} else {
+		fprintf(stderr, "crowd: see the head of tests/bench/crowd.c\n");
+		return 64;
+	}
+	return 0;
+}
