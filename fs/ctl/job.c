@@ -13,11 +13,14 @@
 
 #include <utlist.h>
 
+/* The load of a full part. That of the smallest one is 1. */
+#define FULL_LOAD 256
+
 /* A user with jobs. */
 struct sender {
 	struct tree *tree;
 	uid_t uid;
-	size_t n_parts;	  /* parts under way */
+	size_t load;	  /* of the parts under way */
 	struct job *jobs; /* jobs with more to send, the next one first */
 	bool is_serving;
 	UT_hash_handle hh;
@@ -310,7 +313,7 @@ static void free_if_idle(struct sender *s)
 {
 	struct sender **all = (struct sender **)tree_data(s->tree, TREE_CTL);
 
-	if (s->n_parts > 0 || s->jobs != NULL || s->is_serving)
+	if (s->load > 0 || s->jobs != NULL || s->is_serving)
 		return;
 	HASH_DEL(*all, s);
 	free(s);
@@ -345,7 +348,19 @@ static bool may_send(const struct job *job)
 		if (job->parts[i].ops != NULL &&
 		    (force || job->parts[i].items[0].verb == BATCH_FORCE))
 			return false;
-	return true;
+	return job->n_open < N_PARTS;
+}
+
+static size_t load_of(const struct job_part *p, size_t n_ops)
+{
+	size_t n_bytes = 0;
+
+	for (size_t i = 0; i < p->n_items; i++)
+		n_bytes += p->items[i].fields.len;
+	size_t by_ops = n_ops * FULL_LOAD / RING_OPS_MAX;
+	size_t by_bytes = n_bytes * FULL_LOAD / BATCH_PART_BYTES;
+
+	return least(1 + (by_ops > by_bytes ? by_ops : by_bytes), FULL_LOAD);
 }
 
 static void send_next(struct job *job)
@@ -361,7 +376,8 @@ static void send_next(struct job *job)
 	job->n_sent += p->n_items;
 	if (part_send(p)) {
 		job->n_open++;
-		job->sender->n_parts++;
+		p->load = load_of(p, n_ops);
+		job->sender->load += p->load;
 	}
 	DL_DELETE(job->sender->jobs, job);
 	job->has_more = job->n_sent < job->n_items;
@@ -376,7 +392,7 @@ static void serve(struct sender *s)
 	if (s->is_serving)
 		return;
 	s->is_serving = true;
-	while (s->n_parts < N_PARTS) {
+	while (s->load + FULL_LOAD <= (size_t)N_PARTS * FULL_LOAD) {
 		struct job *job = s->jobs;
 
 		while (job != NULL && !may_send(job))
@@ -396,12 +412,13 @@ static void on_part(struct ring_request *request)
 	struct job_part *p = request->data;
 	struct job *job = p->job;
 	struct sender *s = job->sender;
+	size_t load = p->load;
 
 	part_settle(p);
 	job->n_open--;
 	if (is_over(job))
 		end(job);
-	s->n_parts--; /* only now, or s could have been freed */
+	s->load -= load; /* only now, or s could have been freed */
 	serve(s);
 }
 

@@ -2,9 +2,10 @@
 /* Jobs: a batch of ctl is submitted to the ring in parts, each of them one
  * commit, so that others are served in between.
  *
- * A user has at most N_PARTS parts under way; if the user has several jobs,
- * they take turns. So a caller with a single key waits for no more than N_PARTS
- * parts of each other user. The result of a part is recorded in each of its
+ * A user has at most N_PARTS full parts under way, or as much in smaller ones;
+ * if the user has several jobs, they take turns. So a caller with a single key
+ * waits for no more than N_PARTS full parts of each other user, and many small
+ * batches share a commit. The result of a part is recorded in each of its
  * items. After a failure the next part is sent all the same, because it
  * concerns other names. Thread: the loop. */
 #ifndef FS_CTL_JOB_H
@@ -21,11 +22,12 @@ struct job_part {
 	struct job *job;
 	struct batch_item *items;
 	size_t n_items;
+	size_t load;	     /* what it counts for in its user's limit */
 	struct ring_op *ops; /* NULL: not under way */
 	struct ring_request request;
 };
 
-/* Parts that a user may have under way: while one is applied, the next is being
+/* Full parts that a user may have under way: while one is applied, the next is being
  * written to disk. */
 enum {
 	N_PARTS = 2
