@@ -103,12 +103,10 @@ static void add_progress(struct cli_table *t, const json_t *queue, double rate)
 	long long left = nodes_number(queue, "waiting") + running;
 	struct text cell = {0};
 
-	text_puts(&cell, nodes_word(queue, "state"));
 	if (json_object_get(queue, "shards") != NULL) {
-		text_printf(&cell, ", %lld of %lld run", running,
-			    keys_of(queue));
-	} else if (done + keys_of(queue) > 0) {
-		text_printf(&cell, ", %lld of %lld done", done,
+		text_printf(&cell, "%lld of %lld run", running, keys_of(queue));
+	} else {
+		text_printf(&cell, "%lld of %lld done", done,
 			    done + keys_of(queue));
 		if (running > 0)
 			progress_put_left(left, rate, &cell);
@@ -123,6 +121,7 @@ static void add_queue(struct cli_table *t, const json_t *queue)
 	char time[DURATION_TEXT_SIZE];
 
 	cli_table_add(t, nodes_word(queue, "name"));
+	cli_table_add(t, nodes_word(queue, "state"));
 	for (size_t i = 0; i < N_STATES; i++)
 		cli_table_printf(t, "%lld", nodes_number(queue, states[i]));
 	cli_table_add(t, duration_round((double)nodes_number(queue, "oldest_s"),
@@ -136,10 +135,10 @@ static void add_queue(struct cli_table *t, const json_t *queue)
 void overview_put_queues(const json_t *document, size_t most, struct text *out)
 {
 	static const char *const titles[] = {
-		"QUEUE",  "WAITING", "DELAYED", "BLOCKED", "RUNNING",
-		"PARKED", "OLDEST",  "RATE",	"WORKERS", "STATE"};
+		"QUEUE",  "STATE",  "WAITING", "DELAYED", "BLOCKED", "RUNNING",
+		"PARKED", "OLDEST", "RATE",    "WORKERS", "PROGRESS"};
 	const json_t *queues = json_object_get(document, "queues");
-	struct cli_table t = {.n_columns = 10, .left = 1U | 1U << 9};
+	struct cli_table t = {.n_columns = 11, .left = 3U | 1U << 10};
 	struct row *rows = choose(queues, most, keys_of);
 	size_t n = json_array_size(queues);
 

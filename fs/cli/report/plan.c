@@ -286,9 +286,10 @@ static void change_spread(struct spread *s, const char *text, bool is_new)
 	if (i < s->n) {
 		s->nodes[i].weight = weight;
 		s->nodes[i].is_draining = weight == 0;
-		if (weight == 0)
-			s->nodes[i].capacity = 0;
 	}
+	if (i < s->n && weight == 0)
+		s->nodes[i].capacity = s->nodes[i].n_held =
+			s->nodes[i].n_releasing = 0;
 	free(name);
 }
 
@@ -326,22 +327,25 @@ static void plan_queue(const json_t *document, const json_t *queue,
 		       char **changes, int n_changes, json_t *rows)
 {
 	const json_t *shards = json_object_get(queue, "shards");
+	const json_t *nodes = json_object_get(shards, "nodes");
 	const char *name = nodes_word(queue, "name");
 	json_int_t left = nodes_number(shards, "count");
 	struct spread s;
 
-	read_spread(&s, json_object_get(shards, "nodes"), n_changes);
+	read_spread(&s, nodes, n_changes);
 	for (int i = 0; i < n_changes; i++)
 		change_spread(&s, changes[i],
 			      is_new_node(document, changes[i]));
 	ring_apportion(s.nodes, s.n, (uint32_t)left);
 	for (size_t i = 0; i < s.n; i++) {
 		const struct ring_shard_node *n = &s.nodes[i];
+		const json_t *now = json_array_get(nodes, i); /* NULL: new */
 
 		json_array_append_new(
 			rows, json_pack("{s:s, s:s, s:I, s:I, s:s}", "queue",
 					name, "node", s.names[i], "now",
-					(json_int_t)n->n_held + n->n_releasing,
+					nodes_number(now, "held") +
+						nodes_number(now, "moving"),
 					"then", (json_int_t)n->share, "why",
 					why_of(n)));
 		left -= n->share;

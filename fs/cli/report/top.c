@@ -86,12 +86,24 @@ static const char *const events[] = {"claims", "submits", "finishes",
 
 #define N_EVENTS (sizeof(events) / sizeof(events[0]))
 
+/* Does all work go through queues? Then the events are just zeros. */
+static bool is_top_unused(const json_t *document)
+{
+	for (size_t i = 0; i < N_EVENTS; i++)
+		if (nodes_number(json_object_get(document, "events"),
+				 events[i]) > 0)
+			return false;
+	return json_array_size(json_object_get(document, "queues")) > 0;
+}
+
 static void put_events(const struct readings *r, struct text *out)
 {
 	struct cli_table t = {.n_columns = N_EVENTS + 1, .left = 1};
 	const json_t *now = json_object_get(r->now, "events");
 	const json_t *before = json_object_get(r->before, "events");
 
+	if (is_top_unused(r->now))
+		return;
 	cli_table_add(&t, "EVENTS");
 	for (size_t i = 0; i < N_EVENTS; i++)
 		cli_table_add(&t, events[i]);
