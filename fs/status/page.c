@@ -429,7 +429,7 @@ static const char head[] =
 	":root{--line:#444;--dim:#aaa;--tile:#2a2a2a;\n"
 	"--good:#7bd694;--bad:#ff9d94}}\n"
 	"body{font:15px/1.45 system-ui,sans-serif;\n"
-	"max-width:68em;margin:0 auto;padding:1em}\n"
+	"max-width:74em;margin:0 auto;padding:1em}\n"
 	"h1{font-size:1.5em;margin:0}h2{font-size:1.1em;margin:1.6em 0 .4em}\n"
 	"p{margin:.2em 0 1em}\n"
 	"small,th,.soft{color:var(--dim);font-weight:normal}\n"
@@ -449,29 +449,35 @@ static const char head[] =
 	"td:last-child{width:99%;min-width:8em;padding-right:0}\n"
 	":is(.keys,.failed) td:first-child{min-width:22em}\n"
 	".queues :is(td,th):not(:last-child){padding-right:1em}\n"
-	"progress{width:5em;margin-right:.3em;accent-color:var(--good)}\n"
+	"progress{width:4em;margin-right:.3em;accent-color:var(--good)}\n"
 	".n{text-align:right;font-variant-numeric:tabular-nums}\n"
 	"i{display:inline-block;width:.7em;height:.7em;margin-right:.6em;\n"
 	"border-radius:.2em}\n"
 	"svg{float:right;width:9em;margin:1.6em 0 0 2em}\n"
 	"ol{list-style:none;padding:0;font:13px/1.5 ui-monospace,monospace}\n"
 	/* On a phone, each row becomes a card of labelled cells. */
-	"@media(max-width:56em){ul{grid-template-columns:repeat(3,1fr)}\n"
+	"@media(max-width:64em){ul{grid-template-columns:repeat(3,1fr)}\n"
 	"ul li{padding:.5em}ul b{font-size:1.3em}\n"
 	"svg{float:none;display:block;margin:1em auto}\n"
 	"table,tbody{display:block}\n"
 	"tr{display:flex;flex-wrap:wrap;gap:.1em 1em;padding:.5em 0;\n"
 	"border-top:1px solid var(--line)}\n"
-	"tr:first-child,td:empty{display:none}\n"
-	"body div tr td:nth-child(n){border:0;padding:0!important;width:auto;\n"
-	"min-width:0;text-align:left;white-space:normal;overflow-wrap:anywhere}"
-	"\n"
+	"tr:first-child,td:empty{display:none!important}\n"
+	"td{border:0;white-space:normal;overflow-wrap:anywhere;\n"
+	"padding:0!important;width:auto!important;min-width:0!important}\n"
 	"td:first-child{font-weight:600}\n"
-	"td[data-label]::before{content:attr(data-label) ' "
-	"';color:var(--dim)}\n"
+	"td[data-label]::before{color:var(--dim);\n"
+	"content:attr(data-label) ' '}\n"
 	":is(.keys,.failed,.elections) td:first-child,\n"
-	":is(.failed,.queues,.shards) td:last-child{flex-basis:100%}\n"
-	":is(.queues,.nodes) td:nth-child(2){flex:1 0 50%}}\n"
+	".failed td:last-child{flex-basis:100%}\n"
+	":is(.queues,.nodes,.shards) tr{display:grid;gap:.2em .5em;\n"
+	"grid-template-columns:repeat(4,1fr)}\n"
+	":is(.queues,.nodes,.shards) .n{text-align:left}\n"
+	":is(.queues,.nodes,.shards) td::before{display:block;font-size:.8em}\n"
+	":is(.queues,.nodes) td:nth-child(-n+2){grid-column:span 2}\n"
+	".nodes td:last-child{grid-column:span 3}\n"
+	".queues :is(.soft:first-child,td:last-child),\n"
+	".shards :is(td:first-child,td:last-child){grid-column:1/-1}}\n"
 	"</style>\n";
 
 void facts_page(const struct facts *f, struct text *out)
@@ -483,10 +489,10 @@ void facts_page(const struct facts *f, struct text *out)
 	put_page_head(f, out);
 	put_tiles(f, out);
 	put_queue_table(f, out);
-	put_node_table(f, out);
-	put_shard_tables(f, out);
 	put_key_table(f, out, "Parked", &f->failed);
 	put_key_table(f, out, "Failed, to be tried again", &f->retrying);
+	put_node_table(f, out);
+	put_shard_tables(f, out);
 	put_key_table(f, out, "Running", &f->worked_on);
 	put_key_table(f, out, "Waiting at the top level", &f->waiting);
 	put_elections(f, out);
