@@ -207,7 +207,7 @@ SIMULATED='^load \.\./swim|^SIM='
 real_files() {
 	local several='^load \.\./(hosts|cluster)|^# Several nodes' files
 	mapfile -t files < <(grep -LE "$SIMULATED" tests/*/*.bats |
-		grep -vE '^tests/(compat|guards)/' | xargs ls -S)
+		grep -vE '^tests/(compat/|guards/|status/page)' | xargs ls -S)
 	grep -lE "$several" "${files[@]}"
 	grep -LE "$several" "${files[@]}"
 }
@@ -230,6 +230,10 @@ simulation() { # FOLDER
 
 guards() {
 	printf '%s\n' tests/guards/*.bats | shell_tests build "$CPUS"
+}
+
+page() {
+	echo tests/status/page.bats | shell_tests build 1
 }
 
 # ---- Stages ----
@@ -256,7 +260,7 @@ stage_check() {
 # With sanitizers, run only the tests of the tree and one cluster: the protocols
 # are covered by the unit tests, which also run with sanitizers.
 sanitized() {
-	local some='/(fs/([^s]|s[^t]).*|gossip/(events|model|requests)|ring/cluster)\.bats$'
+	local some='/(fs/([^s]|s[^t]).*|gossip/(events|model|requests)|ring/cluster|status/overview)\.bats$'
 	export ASAN_OPTIONS=detect_leaks=1 UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1
 	{
 		part "build unit sanitized" one idle build_with address,undefined build/san unit &&
@@ -291,6 +295,7 @@ stage_rest() {
 	(broken_clusters) &
 	{
 		part "guards" tap guards
+		part "page" tap page
 		part "compat" tap tests/compat/run.bash short
 	} &
 	part "build sanitized" one idle build_with address,undefined build/san all tools

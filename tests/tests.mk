@@ -48,6 +48,7 @@ check:
 	@tests/run.bash check
 check-all:
 	@fs/packaging/deps test
+	@fs/packaging/deps browser
 	@tests/run.bash check rest
 coverage:
 	@fs/packaging/deps test
