@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 # A cluster with work in every state, for the tests of what one looks at. Load this
 # file after helper.bash.
-# shellcheck shell=bash disable=SC2016 # inner shells have their own variables
+# shellcheck shell=bash disable=SC2016,SC2154 # inner shells and bats have their own
 
 local_setup() {
 	need fuse jq
