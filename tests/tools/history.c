@@ -671,7 +671,11 @@ static int last(void)
 		for (unsigned d = 0; d < 3; d++) {
 			path_of(dirs[d], key, path);
 			op = begin(&w, "shown", key);
-			snprintf(op->text, sizeof(op->text), "%s", dirs[d]);
+			bool is_for_all = strcmp(dirs[d], "recover") == 0 &&
+					  is_open(path);
+
+			snprintf(op->text, sizeof(op->text), "%s",
+				 is_for_all ? "open" : dirs[d]);
 			if (stat(path, &st) == 0)
 				end(&w, 0);
 			else

@@ -599,7 +599,9 @@ static void check_last(const struct op *of, size_t n)
 			last = op;
 		} else if (op->what == SHOWN &&
 			   strcmp(op->text, "parked") != 0) {
-			if (shown != NULL)
+			if (shown != NULL &&
+			    (strcmp(shown->text, "open") != 0 ||
+			     strcmp(op->text, "open") != 0))
 				bad("5: shown twice", shown, op);
 			shown = op;
 		}
