@@ -32,6 +32,8 @@ enum job {
 	V(KEYS, finish)                                                        \
 	V(KEYS, submit)                                                        \
 	V(KEYS, retry)                                                         \
+	V(KEYS, queues)                                                        \
+	V(KEYS, queue)                                                         \
 	V(COMMANDS, work)                                                      \
 	V(COMMANDS, once)                                                      \
 	V(COMMANDS, lead)                                                      \

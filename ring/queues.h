@@ -27,6 +27,7 @@ struct ring_queue {
 
 	uint32_t n_keys;     /* unfinished ones, in whatever state */
 	uint32_t n_waiting;  /* for a worker only */
+	uint32_t n_once;     /* of those, the ones that only `once` takes */
 	uint32_t n_delayed;  /* for a time, or the end of a back-off */
 	uint32_t n_retrying; /* of the delayed ones, those in a back-off */
 	uint32_t n_blocked;  /* for other keys */

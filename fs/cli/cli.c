@@ -12,6 +12,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 #include <dirent.h>
+#include <limits.h>
 
 #include "fs/daemon/config/cmdline.h"
 #include "fs/text/quote.h"
@@ -54,6 +55,7 @@ int cli_status_of(int rc)
 	case EEXIST:
 	case EREMOTE:
 	case ENOENT:
+	case ESRCH: /* a dependency does not exist */
 	case ESTALE:
 	case EBUSY:
 		return 1; /* a definite "no" */
@@ -156,14 +158,18 @@ int cli_read_file(int dir_fd, const char *path, struct text *out)
 int cli_read_xattr(int dir_fd, const char *path, const char *name,
 		   struct text *out)
 {
-	char value[4096]; /* the longest is a node's name */
+	char value[XATTR_SIZE_MAX];
 	/* There is no getxattrat(), so name the file through the descriptor's
 	 * path. */
 	char *at = path[0] == '/'
 			   ? xstrdup(path)
 			   : xasprintf("/proc/self/fd/%d/%s", dir_fd, path);
 	char *full = xasprintf("user.ring.%s", name);
-	ssize_t n = lgetxattr(at, full, value, sizeof(value));
+	/* The kernel clears a buffer of this size, and most values are short. */
+	ssize_t n = lgetxattr(at, full, value, 1024);
+
+	if (n < 0 && errno == ERANGE)
+		n = lgetxattr(at, full, value, sizeof(value));
 	int rc = n < 0 ? -errno : 0;
 
 	text_add(out, value, n > 0 ? (size_t)n : 0);
@@ -180,6 +186,18 @@ int cli_read_fact(int dir_fd, const char *key, const char *name,
 
 	free(path);
 	return rc;
+}
+
+int cli_read_place(const struct cli_mount *m, int keys_fd, const char *key,
+		   struct text *out)
+{
+	if (m->queue == NULL)
+		return cli_read_route(keys_fd, key, out);
+	char *path = xasprintf("keys/%s", key);
+	int rc = cli_read_xattr(keys_fd, path, "holder", out);
+
+	free(path);
+	return rc == -ENODATA || (rc == 0 && out->len == 0) ? -ENOENT : rc;
 }
 
 int cli_read_route(int dir_fd, const char *key, struct text *out)

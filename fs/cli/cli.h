@@ -82,6 +82,12 @@ int cli_read_fact(int dir_fd, const char *key, const char *name,
  * "../peers/". */
 int cli_read_route(int dir_fd, const char *key, struct text *out);
 
+/* The same at the top level. A key of a queue has no ring owner: read the node
+ * that holds it. -ENOENT: there is none. */
+struct cli_mount;
+int cli_read_place(const struct cli_mount *m, int keys_fd, const char *key,
+		   struct text *out);
+
 /* Return the number at the beginning of the file at path, below dir_fd, or a
  * negative errno. */
 long long cli_read_number(int dir_fd, const char *path);
@@ -122,8 +128,12 @@ void cli_check_key(const char *verb, const char *key);
 /* ---- Finding the ring (find_mount.c) ---- */
 
 struct cli_mount {
-	char *dir; /* mountpoint */
-	int fd;	   /* the root of the tree, opened with O_PATH */
+	char *dir;   /* mountpoint */
+	int fd;	     /* the root of the tree, opened with O_PATH */
+	char *queue; /* NULL: the top level */
+	/* The directory of either, which has keys/, ctl and the others. */
+	char *keys_dir;
+	int keys_fd;
 };
 
 /* Find the ring that the user means: the one at given (from -m; may be NULL),
@@ -139,8 +149,17 @@ int cli_mount_find(const char *verb, const char *given, struct cli_mount *out);
 int cli_mount_at(const char *verb, const char *dir, struct cli_mount *out);
 void cli_mount_finish(struct cli_mount *m);
 
-/* Close m->fd, which would keep the mount busy, and return the id of the mount.
- * m->dir stays. */
+/* Choose the queue that the user means: given (from -Q; may be NULL), else
+ * $RINGFS_QUEUE, else the one that contains the working directory. An empty
+ * given is the top level. Exits with 64 if the name is not valid. */
+void cli_queue_choose(const char *verb, struct cli_mount *m, const char *given);
+
+/* Open the queue that was chosen, if any; with makes, make it if it is missing.
+ * 0, or after a line on stderr the exit status. */
+int cli_queue_open(const char *verb, struct cli_mount *m, bool makes);
+
+/* Close the descriptors, which would keep the mount busy, and return the id of
+ * the mount. The names stay. */
 int cli_mount_leave(struct cli_mount *m);
 
 /* Return the device of m as "major:minor", which is the same wherever the ring

@@ -7,18 +7,23 @@
 #include <string.h>
 #include <sysexits.h>
 #include <unistd.h>
+#include <stdio.h>
 
 #include "fs/cli/reason.h"
 #include "fs/cli/verb.h"
 #include "fs/ctl/batch.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
+#include "fs/text/quote.h"
 
 /* The names in a batch. It has room for that many of any verb, because
  * submitting a key takes two operations. */
 enum {
 	NAMES_MAX = BATCH_OPS_MAX / 2
 };
+
+/* A hint takes several requests, so only the first refusals of a verb get one. */
+#define HINTS_MAX 100
 
 /* ---- Hints for errors ---- */
 
@@ -81,6 +86,10 @@ static void find_hint(int dir_fd, const char *key, int rc, bool is_claim,
 	case ETIMEDOUT:
 		text_puts(hint, " (the outcome is unknown: check the key)");
 		break;
+	case ESRCH:
+		text_puts(hint, " (a key that it is to wait for is neither "
+				"unfinished nor done; see --after)");
+		break;
 	case EHOSTUNREACH:
 		got = cli_read_fact(dir_fd, key, "holder", &fact);
 		add_fact(hint, got, "nothing was done; held by ", &fact, "");
@@ -97,7 +106,8 @@ static int say_refused(const struct cli_mount *m, const char *verb,
 	const char *sentence = reason_for(reason, rc);
 
 	if (!reason_is_needed(rc))
-		find_hint(m->fd, key, rc, strcmp(verb, "claim") == 0, &hint);
+		find_hint(m->keys_fd, key, rc, strcmp(verb, "claim") == 0,
+			  &hint);
 	else if (sentence != NULL)
 		text_printf(&hint, " (%s)", sentence);
 	text_add(&hint, "", 1);
@@ -113,6 +123,32 @@ int ctl_refused(const struct cli_mount *m, const char *verb, const char *key,
 
 	read_reason(m->fd, &rc, 1, &reason);
 	return say_refused(m, verb, key, rc, &reason);
+}
+
+void ctl_report(struct ctl_report *r, const char *key, int rc)
+{
+	int status = cli_status_of(rc);
+
+	r->status = status > r->status ? status : r->status;
+	if (rc == 0)
+		return;
+	if (++r->n_refused <= HINTS_MAX) {
+		ctl_refused(&r->c->m, r->c->verb, key, rc);
+		return;
+	}
+	text_printf(&r->said, "ringfs: %s: '", r->c->verb);
+	quote_add(&r->said, key, strlen(key));
+	text_printf(&r->said, "': %s\n", strerror(-rc));
+	if (r->said.len >= BUFSIZ)
+		ctl_report_end(r);
+}
+
+int ctl_report_end(struct ctl_report *r)
+{
+	if (r->said.len > 0)
+		fwrite(r->said.base, 1, r->said.len, stderr);
+	text_finish(&r->said);
+	return r->status;
 }
 
 /* ---- Batches ---- */
@@ -162,8 +198,9 @@ static int look_in(const struct cli_mount *m, const char *folder,
 		   const char *key)
 {
 	char *path = xasprintf("%s/%s", folder, key);
-	int rc = faccessat(m->fd, path, F_OK, AT_SYMLINK_NOFOLLOW) < 0 ? -errno
-								       : 0;
+	int rc = faccessat(m->keys_fd, path, F_OK, AT_SYMLINK_NOFOLLOW) < 0
+			 ? -errno
+			 : 0;
 
 	free(path);
 	return rc;
@@ -181,9 +218,13 @@ static void say_done(const struct cli *c, const char *key)
 }
 
 /* Report an error of key, if there was one. Returns the exit status. */
-static int settle(const struct cli *c, const struct ctl_batch *b,
+static int settle(struct ctl_report *r, const struct ctl_batch *b,
 		  const char *key, int rc, const struct reason *reason)
 {
+	const struct cli *c = r->c;
+
+	if (rc == -ENOENT && b->may_lack)
+		return EX_OK;
 	/* If the key exists with another token, this is a real error. */
 	if (rc == -ENOENT && b->force &&
 	    look_in(&c->m, "keys", key) == -ENOENT) {
@@ -198,7 +239,10 @@ static int settle(const struct cli *c, const struct ctl_batch *b,
 		return cli_refused(
 			c->verb, key, rc,
 			" (the key has another token now, or is finished)");
-	return say_refused(&c->m, c->verb, key, rc, reason);
+	if (rc != -EEXIST)
+		return say_refused(&c->m, c->verb, key, rc, reason);
+	ctl_report(r, key, rc); /* there may be very many */
+	return cli_status_of(rc);
 }
 
 /* Get the result of each key. */
@@ -214,7 +258,7 @@ static void ask_all(const struct cli *c, const struct ctl_batch *b,
 		text_add(&ask, b->word, strlen(b->word) + 1);
 	for (size_t i = 0; i < n; i++)
 		text_add(&ask, keys[i], strlen(keys[i]) + 1);
-	int all = ctl_converse(c->m.fd, &ask, &answer);
+	int all = ctl_converse(c->m.keys_fd, &ask, &answer);
 	for (size_t i = 0; i < n; i++)
 		rcs[i] = all < 0 ? all : ctl_next_answer(&answer, &at);
 	text_finish(&ask);
@@ -249,15 +293,17 @@ static int run_batch(const struct cli *c, const struct ctl_batch *b,
 {
 	int *rcs = xcalloc(n, sizeof(*rcs)), status = EX_OK;
 	struct reason reason = {0};
+	struct ctl_report report = {.c = c};
 
 	ask_all(c, b, keys, n, rcs);
 	ask_again(c, b, keys, n, rcs);
 	/* The reason may change while the errors are printed. */
 	read_reason(c->m.fd, rcs, n, &reason);
 	for (size_t i = 0; i < n; i++) {
-		int s = settle(c, b, keys[i], rcs[i], &reason);
+		int s = settle(&report, b, keys[i], rcs[i], &reason);
 		status = s > status ? s : status;
 	}
+	ctl_report_end(&report);
 	free(rcs);
 	return status;
 }

@@ -6,15 +6,17 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "gossip/base/text.h"
+
 struct cli;
 struct cli_mount;
-struct text;
 
 struct ctl_batch {
 	const char *word;  /* the verb of ctl: claim, finish, force, ... */
 	const char *token; /* send WORD-at TOKEN; needs a single key */
 	bool force;	   /* a key that no longer exists counts as success */
 	bool quiet;	   /* do not report keys that exist already */
+	bool may_lack;	   /* ENOENT is no failure, and not reported */
 };
 
 /* Apply b to all keys among the arguments of c, in as many batches as needed,
@@ -33,5 +35,18 @@ int ctl_next_answer(const struct text *answer, size_t *at);
 /* Like cli_refused(), with a hint that is looked up in the tree. */
 int ctl_refused(const struct cli_mount *m, const char *verb, const char *key,
 		int rc);
+
+/* Reports the results for any number of keys. Set c, and leave the rest zero. */
+struct ctl_report {
+	const struct cli *c;
+	int status; /* the highest so far */
+	size_t n_refused;
+	struct text said; /* messages that are not written yet */
+};
+
+/* Like ctl_refused(), but rc may be 0, and many refusals take little time. */
+void ctl_report(struct ctl_report *r, const char *key, int rc);
+/* Write the remaining messages, and return the highest exit status. */
+int ctl_report_end(struct ctl_report *r);
 
 #endif

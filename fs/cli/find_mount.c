@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Find the ring that the user means. This code only reads /proc and opens with
- * O_PATH: neither involves the daemon, which might never answer. */
+/* Find the ring that the user means. That only reads /proc and opens with
+ * O_PATH: neither involves the daemon, which might never answer. To open a
+ * queue does. */
 #include "fs/cli/cli.h"
 
 #include <errno.h>
@@ -11,10 +12,12 @@
 #include <string.h>
 #include <sysexits.h>
 #include <unistd.h>
+#include <sys/stat.h>
 
 #include "fs/daemon/mount/mounts.h"
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
+#include "fs/cli/ctl.h"
 
 /* Return whether m is a ring's whole tree, not a part of it. */
 static bool is_ring(const struct mounted *m)
@@ -97,6 +100,8 @@ static int open_root(const char *verb, char *dir, struct cli_mount *out)
 {
 	out->dir = dir;
 	out->fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	out->keys_dir = xstrdup(dir);
+	out->keys_fd = out->fd;
 	if (out->fd >= 0)
 		return 0;
 	int rc = -errno;
@@ -155,7 +160,7 @@ int cli_mount_find(const char *verb, const char *given, struct cli_mount *out)
 	const char *env = getenv("RINGFS");
 	char *around;
 
-	*out = (struct cli_mount){.fd = -1};
+	*out = (struct cli_mount){.fd = -1, .keys_fd = -1};
 	if (given != NULL)
 		return find_named(verb, "", given, out);
 	if (env != NULL && env[0] != '\0')
@@ -167,7 +172,7 @@ int cli_mount_find(const char *verb, const char *given, struct cli_mount *out)
 
 int cli_mount_at(const char *verb, const char *dir, struct cli_mount *out)
 {
-	*out = (struct cli_mount){.fd = -1};
+	*out = (struct cli_mount){.fd = -1, .keys_fd = -1};
 	int rc = find_named(verb, "", dir, out);
 	if (rc != 0)
 		return rc;
@@ -203,19 +208,106 @@ bool cli_mount_is_anywhere(const char *device)
 	return by.found;
 }
 
+/* ---- The queue ---- */
+
+/* Return the queue of m that contains the working directory, or NULL. */
+static char *queue_around(const char *verb, const struct cli_mount *m)
+{
+	char *queues = xasprintf("%s/queues/", m->dir);
+	char at[PATH_MAX] = "";
+	size_t skip = strlen(queues);
+	/* Unlike getcwd(), this also names a directory that was removed. */
+	bool is_inside = readlink("/proc/self/cwd", at, sizeof(at) - 1) > 0 &&
+			 strncmp(at, queues, skip) == 0;
+
+	free(queues);
+	if (!is_inside)
+		return NULL;
+	if (getcwd(at, sizeof(at)) == NULL) {
+		cli_say(verb, "the queue of the working directory was removed");
+		exit(1);
+	}
+	return mem_check(strndup(at + skip, strcspn(at + skip, "/")));
+}
+
+void cli_queue_choose(const char *verb, struct cli_mount *m, const char *given)
+{
+	const char *env = getenv("RINGFS_QUEUE");
+	const char *name = given != NULL ? given : env;
+
+	if (name != NULL && name[0] != '\0') {
+		const char *flaw = cli_key_flaw(name);
+
+		if (flaw != NULL)
+			cli_usage(verb, "%s'%s': %s",
+				  given != NULL ? "queue " : "RINGFS_QUEUE=",
+				  name, flaw);
+		m->queue = xstrdup(name);
+	} else if (given == NULL) {
+		m->queue = queue_around(verb, m);
+	}
+	if (m->queue == NULL)
+		return;
+	free(m->keys_dir);
+	m->keys_dir = xasprintf("%s/queues/%s", m->dir, m->queue);
+}
+
+static int open_queue(struct cli_mount *m)
+{
+	m->keys_fd = open(m->keys_dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	return m->keys_fd < 0 ? -errno : 0;
+}
+
+static int refuse_queue(const char *verb, const struct cli_mount *m, int rc)
+{
+	if (rc != -ENOENT)
+		return ctl_refused(m, verb, m->queue, rc);
+	bool has_queues = faccessat(m->fd, "queues", F_OK, 0) == 0;
+
+	cli_say(verb, "'%s': %s", m->queue,
+		has_queues ? "there is no such queue"
+			   : "this node is too old for queues");
+	return has_queues ? 1 : EX_CONFIG;
+}
+
+int cli_queue_open(const char *verb, struct cli_mount *m, bool makes)
+{
+	int rc = m->queue == NULL ? 0 : open_queue(m);
+
+	if (rc == -ENOENT && makes)
+		rc = mkdir(m->keys_dir, 0777) < 0 && errno != EEXIST
+			     ? -errno
+			     : open_queue(m);
+	/* Another node may have made it a moment ago. */
+	if (rc == -ENOENT && (rc = cli_catch_up(m->dir)) == 0)
+		rc = open_queue(m);
+	return rc == 0 ? EX_OK : refuse_queue(verb, m, rc);
+}
+
+/* ---- The end ---- */
+
+static void close_dirs(struct cli_mount *m)
+{
+	if (m->keys_fd >= 0 && m->keys_fd != m->fd)
+		close(m->keys_fd);
+	if (m->fd >= 0)
+		close(m->fd);
+	m->fd = m->keys_fd = -1;
+}
+
 int cli_mount_leave(struct cli_mount *m)
 {
 	int id = fd_mount_id(m->fd);
 
-	close(m->fd);
-	m->fd = -1;
+	close_dirs(m);
 	return id;
 }
 
 void cli_mount_finish(struct cli_mount *m)
 {
-	if (m->fd >= 0)
-		close(m->fd);
+	close_dirs(m);
 	free(m->dir);
-	*m = (struct cli_mount){.fd = -1};
+	free(m->queue);
+	free(m->keys_dir);
+	*m = (struct cli_mount){.fd = -1, .keys_fd = -1};
 }

@@ -239,8 +239,19 @@ static const char *value_in(const struct text *list, const char *name)
 	return NULL;
 }
 
-void proc_find_values(const char *name, const char *if_name,
-		      const char *if_value, struct text *out)
+static bool has_values(const struct text *list, const char *const *wanted)
+{
+	for (; wanted[0] != NULL; wanted += 2) {
+		const char *value = value_in(list, wanted[0]);
+
+		if (strcmp(value != NULL ? value : "", wanted[1]) != 0)
+			return false;
+	}
+	return true;
+}
+
+void proc_find_values(const char *name, const char *const *wanted,
+		      struct text *out)
 {
 	DIR *d = opendir("/proc");
 	const struct dirent *e;
@@ -255,9 +266,7 @@ void proc_find_values(const char *name, const char *if_name,
 		char *path = xasprintf("%s/environ", e->d_name);
 		cli_read_file(dirfd(d), path, &environment);
 		const char *value = value_in(&environment, name);
-		const char *other = value_in(&environment, if_name);
-		if (value != NULL && other != NULL &&
-		    strcmp(other, if_value) == 0)
+		if (value != NULL && has_values(&environment, wanted))
 			text_add(out, value, strlen(value) + 1);
 		text_finish(&environment);
 		free(path);

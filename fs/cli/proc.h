@@ -64,10 +64,11 @@ int proc_check_command(const char *verb, const char *name);
  * ended. */
 pid_t proc_parent(const char *pid);
 
-/* For each process of our user whose environment contains IF_NAME=IF_VALUE, add
- * its value of the variable NAME to out, terminated by a NUL. */
-void proc_find_values(const char *name, const char *if_name,
-		      const char *if_value, struct text *out);
+/* For each process of our user whose environment has what wanted says, add its
+ * value of the variable NAME to out, terminated by a NUL. wanted has pairs of a
+ * name and a value, and then NULL. A variable that is not set counts as empty. */
+void proc_find_values(const char *name, const char *const *wanted,
+		      struct text *out);
 
 /* Return a descriptor that becomes readable when a child has ended, or a
  * negative errno. Only for code that runs under supervise(). Call

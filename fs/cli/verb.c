@@ -13,7 +13,12 @@
 
 /* ---- Options ---- */
 
-static const char *mount_dir;
+static const char *mount_dir, *queue_name;
+
+static const struct cli_option queue_options[] = {
+	{"queue", 'Q', .value = "QUEUE", .text = &queue_name,
+	 .help = "the keys of this queue; '' is the top level"},
+	{0}};
 
 /* Of every verb that looks for its ring, and of all verbs. */
 static const struct cli_option mount_options[] = {
@@ -21,7 +26,8 @@ static const struct cli_option mount_options[] = {
 	 .help = "the ring mounted at DIR"},
 	{0}};
 static const struct cli_option help_options[] = {
-	{"help", 'h', .help = "show this text"},
+	{"help", 'h', .abbreviations = ABBREVIATIONS("h"),
+	 .help = "show this text"},
 	{0}};
 
 static void put_usage(const struct cli_verb *v)
@@ -59,6 +65,10 @@ static void put_help(const struct cli_verb *v, const struct cmdline *line)
 			"Without -m, the command uses the ring in $RINGFS, "
 			"else the one that contains the working directory, "
 			"else the only one that is mounted.");
+	if (v->queue != CLI_NO_QUEUE)
+		cmdline_put_text("Without -Q, it uses the queue in "
+				 "$RINGFS_QUEUE, else the one that contains "
+				 "the working directory, else the top level.");
 	if (v->arguments == CLI_KEYS || v->arguments == CLI_KEYS_OR_STDIN)
 		cmdline_put_text(
 			"Put -- before a name that begins with a dash.");
@@ -99,6 +109,7 @@ static void read_options(const struct cli_verb *v, struct cli *c, int argc,
 	struct cmdline line = {
 		.verb = v->name,
 		.tables = {v->options,
+			   v->queue != CLI_NO_QUEUE ? queue_options : NULL,
 			   v->ring == CLI_ANY_RING ? mount_options : NULL,
 			   help_options},
 		.has_command = v->arguments == CLI_COMMAND ||
@@ -136,6 +147,11 @@ static void check_arguments(const struct cli_verb *v, struct cli *c,
 	bool keys =
 		v->arguments == CLI_KEYS || v->arguments == CLI_KEYS_OR_STDIN;
 
+	if (v->has_files != NULL && *v->has_files) {
+		if (c->n == 0)
+			cli_usage(v->name, "the file is missing; - is stdin");
+		return;
+	}
 	if (c->n < (keys && !v->may_lack ? 1 : v->least))
 		cli_usage(v->name, "%s is missing",
 			  keys ? "the name of a key" : v->what);
@@ -172,9 +188,17 @@ int cli_each(const struct cli *c,
 	return status;
 }
 
+static int find_queue(const struct cli_verb *v, struct cli *c)
+{
+	cli_queue_choose(v->name, &c->m, queue_name);
+	if (v->check_queue != NULL)
+		v->check_queue(c);
+	return cli_queue_open(v->name, &c->m, v->queue == CLI_QUEUE_MAKES);
+}
+
 int cli_run_verb(const struct cli_verb *v, int argc, char **argv)
 {
-	struct cli c = {.verb = v->name, .m = {.fd = -1}};
+	struct cli c = {.verb = v->name, .m = {.fd = -1, .keys_fd = -1}};
 	struct names names = {0};
 	int rc = EX_OK;
 
@@ -192,12 +216,14 @@ int cli_run_verb(const struct cli_verb *v, int argc, char **argv)
 		rc = v->no_ring();
 	if (rc == EX_OK && v->administers)
 		rc = nodes_check(v->name, &c.m);
+	if (rc == EX_OK && v->queue != CLI_NO_QUEUE)
+		rc = find_queue(v, &c);
 	if (rc == EX_OK) {
-		names_prefer_existing(&names, c.m.fd);
+		names_prefer_existing(&names, c.m.keys_fd);
 		rc = v->run(&c);
 	}
 	cli_mount_finish(&c.m);
-	if (v->arguments == CLI_KEYS_OR_STDIN) {
+	if (names.names != NULL) {
 		names.names = c.args; /* the verb may have replaced them */
 		names.n = c.n;
 		names_finish(&names);

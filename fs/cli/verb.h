@@ -29,6 +29,13 @@ enum cli_ring {
 	CLI_RING_AT,  /* the ring mounted at the first argument */
 };
 
+/* Whether a verb has -Q: see cli_queue_choose(). */
+enum cli_queue {
+	CLI_NO_QUEUE,
+	CLI_QUEUE_EXISTS, /* it fails if the queue is missing */
+	CLI_QUEUE_MAKES,
+};
+
 enum cli_arguments {
 	CLI_WORDS,
 	CLI_KEYS,	   /* names of keys; at least one, unless may_lack */
@@ -59,15 +66,19 @@ struct cli_verb {
 	const char *status; /* its exit statuses, without those of any ring */
 	const char *examples[3];
 	enum cli_ring ring;
+	enum cli_queue queue;
 	enum cli_arguments arguments;
 	size_t least, most; /* number of arguments; most may be CLI_MANY */
 	bool may_lack;
-	bool administers; /* it ends if the daemon does not answer */
+	const bool *has_files; /* a flag with which the arguments are no keys */
+	bool administers;      /* it ends if the daemon does not answer */
 	const char *what; /* the first argument, in messages: "the command" */
 	/* Exits with 64 on wrong usage. May be NULL. */
 	void (*check)(const struct cli *c);
 	/* The same, before '-' is replaced by the names on stdin. */
 	void (*check_early)(const struct cli *c);
+	/* The same, when c->m.queue is known, and before it is made. */
+	void (*check_queue)(const struct cli *c);
 	int (*run)(struct cli *c); /* returns the exit status */
 	/* Called when there is no ring, and returns the exit status; NULL:
 	 * 69. */

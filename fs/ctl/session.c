@@ -153,7 +153,7 @@ static void send_counts(struct session *s, int rc)
 	const struct ring_queue *q = queue_of(s);
 	struct text *out = begin_record(s, "counts");
 
-	record_add_number(out, "waiting", q->n_waiting);
+	record_add_number(out, "waiting", q->n_waiting - q->n_once);
 	record_add_number(out, "delayed", q->n_delayed);
 	record_add_number(out, "retrying", q->n_retrying);
 	record_add_number(out, "blocked", q->n_blocked);

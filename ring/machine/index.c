@@ -137,6 +137,7 @@ static void count(struct machine *k, struct queue *q,
 			node->held.n + node->offered.n + node->jobs.n;
 	q->pub.n_keys = q->all.n;
 	q->pub.n_waiting = s[STAGE_READY].n + s[STAGE_ONCE].n;
+	q->pub.n_once = s[STAGE_ONCE].n;
 	q->pub.n_delayed = s[STAGE_TIMED].n + s[STAGE_BACKOFF].n;
 	q->pub.n_retrying = s[STAGE_BACKOFF].n;
 	q->pub.n_blocked = s[STAGE_BLOCKED].n + s[STAGE_UNBLOCKED].n;

@@ -217,12 +217,15 @@ completes() { # ANSWERS WORD...
 	run -0 completions work --
 	output_is <<-'EOT'
 		--attempts
+		--handover
 		--help
 		--jobs
 		--keep
 		--mount
 		--once
 		--only
+		--output
+		--queue
 		--timeout
 	EOT
 	run -0 completions finish --f

@@ -5,7 +5,8 @@
 static struct ctl_batch batch = {.word = "claim"};
 
 static const struct cli_option options[] = {
-	{"quiet", 'q', .flag = &batch.quiet,
+	{"quiet", 'q', .abbreviations = ABBREVIATIONS("q", "qu"),
+	 .flag = &batch.quiet,
 	 .help = "print no message for keys that are already claimed; the "
 		 "status is still 1"},
 	{0}};
@@ -32,6 +33,7 @@ const struct cli_verb verb_claim = {
 		     "ringfs claim order-{1..1000}",
 		     "ls inbox | ringfs claim -q -"},
 	.ring = CLI_ANY_RING,
+	.queue = CLI_QUEUE_EXISTS,
 	.arguments = CLI_KEYS_OR_STDIN,
 	.most = CLI_MANY,
 	.run = run,

@@ -60,6 +60,7 @@ const struct cli_verb verb_finish = {
 		     "ringfs finish --token 17 order-42",
 		     "ringfs finish --force order-{1..1000}"},
 	.ring = CLI_ANY_RING,
+	.queue = CLI_QUEUE_EXISTS,
 	.arguments = CLI_KEYS_OR_STDIN,
 	.most = CLI_MANY,
 	.check = check,

@@ -11,7 +11,7 @@ static int run(struct cli *c)
 		int rc = cli_catch_up(c->m.dir);
 		if (rc == 0) {
 			free(c->args); /* the empty list from verb.c */
-			rc = cli_list(c->m.dir, "parked", &c->args, &c->n);
+			rc = cli_list(c->m.keys_dir, "parked", &c->args, &c->n);
 		}
 		if (rc < 0)
 			return ctl_refused(&c->m, c->verb, "parked", rc);
@@ -34,6 +34,7 @@ const struct cli_verb verb_retry = {
 	.examples = {"ringfs retry", "ringfs show order-42 | grep error",
 		     "ls parked | grep ^thumb- | ringfs retry -"},
 	.ring = CLI_ANY_RING,
+	.queue = CLI_QUEUE_EXISTS,
 	.arguments = CLI_KEYS_OR_STDIN,
 	.most = CLI_MANY,
 	.may_lack = true,

@@ -14,6 +14,7 @@
 #include "gossip/base/text.h"
 #include "gossip/base/utf8.h"
 #include "gossip/base/util.h"
+#include "fs/cli/keys/waits.h"
 
 #define LIST_MAX 4096 /* size of the list of a key's attribute names */
 
@@ -35,8 +36,9 @@ struct shown {
  * only look like a number. */
 static bool is_numeric(const char *name)
 {
-	static const char *const numeric[] = {"token", "vnode",	  "attempts",
-					      "since", "claimed", "once"};
+	static const char *const numeric[] = {
+		"token", "vnode",    "attempts", "since",    "claimed",
+		"once",	 "priority", "ready",	 "cancelled"};
 
 	for (size_t i = 0; i < sizeof(numeric) / sizeof(numeric[0]); i++)
 		if (strcmp(name, numeric[i]) == 0)
@@ -124,11 +126,13 @@ static int put_facts(struct shown *s, int dir_fd)
 		if (strncmp(name, prefix, sizeof(prefix) - 1) != 0)
 			continue;
 		name += sizeof(prefix) - 1;
+		if (strcmp(name, "key") == 0)
+			continue; /* it comes first */
 		rc = cli_read_xattr(dir_fd, s->path, name, &value);
 		if (rc == 0)
 			put_fact(s, name, value.base);
 		text_finish(&value);
-		if (rc < 0 && rc != -ENODATA)
+		if (rc < 0 && rc != -ENODATA && rc != -E2BIG)
 			return rc; /* the key was finished in the meantime */
 		rc = 0;
 	}
@@ -145,8 +149,20 @@ static void put_once(struct shown *s, int dir_fd)
 	text_finish(&value);
 }
 
-static int gather(struct shown *s, int dir_fd)
+static void put_wait(struct shown *s, const struct cli_mount *m)
 {
+	struct text what = {0};
+
+	waits_put(m, s->path, &what);
+	text_add(&what, "", 1);
+	if (what.len > 1)
+		put_fact(s, "waits_for", what.base);
+	text_finish(&what);
+}
+
+static int gather(struct shown *s, const struct cli_mount *m)
+{
+	int dir_fd = m->keys_fd;
 	struct text note = {0};
 
 	free(s->path);
@@ -163,6 +179,8 @@ static int gather(struct shown *s, int dir_fd)
 		rc = put_facts(s, dir_fd);
 	if (rc == 0)
 		put_once(s, dir_fd);
+	if (rc == 0)
+		put_wait(s, m);
 	if (rc == 0 && json)
 		put_bytes(s->object, "note", note.base, note.len);
 	else if (rc == 0)
@@ -174,11 +192,11 @@ static int gather(struct shown *s, int dir_fd)
 static int run(struct cli *c)
 {
 	struct shown s = {.key = c->args[0], .object = json_object()};
-	int rc = gather(&s, c->m.fd);
+	int rc = gather(&s, &c->m);
 
 	/* Another node may have added the key a moment ago. */
 	if (rc == -ENOENT && cli_catch_up(c->m.dir) == 0)
-		rc = gather(&s, c->m.fd);
+		rc = gather(&s, &c->m);
 	if (rc == 0 && json)
 		nodes_print(json_incref(s.object));
 	else if (rc == 0)
@@ -193,7 +211,8 @@ const struct cli_verb verb_show = {
 	.name = "show",
 	.summary = "show the attributes of a key",
 	.usage = "[OPTION]... K",
-	.about = "Show the attributes of the key K, as lines of NAME VALUE. "
+	.about = "Show the attributes of the key K, as lines of NAME VALUE. If "
+		 "it waits, waits_for says for what. "
 		 "The note is not among them: read it in keys/K, or use "
 		 "--json. In JSON, text that is not valid UTF-8 is "
 		 "percent-encoded, and NAME_encoded is true.",
@@ -203,6 +222,7 @@ const struct cli_verb verb_show = {
 		     "ringfs show order-42 | sed -n 's/^token //p'",
 		     "ringfs show --json order-42 | jq -r .holder"},
 	.ring = CLI_ANY_RING,
+	.queue = CLI_QUEUE_EXISTS,
 	.arguments = CLI_KEYS,
 	.most = 1,
 	.run = run,

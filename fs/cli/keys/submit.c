@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* submit: add keys. Without a note, all names are one commit. With a note, each
- * key is created as a file, because a batch has no room for notes. */
+/* submit: add keys, by batches in ctl. */
 #include "fs/cli/ctl.h"
 #include "fs/cli/verb.h"
 
@@ -16,15 +15,52 @@
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 #include "ring/ring.h"
+#include "fs/cli/keys/jsonl.h"
 
 static const char *note_text, *note_file;
 static struct text note;
+static struct new_key all; /* what the options say about each key */
+static struct cli_words after;
+static bool is_jsonl;
+static struct adder adder;
+
+static int read_priority_option(const struct cli_option *o, const char *value,
+				char *why)
+{
+	uint32_t n;
+
+	(void)o;
+	if (!cmdline_number(value + (value[0] == '-' || value[0] == '+'), &n) ||
+	    n > RING_PRIORITY_MAX)
+		return gossip_refuse(why, -EINVAL, "must be -1000 to 1000");
+	all.priority = value[0] == '-' ? -(int)n : (int)n;
+	return 0;
+}
+
+static int set_at(const struct cli_option *o, const char *value, char *why)
+{
+	(void)o;
+	return instant_parse(value, wall_us(), &all.at_us, why);
+}
 
 static const struct cli_option options[] = {
 	{"note", .value = "TEXT", .text = &note_text,
 	 .help = "the note for the keys, at most 65536 bytes"},
 	{"note-file", .value = "F", .text = &note_file,
 	 .help = "read the note from file F, or from stdin if F is -"},
+	{"priority", .value = "N", .set = read_priority_option,
+	 .help = "in a queue, keys with a higher N start first, -1000 to 1000 "
+		 "(default: 0)"},
+	{"at", .value = "WHEN", .set = set_at,
+	 .help = "start no earlier than +10m, 2027-01-05T03:00Z, '2027-01-05 "
+		 "03:00' (local) or @SECONDS"},
+	{"after", .value = "K", .words = &after,
+	 .help = "start only when K has succeeded; Q/K is in the queue Q, and "
+		 "Q/ is all that is unfinished there now; may be repeated"},
+	{"jsonl", .flag = &is_jsonl,
+	 .help = "the arguments are files, or - for stdin, with one JSON "
+		 "object per line: key, and if wanted note, priority, at, "
+		 "after"},
 	{0}};
 
 /* Read the note from the file at path, or from stdin. Exits on failure. */
@@ -50,6 +86,7 @@ static void read_note(const char *verb, const char *path, struct text *out)
 		close(fd);
 }
 
+/* For the daemon of 1.0.0, whose batches have no room for notes. */
 static int submit(const struct cli *c, const char *key)
 {
 	char *path = xasprintf("submit/%s", key);
@@ -101,33 +138,96 @@ static void check(const struct cli *c)
 	if (note.len > RING_NOTE_MAX)
 		cli_usage(c->verb, "the note is longer than %d bytes",
 			  RING_NOTE_MAX);
+	if (after.n > RING_AFTER_MAX)
+		cli_usage(c->verb, "--after is given more than %d times",
+			  RING_AFTER_MAX);
+	for (size_t i = 0; i < after.n; i++)
+		if (adder_after_flaw(after.words[i]) != NULL)
+			cli_usage(c->verb, "--after %s: %s", after.words[i],
+				  adder_after_flaw(after.words[i]));
+}
+
+/* Nothing is made, not even the queue, unless all keys are well-formed. */
+static void collect(const struct cli *c)
+{
+	if (all.priority != 0 && c->m.queue == NULL)
+		cli_usage(c->verb, "--priority needs a queue: use -Q");
+	all.note = (struct span){note.base, note.len};
+	all.after = after.words;
+	all.n_after = after.n;
+	adder.m = &c->m;
+	for (size_t i = 0; i < c->n && is_jsonl; i++)
+		jsonl_read(c->args[i], &all, &adder);
+}
+
+static void on_result(void *report, const char *name, int rc)
+{
+	ctl_report(report, name, rc);
+}
+
+/* Add the keys that the arguments name. Each has a copy of the note, so they
+ * are sent before that takes much memory. Results as of adder_send(). */
+static int add_named(const struct cli *c)
+{
+	int rc = 0;
+
+	for (size_t i = 0; i < c->n && rc == 0; i++) {
+		all.item = c->args[i];
+		adder_add(&adder, &all);
+		if (adder.records.len >= ADDER_BYTES_MAX || i + 1 == c->n)
+			rc = adder_send(&adder);
+	}
+	return rc;
 }
 
 static int run(struct cli *c)
 {
-	if (note.len == 0)
+	bool is_plain = !is_jsonl && all.at_us == 0 && all.n_after == 0 &&
+			c->m.queue == NULL;
+	struct ctl_report report = {.c = c};
+
+	if (is_plain && note.len == 0)
 		return ctl_run(c, &(struct ctl_batch){.word = "submit"});
-	int status = cli_each(c, submit);
+	adder.on_result = on_result;
+	adder.data = &report;
+	int rc = is_jsonl ? adder_send(&adder) : add_named(c);
+	int status = ctl_report_end(&report);
+
+	if (rc < 0 && is_plain) {
+		status = cli_each(c, submit);
+	} else if (rc < 0) {
+		cli_say(c->verb, "--at, --after and --jsonl need ringfs 1.1 on "
+				 "all nodes; see 'ringfs status'");
+		status = EX_CONFIG;
+	}
 	text_finish(&note);
 	return status;
 }
 
 const struct cli_verb verb_submit = {
 	.name = "submit",
-	.summary = "add keys, and offer them to their ring owners",
-	.usage = "[OPTION]... K...",
-	.about = "Add keys, from any node. Each key is offered to its ring "
-		 "owner: it appears in recover/ on that node. Keys without a "
-		 "note are added in one commit.",
+	.summary = "add keys, to a queue or for their ring owners",
+	.usage = "[OPTION]... K...\n[OPTION]... --jsonl FILE...",
+	.about = "Add keys, from any node, many in one commit. In a queue, "
+		 "which is made if it is missing, they start in the order of "
+		 "their priority, and then of their submission. At the top "
+		 "level each key is offered to its ring owner: it appears in "
+		 "recover/ on that node.",
 	.options = options,
 	.status = "(for several keys, the highest) 0 added; 1 the key already "
-		  "exists; 64 wrong usage, or the note is too long; 75 try "
+		  "exists, or one that --after names does not; 64 wrong usage, "
+		  "or the note is too long; 75 try "
 		  "again (there is no majority, or the outcome is unknown: "
 		  "check the key first)",
-	.examples = {"ls *.jpg | ringfs submit -",
-		     "ringfs submit --note 'card charged' order-42",
-		     "cat order-42.txt | ringfs submit --note-file - order-42"},
+	.examples =
+		{"ls *.jpg | ringfs submit -",
+		 "ringfs submit -Q mail --at +10m --note \"$json\" reminder-42",
+		 "echo '{\"key\": \"a\", \"priority\": 9}' | ringfs submit -Q "
+		 "mail --jsonl -"},
 	.ring = CLI_ANY_RING,
+	.queue = CLI_QUEUE_MAKES,
+	.has_files = &is_jsonl,
+	.check_queue = collect,
 	.arguments = CLI_KEYS_OR_STDIN,
 	.most = CLI_MANY,
 	.check_early = check,

@@ -15,8 +15,9 @@
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
-#define LOOK_MS 5000 /* look again, even without an event */
-#define CALM_MS 100  /* between two looks, as status changes often */
+#define LOOK_MS	  5000 /* look again, even without an event */
+#define HOLDER_MS 400  /* the same in a queue, whose keys move without one */
+#define CALM_MS	  100  /* between two looks, as status changes often */
 
 /* Print the owner unless it is the one in last. 0 or a negative errno. */
 static int look(const struct cli *c, struct text *last)
@@ -24,8 +25,8 @@ static int look(const struct cli *c, struct text *last)
 	struct text name = {0};
 	/* Open the root for each look only: an open descriptor keeps the mount
 	 * busy. */
-	int fd = open(c->m.dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	int rc = fd < 0 ? -errno : cli_read_route(fd, c->args[0], &name);
+	int fd = open(c->m.keys_dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	int rc = fd < 0 ? -errno : cli_read_place(&c->m, fd, c->args[0], &name);
 
 	if (fd >= 0)
 		close(fd);
@@ -64,12 +65,12 @@ static bool hear(int fd)
 /* Wait until fd is readable, or it is time to look again. Returns false if
  * nobody reads our output any more: a pipe without a reader always reports
  * POLLERR, even if no event was asked for. */
-static bool wait_change(int fd)
+static bool wait_change(int fd, int look_ms)
 {
 	struct pollfd p[] = {{.fd = fd, .events = POLLIN},
 			     {.fd = STDOUT_FILENO}};
 
-	poll(p, 2, LOOK_MS);
+	poll(p, 2, look_ms);
 	if (p[1].revents != 0)
 		return false;
 	poll(NULL, 0, CALM_MS);
@@ -86,7 +87,7 @@ static int run(struct cli *c)
 								      : 0;
 
 	while (rc == 0 && (rc = look(c, &last)) == 0 && !ferror(stdout) &&
-	       wait_change(fd))
+	       wait_change(fd, c->m.queue != NULL ? HOLDER_MS : LOOK_MS))
 		if (!hear(fd))
 			rc = -ENOTCONN;
 	text_finish(&last);
@@ -101,13 +102,15 @@ const struct cli_verb verb_track = {
 	.usage = "[OPTION]... K",
 	.about = "Print the ring owner of K, and print another line each time "
 		 "the owner changes, until the command is interrupted. '-' "
-		 "means that K has no ring owner.",
+		 "means that K has no ring owner. In a queue, print the node "
+		 "that holds K.",
 	.status = "69 the ring was unmounted",
 	.examples = {"ringfs track user-17",
 		     "ringfs track user-17 | while read -r node; do "
 		     "connect \"$node\"; done",
 		     "timeout 60 ringfs track -m /srv/ring order-42"},
 	.ring = CLI_ANY_RING,
+	.queue = CLI_QUEUE_EXISTS,
 	.arguments = CLI_KEYS,
 	.most = 1,
 	.run = run,

@@ -4,12 +4,10 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
-#include "fs/cli/run/relay.h"
 #include "gossip/base/util.h"
 #include "ring/ring.h"
 
@@ -20,13 +18,9 @@ static const struct variable {
 	const char *name;
 	const char *fact; /* attribute of the key; or NULL */
 } variables[] = {
-	{"KEY", NULL},
-	{"MOUNT", NULL},
-	{"NODE", NULL},
-	{"TOKEN", "token"},
-	{"FROM", "from"},
-	{"REASON", "reason"},
-	{"ATTEMPTS", "attempts"},
+	{"KEY", NULL},	  {"ITEM", NULL},	{"MOUNT", NULL},
+	{"QUEUE", NULL},  {"NODE", NULL},	{"TOKEN", "token"},
+	{"FROM", "from"}, {"REASON", "reason"}, {"ATTEMPTS", "attempts"},
 };
 
 #define N_VARIABLES (sizeof(variables) / sizeof(variables[0]))
@@ -71,6 +65,10 @@ static char *make_variable(struct work *w, const struct job *job,
 		value = cli_fact_in(facts, v->fact, &len);
 	else if (strcmp(v->name, "KEY") == 0)
 		value = job->key;
+	else if (strcmp(v->name, "ITEM") == 0)
+		value = job_item(job);
+	else if (strcmp(v->name, "QUEUE") == 0)
+		value = w->queue != NULL ? w->queue : "";
 	else if (strcmp(v->name, "NODE") == 0)
 		value = node_of(w);
 	return xasprintf("RINGFS_%s=%.*s", v->name, len, value);
@@ -103,78 +101,41 @@ void given_free(char **all)
 	free(all);
 }
 
-int given_note(const struct job *job)
+int given_note(struct span note)
 {
-	char *note = xmalloc(RING_NOTE_MAX);
-	ssize_t n = pread(job->lock, note, RING_NOTE_MAX, 0);
-	int fd = n < 0 ? -errno : memfd_create("note", MFD_CLOEXEC);
+	int fd = memfd_create("note", MFD_CLOEXEC);
 
-	if (n >= 0 && fd < 0)
-		fd = -errno;
-	if (fd >= 0 && pwrite(fd, note, (size_t)n, 0) != n) {
-		close(fd);
-		fd = -ENOMEM;
-	}
-	free(note);
-	return fd;
+	if (fd < 0)
+		return -errno;
+	if (note.len == 0 ||
+	    pwrite(fd, note.at, note.len, 0) == (ssize_t)note.len)
+		return fd;
+	close(fd);
+	return -ENOMEM;
 }
 
-char *given_argument(const char *key)
+char **given_argv(const struct work *w, const struct job *job)
 {
-	/* A key has no slash in its name, so ./K names the same key. */
-	return xasprintf("%s%s", key[0] == '-' ? "./" : "", key);
+	const char *item = job_item(job);
+
+	if (w->pool != NULL && w->pool->make_argv != NULL)
+		return w->pool->make_argv(w->pool, item);
+	char **argv = xcalloc(w->argc + 2, sizeof(*argv));
+
+	for (size_t i = 0; i < w->argc; i++)
+		argv[i] = xstrdup(w->argv[i]);
+	/* At the top level, no key looks like an option. In a queue, an item is
+	 * passed as xargs(1) does it. */
+	if (!w->is_bare)
+		argv[w->argc] = xasprintf(
+			"%s%s", item[0] == '-' && w->queue == NULL ? "./" : "",
+			item);
+	return argv;
 }
 
-/* ---- The command's stderr ---- */
-
-/* Remember the last line that is not empty. */
-static void keep_line(struct job *job, const char *bytes, size_t n)
+void given_free_argv(char **argv)
 {
-	for (size_t i = 0; i < n; i++) {
-		size_t len = strlen(job->line);
-		if (bytes[i] == '\n' && len > 0) {
-			memcpy(job->error, job->line, len + 1);
-			job->line[0] = '\0';
-		} else if (bytes[i] != '\n' && bytes[i] != '\0' &&
-			   len + 1 < sizeof(job->line)) {
-			job->line[len] = bytes[i];
-			job->line[len + 1] = '\0';
-		}
-	}
-}
-
-/* Returns the number of bytes; 0: there are none now. */
-static size_t hear_piece(struct work *w, struct job *job)
-{
-	char piece[16384];
-	ssize_t n = job->err < 0 ? -1 : read(job->err, piece, sizeof(piece));
-
-	if (n > 0) {
-		relay_put(piece, (size_t)n);
-		keep_line(job, piece, (size_t)n);
-		w->mid_line = piece[n - 1] != '\n';
-		return (size_t)n;
-	}
-	if (n == 0) {
-		close(job->err);
-		job->err = -1;
-	}
-	return 0;
-}
-
-void job_hear(struct work *w, struct job *job)
-{
-	hear_piece(w, job);
-}
-
-/* What the command has left behind may write for ever. */
-void job_hear_all(struct work *w, struct job *job)
-{
-	int there = 0;
-	size_t n = 1;
-
-	if (job->err >= 0)
-		ioctl(job->err, FIONREAD, &there);
-	for (size_t sum = 0; sum <= (size_t)there && n > 0; sum += n)
-		n = hear_piece(w, job);
+	for (size_t i = 0; argv[i] != NULL; i++)
+		free(argv[i]);
+	free(argv);
 }

@@ -16,16 +16,15 @@
 #include "fs/cli/cli.h"
 #include "gossip/base/util.h"
 #include "fs/cli/ctl.h"
+#include "fs/ctl/record.h"
 
 extern char **environ;
 
 static void job_say(const struct work *w, const struct job *job,
 		    const char *what, const char *more)
 {
-	char *shown = cli_printable(job->key);
-
-	cli_say(w->verb, "'%s': %s%s", shown, what, more);
-	free(shown);
+	if (w->pool == NULL || !w->pool->is_quiet)
+		cli_say(w->verb, "'%s': %s%s", job_item(job), what, more);
 }
 
 /* Return 0 if the key is still held in the life that was taken, even if owned/
@@ -33,7 +32,7 @@ static void job_say(const struct work *w, const struct job *job,
 static int job_is_ours(const struct work *w, const struct job *job,
 		       uint64_t *attempts)
 {
-	char *path = work_path(w->dir, "keys", job->key);
+	char *path = work_path(w->keys_dir, "keys", job->key);
 	struct text state = {0};
 	uint64_t token;
 	int rc = work_number(path, "token", &token);
@@ -44,7 +43,8 @@ static int job_is_ours(const struct work *w, const struct job *job,
 		rc = work_number(path, "attempts", attempts);
 	if (rc == 0 &&
 	    (token != job->token || (strcmp(state.base, "held") != 0 &&
-				     strcmp(state.base, "releasing") != 0)))
+				     strcmp(state.base, "releasing") != 0 &&
+				     strcmp(state.base, "leaving") != 0)))
 		rc = -ENOENT;
 	text_finish(&state);
 	free(path);
@@ -58,7 +58,11 @@ static int job_is_ours(const struct work *w, const struct job *job,
 static void find_leftovers(struct work *w)
 {
 	text_finish(&w->left);
-	proc_find_values("RINGFS_KEY", "RINGFS_MOUNT", w->dir, &w->left);
+	proc_find_values(
+		"RINGFS_KEY",
+		(const char *const[]){"RINGFS_MOUNT", w->dir, "RINGFS_QUEUE",
+				      w->queue != NULL ? w->queue : "", NULL},
+		&w->left);
 	w->left_ms = boot_ms();
 }
 
@@ -71,18 +75,30 @@ static bool is_among_left(const struct work *w, const char *key)
 	return false;
 }
 
+static bool has_fact(const char *facts, const char *name, const char *value)
+{
+	int len;
+	const char *has = cli_fact_in(facts, name, &len);
+
+	return (size_t)len == strlen(value) &&
+	       strncmp(has, value, (size_t)len) == 0;
+}
+
 /* Their number never grows, so a key that was not found once needs no further
  * search. */
-bool job_is_left(struct work *w, const char *key)
+bool job_is_left(struct work *w, const char *key, const char *facts)
 {
+	if (facts != NULL && !has_fact(facts, "reason", "restart"))
+		return false;
 	if (w->left_ms == 0)
 		find_leftovers(w);
 	if (!is_among_left(w, key))
 		return false;
-	char *path = work_path(w->dir, "recover", key);
+	char *path = work_path(w->keys_dir, "recover", key);
 	struct text reason = {0};
-	bool is = cli_read_xattr(-1, path, "reason", &reason) == 0 &&
-		  strcmp(reason.base, "restart") == 0;
+	bool is = facts != NULL ||
+		  (cli_read_xattr(-1, path, "reason", &reason) == 0 &&
+		   strcmp(reason.base, "restart") == 0);
 
 	if (is && boot_ms() >= w->left_ms + WORK_RETRY_MIN_MS)
 		find_leftovers(w);
@@ -91,15 +107,24 @@ bool job_is_left(struct work *w, const char *key)
 	return is && is_among_left(w, key);
 }
 
-/* Read the facts of the key that lock holds, of which two identify its life. */
-static int read_life(int lock, char facts[WORK_FACTS_SIZE], uint64_t *token,
-		     char claimed[32])
+void job_set_life(struct job *job, const char *facts)
 {
-	int len, rc = work_facts(lock, facts);
+	int len;
 	const char *time = cli_fact_in(facts, "claimed", &len);
 
-	snprintf(claimed, 32, "%.*s", len, time);
-	*token = cli_number_in(facts, "token");
+	snprintf(job->claimed, sizeof(job->claimed), "%.*s", len, time);
+	job->token = cli_number_in(facts, "token");
+	job->id = cli_number_in(facts, "id");
+	job->attempt = cli_number_in(facts, "attempt");
+	job->n_failed = cli_number_in(facts, "attempts");
+}
+
+/* Read the facts of the key that the job's lock holds. */
+static int read_life(struct job *job, char facts[WORK_FACTS_SIZE])
+{
+	int rc = work_facts(job->lock, facts);
+
+	job_set_life(job, facts);
 	return rc;
 }
 
@@ -109,6 +134,8 @@ static void settle_from(struct work *w, struct job *job)
 		w->n_busy--;
 		supervisor_release(&job->proc);
 	}
+	if (job->capture != NULL)
+		capture_end(job->capture);
 	job->stage = JOB_SETTLES;
 	job->due_ms =
 		job->was_told && !w->is_ending ? boot_ms() + WORK_TOLD_MS : 0;
@@ -133,33 +160,36 @@ static int start_command(struct work *w, struct job *job, int note,
 			 char **environment)
 {
 	int fds[2] = {-1, -1};
-	char *argument = given_argument(job->key);
+	char **argv = given_argv(w, job);
 
-	if (!w->is_bare) {
-		w->argv[w->argc] = argument;
-		if (pipe2(fds, O_CLOEXEC | O_NONBLOCK) < 0)
-			fds[0] = fds[1] = -1; /* it shares our stderr then */
-		else
-			fcntl(fds[1], F_SETFL, 0);
+	if (!w->is_bare)
+		job->capture = capture_begin(w->captures, job->id,
+					     (uint32_t)job->attempt, fds);
+	if (job->capture == NULL && w->keeps_output) {
+		given_free_argv(argv);
+		return -EMFILE; /* else it just shares our stderr */
 	}
-	struct proc_how how = {.argv = w->argv,
+	struct proc_how how = {.argv = argv,
 			       .environment = environment,
 			       .in = note,
-			       .out = -1,
+			       .out = fds[0],
 			       .err = fds[1],
-			       .keep = job->lock};
+			       .keep = w->has_session ? w->session.ctl.fd
+						      : job->lock};
+	uint64_t timeout_ms =
+		w->timeout_ms != 0 ? w->timeout_ms : w->session.timeout_ms;
 	uint64_t attempts;
 	int rc;
 
 	do
-		rc = supervisor_start(&job->proc, how, w->timeout_ms);
+		rc = supervisor_start(&job->proc, how, timeout_ms);
 	while (rc == -ETIME && supervisor_has_time() &&
 	       job_is_ours(w, job, &attempts) == 0);
-	w->argv[w->argc] = NULL;
-	free(argument);
+	given_free_argv(argv);
 	if (fds[1] >= 0)
 		close(fds[1]);
-	job->err = fds[0];
+	if (fds[0] >= 0)
+		close(fds[0]);
 	return rc;
 }
 
@@ -185,7 +215,7 @@ static int begin(struct job *job, char facts[WORK_FACTS_SIZE])
 	int rc = work_begin(job->lock);
 
 	if (rc == 0)
-		rc = read_life(job->lock, facts, &job->token, job->claimed);
+		rc = read_life(job, facts);
 	if (rc == 0 && !supervisor_has_time()) {
 		work_put_off(job->lock);
 		rc = -ENOENT;
@@ -193,12 +223,23 @@ static int begin(struct job *job, char facts[WORK_FACTS_SIZE])
 	return rc;
 }
 
-static void job_destroy(struct job *job)
+struct job *job_create(char *key, int lock)
 {
+	struct job *job = xcalloc(1, sizeof(*job));
+
+	job->lock = lock;
+	job->key = key;
+	return job;
+}
+
+void job_destroy(struct job *job)
+{
+	if (job == NULL)
+		return;
 	if (job->lock >= 0)
 		close(job->lock);
-	if (job->err >= 0)
-		close(job->err);
+	capture_release(job->capture);
+	free(job->item);
 	free(job->key);
 	free(job);
 }
@@ -211,31 +252,16 @@ static void has_no_note(struct work *w, struct job *job, int rc)
 	settle_from(w, job);
 }
 
-int job_start(struct work *w, const char *key, int lock)
+void job_launch(struct work *w, struct job *job, const char *facts, int note)
 {
-	struct job *job = xcalloc(1, sizeof(*job));
-	char facts[WORK_FACTS_SIZE];
-
-	job->err = -1;
-	job->lock = lock;
-	job->key = xstrdup(key);
-	/* If this process is killed after begin(), the key has failed, even if no
-	 * command has run yet. So read the note before. */
-	int note = w->is_bare ? -1 : given_note(job);
-	int rc = begin(job, facts);
-	if (rc < 0) {
-		job_destroy(job);
-	} else {
-		job->next = w->jobs;
-		w->jobs = job;
-		if (note < 0 && !w->is_bare)
-			has_no_note(w, job, note);
-		else
-			run(w, job, facts, note);
-	}
+	job->next = w->jobs;
+	w->jobs = job;
+	if (note < 0 && !w->is_bare)
+		has_no_note(w, job, note);
+	else
+		run(w, job, facts, note);
 	if (note >= 0)
 		close(note);
-	return rc == -ESTALE ? -ENOENT : rc;
 }
 
 /* ---- Stopping it ---- */
@@ -244,7 +270,7 @@ static void stop(struct work *w, struct job *job, const char *why)
 {
 	assert(job->stage == JOB_RUNS);
 	snprintf(job->why, sizeof(job->why), "%s", why);
-	w->failed = true;
+	w->failed |= !job->lets_go;
 	job->finish = false;
 	job->stage = JOB_STOPS;
 	supervisor_stop(&job->proc);
@@ -284,6 +310,7 @@ static void follow(struct work *w, struct job *job)
 	enum stop_cause cause = supervisor_cause(&job->proc);
 
 	job->was_told = cause == STOP_SIGNAL || cause == STOP_DAEMON;
+	job->is_late = cause == STOP_TIMEOUT;
 	if (cause == STOP_LEASE)
 		lose(w, job);
 	else if (cause == STOP_TIMEOUT)
@@ -292,6 +319,106 @@ static void follow(struct work *w, struct job *job)
 		stop(w, job,
 		     cause == STOP_DAEMON ? "its node stops"
 					  : "it was stopped");
+}
+
+/* The job's key is in release/. Its heir, or whoever retries it, may begin only
+ * when the command has ended, so the key stays ours until then. */
+static void release(struct work *w, struct job *job, bool is_cancelled)
+{
+	siginfo_t info = {0};
+
+	if (job->stage != JOB_RUNS)
+		return;
+	/* A command that has ended by itself has a result. */
+	waitid(P_PID, (id_t)job->proc.pid, &info, WEXITED | WNOHANG | WNOWAIT);
+	if (info.si_pid != 0)
+		return;
+	job->lets_go = true;
+	w->failed |= is_cancelled;
+	stop(w, job,
+	     is_cancelled ? "it was cancelled"
+			  : "it has moved to another node");
+}
+
+/* A key is leaving if somebody has removed it from release/. */
+static void mind_release(struct work *w, struct job *job, const char *facts)
+{
+	bool is_cancelled = has_fact(facts, "cancelled", "1");
+
+	if (has_fact(facts, "state", "leaving") ||
+	    (has_fact(facts, "state", "releasing") &&
+	     (is_cancelled || w->handover)))
+		release(w, job, is_cancelled);
+}
+
+/* Return the job that has the key with this token, or NULL. */
+static struct job *job_with(const struct work *w, uint64_t token)
+{
+	struct job *job = w->jobs;
+
+	while (job != NULL &&
+	       (job->token != token || job->stage == JOB_SETTLED))
+		job = job->next;
+	return job;
+}
+
+void jobs_release(struct work *w, uint64_t token, bool is_cancelled)
+{
+	struct job *job = job_with(w, token);
+
+	if (job != NULL)
+		release(w, job, is_cancelled);
+}
+
+void jobs_lose(struct work *w, uint64_t token)
+{
+	struct job *job = job_with(w, token);
+
+	if (job != NULL && job->stage == JOB_RUNS)
+		lose(w, job);
+}
+
+bool jobs_run(const struct work *w, const char *key)
+{
+	for (const struct job *j = w->jobs; j != NULL; j = j->next)
+		if ((j->stage == JOB_RUNS || j->stage == JOB_STOPS) &&
+		    strcmp(j->key, key) == 0)
+			return true;
+	return false;
+}
+
+/* ---- Keys that are held by their locks ---- */
+
+static int read_note(int lock)
+{
+	char *note = xmalloc(RING_NOTE_MAX);
+	ssize_t n = pread(lock, note, RING_NOTE_MAX, 0);
+	int fd = n < 0 ? -errno : given_note((struct span){note, (size_t)n});
+
+	free(note);
+	return fd;
+}
+
+int job_start(struct work *w, const char *key, int lock)
+{
+	struct job *job = job_create(xstrdup(key), lock);
+	char facts[WORK_FACTS_SIZE];
+	/* If this process is killed after begin(), the key has failed, even if no
+	 * command has run yet. So read the note before. */
+	int note = w->is_bare ? -1 : read_note(lock);
+
+	job->item = work_item(w->keys_dir, "owned", key);
+	int rc = begin(job, facts);
+
+	if (rc == 0) {
+		job_launch(w, job, facts, note);
+		mind_release(w, job, facts);
+		return 0;
+	}
+	job_destroy(job);
+	if (note >= 0)
+		close(note);
+	return rc == -ESTALE ? -ENOENT : rc;
 }
 
 /* Without a lease a node does not show any key as its own. But within the
@@ -307,17 +434,20 @@ static bool is_unseen(const struct work *w, const struct job *job)
 
 static void check(struct work *w, struct job *job)
 {
-	char *path = work_path(w->dir, "owned", job->key);
-	uint64_t token;
-	int rc = work_number(path, "token", &token);
+	char *path = work_path(w->keys_dir, "owned", job->key);
+	char facts[WORK_FACTS_SIZE];
+	int rc = work_facts_at(path, facts);
 
 	free(path);
 	if (work_is_gone(rc))
 		w->gone = true;
 	if (rc == -ENOENT && is_unseen(w, job))
 		w->is_unseen = true;
-	else if (rc == -ENOENT || (rc == 0 && token != job->token))
+	else if (rc == -ENOENT ||
+		 (rc == 0 && cli_number_in(facts, "token") != job->token))
 		lose(w, job);
+	else
+		mind_release(w, job, facts);
 }
 
 void jobs_check(struct work *w, const char *name)
@@ -347,42 +477,57 @@ void jobs_drift(struct work *w)
 	free(w->node);
 	w->node = NULL;
 	for (struct job *job = w->jobs; job != NULL; job = job->next) {
-		if (job->stage == JOB_TALKS || job->is_adrift)
+		if (job->stage == JOB_SETTLED || job->is_adrift)
 			continue;
-		close(job->lock);
+		if (job->lock >= 0)
+			close(job->lock);
 		job->lock = -1;
 		job->is_adrift = true;
 	}
 }
 
-/* The new daemon offers the job's key: take it before anybody else does. */
-static void take_again(struct work *w, struct job *job)
+bool jobs_adopt(struct work *w, struct job *taken)
 {
-	int lock = work_take(w->dir, job->key, w->is_once);
-	char facts[WORK_FACTS_SIZE], claimed[32];
-	uint64_t token;
+	struct job *job = w->jobs;
+
+	while (job != NULL &&
+	       (!job->is_adrift || strcmp(job->key, taken->key) != 0))
+		job = job->next;
+	if (job == NULL)
+		return false;
+	job->is_adrift = false;
+	if (strcmp(taken->claimed, job->claimed) !=
+	    0) { /* it is another life */
+		if (job->stage == JOB_RUNS)
+			lose(w, job);
+		return false;
+	}
+	job->lock = taken->lock;
+	taken->lock = -1;
+	job->token = taken->token;
+	if (job->capture != NULL)
+		capture_resume(job->capture, (uint32_t)taken->attempt);
+	if (job->stage == JOB_SETTLES)
+		job->due_ms = 0;
+	return true;
+}
+
+/* The new daemon offers the job's key: take it before anybody else does. */
+static void take_again(struct work *w, const struct job *job)
+{
+	int lock = work_take(w->keys_dir, job->key, w->is_once);
+	char facts[WORK_FACTS_SIZE];
 
 	if (lock < 0)
 		return; /* not offered yet, or not to this node */
-	int rc = read_life(lock, facts, &token, claimed);
-	bool is_same = rc == 0 && strcmp(claimed, job->claimed) == 0;
+	struct job *taken = job_create(xstrdup(job->key), lock);
+	int rc = read_life(taken, facts);
 
-	if (is_same)
+	if (rc == 0 && strcmp(taken->claimed, job->claimed) == 0)
 		rc = work_begin(lock);
-	if (rc < 0 || !is_same)
-		close(lock);
-	if (rc < 0)
-		return;
-	job->is_adrift = false;
-	if (!is_same) { /* it is another life */
-		if (job->stage == JOB_RUNS)
-			lose(w, job);
-		return;
-	}
-	job->lock = lock;
-	job->token = token;
-	if (job->stage == JOB_SETTLES)
-		job->due_ms = 0;
+	if (rc == 0)
+		jobs_adopt(w, taken);
+	job_destroy(taken);
 }
 
 bool jobs_take_again(struct work *w)
@@ -404,13 +549,11 @@ static void ended(struct work *w, struct job *job, int status)
 	uint64_t now_ms = boot_ms();
 	char why[64];
 
-	job_hear_all(w, job);
 	job->proc.reaped = true;
 	job->proc.status = status;
 	w->status = proc_exit_status(status);
-	w->brisk_ms = now_ms < job->begun_ms + WORK_BRISK_MS
-			      ? now_ms + WORK_BRISK_MS
-			      : 0;
+	w->ended_ms = now_ms;
+	w->took_ms = now_ms - job->begun_ms;
 	follow(w, job);
 	if (job->stage == JOB_RUNS && w->status == 0) {
 		job->finish = true;
@@ -454,24 +597,35 @@ void jobs_reap(struct work *w)
 	}
 }
 
-size_t jobs_count(const struct work *w)
-{
-	size_t n = 0;
-
-	for (const struct job *job = w->jobs; job != NULL; job = job->next)
-		n++;
-	return n;
-}
-
 /* ---- Settling the key ----
  *
  * After its command has ended, a key is finished, given back or parked. This is
  * repeated until the ring has confirmed it. */
 
-/* Write the text for the key's attribute user.ring.error. */
+/* Copy the end of the command's stderr to out, without its NULs. */
+static void copy_tail(const struct job *job, char out[CAPTURE_TAIL_BYTES + 1])
+{
+	size_t len = 0;
+	const char *tail =
+		job->capture != NULL ? capture_tail(job->capture, &len) : "";
+
+	for (size_t i = 0; i < len; i++)
+		if (tail[i] != '\0')
+			*out++ = tail[i];
+	*out = '\0';
+}
+
+/* Write the text for the key's attribute user.ring.error: with the last line of
+ * stderr that is not empty. */
 static void tell_why(const struct job *job, char out[WORK_ERROR_SIZE])
 {
-	const char *last = job->line[0] != '\0' ? job->line : job->error;
+	char tail[CAPTURE_TAIL_BYTES + 1];
+
+	copy_tail(job, tail);
+	for (size_t len = strlen(tail); len > 0 && tail[len - 1] == '\n'; len--)
+		tail[len - 1] = '\0';
+	const char *end = strrchr(tail, '\n'),
+		   *last = end != NULL ? end + 1 : tail;
 	int n = snprintf(out, WORK_ERROR_SIZE, "%s", job->why);
 
 	if (last[0] != '\0')
@@ -491,48 +645,97 @@ static bool cannot_run(const struct work *w, const struct job *job)
 			       w->status == PROC_NOT_EXECUTABLE));
 }
 
-/* Give the key back without a failure. Nobody may come for a key of `once`, so
- * it keeps the reason, if the daemon knows that verb. */
-static int decline(const struct work *w, const struct job *job, const char *why)
+/* Return the verb of ctl that settles the job's key. Nobody may come for a key
+ * of `once`, so it keeps the reason even if it has not failed. In a queue, the
+ * history keeps each command that was stopped. */
+static const char *verdict_of(struct work *w, const struct job *job)
 {
-	int rc = -EINVAL;
-
-	if (w->is_once)
-		rc = work_do(w->dir, "decline-at", job->token, job->key, why);
-	if (rc == -EINVAL)
-		rc = work_do(w->dir, "return-at", job->token, job->key, NULL);
-	return rc;
-}
-
-static int give_back(struct work *w, const struct job *job)
-{
-	char why[WORK_ERROR_SIZE];
-	uint64_t attempts = 0;
-
-	/* If our guarding process was killed, we cannot tell which processes
-	 * still have the key's file open. The key is given back when the last
-	 * of them ends. */
-	if (w->is_alone)
-		return 0;
-	int rc = job_is_ours(w, job, &attempts);
-	if (rc < 0)
-		return rc;
-	tell_why(job, why);
+	if (job->finish)
+		return w->keep ? "keep" : "finish";
+	if (job->lets_go)
+		return "let";
 	bool is_unable = cannot_run(w, job);
 
 	w->cannot_run |= is_unable;
-	if (is_unable || (job->was_told && w->is_ending))
-		rc = decline(w, job, why);
-	else if (w->attempts != 0 && attempts + 1 >= w->attempts)
-		rc = work_do(w->dir, "park-at", job->token, job->key, why);
-	else
-		rc = work_do(w->dir, "give-at", job->token, job->key, why);
-	w->n_given += rc == 0;
+	if (is_unable || job->has_stayed || (job->was_told && w->is_ending))
+		return w->is_once || ((w->has_session || w->keeps_output) &&
+				      !is_unable)
+			       ? "decline"
+			       : "return";
+	return w->attempts != 0 && job->n_failed + 1 >= w->attempts ? "park"
+								    : "give";
+}
+
+/* Add the record that settles the job's key, with what its history keeps. */
+static void add_verdict(struct text *out, const struct job *job,
+			const char *word)
+{
+	int status = job->proc.status;
+	char tail[CAPTURE_TAIL_BYTES + 1];
+	char why[WORK_ERROR_SIZE];
+
+	text_puts(out, word);
+	record_add_string(out, "key", job->key);
+	record_add_number(out, "token", job->token);
+	if (!job->finish && !job->lets_go && strcmp(word, "return") != 0) {
+		tell_why(job, why);
+		record_add_string(out, "why", why);
+		record_add_number(out, "outcome",
+				  job->is_late ? RING_OUTCOME_TIMEOUT
+					       : RING_OUTCOME_FAILED);
+		snprintf(why, sizeof(why), "%d",
+			 WIFEXITED(status) ? WEXITSTATUS(status)
+					   : -WTERMSIG(status));
+		record_add_string(out, "status", why);
+		copy_tail(job, tail);
+		record_add_string(out, "stderr", tail);
+	}
+	text_puts(out, "\n");
+}
+
+/* Apply word in the words of ctl that have no place for the history. */
+static int tell_plainly(const struct work *w, const struct job *job,
+			const char *word)
+{
+	char *verb = xasprintf("%s-at", word);
+	char why[WORK_ERROR_SIZE];
+	int rc = -EINVAL;
+
+	tell_why(job, why);
+	if (strcmp(word, "return") != 0)
+		rc = work_do(w->keys_dir, verb, job->token, job->key, why);
+	if (rc == -EINVAL)
+		rc = work_do(w->keys_dir, "return-at", job->token, job->key,
+			     NULL);
+	free(verb);
+	return rc;
+}
+
+static void say_given(struct work *w, const struct job *job, bool is_parked)
+{
+	w->n_given += !job->lets_go || is_parked;
+	job_say(w, job, job->why,
+		is_parked      ? "; parked"
+		: job->lets_go ? "; handed over"
+			       : "; given back");
+}
+
+static int give_back(struct work *w, struct job *job)
+{
+	struct text record = {0};
+	int rc = job_is_ours(w, job, &job->n_failed);
+
+	if (rc < 0)
+		return rc;
+	const char *word = verdict_of(w, job);
+
+	add_verdict(&record, job, word);
+	rc = work_tell(w->keys_dir, &record);
+	if (rc == -EINVAL) /* the daemon is older */
+		rc = tell_plainly(w, job, word);
+	text_finish(&record);
 	if (rc == 0)
-		job_say(w, job, job->why,
-			work_is_in(w->dir, "parked", job->key)
-				? "; parked"
-				: "; given back");
+		say_given(w, job, work_is_in(w->keys_dir, "parked", job->key));
 	/* The key is held, but cannot be given back yet: try again later. */
 	return rc == -ENOENT ? -EAGAIN : rc;
 }
@@ -562,6 +765,24 @@ static bool is_settled(struct work *w, struct job *job, int rc)
 	return false;
 }
 
+/* Return whether rc may mean that the key has left release/ again. It is then
+ * given back in another way, and has not failed. */
+static bool has_stayed(struct job *job, int rc)
+{
+	if (!job->lets_go || rc == 0 || work_is_gone(rc))
+		return false;
+	job->lets_go = false;
+	job->has_stayed = true;
+	return true;
+}
+
+/* Whoever sees the result of a command finds its output, too. */
+static bool is_stored(const struct work *w, const struct job *job)
+{
+	return job->capture == NULL || capture_is_stored(job->capture) ||
+	       w->hurry;
+}
+
 /* Try to settle the key; to finish it is left to the next round. Returns
  * whether it is settled. */
 static bool try_settle(struct work *w, struct job *job)
@@ -570,26 +791,28 @@ static bool try_settle(struct work *w, struct job *job)
 		return !w->waits;
 	if (job->is_adrift)
 		return is_settled(w, job, -EAGAIN);
-	if (job->finish) {
+	if (!is_stored(w, job)) {
+		job->due_ms = 0;
+		return false;
+	}
+	/* If our guarding process was killed, we cannot tell which processes
+	 * still have the key's file open. The key is given back when the last
+	 * of them ends. */
+	if (w->is_alone && !job->finish)
+		return true;
+	if (w->has_session) {
+		add_verdict(&w->session.out, job, verdict_of(w, job));
+		job->stage = JOB_FINISHES;
+	}
+	if (job->finish || w->has_session) {
 		job->due_ms = 0;
 		return false;
 	}
 	int rc = give_back(w, job);
-	return is_settled(w, job, rc == -ENOENT ? 0 : rc); /* others did it */
-}
 
-/* Release the key's lock; the key is settled. Keep reading the stderr of
- * descendants that still have it open, or their next write would kill them.
- * Returns whether the job is over. */
-static bool let_talk(struct work *w, struct job *job)
-{
-	if (job->lock >= 0)
-		close(job->lock);
-	job->lock = -1;
-	job->due_ms = 0;
-	job->stage = JOB_TALKS;
-	job_hear_all(w, job);
-	return job->err < 0;
+	if (has_stayed(job, rc))
+		rc = give_back(w, job);
+	return is_settled(w, job, rc == -ENOENT ? 0 : rc); /* others did it */
 }
 
 /* Do what is due for job. Returns whether the job is over. */
@@ -600,13 +823,13 @@ static bool advance(struct work *w, struct job *job, uint64_t now_ms)
 	switch (job->stage) {
 	case JOB_SETTLES:
 		return (job->due_ms == 0 || due || w->hurry || w->gone) &&
-		       try_settle(w, job) && let_talk(w, job);
+		       try_settle(w, job);
 	case JOB_RUNS:
 	case JOB_STOPS:
 	case JOB_FINISHES:
 		return false;
-	case JOB_TALKS:
-		return job->err < 0;
+	case JOB_SETTLED:
+		return true;
 	}
 	return false;
 }
@@ -618,7 +841,8 @@ static void ask_to_finish(struct work *w)
 {
 	for (struct job *job = w->jobs; job != NULL; job = job->next) {
 		if (job->stage != JOB_SETTLES || !job->finish ||
-		    job->is_adrift || (job->due_ms != 0 && !w->hurry))
+		    !is_stored(w, job) || job->is_adrift ||
+		    (job->due_ms != 0 && !w->hurry))
 			continue;
 		text_printf(&w->round.ask, "%s %llu ",
 			    w->keep ? "keep-at" : "finish-at",
@@ -651,7 +875,34 @@ void jobs_hear(struct work *w)
 				 : ctl_next_answer(&w->round.answer, &at);
 		job->stage = JOB_SETTLES;
 		if (is_finished(w, job, rc))
-			let_talk(w, job);
+			job->stage = JOB_SETTLED;
+	}
+}
+
+bool jobs_confirm(struct work *w, uint64_t token, int rc, bool is_parked)
+{
+	struct job *job = job_with(w, token);
+
+	if (job == NULL || job->stage != JOB_FINISHES)
+		return false;
+	job->stage = JOB_SETTLES;
+	if (has_stayed(job, rc))
+		return true;
+	if (rc == 0 && !job->finish)
+		say_given(w, job, is_parked);
+	if (job->finish ? is_finished(w, job, rc)
+			: is_settled(w, job, rc == -ENOENT ? 0 : rc))
+		job->stage = JOB_SETTLED;
+	return true;
+}
+
+void jobs_unconfirmed(struct work *w)
+{
+	for (struct job *job = w->jobs; job != NULL; job = job->next) {
+		if (job->stage != JOB_FINISHES)
+			continue;
+		job->stage = JOB_SETTLES;
+		job->n_tries++;
 	}
 }
 
@@ -668,14 +919,14 @@ void jobs_advance(struct work *w)
 		*at = job->next;
 		job_destroy(job);
 	}
-	if (round_is_next(&w->round) && !w->gone)
+	if (round_is_next(&w->round) && !w->gone && !w->has_session)
 		ask_to_finish(w);
 }
 
 bool jobs_left(const struct work *w)
 {
 	for (const struct job *job = w->jobs; job != NULL; job = job->next)
-		if (job->stage != JOB_TALKS)
+		if (job->stage != JOB_SETTLED)
 			return true;
 	return false;
 }
@@ -685,6 +936,10 @@ uint64_t jobs_due(const struct work *w, uint64_t limit_ms)
 	for (const struct job *job = w->jobs; job != NULL; job = job->next)
 		if (job->due_ms != 0 && job->due_ms < limit_ms)
 			limit_ms = job->due_ms;
+		else if (job->stage == JOB_SETTLES && job->due_ms == 0 &&
+			 job->proc.pid == 0 && !w->gone && !job->is_adrift &&
+			 is_stored(w, job))
+			limit_ms = 0; /* it could not be started */
 	return limit_ms;
 }
 
@@ -695,7 +950,6 @@ void jobs_finish(struct work *w)
 	while (w->jobs != NULL) {
 		struct job *job = w->jobs;
 		w->jobs = job->next;
-		job_hear_all(w, job);
 		job_destroy(job);
 	}
 }

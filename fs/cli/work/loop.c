@@ -30,14 +30,16 @@
 
 #define RETURN_LOOK_MS 100   /* how often to check for the next daemon */
 #define TAKE_AGAIN_MS  10000 /* for the new daemon to offer our keys */
+#define TAKE_QUEUED_MS 3000  /* the same in a queue, which keeps them for 6 s */
 #define PROGRESS_MS    1000
-#define UNSEEN_MS      500  /* one of our keys is invisible */
-#define DEAF_MS	       250  /* between two looks without inotify */
-#define LEASE_LOOK_MS  1000 /* at most, between two reads of the lease */
+#define UNSEEN_MS      500	  /* one of our keys is invisible */
+#define DEAF_MS	       250	  /* between two looks without inotify */
+#define BACKLOG_MAX    (64 << 10) /* with more unread, no progress is shown */
+#define LEASE_LOOK_MS  1000	  /* at most, between two reads of the lease */
 
 struct ears {
 	int asked, children, inotify, mounts; /* descriptors; asked: borrowed */
-	int recover, owned, state;	      /* inotify watches */
+	int recover, owned, release, state;   /* inotify watches */
 	int mount;			      /* mount id */
 	/* recover/, open while workers wait: this attracts keys from other
 	 * nodes. */
@@ -50,6 +52,8 @@ struct state {
 	struct ears ears;
 	struct progress progress;
 	uint64_t progress_ms; /* time of the next update */
+	uint64_t capture_ms;  /* when captures_run() is due */
+	bool has_output;      /* captures_fd() is readable */
 	bool is_shown;	      /* ... the progress */
 	bool stopped;	      /* ... all commands, because the daemon ends */
 	uint64_t grace_ms;    /* how long the node keeps our keys */
@@ -76,31 +80,41 @@ static void close_fd(int *fd)
 	*fd = -1;
 }
 
-static int watch_tree(struct ears *e, const char *dir, bool done)
+static int watch_tree(struct ears *e, const struct loop *l)
 {
+	const uint32_t arrives = IN_CREATE | IN_MOVED_TO;
+	const char *dir = l->work.keys_dir;
+
 	e->inotify = inotify_init1(IN_CLOEXEC | IN_NONBLOCK);
 	if (e->inotify < 0)
 		return -errno;
-	e->recover = watch(e->inotify, dir, "recover", IN_CREATE | IN_MOVED_TO);
+	e->recover = watch(e->inotify, dir, "recover", arrives);
 	if (e->recover < 0)
 		return e->recover;
-	int rc = done ? watch(e->inotify, dir, "done", IN_CREATE | IN_MOVED_TO)
-		      : 0;
+	int rc = l->is_for_one ? watch(e->inotify, dir, "done", arrives) : 0;
 	if (rc < 0)
 		return rc;
-	e->state = watch(e->inotify, dir, "status/state", IN_MODIFY);
+	e->state = watch(e->inotify, l->work.dir, "status/state", IN_MODIFY);
 	if (e->state < 0)
 		return e->state;
+	/* A key that is in release/ may be cancelled, or be told to leave. */
+	e->release = watch(e->inotify, dir, "release",
+			   arrives | IN_MODIFY | IN_ATTRIB | IN_DELETE);
+	if (e->release < 0)
+		return e->release;
 	e->owned = watch(e->inotify, dir, "owned", IN_DELETE | IN_MOVED_FROM);
 	return e->owned < 0 ? e->owned : 0;
 }
 
-/* Watch the tree with inotify. If the user has no instance or watch left, the
- * loop does without, and looks often. 0 or a negative errno. */
-static int listen_to_tree(struct ears *e, const char *dir, bool done)
+/* Open the session, or else watch the tree with inotify. If the user has no
+ * instance or watch left, the loop does without, and looks often. 0 or a
+ * negative errno. */
+static int listen_to_tree(struct ears *e, struct loop *l)
 {
+	if (l->work.has_session)
+		return session_open(l);
 	close_fd(&e->inotify);
-	int rc = watch_tree(e, dir, done);
+	int rc = watch_tree(e, l);
 
 	if (rc < 0)
 		close_fd(&e->inotify);
@@ -116,16 +130,15 @@ static void ears_finish(struct ears *e)
 }
 
 /* 0 or a negative errno. */
-static int ears_init(struct ears *e, const struct loop *l, int asked)
+static int ears_init(struct ears *e, struct loop *l, int asked)
 {
-	*e = (struct ears){asked, -1, -1, -1, -1, -1, -1, l->mount, -1};
+	*e = (struct ears){asked, -1, -1, -1, -1, -1, -1, -1, l->mount, -1};
 	e->children = proc_listen_to_children();
 	if (e->children < 0)
 		return e->children;
 	/* The kernel reports changes since this open. */
 	e->mounts = open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC);
-	return e->mounts < 0 ? -errno
-			     : listen_to_tree(e, l->work.dir, l->is_for_one);
+	return e->mounts < 0 ? -errno : listen_to_tree(e, l);
 }
 
 /* ---- Requests to end ---- */
@@ -146,8 +159,10 @@ static void hear_asked(struct state *s)
 	}
 	if (n == 0 || (byte & SUPERVISOR_URGENT)) {
 		s->work->hurry = true;
-		jobs_stop(s->work, "it was stopped");
 	}
+	/* The commands of shards would never end by themselves. */
+	if (s->work->hurry || s->work->session.is_spread)
+		jobs_stop(s->work, "it was stopped");
 }
 
 /* ---- The lease ---- */
@@ -212,8 +227,7 @@ static bool has_returned(struct state *s)
 	int mount = mounts_ring_at(s->work->dir);
 	bool has = mount >= 0 && mount != s->ears.mount &&
 		   cli_is_state(s->work->dir, "ready") &&
-		   listen_to_tree(&s->ears, s->work->dir,
-				  s->loop->is_for_one) == 0;
+		   listen_to_tree(&s->ears, s->loop) == 0;
 
 	if (has)
 		s->ears.mount = mount;
@@ -233,7 +247,9 @@ static void mind_mount(struct state *s)
 		s->work->gone = s->work->waits = false;
 		set_lease(s);
 		s->loop->offers.is_stale = true;
-		s->again_ms = boot_ms() + TAKE_AGAIN_MS;
+		s->again_ms =
+			boot_ms() +
+			(s->work->has_session ? TAKE_QUEUED_MS : TAKE_AGAIN_MS);
 	} else if (boot_ms() >= s->return_ms) {
 		stop_all(s, "no other daemon has come");
 	}
@@ -244,7 +260,8 @@ static void mind_drifting(struct state *s)
 {
 	if (s->again_ms == 0 || s->work->gone)
 		return;
-	if (!jobs_take_again(s->work)) {
+	if (!(s->work->has_session ? session_take_again(s->loop)
+				   : jobs_take_again(s->work))) {
 		s->again_ms = 0;
 	} else if (boot_ms() >= s->again_ms) {
 		jobs_give_up_drifting(s->work);
@@ -270,8 +287,10 @@ static void hear_event(struct state *s, const struct inotify_event *e)
 		jobs_check(s->work, NULL);
 	} else if (e->wd == s->ears.state) {
 		look_at_state(s);
-	} else if (e->wd != s->ears.owned) {
-		s->loop->offers.is_stale = true;
+	} else if (e->wd != s->ears.owned && e->wd != s->ears.release) {
+		s->loop->offers.is_stale |=
+			!s->loop->is_for_one ||
+			(e->len > 0 && strcmp(e->name, s->loop->what) == 0);
 	} else if (e->len > 0) {
 		jobs_check(s->work, e->name);
 	}
@@ -304,10 +323,10 @@ static void look(struct state *s)
 	s->loop->offers.look_ms = boot_ms() + s->loop->look_ms;
 	s->loop->offers.is_stale = true;
 	look_at_mount(s);
-	if (s->work->gone)
+	if (s->work->gone || s->work->has_session)
 		return;
 	if (s->ears.inotify < 0) {
-		listen_to_tree(&s->ears, s->work->dir, s->loop->is_for_one);
+		listen_to_tree(&s->ears, s->loop);
 		look_at_state(s);
 	}
 	jobs_check(s->work, NULL);
@@ -327,7 +346,7 @@ static void read_progress(struct state *s)
 }
 
 /* Show the progress on the last line; the next output overwrites it. */
-static void show_progress(struct state *s, bool is_backlogged)
+static void show_progress(struct state *s)
 {
 	struct text line = {0};
 
@@ -335,7 +354,8 @@ static void show_progress(struct state *s, bool is_backlogged)
 		return;
 	if (boot_ms() >= s->progress_ms)
 		read_progress(s);
-	if (s->work->mid_line || is_backlogged)
+	if (captures_is_mid_line(s->work->captures) ||
+	    relay_backlog() >= BACKLOG_MAX)
 		return;
 	progress_put(&s->progress, &line);
 	text_puts(&line, "\033[K\r");
@@ -357,7 +377,7 @@ static void hide_progress(struct state *s)
  * and it sends keys from nodes without workers (ringfs-tree.5). */
 static void say_idle(struct state *s)
 {
-	bool idle = take_is_idle(s->loop);
+	bool idle = !s->work->has_session && take_is_idle(s->loop);
 
 	if (!idle)
 		close_fd(&s->ears.idle);
@@ -370,31 +390,16 @@ static void say_idle(struct state *s)
 
 static uint64_t next_due(struct state *s)
 {
-	uint64_t now = boot_ms(), due = jobs_due(s->work, take_due(s->loop));
+	uint64_t now = boot_ms(),
+		 due = jobs_due(s->work, s->work->has_session
+						 ? session_due(s->loop)
+						 : take_due(s->loop));
 
 	if (s->work->waits || s->again_ms != 0)
 		due = due < now + RETURN_LOOK_MS ? due : now + RETURN_LOOK_MS;
 	if (s->loop->shows_progress && s->progress_ms < due)
 		due = s->progress_ms;
-	return due;
-}
-
-/* Add the stderr of each job to p, behind its first n entries. */
-static size_t add_jobs(const struct work *w, struct pollfd *p, size_t n)
-{
-	for (const struct job *job = w->jobs; job != NULL; job = job->next)
-		if (job->err >= 0)
-			p[n++] = (struct pollfd){.fd = job->err,
-						 .events = POLLIN};
-	return n;
-}
-
-/* p is what add_jobs() has added, and poll() has filled in. */
-static void hear_jobs(struct work *w, const struct pollfd *p)
-{
-	for (struct job *job = w->jobs; job != NULL; job = job->next)
-		if (job->err >= 0 && (p++)->revents != 0)
-			job_hear(w, job);
+	return least(due, s->capture_ms);
 }
 
 static void hear_round(struct state *s)
@@ -408,42 +413,37 @@ static void hear_round(struct state *s)
 /* Wait for events, unless there is more to take, and handle them. */
 static void hear(struct state *s)
 {
-	struct pollfd *p = xcalloc(6 + jobs_count(s->work), sizeof(*p));
+	const struct work *w = s->work;
+	struct pollfd p[] = {
+		{.fd = s->ears.asked, .events = POLLIN},
+		{.fd = s->ears.children, .events = POLLIN},
+		{.fd = s->ears.inotify, .events = POLLIN},
+		{.fd = s->ears.mounts, .events = POLLPRI},
+		{.fd = w->has_session ? w->session.ctl.news : w->round.over,
+		 .events = POLLIN},
+		{.fd = captures_fd(w->captures), .events = POLLIN}};
 
 	say_idle(s);
-	p[0] = (struct pollfd){.fd = s->ears.asked, .events = POLLIN};
-	p[1] = (struct pollfd){.fd = s->ears.children, .events = POLLIN};
-	p[2] = (struct pollfd){.fd = s->ears.inotify, .events = POLLIN};
-	p[3] = (struct pollfd){.fd = s->ears.mounts, .events = POLLPRI};
-	p[4] = (struct pollfd){.fd = s->work->round.over, .events = POLLIN};
-	int written = relay_listen();
-	bool is_backlogged = relay_backlog() >= WORK_BACKLOG_HEAR;
-
-	p[5] = (struct pollfd){.fd = is_backlogged ? written : -1,
-			       .events = POLLIN};
-	size_t n = is_backlogged ? 6 : add_jobs(s->work, p, 6);
 	uint64_t now = boot_ms(), due = next_due(s);
 
-	show_progress(s, is_backlogged);
-	n = poll(p, n, due > now ? (int)(due - now) : 0) > 0 ? n : 0;
+	show_progress(s);
+	poll(p, sizeof(p) / sizeof(p[0]), due > now ? (int)(due - now) : 0);
 	hide_progress(s);
-	if (n > 0) {
-		if (!is_backlogged)
-			hear_jobs(s->work, p + 6);
-		if (p[0].revents)
-			hear_asked(s);
-		if (p[1].revents) {
-			proc_hear_children(s->ears.children);
-			jobs_reap(s->work);
-		}
-		if (p[2].revents)
-			hear_events(s);
-		if (p[3].revents)
-			look_at_mount(s);
-		if (p[4].revents)
-			hear_round(s);
+	s->has_output = p[5].revents != 0;
+	if (p[0].revents)
+		hear_asked(s);
+	if (p[1].revents) {
+		proc_hear_children(s->ears.children);
+		jobs_reap(s->work);
 	}
-	free(p);
+	if (p[2].revents)
+		hear_events(s);
+	if (p[3].revents)
+		look_at_mount(s);
+	if (p[4].revents && w->has_session)
+		session_hear(s->loop);
+	else if (p[4].revents)
+		hear_round(s);
 }
 
 static int result(const struct state *s)
@@ -471,6 +471,40 @@ static void mind_settled(struct loop *l)
 	w->cannot_run = false;
 }
 
+static void advance_offers(struct state *s)
+{
+	if (s->work->is_unseen)
+		take_look_in(s->loop, UNSEEN_MS);
+	s->work->is_unseen = false;
+	if (s->ears.inotify < 0)
+		take_look_in(s->loop, DEAF_MS);
+	if (s->work->gone && s->work->round.is_running)
+		hear_round(s); /* it fails soon */
+	mind_mount(s);
+	mind_drifting(s);
+	take_begin(s->loop);
+	if (take_may(s->loop))
+		take_next(s->loop);
+	jobs_advance(s->work);
+	round_begin(&s->work->round);
+	mind_settled(s->loop);
+}
+
+static void advance_session(struct state *s)
+{
+	if (s->work->session.is_stopping && !s->stopped)
+		stop_all(s, "its daemon stops");
+	s->work->session.is_stopping = false;
+	if (s->work->gone)
+		session_close(s->loop);
+	mind_mount(s);
+	mind_drifting(s);
+	session_rest(s->loop);
+	jobs_advance(s->work);
+	mind_settled(s->loop);
+	session_advance(s->loop);
+}
+
 static int run(struct state *s)
 {
 	s->loop->offers.is_stale = true;
@@ -479,21 +513,11 @@ static int run(struct state *s)
 	for (;;) {
 		if (boot_ms() >= s->loop->offers.look_ms)
 			look(s);
-		if (s->work->is_unseen)
-			take_look_in(s->loop, UNSEEN_MS);
-		s->work->is_unseen = false;
-		if (s->ears.inotify < 0)
-			take_look_in(s->loop, DEAF_MS);
-		if (s->work->gone && s->work->round.is_running)
-			hear_round(s); /* it fails soon */
-		mind_mount(s);
-		mind_drifting(s);
-		take_begin(s->loop);
-		if (take_may(s->loop))
-			take_next(s->loop);
-		jobs_advance(s->work);
-		round_begin(&s->work->round);
-		mind_settled(s->loop);
+		s->capture_ms = captures_run(s->work->captures, s->has_output);
+		if (s->work->has_session)
+			advance_session(s);
+		else
+			advance_offers(s);
 		if (s->loop->is_over && !jobs_left(s->work) &&
 		    !s->work->round.is_running)
 			return result(s);
@@ -504,12 +528,21 @@ static int run(struct state *s)
 int loop_run(struct loop *l, int asked)
 {
 	struct state s = {.loop = l, .work = &l->work};
+
+	l->work.session = (struct session){.ctl = CHANNEL_CLOSED};
 	int rc = ears_init(&s.ears, l, asked);
 
-	if (rc == 0)
-		rc = round_init(&l->work.round, l->work.dir);
+	l->work.captures = captures_create(&(struct captures_config){
+		.dir = l->work.dir,
+		.keeps = l->work.keeps_output,
+		.is_quiet = l->work.pool != NULL && l->work.pool->is_quiet});
+	if (rc == 0 && l->work.captures == NULL)
+		rc = -errno;
+	if (rc == 0 && !l->work.has_session)
+		rc = round_init(&l->work.round, l->work.keys_dir);
 	if (rc < 0) {
-		cli_say(l->work.verb, "'%s': %s", l->work.dir, strerror(-rc));
+		cli_say(l->work.verb, "'%s': %s", l->work.keys_dir,
+			strerror(-rc));
 		rc = work_is_gone(rc) || rc == -ENOENT ? EX_UNAVAILABLE
 						       : cli_status_of(rc);
 	} else {
@@ -520,7 +553,9 @@ int loop_run(struct loop *l, int asked)
 		l->offers.may_wait = l->offers.picker.max_attempts > 1;
 		rc = run(&s);
 	}
+	session_close(l);
 	jobs_finish(&l->work);
+	captures_destroy(l->work.captures);
 	ears_finish(&s.ears);
 	take_finish(l);
 	/* What commands have written is not dropped for a slow reader. */

@@ -78,7 +78,7 @@ static void fetch(struct loop *l, uint64_t token)
 	offered = token;
 	if (!is_old)
 		return;
-	int rc = work_do(l->work.dir, "open-at", token, key, NULL);
+	int rc = work_do(l->work.keys_dir, "open-at", token, key, NULL);
 	if (cli_status_of(rc) == EX_NOPERM)
 		end(l, cli_refused(l->work.verb, key, rc, ""));
 	l->look_again = rc == 0;
@@ -87,7 +87,7 @@ static void fetch(struct loop *l, uint64_t token)
 /* The key is not offered here: see where it is. */
 static void look_elsewhere(struct loop *l)
 {
-	char *path = work_path(l->work.dir, "keys", key);
+	char *path = work_path(l->work.keys_dir, "keys", key);
 	struct text state = {0};
 	uint64_t token;
 	int rc = work_number(path, "token", &token);
@@ -101,9 +101,10 @@ static void look_elsewhere(struct loop *l)
 		if (l->work.n_given == 0) /* else it was reported */
 			say_parked(l);
 		end(l, 1);
-	} else if (is_any && strcmp(state.base, "offered") == 0) {
+	} else if (is_any && l->work.queue == NULL &&
+		   strcmp(state.base, "offered") == 0) {
 		fetch(l, token);
-	} else if (no_wait && !work_is_in(l->work.dir, "recover", key)) {
+	} else if (no_wait && !work_is_in(l->work.keys_dir, "recover", key)) {
 		end(l, 1);
 	}
 	text_finish(&state);
@@ -112,14 +113,14 @@ static void look_elsewhere(struct loop *l)
 
 static int list(struct loop *l, char ***names, size_t *n)
 {
-	const char *dir = l->work.dir;
+	const char *dir = l->work.keys_dir;
 
 	*names = NULL;
 	*n = 0;
 	/* Another node may have retried or removed the key a moment ago. Without
 	 * a majority, what this node knows has to do. */
 	if (!is_new && work_is_in(dir, "done", key))
-		is_new = cli_catch_up(dir) == 0;
+		is_new = cli_catch_up(l->work.dir) == 0;
 	if (work_is_in(dir, "done", key)) {
 		end(l, EX_OK);
 		return 0;
@@ -133,7 +134,7 @@ static int list(struct loop *l, char ***names, size_t *n)
 	if (!work_is_in(dir, "keys", key)) {
 		rc = make(dir);
 	} else if (!is_new) {
-		rc = cli_catch_up(dir);
+		rc = cli_catch_up(l->work.dir);
 		is_new = rc == 0;
 	} else {
 		look_elsewhere(l);
@@ -167,8 +168,9 @@ static int read_settings(const struct cli *c)
 	if (rc != EX_OK)
 		return rc;
 	const json_t *limits = json_object_get(document, "limits");
-	is_any = strcmp(nodes_word(limits, "claims"), "any") == 0;
-	if (nodes_number(limits, "keep_s") == 0) {
+	is_any = c->m.queue != NULL ||
+		 strcmp(nodes_word(limits, "claims"), "any") == 0;
+	if (c->m.queue == NULL && nodes_number(limits, "keep_s") == 0) {
 		cli_say(c->verb, "this cluster remembers nothing that is done: "
 				 "it was started with --keep 0");
 		rc = EX_CONFIG;
@@ -189,6 +191,8 @@ static int run(struct cli *c)
 	key = c->args[0];
 	struct loop l = {.work = {.verb = c->verb,
 				  .dir = c->m.dir,
+				  .queue = c->m.queue,
+				  .keys_dir = c->m.keys_dir,
 				  .argv = argv,
 				  .argc = c->n - 1,
 				  .is_bare = true,
@@ -232,6 +236,7 @@ const struct cli_verb verb_once = {
 		     "ringfs once --no-wait migrate-7 -- ./migrate 7",
 		     "cat done/backup-$(date -I)"},
 	.ring = CLI_ANY_RING,
+	.queue = CLI_QUEUE_MAKES,
 	.arguments = CLI_KEY_COMMAND,
 	.least = 1,
 	.most = CLI_MANY,

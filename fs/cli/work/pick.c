@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/xattr.h>
 
 #include "fs/cli/cli.h"
 #include "fs/cli/work/work_impl.h"
@@ -42,24 +41,27 @@ static enum pick pick_suspect(struct picker *p, const char *key, bool is_last)
 	return PICK_TAKE;
 }
 
-enum pick pick_offer(struct picker *p, const char *dir, const char *key)
+enum pick pick_by_facts(struct picker *p, const char *key, const char *facts)
 {
-	char facts[WORK_FACTS_SIZE];
-	char *path = work_path(dir, "recover", key);
-	ssize_t n = getxattr(path, "user.ring", facts, sizeof(facts) - 1);
-	bool is_gone = n < 0 && errno == ENOENT;
-
-	free(path);
-	if (n < 0) /* the attempt to take it reports other errors */
-		return is_gone ? PICK_SKIP : PICK_TAKE;
-	facts[n] = '\0';
-	if (begins_with(facts, "once 1\n"))
-		return PICK_SKIP;
 	if (!is_suspect(facts))
 		return PICK_TAKE;
 	return pick_suspect(p, key,
 			    cli_number_in(facts, "attempts") + 1 >=
 				    p->max_attempts);
+}
+
+enum pick pick_offer(struct picker *p, const char *dir, const char *key)
+{
+	char facts[WORK_FACTS_SIZE];
+	char *path = work_path(dir, "recover", key);
+	int rc = work_facts_at(path, facts);
+
+	free(path);
+	if (rc < 0) /* the attempt to take it reports other errors */
+		return rc == -ENOENT ? PICK_SKIP : PICK_TAKE;
+	if (begins_with(facts, "once 1\n"))
+		return PICK_SKIP;
+	return pick_by_facts(p, key, facts);
 }
 
 bool pick_forget(struct picker *p,

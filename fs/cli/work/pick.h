@@ -30,6 +30,9 @@ struct picker {
 /* Decide about key, which recover/ of the mount at dir has listed. */
 enum pick pick_offer(struct picker *p, const char *dir, const char *key);
 
+/* The same for a key whose facts are known, and that is none of `once`. */
+enum pick pick_by_facts(struct picker *p, const char *key, const char *facts);
+
 /* Forget the suspects that the worker does not have any more. Returns whether
  * there were any. has_key may be NULL: it has none. */
 bool pick_forget(struct picker *p,

@@ -10,10 +10,6 @@
 #include "fs/cli/ctl.h"
 #include "gossip/base/util.h"
 
-/* Between the begins of two rounds. If all of `work` is killed, each command
- * that has succeeded since the last round runs again. */
-#define APART_MS 4
-
 static void *take(void *data)
 {
 	struct round_take *t = data;
@@ -88,7 +84,7 @@ void round_begin(struct round *r)
 	if (r->is_running || (r->n_takes == 0 && r->ask.len == 0))
 		return;
 	r->is_running = true;
-	r->next_ms = boot_ms() + APART_MS;
+	r->next_ms = boot_ms() + WORK_APART_MS;
 	eventfd_write(r->begun, 1);
 }
 

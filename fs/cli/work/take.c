@@ -34,6 +34,8 @@
 #define LONG_LIST     4	   /* names for each command that may run */
 #define PICKS_MAX     256  /* names looked at before events are handled */
 #define AHEAD_MS      (2 * WORK_BRISK_MS) /* for a taken key to wait */
+/* While so much waits for the reader of our output, no more commands begin. */
+#define BACKLOG_MAX (4 << 20)
 
 struct taken {
 	char *key;
@@ -61,13 +63,17 @@ void take_rest(struct loop *l)
 	l->offers.rest_ms = boot_ms() + REST_MS;
 }
 
-/* Return whether keys that are taken are not worked on now. */
-static bool is_off(const struct loop *l)
+bool take_is_off(const struct loop *l)
 {
 	return l->is_over || l->work.gone || boot_ms() < l->offers.rest_ms;
 }
 
-static void refused(struct loop *l, const char *what, int rc)
+bool take_is_full(const struct loop *l)
+{
+	return take_is_off(l) || relay_backlog() >= BACKLOG_MAX;
+}
+
+void take_refused(struct loop *l, const char *what, int rc)
 {
 	struct offers *o = &l->offers;
 
@@ -122,7 +128,7 @@ static void list(struct loop *l)
 	if (rc == -ENOENT)
 		l->work.gone = true;
 	else if (rc < 0)
-		refused(l, l->what, rc);
+		take_refused(l, l->what, rc);
 	o->linger_ms = boot_ms();
 }
 
@@ -145,9 +151,10 @@ static size_t room(const struct loop *l)
 	const struct offers *o = &l->offers;
 	size_t most = l->n_jobs, n = l->work.n_busy + o->n_taken;
 
-	if (is_off(l) || relay_backlog() >= WORK_BACKLOG_BEGIN)
+	if (take_is_full(l))
 		return 0;
-	if (o->may_wait && boot_ms() < l->work.brisk_ms &&
+	if (o->may_wait && l->work.took_ms < WORK_BRISK_MS &&
+	    boot_ms() < l->work.ended_ms + WORK_BRISK_MS &&
 	    o->n - o->n_seen >= LONG_LIST * l->n_jobs)
 		most *= 2;
 	return n < most ? most - n : 0;
@@ -173,18 +180,18 @@ static void consider(struct loop *l, const char *key)
 	struct offers *o = &l->offers;
 	struct work *w = &l->work;
 
-	if (job_is_left(w, key)) {
+	if (job_is_left(w, key, NULL)) {
 		take_look_in(l, STILL_BUSY_MS);
 		return;
 	}
-	enum pick pick =
-		w->is_once ? PICK_TAKE : pick_offer(&o->picker, w->dir, key);
+	enum pick pick = w->is_once ? PICK_TAKE
+				    : pick_offer(&o->picker, w->keys_dir, key);
 
 	o->has_later |= pick == PICK_LATER;
 	o->has_picked |= pick == PICK_TAKE;
 	if (pick == PICK_TAKE)
 		w->round.takes[w->round.n_takes++] =
-			(struct round_take){.dir = w->dir,
+			(struct round_take){.dir = w->keys_dir,
 					    .key = xstrdup(key),
 					    .is_once = w->is_once};
 }
@@ -217,7 +224,7 @@ static void settle_take(struct loop *l, const char *key, int rc)
 		o->wait_ms = 0;
 		o->is_stale |= l->once; /* more may have arrived */
 	} else if (rc != -ENOENT) {
-		refused(l, key, rc);
+		take_refused(l, key, rc);
 	}
 	if (work_may_pass(rc))
 		forget_names(o); /* the others would be refused, too */
@@ -256,11 +263,7 @@ static bool has_key(const void *loop, const char *key)
 	for (const struct taken *k = l->offers.taken; k != NULL; k = k->next)
 		if (strcmp(k->key, key) == 0)
 			return true;
-	for (const struct job *j = l->work.jobs; j != NULL; j = j->next)
-		if ((j->stage == JOB_RUNS || j->stage == JOB_STOPS) &&
-		    strcmp(j->key, key) == 0)
-			return true;
-	return false;
+	return jobs_run(&l->work, key);
 }
 
 static void begin_taken(struct loop *l)
@@ -269,7 +272,7 @@ static void begin_taken(struct loop *l)
 	struct taken *k;
 
 	while ((k = o->taken) != NULL) {
-		bool ends = is_off(l);
+		bool ends = take_is_off(l);
 		bool has_slot = l->work.n_busy < l->n_jobs;
 
 		if (!ends && !has_slot && boot_ms() < k->until_ms)

@@ -15,6 +15,7 @@
 #include "fs/cli/nodes.h"
 #include "fs/cli/reason.h"
 #include "gossip/base/util.h"
+#include "fs/text/item.h"
 
 char *work_path(const char *dir, const char *folder, const char *key)
 {
@@ -65,14 +66,27 @@ void work_put_off(int fd)
 	lock(fd, LOCK_SH);
 }
 
+static int ask_one(const char *dir, struct text *ask)
+{
+	struct text answer = {0};
+	size_t at = 0;
+	int fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	int rc = fd < 0 ? -errno : ctl_converse(fd, ask, &answer);
+
+	if (fd >= 0)
+		close(fd);
+	if (rc == 0)
+		rc = ctl_next_answer(&answer, &at);
+	text_finish(ask);
+	text_finish(&answer);
+	return rc;
+}
+
 /* Sends a batch of one record, because a name may contain a newline. */
 int work_do(const char *dir, const char *word, uint64_t token, const char *key,
 	    const char *why)
 {
-	struct text ask = {0}, answer = {0};
-	size_t at = 0;
-	int fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	int rc = fd < 0 ? -errno : 0;
+	struct text ask = {0};
 
 	text_printf(&ask, "%s ", word);
 	if (token != 0)
@@ -81,15 +95,16 @@ int work_do(const char *dir, const char *word, uint64_t token, const char *key,
 	if (why != NULL)
 		text_printf(&ask, "/%s", why);
 	text_add(&ask, "", 1);
-	if (rc == 0)
-		rc = ctl_converse(fd, &ask, &answer);
-	if (fd >= 0)
-		close(fd);
-	if (rc == 0)
-		rc = ctl_next_answer(&answer, &at);
-	text_finish(&ask);
-	text_finish(&answer);
-	return rc;
+	return ask_one(dir, &ask);
+}
+
+int work_tell(const char *dir, const struct text *record)
+{
+	struct text ask = {0};
+
+	text_puts(&ask, "records\n");
+	text_add(&ask, record->base, record->len);
+	return ask_one(dir, &ask);
 }
 
 uint64_t work_limit(const char *dir, const char *name)
@@ -135,6 +150,29 @@ bool work_is_elsewhere(const char *dir)
 int work_facts(int fd, char facts[WORK_FACTS_SIZE])
 {
 	ssize_t n = fgetxattr(fd, "user.ring", facts, WORK_FACTS_SIZE - 1);
+
+	facts[n < 0 ? 0 : n] = '\0';
+	return n < 0 ? -errno : 0;
+}
+
+char *work_item(const char *dir, const char *folder, const char *key)
+{
+	size_t len = strlen(key);
+
+	if (len < ITEM_DIGEST_SIZE || key[len - ITEM_DIGEST_SIZE] != '~')
+		return NULL; /* the name was not derived from an item */
+	char *path = work_path(dir, folder, key);
+	struct text item = {0};
+
+	if (cli_read_xattr(-1, path, "item", &item) < 0 || item.len == 0)
+		text_finish(&item);
+	free(path);
+	return item.base;
+}
+
+int work_facts_at(const char *path, char facts[WORK_FACTS_SIZE])
+{
+	ssize_t n = getxattr(path, "user.ring", facts, WORK_FACTS_SIZE - 1);
 
 	facts[n < 0 ? 0 : n] = '\0';
 	return n < 0 ? -errno : 0;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* work: run a command for each key that is offered here. */
-#include "fs/cli/verb.h"
+#include "fs/cli/work/pool.h"
 #include "fs/cli/work/work_impl.h"
 
 #include <errno.h>
@@ -12,48 +12,60 @@
 #include <unistd.h>
 
 #include "gossip/base/util.h"
+#include "fs/output/wire.h"
+#include "fs/cli/ctl.h"
 
-static unsigned n_jobs = 1, attempts;
-static uint64_t timeout_ms;
-static bool once, keep;
+static struct pool given = {.n_jobs = 1};
 static struct cli_words only;
 
 static const struct cli_option options[] = {
-	{"jobs", 'j', .value = "N", .number = &n_jobs, .least = 1, .most = 1024,
+	{"jobs", 'j', .value = "N", .number = &given.n_jobs, .least = 1,
+	 .most = POOL_JOBS_MAX,
 	 .help = "run up to N commands at a time, 1 to 1024 (default: 1)"},
 	{"only", .value = "GLOB", .words = &only,
 	 .help = "take only keys whose names match this shell pattern; may be "
-		 "repeated"},
-	{"keep", .flag = &keep,
+		 "repeated; not in a queue"},
+	{"keep", .flag = &given.keep,
 	 .help = "remember finished keys in done/, so that nobody does the "
-		 "work again"},
-	{"attempts", .value = "N", .number = &attempts, .least = 1,
+		 "work again; always so in a queue"},
+	{"attempts", .value = "N", .number = &given.attempts, .least = 1,
 	 .most = 65535,
 	 .help = "park a key when it fails for the Nth time or later (default, "
 		 "and at most: the ring's max-attempts)"},
-	{"timeout", .value = "TIME", .duration_ms = &timeout_ms, .least = 1,
-	 .most = 7 * DAY_MS,
-	 .help = "stop a CMD that runs for longer than TIME, up to 7d"},
-	{"once", .abbreviations = ABBREVIATIONS("o", "on"), .flag = &once,
+	{"timeout", .value = "TIME", .duration_ms = &given.timeout_ms,
+	 .least = 1, .most = 7 * DAY_MS,
+	 .help = "stop a CMD that runs for longer than TIME, up to 7d "
+		 "(default: the queue's timeout)"},
+	{"once", .abbreviations = ABBREVIATIONS("o", "on"), .flag = &given.once,
 	 .help = "work on all keys that are offered, here or on other nodes, "
-		 "then end"},
+		 "then end; in a queue, also wait for those in back-off"},
+	{"handover", .flag = &given.handover,
+	 .help = "stop CMD when its key has moved to another node, which then "
+		 "goes on with it; always so in a queue"},
+	{"output", .flag = &given.output,
+	 .help = "keep what CMD prints, for 'ringfs output'; always so in a "
+		 "queue"},
 	{0}};
 
-static bool is_wanted(const char *name)
+static bool is_wanted(const char *dir, const char *name)
 {
+	char *item = only.n > 0 ? work_item(dir, "recover", name) : NULL;
+	bool is = only.n == 0;
+
 	for (size_t i = 0; i < only.n; i++)
-		if (fnmatch(only.words[i], name, 0) == 0)
-			return true;
-	return only.n == 0;
+		is |= fnmatch(only.words[i], item != NULL ? item : name, 0) ==
+		      0;
+	free(item);
+	return is;
 }
 
 static int list(struct loop *l, char ***names, size_t *n)
 {
-	int rc = cli_list(l->work.dir, "recover", names, n);
+	int rc = cli_list(l->work.keys_dir, "recover", names, n);
 	size_t wanted = 0;
 
 	for (size_t i = 0; i < *n; i++)
-		if (is_wanted((*names)[i]))
+		if (is_wanted(l->work.keys_dir, (*names)[i]))
 			(*names)[wanted++] = (*names)[i];
 		else
 			free((*names)[i]);
@@ -69,17 +81,17 @@ static int work(void *loop, int asked)
 /* A user who may not write to recover/ will never be able to take anything. */
 static int check_access(const struct cli *c)
 {
-	if (faccessat(c->m.fd, "recover", W_OK, AT_EACCESS) == 0 ||
+	if (faccessat(c->m.keys_fd, "recover", W_OK, AT_EACCESS) == 0 ||
 	    errno != EACCES)
 		return EX_OK;
 	return cli_refused(c->verb, "recover", -EACCES, "");
 }
 
 /* Each command may need three descriptors here: for its key, for one that is
- * taken ahead, and for its stderr. */
-static int allow_files(const struct cli *c)
+ * taken ahead, and for its stderr. One more is for a stdout that is kept. */
+static int allow_files(const struct cli *c, unsigned n_jobs)
 {
-	unsigned n = 32 + 3 * n_jobs;
+	unsigned n = 32 + (given.output ? 4 : 3) * n_jobs;
 
 	if (proc_allow_files(n) == 0)
 		return EX_OK;
@@ -89,47 +101,88 @@ static int allow_files(const struct cli *c)
 	return EX_OSERR;
 }
 
-static void check_attempts(const struct cli *c)
+static void check_attempts(const struct cli *c, unsigned attempts)
 {
-	uint64_t most = attempts > 0 ? work_limit(c->m.dir, "max_attempts") : 0;
+	uint64_t most = 0;
 
+	if (attempts > 0 && c->m.queue != NULL)
+		work_number(c->m.keys_dir, "attempts", &most);
+	else if (attempts > 0)
+		most = work_limit(c->m.dir, "max_attempts");
 	if (most > 0 && attempts > most)
 		cli_say(c->verb,
-			"--attempts %u has no effect: this ring parks a key "
-			"after %u (--max-attempts)",
-			attempts, (unsigned)most);
+			"--attempts %u has no effect: this %s parks a key "
+			"after %u (%s)",
+			attempts, c->m.queue != NULL ? "queue" : "ring",
+			(unsigned)most,
+			c->m.queue != NULL ? "attempts=" : "--max-attempts");
 }
 
-static int run(struct cli *c)
+static bool has_output(const struct cli *c)
 {
-	int rc = proc_check_command(c->verb, c->args[0]);
+	return faccessat(c->m.fd, OUTPUT_CTL, F_OK, 0) == 0;
+}
+
+int pool_check(const struct cli *c, const struct pool *p)
+{
+	int rc = proc_check_command(c->verb, p->command[0]);
 
 	if (rc == EX_OK)
 		rc = check_access(c);
 	if (rc == EX_OK)
-		rc = allow_files(c);
-	if (rc != EX_OK)
-		return rc;
-	check_attempts(c);
+		rc = allow_files(c, p->n_jobs);
+	if (rc == EX_OK && p->output && !has_output(c))
+		rc = ctl_refused(&c->m, c->verb, "--output", -EPROTONOSUPPORT);
+	if (rc == EX_OK)
+		check_attempts(c, p->attempts);
+	return rc;
+}
+
+int pool_run(struct cli *c, const struct pool *p)
+{
+	bool is_queue = c->m.queue != NULL;
 	struct loop l = {.work = {.verb = c->verb,
 				  .dir = c->m.dir,
-				  .argc = c->n,
-				  .keep = keep,
-				  .attempts = attempts,
-				  .timeout_ms = timeout_ms},
-			 .mount = cli_mount_leave(&c->m),
-			 .n_jobs = n_jobs,
-			 .once = once,
+				  .queue = c->m.queue,
+				  .keys_dir = c->m.keys_dir,
+				  .pool = p,
+				  .argv = p->command,
+				  .argc = p->n_words,
+				  .has_session = is_queue,
+				  .handover = p->handover,
+				  .keeps_output = (p->output || is_queue) &&
+						  has_output(c),
+				  .keep = p->keep || is_queue,
+				  .attempts = p->attempts,
+				  .timeout_ms = p->timeout_ms},
+			 .n_jobs = p->n_jobs,
+			 .once = p->once,
 			 .look_ms = WORK_LOOK_MS,
 			 .list = list,
 			 .what = "recover",
 			 .is_patient = true,
-			 .shows_progress = isatty(STDERR_FILENO)};
-	l.work.argv = xcalloc(c->n + 2, sizeof(char *));
-	memcpy(l.work.argv, c->args, c->n * sizeof(char *));
-	rc = loop_supervise(&l, work);
-	free(l.work.argv);
-	return rc;
+			 .shows_progress = p->shows_progress};
+
+	l.mount = cli_mount_leave(&c->m);
+	return loop_supervise(&l, work);
+}
+
+/* The ring hands out the next key of a queue, whatever its name. */
+static void check(const struct cli *c)
+{
+	if (only.n > 0 && c->m.queue != NULL)
+		cli_usage(c->verb, "--only cannot be used in a queue; give "
+				   "each kind of work a queue of its own");
+}
+
+static int run(struct cli *c)
+{
+	given.command = c->args;
+	given.n_words = c->n;
+	given.shows_progress = isatty(STDERR_FILENO);
+	int rc = pool_check(c, &given);
+
+	return rc == EX_OK ? pool_run(c, &given) : rc;
 }
 
 const struct cli_verb verb_work = {
@@ -144,8 +197,14 @@ const struct cli_verb verb_work = {
 		 "1, 2, 4 ... seconds, first to the workers of other nodes. If "
 		 "the key is lost while CMD runs, CMD "
 		 "and its process group get TERM, and KILL 5 seconds later.\n"
-		 "The environment of CMD contains RINGFS_KEY, RINGFS_TOKEN, "
-		 "RINGFS_ATTEMPTS, RINGFS_REASON, RINGFS_FROM, RINGFS_NODE and "
+		 "In a queue, keys are taken in its order, and its policy "
+		 "applies. With spread=even, a key that moves is handed over: "
+		 "CMD gets TERM, may write its last note, and only when it has "
+		 "ended does the next node begin.\n"
+		 "The environment of CMD contains RINGFS_KEY, RINGFS_ITEM, "
+		 "RINGFS_TOKEN, "
+		 "RINGFS_ATTEMPTS, RINGFS_REASON, RINGFS_FROM, RINGFS_NODE, "
+		 "RINGFS_QUEUE and "
 		 "RINGFS_MOUNT.\n"
 		 "On TERM, INT or HUP, 'ringfs work' takes no more keys, waits "
 		 "until the running commands have ended, and ends. On a second "
@@ -161,10 +220,12 @@ const struct cli_verb verb_work = {
 		  "majority); 77 you may not take keys here; 126, 127 CMD "
 		  "cannot be run, or does not exist: no key was taken",
 	.examples = {"ringfs work -- ship-order",
-		     "ringfs work -j 4 --attempts 3 -- sh -c 'tee "
+		     "ringfs work -Q mail -j 8 -- sh -c 'tee "
 		     "\"log/$1\"' work",
 		     "ringfs work --only 'thumb-*' -- make-thumbnail"},
 	.ring = CLI_ANY_RING,
+	.queue = CLI_QUEUE_MAKES,
+	.check_queue = check,
 	.arguments = CLI_COMMAND,
 	.least = 1,
 	.most = CLI_MANY,

@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: MIT */
-/* The loop over recover/ that `work` and `once` share.
+/* The loop that `work` and `once` share.
  *
  *   work.c, once.c   the verbs, which configure the loop
  *   loop.c           waits for events, and does what is due
  *   take.c           takes offered keys, some of them ahead of time
+ *   session.c        does the same for `work` in a queue
  *   pick.c           decides which of them to leave, for now or for good
  *   job.c            a taken key and its command, until the key is settled
  *   round.c          sends what needs a commit, while commands are started
- *   given.c          a command's environment, its note, and its stderr
+ *   given.c          a command's arguments, environment and note
  *   tree.c           operations on the tree
  *
  * A key is held by the exclusive lock on its file in recover/, and the command
  * inherits that open file (ringfs-tree.5). Whoever is killed, the ring offers
- * the key again when the last copy is closed.
+ * the key again when the last copy is closed. In a queue, one open file of ctl
+ * holds all keys of a pool in the same way.
  *
  * The daemon may be replaced while commands run. All open files of the tree are
  * dead then, but the commands go on. The new daemon offers their keys with the
@@ -30,19 +32,26 @@
 
 #include "fs/cli/run/supervisor.h"
 #include "fs/cli/work/pick.h"
-#include "gossip/base/text.h"
+#include "gossip/base/textfile.h"
 #include "ring/ring.h" /* RING_ERROR_MAX */
+#include "fs/cli/channel.h"
+#include "fs/cli/work/pool.h"
+#include "fs/cli/run/capture.h"
 
 #define WORK_LOOK_MS	  30000 /* list again, even without an event */
 #define WORK_TOLD_MS	  200	/* settle so long after a signal */
 #define WORK_RETRY_MIN_MS 1000	/* after a temporary refusal; doubles */
 #define WORK_RETRY_MAX_MS 30000
 #define WORK_BRISK_MS	  250 /* a command that ends earlier is short */
-#define WORK_ERROR_SIZE	  (RING_ERROR_MAX + 1)
+/* Between two requests for commits while commands are short. If all of `work` is
+ * killed, each command that has succeeded since the last one runs again. */
+#define WORK_APART_MS	4
+#define WORK_ERROR_SIZE (RING_ERROR_MAX + 1)
 
 /* ---- The tree (tree.c) ----
  *
- * Functions that return int give 0 or a negative errno. */
+ * Functions that return int give 0 or a negative errno. For those about keys,
+ * dir is the mountpoint or the directory of a queue. */
 
 /* Reserve a key by locking its file. Returns the open file, or -ENOENT if
  * another worker was faster, or another error. Closing the file gives the key
@@ -60,6 +69,14 @@ void work_put_off(int lock);
 int work_do(const char *dir, const char *word, uint64_t token, const char *key,
 	    const char *why);
 
+/* Apply the verb of ctl in a record (fs/ctl/record.h). -EINVAL: the daemon does
+ * not know it. */
+int work_tell(const char *dir, const struct text *record);
+
+/* Return the item of the key in DIR/FOLDER, or NULL if it has none but its name.
+ * free() releases it. */
+char *work_item(const char *dir, const char *folder, const char *key);
+
 /* Read a number from status/limits; 0 if there is none of that name. */
 uint64_t work_limit(const char *dir, const char *name);
 
@@ -75,6 +92,7 @@ int work_number(const char *path, const char *name, uint64_t *out);
  * request. */
 #define WORK_FACTS_SIZE 4096
 int work_facts(int lock, char facts[WORK_FACTS_SIZE]);
+int work_facts_at(const char *path, char facts[WORK_FACTS_SIZE]);
 /* Return DIR/FOLDER/KEY. free() releases it. */
 char *work_path(const char *dir, const char *folder, const char *key);
 bool work_is_in(const char *dir, const char *folder, const char *key);
@@ -109,7 +127,7 @@ struct round {
 	struct text ask, answer; /* for ctl, and from it */
 	int rc;			 /* result of that conversation */
 
-	const char *dir; /* the mountpoint; borrowed */
+	const char *dir; /* that has the keys; borrowed */
 	bool is_running;
 	uint64_t next_ms; /* not before that time; 0: as soon as possible */
 	int begun, over;  /* eventfds; over is readable after the round */
@@ -124,14 +142,34 @@ void round_begin(struct round *r);
 void round_end(struct round *r);
 void round_clear(struct round *r);
 
+/* ---- The session of a queue (session.c) ---- */
+
+struct session {
+	struct channel ctl;
+	struct text out;	   /* records that are not sent yet */
+	uint64_t send_ms;	   /* out may wait until then */
+	struct reserved *reserved; /* in the order of the queue */
+	size_t n_wanted;    /* keys that were asked for, and have not come */
+	size_t n_returning; /* returns that are not confirmed yet */
+	uint64_t n_waiting; /* keys in the queue, as last reported */
+	uint64_t count_ms, again_ms; /* when to send `count`, and `take` */
+	bool was_empty;	  /* by the last counts, and no key has come since */
+	bool is_stopping; /* the daemon has said so; the loop clears it */
+
+	/* From the queue's policy. */
+	uint64_t timeout_ms;
+	bool is_paused, is_spread;
+	bool may_wait; /* keys may be taken ahead */
+};
+
 /* ---- Jobs (job.c) ---- */
 
 enum job_stage {
 	JOB_RUNS,
 	JOB_STOPS,    /* the supervisor stops it */
 	JOB_SETTLES,  /* the command has ended; due_ms: next attempt */
-	JOB_FINISHES, /* a round finishes the key */
-	JOB_TALKS,    /* settled, but its stderr is still open */
+	JOB_FINISHES, /* a round or the session settles the key */
+	JOB_SETTLED,
 };
 
 /*  begin -> RUNS -- exit 0 -----------------> SETTLES -> FINISHES -> ended
@@ -143,6 +181,9 @@ enum job_stage {
  * no majority, must not stay held with no command working on it. */
 struct job {
 	char *key;
+	char *item;	      /* NULL: it is the name */
+	uint64_t id, attempt; /* name the output of this run */
+	uint64_t n_failed;    /* attempts before this one */
 	uint64_t token;	  /* of the life that was taken; 0: outcome unknown */
 	char claimed[32]; /* when that life began; survives a restart */
 	int lock;	  /* the open file that holds the lock; -1: none */
@@ -154,41 +195,54 @@ struct job {
 	 * failure of the key. */
 	bool was_told;
 	bool lost;
+	bool lets_go; /* the key is in release/: it has moved, or is cancelled */
+	bool has_stayed; /* it was no longer there when the command had ended */
+	bool is_late;	 /* the command ran out of time */
 	struct proc proc;
-	int err;		     /* read end of its stderr; -1: none */
-	char line[WORK_ERROR_SIZE];  /* its stderr: the unfinished line */
-	char error[WORK_ERROR_SIZE]; /* the last complete line */
-	char why[128];		     /* reason for giving the key back */
+	struct capture *capture; /* of its output; NULL: it has our streams */
+	char why[128];		 /* reason for giving the key back */
 	uint64_t begun_ms, due_ms, wait_ms;
 	unsigned n_tries;
 	struct job *next;
 };
 
+static inline const char *job_item(const struct job *job)
+{
+	return job->item != NULL ? job->item : job->key;
+}
+
 struct work {
 	/* Set by the verb. */
 	const char *verb;
-	const char *dir; /* the mountpoint */
-	char **argv;	 /* the command, with room for the key and a NULL */
-	size_t argc;	 /* without these two */
+	const char *dir;	 /* the mountpoint */
+	const char *queue;	 /* NULL: the top level */
+	const char *keys_dir;	 /* the directory of either */
+	const struct pool *pool; /* NULL for `once` */
+	char **argv;		 /* the command, without the key */
+	size_t argc;
 	/* Run the command exactly as the caller wrote it: it shares our streams
 	 * and terminal, and gets the key in its environment only. */
 	bool is_bare;
-	bool is_once;	   /* the verb is `once` */
-	bool keep;	   /* move finished keys to done/ */
+	bool is_once;	  /* the verb is `once` */
+	bool has_session; /* keys come from it, not from recover/ */
+	bool keeps_output;
+	bool handover; /* as a session always does: stop commands whose keys move */
+	bool keep;     /* move finished keys to done/ */
 	uint64_t attempts; /* park after so many; 0: the ring's limit */
 	uint64_t timeout_ms;
 
 	struct job *jobs;
+	struct captures *captures;
 	struct round round;
+	struct session session;
 	char *node; /* the name of this node; NULL: not read yet */
 	/* Keys that commands of other processes still work on, each terminated
 	 * by a NUL, as found at left_ms (0: not looked for yet). */
 	struct text left;
 	uint64_t left_ms;
 	size_t n_busy; /* jobs in JOB_RUNS and JOB_STOPS */
-	/* Until then another command is likely to end, because the last one
-	 * was short. */
-	uint64_t brisk_ms;
+	/* When the last command has ended, and how long it took. */
+	uint64_t ended_ms, took_ms;
 	size_t n_done;	 /* number of finished keys */
 	size_t n_given;	 /* number of keys given back */
 	bool cannot_run; /* this machine could not run a command */
@@ -201,12 +255,21 @@ struct work {
 	bool failed;	 /* a command failed */
 	bool unsettled;	 /* a key could not be settled */
 	bool is_unseen;	 /* a key of ours is invisible: look again soon */
-	bool mid_line;	 /* the last forwarded output did not end its line */
 };
 
 /* Return whether a command that has lost its daemon still works on key, which
- * must then be left alone. */
-bool job_is_left(struct work *w, const char *key);
+ * must then be left alone. facts are the key's, or NULL. */
+bool job_is_left(struct work *w, const char *key, const char *facts);
+
+/* Make a job that is not among the pool's yet; takes key and lock. */
+struct job *job_create(char *key, int lock);
+void job_destroy(struct job *job);
+/* Note which life of its key the job has. */
+void job_set_life(struct job *job, const char *facts);
+
+/* Add job to the pool, and run its command. Takes job, and note, which is a
+ * result of given_note(). */
+void job_launch(struct work *w, struct job *job, const char *facts, int note);
 
 /* Run the command for key, which lock has reserved; takes lock. 0: there is a
  * job; -ENOENT: the key was taken away again; or another error. */
@@ -216,15 +279,28 @@ int job_start(struct work *w, const char *key, int lock);
  * ours. */
 void jobs_check(struct work *w, const char *name);
 
+/* The key with this token is no longer ours, or has appeared in release/. */
+void jobs_lose(struct work *w, uint64_t token);
+void jobs_release(struct work *w, uint64_t token, bool is_cancelled);
+
+/* Return whether a command runs for key. */
+bool jobs_run(const struct work *w, const char *key);
+
 /* Handle children that have ended, and commands that the supervisor stops. */
 void jobs_reap(struct work *w);
 
 /* Do what is due, and release the jobs that have ended. Keys to finish are
- * added to the next round. */
+ * added to the next round; with a session, all results are added to that. */
 void jobs_advance(struct work *w);
 
 /* Handle the results of a round. */
 void jobs_hear(struct work *w);
+
+/* Handle the session's answer for a token. Returns whether a job has waited for
+ * it. */
+bool jobs_confirm(struct work *w, uint64_t token, int rc, bool is_parked);
+/* The session is closed, so no more answers will come. */
+void jobs_unconfirmed(struct work *w);
 
 /* Stop all running commands, through no fault of their keys; why is reported
  * for each. */
@@ -236,6 +312,10 @@ void jobs_drift(struct work *w);
 /* Take the keys of the jobs that are adrift from the new daemon. Returns
  * whether some are still adrift. */
 bool jobs_take_again(struct work *w);
+
+/* Give the key of taken to the job that is adrift in the same life of it.
+ * Returns whether there is one. */
+bool jobs_adopt(struct work *w, struct job *taken);
 
 /* Treat the keys of jobs that are still adrift as lost. */
 void jobs_give_up_drifting(struct work *w);
@@ -250,7 +330,7 @@ void jobs_finish(struct work *w);
  * limit_ms. */
 uint64_t jobs_due(const struct work *w, uint64_t limit_ms);
 
-/* ---- Input and output of commands (given.c) ---- */
+/* ---- What commands are given (given.c) ---- */
 
 /* Make the environment of the job's command: ours, and RINGFS_KEY and the other
  * variables, from the facts of the key. given_free() releases it. */
@@ -260,24 +340,11 @@ void given_free(char **environment);
 
 /* Return a descriptor of a file in memory with the note, positioned at its
  * start, or a negative errno. */
-int given_note(const struct job *job);
+int given_note(struct span note);
 
-/* Forward what the job's command has written to stderr: a piece, or all that is
- * there now. */
-void job_hear(struct work *w, struct job *job);
-void job_hear_all(struct work *w, struct job *job);
-
-/* While so much waits for the reader of our stderr, commands must wait with
- * theirs; and no more commands begin. */
-#define WORK_BACKLOG_HEAR  (64 << 10)
-#define WORK_BACKLOG_BEGIN (4 << 20)
-
-/* Return the number of jobs in any stage. */
-size_t jobs_count(const struct work *w);
-
-/* Return the key as an argument that cannot be mistaken for an option. free()
- * releases it. */
-char *given_argument(const char *key);
+/* Make the command line of the job. given_free_argv() releases it. */
+char **given_argv(const struct work *w, const struct job *job);
+void given_free_argv(char **argv);
 
 /* ---- Taking keys (take.c) ---- */
 
@@ -304,6 +371,12 @@ struct loop;
 
 /* List again in ms from now at the latest. */
 void take_look_in(struct loop *l, uint64_t ms);
+/* Return whether keys that are taken are not worked on now. */
+bool take_is_off(const struct loop *l);
+/* Return whether no more keys are to be taken now. */
+bool take_is_full(const struct loop *l);
+/* Report that what could not be taken or listed, and back off. */
+void take_refused(struct loop *l, const char *what, int rc);
 /* Leave the keys to other nodes for a while, because the command cannot be run
  * here. */
 void take_rest(struct loop *l);
@@ -321,6 +394,22 @@ bool take_is_idle(const struct loop *l);
 /* Return the time at which there is something to do without an event. */
 uint64_t take_due(const struct loop *l);
 void take_finish(struct loop *l);
+
+/* ---- Taking the keys of a queue (session.c) ---- */
+
+/* 0 or a negative errno. */
+int session_open(struct loop *l);
+void session_close(struct loop *l);
+/* Read and handle what the daemon has to say. */
+void session_hear(struct loop *l);
+/* If no more keys are to be taken, say so before any are given back. */
+void session_rest(struct loop *l);
+/* Send what is due, and run commands for the keys that have come. */
+void session_advance(struct loop *l);
+/* Ask for the keys of the jobs that are adrift. Returns whether there are any. */
+bool session_take_again(struct loop *l);
+/* Like take_due(). */
+uint64_t session_due(const struct loop *l);
 
 /* ---- The loop (loop.c) ---- */
 

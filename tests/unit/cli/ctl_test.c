@@ -102,7 +102,8 @@ int main(void)
 	snprintf(dir, sizeof(dir), "%s/ctl_test.XXXXXX",
 		 tmp != NULL ? tmp : "/tmp");
 	check(mkdtemp(dir) != NULL, "%s", dir);
-	mount = (struct cli_mount){dir, open(dir, O_PATH)};
+	mount = (struct cli_mount){.dir = dir, .fd = open(dir, O_PATH)};
+	mount.keys_fd = mount.fd;
 	check_int(mkdirat(mount.fd, "status", 0700), 0);
 	test_reasons();
 	test_codes();

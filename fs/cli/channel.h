@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: MIT */
+/* A session of ctl: an open file through which records (fs/ctl/record.h) go in
+ * both directions. A write does not wait for a commit. A read waits until there
+ * is a record, and the file cannot be polled, so one thread copies what it reads
+ * into a pipe.
+ *
+ * Functions that return int give 0 or a negative errno. Thread: the main one. */
+#ifndef FS_CLI_CHANNEL_H
+#define FS_CLI_CHANNEL_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "fs/ctl/record.h"
+
+/* It must not move while it is open. */
+struct channel {
+	int fd;	  /* -1: closed */
+	int news; /* for poll(2): readable when there are records */
+
+	struct text in; /* a record that is not complete yet */
+	pthread_t reader;
+	int pipe;	  /* the reader's end of news */
+	atomic_int error; /* why the reader has ended, or is to end */
+};
+
+#define CHANNEL_CLOSED ((struct channel){.fd = -1, .news = -1})
+
+/* Open DIR/ctl, and write the line that says what kind of session this is. */
+int channel_open(struct channel *s, const char *dir, const char *line);
+void channel_close(struct channel *s);
+
+/* Send all records, also after an error, and empty them. Returns the last
+ * error. */
+int channel_send(const struct channel *s, struct text *records);
+
+/* Call on_record, which must not close s, for each record that has come. */
+int channel_receive(struct channel *s,
+		    void (*on_record)(void *data, const struct record *r),
+		    void *data);
+
+#endif

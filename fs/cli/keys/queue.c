@@ -1,0 +1,255 @@
+/* SPDX-License-Identifier: MIT */
+/* queues and queue: list the queues; show, change or remove one. */
+#include "fs/cli/verb.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/xattr.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/cli/ctl.h"
+#include "fs/cli/nodes.h"
+#include "fs/cli/overview.h"
+#include "gossip/base/textfile.h"
+#include "gossip/base/util.h"
+#include "ring/settings/policy.h"
+
+#define STOP_MS	 10000 /* for cancelled commands to end */
+#define LOOK_MS	 50
+#define N_PASSES 20 /* over a queue that producers keep filling */
+
+static bool json, removes, force;
+
+/* ---- queues ---- */
+
+static int run_queues(struct cli *c)
+{
+	json_t *document = NULL;
+	struct text table = {0};
+
+	cli_catch_up(c->m.dir); /* else what this node knows has to do */
+	int status = nodes_ask(c->verb, &c->m, &document);
+	json_t *all = json_object_get(document, "queues");
+
+	if (status != EX_OK)
+		return status;
+	if (json)
+		nodes_print(json_pack("{s:o}", "queues",
+				      all != NULL ? json_incref(all)
+						  : json_array()));
+	else
+		overview_put_queues(document, SIZE_MAX, &table);
+	if (table.len > 0)
+		fwrite(table.base, 1, table.len, stdout);
+	text_finish(&table);
+	json_decref(document);
+	return EX_OK;
+}
+
+const struct cli_verb verb_queues = {
+	.name = "queues",
+	.summary = "list the queues",
+	.usage = "[OPTION]...",
+	.about = "List the queues, with the number of their keys in each "
+		 "state, their workers, and how long the oldest key has waited "
+		 "for a worker. The numbers are those of the whole cluster.",
+	.options =
+		(const struct cli_option[]){{"json", .flag = &json,
+					     .help = "print one JSON document"},
+					    {0}},
+	.status = "0 success",
+	.examples =
+		{"ringfs queues", "watch ringfs queues",
+		 "ringfs queues --json | jq '.queues[] | select(.parked > 0)'"},
+	.ring = CLI_ANY_RING,
+	.administers = true,
+	.run = run_queues,
+};
+
+/* ---- queue: the policy ---- */
+
+static int show_policy(const struct cli *c)
+{
+	json_t *object = json_object();
+	int rc = 0;
+
+	cli_catch_up(c->m.dir);
+	for (size_t i = 0; i < RING_N_POLICIES && rc == 0; i++) {
+		const char *name = ring_policy_names[i];
+		struct text value = {0};
+
+		rc = cli_read_xattr(-1, c->m.keys_dir, name, &value);
+		if (rc == 0 && !json)
+			printf("%s %s\n", name, value.base);
+		json_object_set_new(object, name, json_string(value.base));
+		text_finish(&value);
+	}
+	if (rc == 0 && json)
+		nodes_print(json_incref(object));
+	json_decref(object);
+	return rc == 0 ? EX_OK : cli_refused(c->verb, c->m.queue, rc, "");
+}
+
+/* Return the policy that NAME=VALUE sets. Exits with 64 if it is wrong. */
+static enum ring_policy check_setting(const char *verb, const char *setting)
+{
+	size_t len = strcspn(setting, "=");
+	char *name = span_copy((struct span){setting, len});
+	enum ring_policy p = ring_policy_find(name);
+	char why[RING_ERRMSG_SIZE];
+	uint64_t value = 0;
+
+	free(name);
+	if (setting[len] == '\0')
+		cli_usage(verb, "'%s': must be NAME=VALUE", setting);
+	if (p == RING_N_POLICIES)
+		cli_usage(verb, "'%s': the name must be %s", setting,
+			  xlist((char *const *)ring_policy_names,
+				RING_N_POLICIES));
+	if (ring_policy_parse(p, setting + len + 1, &value, why) < 0)
+		cli_usage(verb, "'%s': %s", setting, why);
+	return p;
+}
+
+static int set_policy(const struct cli *c)
+{
+	for (size_t i = 1; i < c->n; i++) {
+		const char *value = strchr(c->args[i], '=') + 1;
+		char *name = xasprintf(
+			"user.ring.%s",
+			ring_policy_names[check_setting(c->verb, c->args[i])]);
+		int rc = setxattr(c->m.keys_dir, name, value, strlen(value),
+				  0) < 0
+				 ? -errno
+				 : 0;
+
+		free(name);
+		if (rc < 0)
+			return ctl_refused(&c->m, c->verb, c->args[i], rc);
+	}
+	return EX_OK;
+}
+
+/* ---- queue: removing it ---- */
+
+/* Apply a verb of ctl to all unfinished keys. Returns the exit status. */
+static int apply_to_all(const struct cli *c, const char *word)
+{
+	struct cli all = *c;
+	int rc = cli_list(c->m.keys_dir, "keys", &all.args, &all.n);
+	int status =
+		rc < 0 ? cli_refused(c->verb, c->m.queue, rc, "")
+		       : ctl_run(&all, &(struct ctl_batch){.word = word,
+							   .may_lack = true});
+
+	cli_list_free(all.args, all.n);
+	return status;
+}
+
+/* Keys are cancelled first: to finish one that runs would count as its success,
+ * and let the keys start that wait for it. */
+static int empty_queue(const struct cli *c)
+{
+	uint64_t end_ms = boot_ms() + STOP_MS;
+	int status = apply_to_all(c, "cancel");
+
+	if (status != EX_OK)
+		return status;
+	while (cli_read_number(c->m.keys_fd, "status/running") > 0 &&
+	       boot_ms() < end_ms)
+		poll(NULL, 0, LOOK_MS);
+	return apply_to_all(c, "force");
+}
+
+static int remove_queue(const struct cli *c)
+{
+	int status = EX_OK;
+	int rc = 0;
+
+	for (int pass = 0; status == EX_OK; pass++) {
+		rc = rmdir(c->m.keys_dir) < 0 ? -errno : 0;
+		if (rc != -ENOTEMPTY || !force || pass == N_PASSES)
+			break;
+		cli_catch_up(c->m.dir);
+		status = empty_queue(c);
+	}
+	if (rc == 0 || status != EX_OK)
+		return status;
+	if (rc != -ENOTEMPTY)
+		return ctl_refused(&c->m, c->verb, c->m.queue, rc);
+	cli_say(c->verb, "'%s': %s", c->m.queue,
+		force ? "keys are still being submitted to it; stop that first"
+		      : "it has unfinished keys; --force discards them");
+	return 1;
+}
+
+static void check_queue(const struct cli *c)
+{
+	cli_check_key(c->verb, c->args[0]);
+	if (force && !removes)
+		cli_usage(c->verb, "--force can only be used with --remove");
+	if (removes && c->n > 1)
+		cli_usage(c->verb, "--remove and a policy are both given");
+	for (size_t i = 1; i < c->n; i++)
+		check_setting(c->verb, c->args[i]);
+}
+
+static int run_queue(struct cli *c)
+{
+	cli_queue_choose(c->verb, &c->m, c->args[0]);
+	int status = cli_queue_open(c->verb, &c->m, c->n > 1);
+
+	if (status != EX_OK)
+		return status;
+	if (removes)
+		return remove_queue(c);
+	return c->n > 1 ? set_policy(c) : show_policy(c);
+}
+
+static const struct cli_option queue_options[] = {
+	{"json", .flag = &json, .help = "show the policy as one JSON document"},
+	{"remove", .flag = &removes,
+	 .help = "remove the queue, with what it remembers in done/"},
+	{"force", .flag = &force,
+	 .help = "with --remove: first cancel and discard its unfinished keys"},
+	{0}};
+
+const struct cli_verb verb_queue = {
+	.name = "queue",
+	.summary = "show or set the policy of a queue, or remove it",
+	.usage = "[OPTION]... Q [NAME=VALUE]...\n--remove [--force] Q",
+	.about =
+		"Show the policy of the queue Q, or change it. A change makes "
+		"the queue if it is missing, and counts from the next take "
+		"on.\n"
+		"  limit=N|none        keys that run at a time, in the whole "
+		"cluster\n"
+		"  rate=N/TIME|none    takes in a time, such as 100/m\n"
+		"  paused=1|0          take nothing; submitting and running go "
+		"on\n"
+		"  attempts=N          failures before a key is parked; 0: "
+		"never\n"
+		"  backoff=TIME..TIME  the first and the longest pause before "
+		"a retry\n"
+		"  timeout=TIME|none   the default of 'ringfs work --timeout'\n"
+		"  keep=TIME           how long finished keys are remembered\n"
+		"  spread=even|none    keys are long-lived, and spread over "
+		"the nodes",
+	.options = queue_options,
+	.status = "0 success; 1 there is no such queue, or it has unfinished "
+		  "keys; 75 try again (there is no majority)",
+	.examples = {"ringfs queue mail limit=10 attempts=20 backoff=30s..6h",
+		     "ringfs queue mail paused=1",
+		     "ringfs queue mail --remove --force"},
+	.ring = CLI_ANY_RING,
+	.least = 1,
+	.most = CLI_MANY,
+	.what = "the name of the queue",
+	.check = check_queue,
+	.run = run_queue,
+};

@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/keys/waits.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "fs/cli/cli.h"
+#include "gossip/base/text.h"
+
+#define NAMED_MAX 5 /* of the keys for which one waits */
+
+/* Return an attribute as a number; 0 if it is none. `at` begins with an @. */
+static uint64_t read_whole(int dir_fd, const char *path, const char *name)
+{
+	struct text value = {0};
+
+	cli_read_xattr(dir_fd, path, name, &value);
+	uint64_t n = strtoull(value.base + (value.base[0] == '@'), NULL, 10);
+
+	text_finish(&value);
+	return n;
+}
+
+static void put_delay(int dir_fd, const char *path, struct text *out)
+{
+	time_t ready = (time_t)read_whole(dir_fd, path, "ready");
+	bool is_asked = (time_t)read_whole(dir_fd, path, "at") == ready;
+	char date[32] = "";
+	struct tm tm;
+
+	if (gmtime_r(&ready, &tm) != NULL)
+		strftime(date, sizeof(date), "%FT%TZ", &tm);
+	text_printf(out, "%s, %s",
+		    is_asked ? "its time" : "the end of its back-off", date);
+}
+
+static void put_dependencies(int dir_fd, const char *path, struct text *out)
+{
+	struct text after = {0};
+	size_t n = 0;
+
+	cli_read_xattr(dir_fd, path, "after", &after);
+	text_puts(out, after.len > 0 ? "the success of " : "other keys");
+	for (char *rest = after.base; after.len > 0 && rest != NULL; n++) {
+		const char *one = strsep(&rest, "\n");
+		bool is_queue = one[0] != '\0' && one[strlen(one) - 1] == '/';
+
+		if (n < NAMED_MAX)
+			text_printf(out, "%s%s'%s'", n > 0 ? ", " : "",
+				    is_queue ? "the keys of " : "", one);
+	}
+	if (n > NAMED_MAX)
+		text_printf(out, " and %zu more", n - NAMED_MAX);
+	text_finish(&after);
+}
+
+static void put_turn(int dir_fd, struct text *out)
+{
+	long long limit = (long long)read_whole(dir_fd, ".", "limit");
+	long long running = cli_read_number(dir_fd, "status/running");
+	long long workers = cli_read_number(dir_fd, "status/workers");
+
+	if (read_whole(dir_fd, ".", "paused") != 0)
+		text_puts(out, "the queue, which is paused");
+	else if (workers == 0)
+		text_puts(out, "a worker, and the queue has none");
+	else if (limit > 0 && running >= limit)
+		text_printf(out, "room below the queue's limit of %lld", limit);
+	else if (workers > running && read_whole(dir_fd, ".", "rate") != 0)
+		text_puts(out, "its turn, at the queue's rate");
+	else
+		text_puts(out, "a free worker");
+}
+
+void waits_put(const struct cli_mount *m, const char *path, struct text *out)
+{
+	struct text state = {0};
+
+	cli_read_xattr(m->keys_fd, path, "state", &state);
+	if (strcmp(state.base, "delayed") == 0)
+		put_delay(m->keys_fd, path, out);
+	else if (strcmp(state.base, "blocked") == 0)
+		put_dependencies(m->keys_fd, path, out);
+	else if (strcmp(state.base, "offered") == 0 && m->queue != NULL &&
+		 read_whole(m->keys_fd, path, "once") == 0)
+		put_turn(m->keys_fd, out);
+	text_finish(&state);
+}

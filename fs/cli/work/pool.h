@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: MIT */
+/* A pool of workers: all that `ringfs work` does, for any verb. */
+#ifndef FS_CLI_WORK_POOL_H
+#define FS_CLI_WORK_POOL_H
+
+#include "fs/cli/verb.h"
+
+#define POOL_JOBS_MAX 1024
+
+/* The members are the options of `ringfs work`. */
+struct pool {
+	char **command; /* n_words */
+	size_t n_words;
+	unsigned n_jobs, attempts;
+	uint64_t timeout_ms;
+	bool keep, once, handover, output;
+	bool shows_progress;
+	bool is_quiet; /* no message about a single key */
+	/* Gives the command for an item, terminated by NULL; free() releases each
+	 * word and the array. NULL: the item is added to the command. */
+	char **(*make_argv)(const struct pool *p, const char *item);
+};
+
+/* Check that the pool can run for the keys of c->m. Returns the exit status,
+ * after a line on stderr if it is not 0. */
+int pool_check(const struct cli *c, const struct pool *p);
+
+/* Work until a signal says to end, or with `once` until nothing is left. The
+ * calling process becomes the first of the supervisor's three (supervisor.h), so
+ * a verb that has more to do calls this in a child. The descriptors of c->m are
+ * closed. Returns the exit status of `ringfs work`. */
+int pool_run(struct cli *c, const struct pool *p);
+
+#endif

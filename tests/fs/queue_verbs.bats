@@ -1,0 +1,342 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# The verbs in a queue, on one node: how they find it, submit, queue, queues,
+# show and work.
+# shellcheck disable=SC2016 # the commands' shells expand them
+load ../helper
+
+HOLD='echo "$1" >>"$RAN"; read -r _ <>"$GO"'
+
+local_setup() {
+	need fuse
+	M=$BATS_TEST_TMPDIR/a/mnt
+	Q=$M/queues/q
+	RAN=$BATS_TEST_TMPDIR/ran # a line per command that ran
+	GO=$BATS_TEST_TMPDIR/go   # commands that wait read from it
+	export RAN GO RINGFS=$M
+	: >"$RAN"
+	mkfifo "$GO"
+	start_node a
+	wait_for 10 mkdir "$Q"
+}
+
+work() { # ARG...: in the background; its pid is in $WORKER
+	spawn "$RINGFS_BIN" work "$@" 2>>"$BATS_TEST_TMPDIR/log/work"
+	WORKER=$!
+}
+
+ends() { # STATUS
+	local status=0
+	wait_for 15 gone "$WORKER"
+	wait "$WORKER" || status=$?
+	((status == $1)) || fail "the worker's status is $status, not $1"
+}
+
+stop_work() {
+	kill "$WORKER"
+	ends 0
+}
+
+ran() { # N
+	(($(wc -l <"$RAN") == $1))
+}
+
+counts() { # NAME N
+	(($(<"$Q/status/$1") == $2))
+}
+
+fact() { # KEY NAME
+	ringfs show -Q q "$1" | sed -n "s/^$2 //p"
+}
+
+worker_process() { # the third of the supervisor's processes
+	pgrep -P "$(pgrep -P "$WORKER")"
+}
+
+@test "the queue comes from -Q, else from RINGFS_QUEUE, else from the working directory" {
+	cd "$Q/keys"
+	ringfs submit here
+	RINGFS_QUEUE=env ringfs submit named
+	RINGFS_QUEUE=env ringfs submit --queue given told
+	RINGFS_QUEUE=env ringfs submit -Q '' top
+	cd "$M"
+	run -0 ls -d keys/* queues/*/keys/*
+	output_is <<-'EOF'
+		keys/top
+		queues/env/keys/named
+		queues/given/keys/told
+		queues/q/keys/here
+	EOF
+	cd /
+}
+
+@test "verbs that do not make a queue say that there is none" {
+	local verb
+	for verb in claim finish retry show route track; do
+		run -1 ringfs "$verb" -Q nope k
+		output_is <<<"ringfs: $verb: 'nope': there is no such queue"
+	done
+	run -1 ringfs queue nope
+	run -64 ringfs submit -Q a/b k
+	RINGFS_QUEUE=.x run -64 ringfs submit k
+	run -64 ringfs work -Q nope --only 'a*' true
+	[ "$(ls "$M/queues")" = q ]
+}
+
+@test "in a queue that was removed, a verb does not fall back to the top level" {
+	cd "$Q"
+	rmdir "$Q"
+	run -1 ringfs submit k
+	cd /
+	[ -z "$(ls "$M/keys")$(ls "$M/queues")" ]
+}
+
+@test "claim, route, finish and retry work in a queue, and old abbreviations stay" {
+	ringfs claim -Q q k
+	run -1 ringfs claim -Q q --q k
+	[ -z "$output" ]
+	run -1 ringfs claim --que q k
+	[[ $output == *"(held by a)" ]]
+	[ "$(ringfs route -Q q k)" = a ]
+	ringfs finish -Q q --keep k
+	[ -e "$Q/done/k" ]
+	ringfs retry -Q q k
+	counts waiting 1
+	run -0 ringfs work --h
+	[[ $output == Usage:* ]]
+}
+
+@test "queue sets all of a policy or nothing, and queues lists the counts" {
+	ringfs queue mail limit=10 backoff=30s..6h
+	run -64 ringfs queue mail limit=3 rate=fast
+	run -64 ringfs queue mail colour=red
+	run -64 ringfs queue new limit
+	run -0 ringfs queue mail
+	[[ $output == "limit 10"$'\n'*$'\nbackoff 30s..6h\n'* ]]
+	[ "$(ringfs queue --json mail | jq -r .limit)" = 10 ]
+	ringfs submit -Q mail a b
+	run -0 jq -r '.queues[] | "\(.name) \(.waiting)"' <(ringfs queues --json)
+	[ "$(sort <<<"$output" | xargs)" = "mail 2 q 0" ]
+	run -0 ringfs queues
+	[[ $output == *$'\nmail '*' 2 '* ]]
+}
+
+@test "queue --remove refuses unfinished keys; --force stops them, and what waits for them does not start" {
+	ringfs submit -Q q runs waits
+	ringfs submit -Q q --at +1h later
+	ringfs submit -Q other --after q/runs heir
+	work -Q q -- sh -c "$HOLD" work
+	wait_for 10 ran 1
+	run -1 ringfs queue q --remove
+	ringfs queue q --remove --force
+	[ ! -e "$Q" ]
+	ends 69
+	wait_for 10 test -e "$M/queues/other/parked/heir"
+}
+
+@test "work takes keys by priority, then in the order of submission, with their notes and items" {
+	seq 300 | ringfs submit -Q q -
+	ringfs submit -Q q --priority -1 last
+	ringfs submit -Q q --priority 5 --note 'a note' -- -first
+	echo '{"key": "a/b c", "priority": 4}' | ringfs submit -Q q --jsonl -
+	run -0 ringfs work -Q q --once -- sh -c \
+		'read -r note; echo "$1${note:+ $note $RINGFS_QUEUE}"' work
+	{
+		printf '%s\n' '-first a note q' 'a/b c'
+		seq 300
+		echo last
+	} | output_is
+	counts 'done' 303
+}
+
+@test "keys that were taken ahead keep their order behind a slow command" {
+	seq 200 | ringfs submit -Q q -
+	run -0 ringfs work -Q q --once -- sh -c \
+		'echo "$1"; [ $(($1 % 50)) != 0 ] || sleep 0.2' work
+	seq 200 | output_is
+}
+
+@test "submit --jsonl gives each key its note and attributes" {
+	ringfs submit -Q q --note plain --jsonl - <<-'EOF'
+		{"key": "a", "note": "x\u0000y"}
+		{"key": "b", "note": {"to": "me"}, "at": "2999-01-05T03:00Z"}
+
+		{"key": "c", "after": ["a", "q/b"], "priority": -7, "at": null}
+	EOF
+	cmp "$Q/keys/a" <(printf 'x\0y')
+	[ "$(<"$Q/keys/b") $(<"$Q/keys/c")" = '{"to":"me"} plain' ]
+	[ "$(fact b state) $(fact c state) $(fact c priority)" = "delayed blocked -7" ]
+}
+
+@test "a wrong line or option of submit is named, and nothing is made" {
+	local line
+	for line in '{"key": "b"' '[]' '{}' '{"key": 1}' '{"key": ""}' \
+		'{"key": "b", "prio": 1}' '{"key": "b", "priority": 1001}' \
+		'{"key": "b", "at": "soon"}' '{"key": "b", "after": [1]}' \
+		'{"key": "b", "key": "c"}' \
+		"{\"key\": \"b\", \"note\": \"$(printf %65537s '')\"}"; do
+		run -64 ringfs submit -Q new --jsonl - <<<$'{"key": "a"}\n'"$line"
+		[[ $output == "ringfs: submit: standard input, line 2: "* ]]
+	done
+	run -71 ringfs submit -Q new --jsonl "$BATS_TEST_TMPDIR/none"
+	run -64 ringfs submit -Q new --at 2027-02-30 a
+	run -64 ringfs submit -Q new --priority 1x a
+	run -64 ringfs submit --priority 1 a
+	[ "$(ls "$M/queues")$(ls "$M/keys")" = q ]
+	run -1 ringfs submit -Q q --after typo a
+	[[ $output == *--after* ]]
+	counts delayed 0
+}
+
+@test "submit names each key that exists, and adds the others" {
+	seq 2 2 1000 | ringfs submit -Q q --note old -
+	run -1 ringfs submit -Q q --note new - < <(seq 1000)
+	[ "$(grep -c 'File exists' <<<"$output")" = 500 ]
+	[ "$(<"$Q/keys/999") $(<"$Q/keys/1000")" = "new old" ]
+}
+
+@test "show says for what a key waits" {
+	ringfs submit -Q q ready
+	ringfs submit -Q q --at 2999-01-05T03:00Z later
+	ringfs submit -Q q --after later blocked
+	[[ $(fact later waits_for) == *2999-01-05T03:00:00Z* ]]
+	[[ $(fact blocked waits_for) == *later* ]]
+	[ "$(fact ready waits_for)" = "a worker, and the queue has none" ]
+	ringfs queue q paused=1
+	[[ $(ringfs show -Q q --json ready | jq -r .waits_for) == *paused* ]]
+}
+
+@test "work --once waits for a back-off, and not for a later key or one of once" {
+	ringfs queue q attempts=3 backoff=200ms..200ms
+	ringfs submit -Q q flaky bad
+	ringfs submit -Q q --at +1h later
+	echo 'once cron' >"$Q/ctl"
+	run -1 ringfs work -Q q --once -- sh -c \
+		'echo "$1" >>"$RAN"; echo oops >&2; [ "$1$RINGFS_ATTEMPTS" = flaky2 ] || exit 3' work
+	ran 6
+	[ -e "$Q/done/flaky" ]
+	[[ $output == *"'bad': the command ended with status 3; parked"* ]]
+	[ "$(fact bad error)" = "the command ended with status 3: oops" ]
+}
+
+@test "the queue's timeout stops a command, unless work has its own" {
+	ringfs queue q timeout=100ms attempts=1
+	ringfs submit -Q q k
+	run -1 ringfs work -Q q --once -- sh -c 'sleep 60'
+	[ "$(fact k error)" = "the command ran out of time" ]
+	ringfs retry -Q q
+	ringfs work -Q q --once --timeout 1m -- sh -c 'sleep 0.3'
+}
+
+@test "a waiting pool counts as its workers, and has no inotify and no thread per key" {
+	work -Q q -j 8 -- sh -c "$HOLD" work
+	wait_for 10 counts workers 8
+	ringfs submit -Q q a b
+	wait_for 10 ran 2
+	counts workers 8
+	[ "$(ls "/proc/$(worker_process)/task" | wc -l)" = 2 ]
+	run -0 ls -l "/proc/$(worker_process)/fd"
+	[[ $output != *inotify* ]]
+	kill "$WORKER"
+	wait_for 10 counts workers 2
+	printf '\n\n' >"$GO"
+	ends 0
+	counts 'done' 2
+}
+
+@test "a killed worker's key fails once, and keeps its place" {
+	ringfs submit -Q q first second
+	work -Q q -- sh -c "$HOLD" work
+	wait_for 10 ran 1
+	kill -KILL "$(worker_process)"
+	ends 137
+	wait_for 10 counts waiting 2
+	run -0 ringfs work -Q q --once -- sh -c 'echo "$1 $RINGFS_ATTEMPTS"' work
+	output_is <<<$'first 1\nsecond 0'
+}
+
+@test "a second signal gives keys back without a failure" {
+	ringfs submit -Q q k
+	work -Q q -- sh -c "$HOLD" work
+	wait_for 10 ran 1
+	kill -QUIT "$WORKER"
+	ends 0
+	counts waiting 1
+	[ "$(fact k attempts)" = 0 ]
+}
+
+@test "a command is stopped when its key is finished from outside, or cancelled" {
+	local dir queue
+	for queue in q ''; do
+		dir=$M${queue:+/queues/$queue}
+		: >"$RAN"
+		ringfs submit -Q "$queue" lost cancelled
+		work -Q "$queue" -j 2 -- sh -c \
+			'trap "echo stopped >>$RAN; exit 0" TERM; echo "$1" >>"$RAN"; sleep 60 & wait' work
+		wait_for 10 ran 2
+		ringfs finish -Q "$queue" --force lost
+		wait_for 10 ran 3
+		echo 'cancel cancelled' >"$dir/ctl"
+		wait_for 10 test -e "$dir/parked/cancelled"
+		ran 4
+		stop_work
+	done
+}
+
+@test "a command postpones its key, which is no failure" {
+	ringfs submit -Q q k
+	work -Q q -- sh -c \
+		'setfattr -n user.ring.at -v +1h "$RINGFS_MOUNT/queues/q/owned/$1"; exit 1' work
+	wait_for 10 counts delayed 1
+	[ "$(fact k attempts)" = 0 ]
+	stop_work
+}
+
+@test "when the daemon stops, so do the commands, without a failure" {
+	ringfs submit -Q q k
+	work -Q q -- sh -c "$HOLD" work
+	wait_for 10 ran 1
+	stop_node a
+	ends 69
+	start_node a
+	wait_for 10 counts waiting 1
+	[ "$(fact k attempts)" = 0 ]
+}
+
+@test "a command outlasts an upgrade, and a restart within the grace" {
+	stop_node a
+	start_node a --restart-grace 1m
+	ringfs submit -Q q k
+	work -Q q -j 2 -- sh -c "$HOLD" work
+	wait_for 10 ran 1
+	ringfs upgrade
+	ringfs submit -Q q after-upgrade
+	wait_for 10 ran 2
+	crash_node a
+	start_node a --restart-grace 1m
+	wait_for 10 test -e "$Q/owned/k" -a -e "$Q/owned/after-upgrade"
+	printf '\n\n' >"$GO"
+	wait_for 10 counts 'done' 2
+	ran 2
+	stop_work
+}
+
+complete_line() { # WORD...
+	bash -c '. "$0"; COMP_WORDS=("$@") COMP_CWORD=$(($# - 1)) COMP_LINE=$*
+		COMP_POINT=${#COMP_LINE}
+		timeout() { "${@:4}"; } # a busy machine is no dead daemon
+		_ringfs; echo "${COMPREPLY[*]}"' \
+		"$ROOT/fs/cli/ringfs.bash-completion" "$RINGFS_BIN" "$@"
+}
+
+@test "completion knows queues, their keys and their policy" {
+	ringfs submit -Q q inner
+	ringfs submit outer
+	[ "$(complete_line submit -Q '')" = q ]
+	[ "$(complete_line queue '')" = q ]
+	[ "$(complete_line queue q li)" = limit= ]
+	[ "$(complete_line show -Q q '')" = inner ]
+	[ "$(RINGFS_QUEUE=q complete_line show '')" = inner ]
+	[ "$(cd "$Q/keys" && complete_line show '')" = inner ]
+	[ "$(complete_line show '')" = outer ]
+}
