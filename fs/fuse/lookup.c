@@ -99,7 +99,7 @@ static void refer_to(fuse_req_t req, fuse_ino_t parent, const char *name)
 	struct node n = tree_node(t, parent);
 	struct fuse_entry_param e;
 	uint64_t id;
-	int rc = n.dir->refer(t, n.id, name, fuse_req_ctx(req)->uid, &id);
+	int rc = n.dir->refer(t, &n, name, fuse_req_ctx(req)->uid, &id);
 
 	if (rc != 0) {
 		fuse_reply_err(req, -rc);

@@ -11,7 +11,8 @@
  *   with O_APPEND   reads do not end the request, but fsync does: both sides
  *                   can write at the same time
  *
- * call/CMD/.NAME asks the member NAME. */
+ * call/CMD/.NAME asks the member NAME. In a queue, call/CMD/K asks the node that
+ * runs K. */
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -35,7 +36,7 @@ enum {
  * others look it up. It is charged to the user who looked it up first. */
 struct command {
 	uint64_t id;
-	char *name;
+	char *name; /* in a queue: Q/CMD */
 	uid_t uid;
 	uint64_t n_refs;
 	UT_hash_handle hh;
@@ -79,12 +80,16 @@ static void command_free(struct tree *t, struct command *cmd)
 	free(cmd);
 }
 
-static int call_refer(struct tree *t, uint64_t parent, const char *name,
+static int call_refer(struct tree *t, const struct node *at, const char *base,
 		      uid_t uid, uint64_t *id)
 {
-	(void)parent;
-	if (name[0] == '.')
+	const char *queue = tree_queue_name(t, at->queue);
+	char name[TALK_KEY_MAX + 1];
+
+	if (base[0] == '.' || (queue == NULL && at->queue != RING_TOP))
 		return -ENOENT;
+	snprintf(name, sizeof(name), "%s%s%s", queue != NULL ? queue : "",
+		 queue != NULL ? "/" : "", base);
 	*id = id_of(name);
 	struct command *cmd = find_command(t, *id);
 
@@ -141,16 +146,21 @@ static void load_commands(struct tree *t, struct bytes_in *in)
 	}
 }
 
-static int key_refer(struct tree *t, uint64_t parent, const char *name,
+static int key_refer(struct tree *t, const struct node *at, const char *name,
 		     uid_t uid, uint64_t *id)
 {
-	const struct command *cmd = find_command(t, parent);
+	const struct command *cmd = find_command(t, at->id);
+	char key[TALK_KEY_MAX + 1];
 	struct gossip_id member;
 
 	if (cmd == NULL ||
 	    (name[0] == '.' && !dir_peers_find(t, name + 1, &member)))
 		return -ENOENT;
-	return talk_file_make(t, cmd->name, name, uid, id);
+	const char *base = talk_base(cmd->name);
+
+	snprintf(key, sizeof(key), "%.*s%s",
+		 name[0] == '.' ? 0 : (int)(base - cmd->name), cmd->name, name);
+	return talk_file_make(t, base, key, uid, id);
 }
 
 /* ---- Sending requests ---- */
@@ -368,6 +378,7 @@ static void drain(struct tree *t)
 const struct dir dir_call = {
 	.which = TREE_CALL,
 	.name = "call",
+	.flags = DIR_IN_QUEUES,
 	.below = &dir_call_cmd,
 	.refer = call_refer,
 	.forget = call_forget,

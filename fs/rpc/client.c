@@ -281,7 +281,7 @@ static void say_request(struct far *f, struct line *l)
 		return;
 	}
 	if (!f->has_asked) {
-		char bytes[1 + 2 * RING_NAME_MAX];
+		char bytes[1 + RING_NAME_MAX + TALK_KEY_MAX];
 		size_t n_cmd = strlen(talk_topic(&f->end)->cmd);
 		size_t n_key = strlen(talk_topic(&f->end)->key);
 

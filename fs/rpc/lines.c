@@ -85,17 +85,40 @@ static int why_hidden(const struct tree *t)
 	return status.health == RING_JOINING ? -EAGAIN : -EROFS;
 }
 
+const char *talk_base(const char *name)
+{
+	const char *slash = strchr(name, '/');
+
+	return slash != NULL ? slash + 1 : name;
+}
+
+static const struct ring_key *find_key(const struct tree *t, const char *key)
+{
+	const char *base = talk_base(key);
+	char name[RING_NAME_MAX + 1];
+
+	if (base == key)
+		return ring_find(t->ring, key);
+	snprintf(name, sizeof(name), "%.*s", (int)(base - key - 1), key);
+	const struct ring_queue *q = ring_queue(t->ring, name);
+
+	return q != NULL ? ring_find_in(t->ring, q->id, base) : NULL;
+}
+
 int talk_route(struct tree *t, const char *key, struct gossip_id *id)
 {
-	const struct ring_key *k = ring_find(t->ring, key);
+	const struct ring_key *k = find_key(t, key);
 	uint32_t index = k != NULL ? k->holder : RING_NONE;
 
 	if (key[0] == '.')
 		return route_to_member(t, key + 1, id);
 	if (!ring_is_shown(t->ring))
 		return why_hidden(t);
+	if (talk_base(key) != key && index == RING_NONE)
+		return -EHOSTUNREACH;
 	/* A holder that is down has its keys only until they have moved. */
-	if (index == RING_NONE || !ring_node(t->ring, index)->up)
+	if (talk_base(key) == key &&
+	    (index == RING_NONE || !ring_node(t->ring, index)->up))
 		index = ring_vnode_owner(t->ring,
 					 ring_vnode(t->ring, key, strlen(key)));
 	if (index == ring_self(t->ring))

@@ -87,11 +87,17 @@ void talk_say(struct gossip_line *line, enum talk_word word, const void *bytes,
  * later; else the end, as from talk_read(). */
 int talk_relay(struct talk_end *e, struct gossip_line *line);
 
+#define TALK_KEY_MAX (2 * RING_NAME_MAX + 1)
+
+/* Get the K of Q/K; else name itself. */
+const char *talk_base(const char *name);
+
 /* Find the node that answers for key. 0: this node; 1: the node *id; -EROFS,
  * -EAGAIN: this node cannot tell at the moment; -EHOSTUNREACH: there is none.
  *
  * The name .NAME stands for the member NAME, whatever keys it holds. The name
- * of a key never begins with a dot. */
+ * of a key never begins with a dot. A key of a queue is Q/K, and only the node
+ * that runs it answers for it. */
 int talk_route(struct tree *t, const char *key, struct gossip_id *id);
 
 /* ---- The asking node ---- */

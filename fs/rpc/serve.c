@@ -10,12 +10,13 @@
 #include <string.h>
 
 #include "fs/rpc/file.h"
+#include "fs/rpc/lines.h"
 #include "gossip/base/util.h"
 
-static int serve_refer(struct tree *t, uint64_t parent, const char *name,
+static int serve_refer(struct tree *t, const struct node *at, const char *name,
 		       uid_t uid, uint64_t *id)
 {
-	(void)parent;
+	(void)at;
 	if (name[0] == '.') /* shells and editors look for such names */
 		return -ENOENT;
 	return talk_file_make(t, name, NULL, uid, id);
@@ -101,14 +102,15 @@ static void serve_release(struct tree *t, struct handle *h)
 /* ---- Facts and result of the request ---- */
 
 static const char x_key[] = "user.ring.key";
+static const char x_queue[] = "user.ring.queue";
 static const char x_cmd[] = "user.ring.cmd";
 static const char x_from[] = "user.ring.from";
 static const char x_cancelled[] = "user.ring.cancelled";
 static const char x_status[] = "user.ring.status";
 static const char x_repeatable[] = "user.ring.repeatable";
 
-static const char *const xattr_names[] = {x_key, x_cmd, x_from, x_cancelled,
-					  NULL};
+static const char *const xattr_names[] = {x_key,  x_queue,     x_cmd,
+					  x_from, x_cancelled, NULL};
 
 /* Return whether the asker has given up. One that only writes has not. */
 static bool is_cancelled(const struct talk_end *e)
@@ -126,8 +128,12 @@ static int serve_xattr(struct tree *t, uint64_t id, const char *name,
 
 	if (f == NULL || f->end.talk == NULL)
 		return -ENODATA;
+	const char *path = talk_topic(&f->end)->key, *key = talk_base(path);
+
 	if (strcmp(name, x_key) == 0)
-		text_puts(out, talk_topic(&f->end)->key);
+		text_puts(out, key);
+	else if (strcmp(name, x_queue) == 0 && key != path)
+		text_printf(out, "%.*s", (int)(key - path - 1), path);
 	else if (strcmp(name, x_cmd) == 0)
 		text_puts(out, talk_topic(&f->end)->cmd);
 	else if (strcmp(name, x_from) == 0)

@@ -127,11 +127,24 @@ static bool is_name(const uint8_t *bytes, size_t len)
 	return name_is_good(bytes + n_dot, len - n_dot);
 }
 
+/* A key of a queue is Q/K. */
+static bool is_key(const uint8_t *at, size_t len)
+{
+	const uint8_t *slash = len > 0 ? memchr(at, '/', len) : NULL;
+
+	if (slash == NULL)
+		return is_name(at, len);
+	size_t n_queue = (size_t)(slash - at);
+
+	return name_is_good(at, n_queue) &&
+	       name_is_good(slash + 1, len - n_queue - 1);
+}
+
 /* Parse cmd and key, and terminate each with a NUL. Handlers use them in paths,
  * so they must be valid names, whatever the other node sends. Each may have a
  * dot in front: a builtin command, or a member. */
 static bool parse_ask(const uint8_t *bytes, size_t len,
-		      char cmd[RING_NAME_MAX + 1], char key[RING_NAME_MAX + 2])
+		      char cmd[RING_NAME_MAX + 1], char key[TALK_KEY_MAX + 1])
 {
 	struct bytes_in in = bytes_in_of(bytes, len);
 	size_t n_cmd = bytes_u8(&in);
@@ -140,7 +153,7 @@ static bool parse_ask(const uint8_t *bytes, size_t len,
 
 	const uint8_t *rest = bytes_take(&in, n_key);
 
-	if (at == NULL || !is_name(at, n_cmd) || !is_name(rest, n_key))
+	if (at == NULL || !is_name(at, n_cmd) || !is_key(rest, n_key))
 		return false;
 	memcpy(cmd, at, n_cmd);
 	cmd[n_cmd] = '\0';
@@ -151,7 +164,7 @@ static bool parse_ask(const uint8_t *bytes, size_t len,
 
 static void on_ask(struct near *n, const uint8_t *bytes, size_t len)
 {
-	char cmd[RING_NAME_MAX + 1], key[RING_NAME_MAX + 2];
+	char cmd[RING_NAME_MAX + 1], key[TALK_KEY_MAX + 1];
 	struct peer peer;
 
 	if (n->end.talk != NULL || !parse_ask(bytes, len, cmd, key)) {

@@ -65,7 +65,6 @@ enum tree_dir {
 	TREE_NEXT,
 	TREE_DRAFT,
 	TREE_QUEUE_STATUS,
-	TREE_OUTPUT,
 
 	/* A new directory goes here. The numbers are part of node ids, which
 	 * the kernel keeps across an upgrade. */
@@ -202,11 +201,11 @@ struct dir {
 	const struct dir *below;
 
 	/* Replaces lookup where every name exists, and is remembered only while
-	 * the kernel refers to it. Count one more reference to name. parent is
-	 * the id of the directory, if that is a subdirectory; uid is the user
+	 * the kernel refers to it. Count one more reference to name in the
+	 * directory at. uid is the user
 	 * who looks the name up, and is charged for it (quota.h). 0; -ENOENT,
 	 * -ENOSPC. */
-	int (*refer)(struct tree *t, uint64_t parent, const char *name,
+	int (*refer)(struct tree *t, const struct node *at, const char *name,
 		     uid_t uid, uint64_t *id);
 	/* The kernel drops n references to id, an entry of this directory. Set
 	 * where refer is. */

@@ -247,6 +247,7 @@ static void handle(const struct serve *s, int fd, int children)
 	if (is_repeatable)
 		fsetxattr(fd, "user.ring.repeatable", "1", 1, 0);
 	export(fd, "user.ring.key", "RINGFS_KEY");
+	export(fd, "user.ring.queue", "RINGFS_QUEUE");
 	export(fd, "user.ring.from", "RINGFS_FROM");
 	int rc = run_handler(s, fd, children);
 	if (rc >= 0) {
