@@ -254,6 +254,7 @@ int ring_open(const struct ring_config *config, uint64_t now_ms,
 	r->generation.number = group_generation(r->group);
 	applied_run(r);
 	life_reload(r);
+	handover_mark(r);
 	view_open(r);
 	log_refresh(r);
 	life_set_raft(r);

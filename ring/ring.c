@@ -191,6 +191,8 @@ void ring_member(struct ring *r, uint64_t now_ms, const struct gossip_id *id,
 		return;
 	lease_on_swim(r->life.lease, now_ms, id, state >= MEMBER_DEAD,
 		      &r->life.out);
+	if (state >= MEMBER_DEAD)
+		life_on_death(r, id);
 	if (state == MEMBER_FORGOTTEN &&
 	    machine_find_node(r->keys, id) == RING_NONE)
 		life_forget(r, id);
@@ -248,6 +250,20 @@ void ring_set_workers(struct ring *r, uint64_t now_ms, bool wait)
 {
 	note_input(r, now_ms);
 	workers_set(r, wait);
+}
+
+void ring_let_go(struct ring *r, uint64_t now_ms, uint64_t id)
+{
+	struct ring_key *key = machine_find_id(r->keys, id);
+
+	note_input(r, now_ms);
+	view_untell(key, RING_VIEW_RELEASE);
+	handover_let_go(r, key);
+}
+
+bool ring_is_let_go(const struct ring_key *key)
+{
+	return key->hidden & HIDDEN_LET_GO;
 }
 
 void ring_yield(struct ring *r, uint64_t now_ms, bool on)

@@ -675,6 +675,12 @@ void ring_drain(struct ring *r, uint64_t now_ms, bool on);
  * with workers in any case. */
 void ring_set_workers(struct ring *r, uint64_t now_ms, bool wait);
 
+/* Let go of the key with this life, which is in RING_VIEW_RELEASE, as soon as
+ * no process here works on it (ring_config.has_worker). It leaves that view at
+ * once, which is not reported, and stays in RING_VIEW_OWNED until then. */
+void ring_let_go(struct ring *r, uint64_t now_ms, uint64_t id);
+bool ring_is_let_go(const struct ring_key *key);
+
 /* Leave the cluster: own, claim and submit nothing; once the others can do
  * without this node's vote, give what it holds to the heirs.
  * ring_status.has_left reports the end. With force, that comes within some

@@ -74,6 +74,8 @@ enum {
 	HIDDEN_HELD_BACK = 16, /* offered, but left to other nodes */
 	MARK_FAILED_HERE = 32, /* hides nothing: it has failed on this node */
 	MARK_WINDOW = 64, /* it is among the first of a queue that is watched */
+	HIDDEN_LET_GO =
+		128, /* from release/ only: it goes when its worker ends */
 };
 
 /* ---- ring.c ---- */
@@ -143,6 +145,9 @@ size_t view_keep(struct ring *r, const struct ring_key *key);
 void view_on_gone(struct ring *r, size_t kept);
 /* Remove a mark with which this node hides key, if it has that mark. */
 void view_unmark(struct ring *r, struct ring_key *key, uint8_t mark);
+/* The daemon knows already that key leaves view. */
+void view_untell(struct ring_key *key, enum ring_view view);
+void view_mark(struct ring *r, struct ring_key *key, uint8_t mark);
 /* Hide an offer, or show it again. That also ends with its token. */
 void view_hold_back(struct ring *r, struct ring_key *key, bool on);
 /* Will this run report that key has come into RING_VIEW_RECOVER? */
@@ -295,6 +300,12 @@ void retries_destroy(struct ring *r);
 /* A key that this node is asked to release, and when it does so by itself. */
 struct handed {
 	uint64_t at_ms, id, since_us;
+	bool is_forced; /* then, even if a worker still has it */
+};
+
+/* A key that was let go of, and waits for the end of its worker. */
+struct parting {
+	uint64_t id, token;
 };
 
 #define HANDOVER_OPS 256 /* in one request */
@@ -305,6 +316,8 @@ struct handover {
 	size_t n_sent; /* how many of the first ones the request covers */
 	bool is_busy;  /* the request is under way */
 	uint64_t retry_ms;
+	struct parting *partings;
+	size_t n_partings, cap_partings;
 	struct ring_op ops[HANDOVER_OPS];
 	struct ring_request req;
 };
@@ -312,6 +325,11 @@ struct handover {
 /* Queue all keys that this node is asked for now. */
 void handover_start(struct ring *r);
 void handover_on_key(struct ring *r, const struct ring_key *key);
+void handover_let_go(struct ring *r, struct ring_key *key);
+/* For another process: save the partings, read them, and mark their keys. */
+void handover_save(const struct ring *r, struct buf *out);
+void handover_load(struct ring *r, struct bytes_in *in);
+void handover_mark(struct ring *r);
 void handover_run(struct ring *r);
 uint64_t handover_next_ms(const struct ring *r); /* UINT64_MAX: none */
 void handover_destroy(struct ring *r);
@@ -384,7 +402,8 @@ struct life {
 	int refusal_rc;
 	char refusal[RING_ERRMSG_SIZE];
 	uint64_t ask_at_ms, share_at_ms, join_at_ms, follow_at_ms;
-	size_t source;		     /* counts the nodes asked for the log */
+	uint64_t seek_until_ms; /* for a new feeder, though a leader is known */
+	size_t source;		/* counts the nodes asked for the log */
 	struct machine_share shared; /* the share that was last asked for */
 	struct machine_share wished; /* the last one not yet in force */
 	uint64_t wished_ms;
@@ -401,6 +420,7 @@ void life_reload(struct ring *r); /* the machine was replaced */
 void life_on_settings(struct ring *r);
 void life_on_level(struct ring *r); /* the cluster's has risen */
 void life_set_raft(struct ring *r);
+void life_on_death(struct ring *r, const struct gossip_id *id); /* by SWIM */
 void life_on_leader(struct ring *r); /* there is another leader */
 /* These do the work of ring_check(), ring_set_weight() and ring_drain(). */
 bool life_check(struct ring *r, uint64_t now_ms);

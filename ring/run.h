@@ -80,6 +80,8 @@ struct ring_config {
 	void (*wake)(void *data);
 	/* Does a process here work on a key that this node holds? NULL: no. */
 	bool (*has_workers)(void *data);
+	/* The same for this key. It is asked often. */
+	bool (*has_worker)(void *data, const struct ring_key *key);
 	/* Send a message, with these bytes, before ring_run() goes on. Call
 	 * nothing of the ring. NULL: it leaves in struct ring_out. */
 	void (*send_now)(void *data, const struct ring_message *m,

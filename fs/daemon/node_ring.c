@@ -47,6 +47,13 @@ bool node_has_workers(void *data)
 	return n->tree != NULL && tree_has_workers(n->tree);
 }
 
+static bool has_worker(void *data, const struct ring_key *key)
+{
+	const struct node *n = data;
+
+	return n->tree != NULL && tree_has_worker(n->tree, key);
+}
+
 const struct gossip_id *node_leader(const struct node *n)
 {
 	struct ring_status status;
@@ -164,6 +171,7 @@ int node_open_ring(struct node *n, struct ring_config config, char *errmsg)
 	config.on_log = on_ring_log;
 	config.wake = on_ring_wake;
 	config.has_workers = node_has_workers;
+	config.has_worker = has_worker;
 	config.send_now = on_ring_send;
 	config.data = n;
 	port_place(&n->port, config.host);

@@ -189,7 +189,9 @@ static bool put(const struct tree *t, const struct ring_key *key,
 	case VNODE:
 		return put_number(out, key->vnode);
 	case STATE:
-		return put_string(out, ring_state_name(key->state));
+		return put_string(out, ring_is_let_go(key)
+					       ? "leaving"
+					       : ring_state_name(key->state));
 	case REASON:
 		return put_string(out, ring_reason_name(key->reason));
 	case FROM:

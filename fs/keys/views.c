@@ -259,7 +259,8 @@ const struct dir dir_recover = {
 };
 
 /* release/: keys that are held here, but this node is asked to let go of them.
- * The contents name the heir. Removing a file lets go. */
+ * The contents name the heir. Removing a file lets go, but not before the key's
+ * worker has ended. */
 
 static int release_attr(struct tree *t, uint64_t id, struct stat *st)
 {
@@ -277,13 +278,30 @@ static int release_render(struct tree *t, uint64_t id, struct text *out)
 		return -ENOENT;
 	uint32_t heir = ring_vnode_owner(t->ring, key->vnode);
 
-	text_printf(out, "%s\n", tree_node_name(t, heir));
+	/* Which node gets a key of a queue is decided when it is let go of. */
+	if (key->queue != RING_TOP)
+		text_puts(out, key->flags & RING_FLAG_CANCELLED ? "cancelled\n"
+								: "moved\n");
+	else
+		text_printf(out, "%s\n", tree_node_name(t, heir));
 	return 0;
 }
 
 static void let_go(struct call *c)
 {
-	keyfile_act(c, RING_LET);
+	struct ring *r = c->tree->ring;
+	const struct ring_key *key = ring_find_in(r, c->queue, c->name);
+
+	if (key == NULL || !ring_shows(r, key, RING_VIEW_RELEASE) ||
+	    !tree_has_worker(c->tree, key)) {
+		keyfile_act(c, RING_LET);
+	} else if (key->uid != c->uid && call_may_administer(c) != 0) {
+		call_reply(c, -EPERM);
+	} else {
+		ring_let_go(r, boot_ms(), key->id);
+		c->deletes = 1u << RING_VIEW_RELEASE;
+		call_reply(c, 0);
+	}
 }
 
 /* After a change of the placement, the files may name other heirs. An

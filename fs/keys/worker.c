@@ -192,6 +192,17 @@ static void give_back(struct worker *w, struct call *c)
 		tree_lock_renew(w->tree, lock, 0);
 	struct ring_op op = giving(w, key);
 
+	/* The end of a worker whose key is asked for is a handover. If the key
+	 * is no longer asked for by then, the second errand gives it back. */
+	if (key->state == RING_RELEASING || ring_is_let_go(key)) {
+		op = (struct ring_op){.type = RING_LET,
+				      .name = key->name,
+				      .id = key->id,
+				      .token = key->token,
+				      .as_owner = true};
+		errand_run(w->tree, &op, NULL);
+		op.type = RING_RETURN;
+	}
 	w->has_begun = false;
 	errand_run(w->tree, &op, c);
 }
@@ -431,6 +442,18 @@ bool tree_has_workers(const struct tree *t)
 
 	for (; w != NULL; w = w->hh.next)
 		if (w->has_begun)
+			return true;
+	return false;
+}
+
+bool tree_has_worker(struct tree *t, const struct ring_key *key)
+{
+	const struct worker *w = worker_of_key(t, key);
+
+	if (w != NULL)
+		return w->has_begun;
+	for (const struct handle *h = t->handles; h != NULL; h = h->hh.next)
+		if (h->id == key->id && h->worker == NULL && works(t, h))
 			return true;
 	return false;
 }

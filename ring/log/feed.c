@@ -133,6 +133,15 @@ void feed_follow(struct feed *f, uint64_t now_ms, const struct gossip_id *node,
 	ask_first(f, now_ms, node, log, out);
 }
 
+bool feed_on_death(struct feed *f, const struct gossip_id *node)
+{
+	if (!f->has_feeder || !gossip_id_equal(node, &f->feeder))
+		return false;
+	lose_feeder(f, false);
+	f->dead = *node;
+	return true;
+}
+
 void feed_on_refusal(struct feed *f, uint64_t now_ms,
 		     const struct gossip_id *from,
 		     const struct gossip_id *other, const struct feed_log *log,
@@ -140,7 +149,8 @@ void feed_on_refusal(struct feed *f, uint64_t now_ms,
 {
 	if (!f->has_feeder || !gossip_id_equal(from, &f->feeder))
 		return;
-	if (gossip_id_is_zero(other) || ++f->n_hops > HOPS_MAX)
+	if (gossip_id_is_zero(other) || gossip_id_equal(other, &f->dead) ||
+	    ++f->n_hops > HOPS_MAX)
 		lose_feeder(f, false);
 	else
 		ask_first(f, now_ms, other, log, out);
@@ -164,6 +174,7 @@ enum feed_verdict feed_on_entries(struct feed *f, uint64_t now_ms,
 	f->feeder = *from; /* the first that answers, of those we asked */
 	f->has_feeder = f->is_fed = true;
 	f->n_hops = f->n_failed = 0;
+	f->dead = (struct gossip_id){0};
 	f->heard_ms = now_ms;
 	f->unsaid += e->bytes;
 	bool is_new = feed_on_sign(f, now_ms, &e->sign, false);

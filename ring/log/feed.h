@@ -90,9 +90,10 @@ struct feed {
 	bool has_feeder, is_fed;
 	uint64_t asked_ms, heard_ms; /* when the feeder was */
 	unsigned n_hops, n_failed;
-	bool is_anew;	  /* entries are missing */
-	uint64_t anew_ms; /* until they are asked for again */
-	size_t unsaid;	  /* bytes received since the last ask */
+	struct gossip_id dead; /* a feeder that died; until there is another */
+	bool is_anew;	       /* entries are missing */
+	uint64_t anew_ms;      /* until they are asked for again */
+	size_t unsaid;	       /* bytes received since the last ask */
 
 	struct feed_reader readers[FEED_READERS];
 	size_t n_readers, turn;
@@ -133,6 +134,9 @@ bool feed_on_sign(struct feed *f, uint64_t now_ms, const struct feed_sign *sign,
  * another node's answer. */
 void feed_follow(struct feed *f, uint64_t now_ms, const struct gossip_id *node,
 		 const struct feed_log *log, struct feed_out *out);
+
+/* Give up the feeder if it is node, which has died. Returns whether it was. */
+bool feed_on_death(struct feed *f, const struct gossip_id *node);
 
 void feed_on_ask(struct feed *f, uint64_t now_ms, const struct gossip_id *from,
 		 uint64_t server, const struct feed_ask *ask,

@@ -127,6 +127,9 @@ void group_tick(struct group *g, uint64_t now_ms);
  * leader. It does nothing while the last node may still answer. */
 void group_follow(struct group *g, uint64_t now_ms,
 		  const struct gossip_id *node);
+/* Wait no more for the log from node, which has died. False: it does not come
+ * from there. */
+bool group_unfollow(struct group *g, const struct gossip_id *node);
 
 /* Pass committed entries on to the nodes that read from this one. Call this
  * once per turn of the loop, after everything else. */

@@ -245,6 +245,11 @@ void group_follow(struct group *g, uint64_t now_ms,
 	empty(g, &out);
 }
 
+bool group_unfollow(struct group *g, const struct gossip_id *node)
+{
+	return feed_on_death(&g->feed, node);
+}
+
 /* This server leads, and so gives the sign itself. */
 static void sign(struct group *g)
 {

@@ -28,6 +28,7 @@
 #include "ring/ring_impl.h"
 
 #define JOIN_MS	  500	  /* between two requests to join */
+#define SEEK_MS	  1000	  /* then a node without a feeder knows no leader */
 #define FOLLOW_MS 50	  /* between two requests for the log */
 #define NAME_MS	  1000	  /* until a name that is taken is tried again */
 #define ALONE_MS  3600000 /* what ring_keeps_ms() says to a sole voter */
@@ -404,7 +405,20 @@ void life_drain(struct ring *r, bool on)
 
 static bool must_follow(const struct ring *r)
 {
-	return !r->log.status.has_leader && !r->life.is_refused;
+	bool is_unfed =
+		!r->log.status.is_fed && r->now_ms < r->life.seek_until_ms;
+
+	return (!r->log.status.has_leader || is_unfed) && !r->life.is_refused;
+}
+
+/* The keys of the dead node may come here, so do not wait until its silence is
+ * noticed. */
+void life_on_death(struct ring *r, const struct gossip_id *id)
+{
+	if (!group_unfollow(r->group, id))
+		return;
+	r->log.status.is_fed = false;
+	r->life.seek_until_ms = r->now_ms + SEEK_MS;
 }
 
 /* Choose the next node to ask for the log. The log's servers know most, so

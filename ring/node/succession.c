@@ -53,8 +53,11 @@ void ring_pass_on(const struct ring *r, struct buf *out)
 	buf_u32(out, r->life.weight);
 	lease_save(r->life.lease, out);
 	put_leader(r, out);
-	if (machine_level(r->keys) >= RING_QUEUES_LEVEL)
+	if (machine_level(r->keys) >= RING_QUEUES_LEVEL ||
+	    r->handover.n_partings > 0)
 		buf_u64(out, r->takers.token);
+	if (r->handover.n_partings > 0)
+		handover_save(r, out);
 }
 
 /* ---- Restoring ---- */
@@ -81,6 +84,8 @@ int succession_begin(struct ring *r)
 	r->succession.heard.committed = bytes_u64(&in);
 	if (bytes_left(&in) > 0)
 		r->takers.token = bytes_u64(&in);
+	if (bytes_left(&in) > 0)
+		handover_load(r, &in);
 	r->succession.is_quiet = true;
 	r->config.passed = NULL;
 	return in.bad ? -EBADMSG : 0; /* a later program may have added more */
@@ -100,6 +105,7 @@ void succession_on_applied(struct ring *r, uint64_t index)
 		return;
 	applied_run(r);
 	life_reload(r);
+	handover_mark(r);
 	view_open(r);
 	r->elections.n_events = 0;
 }

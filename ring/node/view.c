@@ -18,6 +18,9 @@
 #define KEEP_BYTES 1048576u /* a larger array is not kept for the next run */
 #define GOLDEN	   0x9e3779b9ULL /* spreads consecutive numbers */
 
+/* The marks that end with the token of a key. */
+#define HIDDEN_BY_TOKEN (HIDDEN_ABANDONED | HIDDEN_DOUBT | HIDDEN_LET_GO)
+
 /* The views that belong to this node, and are empty outside its lease. */
 #define VIEWS_OURS                                                             \
 	(BIT(RING_VIEW_OWNED) | BIT(RING_VIEW_RECOVER) | BIT(RING_VIEW_RELEASE))
@@ -72,7 +75,7 @@ static unsigned shown_now(const struct ring *r, const struct ring_key *key)
 			       ? shown
 			       : shown | BIT(RING_VIEW_RECOVER);
 	shown |= BIT(RING_VIEW_OWNED);
-	if (key->state == RING_RELEASING)
+	if (key->state == RING_RELEASING && !(key->hidden & HIDDEN_LET_GO))
 		shown |= BIT(RING_VIEW_RELEASE);
 	return shown;
 }
@@ -107,6 +110,19 @@ void view_unmark(struct ring *r, struct ring_key *key, uint8_t mark)
 	if (!(key->hidden & mark))
 		return;
 	key->hidden &= (uint8_t)~mark;
+	tell(r, key, false);
+}
+
+void view_untell(struct ring_key *key, enum ring_view view)
+{
+	key->told &= (uint8_t)~BIT(view);
+}
+
+void view_mark(struct ring *r, struct ring_key *key, uint8_t mark)
+{
+	if (key->hidden & mark)
+		return;
+	key->hidden |= mark;
 	tell(r, key, false);
 }
 
@@ -325,7 +341,7 @@ static void carry_over(struct ring *r, struct ring_key *key,
 {
 	key->told = was->told & TOLD_VIEWS;
 	if (key->token == was->token)
-		key->hidden = was->hidden & (HIDDEN_ABANDONED | HIDDEN_DOUBT);
+		key->hidden = was->hidden & HIDDEN_BY_TOKEN;
 	key->hidden |= was->hidden & MARK_FAILED_HERE;
 	if (key->holder == r->life.self)
 		key->hidden |= was->hidden & HIDDEN_LEAVING;
@@ -471,7 +487,7 @@ void view_on_key(struct ring *r, struct ring_key *key,
 		key->hidden |= HIDDEN_ABANDONED;
 	/* Pending finishes mean the old token, so they do not hide it. */
 	if (was->existed && was->token != key->token)
-		key->hidden &= (uint8_t) ~(HIDDEN_ABANDONED | HIDDEN_DOUBT);
+		key->hidden &= (uint8_t)~HIDDEN_BY_TOKEN;
 	if (was->token != key->token || key->state != RING_OFFERED)
 		view_hold_back(r, key, false);
 	if (is_backing_off(r, key)) {

@@ -62,6 +62,19 @@ int ring_stay(struct ring *r, uint64_t now_ms)
 	return 0;
 }
 
+void ring_let_go(struct ring *r, uint64_t now_ms, uint64_t id)
+{
+	(void)r;
+	(void)now_ms;
+	(void)id;
+}
+
+bool ring_is_let_go(const struct ring_key *key)
+{
+	(void)key;
+	return false;
+}
+
 void ring_set_workers(struct ring *r, uint64_t now_ms, bool wait)
 {
 	(void)r;

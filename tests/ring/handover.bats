@@ -1,0 +1,130 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# A key that is asked for moves only when its worker has ended, with its last note.
+# shellcheck disable=SC2016 # inner shells have their own variables
+load ../helper
+load ../hosts
+load ../cluster
+
+local_setup() {
+	need fuse flock getfattr
+	T=$BATS_TEST_TMPDIR
+	A=$T/a/mnt
+	B=$T/b/mnt
+}
+
+get() { # FILE WORD
+	getfattr --absolute-names --only-values -n "user.ring.$2" "$1"
+}
+
+has() { # FILE WORD VALUE
+	[ "$(get "$1" "$2")" = "$3" ]
+}
+
+# With claims owner, a worker on node a locks the key k through DIR, and then a is
+# asked for k. The worker's pid is in $WORKER.
+asked_for() { # DIR [ARG...]
+	local dir=$1
+	shift
+	one_node --claims owner "$@"
+	if [ "$dir" = recover ]; then offer k; else touch "$A/keys/k"; fi
+	spawn sh -c 'exec 9<"$1"; flock 9 && touch "$2" && exec sleep 100' \
+		- "$A/$dir/k" "$T/locked"
+	WORKER=$!
+	wait_for 10 test -e "$T/locked"
+	join_node b a
+	ringfs drain
+}
+
+# The worker writes a last note and ends; only then is k offered to b.
+moves_at_its_end() { # [STATE]
+	agree a b || wait_for 10 agree a b
+	has "$A/keys/k" state "${1-leaving}"
+	hides b recover k
+	insist sh -c 'echo last >"$1"' - "$A/owned/k"
+	kill "$WORKER"
+	wait_for 10 shows b recover k
+	[ "$(<"$B/recover/k")" = last ]
+	has "$B/keys/k" reason moved
+	has "$B/keys/k" attempts 0
+}
+
+@test "rm release/K waits for the worker that has taken K, also through an upgrade" {
+	asked_for recover
+	wait_for 10 shows a release k
+	watch a release owned
+	rm "$A/release/k"
+	hides a release k
+	wait_for 10 ringfs upgrade
+	hides a release k
+	moves_at_its_end
+	wait_for 10 heard a 'owned DELETE k' 1
+	heard a 'release (CREATE|DELETE) k' 1
+}
+
+@test "rm release/K waits for a lock in owned/, too" {
+	asked_for owned
+	wait_for 10 rm "$A/release/k"
+	moves_at_its_end
+}
+
+@test "the end of a worker whose key is asked for is a handover, and no failure" {
+	asked_for recover
+	wait_for 10 shows a release k
+	moves_at_its_end releasing
+}
+
+@test "after the handover timeout a worker has time to end, but not for ever" {
+	asked_for recover --handover-timeout 1
+	wait_for 10 has "$A/keys/k" state leaving
+	hides a release k
+	wait_for 20 shows b recover k
+	run ! gone "$WORKER"
+	kill "$WORKER"
+}
+
+# Workers in shell, as ringfs-tree(5) has them: each waits in next, and is ended
+# when its key appears in release/.
+shell_workers() { # QUEUE
+	for _ in 1 2; do
+		spawn sh -c 'while exec 9<>"$1/next"; do
+			k=$(getfattr --only-values -n user.ring.key /dev/fd/9 2>/dev/null)
+			echo "$k begins at $(cat <&9)" >>"$2"
+			until [ -e "$1/release/$k" ]; do sleep 0.05; done
+			cat "$1/release/$k" >>"$2"
+			echo last >"$1/owned/$k"
+			exec 9<&-
+		done' - "$1" "$T/story"
+		WORKERS+=($!)
+	done
+}
+
+holds() { # QUEUE N
+	[ "$(find "$1/owned" -type f | wc -l)" = "$2" ]
+}
+
+@test "a shell script hands a shard over, and a call follows it" {
+	one_node
+	join_node b a
+	wait_for 10 mkdir "$A/queues/q"
+	setfattr -n user.ring.spread -v even "$A/queues/q"
+	for k in 1 2; do echo first >"$A/queues/q/submit/$k"; done
+	run -1 cat "$A/queues/q/call/where/1"
+	[[ $output == *'No route to host' ]]
+	for id in a b; do
+		spawn "$RINGFS_BIN" serve -m "$T/$id/mnt" where -- \
+			sh -c 'echo "$RINGFS_QUEUE/$RINGFS_KEY on $0"' $id
+		WORKERS+=($!)
+	done
+	shell_workers "$A/queues/q"
+	wait_for 10 holds "$A/queues/q" 2
+	wait_for 10 grep -qx 'q/1 on a' "$B/queues/q/call/where/1"
+	shell_workers "$B/queues/q"
+	wait_for 20 grep -q 'begins at last' "$T/story"
+	k=$(ls "$B/queues/q/owned")
+	[ "$(tail -n 2 "$T/story")" = $'moved\n'"$k begins at last" ]
+	holds "$A/queues/q" 1
+	has "$B/queues/q/keys/$k" attempts 0
+	wait_for 10 grep -qx "q/$k on b" "$A/queues/q/call/where/$k"
+	kill "${WORKERS[@]}"
+}
