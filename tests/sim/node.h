@@ -264,6 +264,7 @@ enum planted {
 	PLANTED_SKIP,	  /* a machine skips an entry */
 	PLANTED_TTL,	  /* a death ends an election at once */
 	PLANTED_PRIORITY, /* a queue ignores priorities */
+	PLANTED_ORDER,	  /* or the order within a batch */
 	PLANTED_PLACE,	  /* the key of a dead worker loses its place */
 	PLANTED_LIMIT,	  /* a queue ignores its limit, */
 	PLANTED_RATE,	  /* its rate, */

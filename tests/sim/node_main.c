@@ -29,14 +29,14 @@ static const char *const planted_names[] = {
 	[PLANTED_NOSYNC] = "nosync",	 [PLANTED_LEASE] = "lease",
 	[PLANTED_LIAR] = "liar",	 [PLANTED_SKIP] = "skip",
 	[PLANTED_TTL] = "ttl",		 [PLANTED_BEHIND] = "behind",
-	[PLANTED_PRIORITY] = "priority", [PLANTED_PLACE] = "place",
-	[PLANTED_LIMIT] = "limit",	 [PLANTED_RATE] = "rate",
-	[PLANTED_PAUSE] = "pause",	 [PLANTED_UNEVEN] = "uneven",
-	[PLANTED_EARLY] = "early",	 [PLANTED_AFTER] = "after",
-	[PLANTED_IDLE] = "idle",	 [PLANTED_DEAF] = "deaf",
-	[PLANTED_TWICE] = "twice",	 [PLANTED_DROPPED] = "dropped",
-	[PLANTED_LOST] = "lost",	 [PLANTED_NOTE] = "note",
-	[PLANTED_HERD] = "herd",
+	[PLANTED_PRIORITY] = "priority", [PLANTED_ORDER] = "order",
+	[PLANTED_PLACE] = "place",	 [PLANTED_LIMIT] = "limit",
+	[PLANTED_RATE] = "rate",	 [PLANTED_PAUSE] = "pause",
+	[PLANTED_UNEVEN] = "uneven",	 [PLANTED_EARLY] = "early",
+	[PLANTED_AFTER] = "after",	 [PLANTED_IDLE] = "idle",
+	[PLANTED_DEAF] = "deaf",	 [PLANTED_TWICE] = "twice",
+	[PLANTED_DROPPED] = "dropped",	 [PLANTED_LOST] = "lost",
+	[PLANTED_NOTE] = "note",	 [PLANTED_HERD] = "herd",
 };
 
 static const char *const family_names[] = {

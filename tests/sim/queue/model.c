@@ -15,9 +15,9 @@
 
 #include "tests/sim/queue/queue.h"
 
-#define QUEUES_MAX 256 /* ids in one run */
-#define RATE_MAX   64  /* starts in the window of a rate */
-#define PLACE_BITS 20  /* a place is an index, and a count within the entry */
+#define QUEUES_MAX   256		 /* ids in one run */
+#define RATE_MAX     64			 /* starts in the window of a rate */
+#define ENTRY_PLACES (UINT64_C(1) << 32) /* each request has RING_OPS_MAX */
 
 struct model_queue {
 	uint64_t policy[RING_N_POLICIES];
@@ -50,7 +50,7 @@ static struct {
 	/* Valid while an entry is applied. */
 	const struct machine *machine;
 	uint64_t now_ms, wall_us;
-	uint64_t entry_place, n_placed;
+	uint64_t entry_place, request_place;
 	const struct intent *intent; /* of the request, or NULL */
 } model;
 
@@ -96,7 +96,7 @@ struct job *job_create(uint32_t queue)
 	return job;
 }
 
-static struct job *job_named(const char *name)
+struct job *job_named(const char *name)
 {
 	unsigned long number = strtoul(name + 1, NULL, 10);
 
@@ -189,6 +189,12 @@ void model_ask(struct node *n, struct ring_request *req)
 
 	for (size_t i = 0; i < req->n_ops; i++)
 		plant(&req->ops[i]);
+	if (world.planted == PLANTED_ORDER) {
+		struct ring_op first = req->ops[0];
+
+		req->ops[0] = req->ops[req->n_ops - 1];
+		req->ops[req->n_ops - 1] = first;
+	}
 	const struct effect *e = work_ask(n, req);
 
 	if (e == NULL)
@@ -351,7 +357,7 @@ static void on_made(struct job *job, const struct ring_key *key)
 
 static uint64_t end_of_entry(void)
 {
-	return model.entry_place + (1u << PLACE_BITS) - 1;
+	return model.entry_place + ENTRY_PLACES - 1;
 }
 
 /* The attributes of job are set, by the request that is carried out. */
@@ -369,8 +375,9 @@ static void on_set(struct job *job, const struct ring_args *args)
  * reasons may stand anywhere among them. */
 static void on_ready(struct job *job, bool is_new)
 {
-	if (is_new) {
-		job->first_place = model.entry_place + ++model.n_placed;
+	if (is_new && model.intent != NULL) {
+		job->first_place = model.request_place + job->number -
+				   model.intent->job->number;
 		job->last_place = job->first_place;
 	} else if (!job->keeps_place || !is_running(job)) {
 		job->last_place = end_of_entry();
@@ -422,6 +429,16 @@ static void note_fate(struct job *job, const struct ring_key *key,
 	}
 }
 
+/* Only a key that has failed before waits after the death of its worker; and a
+ * shard, for that worker. */
+static void check_return(const struct job *job, const struct ring_key *key)
+{
+	if (is_asked(job, RING_GIVE) && key->backoff_ms > 0 &&
+	    model.intent->args.outcome == RING_OUTCOME_WORKER_DIED &&
+	    key->attempts <= 1 && !model_is_spread(job->queue))
+		broken("%s loses its place with its worker", job->name);
+}
+
 static void take_over(struct job *job, const struct ring_key *key,
 		      bool is_removed)
 {
@@ -447,6 +464,7 @@ void model_on_key(const struct ring_key *key, bool is_removed)
 		on_set(job, &model.intent->args);
 		model.intent = NULL;
 	}
+	check_return(job, key);
 	note_fate(job, key, is_removed);
 	if (is_removed)
 		on_removed(job);
@@ -470,8 +488,8 @@ void model_on_entry(const struct machine *k, const void *entry, size_t len)
 
 	model.machine = k;
 	model.intent = NULL;
-	model.entry_place += 1u << PLACE_BITS;
-	model.n_placed = 0;
+	model.entry_place += ENTRY_PLACES;
+	model.request_place = model.entry_place;
 	entry_times(entry, len, &now_ms, &model.wall_us);
 	if (now_ms > model.now_ms)
 		model.now_ms = now_ms;
@@ -487,6 +505,7 @@ void model_on_request(const struct machine_origin *origin)
 	struct known_request *a;
 
 	HASH_FIND(hh, model.asked, &wanted, sizeof(wanted), a);
+	model.request_place += RING_OPS_MAX;
 	model.intent = a != NULL ? &a->intent : NULL;
 	if (a == NULL || a->intent.type != RING_SET_POLICY)
 		return;

@@ -67,6 +67,7 @@ struct intent {
 
 void model_finish(void);
 struct job *job_create(uint32_t queue);
+struct job *job_named(const char *name);
 struct job *job_of(const struct ring_key *key);
 /* Get the jobs that the log has and that are not done, in no order. */
 struct job *const *jobs_unfinished(size_t *n);

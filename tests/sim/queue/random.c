@@ -34,7 +34,6 @@ static const char *const names[N_QUEUES] = {"a", "b", "shards", "brief"};
 struct order {
 	struct ring_request req;
 	struct ring_op ops[BATCH_MAX];
-	struct job *jobs[BATCH_MAX]; /* those that it submits */
 	char after[BATCH_MAX][JOB_AFTER_MAX * 2 * JOB_NAME_SIZE];
 };
 
@@ -52,12 +51,13 @@ static void on_answer(struct ring_request *req)
 	struct order *o = req->data;
 
 	for (size_t i = 0; req->rc == 0 && i < req->n_ops; i++) {
-		if (o->jobs[i] == NULL || o->ops[i].rc != 0)
+		if (o->ops[i].type != RING_SUBMIT || o->ops[i].rc != 0)
 			continue;
-		if (o->jobs[i]->id != o->ops[i].got_id)
-			broken("%s is lost: it was never made",
-			       o->jobs[i]->name);
-		o->jobs[i]->is_acknowledged = true;
+		struct job *job = job_named(o->ops[i].name);
+
+		if (job->id != o->ops[i].got_id)
+			broken("%s is lost: it was never made", job->name);
+		job->is_acknowledged = true;
 	}
 	users.n_orders--;
 	free(o);
@@ -146,7 +146,7 @@ static void submit(struct node *n, const struct ring_queue *q, bool is_shard)
 	size_t n_ops = one_in(3) ? 1 + below(BATCH_MAX) : 1;
 
 	for (size_t i = 0; i < n_ops; i++) {
-		struct job *job = o->jobs[i] = job_create(q->id);
+		struct job *job = job_create(q->id);
 		struct ring_args *args = &o->ops[i].args;
 
 		job->is_endless = is_shard && users.n_shards++ < SHARDS_MAX;
@@ -392,15 +392,16 @@ static bool has_ended(char *why, size_t size)
 {
 	size_t n;
 	struct job *const *jobs = jobs_unfinished(&n);
+	const struct job *oldest = NULL; /* the others may wait for it */
 
-	for (size_t i = 0; i < n; i++) {
-		const char *what = job_waits(jobs[i]);
-
-		if (what == NULL)
-			continue;
-		snprintf(why, size, "%s (%s) %s", jobs[i]->name,
-			 ring_state_name((enum ring_state)jobs[i]->state),
-			 what);
+	for (size_t i = 0; i < n; i++)
+		if (job_waits(jobs[i]) != NULL &&
+		    (oldest == NULL || jobs[i]->id < oldest->id))
+			oldest = jobs[i];
+	if (oldest != NULL) {
+		snprintf(why, size, "%s (%s) %s", oldest->name,
+			 ring_state_name((enum ring_state)oldest->state),
+			 job_waits(oldest));
 		return false;
 	}
 	for (size_t i = 0; i < N_QUEUES; i++) {

@@ -1,0 +1,94 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# Queues on whole nodes in virtual time (tests/sim/queue/queue.h). The simulator checks
+# order, policy, times and dependencies at every entry, against a model of its own.
+load ../helper
+SIM=$(dirname "$RINGFS_BIN")/tests/sim/sim
+
+setup() {
+	[ -x "$SIM" ]
+	export TMPDIR=$BATS_TEST_TMPDIR
+	[ ! -w /dev/shm ] || unset TMPDIR
+}
+
+queues() { # ARG...
+	spawn "$SIM" nodes --queues "$@"
+	wait $!
+}
+
+@test "whatever happens, keys start in order, within the policy, once at a time, and all end" {
+	run -0 queues "1-${SEEDS:-6}"
+	[ "$(grep -cE '^# [1-9][0-9]+ keys' <<<"$output")" = "${SEEDS:-6}" ]
+}
+
+@test "queues go through upgrades and wrong wall clocks, and a seed repeats its run" {
+	run -0 queues --twice --only upgrade,clock,kill 1-2
+}
+
+# Workers wait on all nodes, and keys come one by one.
+fleet() { # NODES [OPTION]...
+	"$SIM" queue "${@:2}" <<-EOF
+		nodes $1
+		work 0 1
+		run 1000
+		show requests
+		run 2000
+		show requests entries
+		$(printf 'jobs 1\nrun 50\n%.0s' {1..20})
+		show starts nodes requests entries<61
+	EOF
+}
+
+@test "in a fleet a key wakes one worker, each in turn, and waiting costs nothing" {
+	run -0 fleet "${NODES:-100}"
+	# For each key, its worker reports and asks again.
+	output_is <<-EOF
+		requests=${NODES:-100}
+		requests=0 entries=0
+		starts=20 nodes=20 requests=40 entries<61
+	EOF
+}
+
+# The checks themselves: each of these faults is planted, and must be found.
+caught() { # NAME SENTENCE
+	run -1 queues --break "$1" --only kill 1-10
+	grep -qE "$2" <<<"$output" || fail "$1: $output"
+}
+
+@test "planted: keys out of order" {
+	caught priority 'out of order'
+	caught order 'out of order'
+	caught place 'loses its place'
+}
+
+@test "planted: a policy that is ignored" {
+	caught limit 'above the limit'
+	caught rate 'above the rate'
+	caught pause 'is paused'
+}
+
+@test "planted: keys that do not wait" {
+	caught early 'before its time'
+	caught after 'before its dependency'
+}
+
+@test "planted: keys that wait beside idle workers" {
+	caught idle 'waits in the log while'
+	caught deaf 'waits while a worker is idle'
+}
+
+@test "planted: two workers for a key" {
+	caught twice 'two workers'
+}
+
+@test "planted: keys and checkpoints that are lost" {
+	caught lost 'is lost: nobody has finished it|no finish'
+	caught dropped 'held without a worker'
+	caught note 'begins at checkpoint'
+}
+
+@test "planted: a key that wakes all workers" {
+	run -0 fleet 20 --break herd
+	[[ ${lines[2]} =~ requests=([0-9]+) ]]
+	((BASH_REMATCH[1] > 200))
+}
