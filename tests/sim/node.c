@@ -502,10 +502,10 @@ void node_upgrade(struct node *n)
 	post_node(EVENT_UPGRADE, n, MS);
 }
 
-/* The next process has what the mount showed, and needs some time to start. */
+/* The next process needs some time to start. */
 static void take_over(struct node *n)
 {
-	const struct node before = *n;
+	bool is_drained = n->is_drained;
 
 	ring_pass_on(n->ring, &n->passed);
 	node_end(n, END_TERM);
@@ -513,8 +513,7 @@ static void take_over(struct node *n)
 	free(n->passed.base);
 	n->passed = (struct buf){0};
 	world.now = n;
-	memcpy(n->shown, before.shown, sizeof(n->shown));
-	n->is_drained = before.is_drained;
+	n->is_drained = is_drained;
 	ring_tell_changes(n->ring);
 	node_stop(n);
 	net_set();

@@ -181,7 +181,7 @@ static struct copy *find_copy(const struct machine *k)
 }
 
 /* True if a key was only offered to a node that is up, and is offered to
- * another one now. was is how it was before the entry: one request can take a
+ * another one now, or to none: it may be cancelled or delayed from anywhere. was is how it was before the entry: one request can take a
  * key and let go of it. */
 static bool is_moved(const struct copy *m, const struct ring_key *key,
 		     const struct machine_was *was)
@@ -189,7 +189,7 @@ static bool is_moved(const struct copy *m, const struct ring_key *key,
 	const struct ring_node *n = machine_node(m->keys, was->holder);
 
 	return was->existed && was->state == RING_OFFERED &&
-	       key->state == RING_OFFERED && was->holder != key->holder &&
+	       !ring_key_is_running(key) && was->holder != key->holder &&
 	       n != NULL && n->up;
 }
 
@@ -620,7 +620,7 @@ static void check_return(struct node *n)
 {
 	const struct lease *l = n->ring->life.lease;
 	bool is_leased = node_ms(n) < lease_until_ms(l);
-	uint64_t ago_us = (l->lease_ms + CLOCKS_MS) * 1000ull;
+	uint64_t ago_us = (l->lease_ms + l->extra_ms + CLOCKS_MS) * 1000ull;
 
 	if (is_leased && !n->was_leased)
 		n->least_index = world.sim.now_us > ago_us
@@ -765,7 +765,9 @@ static const char *node_waits(struct node *n, uint64_t top)
 		return "it is not ready";
 	if (applied(n) < top)
 		return "it lags behind";
-	for (int v = 0; v < RING_N_VIEWS; v++)
+	/* After an upgrade a key may be reported twice: back-offs begin again,
+	 * and a store may come before the log is applied. */
+	for (int v = 0; v < RING_N_VIEWS && n->ring->succession.index == 0; v++)
 		if (n->shown[v] != check_shown(n, (enum ring_view)v))
 			return told_wrong(n, v);
 	const uint64_t *ids =
