@@ -16,7 +16,7 @@
 #define SEND_MS	       200 /* output of a running command may wait so long */
 #define BUSY_MS	       5   /* until a daemon without room is asked again */
 #define RETRY_MS       100 /* the same after other errors */
-#define IDLE_MS	       200 /* until the file is closed: it keeps the mount busy */
+#define IDLE_MS	       300 /* until the file is closed: it keeps the mount busy */
 #define WRITE_BYTES    (96u << 10) /* the kernel would split a longer write */
 #define RELAY_BYTES    (64u << 10) /* with more to pass on, commands wait */
 #define PIPE_BYTES     (1u << 20)  /* an unprivileged pipe holds no more */
@@ -400,9 +400,8 @@ bool captures_is_mid_line(const struct captures *all)
 	return all->is_mid_line;
 }
 
-uint64_t captures_run(struct captures *all, bool is_readable)
+void captures_run(struct captures *all, bool is_readable)
 {
-	uint64_t due_ms = UINT64_MAX;
 	struct capture *c, *next;
 
 	if (is_readable)
@@ -411,17 +410,22 @@ uint64_t captures_run(struct captures *all, bool is_readable)
 
 	while (now_ms >= all->retry_ms && send_due(all, now_ms))
 		continue;
+	if (now_ms >= all->used_ms + IDLE_MS)
+		close_ctl(all);
 	watch_all(all);
 	DL_FOREACH_SAFE(all->captures, c, next)
 	if (is_over(c))
 		capture_free(c);
-	else if (c->send_ms != 0)
-		due_ms = least(due_ms, c->send_ms);
-	if (due_ms != UINT64_MAX)
-		return due_ms > all->retry_ms ? due_ms : all->retry_ms;
-	if (now_ms >= all->used_ms + IDLE_MS)
-		close_ctl(all);
-	return all->ctl >= 0 ? all->used_ms + IDLE_MS : UINT64_MAX;
+}
+
+uint64_t captures_due(const struct captures *all)
+{
+	uint64_t due_ms = all->ctl >= 0 ? all->used_ms + IDLE_MS : UINT64_MAX;
+
+	for (const struct capture *c = all->captures; c != NULL; c = c->next)
+		if (c->send_ms != 0)
+			due_ms = least(due_ms, c->send_ms);
+	return due_ms > all->retry_ms ? due_ms : all->retry_ms;
 }
 
 /* ---- One capture ---- */

@@ -38,9 +38,11 @@ int captures_fd(const struct captures *all);
 bool captures_is_mid_line(const struct captures *all);
 
 /* Do what is due. Call it in each turn of the loop, after capture_end() and
- * before capture_is_stored(); is_readable says whether captures_fd() was.
- * Returns when the next call is due; UINT64_MAX: never. */
-uint64_t captures_run(struct captures *all, bool is_readable);
+ * before capture_is_stored(); is_readable says whether captures_fd() was. */
+void captures_run(struct captures *all, bool is_readable);
+
+/* Return when the next call of that is due; UINT64_MAX: never. */
+uint64_t captures_due(const struct captures *all);
 
 /* Make the pipes for the command of this attempt. fds gets its stdout and its
  * stderr, or -1 for one that it inherits; the caller closes them after the

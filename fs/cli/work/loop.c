@@ -52,7 +52,6 @@ struct state {
 	struct ears ears;
 	struct progress progress;
 	uint64_t progress_ms; /* time of the next update */
-	uint64_t capture_ms;  /* when captures_run() is due */
 	bool has_output;      /* captures_fd() is readable */
 	bool is_shown;	      /* ... the progress */
 	bool stopped;	      /* ... all commands, because the daemon ends */
@@ -221,12 +220,12 @@ static void wait_for_next(struct state *s)
 		(unsigned long long)(ms + 999) / 1000);
 }
 
-/* If the next daemon serves, watch its tree. Returns whether it does. */
+/* If the next daemon serves, watch its tree. Returns whether it does. Its mount
+ * may have the id of the former one, if no command has kept that in use. */
 static bool has_returned(struct state *s)
 {
 	int mount = mounts_ring_at(s->work->dir);
-	bool has = mount >= 0 && mount != s->ears.mount &&
-		   cli_is_state(s->work->dir, "ready") &&
+	bool has = mount >= 0 && cli_is_state(s->work->dir, "ready") &&
 		   listen_to_tree(&s->ears, s->loop) == 0;
 
 	if (has)
@@ -399,7 +398,7 @@ static uint64_t next_due(struct state *s)
 		due = due < now + RETURN_LOOK_MS ? due : now + RETURN_LOOK_MS;
 	if (s->loop->shows_progress && s->progress_ms < due)
 		due = s->progress_ms;
-	return least(due, s->capture_ms);
+	return least(due, captures_due(s->work->captures));
 }
 
 static void hear_round(struct state *s)
@@ -513,7 +512,7 @@ static int run(struct state *s)
 	for (;;) {
 		if (boot_ms() >= s->loop->offers.look_ms)
 			look(s);
-		s->capture_ms = captures_run(s->work->captures, s->has_output);
+		captures_run(s->work->captures, s->has_output);
 		if (s->work->has_session)
 			advance_session(s);
 		else
