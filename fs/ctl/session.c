@@ -26,13 +26,16 @@ enum {
 	WANTS_MAX = 4096,
 	/* What a wanted key counts for in the quota: its note comes later. */
 	WANT_BYTES = RING_NOTE_MAX / 2,
+	OPS_MAX = 4 * RING_OPS_MAX, /* under way, beyond which a write fails */
+	OP_BYTES = 1024,	    /* what each counts for in the quota */
 };
 
 struct session {
 	struct tree *tree;
 	struct stream *stream; /* NULL: closed, but requests are under way */
 	struct want *wants;
-	size_t n_wants, n_requests;
+	size_t n_wants;
+	size_t n_ops; /* under way */
 	struct assignment *by_token;
 	bool is_stopping;
 };
@@ -215,6 +218,7 @@ static struct assignment *assign(struct session *s, uint64_t id, uint64_t token)
 static void drop(struct session *s, struct assignment *a)
 {
 	supersede(s->tree, a);
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): only the last frees it */
 	HASH_DEL(s->by_token, a);
 	worker_end(a->worker);
 	free(a);
@@ -244,6 +248,11 @@ static void review(struct assignment *a)
 
 static void hand_out(struct session *s, const struct ring_key *key)
 {
+	struct assignment *former = latest_of(s->tree, key->id);
+
+	/* A key that is given back and taken in one turn reports no change. */
+	if (former != NULL)
+		review(former);
 	send_key(s, key);
 	review(assign(s, key->id, key->token));
 }
@@ -351,9 +360,12 @@ static void on_results(struct ring_request *request)
 		if (op->type == RING_TAKE)
 			free((char *)op->name);
 	}
+	s->n_ops -= request->n_ops;
+	if (s->stream != NULL)
+		s->stream->n_bytes -= request->n_ops * OP_BYTES;
 	free(request->ops);
 	free(results);
-	if (--s->n_requests == 0 && s->stream == NULL)
+	if (s->n_ops == 0 && s->stream == NULL)
 		free(s);
 }
 
@@ -361,7 +373,8 @@ static void submit(struct session *s, struct results **results)
 {
 	if (*results == NULL)
 		return;
-	s->n_requests++;
+	s->n_ops += (*results)->request.n_ops;
+	s->stream->n_bytes += (*results)->request.n_ops * OP_BYTES;
 	ring_submit(s->tree->ring, boot_ms(), &(*results)->request);
 	*results = NULL;
 }
@@ -477,19 +490,22 @@ static int carry_out(struct session *s, const struct call *c,
 
 /* ---- The stream ---- */
 
-/* All records are carried out. The result is the first error. */
+/* All records are carried out, up to OPS_MAX. The result is the first error. */
 static int write_records(struct stream *stream, const struct call *c,
 			 struct span *input)
 {
+	const struct session *s = stream->data;
 	struct results *results = NULL;
 	struct record r;
 	int first = 0;
 
-	while (record_take(input, &r) == 1) {
+	while (s->n_ops < OPS_MAX && record_take(input, &r) == 1) {
 		int rc = carry_out(stream->data, c, &r, &results);
 
 		first = first != 0 ? first : rc;
 	}
+	if (s->n_ops >= OPS_MAX && input->len > 0)
+		first = -ENOSPC;
 	submit(stream->data, &results);
 	return first;
 }
@@ -555,7 +571,7 @@ static void end(struct stream *stream)
 		if (!a->is_settling)
 			drop(s, a);
 	}
-	if (s->n_requests == 0)
+	if (s->n_ops == 0)
 		free(s);
 }
 
@@ -594,7 +610,7 @@ static bool is_busy(const struct stream *stream)
 {
 	const struct session *s = stream->data;
 
-	return s->n_requests > 0;
+	return s->n_ops > 0;
 }
 
 const struct stream_form session_form = {

@@ -20,7 +20,7 @@ local_teardown() {
 enter_queue() {
 	wait_for 10 mkdir "$T/a/mnt/queues/q"
 	Q=$T/a/mnt/queues/q
-	cd "$Q"
+	cd "$Q" || return
 }
 
 one_queue() { # [ARG...]
@@ -64,7 +64,7 @@ submit() { # KEY...: returns when they wait
 }
 
 in_order() {
-	ls -U "$Q/recover" | xargs
+	ls -U "$Q/recover" | paste -sd " "
 }
 
 refused() { # TEXT COMMAND...
@@ -86,9 +86,9 @@ record() { # WORD [NAME=VALUE...]
 	echo
 }
 
-batch() { # [CTL]: carries out the records of standard input
+batch() { # CTL: carries out the records of standard input
 	local fd
-	exec {fd}<>"${1:-ctl}"
+	exec {fd}<>"$1"
 	{ echo records && cat; } >&$fd
 	tr '\0' '\n' <&$fd || return
 	exec {fd}>&-
@@ -313,8 +313,8 @@ upgrade() {
 	end $producer
 	start_node a
 	wait_for 10 counts waiting 2
-	[ "$(ls "$Q/recover" | xargs)" = "closed short" ]
-	[ "$(ls "$Q/parked" | xargs)" = "parts unwritten" ]
+	[ "$(ls "$Q/recover" | paste -sd " ")" = "closed short" ]
+	[ "$(ls "$Q/parked" | paste -sd " ")" = "parts unwritten" ]
 }
 
 @test "without a majority, submitting fails and leaves nothing, and workers wait" {
@@ -335,7 +335,7 @@ upgrade() {
 
 @test "a batch carries notes and attributes, and answers for each key" {
 	one_queue
-	run -0 batch < <(
+	run -0 batch ctl < <(
 		record submit key=a $'note=two\nlines' item=/x/a
 		record submit key=b priority=9
 		record submit key=c after=a after=b
@@ -348,7 +348,7 @@ upgrade() {
 	[ "$(in_order)" = "b a" ]
 	[ "$(cat keys/a)" = $'two\nlines' ]
 	has keys/c after $'a\nb'
-	refused 'Invalid argument' batch < <(record submit key=x && echo 'submit key=9:y')
+	refused 'Invalid argument' batch ctl < <(record submit key=x && echo 'submit key=9:y')
 	[ ! -e keys/x ]
 	echo "cancel b" >ctl
 	has parked/b cancelled 1
@@ -471,6 +471,15 @@ upgrade() {
 	has keys/e attempts 0
 }
 
+@test "a session cannot pile up requests without limit" {
+	one_queue
+	start_session
+	refused 'No space' perl -e 'open F, ">&=7"; syswrite F, "count\n" x 17000 or die "$!\n"'
+	says '^counts '
+	wait_for 10 bash -c 'echo rest >&7'
+	end_session
+}
+
 @test "a daemon that stops tells those who wait" {
 	one_queue
 	start_worker
@@ -490,7 +499,7 @@ upgrade() {
 	shared_queue
 	cd "$T/b/mnt"
 	start_watch queues queues/q/{keys,recover,done,status}
-	cd "$Q"
+	cd "$Q" || return
 	submit k
 	heard 'queues/q/recover/ CREATE k'
 	heard 'queues/q/keys/ CREATE k'
@@ -512,7 +521,7 @@ upgrade() {
 	herald=$(herald_of a)
 	switches() { cat /proc/"$herald"/task/*/status | awk '/^voluntary/ { n += $2 } END { print n }'; }
 	before=$(switches)
-	batch < <(for i in {1..1000}; do echo "submit key=${#i}:$i"; done) >/dev/null
+	batch ctl < <(for i in {1..1000}; do echo "submit key=${#i}:$i"; done) >/dev/null
 	start_watch "$M/owned"
 	echo "claim last" >"$M/ctl"
 	heard "$M/owned/ CREATE last"
