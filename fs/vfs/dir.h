@@ -65,6 +65,7 @@ enum tree_dir {
 	TREE_NEXT,
 	TREE_DRAFT,
 	TREE_QUEUE_STATUS,
+	TREE_OUTPUT,
 
 	/* A new directory goes here. The numbers are part of node ids, which
 	 * the kernel keeps across an upgrade. */

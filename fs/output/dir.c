@@ -1,0 +1,348 @@
+/* SPDX-License-Identifier: MIT */
+/* output/: a file for each key that has had an attempt, with the standard output
+ * of the latest; and the hidden file for workers and for the command (wire.h).
+ *
+ * The size of an output is known only to the node that has it, so these files
+ * are streams of size 0. A stream ends with an error unless it was whole. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "fs/output/query.h"
+#include "fs/output/spool.h"
+#include "gossip/base/util.h"
+#include "ring/queues.h"
+
+#define CTL_ID 0 /* the other entries have the ids of their keys */
+
+/* An open output/K. The handle's text is what was fetched last. */
+struct reader {
+	struct output_cursor cursor;
+	size_t n_read; /* of that text */
+};
+
+/* ---- The hidden file ---- */
+
+/* The attempt may be over, as for a command that is stopped because its key was
+ * lost; or be about to go on, after a restart of the daemon. */
+static bool may_append(const struct call *c, const struct ring_key *key,
+		       uint32_t attempt)
+{
+	uint32_t node = attempt == ring_key_attempt(key)
+				? key->holder
+				: output_node_of(key, attempt);
+
+	return node == ring_self(c->tree->ring) && call_may(c, key->uid) == 0;
+}
+
+static bool is_joining(const struct ring *ring)
+{
+	struct ring_status status;
+
+	if (ring_is_shown(ring))
+		return false;
+	ring_status(ring, &status);
+	return status.health == RING_JOINING;
+}
+
+/* Appends for other nodes' or users' attempts are ignored, since they share a
+ * write with those of other keys. */
+static int store(struct call *c, struct bytes_in appends)
+{
+	struct tree *t = c->tree;
+	struct bytes_in checked = appends;
+	struct output_append a;
+
+	while (output_get_append(&checked, &a))
+		continue;
+	if (checked.bad)
+		return -EINVAL;
+	if (t->output == NULL || !output_spool_has_room(t->output) ||
+	    is_joining(t->ring))
+		return -EAGAIN;
+	while (output_get_append(&appends, &a)) {
+		const struct ring_key *key = ring_find_id(t->ring, a.name.id);
+
+		if (key == NULL || !may_append(c, key, a.name.attempt))
+			continue;
+		a.name.claimed_us = key->claimed_us;
+		output_spool_append(t->output, &a);
+	}
+	return 0;
+}
+
+/* The queries wait in the handle's text for the next read. */
+static int set_queries(struct call *c, struct bytes_in queries)
+{
+	if (output_count_queries(queries) == 0)
+		return -EINVAL;
+	int rc = handle_charge(c->tree, c->handle, bytes_left(&queries));
+
+	if (rc != 0)
+		return rc;
+	c->handle->text.len = 0;
+	text_add(&c->handle->text, queries.at, bytes_left(&queries));
+	return 0;
+}
+
+static void write_ctl(struct call *c, const char *bytes, size_t n, off_t off)
+{
+	struct bytes_in in = bytes_in_of(bytes, n);
+	uint8_t verb = bytes_u8(&in);
+
+	(void)off;
+	if (verb == OUTPUT_STORE)
+		call_reply(c, store(c, in));
+	else
+		call_reply(c,
+			   verb == OUTPUT_QUERY ? set_queries(c, in) : -EINVAL);
+}
+
+static void reply_answers(struct call *c, struct bytes_in queries,
+			  struct bytes_in answers)
+{
+	(void)queries;
+	call_reply_bytes(c, answers.at, bytes_left(&answers));
+}
+
+static void read_ctl(struct call *c, size_t size)
+{
+	const struct text *queries = &c->handle->text;
+	const struct output_spool *spool = c->tree->output;
+
+	if (queries->len > 0) {
+		output_query(c, bytes_in_of(queries->base, queries->len),
+			     least(size, OUTPUT_READ_BYTES), reply_answers);
+	} else if (spool == NULL) {
+		call_reply(c, -ESHUTDOWN);
+	} else {
+		uint64_t head =
+			htole64(output_spool_limit(spool) / OUTPUT_HEAD_SHARE);
+
+		call_reply_bytes(c, &head, least(size, sizeof(head)));
+	}
+}
+
+/* ---- The file of a key ---- */
+
+static const int errors[OUTPUT_N_STATES] = {
+	[OUTPUT_CUT] = -EFBIG,		[OUTPUT_PARTIAL] = -ENODATA,
+	[OUTPUT_NO_KEY] = -ESTALE,	[OUTPUT_NO_ATTEMPT] = -ESTALE,
+	[OUTPUT_NOT_STORED] = -ENODATA, [OUTPUT_NODE_DOWN] = -EHOSTDOWN,
+	[OUTPUT_UNREADABLE] = -EIO,
+};
+
+static void reply_fetched(struct call *c)
+{
+	struct reader *r = c->handle->data;
+	const struct text *text = &c->handle->text;
+	size_t at = r->n_read, n = least(c->size, text->len - at);
+
+	r->n_read += n;
+	if (n > 0)
+		call_reply_bytes(c, text->base + at, n);
+	else
+		call_reply(c, errors[r->cursor.state]);
+}
+
+static void read_key(struct call *c);
+
+static void on_fetched(struct call *c, struct bytes_in queries,
+		       struct bytes_in answers)
+{
+	struct reader *r = c->handle->data;
+	struct output_query q;
+	struct output_answer a;
+
+	output_get_query(&queries, &q);
+	if (q.at != r->cursor.query.at) { /* another thread was faster */
+		read_key(c);
+		return;
+	}
+	output_get_answer(&answers, &a);
+	c->handle->text.len = r->n_read = 0;
+	output_advance(&r->cursor, &a, &c->handle->text);
+	reply_fetched(c);
+}
+
+static void read_key(struct call *c)
+{
+	const struct reader *r = c->handle->data;
+	struct buf query = {0};
+
+	if (r->n_read < c->handle->text.len ||
+	    (r->cursor.is_at_end && r->cursor.state == OUTPUT_WHOLE)) {
+		reply_fetched(c);
+		return;
+	}
+	output_put_query(&query, &r->cursor.query);
+	output_query(c, bytes_in_of(query.base, query.len),
+		     OUTPUT_PIECE_BYTES + OUTPUT_ANSWER_BYTES + 1, on_fetched);
+	free(query.base);
+}
+
+static int open_key(struct call *c)
+{
+	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
+
+	if ((c->fi.flags & O_ACCMODE) != O_RDONLY || c->fi.flags & O_TRUNC)
+		return -EPERM;
+	if (key == NULL)
+		return -ENOENT;
+	struct reader *r = c->handle->data = xcalloc(1, sizeof(*r));
+
+	r->cursor.query.name.id = key->id;
+	r->cursor.query.name.attempt = output_latest(key);
+	return handle_charge(c->tree, c->handle, OUTPUT_PIECE_BYTES);
+}
+
+/* ---- Both kinds of files ---- */
+
+static int attr(struct tree *t, uint64_t id, struct stat *st)
+{
+	const struct ring_key *key =
+		id != CTL_ID ? ring_find_id(t->ring, id) : NULL;
+
+	st->st_size = 0;
+	st->st_mode = S_IFREG | (id == CTL_ID ? 0666 : 0444);
+	if (key == NULL)
+		return id == CTL_ID ? 0 : -ENOENT;
+	st->st_uid = key->uid;
+	st->st_gid = key->gid;
+	st->st_mtim = st->st_ctim = tree_time_of(key->since_us);
+	return 0;
+}
+
+static void open_output(struct call *c)
+{
+	c->is_stream = true;
+	call_reply(c, c->id == CTL_ID ? 0 : open_key(c));
+}
+
+static void read_output(struct call *c, size_t size, off_t off)
+{
+	(void)off;
+	c->size = size;
+	if (c->id == CTL_ID)
+		read_ctl(c, size);
+	else
+		read_key(c);
+}
+
+static void release(struct tree *t, struct handle *h)
+{
+	(void)t;
+	free(h->data);
+}
+
+static void save(struct tree *t, const struct handle *h, struct buf *out)
+{
+	const struct reader *r = h->data;
+
+	(void)t;
+	if (h->id == CTL_ID)
+		return;
+	output_put_query(out, &r->cursor.query);
+	buf_u8(out, r->cursor.has_gap);
+	buf_u64(out, r->n_read);
+}
+
+static void load(struct tree *t, struct handle *h, struct bytes_in *in)
+{
+	(void)t;
+	if (h->id == CTL_ID)
+		return;
+	struct reader *r = h->data = xcalloc(1, sizeof(*r));
+
+	output_get_query(in, &r->cursor.query);
+	r->cursor.has_gap = bytes_u8(in) != 0;
+	r->n_read = bytes_u64(in);
+	in->bad |= r->n_read > h->text.len;
+}
+
+static const struct files output_files = {
+	.attr = attr,
+	.open = open_output,
+	.read = read_output,
+	.write = write_ctl, /* no other file opens for writing */
+	.release = release,
+	.save = save,
+	.load = load,
+};
+
+/* ---- The directory ---- */
+
+static int lookup(struct tree *t, const struct node *at, const char *name,
+		  uint64_t *id)
+{
+	const struct ring_key *key = ring_find_in(t->ring, at->queue, name);
+
+	*id = key != NULL ? key->id : CTL_ID;
+	if (ring_level(t->ring) < RING_QUEUES_LEVEL)
+		return -ENOENT;
+	if (key != NULL)
+		return output_latest(key) != 0 ? 0 : -ENOENT;
+	return at->queue == RING_TOP && strcmp(name, OUTPUT_CTL_NAME) == 0
+		       ? 0
+		       : -ENOENT;
+}
+
+/* Few keys of the top level have output, and the ring does not know which. So
+ * only the directory of a queue lists its keys. */
+static uint64_t *list(struct tree *t, const struct node *at, size_t *n)
+{
+	size_t n_done;
+
+	*n = 0;
+	if (at->queue == RING_TOP)
+		return NULL;
+	uint64_t *ids = ring_list_in(t->ring, at->queue, RING_VIEW_KEYS, n);
+	uint64_t *done =
+		ring_list_in(t->ring, at->queue, RING_VIEW_DONE, &n_done);
+
+	if (n_done > 0) {
+		ids = xrealloc(ids, (*n + n_done) * sizeof(*ids));
+		memcpy(ids + *n, done, n_done * sizeof(*ids));
+		*n += n_done;
+	}
+	free(done);
+	return ids;
+}
+
+static const char *name_of(struct tree *t, const struct node *at, uint64_t id)
+{
+	const struct ring_key *key = ring_find_id(t->ring, id);
+
+	(void)at;
+	return key != NULL && output_latest(key) != 0 ? key->name : NULL;
+}
+
+static void on_change(struct tree *t, const struct ring_change *change)
+{
+	if (change->removed && t->output != NULL)
+		output_spool_on_removed(t->output);
+}
+
+static uint64_t on_flush(struct tree *t, uint64_t now_ms)
+{
+	uint64_t due_ms = output_queries_run(t, now_ms);
+
+	if (t->output == NULL)
+		return due_ms;
+	return least(due_ms, output_spool_run(t->output, t->ring, now_ms));
+}
+
+const struct dir dir_output = {
+	.which = TREE_OUTPUT,
+	.name = "output",
+	.level = RING_QUEUES_LEVEL,
+	.flags = DIR_IN_QUEUES,
+	.files = &output_files,
+	.lookup = lookup,
+	.list = list,
+	.name_of = name_of,
+	.on_change = on_change,
+	.on_flush = on_flush,
+	.on_hold = output_queries_hold,
+	.init = output_queries_init,
+	.finish = output_queries_finish,
+};

@@ -1,0 +1,452 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/output/query.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <utlist.h>
+
+#include "fs/output/spool.h"
+#include "fs/rpc/lines.h"
+#include "fs/vfs/quota.h"
+#include "gossip/base/util.h"
+#include "ring/queues.h"
+
+#define COMMAND	   ".output" /* no user can serve or call this name */
+#define N_HANDLERS 16
+#define ANSWER_MS  10000
+
+/* Answers the queries of one conversation at a time. */
+struct handler {
+	struct talk_end end; /* must be first */
+	struct tree *tree;
+	struct output_read read;
+	bool is_reading;
+};
+
+/* The conversation of a read with one node. */
+struct part {
+	struct talk_end end; /* must be first */
+	struct read *read;
+	uint32_t node;
+	struct buf queries, answers;
+	struct bytes_in rest;	   /* of answers, while they are merged */
+	enum output_state failure; /* for the queries that have no answer */
+	struct part *next;
+};
+
+/* One query of a read. */
+struct slot {
+	struct output_name name;
+	uint64_t at;
+	bool is_running;
+	struct part *part;	   /* NULL: no node is asked */
+	enum output_state failure; /* then this is why */
+};
+
+/* A call that waits for answers. */
+struct read {
+	struct call *call;
+	output_query_cb done;
+	struct buf queries;
+	size_t max_bytes;
+	uint64_t until_ms;
+	struct part *parts;
+	struct read *prev, *next;
+	size_t n_slots;
+	struct slot slots[];
+};
+
+struct queries {
+	struct handler handlers[N_HANDLERS];
+	struct read *reads; /* oldest first */
+};
+
+static struct queries *queries_of(struct tree *t)
+{
+	return *tree_data(t, TREE_OUTPUT);
+}
+
+/* Move what e can read to out, up to max_bytes in all. 0: that was the end;
+ * else as talk_read(). */
+static int receive(struct talk_end *e, struct buf *out, size_t max_bytes)
+{
+	const char *bytes;
+	size_t n;
+	int rc;
+
+	while ((rc = talk_read(e, &bytes, &n)) == 0 && n > 0) {
+		if (out->len + n > max_bytes)
+			return -EIO;
+		buf_put(out, bytes, n);
+		talk_take(e, n);
+	}
+	return rc;
+}
+
+/* ---- Attempts ---- */
+
+static bool is_running(const struct ring_key *key, uint32_t attempt)
+{
+	return ring_key_is_running(key) && attempt == ring_key_attempt(key);
+}
+
+uint32_t output_latest(const struct ring_key *key)
+{
+	struct ring_attempt history[RING_HISTORY_MAX];
+	size_t n = ring_key_history(key, history);
+
+	if (ring_key_is_running(key))
+		return ring_key_attempt(key);
+	while (n > 0 && history[n - 1].number == 0)
+		n--;
+	return n > 0 ? history[n - 1].number : 0;
+}
+
+uint32_t output_node_of(const struct ring_key *key, uint32_t attempt)
+{
+	struct ring_attempt history[RING_HISTORY_MAX];
+
+	if (is_running(key, attempt))
+		return key->holder;
+	for (size_t i = ring_key_history(key, history); i > 0; i--)
+		if (attempt != 0 && history[i - 1].number == attempt)
+			return history[i - 1].node;
+	return RING_NONE;
+}
+
+size_t output_count_queries(struct bytes_in queries)
+{
+	struct output_query q;
+	size_t n = 0, n_bytes = 0;
+
+	for (; output_get_query(&queries, &q); n++)
+		n_bytes += q.max_len;
+	return queries.bad || n > OUTPUT_QUERIES_MAX ||
+			       n_bytes > OUTPUT_READ_BYTES
+		       ? 0
+		       : n;
+}
+
+/* ---- The node that has the output ---- */
+
+static void sit_again(struct handler *h, int rc)
+{
+	talk_leave(&h->end, rc, boot_ms());
+	free(h->read.queries.base);
+	free(h->read.answers.base);
+	h->read.queries = h->read.answers = (struct buf){0};
+	h->is_reading = false;
+	talk_sit(h->tree->builtin_talks, &h->end, COMMAND);
+}
+
+static void on_read(struct output_read *r)
+{
+	char *at = (char *)r - offsetof(struct handler, read);
+	struct handler *h = (struct handler *)(void *)at;
+
+	talk_write(&h->end, (const char *)r->answers.base, r->answers.len);
+	sit_again(h, 0);
+}
+
+static void on_handler_news(struct talk_end *e)
+{
+	struct handler *h = (struct handler *)(void *)e;
+	struct buf *queries = &h->read.queries;
+
+	if (h->is_reading || !talk_has_come(e))
+		return;
+	talk_look(e);
+	int rc = receive(e, queries, OUTPUT_PIECE_BYTES);
+
+	if (rc == -EAGAIN)
+		return;
+	h->is_reading =
+		rc == 0 && h->tree->output != NULL &&
+		output_count_queries(bytes_in_of(queries->base, queries->len));
+	if (h->is_reading)
+		output_spool_read(h->tree->output, &h->read);
+	else
+		sit_again(h, -EIO);
+}
+
+/* ---- The end of a read ---- */
+
+/* Correct the store's answer by what the ring knows of the attempt. */
+static void judge(const struct slot *slot, struct output_answer *a)
+{
+	if (slot->is_running && a->state == OUTPUT_NOT_STORED) {
+		a->state = OUTPUT_RUNNING; /* it has printed nothing yet */
+		a->size = a->at = slot->at;
+	} else if (!slot->is_running && a->state == OUTPUT_RUNNING) {
+		a->state = OUTPUT_PARTIAL; /* its end will never come */
+	}
+}
+
+static void put_answer(const struct tree *t, const struct slot *slot,
+		       struct buf *out)
+{
+	struct part *p = slot->part;
+	struct output_answer a;
+
+	if (p == NULL || !output_get_answer(&p->rest, &a))
+		a = (struct output_answer){.state = p != NULL ? p->failure
+							      : slot->failure};
+	a.name = slot->name;
+	snprintf(a.node, sizeof(a.node), "%s",
+		 tree_node_name(t, p != NULL ? p->node : RING_NONE));
+	judge(slot, &a);
+	output_put_answer(out, &a);
+}
+
+/* Release r; its call does not wait any more. */
+static void read_free(struct tree *t, struct read *r, uid_t uid)
+{
+	struct part *p, *next;
+
+	LL_FOREACH_SAFE(r->parts, p, next)
+	{
+		talk_leave(&p->end, -ECONNRESET, boot_ms());
+		free(p->queries.base);
+		free(p->answers.base);
+		free(p);
+	}
+	DL_DELETE(queries_of(t)->reads, r);
+	quota_give(t, uid, 0, r->max_bytes);
+	free(r->queries.base);
+	free(r);
+}
+
+static void on_left(void *data)
+{
+	struct read *r = data;
+	struct call *c = r->call;
+
+	call_go_on(c);
+	read_free(c->tree, r, c->uid);
+	call_reply(c, -EINTR);
+}
+
+static void read_end(struct read *r)
+{
+	struct call *c = r->call;
+	struct tree *t = c->tree;
+	uid_t uid = c->uid;
+	struct buf answers = {0};
+
+	for (size_t i = 0; i < r->n_slots; i++)
+		put_answer(t, &r->slots[i], &answers);
+	call_go_on(c);
+	if (answers.len < r->max_bytes)
+		r->done(c, bytes_in_of(r->queries.base, r->queries.len),
+			bytes_in_of(answers.base, answers.len));
+	else /* untested: a node has sent more than it was asked for */
+		call_reply(c, -EIO);
+	read_free(t, r, uid);
+	free(answers.base);
+}
+
+static void read_end_if_answered(struct read *r)
+{
+	for (const struct part *p = r->parts; p != NULL; p = p->next)
+		if (p->end.talk != NULL)
+			return;
+	read_end(r);
+}
+
+static bool is_up(const struct tree *t, const struct ring_node *node)
+{
+	return node != NULL && t->cluster != NULL &&
+	       talk_is_alive(t, &node->id);
+}
+
+static void on_part_news(struct talk_end *e)
+{
+	struct part *p = (struct part *)(void *)e;
+	const struct tree *t = p->read->call->tree;
+	int rc = receive(e, &p->answers, p->read->max_bytes);
+
+	if (rc == -EAGAIN)
+		return;
+	if (rc == 0)
+		p->rest = bytes_in_of(p->answers.base, p->answers.len);
+	else if (rc == -EHOSTUNREACH || !is_up(t, ring_node(t->ring, p->node)))
+		p->failure = OUTPUT_NODE_DOWN;
+	talk_leave(e, 0, boot_ms());
+	read_end_if_answered(p->read);
+}
+
+/* ---- Its beginning ---- */
+
+static struct part *part_for(struct read *r, uint32_t node)
+{
+	struct part *p;
+
+	LL_SEARCH_SCALAR(r->parts, p, node, node);
+	if (p != NULL)
+		return p;
+	p = xcalloc(1, sizeof(*p));
+	p->end.on_news = on_part_news;
+	p->read = r;
+	p->node = node;
+	p->failure = OUTPUT_UNREADABLE;
+	LL_PREPEND(r->parts, p);
+	return p;
+}
+
+static const struct ring_key *find_key(const struct ring *ring,
+				       const struct output_query *q)
+{
+	if (q->name.id != 0)
+		return ring_find_id(ring, q->name.id);
+	if (q->queue[0] == '\0')
+		return ring_find(ring, q->key);
+	const struct ring_queue *queue = ring_queue(ring, q->queue);
+
+	return queue != NULL ? ring_find_in(ring, queue->id, q->key) : NULL;
+}
+
+static void add_slot(struct read *r, const struct output_query *q,
+		     uint32_t max_len)
+{
+	const struct ring_key *key = find_key(r->call->tree->ring, q);
+	struct slot *slot = &r->slots[r->n_slots++];
+
+	*slot = (struct slot){.at = q->at, .failure = OUTPUT_NO_KEY};
+	if (key == NULL)
+		return;
+	uint32_t attempt =
+		q->name.attempt != 0 ? q->name.attempt : output_latest(key);
+	uint32_t node = output_node_of(key, attempt);
+
+	slot->name = (struct output_name){key->id, key->claimed_us, attempt};
+	slot->failure = OUTPUT_NO_ATTEMPT;
+	if (node == RING_NONE)
+		return;
+	slot->is_running = is_running(key, attempt);
+	slot->part = part_for(r, node);
+	output_put_query(&slot->part->queries,
+			 &(struct output_query){.name = slot->name,
+						.stream = q->stream,
+						.at = q->at,
+						.max_len = max_len});
+}
+
+static void ask(struct call *c, struct part *p)
+{
+	struct tree *t = c->tree;
+	const struct ring_node *node = ring_node(t->ring, p->node);
+	bool is_here = p->node == ring_self(t->ring);
+	char member[RING_NAME_MAX + 2];
+
+	if (!is_here && !is_up(t, node)) {
+		p->failure = OUTPUT_NODE_DOWN;
+		return;
+	}
+	snprintf(member, sizeof(member), ".%s", node->name);
+	talk_begin(t->builtin_talks, &p->end,
+		   &(struct talk_topic){COMMAND, member, "", c->uid});
+	talk_write(&p->end, (const char *)p->queries.base, p->queries.len);
+	talk_finish(&p->end);
+	if (!is_here)
+		talk_far_ask(t, &p->end, &node->id);
+	else if (talk_ask(&p->end, boot_ms()) != 0)
+		talk_leave(&p->end, -ECONNRESET, boot_ms());
+}
+
+void output_query(struct call *c, struct bytes_in queries, size_t max_bytes,
+		  output_query_cb done)
+{
+	struct tree *t = c->tree;
+	size_t n = output_count_queries(queries);
+	size_t share = n > 0 ? (max_bytes - 1) / n : 0;
+	struct output_query q;
+	int rc = share <= OUTPUT_ANSWER_BYTES ? -EINVAL
+		 : t->draining		      ? -ESHUTDOWN
+			       : quota_take(t, c->uid, 0, max_bytes);
+
+	if (rc != 0) {
+		call_reply(c, rc);
+		return;
+	}
+	struct read *r = xcalloc(1, sizeof(*r) + n * sizeof(r->slots[0]));
+
+	r->call = c;
+	r->done = done;
+	r->max_bytes = max_bytes;
+	r->until_ms = boot_ms() + ANSWER_MS;
+	buf_put(&r->queries, queries.at, bytes_left(&queries));
+	DL_APPEND(queries_of(t)->reads, r);
+	while (output_get_query(&queries, &q))
+		add_slot(
+			r, &q,
+			least(share - OUTPUT_ANSWER_BYTES, OUTPUT_PIECE_BYTES));
+	for (struct part *p = r->parts; p != NULL; p = p->next)
+		ask(c, p);
+	c->may_repeat = true;
+	c->drained = ESHUTDOWN;
+	call_wait(c, on_left, r);
+	read_end_if_answered(r);
+}
+
+/* ---- For the directory ---- */
+
+static void on_over(void *data, const struct talk_topic *topic)
+{
+	(void)data;
+	(void)topic;
+}
+
+void output_queries_init(struct tree *t)
+{
+	struct queries *all = xcalloc(1, sizeof(*all));
+
+	*tree_data(t, TREE_OUTPUT) = all;
+	t->builtin_talks = talks_create(on_over, NULL);
+	for (size_t i = 0; i < N_HANDLERS; i++) {
+		struct handler *h = &all->handlers[i];
+
+		h->end.on_news = on_handler_news;
+		h->tree = t;
+		h->read.done = on_read;
+		talk_sit(t->builtin_talks, &h->end, COMMAND);
+	}
+}
+
+void output_queries_finish(struct tree *t)
+{
+	struct queries *all = queries_of(t);
+
+	/* A thread that hangs in the disk may still use a handler. */
+	for (size_t i = 0; i < N_HANDLERS; i++)
+		if (all->handlers[i].is_reading)
+			return;
+	talks_hold(t->builtin_talks, true, true);
+	for (size_t i = 0; i < N_HANDLERS; i++) {
+		talk_leave(&all->handlers[i].end, -ECONNRESET, 0);
+		free(all->handlers[i].read.queries.base);
+	}
+	talks_destroy(t->builtin_talks);
+	free(all);
+}
+
+void output_queries_hold(struct tree *t)
+{
+	talks_hold(t->builtin_talks, false, t->is_held);
+}
+
+uint64_t output_queries_run(struct tree *t, uint64_t now_ms)
+{
+	struct queries *all = queries_of(t);
+	uint64_t due_ms = UINT64_MAX;
+	struct talk_end *e;
+
+	while (all->reads != NULL && all->reads->until_ms <= now_ms)
+		read_end(all->reads);
+	while ((e = talks_next(t->builtin_talks)) != NULL) {
+		e->on_news(e);
+		due_ms = now_ms; /* rpc/ may have more to do in the next turn */
+	}
+	return all->reads != NULL ? least(due_ms, all->reads->until_ms)
+				  : due_ms;
+}

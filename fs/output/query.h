@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: MIT */
+/* Queries for output on their way to the nodes that have it, and back.
+ *
+ * The ring says where an attempt ran. The queries of one read go to each of
+ * these nodes as one conversation (fs/rpc/talk.h), whose handler is the daemon
+ * itself. This node is asked in the same way. A query changes nothing, so
+ * nothing here is saved in an upgrade: the read is repeated.
+ *
+ * Thread: the loop. */
+#ifndef FS_OUTPUT_QUERY_H
+#define FS_OUTPUT_QUERY_H
+
+#include "fs/output/wire.h"
+#include "fs/vfs/vfs.h"
+
+/* Get the number of the attempt of key that began last; 0: there is none. */
+uint32_t output_latest(const struct ring_key *key);
+
+/* Get the node on which that attempt of key runs or ran; RING_NONE if the key
+ * does not remember it. */
+uint32_t output_node_of(const struct ring_key *key, uint32_t attempt);
+
+/* Check queries that come from outside, and return their number; 0 if they are
+ * malformed, or too many. */
+size_t output_count_queries(struct bytes_in queries);
+
+/* Get an answer to each of queries, which are copied, within 10 s. All answers
+ * together have less than max_bytes. done must end with call_reply() or
+ * call_reply_bytes(); it is not called if c fails or is interrupted. */
+typedef void (*output_query_cb)(struct call *c, struct bytes_in queries,
+				struct bytes_in answers);
+void output_query(struct call *c, struct bytes_in queries, size_t max_bytes,
+		  output_query_cb done);
+
+/* For struct dir. */
+void output_queries_init(struct tree *t);
+void output_queries_finish(struct tree *t);
+void output_queries_hold(struct tree *t);
+uint64_t output_queries_run(struct tree *t, uint64_t now_ms);
+
+#endif
