@@ -160,6 +160,24 @@ static void on_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t new_parent,
 
 /* ---- Attributes ---- */
 
+/* Make a call about a file; fi is NULL if it is not open. */
+static struct call *call_on(fuse_req_t req, enum call_what what,
+			    const struct node *n,
+			    const struct fuse_file_info *fi)
+{
+	struct call *c = call_make(req, what);
+
+	c->dir = n->in;
+	c->files = n->files;
+	c->id = n->id;
+	c->queue = n->queue;
+	if (fi != NULL) {
+		c->fi = *fi;
+		c->handle = handle_find(c->tree, fi->fh);
+	}
+	return c;
+}
+
 /* Valid replies: attr; err ESTALE. For an open file this is correct; for a
  * path, it lets the kernel look up the name again and find that it is gone. */
 static void on_getattr(fuse_req_t req, fuse_ino_t ino,
@@ -183,26 +201,11 @@ static void on_getattr(fuse_req_t req, fuse_ino_t ino,
 	} else if (tree_attr(t, n.in, n.id, &st) != 0) {
 		fuse_reply_err(req, ESTALE);
 		return;
+	} else if (n.files->get_size != NULL) {
+		n.files->get_size(call_on(req, CALL_ATTR, &n, NULL));
+		return;
 	}
 	fuse_reply_attr(req, &st, n.ghost ? 0 : tree_attr_timeout(n.in));
-}
-
-/* Make a call about a file; fi is NULL if it is not open. */
-static struct call *call_on(fuse_req_t req, enum call_what what,
-			    const struct node *n,
-			    const struct fuse_file_info *fi)
-{
-	struct call *c = call_make(req, what);
-
-	c->dir = n->in;
-	c->files = n->files;
-	c->id = n->id;
-	c->queue = n->queue;
-	if (fi != NULL) {
-		c->fi = *fi;
-		c->handle = handle_find(c->tree, fi->fh);
-	}
-	return c;
 }
 
 /* rsync and tar set mode and times of directories that they have written to.

@@ -2,8 +2,8 @@
 /* output/: a file for each key that has had an attempt, with the standard output
  * of the latest; and the hidden file for workers and for the command (wire.h).
  *
- * The size of an output is known only to the node that has it, so these files
- * are streams of size 0. A stream ends with an error unless it was whole. */
+ * Lines about gaps shift the bytes behind them, so these files are streams. A
+ * stream ends with an error unless it was whole. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -144,6 +144,17 @@ static void reply_fetched(struct call *c)
 		call_reply(c, errors[r->cursor.state]);
 }
 
+static void ask_one(struct call *c, const struct output_query *q,
+		    size_t max_len, output_query_cb done)
+{
+	struct buf query = {0};
+
+	output_put_query(&query, q);
+	output_query(c, bytes_in_of(query.base, query.len),
+		     max_len + OUTPUT_ANSWER_BYTES + 1, done);
+	free(query.base);
+}
+
 static void read_key(struct call *c);
 
 static void on_fetched(struct call *c, struct bytes_in queries,
@@ -167,17 +178,12 @@ static void on_fetched(struct call *c, struct bytes_in queries,
 static void read_key(struct call *c)
 {
 	const struct reader *r = c->handle->data;
-	struct buf query = {0};
 
 	if (r->n_read < c->handle->text.len ||
-	    (r->cursor.is_at_end && r->cursor.state == OUTPUT_WHOLE)) {
+	    (r->cursor.is_at_end && r->cursor.state == OUTPUT_WHOLE))
 		reply_fetched(c);
-		return;
-	}
-	output_put_query(&query, &r->cursor.query);
-	output_query(c, bytes_in_of(query.base, query.len),
-		     OUTPUT_PIECE_BYTES + OUTPUT_ANSWER_BYTES + 1, on_fetched);
-	free(query.base);
+	else
+		ask_one(c, &r->cursor.query, OUTPUT_PIECE_BYTES, on_fetched);
 }
 
 static int open_key(struct call *c)
@@ -210,6 +216,28 @@ static int attr(struct tree *t, uint64_t id, struct stat *st)
 	st->st_gid = key->gid;
 	st->st_mtim = st->st_ctim = tree_time_of(key->since_us);
 	return 0;
+}
+
+/* An output that ends with an error has one byte more. tar(1) reads no more than
+ * the size, and would miss the error. */
+static void reply_size(struct call *c, struct bytes_in queries,
+		       struct bytes_in answers)
+{
+	struct output_answer a;
+
+	(void)queries;
+	output_get_answer(&answers, &a);
+	c->size = a.size + (errors[a.state] != 0);
+	call_reply(c, 0);
+}
+
+static void get_size(struct call *c)
+{
+	if (c->id == CTL_ID)
+		call_reply(c, 0);
+	else
+		ask_one(c, &(struct output_query){.name.id = c->id}, 1,
+			reply_size);
 }
 
 static void open_output(struct call *c)
@@ -261,6 +289,7 @@ static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 
 static const struct files output_files = {
 	.attr = attr,
+	.get_size = get_size,
 	.open = open_output,
 	.read = read_output,
 	.write = write_ctl, /* no other file opens for writing */

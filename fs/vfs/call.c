@@ -125,6 +125,10 @@ static int reply_success(struct call *c)
 		return fuse_reply_write(c->req, c->size);
 	case CALL_ATTR:
 		rc = tree_attr(c->tree, c->dir, c->id, &e.attr);
+		if (c->files != NULL && c->files->get_size != NULL) {
+			e.attr.st_size = (off_t)c->size;
+			e.attr.st_blocks = (e.attr.st_size + 511) / 512;
+		}
 		return rc != 0 ? fuse_reply_err(c->req, -rc)
 			       : fuse_reply_attr(c->req, &e.attr, 0);
 	case CALL_READ:

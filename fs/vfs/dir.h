@@ -80,6 +80,10 @@ struct files {
 	 * there, with the default. */
 	int (*attr)(struct tree *t, uint64_t id, struct stat *st);
 
+	/* Answer a getattr, for a file whose size has to be fetched: set
+	 * c->size, then call call_reply(c, 0). NULL: attr or render has it. */
+	void (*get_size)(struct call *c);
+
 	/* Add the whole contents. Called when the file is opened, for the text
 	 * of the handle, and for the size in every getattr unless attr has set
 	 * one: keep it cheap. 0 or -ENOENT. NULL: the file is empty. */

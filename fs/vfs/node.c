@@ -246,6 +246,8 @@ int tree_attr(struct tree *t, const struct dir *d, uint64_t id, struct stat *st)
 
 double tree_attr_timeout(const struct dir *d)
 {
+	if (d->files != NULL && d->files->get_size != NULL)
+		return 0; /* a lookup does not have the size */
 	return d->below != NULL || d->flags & DIR_CONSTANT ? CACHED_S
 							   : ONE_CALL_S;
 }
