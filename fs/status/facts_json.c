@@ -480,6 +480,7 @@ static void add_key(struct json *j, const struct facts *f,
 	begin(j, NULL, "{");
 	set_node_name(j, "name", key->name);
 	set_as(j, "item", ring_key_item(key), facts_put_sentence);
+	set_bool(j, "item_encoded", !facts_is_clean(ring_key_item(key)));
 	if (key->queue != RING_TOP)
 		set_node_name(j, "queue", facts_queue_name(f, key->queue));
 	if (facts_node(f, key->holder) != NULL)

@@ -32,7 +32,7 @@ check_top() { # MOUNT
 	shows 'parts has 4 shards: [12] moving, [01] more to move, 0 without a worker'
 	shows 'a [23] [12] 2 4 above its share'
 	shows 'b 0 0 2 4 below its share'
-	shows '.*Z 1 ocr /scans/March 1.tif%1B\[2J: status 3: <b>not a TIFF'
+	shows '.*Z 1 ocr /scans/March 1.tif\\x1b\[2J: status 3: <b>not a TIFF'
 	shows '.*Z 1 ocr 0002.tif: status 1: out of memory'
 	shows '.*Z [0-9]+ 0 [a-z]+ b mail invoice-1'
 }

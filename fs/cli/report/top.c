@@ -163,6 +163,19 @@ static void put_queues(const json_t *document, size_t most, struct text *out)
 	}
 }
 
+/* Get the exact item of a key, which the table quotes as all verbs do. free()
+ * releases it. */
+static char *item_of(const json_t *key)
+{
+	json_t *named = json_pack(
+		"{s:s, s:b}", "name", nodes_word(key, "item"), "name_encoded",
+		json_is_true(json_object_get(key, "item_encoded")));
+	char *item = nodes_name(named);
+
+	json_decref(named);
+	return item;
+}
+
 static void add_since(struct cli_table *t, const json_t *key)
 {
 	time_t since = (time_t)json_number_value(json_object_get(key, "since"));
@@ -188,12 +201,13 @@ static void put_failed(const json_t *keys, const char *title, size_t most,
 	cli_table_add(&t, "KEY: WHY");
 	for (size_t i = 0; i < least(json_array_size(keys), most); i++) {
 		const json_t *key = json_array_get(keys, i);
+		char *item = item_of(key);
 
 		add_since(&t, key);
 		cli_table_printf(&t, "%lld", nodes_number(key, "attempts"));
 		cli_table_add(&t, nodes_word(key, "queue"));
-		cli_table_printf(&t, "%s: %s", nodes_word(key, "item"),
-				 nodes_word(key, "error"));
+		cli_table_printf(&t, "%s: %s", item, nodes_word(key, "error"));
+		free(item);
 	}
 	cli_table_put(&t, out);
 	cli_table_finish(&t);
@@ -206,7 +220,7 @@ static void put_running(const json_t *document, struct text *out)
 	static const char *const titles[] = {
 		"SINCE", "TOKEN", "ATTEMPTS",	   "REASON",
 		"NODE",	 "QUEUE", "OLDEST RUNNING"};
-	static const char *const words[] = {"reason", "node", "queue", "item"};
+	static const char *const words[] = {"reason", "node", "queue"};
 	struct cli_table t = {.n_columns = 7, .left = 1U | 0xfU << 3};
 	const json_t *keys = json_object_get(document, "running_keys"), *key;
 	size_t i;
@@ -217,11 +231,15 @@ static void put_running(const json_t *document, struct text *out)
 		cli_table_add(&t, titles[i]);
 	json_array_foreach(keys, i, key)
 	{
+		char *item = item_of(key);
+
 		add_since(&t, key);
 		cli_table_printf(&t, "%lld", nodes_number(key, "token"));
 		cli_table_printf(&t, "%lld", nodes_number(key, "attempts"));
 		for (size_t k = 0; k < sizeof(words) / sizeof(words[0]); k++)
 			cli_table_add(&t, nodes_word(key, words[k]));
+		cli_table_add(&t, item);
+		free(item);
 	}
 	text_puts(out, "\n");
 	cli_table_put(&t, out);
