@@ -83,6 +83,33 @@ moves_at_its_end() { # [STATE]
 	kill "$WORKER"
 }
 
+@test "after rm release/K, work stops the command, and the heir's begins with its last note" {
+	one_node --claims owner
+	offer k
+	cat >"$T/consume" <<-'EOF'
+		echo "begins on $RINGFS_NODE at $(cat)"
+		trap 'sleep 0.5; echo last >"$RINGFS_MOUNT/owned/$1" && echo ends; exit 1' TERM
+		while :; do sleep 0.05; done
+	EOF
+	spawn "$RINGFS_BIN" work -- sh "$T/consume" >>"$T/story"
+	local old=$!
+	wait_for 10 grep -q begins "$T/story"
+	join_node b a
+	spawn "$RINGFS_BIN" work -m "$B" -- sh "$T/consume" >>"$T/story"
+	local heir=$!
+	ringfs drain
+	wait_for 10 rm "$A/release/k"
+	wait_for 20 grep -q 'on b' "$T/story"
+	run cat "$T/story"
+	output_is <<-'EOF'
+		begins on a at note of k
+		ends
+		begins on b at last
+	EOF
+	has "$B/keys/k" attempts 0
+	kill -KILL $old $heir
+}
+
 # Workers in shell, as ringfs-tree(5) has them: each waits in next, and is ended
 # when its key appears in release/.
 shell_workers() { # QUEUE
@@ -126,5 +153,11 @@ holds() { # QUEUE N
 	holds "$A/queues/q" 1
 	has "$B/queues/q/keys/$k" attempts 0
 	wait_for 10 grep -qx "q/$k on b" "$A/queues/q/call/where/$k"
+	run -0 ringfs call -Q q where "$k" </dev/null
+	output_is <<<"q/$k on b"
+	run -0 ringfs call -Q q where .a </dev/null
+	output_is <<<"/.a on a"
+	run -75 ringfs call -Q q where 3 </dev/null
+	[[ $output == *'no node runs this key'* ]]
 	kill "${WORKERS[@]}"
 }

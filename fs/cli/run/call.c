@@ -89,11 +89,11 @@ static int open_request(const struct cli *c, const char *key)
 {
 	const int flags = O_APPEND | O_CLOEXEC;
 	char *path = xasprintf("call/%s/%s", c->args[0], key);
-	int fd = openat(c->m.fd, path, O_RDWR | flags);
+	int fd = openat(c->m.keys_fd, path, O_RDWR | flags);
 	int rc = fd < 0 ? -errno : fd;
 
 	if (rc == -EACCES && read(STDIN_FILENO, room, 1) == 0) {
-		fd = openat(c->m.fd, path, O_RDONLY | flags);
+		fd = openat(c->m.keys_fd, path, O_RDONLY | flags);
 		rc = fd < 0 ? -errno : fd;
 	}
 	free(path);
@@ -124,6 +124,10 @@ static int say_end(const struct cli *c, const char *whom, int rc)
 	if (rc == 0)
 		return EX_OK;
 	const char *hint = hint_of(rc);
+
+	if (rc == -EHOSTUNREACH && c->m.queue != NULL && !all && whom[0] != '.')
+		hint = " (no node runs this key, or its node cannot be "
+		       "reached)";
 	int status = hint[0] != '\0' ? cli_refused(c->verb, whom, rc, hint)
 				     : ctl_refused(&c->m, c->verb, whom, rc);
 
@@ -242,7 +246,8 @@ const struct cli_verb verb_call = {
 	.about = "Send standard input as a request to CMD, and print the "
 		 "answer. The request goes to the node that holds K, or to K's "
 		 "ring owner if nobody holds it. There it is handled by the "
-		 "program that 'ringfs serve CMD' runs.\n"
+		 "program that 'ringfs serve CMD' runs. In a queue, only the "
+		 "node that runs K answers for it.\n"
 		 "The request and the answer can have any length, and can be "
 		 "sent at the same time. With --all, a request that is not a "
 		 "file has at most 64 MiB. To ask the member NAME, whatever it "
@@ -253,9 +258,10 @@ const struct cli_verb verb_call = {
 		  "cannot be reached, or the handler ended before it had "
 		  "answered; 124 there was no answer in time",
 	.examples = {"ringfs call thumb photo-7 < photo-7.jpg > small.png",
-		     "ringfs call get user-17 < /dev/null",
+		     "ringfs call -Q parts offset 17 < /dev/null",
 		     "ringfs call --all --timeout 5 uptime"},
 	.ring = CLI_ANY_RING,
+	.queue = CLI_QUEUE_EXISTS,
 	.arguments = CLI_WORDS,
 	.least = 1,
 	.most = 2,
