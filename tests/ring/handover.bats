@@ -13,6 +13,10 @@ local_setup() {
 	B=$T/b/mnt
 }
 
+local_teardown() {
+	cd /
+}
+
 get() { # FILE WORD
 	getfattr --absolute-names --only-values -n "user.ring.$2" "$1"
 }
@@ -38,7 +42,7 @@ asked_for() { # DIR [ARG...]
 
 # The worker writes a last note and ends; only then is k offered to b.
 moves_at_its_end() { # [STATE]
-	agree a b || wait_for 10 agree a b
+	wait_for 10 agree a b
 	has "$A/keys/k" state "${1-leaving}"
 	hides b recover k
 	insist sh -c 'echo last >"$1"' - "$A/owned/k"
@@ -110,7 +114,31 @@ moves_at_its_end() { # [STATE]
 	kill -KILL $old $heir
 }
 
-# Workers in shell, as ringfs-tree(5) has them: each waits in next, and is ended
+@test "a shard whose command ignores SIGTERM moves when it has been killed" {
+	one_node
+	join_node b a
+	wait_for 10 mkdir "$A/queues/q"
+	ringfs queue q spread=even
+	ringfs submit -Q q k
+	cat >"$T/consume" <<-'EOF'
+		trap '' TERM
+		exec 9>"$1.lock"
+		flock -n 9 && echo "$RINGFS_NODE is alone"
+		exec sleep 100
+	EOF
+	cd "$T"
+	spawn "$RINGFS_BIN" work -Q q -- sh consume >>story
+	local old=$!
+	wait_for 10 grep -qx 'a is alone' story
+	spawn "$RINGFS_BIN" work -m "$B" -Q q -- sh consume >>story
+	local heir=$!
+	ringfs drain --wait --timeout 100
+	wait_for 10 grep -qx 'b is alone' story
+	has "$B/queues/q/keys/k" attempts 0
+	kill -KILL $old $heir
+}
+
+# Workers in shell: each waits in next, and is ended
 # when its key appears in release/.
 shell_workers() { # QUEUE
 	for _ in 1 2; do
@@ -146,11 +174,13 @@ holds() { # QUEUE N
 	shell_workers "$A/queues/q"
 	wait_for 10 holds "$A/queues/q" 2
 	wait_for 10 grep -qx 'q/1 on a' "$B/queues/q/call/where/1"
+	watch a queues/q/release
 	shell_workers "$B/queues/q"
 	wait_for 20 grep -q 'begins at last' "$T/story"
 	k=$(ls "$B/queues/q/owned")
 	[ "$(tail -n 2 "$T/story")" = $'moved\n'"$k begins at last" ]
 	holds "$A/queues/q" 1
+	wait_for 10 heard a ".*release CREATE $k" 1
 	has "$B/queues/q/keys/$k" attempts 0
 	wait_for 10 grep -qx "q/$k on b" "$A/queues/q/call/where/$k"
 	run -0 ringfs call -Q q where "$k" </dev/null

@@ -18,9 +18,10 @@ local_setup() {
 	: >"$T/story"
 	# It counts, and writes a checkpoint each second and when it is stopped. All
 	# nodes are on this machine, so a local lock tells whether it is alone.
+	# With > a kill could come between emptying the note and writing it.
 	cat >"$T/consume" <<-'EOF'
 		tell() { echo "$1 $RINGFS_KEY $RINGFS_NODE $EPOCHREALTIME $count" >>"$T/story"; }
-		save() { echo "$count" >"$RINGFS_MOUNT/queues/parts/owned/$RINGFS_KEY"; } 2>/dev/null
+		save() { echo "$count" 1<>"$RINGFS_MOUNT/queues/parts/owned/$RINGFS_KEY"; } 2>/dev/null
 		trap 'is_told=1' TERM
 		read -r count
 		tell begins
