@@ -42,24 +42,27 @@ struct spread_queue {
 	UT_hash_handle hh;
 };
 
-static void drop_attendee(struct spread_queue *q, struct attendee *a)
+static void free_queue(struct spread_queue *q)
 {
-	HASH_DEL(q->attendees, a);
-	free(a);
-}
+	struct attendee *a = q->attendees;
 
-static void drop_queue(struct rebalance *b, struct spread_queue *q)
-{
-	while (q->attendees != NULL)
-		drop_attendee(q, q->attendees);
-	HASH_DEL(b->queues, q);
+	HASH_CLEAR(hh, q->attendees);
+	for (struct attendee *next = NULL; a != NULL; a = next) {
+		next = a->hh.next;
+		free(a);
+	}
 	free(q);
 }
 
 void rebalance_reset(struct ring *r)
 {
-	while (r->rebalance.queues != NULL)
-		drop_queue(&r->rebalance, r->rebalance.queues);
+	struct spread_queue *q = r->rebalance.queues;
+
+	HASH_CLEAR(hh, r->rebalance.queues);
+	for (struct spread_queue *next = NULL; q != NULL; q = next) {
+		next = q->hh.next;
+		free_queue(q);
+	}
 	r->rebalance = (struct rebalance){.due_ms = UINT64_MAX};
 }
 
@@ -113,8 +116,10 @@ static bool call_roll(const struct ring *r, struct spread_queue *q,
 			continue;
 		has_changed |= a->is_present;
 		a->is_present = false;
-		if (machine_node(r->keys, a->node) == NULL)
-			drop_attendee(q, a);
+		if (machine_node(r->keys, a->node) != NULL)
+			continue;
+		HASH_DEL(q->attendees, a);
+		free(a);
 	}
 	return has_changed;
 }
@@ -278,9 +283,12 @@ static bool look(struct ring *r, struct buf *entry)
 		n_seen += s.n_nodes;
 		free(s.nodes);
 	}
-	HASH_ITER (hh, b->queues, q, next)
-		if (q->look != b->n_looks)
-			drop_queue(b, q);
+	HASH_ITER (hh, b->queues, q, next) {
+		if (q->look == b->n_looks)
+			continue;
+		HASH_DEL(b->queues, q);
+		free_queue(q);
+	}
 	b->pause_ms = r->now_ms + LOOK_MS + n_seen / NODES_PER_MS;
 	return asks;
 }

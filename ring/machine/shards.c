@@ -11,6 +11,8 @@
  * there again. So a crash moves nothing. */
 #include "ring/machine/machine_impl.h"
 
+#include <assert.h>
+
 #include "gossip/base/util.h"
 
 /* ---- The shares ---- */
@@ -158,6 +160,7 @@ static bool returns(const struct ring_key *key)
 struct demand *shards_choose(const struct queue *q, const struct ring_key *key,
 			     struct ring_shards *s)
 {
+	assert(q->demands != NULL);
 	struct demand *d = returns(key) ? q->demands : NULL;
 
 	while (d != NULL && d->user.node != key->from)

@@ -202,6 +202,19 @@ told() {
 	EOF
 }
 
+@test "keys that are not let go of hold up the others for 30 s" {
+	story <<-'EOF'
+		stop-ms 100000
+		work 4 64
+		run 29000
+		show stopping
+		> stopping=7
+		run 3000
+		show stopping
+		> stopping=14
+	EOF
+}
+
 @test "all workers go, and come back" {
 	story <<-'EOF'
 		term 0

@@ -91,7 +91,7 @@ struct job *job_create(uint32_t queue)
 	job->queue = queue;
 	snprintf(job->name, sizeof(job->name), "j%u", job->number);
 	model.jobs = xgrown(model.jobs, model.n_jobs, &model.cap_jobs,
-			    sizeof(*model.jobs));
+			    sizeof(struct job *));
 	model.jobs[model.n_jobs++] = job;
 	return job;
 }
@@ -396,9 +396,8 @@ static void on_removed(struct job *job)
 
 static void list(struct job *job)
 {
-	model.unfinished =
-		xgrown(model.unfinished, model.n_unfinished,
-		       &model.cap_unfinished, sizeof(*model.unfinished));
+	model.unfinished = xgrown(model.unfinished, model.n_unfinished,
+				  &model.cap_unfinished, sizeof(struct job *));
 	model.unfinished[model.n_unfinished++] = job;
 }
 

@@ -119,7 +119,7 @@ static void submit(uint32_t count, bool is_endless)
 		struct job *job = job_create(story.queue);
 
 		story.jobs = xgrown(story.jobs, story.n_jobs, &story.cap_jobs,
-				    sizeof(*story.jobs));
+				    sizeof(struct job *));
 		story.jobs[story.n_jobs++] = job;
 		job->is_endless = is_endless;
 		job->is_acknowledged = true;
