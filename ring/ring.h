@@ -549,6 +549,9 @@ void ring_status(const struct ring *r, struct ring_status *out);
 
 /* Get the cluster's feature level. The same as ring_status.level, but cheap. */
 unsigned ring_level(const struct ring *r);
+/* Get the level that it has, or may get at any moment since all members
+ * understand it. */
+unsigned ring_level_due(const struct ring *r);
 
 /* Get the log's time at the last ring_run(). It passes alike on all nodes that
  * have a lease, and is never ahead of the leader's; 0: unknown. */

@@ -142,7 +142,7 @@ static void put_head(const struct node *n, struct buf parts[PASSED_N_PARTS])
 		options_save_named(n->options, &parts[PASSED_OPTIONS]);
 	buf_put(&parts[PASSED_ADDRESS], n->port.text, strlen(n->port.text));
 	mount_save(n->mount, &parts[PASSED_MOUNT]);
-	buf_u8(&parts[PASSED_LEVEL], (uint8_t)ring_level(n->ring));
+	buf_u8(&parts[PASSED_LEVEL], (uint8_t)ring_level_due(n->ring));
 	tree_save_dirs(n->tree, &parts[PASSED_DIRS]);
 }
 
@@ -183,7 +183,8 @@ static bool refuse_old(struct node *n)
 	if (u->level > 1)
 		refuse(n,
 		       "%s is too old for this cluster, whose feature level "
-		       "has risen to %u; install ringfs %s again",
+		       "has risen to %u or is about to; install ringfs %s "
+		       "again",
 		       u->program, u->level, VERSION);
 	else if (option != NULL)
 		refuse(n, "%s has no option --%s", u->program, option);
@@ -300,7 +301,7 @@ static void try_format(struct node *n, uint32_t format)
 	struct buf parts[PASSED_N_PARTS] = {0};
 
 	u->format = format;
-	u->level = ring_level(n->ring);
+	u->level = ring_level_due(n->ring);
 	u->said.len = 0;
 	put_head(n, parts);
 	put_message(u, parts);
@@ -477,7 +478,7 @@ static void look(struct node *n, uint64_t now_ms)
 
 	if (n->stop_ms != 0) {
 		refuse(n, "this node stops");
-	} else if (ring_level(n->ring) != u->level) {
+	} else if (ring_level_due(n->ring) != u->level) {
 		refuse(n, "the cluster's feature level has just risen");
 	} else if (why != NULL && now_ms >= u->until_ms) {
 		refuse(n, "%s", why);

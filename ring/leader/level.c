@@ -47,6 +47,13 @@ static bool is_any_unknown(const struct ring *r)
 	return false;
 }
 
+unsigned ring_level_due(const struct ring *r)
+{
+	unsigned level = is_any_unknown(r) ? 0 : level_of_members(r);
+
+	return level > machine_level(r->keys) ? level : machine_level(r->keys);
+}
+
 static void propose_level(struct ring *r, unsigned level)
 {
 	struct buf b = {0};
@@ -78,7 +85,7 @@ void level_run(struct ring *r)
 	if (r->now_ms < level_next_ms(r))
 		return;
 	u->look_ms = r->now_ms + LOOK_MS;
-	unsigned level = is_any_unknown(r) ? 0 : level_of_members(r);
+	unsigned level = ring_level_due(r);
 
 	if (level != u->level) {
 		u->level = level;

@@ -85,10 +85,13 @@ end_use() {
 	upgrade_to n3 "$NEW"
 	wait_for 10 waits_for n3 n1
 	upgrade_to n1 "$NEW"
+	# The level may rise at any moment now, so the way back is closed already.
+	install_on n1 "$OLD"
+	run -1 ringfs upgrade -m "$M"
+	[[ $output == *"too old for this cluster, whose feature level has risen"* ]]
 	for id in n1 n2 n3; do wait_for 20 has_level $id 3; done
 	still_used risen
 
-	install_on n1 "$OLD"
 	run -1 ringfs upgrade -m "$M"
 	[[ $output == *"too old for this cluster, whose feature level has risen"* ]]
 	upgrade_to n1 "$NEW"
