@@ -182,16 +182,13 @@ void backup_destroy(struct backup *b)
 	free(b);
 }
 
-int backup_restore(struct backup *b, const char *dir,
-		   const struct gossip_id *cluster,
-		   const struct gossip_id *node, char errmsg[RING_ERRMSG_SIZE])
+int backup_restore(struct backup *b, const struct ring_founding *where,
+		   char errmsg[RING_ERRMSG_SIZE])
 {
-	struct ring_founding founding = {.dir = dir,
-					 .cluster = *cluster,
-					 .node = *node,
-					 .taken_us = b->taken_us,
-					 .now_us = wall_us()};
-	int rc = gossip_image_write(b->gossip, dir, errmsg);
+	struct ring_founding founding = *where;
+	int rc = gossip_image_write(b->gossip, where->dir, errmsg);
 
+	founding.taken_us = b->taken_us;
+	founding.now_us = wall_us();
 	return rc != 0 ? rc : ring_image_found(b->ring, &founding, errmsg);
 }

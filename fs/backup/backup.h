@@ -4,7 +4,7 @@
 #ifndef FS_BACKUP_BACKUP_H
 #define FS_BACKUP_BACKUP_H
 
-#include "ring/ring.h"
+#include "ring/backup/backup.h"
 
 struct gossip;
 
@@ -23,10 +23,9 @@ int backup_read(const char *path, struct backup **out,
 void backup_destroy(struct backup *b); /* accepts NULL */
 
 /* Write the log, the store and gossip's records of the first node of a new
- * cluster into dir, which has none of them. Call this once. 0; else errmsg is
+ * cluster. The times in where are ignored. Call this once. 0; else errmsg is
  * filled, and a part may have been written: -ENOSPC, -EIO, ... */
-int backup_restore(struct backup *b, const char *dir,
-		   const struct gossip_id *cluster,
-		   const struct gossip_id *node, char errmsg[RING_ERRMSG_SIZE]);
+int backup_restore(struct backup *b, const struct ring_founding *where,
+		   char errmsg[RING_ERRMSG_SIZE]);
 
 #endif

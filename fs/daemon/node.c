@@ -333,6 +333,7 @@ static int open_state(struct node *n, struct backup *backup, char *errmsg)
 				  .joins = o->n_joins > 0,
 				  .is_new = o->is_new,
 				  .is_client = o->is_client,
+				  .settings = &o->settings,
 				  .restore = o->restore,
 				  .backup = backup};
 	int rc = state_open(o->state, &wish, &n->state, errmsg);

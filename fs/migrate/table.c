@@ -108,6 +108,8 @@ static _Noreturn void run_reader(const char *path, int fd)
 		_exit(ELIBACC);
 	int rc = send_rows(&l, path, out);
 
+	if (rc == EBADF) /* LMDB wants to write the head of an empty file */
+		rc = EUCLEAN;
 	_exit(rc > 0					  ? rc
 	      : rc < 0 || fflush(out) != 0 || ferror(out) ? EUCLEAN
 							  : 0);

@@ -91,6 +91,8 @@ int ring_image_found(struct ring_image *image, const struct ring_founding *f,
 				  .index = machine_index(k)};
 	struct store_batch batch = {0};
 
+	if (ring_settings_agree(f->asked, machine_settings(k), errmsg) != 0)
+		return -EINVAL;
 	machine_refound(k, &founding);
 	machine_collect(k, &batch);
 	int rc = group_seed(&seed, &batch, errmsg);

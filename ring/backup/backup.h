@@ -31,11 +31,12 @@ int ring_image_end(struct ring_image *image);
 struct ring_founding {
 	const char *dir; /* has neither a log nor a store */
 	struct gossip_id cluster, node;
+	const struct ring_settings *asked; /* must agree with the image's */
 	uint64_t taken_us, now_us; /* wall clock: of the dump, and now */
 };
 
 /* Write the log and the store of a new cluster, whose only voter is f->node.
- * Blocks. 0; else errmsg is filled: -ENOSPC, -EIO, ... */
+ * Blocks. 0; else errmsg is filled: -EINVAL (other settings), -ENOSPC, -EIO, ... */
 int ring_image_found(struct ring_image *image, const struct ring_founding *f,
 		     char errmsg[RING_ERRMSG_SIZE]);
 

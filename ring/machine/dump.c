@@ -117,4 +117,5 @@ void machine_refound(struct machine *k, const struct machine_founding *f)
 	queues_on_life(k, RING_NONE);
 	end_candidates(k);
 	forget_nodes(k);
+	k->level = RING_LEVEL; /* as in any new cluster */
 }

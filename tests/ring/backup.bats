@@ -189,3 +189,40 @@ has_all() { # ID
 		[ "$call" != renameat ] || ((n > 5))
 	done
 }
+
+@test "a restore with other settings is refused at once, and a dangling link is not replaced" {
+	one_node
+	fill
+	ln -s nowhere/file link
+	run -71 ringfs backup link
+	[ -L link ]
+	ringfs backup file
+	mkdir other
+	run -78 ringfs mount -f --state other.state --bind 127.0.0.1:0 --restore file \
+		--claims owner other
+	[[ $output == *"--claims owner was given"* ]]
+	start_node b --restore "$PWD/file"
+	has_all b
+	mkdir b/mnt/queues/q
+}
+
+@test "a backup has the queues, with their policy, order, dependencies and history" {
+	one_node
+	ringfs queue q attempts=1 limit=7
+	ringfs submit -Q q bad
+	ringfs work -Q q --once -- false || true
+	ringfs submit -Q q first second
+	ringfs submit -Q q --priority 1 urgent
+	ringfs submit -Q q --at +1d later
+	ringfs submit -Q q --after second last
+	exec 8<>"$M/queues/q/next"
+	ringfs backup file
+	exec 8>&-
+
+	start_node b --restore "$PWD/file"
+	ringfs queue -m b/mnt q | grep -x 'limit *7'
+	getfattr --only-values -n user.ring.history b/mnt/queues/q/parked/bad | grep failed
+	run -0 --separate-stderr ringfs work -m b/mnt -Q q --once -- echo
+	[ "$(xargs <<<"$output")" = "urgent first second last" ]
+	[ "$(ls b/mnt/queues/q/keys | xargs)" = "bad later" ]
+}

@@ -57,7 +57,10 @@ static int open_draft(struct output *o, const char *name)
 {
 	char *real = realpath(name, NULL); /* a link stays a link */
 	uint32_t unique;
+	struct stat st;
 
+	if (real == NULL && lstat(name, &st) == 0)
+		return -ENOENT; /* a link to a disk that is not mounted, say */
 	random_fill(&unique, sizeof(unique));
 	o->path = real != NULL ? real : xstrdup(name);
 	o->draft = xasprintf("%s.%08x", o->path, unique);
@@ -148,7 +151,7 @@ static int refuse_node(const struct cli *c, int rc)
 		{-EACCES, EX_NOPERM,
 		 "only the mount's owner and root may do this"},
 		{-EINVAL, EX_UNAVAILABLE,
-		 "the daemon is too old for this; run 'ringfs upgrade'"},
+		 "the daemon is too old for this; see ringfs-upgrade(7)"},
 		{-EBUSY, EX_TEMPFAIL, "too many backups are under way"},
 		{-ENODATA, EX_TEMPFAIL,
 		 "the node is fetching values and events; try again"},
@@ -180,7 +183,7 @@ static int catch_up(const struct cli *c)
 	cli_say(c->verb,
 		"the node cannot make sure that it has the latest changes "
 		"(%s)%s",
-		strerror(-rc),
+		rc == -EROFS ? "it has no majority" : strerror(-rc),
 		allows_stale ? "; the backup may lack some"
 			     : "; with --stale, it writes what it has");
 	return allows_stale ? EX_OK : EX_TEMPFAIL;

@@ -55,13 +55,17 @@ int state_read_backup(struct opening *o)
 int state_restore(const struct opening *o, const struct state *s)
 {
 	struct backup *b = o->backup != NULL ? o->backup : o->wish->backup;
+	const struct ring_founding where = {.dir = o->dir,
+					    .cluster = s->cluster,
+					    .node = s->node,
+					    .asked = o->wish->settings};
 	char mark[FILE_MAX];
 	int rc = state_replace_file(o->fd, STATE_RESTORED, mark,
 				    put_mark(o, mark));
 
 	if (rc != 0)
 		return state_refuse_file(o, rc, STATE_RESTORED);
-	rc = backup_restore(b, o->dir, &s->cluster, &s->node, o->errmsg);
+	rc = backup_restore(b, &where, o->errmsg);
 	if (rc != 0) /* on a full disk, the room is needed for the next start */
 		state_remove_restored(o);
 	return rc;

@@ -51,7 +51,8 @@ struct state_wish {
 	bool joins;	      /* join an existing cluster */
 	bool is_new;	      /* start a new one, although there is a key */
 	bool is_client;	      /* never start a cluster */
-	const char *restore;  /* path of a backup to begin with, or NULL */
+	const struct ring_settings *settings; /* that a backup must have */
+	const char *restore; /* path of a backup to begin with, or NULL */
 	struct backup
 		*backup; /* that backup, if it was read already; borrowed */
 	int lock_fd; /* the lock, if the process before left it to this one; 0:
