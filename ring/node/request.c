@@ -529,7 +529,8 @@ void request_run(struct ring *r)
 
 uint64_t request_next_ms(const struct ring *r)
 {
-	uint64_t next = UINT64_MAX;
+	uint64_t next =
+		r->requests.is_gathering ? r->requests.gather_ms : UINT64_MAX;
 
 	for (const struct ring_pending *p = r->requests.first; p; p = p->next) {
 		if (!p->late && p->deadline_ms < next)

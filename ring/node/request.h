@@ -34,6 +34,8 @@ struct requests {
 	 * that finish them (orphan.c). */
 	struct ring_pending *unwanted;
 	uint64_t next_seq;
+	uint64_t gather_ms; /* until then, send.c gathers requests */
+	bool is_gathering;  /* some wait for that time */
 	unsigned in_flight; /* messages to the leader, not yet answered */
 	size_t n_abandoned; /* pending requests without a waiting caller */
 	size_t n_taking;    /* operations that may take a key away */

@@ -2,10 +2,17 @@
 /* How requests get into the log. The leader puts all waiting requests, its own
  * and those of other nodes, into one entry; every other node sends its own
  * requests to the leader. Only a few entries or messages may be under way at a
- * time, so that requests that come meanwhile travel together. */
+ * time, so that requests that come meanwhile travel together.
+ *
+ * A commit costs all nodes far more than a request in it. So while one is under
+ * way, requests are gathered until it is applied, as in Nagle's algorithm, but
+ * no longer than GATHER_MS after it was sent: on a slow disk or link, commits
+ * must overlap. */
 #include <stdlib.h>
 
 #include "ring/ring_impl.h"
+
+#define GATHER_MS 2
 
 static uint64_t floor_of(const struct ring *r)
 {
@@ -111,10 +118,19 @@ static bool send_batch(struct ring *r)
 
 void send_run(struct ring *r)
 {
-	if (r->log.status.is_leader)
-		while (r->log.in_flight < IN_FLIGHT_MAX && propose_batch(r))
-			;
-	else if (r->life.is_up && ring_other_leader(r) != NULL)
-		while (r->requests.in_flight < IN_FLIGHT_MAX && send_batch(r))
-			;
+	struct requests *all = &r->requests;
+	bool leads = r->log.status.is_leader;
+	const unsigned *in_flight = leads ? &r->log.in_flight : &all->in_flight;
+
+	all->is_gathering = false;
+	if (!leads && (!r->life.is_up || ring_other_leader(r) == NULL))
+		return;
+	if (*in_flight > 0 && r->now_ms < all->gather_ms) {
+		all->is_gathering =
+			r->inbox.first != NULL || first_waiting(r) != NULL;
+		return;
+	}
+	while (*in_flight < IN_FLIGHT_MAX &&
+	       (leads ? propose_batch(r) : send_batch(r)))
+		all->gather_ms = r->now_ms + GATHER_MS;
 }
