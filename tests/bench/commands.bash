@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # Jobs as the command submits and runs them, for cluster.bash.
-# shellcheck shell=bash disable=SC2154 # set by cluster.bash
+# shellcheck shell=bash disable=SC2154,SC2034 # shared with cluster.bash
 N_NOTED=${N_NOTED:-100000}
 N_AGAIN=${N_AGAIN:-20000}
 N_TRUE=${N_TRUE:-3000}

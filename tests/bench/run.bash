@@ -171,8 +171,8 @@ rss() { # prints the kilobytes of the daemon, without mapped files
 }
 
 # The first value includes what a batch leaves behind: the log's tail in memory,
-# and free memory that was not returned to the system. After a start, all keys
-# wait to be announced, which takes memory for a while.
+# and free memory that was not returned to the system. A start takes more memory
+# for a while.
 memory() {
 	fresh_node
 	local before begin seconds bytes
@@ -180,7 +180,7 @@ memory() {
 	start_node
 	before=$(rss)
 	claim_many 100000 "a-key-of-20-bytes-"
-	herald_rests
+	node_rests
 	bytes=$((($(rss) - before) * 1024 / 100000 - 24))
 	limit "bytes per key after 100,000 claims" $bytes bytes "<=400"
 	fresh_node
@@ -190,12 +190,12 @@ memory() {
 	start_node
 	seconds=$(awk -v b="$begin" -v e="$EPOCHREALTIME" 'BEGIN {
 		printf "%.2f", e - b }')
-	herald_rests
+	node_rests
 	bytes=$((($(rss) - before) * 1024 / N_MEMORY - 24))
 	[ "$(ls -f "$D/mnt/recover" | wc -l)" -ge "$N_MEMORY" ] ||
 		die "keys are missing after the start"
 	limit "memory per key, besides its name" $bytes bytes "<=250"
-	limit "the same at most, while all are announced" \
+	limit "the same at most, during a start" \
 		$((($(peak) - before) * 1024 / N_MEMORY - 24)) bytes
 	limit "start with $N_MEMORY keys" "$seconds" s "<=3"
 }
@@ -230,7 +230,7 @@ cpu_ms() {
 	awk '{ ns += $1 } END { printf "%.0f", ns / 1e6 }' "/proc/$NODE"/task/*/schedstat
 }
 
-node_rests() { # waits for the end of a snapshot
+node_rests() { # waits for the end of snapshots and announcements
 	local i before
 	for ((i = 0; i < 120; i++)); do
 		before=$(cpu_ms)
@@ -249,7 +249,7 @@ weigh() { # NAME claim|submit DIR
 	add_many "$2" "$3" "$N_MEMORY" "a-key-of-20-bytes-"
 	stop_node
 	start_node
-	herald_rests
+	node_rests
 	sample "$1" $((($(rss) - before) * 1024 / N_MEMORY - 24))
 }
 
@@ -278,17 +278,23 @@ backlog() {
 		"with ${N_KEYS[0]}" "<=1.3"
 }
 
-release() {
-	local new=$RINGFS_BIN old name
-	old=$(optimized_release) || exit
+weigh_beside_release() { # WHAT claim|submit
+	local name ours=$RINGFS_BIN RINGFS_BIN N_MEMORY=$((N_MEMORY / 2))
+	forget_samples
 	for name in old new; do
-		RINGFS_BIN=${!name}
+		RINGFS_BIN=$ours
+		[ $name = new ] || RINGFS_BIN=$(optimized_release) || exit
 		fresh_node
-		weigh $name claim "$D/mnt"
+		weigh $name "$2" "$D/mnt"
 	done
-	print_row "memory per key at the top, and 1.0.0" "$(median new)" "$(median old)" \
-		bytes "$(quotient "$(median new)" "$(median old)")" "<=1.02" \
+	print_row "$1, and 1.0.0" "$(median new)" "$(median old)" bytes \
+		"$(quotient "$(median new)" "$(median old)")" "<=1.02" \
 		" times as much as 1.0.0"
+}
+
+release() {
+	weigh_beside_release "memory for a key that was submitted at the top" submit
+	weigh_beside_release "memory for a key whose node has restarted" claim
 }
 
 # Up to 50,000 keys have changed when a snapshot is due.
