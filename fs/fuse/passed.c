@@ -323,6 +323,7 @@ int tree_load(struct tree *t, struct bytes_in *in)
 {
 	struct bytes_in ahead = *in;
 
+	t->looked_up = SIZE_MAX; /* no program passes this on */
 	t->passes_fixed = bytes_u64(&ahead) != TAGGED;
 	if (t->passes_fixed)
 		load_fixed(t, in);

@@ -25,7 +25,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <malloc.h>
 #include <signal.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -81,7 +80,6 @@ struct herald {
 	struct herald_packet obituary; /* len 0: none */
 	bool owes_obituary;	       /* the child lacks the latest one */
 	struct herald_cpu cpu;
-	uint64_t trimmed; /* count of records when memory was last returned */
 
 	bool begun;	   /* the mount serves */
 	bool gone;	   /* the mount is missing, or covered by another */
@@ -193,12 +191,6 @@ static int herald_receive(int fd, size_t n,
 /* So many waiting records are a burst. */
 #define BURST (2 * HERALD_WINDOW)
 
-/* Free memory is returned to the system after so many records have come or gone,
- * and at the end of a burst after fewer. Requests wait meanwhile: 3 ms, instead
- * of 23 ms if 800,000 finished keys are returned at once (measured). */
-#define TRIM_AFTER  65536
-#define TRIM_AT_END 8192
-
 static void pump(struct herald *h);
 static void finish_close(struct herald *h);
 
@@ -283,18 +275,6 @@ static void watch_child(struct herald *h)
 
 static void on_poll(uv_poll_t *poll, int status, int events);
 
-/* A batch of changes leaves as much free memory behind as its keys take, and the
- * C library would keep that. */
-static void trim(struct herald *h, uint64_t least)
-{
-	uint64_t n = h->queue.last_seq + h->queue.announced;
-
-	if (n - h->trimmed < least)
-		return;
-	h->trimmed = n;
-	malloc_trim(0);
-}
-
 static void poll_for(struct herald *h, bool wants_write)
 {
 	if (h->wants_write == wants_write)
@@ -339,7 +319,6 @@ static void send_obituary(struct herald *h)
 static void pump(struct herald *h)
 {
 	uv_idle_stop(&h->flush);
-	trim(h, TRIM_AFTER);
 	if (h->queue.n_waiting > BURST)
 		herald_cpu_bind(&h->cpu, h->tids, h->n_tids);
 	if (h->state == DYING || (h->out.len > 0 && !send_out(h)))
@@ -428,10 +407,8 @@ static int on_done(struct herald *h, struct bytes_in *r)
 				  strerror(error));
 		}
 	}
-	if (h->queue.n_waiting + h->queue.n_flight == 0) {
+	if (h->queue.n_waiting + h->queue.n_flight == 0)
 		herald_cpu_free(&h->cpu, h->tids, h->n_tids);
-		trim(h, TRIM_AT_END);
-	}
 	return 0;
 }
 

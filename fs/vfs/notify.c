@@ -34,8 +34,11 @@ bool tree_herald_name(const struct tree *t, uint32_t queue, const char *name,
 static bool may_be_watched(const struct tree *t, uint32_t queue,
 			   enum tree_dir d)
 {
-	return t->herald != NULL &&
-	       (queue == RING_TOP || tree_known(t, queue, d) != NULL);
+	if (t->herald == NULL)
+		return false;
+	if (queue != RING_TOP)
+		return tree_known(t, queue, d) != NULL;
+	return !(t->dirs[d]->flags & DIR_VIEW) || t->looked_up & (size_t)1 << d;
 }
 
 void tree_post_in(struct tree *t, uint32_t queue, enum tree_dir d,
@@ -63,8 +66,12 @@ void tree_known_add(struct tree *t, const struct node *at, int64_t n)
 {
 	const struct dir *d = at->dir;
 
-	if (d == NULL || at->queue == RING_TOP || !(d->flags & DIR_HERALDED))
+	if (d == NULL || !(d->flags & DIR_HERALDED))
 		return;
+	if (at->queue == RING_TOP) {
+		t->looked_up |= (size_t)1 << d->which;
+		return;
+	}
 	struct known_dir *k = tree_known(t, at->queue, d->which);
 	bool was_known = k != NULL;
 

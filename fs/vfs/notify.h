@@ -3,7 +3,8 @@
  *
  * An inotify watch pins its inode. So nobody watches a directory of a queue
  * unless the kernel has looked it up and not forgotten it, and changes in all
- * others cost nothing here. Thread: the loop. */
+ * others cost nothing here. The keys at the top level are announced in a
+ * directory from its first lookup on. Thread: the loop. */
 #ifndef FS_VFS_NOTIFY_H
 #define FS_VFS_NOTIFY_H
 

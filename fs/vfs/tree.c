@@ -94,6 +94,7 @@ void tree_herald_dirs(const struct dir *const *dirs,
 
 void tree_on_change(struct tree *t, const struct ring_change *change)
 {
+	t->n_changes++;
 	call_hear(t, change);
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
 		if (t->dirs[i]->on_change != NULL)
@@ -134,6 +135,15 @@ void tree_on_upgrade(struct tree *t, const char *said)
 	t->upgrade = xstrdup(said);
 }
 
+static uint64_t n_events(const struct tree *t)
+{
+	struct herald_stats herald = {0};
+
+	if (t->herald != NULL)
+		herald_stats(t->herald, &herald);
+	return t->n_changes + herald.announced;
+}
+
 uint32_t tree_flush(struct tree *t, uint64_t now_ms)
 {
 	t->turn++;
@@ -142,6 +152,7 @@ uint32_t tree_flush(struct tree *t, uint64_t now_ms)
 	due_ms = least(due_ms, call_tick(t, now_ms));
 	due_ms = least(due_ms, turns_tick(t, now_ms));
 	due_ms = least(due_ms, errand_tick(t, now_ms));
+	due_ms = least(due_ms, trim_tick(&t->trim, n_events(t), now_ms));
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
 		if (t->dirs[i]->on_flush != NULL)
 			due_ms = least(due_ms, t->dirs[i]->on_flush(t, now_ms));

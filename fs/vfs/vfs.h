@@ -12,6 +12,7 @@
 #include "fs/vfs/node.h"
 #include "fs/vfs/notify.h"
 #include "fs/vfs/tree.h"
+#include "fs/vfs/trim.h"
 #include "gossip/base/mem.h"
 
 enum {
@@ -51,8 +52,9 @@ struct tree {
 	struct errand *errands;
 	uint64_t errands_ms; /* when to repeat refused ones */
 	struct kept_waiter *kept_waiters;
-	const struct dir *queues;	      /* the one with DIR_QUEUES */
-	struct known_dir *known_dirs;	      /* by node id */
+	const struct dir *queues;     /* the one with DIR_QUEUES */
+	struct known_dir *known_dirs; /* by node id */
+	size_t looked_up; /* bit set: top directories that the kernel may know */
 	struct streams *streams;	      /* private to ctl/stream.c */
 	struct assignment *assignments;	      /* private to ctl/session.c */
 	struct turns *turns;		      /* private to turns.c */
@@ -65,6 +67,8 @@ struct tree {
 	enum tree_dir views[RING_N_VIEWS];    /* the directory of each */
 	void *data[TREE_N_DIRS];	      /* see tree_data() */
 	struct timespec changed[TREE_N_DIRS]; /* mtime of each directory */
+	uint64_t n_changes;		      /* of keys, so far */
+	struct trim trim;
 	bool passes_fixed; /* it is saved or loaded as ringfs 1.0.0 does it */
 	bool warned_pid;
 };

@@ -34,6 +34,8 @@ other() { # COMMAND...: in the background, until the test ends
 watch() { # [-a] PATH...: below the mount; see tests/tools/watch.c
 	local flags=()
 	[ "$1" != -a ] || { flags=(-a) && shift; }
+	[ -d "$M/keys" ] # once looked up, these keep the herald busy, too
+	[ -d "$M/owned" ]
 	other "$TOOLS/watch" "${flags[@]}" "$MARK" "${@/#/$M/}" >"$EVENTS"
 	WATCHER=$!
 	wait_for 10 grep -qx watching "$EVENTS"
@@ -124,6 +126,20 @@ empty() { # DIR
 		keys OPEN k
 		keys CLOSE_WRITE k
 	EOT
+}
+
+announced() {
+	sed -n 's/^ringfs_herald_announced_total //p' "$M/status/metrics.prom"
+}
+
+@test "keys are announced only in directories that were looked up" {
+	seq 5000 | batch submit
+	nothing_is_owed
+	(($(announced) < 5000))
+	watch recover
+	echo late | batch submit
+	all_is_said
+	echo late | once_each recover CREATE
 }
 
 @test "CREATE: a submitted key is announced in keys and recover, and nowhere else" {

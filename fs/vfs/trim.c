@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/vfs/trim.h"
+
+#include <malloc.h>
+
+/* Memory is returned after so many events, and at the end of a burst after fewer.
+ * Requests wait meanwhile: 3 ms, instead of 23 ms if 800,000 finished keys are
+ * returned at once (measured). */
+#define TRIM_AFTER  65536
+#define TRIM_AT_END 8192
+#define CALM_MS	    200 /* without an event: the burst is over */
+
+uint64_t trim_tick(struct trim *t, uint64_t n_events, uint64_t now_ms)
+{
+	uint64_t n = n_events - t->n_trimmed;
+
+	if (n_events != t->n_seen)
+		t->calm_ms = now_ms + CALM_MS;
+	t->n_seen = n_events;
+	if (n < TRIM_AT_END)
+		return UINT64_MAX;
+	if (n < TRIM_AFTER && now_ms < t->calm_ms)
+		return t->calm_ms;
+	t->n_trimmed = n_events;
+	malloc_trim(0);
+	return UINT64_MAX;
+}
