@@ -78,13 +78,17 @@ static int work(void *loop, int asked)
 	return loop_run(loop, asked);
 }
 
-/* A user who may not write to recover/ will never be able to take anything. */
+/* A user who may not write to recover/ will never be able to take anything. In
+ * a queue, ctl tells the same, and a lookup of recover/ would make the daemon
+ * announce each key there. */
 static int check_access(const struct cli *c)
 {
-	if (faccessat(c->m.keys_fd, "recover", W_OK, AT_EACCESS) == 0 ||
+	const char *name = c->m.queue != NULL ? "ctl" : "recover";
+
+	if (faccessat(c->m.keys_fd, name, W_OK, AT_EACCESS) == 0 ||
 	    errno != EACCES)
 		return EX_OK;
-	return cli_refused(c->verb, "recover", -EACCES, "");
+	return cli_refused(c->verb, name, -EACCES, "");
 }
 
 /* Each command may need three descriptors here: for its key, for one that is
