@@ -28,6 +28,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/ctl/watch.h"
 #include "fs/log/log.h"
 #include "fs/ctl/backup.h"
 #include "fs/ctl/nodes.h"
@@ -48,7 +49,7 @@ struct ctl {
 	struct stream *stream;	    /* read-write: it has become one; or NULL */
 };
 
-static const struct stream_form *const forms[] = {&session_form};
+static const struct stream_form *const forms[] = {&session_form, &watch_form};
 
 #define N_FORMS (sizeof(forms) / sizeof(forms[0]))
 
@@ -485,8 +486,10 @@ static void on_change(struct tree *t, const struct ring_change *change)
 
 static uint64_t on_flush(struct tree *t, uint64_t now_ms)
 {
+	uint64_t due_ms = watches_tick(now_ms);
+
 	streams_flush(t);
-	return tree_backups_reap(t, now_ms);
+	return least(due_ms, tree_backups_reap(t, now_ms));
 }
 
 static void finish(struct tree *t)

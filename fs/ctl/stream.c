@@ -53,6 +53,11 @@ struct text *stream_output(struct stream *s)
 	return &s->handle->text;
 }
 
+size_t stream_unread(const struct stream *s)
+{
+	return s->handle->text.len - s->at;
+}
+
 int stream_charge(struct stream *s, size_t n)
 {
 	int rc = handle_charge(s->tree, s->handle,
@@ -90,8 +95,7 @@ int stream_write(struct stream *s, const struct call *c, struct span bytes)
 {
 	struct record r;
 
-	if (s->handle->text.len - s->at > BATCH_BYTES_MAX ||
-	    stream_charge(s, 0) != 0)
+	if (stream_unread(s) > BATCH_BYTES_MAX || stream_charge(s, 0) != 0)
 		return -ENOSPC;
 	if (bytes.len == 0)
 		return 0;

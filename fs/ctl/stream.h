@@ -57,6 +57,8 @@ struct stream {
 
 /* Return the text to which the form adds records for the reader. */
 struct text *stream_output(struct stream *s);
+/* Return how many bytes of that the reader has not read yet. */
+size_t stream_unread(const struct stream *s);
 /* Let the user keep n more bytes in s->n_bytes. 0 or -ENOSPC. */
 int stream_charge(struct stream *s, size_t n);
 

@@ -331,6 +331,14 @@ uint64_t ring_ready_us(const struct ring *r, const struct ring_key *key)
 	abort();
 }
 
+uint64_t *ring_list_stuck(const struct ring *r, uint32_t queue, size_t *n)
+{
+	(void)r;
+	(void)queue;
+	*n = 0;
+	return NULL;
+}
+
 size_t ring_key_after(const struct ring *r, const struct ring_key *key,
 		      struct ring_after out[RING_AFTER_MAX])
 {

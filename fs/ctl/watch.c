@@ -1,0 +1,341 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/ctl/watch.h"
+
+#include <stdlib.h>
+
+#include "gossip/base/name.h"
+#include "gossip/base/util.h"
+#include "ring/queues.h"
+
+#include <utlist.h>
+
+#define UNREAD_BYTES_MAX  (1 << 20) /* beyond this, reports are dropped */
+#define ANSWERS_BYTES_MAX (4 << 20) /* and beyond this, questions refused */
+#define COUNTS_MS	  250 /* between two of them, while keys are left */
+#define STUCK_MS	  100 /* between two listings of stuck keys, at least */
+#define STUCK_PER_MS	  100 /* a ms more for so many blocked keys */
+
+struct watch {
+	struct stream *stream;
+	const struct ring *ring;
+	uint32_t queue;
+	bool has_missed; /* reports were dropped */
+	bool is_over;	 /* the queue was removed, and that is reported */
+
+	uint64_t *stuck; /* the ids of such keys, sorted */
+	size_t n_stuck;
+	uint64_t stuck_index; /* of the log when they were listed */
+	uint64_t stuck_ms;    /* they are not listed again before this time */
+	struct text counts;   /* the last record of that kind */
+	uint64_t counts_ms;   /* the next one waits until then */
+	struct watch *prev, *next;
+};
+
+static struct watch *watches; /* a process has one tree */
+
+static int compare_ids(const void *a, const void *b)
+{
+	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+	return (x > y) - (x < y);
+}
+
+static bool is_among(uint64_t id, const uint64_t *ids, size_t n)
+{
+	return n > 0 && bsearch(&id, ids, n, sizeof(id), compare_ids) != NULL;
+}
+
+/* ---- Keys ---- */
+
+static void add_dependency(const struct watch *w, const struct ring_key *key,
+			   struct text *out)
+{
+	static struct ring_after after[RING_AFTER_MAX];
+	size_t n = ring_key_after(w->ring, key, after), cause = 0;
+
+	if (n == 0)
+		return;
+	for (size_t i = 0; i < n; i++)
+		if (after[i].key->state == RING_PARKED)
+			cause = i;
+	const struct ring_queue *q = ring_queue_id(w->ring, after[cause].queue);
+
+	record_add_string(out, "after", ring_key_item(after[cause].key));
+	if (q != NULL && q->id != w->queue)
+		record_add_string(out, "queue", q->name);
+}
+
+static void add_failure(const struct ring_key *key, struct text *out)
+{
+	struct ring_attempt events[RING_HISTORY_MAX];
+	size_t n = ring_key_history(key, events);
+
+	if (key->flags & RING_FLAG_CANCELLED)
+		record_add_number(out, "cancelled", 1);
+	if (key->error != NULL)
+		record_add_string(out, "error", key->error);
+	record_add_number(out, "attempts", key->attempts);
+	if (n > 0 && events[n - 1].number != 0)
+		record_add_string(out, "outcome",
+				  ring_outcome_name(events[n - 1].outcome));
+}
+
+static void add_state(const struct watch *w, const struct ring_key *key,
+		      struct text *out)
+{
+	if (key->state == RING_DONE) {
+		record_add_string(out, "state", "done");
+		return;
+	}
+	if (key->state == RING_PARKED) {
+		record_add_string(out, "state", "parked");
+		add_failure(key, out);
+	} else if (key->state == RING_BLOCKED &&
+		   is_among(key->id, w->stuck, w->n_stuck)) {
+		record_add_string(out, "state", "stuck");
+		add_dependency(w, key, out);
+	} else {
+		record_add_string(out, "state", "pending");
+		return;
+	}
+	if (ring_key_item(key) != key->name)
+		record_add_string(out, "item", ring_key_item(key));
+}
+
+/* end is the state of a key whose life is over, or NULL. */
+static void report(struct watch *w, const struct ring_key *key, const char *end)
+{
+	w->has_missed |= stream_unread(w->stream) > UNREAD_BYTES_MAX;
+	if (w->has_missed)
+		return;
+	struct text *out = stream_output(w->stream);
+
+	text_puts(out, "changed");
+	record_add_string(out, "key", key->name);
+	if (end != NULL)
+		record_add_string(out, "state", end);
+	else
+		add_state(w, key, out);
+	text_puts(out, "\n");
+}
+
+/* Report the keys that are among ids, and not among others. */
+static void report_missing(struct watch *w, const uint64_t *ids, size_t n,
+			   const uint64_t *others, size_t n_others)
+{
+	for (size_t i = 0; i < n; i++) {
+		const struct ring_key *key =
+			is_among(ids[i], others, n_others)
+				? NULL
+				: ring_find_id(w->ring, ids[i]);
+
+		if (key != NULL)
+			report(w, key, NULL);
+	}
+}
+
+/* A key gets stuck without a change of its own, even by one in another queue,
+ * so the list is made anew after any entry of the log. That takes time for each
+ * blocked key, and is done the less often, the more there are. */
+static uint64_t list_stuck(struct watch *w, const struct ring_queue *q,
+			   uint64_t now_ms)
+{
+	uint64_t *former = w->stuck;
+	size_t n_former = w->n_stuck;
+	struct ring_status status;
+
+	if (q->n_blocked == 0 && n_former == 0)
+		return UINT64_MAX;
+	ring_status(w->ring, &status);
+	if (status.index == w->stuck_index)
+		return UINT64_MAX;
+	if (now_ms < w->stuck_ms)
+		return w->stuck_ms;
+	w->stuck_index = status.index;
+	w->stuck_ms = now_ms + STUCK_MS + q->n_blocked / STUCK_PER_MS;
+	w->stuck = ring_list_stuck(w->ring, w->queue, &w->n_stuck);
+	if (w->n_stuck > 0)
+		qsort(w->stuck, w->n_stuck, sizeof(*w->stuck), compare_ids);
+	report_missing(w, w->stuck, w->n_stuck, former, n_former);
+	report_missing(w, former, n_former, w->stuck, w->n_stuck);
+	free(former);
+	return UINT64_MAX;
+}
+
+/* ---- Counts ---- */
+
+static uint64_t report_counts(struct watch *w, const struct ring_queue *q,
+			      size_t n_stuck, uint64_t now_ms)
+{
+	uint64_t n_failed = q->n_parked + least(n_stuck, q->n_blocked);
+	uint64_t n_left = q->n_keys - n_failed;
+	struct text counts = {0};
+
+	text_puts(&counts, "counts");
+	record_add_number(&counts, "left", n_left);
+	record_add_number(&counts, "failed", n_failed);
+	record_add_number(&counts, "done", q->n_done);
+	if (q->id != RING_TOP) {
+		record_add_number(&counts, "workers", q->n_idle + q->n_running);
+		record_add_number(&counts, "paused",
+				  q->policy[RING_POLICY_PAUSED]);
+	}
+	text_puts(&counts, "\n");
+	bool is_new = counts.len != w->counts.len ||
+		      memcmp(counts.base, w->counts.base, counts.len) != 0;
+	bool is_due = n_left == 0 || now_ms >= w->counts_ms;
+
+	if (!is_new || !is_due) {
+		text_finish(&counts);
+		return is_new ? w->counts_ms : UINT64_MAX;
+	}
+	text_add(stream_output(w->stream), counts.base, counts.len);
+	text_finish(&w->counts);
+	w->counts = counts;
+	w->counts_ms = now_ms + COUNTS_MS;
+	return UINT64_MAX;
+}
+
+static uint64_t tick(struct watch *w, uint64_t now_ms)
+{
+	const struct ring_queue *q = ring_queue_id(w->ring, w->queue);
+
+	if (q == NULL && !w->is_over)
+		text_puts(stream_output(w->stream), "removed\n");
+	w->is_over = q == NULL;
+	if (q == NULL ||
+	    stream_unread(w->stream) > (w->has_missed ? 0 : UNREAD_BYTES_MAX))
+		return UINT64_MAX;
+	if (w->has_missed)
+		text_puts(stream_output(w->stream), "missed\n");
+	w->has_missed = false;
+	uint64_t stuck_ms = list_stuck(w, q, now_ms);
+	/* While the list is old, its keys may have been freed. */
+	size_t n_stuck = stuck_ms == UINT64_MAX ? w->n_stuck : 0;
+
+	return least(stuck_ms, report_counts(w, q, n_stuck, now_ms));
+}
+
+/* ---- The stream ---- */
+
+static struct watch *make(struct stream *s)
+{
+	struct watch *w = s->data = xcalloc(1, sizeof(*w));
+
+	*w = (struct watch){
+		.stream = s, .ring = s->tree->ring, .queue = s->queue};
+	DL_APPEND(watches, w);
+	return w;
+}
+
+static int begin(struct stream *s)
+{
+	make(s);
+	return 0;
+}
+
+static void end(struct stream *s)
+{
+	struct watch *w = s->data;
+
+	DL_DELETE(watches, w);
+	free(w->stuck);
+	text_finish(&w->counts);
+	free(w);
+}
+
+static int answer(const struct watch *w, const struct record *r)
+{
+	struct span given = record_get(r, "key");
+
+	if (!record_is(r, "ask") || !name_is_good(given.at, given.len))
+		return -EINVAL;
+	char *name = span_copy(given);
+	const struct ring_key *key = ring_find_in(w->ring, w->queue, name);
+	struct text *out = stream_output(w->stream);
+
+	text_puts(out, "answer");
+	record_add_string(out, "key", name);
+	if (key != NULL)
+		add_state(w, key, out);
+	else
+		record_add_string(out, "state", "none");
+	text_puts(out, "\n");
+	free(name);
+	return 0;
+}
+
+/* An answer can be 300 times as long as its question, so the limits are checked
+ * for each. */
+static int write_records(struct stream *s, const struct call *c,
+			 struct span *input)
+{
+	struct record r;
+	int rc = 0;
+
+	(void)c;
+	if (ring_queue_id(s->tree->ring, s->queue) == NULL)
+		rc = -ENOENT;
+	while (record_take(input, &r) == 1) {
+		if (rc == 0)
+			rc = stream_unread(s) > ANSWERS_BYTES_MAX
+				     ? -ENOSPC
+				     : answer(s->data, &r);
+	}
+	return rc;
+}
+
+static void on_change(struct tree *t, const struct ring_change *change)
+{
+	const unsigned ends = 1U << RING_VIEW_PARKED | 1U << RING_VIEW_DONE;
+	const struct ring_key *key = change->key;
+	const char *state = NULL;
+
+	(void)t;
+	if (change->removed ? key->state == RING_DONE
+			    : ((change->before ^ change->after) & ends) == 0)
+		return;
+	if (change->removed)
+		state = ring_key_is_discarded(key) ? "discarded" : "finished";
+	for (struct watch *w = watches; w != NULL; w = w->next)
+		if (w->queue == key->queue)
+			report(w, key, state);
+}
+
+static void on_news(struct stream *s, const struct ring_queue_change *change)
+{
+	(void)s;
+	(void)change; /* tick() looks at the queue */
+}
+
+static void save(const struct stream *s, struct buf *out)
+{
+	(void)s;
+	(void)out;
+}
+
+static void load(struct stream *s, struct bytes_in *in)
+{
+	(void)in;
+	make(s)->has_missed = true;
+}
+
+const struct stream_form watch_form = {
+	.line = "watch\n",
+	.begin = begin,
+	.write = write_records,
+	.end = end,
+	.on_change = on_change,
+	.on_news = on_news,
+	.save = save,
+	.load = load,
+};
+
+uint64_t watches_tick(uint64_t now_ms)
+{
+	uint64_t due_ms = UINT64_MAX;
+
+	for (struct watch *w = watches; w != NULL; w = w->next)
+		due_ms = least(due_ms, tick(w, now_ms));
+	return due_ms;
+}
