@@ -32,15 +32,19 @@ enum job {
 	V(KEYS, finish)                                                        \
 	V(KEYS, submit)                                                        \
 	V(KEYS, retry)                                                         \
+	V(KEYS, cancel)                                                        \
+	V(KEYS, wait)                                                          \
 	V(KEYS, queues)                                                        \
 	V(KEYS, queue)                                                         \
 	V(COMMANDS, work)                                                      \
+	V(COMMANDS, map)                                                       \
 	V(COMMANDS, once)                                                      \
 	V(COMMANDS, lead)                                                      \
 	V(COMMANDS, call)                                                      \
 	V(COMMANDS, serve)                                                     \
 	V(LOOKING, status)                                                     \
 	V(LOOKING, show)                                                       \
+	V(LOOKING, history)                                                    \
 	V(LOOKING, route)                                                      \
 	V(LOOKING, track)                                                      \
 	V(LOOKING, tail)                                                       \

@@ -138,8 +138,10 @@ room fs/cli/admin "${verb[@]}" ring/recover/recover.h gossip/gossip.h \
 	fs/backup/format.h fs/cluster/port.h fs/daemon fs/daemon/{config,state}
 room fs/cli/run "${verb[@]}" fs/herald/fence.h fs/daemon/sdnotify.h \
 	fs/daemon/mount/mounts.h fs/output/wire.h
+room fs/cli/cron "${verb[@]}"
 room fs/cli/work "${verb[@]}" fs/herald/fence.h fs/daemon/mount/mounts.h \
-	fs/output/wire.h fs/cli/run
+	fs/output/wire.h fs/cli/{run,cron}
+room fs/cli/batch "${verb[@]}" fs/cli/keys/adder.h fs/cli/work/pool.h
 room fs fs/cli fs/herald/herald.h fs/daemon/upgrade/passed.h
 
 one_way

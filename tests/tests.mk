@@ -80,6 +80,9 @@ soak: all tools unit
 	@ROUNDS=100 KEYS=150000 BATS_TEST_TIMEOUT=86400 bats tests/ring/failover.bats
 	@KEYS=1000000 CANCELS=5000 BATS_TEST_TIMEOUT=86400 \
 		bats -f 'listed exactly|random cancels' tests/fs
+	@FILES=3000 ITEMS=1000000 FLOOD=10G BATS_TEST_TIMEOUT=86400 bats -f \
+		'serial result|little memory|over the limit' \
+		tests/ring/batches.bats tests/fs/map.bats
 	@MOST=10000 REPEAT=10 tests/sim/statistics.bash
 	@for seed in $$(seq $(or $(SEED),1) $$(($(or $(SEED),1) + 19))); do \
 		tests/chaos.bash $$seed 180 || exit; done

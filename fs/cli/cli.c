@@ -15,7 +15,9 @@
 #include <limits.h>
 
 #include "fs/daemon/config/cmdline.h"
+#include "fs/text/item.h"
 #include "fs/text/quote.h"
+#include "gossip/base/duration.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 #include "ring/ring.h"
@@ -193,7 +195,7 @@ int cli_read_place(const struct cli_mount *m, int keys_fd, const char *key,
 {
 	if (m->queue == NULL)
 		return cli_read_route(keys_fd, key, out);
-	char *path = xasprintf("keys/%s", key);
+	char *path = cli_path_in("keys", key);
 	int rc = cli_read_xattr(keys_fd, path, "holder", out);
 
 	free(path);
@@ -204,7 +206,7 @@ int cli_read_route(int dir_fd, const char *key, struct text *out)
 {
 	static const char peers[] = "../peers/";
 	char target[sizeof(peers) + RING_NAME_MAX] = "";
-	char *path = xasprintf("route/%s", key);
+	char *path = cli_path_in("route", key);
 	ssize_t n = readlinkat(dir_fd, path, target, sizeof(target) - 1);
 	int rc = n < 0 ? -errno : 0;
 
@@ -311,14 +313,21 @@ int cli_catch_up(const char *dir)
 	return rc;
 }
 
+char *cli_path_in(const char *folder, const char *key)
+{
+	char room[ITEM_NAME_SIZE];
+
+	return xasprintf("%s/%s", folder, item_name(key, room));
+}
+
 char *cli_key_path(int dir_fd, const char *key)
 {
-	char *done = xasprintf("done/%s", key);
+	char *done = cli_path_in("done", key);
 
 	if (faccessat(dir_fd, done, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
 		return done;
 	free(done);
-	return xasprintf("keys/%s", key);
+	return cli_path_in("keys", key);
 }
 
 int cli_write_ctl(int dir_fd, const char *line)
@@ -358,4 +367,46 @@ void cli_check_key(const char *verb, const char *key)
 		cli_usage(verb, "%s", flaw);
 	if (flaw != NULL)
 		cli_usage(verb, "'%s': %s", key, flaw);
+}
+
+void cli_check_item(const char *verb, const char *item)
+{
+	const char *flaw = item_flaw(item);
+
+	if (flaw != NULL)
+		cli_usage(verb, "%s", flaw);
+}
+
+uint64_t cli_keep_s(const struct cli_mount *m)
+{
+	static const struct duration_rule rule = {SECOND_MS, 0, UINT64_MAX,
+						  true};
+	char why[GOSSIP_ERRMSG_SIZE];
+	uint64_t keep_s = UINT64_MAX, ms;
+	struct text text = {0};
+
+	if (m->queue == NULL &&
+	    cli_read_file(m->fd, "status/limits", &text) == 0)
+		keep_s = cli_number_in(text.base, "keep_s");
+	if (m->queue != NULL &&
+	    cli_read_xattr(-1, m->keys_dir, "keep", &text) == 0 &&
+	    duration_parse(text.base, &rule, &ms, why) == 0)
+		keep_s = ms / SECOND_MS;
+	text_finish(&text);
+	return keep_s;
+}
+
+int cli_check_keep(const char *verb, const struct cli_mount *m)
+{
+	if (cli_keep_s(m) != 0)
+		return EX_OK;
+	if (m->queue == NULL)
+		cli_say(verb, "this cluster remembers nothing that is done: it "
+			      "was started with --keep 0");
+	else
+		cli_say(verb,
+			"the queue remembers nothing that is done; try: ringfs "
+			"queue '%s' keep=1d",
+			m->queue);
+	return EX_CONFIG;
 }

@@ -112,6 +112,10 @@ uint64_t cli_number_in(const char *facts, const char *name);
  * negative errno. */
 int cli_catch_up(const char *dir);
 
+/* Return FOLDER/NAME for the item key (fs/text/item.h). free() releases it. All
+ * functions here that take a key take its item, too. */
+char *cli_path_in(const char *folder, const char *key);
+
 /* Return the path of KEY: done/KEY if that exists, else keys/KEY. free()
  * releases it. */
 char *cli_key_path(int dir_fd, const char *key);
@@ -124,6 +128,16 @@ const char *cli_key_flaw(const char *key);
 
 /* Exit with 64 unless key is valid as a key's name. */
 void cli_check_key(const char *verb, const char *key);
+
+/* Exit with 64 unless item is valid as one. */
+void cli_check_item(const char *verb, const char *item);
+
+/* Return for how many seconds the queue of m, or its top level, remembers a key
+ * that is done. UINT64_MAX: that cannot be read now. */
+uint64_t cli_keep_s(const struct cli_mount *m);
+
+/* Check that it remembers them at all. 0; or 78, after a line on stderr. */
+int cli_check_keep(const char *verb, const struct cli_mount *m);
 
 /* ---- Finding the ring (find_mount.c) ---- */
 
@@ -157,6 +171,10 @@ void cli_queue_choose(const char *verb, struct cli_mount *m, const char *given);
 /* Open the queue that was chosen, if any; with makes, make it if it is missing.
  * 0, or after a line on stderr the exit status. */
 int cli_queue_open(const char *verb, struct cli_mount *m, bool makes);
+
+/* Catch up, and open the descriptors anew: the daemon may be another one. 0; -ENOTCONN: no ring is
+ * mounted there now; -ENOENT: it lacks the queue; or as cli_catch_up(). */
+int cli_mount_return(struct cli_mount *m);
 
 /* Close the descriptors, which would keep the mount busy, and return the id of
  * the mount. The names stay. */

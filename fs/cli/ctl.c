@@ -12,6 +12,8 @@
 #include "fs/cli/reason.h"
 #include "fs/cli/verb.h"
 #include "fs/ctl/batch.h"
+#include "fs/ctl/record.h"
+#include "fs/text/item.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 #include "fs/text/quote.h"
@@ -19,7 +21,8 @@
 /* The names in a batch. It has room for that many of any verb, because
  * submitting a key takes two operations. */
 enum {
-	NAMES_MAX = BATCH_OPS_MAX / 2
+	NAMES_MAX = BATCH_OPS_MAX / 2,
+	ITEMS_MAX = 1024 /* the same if it has items, which may be long */
 };
 
 /* A hint takes several requests, so only the first refusals of a verb get one. */
@@ -197,7 +200,7 @@ int ctl_next_answer(const struct text *answer, size_t *at)
 static int look_in(const struct cli_mount *m, const char *folder,
 		   const char *key)
 {
-	char *path = xasprintf("%s/%s", folder, key);
+	char *path = cli_path_in(folder, key);
 	int rc = faccessat(m->keys_fd, path, F_OK, AT_SYMLINK_NOFOLLOW) < 0
 			 ? -errno
 			 : 0;
@@ -212,9 +215,11 @@ static void say_done(const struct cli *c, const char *key)
 {
 	if (look_in(&c->m, "done", key) != 0)
 		return;
-	cli_say(c->verb,
-		"'%s': it is done already; 'rm done/%s' frees the name", key,
-		key);
+	char *path = cli_path_in("done", key);
+
+	cli_say(c->verb, "'%s': it is done already; 'rm %s' frees the name",
+		key, path);
+	free(path);
 }
 
 /* Report an error of key, if there was one. Returns the exit status. */
@@ -245,19 +250,54 @@ static int settle(struct ctl_report *r, const struct ctl_batch *b,
 	return cli_status_of(rc);
 }
 
-/* Get the result of each key. */
-static void ask_all(const struct cli *c, const struct ctl_batch *b,
-		    char *const *keys, size_t n, int *rcs)
+void ctl_add_key(struct text *records, const char *word, const char *key)
+{
+	char room[ITEM_NAME_SIZE];
+	const char *name = item_name(key, room);
+
+	text_puts(records, word);
+	record_add_string(records, "key", name);
+	if (name != key)
+		record_add_string(records, "item", key);
+}
+
+/* Only a record has room for an item, and older daemons know no records. */
+static bool needs_records(const struct ctl_batch *b, char *const *keys,
+			  size_t n)
+{
+	while (n > 0 && name_is_good(keys[n - 1], strlen(keys[n - 1])))
+		n--;
+	return n > 0 && strcmp(b->word, "claim") == 0;
+}
+
+static void put_batch(const struct ctl_batch *b, char *const *keys, size_t n,
+		      struct text *ask)
+{
+	bool has_records = needs_records(b, keys, n);
+	char room[ITEM_NAME_SIZE];
+
+	if (has_records)
+		text_puts(ask, "records\n");
+	else if (b->token != NULL)
+		text_printf(ask, "%s-at %s ", b->word, b->token);
+	else
+		text_add(ask, b->word, strlen(b->word) + 1);
+	for (size_t i = 0; i < n; i++) {
+		if (has_records)
+			ctl_add_key(ask, b->word, keys[i]);
+		else
+			text_puts(ask, item_name(keys[i], room));
+		text_add(ask, has_records ? "\n" : "", 1);
+	}
+}
+
+void ctl_ask(const struct cli *c, const struct ctl_batch *b, char *const *keys,
+	     size_t n, int *rcs)
 {
 	struct text ask = {0}, answer = {0};
 	size_t at = 0;
 
-	if (b->token != NULL)
-		text_printf(&ask, "%s-at %s ", b->word, b->token);
-	else
-		text_add(&ask, b->word, strlen(b->word) + 1);
-	for (size_t i = 0; i < n; i++)
-		text_add(&ask, keys[i], strlen(keys[i]) + 1);
+	put_batch(b, keys, n, &ask);
 	int all = ctl_converse(c->m.keys_fd, &ask, &answer);
 	for (size_t i = 0; i < n; i++)
 		rcs[i] = all < 0 ? all : ctl_next_answer(&answer, &at);
@@ -279,7 +319,7 @@ static void ask_again(const struct cli *c, const struct ctl_batch *b,
 			unknown[n_unknown++] = keys[i];
 	int rc = n_unknown == 0 ? 0 : cli_catch_up(c->m.dir);
 	if (n_unknown > 0 && rc == 0)
-		ask_all(c, b, unknown, n_unknown, again);
+		ctl_ask(c, b, unknown, n_unknown, again);
 	for (size_t i = 0; i < n; i++)
 		if (rcs[i] == -ENOENT)
 			rcs[i] = rc < 0 ? rc : again[at++];
@@ -295,7 +335,7 @@ static int run_batch(const struct cli *c, const struct ctl_batch *b,
 	struct reason reason = {0};
 	struct ctl_report report = {.c = c};
 
-	ask_all(c, b, keys, n, rcs);
+	ctl_ask(c, b, keys, n, rcs);
 	ask_again(c, b, keys, n, rcs);
 	/* The reason may change while the errors are printed. */
 	read_reason(c->m.fd, rcs, n, &reason);
@@ -308,15 +348,59 @@ static int run_batch(const struct cli *c, const struct ctl_batch *b,
 	return status;
 }
 
+/* Return how many of n keys fit into a batch. */
+static size_t count_fitting(const struct ctl_batch *b, char *const *keys,
+			    size_t n)
+{
+	n = least(n, NAMES_MAX);
+	return needs_records(b, keys, n) ? least(n, ITEMS_MAX) : n;
+}
+
 int ctl_run(const struct cli *c, const struct ctl_batch *b)
 {
 	int status = EX_OK;
 
-	for (size_t i = 0; i < c->n; i += NAMES_MAX) {
-		size_t n = c->n - i < NAMES_MAX ? c->n - i : NAMES_MAX;
+	for (size_t i = 0, n = 0; i < c->n; i += n) {
+		n = count_fitting(b, c->args + i, c->n - i);
 		int s = run_batch(c, b, c->args + i, n);
 
 		status = s > status ? s : status;
 	}
 	return status;
+}
+
+int ctl_name_all(struct cli *c, const char *folder)
+{
+	int rc = cli_catch_up(c->m.dir);
+
+	if (rc == 0) {
+		free(c->args); /* the empty list from verb.c */
+		rc = cli_list(c->m.keys_dir, folder, &c->args, &c->n);
+	}
+	return rc < 0 ? ctl_refused(&c->m, c->verb, folder, rc) : EX_OK;
+}
+
+int ctl_ask_one(const char *dir, struct text *ask)
+{
+	struct text answer = {0};
+	size_t at = 0;
+	int fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	int rc = fd < 0 ? -errno : ctl_converse(fd, ask, &answer);
+
+	if (fd >= 0)
+		close(fd);
+	if (rc == 0)
+		rc = ctl_next_answer(&answer, &at);
+	text_finish(ask);
+	text_finish(&answer);
+	return rc;
+}
+
+int ctl_tell(const char *dir, const struct text *record)
+{
+	struct text ask = {0};
+
+	text_puts(&ask, "records\n");
+	text_add(&ask, record->base, record->len);
+	return ctl_ask_one(dir, &ask);
 }

@@ -24,6 +24,24 @@ struct ctl_batch {
  * keys. */
 int ctl_run(const struct cli *c, const struct ctl_batch *b);
 
+/* Like ctl_run(), for n keys that fit into one batch; but put the results into
+ * rcs, and report nothing. */
+void ctl_ask(const struct cli *c, const struct ctl_batch *b, char *const *keys,
+	     size_t n, int *rcs);
+
+/* Make all keys in folder the arguments of c, which has none. Returns the exit
+ * status. */
+int ctl_name_all(struct cli *c, const char *folder);
+
+/* Begin a record (fs/ctl/record.h) about the item key. */
+void ctl_add_key(struct text *records, const char *word, const char *key);
+
+/* Send a batch to DIR/ctl, and return its first result. ctl_ask_one() releases
+ * ask. ctl_tell() adds the line that announces records; -EINVAL: the daemon
+ * knows none. */
+int ctl_ask_one(const char *dir, struct text *ask);
+int ctl_tell(const char *dir, const struct text *record);
+
 /* Write ask to ctl and read the reply into answer. 0 or a negative errno. */
 int ctl_converse(int dir_fd, const struct text *ask, struct text *answer);
 

@@ -295,6 +295,19 @@ static void close_dirs(struct cli_mount *m)
 	m->fd = m->keys_fd = -1;
 }
 
+int cli_mount_return(struct cli_mount *m)
+{
+	close_dirs(m);
+	int rc = mounts_ring_at(m->dir) < 0 ? -ENOTCONN : cli_catch_up(m->dir);
+
+	if (rc == 0)
+		m->keys_fd = m->fd =
+			open(m->dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	if (rc == -ENOENT || (rc == 0 && m->fd < 0))
+		return -ENOTCONN;
+	return rc == 0 && m->queue != NULL ? open_queue(m) : rc;
+}
+
 int cli_mount_leave(struct cli_mount *m)
 {
 	int id = fd_mount_id(m->fd);

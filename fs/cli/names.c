@@ -9,13 +9,11 @@
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
+#include "fs/text/item.h"
 #include "fs/text/json.h"
 #include "gossip/base/name.h"
 #include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
-
-/* Far more than a name, so that a line of many blanks is still skipped. */
-#define LINE_BYTES_MAX 4096
 
 /* Takes name. */
 static void add_name(struct names *l, char *name)
@@ -30,7 +28,7 @@ static void add_listed(struct names *l, const char *verb, struct span name,
 		       const char *what, unsigned number)
 {
 	add_name(l, span_copy(name));
-	const char *flaw = cli_key_flaw(l->names[l->n - 1]);
+	const char *flaw = item_flaw(l->names[l->n - 1]);
 
 	if (flaw != NULL)
 		cli_usage(verb, "standard input, %s %u: '%.*s': %s", what,
@@ -115,7 +113,7 @@ static void add_lines(struct names *l, const char *verb, struct span list)
 static void add_stdin(struct names *l, const char *verb)
 {
 	static const struct textfile_limits limits = {
-		NAMES_LIST_BYTES_MAX, NAMES_LIST_MAX, LINE_BYTES_MAX};
+		NAMES_LIST_BYTES_MAX, NAMES_LIST_MAX, ITEM_BYTES_MAX};
 	char why[GOSSIP_ERRMSG_SIZE];
 	struct text all;
 	int rc = textfile_read(STDIN_FILENO, &limits, &all, why);
@@ -141,7 +139,7 @@ void names_init(struct names *l, const char *verb, char *const *args, size_t n)
 			add_stdin(l, verb);
 			continue;
 		}
-		cli_check_key(verb, args[i]);
+		cli_check_item(verb, args[i]);
 		add_name(l, xstrdup(args[i]));
 	}
 }

@@ -15,6 +15,7 @@
 #include "fs/cli/cli.h"
 #include "fs/cli/proc.h"
 #include "fs/status/word.h"
+#include "fs/text/json.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 #include "gossip/base/utf8.h"
@@ -191,4 +192,39 @@ void nodes_print(json_t *document)
 	putchar('\n');
 	free(text);
 	json_decref(document);
+}
+
+json_t *nodes_string(const char *bytes, size_t n)
+{
+	struct text valid = {0};
+
+	for (size_t i = 0, len = 0; i<n; i += len> 0 ? len : 1) {
+		len = utf8_length((const unsigned char *)bytes + i, n - i);
+		text_add(&valid, len > 0 ? bytes + i : "\xef\xbf\xbd",
+			 len > 0 ? len : 3);
+	}
+	json_t *string = json_stringn(n > 0 ? valid.base : "", valid.len);
+
+	text_finish(&valid);
+	return string;
+}
+
+void nodes_set_bytes(json_t *object, const char *name, const char *bytes,
+		     size_t n)
+{
+	bool encoded = !json_is_utf8(bytes, n);
+	struct text safe = {0};
+	char *flag = xasprintf("%s_encoded", name);
+
+	for (size_t i = 0; i < n; i++) {
+		unsigned char c = (unsigned char)bytes[i];
+		if (encoded && (c <= ' ' || c >= 0x7f || c == '%'))
+			text_printf(&safe, "%%%02X", c);
+		else
+			text_add(&safe, bytes + i, 1);
+	}
+	json_object_set_new(object, name, nodes_string(safe.base, safe.len));
+	json_object_set_new(object, flag, json_boolean(encoded));
+	text_finish(&safe);
+	free(flag);
 }

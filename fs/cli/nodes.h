@@ -33,6 +33,14 @@ char *nodes_name(const json_t *node);
  * gets a more telling word than "alive" or "dead": no-tcp, no-udp, draining. */
 const char *nodes_state(const json_t *node);
 
+/* Make a JSON string of n bytes. Each byte that is not UTF-8 becomes U+FFFD. */
+json_t *nodes_string(const char *bytes, size_t n);
+
+/* Add a string of arbitrary bytes to object, and a flag that says whether it is
+ * percent-encoded. */
+void nodes_set_bytes(json_t *object, const char *name, const char *bytes,
+		     size_t n);
+
 /* Print document on stdout; takes it. */
 void nodes_print(json_t *document);
 

@@ -7,10 +7,8 @@
 
 #define SMOOTH 0.2 /* weight of the latest reading in the average */
 
-void progress_read(struct progress *p, const json_t *document, uint64_t now_ms)
+void progress_sample(struct progress *p, long long finishes, uint64_t now_ms)
 {
-	const json_t *events = json_object_get(document, "events");
-	long long finishes = nodes_number(events, "finishes");
 	long long n = finishes - p->finishes;
 
 	/* The counter went back: there is a new daemon. */
@@ -25,6 +23,13 @@ void progress_read(struct progress *p, const json_t *document, uint64_t now_ms)
 	p->done += n;
 	p->finishes = finishes;
 	p->read_ms = now_ms;
+}
+
+void progress_read(struct progress *p, const json_t *document, uint64_t now_ms)
+{
+	const json_t *events = json_object_get(document, "events");
+
+	progress_sample(p, nodes_number(events, "finishes"), now_ms);
 	p->left = nodes_number(document, "keys") -
 		  nodes_number(document, "parked");
 }
@@ -42,7 +47,10 @@ void progress_put(const struct progress *p, struct text *out)
 {
 	if (p->done + p->left == 0)
 		return;
-	text_printf(out, "%lld of %lld done", p->done, p->done + p->left);
+	text_printf(out, "%lld of %lld done", p->done,
+		    p->done + p->failed + p->left);
+	if (p->failed > 0)
+		text_printf(out, ", %lld failed", p->failed);
 	if (p->rate < 0 || p->left == 0)
 		return;
 	text_printf(out, ", %.1f a second", p->rate);

@@ -14,11 +14,15 @@ struct text;
 /* Start from {0}. */
 struct progress {
 	long long done;	    /* since the first reading */
+	long long failed;   /* if the caller counts them */
 	long long left;	    /* unfinished and not parked */
 	long long finishes; /* the daemon's counter */
 	double rate;	    /* finishes per second; negative: not known yet */
 	uint64_t read_ms;   /* time of the last reading; 0: none yet */
 };
+
+/* Update done and rate from a counter of finishes, read at now_ms. */
+void progress_sample(struct progress *p, long long finishes, uint64_t now_ms);
 
 /* Update p from the document status/json, read at now_ms. */
 void progress_read(struct progress *p, const json_t *document, uint64_t now_ms);

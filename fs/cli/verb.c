@@ -71,7 +71,8 @@ static void put_help(const struct cli_verb *v, const struct cmdline *line)
 				 "the working directory, else the top level.");
 	if (v->arguments == CLI_KEYS || v->arguments == CLI_KEYS_OR_STDIN)
 		cmdline_put_text(
-			"Put -- before a name that begins with a dash.");
+			"A name is any string of up to 4096 bytes, such as a "
+			"path. Put -- before a name that begins with a dash.");
 	if (v->arguments == CLI_KEYS_OR_STDIN)
 		cmdline_put_text(
 			"If K is -, names are read from stdin, one per line, "
@@ -129,9 +130,12 @@ static void read_options(const struct cli_verb *v, struct cli *c, int argc,
 /* ---- Arguments ---- */
 
 /* Turn the arguments K [--] CMD ... into K CMD ... */
-static void check_key_command(struct cli *c)
+static void check_key_command(const struct cli_verb *v, struct cli *c)
 {
-	cli_check_key(c->verb, c->args[0]);
+	if (v->queue != CLI_NO_QUEUE) /* else it names no key */
+		cli_check_item(c->verb, c->args[0]);
+	else
+		cli_check_key(c->verb, c->args[0]);
 	if (c->n > 1 && strcmp(c->args[1], "--") == 0) {
 		c->args[1] = c->args[0];
 		c->args++;
@@ -167,9 +171,9 @@ static void check_arguments(const struct cli_verb *v, struct cli *c,
 		c->n = names->n;
 	}
 	for (size_t i = 0; v->arguments == CLI_KEYS && i < c->n; i++)
-		cli_check_key(v->name, c->args[i]);
+		cli_check_item(v->name, c->args[i]);
 	if (v->arguments == CLI_KEY_COMMAND)
-		check_key_command(c);
+		check_key_command(v, c);
 	if (v->check != NULL)
 		v->check(c);
 }
@@ -191,6 +195,12 @@ int cli_each(const struct cli *c,
 static int find_queue(const struct cli_verb *v, struct cli *c)
 {
 	cli_queue_choose(v->name, &c->m, queue_name);
+	if (c->m.queue == NULL && v->name_queue != NULL) {
+		char *name = v->name_queue(c);
+
+		cli_queue_choose(v->name, &c->m, name);
+		free(name);
+	}
 	if (v->check_queue != NULL)
 		v->check_queue(c);
 	return cli_queue_open(v->name, &c->m, v->queue == CLI_QUEUE_MAKES);

@@ -79,6 +79,8 @@ struct cli_verb {
 	void (*check_early)(const struct cli *c);
 	/* The same, when c->m.queue is known, and before it is made. */
 	void (*check_queue)(const struct cli *c);
+	/* Gives the name of the queue if none was chosen; may be NULL. */
+	char *(*name_queue)(const struct cli *c);
 	int (*run)(struct cli *c); /* returns the exit status */
 	/* Called when there is no ring, and returns the exit status; NULL:
 	 * 69. */

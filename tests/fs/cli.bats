@@ -175,13 +175,16 @@ $(try "$verb")" ]
 
 @test "names that are invalid for a key are refused before looking for a ring" {
 	local verb long
-	long=$(printf 'k%.0s' {1..256})
+	long=$(printf 'k%.0s' {1..4097})
 	for verb in claim finish submit show route; do
-		for name in '' .hidden a/b "$long"; do
+		for name in '' "$long"; do
 			run -64 --separate-stderr ringfs "$verb" -m / -- "$name"
 			[[ $stderr == *"name"*"Try 'ringfs $verb --help'" ]]
 		done
 		run -69 ringfs "$verb" -m / -- "${long%k}"
+	done
+	for name in '' .hidden a/b "${long::256}"; do
+		run -64 ringfs lead -m / -- "$name" true
 	done
 }
 

@@ -73,8 +73,8 @@ utf16() { # LE|BE: converts stdin, and adds a byte order mark
 
 @test "a faulty list is refused with its line, and nothing is done" {
 	one_node
-	run -64 ringfs submit - <<<$'a\n\nb/c'
-	[[ $output == *"line 3: 'b/c': a name cannot contain a slash"* ]]
+	run -64 ringfs submit - < <(printf 'a\n\n%04097d\n' 0)
+	[[ $output == *'line 3 is longer than 4096 bytes'* ]]
 	run -64 ringfs submit - <<<$'a\nb\rc'
 	[[ $output == *'line 2 has a carriage return before its end'* ]]
 	run -64 ringfs submit - < <(printf 'a\nb\n' | iconv -t UTF-16LE)
@@ -170,7 +170,9 @@ is_quoted() { # $output has the name quoted, and no control character
 	ringfs claim "$name"
 	run -1 ringfs claim "$name"
 	is_quoted
-	run -64 ringfs claim "$name/"
+	run -1 ringfs claim "$name/" "$name/"
+	is_quoted
+	run -64 ringfs tail "$name/"
 	is_quoted
 	run -64 ringfs claim "--$name"
 	is_quoted

@@ -38,8 +38,8 @@ index() { # of the log: each commit raises it
 }
 
 @test "an invalid name on stdin is refused before anything is done" {
-	run -64 --separate-stderr ringfs claim - <<<$'good\nbad/name'
-	[[ $stderr == *"'bad/name': a name cannot contain a slash"* ]]
+	run -64 --separate-stderr ringfs claim - < <(printf 'good\n%04097d\n' 0)
+	[[ $stderr == *'line 2 is longer than 4096 bytes'* ]]
 	[ -z "$(ls "$M/keys")" ]
 }
 

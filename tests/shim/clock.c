@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Loaded into a daemon: its clock on the wall is a year ahead. */
+/* Loaded into a process: its clock on the wall is a year ahead, or as many
+ * seconds as RINGFS_CLOCK_S says. */
 #include <dlfcn.h>
+#include <stdlib.h>
 #include <sys/time.h>
 #include <time.h>
 
@@ -12,10 +14,11 @@ int clock_gettime(clockid_t id, struct timespec *ts)
 
 	if (real == NULL)
 		*(void **)&real = dlsym(RTLD_NEXT, "clock_gettime");
+	const char *ahead = getenv("RINGFS_CLOCK_S");
 	int rc = real(id, ts);
 
 	if (rc == 0 && (id == CLOCK_REALTIME || id == CLOCK_REALTIME_COARSE))
-		ts->tv_sec += YEAR_S;
+		ts->tv_sec += ahead != NULL ? atol(ahead) : YEAR_S;
 	return rc;
 }
 

@@ -51,14 +51,9 @@ static void add_after(struct text *out, const char *after)
 void adder_add(struct adder *a, const struct new_key *key)
 {
 	struct text *out = &a->records;
-	char room[ITEM_NAME_SIZE];
-	const char *name = item_name(key->item, room);
 	char text[32];
 
-	text_puts(out, "submit");
-	record_add_string(out, "key", name);
-	if (name != key->item)
-		record_add_string(out, "item", key->item);
+	ctl_add_key(out, "submit", key->item);
 	if (key->note.len > 0)
 		record_add(out, "note", key->note.at, key->note.len);
 	if (key->priority != 0) {

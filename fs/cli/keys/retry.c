@@ -3,19 +3,14 @@
 #include "fs/cli/ctl.h"
 #include "fs/cli/verb.h"
 
-#include <stdlib.h>
+#include <sysexits.h>
 
 static int run(struct cli *c)
 {
-	if (c->n_given == 0) {
-		int rc = cli_catch_up(c->m.dir);
-		if (rc == 0) {
-			free(c->args); /* the empty list from verb.c */
-			rc = cli_list(c->m.keys_dir, "parked", &c->args, &c->n);
-		}
-		if (rc < 0)
-			return ctl_refused(&c->m, c->verb, "parked", rc);
-	}
+	int status = c->n_given == 0 ? ctl_name_all(c, "parked") : EX_OK;
+
+	if (status != EX_OK)
+		return status;
 	return ctl_run(c, &(struct ctl_batch){.word = "retry"});
 }
 

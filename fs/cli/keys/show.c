@@ -9,10 +9,10 @@
 #include <sys/xattr.h>
 #include <sysexits.h>
 
+#include "fs/cli/events.h"
 #include "fs/cli/nodes.h"
-#include "fs/text/json.h"
+#include "fs/text/item.h"
 #include "gossip/base/text.h"
-#include "gossip/base/utf8.h"
 #include "gossip/base/util.h"
 #include "fs/cli/keys/waits.h"
 
@@ -46,48 +46,10 @@ static bool is_numeric(const char *name)
 	return false;
 }
 
-/* Make a JSON string of n bytes. Each byte that is not UTF-8 becomes U+FFFD. */
-static json_t *string_of(const char *bytes, size_t n)
-{
-	struct text valid = {0};
-
-	for (size_t i = 0, len = 0; i<n; i += len> 0 ? len : 1) {
-		len = utf8_length((const unsigned char *)bytes + i, n - i);
-		text_add(&valid, len > 0 ? bytes + i : "\xef\xbf\xbd",
-			 len > 0 ? len : 3);
-	}
-	json_t *string = json_stringn(n > 0 ? valid.base : "", valid.len);
-
-	text_finish(&valid);
-	return string;
-}
-
-/* Add a string of arbitrary bytes, and a flag that says whether it is
- * percent-encoded. */
-static void put_bytes(json_t *object, const char *name, const char *bytes,
-		      size_t n)
-{
-	bool encoded = !json_is_utf8(bytes, n);
-	struct text safe = {0};
-	char *flag = xasprintf("%s_encoded", name);
-
-	for (size_t i = 0; i < n; i++) {
-		unsigned char c = (unsigned char)bytes[i];
-		if (encoded && (c <= ' ' || c >= 0x7f || c == '%'))
-			text_printf(&safe, "%%%02X", c);
-		else
-			text_add(&safe, bytes + i, 1);
-	}
-	json_object_set_new(object, name, string_of(safe.base, safe.len));
-	json_object_set_new(object, flag, json_boolean(encoded));
-	text_finish(&safe);
-	free(flag);
-}
-
 static bool is_name(const char *name)
 {
-	return strcmp(name, "holder") == 0 || strcmp(name, "heir") == 0 ||
-	       strcmp(name, "from") == 0;
+	return strcmp(name, "key") == 0 || strcmp(name, "holder") == 0 ||
+	       strcmp(name, "heir") == 0 || strcmp(name, "from") == 0;
 }
 
 static void put_fact(struct shown *s, const char *name, const char *value)
@@ -97,17 +59,17 @@ static void put_fact(struct shown *s, const char *name, const char *value)
 		text_printf(&s->out, "%s %s\n", name, safe);
 		free(safe);
 	} else if (is_name(name)) {
-		put_bytes(s->object, name, value, strlen(value));
+		nodes_set_bytes(s->object, name, value, strlen(value));
 	} else {
 		json_t *number =
 			is_numeric(name)
 				? json_loads(value, JSON_DECODE_ANY, NULL)
 				: NULL;
 
-		json_object_set_new(s->object, name,
-				    number != NULL
-					    ? number
-					    : string_of(value, strlen(value)));
+		json_object_set_new(
+			s->object, name,
+			number != NULL ? number
+				       : nodes_string(value, strlen(value)));
 	}
 }
 
@@ -126,8 +88,8 @@ static int put_facts(struct shown *s, int dir_fd)
 		if (strncmp(name, prefix, sizeof(prefix) - 1) != 0)
 			continue;
 		name += sizeof(prefix) - 1;
-		if (strcmp(name, "key") == 0)
-			continue; /* it comes first */
+		if (strcmp(name, "key") == 0 || strcmp(name, "item") == 0)
+			continue; /* they come first */
 		rc = cli_read_xattr(dir_fd, s->path, name, &value);
 		if (rc == 0)
 			put_fact(s, name, value.base);
@@ -160,6 +122,71 @@ static void put_wait(struct shown *s, const struct cli_mount *m)
 	text_finish(&what);
 }
 
+/* A key goes by its item. Its name is shown only if that is another. */
+static void put_key(struct shown *s, int dir_fd)
+{
+	char room[ITEM_NAME_SIZE];
+	const char *name = item_name(s->key, room);
+	struct text item = {0};
+	const char *key = cli_read_xattr(dir_fd, s->path, "item", &item) == 0
+				  ? item.base
+				  : s->key;
+
+	put_fact(s, "key", key);
+	if (strcmp(key, name) != 0)
+		put_fact(s, "name", name);
+	text_finish(&item);
+}
+
+static void put_stderr(struct shown *s, int dir_fd)
+{
+	struct text tail = {0};
+	char *rest = cli_read_xattr(dir_fd, s->path, "stderr", &tail) == 0
+			     ? tail.base
+			     : NULL;
+
+	if (rest != NULL && json)
+		put_fact(s, "stderr", rest);
+	while (!json && rest != NULL && rest[0] != '\0')
+		put_fact(s, "stderr", strsep(&rest, "\n"));
+	text_finish(&tail);
+}
+
+static void put_event(struct shown *s, const struct event *e)
+{
+	struct text line = {0};
+
+	event_put_began(e, &line);
+	if (e->attempt != 0)
+		text_printf(&line, " attempt %u", e->attempt);
+	else
+		text_printf(&line, " %s", e->outcome);
+	if (e->node[0] != '\0')
+		text_printf(&line, " on %s", e->node);
+	if (e->attempt != 0) {
+		text_puts(&line, ", ");
+		event_put_took(e, &line);
+		text_printf(&line, ": %s", e->outcome);
+	}
+	if (e->why[0] != '\0')
+		text_printf(&line, ": %s", e->why);
+	text_add(&line, "", 1);
+	put_fact(s, "history", line.base);
+	text_finish(&line);
+}
+
+static void put_history(struct shown *s, int dir_fd)
+{
+	struct events events;
+
+	events_read(dir_fd, s->path, &events);
+	if (json && events.n > 0)
+		json_object_set_new(s->object, "history", events_json(&events));
+	for (size_t i = 0; !json && i < events.n; i++)
+		put_event(s, &events.all[i]);
+	events_finish(&events);
+}
+
 static int gather(struct shown *s, const struct cli_mount *m)
 {
 	int dir_fd = m->keys_fd;
@@ -171,10 +198,8 @@ static int gather(struct shown *s, const struct cli_mount *m)
 	json_object_clear(s->object);
 	int rc = cli_read_file(dir_fd, s->path, &note);
 
-	if (rc == 0 && json)
-		put_bytes(s->object, "key", s->key, strlen(s->key));
-	else if (rc == 0)
-		put_fact(s, "key", s->key);
+	if (rc == 0)
+		put_key(s, dir_fd);
 	if (rc == 0)
 		rc = put_facts(s, dir_fd);
 	if (rc == 0)
@@ -182,9 +207,13 @@ static int gather(struct shown *s, const struct cli_mount *m)
 	if (rc == 0)
 		put_wait(s, m);
 	if (rc == 0 && json)
-		put_bytes(s->object, "note", note.base, note.len);
+		nodes_set_bytes(s->object, "note", note.base, note.len);
 	else if (rc == 0)
 		text_printf(&s->out, "note_bytes %zu\n", note.len);
+	if (rc == 0) {
+		put_history(s, dir_fd);
+		put_stderr(s, dir_fd);
+	}
 	text_finish(&note);
 	return rc;
 }
@@ -212,7 +241,9 @@ const struct cli_verb verb_show = {
 	.summary = "show the attributes of a key",
 	.usage = "[OPTION]... K",
 	.about = "Show the attributes of the key K, as lines of NAME VALUE. If "
-		 "it waits, waits_for says for what. "
+		 "it waits, waits_for says for what. Lines with 'history' tell "
+		 "of its submission and its attempts, and those with 'stderr' "
+		 "what the last failed command has printed. "
 		 "The note is not among them: read it in keys/K, or use "
 		 "--json. In JSON, text that is not valid UTF-8 is "
 		 "percent-encoded, and NAME_encoded is true.",

@@ -555,6 +555,8 @@ static void ended(struct work *w, struct job *job, int status)
 	w->ended_ms = now_ms;
 	w->took_ms = now_ms - job->begun_ms;
 	follow(w, job);
+	if (job->is_late)
+		w->status = CLI_LATE;
 	if (job->stage == JOB_RUNS && w->status == 0) {
 		job->finish = true;
 		settle_from(w, job);
@@ -730,7 +732,7 @@ static int give_back(struct work *w, struct job *job)
 	const char *word = verdict_of(w, job);
 
 	add_verdict(&record, job, word);
-	rc = work_tell(w->keys_dir, &record);
+	rc = ctl_tell(w->keys_dir, &record);
 	if (rc == -EINVAL) /* the daemon is older */
 		rc = tell_plainly(w, job, word);
 	text_finish(&record);

@@ -15,8 +15,14 @@
  *
  * If only the ring owner may claim a key, the key is offered to that node
  * alone. The key is marked, so that no worker takes it, whatever happens to
- * it. */
+ * it.
+ *
+ * With --every, each time slot has a key of its own (cron/slot.h). Whoever has
+ * taken it looks for a run of another slot, and if there is one, moves the key
+ * to done/ as skipped. */
 #include "fs/cli/nodes.h"
+#include "fs/cli/cron/runs.h"
+#include "fs/cli/ctl.h"
 #include "fs/cli/verb.h"
 #include "fs/cli/work/work_impl.h"
 
@@ -26,28 +32,59 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/text/item.h"
 #include "gossip/base/util.h"
 
 #define LOOK_MS 1000 /* changes on other nodes may raise no event here */
 
-static bool no_wait;
+static bool no_wait, overlap;
+static const char *every, *deadline;
+static uint64_t timeout_ms;
+static unsigned attempts;
 
 static const struct cli_option options[] = {
 	{"no-wait", .flag = &no_wait,
 	 .help = "end with status 1 if somebody else works on K"},
+	{"every", .value = "TIME", .text = &every,
+	 .help = "run CMD once in each time slot of this length, 1s to 366d: "
+		 "the slot, in UTC, is added to K"},
+	{"overlap", .flag = &overlap,
+	 .help = "with --every: do not skip CMD while it runs for another "
+		 "slot"},
+	{"deadline", .value = "TIME", .text = &deadline,
+	 .help = "do not begin CMD later than TIME from now, or after a date "
+		 "such as 2027-01-05T03:00Z (default: that of --every)"},
+	{"timeout", .value = "TIME", .duration_ms = &timeout_ms, .least = 1,
+	 .most = 7 * DAY_MS,
+	 .help = "stop a CMD that runs for longer than TIME, up to 7d"},
+	{"attempts", .value = "N", .number = &attempts, .least = 1,
+	 .most = 65535,
+	 .help = "park K when it fails for the Nth time or later, on whichever "
+		 "nodes"},
 	{0}};
 
-static const char *key;
-static bool is_any;	 /* any node may claim the key */
+static const char *job;			  /* K, as it was given */
+static char *item;			  /* the same, with the slot */
+static const char *key;			  /* the name for that */
+static struct slot slot;		  /* with --every */
+static uint64_t begin_within_ms;	  /* as --deadline says */
+static uint64_t deadline_ms = UINT64_MAX; /* the same, as boot_ms() counts */
+static bool is_any;			  /* any node may claim the key */
 static bool is_new;	 /* what we see is at least as new as this command */
 static uint64_t offered; /* token of the offer last seen elsewhere */
 
 /* Make the key, offered to this node if that is allowed. */
 static int make(const char *dir)
 {
-	int rc = work_do(dir, "once", 0, key, NULL);
+	struct text record = {0};
 
-	if (rc == -EINVAL) /* the daemon is that of 1.0.0 */
+	ctl_add_key(&record, "once", item);
+	text_puts(&record, "\n");
+	int rc = key != item ? ctl_tell(dir, &record)
+			     : work_do(dir, "once", 0, key, NULL);
+
+	text_finish(&record);
+	if (rc == -EINVAL && key == item) /* the daemon is that of 1.0.0 */
 		rc = work_do(dir, is_any ? "offer" : "submit", 0, key, NULL);
 	return rc == -EEXIST ? 0 : rc; /* another caller was faster */
 }
@@ -60,13 +97,54 @@ static void end(struct loop *l, int status)
 
 static void say_parked(const struct loop *l)
 {
-	char *shown = cli_printable(key);
+	char *shown = cli_printable(item);
 
 	cli_say(l->work.verb,
 		"'%s': it has failed too often and is parked; 'ringfs show' "
 		"says why, 'ringfs retry' offers it again",
 		shown);
 	free(shown);
+}
+
+static bool is_late(void)
+{
+	return boot_ms() >= deadline_ms;
+}
+
+static void give_up(struct loop *l)
+{
+	cli_say(l->work.verb,
+		"'%s': the deadline is over; the command was not run", item);
+	end(l, CLI_LATE);
+}
+
+/* The key is reserved: decide whether its command begins. */
+static bool may_begin(struct loop *l, int lock)
+{
+	const char *dir = l->work.keys_dir;
+	char facts[WORK_FACTS_SIZE];
+	bool is_overlapped = false;
+
+	if (is_late()) {
+		give_up(l);
+		return false;
+	}
+	if (every == NULL || overlap)
+		return true;
+	int rc = work_facts(lock, facts);
+	uint64_t token = cli_number_in(facts, "token");
+
+	if (rc == 0)
+		rc = runs_overlap(dir, job, token, &is_overlapped);
+	if (rc == 0 && is_overlapped)
+		rc = runs_skip(dir, key, token);
+	if (rc == 0 && is_overlapped)
+		end(l, EX_OK);
+	if (rc < 0 && rc != -ENOENT) {
+		take_refused(l, item, rc);
+		take_rest(l);
+	}
+	return rc == 0 && !is_overlapped;
 }
 
 /* If the same offer was there at the last look, too, nobody takes it where it
@@ -80,7 +158,7 @@ static void fetch(struct loop *l, uint64_t token)
 		return;
 	int rc = work_do(l->work.keys_dir, "open-at", token, key, NULL);
 	if (cli_status_of(rc) == EX_NOPERM)
-		end(l, cli_refused(l->work.verb, key, rc, ""));
+		end(l, cli_refused(l->work.verb, item, rc, ""));
 	l->look_again = rc == 0;
 }
 
@@ -101,6 +179,8 @@ static void look_elsewhere(struct loop *l)
 		if (l->work.n_given == 0) /* else it was reported */
 			say_parked(l);
 		end(l, 1);
+	} else if (is_late() && !runs_is_under_way(state.base)) {
+		give_up(l);
 	} else if (is_any && l->work.queue == NULL &&
 		   strcmp(state.base, "offered") == 0) {
 		fetch(l, token);
@@ -119,13 +199,17 @@ static int list(struct loop *l, char ***names, size_t *n)
 	*n = 0;
 	/* Another node may have retried or removed the key a moment ago. Without
 	 * a majority, what this node knows has to do. */
-	if (!is_new && work_is_in(dir, "done", key))
+	if (!is_new && (is_late() || work_is_in(dir, "done", key)))
 		is_new = cli_catch_up(l->work.dir) == 0;
 	if (work_is_in(dir, "done", key)) {
 		end(l, EX_OK);
 		return 0;
 	}
-	if (work_is_in(dir, "recover", key)) {
+	if (is_late() && (!is_new || !work_is_in(dir, "keys", key))) {
+		give_up(l);
+		return 0;
+	}
+	if (!is_late() && work_is_in(dir, "recover", key)) {
 		*names = xcalloc(1, sizeof(**names));
 		(*names)[(*n)++] = xstrdup(key);
 		return 0;
@@ -152,6 +236,12 @@ static int work(void *loop, int asked)
 	const struct work *w = &l->work;
 	int rc = loop_run(l, asked);
 
+	/* Earlier failures are no reason for an alarm any more. */
+	if (w->n_done > 0 && every != NULL)
+		runs_close(w->keys_dir, job,
+			   wall_us() / 1000000 + 1 -
+				   least(begin_within_ms / SECOND_MS,
+					 slot.begin_s));
 	if (w->n_done == 0 && w->n_given > 0 && w->status != 0)
 		return w->status;
 	if (rc != EX_OK || w->n_done > 0)
@@ -170,13 +260,58 @@ static int read_settings(const struct cli *c)
 	const json_t *limits = json_object_get(document, "limits");
 	is_any = c->m.queue != NULL ||
 		 strcmp(nodes_word(limits, "claims"), "any") == 0;
-	if (c->m.queue == NULL && nodes_number(limits, "keep_s") == 0) {
-		cli_say(c->verb, "this cluster remembers nothing that is done: "
-				 "it was started with --keep 0");
-		rc = EX_CONFIG;
-	}
 	json_decref(document);
-	return rc;
+	return cli_check_keep(c->verb, &c->m);
+}
+
+static void parse_deadline(const char *verb)
+{
+	static const struct duration_rule rule = {
+		SECOND_MS, 1, SLOT_EVERY_MAX_S * SECOND_MS, false};
+	char why[GOSSIP_ERRMSG_SIZE];
+	uint64_t now_us = wall_us(), at_us;
+
+	if (duration_parse(deadline, &rule, &begin_within_ms, why) == 0)
+		return;
+	if (instant_parse(deadline, now_us, &at_us, why) < 0)
+		cli_usage(verb,
+			  "--deadline %s: must be a time such as 10m, up to "
+			  "366d, or a date such as 2027-01-05T03:00Z",
+			  deadline);
+	begin_within_ms = (at_us - least(at_us, now_us)) / 1000;
+}
+
+static void parse_every(const char *verb)
+{
+	static const struct duration_rule rule = {
+		SECOND_MS, SECOND_MS, SLOT_EVERY_MAX_S * SECOND_MS, true};
+	char why[GOSSIP_ERRMSG_SIZE];
+
+	if (duration_parse(every, &rule, &begin_within_ms, why) < 0)
+		cli_usage(verb, "--every %s: %s", every, why);
+	if (strlen(job) > ITEM_BYTES_MAX - SLOT_SUFFIX_MAX)
+		cli_usage(verb,
+			  "with --every, a name cannot be longer than %d bytes",
+			  ITEM_BYTES_MAX - SLOT_SUFFIX_MAX);
+	slot = slot_at(wall_us() / 1000000, begin_within_ms / SECOND_MS);
+}
+
+/* The clock is read before the daemon is asked, which may take long. */
+static void check(const struct cli *c)
+{
+	static char room[ITEM_NAME_SIZE];
+
+	job = c->args[0];
+	if (overlap && every == NULL)
+		cli_usage(c->verb, "--overlap can only be used with --every");
+	if (every != NULL)
+		parse_every(c->verb);
+	if (deadline != NULL)
+		parse_deadline(c->verb);
+	if (every != NULL || deadline != NULL)
+		deadline_ms = boot_ms() + begin_within_ms;
+	item = every != NULL ? slot_item(job, slot) : xstrdup(job);
+	key = item_name(item, room);
 }
 
 static int run(struct cli *c)
@@ -188,7 +323,6 @@ static int run(struct cli *c)
 		rc = read_settings(c);
 	if (rc != EX_OK)
 		return rc;
-	key = c->args[0];
 	struct loop l = {.work = {.verb = c->verb,
 				  .dir = c->m.dir,
 				  .queue = c->m.queue,
@@ -197,7 +331,9 @@ static int run(struct cli *c)
 				  .argc = c->n - 1,
 				  .is_bare = true,
 				  .is_once = true,
-				  .keep = true},
+				  .keep = true,
+				  .attempts = attempts,
+				  .timeout_ms = timeout_ms},
 			 .mount = cli_mount_leave(&c->m),
 			 .n_jobs = 1,
 			 /* With claims=owner no other caller can take over, so
@@ -205,7 +341,8 @@ static int run(struct cli *c)
 			 .is_single = is_any,
 			 .look_ms = LOOK_MS,
 			 .list = list,
-			 .what = key,
+			 .may_begin = may_begin,
+			 .what = item,
 			 .is_for_one = true};
 	return loop_supervise(&l, work);
 }
@@ -223,23 +360,30 @@ const struct cli_verb verb_once = {
 		"CMD. If K is already done, the command ends at once. It "
 		"prints nothing unless there is a problem. 'ringfs work' does "
 		"not take K.\n"
+		"With --every, the line is a whole cron job. A run that would "
+		"overlap another is skipped quietly, and 'ringfs history K' "
+		"lists the slots: done, failed, skipped or missed.\n"
 		"CMD uses the stdin, stdout and stderr of this command. Its "
 		"environment contains RINGFS_KEY and the other variables of "
 		"'ringfs work'. A signal that ends this command also ends CMD.",
 	.options = options,
 	.status = "0 K is done, on whichever node; 1 K has failed too often "
 		  "and is parked, or, with --no-wait, somebody else works on "
-		  "it; 77 you may not take K; 126, 127 CMD cannot be run, or "
+		  "it; 77 you may not take K; 124 the deadline is over, or CMD "
+		  "ran out of time; 126, 127 CMD cannot be run, or "
 		  "does not exist: K was not taken; otherwise the status of "
 		  "CMD, which has failed",
-	.examples = {"ringfs once backup-$(date -I) -- backup /srv",
-		     "ringfs once --no-wait migrate-7 -- ./migrate 7",
-		     "cat done/backup-$(date -I)"},
+	.examples =
+		{"ringfs once --every 1d --timeout 2h backup -- backup /srv",
+		 "ringfs once --no-wait migrate-7 -- ./migrate 7",
+		 "ringfs once -Q cron --every 5m --deadline 1m sync -- "
+		 "sync-all"},
 	.ring = CLI_ANY_RING,
 	.queue = CLI_QUEUE_MAKES,
 	.arguments = CLI_KEY_COMMAND,
 	.least = 1,
 	.most = CLI_MANY,
 	.what = "the name of the key",
+	.check = check,
 	.run = run,
 };

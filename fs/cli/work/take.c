@@ -279,7 +279,8 @@ static void begin_taken(struct loop *l)
 			return;
 		DL_DELETE(o->taken, k);
 		o->n_taken--;
-		if (ends || !has_slot)
+		if (ends || !has_slot ||
+		    (l->may_begin != NULL && !l->may_begin(l, k->lock)))
 			close(k->lock); /* the key is offered again */
 		else
 			settle_take(l, k->key,

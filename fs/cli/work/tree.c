@@ -66,22 +66,6 @@ void work_put_off(int fd)
 	lock(fd, LOCK_SH);
 }
 
-static int ask_one(const char *dir, struct text *ask)
-{
-	struct text answer = {0};
-	size_t at = 0;
-	int fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	int rc = fd < 0 ? -errno : ctl_converse(fd, ask, &answer);
-
-	if (fd >= 0)
-		close(fd);
-	if (rc == 0)
-		rc = ctl_next_answer(&answer, &at);
-	text_finish(ask);
-	text_finish(&answer);
-	return rc;
-}
-
 /* Sends a batch of one record, because a name may contain a newline. */
 int work_do(const char *dir, const char *word, uint64_t token, const char *key,
 	    const char *why)
@@ -95,16 +79,7 @@ int work_do(const char *dir, const char *word, uint64_t token, const char *key,
 	if (why != NULL)
 		text_printf(&ask, "/%s", why);
 	text_add(&ask, "", 1);
-	return ask_one(dir, &ask);
-}
-
-int work_tell(const char *dir, const struct text *record)
-{
-	struct text ask = {0};
-
-	text_puts(&ask, "records\n");
-	text_add(&ask, record->base, record->len);
-	return ask_one(dir, &ask);
+	return ctl_ask_one(dir, &ask);
 }
 
 uint64_t work_limit(const char *dir, const char *name)

@@ -69,10 +69,6 @@ void work_put_off(int lock);
 int work_do(const char *dir, const char *word, uint64_t token, const char *key,
 	    const char *why);
 
-/* Apply the verb of ctl in a record (fs/ctl/record.h). -EINVAL: the daemon does
- * not know it. */
-int work_tell(const char *dir, const struct text *record);
-
 /* Return the item of the key in DIR/FOLDER, or NULL if it has none but its name.
  * free() releases it. */
 char *work_item(const char *dir, const char *folder, const char *key);
@@ -425,6 +421,9 @@ struct loop {
 	 * it looks for, in messages. */
 	int (*list)(struct loop *l, char ***names, size_t *n);
 	const char *what;
+	/* Says whether the command begins for a key that lock has reserved; may
+	 * be NULL. */
+	bool (*may_begin)(struct loop *l, int lock);
 	/* The loop is about a single key. It also lists again when something
 	 * arrives in done/, and does not ask other nodes to send their keys. */
 	bool is_for_one;

@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: MIT */
+/* cancel: park keys, and wait until their commands are stopped. */
+#include "fs/cli/batch/tracker.h"
+
+#include <sysexits.h>
+
+#include "fs/cli/ctl.h"
+#include "gossip/base/util.h"
+
+static bool all;
+static uint64_t timeout_ms = 30 * SECOND_MS;
+
+static const struct cli_option options[] = {
+	{"all", .flag = &all,
+	 .help = "cancel all unfinished keys of the queue"},
+	CLI_TIMEOUT_MS(&timeout_ms, "wait so long for the commands to stop "
+				    "(default: 30s)"),
+	{0}};
+
+static void check(const struct cli *c)
+{
+	if (all && c->n_given > 0)
+		cli_usage(c->verb, "--all and a key are both given");
+	if (!all && c->n_given == 0)
+		cli_usage(c->verb, "the name of a key, or --all, is missing");
+}
+
+/* Say why task is not parked, if it should be. Returns the exit status. */
+static int judge(const struct tracker *t, const struct task *task)
+{
+	if (task->stage == TASK_ENDED && (task->is_parked || all))
+		return EX_OK;
+	char *item = tasks_item(&t->tasks, task);
+
+	if (task->stage != TASK_ENDED)
+		cli_say(t->c->verb,
+			"'%s': its holder has not let it go yet; it is parked "
+			"when that happens",
+			item);
+	else if (task->has_failed)
+		cli_say(t->c->verb, "'%s': there is no such key", item);
+	else
+		cli_say(t->c->verb, "'%s': it has succeeded already", item);
+	free(item);
+	return task->stage == TASK_ENDED ? 1 : CLI_LATE;
+}
+
+static int await_parked(struct cli *c)
+{
+	static struct tracker t;
+
+	tracker_init(&t, c);
+	tracker_add(&t, c->args, c->n);
+	tracker_await(&t, boot_ms() + timeout_ms);
+	int status = t.status;
+
+	for (size_t i = 0; i < t.tasks.n && t.status == 0; i++) {
+		int its = judge(&t, tasks_at(&t.tasks, i));
+
+		status = its > status ? its : status;
+	}
+	tracker_finish(&t);
+	return status;
+}
+
+static int run(struct cli *c)
+{
+	int status = all ? ctl_name_all(c, "keys") : EX_OK;
+
+	/* The ring does not tell a missing key from one that is parked. */
+	if (status == EX_OK)
+		status = ctl_run(c, &(struct ctl_batch){.word = "cancel",
+							.may_lack = true});
+	return status == EX_OK ? await_parked(c) : status;
+}
+
+const struct cli_verb verb_cancel = {
+	.name = "cancel",
+	.summary = "stop the work on keys, and park them",
+	.usage = "[OPTION]... K...\n[OPTION]... --all",
+	.about = "Park keys with the reason 'cancelled', whether they wait or "
+		 "run, on whichever node. Their commands get TERM, and KILL 5 "
+		 "seconds later; this command ends when they have ended. Keys "
+		 "that wait for a cancelled key are parked, too. 'ringfs "
+		 "retry' undoes it.",
+	.options = options,
+	.status = "(for several keys, the highest) 0 parked; 1 there is no "
+		  "such key, or it has succeeded; 75 try again (there is no "
+		  "majority); 77 the key belongs to another user; 124 its "
+		  "holder has not let it go in time",
+	.examples = {"ringfs cancel -Q ocr scans/huge.tif",
+		     "ringfs cancel -Q ocr --all",
+		     "ls keys | grep ^thumb- | ringfs cancel -"},
+	.ring = CLI_ANY_RING,
+	.queue = CLI_QUEUE_EXISTS,
+	.arguments = CLI_KEYS_OR_STDIN,
+	.most = CLI_MANY,
+	.may_lack = true,
+	.check_early = check,
+	.run = run,
+};

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: MIT */
+/* The items of `map`, read as they come: lines by the rules of
+ * gossip/base/textfile.h, or exact strings that end with a NUL. */
+#ifndef FS_CLI_BATCH_INPUT_H
+#define FS_CLI_BATCH_INPUT_H
+
+#include "fs/cli/batch/tasks.h"
+
+/* Set the first three, and leave the rest zero. */
+struct input {
+	const char *verb;
+	int fd;
+	char delimiter; /* '\n' or '\0' */
+
+	bool is_over;
+	int status;	   /* not 0 if something was refused, and reported */
+	size_t n_repeated; /* items that had come before */
+	size_t n_lines;
+	/* The beginning of the current line, with room for a byte order mark,
+	 * carriage returns, and a byte too many. */
+	char line[ITEM_BYTES_MAX + 8];
+	size_t len;
+};
+
+/* Read once, and add the items that are complete to all, as TASK_NEW. */
+void input_read(struct input *in, struct tasks *all);
+
+#endif

@@ -1,0 +1,411 @@
+/* SPDX-License-Identifier: MIT */
+/* map: xargs for a cluster.
+ *
+ *   input.c -> submit -> the queue -> workers, here (pool_child.c) or elsewhere
+ *                           |
+ *   results.c <- tracker.c <'
+ *
+ * All that matters is in the queue, so the same line can begin again at any
+ * time, and on any number of machines. */
+#include <fcntl.h>
+#include <signal.h>
+#include <sched.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/cli/batch/input.h"
+#include "fs/cli/batch/pool_child.h"
+#include "fs/cli/batch/results.h"
+#include "fs/cli/batch/template.h"
+#include "fs/cli/ctl.h"
+#include "fs/cli/keys/adder.h"
+#include "gossip/base/util.h"
+
+#define GROUP_MAX  1024 /* tasks that are submitted, or retried, together */
+#define RESTART_MS 500	/* after the workers have ended by themselves */
+
+static struct pool pool = {.is_quiet = true};
+static struct template template;
+static bool keep_order, tag, is_null;
+static const char *halt, *arg_file;
+static unsigned halt_after; /* failures; 0: never */
+static bool halts_now;
+
+static const struct cli_option options[] = {
+	{"jobs", 'j', .value = "N", .number = &pool.n_jobs, .least = 1,
+	 .most = POOL_JOBS_MAX,
+	 .help = "run up to N commands at a time on this machine, 1 to 1024 "
+		 "(default: one for each processor)"},
+	{"max-procs", 'P', .value = "N", .number = &pool.n_jobs, .least = 1,
+	 .most = POOL_JOBS_MAX, .help = "the same as --jobs"},
+	{"keep-order", 'k', .flag = &keep_order,
+	 .help = "print the results in the order of the input"},
+	{"tag", .flag = &tag,
+	 .help = "begin each line of output with its item and a tab"},
+	{"null", '0', .flag = &is_null,
+	 .help = "items end with a NUL byte, as with 'find -print0'"},
+	{"arg-file", 'a', .value = "FILE", .text = &arg_file,
+	 .help = "read the items from FILE"},
+	{"replace", 'I', .value = "TEXT", .text = &template.mark,
+	 .help = "TEXT stands for the item, in the place of {}"},
+	{"timeout", .value = "TIME", .duration_ms = &pool.timeout_ms,
+	 .least = 1, .most = 7 * DAY_MS,
+	 .help = "stop a CMD that runs for longer than TIME, up to 7d"},
+	{"attempts", .value = "N", .number = &pool.attempts, .least = 1,
+	 .most = 65535,
+	 .help = "an item has failed after N attempts (default, and at most: "
+		 "the queue's attempts)"},
+	{"retries", .value = "N", .number = &pool.attempts, .least = 1,
+	 .most = 65535, .help = "the same as --attempts"},
+	{"halt", .value = "N", .text = &halt,
+	 .help = "end when N items have failed, and the running commands have "
+		 "ended; with now,fail=N they are stopped"},
+	{0}};
+
+struct map {
+	struct tracker tracker;
+	struct input input;
+	struct results results;
+	int workers;	     /* see pool_child_start(); -1: none run */
+	uint64_t workers_ms; /* they are not started before this time */
+
+	/* The tasks that are being submitted or retried. */
+	struct task *group[GROUP_MAX];
+	size_t n_group, n_answered;
+};
+
+/* ---- The command line ---- */
+
+static void parse_halt(const char *verb)
+{
+	struct span rest = {halt, strlen(halt)};
+
+	if (strcmp(halt, "never") == 0)
+		return;
+	halts_now = span_take(&rest, "now,fail=");
+	if (!halts_now)
+		span_take(&rest, "soon,fail=");
+	if (rest.len == 0 || rest.len > 8 ||
+	    strspn(rest.at, "0123456789") != rest.len)
+		cli_usage(verb,
+			  "--halt %s: must be N, soon,fail=N, now,fail=N or "
+			  "never",
+			  halt);
+	halt_after = (unsigned)strtoul(rest.at, NULL, 10);
+}
+
+static char **make_argv(const struct pool *p, const char *item)
+{
+	(void)p;
+	return template_fill(&template, item);
+}
+
+static unsigned count_processors(void)
+{
+	cpu_set_t set;
+
+	if (sched_getaffinity(0, sizeof(set), &set) < 0)
+		return 1;
+	return (unsigned)least((uint64_t)CPU_COUNT(&set), POOL_JOBS_MAX);
+}
+
+static void check(const struct cli *c)
+{
+	if (halt != NULL)
+		parse_halt(c->verb);
+	if (template.mark != NULL && template.mark[0] == '\0')
+		cli_usage(c->verb, "--replace: the text is empty");
+	if (pool.n_jobs == 0)
+		pool.n_jobs = count_processors();
+	template.words = pool.command = c->args;
+	template.n_words = pool.n_words = c->n;
+	pool.make_argv = make_argv;
+}
+
+static char *name_queue(const struct cli *c)
+{
+	if (c->n == 0)
+		cli_usage(c->verb, "the command, or -Q, is missing");
+	return template_queue(&template);
+}
+
+/* ---- Submitting ---- */
+
+static void take_group(struct map *m, enum task_stage stage)
+{
+	struct task *task = NULL;
+
+	m->n_group = m->n_answered = 0;
+	while (m->n_group < GROUP_MAX &&
+	       (task = tasks_take(&m->tracker.tasks, stage)) != NULL)
+		m->group[m->n_group++] = task;
+}
+
+/* The results come in the order of the group. */
+static void on_submitted(void *data, const char *name, int rc)
+{
+	struct map *m = data;
+	struct task *task = m->group[m->n_answered++];
+	bool is_there = rc == 0 || rc == -EEXIST;
+
+	(void)name;
+	task->was_seen |= is_there;
+	task->is_old = rc == -EEXIST;
+	tasks_move(&m->tracker.tasks, task, is_there ? TASK_UNKNOWN : TASK_NEW);
+	if (!is_there && tracker_may_act(&m->tracker))
+		tracker_fail(&m->tracker, rc);
+}
+
+static void submit(struct map *m)
+{
+	struct adder adder = {
+		.m = &m->tracker.c->m, .on_result = on_submitted, .data = m};
+
+	take_group(m, TASK_NEW);
+	for (size_t i = 0; i < m->n_group; i++) {
+		char *item = tasks_item(&m->tracker.tasks, m->group[i]);
+
+		adder_add(&adder, &(struct new_key){.item = item});
+		free(item);
+	}
+	int rc = m->n_group > 0 ? adder_send(&adder) : 0;
+
+	while (m->n_answered < m->n_group)
+		on_submitted(m, NULL, rc < 0 ? rc : -EIO);
+}
+
+/* Run tasks again whose output is lost. ENOENT: another `map` was faster. If
+ * the retry is refused, this node may be the one that is cut off, and the output
+ * still there. So in any case the task is looked at anew. */
+static void retry(struct map *m)
+{
+	struct tracker *t = &m->tracker;
+	char *names[GROUP_MAX];
+	int rcs[GROUP_MAX];
+
+	take_group(m, TASK_LOST);
+	if (m->n_group == 0)
+		return;
+	for (size_t i = 0; i < m->n_group; i++)
+		names[i] = tasks_name(&t->tasks, m->group[i]);
+	ctl_ask(t->c, &(struct ctl_batch){.word = "retry"}, names, m->n_group,
+		rcs);
+	for (size_t i = 0; i < m->n_group; i++) {
+		bool is_refused = rcs[i] < 0 && rcs[i] != -ENOENT;
+
+		m->group[i]->n_losses -= is_refused;
+		tasks_move(&t->tasks, m->group[i], TASK_UNKNOWN);
+		if (is_refused && tracker_may_act(t))
+			tracker_fail(t, rcs[i]);
+		free(names[i]);
+	}
+}
+
+/* ---- The workers ---- */
+
+static bool needs_workers(const struct map *m)
+{
+	return pool.n_words > 0 && m->workers < 0 &&
+	       m->tracker.tasks.n_in[TASK_PENDING] > 0;
+}
+
+static void start_workers(struct map *m)
+{
+	m->workers = pool_child_start(m->tracker.c, &pool);
+	if (m->workers >= 0)
+		return;
+	tracker_hide(&m->tracker);
+	cli_say(m->tracker.c->verb, "cannot start: %s", strerror(-m->workers));
+	m->tracker.status = EX_OSERR;
+}
+
+/* Workers that were killed, or have lost their daemon, are replaced. */
+static void reap_workers(struct map *m)
+{
+	int status = pool_child_end(0);
+
+	m->workers = -1;
+	m->workers_ms = boot_ms() + RESTART_MS;
+	if (status != EX_OK && status != EX_UNAVAILABLE &&
+	    status != EX_TEMPFAIL && status < 128)
+		m->tracker.status = status;
+}
+
+/* ---- The loop ---- */
+
+static bool is_halted(const struct map *m)
+{
+	return halt_after > 0 && m->tracker.tasks.n_failed >= halt_after;
+}
+
+static bool is_over(const struct map *m)
+{
+	const struct tasks *all = &m->tracker.tasks;
+
+	return m->tracker.status != 0 || is_halted(m) ||
+	       (m->input.is_over && all->n_in[TASK_COLLECTED] == all->n);
+}
+
+static uint64_t next_due(const struct map *m)
+{
+	const size_t *n_in = m->tracker.tasks.n_in;
+
+	if (!tracker_may_act(&m->tracker))
+		return UINT64_MAX;
+	if (n_in[TASK_NEW] + n_in[TASK_LOST] + n_in[TASK_ENDED] > 0)
+		return 0;
+	return needs_workers(m) ? m->workers_ms : UINT64_MAX;
+}
+
+static void hear(struct map *m)
+{
+	const size_t *n_in = m->tracker.tasks.n_in;
+	bool may_read = !m->input.is_over &&
+			n_in[TASK_NEW] + n_in[TASK_UNKNOWN] < GROUP_MAX;
+	struct pollfd p[] = {
+		{.fd = may_read ? m->input.fd : -1, .events = POLLIN},
+		{.fd = m->workers},
+		{.fd = STDOUT_FILENO}};
+
+	tracker_wait(&m->tracker, p, 3, next_due(m));
+	if (p[2].revents != 0) /* nobody reads the results any more */
+		raise(SIGPIPE);
+	if (p[1].revents != 0)
+		reap_workers(m);
+	if (p[0].revents != 0) {
+		tracker_hide(&m->tracker);
+		input_read(&m->input, &m->tracker.tasks);
+	}
+}
+
+static void act(struct map *m)
+{
+	struct tracker *t = &m->tracker;
+
+	if (tracker_may_act(t) && needs_workers(m) &&
+	    boot_ms() >= m->workers_ms)
+		start_workers(m);
+	if (tracker_may_act(t))
+		results_collect(&m->results);
+	if (tracker_may_act(t) && !is_halted(m))
+		retry(m);
+	if (tracker_may_act(t) && !is_halted(m))
+		submit(m);
+}
+
+/* Print what the commands that were running have made, too. */
+static void wind_down(struct map *m)
+{
+	struct tracker *t = &m->tracker;
+	const size_t *n_in = t->tasks.n_in;
+
+	tracker_ask_again(t);
+	while (tracker_may_act(t) &&
+	       n_in[TASK_UNKNOWN] + n_in[TASK_ASKED] + n_in[TASK_ENDED] > 0) {
+		tracker_wait(t, NULL, 0, n_in[TASK_ENDED] > 0 ? 0 : UINT64_MAX);
+		results_collect(&m->results);
+	}
+	results_flush(&m->results);
+}
+
+static int sum_up(struct map *m)
+{
+	struct tracker *t = &m->tracker;
+	const char *verb = t->c->verb;
+
+	tracker_hide(t);
+	if (m->input.n_repeated > 0)
+		cli_say(verb, "repeated items count once: %zu left out",
+			m->input.n_repeated);
+	if (m->results.n_old > 0 && t->has_terminal)
+		cli_say(verb,
+			"%zu of the results were there already; to forget "
+			"them: ringfs queue '%s' --remove",
+			m->results.n_old, t->c->m.queue);
+	int status = tracker_sum_up(t);
+
+	if (is_halted(m) && (tracker_left(t) > 0 || !m->input.is_over))
+		cli_say(verb,
+			"halted; what is left stays in the queue '%s' until it "
+			"is worked on or cancelled",
+			t->c->m.queue);
+	return m->input.status != 0 ? m->input.status : status;
+}
+
+static int work_through(struct map *m)
+{
+	pool_child_catch_signals();
+	while (!is_over(m)) {
+		hear(m);
+		act(m);
+	}
+	bool is_urgent = m->tracker.status != 0 || (is_halted(m) && halts_now);
+
+	pool_child_end(is_urgent ? SIGQUIT : SIGTERM);
+	if (is_halted(m))
+		wind_down(m);
+	return m->tracker.status != 0 ? m->tracker.status : sum_up(m);
+}
+
+static int run(struct cli *c)
+{
+	static struct map m = {.workers = -1};
+	int status = pool.n_words > 0 ? pool_check(c, &pool) : EX_OK;
+
+	if (status == EX_OK)
+		status = cli_check_keep(c->verb, &c->m);
+	if (status != EX_OK)
+		return status;
+	m.input.verb = c->verb;
+	m.input.delimiter = is_null ? '\0' : '\n';
+	m.input.fd = arg_file != NULL ? open(arg_file, O_RDONLY | O_CLOEXEC)
+				      : STDIN_FILENO;
+	if (m.input.fd < 0) {
+		cli_say(c->verb, "--arg-file %s: %s", arg_file,
+			strerror(errno));
+		return EX_OSERR;
+	}
+	tracker_init(&m.tracker, c);
+	results_init(&m.results, &m.tracker);
+	m.results.keeps_order = keep_order;
+	m.results.has_tags = tag;
+	status = work_through(&m);
+	results_finish(&m.results);
+	tracker_finish(&m.tracker);
+	return status;
+}
+
+const struct cli_verb verb_map = {
+	.name = "map",
+	.summary = "run a command for each line of stdin, on the cluster",
+	.usage = "[OPTION]... [--] CMD [ARG]...\n[OPTION]... -Q QUEUE",
+	.about = "Submit each line of stdin as an item, run CMD for the items, "
+		 "wait for all of them, and print the output of each, whole "
+		 "and once. The same line on other machines helps, and so does "
+		 "'ringfs work -Q'. Without CMD, only others work. Without -Q, "
+		 "the queue is named after CMD and its arguments.\n"
+		 "In an ARG, {} stands for the item, {.} for it without its "
+		 "extension, {/} for its last part, {//} for its directory, "
+		 "and {/.} for its last part without extension. If there is "
+		 "none of them, the item is the last argument. No shell is "
+		 "involved.\n"
+		 "After ^C, or the loss of any machine, the same line goes on "
+		 "where it was, and prints the whole result. An item that is "
+		 "done does not run again while the queue remembers it, unless "
+		 "its output was lost.",
+	.options = options,
+	.status = "0 all items have succeeded; 1 some have not: stderr has a "
+		  "line for each; 64 an item was refused; 78 the queue keeps "
+		  "nothing; 126, 127 CMD cannot be run, or does not exist",
+	.examples =
+		{"find scans -name '*.tif' | ringfs map -k -- ocr >all.txt",
+		 "ls *.wav | ringfs map -j4 -- flac {} -o out/{.}.flac",
+		 "ringfs map -Q urls --tag --timeout 30s -- curl -sI <urls"},
+	.ring = CLI_ANY_RING,
+	.queue = CLI_QUEUE_MAKES,
+	.name_queue = name_queue,
+	.arguments = CLI_COMMAND,
+	.most = CLI_MANY,
+	.check = check,
+	.run = run,
+};

@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/batch/pool_child.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/cli/proc.h"
+
+static const int ending[] = {SIGTERM, SIGINT, SIGHUP, SIGPIPE};
+
+#define N_ENDING (sizeof(ending) / sizeof(ending[0]))
+
+static volatile sig_atomic_t child; /* its process id; 0: there is none */
+static int lifeline = -1;	    /* a pipe that the child keeps open */
+
+static void on_ending(int signo)
+{
+	if (child != 0 && kill(child, SIGQUIT) == 0)
+		waitpid(child, NULL, 0);
+	signal(signo, SIG_DFL);
+	raise(signo);
+}
+
+static void block_signals(sigset_t *was)
+{
+	sigset_t set;
+
+	sigemptyset(&set);
+	sigaddset(&set, SIGQUIT);
+	for (size_t i = 0; i < N_ENDING; i++)
+		sigaddset(&set, ending[i]);
+	pthread_sigmask(SIG_BLOCK, &set, was);
+}
+
+void pool_child_catch_signals(void)
+{
+	struct sigaction action = {.sa_handler = on_ending}, was;
+
+	sigfillset(&action.sa_mask);
+	for (size_t i = 0; i < N_ENDING; i++)
+		if (sigaction(ending[i], NULL, &was) == 0 &&
+		    (was.sa_handler != SIG_IGN || ending[i] == SIGPIPE))
+			sigaction(ending[i], &action, NULL);
+}
+
+/* Close what exec(2) would, except for what the pool needs. The parent's watch
+ * must end when the parent closes it. */
+static void close_inherited(const struct cli_mount *m, int kept)
+{
+	char **names = NULL;
+	size_t n = 0;
+
+	cli_list("/proc/self", "fd", &names, &n);
+	for (size_t i = 0; i < n; i++) {
+		int fd = (int)strtol(names[i], NULL, 10);
+
+		if (fd != kept && fd != m->fd && fd != m->keys_fd &&
+		    fcntl(fd, F_GETFD) == FD_CLOEXEC)
+			close(fd);
+	}
+	cli_list_free(names, n);
+}
+
+/* The signals stay blocked, as the supervisor wants them. */
+static _Noreturn void be_child(struct cli *c, const struct pool *p,
+			       pid_t parent)
+{
+	int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+
+	child = 0;
+	prctl(PR_SET_PDEATHSIG, SIGQUIT);
+	if (getppid() != parent || null < 0)
+		_exit(EX_OSERR);
+	dup2(null, STDIN_FILENO);
+	dup2(null, STDOUT_FILENO);
+	_exit(pool_run(c, p));
+}
+
+int pool_child_start(struct cli *c, const struct pool *p)
+{
+	pid_t parent = getpid();
+	int ends[2];
+	sigset_t was;
+
+	if (pipe2(ends, O_CLOEXEC) < 0)
+		return -errno;
+	signal(SIGCHLD, SIG_DFL); /* if it is ignored, the status is lost */
+	block_signals(&was);
+	pid_t pid = fork();
+
+	if (pid == 0) {
+		close_inherited(&c->m, ends[1]);
+		be_child(c, p, parent);
+	}
+	int rc = pid < 0 ? -errno : ends[0];
+
+	close(ends[1]);
+	if (pid < 0) {
+		close(ends[0]);
+	} else {
+		child = pid;
+		lifeline = ends[0];
+	}
+	pthread_sigmask(SIG_SETMASK, &was, NULL);
+	return rc;
+}
+
+int pool_child_end(int signo)
+{
+	siginfo_t info;
+	int status = 0;
+	pid_t pid = child;
+
+	if (pid == 0)
+		return EX_OK;
+	kill(pid, signo);
+	/* Until it is reaped, a signal's handler may still name it. */
+	while (waitid(P_PID, (id_t)pid, &info, WEXITED | WNOWAIT) < 0 &&
+	       errno == EINTR)
+		continue;
+	child = 0;
+	waitpid(pid, &status, 0);
+	close(lifeline);
+	return proc_exit_status(status);
+}

@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/batch/spool.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/text/quote.h"
+#include "gossip/base/util.h"
+
+#define TAIL_BYTES (1 << 20)
+
+static const char *temporary_dir(void)
+{
+	const char *dir = getenv("TMPDIR");
+
+	return dir != NULL && dir[0] != '\0' ? dir : "/tmp";
+}
+
+static _Noreturn void fail(const struct spool *s, int err)
+{
+	quote_say(s->verb,
+		  "a temporary file in '%s': %s; TMPDIR names another place",
+		  temporary_dir(), strerror(err));
+	exit(EX_OSERR);
+}
+
+static void make_file(struct spool *s)
+{
+	char *path = xasprintf("%s/ringfs.XXXXXX", temporary_dir());
+
+	s->fd = mkostemp(path, O_CLOEXEC);
+	if (s->fd < 0)
+		fail(s, errno);
+	unlink(path);
+	free(path);
+}
+
+static void write_tail(struct spool *s)
+{
+	if (s->fd < 0)
+		make_file(s);
+	int rc = write_all(s->fd, s->tail.base, s->tail.len);
+
+	if (rc < 0)
+		fail(s, -rc);
+	s->n_written += s->tail.len;
+	s->tail.len = 0;
+}
+
+void spool_init(struct spool *s, const char *verb)
+{
+	*s = (struct spool){.verb = verb, .fd = -1};
+}
+
+void spool_finish(struct spool *s)
+{
+	if (s->fd >= 0)
+		close(s->fd);
+	text_finish(&s->tail);
+	spool_init(s, s->verb);
+}
+
+uint64_t spool_add(struct spool *s, const void *bytes, size_t n)
+{
+	uint64_t at = spool_size(s);
+
+	if (s->tail.len >= TAIL_BYTES)
+		write_tail(s);
+	text_add(&s->tail, bytes, n);
+	return at;
+}
+
+void spool_read(const struct spool *s, uint64_t at, void *out, size_t n)
+{
+	char *to = out;
+
+	assert(at + n <= spool_size(s));
+	while (n > 0 && at < s->n_written) {
+		ssize_t got = pread(s->fd, to, least(n, s->n_written - at),
+				    (off_t)at);
+
+		if (got <= 0)
+			fail(s, got < 0 ? errno : EIO);
+		to += got;
+		at += (size_t)got;
+		n -= (size_t)got;
+	}
+	if (n > 0)
+		memcpy(to, s->tail.base + (at - s->n_written), n);
+}
+
+void spool_discard(const struct spool *s, uint64_t at, uint64_t n)
+{
+	/* Where holes are not supported, the file only stays larger. */
+	if (n >= BUFSIZ && at < s->n_written)
+		(void)fallocate(s->fd,
+				FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+				(off_t)at, (off_t)least(n, s->n_written - at));
+}

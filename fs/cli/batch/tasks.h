@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: MIT */
+/* The items that a verb waits for, in the order in which they came, and how far
+ * each one is. A task takes 64 bytes of memory, however long its item is:
+ * texts are kept in a spool. */
+#ifndef FS_CLI_BATCH_TASKS_H
+#define FS_CLI_BATCH_TASKS_H
+
+#include <stdbool.h>
+
+#include "fs/cli/batch/spool.h"
+#include "gossip/base/index.h"
+#include "fs/text/item.h"
+
+#define TASKS_MAX   10000000
+#define TASKS_CHUNK 8192
+
+/*  NEW -> UNKNOWN -> ASKED -> PENDING <-> ENDED -> COLLECTED
+ *   ^        ^                             |
+ *   |        `---------- LOST <------------|  its output is gone
+ *   `--------------------------------------'  its key is gone
+ *
+ * Only `map` uses NEW, LOST and COLLECTED. */
+enum task_stage {
+	TASK_NEW,	/* it must be submitted */
+	TASK_UNKNOWN,	/* the daemon must be asked about it */
+	TASK_ASKED,	/* the answer is on its way */
+	TASK_PENDING,	/* the daemon will report its end */
+	TASK_ENDED,	/* it can make no more progress */
+	TASK_LOST,	/* it must run again */
+	TASK_COLLECTED, /* its output is here, or was printed */
+	TASK_N_STAGES
+};
+
+struct task {
+	uint64_t item_at;   /* in the spool of texts */
+	uint64_t why_at;    /* likewise, if it has failed */
+	uint64_t output_at; /* for results.c */
+	uint32_t number;    /* the first is 0 */
+	uint8_t stage;	    /* enum task_stage */
+	uint8_t queued;	    /* the stages in whose queue it is, as bits */
+	uint8_t n_losses;   /* how often its key or output was gone */
+	bool has_failed : 1;
+	bool is_parked : 1;
+	bool has_run : 1;  /* its last attempt ran to an end */
+	bool was_seen : 1; /* its key has existed */
+	bool is_old : 1;   /* it had ended before we first asked */
+};
+
+/* The tasks that have come into a stage. Some may have left it again. */
+struct task_queue {
+	uint32_t *numbers;
+	size_t head, n, cap;
+};
+
+struct tasks {
+	struct task *chunks[TASKS_MAX / TASKS_CHUNK + 1];
+	size_t n, n_failed;
+	size_t n_in[TASK_N_STAGES];
+	struct task_queue queues[TASK_N_STAGES];
+	struct index by_name;
+	struct spool texts;
+};
+
+void tasks_init(struct tasks *all, const char *verb);
+void tasks_finish(struct tasks *all);
+
+/* Add a task for item, which is valid. 0; -EEXIST: its key has one already;
+ * -EFBIG: there are TASKS_MAX. */
+int tasks_add(struct tasks *all, const char *item, enum task_stage stage);
+
+static inline struct task *tasks_at(const struct tasks *all, size_t number)
+{
+	return &all->chunks[number / TASKS_CHUNK][number % TASKS_CHUNK];
+}
+
+/* Find the task of the key with this name; NULL if there is none. */
+struct task *tasks_find(const struct tasks *all, const char *name);
+
+/* Move t to a stage. Only an ended or collected task can have failed. */
+void tasks_move(struct tasks *all, struct task *t, enum task_stage stage);
+
+/* Take the task that has been in stage for longest from that stage's queue;
+ * NULL if there is none. The caller then moves it, if only to the same stage.
+ * ASKED, PENDING and COLLECTED have no queue. */
+struct task *tasks_take(struct tasks *all, enum task_stage stage);
+
+/* Record the message that says why t, which has ended, has failed; NULL: it has
+ * not. */
+void tasks_set_failure(struct tasks *all, struct task *t, const char *why);
+
+/* These return copies, which free() releases. */
+char *tasks_item(const struct tasks *all, const struct task *t);
+char *tasks_name(const struct tasks *all, const struct task *t);
+char *tasks_why(const struct tasks *all, const struct task *t);
+
+#endif

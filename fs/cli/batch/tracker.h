@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: MIT */
+/* Follows tasks to their end, through a watch in ctl (ringfs-tree.5), and shows
+ * the progress on a terminal.
+ *
+ * The daemon reports keys that end. Whenever reports may have been missed, as
+ * after its restart, it is asked about each task that has not ended. So a verb
+ * needs no state in the daemon, and outlasts it. */
+#ifndef FS_CLI_BATCH_TRACKER_H
+#define FS_CLI_BATCH_TRACKER_H
+
+#include <poll.h>
+
+#include "fs/cli/batch/tasks.h"
+#include "fs/cli/progress.h"
+#include "fs/cli/channel.h"
+#include "fs/cli/verb.h"
+
+#define TRACKER_MORE_MAX 4 /* descriptors that a verb adds to a wait */
+
+/* Of the whole queue, as the daemon has reported them last. */
+struct tracker_counts {
+	bool are_known;
+	bool lacks_workers, is_paused;
+	uint64_t n_left, n_failed, n_done;
+};
+
+struct tracker {
+	struct cli *c;
+	struct tasks tasks;
+	struct tracker_counts counts;
+	bool is_for_all; /* the progress is that of the whole queue */
+	int status;	 /* not 0: the verb must end with it; that was said */
+	unsigned n_connections; /* one for each daemon, so far */
+	bool has_terminal;	/* stderr is one */
+	bool is_mid_line; /* other output has left a line of it unfinished */
+
+	/* Private to tracker.c. */
+	struct channel channel;
+	bool is_connected;
+	uint64_t again_ms; /* after an error, nothing is tried before then */
+	uint64_t gone_ms;  /* since when there is no daemon; 0: there is one */
+	int said_rc;	   /* the error that was reported last */
+	struct progress progress;
+	uint64_t n_ends;  /* that were reported as they happened */
+	uint64_t draw_ms; /* when the progress is drawn next */
+	bool is_drawn;
+};
+
+void tracker_init(struct tracker *t, struct cli *c);
+void tracker_finish(struct tracker *t);
+
+/* Add a task for each of n items, as TASK_UNKNOWN. */
+void tracker_add(struct tracker *t, char *const *items, size_t n);
+
+/* The same for each key in keys/. 0 or a negative errno. */
+int tracker_add_unfinished(struct tracker *t);
+
+/* Ask about tasks, and wait until the daemon reports something, one of n more
+ * descriptors is ready, or due_ms has come. Tasks are moved to TASK_PENDING and
+ * TASK_ENDED. */
+void tracker_wait(struct tracker *t, struct pollfd *more, size_t n,
+		  uint64_t due_ms);
+
+/* Wait until all tasks have ended, and return whether they have. It gives up at
+ * end_ms, or when t->status is set. */
+bool tracker_await(struct tracker *t, uint64_t end_ms);
+
+/* Ask about all pending tasks, so that what has happened until now is known
+ * when the answers have come. */
+void tracker_ask_again(struct tracker *t);
+
+/* Return whether the daemon is there, and no recent error says to pause. */
+bool tracker_may_act(const struct tracker *t);
+
+/* Handle rc < 0, with which the mount has answered: pause if the error may
+ * pass, else set t->status. -EINTR is a pause without a message. */
+void tracker_fail(struct tracker *t, int rc);
+
+/* Return the number of tasks that have not ended. */
+size_t tracker_left(const struct tracker *t);
+
+/* Erase the progress, before something else is printed. */
+void tracker_hide(struct tracker *t);
+
+/* Print a line for each task that has failed; on a terminal also how to look at
+ * them, and how to retry them. Returns the exit status, 0 or 1. */
+int tracker_sum_up(struct tracker *t);
+
+#endif

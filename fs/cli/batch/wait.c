@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: MIT */
+/* wait: wait until keys, or a whole queue, can make no more progress. */
+#include "fs/cli/batch/tracker.h"
+
+#include <sysexits.h>
+
+#include "gossip/base/util.h"
+
+static uint64_t timeout_ms;
+
+static const struct cli_option options[] = {
+	{"timeout", .value = "TIME", .duration_ms = &timeout_ms, .least = 1,
+	 .most = 30 * DAY_MS,
+	 .help = "give up after TIME, up to 30d; the work goes on"},
+	{0}};
+
+/* Returns whether the queue has come to rest before end_ms. */
+static bool wait_for_queue(struct tracker *t, uint64_t end_ms)
+{
+	t->is_for_all = true;
+	while (t->status == 0 && boot_ms() < end_ms) {
+		tracker_wait(t, NULL, 0, end_ms);
+		if (!tracker_may_act(t) || !t->counts.are_known ||
+		    t->counts.n_left > 0)
+			continue;
+		/* Only the keys that have failed are still unfinished. */
+		int rc = t->counts.n_failed > 0 ? tracker_add_unfinished(t) : 0;
+
+		if (rc == 0)
+			return true;
+		tracker_fail(t, rc);
+	}
+	return false;
+}
+
+static int run(struct cli *c)
+{
+	uint64_t end_ms = timeout_ms > 0 ? boot_ms() + timeout_ms : UINT64_MAX;
+	static struct tracker t;
+
+	tracker_init(&t, c);
+	tracker_add(&t, c->args, c->n);
+	bool is_late = (c->n_given == 0 && !wait_for_queue(&t, end_ms)) ||
+		       !tracker_await(&t, end_ms);
+	int status = t.status != 0 ? t.status : tracker_sum_up(&t);
+
+	if (t.status == 0 && is_late) {
+		cli_say(c->verb, "the time is over, and the work is not");
+		status = CLI_LATE;
+	}
+	tracker_finish(&t);
+	return status;
+}
+
+const struct cli_verb verb_wait = {
+	.name = "wait",
+	.summary = "wait until keys, or a whole queue, are done",
+	.usage = "[OPTION]... [K]...",
+	.about = "Wait until each K, or without K every key of the queue, has "
+		 "succeeded or can make no more progress: it is parked, or "
+		 "waits for a key that is. Each key that has not succeeded "
+		 "gets a line on stderr, with the cause.\n"
+		 "A terminal shows the progress. The command outlasts a "
+		 "restart or an upgrade of the daemon.",
+	.options = options,
+	.status = "0 all have succeeded; 1 some have not, or do not exist; "
+		  "124 the time is over",
+	.examples = {"ringfs wait -Q ocr && echo all done",
+		     "ringfs wait -Q final --timeout 2h publish",
+		     "find scans -name '*.tif' | ringfs wait -Q ocr -"},
+	.ring = CLI_ANY_RING,
+	.queue = CLI_QUEUE_EXISTS,
+	.arguments = CLI_KEYS_OR_STDIN,
+	.most = CLI_MANY,
+	.may_lack = true,
+	.run = run,
+};

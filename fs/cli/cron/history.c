@@ -1,0 +1,245 @@
+/* SPDX-License-Identifier: MIT */
+/* history: list the slots of a job of `once --every`, and what became of each. A
+ * slot that has no key was missed, unless `keep` may have forgotten it. */
+#include "fs/cli/verb.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sysexits.h>
+
+#include "fs/cli/cron/runs.h"
+#include "fs/cli/events.h"
+#include "fs/cli/nodes.h"
+#include "fs/cli/table.h"
+#include "gossip/base/util.h"
+
+#define GAP_MAX 100 /* more missed slots in a row share one line */
+
+static bool json;
+
+static const struct cli_option options[] = {
+	{"json", .flag = &json, .help = "print one JSON document"},
+	{0}};
+
+struct report {
+	const struct cli *c;
+	uint64_t now_s;
+	uint64_t kept_s; /* all slots that began after this are remembered */
+	struct cli_table table;
+	json_t *slots;
+};
+
+/* What became of a slot, or of n_slots that were all missed. */
+struct row {
+	struct slot slot;
+	uint64_t n_slots;
+	const char *result;
+	unsigned n_attempts;
+	const struct event *last;    /* the last attempt, or NULL */
+	const struct events *events; /* or NULL */
+};
+
+static void add_json(struct report *r, const struct row *row, const char *slot)
+{
+	json_t *object =
+		json_pack("{ss sI sI sI ss si}", "slot", slot, "begin",
+			  (json_int_t)row->slot.begin_s, "every_s",
+			  (json_int_t)row->slot.every_s, "slots",
+			  (json_int_t)row->n_slots, "result", row->result,
+			  "attempts", (int)row->n_attempts);
+
+	json_object_set_new(object, "history",
+			    row->events != NULL ? events_json(row->events)
+						: json_array());
+	json_array_append_new(r->slots, object);
+}
+
+static void add_time(struct report *r, const struct event *e,
+		     void (*put)(const struct event *e, struct text *out))
+{
+	struct text cell = {0};
+
+	put(e, &cell);
+	cli_table_printf(&r->table, "%.*s", (int)cell.len, cell.base);
+	text_finish(&cell);
+}
+
+static void add_row(struct report *r, const struct row *row)
+{
+	static const struct event none = {.node = "", .why = ""};
+	const struct event *e = row->last != NULL ? row->last : &none;
+	char slot[SLOT_TEXT_SIZE];
+
+	slot_format(row->slot, slot);
+	if (json) {
+		add_json(r, row, slot);
+		return;
+	}
+	cli_table_add(&r->table, slot);
+	cli_table_add(&r->table, row->result);
+	cli_table_add(&r->table, e->node[0] != '\0' ? e->node : "-");
+	add_time(r, e, event_put_began);
+	add_time(r, e, event_put_took);
+	cli_table_printf(&r->table, "%u", row->n_attempts);
+	if (row->n_slots > 1)
+		cli_table_printf(&r->table, "and the %llu after it",
+				 (unsigned long long)row->n_slots - 1);
+	else
+		cli_table_add(&r->table, e->why[0] != '\0' ? e->why : "-");
+}
+
+/* Add the slots that follow last, and end before until_s. */
+static void add_missed(struct report *r, struct slot last, uint64_t until_s)
+{
+	uint64_t from_s = last.begin_s > r->kept_s ? last.begin_s : r->kept_s;
+	struct row row = {.slot = slot_at(from_s + last.every_s, last.every_s),
+			  .result = "missed"};
+
+	until_s = least(until_s, r->now_s);
+	if (until_s <= row.slot.begin_s)
+		return;
+	uint64_t n = (until_s - row.slot.begin_s) / last.every_s;
+
+	row.n_slots = n > GAP_MAX ? n : 1;
+	for (; n > 0; n -= row.n_slots) {
+		add_row(r, &row);
+		row.slot.begin_s += last.every_s;
+	}
+}
+
+/* A run that `once` has closed for a later one was cancelled before it was
+ * skipped. */
+static void judge(const struct report *r, struct row *row)
+{
+	bool was_cancelled = false, was_skipped = false;
+
+	for (size_t i = 0; i < row->events->n; i++) {
+		const struct event *e = &row->events->all[i];
+
+		was_cancelled |= event_is(e, "cancelled");
+		was_skipped |= event_is(e, "skipped");
+		if (e->attempt == 0 || event_is(e, "skipped"))
+			continue;
+		row->last = e;
+		row->n_attempts = e->attempt;
+	}
+	if (row->last != NULL && event_is(row->last, "running"))
+		row->result = "running";
+	else if (row->last != NULL)
+		row->result =
+			event_is(row->last, "succeeded") ? "done" : "failed";
+	else if (was_skipped && !was_cancelled)
+		row->result = "skipped";
+	else if (was_cancelled || slot_end_s(row->slot) <= r->now_s)
+		row->result = "missed";
+	else
+		row->result = "waiting";
+}
+
+static int add_run(struct report *r, const struct run *run)
+{
+	struct events events;
+	int rc = -ENOENT;
+
+	/* The key may move to done/ between the two steps. */
+	for (int i = 0; i < 2 && rc == -ENOENT; i++) {
+		char *path = cli_key_path(r->c->m.keys_fd, run->name);
+
+		rc = events_read(r->c->m.keys_fd, path, &events);
+		free(path);
+		if (rc < 0)
+			events_finish(&events);
+	}
+	if (rc < 0)
+		return rc == -ENOENT ? 0 : rc;
+	struct row row = {.slot = run->slot, .n_slots = 1, .events = &events};
+
+	judge(r, &row);
+	add_row(r, &row);
+	events_finish(&events);
+	return 0;
+}
+
+static int add_runs(struct report *r, const struct runs *runs)
+{
+	static const char *const heads[] = {"SLOT", "RESULT",	"NODE", "BEGAN",
+					    "TOOK", "ATTEMPTS", "CAUSE"};
+	int rc = 0;
+
+	r->table = (struct cli_table){.n_columns = 7, .left = 0x4f};
+	for (size_t i = 0; i < r->table.n_columns; i++)
+		cli_table_add(&r->table, heads[i]);
+	for (size_t i = 0; i < runs->n && rc == 0; i++) {
+		rc = add_run(r, &runs->all[i]);
+		add_missed(r, runs->all[i].slot,
+			   i + 1 < runs->n ? runs->all[i + 1].slot.begin_s
+					   : UINT64_MAX);
+	}
+	return rc;
+}
+
+static void print(const struct report *r)
+{
+	struct text out = {0};
+
+	if (json) {
+		nodes_print(json_pack("{sO}", "slots", r->slots));
+		return;
+	}
+	cli_table_put(&r->table, &out);
+	cli_put(r->c->verb, out.base, out.len);
+	text_finish(&out);
+}
+
+static int run(struct cli *c)
+{
+	struct runs runs = {.keys_dir = c->m.keys_dir, .job = c->args[0]};
+	struct report r = {
+		.c = c, .now_s = wall_us() / 1000000, .slots = json_array()};
+	int rc = cli_catch_up(c->m.dir), status = EX_OK;
+
+	r.kept_s = r.now_s - least(cli_keep_s(&c->m), r.now_s);
+	if (rc == 0)
+		rc = runs_list(&runs, "keys");
+	if (rc == 0)
+		rc = runs_list(&runs, "done");
+	if (rc == 0)
+		rc = add_runs(&r, &runs);
+	if (rc < 0) {
+		status = cli_refused(c->verb, runs.job, rc, "");
+	} else if (runs.n == 0) {
+		cli_say(c->verb, "'%s': no run of 'once --every' is remembered",
+			runs.job);
+		status = 1;
+	} else {
+		print(&r);
+	}
+	json_decref(r.slots);
+	cli_table_finish(&r.table);
+	runs_finish(&runs);
+	return status;
+}
+
+const struct cli_verb verb_history = {
+	.name = "history",
+	.summary = "list the runs of a job of 'once --every'",
+	.usage = "[OPTION]... NAME",
+	.about = "List the time slots of the job NAME, from the first that is "
+		 "remembered until now, in UTC. A slot is done, failed, "
+		 "running or waiting; skipped, because the last run was still "
+		 "under way; or missed, because no machine began it in time. "
+		 "The other columns are about its last attempt. For the "
+		 "attempts of any other key, use 'ringfs show'.",
+	.options = options,
+	.status = "0 success; 1 no run is remembered; 75 try again (there is "
+		  "no majority)",
+	.examples = {"ringfs history sync",
+		     "ringfs history -Q cron backup | grep -w failed",
+		     "ringfs history --json sync | jq -r '.slots[-1].result'"},
+	.ring = CLI_ANY_RING,
+	.queue = CLI_QUEUE_EXISTS,
+	.arguments = CLI_KEYS,
+	.most = 1,
+	.run = run,
+};

@@ -1,0 +1,145 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/cron/runs.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/cli/cli.h"
+#include "fs/cli/ctl.h"
+#include "fs/ctl/record.h"
+#include "gossip/base/util.h"
+#include "ring/ring.h"
+
+static int compare_runs(const void *a, const void *b)
+{
+	const struct slot *x = &((const struct run *)a)->slot;
+	const struct slot *y = &((const struct run *)b)->slot;
+
+	if (x->begin_s != y->begin_s)
+		return x->begin_s < y->begin_s ? -1 : 1;
+	return (x->every_s > y->every_s) - (x->every_s < y->every_s);
+}
+
+void runs_finish(struct runs *runs)
+{
+	for (size_t i = 0; i < runs->n; i++)
+		free(runs->all[i].name);
+	free(runs->all);
+}
+
+int runs_list(struct runs *runs, const char *folder)
+{
+	size_t n = 0, n_sorted = runs->n;
+	char **names = NULL;
+	struct run run;
+	int rc = cli_list(runs->keys_dir, folder, &names, &n);
+
+	for (size_t i = 0; i < n; i++) {
+		if (!slot_parse(runs->job, names[i], &run.slot) ||
+		    (n_sorted > 0 &&
+		     bsearch(&run, runs->all, n_sorted, sizeof(run),
+			     compare_runs) != NULL))
+			continue;
+		run.name = xstrdup(names[i]);
+		runs->all = xgrown(runs->all, runs->n, &runs->cap, sizeof(run));
+		runs->all[runs->n++] = run;
+	}
+	cli_list_free(names, n);
+	if (runs->n > 0)
+		qsort(runs->all, runs->n, sizeof(run), compare_runs);
+	return rc;
+}
+
+bool runs_is_under_way(const char *state)
+{
+	return strcmp(state, "held") == 0 || strcmp(state, "releasing") == 0 ||
+	       strcmp(state, "leaving") == 0;
+}
+
+/* Get the token of run if it is under way, else 0. */
+static int read_running(const struct runs *runs, const struct run *run,
+			uint64_t *token)
+{
+	char *path = xasprintf("%s/keys/%s", runs->keys_dir, run->name);
+	struct text state = {0}, number = {0};
+	int rc = cli_read_xattr(-1, path, "state", &state);
+
+	*token = 0;
+	if (rc == 0 && runs_is_under_way(state.base))
+		rc = cli_read_xattr(-1, path, "token", &number);
+	if (rc == 0 && number.len > 0)
+		*token = strtoull(number.base, NULL, 10);
+	text_finish(&state);
+	text_finish(&number);
+	free(path);
+	return rc == -ENOENT ? 0 : rc;
+}
+
+int runs_overlap(const char *keys_dir, const char *job, uint64_t token,
+		 bool *is_overlapped)
+{
+	struct runs runs = {.keys_dir = keys_dir, .job = job};
+	int rc = runs_list(&runs, "keys");
+
+	*is_overlapped = false;
+	for (size_t i = 0; i < runs.n && rc == 0; i++) {
+		uint64_t its;
+
+		rc = read_running(&runs, &runs.all[i], &its);
+		*is_overlapped |= its != 0 && its < token;
+	}
+	runs_finish(&runs);
+	return rc;
+}
+
+static void add_record(struct text *records, const char *word, const char *name,
+		       uint64_t token)
+{
+	ctl_add_key(records, word, name);
+	if (token != 0)
+		record_add_number(records, "token", token);
+	if (strcmp(word, "keep") == 0)
+		record_add_number(records, "outcome", RING_OUTCOME_SKIPPED);
+	text_puts(records, "\n");
+}
+
+int runs_skip(const char *keys_dir, const char *name, uint64_t token)
+{
+	struct text records = {0};
+
+	add_record(&records, "keep", name, token);
+	int rc = ctl_tell(keys_dir, &records);
+
+	text_finish(&records);
+	return rc;
+}
+
+/* Apply a verb of ctl to the runs that are not under way, and whose slots began
+ * before before_s. */
+static void tell_idle(const struct runs *runs, const char *word,
+		      uint64_t before_s)
+{
+	struct text records = {0};
+	uint64_t token;
+
+	for (size_t i = 0; i < runs->n; i++)
+		if (runs->all[i].slot.begin_s < before_s &&
+		    read_running(runs, &runs->all[i], &token) == 0 &&
+		    token == 0)
+			add_record(&records, word, runs->all[i].name, 0);
+	if (records.len > 0)
+		ctl_tell(runs->keys_dir, &records);
+	text_finish(&records);
+}
+
+void runs_close(const char *keys_dir, const char *job, uint64_t before_s)
+{
+	struct runs runs = {.keys_dir = keys_dir, .job = job};
+
+	runs_list(&runs, "keys");
+	/* This takes each key from the node to which it is offered. */
+	tell_idle(&runs, "cancel", before_s);
+	tell_idle(&runs, "keep", before_s);
+	runs_finish(&runs);
+}

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: MIT */
+/* The runs of a job of `once --every`: the keys of its slots. Functions return 0
+ * or a negative errno. */
+#ifndef FS_CLI_CRON_RUNS_H
+#define FS_CLI_CRON_RUNS_H
+
+#include <stddef.h>
+
+#include "fs/cli/cron/slot.h"
+
+struct run {
+	struct slot slot;
+	char *name; /* of its key */
+};
+
+/* Set the first two, and leave the rest zero. */
+struct runs {
+	const char *keys_dir; /* the directory of the queue, or the mount */
+	const char *job;
+	struct run *all; /* the earliest slot first */
+	size_t n, cap;
+};
+
+void runs_finish(struct runs *runs);
+
+/* Add the runs that are listed in folder, unless they are there. */
+int runs_list(struct runs *runs, const char *folder);
+
+/* Return whether a key with this user.ring.state is being worked on. */
+bool runs_is_under_way(const char *state);
+
+/* Find out whether a run is under way that was taken before token. Tokens are in
+ * the order of the log, so of two runs that begin together, exactly one sees the
+ * other. */
+int runs_overlap(const char *keys_dir, const char *job, uint64_t token,
+		 bool *is_overlapped);
+
+/* Move the key name to done/ as one that was skipped. token may be 0. */
+int runs_skip(const char *keys_dir, const char *name, uint64_t token);
+
+/* Move the runs to done/ that have not succeeded, are not under way, and whose
+ * slots began before before_s. Their history stays. What fails is left to the
+ * next call. */
+void runs_close(const char *keys_dir, const char *job, uint64_t before_s);
+
+#endif

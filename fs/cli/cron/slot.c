@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/cron/slot.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#include "gossip/base/duration.h"
+#include "fs/text/item.h"
+#include "gossip/base/util.h"
+
+static const char *format_of(uint64_t every_s)
+{
+	if (every_s % 60 != 0)
+		return "%Y-%m-%dT%H:%M:%SZ";
+	return every_s % 86400 != 0 ? "%Y-%m-%dT%H:%MZ" : "%Y-%m-%d";
+}
+
+void slot_format(struct slot s, char out[SLOT_TEXT_SIZE])
+{
+	time_t begin = (time_t)s.begin_s;
+	struct tm tm = {0};
+
+	gmtime_r(&begin, &tm);
+	if (strftime(out, SLOT_TEXT_SIZE, format_of(s.every_s), &tm) == 0)
+		out[0] = '\0';
+}
+
+char *slot_item(const char *job, struct slot s)
+{
+	char begin[SLOT_TEXT_SIZE], every[DURATION_TEXT_SIZE];
+
+	slot_format(s, begin);
+	duration_format(s.every_s * SECOND_MS, every, sizeof(every));
+	return xasprintf("%s@%s_%s", job, begin, every);
+}
+
+/* Parse what follows the '@' in a name. A name that was derived from an item
+ * goes on with a tilde. */
+static bool parse_suffix(const char *suffix, struct slot *out)
+{
+	static const struct duration_rule rule = {
+		SECOND_MS, SECOND_MS, SLOT_EVERY_MAX_S * SECOND_MS, true};
+	char begin[SLOT_TEXT_SIZE], every[SLOT_TEXT_SIZE];
+	char why[GOSSIP_ERRMSG_SIZE];
+	struct tm tm = {0};
+	uint64_t every_ms;
+
+	if (sscanf(suffix, "%23[^_]_%23[^~]", begin, every) != 2 ||
+	    duration_parse(every, &rule, &every_ms, why) < 0 ||
+	    strptime(begin, format_of(every_ms / SECOND_MS), &tm) == NULL)
+		return false;
+	time_t begin_s = timegm(&tm);
+
+	*out = slot_at((uint64_t)begin_s, every_ms / SECOND_MS);
+	return begin_s >= 0;
+}
+
+bool slot_parse(const char *job, const char *name, struct slot *out)
+{
+	const char *at = strrchr(name, '@');
+	char room[ITEM_NAME_SIZE];
+
+	if (at == NULL || !parse_suffix(at + 1, out))
+		return false;
+	char *item = slot_item(job, *out);
+	bool is_its = strcmp(item_name(item, room), name) == 0;
+
+	free(item);
+	return is_its;
+}

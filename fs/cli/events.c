@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/events.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "fs/cli/cli.h"
+#include "fs/cli/nodes.h"
+#include "gossip/base/util.h"
+
+static const char *take_field(char **line)
+{
+	const char *field = strsep(line, "\t");
+
+	return field != NULL ? field : "";
+}
+
+static void parse(char *line, struct event *out)
+{
+	out->attempt = (unsigned)strtoul(take_field(&line), NULL, 10);
+	out->node = take_field(&line);
+	out->began = strtod(take_field(&line), NULL);
+	out->ended = strtod(take_field(&line), NULL);
+	out->outcome = take_field(&line);
+	out->status = (int)strtol(take_field(&line), NULL, 10);
+	out->why = take_field(&line);
+}
+
+int events_read(int dir_fd, const char *path, struct events *out)
+{
+	*out = (struct events){0};
+	int rc = cli_read_xattr(dir_fd, path, "history", &out->text);
+	char *rest = rc == 0 ? out->text.base : NULL;
+
+	while (rest != NULL && rest[0] != '\0' && out->n < EVENTS_MAX)
+		parse(strsep(&rest, "\n"), &out->all[out->n++]);
+	return rc == -ENODATA ? 0 : rc;
+}
+
+void events_finish(struct events *events)
+{
+	text_finish(&events->text);
+}
+
+bool event_is(const struct event *e, const char *outcome)
+{
+	return strcmp(e->outcome, outcome) == 0;
+}
+
+void event_put_began(const struct event *e, struct text *out)
+{
+	time_t began = (time_t)e->began;
+	char text[32] = "-";
+	struct tm tm;
+
+	if (began > 0 && gmtime_r(&began, &tm) != NULL)
+		strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &tm);
+	text_puts(out, text);
+}
+
+void event_put_took(const struct event *e, struct text *out)
+{
+	double s =
+		(e->ended > 0 ? e->ended : (double)wall_us() / 1e6) - e->began;
+	unsigned long minutes = s > 0 ? (unsigned long)s / 60 : 0;
+
+	if (e->began == 0 || s < 0) /* the leaders' clocks may differ */
+		text_puts(out, "-");
+	else if (minutes == 0)
+		text_printf(out, "%.2fs", s);
+	else if (minutes < 60)
+		text_printf(out, "%lum%02lus", minutes, (unsigned long)s % 60);
+	else
+		text_printf(out, "%luh%02lum", minutes / 60, minutes % 60);
+}
+
+static json_t *event_json(const struct event *e)
+{
+	json_t *object = json_pack("{ss}", "event", e->outcome);
+
+	if (e->attempt != 0)
+		json_object_set_new(object, "attempt",
+				    json_integer(e->attempt));
+	nodes_set_bytes(object, "node", e->node, strlen(e->node));
+	if (e->began > 0)
+		json_object_set_new(object, "began", json_real(e->began));
+	if (e->attempt != 0 && e->ended > 0)
+		json_object_set_new(object, "ended", json_real(e->ended));
+	if (e->status != 0)
+		json_object_set_new(object, e->status > 0 ? "status" : "signal",
+				    json_integer(abs(e->status)));
+	if (e->why[0] != '\0')
+		json_object_set_new(object, "error",
+				    nodes_string(e->why, strlen(e->why)));
+	return object;
+}
+
+json_t *events_json(const struct events *events)
+{
+	json_t *array = json_array();
+
+	for (size_t i = 0; i < events->n; i++)
+		json_array_append_new(array, event_json(&events->all[i]));
+	return array;
+}

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: MIT */
+/* The history of a key, as its attribute user.ring.history has it. */
+#ifndef FS_CLI_EVENTS_H
+#define FS_CLI_EVENTS_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "gossip/base/text.h"
+
+#define EVENTS_MAX 18 /* the submission, 16 that are kept, and one that runs */
+
+/* The strings are empty where nothing is known. */
+struct event {
+	unsigned attempt; /* 0: it is none */
+	const char *node, *outcome, *why;
+	double began, ended; /* seconds since 1970; ended is 0 while it runs */
+	int status;	     /* exit status; below 0 a signal; 0: not known */
+};
+
+struct events {
+	struct event all[EVENTS_MAX]; /* the oldest first */
+	size_t n;
+	struct text text; /* the memory of the strings */
+};
+
+/* Read the history of the key at path, below dir_fd. A daemon that keeps none
+ * gives no events. 0 or a negative errno; events_finish() releases out in any
+ * case. */
+int events_read(int dir_fd, const char *path, struct events *out);
+void events_finish(struct events *events);
+
+bool event_is(const struct event *e, const char *outcome);
+
+/* Add when e began, in UTC; and for how long it has run, as in 1.25s. */
+void event_put_began(const struct event *e, struct text *out);
+void event_put_took(const struct event *e, struct text *out);
+
+/* Make an array with an object for each event. json_decref() releases it. */
+json_t *events_json(const struct events *events);
+
+#endif

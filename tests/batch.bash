@@ -1,0 +1,65 @@
+# SPDX-License-Identifier: MIT
+# Helpers for tests of batches. Load this file after helper.bash.
+# shellcheck shell=bash
+
+local_setup() {
+	need fuse
+	cd "$BATS_TEST_TMPDIR" || return
+	export TMPDIR=$BATS_TEST_TMPDIR
+	: >ran       # a line per command that ran
+	mkfifo never # commands that hang read from it
+}
+
+ran() { # N: so many commands were started
+	(($(wc -l <ran) == $1))
+}
+
+ran_at_least() { # N
+	(($(wc -l <ran) >= $1))
+}
+
+# Start node a alone, and wait until it can have queues.
+batch_node() { # [ARG...]
+	one_node "$@"
+	wait_for 20 has_level
+}
+
+has_level() {
+	(($("$RINGFS_BIN" status --json | jq .level) >= 3))
+}
+
+# Nodes a, b and c on the loopback; their mounts are a/mnt and so on.
+three_nodes() { # [ARG...]
+	local id
+	batch_node "$@"
+	join_node b a "$@"
+	join_node c a "$@"
+	for id in a b c; do wait_for 20 grep -qx 'voters 3' $id/mnt/status/quorum; done
+}
+
+# Run a verb in the background, with its streams in NAME.in (if there is one),
+# NAME.out and NAME.err. Its process id is ${PID[NAME]}.
+start() { # NAME ARG...
+	local in=$1.in
+	declare -gA PID
+	[ -e "$in" ] || in=/dev/null
+	RINGFS_TEST=$BATS_TEST_TMPDIR env --default-signal=INT "$RINGFS_BIN" "${@:2}" \
+		<"$in" >"$1.out" 2>"$1.err" 3>&- &
+	PID[$1]=$!
+}
+
+ends() { # NAME STATUS [SECONDS]
+	local status=0
+	wait_for "${3-30}" gone "${PID[$1]}"
+	wait "${PID[$1]}" || status=$?
+	((status == $2)) || fail "$1: status $status, not $2: $(<"$1.err")"
+}
+
+# It has ctl open, so it has caught up with the cluster.
+watches() { # NAME
+	[[ $(ls -l "/proc/${PID[$1]}/fd") == */ctl* ]]
+}
+
+counts() { # QUEUE FILE N: in the queue's status/
+	(($(<"$M/queues/$1/status/$2") == $3))
+}

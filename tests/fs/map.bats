@@ -1,0 +1,185 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# ringfs map on one node. tests/ring/batches.bats has it on several.
+# shellcheck disable=SC2016 # the commands' own variables
+
+load ../helper
+load ../batch
+
+ECHO='echo "$0" >>ran; echo "out $0"'
+
+@test "with -k the results come in the order of the input, each of them whole" {
+	batch_node
+	# The first item ends last.
+	run -0 --separate-stderr ringfs map -j3 -k -- sh -c '
+		echo "$0 begins"; echo "$0 warns" >&2
+		while [ $0 = 1 ] && ! [ -e a/mnt/queues/*/done/3 ]; do sleep 0.02; done
+		echo "$0 ends"' <<<$'1\n2\n3'
+	output_is < <(printf '%s begins\n%s ends\n' 1 1 2 2 3 3)
+	[ "$stderr" = $'1 warns\n2 warns\n3 warns' ]
+}
+
+@test "replacement strings and --tag are those of GNU parallel" {
+	batch_node
+	run -0 ringfs map -k -- echo {} {.} {/} {//} x{/.}y <<<$'a.d/b.tar.gz\nc\n/d.e'
+	output_is <<-'EOT'
+		a.d/b.tar.gz a.d/b.tar b.tar.gz a.d xb.tary
+		c c c . xcy
+		/d.e /d d.e / xdy
+	EOT
+	echo '{}' >list
+	run -0 ringfs map -I % -a list -- echo % {} %%
+	output_is <<<'{} {} {}{}'
+	run -0 ringfs map -k --tag -- printf '1\n2%.0s' <<<$'a\nb c'
+	output_is < <(printf '%s\t%s\n' a 1 a 2 'b c' 1 'b c' 2)
+	run -127 ringfs map -- {} <<<true
+}
+
+@test "the same line runs nothing twice, and another command has results of its own" {
+	batch_node
+	run -0 ringfs map -k -- sh -c "$ECHO" <<<$'a\nb'
+	run -0 ringfs map -k -- sh -c "$ECHO" <<<$'b\nc\na'
+	output_is < <(printf 'out %s\n' b c a)
+	ran 3
+	run -0 ringfs map -- sh -c 'echo other' <<<a
+	output_is <<<other
+}
+
+@test "no items, blank lines, repeated items, and items that are refused" {
+	batch_node
+	run -0 ringfs map -- echo </dev/null
+	[ -z "$output" ]
+	run -0 --separate-stderr ringfs map -k -- echo <<<$'a\r\n\n \nb\na'
+	output_is <<<$'a\nb'
+	[[ $stderr == *'repeated items count once: 1 left out' ]]
+	run -64 --separate-stderr ringfs map -k -- echo < <(printf 'a\n%04097d\n%0100000d\nb' 1 2)
+	output_is <<<$'a\nb'
+	[[ $stderr == *'line 2: '*'longer than 4096 bytes'*'line 3: '* ]]
+	run -64 ringfs map -- echo < <(printf 'a\0b\0')
+	[[ $output == *'use -0' ]]
+	run -64 ringfs map <<<a
+	run -64 ringfs map --halt soon -- echo <<<a
+}
+
+@test "binary output, long output and no output are passed on exactly" {
+	batch_node
+	head -c 3000000 /dev/urandom >long
+	printf '\0\377\n\0' >binary
+	: >nothing
+	printf '%s\n' long nothing binary ./long >list
+	ringfs map -j4 -k -- cat <list | cmp - <(xargs cat <list)
+}
+
+@test "output over the limit is a failure that is not made again" {
+	batch_node --output-mib 16
+	run -1 --separate-stderr ringfs map -k -- sh -c \
+		'echo >>ran; yes | head -c "$0"' <<<"${FLOOD:-5M}"$'\n4'
+	[[ $output == *'bytes'*$'y\ny' ]]
+	[[ $stderr == "ringfs: map: '${FLOOD:-5M}': "*"dropped the middle"* ]]
+	ran 2
+}
+
+@test "results come while the input is still open" {
+	batch_node
+	mkfifo m.in
+	exec {feed}<>m.in
+	start m map -- echo {feed}>&-
+	echo first >&"$feed"
+	wait_for 10 grep -qx first m.out
+	echo second >&"$feed"
+	exec {feed}>&-
+	ends m 0
+	[ "$(<m.out)" = $'first\nsecond' ]
+}
+
+@test "map | head -1 ends without a word, and stops the commands" {
+	batch_node
+	seq 3 | ringfs map -j2 -k -Q q -- sh -c 'echo $0; [ $0 = 1 ] || read -r _ <>never' \
+		2>err | head -1 >out
+	[ "${PIPESTATUS[1]}" = 141 ]
+	[ "$(cat out err)" = 1 ]
+	counts q waiting 2
+}
+
+@test "after ^C the same line goes on, and no attempt has failed" {
+	batch_node
+	seq 4 >m.in
+	local line=(map -j1 -k -Q q -- sh -c '[ $0 != 3 -o -e go ] || { touch go; read -r _ <>never; }; '"$ECHO")
+	start m "${line[@]}"
+	wait_for 10 test -e go
+	kill -INT "${PID[m]}"
+	ends m 130
+	[ -z "$(<m.err)" ]
+	ringfs show -Q q 3 | grep -x 'attempts 0'
+	run -0 ringfs "${line[@]}" <m.in
+	output_is < <(seq -f 'out %g' 4)
+	ran 4
+}
+
+@test "each failure is named with its cause, and --halt ends the batch" {
+	batch_node
+	run -1 --separate-stderr ringfs map -k --attempts 1 --timeout 2s -- sh -c \
+		'echo $0; case $0 in 2) exit 3 ;; 3) read -r _ <>never ;; esac' < <(seq 4)
+	output_is < <(seq 4)
+	[[ $stderr == "ringfs: map: '2': "*"status 3"$'\n'"ringfs: map: '3': "*"out of time"* ]]
+	run -1 ringfs map -Q q -j2 --attempts 1 --halt now,fail=1 -- sh -c \
+		'[ $0 != 2 ] && read -r _ <>never' < <(seq 9)
+	[[ $output == *"'2': "*halted* ]]
+	counts q waiting 8
+}
+
+@test "a result that the queue has forgotten is made again" {
+	batch_node
+	mkdir "$M/queues/q"
+	ringfs queue q keep=0
+	run -78 ringfs map -Q q -- echo <<<a
+	ringfs queue q keep=1h
+	ringfs map -Q q -k -- sh -c "$ECHO" <<<$'a\nb'
+	rm "$M/queues/q/done/a"
+	run -0 ringfs map -Q q -k -- sh -c "$ECHO" <<<$'a\nb'
+	output_is <<<$'out a\nout b'
+	ran 3
+}
+
+@test "map outlasts an upgrade and a crash of its daemon" {
+	batch_node
+	seq 3 >m.in
+	start m map -j1 -k -- sh -c "$ECHO"'; [ $0 != 2 -o -e go ] || read -r _ <>never'
+	wait_for 10 ran 2
+	ringfs upgrade
+	touch go
+	crash_node a
+	batch_node
+	ends m 0
+	[ "$(<m.out)" = "$(seq -f 'out %g' 3)" ]
+}
+
+@test "a terminal shows the progress, and how to look at failures" {
+	need script
+	batch_node
+	seq 3 >list
+	cat >job <<-'EOT'
+		case $1 in
+		2) exit 1 ;;
+		3) until grep -q '1 of 3 done, 1 failed' screen; do sleep 0.05; done ;;
+		esac
+	EOT
+	RINGFS_TEST=$BATS_TEST_TMPDIR run -1 script -qefc \
+		"$RINGFS_BIN map -Q q --attempts 1 -a list -- sh job" screen </dev/null 3>&-
+	[[ $output == *'[#############.......] 1 of 3 done, 1 failed'* ]]
+	[[ $output == *'2 done, 1 failed'*'ringfs show -Q '*'ringfs retry -Q '* ]]
+}
+
+@test "many items take little memory" {
+	batch_node
+	local n=${ITEMS:-5000} peak
+	seq -f 'some/folder/with/a/long/name/%.0f.tif' "$n" >m.in
+	start m map -Q q
+	wait_for $((10 + n / 2000)) counts q waiting "$n"
+	peak=$(awk '/^VmHWM/ { print $2 }' "/proc/${PID[m]}/status")
+	echo "# $n items: $peak KiB" >&3
+	sanitized || ((peak < 16000 + n * 80 / 1024))
+	ringfs cancel -Q q --all --timeout 1h
+	ends m 1 $((30 + n / 2000))
+	[ "$(wc -l <m.err)" = "$n" ]
+}

@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/cron/slot.h"
+
+#include "fs/text/item.h"
+#include "tests/unit/check.h"
+
+#define SOME_S 1799118127 /* 2027-01-05T03:02:07Z */
+
+static void check_item(uint64_t every_s, const char *want)
+{
+	char *item = slot_item("sync", slot_at(SOME_S, every_s));
+
+	check(strcmp(item, want) == 0, "%s", item);
+	free(item);
+}
+
+static void test_items(void)
+{
+	setenv("TZ", "NZST-12", 1);
+	check_item(5, "sync@2027-01-05T03:02:05Z_5s");
+	check_item(300, "sync@2027-01-05T03:00Z_5m");
+	check_item(7200, "sync@2027-01-05T02:00Z_2h");
+	check_item(86400, "sync@2027-01-05_1d");
+	check_item(7 * 86400, "sync@2026-12-31_7d");
+	ok("a slot is named in UTC, whatever the time zone is");
+}
+
+static void test_parsing(uint64_t seed)
+{
+	static const uint64_t units[] = {1, 60, 3600, 86400};
+	char longest[ITEM_BYTES_MAX - SLOT_SUFFIX_MAX + 1] = "";
+	const char *jobs[] = {"sync", "/usr/bin/a@b~c_d", longest};
+	char room[ITEM_NAME_SIZE];
+
+	memset(longest, 'x', sizeof(longest) - 1);
+	for (int i = 0; i < 3000; i++) {
+		uint64_t unit = units[check_random(&seed) % 4];
+		uint64_t n =
+			1 + check_random(&seed) % (SLOT_EVERY_MAX_S / unit);
+		struct slot s = slot_at(check_random(&seed) % (SOME_S * 2ULL),
+					n * unit);
+		char *item = slot_item(jobs[i % 3], s);
+		const char *name = item_name(item, room);
+		struct slot got;
+
+		check(item_flaw(item) == NULL, "%s", name);
+		check(slot_parse(jobs[i % 3], name, &got), "%s", name);
+		check_int(got.begin_s, s.begin_s);
+		check_int(got.every_s, s.every_s);
+		check(!slot_parse(jobs[(i + 1) % 3], name, &got), "%s", name);
+		free(item);
+	}
+	ok("the name of a key gives its slot, for its own job only");
+}
+
+static void test_other_names(void)
+{
+	static const char *const others[] = {"sync",
+					     "sync@",
+					     "sync@_",
+					     "sync@2027-01-05",
+					     "sync@2027-01-05_0",
+					     "sync@2027-01-05T03:01Z_5m",
+					     "sync@1969-01-01_1d",
+					     "sync@2027-02-30_1d"};
+	struct slot got;
+
+	for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+		check(!slot_parse("sync", others[i], &got), "%s", others[i]);
+	ok("other names are no slots");
+}
+
+int main(int argc, char **argv)
+{
+	test_items();
+	test_parsing(check_seed(argc, argv));
+	test_other_names();
+	return 0;
+}
