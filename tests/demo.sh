@@ -3,9 +3,10 @@
 # Usage: tests/demo.sh [PICTURE]
 #
 # Three nodes on this machine, 127.0.0.1 and three ports: one claims keys and is
-# killed, and the others finish its work. Takes a few seconds and leaves nothing
-# behind, also when it is interrupted. With PICTURE, what the terminal shows is
-# drawn into that file: `make demo PICTURE=man/demo.svg` made the one in README.md.
+# killed, and the others finish its work. Then they share a batch, and it is killed
+# again. Takes a few seconds and leaves nothing behind, also when it is
+# interrupted. With PICTURE, what the terminal shows is drawn into that file:
+# `make demo PICTURE=man/demo.svg` made the one in README.md.
 set -u
 cd "$(dirname "$0")/.." || exit
 if [ $# -gt 0 ]; then
@@ -90,16 +91,25 @@ make_worker() {
 		#!/bin/sh
 		echo "$RINGFS_NODE goes on with $1: $(cat)"
 	EOT
-	chmod +x "$D/bin/pack"
+	cat >"$D/bin/square" <<-'EOT'
+		#!/bin/sh
+		echo "$RINGFS_NODE" >>squared
+		sleep 0.3
+		echo $(($1 * $1))
+	EOT
+	chmod +x "$D/bin/pack" "$D/bin/square"
 }
 
-start_worker() { # NODE: in a process group of its own
-	printf '$ ringfs work -m %s -- pack &\n' "$1"
+start() { # COMMAND: in the background, in a process group of its own
+	printf '$ %s &\n' "$1"
 	set -m
-	(cd "$D" && PATH=$D/bin:$PATH exec ringfs work -m "$1" -- pack) \
-		2>>"$D/work.log" &
+	(cd "$D" && PATH=$D/bin:$PATH exec bash -c "$1") 2>>"$D/work.log" &
 	workers+=($!)
 	set +m
+}
+
+n3_has_a_result() { # ... and is in the middle of the next
+	(($(grep -cx n3 "$D/squared") >= 2))
 }
 
 waits() { # WORKER: one of its processes has the directory open
@@ -154,7 +164,7 @@ run 'for k in n3/owned/*; do echo "charged, not yet packed" > $k; done'
 run 'touch n1/keys/order-1' 1
 
 say "The others wait for work."
-for id in n1 n2; do start_worker "$id"; done
+for id in n1 n2; do start "ringfs work -m $id -- pack"; done
 for pid in "${workers[@]}"; do wait_for 5 "a worker" waits "$pid"; done
 
 say "n3 dies."
@@ -165,3 +175,15 @@ took=$(((${EPOCHREALTIME/./} - ${began/./}) / 1000))
 
 say "All that it had to do is done, $took ms later."
 run 'ringfs ring -m n1'
+
+say "n3 is back. Now a batch: the same line on each machine."
+run 'ringfs mount --config n3.conf n3'
+for id in n3 n2 n1; do start "seq 18 | ringfs map -m $id -j1 -k -- square > $id.out"; done
+wait_for 20 "n3 works on the batch" n3_has_a_result
+
+say "n3 dies again, and the results on its disk are out of reach."
+run 'kill -9 $(cat n3.state/lock)'
+wait "${workers[-1]}" || die "the batch has failed: $(cat "$D/work.log")"
+
+say "The result is whole, and in order."
+run 'paste -s -d " " n1.out'
