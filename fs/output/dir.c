@@ -2,8 +2,9 @@
 /* output/: a file for each key that has had an attempt, with the standard output
  * of the latest; and the hidden file for workers and for the command (wire.h).
  *
- * Lines about gaps shift the bytes behind them, so these files are streams. A
- * stream ends with an error unless it was whole. */
+ * Such a file ends with an error unless it was whole. A seek goes to a position
+ * of the stream; in reading on, a gap counts only as the line that stands for
+ * it. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -17,7 +18,7 @@
 /* An open output/K. The handle's text is what was fetched last. */
 struct reader {
 	struct output_cursor cursor;
-	size_t n_read; /* of that text */
+	uint64_t text_at, read_at; /* offsets of that text, and of the read */
 };
 
 /* ---- The hidden file ---- */
@@ -97,10 +98,8 @@ static void write_ctl(struct call *c, const char *bytes, size_t n, off_t off)
 			   verb == OUTPUT_QUERY ? set_queries(c, in) : -EINVAL);
 }
 
-static void reply_answers(struct call *c, struct bytes_in queries,
-			  struct bytes_in answers)
+static void reply_answers(struct call *c, struct bytes_in answers)
 {
-	(void)queries;
 	call_reply_bytes(c, answers.at, bytes_left(&answers));
 }
 
@@ -131,19 +130,6 @@ static const int errors[OUTPUT_N_STATES] = {
 	[OUTPUT_UNREADABLE] = -EIO,
 };
 
-static void reply_fetched(struct call *c)
-{
-	struct reader *r = c->handle->data;
-	const struct text *text = &c->handle->text;
-	size_t at = r->n_read, n = least(c->size, text->len - at);
-
-	r->n_read += n;
-	if (n > 0)
-		call_reply_bytes(c, text->base + at, n);
-	else
-		call_reply(c, errors[r->cursor.state]);
-}
-
 static void ask_one(struct call *c, const struct output_query *q,
 		    size_t max_len, output_query_cb done)
 {
@@ -155,35 +141,75 @@ static void ask_one(struct call *c, const struct output_query *q,
 	free(query.base);
 }
 
-static void read_key(struct call *c);
+static void on_fetched(struct call *c, struct bytes_in answers);
 
-static void on_fetched(struct call *c, struct bytes_in queries,
-		       struct bytes_in answers)
-{
-	struct reader *r = c->handle->data;
-	struct output_query q;
-	struct output_answer a;
-
-	output_get_query(&queries, &q);
-	if (q.at != r->cursor.query.at) { /* another thread was faster */
-		read_key(c);
-		return;
-	}
-	output_get_answer(&answers, &a);
-	c->handle->text.len = r->n_read = 0;
-	output_advance(&r->cursor, &a, &c->handle->text);
-	reply_fetched(c);
-}
-
-static void read_key(struct call *c)
+/* Fetch until the read can be filled: to tar(1), a short read means the end. */
+static void fill(struct call *c, bool is_at_end)
 {
 	const struct reader *r = c->handle->data;
+	const struct text *text = &c->handle->text;
+	size_t skip = r->read_at - r->text_at, n = text->len - skip;
 
-	if (r->n_read < c->handle->text.len ||
-	    (r->cursor.is_at_end && r->cursor.state == OUTPUT_WHOLE))
-		reply_fetched(c);
-	else
+	if (n < c->size && !is_at_end)
 		ask_one(c, &r->cursor.query, OUTPUT_PIECE_BYTES, on_fetched);
+	else if (n > 0)
+		call_reply_bytes(c, text->base + skip, least(n, c->size));
+	else
+		call_reply(c, errors[r->cursor.state]);
+}
+
+static void on_fetched(struct call *c, struct bytes_in answers)
+{
+	struct reader *r = c->handle->data;
+	struct text *text = &c->handle->text;
+	size_t skip = r->read_at - r->text_at;
+	struct output_answer a;
+
+	output_get_answer(&answers, &a);
+	if (a.size < r->read_at && text->len == 0) { /* behind the end */
+		call_reply(c, errors[a.state]);
+		return;
+	}
+	if (skip > 0)
+		memmove(text->base, text->base + skip, text->len - skip);
+	text->len -= skip;
+	r->text_at += skip;
+	output_advance(&r->cursor, &a, text);
+	fill(c, r->cursor.is_at_end);
+}
+
+/* Return whether another pread(2) of the same open file waits. */
+static bool is_being_read(struct call *c)
+{
+	const struct call *other = call_waiting(c->tree, c->name);
+
+	while (other != NULL && other->handle != c->handle)
+		other = other->next;
+	return other != NULL;
+}
+
+static void read_key(struct call *c, uint64_t off)
+{
+	struct handle *h = c->handle;
+	struct reader *r = h->data;
+	int rc = is_being_read(c) ? -EBUSY
+		 : c->size + OUTPUT_PIECE_BYTES > h->n_bytes
+			 ? handle_charge(c->tree, h,
+					 c->size + OUTPUT_PIECE_BYTES)
+			 : 0;
+
+	if (rc != 0) {
+		call_reply(c, rc);
+		return;
+	}
+	off = least(off, INT64_MAX / 2);
+	if (off < r->text_at || off > r->text_at + h->text.len) { /* a seek */
+		r->text_at = r->cursor.query.at = off;
+		r->cursor.is_at_end = false;
+		h->text.len = 0;
+	}
+	r->read_at = off;
+	fill(c, r->cursor.is_at_end && r->cursor.state == OUTPUT_WHOLE);
 }
 
 static int open_key(struct call *c)
@@ -198,7 +224,7 @@ static int open_key(struct call *c)
 
 	r->cursor.query.name.id = key->id;
 	r->cursor.query.name.attempt = output_latest(key);
-	return handle_charge(c->tree, c->handle, OUTPUT_PIECE_BYTES);
+	return 0;
 }
 
 /* ---- Both kinds of files ---- */
@@ -220,12 +246,10 @@ static int attr(struct tree *t, uint64_t id, struct stat *st)
 
 /* An output that ends with an error has one byte more. tar(1) reads no more than
  * the size, and would miss the error. */
-static void reply_size(struct call *c, struct bytes_in queries,
-		       struct bytes_in answers)
+static void reply_size(struct call *c, struct bytes_in answers)
 {
 	struct output_answer a;
 
-	(void)queries;
 	output_get_answer(&answers, &a);
 	c->size = a.size + (errors[a.state] != 0);
 	call_reply(c, 0);
@@ -242,18 +266,17 @@ static void get_size(struct call *c)
 
 static void open_output(struct call *c)
 {
-	c->is_stream = true;
+	c->is_stream = c->id == CTL_ID;
 	call_reply(c, c->id == CTL_ID ? 0 : open_key(c));
 }
 
 static void read_output(struct call *c, size_t size, off_t off)
 {
-	(void)off;
 	c->size = size;
 	if (c->id == CTL_ID)
 		read_ctl(c, size);
 	else
-		read_key(c);
+		read_key(c, (uint64_t)off);
 }
 
 static void release(struct tree *t, struct handle *h)
@@ -271,7 +294,7 @@ static void save(struct tree *t, const struct handle *h, struct buf *out)
 		return;
 	output_put_query(out, &r->cursor.query);
 	buf_u8(out, r->cursor.has_gap);
-	buf_u64(out, r->n_read);
+	buf_u64(out, r->text_at);
 }
 
 static void load(struct tree *t, struct handle *h, struct bytes_in *in)
@@ -283,8 +306,7 @@ static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 
 	output_get_query(in, &r->cursor.query);
 	r->cursor.has_gap = bytes_u8(in) != 0;
-	r->n_read = bytes_u64(in);
-	in->bad |= r->n_read > h->text.len;
+	r->text_at = bytes_u64(in);
 }
 
 static const struct files output_files = {

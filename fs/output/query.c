@@ -48,7 +48,6 @@ struct slot {
 struct read {
 	struct call *call;
 	output_query_cb done;
-	struct buf queries;
 	size_t max_bytes;
 	uint64_t until_ms;
 	struct part *parts;
@@ -213,7 +212,6 @@ static void read_free(struct tree *t, struct read *r, uid_t uid)
 	}
 	DL_DELETE(queries_of(t)->reads, r);
 	quota_give(t, uid, 0, r->max_bytes);
-	free(r->queries.base);
 	free(r);
 }
 
@@ -238,8 +236,7 @@ static void read_end(struct read *r)
 		put_answer(t, &r->slots[i], &answers);
 	call_go_on(c);
 	if (answers.len < r->max_bytes)
-		r->done(c, bytes_in_of(r->queries.base, r->queries.len),
-			bytes_in_of(answers.base, answers.len));
+		r->done(c, bytes_in_of(answers.base, answers.len));
 	else /* untested: a node has sent more than it was asked for */
 		call_reply(c, -EIO);
 	read_free(t, r, uid);
@@ -375,7 +372,6 @@ void output_query(struct call *c, struct bytes_in queries, size_t max_bytes,
 	r->done = done;
 	r->max_bytes = max_bytes;
 	r->until_ms = boot_ms() + ANSWER_MS;
-	buf_put(&r->queries, queries.at, bytes_left(&queries));
 	DL_APPEND(queries_of(t)->reads, r);
 	while (output_get_query(&queries, &q))
 		add_slot(

@@ -24,11 +24,10 @@ uint32_t output_node_of(const struct ring_key *key, uint32_t attempt);
  * malformed, or too many. */
 size_t output_count_queries(struct bytes_in queries);
 
-/* Get an answer to each of queries, which are copied, within 10 s. All answers
+/* Get an answer to each of queries, which are borrowed, within 10 s. All answers
  * together have less than max_bytes. done must end with call_reply() or
  * call_reply_bytes(); it is not called if c fails or is interrupted. */
-typedef void (*output_query_cb)(struct call *c, struct bytes_in queries,
-				struct bytes_in answers);
+typedef void (*output_query_cb)(struct call *c, struct bytes_in answers);
 void output_query(struct call *c, struct bytes_in queries, size_t max_bytes,
 		  output_query_cb done);
 
