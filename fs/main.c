@@ -44,6 +44,7 @@ enum job {
 	V(COMMANDS, serve)                                                     \
 	V(LOOKING, status)                                                     \
 	V(LOOKING, show)                                                       \
+	V(LOOKING, output)                                                     \
 	V(LOOKING, history)                                                    \
 	V(LOOKING, route)                                                      \
 	V(LOOKING, track)                                                      \

@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: MIT */
+/* output: print what the command of a key has printed. */
+#include <errno.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/cli/fetch.h"
+#include "fs/cli/verb.h"
+#include "fs/text/item.h"
+#include "gossip/base/util.h"
+
+#define LOOK_MS	  200	/* as often as a worker sends */
+#define RETURN_MS 30000 /* for a node or a daemon to come back, with -f */
+
+static bool follows, wants_stderr;
+static unsigned attempt;
+
+static const struct cli_option options[] = {
+	{"follow", 'f', .flag = &follows,
+	 .help = "wait for the attempt to begin, and print until it has ended"},
+	{"stderr", .flag = &wants_stderr,
+	 .help = "print the standard error, not the standard output"},
+	{"attempt", .value = "N", .number = &attempt, .least = 1,
+	 .most = INT32_MAX,
+	 .help = "the Nth attempt of the key's history (default: the latest)"},
+	{0}};
+
+/* Print what there is now. The file is closed in between, so that the mount is
+ * not busy, and the next daemon is found. */
+static int print_new(const struct cli *c, struct fetch *f)
+{
+	int fd = fetch_open(c->m.dir), rc = fd;
+
+	while (rc >= 0) {
+		rc = fetch_next(fd, &f, 1);
+		cli_put(c->verb, f->bytes.base, f->bytes.len);
+		f->bytes.len = 0;
+		if (f->cursor.is_at_end)
+			break;
+	}
+	if (fd >= 0)
+		close(fd);
+	return rc;
+}
+
+/* Return whether the attempt is still to come. */
+static bool will_begin(const struct cli *c, const struct fetch *f)
+{
+	char *path =
+		xasprintf("%s/keys/%s", c->m.keys_dir, f->cursor.query.key);
+	struct text state = {0}, next = {0};
+	bool will = cli_read_xattr(-1, path, "state", &state) == 0 &&
+		    strcmp(state.base, "parked") != 0 &&
+		    cli_read_xattr(-1, path, "attempt", &next) == 0 &&
+		    (attempt == 0 || attempt >= strtoul(next.base, NULL, 10));
+
+	text_finish(&next);
+	text_finish(&state);
+	free(path);
+	return will;
+}
+
+static int follow(const struct cli *c, struct fetch *f)
+{
+	/* A pipe without a reader always reports POLLERR. */
+	struct pollfd reader = {.fd = STDOUT_FILENO};
+	uint64_t until_ms = 0;
+
+	for (;;) {
+		bool may_begin =
+			f->cursor.query.name.id == 0 && will_begin(c, f);
+		int rc = print_new(c, f);
+		enum output_state state = f->cursor.state;
+
+		if (rc == 0 && (state == OUTPUT_RUNNING ||
+				(state == OUTPUT_NO_ATTEMPT && may_begin)))
+			until_ms = boot_ms() + RETURN_MS;
+		else if ((rc == 0 && state < OUTPUT_NODE_DOWN) ||
+			 boot_ms() >= until_ms)
+			return rc;
+		if (poll(&reader, 1, LOOK_MS) > 0)
+			exit(EX_OK);
+	}
+}
+
+static int status_of(enum output_state state)
+{
+	if (state == OUTPUT_WHOLE || state == OUTPUT_RUNNING)
+		return EX_OK;
+	if (state == OUTPUT_NO_KEY || state == OUTPUT_NO_ATTEMPT)
+		return cli_status_of(-ENOENT);
+	return state >= OUTPUT_NODE_DOWN ? EX_TEMPFAIL : EX_DATAERR;
+}
+
+/* A person who sees nothing probably looks for the other stream. */
+static void mention_stderr(const struct cli *c, const struct fetch *f)
+{
+	struct fetch other = {.cursor.query = f->cursor.query}, *one = &other;
+	int fd = fetch_open(c->m.dir);
+
+	other.cursor.query.stream = OUTPUT_STDERR;
+	if (fd >= 0 && fetch_next(fd, &one, 1) == 0 && other.size > 0)
+		cli_say(c->verb,
+			"no standard output; --stderr shows %" PRIu64 " bytes",
+			other.size);
+	if (fd >= 0)
+		close(fd);
+	fetch_finish(&other);
+}
+
+static int run(struct cli *c)
+{
+	char room[ITEM_NAME_SIZE];
+	struct fetch f;
+
+	fetch_init(&f, c->m.queue, item_name(c->args[0], room),
+		   wants_stderr ? OUTPUT_STDERR : OUTPUT_STDOUT);
+	f.cursor.query.name.attempt = attempt;
+	cli_mount_leave(&c->m);
+	cli_catch_up(c->m.dir); /* without a majority, go by what is known */
+	int rc = follows ? follow(c, &f) : print_new(c, &f);
+	int status = rc != 0 ? cli_refused(c->verb, c->args[0], rc, "")
+			     : status_of(f.cursor.state);
+
+	if (rc == 0 && status != EX_OK) {
+		char *why = fetch_why(&f);
+
+		cli_say(c->verb, "'%s': %s", c->args[0], why);
+		free(why);
+	}
+	if (status == EX_OK && f.size == 0 && !wants_stderr &&
+	    isatty(STDOUT_FILENO))
+		mention_stderr(c, &f);
+	fetch_finish(&f);
+	return status;
+}
+
+const struct cli_verb verb_output = {
+	.name = "output",
+	.summary = "print what the command of a key has printed",
+	.usage = "[OPTION]... KEY",
+	.about = "Print the standard output of the latest attempt of KEY, from "
+		 "whichever node ran it; of a running command, what it has "
+		 "printed so far. 'ringfs work' keeps it in a queue, and with "
+		 "--output at the top level, for as long as the key is "
+		 "remembered.\n"
+		 "A node keeps the first 64 MiB and the last 1 MiB of each "
+		 "stream, and 1 GiB in all (ringfs mount --output-mib). A line "
+		 "in brackets stands for bytes that are missing, and the exit "
+		 "status is not 0 then.",
+	.options = options,
+	.status = "0 the output is whole, or the command still runs; 1 there "
+		  "is no such key or attempt; 65 the output is cut, lost, or "
+		  "was not kept; 75 the node that has it is down",
+	.examples = {"ringfs output -Q ocr scans/0001.tif >0001.txt",
+		     "ringfs output -Q build -f --stderr nightly",
+		     "ringfs output -Q mail --stderr --attempt 1 reminder-42"},
+	.ring = CLI_ANY_RING,
+	.queue = CLI_QUEUE_EXISTS,
+	.arguments = CLI_KEYS,
+	.least = 1,
+	.most = 1,
+	.what = "the key",
+	.run = run,
+};
