@@ -53,14 +53,16 @@ fill() { # ID PREFIX
 	rm "$m/owned/$2finished"
 }
 
-# Write entries until the store has a snapshot, which is due after 8192.
+# Write entries until the store has a snapshot, which is due after 8192. A submit
+# that is refused is an entry, too, and waits for no other node's heartbeat.
 force_snapshot() { # ID
 	local i size
 	size=$(stat -c %s "$1/state/store/data.mdb")
-	for ((i = 0; i < 4200; i++)); do
-		printf 'submit filler\nforce filler\n' >"$1/mnt/ctl" || true
-		((i % 100 > 0)) || ! has_grown "$1" "$size" || return 0
+	for ((i = 1; i <= 8400; i++)); do
+		echo submit filler 2>/dev/null >"$1/mnt/ctl" || true
+		((i % 100 > 0)) || ! has_grown "$1" "$size" || break
 	done
+	ctl "$1" force filler
 	wait_for 20 has_grown "$1" "$size"
 }
 
