@@ -290,7 +290,7 @@ static void test_lost_items(void)
 	memset(cut, 0, sizeof(cut));
 	wait_until(5, a.done, "answer");
 	check_int(a.rc, -EROFS);
-	check(a.took_ms < 1900, "%d ms", (int)a.took_ms);
+	check(a.took_ms < op_timeout_ms, "%d ms", (int)a.took_ms);
 	check(ring_find(hosts[f].ring, "never") == NULL, "done");
 	ok("if a life ends before a request is carried out, the caller knows "
 	   "that it was not");
