@@ -82,7 +82,7 @@ soak: all tools unit
 		bats -f 'listed exactly|random cancels' tests/fs
 	@FILES=3000 ITEMS=1000000 FLOOD=10G BATS_TEST_TIMEOUT=86400 bats -f \
 		'serial result|little memory|over the limit' \
-		tests/ring/batches.bats tests/fs/map.bats
+		tests/queues/batches.bats tests/queues/map.bats
 	@MOST=10000 REPEAT=10 tests/sim/statistics.bash
 	@for seed in $$(seq $(or $(SEED),1) $$(($(or $(SEED),1) + 19))); do \
 		tests/chaos.bash $$seed 180 || exit; done

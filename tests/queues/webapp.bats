@@ -113,7 +113,7 @@ settle() { # ID
 	goes_on
 	back "${follower#n}"
 	wait_for 30 is_ok "$follower"
-	mail_worker "$follower" $follower-c
+	mail_worker "$follower" "$follower-c"
 	local due=$((EPOCHSECONDS + 3))
 	insist at "$third" submit -Q thumbs --at "@$due" later
 	crash_node "$first"

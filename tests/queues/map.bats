@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# ringfs map on one node. tests/ring/batches.bats has it on several.
+# ringfs map on one node. tests/queues/batches.bats has it on several.
 # shellcheck disable=SC2016 # the commands' own variables
 
 load ../helper
