@@ -49,7 +49,7 @@ if grep -nE '[[:blank:]]$' "${c[@]}" "${shell[@]}" tests/*/*.bats man/*.md \
 	echo "lint: blanks at the end of these lines"
 	bad=1
 fi
-crowded=$(find fs ring gossip man tests/unit -type f -printf '%h\n' 2>/dev/null |
+crowded=$(find fs ring gossip man tests -type f -printf '%h\n' 2>/dev/null |
 	sort | uniq -c | awk '$1 > 30 { print "lint: " $2 " has more than 30 files" }')
 [ -z "$crowded" ] || { echo "$crowded"; bad=1; }
 # Each of these rules is a lesson from the failures of other systems. A test

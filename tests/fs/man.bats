@@ -203,6 +203,11 @@ run_unit() { # UNIT COMMAND
 	diff <(sed '2,/^ring=/{/^#/d}' "$MAN/recover.sh") recover.sh
 }
 
+@test "ringfs-queues(7)" {
+	need python3
+	play ringfs-queues.7
+}
+
 # Prints the name under which a browser finds each heading.
 anchors() { # FILE
 	awk '/^ *```/ { code = !code } !code && sub(/^#+ /, "")' "$1" |
