@@ -86,7 +86,7 @@ options_in_manual() { # VERB: its usage lines; for mount: the tables below them
 		section mount | sed -n 's/^| \(`[^|]*\).*/\1/p' | sed 's/, `--foreground`//'
 	else
 		section "$1" | awk '/^```/ { n++ } n == 1'
-	fi | grep -oP '(?<=[][ `])(--[a-z][a-z-]*|-[a-zA-Z]\b)' | sort -u
+	fi | grep -oP '(?<=[][ `])(--[a-z][a-z-]*|-[a-zA-Z0]\b)' | sort -u
 }
 
 @test "the manual and the help of each verb name the same options" {

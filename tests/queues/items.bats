@@ -19,6 +19,11 @@ load ../batch
 	[ "$(ringfs show --json "$item" | jq -r '.key + " " + .name')" = "$item $name" ]
 	[[ $(ringfs top) == *"$item"* ]]
 	[ "$(ringfs route "$item")" = a ]
+	start handler serve hello -- echo hi
+	wait_for 10 test -e "$M/call/hello"
+	[ "$(ringfs call hello "$item" </dev/null)" = hi ]
+	kill -TERM "${PID[handler]}"
+	ends handler 0
 	ringfs finish --keep "$item"
 	ringfs wait "$item"
 	ringfs retry - <<<"$item"

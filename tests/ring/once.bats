@@ -96,7 +96,7 @@ WAIT='echo "$RINGFS_NODE" >>"$RAN"; read -r _ <>"$GO"'
 		"$M/recover/k")" = 0 ] # offered at once, and no failure
 	run -64 ringfs once k
 	run -64 ringfs once k --
-	run -64 ringfs once .k -- true
+	run -64 ringfs once '' -- true
 }
 
 @test "TERM ends the command, and the key is offered again" {

@@ -21,6 +21,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/text/item.h"
 #include "gossip/base/util.h"
 
 #define KEPT_MIB_MAX 64 /* of a request that has to be kept in memory */
@@ -87,8 +88,12 @@ static const char *hint_of(int rc)
  * descriptor or a negative errno. */
 static int open_request(const struct cli *c, const char *key)
 {
+	/* The name .NAME stands for a member. */
+	bool is_member = key[0] == '.' && cli_key_flaw(key + 1) == NULL;
+	char name[ITEM_NAME_SIZE];
 	const int flags = O_APPEND | O_CLOEXEC;
-	char *path = xasprintf("call/%s/%s", c->args[0], key);
+	char *path = xasprintf("call/%s/%s", c->args[0],
+			       is_member ? key : item_name(key, name));
 	int fd = openat(c->m.keys_fd, path, O_RDWR | flags);
 	int rc = fd < 0 ? -errno : fd;
 
@@ -224,7 +229,6 @@ static int run(struct cli *c)
 	return all ? ask_all(c) : say_end(c, c->args[1], ask(c, c->args[1]));
 }
 
-/* The name .NAME stands for a member. */
 static void check(const struct cli *c)
 {
 	cli_check_key(c->verb, c->args[0]);
@@ -236,7 +240,7 @@ static void check(const struct cli *c)
 		cli_usage(c->verb, "--timeout can only be used with --all; "
 				   "otherwise use timeout(1)");
 	if (!all)
-		cli_check_key(c->verb, c->args[1] + (c->args[1][0] == '.'));
+		cli_check_item(c->verb, c->args[1]);
 }
 
 const struct cli_verb verb_call = {
