@@ -89,6 +89,10 @@ soak: all tools unit
 	@tests/jobs.bash $(or $(SEED),1) 3600
 	@ONLY=upgrade tests/chaos.bash $(or $(SEED),1) 180
 	@$(SIM) nodes 1-$(or $(SEEDS),5000)
+	@$(SIM) nodes --queues 1-$(or $(SEEDS),5000)
+	@NODES=1000 EACH=200 BATS_TEST_TIMEOUT=86400 \
+		bats -f 'in a fleet|on 50 nodes' tests/queues/*_sim.bats
+	@SHARDS=64 BATS_TEST_TIMEOUT=86400 bats tests/queues/shards.bats
 	@$(SIM) nodes --fleet 50 1-20
 	@$(SIM) nodes --fleet 1000 1
 	@$(SIM) reach 7 1000
