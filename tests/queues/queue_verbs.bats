@@ -56,9 +56,9 @@ worker_process() { # the third of the supervisor's processes
 @test "the queue comes from -Q, else from RINGFS_QUEUE, else from the working directory" {
 	cd "$Q/keys"
 	ringfs submit here
-	RINGFS_QUEUE=env ringfs submit named
-	RINGFS_QUEUE=env ringfs submit --queue given told
-	RINGFS_QUEUE=env ringfs submit -Q '' top
+	RINGFS_QUEUE='env' ringfs submit named
+	RINGFS_QUEUE='env' ringfs submit --queue given told
+	RINGFS_QUEUE='env' ringfs submit -Q '' top
 	cd "$M"
 	run -0 ls -d keys/* queues/*/keys/*
 	output_is <<-'EOF'
@@ -234,7 +234,7 @@ worker_process() { # the third of the supervisor's processes
 	ringfs submit -Q q a b
 	wait_for 10 ran 2
 	counts workers 8
-	[ "$(ls "/proc/$(worker_process)/task" | wc -l)" = 2 ]
+	[ "$(ps -o nlwp= -p "$(worker_process)")" -eq 2 ]
 	run -0 ls -l "/proc/$(worker_process)/fd"
 	[[ $output != *inotify* ]]
 	kill "$WORKER"
@@ -253,6 +253,53 @@ worker_process() { # the third of the supervisor's processes
 	wait_for 10 counts waiting 2
 	run -0 ringfs work -Q q --once -- sh -c 'echo "$1 $RINGFS_ATTEMPTS"' work
 	output_is <<<$'first 1\nsecond 0'
+}
+
+run_the_rest() { # N: returns whether so many commands have run in all
+	ringfs work -Q q --once -- sh -c 'echo "$1" >>"$RAN"' work
+	ran "$1"
+}
+
+@test "a worker that was stopped does not begin the keys that it had taken ahead" {
+	seq 100 | ringfs submit -Q q -
+	work -Q q -- sh -c 'echo "$1" >>"$RAN"; [ "$1" != 30 ] || kill -STOP "$PPID"' work
+	wait_for 10 ran 30
+	wait_for 20 run_the_rest 100
+	kill -CONT "$(worker_process)"
+	wait_for 10 counts 'done' 100
+	stop_work
+	diff <(sort -n "$RAN") <(seq 100)
+}
+
+@test "a key that kills its worker is parked, and its neighbour is not" {
+	ringfs queue q attempts=2 backoff=10ms..10ms
+	ringfs submit -Q q good bad
+	local command='if [ "$1" = bad ]; then sleep 0.1; kill -KILL "$PPID"; fi
+		[ "$RINGFS_ATTEMPTS" != 0 ] || sleep 60; sleep 0.3'
+	run -137 ringfs work -Q q -j 2 --once -- sh -c "$command" work
+	wait_for 10 counts running 0
+	run -137 ringfs work -Q q -j 2 --once -- sh -c "$command" work
+	wait_for 10 test -e "$Q/parked/bad"
+	ringfs work -Q q --once -- true
+	[ -e "$Q/done/good" ]
+}
+
+@test "a command that cannot be run any more fails no key" {
+	local command=$BATS_TEST_TMPDIR/command
+	printf '#!/bin/sh\nrm "$0"\n' >"$command"
+	chmod +x "$command"
+	ringfs submit -Q q first second
+	run -1 ringfs work -Q q --once -- "$command"
+	[[ $output == *"'second': cannot run"* ]]
+	[ "$(fact second state) $(fact second attempts)" = "offered 0" ]
+}
+
+@test "on a terminal, work shows the progress of its queue" {
+	need script
+	ringfs submit -Q q a b c
+	ringfs submit other
+	run -0 script -qec "$RINGFS_BIN work -Q q --once true" /dev/null </dev/null
+	[[ $output == *" of 3 done"* ]]
 }
 
 @test "a second signal gives keys back without a failure" {

@@ -336,9 +336,15 @@ static void look(struct state *s)
 static void read_progress(struct state *s)
 {
 	uint64_t now = boot_ms();
-	json_t *document = s->work->gone ? NULL : work_status(s->work->dir);
+	json_t *document =
+		s->work->gone ? NULL : work_status(s->work->keys_dir);
 
 	s->progress_ms = now + PROGRESS_MS;
+	if (s->work->queue != NULL) /* it counts its finishes by another name */
+		json_object_set_new(
+			document, "events",
+			json_pack("{s:O?}", "finishes",
+				  json_object_get(document, "succeeded")));
 	if (document != NULL)
 		progress_read(&s->progress, document, now);
 	json_decref(document);
