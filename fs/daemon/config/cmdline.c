@@ -50,6 +50,28 @@ static void add_option(struct names *all, const struct cli_option *o)
 	all->options[name.val] = o;
 }
 
+/* Return argument for a message: quoted, and with the option's own name in the
+ * place of an abbreviation from the table. free() releases it. */
+static char *spell_out(const struct names *all, const char *argument)
+{
+	char *quoted = quote_string(argument);
+	size_t len = strcspn(quoted, "=");
+
+	for (size_t i = 0; i < all->n && strncmp(quoted, "--", 2) == 0; i++) {
+		const struct option *name = &all->longs[i];
+
+		if (strlen(name->name) + 2 != len ||
+		    strncmp(name->name, quoted + 2, len - 2) != 0)
+			continue;
+		char *full = xasprintf("--%s%s", all->options[name->val]->name,
+				       quoted + len);
+
+		free(quoted);
+		return full;
+	}
+	return quoted;
+}
+
 /* Let getopt_long() find the error again, aloud, in quoted arguments. */
 static void say_wrong_option(const char *verb, const struct names *all,
 			     int argc, char **argv)
@@ -59,7 +81,7 @@ static void say_wrong_option(const char *verb, const struct names *all,
 
 	quoted[0] = xasprintf("ringfs: %s", verb);
 	for (int i = 1; i < argc; i++)
-		quoted[i] = quote_string(argv[i]);
+		quoted[i] = spell_out(all, argv[i]);
 	opterr = 1;
 	optind = 0;
 	while (c >= 0 && c != '?')
