@@ -377,7 +377,8 @@ static const char *job_waits(const struct job *job)
 {
 	const struct ring_queue *shards = queue_of(QUEUE_SHARDS);
 
-	if (job->state == RING_HELD && !crew_have(job))
+	if ((job->state == RING_HELD || job->state == RING_RELEASING) &&
+	    !crew_have(job))
 		return "is lost: it is held without a worker";
 	if (job->state == RING_HELD && job->is_endless)
 		return NULL;
