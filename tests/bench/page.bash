@@ -173,7 +173,7 @@ print_group() { # TITLE SCRIPT PART...
 plot() { # NAME X-LABEL Y-LABEL CURVE...
 	local name=$1 x=$2 y=$3 curve lines=()
 	shift 3
-	rm -f "tests/bench/$name.svg" # no picture of an earlier run may stay
+	rm -f "tests/bench/plots/$name.svg" # no picture of an earlier run may stay
 	for curve; do
 		awk -F '\t' -v c="$curve" '$1 == c { print $2, $3 }' \
 			"$OUT"/*.points >"$OUT/$name-${#lines[@]}" 2>/dev/null
@@ -183,7 +183,7 @@ plot() { # NAME X-LABEL Y-LABEL CURVE...
 	done
 	gnuplot <<-EOT || { FAILED=1 && return; }
 		set terminal svg size 420,280 background '#0d1117' font 'sans-serif,12'
-		set output 'tests/bench/$name.svg'
+		set output 'tests/bench/plots/$name.svg'
 		set linetype 1 lc rgb '#7ee787' lw 2 pt 7 ps 0.5
 		set linetype 2 lc rgb '#79c0ff' lw 2 pt 7 ps 0.5
 		set linetype 3 lc rgb '#ffa657' lw 2 pt 7 ps 0.5
@@ -201,7 +201,7 @@ plot() { # NAME X-LABEL Y-LABEL CURVE...
 		set offsets graph 0, 0, graph 0.3, 0
 		plot $(IFS=, && echo "${lines[*]}" | tr '\n' ' ')
 	EOT
-	echo "![$y by $x]($name.svg)"
+	echo "![$y by $x](plots/$name.svg)"
 }
 
 print_curves() {
