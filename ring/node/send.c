@@ -7,7 +7,8 @@
  * A commit costs all nodes far more than a request in it. So while one is under
  * way, requests are gathered until it is applied, as in Nagle's algorithm, but
  * no longer than GATHER_MS after it was sent: on a slow disk or link, commits
- * must overlap. */
+ * must overlap. Nothing waits for a single operation, which is mostly the close
+ * of the same caller's last file. */
 #include <stdlib.h>
 
 #include "ring/ring_impl.h"
@@ -58,24 +59,32 @@ static struct ring_pending *first_waiting(const struct ring *r)
 struct batch {
 	struct ring_pending *first, *end; /* end: the first one behind it */
 	struct buf *b;
+	size_t n_ops; /* in b, also those of other nodes */
 };
 
-/* Add the waiting requests, as far as they may be sent. b already has n_ops
- * operations of other nodes. False: there are none. */
-static bool put_batch(struct ring *r, struct batch *batch, size_t n_ops)
+/* Add the waiting requests, as far as they may be sent. False: there are none. */
+static bool put_batch(struct ring *r, struct batch *batch)
 {
 	struct ring_pending *p = first_waiting(r);
-	size_t bytes = n_ops == 0 ? 0 : batch->b->len;
+	size_t bytes = batch->n_ops == 0 ? 0 : batch->b->len;
 
 	batch->first = batch->end = p;
-	for (; p != NULL && !p->sent && may_send(r, p, bytes, n_ops);
+	for (; p != NULL && !p->sent && may_send(r, p, bytes, batch->n_ops);
 	     p = p->next) {
 		put_request(r, batch->b, p);
 		bytes += p->bytes + ITEM_BYTES;
-		n_ops += p->n_ops;
+		batch->n_ops += p->n_ops;
 		batch->end = p->next;
 	}
 	return batch->first != batch->end;
+}
+
+static void gather_behind(struct ring *r, const struct batch *batch,
+			  unsigned in_flight)
+{
+	bool is_single = batch->n_ops == 1 && in_flight == 1;
+
+	r->requests.gather_ms = r->now_ms + (is_single ? 0 : GATHER_MS);
 }
 
 /* Propose one entry with requests of other nodes and of this one. While both
@@ -85,14 +94,14 @@ static bool propose_batch(struct ring *r)
 	struct buf b = {0};
 	struct batch batch = {.b = &b};
 	size_t most = r->requests.first ? ENTRY_BYTES / 2 : ENTRY_BYTES;
-	size_t n_ops, n;
+	size_t n;
 
 	if ((r->inbox.first == NULL && first_waiting(r) == NULL) ||
 	    log_waits_for_move(r))
 		return false;
 	ring_begin_entry(r, &b);
-	n = inbox_peek(r, &b, most, &n_ops);
-	bool ours = r->life.is_up && put_batch(r, &batch, n_ops);
+	n = inbox_peek(r, &b, most, &batch.n_ops);
+	bool ours = r->life.is_up && put_batch(r, &batch);
 
 	if ((n == 0 && !ours) || ring_propose(r, &b) != 0) {
 		free(b.base);
@@ -100,6 +109,7 @@ static bool propose_batch(struct ring *r)
 	}
 	inbox_drop(r, n);
 	request_mark_sent(r, batch.first, batch.end, false);
+	gather_behind(r, &batch, r->log.in_flight);
 	return true;
 }
 
@@ -108,9 +118,10 @@ static bool send_batch(struct ring *r)
 	struct buf b = {0};
 	struct batch batch = {.b = &b};
 
-	if (put_batch(r, &batch, 0)) {
+	if (put_batch(r, &batch)) {
 		request_mark_sent(r, batch.first, batch.end, true);
 		ring_send_items(r, &b);
+		gather_behind(r, &batch, r->requests.in_flight);
 	}
 	free(b.base);
 	return batch.first != batch.end;
@@ -132,5 +143,5 @@ void send_run(struct ring *r)
 	}
 	while (*in_flight < IN_FLIGHT_MAX &&
 	       (leads ? propose_batch(r) : send_batch(r)))
-		all->gather_ms = r->now_ms + GATHER_MS;
+		;
 }
