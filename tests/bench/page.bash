@@ -236,6 +236,34 @@ print_method() {
 	EOT
 }
 
+print_profiles() {
+	cat <<-'EOT'
+
+		## Where the time goes
+
+		These notes come from profiles of the goals that are hardest to meet.
+
+		- **Files in `submit/`.** The kernel locks the directory for each LOOKUP and CREATE, so
+		  producers pass one at a time, and each waits twice for a daemon that shares the
+		  processors with two others. A job takes six FUSE requests. Few jobs get into a commit,
+		  which costs the three nodes about 300 us; most of that is the kernel's, for flushes,
+		  sockets and wake-ups. Records on `ctl` take two requests and no lock.
+		- **One producer on a slow disk.** A file waits for one commit. But its close is a second
+		  commit, and the next file waits until that has been flushed. Delaying the close's
+		  commit would let later jobs overtake. A record on `ctl` is a single commit.
+		- **Records on `ctl`.** More than half of the daemons' time is in the kernel and the C
+		  library; no function of ringfs has 2 % of it. NATS has no flush to wait for.
+		- **Many jobs by `ringfs submit`.** The three nodes spend about 23 us on a job, and 40 %
+		  of that on writing it to their stores.
+		- **Short commands.** `ringfs work` itself has a sixth of the time that it and `true`
+		  take. The three daemons come on top, on the same processors.
+		- **Memory at the top level.** A key is 25 bytes larger than in 1.0.0, for its queue, its
+		  place and its history. A key whose attempt has ended, as by a restart, also has the
+		  history itself.
+		- **A stopped node.** Its lease is longer than in 1.0.0, and others have to wait it out.
+	EOT
+}
+
 print_page() {
 	printf '# Figures\n\n'
 	print_headlines
@@ -267,6 +295,7 @@ print_page() {
 	EOT
 	each_group print_group
 	print_curves
+	print_profiles
 	cat <<-EOT
 
 		## Repeat it

@@ -138,7 +138,7 @@ on_slow_disk() {
 	versus "${prefix}64 producers write files in submit/ of one node" file one /s \
 		"one producer" ">=30"
 	row "${prefix}one producer writes a file" \
-		"$(quotient 1000000 "$(median one)")" "$(median claim)" us \
+		"$((1000000 / $(median one)))" "$(median claim)" us \
 		"a claim, which is one commit" "<=1.3"
 	versus_nats "$prefix"
 	versus_beanstalkd "$prefix" ">=1"

@@ -40,6 +40,6 @@ release_failover() {
 		failover_turn old "$old"
 		failover_turn new "$RINGFS_BIN"
 	done
-	versus "kill -9 of a node, median, and 1.0.0" "new kill" "old kill" ms 1.0.0 "<=1.25"
+	versus "kill -9 of a node, and 1.0.0 (medians)" "new kill" "old kill" ms 1.0.0 "<=1.25"
 	versus "a node is stopped, and 1.0.0" "new stop" "old stop" ms 1.0.0 "<=1.25"
 }

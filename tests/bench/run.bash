@@ -279,10 +279,10 @@ backlog() {
 }
 
 weigh_beside_release() { # WHAT claim|submit
-	local name ours=$RINGFS_BIN RINGFS_BIN N_MEMORY=$((N_MEMORY / 2))
+	local name program=$RINGFS_BIN RINGFS_BIN N_MEMORY=$((N_MEMORY / 2))
 	forget_samples
 	for name in old new; do
-		RINGFS_BIN=$ours
+		RINGFS_BIN=$program
 		[ $name = new ] || RINGFS_BIN=$(optimized_release) || exit
 		fresh_node
 		weigh $name "$2" "$D/mnt"
