@@ -437,8 +437,10 @@ uint64_t output_queries_run(struct tree *t, uint64_t now_ms)
 	uint64_t due_ms = UINT64_MAX;
 	struct talk_end *e;
 
-	while (all->reads != NULL && all->reads->until_ms <= now_ms)
+	if (all->reads != NULL && all->reads->until_ms <= now_ms) {
 		read_end(all->reads);
+		return now_ms;
+	}
 	while ((e = talks_next(t->builtin_talks)) != NULL) {
 		e->on_news(e);
 		due_ms = now_ms; /* rpc/ may have more to do in the next turn */

@@ -162,7 +162,7 @@ tail_is_in_the_log() {
 	run -65 --separate-stderr bash -c '"$RINGFS_BIN" output k >got'
 	[[ $stderr == *"printed 314572811 bytes, and a has dropped the middle"* ]]
 	run -0 tr -d '\0' <got
-	[[ $output =~ ^first$'\n\n'"[ringfs: "([0-9]+)" bytes are missing]"$'\n'last$ ]]
+	[[ ${output//$'\n'/,} =~ ^"first,,[ringfs: "([0-9]+)" bytes are missing],last"$ ]]
 	(($(stat -c %s got) + BASH_REMATCH[1] == 314572811 + 30 + ${#BASH_REMATCH[1]}))
 	(($(stat -c %s got) < 3000000))
 	run -1 --separate-stderr bash -c 'cat "$1" >read' - "$D/output/k"
@@ -239,6 +239,8 @@ outlasts_daemons() {
 	wait_for 10 test -e said
 	start_node a --restart-grace 1m
 	wait_for 20 test -e "$D/done/k"
+	kill "$WORKER"
+	wait "$WORKER"
 	stop_node a
 	start_node a
 	run -0 ringfs output k
@@ -254,6 +256,22 @@ outlasts_daemons() {
 @test "it does so at the top level, too" {
 	at_top --restart-grace 1m
 	outlasts_daemons
+}
+
+@test "a command does not wait for ever for a daemon to take its output" {
+	in_queue --restart-grace 5m
+	start_script k "echo one; $UNTIL_GO; head -c 8M /dev/zero; touch said" >/dev/null
+	wait_for 10 prints one k
+	crash_node a
+	touch go
+	wait_for 30 test -e said
+	start_node a --restart-grace 5m
+	wait_for 20 test -e "$D/done/k"
+	run -65 bash -c '"$RINGFS_BIN" output k >got'
+	[[ $output == *"is incomplete"* ]]
+	grep -aq 'bytes are missing' got
+	kill "$WORKER"
+	wait "$WORKER"
 }
 
 @test "an upgrade disturbs neither a command nor a reader" {

@@ -246,14 +246,14 @@ static void put_appends(struct capture *c, struct buf *message)
 		is_last &= s->n_sending == n_unsent(s);
 		a.sizes[i] = s->size - n_unsent(s);
 	}
-	for (uint8_t i = 0; i < OUTPUT_N_STREAMS; i++) {
+	for (size_t i = 0; i < OUTPUT_N_STREAMS; i++) {
 		const struct stream *s = &c->streams[i];
 		bool is_final = i == OUTPUT_STDERR ||
 				c->streams[OUTPUT_STDERR].n_sending == 0;
 
 		if (s->n_sending == 0 && !is_final)
 			continue;
-		a.stream = i;
+		a.stream = (uint8_t)i;
 		a.len = s->n_sending;
 		a.bytes = a.len > 0 ? s->unsent.base + s->at : NULL;
 		a.sizes[i] += a.len;
@@ -265,7 +265,7 @@ static void put_appends(struct capture *c, struct buf *message)
 	}
 }
 
-/* The daemon has taken what put_appends() added. Others come first next. */
+/* The daemon has taken what put_appends() added. */
 static void on_sent(struct capture *c)
 {
 	size_t n_left = 0;
@@ -278,8 +278,6 @@ static void on_sent(struct capture *c)
 	c->former = 0;
 	if (n_left == 0)
 		c->send_ms = 0;
-	DL_DELETE(c->all->captures, c);
-	DL_APPEND(c->all->captures, c);
 }
 
 static void note_result(struct captures *all, int rc)
@@ -303,7 +301,7 @@ static void note_result(struct captures *all, int rc)
 static bool send_due(struct captures *all, uint64_t now_ms)
 {
 	struct buf message = {0};
-	struct capture *c, *next;
+	struct capture *c;
 
 	for (c = all->captures; c != NULL && message.len < WRITE_BYTES;
 	     c = c->next) {
@@ -319,11 +317,15 @@ static bool send_due(struct captures *all, uint64_t now_ms)
 
 	free(message.base);
 	note_result(all, rc);
-	DL_FOREACH_SAFE(all->captures, c, next)
-	{
+	for (c = all->captures; c != NULL; c = c->next) {
 		if (c->is_sending && rc == 0)
 			on_sent(c);
 		c->is_sending = false;
+	}
+	c = all->captures; /* a command that floods must not always be first */
+	if (rc == 0 && c != NULL && c->next != NULL) {
+		DL_DELETE(all->captures, c);
+		DL_APPEND(all->captures, c);
 	}
 	return rc == 0;
 }
