@@ -271,6 +271,10 @@ size_t machine_n_unfinished(const struct machine *k); /* in all queues */
 const struct ring_queue *machine_queue(const struct machine *k,
 				       const char *name);
 const struct ring_queue *machine_queue_id(const struct machine *k, uint32_t id);
+
+/* Is uid the user of key, or the one who made its queue? */
+bool machine_is_users(const struct machine *k, const struct ring_key *key,
+		      uint32_t uid);
 const struct ring_queue *machine_next_queue(const struct machine *k,
 					    const struct ring_queue *q);
 uint64_t machine_oldest_us(const struct machine *k, uint32_t queue);

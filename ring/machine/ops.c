@@ -609,11 +609,20 @@ static bool is_meant(const struct act *a)
 	return op->id != 0 ? op->id == key->id : key->id > a->k->before_request;
 }
 
+bool machine_is_users(const struct machine *k, const struct ring_key *key,
+		      uint32_t uid)
+{
+	const struct ring_queue *q =
+		key->queue != RING_TOP ? machine_queue_id(k, key->queue) : NULL;
+
+	return uid == key->uid || (q != NULL && uid == q->uid);
+}
+
 /* An offer is for every user who may write to the tree: a key that root has
  * submitted is worked off by others. It then belongs to the one who took it. */
 static bool may(const struct act *a)
 {
-	return a->op->as_owner || a->op->uid == a->key->uid ||
+	return a->op->as_owner || machine_is_users(a->k, a->key, a->op->uid) ||
 	       a->op->type == RING_TAKE ||
 	       (a->op->type == RING_LET && a->key->state == RING_OFFERED);
 }

@@ -226,9 +226,11 @@ static bool is_meant(const struct ring_op *op, const struct ring_key *key)
 /* Will op be refused, whatever is applied before it, because key is another
  * user's? The user of a life changes only together with the token, and then op
  * does not mean the key any more. */
-static bool is_anothers(const struct ring_op *op, const struct ring_key *key)
+static bool is_anothers(const struct ring *r, const struct ring_op *op,
+			const struct ring_key *key)
 {
-	return op->token == key->token && !op->as_owner && op->uid != key->uid;
+	return op->token == key->token && !op->as_owner &&
+	       !machine_is_users(r->keys, key, op->uid);
 }
 
 /* Hide the key that op may take away (on), or show it again. It is hidden
@@ -242,7 +244,7 @@ static bool set_leaving(struct ring *r, const struct ring_op *op, bool on)
 	struct ring_key *key = request_key(r, op);
 
 	if (key == NULL || key->holder != r->life.self ||
-	    (on && (!is_meant(op, key) || is_anothers(op, key) ||
+	    (on && (!is_meant(op, key) || is_anothers(r, op, key) ||
 		    (op->type == RING_LET && key->state == RING_OFFERED))))
 		return false; /* when off, its token may have changed */
 	bool was = key->hidden & HIDDEN_LEAVING;
