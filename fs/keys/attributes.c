@@ -39,15 +39,17 @@ enum attribute {
 	ITEM,
 	AFTER,
 	STDERR,
+	SUBMITTING,
 	HISTORY,
 	N_ATTRIBUTES,
 };
 
 static const char *const words[N_ATTRIBUTES] = {
-	"once",	   "token",    "holder",   "heir",  "vnode",	 "state",
-	"reason",  "from",     "attempts", "since", "claimed",	 "id",
-	"attempt", "priority", "at",	   "ready", "cancelled", "error",
-	"key",	   "queue",    "item",	   "after", "stderr",	 "history",
+	"once",	   "token",	"holder",  "heir",	 "vnode",
+	"state",   "reason",	"from",	   "attempts",	 "since",
+	"claimed", "id",	"attempt", "priority",	 "at",
+	"ready",   "cancelled", "error",   "key",	 "queue",
+	"item",	   "after",	"stderr",  "submitting", "history",
 };
 
 const char *const attributes_names[] = {
@@ -77,6 +79,11 @@ static enum attribute find(const char *word)
 	while (i < N_ATTRIBUTES && strcmp(word, words[i]) != 0)
 		i++;
 	return i;
+}
+
+bool attributes_is_typo(const char *word)
+{
+	return word[0] != '\0' && find(word) == N_ATTRIBUTES;
 }
 
 /* ---- Reading ---- */
@@ -229,6 +236,8 @@ static bool put(const struct tree *t, const struct ring_key *key,
 		return put_after(t, key, out);
 	case STDERR:
 		return put_string(out, extra->stderr_tail);
+	case SUBMITTING:
+		return key->submitting && put_number(out, 1);
 	case HISTORY:
 		return put_history(t, key, out);
 	default:
@@ -405,4 +414,12 @@ void attributes_set(struct call *c, const char *value, size_t len)
 	attributes_lend(&a, &c->op.args);
 	call_commit(c, NULL);
 	attributes_finish(&a);
+}
+
+void attributes_remove(struct call *c)
+{
+	if (find(attributes_word(c->name)) == AT)
+		c->files->set_xattr(c, "", 0);
+	else
+		call_reply(c, -EOPNOTSUPP);
 }

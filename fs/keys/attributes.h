@@ -11,6 +11,10 @@
 /* Return what follows ATTRIBUTE_PREFIX in name; "" if it has another one. */
 const char *attributes_word(const char *name);
 
+/* Return whether word, from attributes_word(), is meant for us but names no
+ * attribute. */
+bool attributes_is_typo(const char *word);
+
 /* Add a time as `date -d @...` reads it. */
 void attributes_put_time(struct text *out, uint64_t us);
 
@@ -20,6 +24,7 @@ extern const char *const attributes_names[];
 int attributes_get(struct tree *t, uint64_t id, const char *name,
 		   struct text *out);
 void attributes_set(struct call *c, const char *value, size_t len);
+void attributes_remove(struct call *c); /* only `at` can be removed */
 
 /* The attributes that a user has set, before the ring has them. Start from {0};
  * attributes_finish() releases them. */

@@ -9,7 +9,8 @@
  *   a new attribute      only if the key exists; else it goes with the key
  *
  * The last close, for which nobody can wait, lets the key join its queue. It
- * withdraws the key instead if a part was refused, or the writer was killed.
+ * withdraws the key instead if a part was refused, or a signal has killed a
+ * producer with the file open: the process that made it, or one that wrote.
  *
  * If the node dies before that, the key is offered unless it is RING_FLAG_PARTIAL.
  * It is so while more of the note is likely to come: before the first write,
@@ -34,7 +35,8 @@
 
 #include <utlist.h>
 
-#define BUFFER_BYTES 4096 /* programs write in multiples of this */
+#define BUFFER_BYTES  4096 /* programs write in multiples of this */
+#define PRODUCERS_MAX 64
 
 /* A call that waits for the ring. */
 struct waiter {
@@ -57,16 +59,17 @@ struct draft {
 	uid_t uid;
 	gid_t gid;
 	pid_t tid; /* of its creator */
-	uint64_t
-		writer; /* the lock owner of the last write; 0: there was none */
+	pid_t producers[PRODUCERS_MAX];
+	uint8_t n_producers;
+	bool is_written;
 	struct attributes attributes; /* those that were not sent yet */
 
 	uint64_t key_id; /* 0: the ring has no key yet */
 	bool is_partial;
 	bool is_dirty;	/* the note or is_partial was not sent yet */
 	bool is_torn;	/* the last call that brought data was interrupted */
-	bool is_killed; /* the last close was the death of its writer */
-	int error;	/* the ring has refused a part; all later calls fail */
+	bool lacks_note; /* a process was killed, and nobody has written */
+	int error;	 /* why it will be withdrawn; all later calls fail */
 
 	struct waiter
 		*sent; /* for the request under way; NULL: there is none */
@@ -121,7 +124,7 @@ static struct draft *add(struct tree *t, struct handle *h, uint32_t queue,
 static void end(struct draft *d)
 {
 	struct tree *t = d->tree;
-	bool is_whole = d->error == 0 && !d->is_torn && !d->is_killed;
+	bool is_whole = d->error == 0 && !d->is_torn && !d->lacks_note;
 	const struct ring_op op = {
 		.type = is_whole ? RING_OFFER : RING_FINISH,
 		.name = d->is.name,
@@ -263,6 +266,73 @@ static void set_partial(struct draft *d, bool is_partial)
 	d->is_partial = is_partial;
 }
 
+/* ---- Producers ---- */
+
+/* Read the beginning of /proc/TID/name into text. */
+static bool read_proc(pid_t tid, const char *name, char *text, size_t size)
+{
+	snprintf(text, size, "/proc/%d/%s", (int)tid, name);
+	int fd = open(text, O_RDONLY | O_CLOEXEC);
+	ssize_t n = fd < 0 ? -1 : read(fd, text, size - 1);
+
+	if (fd >= 0)
+		close(fd);
+	text[n > 0 ? n : 0] = '\0';
+	return n > 0;
+}
+
+/* Return whether the thread tid closes its files because a signal has killed it.
+ * Reading `stat` waits for an execve(2) of the process, which may wait for us
+ * (fuse 1). So `statm` comes first: a process that ends has no memory left. */
+static bool is_dying(pid_t tid)
+{
+	enum {
+		EXIT_CODE_FIELD = 52,
+		SIGNAL_MASK = 0x7f
+	};
+	char text[2048];
+
+	if (tid == 0 || !read_proc(tid, "statm", text, sizeof(text)) ||
+	    text[0] != '0' || !read_proc(tid, "stat", text, sizeof(text)))
+		return false;
+	const char *field = strrchr(text, ')'); /* the end of the second one */
+
+	for (int i = 2; field != NULL && i < EXIT_CODE_FIELD; i++)
+		field = strchr(field + 1, ' ');
+	return field != NULL && (strtol(field, NULL, 10) & SIGNAL_MASK) != 0;
+}
+
+/* Return the process of the thread tid; 0 if it is not known. */
+static pid_t process_of(pid_t tid)
+{
+	static const char label[] = "\nTgid:";
+	char text[256];
+	const char *line = read_proc(tid, "status", text, sizeof(text))
+				   ? strstr(text, label)
+				   : NULL;
+
+	return line != NULL ? (pid_t)strtol(line + strlen(label), NULL, 10) : 0;
+}
+
+/* If there are too many to remember, any process may be one. */
+static bool is_producer(const struct draft *d, pid_t pid)
+{
+	for (size_t i = 0; i < d->n_producers; i++)
+		if (d->producers[i] == pid)
+			return true;
+	return d->n_producers == PRODUCERS_MAX;
+}
+
+static void add_producer(struct draft *d, pid_t tid)
+{
+	if (is_producer(d, tid))
+		return;
+	pid_t pid = process_of(tid);
+
+	if (!is_producer(d, pid))
+		d->producers[d->n_producers++] = pid;
+}
+
 /* ---- Names ---- */
 
 /* Return why the ring would refuse a new key, as far as this node knows. */
@@ -294,6 +364,7 @@ void draft_create(struct call *c)
 
 		d->gid = c->gid;
 		d->tid = c->pid;
+		add_producer(d, c->pid);
 		d->is_dirty = d->is_partial = true;
 	}
 	call_reply(c, rc);
@@ -357,9 +428,10 @@ static void write_note(struct call *c, const char *bytes, size_t n, off_t off)
 		resize(d, (uint64_t)off + n);
 	if (d->error == 0 && n > 0) {
 		memcpy(note->base + off, bytes, n);
-		d->is_partial = d->writer != 0 || n % BUFFER_BYTES == 0;
-		d->is_dirty = true;
-		d->writer = c->fi.lock_owner | 1;
+		d->is_partial = d->is_written || n % BUFFER_BYTES == 0;
+		d->is_dirty = d->is_written = true;
+		d->lacks_note = false;
+		add_producer(d, c->pid);
 	}
 	commit(d, c, true);
 }
@@ -384,53 +456,24 @@ static void set_attr(struct call *c, const struct stat *st, int to_set)
 	}
 }
 
-/* Read the beginning of /proc/TID/name into text. */
-static bool read_proc(pid_t tid, const char *name, char *text, size_t size)
-{
-	snprintf(text, size, "/proc/%d/%s", (int)tid, name);
-	int fd = open(text, O_RDONLY | O_CLOEXEC);
-	ssize_t n = fd < 0 ? -1 : read(fd, text, size - 1);
-
-	if (fd >= 0)
-		close(fd);
-	text[n > 0 ? n : 0] = '\0';
-	return n > 0;
-}
-
-/* Return whether the thread tid closes its files because a signal has killed it.
- * Reading `stat` waits for an execve(2) of the process, which may wait for us
- * (fuse 1). So `statm` comes first: a process that ends has no memory left. */
-static bool is_dying(pid_t tid)
-{
-	enum {
-		EXIT_CODE_FIELD = 52,
-		SIGNAL_MASK = 0x7f
-	};
-	char text[2048];
-
-	if (tid == 0 || !read_proc(tid, "statm", text, sizeof(text)) ||
-	    text[0] != '0' || !read_proc(tid, "stat", text, sizeof(text)))
-		return false;
-	const char *field = strrchr(text, ')'); /* the end of the second one */
-
-	for (int i = 2; field != NULL && i < EXIT_CODE_FIELD; i++)
-		field = strchr(field + 1, ' ');
-	return field != NULL && (strtol(field, NULL, 10) & SIGNAL_MASK) != 0;
-}
-
 static void flush(struct call *c)
 {
 	struct draft *d = c->handle->data;
-	bool is_writer = d->writer != 0 ? d->writer == (c->fi.lock_owner | 1)
-					: d->key_id == 0 || c->pid == d->tid;
 
-	/* The death of a child that has merely inherited the file is harmless. */
-	d->is_killed = is_writer && is_dying(c->pid);
-	if (d->is_killed) {
+	/* The death of a child that has merely inherited the file is harmless,
+	 * unless no note ever comes: it may have had one in its buffer. */
+	if (is_dying(c->pid)) {
+		if (d->error == 0 && is_producer(d, process_of(c->pid)))
+			d->error = -ESTALE;
+		d->lacks_note = !d->is_written;
 		call_reply(c, 0);
 		return;
 	}
-	if (d->writer != 0)
+	if (d->lacks_note && d->error == 0) {
+		call_reply(c, c->pid == d->tid ? -ESTALE : 0);
+		return;
+	}
+	if (d->is_written)
 		set_partial(d, false);
 	commit(d, c, false);
 }
@@ -462,18 +505,16 @@ static void set_xattr(struct call *c, const char *value, size_t len)
 		return;
 	}
 	const char *word = attributes_word(c->name);
-	struct text after = d->attributes.after;
-	bool replaces = strcmp(word, "after") == 0;
 
-	if (replaces)
-		d->attributes.after = (struct text){0};
+	if (strcmp(word, "after") == 0) /* it is replaced, not added to */
+		d->attributes.after.len = 0;
 	int rc =
 		attributes_parse(&d->attributes, d->is.queue, word, value, len);
 
-	if (replaces)
-		text_finish(rc == 0 ? &after : &d->attributes.after);
-	if (replaces && rc != 0)
-		d->attributes.after = after;
+	/* The key must not start without an attribute that was meant for it. But
+	 * cp -a also tries those of other programs, and read-only ones. */
+	if (d->error == 0 && (rc != -EOPNOTSUPP || attributes_is_typo(word)))
+		d->error = rc;
 	if (rc == 0 && (d->key_id != 0 || d->sent != NULL))
 		commit(d, c, true);
 	else
@@ -502,12 +543,15 @@ static void save(struct tree *t, const struct handle *h, struct buf *out)
 	buf_string(out, d->is.name);
 	buf_u32(out, d->gid);
 	buf_u32(out, (uint32_t)d->tid);
-	buf_u64(out, d->writer);
+	buf_u8(out, d->n_producers);
+	for (size_t i = 0; i < d->n_producers; i++)
+		buf_u32(out, (uint32_t)d->producers[i]);
+	buf_u8(out, d->is_written);
 	buf_u64(out, d->key_id);
 	buf_u8(out, d->is_partial);
 	buf_u8(out, d->is_dirty);
 	buf_u8(out, d->is_torn);
-	buf_u8(out, d->is_killed);
+	buf_u8(out, d->lacks_note);
 	buf_u32(out, (uint32_t)-d->error);
 	buf_u8(out, d->attributes.sets);
 	buf_u16(out, (uint16_t)d->attributes.priority);
@@ -525,12 +569,15 @@ static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 	free(name);
 	d->gid = bytes_u32(in);
 	d->tid = (pid_t)bytes_u32(in);
-	d->writer = bytes_u64(in);
+	d->n_producers = (uint8_t)least(bytes_u8(in), PRODUCERS_MAX);
+	for (size_t i = 0; i < d->n_producers; i++)
+		d->producers[i] = (pid_t)bytes_u32(in);
+	d->is_written = bytes_u8(in) != 0;
 	d->key_id = bytes_u64(in);
 	d->is_partial = bytes_u8(in) != 0;
 	d->is_dirty = bytes_u8(in) != 0;
 	d->is_torn = bytes_u8(in) != 0;
-	d->is_killed = bytes_u8(in) != 0;
+	d->lacks_note = bytes_u8(in) != 0;
 	d->error = -(int)bytes_u32(in);
 	d->attributes.sets = bytes_u8(in);
 	d->attributes.priority = (int16_t)bytes_u16(in);
@@ -561,6 +608,7 @@ static const struct files draft_files = {
 	.load = load,
 	.xattr = get_xattr,
 	.set_xattr = set_xattr,
+	.remove_xattr = attributes_remove,
 };
 
 /* In the table only for the node ids of drafts; not shown. */

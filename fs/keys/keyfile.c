@@ -719,4 +719,5 @@ const struct files held_files = {
 	.xattr_names = attributes_names,
 	.xattr = attributes_get,
 	.set_xattr = attributes_set,
+	.remove_xattr = attributes_remove,
 };

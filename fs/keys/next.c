@@ -368,6 +368,7 @@ static const struct files next_files = {
 	.xattr_names = attributes_names,
 	.xattr = get_xattr,
 	.set_xattr = set_xattr,
+	.remove_xattr = attributes_remove,
 };
 
 const struct dir dir_next = {

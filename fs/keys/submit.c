@@ -120,6 +120,7 @@ static const struct files submit_files = {
 	.xattr_names = attributes_names,
 	.xattr = attributes_get,
 	.set_xattr = attributes_set,
+	.remove_xattr = attributes_remove,
 };
 
 const struct dir dir_submit = {

@@ -95,6 +95,7 @@ static const struct files key_files = {
 	.xattr_names = attributes_names,
 	.xattr = attributes_get,
 	.set_xattr = attributes_set,
+	.remove_xattr = attributes_remove,
 };
 
 const struct dir dir_keys = {
@@ -160,6 +161,16 @@ static void finish_source(struct call *c, int rc)
 	call_commit(c, NULL);
 }
 
+/* Check that the caller may act on key, as the ring would. 0 or -EPERM. */
+static int may_act_on(const struct call *c, const struct ring_key *key)
+{
+	const struct ring_queue *q = ring_queue_id(c->tree->ring, key->queue);
+
+	if (key->queue != RING_TOP && q != NULL && q->uid == c->uid)
+		return 0;
+	return call_may(c, key->uid);
+}
+
 /* The note of c->name becomes that of new_name; then c->name is finished. */
 static void owned_move(struct call *c, const char *new_name)
 {
@@ -171,7 +182,7 @@ static void owned_move(struct call *c, const char *new_name)
 	 * moved already. */
 	if (rc == -ENOENT && key != NULL &&
 	    ring_shows(c->tree->ring, key, RING_VIEW_OWNED))
-		rc = call_may(c, key->uid);
+		rc = may_act_on(c, key);
 	if (rc != 0) {
 		call_reply(c, rc);
 		return;
@@ -233,6 +244,7 @@ static const struct files recover_files = {
 	.xattr_names = attributes_names,
 	.xattr = attributes_get,
 	.set_xattr = attributes_set,
+	.remove_xattr = attributes_remove,
 };
 
 static void recover_on_watch(struct tree *t, uint32_t queue, bool on)
@@ -295,7 +307,7 @@ static void let_go(struct call *c)
 	if (key == NULL || !ring_shows(r, key, RING_VIEW_RELEASE) ||
 	    !tree_has_worker(c->tree, key)) {
 		keyfile_act(c, RING_LET);
-	} else if (key->uid != c->uid && call_may_administer(c) != 0) {
+	} else if (may_act_on(c, key) != 0) {
 		call_reply(c, -EPERM);
 	} else {
 		ring_let_go(r, boot_ms(), key->id);
@@ -342,6 +354,7 @@ static const struct files release_files = {
 	.xattr_names = attributes_names,
 	.xattr = attributes_get,
 	.set_xattr = attributes_set,
+	.remove_xattr = attributes_remove,
 };
 
 const struct dir dir_release = {
