@@ -7,6 +7,7 @@
 
 #include "fs/posix/scratch.h"
 #include "fs/vfs/turns.h"
+#include "gossip/base/name.h"
 
 /* Find the directory name in the root of queue. */
 static const struct dir *dir_named(const struct tree *t, uint32_t queue,
@@ -91,6 +92,18 @@ static void find_name(fuse_req_t req, const struct node *n, const char *name)
 		fuse_reply_entry(req, &e);
 }
 
+/* Return whether name may be a queue that another node has made a moment ago.
+ * The herald only needs what is known here. */
+static bool may_be_new_queue(fuse_req_t req, const struct node *n,
+			     const char *name)
+{
+	struct tree *t = fuse_req_userdata(req);
+
+	return n->dir->flags & DIR_QUEUES && !t->draining &&
+	       name_is_good(name, strlen(name)) &&
+	       ring_queue(t->ring, name) == NULL && !announce_asks(t, req);
+}
+
 /* The kernel sends a FORGET only for a reply that it has accepted. It accepts
  * none for a request that was interrupted: then libfuse returns ENOENT. */
 static void refer_to(fuse_req_t req, fuse_ino_t parent, const char *name)
@@ -128,6 +141,8 @@ void tree_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	} else if (n.dir->refer != NULL) {
 		if (has_turn(req, n.dir, parent, name, refer_to))
 			refer_to(req, parent, name);
+	} else if (may_be_new_queue(req, &n, name)) {
+		call_look_again(req, &n, name, find_name);
 	} else {
 		find_name(req, &n, name);
 	}

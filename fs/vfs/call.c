@@ -35,6 +35,9 @@
  * sooner, and then the caller gets the result, as on any file system. */
 #define GRACE_MS 45
 
+/* A node needs some time to notice that it is cut off. */
+#define LOOKUP_MS 2000
+
 /* ---- Making and answering ---- */
 
 struct call *call_make(fuse_req_t req, enum call_what what)
@@ -135,6 +138,8 @@ static int reply_success(struct call *c)
 		return fuse_reply_buf(c->req, NULL, 0);
 	case CALL_PLAIN:
 		return fuse_reply_err(c->req, 0);
+	case CALL_LOOKUP:
+		break; /* c->look answers */
 	}
 	return 0;
 }
@@ -346,9 +351,10 @@ static void hurry(struct call *c)
 {
 	struct call **first = &c->tree->hurried;
 	struct call *at = *first == NULL ? NULL : (*first)->earlier;
+	bool is_long = c->limit_ms != 0 && c->what != CALL_LOOKUP;
 
 	if (c->until_ms == 0)
-		c->until_ms = boot_ms() + (c->limit_ms != 0 ? 0 : GRACE_MS);
+		c->until_ms = boot_ms() + (is_long ? 0 : GRACE_MS);
 	while (at != NULL && at->until_ms > c->until_ms)
 		at = at == *first ? NULL : at->earlier;
 	DL_APPEND_ELEM2(*first, at, c, earlier, later);
@@ -367,7 +373,7 @@ static void leave(struct call *c, int error)
 {
 	assert(c->waits && c->req != NULL);
 	calm(c);
-	fuse_reply_err(c->req, error);
+	fuse_reply_err(c->req, c->what == CALL_LOOKUP ? ENOENT : error);
 	c->req = NULL;
 	if (!opens(c))
 		c->handle = NULL; /* the kernel may release it before us */
@@ -503,6 +509,28 @@ void call_catch_up(struct call *c, void (*done)(struct call *c, int rc))
 	c->caught_up = done;
 	c->op = call_barrier();
 	call_commit(c, on_caught_up);
+}
+
+static void on_look_again(struct call *c, int rc)
+{
+	const struct node at = {.dir = c->dir, .queue = c->queue};
+
+	(void)rc;
+	c->look(c->req, &at, c->name);
+	c->req = NULL;
+	call_free(c);
+}
+
+void call_look_again(fuse_req_t req, const struct node *at, const char *name,
+		     void (*look)(fuse_req_t req, const struct node *at,
+				  const char *name))
+{
+	struct call *c = call_in(req, CALL_LOOKUP, at, name);
+
+	c->look = look;
+	c->limit_ms = boot_ms() + LOOKUP_MS;
+	c->tree->limit_ms = least(c->tree->limit_ms, c->limit_ms);
+	call_catch_up(c, on_look_again);
 }
 
 int call_may(const struct call *c, uid_t uid)

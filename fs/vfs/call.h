@@ -13,6 +13,7 @@ enum call_what {
 	CALL_WRITE,  /* reply: c->size */
 	CALL_ATTR,   /* reply: attributes of c->id */
 	CALL_PLAIN,  /* reply: success */
+	CALL_LOOKUP, /* see call_look_again() */
 };
 
 /* A request from the kernel, until it is answered. call_make() makes it and
@@ -53,12 +54,13 @@ struct call {
 	void (*done)(struct call *c, int rc);
 	void (*received)(struct call *c, int rc);
 	void (*caught_up)(struct call *c, int rc);
+	void (*look)(fuse_req_t req, const struct node *at, const char *name);
 	void (*left)(void *data); /* from call_wait() */
 	void *left_data;
 	int drained;		  /* errno if the mount ends; 0: ETIMEDOUT */
 	struct call *next, *prev; /* list of waiting calls */
 	bool waits, hurries;
-	uint64_t limit_ms;	      /* from call_wait_long(); or 0 */
+	uint64_t limit_ms;	      /* when it stops waiting; or 0 */
 	uint64_t until_ms;	      /* interrupted: time of the EINTR; or 0 */
 	struct call *earlier, *later; /* list of interrupted calls */
 };
@@ -98,6 +100,13 @@ bool call_is_barrier(const struct ring_op *op);
 /* Wait until everything that any node had committed before now has been applied
  * here. Then done(c, rc) is called, as in call_commit(). */
 void call_catch_up(struct call *c, void (*done)(struct call *c, int rc));
+
+/* The lookup of name in at has found nothing: catch up, and then let look()
+ * answer req. If that fails, is interrupted or takes long, the answer is
+ * ENOENT. */
+void call_look_again(fuse_req_t req, const struct node *at, const char *name,
+		     void (*look)(fuse_req_t req, const struct node *at,
+				  const char *name));
 
 /* Let c wait until call_go_on(), for code that submits its own requests to the
  * ring. If c is interrupted and still waits some ms later, or the mount ends
