@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/cli/keys/jsonl.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <jansson.h>
@@ -25,7 +26,7 @@ struct line {
 	struct new_key key;
 	uint64_t now_us; /* the same for all lines */
 	bool has_priorities;
-	char *dumped; /* a note that is no string */
+	struct span raw_note; /* the value of "note" as it is written */
 	const char *after[RING_AFTER_MAX];
 	char why[GOSSIP_ERRMSG_SIZE];
 };
@@ -55,9 +56,7 @@ static const char *read_note_member(struct line *l, const json_t *value)
 		l->key.note = (struct span){json_string_value(value),
 					    json_string_length(value)};
 	} else {
-		l->dumped = mem_check(
-			json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY));
-		l->key.note = (struct span){l->dumped, strlen(l->dumped)};
+		l->key.note = l->raw_note;
 	}
 	_Static_assert(RING_NOTE_MAX == 65536, "see the message");
 	return l->key.note.len > RING_NOTE_MAX ? "is longer than 65536 bytes"
@@ -128,15 +127,100 @@ static const char *read_member(struct line *l, const char *name,
 	return "is not key, note, priority, at or after";
 }
 
+/* ---- The note as it is written ----
+ *
+ * jansson keeps no positions, rounds numbers and refuses large ones. It still
+ * decides whether a line is well-formed: these functions accept anything. */
+
+/* Return the length of the string at the beginning of s; else 1. */
+static size_t token_len(struct span s)
+{
+	size_t n = 1;
+
+	if (s.at[0] != '"')
+		return 1;
+	while (n < s.len && s.at[n] != '"')
+		n += s.at[n] == '\\' ? 2 : 1;
+	return least(n + 1, s.len);
+}
+
+/* A name may be written with escapes. */
+static bool is_note_name(struct span name)
+{
+	json_t *string = json_loadb(name.at, name.len, JSON_DECODE_ANY, NULL);
+	const char *text = string_in(string);
+	bool is_note = text != NULL && strcmp(text, "note") == 0;
+
+	json_decref(string);
+	return is_note;
+}
+
+/* Return the value of the member "note" of line; empty if there is none. */
+static struct span find_note(struct span line)
+{
+	struct span name = {0};
+	const char *value = NULL;
+	int depth = 0;
+
+	for (size_t i = 0, n = 0; i < line.len; i += n) {
+		char c = line.at[i];
+
+		n = token_len(span_after(line, i));
+		if (depth == 1 && value != NULL && (c == ',' || c == '}'))
+			return span_trim((struct span){
+				value, (size_t)(line.at + i - value)});
+		if (c == '"')
+			name = (struct span){line.at + i, n};
+		if (depth == 1 && c == ':' && name.len > 0 &&
+		    is_note_name(name))
+			value = line.at + i + 1;
+		depth += (c == '{' || c == '[') - (c == '}' || c == ']');
+	}
+	return (struct span){line.at, 0};
+}
+
+/* Add value with at most two digits in a row outside its strings. Its numbers
+ * are then small, and as well-formed as before. */
+static void add_shortened(struct text *out, struct span value)
+{
+	size_t n_digits = 0;
+
+	for (size_t i = 0, n = 0; i < value.len; i += n) {
+		n = token_len(span_after(value, i));
+		n_digits =
+			isdigit((unsigned char)value.at[i]) ? n_digits + 1 : 0;
+		if (n_digits <= 2)
+			text_add(out, value.at + i, n);
+	}
+}
+
+/* Return line as a new value, or NULL. Sets l->raw_note. */
+static json_t *parse_line(struct line *l, struct span line, json_error_t *error)
+{
+	struct text copy = {0};
+
+	l->raw_note = find_note(line);
+	size_t before = (size_t)(l->raw_note.at - line.at);
+	struct span rest = span_after(line, before + l->raw_note.len);
+
+	text_add(&copy, line.at, before);
+	add_shortened(&copy, l->raw_note);
+	text_add(&copy, rest.at, rest.len);
+	json_t *value =
+		json_loadb(copy.base, copy.len,
+			   JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, error);
+
+	text_finish(&copy);
+	return value;
+}
+
 /* ---- Lines ---- */
 
 static void add_line(struct line *l, const char *file, const struct textfile *f,
 		     struct adder *a)
 {
 	json_error_t error;
-	json_t *object =
-		json_loadb(f->line.at, f->line.len,
-			   JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &error);
+	json_t *object = parse_line(l, f->line, &error);
 	const json_t *value = NULL;
 	const char *name = NULL;
 
@@ -155,8 +239,6 @@ static void add_line(struct line *l, const char *file, const struct textfile *f,
 		cli_usage(VERB, "%s, line %u: \"key\" is missing", file,
 			  f->number);
 	adder_add(a, &l->key);
-	free(l->dumped);
-	l->dumped = NULL;
 	json_decref(object);
 }
 
