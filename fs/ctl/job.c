@@ -78,6 +78,12 @@ static bool shown_in(const struct ring *r, const struct ring_key *key,
 	return views == 0;
 }
 
+/* To retry a delayed key is to start it now. */
+static bool hastens(const struct batch_item *item, const struct ring_key *key)
+{
+	return item->verb == BATCH_RETRY && key->state == RING_DELAYED;
+}
+
 /* Check an item before it is sent. 0 or a negative errno. Whether the caller
  * has permission is decided by the ring. Verbs that are about no key run here,
  * exactly once. makes: an earlier item of the same request makes a key, which
@@ -96,6 +102,11 @@ static int check_item(const struct call *c, const struct batch_item *item,
 
 	if (key == NULL)
 		return makes ? 0 : -ENOENT;
+	/* After a restart of its daemon, the key's command may still run. */
+	if (hastens(item, key))
+		return key->reason == RING_RESTART && key->backoff_ms > 0
+			       ? -EBUSY
+			       : 0;
 	if (!shown_in(c->tree->ring, key, acts[item->verb].views))
 		return -ENOENT;
 	return item->verb == BATCH_TAKE && ring_key_is_once(key) ? -EBUSY : 0;
@@ -213,6 +224,11 @@ static void fill_ops(const struct call *c, const struct batch_item *item,
 		return;
 	}
 	op[0].id = key->id;
+	if (hastens(item, key)) {
+		op[0].type = RING_SET;
+		op[0].note_len = 0;
+		op[0].args.sets = RING_SETS_AT;
+	}
 	if (item->token == 0 && item->verb != BATCH_FORCE &&
 	    item->verb != BATCH_CANCEL)
 		op[0].token = key->token;

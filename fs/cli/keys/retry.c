@@ -18,13 +18,17 @@ const struct cli_verb verb_retry = {
 	.name = "retry",
 	.summary = "offer parked keys again",
 	.usage = "[OPTION]... [K]...",
-	.about = "Offer keys again that are parked because they failed too "
-		 "often, or that are done, in one commit. Their count of "
-		 "attempts is reset to zero. Without K, all parked keys are "
-		 "offered. 'ringfs show K' says why a key is parked.",
+	.about =
+		"Offer keys again that are parked because they failed too "
+		"often, or that are done, in one commit. Their count of "
+		"attempts is reset to zero. A delayed key, which waits for its "
+		"time or in a queue's back-off, may start now, and keeps its "
+		"count. Without K, all parked keys are "
+		"offered. 'ringfs show K' says why a key is parked.",
 	.status =
 		"(for several keys, the highest) 0 offered; 1 there is no such "
-		"key, or it is neither parked nor done; 75 try again (there is "
+		"key, or it is not parked, done or delayed; 75 try again "
+		"(there is "
 		"no majority, or the outcome is unknown: check the key first)",
 	.examples = {"ringfs retry", "ringfs show order-42 | grep error",
 		     "ls parked | grep ^thumb- | ringfs retry -"},
