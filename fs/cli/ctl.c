@@ -57,6 +57,27 @@ static void add_holder(struct text *hint, int dir_fd, const char *key)
 	text_finish(&holder);
 }
 
+static void add_who_may(struct text *hint, int dir_fd, const char *key,
+			const char *verb)
+{
+	struct text fact = {0};
+	const char *who = NULL;
+
+	if (strcmp(verb, "queue") == 0)
+		who = "the user who made the queue";
+	else if (cli_read_fact(dir_fd, key, "queue", &fact) == 0 &&
+		 fact.len > 0)
+		who = "the user who last submitted or took the key, the one "
+		      "who made the queue";
+	else if (cli_read_fact(dir_fd, key, "state", &fact) == 0)
+		who = "the user who last submitted, claimed or took the key";
+	if (who != NULL)
+		text_printf(hint,
+			    " (only %s, the owner of the mount and root may)",
+			    who);
+	text_finish(&fact);
+}
+
 /* Read the reason if one of n results needs it. */
 static void read_reason(int dir_fd, const int *rcs, size_t n,
 			struct reason *reason)
@@ -69,7 +90,7 @@ static void read_reason(int dir_fd, const int *rcs, size_t n,
 
 /* Look in the tree for details about rc. The hint begins with a space, or stays
  * empty. */
-static void find_hint(int dir_fd, const char *key, int rc, bool is_claim,
+static void find_hint(int dir_fd, const char *key, int rc, const char *verb,
 		      struct text *hint)
 {
 	struct text fact = {0};
@@ -77,7 +98,7 @@ static void find_hint(int dir_fd, const char *key, int rc, bool is_claim,
 
 	switch (-rc) {
 	case EREMOTE:
-		if (is_claim) {
+		if (strcmp(verb, "claim") == 0) {
 			got = cli_read_route(dir_fd, key, &fact);
 			add_fact(hint, got, "", &fact, " is its ring owner");
 			break;
@@ -92,6 +113,18 @@ static void find_hint(int dir_fd, const char *key, int rc, bool is_claim,
 	case ESRCH:
 		text_puts(hint, " (a key that it is to wait for is neither "
 				"unfinished nor done; see --after)");
+		break;
+	case ENOENT:
+	case EBUSY:
+		if (strcmp(verb, "retry") == 0)
+			add_holder(hint, dir_fd, key);
+		break;
+	case EPERM:
+		add_who_may(hint, dir_fd, key, verb);
+		break;
+	case EACCES:
+		text_puts(hint, " (only root, the owner of the mount and the "
+				"members of its --group may write to it)");
 		break;
 	case EHOSTUNREACH:
 		got = cli_read_fact(dir_fd, key, "holder", &fact);
@@ -109,8 +142,7 @@ static int say_refused(const struct cli_mount *m, const char *verb,
 	const char *sentence = reason_for(reason, rc);
 
 	if (!reason_is_needed(rc))
-		find_hint(m->keys_fd, key, rc, strcmp(verb, "claim") == 0,
-			  &hint);
+		find_hint(m->keys_fd, key, rc, verb, &hint);
 	else if (sentence != NULL)
 		text_printf(&hint, " (%s)", sentence);
 	text_add(&hint, "", 1);

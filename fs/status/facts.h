@@ -59,7 +59,7 @@ struct facts_counts {
 
 struct facts_queue {
 	const struct ring_queue *queue;
-	const char *state; /* paused, no-worker, at-limit, working or idle */
+	const char *state; /* one word: see state_of() in survey.c */
 	struct facts_counts counts;
 	uint64_t n_workers;
 	uint64_t oldest_s; /* the longest wait for a worker */

@@ -81,7 +81,13 @@ static const char *state_of(const struct ring_queue *q)
 		return "no-worker";
 	if (q->n_waiting > 0 && limit != 0 && q->n_running >= limit)
 		return "at-limit";
-	return q->n_waiting + q->n_running > 0 ? "working" : "idle";
+	if (q->n_waiting + q->n_running > 0)
+		return "working";
+	if (q->n_delayed > 0)
+		return "delayed";
+	if (q->n_parked > 0)
+		return "parked";
+	return q->n_blocked > 0 ? "blocked" : "idle";
 }
 
 void facts_add_queue(struct facts *f, const struct ring *r,

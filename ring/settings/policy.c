@@ -29,7 +29,8 @@ static const char *const allowed[RING_N_POLICIES] = {
 	[RING_POLICY_PAUSED] = "0 or 1",
 	[RING_POLICY_ATTEMPTS] = "a number from 1 to 65535, or 0 for no limit",
 	[RING_POLICY_BACKOFF] = "a time, or the first and the longest, such as "
-				"30s..6h, of at most 30d",
+				"30s..6h, of at most 30d; a bare number is "
+				"seconds",
 	[RING_POLICY_TIMEOUT] = "a time such as 90s or 2h, or none",
 	[RING_POLICY_KEEP] = "a time in whole seconds, such as 7d, or 0",
 	[RING_POLICY_SPREAD] = "none or even",

@@ -2,10 +2,12 @@
 #include "fs/cli/keys/adder.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "fs/cli/cli.h"
 #include "fs/cli/ctl.h"
@@ -70,6 +72,40 @@ void adder_add(struct adder *a, const struct new_key *key)
 	text_puts(out, "\n");
 }
 
+static bool after_exists(const struct cli_mount *m, const char *after)
+{
+	const char *key = key_in(after);
+	char *dir = key == after      ? xasprintf("%s", m->keys_dir)
+		    : after[0] == '/' ? xasprintf("%s", m->dir)
+				      : xasprintf("%s/queues/%.*s", m->dir,
+						  (int)(key - after), after);
+	int fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	struct text state = {0};
+	bool exists = fd >= 0 && (key[0] == '\0' ||
+				  cli_read_fact(fd, key, "state", &state) == 0);
+
+	if (fd >= 0)
+		close(fd);
+	text_finish(&state);
+	free(dir);
+	return exists;
+}
+
+char *adder_missing_after(const struct adder *a)
+{
+	struct span value;
+
+	for (struct span rest = a->fields;
+	     record_next(&rest, "after", &value);) {
+		char *after = span_copy(value);
+
+		if (!after_exists(a->m, after))
+			return after;
+		free(after);
+	}
+	return NULL;
+}
+
 static struct span take_batch(struct span *rest)
 {
 	struct span batch = {rest->at, 0};
@@ -84,7 +120,7 @@ static struct span take_batch(struct span *rest)
 }
 
 /* rc is the result of the batch as a whole. */
-static void report_batch(const struct adder *a, struct span batch, int rc,
+static void report_batch(struct adder *a, struct span batch, int rc,
 			 const struct text *answer)
 {
 	struct record r;
@@ -95,6 +131,7 @@ static void report_batch(const struct adder *a, struct span batch, int rc,
 		char *name =
 			span_copy(item.len > 0 ? item : record_get(&r, "key"));
 
+		a->fields = r.fields;
 		a->on_result(a->data, name,
 			     rc < 0 ? rc : ctl_next_answer(answer, &at));
 		free(name);

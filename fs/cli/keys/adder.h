@@ -32,6 +32,7 @@ struct adder {
 	void *data;
 
 	struct text records; /* that are not sent yet */
+	struct span fields;  /* of the key whose result is reported */
 };
 
 /* Return why a key cannot wait for after; or NULL. */
@@ -39,6 +40,10 @@ const char *adder_after_flaw(const char *after);
 
 /* Add key, which is copied, to what the next adder_send() submits. */
 void adder_add(struct adder *a, const struct new_key *key);
+
+/* During on_result(): return the first dependency of the key that does not
+ * exist; or NULL. free() releases it. */
+char *adder_missing_after(const struct adder *a);
 
 /* Submit all that was added, report the results, and release the memory.
  * -EINVAL: the daemon does not know such batches; nothing was done or

@@ -17,6 +17,7 @@
 #include "fs/cli/overview.h"
 #include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
+#include "ring/queues.h"
 #include "ring/settings/policy.h"
 
 #define STOP_MS	 10000 /* for cancelled commands to end */
@@ -25,6 +26,15 @@
 
 static bool json, removes, force;
 
+/* If that fails, what this node knows has to do. */
+static void catch_up_or_warn(const struct cli *c)
+{
+	if (cli_catch_up(c->m.dir) < 0)
+		cli_say(c->verb, "this may be out of date: the node cannot "
+				 "catch up with the cluster; see 'ringfs "
+				 "status'");
+}
+
 /* ---- queues ---- */
 
 static int run_queues(struct cli *c)
@@ -32,12 +42,15 @@ static int run_queues(struct cli *c)
 	json_t *document = NULL;
 	struct text table = {0};
 
-	cli_catch_up(c->m.dir); /* else what this node knows has to do */
+	catch_up_or_warn(c);
 	int status = nodes_ask(c->verb, &c->m, &document);
 	json_t *all = json_object_get(document, "queues");
 
 	if (status != EX_OK)
 		return status;
+	if (nodes_number(document, "level") < RING_QUEUES_LEVEL)
+		cli_say(c->verb, "there can be no queues until all nodes run "
+				 "ringfs 1.1; see 'ringfs status'");
 	if (json)
 		nodes_print(json_pack("{s:o}", "queues",
 				      all != NULL ? json_incref(all)
@@ -78,7 +91,7 @@ static int show_policy(const struct cli *c)
 	json_t *object = json_object();
 	int rc = 0;
 
-	cli_catch_up(c->m.dir);
+	catch_up_or_warn(c);
 	for (size_t i = 0; i < RING_N_POLICIES && rc == 0; i++) {
 		const char *name = ring_policy_names[i];
 		struct text value = {0};

@@ -160,9 +160,23 @@ static void collect(const struct cli *c)
 		jsonl_read(c->args[i], &all, &adder);
 }
 
-static void on_result(void *report, const char *name, int rc)
+static void on_result(void *data, const char *name, int rc)
 {
-	ctl_report(report, name, rc);
+	struct ctl_report *report = data;
+	char *missing = rc == -ESRCH ? adder_missing_after(&adder) : NULL;
+
+	if (missing == NULL) {
+		ctl_report(report, name, rc);
+		return;
+	}
+	cli_say(report->c->verb, "'%s': --after '%s': there is no such %s",
+		name, missing,
+		missing[strlen(missing) - 1] == '/'
+			? "queue"
+			: "key, unfinished or done");
+	if (report->status < cli_status_of(rc))
+		report->status = cli_status_of(rc);
+	free(missing);
 }
 
 /* Add the keys that the arguments name. Each has a copy of the note, so they

@@ -78,7 +78,9 @@ void waits_put(const struct cli_mount *m, const char *path, struct text *out)
 	struct text state = {0};
 
 	cli_read_xattr(m->keys_fd, path, "state", &state);
-	if (strcmp(state.base, "delayed") == 0)
+	if (read_whole(m->keys_fd, path, "submitting") != 0)
+		text_puts(out, "its producer, which still has the file open");
+	else if (strcmp(state.base, "delayed") == 0)
 		put_delay(m->keys_fd, path, out);
 	else if (strcmp(state.base, "blocked") == 0)
 		put_dependencies(m->keys_fd, path, out);

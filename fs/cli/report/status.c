@@ -102,6 +102,10 @@ static void show_text(const json_t *document, const char *word, const char *dir)
 	free(at);
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
 		const json_t *v = json_object_get(document, names[i]);
+		if (strcmp(names[i], "keys") == 0 &&
+		    json_array_size(json_object_get(document, "queues")) > 0)
+			puts("scope the next six counts are the top level's; "
+			     "each queue has a line below");
 		if (json_is_string(v))
 			printf("%s %s\n", names[i], json_string_value(v));
 		else if (json_is_integer(v))

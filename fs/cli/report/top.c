@@ -66,6 +66,8 @@ static void put_state(const json_t *document, const char *dir, struct text *out)
 	text_printf(out, "node %s, leader %s, mount %s\n",
 		    nodes_word(document, "name"),
 		    nodes_word(document, "leader"), at);
+	if (json_array_size(json_object_get(document, "queues")) > 0)
+		text_puts(out, "outside queues: ");
 	for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
 		text_printf(out, "%s%s %lld", i ? ", " : "", counts[i],
 			    nodes_number(document, counts[i]));

@@ -713,13 +713,28 @@ static int tell_plainly(const struct work *w, const struct job *job,
 	return rc;
 }
 
+/* A key loses its time when it starts, so its command has set this one. */
+static bool is_postponed(const struct work *w, const struct job *job)
+{
+	char *path = work_path(w->keys_dir, "keys", job->key);
+	struct text at = {0};
+	int rc = cli_read_xattr(-1, path, "at", &at);
+
+	free(path);
+	text_finish(&at);
+	return rc == 0;
+}
+
 static void say_given(struct work *w, const struct job *job, bool is_parked)
 {
 	w->n_given += !job->lets_go || is_parked;
-	job_say(w, job, job->why,
-		is_parked      ? "; parked"
-		: job->lets_go ? "; handed over"
-			       : "; given back");
+	if (!is_parked && !job->lets_go && is_postponed(w, job))
+		job_say(w, job, "postponed by its command", "");
+	else
+		job_say(w, job, job->why,
+			is_parked      ? "; parked"
+			: job->lets_go ? "; handed over"
+				       : "; given back");
 }
 
 static int give_back(struct work *w, struct job *job)

@@ -88,7 +88,7 @@ static int check_access(const struct cli *c)
 	if (faccessat(c->m.keys_fd, name, W_OK, AT_EACCESS) == 0 ||
 	    errno != EACCES)
 		return EX_OK;
-	return cli_refused(c->verb, name, -EACCES, "");
+	return ctl_refused(&c->m, c->verb, name, -EACCES);
 }
 
 /* Each command may need three descriptors here: for its key, for one that is
