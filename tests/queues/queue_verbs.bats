@@ -164,8 +164,25 @@ worker_process() { # the third of the supervisor's processes
 		{"key": "c", "after": ["a", "q/b"], "priority": -7, "at": null}
 	EOF
 	cmp "$Q/keys/a" <(printf 'x\0y')
-	[ "$(<"$Q/keys/b") $(<"$Q/keys/c")" = '{"to":"me"} plain' ]
+	[ "$(<"$Q/keys/b") $(<"$Q/keys/c")" = '{"to": "me"} plain' ]
 	[ "$(fact b state) $(fact c state) $(fact c priority)" = "delayed blocked -7" ]
+}
+
+@test "submit --jsonl keeps a note that is no string as it is written" {
+	local note i=0
+	for note in '{"p":19.99, "n":12345678901234567890}' 1e999 -0.10 \
+		'[{"note": 1}, "\"},:\\", "\u00e9 12345"]'; do
+		i=$((i + 1))
+		ringfs submit -Q q --jsonl - <<-EOF
+			{"key": "a$i", "note": $note , "priority": 123}
+			{"after": [], "key": "note$i", "n\\u006fte":$note}
+		EOF
+		[ "$(<"$Q/keys/a$i") $(<"$Q/keys/note$i")" = "$note $note" ]
+		[ "$(fact "a$i" priority)" = 123 ]
+	done
+	for note in 001 1. '[1 2]' '{"a": 1' '"\' ''; do
+		run -64 ringfs submit -Q q --jsonl - <<<"{\"key\": \"b\", \"note\": $note}"
+	done
 }
 
 @test "a wrong line or option of submit is named, and nothing is made" {
@@ -184,7 +201,10 @@ worker_process() { # the third of the supervisor's processes
 	run -64 ringfs submit --priority 1 a
 	[ "$(ls "$M/queues")$(ls "$M/keys")" = q ]
 	run -1 ringfs submit -Q q --after typo a
-	[[ $output == *--after* ]]
+	[[ $output == *"--after 'typo': there is no such key"* ]]
+	ringfs submit top
+	run -1 ringfs submit -Q q --jsonl - <<<'{"key": "a", "after": ["/top", "q/", "r/"]}'
+	[[ $output == *"--after 'r/': there is no such queue" ]]
 	counts delayed 0
 }
 
@@ -202,6 +222,10 @@ worker_process() { # the third of the supervisor's processes
 	[[ $(fact later waits_for) == *2999-01-05T03:00:00Z* ]]
 	[[ $(fact blocked waits_for) == *later* ]]
 	[ "$(fact ready waits_for)" = "a worker, and the queue has none" ]
+	exec 7>"$Q/submit/open"
+	echo a >&7
+	[[ $(fact open waits_for) == "its producer"* ]]
+	exec 7>&-
 	ringfs queue q paused=1
 	[[ $(ringfs show -Q q --json ready | jq -r .waits_for) == *paused* ]]
 }
@@ -335,6 +359,7 @@ run_the_rest() { # N: returns whether so many commands have run in all
 	work -Q q -- sh -c \
 		'setfattr -n user.ring.at -v +1h "$RINGFS_MOUNT/queues/q/owned/$1"; exit 1' work
 	wait_for 10 counts delayed 1
+	wait_for 10 grep -q "'k': postponed" "$BATS_TEST_TMPDIR/log/work"
 	[ "$(fact k attempts)" = 0 ]
 	stop_work
 }

@@ -249,7 +249,8 @@ upgrade() {
 	one_queue
 	exec 7>submit/k
 	put /dev/fd/7 priority 7
-	refused 'Invalid argument' put submit/k at soon
+	refused 'not supported' put submit/k token 5
+	refused 'not supported' setfattr -n user.other -v 1 submit/k
 	echo one >&7
 	put submit/k item 'a/b c'
 	echo two >&7
@@ -286,6 +287,68 @@ upgrade() {
 		$child = fork or sleep 50; close F or die; kill 9, $child; wait'
 	wait_for 10 bash -c '[ "$(ls keys)" = whole ]'
 	wait_for 10 test -e recover/whole
+}
+
+@test "a killed producer withdraws the key, whoever else has the file" {
+	one_queue
+	# The survivor closes last.
+	run ! bash -c 'exec 7>submit/parent
+		sh -c "printf half; kill -9 \$\$" >&7; echo rest >&7'
+	run -0 bash -c '{ sh -c "printf half; kill \$\$"; :; } >submit/closer'
+	run -0 bash -c '{ sh -c "printf a; /bin/echo b; kill \$\$"; :; } >submit/earlier'
+	run -0 bash -c '{ perl -e "print 1; kill 9, \$\$"; :; } >submit/buffered'
+	run -137 bash -c '{ /bin/echo half; kill -9 $$; } >submit/maker'
+	run -0 bash -c '{ sh -c "kill \$\$"; echo a; sh -c "kill \$\$"; } >submit/whole; :'
+	wait_for 10 bash -c '[ "$(ls keys)" = whole ]'
+	wait_for 10 test -e recover/whole
+}
+
+@test "a refused attribute withdraws the key" {
+	one_queue
+	local wrong
+	for wrong in 'at tomorrow' 'priority 1001' 'after a/b/c' 'prio 1'; do
+		exec 7>submit/k
+		run ! put submit/k "${wrong% *}" "${wrong#* }"
+		run ! bash -c 'echo note >&7'
+		exec 7>&-
+		wait_for 10 test ! -e keys/k
+	done
+	counts waiting 0
+}
+
+@test "a queue is found at once on a node that lags, and a cut-off node answers" {
+	shared_queue
+	local i
+	for i in {1..30}; do
+		mkdir "../y$i"
+		echo x >"$B/../y$i/submit/k"
+	done
+	kill -STOP "$(pid_of b)" "$(pid_of c)"
+	refused 'No such file' timeout 20 stat ../none
+	wait_for 20 grep -qx isolated "$M/status/state"
+	refused 'No such file' timeout 20 stat ../none
+	run -0 ringfs queues -m "$T/a/mnt"
+	kill -CONT "$(pid_of b)" "$(pid_of c)"
+	[[ $output == *"out of date"*y30* ]]
+}
+
+@test "retry, or removing its time, starts a delayed key now" {
+	one_queue
+	put . backoff 1h..1h
+	submit failed
+	mv recover/failed owned/
+	mv owned/failed recover/
+	ringfs submit --at +1h later removed
+	counts delayed 3
+	[[ $(ringfs queues) == *"q  "*delayed* ]]
+	ringfs retry failed later
+	setfattr -x user.ring.at keys/removed
+	[ "$(in_order)" = "failed later removed" ]
+	has keys/failed attempts 1
+	refused '(offered)' ringfs retry later
+	ringfs submit --after later blocked
+	ringfs cancel failed later removed
+	[ "$(jq -r .state status/json)" = parked ]
 }
 
 @test "creating waits for no commit, and of two nodes one gets the name" {
@@ -548,6 +611,26 @@ upgrade() {
 	[ "$(as 12345 1 'cat keys/k')" = note ]
 	as 12347 23456 'exec 7<>next && mv owned/k done/'
 	refused 'No space' as 12346 23456 'exec 7<>ctl; printf "worker\nwant n=4:4000\n" | cat >&7'
+}
+
+@test "the user who made a queue may act on all its keys" {
+	need root setpriv
+	chmod a+x "$BATS_RUN_TMPDIR"
+	cp "$RINGFS_BIN" "$T/ringfs"
+	one_queue --group 23456 --allow-other
+	as() { setpriv --reuid "$1" --regid "$1" --groups 23456 bash -c "$2"; }
+	as 12346 'mkdir ../r'
+	cd ../r
+	as 12347 'touch keys/{a,b,c,d} && mv owned/{a,b} parked/'
+	refused 'who made the queue' as 12348 "$T/ringfs retry a"
+	refused 'who made the queue' as 12348 "$T/ringfs queue r paused=1"
+	refused '--group' setpriv --reuid 12345 --regid 1 --clear-groups \
+		"$T/ringfs" work -- true
+	as 12346 "$T/ringfs retry a && $T/ringfs cancel a && rm parked/b owned/c"
+	as 12346 'printf "cancel d\n" >ctl && rm release/d'
+	[ "$(ls parked | paste -sd " ")" = "a d" ]
+	as 12347 "touch $M/keys/top"
+	refused 'not permitted' as 12346 "rm $M/keys/top"
 }
 
 # ---- Upgrades ----
