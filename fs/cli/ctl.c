@@ -69,8 +69,6 @@ static void add_who_may(struct text *hint, int dir_fd, const char *key,
 		 fact.len > 0)
 		who = "the user who last submitted or took the key, the one "
 		      "who made the queue";
-	else if (cli_read_fact(dir_fd, key, "state", &fact) == 0)
-		who = "the user who last submitted, claimed or took the key";
 	if (who != NULL)
 		text_printf(hint,
 			    " (only %s, the owner of the mount and root may)",
@@ -121,10 +119,6 @@ static void find_hint(int dir_fd, const char *key, int rc, const char *verb,
 		break;
 	case EPERM:
 		add_who_may(hint, dir_fd, key, verb);
-		break;
-	case EACCES:
-		text_puts(hint, " (only root, the owner of the mount and the "
-				"members of its --group may write to it)");
 		break;
 	case EHOSTUNREACH:
 		got = cli_read_fact(dir_fd, key, "holder", &fact);

@@ -88,7 +88,11 @@ static int check_access(const struct cli *c)
 	if (faccessat(c->m.keys_fd, name, W_OK, AT_EACCESS) == 0 ||
 	    errno != EACCES)
 		return EX_OK;
-	return ctl_refused(&c->m, c->verb, name, -EACCES);
+	cli_say(c->verb,
+		"only root, the owner of the mount and members of its --group "
+		"may take keys; '%s': %s",
+		name, strerror(EACCES));
+	return EX_NOPERM;
 }
 
 /* Each command may need three descriptors here: for its key, for one that is
