@@ -66,8 +66,8 @@ struct draft {
 
 	uint64_t key_id; /* 0: the ring has no key yet */
 	bool is_partial;
-	bool is_dirty;	/* the note or is_partial was not sent yet */
-	bool is_torn;	/* the last call that brought data was interrupted */
+	bool is_dirty;	 /* the note or is_partial was not sent yet */
+	bool is_torn;	 /* the last call that brought data was interrupted */
 	bool lacks_note; /* a process was killed, and nobody has written */
 	int error;	 /* why it will be withdrawn; all later calls fail */
 
