@@ -409,7 +409,10 @@ static uint64_t time_needed_ms(const struct node *n)
 {
 	size_t n_keys = ring_count(n->ring, RING_VIEW_KEYS) +
 			ring_count(n->ring, RING_VIEW_DONE);
+	const struct ring_queue *q = NULL;
 
+	while ((q = ring_next_queue(n->ring, q)) != NULL)
+		n_keys += (size_t)q->n_keys + q->n_done;
 	return START_MS + n_keys / KEYS_PER_MS * slowdown();
 }
 

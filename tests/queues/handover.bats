@@ -191,3 +191,13 @@ holds() { # QUEUE N
 	[[ $output == *'no node runs this key'* ]]
 	kill "${WORKERS[@]}"
 }
+
+@test "drain --wait waits for the keys of queues, too" {
+	one_node
+	ringfs submit -Q q k
+	exec 8<>"$A/queues/q/next"
+	run -124 ringfs drain --wait --timeout 1s
+	[[ $output == *"still holds 1 key;"* ]]
+	exec 8>&-
+	ringfs drain --wait --timeout 100
+}

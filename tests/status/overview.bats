@@ -83,7 +83,7 @@ check_status() { # MOUNT
 	shows 'parts a 6 2 above its share'
 	shows 'parts c 0 4 below its share'
 	run -0 ringfs ring --plan -m "$B" b:200
-	shows 'parts a 6 6 all its workers are busy'
+	shows 'parts a 6 6 no more workers'
 	run -0 ringfs ring --plan --json -m "$B" a:0
 	run -0 jq -c '.shards[] | [.node, .now, .then, .why]' <<<"$output"
 	output_is <<-'EOT'

@@ -18,11 +18,26 @@ static uint64_t timeout_ms;
 static const struct cli_option options[] = {
 	{"wait", .flag = &waits,
 	 .help = "wait until this node holds no more keys, that is, until "
-		 "owned/ and recover/ are empty"},
+		 "owned/ and recover/ are empty, and owned/ of each queue"},
 	CLI_TIMEOUT_MS(
 		&timeout_ms,
 		"with --wait: wait at most TIME, up to 1d (default: no limit)"),
 	{0}};
+
+/* Count the keys that the node works on. A daemon of 1.0.0 does not say that of
+ * its nodes, and has no queues. */
+static long long n_running(const json_t *document)
+{
+	const json_t *node;
+	size_t i;
+
+	json_array_foreach(
+		json_object_get(document, "nodes"), i,
+		node) if (json_is_true(json_object_get(node, "self")) &&
+			  json_object_get(node, "running") !=
+				  NULL) return nodes_number(node, "running");
+	return nodes_number(document, "owned");
+}
 
 /* Return how many keys the node holds or is offered, or a negative errno. It is
  * -ETIMEDOUT while nobody can tell, because the daemon hangs, or hides its keys
@@ -37,7 +52,7 @@ static long long n_held(const struct cli_mount *m)
 		return n;
 	n = !json_is_true(json_object_get(document, "shows_keys"))
 		    ? -ETIMEDOUT
-		    : nodes_number(document, "owned") +
+		    : n_running(document) +
 			      nodes_number(document, "recovering");
 	json_decref(document);
 	return n;

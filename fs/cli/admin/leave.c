@@ -81,7 +81,9 @@ static bool is_other_alive(const json_t *document)
 
 static void say_cost(const struct leave *l, const json_t *document)
 {
-	long long n_keys = nodes_number(document, "keys");
+	const json_t *totals = json_object_get(document, "totals");
+	long long n_keys =
+		nodes_number(totals != NULL ? totals : document, "keys");
 
 	if (n_keys > 0 && !is_other_alive(document))
 		cli_say(l->verb,

@@ -298,7 +298,7 @@ static const char *why_of(const struct ring_shard_node *n)
 	if (n->is_draining)
 		return n->capacity == 0 ? "leaves" : "drains";
 	if (n->share == n->capacity)
-		return "all its workers are busy";
+		return n->capacity == 0 ? "no workers" : "no more workers";
 	return n->share > n->n_held   ? "below its share"
 	       : n->share < n->n_held ? "above its share"
 				      : "even";
