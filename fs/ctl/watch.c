@@ -9,8 +9,8 @@
 
 #include <utlist.h>
 
-#define UNREAD_BYTES_MAX  (1 << 20) /* beyond this, reports are dropped */
-#define ANSWERS_BYTES_MAX (4 << 20) /* and beyond this, questions refused */
+#define UNREAD_BYTES_MAX  (1 << 20)  /* beyond this, reports are dropped */
+#define ANSWERS_BYTES_MAX (12 << 20) /* and beyond this, questions refused */
 #define COUNTS_MS	  250 /* between two of them, while keys are left */
 #define STUCK_MS	  100 /* between two listings of stuck keys, at least */
 #define STUCK_PER_MS	  100 /* a ms more for so many blocked keys */

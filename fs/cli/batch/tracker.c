@@ -11,9 +11,9 @@
 #include "fs/ctl/record.h"
 #include "gossip/base/util.h"
 
-#define ASKED_MAX    128 /* questions without an answer */
-#define AGAIN_MS     250 /* after an error that may pass */
-#define GONE_MINUTES 5	 /* for the next daemon to come */
+#define ASKED_MAX    1024 /* questions without an answer */
+#define AGAIN_MS     250  /* after an error that may pass */
+#define GONE_MINUTES 5	  /* for the next daemon to come */
 #define DRAW_MS	     250
 #define RATE_MS	     1000 /* between two samples of the rate */
 #define BAR_COLUMNS  20
