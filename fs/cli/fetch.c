@@ -75,6 +75,7 @@ int fetch_next(int fd, struct fetch *const *all, size_t n)
 			return -EPROTO;
 		output_advance(&f->cursor, &a, &f->bytes);
 		f->size = a.size;
+		f->lacks_room = a.lacks_room;
 		memcpy(f->node, a.node, strlen(a.node) + 1);
 	}
 	return 0;
@@ -86,6 +87,12 @@ char *fetch_why(const struct fetch *f)
 	const char *node = f->node[0] != '\0' ? f->node : "a forgotten node";
 	unsigned attempt = q->name.attempt;
 
+	if (f->lacks_room && (f->cursor.state == OUTPUT_NOT_STORED ||
+			      f->cursor.state == OUTPUT_PARTIAL))
+		return xasprintf(
+			"%s could not keep the output of attempt %u: the disk "
+			"of its state has no room, with less than 64 MiB free",
+			node, attempt);
 	switch (f->cursor.state) {
 	case OUTPUT_WHOLE:
 	case OUTPUT_RUNNING:

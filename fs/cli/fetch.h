@@ -15,6 +15,7 @@ struct fetch {
 	struct output_cursor cursor;
 	struct text bytes; /* fetched, and not taken yet */
 	uint64_t size;	   /* of the whole stream, so far */
+	bool lacks_room;   /* on the disk of that node */
 	char node[RING_NAME_MAX + 1];
 };
 

@@ -350,6 +350,10 @@ static void answer(struct output_store *s, const struct output_query *q,
 	if (s->rc != 0)
 		a = (struct output_answer){.state = OUTPUT_UNREADABLE,
 					   .name = q->name};
+	struct statvfs disk;
+
+	a.lacks_room = a.state != OUTPUT_WHOLE && statvfs(s->dir, &disk) == 0 &&
+		       (uint64_t)disk.f_bavail * disk.f_frsize < RESERVE_BYTES;
 	output_put_answer(out, &a);
 	free(bytes.base);
 }

@@ -5,7 +5,7 @@
  *	name	id 8, claimed_us 8, attempt 4
  *	append	name, former 4, flags 1, stream 1, sizes 8 + 8, chunk of bytes
  *	query	name, queue text, key text, stream 1, at 8, max_len 4
- *	answer	name, state 1, is_over_limit 1, node text, size 8, at 8,
+ *	answer	name, state 1, flags 1, node text, size 8, at 8,
  *		chunk of bytes */
 #include "fs/output/wire.h"
 
@@ -137,7 +137,7 @@ void output_put_answer(struct buf *out, const struct output_answer *a)
 	size_t start = begin_record(out, &a->name);
 
 	buf_u8(out, (uint8_t)a->state);
-	buf_u8(out, a->is_over_limit);
+	buf_u8(out, (uint8_t)(a->is_over_limit | a->lacks_room << 1));
 	put_text(out, a->node);
 	buf_u64(out, a->size);
 	buf_u64(out, a->at);
@@ -153,7 +153,10 @@ bool output_get_answer(struct bytes_in *in, struct output_answer *a)
 	uint8_t state = bytes_u8(&record);
 
 	a->state = state < OUTPUT_N_STATES ? state : OUTPUT_UNREADABLE;
-	a->is_over_limit = bytes_u8(&record) != 0;
+	uint8_t flags = bytes_u8(&record);
+
+	a->is_over_limit = (flags & 1) != 0;
+	a->lacks_room = (flags & 2) != 0;
 	get_text(&record, a->node);
 	a->size = get_position(&record);
 	a->at = get_position(&record);

@@ -93,6 +93,7 @@ struct output_answer {
 	 * no gap. */
 	enum output_state state;
 	bool is_over_limit;
+	bool lacks_room; /* the node's disk is too full to store output now */
 	struct output_name name;
 	char node[RING_NAME_MAX + 1]; /* where the attempt ran */
 	uint64_t size;		      /* of the stream, so far */

@@ -38,8 +38,9 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 @test "the same line runs nothing twice, and another command has results of its own" {
 	batch_node
 	run -0 ringfs map -k -- sh -c "$ECHO" <<<$'a\nb'
-	run -0 ringfs map -k -- sh -c "$ECHO" <<<$'b\nc\na'
+	run -0 --separate-stderr ringfs map -k -- sh -c "$ECHO" <<<$'b\nc\na'
 	output_is < <(printf 'out %s\n' b c a)
+	[[ $stderr == *'2 of the results were there already'* ]]
 	ran 3
 	run -0 ringfs map -- sh -c 'echo other' <<<a
 	output_is <<<other
@@ -109,11 +110,87 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	wait_for 10 test -e go
 	kill -INT "${PID[m]}"
 	ends m 130
-	[ -z "$(<m.err)" ]
+	[[ $(<m.err) == *"interrupted, with "[2-4]" left"*"cancel --all -Q 'q'" ]]
 	ringfs show -Q q 3 | grep -x 'attempts 0'
-	run -0 ringfs "${line[@]}" <m.in
+	run -0 --separate-stderr ringfs "${line[@]}" <m.in
 	output_is < <(seq -f 'out %g' 4)
 	ran 4
+}
+
+@test "what an interrupted batch has left is not run for another input" {
+	batch_node
+	local line=(map -j1 -Q q -- sh -c "$ECHO"'; [ $0 = junk ] || read -r _ <>never')
+	printf 'keep%s\n' 1 2 3 >m.in
+	start m "${line[@]}"
+	wait_for 10 ran 1
+	kill -INT "${PID[m]}"
+	ends m 130
+	wait_for 10 counts q workers 0
+	run -78 ringfs "${line[@]}" <<<junk
+	[[ $output == *'their number is 3'*"cancel --all -Q 'q'" ]]
+	ran 1
+	ringfs cancel --all -Q q
+	run -0 ringfs "${line[@]}" <<<junk
+	[ "$(<ran)" = $'keep1\njunk' ]
+}
+
+@test "another working directory has results of its own" {
+	batch_node
+	mkdir one two
+	echo 1 >one/f
+	echo 2 >two/f
+	[ "$(cd one && ringfs map -- cat <<<f)" = 1 ]
+	[ "$(cd two && ringfs map -- cat <<<f)" = 2 ]
+}
+
+@test "map says what it lacks: a shell, workers, or a worker that is stopped" {
+	batch_node
+	run -127 ringfs map -- 'echo {} | wc' <<<a
+	[[ $output == *'no shell'* ]]
+	[ -z "$(ls "$M/queues")" ]
+	echo a >m.in
+	start m map -Q q --timeout 1ms
+	wait_for 10 grep -q 'waiting for workers' m.err
+	exec {held}<>"$M/queues/q/next"
+	echo a >n.in
+	start n map -Q q --timeout 1ms -- true {held}>&-
+	wait_for 20 grep -q 'a worker that is stopped' n.err
+	kill -TERM "${PID[m]}" "${PID[n]}"
+	ends m 143
+	ends n 143
+	exec {held}>&-
+}
+
+@test "a cancelled item has its output, and output -f then waits for the retry" {
+	batch_node
+	echo a >m.in
+	start m map -Q q -- sh -c "$ECHO; echo >>ran; read -r _ <>never"
+	wait_for 10 ran 2
+	ringfs cancel -Q q a
+	ends m 1
+	[ "$(<m.out)" = 'out a' ]
+	ringfs retry -Q q
+	start o output -f -Q q a
+	ringfs once k -- true
+	run -65 ringfs output k
+	[[ $output == *"'ringfs once' keeps no output"* ]]
+	run ! gone "${PID[o]}"
+	ringfs work -Q q --once -- echo again
+	ends o 0
+	[ "$(<o.out)" = 'again a' ]
+}
+
+@test "on a nearly full disk map says so, and runs nothing again in vain" {
+	need root
+	mkdir -p a/state
+	mount -t tmpfs -o size=60m,mode=700 none a/state
+	batch_node
+	run --separate-stderr ringfs map -- sh -c "$ECHO" <<<a
+	stop_node a
+	umount a/state
+	((status == 1))
+	[[ $stderr == *'nearly full'*"'a': "*'less than 64 MiB free' ]]
+	ran 1
 }
 
 @test "each failure is named with its cause, and --halt ends the batch" {
@@ -136,7 +213,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	ringfs queue q keep=1h
 	ringfs map -Q q -k -- sh -c "$ECHO" <<<$'a\nb'
 	rm "$M/queues/q/done/a"
-	run -0 ringfs map -Q q -k -- sh -c "$ECHO" <<<$'a\nb'
+	run -0 --separate-stderr ringfs map -Q q -k -- sh -c "$ECHO" <<<$'a\nb'
 	output_is <<<$'out a\nout b'
 	ran 3
 }

@@ -35,7 +35,8 @@ static int judge(const struct tracker *t, const struct task *task)
 	if (task->stage != TASK_ENDED)
 		cli_say(t->c->verb,
 			"'%s': its holder has not let it go yet; it is parked "
-			"when that happens",
+			"when that happens, or done if its command has "
+			"succeeded by then",
 			item);
 	else if (task->has_failed)
 		cli_say(t->c->verb, "'%s': there is no such key", item);

@@ -19,10 +19,13 @@
 #include "fs/cli/batch/template.h"
 #include "fs/cli/ctl.h"
 #include "fs/cli/keys/adder.h"
+#include "fs/cli/proc.h"
 #include "gossip/base/util.h"
 
-#define GROUP_MAX  1024 /* tasks that are submitted, or retried, together */
-#define RESTART_MS 500	/* after the workers have ended by themselves */
+#define GROUP_MAX  1024	 /* tasks that are submitted, or retried, together */
+#define GUARD_MS   3000	 /* for workers that have died to be noticed */
+#define STALL_MS   10000 /* without progress, before a person is told why */
+#define RESTART_MS 500	 /* after the workers have ended by themselves */
 
 static struct pool pool = {.is_quiet = true};
 static struct template template;
@@ -68,6 +71,12 @@ struct map {
 	struct results results;
 	int workers;	     /* see pool_child_start(); -1: none run */
 	uint64_t workers_ms; /* they are not started before this time */
+
+	bool is_admitted;  /* see guard() */
+	uint64_t guard_ms; /* when it decides at the latest; 0: not begun */
+	uint64_t stall_ms; /* since when n_collected has not changed */
+	size_t n_collected;
+	bool has_told_stall, has_told_retries;
 
 	/* The tasks that are being submitted or retried. */
 	struct task *group[GROUP_MAX];
@@ -122,11 +131,33 @@ static void check(const struct cli *c)
 	pool.make_argv = make_argv;
 }
 
+/* No queue is made for a command that cannot be run. */
+static void check_command(const struct cli *c)
+{
+	int status = c->n > 0 ? proc_check_command(c->verb, c->args[0]) : EX_OK;
+
+	if (status == EX_OK)
+		return;
+	if (strpbrk(c->args[0], " |;<>") != NULL)
+		cli_say(c->verb, "no shell is involved; for one, write: sh -c "
+				 "'echo \"$1\" | wc' sh {}");
+	exit(status);
+}
+
 static char *name_queue(const struct cli *c)
 {
 	if (c->n == 0)
 		cli_usage(c->verb, "the command, or -Q, is missing");
-	return template_queue(&template);
+	char *dir = getcwd(NULL, 0);
+
+	if (dir == NULL)
+		cli_usage(c->verb,
+			  "the working directory: %s; name a queue with -Q",
+			  strerror(errno));
+	char *name = template_queue(&template, dir);
+
+	free(dir);
+	return name;
 }
 
 /* ---- Submitting ---- */
@@ -231,6 +262,120 @@ static void reap_workers(struct map *m)
 		m->tracker.status = status;
 }
 
+/* ---- What an earlier run has left ---- */
+
+/* Count the keys in folder that are not in the input. 0 or a negative errno. */
+static int count_foreign(const struct map *m, const char *folder,
+			 size_t *n_foreign)
+{
+	char **names = NULL;
+	size_t n = 0;
+	int rc = cli_list(m->tracker.c->m.keys_dir, folder, &names, &n);
+
+	*n_foreign = 0;
+	for (size_t i = 0; i < n; i++)
+		*n_foreign += tasks_find(&m->tracker.tasks, names[i]) == NULL;
+	cli_list_free(names, n);
+	return rc;
+}
+
+static void refuse_foreign(struct map *m, size_t n)
+{
+	const char *verb = m->tracker.c->verb, *queue = m->tracker.c->m.queue;
+
+	tracker_hide(&m->tracker);
+	cli_say(verb,
+		"nothing was run: the queue has unfinished items that are not "
+		"in this input, and no workers; their number is %zu",
+		n);
+	cli_say(verb,
+		"to run them, give the former input again, or: ringfs work -Q "
+		"'%s' -- CMD",
+		queue);
+	cli_say(verb, "to drop them: ringfs cancel --all -Q '%s'", queue);
+	m->tracker.status = EX_CONFIG;
+}
+
+/* Workers take whatever is in the queue. If a user has interrupted a batch
+ * because its list was wrong, the next line must not finish it. So where keys
+ * are left, nothing is submitted or run until the input has named all of them,
+ * or others are seen to work on them. */
+static void guard(struct map *m)
+{
+	struct tracker *t = &m->tracker;
+	size_t n_unfinished = 0, n_parked = 0;
+	bool is_due = m->guard_ms != 0 && boot_ms() >= m->guard_ms;
+
+	if (!t->counts.are_known)
+		return;
+	m->is_admitted =
+		t->counts.n_left == 0 || (is_due && !t->counts.lacks_workers);
+	if (m->guard_ms == 0)
+		m->guard_ms = boot_ms() + GUARD_MS;
+	if (m->is_admitted || !m->input.is_over)
+		return;
+	int rc = count_foreign(m, "keys", &n_unfinished);
+
+	if (rc == 0)
+		rc = count_foreign(m, "parked", &n_parked);
+	if (rc < 0)
+		tracker_fail(t, rc);
+	else if (n_unfinished <= n_parked)
+		m->is_admitted = true;
+	else if (is_due)
+		refuse_foreign(m, n_unfinished - n_parked);
+}
+
+/* ---- Why it takes long ---- */
+
+/* Return when a person should be told why nothing ends. */
+static uint64_t stall_due(const struct map *m)
+{
+	const struct tracker *t = &m->tracker;
+
+	if (m->has_told_stall || t->tasks.n_in[TASK_PENDING] == 0 ||
+	    t->counts.is_paused)
+		return UINT64_MAX;
+	if (pool.n_words == 0 && t->counts.lacks_workers)
+		return m->stall_ms + GUARD_MS;
+	if (pool.timeout_ms == 0 || t->counts.n_retrying > 0)
+		return UINT64_MAX;
+	return m->stall_ms + pool.timeout_ms + STALL_MS;
+}
+
+static void explain_delay(struct map *m)
+{
+	struct tracker *t = &m->tracker;
+	const char *verb = t->c->verb, *queue = t->c->m.queue;
+
+	if (t->tasks.n_in[TASK_COLLECTED] != m->n_collected ||
+	    t->tasks.n_in[TASK_PENDING] == 0 || t->counts.n_retrying > 0 ||
+	    m->stall_ms == 0)
+		m->stall_ms = boot_ms();
+	m->n_collected = t->tasks.n_in[TASK_COLLECTED];
+	if (t->counts.n_retrying > 0 && t->has_terminal &&
+	    !m->has_told_retries) {
+		m->has_told_retries = true;
+		tracker_hide(t);
+		cli_say(verb, "a command has failed, and will be tried again; "
+			      "--attempts 1 gives up at once");
+	}
+	if (boot_ms() < stall_due(m))
+		return;
+	m->has_told_stall = true;
+	tracker_hide(t);
+	if (pool.n_words == 0 && t->counts.lacks_workers)
+		cli_say(verb,
+			"waiting for workers, such as: ringfs work -Q '%s' -- "
+			"CMD",
+			queue);
+	else
+		cli_say(verb, "nothing has ended for longer than --timeout; a "
+			      "worker that is stopped, as by ^Z, keeps its "
+			      "items until it continues or is killed; 'ringfs "
+			      "top' shows where they are");
+}
+
 /* ---- The loop ---- */
 
 static bool is_halted(const struct map *m)
@@ -252,16 +397,20 @@ static uint64_t next_due(const struct map *m)
 
 	if (!tracker_may_act(&m->tracker))
 		return UINT64_MAX;
+	if (!m->is_admitted)
+		return m->guard_ms > boot_ms() ? m->guard_ms
+					       : boot_ms() + RESTART_MS;
 	if (n_in[TASK_NEW] + n_in[TASK_LOST] + n_in[TASK_ENDED] > 0)
 		return 0;
-	return needs_workers(m) ? m->workers_ms : UINT64_MAX;
+	return needs_workers(m) ? m->workers_ms : stall_due(m);
 }
 
 static void hear(struct map *m)
 {
 	const size_t *n_in = m->tracker.tasks.n_in;
 	bool may_read = !m->input.is_over &&
-			n_in[TASK_NEW] + n_in[TASK_UNKNOWN] < GROUP_MAX;
+			(!m->is_admitted ||
+			 n_in[TASK_NEW] + n_in[TASK_UNKNOWN] < GROUP_MAX);
 	struct pollfd p[] = {
 		{.fd = may_read ? m->input.fd : -1, .events = POLLIN},
 		{.fd = m->workers},
@@ -282,6 +431,11 @@ static void act(struct map *m)
 {
 	struct tracker *t = &m->tracker;
 
+	if (tracker_may_act(t) && !m->is_admitted)
+		guard(m);
+	if (!m->is_admitted)
+		return;
+	explain_delay(m);
 	if (tracker_may_act(t) && needs_workers(m) &&
 	    boot_ms() >= m->workers_ms)
 		start_workers(m);
@@ -314,13 +468,15 @@ static int sum_up(struct map *m)
 	const char *verb = t->c->verb;
 
 	tracker_hide(t);
+	if (m->input.n_repeated + m->results.n_old > 0)
+		tracker_end_line(t);
 	if (m->input.n_repeated > 0)
 		cli_say(verb, "repeated items count once: %zu left out",
 			m->input.n_repeated);
-	if (m->results.n_old > 0 && t->has_terminal)
+	if (m->results.n_old > 0)
 		cli_say(verb,
-			"%zu of the results were there already; to forget "
-			"them: ringfs queue '%s' --remove",
+			"%zu of the results were there already; to start "
+			"afresh: ringfs queue '%s' --remove --force",
 			m->results.n_old, t->c->m.queue);
 	int status = tracker_sum_up(t);
 
@@ -334,10 +490,13 @@ static int sum_up(struct map *m)
 
 static int work_through(struct map *m)
 {
-	pool_child_catch_signals();
+	m->is_admitted = pool.n_words == 0;
+	pool_child_catch_signals(m->tracker.c);
 	while (!is_over(m)) {
 		hear(m);
 		act(m);
+		pool_child_set_left(tracker_left(&m->tracker) -
+				    m->tracker.tasks.n_in[TASK_NEW]);
 	}
 	bool is_urgent = m->tracker.status != 0 || (is_halted(m) && halts_now);
 
@@ -383,7 +542,10 @@ const struct cli_verb verb_map = {
 		 "wait for all of them, and print the output of each, whole "
 		 "and once. The same line on other machines helps, and so does "
 		 "'ringfs work -Q'. Without CMD, only others work. Without -Q, "
-		 "the queue is named after CMD and its arguments.\n"
+		 "the queue is named after CMD, its arguments and the working "
+		 "directory. A failing item is tried as often as the queue "
+		 "says, 5 times by default. Of an output, a node keeps 65 MiB "
+		 "by default (ringfs mount --output-mib); more is a failure.\n"
 		 "In an ARG, {} stands for the item, {.} for it without its "
 		 "extension, {/} for its last part, {//} for its directory, "
 		 "and {/.} for its last part without extension. If there is "
@@ -396,7 +558,8 @@ const struct cli_verb verb_map = {
 	.options = options,
 	.status = "0 all items have succeeded; 1 some have not: stderr has a "
 		  "line for each; 64 an item was refused; 78 the queue keeps "
-		  "nothing; 126, 127 CMD cannot be run, or does not exist",
+		  "nothing, or has abandoned items that are not in the input; "
+		  "126, 127 CMD cannot be run, or does not exist",
 	.examples =
 		{"find scans -name '*.tif' | ringfs map -k -- ocr >all.txt",
 		 "ls *.wav | ringfs map -j4 -- flac {} -o out/{.}.flac",
@@ -407,5 +570,6 @@ const struct cli_verb verb_map = {
 	.arguments = CLI_COMMAND,
 	.most = CLI_MANY,
 	.check = check,
+	.check_queue = check_command,
 	.run = run,
 };

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +13,8 @@
 #include <unistd.h>
 
 #include "fs/cli/proc.h"
+#include "gossip/base/text.h"
+#include "gossip/base/util.h"
 
 static const int ending[] = {SIGTERM, SIGINT, SIGHUP, SIGPIPE};
 
@@ -20,11 +23,31 @@ static const int ending[] = {SIGTERM, SIGINT, SIGHUP, SIGPIPE};
 static volatile sig_atomic_t child; /* its process id; 0: there is none */
 static int lifeline = -1;	    /* a pipe that the child keeps open */
 
+static volatile sig_atomic_t n_left;
+static struct text farewell; /* what follows that number in the message */
+
+/* Only what a signal's handler may call. */
+static void say_farewell(void)
+{
+	static const char begin[] = "\nringfs: map: interrupted, with ";
+	char digits[16];
+	size_t at = sizeof(digits), skip = isatty(STDERR_FILENO) ? 0 : 1;
+
+	for (int n = n_left; n > 0; n /= 10)
+		digits[--at] = (char)('0' + n % 10);
+	write_all(STDERR_FILENO, begin + skip, sizeof(begin) - 1 - skip);
+	write_all(STDERR_FILENO, digits + at, sizeof(digits) - at);
+	write_all(STDERR_FILENO, farewell.base, farewell.len);
+}
+
 static void on_ending(int signo)
 {
 	if (child != 0 && kill(child, SIGQUIT) == 0)
 		waitpid(child, NULL, 0);
 	signal(signo, SIG_DFL);
+	if (signo != SIGPIPE && n_left > 0 &&
+	    poll(&(struct pollfd){STDERR_FILENO, POLLOUT, 0}, 1, 0) > 0)
+		say_farewell();
 	raise(signo);
 }
 
@@ -39,10 +62,21 @@ static void block_signals(sigset_t *was)
 	pthread_sigmask(SIG_BLOCK, &set, was);
 }
 
-void pool_child_catch_signals(void)
+void pool_child_set_left(size_t n)
+{
+	n_left = (sig_atomic_t)n;
+}
+
+void pool_child_catch_signals(const struct cli *c)
 {
 	struct sigaction action = {.sa_handler = on_ending}, was;
+	char *queue = cli_printable(c->m.queue);
 
+	text_printf(&farewell,
+		    " left in the queue; the same line goes on; to drop them: "
+		    "ringfs cancel --all -Q '%s'\n",
+		    queue);
+	free(queue);
 	sigfillset(&action.sa_mask);
 	for (size_t i = 0; i < N_ENDING; i++)
 		if (sigaction(ending[i], NULL, &was) == 0 &&

@@ -8,8 +8,10 @@
 #include "fs/cli/work/pool.h"
 
 /* From now on TERM, INT, HUP and PIPE stop the commands, and end this process
- * when they have ended. */
-void pool_child_catch_signals(void);
+ * when they have ended. But for PIPE, it says how many items are left in the queue
+ * of c, which pool_child_set_left() has said last. */
+void pool_child_catch_signals(const struct cli *c);
+void pool_child_set_left(size_t n);
 
 /* Start the child. Returns a descriptor that has POLLHUP when it has ended, or a
  * negative errno. */

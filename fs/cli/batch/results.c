@@ -163,6 +163,27 @@ static void fail_for_output(struct results *r, struct task *task,
 	free(item);
 }
 
+/* Return whether this node has lost the output for lack of room. It would do so
+ * again. The first time, that is said. */
+static bool is_in_vain(struct results *r, const struct fetch *f)
+{
+	const struct cli *c = r->tracker->c;
+	char self[RING_NAME_MAX + 1] = "";
+
+	if (!f->lacks_room ||
+	    readlinkat(c->m.fd, "peers/self", self, RING_NAME_MAX) < 0 ||
+	    strcmp(self, f->node) != 0)
+		return false;
+	if (!r->has_told_full) {
+		tracker_hide(r->tracker);
+		cli_say(c->verb, "results are being lost: the disk of this "
+				 "node's state is nearly full; make room, and "
+				 "run the same line again");
+	}
+	r->has_told_full = true;
+	return true;
+}
+
 /* Decide what becomes of a task whose standard output is as f says. Standard
  * error is no part of the result, and is not made again. */
 static enum task_stage judge(struct results *r, struct task *task,
@@ -170,14 +191,15 @@ static enum task_stage judge(struct results *r, struct task *task,
 {
 	enum output_state state = f->cursor.state;
 
-	if (state == OUTPUT_WHOLE)
+	if (state == OUTPUT_WHOLE || !task->has_run)
 		return TASK_COLLECTED;
 	if (state == OUTPUT_RUNNING) {
 		/* Somebody has retried it, or its node is behind this one. */
 		tracker_fail(r->tracker, -EINTR);
 		return TASK_UNKNOWN;
 	}
-	if (state == OUTPUT_CUT || task->n_losses == LOSSES_MAX) {
+	if (state == OUTPUT_CUT || task->n_losses == LOSSES_MAX ||
+	    is_in_vain(r, f)) {
 		fail_for_output(r, task, f);
 		return TASK_COLLECTED;
 	}
@@ -271,7 +293,7 @@ void results_collect(struct results *r)
 
 	while (n < GROUP_MAX &&
 	       (task = tasks_take(&r->tracker->tasks, TASK_ENDED)) != NULL) {
-		if (task->has_run)
+		if (task->has_begun)
 			group[n++] = task;
 		else
 			accept_task(r, task, nothing);

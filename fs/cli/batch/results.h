@@ -17,6 +17,7 @@ struct results {
 	size_t n_passed;     /* with keeps_order: tasks that were printed */
 	int fd;		     /* for fetch.h; -1: none */
 	unsigned connection; /* of the tracker, when fd was opened */
+	bool has_told_full;
 	bool is_terminal[2]; /* stdout, stderr */
 };
 

@@ -41,9 +41,10 @@ struct task {
 	uint8_t n_losses;   /* how often its key or output was gone */
 	bool has_failed : 1;
 	bool is_parked : 1;
-	bool has_run : 1;  /* its last attempt ran to an end */
-	bool was_seen : 1; /* its key has existed */
-	bool is_old : 1;   /* it had ended before we first asked */
+	bool has_begun : 1; /* it may have output */
+	bool has_run : 1;   /* its last attempt ran to an end */
+	bool was_seen : 1;  /* its key has existed */
+	bool is_old : 1;    /* it had ended before we first asked */
 };
 
 /* The tasks that have come into a stage. Some may have left it again. */

@@ -91,7 +91,7 @@ char **template_fill(const struct template *t, const char *item)
 	return words;
 }
 
-char *template_queue(const struct template *t)
+char *template_queue(const struct template *t, const char *dir)
 {
 	const char *program = base_of(t->words[0]);
 	char digest[ITEM_DIGEST_SIZE];
@@ -100,8 +100,7 @@ char *template_queue(const struct template *t)
 	if (strlen(program) > QUEUE_WORD_BYTES ||
 	    !name_is_good(program, strlen(program)))
 		program = "map";
-	if (t->n_words == 1 && program == t->words[0])
-		return xstrdup(program);
+	text_add(&line, dir, strlen(dir) + 1);
 	for (size_t i = 0; i < t->n_words; i++)
 		text_add(&line, t->words[i], strlen(t->words[i]) + 1);
 	if (t->mark != NULL)

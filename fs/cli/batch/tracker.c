@@ -185,6 +185,7 @@ static void set_state(struct tracker *t, struct task *task,
 	task->is_parked = has_value(r, "state", "parked");
 	task->has_run = has_succeeded || has_value(r, "outcome", "failed") ||
 			has_value(r, "outcome", "timeout");
+	task->has_begun = has_succeeded || record_get(r, "outcome").len > 0;
 	tasks_move(&t->tasks, task, TASK_ENDED);
 	if (has_succeeded)
 		tasks_set_failure(&t->tasks, task, NULL);
@@ -217,6 +218,7 @@ static void hear_counts(struct tracker *t, const struct record *r)
 		.is_paused = record_number(r, "paused") != 0,
 		.n_left = record_number(r, "left"),
 		.n_failed = record_number(r, "failed"),
+		.n_retrying = record_number(r, "retrying"),
 		.n_done = record_number(r, "done")};
 	/* A node that catches up may skip the states between two ends. */
 	if (t->counts.n_left == 0)
@@ -436,6 +438,13 @@ void tracker_hide(struct tracker *t)
 	t->draw_ms = 0;
 }
 
+void tracker_end_line(struct tracker *t)
+{
+	if (t->is_mid_line && t->has_terminal)
+		fputs("\n", stderr);
+	t->is_mid_line = false;
+}
+
 static void advise(const struct tracker *t)
 {
 	const char *queue = t->c->m.queue;
@@ -458,8 +467,7 @@ int tracker_sum_up(struct tracker *t)
 	tracker_hide(t);
 	if (all->n_failed == 0)
 		return EX_OK;
-	if (t->is_mid_line)
-		fputs("\n", stderr);
+	tracker_end_line(t);
 	for (size_t i = 0; i < all->n; i++) {
 		const struct task *task = tasks_at(all, i);
 		char *why = task->has_failed ? tasks_why(all, task) : NULL;

@@ -21,7 +21,7 @@
 struct tracker_counts {
 	bool are_known;
 	bool lacks_workers, is_paused;
-	uint64_t n_left, n_failed, n_done;
+	uint64_t n_left, n_failed, n_done, n_retrying;
 };
 
 struct tracker {
@@ -81,6 +81,9 @@ size_t tracker_left(const struct tracker *t);
 
 /* Erase the progress, before something else is printed. */
 void tracker_hide(struct tracker *t);
+
+/* End a line of the terminal that other output has left unfinished. */
+void tracker_end_line(struct tracker *t);
 
 /* Print a line for each task that has failed; on a terminal also how to look at
  * them, and how to retry them. Returns the exit status, 0 or 1. */

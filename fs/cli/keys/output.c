@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* output: print what the command of a key has printed. */
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -63,6 +64,33 @@ static bool will_begin(const struct cli *c, const struct fetch *f)
 	return will;
 }
 
+/* If the latest attempt is over and another is to come, follow that. */
+static void choose_next(const struct cli *c, struct fetch *f)
+{
+	char *path =
+		xasprintf("%s/keys/%s", c->m.keys_dir, f->cursor.query.key);
+	struct text next = {0};
+
+	if (will_begin(c, f) && cli_read_xattr(-1, path, "attempt", &next) == 0)
+		f->cursor.query.name.attempt = attempt =
+			(unsigned)strtoul(next.base, NULL, 10);
+	text_finish(&next);
+	free(path);
+}
+
+static bool is_of_once(const struct cli *c)
+{
+	int dir = open(c->m.keys_dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	struct text once = {0};
+	bool is =
+		dir >= 0 && cli_read_fact(dir, c->args[0], "once", &once) == 0;
+
+	if (dir >= 0)
+		close(dir);
+	text_finish(&once);
+	return is;
+}
+
 static int follow(const struct cli *c, struct fetch *f)
 {
 	/* A pipe without a reader always reports POLLERR. */
@@ -121,12 +149,17 @@ static int run(struct cli *c)
 	f.cursor.query.name.attempt = attempt;
 	cli_mount_leave(&c->m);
 	cli_catch_up(c->m.dir); /* without a majority, go by what is known */
+	if (follows && attempt == 0)
+		choose_next(c, &f);
 	int rc = follows ? follow(c, &f) : print_new(c, &f);
 	int status = rc != 0 ? cli_refused(c->verb, c->args[0], rc, "")
 			     : status_of(f.cursor.state);
 
 	if (rc == 0 && status != EX_OK) {
-		char *why = fetch_why(&f);
+		char *why = f.cursor.state == OUTPUT_NOT_STORED && is_of_once(c)
+				    ? xstrdup("'ringfs once' keeps no output: "
+					      "its caller has got it")
+				    : fetch_why(&f);
 
 		cli_say(c->verb, "'%s': %s", c->args[0], why);
 		free(why);
@@ -147,8 +180,9 @@ const struct cli_verb verb_output = {
 		 "printed so far. 'ringfs work' keeps it in a queue, and with "
 		 "--output at the top level, for as long as the key is "
 		 "remembered.\n"
-		 "A node keeps the first 64 MiB and the last 1 MiB of each "
-		 "stream, and 1 GiB in all (ringfs mount --output-mib). A line "
+		 "A node keeps 1 GiB by default (ringfs mount --output-mib); "
+		 "of each stream, the first sixteenth of that, and the last "
+		 "MiB. A line "
 		 "in brackets stands for bytes that are missing, and the exit "
 		 "status is not 0 then.",
 	.options = options,

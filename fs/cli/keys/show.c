@@ -233,7 +233,11 @@ static int run(struct cli *c)
 	text_finish(&s.out);
 	json_decref(s.object);
 	free(s.path);
-	return rc == 0 ? EX_OK : cli_refused(c->verb, s.key, rc, "");
+	return rc == 0 ? EX_OK
+		       : cli_refused(c->verb, s.key, rc,
+				     rc == -ENOENT ? " (there is no such key, "
+						     "or it is forgotten)"
+						   : "");
 }
 
 const struct cli_verb verb_show = {
