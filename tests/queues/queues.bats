@@ -341,6 +341,7 @@ upgrade() {
 	ringfs submit --at +1h later removed
 	counts delayed 3
 	[[ $(ringfs queues) == *"q  "*delayed* ]]
+	[[ $(ringfs status) == *$'\nscope '*"top level"*$'\nkeys 0\n'* ]]
 	ringfs retry failed later
 	setfattr -x user.ring.at keys/removed
 	[ "$(in_order)" = "failed later removed" ]
