@@ -120,6 +120,10 @@ static void on_key(struct loop *l, const struct record *r)
 	s->was_empty = false;
 	s->n_waiting = record_number(r, "waiting");
 	DL_APPEND(s->reserved, k);
+	/* It was on its way when an earlier key went back, and must not pass
+	 * that one. */
+	if (s->n_returning > 0)
+		return_key(s, k);
 }
 
 /* The key is lost, or in release/. */
