@@ -102,11 +102,8 @@ static int check_item(const struct call *c, const struct batch_item *item,
 
 	if (key == NULL)
 		return makes ? 0 : -ENOENT;
-	/* After a restart of its daemon, the key's command may still run. */
 	if (hastens(item, key))
-		return key->reason == RING_RESTART && key->backoff_ms > 0
-			       ? -EBUSY
-			       : 0;
+		return 0;
 	if (!shown_in(c->tree->ring, key, acts[item->verb].views))
 		return -ENOENT;
 	return item->verb == BATCH_TAKE && ring_key_is_once(key) ? -EBUSY : 0;

@@ -56,6 +56,14 @@ static bool is_waiting(const struct ring_key *key)
 	return key->state == RING_DELAYED || key->state == RING_BLOCKED;
 }
 
+/* Did a node hold key before its daemon was restarted, a moment ago? Its command
+ * may still run. */
+static bool is_restarting(const struct ring_key *key)
+{
+	return key->state == RING_DELAYED && key->backoff_ms > 0 &&
+	       key->reason == RING_RESTART;
+}
+
 /* ---- Attributes ---- */
 
 /* Check the attributes of the operation for this life of a key of q. Gives
@@ -101,7 +109,7 @@ static int op_set(struct act *a)
 	struct after *after;
 	struct machine_was was;
 
-	if (key->state == RING_DONE ||
+	if (key->state == RING_DONE || is_restarting(key) ||
 	    (ring_key_is_running(key) &&
 	     (!works_on(a) || sets != RING_SETS_AT)) ||
 	    (sets & RING_SETS_ITEM && !submits(a)))
@@ -246,12 +254,10 @@ static bool has_moved(const struct act *a)
 	       owner != a->node;
 }
 
-/* Is the key one that this node held before its daemon was restarted? Its
- * command may still run, whatever the policy says now. */
+/* May this node have its key back, whatever the policy says now? */
 static bool is_kept_for(const struct act *a)
 {
-	return a->key->state == RING_DELAYED && a->key->backoff_ms > 0 &&
-	       a->key->reason == RING_RESTART && a->key->from == a->node;
+	return is_restarting(a->key) && a->key->from == a->node;
 }
 
 static int op_take(struct act *a)

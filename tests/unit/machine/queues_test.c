@@ -425,6 +425,7 @@ static void test_lives(void)
 	check_int(key("b")->state, RING_PARKED);
 	check_int(queue()->n_idle, 0);
 	check_int(act(2, RING_TAKE, "c"), -ENOENT);
+	check_int(act(2, RING_SET, "c"), -EBUSY);
 	check_int(act(1, RING_TAKE, "c"), 0);
 	end("a restart offers no half note, and keeps running keys for the "
 	    "node");
