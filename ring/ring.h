@@ -261,8 +261,9 @@ enum ring_op_type {
 		      * failure. 0; ENOENT */
 	RING_SET,    /* set the attributes named by args.sets, until the key is
 		      * taken; its holder may set `at`, which makes giving back
-		      * a postponement; `after` is replaced. 0; ENOENT; EBUSY: it runs, may still run after a restart, or is done;
-		      * EINVAL; ENOSPC; ESRCH: a dependency does not exist;
+		      * a postponement; `after` is replaced. 0; ENOENT;
+		      * EBUSY: it runs, may still run after a restart, or is
+		      * done; EINVAL; ENOSPC; ESRCH: a dependency does not exist;
 		      * ELOOP: it is not older than the key */
 	RING_CANCEL, /* park the key, whichever node has it. One that runs is
 		      * releasing first, and parked when it is let go or given

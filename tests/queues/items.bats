@@ -20,7 +20,7 @@ load ../batch
 	[[ $(ringfs top) == *"$item"* ]]
 	[ "$(ringfs route "$item")" = a ]
 	start handler serve hello -- echo hi
-	wait_for 10 test -e "$M/call/hello"
+	wait_for 10 ringfs call hello "$item" </dev/null
 	[ "$(ringfs call hello "$item" </dev/null)" = hi ]
 	kill -TERM "${PID[handler]}"
 	ends handler 0
