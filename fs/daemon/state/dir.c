@@ -192,12 +192,12 @@ static int refuse_locked(const struct opening *o, int lock_fd)
 		return state_refuse(
 			o, -EBUSY,
 			"the state in '%.300s' is in use by another "
-			"ringfs; stop it, or use another --state",
+			"ringfs; stop it, or use --state DIR",
 			o->dir);
 	return state_refuse(
 		o, -EBUSY,
 		"the state in '%.300s' is in use by another ringfs, "
-		"process %ld; stop it, or use another --state",
+		"process %ld; stop it, or use --state DIR",
 		o->dir, pid);
 }
 
