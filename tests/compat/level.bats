@@ -22,7 +22,7 @@ fails_to_start() { # ID
 	wait_for 10 waits_for n3 '\(n1, n2\|n2, n1\)'
 	run -0 ringfs members -m "$(mnt n3)"
 	[ "$(awk '{ print $1, $NF }' <<<"$output" | sort | xargs)" = \
-		"NAME LEVEL n1 1 n2 1 n3 2" ]
+		"NAME LEVEL n1 1 n2 1 n3 3" ]
 	run ringfs status -m "$(mnt n3)"
 	[[ $output == *$'\nlevel 1\n'*"upgrade ringfs on n"[12]", n"[12]* ]]
 
