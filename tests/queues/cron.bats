@@ -56,7 +56,7 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	for day in 1 2 3 4; do
 		on_day $day start $day once -Q q --every 1d job -- sh -c "$HOLD"
 	done
-	wait_for 20 counts q done 3
+	wait_for 20 counts q "done" 3
 	wait_for 10 ran 1
 	echo >never
 	for day in 1 2 3 4; do ends $day 0; done

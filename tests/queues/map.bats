@@ -21,7 +21,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 
 @test "replacement strings and --tag are those of GNU parallel" {
 	batch_node
-	run -0 ringfs map -k -- echo {} {.} {/} {//} x{/.}y <<<$'a.d/b.tar.gz\nc\n/d.e'
+	run -0 ringfs map -k -- echo {} '{.}' '{/}' '{//}' 'x{/.}y' <<<$'a.d/b.tar.gz\nc\n/d.e'
 	output_is <<-'EOT'
 		a.d/b.tar.gz a.d/b.tar b.tar.gz a.d xb.tary
 		c c c . xcy

@@ -138,9 +138,9 @@ is_asleep() { # NAME
 
 @test "cancel says what it could not cancel" {
 	batch_node
-	ringfs once done -- true
+	ringfs once "done" -- true
 	ringfs claim held
-	run -1 ringfs cancel done typo
+	run -1 ringfs cancel "done" typo
 	output_is <<-'EOT'
 		ringfs: cancel: 'done': it has succeeded already
 		ringfs: cancel: 'typo': there is no such key

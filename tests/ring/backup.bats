@@ -224,5 +224,5 @@ has_all() { # ID
 	getfattr --only-values -n user.ring.history b/mnt/queues/q/parked/bad | grep failed
 	run -0 --separate-stderr ringfs work -m b/mnt -Q q --once -- echo
 	[ "$(xargs <<<"$output")" = "urgent first second last" ]
-	[ "$(ls b/mnt/queues/q/keys | xargs)" = "bad later" ]
+	[ "$(names b queues/q/keys | xargs)" = "bad later" ]
 }
