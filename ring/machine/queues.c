@@ -277,6 +277,7 @@ static void finish(struct machine *k, struct queue *q)
 {
 	demands_drop(k, q, RING_NONE);
 	while (q->loads != NULL)
+		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it is the head */
 		load_free(q, q->loads);
 	ids_finish(&q->all);
 	ids_finish(&q->by_age);
