@@ -92,7 +92,7 @@ urgent() {
 		'[[ $1 == k* ]] && exec sleep 0.01; echo "${EPOCHREALTIME/./}" >"$0"' \
 		"$D/started" 2>>"$D/log/work"
 	worker=$!
-	must wait_for 10 grep -qx 4 "$(mnt "$LEADER")/queues/urgent/status/running"
+	must wait_for 10 grep -qvx 0 "$(mnt "$LEADER")/queues/urgent/status/done"
 	for ((i = 0; i < 20; i++)); do
 		begin=${EPOCHREALTIME/./}
 		must submit_to urgent --priority 1 "urgent$i"
