@@ -291,3 +291,14 @@ demo_is_gone() { # FOLDER: no files, mounts and processes are left
 		demo_is_gone "$BATS_TEST_TMPDIR/tmp"
 	done
 }
+
+# Many fail for want of their keys or machines, and some wait until they are ended.
+@test "the examples in each verb's help run, and none is a wrong call or crashes" {
+	need root unshare ip jq
+	local verb calls=$BATS_TEST_TMPDIR/calls
+	for verb in $(sed -n 's/^### ringfs \([a-z-]*\)$/\1/p' "$ROOT/man/ringfs.1.md"); do
+		"$ROOT/tests/examples.bash" "$verb" 3>&- >>"$calls"
+	done
+	run -1 grep -E '^(64|70|134|139) ' "$calls"
+	(($(grep -c '^0 ' "$calls") >= 30))
+}

@@ -70,7 +70,7 @@ const struct cli_verb verb_forget = {
 		  "no such member, or it is alive",
 	.examples = {"ringfs forget n3", "ringfs forget -m /srv/ring n3 n4",
 		     "ringfs members | awk '$2 == \"left\" { print $1 }' | "
-		     "xargs ringfs forget"},
+		     "xargs -r ringfs forget"},
 	.ring = CLI_ANY_RING,
 	.administers = true,
 	.least = 1,
