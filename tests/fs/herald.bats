@@ -494,15 +494,20 @@ load_was_heard() { # COUNT
 
 @test "killed in the middle of 20,000 announcements, each event comes once" {
 	watch recover
-	seq 20000 | batch submit
-	for ((kills = 0; kills < 50; kills++)); do
-		! owes 0 || break
-		kill -KILL "$(herald_of a)" 2>/dev/null || true
-		sleep "0.1$((RANDOM % 10))"
+	local n=0 kills=0
+	# However fast the herald is, it gets work until it was killed three times.
+	while ((kills < 3 && n < 200000)); do
+		seq $((n + 1)) $((n += 20000)) >"$BATS_TEST_TMPDIR/names"
+		batch submit <"$BATS_TEST_TMPDIR/names"
+		while ((kills < 50)) && ! owes 0; do
+			kill -KILL "$(herald_of a)" 2>/dev/null || true
+			kills=$((kills + 1))
+			sleep "0.1$((RANDOM % 10))"
+		done
 	done
 	((kills > 2))
 	all_is_said
-	seq 20000 | once_each recover CREATE
+	seq $n | once_each recover CREATE
 }
 
 @test "stopped for 2 s: listings are right, and each event comes once" {
