@@ -270,6 +270,7 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 	wait_for 10 family_is_gone
 	kill -CONT -- "-$VERB"
 	ends 69
+	wait_for 20 gone "$(pid_of a)" # a second TERM could hit it as it exits
 	stop_node a
 	start_node a
 	[ "$(<"$M/keys/k")" = saved ]
