@@ -69,7 +69,7 @@ const struct cli_verb verb_forget = {
 	.status = "(for several members, the highest) 0 forgotten; 1 there is "
 		  "no such member, or it is alive",
 	.examples = {"ringfs forget n3", "ringfs forget -m /srv/ring n3 n4",
-		     "ringfs members | awk '$2 == \"left\" { print $1 }' | "
+		     "ringfs members | awk '$2==\"left\" {print $1}' | "
 		     "xargs -r ringfs forget"},
 	.ring = CLI_ANY_RING,
 	.administers = true,
