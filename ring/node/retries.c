@@ -60,11 +60,14 @@ static bool others_work(const struct ring *r)
 
 /* Should key, which has failed here and is about to be shown again, be held
  * back? Only if workers were here during its back-off, or if it is open
- * already. Callers of `once` do not count as workers, but may be here, too. */
+ * already. Callers of `once` do not count as workers, but may be here, too. A
+ * key that the leader has moved here has left its back-off behind. */
 static bool is_for_others(const struct ring *r, const struct ring_key *key)
 {
+	uint64_t lately_ms = key->backoff_ms > 0 ? key->backoff_ms : HOLD_MS;
+
 	return (key->holder == RING_NONE || ring_key_is_once(key) ||
-		r->workers.active_ms + key->backoff_ms > r->now_ms) &&
+		r->workers.active_ms + lately_ms > r->now_ms) &&
 	       has_other_node(r);
 }
 

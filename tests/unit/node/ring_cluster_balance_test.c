@@ -145,6 +145,25 @@ static void test_failed(void)
 	end_cluster();
 }
 
+/* The leader does not know where a key has failed, and may move it back there.
+ * That must not cost it another attempt while others could take it. */
+static void test_moved_back(void)
+{
+	new_cluster(3, RING_CLAIMS_ANY);
+	wait_until(5, status_of(0).n_voters == 3, "three voters");
+	ring_set_workers(hosts[0].ring, now_ms(), true);
+	check_int(ask(0, RING_CLAIM, "k"), 0);
+	check_int(ask(0, RING_GIVE, "k"), 0);
+	wait_until(5, shows(1, "k", RING_VIEW_RECOVER), "others are asked");
+	check_int(ask(1, RING_TAKE, "k"), 0);
+	run_for(100);
+	check_int(ask(1, RING_GIVE, "k"), 0);
+	wait_until(5, shows(0, "k", RING_VIEW_RECOVER), "it is back");
+	check(shows(2, "k", RING_VIEW_RECOVER), "the third was asked first");
+	ok("a key that is moved back to where it has failed is left to others");
+	end_cluster();
+}
+
 /* Workers that give back a key on which they have not begun are all busy: so
  * the key goes to others at once, and not after the time for which a take counts
  * as a sign of waiting workers. */
@@ -178,8 +197,8 @@ static void test_returned(void)
 static void all(uint64_t seed)
 {
 	static void (*const tests[])(void) = {test_one_worker, test_quiet,
-					      test_backoff, test_failed,
-					      test_returned};
+					      test_backoff,    test_failed,
+					      test_moved_back, test_returned};
 
 	run_tests(seed, tests, sizeof(tests) / sizeof(*tests));
 }
