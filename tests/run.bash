@@ -160,8 +160,12 @@ build() { # ARG...
 
 # Full optimization would take twice as long. Without it, gcc does not see how
 # long a formatted number can be.
+build_quickly() { # ARG...
+	build CC=gcc CFLAGS='-O1 -g1 -Wno-format-truncation' "$@"
+}
+
 build_with() { # SANITIZERS FOLDER TARGET...
-	build SAN="$1" O="$2" CC=gcc CFLAGS='-O1 -g1 -Wno-format-truncation' "${@:3}"
+	build_quickly SAN="$1" O="$2" "${@:3}"
 }
 
 # Check that install creates exactly these files, and that uninstall removes
@@ -241,7 +245,7 @@ page() {
 beside_shell_tests() {
 	part "layers" one idle tests/layers.bash
 	part "lint" one idle tests/lint.bash &
-	if part "build unit" one idle build CC=gcc unit; then
+	if part "build unit" one idle build_quickly unit; then
 		part "unit in real time" tap unit build $((2 * CPUS)) -v "$VIRTUAL" &
 		part "unit" tap idle unit build "$CPUS" "$VIRTUAL"
 	fi
