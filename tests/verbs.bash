@@ -41,6 +41,12 @@ child_of() { # PID
 	grep -o '[0-9]*' "/proc/$1/task/$1/children"
 }
 
+# Stop the worker of $VERB alone, so that only the watchdog can act. If the whole
+# verb is stopped, the watchdog continues its worker.
+stop_worker() {
+	kill -STOP "$(child_of "$(child_of "$VERB")")"
+}
+
 # Start a verb on the ring $RINGFS, and wait until its command is ready. $VERB is
 # its pid and its process group; $CALLER waits for the answer of serve.
 start_verb() { # VERB SCRIPT [OPTION]...

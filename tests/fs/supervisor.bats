@@ -162,6 +162,43 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 	done
 }
 
+@test "work that is stopped finishes its keys, and takes no others until it continues" {
+	one_node
+	wait_for 20 mkdir "$M/queues/q"
+	for dir in "$M" "$M/queues/q"; do
+		cd "$dir"
+		start_verb work "$FAMILY" --keep
+		kill -STOP -- "-$VERB"
+		ringfs submit next
+		end_family
+		wait_for 10 test -e done/k
+		sleep 0.3 # negative control
+		wait_for 10 test -e recover/next
+		[ "$(<"$RAN")" = ready ]
+		: >"$RAN"
+		kill -CONT -- "-$VERB"
+		wait_for 10 has_said ready
+		end_family
+		kill -TERM "$VERB"
+		ends 0
+	done
+	cd /
+}
+
+@test "work and once give a key back when its time is up, while they are stopped" {
+	one_node
+	for verb in work once; do
+		start_verb "$verb" "$FAMILY" --timeout 3 --attempts 1
+		kill -STOP -- "-$VERB"
+		wait_for 10 test -e "$M/parked/k"
+		family_is_gone
+		kill -CONT -- "-$VERB"
+		[ "$verb" = once ] || kill -TERM "$VERB"
+		if [ "$verb" = once ]; then ends 124; else ends 0; fi
+		rm "$M/parked/k"
+	done
+}
+
 @test "a command that floods a stderr that nobody reads is stopped in time, and other keys begin" {
 	one_node
 	stuff_stderr
@@ -265,7 +302,7 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 @test "a daemon that stops has the commands of a stopped verb stopped, while they can write their notes" {
 	one_node
 	start_verb work 'trap "echo saved >\"\$RINGFS_MOUNT/owned/k\"; exit" TERM; '"$FAMILY"
-	kill -STOP -- "-$VERB"
+	stop_worker
 	kill -TERM "$(pid_of a)"
 	wait_for 10 family_is_gone
 	kill -CONT -- "-$VERB"

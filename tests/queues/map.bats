@@ -143,7 +143,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	[ "$(cd two && ringfs map -- cat <<<f)" = 2 ]
 }
 
-@test "map says what it lacks: a shell, workers, or a worker that is stopped" {
+@test "map says what it lacks: a shell, workers, or a worker that ends an item" {
 	batch_node
 	run -127 ringfs map -- 'echo {} | wc' <<<a
 	[[ $output == *'no shell'* ]]
@@ -154,11 +154,30 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	exec {held}<>"$M/queues/q/next"
 	echo a >n.in
 	start n map -Q q --timeout 1ms -- true {held}>&-
-	wait_for 20 grep -q 'a worker that is stopped' n.err
+	wait_for 20 grep -q 'longer than --timeout' n.err
 	kill -TERM "${PID[m]}" "${PID[n]}"
 	ends m 143
 	ends n 143
 	exec {held}>&-
+}
+
+@test "a map that is stopped holds up no other, and prints the whole result when it continues" {
+	batch_node
+	local command='echo "$0" >>ran; until [ -e go ]; do sleep 0.05; done; echo "$0"'
+	seq 6 | tee m.in >n.in
+	set -m # it has a process group of its own, as in a terminal
+	start m map -Q q -k -j 2 -- sh -c "$command"
+	set +m
+	wait_for 10 ran 2
+	kill -TSTP -- "-${PID[m]}"
+	: >go
+	start n map -Q q -k -- sh -c "$command"
+	ends n 0
+	kill -CONT -- "-${PID[m]}"
+	ends m 0
+	diff m.in m.out
+	diff m.in n.out
+	ran 6
 }
 
 @test "a cancelled item has its output, and output -f then waits for the retry" {

@@ -28,7 +28,7 @@ hand_over() { # VERB FAULT STATUS
 	spawn "$RINGFS_BIN" "$1" -m "$(mnt n2)" "${options[@]}" "${name[@]}" -- \
 		bash -c "$HEIR"
 	local heir=$!
-	kill -STOP -- "-$VERB"
+	stop_worker
 	eval "$2"
 	wait_for 20 has_said heir
 	run ! grep beside "$RAN"

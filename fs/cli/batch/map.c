@@ -370,10 +370,9 @@ static void explain_delay(struct map *m)
 			"CMD",
 			queue);
 	else
-		cli_say(verb, "nothing has ended for longer than --timeout; a "
-			      "worker that is stopped, as by ^Z, keeps its "
-			      "items until it continues or is killed; 'ringfs "
-			      "top' shows where they are");
+		cli_say(verb, "nothing has ended for longer than --timeout, "
+			      "which does not bind other workers; 'ringfs top' "
+			      "shows where the items are");
 }
 
 /* ---- The loop ---- */

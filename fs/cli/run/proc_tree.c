@@ -64,11 +64,19 @@ void proc_tree_finish(struct proc_tree *t)
 	*t = (struct proc_tree){0};
 }
 
-bool proc_is_running(pid_t pid)
+static bool read_status(pid_t pid, struct text *out)
 {
 	char *path = xasprintf("/proc/%d/status", (int)pid);
+	int rc = cli_read_file(-1, path, out);
+
+	free(path);
+	return rc == 0;
+}
+
+bool proc_is_running(pid_t pid)
+{
 	struct text status = {0};
-	bool is = cli_read_file(-1, path, &status) == 0;
+	bool is = read_status(pid, &status);
 
 	/* A process whose first thread has ended looks like a zombie, too. */
 	if (is)
@@ -77,7 +85,16 @@ bool proc_is_running(pid_t pid)
 	else /* hidepid hides a process that has changed its user */
 		is = getpgid(pid) >= 0;
 	text_finish(&status);
-	free(path);
+	return is;
+}
+
+bool proc_is_stopped(pid_t pid)
+{
+	struct text status = {0};
+	bool is = read_status(pid, &status) &&
+		  strstr(status.base, "\nState:\tT") != NULL;
+
+	text_finish(&status);
 	return is;
 }
 

@@ -33,6 +33,9 @@ void proc_tree_finish(struct proc_tree *t);
 /* Return whether pid exists, and is no zombie. */
 bool proc_is_running(pid_t pid);
 
+/* Return whether a signal has stopped pid. */
+bool proc_is_stopped(pid_t pid);
+
 /* Kill all descendants, and wait until they have ended, for at most limit_ms.
  * Those in spared, which may be NULL, and their descendants go on. The caller
  * must be a subreaper. */

@@ -72,15 +72,14 @@ static void *write_queue(void *data)
 	return data;
 }
 
-/* The thread takes no signal from the main one. SIGTTOU is left, because a
- * terminal sends it to the thread that writes. */
+/* The thread takes no signal from the main one. With SIGTTOU blocked, a terminal
+ * does not stop the worker for writing from the background. */
 static bool start_thread(void)
 {
 	sigset_t all, was;
 	pthread_t thread;
 
 	sigfillset(&all);
-	sigdelset(&all, SIGTTOU);
 	pthread_sigmask(SIG_BLOCK, &all, &was);
 	int rc = pthread_create(&thread, NULL, write_queue, NULL);
 

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,6 +21,8 @@
 #include "fs/cli/run/watchdog.h"
 #include "fs/daemon/sdnotify.h"
 #include "gossip/base/util.h"
+
+#define SUSPENDED_MS 100
 
 static struct {
 	const struct supervisor_config *config;
@@ -45,6 +48,10 @@ static _Noreturn void be_worker(int (*run)(void *data, int asked), void *data,
 	int status = run(data, asked);
 
 	relay_flush(-1);
+	/* The SIGCONT that ends a suspension would hang a leak checker that is
+	 * just stopping this process. */
+	while (supervisor_is_suspended())
+		poll(NULL, 0, SUSPENDED_MS);
 	exit(status);
 }
 
@@ -209,6 +216,11 @@ int supervise(const struct supervisor_config *config,
 static void tell(const struct watchdog_message *m)
 {
 	write_all(supervisor.messages, (const char *)m, sizeof(*m));
+}
+
+bool supervisor_is_suspended(void)
+{
+	return supervisor.board->is_suspended;
 }
 
 void supervisor_set_lease(const struct lease_terms *terms)

@@ -44,6 +44,9 @@ struct supervisor_config {
 	/* The file that has left_ms: for how long commands may run. NULL: they
 	 * need no lease. */
 	const char *lease_path;
+	/* Others wait for what the worker holds. So it goes on while the user's
+	 * process is stopped: see supervisor_is_suspended(). */
+	bool holds_keys;
 };
 
 /* Call run in the worker, and return the exit status that it returns. The
@@ -56,6 +59,11 @@ struct supervisor_config {
 #define SUPERVISOR_URGENT 0x80
 int supervise(const struct supervisor_config *config,
 	      int (*run)(void *data, int asked), void *data);
+
+/* Return whether the user's process is stopped, as by ^Z. The worker then sees
+ * its commands to their end, but begins no others. It gets SIGCHLD when this
+ * changes. */
+bool supervisor_is_suspended(void);
 
 /* ---- The lease ---- */
 

@@ -34,6 +34,7 @@
 #define FROZEN_MS   100	  /* a wait that is so late was no ordinary one */
 #define REFRESH_MS  200	  /* to ask for the lease after that */
 #define WORKER_MS   10000 /* for the worker to end when asked urgently */
+#define RESUME_MS   100	  /* between two looks at a verb that is suspended */
 #define NICE	    (-10)
 
 struct command {
@@ -59,6 +60,7 @@ struct watchdog {
 	bool was_asked;
 	int ending;	     /* the signal for which all is stopped; or 0 */
 	uint64_t give_up_ms; /* when to kill the worker */
+	uint64_t look_ms;    /* when to look at the user's process */
 };
 
 /* ---- The processes of a command ---- */
@@ -429,6 +431,38 @@ static void hear_signal(struct watchdog *w)
 			  (byte & WATCHDOG_FROM_TERMINAL) != 0);
 }
 
+/* ---- A verb that is suspended ---- */
+
+/* A child that SIGSTOP has caught before it left the verb's group keeps the
+ * worker in vfork(2). */
+static void continue_starting(struct watchdog *w)
+{
+	proc_tree_read(&w->tree);
+	for (size_t i = 1; i < w->tree.n; i++) {
+		const struct proc_entry *e = &w->tree.all[i];
+
+		if (w->tree.all[e->parent].pid == w->config.worker &&
+		    e->group == w->config.verb_group)
+			kill(e->pid, SIGCONT);
+	}
+}
+
+/* Keep the worker running while the user's process is stopped, and tell it so.
+ * The kernel reports a stop only to the parent, so it has to be looked for. */
+static void mind_suspension(struct watchdog *w)
+{
+	bool is = w->config.signals >= 0 && proc_is_stopped(getppid());
+	bool was = atomic_exchange(&w->config.board->is_suspended, is);
+
+	if (is != was)
+		kill(w->config.worker, SIGCHLD);
+	if (is)
+		kill(w->config.worker, SIGCONT);
+	if (is && !was && is_pool(w))
+		continue_starting(w);
+	w->look_ms = boot_ms() + (is ? RESUME_MS : TURN_MS);
+}
+
 /* ---- The loop ---- */
 
 static uint64_t awake_ms(void)
@@ -497,7 +531,8 @@ int watchdog_run(const struct watchdog_config *config)
 	w = (struct watchdog){.config = *config,
 			      .has_lease = path != NULL,
 			      .fence = -1,
-			      .give_up_ms = NEVER};
+			      .give_up_ms = NEVER,
+			      .look_ms = config->verb->holds_keys ? 0 : NEVER};
 	/* Commands may keep all processors busy. Only root may do this. */
 	setpriority(PRIO_PROCESS, 0, NICE);
 	fcntl(config->messages, F_SETFL, O_NONBLOCK);
@@ -513,7 +548,9 @@ int watchdog_run(const struct watchdog_config *config)
 			kill(config->worker, SIGKILL);
 			return 128 + w.ending;
 		}
-		hear(&w, children, advance(&w));
+		if (boot_ms() >= w.look_ms)
+			mind_suspension(&w);
+		hear(&w, children, least(advance(&w), w.look_ms));
 	}
 	hear_messages(&w);
 	return conclude(&w, status);

@@ -36,7 +36,8 @@ struct watchdog_message {
 #define WATCHDOG_N_PIDS (1 << 22) /* PID_MAX_LIMIT of Linux */
 
 struct watchdog_board {
-	atomic_int fatal_signal; /* by which the worker was killed; or 0 */
+	atomic_int fatal_signal;  /* by which the worker was killed; or 0 */
+	atomic_bool is_suspended; /* the user's process is stopped */
 	atomic_uchar verdicts[WATCHDOG_N_PIDS]; /* by the command's pid */
 };
 

@@ -360,7 +360,7 @@ static void show_progress(struct state *s)
 	if (boot_ms() >= s->progress_ms)
 		read_progress(s);
 	if (captures_is_mid_line(s->work->captures) ||
-	    relay_backlog() >= BACKLOG_MAX)
+	    relay_backlog() >= BACKLOG_MAX || supervisor_is_suspended())
 		return;
 	progress_put(&s->progress, &line);
 	text_puts(&line, "\033[K\r");
@@ -578,7 +578,8 @@ int loop_supervise(struct loop *l, int (*work)(void *loop, int asked))
 							    ? SUPERVISOR_POOL
 							    : SUPERVISOR_JOB,
 					    .dir = l->work.dir,
-					    .lease_path = path},
+					    .lease_path = path,
+					    .holds_keys = true},
 		work, l);
 
 	free(path);

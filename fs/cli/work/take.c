@@ -65,7 +65,8 @@ void take_rest(struct loop *l)
 
 bool take_is_off(const struct loop *l)
 {
-	return l->is_over || l->work.gone || boot_ms() < l->offers.rest_ms;
+	return l->is_over || l->work.gone || boot_ms() < l->offers.rest_ms ||
+	       supervisor_is_suspended();
 }
 
 bool take_is_full(const struct loop *l)
