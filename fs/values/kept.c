@@ -62,8 +62,8 @@ void kept_wait(struct call *c, uint64_t ticket, uint64_t not_before_ms,
 	call_wait(c, on_left, w);
 }
 
-/* kept_tick() ends the waiting of those whose changes are on disk, in the same
- * turn of the loop. */
+/* A caller that need not pause is answered at once. By the next turn of the
+ * loop, the herald would have been sent to announce the caller's own change. */
 void tree_on_kept(struct tree *t, uint64_t ticket, int rc)
 {
 	struct kept_waiter *w = t->kept_waiters, *next;
@@ -71,7 +71,7 @@ void tree_on_kept(struct tree *t, uint64_t ticket, int rc)
 	for (; w != NULL && w->ticket <= ticket; w = next) {
 		next = w->next;
 		w->ticket = 0;
-		if (rc != 0)
+		if (rc != 0 || w->not_before_ms == 0)
 			end_wait(w, rc);
 	}
 }

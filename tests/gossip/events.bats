@@ -60,6 +60,21 @@ lines() { # FILE N
 	run -1 touch n1/mnt/events/d.1
 }
 
+@test "a topic that is made or removed here is reported once" {
+	local i
+	start_node n1
+	spawn "$TOOLS/watch" n1/mnt/events >seen
+	watcher=$!
+	wait_for 10 grep -qx watching seen
+	for i in {1..20}; do echo line >>"n1/mnt/events/t$i"; done
+	rm n1/mnt/events/t{1..20}
+	touch n1/mnt/events/end
+	wait_for 10 grep -q 'CREATE end' seen
+	kill "$watcher"
+	run -0 grep -E '(CREATE|DELETE) t[0-9]+$' seen
+	printf 'events %s\n' {CREATE,DELETE}\ t{1..20} | output_is
+}
+
 @test "TV8: lines of writers on three nodes, some of them long, arrive once and in order" {
 	nodes 3
 	touch n1/mnt/events/d
