@@ -83,9 +83,9 @@ contents() {
 	)
 }
 
-@test "short: a state of 1.0.0 opens whole, with a store and a log" {
+state_opens_whole() { # PROGRAM: that writes it
 	need getfattr
-	alone "$OLD" --vnodes 64 --keep 3d
+	alone "$1" --vnodes 64 --keep 3d
 	touch "$M"/keys/{held,parked,done} "$M/leaders/election"
 	setfattr -n user.ring.ttl -v 7 "$M/leaders/election"
 	echo checkpoint | tee "$M"/owned/{held,parked,done}
@@ -105,4 +105,12 @@ contents() {
 	crash_node n1
 	alone "$NEW"
 	contents | diff before -
+}
+
+@test "short: a state of 1.0.0 opens whole, with a store and a log" {
+	state_opens_whole "$OLD"
+}
+
+@test "a state of feature level 2 opens whole, with a store and a log" {
+	state_opens_whole "$("$ROOT/tests/compat/release.bash" level-2)"
 }
