@@ -113,7 +113,8 @@ static struct list list_of(struct machine *k, enum list_kind kind,
 /* Describe key by the lists in which it stands now. */
 static struct machine_was as_listed(const struct ring_key *key)
 {
-	return (struct machine_was){.state = key->state,
+	return (struct machine_was){.is_restarting = key_is_restarting(key),
+				    .state = key->state,
 				    .submitting = key->submitting,
 				    .stage = slot_of(key)->stage,
 				    .holder = key->holder,
@@ -132,6 +133,8 @@ static void count(struct machine *k, struct queue *q,
 		k->n_offered += (size_t)n;
 	if (was->stage == STAGE_JOBS)
 		q->pub.n_running += (uint32_t)n;
+	if (was->is_restarting)
+		q->n_restarting += (uint32_t)n;
 	if (was->holder != RING_NONE)
 		node->pub.n_keys =
 			node->held.n + node->offered.n + node->jobs.n;

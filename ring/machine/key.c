@@ -46,6 +46,7 @@ static void tell(struct machine *k, struct ring_key *key,
 static struct machine_was was_of(const struct ring_key *key)
 {
 	return (struct machine_was){.existed = true,
+				    .is_restarting = key_is_restarting(key),
 				    .state = key->state,
 				    .submitting = key->submitting,
 				    .stage = slot_of(key)->stage,

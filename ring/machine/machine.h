@@ -157,7 +157,7 @@ void machine_put_expire(struct buf *b, uint64_t election, uint64_t term);
 
 /* What a key was like before a change. */
 struct machine_was {
-	bool existed;
+	bool existed, is_restarting;
 	uint8_t state, submitting;
 	uint8_t stage; /* the list in which it stood: index.c */
 	uint32_t holder, from;

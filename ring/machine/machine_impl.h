@@ -226,6 +226,14 @@ static inline uint64_t key_at_us(const struct ring_key *key)
 	return key->extra != NULL ? key->extra->at_us : 0;
 }
 
+/* Did a node hold key before its daemon was restarted, a moment ago? Its command
+ * may still run. */
+static inline bool key_is_restarting(const struct ring_key *key)
+{
+	return key->state == RING_DELAYED && key->backoff_ms > 0 &&
+	       key->reason == RING_RESTART;
+}
+
 /* Workers that wait for n keys. */
 struct demand {
 	struct machine_user user;
@@ -249,7 +257,8 @@ struct queue {
 	struct demand *demands; /* in turn */
 
 	struct ids all, by_age, stages[N_QUEUE_STAGES];
-	struct load *loads; /* by node */
+	struct load *loads;    /* by node */
+	uint32_t n_restarting; /* keys; they count for the limit */
 	uint64_t version;
 	bool is_touched; /* it is in machine.touched */
 	UT_hash_handle by_name;

@@ -56,20 +56,12 @@ static bool is_waiting(const struct ring_key *key)
 	return key->state == RING_DELAYED || key->state == RING_BLOCKED;
 }
 
-/* Did a node hold key before its daemon was restarted, a moment ago? Its command
- * may still run. */
-static bool is_restarting(const struct ring_key *key)
-{
-	return key->state == RING_DELAYED && key->backoff_ms > 0 &&
-	       key->reason == RING_RESTART;
-}
-
 /* ---- Attributes ---- */
 
-/* Check the attributes of the operation for this life of a key of q. Gives
- * *after. */
+/* Check the attributes of the operation for its key, or for a new key of q.
+ * Gives *after. */
 static int check_attributes(const struct act *a, const struct queue *q,
-			    uint64_t life, struct after **after)
+			    struct after **after)
 {
 	const struct ring_args *args = &a->op->args;
 
@@ -109,7 +101,7 @@ static int op_set(struct act *a)
 	struct after *after;
 	struct machine_was was;
 
-	if (key->state == RING_DONE || is_restarting(key) ||
+	if (key->state == RING_DONE || key_is_restarting(key) ||
 	    (ring_key_is_running(key) &&
 	     (!works_on(a) || sets != RING_SETS_AT)) ||
 	    (sets & RING_SETS_ITEM && !submits(a)))
@@ -257,7 +249,7 @@ static bool has_moved(const struct act *a)
 /* May this node have its key back, whatever the policy says now? */
 static bool is_kept_for(const struct act *a)
 {
-	return is_restarting(a->key) && a->key->from == a->node;
+	return key_is_restarting(a->key) && a->key->from == a->node;
 }
 
 static int op_take(struct act *a)

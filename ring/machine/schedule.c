@@ -106,7 +106,8 @@ void schedule_adopt(struct machine *k, struct ring_key *key, uint64_t token)
 void schedule_start(struct machine *k, struct ring_key *key,
 		    const struct machine_user *user)
 {
-	queue_count_start(k, queue_of(k, key));
+	if (!key_is_restarting(key)) /* else its command only goes on */
+		queue_count_start(k, queue_of(k, key));
 	key->token = ++k->token;
 	key->holder = user->node;
 	key->state = RING_HELD;

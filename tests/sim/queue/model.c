@@ -24,7 +24,7 @@ struct model_queue {
 	uint64_t started_ms[RATE_MAX]; /* the last starts, as a ring buffer */
 	uint64_t n_starts;	       /* since the rate was set */
 	uint64_t last_start_ms;
-	uint32_t n_running;
+	uint32_t n_running, n_restarting;
 };
 
 /* A request that was made, until the end of the run. */
@@ -230,7 +230,7 @@ static bool is_full(const struct model_queue *q)
 {
 	uint64_t limit = q->policy[RING_POLICY_LIMIT];
 
-	return limit != 0 && q->n_running >= limit;
+	return limit != 0 && q->n_running + q->n_restarting >= limit;
 }
 
 /* The ring may space starts evenly, so only a whole window without any is sure
@@ -444,6 +444,10 @@ static void take_over(struct job *job, const struct ring_key *key,
 	struct model_queue *q = queue_of(job->queue);
 
 	q->n_running -= is_running(job);
+	q->n_restarting -= job->is_restarting;
+	job->is_restarting = !is_removed && key->reason == RING_RESTART &&
+			     key->backoff_ms > 0;
+	q->n_restarting += job->is_restarting;
 	job->state = key->state;
 	job->is_submitting = key->submitting;
 	job->is_over = is_removed;

@@ -37,6 +37,7 @@ struct job {
 	uint64_t id; /* 0: it was not made yet */
 	uint8_t state;
 	bool is_submitting, is_over;
+	bool is_restarting; /* its command may have outlived its daemon */
 	bool has_succeeded;
 	bool was_given_up; /* cancelled or discarded */
 	bool was_parked;

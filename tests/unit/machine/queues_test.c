@@ -431,6 +431,33 @@ static void test_lives(void)
 	    "node");
 
 	begin();
+	policy("limit", "1");
+	add("a");
+	add("b");
+	want(1, 1);
+	want(2, 1);
+	come_up(1);
+	check_int(queue()->n_running, 0);
+	check_int(act(1, RING_TAKE, "a"), 0);
+	check_int(queue()->n_running, 1);
+	come_up(1);
+	pass(6000);
+	check(key("a")->holder == 2 && key("b")->holder == RING_NONE, "first");
+	end("a command that may outlive its daemon counts for the limit");
+
+	begin();
+	policy("rate", "1/m");
+	add("a");
+	add("b");
+	want(1, 1);
+	come_up(1);
+	check_int(act(1, RING_TAKE, "a"), 0);
+	want(2, 1);
+	pass(60000);
+	check_int(key("b")->holder, 2);
+	end("it does not use up the rate when its node takes it again");
+
+	begin();
 	q = RING_TOP;
 	check_int(submit("a", (struct ring_args){.priority = 1}), -EINVAL);
 	check_int(submit("a", (struct ring_args){.at_us = g->wall + 9000}), 0);
