@@ -7,7 +7,7 @@
  * always older than the key, so there are no cycles.
  *
  * While a key is blocked or being submitted, it is linked to what it waits for.
- * When that changes, the key only moves between two lists, which is cheap.
+ * When that changes, the key only counts it, and may move between two lists.
  * schedule.c then changes the keys whose wait is decided, a slice at a time.
  *
  * A key that is gone looks like one that has succeeded. So if it was discarded or
@@ -28,6 +28,7 @@
 struct dependency {
 	struct target target;
 	struct edge *edges;
+	bool is_open;
 	char *why;	/* it has failed; or NULL */
 	uint64_t cause; /* the life that why is about */
 	UT_hash_handle hh;
@@ -95,12 +96,14 @@ static struct dependency *create(struct machine *k, struct target t)
 	struct dependency *d = xcalloc(1, sizeof(*d));
 
 	d->target = t;
+	d->is_open = blocker_of(k, t) != NULL;
 	if (!is_barrier(t)) {
 		HASH_ADD(hh, k->awaited, target.id, sizeof(t.id), d);
 		return d;
 	}
 	size_t at = rank_of(k, t);
 
+	k->last_failed = (struct target){0};
 	k->barriers = xgrown((void *)k->barriers, k->n_barriers,
 			     &k->cap_barriers, sizeof(struct dependency *));
 	memmove((void *)&k->barriers[at + 1], (void *)&k->barriers[at],
@@ -143,7 +146,7 @@ const char *depend_failure(const struct ring_key *key)
 {
 	const struct after *a = key_after(key);
 
-	for (uint32_t i = 0; a != NULL && a->is_linked && i < a->n; i++)
+	for (uint32_t i = 0; a != NULL && a->n_failed > 0 && i < a->n; i++)
 		if (a->edges[i].on->why != NULL)
 			return a->edges[i].on->why;
 	return NULL;
@@ -166,11 +169,6 @@ bool depend_must_wait(const struct machine *k, const struct ring_key *key)
 	return depend_failure(key) != NULL || first_blocker(k, key) != NULL;
 }
 
-static bool is_decided(const struct machine *k, const struct ring_key *key)
-{
-	return depend_failure(key) != NULL || first_blocker(k, key) == NULL;
-}
-
 void depend_unlink(struct machine *k, struct ring_key *key)
 {
 	struct after *a = key_after(key);
@@ -183,6 +181,7 @@ void depend_unlink(struct machine *k, struct ring_key *key)
 			destroy(k, e->on);
 	}
 	a->is_linked = false;
+	a->n_open = a->n_failed = 0;
 }
 
 void depend_link(struct machine *k, struct ring_key *key)
@@ -201,9 +200,10 @@ void depend_link(struct machine *k, struct ring_key *key)
 		if (e->on == NULL)
 			e->on = create(k, e->target);
 		DL_APPEND(e->on->edges, e);
+		a->n_open += e->on->is_open;
+		a->n_failed += e->on->why != NULL;
 	}
 	a->is_linked = true;
-	a->is_decided = is_decided(k, key);
 }
 
 void depend_set(struct machine *k, struct ring_key *key, struct after *after)
@@ -216,12 +216,17 @@ void depend_set(struct machine *k, struct ring_key *key, struct after *after)
 
 /* ---- What users write ---- */
 
-/* Find what "K", "Q/K" or "Q/" means for a key of q with this life. */
-static int resolve(const struct machine *k, const struct queue *q,
-		   uint64_t life, const char *text, struct target *out)
+/* Find what "K", "Q/K" or "Q/" means for a key of own; waiter is NULL if that
+ * key is about to be made. Its own queue's newer keys, and those that came
+ * during its submission, are not meant. */
+static int resolve(const struct machine *k, const struct queue *own,
+		   const struct ring_key *waiter, const char *text,
+		   struct target *out)
 {
 	const char *slash = strchr(text, '/');
 	const char *name = slash != NULL ? slash + 1 : text;
+	const struct queue *q = own;
+	uint64_t life = waiter != NULL ? waiter->id : k->token + 1;
 
 	if (slash != NULL)
 		q = slash == text
@@ -232,7 +237,11 @@ static int resolve(const struct machine *k, const struct queue *q,
 	if (name[0] == '\0') {
 		*out = (struct target){.queue = q->pub.id,
 				       .id = least(q->newest, life - 1)};
-		return slash != NULL && q != &k->top ? 0 : -EINVAL;
+		if (slash == NULL || q == &k->top)
+			return -EINVAL;
+		bool is_complete = waiter != NULL && !waiter->submitting;
+
+		return is_complete && q != own && q->newest > life ? -ELOOP : 0;
 	}
 	const struct ring_key *key =
 		machine_find_in(k, q->pub.id, name, strlen(name));
@@ -243,8 +252,9 @@ static int resolve(const struct machine *k, const struct queue *q,
 	return key->id < life ? 0 : -ELOOP;
 }
 
-int depend_parse(const struct machine *k, const struct queue *q, uint64_t life,
-		 struct ring_bytes text, struct after **out)
+int depend_parse(const struct machine *k, const struct queue *q,
+		 const struct ring_key *key, struct ring_bytes text,
+		 struct after **out)
 {
 	size_t n = 0;
 	int rc = 0;
@@ -260,7 +270,7 @@ int depend_parse(const struct machine *k, const struct queue *q, uint64_t life,
 	const char *at = text.base;
 
 	for (size_t i = 0; rc == 0 && i < n; i++, at += strlen(at) + 1)
-		rc = resolve(k, q, life, at, &a->edges[i].target);
+		rc = resolve(k, q, key, at, &a->edges[i].target);
 	if (rc != 0)
 		free(a);
 	else
@@ -270,15 +280,17 @@ int depend_parse(const struct machine *k, const struct queue *q, uint64_t life,
 
 /* ---- A key that others wait for ---- */
 
-static void tell_keys(struct machine *k, const struct dependency *d)
+/* Tell the keys of d if it has opened or closed. */
+static void refresh(struct machine *k, struct dependency *d)
 {
+	if (d->is_open == (blocker_of(k, d->target) != NULL))
+		return;
+	d->is_open = !d->is_open;
 	for (struct edge *e = d->edges; e != NULL; e = e->next) {
 		struct after *a = key_after(e->key);
 
-		if (a->is_decided == is_decided(k, e->key))
-			continue;
-		a->is_decided = !a->is_decided;
-		index_restage(k, e->key);
+		if (d->is_open ? a->n_open++ == 0 : --a->n_open == 0)
+			index_restage(k, e->key);
 	}
 }
 
@@ -292,37 +304,46 @@ uint64_t depend_oldest(const struct queue *q)
 void depend_on_end(struct machine *k, const struct ring_key *key,
 		   uint64_t oldest_before)
 {
-	const struct dependency *d = find(k, (struct target){.id = key->id});
+	struct dependency *d = find(k, (struct target){.id = key->id});
 	uint64_t oldest = depend_oldest(queue_of(k, key));
 	struct target from = {key->queue, least(oldest, oldest_before)};
 	struct target to = {key->queue,
 			    oldest > oldest_before ? oldest : oldest_before};
 
 	if (d != NULL)
-		tell_keys(k, d);
+		refresh(k, d);
 	if (key->queue == RING_TOP)
 		return;
 	for (size_t i = rank_of(k, from), end = rank_of(k, to); i < end; i++)
-		tell_keys(k, k->barriers[i]);
+		refresh(k, k->barriers[i]);
 }
 
 /* The oldest cause wins, because the keys of a move come in no order. */
 static void fail(struct machine *k, struct dependency *d, uint64_t cause,
 		 const char *why, size_t len)
 {
-	if (d->why != NULL && d->cause <= cause)
+	bool has_failed = d->why != NULL;
+
+	if (has_failed && d->cause <= cause)
 		return;
-	k->n_failures += d->why == NULL;
 	text_replace(&d->why, why, len);
 	d->cause = cause;
-	tell_keys(k, d);
+	if (has_failed)
+		return;
+	k->n_failures++;
+	for (struct edge *e = d->edges; e != NULL; e = e->next)
+		if (key_after(e->key)->n_failed++ == 0)
+			index_restage(k, e->key);
 }
 
 void depend_fail(struct machine *k, const struct ring_key *key, const char *how)
 {
 	struct dependency *d = find(k, (struct target){.id = key->id});
-	size_t at = rank_of(k, (struct target){key->queue, key->id});
+	const struct target from = {key->queue, key->id};
+	bool is_known = k->last_failed.queue == from.queue &&
+			k->last_failed.id <= from.id;
 	size_t end = rank_of(k, (struct target){key->queue, UINT64_MAX});
+	size_t at = is_known ? end : rank_of(k, from);
 	char why[RING_ERROR_MAX + 1];
 
 	if (d == NULL && at == end)
@@ -333,6 +354,8 @@ void depend_fail(struct machine *k, const struct ring_key *key, const char *how)
 		fail(k, d, key->id, why, strlen(why));
 	for (; at < end; at++)
 		fail(k, k->barriers[at], key->id, why, strlen(why));
+	if (!is_known)
+		k->last_failed = from;
 }
 
 /* ---- Reading ---- */

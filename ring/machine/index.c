@@ -59,8 +59,9 @@ static enum stage stage_of(const struct ring_key *key)
 	case RING_DELAYED:
 		return key->backoff_ms > 0 ? STAGE_BACKOFF : STAGE_TIMED;
 	case RING_BLOCKED:
-		return after == NULL || after->is_decided ? STAGE_UNBLOCKED
-							  : STAGE_BLOCKED;
+		return after == NULL || after_is_decided(after)
+			       ? STAGE_UNBLOCKED
+			       : STAGE_BLOCKED;
 	case RING_PARKED:
 		return STAGE_PARKED;
 	case RING_DONE:

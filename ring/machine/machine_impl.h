@@ -204,9 +204,9 @@ struct target {
 /* The dependencies of a key. Only the targets are stored. */
 struct after {
 	uint32_t n;
+	uint32_t n_open, n_failed; /* of the edges, while they are linked */
 	bool is_linked;
-	bool is_decided; /* all have succeeded, or one has failed */
-	bool is_stuck;	 /* as machine_list_stuck() found in this walk */
+	bool is_stuck; /* as machine_list_stuck() found in this walk */
 	uint64_t walk;
 	struct edge {
 		struct target target;
@@ -215,6 +215,12 @@ struct after {
 		struct edge *prev, *next;
 	} edges[];
 };
+
+/* Have all succeeded, or has one failed? */
+static inline bool after_is_decided(const struct after *a)
+{
+	return a->is_linked && (a->n_open == 0 || a->n_failed > 0);
+}
 
 static inline struct after *key_after(const struct ring_key *key)
 {
@@ -350,6 +356,9 @@ struct machine {
 	struct dependency **barriers; /* by queue and life */
 	size_t n_barriers, cap_barriers;
 	size_t n_failures;
+	/* This life has made the barriers behind it fail, and none was made
+	 * since. So newer lives of its queue need not look at them. */
+	struct target last_failed;
 	struct buf loaded_failures;
 	uint64_t n_walks;
 
@@ -481,10 +490,12 @@ void index_move(struct machine *k, struct ring_key *key,
 void index_restage(struct machine *k, struct ring_key *key);
 
 /* depend.c */
-/* Read the dependencies that a user wrote for this life of a key of q. Gives
- * *out, or NULL if there are none. 0; -EINVAL, -ESRCH, -ELOOP. */
-int depend_parse(const struct machine *k, const struct queue *q, uint64_t life,
-		 struct ring_bytes text, struct after **out);
+/* Read the dependencies that a user wrote for a key of q; key is NULL for the
+ * next new one. Gives *out, or NULL if there are none. 0; -EINVAL, -ESRCH,
+ * -ELOOP. */
+int depend_parse(const struct machine *k, const struct queue *q,
+		 const struct ring_key *key, struct ring_bytes text,
+		 struct after **out);
 /* Between begin and end: replace the dependencies of key. Takes after. */
 void depend_set(struct machine *k, struct ring_key *key, struct after *after);
 bool depend_must_wait(const struct machine *k, const struct ring_key *key);

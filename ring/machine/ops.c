@@ -72,7 +72,7 @@ static int check_attributes(const struct act *a, const struct queue *q,
 		return -EINVAL;
 	if (!memory_has_room(a->k, a->op, a->key))
 		return -ENOSPC;
-	return depend_parse(a->k, q, life, args->after, after);
+	return depend_parse(a->k, q, a->key, args->after, after);
 }
 
 /* Set those that are named by sets. Takes after. */
@@ -106,7 +106,7 @@ static int op_set(struct act *a)
 	     (!works_on(a) || sets != RING_SETS_AT)) ||
 	    (sets & RING_SETS_ITEM && !submits(a)))
 		return -EBUSY;
-	int rc = check_attributes(a, queue_of(a->k, key), key->id, &after);
+	int rc = check_attributes(a, queue_of(a->k, key), &after);
 
 	if (rc != 0)
 		return rc;
@@ -191,7 +191,7 @@ static int op_create(struct act *a)
 					: 0;
 
 	if (rc == 0)
-		rc = check_attributes(a, q, k->token + 1, &after);
+		rc = check_attributes(a, q, &after);
 	if (rc != 0)
 		return rc;
 	a->key = key_create(k, a->node, op, &was);

@@ -295,6 +295,35 @@ static void test_after(void)
 	check(strcmp(key("p")->error, "a dependency was discarded: r/m") == 0,
 	      "why");
 	end("a key waits for others, and is parked if they will never succeed");
+
+	const struct ring_op set = {
+		.type = RING_SET,
+		.name = "m",
+		.args = {.sets = RING_SETS_AFTER, .after = AFTER("q/")}};
+
+	begin();
+	add("a");
+	first = q;
+	second = make("r");
+	add("m");
+	check_int(run(0, set), 0);
+	check_int(key("m")->state, RING_BLOCKED);
+	q = first;
+	add("late");
+	q = second;
+	check_int(run(0, set), -ELOOP);
+	end("a key cannot be made to wait for a queue that has newer keys");
+
+	begin();
+	add("a");
+	add("b");
+	check_int(submit("m", (struct ring_args){.after = AFTER("q/")}), 0);
+	check_int(act(0, RING_CANCEL, "a"), 0);
+	check_int(act(0, RING_RETRY, "m"), 0);
+	check_int(key("m")->state, RING_BLOCKED);
+	check_int(act(0, RING_CANCEL, "b"), 0);
+	check_int(key("m")->state, RING_PARKED);
+	end("a key that waits for a queue again is parked by the next loss");
 }
 
 /* Submit n keys in few requests. Each waits for the one before, or for "a". */
@@ -358,6 +387,54 @@ static void test_many(void)
 		      "%s", name);
 	}
 	end("a chain of 100,000 keys runs one after the other");
+}
+
+/* Ask for o with each of the names, in one request. */
+static void run_each(struct ring_op o, char (*names)[8], size_t n)
+{
+	static struct ring_op ops[RING_OPS_MAX];
+
+	o.as_owner = true;
+	o.args.queue = q;
+	for (size_t i = 0; i < n; i++) {
+		ops[i] = o;
+		ops[i].name = names[i];
+		ops[i].id = key(names[i]) != NULL ? key(names[i])->id : 0;
+	}
+	check_int(ask_all(g, &g->me[0], ops, n), 0);
+	check_int(g->answer.rc, 0);
+	g->me[0].floor = ++g->me[0].seq;
+	follow();
+}
+
+static void test_fan_in(void)
+{
+	static char names[RING_AFTER_MAX][8], after[sizeof(names)];
+	struct ring_op o = {.type = RING_SUBMIT, .args.is_complete = 1};
+	size_t len = 0;
+
+	begin();
+	uint32_t first = q, second = make("r");
+
+	for (size_t i = 0; i < RING_AFTER_MAX; i++) {
+		(void)snprintf(names[i], sizeof(names[i]), "%zu", i);
+		len += (size_t)snprintf(after + len, 8, "q/%zu", i) + 1;
+	}
+	q = first;
+	run_each(o, names, RING_AFTER_MAX);
+	q = second;
+	o.args.after = (struct ring_bytes){after, len};
+	run_each(o, names, 100);
+	q = first;
+	run_each((struct ring_op){.type = RING_KEEP}, names + 1,
+		 RING_AFTER_MAX - 1);
+	check_int(act(0, RING_RETRY, "1"), 0);
+	check_int(act(0, RING_KEEP, "0"), 0);
+	check_int(machine_queue_id(g->k, second)->n_blocked, 100);
+	check_int(act(0, RING_KEEP, "1"), 0);
+	check_int(machine_queue_id(g->k, second)->n_waiting, 100);
+	end("keys wait for the last of 1024 others, and for one that runs "
+	    "again");
 }
 
 static void test_history(void)
@@ -543,6 +620,7 @@ int main(int argc, char **argv)
 	test_texts();
 	test_after();
 	test_many();
+	test_fan_in();
 	test_history();
 	test_lives();
 	begin();
