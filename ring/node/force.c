@@ -13,6 +13,9 @@
  *                          answer comes through the log, or as a DENIAL. While
  *                          SWIM says that the node is dead, an heir is awaited
  *
+ * A key that is cancelled and still runs is parked first: to finish it where it
+ * is would count as its success, and start the keys that wait for it.
+ *
  * Ways to fail:
  *   another token than the one named:  ENOENT
  *   our own request was refused:       its result
@@ -75,6 +78,22 @@ static uint32_t whose(const struct ring_key *key)
 	return key->submitting ? key->claimer : key->holder;
 }
 
+/* Get the operation that takes key one step to its end. Parking changes the
+ * token, so a request that names one finishes the key at once. */
+static struct ring_op op_for(const struct ring_key *key,
+			     const struct message_life *life)
+{
+	bool parks = ring_key_is_running(key) &&
+		     key->flags & RING_FLAG_CANCELLED && life->token == 0;
+
+	return (struct ring_op){.type = parks ? RING_PARK : RING_FINISH,
+				.name = key->name,
+				.id = key->id,
+				.token = key->token,
+				.uid = life->uid,
+				.as_owner = life->as_owner};
+}
+
 static void settle(struct force *f, struct forced *item, int rc)
 {
 	if (item->is_settled)
@@ -118,13 +137,7 @@ static void put_local(struct force *f, struct forced *item,
 	if (f->ops == NULL)
 		f->ops = xcalloc(f->n, sizeof(*f->ops));
 	item->is_local = true;
-	f->ops[f->local.n_ops++] =
-		(struct ring_op){.type = RING_FINISH,
-				 .name = key->name,
-				 .id = item->life.id,
-				 .token = key->token,
-				 .uid = item->life.uid,
-				 .as_owner = item->life.as_owner};
+	f->ops[f->local.n_ops++] = op_for(key, &item->life);
 }
 
 static void submit_local(struct ring *r, struct force *f)
@@ -367,13 +380,7 @@ void force_on_finish(struct ring *r, const struct gossip_id *from,
 		const struct ring_key *key = machine_find_id(r->keys, life.id);
 
 		if (is_ours(r, key, life.token))
-			w->ops[w->req.n_ops++] =
-				(struct ring_op){.type = RING_FINISH,
-						 .name = key->name,
-						 .id = key->id,
-						 .token = key->token,
-						 .uid = life.uid,
-						 .as_owner = life.as_owner};
+			w->ops[w->req.n_ops++] = op_for(key, &life);
 	}
 	if (w->req.n_ops == 0) {
 		free(w);

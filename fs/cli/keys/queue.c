@@ -150,33 +150,30 @@ static int set_policy(const struct cli *c)
 
 /* ---- queue: removing it ---- */
 
-/* Apply a verb of ctl to all unfinished keys. Returns the exit status. */
-static int apply_to_all(const struct cli *c, const char *word)
+static int apply_to(const struct cli *keys, const char *word)
 {
-	struct cli all = *c;
-	int rc = cli_list(c->m.keys_dir, "keys", &all.args, &all.n);
-	int status =
-		rc < 0 ? cli_refused(c->verb, c->m.queue, rc, "")
-		       : ctl_run(&all, &(struct ctl_batch){.word = word,
-							   .may_lack = true});
-
-	cli_list_free(all.args, all.n);
-	return status;
+	return ctl_run(keys,
+		       &(struct ctl_batch){.word = word, .may_lack = true});
 }
 
-/* Keys are cancelled first: to finish one that runs would count as its success,
- * and let the keys start that wait for it. */
+/* Only keys that were cancelled are finished: to finish another one that runs
+ * would count as its success, and let the keys start that wait for it. */
 static int empty_queue(const struct cli *c)
 {
 	uint64_t end_ms = boot_ms() + STOP_MS;
-	int status = apply_to_all(c, "cancel");
+	struct cli keys = *c;
+	int rc = cli_list(c->m.keys_dir, "keys", &keys.args, &keys.n);
+	int status = rc < 0 ? cli_refused(c->verb, c->m.queue, rc, "")
+			    : apply_to(&keys, "cancel");
 
-	if (status != EX_OK)
-		return status;
-	while (cli_read_number(c->m.keys_fd, "status/running") > 0 &&
+	while (status == EX_OK &&
+	       cli_read_number(c->m.keys_fd, "status/running") > 0 &&
 	       boot_ms() < end_ms)
 		poll(NULL, 0, LOOK_MS);
-	return apply_to_all(c, "force");
+	if (status == EX_OK)
+		status = apply_to(&keys, "force");
+	cli_list_free(keys.args, keys.n);
+	return status;
 }
 
 static int remove_queue(const struct cli *c)

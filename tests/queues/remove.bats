@@ -1,0 +1,49 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# Keys that are discarded while their workers ignore the cancellation.
+
+load ../helper
+load ../batch
+
+@test "queue --remove --force parks what waits for keys that still run, or begin meanwhile" {
+	batch_node
+	join_node b a
+	ringfs submit -Q q first
+	ringfs submit -Q other --after q/first heir-1
+	ringfs submit -Q other --after q/ heir-of-all
+	wait_for 10 test -e b/mnt/queues/q/recover/first
+	start waiter wait -Q q first
+	wait_for 10 watches waiter
+	mkfifo hold
+	spawn bash -c 'read -r _ 4<>b/mnt/queues/q/next <>hold'
+	local first=$!
+	wait_for 10 counts q running 1
+	start remover queue q --remove --force
+	wait_for 10 test -e b/mnt/queues/q/release/first
+	kill -STOP "${PID[remover]}"
+	ringfs submit -Q q second
+	ringfs submit -Q other --after q/second heir-2
+	exec {second}<>"$M/queues/q/next"
+	kill -CONT "${PID[remover]}"
+	wait_for 30 test -e "$M/queues/q/release/second"
+	exec {second}>&-
+	ends remover 0
+	ends waiter 1
+	wait_for 10 counts other parked 3
+	run -0 ringfs show -Q other heir-1
+	[[ $output == *'a dependency was cancelled: q/first'* ]]
+	echo >hold
+	wait "$first"
+}
+
+@test "finish --force of a cancelled key that still runs here is no success" {
+	batch_node
+	ringfs submit -Q q k
+	ringfs submit -Q q --after k heir
+	exec {held}<>"$M/queues/q/next"
+	run -124 ringfs cancel -Q q --timeout 1ms k
+	ringfs finish -Q q --force k
+	exec {held}>&-
+	[ ! -e "$M/queues/q/keys/k" ]
+	wait_for 10 test -e "$M/queues/q/parked/heir"
+}
