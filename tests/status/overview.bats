@@ -100,7 +100,7 @@ check_status() { # MOUNT
 	wait_for 10 grep -q 'Waiting at the top level <small>10 of 12000<' "$A/status/index.html"
 }
 
-@test "status says when clocks differ, and top when a member is missing" {
+@test "status says when clocks differ, and top when a member is missing or the node is cut off" {
 	two_nodes
 	wait_for 20 json_is "$A" 'all(.nodes[]; has("clock_ahead_ms")) and .clock_skew_ms < 2000'
 	json_is "$A" 'has("clock_reason") | not'
@@ -115,4 +115,10 @@ check_status() { # MOUNT
 	wait_for 20 json_is "$B" '.word == "degraded" and .clock_skew_ms < 2000'
 	run -0 ringfs top -m "$B"
 	shows 'ready: this node serves.*; the cluster is degraded; c (suspect|dead)'
+	[[ $output != *'out of date'* ]]
+	kill -STOP "$(pid_of a)"
+	wait_for 20 json_is "$B" '.word == "isolated"'
+	run -0 ringfs top -m "$B"
+	kill -CONT "$(pid_of a)"
+	shows 'all that follows may be out of date: .*'
 }

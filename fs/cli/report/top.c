@@ -63,6 +63,11 @@ static void put_state(const json_t *document, const char *dir, struct text *out)
 	if (json_object_get(document, "clock_reason") != NULL)
 		text_printf(out, "; %s", nodes_word(document, "clock_reason"));
 	text_puts(out, "\n");
+	if (strcmp(nodes_word(document, "state"), "isolated") == 0 ||
+	    json_is_false(json_object_get(document, "shows_keys")))
+		text_puts(out,
+			  "all that follows may be out of date: it is what "
+			  "this node last heard of the cluster\n");
 	text_printf(out, "node %s, leader %s, mount %s\n",
 		    nodes_word(document, "name"),
 		    nodes_word(document, "leader"), at);
