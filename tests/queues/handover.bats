@@ -187,8 +187,11 @@ holds() { # QUEUE N
 	output_is <<<"q/$k on b"
 	run -0 ringfs call -Q q where .a </dev/null
 	output_is <<<"/.a on a"
+	run -1 ringfs call -Q q where 3 </dev/null
+	[[ $output == *'there is no such key'* ]]
+	ringfs submit -Q q --at +1h 3
 	run -75 ringfs call -Q q where 3 </dev/null
-	[[ $output == *'no node runs this key'* ]]
+	[[ $output == *'no node runs this key: it is delayed'* ]]
 	kill "${WORKERS[@]}"
 }
 

@@ -84,16 +84,20 @@ static const char *hint_of(int rc)
 	}
 }
 
+/* The name .NAME stands for a member. */
+static bool is_member(const char *key)
+{
+	return key[0] == '.' && cli_key_flaw(key + 1) == NULL;
+}
+
 /* Open the request. Users who may not write can send an empty one. Returns a
  * descriptor or a negative errno. */
 static int open_request(const struct cli *c, const char *key)
 {
-	/* The name .NAME stands for a member. */
-	bool is_member = key[0] == '.' && cli_key_flaw(key + 1) == NULL;
 	char name[ITEM_NAME_SIZE];
 	const int flags = O_APPEND | O_CLOEXEC;
 	char *path = xasprintf("call/%s/%s", c->args[0],
-			       is_member ? key : item_name(key, name));
+			       is_member(key) ? key : item_name(key, name));
 	int fd = openat(c->m.keys_fd, path, O_RDWR | flags);
 	int rc = fd < 0 ? -errno : fd;
 
@@ -129,10 +133,6 @@ static int say_end(const struct cli *c, const char *whom, int rc)
 	if (rc == 0)
 		return EX_OK;
 	const char *hint = hint_of(rc);
-
-	if (rc == -EHOSTUNREACH && c->m.queue != NULL && !all && whom[0] != '.')
-		hint = " (no node runs this key, or its node cannot be "
-		       "reached)";
 	int status = hint[0] != '\0' ? cli_refused(c->verb, whom, rc, hint)
 				     : ctl_refused(&c->m, c->verb, whom, rc);
 
@@ -224,9 +224,44 @@ static int ask_all(const struct cli *c)
 	return status;
 }
 
+/* ---- Asking for a key ---- */
+
+/* A key of a queue has no node to answer for it: say why. Returns the exit
+ * status. */
+static int say_unreached(const struct cli *c, const char *key)
+{
+	struct text state = {0};
+	/* Another node may have added the key a moment ago. */
+	int rc = cli_catch_up(c->m.dir);
+	int status = EX_TEMPFAIL;
+
+	if (rc == 0)
+		rc = cli_read_fact(c->m.keys_fd, key, "state", &state);
+	if (rc == -ENOENT)
+		status = cli_refused(
+			c->verb, key, rc,
+			" (there is no such key, or it is forgotten)");
+	else if (rc < 0 || strcmp(state.base, "held") == 0 ||
+		 strcmp(state.base, "releasing") == 0)
+		cli_refused(c->verb, key, -EHOSTUNREACH,
+			    " (its node cannot be reached)");
+	else
+		cli_say(c->verb, "'%s': no node runs this key: it is %s", key,
+			state.base);
+	text_finish(&state);
+	return status;
+}
+
 static int run(struct cli *c)
 {
-	return all ? ask_all(c) : say_end(c, c->args[1], ask(c, c->args[1]));
+	if (all)
+		return ask_all(c);
+	const char *key = c->args[1];
+	int rc = ask(c, key);
+
+	if (rc == -EHOSTUNREACH && c->m.queue != NULL && !is_member(key))
+		return say_unreached(c, key);
+	return say_end(c, key, rc);
 }
 
 static void check(const struct cli *c)
@@ -257,10 +292,12 @@ const struct cli_verb verb_call = {
 		 "file has at most 64 MiB. To ask the member NAME, whatever it "
 		 "holds, use .NAME as K.",
 	.options = options,
-	.status = "(for several nodes, the highest) 0 success; 1 the handler "
-		  "failed; 69 nobody serves CMD on that node; 75 the node "
-		  "cannot be reached, or the handler ended before it had "
-		  "answered; 124 there was no answer in time",
+	.status =
+		"(for several nodes, the highest) 0 success; 1 the handler "
+		"failed, or the queue has no such key; 69 nobody serves CMD on "
+		"that node; 75 the node cannot be reached, no node runs the "
+		"queue's key, or the handler ended before it had "
+		"answered; 124 there was no answer in time",
 	.examples = {"ringfs call thumb photo-7 < photo-7.jpg > small.png",
 		     "ringfs call -Q parts offset 17 < /dev/null",
 		     "ringfs call --all --timeout 5 uptime"},
