@@ -6,7 +6,8 @@
  *   take.c           takes offered keys, some of them ahead of time
  *   session.c        does the same for `work` in a queue
  *   pick.c           decides which of them to leave, for now or for good
- *   job.c            a taken key and its command, until the key is settled
+ *   job.c            a taken key and its command, until that has ended
+ *   settle.c         then finishes the key, gives it back or parks it
  *   round.c          sends what needs a commit, while commands are started
  *   given.c          a command's arguments, environment and note
  *   tree.c           operations on the tree
@@ -263,6 +264,18 @@ void job_destroy(struct job *job);
 /* Note which life of its key the job has. */
 void job_set_life(struct job *job, const char *facts);
 
+/* Return the job that has the key with this token, or NULL. */
+struct job *job_with(const struct work *w, uint64_t token);
+
+/* Return 0 if the key is still held in the life that was taken, even if owned/
+ * does not show it; else -ENOENT. Reads its failed attempts, too. */
+int job_is_ours(const struct work *w, const struct job *job,
+		uint64_t *attempts);
+
+/* Print a message about the job's key, unless the pool is quiet. */
+void job_say(const struct work *w, const struct job *job, const char *what,
+	     const char *more);
+
 /* Add job to the pool, and run its command. Takes job, and note, which is a
  * result of given_note(). */
 void job_launch(struct work *w, struct job *job, const char *facts, int note);
@@ -285,19 +298,6 @@ bool jobs_run(const struct work *w, const char *key);
 /* Handle children that have ended, and commands that the supervisor stops. */
 void jobs_reap(struct work *w);
 
-/* Do what is due, and release the jobs that have ended. Keys to finish are
- * added to the next round; with a session, all results are added to that. */
-void jobs_advance(struct work *w);
-
-/* Handle the results of a round. */
-void jobs_hear(struct work *w);
-
-/* Handle the session's answer for a token. Returns whether a job has waited for
- * it. */
-bool jobs_confirm(struct work *w, uint64_t token, int rc, bool is_parked);
-/* The session is closed, so no more answers will come. */
-void jobs_unconfirmed(struct work *w);
-
 /* Stop all running commands, through no fault of their keys; why is reported
  * for each. */
 void jobs_stop(struct work *w, const char *why);
@@ -316,11 +316,26 @@ bool jobs_adopt(struct work *w, struct job *taken);
 /* Treat the keys of jobs that are still adrift as lost. */
 void jobs_give_up_drifting(struct work *w);
 
-/* Return whether a key is not settled yet. */
-bool jobs_left(const struct work *w);
-
 /* Release all jobs. */
 void jobs_finish(struct work *w);
+
+/* ---- Settling keys (settle.c) ---- */
+
+/* Do what is due, and release the jobs that have ended. Keys to finish are
+ * added to the next round; with a session, all results are added to that. */
+void jobs_advance(struct work *w);
+
+/* Handle the results of a round. */
+void jobs_hear(struct work *w);
+
+/* Handle the session's answer for a token. Returns whether a job has waited for
+ * it. */
+bool jobs_confirm(struct work *w, uint64_t token, int rc, bool is_parked);
+/* The session is closed, so no more answers will come. */
+void jobs_unconfirmed(struct work *w);
+
+/* Return whether a key is not settled yet. */
+bool jobs_left(const struct work *w);
 
 /* Return the earliest time at which a job has something due, at most
  * limit_ms. */
