@@ -53,6 +53,18 @@ is_asleep() { # NAME
 	ends w 0
 }
 
+@test "a key that is discarded has not succeeded, also if wait names none" {
+	batch_node
+	ringfs submit -Q q gone good
+	start w wait -Q q
+	wait_for 10 watches w
+	wait_for 10 is_asleep w
+	rm "$M/queues/q/keys/gone"
+	ringfs work -Q q --once -- true
+	ends w 1
+	[ "$(<w.err)" = "ringfs: wait: 'gone': it was discarded" ]
+}
+
 @test "wait ends when what is left waits for a parked key of another queue" {
 	batch_node
 	ringfs submit -Q first a/1

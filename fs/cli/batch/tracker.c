@@ -197,6 +197,10 @@ static void set_state(struct tracker *t, struct task *task,
 static void hear_key(struct tracker *t, const struct record *r, bool is_answer)
 {
 	char *name = span_copy(record_get(r, "key"));
+
+	/* It will be in no listing, and in no count. */
+	if (t->is_for_all && has_value(r, "state", "discarded"))
+		tasks_add(&t->tasks, name, TASK_PENDING);
 	struct task *task = tasks_find(&t->tasks, name);
 
 	free(name);

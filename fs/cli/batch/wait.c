@@ -26,9 +26,11 @@ static bool wait_for_queue(struct tracker *t, uint64_t end_ms)
 		/* Only the keys that have failed are still unfinished. */
 		int rc = t->counts.n_failed > 0 ? tracker_add_unfinished(t) : 0;
 
-		if (rc == 0)
+		/* If they are gone already, reports are to come that say how. */
+		if (rc < 0)
+			tracker_fail(t, rc);
+		else if (t->counts.n_failed == 0 || t->tasks.n > 0)
 			return true;
-		tracker_fail(t, rc);
 	}
 	return false;
 }
