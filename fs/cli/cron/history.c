@@ -38,6 +38,7 @@ struct row {
 	unsigned n_attempts;
 	const struct event *last;    /* the last attempt, or NULL */
 	const struct events *events; /* or NULL */
+	bool is_in_done;
 };
 
 static void add_json(struct report *r, const struct row *row, const char *slot)
@@ -109,7 +110,7 @@ static void add_missed(struct report *r, struct slot last, uint64_t until_s)
 }
 
 /* A run that `once` has closed for a later one was cancelled before it was
- * skipped. */
+ * skipped. Below feature level 3, no attempt is recorded. */
 static void judge(const struct report *r, struct row *row)
 {
 	bool was_cancelled = false, was_skipped = false;
@@ -131,6 +132,8 @@ static void judge(const struct report *r, struct row *row)
 			event_is(row->last, "succeeded") ? "done" : "failed";
 	else if (was_skipped && !was_cancelled)
 		row->result = "skipped";
+	else if (row->is_in_done && !was_cancelled)
+		row->result = "unknown";
 	else if (was_cancelled || slot_end_s(row->slot) <= r->now_s)
 		row->result = "missed";
 	else
@@ -140,6 +143,7 @@ static void judge(const struct report *r, struct row *row)
 static int add_run(struct report *r, const struct run *run)
 {
 	struct events events;
+	struct row row = {.slot = run->slot, .n_slots = 1, .events = &events};
 	int rc = -ENOENT;
 
 	/* The key may move to done/ between the two steps. */
@@ -147,14 +151,13 @@ static int add_run(struct report *r, const struct run *run)
 		char *path = cli_key_path(r->c->m.keys_fd, run->name);
 
 		rc = events_read(r->c->m.keys_fd, path, &events);
+		row.is_in_done = strncmp(path, "done/", 5) == 0;
 		free(path);
 		if (rc < 0)
 			events_finish(&events);
 	}
 	if (rc < 0)
 		return rc == -ENOENT ? 0 : rc;
-	struct row row = {.slot = run->slot, .n_slots = 1, .events = &events};
-
 	judge(r, &row);
 	add_row(r, &row);
 	events_finish(&events);
