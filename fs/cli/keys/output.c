@@ -47,35 +47,31 @@ static int print_new(const struct cli *c, struct fetch *f)
 	return rc;
 }
 
-/* Return whether the attempt is still to come. */
-static bool will_begin(const struct cli *c, const struct fetch *f)
+/* Return the number of the attempt that runs or comes next; 0 if the key is
+ * parked, done or gone. */
+static unsigned next_attempt(const struct cli *c, const struct fetch *f)
 {
 	char *path =
 		xasprintf("%s/keys/%s", c->m.keys_dir, f->cursor.query.key);
 	struct text state = {0}, next = {0};
-	bool will = cli_read_xattr(-1, path, "state", &state) == 0 &&
-		    strcmp(state.base, "parked") != 0 &&
-		    cli_read_xattr(-1, path, "attempt", &next) == 0 &&
-		    (attempt == 0 || attempt >= strtoul(next.base, NULL, 10));
+	unsigned n = 0;
 
+	if (cli_read_xattr(-1, path, "state", &state) == 0 &&
+	    strcmp(state.base, "parked") != 0 &&
+	    cli_read_xattr(-1, path, "attempt", &next) == 0)
+		n = (unsigned)strtoul(next.base, NULL, 10);
 	text_finish(&next);
 	text_finish(&state);
 	free(path);
-	return will;
+	return n;
 }
 
-/* If the latest attempt is over and another is to come, follow that. */
-static void choose_next(const struct cli *c, struct fetch *f)
+/* Return whether the attempt is still to come. */
+static bool will_begin(const struct cli *c, const struct fetch *f)
 {
-	char *path =
-		xasprintf("%s/keys/%s", c->m.keys_dir, f->cursor.query.key);
-	struct text next = {0};
+	unsigned next = next_attempt(c, f);
 
-	if (will_begin(c, f) && cli_read_xattr(-1, path, "attempt", &next) == 0)
-		f->cursor.query.name.attempt = attempt =
-			(unsigned)strtoul(next.base, NULL, 10);
-	text_finish(&next);
-	free(path);
+	return next != 0 && (attempt == 0 || attempt >= next);
 }
 
 static bool is_of_once(const struct cli *c)
@@ -146,11 +142,11 @@ static int run(struct cli *c)
 
 	fetch_init(&f, c->m.queue, item_name(c->args[0], room),
 		   wants_stderr ? OUTPUT_STDERR : OUTPUT_STDOUT);
-	f.cursor.query.name.attempt = attempt;
 	cli_mount_leave(&c->m);
 	cli_catch_up(c->m.dir); /* without a majority, go by what is known */
 	if (follows && attempt == 0)
-		choose_next(c, &f);
+		attempt = next_attempt(c, &f);
+	f.cursor.query.name.attempt = attempt;
 	int rc = follows ? follow(c, &f) : print_new(c, &f);
 	int status = rc != 0 ? cli_refused(c->verb, c->args[0], rc, "")
 			     : status_of(f.cursor.state);
