@@ -89,3 +89,17 @@ fails_to_start() { # ID
 		[ "$(<"$(mnt n1)/keys/n1-1")" = "note of n1-1" ]
 	done
 }
+
+@test "beside 1.0.0 an item is refused, and history does not call a run missed" {
+	local id
+	cluster_of "$OLD" "$NEW"
+	for id in n1 n2; do
+		run -78 ringfs submit -m "$(mnt $id)" a/b
+		run -78 ringfs submit -m "$(mnt $id)" --note text ../../outside
+	done
+	[ -z "$(ls "$(mnt n1)/keys")" ]
+	[ ! -e n1/outside ]
+	ringfs once -m "$(mnt n2)" --every 1d job -- true
+	run -0 ringfs history -m "$(mnt n2)" --json job
+	[ "$(jq -r '.slots[0].result' <<<"$output")" = unknown ]
+}

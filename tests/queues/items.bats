@@ -39,6 +39,20 @@ load ../batch
 	EOT
 }
 
+@test "submit keeps the item at the top level, and show names it as a dependency" {
+	batch_node
+	ringfs submit scans/a.tif plain
+	ringfs submit -Q q scans/b.tif
+	ringfs submit -Q q --after /scans/a.tif --after q/scans/b.tif merge
+	run -0 ringfs show -Q q merge
+	[[ $output == *"the success of "*"'/scans/a.tif'"* ]]
+	[[ $output == *"the success of "*"'scans/b.tif'"* ]]
+	run -1 ringfs submit -Q q --after scans/b.tif other
+	[[ $output == *"before the first slash names a queue"* ]]
+	run -0 ringfs work --once -- echo
+	[ "$(sort <<<"$output")" = $'plain\nscans/a.tif' ]
+}
+
 @test "any bytes reach the command as one argument, and stay text in messages" {
 	batch_node
 	printf '%s\0' $'two\nlines/' -n '--/x' .profile .. $'caf\xe9/\e[2J' '$(touch x)/ *' \

@@ -208,6 +208,29 @@ worker_process() { # the third of the supervisor's processes
 	counts delayed 0
 }
 
+@test "dependencies whose names are too long together are refused" {
+	local after
+	mapfile -t after < <(seq -f '--after=%0255g' 1024)
+	run -64 timeout 60 "$RINGFS_BIN" submit -Q q "${after[@]}" k
+	[[ $output == *"180 KiB"* ]]
+	run -64 timeout 60 "$RINGFS_BIN" submit -Q q --jsonl - < <(
+		seq -f '"%0255g"' 1024 | jq -sc '{key: "k", after: .}'
+	)
+	[[ $output == *"line 1: "*"180 KiB"* ]]
+	# The longest that is allowed reaches the daemon.
+	run -1 ringfs submit -Q q --note "$(printf %65536s '')" "${after[@]:0:689}" \
+		"$(printf %04096d 0)"
+	[[ $output == *"there is no such key"* ]]
+}
+
+@test "submit --jsonl does not hold a copy of --note for each line" {
+	local kib=64000
+	if sanitized; then kib=unlimited; fi
+	run -1 sh -c 'ulimit -d "$0"; exec "$@"' $kib "$RINGFS_BIN" submit -Q q --after typo \
+		--note "$(printf %65536s '')" --jsonl - < <(seq -f '{"key": "%g"}' 1200)
+	[ "$(grep -c 'there is no such key' <<<"$output")" = 1200 ]
+}
+
 @test "submit names each key that exists, and adds the others" {
 	seq 2 2 1000 | ringfs submit -Q q --note old -
 	run -1 ringfs submit -Q q --note new - < <(seq 1000)

@@ -16,6 +16,11 @@
 #include "gossip/base/util.h"
 
 #define KEYS_MAX 50000 /* in a batch */
+/* About the most that is sent at a time. It is much less than ctl allows, because
+ * a batch counts towards the memory of its user in the daemon. */
+#define BATCH_BYTES (4 << 20)
+/* This leaves room in a record for the longest note and item. */
+#define AFTER_BYTES_MAX (180 << 10)
 
 /* Return the K of a dependency. All up to the first slash names a queue. */
 static const char *key_in(const char *after)
@@ -50,6 +55,18 @@ static void add_after(struct text *out, const char *after)
 	free(text);
 }
 
+const char *adder_afters_flaw(const char *const *after, size_t n)
+{
+	struct text fields = {0};
+
+	for (size_t i = 0; i < n; i++)
+		add_after(&fields, after[i]);
+	bool is_long = fields.len > AFTER_BYTES_MAX;
+
+	text_finish(&fields);
+	return is_long ? "the names take more than 180 KiB together" : NULL;
+}
+
 void adder_add(struct adder *a, const struct new_key *key)
 {
 	struct text *out = &a->records;
@@ -70,9 +87,12 @@ void adder_add(struct adder *a, const struct new_key *key)
 	for (size_t i = 0; i < key->n_after; i++)
 		add_after(out, key->after[i]);
 	text_puts(out, "\n");
+	if (++a->n_records == KEYS_MAX || out->len >= BATCH_BYTES)
+		adder_send(a);
 }
 
-static bool after_exists(const struct cli_mount *m, const char *after)
+int adder_read_after(const struct cli_mount *m, const char *after,
+		     const char *name, struct text *out)
 {
 	const char *key = key_in(after);
 	char *dir = key == after      ? xasprintf("%s", m->keys_dir)
@@ -80,43 +100,53 @@ static bool after_exists(const struct cli_mount *m, const char *after)
 				      : xasprintf("%s/queues/%.*s", m->dir,
 						  (int)(key - after), after);
 	int fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	struct text state = {0};
-	bool exists = fd >= 0 && (key[0] == '\0' ||
-				  cli_read_fact(fd, key, "state", &state) == 0);
+	int rc = fd < 0 ? -errno : 0;
 
+	if (rc == 0 && key[0] != '\0')
+		rc = cli_read_fact(fd, key, name, out);
 	if (fd >= 0)
 		close(fd);
-	text_finish(&state);
 	free(dir);
+	return rc;
+}
+
+static bool after_exists(const struct cli_mount *m, const char *after)
+{
+	struct text state = {0};
+	bool exists = adder_read_after(m, after, "state", &state) == 0;
+
+	text_finish(&state);
 	return exists;
 }
 
-char *adder_missing_after(const struct adder *a)
+static bool has_after(struct span fields, const char *after)
 {
 	struct span value;
 
+	while (record_next(&fields, "after", &value))
+		if (span_take(&value, after) && value.len == 0)
+			return true;
+	return false;
+}
+
+/* A lookup takes several requests, and many keys often lack the same. */
+const char *adder_missing_after(struct adder *a)
+{
+	struct span value;
+
+	if (a->missing != NULL && has_after(a->fields, a->missing))
+		return a->missing;
 	for (struct span rest = a->fields;
 	     record_next(&rest, "after", &value);) {
 		char *after = span_copy(value);
 
-		if (!after_exists(a->m, after))
-			return after;
+		if (!after_exists(a->m, after)) {
+			free(a->missing);
+			return a->missing = after;
+		}
 		free(after);
 	}
 	return NULL;
-}
-
-static struct span take_batch(struct span *rest)
-{
-	struct span batch = {rest->at, 0};
-	struct record r;
-
-	for (int n = 0;
-	     n < KEYS_MAX && batch.len < ADDER_BYTES_MAX + RECORD_BYTES_MAX &&
-	     record_take(rest, &r) == 1;
-	     n++)
-		batch.len = (size_t)(rest->at - batch.at);
-	return batch;
 }
 
 /* rc is the result of the batch as a whole. */
@@ -138,26 +168,30 @@ static void report_batch(struct adder *a, struct span batch, int rc,
 	}
 }
 
+static void send_batch(struct adder *a)
+{
+	struct span batch = {a->records.base, a->records.len};
+	struct text ask = {0}, answer = {0};
+
+	text_puts(&ask, "records\n");
+	text_add(&ask, batch.at, batch.len);
+	int rc = ctl_converse(a->m->keys_fd, &ask, &answer);
+
+	a->is_refused = rc == -EINVAL && !a->has_sent;
+	a->has_sent = true;
+	if (!a->is_refused)
+		report_batch(a, batch, rc, &answer);
+	text_finish(&ask);
+	text_finish(&answer);
+}
+
 int adder_send(struct adder *a)
 {
-	struct span rest = {a->records.base, a->records.len};
-	bool is_known = true;
-
-	while (rest.len > 0 && is_known) {
-		struct span batch = take_batch(&rest);
-		struct text ask = {0};
-		struct text answer = {0};
-
-		text_puts(&ask, "records\n");
-		text_add(&ask, batch.at, batch.len);
-		int rc = ctl_converse(a->m->keys_fd, &ask, &answer);
-
-		is_known = rc != -EINVAL || batch.at != a->records.base;
-		if (is_known)
-			report_batch(a, batch, rc, &answer);
-		text_finish(&ask);
-		text_finish(&answer);
-	}
+	if (a->n_records > 0 && !a->is_refused)
+		send_batch(a);
 	text_finish(&a->records);
-	return is_known ? 0 : -EINVAL;
+	a->n_records = 0;
+	free(a->missing);
+	a->missing = NULL;
+	return a->is_refused ? -EINVAL : 0;
 }

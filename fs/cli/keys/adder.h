@@ -8,10 +8,6 @@
 
 #include "gossip/base/textfile.h"
 
-/* About the most that is sent at a time. It is much less than ctl allows, because
- * a batch counts towards the memory of its user in the daemon. */
-#define ADDER_BYTES_MAX (4 << 20)
-
 struct cli_mount;
 
 struct new_key {
@@ -33,19 +29,31 @@ struct adder {
 
 	struct text records; /* that are not sent yet */
 	struct span fields;  /* of the key whose result is reported */
+	char *missing;	     /* the dependency that was found missing last */
+	size_t n_records;
+	bool has_sent;	 /* so the daemon knows such batches */
+	bool is_refused; /* it does not */
 };
 
 /* Return why a key cannot wait for after; or NULL. */
 const char *adder_after_flaw(const char *after);
 
-/* Add key, which is copied, to what the next adder_send() submits. */
+/* The same for all of n valid dependencies together. */
+const char *adder_afters_flaw(const char *const *after, size_t n);
+
+/* Add user.ring.NAME of the key that after names to out; nothing if it names a
+ * whole queue. 0 or a negative errno. */
+int adder_read_after(const struct cli_mount *m, const char *after,
+		     const char *name, struct text *out);
+
+/* Add key, which is copied. Whenever a batch is full, it is submitted. */
 void adder_add(struct adder *a, const struct new_key *key);
 
-/* During on_result(): return the first dependency of the key that does not
- * exist; or NULL. free() releases it. */
-char *adder_missing_after(const struct adder *a);
+/* During on_result(): return a dependency of the key that does not
+ * exist; or NULL. It is borrowed until on_result() returns. */
+const char *adder_missing_after(struct adder *a);
 
-/* Submit all that was added, report the results, and release the memory.
+/* Submit the rest, report the results, and release the memory.
  * -EINVAL: the daemon does not know such batches; nothing was done or
  * reported. */
 int adder_send(struct adder *a);

@@ -24,8 +24,7 @@
 /* One line. Its key borrows from the line's object, and from the rest. */
 struct line {
 	struct new_key key;
-	uint64_t now_us; /* the same for all lines */
-	bool has_priorities;
+	const struct jsonl *file;
 	struct span raw_note; /* the value of "note" as it is written */
 	const char *after[RING_AFTER_MAX];
 	char why[GOSSIP_ERRMSG_SIZE];
@@ -71,7 +70,8 @@ static const char *read_priority(struct line *l, const json_t *value)
 	    n > RING_PRIORITY_MAX)
 		return "must be -1000 to 1000";
 	l->key.priority = (int)n;
-	return n == 0 || l->has_priorities ? NULL : "needs a queue: use -Q";
+	return n == 0 || l->file->has_priorities ? NULL
+						 : "needs a queue: use -Q";
 }
 
 static const char *read_at(struct line *l, const json_t *value)
@@ -82,7 +82,7 @@ static const char *read_at(struct line *l, const json_t *value)
 	if (json_is_number(value))
 		snprintf(seconds, sizeof(seconds), "@%.6f",
 			 json_number_value(value));
-	return instant_parse(text != NULL ? text : seconds, l->now_us,
+	return instant_parse(text != NULL ? text : seconds, l->file->now_us,
 			     &l->key.at_us, l->why) < 0
 		       ? l->why
 		       : NULL;
@@ -105,7 +105,8 @@ static const char *read_after(struct line *l, const json_t *value)
 			       ? "must be a string, or an array of strings"
 			       : adder_after_flaw(l->after[i]);
 	}
-	return flaw;
+	return flaw != NULL ? flaw
+			    : adder_afters_flaw(l->after, l->key.n_after);
 }
 
 static const char *read_member(struct line *l, const char *name,
@@ -147,6 +148,8 @@ static size_t token_len(struct span s)
 /* A name may be written with escapes. */
 static bool is_note_name(struct span name)
 {
+	if (memchr(name.at, '\\', name.len) == NULL)
+		return span_take(&name, "\"note\"");
 	json_t *string = json_loadb(name.at, name.len, JSON_DECODE_ANY, NULL);
 	const char *text = string_in(string);
 	bool is_note = text != NULL && strcmp(text, "note") == 0;
@@ -216,9 +219,10 @@ static json_t *parse_line(struct line *l, struct span line, json_error_t *error)
 
 /* ---- Lines ---- */
 
-static void add_line(struct line *l, const char *file, const struct textfile *f,
-		     struct adder *a)
+/* Without a, the line is only checked. */
+static void add_line(struct line *l, const struct textfile *f, struct adder *a)
 {
+	const char *file = l->file->file;
 	json_error_t error;
 	json_t *object = parse_line(l, f->line, &error);
 	const json_t *value = NULL;
@@ -238,37 +242,54 @@ static void add_line(struct line *l, const char *file, const struct textfile *f,
 	if (l->key.item == NULL)
 		cli_usage(VERB, "%s, line %u: \"key\" is missing", file,
 			  f->number);
-	adder_add(a, &l->key);
+	if (a != NULL)
+		adder_add(a, &l->key);
 	json_decref(object);
 }
 
-void jsonl_read(const char *path, const struct new_key *defaults,
-		struct adder *a)
+static void add_lines(const struct jsonl *j, struct adder *a)
+{
+	struct line l = {.file = j};
+	struct textfile f;
+
+	textfile_init(&f, (struct span){j->text.base, j->text.len});
+	while (textfile_next(&f)) {
+		l.key = *j->defaults;
+		add_line(&l, &f, a);
+	}
+}
+
+/* The lines are parsed again when they are added. As records, each with a copy
+ * of the defaults, they could take a thousand times the memory. */
+void jsonl_read(struct jsonl *j, const char *path,
+		const struct new_key *defaults, bool has_priorities)
 {
 	static const struct textfile_limits limits = {
 		NAMES_LIST_BYTES_MAX, NAMES_LIST_MAX, LINE_BYTES_MAX};
 	bool is_stdin = strcmp(path, "-") == 0;
-	const char *file = is_stdin ? "standard input" : path;
+	char why[GOSSIP_ERRMSG_SIZE];
+
+	*j = (struct jsonl){.file = is_stdin ? "standard input" : path,
+			    .defaults = defaults,
+			    .now_us = wall_us(),
+			    .has_priorities = has_priorities};
 	int fd = is_stdin ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
-	struct line l = {.now_us = wall_us(),
-			 .has_priorities = a->m->queue != NULL};
-	struct text all = {0};
-	struct textfile f;
-	int rc = fd < 0 ? gossip_refuse(l.why, -EIO, "%s", strerror(errno))
-			: textfile_read(fd, &limits, &all, l.why);
+	int rc = fd < 0 ? gossip_refuse(why, -EIO, "%s", strerror(errno))
+			: textfile_read(fd, &limits, &j->text, why);
 
 	if (rc == -EFBIG || rc == -EILSEQ)
-		cli_usage(VERB, "%s: %s", file, l.why);
+		cli_usage(VERB, "%s: %s", j->file, why);
 	if (rc < 0) {
-		cli_say(VERB, "%s: %s", file, l.why);
+		cli_say(VERB, "%s: %s", j->file, why);
 		exit(EX_OSERR);
 	}
 	if (!is_stdin)
 		close(fd);
-	textfile_init(&f, (struct span){all.base, all.len});
-	while (textfile_next(&f)) {
-		l.key = *defaults;
-		add_line(&l, file, &f, a);
-	}
-	text_finish(&all);
+	add_lines(j, NULL);
+}
+
+void jsonl_add(struct jsonl *j, struct adder *a)
+{
+	add_lines(j, a);
+	text_finish(&j->text);
 }

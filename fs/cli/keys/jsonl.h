@@ -6,10 +6,21 @@
 
 #include "fs/cli/keys/adder.h"
 
-/* Add the keys in the file at path, or on stdin for "-", to a. What a line
- * leaves out is as in defaults. Exits with 64 if a line is wrong, and with 71 if
- * the file cannot be read. */
-void jsonl_read(const char *path, const struct new_key *defaults,
-		struct adder *a);
+struct jsonl {
+	const char *file; /* for messages */
+	struct text text;
+	const struct new_key *defaults; /* for what a line leaves out */
+	uint64_t now_us;		/* the same for all lines */
+	bool has_priorities;
+};
+
+/* Read the file at path, or stdin for "-", and check each line. path and
+ * defaults are borrowed. Exits with 64 if a line is wrong, and with 71 if the
+ * file cannot be read. */
+void jsonl_read(struct jsonl *j, const char *path,
+		const struct new_key *defaults, bool has_priorities);
+
+/* Add the keys of j to a, and release j. */
+void jsonl_add(struct jsonl *j, struct adder *a);
 
 #endif

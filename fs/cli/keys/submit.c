@@ -12,6 +12,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "gossip/base/name.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 #include "ring/ring.h"
@@ -22,6 +23,7 @@ static struct text note;
 static struct new_key all; /* what the options say about each key */
 static struct cli_words after;
 static bool is_jsonl;
+static struct jsonl *files; /* with --jsonl, one for each argument */
 static struct adder adder;
 
 static int read_priority_option(const struct cli_option *o, const char *value,
@@ -145,6 +147,10 @@ static void check(const struct cli *c)
 		if (adder_after_flaw(after.words[i]) != NULL)
 			cli_usage(c->verb, "--after %s: %s", after.words[i],
 				  adder_after_flaw(after.words[i]));
+	const char *flaw = adder_afters_flaw(after.words, after.n);
+
+	if (flaw != NULL)
+		cli_usage(c->verb, "--after: %s", flaw);
 }
 
 /* Nothing is made, not even the queue, unless all keys are well-formed. */
@@ -156,62 +162,83 @@ static void collect(const struct cli *c)
 	all.after = after.words;
 	all.n_after = after.n;
 	adder.m = &c->m;
+	if (is_jsonl)
+		files = xcalloc(c->n, sizeof(*files));
 	for (size_t i = 0; i < c->n && is_jsonl; i++)
-		jsonl_read(c->args[i], &all, &adder);
+		jsonl_read(&files[i], c->args[i], &all, c->m.queue != NULL);
+}
+
+/* Return what is missing if the dependency does not exist. */
+static const char *kind_of(const char *dependency)
+{
+	const char *slash = strchr(dependency, '/');
+
+	if (slash == NULL)
+		return "key, unfinished or done";
+	return slash[1] == '\0' ? "queue"
+				: "key, unfinished or done; what comes before "
+				  "the first slash names a queue";
 }
 
 static void on_result(void *data, const char *name, int rc)
 {
 	struct ctl_report *report = data;
-	char *missing = rc == -ESRCH ? adder_missing_after(&adder) : NULL;
+	const char *missing = rc == -ESRCH ? adder_missing_after(&adder) : NULL;
 
 	if (missing == NULL) {
 		ctl_report(report, name, rc);
 		return;
 	}
 	cli_say(report->c->verb, "'%s': --after '%s': there is no such %s",
-		name, missing,
-		missing[strlen(missing) - 1] == '/'
-			? "queue"
-			: "key, unfinished or done");
+		name, missing, kind_of(missing));
 	if (report->status < cli_status_of(rc))
 		report->status = cli_status_of(rc);
-	free(missing);
 }
 
-/* Add the keys that the arguments name. Each has a copy of the note, so they
- * are sent before that takes much memory. Results as of adder_send(). */
-static int add_named(const struct cli *c)
+/* Results as of adder_send(). */
+static int add_all(const struct cli *c)
 {
-	int rc = 0;
+	for (size_t i = 0; i < c->n; i++) {
+		struct new_key key = all;
 
-	for (size_t i = 0; i < c->n && rc == 0; i++) {
-		all.item = c->args[i];
-		adder_add(&adder, &all);
-		if (adder.records.len >= ADDER_BYTES_MAX || i + 1 == c->n)
-			rc = adder_send(&adder);
+		key.item = c->args[i];
+		if (is_jsonl)
+			jsonl_add(&files[i], &adder);
+		else
+			adder_add(&adder, &key);
 	}
-	return rc;
+	free(files);
+	return adder_send(&adder);
+}
+
+/* Only a record has room for an item that is not its key's name. */
+static bool has_items(const struct cli *c)
+{
+	for (size_t i = 0; i < c->n; i++)
+		if (!name_is_good(c->args[i], strlen(c->args[i])))
+			return true;
+	return false;
 }
 
 static int run(struct cli *c)
 {
 	bool is_plain = !is_jsonl && all.at_us == 0 && all.n_after == 0 &&
-			c->m.queue == NULL;
+			c->m.queue == NULL && !has_items(c);
 	struct ctl_report report = {.c = c};
 
 	if (is_plain && note.len == 0)
 		return ctl_run(c, &(struct ctl_batch){.word = "submit"});
 	adder.on_result = on_result;
 	adder.data = &report;
-	int rc = is_jsonl ? adder_send(&adder) : add_named(c);
+	int rc = add_all(c);
 	int status = ctl_report_end(&report);
 
 	if (rc < 0 && is_plain) {
 		status = cli_each(c, submit);
 	} else if (rc < 0) {
-		cli_say(c->verb, "--at, --after and --jsonl need ringfs 1.1 on "
-				 "all nodes; see 'ringfs status'");
+		cli_say(c->verb, "--at, --after, --jsonl and names that are no "
+				 "file names need ringfs 1.1 on all nodes; see "
+				 "'ringfs status'");
 		status = EX_CONFIG;
 	}
 	text_finish(&note);

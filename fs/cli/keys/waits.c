@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "fs/cli/cli.h"
+#include "fs/cli/keys/adder.h"
 #include "gossip/base/text.h"
 
 #define NAMED_MAX 5 /* of the keys for which one waits */
@@ -35,20 +36,35 @@ static void put_delay(int dir_fd, const char *path, struct text *out)
 		    is_asked ? "its time" : "the end of its back-off", date);
 }
 
-static void put_dependencies(int dir_fd, const char *path, struct text *out)
+/* one is K, Q/K or Q/. A key goes by its item. */
+static void put_dependency(const struct cli_mount *m, const char *one,
+			   struct text *out)
+{
+	const char *slash = strchr(one, '/');
+	const char *name = slash != NULL ? slash + 1 : one;
+	struct text item = {0};
+
+	adder_read_after(m, one, "item", &item);
+	text_printf(out, "%s'%.*s%s'", name[0] == '\0' ? "the keys of " : "",
+		    (int)(name - one), one, item.len > 0 ? item.base : name);
+	text_finish(&item);
+}
+
+static void put_dependencies(const struct cli_mount *m, const char *path,
+			     struct text *out)
 {
 	struct text after = {0};
 	size_t n = 0;
 
-	cli_read_xattr(dir_fd, path, "after", &after);
+	cli_read_xattr(m->keys_fd, path, "after", &after);
 	text_puts(out, after.len > 0 ? "the success of " : "other keys");
 	for (char *rest = after.base; after.len > 0 && rest != NULL; n++) {
 		const char *one = strsep(&rest, "\n");
-		bool is_queue = one[0] != '\0' && one[strlen(one) - 1] == '/';
 
-		if (n < NAMED_MAX)
-			text_printf(out, "%s%s'%s'", n > 0 ? ", " : "",
-				    is_queue ? "the keys of " : "", one);
+		if (n >= NAMED_MAX)
+			continue;
+		text_puts(out, n > 0 ? ", " : "");
+		put_dependency(m, one, out);
 	}
 	if (n > NAMED_MAX)
 		text_printf(out, " and %zu more", n - NAMED_MAX);
@@ -83,7 +99,7 @@ void waits_put(const struct cli_mount *m, const char *path, struct text *out)
 	else if (strcmp(state.base, "delayed") == 0)
 		put_delay(m->keys_fd, path, out);
 	else if (strcmp(state.base, "blocked") == 0)
-		put_dependencies(m->keys_fd, path, out);
+		put_dependencies(m, path, out);
 	else if (strcmp(state.base, "offered") == 0 && m->queue != NULL &&
 		 read_whole(m->keys_fd, path, "once") == 0)
 		put_turn(m->keys_fd, out);
