@@ -126,6 +126,25 @@ static void remove_name(struct tree *t, struct scratch *s)
 	free_if_unused(t, s);
 }
 
+/* Nobody could reach the files of a removed queue to remove them. */
+static void on_queue(struct tree *t, const struct ring_queue_change *change)
+{
+	struct scratch *s, *next;
+
+	if (change->news != RING_QUEUE_REMOVED)
+		return;
+	DL_FOREACH_SAFE(scratches(t)->files, s, next)
+	if (s->dir != NULL && s->queue == change->id)
+		remove_name(t, s);
+}
+
+/* A process may still be in a directory of a queue that was removed. */
+static bool is_removed(const struct call *c)
+{
+	return c->queue != RING_TOP &&
+	       tree_queue_name(c->tree, c->queue) == NULL;
+}
+
 /* Return whether there is room for n more bytes of user uid, or, if n is 0, for
  * another file. Users other than root and the mount's owner leave half of the
  * room to those. */
@@ -154,8 +173,8 @@ void scratch_create(struct call *c)
 {
 	struct tree *t = c->tree;
 
-	if (!has_room(t, c->uid, 0)) {
-		call_reply(c, -ENOSPC);
+	if (is_removed(c) || !has_room(t, c->uid, 0)) {
+		call_reply(c, is_removed(c) ? -ENOENT : -ENOSPC);
 		return;
 	}
 	struct scratch *s = xcalloc(1, sizeof(*s));
@@ -228,7 +247,7 @@ void scratch_rename(struct call *c, const struct node *to, const char *name)
 	if (rc != 0) {
 		call_reply(c, rc);
 	} else if (scratch_is_name(c->to, name)) {
-		call_reply(c, move(c, s, name));
+		call_reply(c, is_removed(c) ? -ENOENT : move(c, s, name));
 	} else if (c->to->receive == NULL) {
 		call_reply(c, -EPERM);
 	} else {
@@ -460,6 +479,7 @@ const struct dir dir_scratch = {
 	.name = "",
 	.flags = DIR_NOT_AT_TOP,
 	.files = &scratch_files,
+	.on_queue = on_queue,
 	.finish = finish,
 	.save = save_all,
 	.load = load_all,
