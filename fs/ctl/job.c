@@ -161,18 +161,23 @@ int job_put_outcome(const struct record *r, struct ring_op *op)
 static int put_fields(const struct call *c, const struct batch_item *item,
 		      struct attributes *a, struct ring_op *op)
 {
-	static const char *const words[] = {"priority", "at", "after", "item"};
+	static const char *const words[] = {"priority", "at", "item"};
 	const struct record r = {.fields = item->fields};
 	struct span note = record_get(&r, "note"), value;
 	int rc = 0;
 
 	if (!makes_key(item) && item->verb != BATCH_SET)
 		return job_put_outcome(&r, op);
-	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
-		for (struct span rest = r.fields;
-		     rc == 0 && record_next(&rest, words[i], &value);)
+	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
+		value = record_get(&r, words[i]);
+		if (rc == 0 && value.at != NULL)
 			rc = attributes_parse(a, c->queue, words[i], value.at,
 					      value.len);
+	}
+	for (struct span rest = r.fields;
+	     rc == 0 && record_next(&rest, "after", &value);)
+		rc = attributes_parse(a, c->queue, "after", value.at,
+				      value.len);
 	attributes_lend(a, &op->args);
 	if (item->verb == BATCH_SET) {
 		op->args.sets = a->sets;

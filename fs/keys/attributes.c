@@ -88,11 +88,6 @@ bool attributes_is_typo(const char *word)
 
 /* ---- Reading ---- */
 
-void attributes_put_time(struct text *out, uint64_t us)
-{
-	text_printf(out, "%" PRIu64 ".%06" PRIu64, us / 1000000, us % 1000000);
-}
-
 /* These return whether there is a value. */
 static bool put_string(struct text *out, const char *s)
 {
@@ -109,8 +104,8 @@ static bool put_number(struct text *out, uint64_t n)
 
 static bool put_time(struct text *out, const char *prefix, uint64_t us)
 {
-	text_puts(out, prefix);
-	attributes_put_time(out, us);
+	text_printf(out, "%s%" PRIu64 ".%06" PRIu64, prefix, us / 1000000,
+		    us % 1000000);
 	return true;
 }
 
@@ -145,10 +140,10 @@ static void put_event(const struct tree *t, const struct ring_attempt *a,
 {
 	text_printf(out, "%u\t", a->number);
 	put_field(out, tree_node_name(t, a->node), '\t');
-	attributes_put_time(out, a->began_us);
+	put_time(out, "", a->began_us);
 	text_puts(out, "\t");
 	if (a->ended_us != 0)
-		attributes_put_time(out, a->ended_us);
+		put_time(out, "", a->ended_us);
 	text_printf(out, "\t%s\t%d\t", outcome, a->status);
 	put_field(out, a->why, '\n');
 }
@@ -322,7 +317,7 @@ static int parse_after(struct attributes *a, struct span value)
 {
 	char sep = value.len > 0 && memchr(value.at, '\0', value.len) ? '\0'
 								      : '\n';
-	size_t had = a->after.len, n = 0;
+	size_t had = a->after.len, n = a->n_after;
 	int rc = 0;
 
 	while (rc == 0 && value.len > 0) {
@@ -335,16 +330,17 @@ static int parse_after(struct attributes *a, struct span value)
 		text_add(&a->after, one.at, one.len);
 		text_add(&a->after, "", 1);
 		value = span_after(value, one.len + (end != NULL));
+		n++;
 	}
-	for (size_t i = 0; i < a->after.len; i++)
-		n += a->after.base[i] == '\0';
 	if (rc == 0 && n > RING_AFTER_MAX)
 		rc = -E2BIG;
-	if (rc != 0)
+	if (rc != 0) {
 		a->after.len = had;
-	else
-		a->sets |= RING_SETS_AFTER;
-	return rc;
+		return rc;
+	}
+	a->n_after = n;
+	a->sets |= RING_SETS_AFTER;
+	return 0;
 }
 
 int attributes_parse(struct attributes *a, uint32_t queue, const char *word,

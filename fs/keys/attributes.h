@@ -15,9 +15,6 @@ const char *attributes_word(const char *name);
  * attribute. */
 bool attributes_is_typo(const char *word);
 
-/* Add a time as `date -d @...` reads it. */
-void attributes_put_time(struct text *out, uint64_t us);
-
 /* For struct files. Setting one replies: 0; EOPNOTSUPP, EINVAL, E2BIG, and the
  * errors of RING_SET. */
 extern const char *const attributes_names[];
@@ -33,6 +30,7 @@ struct attributes {
 	int16_t priority;
 	uint64_t at_us;
 	struct text after, item; /* as in struct ring_args */
+	size_t n_after;
 };
 
 /* Set the attribute word of a key of queue. An `after` is added to those that a
