@@ -35,6 +35,9 @@ struct session {
 	struct stream *stream; /* NULL: closed, but requests are under way */
 	struct want *wants;
 	size_t n_wants;
+	/* Wants of the present write. Those that `rest` has ended keep their
+	 * memory until the ring's next turn. */
+	size_t n_new;
 	size_t n_ops; /* under way */
 	struct assignment *by_token;
 	bool is_stopping;
@@ -297,9 +300,10 @@ static void add_want(struct session *s)
 
 static int want(struct session *s, uint64_t n)
 {
-	if (n > WANTS_MAX - s->n_wants ||
+	if (n > WANTS_MAX - s->n_wants || n > OPS_MAX - s->n_new ||
 	    stream_charge(s->stream, n * WANT_BYTES) != 0)
 		return -ENOSPC;
+	s->n_new += n;
 	while (n-- > 0)
 		add_want(s);
 	return 0;
@@ -494,19 +498,20 @@ static int carry_out(struct session *s, const struct call *c,
 static int write_records(struct stream *stream, const struct call *c,
 			 struct span *input)
 {
-	const struct session *s = stream->data;
+	struct session *s = stream->data;
 	struct results *results = NULL;
 	struct record r;
 	int first = 0;
 
+	s->n_new = 0;
 	while (s->n_ops < OPS_MAX && record_take(input, &r) == 1) {
-		int rc = carry_out(stream->data, c, &r, &results);
+		int rc = carry_out(s, c, &r, &results);
 
 		first = first != 0 ? first : rc;
 	}
 	if (s->n_ops >= OPS_MAX && input->len > 0)
 		first = -ENOSPC;
-	submit(stream->data, &results);
+	submit(s, &results);
 	return first;
 }
 

@@ -92,7 +92,8 @@ static void set_token(struct worker *w, uint64_t token)
 		HASH_ADD(hh, all->by_token, token, sizeof(token), w);
 }
 
-struct worker *worker_of_key(struct tree *t, const struct ring_key *key)
+/* Find the worker that has taken key; NULL if there is none. */
+static struct worker *worker_of_key(struct tree *t, const struct ring_key *key)
 {
 	struct worker *w;
 
@@ -108,19 +109,18 @@ static void unkeep(struct worker *w)
 	w->is_kept = false;
 }
 
-static int is_later(const struct worker *a, const struct worker *b)
-{
-	return a->until_ms < b->until_ms ? -1 : a->until_ms > b->until_ms;
-}
-
-/* Give the key back unless the caller asks again in time. */
+/* Give the key back unless the caller asks again in time. Its place is sought
+ * from the end of the list, because a session may reserve thousands of keys. */
 static void keep(struct worker *w)
 {
 	struct workers *all = workers_of(w->tree);
+	struct worker *at = all->kept != NULL ? all->kept->prev : NULL;
 
 	w->is_kept = true;
 	w->until_ms = boot_ms() + (w->is_told ? RESERVED_MS : GRACE_MS);
-	DL_INSERT_INORDER(all->kept, w, is_later);
+	while (at != NULL && at->until_ms > w->until_ms)
+		at = at != all->kept ? at->prev : NULL;
+	DL_APPEND_ELEM(all->kept, at, w);
 }
 
 /* The worker of w has ended. Mark all keys that the same thread works on: any

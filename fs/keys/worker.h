@@ -44,9 +44,6 @@ bool worker_begin(struct worker *w, pid_t tid);
 bool worker_has_begun(const struct worker *w);
 void worker_end(struct worker *w);
 
-/* Find the worker that has taken key; NULL if there is none. */
-struct worker *worker_of_key(struct tree *t, const struct ring_key *key);
-
 /* Handling of flock(1), which opens the file with O_CREAT. If the key was taken
  * a moment ago, the kernel wants to create the file. This must succeed, and
  * leave neither a file nor an event.
