@@ -16,7 +16,9 @@
  * It is so while more of the note is likely to come: before the first write,
  * since a shell closes a copy of the file then; and from the second write, or a
  * full buffer, to the next close. A single short write cannot wait for the close
- * to confirm it, because bash ignores errors of that. */
+ * to confirm it, because bash ignores errors of that; and no close is known to be
+ * the last. So the note counts as whole after either, but only for WHOLE_MS: a
+ * producer that has finished has closed the file by then. */
 #include "fs/keys/draft.h"
 
 #include <errno.h>
@@ -37,6 +39,7 @@
 
 #define BUFFER_BYTES  4096 /* programs write in multiples of this */
 #define PRODUCERS_MAX 64
+#define WHOLE_MS      100
 
 /* A call that waits for the ring. */
 struct waiter {
@@ -71,16 +74,20 @@ struct draft {
 	bool lacks_note; /* a process was killed, and nobody has written */
 	int error;	 /* why it will be withdrawn; all later calls fail */
 
-	struct waiter
-		*sent; /* for the request under way; NULL: there is none */
+	bool is_asked;		/* a request is under way */
+	struct waiter *sent;	/* for that one */
 	struct waiter *waiting; /* for the next one */
 	struct ring_op ops[2];
 	struct ring_request request;
+	uint64_t whole_until_ms;   /* 0: it is not among drafts.whole */
+	struct draft *prev, *next; /* that list */
 	UT_hash_handle hh, by_name;
 };
 
 struct drafts {
 	struct draft *by_id, *by_name;
+	struct draft
+		*whole; /* open, with a key that is not partial; oldest first */
 };
 
 static struct drafts *drafts_of(const struct tree *t)
@@ -118,6 +125,23 @@ static struct draft *add(struct tree *t, struct handle *h, uint32_t queue,
 	HASH_ADD(hh, drafts_of(t)->by_id, id, sizeof(d->id), d);
 	HASH_ADD(by_name, drafts_of(t)->by_name, is, sizeof(d->is), d);
 	return d;
+}
+
+static void stop_timer(struct draft *d)
+{
+	if (d->whole_until_ms != 0)
+		DL_DELETE(drafts_of(d->tree)->whole, d);
+	d->whole_until_ms = 0;
+}
+
+/* If the note counts as whole, let it do so for WHOLE_MS from now. */
+static void restart_timer(struct draft *d)
+{
+	stop_timer(d);
+	if (d->is_partial || d->key_id == 0 || d->handle == NULL)
+		return;
+	d->whole_until_ms = boot_ms() + WHOLE_MS;
+	DL_APPEND(drafts_of(d->tree)->whole, d);
 }
 
 /* Offer or withdraw the key, and release d. */
@@ -198,6 +222,7 @@ static void send_news(struct draft *d)
 	ring_submit(d->tree->ring, boot_ms(), &d->request);
 	attributes_finish(&d->attributes);
 	d->is_dirty = false;
+	d->is_asked = true;
 	d->sent = d->waiting;
 	d->waiting = NULL;
 }
@@ -221,7 +246,9 @@ static void on_answer(struct ring_request *request)
 		is_needed |= w->brings_data;
 	if (is_needed && d->error == 0)
 		d->error = rc;
+	d->is_asked = false;
 	d->sent = NULL;
+	restart_timer(d);
 	answer(d, sent, rc);
 	if (d->waiting != NULL && d->error == 0 && has_news(d) &&
 	    d->handle != NULL && !d->tree->draining) {
@@ -243,7 +270,7 @@ static void on_left(void *data)
 /* Answer c when the ring has all of d. */
 static void commit(struct draft *d, struct call *c, bool brings_data)
 {
-	if (d->error != 0 || (d->sent == NULL && !has_news(d))) {
+	if (d->error != 0 || (!d->is_asked && !has_news(d))) {
 		call_reply(c, d->error);
 		return;
 	}
@@ -255,7 +282,7 @@ static void commit(struct draft *d, struct call *c, bool brings_data)
 
 	*w = (struct waiter){.call = c, .brings_data = brings_data};
 	LL_APPEND(d->waiting, w);
-	if (d->sent == NULL)
+	if (!d->is_asked)
 		send_news(d);
 	call_wait(c, on_left, d);
 }
@@ -264,6 +291,33 @@ static void set_partial(struct draft *d, bool is_partial)
 {
 	d->is_dirty |= d->is_partial != is_partial;
 	d->is_partial = is_partial;
+}
+
+/* Mark the notes as partial whose files have stayed open. If a request is under
+ * way, its answer restarts the timer. */
+static uint64_t tick(struct tree *t, uint64_t now_ms)
+{
+	struct draft *d = NULL;
+
+	while ((d = drafts_of(t)->whole) != NULL &&
+	       d->whole_until_ms <= now_ms) {
+		stop_timer(d);
+		if (d->is_asked || t->draining)
+			continue;
+		set_partial(d, true);
+		if (has_news(d))
+			send_news(d);
+	}
+	return d != NULL ? d->whole_until_ms : UINT64_MAX;
+}
+
+static bool is_busy(const struct tree *t)
+{
+	const struct draft *d = drafts_of(t)->by_id;
+
+	while (d != NULL && !d->is_asked)
+		d = d->hh.next;
+	return d != NULL;
 }
 
 /* ---- Producers ---- */
@@ -475,6 +529,7 @@ static void flush(struct call *c)
 	}
 	if (d->is_written)
 		set_partial(d, false);
+	restart_timer(d);
 	commit(d, c, false);
 }
 
@@ -507,7 +562,7 @@ static void set_xattr(struct call *c, const char *value, size_t len)
 	const char *word = attributes_word(c->name);
 
 	if (strcmp(word, "after") == 0) /* it is replaced, not added to */
-		d->attributes.after.len = 0;
+		d->attributes.after.len = d->attributes.n_after = 0;
 	int rc =
 		attributes_parse(&d->attributes, d->is.queue, word, value, len);
 
@@ -515,7 +570,7 @@ static void set_xattr(struct call *c, const char *value, size_t len)
 	 * cp -a also tries those of other programs, and read-only ones. */
 	if (d->error == 0 && (rc != -EOPNOTSUPP || attributes_is_typo(word)))
 		d->error = rc;
-	if (rc == 0 && (d->key_id != 0 || d->sent != NULL))
+	if (rc == 0 && (d->key_id != 0 || d->is_asked))
 		commit(d, c, true);
 	else
 		call_reply(c, rc != 0 ? rc : d->error);
@@ -529,11 +584,12 @@ static void release(struct tree *t, struct handle *h)
 		return;
 	d->handle = NULL;
 	HASH_DELETE(by_name, drafts_of(t)->by_name, d);
-	if (d->sent == NULL)
+	stop_timer(d);
+	if (!d->is_asked)
 		end(d);
 }
 
-/* No request is under way now, since its callers would wait. */
+/* No request is under way now: see is_busy(). */
 static void save(struct tree *t, const struct handle *h, struct buf *out)
 {
 	const struct draft *d = h->data;
@@ -584,6 +640,7 @@ static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 	d->attributes.at_us = bytes_u64(in);
 	tree_load_text(&d->attributes.after, in);
 	tree_load_text(&d->attributes.item, in);
+	restart_timer(d);
 }
 
 static void init(struct tree *t)
@@ -618,6 +675,8 @@ const struct dir dir_draft = {
 	.level = RING_QUEUES_LEVEL,
 	.flags = DIR_NOT_AT_TOP,
 	.files = &draft_files,
+	.on_flush = tick,
 	.init = init,
 	.finish = finish,
+	.is_busy = is_busy,
 };

@@ -168,6 +168,19 @@ upgrade() {
 	[ -z "$(ls "$Q/done")" ]
 }
 
+@test "scratch files go with their queue, and leave their room" {
+	one_queue
+	touch submit/.{1..256}
+	refused 'No space' touch "$M/submit/.more"
+	exec 7<>submit/.1
+	cd submit
+	rmdir "$Q"
+	touch "$M/submit/.more"
+	refused 'No such file' touch .late
+	echo open >&7
+	exec 7>&-
+}
+
 @test "a name is another key in each queue, and keys do not change queues" {
 	one_queue
 	mkdir ../r
@@ -365,20 +378,45 @@ upgrade() {
 
 @test "after a crash, a note that was still being written is parked, not offered" {
 	one_queue
-	spawn perl -e 'open U, ">submit/unwritten"; open COPY, ">&U"; close COPY;
-		open S, ">submit/short"; syswrite S, "all";
+	# A note that seems whole is changed once more when its file stays open.
+	spawn perl -e 'sub changes { open my $f, "<", $ARGV[1]; join("", <$f>) =~ /^changes (\d+)/m; $1 }
+		sub await { select undef, undef, undef, 0.01 while changes() < $_[0] }
+		open S, ">submit/short"; syswrite S, "half"; await 2;
+		open C, ">submit/closed"; syswrite C, "half"; await 4;
+		open COPY, ">&C"; close COPY; await 6;
+		open U, ">submit/unwritten"; open COPY, ">&U"; close COPY;
 		open P, ">submit/parts"; syswrite P, $_ for 1, 2;
-		open C, ">submit/closed"; syswrite C, $_ for 1, 2;
-		open COPY, ">&C"; close COPY; mkdir $ARGV[0]; sleep 50' "$T/written"
+		mkdir $ARGV[0]; sleep 50' "$T/written" "$M/status/events"
 	local producer=$!
 	wait_for 10 test -d "$T/written"
 	cd "$T"
 	crash_node a
 	end $producer
 	start_node a
-	wait_for 10 counts waiting 2
-	[ "$(ls "$Q/recover" | paste -sd " ")" = "closed short" ]
-	[ "$(ls "$Q/parked" | paste -sd " ")" = "parts unwritten" ]
+	wait_for 10 counts parked 4
+	[ "$(ls "$Q/parked" | paste -sd " ")" = "closed parts short unwritten" ]
+	counts waiting 0
+}
+
+@test "a note is offered if its node dies right after a short write, or a close" {
+	one_queue
+	local how pid
+	cd "$T"
+	for how in write close; do
+		pid=$(pid_of a)
+		rm a.pid
+		# Only a crash within 100 ms is promised to spare the key.
+		run -0 perl -MTime::HiRes=time -e '$began = time;
+			open F, ">$ARGV[0]/submit/$ARGV[1]"; syswrite F, "all" or die;
+			if ($ARGV[1] eq "close") { syswrite F, "!"; open COPY, ">&F"; close COPY or die }
+			kill 9, $ARGV[2]; printf "%d", (time - $began) * 1000' "$Q" $how "$pid"
+		local ms=$output
+		wait "$pid" || true
+		detach "$M"
+		start_node a
+		wait_for 10 test -e "$Q/recover/$how" -o -e "$Q/parked/$how"
+		((ms >= 90)) || [ -e "$Q/recover/$how" ]
+	done
 }
 
 @test "without a majority, submitting fails and leaves nothing, and workers wait" {
@@ -541,6 +579,8 @@ upgrade() {
 	refused 'No space' perl -e 'open F, ">&=7"; syswrite F, "count\n" x 17000 or die "$!\n"'
 	says '^counts '
 	wait_for 10 bash -c 'echo rest >&7'
+	refused 'No space' perl -e 'open F, ">&=7"; syswrite F, "want n=4:4096\nrest\n" x 5 or die "$!\n"'
+	record want n=4096 >&7
 	end_session
 }
 
