@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /* The cluster as the daemon sees it: joining, members, and the ring's messages.
  *
- * It owns the gossip instance, converts members to peers, publishes this node's own traits,
- * answers nodes that ask in our lobby (fs/cluster/hello.h), and asks in the
- * lobbies of others. It knows nothing of files: the tree calls it, and
+ * It owns the gossip instance, converts members to peers, publishes this node's
+ * own traits, answers nodes that ask in our lobby (fs/cluster/hello.h), and asks
+ * in the lobbies of others. It knows nothing of files: the tree calls it, and
  * on_change tells the tree that peers/ may have changed.
  *
  * There are three kinds of nodes:

@@ -120,8 +120,8 @@ size_t batch_n_ops(const struct batch_item *item);
 
 /* Return how many of the n items, from the first on, fit into one request of
  * the ring, and store their number of operations in *n_ops. A request has at
- * most RING_OPS_MAX operations, its records about BATCH_PART_BYTES, and all or none of its items are BATCH_FORCE.
- * The result is above 0 if n is. */
+ * most RING_OPS_MAX operations, its records about BATCH_PART_BYTES, and all or
+ * none of its items are BATCH_FORCE. The result is above 0 if n is. */
 size_t batch_part(const struct batch_item *items, size_t n, size_t *n_ops);
 
 /* Add the answer to item: "ok K", "EEXIST K". It is terminated like the records

@@ -172,7 +172,8 @@ void stream_save(const struct stream *s, struct buf *out)
 	buf_u32(out, s->gid);
 	buf_u64(out, s->at);
 	tree_save_text(&s->input, out);
-	s->form->save(s, out);
+	if (s->form->save != NULL)
+		s->form->save(s, out);
 }
 
 struct stream *stream_load(struct tree *t, struct handle *h,
@@ -191,13 +192,14 @@ struct stream *stream_load(struct tree *t, struct handle *h,
 void streams_on_status(struct tree *t)
 {
 	for (struct stream *s = first_of(t); s != NULL; s = s->next)
-		s->form->on_news(s, NULL);
+		if (s->form->on_news != NULL)
+			s->form->on_news(s, NULL);
 }
 
 void streams_on_queue(struct tree *t, const struct ring_queue_change *change)
 {
 	for (struct stream *s = first_of(t); s != NULL; s = s->next)
-		if (s->queue == change->id)
+		if (s->queue == change->id && s->form->on_news != NULL)
 			s->form->on_news(s, change);
 }
 

@@ -27,11 +27,11 @@ struct stream_form {
 	/* Called once for each change of a key, while any stream exists. */
 	void (*on_change)(struct tree *t, const struct ring_change *change);
 	/* Called for each stream when the node's state has changed (change is
-	 * NULL), or its queue has. */
+	 * NULL), or its queue has. May be NULL. */
 	void (*on_news)(struct stream *s,
 			const struct ring_queue_change *change);
 
-	/* As in struct files, for s->data. */
+	/* As in struct files, for s->data. save may be NULL. */
 	void (*save)(const struct stream *s, struct buf *out);
 	void (*load)(struct stream *s, struct bytes_in *in);
 	bool (*is_busy)(const struct stream *s); /* NULL: never */

@@ -303,18 +303,6 @@ static void on_change(struct tree *t, const struct ring_change *change)
 			report(w, key, state);
 }
 
-static void on_news(struct stream *s, const struct ring_queue_change *change)
-{
-	(void)s;
-	(void)change; /* tick() looks at the queue */
-}
-
-static void save(const struct stream *s, struct buf *out)
-{
-	(void)s;
-	(void)out;
-}
-
 static void load(struct stream *s, struct bytes_in *in)
 {
 	(void)in;
@@ -327,8 +315,6 @@ const struct stream_form watch_form = {
 	.write = write_records,
 	.end = end,
 	.on_change = on_change,
-	.on_news = on_news,
-	.save = save,
 	.load = load,
 };
 

@@ -184,7 +184,9 @@ int keyfile_attr(struct tree *t, uint64_t id, struct stat *st)
 	return 0;
 }
 
-bool keyfile_same(const struct ring_key *key, const struct stat *st, int to_set)
+/* Return whether this would leave mode, uid and gid unchanged. */
+static bool keyfile_same(const struct ring_key *key, const struct stat *st,
+			 int to_set)
 {
 	if (to_set & FUSE_SET_ATTR_MODE && (st->st_mode & 07777) != 0644)
 		return false;
@@ -379,7 +381,8 @@ void keyfile_replace(struct call *c, const struct ring_key *key)
 	send_note(c, key, c->uid, tree_received);
 }
 
-void keyfile_touch(struct call *c)
+/* Set the time of the note to the current time. */
+static void keyfile_touch(struct call *c)
 {
 	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
 

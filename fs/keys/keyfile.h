@@ -55,8 +55,6 @@ int keyfile_attr(struct tree *t, uint64_t id, struct stat *st);
 void keyfile_open(struct call *c);
 void keyfile_read(struct call *c, size_t size, off_t off);
 void keyfile_write(struct call *c, const char *bytes, size_t n, off_t off);
-/* Set the time of the note to the current time. */
-void keyfile_touch(struct call *c);
 /* Truncate or extend the note, by handle or by path. */
 void keyfile_resize(struct call *c, off_t size);
 /* For a file that only the creating handle may change: everything else is
@@ -80,9 +78,6 @@ bool keyfile_created(const struct handle *h);
 /* Return whether the last write through h failed, so that the note is
  * incomplete. */
 bool keyfile_is_torn(const struct handle *h);
-/* Return whether this would leave mode, uid and gid unchanged. */
-bool keyfile_same(const struct ring_key *key, const struct stat *st,
-		  int to_set);
 /* For struct dir; one directory calls it for all. */
 void keyfile_on_change(struct tree *t, const struct ring_change *change);
 

@@ -98,7 +98,7 @@ uint64_t talks_tick(struct talks *ts, uint64_t now_ms);
  * possible now. NULL: there are no more. */
 struct talk_end *talks_next(struct talks *ts);
 
-/* ---- Takeover by another process (talk_passed.c) ---- */
+/* ---- Takeover by another process ---- */
 
 /* Append all conversations of this node to out. id_of() returns a number above
  * 0 for an end that is an open file, and 0 for a line to another node. A

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The plain files of status/, peers/ and queues/Q/status/: those with a single value, and those
- * read by key. The larger documents have source files of their own. */
+/* The plain files of status/, peers/ and queues/Q/status/: those with a single
+ * value, and those read by key. The larger documents have source files of their
+ * own. */
 #include "fs/status/facts.h"
 
 #include <inttypes.h>
