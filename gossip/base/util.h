@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* Additions to the C library: the lesser of two numbers, strings that cannot
- * fail, complete writes, randomness, priority, and the two clocks. */
+/* Additions to the C library: the lesser of two numbers, a binary search, strings
+ * that cannot fail, complete writes, randomness, priority, and the two clocks. */
 #ifndef GOSSIP_BASE_UTIL_H
 #define GOSSIP_BASE_UTIL_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -12,6 +13,26 @@
 static inline uint64_t least(uint64_t a, uint64_t b)
 {
 	return a < b ? a : b;
+}
+
+/* Find the first index below n at which is_before is false, or n. It must be
+ * true up to some index, and false from there on. */
+static inline size_t lower_bound(size_t n,
+				 bool (*is_before)(const void *data, size_t i,
+						   const void *key),
+				 const void *data, const void *key)
+{
+	size_t low = 0;
+
+	while (low < n) {
+		size_t middle = low + (n - low) / 2;
+
+		if (is_before(data, middle, key))
+			low = middle + 1;
+		else
+			n = middle;
+	}
+	return low;
 }
 
 char *xstrdup(const char *s);
@@ -32,7 +53,7 @@ void set_priority(int nice);
 /* CLOCK_BOOTTIME, which continues while the machine is suspended. */
 uint64_t boot_us(void);
 uint64_t boot_ms(void);
-/* The wall clock, in microseconds since the epoch; for display only. */
+/* The wall clock, in microseconds since the epoch. It may jump. */
 uint64_t wall_us(void);
 
 /* Join words into "'a', 'b' or 'c'", for use in a sentence.

@@ -17,19 +17,16 @@ bool lease_knows_leader(const struct lease *l)
 
 /* ---- Rows ---- */
 
+static bool is_before(const void *lease, size_t i, const void *id)
+{
+	const struct lease *l = lease;
+
+	return memcmp(&l->rows[i]->life.id, id, sizeof(struct gossip_id)) < 0;
+}
+
 size_t lease_place(const struct lease *l, const struct gossip_id *id)
 {
-	size_t low = 0, high = l->n_rows;
-
-	while (low < high) {
-		size_t mid = low + (high - low) / 2;
-
-		if (memcmp(&l->rows[mid]->life.id, id, sizeof(*id)) < 0)
-			low = mid + 1;
-		else
-			high = mid;
-	}
-	return low;
+	return lower_bound(l->n_rows, is_before, l, id);
 }
 
 struct row *lease_row(const struct lease *l, const struct gossip_id *id)

@@ -60,20 +60,17 @@ static struct ring_key *blocker_of(const struct machine *k, struct target t)
 
 /* ---- The dependencies that have linked keys ---- */
 
+static bool lies_before(const void *barriers, size_t i, const void *t)
+{
+	return is_before(((struct dependency *const *)barriers)[i]->target,
+			 *(const struct target *)t);
+}
+
 /* Count the barriers before t. */
 static size_t rank_of(const struct machine *k, struct target t)
 {
-	size_t low = 0, high = k->n_barriers;
-
-	while (low < high) {
-		size_t middle = low + (high - low) / 2;
-
-		if (is_before(k->barriers[middle]->target, t))
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low;
+	return lower_bound(k->n_barriers, lies_before,
+			   (const void *)k->barriers, &t);
 }
 
 static struct dependency *find(const struct machine *k, struct target t)

@@ -16,7 +16,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "gossip/base/mem.h"
+#include "gossip/base/util.h"
 
 /* The indexes begin again after four billion nodes, below RING_NONE. */
 #define INDEX_END (RING_NONE / MACHINE_NODES_MAX * MACHINE_NODES_MAX)
@@ -33,21 +33,20 @@ static void make_room(struct machine *k)
 	k->order = xrealloc(k->order, cap * sizeof(*k->order));
 }
 
+static bool is_before(const void *machine, size_t i, const void *id)
+{
+	const struct machine *k = machine;
+
+	return memcmp(&k->nodes[k->order[i]]->pub.id, id,
+		      sizeof(struct gossip_id)) < 0;
+}
+
 /* Insert the node at place into the order, which has all others. */
 static void order_add(struct machine *k, uint32_t place)
 {
-	const struct gossip_id *id = &k->nodes[place]->pub.id;
-	uint32_t low = 0, high = k->n_nodes - 1;
+	size_t low = lower_bound(k->n_nodes - 1, is_before, k,
+				 &k->nodes[place]->pub.id);
 
-	while (low < high) {
-		uint32_t mid = low + (high - low) / 2;
-
-		if (memcmp(&k->nodes[k->order[mid]]->pub.id, id, sizeof(*id)) <
-		    0)
-			low = mid + 1;
-		else
-			high = mid;
-	}
 	memmove(&k->order[low + 1], &k->order[low],
 		(k->n_nodes - 1 - low) * sizeof(*k->order));
 	k->order[low] = place;

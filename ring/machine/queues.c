@@ -26,20 +26,16 @@ enum {
 
 /* ---- Finding ---- */
 
+static bool is_older(const void *queues, size_t i, const void *id)
+{
+	return ((struct queue *const *)queues)[i]->pub.id <
+	       *(const uint64_t *)id;
+}
+
 /* Count the queues whose id is below id. */
 static size_t rank_of(const struct machine *k, uint64_t id)
 {
-	size_t low = 0, high = k->n_queues;
-
-	while (low < high) {
-		size_t middle = low + (high - low) / 2;
-
-		if (k->queues[middle]->pub.id < id)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low;
+	return lower_bound(k->n_queues, is_older, (const void *)k->queues, &id);
 }
 
 struct queue *queue_at(const struct machine *k, uint32_t id)
