@@ -241,6 +241,11 @@ static inline struct ring_key *machine_find(const struct machine *k,
 	return machine_find_in(k, RING_TOP, name, len);
 }
 struct ring_key *machine_find_id(const struct machine *k, uint64_t id);
+/* Find the key with an operation's name: in the queue of the life id, if there
+ * is one, else in queue. */
+struct ring_key *machine_find_meant(const struct machine *k, uint64_t id,
+				    uint32_t queue, const char *name,
+				    size_t len);
 /* These two work as in ring.h. */
 const struct ring_node *machine_node(const struct machine *k, uint32_t node);
 const struct ring_node *machine_next_node(const struct machine *k,

@@ -634,19 +634,6 @@ static void answer_key(struct machine_answer *answer,
 	answer->token = key->token;
 }
 
-/* Find the key with the operation's name. An id stands for the queue, too. */
-static struct ring_key *find(const struct act *a)
-{
-	const struct entry_op *op = a->op;
-	const struct ring_key *known = op->id != 0 && !creates(op)
-					       ? machine_find_id(a->k, op->id)
-					       : NULL;
-
-	return machine_find_in(a->k,
-			       known != NULL ? known->queue : op->args.queue,
-			       op->name, op->name_len);
-}
-
 static int run(struct act *a, struct machine_answer *answer)
 {
 	const struct entry_op *op = a->op;
@@ -662,7 +649,8 @@ static int run(struct act *a, struct machine_answer *answer)
 	    !text_fits(op->args.stderr_tail.base, op->args.stderr_tail.len,
 		       RING_STDERR_MAX))
 		return -EINVAL;
-	a->key = find(a);
+	a->key = machine_find_meant(a->k, creates(op) ? 0 : op->id,
+				    op->args.queue, op->name, op->name_len);
 	if (!creates(op) && !is_meant(a))
 		return -ENOENT;
 	answer_key(answer, a->key); /* as it was before the operation */

@@ -164,6 +164,16 @@ struct ring_key *machine_find_in(const struct machine *k, uint32_t queue,
 	return key;
 }
 
+struct ring_key *machine_find_meant(const struct machine *k, uint64_t id,
+				    uint32_t queue, const char *name,
+				    size_t len)
+{
+	const struct ring_key *known = id != 0 ? machine_find_id(k, id) : NULL;
+
+	return machine_find_in(k, known != NULL ? known->queue : queue, name,
+			       len);
+}
+
 struct ring_key *machine_find_id(const struct machine *k, uint64_t id)
 {
 	struct ring_key *key = *bucket_of(&k->by_id, hash_life(id));

@@ -82,12 +82,8 @@ static size_t copy_size(const struct ring_op *ops, size_t n)
 
 struct ring_key *request_key(const struct ring *r, const struct ring_op *op)
 {
-	const struct ring_key *known =
-		op->id != 0 ? machine_find_id(r->keys, op->id) : NULL;
-
-	return machine_find_in(r->keys,
-			       known != NULL ? known->queue : op->args.queue,
-			       op->name, strlen(op->name));
+	return machine_find_meant(r->keys, op->id, op->args.queue, op->name,
+				  strlen(op->name));
 }
 
 /* Get the arguments of op without those that only describe an attempt, if the
