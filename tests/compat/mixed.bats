@@ -83,3 +83,11 @@ led_by() { # PROGRAM
 	wait_for 20 agree n1 n2 n3 n4
 	cmp "$(mnt n2)/keys/large-0" "$(mnt n4)/keys/large-0"
 }
+
+@test "beside 1.0.0, once refuses an item and does not wait" {
+	cluster_of "$OLD" "$NEW"
+	run -78 ringfs once -m "$(mnt n1)" a/b -- touch ran
+	run -78 ringfs once -m "$(mnt n2)" a/b -- touch ran
+	[[ $output == *"upgrade ringfs on n1" ]]
+	[ ! -e ran ]
+}

@@ -84,7 +84,9 @@ static int make(const char *dir)
 			     : work_do(dir, "once", 0, key, NULL);
 
 	text_finish(&record);
-	if (rc == -EINVAL && key == item) /* the daemon is that of 1.0.0 */
+	if (rc == -EINVAL && key != item) /* the daemon knows no items */
+		return -EPROTONOSUPPORT;
+	if (rc == -EINVAL) /* the daemon is that of 1.0.0 */
 		rc = work_do(dir, is_any ? "offer" : "submit", 0, key, NULL);
 	return rc == -EEXIST ? 0 : rc; /* another caller was faster */
 }
@@ -225,7 +227,7 @@ static int list(struct loop *l, char ***names, size_t *n)
 		return 0;
 	}
 	l->look_again = rc == 0;
-	if (rc < 0 && no_wait)
+	if (rc < 0 && (no_wait || rc == -EPROTONOSUPPORT))
 		end(l, cli_status_of(rc));
 	return rc;
 }
