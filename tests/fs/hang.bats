@@ -96,6 +96,17 @@ waits() { # NAME
 	[ "$(<"/proc/${pid// /}/wchan")" != 0 ]
 }
 
+# Returns whether the daemon has the request of NAME, and holds it back. A command
+# that is still being loaded waits, too. Requests are read in order, so one that
+# is answered at once does not outlast ours.
+is_held_back() { # NAME
+	local pid before facts='^(State|voluntary_ctxt_switches):'
+	pid=$(ps -o pid= --ppid "$(<"$BATS_TEST_TMPDIR/call.$1.caller")")
+	before=$(grep -E "$facts" "/proc/${pid// /}/status")
+	[[ $before == *"(sleeping)"* ]] && cat "$M/status/state" &&
+		[ "$before" = "$(grep -E "$facts" "/proc/${pid// /}/status")" ]
+}
+
 has_ended() { # NAME
 	[ -s "$BATS_TEST_TMPDIR/call.$1.end" ]
 }
@@ -387,7 +398,7 @@ none_in_d() {
 	start_on_disk --op-timeout 30000
 	disk stuck
 	calls claim touch "$M/keys/k"
-	wait_for 10 waits claim
+	wait_for 10 is_held_back claim
 	kill -TERM "$(pid_of a)"
 	ends claim 1 "timed out"
 	wait_for 10 eval '! is_mounted "$M"'
