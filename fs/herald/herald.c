@@ -321,7 +321,8 @@ static void pump(struct herald *h)
 	uv_idle_stop(&h->flush);
 	if (h->queue.n_waiting > BURST)
 		herald_cpu_bind(&h->cpu, h->tids, h->n_tids);
-	if (h->state == DYING || (h->out.len > 0 && !send_out(h)))
+	if (h->state == DOWN || h->state == DYING ||
+	    (h->out.len > 0 && !send_out(h)))
 		return;
 	send_obituary(h);
 	while (h->state == SERVING && !h->gone && h->out.len == 0 &&

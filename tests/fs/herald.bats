@@ -529,6 +529,19 @@ load_was_heard() { # COUNT
 	[ "$herald" = "$(herald_of a)" ]
 }
 
+@test "killed while its socket is full: the daemon goes on, and each event comes once" {
+	watch recover
+	herald=$(herald_of a)
+	kill -STOP "$herald"
+	# One by one, so that each record has a packet of its own.
+	for ((i = 1; i <= 300; i++)); do : >"$M/submit/$i"; done
+	kill -KILL "$herald" || gone "$herald" # it is replaced after 10 s
+	for ((; i <= 350; i++)); do : >"$M/submit/$i"; done
+	wait_for 20 heard recover CREATE 350
+	all_is_said
+	seq 350 | once_each recover CREATE
+}
+
 @test "holes 10: a herald that is stopped for more than 10 s is replaced, and each event comes once" {
 	watch recover
 	herald=$(herald_of a)
