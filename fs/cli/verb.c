@@ -42,6 +42,25 @@ static void put_usage(const struct cli_verb *v)
 	}
 }
 
+static bool has_command(const struct cli_verb *v)
+{
+	return v->arguments == CLI_COMMAND || v->arguments == CLI_KEY_COMMAND;
+}
+
+static void put_queue_help(const struct cli_verb *v)
+{
+	cmdline_put_text(
+		v->name_queue != NULL
+			? "$RINGFS_QUEUE, or else a working directory in a "
+			  "queue, stands for -Q, except inside a job."
+			: "Without -Q, it uses the queue in $RINGFS_QUEUE, "
+			  "else "
+			  "the one that contains the working directory, else "
+			  "the top level.");
+	if (v->name_queue == NULL && has_command(v))
+		cmdline_put_text("Inside a job of a queue, -Q must be given.");
+}
+
 static void put_help(const struct cli_verb *v, const struct cmdline *line)
 {
 	bool finds = v->ring == CLI_ANY_RING;
@@ -66,9 +85,7 @@ static void put_help(const struct cli_verb *v, const struct cmdline *line)
 			"else the one that contains the working directory, "
 			"else the only one that is mounted.");
 	if (v->queue != CLI_NO_QUEUE)
-		cmdline_put_text("Without -Q, it uses the queue in "
-				 "$RINGFS_QUEUE, else the one that contains "
-				 "the working directory, else the top level.");
+		put_queue_help(v);
 	if (v->arguments == CLI_KEYS || v->arguments == CLI_KEYS_OR_STDIN)
 		cmdline_put_text(
 			"A name is any string of up to 4096 bytes, such as a "
@@ -113,8 +130,7 @@ static void read_options(const struct cli_verb *v, struct cli *c, int argc,
 			   v->queue != CLI_NO_QUEUE ? queue_options : NULL,
 			   v->ring == CLI_ANY_RING ? mount_options : NULL,
 			   help_options},
-		.has_command = v->arguments == CLI_COMMAND ||
-			       v->arguments == CLI_KEY_COMMAND,
+		.has_command = has_command(v),
 		.on_option = on_option,
 		.data = c};
 	int rc = cmdline_read(&line, argc, argv);
@@ -192,9 +208,36 @@ int cli_each(const struct cli *c,
 	return status;
 }
 
+const char *cli_job_queue(void)
+{
+	const char *key = getenv("RINGFS_KEY"), *queue = getenv("RINGFS_QUEUE");
+
+	if (key == NULL || key[0] == '\0')
+		return NULL;
+	return queue != NULL ? queue : "";
+}
+
+/* A job inherits the variable, and the directory, that name its queue. A verb
+ * that went by them would finish the other jobs with its own command. */
+static void choose_queue(const struct cli_verb *v, struct cli *c)
+{
+	bool is_nested =
+		queue_name == NULL && has_command(v) && cli_job_queue() != NULL;
+
+	if (is_nested && v->name_queue != NULL)
+		return;
+	cli_queue_choose(v->name, &c->m, queue_name);
+	if (is_nested && c->m.queue != NULL)
+		cli_usage(v->name,
+			  "inside a job, name the queue with -Q, or the top "
+			  "level with -Q ''; otherwise this would take keys of "
+			  "'%s'",
+			  c->m.queue);
+}
+
 static int find_queue(const struct cli_verb *v, struct cli *c)
 {
-	cli_queue_choose(v->name, &c->m, queue_name);
+	choose_queue(v, c);
 	if (c->m.queue == NULL && v->name_queue != NULL) {
 		char *name = v->name_queue(c);
 

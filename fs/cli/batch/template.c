@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/cli/batch/template.h"
 
+#include "fs/cli/verb.h"
 #include "fs/text/item.h"
 #include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
@@ -94,6 +95,7 @@ char **template_fill(const struct template *t, const char *item)
 char *template_queue(const struct template *t, const char *dir)
 {
 	const char *program = base_of(t->words[0]);
+	const char *outer = cli_job_queue();
 	char digest[ITEM_DIGEST_SIZE];
 	struct text line = {0};
 
@@ -105,6 +107,11 @@ char *template_queue(const struct template *t, const char *dir)
 		text_add(&line, t->words[i], strlen(t->words[i]) + 1);
 	if (t->mark != NULL)
 		text_puts(&line, t->mark);
+	/* A command that maps itself must not meet its own queue. */
+	if (outer != NULL && outer[0] != '\0') {
+		text_add(&line, "", 1);
+		text_puts(&line, outer);
+	}
 	item_digest(line.base, line.len, digest);
 	text_finish(&line);
 	return xasprintf("%s-%.*s", program, QUEUE_DIGITS, digest);

@@ -19,8 +19,8 @@ struct template
  * array. */
 char **template_fill(const struct template *t, const char *item);
 
-/* Make the name of a queue, which differs for different commands and
- * working directories. free() releases it. */
+/* Make the name of a queue, which differs for different commands, working
+ * directories, and queues of the surrounding job. free() releases it. */
 char *template_queue(const struct template *t, const char *dir);
 
 #endif
