@@ -65,9 +65,7 @@ static void add_exact(struct names *l, const char *verb, struct span list)
 			doubted);
 }
 
-/* Return what an editor may have done to a name, or NULL. File names can be
- * like that, too, so the name is not changed. */
-static const char *doubt_about(struct span name)
+const char *names_doubt(struct span name)
 {
 	if (span_trim(name).len != name.len)
 		return "begins or ends with a blank";
@@ -99,7 +97,7 @@ static void add_lines(struct names *l, const char *verb, struct span list)
 		if (f.raw.len != f.line.len)
 			keep_raw(l, f.raw);
 		if (doubt == NULL) {
-			doubt = doubt_about(f.line);
+			doubt = names_doubt(f.line);
 			doubted_line = f.number;
 		}
 	}

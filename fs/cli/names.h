@@ -6,6 +6,8 @@
 
 #include <stddef.h>
 
+#include "gossip/base/textfile.h"
+
 #define NAMES_LIST_MAX	     10000000	  /* lines on stdin */
 #define NAMES_LIST_BYTES_MAX (128u << 20) /* all of them together */
 
@@ -36,5 +38,9 @@ void names_init(struct names *l, const char *verb, char *const *args, size_t n);
 void names_prefer_existing(struct names *l, int dir_fd);
 
 void names_finish(struct names *l);
+
+/* Return what an editor may have done to a name, or NULL. File names can be
+ * like that, too, so the name is not changed. */
+const char *names_doubt(struct span name);
 
 #endif

@@ -4,6 +4,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/cli/names.h"
 #include "fs/text/quote.h"
 #include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
@@ -35,6 +36,25 @@ static void add_item(struct input *in, struct span item, struct tasks *all)
 	}
 }
 
+static void add_line(struct input *in, struct span line, struct tasks *all)
+{
+	const char *doubt = in->has_warned ? NULL : names_doubt(line);
+
+	if (textfile_flaw(line) != NULL) {
+		refuse_line(in, "it has a carriage return before its end; "
+				"lines must end with LF or CRLF");
+		return;
+	}
+	if (doubt != NULL && line.len <= ITEM_BYTES_MAX) {
+		quote_say(in->verb,
+			  "warning: input, line %zu %s; items are taken as "
+			  "they are",
+			  in->n_lines, doubt);
+		in->has_warned = true;
+	}
+	add_item(in, line, all);
+}
+
 static void end_line(struct input *in, struct tasks *all)
 {
 	struct span item = {in->line, in->len};
@@ -42,13 +62,23 @@ static void end_line(struct input *in, struct tasks *all)
 
 	in->len = 0;
 	in->n_lines++;
-	if (in->delimiter == '\n' && !is_cut) {
-		item = textfile_clean(item);
-		if (span_trim(item).len == 0)
-			return;
-	}
-	if (item.len > 0)
+	if (in->delimiter == '\0' && item.len > 0)
 		add_item(in, item, all);
+	else if (in->delimiter == '\n' && is_cut)
+		add_line(in, item, all);
+	else if (span_trim(textfile_clean(item)).len > 0)
+		add_line(in, textfile_clean(item), all);
+}
+
+/* rest begins with a line that has a NUL. */
+static void refuse_nul(struct input *in, struct span rest)
+{
+	in->n_lines++;
+	refuse_line(in, textfile_is_wide(rest)
+				? "it looks like UTF-16; save it as UTF-8"
+				: "it has a NUL byte, so the rest is not read; "
+				  "if NULs end the items, use -0");
+	in->is_over = true;
 }
 
 static void add_bytes(struct input *in, struct span rest, struct tasks *all)
@@ -59,10 +89,7 @@ static void add_bytes(struct input *in, struct span rest, struct tasks *all)
 		size_t kept = least(len, sizeof(in->line) - in->len);
 
 		if (memchr(rest.at, '\0', len) != NULL) {
-			in->n_lines++;
-			refuse_line(in, "it has a NUL byte, so the rest is not "
-					"read; if NULs end the items, use -0");
-			in->is_over = true;
+			refuse_nul(in, rest);
 			return;
 		}
 		memcpy(in->line + in->len, rest.at, kept);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The items of `map`, read as they come: lines by the rules of
- * gossip/base/textfile.h, or exact strings that end with a NUL. */
+/* The items of `map`, read as they come: lines that end with LF or CRLF, or
+ * exact strings that end with a NUL. */
 #ifndef FS_CLI_BATCH_INPUT_H
 #define FS_CLI_BATCH_INPUT_H
 
@@ -16,6 +16,7 @@ struct input {
 	int status;	   /* not 0 if something was refused, and reported */
 	size_t n_repeated; /* items that had come before */
 	size_t n_lines;
+	bool has_warned;
 	/* The beginning of the current line, with room for a byte order mark,
 	 * carriage returns, and a byte too many. */
 	char line[ITEM_BYTES_MAX + 8];
