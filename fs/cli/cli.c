@@ -226,31 +226,45 @@ long long cli_read_number(int dir_fd, const char *path)
 	return n;
 }
 
-int cli_list(const char *dir, const char *folder, char ***names, size_t *n)
+int cli_visit(const char *dir, const char *folder,
+	      void (*on_name)(void *data, const char *name), void *data)
 {
 	char *path = xasprintf("%s/%s", dir, folder);
 	DIR *d = opendir(path);
-	size_t cap = 0;
 	int rc = d == NULL ? -errno : 0;
 
 	free(path);
-	*names = xcalloc(1, sizeof(**names));
-	*n = 0;
-	while (d != NULL) {
-		errno = 0;
-		const struct dirent *e = readdir(d);
-		if (e == NULL)
-			break;
-		if (e->d_name[0] == '.')
-			continue; /* names of keys never begin with a dot */
-		*names = xgrown(*names, *n + 1, &cap, sizeof(**names));
-		(*names)[(*n)++] = xstrdup(e->d_name);
-		(*names)[*n] = NULL;
-	}
-	if (d != NULL) {
-		rc = -errno;
-		closedir(d);
-	}
+	if (d == NULL)
+		return rc;
+	for (const struct dirent *e; errno = 0, (e = readdir(d)) != NULL;)
+		if (e->d_name[0] != '.') /* no key's name begins with a dot */
+			on_name(data, e->d_name);
+	rc = -errno;
+	closedir(d);
+	return rc;
+}
+
+struct listing {
+	char **names;
+	size_t n, cap;
+};
+
+static void add_to_listing(void *data, const char *name)
+{
+	struct listing *l = data;
+
+	l->names = xgrown(l->names, l->n + 1, &l->cap, sizeof(*l->names));
+	l->names[l->n++] = xstrdup(name);
+	l->names[l->n] = NULL;
+}
+
+int cli_list(const char *dir, const char *folder, char ***names, size_t *n)
+{
+	struct listing l = {.names = xcalloc(1, sizeof(*l.names))};
+	int rc = cli_visit(dir, folder, add_to_listing, &l);
+
+	*names = l.names;
+	*n = l.n;
 	return rc;
 }
 

@@ -97,6 +97,10 @@ long long cli_read_number(int dir_fd, const char *path);
 int cli_list(const char *dir, const char *folder, char ***names, size_t *n);
 void cli_list_free(char **names, size_t n);
 
+/* Like cli_list(), but each name is only lent to on_name. */
+int cli_visit(const char *dir, const char *folder,
+	      void (*on_name)(void *data, const char *name), void *data);
+
 /* Return whether status/state of the ring at dir has this word. */
 bool cli_is_state(const char *dir, const char *word);
 

@@ -62,6 +62,20 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	run -64 ringfs map --halt soon -- echo <<<a
 }
 
+@test "a list that an editor has changed is not misread without a word" {
+	batch_node
+	run -64 ringfs map -- sh -c "$ECHO" < <(printf 'a\rb\r')
+	[[ $output == *'line 1: '*'carriage return'* ]]
+	run -64 ringfs map -- sh -c "$ECHO" < <(printf '\xff\xfea\0b\0\n\0')
+	[[ $output == *'UTF-16'* && $output != *-0* ]]
+	ran 0
+	run -0 --separate-stderr ringfs map -k -a - -- printf '[%s]' <<<$'a\nb \nc '
+	[ "$output" = '[a][b ][c ]' ]
+	[ "$stderr" = "ringfs: map: warning: input, line 2 begins or ends with a blank; items are taken as they are" ]
+	run -71 ringfs map -Q typo -a missing -- echo
+	[ ! -e "$M/queues/typo" ]
+}
+
 @test "binary output, long output and no output are passed on exactly" {
 	batch_node
 	head -c 3000000 /dev/urandom >long
@@ -132,6 +146,18 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	ringfs cancel --all -Q q
 	run -0 ringfs "${line[@]}" <<<junk
 	[ "$(<ran)" = $'keep1\njunk' ]
+}
+
+@test "a batch goes on as soon as an input that stays open has named what is left" {
+	batch_node
+	ringfs submit -Q q 1 2
+	mkfifo m.in
+	exec {feed}<>m.in
+	start m map -k -Q q -- echo {feed}>&-
+	printf '1\n2\n' >&"$feed"
+	wait_for 10 grep -qx 2 m.out
+	exec {feed}>&-
+	ends m 0
 }
 
 @test "another working directory has results of its own" {

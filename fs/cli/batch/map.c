@@ -31,6 +31,7 @@ static struct pool pool = {.is_quiet = true};
 static struct template template;
 static bool keep_order, tag, is_null;
 static const char *halt, *arg_file;
+static int input_fd = STDIN_FILENO;
 static unsigned halt_after; /* failures; 0: never */
 static bool halts_now;
 
@@ -48,7 +49,7 @@ static const struct cli_option options[] = {
 	{"null", '0', .flag = &is_null,
 	 .help = "items end with a NUL byte, as with 'find -print0'"},
 	{"arg-file", 'a', .value = "FILE", .text = &arg_file,
-	 .help = "read the items from FILE"},
+	 .help = "read the items from FILE; - is stdin"},
 	{"replace", 'I', .value = "TEXT", .text = &template.mark,
 	 .help = "TEXT stands for the item, in the place of {}"},
 	{"timeout", .value = "TIME", .duration_ms = &pool.timeout_ms,
@@ -72,9 +73,11 @@ struct map {
 	int workers;	     /* see pool_child_start(); -1: none run */
 	uint64_t workers_ms; /* they are not started before this time */
 
-	bool is_admitted;  /* see guard() */
-	uint64_t guard_ms; /* when it decides at the latest; 0: not begun */
-	uint64_t stall_ms; /* since when n_collected has not changed */
+	bool is_admitted;    /* see guard() */
+	uint64_t guard_ms;   /* when it decides at the latest; 0: not begun */
+	size_t n_compared;   /* tasks when it last listed the queue */
+	uint64_t compare_ms; /* and when it may do so again */
+	uint64_t stall_ms;   /* since when n_collected has not changed */
 	size_t n_collected;
 	bool has_told_stall, has_told_retries;
 
@@ -129,6 +132,13 @@ static void check(const struct cli *c)
 	template.words = pool.command = c->args;
 	template.n_words = pool.n_words = c->n;
 	pool.make_argv = make_argv;
+	if (arg_file != NULL && strcmp(arg_file, "-") != 0)
+		input_fd = open(arg_file, O_RDONLY | O_CLOEXEC);
+	if (input_fd < 0) {
+		cli_say(c->verb, "--arg-file %s: %s", arg_file,
+			strerror(errno));
+		exit(EX_OSERR);
+	}
 }
 
 /* No queue is made for a command that cannot be run. */
@@ -264,19 +274,37 @@ static void reap_workers(struct map *m)
 
 /* ---- What an earlier run has left ---- */
 
+struct foreign {
+	const struct tasks *input;
+	size_t n;
+};
+
+static void on_listed(void *data, const char *name)
+{
+	struct foreign *f = data;
+
+	f->n += tasks_find(f->input, name) == NULL;
+}
+
 /* Count the keys in folder that are not in the input. 0 or a negative errno. */
 static int count_foreign(const struct map *m, const char *folder,
 			 size_t *n_foreign)
 {
-	char **names = NULL;
-	size_t n = 0;
-	int rc = cli_list(m->tracker.c->m.keys_dir, folder, &names, &n);
+	struct foreign f = {.input = &m->tracker.tasks};
+	int rc = cli_visit(m->tracker.c->m.keys_dir, folder, on_listed, &f);
 
-	*n_foreign = 0;
-	for (size_t i = 0; i < n; i++)
-		*n_foreign += tasks_find(&m->tracker.tasks, names[i]) == NULL;
-	cli_list_free(names, n);
+	*n_foreign = f.n;
 	return rc;
+}
+
+/* Return whether an input that is still open may have named all that is left.
+ * A listing takes time for each key, so it is not made for each item. */
+static bool may_be_named(const struct map *m)
+{
+	const struct tracker *t = &m->tracker;
+
+	return t->tasks.n >= t->counts.n_left && t->tasks.n > m->n_compared &&
+	       boot_ms() >= m->compare_ms;
 }
 
 static void refuse_foreign(struct map *m, size_t n)
@@ -312,17 +340,19 @@ static void guard(struct map *m)
 		t->counts.n_left == 0 || (is_due && !t->counts.lacks_workers);
 	if (m->guard_ms == 0)
 		m->guard_ms = boot_ms() + GUARD_MS;
-	if (m->is_admitted || !m->input.is_over)
+	if (m->is_admitted || !(m->input.is_over || may_be_named(m)))
 		return;
 	int rc = count_foreign(m, "keys", &n_unfinished);
 
 	if (rc == 0)
 		rc = count_foreign(m, "parked", &n_parked);
+	m->n_compared = t->tasks.n;
+	m->compare_ms = boot_ms() + GUARD_MS;
 	if (rc < 0)
 		tracker_fail(t, rc);
 	else if (n_unfinished <= n_parked)
 		m->is_admitted = true;
-	else if (is_due)
+	else if (is_due && m->input.is_over)
 		refuse_foreign(m, n_unfinished - n_parked);
 }
 
@@ -516,13 +546,7 @@ static int run(struct cli *c)
 		return status;
 	m.input.verb = c->verb;
 	m.input.delimiter = is_null ? '\0' : '\n';
-	m.input.fd = arg_file != NULL ? open(arg_file, O_RDONLY | O_CLOEXEC)
-				      : STDIN_FILENO;
-	if (m.input.fd < 0) {
-		cli_say(c->verb, "--arg-file %s: %s", arg_file,
-			strerror(errno));
-		return EX_OSERR;
-	}
+	m.input.fd = input_fd;
 	tracker_init(&m.tracker, c);
 	results_init(&m.results, &m.tracker);
 	m.results.keeps_order = keep_order;
