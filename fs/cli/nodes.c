@@ -20,8 +20,6 @@
 #include "gossip/base/util.h"
 #include "gossip/base/utf8.h"
 
-#define ASK_MS 5000 /* no answer for so long counts as a dead daemon */
-
 /* ---- Reading status/json ---- */
 
 /* Runs in the child. It may hang for as long as the daemon does, even if it is
@@ -117,7 +115,7 @@ int nodes_read(const struct cli_mount *m, int wait_ms, json_t **out)
 
 int nodes_ask(const char *verb, const struct cli_mount *m, json_t **out)
 {
-	int rc = nodes_read(m, ASK_MS, out);
+	int rc = nodes_read(m, NODES_ASK_MS, out);
 
 	if (rc == 0)
 		return EX_OK;

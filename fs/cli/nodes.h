@@ -6,6 +6,8 @@
 #include <jansson.h>
 #include <stdbool.h>
 
+#define NODES_ASK_MS 5000 /* no answer for so long counts as a dead daemon */
+
 struct cli_mount;
 
 /* Read the document, from a daemon that may be stopped or dead. json_decref()

@@ -163,3 +163,11 @@ is_asleep() { # NAME
 	run -64 ringfs cancel
 	run -64 ringfs cancel --all held
 }
+
+@test "once says that its key was cancelled" {
+	batch_node
+	ringfs submit k
+	ringfs cancel k
+	run -1 ringfs once k -- true
+	[[ $output == *'it was cancelled'* ]]
+}

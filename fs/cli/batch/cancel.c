@@ -5,6 +5,7 @@
 #include <sysexits.h>
 
 #include "fs/cli/ctl.h"
+#include "fs/cli/timeout.h"
 #include "gossip/base/util.h"
 
 static bool all;
@@ -64,6 +65,11 @@ static int await_parked(struct cli *c)
 	return status;
 }
 
+static void enforce_timeout(const struct cli *c)
+{
+	timeout_enforce(c->verb, &c->m, timeout_ms);
+}
+
 static int run(struct cli *c)
 {
 	int status = all ? ctl_name_all(c, "keys") : EX_OK;
@@ -98,5 +104,6 @@ const struct cli_verb verb_cancel = {
 	.most = CLI_MANY,
 	.may_lack = true,
 	.check_early = check,
+	.check_queue = enforce_timeout,
 	.run = run,
 };

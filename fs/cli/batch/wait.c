@@ -4,6 +4,7 @@
 
 #include <sysexits.h>
 
+#include "fs/cli/timeout.h"
 #include "gossip/base/util.h"
 
 static uint64_t timeout_ms;
@@ -33,6 +34,11 @@ static bool wait_for_queue(struct tracker *t, uint64_t end_ms)
 			return true;
 	}
 	return false;
+}
+
+static void enforce_timeout(const struct cli *c)
+{
+	timeout_enforce(c->verb, &c->m, timeout_ms);
 }
 
 static int run(struct cli *c)
@@ -75,5 +81,6 @@ const struct cli_verb verb_wait = {
 	.arguments = CLI_KEYS_OR_STDIN,
 	.most = CLI_MANY,
 	.may_lack = true,
+	.check_queue = enforce_timeout,
 	.run = run,
 };

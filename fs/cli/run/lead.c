@@ -158,6 +158,7 @@ static int wait_until(struct lead *l, uint64_t ms)
 	int wait_ms = (int)least(ms - least(ms, boot_ms()), LOOK_MS);
 	unsigned char byte = SIGTERM;
 
+	supervisor_beat();
 	if (poll(p, 2, ms == UINT64_MAX ? -1 : wait_ms) < 0)
 		return 0;
 	if (p[1].revents)
@@ -326,11 +327,13 @@ static int run(struct cli *c)
 	if (rc != EX_OK)
 		return rc;
 	char *path = xasprintf("%s/leading/%s", l.dir, l.name);
+	uint64_t deadline_ms = timeout_ms != 0 ? boot_ms() + timeout_ms : 0;
 
 	rc = supervise(&(struct supervisor_config){.verb = c->verb,
 						   .kind = SUPERVISOR_SERVICE,
 						   .dir = l.dir,
-						   .lease_path = path},
+						   .lease_path = path,
+						   .deadline_ms = deadline_ms},
 		       work, &l);
 	free(path);
 	return rc;

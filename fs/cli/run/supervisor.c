@@ -161,14 +161,19 @@ static int conclude(int status, const struct proc_tree *inherited)
 		signo = WTERMSIG(status);
 		proc_tree_kill(inherited, PROC_GRACE_MS);
 	}
-	if (signo != 0) {
-		relay_start();
+	if (signo == 0 && !supervisor.board->has_hung)
+		return proc_exit_status(status);
+	relay_start();
+	if (signo != 0)
 		cli_say(supervisor.config->verb,
 			"the process that did the work was ended by signal %d; "
 			"its commands are stopped",
 			signo);
-		relay_flush(-1);
-	}
+	else
+		cli_say(supervisor.config->verb,
+			"the time is over, and the daemon does not answer; the "
+			"command was not run");
+	relay_flush(-1);
 	return proc_exit_status(status);
 }
 
@@ -221,6 +226,11 @@ static void tell(const struct watchdog_message *m)
 bool supervisor_is_suspended(void)
 {
 	return supervisor.board->is_suspended;
+}
+
+void supervisor_beat(void)
+{
+	supervisor.board->n_silent = 0;
 }
 
 void supervisor_set_lease(const struct lease_terms *terms)

@@ -47,6 +47,10 @@ struct supervisor_config {
 	/* Others wait for what the worker holds. So it goes on while the user's
 	 * process is stopped: see supervisor_is_suspended(). */
 	bool holds_keys;
+	/* From this time of boot_ms() until its first command, a worker that does
+	 * not call supervisor_beat() for some seconds hangs with the daemon. The
+	 * verb then ends with CLI_LATE. 0: never. */
+	uint64_t deadline_ms;
 };
 
 /* Call run in the worker, and return the exit status that it returns. The
@@ -64,6 +68,9 @@ int supervise(const struct supervisor_config *config,
  * its commands to their end, but begins no others. It gets SIGCHLD when this
  * changes. */
 bool supervisor_is_suspended(void);
+
+/* Show that the worker does not hang. With a deadline, do so each second. */
+void supervisor_beat(void);
 
 /* ---- The lease ---- */
 

@@ -20,6 +20,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "fs/cli/cli.h"
+#include "fs/cli/nodes.h"
 #include "fs/cli/run/lease.h"
 #include "fs/cli/run/proc_tree.h"
 #include "fs/herald/fence.h"
@@ -58,9 +60,10 @@ struct watchdog {
 	dev_t device; /* whose fence is to be held; 0: none */
 	int fence;    /* -1: not held */
 	bool was_asked;
-	int ending;	     /* the signal for which all is stopped; or 0 */
-	uint64_t give_up_ms; /* when to kill the worker */
-	uint64_t look_ms;    /* when to look at the user's process */
+	int ending;	      /* the signal for which all is stopped; or 0 */
+	uint64_t give_up_ms;  /* when to kill the worker */
+	uint64_t look_ms;     /* when to look at the verb's processes */
+	uint64_t deadline_ms; /* as in the config, until a command starts */
 };
 
 /* ---- The processes of a command ---- */
@@ -304,6 +307,7 @@ static void add(struct watchdog *w, const struct watchdog_message *m)
 	c->owner = m->owner;
 	c->timeout_ms = m->timeout_ms != 0 ? boot_ms() + m->timeout_ms : NEVER;
 	c->kill_ms = NEVER;
+	w->deadline_ms = 0;
 	if (is_pool(w))
 		add_group(c, c->pid);
 	DL_APPEND(w->commands, c);
@@ -431,7 +435,7 @@ static void hear_signal(struct watchdog *w)
 			  (byte & WATCHDOG_FROM_TERMINAL) != 0);
 }
 
-/* ---- A verb that is suspended ---- */
+/* ---- A verb that is suspended, or hangs ---- */
 
 /* A child that SIGSTOP has caught before it left the verb's group keeps the
  * worker in vfork(2). */
@@ -460,7 +464,22 @@ static void mind_suspension(struct watchdog *w)
 		kill(w->config.worker, SIGCONT);
 	if (is && !was && is_pool(w))
 		continue_starting(w);
-	w->look_ms = boot_ms() + (is ? RESUME_MS : TURN_MS);
+}
+
+/* Look at the verb's processes. Returns whether the worker hangs after its
+ * deadline. Looks are counted, and not the time, because all may have been frozen. */
+static bool look(struct watchdog *w)
+{
+	struct watchdog_board *board = w->config.board;
+
+	if (w->config.verb->holds_keys)
+		mind_suspension(w);
+	w->look_ms = boot_ms() + (board->is_suspended ? RESUME_MS : TURN_MS);
+	if (!w->config.verb->holds_keys && w->deadline_ms == 0)
+		w->look_ms = NEVER;
+	return w->deadline_ms != 0 && !board->is_suspended &&
+	       boot_ms() >= w->deadline_ms &&
+	       ++board->n_silent > NODES_ASK_MS / TURN_MS;
 }
 
 /* ---- The loop ---- */
@@ -532,7 +551,7 @@ int watchdog_run(const struct watchdog_config *config)
 			      .has_lease = path != NULL,
 			      .fence = -1,
 			      .give_up_ms = NEVER,
-			      .look_ms = config->verb->holds_keys ? 0 : NEVER};
+			      .deadline_ms = config->verb->deadline_ms};
 	/* Commands may keep all processors busy. Only root may do this. */
 	setpriority(PRIO_PROCESS, 0, NICE);
 	fcntl(config->messages, F_SETFL, O_NONBLOCK);
@@ -548,8 +567,11 @@ int watchdog_run(const struct watchdog_config *config)
 			kill(config->worker, SIGKILL);
 			return 128 + w.ending;
 		}
-		if (boot_ms() >= w.look_ms)
-			mind_suspension(&w);
+		if (boot_ms() >= w.look_ms && look(&w)) {
+			kill(config->worker, SIGKILL);
+			config->board->has_hung = true;
+			return CLI_LATE;
+		}
 		hear(&w, children, least(advance(&w), w.look_ms));
 	}
 	hear_messages(&w);

@@ -38,6 +38,9 @@ struct watchdog_message {
 struct watchdog_board {
 	atomic_int fatal_signal;  /* by which the worker was killed; or 0 */
 	atomic_bool is_suspended; /* the user's process is stopped */
+	atomic_uint
+		n_silent; /* the watchdog's looks since the worker's last beat */
+	atomic_bool has_hung; /* the worker was killed for its silence */
 	atomic_uchar verdicts[WATCHDOG_N_PIDS]; /* by the command's pid */
 };
 

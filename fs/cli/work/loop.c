@@ -516,6 +516,7 @@ static int run(struct state *s)
 	s->loop->offers.look_ms = boot_ms() + s->loop->look_ms;
 	look_at_mount(s); /* it may have gone before the watches were set */
 	for (;;) {
+		supervisor_beat();
 		if (boot_ms() >= s->loop->offers.look_ms)
 			look(s);
 		captures_run(s->work->captures, s->has_output);
@@ -579,7 +580,8 @@ int loop_supervise(struct loop *l, int (*work)(void *loop, int asked))
 							    : SUPERVISOR_JOB,
 					    .dir = l->work.dir,
 					    .lease_path = path,
-					    .holds_keys = true},
+					    .holds_keys = true,
+					    .deadline_ms = l->deadline_ms},
 		work, l);
 
 	free(path);

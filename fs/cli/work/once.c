@@ -63,13 +63,13 @@ static const struct cli_option options[] = {
 		 "nodes"},
 	{0}};
 
-static const char *job;			  /* K, as it was given */
-static char *item;			  /* the same, with the slot */
-static const char *key;			  /* the name for that */
-static struct slot slot;		  /* with --every */
-static uint64_t begin_within_ms;	  /* as --deadline says */
-static uint64_t deadline_ms = UINT64_MAX; /* the same, as boot_ms() counts */
-static bool is_any;			  /* any node may claim the key */
+static const char *job;		 /* K, as it was given */
+static char *item;		 /* the same, with the slot */
+static const char *key;		 /* the name for that */
+static struct slot slot;	 /* with --every */
+static uint64_t begin_within_ms; /* as --deadline says */
+static uint64_t deadline_ms;	 /* the same, as boot_ms() counts; 0: none */
+static bool is_any;		 /* any node may claim the key */
 static bool is_new;	 /* what we see is at least as new as this command */
 static uint64_t offered; /* token of the offer last seen elsewhere */
 
@@ -97,20 +97,20 @@ static void end(struct loop *l, int status)
 	l->status = status;
 }
 
-static void say_parked(const struct loop *l)
+static void say_parked(const struct loop *l, const char *path)
 {
-	char *shown = cli_printable(item);
+	uint64_t is_cancelled = 0;
 
+	work_number(path, "cancelled", &is_cancelled);
 	cli_say(l->work.verb,
-		"'%s': it has failed too often and is parked; 'ringfs show' "
-		"says why, 'ringfs retry' offers it again",
-		shown);
-	free(shown);
+		"'%s': it %s and is parked; 'ringfs show' says why, 'ringfs "
+		"retry' offers it again",
+		item, is_cancelled ? "was cancelled" : "has failed too often");
 }
 
 static bool is_late(void)
 {
-	return boot_ms() >= deadline_ms;
+	return deadline_ms != 0 && boot_ms() >= deadline_ms;
 }
 
 static void give_up(struct loop *l)
@@ -179,7 +179,7 @@ static void look_elsewhere(struct loop *l)
 		l->work.gone |= work_is_gone(rc);
 	} else if (strcmp(state.base, "parked") == 0) {
 		if (l->work.n_given == 0) /* else it was reported */
-			say_parked(l);
+			say_parked(l, path);
 		end(l, 1);
 	} else if (is_late() && !runs_is_under_way(state.base)) {
 		give_up(l);
@@ -237,13 +237,12 @@ static int work(void *loop, int asked)
 	struct loop *l = loop;
 	const struct work *w = &l->work;
 	int rc = loop_run(l, asked);
+	uint64_t over_s = wall_us() / 1000000 + 1 -
+			  least(begin_within_ms / SECOND_MS, slot.begin_s);
 
 	/* Earlier failures are no reason for an alarm any more. */
 	if (w->n_done > 0 && every != NULL)
-		runs_close(w->keys_dir, job,
-			   wall_us() / 1000000 + 1 -
-				   least(begin_within_ms / SECOND_MS,
-					 slot.begin_s));
+		runs_close(w->keys_dir, job, least(over_s, slot.begin_s));
 	if (w->n_done == 0 && w->n_given > 0 && w->status != 0)
 		return w->status;
 	if (rc != EX_OK || w->n_done > 0)
@@ -251,19 +250,21 @@ static int work(void *loop, int asked)
 	return l->asked != 0 ? 128 + l->asked : EX_OK;
 }
 
-/* Read the settings of the cluster. Returns the exit status. */
-static int read_settings(const struct cli *c)
+/* Read the settings of the cluster, or exit. This comes before the queue is
+ * opened, which would wait for a daemon that hangs. */
+static void read_settings(const struct cli *c)
 {
 	json_t *document;
-	int rc = nodes_ask(c->verb, &c->m, &document);
+	int rc = proc_check_command(c->verb, c->args[1]);
 
+	if (rc == EX_OK)
+		rc = nodes_ask(c->verb, &c->m, &document);
 	if (rc != EX_OK)
-		return rc;
+		exit(rc);
 	const json_t *limits = json_object_get(document, "limits");
 	is_any = c->m.queue != NULL ||
 		 strcmp(nodes_word(limits, "claims"), "any") == 0;
 	json_decref(document);
-	return cli_check_keep(c->verb, &c->m);
 }
 
 static void parse_deadline(const char *verb)
@@ -319,10 +320,8 @@ static void check(const struct cli *c)
 static int run(struct cli *c)
 {
 	char **argv = c->args + 1;
-	int rc = proc_check_command(c->verb, argv[0]);
+	int rc = cli_check_keep(c->verb, &c->m);
 
-	if (rc == EX_OK)
-		rc = read_settings(c);
 	if (rc != EX_OK)
 		return rc;
 	struct loop l = {.work = {.verb = c->verb,
@@ -342,6 +341,7 @@ static int run(struct cli *c)
 			  * this one tries again. */
 			 .is_single = is_any,
 			 .look_ms = LOOK_MS,
+			 .deadline_ms = deadline_ms,
 			 .list = list,
 			 .may_begin = may_begin,
 			 .what = item,
@@ -387,5 +387,6 @@ const struct cli_verb verb_once = {
 	.most = CLI_MANY,
 	.what = "the name of the key",
 	.check = check,
+	.check_queue = read_settings,
 	.run = run,
 };

@@ -427,11 +427,12 @@ uint64_t session_due(const struct loop *l);
 /* Set by the verb, except for the last group. */
 struct loop {
 	struct work work;
-	int mount;	  /* id of the mount at work.dir */
-	size_t n_jobs;	  /* commands that run at the same time */
-	bool once;	  /* process what is offered, then end */
-	bool is_single;	  /* end after the first key that was settled */
-	unsigned look_ms; /* list again so often without events */
+	int mount;	      /* id of the mount at work.dir */
+	size_t n_jobs;	      /* commands that run at the same time */
+	bool once;	      /* process what is offered, then end */
+	bool is_single;	      /* end after the first key that was settled */
+	unsigned look_ms;     /* list again so often without events */
+	uint64_t deadline_ms; /* as in struct supervisor_config */
 	/* Gives the names to take, like cli_list(). what is the name of what
 	 * it looks for, in messages. */
 	int (*list)(struct loop *l, char ***names, size_t *n);
