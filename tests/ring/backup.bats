@@ -206,23 +206,34 @@ has_all() { # ID
 	mkdir b/mnt/queues/q
 }
 
+has_queue() { # ID
+	export RINGFS=$PWD/$1/mnt
+	ringfs queue q | grep -x 'limit *7'
+	getfattr --only-values -n user.ring.history "$1/mnt/queues/q/parked/bad" | grep failed
+	run -0 --separate-stderr ringfs work -Q q --once -- echo
+	[ "$(xargs <<<"$output")" = "urgent first second/item last" ]
+	[ "$(names "$1" queues/q/keys | xargs)" = "bad later" ]
+}
+
 @test "a backup has the queues, with their policy, order, dependencies and history" {
 	one_node
 	ringfs queue q attempts=1 limit=7
 	ringfs submit -Q q bad
 	ringfs work -Q q --once -- false || true
-	ringfs submit -Q q first second
+	ringfs submit -Q q first second/item
 	ringfs submit -Q q --priority 1 urgent
-	ringfs submit -Q q --at +1d later
-	ringfs submit -Q q --after second last
+	ringfs submit -Q q --at 2099-01-01T00:00Z later
+	ringfs submit -Q q --after q/second/item last
 	exec 8<>"$M/queues/q/next"
 	ringfs backup file
 	exec 8>&-
+	[ -z "${KEEP_BACKUP-}" ] || cp file "$KEEP_BACKUP"
 
 	start_node b --restore "$PWD/file"
-	ringfs queue -m b/mnt q | grep -x 'limit *7'
-	getfattr --only-values -n user.ring.history b/mnt/queues/q/parked/bad | grep failed
-	run -0 --separate-stderr ringfs work -m b/mnt -Q q --once -- echo
-	[ "$(xargs <<<"$output")" = "urgent first second last" ]
-	[ "$(names b queues/q/keys | xargs)" = "bad later" ]
+	has_queue b
+}
+
+@test "the backup of 1.1.0 with a queue is restored" {
+	start_node b --restore "$ROOT/tests/golden/1.1.0-queue.backup"
+	has_queue b
 }
