@@ -199,8 +199,9 @@ const struct cli_verb verb_work = {
 	.usage = "[OPTION]... [--] CMD [ARG]...",
 	.about =
 		"Take each key that is offered in recover/, and run CMD for "
-		"it. The last argument of CMD is the key, or ./K if the key K "
-		"begins with a dash. Its stdin is the key's note.\n"
+		"it. The last argument of CMD is the key as it was submitted; "
+		"outside a queue, ./K if the key K begins with a dash. Its "
+		"stdin is the key's note.\n"
 		"If CMD ends with status 0, the key is finished. Otherwise "
 		"the key is given back, and offered again after a back-off of "
 		"1, 2, 4 ... seconds, first to the workers of other nodes. If "
