@@ -5,7 +5,7 @@
 #include <sysexits.h>
 
 #include "fs/cli/ctl.h"
-#include "fs/cli/timeout.h"
+#include "fs/cli/run/timeout.h"
 #include "gossip/base/util.h"
 
 static bool all;

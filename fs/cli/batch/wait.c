@@ -4,7 +4,7 @@
 
 #include <sysexits.h>
 
-#include "fs/cli/timeout.h"
+#include "fs/cli/run/timeout.h"
 #include "gossip/base/util.h"
 
 static uint64_t timeout_ms;

@@ -22,7 +22,7 @@
 #include <unistd.h>
 
 #include "fs/text/item.h"
-#include "fs/cli/timeout.h"
+#include "fs/cli/run/timeout.h"
 #include "gossip/base/util.h"
 
 #define KEPT_MIB_MAX 64 /* of a request that has to be kept in memory */

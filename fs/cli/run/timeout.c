@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/cli/timeout.h"
+#include "fs/cli/run/timeout.h"
 
 #include <errno.h>
 #include <fcntl.h>

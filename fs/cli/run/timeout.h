@@ -5,8 +5,8 @@
  * is unanswered, and it keeps its files open until then. So the verb goes on in a
  * child, which has none of the caller's pipes, and the process that the caller
  * waits for does not touch the mount. */
-#ifndef FS_CLI_TIMEOUT_H
-#define FS_CLI_TIMEOUT_H
+#ifndef FS_CLI_RUN_TIMEOUT_H
+#define FS_CLI_RUN_TIMEOUT_H
 
 #include <stdint.h>
 
