@@ -32,6 +32,22 @@ static void io_close(struct raft_io *io, raft_io_close_cb cb)
 	cb(io);
 }
 
+/* Count the entries at the beginning of the log that are not needed in memory.
+ * Only whole segments leave the disk, so these may be many. */
+static size_t count_needless(const struct group *g)
+{
+	const struct wal_found *f = &g->found;
+	size_t bytes = 0;
+
+	if (g->applied_at_snapshot <= f->first)
+		return 0;
+	size_t n = g->applied_at_snapshot - f->first;
+
+	for (; n > 0 && bytes + f->entry[n].len < TRAILING_BYTES; n--)
+		bytes += f->entry[n].len;
+	return n;
+}
+
 /* Give the library a copy of the log that was found. */
 static int io_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
 		   struct raft_snapshot **snapshot, raft_index *start_index,
@@ -39,28 +55,29 @@ static int io_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
 {
 	struct group *g = io->impl;
 	const struct wal_found *f = &g->found;
-	size_t n = f->n_entries;
+	size_t skip = count_needless(g), n = f->n_entries - skip;
+	uint64_t first = f->first + skip;
 
 	*term = g->last_term;
 	*voted_for = g->last_vote;
 	*snapshot = NULL;
-	*start_index = f->first;
+	*start_index = first;
 	*n_entries = n;
 	*entries = n ? mem_check(raft_calloc(n, sizeof(**entries))) : NULL;
+	tail_restart(&g->tail, first, 0);
 	for (size_t i = 0; i < n; i++) {
+		const struct wal_entry *from = &f->entry[skip + i];
 		struct raft_entry *e = &(*entries)[i];
 
-		e->term = f->entry[i].term;
-		e->type = f->entry[i].type;
-		e->buf.len = f->entry[i].len;
+		e->term = from->term;
+		e->type = from->type;
+		e->buf.len = from->len;
 		e->buf.base = mem_check(raft_malloc(e->buf.len));
-		memcpy(e->buf.base, f->entry[i].data, e->buf.len);
+		memcpy(e->buf.base, from->data, e->buf.len);
 		e->batch = e->buf.base;
+		tail_put(&g->tail, first + i, from->term, from->type,
+			 from->data, from->len);
 	}
-	tail_restart(&g->tail, f->first, 0);
-	for (size_t i = 0; i < n; i++)
-		tail_put(&g->tail, f->first + i, f->entry[i].term,
-			 f->entry[i].type, f->entry[i].data, f->entry[i].len);
 	if (g->meta.snapshot.len == 0)
 		return 0;
 	struct raft_snapshot *s = mem_check(raft_calloc(1, sizeof(*s)));
@@ -72,7 +89,7 @@ static int io_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
 	s->bufs = mem_check(raft_malloc(sizeof(*s->bufs)));
 	s->bufs[0] = group_io_descriptor(s->index);
 	s->n_bufs = 1;
-	if (s->index + 1 == f->first)
+	if (s->index + 1 == first)
 		g->tail.term_before = s->term;
 	*snapshot = s;
 	return 0;

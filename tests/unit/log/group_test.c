@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* A group of several servers. */
 #include "ring/disk/wal.h"
+#include "ring/log/group_impl.h"
 #include "ring/log/wire.h"
 #include "tests/unit/log/group_rig.h"
 
@@ -81,6 +82,31 @@ static void test_behind(void)
 	check_int(rig.node[f].n_resets, 0);
 	check_int(rig_status(rig_wait_leader(1)).term, term);
 	ok("a follower that is behind gets the log, and the leader stays");
+	rig_end();
+}
+
+/* The first segment is still on disk, though most of it is in the store. */
+static void test_restart_after_snapshots(void)
+{
+	rig_make(3);
+	rig_write(&next_id, 110, 65536);
+	rig_wait_equal(5000);
+	for (unsigned i = 0; i < 3; i++)
+		rig_kill(i);
+	for (unsigned i = 0; i < 3; i++) {
+		rig_start(i, false);
+		const struct group *g = rig.node[i].g;
+		uint64_t kept = tail_bytes(&g->tail, g->tail.first,
+					   g->applied_at_snapshot);
+
+		check(kept > TRAILING_BYTES / 2 && kept < TRAILING_BYTES,
+		      "%llu bytes", (unsigned long long)kept);
+	}
+	rig_write(&next_id, 5, 64);
+	rig_wait_equal(5000);
+	for (unsigned i = 0; i < 3; i++)
+		check_int(rig.node[i].n_resets, 0);
+	ok("a start loads only the end of the log that is behind the snapshot");
 	rig_end();
 }
 
@@ -678,24 +704,17 @@ static void test_threads(void)
 
 static void body(uint64_t seed)
 {
-	static void (*const tests[])(void) = {test_three,
-					      test_restart,
-					      test_behind,
-					      test_far_behind,
-					      test_far_behind_under_load,
-					      test_new_reader,
-					      test_waiting_reader,
-					      test_wiped,
-					      test_cut_leader,
-					      test_roles,
-					      test_changes_in_a_batch,
-					      test_large_entries,
-					      test_stopped_peer,
-					      test_unheard,
-					      test_votes,
-					      test_end_of_segment,
-					      test_slow_disk,
-					      test_threads};
+	static void (*const tests[])(void) = {
+		test_three,	     test_restart,
+		test_behind,	     test_restart_after_snapshots,
+		test_far_behind,     test_far_behind_under_load,
+		test_new_reader,     test_waiting_reader,
+		test_wiped,	     test_cut_leader,
+		test_roles,	     test_changes_in_a_batch,
+		test_large_entries,  test_stopped_peer,
+		test_unheard,	     test_votes,
+		test_end_of_segment, test_slow_disk,
+		test_threads};
 
 	rig_run_tests(seed, tests, sizeof(tests) / sizeof(tests[0]));
 }
