@@ -157,6 +157,8 @@ struct group_status {
 	bool is_moved;	   /* the log may be a copy: mute, until all agree */
 	bool is_refuted;   /* the others go on without it: give it up */
 	struct gossip_id leader;
+	/* The term of that leader. A candidate may have begun a later one. */
+	uint64_t leader_term;
 	bool is_fed; /* by feeder, since the leader itself is not heard */
 	struct gossip_id feeder;
 	enum ring_role role; /* this server's */

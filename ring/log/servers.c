@@ -83,6 +83,9 @@ void group_roles_status(const struct group *g, struct group_status *out)
 	out->has_leader = leader != 0 &&
 			  group_net_node(g, leader, address, &out->leader) &&
 			  (libraft_state(g) == RAFT_LEADER || hears_leader(g));
+	out->leader_term = g->feed.sign.server == leader
+				   ? g->feed.sign.term
+				   : raft_current_term(&g->raft);
 	out->is_fed = g->feed.is_fed;
 	out->feeder = g->feed.feeder;
 	out->in_contact = group_in_contact(g);

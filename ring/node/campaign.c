@@ -3,7 +3,9 @@
  *
  * The voters stand one after the other, ordered by id, because nobody knows
  * which of them has the longest log. A voter whose log is shorter than another
- * one's is refused, and the next one stands at once. */
+ * one's is refused, and the next one stands at once. A voter that has given its
+ * vote to another one does not stand, even if the proof reaches it only then: it
+ * would depose the winner, and lose for lack of the winner's first entry. */
 #include <errno.h>
 #include <string.h>
 
@@ -26,7 +28,7 @@ void campaign_plan(struct ring *r)
 			memcmp(&l->voters[i].id, &r->config.id,
 			       sizeof(r->config.id)) < 0;
 	r->campaign = (struct campaign){.dead_leader = l->status.leader,
-					.term = l->status.term,
+					.term = l->status.leader_term,
 					.at_ms = r->now_ms +
 						 before * (uint64_t)NEXT_MS};
 	r->campaign.until_ms = r->campaign.at_ms + LATEST_MS;

@@ -248,6 +248,39 @@ static void hole_19(void)
 	   "too short, the next does so at once");
 }
 
+/* The proof reaches a voter when it has voted, but not heard the winner yet. */
+static void prove_late(bool is_first)
+{
+	new_cluster(3, RING_CLAIMS_ANY);
+	voters(3);
+	int l = leader(), first = l == 0 ? 1 : 0, next = l == 2 ? 1 : 2;
+	int late = is_first ? first : next, early = is_first ? next : first;
+	const struct host *dead = &hosts[l];
+	uint64_t term = status_of(l).term;
+
+	delay_least_ms = 30;
+	kill_host(l);
+	check_int(ring_obituary(hosts[early].ring, now_ms(), dead->obituary,
+				dead->obituary_len),
+		  0);
+	wait_until(5, status_of(late).term > term, "a vote");
+	check_int(ring_obituary(hosts[late].ring, now_ms(), dead->obituary,
+				dead->obituary_len),
+		  0);
+	run_for(ELECTION_MS);
+	check_int(leader(), early);
+	check_int(status_of(late).term, term + 1);
+	end_cluster();
+}
+
+static void hole_19_late(void)
+{
+	prove_late(true);
+	prove_late(false);
+	ok("holes 19: a voter that gets the proof late does not depose the one "
+	   "that it has voted for");
+}
+
 /* ---- 29: one of two nodes is dead ---- */
 
 static void hole_29(void)
@@ -309,8 +342,9 @@ static void hole_30(void)
 
 static void all(uint64_t seed)
 {
-	static void (*const tests[])(void) = {hole_4,  hole_7,	hole_8,
-					      hole_19, hole_29, hole_30};
+	static void (*const tests[])(void) = {hole_4,  hole_7,	     hole_8,
+					      hole_19, hole_19_late, hole_29,
+					      hole_30};
 
 	run_tests(seed, tests, sizeof(tests) / sizeof(*tests));
 }
