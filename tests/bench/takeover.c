@@ -20,6 +20,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/inotify.h>
+#include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -108,6 +109,8 @@ static void hear(int fd, size_t wanted)
 		if (more > 0)
 			last = at;
 		n += more;
+		if (n > 0 && n < wanted)
+			poll(NULL, 0, 1); /* no wake-up for each event */
 	}
 	printf("%llu %llu %zu %llu\n", (unsigned long long)first,
 	       (unsigned long long)last, n, (unsigned long long)old_empty);
@@ -126,6 +129,11 @@ int main(int argc, char **argv)
 	for (int i = 4; i < argc; i++)
 		if (inotify_add_watch(fd, argv[i], IN_CREATE) < 0)
 			die(argv[i]);
+	/* The survivors and their heralds have a high priority. Where they take
+	 * all processors, a reader with the usual one gets its turn so rarely that
+	 * the kernel's queue overflows. */
+	if (setpriority(PRIO_PROCESS, 0, -20) < 0)
+		die("setpriority");
 	prefix = argv[2];
 	old = argv[3];
 	if (strcmp(old, "-") != 0 &&
