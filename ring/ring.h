@@ -84,6 +84,8 @@ enum ring_flag {
 	 * submitting node dies, it is parked, not offered. Each RING_NOTE of the
 	 * submission sets or clears it. */
 	RING_FLAG_PARTIAL = 8,
+	/* It is parked only while a key that it waits for is cancelled. */
+	RING_FLAG_SUSPENDED = 16,
 };
 
 /* How an attempt has ended. The numbers are stored. */

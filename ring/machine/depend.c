@@ -10,10 +10,15 @@
  * When that changes, the key only counts it, and may move between two lists.
  * schedule.c then changes the keys whose wait is decided, a slice at a time.
  *
- * A key that is gone looks like one that has succeeded. So if it was discarded or
- * cancelled, that is stored as a failure until no linked key is left:
+ * A key that is gone looks like one that has succeeded. So if it was discarded,
+ * that is stored as a failure until no linked key is left. A cancellation is
+ * stored likewise, until it has parked all that were blocked, or is undone:
  *
- *   failure  queue u32 | id u64 | cause u64 | why */
+ *   failure  queue u32 | id u64 | cause u64 | loss u8 | why
+ *
+ * A key that a cancellation has parked is suspended. It stays linked, and its
+ * wait is decided when none of its dependencies is cancelled any more, or one
+ * is discarded. */
 #include "ring/machine/machine_impl.h"
 
 #include <assert.h>
@@ -25,12 +30,20 @@
 #include "gossip/base/fields.h"
 #include "gossip/base/util.h"
 
+/* What a linked key waits for. */
+enum wait {
+	WAIT_SUCCESS,
+	WAIT_RETRY, /* it is suspended */
+	N_WAITS
+};
+
 struct dependency {
 	struct target target;
-	struct edge *edges;
-	bool is_open;
+	struct edge *edges[N_WAITS];
+	bool is_open[N_WAITS];
 	char *why;	/* it has failed; or NULL */
 	uint64_t cause; /* the life that why is about */
+	enum loss loss;
 	UT_hash_handle hh;
 };
 
@@ -56,6 +69,27 @@ static struct ring_key *blocker_of(const struct machine *k, struct target t)
 
 	return q != NULL && depend_oldest(q) <= t.id ? order_first(k, &q->all)
 						     : NULL;
+}
+
+static bool is_open(const struct machine *k, struct target t, enum wait wait)
+{
+	if (wait == WAIT_SUCCESS)
+		return blocker_of(k, t) != NULL;
+	if (!is_barrier(t)) {
+		const struct ring_key *key = machine_find_id(k, t.id);
+
+		return key != NULL && slot_of(key)->stage == STAGE_CANCELLED;
+	}
+	const struct queue *q = queue_at(k, t.queue);
+
+	return q != NULL && q->stages[STAGE_CANCELLED].n > 0 &&
+	       q->stages[STAGE_CANCELLED].at[0] <= t.id;
+}
+
+static bool has_failed(const struct dependency *d, enum wait wait)
+{
+	return d->why != NULL &&
+	       (wait == WAIT_SUCCESS || d->loss == LOSS_DISCARDED);
 }
 
 /* ---- The dependencies that have linked keys ---- */
@@ -93,14 +127,14 @@ static struct dependency *create(struct machine *k, struct target t)
 	struct dependency *d = xcalloc(1, sizeof(*d));
 
 	d->target = t;
-	d->is_open = blocker_of(k, t) != NULL;
+	for (enum wait wait = 0; wait < N_WAITS; wait++)
+		d->is_open[wait] = is_open(k, t, wait);
 	if (!is_barrier(t)) {
 		HASH_ADD(hh, k->awaited, target.id, sizeof(t.id), d);
 		return d;
 	}
 	size_t at = rank_of(k, t);
 
-	k->last_failed = (struct target){0};
 	k->barriers = xgrown((void *)k->barriers, k->n_barriers,
 			     &k->cap_barriers, sizeof(struct dependency *));
 	memmove((void *)&k->barriers[at + 1], (void *)&k->barriers[at],
@@ -125,6 +159,19 @@ static void destroy(struct machine *k, struct dependency *d)
 	free(d);
 }
 
+/* Drop the failure of d if it is a cancellation. */
+static void forgive(struct machine *k, struct dependency *d)
+{
+	if (d->why == NULL || d->loss != LOSS_CANCELLED)
+		return;
+	text_replace(&d->why, NULL, 0);
+	k->n_failures--;
+	k->last_failed[LOSS_CANCELLED] = (struct target){0};
+	for (struct edge *e = d->edges[WAIT_SUCCESS]; e != NULL; e = e->next)
+		if (--key_after(e->key)->n_failed == 0)
+			index_restage(k, e->key);
+}
+
 void depend_finish(struct machine *k)
 {
 	struct dependency *d, *next;
@@ -139,14 +186,22 @@ void depend_finish(struct machine *k)
 
 /* ---- A key that waits ---- */
 
-const char *depend_failure(const struct ring_key *key)
+const char *depend_failure(const struct ring_key *key, enum loss *loss)
 {
 	const struct after *a = key_after(key);
+	const struct dependency *worst = NULL;
 
-	for (uint32_t i = 0; a != NULL && a->n_failed > 0 && i < a->n; i++)
-		if (a->edges[i].on->why != NULL)
-			return a->edges[i].on->why;
-	return NULL;
+	for (uint32_t i = 0; a != NULL && a->n_failed > 0 && i < a->n; i++) {
+		const struct dependency *d = a->edges[i].on;
+
+		if (has_failed(d, a->wait) &&
+		    (worst == NULL || d->loss > worst->loss))
+			worst = d;
+	}
+	if (worst == NULL)
+		return NULL;
+	*loss = worst->loss;
+	return worst->why;
 }
 
 /* Get a key for which key waits, or NULL. */
@@ -163,7 +218,9 @@ static struct ring_key *first_blocker(const struct machine *k,
 
 bool depend_must_wait(const struct machine *k, const struct ring_key *key)
 {
-	return depend_failure(key) != NULL || first_blocker(k, key) != NULL;
+	const struct after *a = key_after(key);
+
+	return (a != NULL && a->n_failed > 0) || first_blocker(k, key) != NULL;
 }
 
 void depend_unlink(struct machine *k, struct ring_key *key)
@@ -173,8 +230,12 @@ void depend_unlink(struct machine *k, struct ring_key *key)
 	if (a == NULL || !a->is_linked)
 		return;
 	for (struct edge *e = a->edges; e < a->edges + a->n; e++) {
-		DL_DELETE(e->on->edges, e);
-		if (e->on->edges == NULL)
+		DL_DELETE(e->on->edges[a->wait], e);
+		if (e->on->edges[WAIT_SUCCESS] != NULL)
+			continue;
+		if (e->on->edges[WAIT_RETRY] != NULL)
+			forgive(k, e->on);
+		else
 			destroy(k, e->on);
 	}
 	a->is_linked = false;
@@ -184,29 +245,35 @@ void depend_unlink(struct machine *k, struct ring_key *key)
 void depend_link(struct machine *k, struct ring_key *key)
 {
 	struct after *a = key_after(key);
+	enum wait wait = key_is_suspended(key) ? WAIT_RETRY : WAIT_SUCCESS;
+	bool waits = key->state == RING_BLOCKED || key->submitting ||
+		     wait == WAIT_RETRY;
 
-	if (key->state != RING_BLOCKED && !key->submitting) {
-		depend_unlink(k, key);
+	if (a == NULL || (waits && a->is_linked && a->wait == wait))
 		return;
-	}
-	if (a == NULL || a->is_linked)
+	depend_unlink(k, key);
+	if (!waits)
 		return;
 	for (struct edge *e = a->edges; e < a->edges + a->n; e++) {
 		e->key = key;
 		e->on = find(k, e->target);
 		if (e->on == NULL)
 			e->on = create(k, e->target);
-		DL_APPEND(e->on->edges, e);
-		a->n_open += e->on->is_open;
-		a->n_failed += e->on->why != NULL;
+		if (is_barrier(e->target) && e->on->edges[wait] == NULL)
+			memset(k->last_failed, 0, sizeof(k->last_failed));
+		DL_APPEND(e->on->edges[wait], e);
+		a->n_open += e->on->is_open[wait];
+		a->n_failed += has_failed(e->on, wait);
 	}
 	a->is_linked = true;
+	a->wait = (uint8_t)wait;
 }
 
 void depend_set(struct machine *k, struct ring_key *key, struct after *after)
 {
 	depend_unlink(k, key);
 	free(key_after(key));
+	key->flags &= (uint8_t)~RING_FLAG_SUSPENDED;
 	if (after != NULL || key->extra != NULL)
 		extra_of(key)->after = after;
 }
@@ -277,18 +344,21 @@ int depend_parse(const struct machine *k, const struct queue *q,
 
 /* ---- A key that others wait for ---- */
 
-/* Tell the keys of d if it has opened or closed. */
-static void refresh(struct machine *k, struct dependency *d)
+/* Tell the keys of d if it has opened or closed. False: it has not. */
+static bool refresh(struct machine *k, struct dependency *d, enum wait wait)
 {
-	if (d->is_open == (blocker_of(k, d->target) != NULL))
-		return;
-	d->is_open = !d->is_open;
-	for (struct edge *e = d->edges; e != NULL; e = e->next) {
+	if (d->is_open[wait] == is_open(k, d->target, wait))
+		return false;
+	d->is_open[wait] = !d->is_open[wait];
+	if (wait == WAIT_RETRY && !d->is_open[wait])
+		forgive(k, d);
+	for (struct edge *e = d->edges[wait]; e != NULL; e = e->next) {
 		struct after *a = key_after(e->key);
 
-		if (d->is_open ? a->n_open++ == 0 : --a->n_open == 0)
+		if (d->is_open[wait] ? a->n_open++ == 0 : --a->n_open == 0)
 			index_restage(k, e->key);
 	}
+	return true;
 }
 
 uint64_t depend_oldest(const struct queue *q)
@@ -308,37 +378,66 @@ void depend_on_end(struct machine *k, const struct ring_key *key,
 			    oldest > oldest_before ? oldest : oldest_before};
 
 	if (d != NULL)
-		refresh(k, d);
+		refresh(k, d, WAIT_SUCCESS);
 	if (key->queue == RING_TOP)
 		return;
 	for (size_t i = rank_of(k, from), end = rank_of(k, to); i < end; i++)
-		refresh(k, k->barriers[i]);
+		refresh(k, k->barriers[i], WAIT_SUCCESS);
 }
 
-/* The oldest cause wins, because the keys of a move come in no order. */
-static void fail(struct machine *k, struct dependency *d, uint64_t cause,
-		 const char *why, size_t len)
+/* The barriers that have changed are those from the key up to the oldest of the
+ * other cancelled keys. */
+void depend_on_cancel(struct machine *k, const struct ring_key *key)
 {
-	bool has_failed = d->why != NULL;
+	struct dependency *d = find(k, (struct target){.id = key->id});
+	size_t at = rank_of(k, (struct target){key->queue, key->id});
+	size_t end = rank_of(k, (struct target){key->queue, UINT64_MAX});
 
-	if (has_failed && d->cause <= cause)
-		return;
-	text_replace(&d->why, why, len);
-	d->cause = cause;
-	if (has_failed)
-		return;
-	k->n_failures++;
-	for (struct edge *e = d->edges; e != NULL; e = e->next)
-		if (key_after(e->key)->n_failed++ == 0)
-			index_restage(k, e->key);
+	if (d != NULL)
+		refresh(k, d, WAIT_RETRY);
+	while (at < end && refresh(k, k->barriers[at], WAIT_RETRY))
+		at++;
 }
 
-void depend_fail(struct machine *k, const struct ring_key *key, const char *how)
+struct failure {
+	const char *why;
+	size_t len;
+	uint64_t cause;
+	enum loss loss;
+};
+
+/* Of equal losses the oldest cause wins, because the keys of a move come in no
+ * order. */
+static void fail(struct machine *k, struct dependency *d,
+		 const struct failure *f)
+{
+	const bool had_failed[N_WAITS] = {has_failed(d, WAIT_SUCCESS),
+					  has_failed(d, WAIT_RETRY)};
+
+	if (f->loss == LOSS_CANCELLED && d->edges[WAIT_SUCCESS] == NULL)
+		return;
+	if (d->why != NULL &&
+	    (d->loss != f->loss ? d->loss > f->loss : d->cause <= f->cause))
+		return;
+	k->n_failures += d->why == NULL;
+	text_replace(&d->why, f->why, f->len);
+	d->cause = f->cause;
+	d->loss = f->loss;
+	for (enum wait wait = 0; wait < N_WAITS; wait++) {
+		if (had_failed[wait] == has_failed(d, wait))
+			continue;
+		for (struct edge *e = d->edges[wait]; e != NULL; e = e->next)
+			if (key_after(e->key)->n_failed++ == 0)
+				index_restage(k, e->key);
+	}
+}
+
+void depend_fail(struct machine *k, const struct ring_key *key, enum loss loss)
 {
 	struct dependency *d = find(k, (struct target){.id = key->id});
 	const struct target from = {key->queue, key->id};
-	bool is_known = k->last_failed.queue == from.queue &&
-			k->last_failed.id <= from.id;
+	bool is_known = k->last_failed[loss].queue == from.queue &&
+			k->last_failed[loss].id <= from.id;
 	size_t end = rank_of(k, (struct target){key->queue, UINT64_MAX});
 	size_t at = is_known ? end : rank_of(k, from);
 	char why[RING_ERROR_MAX + 1];
@@ -346,13 +445,16 @@ void depend_fail(struct machine *k, const struct ring_key *key, const char *how)
 	if (d == NULL && at == end)
 		return;
 	(void)snprintf(why, sizeof(why), "a dependency was %s: %.60s/%.160s",
-		       how, queue_of(k, key)->pub.name, ring_key_item(key));
+		       loss == LOSS_CANCELLED ? "cancelled" : "discarded",
+		       queue_of(k, key)->pub.name, ring_key_item(key));
+	const struct failure f = {why, strlen(why), key->id, loss};
+
 	if (d != NULL)
-		fail(k, d, key->id, why, strlen(why));
+		fail(k, d, &f);
 	for (; at < end; at++)
-		fail(k, k->barriers[at], key->id, why, strlen(why));
+		fail(k, k->barriers[at], &f);
 	if (!is_known)
-		k->last_failed = from;
+		k->last_failed[loss] = from;
 }
 
 /* ---- Reading ---- */
@@ -439,6 +541,7 @@ void depend_put(struct buf *b, const struct machine *k)
 		buf_u32(b, failed[i]->target.queue);
 		buf_u64(b, failed[i]->target.id);
 		buf_u64(b, failed[i]->cause);
+		buf_u8(b, (uint8_t)failed[i]->loss);
 		buf_string(b, failed[i]->why);
 	}
 	free((void *)failed);
@@ -462,13 +565,17 @@ bool depend_load_end(struct machine *k, const struct ids *keys)
 
 		t.id = bytes_u64(&in);
 		uint64_t cause = bytes_u64(&in);
+		unsigned loss = bytes_u8(&in);
 		struct bytes_in why = bytes_chunk(&in);
 		struct dependency *d = find(k, t);
 		size_t len = bytes_left(&why);
 
-		if (d == NULL || len == 0 || len > RING_ERROR_MAX)
+		if (d == NULL || loss >= N_LOSSES || len == 0 ||
+		    len > RING_ERROR_MAX)
 			return false;
-		fail(k, d, cause, (const char *)why.at, len);
+		fail(k, d,
+		     &(struct failure){(const char *)why.at, len, cause,
+				       (enum loss)loss});
 	}
 	return !in.bad;
 }

@@ -49,6 +49,15 @@ static enum stage offer_stage(const struct ring_key *key)
 	return ring_key_is_once(key) ? STAGE_ONCE : STAGE_READY;
 }
 
+static enum stage parked_stage(const struct ring_key *key)
+{
+	if (key->flags & RING_FLAG_CANCELLED)
+		return STAGE_CANCELLED;
+	return key_is_suspended(key) && after_is_decided(key_after(key))
+		       ? STAGE_RESUMING
+		       : STAGE_PARKED;
+}
+
 static enum stage stage_of(const struct ring_key *key)
 {
 	const struct after *after = key_after(key);
@@ -63,7 +72,7 @@ static enum stage stage_of(const struct ring_key *key)
 			       ? STAGE_UNBLOCKED
 			       : STAGE_BLOCKED;
 	case RING_PARKED:
-		return STAGE_PARKED;
+		return parked_stage(key);
 	case RING_DONE:
 		return STAGE_DONE;
 	default:
@@ -81,6 +90,9 @@ static struct ids *stage_ids(struct machine *k, struct queue *q,
 		return &node_at(k, was->holder)->offered;
 	case STAGE_JOBS:
 		return &node_at(k, was->holder)->jobs;
+	case STAGE_CANCELLED:
+	case STAGE_RESUMING:
+		return &q->stages[STAGE_PARKED];
 	default:
 		return &q->stages[was->stage];
 	}
@@ -105,6 +117,10 @@ static struct list list_of(struct machine *k, enum list_kind kind,
 	} else if (was->stage == STAGE_READY) {
 		list.ids = &q->by_age;
 		list.order = ORDER_PLACE;
+	} else if (was->stage == STAGE_CANCELLED ||
+		   was->stage == STAGE_RESUMING) {
+		list.ids = &q->stages[was->stage];
+		list.order = ORDER_ID;
 	} else if (was->stage == STAGE_HELD && was->state == RING_RELEASING) {
 		list.ids = &node_at(k, was->holder)->releasing;
 	}

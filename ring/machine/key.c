@@ -91,11 +91,15 @@ void key_begin(struct machine *k, struct ring_key *key, struct machine_was *was)
 static void tell_dependents(struct machine *k, const struct ring_key *key,
 			    const struct machine_was *was, uint64_t oldest)
 {
+	bool is_cancelled = slot_of(key)->stage == STAGE_CANCELLED;
+
 	if ((was->state == RING_DONE) != (key->state == RING_DONE))
 		depend_on_end(k, key, oldest);
-	if (was->state != RING_PARKED && key->state == RING_PARKED &&
-	    key->flags & RING_FLAG_CANCELLED && k->level >= RING_QUEUES_LEVEL)
-		depend_fail(k, key, "cancelled");
+	if (is_cancelled == (was->stage == STAGE_CANCELLED))
+		return;
+	depend_on_cancel(k, key);
+	if (is_cancelled)
+		depend_fail(k, key, LOSS_CANCELLED);
 }
 
 void key_end(struct machine *k, struct ring_key *key,
@@ -135,6 +139,8 @@ void key_destroy(struct machine *k, struct ring_key *key)
 	depend_unlink(k, key);
 	index_remove(k, key);
 	depend_on_end(k, key, oldest);
+	if (was.stage == STAGE_CANCELLED)
+		depend_on_cancel(k, key);
 	if (slot_of(key)->stored)
 		ids_push(&k->ended, key->id);
 	tell(k, key, &was, false, true);

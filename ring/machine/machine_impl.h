@@ -125,7 +125,8 @@ enum list_kind {
 	LIST_ALL,   /* unless it is done */
 	LIST_STAGE, /* see enum stage */
 	LIST_ASIDE, /* its claimer's, while submitting; its queue's by age, while
-		     * ready; at the top level its holder's, while releasing */
+		     * ready; at the top level its holder's, while releasing; its
+		     * stage's, while parked */
 	N_LISTS
 };
 
@@ -140,6 +141,9 @@ enum stage {
 	STAGE_BLOCKED,
 	STAGE_UNBLOCKED, /* still blocked, but its wait is decided */
 	STAGE_PARKED,
+	/* These two are parked, and so in that list, too. */
+	STAGE_CANCELLED,
+	STAGE_RESUMING, /* still suspended, but that is decided */
 	STAGE_DONE,
 	N_QUEUE_STAGES,
 
@@ -201,11 +205,19 @@ struct target {
 	uint64_t id;
 };
 
+/* Why a key will not succeed. A later one outweighs an earlier one. */
+enum loss {
+	LOSS_CANCELLED, /* until it is retried */
+	LOSS_DISCARDED,
+	N_LOSSES
+};
+
 /* The dependencies of a key. Only the targets are stored. */
 struct after {
 	uint32_t n;
 	uint32_t n_open, n_failed; /* of the edges, while they are linked */
 	bool is_linked;
+	uint8_t wait;  /* as what they are linked; private to depend.c */
 	bool is_stuck; /* as machine_list_stuck() found in this walk */
 	uint64_t walk;
 	struct edge {
@@ -225,6 +237,12 @@ static inline bool after_is_decided(const struct after *a)
 static inline struct after *key_after(const struct ring_key *key)
 {
 	return key->extra != NULL ? key->extra->after : NULL;
+}
+
+static inline bool key_is_suspended(const struct ring_key *key)
+{
+	return key->state == RING_PARKED && key->flags & RING_FLAG_SUSPENDED &&
+	       key_after(key) != NULL;
 }
 
 static inline uint64_t key_at_us(const struct ring_key *key)
@@ -358,7 +376,7 @@ struct machine {
 	size_t n_failures;
 	/* This life has made the barriers behind it fail, and none was made
 	 * since. So newer lives of its queue need not look at them. */
-	struct target last_failed;
+	struct target last_failed[N_LOSSES];
 	struct buf loaded_failures;
 	uint64_t n_walks;
 
@@ -499,8 +517,8 @@ int depend_parse(const struct machine *k, const struct queue *q,
 /* Between begin and end: replace the dependencies of key. Takes after. */
 void depend_set(struct machine *k, struct ring_key *key, struct after *after);
 bool depend_must_wait(const struct machine *k, const struct ring_key *key);
-/* Get the reason why key waits in vain, or NULL. */
-const char *depend_failure(const struct ring_key *key);
+/* Get the reason why key waits in vain, and its kind; or NULL. */
+const char *depend_failure(const struct ring_key *key, enum loss *loss);
 /* Link key to its dependencies, or unlink it, as its state asks for. */
 void depend_link(struct machine *k, struct ring_key *key);
 void depend_unlink(struct machine *k, struct ring_key *key);
@@ -509,9 +527,9 @@ uint64_t depend_oldest(const struct queue *q);
 /* key is finished, or unfinished again, and the lists show that already. */
 void depend_on_end(struct machine *k, const struct ring_key *key,
 		   uint64_t oldest_before);
-/* key will not succeed, because it was `how`. */
-void depend_fail(struct machine *k, const struct ring_key *key,
-		 const char *how);
+/* key is cancelled, or is so no longer, and the lists show that already. */
+void depend_on_cancel(struct machine *k, const struct ring_key *key);
+void depend_fail(struct machine *k, const struct ring_key *key, enum loss loss);
 void depend_put(struct buf *b, const struct machine *k); /* the failures */
 bool depend_load_end(struct machine *k, const struct ids *keys);
 void depend_finish(struct machine *k);

@@ -430,7 +430,8 @@ static int op_cancel(struct act *a)
 	struct ring_key *key = a->key;
 	struct machine_was was;
 
-	if (key->state == RING_PARKED || key->state == RING_DONE)
+	if ((key->state == RING_PARKED && !key_is_suspended(key)) ||
+	    key->state == RING_DONE)
 		return -ENOENT;
 	key_begin(a->k, key, &was);
 	key->flags |= RING_FLAG_CANCELLED;
@@ -537,7 +538,7 @@ static int op_finish(struct act *a)
 	if (is_remote(a))
 		return -EREMOTE;
 	if (a->op->type == RING_FINISH && ring_key_is_discarded(a->key))
-		depend_fail(a->k, a->key, "discarded");
+		depend_fail(a->k, a->key, LOSS_DISCARDED);
 	else if (a->key->state != RING_DONE)
 		count_success(a);
 	key_destroy(a->k, a->key);

@@ -62,7 +62,7 @@ void schedule_admit(struct machine *k, struct ring_key *key, uint64_t token)
 	key->holder = holder;
 	key->state = (uint8_t)state;
 	key->submitting = false;
-	key->flags &= (uint8_t)~RING_FLAG_PARTIAL;
+	key->flags &= (uint8_t) ~(RING_FLAG_PARTIAL | RING_FLAG_SUSPENDED);
 	key_stamp(k, key);
 }
 
@@ -72,7 +72,7 @@ void schedule_park(struct machine *k, struct ring_key *key, uint64_t token)
 	key->token = token;
 	key->place = key->backoff_ms = 0;
 	key->submitting = false;
-	key->flags &= (uint8_t)~RING_FLAG_PARTIAL;
+	key->flags &= (uint8_t) ~(RING_FLAG_PARTIAL | RING_FLAG_SUSPENDED);
 }
 
 static void park_for(struct machine *k, struct ring_key *key, uint64_t token,
@@ -142,20 +142,27 @@ static struct ring_key *next_awake(const struct machine *k,
 		return order_first(k, &q->stages[STAGE_BACKOFF]);
 	if (timed_due_us(k, q) <= k->wall_us && q->stages[STAGE_TIMED].n > 0)
 		return order_first(k, &q->stages[STAGE_TIMED]);
+	if (q->stages[STAGE_RESUMING].n > 0)
+		return order_first(k, &q->stages[STAGE_RESUMING]);
 	return order_first(k, &q->stages[STAGE_UNBLOCKED]);
 }
 
 static void wake(struct machine *k, struct ring_key *key)
 {
-	const char *failure = depend_failure(key);
+	enum loss loss = LOSS_CANCELLED;
+	const char *failure = depend_failure(key, &loss);
 	struct machine_was was;
 
 	key_begin(k, key, &was);
 	key->backoff_ms = 0;
+	if (key->state == RING_PARKED)
+		text_replace(&key->error, NULL, 0);
 	if (failure != NULL)
 		park_for(k, key, ++k->token, failure);
 	else
 		schedule_admit(k, key, ++k->token);
+	if (failure != NULL && loss == LOSS_CANCELLED)
+		key->flags |= RING_FLAG_SUSPENDED;
 	key_end(k, key, &was, false);
 }
 
@@ -223,7 +230,8 @@ static struct machine_due due_of(const struct machine *k, const struct queue *q)
 		due.ms = least(due.ms, done_due_ms(k, q));
 	if (q->pub.n_waiting > 0 && queue_opens_ms(q) > k->now_ms)
 		due.ms = least(due.ms, queue_opens_ms(q));
-	if (q->stages[STAGE_UNBLOCKED].n > 0 || may_dispatch(k, q) ||
+	if (q->stages[STAGE_UNBLOCKED].n > 0 ||
+	    q->stages[STAGE_RESUMING].n > 0 || may_dispatch(k, q) ||
 	    is_spent(q))
 		due.ms = 0;
 	return due;

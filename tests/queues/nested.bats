@@ -15,7 +15,7 @@ INNER='echo "real $1"; echo "$1.part" | "$0" map -- echo inner'
 	cd queues/jobs
 	run -0 --separate-stderr ringfs work --once -- sh -c "$INNER" "$RINGFS_BIN"
 	output_is < <(printf 'real %s\ninner %s.part\n' j1 j1 j2 j2)
-	[ "$(ls done)" = $'j1\nj2' ]
+	[ "$(ls "done")" = $'j1\nj2' ]
 	cd "$BATS_TEST_TMPDIR"
 }
 

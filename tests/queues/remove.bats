@@ -31,7 +31,7 @@ load ../batch
 	ends waiter 1
 	wait_for 10 counts other parked 3
 	run -0 ringfs show -Q other heir-1
-	[[ $output == *'a dependency was cancelled: q/first'* ]]
+	[[ $output == *'a dependency was discarded: q/first'* ]]
 	echo >hold
 	wait "$first"
 }

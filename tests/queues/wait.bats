@@ -171,3 +171,18 @@ is_asleep() { # NAME
 	run -1 ringfs once k -- true
 	[[ $output == *'it was cancelled'* ]]
 }
+
+@test "retry undoes cancel for the keys that were parked because of it" {
+	batch_node
+	ringfs submit -Q c c0
+	ringfs submit -Q c --after c0 c1 unwanted
+	ringfs submit -Q c --after c1 c2
+	ringfs cancel -Q c c0
+	ringfs cancel -Q c unwanted
+	counts c parked 3
+	counts c blocked 1
+	ringfs retry -Q c c0
+	run -0 ringfs work -Q c --once -- echo
+	output_is <<<$'c0\nc1\nc2'
+	[ "$(ls "$M/queues/c/parked")" = unwanted ]
+}

@@ -11,7 +11,9 @@ static int run(struct cli *c)
 
 	if (status != EX_OK)
 		return status;
-	return ctl_run(c, &(struct ctl_batch){.word = "retry"});
+	/* The retry of a cancelled key takes others out of parked/. */
+	return ctl_run(c, &(struct ctl_batch){.word = "retry",
+					      .may_lack = c->n_given == 0});
 }
 
 const struct cli_verb verb_retry = {

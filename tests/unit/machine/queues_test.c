@@ -326,6 +326,68 @@ static void test_after(void)
 	end("a key that waits for a queue again is parked by the next loss");
 }
 
+static void add_after(const char *name, const char *on)
+{
+	check_int(
+		submit(name, (struct ring_args){.after = {on, strlen(on) + 1}}),
+		0);
+}
+
+static void act_then(enum ring_op_type type, const char *name,
+		     enum ring_state state_of_m)
+{
+	check_int(act(0, type, name), 0);
+	check(key("m")->state == state_of_m, "m is %s after %d of %s",
+	      ring_state_name(key("m")->state), type, name);
+}
+
+/* Let m wait for a and b, by their names or as a queue, and cancel both. */
+static void cancel_both(bool is_barrier)
+{
+	begin();
+	add("a");
+	add("b");
+	check_int(
+		submit("m",
+		       (struct ring_args){.after = is_barrier ? AFTER("q/")
+							      : AFTER("a\0b")}),
+		0);
+	act_then(RING_CANCEL, "a", RING_PARKED);
+	act_then(RING_CANCEL, "b", RING_PARKED);
+}
+
+static void test_undo(bool is_barrier)
+{
+	cancel_both(is_barrier);
+	act_then(RING_RETRY, "a", RING_PARKED);
+	act_then(RING_RETRY, "b", RING_BLOCKED);
+	check(key("m")->error == NULL, "no reason is left");
+	act_then(RING_CANCEL, "b", RING_PARKED);
+	act_then(RING_RETRY, "b", RING_BLOCKED);
+	act_then(RING_KEEP, "a", RING_BLOCKED);
+	act_then(RING_KEEP, "b", RING_OFFERED);
+	end("a key waits again when its last cancelled dependency is retried");
+
+	cancel_both(is_barrier);
+	act_then(RING_FINISH, "b", RING_PARKED);
+	check(strcmp(key("m")->error, "a dependency was discarded: q/b") == 0,
+	      "%s", key("m")->error);
+	act_then(RING_RETRY, "a", RING_PARKED);
+	end("it stays parked if another dependency was discarded meanwhile");
+
+	cancel_both(is_barrier);
+	act_then(RING_CANCEL, "m", RING_PARKED);
+	act_then(RING_RETRY, "a", RING_PARKED);
+	act_then(RING_RETRY, "b", RING_PARKED);
+	end("or if it was cancelled itself");
+
+	cancel_both(is_barrier);
+	add_after("n", is_barrier ? "q/" : "a");
+	check_int(key("n")->state, RING_BLOCKED);
+	act_then(RING_RETRY, "m", RING_BLOCKED);
+	end("a key that begins to wait after the cancellation is blocked");
+}
+
 /* Submit n keys in few requests. Each waits for the one before, or for "a". */
 static void add_dependents(size_t n, bool is_chain)
 {
@@ -371,6 +433,33 @@ static void test_many(void)
 	check(machine_queue_id(g->k, first)->n_blocked == 0, "three slices");
 	end("a failure reaches many dependents in slices, also after a "
 	    "restart");
+
+	begin();
+	add("a");
+	add_dependents(4000, false);
+	check_int(act(0, RING_CANCEL, "a"), 0);
+	pass(1);
+	check_int(queue()->n_parked, 1 + 2048);
+	check_int(act(0, RING_RETRY, "a"), 0);
+	check_int(queue()->n_parked, 1024);
+	pass(1);
+	check_int(queue()->n_blocked, 4000);
+	end("a retry overtakes a cancellation that has not reached all keys");
+
+	begin();
+	add("a");
+	has_twin = false;
+	add_dependents(100000, false);
+	check_int(act(0, RING_CANCEL, "a"), 0);
+	for (int i = 1; i < 98; i++)
+		pass(1);
+	check_int(queue()->n_parked, 1 + 100000);
+	check_int(act(0, RING_RETRY, "a"), 0);
+	check_int(queue()->n_blocked, 1024);
+	for (int i = 1; i < 98; i++)
+		pass(1);
+	check_int(queue()->n_blocked, 100000);
+	end("a retry reaches 100,000 parked dependents in slices");
 
 	begin();
 	add("a");
@@ -619,6 +708,8 @@ int main(int argc, char **argv)
 	test_policy();
 	test_texts();
 	test_after();
+	test_undo(false);
+	test_undo(true);
 	test_many();
 	test_fan_in();
 	test_history();
