@@ -17,7 +17,9 @@
 #include "fs/daemon/mount/mounts.h"
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
+#include "ring/queues.h"
 #include "fs/cli/ctl.h"
+#include "fs/cli/reason.h"
 
 /* Return whether m is a ring's whole tree, not a part of it. */
 static bool is_ring(const struct mounted *m)
@@ -258,8 +260,24 @@ static int open_queue(struct cli_mount *m)
 	return m->keys_fd < 0 ? -errno : 0;
 }
 
+/* Return whether a full disk or memory explains ENOSPC. */
+static bool lacks_room(const struct cli_mount *m)
+{
+	struct reason reason;
+
+	reason_read(m->fd, &reason);
+	return reason_for(&reason, -ENOSPC) != NULL;
+}
+
 static int refuse_queue(const char *verb, const struct cli_mount *m, int rc)
 {
+	_Static_assert(RING_QUEUES_MAX == 4096, "see the message");
+	if (rc == -ENOSPC && !lacks_room(m))
+		return cli_refused(
+			verb, m->queue, rc,
+			" (there can be 4096 queues, and 2048 for users other "
+			"than root and the owner of the mount; 'ringfs queues' "
+			"lists them, and 'ringfs queue --remove' makes room)");
 	if (rc != -ENOENT)
 		return ctl_refused(m, verb, m->queue, rc);
 	bool has_queues = faccessat(m->fd, "queues", F_OK, 0) == 0;

@@ -47,10 +47,37 @@ load ../batch
 	run -0 ringfs show -Q q merge
 	[[ $output == *"the success of "*"'/scans/a.tif'"* ]]
 	[[ $output == *"the success of "*"'scans/b.tif'"* ]]
-	run -1 ringfs submit -Q q --after scans/b.tif other
-	[[ $output == *"before the first slash names a queue"* ]]
+	run -1 ringfs submit -Q q --after scans/c.tif other
+	[[ $output == *"'scans/c.tif': there is no such key"*"in the queue 'scans'" ]]
 	run -0 ringfs work --once -- echo
 	[ "$(sort <<<"$output")" = $'plain\nscans/a.tif' ]
+}
+
+@test "--after names any item, and refuses a name that can mean two keys" {
+	local item n=0
+	batch_node
+	for item in a/b.tif ./c /d/e f/ / https://g/h; do
+		n=$((n + 1))
+		ringfs submit -Q p "$item"
+		ringfs submit -Q p --after "$item" m$n
+		ringfs submit -Q p --jsonl - <<-EOT
+			{"key": "$item$n/"}
+			{"key": "n$n", "after": ["$item", "$item$n/"]}
+		EOT
+		run -0 ringfs show -Q p m$n
+		[[ $output == *"the success of '$item'"* ]]
+	done
+	counts p blocked 12
+	ringfs submit -Q a b.tif
+	run -64 ringfs submit -Q p --after a/b.tif x
+	[[ $output == *"'queue:p/a/b.tif'"*"'queue:a/b.tif'"* ]]
+	run -64 ringfs submit -Q new --jsonl - <<<$'{"key": "a/"}\n{"key": "x", "after": "a/"}'
+	[[ $output == *"line 2: "*"'queue:new/a/'"*"'queue:a/'"* ]]
+	ringfs submit -Q p --after queue:p/a/b.tif own
+	ringfs submit -Q p --after queue:a/b.tif other
+	ringfs work -Q a --once -- true
+	wait_for 10 test -e "$M/queues/p/recover/other"
+	counts p blocked 13
 }
 
 @test "any bytes reach the command as one argument, and stay text in messages" {

@@ -168,6 +168,23 @@ worker_process() { # the third of the supervisor's processes
 	[ "$(fact b state) $(fact c state) $(fact c priority)" = "delayed blocked -7" ]
 }
 
+@test "submit --jsonl takes a whole priority in any form, and its new queue's name" {
+	ringfs submit -Q new --jsonl - <<-'EOF'
+		{"key": "a", "priority": 1.0}
+		{"key": "b", "priority": -1e2, "after": ["new/", "new/a"]}
+	EOF
+	run -0 getfattr -n user.ring.priority --only-values --absolute-names "$M"/queues/new/keys/{a,b}
+	[ "$output" = 1-100 ]
+	[ "$(<"$M/queues/new/status/blocked")" = 1 ]
+}
+
+@test "the queue that is one too many is refused with the limit" {
+	grep -qx 'queues 4096' "$M/status/limits"
+	(cd "$M/queues" && seq 4095 | xargs mkdir)
+	run ! ringfs submit -Q more k
+	[[ $output == *"'more': No space left on device (there can be 4096 queues"* ]]
+}
+
 @test "submit --jsonl keeps a note that is no string as it is written" {
 	local note i=0
 	for note in '{"p":19.99, "n":12345678901234567890}' 1e999 -0.10 \
@@ -190,7 +207,9 @@ worker_process() { # the third of the supervisor's processes
 	for line in '{"key": "b"' '[]' '{}' '{"key": 1}' '{"key": ""}' \
 		'{"key": "b", "prio": 1}' '{"key": "b", "priority": 1001}' \
 		'{"key": "b", "at": "soon"}' '{"key": "b", "after": [1]}' \
-		'{"key": "b", "key": "c"}' \
+		'{"key": "b", "key": "c"}' '{"key": "b", "priority": 1.5}' \
+		'{"key": "b", "after": "nope"}' '{"key": "b", "after": ["a", "b"]}' \
+		'{"key": "b", "after": "q/a"}' '{"key": "b", "after": "queue:/"}' \
 		"{\"key\": \"b\", \"note\": \"$(printf %65537s '')\"}"; do
 		run -64 ringfs submit -Q new --jsonl - <<<$'{"key": "a"}\n'"$line"
 		[[ $output == "ringfs: submit: standard input, line 2: "* ]]
@@ -203,8 +222,10 @@ worker_process() { # the third of the supervisor's processes
 	run -1 ringfs submit -Q q --after typo a
 	[[ $output == *"--after 'typo': there is no such key"* ]]
 	ringfs submit top
-	run -1 ringfs submit -Q q --jsonl - <<<'{"key": "a", "after": ["/top", "q/", "r/"]}'
-	[[ $output == *"--after 'r/': there is no such queue" ]]
+	run -1 ringfs submit -Q q --after /top --after q/ --after r/ a
+	[[ $output == *"--after 'r/': there is no such queue"* ]]
+	run -64 ringfs submit -Q q --jsonl - <<<'{"key": "a", "after": ["/top", "q/", "r/"]}'
+	[[ $output == *"line 1: "*"'r/': there is no such queue"* ]]
 	counts delayed 0
 }
 

@@ -30,20 +30,6 @@ static const char *key_in(const char *after)
 	return slash != NULL ? slash + 1 : after;
 }
 
-const char *adder_after_flaw(const char *after)
-{
-	const char *key = key_in(after);
-
-	if (key == after)
-		return item_flaw(key);
-	char *queue =
-		span_copy((struct span){after, (size_t)(key - 1 - after)});
-	const char *flaw = queue[0] != '\0' ? cli_key_flaw(queue) : NULL;
-
-	free(queue);
-	return flaw != NULL || key[0] == '\0' ? flaw : item_flaw(key);
-}
-
 static void add_after(struct text *out, const char *after)
 {
 	const char *key = key_in(after);
@@ -110,45 +96,6 @@ int adder_read_after(const struct cli_mount *m, const char *after,
 	return rc;
 }
 
-static bool after_exists(const struct cli_mount *m, const char *after)
-{
-	struct text state = {0};
-	bool exists = adder_read_after(m, after, "state", &state) == 0;
-
-	text_finish(&state);
-	return exists;
-}
-
-static bool has_after(struct span fields, const char *after)
-{
-	struct span value;
-
-	while (record_next(&fields, "after", &value))
-		if (span_take(&value, after) && value.len == 0)
-			return true;
-	return false;
-}
-
-/* A lookup takes several requests, and many keys often lack the same. */
-const char *adder_missing_after(struct adder *a)
-{
-	struct span value;
-
-	if (a->missing != NULL && has_after(a->fields, a->missing))
-		return a->missing;
-	for (struct span rest = a->fields;
-	     record_next(&rest, "after", &value);) {
-		char *after = span_copy(value);
-
-		if (!after_exists(a->m, after)) {
-			free(a->missing);
-			return a->missing = after;
-		}
-		free(after);
-	}
-	return NULL;
-}
-
 /* rc is the result of the batch as a whole. */
 static void report_batch(struct adder *a, struct span batch, int rc,
 			 const struct text *answer)
@@ -161,7 +108,6 @@ static void report_batch(struct adder *a, struct span batch, int rc,
 		char *name =
 			span_copy(item.len > 0 ? item : record_get(&r, "key"));
 
-		a->fields = r.fields;
 		a->on_result(a->data, name,
 			     rc < 0 ? rc : ctl_next_answer(answer, &at));
 		free(name);
@@ -191,7 +137,5 @@ int adder_send(struct adder *a)
 		send_batch(a);
 	text_finish(&a->records);
 	a->n_records = 0;
-	free(a->missing);
-	a->missing = NULL;
 	return a->is_refused ? -EINVAL : 0;
 }

@@ -28,17 +28,12 @@ struct adder {
 	void *data;
 
 	struct text records; /* that are not sent yet */
-	struct span fields;  /* of the key whose result is reported */
-	char *missing;	     /* the dependency that was found missing last */
 	size_t n_records;
 	bool has_sent;	 /* so the daemon knows such batches */
 	bool is_refused; /* it does not */
 };
 
-/* Return why a key cannot wait for after; or NULL. */
-const char *adder_after_flaw(const char *after);
-
-/* The same for all of n valid dependencies together. */
+/* Return why a key cannot wait for these n dependencies together; or NULL. */
 const char *adder_afters_flaw(const char *const *after, size_t n);
 
 /* Add user.ring.NAME of the key that after names to out; nothing if it names a
@@ -48,10 +43,6 @@ int adder_read_after(const struct cli_mount *m, const char *after,
 
 /* Add key, which is copied. Whenever a batch is full, it is submitted. */
 void adder_add(struct adder *a, const struct new_key *key);
-
-/* During on_result(): return a dependency of the key that does not
- * exist; or NULL. It is borrowed until on_result() returns. */
-const char *adder_missing_after(struct adder *a);
 
 /* Submit the rest, report the results, and release the memory.
  * -EINVAL: the daemon does not know such batches; nothing was done or

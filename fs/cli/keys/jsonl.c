@@ -21,10 +21,19 @@
 #define VERB	       "submit"
 #define LINE_BYTES_MAX (1 << 20) /* has room for a note that is all escapes */
 
+/* The lines are parsed anew in each pass. As records, each with a copy of the
+ * defaults, they could take a thousand times the memory. */
+enum pass {
+	PASS_FORM,
+	PASS_AFTER, /* do the dependencies exist? */
+	PASS_ADD
+};
+
 /* One line. Its key borrows from the line's object, and from the rest. */
 struct line {
+	enum pass pass;
 	struct new_key key;
-	const struct jsonl *file;
+	struct jsonl *file;
 	struct span raw_note; /* the value of "note" as it is written */
 	const char *after[RING_AFTER_MAX];
 	char why[GOSSIP_ERRMSG_SIZE];
@@ -64,11 +73,11 @@ static const char *read_note_member(struct line *l, const json_t *value)
 
 static const char *read_priority(struct line *l, const json_t *value)
 {
-	json_int_t n = json_integer_value(value);
+	double n = json_number_value(value);
 
-	if (!json_is_integer(value) || n < -RING_PRIORITY_MAX ||
-	    n > RING_PRIORITY_MAX)
-		return "must be -1000 to 1000";
+	if (!json_is_number(value) || n < -RING_PRIORITY_MAX ||
+	    n > RING_PRIORITY_MAX || n != (int)n)
+		return "must be a whole number from -1000 to 1000";
 	l->key.priority = (int)n;
 	return n == 0 || l->file->has_priorities ? NULL
 						 : "needs a queue: use -Q";
@@ -88,6 +97,20 @@ static const char *read_at(struct line *l, const json_t *value)
 		       : NULL;
 }
 
+/* Check *name, and replace it by what it means as soon as that is known. */
+static const char *read_dependency(struct line *l, const char **name)
+{
+	struct after_names *names = l->file->names;
+
+	l->file->has_after = true;
+	if (l->pass == PASS_FORM)
+		return after_flaw(*name);
+	if (l->pass == PASS_AFTER && after_resolve(names, *name) < 0)
+		return names->why;
+	*name = after_meaning(names, *name);
+	return NULL;
+}
+
 static const char *read_after(struct line *l, const json_t *value)
 {
 	bool is_array = json_is_array(value);
@@ -103,7 +126,7 @@ static const char *read_after(struct line *l, const json_t *value)
 			string_in(is_array ? json_array_get(value, i) : value);
 		flaw = l->after[i] == NULL
 			       ? "must be a string, or an array of strings"
-			       : adder_after_flaw(l->after[i]);
+			       : read_dependency(l, &l->after[i]);
 	}
 	return flaw != NULL ? flaw
 			    : adder_afters_flaw(l->after, l->key.n_after);
@@ -219,7 +242,6 @@ static json_t *parse_line(struct line *l, struct span line, json_error_t *error)
 
 /* ---- Lines ---- */
 
-/* Without a, the line is only checked. */
 static void add_line(struct line *l, const struct textfile *f, struct adder *a)
 {
 	const char *file = l->file->file;
@@ -242,14 +264,16 @@ static void add_line(struct line *l, const struct textfile *f, struct adder *a)
 	if (l->key.item == NULL)
 		cli_usage(VERB, "%s, line %u: \"key\" is missing", file,
 			  f->number);
-	if (a != NULL)
+	if (l->pass == PASS_AFTER)
+		after_expect(l->file->names, l->key.item);
+	if (l->pass == PASS_ADD)
 		adder_add(a, &l->key);
 	json_decref(object);
 }
 
-static void add_lines(const struct jsonl *j, struct adder *a)
+static void add_lines(struct jsonl *j, enum pass pass, struct adder *a)
 {
-	struct line l = {.file = j};
+	struct line l = {.pass = pass, .file = j};
 	struct textfile f;
 
 	textfile_init(&f, (struct span){j->text.base, j->text.len});
@@ -259,8 +283,6 @@ static void add_lines(const struct jsonl *j, struct adder *a)
 	}
 }
 
-/* The lines are parsed again when they are added. As records, each with a copy
- * of the defaults, they could take a thousand times the memory. */
 void jsonl_read(struct jsonl *j, const char *path,
 		const struct new_key *defaults, bool has_priorities)
 {
@@ -285,11 +307,17 @@ void jsonl_read(struct jsonl *j, const char *path,
 	}
 	if (!is_stdin)
 		close(fd);
-	add_lines(j, NULL);
+	add_lines(j, PASS_FORM, NULL);
+}
+
+void jsonl_resolve(struct jsonl *j, struct after_names *names)
+{
+	j->names = names;
+	add_lines(j, PASS_AFTER, NULL);
 }
 
 void jsonl_add(struct jsonl *j, struct adder *a)
 {
-	add_lines(j, a);
+	add_lines(j, PASS_ADD, a);
 	text_finish(&j->text);
 }

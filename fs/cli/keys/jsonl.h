@@ -5,6 +5,7 @@
 #define FS_CLI_KEYS_JSONL_H
 
 #include "fs/cli/keys/adder.h"
+#include "fs/cli/keys/after.h"
 
 struct jsonl {
 	const char *file; /* for messages */
@@ -12,6 +13,8 @@ struct jsonl {
 	const struct new_key *defaults; /* for what a line leaves out */
 	uint64_t now_us;		/* the same for all lines */
 	bool has_priorities;
+	bool has_after; /* in any line */
+	struct after_names *names;
 };
 
 /* Read the file at path, or stdin for "-", and check each line. path and
@@ -19,6 +22,10 @@ struct jsonl {
  * file cannot be read. */
 void jsonl_read(struct jsonl *j, const char *path,
 		const struct new_key *defaults, bool has_priorities);
+
+/* Find the dependencies of each line, in the ring or in earlier lines; needed if
+ * j->has_after. names is borrowed. Exits with 64 if one is not clear. */
+void jsonl_resolve(struct jsonl *j, struct after_names *names);
 
 /* Add the keys of j to a, and release j. */
 void jsonl_add(struct jsonl *j, struct adder *a);

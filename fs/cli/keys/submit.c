@@ -25,6 +25,7 @@ static struct cli_words after;
 static bool is_jsonl;
 static struct jsonl *files; /* with --jsonl, one for each argument */
 static struct adder adder;
+static struct after_names names;
 
 static int read_priority_option(const struct cli_option *o, const char *value,
 				char *why)
@@ -58,7 +59,8 @@ static const struct cli_option options[] = {
 		 "03:00' (local) or @SECONDS"},
 	{"after", .value = "K", .words = &after,
 	 .help = "start only when K has succeeded; Q/K is in the queue Q, and "
-		 "Q/ is all that is unfinished there now; may be repeated"},
+		 "Q/ is all that is unfinished there now; if that can also be "
+		 "an item, write queue:Q/K; may be repeated"},
 	{"jsonl", .flag = &is_jsonl,
 	 .help = "the arguments are files, or - for stdin, with one JSON "
 		 "object per line: key, and if wanted note, priority, at, "
@@ -144,9 +146,29 @@ static void check(const struct cli *c)
 		cli_usage(c->verb, "--after is given more than %d times",
 			  RING_AFTER_MAX);
 	for (size_t i = 0; i < after.n; i++)
-		if (adder_after_flaw(after.words[i]) != NULL)
+		if (after_flaw(after.words[i]) != NULL)
 			cli_usage(c->verb, "--after %s: %s", after.words[i],
-				  adder_after_flaw(after.words[i]));
+				  after_flaw(after.words[i]));
+}
+
+static void resolve_lines(const struct cli *c)
+{
+	bool has_after = false;
+
+	for (size_t i = 0; i < c->n; i++)
+		has_after |= files[i].has_after;
+	for (size_t i = 0; i < c->n && has_after; i++)
+		jsonl_resolve(&files[i], &names);
+}
+
+/* If one is missing, the ring refuses each key that has to wait for it. */
+static void resolve_options(const struct cli *c)
+{
+	for (size_t i = 0; i < after.n; i++)
+		if (after_resolve(&names, after.words[i]) == -ENOTUNIQ)
+			cli_usage(c->verb, "--after %s", names.why);
+	for (size_t i = 0; i < after.n; i++)
+		after.words[i] = after_meaning(&names, after.words[i]);
 	const char *flaw = adder_afters_flaw(after.words, after.n);
 
 	if (flaw != NULL)
@@ -166,31 +188,21 @@ static void collect(const struct cli *c)
 		files = xcalloc(c->n, sizeof(*files));
 	for (size_t i = 0; i < c->n && is_jsonl; i++)
 		jsonl_read(&files[i], c->args[i], &all, c->m.queue != NULL);
-}
-
-/* Return what is missing if the dependency does not exist. */
-static const char *kind_of(const char *dependency)
-{
-	const char *slash = strchr(dependency, '/');
-
-	if (slash == NULL)
-		return "key, unfinished or done";
-	return slash[1] == '\0' ? "queue"
-				: "key, unfinished or done; what comes before "
-				  "the first slash names a queue";
+	names.c = c;
+	if (is_jsonl)
+		resolve_lines(c);
+	resolve_options(c);
 }
 
 static void on_result(void *data, const char *name, int rc)
 {
 	struct ctl_report *report = data;
-	const char *missing = rc == -ESRCH ? adder_missing_after(&adder) : NULL;
 
-	if (missing == NULL) {
+	if (rc != -ESRCH || names.why == NULL) {
 		ctl_report(report, name, rc);
 		return;
 	}
-	cli_say(report->c->verb, "'%s': --after '%s': there is no such %s",
-		name, missing, kind_of(missing));
+	cli_say(report->c->verb, "'%s': --after %s", name, names.why);
 	if (report->status < cli_status_of(rc))
 		report->status = cli_status_of(rc);
 }
@@ -241,6 +253,7 @@ static int run(struct cli *c)
 				 "'ringfs status'");
 		status = EX_CONFIG;
 	}
+	after_finish(&names);
 	text_finish(&note);
 	return status;
 }
