@@ -579,6 +579,9 @@ struct ring_memory {
 	uint64_t refused_bytes; /* used by that user */
 };
 void ring_memory(const struct ring *r, struct ring_memory *out);
+/* Count the bytes of the log that snapshots have freed in memory. The count
+ * begins anew when another node's store is installed. */
+uint64_t ring_log_dropped(const struct ring *r);
 
 /* Get the settings in force; before the first entry, those that ring_config
  * asks for. */

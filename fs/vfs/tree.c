@@ -141,7 +141,8 @@ static uint64_t n_events(const struct tree *t)
 
 	if (t->herald != NULL)
 		herald_stats(t->herald, &herald);
-	return t->n_changes + herald.announced;
+	return t->n_changes + herald.announced +
+	       ring_log_dropped(t->ring) / TRIM_EVENT_BYTES;
 }
 
 uint32_t tree_flush(struct tree *t, uint64_t now_ms)

@@ -8,6 +8,9 @@
 
 #include <stdint.h>
 
+/* So many bytes of the log count as one event when a snapshot frees them. */
+#define TRIM_EVENT_BYTES 256
+
 /* Start from {0}. */
 struct trim {
 	uint64_t n_trimmed; /* events when memory was last returned */

@@ -247,6 +247,7 @@ void group_status(const struct group *g, struct group_status *out)
 		.applied = libraft_last_applied(g),
 		.committed = raft_commit_index(&g->raft),
 		.log_bytes = wal_bytes(g->wal),
+		.dropped_bytes = g->tail.end_before,
 		.n_entries = g->n_entries,
 		.n_syncs = g->n_syncs,
 		.errmsg = g->errmsg};

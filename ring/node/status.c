@@ -293,6 +293,11 @@ void ring_memory(const struct ring *r, struct ring_memory *out)
 	machine_memory(r->keys, out);
 }
 
+uint64_t ring_log_dropped(const struct ring *r)
+{
+	return r->log.status.dropped_bytes;
+}
+
 static unsigned mib(uint64_t bytes)
 {
 	return (unsigned)(bytes >> 20);
