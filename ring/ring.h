@@ -120,11 +120,12 @@ struct ring_attempt {
 struct ring_extra {
 	uint64_t at_us;	   /* it does not start before this time; 0: no limit */
 	char *item;	   /* what the name was derived from, or NULL */
+	char *error;	   /* why the last attempt failed: text, or NULL */
 	char *stderr_tail; /* of the last failed attempt: text, or NULL */
-	struct ring_attempt *history;
 	struct after *after; /* private to machine/ */
 	uint32_t n_history;
 	uint32_t n_attempts; /* that have ended, those not kept included */
+	struct ring_attempt history[];
 };
 
 /* The error of a key whose worker has ended, and the beginning of that of one
@@ -151,8 +152,7 @@ struct ring_key {
 				    * one attempt began, or 0 */
 	};
 	struct ring_extra *extra; /* or NULL */
-	char *note;  /* note_len bytes, not terminated; NULL if empty */
-	char *error; /* why the last attempt failed: text, or NULL */
+	char *note; /* note_len bytes, not terminated; NULL if empty */
 	uint32_t note_len;
 	uint32_t queue;	     /* the id of its queue, or RING_TOP */
 	uint32_t holder;     /* or RING_NONE */
@@ -177,6 +177,12 @@ struct ring_key {
 static inline bool ring_key_is_once(const struct ring_key *key)
 {
 	return key->flags & RING_FLAG_ONCE;
+}
+
+/* Get the reason why the last attempt failed: text, or NULL. */
+static inline const char *ring_key_error(const struct ring_key *key)
+{
+	return key->extra != NULL ? key->extra->error : NULL;
 }
 
 /* Does a node work on key? */

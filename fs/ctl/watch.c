@@ -72,8 +72,8 @@ static void add_failure(const struct ring_key *key, struct text *out)
 
 	if (key->flags & RING_FLAG_CANCELLED)
 		record_add_number(out, "cancelled", 1);
-	if (key->error != NULL)
-		record_add_string(out, "error", key->error);
+	if (ring_key_error(key) != NULL)
+		record_add_string(out, "error", ring_key_error(key));
 	record_add_number(out, "attempts", key->attempts);
 	if (n > 0 && events[n - 1].number != 0)
 		record_add_string(out, "outcome",

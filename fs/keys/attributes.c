@@ -220,7 +220,9 @@ static bool put(const struct tree *t, const struct ring_key *key,
 	case CANCELLED:
 		return key->flags & RING_FLAG_CANCELLED && put_number(out, 1);
 	case ERROR:
-		return put_string(out, key->error != NULL ? key->error : "");
+		return put_string(out, ring_key_error(key) != NULL
+					       ? ring_key_error(key)
+					       : "");
 	case KEY:
 		return is_queued && put_string(out, key->name);
 	case QUEUE:

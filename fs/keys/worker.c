@@ -149,8 +149,8 @@ static bool is_excused(const struct worker *w, const struct ring_key *key)
 
 	return w->has_begun && w->is_shared && ring_level(r) >= 2 &&
 	       (max != 0 || q == NULL) && key->attempts + 1u >= max &&
-	       (key->error == NULL ||
-		strcmp(key->error, RING_ERROR_WORKER) != 0);
+	       (ring_key_error(key) == NULL ||
+		strcmp(ring_key_error(key), RING_ERROR_WORKER) != 0);
 }
 
 /* Make the operation that gives the key back. If nobody has begun to work on

@@ -489,8 +489,8 @@ static void add_key(struct json *j, const struct facts *f,
 	set_count(j, "token", key->token);
 	set_count(j, "attempts", key->attempts);
 	set_word(j, "reason", ring_reason_name(key->reason));
-	if (key->error != NULL)
-		set_as(j, "error", key->error, facts_put_sentence);
+	if (ring_key_error(key) != NULL)
+		set_as(j, "error", ring_key_error(key), facts_put_sentence);
 	end(j, "}");
 }
 

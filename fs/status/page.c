@@ -334,7 +334,10 @@ static void put_key_row(const struct facts *f, struct text *out,
 	put_age(out, key->since_us);
 	put_number(out, "attempts", key->attempts);
 	if (has_failed)
-		put_text_cell(out, key->error != NULL ? key->error : "", 200);
+		put_text_cell(out,
+			      ring_key_error(key) != NULL ? ring_key_error(key)
+							  : "",
+			      200);
 	else
 		put_name_cell(out, "node", facts_node_name(f, key->holder));
 	text_puts(out, "\n");

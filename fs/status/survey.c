@@ -197,7 +197,7 @@ static uint64_t last_failed_first(const struct ring *r,
 {
 	bool waits = key->state == RING_OFFERED || key->state == RING_DELAYED;
 
-	return waits && key->attempts > 0 && key->error != NULL
+	return waits && key->attempts > 0 && ring_key_error(key) != NULL
 		       ? newest_first(r, key)
 		       : UINT64_MAX;
 }

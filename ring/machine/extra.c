@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* What most keys do not have: a time, an item, dependencies, a history. In a
- * key's record these follow the fields of schema.c, each only if it is set:
+/* What most keys do not have: a time, an item, dependencies, an error, a history.
+ * The error has a fixed place in a key's record. The others follow the fields of
+ * schema.c, each only if it is set:
  *
  *   64  at_us
  *   65  the item
@@ -69,19 +70,30 @@ void extra_free(struct ring_extra *x)
 		return;
 	for (uint32_t i = 0; i < x->n_history; i++)
 		free(x->history[i].why);
-	free(x->history);
+	free(x->error);
 	free(x->item);
 	free(x->stderr_tail);
 	free(x->after);
 	free(x);
 }
 
+void extra_set_error(struct ring_key *key, const void *text, size_t len)
+{
+	if (len > 0 || key->extra != NULL)
+		text_replace(&extra_of(key)->error, text, len);
+}
+
+static bool has_tagged_fields(const struct ring_extra *x)
+{
+	return x->at_us != 0 || x->item != NULL || x->after != NULL ||
+	       x->n_history > 0 || x->stderr_tail != NULL;
+}
+
 void extra_trim(struct ring_key *key)
 {
 	const struct ring_extra *x = key->extra;
 
-	if (x == NULL || x->at_us != 0 || x->item != NULL || x->after != NULL ||
-	    x->n_history > 0 || x->stderr_tail != NULL)
+	if (x == NULL || x->error != NULL || has_tagged_fields(x))
 		return;
 	extra_free(key->extra);
 	key->extra = NULL;
@@ -91,7 +103,10 @@ uint32_t extra_bytes(const struct ring_extra *x)
 {
 	if (x == NULL)
 		return 0;
-	size_t n = EXTRA_BYTES + length(x->item) + length(x->stderr_tail) +
+	if (!has_tagged_fields(x))
+		return (uint32_t)length(x->error);
+	size_t n = EXTRA_BYTES + length(x->error) + length(x->item) +
+		   length(x->stderr_tail) +
 		   (x->after != NULL ? x->after->n * (size_t)EDGE_BYTES : 0);
 
 	for (uint32_t i = 0; i < x->n_history; i++)
@@ -123,7 +138,7 @@ static bool has_history(const struct ring_key *key)
 	return key->extra != NULL && key->extra->n_history > 0;
 }
 
-/* Takes the event's why. */
+/* Takes the event's why. key->extra may move. */
 static void append(struct ring_key *key, const struct ring_attempt *event)
 {
 	struct ring_extra *x = extra_of(key);
@@ -134,7 +149,8 @@ static void append(struct ring_key *key, const struct ring_attempt *event)
 			(RING_HISTORY_MAX - 2) * sizeof(*event));
 		x->n_history--;
 	}
-	x->history = xrealloc(x->history, (x->n_history + 1) * sizeof(*event));
+	x = xrealloc(x, sizeof(*x) + (x->n_history + 1) * sizeof(*event));
+	key->extra = x;
 	x->history[x->n_history++] = *event;
 	if (event->number != 0)
 		x->n_attempts = event->number;

@@ -24,7 +24,7 @@ void fail_count(struct machine *k, struct ring_key *key, const void *why,
 		key->attempts = 0;
 	if (key->attempts < UINT16_MAX)
 		key->attempts++;
-	text_replace(&key->error, why, len);
+	extra_set_error(key, why, len);
 	if (key->queue != RING_TOP)
 		queue_of(k, key)->pub.n_failed++;
 }

@@ -236,9 +236,10 @@ void key_put_record(struct buf *b, const struct ring_key *key)
 	buf_u8(b, key->submitting);
 	buf_u8(b, key->name_len);
 	buf_put(b, key->name, key->name_len);
-	size_t error_len = key->error != NULL ? strlen(key->error) : 0;
+	const char *error = ring_key_error(key);
+	size_t error_len = error != NULL ? strlen(error) : 0;
 
 	buf_u16(b, (uint16_t)error_len);
-	buf_put(b, key->error, error_len);
+	buf_put(b, error, error_len);
 	buf_u32(b, key->note_len);
 }

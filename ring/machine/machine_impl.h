@@ -21,7 +21,7 @@
  * order.c    the lists that have an order
  * queues.c   queues, their policy, and the demand of their workers
  * table.c    keys in memory: made, freed, found by name and by life
- * extra.c    what few keys have: a time, an item, a history
+ * extra.c    what few keys have: a time, an item, an error, a history
  * entry.c    encodes and decodes log entries
  * schema.c   what operations do, and the tagged fields of them and of keys
  *
@@ -426,6 +426,7 @@ bool text_fits(const void *bytes, size_t len, size_t most);
 struct ring_extra *extra_of(struct ring_key *key); /* makes it if need be */
 void extra_trim(struct ring_key *key);		   /* frees it if it is empty */
 void extra_free(struct ring_extra *x);
+void extra_set_error(struct ring_key *key, const void *text, size_t len);
 /* What counts for the limit of memory. */
 uint32_t extra_bytes(const struct ring_extra *x);
 uint64_t extra_bytes_added(const struct ring_args *args);

@@ -10,7 +10,6 @@
 #include "ring/machine/machine_impl.h"
 
 #include <errno.h>
-#include <string.h>
 
 #include "gossip/base/mem.h"
 
@@ -25,9 +24,7 @@ struct user {
 
 uint32_t memory_of(const struct ring_key *key)
 {
-	size_t error_len = key->error != NULL ? strlen(key->error) : 0;
-
-	return KEY_BYTES + key->name_len + key->note_len + (uint32_t)error_len +
+	return KEY_BYTES + key->name_len + key->note_len +
 	       extra_bytes(key->extra);
 }
 

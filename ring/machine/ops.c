@@ -368,7 +368,7 @@ static void end_failed(struct act *a)
 static void end_excused(struct act *a)
 {
 	record(a, RING_OUTCOME_STOPPED);
-	text_replace(&a->key->error, a->op->note, a->op->note_len);
+	extra_set_error(a->key, a->op->note, a->op->note_len);
 	offer_again(a, 0);
 }
 
@@ -569,7 +569,7 @@ static int op_keep(struct act *a)
 		key->extra->at_us = 0;
 	key->flags &= (uint8_t) ~(RING_FLAG_CANCELLED | RING_FLAG_PARTIAL);
 	key->submitting = false;
-	text_replace(&key->error, NULL, 0);
+	extra_set_error(key, NULL, 0);
 	key_pass(a->k, key, RING_DONE, RING_NONE);
 	key->token = ++a->k->token;
 	key->backoff_ms = 0;

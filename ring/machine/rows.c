@@ -303,7 +303,7 @@ int machine_load_key(struct machine *k, const void *record, size_t len)
 		return -EBADMSG;
 
 	key = get_key(k, &fields, name, name_len);
-	text_replace(&key->error, error, error_len);
+	extra_set_error(key, error, error_len);
 	key->note_len = note_len;
 	if (note_len > 0) {
 		key->note = xmalloc(note_len);

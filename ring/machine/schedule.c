@@ -78,7 +78,7 @@ void schedule_park(struct machine *k, struct ring_key *key, uint64_t token)
 static void park_for(struct machine *k, struct ring_key *key, uint64_t token,
 		     const char *why)
 {
-	text_replace(&key->error, why, strlen(why));
+	extra_set_error(key, why, strlen(why));
 	schedule_park(k, key, token);
 }
 
@@ -156,7 +156,7 @@ static void wake(struct machine *k, struct ring_key *key)
 	key_begin(k, key, &was);
 	key->backoff_ms = 0;
 	if (key->state == RING_PARKED)
-		text_replace(&key->error, NULL, 0);
+		extra_set_error(key, NULL, 0);
 	if (failure != NULL)
 		park_for(k, key, ++k->token, failure);
 	else

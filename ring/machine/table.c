@@ -38,7 +38,6 @@ struct ring_key *key_alloc(const char *name, size_t len)
 void key_free(struct ring_key *key)
 {
 	free(key->note);
-	free(key->error);
 	extra_free(key->extra);
 	free(slot_of(key));
 }

@@ -198,7 +198,7 @@ static void tell_gone(struct ring *r, struct ring_key *key)
 		.removed = true,
 	};
 
-	key->note = key->error = NULL; /* they were released with the key */
+	key->note = NULL; /* they were released with the key */
 	key->extra = NULL;
 	key->note_len = 0;
 	add_change(r, &change);

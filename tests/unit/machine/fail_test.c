@@ -18,7 +18,7 @@ static int give(struct rig *g, int node, enum ring_op_type type,
 
 static void error_is(const struct rig *g, const char *name, const char *wanted)
 {
-	const char *error = find(g, name)->error;
+	const char *error = ring_key_error(find(g, name));
 
 	check(error != NULL && strcmp(error, wanted) == 0, "%s",
 	      error != NULL ? error : "none");
@@ -55,7 +55,7 @@ static void test_reasons(void)
 	check_int(find(g, "k")->attempts, 0);
 	error_is(g, "k", "status 3");
 	check_int(op(g, 0, RING_KEEP, "k"), 0);
-	check(find(g, "k")->error == NULL, "it has not failed");
+	check(ring_key_error(find(g, "k")) == NULL, "it has not failed");
 	ok("parking without a reason is no failure; a key that is done has no "
 	   "reason");
 	rig_free(g);
@@ -88,7 +88,8 @@ static void test_death(void)
 	check_int(find(g, "bad")->backoff_ms, 0);
 	error_is(g, "bad", "the node died: n0");
 	check_int(find(g, g->mine)->attempts, 0);
-	check(find(g, g->mine)->error == NULL, "nobody has worked on it");
+	check(ring_key_error(find(g, g->mine)) == NULL,
+	      "nobody has worked on it");
 	ok("a death counts as a failure if the key was worked on, but causes "
 	   "no delay");
 
@@ -122,7 +123,7 @@ static void test_no_failure(void)
 	share(g, 0, 100, false);
 	down(g, 1, RING_LEFT);
 	check_int(find(g, g->mine)->attempts, 0);
-	check(find(g, g->mine)->error == NULL, "no reason");
+	check(ring_key_error(find(g, g->mine)) == NULL, "no reason");
 	ok("restarts, drains, moves and leaves are not failures");
 	rig_free(g);
 }

@@ -238,7 +238,8 @@ static void compare_key(const struct machine *k, int i)
 	check_int(key->claimer, m->claimer);
 	check_int(key->uid, m->uid);
 	check_int(key->attempts, m->attempts);
-	check(strcmp(key->error != NULL ? key->error : "", m->error) == 0,
+	check(strcmp(ring_key_error(key) != NULL ? ring_key_error(key) : "",
+		     m->error) == 0,
 	      "%s: why it failed", names[i]);
 	check_int(key->backoff_ms, m->backoff);
 	check_int(key->submitting, m->submitting);

@@ -287,12 +287,14 @@ static void test_after(void)
 	q = second;
 	order_is("m");
 	check_int(act(0, RING_CANCEL, "m"), 0);
-	check(strcmp(key("p")->error, "a dependency was cancelled: r/m") == 0,
+	check(strcmp(ring_key_error(key("p")),
+		     "a dependency was cancelled: r/m") == 0,
 	      "why");
 	check_int(act(0, RING_RETRY, "p"), 0);
 	check_int(key("p")->state, RING_BLOCKED);
 	check_int(act(0, RING_FINISH, "m"), 0);
-	check(strcmp(key("p")->error, "a dependency was discarded: r/m") == 0,
+	check(strcmp(ring_key_error(key("p")),
+		     "a dependency was discarded: r/m") == 0,
 	      "why");
 	end("a key waits for others, and is parked if they will never succeed");
 
@@ -361,7 +363,7 @@ static void test_undo(bool is_barrier)
 	cancel_both(is_barrier);
 	act_then(RING_RETRY, "a", RING_PARKED);
 	act_then(RING_RETRY, "b", RING_BLOCKED);
-	check(key("m")->error == NULL, "no reason is left");
+	check(ring_key_error(key("m")) == NULL, "no reason is left");
 	act_then(RING_CANCEL, "b", RING_PARKED);
 	act_then(RING_RETRY, "b", RING_BLOCKED);
 	act_then(RING_KEEP, "a", RING_BLOCKED);
@@ -370,8 +372,9 @@ static void test_undo(bool is_barrier)
 
 	cancel_both(is_barrier);
 	act_then(RING_FINISH, "b", RING_PARKED);
-	check(strcmp(key("m")->error, "a dependency was discarded: q/b") == 0,
-	      "%s", key("m")->error);
+	check(strcmp(ring_key_error(key("m")),
+		     "a dependency was discarded: q/b") == 0,
+	      "%s", ring_key_error(key("m")));
 	act_then(RING_RETRY, "a", RING_PARKED);
 	end("it stays parked if another dependency was discarded meanwhile");
 

@@ -256,7 +256,7 @@ static void test_page(void)
 	struct ring_key *held = make_key("order-42", RING_HELD);
 	char why[] = "<b>status 3</b>";
 
-	bad->error = why;
+	bad->extra = &(struct ring_extra){.error = why};
 	f.failed = (struct facts_rows){{bad}, 1, 1};
 	f.worked_on = (struct facts_rows){{held}, 1, 300};
 	rename_node(&f, 1, "<i>n1</i>");
