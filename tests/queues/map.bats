@@ -44,6 +44,10 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	ran 3
 	run -0 ringfs map -- sh -c 'echo other' <<<a
 	output_is <<<other
+	ringfs map -Q same -- echo first <<<a
+	run -0 --separate-stderr ringfs map -k -Q same -- echo second <<<$'a\nb'
+	output_is <<<$'first a\nsecond b'
+	[[ $stderr == *"even if the command, its directory or its files have changed"* ]]
 }
 
 @test "no items, blank lines, repeated items, and items that are refused" {

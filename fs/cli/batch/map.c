@@ -504,8 +504,10 @@ static int sum_up(struct map *m)
 			m->input.n_repeated);
 	if (m->results.n_old > 0)
 		cli_say(verb,
-			"%zu of the results were there already; to start "
-			"afresh: ringfs queue '%s' --remove --force",
+			"%zu of the results were there already: an item that "
+			"is done in this queue does not run again, even if the "
+			"command, its directory or its files have changed; to "
+			"start afresh: ringfs queue '%s' --remove --force",
 			m->results.n_old, t->c->m.queue);
 	int status = tracker_sum_up(t);
 
