@@ -178,6 +178,19 @@ worker_process() { # the third of the supervisor's processes
 	[ "$(<"$M/queues/new/status/blocked")" = 1 ]
 }
 
+@test "submit --jsonl finds many dependencies, and the one that is missing" {
+	seq -f 'd/%g' 600 >"$BATS_TEST_TMPDIR/items"
+	cd "$BATS_TEST_TMPDIR"
+	ringfs submit -Q q - <items
+	ringfs finish -Q q --keep d/500
+	jq -Rc '{key: "k\(input_line_number)", after: [., "q/\(.)"]}' items >lines
+	run -64 ringfs submit -Q q --jsonl lines - <<<'{"key": "x", "after": "d/601"}'
+	[[ $output == *"standard input, line 1: "*"'d/601'"* ]]
+	counts blocked 0
+	ringfs submit -Q q --jsonl lines
+	counts blocked 599
+}
+
 @test "the queue that is one too many is refused with the limit" {
 	grep -qx 'queues 4096' "$M/status/limits"
 	(cd "$M/queues" && seq 4095 | xargs mkdir)

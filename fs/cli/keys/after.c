@@ -13,13 +13,16 @@
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
-#define PREFIX "queue:"
+#define PREFIX	    "queue:"
+#define LOOKUPS_MAX 256 /* in one queue; then it is cheaper to list it */
 
 /* A lookup takes several requests, and many keys often wait for the same. */
 struct after_name {
 	UT_hash_handle hh;
-	char *meaning; /* NULL: it was not resolved */
-	bool is_looked_up, exists;
+	char *meaning;	       /* NULL: it was not resolved */
+	bool is_known, exists; /* if text is Q/ or Q/K, and K a key's name */
+	bool is_listed;	    /* Q/: its keys that are not known do not exist */
+	unsigned n_lookups; /* Q/: of its keys */
 	char text[];
 };
 
@@ -99,12 +102,7 @@ const char *after_flaw(const char *name)
 
 /* ---- What exists ---- */
 
-static const char *own_queue(const struct after_names *n)
-{
-	return n->c->m.queue != NULL ? n->c->m.queue : "";
-}
-
-static bool look_up(struct after_names *n, const char *reading)
+static void look_up(struct after_names *n, struct after_name *name)
 {
 	const struct cli_mount *m = &n->c->m;
 	struct text state = {0};
@@ -113,39 +111,93 @@ static bool look_up(struct after_names *n, const char *reading)
 
 	n->has_caught_up = true;
 	if (rc == 0)
-		rc = adder_read_after(m, reading, "state", &state);
+		rc = adder_read_after(m, name->text, "state", &state);
 	if (rc == -ENOENT) /* it may just have moved to done/ */
-		rc = adder_read_after(m, reading, "state", &state);
+		rc = adder_read_after(m, name->text, "state", &state);
 	text_finish(&state);
 	if (rc < 0 && rc != -ENOENT && rc != -EACCES)
-		exit(ctl_refused(m, n->c->verb, reading, rc));
-	return rc != -ENOENT;
+		exit(ctl_refused(m, n->c->verb, name->text, rc));
+	name->is_known = true;
+	name->exists = rc != -ENOENT;
 }
 
-static bool exists(struct after_names *n, const char *reading)
+/* prefix is Q/, or / for the top level. */
+static struct after_name *get_key(struct after_names *n, const char *prefix,
+				  const char *item)
 {
-	struct span rest = {reading, strlen(reading)};
 	char room[ITEM_NAME_SIZE];
+	char *path = xasprintf("%s%s", prefix, item_name(item, room));
+	struct after_name *key = get_name(n, path);
 
-	if (span_take(&rest, own_queue(n)) && span_take(&rest, "/")) {
-		if (rest.len == 0)
-			return true; /* it is made if it is missing */
-		reading = item_name(rest.at, room);
+	free(path);
+	return key;
+}
+
+/* False: the folder cannot be listed. */
+static bool list_keys(struct after_names *n, const char *prefix,
+		      const char *folder)
+{
+	char *dir = xasprintf("%s%s%s", n->c->m.dir,
+			      prefix[0] == '/' ? "" : "/queues/", prefix);
+	char **names = NULL;
+	size_t count = 0;
+	int rc = cli_list(dir, folder, &names, &count);
+
+	for (size_t i = 0; i < count; i++) {
+		struct after_name *key = get_key(n, prefix, names[i]);
+
+		key->is_known = key->exists = true;
 	}
-	struct after_name *name = get_name(n, reading);
+	cli_list_free(names, count);
+	free(dir);
+	return rc == 0;
+}
 
-	if (!name->is_looked_up)
-		name->exists = look_up(n, reading);
-	name->is_looked_up = true;
-	return name->exists;
+/* An empty item stands for the queue itself. */
+static bool exists_in(struct after_names *n, const char *prefix,
+		      const char *item)
+{
+	struct after_name *queue = get_name(n, prefix);
+
+	if (!queue->is_known)
+		look_up(n, queue);
+	if (item[0] == '\0') /* our own queue is made if it is missing */
+		return queue->exists || strcmp(prefix, n->prefix) == 0;
+	struct after_name *key = get_key(n, prefix, item);
+
+	if (key->is_known || !queue->exists || queue->is_listed)
+		return key->exists;
+	if (++queue->n_lookups == LOOKUPS_MAX)
+		queue->is_listed = list_keys(n, prefix, "keys") &&
+				   list_keys(n, prefix, "done");
+	if (!key->is_known)
+		look_up(n, key);
+	return key->exists;
+}
+
+static bool path_exists(struct after_names *n, const char *path)
+{
+	const char *item = strchr(path, '/') + 1;
+	char *prefix = span_copy((struct span){path, (size_t)(item - path)});
+	bool exists = exists_in(n, prefix, item);
+
+	free(prefix);
+	return exists;
+}
+
+void after_init(struct after_names *n, const struct cli *c)
+{
+	*n = (struct after_names){
+		.c = c,
+		.prefix =
+			xasprintf("%s/", c->m.queue != NULL ? c->m.queue : "")};
 }
 
 void after_expect(struct after_names *n, const char *item)
 {
-	char room[ITEM_NAME_SIZE];
-	struct after_name *name = get_name(n, item_name(item, room));
+	struct after_name *key = get_key(n, n->prefix, item);
 
-	name->is_looked_up = name->exists = true;
+	key->is_known = key->exists = true;
 }
 
 /* ---- Choosing ---- */
@@ -170,17 +222,17 @@ static char *explain_missing(const char *name, const char *path)
 static char *explain_both(const struct after_names *n, const char *name)
 {
 	return xasprintf("'%s' has two meanings; write '" PREFIX
-			 "%s/%s' for this item, or '" PREFIX
+			 "%s%s' for this item, or '" PREFIX
 			 "%s' if the first slash ends the name of a queue",
-			 name, own_queue(n), name, name);
+			 name, n->prefix, name, name);
 }
 
 int after_resolve(struct after_names *n, const char *name)
 {
 	char room[ITEM_NAME_SIZE];
 	const char *key = as_item(name, room), *path = as_path(name);
-	bool has_key = key != NULL && exists(n, key);
-	bool has_path = path != NULL && exists(n, path);
+	bool has_key = key != NULL && exists_in(n, n->prefix, key);
+	bool has_path = path != NULL && path_exists(n, path);
 	struct after_name *known = get_name(n, name);
 
 	free(known->meaning);
@@ -210,5 +262,6 @@ void after_finish(struct after_names *n)
 		free(name->meaning);
 		free(name);
 	}
+	free(n->prefix);
 	free(n->why);
 }

@@ -12,16 +12,19 @@
 
 struct cli;
 
-/* Set c, and leave the rest zero. c->m.queue need not exist yet. */
 struct after_names {
 	const struct cli *c;
-	char *why; /* of the last refusal */
+	char *prefix; /* Q/ of the queue to which keys are added */
+	char *why;    /* of the last refusal */
 	struct after_name *all;
 	bool has_caught_up;
 };
 
 /* Return why no key can wait for name, whatever exists; or NULL. */
 const char *after_flaw(const char *name);
+
+/* c is borrowed; its queue need not exist yet. */
+void after_init(struct after_names *n, const struct cli *c);
 
 /* Let item count as a key of the queue from now on. */
 void after_expect(struct after_names *n, const char *item);

@@ -188,7 +188,7 @@ static void collect(const struct cli *c)
 		files = xcalloc(c->n, sizeof(*files));
 	for (size_t i = 0; i < c->n && is_jsonl; i++)
 		jsonl_read(&files[i], c->args[i], &all, c->m.queue != NULL);
-	names.c = c;
+	after_init(&names, c);
 	if (is_jsonl)
 		resolve_lines(c);
 	resolve_options(c);
