@@ -294,7 +294,7 @@ static int parse_at(struct attributes *a, const char *s)
 	char why[GOSSIP_ERRMSG_SIZE];
 	uint64_t us = 0;
 
-	if (*s != '\0' && instant_parse(s, wall_us(), &us, why) != 0)
+	if (*s != '\0' && instant_parse(s, INSTANT_RELATIVE, &us, why) != 0)
 		return -EINVAL;
 	a->at_us = us;
 	a->sets |= RING_SETS_AT;

@@ -179,9 +179,10 @@ int instant_parse(const char *text, uint64_t now_us, uint64_t *us,
 	const char *rest = text + 1;
 	struct decimal seconds = {.scale = 1};
 	bool is_valid = false;
-	uint64_t ms = 0;
+	uint64_t ms = 0, most_us = INSTANT_MAX_US;
 
 	if (text[0] == '+') {
+		most_us |= now_us & INSTANT_RELATIVE;
 		is_valid = sum_terms(rest, SECOND_MS, &ms);
 		*us = ms < INSTANT_MAX_US / 1000 ? now_us + ms * 1000
 						 : UINT64_MAX;
@@ -191,7 +192,7 @@ int instant_parse(const char *text, uint64_t now_us, uint64_t *us,
 	} else {
 		is_valid = parse_date(text, us);
 	}
-	if (is_valid && *us < INSTANT_MAX_US)
+	if (is_valid && *us < most_us)
 		return 0;
 	return gossip_refuse(
 		why, -EINVAL,

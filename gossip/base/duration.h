@@ -39,6 +39,10 @@ void duration_format(uint64_t ms, char *out, size_t size);
 /* Write a time roughly, for people: 90 s, 5 min, 30 h, 3 d. Returns out. */
 const char *duration_round(double seconds, char out[DURATION_TEXT_SIZE]);
 
+/* As now_us, this leaves open when now is: the result for +10m is the duration
+ * with this bit. */
+#define INSTANT_RELATIVE (UINT64_C(1) << 63)
+
 /* Parse a point in time into microseconds since the epoch:
  *
  *   +10m                    a duration after now_us

@@ -14,6 +14,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "gossip/base/duration.h"
 #include "ring/machine/placement.h"
 
 struct act {
@@ -80,11 +81,14 @@ static void set_attributes(struct act *a, unsigned sets, struct after *after)
 {
 	const struct ring_args *args = &a->op->args;
 	struct ring_key *key = a->key;
+	uint64_t at_us = args->at_us;
 
+	if (at_us & INSTANT_RELATIVE)
+		at_us = a->k->wall_us + (at_us - INSTANT_RELATIVE);
 	if (sets & RING_SETS_PRIORITY)
 		key->priority = args->priority;
-	if (sets & RING_SETS_AT && args->at_us != key_at_us(key))
-		extra_of(key)->at_us = args->at_us;
+	if (sets & RING_SETS_AT && at_us != key_at_us(key))
+		extra_of(key)->at_us = at_us;
 	if (sets & RING_SETS_ITEM && (args->item.len > 0 || key->extra != NULL))
 		text_replace(&extra_of(key)->item, args->item.base,
 			     args->item.len);

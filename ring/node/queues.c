@@ -3,7 +3,10 @@
  * those whose recover/ is watched. */
 #include <utlist.h>
 
+#include "gossip/base/util.h"
 #include "ring/ring_impl.h"
+
+#define SKEW_US 2000000 /* clocks that differ by less count as the same */
 
 /* The keys that were last reported in RING_VIEW_RECOVER of a queue. */
 struct window {
@@ -152,11 +155,24 @@ bool ring_shards(const struct ring *r, uint32_t queue, struct ring_shards *out)
 	return machine_shards(r->keys, queue, out);
 }
 
+/* A back-off goes by the log's time. The key's own wall clock time is the same
+ * on all nodes, but wrong if a clock was set since, or the cluster was down. */
+static uint64_t backoff_end_us(const struct ring *r, const struct ring_key *key)
+{
+	uint64_t stamped_us = key->since_us + key->backoff_ms * UINT64_C(1000);
+	uint64_t log_ms = ring_log_ms(r);
+	uint64_t end_us =
+		wall_us() + (key->since_ms + key->backoff_ms - log_ms) * 1000;
+	bool agree =
+		end_us < stamped_us + SKEW_US && stamped_us < end_us + SKEW_US;
+
+	return log_ms == 0 || agree ? stamped_us : end_us;
+}
+
 uint64_t ring_ready_us(const struct ring *r, const struct ring_key *key)
 {
-	(void)r;
 	if (key->backoff_ms > 0)
-		return key->since_us + key->backoff_ms * UINT64_C(1000);
+		return backoff_end_us(r, key);
 	return key->extra != NULL ? key->extra->at_us : 0;
 }
 

@@ -62,6 +62,21 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	for day in 1 2 3 4; do ends $day 0; done
 }
 
+@test "a failed run of the future is removed by the next success, but not by that of a late clock" {
+	batch_node
+	off_by() { # DAYS COMMAND...
+		on_day $(($1 + (EPOCHSECONDS - 1798772400) / 86400 + 1)) "${@:2}"
+	}
+	run -3 off_by 365 ringfs once --every 1d job -- sh -c 'exit 3'
+	ringfs once --every 1d job -- true
+	ringfs status --check
+	off_by 365 ringfs once --every 1d job -- sh -c "$NOTE"
+	ran 1
+	run -3 ringfs once --every 1d other -- sh -c 'exit 3'
+	off_by -365 ringfs once --every 1d other -- true
+	[[ $(ls "$M/keys") == other@* ]]
+}
+
 @test "--timeout stops a run, and --attempts parks it" {
 	batch_node
 	run -124 ringfs once --timeout 100ms --attempts 2 k -- sh -c 'read -r _ <>never'
@@ -84,6 +99,34 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	ran 1
 	ringfs once --deadline 1h k -- sh -c "$NOTE"
 	ringfs once --deadline 2001-01-01 k -- false
+}
+
+@test "a relative time counts from the leader's clock, and a back-off shows its end after a clock was set" {
+	local ahead="env LD_PRELOAD=$TOOLS/../shim/clock.so ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0"
+	is_in_an_hour() { # KEY
+		local ready
+		ready=$(getfattr --only-values -n user.ring.ready "a/mnt/queues/q/keys/$1")
+		((${ready%.*} > EPOCHSECONDS + 3000 && ${ready%.*} < EPOCHSECONDS + 4000))
+	}
+	need getfattr
+	ON=$ahead batch_node
+	ringfs queue q backoff=1h..1h
+	ringfs submit -Q q failed
+	start w work -Q q -- false
+	wait_for 10 counts q delayed 1
+	kill "${PID[w]}"
+	wait "${PID[w]}" || true
+	stop_node a
+	start_node a
+	is_in_an_hour failed
+
+	ON=$ahead join_node b a --client
+	wait_for 10 test -d b/mnt/queues/q
+	$ahead "$RINGFS_BIN" submit -m b/mnt -Q q --at +1h option
+	$ahead "$RINGFS_BIN" submit -m b/mnt -Q q --jsonl - <<<'{"key": "line", "at": "+1h"}'
+	wait_for 10 counts q delayed 3
+	is_in_an_hour option
+	is_in_an_hour line
 }
 
 @test "the history of a month with late clocks, reboots and an outage is true" {

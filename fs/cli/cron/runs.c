@@ -8,6 +8,7 @@
 #include "fs/cli/cli.h"
 #include "fs/cli/ctl.h"
 #include "fs/ctl/record.h"
+#include "fs/text/item.h"
 #include "gossip/base/util.h"
 #include "ring/ring.h"
 
@@ -116,15 +117,16 @@ int runs_skip(const char *keys_dir, const char *name, uint64_t token)
 }
 
 /* Apply a verb of ctl to the runs that are not under way, and whose slots began
- * before before_s. */
+ * from from_s on, and before before_s. */
 static void tell_idle(const struct runs *runs, const char *word,
-		      uint64_t before_s)
+		      uint64_t from_s, uint64_t before_s)
 {
 	struct text records = {0};
 	uint64_t token;
 
 	for (size_t i = 0; i < runs->n; i++)
-		if (runs->all[i].slot.begin_s < before_s &&
+		if (runs->all[i].slot.begin_s >= from_s &&
+		    runs->all[i].slot.begin_s < before_s &&
 		    read_running(runs, &runs->all[i], &token) == 0 &&
 		    token == 0)
 			add_record(&records, word, runs->all[i].name, 0);
@@ -133,13 +135,36 @@ static void tell_idle(const struct runs *runs, const char *word,
 	text_finish(&records);
 }
 
-void runs_close(const char *keys_dir, const char *job, uint64_t before_s)
+/* Get the time from which slots lie in the future: by the clock of the machine
+ * that has just finished done, and by that of the leader at that moment. */
+static uint64_t future_s(const struct runs *runs, struct slot done)
+{
+	char room[ITEM_NAME_SIZE], *item = slot_item(runs->job, done);
+	char *path =
+		xasprintf("%s/done/%s", runs->keys_dir, item_name(item, room));
+	struct text since = {0};
+	uint64_t now_s = UINT64_MAX;
+
+	if (cli_read_xattr(-1, path, "since", &since) == 0)
+		now_s = strtoull(since.base, NULL, 10) + 1;
+	text_finish(&since);
+	free(path);
+	free(item);
+	return now_s > slot_end_s(done) ? now_s : slot_end_s(done) + 1;
+}
+
+void runs_close(const char *keys_dir, const char *job, struct slot done,
+		uint64_t before_s)
 {
 	struct runs runs = {.keys_dir = keys_dir, .job = job};
 
 	runs_list(&runs, "keys");
 	/* This takes each key from the node to which it is offered. */
-	tell_idle(&runs, "cancel", before_s);
-	tell_idle(&runs, "keep", before_s);
+	tell_idle(&runs, "cancel", 0, before_s);
+	tell_idle(&runs, "keep", 0, before_s);
+	uint64_t from_s = runs.n > 0 ? future_s(&runs, done) : UINT64_MAX;
+
+	tell_idle(&runs, "cancel", from_s, UINT64_MAX);
+	tell_idle(&runs, "finish", from_s, UINT64_MAX);
 	runs_finish(&runs);
 }

@@ -38,9 +38,12 @@ int runs_overlap(const char *keys_dir, const char *job, uint64_t token,
 /* Move the key name to done/ as one that was skipped. token may be 0. */
 int runs_skip(const char *keys_dir, const char *name, uint64_t token);
 
-/* Move the runs to done/ that have not succeeded, are not under way, and whose
- * slots began before before_s. Their history stays. What fails is left to the
- * next call. */
-void runs_close(const char *keys_dir, const char *job, uint64_t before_s);
+/* The run of the slot done has just succeeded: clear away the runs that have
+ * not, and are not under way. Those whose slots began before before_s move to
+ * done/, with their history. Those of the future, which a wrong clock has made,
+ * are removed, so that they run in their time. What fails is left to the next
+ * call. */
+void runs_close(const char *keys_dir, const char *job, struct slot done,
+		uint64_t before_s);
 
 #endif

@@ -13,6 +13,7 @@
 #include "fs/cli/ctl.h"
 #include "fs/ctl/record.h"
 #include "fs/text/item.h"
+#include "gossip/base/duration.h"
 #include "gossip/base/util.h"
 
 #define KEYS_MAX 50000 /* in a batch */
@@ -65,7 +66,11 @@ void adder_add(struct adder *a, const struct new_key *key)
 		snprintf(text, sizeof(text), "%d", key->priority);
 		record_add_string(out, "priority", text);
 	}
-	if (key->at_us != 0) {
+	if (key->at_us & INSTANT_RELATIVE) {
+		snprintf(text, sizeof(text), "+%" PRIu64 "ms",
+			 (key->at_us - INSTANT_RELATIVE) / 1000);
+		record_add_string(out, "at", text);
+	} else if (key->at_us != 0) {
 		snprintf(text, sizeof(text), "@%" PRIu64 ".%06" PRIu64,
 			 key->at_us / 1000000, key->at_us % 1000000);
 		record_add_string(out, "at", text);

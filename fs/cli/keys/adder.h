@@ -14,7 +14,7 @@ struct new_key {
 	const char *item; /* see fs/text/item.h */
 	struct span note;
 	int priority;
-	uint64_t at_us;	    /* 0: at once */
+	uint64_t at_us;	    /* 0: at once; may have INSTANT_RELATIVE */
 	const char **after; /* each K, Q/K or Q/, where K is an item */
 	size_t n_after;
 };

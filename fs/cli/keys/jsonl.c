@@ -91,7 +91,7 @@ static const char *read_at(struct line *l, const json_t *value)
 	if (json_is_number(value))
 		snprintf(seconds, sizeof(seconds), "@%.6f",
 			 json_number_value(value));
-	return instant_parse(text != NULL ? text : seconds, l->file->now_us,
+	return instant_parse(text != NULL ? text : seconds, INSTANT_RELATIVE,
 			     &l->key.at_us, l->why) < 0
 		       ? l->why
 		       : NULL;
@@ -293,7 +293,6 @@ void jsonl_read(struct jsonl *j, const char *path,
 
 	*j = (struct jsonl){.file = is_stdin ? "standard input" : path,
 			    .defaults = defaults,
-			    .now_us = wall_us(),
 			    .has_priorities = has_priorities};
 	int fd = is_stdin ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
 	int rc = fd < 0 ? gossip_refuse(why, -EIO, "%s", strerror(errno))

@@ -11,7 +11,6 @@ struct jsonl {
 	const char *file; /* for messages */
 	struct text text;
 	const struct new_key *defaults; /* for what a line leaves out */
-	uint64_t now_us;		/* the same for all lines */
 	bool has_priorities;
 	bool has_after; /* in any line */
 	struct after_names *names;

@@ -43,7 +43,7 @@ static int read_priority_option(const struct cli_option *o, const char *value,
 static int set_at(const struct cli_option *o, const char *value, char *why)
 {
 	(void)o;
-	return instant_parse(value, wall_us(), &all.at_us, why);
+	return instant_parse(value, INSTANT_RELATIVE, &all.at_us, why);
 }
 
 static const struct cli_option options[] = {

@@ -242,7 +242,7 @@ static int work(void *loop, int asked)
 
 	/* Earlier failures are no reason for an alarm any more. */
 	if (w->n_done > 0 && every != NULL)
-		runs_close(w->keys_dir, job, least(over_s, slot.begin_s));
+		runs_close(w->keys_dir, job, slot, least(over_s, slot.begin_s));
 	if (w->n_done == 0 && w->n_given > 0 && w->status != 0)
 		return w->status;
 	if (rc != EX_OK || w->n_done > 0)
