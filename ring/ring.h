@@ -191,6 +191,19 @@ static inline bool ring_key_is_running(const struct ring_key *key)
 	return key->state == RING_HELD || key->state == RING_RELEASING;
 }
 
+/* With less free space on the disk of its state, a node keeps no output; and
+ * accepts no new keys and notes. */
+#define RING_DISK_LOW_BYTES  (UINT64_C(64) << 20)
+#define RING_DISK_FULL_BYTES (UINT64_C(16) << 20)
+
+/* How much room a node has, from best to worst. The log has these numbers. */
+enum ring_disk {
+	RING_DISK_OK,
+	RING_DISK_LOW,	   /* it keeps no output of commands */
+	RING_DISK_BLOCKED, /* it refuses notes, for the sake of other disks */
+	RING_DISK_FULL,	   /* it refuses notes */
+};
+
 /* A node known to the machine. */
 struct ring_node {
 	struct gossip_id id;
@@ -201,6 +214,7 @@ struct ring_node {
 	uint32_t weight;   /* share of the ring; 0 owns nothing */
 	uint32_t n_vnodes; /* owned now */
 	uint32_t n_keys;   /* held, releasing or offered to it */
+	uint8_t disk;	   /* enum ring_disk; known from feature level 3 on */
 	bool up;
 	bool is_client;	  /* owns nothing, and never votes */
 	bool is_draining; /* owns nothing, until it resumes or restarts */
@@ -345,7 +359,7 @@ struct ring_args {
 
 	/* RING_SUBMIT, RING_SET; the item also RING_CLAIM. */
 	int16_t priority; /* in queues only */
-	uint64_t at_us;
+	uint64_t at_us; /* with INSTANT_RELATIVE: after the time of the entry */
 	/* Dependencies, each ended by a NUL: K of the same queue; Q/K; Q/ for
 	 * all that are unfinished in Q now. The top level's keys are /K. */
 	struct ring_bytes after;

@@ -16,8 +16,9 @@ struct ring_shard_node {
 	uint32_t n_releasing;
 	uint32_t capacity; /* those two, and its workers that wait */
 	bool is_draining;
-	bool is_newest; /* it joined last: a spare remainder goes to it */
-	uint32_t share; /* result: how many it should have */
+	bool lacks_room; /* for notes, which is why it drains */
+	bool is_newest;	 /* it joined last: a spare remainder goes to it */
+	uint32_t share;	 /* result: how many it should have */
 };
 
 /* Get how many shards n has above its share. */

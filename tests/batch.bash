@@ -10,6 +10,29 @@ local_setup() {
 	mkfifo never # commands that hang read from it
 }
 
+# Give a node, before its start, a disk of its own.
+small_state() { # ID SIZE
+	mkdir -p "$1/state"
+	mount -t tmpfs -o "size=$2,mode=700" none "$1/state"
+	DISKS+=("$PWD/$1/state")
+}
+
+resize_state() { # ID SIZE
+	mount -o "remount,size=$2" "$1/state"
+}
+
+local_teardown() {
+	local rc=0
+	[ -n "${DISKS-}" ] || return 0
+	stop_nodes || rc=1 # before their disks go
+	umount -l "${DISKS[@]}"
+	return $rc
+}
+
+says() { # LINE: a pattern for a line of `ringfs status`
+	grep -qx "$1" < <("$RINGFS_BIN" status)
+}
+
 ran() { # N: so many commands were started
 	(($(wc -l <ran) == $1))
 }

@@ -11,12 +11,23 @@
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
+static bool has_full_disk(const json_t *document)
+{
+	const json_t *nodes = json_object_get(document, "nodes");
+
+	for (size_t i = 0; i < json_array_size(nodes); i++)
+		if (strcmp(nodes_word(json_array_get(nodes, i), "disk"),
+			   "full") == 0)
+			return true;
+	return false;
+}
+
 const char *overview_word(const json_t *document)
 {
 	struct text missing = {0};
 
 	overview_put_missing(document, &missing);
-	bool is_complete = missing.len == 0;
+	bool is_complete = missing.len == 0 && !has_full_disk(document);
 	bool is_healthy = json_is_true(json_object_get(document, "writable")) &&
 			  !json_is_true(json_object_get(document, "disk_low"));
 
@@ -36,6 +47,18 @@ void overview_put_missing(const json_t *document, struct text *out)
 			text_printf(out, "; %s %s", nodes_word(node, "name"),
 				    nodes_state(node));
 	}
+}
+
+bool overview_put_warnings(const json_t *document, struct text *out)
+{
+	static const char *const names[] = {"clock_reason", "disk_reason"};
+	size_t len = out->len;
+
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		if (json_object_get(document, names[i]) != NULL)
+			text_printf(out, "; %s",
+				    nodes_word(document, names[i]));
+	return out->len > len;
 }
 
 /* ---- Choosing rows ---- */

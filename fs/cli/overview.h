@@ -6,6 +6,7 @@
 #define FS_CLI_OVERVIEW_H
 
 #include <jansson.h>
+#include <stdbool.h>
 
 struct text;
 
@@ -14,6 +15,10 @@ const char *overview_word(const json_t *document);
 
 /* Add "; NAME WORD" for each member that is missing or partly reachable. */
 void overview_put_missing(const json_t *document, struct text *out);
+
+/* Add what is wrong with clocks and disks, each after a semicolon. Returns
+ * whether there is anything. */
+bool overview_put_warnings(const json_t *document, struct text *out);
 
 /* Add a table with a row for each queue. Of more than most queues, it has those
  * with the most unfinished keys. */

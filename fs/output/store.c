@@ -11,7 +11,7 @@
 
 /* The ring needs the disk more. With less free space than this, nothing is
  * written; with less than twice as much, the file does not grow. */
-#define RESERVE_BYTES (UINT64_C(64) << 20)
+#define RESERVE_BYTES RING_DISK_LOW_BYTES
 #define N_ATTEMPTS    16 /* the latest of a key that are kept, besides its first */
 
 /* Each append replaces the row in outputs, so the lowest rowid is the output

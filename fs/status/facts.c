@@ -165,7 +165,8 @@ const char *facts_word(const struct facts *f)
 	bool is_complete = true;
 
 	for (size_t i = 0; i < f->n_peers && is_complete; i++)
-		is_complete = !word_is_missing(facts_peer_word(&f->peers[i]));
+		is_complete = f->peers[i].disk != RING_DISK_FULL &&
+			      !word_is_missing(facts_peer_word(&f->peers[i]));
 	return word_of_cluster(facts_state(f),
 			       facts_writable(f) && !f->status.is_low,
 			       is_complete);
@@ -219,6 +220,30 @@ void facts_put_clock_reason(const struct facts *f, struct text *out)
 	text_printf(out, " is %s ahead of ",
 		    duration_round((double)skew_ms / 1000, time));
 	put_clock_owner(f, behind, out);
+}
+
+static void put_disks(const struct facts *f, enum ring_disk disk,
+		      const char *begin, struct text *out)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < f->n_peers; i++) {
+		if (f->peers[i].disk != disk || n++ >= FACTS_ROWS)
+			continue;
+		if (n == 1 && out->len > 0)
+			text_puts(out, "; ");
+		text_puts(out, n == 1 ? begin : ", ");
+		facts_put_name(out, f->peers[i].shown);
+	}
+	if (n > FACTS_ROWS)
+		text_printf(out, " and %zu more", n - FACTS_ROWS);
+}
+
+void facts_put_disk_reason(const struct facts *f, struct text *out)
+{
+	put_disks(f, RING_DISK_FULL, "the disk is full on ", out);
+	put_disks(f, RING_DISK_LOW,
+		  "less than 64 MiB are free, so no output is kept, on ", out);
 }
 
 const char *facts_queue_name(const struct facts *f, uint32_t id)

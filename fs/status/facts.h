@@ -179,6 +179,9 @@ uint64_t facts_clock_skew_ms(const struct facts *f);
  * within FACTS_SKEW_MS. */
 #define FACTS_SKEW_MS 2000
 void facts_put_clock_reason(const struct facts *f, struct text *out);
+/* Add a sentence that names the members whose disks are full or low; nothing if
+ * there are none. */
+void facts_put_disk_reason(const struct facts *f, struct text *out);
 /* Return the name of a queue, or "" for the top level. */
 const char *facts_queue_name(const struct facts *f, uint32_t id);
 /* Return how many voters make a majority. */

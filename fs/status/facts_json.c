@@ -212,6 +212,8 @@ static void add_node(struct json *j, const struct peer *p)
 	set_known(j, "weight", p->weight);
 	if (p->node != RING_NONE)
 		set_bool(j, "draining", p->is_draining);
+	if (p->disk == RING_DISK_LOW || p->disk == RING_DISK_FULL)
+		set_word(j, "disk", p->disk == RING_DISK_LOW ? "low" : "full");
 	set_known(j, "vnodes", p->n_vnodes);
 	set_known(j, "keys", p->n_keys);
 	if (p->node != RING_NONE)
@@ -382,6 +384,7 @@ static void set_status(struct json *j, const struct facts *f)
 	set_reason(j, "level_reason", f, facts_put_level_reason);
 	set_count(j, "clock_skew_ms", facts_clock_skew_ms(f));
 	set_reason(j, "clock_reason", f, facts_put_clock_reason);
+	set_reason(j, "disk_reason", f, facts_put_disk_reason);
 	set_quorum(j, f);
 }
 

@@ -111,11 +111,13 @@ static void put_tiles(const struct facts *f, struct text *out)
 		    f->counts[RING_VIEW_OWNED], f->counts[RING_VIEW_RECOVER]);
 }
 
-static void put_clock_warning(const struct facts *f, struct text *out)
+static void put_warning(const struct facts *f,
+			void (*put)(const struct facts *f, struct text *out),
+			struct text *out)
 {
 	struct text reason = {0};
 
-	facts_put_clock_reason(f, &reason);
+	put(f, &reason);
 	if (reason.len == 0)
 		return;
 	text_add(&reason, "", 1);
@@ -144,7 +146,8 @@ static void put_page_head(const struct facts *f, struct text *out)
 	}
 	if (n_missing > FACTS_ROWS)
 		text_printf(out, "; and %zu more", n_missing - FACTS_ROWS);
-	put_clock_warning(f, out);
+	put_warning(f, facts_put_clock_reason, out);
+	put_warning(f, facts_put_disk_reason, out);
 	text_puts(out, "</header>\n");
 }
 

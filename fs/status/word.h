@@ -13,7 +13,7 @@
  *
  * state        the word of status/state
  * is_healthy   this node accepts changes, and its disk has room
- * is_complete  no member is missing */
+ * is_complete  no member is missing, or has a full disk */
 const char *word_of_cluster(const char *state, bool is_healthy,
 			    bool is_complete);
 

@@ -235,7 +235,8 @@ static void take_share(const struct item *item, struct message_item *out)
 					    .boot = item->origin.boot,
 					    .epoch = item->origin.epoch,
 					    .weight = item->weight,
-					    .is_draining = item->is_draining};
+					    .is_draining = item->is_draining,
+					    .disk = item->disk};
 }
 
 static bool may_ask(const struct item *item, const struct gossip_id *from)

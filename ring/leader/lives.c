@@ -192,7 +192,7 @@ static bool is_wanted(const struct ring *r, const struct machine_share *share)
 
 	return n != NULL && n->up && n->boot == share->boot &&
 	       n->epoch == share->epoch &&
-	       (n->weight != share->weight ||
+	       (n->weight != share->weight || n->disk != share->disk ||
 		n->is_draining != share->is_draining);
 }
 

@@ -72,7 +72,7 @@
  * segment of the log for them, and the next snapshots, which then free room.
  * Without that reserve, new keys would fill the disk so far that no key could
  * be finished. */
-#define RESERVE_BYTES (16u << 20)
+#define RESERVE_BYTES RING_DISK_FULL_BYTES
 #define TIGHT_BYTES   (16u << 20) /* with less beside it, room is made soon */
 #define LOOK_MS	      500	  /* how often we look at the disk */
 #define LOOK_BYTES    (1u << 20)

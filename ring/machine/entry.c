@@ -19,7 +19,8 @@
  *   LEVEL     8 u8 | level u8 | fields: the settings (settings/codec.c)
  *   RELEASE   9 u8 | id u64 | token u64
  *
- *   flags     1: a client (UP only); 2: draining; 4: it has fields (UP only)
+ *   flags     1: a client (UP only); 2: draining; 4: it has fields (UP only);
+ *             8 times enum ring_disk (SHARE only, from feature level 3 on)
  *   operation type u8 | name | id u64 | token u64 | uid u32 | gid u32
  *             | as_owner u8
  *             if it has a note (schema.c): | note_len u32 | note
@@ -50,6 +51,7 @@ enum {
 	FLAG_CLIENT = 1,
 	FLAG_DRAINING = 2,
 	FLAG_FIELDS = 4,
+	FLAG_DISK = 8, /* the lower of two bits */
 };
 
 static void put_name(struct buf *b, const char *name)
@@ -168,7 +170,8 @@ void machine_put_share(struct buf *b, const struct machine_share *share)
 	buf_u64(b, share->boot);
 	buf_u64(b, share->epoch);
 	buf_u32(b, share->weight);
-	buf_u8(b, share->is_draining ? FLAG_DRAINING : 0);
+	buf_u8(b, (uint8_t)((share->is_draining ? FLAG_DRAINING : 0) |
+			    share->disk * FLAG_DISK));
 }
 
 void machine_put_expire(struct buf *b, uint64_t election, uint64_t term)
@@ -313,7 +316,10 @@ static void get_share(struct bytes_in *r, struct item *item)
 	item->origin.boot = bytes_u64(r);
 	item->origin.epoch = bytes_u64(r);
 	item->weight = bytes_u32(r);
-	get_flags(r, item, FLAG_DRAINING);
+	unsigned flags =
+		get_flags(r, item, FLAG_DRAINING | RING_DISK_FULL * FLAG_DISK);
+
+	item->disk = (uint8_t)(flags / FLAG_DISK);
 	expect(r, item->weight <= RING_WEIGHT_MAX);
 }
 

@@ -78,6 +78,7 @@ struct item {
 	uint32_t grace_ms;		/* UP */
 	bool is_client;			/* UP */
 	bool is_draining;		/* UP, SHARE */
+	uint8_t disk;			/* SHARE: enum ring_disk */
 	const uint8_t *host;		/* UP: points into the entry */
 	const char *name;		/* UP: name_len bytes in the entry */
 	size_t name_len;		/* UP */
@@ -454,11 +455,17 @@ void ids_finish(struct ids *ids);
 /* shards.c */
 /* Choose the workers that get key, and count that in s, which machine_shards()
  * has made. Workers must wait. */
-struct demand *shards_choose(const struct queue *q, const struct ring_key *key,
-			     struct ring_shards *s);
+struct demand *shards_choose(const struct machine *k, const struct queue *q,
+			     const struct ring_key *key, struct ring_shards *s);
 void shards_release(struct machine *k, uint64_t id, uint64_t token);
 
 /* queues.c */
+/* Walk through the demands of q whose nodes have enough room to be given keys:
+ * pass NULL to get the first; NULL is the end. */
+struct demand *demand_next(const struct machine *k, const struct queue *q,
+			   const struct demand *after);
+/* Have all queues looked at again: other nodes may get their keys now. */
+void queues_touch(struct machine *k);
 /* A key has come to be as was describes it (n = 1), or is so no longer (-1). */
 void queue_count_load(struct queue *q, const struct machine_was *was, int n);
 static inline bool queue_is_spread(const struct queue *q)

@@ -146,6 +146,7 @@ int machine_node_up(struct machine *k, struct item *item)
 	n->pub.weight = item->weight;
 	n->pub.is_client = item->is_client;
 	n->pub.is_draining = item->is_draining;
+	n->pub.disk = RING_DISK_OK;
 	n->pub.up = true;
 	n->grace_ms = item->grace_ms;
 	memcpy(n->host, item->host, sizeof(n->host));
@@ -180,6 +181,9 @@ void machine_node_share(struct machine *k, const struct item *item)
 	if (node == RING_NONE)
 		return;
 	n = &node_at(k, node)->pub;
+	if (n->disk != item->disk)
+		queues_touch(k);
+	n->disk = item->disk;
 	if (n->weight == item->weight && n->is_draining == item->is_draining)
 		return;
 	n->weight = item->weight;

@@ -79,6 +79,12 @@ void queue_touch(struct machine *k, struct queue *q)
 	ids_push(&k->touched, q->pub.id);
 }
 
+void queues_touch(struct machine *k)
+{
+	for (size_t i = 0; i < k->n_queues; i++)
+		queue_touch(k, k->queues[i]);
+}
+
 /* ---- Policy ----
  *
  * A rate is kept by the generic cell rate algorithm (ITU-T I.371): each take
@@ -146,6 +152,42 @@ struct demand *demand_find(const struct queue *q, const struct machine_user *u)
 	return d;
 }
 
+static enum ring_disk disk_of(const struct machine *k, uint32_t node)
+{
+	return node_at(k, node)->pub.disk;
+}
+
+/* Get the worst state of a disk with which a node gets keys of q. A shard
+ * needs its checkpoints. Other keys go to the nodes with the most room among
+ * those that have workers, even if all are full: finishing keys makes room. */
+static enum ring_disk disk_limit(const struct machine *k, const struct queue *q)
+{
+	enum ring_disk best = RING_DISK_FULL;
+
+	if (queue_is_spread(q))
+		return RING_DISK_LOW;
+	for (const struct demand *d = q->demands; d != NULL; d = d->next)
+		best = least(best, disk_of(k, d->user.node));
+	for (const struct load *l = q->loads; l != NULL; l = l->hh.next)
+		if (l->n_held + l->n_releasing > 0)
+			best = least(best, disk_of(k, l->node));
+	return best;
+}
+
+struct demand *demand_next(const struct machine *k, const struct queue *q,
+			   const struct demand *after)
+{
+	struct demand *d = after != NULL ? after->next : q->demands;
+
+	if (d == NULL || disk_of(k, d->user.node) == RING_DISK_OK)
+		return d;
+	enum ring_disk limit = disk_limit(k, q);
+
+	while (d != NULL && disk_of(k, d->user.node) > limit)
+		d = d->next;
+	return d;
+}
+
 static struct demand *demand_add(struct machine *k, struct queue *q,
 				 const struct machine_user *u)
 {
@@ -190,6 +232,7 @@ void queues_on_life(struct machine *k, uint32_t node)
 {
 	for (size_t i = 0; k->n_demands > 0 && i < k->n_queues; i++)
 		demands_drop(k, k->queues[i], node);
+	queues_touch(k);
 }
 
 static int op_demand(struct machine *k, struct queue *q, uint32_t node,

@@ -17,7 +17,8 @@
  *           | n_nodes u32 | nodes | vnodes times: owner u32
  *   node    id 16 | index u32 | life 16 | boot u64 | epoch u64 | up_us u64
  *           | down_ms u64 | weight u32 | grace_ms u32 | host 32 | up u8
- *           | is_client u8 | is_draining u8 | floor u64 | name_len u8 | name
+ *           | is_client u8 | flags u8 | floor u64 | name_len u8 | name
+ *   flags   1: it drains; 2 times enum ring_disk
  *   rows    per node: n_rows u32 | n_rows times: as row_put() has it
  *   elections  as election_put()
  *
@@ -72,7 +73,7 @@ static void put_node(struct buf *b, const struct node *n)
 	buf_put(b, n->host, sizeof(n->host));
 	buf_u8(b, n->pub.up);
 	buf_u8(b, n->pub.is_client);
-	buf_u8(b, n->pub.is_draining);
+	buf_u8(b, (uint8_t)(n->pub.is_draining | n->pub.disk << 1));
 	buf_u64(b, n->floor);
 	buf_u8(b, (uint8_t)len);
 	buf_put(b, n->pub.name, len);
@@ -344,7 +345,7 @@ static int get_node(struct bytes_in *r, struct machine *k)
 	size_t len;
 	uint64_t down_ms, floor;
 	uint32_t grace_ms;
-	uint8_t up, is_client, is_draining;
+	uint8_t up, is_client, flags;
 
 	pub.boot = bytes_u64(r);
 	pub.epoch = bytes_u64(r);
@@ -355,17 +356,18 @@ static int get_node(struct bytes_in *r, struct machine *k)
 	host = bytes_take(r, RING_HOST_SIZE);
 	up = bytes_u8(r);
 	is_client = bytes_u8(r);
-	is_draining = bytes_u8(r);
+	flags = bytes_u8(r);
 	floor = bytes_u64(r);
 	len = bytes_u8(r);
 	name = (const char *)bytes_take(r, len);
 	if (r->bad || name_check(name, len) != 0 || floor == 0 || up > 1 ||
-	    is_client > 1 || is_draining > 1 || down_ms > k->now_ms ||
-	    pub.index % MACHINE_NODES_MAX != k->n_nodes)
+	    is_client > 1 || flags >> 1 > RING_DISK_FULL ||
+	    down_ms > k->now_ms || pub.index % MACHINE_NODES_MAX != k->n_nodes)
 		return -EBADMSG;
 	pub.up = up;
 	pub.is_client = is_client;
-	pub.is_draining = is_draining;
+	pub.is_draining = flags & 1;
+	pub.disk = flags >> 1;
 	memcpy(pub.id.b, id, sizeof(pub.id.b));
 	memcpy(pub.name, name, len);
 	if (machine_find_node(k, &pub.id) != RING_NONE)

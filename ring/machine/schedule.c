@@ -168,26 +168,28 @@ static void wake(struct machine *k, struct ring_key *key)
 
 static bool may_dispatch(const struct machine *k, const struct queue *q)
 {
-	return q->demands != NULL && q->stages[STAGE_READY].n > 0 &&
-	       queue_may_start(k, q);
+	return q->stages[STAGE_READY].n > 0 && queue_may_start(k, q) &&
+	       demand_next(k, q, NULL) != NULL;
 }
 
 /* Choose the workers whose turn it is. A key that has failed goes to another
  * node, if workers wait on one. */
-static struct demand *choose(const struct queue *q, const struct ring_key *key)
+static struct demand *choose(const struct machine *k, const struct queue *q,
+			     const struct ring_key *key)
 {
-	struct demand *d = q->demands;
+	struct demand *first = demand_next(k, q, NULL);
+	struct demand *d = first;
 
 	while (d != NULL && key->attempts > 0 && d->user.node == key->from)
-		d = d->next;
-	return d != NULL ? d : q->demands;
+		d = demand_next(k, q, d);
+	return d != NULL ? d : first;
 }
 
 static void dispatch(struct machine *k, struct queue *q, struct ring_shards *s)
 {
 	struct ring_key *key = order_first(k, &q->stages[STAGE_READY]);
-	struct demand *d =
-		queue_is_spread(q) ? shards_choose(q, key, s) : choose(q, key);
+	struct demand *d = queue_is_spread(q) ? shards_choose(k, q, key, s)
+					      : choose(k, q, key);
 	struct machine_was was;
 
 	key_begin(k, key, &was);
@@ -290,8 +292,7 @@ void schedule_run(struct machine *k)
 	if (has_come(k, k->due)) {
 		k->due = (struct machine_due){UINT64_MAX, UINT64_MAX};
 		queue_touch(k, &k->top);
-		for (size_t i = 0; i < k->n_queues; i++)
-			queue_touch(k, k->queues[i]);
+		queues_touch(k);
 	}
 	look(k, &busy);
 	if (busy.n == 0)

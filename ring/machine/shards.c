@@ -81,7 +81,8 @@ static void describe_nodes(const struct machine *k, const struct queue *q,
 
 		add_load(q, n);
 		n->weight = node->is_client ? 0 : node->weight;
-		n->is_draining = node->is_draining;
+		n->lacks_room = node->disk > RING_DISK_LOW;
+		n->is_draining = node->is_draining || n->lacks_room;
 		if (node->epoch > newest_epoch)
 			newest_epoch = node->epoch;
 		s->n_shards += n->n_held + n->n_releasing;
@@ -128,6 +129,8 @@ const char *ring_shard_reason(const struct ring_shards *s,
 {
 	bool gives = n->n_releasing > 0 || n->n_held > n->share;
 
+	if (n->lacks_room)
+		return "has no room for notes";
 	if (n->is_draining)
 		return n->share > 0 ? "drains, but no other node has a free "
 				      "worker"
@@ -157,20 +160,21 @@ static bool returns(const struct ring_key *key)
 	return key->reason == RING_GIVEN_BACK || key->reason == RING_RESTART;
 }
 
-struct demand *shards_choose(const struct queue *q, const struct ring_key *key,
-			     struct ring_shards *s)
+struct demand *shards_choose(const struct machine *k, const struct queue *q,
+			     const struct ring_key *key, struct ring_shards *s)
 {
-	assert(q->demands != NULL);
-	struct demand *d = returns(key) ? q->demands : NULL;
+	struct demand *first = demand_next(k, q, NULL);
+	struct demand *d = returns(key) ? first : NULL;
 
+	assert(first != NULL);
 	while (d != NULL && d->user.node != key->from)
-		d = d->next;
-	for (struct demand *other = q->demands; d == NULL && other != NULL;
-	     other = other->next)
+		d = demand_next(k, q, d);
+	for (struct demand *other = first; d == NULL && other != NULL;
+	     other = demand_next(k, q, other))
 		if (node_of(s, other)->n_held < node_of(s, other)->share)
 			d = other;
 	if (d == NULL) /* all idle workers wait for keys in their back-off */
-		d = q->demands;
+		d = first;
 	node_of(s, d)->n_held++;
 	return d;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* This node's share of the ring. The node asks the leader for it until the
- * machine has it as it is wanted. */
+/* This node's share of the ring, and the room on its disk. The node asks the
+ * leader for them until the machine has them as they are wanted. */
 #include <stdlib.h>
 
 #include "ring/ring_impl.h"
@@ -12,12 +12,38 @@ static bool wants_drain(const struct ring *r)
 	return r->life.is_draining || r->leave.is_leaving;
 }
 
+static enum ring_disk disk_of(const struct ring *r)
+{
+	const struct group_status *s = &r->log.status;
+
+	if (machine_level(r->keys) < 3)
+		return RING_DISK_OK;
+	if (s->full || s->free_bytes == 0)
+		return RING_DISK_FULL;
+	if (s->lacks_room)
+		return RING_DISK_BLOCKED;
+	return s->free_bytes + RING_DISK_FULL_BYTES < RING_DISK_LOW_BYTES
+		       ? RING_DISK_LOW
+		       : RING_DISK_OK;
+}
+
+static struct machine_share wanted(const struct ring *r)
+{
+	return (struct machine_share){.id = r->config.id,
+				      .boot = r->config.boot,
+				      .epoch = r->life.epoch,
+				      .weight = r->life.weight,
+				      .is_draining = wants_drain(r),
+				      .disk = (uint8_t)disk_of(r)};
+}
+
 /* Does the machine have another share for this node? */
-static bool differs(const struct ring *r, uint32_t weight, bool is_draining)
+static bool differs(const struct ring *r, struct machine_share share)
 {
 	const struct ring_node *n = machine_node(r->keys, r->life.self);
 
-	return n->weight != weight || n->is_draining != is_draining;
+	return n->weight != share.weight || n->disk != share.disk ||
+	       n->is_draining != share.is_draining;
 }
 
 /* Was a different share asked for, and is it not in force yet? Then the leader
@@ -27,16 +53,14 @@ static bool has_changed_mind(const struct ring *r)
 	const struct machine_share *wish = &r->life.wished;
 
 	return wish->epoch == r->life.epoch &&
-	       r->now_ms < r->life.wished_ms + SILENT_MS &&
-	       differs(r, wish->weight, wish->is_draining);
+	       r->now_ms < r->life.wished_ms + SILENT_MS && differs(r, *wish);
 }
 
 static bool must_share(const struct ring *r)
 {
 	return r->life.is_up && !r->leave.is_given &&
 	       r->log.status.has_leader &&
-	       (differs(r, r->life.weight, wants_drain(r)) ||
-		has_changed_mind(r));
+	       (differs(r, wanted(r)) || has_changed_mind(r));
 }
 
 /* Get the time of the next request. A share that was not asked for yet is asked
@@ -47,6 +71,7 @@ static uint64_t due_ms(const struct ring *r)
 
 	return last->weight == r->life.weight &&
 			       last->is_draining == wants_drain(r) &&
+			       last->disk == disk_of(r) &&
 			       last->epoch == r->life.epoch
 		       ? r->life.share_at_ms
 		       : 0;
@@ -60,13 +85,9 @@ void share_run(struct ring *r)
 		return;
 	if (due_ms(r) != 0)
 		log_on_silence(r);
-	r->life.shared = (struct machine_share){.id = r->config.id,
-						.boot = r->config.boot,
-						.epoch = r->life.epoch,
-						.weight = r->life.weight,
-						.is_draining = wants_drain(r)};
+	r->life.shared = wanted(r);
 	r->life.share_at_ms = r->now_ms + REPEAT_MS;
-	if (differs(r, r->life.weight, wants_drain(r))) {
+	if (differs(r, r->life.shared)) {
 		r->life.wished = r->life.shared;
 		r->life.wished_ms = r->now_ms;
 	}

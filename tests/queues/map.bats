@@ -231,14 +231,19 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 
 @test "on a nearly full disk map says so, and runs nothing again in vain" {
 	need root
-	mkdir -p a/state
-	mount -t tmpfs -o size=60m,mode=700 none a/state
+	small_state a 60m
 	batch_node
-	run --separate-stderr ringfs map -- sh -c "$ECHO" <<<a
-	stop_node a
-	umount a/state
-	((status == 1))
-	[[ $stderr == *'nearly full'*"'a': "*'less than 64 MiB free' ]]
+	wait_for 10 says 'disk_reason less than 64 MiB .* on a'
+	run -1 ringfs status --check
+	[[ $output == *WARNING*'no output is kept'* ]]
+	echo a >m.in
+	start m map -- sh -c "$ECHO"
+	wait_for 10 grep -q 'nearly full' m.err
+	ran 0
+	resize_state a 300m
+	ends m 0
+	[ "$(<m.out)" = 'out a' ]
+	(($(wc -l <m.err) == 1))
 	ran 1
 }
 

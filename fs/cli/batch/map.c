@@ -19,6 +19,7 @@
 #include "fs/cli/batch/template.h"
 #include "fs/cli/ctl.h"
 #include "fs/cli/keys/adder.h"
+#include "fs/cli/nodes.h"
 #include "fs/cli/proc.h"
 #include "gossip/base/util.h"
 
@@ -26,6 +27,7 @@
 #define GUARD_MS   3000	 /* for workers that have died to be noticed */
 #define STALL_MS   10000 /* without progress, before a person is told why */
 #define RESTART_MS 500	 /* after the workers have ended by themselves */
+#define ROOM_MS	   2000	 /* between two looks at a disk that lacks room */
 
 static struct pool pool = {.is_quiet = true};
 static struct template template;
@@ -79,7 +81,7 @@ struct map {
 	uint64_t compare_ms; /* and when it may do so again */
 	uint64_t stall_ms;   /* since when n_collected has not changed */
 	size_t n_collected;
-	bool has_told_stall, has_told_retries;
+	bool has_told_stall, has_told_retries, has_told_room;
 
 	/* The tasks that are being submitted or retried. */
 	struct task *group[GROUP_MAX];
@@ -250,8 +252,49 @@ static bool needs_workers(const struct map *m)
 	       m->tracker.tasks.n_in[TASK_PENDING] > 0;
 }
 
+/* Return whether this node says that it keeps no output. */
+static bool lacks_room(const struct cli *c)
+{
+	json_t *document = NULL;
+	bool lacks = false;
+
+	if (nodes_read(&c->m, ROOM_MS, &document) < 0)
+		return false;
+	const json_t *nodes = json_object_get(document, "nodes");
+
+	for (size_t i = 0; i < json_array_size(nodes); i++) {
+		const json_t *node = json_array_get(nodes, i);
+
+		lacks |= json_is_true(json_object_get(node, "self")) &&
+			 json_object_get(node, "disk") != NULL;
+	}
+	json_decref(document);
+	return lacks;
+}
+
+/* Commands would run in vain here, so the items are left to others. */
+static void rest_workers(struct map *m)
+{
+	pool_child_end(SIGQUIT);
+	m->workers = -1;
+	m->workers_ms = boot_ms() + ROOM_MS;
+	m->results.lacks_room = false;
+	if (m->has_told_room)
+		return;
+	m->has_told_room = true;
+	tracker_hide(&m->tracker);
+	cli_say(m->tracker.c->verb,
+		"the disk of this node's state is nearly full: with less than "
+		"64 MiB free it keeps no output; waiting for room, or for "
+		"workers on other nodes");
+}
+
 static void start_workers(struct map *m)
 {
+	if (lacks_room(m->tracker.c)) {
+		rest_workers(m);
+		return;
+	}
 	m->workers = pool_child_start(m->tracker.c, &pool);
 	if (m->workers >= 0)
 		return;
@@ -470,6 +513,8 @@ static void act(struct map *m)
 		start_workers(m);
 	if (tracker_may_act(t))
 		results_collect(&m->results);
+	if (m->results.lacks_room)
+		rest_workers(m);
 	if (tracker_may_act(t) && !is_halted(m))
 		retry(m);
 	if (tracker_may_act(t) && !is_halted(m))

@@ -163,25 +163,15 @@ static void fail_for_output(struct results *r, struct task *task,
 	free(item);
 }
 
-/* Return whether this node has lost the output for lack of room. It would do so
- * again. The first time, that is said. */
-static bool is_in_vain(struct results *r, const struct fetch *f)
+/* Return whether this node has lost the output for lack of room. */
+static bool is_lost_here(const struct results *r, const struct fetch *f)
 {
 	const struct cli *c = r->tracker->c;
 	char self[RING_NAME_MAX + 1] = "";
 
-	if (!f->lacks_room ||
-	    readlinkat(c->m.fd, "peers/self", self, RING_NAME_MAX) < 0 ||
-	    strcmp(self, f->node) != 0)
-		return false;
-	if (!r->has_told_full) {
-		tracker_hide(r->tracker);
-		cli_say(c->verb, "results are being lost: the disk of this "
-				 "node's state is nearly full; make room, and "
-				 "run the same line again");
-	}
-	r->has_told_full = true;
-	return true;
+	return f->lacks_room &&
+	       readlinkat(c->m.fd, "peers/self", self, RING_NAME_MAX) >= 0 &&
+	       strcmp(self, f->node) == 0;
 }
 
 /* Decide what becomes of a task whose standard output is as f says. Standard
@@ -198,8 +188,8 @@ static enum task_stage judge(struct results *r, struct task *task,
 		tracker_fail(r->tracker, -EINTR);
 		return TASK_UNKNOWN;
 	}
-	if (state == OUTPUT_CUT || task->n_losses == LOSSES_MAX ||
-	    is_in_vain(r, f)) {
+	r->lacks_room |= is_lost_here(r, f);
+	if (state == OUTPUT_CUT || task->n_losses == LOSSES_MAX) {
 		fail_for_output(r, task, f);
 		return TASK_COLLECTED;
 	}

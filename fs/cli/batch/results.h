@@ -10,6 +10,8 @@ struct results {
 	struct tracker *tracker;
 	bool keeps_order, has_tags;
 	size_t n_old; /* tasks that had succeeded before the verb began */
+	/* This node had no room for a result. The caller clears it. */
+	bool lacks_room;
 
 	/* Private to results.c. */
 	struct spool spool;
@@ -17,7 +19,6 @@ struct results {
 	size_t n_passed;     /* with keeps_order: tasks that were printed */
 	int fd;		     /* for fetch.h; -1: none */
 	unsigned connection; /* of the tracker, when fd was opened */
-	bool has_told_full;
 	bool is_terminal[2]; /* stdout, stderr */
 };
 

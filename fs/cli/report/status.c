@@ -20,9 +20,8 @@ static const struct cli_option options[] = {
 	{"check", .flag = &for_nagios,
 	 .help = "print one line for Nagios and similar monitors, and use "
 		 "their statuses: 0 ok; 1 degraded, keys are parked, a once "
-		 "has failed, or clocks differ; 2 isolated or down; 3 a wrong "
-		 "call, or no "
-		 "permission"},
+		 "has failed, clocks differ, or a disk is low; 2 isolated or "
+		 "down; 3 a wrong call, or no permission"},
 	{"json", .flag = &json,
 	 .help = "print one JSON document, with the condition in 'word'"},
 	{0}};
@@ -92,10 +91,11 @@ static void show_queues(const json_t *document)
 static void show_text(const json_t *document, const char *word, const char *dir)
 {
 	static const char *const names[] = {
-		"name",	     "state",  "writable",     "reason",
-		"leader",    "keys",   "owned",	       "recovering",
-		"releasing", "parked", "done",	       "version",
-		"pid",	     "level",  "level_reason", "clock_reason"};
+		"name",	      "state",	"writable",	"reason",
+		"leader",     "keys",	"owned",	"recovering",
+		"releasing",  "parked", "done",		"version",
+		"pid",	      "level",	"level_reason", "clock_reason",
+		"disk_reason"};
 	char *at = cli_printable(dir);
 
 	printf("%s\nmount %s\n", word, at);
@@ -145,8 +145,6 @@ static int show_check(const json_t *document, const char *word)
 {
 	static const char *const levels[] = {"OK", "WARNING", "CRITICAL"};
 	const json_t *totals = json_object_get(document, "totals");
-	const char *clocks =
-		json_string_value(json_object_get(document, "clock_reason"));
 	long long parked =
 		nodes_number(totals != NULL ? totals : document, "parked");
 	long long failed = nodes_number(document, "once_failed");
@@ -155,15 +153,15 @@ static int show_check(const json_t *document, const char *word)
 				     : CHECK_CRITICAL;
 	struct text missing = {0};
 
-	if (level == CHECK_OK && (parked > 0 || failed > 0 || clocks != NULL))
-		level = CHECK_WARNING;
 	overview_put_missing(document, &missing);
+	bool warns = overview_put_warnings(document, &missing);
+
+	if (level == CHECK_OK && (parked > 0 || failed > 0 || warns))
+		level = CHECK_WARNING;
 	text_add(&missing, "", 1);
 	printf("RINGFS %s: %s%s", levels[level], nodes_word(document, "reason"),
 	       missing.base);
 	text_finish(&missing);
-	if (clocks != NULL)
-		printf("; %s", clocks);
 	if (parked > 0)
 		printf("; %lld parked", parked);
 	if (failed > 0)
@@ -269,7 +267,9 @@ const struct cli_verb verb_status = {
 		"changed\n"
 		"  down       there is no ring, or its daemon does not answer\n"
 		"Each queue has a line, with its name at the end. A line "
-		"'clock_reason' says that the clocks of two nodes differ.",
+		"'clock_reason' says that the clocks of two nodes differ, and "
+		"'disk_reason' names nodes whose disks are low or full; a full "
+		"one makes the ring degraded.",
 	.options = options,
 	.status = "0 ok; 1 degraded; 69 down; 75 isolated",
 	.examples = {"ringfs status", "ringfs status --check",

@@ -60,8 +60,7 @@ static void put_state(const json_t *document, const char *dir, struct text *out)
 	if (strcmp(overview_word(document), "degraded") == 0)
 		text_puts(out, "; the cluster is degraded");
 	overview_put_missing(document, out);
-	if (json_object_get(document, "clock_reason") != NULL)
-		text_printf(out, "; %s", nodes_word(document, "clock_reason"));
+	overview_put_warnings(document, out);
 	text_puts(out, "\n");
 	if (strcmp(nodes_word(document, "state"), "isolated") == 0 ||
 	    json_is_false(json_object_get(document, "shows_keys")))

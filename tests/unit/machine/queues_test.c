@@ -192,6 +192,45 @@ static void test_order(void)
 	end("nodes are served in turn, and a retry goes to another one");
 }
 
+static void set_disk(int node, enum ring_disk disk)
+{
+	const struct machine_share s = {.id = g->me[node].id,
+					.boot = g->me[node].boot,
+					.epoch = g->me[node].epoch,
+					.weight = up_of(g, node).weight,
+					.disk = (uint8_t)disk};
+
+	entry(g);
+	machine_put_share(&g->e, &s);
+	check_int(apply(g), 0);
+	follow();
+}
+
+static void test_disks(void)
+{
+	begin();
+	set_disk(1, RING_DISK_FULL);
+	want(1, 2);
+	want(2, 1);
+	add("a");
+	add("b");
+	order_is("b");
+	down(g, 2, RING_DEAD);
+	follow();
+	order_is("");
+	end("a full node gets keys only when no node with room has workers");
+
+	begin();
+	policy("spread", "even");
+	set_disk(1, RING_DISK_BLOCKED);
+	want(1, 1);
+	add("a");
+	order_is("a");
+	set_disk(1, RING_DISK_LOW);
+	order_is("");
+	end("a shard waits for a node that accepts notes");
+}
+
 static void test_policy(void)
 {
 	begin();
@@ -708,6 +747,7 @@ int main(int argc, char **argv)
 {
 	seed = check_seed(argc, argv);
 	test_order();
+	test_disks();
 	test_policy();
 	test_texts();
 	test_after();
