@@ -25,6 +25,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "fs/keys/attributes.h"
@@ -356,16 +357,30 @@ static bool is_dying(pid_t tid)
 	return field != NULL && (strtol(field, NULL, 10) & SIGNAL_MASK) != 0;
 }
 
-/* Return the process of the thread tid; 0 if it is not known. */
+/* Signal 0 sends nothing. False also if we may not signal that process. */
+static bool is_thread_of(pid_t tid, pid_t pid)
+{
+	return syscall(SYS_tgkill, pid, tid, 0) == 0;
+}
+
+/* Return the process of the thread tid; 0 if it is not known. /proc is slow, and
+ * other producers wait meanwhile, so the two likely answers are tried first. */
 static pid_t process_of(pid_t tid)
 {
 	static const char label[] = "\nTgid:";
+	static pid_t last;
 	char text[256];
+
+	if (is_thread_of(tid, tid))
+		return tid;
+	if (is_thread_of(tid, last))
+		return last;
 	const char *line = read_proc(tid, "status", text, sizeof(text))
 				   ? strstr(text, label)
 				   : NULL;
 
-	return line != NULL ? (pid_t)strtol(line + strlen(label), NULL, 10) : 0;
+	last = line != NULL ? (pid_t)strtol(line + strlen(label), NULL, 10) : 0;
+	return last;
 }
 
 /* If there are too many to remember, any process may be one. */
