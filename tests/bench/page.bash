@@ -256,10 +256,11 @@ print_profiles() {
 		- **Many jobs by `ringfs submit`.** The three nodes spend about 23 us on a job, and 40 %
 		  of that on writing it to their stores.
 		- **Short commands.** `ringfs work` itself has a sixth of the time that it and `true`
-		  take. The three daemons come on top, on the same processors.
-		- **Memory at the top level.** A key is 25 bytes larger than in 1.0.0, for its queue, its
-		  place and its history. A key whose attempt has ended, as by a restart, also has the
-		  history itself.
+		  take. The three daemons come on top, on the same processors, with a commit for
+		  every third job.
+		- **Memory at the top level.** A key is 15 bytes larger than in 1.0.0, for its queue, its
+		  priority and its place. A key whose attempt has ended, as by a restart, also has a
+		  history of 96 bytes.
 		- **A stopped node.** Its lease is longer than in 1.0.0, and others have to wait it out.
 	EOT
 }
