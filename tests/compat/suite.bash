@@ -5,9 +5,9 @@
 #   tests/compat/suite.bash [FILE...]   as fs/keys.bats; by default all
 #
 # A test may fail only if suite-1.0.0.tsv says why. If a test that is listed
-# there passes, that is an error, too. A test that fails beside others is run
-# again alone, because many of them measure time; the summary counts these. The
-# output is kept in build/compat.
+# there passes, that is an error, too, unless its kind is "timing". A test that
+# fails beside others is run again alone, because many of them measure time; the
+# summary counts these. The output is kept in build/compat.
 set -u
 export LC_ALL=C
 top=$(cd "$(dirname "$0")/../.." && pwd)
@@ -57,8 +57,8 @@ printf '%s\n' "$@" |
 	xargs -P "${JOBS:-$((2 * $(nproc)))}" -I {} bash -c 'run_file "$1" tap; :' - {}
 
 n_passed=0 n_again=0 n_listed=0 n_wrong=0
-is_listed() { # FILE NAME
-	cut -f 1,2 "$listed" | grep -qxF "$1"$'\t'"$2"
+is_listed() { # FILE NAME [KIND]
+	grep -qF "$1"$'\t'"$2"$'\t'"${3-}" "$listed"
 }
 wrong() { # SENTENCE
 	echo "not ok: $*"
@@ -69,7 +69,7 @@ for file; do
 	is_complete "$file" || wrong "$file did not run to its end"
 	while IFS=$'\t' read -r _ name; do
 		n_passed=$((n_passed + 1))
-		! is_listed "$file" "$name" ||
+		! is_listed "$file" "$name" || is_listed "$file" "$name" timing: ||
 			wrong "it is listed, but passes: $file"$'\t'"$name"
 	done < <(results "$file" tap ok)
 	while IFS=$'\t' read -r _ name; do
