@@ -432,6 +432,8 @@ for part in "${ALONE[@]}"; do
 done
 if ((${#MANY[@]} > 0)); then
 	must hosts 4 # the last one is the attacker's
+	# A network does not wait for a processor while the nodes are busy.
+	must renice -n -20 -p "$WIRE" >/dev/null
 	MEMBER_ARGS+=(--group "$SIEGE_GROUP")
 	must cluster 3
 	for part in "${MANY[@]}"; do $part; done
