@@ -210,6 +210,20 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	ran 6
 }
 
+@test "a map whose first process alone is stopped takes no more items" {
+	batch_node
+	has_no_worker() { (($(<"$M/queues/q/status/workers") == 0 && $(<"$M/queues/q/status/waiting") > 0)); }
+	seq 1000 >m.in
+	start m map -Q q -- sh -c 'echo "$0" >>ran; sleep 0.2'
+	wait_for 10 test -s ran
+	kill -STOP "${PID[m]}"
+	wait_for 10 has_no_worker
+	kill -CONT "${PID[m]}"
+	wait_for 10 grep -qvx 0 "$M/queues/q/status/workers"
+	kill -TERM "${PID[m]}"
+	ends m 143
+}
+
 @test "a cancelled item has its output, and output -f then waits for the retry" {
 	batch_node
 	echo a >m.in

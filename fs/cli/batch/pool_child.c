@@ -107,14 +107,16 @@ static _Noreturn void be_child(struct cli *c, const struct pool *p,
 			       pid_t parent)
 {
 	int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+	struct pool own = *p;
 
+	own.parent = parent;
 	child = 0;
 	prctl(PR_SET_PDEATHSIG, SIGQUIT);
 	if (getppid() != parent || null < 0)
 		_exit(EX_OSERR);
 	dup2(null, STDIN_FILENO);
 	dup2(null, STDOUT_FILENO);
-	_exit(pool_run(c, p));
+	_exit(pool_run(c, &own));
 }
 
 int pool_child_start(struct cli *c, const struct pool *p)

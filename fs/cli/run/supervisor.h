@@ -47,6 +47,8 @@ struct supervisor_config {
 	/* Others wait for what the worker holds. So it goes on while the user's
 	 * process is stopped: see supervisor_is_suspended(). */
 	bool holds_keys;
+	/* The user's process, if the caller is only its child; else 0. */
+	pid_t parent;
 	/* From this time of boot_ms() until its first command, a worker that does
 	 * not call supervisor_beat() for some seconds hangs with the daemon. The
 	 * verb then ends with CLI_LATE. 0: never. */

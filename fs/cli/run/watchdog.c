@@ -455,7 +455,10 @@ static void continue_starting(struct watchdog *w)
  * The kernel reports a stop only to the parent, so it has to be looked for. */
 static void mind_suspension(struct watchdog *w)
 {
-	bool is = w->config.signals >= 0 && proc_is_stopped(getppid());
+	pid_t parent = w->config.verb->parent;
+	bool is = w->config.signals >= 0 &&
+		  (proc_is_stopped(getppid()) ||
+		   (parent != 0 && proc_is_stopped(parent)));
 	bool was = atomic_exchange(&w->config.board->is_suspended, is);
 
 	if (is != was)

@@ -573,6 +573,7 @@ int loop_run(struct loop *l, int asked)
 int loop_supervise(struct loop *l, int (*work)(void *loop, int asked))
 {
 	char *path = work_path(l->work.dir, "status", "lease");
+	const struct pool *pool = l->work.pool;
 	int rc = supervise(
 		&(struct supervisor_config){.verb = l->work.verb,
 					    .kind = l->is_patient
@@ -581,6 +582,7 @@ int loop_supervise(struct loop *l, int (*work)(void *loop, int asked))
 					    .dir = l->work.dir,
 					    .lease_path = path,
 					    .holds_keys = true,
+					    .parent = pool ? pool->parent : 0,
 					    .deadline_ms = l->deadline_ms},
 		work, l);
 

@@ -16,6 +16,7 @@ struct pool {
 	bool keep, once, handover, output;
 	bool shows_progress;
 	bool is_quiet; /* no message about a single key */
+	pid_t parent;  /* see struct supervisor_config */
 	/* Gives the command for an item, terminated by NULL; free() releases each
 	 * word and the array. NULL: the item is added to the command. */
 	char **(*make_argv)(const struct pool *p, const char *item);
