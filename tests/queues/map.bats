@@ -326,5 +326,6 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	sanitized || ((peak < 16000 + n * 80 / 1024))
 	ringfs cancel -Q q --all --timeout 1h
 	ends m 1 $((30 + n / 2000))
-	[ "$(wc -l <m.err)" = "$n" ]
+	# On a slow machine, map has also said that it lacks workers.
+	[ "$(grep -cv "waiting for workers" m.err)" = "$n" ]
 }
