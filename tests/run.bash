@@ -329,7 +329,7 @@ stage_threads() {
 	TSAN_OPTIONS=suppressions=$PWD/tests/tsan.supp \
 		part "unit threads" tap unit build/tsan "$CPUS" '/(disk|herald)/|/log_test'
 	TMPDIR=$MEMORY part "bats threads" tap real_tests build/tsan "$CPUS" \
-		'/(disk|upgrade|work)\.bats$'
+		'/(disk|output|upgrade|work)\.bats$'
 }
 
 # Other users run the program, too, and cannot write its counters; they must not
