@@ -415,7 +415,9 @@ upgrade() {
 		detach "$M"
 		start_node a
 		wait_for 10 test -e "$Q/recover/$how" -o -e "$Q/parked/$how"
-		((ms >= 90)) || [ -e "$Q/recover/$how" ]
+		[ ! -e "$Q/recover/$how" ] || continue
+		((ms < 90)) || late "the crash came after $ms ms"
+		fail "the key is parked after a $how"
 	done
 }
 
