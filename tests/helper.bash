@@ -281,6 +281,19 @@ trace_failures_only() {
 		trap 'echo "FAIL: hangs in ${FUNCNAME[0]}: $BASH_COMMAND"; bats_timeout_trap' ABRT
 }
 
+# Bats keeps a test's time with a sleep in a subshell. If the test ends before that
+# has set its trap, the sleep stays, and the whole file waits until the time is over.
+await_countdown() {
+	local pid=${BATS_killer_pid-} child stat
+	[ -e "/proc/$pid/task/$pid/children" ] || return 0
+	for _ in {1..3000}; do
+		read -r child _ <"/proc/$pid/task/$pid/children" || true
+		read -r stat <"/proc/$pid/stat"
+		[[ -z $child || $stat != *') S '* || $(<"/proc/$child/comm") != sleep ]] || return 0
+		pause 0.01
+	done
+}
+
 setup() {
 	trace_failures_only
 	mkdir "$BATS_TEST_TMPDIR/log"
@@ -288,6 +301,7 @@ setup() {
 	export UBSAN_OPTIONS=print_stacktrace=1:log_path=$BATS_TEST_TMPDIR/log/ubsan
 	export TSAN_OPTIONS=atexit_sleep_ms=0:suppressions=$ROOT/tests/tsan.supp:log_path=$BATS_TEST_TMPDIR/log/tsan
 	start_watchdog
+	await_countdown
 	if declare -F local_setup >/dev/null; then local_setup; fi
 }
 

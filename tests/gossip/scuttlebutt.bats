@@ -25,6 +25,7 @@ teardown_file() {
 }
 
 setup() {
+	await_countdown
 	BATS_TEST_TMPDIR=$BATS_FILE_TMPDIR
 	exec {WIRE_IN}<>"$BATS_TEST_TMPDIR/wire.in"
 	exec {WIRE_OUT}<>"$BATS_TEST_TMPDIR/wire.out"

@@ -44,19 +44,24 @@ not_repeated() { # COMMANDS
 	not_repeated 'ulimit -c 0\nstart_node a\nkill -SEGV $(pid_of a)\nwait_for 5 gone $(pid_of a)\nlate slow'
 }
 
+# Without helper.bash, a quick test can outrun its timeout: see await_countdown.
+without_timeout() { # JOBS
+	without_bats env -u BATS_TEST_TIMEOUT tests/parallel.bash "$1" logs tests/a.bats
+}
+
 @test "each test of a long file runs once, whatever is in its name" {
 	for i in {1..12}; do
 		printf '@test "[a|b] (%d)+ \\$x? \\"*\\"" {\n\techo %d >>%s/ran\n}\n' "$i" "$i" "$PWD"
 	done >tests/a.bats
-	run -0 without_bats tests/parallel.bash 2 logs tests/a.bats
+	run -0 without_timeout 2
 	diff <(seq 12) <(sort -n ran)
 }
 
 @test "a test that the slices miss, and a program that dies or is silent, fail" {
 	printf "@test 'a' {\n\ttrue\n}\n" >tests/a.bats
-	run -1 without_bats tests/parallel.bash 1 logs tests/a.bats
+	run -1 without_timeout 1
 	printf '@test "b" {\n\ttrue\n}\n' >>tests/a.bats
-	run -1 without_bats tests/parallel.bash 1 logs tests/a.bats
+	run -1 without_timeout 1
 	printf '#!/bin/sh\necho ok - a\nexit 3\n' >tests/dies
 	printf '#!/bin/sh\n' >tests/silent
 	chmod +x tests/dies tests/silent

@@ -7,6 +7,7 @@ load ../helper
 SIM=$(dirname "$RINGFS_BIN")/tests/sim/sim
 
 setup() {
+	await_countdown
 	[ -x "$SIM" ]
 	export TMPDIR=$BATS_TEST_TMPDIR
 	[ ! -w /dev/shm ] || unset TMPDIR

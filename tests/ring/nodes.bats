@@ -17,6 +17,7 @@ family() { # NAME SEEDS
 }
 
 setup() {
+	await_countdown
 	[ -x "$SIM" ]
 	export TMPDIR=$BATS_TEST_TMPDIR
 	[ ! -w /dev/shm ] || unset TMPDIR
