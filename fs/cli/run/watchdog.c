@@ -410,13 +410,19 @@ static void on_signal(struct watchdog *w, int signo, bool is_from_terminal)
 	}
 }
 
+/* A worker that runs gets no SIGCONT. It may be ending, and a leak checker that
+ * is just stopping it would wait for ever. */
+static void continue_worker(const struct watchdog *w)
+{
+	if (proc_is_stopped(w->config.worker))
+		kill(w->config.worker, SIGCONT);
+}
+
 /* The user's process was killed. The worker still finishes the keys whose
  * commands have succeeded. */
 static void on_orphaned(struct watchdog *w)
 {
-	/* Not later: while the worker ends, a leak checker may be stopping it,
-	 * and would wait for ever. */
-	kill(w->config.worker, SIGCONT);
+	w->look_ms = 0; /* the worker may be stopped */
 	close(w->config.signals);
 	close(w->config.asked);
 	w->config.signals = w->config.asked = -1;
@@ -464,7 +470,7 @@ static void mind_suspension(struct watchdog *w)
 	if (is != was)
 		kill(w->config.worker, SIGCHLD);
 	if (is)
-		kill(w->config.worker, SIGCONT);
+		continue_worker(w);
 	if (is && !was && is_pool(w))
 		continue_starting(w);
 }
@@ -474,11 +480,14 @@ static void mind_suspension(struct watchdog *w)
 static bool look(struct watchdog *w)
 {
 	struct watchdog_board *board = w->config.board;
+	bool is_orphaned = w->config.signals < 0;
 
 	if (w->config.verb->holds_keys)
 		mind_suspension(w);
+	if (is_orphaned)
+		continue_worker(w);
 	w->look_ms = boot_ms() + (board->is_suspended ? RESUME_MS : TURN_MS);
-	if (!w->config.verb->holds_keys && w->deadline_ms == 0)
+	if (!w->config.verb->holds_keys && w->deadline_ms == 0 && !is_orphaned)
 		w->look_ms = NEVER;
 	return w->deadline_ms != 0 && !board->is_suspended &&
 	       boot_ms() >= w->deadline_ms &&
