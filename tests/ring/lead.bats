@@ -41,8 +41,8 @@ WAIT='echo "$NODE" >>"$RAN"; read -r _ <>"$GO"'
 		value http://a
 		5
 	EOT
-	run -0 awk '/^leader/ { print $2 }' "$M/leaders/web"
-	[ -z "$output" ]
+	# The node resigns after the last close, which does not wait for that.
+	wait_for 10 awk '/^leader/ && NF > 1 { exit 1 }' "$M/leaders/web"
 }
 
 @test "-n does not wait, --timeout does not wait for long, and both are silent" {
