@@ -16,7 +16,9 @@
  * level in its log, and uses nothing of a higher one. Level 1 is ringfs 1.0.0.
  * What a release understands at a level never changes: to add something after a
  * release, raise this number. */
-#define RING_LEVEL 3
+#define RING_LEVEL 4
+/* The level of ringfs 1.2.0: what that release adds to the log needs it. */
+#define RING_LEVEL_1_2 4
 
 /* Nobody asked for this setting: the value in force counts, else the
  * default. */

@@ -101,7 +101,7 @@ state_opens_whole() { # PROGRAM: that writes it
 
 	alone "$NEW"
 	contents | diff before -
-	wait_for 20 has_level n1 3
+	wait_for 20 has_level n1 4
 	crash_node n1
 	alone "$NEW"
 	contents | diff before -

@@ -22,7 +22,7 @@ fails_to_start() { # ID
 	wait_for 10 waits_for n3 '\(n1, n2\|n2, n1\)'
 	run -0 ringfs members -m "$(mnt n3)"
 	[ "$(awk '{ print $1, $NF }' <<<"$output" | sort | xargs)" = \
-		"NAME LEVEL n1 1 n2 1 n3 3" ]
+		"NAME LEVEL n1 1 n2 1 n3 4" ]
 	run ringfs status -m "$(mnt n3)"
 	[[ $output == *$'\nlevel 1\n'*"upgrade ringfs on n"[12]", n"[12]* ]]
 
@@ -34,7 +34,7 @@ fails_to_start() { # ID
 
 	restart_with 2 "$NEW"
 	restart_with 3 "$NEW"
-	for id in n1 n2 n3; do wait_for 20 has_level $id 3; done
+	for id in n1 n2 n3; do wait_for 20 has_level $id 4; done
 	wait_for 10 agree n1 n2 n3
 	[ "$(cat "$(mnt n2)"/keys/n{1,3}-2)" = $'note of n1-2\nnote of n3-2' ]
 }
@@ -42,11 +42,11 @@ fails_to_start() { # ID
 @test "short: a new cluster has the highest level, and refuses 1.0.0 at the door" {
 	hosts 2
 	cluster_of "$NEW"
-	has_level n1 3
+	has_level n1 4
 	install_on n2 "$OLD"
 	as n2 launch_member 2
 	fails_to_start n2
-	grep -q 'feature level 3, .* only level 1; install ringfs' "$(log_of n2)"
+	grep -q 'feature level 4, .* only level 1; install ringfs' "$(log_of n2)"
 	[ "$(names n1 peers | xargs)" = "n1 self" ]
 }
 
@@ -61,7 +61,7 @@ fails_to_start() { # ID
 	sleep 4 # longer than the leader waits
 	has_level n2 1
 	ringfs forget -m "$(mnt n2)" n1
-	wait_for 20 has_level n2 3
+	wait_for 20 has_level n2 4
 
 	as n1 launch_again 1
 	wait_for 20 grep -q 'a newer ringfs may have written it' "$(log_of n1)"
@@ -74,7 +74,7 @@ fails_to_start() { # ID
 	[ "$(<"$(mnt n1)/keys/n3-2")" = "note of n3-2" ]
 }
 
-@test "1.0.0 refuses a state of level 3, and leaves it whole" {
+@test "1.0.0 refuses a state of level 4, and leaves it whole" {
 	local stop
 	cluster_of "$NEW"
 	claim_some n1 1

@@ -11,7 +11,8 @@
 set -euo pipefail
 top=$(cd "$(dirname "$0")/../.." && pwd)
 
-declare -A commits=([a6dedb8]=a6dedb8 [1.0.0]=06d1d9d [level-2]=50da6e5)
+declare -A commits=([a6dedb8]=a6dedb8 [1.0.0]=06d1d9d [level-2]=50da6e5
+	[1.1.0]=1b5729e)
 
 die() {
 	echo "release.bash: $*" >&2

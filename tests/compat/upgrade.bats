@@ -89,7 +89,7 @@ end_use() {
 	install_on n1 "$OLD"
 	run -1 ringfs upgrade -m "$M"
 	[[ $output == *"too old for this cluster, whose feature level has risen"* ]]
-	for id in n1 n2 n3; do wait_for 20 has_level $id 3; done
+	for id in n1 n2 n3; do wait_for 20 has_level $id 4; done
 	still_used risen
 
 	run -1 ringfs upgrade -m "$M"
