@@ -141,7 +141,8 @@ room fs/cli/run "${verb[@]}" fs/herald/fence.h fs/daemon/sdnotify.h \
 room fs/cli/cron "${verb[@]}"
 room fs/cli/work "${verb[@]}" fs/herald/fence.h fs/daemon/mount/mounts.h \
 	fs/output/wire.h fs/cli/{run,cron}
-room fs/cli/batch "${verb[@]}" fs/cli/keys/adder.h fs/cli/work/pool.h \
+room fs/cli/wait "${verb[@]}" fs/cli/run/timeout.h
+room fs/cli/batch "${verb[@]}" fs/cli/wait fs/cli/keys/adder.h fs/cli/work/pool.h \
 	fs/cli/run/timeout.h
 room fs fs/cli fs/herald/herald.h fs/daemon/upgrade/passed.h
 

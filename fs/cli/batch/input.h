@@ -4,7 +4,7 @@
 #ifndef FS_CLI_BATCH_INPUT_H
 #define FS_CLI_BATCH_INPUT_H
 
-#include "fs/cli/batch/tasks.h"
+#include "fs/cli/wait/tasks.h"
 
 /* Set the first three, and leave the rest zero. */
 struct input {

@@ -4,7 +4,7 @@
 #ifndef FS_CLI_BATCH_RESULTS_H
 #define FS_CLI_BATCH_RESULTS_H
 
-#include "fs/cli/batch/tracker.h"
+#include "fs/cli/wait/tracker.h"
 
 struct results {
 	struct tracker *tracker;

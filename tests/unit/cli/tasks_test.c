@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/cli/batch/tasks.h"
+#include "fs/cli/wait/tasks.h"
 
 #include <malloc.h>
 

@@ -2,12 +2,12 @@
 /* The items that a verb waits for, in the order in which they came, and how far
  * each one is. A task takes 64 bytes of memory, however long its item is:
  * texts are kept in a spool. */
-#ifndef FS_CLI_BATCH_TASKS_H
-#define FS_CLI_BATCH_TASKS_H
+#ifndef FS_CLI_WAIT_TASKS_H
+#define FS_CLI_WAIT_TASKS_H
 
 #include <stdbool.h>
 
-#include "fs/cli/batch/spool.h"
+#include "fs/cli/wait/spool.h"
 #include "gossip/base/index.h"
 #include "fs/text/item.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/cli/batch/spool.h"
+#include "fs/cli/wait/spool.h"
 
 #include <assert.h>
 #include <errno.h>

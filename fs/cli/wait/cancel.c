@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* cancel: park keys, and wait until their commands are stopped. */
-#include "fs/cli/batch/tracker.h"
+#include "fs/cli/wait/tracker.h"
 
 #include <sysexits.h>
 

@@ -2,8 +2,8 @@
 /* Bytes that are appended and read back. The latest MiB is in memory, the rest
  * in a file without a name in $TMPDIR. If that file fails, the command ends
  * with status 71. */
-#ifndef FS_CLI_BATCH_SPOOL_H
-#define FS_CLI_BATCH_SPOOL_H
+#ifndef FS_CLI_WAIT_SPOOL_H
+#define FS_CLI_WAIT_SPOOL_H
 
 #include <stdint.h>
 

@@ -5,12 +5,12 @@
  * The daemon reports keys that end. Whenever reports may have been missed, as
  * after its restart, it is asked about each task that has not ended. So a verb
  * needs no state in the daemon, and outlasts it. */
-#ifndef FS_CLI_BATCH_TRACKER_H
-#define FS_CLI_BATCH_TRACKER_H
+#ifndef FS_CLI_WAIT_TRACKER_H
+#define FS_CLI_WAIT_TRACKER_H
 
 #include <poll.h>
 
-#include "fs/cli/batch/tasks.h"
+#include "fs/cli/wait/tasks.h"
 #include "fs/cli/progress.h"
 #include "fs/cli/channel.h"
 #include "fs/cli/verb.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* wait: wait until keys, or a whole queue, can make no more progress. */
-#include "fs/cli/batch/tracker.h"
+#include "fs/cli/wait/tracker.h"
 
 #include <sysexits.h>
 

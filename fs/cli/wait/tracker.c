@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/cli/batch/tracker.h"
+#include "fs/cli/wait/tracker.h"
 
 #include <fcntl.h>
 #include <stdio.h>
