@@ -1,52 +1,33 @@
 /* SPDX-License-Identifier: MIT */
-/* map: xargs for a cluster.
- *
- *   input.c -> submit -> the queue -> workers, here (pool_child.c) or elsewhere
- *                           |
- *   results.c <- tracker.c <'
- *
- * All that matters is in the queue, so the same line can begin again at any
- * time, and on any number of machines. */
+/* map: xargs for a cluster. This is its command line; input.c reads the items,
+ * template.c makes their commands, and batch.c runs them. */
 #include <fcntl.h>
-#include <signal.h>
 #include <sched.h>
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "fs/cli/batch/input.h"
-#include "fs/cli/batch/pool_child.h"
-#include "fs/cli/batch/results.h"
+#include "fs/cli/batch/batch.h"
 #include "fs/cli/batch/template.h"
-#include "fs/cli/ctl.h"
-#include "fs/cli/keys/adder.h"
-#include "fs/cli/nodes.h"
 #include "fs/cli/proc.h"
+#include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
 
-#define GROUP_MAX  1024	 /* tasks that are submitted, or retried, together */
-#define GUARD_MS   3000	 /* for workers that have died to be noticed */
-#define STALL_MS   10000 /* without progress, before a person is told why */
-#define RESTART_MS 500	 /* after the workers have ended by themselves */
-#define ROOM_MS	   2000	 /* between two looks at a disk that lacks room */
-
-static struct pool pool = {.is_quiet = true};
+static struct input input = {.fd = STDIN_FILENO};
+static struct batch batch = {.input = &input, .pool.is_quiet = true};
 static struct template template;
-static bool keep_order, tag, is_null;
+static bool is_null;
 static const char *halt, *arg_file;
-static int input_fd = STDIN_FILENO;
-static unsigned halt_after; /* failures; 0: never */
-static bool halts_now;
 
 static const struct cli_option options[] = {
-	{"jobs", 'j', .value = "N", .number = &pool.n_jobs, .least = 1,
+	{"jobs", 'j', .value = "N", .number = &batch.pool.n_jobs, .least = 1,
 	 .most = POOL_JOBS_MAX,
 	 .help = "run up to N commands at a time on this machine, 1 to 1024 "
 		 "(default: one for each processor)"},
-	{"max-procs", 'P', .value = "N", .number = &pool.n_jobs, .least = 1,
-	 .most = POOL_JOBS_MAX, .help = "the same as --jobs"},
-	{"keep-order", 'k', .flag = &keep_order,
+	{"max-procs", 'P', .value = "N", .number = &batch.pool.n_jobs,
+	 .least = 1, .most = POOL_JOBS_MAX, .help = "the same as --jobs"},
+	{"keep-order", 'k', .flag = &batch.keeps_order,
 	 .help = "print the results in the order of the input"},
-	{"tag", .flag = &tag,
+	{"tag", .flag = &batch.has_tags,
 	 .help = "begin each line of output with its item and a tab"},
 	{"null", '0', .flag = &is_null,
 	 .help = "items end with a NUL byte, as with 'find -print0'"},
@@ -54,41 +35,19 @@ static const struct cli_option options[] = {
 	 .help = "read the items from FILE; - is stdin"},
 	{"replace", 'I', .value = "TEXT", .text = &template.mark,
 	 .help = "TEXT stands for the item, in the place of {}"},
-	{"timeout", .value = "TIME", .duration_ms = &pool.timeout_ms,
+	{"timeout", .value = "TIME", .duration_ms = &batch.pool.timeout_ms,
 	 .least = 1, .most = 7 * DAY_MS,
 	 .help = "stop a CMD that runs for longer than TIME, up to 7d"},
-	{"attempts", .value = "N", .number = &pool.attempts, .least = 1,
+	{"attempts", .value = "N", .number = &batch.pool.attempts, .least = 1,
 	 .most = 65535,
 	 .help = "an item has failed after N attempts (default, and at most: "
 		 "the queue's attempts)"},
-	{"retries", .value = "N", .number = &pool.attempts, .least = 1,
+	{"retries", .value = "N", .number = &batch.pool.attempts, .least = 1,
 	 .most = 65535, .help = "the same as --attempts"},
 	{"halt", .value = "N", .text = &halt,
 	 .help = "end when N items have failed, and the running commands have "
 		 "ended; with now,fail=N they are stopped"},
 	{0}};
-
-struct map {
-	struct tracker tracker;
-	struct input input;
-	struct results results;
-	int workers;	     /* see pool_child_start(); -1: none run */
-	uint64_t workers_ms; /* they are not started before this time */
-
-	bool is_admitted;    /* see guard() */
-	uint64_t guard_ms;   /* when it decides at the latest; 0: not begun */
-	size_t n_compared;   /* tasks when it last listed the queue */
-	uint64_t compare_ms; /* and when it may do so again */
-	uint64_t stall_ms;   /* since when n_collected has not changed */
-	size_t n_collected;
-	bool has_told_stall, has_told_retries, has_told_room;
-
-	/* The tasks that are being submitted or retried. */
-	struct task *group[GROUP_MAX];
-	size_t n_group, n_answered;
-};
-
-/* ---- The command line ---- */
 
 static void parse_halt(const char *verb)
 {
@@ -96,8 +55,8 @@ static void parse_halt(const char *verb)
 
 	if (strcmp(halt, "never") == 0)
 		return;
-	halts_now = span_take(&rest, "now,fail=");
-	if (!halts_now)
+	batch.halts_now = span_take(&rest, "now,fail=");
+	if (!batch.halts_now)
 		span_take(&rest, "soon,fail=");
 	if (rest.len == 0 || rest.len > 8 ||
 	    strspn(rest.at, "0123456789") != rest.len)
@@ -105,7 +64,7 @@ static void parse_halt(const char *verb)
 			  "--halt %s: must be N, soon,fail=N, now,fail=N or "
 			  "never",
 			  halt);
-	halt_after = (unsigned)strtoul(rest.at, NULL, 10);
+	batch.halt_after = (unsigned)strtoul(rest.at, NULL, 10);
 }
 
 static char **make_argv(const struct pool *p, const char *item)
@@ -129,14 +88,16 @@ static void check(const struct cli *c)
 		parse_halt(c->verb);
 	if (template.mark != NULL && template.mark[0] == '\0')
 		cli_usage(c->verb, "--replace: the text is empty");
-	if (pool.n_jobs == 0)
-		pool.n_jobs = count_processors();
-	template.words = pool.command = c->args;
-	template.n_words = pool.n_words = c->n;
-	pool.make_argv = make_argv;
+	if (batch.pool.n_jobs == 0)
+		batch.pool.n_jobs = count_processors();
+	template.words = batch.pool.command = c->args;
+	template.n_words = batch.pool.n_words = c->n;
+	batch.pool.make_argv = make_argv;
+	input.verb = c->verb;
+	input.delimiter = is_null ? '\0' : '\n';
 	if (arg_file != NULL && strcmp(arg_file, "-") != 0)
-		input_fd = open(arg_file, O_RDONLY | O_CLOEXEC);
-	if (input_fd < 0) {
+		input.fd = open(arg_file, O_RDONLY | O_CLOEXEC);
+	if (input.fd < 0) {
 		cli_say(c->verb, "--arg-file %s: %s", arg_file,
 			strerror(errno));
 		exit(EX_OSERR);
@@ -172,436 +133,9 @@ static char *name_queue(const struct cli *c)
 	return name;
 }
 
-/* ---- Submitting ---- */
-
-static void take_group(struct map *m, enum task_stage stage)
-{
-	struct task *task = NULL;
-
-	m->n_group = m->n_answered = 0;
-	while (m->n_group < GROUP_MAX &&
-	       (task = tasks_take(&m->tracker.tasks, stage)) != NULL)
-		m->group[m->n_group++] = task;
-}
-
-/* The results come in the order of the group. */
-static void on_submitted(void *data, const char *name, int rc)
-{
-	struct map *m = data;
-	struct task *task = m->group[m->n_answered++];
-	bool is_there = rc == 0 || rc == -EEXIST;
-
-	(void)name;
-	task->was_seen |= is_there;
-	task->is_old = rc == -EEXIST;
-	tasks_move(&m->tracker.tasks, task, is_there ? TASK_UNKNOWN : TASK_NEW);
-	if (!is_there && tracker_may_act(&m->tracker))
-		tracker_fail(&m->tracker, rc);
-}
-
-static void submit(struct map *m)
-{
-	struct adder adder = {
-		.m = &m->tracker.c->m, .on_result = on_submitted, .data = m};
-
-	take_group(m, TASK_NEW);
-	for (size_t i = 0; i < m->n_group; i++) {
-		char *item = tasks_item(&m->tracker.tasks, m->group[i]);
-
-		adder_add(&adder, &(struct new_key){.item = item});
-		free(item);
-	}
-	int rc = m->n_group > 0 ? adder_send(&adder) : 0;
-
-	while (m->n_answered < m->n_group)
-		on_submitted(m, NULL, rc < 0 ? rc : -EIO);
-}
-
-/* Run tasks again whose output is lost. ENOENT: another `map` was faster. If
- * the retry is refused, this node may be the one that is cut off, and the output
- * still there. So in any case the task is looked at anew. */
-static void retry(struct map *m)
-{
-	struct tracker *t = &m->tracker;
-	char *names[GROUP_MAX];
-	int rcs[GROUP_MAX];
-
-	take_group(m, TASK_LOST);
-	if (m->n_group == 0)
-		return;
-	for (size_t i = 0; i < m->n_group; i++)
-		names[i] = tasks_name(&t->tasks, m->group[i]);
-	ctl_ask(t->c, &(struct ctl_batch){.word = "retry"}, names, m->n_group,
-		rcs);
-	for (size_t i = 0; i < m->n_group; i++) {
-		bool is_refused = rcs[i] < 0 && rcs[i] != -ENOENT;
-
-		m->group[i]->n_losses -= is_refused;
-		tasks_move(&t->tasks, m->group[i], TASK_UNKNOWN);
-		if (is_refused && tracker_may_act(t))
-			tracker_fail(t, rcs[i]);
-		free(names[i]);
-	}
-}
-
-/* ---- The workers ---- */
-
-static bool needs_workers(const struct map *m)
-{
-	return pool.n_words > 0 && m->workers < 0 &&
-	       m->tracker.tasks.n_in[TASK_PENDING] > 0;
-}
-
-/* Return whether this node says that it keeps no output. */
-static bool lacks_room(const struct cli *c)
-{
-	json_t *document = NULL;
-	bool lacks = false;
-
-	if (nodes_read(&c->m, ROOM_MS, &document) < 0)
-		return false;
-	const json_t *nodes = json_object_get(document, "nodes");
-
-	for (size_t i = 0; i < json_array_size(nodes); i++) {
-		const json_t *node = json_array_get(nodes, i);
-
-		lacks |= json_is_true(json_object_get(node, "self")) &&
-			 json_object_get(node, "disk") != NULL;
-	}
-	json_decref(document);
-	return lacks;
-}
-
-/* Commands would run in vain here, so the items are left to others. */
-static void rest_workers(struct map *m)
-{
-	pool_child_end(SIGQUIT);
-	m->workers = -1;
-	m->workers_ms = boot_ms() + ROOM_MS;
-	m->results.lacks_room = false;
-	if (m->has_told_room)
-		return;
-	m->has_told_room = true;
-	tracker_hide(&m->tracker);
-	cli_say(m->tracker.c->verb,
-		"the disk of this node's state is nearly full: with less than "
-		"64 MiB free it keeps no output; waiting for room, or for "
-		"workers on other nodes");
-}
-
-static void start_workers(struct map *m)
-{
-	if (lacks_room(m->tracker.c)) {
-		rest_workers(m);
-		return;
-	}
-	m->workers = pool_child_start(m->tracker.c, &pool);
-	if (m->workers >= 0)
-		return;
-	tracker_hide(&m->tracker);
-	cli_say(m->tracker.c->verb, "cannot start: %s", strerror(-m->workers));
-	m->tracker.status = EX_OSERR;
-}
-
-/* Workers that were killed, or have lost their daemon, are replaced. */
-static void reap_workers(struct map *m)
-{
-	int status = pool_child_end(0);
-
-	m->workers = -1;
-	m->workers_ms = boot_ms() + RESTART_MS;
-	if (status != EX_OK && status != EX_UNAVAILABLE &&
-	    status != EX_TEMPFAIL && status < 128)
-		m->tracker.status = status;
-}
-
-/* ---- What an earlier run has left ---- */
-
-struct foreign {
-	const struct tasks *input;
-	size_t n;
-};
-
-static void on_listed(void *data, const char *name)
-{
-	struct foreign *f = data;
-
-	f->n += tasks_find(f->input, name) == NULL;
-}
-
-/* Count the keys in folder that are not in the input. 0 or a negative errno. */
-static int count_foreign(const struct map *m, const char *folder,
-			 size_t *n_foreign)
-{
-	struct foreign f = {.input = &m->tracker.tasks};
-	int rc = cli_visit(m->tracker.c->m.keys_dir, folder, on_listed, &f);
-
-	*n_foreign = f.n;
-	return rc;
-}
-
-/* Return whether an input that is still open may have named all that is left.
- * A listing takes time for each key, so it is not made for each item. */
-static bool may_be_named(const struct map *m)
-{
-	const struct tracker *t = &m->tracker;
-
-	return t->tasks.n >= t->counts.n_left && t->tasks.n > m->n_compared &&
-	       boot_ms() >= m->compare_ms;
-}
-
-static void refuse_foreign(struct map *m, size_t n)
-{
-	const char *verb = m->tracker.c->verb, *queue = m->tracker.c->m.queue;
-
-	tracker_hide(&m->tracker);
-	cli_say(verb,
-		"nothing was run: the queue has unfinished items that are not "
-		"in this input, and no workers; their number is %zu",
-		n);
-	cli_say(verb,
-		"to run them, give the former input again, or: ringfs work -Q "
-		"'%s' -- CMD",
-		queue);
-	cli_say(verb, "to drop them: ringfs cancel --all -Q '%s'", queue);
-	m->tracker.status = EX_CONFIG;
-}
-
-/* Workers take whatever is in the queue. If a user has interrupted a batch
- * because its list was wrong, the next line must not finish it. So where keys
- * are left, nothing is submitted or run until the input has named all of them,
- * or others are seen to work on them. */
-static void guard(struct map *m)
-{
-	struct tracker *t = &m->tracker;
-	size_t n_unfinished = 0, n_parked = 0;
-	bool is_due = m->guard_ms != 0 && boot_ms() >= m->guard_ms;
-
-	if (!t->counts.are_known)
-		return;
-	m->is_admitted =
-		t->counts.n_left == 0 || (is_due && !t->counts.lacks_workers);
-	if (m->guard_ms == 0)
-		m->guard_ms = boot_ms() + GUARD_MS;
-	if (m->is_admitted || !(m->input.is_over || may_be_named(m)))
-		return;
-	int rc = count_foreign(m, "keys", &n_unfinished);
-
-	if (rc == 0)
-		rc = count_foreign(m, "parked", &n_parked);
-	m->n_compared = t->tasks.n;
-	m->compare_ms = boot_ms() + GUARD_MS;
-	if (rc < 0)
-		tracker_fail(t, rc);
-	else if (n_unfinished <= n_parked)
-		m->is_admitted = true;
-	else if (is_due && m->input.is_over)
-		refuse_foreign(m, n_unfinished - n_parked);
-}
-
-/* ---- Why it takes long ---- */
-
-/* Return when a person should be told why nothing ends. */
-static uint64_t stall_due(const struct map *m)
-{
-	const struct tracker *t = &m->tracker;
-
-	if (m->has_told_stall || t->tasks.n_in[TASK_PENDING] == 0 ||
-	    t->counts.is_paused)
-		return UINT64_MAX;
-	if (pool.n_words == 0 && t->counts.lacks_workers)
-		return m->stall_ms + GUARD_MS;
-	if (pool.timeout_ms == 0 || t->counts.n_retrying > 0)
-		return UINT64_MAX;
-	return m->stall_ms + pool.timeout_ms + STALL_MS;
-}
-
-static void explain_delay(struct map *m)
-{
-	struct tracker *t = &m->tracker;
-	const char *verb = t->c->verb, *queue = t->c->m.queue;
-
-	if (t->tasks.n_in[TASK_COLLECTED] != m->n_collected ||
-	    t->tasks.n_in[TASK_PENDING] == 0 || t->counts.n_retrying > 0 ||
-	    m->stall_ms == 0)
-		m->stall_ms = boot_ms();
-	m->n_collected = t->tasks.n_in[TASK_COLLECTED];
-	if (t->counts.n_retrying > 0 && t->has_terminal &&
-	    !m->has_told_retries) {
-		m->has_told_retries = true;
-		tracker_hide(t);
-		cli_say(verb, "a command has failed, and will be tried again; "
-			      "--attempts 1 gives up at once");
-	}
-	if (boot_ms() < stall_due(m))
-		return;
-	m->has_told_stall = true;
-	tracker_hide(t);
-	if (pool.n_words == 0 && t->counts.lacks_workers)
-		cli_say(verb,
-			"waiting for workers, such as: ringfs work -Q '%s' -- "
-			"CMD",
-			queue);
-	else
-		cli_say(verb, "nothing has ended for longer than --timeout, "
-			      "which does not bind other workers; 'ringfs top' "
-			      "shows where the items are");
-}
-
-/* ---- The loop ---- */
-
-static bool is_halted(const struct map *m)
-{
-	return halt_after > 0 && m->tracker.tasks.n_failed >= halt_after;
-}
-
-static bool is_over(const struct map *m)
-{
-	const struct tasks *all = &m->tracker.tasks;
-
-	return m->tracker.status != 0 || is_halted(m) ||
-	       (m->input.is_over && all->n_in[TASK_COLLECTED] == all->n);
-}
-
-static uint64_t next_due(const struct map *m)
-{
-	const size_t *n_in = m->tracker.tasks.n_in;
-
-	if (!tracker_may_act(&m->tracker))
-		return UINT64_MAX;
-	if (!m->is_admitted)
-		return m->guard_ms > boot_ms() ? m->guard_ms
-					       : boot_ms() + RESTART_MS;
-	if (n_in[TASK_NEW] + n_in[TASK_LOST] + n_in[TASK_ENDED] > 0)
-		return 0;
-	return needs_workers(m) ? m->workers_ms : stall_due(m);
-}
-
-static void hear(struct map *m)
-{
-	const size_t *n_in = m->tracker.tasks.n_in;
-	bool may_read = !m->input.is_over &&
-			(!m->is_admitted ||
-			 n_in[TASK_NEW] + n_in[TASK_UNKNOWN] < GROUP_MAX);
-	struct pollfd p[] = {
-		{.fd = may_read ? m->input.fd : -1, .events = POLLIN},
-		{.fd = m->workers},
-		{.fd = STDOUT_FILENO}};
-
-	tracker_wait(&m->tracker, p, 3, next_due(m));
-	if (p[2].revents != 0) /* nobody reads the results any more */
-		raise(SIGPIPE);
-	if (p[1].revents != 0)
-		reap_workers(m);
-	if (p[0].revents != 0) {
-		tracker_hide(&m->tracker);
-		input_read(&m->input, &m->tracker.tasks);
-	}
-}
-
-static void act(struct map *m)
-{
-	struct tracker *t = &m->tracker;
-
-	if (tracker_may_act(t) && !m->is_admitted)
-		guard(m);
-	if (!m->is_admitted)
-		return;
-	explain_delay(m);
-	if (tracker_may_act(t) && needs_workers(m) &&
-	    boot_ms() >= m->workers_ms)
-		start_workers(m);
-	if (tracker_may_act(t))
-		results_collect(&m->results);
-	if (m->results.lacks_room)
-		rest_workers(m);
-	if (tracker_may_act(t) && !is_halted(m))
-		retry(m);
-	if (tracker_may_act(t) && !is_halted(m))
-		submit(m);
-}
-
-/* Print what the commands that were running have made, too. */
-static void wind_down(struct map *m)
-{
-	struct tracker *t = &m->tracker;
-	const size_t *n_in = t->tasks.n_in;
-
-	tracker_ask_again(t);
-	while (tracker_may_act(t) &&
-	       n_in[TASK_UNKNOWN] + n_in[TASK_ASKED] + n_in[TASK_ENDED] > 0) {
-		tracker_wait(t, NULL, 0, n_in[TASK_ENDED] > 0 ? 0 : UINT64_MAX);
-		results_collect(&m->results);
-	}
-	results_flush(&m->results);
-}
-
-static int sum_up(struct map *m)
-{
-	struct tracker *t = &m->tracker;
-	const char *verb = t->c->verb;
-
-	tracker_hide(t);
-	if (m->input.n_repeated + m->results.n_old > 0)
-		tracker_end_line(t);
-	if (m->input.n_repeated > 0)
-		cli_say(verb, "repeated items count once: %zu left out",
-			m->input.n_repeated);
-	if (m->results.n_old > 0)
-		cli_say(verb,
-			"%zu of the results were there already: an item that "
-			"is done in this queue does not run again, even if the "
-			"command, its directory or its files have changed; to "
-			"start afresh: ringfs queue '%s' --remove --force",
-			m->results.n_old, t->c->m.queue);
-	int status = tracker_sum_up(t);
-
-	if (is_halted(m) && (tracker_left(t) > 0 || !m->input.is_over))
-		cli_say(verb,
-			"halted; what is left stays in the queue '%s' until it "
-			"is worked on or cancelled",
-			t->c->m.queue);
-	return m->input.status != 0 ? m->input.status : status;
-}
-
-static int work_through(struct map *m)
-{
-	m->is_admitted = pool.n_words == 0;
-	pool_child_catch_signals(m->tracker.c);
-	while (!is_over(m)) {
-		hear(m);
-		act(m);
-		pool_child_set_left(tracker_left(&m->tracker) -
-				    m->tracker.tasks.n_in[TASK_NEW]);
-	}
-	bool is_urgent = m->tracker.status != 0 || (is_halted(m) && halts_now);
-
-	pool_child_end(is_urgent ? SIGQUIT : SIGTERM);
-	if (is_halted(m))
-		wind_down(m);
-	return m->tracker.status != 0 ? m->tracker.status : sum_up(m);
-}
-
 static int run(struct cli *c)
 {
-	static struct map m = {.workers = -1};
-	int status = pool.n_words > 0 ? pool_check(c, &pool) : EX_OK;
-
-	if (status == EX_OK)
-		status = cli_check_keep(c->verb, &c->m);
-	if (status != EX_OK)
-		return status;
-	m.input.verb = c->verb;
-	m.input.delimiter = is_null ? '\0' : '\n';
-	m.input.fd = input_fd;
-	tracker_init(&m.tracker, c);
-	results_init(&m.results, &m.tracker);
-	m.results.keeps_order = keep_order;
-	m.results.has_tags = tag;
-	status = work_through(&m);
-	results_finish(&m.results);
-	tracker_finish(&m.tracker);
-	return status;
+	return batch_run(c, &batch);
 }
 
 const struct cli_verb verb_map = {

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: MIT */
+/* Runs the batch that the command line of `map` describes.
+ *
+ *   input.c -> submit -> the queue -> workers, here (pool_child.c) or elsewhere
+ *                           |
+ *   results.c <- tracker.c <'
+ *
+ * All that matters is in the queue, so the same line can begin again at any
+ * time, and on any number of machines. */
+#ifndef FS_CLI_BATCH_BATCH_H
+#define FS_CLI_BATCH_BATCH_H
+
+#include "fs/cli/batch/input.h"
+#include "fs/cli/work/pool.h"
+
+struct batch {
+	struct input *input;
+	struct pool pool; /* without words: only others work */
+	bool keeps_order, has_tags;
+	unsigned halt_after; /* failures; 0: never */
+	bool halts_now;	     /* running commands are stopped then */
+};
+
+/* Run b in the queue of c, and print the results. Returns the exit status. */
+int batch_run(struct cli *c, const struct batch *b);
+
+#endif
