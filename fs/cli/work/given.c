@@ -2,6 +2,7 @@
 #include "fs/cli/work/work_impl.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -21,9 +22,15 @@ static const struct variable {
 	{"KEY", NULL},	  {"ITEM", NULL},	{"MOUNT", NULL},
 	{"QUEUE", NULL},  {"NODE", NULL},	{"TOKEN", "token"},
 	{"FROM", "from"}, {"REASON", "reason"}, {"ATTEMPTS", "attempts"},
+	{"SLOT", NULL},
 };
 
 #define N_VARIABLES (sizeof(variables) / sizeof(variables[0]))
+
+static const struct pool_slots *slots_of(const struct work *w)
+{
+	return w->pool != NULL && w->pool->slots.n > 0 ? &w->pool->slots : NULL;
+}
 
 static bool is_variable(const char *entry)
 {
@@ -61,6 +68,8 @@ static char *make_variable(struct work *w, const struct job *job,
 	int len = -1; /* the whole string */
 	const char *value = w->dir;
 
+	if (strcmp(v->name, "SLOT") == 0)
+		return xasprintf("RINGFS_SLOT=%u", job->slot);
 	if (v->fact != NULL)
 		value = cli_fact_in(facts, v->fact, &len);
 	else if (strcmp(v->name, "KEY") == 0)
@@ -79,24 +88,30 @@ char **given_environment(struct work *w, const struct job *job,
 {
 	/* First the variables of the job, which given_free() releases; then
 	 * ours. */
-	size_t n = 0, at = N_VARIABLES;
+	size_t n = 0, at = N_VARIABLES + 1;
+	const struct pool_slots *slots = slots_of(w);
 
 	while (environ[n] != NULL)
 		n++;
-	char **all = xcalloc(N_VARIABLES + n + 1, sizeof(*all));
+	char **all = xcalloc(N_VARIABLES + n + 2, sizeof(*all));
 	for (size_t i = 0; i < N_VARIABLES; i++)
 		all[i] = make_variable(w, job, &variables[i], facts);
+	if (slots == NULL)
+		at--;
+	else
+		all[N_VARIABLES] = xasprintf("%s=%s", slots->name,
+					     slots->values[job->slot - 1]);
 	for (size_t i = 0; i < n; i++)
-		if (!is_variable(environ[i]))
+		if (!is_variable(environ[i]) &&
+		    (slots == NULL || strncmp(environ[i], all[N_VARIABLES],
+					      strlen(slots->name) + 1) != 0))
 			all[at++] = environ[i];
 	return all;
 }
 
-void given_free(char **all)
+void given_free(const struct work *w, char **all)
 {
-	if (all == NULL)
-		return;
-	for (size_t i = 0; i < N_VARIABLES; i++)
+	for (size_t i = 0; i < N_VARIABLES + (slots_of(w) != NULL); i++)
 		free(all[i]);
 	free(all);
 }
@@ -118,6 +133,15 @@ char **given_argv(const struct work *w, const struct job *job)
 {
 	const char *item = job_item(job);
 
+	if (w->pool != NULL && w->pool->make_command != NULL) {
+		char number[16];
+
+		snprintf(number, sizeof(number), "%u", job->slot);
+		return w->pool->make_command(
+			w->pool, item,
+			slots_of(w) != NULL ? slots_of(w)->values[job->slot - 1]
+					    : number);
+	}
 	if (w->pool != NULL && w->pool->make_argv != NULL)
 		return w->pool->make_argv(w->pool, item);
 	char **argv = xcalloc(w->argc + 2, sizeof(*argv));

@@ -186,8 +186,22 @@ static int start_command(struct work *w, struct job *job, int note,
 	return rc;
 }
 
+static unsigned free_slot(const struct work *w)
+{
+	bool is_used[POOL_JOBS_MAX + 2] = {false};
+	unsigned slot = 1;
+
+	for (const struct job *j = w->jobs; j != NULL; j = j->next)
+		is_used[j->slot] |=
+			j->stage == JOB_RUNS || j->stage == JOB_STOPS;
+	while (is_used[slot])
+		slot++;
+	return slot;
+}
+
 static void run(struct work *w, struct job *job, const char *facts, int note)
 {
+	job->slot = free_slot(w);
 	char **environment = given_environment(w, job, facts);
 	int error = start_command(w, job, note, environment);
 	if (error < 0) {
@@ -197,7 +211,7 @@ static void run(struct work *w, struct job *job, const char *facts, int note)
 		job->begun_ms = boot_ms();
 		w->n_busy++;
 	}
-	given_free(environment);
+	given_free(w, environment);
 }
 
 /* Begin to work on the reserved key, and read its facts. -ENOENT: it was taken

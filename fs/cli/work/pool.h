@@ -7,6 +7,24 @@
 
 #define POOL_JOBS_MAX 1024
 
+/* --slots NAME=a,b,b: each running command has one of the values. */
+struct pool_slots {
+	const char *option; /* as it was given; NULL: it was not */
+	char *name;
+	char **values;
+	size_t n;
+};
+
+#define POOL_SLOTS_OPTION(pool)                                                \
+	{                                                                      \
+		"slots", .value = "NAME[=A,B]", .text = &(pool).slots.option,  \
+			 .help = "run as many commands at a time as there "    \
+				 "are values, each "                           \
+				 "with a free one in the variable NAME "       \
+				 "(default: the values "                       \
+				 "that NAME has here)"                         \
+	}
+
 /* The members are the options of `ringfs work`. */
 struct pool {
 	char **command; /* n_words */
@@ -14,13 +32,25 @@ struct pool {
 	unsigned n_jobs, attempts;
 	uint64_t timeout_ms;
 	bool keep, once, handover, output;
+	struct pool_slots slots;
+	/* While so many keys have failed here and not succeeded since, no other
+	 * key begins; 0: no such limit. Only in a queue. */
+	unsigned halt_after;
 	bool shows_progress;
 	bool is_quiet; /* no message about a single key */
 	pid_t parent;  /* see struct supervisor_config */
 	/* Gives the command for an item, terminated by NULL; free() releases each
 	 * word and the array. NULL: the item is added to the command. */
 	char **(*make_argv)(const struct pool *p, const char *item);
+	/* The same, with the slot's value, or its number if there are none. */
+	char **(*make_command)(const struct pool *p, const char *item,
+			       const char *slot);
 };
+
+/* Fill in p->slots from its option, if that was given, and set n_jobs to the
+ * number of values, unless it is lower and not 0. Exits with 64 if the option
+ * is wrong. */
+void pool_parse_slots(const char *verb, struct pool *p);
 
 /* Check that the pool can run for the keys of c->m. Returns the exit status,
  * after a line on stderr if it is not 0. */

@@ -15,13 +15,14 @@
 #include "fs/output/wire.h"
 #include "fs/cli/ctl.h"
 
-static struct pool given = {.n_jobs = 1};
+static struct pool given;
 static struct cli_words only;
 
 static const struct cli_option options[] = {
 	{"jobs", 'j', .value = "N", .number = &given.n_jobs, .least = 1,
 	 .most = POOL_JOBS_MAX,
 	 .help = "run up to N commands at a time, 1 to 1024 (default: 1)"},
+	POOL_SLOTS_OPTION(given),
 	{"only", .value = "GLOB", .words = &only,
 	 .help = "take only keys whose names match this shell pattern; may be "
 		 "repeated; not in a queue"},
@@ -175,6 +176,13 @@ int pool_run(struct cli *c, const struct pool *p)
 	return loop_supervise(&l, work);
 }
 
+static void check_options(const struct cli *c)
+{
+	pool_parse_slots(c->verb, &given);
+	if (given.n_jobs == 0)
+		given.n_jobs = 1;
+}
+
 /* The ring hands out the next key of a queue, whatever its name. */
 static void check(const struct cli *c)
 {
@@ -212,7 +220,7 @@ const struct cli_verb verb_work = {
 		"CMD gets TERM, may write its last note, and only when it has "
 		"ended does the next node begin.\n"
 		"The environment of CMD contains RINGFS_KEY, RINGFS_ITEM, "
-		"RINGFS_TOKEN, "
+		"RINGFS_TOKEN, RINGFS_SLOT, "
 		"RINGFS_ATTEMPTS, RINGFS_REASON, RINGFS_FROM, RINGFS_NODE, "
 		"RINGFS_QUEUE and "
 		"RINGFS_MOUNT.\n"
@@ -235,6 +243,7 @@ const struct cli_verb verb_work = {
 		     "ringfs work --only 'thumb-*' -- make-thumbnail"},
 	.ring = CLI_ANY_RING,
 	.queue = CLI_QUEUE_MAKES,
+	.check = check_options,
 	.check_queue = check,
 	.arguments = CLI_COMMAND,
 	.least = 1,

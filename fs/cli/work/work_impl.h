@@ -195,6 +195,7 @@ struct job {
 	bool lets_go; /* the key is in release/: it has moved, or is cancelled */
 	bool has_stayed; /* it was no longer there when the command had ended */
 	bool is_late;	 /* the command ran out of time */
+	unsigned slot;	 /* from 1, while its command runs or stops */
 	struct proc proc;
 	struct capture *capture; /* of its output; NULL: it has our streams */
 	char why[128];		 /* reason for giving the key back */
@@ -347,7 +348,7 @@ uint64_t jobs_due(const struct work *w, uint64_t limit_ms);
  * variables, from the facts of the key. given_free() releases it. */
 char **given_environment(struct work *w, const struct job *job,
 			 const char *facts);
-void given_free(char **environment);
+void given_free(const struct work *w, char **environment);
 
 /* Return a descriptor of a file in memory with the note, positioned at its
  * start, or a negative errno. */

@@ -1,0 +1,65 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# The pool of `work`, at the top level and in a queue: slots, refusals, and
+# commands that are told to stop.
+
+load ../helper
+
+local_setup() {
+	need fuse
+	one_node
+	export RINGFS=$M
+	cd "$BATS_TEST_TMPDIR" || return
+	: >ran
+}
+
+local_teardown() {
+	cd /
+}
+
+ran() { # N: returns whether N commands were started
+	(($(wc -l <ran) == $1))
+}
+
+@test "each command has a slot, and with --slots its value" {
+	ringfs submit -Q q a b c
+	# The commands wait for each other, so all run at the same time.
+	GPU=outer run -0 ringfs work -Q q --once --slots GPU=x,y,y -- sh -c \
+		'echo "$RINGFS_SLOT $GPU $(grep -zc ^GPU= /proc/$$/environ)" >>ran
+		until [ "$(wc -l <ran)" = 3 ]; do sleep 0.05; done'
+	run -0 sort ran
+	output_is <<<$'1 x 1\n2 y 1\n3 y 1'
+	ringfs submit d e
+	GPU=7,8 run -0 ringfs work --once -j1 --slots GPU -- \
+		sh -c 'echo "$RINGFS_SLOT $GPU"'
+	output_is <<<$'1 7\n1 7'
+	RINGFS_SLOT=9 run -0 ringfs once k -- printenv RINGFS_SLOT
+	output_is <<<1
+}
+
+@test "a slot is not free before all that its command has left is stopped" {
+	# What the command leaves behind holds a lock, and outlives SIGTERM.
+	cat >job <<-'EOF'
+		exec 9>"lock$GPU"
+		flock -n 9 || echo "$1" >>shared
+		echo "$1" >>ran
+		(trap '' TERM; sleep 0.8) &
+		case $1 in late*) wait ;; killed*) sleep 0.1; kill -KILL $$ ;; esac
+		sleep 0.1
+		exit 1
+	EOF
+	ringfs submit -Q q {late,killed,failed}{1,2}
+	run -1 ringfs work -Q q --once --attempts 1 --timeout 400ms \
+		--slots GPU=0,1 -- sh job
+	ran 6
+	[ ! -e shared ]
+}
+
+@test "--slots refuses what is no list of values" {
+	local bad
+	for bad in GPU= GPU=a,,b 'GPU=a,' =a 1A=b 'A B=c' RINGFS_KEY=a NOT_SET_HERE \
+		"GPU=$(seq -s, 1025)"; do
+		run -64 ringfs work --slots "$bad" -- true
+		[[ $output == *--slots* ]]
+	done
+}
