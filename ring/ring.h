@@ -37,8 +37,9 @@
 #define RING_STDERR_MAX	    2048  /* bytes kept of a failed command's stderr */
 #define RING_AFTER_MAX	    1024  /* dependencies of a key */
 #define RING_PRIORITY_MAX   1000  /* and as many below 0 */
-#define RING_TOP	    0	  /* the queue that is the top level */
-#define RING_OPS_MAX	    4096  /* operations in one request */
+#define RING_RETAIN_MAX_S   (2 * 366 * 86400)
+#define RING_TOP	    0	 /* the queue that is the top level */
+#define RING_OPS_MAX	    4096 /* operations in one request */
 #define RING_WEIGHT_MAX	    10000
 #define RING_MEMORY_MIB	    4096 /* limit for all keys, if none was set */
 #define RING_MEMORY_MIB_MAX (1u << 24)
@@ -123,6 +124,7 @@ struct ring_extra {
 	char *error;	   /* why the last attempt failed: text, or NULL */
 	char *stderr_tail; /* of the last failed attempt: text, or NULL */
 	struct after *after; /* private to machine/ */
+	uint32_t retain_s;   /* see struct ring_args */
 	uint32_t n_history;
 	uint32_t n_attempts; /* that have ended, those not kept included */
 	struct ring_attempt history[];
@@ -144,7 +146,8 @@ struct ring_key {
 	uint64_t claimed_us;
 	uint64_t since_us; /* of the last change of state or holder */
 	uint64_t since_ms; /* machine time since when it has been worked on,
-			    * offered, parked or done, by any node */
+			    * offered, parked or done, by any node. If it is
+			    * done, retain_s is added */
 	uint64_t note_us;  /* of the last note, or of the claim */
 	union {
 		uint64_t place;	   /* in its queue's order; 0: it has none */
@@ -364,6 +367,9 @@ struct ring_args {
 	 * all that are unfinished in Q now. The top level's keys are /K. */
 	struct ring_bytes after;
 	struct ring_bytes item; /* without a NUL */
+	/* RING_CLAIM, RING_SUBMIT: when the key is done, it is remembered for so
+	 * much longer than `keep`. Dropped below the level that it needs. */
+	uint32_t retain_s;
 
 	/* RING_GIVE, RING_PARK: for the history. RING_KEEP: only
 	 * RING_OUTCOME_SKIPPED counts. These are dropped, not refused, below the

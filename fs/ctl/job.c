@@ -183,6 +183,8 @@ static int put_fields(const struct call *c, const struct batch_item *item,
 		op->args.sets = a->sets;
 		return rc;
 	}
+	op->args.retain_s =
+		(uint32_t)least(record_number(&r, "retain"), UINT32_MAX);
 	/* A claim begins now, so it cannot wait. */
 	if (rc == 0 && op->type == RING_CLAIM && a->sets & ~RING_SETS_ITEM)
 		rc = -EINVAL;

@@ -10,6 +10,7 @@
  *   68  for each event: began_us u64 | ended_us u64 | number u32 | node u32
  *       | status i16 | outcome u8 | why_len u32 | why
  *   69  the end of stderr
+ *   70  retain_s
  *
  * A key that succeeds at its first attempt needs none of this. Its record has
  * the node and the end anyway, and the begin takes the room of its place. */
@@ -34,6 +35,7 @@ enum {
 	TAG_ATTEMPTS,
 	TAG_HISTORY,
 	TAG_STDERR,
+	TAG_RETAIN,
 };
 
 static size_t length(const char *text)
@@ -86,7 +88,7 @@ void extra_set_error(struct ring_key *key, const void *text, size_t len)
 static bool has_tagged_fields(const struct ring_extra *x)
 {
 	return x->at_us != 0 || x->item != NULL || x->after != NULL ||
-	       x->n_history > 0 || x->stderr_tail != NULL;
+	       x->n_history > 0 || x->stderr_tail != NULL || x->retain_s != 0;
 }
 
 void extra_trim(struct ring_key *key)
@@ -120,7 +122,9 @@ uint64_t extra_bytes_added(const struct ring_args *args)
 
 	for (size_t i = 0; i < args->after.len; i++)
 		n += args->after.base[i] == '\0' ? EDGE_BYTES : 0;
-	return n > 0 || args->at_us != 0 ? n + EXTRA_BYTES : 0;
+	return n > 0 || args->at_us != 0 || args->retain_s != 0
+		       ? n + EXTRA_BYTES
+		       : 0;
 }
 
 struct after *after_create(size_t n)
@@ -289,6 +293,8 @@ void extra_put(struct buf *b, const struct ring_extra *x)
 	if (list.len > 0)
 		field_put_nested(b, TAG_HISTORY, &list);
 	put_text(b, TAG_STDERR, x->stderr_tail);
+	if (x->retain_s != 0)
+		field_put_number(b, TAG_RETAIN, x->retain_s);
 	free(list.base);
 }
 
@@ -359,6 +365,9 @@ static bool get_field(struct bytes_in *in, struct field f, struct ring_key *key)
 		return get_history(f.value, key);
 	case TAG_STDERR:
 		return get_text(f.value, RING_STDERR_MAX, &x->stderr_tail);
+	case TAG_RETAIN:
+		x->retain_s = (uint32_t)field_number(in, f, RING_RETAIN_MAX_S);
+		return true;
 	default:
 		return false;
 	}

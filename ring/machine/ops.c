@@ -69,6 +69,7 @@ static int check_attributes(const struct act *a, const struct queue *q,
 	if (args->priority < -RING_PRIORITY_MAX ||
 	    args->priority > RING_PRIORITY_MAX ||
 	    (args->priority != 0 && q->pub.id == RING_TOP) ||
+	    args->retain_s > RING_RETAIN_MAX_S ||
 	    !text_fits(args->item.base, args->item.len, RING_ITEM_MAX))
 		return -EINVAL;
 	if (!memory_has_room(a->k, a->op, a->key))
@@ -201,6 +202,8 @@ static int op_create(struct act *a)
 	a->key = key_create(k, a->node, op, &was);
 	a->key->vnode = (uint16_t)vnode;
 	set_attributes(a, ~0U, after);
+	if (op->args.retain_s != 0)
+		extra_of(a->key)->retain_s = op->args.retain_s;
 	begin_life(a, q, k->owners[vnode]);
 	key_end(k, a->key, &was, op->note_len > 0);
 	return 0;
@@ -575,6 +578,8 @@ static int op_keep(struct act *a)
 	key->submitting = false;
 	extra_set_error(key, NULL, 0);
 	key_pass(a->k, key, RING_DONE, RING_NONE);
+	if (key->extra != NULL) /* `keep` counts from since_ms */
+		key->since_ms += key->extra->retain_s * SECOND_MS;
 	key->token = ++a->k->token;
 	key->backoff_ms = 0;
 	key_end(a->k, key, &was, false);

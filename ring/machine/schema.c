@@ -64,6 +64,7 @@ static const struct column arg_columns[] = {
 	{10, 3, FIELD_MEMBER(struct ring_args, outcome)},
 	{11, 3, FIELD_MEMBER(struct ring_args, status)},
 	{12, 3, FIELD_MEMBER(struct ring_args, stderr_tail)},
+	{13, 4, FIELD_MEMBER(struct ring_args, retain_s)},
 };
 
 static const struct column key_columns[] = {

@@ -86,8 +86,8 @@ struct ring_key *request_key(const struct ring *r, const struct ring_op *op)
 				  strlen(op->name));
 }
 
-/* Get the arguments of op without those that only describe an attempt, if the
- * cluster keeps no history yet. */
+/* Get the arguments of op without those that are dropped below their feature
+ * level. */
 static struct ring_args args_of(const struct ring *r, const struct ring_op *op)
 {
 	struct ring_args args = op->args;
@@ -97,6 +97,8 @@ static struct ring_args args_of(const struct ring *r, const struct ring_op *op)
 		args.status = 0;
 		args.stderr_tail.len = 0;
 	}
+	if (machine_level(r->keys) < RING_LEVEL_1_2)
+		args.retain_s = 0;
 	return args;
 }
 

@@ -34,6 +34,37 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	run -64 ringfs once --overlap job -- true
 }
 
+@test "a daily line runs in each night around the beginning of summer time" {
+	local day
+	batch_node
+	export TZ=CET-1CEST,M3.5.0,M10.5.0/3
+	for day in 27 28 29 30; do
+		RINGFS_CLOCK_S=$(($(date -d "2027-03-$day 01:00:01" +%s) - EPOCHSECONDS)) \
+			LD_PRELOAD=$TOOLS/../shim/clock.so \
+			ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 \
+			ringfs once --every 1d job -- sh -c "$NOTE"
+	done
+	diff ran <(printf 'job@2027-03-%d_1d\n' 27 28 29 30)
+}
+
+@test "a run is remembered while its slot lasts, however short keep is" {
+	local queue
+	batch_node --keep 1s
+	for queue in '' q; do
+		on_day 1 ringfs once -Q "$queue" --every 30d job -- sh -c "$NOTE"
+		ringfs once -Q "$queue" plain -- true
+	done
+	stop_node a
+	start_node a --keep 1s
+	ringfs once later -- true
+	wait_for 10 test ! -e "$M/done/later"
+	wait_for 10 test ! -e "$M/queues/q/done/plain"
+	for queue in '' q; do
+		on_day 1 ringfs once -Q "$queue" --every 30d job -- sh -c "$NOTE"
+	done
+	ran 2
+}
+
 @test "a run that would overlap is skipped quietly, unless --overlap is given" {
 	batch_node
 	on_day 1 start first once --every 1d job -- sh -c "$HOLD"

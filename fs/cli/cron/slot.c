@@ -8,6 +8,39 @@
 #include "fs/text/item.h"
 #include "gossip/base/util.h"
 
+#define HOUR_S 3600
+#define WEEK_S (7 * 86400)
+
+static long utc_offset_s(time_t when)
+{
+	struct tm tm = {0};
+
+	localtime_r(&when, &tm);
+	return tm.tm_gmtoff;
+}
+
+/* Get how far local time is ahead of the least that it has been within a year.
+ * tm_isdst does not say how far, and some zones set it in winter. */
+static uint64_t saving_s(time_t now)
+{
+	long offset = utc_offset_s(now), standard = offset;
+
+	for (time_t week = 1; week <= 52; week++) {
+		long then = utc_offset_s(now - week * WEEK_S);
+
+		standard = then < standard ? then : standard;
+	}
+	return (uint64_t)(offset - standard);
+}
+
+struct slot slot_of_caller(uint64_t now_s, uint64_t every_s)
+{
+	tzset();
+	if (every_s > HOUR_S)
+		now_s += saving_s((time_t)now_s);
+	return slot_at(now_s, every_s);
+}
+
 static const char *format_of(uint64_t every_s)
 {
 	if (every_s % 60 != 0)

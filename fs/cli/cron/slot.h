@@ -5,7 +5,7 @@
  *
  *   sync@2027-01-05T03:05Z_5m    report@2027-01-05_1d
  *
- * So the names alone say which slots were missed. Pure. */
+ * So the names alone say which slots were missed. Pure, but for the time zone. */
 #ifndef FS_CLI_CRON_SLOT_H
 #define FS_CLI_CRON_SLOT_H
 
@@ -25,6 +25,11 @@ static inline struct slot slot_at(uint64_t now_s, uint64_t every_s)
 {
 	return (struct slot){now_s - now_s % every_s, every_s};
 }
+
+/* Get the slot of a caller at now_s. cron follows the local clock, so during
+ * daylight saving time it starts a line earlier in UTC, maybe in the slot before.
+ * For slots of more than an hour that shift is added again. */
+struct slot slot_of_caller(uint64_t now_s, uint64_t every_s);
 
 static inline uint64_t slot_end_s(struct slot s)
 {

@@ -32,6 +32,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/ctl/record.h"
 #include "fs/text/item.h"
 #include "gossip/base/util.h"
 
@@ -70,6 +71,7 @@ static struct slot slot;	 /* with --every */
 static uint64_t begin_within_ms; /* as --deadline says */
 static uint64_t deadline_ms;	 /* the same, as boot_ms() counts; 0: none */
 static bool is_any;		 /* any node may claim the key */
+static bool is_retained; /* the cluster can remember a run beyond `keep` */
 static bool is_new;	 /* what we see is at least as new as this command */
 static uint64_t offered; /* token of the offer last seen elsewhere */
 
@@ -79,13 +81,19 @@ static int make(const char *dir)
 	struct text record = {0};
 
 	ctl_add_key(&record, "once", item);
+	/* The run is remembered through its slot, and through the next one, so
+	 * that it shows if that is missed. */
+	if (every != NULL)
+		record_add_number(&record, "retain", 2 * slot.every_s);
 	text_puts(&record, "\n");
-	int rc = key != item ? ctl_tell(dir, &record)
-			     : work_do(dir, "once", 0, key, NULL);
+	int rc =
+		key != item || every != NULL ? ctl_tell(dir, &record) : -EINVAL;
 
 	text_finish(&record);
 	if (rc == -EINVAL && key != item) /* the daemon knows no items */
 		return -EPROTONOSUPPORT;
+	if (rc == -EINVAL)
+		rc = work_do(dir, "once", 0, key, NULL);
 	if (rc == -EINVAL) /* the daemon is that of 1.0.0 */
 		rc = work_do(dir, is_any ? "offer" : "submit", 0, key, NULL);
 	return rc == -EEXIST ? 0 : rc; /* another caller was faster */
@@ -264,6 +272,7 @@ static void read_settings(const struct cli *c)
 	const json_t *limits = json_object_get(document, "limits");
 	is_any = c->m.queue != NULL ||
 		 strcmp(nodes_word(limits, "claims"), "any") == 0;
+	is_retained = nodes_number(document, "level") >= RING_LEVEL_1_2;
 	json_decref(document);
 }
 
@@ -296,7 +305,7 @@ static void parse_every(const char *verb)
 		cli_usage(verb,
 			  "with --every, a name cannot be longer than %d bytes",
 			  ITEM_BYTES_MAX - SLOT_SUFFIX_MAX);
-	slot = slot_at(wall_us() / 1000000, begin_within_ms / SECOND_MS);
+	slot = slot_of_caller(wall_us() / 1000000, begin_within_ms / SECOND_MS);
 }
 
 /* The clock is read before the daemon is asked, which may take long. */
@@ -324,6 +333,11 @@ static int run(struct cli *c)
 
 	if (rc != EX_OK)
 		return rc;
+	if (every != NULL && !is_retained && cli_keep_s(&c->m) < slot.every_s)
+		cli_say(c->verb,
+			"'%s' may run twice in a slot: until all nodes have "
+			"release 1.2.0, a run is remembered only for `keep`",
+			job);
 	struct loop l = {.work = {.verb = c->verb,
 				  .dir = c->m.dir,
 				  .queue = c->m.queue,

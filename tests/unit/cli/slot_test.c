@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/cli/cron/slot.h"
 
+#include <time.h>
+
 #include "fs/text/item.h"
 #include "tests/unit/check.h"
 
@@ -23,6 +25,51 @@ static void test_items(void)
 	check_item(86400, "sync@2027-01-05_1d");
 	check_item(7 * 86400, "sync@2026-12-31_7d");
 	ok("a slot is named in UTC, whatever the time zone is");
+}
+
+/* Start a line at these local minutes of each day of 2027 and 2028, as cron does:
+ * one in an hour that is left out starts when that hour is over. */
+static void check_crontab(const char *zone, int first, int step)
+{
+	uint64_t every_s = (uint64_t)step * 60, last_s = 0;
+
+	setenv("TZ", zone, 1);
+	for (int minute = first; minute < 2 * 365 * 1440; minute += step) {
+		struct tm tm = {.tm_year = 127,
+				.tm_mday = 1 + minute / 1440,
+				.tm_min = minute % 1440,
+				.tm_isdst = -1};
+		time_t at = mktime(&tm);
+
+		if (tm.tm_hour * 60 + tm.tm_min != minute % 1440)
+			at -= tm.tm_min * 60;
+		struct slot s = slot_of_caller((uint64_t)at, every_s);
+
+		check(last_s == 0 || s.begin_s == last_s + every_s,
+		      "%s, minute %d of day %d", zone, first, minute / 1440);
+		last_s = s.begin_s;
+	}
+}
+
+static void test_zones(void)
+{
+	static const char *const zones[] = {
+		"CET-1CEST,M3.5.0,M10.5.0/3",
+		"GMT0BST,M3.5.0/1,M10.5.0",
+		"IST-1GMT0,M10.5.0,M3.5.0/1", /* winter is the exception */
+		"EST5EDT,M3.2.0,M11.1.0",
+		"NZST-12NZDT,M9.5.0,M4.1.0/3",
+		"LHST-10:30LHDT-11,M10.1.0,M4.1.0",
+		"IST-5:30"};
+
+	for (size_t i = 0; i < sizeof(zones) / sizeof(zones[0]); i++) {
+		for (int minute = 0; minute < 1440; minute += 60)
+			check_crontab(zones[i], minute, 1440);
+		check_crontab(zones[i], 60, 720);
+	}
+	check_int(slot_of_caller(SOME_S, 300).begin_s,
+		  slot_at(SOME_S, 300).begin_s);
+	ok("a line that cron starts once a day has each slot once, all year");
 }
 
 static void test_parsing(uint64_t seed)
@@ -73,6 +120,7 @@ static void test_other_names(void)
 int main(int argc, char **argv)
 {
 	test_items();
+	test_zones();
 	test_parsing(check_seed(argc, argv));
 	test_other_names();
 	return 0;
