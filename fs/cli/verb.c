@@ -115,6 +115,13 @@ static int on_option(void *data, const struct cli_option *o, const char *value)
 
 	if (o == help_options)
 		return -1;
+	if (o == queue_options && queue_name != NULL &&
+	    strcmp(queue_name, value) != 0)
+		cli_usage(
+			c->verb,
+			"-Q is given twice, as '%s' and '%s'; run the command "
+			"once for each queue",
+			queue_name, value);
 	if (cmdline_set(o, value, why) < 0)
 		cli_usage(c->verb, "--%s %s: %s", o->name, value, why);
 	return 0;
@@ -235,9 +242,21 @@ static void choose_queue(const struct cli_verb *v, struct cli *c)
 			  c->m.queue);
 }
 
+/* After -Q $EMPTY -j4, or -Q=mail, a queue with such a name would be made. */
+static void check_new_queue(const struct cli *c)
+{
+	if (c->m.queue != NULL && strchr("-=", c->m.queue[0]) != NULL &&
+	    access(c->m.keys_dir, F_OK) != 0)
+		cli_usage(c->verb,
+			  "there is no queue '%s', and that looks like a "
+			  "mistyped option; if it is meant, mkdir '%s'",
+			  c->m.queue, c->m.keys_dir);
+}
+
 static int find_queue(const struct cli_verb *v, struct cli *c)
 {
 	choose_queue(v, c);
+	check_new_queue(c);
 	if (c->m.queue == NULL && v->name_queue != NULL) {
 		char *name = v->name_queue(c);
 

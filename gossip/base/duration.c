@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 #include <time.h>
 
 #define DIGITS "0123456789"
@@ -16,11 +17,12 @@
 static const struct unit {
 	const char *name;
 	uint64_t ms;
-} units[] = {{"d", DAY_MS},
-	     {"h", HOUR_MS},
-	     {"m", MINUTE_MS},
-	     {"s", SECOND_MS},
-	     {"ms", 1}};
+	const char *words[2]; /* also read, with or without an s */
+} units[] = {{"d", DAY_MS, {"day"}},
+	     {"h", HOUR_MS, {"hour", "hr"}},
+	     {"m", MINUTE_MS, {"minute", "min"}},
+	     {"s", SECOND_MS, {"second", "sec"}},
+	     {"ms", 1, {"msec"}}};
 
 #define N_UNITS (sizeof(units) / sizeof(units[0]))
 
@@ -53,6 +55,12 @@ static bool take_decimal(const char **at, struct decimal *out)
 	return n_digits + n_decimals > 0;
 }
 
+static bool is_word(const char *name, size_t len, const char *word)
+{
+	return word != NULL && strlen(word) == len &&
+	       memcmp(word, name, len) == 0;
+}
+
 /* Read a unit at *at and advance. Returns its milliseconds; 0: it is none. */
 static uint64_t take_unit(const char **at)
 {
@@ -60,9 +68,12 @@ static uint64_t take_unit(const char **at)
 	size_t len = strcspn(name, DIGITS ". ");
 
 	*at = name + len + strspn(name + len, " ");
+	size_t singular = len - (len > 0 && name[len - 1] == 's');
+
 	for (size_t i = 0; i < N_UNITS; i++)
-		if (strlen(units[i].name) == len &&
-		    memcmp(units[i].name, name, len) == 0)
+		if (is_word(name, len, units[i].name) ||
+		    is_word(name, singular, units[i].words[0]) ||
+		    is_word(name, singular, units[i].words[1]))
 			return units[i].ms;
 	return 0;
 }
@@ -146,20 +157,33 @@ static uint64_t fraction_us(const struct decimal *d)
 	return d->fraction * 1000000 / d->scale;
 }
 
+/* Return the end of the zone at the beginning of at, or NULL. */
+static const char *take_zone(const char *at, struct tm *zone)
+{
+	const char *name = at + strspn(at, " ");
+
+	if (strcasecmp(name, "UTC") == 0 || strcasecmp(name, "GMT") == 0)
+		return name + strlen(name);
+	return *at == '\0' ? at : strptime(at, "%z", zone);
+}
+
 static bool parse_date(const char *at, uint64_t *us)
 {
 	struct decimal part = {.scale = 1};
 	struct tm tm = {.tm_isdst = -1};
 	struct tm zone = {0};
 
-	if (!take_form(&at, "0000-00-00", "%F", &tm))
+	/* In 2036-12-27-09:00, what looks like a zone is meant as the time. */
+	if (!take_form(&at, "0000-00-00", "%F", &tm) || *at == '-')
 		return false;
 	if ((take_form(&at, "T00:00", "T%R", &tm) ||
-	     take_form(&at, " 00:00", " %R", &tm)) &&
+	     take_form(&at, " 00:00", " %R", &tm) ||
+	     take_form(&at, "T0:00", "T%R", &tm) ||
+	     take_form(&at, " 0:00", " %R", &tm)) &&
 	    take_form(&at, ":00", ":%S", &tm) && *at == '.' &&
 	    !take_decimal(&at, &part))
 		return false;
-	const char *end = *at == '\0' ? at : strptime(at, "%z", &zone);
+	const char *end = take_zone(at, &zone);
 	struct tm day = {.tm_year = tm.tm_year,
 			 .tm_mon = tm.tm_mon,
 			 .tm_mday = tm.tm_mday};

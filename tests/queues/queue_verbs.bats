@@ -201,6 +201,7 @@ worker_process() { # the third of the supervisor's processes
 @test "submit --jsonl keeps a note that is no string as it is written" {
 	local note i=0
 	for note in '{"p":19.99, "n":12345678901234567890}' 1e999 -0.10 \
+		'{"a": 1, "a": 2, "\u0000": "\ud800"}' \
 		'[{"note": 1}, "\"},:\\", "\u00e9 12345"]'; do
 		i=$((i + 1))
 		ringfs submit -Q q --jsonl - <<-EOF
@@ -215,9 +216,34 @@ worker_process() { # the third of the supervisor's processes
 	done
 }
 
+@test "numbers as keys, times and rates are read as people write them" {
+	ringfs submit -Q q --at '2999-12-27 9:00 UTC' --jsonl - <<-'EOF'
+		{"key": 42}
+		{"key": 43, "after": [42]}
+	EOF
+	[ "$(fact 42 state) $(fact 43 state)" = "delayed blocked" ]
+	[[ $(fact 42 ready) == "$(date -d '2999-12-27 09:00 UTC' +%s)"* ]]
+	ringfs queue q rate=100/min
+	[[ $(ringfs queue q) == *100/m* ]]
+}
+
+@test "a -Q that is repeated, or lacks its value, is refused and makes no queue" {
+	run -64 ringfs work --once -Q high -Q low -- true
+	[[ $output == *"'high' and 'low'"* ]]
+	run -64 ringfs wait -Q high -Q q
+	run -64 ringfs work --once -Q -- true
+	[[ $output == *"--queue is missing"* ]]
+	run -64 ringfs work -Q --once -- true
+	run -64 ringfs submit -Q=mail k
+	[ "$(ls "$M/queues")" = q ]
+	mkdir "$M/queues/-x"
+	ringfs submit -Q -x -Q -x k
+}
+
 @test "a wrong line or option of submit is named, and nothing is made" {
 	local line
-	for line in '{"key": "b"' '[]' '{}' '{"key": 1}' '{"key": ""}' \
+	for line in '{"key": "b"' '[]' '{}' '{"key": 1.5}' '{"key": ""}' \
+		'{"key": "b", "at": 20261227}' '{"key": "b", "at": "2036-12-27-09:00"}' \
 		'{"key": "b", "prio": 1}' '{"key": "b", "priority": 1001}' \
 		'{"key": "b", "at": "soon"}' '{"key": "b", "after": [1]}' \
 		'{"key": "b", "key": "c"}' '{"key": "b", "priority": 1.5}' \

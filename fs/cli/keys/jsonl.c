@@ -36,6 +36,7 @@ struct line {
 	struct jsonl *file;
 	struct span raw_note; /* the value of "note" as it is written */
 	const char *after[RING_AFTER_MAX];
+	json_t *numbers; /* an array: see name_in() */
 	char why[GOSSIP_ERRMSG_SIZE];
 };
 
@@ -47,15 +48,29 @@ static const char *string_in(const json_t *value)
 	return s != NULL && strlen(s) == json_string_length(value) ? s : NULL;
 }
 
+/* Return the name that value stands for, like string_in(). A whole number
+ * stands for its digits, which are kept in l->numbers. */
+static const char *name_in(struct line *l, const json_t *value)
+{
+	if (!json_is_integer(value))
+		return string_in(value);
+	json_t *digits = json_sprintf("%" JSON_INTEGER_FORMAT,
+				      json_integer_value(value));
+
+	json_array_append_new(l->numbers, digits);
+	return json_string_value(digits);
+}
+
 /* ---- The members ----
  *
  * Each function returns why the value is wrong, or NULL. */
 
 static const char *read_name(struct line *l, const json_t *value)
 {
-	l->key.item = string_in(value);
-	return l->key.item == NULL ? "must be a string without a NUL"
-				   : item_flaw(l->key.item);
+	l->key.item = name_in(l, value);
+	return l->key.item == NULL
+		       ? "must be a string without a NUL, or a whole number"
+		       : item_flaw(l->key.item);
 }
 
 static const char *read_note_member(struct line *l, const json_t *value)
@@ -88,6 +103,10 @@ static const char *read_at(struct line *l, const json_t *value)
 	const char *text = string_in(value);
 	char seconds[32] = "";
 
+	/* Before 2001 it is rather a date such as 20261227, or a delay. */
+	if (json_number_value(value) > 1 && json_number_value(value) < 1e9)
+		return "a number counts the seconds since 1970; write a date "
+		       "as \"2027-01-05\", and a delay as \"+10m\"";
 	if (json_is_number(value))
 		snprintf(seconds, sizeof(seconds), "@%.6f",
 			 json_number_value(value));
@@ -123,9 +142,9 @@ static const char *read_after(struct line *l, const json_t *value)
 		return "has more than 1024 keys";
 	for (size_t i = 0; i < l->key.n_after && flaw == NULL; i++) {
 		l->after[i] =
-			string_in(is_array ? json_array_get(value, i) : value);
+			name_in(l, is_array ? json_array_get(value, i) : value);
 		flaw = l->after[i] == NULL
-			       ? "must be a string, or an array of strings"
+			       ? "must be a key, or an array of keys"
 			       : read_dependency(l, &l->after[i]);
 	}
 	return flaw != NULL ? flaw
@@ -153,8 +172,9 @@ static const char *read_member(struct line *l, const char *name,
 
 /* ---- The note as it is written ----
  *
- * jansson keeps no positions, rounds numbers and refuses large ones. It still
- * decides whether a line is well-formed: these functions accept anything. */
+ * jansson keeps no positions, rounds numbers, and refuses large ones and some
+ * strings. So it sees only the outline of a note, to say whether the line is
+ * well-formed: these functions accept anything. */
 
 /* Return the length of the string at the beginning of s; else 1. */
 static size_t token_len(struct span s)
@@ -205,36 +225,50 @@ static struct span find_note(struct span line)
 	return (struct span){line.at, 0};
 }
 
-/* Add value with at most two digits in a row outside its strings. Its numbers
- * are then small, and as well-formed as before. */
-static void add_shortened(struct text *out, struct span value)
+/* Return whether value is well-formed, with its strings emptied, and at most two
+ * digits in a row. */
+static bool has_outline(struct span value, json_error_t *error)
 {
+	struct text outline = {0};
 	size_t n_digits = 0;
 
 	for (size_t i = 0, n = 0; i < value.len; i += n) {
 		n = token_len(span_after(value, i));
 		n_digits =
 			isdigit((unsigned char)value.at[i]) ? n_digits + 1 : 0;
-		if (n_digits <= 2)
-			text_add(out, value.at + i, n);
+		if (value.at[i] == '"')
+			text_puts(&outline, "\"\"");
+		else if (n_digits <= 2)
+			text_add(&outline, value.at + i, n);
 	}
+	json_t *parsed =
+		json_loadb(outline.base, outline.len, JSON_DECODE_ANY, error);
+	bool is_good = parsed != NULL;
+
+	json_decref(parsed);
+	text_finish(&outline);
+	return is_good;
 }
 
 /* Return line as a new value, or NULL. Sets l->raw_note. */
 static json_t *parse_line(struct line *l, struct span line, json_error_t *error)
 {
+	const size_t flags = JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL;
+	struct span note = l->raw_note = find_note(line);
 	struct text copy = {0};
 
-	l->raw_note = find_note(line);
-	size_t before = (size_t)(l->raw_note.at - line.at);
-	struct span rest = span_after(line, before + l->raw_note.len);
+	/* A string is decoded, and null stands for the default. */
+	if (note.len == 0 || note.at[0] == '"' || note.at[0] == 'n')
+		return json_loadb(line.at, line.len, flags, error);
+	if (l->pass == PASS_FORM && !has_outline(note, error))
+		return NULL;
+	size_t before = (size_t)(note.at - line.at);
+	struct span rest = span_after(line, before + note.len);
 
 	text_add(&copy, line.at, before);
-	add_shortened(&copy, l->raw_note);
+	text_puts(&copy, "0");
 	text_add(&copy, rest.at, rest.len);
-	json_t *value =
-		json_loadb(copy.base, copy.len,
-			   JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, error);
+	json_t *value = json_loadb(copy.base, copy.len, flags, error);
 
 	text_finish(&copy);
 	return value;
@@ -273,14 +307,16 @@ static void add_line(struct line *l, const struct textfile *f, struct adder *a)
 
 static void add_lines(struct jsonl *j, enum pass pass, struct adder *a)
 {
-	struct line l = {.pass = pass, .file = j};
+	struct line l = {.pass = pass, .file = j, .numbers = json_array()};
 	struct textfile f;
 
 	textfile_init(&f, (struct span){j->text.base, j->text.len});
 	while (textfile_next(&f)) {
 		l.key = *j->defaults;
 		add_line(&l, &f, a);
+		json_array_clear(l.numbers);
 	}
+	json_decref(l.numbers);
 }
 
 void jsonl_read(struct jsonl *j, const char *path,

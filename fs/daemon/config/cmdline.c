@@ -100,6 +100,13 @@ static int handle_option(const struct cmdline *line, const struct cli_option *o,
 		quote_say(line->verb, "write --%s in full", o->name);
 		return cmdline_hint(line->verb);
 	}
+	/* As in `-Q $EMPTY -- CMD`. */
+	if (line->has_command && optarg == written &&
+	    strcmp(written, "--") == 0) {
+		quote_say(line->verb, "the value of --%s is missing before --",
+			  o->name);
+		return cmdline_hint(line->verb);
+	}
 	return line->on_option(line->data, o, optarg != NULL ? optarg : "yes");
 }
 

@@ -58,7 +58,7 @@ static void test_malformed(void)
 					  "1e3",
 					  "0x10",
 					  "5M",
-					  "5min",
+					  "5mi",
 					  "4w",
 					  "1h30",
 					  "30m1h",
@@ -114,6 +114,9 @@ static void test_instants(void)
 					    "2027-13-01",
 					    "2027-01-05T24:00",
 					    "2027-01-05T03",
+					    "2036-12-27-09:00",
+					    "2036-12-27-0900",
+					    "2027-01-05 03:00 CET",
 					    "2027-01-05T03:00Zx",
 					    "1969-12-31T00:00Z",
 					    "3000-01-02",
@@ -129,6 +132,10 @@ static void test_instants(void)
 	check_int(instant("2027-01-05T05:30+02:30"), three);
 	check_int(instant("2027-01-04 22:00:00 -0500"), three);
 	check_int(instant("2027-01-05 04:00"), three);
+	check_int(instant("2027-01-05 4:00"), three);
+	check_int(instant("2027-01-05 3:00:00 UTC"), three);
+	check_int(instant("2027-01-05 UTC"), instant("2027-01-05Z"));
+	check_int(instant("+1 hour 2 mins 3sec"), instant("+1h2m3s"));
 	check_int(instant("2027-01-05"), three - 4 * 3600000000LL);
 	check_int(instant("2027-07-05 04:00"), instant("2027-07-05T02:00Z"));
 	for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++)
