@@ -45,6 +45,12 @@ static bool looks_like_lines(const char *name)
 	       strncmp(name, "\xef\xbb\xbf", 3) == 0;
 }
 
+bool names_is_line_end(struct span rest)
+{
+	span_take(&rest, "\r");
+	return span_take(&rest, "\n") && rest.len == 0;
+}
+
 static void add_exact(struct names *l, const char *verb, struct span list)
 {
 	unsigned doubted = 0;
@@ -52,6 +58,8 @@ static void add_exact(struct names *l, const char *verb, struct span list)
 	for (unsigned number = 1; list.len > 0; number++) {
 		struct span name = {list.at, strnlen(list.at, list.len)};
 
+		if (names_is_line_end(list))
+			break;
 		add_listed(l, verb, name, "name", number);
 		if (doubted == 0 && looks_like_lines(l->names[l->n - 1]))
 			doubted = number;

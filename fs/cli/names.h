@@ -4,6 +4,7 @@
 #ifndef FS_CLI_NAMES_H
 #define FS_CLI_NAMES_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "gossip/base/textfile.h"
@@ -42,5 +43,9 @@ void names_finish(struct names *l);
 /* Return what an editor may have done to a name, or NULL. File names can be
  * like that, too, so the name is not changed. */
 const char *names_doubt(struct span name);
+
+/* Return whether rest, which follows the last NUL of a list, is only the line
+ * end that echo or an editor adds. That is no name. */
+bool names_is_line_end(struct span rest);
 
 #endif

@@ -80,6 +80,19 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	[ ! -e "$M/queues/typo" ]
 }
 
+@test "an endless line is refused, and a newline behind the last NUL is no item" {
+	batch_node
+	run -64 --separate-stderr ringfs map -- echo < <(echo a && yes | tr -d '\n')
+	[[ $output == a && $stderr == *'line 2: it has no end'* ]]
+	run -0 ringfs map -0 -k -- printf '[%s]' < <(printf 'a\0\n\0b\0\n')
+	[ "$output" = $'[a][\n][b]' ]
+	run -0 ringfs map -0 -Q q -- printf '[%s]' < <(printf 'a\0\r\n')
+	[ "$output" = '[a]' ]
+	run -0 ringfs submit -Q q - < <(printf 'b\0\n')
+	[ -z "$output" ]
+	counts q waiting 1
+}
+
 @test "binary output, long output and no output are passed on exactly" {
 	batch_node
 	head -c 3000000 /dev/urandom >long

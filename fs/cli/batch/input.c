@@ -10,6 +10,8 @@
 #include "gossip/base/util.h"
 
 #define READ_BYTES 16384
+/* A line that is too long is skipped up to here; it may never end. */
+#define SKIP_BYTES (1 << 20)
 
 static void refuse_line(struct input *in, const char *why)
 {
@@ -60,7 +62,7 @@ static void end_line(struct input *in, struct tasks *all)
 	struct span item = {in->line, in->len};
 	bool is_cut = in->len == sizeof(in->line);
 
-	in->len = 0;
+	in->len = in->n_skipped = 0;
 	in->n_lines++;
 	if (in->delimiter == '\0' && item.len > 0)
 		add_item(in, item, all);
@@ -81,6 +83,13 @@ static void refuse_nul(struct input *in, struct span rest)
 	in->is_over = true;
 }
 
+static void refuse_endless(struct input *in)
+{
+	in->n_lines++;
+	refuse_line(in, "it has no end within 1 MiB, so the rest is not read");
+	in->is_over = true;
+}
+
 static void add_bytes(struct input *in, struct span rest, struct tasks *all)
 {
 	while (rest.len > 0 && !in->is_over) {
@@ -94,6 +103,11 @@ static void add_bytes(struct input *in, struct span rest, struct tasks *all)
 		}
 		memcpy(in->line + in->len, rest.at, kept);
 		in->len += kept;
+		in->n_skipped += len - kept;
+		if (in->n_skipped > SKIP_BYTES) {
+			refuse_endless(in);
+			return;
+		}
 		rest = span_after(rest, len + (end != NULL));
 		if (end != NULL)
 			end_line(in, all);
@@ -108,7 +122,8 @@ void input_read(struct input *in, struct tasks *all)
 	if (n > 0) {
 		add_bytes(in, (struct span){bytes, (size_t)n}, all);
 	} else if (n == 0) {
-		end_line(in, all);
+		if (!names_is_line_end((struct span){in->line, in->len}))
+			end_line(in, all);
 		in->is_over = true;
 	} else if (errno != EINTR && errno != EAGAIN) {
 		quote_say(in->verb, "cannot read the items: %s",

@@ -21,6 +21,7 @@ struct input {
 	 * carriage returns, and a byte too many. */
 	char line[ITEM_BYTES_MAX + 8];
 	size_t len;
+	size_t n_skipped; /* bytes of it for which there was no room */
 };
 
 /* Read once, and add the items that are complete to all, as TASK_NEW. */
