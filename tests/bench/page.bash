@@ -23,6 +23,7 @@ each_group() { # FUNCTION
 	"$1" "Queues: producers and workers" cluster crowds slow_link growth
 	"$1" "Queues: the command" cluster commands
 	"$1" "Queues: a long backlog, on one node" run backlog
+	"$1" "A million keys, beside another caller" run stalls
 	"$1" "Workers at the top level" cluster jobs_rate work
 	"$1" "Loss of a node, until others offer its keys" cluster kill busy freeze siege many
 	"$1" "Locks" cluster elect waiters

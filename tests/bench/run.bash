@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 # Usage: tests/bench/run.bash [PART...]
-# Parts: durable read herald memory batch beside keys snapshot backlog release
+# Parts: durable read herald memory batch beside keys snapshot backlog stalls release
 # Ratios between ringfs and a bare equivalent, measured in alternation in the
 # same run. A missed goal is printed, but is not a failure. The state is in
 # $BENCH_DIR, by default below build/, so that a real disk is measured.
@@ -16,6 +16,8 @@ read -ra N_KEYS <<<"${N_KEYS:-1000 10000 100000 1000000 10000000}" # in turn
 NODE='' TABLE=''
 # shellcheck source=tests/bench/rows.bash
 . tests/bench/rows.bash
+# shellcheck source=tests/bench/stalls.bash
+. tests/bench/stalls.bash
 
 stop() { # PID DIR
 	[ -n "$1" ] || return 0
@@ -352,10 +354,10 @@ rm -rf "$D"
 mkdir -p "$D/mnt" "$D/bare" "$D/state"
 header "1 node"
 (($# > 0)) || set -- durable read herald memory batch beside keys snapshot \
-	backlog release
+	backlog stalls release
 for part; do
 	case $part in
-	durable | herald | memory | batch | beside | snapshot | backlog | release) $part ;;
+	durable | herald | memory | batch | beside | snapshot | backlog | stalls | release) $part ;;
 	read) reading ;;
 	keys) growing ;;
 	*) die "no part named $part" ;;
