@@ -35,7 +35,7 @@ static void record(long us)
 	close(fd);
 }
 
-/* libuv calls this once in each turn. */
+/* libuv calls one of these two once in each turn. */
 int epoll_pwait(int epfd, struct epoll_event *events, int maxevents,
 		int timeout, const sigset_t *ss)
 {
@@ -52,4 +52,9 @@ int epoll_pwait(int epfd, struct epoll_event *events, int maxevents,
 
 	began_us = thread_us();
 	return n;
+}
+
+int epoll_wait(int epfd, struct epoll_event *events, int maxevents, int timeout)
+{
+	return epoll_pwait(epfd, events, maxevents, timeout, NULL);
 }
