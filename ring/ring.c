@@ -274,6 +274,12 @@ void ring_yield(struct ring *r, uint64_t now_ms, bool on)
 		group_try_disk(r->group);
 }
 
+void ring_prolong(struct ring *r, uint64_t now_ms, uint32_t ms)
+{
+	note_input(r, now_ms);
+	prolong_ask(r, ms);
+}
+
 bool ring_has_disk(const struct ring *r)
 {
 	return !group_is_trying_disk(r->group);
@@ -355,6 +361,7 @@ static void run_parts(struct ring *r)
 	orphan_run(r);
 	force_run(r);
 	handover_run(r);
+	prolong_run(r);
 	send_run(r);
 	group_feed(r->group, r->now_ms);
 }
@@ -427,7 +434,7 @@ uint32_t ring_due_ms(const struct ring *r, uint64_t now_ms)
 	next = least(next, least(life_next_ms(r), leave_next_ms(r)));
 	next = least(next, least(handover_next_ms(r), force_next_ms(r)));
 	next = least(next, least(orphan_next_ms(r), workers_next_ms(r)));
-	next = least(next, next_due_ms(r));
+	next = least(next, least(next_due_ms(r), prolong_next_ms(r)));
 	if (r->log.status.is_leader) {
 		next = least(next, least(lives_next_ms(r), voters_next_ms(r)));
 		next = least(next, least(timer_next_ms(r), expire_next_ms(r)));

@@ -43,6 +43,7 @@
 #define RING_WEIGHT_MAX	    10000
 #define RING_MEMORY_MIB	    4096 /* limit for all keys, if none was set */
 #define RING_MEMORY_MIB_MAX (1u << 24)
+#define RING_PROLONG_MAX_MS 600000
 #define RING_HOST_SIZE	    32 /* bytes that identify where a daemon runs */
 #define RING_NONE	    UINT32_MAX /* no node */
 
@@ -330,6 +331,10 @@ enum ring_op_type {
 	 * is held here for the user. ENOENT: there is no such queue any more.
 	 * With args.is_nowait: EAGAIN if no key may start. */
 	RING_NEXT,
+
+	/* Private to ring/: prolong all leases by token ms. With token 0: the
+	 * prolongation of the entry id is over. 0; EINVAL, EPERM */
+	RING_PROLONG,
 	RING_OPS_END
 };
 
@@ -692,6 +697,15 @@ uint32_t ring_leads_ms(const struct ring *r, uint64_t now_ms,
  * restart_grace_ms is over, whichever is later. An hour if no other node exists
  * that could give it away. 0: it may have been given away. */
 uint32_t ring_keeps_ms(const struct ring *r, uint64_t now_ms);
+
+/* Ask that the leases of all nodes, and their leads in elections, last for ms from
+ * now on, at most RING_PROLONG_MAX_MS (holes 34). It needs RING_LEVEL_1_2, and may
+ * have no effect: ask again until ring_lease_ms() shows it. */
+void ring_prolong(struct ring *r, uint64_t now_ms, uint32_t ms);
+
+/* Get for how many more milliseconds this node's lease lasts. Those of the other
+ * nodes are about as long. */
+uint32_t ring_lease_ms(const struct ring *r, uint64_t now_ms);
 
 /* Ask for another share of the ring, until the daemon ends. It takes effect
  * with the next entry about nodes. Where claims=owner, this node is then asked

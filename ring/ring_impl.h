@@ -12,6 +12,7 @@
  *	node/campaign.c      stands for election when the leader is proven dead
  *	node/generation.c    keeps logs apart that went different ways
  *	node/share.c         the share of the ring that this node wants
+ *	node/prolong.c       prolongs all leases, for an upgrade that takes long
  *	node/force.c         finishes keys that other nodes hold
  *	node/workers.c       whether workers wait on this node
  *	node/retries.c       leaves keys that have failed here to other nodes
@@ -356,6 +357,18 @@ void force_destroy(struct ring *r);
 void share_run(struct ring *r);
 uint64_t share_next_ms(const struct ring *r); /* UINT64_MAX: none */
 
+/* ---- prolong.c ---- */
+
+struct prolong {
+	struct ring_op op;
+	struct ring_request req; /* its ops are NULL before the first */
+	uint64_t again_ms;
+};
+
+void prolong_ask(struct ring *r, uint32_t ms);
+void prolong_run(struct ring *r);
+uint64_t prolong_next_ms(const struct ring *r); /* UINT64_MAX: none */
+
 /* ---- succession.c ---- */
 
 /* What the process before has saved; zeros if this one began the life. */
@@ -528,6 +541,7 @@ struct ring {
 	struct workers workers;
 	struct retries retries;
 	struct forces forces;
+	struct prolong prolong;
 	struct succession succession;
 	struct life life;
 	struct campaign campaign;

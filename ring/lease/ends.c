@@ -34,6 +34,14 @@ uint64_t lease_out_ms(uint64_t received_ms, uint64_t since_ms, uint64_t ttl_ms)
 	return most(received_ms, since_ms) + ttl_ms + (ttl_ms + 9) / 10 + 1;
 }
 
+/* The same for this leader. No right ends before the prolonged leases do (34). */
+static uint64_t right_out_ms(const struct lease *l, uint64_t received_ms,
+			     uint64_t ttl_ms)
+{
+	return most(lease_out_ms(received_ms, l->since_ms, ttl_ms),
+		    l->prolonged_ms);
+}
+
 /* Anything that an earlier leader granted, it granted for a renewal sent before
  * since_ms. */
 uint64_t lease_over_ms(const struct lease *l, const struct gossip_id *id,
@@ -44,16 +52,15 @@ uint64_t lease_over_ms(const struct lease *l, const struct gossip_id *id,
 	if (!leader_may_act(l))
 		return UINT64_MAX;
 	if (row == NULL)
-		return lease_out_ms(0, l->since_ms, ttl_ms);
+		return right_out_ms(l, 0, ttl_ms);
 	if (row->life.boot != boot) /* a newer life has replaced it */
-		return lease_out_ms(row->up_ms, l->since_ms, ttl_ms);
-	return row->is_up ? UINT64_MAX
-			  : lease_out_ms(row->base_ms, l->since_ms, ttl_ms);
+		return right_out_ms(l, row->up_ms, ttl_ms);
+	return row->is_up ? UINT64_MAX : right_out_ms(l, row->base_ms, ttl_ms);
 }
 
 static uint64_t row_out_ms(const struct lease *l, const struct row *row)
 {
-	return lease_out_ms(row->base_ms, l->since_ms, lease_grant_ms(l));
+	return right_out_ms(l, row->base_ms, lease_grant_ms(l));
 }
 
 /* Get the time at which row is to be declared down as things stand, and the
@@ -69,8 +76,9 @@ static uint64_t due_ms(const struct lease *l, const struct row *row,
 	uint64_t last = most(most(row->base_ms, l->since_ms), row->dead_ms);
 	uint64_t dead = most(row_out_ms(l, row), last + grace);
 
+	at = most(at, l->prolonged_ms);
 	*cause = LEASE_SILENT;
-	if (row->is_dead && dead < at) {
+	if (row->is_dead && dead <= at) {
 		*cause = LEASE_DEAD;
 		at = dead;
 	}

@@ -86,6 +86,14 @@ static void put_granted(struct lease *l, const struct asked *a,
 	}
 }
 
+static uint32_t duration_ms(const struct lease *l)
+{
+	uint64_t promised_ms =
+		l->promised_ms - least(l->promised_ms, l->now_ms);
+
+	return (uint32_t)most(lease_grant_ms(l), promised_ms);
+}
+
 static void answer(struct lease *l, const struct asked *a, uint64_t round)
 {
 	uint64_t next_ms =
@@ -99,7 +107,7 @@ static void answer(struct lease *l, const struct asked *a, uint64_t round)
 				       .term = l->raft.term,
 				       .changed = l->changed,
 				       .applied = l->raft.applied,
-				       .duration_ms = lease_grant_ms(l),
+				       .duration_ms = duration_ms(l),
 				       .next_ms = (uint32_t)next_ms,
 				       .log_ms = l->now_ms +
 						 l->raft.log_offset_ms,

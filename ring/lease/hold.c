@@ -122,6 +122,13 @@ uint64_t lease_until_ms(const struct lease *l)
 							  : 0;
 }
 
+uint64_t lease_long_until_ms(const struct lease *l)
+{
+	return l->held.until_ms - l->held.sent_ms > lease_grant_ms(l)
+		       ? lease_until_ms(l)
+		       : 0;
+}
+
 bool lease_is_held(const struct lease *l, uint64_t now_ms)
 {
 	return now_ms < lease_until_ms(l) && l->raft.applied >= l->held.index;

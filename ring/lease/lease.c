@@ -360,6 +360,26 @@ static void take_role(struct lease *l, const struct lease_raft *was)
 	obits_hurry(l);
 }
 
+/* Every node counts a prolongation from when it learns of it. Only the leader that
+ * has committed it promises anything, because no node can have learned of it
+ * earlier. */
+static void take_prolongation(struct lease *l, const struct lease_raft *was)
+{
+	const struct lease_raft *is = &l->raft;
+
+	if (is->term != was->term)
+		l->promised_ms = 0;
+	if (is->prolongation == was->prolongation)
+		return;
+	l->promised_ms = l->prolonged_ms = 0;
+	l->check_ms = l->now_ms;
+	if (is->prolongation == 0)
+		return;
+	l->prolonged_ms = lease_out_ms(l->now_ms, 0, is->prolong_ms);
+	if (was->is_ready && is->is_ready && is->term == was->term)
+		l->promised_ms = l->now_ms + is->prolong_ms;
+}
+
 void lease_set_raft(struct lease *l, uint64_t now_ms,
 		    const struct lease_raft *raft)
 {
@@ -377,6 +397,7 @@ void lease_set_raft(struct lease *l, uint64_t now_ms,
 	l->raft.is_ready = raft->is_ready && !raft->is_mute;
 	end_telling(l);
 	take_role(l, &was);
+	take_prolongation(l, &was);
 }
 
 /* A renewal that comes directly from its node must name that node alone. */
@@ -419,4 +440,14 @@ uint64_t lease_up_ms(const struct lease *l, const struct gossip_id *id)
 	const struct row *row = lease_row(l, id);
 
 	return row != NULL && row->is_up ? row->up_ms : 0;
+}
+
+uint64_t lease_prolongation(const struct lease *l)
+{
+	return l->raft.prolongation;
+}
+
+uint64_t lease_prolonged_ms(const struct lease *l)
+{
+	return l->prolonged_ms;
 }

@@ -174,6 +174,10 @@ struct lease_raft {
 	/* The newest configuration, committed or not. Borrowed for the call. */
 	const struct lease_voter *voters;
 	size_t n_voters;
+	/* The entry that has prolonged all leases, and by how much at most; 0:
+	 * none is in force (34). */
+	uint64_t prolongation;
+	uint32_t prolong_ms;
 };
 
 /* Report raft's state when the term, the leader, the configuration or what is
@@ -246,6 +250,14 @@ bool lease_is_held(const struct lease *l, uint64_t now_ms);
  * granted; 0: none was. Rights that last longer than a lease are counted from
  * here. */
 uint64_t lease_granted_ms(const struct lease *l);
+
+/* Get lease_until_ms() if that lease is a prolonged one; else 0. */
+uint64_t lease_long_until_ms(const struct lease *l);
+
+/* Get lease_raft.prolongation as last reported, and the time from which no lease
+ * that it has prolonged is left anywhere. 0: there is none. */
+uint64_t lease_prolongation(const struct lease *l);
+uint64_t lease_prolonged_ms(const struct lease *l);
 
 /* Set this node's word: a yes or no that each renewal carries to the leader. If
  * it has changed, the next renewal is sent soon. The leases themselves do not

@@ -206,6 +206,10 @@ struct lease {
 	struct gossip_id parent;
 	bool has_parent; /* parent is valid: nothing has changed since */
 
+	/* Prolonged leases (34). */
+	uint64_t promised_ms;  /* this leader's grants last until then */
+	uint64_t prolonged_ms; /* those of any leader are over by then */
+
 	/* The leader. */
 	uint64_t changed;  /* all changes of lives up to this index are known */
 	uint64_t since_ms; /* when this leader began to count */

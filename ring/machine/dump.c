@@ -98,6 +98,7 @@ static void forget_nodes(struct machine *k)
 		machine_node_free(k->nodes[i]);
 	}
 	k->n_nodes = k->most_up = 0;
+	k->prolongation = k->prolong_ms = 0;
 	free(k->owners);
 	machine_place_alloc(k);
 }

@@ -329,6 +329,9 @@ const struct gossip_id *machine_cluster(const struct machine *k);
 unsigned machine_level(const struct machine *k); /* 1 until it is raised */
 uint64_t machine_index(const struct machine *k); /* last applied */
 uint64_t machine_epoch(const struct machine *k); /* of the placement */
+/* Get the index of the entry that has prolonged all leases, and by how much; 0: no
+ * such entry is in force. */
+uint64_t machine_prolongation(const struct machine *k, uint32_t *ms);
 /* Get the largest number of nodes that were ever up together. */
 uint32_t machine_most_up(const struct machine *k);
 uint64_t machine_now_ms(const struct machine *k); /* machine time */

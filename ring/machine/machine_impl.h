@@ -353,6 +353,8 @@ struct machine {
 	struct node *nodes_by_id;
 	struct node *nodes_by_name; /* only those that are up */
 	uint32_t *owners;	    /* settings.vnodes node indexes */
+	uint64_t prolongation;	    /* see machine_prolongation() */
+	uint32_t prolong_ms;
 
 	struct table by_name, by_id;
 	size_t n_offered;     /* at the top level, with and without a holder */
@@ -654,6 +656,7 @@ int machine_node_up(struct machine *k, struct item *item);
 void machine_node_down(struct machine *k, const struct item *item);
 void machine_node_share(struct machine *k, const struct item *item);
 void machine_balance(struct machine *k, const struct item *item);
+int machine_prolong(struct machine *k, const struct entry_op *op);
 void machine_place_alloc(struct machine *k);
 void machine_place_count(struct machine *k);
 

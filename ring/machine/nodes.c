@@ -223,3 +223,27 @@ void machine_node_down(struct machine *k, const struct item *item)
 	n->down_ms = k->now_ms;
 	settle(k, node, item->reason);
 }
+
+/* ---- Prolonged leases ---- */
+
+/* A new prolongation replaces the one in force, so it must cover that one, too. */
+int machine_prolong(struct machine *k, const struct entry_op *op)
+{
+	if (!op->as_owner)
+		return -EPERM;
+	if (op->token > RING_PROLONG_MAX_MS)
+		return -EINVAL;
+	if (op->token > k->prolong_ms)
+		k->prolong_ms = (uint32_t)op->token;
+	if (op->token > 0)
+		k->prolongation = k->index;
+	else if (op->id == k->prolongation)
+		k->prolongation = k->prolong_ms = 0;
+	return 0;
+}
+
+uint64_t machine_prolongation(const struct machine *k, uint32_t *ms)
+{
+	*ms = k->prolong_ms;
+	return k->prolongation;
+}

@@ -694,6 +694,10 @@ void machine_op(struct machine *k, uint32_t node, const struct entry_op *op,
 		answer->rc = memory_set_limit(k, op);
 		return;
 	}
+	if (op->type == RING_PROLONG) {
+		answer->rc = machine_prolong(k, op);
+		return;
+	}
 	rc = run(&a, answer);
 	if (rc == -ENOENT)
 		*answer = (struct machine_answer){0};

@@ -53,6 +53,8 @@ enum meta_tag {
 	META_LAST_QUEUE = 4,
 	META_QUEUE = 5,	   /* one for each: see queues.c */
 	META_FAILURES = 6, /* see depend.c */
+	META_PROLONGATION = 16,
+	META_PROLONG_MS = 17,
 };
 
 /* ---- To the store ---- */
@@ -140,6 +142,10 @@ static void put_tail(struct buf *b, const struct machine *k)
 	field_put_nested(b, META_SETTINGS, &settings);
 	free(settings.base);
 	put_queues(b, k);
+	if (k->prolongation == 0)
+		return;
+	field_put_number(b, META_PROLONGATION, k->prolongation);
+	field_put_number(b, META_PROLONG_MS, k->prolong_ms);
 }
 
 static uint64_t n_keys(const struct machine *k)
@@ -461,6 +467,11 @@ static int get_tagged(struct bytes_in *r, struct machine *k)
 		else if (f.tag == META_MEMORY)
 			k->memory_mib = (uint32_t)field_number(
 				r, f, RING_MEMORY_MIB_MAX);
+		else if (f.tag == META_PROLONGATION)
+			k->prolongation = field_number(r, f, k->index);
+		else if (f.tag == META_PROLONG_MS)
+			k->prolong_ms = (uint32_t)field_number(
+				r, f, RING_PROLONG_MAX_MS);
 		else if (f.tag == META_SETTINGS
 				 ? !ring_settings_get(f.value, &settings)
 				 : !get_queues(r, f, k))

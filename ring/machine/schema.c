@@ -43,6 +43,8 @@ static const struct op_kind op_kinds[RING_OPS_END] = {
 	[RING_REMOVE_QUEUE] = {3, OP_QUEUE},
 	[RING_SET_POLICY] = {3, OP_QUEUE},
 	[RING_DEMAND] = {3, OP_QUEUE},
+
+	[RING_PROLONG] = {4, 0},
 };
 
 struct column {

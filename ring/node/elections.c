@@ -41,7 +41,10 @@ uint32_t ring_leads_ms(const struct ring *r, uint64_t now_ms,
 		       const struct ring_election *e)
 {
 	uint64_t until_ms = lease_granted_ms(r->life.lease) + e->ttl_ms / 3 * 2;
+	uint64_t long_ms = lease_long_until_ms(r->life.lease);
 
+	if (long_ms > until_ms + e->ttl_ms / 3) /* holes 34 */
+		until_ms = long_ms - e->ttl_ms / 3;
 	return until_ms > now_ms ? (uint32_t)(until_ms - now_ms) : 0;
 }
 

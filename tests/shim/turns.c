@@ -24,10 +24,10 @@ static long thread_us(void)
 static void record(long us)
 {
 	const char *path = getenv("RINGFS_TURNS");
-	int fd = path == NULL ? -1
-			      : open(path,
-				     O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC,
-				     0644);
+	int fd = path == NULL
+			 ? -1
+			 : open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC,
+				0644);
 
 	if (fd < 0)
 		return;

@@ -596,6 +596,63 @@ static void hole_30(void)
 	   "long in all");
 }
 
+#define PROLONG 20000
+
+/* Node `at` applies the entry that prolongs all leases. */
+static void apply_prolongation(unsigned at)
+{
+	nodes[at].raft.prolongation = 50;
+	nodes[at].raft.prolong_ms = PROLONG;
+	set_raft(at);
+}
+
+/* Node 2 falls silent. It must not be declared down while it has a lease, but soon
+ * afterwards. */
+static void outlast(unsigned leader, uint64_t begin)
+{
+	isolate(2, true);
+	swim(leader, 2, true);
+	for (; held(2); play(1))
+		check_int(nodes[leader].n_downs, 0);
+	check(now - begin > PROLONG - LEASE, "the lease was too short");
+	for (; nodes[leader].n_downs == 0; play(1))
+		check(now - begin < PROLONG + 2 * LEASE, "in vain");
+}
+
+static void hole_34(unsigned leader)
+{
+	world(3);
+	uint64_t begin = now;
+
+	for (unsigned i = 0; i < 3; i++)
+		apply_prolongation(i);
+	play(LEASE);
+	check(lease_long_until_ms(nodes[2].l) > 0, "it is prolonged");
+	if (leader != 0)
+		lead(leader, 2, true);
+	outlast(leader, begin);
+}
+
+/* Node 1 applies the entry late. If it promised as much as the first leader, node 0
+ * would give away a lease that still lasts. */
+static void hole_34_late(void)
+{
+	world(3);
+	uint64_t begin = now;
+
+	apply_prolongation(0);
+	apply_prolongation(2);
+	play(PROLONG / 2);
+	lead(1, 2, false);
+	apply_prolongation(1);
+	lead(1, 2, true);
+	play(LEASE);
+	lead(0, 3, true);
+	outlast(0, begin);
+	ok("holes 34: only the leader that has committed it grants longer "
+	   "leases");
+}
+
 int main(void)
 {
 	alone();
@@ -621,6 +678,10 @@ int main(void)
 	hole_26();
 	elections();
 	hole_30();
+	hole_34(0);
+	hole_34(1);
+	ok("holes 34: every leader waits for the end of prolonged leases");
+	hole_34_late();
 	world_end();
 	free(msgs);
 	return 0;
