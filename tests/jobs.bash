@@ -1,8 +1,9 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 # Usage: tests/jobs.bash SEED SECONDS
-# Runs real commands (tools/job.c) with work, once, lead and serve on three nodes,
-# while one node at a time is broken. Then checks that
+# Runs real commands with work, once, lead and serve on three nodes, while one node
+# at a time is broken. A command is a shell that dies at SIGTERM, with a child that
+# does not (tools/job.c). Then checks that
 #
 #   - no two commands ran for the same key or election at the same time,
 #   - none was stopped on a node that was healthy,
@@ -16,7 +17,8 @@
 # full, or all links may have a round trip of 40 ms and lose 2 %.
 #
 # The same seed gives the same rounds, but not the same run. ONLY=FAULT leaves out
-# the other faults. On failure all records and logs are kept.
+# the other faults. BUSY=N runs N busy loops meanwhile. On failure all records and
+# logs are kept.
 # shellcheck disable=SC2034,SC2154 # they belong to the loaded files
 set -u
 HERE=$(dirname "$(realpath "$0")")
@@ -58,7 +60,7 @@ now_ms() {
 run_verb() { # VERB K MS ARG...
 	local verb=$1 k=$2 ms=$3
 	spawn setsid "$RINGFS_BIN" "$verb" -m "$(mnt "n$k")" "${@:4}" -- \
-		"$TOOLS/job" "$D/runs" "$verb" "n$k" "$ms" </dev/null 2>"stderr.$k"
+		sh -c '"$@"; exit $?' sh "$TOOLS/job" "$D/runs" "$verb" "n$k" "$ms" </dev/null 2>"stderr.$k"
 	echo $! >"$verb.$k"
 	wait $!
 	local status=$?
@@ -106,6 +108,10 @@ start_load() {
 			keep_running "$verb" $k 2>/dev/null &
 			LOOPS+=($!)
 		done
+	done
+	for ((k = 0; k < ${BUSY:-0}; k++)); do
+		until [ -e enough ]; do :; done &
+		LOOPS+=($!)
 	done
 	produce 2>log/producer &
 	PRODUCER=$!

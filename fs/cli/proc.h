@@ -8,6 +8,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 #include <sys/types.h>
 
 struct text;
@@ -27,6 +28,7 @@ struct proc {
 	bool is_group; /* it leads a process group of its own */
 	bool reaped;   /* the command itself has ended */
 	int status;    /* wait status, as in wait(2) */
+	uint32_t tag;  /* by which the supervisor knows its descendants */
 };
 
 struct proc_how {

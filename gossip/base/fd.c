@@ -2,12 +2,14 @@
 #include "gossip/base/fd.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <limits.h>
 #include <linux/close_range.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -60,4 +62,47 @@ int fd_mount_id(int fd)
 			id = (int)strtol(line + strlen(title), NULL, 10);
 	fclose(info);
 	return id;
+}
+
+union control {
+	struct cmsghdr header; /* for the alignment */
+	char bytes[CMSG_SPACE(sizeof(int))];
+};
+
+int fd_send(int socket, const void *bytes, size_t n, int fd)
+{
+	union control control = {.bytes = {0}};
+	struct iovec part = {(void *)bytes, n};
+	struct msghdr m = {.msg_iov = &part, .msg_iovlen = 1};
+
+	if (fd >= 0) {
+		m.msg_control = &control;
+		m.msg_controllen = sizeof(control);
+		control.header.cmsg_level = SOL_SOCKET;
+		control.header.cmsg_type = SCM_RIGHTS;
+		control.header.cmsg_len = CMSG_LEN(sizeof(fd));
+		memcpy(control.bytes + CMSG_LEN(0), &fd, sizeof(fd));
+	}
+	while (sendmsg(socket, &m, MSG_NOSIGNAL) < 0)
+		if (errno != EINTR)
+			return -errno;
+	return 0;
+}
+
+ssize_t fd_receive(int socket, void *bytes, size_t n, int *fd)
+{
+	union control control = {.bytes = {0}};
+	struct iovec part = {bytes, n};
+	struct msghdr m = {.msg_iov = &part,
+			   .msg_iovlen = 1,
+			   .msg_control = &control,
+			   .msg_controllen = sizeof(control)};
+	ssize_t got = recvmsg(socket, &m, MSG_CMSG_CLOEXEC | MSG_DONTWAIT);
+
+	*fd = -1;
+	if (got < 0)
+		return -errno;
+	if (m.msg_controllen > 0 && control.header.cmsg_type == SCM_RIGHTS)
+		memcpy(fd, control.bytes + CMSG_LEN(0), sizeof(*fd));
+	return got;
 }

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* Operations on descriptors whose system calls older kernels lack. There they
- * use /proc. Thread: any. */
+/* Operations on descriptors. Where older kernels lack the system call, they use
+ * /proc. Thread: any. */
 #ifndef GOSSIP_BASE_FD_H
 #define GOSSIP_BASE_FD_H
+
+#include <sys/types.h>
 
 /* Close the descriptors from first to last, both included, like
  * close_range(2). */
@@ -15,5 +17,13 @@ void fd_unshare_below(unsigned first);
 /* Return the id that /proc/self/mountinfo has for the mount of fd, or -1. This
  * sends no request to the file system. */
 int fd_mount_id(int fd);
+
+/* Send a message on a Unix socket, with a copy of fd unless that is -1. 0 or a
+ * negative errno. */
+int fd_send(int socket, const void *bytes, size_t n, int fd);
+
+/* Receive a message without waiting. Returns its size, or a negative errno. Gives
+ * the descriptor that came with it in *fd, or -1. */
+ssize_t fd_receive(int socket, void *bytes, size_t n, int *fd);
 
 #endif

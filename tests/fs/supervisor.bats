@@ -162,6 +162,59 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 	done
 }
 
+# Each look at these shells finds one that has ended, and none of its children.
+@test "a command is not gone while its last process runs, although those above it vanish" {
+	one_node
+	export RINGFS_VANISH=$BATS_TEST_TMPDIR/vanish
+	export CHAIN='if (($1 > 0)); then
+			trap : TERM; : >"$RINGFS_VANISH/$$"; bash -c "$CHAIN" - $(($1 - 1)); exit
+		fi
+		trap "sleep 1; echo ended >>\"\$RAN\"; exit" TERM
+		echo ready >>"$RAN"; while :; do read -rt 0.1 _ <>"$GO"; done'
+	mkdir "$RINGFS_VANISH"
+	for verb in work once lead serve; do
+		ASAN_OPTIONS+=:verify_asan_link_order=0 LD_PRELOAD=$TOOLS/../shim/vanish.so \
+			start_verb "$verb" 'exec bash -c "$CHAIN" - 8'
+		if [[ $verb == @(work|serve) ]]; then kill -QUIT "$VERB"; else kill -TERM "$VERB"; fi
+		[ "$verb" != lead ] || kill -KILL "$(child_of "$(child_of "$(child_of "$VERB")")")"
+		wait_for 20 gone "$VERB"
+		has_said ended || fail "$verb has ended before its command"
+		rm -f "$M/keys/k" "$RINGFS_VANISH"/*
+	done
+}
+
+@test "a failed command's orphan in another group has ended before the key is given back; a daemon is spared" {
+	one_node
+	start_verb work 'setsid bash -c "echo \$\$ >\"\$RAN.daemon\"; exec sleep 600" &>/dev/null &
+		timeout 600 bash -c "trap \"sleep 0.5; exit\" TERM; echo \$\$ >>\"\$RAN.pids\"
+			echo ready >>\"\$RAN\"; read -r _ <>\"\$GO.child\"" &
+		read -r _ <>"$GO"; exit 1' --attempts 1
+	wait_for 10 test -s "$RAN.daemon"
+	end_family
+	wait_for 10 test -e "$M/parked/k"
+	family_is_gone
+	run ! gone "$(<"$RAN.daemon")"
+	kill "$(<"$RAN.daemon")" "$VERB"
+	ends 0
+}
+
+@test "the fence is held when a command begins, however late the watchdog is" {
+	one_node
+	start_verb work "$FAMILY"
+	local minor watchdog
+	minor=$(stat -c %Ld "$M") watchdog=$(child_of "$VERB")
+	end_family
+	wait_for 10 eval '! grep -q "OFDLCK.* $minor $minor\$" /proc/locks'
+	wait_for 10 test ! -e "$M/keys/k"
+	: >"$RAN"
+	kill -STOP "$VERB" "$watchdog"
+	ringfs submit k
+	wait_for 10 has_said ready
+	grep -q "OFDLCK.* $minor $minor\$" /proc/locks
+	kill -CONT "$watchdog" "$VERB"
+	end_command
+}
+
 @test "work that is stopped finishes its keys, and takes no others until it continues" {
 	one_node
 	wait_for 20 mkdir "$M/queues/q"

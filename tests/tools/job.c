@@ -10,10 +10,10 @@
  *   NAME VERB NODE BEGIN_MS LAST_MS running|done
  *
  * NAME is its key or election. The times are those of /proc/uptime. One run in
- * three ignores SIGTERM; one in three leaves the work to a child in a process
- * group of its own, as timeout(1) does.
+ * three ignores SIGTERM, and the others go on for a second after it. One in three
+ * leaves the work to a child in a process group of its own, as timeout(1) does.
  *
- * Statuses: 0; 1 the record cannot be written; 64 usage. */
+ * Statuses: 0; 1 it was stopped, or cannot write the record; 64 usage. */
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
@@ -24,7 +24,16 @@
 #include <time.h>
 #include <unistd.h>
 
-#define BEAT_MS 10
+#define BEAT_MS	  10
+#define LINGER_MS 1000
+
+static volatile sig_atomic_t is_told;
+
+static void on_term(int signo)
+{
+	(void)signo;
+	is_told = 1;
+}
 
 struct run {
 	const char *name, *verb, *node;
@@ -49,6 +58,15 @@ static void record(const struct run *r, const char *state)
 
 	if (n >= (int)sizeof(line) || pwrite(r->fd, line, (size_t)n, 0) != n)
 		_exit(1);
+}
+
+static _Noreturn void linger(const struct run *r)
+{
+	for (long long end_ms = now_ms() + LINGER_MS; now_ms() < end_ms;) {
+		poll(NULL, 0, BEAT_MS);
+		record(r, "running");
+	}
+	_exit(1);
 }
 
 /* Only the child returns. */
@@ -84,15 +102,16 @@ int main(int argc, char **argv)
 		 (int)getpid());
 	r.fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
 	record(&r, "running");
-	if (r.begin_ms % 3 == 0)
-		signal(SIGTERM, SIG_IGN);
 	if (r.begin_ms % 3 == 1)
 		delegate();
+	signal(SIGTERM, r.begin_ms % 3 == 0 ? SIG_IGN : on_term);
 	fprintf(stderr, "%s %s begins\n", r.verb, r.name);
-	while (now_ms() < end_ms) {
+	while (now_ms() < end_ms && !is_told) {
 		poll(NULL, 0, BEAT_MS);
 		record(&r, "running");
 	}
+	if (is_told)
+		linger(&r);
 	record(&r, "done");
 	return 0;
 }

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -14,11 +15,52 @@
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
+#define TAG_BASE (UINT32_C(1) << 30) /* too high to be taken for a real limit */
+
+uint32_t proc_tag_for(uint32_t n)
+{
+	return TAG_BASE + n % TAG_BASE;
+}
+
+void proc_set_tag(uint32_t tag)
+{
+	struct rlimit limit;
+
+	if (getrlimit(RLIMIT_LOCKS, &limit) < 0)
+		return;
+	limit.rlim_cur = tag;
+	setrlimit(RLIMIT_LOCKS, &limit);
+}
+
+static uint32_t tag_of(pid_t pid)
+{
+	struct rlimit limit;
+
+	if (prlimit(pid, RLIMIT_LOCKS, NULL, &limit) < 0)
+		return 0;
+	return (uint32_t)limit.rlim_cur;
+}
+
+/* Return whether the entry i is this process, or one of its children. */
+static bool is_near(const struct proc_tree *t, size_t i)
+{
+	return i == 0 || t->all[i].parent == 0;
+}
+
+/* The kernel's list skips a child only if one that it has listed is reaped
+ * meanwhile. So a list is complete if all in it exist afterwards. */
 static void add(struct proc_tree *t, pid_t pid, size_t parent)
 {
+	struct proc_entry e = {.pid = pid, .parent = parent};
+
+	if (is_near(t, parent)) {
+		e.session = getsid(pid);
+		e.tag = tag_of(pid);
+	}
+	e.group = getpgid(pid);
+	t->has_gaps |= e.group < 0 && is_near(t, parent);
 	t->all = xgrown(t->all, t->n, &t->cap, sizeof(*t->all));
-	t->all[t->n++] = (struct proc_entry){
-		.pid = pid, .group = getpgid(pid), .parent = parent};
+	t->all[t->n++] = e;
 }
 
 static void add_children_of(struct proc_tree *t, size_t parent, int tasks,
@@ -28,7 +70,8 @@ static void add_children_of(struct proc_tree *t, size_t parent, int tasks,
 	struct text pids = {0};
 	long pid;
 
-	cli_read_file(tasks, path, &pids);
+	if (cli_read_file(tasks, path, &pids) < 0)
+		t->has_gaps |= is_near(t, parent);
 	for (char *at = pids.base; (pid = strtol(at, &at, 10)) > 0;)
 		add(t, (pid_t)pid, parent);
 	text_finish(&pids);
@@ -42,19 +85,28 @@ static void add_children(struct proc_tree *t, size_t parent)
 	const struct dirent *e;
 
 	free(path);
-	if (tasks == NULL)
+	if (tasks == NULL) {
+		t->has_gaps |= is_near(t, parent);
 		return;
+	}
 	while ((e = readdir(tasks)) != NULL)
 		if (e->d_name[0] != '.')
 			add_children_of(t, parent, dirfd(tasks), e->d_name);
 	closedir(tasks);
 }
 
-void proc_tree_read(struct proc_tree *t)
+void proc_tree_read_children(struct proc_tree *t)
 {
 	t->n = 0;
+	t->has_gaps = false;
 	add(t, getpid(), 0);
-	for (size_t i = 0; i < t->n; i++)
+	add_children(t, 0);
+}
+
+void proc_tree_read(struct proc_tree *t)
+{
+	proc_tree_read_children(t);
+	for (size_t i = 1; i < t->n; i++)
 		add_children(t, i);
 }
 

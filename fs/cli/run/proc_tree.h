@@ -11,24 +11,40 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 #include <sys/types.h>
 
 struct proc_entry {
 	pid_t pid, group;
 	size_t parent;	/* its index in the tree */
 	bool is_marked; /* for the caller */
+	/* Only of our children and grandchildren; else 0. */
+	pid_t session;
+	uint32_t tag;
 };
 
 /* Entry 0 is this process. A parent comes before its children. */
 struct proc_tree {
 	struct proc_entry *all;
 	size_t n, cap;
+	bool has_gaps; /* a child or grandchild may be missing */
 };
 
 /* Replace the contents of t, which starts from {0}. A process whose parent ends
  * meanwhile may be missed. */
 void proc_tree_read(struct proc_tree *t);
+/* The same, for our children alone. */
+void proc_tree_read_children(struct proc_tree *t);
 void proc_tree_finish(struct proc_tree *t);
+
+/* A tag is a number that all descendants of a process inherit, whatever they
+ * close or execute, and that can be read without waiting for them. It is kept
+ * as the soft RLIMIT_LOCKS, which Linux has not enforced since 2.4.25.
+ *
+ * Return the tag for any number n. It is never 0. */
+uint32_t proc_tag_for(uint32_t n);
+/* Tag this process, unless its hard limit forbids that. */
+void proc_set_tag(uint32_t tag);
 
 /* Return whether pid exists, and is no zombie. */
 bool proc_is_running(pid_t pid);

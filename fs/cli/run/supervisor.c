@@ -10,7 +10,9 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <sys/wait.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -20,6 +22,8 @@
 #include "fs/cli/run/relay.h"
 #include "fs/cli/run/watchdog.h"
 #include "fs/daemon/sdnotify.h"
+#include "fs/herald/fence.h"
+#include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
 #define SUSPENDED_MS 100
@@ -28,7 +32,9 @@ static struct {
 	const struct supervisor_config *config;
 	struct watchdog_board *board;
 	int messages; /* to the watchdog */
+	pid_t worker;
 	struct lease_terms terms;
+	dev_t device;	  /* of the mount */
 	struct left left; /* the latest lease that the worker has read */
 } supervisor;
 
@@ -44,6 +50,7 @@ static _Noreturn void be_worker(int (*run)(void *data, int asked), void *data,
 				int asked)
 {
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
+	supervisor.worker = getpid();
 	relay_start();
 	int status = run(data, asked);
 
@@ -60,10 +67,12 @@ static int be_watchdog(int (*run)(void *data, int asked), void *data,
 {
 	int messages[2], asked[2];
 
-	if (pipe2(messages, O_CLOEXEC) < 0 || pipe2(asked, O_CLOEXEC) < 0)
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, messages) <
+		    0 ||
+	    pipe2(asked, O_CLOEXEC) < 0)
 		return cannot_start();
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
-	pid_t group = getpgrp(), worker = proc_fork();
+	pid_t group = getpgrp(), session = getsid(0), worker = proc_fork();
 
 	if (worker < 0)
 		return cannot_start();
@@ -84,6 +93,7 @@ static int be_watchdog(int (*run)(void *data, int asked), void *data,
 					  .board = supervisor.board,
 					  .worker = worker,
 					  .verb_group = group,
+					  .session = session,
 					  .signals = signals,
 					  .messages = messages[0],
 					  .asked = asked[1]});
@@ -191,6 +201,10 @@ int supervise(const struct supervisor_config *config,
 		     MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
 	if (supervisor.board == MAP_FAILED || pipe2(signals, O_CLOEXEC) < 0)
 		return cannot_start();
+	unsigned n_tags;
+
+	random_fill(&n_tags, sizeof(n_tags));
+	supervisor.board->n_tags = n_tags;
 	block_signals(&set);
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	proc_tree_read(&inherited);
@@ -220,7 +234,7 @@ int supervise(const struct supervisor_config *config,
 /* If the watchdog is gone, this process is being killed. */
 static void tell(const struct watchdog_message *m)
 {
-	write_all(supervisor.messages, (const char *)m, sizeof(*m));
+	fd_send(supervisor.messages, m, sizeof(*m), -1);
 }
 
 bool supervisor_is_suspended(void)
@@ -239,6 +253,7 @@ void supervisor_set_lease(const struct lease_terms *terms)
 
 	stat(supervisor.config->dir, &st);
 	supervisor.terms = *terms;
+	supervisor.device = st.st_dev;
 	supervisor.left = (struct left){0};
 	tell(&(struct watchdog_message){.request = WATCHDOG_LEASE,
 					.terms = *terms,
@@ -269,17 +284,39 @@ bool supervisor_has_time(void)
 	return is_time_left();
 }
 
+/* Return whether the mount has been detached. Its daemon is not asked. */
+static bool is_detached(void)
+{
+	struct statx st;
+
+	return statx(AT_FDCWD, supervisor.config->dir, AT_STATX_DONT_SYNC, 0,
+		     &st) == 0 &&
+	       makedev(st.stx_dev_major, st.stx_dev_minor) != supervisor.device;
+}
+
 /* Runs in the child, so that no command is ever unknown to the watchdog, even
- * if the worker is stopped right after the fork. */
+ * if the worker is stopped right after the fork.
+ *
+ * The fence goes with the message, so it is held however late the watchdog is.
+ * The herald detaches the mount before it looks at the fence, and we go the
+ * other way: either it waits for the command, or the command does not begin. */
 static int announce(void *data)
 {
 	struct watchdog_message *m = data;
+	bool is_fenced =
+		supervisor.terms.ends_with_daemon && supervisor.device != 0;
+	int fence = is_fenced ? fence_hold(supervisor.device) : -1;
 
+	if (is_fenced && is_detached())
+		supervisor.left = (struct left){0};
 	if (supervisor.config->lease_path != NULL && !is_time_left())
 		return -ETIME;
+	if (m->tag != 0)
+		proc_set_tag(m->tag);
 	m->pid = getpid();
 	supervisor.board->verdicts[m->pid] = STOP_NONE;
-	tell(m);
+	if (fd_send(supervisor.messages, m, sizeof(*m), fence) < 0)
+		tell(m); /* the user has too many descriptors under way */
 	return 0;
 }
 
@@ -291,13 +328,31 @@ int supervisor_start(struct proc *p, struct proc_how how, uint64_t timeout_ms)
 				     .left = supervisor.left};
 
 	how.group = supervisor.config->kind == SUPERVISOR_POOL;
+	if (how.group)
+		m.tag = proc_tag_for(supervisor.board->n_tags++);
 	how.before_exec = announce;
 	how.data = &m;
 	int rc = proc_start(p, &how);
 
+	p->tag = m.tag;
 	if (rc < 0 && m.pid != 0)
 		supervisor_release(&(struct proc){.pid = m.pid});
 	return rc;
+}
+
+/* Return whether the worker has a child with this tag that is no daemon. The
+ * list has no gaps, because only the caller reaps these children. */
+static bool has_orphan(uint32_t tag)
+{
+	struct proc_tree t = {0};
+	bool has = false;
+
+	proc_tree_read_children(&t);
+	for (size_t i = 1; i < t.n; i++)
+		has |= t.all[i].tag == tag &&
+		       t.all[i].session == t.all[0].session;
+	proc_tree_finish(&t);
+	return has;
 }
 
 /* Return whether a reaped command has left nothing behind. This spares the
@@ -306,10 +361,11 @@ static bool has_left_nothing(const struct proc *p)
 {
 	siginfo_t info;
 
-	if (!p->reaped)
+	if (!p->reaped || getpid() != supervisor.worker)
 		return false;
 	if (p->is_group)
-		return kill(-p->pid, 0) < 0 && errno == ESRCH;
+		return kill(-p->pid, 0) < 0 && errno == ESRCH &&
+		       !has_orphan(p->tag);
 	return waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) < 0;
 }
 

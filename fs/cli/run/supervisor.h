@@ -99,9 +99,9 @@ enum stop_cause {
 };
 
 /* Start a command that may run for timeout_ms; 0: for ever. Results as of
- * proc_start(); -ETIME: the lease that was read last has run out, as after ^Z.
- * The caller reaps the command. It gets SIGCHLD, too, whenever one of the
- * answers below changes. */
+ * proc_start(); -ETIME: the lease that was read last has run out, as after ^Z,
+ * or the daemon has died. The caller reaps the command. It gets SIGCHLD, too,
+ * whenever one of the answers below changes. */
 int supervisor_start(struct proc *p, struct proc_how how, uint64_t timeout_ms);
 
 /* Send SIGTERM to the command and its descendants, and SIGKILL after

@@ -5,10 +5,7 @@
  *   runs -- a cause --> stops: SIGTERM -- all have ended --> gone
  *                         `-- its grace or the lease is over: SIGKILL --'
  *
- * In a pool, a command's processes are those of its process group, and the
- * groups of their descendants: timeout(1) and shells make such groups. They are
- * noted before the first signal, while the parents still live. A single command
- * has all processes below the worker. */
+ * descendants.h says which processes a command has, and when all have ended. */
 #include "fs/cli/run/watchdog.h"
 
 #include <fcntl.h>
@@ -22,9 +19,11 @@
 
 #include "fs/cli/cli.h"
 #include "fs/cli/nodes.h"
+#include "fs/cli/run/descendants.h"
 #include "fs/cli/run/lease.h"
 #include "fs/cli/run/proc_tree.h"
 #include "fs/herald/fence.h"
+#include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
 #include <utlist.h>
@@ -37,15 +36,16 @@
 #define REFRESH_MS  200	  /* to ask for the lease after that */
 #define WORKER_MS   10000 /* for the worker to end when asked urgently */
 #define RESUME_MS   100	  /* between two looks at a verb that is suspended */
+#define N_LOOKS	    3	  /* in a row, while the tree changes under them */
 #define NICE	    (-10)
 
 struct command {
 	pid_t pid, owner; /* owner 0: it has ended */
-	pid_t *groups;
-	size_t n_groups, cap;
+	struct descendants all;
 	uint64_t timeout_ms; /* when its time is up */
 	enum stop_cause cause;
 	uint64_t stopped_ms, kill_ms;
+	uint64_t killed_ms; /* when it got its first SIGKILL */
 	bool is_gone;
 	struct command *prev, *next;
 };
@@ -68,67 +68,31 @@ struct watchdog {
 
 /* ---- The processes of a command ---- */
 
-static bool has_group(const struct command *c, pid_t group)
-{
-	for (size_t i = 0; i < c->n_groups; i++)
-		if (c->groups[i] == group)
-			return true;
-	return false;
-}
-
-static void add_group(struct command *c, pid_t group)
-{
-	c->groups = xgrown(c->groups, c->n_groups, &c->cap, sizeof(group));
-	c->groups[c->n_groups++] = group;
-}
-
 static bool is_pool(const struct watchdog *w)
 {
 	return w->config.verb->kind == SUPERVISOR_POOL;
 }
 
-/* Mark the processes of c in the tree, and note their groups. */
-static void mark(struct watchdog *w, struct command *c)
+/* Return the tree as it is in this turn. */
+static struct proc_tree *tree_of(struct watchdog *w)
 {
-	if (!w->is_tree_read)
+	for (int i = 0; i < N_LOOKS && !w->is_tree_read; i++) {
 		proc_tree_read(&w->tree);
-	w->is_tree_read = true;
-	for (size_t i = 1; i < w->tree.n; i++) {
-		struct proc_entry *e = &w->tree.all[i];
-		bool is_known = has_group(c, e->group);
-
-		e->is_marked =
-			is_pool(w)
-				? is_known || w->tree.all[e->parent].is_marked
-				: e->pid != w->config.worker;
-		if (is_pool(w) && e->is_marked && !is_known && e->group > 1 &&
-		    e->group != w->config.verb_group)
-			add_group(c, e->group);
+		w->is_tree_read = !w->tree.has_gaps;
 	}
+	w->is_tree_read = true;
+	return &w->tree;
 }
 
-/* Send signo to the groups that are noted, or to the marked processes. */
+static void mark(struct watchdog *w, struct command *c)
+{
+	descendants_mark(&c->all, tree_of(w));
+}
+
 static void signal_marked(const struct watchdog *w, const struct command *c,
 			  int signo)
 {
-	for (size_t i = 0; i < c->n_groups; i++)
-		kill(-c->groups[i], signo);
-	if (is_pool(w))
-		return;
-	kill(c->pid, signo);
-	for (size_t i = 1; i < w->tree.n; i++)
-		if (w->tree.all[i].is_marked && w->tree.all[i].pid != c->pid)
-			kill(w->tree.all[i].pid, signo);
-}
-
-static bool is_any_running(struct watchdog *w, struct command *c)
-{
-	mark(w, c);
-	for (size_t i = 1; i < w->tree.n; i++)
-		if (w->tree.all[i].is_marked &&
-		    proc_is_running(w->tree.all[i].pid))
-			return true;
-	return false;
+	descendants_signal(&c->all, &w->tree, signo);
 }
 
 /* ---- Stopping ---- */
@@ -175,7 +139,7 @@ static void forget(struct watchdog *w, struct command *c)
 {
 	/* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): c is listed */
 	DL_DELETE(w->commands, c);
-	free(c->groups);
+	descendants_finish(&c->all);
 	free(c);
 }
 
@@ -199,31 +163,37 @@ static void kill_late(struct watchdog *w, uint64_t lease_kill_ms)
 		if (!is_pool(w))
 			mark(w, c); /* a pool's groups need not wait for it */
 		signal_marked(w, c, SIGKILL);
+		c->killed_ms = least(c->killed_ms, boot_ms());
 	}
 }
 
-/* Find the commands that are gone. One look at the tree can miss a process that
- * moves to another parent, so it takes two. */
-static void find_gone(struct watchdog *w)
+/* Find the commands that are gone. Returns whether another look may find
+ * more. */
+static bool find_gone(struct watchdog *w)
 {
 	struct command *c, *next;
-	bool is_any = false;
+	bool is_unknown = false;
 
-	for (c = w->commands; c != NULL; c = c->next)
-		is_any |= is_stopping(c) && !is_any_running(w, c);
-	w->is_tree_read &= !is_any;
 	DL_FOREACH_SAFE(w->commands, c, next)
 	{
-		bool is_stuck = c->kill_ms < boot_ms() - STUCK_MS;
+		enum descendants_state state =
+			is_stopping(c) ? descendants_look(&c->all, tree_of(w))
+				       : DESCENDANTS_RUN;
+		bool is_stuck = is_stopping(c) && state != DESCENDANTS_ENDED &&
+				c->killed_ms < boot_ms() - STUCK_MS;
 
-		if (is_stopping(c) &&
-		    (is_stuck || (is_any && !is_any_running(w, c)))) {
+		if (is_stuck) /* this look may have found others */
+			signal_marked(w, c, SIGKILL);
+		if (is_stuck || state == DESCENDANTS_ENDED) {
 			c->is_gone = true;
 			publish(w, c, VERDICT_GONE);
 		}
+		is_unknown |= state == DESCENDANTS_UNKNOWN;
 		if (c->is_gone && c->owner == 0)
 			forget(w, c);
 	}
+	w->is_tree_read = false;
+	return is_unknown;
 }
 
 /* Return when c needs attention next. Most commands end soon after their
@@ -288,7 +258,8 @@ static uint64_t advance(struct watchdog *w)
 			c->kill_ms = least(c->kill_ms, d.kill_ms);
 	}
 	kill_late(w, d.kill_ms);
-	find_gone(w);
+	for (int i = 1; find_gone(w) && i < N_LOOKS; i++)
+		continue;
 	follow_commands(w);
 	uint64_t due_ms = w->give_up_ms;
 
@@ -306,10 +277,15 @@ static void add(struct watchdog *w, const struct watchdog_message *m)
 	c->pid = m->pid;
 	c->owner = m->owner;
 	c->timeout_ms = m->timeout_ms != 0 ? boot_ms() + m->timeout_ms : NEVER;
-	c->kill_ms = NEVER;
+	c->kill_ms = c->killed_ms = NEVER;
+	c->all = (struct descendants){.command = m->pid,
+				      .worker = w->config.worker,
+				      .is_pool = is_pool(w),
+				      .tag = m->tag,
+				      .verb_group = w->config.verb_group,
+				      .session = w->config.session};
 	w->deadline_ms = 0;
-	if (is_pool(w))
-		add_group(c, c->pid);
+	w->is_tree_read = false;
 	DL_APPEND(w->commands, c);
 	if (w->has_lease)
 		lease_watch_report(&w->lease, &m->left);
@@ -354,9 +330,16 @@ static void handle(struct watchdog *w, const struct watchdog_message *m)
 static void hear_messages(struct watchdog *w)
 {
 	struct watchdog_message m;
+	int fence;
 
-	while (read(w->config.messages, &m, sizeof(m)) == sizeof(m))
+	while (fd_receive(w->config.messages, &m, sizeof(m), &fence) ==
+	       sizeof(m)) {
+		if (w->fence < 0)
+			w->fence = fence;
+		else if (fence >= 0)
+			close(fence);
 		handle(w, &m);
+	}
 }
 
 /* ---- Signals ---- */
@@ -566,7 +549,6 @@ int watchdog_run(const struct watchdog_config *config)
 			      .deadline_ms = config->verb->deadline_ms};
 	/* Commands may keep all processors busy. Only root may do this. */
 	setpriority(PRIO_PROCESS, 0, NICE);
-	fcntl(config->messages, F_SETFL, O_NONBLOCK);
 	fcntl(config->asked, F_SETFL, O_NONBLOCK);
 	if (children < 0 ||
 	    (w.has_lease &&

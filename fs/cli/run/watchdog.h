@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* What the watchdog and the other processes of the supervisor tell each other.
- * Messages to the watchdog go through one pipe, which it always reads. Its
+ * Messages to the watchdog go through one socket, which it always reads. Its
  * answers are in shared memory, so that it never waits for a reader, and so
  * that the cause of a stop is known before its effect. */
 #ifndef FS_CLI_RUN_WATCHDOG_H
@@ -12,7 +12,7 @@
 
 enum watchdog_request {
 	WATCHDOG_LEASE,	  /* terms, device */
-	WATCHDOG_START,	  /* pid, owner, timeout_ms, left */
+	WATCHDOG_START,	  /* pid, owner, tag, timeout_ms, left; a fence */
 	WATCHDOG_STOP,	  /* pid */
 	WATCHDOG_RELEASE, /* pid */
 	WATCHDOG_ABANDON, /* owner */
@@ -20,8 +20,9 @@ enum watchdog_request {
 
 struct watchdog_message {
 	enum watchdog_request request;
-	pid_t pid;   /* the command */
-	pid_t owner; /* its parent */
+	pid_t pid;    /* the command */
+	pid_t owner;  /* its parent */
+	uint32_t tag; /* of its processes */
 	uint64_t timeout_ms;
 	struct left left; /* the lease as the owner knows it */
 	struct lease_terms terms;
@@ -41,6 +42,7 @@ struct watchdog_board {
 	atomic_uint
 		n_silent; /* the watchdog's looks since the worker's last beat */
 	atomic_bool has_hung; /* the worker was killed for its silence */
+	atomic_uint n_tags;   /* from a random start: verbs may be nested */
 	atomic_uchar verdicts[WATCHDOG_N_PIDS]; /* by the command's pid */
 };
 
@@ -51,10 +53,10 @@ struct watchdog_config {
 	const struct supervisor_config *verb;
 	struct watchdog_board *board;
 	pid_t worker;
-	pid_t verb_group; /* the process group of the user's process */
-	int signals;	  /* to read: a byte for each signal of that process */
-	int messages;	  /* to read */
-	int asked;	  /* to write: see supervise() */
+	pid_t verb_group, session; /* those of the user's process */
+	int signals;  /* to read: a byte for each signal of that process */
+	int messages; /* to read */
+	int asked;    /* to write: see supervise() */
 };
 
 /* Supervise until the worker has ended. Returns the verb's exit status; -1:
