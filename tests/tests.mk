@@ -86,7 +86,9 @@ soak: all tools unit
 	@MOST=10000 REPEAT=10 tests/sim/statistics.bash
 	@for seed in $$(seq $(or $(SEED),1) $$(($(or $(SEED),1) + 19))); do \
 		tests/chaos.bash $$seed 180 || exit; done
-	@tests/jobs.bash $(or $(SEED),1) 3600
+	@BUSY=4 tests/jobs.bash $(or $(SEED),1) 3600
+	@WAYS=term ROUNDS=$(or $(ROUNDS),1000) BATS_TEST_TIMEOUT=86400 bats tests/ring/stops.bats
+	@ROUNDS=300 BATS_TEST_TIMEOUT=86400 bats tests/ring/stops.bats
 	@ONLY=upgrade tests/chaos.bash $(or $(SEED),1) 180
 	@$(SIM) nodes 1-$(or $(SEEDS),5000)
 	@$(SIM) nodes --queues 1-$(or $(SEEDS),5000)
