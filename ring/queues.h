@@ -37,7 +37,34 @@ struct ring_queue {
 	 * have failed. */
 	uint64_t n_succeeded, n_failed;
 	uint64_t last_done_us; /* 0: none has succeeded yet */
+
+	/* From feature level 4 on, done keys are evicted when memory is short:
+	 * they lose note and history, and are then forgotten. */
+	uint64_t bytes;			  /* of memory that its keys take */
+	uint8_t has_default_keep;	  /* nobody has set `keep` */
+	uint8_t is_batch, is_undelivered; /* see enum ring_mark */
+	bool evicts; /* these three and its dependents allow that */
+	/* When the newest key had ended that lost its details, and that was
+	 * forgotten early; 0: there is none. */
+	uint64_t stripped_us, evicted_us;
+	uint64_t n_evicted;
+	/* When it last lost a worker; 0: not since this replica was loaded. */
+	uint64_t staffed_us;
 	char name[RING_NAME_MAX + 1];
+};
+
+/* What RING_MARK_QUEUE says. The log has these numbers. */
+enum ring_mark {
+	RING_MARK_DEFAULT_KEEP, /* as if nobody had set `keep` */
+	/* A batch begins. Nothing is evicted until it is delivered, or, in a
+	 * queue that is not its own, `keep` is over. */
+	RING_MARK_OPEN,
+	/* The same, and the queue is its own. That is removed, with its keys,
+	 * when it has had no workers and no changes for `keep`; or, once it is
+	 * delivered, when a new queue needs its place. */
+	RING_MARK_OWN,
+	RING_MARK_DELIVERED,
+	RING_N_MARKS
 };
 
 /* A queue was made, has another policy, or was removed. */

@@ -88,6 +88,8 @@ enum ring_flag {
 	RING_FLAG_PARTIAL = 8,
 	/* It is parked only while a key that it waits for is cancelled. */
 	RING_FLAG_SUSPENDED = 16,
+	/* It is done, and its note was evicted for lack of memory. */
+	RING_FLAG_NOTE_LOST = 32,
 };
 
 /* How an attempt has ended. The numbers are stored. */
@@ -271,7 +273,7 @@ enum ring_op_type {
 			 * reason, which makes it a failure of the holder. 0;
 			 * ENOENT, EFBIG */
 	RING_RETRY,	/* offer a parked or done key to the heir, with attempts
-			 * = 0. 0; ENOENT */
+			 * = 0. 0; ENOENT; ENODATA: its note is lost */
 	RING_LET,	/* let go of a key that is releasing here: it is offered
 			 * to the heir. With claims=any: offer a key, which is
 			 * offered to some node, on all nodes, for every user.
@@ -335,6 +337,7 @@ enum ring_op_type {
 	/* Private to ring/: prolong all leases by token ms. With token 0: the
 	 * prolongation of the entry id is over. 0; EINVAL, EPERM */
 	RING_PROLONG,
+	RING_MARK_QUEUE, /* token: an enum ring_mark. 0; ENOENT, EINVAL, ENOSPC */
 	RING_OPS_END
 };
 
@@ -603,9 +606,19 @@ uint64_t ring_hash(const struct ring *r);
  * and the mount's owner can fill half of the limit, and each of them a quarter.
  * What exceeds that is refused with ENOSPC. */
 struct ring_memory {
-	uint64_t limit; /* for all keys; RING_MEMORY sets it */
+	uint64_t limit;	 /* for all keys; RING_MEMORY sets it */
+	uint64_t shared; /* beyond it, only queues that have little may add */
 	uint64_t used;
-	bool is_refused; /* a user was refused, and has freed nothing since */
+	uint64_t pinned; /* of that, what cannot be evicted: only it counts */
+	bool is_full;	 /* something was refused, or is about to be */
+	/* If it is full, or more than half is pinned: the queue that has most of
+	 * that, else NULL. It is borrowed until the next turn of the loop. */
+	const struct ring_queue *largest;
+	uint64_t largest_bytes;
+	bool is_backlog; /* most of those are of unfinished keys */
+	uint64_t
+		expiry_ms; /* log time when its oldest done key expires, or 0 */
+	bool is_refused;   /* a user was refused, and has freed nothing since */
 	uint32_t refused_uid;
 	uint64_t refused_bytes; /* used by that user */
 };

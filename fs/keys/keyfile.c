@@ -404,6 +404,11 @@ void keyfile_open(struct call *c)
 		call_reply(c, -ENOENT);
 		return;
 	}
+	/* Not only the read fails, since shells ignore that in $(<FILE). */
+	if (key->flags & RING_FLAG_NOTE_LOST) {
+		call_reply(c, -ENODATA);
+		return;
+	}
 	struct keyfile *f = xcalloc(1, sizeof(*f));
 
 	f->token = key->token;
@@ -442,8 +447,8 @@ void keyfile_read(struct call *c, size_t size, off_t off)
 	struct keyfile *f = c->handle->data;
 	struct text *seen = &c->handle->text;
 
-	if (key == NULL) {
-		call_reply(c, -ESTALE);
+	if (key == NULL || key->flags & RING_FLAG_NOTE_LOST) {
+		call_reply(c, key == NULL ? -ESTALE : -ENODATA);
 		return;
 	}
 	refresh(seen, key, off != 0 && off == f->next);

@@ -168,22 +168,47 @@ static void change_policy(struct call *c, const char *text)
 		call_reply(c, rc);
 }
 
+static void mark(struct call *c, enum ring_mark which)
+{
+	c->op.token = which;
+	commit(c, RING_MARK_QUEUE, c->queue, NULL);
+}
+
+/* user.ring.batch can only be written. */
+static void mark_batch(struct call *c, const char *text)
+{
+	if (strcmp(text, "own") == 0)
+		mark(c, RING_MARK_OWN);
+	else if (strcmp(text, "open") == 0)
+		mark(c, RING_MARK_OPEN);
+	else if (strcmp(text, "delivered") == 0)
+		mark(c, RING_MARK_DELIVERED);
+	else
+		call_reply(c, -EINVAL);
+}
+
 static void set_policy(struct call *c, const char *value, size_t len)
 {
 	if (len > 0 && value[len - 1] == '\n')
 		len--;
 	char *text = span_copy((struct span){len > 0 ? value : "", len});
 
-	if (strlen(text) == len)
-		change_policy(c, text);
-	else
+	if (strlen(text) != len)
 		call_reply(c, -EINVAL);
+	else if (strcmp(attributes_word(c->name), "batch") == 0)
+		mark_batch(c, text);
+	else
+		change_policy(c, text);
 	free(text);
 }
 
 static void reset_policy(struct call *c)
 {
-	change_policy(c, NULL);
+	if (ring_policy_find(attributes_word(c->name)) == RING_POLICY_KEEP &&
+	    ring_level(c->tree->ring) >= RING_LEVEL_1_2)
+		mark(c, RING_MARK_DEFAULT_KEEP);
+	else
+		change_policy(c, NULL);
 }
 
 static const struct files queue_files = {

@@ -19,12 +19,15 @@
 #include <string.h>
 
 #include "gossip/base/fields.h"
+#include "gossip/base/util.h"
 
 /* What these count for in the limit of memory. The numbers are part of the
  * log's rules, so they do not follow the sizes of the structs. */
 #define EXTRA_BYTES 64
 #define EVENT_BYTES 48
 #define EDGE_BYTES  64
+
+#define SHORT_ERROR_MAX 40 /* bytes in an error that is abridged */
 
 #define TARGET_BYTES (4 + 8)
 
@@ -225,6 +228,48 @@ void history_add_success(const struct machine *k, struct ring_key *key)
 			&(struct ending){.outcome = RING_OUTCOME_SUCCEEDED});
 	else
 		key->began_us = began_us(k, key);
+}
+
+void extra_abridge(struct ring_key *key)
+{
+	struct ring_extra *x = key->extra;
+
+	if (x == NULL)
+		return;
+	for (uint32_t i = 0; i < x->n_history; i++)
+		text_replace(&x->history[i].why, NULL, 0);
+	text_replace(&x->stderr_tail, NULL, 0);
+	if (length(x->error) > SHORT_ERROR_MAX) {
+		size_t len = SHORT_ERROR_MAX;
+
+		while (len > 1 && (x->error[len] & 0xc0) == 0x80) /* UTF-8 */
+			len--;
+		x->error[len] = '\0';
+		x->error = xrealloc(x->error, len + 1);
+	}
+	if (x->n_history <= 1)
+		return;
+	x->history[0] = x->history[x->n_history - 1];
+	x->n_history = 1;
+	key->extra = xrealloc(x, sizeof(*x) + sizeof(*x->history));
+}
+
+uint32_t extra_details(const struct ring_extra *x)
+{
+	size_t n = x != NULL ? length(x->stderr_tail) : 0;
+
+	for (uint32_t i = 0; x != NULL && i < x->n_history; i++)
+		n += (i > 0 ? EVENT_BYTES : 0) + length(x->history[i].why);
+	return (uint32_t)n;
+}
+
+uint32_t extra_reserve(const struct ring_extra *x)
+{
+	if (x == NULL)
+		return EXTRA_BYTES + EVENT_BYTES + SHORT_ERROR_MAX;
+	return (has_tagged_fields(x) ? 0 : EXTRA_BYTES) +
+	       (x->n_history > 0 ? 0 : EVENT_BYTES) + SHORT_ERROR_MAX -
+	       (uint32_t)least(length(x->error), SHORT_ERROR_MAX);
 }
 
 void history_forget_nodes(struct ring_key *key)

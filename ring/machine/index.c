@@ -6,6 +6,13 @@
 #include <assert.h>
 #include <stdlib.h>
 
+/* A life that unfinished keys depend on. */
+struct pin {
+	uint64_t id;
+	uint64_t n;
+	UT_hash_handle hh;
+};
+
 static const enum order stage_orders[N_STAGES] = {
 	[STAGE_READY] = ORDER_TURN,    [STAGE_TIMED] = ORDER_AT,
 	[STAGE_BACKOFF] = ORDER_SINCE, [STAGE_UNBLOCKED] = ORDER_ID,
@@ -114,6 +121,10 @@ static struct list list_of(struct machine *k, enum list_kind kind,
 		list.order = stage_orders[was->stage];
 	} else if (was->submitting) {
 		list.ids = &node_at(k, key->claimer)->submitting;
+	} else if (was->account >= ACCOUNT_DETAILED) {
+		list.ids =
+			was->account == ACCOUNT_BARE ? &q->bare : &q->detailed;
+		list.order = ORDER_SINCE;
 	} else if (was->stage == STAGE_READY) {
 		list.ids = &q->by_age;
 		list.order = ORDER_PLACE;
@@ -135,7 +146,26 @@ static struct machine_was as_listed(const struct ring_key *key)
 				    .submitting = key->submitting,
 				    .stage = slot_of(key)->stage,
 				    .holder = key->holder,
-				    .from = key->from};
+				    .from = key->from,
+				    .uid = key->uid,
+				    .bytes = memory_of(key),
+				    .reserve = memory_reserve_of(key),
+				    .account = slot_of(key)->account};
+}
+
+static struct pin *find_pin(const struct machine *k, uint64_t id)
+{
+	struct pin *pin;
+
+	HASH_FIND(hh, k->pins, &id, sizeof(id), pin);
+	return pin;
+}
+
+static void classify(const struct machine *k, struct ring_key *key)
+{
+	slot_of(key)->stage = (uint8_t)stage_of(key);
+	slot_of(key)->account = (uint8_t)memory_account_of(
+		key, key->state == RING_DONE && find_pin(k, key->id) != NULL);
 }
 
 /* Bring the counts up to date: a key has come to be as was describes it (n = 1),
@@ -150,6 +180,8 @@ static void count(struct machine *k, struct queue *q,
 		k->n_offered += (size_t)n;
 	if (was->stage == STAGE_JOBS)
 		q->pub.n_running += (uint32_t)n;
+	if (was->stage == STAGE_JOBS && n < 0)
+		q->pub.staffed_us = k->wall_us;
 	if (was->is_restarting)
 		q->n_restarting += (uint32_t)n;
 	if (was->holder != RING_NONE)
@@ -164,6 +196,7 @@ static void count(struct machine *k, struct queue *q,
 	q->pub.n_parked = s[STAGE_PARKED].n;
 	q->pub.n_done = s[STAGE_DONE].n;
 	queue_count_load(q, was, n);
+	memory_count_in(k, q, was, n);
 	queue_touch(k, q);
 }
 
@@ -175,12 +208,13 @@ void index_name(struct machine *k, struct ring_key *key)
 
 void index_list(struct machine *k, struct ring_key *key)
 {
-	slot_of(key)->stage = (uint8_t)stage_of(key);
+	classify(k, key);
 	struct machine_was now = as_listed(key);
 
 	for (enum list_kind kind = 0; kind < N_LISTS; kind++)
 		list_add(k, list_of(k, kind, key, &now), key);
 	count(k, queue_of(k, key), &now, 1);
+	index_pin_after(k, key, 1);
 }
 
 void index_remove(struct machine *k, struct ring_key *key)
@@ -190,6 +224,7 @@ void index_remove(struct machine *k, struct ring_key *key)
 	for (enum list_kind kind = 0; kind < N_LISTS; kind++)
 		list_remove(k, list_of(k, kind, key, &now), key);
 	count(k, queue_of(k, key), &now, -1);
+	index_pin_after(k, key, -1);
 	table_remove(&k->by_name, key);
 	table_remove(&k->by_id, key);
 }
@@ -197,7 +232,7 @@ void index_remove(struct machine *k, struct ring_key *key)
 void index_move(struct machine *k, struct ring_key *key,
 		const struct machine_was *was)
 {
-	slot_of(key)->stage = (uint8_t)stage_of(key);
+	classify(k, key);
 	struct machine_was now = as_listed(key);
 
 	for (enum list_kind kind = 0; kind < N_LISTS; kind++) {
@@ -220,4 +255,59 @@ void index_restage(struct machine *k, struct ring_key *key)
 	struct machine_was was = as_listed(key);
 
 	index_move(k, key, &was);
+}
+
+/* ---- Pins ---- */
+
+static void pin_life(struct machine *k, uint64_t id, int n)
+{
+	struct pin *pin = find_pin(k, id);
+
+	assert(pin != NULL || n > 0);
+	if (pin == NULL) {
+		pin = xcalloc(1, sizeof(*pin));
+		pin->id = id;
+		HASH_ADD(hh, k->pins, id, sizeof(id), pin);
+	}
+	pin->n += (uint64_t)n;
+	if (pin->n == 0) {
+		HASH_DEL(k->pins, pin);
+		free(pin);
+	} else if (n < 0 || pin->n > 1) {
+		return;
+	}
+	struct ring_key *key = machine_find_id(k, id);
+
+	if (key != NULL && slot_of(key)->stage == STAGE_DONE)
+		index_restage(k, key);
+}
+
+void index_pin_after(struct machine *k, const struct ring_key *key, int n)
+{
+	const struct after *a = key->state != RING_DONE ? key_after(key) : NULL;
+
+	for (uint32_t i = 0; a != NULL && i < a->n; i++) {
+		struct target t = a->edges[i].target;
+		struct queue *q = queue_at(k, t.queue);
+
+		if (t.queue == RING_TOP) {
+			pin_life(k, t.id, n);
+		} else if (q != NULL) {
+			q->n_pins += (uint64_t)n;
+			memory_review(k, q);
+		}
+	}
+}
+
+void index_finish(struct machine *k)
+{
+	struct pin *pin = k->pins;
+
+	HASH_CLEAR(hh, k->pins);
+	while (pin != NULL) {
+		struct pin *next = pin->hh.next;
+
+		free(pin);
+		pin = next;
+	}
 }

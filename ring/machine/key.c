@@ -54,7 +54,9 @@ static struct machine_was was_of(const struct ring_key *key)
 				    .from = key->from,
 				    .token = key->token,
 				    .uid = key->uid,
-				    .bytes = memory_of(key)};
+				    .bytes = memory_of(key),
+				    .reserve = memory_reserve_of(key),
+				    .account = slot_of(key)->account};
 }
 
 struct ring_key *key_create(struct machine *k, uint32_t node,
@@ -83,6 +85,7 @@ struct ring_key *key_create(struct machine *k, uint32_t node,
 void key_begin(struct machine *k, struct ring_key *key, struct machine_was *was)
 {
 	*was = was_of(key);
+	index_pin_after(k, key, -1);
 	k->key_sum -= slot_of(key)->sum;
 	k->n_once_failed -= is_once_failed(key);
 }
@@ -108,12 +111,18 @@ void key_end(struct machine *k, struct ring_key *key,
 	assert(key->holder != RING_NONE || key->state == RING_OFFERED ||
 	       key->state >= RING_PARKED);
 	assert(!key->submitting || key->state == RING_OFFERED);
+	/* The keys of a move come in no order, so memory must not decide. */
+	if (was->existed && !note && k->move == NULL)
+		memory_fit_history(k, key, was);
+	if (was->state != RING_DONE || key->state != RING_DONE)
+		queue_note_activity(k, queue_of(k, key));
 	extra_trim(key);
 	depend_link(k, key);
 	if (was->existed) {
 		uint64_t oldest = depend_oldest(queue_of(k, key));
 
 		index_move(k, key, was);
+		index_pin_after(k, key, 1);
 		tell_dependents(k, key, was, oldest);
 	} else {
 		index_name(k, key);

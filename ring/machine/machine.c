@@ -33,6 +33,7 @@ void machine_destroy(struct machine *k)
 	table_finish(k);
 	election_finish(k);
 	memory_finish(k);
+	index_finish(k);
 	HASH_CLEAR(by_id, k->nodes_by_id);
 	HASH_CLEAR(by_name, k->nodes_by_name);
 	for (uint32_t i = 0; i < k->n_nodes; i++)
@@ -169,6 +170,7 @@ int machine_apply(struct machine *k, uint64_t index, const void *entry,
 	if (head.now_ms > k->now_ms)
 		k->now_ms = head.now_ms;
 	done_forget(k, &k->top, FORGET_MAX);
+	k->memory_before = k->memory;
 	while (entry_next(&r, &item)) {
 		machine_move_all(k);
 		if (item.type == ITEM_SETTINGS) {

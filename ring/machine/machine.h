@@ -164,6 +164,8 @@ struct machine_was {
 	uint32_t holder, from;
 	uint64_t token;
 	uint32_t uid, bytes; /* what it took, and whose it was: memory.c */
+	uint32_t reserve;
+	uint8_t account;
 };
 
 /* The answer to one operation: 0, a refusal as in ring.h, or -EINVAL,

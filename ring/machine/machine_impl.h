@@ -12,15 +12,15 @@
  * election.c elections
  * read.c     what others may read
  * answers.c  the answers that were given
- * done.c     done keys, until they are forgotten
+ * done.c     done keys and batches, until they expire or are evicted
  * fail.c     what counts as a failure, and its consequences
- * memory.c   how much memory the keys take, and who may add to it
  * key.c      one key's life: made, changed, ended; sums and events
  * depend.c   keys that wait for other keys
  * index.c    the lists that keys stand in
- * order.c    the lists that have an order
  * queues.c   queues, their policy, and the demand of their workers
- * table.c    keys in memory: made, freed, found by name and by life
+ * memory.c   how much memory the keys take, and who may add to it
+ * order.c    the lists that have an order
+ * table.c    keys in memory: made, freed, found by name and by life; queues by id
  * extra.c    what few keys have: a time, an item, an error, a history
  * entry.c    encodes and decodes log entries
  * schema.c   what operations do, and the tagged fields of them and of keys
@@ -127,7 +127,7 @@ enum list_kind {
 	LIST_STAGE, /* see enum stage */
 	LIST_ASIDE, /* its claimer's, while submitting; its queue's by age, while
 		     * ready; at the top level its holder's, while releasing; its
-		     * stage's, while parked */
+		     * stage's, while parked; its account's, while done */
 	N_LISTS
 };
 
@@ -153,6 +153,17 @@ enum stage {
 	STAGE_OFFERED,
 	STAGE_JOBS, /* held, and in a queue */
 	N_STAGES
+};
+
+/* As what the memory of a key counts in its queue. */
+enum account {
+	ACCOUNT_UNFINISHED,
+	ACCOUNT_ONCE,	/* in whatever state */
+	ACCOUNT_PINNED, /* done, at the top level or as a dependency */
+	/* The other done keys, which a queue may evict. */
+	ACCOUNT_DETAILED, /* it has a note or a history to lose */
+	ACCOUNT_BARE,
+	N_ACCOUNTS
 };
 
 enum order {
@@ -192,6 +203,7 @@ struct key_slot {
 	uint8_t dirty;	       /* it is in machine.dirty */
 	uint8_t stored;	       /* the store may have a record of this life */
 	uint8_t stage;	       /* enum stage */
+	uint8_t account;       /* enum account */
 	struct ring_key *next[N_TABLES]; /* in the same bucket */
 };
 
@@ -282,6 +294,13 @@ struct queue {
 	struct demand *demands; /* in turn */
 
 	struct ids all, by_age, stages[N_QUEUE_STAGES];
+	struct ids detailed, bare; /* the keys of these accounts, by age */
+	uint64_t bytes[N_ACCOUNTS];
+	struct user *users; /* private to memory.c */
+	uint64_t n_pins;    /* unfinished keys that depend on all of it */
+	/* Machine time at which a batch was last marked; in its own queue, also
+	 * that of the last change of its work or its workers. */
+	uint64_t active_ms;
 	struct load *loads;    /* by node */
 	uint32_t n_restarting; /* keys; they count for the limit */
 	uint64_t version;
@@ -386,6 +405,11 @@ struct machine {
 	uint32_t memory_mib; /* the limit for keys that was set; 0: none was */
 	uint64_t memory;     /* bytes that keys take */
 	struct user *users;  /* and each user's, private to memory.c */
+	uint64_t reserved;   /* besides, for the failures of unfinished keys */
+	uint64_t evictable;  /* of memory */
+	uint64_t memory_before; /* the entry that is being applied */
+	struct pin *pins;	/* private to index.c */
+	bool owes_eviction;	/* the last entry has not evicted enough */
 	/* A user was refused more memory, and has freed none since. For
 	 * ring_status() only, and no part of the hash. */
 	bool is_refused;
@@ -433,6 +457,12 @@ void extra_set_error(struct ring_key *key, const void *text, size_t len);
 /* What counts for the limit of memory. */
 uint32_t extra_bytes(const struct ring_extra *x);
 uint64_t extra_bytes_added(const struct ring_args *args);
+/* Shorten the history to its last event, and the texts to the beginning of the
+ * error. The output of the last attempt can still be found. */
+void extra_abridge(struct ring_key *key);
+uint32_t extra_details(const struct ring_extra *x); /* bytes that this frees */
+/* Get how many bytes x may gain by failures, if it is abridged after each. */
+uint32_t extra_reserve(const struct ring_extra *x);
 void extra_put(struct buf *b, const struct ring_extra *x);
 bool extra_get(struct bytes_in in, struct ring_key *key);
 struct after *after_create(size_t n); /* free() releases it */
@@ -450,6 +480,8 @@ void table_finish(struct machine *k);	       /* frees the keys, too */
 void table_reserve(struct table *t, size_t n); /* for n keys, in one step */
 void table_insert(struct table *t, struct ring_key *key);
 void table_remove(struct table *t, const struct ring_key *key);
+size_t queue_rank(const struct machine *k, uint64_t id);      /* older queues */
+struct queue *queue_at(const struct machine *k, uint32_t id); /* or NULL */
 void ids_push(struct ids *ids, uint64_t id);
 void ids_shrink(struct ids *ids); /* call it after n was lowered */
 void ids_finish(struct ids *ids);
@@ -474,7 +506,6 @@ static inline bool queue_is_spread(const struct queue *q)
 {
 	return q->pub.policy[RING_POLICY_SPREAD] == RING_SPREAD_EVEN;
 }
-struct queue *queue_at(const struct machine *k, uint32_t id); /* or NULL */
 struct queue *queue_live(const struct machine *k,
 			 uint32_t id); /* not removed */
 struct queue *queue_named(const struct machine *k, const char *name,
@@ -494,14 +525,19 @@ bool queue_may_start(const struct machine *k, const struct queue *q);
 /* Get the machine time from which its rate lets a key start. */
 uint64_t queue_opens_ms(const struct queue *q);
 void queue_count_start(const struct machine *k, struct queue *q);
+/* Something happens in q: if it is that of a batch, its `keep` begins anew. */
+void queue_note_activity(const struct machine *k, struct queue *q);
+void queue_remove(struct machine *k, struct queue *q);	/* all keys are done */
 void queue_destroy(struct machine *k, struct queue *q); /* it has no name */
 void queue_put(struct buf *b, const struct queue *q);
 bool queue_get(struct bytes_in in, struct machine *k); /* after the nodes */
 struct demand *demand_find(const struct queue *q, const struct machine_user *u);
 /* d has got a key: it wants one less, and its turn is over. */
 void demand_serve(struct machine *k, struct queue *q, struct demand *d);
-int queues_op(struct machine *k, uint32_t node, const struct entry_op *op,
-	      struct machine_answer *answer);
+/* has_place: another queue was removed for it, so their number does not grow. */
+int queue_make(struct machine *k, const struct entry_op *op, bool has_place,
+	       struct machine_answer *answer);
+int queues_op(struct machine *k, uint32_t node, const struct entry_op *op);
 /* The life of node is over, or it drains: drop its demands. */
 void queues_on_life(struct machine *k, uint32_t node);
 void queues_finish(struct machine *k);
@@ -514,8 +550,12 @@ void index_remove(struct machine *k, struct ring_key *key);
 void index_move(struct machine *k, struct ring_key *key,
 		const struct machine_was *was);
 
-/* Only the reason for which key waits has changed. */
+/* Only the reason for which key waits has changed, or its account. */
 void index_restage(struct machine *k, struct ring_key *key);
+
+/* Keep what key depends on from eviction (n = 1), or undo that (-1). */
+void index_pin_after(struct machine *k, const struct ring_key *key, int n);
+void index_finish(struct machine *k);
 
 /* depend.c */
 /* Read the dependencies that a user wrote for a key of q; key is NULL for the
@@ -586,6 +626,13 @@ uint32_t fail_backoff_ms(const struct machine *k, const struct ring_key *key,
 
 /* memory.c */
 uint32_t memory_of(const struct ring_key *key); /* bytes that it counts for */
+uint32_t memory_reserve_of(const struct ring_key *key); /* and these besides */
+enum account memory_account_of(const struct ring_key *key, bool is_pinned);
+/* A key has come to be as was describes it (n = 1), or is so no longer (-1). */
+void memory_count_in(struct machine *k, struct queue *q,
+		     const struct machine_was *was, int n);
+/* Call it when something has changed that decides whether q evicts. */
+void memory_review(struct machine *k, struct queue *q);
 /* Count the change of a key from was to what it is now; NULL: it is gone. */
 void memory_count(struct machine *k, const struct machine_was *was,
 		  const struct ring_key *key);
@@ -593,6 +640,16 @@ void memory_count(struct machine *k, const struct machine_was *was,
  * is NULL. */
 bool memory_has_room(struct machine *k, const struct entry_op *op,
 		     const struct ring_key *key);
+/* May the user of op keep q from evicting? */
+bool memory_may_pin(struct machine *k, const struct entry_op *op,
+		    const struct queue *q);
+/* Before key_end counts key: abridge it if it has grown without room. */
+void memory_fit_history(const struct machine *k, struct ring_key *key,
+			const struct machine_was *was);
+bool memory_must_evict(const struct machine *k, const struct queue *q);
+/* Get the queue that has most to evict, if it must; else NULL. */
+struct queue *memory_victim(const struct machine *k);
+void memory_free_users(struct user **users);
 int memory_set_limit(struct machine *k, const struct entry_op *op);
 void memory_finish(struct machine *k);
 
@@ -614,6 +671,12 @@ void order_settle(const struct machine *k, struct list list,
 bool done_is_over(const struct machine *k, const struct ring_key *key);
 uint64_t done_due_ms(const struct machine *k, const struct queue *q);
 void done_forget(struct machine *k, struct queue *q, size_t most);
+void done_evict(struct machine *k); /* at the end of an entry */
+/* Get when done_expire_batch() has something to do in q; UINT64_MAX: never. */
+uint64_t done_batch_due_ms(const struct queue *q);
+void done_expire_batch(struct machine *k, struct queue *q, size_t most);
+/* Remove the queue of the oldest batch that is finished. False: there is none. */
+bool done_evict_batch(struct machine *k);
 
 /* schedule.c. The functions about a key are called between begin and end. token
  * is new; it becomes the key's if the holder changes, and its place if it needs

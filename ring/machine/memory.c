@@ -6,19 +6,40 @@
  * others from working, and all of them together leave room for root and the
  * owner. A user's share is computed from the records, so all replicas refuse
  * the same operations. Only operations that need more memory are refused, never
- * a finish. */
+ * a finish.
+ *
+ * Feature level 4 adds three rules:
+ *
+ * - Done keys that may be evicted (done.c) count for no limit. All other memory
+ *   is "pinned".
+ * - The last tenth of a limit is shared by dynamic thresholds (Choudhury and
+ *   Hahne, 1998): a queue may grow there only while it has less than is still
+ *   free. So the queue that has the memory is refused, and the others go on.
+ * - A failure cannot be refused. So each unfinished key reserves room for the
+ *   shortest record of one, and gets no longer record if there is no room. */
 #include "ring/machine/machine_impl.h"
 
+#include <assert.h>
 #include <errno.h>
 
+#include "gossip/base/duration.h"
 #include "gossip/base/mem.h"
+#include "gossip/base/util.h"
 
 #define KEY_BYTES                                                              \
 	256 /* of a key without name and note, its places in lists too */
+#define DETAIL_BYTES 64 /* a note and a history that are shorter stay */
 
+/* How much of a limit any queue may fill, in percent. Running keys get more,
+ * because they have to write their notes for a backlog to shrink. */
+#define SHARED_PERCENT	90
+#define RUNNING_PERCENT 95
+
+/* In the machine, a user's keys; in a queue, those that it could evict. */
 struct user {
 	uint32_t uid;
 	uint64_t bytes;
+	uint64_t evictable; /* of those bytes; only in the machine */
 	UT_hash_handle hh;
 };
 
@@ -28,6 +49,11 @@ uint32_t memory_of(const struct ring_key *key)
 	       extra_bytes(key->extra);
 }
 
+uint32_t memory_reserve_of(const struct ring_key *key)
+{
+	return key->state != RING_DONE ? extra_reserve(key->extra) : 0;
+}
+
 static uint64_t limit_of(const struct machine *k)
 {
 	uint32_t mib = k->memory_mib != 0 ? k->memory_mib : RING_MEMORY_MIB;
@@ -35,39 +61,51 @@ static uint64_t limit_of(const struct machine *k)
 	return (uint64_t)mib << 20;
 }
 
-static struct user *find_user(const struct machine *k, uint32_t uid)
+static uint64_t used_of(const struct machine *k)
+{
+	return k->memory + (k->level >= RING_LEVEL_1_2 ? k->reserved : 0);
+}
+
+/* ---- Users ---- */
+
+static struct user *find_user(struct user *users, uint32_t uid)
 {
 	struct user *u;
 
-	HASH_FIND(hh, k->users, &uid, sizeof(uid), u);
+	HASH_FIND(hh, users, &uid, sizeof(uid), u);
 	return u;
 }
 
-static void add(struct machine *k, uint32_t uid, uint32_t bytes)
+/* A user who has nothing is not listed. */
+static void count_user(struct user **users, uint32_t uid, int64_t bytes,
+		       int64_t evictable)
 {
-	struct user *u = find_user(k, uid);
+	struct user *u = find_user(*users, uid);
 
 	if (u == NULL) {
 		u = xcalloc(1, sizeof(*u));
 		u->uid = uid;
-		HASH_ADD(hh, k->users, uid, sizeof(u->uid), u);
+		HASH_ADD(hh, *users, uid, sizeof(u->uid), u);
 	}
-	u->bytes += bytes;
-	k->memory += bytes;
+	u->bytes += (uint64_t)bytes;
+	u->evictable += (uint64_t)evictable;
+	if (u->bytes > 0 || u->evictable > 0)
+		return;
+	HASH_DEL(*users, u);
+	free(u);
 }
 
-static void subtract(struct machine *k, uint32_t uid, uint32_t bytes)
+void memory_free_users(struct user **users)
 {
-	struct user *u = find_user(k, uid);
+	struct user *u = *users;
 
-	u->bytes -= bytes;
-	k->memory -= bytes;
-	if (uid == k->refused_uid)
-		k->is_refused = false;
-	if (u->bytes > 0)
-		return;
-	HASH_DEL(k->users, u);
-	free(u);
+	HASH_CLEAR(hh, *users);
+	while (u != NULL) {
+		struct user *next = u->hh.next;
+
+		free(u);
+		u = next;
+	}
 }
 
 void memory_count(struct machine *k, const struct machine_was *was,
@@ -77,10 +115,96 @@ void memory_count(struct machine *k, const struct machine_was *was,
 
 	if (key != NULL && key->uid == was->uid && bytes == was->bytes)
 		return;
+	k->memory += (uint64_t)bytes - was->bytes;
 	if (bytes > 0)
-		add(k, key->uid, bytes);
-	if (was->bytes > 0)
-		subtract(k, was->uid, was->bytes);
+		count_user(&k->users, key->uid, bytes, 0);
+	if (was->bytes == 0)
+		return;
+	count_user(&k->users, was->uid, -(int64_t)was->bytes, 0);
+	if (was->uid == k->refused_uid)
+		k->is_refused = false;
+}
+
+/* ---- Queues ---- */
+
+static uint64_t evictable_of(const struct queue *q)
+{
+	return q->pub.evicts
+		       ? q->bytes[ACCOUNT_DETAILED] + q->bytes[ACCOUNT_BARE]
+		       : 0;
+}
+
+static void count_evictable(struct machine *k, uint32_t uid, int64_t bytes)
+{
+	k->evictable += (uint64_t)bytes;
+	count_user(&k->users, uid, 0, bytes);
+}
+
+void memory_count_in(struct machine *k, struct queue *q,
+		     const struct machine_was *was, int n)
+{
+	int64_t bytes = n * ((int64_t)was->bytes + was->reserve);
+
+	q->bytes[was->account] += (uint64_t)bytes;
+	q->pub.bytes += (uint64_t)bytes;
+	k->reserved += (uint64_t)(n * (int64_t)was->reserve);
+	if (was->account < ACCOUNT_DETAILED)
+		return;
+	count_user(&q->users, was->uid, bytes, 0);
+	if (q->pub.evicts)
+		count_evictable(k, was->uid, bytes);
+}
+
+void memory_review(struct machine *k, struct queue *q)
+{
+	bool evicts = q->pub.has_default_keep && !q->pub.is_undelivered &&
+		      q->n_pins == 0;
+
+	if (evicts == q->pub.evicts)
+		return;
+	q->pub.evicts = evicts;
+	for (const struct user *u = q->users; u != NULL; u = u->hh.next)
+		count_evictable(k, u->uid,
+				(evicts ? 1 : -1) * (int64_t)u->bytes);
+}
+
+enum account memory_account_of(const struct ring_key *key, bool is_pinned)
+{
+	if (ring_key_is_once(key))
+		return ACCOUNT_ONCE;
+	if (key->state != RING_DONE)
+		return ACCOUNT_UNFINISHED;
+	if (key->queue == RING_TOP || is_pinned)
+		return ACCOUNT_PINNED;
+	return key->note_len + extra_details(key->extra) >= DETAIL_BYTES
+		       ? ACCOUNT_DETAILED
+		       : ACCOUNT_BARE;
+}
+
+/* ---- Who may add ---- */
+
+/* What a change would add, and where. */
+struct growth {
+	uint64_t bytes;
+	uint64_t own;	  /* pinned bytes that its queue has before */
+	unsigned percent; /* of a limit is open to it, however much that is */
+};
+
+/* The keys of `once` count as a queue of their own, so that cron jobs go on
+ * beside a backlog at the top level. */
+static uint64_t own_of(const struct queue *q, bool is_once)
+{
+	return is_once ? q->bytes[ACCOUNT_ONCE]
+		       : q->pub.bytes - evictable_of(q) -
+				 q->bytes[ACCOUNT_ONCE];
+}
+
+static bool fits(const struct growth *g, uint64_t pinned, uint64_t limit)
+{
+	uint64_t all = pinned + g->bytes;
+
+	return all <= limit * g->percent / 100 ||
+	       all + g->own + g->bytes <= limit;
 }
 
 /* Return how many bytes op adds to key, or takes for a new one. */
@@ -96,22 +220,101 @@ static uint64_t bytes_added(const struct entry_op *op,
 				: 0);
 }
 
+static struct growth growth_of(const struct machine *k,
+			       const struct entry_op *op,
+			       const struct ring_key *key)
+{
+	uint64_t bytes = bytes_added(op, key);
+
+	if (k->level < RING_LEVEL_1_2)
+		return (struct growth){.bytes = bytes, .percent = 100};
+	if (key == NULL)
+		return (struct growth){bytes + extra_reserve(NULL),
+				       own_of(queue_at(k, op->args.queue),
+					      op->args.flags & RING_FLAG_ONCE),
+				       SHARED_PERCENT};
+	return (struct growth){
+		bytes, own_of(queue_of(k, key), ring_key_is_once(key)),
+		ring_key_is_running(key) ? RUNNING_PERCENT : SHARED_PERCENT};
+}
+
+static uint64_t pinned_by(const struct machine *k, uint32_t uid)
+{
+	const struct user *u = find_user(k->users, uid);
+
+	return u != NULL ? u->bytes - u->evictable : 0;
+}
+
+static bool admit(struct machine *k, const struct entry_op *op,
+		  const struct growth *g)
+{
+	uint64_t limit = limit_of(k), pinned = used_of(k) - k->evictable;
+	uint64_t his = pinned_by(k, op->uid);
+	struct growth mine = {g->bytes, least(g->own, his), g->percent};
+
+	if (g->bytes == 0 ||
+	    (op->as_owner ? fits(g, pinned, limit)
+			  : fits(g, pinned, limit / 2) &&
+				    fits(&mine, his, limit / 4)))
+		return true;
+	k->is_refused = true;
+	k->refused_uid = op->uid;
+	return false;
+}
+
 bool memory_has_room(struct machine *k, const struct entry_op *op,
 		     const struct ring_key *key)
 {
-	const struct user *u = find_user(k, op->uid);
-	uint64_t bytes = bytes_added(op, key), limit = limit_of(k);
-	uint64_t all = k->memory + bytes,
-		 his = (u != NULL ? u->bytes : 0) + bytes;
-	bool fits = bytes == 0 ||
-		    (op->as_owner ? all <= limit
-				  : all <= limit / 2 && his <= limit / 4);
+	const struct growth g = growth_of(k, op, key);
 
-	if (!fits) {
-		k->is_refused = true;
-		k->refused_uid = op->uid;
-	}
-	return fits;
+	return admit(k, op, &g);
+}
+
+bool memory_may_pin(struct machine *k, const struct entry_op *op,
+		    const struct queue *q)
+{
+	const struct growth g = {.bytes = evictable_of(q), .percent = 100};
+
+	return op->as_owner || admit(k, op, &g);
+}
+
+void memory_fit_history(const struct machine *k, struct ring_key *key,
+			const struct machine_was *was)
+{
+	uint32_t before = was->bytes + was->reserve;
+	uint32_t now = memory_of(key) + memory_reserve_of(key);
+
+	if (k->level < RING_LEVEL_1_2 || now <= before)
+		return;
+	const struct growth g = {
+		now - before, own_of(queue_of(k, key), ring_key_is_once(key)),
+		SHARED_PERCENT};
+
+	if (!fits(&g, used_of(k) - k->evictable, limit_of(k)))
+		extra_abridge(key);
+}
+
+/* Evictable keys get the same share as any others, and no more. */
+bool memory_must_evict(const struct machine *k, const struct queue *q)
+{
+	const struct growth g = {0, evictable_of(q), SHARED_PERCENT};
+
+	return g.own > 0 && !fits(&g, used_of(k), limit_of(k));
+}
+
+struct queue *memory_victim(const struct machine *k)
+{
+	struct queue *most = NULL;
+
+	if (k->evictable == 0 ||
+	    used_of(k) <= limit_of(k) * SHARED_PERCENT / 100)
+		return NULL;
+	for (size_t i = 0; i < k->n_queues; i++)
+		if (most == NULL ||
+		    evictable_of(k->queues[i]) > evictable_of(most))
+			most = k->queues[i];
+	assert(most != NULL);
+	return memory_must_evict(k, most) ? most : NULL;
 }
 
 int memory_set_limit(struct machine *k, const struct entry_op *op)
@@ -125,24 +328,53 @@ int memory_set_limit(struct machine *k, const struct entry_op *op)
 	return 0;
 }
 
+/* ---- Reading ---- */
+
+static void find_largest(const struct machine *k, struct ring_memory *out)
+{
+	const struct queue *most = &k->top;
+
+	for (size_t i = 0; i < k->n_queues; i++) {
+		const struct queue *q = k->queues[i];
+
+		if (q->pub.bytes - evictable_of(q) >
+		    most->pub.bytes - evictable_of(most))
+			most = q;
+	}
+	const struct ring_key *oldest =
+		order_first(k, &most->stages[STAGE_DONE]);
+	uint64_t keep_s = most == &k->top ? k->settings.keep_s
+					  : most->pub.policy[RING_POLICY_KEEP];
+
+	out->largest = &most->pub;
+	out->largest_bytes = most->pub.bytes - evictable_of(most);
+	out->is_backlog =
+		most->bytes[ACCOUNT_UNFINISHED] > out->largest_bytes / 2;
+	if (oldest != NULL)
+		out->expiry_ms = oldest->since_ms + keep_s * SECOND_MS;
+}
+
 void machine_memory(const struct machine *k, struct ring_memory *out)
 {
-	const struct user *u =
-		k->is_refused ? find_user(k, k->refused_uid) : NULL;
+	uint64_t limit = limit_of(k);
 
-	*out = (struct ring_memory){.limit = limit_of(k),
-				    .used = k->memory,
-				    .is_refused = k->is_refused,
-				    .refused_uid = k->refused_uid,
-				    .refused_bytes = u != NULL ? u->bytes : 0};
+	*out = (struct ring_memory){
+		.limit = limit,
+		.shared = k->level >= RING_LEVEL_1_2
+				  ? limit * SHARED_PERCENT / 100
+				  : limit,
+		.used = used_of(k),
+		.pinned = used_of(k) - k->evictable,
+		.is_refused = k->is_refused,
+		.refused_uid = k->refused_uid,
+		.refused_bytes =
+			k->is_refused ? pinned_by(k, k->refused_uid) : 0};
+	out->is_full = k->is_refused || out->pinned + limit / 100 > out->shared;
+	if (out->is_full || out->pinned > limit / 2)
+		find_largest(k, out);
 }
 
 void memory_finish(struct machine *k)
 {
-	struct user *u, *next;
-
-	HASH_ITER (hh, k->users, u, next) {
-		HASH_DEL(k->users, u);
-		free(u);
-	}
+	memory_free_users(&k->users);
 }

@@ -469,6 +469,8 @@ static int op_retry(struct act *a)
 
 	if (a->key->state != RING_PARKED && a->key->state != RING_DONE)
 		return -ENOENT;
+	if (a->key->flags & RING_FLAG_NOTE_LOST)
+		return -ENODATA;
 	key_begin(a->k, a->key, &was);
 	record(a, RING_OUTCOME_RETRIED);
 	a->key->flags &= (uint8_t)~RING_FLAG_CANCELLED;
@@ -686,8 +688,14 @@ void machine_op(struct machine *k, uint32_t node, const struct entry_op *op,
 		election_op(k, node, op, answer);
 		return;
 	}
+	if (op->type == RING_MAKE_QUEUE) {
+		answer->rc = queue_make(k, op, false, answer);
+		if (answer->rc == -ENOSPC && done_evict_batch(k))
+			answer->rc = queue_make(k, op, true, answer);
+		return;
+	}
 	if (machine_op_is(op->type, OP_QUEUE)) {
-		answer->rc = queues_op(k, node, op, answer);
+		answer->rc = queues_op(k, node, op);
 		return;
 	}
 	if (op->type == RING_MEMORY) {

@@ -26,28 +26,6 @@ enum {
 
 /* ---- Finding ---- */
 
-static bool is_older(const void *queues, size_t i, const void *id)
-{
-	return ((struct queue *const *)queues)[i]->pub.id <
-	       *(const uint64_t *)id;
-}
-
-/* Count the queues whose id is below id. */
-static size_t rank_of(const struct machine *k, uint64_t id)
-{
-	return lower_bound(k->n_queues, is_older, (const void *)k->queues, &id);
-}
-
-struct queue *queue_at(const struct machine *k, uint32_t id)
-{
-	if (id == RING_TOP)
-		return (struct queue *)&k->top;
-	size_t at = rank_of(k, id);
-
-	return at < k->n_queues && k->queues[at]->pub.id == id ? k->queues[at]
-							       : NULL;
-}
-
 struct queue *queue_live(const struct machine *k, uint32_t id)
 {
 	struct queue *q = queue_at(k, id);
@@ -65,7 +43,7 @@ struct queue *queue_named(const struct machine *k, const char *name, size_t len)
 
 struct queue *queue_next(const struct machine *k, const struct queue *q)
 {
-	size_t at = rank_of(k, (uint64_t)q->pub.id + 1);
+	size_t at = queue_rank(k, (uint64_t)q->pub.id + 1);
 
 	return at < k->n_queues ? k->queues[at] : NULL;
 }
@@ -83,6 +61,12 @@ void queues_touch(struct machine *k)
 {
 	for (size_t i = 0; i < k->n_queues; i++)
 		queue_touch(k, k->queues[i]);
+}
+
+void queue_note_activity(const struct machine *k, struct queue *q)
+{
+	if (q->pub.is_batch)
+		q->active_ms = k->now_ms;
 }
 
 /* ---- Policy ----
@@ -202,6 +186,10 @@ static struct demand *demand_add(struct machine *k, struct queue *q,
 static void demand_set(struct machine *k, struct queue *q, struct demand *d,
 		       uint32_t n)
 {
+	if (!k->loading)
+		queue_note_activity(k, q);
+	if (n < d->n)
+		q->pub.staffed_us = k->wall_us;
 	q->pub.n_idle += n - d->n;
 	d->n = n;
 	if (n > 0)
@@ -310,6 +298,7 @@ static void add(struct machine *k, struct queue *q)
 	if (!q->is_removed)
 		HASH_ADD(by_name, k->queues_by_name, pub.name[0],
 			 strlen(q->pub.name), q);
+	memory_review(k, q);
 }
 
 static void finish(struct machine *k, struct queue *q)
@@ -320,13 +309,16 @@ static void finish(struct machine *k, struct queue *q)
 		load_free(q, q->loads);
 	ids_finish(&q->all);
 	ids_finish(&q->by_age);
+	ids_finish(&q->detailed);
+	ids_finish(&q->bare);
+	memory_free_users(&q->users);
 	for (int i = 0; i < N_QUEUE_STAGES; i++)
 		ids_finish(&q->stages[i]);
 }
 
 void queue_destroy(struct machine *k, struct queue *q)
 {
-	size_t at = rank_of(k, q->pub.id);
+	size_t at = queue_rank(k, q->pub.id);
 
 	memmove((void *)&k->queues[at], (void *)&k->queues[at + 1],
 		(--k->n_queues - at) * sizeof(struct queue *));
@@ -344,8 +336,16 @@ void queues_finish(struct machine *k)
 	ids_finish(&k->touched);
 }
 
-static int op_make(struct machine *k, const struct entry_op *op,
-		   struct machine_answer *answer)
+/* Whoever has given the ring another `keep` has set that of its queues. */
+static void reset_keep(const struct machine *k, struct queue *q)
+{
+	q->pub.policy[RING_POLICY_KEEP] = k->settings.keep_s;
+	q->pub.has_default_keep =
+		k->level >= RING_LEVEL_1_2 && k->settings.keep_s == RING_KEEP_S;
+}
+
+int queue_make(struct machine *k, const struct entry_op *op, bool has_place,
+	       struct machine_answer *answer)
 {
 	int rc = name_check(op->name, op->name_len);
 
@@ -358,8 +358,9 @@ static int op_make(struct machine *k, const struct entry_op *op,
 		return -EEXIST;
 	}
 	if (k->last_queue == RING_NONE - 1 ||
-	    HASH_CNT(by_name, k->queues_by_name) >=
-		    (op->as_owner ? RING_QUEUES_MAX : RING_QUEUES_MAX / 2))
+	    (HASH_CNT(by_name, k->queues_by_name) >=
+		     (op->as_owner ? RING_QUEUES_MAX : RING_QUEUES_MAX / 2) &&
+	     !has_place))
 		return -ENOSPC;
 	q = xcalloc(1, sizeof(*q));
 	q->pub = (struct ring_queue){.id = ++k->last_queue,
@@ -369,6 +370,7 @@ static int op_make(struct machine *k, const struct entry_op *op,
 	memcpy(q->pub.name, op->name, op->name_len);
 	for (enum ring_policy p = 0; p < RING_N_POLICIES; p++)
 		q->pub.policy[p] = ring_policy_default(p, &k->settings);
+	reset_keep(k, q);
 	add(k, q);
 	tell(k, q, RING_QUEUE_MADE);
 	answer->id = q->pub.id;
@@ -376,15 +378,42 @@ static int op_make(struct machine *k, const struct entry_op *op,
 }
 
 /* The queue stays, without a name, until its done keys are forgotten. */
-static int op_remove(struct machine *k, struct queue *q)
+void queue_remove(struct machine *k, struct queue *q)
 {
-	if (q->all.n > 0)
-		return -ENOTEMPTY;
+	queue_touch(k, q);
 	HASH_DELETE(by_name, k->queues_by_name, q);
 	demands_drop(k, q, RING_NONE);
 	q->is_removed = true;
 	q->pub.policy[RING_POLICY_KEEP] = 0;
 	tell(k, q, RING_QUEUE_REMOVED);
+}
+
+static int op_remove(struct machine *k, struct queue *q)
+{
+	if (q->all.n > 0)
+		return -ENOTEMPTY;
+	queue_remove(k, q);
+	return 0;
+}
+
+static int op_mark(struct machine *k, struct queue *q,
+		   const struct entry_op *op)
+{
+	if (op->token >= RING_N_MARKS)
+		return -EINVAL;
+	if (op->token == RING_MARK_DEFAULT_KEEP) {
+		reset_keep(k, q);
+		tell(k, q, RING_QUEUE_CHANGED);
+	} else if (op->token == RING_MARK_DELIVERED) {
+		q->pub.is_undelivered = false;
+	} else if (memory_may_pin(k, op, q)) {
+		q->pub.is_batch |= op->token == RING_MARK_OWN;
+		q->pub.is_undelivered = true;
+		q->active_ms = k->now_ms;
+	} else {
+		return -ENOSPC;
+	}
+	memory_review(k, q);
 	return 0;
 }
 
@@ -394,6 +423,12 @@ static int op_set_policy(struct machine *k, struct queue *q,
 	if (op->id >= RING_N_POLICIES ||
 	    !ring_policy_is_valid((enum ring_policy)op->id, op->token))
 		return -EINVAL;
+	if (op->id == RING_POLICY_KEEP) {
+		if (op->token != 0 && !memory_may_pin(k, op, q))
+			return -ENOSPC;
+		q->pub.has_default_keep = false;
+		memory_review(k, q);
+	}
 	q->pub.policy[op->id] = op->token;
 	/* The next take waits no longer than the new rate asks for. */
 	struct pace pace = pace_of(q);
@@ -404,13 +439,10 @@ static int op_set_policy(struct machine *k, struct queue *q,
 	return 0;
 }
 
-int queues_op(struct machine *k, uint32_t node, const struct entry_op *op,
-	      struct machine_answer *answer)
+int queues_op(struct machine *k, uint32_t node, const struct entry_op *op)
 {
 	struct queue *q = queue_live(k, op->args.queue);
 
-	if (op->type == RING_MAKE_QUEUE)
-		return op_make(k, op, answer);
 	if (q == NULL || q == &k->top)
 		return -ENOENT;
 	queue_touch(k, q);
@@ -418,6 +450,9 @@ int queues_op(struct machine *k, uint32_t node, const struct entry_op *op,
 		return op_demand(k, q, node, op);
 	if (!op->as_owner && op->uid != q->pub.uid)
 		return -EPERM;
+	queue_note_activity(k, q);
+	if (op->type == RING_MARK_QUEUE)
+		return op_mark(k, q, op);
 	return op->type == RING_REMOVE_QUEUE ? op_remove(k, q)
 					     : op_set_policy(k, q, op);
 }
@@ -465,7 +500,7 @@ static bool is_valid(const struct machine *k, const struct queue *q)
 		if (!ring_policy_is_valid(p, q->pub.policy[p]))
 			return false;
 	return q->pub.id != RING_TOP && q->pub.id <= k->last_queue &&
-	       rank_of(k, q->pub.id) == k->n_queues &&
+	       queue_rank(k, q->pub.id) == k->n_queues &&
 	       (q->is_removed ||
 		queue_named(k, q->pub.name, strlen(q->pub.name)) == NULL);
 }

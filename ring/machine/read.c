@@ -217,8 +217,9 @@ void machine_each_demand(const struct machine *k, uint32_t node,
 
 struct machine_due machine_due(const struct machine *k)
 {
-	return (struct machine_due){least(k->due.ms, machine_forget_ms(k)),
-				    k->due.us};
+	uint64_t ms = least(k->due.ms, machine_forget_ms(k));
+
+	return (struct machine_due){k->owes_eviction ? 0 : ms, k->due.us};
 }
 
 const struct ring_settings *machine_settings(const struct machine *k)

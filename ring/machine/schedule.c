@@ -218,6 +218,7 @@ static void work(struct machine *k, struct queue *q, size_t n_steps)
 	free(shards.nodes);
 	if (q != &k->top)
 		done_forget(k, q, n_steps);
+	done_expire_batch(k, q, n_steps);
 	if (is_spent(q))
 		queue_destroy(k, q);
 }
@@ -230,6 +231,7 @@ static struct machine_due due_of(const struct machine *k, const struct queue *q)
 
 	if (q != &k->top)
 		due.ms = least(due.ms, done_due_ms(k, q));
+	due.ms = least(due.ms, done_batch_due_ms(q));
 	if (q->pub.n_waiting > 0 && queue_opens_ms(q) > k->now_ms)
 		due.ms = least(due.ms, queue_opens_ms(q));
 	if (q->stages[STAGE_UNBLOCKED].n > 0 ||
@@ -289,6 +291,7 @@ void schedule_run(struct machine *k)
 {
 	struct ids busy = {0};
 
+	done_evict(k);
 	if (has_come(k, k->due)) {
 		k->due = (struct machine_due){UINT64_MAX, UINT64_MAX};
 		queue_touch(k, &k->top);

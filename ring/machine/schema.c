@@ -43,6 +43,7 @@ static const struct op_kind op_kinds[RING_OPS_END] = {
 	[RING_REMOVE_QUEUE] = {3, OP_QUEUE},
 	[RING_SET_POLICY] = {3, OP_QUEUE},
 	[RING_DEMAND] = {3, OP_QUEUE},
+	[RING_MARK_QUEUE] = {4, OP_QUEUE},
 
 	[RING_PROLONG] = {4, 0},
 };
@@ -87,6 +88,13 @@ static const struct column queue_columns[] = {
 	{8, 3, FIELD_MEMBER(struct queue, is_removed)},
 	{9, 3, FIELD_MEMBER(struct queue, newest)},
 	{10, 3, FIELD_MEMBER(struct queue, busy_us)},
+	{11, 4, FIELD_MEMBER(struct queue, pub.has_default_keep)},
+	{12, 4, FIELD_MEMBER(struct queue, pub.is_batch)},
+	{13, 4, FIELD_MEMBER(struct queue, pub.is_undelivered)},
+	{14, 4, FIELD_MEMBER(struct queue, active_ms)},
+	{15, 4, FIELD_MEMBER(struct queue, pub.stripped_us)},
+	{16, 4, FIELD_MEMBER(struct queue, pub.evicted_us)},
+	{17, 4, FIELD_MEMBER(struct queue, pub.n_evicted)},
 	{32, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_LIMIT])},
 	{33, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_RATE])},
 	{34, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_PAUSED])},

@@ -13,6 +13,7 @@
 
 #include "gossip/base/hash.h"
 #include "gossip/base/mem.h"
+#include "gossip/base/util.h"
 
 #define BUCKETS_MIN 64
 #define MOVES	    8 /* old buckets that are emptied with each change of a table */
@@ -231,4 +232,27 @@ void ids_finish(struct ids *ids)
 {
 	free(ids->at);
 	*ids = (struct ids){0};
+}
+
+/* ---- Queues ---- */
+
+static bool is_older(const void *queues, size_t i, const void *id)
+{
+	return ((struct queue *const *)queues)[i]->pub.id <
+	       *(const uint64_t *)id;
+}
+
+size_t queue_rank(const struct machine *k, uint64_t id)
+{
+	return lower_bound(k->n_queues, is_older, (const void *)k->queues, &id);
+}
+
+struct queue *queue_at(const struct machine *k, uint32_t id)
+{
+	if (id == RING_TOP)
+		return (struct queue *)&k->top;
+	size_t at = queue_rank(k, id);
+
+	return at < k->n_queues && k->queues[at]->pub.id == id ? k->queues[at]
+							       : NULL;
 }

@@ -303,6 +303,28 @@ static unsigned mib(uint64_t bytes)
 	return (unsigned)(bytes >> 20);
 }
 
+/* Say which queue has the memory, and how to get it back. */
+static void put_remedy(const struct ring_memory *m, char out[RING_ERRMSG_SIZE])
+{
+	const struct ring_queue *q = m->largest;
+	const char *remedy = "shorten its keep ('ringfs queue Q keep=1h')";
+	size_t len = strlen(out);
+
+	if (m->is_backlog)
+		remedy = "let workers finish its keys, or remove them";
+	else if (q->id == RING_TOP)
+		remedy = "remove keys from done/";
+	else if (q->is_undelivered)
+		remedy = "let its map end, or remove the queue";
+	snprintf(out + len, RING_ERRMSG_SIZE - len,
+		 "; %s%.100s%s has %.1f MiB: %s, or raise the limit ('echo "
+		 "memory %u >ctl')",
+		 q->id == RING_TOP ? "the top level" : "the queue '", q->name,
+		 q->id == RING_TOP ? "" : "'",
+		 (double)m->largest_bytes / (1 << 20), remedy,
+		 2 * mib(m->limit));
+}
+
 /* Say if a user was refused more keys, or would be. */
 static void put_memory(const struct ring *r, char out[RING_ERRMSG_SIZE])
 {
@@ -310,20 +332,20 @@ static void put_memory(const struct ring *r, char out[RING_ERRMSG_SIZE])
 	struct ring_memory m;
 
 	ring_memory(r, &m);
-	if (!m.is_refused && m.used <= m.limit / 2)
+	if (m.largest == NULL)
 		return;
-	len += (size_t)snprintf(out + len, RING_ERRMSG_SIZE - len,
-				"; keys take %u of %u MiB of memory",
-				mib(m.used), mib(m.limit));
+	snprintf(out + len, RING_ERRMSG_SIZE - len,
+		 "; keys take %u of %u MiB of memory", mib(m.pinned),
+		 mib(m.limit));
+	len = strlen(out);
 	if (m.is_refused)
 		snprintf(out + len, RING_ERRMSG_SIZE - len,
 			 ", and user %" PRIu32
 			 ", whose keys take %u MiB, could not add more",
 			 m.refused_uid, mib(m.refused_bytes));
 	else
-		snprintf(out + len, RING_ERRMSG_SIZE - len,
-			 ", so only root and the mount's owner can add more");
-	put(out, " (see status/limits)");
+		put(out, ", so only root and the mount's owner can add more");
+	put_remedy(&m, out);
 }
 
 static void why_ready(const struct ring *r, char out[RING_ERRMSG_SIZE])

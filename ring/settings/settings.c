@@ -48,7 +48,7 @@ static const struct rule {
 	{MILLISECONDS, 0, 600000, 500},
 	{NUMBER, 1, 65535, 5},
 	{SECONDS, 0, 4000000000, 0},
-	{TIME, 0, 36500u * DAY_S, 7 * DAY_S},
+	{TIME, 0, 36500u * DAY_S, RING_KEEP_S},
 };
 
 uint32_t ring_setting_get(const struct ring_settings *s, size_t i)
