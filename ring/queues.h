@@ -36,6 +36,9 @@ struct ring_queue {
 	/* Since the queue was made: keys that have succeeded, and attempts that
 	 * have failed. */
 	uint64_t n_succeeded, n_failed;
+	/* Keys that were discarded, since feature level 4. While it stays the
+	 * same, every key that goes has succeeded. */
+	uint64_t n_discarded;
 	uint64_t last_done_us; /* 0: none has succeeded yet */
 
 	/* From feature level 4 on, done keys are evicted when memory is short:
@@ -81,8 +84,8 @@ struct ring_queue_change {
 /* ---- Queues ---- */
 
 /* Find a queue by its name or by its id; NULL if there is none. RING_TOP has an
- * empty name, and of all the rest only n_keys, n_delayed, n_blocked, n_parked
- * and n_done. */
+ * empty name, and of all the rest only n_keys, n_delayed, n_blocked, n_parked,
+ * n_done and n_discarded. */
 const struct ring_queue *ring_queue(const struct ring *r, const char *name);
 const struct ring_queue *ring_queue_id(const struct ring *r, uint32_t id);
 
@@ -125,11 +128,12 @@ static inline const char *ring_key_item(const struct ring_key *key)
 
 /* Was key, which a change reports as removed, thrown away instead of finished?
  * That is so unless a node worked on it, it was done, or it was offered at the
- * top level. */
+ * top level, with a complete submission. */
 static inline bool ring_key_is_discarded(const struct ring_key *key)
 {
 	return !ring_key_is_running(key) && key->state != RING_DONE &&
-	       (key->state != RING_OFFERED || key->queue != RING_TOP);
+	       (key->state != RING_OFFERED || key->queue != RING_TOP ||
+		key->submitting);
 }
 
 /* ---- What a key waits for ---- */
@@ -155,6 +159,10 @@ size_t ring_key_after(const struct ring *r, const struct ring_key *key,
 uint64_t *ring_list_stuck(const struct ring *r, uint32_t queue, size_t *n);
 
 /* ---- History ---- */
+
+/* Nodes from this index on are from before a restore: ring_node() has nothing but
+ * their names. */
+#define RING_FORMER 0xffffc000U
 
 /* Get the events of key, the oldest first; the attempt that runs is not among
  * them. Returns their number. The texts are borrowed like the key. */

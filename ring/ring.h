@@ -245,6 +245,9 @@ struct ring_change {
 	unsigned before, after;	    /* the views in which this node shows it */
 	bool note;		    /* the note changed */
 	bool removed;		    /* the life is over */
+	/* It ended in entries that this node has skipped, by way of another
+	 * node's store: key does not tell how. */
+	bool is_skipped;
 };
 
 /* ---- Requests ---- */
@@ -566,6 +569,9 @@ struct ring_status {
 	bool is_low;	     /* the disk is so full that new keys, or the store,
 			      * find no room */
 	bool has_quorum;     /* the leader is heard, or hears a majority */
+	/* A hash of the cluster and its generation. A restore or a recovery,
+	 * which can lose entries, changes it. */
+	uint64_t lineage;
 	uint64_t term;
 	uint64_t index; /* of the last entry applied */
 	uint64_t epoch; /* of the placement */

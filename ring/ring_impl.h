@@ -110,6 +110,7 @@ struct changed {
 	uint64_t id;
 	size_t gone; /* where the removed key is kept, in gone; SIZE_MAX: the
 		      * key still exists */
+	bool is_skipped; /* see struct ring_change */
 };
 
 struct views {

@@ -112,10 +112,11 @@ char *fetch_why(const struct fetch *f)
 				    : xasprintf("its history has no attempt %u",
 						attempt);
 	case OUTPUT_NOT_STORED:
-		return xasprintf("%s has no output of attempt %u: its worker "
-				 "kept none, it was dropped as the oldest, or "
-				 "lost in a crash or on a full disk",
-				 node, attempt);
+		return xasprintf(
+			"%s has no output of attempt %u: its worker "
+			"kept none, it was dropped as the oldest, or "
+			"lost in a crash, on a full disk or in a restore",
+			node, attempt);
 	case OUTPUT_NODE_DOWN:
 		return xasprintf("the output of attempt %u is on %s, which is "
 				 "down or cannot be reached",

@@ -317,7 +317,10 @@ static void add_slot(struct read *r, const struct output_query *q,
 	uint32_t node = output_node_of(key, attempt);
 
 	slot->name = (struct output_name){key->id, key->claimed_us, attempt};
-	slot->failure = OUTPUT_NO_ATTEMPT;
+	/* A restore by release 1.1.0 has left attempts without their nodes. */
+	slot->failure = attempt != 0 && attempt == output_latest(key)
+				? OUTPUT_NOT_STORED
+				: OUTPUT_NO_ATTEMPT;
 	if (node == RING_NONE)
 		return;
 	slot->is_running = is_running(key, attempt);
@@ -336,6 +339,10 @@ static void ask(struct call *c, struct part *p)
 	bool is_here = p->node == ring_self(t->ring);
 	char member[RING_NAME_MAX + 2];
 
+	if (p->node >= RING_FORMER) { /* a backup has no stored output */
+		p->failure = OUTPUT_NOT_STORED;
+		return;
+	}
 	if (!is_here && !is_up(t, node)) {
 		p->failure = OUTPUT_NODE_DOWN;
 		return;

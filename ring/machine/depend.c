@@ -6,6 +6,10 @@
  * unfinished, so the records alone say whether a key may go on. Dependencies are
  * always older than the key, so there are no cycles.
  *
+ * From feature level 4 on a key keeps its dependencies for life, so that they
+ * hold in every run: one that is retried is open again. A key that is ready by
+ * then is not linked, and is blocked when its turn comes (schedule_block()).
+ *
  * While a key is blocked or being submitted, it is linked to what it waits for.
  * When that changes, the key only counts it, and may move between two lists.
  * schedule.c then changes the keys whose wait is decided, a slice at a time.
@@ -276,6 +280,13 @@ void depend_set(struct machine *k, struct ring_key *key, struct after *after)
 	key->flags &= (uint8_t)~RING_FLAG_SUSPENDED;
 	if (after != NULL || key->extra != NULL)
 		extra_of(key)->after = after;
+}
+
+void depend_on_met(struct machine *k, struct ring_key *key)
+{
+	if (k->level < RING_LEVEL_1_2)
+		depend_set(k, key, NULL);
+	key->flags &= (uint8_t)~RING_FLAG_SUSPENDED;
 }
 
 /* ---- What users write ---- */

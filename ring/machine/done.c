@@ -141,7 +141,7 @@ static void remove_batch(struct machine *k, struct queue *q, size_t most)
 	for (; most > 0 && q->all.n > 0; most--) {
 		struct ring_key *key = order_first(k, &q->all);
 
-		depend_fail(k, key, LOSS_DISCARDED);
+		key_count_discard(k, key);
 		key_destroy(k, key);
 	}
 	if (q->all.n == 0)

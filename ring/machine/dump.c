@@ -69,8 +69,12 @@ static void release_key(struct machine *k, struct ring_key *key)
 	/* A second change, because the first needs the claimer to find the list
 	 * of its submissions. New nodes will get the indexes of the old ones. */
 	key_begin(k, key, &was);
-	key->from = key->claimer = RING_NONE;
-	history_forget_nodes(key);
+	key->from = former_add(k, key->from);
+	key->claimer = former_add(k, key->claimer);
+	for (uint32_t i = 0; key->extra != NULL && i < key->extra->n_history;
+	     i++)
+		key->extra->history[i].node =
+			former_add(k, key->extra->history[i].node);
 	key_end(k, key, &was, false);
 }
 

@@ -272,12 +272,6 @@ uint32_t extra_reserve(const struct ring_extra *x)
 	       (uint32_t)least(length(x->error), SHORT_ERROR_MAX);
 }
 
-void history_forget_nodes(struct ring_key *key)
-{
-	for (uint32_t i = 0; has_history(key) && i < key->extra->n_history; i++)
-		key->extra->history[i].node = RING_NONE;
-}
-
 const char *ring_outcome_name(enum ring_outcome outcome)
 {
 	static const char *const names[RING_N_OUTCOMES] = {

@@ -156,6 +156,13 @@ void key_destroy(struct machine *k, struct ring_key *key)
 	key_free(key);
 }
 
+void key_count_discard(struct machine *k, const struct ring_key *key)
+{
+	if (k->level >= RING_LEVEL_1_2)
+		queue_of(k, key)->pub.n_discarded++;
+	depend_fail(k, key, LOSS_DISCARDED);
+}
+
 void key_set_note(struct machine *k, struct ring_key *key, const void *note,
 		  uint32_t len)
 {

@@ -39,6 +39,7 @@ void machine_destroy(struct machine *k)
 	for (uint32_t i = 0; i < k->n_nodes; i++)
 		machine_node_free(k->nodes[i]);
 	free(k->nodes);
+	free(k->former);
 	free(k->order);
 	free(k->owners);
 	free(k->scratch.base);

@@ -253,6 +253,9 @@ struct ring_key *machine_find_meant(const struct machine *k, uint64_t id,
 const struct ring_node *machine_node(const struct machine *k, uint32_t node);
 const struct ring_node *machine_next_node(const struct machine *k,
 					  const struct ring_node *n);
+/* Get a node from before a restore, of which only the name is known; or NULL. */
+const struct ring_node *machine_former_node(const struct machine *k,
+					    uint32_t node);
 /* Get what the last up of node said. out->name is borrowed until the next
  * apply. */
 void machine_get_up(const struct machine *k, uint32_t node,

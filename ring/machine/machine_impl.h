@@ -8,6 +8,7 @@
  * moves.c    the keys that move with the nodes
  * schedule.c when a key may start, and on which node
  * shards.c   the same for queues that are spread; apportion.c has the shares
+ * former.c   the names of the nodes from before a restore
  * known.c    the nodes that it knows, and which of them it forgets
  * election.c elections
  * read.c     what others may read
@@ -371,8 +372,10 @@ struct machine {
 	uint64_t remember_ms; /* a node that is down is known for so long */
 	struct node *nodes_by_id;
 	struct node *nodes_by_name; /* only those that are up */
-	uint32_t *owners;	    /* settings.vnodes node indexes */
-	uint64_t prolongation;	    /* see machine_prolongation() */
+	struct ring_node *former;   /* see former.c */
+	size_t n_former, cap_former;
+	uint32_t *owners;      /* settings.vnodes node indexes */
+	uint64_t prolongation; /* see machine_prolongation() */
 	uint32_t prolong_ms;
 
 	struct table by_name, by_id;
@@ -470,7 +473,6 @@ struct after *after_create(size_t n); /* free() releases it */
 void history_add(const struct machine *k, struct ring_key *key,
 		 const struct ending *e);
 void history_add_success(const struct machine *k, struct ring_key *key);
-void history_forget_nodes(struct ring_key *key);
 
 /* table.c */
 struct ring_key *key_alloc(const char *name, size_t len);
@@ -566,6 +568,8 @@ int depend_parse(const struct machine *k, const struct queue *q,
 		 struct after **out);
 /* Between begin and end: replace the dependencies of key. Takes after. */
 void depend_set(struct machine *k, struct ring_key *key, struct after *after);
+/* Between begin and end: key waits for its dependencies no longer. */
+void depend_on_met(struct machine *k, struct ring_key *key);
 bool depend_must_wait(const struct machine *k, const struct ring_key *key);
 /* Get the reason why key waits in vain, and its kind; or NULL. */
 const char *depend_failure(const struct ring_key *key, enum loss *loss);
@@ -594,6 +598,8 @@ void key_begin(struct machine *k, struct ring_key *key,
 void key_end(struct machine *k, struct ring_key *key,
 	     const struct machine_was *was, bool note);
 void key_destroy(struct machine *k, struct ring_key *key);
+/* Call this before a key is destroyed that has not succeeded. */
+void key_count_discard(struct machine *k, const struct ring_key *key);
 void key_set_note(struct machine *k, struct ring_key *key, const void *note,
 		  uint32_t len);
 /* Between begin and end: set the time since when the key is in its state. */
@@ -690,6 +696,9 @@ void schedule_adopt(struct machine *k, struct ring_key *key, uint64_t token);
 void schedule_park(struct machine *k, struct ring_key *key, uint64_t token);
 void schedule_cancel(struct machine *k, struct ring_key *key, uint64_t token,
 		     const struct ending *e);
+/* Block key, which is ready, if a dependency was retried meanwhile. This is a
+ * whole change, with its begin and end. False: key may start. */
+bool schedule_block(struct machine *k, struct ring_key *key);
 /* Let this user's node hold key. */
 void schedule_start(struct machine *k, struct ring_key *key,
 		    const struct machine_user *user);
@@ -744,6 +753,12 @@ struct node *machine_node_add(struct machine *k, const struct gossip_id *id,
 void machine_node_name(struct machine *k, struct node *n);
 void machine_node_unname(struct machine *k, struct node *n);
 void machine_node_free(struct node *n);
+
+/* former.c */
+/* Get the index by which a restored cluster knows node; or RING_NONE. */
+uint32_t former_add(struct machine *k, uint32_t node);
+void former_put(struct buf *b, const struct machine *k);
+bool former_get(struct bytes_in in, struct machine *k);
 
 /* answers.c */
 void row_put(struct buf *b, const struct row *row);

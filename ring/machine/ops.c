@@ -264,8 +264,10 @@ static int op_take(struct act *a)
 	const struct machine_user user = {a->node, a->op->uid, a->op->gid};
 	struct machine_was was;
 
-	if (!is_kept_for(a) && (!is_offered_to(a) ||
-				!queue_may_start(a->k, queue_of(a->k, a->key))))
+	if (!is_kept_for(a) &&
+	    (!is_offered_to(a) ||
+	     !queue_may_start(a->k, queue_of(a->k, a->key)) ||
+	     schedule_block(a->k, a->key)))
 		return -ENOENT;
 	key_begin(a->k, a->key, &was);
 	schedule_start(a->k, a->key, &user);
@@ -542,12 +544,22 @@ static void count_success(struct act *a)
 	q->last_done_us = a->k->wall_us;
 }
 
+/* Below level 4, a submission that is withdrawn at the top level counts as a
+ * success. */
+static bool discards(const struct act *a)
+{
+	if (a->k->level < RING_LEVEL_1_2 && a->key->queue == RING_TOP &&
+	    a->key->submitting)
+		return false;
+	return a->op->type == RING_FINISH && ring_key_is_discarded(a->key);
+}
+
 static int op_finish(struct act *a)
 {
 	if (is_remote(a))
 		return -EREMOTE;
-	if (a->op->type == RING_FINISH && ring_key_is_discarded(a->key))
-		depend_fail(a->k, a->key, LOSS_DISCARDED);
+	if (discards(a))
+		key_count_discard(a->k, a->key);
 	else if (a->key->state != RING_DONE)
 		count_success(a);
 	key_destroy(a->k, a->key);
@@ -573,7 +585,7 @@ static int op_keep(struct act *a)
 	} else {
 		history_add_success(a->k, key);
 	}
-	depend_set(a->k, key, NULL);
+	depend_on_met(a->k, key);
 	if (key->extra != NULL)
 		key->extra->at_us = 0;
 	key->flags &= (uint8_t) ~(RING_FLAG_CANCELLED | RING_FLAG_PARTIAL);

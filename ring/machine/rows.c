@@ -51,8 +51,10 @@ enum meta_tag {
 	META_MEMORY = 2,
 	META_SETTINGS = 3,
 	META_LAST_QUEUE = 4,
-	META_QUEUE = 5,	   /* one for each: see queues.c */
-	META_FAILURES = 6, /* see depend.c */
+	META_QUEUE = 5,	    /* one for each: see queues.c */
+	META_FAILURES = 6,  /* see depend.c */
+	META_DISCARDED = 7, /* keys of the top level */
+	META_FORMER = 8,    /* see former.c */
 	META_PROLONGATION = 16,
 	META_PROLONG_MS = 17,
 };
@@ -122,6 +124,12 @@ static void put_queues(struct buf *b, const struct machine *k)
 	if (k->n_failures > 0) {
 		depend_put(&inner, k);
 		field_put_nested(b, META_FAILURES, &inner);
+	}
+	if (k->top.pub.n_discarded > 0)
+		field_put_number(b, META_DISCARDED, k->top.pub.n_discarded);
+	if (k->n_former > 0) {
+		former_put(&inner, k);
+		field_put_nested(b, META_FORMER, &inner);
 	}
 	free(inner.base);
 }
@@ -449,6 +457,10 @@ static bool get_queues(struct bytes_in *r, struct field f, struct machine *k)
 {
 	if (f.tag == META_LAST_QUEUE)
 		k->last_queue = (uint32_t)field_number(r, f, RING_NONE - 1);
+	else if (f.tag == META_DISCARDED)
+		k->top.pub.n_discarded = field_number(r, f, UINT64_MAX);
+	else if (f.tag == META_FORMER)
+		return former_get(f.value, k);
 	else if (f.tag == META_FAILURES)
 		buf_put(&k->loaded_failures, f.value.at, bytes_left(&f.value));
 	else

@@ -26,7 +26,7 @@
 bool schedule_decides(const struct ring_key *key)
 {
 	return key->queue != RING_TOP || key_at_us(key) != 0 ||
-	       key_after(key) != NULL;
+	       (key_after(key) != NULL && !ring_key_is_running(key));
 }
 
 /* Get the state in which key has to wait, and drop the reasons that are over. */
@@ -34,7 +34,7 @@ static enum ring_state next_state(struct machine *k, struct ring_key *key)
 {
 	if (depend_must_wait(k, key))
 		return RING_BLOCKED;
-	depend_set(k, key, NULL);
+	depend_on_met(k, key);
 	if (key_at_us(key) > k->wall_us)
 		return RING_DELAYED;
 	if (key->extra != NULL)
@@ -101,6 +101,18 @@ void schedule_adopt(struct machine *k, struct ring_key *key, uint64_t token)
 			 "it has ended");
 	else
 		schedule_admit(k, key, token);
+}
+
+bool schedule_block(struct machine *k, struct ring_key *key)
+{
+	struct machine_was was;
+
+	if (k->level < RING_LEVEL_1_2 || !depend_must_wait(k, key))
+		return false;
+	key_begin(k, key, &was);
+	schedule_admit(k, key, ++k->token);
+	key_end(k, key, &was, false);
+	return true;
 }
 
 void schedule_start(struct machine *k, struct ring_key *key,
@@ -188,6 +200,9 @@ static struct demand *choose(const struct machine *k, const struct queue *q,
 static void dispatch(struct machine *k, struct queue *q, struct ring_shards *s)
 {
 	struct ring_key *key = order_first(k, &q->stages[STAGE_READY]);
+
+	if (schedule_block(k, key))
+		return;
 	struct demand *d = queue_is_spread(q) ? shards_choose(k, q, key, s)
 					      : choose(k, q, key);
 	struct machine_was was;

@@ -95,6 +95,7 @@ static const struct column queue_columns[] = {
 	{15, 4, FIELD_MEMBER(struct queue, pub.stripped_us)},
 	{16, 4, FIELD_MEMBER(struct queue, pub.evicted_us)},
 	{17, 4, FIELD_MEMBER(struct queue, pub.n_evicted)},
+	{18, 4, FIELD_MEMBER(struct queue, pub.n_discarded)},
 	{32, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_LIMIT])},
 	{33, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_RATE])},
 	{34, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_PAUSED])},

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "ring/ring_impl.h"
 
@@ -429,6 +430,15 @@ static void reason(const struct ring *r, char out[RING_ERRMSG_SIZE])
 	}
 }
 
+static uint64_t lineage(const struct ring *r)
+{
+	const struct gossip_id *id = machine_cluster(r->keys);
+
+	return id == NULL ? 0
+			  : XXH3_64bits_withSeed(id->b, sizeof(id->b),
+						 group_generation(r->group));
+}
+
 void ring_status(const struct ring *r, struct ring_status *out)
 {
 	const struct group_status *s = &r->log.status;
@@ -453,6 +463,7 @@ void ring_status(const struct ring *r, struct ring_status *out)
 				r->now_ms - r->log.receiving_ms < RECEIVED_MS,
 		.is_low = s->store_full || s->free_bytes == 0,
 		.has_quorum = s->has_leader && s->in_contact,
+		.lineage = lineage(r),
 		.term = s->term,
 		.index = now.applied,
 		.epoch = machine_epoch(r->keys),

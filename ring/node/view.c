@@ -101,7 +101,8 @@ static void note_changed(struct ring *r, struct changed change)
 static void tell(struct ring *r, struct ring_key *key, bool note)
 {
 	if (!(key->told & TOLD_CHANGED))
-		note_changed(r, (struct changed){key->id, SIZE_MAX});
+		note_changed(r,
+			     (struct changed){.id = key->id, .gone = SIZE_MAX});
 	key->told |= TOLD_CHANGED | (note ? TOLD_NOTE : 0);
 }
 
@@ -190,12 +191,14 @@ static void tell_now(struct ring *r, struct ring_key *key)
 	add_change(r, &change);
 }
 
-static void tell_gone(struct ring *r, struct ring_key *key)
+static void tell_gone(struct ring *r, const struct changed *c)
 {
+	struct ring_key *key = (void *)(r->views.gone.base + c->gone);
 	const struct ring_change change = {
 		.key = key,
 		.before = key->told & TOLD_VIEWS,
 		.removed = true,
+		.is_skipped = c->is_skipped,
 	};
 
 	key->note = NULL; /* they were released with the key */
@@ -213,7 +216,7 @@ void view_tell(struct ring *r)
 		struct ring_key *key = machine_find_id(r->keys, c->id);
 
 		if (c->gone != SIZE_MAX)
-			tell_gone(r, (void *)(v->gone.base + c->gone));
+			tell_gone(r, c);
 		else if (key != NULL)
 			tell_now(r, key);
 	}
@@ -358,10 +361,12 @@ static void replace_all(struct ring *r, const struct machine *old)
 		struct ring_key *was = machine_find_id(old, ids[i]);
 		struct ring_key *key = machine_find_id(r->keys, ids[i]);
 
-		if (key != NULL)
+		if (key != NULL) {
 			carry_over(r, key, was);
-		else
-			view_on_gone(r, view_keep(r, was));
+			continue;
+		}
+		view_on_gone(r, view_keep(r, was));
+		r->views.changed[r->views.n_changed - 1].is_skipped = true;
 	}
 	free(ids);
 }
@@ -509,7 +514,7 @@ void view_on_gone(struct ring *r, size_t kept)
 
 	r->views.n_backoff -= (key->hidden & HIDDEN_BACKOFF) != 0;
 	r->views.n_held_back -= (key->hidden & HIDDEN_HELD_BACK) != 0;
-	note_changed(r, (struct changed){key->id, kept});
+	note_changed(r, (struct changed){.id = key->id, .gone = kept});
 }
 
 /* ---- Reading ---- */
@@ -656,7 +661,8 @@ uint64_t *ring_list_in(const struct ring *r, uint32_t queue,
 
 const struct ring_node *ring_node(const struct ring *r, uint32_t index)
 {
-	return machine_node(r->keys, index);
+	return index >= RING_FORMER ? machine_former_node(r->keys, index)
+				    : machine_node(r->keys, index);
 }
 
 const struct ring_node *ring_next_node(const struct ring *r,

@@ -743,6 +743,55 @@ static void random_step(void)
 	}
 }
 
+static void run_to_done(const char *name)
+{
+	int node = q == RING_TOP ? (int)key(name)->holder : 0;
+
+	check_int(act(node, RING_TAKE, name), 0);
+	check_int(act(node, RING_KEEP, name), 0);
+}
+
+static void test_every_run(bool is_top)
+{
+	begin();
+	q = is_top ? RING_TOP : q;
+	add("build");
+	check_int(
+		submit("publish", (struct ring_args){.after = AFTER("build")}),
+		0);
+	run_to_done("build");
+	run_to_done("publish");
+	check_int(act(0, RING_RETRY, "build"), 0);
+	check_int(act(0, RING_RETRY, "publish"), 0);
+	check_int(key("publish")->state, RING_BLOCKED);
+	run_to_done("build");
+	run_to_done("publish");
+
+	/* In this order, publish is ready first. */
+	check_int(act(0, RING_RETRY, "publish"), 0);
+	check_int(act(0, RING_RETRY, "build"), 0);
+	if (is_top)
+		check_int(
+			act((int)key("publish")->holder, RING_TAKE, "publish"),
+			-ENOENT);
+	else
+		want(0, 1);
+	check_int(key("publish")->state, RING_BLOCKED);
+	check_int(act((int)key("build")->holder, RING_KEEP, "build"), 0);
+	run_to_done("publish");
+
+	check_int(act(0, RING_FINISH, "build"), 0);
+	check_int(act(0, RING_RETRY, "publish"), 0);
+	check_int(key("publish")->state, RING_OFFERED);
+	check_int(queue()->n_discarded, 0);
+	check_int(act(0, RING_CANCEL, "publish"), 0);
+	check_int(act(0, RING_FINISH, "publish"), 0);
+	check_int(act(0, RING_SUBMIT, "withdrawn"), 0);
+	check_int(act(0, RING_FINISH, "withdrawn"), 0);
+	check_int(queue()->n_discarded, 2);
+	end("dependencies hold in every run, and discards are counted");
+}
+
 int main(int argc, char **argv)
 {
 	seed = check_seed(argc, argv);
@@ -753,6 +802,8 @@ int main(int argc, char **argv)
 	test_after();
 	test_undo(false);
 	test_undo(true);
+	test_every_run(false);
+	test_every_run(true);
 	test_many();
 	test_fan_in();
 	test_history();
