@@ -235,12 +235,16 @@ static int look_in(const struct cli_mount *m, const char *folder,
 	return rc;
 }
 
-/* A user who forces a key that is gone may want to reuse its name, which done/
- * still occupies. */
-static void say_done(const struct cli *c, const char *key)
+/* A user who forces a key that is gone may have mistyped it, or may want to reuse
+ * its name, which done/ still occupies. */
+static void say_gone(const struct cli *c, const char *key)
 {
-	if (look_in(&c->m, "done", key) != 0)
+	if (look_in(&c->m, "done", key) != 0) {
+		cli_say(c->verb,
+			"'%s': there is no such key; that counts as finished",
+			key);
 		return;
+	}
 	char *path = cli_path_in("done", key);
 
 	cli_say(c->verb, "'%s': it is done already; 'rm %s' frees the name",
@@ -259,7 +263,7 @@ static int settle(struct ctl_report *r, const struct ctl_batch *b,
 	/* If the key exists with another token, this is a real error. */
 	if (rc == -ENOENT && b->force &&
 	    look_in(&c->m, "keys", key) == -ENOENT) {
-		say_done(c, key);
+		say_gone(c, key);
 		rc = 0;
 	}
 	if (rc == 0)

@@ -30,6 +30,8 @@ static const struct verb {
 	 "the same, if its token is still T"},
 	{"retry", BATCH_RETRY, false, "retry K",
 	 "offer K again, if it is parked or done"},
+	{"unpark", BATCH_UNPARK, false, "unpark K",
+	 "offer K again, only if it is parked"},
 	{"force", BATCH_FORCE, false, "force K",
 	 "finish K, whichever node holds it"},
 	{"force-at", BATCH_FORCE, true, "force-at T K",

@@ -42,8 +42,9 @@ enum batch_verb {
 	BATCH_OFFER, /* claim, and offer it to this node */
 	BATCH_ONCE,  /* add it for `ringfs once` */
 	BATCH_FINISH,
-	BATCH_RETRY, /* a parked or done key */
-	BATCH_KEEP,  /* finish and remember */
+	BATCH_RETRY,  /* a parked or done key */
+	BATCH_UNPARK, /* a parked key only */
+	BATCH_KEEP,   /* finish and remember */
 	BATCH_TAKE,
 	BATCH_GIVE,
 	BATCH_RETURN,  /* give back without having begun */

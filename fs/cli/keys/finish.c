@@ -2,7 +2,11 @@
 #include "fs/cli/ctl.h"
 #include "fs/cli/verb.h"
 
+#include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 static struct ctl_batch batch = {.word = "finish"};
 
@@ -37,8 +41,48 @@ static void check(const struct cli *c)
 		cli_usage(c->verb, "--token can only be used with one key");
 }
 
+static bool is_file_of(const struct stat *mount, int dir_fd, const char *path)
+{
+	struct stat st;
+
+	return fstatat(dir_fd, path, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+	       st.st_dev == mount->st_dev;
+}
+
+/* `owned/k` is a valid item, and one that does not exist counts as finished. So
+ * a path of the tree would be a success, while its key goes on. */
+static void refuse_path(const struct cli *c, const char *item)
+{
+	const char *slash = strrchr(item, '/');
+	struct stat mount;
+
+	if (slash == NULL || fstat(c->m.fd, &mount) < 0)
+		return;
+	char *path = cli_key_path(c->m.keys_fd, item);
+	bool is_key = is_file_of(&mount, c->m.keys_fd, path);
+
+	free(path);
+	if (is_key)
+		return;
+	/* Only the holder's node lists a key in owned/. */
+	path = xasprintf("%.*s", (int)(slash - item), item);
+	bool is_in_tree = is_file_of(&mount, c->m.keys_fd, path) ||
+			  is_file_of(&mount, c->m.fd, path) ||
+			  is_file_of(&mount, AT_FDCWD, path);
+
+	free(path);
+	if (is_in_tree && slash[1] != '\0')
+		cli_usage(c->verb,
+			  "'%s': this is a path in the tree, and no key has "
+			  "such an item; name the key, as in '%s', and its "
+			  "queue with -Q",
+			  item, slash + 1);
+}
+
 static int run(struct cli *c)
 {
+	for (size_t i = 0; batch.force && i < c->n; i++)
+		refuse_path(c, c->args[i]);
 	if (batch.force || keep)
 		batch.word = keep ? "keep" : "force";
 	return ctl_run(c, &batch);

@@ -135,6 +135,24 @@ static void mention_stderr(const struct cli *c, const struct fetch *f)
 	fetch_finish(&other);
 }
 
+/* Status 0 must not be taken for the result of a key that has none yet. */
+static void mention_unended(const struct cli *c, const struct fetch *f,
+			    bool is_latest)
+{
+	unsigned printed = f->cursor.query.name.attempt;
+
+	if (f->cursor.state == OUTPUT_RUNNING)
+		cli_say(c->verb,
+			"'%s': it has not ended: attempt %u still runs, and "
+			"this is a part of its output; -f waits for the rest",
+			c->args[0], printed);
+	else if (is_latest && next_attempt(c, f) > printed)
+		cli_say(c->verb,
+			"'%s': it has not ended: this is the output of attempt "
+			"%u, and another attempt follows",
+			c->args[0], printed);
+}
+
 static int run(struct cli *c)
 {
 	char room[ITEM_NAME_SIZE];
@@ -144,6 +162,8 @@ static int run(struct cli *c)
 		   wants_stderr ? OUTPUT_STDERR : OUTPUT_STDOUT);
 	cli_mount_leave(&c->m);
 	cli_catch_up(c->m.dir); /* without a majority, go by what is known */
+	bool is_latest = attempt == 0;
+
 	if (follows && attempt == 0)
 		attempt = next_attempt(c, &f);
 	f.cursor.query.name.attempt = attempt;
@@ -160,6 +180,8 @@ static int run(struct cli *c)
 		cli_say(c->verb, "'%s': %s", c->args[0], why);
 		free(why);
 	}
+	if (status == EX_OK)
+		mention_unended(c, &f, is_latest);
 	if (status == EX_OK && f.size == 0 && !wants_stderr &&
 	    isatty(STDOUT_FILENO))
 		mention_stderr(c, &f);
@@ -182,7 +204,8 @@ const struct cli_verb verb_output = {
 		 "in brackets stands for bytes that are missing, and the exit "
 		 "status is not 0 then.",
 	.options = options,
-	.status = "0 the output is whole, or the command still runs; 1 there "
+	.status = "0 the output is whole, or the command still runs, as stderr "
+		  "then says; 1 there "
 		  "is no such key or attempt; 65 the output is cut, lost, or "
 		  "was not kept; 75 the node that has it is down",
 	.examples = {"ringfs output -Q ocr scans/0001.tif >0001.txt",
