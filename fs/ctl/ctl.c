@@ -28,7 +28,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/ctl/watch.h"
+#include "fs/ctl/watches.h"
 #include "fs/log/log.h"
 #include "fs/ctl/backup.h"
 #include "fs/ctl/nodes.h"

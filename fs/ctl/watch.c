@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/ctl/watch.h"
 
+#include <errno.h>
 #include <stdlib.h>
+#include <xxhash.h>
 
 #include "gossip/base/name.h"
 #include "gossip/base/util.h"
-#include "ring/queues.h"
-
-#include <utlist.h>
 
 #define UNREAD_BYTES_MAX  (1 << 20)  /* beyond this, reports are dropped */
 #define ANSWERS_BYTES_MAX (12 << 20) /* and beyond this, questions refused */
@@ -16,9 +15,10 @@
 #define STUCK_PER_MS	  100 /* a ms more for so many blocked keys */
 
 struct watch {
-	struct stream *stream;
+	struct watch_reader reader;
 	const struct ring *ring;
 	uint32_t queue;
+	uint64_t series; /* see add_discards() */
 	bool has_missed; /* reports were dropped */
 	bool is_over;	 /* the queue was removed, and that is reported */
 
@@ -28,10 +28,17 @@ struct watch {
 	uint64_t stuck_ms;    /* they are not listed again before this time */
 	struct text counts;   /* the last record of that kind */
 	uint64_t counts_ms;   /* the next one waits until then */
-	struct watch *prev, *next;
 };
 
-static struct watch *watches; /* a process has one tree */
+static struct text *output(const struct watch *w)
+{
+	return w->reader.output(w->reader.data);
+}
+
+static size_t n_unread(const struct watch *w)
+{
+	return w->reader.n_unread(w->reader.data);
+}
 
 static int compare_ids(const void *a, const void *b)
 {
@@ -45,7 +52,26 @@ static bool is_among(uint64_t id, const uint64_t *ids, size_t n)
 	return n > 0 && bsearch(&id, ids, n, sizeof(id), compare_ids) != NULL;
 }
 
+/* The evidence for a reader that has missed reports. Two counts can be compared
+ * only if they are of the same queue and the same log, which the series
+ * identifies. */
+static void add_discards(const struct watch *w, const struct ring_queue *q,
+			 struct text *out)
+{
+	record_add_number(out, "series", w->series);
+	if (ring_level(w->ring) >= RING_LEVEL_1_2)
+		record_add_number(out, "discards", q->n_discarded);
+}
+
 /* ---- Keys ---- */
+
+/* After a recovery an id may be given again, but not at the same time. */
+static void add_life(const struct ring_key *key, struct text *out)
+{
+	uint64_t hash = XXH3_64bits_withSeed(NULL, 0, key->claimed_us);
+
+	record_add_number(out, "life", (hash ^ key->id) >> 1);
+}
 
 static void add_dependency(const struct watch *w, const struct ring_key *key,
 			   struct text *out)
@@ -105,10 +131,10 @@ static void add_state(const struct watch *w, const struct ring_key *key,
 /* end is the state of a key whose life is over, or NULL. */
 static void report(struct watch *w, const struct ring_key *key, const char *end)
 {
-	w->has_missed |= stream_unread(w->stream) > UNREAD_BYTES_MAX;
+	w->has_missed |= n_unread(w) > UNREAD_BYTES_MAX;
 	if (w->has_missed)
 		return;
-	struct text *out = stream_output(w->stream);
+	struct text *out = output(w);
 
 	text_puts(out, "changed");
 	record_add_string(out, "key", key->name);
@@ -116,6 +142,7 @@ static void report(struct watch *w, const struct ring_key *key, const char *end)
 		record_add_string(out, "state", end);
 	else
 		add_state(w, key, out);
+	add_life(key, out);
 	text_puts(out, "\n");
 }
 
@@ -181,6 +208,7 @@ static uint64_t report_counts(struct watch *w, const struct ring_queue *q,
 		record_add_number(&counts, "paused",
 				  q->policy[RING_POLICY_PAUSED]);
 	}
+	add_discards(w, q, &counts);
 	text_puts(&counts, "\n");
 	bool is_new = counts.len != w->counts.len ||
 		      memcmp(counts.base, w->counts.base, counts.len) != 0;
@@ -190,139 +218,105 @@ static uint64_t report_counts(struct watch *w, const struct ring_queue *q,
 		text_finish(&counts);
 		return is_new ? w->counts_ms : UINT64_MAX;
 	}
-	text_add(stream_output(w->stream), counts.base, counts.len);
+	text_add(output(w), counts.base, counts.len);
 	text_finish(&w->counts);
 	w->counts = counts;
 	w->counts_ms = now_ms + COUNTS_MS;
 	return UINT64_MAX;
 }
 
-static uint64_t tick(struct watch *w, uint64_t now_ms)
+/* ---- The watch ---- */
+
+struct watch *watch_create(const struct ring *ring, uint32_t queue,
+			   struct watch_reader reader)
+{
+	struct watch *w = xcalloc(1, sizeof(*w));
+	struct ring_status status;
+
+	ring_status(ring, &status);
+	*w = (struct watch){.reader = reader,
+			    .ring = ring,
+			    .queue = queue,
+			    .series = (status.lineage >> 1) + queue};
+	return w;
+}
+
+void watch_destroy(struct watch *w)
+{
+	if (w == NULL)
+		return;
+	free(w->stuck);
+	text_finish(&w->counts);
+	free(w);
+}
+
+void watch_on_gap(struct watch *w)
+{
+	w->has_missed = true;
+}
+
+/* An answer can be 300 times as long as its question, so the limit is checked
+ * for each. */
+int watch_ask(struct watch *w, const struct record *r)
+{
+	const struct ring_queue *q = ring_queue_id(w->ring, w->queue);
+	struct span given = record_get(r, "key");
+
+	if (q == NULL)
+		return -ENOENT;
+	if (n_unread(w) > ANSWERS_BYTES_MAX)
+		return -ENOSPC;
+	if (!record_is(r, "ask") || !name_is_good(given.at, given.len))
+		return -EINVAL;
+	char *name = span_copy(given);
+	const struct ring_key *key = ring_find_in(w->ring, w->queue, name);
+	struct text *out = output(w);
+
+	text_puts(out, "answer");
+	record_add_string(out, "key", name);
+	if (key != NULL) {
+		add_state(w, key, out);
+		add_life(key, out);
+	} else {
+		record_add_string(out, "state", "none");
+	}
+	add_discards(w, q, out);
+	text_puts(out, "\n");
+	free(name);
+	return 0;
+}
+
+void watch_on_change(struct watch *w, const struct ring_change *change)
+{
+	const unsigned ends = 1U << RING_VIEW_PARKED | 1U << RING_VIEW_DONE;
+	const struct ring_key *key = change->key;
+
+	if (key->queue != w->queue)
+		return;
+	if (change->is_skipped)
+		watch_on_gap(w);
+	else if (change->removed && key->state != RING_DONE)
+		report(w, key,
+		       ring_key_is_discarded(key) ? "discarded" : "finished");
+	else if (!change->removed && (change->before ^ change->after) & ends)
+		report(w, key, NULL);
+}
+
+uint64_t watch_tick(struct watch *w, uint64_t now_ms)
 {
 	const struct ring_queue *q = ring_queue_id(w->ring, w->queue);
 
 	if (q == NULL && !w->is_over)
-		text_puts(stream_output(w->stream), "removed\n");
+		text_puts(output(w), "removed\n");
 	w->is_over = q == NULL;
-	if (q == NULL ||
-	    stream_unread(w->stream) > (w->has_missed ? 0 : UNREAD_BYTES_MAX))
+	if (q == NULL || n_unread(w) > (w->has_missed ? 0 : UNREAD_BYTES_MAX))
 		return UINT64_MAX;
 	if (w->has_missed)
-		text_puts(stream_output(w->stream), "missed\n");
+		text_puts(output(w), "missed\n");
 	w->has_missed = false;
 	uint64_t stuck_ms = list_stuck(w, q, now_ms);
 	/* While the list is old, its keys may have been freed. */
 	size_t n_stuck = stuck_ms == UINT64_MAX ? w->n_stuck : 0;
 
 	return least(stuck_ms, report_counts(w, q, n_stuck, now_ms));
-}
-
-/* ---- The stream ---- */
-
-static struct watch *make(struct stream *s)
-{
-	struct watch *w = s->data = xcalloc(1, sizeof(*w));
-
-	*w = (struct watch){
-		.stream = s, .ring = s->tree->ring, .queue = s->queue};
-	DL_APPEND(watches, w);
-	return w;
-}
-
-static int begin(struct stream *s)
-{
-	make(s);
-	return 0;
-}
-
-static void end(struct stream *s)
-{
-	struct watch *w = s->data;
-
-	DL_DELETE(watches, w);
-	free(w->stuck);
-	text_finish(&w->counts);
-	free(w);
-}
-
-static int answer(const struct watch *w, const struct record *r)
-{
-	struct span given = record_get(r, "key");
-
-	if (!record_is(r, "ask") || !name_is_good(given.at, given.len))
-		return -EINVAL;
-	char *name = span_copy(given);
-	const struct ring_key *key = ring_find_in(w->ring, w->queue, name);
-	struct text *out = stream_output(w->stream);
-
-	text_puts(out, "answer");
-	record_add_string(out, "key", name);
-	if (key != NULL)
-		add_state(w, key, out);
-	else
-		record_add_string(out, "state", "none");
-	text_puts(out, "\n");
-	free(name);
-	return 0;
-}
-
-/* An answer can be 300 times as long as its question, so the limits are checked
- * for each. */
-static int write_records(struct stream *s, const struct call *c,
-			 struct span *input)
-{
-	struct record r;
-	int rc = 0;
-
-	(void)c;
-	if (ring_queue_id(s->tree->ring, s->queue) == NULL)
-		rc = -ENOENT;
-	while (record_take(input, &r) == 1) {
-		if (rc == 0)
-			rc = stream_unread(s) > ANSWERS_BYTES_MAX
-				     ? -ENOSPC
-				     : answer(s->data, &r);
-	}
-	return rc;
-}
-
-static void on_change(struct tree *t, const struct ring_change *change)
-{
-	const unsigned ends = 1U << RING_VIEW_PARKED | 1U << RING_VIEW_DONE;
-	const struct ring_key *key = change->key;
-	const char *state = NULL;
-
-	(void)t;
-	if (change->removed ? key->state == RING_DONE
-			    : ((change->before ^ change->after) & ends) == 0)
-		return;
-	if (change->removed)
-		state = ring_key_is_discarded(key) ? "discarded" : "finished";
-	for (struct watch *w = watches; w != NULL; w = w->next)
-		if (w->queue == key->queue)
-			report(w, key, state);
-}
-
-static void load(struct stream *s, struct bytes_in *in)
-{
-	(void)in;
-	make(s)->has_missed = true;
-}
-
-const struct stream_form watch_form = {
-	.line = "watch\n",
-	.begin = begin,
-	.write = write_records,
-	.end = end,
-	.on_change = on_change,
-	.load = load,
-};
-
-uint64_t watches_tick(uint64_t now_ms)
-{
-	uint64_t due_ms = UINT64_MAX;
-
-	for (struct watch *w = watches; w != NULL; w = w->next)
-		due_ms = least(due_ms, tick(w, now_ms));
-	return due_ms;
 }

@@ -1,20 +1,45 @@
 /* SPDX-License-Identifier: MIT */
-/* The form `watch` of ctl (ringfs-tree.5): it reports the keys of one queue that
- * end, and the queue's counts.
+/* A watch (ringfs-tree.5) reports the keys of one queue that end, and the queue's
+ * counts, as records. It does no I/O: watches.c connects it to an open ctl.
  *
  * A key has ended when it can make no more progress without help: it is done,
  * finished, discarded, parked, or stuck behind a parked key. A watch keeps
- * nothing for a key unless that is stuck. If its reader falls behind, or the
- * daemon is upgraded, it drops reports and says so; the reader then asks for
- * what it needs. Thread: the loop. */
+ * nothing for a key unless that is stuck. If its reader falls behind, the daemon
+ * is upgraded, or the node skips entries of the log, it drops reports and says
+ * so; the reader then asks for what it needs. Thread: the loop. */
 #ifndef FS_CTL_WATCH_H
 #define FS_CTL_WATCH_H
 
-#include "fs/ctl/stream.h"
+#include "fs/ctl/record.h"
+#include "gossip/base/text.h"
+#include "ring/queues.h"
 
-extern const struct stream_form watch_form;
+struct watch;
 
-/* Call this in each turn of the loop. Returns when the next call is due. */
-uint64_t watches_tick(uint64_t now_ms);
+/* Where the records go. */
+struct watch_reader {
+	struct text *(*output)(void *data); /* the text to add them to */
+	size_t (*n_unread)(void *data);	    /* bytes of it */
+	void *data;
+};
+
+/* ring is borrowed, and outlives the watch. */
+struct watch *watch_create(const struct ring *ring, uint32_t queue,
+			   struct watch_reader reader);
+void watch_destroy(struct watch *w);
+
+/* Tell the reader that it has missed reports. */
+void watch_on_gap(struct watch *w);
+
+/* Answer a record of the reader. 0; -EINVAL: it is no question; -ENOENT: the
+ * queue is removed; -ENOSPC: too many answers are unread. */
+int watch_ask(struct watch *w, const struct record *r);
+
+/* Call this for each change of a key, of whichever queue. */
+void watch_on_change(struct watch *w, const struct ring_change *change);
+
+/* Call this in each turn of the loop, after the changes. Returns when the next
+ * call is due. */
+uint64_t watch_tick(struct watch *w, uint64_t now_ms);
 
 #endif

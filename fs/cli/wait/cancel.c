@@ -29,7 +29,7 @@ static void check(const struct cli *c)
 /* Say why task is not parked, if it should be. Returns the exit status. */
 static int judge(const struct tracker *t, const struct task *task)
 {
-	if (task->stage == TASK_ENDED && (task->is_parked || all))
+	if (outcomes_is_parked(task) || (all && task->stage == TASK_ENDED))
 		return EX_OK;
 	char *item = tasks_item(&t->tasks, task);
 
@@ -39,7 +39,13 @@ static int judge(const struct tracker *t, const struct task *task)
 			"when that happens, or done if its command has "
 			"succeeded by then",
 			item);
-	else if (task->has_failed)
+	else if (task->outcome == OUTCOME_FAILED ||
+		 task->outcome == OUTCOME_UNKNOWN)
+		cli_say(t->c->verb,
+			"'%s': it was removed or retried before it was seen "
+			"parked",
+			item);
+	else if (task->outcome == OUTCOME_MISSING)
 		cli_say(t->c->verb, "'%s': there is no such key", item);
 	else
 		cli_say(t->c->verb, "'%s': it has succeeded already", item);

@@ -103,8 +103,12 @@ struct task *tasks_find(const struct tasks *all, const char *name)
 
 void tasks_move(struct tasks *all, struct task *t, enum task_stage stage)
 {
-	if (stage != TASK_ENDED && stage != TASK_COLLECTED)
+	if (stage != TASK_ENDED && stage != TASK_COLLECTED) {
+		if (t->outcome != OUTCOME_PENDING && stage != TASK_PENDING)
+			t->life = t->span = 0;
+		t->outcome = OUTCOME_PENDING;
 		tasks_set_failure(all, t, NULL);
+	}
 	all->n_in[t->stage]--;
 	enter(all, t, stage);
 }

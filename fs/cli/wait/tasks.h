@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The items that a verb waits for, in the order in which they came, and how far
- * each one is. A task takes 64 bytes of memory, however long its item is:
+ * each one is. A task takes about 70 bytes of memory, however long its item is:
  * texts are kept in a spool. */
 #ifndef FS_CLI_WAIT_TASKS_H
 #define FS_CLI_WAIT_TASKS_H
@@ -31,15 +31,27 @@ enum task_stage {
 	TASK_N_STAGES
 };
 
+/* What has become of a task; outcomes.h says what counts as a proof. */
+enum outcome {
+	OUTCOME_PENDING,   /* its stage is neither ENDED nor COLLECTED */
+	OUTCOME_SUCCEEDED, /* the log has said so, for this life of the key */
+	OUTCOME_FAILED,	   /* parked, stuck behind such a key, or discarded */
+	OUTCOME_MISSING,   /* there was no such key to begin with */
+	OUTCOME_UNKNOWN,   /* gone while reports were missed: never status 0 */
+};
+
 struct task {
 	uint64_t item_at;   /* in the spool of texts */
 	uint64_t why_at;    /* likewise, if it has failed */
 	uint64_t output_at; /* for results.c */
 	uint32_t number;    /* the first is 0 */
-	uint8_t stage;	    /* enum task_stage */
-	uint8_t queued;	    /* the stages in whose queue it is, as bits */
-	uint8_t n_losses;   /* how often its key or output was gone */
-	bool has_failed : 1;
+	uint32_t life;	    /* of its key, folded, once that was seen; else 0 */
+	uint32_t span;	    /* in which that life was seen last (outcomes.h) */
+	uint8_t outcome : 4; /* enum outcome */
+	uint8_t stage : 4;   /* enum task_stage */
+	uint8_t queued;	     /* the stages in whose queue it is, as bits */
+	uint8_t n_losses;    /* how often its key or output was gone */
+	bool has_failed : 1; /* it has ended, and has a message */
 	bool is_parked : 1;
 	bool has_begun : 1; /* it may have output */
 	bool has_run : 1;   /* its last attempt ran to an end */
@@ -77,7 +89,9 @@ static inline struct task *tasks_at(const struct tasks *all, size_t number)
 /* Find the task of the key with this name; NULL if there is none. */
 struct task *tasks_find(const struct tasks *all, const char *name);
 
-/* Move t to a stage. Only an ended or collected task can have failed. */
+/* Move t to a stage. Only an ended or collected task has an outcome, and can have
+ * failed. One that goes back to before TASK_PENDING is then about whichever key
+ * has its name. */
 void tasks_move(struct tasks *all, struct task *t, enum task_stage stage);
 
 /* Take the task that has been in stage for longest from that stage's queue;

@@ -8,33 +8,22 @@
 #include <unistd.h>
 
 #include "fs/cli/reason.h"
-#include "fs/ctl/record.h"
 #include "gossip/base/util.h"
 
-#define ASKED_MAX    1024 /* questions without an answer */
-#define AGAIN_MS     250  /* after an error that may pass */
-#define GONE_MINUTES 5	  /* for the next daemon to come */
+#define AGAIN_MS     250 /* after an error that may pass */
+#define GONE_MINUTES 5	 /* for the next daemon to come */
 #define DRAW_MS	     250
 #define RATE_MS	     1000 /* between two samples of the rate */
 #define BAR_COLUMNS  20
 
 /* ---- The connection ---- */
 
-static void ask_again(struct tracker *t, enum task_stage stage)
-{
-	for (size_t i = 0; t->tasks.n_in[stage] > 0; i++)
-		if (tasks_at(&t->tasks, i)->stage == stage)
-			tasks_move(&t->tasks, tasks_at(&t->tasks, i),
-				   TASK_UNKNOWN);
-}
-
 static void disconnect(struct tracker *t)
 {
 	if (t->is_connected)
 		channel_close(&t->channel);
-	t->is_connected = t->counts.are_known = false;
-	ask_again(t, TASK_ASKED);
-	ask_again(t, TASK_PENDING);
+	t->is_connected = false;
+	outcomes_on_close(&t->outcomes);
 }
 
 static void lose_daemon(struct tracker *t)
@@ -73,21 +62,8 @@ static void connect_to_daemon(struct tracker *t)
 static void ask(struct tracker *t)
 {
 	struct text questions = {0};
-	struct task *task = NULL;
 
-	/* Half of them at a time, rather than one for each answer. */
-	if (t->tasks.n_in[TASK_ASKED] > ASKED_MAX / 2)
-		return;
-	while (t->tasks.n_in[TASK_ASKED] < ASKED_MAX &&
-	       (task = tasks_take(&t->tasks, TASK_UNKNOWN)) != NULL) {
-		char *name = tasks_name(&t->tasks, task);
-
-		text_puts(&questions, "ask");
-		record_add_string(&questions, "key", name);
-		text_puts(&questions, "\n");
-		tasks_move(&t->tasks, task, TASK_ASKED);
-		free(name);
-	}
+	outcomes_ask(&t->outcomes, &questions);
 	int rc = channel_send(&t->channel, &questions);
 
 	text_finish(&questions);
@@ -97,151 +73,13 @@ static void ask(struct tracker *t)
 	}
 }
 
-/* ---- Records ---- */
-
-static bool has_value(const struct record *r, const char *name,
-		      const char *value)
-{
-	struct span rest = record_get(r, name);
-
-	return rest.at != NULL && span_take(&rest, value) && rest.len == 0;
-}
-
-static void add_field(struct text *out, const struct record *r,
-		      const char *name)
-{
-	struct span value = record_get(r, name);
-
-	text_add(out, value.at, value.len);
-}
-
-static void explain_parked(const struct record *r, struct text *why)
-{
-	uint64_t n_attempts = record_number(r, "attempts");
-
-	if (record_number(r, "cancelled") != 0) {
-		text_puts(why, "it was cancelled");
-		return;
-	}
-	if (record_get(r, "error").len > 0)
-		add_field(why, r, "error");
-	else
-		text_puts(why, "it was parked");
-	if (n_attempts > 1)
-		text_printf(why, " (%u attempts)", (unsigned)n_attempts);
-}
-
-static void explain_stuck(const struct record *r, struct text *why)
-{
-	text_puts(why, "it waits for '");
-	if (record_get(r, "queue").at != NULL) {
-		add_field(why, r, "queue");
-		text_puts(why, "/");
-	}
-	add_field(why, r, "after");
-	text_puts(why, "', which cannot succeed");
-}
-
-static void fail_task(struct tracker *t, struct task *task,
-		      const struct record *r)
-{
-	struct span given = record_get(r, "item");
-	char *item =
-		given.len > 0 ? span_copy(given) : tasks_item(&t->tasks, task);
-	struct text why = {0};
-
-	text_printf(&why, "'%s': ", item);
-	if (task->is_parked)
-		explain_parked(r, &why);
-	else if (has_value(r, "state", "stuck"))
-		explain_stuck(r, &why);
-	else if (has_value(r, "state", "discarded"))
-		text_puts(&why, "it was discarded");
-	else
-		text_puts(&why, "there is no such key, or it was finished "
-				"without being kept");
-	text_add(&why, "", 1);
-	tasks_set_failure(&t->tasks, task, why.base);
-	text_finish(&why);
-	free(item);
-}
-
-/* A key that has existed and is gone was finished, as far as can be known. */
-static void set_state(struct tracker *t, struct task *task,
-		      const struct record *r)
-{
-	bool is_absent = has_value(r, "state", "none");
-
-	task->was_seen |= !is_absent;
-	if (has_value(r, "state", "pending")) {
-		task->is_old = false;
-		tasks_move(&t->tasks, task, TASK_PENDING);
-		return;
-	}
-	bool has_succeeded = has_value(r, "state", "done") ||
-			     has_value(r, "state", "finished") ||
-			     (is_absent && task->was_seen);
-
-	task->is_parked = has_value(r, "state", "parked");
-	task->has_run = has_succeeded || has_value(r, "outcome", "failed") ||
-			has_value(r, "outcome", "timeout");
-	task->has_begun = has_succeeded || record_get(r, "outcome").len > 0;
-	tasks_move(&t->tasks, task, TASK_ENDED);
-	if (has_succeeded)
-		tasks_set_failure(&t->tasks, task, NULL);
-	else
-		fail_task(t, task, r);
-}
-
-/* A change that comes before the answer to a question is older than that. */
-static void hear_key(struct tracker *t, const struct record *r, bool is_answer)
-{
-	char *name = span_copy(record_get(r, "key"));
-
-	/* It will be in no listing, and in no count. */
-	if (t->is_for_all && has_value(r, "state", "discarded"))
-		tasks_add(&t->tasks, name, TASK_PENDING);
-	struct task *task = tasks_find(&t->tasks, name);
-
-	free(name);
-	if (!is_answer && (task != NULL || t->is_for_all))
-		t->n_ends += !has_value(r, "state", "pending");
-	if (task == NULL)
-		return;
-	if (is_answer
-		    ? task->stage == TASK_ASKED
-		    : task->stage == TASK_PENDING || task->stage == TASK_ENDED)
-		set_state(t, task, r);
-}
-
-static void hear_counts(struct tracker *t, const struct record *r)
-{
-	t->counts = (struct tracker_counts){
-		.are_known = true,
-		.lacks_workers = has_value(r, "workers", "0"),
-		.is_paused = record_number(r, "paused") != 0,
-		.n_left = record_number(r, "left"),
-		.n_failed = record_number(r, "failed"),
-		.n_retrying = record_number(r, "retrying"),
-		.n_done = record_number(r, "done")};
-	/* A node that catches up may skip the states between two ends. */
-	if (t->counts.n_left == 0)
-		ask_again(t, TASK_PENDING);
-}
-
 static void hear_record(void *data, const struct record *r)
 {
 	struct tracker *t = data;
 
-	if (record_is(r, "answer") || record_is(r, "changed")) {
-		hear_key(t, r, record_is(r, "answer"));
-	} else if (record_is(r, "counts")) {
-		hear_counts(t, r);
-	} else if (record_is(r, "missed")) {
-		ask_again(t, TASK_PENDING);
-	} else if (record_is(r, "removed")) {
+	outcomes_hear(&t->outcomes, r);
+	if (t->outcomes.is_removed)
 		tracker_fail(t, -ENOENT);
-	}
 }
 
 /* ---- Progress ---- */
@@ -263,11 +101,12 @@ static void count_progress(struct tracker *t, uint64_t now_ms)
 	const struct tasks *all = &t->tasks;
 
 	if (now_ms >= p->read_ms + RATE_MS)
-		progress_sample(p, (long long)t->n_ends, now_ms);
-	p->left = t->is_for_all ? t->counts.n_left : tracker_left(t);
-	p->failed = t->is_for_all ? t->counts.n_failed : all->n_failed;
-	p->done = t->is_for_all ? t->counts.n_done
-				: all->n - tracker_left(t) - all->n_failed;
+		progress_sample(p, (long long)t->outcomes.n_ends, now_ms);
+	p->left = t->outcomes.is_for_all ? t->counts.n_left : tracker_left(t);
+	p->failed = t->outcomes.is_for_all ? t->counts.n_failed : all->n_failed;
+	p->done = t->outcomes.is_for_all
+			  ? t->counts.n_done
+			  : all->n - tracker_left(t) - all->n_failed;
 }
 
 static void draw(struct tracker *t, uint64_t now_ms)
@@ -299,6 +138,8 @@ void tracker_init(struct tracker *t, struct cli *c)
 {
 	*t = (struct tracker){.c = c, .has_terminal = isatty(STDERR_FILENO)};
 	tasks_init(&t->tasks, c->verb);
+	t->outcomes =
+		(struct outcomes){.tasks = &t->tasks, .counts = &t->counts};
 }
 
 void tracker_finish(struct tracker *t)
@@ -380,7 +221,7 @@ bool tracker_await(struct tracker *t, uint64_t end_ms)
 
 void tracker_ask_again(struct tracker *t)
 {
-	ask_again(t, TASK_PENDING);
+	outcomes_ask_again(&t->outcomes);
 }
 
 bool tracker_may_act(const struct tracker *t)
@@ -429,8 +270,7 @@ void tracker_fail(struct tracker *t, int rc)
 
 size_t tracker_left(const struct tracker *t)
 {
-	return t->tasks.n - t->tasks.n_in[TASK_ENDED] -
-	       t->tasks.n_in[TASK_COLLECTED];
+	return outcomes_left(&t->outcomes);
 }
 
 void tracker_hide(struct tracker *t)
@@ -469,9 +309,15 @@ int tracker_sum_up(struct tracker *t)
 	bool has_parked = false;
 
 	tracker_hide(t);
-	if (all->n_failed == 0)
+	if (outcomes_are_successes(&t->outcomes))
 		return EX_OK;
-	tracker_end_line(t);
+	char *doubt = outcomes_queue_doubt(&t->outcomes);
+
+	if (all->n_failed > 0 || doubt != NULL)
+		tracker_end_line(t);
+	if (doubt != NULL)
+		cli_say(t->c->verb, "%s", doubt);
+	free(doubt);
 	for (size_t i = 0; i < all->n; i++) {
 		const struct task *task = tasks_at(all, i);
 		char *why = task->has_failed ? tasks_why(all, task) : NULL;

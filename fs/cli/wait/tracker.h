@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Follows tasks to their end, through a watch in ctl (ringfs-tree.5), and shows
- * the progress on a terminal.
+ * the progress on a terminal. This is the I/O around outcomes.h, which decides.
  *
  * The daemon reports keys that end. Whenever reports may have been missed, as
  * after its restart, it is asked about each task that has not ended. So a verb
@@ -10,26 +10,19 @@
 
 #include <poll.h>
 
-#include "fs/cli/wait/tasks.h"
+#include "fs/cli/wait/outcomes.h"
 #include "fs/cli/progress.h"
 #include "fs/cli/channel.h"
 #include "fs/cli/verb.h"
 
 #define TRACKER_MORE_MAX 4 /* descriptors that a verb adds to a wait */
 
-/* Of the whole queue, as the daemon has reported them last. */
-struct tracker_counts {
-	bool are_known;
-	bool lacks_workers, is_paused;
-	uint64_t n_left, n_failed, n_done, n_retrying;
-};
-
 struct tracker {
 	struct cli *c;
 	struct tasks tasks;
-	struct tracker_counts counts;
-	bool is_for_all; /* the progress is that of the whole queue */
-	int status;	 /* not 0: the verb must end with it; that was said */
+	struct queue_counts counts;
+	struct outcomes outcomes;
+	int status; /* not 0: the verb must end with it; that was said */
 	unsigned n_connections; /* one for each daemon, so far */
 	bool has_terminal;	/* stderr is one */
 	bool is_mid_line; /* other output has left a line of it unfinished */
@@ -41,7 +34,6 @@ struct tracker {
 	uint64_t gone_ms;  /* since when there is no daemon; 0: there is one */
 	int said_rc;	   /* the error that was reported last */
 	struct progress progress;
-	uint64_t n_ends;  /* that were reported as they happened */
 	uint64_t draw_ms; /* when the progress is drawn next */
 	bool is_drawn;
 };
@@ -86,7 +78,8 @@ void tracker_hide(struct tracker *t);
 void tracker_end_line(struct tracker *t);
 
 /* Print a line for each task that has failed; on a terminal also how to look at
- * them, and how to retry them. Returns the exit status, 0 or 1. */
+ * them, and how to retry them. Returns the exit status: 0 if all have provably
+ * succeeded, else 1. */
 int tracker_sum_up(struct tracker *t);
 
 #endif

@@ -18,19 +18,20 @@ static const struct cli_option options[] = {
 /* Returns whether the queue has come to rest before end_ms. */
 static bool wait_for_queue(struct tracker *t, uint64_t end_ms)
 {
-	t->is_for_all = true;
+	t->outcomes.is_for_all = true;
 	while (t->status == 0 && boot_ms() < end_ms) {
 		tracker_wait(t, NULL, 0, end_ms);
-		if (!tracker_may_act(t) || !t->counts.are_known ||
-		    t->counts.n_left > 0)
+		enum queue_stage stage = outcomes_queue_stage(&t->outcomes);
+
+		if (!tracker_may_act(t) || stage == QUEUE_BUSY)
 			continue;
-		/* Only the keys that have failed are still unfinished. */
-		int rc = t->counts.n_failed > 0 ? tracker_add_unfinished(t) : 0;
+		int rc =
+			stage == QUEUE_UNLISTED ? tracker_add_unfinished(t) : 0;
 
 		/* If they are gone already, reports are to come that say how. */
 		if (rc < 0)
 			tracker_fail(t, rc);
-		else if (t->counts.n_failed == 0 || t->tasks.n > 0)
+		else if (stage == QUEUE_AT_REST || t->tasks.n > 0)
 			return true;
 	}
 	return false;
@@ -71,7 +72,8 @@ const struct cli_verb verb_wait = {
 		 "A terminal shows the progress. The command outlasts a "
 		 "restart or an upgrade of the daemon.",
 	.options = options,
-	.status = "0 all have succeeded; 1 some have not, or do not exist; "
+	.status = "0 all have succeeded; 1 some have not, do not exist, or are "
+		  "gone without a proof of success; "
 		  "124 the time is over",
 	.examples = {"ringfs wait -Q ocr && echo all done",
 		     "ringfs wait -Q final --timeout 2h publish",

@@ -1,0 +1,343 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/wait/outcomes.h"
+
+#include <assert.h>
+#include <inttypes.h>
+
+#include "gossip/base/util.h"
+
+#define LOSSES_MAX 3 /* submissions of a key that goes before it is seen */
+
+/* ---- Messages ---- */
+
+static bool has_value(const struct record *r, const char *name,
+		      const char *value)
+{
+	struct span rest = record_get(r, name);
+
+	return rest.at != NULL && span_take(&rest, value) && rest.len == 0;
+}
+
+static void add_field(struct text *out, const struct record *r,
+		      const char *name)
+{
+	struct span value = record_get(r, name);
+
+	text_add(out, value.at, value.len);
+}
+
+static void explain_parked(const struct record *r, struct text *why)
+{
+	uint64_t n_attempts = record_number(r, "attempts");
+
+	if (record_number(r, "cancelled") != 0) {
+		text_puts(why, "it was cancelled");
+		return;
+	}
+	if (record_get(r, "error").len > 0)
+		add_field(why, r, "error");
+	else
+		text_puts(why, "it was parked");
+	if (n_attempts > 1)
+		text_printf(why, " (%u attempts)", (unsigned)n_attempts);
+}
+
+static void explain_stuck(const struct record *r, struct text *why)
+{
+	text_puts(why, "it waits for '");
+	if (record_get(r, "queue").at != NULL) {
+		add_field(why, r, "queue");
+		text_puts(why, "/");
+	}
+	add_field(why, r, "after");
+	text_puts(why, "', which cannot succeed");
+}
+
+static void explain(const struct outcomes *o, const struct task *task,
+		    const struct record *r, struct text *why)
+{
+	if (task->outcome == OUTCOME_MISSING)
+		text_puts(why, "there is no such key, or it was finished "
+			       "without being kept");
+	else if (task->outcome == OUTCOME_UNKNOWN)
+		text_printf(why,
+			    "it is gone, and may have been discarded: its end "
+			    "was not reported, and %s",
+			    o->last.is_counted
+				    ? "keys were discarded or lost meanwhile"
+				    : "the cluster is of an older release");
+	else if (task->is_parked)
+		explain_parked(r, why);
+	else if (has_value(r, "state", "stuck"))
+		explain_stuck(r, why);
+	else
+		text_puts(why, "it was discarded");
+}
+
+static void set_failure(struct outcomes *o, struct task *task,
+			const struct record *r)
+{
+	struct span given = record_get(r, "item");
+	char *item =
+		given.len > 0 ? span_copy(given) : tasks_item(o->tasks, task);
+	struct text why = {0};
+
+	text_printf(&why, "'%s': ", item);
+	explain(o, task, r, &why);
+	text_add(&why, "", 1);
+	tasks_set_failure(o->tasks, task, why.base);
+	text_finish(&why);
+	free(item);
+}
+
+/* ---- Gaps and spans ---- */
+
+static void ask_again(struct outcomes *o, enum task_stage stage)
+{
+	for (size_t i = 0; o->tasks->n_in[stage] > 0; i++)
+		if (tasks_at(o->tasks, i)->stage == stage)
+			tasks_move(o->tasks, tasks_at(o->tasks, i),
+				   TASK_UNKNOWN);
+}
+
+static void note_gap(struct outcomes *o)
+{
+	o->is_blind |= o->span != 0 && !o->last.is_counted;
+	ask_again(o, TASK_PENDING);
+}
+
+static void hear_discards(struct outcomes *o, const struct record *r)
+{
+	const struct discards now = {
+		.is_counted = record_get(r, "discards").at != NULL,
+		.series = record_number(r, "series"),
+		.n = record_number(r, "discards")};
+	const struct discards last = o->span != 0 ? o->last : now;
+
+	if (now.series != last.series || now.n < last.n)
+		o->is_blind = true;
+	else
+		o->n_discarded += now.n - last.n;
+	o->span += o->span == 0 || now.series != last.series ||
+		   now.is_counted != last.is_counted || now.n != last.n;
+	o->last = now;
+}
+
+/* ---- Keys ---- */
+
+static void end(struct outcomes *o, struct task *task, enum outcome outcome,
+		const struct record *r)
+{
+	bool has_failed = outcome == OUTCOME_FAILED;
+	bool has_succeeded = outcome == OUTCOME_SUCCEEDED;
+
+	assert(outcome != OUTCOME_PENDING);
+	tasks_move(o->tasks, task, TASK_ENDED);
+	task->outcome = (uint8_t)outcome;
+	task->is_parked = has_failed && has_value(r, "state", "parked");
+	task->has_run = has_succeeded ||
+			(has_failed && (has_value(r, "outcome", "failed") ||
+					has_value(r, "outcome", "timeout")));
+	task->has_begun = has_succeeded ||
+			  (has_failed && record_get(r, "outcome").len > 0);
+	if (has_succeeded)
+		tasks_set_failure(o->tasks, task, NULL);
+	else
+		set_failure(o, task, r);
+}
+
+/* The number is a hash, so 32 bits of it tell two lives of one name apart. */
+static uint32_t life_of(const struct record *r)
+{
+	return (uint32_t)record_number(r, "life");
+}
+
+/* r is about the life of task. */
+static void set_state(struct outcomes *o, struct task *task,
+		      const struct record *r)
+{
+	task->was_seen = true;
+	task->life = life_of(r);
+	task->span = o->span;
+	if (has_value(r, "state", "pending")) {
+		task->is_old = false;
+		tasks_move(o->tasks, task, TASK_PENDING);
+	} else if (has_value(r, "state", "done") ||
+		   has_value(r, "state", "finished")) {
+		end(o, task, OUTCOME_SUCCEEDED, r);
+	} else {
+		end(o, task, OUTCOME_FAILED, r);
+	}
+}
+
+/* The life of task is over, and no report has said how. */
+static enum outcome outcome_of_gone(const struct outcomes *o,
+				    const struct task *task)
+{
+	if (!task->was_seen)
+		return OUTCOME_MISSING;
+	return o->last.is_counted && task->span == o->span ? OUTCOME_SUCCEEDED
+							   : OUTCOME_UNKNOWN;
+}
+
+/* A daemon of release 1.1.0 names no lives. */
+static bool is_other_life(const struct task *task, const struct record *r)
+{
+	uint32_t life = life_of(r);
+
+	return task->life != 0 && life != 0 && life != task->life;
+}
+
+static void hear_answer(struct outcomes *o, const char *name,
+			const struct record *r)
+{
+	struct task *task = tasks_find(o->tasks, name);
+
+	hear_discards(o, r);
+	if (task == NULL || task->stage != TASK_ASKED)
+		return;
+	if (!has_value(r, "state", "none") && !is_other_life(task, r)) {
+		set_state(o, task, r);
+	} else if (task->was_seen && task->span == 0 &&
+		   task->n_losses < LOSSES_MAX) {
+		/* Only its submitter has seen it, and can submit it again. */
+		task->n_losses++;
+		tasks_move(o->tasks, task, TASK_NEW);
+	} else {
+		end(o, task, outcome_of_gone(o, task), r);
+	}
+}
+
+/* A change that comes before the answer to a question is older than that. But the
+ * end of a life is final, and the answer will not tell it. */
+static bool is_news(const struct task *task, const struct record *r)
+{
+	if (is_other_life(task, r))
+		return false;
+	if (task->stage == TASK_UNKNOWN || task->stage == TASK_ASKED)
+		return task->life != 0 && (has_value(r, "state", "finished") ||
+					   has_value(r, "state", "discarded"));
+	return task->stage == TASK_PENDING || task->stage == TASK_ENDED;
+}
+
+static void hear_change(struct outcomes *o, const char *name,
+			const struct record *r)
+{
+	/* It will be in no listing. */
+	if (o->is_for_all && has_value(r, "state", "discarded")) {
+		o->n_named++;
+		tasks_add(o->tasks, name, TASK_PENDING);
+	}
+	struct task *task = tasks_find(o->tasks, name);
+
+	if (task != NULL || o->is_for_all)
+		o->n_ends += !has_value(r, "state", "pending");
+	if (task != NULL && is_news(task, r))
+		set_state(o, task, r);
+}
+
+static void hear_counts(struct outcomes *o, const struct record *r)
+{
+	*o->counts = (struct queue_counts){
+		.are_known = true,
+		.lacks_workers = has_value(r, "workers", "0"),
+		.is_paused = record_number(r, "paused") != 0,
+		.n_left = record_number(r, "left"),
+		.n_failed = record_number(r, "failed"),
+		.n_retrying = record_number(r, "retrying"),
+		.n_done = record_number(r, "done")};
+	hear_discards(o, r);
+	/* A node that catches up may skip the states between two ends. */
+	if (o->counts->n_left == 0)
+		ask_again(o, TASK_PENDING);
+}
+
+/* ---- The interface ---- */
+
+void outcomes_ask(struct outcomes *o, struct text *out)
+{
+	struct task *task = NULL;
+
+	/* Half of them at a time, rather than one for each answer. */
+	if (o->tasks->n_in[TASK_ASKED] > OUTCOMES_ASKED_MAX / 2)
+		return;
+	while (o->tasks->n_in[TASK_ASKED] < OUTCOMES_ASKED_MAX &&
+	       (task = tasks_take(o->tasks, TASK_UNKNOWN)) != NULL) {
+		char *name = tasks_name(o->tasks, task);
+
+		text_puts(out, "ask");
+		record_add_string(out, "key", name);
+		text_puts(out, "\n");
+		tasks_move(o->tasks, task, TASK_ASKED);
+		free(name);
+	}
+}
+
+void outcomes_hear(struct outcomes *o, const struct record *r)
+{
+	if (record_is(r, "answer") || record_is(r, "changed")) {
+		char *name = span_copy(record_get(r, "key"));
+
+		(record_is(r, "answer") ? hear_answer : hear_change)(o, name,
+								     r);
+		free(name);
+	} else if (record_is(r, "counts")) {
+		hear_counts(o, r);
+	} else if (record_is(r, "missed")) {
+		note_gap(o);
+	} else if (record_is(r, "removed")) {
+		o->is_removed = true;
+	}
+}
+
+void outcomes_on_close(struct outcomes *o)
+{
+	o->counts->are_known = false;
+	ask_again(o, TASK_ASKED);
+	note_gap(o);
+}
+
+void outcomes_ask_again(struct outcomes *o)
+{
+	ask_again(o, TASK_PENDING);
+}
+
+size_t outcomes_left(const struct outcomes *o)
+{
+	return o->tasks->n - o->tasks->n_in[TASK_ENDED] -
+	       o->tasks->n_in[TASK_COLLECTED];
+}
+
+enum queue_stage outcomes_queue_stage(const struct outcomes *o)
+{
+	if (!o->counts->are_known || o->counts->n_left > 0)
+		return QUEUE_BUSY;
+	return o->counts->n_failed > 0 ? QUEUE_UNLISTED : QUEUE_AT_REST;
+}
+
+char *outcomes_queue_doubt(const struct outcomes *o)
+{
+	if (!o->is_for_all)
+		return NULL;
+	if (o->n_discarded > o->n_named)
+		return xasprintf("keys were discarded whose names were not "
+				 "reported; their number is %" PRIu64,
+				 o->n_discarded - o->n_named);
+	if (o->n_named > 0 && o->tasks->n_failed == 0)
+		return xstrdup("a key was discarded, and submitted again");
+	return o->is_blind ? xstrdup("keys may have been discarded or lost: "
+				     "reports were missed, and the cluster is "
+				     "of an older release, or was restored, or "
+				     "the queue was made anew")
+			   : NULL;
+}
+
+bool outcomes_are_successes(const struct outcomes *o)
+{
+	for (size_t i = 0; i < o->tasks->n; i++)
+		if (tasks_at(o->tasks, i)->outcome != OUTCOME_SUCCEEDED)
+			return false;
+	if (o->is_for_all && (o->is_blind || o->n_discarded + o->n_named > 0))
+		return false;
+	return o->tasks->n_failed == 0;
+}

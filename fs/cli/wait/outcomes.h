@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: MIT */
+/* Decides what has become of tasks, from the records of a watch (ringfs-tree.5).
+ * It does no I/O and reads no clock: tracker.c connects it to a daemon, and the
+ * simulator to a node.
+ *
+ * A task is about one life of a key: the first that is seen under its name.
+ *
+ *              ask             pending
+ *   UNKNOWN --------> ASKED -------------> PENDING <--------.
+ *      ^                |                   |   |           | retried
+ *      `----------------|------- gap -------'   |           |
+ *                       `--------> ENDED <------'           |
+ *                                    `----------------------'
+ *
+ *   the watch says                            the outcome is
+ *   done, finished                            SUCCEEDED
+ *   parked, stuck, discarded                  FAILED
+ *   none, and the key was never seen          MISSING
+ *   none or another life, in the same span    SUCCEEDED
+ *   none or another life, in a later span     UNKNOWN
+ *
+ * In a gap reports are lost: the daemon ends, or says `missed`. A key that goes
+ * then leaves no trace, but the log counts the discards of each queue. A span is
+ * a time in which that count is known and stays the same, so a key that went
+ * within one was finished. Below feature level 4 there is no count. */
+#ifndef FS_CLI_WAIT_OUTCOMES_H
+#define FS_CLI_WAIT_OUTCOMES_H
+
+#include "fs/cli/wait/tasks.h"
+#include "fs/ctl/record.h"
+
+#define OUTCOMES_ASKED_MAX 1024 /* questions without an answer */
+
+/* Of the whole queue, as the daemon has reported them last. */
+struct queue_counts {
+	bool are_known;
+	bool lacks_workers, is_paused;
+	uint64_t n_left, n_failed, n_done, n_retrying;
+};
+
+/* The log's count of the discarded keys of a queue. */
+struct discards {
+	bool is_counted;
+	uint64_t series; /* only counts of the same one can be compared */
+	uint64_t n;
+};
+
+struct outcomes {
+	struct tasks *tasks;	     /* borrowed */
+	struct queue_counts *counts; /* borrowed */
+	bool is_for_all;	     /* the verb waits for the whole queue */
+	bool is_removed;	     /* the queue is */
+	uint64_t n_ends;	     /* that were reported as they happened */
+
+	/* Private to outcomes.c. */
+	struct discards last;
+	uint32_t span;	      /* from 1; 0: nothing was heard yet */
+	bool is_blind;	      /* keys may have been discarded uncounted */
+	uint64_t n_discarded; /* by the count, since the first record */
+	uint64_t n_named;     /* discards that were reported */
+};
+
+/* Add the next questions to out, as records. */
+void outcomes_ask(struct outcomes *o, struct text *out);
+
+/* Take in a record of the watch. */
+void outcomes_hear(struct outcomes *o, const struct record *r);
+
+/* The watch is closed, and the next records come from another one. */
+void outcomes_on_close(struct outcomes *o);
+
+/* Ask about all pending tasks. */
+void outcomes_ask_again(struct outcomes *o);
+
+/* Return the number of tasks that have not ended. */
+size_t outcomes_left(const struct outcomes *o);
+
+/* How far a wait for the whole queue is. */
+enum queue_stage {
+	QUEUE_BUSY,
+	QUEUE_UNLISTED, /* only keys that have failed are left: add their tasks */
+	QUEUE_AT_REST, /* the tasks, if any, have the rest of the result */
+};
+enum queue_stage outcomes_queue_stage(const struct outcomes *o);
+
+/* In a wait for the whole queue: say why keys without a task may not have
+ * succeeded; NULL if all have. free() releases it. */
+char *outcomes_queue_doubt(const struct outcomes *o);
+
+/* Return whether all that the verb waits for has provably succeeded. */
+bool outcomes_are_successes(const struct outcomes *o);
+
+/* Return whether a cancellation of the key of task has provably taken effect. */
+static inline bool outcomes_is_parked(const struct task *task)
+{
+	return task->outcome == OUTCOME_FAILED && task->is_parked;
+}
+
+#endif

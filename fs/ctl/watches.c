@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/ctl/watches.h"
+
+#include <stdlib.h>
+#include <utlist.h>
+
+#include "fs/ctl/watch.h"
+#include "gossip/base/util.h"
+
+struct open_watch {
+	struct watch *watch;
+	struct open_watch *prev, *next;
+};
+
+static struct open_watch *all; /* a process has one tree */
+
+static struct text *output(void *stream)
+{
+	return stream_output(stream);
+}
+
+static size_t n_unread(void *stream)
+{
+	return stream_unread(stream);
+}
+
+static struct watch *watch_of(const struct stream *s)
+{
+	return ((const struct open_watch *)s->data)->watch;
+}
+
+static int begin(struct stream *s)
+{
+	struct open_watch *o = s->data = xcalloc(1, sizeof(*o));
+
+	o->watch = watch_create(s->tree->ring, s->queue,
+				(struct watch_reader){output, n_unread, s});
+	DL_APPEND(all, o);
+	return 0;
+}
+
+static void end(struct stream *s)
+{
+	struct open_watch *o = s->data;
+
+	DL_DELETE(all, o);
+	watch_destroy(o->watch);
+	free(o);
+}
+
+static int write_records(struct stream *s, const struct call *c,
+			 struct span *input)
+{
+	struct record r;
+	int rc = 0;
+
+	(void)c;
+	while (record_take(input, &r) == 1)
+		if (rc == 0)
+			rc = watch_ask(watch_of(s), &r);
+	return rc;
+}
+
+static void on_change(struct tree *t, const struct ring_change *change)
+{
+	(void)t;
+	for (const struct open_watch *o = all; o != NULL; o = o->next)
+		watch_on_change(o->watch, change);
+}
+
+static void load(struct stream *s, struct bytes_in *in)
+{
+	(void)in;
+	begin(s);
+	watch_on_gap(watch_of(s));
+}
+
+const struct stream_form watch_form = {
+	.line = "watch\n",
+	.begin = begin,
+	.write = write_records,
+	.end = end,
+	.on_change = on_change,
+	.load = load,
+};
+
+uint64_t watches_tick(uint64_t now_ms)
+{
+	uint64_t due_ms = UINT64_MAX;
+
+	for (const struct open_watch *o = all; o != NULL; o = o->next)
+		due_ms = least(due_ms, watch_tick(o->watch, now_ms));
+	return due_ms;
+}
