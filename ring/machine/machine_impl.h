@@ -8,7 +8,6 @@
  * moves.c    the keys that move with the nodes
  * schedule.c when a key may start, and on which node
  * shards.c   the same for queues that are spread; apportion.c has the shares
- * former.c   the names of the nodes from before a restore
  * known.c    the nodes that it knows, and which of them it forgets
  * election.c elections
  * read.c     what others may read
@@ -372,7 +371,7 @@ struct machine {
 	uint64_t remember_ms; /* a node that is down is known for so long */
 	struct node *nodes_by_id;
 	struct node *nodes_by_name; /* only those that are up */
-	struct ring_node *former;   /* see former.c */
+	struct ring_node *former;   /* see known.c */
 	size_t n_former, cap_former;
 	uint32_t *owners;      /* settings.vnodes node indexes */
 	uint64_t prolongation; /* see machine_prolongation() */
@@ -753,8 +752,6 @@ struct node *machine_node_add(struct machine *k, const struct gossip_id *id,
 void machine_node_name(struct machine *k, struct node *n);
 void machine_node_unname(struct machine *k, struct node *n);
 void machine_node_free(struct node *n);
-
-/* former.c */
 /* Get the index by which a restored cluster knows node; or RING_NONE. */
 uint32_t former_add(struct machine *k, uint32_t node);
 void former_put(struct buf *b, const struct machine *k);

@@ -54,7 +54,7 @@ enum meta_tag {
 	META_QUEUE = 5,	    /* one for each: see queues.c */
 	META_FAILURES = 6,  /* see depend.c */
 	META_DISCARDED = 7, /* keys of the top level */
-	META_FORMER = 8,    /* see former.c */
+	META_FORMER = 8,    /* see known.c */
 	META_PROLONGATION = 16,
 	META_PROLONG_MS = 17,
 };
