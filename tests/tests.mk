@@ -67,7 +67,7 @@ fuzz:
 # crashes under load, ROUNDS of them; a hundred failovers of each kind;
 # membership's figures; twenty clusters,
 # from SEED on, that are broken for three minutes each; thousands of runs of
-# whole nodes in virtual time; an hour of random input for each decoder.
+# whole nodes in virtual time, and a year of a busy ring; an hour of random input for each decoder.
 soak: all tools unit
 	@tests/run.bash threads
 	@for seed in $$(seq 20); do \
@@ -90,6 +90,7 @@ soak: all tools unit
 	@WAYS=term ROUNDS=$(or $(ROUNDS),1000) BATS_TEST_TIMEOUT=86400 bats tests/ring/stops.bats
 	@ROUNDS=300 BATS_TEST_TIMEOUT=86400 bats tests/ring/stops.bats
 	@ONLY=upgrade tests/chaos.bash $(or $(SEED),1) 180
+	@SCALE=64 build/tests/unit/machine/year_test $(or $(SEED),1)
 	@$(SIM) nodes 1-$(or $(SEEDS),5000)
 	@$(SIM) nodes --queues 1-$(or $(SEEDS),5000)
 	@NODES=1000 EACH=200 BATS_TEST_TIMEOUT=86400 \
