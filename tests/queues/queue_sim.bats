@@ -20,6 +20,12 @@ queues() { # ARG...
 @test "whatever happens, keys start in order, within the policy, once at a time, and all end" {
 	run -0 queues "1-${SEEDS:-6}"
 	[ "$(grep -cE '^# [1-9][0-9]+ keys' <<<"$output")" = "${SEEDS:-6}" ]
+	# Each verb that waits has ended with 0, so its promise was checked.
+	local verb
+	for verb in wait 'wait for all' map cancel retry; do
+		grep -qE "^# status 0:.* [1-9][0-9]* $verb," <<<"$output"
+	done
+	grep -qE ' [1-9][0-9]* unknown outcomes' <<<"$output"
 }
 
 @test "queues go through upgrades and wrong wall clocks, and a seed repeats its run" {
@@ -76,6 +82,11 @@ caught() { # NAME SENTENCE
 @test "planted: keys that wait beside idle workers" {
 	caught idle 'waits in the log while'
 	caught deaf 'waits while a worker is idle'
+}
+
+@test "planted: status 0 for work that is not done, or not after its dependencies" {
+	caught absent 'ends with 0'
+	caught rerun 'before its dependency'
 }
 
 @test "planted: two workers for a key" {

@@ -278,6 +278,7 @@ static void run_ring(struct node *n)
 	for (size_t i = 0; i < out.n_changes; i++) {
 		if (out.changes[i].key->queue != RING_TOP) {
 			crew_on_change(n, &out.changes[i]);
+			waiters_on_change(n, &out.changes[i]);
 			continue;
 		}
 		work_on_change(&out.changes[i]);
@@ -466,6 +467,7 @@ void node_end(struct node *n, enum end how)
 	n->group = NULL;
 	if (n->passed.len == 0)
 		crew_on_end(n);
+	waiters_on_end(n, n->passed.len > 0);
 	n->serial++;
 	drop_held(n);
 	sim_kill(&world.sim, n->number);
@@ -707,6 +709,9 @@ static void run(struct event *e)
 		break;
 	case EVENT_WORKER:
 		crew_run(e);
+		break;
+	case EVENT_WAITERS:
+		waiters_run();
 		break;
 	case EVENT_PRODUCE:
 		users_run();

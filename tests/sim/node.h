@@ -191,6 +191,7 @@ enum event_kind {
 	EVENT_WORKER,  /* of a queue; data: the worker */
 	EVENT_PRODUCE, /* a producer or an operator acts */
 	EVENT_UPGRADE, /* see whether the node is at rest */
+	EVENT_WAITERS, /* the verbs that wait for keys take a step */
 	EVENT_N
 };
 
@@ -279,6 +280,8 @@ enum planted {
 	PLANTED_LOST,	  /* a key that is given back is finished */
 	PLANTED_NOTE,	  /* a checkpoint is acknowledged, and not stored */
 	PLANTED_HERD,	  /* each key wakes all workers */
+	PLANTED_ABSENT,	  /* a key that is gone has succeeded */
+	PLANTED_RERUN,	  /* a retry forgets the dependencies */
 	PLANTED_N
 };
 

@@ -37,6 +37,7 @@ static const char *const planted_names[] = {
 	[PLANTED_DEAF] = "deaf",	 [PLANTED_TWICE] = "twice",
 	[PLANTED_DROPPED] = "dropped",	 [PLANTED_LOST] = "lost",
 	[PLANTED_NOTE] = "note",	 [PLANTED_HERD] = "herd",
+	[PLANTED_ABSENT] = "absent",	 [PLANTED_RERUN] = "rerun",
 };
 
 static const char *const family_names[] = {
@@ -100,6 +101,8 @@ static void print_end(void)
 	       check_instants(), (double)world.sim.now_us / SECOND);
 	if (world.has_queues)
 		printf("# %lu keys of queues have started\n", model_n_starts());
+	if (world.has_queues)
+		waiters_print();
 	if (world.log) {
 		calls_print();
 		printf("# %lu times somebody began to lead\n", elect_led());

@@ -96,6 +96,16 @@ struct job *job_create(uint32_t queue)
 	return job;
 }
 
+size_t jobs_count(void)
+{
+	return model.n_jobs;
+}
+
+struct job *job_numbered(size_t number)
+{
+	return model.jobs[number];
+}
+
 struct job *job_named(const char *name)
 {
 	unsigned long number = strtoul(name + 1, NULL, 10);
@@ -308,13 +318,14 @@ static void check_order(const struct job *job)
 }
 
 /* A user who retries a key that was parked for the loss of a dependency wants
- * it to run without that. */
+ * it to run without that. One that has succeeded once, and is gone, is met. */
 static void check_dependencies(const struct job *job)
 {
 	for (size_t i = 0; i < job->after.n; i++) {
 		const struct job *other = model.jobs[job->after.at[i]];
 
 		if (!other->has_succeeded &&
+		    !(other->is_over && other->n_successes > 0) &&
 		    !(other->was_given_up && job->was_parked))
 			broken("%s starts before its dependency %s", job->name,
 			       other->name);
@@ -416,6 +427,12 @@ static void note_fate(struct job *job, const struct ring_key *key,
 {
 	bool ends = is_removed || key->state == RING_DONE;
 
+	if (!ends && job->state == RING_DONE) { /* it is retried */
+		job->has_succeeded = job->keeps_place = false;
+		job->first_place = 0;
+	}
+	job->n_successes += ends && is_running(job);
+	job->n_parks += !is_removed && key->state == RING_PARKED;
 	job->has_succeeded |= ends && is_running(job);
 	job->was_given_up |= (ends && !job->has_succeeded) ||
 			     key->flags & RING_FLAG_CANCELLED;

@@ -4,6 +4,7 @@
  *
  *	model.c    what users have asked for, and the checks of each entry
  *	worker.c   workers, and the checks of what they are given
+ *	waiter.c   `wait`, `map`, `cancel` and `retry`, and the checks of their statuses
  *	random.c   random producers and operators: `sim nodes --queues`
  *	script.c   one story, told step by step: `sim queue < SCRIPT`
  *
@@ -38,7 +39,8 @@ struct job {
 	uint8_t state;
 	bool is_submitting, is_over;
 	bool is_restarting; /* its command may have outlived its daemon */
-	bool has_succeeded;
+	bool has_succeeded; /* and was not retried since */
+	unsigned n_successes, n_parks;
 	bool was_given_up; /* cancelled or discarded */
 	bool was_parked;
 	bool is_due;	  /* a leader's clock has reached at_us */
@@ -68,13 +70,15 @@ struct intent {
 
 void model_finish(void);
 struct job *job_create(uint32_t queue);
+size_t jobs_count(void);
+struct job *job_numbered(size_t number);
 struct job *job_named(const char *name);
 struct job *job_of(const struct ring_key *key);
 /* Get the jobs that the log has and that are not done, in no order. */
 struct job *const *jobs_unfinished(size_t *n);
 /* Make an operation on the present life of job, with all rights. */
 struct ring_op job_op(const struct job *job, enum ring_op_type type);
-/* Submit req, which has at most one operation that is no submission. */
+/* Submit req. If it has several operations, they submit, cancel or retry. */
 void model_ask(struct node *n, struct ring_request *req);
 /* Is a key of the queue ready, and would limit, rate and pause let it start? */
 bool model_may_start(uint32_t queue);
@@ -121,6 +125,17 @@ unsigned crew_n_waiting(const struct node *n, uint32_t queue);
 unsigned crew_n_running(const struct node *n, uint32_t queue);
 bool crew_have(const struct job *job);
 struct tally crew_take_tally(void);
+
+/* ---- waiter.c ---- */
+
+void waiters_run(void); /* EVENT_WAITERS */
+void waiters_on_change(const struct node *n, const struct ring_change *c);
+void waiters_on_end(const struct node *n,
+		    bool is_upgraded); /* of its process */
+/* Begin no more verbs. Returns the name of one that has not ended, or NULL. */
+const char *waiters_end(void);
+void waiters_print(void);
+void waiters_finish(void);
 
 /* ---- random.c ---- */
 

@@ -314,6 +314,7 @@ void users_begin(void)
 				 (i == 1) + below(q == QUEUE_SHARDS ? SHARDS_MAX
 								    : 3));
 	post((struct event){.kind = EVENT_PRODUCE}, SECOND);
+	post((struct event){.kind = EVENT_WAITERS}, SECOND);
 }
 
 /* ---- After the faults ---- */
@@ -417,6 +418,10 @@ static bool has_ended(char *why, size_t size)
 		    (!model_is_spread(q->id) || !is_even(q->id)))
 			return false;
 	}
+	if (waiters_end() != NULL) {
+		snprintf(why, size, "%s does not end", waiters_end());
+		return false;
+	}
 	snprintf(why, size, "users wait");
 	return users.n_orders == 0;
 }
@@ -431,6 +436,7 @@ void users_end(void)
 	while (world.sim.now_us < until_us)
 		step();
 	users.is_producing = false;
+	waiters_end();
 	crew_set_manners(&orderly);
 	until_us += ENDING_US;
 	while (!has_ended(why, sizeof(why))) {
@@ -443,6 +449,7 @@ void users_end(void)
 
 void users_finish(void)
 {
+	waiters_finish();
 	crew_finish();
 	model_finish();
 	memset(&users, 0, sizeof(users));
