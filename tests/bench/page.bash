@@ -38,10 +38,12 @@ each_group() { # FUNCTION
 
 # The figures at the top: how the name of the row begins, what a user would call
 # it, and what it is compared with.
-HEADLINES='64 producers, a record|jobs submitted one by one, by 64 producers|NATS JetStream, which does not wait for its disks
-64 workers take and finish|jobs taken and finished, by 64 workers|NATS JetStream
-slow disk: 64 workers, and beanstalkd|the same if a flush takes 3 ms more|`beanstalkd -f0`, on one server
-ringfs submit of|`ringfs submit` of 100,000 jobs with notes|
+HEADLINES='64 producers write files|64 producers submit jobs one by one, as files in `submit/`|a FUSE loop that stores nothing
+64 producers, a record|the same as records on an open `ctl`|NATS JetStream, which does not wait for its disks
+slow disk: 64 producers, a record|the same if a flush takes 3 ms more|NATS JetStream
+64 workers take and finish|64 workers take and finish jobs, on an open `ctl`|NATS JetStream
+slow disk: 64 workers take and finish|the same if a flush takes 3 ms more|NATS JetStream
+ringfs submit of|`ringfs submit --jsonl` of 100,000 jobs with notes|
 ringfs work runs true|commands that do nothing, by `ringfs work`|`xargs -P`, which stores nothing
 from a submission to an idle worker|a job reaches an idle worker on another node|a claim
 an urgent job|an urgent job starts, with 50,000 waiting (longest)|
