@@ -5,42 +5,34 @@
  *
  *   write, truncation    the key with its note and attributes; or a newer note
  *   change of times      the key, as by touch(1)
- *   close of any copy    the key, if there is none yet; its note is whole
+ *   close of any copy    the key, if there is none yet; but a shell that redirects
+ *                        closes a copy just before it writes, so that one is left out
+ *   the producers' last  that the note is whole (producers.h)
  *   a new attribute      only if the key exists; else it goes with the key
  *
- * The last close, for which nobody can wait, lets the key join its queue. It
+ * The last close of all, for which nobody can wait, lets the key join its queue. It
  * withdraws the key instead if a part was refused, or a signal has killed a
- * producer with the file open: the process that made it, or one that wrote.
+ * producer. If the node dies before that, the key is offered if its note is whole,
+ * and parked if it is still RING_FLAG_PARTIAL.
  *
- * If the node dies before that, the key is offered unless it is RING_FLAG_PARTIAL.
- * It is so while more of the note is likely to come: before the first write,
- * since a shell closes a copy of the file then; and from the second write, or a
- * full buffer, to the next close. A single short write cannot wait for the close
- * to confirm it, because bash ignores errors of that; and no close is known to be
- * the last. So the note counts as whole after either, but only for WHOLE_MS: a
- * producer that has finished has closed the file by then. */
+ * A write cannot leave its commit to the close, because bash ignores errors of
+ * that. */
 #include "fs/keys/draft.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/syscall.h>
-#include <unistd.h>
 
 #include "fs/keys/attributes.h"
 #include "fs/keys/dirs.h"
 #include "fs/keys/keyfile.h"
 #include "fs/keys/maker.h"
+#include "fs/keys/producers.h"
 #include "fs/vfs/errand.h"
 #include "fs/vfs/save.h"
 #include "gossip/base/util.h"
 
 #include <utlist.h>
-
-#define BUFFER_BYTES  4096 /* programs write in multiples of this */
-#define PRODUCERS_MAX 64
-#define WHOLE_MS      100
 
 /* A call that waits for the ring. */
 struct waiter {
@@ -63,32 +55,25 @@ struct draft {
 	uid_t uid;
 	gid_t gid;
 	pid_t tid; /* of its creator */
-	pid_t producers[PRODUCERS_MAX];
-	uint8_t n_producers;
-	bool is_written;
+	struct producers producers;
 	struct attributes attributes; /* those that were not sent yet */
 
 	uint64_t key_id; /* 0: the ring has no key yet */
 	bool is_partial;
-	bool is_dirty;	 /* the note or is_partial was not sent yet */
-	bool is_torn;	 /* the last call that brought data was interrupted */
-	bool lacks_note; /* a process was killed, and nobody has written */
-	int error;	 /* why it will be withdrawn; all later calls fail */
+	bool is_dirty; /* the note or is_partial was not sent yet */
+	bool is_torn;  /* the last call that brought data was interrupted */
+	int error;     /* why it will be withdrawn; all later calls fail */
 
 	bool is_asked;		/* a request is under way */
 	struct waiter *sent;	/* for that one */
 	struct waiter *waiting; /* for the next one */
 	struct ring_op ops[2];
 	struct ring_request request;
-	uint64_t whole_until_ms;   /* 0: it is not among drafts.whole */
-	struct draft *prev, *next; /* that list */
 	UT_hash_handle hh, by_name;
 };
 
 struct drafts {
 	struct draft *by_id, *by_name;
-	struct draft
-		*whole; /* open, with a key that is not partial; oldest first */
 };
 
 static struct drafts *drafts_of(const struct tree *t)
@@ -128,28 +113,12 @@ static struct draft *add(struct tree *t, struct handle *h, uint32_t queue,
 	return d;
 }
 
-static void stop_timer(struct draft *d)
-{
-	if (d->whole_until_ms != 0)
-		DL_DELETE(drafts_of(d->tree)->whole, d);
-	d->whole_until_ms = 0;
-}
-
-/* If the note counts as whole, let it do so for WHOLE_MS from now. */
-static void restart_timer(struct draft *d)
-{
-	stop_timer(d);
-	if (d->is_partial || d->key_id == 0 || d->handle == NULL)
-		return;
-	d->whole_until_ms = boot_ms() + WHOLE_MS;
-	DL_APPEND(drafts_of(d->tree)->whole, d);
-}
-
 /* Offer or withdraw the key, and release d. */
 static void end(struct draft *d)
 {
 	struct tree *t = d->tree;
-	bool is_whole = d->error == 0 && !d->is_torn && !d->lacks_note;
+	bool is_whole =
+		d->error == 0 && !d->is_torn && !d->producers.lacks_note;
 	const struct ring_op op = {
 		.type = is_whole ? RING_OFFER : RING_FINISH,
 		.name = d->is.name,
@@ -247,9 +216,9 @@ static void on_answer(struct ring_request *request)
 		is_needed |= w->brings_data;
 	if (is_needed && d->error == 0)
 		d->error = rc;
+	d->is_dirty |= rc != 0; /* the next close asks again */
 	d->is_asked = false;
 	d->sent = NULL;
-	restart_timer(d);
 	answer(d, sent, rc);
 	if (d->waiting != NULL && d->error == 0 && has_news(d) &&
 	    d->handle != NULL && !d->tree->draining) {
@@ -288,30 +257,6 @@ static void commit(struct draft *d, struct call *c, bool brings_data)
 	call_wait(c, on_left, d);
 }
 
-static void set_partial(struct draft *d, bool is_partial)
-{
-	d->is_dirty |= d->is_partial != is_partial;
-	d->is_partial = is_partial;
-}
-
-/* Mark the notes as partial whose files have stayed open. If a request is under
- * way, its answer restarts the timer. */
-static uint64_t tick(struct tree *t, uint64_t now_ms)
-{
-	struct draft *d = NULL;
-
-	while ((d = drafts_of(t)->whole) != NULL &&
-	       d->whole_until_ms <= now_ms) {
-		stop_timer(d);
-		if (d->is_asked || t->draining)
-			continue;
-		set_partial(d, true);
-		if (has_news(d))
-			send_news(d);
-	}
-	return d != NULL ? d->whole_until_ms : UINT64_MAX;
-}
-
 static bool is_busy(const struct tree *t)
 {
 	const struct draft *d = drafts_of(t)->by_id;
@@ -319,87 +264,6 @@ static bool is_busy(const struct tree *t)
 	while (d != NULL && !d->is_asked)
 		d = d->hh.next;
 	return d != NULL;
-}
-
-/* ---- Producers ---- */
-
-/* Read the beginning of /proc/TID/name into text. */
-static bool read_proc(pid_t tid, const char *name, char *text, size_t size)
-{
-	snprintf(text, size, "/proc/%d/%s", (int)tid, name);
-	int fd = open(text, O_RDONLY | O_CLOEXEC);
-	ssize_t n = fd < 0 ? -1 : read(fd, text, size - 1);
-
-	if (fd >= 0)
-		close(fd);
-	text[n > 0 ? n : 0] = '\0';
-	return n > 0;
-}
-
-/* Return whether the thread tid closes its files because a signal has killed it.
- * Reading `stat` waits for an execve(2) of the process, which may wait for us
- * (fuse 1). So `statm` comes first: a process that ends has no memory left. */
-static bool is_dying(pid_t tid)
-{
-	enum {
-		EXIT_CODE_FIELD = 52,
-		SIGNAL_MASK = 0x7f
-	};
-	char text[2048];
-
-	if (tid == 0 || !read_proc(tid, "statm", text, sizeof(text)) ||
-	    text[0] != '0' || !read_proc(tid, "stat", text, sizeof(text)))
-		return false;
-	const char *field = strrchr(text, ')'); /* the end of the second one */
-
-	for (int i = 2; field != NULL && i < EXIT_CODE_FIELD; i++)
-		field = strchr(field + 1, ' ');
-	return field != NULL && (strtol(field, NULL, 10) & SIGNAL_MASK) != 0;
-}
-
-/* Signal 0 sends nothing. False also if we may not signal that process. */
-static bool is_thread_of(pid_t tid, pid_t pid)
-{
-	return syscall(SYS_tgkill, pid, tid, 0) == 0;
-}
-
-/* Return the process of the thread tid; 0 if it is not known. /proc is slow, and
- * other producers wait meanwhile, so the two likely answers are tried first. */
-static pid_t process_of(pid_t tid)
-{
-	static const char label[] = "\nTgid:";
-	static pid_t last;
-	char text[256];
-
-	if (is_thread_of(tid, tid))
-		return tid;
-	if (is_thread_of(tid, last))
-		return last;
-	const char *line = read_proc(tid, "status", text, sizeof(text))
-				   ? strstr(text, label)
-				   : NULL;
-
-	last = line != NULL ? (pid_t)strtol(line + strlen(label), NULL, 10) : 0;
-	return last;
-}
-
-/* If there are too many to remember, any process may be one. */
-static bool is_producer(const struct draft *d, pid_t pid)
-{
-	for (size_t i = 0; i < d->n_producers; i++)
-		if (d->producers[i] == pid)
-			return true;
-	return d->n_producers == PRODUCERS_MAX;
-}
-
-static void add_producer(struct draft *d, pid_t tid)
-{
-	if (is_producer(d, tid))
-		return;
-	pid_t pid = process_of(tid);
-
-	if (!is_producer(d, pid))
-		d->producers[d->n_producers++] = pid;
 }
 
 /* ---- Names ---- */
@@ -433,7 +297,7 @@ void draft_create(struct call *c)
 
 		d->gid = c->gid;
 		d->tid = c->pid;
-		add_producer(d, c->pid);
+		producers_init(&d->producers, c->pid);
 		d->is_dirty = d->is_partial = true;
 	}
 	call_reply(c, rc);
@@ -485,7 +349,7 @@ static void resize(struct draft *d, uint64_t len)
 	if (len > note->len)
 		text_add(note, zeros, len - note->len);
 	note->len = len;
-	d->is_dirty = true;
+	d->is_dirty = d->is_partial = true;
 }
 
 static void write_note(struct call *c, const char *bytes, size_t n, off_t off)
@@ -497,10 +361,8 @@ static void write_note(struct call *c, const char *bytes, size_t n, off_t off)
 		resize(d, (uint64_t)off + n);
 	if (d->error == 0 && n > 0) {
 		memcpy(note->base + off, bytes, n);
-		d->is_partial = d->is_written || n % BUFFER_BYTES == 0;
-		d->is_dirty = d->is_written = true;
-		d->lacks_note = false;
-		add_producer(d, c->pid);
+		d->is_dirty = d->is_partial = true;
+		producers_write(&d->producers, c->pid);
 	}
 	commit(d, c, true);
 }
@@ -520,7 +382,6 @@ static void set_attr(struct call *c, const struct stat *st, int to_set)
 		call_reply(c,
 			   -EEXIST); /* a second touch has not submitted it */
 	} else {
-		set_partial(d, false);
 		commit(d, c, false);
 	}
 }
@@ -528,24 +389,22 @@ static void set_attr(struct call *c, const struct stat *st, int to_set)
 static void flush(struct call *c)
 {
 	struct draft *d = c->handle->data;
+	enum closing how = producers_close(&d->producers, c->pid, d->is.name);
 
-	/* The death of a child that has merely inherited the file is harmless,
-	 * unless no note ever comes: it may have had one in its buffer. */
-	if (is_dying(c->pid)) {
-		if (d->error == 0 && is_producer(d, process_of(c->pid)))
-			d->error = -ESTALE;
-		d->lacks_note = !d->is_written;
+	if (how == CLOSING_KILLED && d->error == 0)
+		d->error = -ESTALE;
+	if (how == CLOSING_WHOLE && d->is_partial && !d->is_torn) {
+		d->is_partial = false;
+		d->is_dirty = true;
+	}
+	if (how == CLOSING_KILLED || how == CLOSING_BYSTANDER)
 		call_reply(c, 0);
-		return;
-	}
-	if (d->lacks_note && d->error == 0) {
+	else if (d->producers.lacks_note && d->error == 0)
 		call_reply(c, c->pid == d->tid ? -ESTALE : 0);
-		return;
-	}
-	if (d->is_written)
-		set_partial(d, false);
-	restart_timer(d);
-	commit(d, c, false);
+	else if (how == CLOSING_REDIRECTS)
+		call_reply(c, d->error);
+	else
+		commit(d, c, false);
 }
 
 static int sync_note(struct tree *t, struct handle *h)
@@ -599,7 +458,6 @@ static void release(struct tree *t, struct handle *h)
 		return;
 	d->handle = NULL;
 	HASH_DELETE(by_name, drafts_of(t)->by_name, d);
-	stop_timer(d);
 	if (!d->is_asked)
 		end(d);
 }
@@ -614,15 +472,13 @@ static void save(struct tree *t, const struct handle *h, struct buf *out)
 	buf_string(out, d->is.name);
 	buf_u32(out, d->gid);
 	buf_u32(out, (uint32_t)d->tid);
-	buf_u8(out, d->n_producers);
-	for (size_t i = 0; i < d->n_producers; i++)
-		buf_u32(out, (uint32_t)d->producers[i]);
-	buf_u8(out, d->is_written);
+	producers_save(&d->producers, out);
+	buf_u8(out, d->producers.is_written);
 	buf_u64(out, d->key_id);
 	buf_u8(out, d->is_partial);
 	buf_u8(out, d->is_dirty);
 	buf_u8(out, d->is_torn);
-	buf_u8(out, d->lacks_note);
+	buf_u8(out, d->producers.lacks_note);
 	buf_u32(out, (uint32_t)-d->error);
 	buf_u8(out, d->attributes.sets);
 	buf_u16(out, (uint16_t)d->attributes.priority);
@@ -640,22 +496,19 @@ static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 	free(name);
 	d->gid = bytes_u32(in);
 	d->tid = (pid_t)bytes_u32(in);
-	d->n_producers = (uint8_t)least(bytes_u8(in), PRODUCERS_MAX);
-	for (size_t i = 0; i < d->n_producers; i++)
-		d->producers[i] = (pid_t)bytes_u32(in);
-	d->is_written = bytes_u8(in) != 0;
+	producers_load(&d->producers, in);
+	d->producers.is_written = bytes_u8(in) != 0;
 	d->key_id = bytes_u64(in);
 	d->is_partial = bytes_u8(in) != 0;
 	d->is_dirty = bytes_u8(in) != 0;
 	d->is_torn = bytes_u8(in) != 0;
-	d->lacks_note = bytes_u8(in) != 0;
+	d->producers.lacks_note = bytes_u8(in) != 0;
 	d->error = -(int)bytes_u32(in);
 	d->attributes.sets = bytes_u8(in);
 	d->attributes.priority = (int16_t)bytes_u16(in);
 	d->attributes.at_us = bytes_u64(in);
 	tree_load_text(&d->attributes.after, in);
 	tree_load_text(&d->attributes.item, in);
-	restart_timer(d);
 }
 
 static void init(struct tree *t)
@@ -690,7 +543,6 @@ const struct dir dir_draft = {
 	.level = RING_QUEUES_LEVEL,
 	.flags = DIR_NOT_AT_TOP,
 	.files = &draft_files,
-	.on_flush = tick,
 	.init = init,
 	.finish = finish,
 	.is_busy = is_busy,

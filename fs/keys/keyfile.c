@@ -15,9 +15,10 @@
 /* The data of an open file. */
 struct keyfile {
 	uint64_t token;
-	struct maker *maker; /* if this handle made the key */
-	bool is_torn;	     /* the last write or truncation has failed */
-	off_t next;	     /* where the last read ended */
+	struct maker *maker;	       /* if this handle made the key */
+	struct submission *submission; /* if it did so in submit/ */
+	bool is_torn; /* the last write or truncation has failed */
+	off_t next;   /* where the last read ended */
 
 	bool replaces;	 /* it has emptied the note, which was old */
 	struct text old; /* charged to the handle */
@@ -66,19 +67,39 @@ static void concern(struct call *c, const struct ring_key *key)
 	c->queue = key->queue;
 }
 
+static void set_created(struct call *c)
+{
+	c->id = c->op.got_id;
+	if (c->handle == NULL)
+		return;
+	struct keyfile *f = xcalloc(1, sizeof(*f));
+
+	f->token = c->op.got_token;
+	f->maker = maker_add(c->tree, c->id, c->pid);
+	c->handle->data = f;
+}
+
 static void on_created(struct call *c, int rc)
 {
-	if (rc == 0) {
-		c->id = c->op.got_id;
-		if (c->handle != NULL) {
-			struct keyfile *f = xcalloc(1, sizeof(*f));
+	if (rc == 0)
+		set_created(c);
+	call_reply(c, rc);
+}
 
-			f->token = c->op.got_token;
-			f->maker = maker_add(c->tree, c->id, c->pid);
-			c->handle->data = f;
-		}
+static void on_submitted(struct call *c, int rc)
+{
+	if (rc == 0) {
+		set_created(c);
+		producers_init(&keyfile_add_submission(c->handle)->producers,
+			       c->pid);
 	}
 	call_reply(c, rc);
+}
+
+/* Return the flags for a note of which more may come. */
+static uint8_t partial(const struct tree *t)
+{
+	return ring_level(t->ring) >= RING_LEVEL_1_2 ? RING_FLAG_PARTIAL : 0;
 }
 
 void keyfile_receive(struct call *c, enum ring_op_type op,
@@ -97,6 +118,12 @@ void keyfile_receive(struct call *c, enum ring_op_type op,
 void keyfile_create(struct call *c, enum ring_op_type op)
 {
 	keyfile_receive(c, op, on_created);
+}
+
+void keyfile_submit(struct call *c)
+{
+	c->op.args.flags = partial(c->tree);
+	keyfile_receive(c, RING_SUBMIT, on_submitted);
 }
 
 /* Fill in c->op: apply op to key, which must be visible in view. 0, -ENOENT or
@@ -230,14 +257,32 @@ void keyfile_setattr(struct call *c, const struct stat *st, int to_set)
 
 /* ---- Notes ---- */
 
-/* Return the key of an open file, or NULL if that life is over. */
+/* Return the key of an open file, or NULL if that life is over. A key that is
+ * being submitted gets a new token when its ring owner changes. */
 static const struct ring_key *key_of(const struct tree *t,
 				     const struct handle *h)
 {
 	const struct keyfile *f = h->data; /* NULL: opened too late */
 	const struct ring_key *key = ring_find_id(t->ring, h->id);
 
-	return key != NULL && f != NULL && key->token == f->token ? key : NULL;
+	if (key == NULL || f == NULL)
+		return NULL;
+	return key->token == f->token ||
+			       (f->submission != NULL && key->submitting)
+		       ? key
+		       : NULL;
+}
+
+/* Reply to a change of the note. A submission of which a part is refused stays
+ * refused: the rest would leave a hole in it. */
+static void reply_change(struct call *c, int rc)
+{
+	struct submission *s =
+		c->handle != NULL ? keyfile_submission(c->handle) : NULL;
+
+	if (s != NULL && s->error == 0)
+		s->error = rc;
+	call_reply(c, rc);
 }
 
 static void set_torn(const struct call *c, bool is_torn)
@@ -337,8 +382,9 @@ static void refuse_note(struct call *c, int rc)
 	struct text now =
 		key != NULL ? note_of(c->tree, key) : (struct text){0};
 
-	if (key == NULL || c->what == CALL_OPEN || hash_of(&now) != f->hash) {
-		call_reply(c, rc);
+	if (key == NULL || c->what == CALL_OPEN || hash_of(&now) != f->hash ||
+	    f->submission != NULL) {
+		reply_change(c, rc);
 		return;
 	}
 	f->refusal = rc;
@@ -365,15 +411,38 @@ static void on_note(struct call *c, int rc)
 	/* If the life is over, an open file gets another error than a path. */
 	if (rc == -ENOENT && c->handle != NULL && c->what != CALL_OPEN)
 		rc = -ESTALE;
-	call_reply(c, rc);
+	reply_change(c, rc);
 }
 
 /* An open file may be written to by another user than the one whom the kernel
  * has let open it. */
 static void commit_note(struct call *c, const struct ring_key *key)
 {
+	if (c->handle != NULL && keyfile_submission(c->handle) != NULL)
+		c->op.args.flags = partial(c->tree);
 	concern(c, key);
 	send_note(c, key, c->handle != NULL ? c->handle->uid : c->uid, on_note);
+}
+
+/* The key is offered all the same: bash has reported success by now. */
+static void on_confirmed(struct call *c, int rc)
+{
+	call_reply(c, rc == -ENOENT ? -ESTALE : rc);
+}
+
+void keyfile_confirm(struct call *c)
+{
+	const struct ring_key *key = key_of(c->tree, c->handle);
+
+	if (key == NULL || !(key->flags & RING_FLAG_PARTIAL)) {
+		call_reply(c, key == NULL ? -ESTALE : 0);
+		return;
+	}
+	struct text now = note_of(c->tree, key);
+
+	take_note(c, &now, now.len);
+	concern(c, key);
+	send_note(c, key, c->handle->uid, on_confirmed);
 }
 
 void keyfile_replace(struct call *c, const struct ring_key *key)
@@ -468,7 +537,7 @@ void keyfile_write(struct call *c, const char *bytes, size_t n, off_t off)
 	const struct ring_key *key = key_of(c->tree, c->handle);
 
 	if (key == NULL) {
-		call_reply(c, -ESTALE);
+		reply_change(c, -ESTALE);
 		return;
 	}
 	const struct keyfile *f = c->handle->data;
@@ -565,6 +634,21 @@ int keyfile_mean(struct call *c, enum ring_view view, enum ring_op_type op)
 	return mean(c, key, view, op);
 }
 
+struct submission *keyfile_submission(const struct handle *h)
+{
+	return keyfile_created(h) ? ((struct keyfile *)h->data)->submission
+				  : NULL;
+}
+
+struct submission *keyfile_add_submission(struct handle *h)
+{
+	struct keyfile *f = h->data;
+
+	if (keyfile_created(h) && f->submission == NULL)
+		f->submission = xcalloc(1, sizeof(*f->submission));
+	return keyfile_submission(h);
+}
+
 void keyfile_adopt(struct handle *h, const struct ring_key *key)
 {
 	h->node_id = h->id;
@@ -600,8 +684,10 @@ void keyfile_release(struct tree *t, struct handle *h)
 
 	if (keyfile_created(h))
 		maker_close(t, f->maker);
-	if (f != NULL)
+	if (f != NULL) {
 		text_finish(&f->old);
+		free(f->submission);
+	}
 	free(f);
 }
 

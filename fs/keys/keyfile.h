@@ -12,6 +12,7 @@
 #ifndef FS_KEYS_KEYFILE_H
 #define FS_KEYS_KEYFILE_H
 
+#include "fs/keys/producers.h"
 #include "fs/vfs/vfs.h"
 
 /* Groups of setattr's to_set flags. */
@@ -31,6 +32,9 @@ uint32_t keyfile_queue_of(struct tree *t, uint64_t id);
 
 /* Make the key c->name. op is RING_CLAIM or RING_SUBMIT. */
 void keyfile_create(struct call *c, enum ring_op_type op);
+/* Make the key c->name as a submission, with a file that is open for writing. Its
+ * note counts as partial until keyfile_confirm(). */
+void keyfile_submit(struct call *c);
 /* Like keyfile_create(), with the note c->note, for receive(). Then done() is
  * called. */
 void keyfile_receive(struct call *c, enum ring_op_type op,
@@ -68,6 +72,19 @@ int keyfile_lock(struct tree *t, const struct handle *h, uint64_t *ino,
 void keyfile_release(struct tree *t, struct handle *h);
 void keyfile_save(struct tree *t, const struct handle *h, struct buf *out);
 void keyfile_load(struct tree *t, struct handle *h, struct bytes_in *in);
+
+/* What a file of keyfile_submit() has besides. */
+struct submission {
+	struct producers producers;
+	int error; /* why it will be withdrawn; all later writes fail */
+};
+
+/* Return the submission of h, or NULL. */
+struct submission *keyfile_submission(const struct handle *h);
+/* Give h, which was loaded, a submission. NULL if it has not made its key. */
+struct submission *keyfile_add_submission(struct handle *h);
+/* Tell the ring that the note of c's submission is whole, and reply. */
+void keyfile_confirm(struct call *c);
 
 /* Make h, an open file of another kind, one of key. */
 void keyfile_adopt(struct handle *h, const struct ring_key *key);

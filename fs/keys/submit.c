@@ -1,13 +1,21 @@
 /* SPDX-License-Identifier: MIT */
 /* submit/: adds keys from any node, and lists nothing. When the creating file
- * is closed, the key is offered to its ring owner, or joins its queue. */
+ * is closed, the key is offered to its ring owner, or joins its queue.
+ *
+ * The files here are those of the top level, whose key is made with the file; in a
+ * queue they are drafts. Both kinds ask producers.h when the note is whole. */
 #include <errno.h>
+#include <stdlib.h>
 
 #include "fs/vfs/errand.h"
 #include "fs/keys/attributes.h"
 #include "fs/keys/draft.h"
 #include "fs/keys/keyfile.h"
 #include "fs/keys/maker.h"
+#include "fs/vfs/save.h"
+#include "gossip/base/fields.h"
+
+#define TAG_SUBMISSION 1 /* in an upgrade */
 
 /* End a submission: offer the key, or finish it if its note is incomplete.
  * Nobody waits for the result. */
@@ -81,20 +89,61 @@ static void create(struct call *c)
 {
 	if (c->handle == NULL)
 		keyfile_receive(c, RING_SUBMIT, on_made);
-	else if (c->queue != RING_TOP && (c->fi.flags & O_ACCMODE) != O_RDONLY)
+	else if ((c->fi.flags & O_ACCMODE) == O_RDONLY)
+		keyfile_create(c, RING_SUBMIT);
+	else if (c->queue != RING_TOP)
 		draft_create(c);
 	else
-		keyfile_create(c, RING_SUBMIT);
+		keyfile_submit(c);
+}
+
+static void write_note(struct call *c, const char *bytes, size_t n, off_t off)
+{
+	struct submission *s = keyfile_submission(c->handle);
+
+	if (s != NULL && s->error != 0) {
+		call_reply(c, s->error);
+		return;
+	}
+	if (s != NULL)
+		producers_write(&s->producers, c->pid);
+	keyfile_write(c, bytes, n, off);
+}
+
+/* Return whether a part of the note is missing. */
+static bool is_torn(const struct handle *h)
+{
+	const struct submission *s = keyfile_submission(h);
+
+	return keyfile_is_torn(h) ||
+	       (s != NULL && (s->error != 0 || s->producers.lacks_note));
+}
+
+static void flush(struct call *c)
+{
+	struct submission *s = keyfile_submission(c->handle);
+	const struct ring_key *key = ring_find_id(c->tree->ring, c->handle->id);
+
+	if (s == NULL || key == NULL) {
+		call_reply(c, 0);
+		return;
+	}
+	enum closing how = producers_close(&s->producers, c->pid, key->name);
+
+	if (how == CLOSING_KILLED && s->error == 0)
+		s->error = -ESTALE;
+	if (how == CLOSING_WHOLE && !is_torn(c->handle))
+		keyfile_confirm(c);
+	else
+		call_reply(c, s->producers.lacks_note ? -ESTALE : s->error);
 }
 
 static void release(struct tree *t, struct handle *h)
 {
 	/* When draining, it is too late: the next start offers the remaining
-	 * keys. If a part of the note was refused, the writer was told, so the
-	 * submission has failed. */
+	 * keys, or parks them if they are partial. */
 	if (keyfile_created(h) && !t->draining)
-		complete(t, h->id,
-			 keyfile_is_torn(h) ? RING_FINISH : RING_OFFER);
+		complete(t, h->id, is_torn(h) ? RING_FINISH : RING_OFFER);
 	keyfile_release(t, h);
 }
 
@@ -106,17 +155,58 @@ static void open_submitted(struct call *c)
 		   (c->fi.flags & O_ACCMODE) == O_RDONLY ? -ENOENT : -EEXIST);
 }
 
+static void save(struct tree *t, const struct handle *h, struct buf *out)
+{
+	const struct submission *s = keyfile_submission(h);
+	struct buf fields = {0}, inner = {0};
+
+	keyfile_save(t, h, out);
+	if (s == NULL)
+		return;
+	producers_save(&s->producers, &inner);
+	buf_u32(&inner, (uint32_t)s->producers.newest_pid);
+	buf_u8(&inner, s->producers.is_written);
+	buf_u8(&inner, s->producers.lacks_note);
+	buf_u32(&inner, (uint32_t)-s->error);
+	field_put_nested(&fields, TAG_SUBMISSION, &inner);
+	free(inner.base);
+	tree_save_fields(t, &fields, out);
+}
+
+static void load(struct tree *t, struct handle *h, struct bytes_in *in)
+{
+	keyfile_load(t, h, in);
+	struct bytes_in fields = tree_load_fields(t, in);
+	struct field f;
+
+	while (field_next(&fields, &f)) {
+		struct submission *s = f.tag == TAG_SUBMISSION
+					       ? keyfile_add_submission(h)
+					       : NULL;
+
+		if (s == NULL)
+			continue;
+		producers_load(&s->producers, &f.value);
+		s->producers.newest_pid = (pid_t)bytes_u32(&f.value);
+		s->producers.is_written = bytes_u8(&f.value) != 0;
+		s->producers.lacks_note = bytes_u8(&f.value) != 0;
+		s->error = (int)-bytes_u32(&f.value);
+		in->bad |= f.value.bad;
+	}
+}
+
 static const struct files submit_files = {
 	.attr = attr,
 	.open = open_submitted,
 	.read = keyfile_read,
-	.write = keyfile_write,
+	.write = write_note,
 	.setattr = keyfile_setattr,
 	.fsync = keyfile_fsync,
+	.flush = flush,
 	.lock = keyfile_lock,
 	.release = release,
-	.save = keyfile_save,
-	.load = keyfile_load,
+	.save = save,
+	.load = load,
 	.xattr_names = attributes_names,
 	.xattr = attributes_get,
 	.set_xattr = attributes_set,

@@ -52,7 +52,7 @@ static void release_key(struct machine *k, struct ring_key *key)
 		schedule_cancel(k, key, k->token, &(struct ending){0});
 	} else if (ring_key_is_running(key) && schedule_decides(key)) {
 		schedule_admit(k, key, k->token);
-	} else if (key->submitting && schedule_decides(key)) {
+	} else if (key->submitting) {
 		schedule_adopt(k, key, k->token);
 	}
 	if (key->state == RING_OFFERED && key->queue == RING_TOP) {

@@ -53,8 +53,7 @@ static void end_submission(const struct move *m, struct ring_key *key)
 		return;
 	key->submitting = false;
 	key_stamp(m->k, key);
-	if (schedule_decides(key))
-		schedule_adopt(m->k, key, m->token);
+	schedule_adopt(m->k, key, m->token);
 }
 
 static void pass_offer(const struct move *m, struct ring_key *key,

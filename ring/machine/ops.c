@@ -146,7 +146,8 @@ static int check_claim(const struct act *a, const struct queue *q,
 /* The submission is complete, or goes on with this note. */
 static void mark_partial(struct act *a)
 {
-	if (a->key->queue == RING_TOP || !a->key->submitting)
+	if (!a->key->submitting ||
+	    (a->key->queue == RING_TOP && a->k->level < RING_LEVEL_1_2))
 		return;
 	a->key->flags &= (uint8_t)~RING_FLAG_PARTIAL;
 	a->key->flags |= a->op->args.flags & RING_FLAG_PARTIAL;
@@ -217,6 +218,7 @@ static int op_offer(struct act *a)
 		return -ENOENT;
 	key_begin(a->k, a->key, &was);
 	a->key->submitting = false;
+	a->key->flags &= (uint8_t)~RING_FLAG_PARTIAL;
 	key_stamp(a->k, a->key);
 	if (schedule_decides(a->key))
 		schedule_admit(a->k, a->key, ++a->k->token);

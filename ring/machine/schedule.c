@@ -99,7 +99,7 @@ void schedule_adopt(struct machine *k, struct ring_key *key, uint64_t token)
 		park_for(k, key, token,
 			 "its note may be incomplete: the node that submitted "
 			 "it has ended");
-	else
+	else if (schedule_decides(key))
 		schedule_admit(k, key, token);
 }
 

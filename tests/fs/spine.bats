@@ -280,16 +280,6 @@ never_for() { # SECONDS COMMAND...: the command must fail during all that time
 	[[ $output == *"File exists" ]]
 }
 
-@test "a submission whose node dies first is offered after the restart" {
-	exec 7>"$M/submit/job"
-	echo "do this" >&7
-	crash_node a
-	exec 7>&- || true
-	start_node a
-	wait_for 10 is_listed recover job
-	[ "$(<"$M/recover/job")" = "do this" ]
-}
-
 @test "route names the owner of any name, claimed or not, and lists nothing" {
 	run -0 readlink "$M/route/anything at all"
 	output_is <<<../peers/a

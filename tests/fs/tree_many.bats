@@ -120,9 +120,9 @@ offered_to_owner() { # KEY
 	[ -z "$(heir_of open n1 n2 n3)" ]
 	crash_node n3
 	exec 7>&- || true
-	wait_for 10 inherited "open $(names n1 keys | grep job)" n1 n2
-	heir=$(heir_of open n1 n2)
-	[ "$(<"$(mnt "$heir")/recover/open")" = unfinished ]
+	wait_for 10 inherited "$(names n1 keys | grep job)" n1 n2
+	wait_for 10 shows n1 parked open
+	[ "$(<"$(mnt n1)/parked/open")" = unfinished ]
 }
 
 @test "a key that is given back stays here; a parked one is everybody's, and is retried at its heir" {

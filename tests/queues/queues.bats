@@ -290,32 +290,6 @@ upgrade() {
 	for k in cp install mv; do cmp "$T/note" keys/$k; done
 }
 
-@test "a note that is too long, or whose producer is killed, reaches no worker" {
-	one_queue
-	refused 'too large' bash -c 'head -c 70000 /dev/zero >submit/long'
-	run -137 bash -c 'exec 7>submit/early; kill -9 $$'
-	run -137 perl -e 'open F, ">submit/half"; syswrite F, "half"; kill 9, $$'
-	run -143 bash -c 'sh -c "echo half; kill \$\$" >submit/child'
-	perl -e 'open F, ">submit/whole"; syswrite F, "whole";
-		$child = fork or sleep 50; close F or die; kill 9, $child; wait'
-	wait_for 10 bash -c '[ "$(ls keys)" = whole ]'
-	wait_for 10 test -e recover/whole
-}
-
-@test "a killed producer withdraws the key, whoever else has the file" {
-	one_queue
-	# The survivor closes last.
-	run ! bash -c 'exec 7>submit/parent
-		sh -c "printf half; kill -9 \$\$" >&7; echo rest >&7'
-	run -0 bash -c '{ sh -c "printf half; kill \$\$"; :; } >submit/closer'
-	run -0 bash -c '{ sh -c "printf a; /bin/echo b; kill \$\$"; :; } >submit/earlier'
-	run -0 bash -c '{ perl -e "print 1; kill 9, \$\$"; :; } >submit/buffered'
-	run -137 bash -c '{ /bin/echo half; kill -9 $$; } >submit/maker'
-	run -0 bash -c '{ sh -c "kill \$\$"; echo a; sh -c "kill \$\$"; } >submit/whole; :'
-	wait_for 10 bash -c '[ "$(ls keys)" = whole ]'
-	wait_for 10 test -e recover/whole
-}
-
 @test "a refused attribute withdraws the key" {
 	one_queue
 	local wrong
@@ -374,51 +348,6 @@ upgrade() {
 	[ "$output" = "File exists, File exists" ]
 	wait_for 10 test -e "$B/recover/k"
 	[ "$(cat "$B/keys/k")" = a ]
-}
-
-@test "after a crash, a note that was still being written is parked, not offered" {
-	one_queue
-	# A note that seems whole is changed once more when its file stays open.
-	spawn perl -e 'sub changes { open my $f, "<", $ARGV[1]; join("", <$f>) =~ /^changes (\d+)/m; $1 }
-		sub await { select undef, undef, undef, 0.01 while changes() < $_[0] }
-		open S, ">submit/short"; syswrite S, "half"; await 2;
-		open C, ">submit/closed"; syswrite C, "half"; await 4;
-		open COPY, ">&C"; close COPY; await 6;
-		open U, ">submit/unwritten"; open COPY, ">&U"; close COPY;
-		open P, ">submit/parts"; syswrite P, $_ for 1, 2;
-		mkdir $ARGV[0]; sleep 50' "$T/written" "$M/status/events"
-	local producer=$!
-	wait_for 10 test -d "$T/written"
-	cd "$T"
-	crash_node a
-	end $producer
-	start_node a
-	wait_for 10 counts parked 4
-	[ "$(ls "$Q/parked" | paste -sd " ")" = "closed parts short unwritten" ]
-	counts waiting 0
-}
-
-@test "a note is offered if its node dies right after a short write, or a close" {
-	one_queue
-	local how pid
-	cd "$T"
-	for how in write close; do
-		pid=$(pid_of a)
-		rm a.pid
-		# Only a crash within 100 ms is promised to spare the key.
-		run -0 perl -MTime::HiRes=time -e '$began = time;
-			open F, ">$ARGV[0]/submit/$ARGV[1]"; syswrite F, "all" or die;
-			if ($ARGV[1] eq "close") { syswrite F, "!"; open COPY, ">&F"; close COPY or die }
-			kill 9, $ARGV[2]; printf "%d", (time - $began) * 1000' "$Q" $how "$pid"
-		local ms=$output
-		wait "$pid" || true
-		detach "$M"
-		start_node a
-		wait_for 10 test -e "$Q/recover/$how" -o -e "$Q/parked/$how"
-		[ ! -e "$Q/recover/$how" ] || continue
-		((ms < 90)) || late "the crash came after $ms ms"
-		fail "the key is parked after a $how"
-	done
 }
 
 @test "without a majority, submitting fails and leaves nothing, and workers wait" {

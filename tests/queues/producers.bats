@@ -1,0 +1,120 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# A part of a note never reaches a worker, and a note whose close has succeeded is
+# whole: at the top level, and in a queue.
+# shellcheck disable=SC2016 # inner shells and perl have their own variables
+
+load ../helper
+
+local_setup() {
+	need fuse perl
+	T=$BATS_TEST_TMPDIR
+	one_node
+	wait_for 10 mkdir "$M/queues/q" # it needs the level, too
+	PLACES=("$M" "$M/queues/q")
+	mkfifo "$T/never"
+}
+
+local_teardown() {
+	cd /
+}
+
+lists() { # DIR NAME...
+	[ "$(ls "$1")" = "$(printf '%s\n' "${@:2}" | sort)" ]
+}
+
+@test "a note that is too long, or whose producer is killed, reaches no worker" {
+	for dir in "${PLACES[@]}"; do
+		cd "$dir"
+		run -1 bash -c 'head -c 70000 /dev/zero >submit/long'
+		[[ $output == *'too large'* ]]
+		run -1 bash -c '{ echo a; head -c 70000 /dev/zero; echo c; } >submit/hole'
+		run -137 bash -c 'exec 7>submit/early; kill -9 $$'
+		run -137 perl -e 'open F, ">submit/half"; syswrite F, "half"; kill 9, $$'
+		run -143 bash -c 'sh -c "echo half; kill \$\$" >submit/child'
+		perl -e 'open F, ">submit/whole"; syswrite F, "whole";
+			$child = fork or sleep 50; close F or die; kill 9, $child; wait'
+		wait_for 10 lists keys whole
+		wait_for 10 test -e recover/whole
+	done
+}
+
+@test "a killed producer withdraws the key, whoever else has the file" {
+	for dir in "${PLACES[@]}"; do
+		cd "$dir"
+		# The survivor closes last.
+		run ! bash -c 'exec 7>submit/parent
+			sh -c "printf half; kill -9 \$\$" >&7; echo rest >&7'
+		run -0 bash -c '{ sh -c "printf half; kill \$\$"; :; } >submit/closer'
+		run -0 bash -c '{ sh -c "printf a; /bin/echo b; kill \$\$"; :; } >submit/earlier'
+		run -0 bash -c '{ perl -e "print 1; kill 9, \$\$"; :; } >submit/buffered'
+		run -137 bash -c '{ /bin/echo half; kill -9 $$; } >submit/maker'
+		run -0 bash -c '{ sh -c "kill \$\$"; echo a; sh -c "kill \$\$"; } >submit/whole; :'
+		wait_for 10 lists keys whole
+		wait_for 10 test -e recover/whole
+	done
+}
+
+# Run a script in each place. Where it says eval "$CRASH", it kills the daemon at
+# once, and the next one starts. The key is then in the directory wanted.
+after_crash() { # WANTED NAME SCRIPT
+	local dir pid
+	for dir in "${PLACES[@]}"; do
+		pid=$(pid_of a)
+		CRASH="kill -KILL $pid" DAEMON=$pid NEVER=$T/never \
+			bash -c "cd \"\$0\"; K=submit/$2; $3" "$dir" 2>/dev/null 3>&- || true
+		wait_for 10 gone "$pid"
+		crash_node a 2>/dev/null || true
+		start_node a
+		wait_for 10 test -e "$dir/recover/$2" -o -e "$dir/parked/$2"
+		[ -e "$dir/$1/$2" ] || fail "$2 is not in $dir/$1"
+	done
+}
+
+@test "if the node dies between two writes, the key is parked" {
+	after_crash parked builtin '{ echo DELETE; eval "$CRASH"; echo WHERE; } >$K'
+	after_crash parked child '{ /bin/echo DELETE; /bin/true; eval "$CRASH"; } >$K'
+	after_crash parked copy 'exec 7>$K; echo DELETE >&7; eval "$CRASH"'
+	after_crash parked unwritten 'exec 7>$K; eval "$CRASH"'
+	after_crash parked heir '{ echo DELETE; read -r _ <>"$NEVER" & } >$K; eval "$CRASH"; kill $!'
+}
+
+# A process that has no part in the note keeps the file open, so the last close
+# never comes. Its parent has ended, as that of a daemon has.
+@test "if the node dies right after the producer's close, the key is offered" {
+	local linger='(read -rt 2 _ <>"$NEVER" 2>&- &)'
+	after_crash recover echo "{ echo all; $linger; } >\$K"'; eval "$CRASH"'
+	after_crash recover empty "{ $linger; } >\$K"'; eval "$CRASH"'
+	after_crash recover late "{ echo all; $linger; } >\$K"'; sleep 0.3; eval "$CRASH"'
+	after_crash recover exit "( { echo a; /bin/echo b; $linger; exit; } >\$K )"'; eval "$CRASH"'
+	after_crash recover busy 'read -r _ <>"$NEVER" & '"{ echo all; $linger; } >\$K"'
+		eval "$CRASH"; kill $!'
+	for dir in "${PLACES[@]}"; do [ "$(<"$dir/recover/exit")" = $'a\nb' ]; done
+}
+
+@test "a producer that executes another program keeps its file, and the daemon goes on" {
+	for dir in "${PLACES[@]}"; do
+		cd "$dir"
+		perl -e 'open STDOUT, ">submit/k"; syswrite STDOUT, "a\n";
+			open COPY, ">&STDOUT"; exec "echo", "b"'
+		wait_for 10 test -e recover/k
+		[ "$(<recover/k)" = $'a\nb' ]
+	done
+}
+
+@test "an upgrade keeps the producers of a file" {
+	for dir in "${PLACES[@]}"; do
+		run -137 bash -c 'exec 7>"$0/submit/k"; echo half >&7
+			"$RINGFS_BIN" upgrade 7>&- && kill -9 $$' "$dir"
+		wait_for 10 test ! -e "$dir/keys/k"
+	done
+}
+
+@test "echo into a queue takes three entries of the log: the note, that it is whole, the offer" {
+	local before after
+	read -r before _ <"$M/status/hash"
+	echo note >"$M/queues/q/submit/k"
+	wait_for 10 test -e "$M/queues/q/recover/k"
+	read -r after _ <"$M/status/hash"
+	((after - before == 3))
+}
