@@ -166,7 +166,8 @@ int cli_read_xattr(int dir_fd, const char *path, const char *name,
 	char *at = path[0] == '/'
 			   ? xstrdup(path)
 			   : xasprintf("/proc/self/fd/%d/%s", dir_fd, path);
-	char *full = xasprintf("user.ring.%s", name);
+	char *full = name != NULL ? xasprintf("user.ring.%s", name)
+				  : xstrdup("user.ring");
 	/* The kernel clears a buffer of this size, and most values are short. */
 	ssize_t n = lgetxattr(at, full, value, 1024);
 

@@ -70,7 +70,7 @@ int cli_read_fd(int fd, struct text *out);
 int cli_read_file(int dir_fd, const char *path, struct text *out);
 
 /* Read the extended attribute user.ring.NAME of the file at path, below
- * dir_fd. */
+ * dir_fd; without a name, user.ring. */
 int cli_read_xattr(int dir_fd, const char *path, const char *name,
 		   struct text *out);
 

@@ -148,12 +148,14 @@ static int executable(const char *path)
 	return 0;
 }
 
-/* Search for the command like execvp(3). 0; -ENOENT, -EACCES. */
-static int find_command(const char *name)
+/* Search for the command like execvp(3). 0; -ENOENT, -EACCES. Gives *found,
+ * the file that was tried last. */
+static int find_command(const char *name, char **found)
 {
 	const char *path = getenv("PATH");
 	int rc = -ENOENT;
 
+	*found = xstrdup(name);
 	if (strchr(name, '/') != NULL)
 		return executable(name);
 	char *all = xstrdup(path != NULL ? path : "/bin:/usr/bin");
@@ -163,7 +165,8 @@ static int find_command(const char *name)
 		int got = executable(file);
 		if (got == 0 || got == -EACCES)
 			rc = got;
-		free(file);
+		free(*found);
+		*found = file;
 	}
 	free(all);
 	return rc;
@@ -177,9 +180,21 @@ int proc_cannot_run(const char *verb, const char *name, int rc)
 
 int proc_check_command(const char *verb, const char *name)
 {
-	int rc = find_command(name);
+	char *path = NULL;
+	int rc = find_command(name, &path);
 
+	free(path);
 	return rc == 0 ? 0 : proc_cannot_run(verb, name, rc);
+}
+
+char *proc_find_command(const char *name)
+{
+	char *path = NULL;
+
+	if (find_command(name, &path) == 0)
+		return path;
+	free(path);
+	return NULL;
 }
 
 /* ---- The end of a child ---- */

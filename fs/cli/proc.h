@@ -62,6 +62,9 @@ int proc_cannot_run(const char *verb, const char *name, int rc);
 /* Return 0 if there is such a command; else like proc_cannot_run(). */
 int proc_check_command(const char *verb, const char *name);
 
+/* Return the file that would be run for name, or NULL. free() releases it. */
+char *proc_find_command(const char *name);
+
 /* Return the parent of the process PID, a name in /proc; 0 if the process has
  * ended. */
 pid_t proc_parent(const char *pid);

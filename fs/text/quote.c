@@ -36,6 +36,24 @@ char *quote_string(const char *s)
 	return out.base;
 }
 
+void quote_for_shell(struct text *out, const char *word)
+{
+	static const char plain[] = "abcdefghijklmnopqrstuvwxyz0123456789"
+				    "ABCDEFGHIJKLMNOPQRSTUVWXYZ-_.+/";
+
+	if (word[0] != '\0' && word[strspn(word, plain)] == '\0') {
+		text_puts(out, word);
+		return;
+	}
+	text_puts(out, "'");
+	for (; *word != '\0'; word++)
+		if (*word == '\'')
+			text_puts(out, "'\"'\"'");
+		else
+			text_add(out, word, 1);
+	text_puts(out, "'");
+}
+
 void quote_vsay(const char *verb, const char *format, va_list args)
 {
 	char *message = NULL;

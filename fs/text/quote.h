@@ -16,6 +16,9 @@ void quote_add(struct text *out, const char *bytes, size_t n);
 /* Return a quoted copy of s. free() releases it. */
 char *quote_string(const char *s);
 
+/* Add word to out, so that a shell reads it as one word, and as text. */
+void quote_for_shell(struct text *out, const char *word);
+
 /* Print "ringfs: VERB: " and the quoted message as one line on stderr. */
 void quote_vsay(const char *verb, const char *format, va_list args)
 	__attribute__((format(printf, 2, 0)));

@@ -342,3 +342,31 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	# On a slow machine, map has also said that it lacks workers.
 	[ "$(grep -cv "waiting for workers" m.err)" = "$n" ]
 }
+
+@test "a reader that waits holds up no fetch, so no output is dropped and made again" {
+	batch_node --output-mib 16
+	seq 60 >list
+	ringfs map -j2 -Q q -a list -- sh -c 'echo "$0" >>ran; head -c 500000 /dev/zero' |
+		{ wait_for 50 counts q 'done' 60 && wc -c; } >out
+	[ "${PIPESTATUS[0]} $(<out)" = '0 30000000' ]
+	ran 60
+}
+
+@test "--joblog has the columns of GNU parallel" {
+	need parallel
+	batch_node
+	printf '%s\n' '#!/bin/sh' 'echo "$1"; echo e >&2' \
+		'case $1 in 3) exit 3 ;; kill) kill -KILL $$ ;; esac' >job
+	chmod +x job
+	printf '%s\n' a 3 kill 'b c' >list
+	run -1 ringfs map -k --attempts 1 --joblog ours -a list ./job
+	HOME=$PWD PARALLEL_SHELL=/bin/bash run -2 parallel -j1 --joblog theirs -a list ./job
+	diff <(head -1 theirs) <(head -1 ours)
+	diff <(cut -f1,5- theirs) <(cut -f1,5- ours)
+	awk -F'\t' -v now="$EPOCHSECONDS" \
+		'NR > 1 && ($2 != "a" || $3 < now - 60 || $3 > now + 1 || $4 <= 0 || $4 > 60) { exit 1 }' ours
+	run -1 ringfs map -k --attempts 1 --joblog +ours -a list ./job
+	diff <(sed -n 2,5p ours) <(sed 1,5d ours)
+	run -71 ringfs map --joblog missing/log -a list ./job
+	run -0 ringfs map --job 1 --retr 1 echo <<<a
+}

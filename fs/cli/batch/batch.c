@@ -27,12 +27,16 @@ struct map {
 	uint64_t workers_ms; /* they are not started before this time */
 
 	bool is_admitted;    /* see guard() */
+	bool is_reviewed;    /* see prepare() */
 	uint64_t guard_ms;   /* when it decides at the latest; 0: not begun */
 	size_t n_compared;   /* tasks when it last listed the queue */
+	uint64_t n_left;     /* keys that were unfinished then */
 	uint64_t compare_ms; /* and when it may do so again */
 	uint64_t stall_ms;   /* since when n_collected has not changed */
+	uint64_t read_ms;    /* when the input was last read */
 	size_t n_collected;
-	bool has_told_stall, has_told_retries, has_told_room;
+	bool has_told_stall, has_told_retries, has_told_room, has_told_guard;
+	size_t n_told_old;
 
 	/* The tasks that are being submitted or retried. */
 	struct task *group[GROUP_MAX];
@@ -213,8 +217,18 @@ static bool may_be_named(const struct map *m)
 {
 	const struct tracker *t = &m->tracker;
 
-	return t->tasks.n >= t->counts.n_left && t->tasks.n > m->n_compared &&
+	return t->tasks.n >= t->counts.n_left &&
+	       (t->tasks.n > m->n_compared || t->counts.n_left != m->n_left) &&
 	       boot_ms() >= m->compare_ms;
+}
+
+static void advise_foreign(const char *verb, const char *queue)
+{
+	cli_say(verb,
+		"to run them, give the former input again, or: ringfs work -Q "
+		"'%s' -- CMD",
+		queue);
+	cli_say(verb, "to drop them: ringfs cancel --all -Q '%s'", queue);
 }
 
 static void refuse_foreign(struct map *m, size_t n)
@@ -226,12 +240,22 @@ static void refuse_foreign(struct map *m, size_t n)
 		"nothing was run: the queue has unfinished items that are not "
 		"in this input, and no workers; their number is %zu",
 		n);
-	cli_say(verb,
-		"to run them, give the former input again, or: ringfs work -Q "
-		"'%s' -- CMD",
-		queue);
-	cli_say(verb, "to drop them: ringfs cancel --all -Q '%s'", queue);
+	advise_foreign(verb, queue);
 	m->tracker.status = EX_CONFIG;
+}
+
+/* An input such as that of `tail -f` may never name them, and never end. */
+static void explain_guard(struct map *m)
+{
+	const char *verb = m->tracker.c->verb, *queue = m->tracker.c->m.queue;
+
+	m->has_told_guard = true;
+	tracker_hide(&m->tracker);
+	cli_say(verb,
+		"nothing runs yet: the queue has unfinished items from an "
+		"earlier run, and no workers; waiting until this input "
+		"has named them all");
+	advise_foreign(verb, queue);
 }
 
 /* Workers take whatever is in the queue. If a user has interrupted a batch
@@ -244,8 +268,6 @@ static void guard(struct map *m)
 	size_t n_unfinished = 0, n_parked = 0;
 	bool is_due = m->guard_ms != 0 && boot_ms() >= m->guard_ms;
 
-	if (!t->counts.are_known)
-		return;
 	m->is_admitted =
 		t->counts.n_left == 0 || (is_due && !t->counts.lacks_workers);
 	if (m->guard_ms == 0)
@@ -257,6 +279,7 @@ static void guard(struct map *m)
 	if (rc == 0)
 		rc = count_foreign(m, "parked", &n_parked);
 	m->n_compared = t->tasks.n;
+	m->n_left = t->counts.n_left;
 	m->compare_ms = boot_ms() + GUARD_MS;
 	if (rc < 0)
 		tracker_fail(t, rc);
@@ -264,6 +287,67 @@ static void guard(struct map *m)
 		m->is_admitted = true;
 	else if (is_due && m->input->is_over)
 		refuse_foreign(m, n_unfinished - n_parked);
+}
+
+/* Return whether items may be submitted and run. The queue is looked at before
+ * the guard waits, so that only what had ended by then counts as earlier. */
+static bool prepare(struct map *m)
+{
+	struct tracker *t = &m->tracker;
+
+	if (m->is_reviewed || !tracker_may_act(t) || !t->counts.are_known)
+		return m->is_reviewed;
+	int rc = review_look(&m->results.review);
+
+	if (rc == 0 && !m->is_admitted)
+		guard(m);
+	if (rc == 0 && m->is_admitted)
+		rc = review_batch(&m->results.review);
+	if (rc < 0)
+		tracker_fail(t, rc);
+	m->is_reviewed = rc == 0 && m->is_admitted;
+	if (!m->is_admitted && tracker_may_act(t) && !m->input->is_over &&
+	    !m->has_told_guard && boot_ms() >= m->guard_ms + RESTART_MS)
+		explain_guard(m);
+	return m->is_reviewed;
+}
+
+static void tell_old(struct map *m)
+{
+	const struct results *r = &m->results;
+	const char *why = "an item that has ended in this queue does not run "
+			  "again, even if the command, its directory or its "
+			  "files have changed";
+
+	if (r->n_old == m->n_told_old)
+		return;
+	m->n_told_old = r->n_old;
+	pool_child_set_old(0);
+	if (r->review.view.is_running)
+		why = "the batch was running, and this line has joined it";
+	else if (m->batch->owns_queue)
+		why = "their files and the program have not changed";
+	tracker_hide(&m->tracker);
+	tracker_end_line(&m->tracker);
+	cli_say(m->tracker.c->verb,
+		"%zu of the results were there already: %s; --fresh runs them "
+		"again%s%s",
+		r->n_old, why,
+		r->review.view.is_running ? " once it has ended" : "",
+		r->n_old_failed > 0 ? "; --retry-failed, those that have failed"
+				    : "");
+}
+
+/* Return when that is said, if the input stays open. */
+static uint64_t old_due(const struct map *m)
+{
+	const struct tasks *all = &m->tracker.tasks;
+
+	return m->results.n_old > m->n_told_old && !m->input->is_over &&
+			       all->n_in[TASK_COLLECTED] == all->n &&
+			       printer_fd(&m->results.printer) < 0
+		       ? m->read_ms + SECOND_MS
+		       : UINT64_MAX;
 }
 
 /* ---- Why it takes long ---- */
@@ -320,7 +404,7 @@ static void explain_delay(struct map *m)
 static bool is_halted(const struct map *m)
 {
 	return m->batch->halt_after > 0 &&
-	       m->tracker.tasks.n_failed >= m->batch->halt_after;
+	       m->results.n_failed >= m->batch->halt_after;
 }
 
 static bool is_over(const struct map *m)
@@ -337,12 +421,13 @@ static uint64_t next_due(const struct map *m)
 
 	if (!tracker_may_act(&m->tracker))
 		return UINT64_MAX;
-	if (!m->is_admitted)
+	if (!m->is_reviewed)
 		return m->guard_ms > boot_ms() ? m->guard_ms
 					       : boot_ms() + RESTART_MS;
 	if (n_in[TASK_NEW] + n_in[TASK_LOST] + n_in[TASK_ENDED] > 0)
 		return 0;
-	return needs_workers(m) ? m->workers_ms : stall_due(m);
+	return needs_workers(m) ? m->workers_ms
+				: least(stall_due(m), old_due(m));
 }
 
 static void hear(struct map *m)
@@ -354,15 +439,17 @@ static void hear(struct map *m)
 	struct pollfd p[] = {
 		{.fd = may_read ? m->input->fd : -1, .events = POLLIN},
 		{.fd = m->workers},
-		{.fd = STDOUT_FILENO}};
+		{.fd = STDOUT_FILENO},
+		{.fd = printer_fd(&m->results.printer), .events = POLLOUT}};
 
-	tracker_wait(&m->tracker, p, 3, next_due(m));
+	tracker_wait(&m->tracker, p, 4, next_due(m));
 	if (p[2].revents != 0) /* nobody reads the results any more */
 		raise(SIGPIPE);
 	if (p[1].revents != 0)
 		reap_workers(m);
 	if (p[0].revents != 0) {
 		tracker_hide(&m->tracker);
+		m->read_ms = boot_ms();
 		input_read(m->input, &m->tracker.tasks);
 	}
 }
@@ -371,9 +458,7 @@ static void act(struct map *m)
 {
 	struct tracker *t = &m->tracker;
 
-	if (tracker_may_act(t) && !m->is_admitted)
-		guard(m);
-	if (!m->is_admitted)
+	if (!prepare(m))
 		return;
 	explain_delay(m);
 	if (tracker_may_act(t) && needs_workers(m) &&
@@ -387,6 +472,10 @@ static void act(struct map *m)
 		retry(m);
 	if (tracker_may_act(t) && !is_halted(m))
 		submit(m);
+	pool_child_set_old(m->results.n_old - m->n_told_old);
+	printer_run(&m->results.printer);
+	if (boot_ms() >= old_due(m))
+		tell_old(m);
 }
 
 /* Print what the commands that were running have made, too. */
@@ -401,7 +490,6 @@ static void wind_down(struct map *m)
 		tracker_wait(t, NULL, 0, n_in[TASK_ENDED] > 0 ? 0 : UINT64_MAX);
 		results_collect(&m->results);
 	}
-	results_flush(&m->results);
 }
 
 static int sum_up(struct map *m)
@@ -410,18 +498,12 @@ static int sum_up(struct map *m)
 	const char *verb = t->c->verb;
 
 	tracker_hide(t);
-	if (m->input->n_repeated + m->results.n_old > 0)
+	if (m->input->n_repeated > 0)
 		tracker_end_line(t);
 	if (m->input->n_repeated > 0)
 		cli_say(verb, "repeated items count once: %zu left out",
 			m->input->n_repeated);
-	if (m->results.n_old > 0)
-		cli_say(verb,
-			"%zu of the results were there already: an item that "
-			"is done in this queue does not run again, even if the "
-			"command, its directory or its files have changed; to "
-			"start afresh: ringfs queue '%s' --remove --force",
-			m->results.n_old, t->c->m.queue);
+	tell_old(m);
 	int status = tracker_sum_up(t);
 
 	if (is_halted(m) && (tracker_left(t) > 0 || !m->input->is_over))
@@ -448,6 +530,7 @@ static int work_through(struct map *m)
 	pool_child_end(is_urgent ? SIGQUIT : SIGTERM);
 	if (is_halted(m))
 		wind_down(m);
+	printer_flush(&m->results.printer, is_halted(m));
 	return m->tracker.status != 0 ? m->tracker.status : sum_up(m);
 }
 
@@ -463,9 +546,7 @@ int batch_run(struct cli *c, const struct batch *b)
 	m.batch = b;
 	m.input = b->input;
 	tracker_init(&m.tracker, c);
-	results_init(&m.results, &m.tracker);
-	m.results.keeps_order = b->keeps_order;
-	m.results.has_tags = b->has_tags;
+	results_init(&m.results, b, &m.tracker);
 	status = work_through(&m);
 	results_finish(&m.results);
 	tracker_finish(&m.tracker);

@@ -4,6 +4,9 @@
  *   input.c -> submit -> the queue -> workers, here (pool_child.c) or elsewhere
  *                           |
  *   results.c <- tracker.c <'
+ *       |   `-> review.c, if the result is from an earlier run
+ *       v
+ *   printer.c
  *
  * All that matters is in the queue, so the same line can begin again at any
  * time, and on any number of machines. */
@@ -16,7 +19,13 @@
 struct batch {
 	struct input *input;
 	struct pool pool; /* without words: only others work */
+	/* The queue is named after the command, so its results are used only
+	 * while they are up to date. */
+	bool owns_queue;
+	bool is_fresh, retries_failed;
+	uint64_t began_us; /* wall clock */
 	bool keeps_order, has_tags;
+	const char *joblog;  /* a path, or NULL */
 	unsigned halt_after; /* failures; 0: never */
 	bool halts_now;	     /* running commands are stopped then */
 };

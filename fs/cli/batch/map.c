@@ -21,6 +21,7 @@ static const char *halt, *arg_file;
 static const struct cli_option options[] = {
 	{"jobs", 'j', .value = "N", .number = &batch.pool.n_jobs, .least = 1,
 	 .most = POOL_JOBS_MAX,
+	 .abbreviations = ABBREVIATIONS("j", "jo", "job"),
 	 .help = "run up to N commands at a time on this machine, 1 to 1024 "
 		 "(default: one for each processor)"},
 	{"max-procs", 'P', .value = "N", .number = &batch.pool.n_jobs,
@@ -43,10 +44,18 @@ static const struct cli_option options[] = {
 	 .help = "an item has failed after N attempts (default, and at most: "
 		 "the queue's attempts)"},
 	{"retries", .value = "N", .number = &batch.pool.attempts, .least = 1,
-	 .most = 65535, .help = "the same as --attempts"},
+	 .most = 65535, .abbreviations = ABBREVIATIONS("ret", "retr"),
+	 .help = "the same as --attempts"},
 	{"halt", .value = "N", .text = &halt,
 	 .help = "end when N items have failed, and the running commands have "
 		 "ended; with now,fail=N they are stopped"},
+	{"fresh", .flag = &batch.is_fresh,
+	 .help = "forget the results of earlier runs, and run all items"},
+	{"retry-failed", .flag = &batch.retries_failed,
+	 .help = "give the items that have failed new attempts"},
+	{"joblog", .value = "FILE", .text = &batch.joblog,
+	 .help = "write a line for each item to FILE, as GNU parallel does; "
+		 "+FILE appends"},
 	{0}};
 
 static void parse_halt(const char *verb)
@@ -84,6 +93,7 @@ static unsigned count_processors(void)
 
 static void check(const struct cli *c)
 {
+	batch.began_us = wall_us();
 	if (halt != NULL)
 		parse_halt(c->verb);
 	if (template.mark != NULL && template.mark[0] == '\0')
@@ -130,6 +140,7 @@ static char *name_queue(const struct cli *c)
 	char *name = template_queue(&template, dir);
 
 	free(dir);
+	batch.owns_queue = true;
 	return name;
 }
 
@@ -156,9 +167,10 @@ const struct cli_verb verb_map = {
 		 "none of them, the item is the last argument. No shell is "
 		 "involved.\n"
 		 "After ^C, or the loss of any machine, the same line goes on "
-		 "where it was, and prints the whole result. An item that is "
-		 "done does not run again while the queue remembers it, unless "
-		 "its output was lost.",
+		 "where it was, and prints the whole result. An item that has "
+		 "ended runs again if its file, CMD, or a file that an ARG "
+		 "names has changed since; with -Q, only with --fresh or "
+		 "--retry-failed.",
 	.options = options,
 	.status = "0 all items have succeeded; 1 some have not: stderr has a "
 		  "line for each; 64 an item was refused; 78 the queue keeps "

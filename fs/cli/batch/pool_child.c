@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <sysexits.h>
@@ -23,31 +24,39 @@ static const int ending[] = {SIGTERM, SIGINT, SIGHUP, SIGPIPE};
 static volatile sig_atomic_t child; /* its process id; 0: there is none */
 static int lifeline = -1;	    /* a pipe that the child keeps open */
 
-static volatile sig_atomic_t n_left;
+static volatile sig_atomic_t n_left, n_old;
 static struct text farewell; /* what follows that number in the message */
 
 /* Only what a signal's handler may call. */
-static void say_farewell(void)
+static void say_number(const char *begin, int number, const char *end,
+		       size_t end_len)
 {
-	static const char begin[] = "\nringfs: map: interrupted, with ";
 	char digits[16];
-	size_t at = sizeof(digits), skip = isatty(STDERR_FILENO) ? 0 : 1;
+	size_t at = sizeof(digits);
 
-	for (int n = n_left; n > 0; n /= 10)
+	if (number == 0 ||
+	    poll(&(struct pollfd){STDERR_FILENO, POLLOUT, 0}, 1, 0) <= 0)
+		return;
+	for (int n = number; n > 0; n /= 10)
 		digits[--at] = (char)('0' + n % 10);
-	write_all(STDERR_FILENO, begin + skip, sizeof(begin) - 1 - skip);
+	write_all(STDERR_FILENO, begin, strlen(begin));
 	write_all(STDERR_FILENO, digits + at, sizeof(digits) - at);
-	write_all(STDERR_FILENO, farewell.base, farewell.len);
+	write_all(STDERR_FILENO, end, end_len);
 }
 
 static void on_ending(int signo)
 {
+	static const char old[] = " of the results were there already; --fresh "
+				  "runs them again\n";
+	static const char left[] = "\nringfs: map: interrupted, with ";
+
 	if (child != 0 && kill(child, SIGQUIT) == 0)
 		waitpid(child, NULL, 0);
 	signal(signo, SIG_DFL);
-	if (signo != SIGPIPE && n_left > 0 &&
-	    poll(&(struct pollfd){STDERR_FILENO, POLLOUT, 0}, 1, 0) > 0)
-		say_farewell();
+	if (signo != SIGPIPE)
+		say_number(left + !isatty(STDERR_FILENO), n_left, farewell.base,
+			   farewell.len);
+	say_number("ringfs: map: ", n_old, old, sizeof(old) - 1);
 	raise(signo);
 }
 
@@ -65,6 +74,11 @@ static void block_signals(sigset_t *was)
 void pool_child_set_left(size_t n)
 {
 	n_left = (sig_atomic_t)n;
+}
+
+void pool_child_set_old(size_t n)
+{
+	n_old = (sig_atomic_t)n;
 }
 
 void pool_child_catch_signals(const struct cli *c)

@@ -9,9 +9,11 @@
 
 /* From now on TERM, INT, HUP and PIPE stop the commands, and end this process
  * when they have ended. But for PIPE, it says how many items are left in the queue
- * of c, which pool_child_set_left() has said last. */
+ * of c, which pool_child_set_left() has said last. It also counts the old results
+ * that no message has counted yet. */
 void pool_child_catch_signals(const struct cli *c);
 void pool_child_set_left(size_t n);
+void pool_child_set_old(size_t n);
 
 /* Start the child. Returns a descriptor that has POLLHUP when it has ended, or a
  * negative errno. */

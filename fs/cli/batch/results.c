@@ -1,135 +1,47 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/cli/batch/results.h"
 
-#include <signal.h>
-#include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/cli/batch/joblog.h"
 #include "fs/cli/fetch.h"
 #include "gossip/base/util.h"
 
-#define GROUP_MAX   (OUTPUT_QUERIES_MAX / OUTPUT_N_STREAMS)
-#define LOSSES_MAX  3 /* a task runs again so often for its output */
-#define PIECE_BYTES (64 << 10)
+#define GROUP_MAX  (OUTPUT_QUERIES_MAX / OUTPUT_N_STREAMS)
+#define LOSSES_MAX 3 /* a task runs again so often for its output */
 
-/* In the spool, at task.output_at: where the two streams are. */
-struct extent {
-	uint64_t at, len;
-};
-
-/* ---- Printing ---- */
-
-static void put(struct results *r, int stream, const char *bytes, size_t n)
+static int add_joblog(struct results *r, const struct task *task,
+		      struct extent parts[N_PARTS])
 {
-	int fd = stream == OUTPUT_STDOUT ? STDOUT_FILENO : STDERR_FILENO;
+	char *item = tasks_item(&r->tracker->tasks, task);
+	const struct joblog_entry entry = {.item = item,
+					   .number = task->number + 1ULL,
+					   .n_bytes = parts[PART_STDOUT].len,
+					   .has_failed = task->has_failed};
+	struct text line = {0};
+	int rc = joblog_put(&r->tracker->c->m, &r->batch->pool, &entry, &line);
 
-	if (n == 0)
-		return;
-	if (r->is_terminal[stream]) {
-		tracker_hide(r->tracker);
-		r->tracker->is_mid_line = bytes[n - 1] != '\n';
-	}
-	int rc = write_all(fd, bytes, n);
-
-	if (rc < 0 && stream == OUTPUT_STDOUT && r->tracker->status == 0) {
-		cli_say(r->tracker->c->verb, "cannot write the results: %s",
-			strerror(-rc));
-		r->tracker->status = EX_OSERR;
-	}
+	parts[PART_JOBLOG] = (struct extent){
+		spool_add(&r->printer.spool, line.base, line.len), line.len};
+	text_finish(&line);
+	free(item);
+	return rc;
 }
 
-/* Put the tag before each line that begins in piece. */
-static void put_tagged(struct results *r, int stream, const char *tag,
-		       struct span piece, bool *is_mid_line)
+/* parts has the output. 0 or a negative errno. */
+static int accept_task(struct results *r, struct task *task,
+		       struct extent parts[N_PARTS])
 {
-	struct text tagged = {0};
+	int rc = r->batch->joblog != NULL ? add_joblog(r, task, parts) : 0;
 
-	while (piece.len > 0) {
-		const char *end = memchr(piece.at, '\n', piece.len);
-		size_t len =
-			end != NULL ? (size_t)(end + 1 - piece.at) : piece.len;
-
-		if (!*is_mid_line)
-			text_printf(&tagged, "%s\t", tag);
-		text_add(&tagged, piece.at, len);
-		*is_mid_line = end == NULL;
-		piece = span_after(piece, len);
-		if (piece.len == 0 || tagged.len >= PIECE_BYTES) {
-			put(r, stream, tagged.base, tagged.len);
-			tagged.len = 0;
-		}
-	}
-	text_finish(&tagged);
-}
-
-static void print_stream(struct results *r, const struct task *task, int stream,
-			 struct extent e)
-{
-	static char piece[PIECE_BYTES];
-	char *tag = r->has_tags ? tasks_item(&r->tracker->tasks, task) : NULL;
-	bool is_mid_line = false;
-
-	if (tag != NULL && r->is_terminal[stream]) {
-		char *exact = tag;
-
-		tag = cli_printable(exact);
-		free(exact);
-	}
-	for (uint64_t at = 0; at < e.len; at += PIECE_BYTES) {
-		size_t n = least(e.len - at, PIECE_BYTES);
-
-		spool_read(&r->spool, e.at + at, piece, n);
-		if (tag != NULL)
-			put_tagged(r, stream, tag, (struct span){piece, n},
-				   &is_mid_line);
-		else
-			put(r, stream, piece, n);
-	}
-	if (is_mid_line) /* the next tag must begin a line */
-		put(r, stream, "\n", 1);
-	spool_discard(&r->spool, e.at, e.len);
-	free(tag);
-}
-
-static void print_task(struct results *r, const struct task *task)
-{
-	struct extent extents[OUTPUT_N_STREAMS];
-
-	spool_read(&r->spool, task->output_at, extents, sizeof(extents));
-	for (int stream = 0; stream < OUTPUT_N_STREAMS; stream++)
-		print_stream(r, task, stream, extents[stream]);
-	if (--r->n_held == 0)
-		spool_finish(&r->spool);
-}
-
-static void print_in_order(struct results *r, bool may_skip)
-{
-	const struct tasks *all = &r->tracker->tasks;
-
-	for (; r->n_held > 0; r->n_passed++) {
-		const struct task *task = tasks_at(all, r->n_passed);
-
-		if (task->stage == TASK_COLLECTED)
-			print_task(r, task);
-		else if (!may_skip)
-			return;
-	}
-}
-
-/* ---- Collecting ---- */
-
-static void accept_task(struct results *r, struct task *task,
-			const struct extent extents[OUTPUT_N_STREAMS])
-{
-	task->output_at = spool_add(&r->spool, extents,
-				    OUTPUT_N_STREAMS * sizeof(*extents));
+	if (rc < 0)
+		return rc;
 	tasks_move(&r->tracker->tasks, task, TASK_COLLECTED);
-	r->n_old += task->is_old && !task->has_failed;
-	r->n_held++;
-	if (r->keeps_order)
-		print_in_order(r, false);
-	else
-		print_task(r, task);
+	r->n_failed += task->has_failed;
+	r->n_old += task->is_old;
+	r->n_old_failed += task->is_old && task->is_parked;
+	printer_add(&r->printer, task, parts);
+	return 0;
 }
 
 /* Fetch the rest of f into the spool. 0 or a negative errno. */
@@ -137,15 +49,15 @@ static int fetch_rest(struct results *r, struct fetch *f, struct extent *out)
 {
 	int rc = 0;
 
-	out->at = spool_size(&r->spool);
+	out->at = spool_size(&r->printer.spool);
 	while (rc == 0) {
-		spool_add(&r->spool, f->bytes.base, f->bytes.len);
+		spool_add(&r->printer.spool, f->bytes.base, f->bytes.len);
 		f->bytes.len = 0;
 		if (f->cursor.is_at_end || f->cursor.state == OUTPUT_RUNNING)
 			break;
 		rc = fetch_next(r->fd, &f, 1);
 	}
-	out->len = spool_size(&r->spool) - out->at;
+	out->len = spool_size(&r->printer.spool) - out->at;
 	return rc;
 }
 
@@ -201,19 +113,18 @@ static enum task_stage judge(struct results *r, struct task *task,
 /* f has the first piece of both streams. 0 or a negative errno. */
 static int collect_task(struct results *r, struct task *task, struct fetch *f)
 {
-	struct extent extents[OUTPUT_N_STREAMS] = {{0}};
-	int rc = fetch_rest(r, &f[OUTPUT_STDOUT], &extents[OUTPUT_STDOUT]);
+	struct extent parts[N_PARTS] = {{0}};
+	int rc = fetch_rest(r, &f[OUTPUT_STDOUT], &parts[PART_STDOUT]);
 
 	if (rc == 0)
-		rc = fetch_rest(r, &f[OUTPUT_STDERR], &extents[OUTPUT_STDERR]);
+		rc = fetch_rest(r, &f[OUTPUT_STDERR], &parts[PART_STDERR]);
 	if (rc < 0)
 		return rc;
 	enum task_stage stage = judge(r, task, &f[OUTPUT_STDOUT]);
 
 	if (stage == TASK_COLLECTED)
-		accept_task(r, task, extents);
-	else
-		tasks_move(&r->tracker->tasks, task, stage);
+		return accept_task(r, task, parts);
+	tasks_move(&r->tracker->tasks, task, stage);
 	return 0;
 }
 
@@ -228,7 +139,8 @@ static int open_output(struct results *r)
 	return r->fd < 0 ? r->fd : 0;
 }
 
-static void collect_group(struct results *r, struct task **group, size_t n)
+/* The tasks that an error has kept from being collected stay as they are. */
+static int collect_group(struct results *r, struct task **group, size_t n)
 {
 	struct tracker *t = r->tracker;
 	struct fetch *fetches = xcalloc(n * OUTPUT_N_STREAMS, sizeof(*fetches));
@@ -245,54 +157,55 @@ static void collect_group(struct results *r, struct task **group, size_t n)
 
 	if (rc == 0)
 		rc = fetch_next(r->fd, all, n * OUTPUT_N_STREAMS);
-	for (size_t i = 0; i < n; i++) {
-		if (rc == 0)
-			rc = collect_task(r, group[i],
-					  all[i * OUTPUT_N_STREAMS]);
-		if (rc < 0)
-			tasks_move(&t->tasks, group[i], TASK_ENDED);
-	}
+	for (size_t i = 0; i < n && rc == 0; i++)
+		rc = collect_task(r, group[i], all[i * OUTPUT_N_STREAMS]);
 	for (size_t i = 0; i < n * OUTPUT_N_STREAMS; i++)
 		fetch_finish(all[i]);
 	free(fetches);
-	if (rc < 0)
-		tracker_fail(t, rc);
+	return rc;
 }
 
-void results_init(struct results *r, struct tracker *t)
+void results_init(struct results *r, const struct batch *b, struct tracker *t)
 {
-	*r = (struct results){
-		.tracker = t,
-		.fd = -1,
-		.is_terminal = {isatty(STDOUT_FILENO), isatty(STDERR_FILENO)}};
-	spool_init(&r->spool, t->c->verb);
+	*r = (struct results){.batch = b, .tracker = t, .fd = -1};
+	review_init(&r->review, b, t);
+	printer_init(&r->printer, b, t);
 }
 
 void results_finish(struct results *r)
 {
 	if (r->fd >= 0)
 		close(r->fd);
-	spool_finish(&r->spool);
+	printer_finish(&r->printer);
+	review_finish(&r->review);
 }
 
 void results_collect(struct results *r)
 {
-	static const struct extent nothing[OUTPUT_N_STREAMS];
-	struct task *group[GROUP_MAX], *task = NULL;
-	size_t n = 0;
+	struct tasks *all = &r->tracker->tasks;
+	struct task *ended[GROUP_MAX], *begun[GROUP_MAX];
+	size_t n = 0, n_begun = 0;
 
 	while (n < GROUP_MAX &&
-	       (task = tasks_take(&r->tracker->tasks, TASK_ENDED)) != NULL) {
-		if (task->has_begun)
-			group[n++] = task;
-		else
-			accept_task(r, task, nothing);
-	}
-	if (n > 0)
-		collect_group(r, group, n);
-}
+	       (ended[n] = tasks_take(all, TASK_ENDED)) != NULL)
+		n++;
+	int rc = review_tasks(&r->review, ended, n);
 
-void results_flush(struct results *r)
-{
-	print_in_order(r, true);
+	for (size_t i = 0; i < n && rc == 0; i++) {
+		if (ended[i]->stage != TASK_ENDED)
+			continue;
+		if (ended[i]->has_begun)
+			begun[n_begun++] = ended[i];
+		else
+			rc = accept_task(r, ended[i],
+					 (struct extent[N_PARTS]){{0}});
+	}
+	if (rc == 0 && n_begun > 0)
+		rc = collect_group(r, begun, n_begun);
+	if (rc == 0)
+		return;
+	for (size_t i = 0; i < n; i++)
+		if (ended[i]->stage == TASK_ENDED)
+			tasks_move(all, ended[i], TASK_ENDED);
+	tracker_fail(r->tracker, rc);
 }

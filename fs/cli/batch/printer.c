@@ -1,0 +1,230 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/batch/printer.h"
+
+#include <limits.h>
+#include <sys/stat.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/cli/batch/joblog.h"
+#include "gossip/base/util.h"
+
+#define PIECE_BYTES (64 << 10)
+#define TURN_BYTES  (1 << 20) /* then results are fetched again */
+
+/* ---- From the spool to pieces ---- */
+
+static char *make_tag(const struct printer *p)
+{
+	char *item = tasks_item(&p->tracker->tasks, p->task);
+
+	if (!p->files[p->part].is_terminal)
+		return item;
+	char *printable = cli_printable(item);
+
+	free(item);
+	return printable;
+}
+
+/* Add lines to the piece, each behind the tag, until it is full. Returns how much
+ * of bytes that has taken. */
+static size_t add_tagged(struct printer *p, struct span bytes)
+{
+	char *tag = make_tag(p);
+	struct span rest = bytes;
+
+	while (rest.len > 0 && p->piece.len < PIECE_BYTES) {
+		const char *end = memchr(rest.at, '\n', rest.len);
+		size_t len =
+			end != NULL ? (size_t)(end + 1 - rest.at) : rest.len;
+
+		if (!p->is_mid_line)
+			text_printf(&p->piece, "%s\t", tag);
+		text_add(&p->piece, rest.at, len);
+		p->is_mid_line = end == NULL;
+		rest = span_after(rest, len);
+	}
+	free(tag);
+	return bytes.len - rest.len;
+}
+
+static void take_piece(struct printer *p)
+{
+	static char bytes[PIECE_BYTES];
+	struct extent *rest = &p->rest[p->part];
+	size_t n = least(rest->len, sizeof(bytes));
+
+	spool_read(&p->spool, rest->at, bytes, n);
+	if (p->batch->has_tags && p->part != PART_JOBLOG)
+		n = add_tagged(p, (struct span){bytes, n});
+	else
+		text_add(&p->piece, bytes, n);
+	rest->at += n;
+	rest->len -= n;
+	if (rest->len == 0 && p->is_mid_line) { /* a tag must begin a line */
+		text_puts(&p->piece, "\n");
+		p->is_mid_line = false;
+	}
+}
+
+static void begin_task(struct printer *p)
+{
+	p->task = tasks_at(&p->tracker->tasks, p->due[p->head++]);
+	if (p->head == p->n_due)
+		p->head = p->n_due = 0;
+	p->part = PART_STDOUT;
+	spool_read(&p->spool, p->task->output_at, p->rest, sizeof(p->rest));
+}
+
+static void end_task(struct printer *p)
+{
+	struct extent parts[N_PARTS];
+
+	spool_read(&p->spool, p->task->output_at, parts, sizeof(parts));
+	for (size_t i = 0; i < N_PARTS; i++)
+		spool_discard(&p->spool, parts[i].at, parts[i].len);
+	p->task = NULL;
+	assert(p->n_held > 0);
+	if (--p->n_held == 0)
+		spool_finish(&p->spool);
+}
+
+/* Return whether there are bytes to write; they are then in the piece. */
+static bool find_bytes(struct printer *p)
+{
+	while (p->n_written == p->piece.len) {
+		p->n_written = p->piece.len = 0;
+		if (p->task == NULL && p->n_due == 0)
+			return false;
+		if (p->task == NULL)
+			begin_task(p);
+		else if (p->rest[p->part].len > 0)
+			take_piece(p);
+		else if (p->part < PART_JOBLOG)
+			p->part++;
+		else
+			end_task(p);
+	}
+	return true;
+}
+
+/* ---- Writing ---- */
+
+static void fail(struct printer *p, int rc)
+{
+	struct tracker *t = p->tracker;
+
+	p->has_failed = true;
+	tracker_hide(t);
+	cli_say(t->c->verb, "cannot write the %s: %s",
+		p->part == PART_JOBLOG ? "job log" : "results", strerror(-rc));
+	if (t->status == 0)
+		t->status = EX_OSERR;
+}
+
+/* Write the next bytes of the piece, and return their number; 0: the reader is
+ * behind. Other processes share the file, so it cannot be made non-blocking. But
+ * a pipe that is writable takes PIPE_BUF bytes. */
+static size_t put(struct printer *p)
+{
+	struct pollfd file = {p->files[p->part].fd, POLLOUT, 0};
+	const char *bytes = p->piece.base + p->n_written;
+	size_t n = p->piece.len - p->n_written;
+
+	if (p->files[p->part].may_block) {
+		if (poll(&file, 1, 0) <= 0)
+			return 0;
+		n = least(n, PIPE_BUF);
+	}
+	if (p->files[p->part].is_terminal) {
+		tracker_hide(p->tracker);
+		p->tracker->is_mid_line = bytes[n - 1] != '\n';
+	}
+	int rc = write_all(file.fd, bytes, n);
+
+	if (rc < 0 && p->part != PART_STDERR)
+		fail(p, rc);
+	p->n_written += n;
+	return n;
+}
+
+/* ---- The order ---- */
+
+static void add_due(struct printer *p, const struct task *task)
+{
+	p->due = xgrown(p->due, p->n_due, &p->cap, sizeof(*p->due));
+	p->due[p->n_due++] = task->number;
+}
+
+static void pass_in_order(struct printer *p, bool may_skip)
+{
+	const struct tasks *all = &p->tracker->tasks;
+
+	for (; p->n_passed < all->n; p->n_passed++) {
+		const struct task *task = tasks_at(all, p->n_passed);
+
+		if (task->stage == TASK_COLLECTED)
+			add_due(p, task);
+		else if (!may_skip)
+			return;
+	}
+}
+
+void printer_init(struct printer *p, const struct batch *b, struct tracker *t)
+{
+	const int fds[N_PARTS] = {
+		STDOUT_FILENO, STDERR_FILENO,
+		b->joblog != NULL ? joblog_open(t->c->verb, b->joblog) : -1};
+	struct stat st;
+
+	*p = (struct printer){.batch = b, .tracker = t};
+	spool_init(&p->spool, t->c->verb);
+	for (size_t i = 0; i < N_PARTS; i++) {
+		p->files[i].fd = fds[i];
+		p->files[i].is_terminal = isatty(fds[i]);
+		p->files[i].may_block =
+			fstat(fds[i], &st) == 0 && !S_ISREG(st.st_mode);
+	}
+}
+
+void printer_finish(struct printer *p)
+{
+	if (p->files[PART_JOBLOG].fd >= 0)
+		close(p->files[PART_JOBLOG].fd);
+	free(p->due);
+	text_finish(&p->piece);
+	spool_finish(&p->spool);
+}
+
+void printer_add(struct printer *p, struct task *task,
+		 const struct extent parts[N_PARTS])
+{
+	assert(task->stage == TASK_COLLECTED);
+	task->output_at = spool_add(&p->spool, parts, N_PARTS * sizeof(*parts));
+	p->n_held++;
+	if (p->batch->keeps_order)
+		pass_in_order(p, false);
+	else
+		add_due(p, task);
+}
+
+void printer_run(struct printer *p)
+{
+	for (size_t sum = 0, n = 1;
+	     !p->has_failed && find_bytes(p) && n > 0 && sum < TURN_BYTES;
+	     sum += n)
+		n = put(p);
+}
+
+int printer_fd(const struct printer *p)
+{
+	return !p->has_failed && p->task != NULL ? p->files[p->part].fd : -1;
+}
+
+void printer_flush(struct printer *p, bool may_skip)
+{
+	if (may_skip && p->batch->keeps_order)
+		pass_in_order(p, true);
+	for (printer_run(p); printer_fd(p) >= 0; printer_run(p))
+		poll(&(struct pollfd){printer_fd(p), POLLOUT, 0}, 1, -1);
+}
