@@ -84,6 +84,7 @@ struct ring_key *key_create(struct machine *k, uint32_t node,
 
 void key_begin(struct machine *k, struct ring_key *key, struct machine_was *was)
 {
+	key_collect(k, key);
 	*was = was_of(key);
 	index_pin_after(k, key, -1);
 	k->key_sum -= slot_of(key)->sum;
@@ -140,6 +141,7 @@ void key_destroy(struct machine *k, struct ring_key *key)
 {
 	struct machine_was was = was_of(key);
 
+	key_collect(k, key);
 	k->key_sum -= slot_of(key)->sum + note_sum(key);
 	k->n_once_failed -= is_once_failed(key);
 	memory_count(k, &was, NULL);
@@ -208,12 +210,43 @@ void key_pass_offer(struct machine *k, struct ring_key *key, uint32_t holder)
 	}
 }
 
+/* Get the mark of the keys in k->dirty. Those of the collection that is under way
+ * have the other one. */
+static uint8_t dirty_mark(const struct machine *k)
+{
+	return 1 + k->n_collections % 2;
+}
+
 void key_dirty(struct machine *k, struct ring_key *key)
 {
 	if (slot_of(key)->dirty)
 		return;
-	slot_of(key)->dirty = true;
+	slot_of(key)->dirty = dirty_mark(k);
 	ids_push(&k->dirty, key->id);
+}
+
+void machine_encode_key(struct buf *record, const struct ring_key *key)
+{
+	record->len = 0;
+	key_put_record(record, key);
+	assert(record->base[STORE_NAME_AT] == key->name_len);
+	buf_put(record, key->note, key->note_len);
+	key_put_fields(record, key);
+}
+
+void key_collect(struct machine *k, struct ring_key *key)
+{
+	struct store_batch *out = &k->collection.batch;
+
+	if (k->collection.keys.n == 0 || !slot_of(key)->dirty ||
+	    slot_of(key)->dirty == dirty_mark(k))
+		return;
+	machine_encode_key(&k->scratch, key);
+	buf_u64(&out->records, key->id);
+	buf_chunk(&out->records, k->scratch.base, k->scratch.len);
+	out->n_records++;
+	slot_of(key)->dirty = 0;
+	slot_of(key)->stored = true;
 }
 
 void key_loaded(struct machine *k, struct ring_key *key)

@@ -45,6 +45,9 @@ void machine_destroy(struct machine *k)
 	free(k->scratch.base);
 	ids_finish(&k->dirty);
 	ids_finish(&k->ended);
+	ids_finish(&k->collection.keys);
+	free(k->collection.batch.records.base);
+	free(k->collection.batch.meta.base);
 	free(k);
 }
 

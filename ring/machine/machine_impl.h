@@ -35,6 +35,7 @@
 #include "gossip/base/hash.h"
 #include "gossip/base/mem.h"
 #include "gossip/base/name.h" /* for keys and nodes alike */
+#include "ring/disk/store.h"
 #include "ring/machine/machine.h"
 
 /* ---- Tagged fields ---- */
@@ -200,7 +201,7 @@ struct list {
 struct key_slot {
 	uint64_t sum;	       /* what it adds to key_sum, except its note */
 	uint32_t pos[N_LISTS]; /* place in each list it stands in */
-	uint8_t dirty;	       /* it is in machine.dirty */
+	uint8_t dirty;	       /* it is in machine.dirty, or the collection */
 	uint8_t stored;	       /* the store may have a record of this life */
 	uint8_t stage;	       /* enum stage */
 	uint8_t account;       /* enum account */
@@ -350,6 +351,14 @@ struct node {
 	UT_hash_handle by_id, by_name; /* by_name only while it is up */
 };
 
+/* What goes to the store next. Its keys are encoded a slice at a time, but each
+ * before it changes again, so that all are as of the same entry. */
+struct collection {
+	struct store_batch batch; /* its meta is empty if none is under way */
+	struct ids keys;
+	uint32_t n_seen; /* of these */
+};
+
 struct machine {
 	struct machine_events events;
 	bool started; /* the settings are known */
@@ -420,6 +429,8 @@ struct machine {
 	uint64_t key_sum, row_sum;
 	struct ids dirty; /* lives to write; some may be over */
 	struct ids ended; /* lives to delete */
+	struct collection collection;
+	unsigned n_collections; /* that have begun */
 	struct buf scratch;
 	struct elections *elections;
 
@@ -613,6 +624,8 @@ void key_pass(struct machine *k, struct ring_key *key, enum ring_state state,
  * the node that worked on the key, not the one that it was offered to. */
 void key_pass_offer(struct machine *k, struct ring_key *key, uint32_t holder);
 void key_dirty(struct machine *k, struct ring_key *key);
+/* Add key to the collection, if that still lacks it. */
+void key_collect(struct machine *k, struct ring_key *key);
 /* Add a key that was read from the store to the sums. */
 void key_loaded(struct machine *k, struct ring_key *key);
 void key_put_fields(struct buf *b, const struct ring_key *key); /* tagged */

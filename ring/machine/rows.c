@@ -35,11 +35,14 @@
 
 #include "gossip/base/fields.h"
 #include "gossip/base/mem.h"
-#include "ring/disk/store.h"
 #include "ring/machine/placement.h"
 
 #define ROW_BYTES    (8 + 4)
 #define ANSWER_BYTES (4 + 8 + 8)
+
+/* A slice of a snapshot. To encode a key takes less than to change it. */
+#define SLICE_FACTOR 4
+#define SLICE_BYTES  (4u << 20)
 
 enum meta_version {
 	META_FIXED = 1,
@@ -179,42 +182,23 @@ uint64_t machine_hash(const struct machine *k)
 	return hash;
 }
 
-void machine_encode_key(struct buf *record, const struct ring_key *key)
+/* Fix what the batch will have: all but the records of the dirty keys is written
+ * at once. */
+static void begin_collecting(struct machine *k)
 {
-	record->len = 0;
-	key_put_record(record, key);
-	assert(record->base[STORE_NAME_AT] == key->name_len);
-	buf_put(record, key->note, key->note_len);
-	key_put_fields(record, key);
-}
+	struct store_batch *out = &k->collection.batch;
 
-static void collect_key(struct machine *k, struct ring_key *key,
-			struct store_batch *out)
-{
-	machine_encode_key(&k->scratch, key);
-	buf_u64(&out->records, key->id);
-	buf_chunk(&out->records, k->scratch.base, k->scratch.len);
-	out->n_records++;
-	slot_of(key)->dirty = false;
-	slot_of(key)->stored = true;
-}
-
-void machine_collect(struct machine *k, struct store_batch *out)
-{
 	machine_move_all(k);
 	for (uint32_t i = 0; i < k->ended.n; i++) {
 		buf_u64(&out->records, k->ended.at[i]);
 		buf_u32(&out->records, 0);
 		out->n_records++;
 	}
-	for (uint32_t i = 0; i < k->dirty.n; i++) {
-		struct ring_key *key = machine_find_id(k, k->dirty.at[i]);
-
-		if (key != NULL)
-			collect_key(k, key, out);
-	}
 	ids_finish(&k->ended);
-	ids_finish(&k->dirty);
+	k->collection.keys = k->dirty;
+	k->collection.n_seen = 0;
+	k->dirty = (struct ids){0};
+	k->n_collections++;
 
 	buf_u8(&out->meta, k->level == 1 ? META_FIXED : META_TAGGED);
 	buf_u64(&out->meta, machine_hash(k));
@@ -224,6 +208,52 @@ void machine_collect(struct machine *k, struct store_batch *out)
 		put_rows(&out->meta, k->nodes[i]);
 	election_put(&out->meta, k);
 	put_tail(&out->meta, k);
+}
+
+/* Returns whether keys are left. */
+static bool collect_slice(struct machine *k)
+{
+	struct collection *c = &k->collection;
+	size_t end = c->batch.records.len + SLICE_BYTES;
+
+	for (uint32_t i = 0;
+	     i < SLICE_FACTOR * k->slice && c->n_seen < c->keys.n &&
+	     c->batch.records.len < end;
+	     i++) {
+		struct ring_key *key =
+			machine_find_id(k, c->keys.at[c->n_seen++]);
+
+		if (key != NULL)
+			key_collect(k, key);
+	}
+	if (c->n_seen < c->keys.n)
+		return true;
+	ids_finish(&c->keys);
+	return false;
+}
+
+bool machine_collect_slice(struct machine *k, struct store_batch *out)
+{
+	struct store_batch *batch = &k->collection.batch;
+
+	assert(out->records.base == NULL && out->meta.base == NULL);
+	if (batch->meta.len == 0)
+		begin_collecting(k);
+	if (collect_slice(k))
+		return false;
+	batch->snapshot = out->snapshot;
+	*out = *batch;
+	*batch = (struct store_batch){0};
+	return true;
+}
+
+void machine_collect(struct machine *k, struct store_batch *out)
+{
+	while (collect_slice(k))
+		;
+	k->collection.batch.meta.len = 0; /* it is of an earlier entry */
+	while (!machine_collect_slice(k, out))
+		;
 }
 
 void machine_dirty_again(struct machine *k, const struct store_batch *batch)

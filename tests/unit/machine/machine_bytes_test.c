@@ -120,6 +120,45 @@ static void collect(struct rig *g, struct mem_store *s, size_t n_records)
 	mem_batch_finish(&b);
 }
 
+/* Between the slices, keys on either side of them change, end and begin. */
+static void test_slices(void)
+{
+	struct rig *g = rig_new(RING_CLAIMS_ANY, 1);
+	struct mem_store s = {0};
+	char name[16];
+
+	for (int i = 0; i < 100; i++) {
+		snprintf(name, sizeof(name), "k%d", i);
+		check_int(op(g, 0, RING_CLAIM, name), 0);
+	}
+	machine_set_slice(g->k, 1);
+	for (int round = 0, i = 0; round < 3; round++) {
+		uint64_t hash = machine_hash(g->k);
+		struct store_batch b = {0};
+		int first = i;
+
+		for (; !machine_collect_slice(g->k, &b); i++) {
+			snprintf(name, sizeof(name), "k%d", i * 37 % 100);
+			check_int(
+				op(g, 0, i % 2 ? RING_FINISH : RING_PARK, name),
+				0);
+			snprintf(name, sizeof(name), "new%d", i);
+			check_int(op(g, 0, RING_CLAIM, name), 0);
+		}
+		check(i > first, "round %d took one slice", round);
+		mem_store_write(&s, &b);
+		mem_batch_finish(&b);
+		struct machine *k =
+			mem_store_load(&s, &(struct machine_events){0});
+
+		check(k != NULL && machine_hash(k) == hash, "round %d", round);
+		machine_destroy(k);
+	}
+	ok("holes 31: a snapshot in slices is as of its first one");
+	mem_store_finish(&s);
+	rig_free(g);
+}
+
 static void test_store(void)
 {
 	struct rig *g = rig_new(RING_CLAIMS_ANY, 3);
@@ -277,6 +316,7 @@ int main(int argc, char **argv)
 	test_damage(seed);
 	test_time();
 	test_store();
+	test_slices();
 	test_down_many();
 	test_churn(seed);
 	test_memory();
