@@ -16,6 +16,9 @@
 /* The load of a full part. That of the smallest one is 1. */
 #define FULL_LOAD 256
 
+/* Among a million keys, an operation takes up to 20 us. */
+#define SLICE_ITEMS 512
+
 /* A user with jobs. */
 struct sender {
 	struct tree *tree;
@@ -393,7 +396,9 @@ static void send_next(struct job *job)
 		p++;
 	p->job = job;
 	p->items = job->items + job->n_sent;
-	p->n_items = batch_part(p->items, job->n_items - job->n_sent, &n_ops);
+	p->n_items = batch_part(
+		p->items, least(job->n_items - job->n_sent, job->part_items),
+		&n_ops);
 	job->n_sent += p->n_items;
 	if (part_send(p)) {
 		job->n_open++;
@@ -459,6 +464,21 @@ static void on_left(void *data)
 	free_if_idle(s);
 }
 
+/* An item can mean a key that an earlier item makes only if both are in one part, so
+ * such a batch has parts that are as large as possible. */
+static size_t part_items_of(const struct batch_item *items, size_t n)
+{
+	size_t n_ops = 0, n_making = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		n_ops += batch_n_ops(&items[i]);
+		n_making += makes_key(&items[i]);
+	}
+	return n_ops > RING_OPS_MAX && (n_making == 0 || n_making == n)
+		       ? SLICE_ITEMS
+		       : n;
+}
+
 void job_run(struct call *c, struct batch_item *items, size_t n,
 	     void (*done)(struct job *job), const struct batch *batch)
 {
@@ -467,6 +487,7 @@ void job_run(struct call *c, struct batch_item *items, size_t n,
 	job->call = c;
 	job->items = items;
 	job->n_items = n;
+	job->part_items = part_items_of(items, n);
 	job->done = done;
 	if (batch != NULL)
 		job->batch = *batch;

@@ -2,6 +2,9 @@
 /* Jobs: a batch of ctl is submitted to the ring in parts, each of them one
  * commit, so that others are served in between.
  *
+ * A batch that fits into one request is one part. The parts of a larger one are
+ * slices, each of which takes a node only a few milliseconds.
+ *
  * A user has at most N_PARTS full parts under way, or as much in smaller ones;
  * if the user has several jobs, they take turns. So a caller with a single key
  * waits for no more than N_PARTS full parts of each other user, and many small
@@ -41,8 +44,9 @@ struct job {
 
 	/* Private to job.c. */
 	size_t n_sent;
-	bool carried_out; /* at least one part was */
-	int refusal;	  /* error of a part; an unknown outcome has priority */
+	size_t part_items; /* at most so many are in a part */
+	bool carried_out;  /* at least one part was */
+	int refusal; /* error of a part; an unknown outcome has priority */
 	void (*done)(struct job *job);
 	size_t n_open; /* parts under way */
 	struct job_part parts[N_PARTS];
