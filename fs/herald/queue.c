@@ -32,12 +32,30 @@ struct herald_record {
 	char name[];
 };
 
+/* uthash chooses the bucket by the low bits of a hash. */
+static size_t table_of(unsigned hash)
+{
+	return (hash >> 24) % HERALD_TABLES;
+}
+
+static void add_oldest(struct herald_queue_dir *d, struct herald_record *r)
+{
+	unsigned hash;
+
+	HASH_VALUE(r->name, r->len, hash);
+	HASH_ADD_KEYPTR_BYHASHVALUE(hh, d->names[table_of(hash)], r->name,
+				    r->len, hash, r);
+}
+
 static struct herald_record *oldest_of(const struct herald_queue_dir *d,
 				       const char *name)
 {
 	struct herald_record *r;
+	size_t len = strlen(name);
+	unsigned hash;
 
-	HASH_FIND(hh, d->names, name, strlen(name), r);
+	HASH_VALUE(name, len, hash);
+	HASH_FIND_BYHASHVALUE(hh, d->names[table_of(hash)], name, len, hash, r);
 	return r;
 }
 
@@ -85,7 +103,7 @@ static void append(struct herald_queue *q, struct herald_queue_dir *d,
 	if (older != NULL)
 		older->younger = r;
 	else
-		HASH_ADD_KEYPTR(hh, d->names, r->name, r->len, r);
+		add_oldest(d, r);
 	DL_APPEND(d->waiting, r);
 	d->n_waiting++;
 	q->n_waiting++;
@@ -115,11 +133,11 @@ static void forget(struct herald_queue_dir *d, struct herald_record *r)
 {
 	if (is_oldest(r)) {
 		struct herald_record *heir = r->younger;
+		size_t table = table_of(r->hh.hashv);
 
-		HASH_DEL(d->names, r);
+		HASH_DEL(d->names[table], r);
 		if (heir != NULL)
-			HASH_ADD_KEYPTR(hh, d->names, heir->name, heir->len,
-					heir);
+			add_oldest(d, heir);
 	} else {
 		struct herald_record *older = oldest_of(d, r->name);
 
@@ -167,7 +185,8 @@ static void free_list(struct herald_record *list)
 void herald_queue_finish(struct herald_queue *q)
 {
 	for (unsigned i = 0; i < HERALD_DIRS; i++) {
-		HASH_CLEAR(hh, q->dirs[i].names);
+		for (size_t table = 0; table < HERALD_TABLES; table++)
+			HASH_CLEAR(hh, q->dirs[i].names[table]);
 		free_list(q->dirs[i].waiting);
 		free_list(q->dirs[i].flight);
 	}

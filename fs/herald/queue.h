@@ -26,11 +26,16 @@
 /* A record is given up after this many failures. */
 #define HERALD_TRIES 3
 
+/* uthash moves all records of a table when that grows. So the names of a directory
+ * are spread over several. */
+#define HERALD_TABLES 64
+
 struct herald_record;
 
 struct herald_queue {
 	struct herald_queue_dir {
-		struct herald_record *names;   /* hash: oldest of each name */
+		/* Hashes of the oldest record of each name. */
+		struct herald_record *names[HERALD_TABLES];
 		struct herald_record *waiting; /* both lists: in order of seq */
 		struct herald_record *flight;  /* in the order of sending */
 		/* Of flight, or NULL: the one after the last that was granted.
