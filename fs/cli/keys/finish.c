@@ -49,6 +49,31 @@ static bool is_file_of(const struct stat *mount, int dir_fd, const char *path)
 	       st.st_dev == mount->st_dev;
 }
 
+/* Return whether a directory of keys is named before slash. */
+static bool ends_with_view(const char *item, const char *slash)
+{
+	static const char *const views[] = {"keys",    "owned",	 "recover",
+					    "release", "parked", "done"};
+	const char *before = memrchr(item, '/', (size_t)(slash - item));
+	const char *dir = before != NULL ? before + 1 : item;
+
+	for (size_t i = 0; i < sizeof(views) / sizeof(views[0]); i++)
+		if (strlen(views[i]) == (size_t)(slash - dir) &&
+		    memcmp(views[i], dir, (size_t)(slash - dir)) == 0)
+			return true;
+	return false;
+}
+
+static bool has_key(const struct cli *c, const struct stat *mount,
+		    const char *item)
+{
+	char *path = cli_key_path(c->m.keys_fd, item);
+	bool has = is_file_of(mount, c->m.keys_fd, path);
+
+	free(path);
+	return has;
+}
+
 /* `owned/k` is a valid item, and one that does not exist counts as finished. So
  * a path of the tree would be a success, while its key goes on. */
 static void refuse_path(const struct cli *c, const char *item)
@@ -56,27 +81,17 @@ static void refuse_path(const struct cli *c, const char *item)
 	const char *slash = strrchr(item, '/');
 	struct stat mount;
 
-	if (slash == NULL || fstat(c->m.fd, &mount) < 0)
+	if (slash == NULL || slash[1] == '\0' || !ends_with_view(item, slash) ||
+	    fstat(c->m.fd, &mount) < 0 || has_key(c, &mount, item))
 		return;
-	char *path = cli_key_path(c->m.keys_fd, item);
-	bool is_key = is_file_of(&mount, c->m.keys_fd, path);
-
-	free(path);
-	if (is_key)
-		return;
-	/* Only the holder's node lists a key in owned/. */
-	path = xasprintf("%.*s", (int)(slash - item), item);
-	bool is_in_tree = is_file_of(&mount, c->m.keys_fd, path) ||
-			  is_file_of(&mount, c->m.fd, path) ||
-			  is_file_of(&mount, AT_FDCWD, path);
-
-	free(path);
-	if (is_in_tree && slash[1] != '\0')
-		cli_usage(c->verb,
-			  "'%s': this is a path in the tree, and no key has "
-			  "such an item; name the key, as in '%s', and its "
-			  "queue with -Q",
-			  item, slash + 1);
+	if (has_key(c, &mount, slash + 1) ||
+	    is_file_of(&mount, c->m.fd, item) ||
+	    is_file_of(&mount, AT_FDCWD, item))
+		cli_usage(
+			c->verb,
+			"'%s': this is a path in the tree, and no key's item; "
+			"name the key, as in '%s', and its queue with -Q",
+			item, slash + 1);
 }
 
 static int run(struct cli *c)

@@ -560,6 +560,17 @@ static void check_counts(const struct ring_queue *q)
 		broken("the counts of queue %s are wrong", q->name);
 }
 
+/* The workers of such a node are passed over. */
+static bool lacks_room_anywhere(void)
+{
+	const struct ring_node *n = NULL;
+
+	while ((n = machine_next_node(model.machine, n)) != NULL)
+		if (n->up && n->disk != RING_DISK_OK)
+			return true;
+	return false;
+}
+
 void model_on_applied(void)
 {
 	for (uint32_t id = 1; id < model.n_queues; id++) {
@@ -569,7 +580,8 @@ void model_on_applied(void)
 		if (q == NULL)
 			continue;
 		check_counts(q);
-		if (q->n_idle > 0 && model_may_start(id))
+		if (q->n_idle > 0 && model_may_start(id) &&
+		    !lacks_room_anywhere())
 			broken("a key of %s waits in the log while %u workers "
 			       "are idle",
 			       q->name, q->n_idle);

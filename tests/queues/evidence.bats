@@ -1,0 +1,171 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# Status 0 of the verbs about keys means that the work is done.
+# shellcheck disable=SC2016 # the commands' own variables
+
+load ../helper
+load ../batch
+
+# Its questions are answered: it reads nothing more.
+is_idle() { # NAME
+	local before
+	watches "$1" || return
+	before=$(grep ^rchar "/proc/${PID[$1]}/io")
+	pause 0.5
+	[ "$before" = "$(grep ^rchar "/proc/${PID[$1]}/io")" ]
+}
+
+# Let the verbs miss all that happens until `go_on`.
+restart_behind() { # NAME...
+	local name
+	for name; do wait_for 10 is_idle "$name"; done
+	for name; do kill -STOP "${PID[$name]}"; done
+	crash_node a
+	batch_node
+}
+
+go_on() { # NAME...
+	local name
+	for name; do kill -CONT "${PID[$name]}"; done
+}
+
+@test "a key that is discarded while the daemon restarts has not succeeded" {
+	batch_node
+	ringfs submit --at +1h k
+	ringfs submit -Q q k
+	start top wait k
+	start top_all wait
+	start queue wait -Q q k
+	start queue_all wait -Q q
+	restart_behind top top_all queue queue_all
+	rm "$M/keys/k" "$M/queues/q/keys/k"
+	go_on top top_all queue queue_all
+	for name in top top_all queue queue_all; do ends $name 1; done
+	grep "'k': it is gone, and may have been discarded" top.err
+	grep "'k': it is gone, and may have been discarded" queue.err
+	grep 'keys were discarded whose names were not reported; their number is 1' top_all.err
+	grep 'their number is 1' queue_all.err
+}
+
+@test "a key that is finished and not kept while the daemon restarts has succeeded" {
+	batch_node
+	ringfs submit k
+	ringfs submit -Q other unrelated
+	start one wait k
+	start all wait
+	restart_behind one all
+	rm "$M/queues/other/keys/unrelated"
+	ringfs work --once -- true
+	[ -z "$(find "$M/keys" "$M/done" -type f)" ]
+	go_on one all
+	ends one 0
+	ends all 0
+}
+
+@test "another key of the same name, or another queue, is no success" {
+	batch_node
+	ringfs submit -Q q --note old k
+	ringfs submit -Q anew k
+	start key wait -Q q k
+	start queue wait -Q anew
+	restart_behind key queue
+	rm "$M/queues/q/keys/k"
+	ringfs submit -Q q --note new k
+	ringfs work -Q q --once -- true
+	ringfs queue anew --remove --force
+	mkdir "$M/queues/anew"
+	go_on key queue
+	ends key 1
+	ends queue 1
+}
+
+@test "dependencies hold after a retry, in either order, in a queue and at the top level" {
+	batch_node
+	for queue in q ''; do
+		ringfs submit -Q "$queue" build
+		ringfs submit -Q "$queue" --priority "${#queue}" --after build publish
+		for keys in 'build publish' 'publish build' ''; do
+			: >ran
+			spawn "$RINGFS_BIN" work -Q "$queue" -j2 --keep -- \
+				sh -c '[ $0 = publish ] || sleep 0.3; echo $0 >>ran'
+			wait_for 20 ran 2
+			ringfs wait -Q "$queue"
+			kill $!
+			wait $!
+			[ "$(xargs <ran)" = 'build publish' ]
+			# shellcheck disable=SC2086 # two keys
+			[ -z "$keys" ] || ringfs retry -Q "$queue" $keys
+		done
+	done
+}
+
+# The listing of a stopped verb gets old: meanwhile another has retried the keys,
+# and they are done.
+@test "retry without keys leaves keys alone that are done since it has listed them" {
+	batch_node
+	seq 5000 >keys
+	ringfs submit -Q q - <keys
+	ringfs cancel -Q q --all
+	ASAN_OPTIONS+=:verify_asan_link_order=0 LD_PRELOAD=$TOOLS/../shim/listed.so \
+		start late retry -Q q
+	wait_for 10 grep -q '^State:.T' "/proc/${PID[late]}/status"
+	ringfs retry -Q q
+	counts q waiting 5000
+	ringfs finish -Q q --keep - <keys
+	ringfs retry -Q q 1
+	ringfs cancel -Q q 1
+	go_on late
+	ends late 0
+	counts q waiting 1
+	counts q "done" 4999
+}
+
+@test "output says that a key has not ended" {
+	batch_node
+	ringfs submit -Q q k
+	ringfs queue q backoff=1h..1h
+	start worker work -Q q -- sh -c 'echo part; read -r _ <never; exit 3'
+	has_part() { [ "$(ringfs output -Q q k 2>/dev/null)" = part ]; }
+	wait_for 10 has_part
+	run -0 --separate-stderr ringfs output -Q q k
+	[[ $stderr == *"'k': it has not ended: attempt 1 still runs"* ]]
+	echo >never
+	wait_for 10 counts q delayed 1
+	run -0 --separate-stderr ringfs output -Q q k
+	output_is <<<part
+	[[ $stderr == *"'k': it has not ended: this is the output of attempt 1"* ]]
+	run -0 ringfs output -Q q --attempt 1 k
+	output_is <<<part
+	kill "${PID[worker]}"
+	ends worker 0
+}
+
+@test "finish --force refuses a path of the tree, unless that is a key's item" {
+	batch_node
+	ringfs claim k other keys/item
+	for path in owned/k keys/k "$M/owned/k" a/mnt/keys/k; do
+		run -64 ringfs finish --force other "$path"
+		[[ $output == *"this is a path in the tree"* ]]
+	done
+	[ -e "$M/owned/other" ]
+	ringfs finish --force keys/item other
+	run -0 ringfs finish --force ./k
+	output_is <<<"ringfs: finish: './k': there is no such key; that counts as finished"
+	[ "$(ls "$M/keys")" = k ]
+}
+
+@test "after restores, a history has its nodes, and output says what is lost" {
+	batch_node
+	ringfs submit -Q q good bad
+	run -1 ringfs work -Q q --once --attempts 1 -- sh -c 'seq 9999; [ $0 = good ]'
+	ringfs backup first
+	start_node b --restore first
+	ringfs backup -m b/mnt second
+	start_node c --restore second
+	for key in good bad; do
+		run -0 ringfs show -m c/mnt -Q q $key
+		[[ $output == *' submitted on a'$'\n'*' attempt 1 on a, '* ]]
+		run -65 ringfs output -m c/mnt -Q q $key
+		[[ $output == *'a has no output of attempt 1'*restore ]]
+	done
+}
