@@ -17,6 +17,12 @@
 #define RING_QUEUES_MAX	  4096 /* users other than as_owner can make half */
 #define RING_WINDOW	  256 /* keys that RING_VIEW_RECOVER of a queue lists */
 
+enum ring_phase {
+	RING_PHASE_WAIT, /* for a worker */
+	RING_PHASE_RUN,
+	RING_N_PHASES
+};
+
 /* A queue. The counts are those of the whole cluster. A key that is still being
  * submitted is in none of them but n_keys. */
 struct ring_queue {
@@ -53,6 +59,10 @@ struct ring_queue {
 	uint64_t n_evicted;
 	/* When it last lost a worker; 0: not since this replica was loaded. */
 	uint64_t staffed_us;
+	/* From feature level 4 on: how many have ended, and their total time. */
+	struct {
+		uint64_t n, ms;
+	} phases[RING_N_PHASES];
 	char name[RING_NAME_MAX + 1];
 };
 

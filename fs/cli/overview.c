@@ -51,7 +51,8 @@ void overview_put_missing(const json_t *document, struct text *out)
 
 bool overview_put_warnings(const json_t *document, struct text *out)
 {
-	static const char *const names[] = {"clock_reason", "disk_reason"};
+	static const char *const names[] = {"clock_reason", "disk_reason",
+					    "memory_reason", "worker_reason"};
 	size_t len = out->len;
 
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
@@ -155,12 +156,28 @@ static void add_queue(struct cli_table *t, const json_t *queue)
 	add_progress(t, queue, rate);
 }
 
-void overview_put_queues(const json_t *document, size_t most, struct text *out)
+json_t *overview_fold_batches(const json_t *document)
+{
+	json_t *rows = json_array(), *queue;
+	json_t *batches = json_object_get(document, "batches");
+	size_t i;
+
+	json_array_foreach(json_object_get(document, "queues"), i, queue)
+	{
+		if (json_object_get(queue, "batch") == NULL ||
+		    nodes_number(queue, "workers") > 0)
+			json_array_append(rows, queue);
+	}
+	if (batches != NULL)
+		json_array_append(rows, batches);
+	return rows;
+}
+
+void overview_put_queues(const json_t *queues, size_t most, struct text *out)
 {
 	static const char *const titles[] = {
 		"QUEUE",  "STATE",  "WAITING", "DELAYED", "BLOCKED", "RUNNING",
 		"PARKED", "OLDEST", "RATE",    "WORKERS", "PROGRESS"};
-	const json_t *queues = json_object_get(document, "queues");
 	struct cli_table t = {.n_columns = 11, .left = 3U | 1U << 10};
 	struct row *rows = choose(queues, most, keys_of);
 	size_t n = json_array_size(queues);

@@ -20,9 +20,13 @@ void overview_put_missing(const json_t *document, struct text *out);
  * whether there is anything. */
 bool overview_put_warnings(const json_t *document, struct text *out);
 
+/* Give the queues of the document as a new array, in which those of batches
+ * without workers are one; json_decref() releases it. */
+json_t *overview_fold_batches(const json_t *document);
+
 /* Add a table with a row for each queue. Of more than most queues, it has those
  * with the most unfinished keys. */
-void overview_put_queues(const json_t *document, size_t most, struct text *out);
+void overview_put_queues(const json_t *queues, size_t most, struct text *out);
 
 /* Add a heading and a table for a queue with spread=even: which node has how
  * many shards, what moves, and why. At most most nodes are listed, those that

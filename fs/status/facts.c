@@ -246,6 +246,80 @@ void facts_put_disk_reason(const struct facts *f, struct text *out)
 		  "less than 64 MiB are free, so no output is kept, on ", out);
 }
 
+/* Done keys stop piling up when the oldest one expires. */
+void facts_foresee(struct facts *f, const struct trend *t, uint64_t now_ms,
+		   uint64_t log_ms)
+{
+	const struct ring_memory *m = &f->memory;
+	uint64_t ms = m->largest != NULL
+			      ? trend_reaches_ms(t, m->shared, now_ms)
+			      : UINT64_MAX;
+
+	f->fills_s = 0;
+	if (ms != UINT64_MAX &&
+	    (m->is_backlog || m->expiry_ms == 0 || m->expiry_ms > log_ms + ms))
+		f->fills_s = ms / 1000 + 1;
+}
+
+void facts_put_memory_reason(const struct facts *f, struct text *out)
+{
+	const struct ring_queue *q = f->memory.largest;
+	char time[DURATION_TEXT_SIZE];
+
+	if (q == NULL || (!f->memory.is_full && f->fills_s == 0))
+		return;
+	if (f->memory.is_full)
+		text_puts(out, "the memory is full");
+	else
+		text_printf(out, "at this rate the memory is full in %s",
+			    duration_round((double)f->fills_s, time));
+	text_puts(out, q->id == RING_TOP ? ": the top level" : ": the queue ");
+	facts_put_name(out, q->name);
+	text_puts(out, " has most of it");
+}
+
+/* Whoever waits for a batch is told by `map`; else it was interrupted. */
+static bool lacks_workers(const struct facts_queue *q)
+{
+	return !q->queue->is_batch && !q->queue->is_undelivered &&
+	       q->unstaffed_s >
+		       ring_patience_s(q->queue->policy[RING_POLICY_PATIENCE]);
+}
+
+void facts_put_worker_reason(const struct facts *f, struct text *out)
+{
+	char time[DURATION_TEXT_SIZE];
+	size_t n = 0;
+
+	for (size_t i = 0; i < f->n_queues; i++) {
+		const struct facts_queue *q = &f->queues[i];
+
+		if (!lacks_workers(q) || n++ >= FACTS_ROWS)
+			continue;
+		text_puts(out, n == 1 ? "keys have had no worker in " : ", ");
+		facts_put_name(out, q->queue->name);
+		text_printf(out, " for %s",
+			    duration_round((double)q->unstaffed_s, time));
+	}
+	if (n > FACTS_ROWS)
+		text_printf(out, " and %zu more", n - FACTS_ROWS);
+	if (n > 0)
+		text_puts(out, " (if that is meant: ringfs queue Q "
+			       "patience=none)");
+}
+
+const struct facts_queue *facts_next_row(const struct facts *f,
+					 const struct facts_queue *row)
+{
+	if (row == &f->batches)
+		return NULL;
+	for (size_t i = row != NULL ? (size_t)(row - f->queues) + 1 : 0;
+	     i < f->n_queues; i++)
+		if (!f->queues[i].is_folded)
+			return &f->queues[i];
+	return f->n_batches > 0 ? &f->batches : NULL;
+}
+
 const char *facts_queue_name(const struct facts *f, uint32_t id)
 {
 	for (size_t i = 0; i < f->n_queues; i++)

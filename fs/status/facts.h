@@ -26,6 +26,7 @@
 #include "fs/cluster/peers.h"
 #include "fs/herald/herald.h"
 #include "fs/status/rates.h"
+#include "fs/status/trend.h"
 #include "gossip/base/text.h"
 #include "ring/queues.h"
 #include "ring/ring.h"
@@ -64,6 +65,11 @@ struct facts_queue {
 	uint64_t n_workers;
 	uint64_t oldest_s; /* the longest wait for a worker */
 	double rate;	   /* keys that succeed, per second */
+	/* How far back it knows its done keys, and has their notes. */
+	uint64_t remembers_s, notes_s;
+	uint64_t
+		unstaffed_s; /* for so long keys have waited without a worker */
+	bool is_folded;	     /* a batch without workers: see batches */
 	bool is_spread;
 	struct ring_shards shards;
 };
@@ -95,6 +101,7 @@ struct facts {
 	uint64_t hash;
 	struct ring_settings settings;
 	struct ring_memory memory;
+	uint64_t fills_s; /* then it will be full; 0: that is not foreseen */
 	struct herald_stats herald;
 	const struct ring_node **nodes; /* n_nodes; the array is ours */
 	uint32_t n_nodes;
@@ -108,6 +115,10 @@ struct facts {
 	struct facts_queue *queues; /* n_queues, the oldest first. Ours. */
 	size_t n_queues, cap_queues;
 	struct facts_counts top, totals;
+	/* The sum of the n_batches queues that are folded into one row. */
+	struct facts_queue batches;
+	struct ring_queue batches_queue;
+	size_t n_batches;
 
 	/* Only with FACTS_LISTS; for the whole cluster. Those that wait are of
 	 * the top level. Those that are retried have no n_all. */
@@ -127,6 +138,9 @@ void facts_finish(struct facts *f);
 void facts_gather_nodes(struct facts *f, const struct ring *r);
 void facts_gather_queues(struct facts *f, const struct ring *r);
 void facts_gather_keys(struct facts *f, const struct ring *r);
+/* Set f->fills_s from the trend of f->memory.pinned, whose time is now_ms. */
+void facts_foresee(struct facts *f, const struct trend *t, uint64_t now_ms,
+		   uint64_t log_ms);
 /* Add one queue to f->queues. Of f it needs only the rates. */
 void facts_add_queue(struct facts *f, const struct ring *r,
 		     const struct ring_queue *q);
@@ -182,6 +196,15 @@ void facts_put_clock_reason(const struct facts *f, struct text *out);
 /* Add a sentence that names the members whose disks are full or low; nothing if
  * there are none. */
 void facts_put_disk_reason(const struct facts *f, struct text *out);
+/* Add a sentence if the memory is full, or is foreseen to be. */
+void facts_put_memory_reason(const struct facts *f, struct text *out);
+/* Add a sentence that names the queues whose keys have had no worker for longer
+ * than their patience; nothing if there are none. Needs FACTS_QUEUES. */
+void facts_put_worker_reason(const struct facts *f, struct text *out);
+/* Walk through the rows that stand for the queues, with the batches folded:
+ * pass NULL to get the first; NULL is the end. */
+const struct facts_queue *facts_next_row(const struct facts *f,
+					 const struct facts_queue *row);
 /* Return the name of a queue, or "" for the top level. */
 const char *facts_queue_name(const struct facts *f, uint32_t id);
 /* Return how many voters make a majority. */

@@ -339,7 +339,7 @@ static const char *reason_code(const struct facts *f)
 		return codes[f->status.health];
 	if (f->status.is_low)
 		return "store-full";
-	if (f->memory.is_refused || f->memory.used > f->memory.limit / 2)
+	if (f->memory.largest != NULL)
 		return "memory";
 	return "serves";
 }
@@ -385,6 +385,8 @@ static void set_status(struct json *j, const struct facts *f)
 	set_count(j, "clock_skew_ms", facts_clock_skew_ms(f));
 	set_reason(j, "clock_reason", f, facts_put_clock_reason);
 	set_reason(j, "disk_reason", f, facts_put_disk_reason);
+	set_reason(j, "memory_reason", f, facts_put_memory_reason);
+	set_reason(j, "worker_reason", f, facts_put_worker_reason);
 	set_quorum(j, f);
 }
 
@@ -472,7 +474,12 @@ static void set_queue(struct json *j, const struct facts *f,
 			set_count(j, n->word, n->value);
 	next(j, "rate");
 	text_printf(j->out, "%.3f", q->rate);
-	set_policy(j, q->queue);
+	if (q->queue->is_batch)
+		set_bool(j, "batch", true);
+	if (q == &f->batches)
+		set_count(j, "count", f->n_batches);
+	else
+		set_policy(j, q->queue);
 	if (q->is_spread)
 		set_shards(j, f, &q->shards);
 }
@@ -517,6 +524,11 @@ static void set_work(struct json *j, const struct facts *f)
 		end(j, "}");
 	}
 	end(j, "]");
+	if (f->n_batches > 0) {
+		begin(j, "batches", "{");
+		set_queue(j, f, &f->batches);
+		end(j, "}");
+	}
 	set_keys(j, "running_keys", f, &f->worked_on);
 	set_keys(j, "retrying_keys", f, &f->retrying);
 	set_keys(j, "parked_keys", f, &f->failed);

@@ -24,12 +24,16 @@ static void gauge(struct text *out, const char *name, uint64_t value,
 	text_printf(out, "ringfs_%s %" PRIu64 "\n", name, value);
 }
 
-static void number_head(struct text *out, const struct facts_number *n)
+static bool is_counter(const struct facts_number *n)
 {
 	size_t len = strlen(n->metric);
-	bool counts = len > 6 && strcmp(n->metric + len - 6, "_total") == 0;
 
-	head(out, n->metric, counts ? "counter" : "gauge", n->help);
+	return len > 6 && strcmp(n->metric + len - 6, "_total") == 0;
+}
+
+static void number_head(struct text *out, const struct facts_number *n)
+{
+	head(out, n->metric, is_counter(n) ? "counter" : "gauge", n->help);
 }
 
 /* Add those numbers of the list that have a metric. */
@@ -224,19 +228,23 @@ static void begin_sample(struct text *out, const char *metric, const char *name)
 	text_finish(&label);
 }
 
-/* The samples of a metric must stand together, so each has a text of its own. */
+/* The samples of a metric must stand together, so each has a text of its own.
+ * The row of the batches has no counters, since its sums also fall. */
 static void put_queues(const struct facts *f, struct text *out)
 {
 	struct text families[FACTS_MAX_NUMBERS] = {{0}};
 	struct facts_number numbers[FACTS_MAX_NUMBERS];
 
-	for (size_t q = 0; q < f->n_queues; q++) {
-		facts_list_queue(&f->queues[q], numbers);
+	for (const struct facts_queue *q = facts_next_row(f, NULL); q != NULL;
+	     q = facts_next_row(f, q)) {
+		facts_list_queue(q, numbers);
 		for (size_t i = 0; numbers[i].word != NULL; i++) {
-			if (q == 0)
+			if (q == &f->batches && is_counter(&numbers[i]))
+				continue;
+			if (families[i].len == 0)
 				number_head(&families[i], &numbers[i]);
 			begin_sample(&families[i], numbers[i].metric,
-				     f->queues[q].queue->name);
+				     q->queue->name);
 			text_printf(&families[i], "\"} %" PRIu64 "\n",
 				    numbers[i].value);
 		}
@@ -244,6 +252,38 @@ static void put_queues(const struct facts *f, struct text *out)
 	for (size_t i = 0; i < FACTS_MAX_NUMBERS; i++) {
 		text_add(out, families[i].base, families[i].len);
 		text_finish(&families[i]);
+	}
+}
+
+/* Add two counters for each queue, whose quotient is the mean. */
+static void put_durations(const struct facts *f, struct text *out,
+			  enum ring_phase phase)
+{
+	static const struct facts_number metrics[RING_N_PHASES][2] = {
+		{{.metric = "queue_waits_total",
+		  .help = "Waits for a worker that have ended."},
+		 {.metric = "queue_wait_seconds_total",
+		  .help = "Time that those waits have taken."}},
+		{{.metric = "queue_runs_total",
+		  .help = "Attempts that have ended."},
+		 {.metric = "queue_run_seconds_total",
+		  .help = "Time that those attempts have taken."}}};
+
+	for (int is_time = 0; is_time < 2; is_time++) {
+		const struct facts_number *n = &metrics[phase][is_time];
+
+		if (f->n_queues > f->n_batches)
+			number_head(out, n);
+		for (size_t i = 0; i < f->n_queues; i++) {
+			const struct ring_queue *q = f->queues[i].queue;
+
+			if (f->queues[i].is_folded)
+				continue;
+			begin_sample(out, n->metric, q->name);
+			text_printf(out, "\"} %.*f\n", is_time ? 3 : 0,
+				    is_time ? (double)q->phases[phase].ms / 1000
+					    : (double)q->phases[phase].n);
+		}
 	}
 }
 
@@ -269,8 +309,12 @@ void facts_metrics(const struct facts *f, struct text *out)
 	put_list(f, out, facts_list_counts);
 	put_totals(f, out);
 	put_queues(f, out);
+	put_durations(f, out, RING_PHASE_WAIT);
+	put_durations(f, out, RING_PHASE_RUN);
 	gauge(out, "keys_bytes", f->memory.used,
 	      "Memory that keys take on each node.");
+	gauge(out, "keys_pinned_bytes", f->memory.pinned,
+	      "Of that, what does not give way to new keys.");
 	gauge(out, "keys_bytes_limit", f->memory.limit,
 	      "Memory that keys may take on each node.");
 	gauge(out, "elections", f->n_elections, "Elections of the cluster.");

@@ -148,6 +148,8 @@ static void put_page_head(const struct facts *f, struct text *out)
 		text_printf(out, "; and %zu more", n_missing - FACTS_ROWS);
 	put_warning(f, facts_put_clock_reason, out);
 	put_warning(f, facts_put_disk_reason, out);
+	put_warning(f, facts_put_memory_reason, out);
+	put_warning(f, facts_put_worker_reason, out);
 	text_puts(out, "</header>\n");
 }
 
@@ -214,16 +216,19 @@ static int by_keys(const void *x, const void *y)
  * out. */
 static void put_queue_table(const struct facts *f, struct text *out)
 {
-	size_t n = least(f->n_queues, QUEUE_ROWS);
-
-	if (n == 0)
+	if (f->n_queues == 0)
 		return;
 	struct facts_queue *rows = xcalloc(f->n_queues, sizeof(*rows));
+	size_t n_rows = 0;
 
-	memcpy(rows, f->queues, f->n_queues * sizeof(*rows));
-	if (n < f->n_queues)
-		qsort(rows, f->n_queues, sizeof(*rows), by_keys);
-	begin_section(out, "Queues", n, f->n_queues);
+	for (const struct facts_queue *q = facts_next_row(f, NULL); q != NULL;
+	     q = facts_next_row(f, q))
+		rows[n_rows++] = *q;
+	size_t n = least(n_rows, QUEUE_ROWS);
+
+	if (n < n_rows)
+		qsort(rows, n_rows, sizeof(*rows), by_keys);
+	begin_section(out, "Queues", n, n_rows);
 	begin_table(out, "queues",
 		    "<th>queue<th>state<th class=n>waiting<th class=n>delayed"
 		    "<th class=n>blocked<th class=n>running<th class=n>parked"

@@ -54,6 +54,10 @@ static uint64_t status_on_flush(struct tree *t, uint64_t now_ms)
 		return UINT64_MAX;
 	if (now_ms < s->events_next_ms)
 		return s->events_next_ms;
+	struct ring_memory memory;
+
+	ring_memory(t->ring, &memory);
+	trend_note(&s->memory, memory.pinned, now_ms);
 	s->events_owed = false;
 	s->events_next_ms = now_ms + EVENTS_MS;
 	changed(t, "events");

@@ -48,6 +48,8 @@ void dir_status_facts(struct tree *t, unsigned needs, struct facts *out)
 		out->leads =
 			dir_leading_all(t, &out->n_leads, &out->n_elections);
 	facts_gather(out, t->ring, t->herald, needs);
+	facts_foresee(out, &status_of(t)->memory, boot_ms(),
+		      ring_log_ms(t->ring));
 }
 
 int status_queue_text(struct tree *t, uint32_t queue, size_t file,

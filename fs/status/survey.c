@@ -90,6 +90,11 @@ static const char *state_of(const struct ring_queue *q)
 	return q->n_blocked > 0 ? "blocked" : "idle";
 }
 
+static uint64_t age_s(uint64_t since_us, uint64_t now_us)
+{
+	return (now_us - least(since_us, now_us)) / 1000000;
+}
+
 void facts_add_queue(struct facts *f, const struct ring *r,
 		     const struct ring_queue *q)
 {
@@ -106,9 +111,46 @@ void facts_add_queue(struct facts *f, const struct ring *r,
 		.n_workers = (uint64_t)q->n_idle + q->n_running,
 		.rate = rates_get(f->rates, q->id, boot_ms()),
 	};
-	if (oldest_us != 0 && oldest_us < now_us)
-		out->oldest_s = (now_us - oldest_us) / 1000000;
+	if (oldest_us != 0)
+		out->oldest_s = age_s(oldest_us, now_us);
+	if (strcmp(out->state, "no-worker") == 0)
+		out->unstaffed_s =
+			least(out->oldest_s, age_s(q->staffed_us, now_us));
+	out->remembers_s = q->policy[RING_POLICY_KEEP];
+	if (q->evicted_us != 0)
+		out->remembers_s =
+			least(out->remembers_s, age_s(q->evicted_us, now_us));
+	out->notes_s = out->remembers_s;
+	if (q->stripped_us != 0)
+		out->notes_s =
+			least(out->notes_s, age_s(q->stripped_us, now_us));
+	out->is_folded = q->is_batch && out->n_workers == 0;
 	out->is_spread = ring_shards(r, q->id, &out->shards);
+}
+
+/* Add q to the row of the batches. No queue can have that row's name. */
+static void fold(struct facts *f, const struct facts_queue *q)
+{
+	struct ring_queue *sum = &f->batches_queue;
+	struct facts_queue *row = &f->batches;
+
+	if (f->n_batches++ == 0) {
+		*sum = (struct ring_queue){
+			.id = RING_NONE, .name = "map/*", .is_batch = true};
+		*row = (struct facts_queue){.queue = sum,
+					    .remembers_s = UINT64_MAX,
+					    .notes_s = UINT64_MAX};
+	}
+	add_counts(&row->counts, &q->counts);
+	sum->bytes += q->queue->bytes;
+	sum->n_succeeded += q->queue->n_succeeded;
+	sum->n_failed += q->queue->n_failed;
+	sum->n_retrying += q->queue->n_retrying;
+	if (q->queue->last_done_us > sum->last_done_us)
+		sum->last_done_us = q->queue->last_done_us;
+	row->remembers_s = least(row->remembers_s, q->remembers_s);
+	row->notes_s = least(row->notes_s, q->notes_s);
+	row->state = row->counts.parked > 0 ? "parked" : "idle";
 }
 
 void facts_gather_queues(struct facts *f, const struct ring *r)
@@ -121,6 +163,8 @@ void facts_gather_queues(struct facts *f, const struct ring *r)
 	while ((q = ring_next_queue(r, q)) != NULL) {
 		facts_add_queue(f, r, q);
 		add_counts(&f->totals, &f->queues[f->n_queues - 1].counts);
+		if (f->queues[f->n_queues - 1].is_folded)
+			fold(f, &f->queues[f->n_queues - 1]);
 	}
 }
 

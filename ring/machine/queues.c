@@ -421,6 +421,7 @@ static int op_set_policy(struct machine *k, struct queue *q,
 			 const struct entry_op *op)
 {
 	if (op->id >= RING_N_POLICIES ||
+	    ring_policy_level((enum ring_policy)op->id) > k->level ||
 	    !ring_policy_is_valid((enum ring_policy)op->id, op->token))
 		return -EINVAL;
 	if (op->id == RING_POLICY_KEEP) {

@@ -96,6 +96,10 @@ static const struct column queue_columns[] = {
 	{16, 4, FIELD_MEMBER(struct queue, pub.evicted_us)},
 	{17, 4, FIELD_MEMBER(struct queue, pub.n_evicted)},
 	{18, 4, FIELD_MEMBER(struct queue, pub.n_discarded)},
+	{26, 4, FIELD_MEMBER(struct queue, pub.phases[RING_PHASE_WAIT].n)},
+	{27, 4, FIELD_MEMBER(struct queue, pub.phases[RING_PHASE_WAIT].ms)},
+	{28, 4, FIELD_MEMBER(struct queue, pub.phases[RING_PHASE_RUN].n)},
+	{29, 4, FIELD_MEMBER(struct queue, pub.phases[RING_PHASE_RUN].ms)},
 	{32, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_LIMIT])},
 	{33, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_RATE])},
 	{34, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_PAUSED])},
@@ -104,6 +108,7 @@ static const struct column queue_columns[] = {
 	{37, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_TIMEOUT])},
 	{38, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_KEEP])},
 	{39, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_SPREAD])},
+	{40, 4, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_PATIENCE])},
 };
 
 struct schema {

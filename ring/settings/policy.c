@@ -16,10 +16,15 @@
 #define TIME_MAX     (3650 * DAY_MS)
 
 const char *const ring_policy_names[RING_N_POLICIES] = {
-	[RING_POLICY_LIMIT] = "limit",	   [RING_POLICY_RATE] = "rate",
-	[RING_POLICY_PAUSED] = "paused",   [RING_POLICY_ATTEMPTS] = "attempts",
-	[RING_POLICY_BACKOFF] = "backoff", [RING_POLICY_TIMEOUT] = "timeout",
-	[RING_POLICY_KEEP] = "keep",	   [RING_POLICY_SPREAD] = "spread",
+	[RING_POLICY_LIMIT] = "limit",
+	[RING_POLICY_RATE] = "rate",
+	[RING_POLICY_PAUSED] = "paused",
+	[RING_POLICY_ATTEMPTS] = "attempts",
+	[RING_POLICY_BACKOFF] = "backoff",
+	[RING_POLICY_TIMEOUT] = "timeout",
+	[RING_POLICY_KEEP] = "keep",
+	[RING_POLICY_SPREAD] = "spread",
+	[RING_POLICY_PATIENCE] = "patience",
 };
 
 static const char *const allowed[RING_N_POLICIES] = {
@@ -34,6 +39,8 @@ static const char *const allowed[RING_N_POLICIES] = {
 	[RING_POLICY_TIMEOUT] = "a time such as 90s or 2h, or none",
 	[RING_POLICY_KEEP] = "a time in whole seconds, such as 7d, or 0",
 	[RING_POLICY_SPREAD] = "none or even",
+	[RING_POLICY_PATIENCE] =
+		"a time in whole seconds, such as 90s or 2h, or none",
 };
 
 enum ring_policy ring_policy_find(const char *name)
@@ -83,6 +90,8 @@ bool ring_policy_is_valid(enum ring_policy p, uint64_t value)
 		return value <= TIME_MAX;
 	case RING_POLICY_KEEP:
 		return value <= UINT32_MAX;
+	case RING_POLICY_PATIENCE:
+		return value <= UINT32_MAX || value == RING_PATIENCE_NONE;
 	default:
 		return false;
 	}
@@ -106,6 +115,14 @@ static bool parse_time(const char *text, uint64_t max_ms, uint64_t *ms)
 	char why[GOSSIP_ERRMSG_SIZE];
 
 	return duration_parse(text, &rule, ms, why) == 0;
+}
+
+static bool parse_seconds(const char *text, uint64_t *s)
+{
+	if (!parse_time(text, TIME_MAX, s) || *s % SECOND_MS != 0)
+		return false;
+	*s /= SECOND_MS;
+	return true;
 }
 
 /* End text at the separator. Returns what follows it, or NULL. */
@@ -162,11 +179,10 @@ static bool parse(enum ring_policy p, char *text, uint64_t *value)
 	case RING_POLICY_TIMEOUT:
 		return is_none || parse_time(text, TIME_MAX, value);
 	case RING_POLICY_KEEP:
-		if (!parse_time(text, TIME_MAX, value) ||
-		    *value % SECOND_MS != 0)
-			return false;
-		*value /= SECOND_MS;
-		return true;
+		return parse_seconds(text, value);
+	case RING_POLICY_PATIENCE:
+		*value = RING_PATIENCE_NONE;
+		return is_none || (parse_seconds(text, value) && *value > 0);
 	case RING_POLICY_SPREAD:
 		*value = is_none ? RING_SPREAD_NONE : RING_SPREAD_EVEN;
 		return is_none || strcmp(text, "even") == 0;
@@ -214,6 +230,11 @@ void ring_policy_text(enum ring_policy p, uint64_t value,
 	if (p == RING_POLICY_SPREAD || (may_be_none && value == 0))
 		(void)snprintf(out, RING_POLICY_SIZE, "%s",
 			       value == 0 ? "none" : "even");
+	else if (p == RING_POLICY_PATIENCE && value == RING_PATIENCE_NONE)
+		(void)snprintf(out, RING_POLICY_SIZE, "none");
+	else if (p == RING_POLICY_PATIENCE)
+		duration_format(ring_patience_s(value) * SECOND_MS, out,
+				RING_POLICY_SIZE);
 	else if (p == RING_POLICY_RATE || p == RING_POLICY_BACKOFF)
 		format_pair(p, value, out);
 	else if (p == RING_POLICY_TIMEOUT)

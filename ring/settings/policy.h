@@ -17,6 +17,7 @@ enum ring_policy {
 	RING_POLICY_TIMEOUT,  /* in ms, for `work`; 0: none */
 	RING_POLICY_KEEP,     /* in seconds */
 	RING_POLICY_SPREAD,   /* enum ring_spread */
+	RING_POLICY_PATIENCE, /* see ring_patience_s() */
 	RING_N_POLICIES
 };
 
@@ -40,6 +41,21 @@ static inline uint32_t ring_pair_first(uint64_t pair)
 static inline uint32_t ring_pair_second(uint64_t pair)
 {
 	return (uint32_t)pair;
+}
+
+#define RING_PATIENCE_NONE UINT64_MAX
+
+/* Get how long keys may wait without a worker before that is a warning. A queue
+ * of an earlier release has the value 0, so that stands for the default. */
+static inline uint64_t ring_patience_s(uint64_t value)
+{
+	return value != 0 ? value : 60;
+}
+
+/* Get the feature level that it takes to set p. */
+static inline unsigned ring_policy_level(enum ring_policy p)
+{
+	return p >= RING_POLICY_PATIENCE ? RING_LEVEL_1_2 : 3;
 }
 
 /* "limit", "rate" ...: the attribute is user.ring.NAME. */

@@ -56,7 +56,7 @@ static int run_queues(struct cli *c)
 				      all != NULL ? json_incref(all)
 						  : json_array()));
 	else
-		overview_put_queues(document, SIZE_MAX, &table);
+		overview_put_queues(all, SIZE_MAX, &table);
 	if (table.len > 0)
 		fwrite(table.base, 1, table.len, stdout);
 	text_finish(&table);
@@ -97,6 +97,11 @@ static int show_policy(const struct cli *c)
 		struct text value = {0};
 
 		rc = cli_read_xattr(-1, c->m.keys_dir, name, &value);
+		if (rc == -ENODATA && i >= RING_POLICY_PATIENCE) {
+			rc = 0; /* The daemon is older. */
+			text_finish(&value);
+			break;
+		}
 		if (rc == 0 && !json)
 			printf("%s %s\n", name, value.base);
 		json_object_set_new(object, name, json_string(value.base));
@@ -249,7 +254,8 @@ const struct cli_verb verb_queue = {
 		"  timeout=TIME|none   the default of 'ringfs work --timeout'\n"
 		"  keep=TIME           how long finished keys are remembered\n"
 		"  spread=even|none    keys are long-lived, and spread over "
-		"the nodes",
+		"the nodes\n"
+		"  patience=TIME|none  so long without a worker is no warning",
 	.options = queue_options,
 	.status = "0 success; 1 there is no such queue, or it has unfinished "
 		  "keys; 75 try again (there is no majority)",

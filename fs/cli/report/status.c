@@ -20,7 +20,8 @@ static const struct cli_option options[] = {
 	{"check", .flag = &for_nagios,
 	 .help = "print one line for Nagios and similar monitors, and use "
 		 "their statuses: 0 ok; 1 degraded, keys are parked, a once "
-		 "has failed, clocks differ, or a disk is low; 2 isolated or "
+		 "has failed, clocks differ, a disk is low, the memory fills, "
+		 "or a queue lacks workers; 2 isolated or "
 		 "down; 3 a wrong call, or no permission"},
 	{"json", .flag = &json,
 	 .help = "print one JSON document, with the condition in 'word'"},
@@ -85,17 +86,26 @@ static void show_queues(const json_t *document)
 		       json_number_value(json_object_get(queue, "rate")),
 		       nodes_word(queue, "state"), nodes_word(queue, "name"));
 	}
+	json_array_foreach(json_object_get(document, "queues"), i, queue)
+	{
+		if (json_object_get(queue, "remembers_s") != NULL &&
+		    json_object_get(queue, "batch") == NULL)
+			printf("remembers keys_s=%lld notes_s=%lld %s\n",
+			       nodes_number(queue, "remembers_s"),
+			       nodes_number(queue, "notes_s"),
+			       nodes_word(queue, "name"));
+	}
 }
 
 /* Print the document's simple members. */
 static void show_text(const json_t *document, const char *word, const char *dir)
 {
 	static const char *const names[] = {
-		"name",	      "state",	"writable",	"reason",
-		"leader",     "keys",	"owned",	"recovering",
-		"releasing",  "parked", "done",		"version",
-		"pid",	      "level",	"level_reason", "clock_reason",
-		"disk_reason"};
+		"name",	       "state",		"writable",	"reason",
+		"leader",      "keys",		"owned",	"recovering",
+		"releasing",   "parked",	"done",		"version",
+		"pid",	       "level",		"level_reason", "clock_reason",
+		"disk_reason", "memory_reason", "worker_reason"};
 	char *at = cli_printable(dir);
 
 	printf("%s\nmount %s\n", word, at);

@@ -156,7 +156,10 @@ static void put_queues(const json_t *document, size_t most, struct text *out)
 
 	if (json_array_size(queues) == 0)
 		return;
-	overview_put_queues(document, most, out);
+	json_t *rows = overview_fold_batches(document);
+
+	overview_put_queues(rows, most, out);
+	json_decref(rows);
 	text_puts(out, "\n");
 	json_array_foreach(queues, i, queue)
 	{

@@ -254,6 +254,12 @@ uint64_t ring_log_dropped(const struct ring *r)
 	return 0;
 }
 
+uint64_t ring_log_ms(const struct ring *r)
+{
+	(void)r;
+	return 0;
+}
+
 void ring_memory(const struct ring *r, struct ring_memory *out)
 {
 	*out = (struct ring_memory){.limit = r->memory_mib << 20};
