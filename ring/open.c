@@ -159,6 +159,7 @@ static int open_group(struct ring *r, bool started)
 				      .create = !started && !r->config.join,
 				      .join = r->config.join,
 				      .is_moved = r->config.is_moved,
+				      .has_witness = r->config.has_witness,
 				      .is_distant = r->config.is_distant,
 				      .apply = on_apply,
 				      .collect = on_collect,

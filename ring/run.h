@@ -56,6 +56,9 @@ struct ring_config {
 	 * copy that lacks what the original has promised (holes 21), so this
 	 * node does not vote until that is resolved. */
 	bool is_moved;
+	/* Record beside the log how far it has got, and refuse one that has got
+	 * less far: -ESTALE. */
+	bool has_witness;
 	/* Where the daemon runs: a hash of the machine's boot_id and the
 	 * address, or zeros if unknown. A newer boot of the same node in the
 	 * same place proves that the older one is over (holes 12). */

@@ -63,6 +63,29 @@ int ring_image_end(struct ring_image *image)
 	return machine_load_end(k);
 }
 
+void ring_image_count(const struct ring_image *image, struct ring_census *out)
+{
+	const struct machine *k = image->machine;
+	const struct ring_election *e = NULL;
+	size_t n_keys;
+	uint64_t *ids = machine_list_all(k, &n_keys);
+
+	*out = (struct ring_census){.n_unfinished = machine_n_unfinished(k),
+				    .level = machine_level(k)};
+	for (size_t i = 0; i < n_keys; i++) {
+		const struct ring_key *key = machine_find_id(k, ids[i]);
+
+		out->n_parked += key->state == RING_PARKED;
+		out->n_done += key->state == RING_DONE;
+	}
+	free(ids);
+	for (const struct ring_queue *q = machine_next_queue(k, NULL);
+	     q != NULL; q = machine_next_queue(k, q))
+		out->n_queues += q->id != RING_TOP;
+	while ((e = machine_next_election(k, e)) != NULL)
+		out->n_elections++;
+}
+
 /* Nobody knows how many tokens the old cluster gave out after the dump, or
  * another cluster that was restored before this one. But no cluster keeps up a
  * million a second. So if each restored cluster begins at the number of

@@ -28,6 +28,15 @@ int ring_image_meta(struct ring_image *image, const void *bytes, size_t len);
 int ring_image_record(struct ring_image *image, const void *bytes, size_t len);
 int ring_image_end(struct ring_image *image);
 
+struct ring_census {
+	uint64_t n_unfinished, n_parked, n_done; /* keys, in all queues */
+	uint64_t n_queues, n_elections;
+	unsigned level;
+};
+
+/* Count what a complete image contains. */
+void ring_image_count(const struct ring_image *image, struct ring_census *out);
+
 struct ring_founding {
 	const char *dir; /* has neither a log nor a store */
 	struct gossip_id cluster, node;

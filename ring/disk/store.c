@@ -9,11 +9,7 @@
 #include <unistd.h>
 
 #include "gossip/base/mem.h"
-#include "ring/ring.h"
-
-#define WAY_OUT                                                                \
-	"restore the file, or remove the state directory and join again as "   \
-	"a new node"
+#include "ring/disk/wal.h"
 
 static const char *const sql[STORE_N_STMTS] = {
 	[STORE_OLD] = "SELECT sum FROM keys WHERE life = ?1",
@@ -26,13 +22,12 @@ static int fail(const struct store *s, int rc, const char *what, char *errmsg)
 {
 	if (rc == -EUCLEAN)
 		snprintf(errmsg, RING_ERRMSG_SIZE,
-			 "%.200s/" STORE_FILE ": damaged: %.180s; " WAY_OUT,
+			 "%.200s/" STORE_FILE ": damaged: %.180s; " WAL_WAY_OUT,
 			 s->path, what);
 	else if (rc == -EPROTONOSUPPORT)
 		snprintf(errmsg, RING_ERRMSG_SIZE,
 			 "%.200s was written by another version of ringfs; "
-			 "start that one, or remove the state directory and "
-			 "join again as a new node",
+			 "start that one, or " WAL_WAY_OUT,
 			 s->path);
 	else
 		snprintf(errmsg, RING_ERRMSG_SIZE,
@@ -304,7 +299,8 @@ static int check_file(struct store *s, char *errmsg)
 		if (errno != ENOENT)
 			return fail(s, -errno, "cannot be opened", errmsg);
 		snprintf(errmsg, RING_ERRMSG_SIZE,
-			 "%.200s/" STORE_FILE " is missing; " WAY_OUT, s->path);
+			 "%.200s/" STORE_FILE " is missing; " WAL_WAY_OUT,
+			 s->path);
 		return -ENOENT;
 	}
 	return st.st_size == 0 ? fail(s, -EUCLEAN, "the file is empty", errmsg)

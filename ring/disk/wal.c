@@ -59,6 +59,7 @@ int wal_sync(struct wal *w)
 	if (rc != 0)
 		return lose(w, rc);
 	w->flushed = w->seq - 1;
+	witness_note(&w->witness, w->flushed);
 	return 0;
 }
 
@@ -425,6 +426,10 @@ void wal_close(struct wal *w)
 		return;
 	if (!w->failed && w->fd >= 0)
 		wal_sync(w);
+	if (w->failed)
+		witness_leave(&w->witness);
+	else
+		witness_close(&w->witness, w->flushed);
 	if (w->spare_fd >= 0)
 		close(w->spare_fd);
 	if (w->fd >= 0)
@@ -443,4 +448,5 @@ void wal_leave(const struct wal *w)
 		close(w->spare_fd);
 	close(w->fd);
 	close(w->dirfd);
+	witness_leave(&w->witness);
 }

@@ -29,6 +29,10 @@
 
 #define WAL_SEGMENT_BYTES (8u << 20) /* default size of a segment */
 
+/* The end of each message about a damaged log or store. The daemon adds the
+ * command's options. */
+#define WAL_WAY_OUT "run: ringfs repair"
+
 struct wal;
 
 struct wal_entry {
@@ -45,6 +49,7 @@ struct wal_config {
 	uint64_t server;	  /* raft id of a new log; 0: a random one */
 	uint32_t generation;	  /* of a new log */
 	size_t segment_bytes;	  /* of new segments; a multiple of 4096 */
+	bool has_witness; /* check it, and keep it up to date: witness.h */
 };
 
 /* What wal_open has found. All of it is flushed. */
@@ -68,9 +73,14 @@ void wal_found_finish(struct wal_found *f);
  * with the file, and the offset if there is one:
  * -EUCLEAN damaged; -ENOENT a segment, or the whole log, is missing;
  * -EXDEV another cluster's or node's; -EPROTONOSUPPORT another version's;
- * -ENOSPC; -EIO; -EACCES ... */
+ * -ESTALE older than its witness; -ENOSPC; -EIO; -EACCES ... */
 int wal_open(const struct wal_config *config, bool create, struct wal **out,
 	     struct wal_found *found, char *errmsg);
+
+/* Read whose log is in dir, from any segment with a sound header. False: there
+ * is none. */
+bool wal_owner(const char *dir, struct gossip_id *cluster,
+	       struct gossip_id *node);
 
 /* Append n consecutive entries as one batch. They are on disk after the next
  * wal_sync().

@@ -13,6 +13,7 @@
 
 #include "gossip/base/buf.h"
 #include "ring/disk/wal.h"
+#include "ring/disk/witness.h"
 
 #define WAL_BLOCK     4096 /* header size; segments are a multiple of it */
 #define WAL_ALIGN     64   /* batches begin at multiples of this */
@@ -20,9 +21,6 @@
 #define WAL_CLOSE     64   /* room in each segment for the closing batch */
 #define WAL_BATCH_MAX (1u << 30)
 #define WAL_NAME_SIZE 32
-#define WAL_WAY_OUT                                                            \
-	"restore the file, or remove the state directory and join again as "   \
-	"a new node"
 
 /* ---- wal_format.c ---- */
 
@@ -121,6 +119,7 @@ struct wal {
 	uint64_t term, vote;
 	uint32_t generation;
 	struct buf batch; /* the one being written */
+	struct witness witness;
 
 	/* Used by both workers. The lock is held while files are made or
 	 * removed. An append takes it only to begin a segment; then it has to
@@ -138,6 +137,7 @@ struct wal {
 
 struct wal_opening {
 	struct wal *w;
+	const struct wal_config *config;
 	char path[200]; /* the folder's, for messages; may be truncated */
 	char *errmsg;
 	struct wal_found *found;

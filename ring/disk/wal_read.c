@@ -55,8 +55,9 @@ static int damaged(const struct wal_opening *o, size_t offset, const char *what)
 
 static int failed_file(const struct wal_opening *o, const char *what, int rc)
 {
-	return wal_fail(o, rc, "%s/%016" PRIx64 ".seg: %s: %s", o->path,
-			o->number[o->at], what, strerror(-rc));
+	return wal_fail(o, rc, "%s/%016" PRIx64 ".seg: %s: %s%s", o->path,
+			o->number[o->at], what, strerror(-rc),
+			rc == -EIO ? "; check the disk, and " WAL_WAY_OUT : "");
 }
 
 /* ---- The list of segments ---- */
@@ -127,8 +128,7 @@ static int check_head(struct wal_opening *o, const struct image *m)
 	if (memcmp(&h->cluster, &w->cluster, sizeof(h->cluster)) != 0)
 		return wal_fail(o, -EXDEV,
 				"%s/%016" PRIx64
-				".seg belongs to another cluster; "
-				"give this node its own state directory",
+				".seg belongs to another cluster; " WAL_WAY_OUT,
 				o->path, o->number[o->at]);
 	if (memcmp(&h->node, &w->node, sizeof(h->node)) != 0 ||
 	    (w->server != 0 && h->server != w->server))
@@ -164,8 +164,7 @@ static int read_head(struct wal_opening *o, int fd, struct image *m)
 		return wal_fail(
 			o, rc,
 			"%s/%016" PRIx64 ".seg was written by another "
-			"version of ringfs; start that one, or remove the "
-			"state directory and join again as a new node",
+			"version of ringfs; start that one, or " WAL_WAY_OUT,
 			o->path, o->number[o->at]);
 	if (rc != 0)
 		return damaged(o, 0, "the header is damaged");
@@ -493,6 +492,14 @@ static int wal_read(struct wal_opening *o)
 		w->old[w->n_old++] = w->now;
 		free(m.at);
 	}
+	if (rc == 0 && o->config->has_witness &&
+	    witness_contradicts(o->config->dir, w->server, w->seq - 1))
+		rc = wal_fail(
+			o, -ESTALE,
+			"%s: the log is older than the rest of the state: it "
+			"was put back from a copy, or the disk has lost "
+			"writes; " WAL_WAY_OUT,
+			o->path);
 	if (rc == 0)
 		rc = enter_last(o, &m);
 	free(m.at);
@@ -519,7 +526,10 @@ static int make_first(struct wal_opening *o, size_t bytes)
 	w->now.lowest = UINT64_MAX;
 	w->seq = 1;
 	w->flushed = 0;
-	int rc = wal_file_make(w->dirfd, "spare", bytes, &w->fd);
+	/* A witness is of the log that was here before. */
+	int rc = witness_remove(o->config->dir);
+	if (rc == 0)
+		rc = wal_file_make(w->dirfd, "spare", bytes, &w->fd);
 	if (rc == 0)
 		rc = wal_begin_segment(w, w->fd, "spare", &s, w->seq);
 	if (rc != 0)
@@ -580,7 +590,8 @@ int wal_open(const struct wal_config *config, bool create, struct wal **out,
 	     struct wal_found *found, char *errmsg)
 {
 	struct wal *w = xcalloc(1, sizeof(*w));
-	struct wal_opening o = {.w = w, .errmsg = errmsg, .found = found};
+	struct wal_opening o = {
+		.w = w, .config = config, .errmsg = errmsg, .found = found};
 
 	assert(config->segment_bytes >= 2 * WAL_BLOCK &&
 	       config->segment_bytes % WAL_BLOCK == 0);
@@ -592,6 +603,7 @@ int wal_open(const struct wal_config *config, bool create, struct wal **out,
 	w->generation = config->generation;
 	w->segment_bytes = config->segment_bytes;
 	w->dirfd = w->fd = w->spare_fd = -1;
+	w->witness = WITNESS_NONE;
 	pthread_mutex_init(&w->lock, NULL);
 	int rc = open_log(&o, config, create);
 	free(o.number);
@@ -601,6 +613,8 @@ int wal_open(const struct wal_config *config, bool create, struct wal **out,
 		wal_found_finish(found);
 		return rc;
 	}
+	if (config->has_witness)
+		witness_open(&w->witness, config->dir, w->server, w->flushed);
 	found->term = w->term;
 	found->vote = w->vote;
 	found->server = w->server;
@@ -610,4 +624,36 @@ int wal_open(const struct wal_config *config, bool create, struct wal **out,
 	wal_moved(w);
 	*out = w;
 	return 0;
+}
+
+bool wal_owner(const char *dir, struct gossip_id *cluster,
+	       struct gossip_id *node)
+{
+	char *path = xasprintf("%s/wal", dir);
+	DIR *d = opendir(path);
+	uint8_t block[WAL_BLOCK];
+	const struct dirent *e;
+	struct wal_head head;
+	bool is_found = false;
+	uint64_t number;
+
+	while (d != NULL && !is_found && (e = readdir(d)) != NULL) {
+		if (!parse_name(e->d_name, &number))
+			continue;
+		int fd = openat(dirfd(d), e->d_name, O_RDONLY | O_CLOEXEC);
+
+		if (fd < 0)
+			continue;
+		is_found = wal_file_read(fd, block, sizeof(block), 0) == 0 &&
+			   wal_head_decode(&head, block) == 0;
+		close(fd);
+	}
+	if (d != NULL)
+		closedir(d);
+	free(path);
+	if (is_found) {
+		*cluster = head.cluster;
+		*node = head.node;
+	}
+	return is_found;
 }

@@ -41,6 +41,7 @@ struct group_config {
 	bool create, join;
 	uint32_t generation; /* for a log that is created */
 	bool is_moved;	     /* the log may be a copy: see group_status */
+	bool has_witness;    /* as in struct wal_config */
 	bool is_distant;     /* messages between servers take long */
 
 	/* Apply a committed entry. 0; negative: the machine cannot, because the

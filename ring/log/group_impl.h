@@ -244,10 +244,6 @@ struct group {
 	char errmsg[RING_ERRMSG_SIZE];
 };
 
-#define WAY_OUT                                                                \
-	"restore the state directory, or remove it and join again as a new "   \
-	"node"
-
 /* ---- fail.c ---- */
 
 __attribute__((format(printf, 3, 4))) void group_say(struct group *g, int level,

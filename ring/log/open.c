@@ -27,7 +27,8 @@ static int open_wal(struct group *g, bool create, char *errmsg)
 				    .cluster = g->config.cluster,
 				    .node = g->config.node,
 				    .generation = g->config.generation,
-				    .segment_bytes = WAL_SEGMENT_BYTES};
+				    .segment_bytes = WAL_SEGMENT_BYTES,
+				    .has_witness = g->config.has_witness};
 	int rc = wal_open(&config, create, &g->wal, &g->found, errmsg);
 
 	if (rc == 0 && g->found.torn_bytes > 0)
@@ -123,7 +124,7 @@ static int check_gap(struct group *g, char *errmsg)
 		if (group_io_snapshot(&g->meta.snapshot, &s, &replaced) != 0) {
 			snprintf(errmsg, RING_ERRMSG_SIZE,
 				 "%s/store: its snapshot record is not "
-				 "understood; " WAY_OUT,
+				 "understood; " WAL_WAY_OUT,
 				 g->dir);
 			return -EUCLEAN;
 		}
@@ -139,7 +140,7 @@ static int check_gap(struct group *g, char *errmsg)
 	snprintf(errmsg, RING_ERRMSG_SIZE,
 		 "%s: the log has entries %" PRIu64 " to %" PRIu64
 		 ", the store is as of entry %" PRIu64 ": entries are missing "
-		 "between them; " WAY_OUT,
+		 "between them; " WAL_WAY_OUT,
 		 g->dir, f->first, last, (uint64_t)s.index);
 	return -EUCLEAN;
 }
@@ -163,7 +164,7 @@ static int load_store(struct group *g, char *errmsg)
 	if (rc == -EBADMSG) {
 		snprintf(errmsg, RING_ERRMSG_SIZE,
 			 "%s/store: a record is not understood, or the records "
-			 "are inconsistent; " WAY_OUT,
+			 "are inconsistent; " WAL_WAY_OUT,
 			 g->dir);
 		rc = -EUCLEAN;
 	}

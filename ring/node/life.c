@@ -25,6 +25,7 @@
 
 #include "gossip/base/util.h"
 #include "ring/disk/wal.h"
+#include "ring/disk/wal.h"
 #include "ring/ring_impl.h"
 
 #define JOIN_MS	  500	  /* between two requests to join */
@@ -148,7 +149,9 @@ static void take_own(struct ring *r, const struct ring_node *n, bool is_known)
 	if (has_life && !up && n->boot > r->config.boot)
 		refuse(r, -ESTALE,
 		       "a later start of this node is up, because its state "
-		       "was copied, or another daemon has replaced this one");
+		       "was copied, or another daemon has replaced this "
+		       "one; " WAL_WAY_OUT " --state %s",
+		       r->dir);
 	r->life.ask_at_ms = 0;
 	if (!up)
 		return;
@@ -206,8 +209,8 @@ static void refuse_copy(struct ring *r)
 {
 	refuse(r, -ESTALE,
 	       "the state was copied or restored, because the cluster has seen "
-	       "this start of the node before; remove everything in the state "
-	       "directory but the file 'key', and start with --join");
+	       "this start of the node before; " WAL_WAY_OUT " --state %s",
+	       r->dir);
 }
 
 /* The name is taken, maybe by a former life of this node, whose state was lost
@@ -533,9 +536,9 @@ void life_on_newer(struct ring *r, uint32_t generation)
 	if (ours == theirs) {
 		refuse(r, -EXDEV,
 		       "recover-quorum was run on another node, too, and the "
-		       "cluster continues there; remove everything in the "
-		       "state directory but the file 'key', and start with "
-		       "--join");
+		       "cluster continues there; stop this node, "
+		       "and " WAL_WAY_OUT " --state %s",
+		       r->dir);
 		return;
 	}
 	if (!status_is_leaderless(r)) {
@@ -543,17 +546,16 @@ void life_on_newer(struct ring *r, uint32_t generation)
 			ring_say(r, 3,
 				 "another node was recovered by "
 				 "recover-quorum, although this one still has "
-				 "a majority of the voters; remove the state "
-				 "of the other node, and let it join again");
+				 "a majority of the voters; stop the other "
+				 "node, and run 'ringfs repair' there");
 		r->life.said_newer |= r->log.status.has_leader;
 		return;
 	}
 	refuse(r, -EXDEV,
 	       "the cluster was recovered without this node, and has "
 	       "generation %" PRIu32 ", but this state has %" PRIu32
-	       "; remove everything in the state directory but the file 'key', "
-	       "and start with --join",
-	       theirs, ours);
+	       "; stop this node, and " WAL_WAY_OUT " --state %s",
+	       theirs, ours, r->dir);
 }
 
 /* ---- Running ---- */

@@ -17,6 +17,7 @@
 
 #include "gossip/base/mem.h"
 #include "ring/disk/wal.h"
+#include "ring/disk/witness.h"
 #include "ring/log/group.h"
 #include "ring/machine/machine.h"
 
@@ -100,7 +101,10 @@ static void put_log(const struct machine *keys, const struct group_log *log,
 		    const struct group_config *config, struct ring_log *out)
 {
 	const struct ring_settings *s = machine_settings(keys);
+	const struct ring_node *self =
+		machine_node(keys, machine_find_node(keys, &config->node));
 
+	out->boot = self != NULL ? self->boot : 0;
 	out->index = log->index;
 	out->term = log->term;
 	out->n_recoveries = log->generation >> WAL_GENERATION_BITS;
@@ -152,6 +156,27 @@ int ring_look(const char *dir, const struct gossip_id *cluster,
 	struct group_config config = {.cluster = *cluster, .node = *id};
 
 	return run(dir, &config, group_look, out, errmsg);
+}
+
+int ring_check_log(const char *dir, const struct gossip_id *cluster,
+		   const struct gossip_id *id, struct ring_log *out,
+		   char errmsg[RING_ERRMSG_SIZE])
+{
+	struct group_config config = {
+		.cluster = *cluster, .node = *id, .has_witness = true};
+
+	return run(dir, &config, group_look, out, errmsg);
+}
+
+int ring_accept_log(const char *dir)
+{
+	return witness_remove(dir);
+}
+
+bool ring_log_owner(const char *dir, struct gossip_id *cluster,
+		    struct gossip_id *id)
+{
+	return wal_owner(dir, cluster, id);
 }
 
 void ring_log_finish(struct ring_log *log)

@@ -21,6 +21,7 @@ struct ring_server {
 struct ring_log {
 	uint64_t index, term; /* of the last entry: to compare survivors */
 	uint64_t written_us;  /* wall clock time of the last write to the log */
+	uint64_t boot;	      /* the last start of this node that came up */
 	uint32_t n_recoveries;
 	uint32_t lease_ms; /* no node shows what it holds for longer */
 	size_t n_keys;
@@ -34,6 +35,16 @@ int ring_look(const char *dir, const struct gossip_id *cluster,
 	      const struct gossip_id *id, struct ring_log *out,
 	      char errmsg[RING_ERRMSG_SIZE]);
 void ring_log_finish(struct ring_log *log);
+/* The same, but as a start would: -ESTALE if the log is older than its witness
+ * says. */
+int ring_check_log(const char *dir, const struct gossip_id *cluster,
+		   const struct gossip_id *id, struct ring_log *out,
+		   char errmsg[RING_ERRMSG_SIZE]);
+/* Make a start accept the log as it is. 0 or a negative errno. */
+int ring_accept_log(const char *dir);
+/* Read whose log it is. False: that cannot be read, and nothing is set. */
+bool ring_log_owner(const char *dir, struct gossip_id *cluster,
+		    struct gossip_id *id);
 
 /* Make this node the only voter, and raise the generation. What only the other
  * nodes knew is lost, and those of them that are alive must begin anew. Before

@@ -1,0 +1,160 @@
+/* SPDX-License-Identifier: MIT */
+#include "ring/disk/witness.h"
+
+#include <dirent.h>
+#include <endian.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+#include <xxhash.h>
+
+#define PREFIX "flushed-"
+#define DIGITS 16
+
+/* A witness that was found in a directory. */
+struct found {
+	char name[WITNESS_NAME_SIZE];
+	uint64_t server, seq;
+};
+
+static void put_name(char name[WITNESS_NAME_SIZE], uint64_t server,
+		     uint64_t seq)
+{
+	snprintf(name, WITNESS_NAME_SIZE, PREFIX "%016" PRIx64 "-%016" PRIx64,
+		 server, seq);
+}
+
+static bool next_witness(DIR *dir, struct found *out)
+{
+	const size_t server_at = strlen(PREFIX);
+	const size_t seq_at = server_at + DIGITS + 1;
+	const struct dirent *e;
+
+	while ((e = readdir(dir)) != NULL) {
+		if (strlen(e->d_name) != seq_at + DIGITS)
+			continue;
+		out->server = strtoull(e->d_name + server_at, NULL, 16);
+		out->seq = strtoull(e->d_name + seq_at, NULL, 16);
+		put_name(out->name, out->server, out->seq);
+		if (strcmp(out->name, e->d_name) == 0)
+			return true;
+	}
+	return false;
+}
+
+/* Contents that are torn or damaged say nothing: 0. */
+static uint64_t read_seq(int dir_fd, const char *name)
+{
+	uint64_t words[2] = {0};
+	int fd = openat(dir_fd, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+
+	if (fd < 0)
+		return 0;
+	ssize_t n = read(fd, words, sizeof(words));
+
+	close(fd);
+	if (n != sizeof(words) ||
+	    le64toh(words[1]) != XXH3_64bits(words, sizeof(words[0])))
+		return 0;
+	return le64toh(words[0]);
+}
+
+bool witness_contradicts(const char *dir, uint64_t server, uint64_t seq)
+{
+	DIR *d = opendir(dir);
+	bool contradicts = false;
+	struct found f;
+
+	if (d == NULL)
+		return false;
+	while (!contradicts && next_witness(d, &f))
+		contradicts = f.server != server || f.seq > seq ||
+			      read_seq(dirfd(d), f.name) > seq;
+	closedir(d);
+	return contradicts;
+}
+
+/* Give each witness of this log the new name. That needs no room on the disk,
+ * and at no moment is there none. */
+static void gather(const struct witness *w, const char *dir)
+{
+	DIR *d = opendir(dir);
+	struct found f;
+
+	if (d == NULL)
+		return;
+	while (next_witness(d, &f))
+		if (f.server == w->server)
+			renameat(w->dir_fd, f.name, w->dir_fd, w->name);
+	closedir(d);
+}
+
+void witness_open(struct witness *w, const char *dir, uint64_t server,
+		  uint64_t seq)
+{
+	*w = WITNESS_NONE;
+	w->server = server;
+	put_name(w->name, server, seq);
+	w->dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (w->dir_fd < 0)
+		return;
+	gather(w, dir);
+	w->fd = openat(w->dir_fd, w->name,
+		       O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+	witness_note(w, seq);
+	fsync(w->dir_fd);
+}
+
+void witness_note(const struct witness *w, uint64_t seq)
+{
+	uint64_t words[2] = {htole64(seq)};
+
+	if (w->fd < 0)
+		return;
+	words[1] = htole64(XXH3_64bits(words, sizeof(words[0])));
+	/* If this fails, the witness is behind the log, which is allowed. */
+	(void)!pwrite(w->fd, words, sizeof(words), 0);
+}
+
+void witness_close(struct witness *w, uint64_t seq)
+{
+	char name[WITNESS_NAME_SIZE];
+
+	put_name(name, w->server, seq);
+	if (w->fd >= 0 && strcmp(name, w->name) != 0 &&
+	    renameat(w->dir_fd, w->name, w->dir_fd, name) == 0)
+		fsync(w->dir_fd);
+	witness_leave(w);
+	*w = WITNESS_NONE;
+}
+
+void witness_leave(const struct witness *w)
+{
+	if (w->fd >= 0)
+		close(w->fd);
+	if (w->dir_fd >= 0)
+		close(w->dir_fd);
+}
+
+int witness_remove(const char *dir)
+{
+	DIR *d = opendir(dir);
+	bool has_removed = false;
+	struct found f;
+	int rc = 0;
+
+	if (d == NULL)
+		return -errno;
+	while (rc == 0 && next_witness(d, &f)) {
+		rc = unlinkat(dirfd(d), f.name, 0) == 0 ? 0 : -errno;
+		has_removed = true;
+	}
+	if (rc == 0 && has_removed && fsync(dirfd(d)) != 0)
+		rc = -errno;
+	closedir(d);
+	return rc;
+}
