@@ -65,6 +65,7 @@ enum job {
 	V(CLUSTER, keygen)                                                     \
 	V(CLUSTER, keys)                                                       \
 	V(CLUSTER, backup)                                                     \
+	V(CLUSTER, repair)                                                     \
 	V(CLUSTER, migrate)                                                    \
 	V(CLUSTER, recover_quorum)                                             \
 	V(CLUSTER, herald)                                                     \

@@ -282,6 +282,15 @@ void gossip_join_check_address(struct gossip *g);
 
 /* ---- lobby.c ---- */
 
+#define LOBBY_QUESTION_MAX (8 + 255 + GOSSIP_HELLO_MAX)
+struct gossip_reply;
+
+/* Encode the question of a node with this config. Returns its length. */
+size_t gossip_lobby_put_question(const struct gossip_config *config,
+				 uint8_t bytes[LOBBY_QUESTION_MAX]);
+/* Decode an answer; one that is invalid leaves out->kind as it is. */
+void gossip_lobby_get_reply(const uint8_t *bytes, size_t len,
+			    struct gossip_reply *out);
 /* The cluster is known: start as a member. */
 void gossip_become_member(struct gossip *g);
 void gossip_lobby_start(struct gossip *g);

@@ -40,10 +40,10 @@
 #include <string.h>
 
 #include "gossip/gossip_impl.h"
+#include "gossip/inquiry.h"
 #include "gossip/swim/wire.h"
 
 #define FORMAT	   1
-#define ASK_MAX	   (8 + 255 + GOSSIP_HELLO_MAX)
 #define ASK_US	   (SECOND / 5)
 #define ASK_MAX_US (5 * SECOND)
 #define MISS_US	   (5 * SECOND)
@@ -214,6 +214,21 @@ static void take_lobby_answer(struct gossip *g, struct bytes_in in)
 	gossip_later(g);
 }
 
+void gossip_lobby_get_reply(const uint8_t *bytes, size_t len,
+			    struct gossip_reply *out)
+{
+	struct bytes_in in = bytes_in_of(bytes, len);
+
+	bytes_u8(&in); /* newer formats begin with the same fields */
+	unsigned verdict = bytes_u8(&in);
+	bytes_copy(&in, out->cluster.b, sizeof(out->cluster.b));
+	out->len = least(bytes_u16(&in), sizeof(out->answer));
+	bytes_copy(&in, out->answer, out->len);
+	if (!in.bad)
+		out->kind =
+			verdict == TAKEN ? GOSSIP_ANSWERED : GOSSIP_NOT_READY;
+}
+
 static void on_lobby_answer(void *data, int rc, enum seal_reason reason,
 			    const uint8_t *answer, size_t len)
 {
@@ -233,14 +248,14 @@ static void on_lobby_answer(void *data, int rc, enum seal_reason reason,
 	gossip_wake(g, gossip_lobby_wake(g));
 }
 
-static void ask_lobby(struct gossip *g, const struct gossip_addr *to)
+size_t gossip_lobby_put_question(const struct gossip_config *config,
+				 uint8_t bytes[LOBBY_QUESTION_MAX])
 {
-	uint8_t bytes[ASK_MAX];
-	struct bytes_out out = bytes_out_of(bytes, sizeof(bytes));
-	const char *version = g->config.version;
+	struct bytes_out out = bytes_out_of(bytes, LOBBY_QUESTION_MAX);
+	const char *version = config->version;
 	size_t n = version != NULL ? strlen(version) : 0;
-	const uint8_t *hello = g->config.hello;
-	size_t head = g->config.hello_len - g->config.hello_tail;
+	const uint8_t *hello = config->hello;
+	size_t head = config->hello_len - config->hello_tail;
 
 	n = n < 255 ? n : 255;
 	bytes_put_u8(&out, FORMAT);
@@ -250,14 +265,22 @@ static void ask_lobby(struct gossip *g, const struct gossip_addr *to)
 	bytes_put(&out, version, n);
 	bytes_put_u16(&out, (uint16_t)head);
 	bytes_put(&out, hello, head);
-	if (g->config.hello_tail > 0) {
-		bytes_put_u16(&out, (uint16_t)g->config.hello_tail);
-		bytes_put(&out, hello + head, g->config.hello_tail);
+	if (config->hello_tail > 0) {
+		bytes_put_u16(&out, (uint16_t)config->hello_tail);
+		bytes_put(&out, hello + head, config->hello_tail);
 	}
 	assert(!out.full);
+	return out.len;
+}
+
+static void ask_lobby(struct gossip *g, const struct gossip_addr *to)
+{
+	uint8_t bytes[LOBBY_QUESTION_MAX];
+	size_t len = gossip_lobby_put_question(&g->config, bytes);
+
 	g->lobby.is_asking = true;
 	g->lobby.asked = *to;
-	net_ask(g->net, to, bytes, out.len, on_lobby_answer, g);
+	net_ask(g->net, to, bytes, len, on_lobby_answer, g);
 }
 
 /* Find the next address to ask. False: the round is over. */

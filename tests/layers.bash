@@ -92,7 +92,8 @@ room ring/node ring/{ring,queues,ring_impl}.h ring/{machine,common} ring/disk/wa
 	ring/log/group.h
 room ring ring/{settings,machine,common,leader,node} ring/log/group.h \
 	ring/lease/lease.h
-room ring/recover ring/{ring,queues}.h ring/machine ring/disk/wal.h ring/log/group.h
+room ring/recover ring/{ring,queues}.h ring/machine ring/disk/{wal,witness}.h \
+	ring/log/group.h
 room ring/backup ring/{ring,queues,ring_impl}.h ring/machine/dump.h ring/log/seed.h
 room ring/migrate ring/{ring,queues}.h ring/machine/placement.h ring/disk ring/log/seed.h
 
@@ -102,7 +103,8 @@ room fs/backup ring/ring.h ring/backup/backup.h gossip/image.h
 room fs/migrate ring/ring.h ring/migrate/migrate.h ring/recover/recover.h \
 	gossip/image.h
 room fs/herald fs/log/log.h
-room fs/cluster ring/{ring,run}.h gossip/{gossip,line}.h fs/log fs/herald/herald.h
+room fs/cluster ring/{ring,run}.h gossip/{gossip,line,inquiry}.h fs/log \
+	fs/herald/herald.h
 
 # The tree. What a directory knows of the layers below it:
 below=(ring/{ring,queues,shards}.h gossip/{gossip,line}.h fs/text fs/log/log.h
@@ -120,11 +122,11 @@ room fs/ctl "${below[@]}" fs/status/status.h fs/election/elect.h fs/keys
 
 room fs/daemon/config ring/ring.h fs/text fs/log/log.h fs/cluster/{peers,port}.h
 room fs/daemon/state ring/ring.h ring/recover/recover.h fs/log/log.h \
-	fs/backup/backup.h fs/migrate/convert.h
+	fs/backup/backup.h fs/migrate/convert.h gossip/inquiry.h
 room fs/daemon/mount ring/ring.h fs/log/log.h fs/herald/herald.h
 room fs/daemon/upgrade fs/daemon/config
 room fs/daemon ring/{ring,run,queues}.h fs/{text,log,output} fs/backup/backup.h \
-	fs/cluster/{cluster,peers,port}.h fs/herald/{herald,fence}.h \
+	gossip/gossip.h fs/cluster/{cluster,hello,peers,port}.h fs/herald/{herald,fence}.h \
 	fs/vfs/{tree,dir}.h fs/fuse/ops.h fs/{keys,rpc,values}/dirs.h \
 	fs/daemon/{config,state,mount,upgrade}
 
@@ -135,7 +137,7 @@ room fs/cli ring/{ring,queues}.h fs/text fs/ctl/{batch,record}.h fs/output/wire.
 room fs/cli/keys "${verb[@]}" gossip/gossip.h fs/output/wire.h
 room fs/cli/report "${verb[@]}" ring/shards.h fs/status/word.h
 room fs/cli/admin "${verb[@]}" ring/recover/recover.h gossip/gossip.h \
-	fs/backup/format.h fs/cluster/port.h fs/daemon fs/daemon/{config,state}
+	fs/backup fs/cluster/{inquiry,port}.h fs/daemon fs/daemon/{config,state}
 room fs/cli/run "${verb[@]}" fs/herald/fence.h fs/daemon/sdnotify.h \
 	fs/daemon/mount/mounts.h fs/output/wire.h
 room fs/cli/cron "${verb[@]}"

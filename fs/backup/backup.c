@@ -182,6 +182,13 @@ void backup_destroy(struct backup *b)
 	free(b);
 }
 
+void backup_describe(const struct backup *b, struct backup_contents *out)
+{
+	out->taken_us = b->taken_us;
+	out->version = b->version;
+	ring_image_count(b->ring, &out->ring);
+}
+
 int backup_restore(struct backup *b, const struct ring_founding *where,
 		   char errmsg[RING_ERRMSG_SIZE])
 {

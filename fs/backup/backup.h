@@ -22,6 +22,14 @@ int backup_read(const char *path, struct backup **out,
 		char errmsg[RING_ERRMSG_SIZE]);
 void backup_destroy(struct backup *b); /* accepts NULL */
 
+struct backup_contents {
+	uint64_t taken_us;   /* wall clock */
+	const char *version; /* of its writer; borrowed from the backup */
+	struct ring_census ring;
+};
+
+void backup_describe(const struct backup *b, struct backup_contents *out);
+
 /* Write the log, the store and gossip's records of the first node of a new
  * cluster. The times in where are ignored. Call this once. 0; else errmsg is
  * filled, and a part may have been written: -ENOSPC, -EIO, ... */

@@ -73,6 +73,18 @@ static int judge(const struct cluster *c, const struct hello *hello,
 	return ring_settings_agree(&hello->wanted, &c->settings, why);
 }
 
+static size_t put_answer(const struct cluster *c, const struct hello *hello,
+			 uint8_t answer[GOSSIP_HELLO_MAX])
+{
+	size_t len = hello_put_answer(&c->settings, c->generation, answer);
+	struct hello_report report;
+
+	if (!hello->is_inquiry)
+		return len;
+	c->config.on_inquiry(c->config.data, &hello->about, &report);
+	return len + hello_put_report(&report, answer + len);
+}
+
 static int on_gossip_asked(void *data, const void *bytes, size_t len,
 			   uint8_t answer[GOSSIP_HELLO_MAX],
 			   char why[GOSSIP_ERRMSG_SIZE])
@@ -96,8 +108,7 @@ static int on_gossip_asked(void *data, const void *bytes, size_t len,
 	else
 		rc = judge(c, &hello, sentence);
 	if (rc == 0)
-		return (int)hello_put_answer(&c->settings, c->generation,
-					     answer);
+		return (int)put_answer(c, &hello, answer);
 	snprintf(why, GOSSIP_ERRMSG_SIZE, "%.*s", GOSSIP_ERRMSG_SIZE - 1,
 		 sentence);
 	return rc;

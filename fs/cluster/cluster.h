@@ -36,6 +36,7 @@
 #include "ring/ring.h"
 
 struct cluster;
+struct hello_report;
 struct port;
 struct ring_message;
 
@@ -58,6 +59,9 @@ struct cluster_config {
 	/* Only for a joiner: the cluster will never accept it. why is a
 	 * sentence. */
 	void (*on_refused)(void *data, const char *why);
+	/* The repair of another node asks what is known about that node. */
+	void (*on_inquiry)(void *data, const struct gossip_id *about,
+			   struct hello_report *out);
 	/* The members have changed, or what they publish. */
 	void (*on_change)(void *data);
 	/* SWIM reports a new state of another member, or its traits changed.

@@ -22,8 +22,11 @@
  *   answer   u16 version    1
  *            u32 x 7        the settings
  *            u32 generation
- *            ..  tagged fields: none yet. A node whose hello has no tail must
- *                not get any
+ *            ..  tagged fields, see enum answer_tag. A node whose hello has no
+ *                tail must not get any
+ *
+ *   report   u32 x 3        n_voters, n_others, boot
+ *            u8 x 2         has_leader, is_alive
  *
  * If the version differs, nothing after the first field is read. Unknown fields
  * are skipped. */
@@ -31,6 +34,11 @@
 enum hello_tag {
 	HELLO_LEVEL = 1,    /* without it: 1 */
 	HELLO_SETTINGS = 2, /* those that were given, also later ones */
+	HELLO_ABOUT = 3,    /* the id of the node that an inquiry is about */
+};
+
+enum answer_tag {
+	ANSWER_REPORT = 1,
 };
 
 static void put_hello_settings(struct bytes_out *out,
@@ -61,6 +69,9 @@ size_t hello_put_tail(const struct hello *hello, uint8_t bytes[HELLO_TAIL_MAX])
 	field_put_number(&tail, HELLO_LEVEL, hello->level);
 	ring_settings_put(&settings, &hello->wanted, RING_LEVEL);
 	field_put_nested(&tail, HELLO_SETTINGS, &settings);
+	if (hello->is_inquiry)
+		field_put(&tail, HELLO_ABOUT, &hello->about,
+			  sizeof(hello->about));
 	assert(tail.len <= HELLO_TAIL_MAX);
 	memcpy(bytes, tail.base, tail.len);
 	free(settings.base);
@@ -114,6 +125,10 @@ static void get_tail(struct bytes_in *in, struct hello *out)
 			out->level = (unsigned)field_number(in, f, UINT8_MAX);
 		else if (f.tag == HELLO_SETTINGS)
 			in->bad |= !ring_settings_get(f.value, &given);
+		if (f.tag != HELLO_ABOUT)
+			continue;
+		bytes_copy(&f.value, &out->about, sizeof(out->about));
+		out->is_inquiry = !f.value.bad;
 	}
 	ring_settings_add(&out->wanted, &given, 1);
 }
@@ -152,4 +167,41 @@ int hello_get_answer(const void *bytes, size_t len, struct ring_settings *out,
 	for (struct field unknown; field_next(&in, &unknown);)
 		continue;
 	return in.bad ? -EPROTO : 0;
+}
+
+size_t hello_put_report(const struct hello_report *report,
+			uint8_t out[HELLO_REPORT_MAX])
+{
+	struct buf field = {0}, value = {0};
+
+	buf_u32(&value, report->n_voters);
+	buf_u32(&value, report->n_others);
+	buf_u32(&value, report->boot);
+	buf_u8(&value, report->has_leader);
+	buf_u8(&value, report->is_alive);
+	field_put_nested(&field, ANSWER_REPORT, &value);
+	assert(field.len <= HELLO_REPORT_MAX);
+	memcpy(out, field.base, field.len);
+	free(value.base);
+	free(field.base);
+	return field.len;
+}
+
+bool hello_get_report(const void *bytes, size_t len, struct hello_report *out)
+{
+	struct bytes_in in = bytes_in_of(bytes, len);
+	struct field f;
+
+	bytes_take(&in, HELLO_ANSWER);
+	while (!in.bad && field_next(&in, &f)) {
+		if (f.tag != ANSWER_REPORT)
+			continue;
+		out->n_voters = bytes_u32(&f.value);
+		out->n_others = bytes_u32(&f.value);
+		out->boot = bytes_u32(&f.value);
+		out->has_leader = bytes_u8(&f.value) != 0;
+		out->is_alive = bytes_u8(&f.value) != 0;
+		return !f.value.bad;
+	}
+	return false;
 }

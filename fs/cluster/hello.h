@@ -4,7 +4,8 @@
  *	hello    the node's id and name, and the cluster settings that it was
  *		 started with; then a tail, which ringfs 1.0.0 neither sends nor
  *		 sees, with the feature level that the node understands
- *	answer   the settings in force, and the cluster's generation
+ *	answer   the settings in force, and the cluster's generation; for an
+ *		 inquiry (inquiry.h), a report follows
  *
  * The bytes come from nodes that have the cluster's key, and are trusted no
  * further than that: both messages are parsed by bounded readers, and the
@@ -27,7 +28,27 @@ struct hello {
 	struct ring_settings wanted; /* RING_UNSET: not given */
 	char name[RING_NAME_MAX + 1];
 	unsigned level;
+	bool is_inquiry; /* it asks for a report, and will not join */
+	struct gossip_id about;
 };
+
+/* What a member knows about the node of an inquiry, and the cluster without
+ * it. */
+struct hello_report {
+	uint32_t n_voters;
+	uint32_t n_others; /* voters that are alive, without that node */
+	uint32_t boot;	   /* its latest start; 0: unknown */
+	bool has_leader;
+	bool is_alive;
+};
+
+#define HELLO_REPORT_MAX 32
+
+/* Put a report behind an answer, and return its length. */
+size_t hello_put_report(const struct hello_report *report,
+			uint8_t out[HELLO_REPORT_MAX]);
+/* Get it from a whole answer. False: there is none. */
+bool hello_get_report(const void *bytes, size_t len, struct hello_report *out);
 
 /* All return the length. */
 size_t hello_put(const struct hello *hello, uint8_t out[HELLO_MAX]);

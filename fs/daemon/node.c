@@ -298,13 +298,19 @@ int node_end(struct node *n, int status, const char *errmsg)
 	upgrade_finish(n);
 	if (passes)
 		mountpoint_detach(n->options->mountpoint);
+	if (n->told_leave && !n->stuck)
+		state_unmark_member(n->state.dir);
 	state_close(&n->state);
 	node_unlock_place(n);
 	if (n->place >= 0)
 		close(n->place);
 	log_end();
-	if (status != 0 && !was_serving)
-		daemonize_fail(&n->daemonize, status, errmsg);
+	if (status != 0 && !was_serving) {
+		char *advice = node_advice(n->options, errmsg);
+
+		daemonize_fail(&n->daemonize, status, advice);
+		free(advice);
+	}
 	if (n->stuck)
 		_exit(status); /* exit() would wait for libuv's threads */
 	free(n);
@@ -347,6 +353,8 @@ static int open_state(struct node *n, struct backup *backup, char *errmsg)
 		log_warning("the state was restored from '%s' before, and is "
 			    "used as it is; the option restore can be removed",
 			    o->restore);
+	for (size_t i = 0; n->state.rejoin.n > 0 && i < o->n_joins; i++)
+		state_peers_add(&n->state.rejoin, o->joins[i]);
 	return 0;
 }
 

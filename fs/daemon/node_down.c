@@ -11,6 +11,7 @@
 #include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -206,10 +207,14 @@ void node_fail(struct node *n, int rc, const char *format, ...)
 	vsnprintf(text, sizeof(text), format, args);
 	va_end(args);
 	n->status = exitcode_of(rc);
-	if (n->serving)
-		log_error("%s", text);
-	else
+	if (n->serving) {
+		char *advice = node_advice(n->options, text);
+
+		log_error("%s", advice);
+		free(advice);
+	} else {
 		memcpy(n->errmsg, text, sizeof(text));
+	}
 	node_stop(n);
 }
 

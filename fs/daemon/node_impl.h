@@ -8,7 +8,8 @@
  *	node_members.c   callbacks for events from other members
  *	node_ring.c      opening the ring, and processing its output
  *	upgrade.c        handing the node over to another program
- *	node_down.c      stopping */
+ *	node_down.c      stopping
+ *	node_repair.c    the daemon's part in repairs */
 #ifndef FS_DAEMON_NODE_IMPL_H
 #define FS_DAEMON_NODE_IMPL_H
 
@@ -24,6 +25,7 @@
 #include "fs/daemon/state/state.h"
 #include "fs/herald/herald.h"
 #include "gossip/base/buf.h"
+#include "gossip/gossip.h"
 #include "ring/run.h"
 
 enum {
@@ -33,6 +35,7 @@ enum {
 	N_SIGNALS
 };
 
+struct hello_report;
 struct upgrade;
 
 /* What a program received from the one that it takes over from. */
@@ -83,7 +86,12 @@ struct node {
 	struct {
 		size_t len;
 		uint8_t bytes[HERALD_OBITUARY_MAX];
-	} obituary;    /* the latest one that the ring made for this process */
+	} obituary; /* the latest one that the ring made for this process */
+	struct {
+		uv_work_t work;
+		char address[GOSSIP_ADDR_SIZE]; /* "": not begun */
+		int rc;
+	} mark; /* of this machine as a member; written once in each run */
 	bool can_wait; /* the others of its cluster may start later */
 	bool stuck;    /* the cluster cannot be closed */
 	int status;    /* exit status */
@@ -116,6 +124,8 @@ void node_limit_start(struct node *n);
 
 /* ---- node_members.c ---- */
 
+/* Get the members to join: after a repair its own list, else the options'. */
+char *const *node_joins(const struct node *n, size_t *n_joins);
 /* Create the cluster. 0, or an error of cluster_create(). */
 int node_make_cluster(struct node *n, char *errmsg);
 /* Check that a member with these options could read the cluster's key. 0; else
@@ -177,5 +187,16 @@ void node_fail(struct node *n, int rc, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
 /* Close the remaining handles, and the loop. */
 void node_close_loop(struct node *n);
+
+/* ---- node_repair.c ---- */
+
+/* Copy sentence. If it advises a repair, add the options that the repair of this
+ * node needs. free() releases the result. */
+char *node_advice(const struct options *o, const char *sentence);
+/* This is on_inquiry() of struct cluster_config. */
+void node_report(void *node, const struct gossip_id *about,
+		 struct hello_report *out);
+/* Mark this machine as a member, if other is a member on another one. */
+void node_mark_member(struct node *n, const struct gossip_id *other);
 
 #endif

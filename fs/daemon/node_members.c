@@ -88,6 +88,7 @@ static void on_cluster_member(void *data, const struct gossip_id *id,
 		return;
 	ring_member(n->ring, boot_ms(), id, state);
 	ring_member_level(n->ring, id, level);
+	node_mark_member(n, id);
 }
 
 static void on_cluster_message(void *data, const struct gossip_id *from,
@@ -124,9 +125,7 @@ static void on_cluster_copied(void *data)
 	state_mark_copied(&n->state);
 	node_fail(n, -ESTALE,
 		  "the state in '%s' was copied or restored, and a later start "
-		  "of this node is in the cluster; run only one of the two, "
-		  "remove everything but the file 'key' from the state of "
-		  "the other, and start that with --join",
+		  "of this node is in the cluster; " STATE_REPAIR,
 		  n->state.dir);
 }
 
@@ -216,11 +215,21 @@ static enum gossip_seal seal_of(enum options_seal seal)
 	return GOSSIP_SEALED;
 }
 
+char *const *node_joins(const struct node *n, size_t *n_joins)
+{
+	const struct state_peers *rejoin = &n->state.rejoin;
+
+	*n_joins = rejoin->n > 0 ? rejoin->n : n->options->n_joins;
+	return rejoin->n > 0 ? rejoin->addresses : n->options->joins;
+}
+
 int node_make_cluster(struct node *n, char *errmsg)
 {
 	const struct options *o = n->options;
 	const struct state *s = &n->state;
 	char *key = key_path(o, s->dir);
+	size_t n_joins;
+	char *const *joins = node_joins(n, &n_joins);
 	struct gossip_config gossip = {.loop = &n->loop,
 				       .advertise = o->advertise,
 				       .dir = s->dir,
@@ -232,8 +241,8 @@ int node_make_cluster(struct node *n, char *errmsg)
 				       .boot = s->boot,
 				       .name = o->name,
 				       .version = VERSION,
-				       .joins = (const char *const *)o->joins,
-				       .n_joins = o->n_joins};
+				       .joins = (const char *const *)joins,
+				       .n_joins = n_joins};
 	struct cluster_config config = {.gossip = gossip,
 					.is_founder = s->is_founder,
 					.wanted = o->settings,
@@ -242,6 +251,7 @@ int node_make_cluster(struct node *n, char *errmsg)
 					.port = &n->port,
 					.on_joined = on_cluster_joined,
 					.on_refused = on_cluster_refused,
+					.on_inquiry = node_report,
 					.on_change = on_cluster_members,
 					.on_member = on_cluster_member,
 					.on_message = on_cluster_message,

@@ -5,6 +5,7 @@
 #include "fs/daemon/node_impl.h"
 
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "fs/cluster/cluster.h"
@@ -16,8 +17,11 @@
 
 static void on_ring_log(void *data, int level, const char *line)
 {
-	(void)data;
-	log_line(level, line);
+	const struct node *n = data;
+	char *advice = node_advice(n->options, line);
+
+	log_line(level, advice);
+	free(advice);
 }
 
 static void on_ring_wake(void *data) /* thread: any */
@@ -161,6 +165,7 @@ int node_open_ring(struct node *n, struct ring_config config, char *errmsg)
 	config.id = n->state.node;
 	config.boot = n->state.boot;
 	config.is_moved = n->state.is_moved;
+	config.has_witness = true;
 	config.name = o->name;
 	config.weight = o->weight;
 	config.is_client = o->is_client;

@@ -320,7 +320,9 @@ static void on_join_timeout(uv_timer_t *handle)
 		return;
 	}
 	if (n->ring == NULL) {
-		char *joins = xlist(n->options->joins, n->options->n_joins);
+		size_t n_joins;
+		char *const *all = node_joins(n, &n_joins);
+		char *joins = xlist(all, n_joins);
 
 		node_fail(
 			n, -ETIMEDOUT,

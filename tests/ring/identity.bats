@@ -86,7 +86,7 @@ refused_start() { # STATUS K ID [ARG...]
 	rm -r "$(state_dir n3)"
 	mv "$BATS_TEST_TMPDIR/saved" "$(state_dir n3)"
 	refused_start 78 3 n3 --key-file "$(key_of n1)" --bind 10.77.0.3:7401
-	[[ $output == *'copied or restored'*"but the file 'key'"* ]]
+	[[ $output == *'copied or restored'*'run: ringfs repair --state '* ]]
 }
 
 @test "a client is not the first of a cluster; the only voter may become one" {
@@ -126,7 +126,7 @@ refused_start() { # STATUS K ID [ARG...]
 	stop_node n1
 	rm -r "$(state_dir n1)/wal"
 	refused_start 78 1 n1
-	[[ $output == *'the log is missing'*'join again'* ]]
+	[[ $output == *'the log is missing'*'run: ringfs repair --state '* ]]
 }
 
 @test "after a day, a new node takes the place of a dead one, which may still come back" {

@@ -71,7 +71,7 @@ refused() { # K [ARG...]: a start that ends with a message, in $output
 	[[ $output == *'server: n1, votes, 3 keys: is dropped'* ]]
 	[[ $output == *'server: n3, votes, 1 keys: stays'* ]]
 	[[ $output == *'nothing was changed'*'acknowledged'*'are lost'* ]]
-	[[ $output == *"but the file 'key', and start with --join"* ]]
+	[[ $output == *"run 'ringfs repair', and start them"* ]]
 	run -0 recover n3 $YES
 	[[ $output == *'recovered: generation 1'* ]]
 	start_third
@@ -96,7 +96,7 @@ refused() { # K [ARG...]: a start that ends with a message, in $output
 	recover n3 $YES
 	start_third
 	refused 2 --key-file "$BATS_TEST_TMPDIR/key"
-	[[ $output == *'recovered without this node'*'remove everything'* ]]
+	[[ $output == *'recovered without this node'*'run: ringfs repair --state '* ]]
 	rm -r "$(state_dir n2)"
 	wait_for 10 sees n3 n2 dead
 	newcomer 2

@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <libgen.h>
 #include <poll.h>
 #include <signal.h>
@@ -18,20 +19,26 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sysexits.h>
+#include <time.h>
 #include <unistd.h>
 
+#include "fs/backup/backup.h"
 #include "fs/backup/format.h"
+#include "fs/daemon/exitcode.h"
 #include "gossip/base/util.h"
 
 #define READ_BYTES (1u << 20)
 #define PAUSE_MS   1
 
-static bool allows_stale;
+static bool allows_stale, verifies;
 
 static const struct cli_option options[] = {
 	{"stale", .flag = &allows_stale,
 	 .help = "if the node has no majority, write what it knows, which may "
 		 "lack the latest changes"},
+	{"verify", .flag = &verifies,
+	 .help = "write nothing: check FILE, and print what is in it and how "
+		 "old it is. This needs no ring"},
 	{0}};
 
 /* ---- Where the backup goes ---- */
@@ -231,10 +238,56 @@ static int fetch(const struct cli *c, int out)
 	return status;
 }
 
+/* ---- Verifying ---- */
+
+static void show_contents(const struct backup_contents *b)
+{
+	const time_t taken = (time_t)(b->taken_us / 1000000);
+	const time_t age = (time_t)(wall_us() / 1000000) - taken;
+	char rounded[DURATION_TEXT_SIZE];
+	char date[32];
+	struct tm tm;
+
+	strftime(date, sizeof(date), "%FT%TZ", gmtime_r(&taken, &tm));
+	printf("ok\ntaken %s\nage %s\nage_s %lld\n", date,
+	       age < 0 ? "unknown: this clock is behind"
+		       : duration_round((double)age, rounded),
+	       (long long)age);
+	printf("version %s\nlevel %u\n", b->version, b->ring.level);
+	printf("keys %" PRIu64 "\nparked %" PRIu64 "\ndone %" PRIu64 "\n",
+	       b->ring.n_unfinished, b->ring.n_parked, b->ring.n_done);
+	printf("queues %" PRIu64 "\nelections %" PRIu64 "\n", b->ring.n_queues,
+	       b->ring.n_elections);
+}
+
+/* Read the file as a restore does. Returns the exit status. */
+static int verify(const struct cli *c)
+{
+	char errmsg[RING_ERRMSG_SIZE];
+	struct backup_contents contents;
+	struct backup *b;
+	int rc = backup_read(c->args[0], &b, errmsg);
+
+	if (rc != 0) {
+		cli_say(c->verb, "%s", errmsg);
+		return rc == -EUCLEAN ? 1 : exitcode_of(rc);
+	}
+	backup_describe(b, &contents);
+	show_contents(&contents);
+	backup_destroy(b);
+	return EX_OK;
+}
+
+/* ---- The verb ---- */
+
 static void check(const struct cli *c)
 {
 	if (c->args[0][0] == '\0')
 		cli_usage(c->verb, "the name of the file is empty");
+	if (verifies && allows_stale)
+		cli_usage(c->verb, "--verify and --stale are both given");
+	if (verifies) /* before a ring is looked for */
+		exit(verify(c));
 	if (strcmp(c->args[0], "-") == 0 && isatty(STDOUT_FILENO))
 		cli_usage(c->verb, "a backup is not written to a terminal");
 }
@@ -267,12 +320,14 @@ const struct cli_verb verb_backup = {
 		 "secret key.\n"
 		 "'ringfs mount --restore FILE' founds a new cluster from it.",
 	.options = options,
-	.status = "0 success; 71 FILE cannot be written; 75 the node has no "
+	.status = "0 success; 1 with --verify: FILE cannot be restored; 78 it "
+		  "is missing; "
+		  "71 FILE cannot be written; 75 the node has no "
 		  "majority, or the backup was interrupted; 77 you are neither "
 		  "the mount's owner nor root",
 	.examples = {"ringfs backup /var/backups/ring.backup",
 		     "ringfs backup - | gzip > ring.backup.gz",
-		     "ringfs backup --stale -m /srv/ring last.backup"},
+		     "ringfs backup - | ringfs backup --verify -"},
 	.ring = CLI_ANY_RING,
 	.least = 1,
 	.most = 1,

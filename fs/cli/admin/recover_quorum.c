@@ -110,8 +110,7 @@ static void show_way(void)
 	      "3. On that ONE node, run it with "
 	      "--yes-lose-what-only-they-had. Operations that were "
 	      "acknowledged but are not in its log are lost. Then start it.\n"
-	      "4. On all others, remove everything in the state directory but "
-	      "the file 'key', and start with --join.\n",
+	      "4. On all others, run 'ringfs repair', and start them.\n",
 	      stderr);
 }
 
@@ -132,17 +131,28 @@ static void wait_lease(const struct ring_log *log)
 		poll(NULL, 0, (int)(end - now));
 }
 
+/* From now on this log is the cluster's, even if it has lost its end. */
+static int accept_state(const struct state *s, char errmsg[RING_ERRMSG_SIZE])
+{
+	int rc = ring_accept_log(s->dir);
+
+	if (rc != 0)
+		return gossip_refuse(errmsg, rc, "'%.300s': %s", s->dir,
+				     strerror(-rc));
+	return state_unmark_left(s, errmsg);
+}
+
 static int recover(const struct state *s, const struct ring_log *log,
 		   char errmsg[RING_ERRMSG_SIZE])
 {
 	wait_lease(log);
 	int rc = ring_recover(s->dir, &s->cluster, &s->node, errmsg);
 	if (rc == 0)
-		rc = state_unmark_left(s, errmsg);
+		rc = accept_state(s, errmsg);
 	if (rc != 0)
 		return rc;
-	printf("recovered: generation %" PRIu32 "; start this node, remove the "
-	       "state of all others, and let them join\n",
+	printf("recovered: generation %" PRIu32 "; start this node; on each "
+	       "other one, run 'ringfs repair', and start it\n",
 	       log->n_recoveries + 1);
 	return 0;
 }
@@ -161,7 +171,7 @@ static int go_on(const char *verb, const struct state *s)
 		cli_say(verb, "there is nothing to recover: no other node "
 			      "votes; just start this one");
 		if (is_told)
-			rc = state_unmark_left(s, errmsg);
+			rc = accept_state(s, errmsg);
 	} else if (!is_told) {
 		show_way();
 	} else {
@@ -214,8 +224,8 @@ const struct cli_verb verb_recover_quorum = {
 		 "the log contains, and changes nothing.\n\n"
 		 "Do this on only ONE of the remaining nodes: the one with the "
 		 "highest term, and among equal terms the one with the highest "
-		 "index. Stop all other remaining nodes, remove their state, "
-		 "and start them with --join.",
+		 "index. Stop all other remaining nodes. When this one serves, "
+		 "run 'ringfs repair' on each of them, and start them.",
 	.options = options,
 	.status = "0 success; 1 nothing was changed, because the option was "
 		  "missing or there is nothing to recover; 64 wrong usage; 71 "

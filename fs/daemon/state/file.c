@@ -15,8 +15,6 @@
 
 #include "gossip/base/util.h"
 
-#define DAMAGED_HOW "restore it from a backup, or move it away to start anew"
-
 int state_refuse(const struct opening *o, int rc, const char *format, ...)
 {
 	va_list args;
@@ -186,7 +184,7 @@ int state_load(const struct opening *o, const char *name, char out[FILE_MAX],
 		return state_refuse(
 			o, -EUCLEAN,
 			"'%.250s/%s' is damaged at byte %d: it is too "
-			"long; " DAMAGED_HOW,
+			"long; " STATE_REPAIR,
 			o->dir, name, FILE_MAX - 1);
 	if (rc < 0 && rc != -ENOENT)
 		return state_refuse_file(o, rc, name);
@@ -197,7 +195,7 @@ int state_refuse_damage(const struct opening *o, const char *name,
 			const struct scan *s)
 {
 	return state_refuse(o, -EUCLEAN,
-			    "'%.250s/%s' is damaged at byte %zu; " DAMAGED_HOW,
+			    "'%.250s/%s' is damaged at byte %zu; " STATE_REPAIR,
 			    o->dir, name, s->at);
 }
 
@@ -206,8 +204,7 @@ int state_refuse_missing(const struct opening *o, const char *name,
 {
 	return state_refuse(
 		o, -EUCLEAN,
-		"'%.250s/%s' is missing, but there is '%s'; restore the "
-		"state from a backup, or move it away to start anew",
+		"'%.250s/%s' is missing, but there is '%s'; " STATE_REPAIR,
 		o->dir, name, because);
 }
 

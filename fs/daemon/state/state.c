@@ -59,6 +59,8 @@ static int found(const struct opening *o, struct state *s)
 			"a client does not vote, so it cannot be the "
 			"first of a cluster; start another node without "
 			"--client, and let this one --join it");
+	state_unmark_member(o->dir);
+	unlinkat(o->fd, STATE_REJOIN, 0);
 	random_fill(&s->cluster, sizeof(s->cluster));
 	s->is_founder = true;
 	return 0;
@@ -99,6 +101,8 @@ static int make_identity(const struct opening *o, struct state *s)
 		return state_refuse_missing(o, "identity", because);
 	if (!o->wish->joins) {
 		rc = check_key(o);
+		if (rc == 0)
+			rc = state_check_member(o);
 		if (rc == 0)
 			rc = found(o, s);
 	}
@@ -174,6 +178,14 @@ static int settle_identity(struct opening *o, struct state *s)
 		return rc;
 	bool is_empty = !state_has_cluster(s) || o->is_unserved;
 
+	/* The options of a node that was repaired may be those with which it
+	 * once founded its cluster. Only --restore on the command line, which
+	 * implies is_new, asks for another one. */
+	if (!is_missing && !state_has_cluster(s) &&
+	    (o->wish->restore == NULL || !o->wish->is_new))
+		state_read_rejoin(o, &s->rejoin);
+	if (s->rejoin.n > 0)
+		return 0;
 	if (o->wish->restore != NULL) {
 		s->is_restored = is_empty;
 		rc = is_empty ? state_read_backup(o) : state_check_restored(o);
@@ -185,7 +197,7 @@ static int settle_identity(struct opening *o, struct state *s)
 	return state_has_cluster(s) ? 0 : found_late(o, s);
 }
 
-static int count_start(const struct opening *o, struct state *s)
+int state_read_boot(const struct opening *o, uint32_t *out)
 {
 	static const char *const lived[] = {"wal", "store", "started", "gossip",
 					    NULL};
@@ -208,11 +220,25 @@ static int count_start(const struct opening *o, struct state *s)
 		if (scan.bad || before >= UINT32_MAX)
 			return state_refuse_damage(o, "boot", &scan);
 	}
-	s->boot = (uint32_t)before + 1;
-	int len = snprintf(bytes, sizeof(bytes), "boot %" PRIu32 "\n", s->boot);
+	*out = (uint32_t)before;
+	return 0;
+}
+
+int state_write_boot(const struct opening *o, uint32_t boot)
+{
+	char bytes[FILE_MAX];
+	int len = snprintf(bytes, sizeof(bytes), "boot %" PRIu32 "\n", boot);
+
 	len = scan_add_check(bytes, len);
-	rc = state_replace_file(o->fd, "boot", bytes, (size_t)len);
+	int rc = state_replace_file(o->fd, "boot", bytes, (size_t)len);
 	return rc < 0 ? state_refuse_file(o, rc, "boot") : 0;
+}
+
+static int count_start(const struct opening *o, struct state *s)
+{
+	int rc = state_read_boot(o, &s->boot);
+
+	return rc < 0 ? rc : state_write_boot(o, ++s->boot);
 }
 
 /* Refuse a state that was marked as copied. Each start raises the boot count,
@@ -224,18 +250,15 @@ static int check_marks(const struct opening *o)
 		return state_refuse(
 			o, -ESTALE,
 			"the node of the state in '%.300s' has left with "
-			"--force; remove everything there but the file 'key', "
-			"and start with --join; if no other node has its keys, "
-			"see recover-quorum",
+			"--force; " STATE_REPAIR,
 			o->dir);
 	if (faccessat(o->fd, "copied", F_OK, AT_EACCESS) < 0)
 		return 0;
-	return state_refuse(o, -ESTALE,
-			    "the state in '%.300s' was copied or restored, and "
-			    "a later start of this node was in the cluster; "
-			    "remove everything there but the file 'key', and "
-			    "start with --join",
-			    o->dir);
+	return state_refuse(
+		o, -ESTALE,
+		"the state in '%.300s' was copied or restored, and "
+		"a later start of this node was in the cluster; " STATE_REPAIR,
+		o->dir);
 }
 
 /* ---- The place of the state ---- */
@@ -393,6 +416,7 @@ int state_open(const char *dir, const struct state_wish *wish,
 	if (rc == 0) {
 		out->dir = xstrdup(dir);
 	} else {
+		state_peers_finish(&out->rejoin);
 		close(out->lock_fd);
 		out->lock_fd = -1;
 	}
@@ -436,6 +460,8 @@ int state_join(struct state *s, const struct gossip_id *cluster,
 	s->cluster = *cluster;
 	s->has_joined = true;
 	int rc = state_write_identity(&o, s);
+	if (rc == 0)
+		unlinkat(o.fd, STATE_REJOIN, 0);
 	close(o.fd);
 	return rc;
 }
@@ -464,5 +490,6 @@ void state_close(struct state *s)
 {
 	close(s->lock_fd); /* this releases the lock */
 	free(s->dir);
+	state_peers_finish(&s->rejoin);
 	*s = (struct state){.lock_fd = -1};
 }

@@ -11,10 +11,12 @@
  * DIR/copied      there was a newer life of this node: the state is unusable
  * DIR/left        the node has left by force: only recover-quorum may use it
  * DIR/restored    the cluster was founded from a backup (restore.c)
+ * DIR/rejoin DIR.member   see peers.c
+ * DIR/damaged-N   what a repair has set aside (repair.h)
  * DIR/migrating DIR/before-migration   see migrate.c
  * DIR/key         the cluster's secret; belongs to gossip
  * DIR/gossip      members and what they publish; belongs to gossip
- * DIR/started DIR/wal DIR/store   belong to the ring
+ * DIR/started DIR/wal DIR/store DIR/flushed-*   belong to the ring
  * DIR/log         the daemon's log, when it is in the background
  *
  * A file is replaced by writing a temporary file, fsync, rename, and fsync of
@@ -30,6 +32,22 @@
 
 #include "ring/ring.h"
 
+/* The end of each message about a state that cannot be used. node_advice() adds
+ * the command's options. */
+#define STATE_REPAIR "run: ringfs repair"
+
+#define STATE_PEERS_MAX 32
+
+/* Addresses of members, each HOST:PORT. Zeros are an empty list. */
+struct state_peers {
+	char *addresses[STATE_PEERS_MAX];
+	size_t n;
+};
+
+/* Add a copy of address, unless the list has it or is full. */
+void state_peers_add(struct state_peers *p, const char *address);
+void state_peers_finish(struct state_peers *p);
+
 struct state {
 	char *dir; /* absolute */
 	int lock_fd;
@@ -40,7 +58,8 @@ struct state {
 	bool has_joined; /* the cluster was made by other nodes */
 	bool has_gossip; /* this node has talked to others before */
 	bool is_moved;	 /* it is at another place: maybe a copy, or outdated */
-	bool is_restored; /* this start has filled it from a backup */
+	bool is_restored;	   /* this start has filled it from a backup */
+	struct state_peers rejoin; /* after a repair: the members to join */
 };
 
 struct backup;
@@ -61,8 +80,8 @@ struct state_wish {
 
 /* Open dir, which is made with mode 0700 if it is missing, parents included.
  * Lock it, read or make the identity, and count the start. A node that neither
- * joins nor has a state makes a cluster. It does not if there is a key, because
- * that suggests that the node had a cluster (holes 22), unless wish->is_new is
+ * joins nor has a state makes a cluster. It does not if there is a key, or the
+ * mark of a member: the node had a cluster (holes 22), unless wish->is_new is
  * set. With wish->restore, that cluster has the contents of the backup.
  *
  * 0; else errmsg says what is wrong and what to do: -EBUSY (another daemon,
@@ -101,6 +120,10 @@ void state_mark_left(const struct state *s);
 /* Remove that mark: this log is the cluster's log from now on. 0, or a negative
  * errno with errmsg. */
 int state_unmark_left(const struct state *s, char errmsg[RING_ERRMSG_SIZE]);
+/* Record beside the state in dir that this machine has a cluster, with a member
+ * at address. 0 or a negative errno. Thread: any. */
+int state_mark_member(const char *dir, const char *address);
+void state_unmark_member(const char *dir);
 bool state_has_cluster(const struct state *s);
 void state_close(struct state *s);
 

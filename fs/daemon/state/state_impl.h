@@ -2,8 +2,10 @@
 /* Declarations shared by the files of the state:
  *
  *	migrate.c  converts a state of release a6dedb8
+ *	repair.c   examines a damaged state, and sets files aside
  *	state.c          identity, number of starts, place
  *	restore.c  fills an empty state from a backup
+ *	peers.c    the way back to a cluster
  *	dir.c      the directory and its lock
  *	file.c     the small files: format, reading and replacing */
 #ifndef FS_DAEMON_STATE_STATE_IMPL_H
@@ -18,6 +20,7 @@
 #define FILE_MAX 256 /* in bytes; none of our files is longer */
 
 #define STATE_MIGRATING "migrating"
+#define STATE_REJOIN	"rejoin"
 #define STATE_RESTORED	"restored"
 
 /* A state that is being opened. */
@@ -40,7 +43,20 @@ int state_refuse_file(const struct opening *o, int rc, const char *name);
 /* Read DIR/identity into s. As state_load(). */
 int state_read_identity(struct opening *o, struct state *s);
 int state_write_identity(const struct opening *o, const struct state *s);
+/* Read DIR/boot; 0 in a state that has never run. 0, or an error with a
+ * message. */
+int state_read_boot(const struct opening *o, uint32_t *out);
+int state_write_boot(const struct opening *o, uint32_t boot);
 bool state_was_moved(const struct opening *o);
+
+/* ---- peers.c ---- */
+
+/* These two add to out what the file has, if it exists. */
+void state_read_rejoin(const struct opening *o, struct state_peers *out);
+void state_read_member(const char *dir, struct state_peers *out);
+int state_write_rejoin(const struct opening *o, const struct state_peers *p);
+/* Refuse to found a cluster on a machine that has one, unless that is wished. */
+int state_check_member(const struct opening *o);
 
 /* ---- restore.c ---- */
 

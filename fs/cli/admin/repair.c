@@ -1,0 +1,360 @@
+/* SPDX-License-Identifier: MIT */
+/* repair: make the damaged state of a stopped node usable again.
+ *
+ *   lock the state -> check its files -> say what is damaged
+ *      only identity or boot -> write them anew from the log (0)
+ *      no other member is known -> not safe (1)
+ *      ask the members
+ *         a majority of the voters works without this node -> set aside (0)
+ *         else -> not safe (1)
+ *
+ * A leader that such a majority follows has every entry that was committed, so
+ * this log has nothing that anybody was promised. The node comes back as a new
+ * server, which votes only after that leader has filled it (holes 21). */
+#include "fs/cli/verb.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sysexits.h>
+
+#include "fs/cluster/inquiry.h"
+#include "fs/daemon/config/options.h"
+#include "fs/daemon/exitcode.h"
+#include "fs/daemon/state/repair.h"
+
+#define NOT_SAFE 1
+
+static const char *config_file, *state_dir, *key_file;
+static struct cli_words joins;
+static bool is_insecure, is_dry_run, is_forced;
+
+static const struct cli_option options[] = {
+	{"state", .value = "DIR", .text = &state_dir,
+	 .help = "the state directory; the default is that of mount"},
+	{"config", .value = "FILE", .text = &config_file,
+	 .help = "take the state and the next three options from this "
+		 "configuration of mount"},
+	{"key-file", .value = "FILE", .text = &key_file,
+	 .help = "the secret key, if it is not in the state"},
+	{"insecure", .flag = &is_insecure,
+	 .help = "the cluster does not encrypt"},
+	{"join", .value = "ADDR:PORT", .words = &joins,
+	 .help = "ask this member, besides those that the state knows"},
+	{"dry-run", 'n', .flag = &is_dry_run,
+	 .help = "only say what is damaged, and whether a repair is safe"},
+	{"force", .in_full = true, .flag = &is_forced,
+	 .help = "set the files aside although that is not safe"},
+	{0}};
+
+/* Resolve the options as mount would. Returns the exit status. */
+static int read_mount_options(struct options *out)
+{
+	const char *const pairs[][2] = {
+		{"config", config_file},
+		{"state", state_dir},
+		{"key-file", key_file},
+		{"insecure", is_insecure ? "yes" : NULL}};
+	char *args[8] = {xstrdup("mount"), xstrdup("--name=repair")};
+	char *owned[8];
+	int n = 2;
+
+	for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++)
+		if (pairs[i][1] != NULL)
+			args[n++] =
+				xasprintf("--%s=%s", pairs[i][0], pairs[i][1]);
+	args[n++] = xstrdup("/");
+	memcpy(owned, args, sizeof(args)); /* the parser may reorder them */
+	int status = options_parse(n, args, out);
+
+	while (n > 0)
+		free(owned[--n]);
+	return status;
+}
+
+static void show(const char *word, const char *text)
+{
+	char *printable = cli_printable(text);
+
+	printf("%s: %s\n", word, printable);
+	free(printable);
+}
+
+/* ---- If it is not safe ---- */
+
+static const char from_backup[] =
+	"To go on from a backup, check it with 'ringfs backup --verify FILE', "
+	"run this command again with --force, and start the node with "
+	"--restore FILE.";
+
+static void advise_alone(const struct state_exam *e)
+{
+	puts("safe: no: this node knows no other member, so its files are the "
+	     "only copy");
+	puts("If it has members after all, name one with --join ADDR:PORT.");
+	if (e->damage == DAMAGE_OUTDATED || e->damage == DAMAGE_LEFT)
+		printf("To go on with the log as it is, without any later "
+		       "changes, run: ringfs recover-quorum --state %s "
+		       "--yes-lose-what-only-they-had\n",
+		       e->state.dir);
+	puts(from_backup);
+}
+
+static void advise_no_majority(const char *who, const struct hello_report *r)
+{
+	printf("safe: no: the member at %s has no majority without this node",
+	       who);
+	if (r->n_voters > 0)
+		printf(" (%u of %u voters)", r->n_others, r->n_voters);
+	puts(", so this copy may be the last one of some changes");
+	puts("Start the voters that are down, and run this command again.");
+	puts("If there are no such voters, or they are lost for good, stop "
+	     "that "
+	     "member, and follow 'ringfs recover-quorum' there. Then run this "
+	     "command again.");
+}
+
+static void advise(const struct state_exam *e, const struct inquiry_result *r)
+{
+	const char *who = e->peers.addresses[r->who];
+	char *all = xlist(e->peers.addresses, e->peers.n);
+
+	switch (r->verdict) {
+	case INQUIRY_SILENT:
+		printf("safe: no: no member answers at %s, so this copy may "
+		       "be the last one\nStart the other nodes, and run this "
+		       "command again; --join ADDR:PORT names one that has "
+		       "moved. If they are damaged, too, see 'ringfs "
+		       "recover-quorum --help'.\n%s\n",
+		       all, from_backup);
+		break;
+	case INQUIRY_OTHER_KEY:
+		printf("safe: unknown: the node at %s has another secret key\n"
+		       "Copy a member's key file, and run this command "
+		       "again.\n",
+		       who);
+		break;
+	case INQUIRY_OTHER_CLUSTER:
+		printf("safe: no: the node at %s belongs to another cluster, "
+		       "which has none of this node's keys\nName a member of "
+		       "this node's cluster with --join ADDR:PORT. To give up "
+		       "these keys and join the other cluster, use --force.\n",
+		       who);
+		break;
+	case INQUIRY_NO_MAJORITY:
+		advise_no_majority(who, &r->report);
+		break;
+	case INQUIRY_TOO_OLD:
+		printf("safe: unknown: the member at %s runs a release that "
+		       "cannot tell\nIt is safe if 'ringfs status' there says "
+		       "'writable 1'. Then run this command again with "
+		       "--force.\n",
+		       who);
+		break;
+	case INQUIRY_MAJORITY:
+		break;
+	}
+	free(all);
+}
+
+/* ---- Repairing ---- */
+
+static int failed(const struct cli *c, int rc, const char *errmsg)
+{
+	cli_say(c->verb, "%s", errmsg);
+	return exitcode_of(rc);
+}
+
+static int mend_counters(const struct cli *c, const struct state_exam *e)
+{
+	char errmsg[RING_ERRMSG_SIZE];
+
+	puts("safe: yes: the log is sound, and has all that is missing");
+	if (is_dry_run)
+		return EX_OK;
+	int rc = state_mend_counters(e, errmsg);
+
+	if (rc != 0)
+		return failed(c, rc, errmsg);
+	puts("repaired: start the node");
+	return EX_OK;
+}
+
+/* The node stays the same member, unless another one may run under its id, or
+ * nobody knows how often it has started. Returns whether it stays. */
+static bool choose_identity(struct state_exam *e,
+			    const struct inquiry_result *r)
+{
+	struct state *s = &e->state;
+	const bool is_known = r->verdict == INQUIRY_MAJORITY;
+	const bool has_twin =
+		is_known ? r->report.is_alive : e->damage == DAMAGE_COPIED;
+
+	if (r->report.boot > s->boot)
+		s->boot = r->report.boot;
+	if (!gossip_id_is_zero(&s->node) && !has_twin &&
+	    (s->boot > 0 || is_known))
+		return true;
+	random_fill(&s->node, sizeof(s->node));
+	return false;
+}
+
+static int set_aside(const struct cli *c, struct state_exam *e,
+		     const struct inquiry_result *r)
+{
+	const bool is_same = choose_identity(e, r);
+	/* Values and events stay only for the cluster that they belong to. */
+	const bool with_values = r->verdict < INQUIRY_NO_MAJORITY;
+	char errmsg[RING_ERRMSG_SIZE];
+	char *aside;
+
+	if (r->who > 0) { /* only the first few addresses are kept */
+		char *first = e->peers.addresses[0];
+
+		e->peers.addresses[0] = e->peers.addresses[r->who];
+		e->peers.addresses[r->who] = first;
+	}
+	int rc = state_set_aside(e, with_values, &aside, errmsg);
+
+	if (rc == 0)
+		show("set aside", aside);
+	free(aside);
+	if (rc != 0)
+		return failed(c, rc, errmsg);
+	if (e->peers.n == 0)
+		puts("emptied: start the node with --restore FILE, --join "
+		     "ADDR:PORT or --new");
+	else
+		printf("repaired: start the node; it joins %s%s, and fetches "
+		       "all keys. When it serves, the folder can be removed\n",
+		       e->peers.addresses[0],
+		       is_same ? "" : " as a new member");
+	return EX_OK;
+}
+
+static int ask_members(const struct options *o, const struct state_exam *e,
+		       struct inquiry_result *out, char *errmsg)
+{
+	char *key = o->key_file != NULL ? xstrdup(o->key_file)
+					: xasprintf("%s/key", o->state);
+	const struct inquiry q = {.addresses = e->peers.addresses,
+				  .n = e->peers.n,
+				  .key_file = key,
+				  .is_insecure = o->seal == OPTIONS_CLEAR,
+				  .cluster = e->state.cluster,
+				  .node = e->state.node};
+	int rc = inquiry_run(&q, out, errmsg);
+
+	free(key);
+	return rc;
+}
+
+static int repair_from_members(const struct cli *c, const struct options *o,
+			       struct state_exam *e)
+{
+	struct inquiry_result r = {0};
+	char errmsg[RING_ERRMSG_SIZE];
+	int rc = e->peers.n > 0 ? ask_members(o, e, &r, errmsg) : 0;
+
+	if (rc != 0 && !is_forced)
+		return failed(c, rc, errmsg);
+	const bool is_safe = r.verdict == INQUIRY_MAJORITY;
+
+	if (is_safe)
+		printf("safe: yes: %u of %u voters work without this node, and "
+		       "have every change that was acknowledged\n",
+		       r.report.n_others, r.report.n_voters);
+	else if (is_forced)
+		puts("safe: no, but --force is given");
+	else if (e->peers.n == 0)
+		advise_alone(e);
+	else
+		advise(e, &r);
+	fflush(stdout);
+	if (!is_dry_run && (is_safe || is_forced))
+		return set_aside(c, e, &r);
+	if (!is_safe)
+		cli_say(c->verb, "nothing was changed");
+	return is_safe ? EX_OK : NOT_SAFE;
+}
+
+/* Members that the user names come first, so that there is room for them. */
+static void add_joins(const struct options *o, struct state_exam *e)
+{
+	struct state_peers all = {0};
+
+	for (size_t i = 0; i < joins.n; i++)
+		state_peers_add(&all, joins.words[i]);
+	for (size_t i = 0; i < e->peers.n; i++)
+		state_peers_add(&all, e->peers.addresses[i]);
+	for (size_t i = 0; i < o->n_joins; i++)
+		state_peers_add(&all, o->joins[i]);
+	state_peers_finish(&e->peers);
+	e->peers = all;
+}
+
+static int repair(const struct cli *c, const struct options *o,
+		  struct state_exam *e)
+{
+	add_joins(o, e);
+	const bool is_single = e->peers.n == 0;
+
+	show("state", o->state);
+	show("damage", e->damage == DAMAGE_NONE ? "none found" : e->what);
+	fflush(stdout);
+	if (e->damage == DAMAGE_REPAIRED ||
+	    (e->damage == DAMAGE_NONE && is_single && !is_forced)) {
+		puts("nothing to repair: start the node");
+		return EX_OK;
+	}
+	if (e->damage == DAMAGE_COUNTERS ||
+	    (e->damage == DAMAGE_COPIED && is_single && e->is_alone))
+		return mend_counters(c, e);
+	return repair_from_members(c, o, e);
+}
+
+static int run(struct cli *c)
+{
+	char errmsg[RING_ERRMSG_SIZE];
+	struct state_exam exam;
+	struct options o;
+	int status = read_mount_options(&o);
+
+	if (status != EX_OK)
+		return status;
+	signal(SIGPIPE, SIG_IGN); /* a member may hang up */
+	int rc = state_examine(o.state, &exam, errmsg);
+
+	if (rc == 0) {
+		status = repair(c, &o, &exam);
+		state_exam_finish(&exam);
+	} else {
+		status = failed(c, rc, errmsg);
+	}
+	options_finish(&o);
+	return status;
+}
+
+const struct cli_verb verb_repair = {
+	.name = "repair",
+	.summary = "make a node with a damaged state usable again",
+	.usage = "[OPTION]...",
+	.about = "Check the state of a node whose daemon does not run, and ask "
+		 "the other members whether they have all that it had. If so, "
+		 "move its log and its store to a folder damaged-N in the "
+		 "state. At its next start, with the same options as before, "
+		 "the node fetches everything from the others. It keeps its "
+		 "secret key, its name and its members.\n"
+		 "If that is not safe, the command changes nothing, and says "
+		 "what to do.",
+	.options = options,
+	.status = "0 success; 1 it is not safe, and nothing was changed; 64 "
+		  "wrong usage; 71 system error; 77 permission denied; 78 the "
+		  "daemon runs, or there is no state or no key.",
+	.examples = {"ringfs repair && systemctl start ringfs",
+		     "ringfs repair --dry-run --state /var/lib/ringfs",
+		     "ringfs repair --join 127.0.0.1:7400"},
+	.run = run,
+};

@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: MIT */
+/* The question is the hello of a node that does not exist, and never joins. A
+ * member keeps nothing of a hello, so every release may be asked. */
+#include "fs/cluster/inquiry.h"
+
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "gossip/inquiry.h"
+
+/* A member may be slow, the others may be electing a leader, or they may not
+ * have noticed yet that the node has ended. */
+#define ROUNDS	 4
+#define PAUSE_MS 700
+
+static enum inquiry_verdict judge(const struct inquiry *q,
+				  const struct gossip_reply *reply,
+				  struct hello_report *report)
+{
+	*report = (struct hello_report){0};
+	if (reply->kind == GOSSIP_SILENT)
+		return INQUIRY_SILENT;
+	if (reply->kind == GOSSIP_OTHER_KEY)
+		return INQUIRY_OTHER_KEY;
+	if (!gossip_id_is_zero(&q->cluster) &&
+	    !gossip_id_is_zero(&reply->cluster) &&
+	    !gossip_id_equal(&q->cluster, &reply->cluster))
+		return INQUIRY_OTHER_CLUSTER;
+	if (reply->kind == GOSSIP_NOT_READY)
+		return INQUIRY_NO_MAJORITY;
+	if (!hello_get_report(reply->answer, reply->len, report))
+		return INQUIRY_TOO_OLD;
+	return report->has_leader && report->n_others > report->n_voters / 2
+		       ? INQUIRY_MAJORITY
+		       : INQUIRY_NO_MAJORITY;
+}
+
+static void keep_best(const struct inquiry *q,
+		      const struct gossip_reply *replies,
+		      struct inquiry_result *best)
+{
+	for (size_t i = 0; i < q->n; i++) {
+		struct inquiry_result r = {.who = i};
+
+		r.verdict = judge(q, &replies[i], &r.report);
+		if (r.verdict > best->verdict ||
+		    (r.verdict == best->verdict && r.report.n_voters > 0))
+			*best = r;
+	}
+}
+
+static bool is_final(const struct inquiry_result *r)
+{
+	return r->verdict >= INQUIRY_TOO_OLD && !r->report.is_alive;
+}
+
+int inquiry_run(const struct inquiry *q, struct inquiry_result *out,
+		char errmsg[RING_ERRMSG_SIZE])
+{
+	struct hello hello = {.wanted = ring_settings_unset(),
+			      .level = RING_LEVEL,
+			      .is_inquiry = true,
+			      .about = q->node};
+	struct gossip_reply *replies = xcalloc(q->n + 1, sizeof(*replies));
+	uint8_t bytes[HELLO_MAX + HELLO_TAIL_MAX];
+	int rc = 0;
+
+	random_fill(&hello.id, sizeof(hello.id));
+	gossip_id_text(&hello.id, hello.name);
+	size_t len = hello_put(&hello, bytes);
+	size_t tail = hello_put_tail(&hello, bytes + len);
+	const struct gossip_config config = {
+		.self = hello.id,
+		.version = VERSION,
+		.key_file = q->key_file,
+		.seal = q->is_insecure ? GOSSIP_CLEAR : GOSSIP_SEALED,
+		.joins = (const char *const *)q->addresses,
+		.n_joins = q->n,
+		.hello = bytes,
+		.hello_len = len + tail,
+		.hello_tail = tail};
+
+	*out = (struct inquiry_result){0};
+	for (int i = 0; rc == 0 && i < ROUNDS && !is_final(out); i++) {
+		poll(NULL, 0, i > 0 ? PAUSE_MS : 0);
+		rc = gossip_inquire(&config, replies, errmsg);
+		if (rc == 0)
+			keep_best(q, replies, out);
+	}
+	free(replies);
+	return rc;
+}

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: MIT */
+/* Asks the members of a cluster, from outside, whether they can do without the
+ * log of one node. Thread: any; blocks. */
+#ifndef FS_CLUSTER_INQUIRY_H
+#define FS_CLUSTER_INQUIRY_H
+
+#include "fs/cluster/hello.h"
+
+/* From the least to the most helpful answer. */
+enum inquiry_verdict {
+	INQUIRY_SILENT,
+	INQUIRY_OTHER_KEY,
+	INQUIRY_OTHER_CLUSTER,
+	INQUIRY_NO_MAJORITY,
+	INQUIRY_TOO_OLD, /* the member's release cannot say */
+	INQUIRY_MAJORITY,
+};
+
+struct inquiry {
+	char *const *addresses; /* n, each HOST:PORT; borrowed */
+	size_t n;
+	const char *key_file; /* borrowed */
+	bool is_insecure;
+	struct gossip_id cluster, node; /* zeros: unknown */
+};
+
+struct inquiry_result {
+	enum inquiry_verdict verdict;
+	size_t who; /* index of the address that has given it */
+	struct hello_report report;
+};
+
+/* Get the most helpful answer. 0; else the key file is unusable, and errmsg
+ * says why. */
+int inquiry_run(const struct inquiry *q, struct inquiry_result *out,
+		char errmsg[RING_ERRMSG_SIZE]);
+
+#endif

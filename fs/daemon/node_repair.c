@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: MIT */
+/* The daemon's part in repairs: it tells the user the command, tells the repair
+ * of another node whether the cluster can do without that node's log, and marks
+ * this machine as a member. */
+#include "fs/daemon/node_impl.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/cluster/cluster.h"
+#include "fs/cluster/hello.h"
+#include "fs/log/log.h"
+#include "gossip/base/text.h"
+
+#define PLAIN                                                                  \
+	"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+@"
+
+/* ---- The command ---- */
+
+static void put_option(struct text *out, const char *name, const char *path)
+{
+	if (path[strspn(path, PLAIN)] == '\0') {
+		text_printf(out, " --%s %s", name, path);
+		return;
+	}
+	text_printf(out, " --%s '", name);
+	for (; *path != '\0'; path++)
+		if (*path == '\'')
+			text_puts(out, "'\\''");
+		else
+			text_add(out, path, 1);
+	text_puts(out, "'");
+}
+
+char *node_advice(const struct options *o, const char *sentence)
+{
+	const char *advice = strstr(sentence, STATE_REPAIR);
+	struct text out = {0};
+
+	if (advice == NULL)
+		return xstrdup(sentence);
+	text_add(&out, sentence, (size_t)(advice - sentence));
+	text_puts(&out, STATE_REPAIR);
+	put_option(&out, "state", o->state);
+	if (o->key_file != NULL)
+		put_option(&out, "key-file", o->key_file);
+	if (o->seal == OPTIONS_CLEAR)
+		text_puts(&out, " --insecure");
+	text_add(&out, "", 1);
+	return out.base;
+}
+
+/* ---- Another node's repair ---- */
+
+static bool is_alive(const struct node *n, const struct gossip_id *id)
+{
+	struct gossip_member m;
+
+	return gossip_find(cluster_gossip(n->cluster), id, &m) &&
+	       m.state == MEMBER_ALIVE;
+}
+
+void node_report(void *node, const struct gossip_id *about,
+		 struct hello_report *out)
+{
+	const struct node *n = node;
+	const struct ring_node *other = NULL;
+	struct ring_status status;
+	struct gossip_member m;
+
+	*out = (struct hello_report){0};
+	if (n->ring == NULL || n->stopping)
+		return;
+	ring_status(n->ring, &status);
+	out->n_voters = status.n_voters;
+	out->has_leader = status.has_quorum && status.error == 0;
+	out->is_alive = is_alive(n, about);
+	if (gossip_find(cluster_gossip(n->cluster), about, &m))
+		out->boot = m.boot;
+	while ((other = ring_next_node(n->ring, other)) != NULL) {
+		if (!gossip_id_equal(&other->id, about))
+			out->n_others +=
+				is_alive(n, &other->id) &&
+				ring_node_role(n->ring, other->index) ==
+					RING_ROLE_VOTER;
+		else if (other->boot > out->boot)
+			out->boot = (uint32_t)other->boot;
+	}
+}
+
+/* ---- The mark of a member ---- */
+
+/* Thread: worker. */
+static void write_mark(uv_work_t *work)
+{
+	struct node *n = work->data;
+
+	n->mark.rc = state_mark_member(n->state.dir, n->mark.address);
+}
+
+static void on_mark_written(uv_work_t *work, int status)
+{
+	const struct node *n = work->data;
+
+	if (status == 0 && n->mark.rc != 0)
+		log_info("cannot create '%s.member' (%s): if the state is ever "
+			 "removed, start this node with --join",
+			 n->state.dir, strerror(-n->mark.rc));
+}
+
+static bool is_loopback(const char *address)
+{
+	return strncmp(address, "127.", 4) == 0 ||
+	       strncmp(address, "[::1]", 5) == 0;
+}
+
+/* Nodes that share one machine are a trial, whose states come and go. */
+void node_mark_member(struct node *n, const struct gossip_id *other)
+{
+	const struct gossip *g = cluster_gossip(n->cluster);
+	struct gossip_member self;
+	struct gossip_member m;
+
+	if (n->mark.address[0] != '\0' || !gossip_find(g, other, &m) ||
+	    !gossip_find(g, &n->state.node, &self) || m.state != MEMBER_ALIVE ||
+	    is_loopback(m.address) || is_loopback(self.address) ||
+	    memcmp(m.addr.ip, self.addr.ip, sizeof(m.addr.ip)) == 0)
+		return;
+	memcpy(n->mark.address, m.address, sizeof(m.address));
+	n->mark.work.data = n;
+	uv_queue_work(&n->loop, &n->mark.work, write_mark, on_mark_written);
+}

@@ -1,0 +1,274 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/daemon/state/repair.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "fs/daemon/state/state_impl.h"
+#include "gossip/inquiry.h"
+#include "ring/recover/recover.h"
+
+/* Starts that failed before they reached the log are counted only in the file
+ * that is lost. Members may have heard of them, so the count goes on far above
+ * the highest that is known. */
+#define BOOT_MARGIN 10000
+#define ASIDE_MAX   1000
+
+static const struct state_wish no_wish;
+
+static int open_again(const struct state_exam *e, struct opening *o,
+		      char *errmsg)
+{
+	*o = (struct opening){.dir = e->state.dir, .wish = &no_wish};
+	o->errmsg = errmsg;
+	o->fd = open(o->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	return o->fd < 0 ? state_refuse_file(o, -errno, ".") : 0;
+}
+
+/* ---- Examining ---- */
+
+/* Record the damage, unless a worse one is known. The daemon's sentence ends
+ * with the advice that has led here. */
+static void note(struct state_exam *e, enum state_damage damage,
+		 const char *sentence)
+{
+	const char *advice = strstr(sentence, "; " STATE_REPAIR);
+	size_t len =
+		advice != NULL ? (size_t)(advice - sentence) : strlen(sentence);
+
+	if (damage <= e->damage)
+		return;
+	e->damage = damage;
+	snprintf(e->what, sizeof(e->what), "%.*s", (int)len, sentence);
+}
+
+static void examine_counters(struct opening *o, struct state_exam *e)
+{
+	struct state *s = &e->state;
+	int rc = state_read_identity(o, s);
+
+	if (rc != 0) {
+		note(e, DAMAGE_COUNTERS,
+		     rc == -ENOENT ? "the file 'identity' is missing"
+				   : o->errmsg);
+		s->cluster = s->node = (struct gossip_id){0};
+		ring_log_owner(o->dir, &s->cluster, &s->node);
+	}
+	rc = state_read_boot(o, &s->boot);
+	if (rc != 0)
+		note(e, DAMAGE_COUNTERS, o->errmsg);
+}
+
+/* Only errors that say nothing about the files are returned. */
+static int examine_log(const struct opening *o, struct state_exam *e)
+{
+	struct state *s = &e->state;
+	struct ring_log log;
+	int rc = ring_check_log(o->dir, &s->cluster, &s->node, &log, o->errmsg);
+
+	if (rc == -EACCES || rc == -EPERM || rc == -EAGAIN || rc == -EROFS ||
+	    rc == -ENOSPC)
+		return rc;
+	if (rc != 0) {
+		note(e, rc == -ESTALE ? DAMAGE_OUTDATED : DAMAGE_LOG,
+		     o->errmsg);
+		return 0;
+	}
+	e->is_alone = log.n_servers == 1 && log.servers[0].is_self;
+	if (log.boot > s->boot) {
+		note(e, DAMAGE_COUNTERS,
+		     "the file 'boot' is older than the log");
+		s->boot = (uint32_t)log.boot;
+	}
+	ring_log_finish(&log);
+	return 0;
+}
+
+static void on_known_member(void *data, const char *address)
+{
+	state_peers_add(data, address);
+}
+
+static int examine(struct opening *o, struct state_exam *e)
+{
+	state_read_rejoin(o, &e->peers);
+	gossip_known_members(o->dir, on_known_member, &e->peers);
+	if (e->peers.n == 0)
+		state_read_member(o->dir, &e->peers);
+	examine_counters(o, e);
+	if (state_has(o, "copied"))
+		note(e, DAMAGE_COPIED,
+		     "the state was copied or restored, and a later start of "
+		     "this node was in the cluster");
+	if (state_has(o, "left"))
+		note(e, DAMAGE_LEFT, "the node has left with --force");
+	if (e->damage == DAMAGE_NONE && !state_has_cluster(&e->state) &&
+	    !state_has(o, "wal")) {
+		note(e, DAMAGE_REPAIRED, "it has no log, and is in no cluster");
+		return 0;
+	}
+	return examine_log(o, e);
+}
+
+static int open_any_state(struct opening *o)
+{
+	static const char *const files[] = {
+		"identity", "boot", "wal", "store", "gossip", "started", NULL};
+
+	o->fd = open(o->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (o->fd < 0)
+		return state_refuse(o, -errno, "'%.300s': %s", o->dir,
+				    strerror(errno));
+	int rc = state_check_owner(o);
+
+	if (rc == 0)
+		rc = state_refuse_old(o);
+	if (rc == 0 && state_first_of(o->fd, files) == NULL)
+		rc = state_refuse(o, -ENOENT,
+				  "'%.300s' is not the state of a node",
+				  o->dir);
+	return rc;
+}
+
+int state_examine(const char *dir, struct state_exam *out,
+		  char errmsg[RING_ERRMSG_SIZE])
+{
+	struct opening o = {.dir = dir, .wish = &no_wish};
+
+	o.errmsg = errmsg;
+	*out = (struct state_exam){.state = {.lock_fd = -1}};
+	int rc = open_any_state(&o);
+
+	if (rc == 0)
+		rc = state_take_lock(&o);
+	if (rc >= 0) {
+		out->state.lock_fd = rc;
+		out->state.dir = xstrdup(dir);
+		rc = examine(&o, out);
+		if (rc != 0)
+			state_exam_finish(out);
+	}
+	if (o.fd >= 0)
+		close(o.fd);
+	return rc;
+}
+
+void state_exam_finish(struct state_exam *e)
+{
+	state_peers_finish(&e->peers);
+	state_close(&e->state);
+}
+
+/* ---- Repairing ---- */
+
+static int write_counters(const struct opening *o, const struct state *s)
+{
+	int rc = state_write_boot(o, s->boot + BOOT_MARGIN);
+
+	assert(!gossip_id_is_zero(&s->node));
+	return rc != 0 ? rc : state_write_identity(o, s);
+}
+
+int state_mend_counters(const struct state_exam *e,
+			char errmsg[RING_ERRMSG_SIZE])
+{
+	struct state s = e->state;
+	struct opening o;
+	int rc = open_again(e, &o, errmsg);
+
+	assert(e->damage <= DAMAGE_COPIED);
+	if (rc != 0)
+		return rc;
+	s.has_joined = !e->is_alone;
+	rc = write_counters(&o, &s);
+	if (rc == 0 && unlinkat(o.fd, "copied", 0) < 0 && errno != ENOENT)
+		rc = state_refuse_file(&o, -errno, "copied");
+	close(o.fd);
+	return rc;
+}
+
+/* Returns the folder's descriptor. */
+static int make_aside(const struct opening *o, char **path)
+{
+	char name[32];
+	int rc = -EEXIST;
+
+	for (unsigned i = 1; i <= ASIDE_MAX && rc == -EEXIST; i++) {
+		snprintf(name, sizeof(name), "damaged-%u", i);
+		rc = mkdirat(o->fd, name, 0700) < 0 ? -errno : 0;
+	}
+	int fd = rc < 0 ? -1
+			: openat(o->fd, name,
+				 O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	if (fd < 0)
+		return state_refuse_file(o, rc < 0 ? rc : -errno, name);
+	*path = xasprintf("%s/%s", o->dir, name);
+	return fd;
+}
+
+/* Each move is on disk before the next begins. */
+static int move_file(const struct opening *o, int to, const char *name)
+{
+	if (renameat(o->fd, name, to, name) < 0)
+		return errno == ENOENT ? 0 : state_refuse_file(o, -errno, name);
+	if (fsync(to) < 0 || fsync(o->fd) < 0)
+		return state_refuse_file(o, -errno, name);
+	return 0;
+}
+
+/* With these two, the folder is a state that recover-quorum can read. */
+static void link_counters(const struct opening *o, int to)
+{
+	linkat(o->fd, "identity", to, "identity", 0);
+	linkat(o->fd, "boot", to, "boot", 0);
+}
+
+static int move_files(const struct opening *o, int to, bool with_values)
+{
+	/* The log goes first, since the others keep it from being used. */
+	static const char *const names[] = {"wal",     "store", "store.old",
+					    "started", "place", "left",
+					    "copied",  NULL};
+	int rc = 0;
+
+	for (size_t i = 0; rc == 0 && names[i] != NULL; i++)
+		rc = move_file(o, to, names[i]);
+	return rc == 0 && with_values ? move_file(o, to, "gossip") : rc;
+}
+
+int state_set_aside(const struct state_exam *e, bool with_values, char **aside,
+		    char errmsg[RING_ERRMSG_SIZE])
+{
+	const struct state s = {.node = e->state.node, .boot = e->state.boot};
+	struct opening o;
+	int rc = open_again(e, &o, errmsg);
+
+	*aside = NULL;
+	if (rc != 0)
+		return rc;
+	int to = make_aside(&o, aside);
+
+	if (to < 0) {
+		close(o.fd);
+		return to;
+	}
+	link_counters(&o, to);
+	if (e->peers.n > 0)
+		rc = state_write_rejoin(&o, &e->peers);
+	/* Before the log goes: the founder of a cluster that has neither log
+	 * nor `started` would begin that cluster a second time. */
+	if (rc == 0)
+		rc = write_counters(&o, &s);
+	if (rc == 0)
+		rc = move_files(&o, to, with_values);
+	close(to);
+	close(o.fd);
+	return rc;
+}

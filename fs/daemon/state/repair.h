@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: MIT */
+/* Examines the state of a node whose daemon does not run, and repairs it.
+ * Whether a repair is safe is up to the caller. Thread: any; blocks. */
+#ifndef FS_DAEMON_STATE_REPAIR_H
+#define FS_DAEMON_STATE_REPAIR_H
+
+#include "fs/daemon/state/state.h"
+
+enum state_damage {
+	DAMAGE_NONE,
+	DAMAGE_REPAIRED, /* it waits for the start that fills it */
+	DAMAGE_COUNTERS, /* identity or boot; the log has what they said */
+	DAMAGE_COPIED,	 /* another start of this node was in the cluster */
+	DAMAGE_LEFT,
+	DAMAGE_OUTDATED, /* the log is sound, but has lost its end */
+	DAMAGE_LOG,	 /* or the store */
+};
+
+struct state_exam {
+	struct state state; /* locked; what cannot be read is zero */
+	enum state_damage damage;
+	char what[RING_ERRMSG_SIZE]; /* a sentence, unless DAMAGE_NONE */
+	struct state_peers peers;    /* the members that it has known */
+	bool is_alone;		     /* by a sound log, no other node votes */
+};
+
+/* Lock the state, and check all its files. state_exam_finish() releases out.
+ * 0; else errmsg is filled: -EBUSY, -ENOENT, -EACCES, -EPROTONOSUPPORT, ... */
+int state_examine(const char *dir, struct state_exam *out,
+		  char errmsg[RING_ERRMSG_SIZE]);
+void state_exam_finish(struct state_exam *e);
+
+/* Write identity and boot anew, and keep the log, which must be sound. 0, or a
+ * negative errno with errmsg. */
+int state_mend_counters(const struct state_exam *e,
+			char errmsg[RING_ERRMSG_SIZE]);
+
+/* Move log and store into a new folder DIR/damaged-N. The next start joins
+ * e->peers, as the node e->state.node, after the start e->state.boot. If this is
+ * interrupted, that start either refuses the state as before, or joins.
+ *
+ * with_values  move gossip's records, too
+ * aside        gives the folder's path; free() releases it
+ *
+ * 0, or a negative errno with errmsg. */
+int state_set_aside(const struct state_exam *e, bool with_values, char **aside,
+		    char errmsg[RING_ERRMSG_SIZE]);
+
+#endif

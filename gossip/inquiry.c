@@ -1,0 +1,194 @@
+/* SPDX-License-Identifier: MIT */
+/* An inquiry has a loop and a net of its own. The net is never started, so it
+ * listens nowhere, and only its questions' connections exist. */
+#include "gossip/inquiry.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <netdb.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "gossip/base/db.h"
+#include "gossip/gossip_impl.h"
+#include "gossip/seal/keyring.h"
+
+void gossip_known_members(const char *dir,
+			  void (*on_member)(void *data, const char *address),
+			  void *data)
+{
+	char *path = xasprintf("%s/gossip/records.db", dir);
+	sqlite3_stmt *rows = NULL;
+	sqlite3 *db = NULL;
+	struct gossip_addr addr;
+
+	if (access(path, F_OK) == 0 && db_open(path, &db) == 0)
+		sqlite3_prepare_v2(
+			db, "SELECT address FROM members ORDER BY seen DESC",
+			-1, &rows, NULL);
+	for (unsigned i = 0; rows != NULL && i < GOSSIP_INQUIRY_MAX &&
+			     sqlite3_step(rows) == SQLITE_ROW;
+	     i++) {
+		const char *text = (const char *)sqlite3_column_text(rows, 0);
+
+		if (text != NULL && address_parse(text, &addr) == 0)
+			on_member(data, text);
+	}
+	sqlite3_finalize(rows);
+	sqlite3_close(db);
+	free(path);
+}
+
+struct inquiry {
+	struct net *net;
+	size_t n_open; /* questions without an answer */
+};
+
+struct asking {
+	struct inquiry *inquiry;
+	struct gossip_reply *reply;
+};
+
+static void on_message(void *data, const struct net_from *from,
+		       enum net_topic topic, const uint8_t *bytes, size_t len)
+{
+	(void)data, (void)from, (void)topic, (void)bytes, (void)len;
+}
+
+static size_t on_ask(void *data, const struct net_from *from,
+		     const uint8_t *bytes, size_t len, uint8_t *answer,
+		     size_t cap)
+{
+	(void)data, (void)from, (void)bytes, (void)len, (void)cap;
+	*answer = 0;
+	return 0;
+}
+
+static void on_send_failed(void *data, const struct gossip_addr *to)
+{
+	(void)data, (void)to;
+}
+
+static void on_log(void *data, int level, const char *line)
+{
+	(void)data, (void)level, (void)line;
+}
+
+static void on_closed(void *data)
+{
+	(void)data;
+}
+
+static void end_question(struct inquiry *q)
+{
+	assert(q->n_open > 0);
+	if (--q->n_open == 0)
+		net_close(q->net, on_closed, NULL);
+}
+
+static void on_answer(void *data, int rc, enum seal_reason reason,
+		      const uint8_t *answer, size_t len)
+{
+	const struct asking *a = data;
+
+	if (rc == 0)
+		gossip_lobby_get_reply(answer, len, a->reply);
+	else if (rc == -EPROTO &&
+		 (reason == SEAL_NO_KEY || reason == SEAL_FORGED ||
+		  reason == SEAL_CLEAR))
+		a->reply->kind = GOSSIP_OTHER_KEY;
+	end_question(a->inquiry);
+}
+
+static bool resolve(const char *text, struct gossip_addr *out)
+{
+	const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+	char host[ADDRESS_HOST_SIZE];
+	struct addrinfo *found;
+	uint16_t port;
+
+	if (address_parse(text, out) == 0)
+		return true;
+	if (address_split(text, host, &port) != 0 ||
+	    getaddrinfo(host, NULL, &hints, &found) != 0)
+		return false;
+	bool is_found = net_addr_from(found->ai_addr, out);
+
+	out->port = port;
+	freeaddrinfo(found);
+	return is_found;
+}
+
+static void ask_all(const struct gossip_config *config, struct seal *seal,
+		    struct gossip_reply *replies)
+{
+	struct asking askings[GOSSIP_INQUIRY_MAX];
+	struct gossip_addr to[GOSSIP_INQUIRY_MAX];
+	bool is_found[GOSSIP_INQUIRY_MAX];
+	uint8_t question[LOBBY_QUESTION_MAX];
+	size_t len = gossip_lobby_put_question(config, question);
+	struct gossip_addr nowhere;
+	uv_loop_t loop;
+
+	/* Before the loop exists: a slow name server must not use up the time
+	 * of the questions. */
+	for (size_t i = 0; i < config->n_joins; i++)
+		is_found[i] = resolve(config->joins[i], &to[i]);
+	if (uv_loop_init(&loop) != 0)
+		return;
+	struct inquiry q = {.n_open = 1,
+			    .net = net_create(&(struct net_config){
+				    .loop = &loop,
+				    .lobby = seal,
+				    .on_packet = on_message,
+				    .on_message = on_message,
+				    .on_ask = on_ask,
+				    .on_send_failed = on_send_failed,
+				    .on_log = on_log})};
+
+	/* Each stream must say where its caller listens. Nobody calls back. */
+	address_parse("127.0.0.1:9", &nowhere);
+	net_set_self(q.net, &nowhere);
+	for (size_t i = 0; i < config->n_joins; i++) {
+		if (!is_found[i])
+			continue;
+		askings[i] = (struct asking){&q, &replies[i]};
+		q.n_open++;
+		net_ask(q.net, &to[i], question, len, on_answer, &askings[i]);
+	}
+	end_question(&q);
+	uv_run(&loop, UV_RUN_DEFAULT);
+	uv_loop_close(&loop);
+}
+
+int gossip_inquire(const struct gossip_config *config,
+		   struct gossip_reply *replies,
+		   char errmsg[GOSSIP_ERRMSG_SIZE])
+{
+	const bool is_clear = config->seal == GOSSIP_CLEAR;
+	struct seal_key keys[SEAL_KEYS_MAX];
+	size_t n_keys = 0;
+
+	assert(config->n_joins <= GOSSIP_INQUIRY_MAX);
+	memset(replies, 0, config->n_joins * sizeof(*replies));
+	struct seal *seal = seal_create(&(struct seal_config){
+		.self = config->self,
+		.boot = 1,
+		.mode = is_clear ? SEAL_OFF : SEAL_REQUIRED,
+		.peers_max = GOSSIP_INQUIRY_MAX});
+
+	if (seal == NULL)
+		return gossip_refuse(errmsg, -EIO,
+				     "libsodium cannot be started");
+	int rc = keyring_load(config->key_file, keys, &n_keys, errmsg);
+
+	for (size_t i = 0; rc == 0 && i < n_keys; i++)
+		seal_add(seal, &keys[i]);
+	seal_wipe(keys, sizeof(keys));
+	if (rc == -ENOKEY && is_clear)
+		rc = 0;
+	if (rc == 0)
+		ask_all(config, seal, replies);
+	seal_destroy(seal);
+	return rc;
+}

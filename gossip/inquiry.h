@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: MIT */
+/* For a program that is no member, such as a repair: find the members that a
+ * state has known, and put a question to their lobbies without joining.
+ * Thread: any; blocks. */
+#ifndef GOSSIP_INQUIRY_H
+#define GOSSIP_INQUIRY_H
+
+#include "gossip/gossip.h"
+
+#define GOSSIP_INQUIRY_MAX 32 /* addresses that are asked at once */
+
+/* Give the addresses of up to GOSSIP_INQUIRY_MAX members in DIR/gossip, the most
+ * recently seen first. A file that is missing or damaged gives fewer, or none.
+ * address is borrowed for the call. */
+void gossip_known_members(const char *dir,
+			  void (*on_member)(void *data, const char *address),
+			  void *data);
+
+enum gossip_reply_kind {
+	GOSSIP_SILENT,	  /* nothing there, or no answer in time */
+	GOSSIP_OTHER_KEY, /* it refuses our key, or the lack of one */
+	GOSSIP_NOT_READY, /* it has the key, and would admit nobody now */
+	GOSSIP_ANSWERED,
+};
+
+struct gossip_reply {
+	enum gossip_reply_kind kind;
+	struct gossip_id cluster; /* zeros: unknown */
+	uint8_t answer[GOSSIP_HELLO_MAX];
+	size_t len;
+};
+
+/* Send config->hello to each of config->joins, at most GOSSIP_INQUIRY_MAX, and
+ * wait for up to two seconds. Of config, only these, self, version, key_file and
+ * seal are used.
+ *
+ * replies  gives: one for each address
+ *
+ * 0; else the key file is unusable, and errmsg says why. */
+int gossip_inquire(const struct gossip_config *config,
+		   struct gossip_reply *replies,
+		   char errmsg[GOSSIP_ERRMSG_SIZE]);
+
+#endif

@@ -1,0 +1,251 @@
+# SPDX-License-Identifier: MIT
+# Damaged states. Each test does what the program advises, to the letter, and
+# checks that nothing is lost.
+load ../helper
+load ../hosts
+load ../cluster
+
+state_dir() { # ID
+	echo "$BATS_TEST_TMPDIR/$1/state"
+}
+
+segment() { # ID
+	echo "$(state_dir "$1")/wal/0000000000000001.seg"
+}
+
+# Run a start of nK that ends with a message, which is then in $output.
+refused_start() { # K [ARG...]
+	local k=$1
+	shift
+	run -78 on "$k" env RINGFS_TEST="$BATS_TEST_TMPDIR" timeout 40 \
+		"$RINGFS_BIN" mount -f --state "$(state_dir "n$k")" --name "n$k" \
+		--bind "$(addr "$k")" "$@" "$(mnt "n$k")"
+}
+
+# Print the command that $output ends a line with.
+advice() {
+	sed -n 's/.*run: ringfs //p' <<<"$output" | tail -n 1 | grep . ||
+		fail "no advice: $output"
+}
+
+follow() { # STATUS K ADVICE [ARG...]: the shell reads it, on host K
+	run "-$1" on "$2" env RINGFS_TEST="$BATS_TEST_TMPDIR" \
+		sh -c "\"\$RINGFS_BIN\" $3 ${*:4}"
+}
+
+# Start nK as the package does on the first machine: no --join, no --key-file.
+start_plain() { # K [ARG...]
+	start_on "$1" "n$1" "${@:2}"
+}
+
+has_note() { # ID KEY
+	[ "$(<"$(mnt "$1")/keys/$2")" = "note of $2" ]
+}
+
+is_whole() { # KEY: on three nodes, which all vote, and know no fourth
+	local id
+	for id in n1 n2 n3; do
+		wait_for 20 has_note $id "$1"
+		wait_for 20 voters $id 3
+		wait_for 20 is_ok $id
+	done
+	[ "$(names n1 peers)" = "$(printf '%s\n' n1 n2 n3 self)" ]
+}
+
+# Only n1 and n3 have the key `precious`, and all nodes are stopped. The folder
+# `saved` has n3's state from before, and `newest` the one from after.
+precious_on_two() {
+	cluster 3
+	stop_node n3
+	cp -a "$(state_dir n3)" "$BATS_TEST_TMPDIR/saved"
+	back 3
+	stop_node n2
+	claim_noted n1 precious
+	stop_node n1
+	stop_node n3
+	cp -a "$(state_dir n3)" "$BATS_TEST_TMPDIR/newest"
+}
+
+put_back() { # FOLDER FILE...: into n3's state, in place
+	(cd "$BATS_TEST_TMPDIR/$1" && cp -a --parents "${@:2}" "$(state_dir n3)")
+}
+
+@test "holes 21: a log that was put back does not vote, and its repair waits for a majority" {
+	local command
+	precious_on_two
+	put_back saved wal
+	launch_again 2
+	refused_start 3 --key-file "$(key_of n1)"
+	[[ $output == *'the log is older than the rest of the state'* ]]
+	command=$(advice)
+	follow 1 3 "$command"
+	[[ $output == *'safe: no'*'may be the last one'*'Start the voters that are down'* ]]
+	cmp "$(segment n3)" "$BATS_TEST_TMPDIR"/saved/wal/*1.seg
+	back 1
+	started n2
+	follow 0 3 "$command" --dry-run
+	[ -e "$(segment n3)" ]
+	follow 0 3 "$command"
+	[[ $output == *'safe: yes: 2 of 3 voters'* ]]
+	cmp "$(state_dir n3)"/damaged-1/wal/*1.seg "$BATS_TEST_TMPDIR"/saved/wal/*1.seg
+	follow 0 3 "$command"
+	[[ $output == *'nothing to repair'* ]]
+	back 3
+	is_whole precious
+}
+
+@test "holes 21: whichever files are put back, a log is accepted only if it is the newest" {
+	local parts=(wal store boot identity place started gossip 'flushed-*')
+	local set i files
+	precious_on_two
+	rm "$BATS_TEST_TMPDIR"/{saved,newest}/wal/spare -f
+	# Each part alone, each with the log, and all.
+	for set in 1 2 4 8 16 32 64 128 3 5 9 17 33 65 129 131 133 254 255; do
+		files=()
+		for i in "${!parts[@]}"; do
+			((set >> i & 1)) || continue
+			mapfile -t -O ${#files[@]} files < <(
+				cd "$BATS_TEST_TMPDIR/saved" && compgen -G "${parts[i]}")
+		done
+		put_back saved "${files[@]}"
+		if ((set & 1)); then
+			refused_start 3 --key-file "$(key_of n1)"
+			[[ $output == *'the log is older'* ]] || fail "${files[*]}: $output"
+		else
+			run -1 ringfs recover-quorum --state "$(state_dir n3)"
+			[[ $output == *$'\nkeys: 1\n'* ]] || fail "${files[*]}: $output"
+		fi
+		put_back newest .
+	done
+	launch_again 2
+	back 3
+	back 1
+	is_whole precious
+}
+
+@test "a log from a copy of the running node is noticed after a crash" {
+	one_node
+	touch "$M/keys/early"
+	cp "$(segment a)" "$BATS_TEST_TMPDIR/saved"
+	touch "$M/keys/late"
+	crash_node a
+	cp "$BATS_TEST_TMPDIR/saved" "$(segment a)"
+	run -78 ringfs mount -f --state "$(state_dir a)" --bind 127.0.0.1:0 "$M"
+	run -1 eval "ringfs $(advice)"
+	[[ $output == *'safe: no'*'the only copy'* ]]
+	run -1 eval "ringfs $(advice)"
+	[[ $output == *'just start this one'* ]]
+	one_node
+	[ "$(ls "$M/keys")" = early ]
+}
+
+@test "the first node is repaired of each damage, and starts with the options that it had" {
+	local damage s
+	s=$(state_dir n1)
+	cluster 3
+	claim_noted n2 precious
+	for damage in "flip $(segment n1) 4200" ": >$s/store/keys.db" \
+		"rm -r $s/wal $s/boot $s/gossip"; do
+		stop_node n1
+		eval "$damage"
+		refused_start 1
+		follow 0 1 "$(advice)"
+		start_plain 1 --new
+		is_whole precious
+	done
+}
+
+@test "a single node loses nothing to a damaged or missing identity or count of starts" {
+	local damage s
+	s=$(state_dir a)
+	one_node
+	echo note >"$M/submit/precious"
+	cp "$s/boot" "$BATS_TEST_TMPDIR/boot"
+	for damage in "flip $s/identity 20" "rm $s/identity" "flip $s/boot 5" \
+		"rm $s/boot" "cp $BATS_TEST_TMPDIR/boot $s/boot"; do
+		stop_node a
+		eval "$damage"
+		run -78 ringfs mount -f --state "$s" --bind 127.0.0.1:0 "$M"
+		run -0 eval "ringfs $(advice)"
+		one_node
+		[ "$(<"$M/keys/precious")" = note ]
+	done
+}
+
+@test "a single node with a damaged log goes on from its backup" {
+	local file=$BATS_TEST_TMPDIR/backup command
+	one_node
+	ringfs submit -Q mail precious parked
+	ringfs claim finished
+	mv "$M/owned/finished" "$M/done/"
+	ringfs backup "$file"
+	run -78 ringfs repair --state "$(state_dir a)"
+	[[ $output == *'is in use'* ]]
+	stop_node a
+	flip "$(segment a)" 4200
+	run -78 ringfs mount -f --state "$(state_dir a)" --bind 127.0.0.1:0 "$M"
+	command=$(advice)
+	run -1 eval "ringfs $command"
+	[[ $output == *'the only copy'*'backup --verify'*'--force'*'--restore'* ]]
+	run -0 ringfs backup --verify "$file"
+	[[ $output == $'ok\ntaken 2'*$'Z\nage '*$'\nkeys 2\nparked 0\ndone 1\nqueues 1\n'* ]]
+	head -c -1 "$file" >"$file.cut"
+	run -1 ringfs backup --verify "$file.cut"
+	[[ $output == *incomplete* ]]
+	run -0 eval "ringfs $command --force"
+	one_node --restore "$file"
+	[ -e "$M/queues/mail/keys/precious" ]
+}
+
+@test "of two voters, the sound one is recovered, and the other repaired" {
+	local command
+	cluster 2
+	claim_noted n1 precious
+	stop_node n2
+	flip "$(segment n2)" 4200
+	refused_start 2 --key-file "$(key_of n1)"
+	command=$(advice)
+	follow 1 2 "$command"
+	[[ $output == *'safe: no'*'(1 of 2 voters)'*recover-quorum* ]]
+	stop_node n1
+	ringfs recover-quorum --state "$(state_dir n1)" --yes-lose-what-only-they-had
+	start_plain 1
+	follow 0 2 "$command"
+	back 2
+	has_note n2 precious
+	wait_for 20 voters n1 2
+}
+
+@test "a whole state that was set back is repaired, and stays the same member" {
+	cluster 3
+	stop_node n3
+	cp -a "$(state_dir n3)" "$BATS_TEST_TMPDIR/saved"
+	back 3
+	claim_noted n3 precious
+	stop_node n3
+	wait_for 10 sees n1 n3 dead
+	wait_for 10 sees n2 n3 dead
+	rm -r "$(state_dir n3)"
+	mv "$BATS_TEST_TMPDIR/saved" "$(state_dir n3)"
+	refused_start 3 --key-file "$(key_of n1)"
+	[[ $output == *'copied or restored'* ]]
+	follow 0 3 "$(advice)"
+	back 3
+	is_whole precious
+}
+
+@test "holes 22: the first machine founds no second ring when its state is gone" {
+	local join
+	cluster 3
+	claim_noted n2 precious
+	wait_for 10 test -s "$(state_dir n1).member"
+	cp "$(key_of n1)" "$BATS_TEST_TMPDIR/key"
+	stop_node n1
+	rm -r "$(state_dir n1)"
+	refused_start 1
+	[[ $output == *"was a member"*"to '$(key_of n1)', and start with --join"* ]]
+	join=${output##*--join }
+	cp "$BATS_TEST_TMPDIR/key" "$(key_of n1)"
+	start_plain 1 --join "${join%%;*}"
+	has_note n1 precious
+}
