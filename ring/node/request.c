@@ -29,9 +29,10 @@
  * no caller ever waits that long. */
 #include <assert.h>
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
-#include "gossip/base/mem.h"
+#include "gossip/base/util.h"
 #include "ring/ring_impl.h"
 
 /* ---- Answering ---- */
@@ -127,24 +128,42 @@ static uint64_t life_meant(const struct ring *r, const struct ring_op *ops,
 	return key != NULL ? key->id : 0;
 }
 
+/* The life that an operation means, and its place in its request. */
+struct op_place {
+	uint64_t id;
+	size_t at;
+};
+
+static int by_life(const void *a, const void *b)
+{
+	const struct op_place *x = a, *y = b;
+
+	return (x->id > y->id) - (x->id < y->id);
+}
+
 /* Copy req: its names and notes are the caller's again when ring_submit
  * returns. */
 static struct ring_pending *pending_of(const struct ring *r,
 				       struct ring_request *req)
 {
 	size_t bytes = copy_size(req->ops, req->n_ops);
-	struct ring_pending *p =
-		xmalloc(sizeof(*p) + req->n_ops * sizeof(*p->ops) + bytes);
-	char *at = (char *)&p->ops[req->n_ops];
+	struct ring_pending *p = xmalloc(
+		sizeof(*p) +
+		req->n_ops * (sizeof(*p->ops) + sizeof(*p->by_life)) + bytes);
 
-	*p = (struct ring_pending){
-		.req = req, .bytes = bytes, .n_ops = req->n_ops};
+	*p = (struct ring_pending){.req = req,
+				   .bytes = bytes,
+				   .by_life = (void *)&p->ops[req->n_ops],
+				   .n_ops = req->n_ops};
+	char *at = (char *)&p->by_life[req->n_ops];
+
 	for (size_t i = 0; i < req->n_ops; i++) {
 		struct ring_op *op = &p->ops[i];
 		size_t len = strlen(req->ops[i].name) + 1;
 
 		*op = req->ops[i];
 		op->id = life_meant(r, req->ops, i);
+		p->by_life[i] = (struct op_place){op->id, i};
 		op->name = memcpy(at, op->name, len);
 		at += len;
 		if (op->note_len > 0) {
@@ -156,6 +175,7 @@ static struct ring_pending *pending_of(const struct ring *r,
 		copy_bytes(&op->args.item, &at);
 		copy_bytes(&op->args.stderr_tail, &at);
 	}
+	qsort(p->by_life, p->n_ops, sizeof(*p->by_life), by_life);
 	return p;
 }
 
@@ -254,17 +274,34 @@ static bool set_leaving(struct ring *r, const struct ring_op *op, bool on)
 	return was && !on;
 }
 
+static bool is_older(const void *places, size_t i, const void *id)
+{
+	return ((const struct op_place *)places)[i].id < *(const uint64_t *)id;
+}
+
+/* Hide key if one of those operations of p means it that name the life id. */
+static void hide_for(struct ring *r, const struct ring_pending *p,
+		     const struct ring_key *key, uint64_t id)
+{
+	for (size_t i = lower_bound(p->n_ops, is_older, p->by_life, &id);
+	     i < p->n_ops && p->by_life[i].id == id; i++) {
+		const struct ring_op *op = &p->ops[p->by_life[i].at];
+
+		if (is_meant(op, key) && strcmp(op->name, key->name) == 0)
+			set_leaving(r, op, true);
+	}
+}
+
 /* Call this for a changed key: pending operations may mean it now. */
 void request_hide(struct ring *r, const struct ring_key *key)
 {
 	const struct ring_pending *p =
 		r->requests.n_taking > 0 ? r->requests.first : NULL;
 
-	for (; p != NULL; p = p->next)
-		for (size_t i = 0; i < p->n_ops; i++)
-			if (is_meant(&p->ops[i], key) &&
-			    strcmp(p->ops[i].name, key->name) == 0)
-				set_leaving(r, &p->ops[i], true);
+	for (; p != NULL; p = p->next) {
+		hide_for(r, p, key, 0);
+		hide_for(r, p, key, key->id);
+	}
 }
 
 void request_hide_all(struct ring *r)

@@ -22,8 +22,10 @@ struct ring_pending {
 			     * in flight */
 	struct ring_pending *next, **at; /* at: what points to it */
 	size_t bytes;			 /* of names and notes */
+	struct op_place *by_life;	 /* one for each operation, sorted */
 	size_t n_ops;
-	struct ring_op ops[]; /* a copy; behind it are the names and notes */
+	/* A copy; behind it are by_life, and the names and notes. */
+	struct ring_op ops[];
 };
 
 struct requests {

@@ -120,6 +120,34 @@ static void test_parts(void)
 	ok("a large batch is sent in parts, and answered as a whole, in order");
 }
 
+/* Count the commits of a batch that claims n names. */
+static size_t n_commits(size_t n)
+{
+	struct rig *r = rig_create_ready();
+	struct rig_file f = open_ctl(r, O_RDWR);
+	size_t before = r->ring->n_submitted;
+	struct text x = {0};
+
+	text_puts(&x, "claim\n");
+	for (size_t i = 0; i < n; i++)
+		text_puts(&x, "k\n");
+	check_int(rig_pwrite(r, &f, x.base, x.len, 0), 0);
+	check_int(rig_pread(r, &f, 65536, 0), 0);
+	size_t commits = r->ring->n_submitted - before;
+
+	text_finish(&x);
+	rig_close(r, &f);
+	rig_destroy(r);
+	return commits;
+}
+
+static void test_slices(void)
+{
+	check_int(n_commits(4096), 1);
+	check_int(n_commits(4097), 9);
+	ok("holes 31: a batch is one commit, or goes in slices of 512");
+}
+
 /* Batches of short names take far more memory than their text. */
 static void test_many_batches(void)
 {
@@ -463,6 +491,7 @@ static void test_force(void)
 int main(void)
 {
 	test_parts();
+	test_slices();
 	test_turns();
 	test_many_batches();
 	test_old_answers();
