@@ -45,9 +45,9 @@ static int on_apply(void *data, uint64_t index, const void *bytes, size_t len)
 	return rc;
 }
 
-static void on_collect(void *data, struct store_batch *out)
+static bool on_collect(void *data, struct store_batch *out)
 {
-	machine_collect(((struct ring *)data)->keys, out);
+	return machine_collect_slice(((struct ring *)data)->keys, out);
 }
 
 static struct machine *on_make(void *data)

@@ -170,7 +170,7 @@ void group_wake(struct group *g, uint64_t now_ms)
 
 uint64_t group_due_ms(const struct group *g)
 {
-	if (g->feeds_more)
+	if (g->feeds_more || g->put_collecting != NULL)
 		return g->now_ms;
 	return least(least(g->notice_at_ms, g->tick_at_ms),
 		     group_election_due_ms(g));
@@ -218,6 +218,7 @@ void group_tick(struct group *g, uint64_t now_ms)
 	}
 	group_election_tick(g);
 	group_net_tick(g);
+	group_io_collect(g);
 	group_io_retry(g);
 	group_after(g);
 }

@@ -48,8 +48,9 @@ struct group_config {
 	 * entry is malformed, and the group fails. */
 	int (*apply)(void *data, uint64_t index, const void *bytes, size_t len);
 	/* Collect the machine's changes for the store, as of the last entry
-	 * applied. */
-	void (*collect)(void *data, struct store_batch *out);
+	 * applied. False: there is more, and out is untouched; it is called
+	 * again, and goes on as of the same entry. */
+	bool (*collect)(void *data, struct store_batch *out);
 	/* Load a machine from a store: make an empty one, and give it each
 	 * record, then everything else, then the end (0 or -EBADMSG). From use
 	 * on, it is the machine, in the place of any other; or it is dropped.

@@ -197,6 +197,7 @@ struct group {
 	bool preparing, prepare_full, store_full;
 	uint64_t free_bytes; /* on the disk, without the reserve */
 	uint64_t look_at_ms, look_at_bytes; /* then we look again */
+	struct put_job *put_collecting;	    /* one that lacks keys yet (31) */
 	struct put_job *put_waiting;	    /* a snapshot that found no room */
 
 	/* The log's disk. */
@@ -422,6 +423,7 @@ int group_fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[],
 		       unsigned *n_bufs);
 int group_fsm_restore(struct raft_fsm *fsm, struct raft_buffer *b);
 /* Try a snapshot again that found no room, if it is time; or give it up. */
+void group_io_collect(struct group *g); /* the next slice of a snapshot */
 void group_io_retry(struct group *g);
 void group_io_give_up(struct group *g);
 

@@ -3,6 +3,7 @@
  * worker makes and removes them, by rules 17 and 18. */
 #include "ring/log/group_impl.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <string.h>
 
@@ -90,9 +91,13 @@ static int put_work(struct disk_job *job)
 	struct put_job *p = (struct put_job *)job;
 	int rc = store_write(p->g->store, &p->batch);
 
-	if (rc == 0 && p->shrink)
+	if (rc != 0)
+		return rc;
+	free(p->batch.records.base); /* which takes too long for the loop */
+	p->batch.records = (struct buf){0};
+	if (p->shrink)
 		store_shrink(p->g->store);
-	return rc;
+	return 0;
 }
 
 static void put_finish(struct put_job *p)
@@ -196,6 +201,25 @@ static void log_is_there(struct disk_job *job)
 	}
 }
 
+void group_io_collect(struct group *g)
+{
+	struct put_job *p = g->put_collecting;
+
+	if (p == NULL || !g->config.collect(g->config.data, &p->batch))
+		return;
+	g->put_collecting = NULL;
+	if (libraft_last_stored(g) >= g->applied_at_snapshot) {
+		post_put(p);
+		return;
+	}
+	/* A follower applies what a majority has, even while that is still
+	 * being written to its own disk. But no store may be ahead of its log:
+	 * so wait for that. */
+	p->job.work = no_work;
+	p->job.done = log_is_there;
+	disk_post(g->log_disk, &p->job);
+}
+
 int group_io_snapshot_put(struct raft_io *io, unsigned trailing,
 			  struct raft_io_snapshot_put *req,
 			  const struct raft_snapshot *snapshot,
@@ -216,22 +240,13 @@ int group_io_snapshot_put(struct raft_io *io, unsigned trailing,
 	p->req = req;
 	p->shrink = g->free_bytes < TIGHT_BYTES;
 	p->trim = snapshot->index > trailing ? snapshot->index - trailing : 1;
-	g->config.collect(g->config.data, &p->batch);
 	group_io_put_snapshot(&p->batch.snapshot, snapshot, false);
 	g->bytes_since_snapshot = 0;
 	g->snapshot_ms = g->now_ms;
 	g->applied_at_snapshot = snapshot->index;
 	raft_set_snapshot_threshold(&g->raft, g->config.snapshot_entries);
-	if (libraft_last_stored(g) >= snapshot->index) {
-		post_put(p);
-		return 0;
-	}
-	/* A follower applies what a majority has, even while that is still
-	 * being written to its own disk. But no store may be ahead of its log:
-	 * so wait for that. */
-	p->job.work = no_work;
-	p->job.done = log_is_there;
-	disk_post(g->log_disk, &p->job);
+	g->put_collecting = p;
+	group_io_collect(g);
 	return 0;
 }
 
@@ -279,6 +294,7 @@ int group_fsm_restore(struct raft_fsm *fsm, struct raft_buffer *b)
 	raft_free(b->base);
 	if (machine == NULL)
 		return 0;
+	assert(g->put_collecting == NULL); /* the library waits for it */
 	g->received = NULL;
 	g->bytes_since_snapshot = 0;
 	g->applied_at_snapshot = raft_commit_index(&g->raft);
@@ -300,11 +316,12 @@ void group_io_retry(struct group *g)
 
 void group_io_give_up(struct group *g)
 {
-	struct put_job *p = g->put_waiting;
+	struct put_job *p =
+		g->put_collecting != NULL ? g->put_collecting : g->put_waiting;
 
 	if (p == NULL)
 		return;
-	g->put_waiting = NULL;
+	g->put_collecting = g->put_waiting = NULL;
 	p->job.rc = -ECANCELED;
 	put_done(&p->job);
 }

@@ -110,7 +110,7 @@ static inline int rig_apply(void *data, uint64_t index, const void *bytes,
 	return 0;
 }
 
-static inline void rig_collect(void *data, struct store_batch *out)
+static inline bool rig_collect(void *data, struct store_batch *out)
 {
 	struct machine *m = &((struct rig_node *)data)->m;
 	static uint8_t payload[17 << 20];
@@ -129,6 +129,7 @@ static inline void rig_collect(void *data, struct store_batch *out)
 	buf_u64(&out->meta, m->applied);
 	buf_u64(&out->meta, m->n);
 	buf_u64(&out->meta, m->hash);
+	return true;
 }
 
 static inline struct machine *rig_make_machine(void *data)
