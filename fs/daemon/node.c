@@ -42,6 +42,10 @@
 #define FILES_WANTED 16384
 #define NICE	     (-15)
 
+/* After a takeover, from when the keys are read. */
+#define ENTER_MS 2000 /* callers wait no longer for the lease */
+#define HEAR_MS	 400  /* after that, the leader is asked by way of others */
+
 /* Return whether this process had a terminal that is gone. */
 static bool has_lost_terminal(const struct node *n)
 {
@@ -261,8 +265,11 @@ int node_run(struct node *n, char *errmsg)
 		}
 		n->can_wait = !n->state.is_founder;
 		rc = node_open_ring(n, config, errmsg);
-		if (n->passed != NULL)
+		if (n->passed != NULL) {
 			n->passed->device = aside_take(n->passed->device);
+			n->passed->until_ms = boot_ms() + ENTER_MS;
+			n->passed->hear_ms = boot_ms() + HEAR_MS;
+		}
 	}
 	if (rc == 0)
 		rc = cluster_start(n->cluster, errmsg);

@@ -25,8 +25,6 @@
 #include "gossip/base/util.h"
 
 #define TRIAL_FD 3
-#define ENTER_MS 2000 /* callers wait no longer for the lease */
-#define HEAR_MS	 400  /* after that, the leader is asked by way of others */
 
 #define NOT_UNDERSTOOD                                                         \
 	"does not understand this daemon's state; restart the daemon "         \
@@ -199,8 +197,6 @@ static int go_on(struct buf *bytes)
 	n->options = &o;
 	n->passed = xcalloc(1, sizeof(*n->passed));
 	n->passed->bytes = *bytes;
-	n->passed->until_ms = boot_ms() + ENTER_MS;
-	n->passed->hear_ms = boot_ms() + HEAR_MS;
 	n->daemonize.fd = -1;
 	n->serving = true;
 	if (!take_parts(n, &m, &wish))

@@ -6,6 +6,9 @@
  *	TRIED    it could. Leadership of the log goes to another voter,
  *		 conversations with other nodes end, and the disk shows that it
  *		 answers; callers notice nothing
+ *	PROLONGED if the next program needs longer to start than a lease lasts:
+ *		 the cluster grants longer ones, and the commands of all nodes
+ *		 learn of them
  *	PAUSED   no request is received until nothing is under way
  *	passing  the state is saved for the next program. This one shuts down
  *		 as usual, but does not unmount, and tells no other node
@@ -46,12 +49,15 @@ enum {
 	START_MS = 300,	   /* until the next program can renew the lease */
 	AMPLE_MS = 2000,   /* with so much to spare, no renewal is awaited */
 	KEYS_PER_MS = 100, /* read at the start; measured 400 at best */
+	SPREAD_MS = 1800,  /* until all nodes and verbs know of longer leases */
+	ASK_MS = 500,	   /* between two requests for them */
 	EXEC_S = 10,	   /* for the last threads to end */
 };
 
 enum step {
 	ASKED,
 	TRIED,
+	PROLONGED,
 	PAUSED,
 };
 
@@ -59,6 +65,9 @@ struct upgrade {
 	enum step step;
 	uint64_t until_ms;
 	uint64_t keeps_until_ms; /* as of the last look; 0 before the first */
+	uint32_t prolong_ms;	 /* what is asked for */
+	uint64_t ask_ms;	 /* when that is repeated */
+	uint64_t spread_ms; /* when all know of it; 0: it is not granted yet */
 	char program[PATH_MAX];
 	struct buf bytes; /* the message to the next program */
 	uint32_t format;  /* of that message */
@@ -373,9 +382,27 @@ static void pass(struct node *n)
 	node_stop(n);
 }
 
-/* Get the time until a command here is stopped, if the lease is not renewed.
- * The verbs stop it some time before the keys go, and when the lead of an
- * election ends. */
+static bool can_prolong(const struct node *n)
+{
+	return ring_level(n->ring) >= RING_LEVEL_1_2;
+}
+
+/* Get the time until the commands of other nodes are stopped, if they need this one
+ * for a majority. */
+static uint64_t others_left_ms(const struct node *n, uint64_t now_ms)
+{
+	uint64_t ms = ring_lease_ms(n->ring, now_ms);
+	const struct ring_node *other = NULL;
+
+	ms -= least(ms, fence_notice_ms(ring_settings(n->ring)->lease_ms));
+	while ((other = ring_next_node(n->ring, other)) != NULL)
+		if (other->up && other->index != ring_self(n->ring))
+			return ms;
+	return UINT64_MAX;
+}
+
+/* Get the time until a command is stopped, if the lease is not renewed. The verbs
+ * stop it some time before the keys go, and when the lead of an election ends. */
 static uint64_t time_left_ms(const struct node *n, uint64_t now_ms)
 {
 	uint64_t lease_ms = ring_settings(n->ring)->lease_ms;
@@ -386,6 +413,8 @@ static uint64_t time_left_ms(const struct node *n, uint64_t now_ms)
 	const struct ring_election *e = NULL;
 
 	ms -= least(ms, notice_ms);
+	if (can_prolong(n))
+		ms = least(ms, others_left_ms(n, now_ms));
 	while ((e = ring_next_election(n->ring, e)) != NULL)
 		for (const struct ring_candidate *c = e->candidates;
 		     c != NULL && c->term != 0; c = c->next)
@@ -436,8 +465,47 @@ static bool is_just_renewed(const struct node *n, uint64_t now_ms)
 	return before_ms != 0 && u->keeps_until_ms > before_ms;
 }
 
+/* `lead` reads its time ten times in a ttl. Only a ttl of up to one and a half
+ * times the start has to be prolonged. */
+static uint64_t time_to_spread_ms(const struct node *n)
+{
+	return SPREAD_MS + time_needed_ms(n) / 6;
+}
+
+/* Ask for twice the time: a lead ends a third of its ttl before the lease, and the
+ * load may rise. */
+static void begin_prolonging(struct node *n, uint64_t now_ms)
+{
+	struct upgrade *u = n->upgrade;
+	uint64_t ms = time_to_spread_ms(n) + 2 * time_needed_ms(n) +
+		      fence_notice_ms(ring_settings(n->ring)->lease_ms +
+				      n->options->restart_grace_ms);
+
+	u->step = PROLONGED;
+	u->prolong_ms = (uint32_t)least(ms, RING_PROLONG_MAX_MS);
+	u->until_ms = now_ms + TRY_MS;
+	log_info("the start will take long: asking for leases of %u s",
+		 u->prolong_ms / 1000);
+}
+
+/* Return whether the longer leases are granted, and known to all. */
+static bool prolong(struct node *n, uint64_t now_ms)
+{
+	struct upgrade *u = n->upgrade;
+
+	if (u->spread_ms == 0 &&
+	    ring_lease_ms(n->ring, now_ms) + ASK_MS > u->prolong_ms) {
+		u->spread_ms = now_ms + time_to_spread_ms(n);
+		u->until_ms = u->spread_ms + REST_MS;
+	} else if (u->spread_ms == 0 && now_ms >= u->ask_ms) {
+		u->ask_ms = now_ms + ASK_MS;
+		ring_prolong(n->ring, now_ms, u->prolong_ms + ASK_MS);
+	}
+	return u->spread_ms != 0 && now_ms >= u->spread_ms;
+}
+
 /* Return why the mount cannot be paused yet, or NULL. */
-static const char *why_not_paused(const struct node *n, uint64_t now_ms)
+static const char *why_not_paused(struct node *n, uint64_t now_ms)
 {
 	bool is_renewed = is_just_renewed(n, now_ms);
 	struct ring_status status;
@@ -455,6 +523,11 @@ static const char *why_not_paused(const struct node *n, uint64_t now_ms)
 		       "end";
 	const char *why = why_too_slow(n, now_ms);
 
+	if (n->upgrade->step == PROLONGED)
+		return prolong(n, now_ms) ? why
+					  : "the leases are not prolonged";
+	if (why != NULL && is_renewed && can_prolong(n))
+		begin_prolonging(n, now_ms);
 	if (why != NULL || is_renewed)
 		return why;
 	/* A long lease may not be renewed while the upgrade waits. */
@@ -476,8 +549,8 @@ static const char *why_not_passed(const struct node *n, uint64_t now_ms)
 static void look(struct node *n, uint64_t now_ms)
 {
 	struct upgrade *u = n->upgrade;
-	const char *why = u->step == TRIED ? why_not_paused(n, now_ms)
-					   : why_not_passed(n, now_ms);
+	const char *why = u->step == PAUSED ? why_not_passed(n, now_ms)
+					    : why_not_paused(n, now_ms);
 
 	if (n->stop_ms != 0) {
 		refuse(n, "this node stops");

@@ -259,6 +259,7 @@ void life_set_raft(struct ring *r)
 				  .voters = r->log.voters,
 				  .n_voters = r->log.n_voters};
 
+	raft.prolongation = machine_prolongation(r->keys, &raft.prolong_ms);
 	if (s->has_leader)
 		raft.leader = s->leader;
 	if (settings != NULL) {

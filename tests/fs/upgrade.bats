@@ -379,6 +379,38 @@ $id-3" ]
 	can_claim n1 new
 }
 
+# The machine seems so busy that a thousand keys take five seconds to read, and the
+# program does take that long. Meanwhile n2, the other voter, has no majority.
+@test "holes 34: a start that outlasts the lease stops no command, on any node" {
+	local id pids=()
+	need root
+	LD_PRELOAD=$TOOLS/../shim/load.so ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0 \
+		cluster 2
+	wait_for 20 mkdir "$(mnt n1)/queues/q"
+	seq 1000 | insist ringfs submit -m "$(mnt n1)" -Q q -
+	for id in n1 n2; do
+		# shellcheck disable=SC2016 # the inner shell's
+		local command=(sh -c 'echo >>"$1"; until [ -e over ]; do sleep 0.1; done' -)
+		spawn "$OTHER" once -m "$(mnt $id)" "$id" -- "${command[@]}" "$id.once"
+		pids+=($!)
+		spawn "$OTHER" lead -m "$(mnt $id)" --ttl 3s "$id" -- "${command[@]}" "$id.lead"
+		pids+=($!)
+		wait_for 20 test -e "$id.once" -a -e "$id.lead"
+	done
+	cat >other <<-EOT
+		#!/bin/sh
+		[ "\$2" = --check ] || { sleep 4; touch "$PWD/slept"; }
+		exec "$OTHER" "\$@"
+	EOT
+	install_program other
+	wait_for 20 upgrade_node n1
+	[ -e slept ]
+	can_claim n2 after
+	touch over
+	for id in "${pids[@]}"; do wait "$id"; done
+	[ "$(cat n[12].once n[12].lead | wc -l)" = 4 ]
+}
+
 has_done() { # ID I: its user has got so far
 	[ "$(<"$1.i")" -ge "$2" ]
 }
