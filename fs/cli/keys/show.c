@@ -3,11 +3,13 @@
 #include "fs/cli/verb.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/xattr.h>
 #include <sysexits.h>
+#include <unistd.h>
 
 #include "fs/cli/events.h"
 #include "fs/cli/nodes.h"
@@ -218,6 +220,30 @@ static int gather(struct shown *s, const struct cli_mount *m)
 	return rc;
 }
 
+/* Whoever names no queue may not know which one has the key. */
+static void say_queues(const struct cli *c, const char *key)
+{
+	char **queues = NULL;
+	size_t n = 0;
+
+	(void)cli_list(c->m.dir, "queues", &queues, &n); /* it is only a hint */
+	for (size_t i = 0; i < n; i++) {
+		char *dir = xasprintf("queues/%s", queues[i]);
+		int fd = openat(c->m.fd, dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+		struct text state = {0};
+
+		if (fd >= 0 && cli_read_fact(fd, key, "state", &state) == 0)
+			cli_say(c->verb,
+				"'%s' is in a queue, where it is %s: -Q '%s'",
+				key, state.base, queues[i]);
+		if (fd >= 0)
+			close(fd);
+		text_finish(&state);
+		free(dir);
+	}
+	cli_list_free(queues, n);
+}
+
 static int run(struct cli *c)
 {
 	struct shown s = {.key = c->args[0], .object = json_object()};
@@ -233,11 +259,16 @@ static int run(struct cli *c)
 	text_finish(&s.out);
 	json_decref(s.object);
 	free(s.path);
-	return rc == 0 ? EX_OK
-		       : cli_refused(c->verb, s.key, rc,
-				     rc == -ENOENT ? " (there is no such key, "
-						     "or it is forgotten)"
-						   : "");
+	int status =
+		rc == 0 ? EX_OK
+			: cli_refused(c->verb, s.key, rc,
+				      rc == -ENOENT ? " (there is no such key, "
+						      "or it is forgotten)"
+						    : "");
+
+	if (rc == -ENOENT && c->m.queue == NULL)
+		say_queues(c, s.key);
+	return status;
 }
 
 const struct cli_verb verb_show = {
