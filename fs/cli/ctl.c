@@ -26,7 +26,8 @@ enum {
 };
 
 /* A hint takes several requests, so only the first refusals of a verb get one. */
-#define HINTS_MAX 100
+#define HINTS_MAX   100
+#define NO_ROOM_MAX 10 /* keys that are named when there is no room for them */
 
 /* ---- Hints for errors ---- */
 
@@ -112,6 +113,10 @@ static void find_hint(int dir_fd, const char *key, int rc, const char *verb,
 		text_puts(hint, " (a key that it is to wait for is neither "
 				"unfinished nor done; see --after)");
 		break;
+	case ENODATA:
+		text_puts(hint, " (its note was dropped for lack of memory; "
+				"remove it from done/, and submit it anew)");
+		break;
 	case ENOENT:
 	case EBUSY:
 		if (strcmp(verb, "retry") == 0)
@@ -154,6 +159,13 @@ int ctl_refused(const struct cli_mount *m, const char *verb, const char *key,
 	return say_refused(m, verb, key, rc, &reason);
 }
 
+static void flush_report(struct ctl_report *r)
+{
+	if (r->said.len > 0)
+		fwrite(r->said.base, 1, r->said.len, stderr);
+	text_finish(&r->said);
+}
+
 void ctl_report(struct ctl_report *r, const char *key, int rc)
 {
 	int status = cli_status_of(rc);
@@ -161,7 +173,13 @@ void ctl_report(struct ctl_report *r, const char *key, int rc)
 	r->status = status > r->status ? status : r->status;
 	if (rc == 0)
 		return;
-	if (++r->n_refused <= HINTS_MAX) {
+	/* All keys lack room for the same reason, so that is said once. */
+	if (rc == -ENOSPC && r->n_no_room++ > 0) {
+		if (r->n_no_room <= NO_ROOM_MAX)
+			cli_refused(r->c->verb, key, rc, "");
+		return;
+	}
+	if (++r->n_refused <= HINTS_MAX || rc == -ENOSPC) {
 		ctl_refused(&r->c->m, r->c->verb, key, rc);
 		return;
 	}
@@ -169,14 +187,15 @@ void ctl_report(struct ctl_report *r, const char *key, int rc)
 	quote_add(&r->said, key, strlen(key));
 	text_printf(&r->said, "': %s\n", strerror(-rc));
 	if (r->said.len >= BUFSIZ)
-		ctl_report_end(r);
+		flush_report(r);
 }
 
 int ctl_report_end(struct ctl_report *r)
 {
-	if (r->said.len > 0)
-		fwrite(r->said.base, 1, r->said.len, stderr);
-	text_finish(&r->said);
+	flush_report(r);
+	if (r->n_no_room > NO_ROOM_MAX)
+		cli_say(r->c->verb, "there was no room for %zu more keys",
+			r->n_no_room - NO_ROOM_MAX);
 	return r->status;
 }
 
@@ -274,7 +293,7 @@ static int settle(struct ctl_report *r, const struct ctl_batch *b,
 		return cli_refused(
 			c->verb, key, rc,
 			" (the key has another token now, or is finished)");
-	if (rc != -EEXIST)
+	if (rc != -EEXIST && rc != -ENOSPC)
 		return say_refused(&c->m, c->verb, key, rc, reason);
 	ctl_report(r, key, rc); /* there may be very many */
 	return cli_status_of(rc);
@@ -358,22 +377,22 @@ static void ask_again(const struct cli *c, const struct ctl_batch *b,
 }
 
 /* Run one batch of n keys. */
-static int run_batch(const struct cli *c, const struct ctl_batch *b,
+static int run_batch(struct ctl_report *report, const struct ctl_batch *b,
 		     char *const *keys, size_t n)
 {
+	const struct cli *c = report->c;
 	int *rcs = xcalloc(n, sizeof(*rcs)), status = EX_OK;
 	struct reason reason = {0};
-	struct ctl_report report = {.c = c};
 
 	ctl_ask(c, b, keys, n, rcs);
 	ask_again(c, b, keys, n, rcs);
 	/* The reason may change while the errors are printed. */
 	read_reason(c->m.fd, rcs, n, &reason);
 	for (size_t i = 0; i < n; i++) {
-		int s = settle(&report, b, keys[i], rcs[i], &reason);
+		int s = settle(report, b, keys[i], rcs[i], &reason);
 		status = s > status ? s : status;
 	}
-	ctl_report_end(&report);
+	flush_report(report);
 	free(rcs);
 	return status;
 }
@@ -388,14 +407,16 @@ static size_t count_fitting(const struct ctl_batch *b, char *const *keys,
 
 int ctl_run(const struct cli *c, const struct ctl_batch *b)
 {
+	struct ctl_report report = {.c = c};
 	int status = EX_OK;
 
 	for (size_t i = 0, n = 0; i < c->n; i += n) {
 		n = count_fitting(b, c->args + i, c->n - i);
-		int s = run_batch(c, b, c->args + i, n);
+		int s = run_batch(&report, b, c->args + i, n);
 
 		status = s > status ? s : status;
 	}
+	ctl_report_end(&report);
 	return status;
 }
 

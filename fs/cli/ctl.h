@@ -58,7 +58,7 @@ int ctl_refused(const struct cli_mount *m, const char *verb, const char *key,
 struct ctl_report {
 	const struct cli *c;
 	int status; /* the highest so far */
-	size_t n_refused;
+	size_t n_refused, n_no_room;
 	struct text said; /* messages that are not written yet */
 };
 

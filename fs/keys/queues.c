@@ -115,7 +115,7 @@ static int attr(struct tree *t, uint64_t id, struct stat *st)
 static const char *const policy_attributes[RING_N_POLICIES + 1] = {
 	"user.ring.limit",    "user.ring.rate",	   "user.ring.paused",
 	"user.ring.attempts", "user.ring.backoff", "user.ring.timeout",
-	"user.ring.keep",     "user.ring.spread",
+	"user.ring.keep",     "user.ring.spread",  "user.ring.patience",
 };
 
 /* Add the whole policy, as lines. */
@@ -161,6 +161,8 @@ static void change_policy(struct call *c, const char *text)
 			ring_policy_default(p, ring_settings(c->tree->ring));
 	else if (rc == 0)
 		rc = ring_policy_parse(p, text, &c->op.token, why);
+	if (rc == 0 && ring_policy_level(p) > ring_level(c->tree->ring))
+		rc = -EPROTONOSUPPORT;
 	c->op.id = p;
 	if (rc == 0)
 		commit(c, RING_SET_POLICY, c->queue, NULL);

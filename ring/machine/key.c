@@ -54,9 +54,26 @@ static struct machine_was was_of(const struct ring_key *key)
 				    .from = key->from,
 				    .token = key->token,
 				    .uid = key->uid,
+				    .since_ms = key->since_ms,
 				    .bytes = memory_of(key),
 				    .reserve = memory_reserve_of(key),
 				    .account = slot_of(key)->account};
+}
+
+/* Add the wait or the attempt that has ended to its queue's totals. */
+static void count_phase(struct machine *k, const struct ring_key *key,
+			const struct machine_was *was, bool runs)
+{
+	bool ran = was->stage == STAGE_JOBS;
+
+	if (k->level < RING_LEVEL_1_2 || ran == runs ||
+	    (runs && was->stage != STAGE_READY && was->stage != STAGE_ONCE))
+		return;
+	struct ring_queue *q = &queue_of(k, key)->pub;
+	enum ring_phase phase = ran ? RING_PHASE_RUN : RING_PHASE_WAIT;
+
+	q->phases[phase].n++;
+	q->phases[phase].ms += k->now_ms - was->since_ms;
 }
 
 struct ring_key *key_create(struct machine *k, uint32_t node,
@@ -124,6 +141,7 @@ void key_end(struct machine *k, struct ring_key *key,
 
 		index_move(k, key, was);
 		index_pin_after(k, key, 1);
+		count_phase(k, key, was, ring_key_is_running(key));
 		tell_dependents(k, key, was, oldest);
 	} else {
 		index_name(k, key);
@@ -145,6 +163,7 @@ void key_destroy(struct machine *k, struct ring_key *key)
 	k->key_sum -= slot_of(key)->sum + note_sum(key);
 	k->n_once_failed -= is_once_failed(key);
 	memory_count(k, &was, NULL);
+	count_phase(k, key, &was, false);
 	uint64_t oldest = depend_oldest(queue_of(k, key));
 
 	depend_unlink(k, key);

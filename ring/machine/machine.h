@@ -164,6 +164,7 @@ struct machine_was {
 	uint32_t holder, from;
 	uint64_t token;
 	uint32_t uid, bytes; /* what it took, and whose it was: memory.c */
+	uint64_t since_ms;
 	uint32_t reserve;
 	uint8_t account;
 };

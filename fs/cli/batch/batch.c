@@ -2,6 +2,7 @@
 #include "fs/cli/batch/batch.h"
 
 #include <signal.h>
+#include <sys/xattr.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -26,6 +27,7 @@ struct map {
 	int workers;	     /* see pool_child_start(); -1: none run */
 	uint64_t workers_ms; /* they are not started before this time */
 
+	int mark_rc;	     /* of mark_begin() */
 	bool is_admitted;    /* see guard() */
 	bool is_reviewed;    /* see prepare() */
 	uint64_t guard_ms;   /* when it decides at the latest; 0: not begun */
@@ -454,10 +456,32 @@ static void hear(struct map *m)
 	}
 }
 
+/* Tell the ring what becomes of the batch: see user.ring.batch. An older ring,
+ * or another user's queue, refuses that for good, and the batch does without.
+ * Returns 0, or a negative errno that is worth another try. */
+static int mark(const struct cli *c, const char *word)
+{
+	int rc = setxattr(c->m.keys_dir, "user.ring.batch", word, strlen(word),
+			  0) < 0
+			 ? -errno
+			 : 0;
+	int status = cli_status_of(rc);
+
+	return status == EX_TEMPFAIL || status == EX_UNAVAILABLE ? rc : 0;
+}
+
+static int mark_begin(const struct cli *c, const struct batch *b)
+{
+	return mark(c, b->owns_queue ? "own" : "open");
+}
+
 static void act(struct map *m)
 {
 	struct tracker *t = &m->tracker;
 
+	if (m->mark_rc < 0 && tracker_may_act(t) &&
+	    (m->mark_rc = mark_begin(t->c, m->batch)) < 0)
+		tracker_fail(t, m->mark_rc);
 	if (!prepare(m))
 		return;
 	explain_delay(m);
@@ -531,12 +555,17 @@ static int work_through(struct map *m)
 	if (is_halted(m))
 		wind_down(m);
 	printer_flush(&m->results.printer, is_halted(m));
+	if (m->tracker.status == 0 && !is_halted(m))
+		(void)mark(m->tracker.c, "delivered"); /* or else it expires */
 	return m->tracker.status != 0 ? m->tracker.status : sum_up(m);
 }
 
 int batch_run(struct cli *c, const struct batch *b)
 {
 	static struct map m = {.workers = -1};
+
+	m.mark_rc =
+		mark_begin(c, b); /* first, so that no queue stays for ever */
 	int status = b->pool.n_words > 0 ? pool_check(c, &b->pool) : EX_OK;
 
 	if (status == EX_OK)
