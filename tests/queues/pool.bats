@@ -63,3 +63,69 @@ ran() { # N: returns whether N commands were started
 		[[ $output == *--slots* ]]
 	done
 }
+
+child_of() { # PID
+	ps -o pid= --ppid "$1" | tr -d ' '
+}
+
+# Start a worker, and wait for its command. VERB, WATCHDOG, WORKER and COMMAND
+# are their processes.
+work_on() { # ARG...
+	: >ran
+	spawn "$RINGFS_BIN" "$@"
+	VERB=$!
+	wait_for 10 ran 1
+	WATCHDOG=$(child_of "$VERB")
+	WORKER=$(child_of "$WATCHDOG")
+	COMMAND=$(child_of "$WORKER")
+}
+
+@test "a command that ends with 0 after a signal for all processes has not succeeded" {
+	local queue
+	ringfs queue shards spread=even
+	for queue in shards plain ''; do
+		ringfs submit -Q "$queue" k
+		work_on work -Q "$queue" --keep -- \
+			sh -c 'trap "exit 0" TERM; echo >>ran; while :; do sleep 0.05; done'
+		# The race at its worst: the command has ended before the verb hears.
+		kill -TERM "$WATCHDOG" "$WORKER" "$COMMAND"
+		wait_for 10 gone "$COMMAND"
+		kill -TERM "$VERB"
+		wait "$VERB"
+		run ! test -e "$M/${queue:+queues/$queue/}done/k"
+		[ -e "$M/${queue:+queues/$queue/}keys/k" ]
+	done
+}
+
+@test "a signal for the processes of ringfs alone lets the command succeed" {
+	ringfs submit -Q q k
+	work_on work -Q q -- sh -c 'echo >>ran; until [ -e go ]; do sleep 0.05; done'
+	kill -TERM "$VERB" "$WATCHDOG" "$WORKER"
+	sleep 0.3
+	touch go
+	wait "$VERB"
+	[ -e "$M/queues/q/done/k" ]
+}
+
+@test "workers whose wishes exceed their user's quota go on with fewer" {
+	need root setpriv
+	local pids=() i
+	stop_nodes
+	chmod a+x "$BATS_RUN_TMPDIR"
+	cp "$RINGFS_BIN" ringfs
+	one_node --group 23456 --allow-other
+	ringfs queue q attempts=2
+	for i in 1 2 3; do
+		spawn setpriv --reuid 12346 --regid 12346 --groups 23456 \
+			./ringfs work -Q q -j1024 -- true 2>"said$i"
+		pids+=($!)
+	done
+	# The quota has room for fewer than 2048.
+	idle() { (($(jq .workers "$M/queues/q/status/json") > 1024)); }
+	wait_for 10 idle
+	ringfs submit -Q q k{1..20}
+	ringfs wait -Q q k{1..20}
+	kill -TERM "${pids[@]}"
+	for i in "${pids[@]}"; do wait "$i"; done
+	run ! grep dead said?
+}

@@ -27,11 +27,6 @@ static const struct variable {
 
 #define N_VARIABLES (sizeof(variables) / sizeof(variables[0]))
 
-static const struct pool_slots *slots_of(const struct work *w)
-{
-	return w->pool != NULL && w->pool->slots.n > 0 ? &w->pool->slots : NULL;
-}
-
 static bool is_variable(const char *entry)
 {
 	static const char prefix[] = "RINGFS_";
@@ -49,110 +44,105 @@ static bool is_variable(const char *entry)
 }
 
 /* Return this node's name; "" if it cannot be read. */
-static const char *node_of(struct work *w)
+static const char *node_of(struct loop *l)
 {
-	if (w->node == NULL) {
-		char *path = xasprintf("%s/peers/self", w->dir);
+	if (l->node == NULL) {
+		char *path = xasprintf("%s/peers/self", l->dir);
 
-		w->node = xcalloc(1, RING_NAME_MAX + 1);
-		if (readlink(path, w->node, RING_NAME_MAX) < 0)
-			w->node[0] = '\0';
+		l->node = xcalloc(1, RING_NAME_MAX + 1);
+		if (readlink(path, l->node, RING_NAME_MAX) < 0)
+			l->node[0] = '\0';
 		free(path);
 	}
-	return w->node;
+	return l->node;
 }
 
-static char *make_variable(struct work *w, const struct job *job,
-			   const struct variable *v, const char *facts)
+static char *make_variable(struct loop *l, const struct job *job,
+			   const struct variable *v)
 {
 	int len = -1; /* the whole string */
-	const char *value = w->dir;
+	const char *value = l->dir;
 
 	if (strcmp(v->name, "SLOT") == 0)
-		return xasprintf("RINGFS_SLOT=%u", job->slot);
+		return xasprintf("RINGFS_SLOT=%u", job->core.slot);
 	if (v->fact != NULL)
-		value = cli_fact_in(facts, v->fact, &len);
+		value = cli_fact_in(job->facts, v->fact, &len);
 	else if (strcmp(v->name, "KEY") == 0)
-		value = job->key;
+		value = job->core.key;
 	else if (strcmp(v->name, "ITEM") == 0)
 		value = job_item(job);
 	else if (strcmp(v->name, "QUEUE") == 0)
-		value = w->queue != NULL ? w->queue : "";
+		value = l->queue != NULL ? l->queue : "";
 	else if (strcmp(v->name, "NODE") == 0)
-		value = node_of(w);
+		value = node_of(l);
 	return xasprintf("RINGFS_%s=%.*s", v->name, len, value);
 }
 
-char **given_environment(struct work *w, const struct job *job,
-			 const char *facts)
+/* First come the variables of the job, which given_free() releases; then ours. */
+char **given_environment(struct loop *l, const struct job *job)
 {
-	/* First the variables of the job, which given_free() releases; then
-	 * ours. */
-	size_t n = 0, at = N_VARIABLES + 1;
-	const struct pool_slots *slots = slots_of(w);
+	const struct pool_slots *slots = &l->pool.slots;
+	size_t n = 0, at = 0;
 
 	while (environ[n] != NULL)
 		n++;
 	char **all = xcalloc(N_VARIABLES + n + 2, sizeof(*all));
-	for (size_t i = 0; i < N_VARIABLES; i++)
-		all[i] = make_variable(w, job, &variables[i], facts);
-	if (slots == NULL)
-		at--;
-	else
-		all[N_VARIABLES] = xasprintf("%s=%s", slots->name,
-					     slots->values[job->slot - 1]);
+	for (; at < N_VARIABLES; at++)
+		all[at] = make_variable(l, job, &variables[at]);
+	if (slots->n > 0)
+		all[at++] = xasprintf("%s=%s", slots->name,
+				      slots->values[job->core.slot - 1]);
 	for (size_t i = 0; i < n; i++)
 		if (!is_variable(environ[i]) &&
-		    (slots == NULL || strncmp(environ[i], all[N_VARIABLES],
+		    (slots->n == 0 || strncmp(environ[i], all[N_VARIABLES],
 					      strlen(slots->name) + 1) != 0))
 			all[at++] = environ[i];
 	return all;
 }
 
-void given_free(const struct work *w, char **all)
+void given_free(const struct loop *l, char **all)
 {
-	for (size_t i = 0; i < N_VARIABLES + (slots_of(w) != NULL); i++)
+	for (size_t i = 0; i < N_VARIABLES + (l->pool.slots.n > 0); i++)
 		free(all[i]);
 	free(all);
 }
 
-int given_note(struct span note)
+int given_note(const struct text *note)
 {
 	int fd = memfd_create("note", MFD_CLOEXEC);
 
 	if (fd < 0)
 		return -errno;
-	if (note.len == 0 ||
-	    pwrite(fd, note.at, note.len, 0) == (ssize_t)note.len)
+	if (note->len == 0 ||
+	    pwrite(fd, note->base, note->len, 0) == (ssize_t)note->len)
 		return fd;
 	close(fd);
 	return -ENOMEM;
 }
 
-char **given_argv(const struct work *w, const struct job *job)
+char **given_argv(const struct loop *l, const struct job *job)
 {
+	const struct pool *p = &l->pool;
 	const char *item = job_item(job);
+	char number[16];
 
-	if (w->pool != NULL && w->pool->make_command != NULL) {
-		char number[16];
+	snprintf(number, sizeof(number), "%u", job->core.slot);
+	if (p->make_command != NULL)
+		return p->make_command(
+			p, item,
+			p->slots.n > 0 ? p->slots.values[job->core.slot - 1]
+				       : number);
+	if (p->make_argv != NULL)
+		return p->make_argv(p, item);
+	char **argv = xcalloc(p->n_words + 2, sizeof(*argv));
 
-		snprintf(number, sizeof(number), "%u", job->slot);
-		return w->pool->make_command(
-			w->pool, item,
-			slots_of(w) != NULL ? slots_of(w)->values[job->slot - 1]
-					    : number);
-	}
-	if (w->pool != NULL && w->pool->make_argv != NULL)
-		return w->pool->make_argv(w->pool, item);
-	char **argv = xcalloc(w->argc + 2, sizeof(*argv));
-
-	for (size_t i = 0; i < w->argc; i++)
-		argv[i] = xstrdup(w->argv[i]);
+	for (size_t i = 0; i < p->n_words; i++)
+		argv[i] = xstrdup(p->command[i]);
 	/* At the top level, no key looks like an option. In a queue, an item is
 	 * passed as xargs(1) does it. */
-	if (!w->is_bare)
-		argv[w->argc] = xasprintf(
-			"%s%s", item[0] == '-' && w->queue == NULL ? "./" : "",
+	if (!l->is_once)
+		argv[p->n_words] = xasprintf(
+			"%s%s", item[0] == '-' && l->queue == NULL ? "./" : "",
 			item);
 	return argv;
 }

@@ -1,183 +1,176 @@
 /* SPDX-License-Identifier: MIT */
-/* A taken key, and the command that works on it. The job passes to settle.c only
- * when the last process of its command has ended. */
+/* The command of a job, from its start until its last process has ended. */
 #include "fs/cli/work/work_impl.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
 #include "gossip/base/util.h"
 
-void job_say(const struct work *w, const struct job *job, const char *what,
-	     const char *more)
+#define SIGNAL_BIT(signo) (UINT64_C(1) << ((signo)-1))
+
+static const int ending[] = {SIGTERM, SIGINT, SIGHUP};
+
+#define N_ENDING (sizeof(ending) / sizeof(ending[0]))
+
+void job_tell(struct loop *l, struct job *job, struct pool_event e)
 {
-	if (w->pool == NULL || !w->pool->is_quiet)
-		cli_say(w->verb, "'%s': %s%s", job_item(job), what, more);
+	e.job = job != NULL ? &job->core : NULL;
+	pool_hear(&l->core, boot_ms(), e);
 }
 
-int job_is_ours(const struct work *w, const struct job *job, uint64_t *attempts)
+struct job *job_create(char *key)
 {
-	char *path = work_path(w->keys_dir, "keys", job->key);
+	struct job *job = xcalloc(1, sizeof(*job));
+
+	job->core.key = key;
+	job->lock = -1;
+	return job;
+}
+
+void job_destroy(struct job *job)
+{
+	if (job->lock >= 0)
+		close(job->lock);
+	capture_release(job->capture);
+	text_finish(&job->note);
+	free(job->facts);
+	free(job->item);
+	free(job->core.key);
+	free(job);
+}
+
+static bool begins_with(const char *text, const char *prefix)
+{
+	return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+void job_set_facts(struct job *job, const char *facts)
+{
+	int len = 0;
+	const char *error = cli_fact_in(facts, "error", &len);
+	const char *claimed = cli_fact_in(facts, "claimed", &len);
+
+	snprintf(job->core.life, sizeof(job->core.life), "%.*s", len, claimed);
+	job->core.is_suspect = begins_with(error, RING_ERROR_WORKER) ||
+			       begins_with(error, RING_ERROR_NODE);
+	job->core.token = cli_number_in(facts, "token");
+	job->core.n_failed = cli_number_in(facts, "attempts");
+	job->id = cli_number_in(facts, "id");
+	job->attempt = cli_number_in(facts, "attempt");
+	free(job->facts);
+	job->facts = xstrdup(facts);
+}
+
+bool job_has_fact(const char *facts, const char *name, const char *value)
+{
+	int len = 0;
+	const char *has = cli_fact_in(facts, name, &len);
+
+	return (size_t)len == strlen(value) && begins_with(has, value);
+}
+
+int job_is_ours(const struct loop *l, const struct job *job)
+{
+	char *path = work_path(l->keys_dir, "keys", job->core.key);
 	struct text state = {0};
-	uint64_t token;
+	uint64_t token = 0;
 	int rc = work_number(path, "token", &token);
 
 	if (rc == 0)
 		rc = cli_read_xattr(-1, path, "state", &state);
-	if (rc == 0)
-		rc = work_number(path, "attempts", attempts);
-	if (rc == 0 &&
-	    (token != job->token || (strcmp(state.base, "held") != 0 &&
-				     strcmp(state.base, "releasing") != 0 &&
-				     strcmp(state.base, "leaving") != 0)))
+	if (rc == 0 && (token != job->core.token ||
+			(strcmp(state.base, "held") != 0 &&
+			 strcmp(state.base, "releasing") != 0 &&
+			 strcmp(state.base, "leaving") != 0)))
 		rc = -ENOENT;
 	text_finish(&state);
 	free(path);
 	return rc;
 }
 
-/* ---- Taking a key ---- */
+/* ---- Commands from the time of a former daemon ---- */
 
-/* Find the keys that commands from the time of a former daemon may still work
- * on. */
-static void find_leftovers(struct work *w)
+static void find_leftovers(struct loop *l)
 {
-	text_finish(&w->left);
+	text_finish(&l->left);
 	proc_find_values(
 		"RINGFS_KEY",
-		(const char *const[]){"RINGFS_MOUNT", w->dir, "RINGFS_QUEUE",
-				      w->queue != NULL ? w->queue : "", NULL},
-		&w->left);
-	w->left_ms = boot_ms();
+		(const char *const[]){"RINGFS_MOUNT", l->dir, "RINGFS_QUEUE",
+				      l->queue != NULL ? l->queue : "", NULL},
+		&l->left);
+	l->left_ms = boot_ms();
 }
 
-static bool is_among_left(const struct work *w, const char *key)
+static bool is_among_left(const struct loop *l, const char *key)
 {
-	for (size_t at = 0; at < w->left.len;
-	     at += strlen(w->left.base + at) + 1)
-		if (strcmp(w->left.base + at, key) == 0)
+	for (size_t at = 0; at < l->left.len;
+	     at += strlen(l->left.base + at) + 1)
+		if (strcmp(l->left.base + at, key) == 0)
 			return true;
 	return false;
 }
 
-static bool has_fact(const char *facts, const char *name, const char *value)
-{
-	int len;
-	const char *has = cli_fact_in(facts, name, &len);
-
-	return (size_t)len == strlen(value) &&
-	       strncmp(has, value, (size_t)len) == 0;
-}
-
 /* Their number never grows, so a key that was not found once needs no further
  * search. */
-bool job_is_left(struct work *w, const char *key, const char *facts)
+bool job_is_left(struct loop *l, const struct job *job)
 {
-	if (facts != NULL && !has_fact(facts, "reason", "restart"))
+	if (!job_has_fact(job->facts, "reason", "restart"))
 		return false;
-	if (w->left_ms == 0)
-		find_leftovers(w);
-	if (!is_among_left(w, key))
-		return false;
-	char *path = work_path(w->keys_dir, "recover", key);
-	struct text reason = {0};
-	bool is = facts != NULL ||
-		  (cli_read_xattr(-1, path, "reason", &reason) == 0 &&
-		   strcmp(reason.base, "restart") == 0);
-
-	if (is && boot_ms() >= w->left_ms + WORK_RETRY_MIN_MS)
-		find_leftovers(w);
-	text_finish(&reason);
-	free(path);
-	return is && is_among_left(w, key);
+	if (l->left_ms == 0 || (is_among_left(l, job->core.key) &&
+				boot_ms() >= l->left_ms + POOL_RETRY_MIN_MS))
+		find_leftovers(l);
+	return is_among_left(l, job->core.key);
 }
 
-void job_set_life(struct job *job, const char *facts)
+void job_adopt(struct loop *l, struct job *job, struct job *taken)
 {
-	int len;
-	const char *time = cli_fact_in(facts, "claimed", &len);
-
-	snprintf(job->claimed, sizeof(job->claimed), "%.*s", len, time);
-	job->token = cli_number_in(facts, "token");
-	job->id = cli_number_in(facts, "id");
-	job->attempt = cli_number_in(facts, "attempt");
-	job->n_failed = cli_number_in(facts, "attempts");
-}
-
-/* Read the facts of the key that the job's lock holds. */
-static int read_life(struct job *job, char facts[WORK_FACTS_SIZE])
-{
-	int rc = work_facts(job->lock, facts);
-
-	job_set_life(job, facts);
-	return rc;
-}
-
-static void settle_from(struct work *w, struct job *job)
-{
-	if (job->stage != JOB_SETTLES && job->proc.pid != 0) {
-		w->n_busy--;
-		supervisor_release(&job->proc);
-	}
+	job->lock = taken->lock;
+	taken->lock = -1;
+	job->core.token = taken->core.token;
+	job->core.n_failed = taken->core.n_failed;
 	if (job->capture != NULL)
-		capture_end(job->capture);
-	job->stage = JOB_SETTLES;
-	job->due_ms =
-		job->was_told && !w->is_ending ? boot_ms() + WORK_TOLD_MS : 0;
-	job->wait_ms = WORK_RETRY_MIN_MS;
+		capture_resume(job->capture, (uint32_t)taken->attempt);
+	job_destroy(taken);
+	TELL(l, job, POOL_ON_RETAKEN);
 }
 
-/* Treat a command that could not be started like one that ended with 126 or
- * 127. */
-static void not_started(struct work *w, struct job *job, int rc)
-{
-	char *shown = cli_printable(w->argv[0]);
+/* ---- Starting ---- */
 
-	snprintf(job->why, sizeof(job->why), "cannot run '%.64s': %s", shown,
-		 strerror(-rc));
-	free(shown);
-	w->failed = true;
-	w->status = rc == -ENOENT ? PROC_NOT_FOUND : PROC_NOT_EXECUTABLE;
-	settle_from(w, job);
-}
-
-static int start_command(struct work *w, struct job *job, int note,
-			 char **environment)
+static int start_command(struct loop *l, struct job *job, int note, int held)
 {
 	int fds[2] = {-1, -1};
-	char **argv = given_argv(w, job);
 
-	if (!w->is_bare)
-		job->capture = capture_begin(w->captures, job->id,
+	if (!l->is_once)
+		job->capture = capture_begin(l->captures, job->id,
 					     (uint32_t)job->attempt, fds);
-	if (job->capture == NULL && w->keeps_output) {
-		given_free_argv(argv);
+	if (job->capture == NULL && l->pool.output)
 		return -EMFILE; /* else it just shares our stderr */
-	}
+	char **argv = given_argv(l, job);
+	char **environment = given_environment(l, job);
 	struct proc_how how = {.argv = argv,
 			       .environment = environment,
 			       .in = note,
 			       .out = fds[0],
 			       .err = fds[1],
-			       .keep = w->has_session ? w->session.ctl.fd
-						      : job->lock};
+			       .keep = held};
 	uint64_t timeout_ms =
-		w->timeout_ms != 0 ? w->timeout_ms : w->session.timeout_ms;
-	uint64_t attempts;
-	int rc;
+		l->pool.timeout_ms != 0 ? l->pool.timeout_ms : l->timeout_ms;
+	int rc = 0;
 
 	do
 		rc = supervisor_start(&job->proc, how, timeout_ms);
 	while (rc == -ETIME && supervisor_has_time() &&
-	       job_is_ours(w, job, &attempts) == 0);
+	       job_is_ours(l, job) == 0);
+	given_free(l, environment);
 	given_free_argv(argv);
 	if (fds[1] >= 0)
 		close(fds[1]);
@@ -186,432 +179,144 @@ static int start_command(struct work *w, struct job *job, int note,
 	return rc;
 }
 
-static unsigned free_slot(const struct work *w)
+/* A command that cannot be started is like one that ends with 126 or 127. */
+void job_start(struct loop *l, struct job *job, int held)
 {
-	bool is_used[POOL_JOBS_MAX + 2] = {false};
-	unsigned slot = 1;
+	int note = l->is_once ? -1 : given_note(&job->note);
 
-	for (const struct job *j = w->jobs; j != NULL; j = j->next)
-		is_used[j->slot] |=
-			j->stage == JOB_RUNS || j->stage == JOB_STOPS;
-	while (is_used[slot])
-		slot++;
-	return slot;
-}
-
-static void run(struct work *w, struct job *job, const char *facts, int note)
-{
-	job->slot = free_slot(w);
-	char **environment = given_environment(w, job, facts);
-	int error = start_command(w, job, note, environment);
-	if (error < 0) {
-		not_started(w, job, error);
-	} else {
-		job->stage = JOB_RUNS;
-		job->begun_ms = boot_ms();
-		w->n_busy++;
-	}
-	given_free(w, environment);
-}
-
-/* Begin to work on the reserved key, and read its facts. -ENOENT: it was taken
- * away, or may be at any moment: the daemon may have hung for so long that
- * other nodes have the key, and not know it yet. */
-static int begin(struct job *job, char facts[WORK_FACTS_SIZE])
-{
-	int rc = work_begin(job->lock);
-
-	if (rc == 0)
-		rc = read_life(job, facts);
-	if (rc == 0 && !supervisor_has_time()) {
-		work_put_off(job->lock);
-		rc = -ENOENT;
-	}
-	return rc;
-}
-
-struct job *job_create(char *key, int lock)
-{
-	struct job *job = xcalloc(1, sizeof(*job));
-
-	job->lock = lock;
-	job->key = key;
-	return job;
-}
-
-void job_destroy(struct job *job)
-{
-	if (job == NULL)
-		return;
-	if (job->lock >= 0)
-		close(job->lock);
-	capture_release(job->capture);
-	free(job->item);
-	free(job->key);
-	free(job);
-}
-
-static void has_no_note(struct work *w, struct job *job, int rc)
-{
-	snprintf(job->why, sizeof(job->why), "cannot read its note: %s",
-		 strerror(-rc));
-	w->failed = true;
-	settle_from(w, job);
-}
-
-void job_launch(struct work *w, struct job *job, const char *facts, int note)
-{
-	job->next = w->jobs;
-	w->jobs = job;
-	if (note < 0 && !w->is_bare)
-		has_no_note(w, job, note);
-	else
-		run(w, job, facts, note);
+	job->error = note < 0 && !l->is_once
+			     ? note
+			     : start_command(l, job, note, held);
 	if (note >= 0)
 		close(note);
+	text_finish(&job->note);
+	if (job->error < 0)
+		l->last_status = job->error == -ENOENT ? PROC_NOT_FOUND
+						       : PROC_NOT_EXECUTABLE;
+	TELL(l, job, POOL_ON_STARTED, .rc = job->error);
 }
 
-/* ---- Stopping it ---- */
+/* ---- Signals that were sent to all processes ---- */
 
-static void stop(struct work *w, struct job *job, const char *why)
+static void set_ending(sigset_t *set)
 {
-	assert(job->stage == JOB_RUNS);
-	snprintf(job->why, sizeof(job->why), "%s", why);
-	w->failed |= !job->lets_go;
-	job->finish = false;
-	job->stage = JOB_STOPS;
-	supervisor_stop(&job->proc);
+	sigemptyset(set);
+	for (size_t i = 0; i < N_ENDING; i++)
+		sigaddset(set, ending[i]);
 }
 
-void jobs_stop(struct work *w, const char *why)
+int jobs_listen_to_signals(void)
 {
-	jobs_reap(w); /* a command that has succeeded is not run again */
-	for (struct job *job = w->jobs; job != NULL; job = job->next) {
-		if (job->stage != JOB_RUNS)
-			continue;
-		job->was_told = true;
-		stop(w, job, why);
-	}
+	sigset_t set;
+
+	set_ending(&set);
+	return signalfd(-1, &set, SFD_CLOEXEC);
 }
 
-static void lose(struct work *w, struct job *job)
+/* Read a set of signals from /proc/PID/status; all, if the process has ended. */
+static uint64_t signals_of(pid_t pid, const char *field)
 {
-	bool late = supervisor_cause(&job->proc) == STOP_LEASE;
+	char *path = xasprintf("/proc/%d/status", (int)pid);
+	struct text status = {0};
+	const char *at =
+		cli_read_file(-1, path, &status) == 0 &&
+				strstr(status.base, "\nState:\tZ") == NULL
+			? strstr(status.base, field)
+			: NULL;
+	uint64_t set = at != NULL ? strtoull(at + strlen(field), NULL, 16)
+				  : UINT64_MAX;
 
-	job->lost = true;
-	job_say(w, job,
-		late ? "this node was cut off, or its daemon hung; the command "
-		       "was stopped"
-		     : "it is no longer held here; its command is stopped",
-		"");
-	stop(w, job,
-	     late ? "its node was cut off, or its daemon hung"
-		  : "its node did not show it for a while");
+	text_finish(&status);
+	free(path);
+	return set;
 }
+
+/* The worker and the watchdog keep these signals blocked, so they stay pending.
+ * One that has reached the worker was sent to its process group at least, which
+ * the command of `once` shares. One that has reached the watchdog, too, was sent
+ * to all processes, as by a service manager; or to all that are called ringfs.
+ * So it counts only for commands that would have survived it. */
+void jobs_mind_signals(struct loop *l)
+{
+	static uint64_t seen;
+	uint64_t sent = 0;
+	sigset_t pending;
+
+	sigpending(&pending);
+	for (size_t i = 0; i < N_ENDING; i++)
+		if (sigismember(&pending, ending[i]) == 1)
+			sent |= SIGNAL_BIT(ending[i]) & ~seen;
+	if (sent != 0 && !l->is_once)
+		sent &= signals_of(getppid(), "\nShdPnd:");
+	seen |= sent;
+	for (struct pool_job *j = l->core.jobs; j && sent != 0; j = j->next)
+		if (j->state >= JOB_RUNS &&
+		    (job_from(j)->proc.reaped ||
+		     (signals_of(job_from(j)->proc.pid, "\nSigCgt:") & sent)))
+			TELL(l, job_from(j), POOL_ON_TOLD);
+}
+
+/* ---- Ending ---- */
 
 /* Learn whether the supervisor has stopped the job's command. */
-static void follow(struct work *w, struct job *job)
+static void follow(struct loop *l, struct job *job)
 {
-	if (job->stage != JOB_RUNS || !supervisor_has_interrupted(&job->proc))
-		return;
-	enum stop_cause cause = supervisor_cause(&job->proc);
+	static const enum job_end ends[] = {[STOP_ASKED] = JOB_TOLD,
+					    [STOP_SIGNAL] = JOB_TOLD,
+					    [STOP_TIMEOUT] = JOB_LATE,
+					    [STOP_LEASE] = JOB_CUT_OFF,
+					    [STOP_DAEMON] = JOB_NODE_STOPS};
 
-	job->was_told = cause == STOP_SIGNAL || cause == STOP_DAEMON;
-	job->is_late = cause == STOP_TIMEOUT;
-	if (cause == STOP_LEASE)
-		lose(w, job);
-	else if (cause == STOP_TIMEOUT)
-		stop(w, job, "the command ran out of time");
-	else
-		stop(w, job,
-		     cause == STOP_DAEMON ? "its node stops"
-					  : "it was stopped");
+	if (job->core.state == JOB_RUNS &&
+	    supervisor_has_interrupted(&job->proc))
+		TELL(l, job, POOL_ON_INTERRUPTED,
+		     .end = ends[supervisor_cause(&job->proc)]);
 }
 
-/* The job's key is in release/. Its heir, or whoever retries it, may begin only
- * when the command has ended, so the key stays ours until then. */
-static void release(struct work *w, struct job *job, bool is_cancelled)
+/* The command of `once` is often a shell, which says with its status that it
+ * cannot run something. */
+static enum job_end end_of(const struct loop *l, int status)
 {
-	siginfo_t info = {0};
+	int code = proc_exit_status(status);
 
-	if (job->stage != JOB_RUNS)
-		return;
-	/* A command that has ended by itself has a result. */
-	waitid(P_PID, (id_t)job->proc.pid, &info, WEXITED | WNOHANG | WNOWAIT);
-	if (info.si_pid != 0)
-		return;
-	job->lets_go = true;
-	w->failed |= is_cancelled;
-	stop(w, job,
-	     is_cancelled ? "it was cancelled"
-			  : "it has moved to another node");
+	for (size_t i = 0; i < N_ENDING; i++)
+		if (WIFSIGNALED(status) && WTERMSIG(status) == ending[i])
+			return JOB_SIGNALLED;
+	if (l->is_once &&
+	    (code == PROC_NOT_FOUND || code == PROC_NOT_EXECUTABLE))
+		return JOB_UNABLE;
+	return code == 0 ? JOB_SUCCEEDED : JOB_FAILED;
 }
 
-/* A key is leaving if somebody has removed it from release/. */
-static void mind_release(struct work *w, struct job *job, const char *facts)
+static void on_exit_of(struct loop *l, struct job *job, int status)
 {
-	bool is_cancelled = has_fact(facts, "cancelled", "1");
-
-	if (has_fact(facts, "state", "leaving") ||
-	    (has_fact(facts, "state", "releasing") &&
-	     (is_cancelled || w->handover)))
-		release(w, job, is_cancelled);
-}
-
-struct job *job_with(const struct work *w, uint64_t token)
-{
-	struct job *job = w->jobs;
-
-	while (job != NULL &&
-	       (job->token != token || job->stage == JOB_SETTLED))
-		job = job->next;
-	return job;
-}
-
-void jobs_release(struct work *w, uint64_t token, bool is_cancelled)
-{
-	struct job *job = job_with(w, token);
-
-	if (job != NULL)
-		release(w, job, is_cancelled);
-}
-
-void jobs_lose(struct work *w, uint64_t token)
-{
-	struct job *job = job_with(w, token);
-
-	if (job != NULL && job->stage == JOB_RUNS)
-		lose(w, job);
-}
-
-bool jobs_run(const struct work *w, const char *key)
-{
-	for (const struct job *j = w->jobs; j != NULL; j = j->next)
-		if ((j->stage == JOB_RUNS || j->stage == JOB_STOPS) &&
-		    strcmp(j->key, key) == 0)
-			return true;
-	return false;
-}
-
-/* ---- Keys that are held by their locks ---- */
-
-static int read_note(int lock)
-{
-	char *note = xmalloc(RING_NOTE_MAX);
-	ssize_t n = pread(lock, note, RING_NOTE_MAX, 0);
-	int fd = n < 0 ? -errno : given_note((struct span){note, (size_t)n});
-
-	free(note);
-	return fd;
-}
-
-int job_start(struct work *w, const char *key, int lock)
-{
-	struct job *job = job_create(xstrdup(key), lock);
-	char facts[WORK_FACTS_SIZE];
-	/* If this process is killed after begin(), the key has failed, even if no
-	 * command has run yet. So read the note before. */
-	int note = w->is_bare ? -1 : read_note(lock);
-
-	job->item = work_item(w->keys_dir, "owned", key);
-	int rc = begin(job, facts);
-
-	if (rc == 0) {
-		job_launch(w, job, facts, note);
-		mind_release(w, job, facts);
-		return 0;
-	}
-	job_destroy(job);
-	if (note >= 0)
-		close(note);
-	return rc == -ESTALE ? -ENOENT : rc;
-}
-
-/* Without a lease a node does not show any key as its own. But within the
- * restart grace the key has not been offered to anybody else yet. */
-static bool is_unseen(const struct work *w, const struct job *job)
-{
-	uint64_t attempts;
-	struct left left;
-
-	return supervisor_read_lease(&left) == 0 &&
-	       job_is_ours(w, job, &attempts) == 0;
-}
-
-static void check(struct work *w, struct job *job)
-{
-	char *path = work_path(w->keys_dir, "owned", job->key);
-	char facts[WORK_FACTS_SIZE];
-	int rc = work_facts_at(path, facts);
-
-	free(path);
-	if (work_is_gone(rc))
-		w->gone = true;
-	if (rc == -ENOENT && is_unseen(w, job))
-		w->is_unseen = true;
-	else if (rc == -ENOENT ||
-		 (rc == 0 && cli_number_in(facts, "token") != job->token))
-		lose(w, job);
-	else
-		mind_release(w, job, facts);
-}
-
-void jobs_check(struct work *w, const char *name)
-{
-	for (struct job *job = w->jobs; job != NULL; job = job->next)
-		if (job->stage == JOB_RUNS && !job->is_adrift &&
-		    (name == NULL || strcmp(name, job->key) == 0))
-			check(w, job);
-}
-
-void jobs_give_up_drifting(struct work *w)
-{
-	for (struct job *job = w->jobs; job != NULL; job = job->next) {
-		if (!job->is_adrift)
-			continue;
-		job->is_adrift = false;
-		if (job->stage == JOB_RUNS)
-			lose(w, job);
-	}
-}
-
-/* ---- Replacement of the daemon ---- */
-
-void jobs_drift(struct work *w)
-{
-	w->left_ms = 0;
-	free(w->node);
-	w->node = NULL;
-	for (struct job *job = w->jobs; job != NULL; job = job->next) {
-		if (job->stage == JOB_SETTLED || job->is_adrift)
-			continue;
-		if (job->lock >= 0)
-			close(job->lock);
-		job->lock = -1;
-		job->is_adrift = true;
-	}
-}
-
-bool jobs_adopt(struct work *w, struct job *taken)
-{
-	struct job *job = w->jobs;
-
-	while (job != NULL &&
-	       (!job->is_adrift || strcmp(job->key, taken->key) != 0))
-		job = job->next;
-	if (job == NULL)
-		return false;
-	job->is_adrift = false;
-	if (strcmp(taken->claimed, job->claimed) !=
-	    0) { /* it is another life */
-		if (job->stage == JOB_RUNS)
-			lose(w, job);
-		return false;
-	}
-	job->lock = taken->lock;
-	taken->lock = -1;
-	job->token = taken->token;
-	if (job->capture != NULL)
-		capture_resume(job->capture, (uint32_t)taken->attempt);
-	if (job->stage == JOB_SETTLES)
-		job->due_ms = 0;
-	return true;
-}
-
-/* The new daemon offers the job's key: take it before anybody else does. */
-static void take_again(struct work *w, const struct job *job)
-{
-	int lock = work_take(w->keys_dir, job->key, w->is_once);
-	char facts[WORK_FACTS_SIZE];
-
-	if (lock < 0)
-		return; /* not offered yet, or not to this node */
-	struct job *taken = job_create(xstrdup(job->key), lock);
-	int rc = read_life(taken, facts);
-
-	if (rc == 0 && strcmp(taken->claimed, job->claimed) == 0)
-		rc = work_begin(lock);
-	if (rc == 0)
-		jobs_adopt(w, taken);
-	job_destroy(taken);
-}
-
-bool jobs_take_again(struct work *w)
-{
-	bool left = false;
-
-	for (struct job *job = w->jobs; job != NULL; job = job->next) {
-		if (job->is_adrift)
-			take_again(w, job);
-		left |= job->is_adrift;
-	}
-	return left;
-}
-
-/* ---- The end of a command ---- */
-
-static void ended(struct work *w, struct job *job, int status)
-{
-	uint64_t now_ms = boot_ms();
-	char why[64];
-
 	job->proc.reaped = true;
 	job->proc.status = status;
-	w->status = proc_exit_status(status);
-	w->ended_ms = now_ms;
-	w->took_ms = now_ms - job->begun_ms;
-	follow(w, job);
-	if (job->is_late)
-		w->status = CLI_LATE;
-	if (job->stage == JOB_RUNS && w->status == 0) {
-		job->finish = true;
-		settle_from(w, job);
-		return;
-	}
-	if (job->stage == JOB_RUNS) {
-		job->was_told =
-			WIFSIGNALED(status) && (WTERMSIG(status) == SIGTERM ||
-						WTERMSIG(status) == SIGINT ||
-						WTERMSIG(status) == SIGHUP);
-		if (WIFEXITED(status))
-			snprintf(why, sizeof(why),
-				 "the command ended with status %d",
-				 WEXITSTATUS(status));
-		else
-			snprintf(why, sizeof(why),
-				 "the command was ended by signal %d",
-				 WTERMSIG(status));
-		stop(w, job, why); /* what it has left behind */
-	}
+	jobs_mind_signals(l);
+	follow(l, job);
+	l->last_status =
+		job->core.end == JOB_LATE ? CLI_LATE : proc_exit_status(status);
+	TELL(l, job, POOL_ON_EXITED, .end = end_of(l, status));
 }
 
-void jobs_reap(struct work *w)
+void jobs_reap(struct loop *l)
 {
-	int status;
-	pid_t pid;
+	int status = 0;
+	pid_t pid = 0;
 
 	while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
-		struct job *job = w->jobs;
-		while (job != NULL &&
-		       (job->proc.pid != pid || job->proc.reaped))
-			job = job->next;
-		if (job != NULL) /* else it was a descendant of a command */
-			ended(w, job, status);
-	}
-	for (struct job *job = w->jobs; job != NULL; job = job->next) {
-		follow(w, job);
-		if (job->stage == JOB_STOPS && supervisor_is_gone(&job->proc))
-			settle_from(w, job);
-	}
-}
+		struct pool_job *j = l->core.jobs;
 
-void jobs_finish(struct work *w)
-{
-	text_finish(&w->left);
-	free(w->node);
-	while (w->jobs != NULL) {
-		struct job *job = w->jobs;
-		w->jobs = job->next;
-		job_destroy(job);
+		while (j != NULL && (j->slot == 0 || job_from(j)->proc.reaped ||
+				     job_from(j)->proc.pid != pid))
+			j = j->next;
+		if (j != NULL) /* else it was a descendant of a command */
+			on_exit_of(l, job_from(j), status);
+	}
+	for (struct pool_job *j = l->core.jobs; j != NULL; j = j->next) {
+		follow(l, job_from(j));
+		if (j->state == JOB_STOPS &&
+		    supervisor_is_gone(&job_from(j)->proc))
+			TELL(l, job_from(j), POOL_ON_STOPPED);
 	}
 }

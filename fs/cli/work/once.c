@@ -101,7 +101,7 @@ static int make(const char *dir)
 
 static void end(struct loop *l, int status)
 {
-	l->is_over = true;
+	TELL(l, NULL, POOL_ON_URGED, .urge = POOL_DRAIN);
 	l->status = status;
 }
 
@@ -110,7 +110,7 @@ static void say_parked(const struct loop *l, const char *path)
 	uint64_t is_cancelled = 0;
 
 	work_number(path, "cancelled", &is_cancelled);
-	cli_say(l->work.verb,
+	cli_say(l->verb,
 		"'%s': it %s and is parked; 'ringfs show' says why, 'ringfs "
 		"retry' offers it again",
 		item, is_cancelled ? "was cancelled" : "has failed too often");
@@ -123,15 +123,15 @@ static bool is_late(void)
 
 static void give_up(struct loop *l)
 {
-	cli_say(l->work.verb,
-		"'%s': the deadline is over; the command was not run", item);
+	cli_say(l->verb, "'%s': the deadline is over; the command was not run",
+		item);
 	end(l, CLI_LATE);
 }
 
 /* The key is reserved: decide whether its command begins. */
 static bool may_begin(struct loop *l, int lock)
 {
-	const char *dir = l->work.keys_dir;
+	const char *dir = l->keys_dir;
 	char facts[WORK_FACTS_SIZE];
 	bool is_overlapped = false;
 
@@ -152,7 +152,7 @@ static bool may_begin(struct loop *l, int lock)
 		end(l, EX_OK);
 	if (rc < 0 && rc != -ENOENT) {
 		take_refused(l, item, rc);
-		take_rest(l);
+		pool_rest(&l->core);
 	}
 	return rc == 0 && !is_overlapped;
 }
@@ -166,16 +166,16 @@ static void fetch(struct loop *l, uint64_t token)
 	offered = token;
 	if (!is_old)
 		return;
-	int rc = work_do(l->work.keys_dir, "open-at", token, key, NULL);
+	int rc = work_do(l->keys_dir, "open-at", token, key, NULL);
 	if (cli_status_of(rc) == EX_NOPERM)
-		end(l, cli_refused(l->work.verb, item, rc, ""));
+		end(l, cli_refused(l->verb, item, rc, ""));
 	l->look_again = rc == 0;
 }
 
 /* The key is not offered here: see where it is. */
 static void look_elsewhere(struct loop *l)
 {
-	char *path = work_path(l->work.keys_dir, "keys", key);
+	char *path = work_path(l->keys_dir, "keys", key);
 	struct text state = {0};
 	uint64_t token;
 	int rc = work_number(path, "token", &token);
@@ -184,17 +184,17 @@ static void look_elsewhere(struct loop *l)
 		rc = cli_read_xattr(-1, path, "state", &state);
 	if (rc < 0) {
 		l->look_again = rc == -ENOENT;
-		l->work.gone |= work_is_gone(rc);
+		l->has_lost_daemon |= work_is_gone(rc);
 	} else if (strcmp(state.base, "parked") == 0) {
-		if (l->work.n_given == 0) /* else it was reported */
+		if (l->core.n_given == 0) /* else it was reported */
 			say_parked(l, path);
 		end(l, 1);
 	} else if (is_late() && !runs_is_under_way(state.base)) {
 		give_up(l);
-	} else if (is_any && l->work.queue == NULL &&
+	} else if (is_any && l->queue == NULL &&
 		   strcmp(state.base, "offered") == 0) {
 		fetch(l, token);
-	} else if (no_wait && !work_is_in(l->work.keys_dir, "recover", key)) {
+	} else if (no_wait && !work_is_in(l->keys_dir, "recover", key)) {
 		end(l, 1);
 	}
 	text_finish(&state);
@@ -203,14 +203,14 @@ static void look_elsewhere(struct loop *l)
 
 static int list(struct loop *l, char ***names, size_t *n)
 {
-	const char *dir = l->work.keys_dir;
+	const char *dir = l->keys_dir;
 
 	*names = NULL;
 	*n = 0;
 	/* Another node may have retried or removed the key a moment ago. Without
 	 * a majority, what this node knows has to do. */
 	if (!is_new && (is_late() || work_is_in(dir, "done", key)))
-		is_new = cli_catch_up(l->work.dir) == 0;
+		is_new = cli_catch_up(l->dir) == 0;
 	if (work_is_in(dir, "done", key)) {
 		end(l, EX_OK);
 		return 0;
@@ -228,7 +228,7 @@ static int list(struct loop *l, char ***names, size_t *n)
 	if (!work_is_in(dir, "keys", key)) {
 		rc = make(dir);
 	} else if (!is_new) {
-		rc = cli_catch_up(l->work.dir);
+		rc = cli_catch_up(l->dir);
 		is_new = rc == 0;
 	} else {
 		look_elsewhere(l);
@@ -243,17 +243,17 @@ static int list(struct loop *l, char ***names, size_t *n)
 static int work(void *loop, int asked)
 {
 	struct loop *l = loop;
-	const struct work *w = &l->work;
+	const struct pool_core *core = &l->core;
 	int rc = loop_run(l, asked);
 	uint64_t over_s = wall_us() / 1000000 + 1 -
 			  least(begin_within_ms / SECOND_MS, slot.begin_s);
 
 	/* Earlier failures are no reason for an alarm any more. */
-	if (w->n_done > 0 && every != NULL)
-		runs_close(w->keys_dir, job, slot, least(over_s, slot.begin_s));
-	if (w->n_done == 0 && w->n_given > 0 && w->status != 0)
-		return w->status;
-	if (rc != EX_OK || w->n_done > 0)
+	if (core->n_done > 0 && every != NULL)
+		runs_close(l->keys_dir, job, slot, least(over_s, slot.begin_s));
+	if (core->n_done == 0 && core->n_given > 0 && l->last_status != 0)
+		return l->last_status;
+	if (rc != EX_OK || core->n_done > 0)
 		return rc;
 	return l->asked != 0 ? 128 + l->asked : EX_OK;
 }
@@ -338,19 +338,19 @@ static int run(struct cli *c)
 			"'%s' may run twice in a slot: until all nodes have "
 			"release 1.2.0, a run is remembered only for `keep`",
 			job);
-	struct loop l = {.work = {.verb = c->verb,
-				  .dir = c->m.dir,
-				  .queue = c->m.queue,
-				  .keys_dir = c->m.keys_dir,
-				  .argv = argv,
-				  .argc = c->n - 1,
-				  .is_bare = true,
-				  .is_once = true,
-				  .keep = true,
-				  .attempts = attempts,
-				  .timeout_ms = timeout_ms},
+	struct loop l = {.verb = c->verb,
+			 .dir = c->m.dir,
 			 .mount = cli_mount_leave(&c->m),
-			 .n_jobs = 1,
+			 .queue = c->m.queue,
+			 .keys_dir = c->m.keys_dir,
+			 .source = &listing_source,
+			 .pool = {.command = argv,
+				  .n_words = c->n - 1,
+				  .n_jobs = 1,
+				  .attempts = attempts,
+				  .timeout_ms = timeout_ms,
+				  .keep = true},
+			 .is_once = true,
 			 /* With claims=owner no other caller can take over, so
 			  * this one tries again. */
 			 .is_single = is_any,
@@ -358,8 +358,7 @@ static int run(struct cli *c)
 			 .deadline_ms = deadline_ms,
 			 .list = list,
 			 .may_begin = may_begin,
-			 .what = item,
-			 .is_for_one = true};
+			 .what = item};
 	return loop_supervise(&l, work);
 }
 

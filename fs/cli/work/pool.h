@@ -33,8 +33,8 @@ struct pool {
 	uint64_t timeout_ms;
 	bool keep, once, handover, output;
 	struct pool_slots slots;
-	/* While so many keys have failed here and not succeeded since, no other
-	 * key begins; 0: no such limit. Only in a queue. */
+	/* While so many keys have failed here and not succeeded since, the daemon
+	 * hands out no others; 0: no such limit. Only in a queue. */
 	unsigned halt_after;
 	bool shows_progress;
 	bool is_quiet; /* no message about a single key */

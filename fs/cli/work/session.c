@@ -1,17 +1,15 @@
 /* SPDX-License-Identifier: MIT */
-/* Takes the keys of a queue, through one open file of its ctl: a worker's
- * session (ringfs-tree.5). Nothing here waits for a commit.
+/* Keys from a queue, through one open file of its ctl: a worker's session
+ * (ringfs-tree.5). Nothing here waits for a commit.
  *
  *   want -> key -> begin -> the command runs -> finish, give, let ... -> done
  *              `-> return, because no command will run soon
  *
- * The session holds the keys, as their locks do at the top level, and all
- * commands inherit it.
+ * The session holds all keys of the pool, and all commands inherit it.
  *
- * While commands are very short and many keys wait, keys are taken ahead, and
- * records are collected for some milliseconds, so that many share a commit. An
- * urgent key waits behind those that were taken ahead, so their time is
- * short. */
+ * While keys are taken ahead, records are collected for some milliseconds, so
+ * that many share a commit. An urgent key waits behind those that were taken
+ * ahead, so their time is short. */
 #include "fs/cli/work/work_impl.h"
 
 #include <errno.h>
@@ -19,45 +17,31 @@
 #include <string.h>
 #include <sysexits.h>
 
+#include "fs/cli/channel.h"
 #include "fs/cli/cli.h"
 #include "fs/ctl/record.h"
 #include "gossip/base/util.h"
-
-#include <utlist.h>
 
 #define SHORT_MS  25   /* a command that ends earlier is very short */
 #define AHEAD	  3    /* at most, keys that are taken ahead for each command */
 #define AHEAD_MAX 256  /* ... and for all */
 #define AHEAD_MS  50   /* for such a key to wait */
-#define LATER_MS  4000 /* for a key that must wait for a command to end */
 #define COUNT_MS  250  /* with --once: between two looks at the queue */
-#define AGAIN_MS  100  /* between two looks at keys that cannot begin yet */
+#define REJOIN_MS 3000 /* a new daemon keeps our keys for 6 s */
+#define WANTS_MAX (POOL_JOBS_MAX + AHEAD_MAX)
 
-/* A key whose command has not begun. */
-struct reserved {
-	struct job *job;
-	struct text note;
-	char *facts;
-	uint64_t since_ms;
-	bool is_later;	/* it may not run beside some other command */
-	bool is_chosen; /* its command begins in this turn */
-	struct reserved *prev, *next;
-};
-
-static void reserved_destroy(struct reserved *k)
-{
-	job_destroy(k->job);
-	text_finish(&k->note);
-	free(k->facts);
-	free(k);
-}
-
-static void drop_reserved(struct session *s, struct reserved *k)
-{
-	/* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): k is listed */
-	DL_DELETE(s->reserved, k);
-	reserved_destroy(k);
-}
+static struct session {
+	struct channel ctl;
+	struct text out;  /* records that are not sent yet */
+	uint64_t send_ms; /* out may wait until then */
+	size_t n_wanted;  /* keys that were asked for, and have not come */
+	/* Each counts for the user's quota. If that has no room, fewer at a time
+	 * still fill all slots. */
+	size_t most_wanted;
+	uint64_t count_ms; /* when to send `count` */
+	bool was_empty;	   /* by the last counts, and no key has come since */
+	bool is_paused;
+} session = {.ctl = {.fd = -1, .news = -1}};
 
 /* ---- Writing ---- */
 
@@ -70,130 +54,237 @@ static void add_record(struct text *out, const char *word, const char *name,
 	text_puts(out, "\n");
 }
 
-static void withdraw(struct session *s)
+static int send_records(struct loop *l, struct text *records)
 {
-	if (s->n_wanted > 0)
-		add_record(&s->out, "rest", NULL, 0);
-	s->n_wanted = 0;
+	int rc = channel_send(&session.ctl, records);
+
+	l->has_lost_daemon |= work_is_gone(rc);
+	return rc;
 }
 
-static void return_key(struct session *s, struct reserved *k)
+/* It does no harm to begin a key twice. */
+static int send_begin(struct loop *l, const struct job *job)
 {
-	withdraw(s); /* else the key would come straight back */
-	add_record(&s->out, "return", "token", k->job->token);
-	s->n_returning++;
-	s->send_ms = 0;
-	drop_reserved(s, k);
+	struct text record = {0};
+
+	add_record(&record, "begin", "token", job->core.token);
+	int rc = send_records(l, &record);
+
+	text_finish(&record);
+	return rc;
 }
 
-static void fail_session(struct loop *l, int rc)
+/* This comes before a key is given back, which would else come straight back. */
+static void want_less(const struct loop *l)
 {
-	l->work.gone = true;
-	if (!work_is_gone(rc))
-		cli_say(l->work.verb, "'%s': %s", l->work.keys_dir,
-			strerror(-rc));
+	if (session.n_wanted <= pool_room(&l->core) || pool_depth(&l->core) > 0)
+		return;
+	add_record(&session.out, "rest", NULL, 0);
+	session.n_wanted = 0;
+}
+
+static void want_more(const struct loop *l)
+{
+	size_t n = least(pool_room(&l->core), session.most_wanted);
+
+	if (n <= session.n_wanted)
+		return;
+	text_puts(&session.out, "want");
+	record_add_number(&session.out, "n", n - session.n_wanted);
+	add_record(&session.out, "", l->pool.halt_after != 0 ? "halt" : NULL,
+		   l->pool.halt_after);
+	session.n_wanted = n;
+}
+
+static void settle(struct loop *l, struct job *job)
+{
+	want_less(l);
+	verdict_add(l, job, &session.out);
+}
+
+static void put_back(struct loop *l, struct job *job)
+{
+	want_less(l);
+	add_record(&session.out, "return", "token", job->core.token);
+	session.send_ms = 0;
+}
+
+static void retake(struct loop *l, struct job *job)
+{
+	(void)l;
+	text_puts(&session.out, "take");
+	record_add_string(&session.out, "key", job->core.key);
+	text_puts(&session.out, "\n");
+}
+
+/* advance() sends the `begin` of all jobs in one write. */
+static void start(struct loop *l, struct job *job)
+{
+	if (!supervisor_has_time() || job_is_left(l, job))
+		TELL(l, job, POOL_ON_DEFERRED);
+}
+
+/* With --once: ask whether anything is left. Returns when that is due. */
+static uint64_t ask_counts(const struct loop *l)
+{
+	if (l->core.jobs != NULL && session.count_ms != POOL_NEVER)
+		session.count_ms = 0; /* ask as soon as they have ended */
+	if (!l->pool.once || l->core.urge != POOL_GO_ON || l->core.jobs != NULL)
+		return POOL_NEVER;
+	if (boot_ms() >= session.count_ms) {
+		session.count_ms = POOL_NEVER; /* until the answer */
+		add_record(&session.out, "count", NULL, 0);
+	}
+	return session.count_ms;
+}
+
+/* The daemon is there, but may have dropped any record of the last write. */
+static void on_refused(struct loop *l, int rc)
+{
+	session.most_wanted = session.n_wanted / 2;
+	if (session.most_wanted == 0)
+		take_refused(l, l->queue, rc);
+	if (session.most_wanted == 0 && l->pool.once)
+		TELL(l, NULL, POOL_ON_URGED, .urge = POOL_DRAIN);
+	if (session.n_wanted > 0)
+		add_record(&session.out, "rest", NULL, 0);
+	session.n_wanted = 0;
+	session.count_ms = boot_ms() + COUNT_MS;
+	TELL(l, NULL, POOL_ON_UNSURE, .rc = rc);
+}
+
+/* rc is the result of the write that had their `begin`. After an error, each
+ * must be asked about. */
+static void start_all(struct loop *l, int rc)
+{
+	for (struct pool_job *j = l->core.jobs, *next = NULL; j; j = next) {
+		next = j->next;
+		if (j->state != JOB_STARTS)
+			continue;
+		int own_rc = rc == 0 ? 0 : send_begin(l, job_from(j));
+
+		if (own_rc == 0)
+			job_start(l, job_from(j), session.ctl.fd);
+		else
+			TELL(l, job_from(j),
+			     own_rc == -ESTALE ? POOL_ON_LOST
+					       : POOL_ON_DEFERRED);
+	}
+}
+
+static uint64_t advance(struct loop *l)
+{
+	const struct pool_core *c = &l->core;
+	struct text begins = {0};
+	uint64_t due_ms = ask_counts(l);
+
+	want_less(l);
+	want_more(l);
+	/* Records may wait if the next command finds a key without them. */
+	bool is_due = pool_depth(c) == 0 || c->n_in[JOB_RESERVED] == 0 ||
+		      boot_ms() >= session.send_ms;
+	struct text *records = is_due ? &session.out : &begins;
+
+	if (is_due && session.out.len > 0)
+		session.send_ms = boot_ms() + WORK_APART_MS;
+	for (const struct pool_job *j = c->jobs; j != NULL; j = j->next)
+		if (j->state == JOB_STARTS)
+			add_record(records, "begin", "token", j->token);
+	int rc = send_records(l, records);
+
+	text_finish(&begins);
+	if (is_due && rc < 0 && rc != -ESTALE && !work_is_gone(rc))
+		on_refused(l, rc);
+	start_all(l, rc);
+	return session.out.len > 0 ? session.send_ms : due_ms;
+}
+
+static void look(struct loop *l)
+{
+	(void)l;
+	session.most_wanted = least(2 * session.most_wanted + 1, WANTS_MAX);
 }
 
 /* ---- Reading ---- */
 
 static void on_key(struct loop *l, const struct record *r)
 {
-	struct session *s = &l->work.session;
-	struct reserved *k = xcalloc(1, sizeof(*k));
+	struct job *job = job_create(span_copy(record_get(r, "key")));
 	struct span note = record_get(r, "note");
 	struct span item = record_get(r, "item");
+	char *facts = span_copy(record_get(r, "facts"));
 
-	k->facts = span_copy(record_get(r, "facts"));
-	k->since_ms = boot_ms();
-	k->job = job_create(span_copy(record_get(r, "key")), -1);
-	k->job->item = item.len > 0 ? span_copy(item) : NULL;
-	job_set_life(k->job, k->facts);
-	if (jobs_adopt(&l->work, k->job)) {
-		add_record(&s->out, "begin", "token", k->job->token);
-		s->send_ms = 0;
-		reserved_destroy(k);
+	job_set_facts(job, facts);
+	free(facts);
+	struct pool_job *adrift = pool_job_of_life(&l->core, &job->core);
+
+	if (adrift != NULL) {
+		if (send_begin(l, job) == 0)
+			job_adopt(l, job_from(adrift), job);
+		else
+			job_destroy(job);
 		return;
 	}
+	job->item = item.len > 0 ? span_copy(item) : NULL;
 	if (note.len > 0)
-		text_add(&k->note, note.at, note.len);
-	s->n_wanted -= s->n_wanted > 0;
-	s->was_empty = false;
-	s->n_waiting = record_number(r, "waiting");
-	DL_APPEND(s->reserved, k);
-	/* It was on its way when an earlier key went back, and must not pass
-	 * that one. */
-	if (s->n_returning > 0)
-		return_key(s, k);
+		text_add(&job->note, note.at, note.len);
+	session.n_wanted -= session.n_wanted > 0;
+	session.was_empty = false;
+	l->core.terms.n_waiting = record_number(r, "waiting");
+	TELL(l, job, POOL_ON_TAKEN);
 }
 
-/* The key is lost, or in release/. */
-static void on_leaving(struct loop *l, const struct record *r)
+static void on_news(struct loop *l, const struct record *r)
 {
-	struct session *s = &l->work.session;
-	uint64_t token = record_number(r, "token");
-	bool is_lost = record_is(r, "lost");
-	struct reserved *k = s->reserved;
+	struct job *job =
+		job_from(pool_job_with(&l->core, record_number(r, "token")));
+	int rc = -(int)record_number(r, "errno");
 
-	while (k != NULL && k->job->token != token)
-		k = k->next;
-	if (k == NULL && is_lost)
-		jobs_lose(&l->work, token);
-	else if (k == NULL)
-		jobs_release(&l->work, token,
-			     record_number(r, "cancelled") != 0);
-	else if (is_lost)
-		drop_reserved(s, k);
-	else
-		return_key(s, k);
-}
-
-static void on_done(struct loop *l, const struct record *r)
-{
-	struct session *s = &l->work.session;
-
-	if (!jobs_confirm(&l->work, record_number(r, "token"),
-			  -(int)record_number(r, "errno"),
-			  record_number(r, "parked") != 0))
-		s->n_returning -= s->n_returning > 0;
+	if (job == NULL ||
+	    rc == -EBUSY) /* the answer to the first one follows */
+		return;
+	if (record_is(r, "done")) {
+		TELL(l, job, POOL_ON_SETTLED, .rc = rc,
+		     .is_parked = record_number(r, "parked") != 0);
+		return;
+	}
+	jobs_reap(l);
+	TELL(l, job, record_is(r, "lost") ? POOL_ON_LOST : POOL_ON_RELEASED,
+	     .end = record_number(r, "cancelled") != 0 ? JOB_CANCELLED
+						       : JOB_MOVED);
 }
 
 static void on_policy(struct loop *l, const struct record *r)
 {
-	struct session *s = &l->work.session;
+	struct pool_terms *t = &l->core.terms;
 	uint64_t attempts = record_number(r, "attempts");
 
-	s->timeout_ms = record_number(r, "timeout_ms");
-	s->is_paused = record_number(r, "paused") != 0;
-	s->is_spread = record_number(r, "spread") != 0;
+	l->timeout_ms = record_number(r, "timeout_ms");
+	session.is_paused = record_number(r, "paused") != 0;
+	t->is_spread = record_number(r, "spread") != 0;
+	t->max_attempts = attempts != 0 ? attempts : UINT64_MAX;
+	t->n_ahead = least(AHEAD * (size_t)l->pool.n_jobs, AHEAD_MAX);
 	/* A key that is taken ahead would count against these. */
-	s->may_wait = attempts != 1 && !s->is_spread && !s->is_paused &&
-		      record_number(r, "limit") == 0 &&
-		      record_number(r, "rate") == 0;
-	l->offers.picker.max_attempts = attempts != 0 ? attempts : UINT64_MAX;
-}
-
-static bool has_work(const struct loop *l)
-{
-	const struct session *s = &l->work.session;
-
-	return s->reserved != NULL || s->n_returning > 0 || jobs_left(&l->work);
+	if (attempts == 1 || t->is_spread || session.is_paused ||
+	    record_number(r, "limit") != 0 || record_number(r, "rate") != 0)
+		t->n_ahead = 0;
 }
 
 /* A key that the ring has just handed to this node waits no more, and may come
  * after the counts. So it takes two answers in a row to know that none is left. */
 static void on_counts(struct loop *l, const struct record *r)
 {
-	struct session *s = &l->work.session;
 	uint64_t n = record_number(r, "waiting") + record_number(r, "retrying");
 	int rc = -(int)record_number(r, "errno");
-	bool is_idle = !has_work(l) && !l->is_over;
-	bool is_empty = is_idle && (n == 0 || s->is_paused);
+	bool is_idle = l->core.jobs == NULL && l->core.urge == POOL_GO_ON;
+	bool is_empty = is_idle && (n == 0 || session.is_paused);
 
 	if (is_idle && rc < 0)
-		take_refused(l, l->work.queue, rc);
-	l->is_over |= (is_idle && rc < 0) || (is_empty && s->was_empty);
-	s->was_empty = is_empty;
-	s->count_ms = is_idle && !is_empty ? boot_ms() + COUNT_MS : 0;
+		take_refused(l, l->queue, rc);
+	if ((is_idle && rc < 0) || (is_empty && session.was_empty))
+		TELL(l, NULL, POOL_ON_URGED, .urge = POOL_DRAIN);
+	session.was_empty = is_empty;
+	session.count_ms = is_idle && !is_empty ? boot_ms() + COUNT_MS : 0;
 }
 
 static void on_record(void *loop, const struct record *r)
@@ -202,265 +293,66 @@ static void on_record(void *loop, const struct record *r)
 
 	if (record_is(r, "key")) {
 		on_key(l, r);
-	} else if (record_is(r, "done")) {
-		on_done(l, r);
-	} else if (record_is(r, "lost") || record_is(r, "release")) {
-		on_leaving(l, r);
+	} else if (record_is(r, "done") || record_is(r, "lost") ||
+		   record_is(r, "release")) {
+		on_news(l, r);
 	} else if (record_is(r, "policy")) {
 		on_policy(l, r);
 	} else if (record_is(r, "counts")) {
 		on_counts(l, r);
 	} else if (record_is(r, "stopping")) {
-		l->work.session.is_stopping = true;
+		jobs_reap(l);
+		TELL(l, NULL, POOL_ON_STOPPING);
 	} else if (record_is(r, "removed")) {
-		cli_say(l->work.verb, "'%s': the queue was removed",
-			l->work.queue);
+		cli_say(l->verb, "'%s': the queue was removed", l->queue);
 		l->status = EX_UNAVAILABLE;
-		l->is_over = true;
+		TELL(l, NULL, POOL_ON_URGED, .urge = POOL_DRAIN);
 	}
 }
 
-void session_hear(struct loop *l)
+static void get_fds(int fds[2])
 {
-	int rc = channel_receive(&l->work.session.ctl, on_record, l);
-
-	if (rc < 0)
-		fail_session(l, rc);
+	fds[0] = session.ctl.news;
 }
 
-/* ---- Beginning ---- */
-
-static bool is_running(const void *work, const char *key)
+static void hear(struct loop *l, const bool is_readable[2])
 {
-	return jobs_run(work, key);
-}
+	int rc = is_readable[0] ? channel_receive(&session.ctl, on_record, l)
+				: 0;
 
-static uint64_t deadline_of(const struct reserved *k)
-{
-	return k->since_ms + (k->is_later ? LATER_MS : AHEAD_MS);
-}
-
-/* Decide whether the command for k begins now, if it has a slot. */
-static bool may_begin(struct loop *l, struct reserved *k)
-{
-	k->is_later = !supervisor_has_time() ||
-		      job_is_left(&l->work, k->job->key, k->facts) ||
-		      pick_by_facts(&l->offers.picker, k->job->key, k->facts) ==
-			      PICK_LATER;
-	return !k->is_later;
-}
-
-/* Choose the keys whose commands begin now, and add their records to begins.
- * A key that has waited for too long goes back to the head of the queue. To keep
- * the order, so do all others, until the ring has confirmed it. */
-static void choose_keys(struct loop *l, struct text *begins)
-{
-	struct session *s = &l->work.session;
-	size_t n_busy = l->work.n_busy;
-	struct reserved *k = NULL;
-	struct reserved *next = NULL;
-
-	pick_forget(&l->offers.picker, is_running, &l->work);
-	DL_FOREACH_SAFE(s->reserved, k, next)
-	{
-		bool is_off = take_is_off(l) || s->n_returning > 0;
-
-		if (!is_off && n_busy < l->n_jobs && may_begin(l, k)) {
-			add_record(begins, "begin", "token", k->job->token);
-			k->is_chosen = true;
-			n_busy++;
-		} else if (is_off || boot_ms() >= deadline_of(k)) {
-			return_key(s, k);
-		}
-	}
-}
-
-/* Some of the chosen keys cannot be begun: find out which. */
-static int drop_stale(struct session *s)
-{
-	struct text one = {0};
-	struct reserved *k = NULL;
-	struct reserved *next = NULL;
-	int last = 0;
-
-	DL_FOREACH_SAFE(s->reserved, k, next)
-	{
-		if (k->is_chosen)
-			add_record(&one, "begin", "token", k->job->token);
-		int rc = channel_send(&s->ctl, &one);
-
-		if (rc == -ESTALE)
-			drop_reserved(s, k);
-		else if (rc < 0)
-			last = rc;
-	}
-	text_finish(&one);
-	return last;
-}
-
-static void run_chosen(struct loop *l)
-{
-	struct session *s = &l->work.session;
-	struct reserved *k = NULL;
-	struct reserved *next = NULL;
-
-	DL_FOREACH_SAFE(s->reserved, k, next)
-	{
-		if (!k->is_chosen || l->work.gone)
-			continue;
-		job_launch(
-			&l->work, k->job, k->facts,
-			given_note((struct span){k->note.base, k->note.len}));
-		k->job = NULL;
-		drop_reserved(s, k);
-	}
-}
-
-/* ---- Asking ---- */
-
-/* Return how many keys to take ahead for each command. */
-static size_t depth_ahead(const struct loop *l)
-{
-	const struct work *w = &l->work;
-
-	if (!w->session.may_wait || boot_ms() >= w->ended_ms + SHORT_MS ||
-	    w->session.n_waiting < (AHEAD + 1) * l->n_jobs)
-		return 0;
-	return least(least(AHEAD, AHEAD_MAX / l->n_jobs),
-		     SHORT_MS / (w->took_ms + 1));
-}
-
-/* Ask for as many keys as there is room for. Returns whether the next command
- * would find a key without that. */
-static bool want_keys(struct loop *l)
-{
-	struct session *s = &l->work.session;
-	size_t depth = take_is_full(l) ? 0 : depth_ahead(l);
-	size_t most = take_is_full(l) || s->n_returning > 0
-			      ? 0
-			      : l->n_jobs * (1 + depth);
-	size_t n = l->work.n_busy;
-	size_t n_later = 0; /* they do not hold up the others */
-
-	for (const struct reserved *k = s->reserved; k != NULL; k = k->next)
-		if (k->is_later && n_later < l->n_jobs)
-			n_later++;
-		else
-			n++;
-	size_t room = most - least(most, n);
-
-	if (s->n_wanted > room && depth == 0)
-		withdraw(s);
-	if (s->n_wanted < room) {
-		add_record(&s->out, "want", "n", room - s->n_wanted);
-		s->n_wanted = room;
-	}
-	return depth > 0 && n > l->n_jobs;
-}
-
-/* With --once: ask whether anything is left. */
-static void ask_counts(struct loop *l)
-{
-	struct session *s = &l->work.session;
-
-	if (has_work(l) && s->count_ms != UINT64_MAX)
-		s->count_ms = 0; /* ask as soon as that has ended */
-	if (!l->once || l->is_over || has_work(l) || boot_ms() < s->count_ms)
-		return;
-	s->count_ms = UINT64_MAX; /* until the answer */
-	add_record(&s->out, "count", NULL, 0);
-}
-
-bool session_take_again(struct loop *l)
-{
-	struct session *s = &l->work.session;
-	bool is_due = boot_ms() >= s->again_ms;
-	bool is_any = false;
-
-	for (const struct job *job = l->work.jobs; job != NULL;
-	     job = job->next) {
-		is_any |= job->is_adrift;
-		if (!job->is_adrift || !is_due)
-			continue;
-		text_puts(&s->out, "take");
-		record_add_string(&s->out, "key", job->key);
-		text_puts(&s->out, "\n");
-		s->again_ms = boot_ms() + AGAIN_MS;
-	}
-	return is_any;
-}
-
-void session_rest(struct loop *l)
-{
-	if (take_is_full(l))
-		withdraw(&l->work.session);
-}
-
-void session_advance(struct loop *l)
-{
-	struct session *s = &l->work.session;
-	struct text begins = {0};
-
-	if (s->ctl.fd < 0)
-		return;
-	choose_keys(l, &begins);
-	ask_counts(l);
-	bool is_due = !want_keys(l) || boot_ms() >= s->send_ms;
-	struct text *records = is_due ? &s->out : &begins;
-
-	if (is_due && s->out.len > 0)
-		s->send_ms = boot_ms() + WORK_APART_MS;
-	if (is_due && begins.len > 0)
-		text_add(records, begins.base, begins.len);
-	int rc = channel_send(&s->ctl, records);
-
-	if (rc == -ESTALE)
-		rc = drop_stale(s);
-	if (rc < 0)
-		fail_session(l, rc);
-	run_chosen(l);
-	text_finish(&begins);
-}
-
-uint64_t session_due(const struct loop *l)
-{
-	const struct session *s = &l->work.session;
-	uint64_t now_ms = boot_ms();
-	uint64_t due_ms = l->offers.look_ms;
-
-	if (s->ctl.fd < 0)
-		return due_ms;
-	if (l->work.gone || s->is_stopping)
-		return 0;
-	if (now_ms < l->offers.rest_ms)
-		due_ms = least(due_ms, l->offers.rest_ms);
-	if (s->out.len > 0)
-		due_ms = least(due_ms, s->send_ms);
-	if (l->once && !l->is_over && !has_work(l))
-		due_ms = least(due_ms, s->count_ms);
-	for (const struct reserved *k = s->reserved; k != NULL; k = k->next)
-		due_ms =
-			least(due_ms, least(deadline_of(k), now_ms + AGAIN_MS));
-	return due_ms;
+	l->has_lost_daemon |= rc < 0;
+	if (rc < 0 && !work_is_gone(rc))
+		cli_say(l->verb, "'%s': %s", l->keys_dir, strerror(-rc));
 }
 
 /* ---- The file ---- */
 
-int session_open(struct loop *l)
+static int open_session(struct loop *l)
 {
-	return channel_open(&l->work.session.ctl, l->work.keys_dir, "worker\n");
+	l->core.terms.rejoin_ms = REJOIN_MS;
+	l->core.terms.short_ms = SHORT_MS;
+	l->core.terms.ahead_ms = AHEAD_MS;
+	session = (struct session){.most_wanted = WANTS_MAX};
+	return channel_open(&session.ctl, l->keys_dir, "worker\n");
 }
 
-void session_close(struct loop *l)
+static void close_session(struct loop *l)
 {
-	struct session *s = &l->work.session;
-
-	if (s->ctl.fd < 0)
-		return;
-	while (s->reserved != NULL)
-		drop_reserved(s, s->reserved);
-	channel_close(&s->ctl);
-	text_finish(&s->out);
-	*s = (struct session){.ctl = CHANNEL_CLOSED, .is_spread = s->is_spread};
-	jobs_unconfirmed(&l->work);
+	(void)l;
+	channel_close(&session.ctl);
+	text_finish(&session.out);
 }
+
+const struct source session_source = {
+	.open = open_session,
+	.close = close_session,
+	.fds = get_fds,
+	.hear = hear,
+	.advance = advance,
+	.look = look,
+	.start = start,
+	.settle = settle,
+	.put_back = put_back,
+	.retake = retake,
+	.keeps_stops = true,
+};

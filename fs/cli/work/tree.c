@@ -178,20 +178,6 @@ char *work_refusal(const char *dir, int rc)
 	return cli_printable(sentence != NULL ? sentence : strerror(-rc));
 }
 
-bool work_may_pass(int rc)
-{
-	switch (-rc) {
-	case EROFS:
-	case EAGAIN:
-	case ETIMEDOUT:
-	case ENOSPC:
-	case EINTR:
-		return true;
-	default:
-		return false;
-	}
-}
-
 bool work_is_gone(int rc)
 {
 	return rc == -ENOTCONN || rc == -ECONNABORTED || rc == -ENOTDIR;

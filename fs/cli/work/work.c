@@ -62,11 +62,11 @@ static bool is_wanted(const char *dir, const char *name)
 
 static int list(struct loop *l, char ***names, size_t *n)
 {
-	int rc = cli_list(l->work.keys_dir, "recover", names, n);
+	int rc = cli_list(l->keys_dir, "recover", names, n);
 	size_t wanted = 0;
 
 	for (size_t i = 0; i < *n; i++)
-		if (is_wanted(l->work.keys_dir, (*names)[i]))
+		if (is_wanted(l->keys_dir, (*names)[i]))
 			(*names)[wanted++] = (*names)[i];
 		else
 			free((*names)[i]);
@@ -150,28 +150,18 @@ int pool_check(const struct cli *c, const struct pool *p)
 int pool_run(struct cli *c, const struct pool *p)
 {
 	bool is_queue = c->m.queue != NULL;
-	struct loop l = {.work = {.verb = c->verb,
-				  .dir = c->m.dir,
-				  .queue = c->m.queue,
-				  .keys_dir = c->m.keys_dir,
-				  .pool = p,
-				  .argv = p->command,
-				  .argc = p->n_words,
-				  .has_session = is_queue,
-				  .handover = p->handover,
-				  .keeps_output = (p->output || is_queue) &&
-						  has_output(c),
-				  .keep = p->keep || is_queue,
-				  .attempts = p->attempts,
-				  .timeout_ms = p->timeout_ms},
-			 .n_jobs = p->n_jobs,
-			 .once = p->once,
+	struct loop l = {.verb = c->verb,
+			 .dir = c->m.dir,
+			 .queue = c->m.queue,
+			 .keys_dir = c->m.keys_dir,
+			 .source = is_queue ? &session_source : &listing_source,
+			 .pool = *p,
 			 .look_ms = WORK_LOOK_MS,
 			 .list = list,
-			 .what = "recover",
-			 .is_patient = true,
-			 .shows_progress = p->shows_progress};
+			 .what = "recover"};
 
+	l.pool.keep |= is_queue;
+	l.pool.output = (p->output || is_queue) && has_output(c);
 	l.mount = cli_mount_leave(&c->m);
 	return loop_supervise(&l, work);
 }

@@ -1,0 +1,573 @@
+/* SPDX-License-Identifier: MIT */
+/* Keys from recover/, in the correct order: watch, list, take, work, wait. Each
+ * is held by the lock on its file: shared while it is reserved, then exclusive.
+ *
+ * A listing is the truth, and events only wake (ringfs-tree.5). So any event of
+ * recover/ means: list again. The names of a listing are taken as commands end
+ * and make room. After that, if there was an event in the meantime, the next
+ * listing is made. */
+#include "fs/cli/work/work_impl.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/inotify.h>
+#include <unistd.h>
+
+#include "fs/cli/cli.h"
+#include "fs/cli/ctl.h"
+#include "gossip/base/util.h"
+
+#define STILL_BUSY_MS 1000  /* a command of another process has the key */
+#define UNSEEN_MS     500   /* one of our keys is invisible */
+#define DEAF_MS	      250   /* between two looks without inotify */
+#define LINGER_MS     800   /* with --once: wait for keys of other nodes */
+#define REJOIN_MS     10000 /* for a new daemon to offer our keys */
+#define SHORT_MS      250   /* a command that ends earlier is short */
+#define PICKS_MAX     256   /* names looked at before events are handled */
+
+static struct {
+	int inotify;
+	int owned, release, state; /* its watches */
+	/* recover/, open while workers wait: this attracts keys from other
+	 * nodes. */
+	int idle;
+	struct round round;
+
+	char **names;	   /* the last listing */
+	size_t n, n_seen;  /* names; the first ones were taken, or tried */
+	bool is_stale;	   /* there was an event since */
+	bool is_last;	   /* --once ends if it has no key to take */
+	size_t n_picked;   /* of its keys */
+	size_t n_deferred; /* those that must wait for a suspect */
+	size_t n_cleared;  /* that of the core, when the last one had to */
+	uint64_t
+		linger_ms; /* with --once: when to list again without an event */
+} offers = {.inotify = -1, .idle = -1};
+
+static void close_fd(int *fd)
+{
+	if (*fd >= 0)
+		close(*fd);
+	*fd = -1;
+}
+
+static void forget_names(void)
+{
+	cli_list_free(offers.names, offers.n);
+	offers.names = NULL;
+	offers.n = offers.n_seen = 0;
+}
+
+/* ---- Keys that are held ---- */
+
+/* A key is leaving if somebody has removed it from release/. */
+static void mind_release(struct loop *l, struct job *job, const char *facts)
+{
+	bool is_cancelled = job_has_fact(facts, "cancelled", "1");
+
+	if (!job_has_fact(facts, "state", "leaving") &&
+	    !(job_has_fact(facts, "state", "releasing") &&
+	      (is_cancelled || l->pool.handover)))
+		return;
+	TELL(l, job, POOL_ON_RELEASED,
+	     .end = is_cancelled ? JOB_CANCELLED : JOB_MOVED);
+}
+
+/* Without a lease a node does not show any key as its own. But within the
+ * restart grace the key has not been offered to anybody else yet. */
+static void check(struct loop *l, struct job *job)
+{
+	char *path = work_path(l->keys_dir, "owned", job->core.key);
+	char facts[WORK_FACTS_SIZE];
+	int rc = work_facts_at(path, facts);
+	struct left left;
+
+	free(path);
+	jobs_reap(l); /* the daemon may have hung for long */
+	l->has_lost_daemon |= work_is_gone(rc);
+	if (rc == -ENOENT && supervisor_read_lease(&left) == 0 &&
+	    job_is_ours(l, job) == 0)
+		pool_look_in(&l->core, UNSEEN_MS);
+	else if (rc == -ENOENT ||
+		 (rc == 0 && cli_number_in(facts, "token") != job->core.token))
+		TELL(l, job, POOL_ON_LOST);
+	else
+		mind_release(l, job, facts);
+}
+
+/* Check that the keys of all commands, or only the key name, are still ours. */
+static void check_all(struct loop *l, const char *name)
+{
+	for (struct pool_job *j = l->core.jobs; j != NULL; j = j->next)
+		if (j->state == JOB_RUNS && !j->is_adrift &&
+		    (name == NULL || strcmp(name, j->key) == 0))
+			check(l, job_from(j));
+}
+
+static int read_facts(struct job *job)
+{
+	char facts[WORK_FACTS_SIZE];
+	int rc = work_facts(job->lock, facts);
+
+	job_set_facts(job, facts);
+	return rc;
+}
+
+static void retake(struct loop *l, struct job *job)
+{
+	struct job *taken = job_create(xstrdup(job->core.key));
+
+	/* It may not be offered yet, or not to this node. */
+	taken->lock = work_take(l->keys_dir, job->core.key, l->is_once);
+	if (taken->lock >= 0 && read_facts(taken) == 0 &&
+	    pool_job_of_life(&l->core, &taken->core) != NULL &&
+	    work_begin(taken->lock) == 0)
+		job_adopt(l, job, taken);
+	else
+		job_destroy(taken);
+}
+
+/* ---- Taking ---- */
+
+static void list(struct loop *l)
+{
+	int rc = 0;
+
+	forget_names(); /* even an empty listing has an array */
+	offers.is_last = l->pool.once && !offers.is_stale;
+	offers.n_picked = offers.n_deferred = 0;
+	l->look_again = false;
+	/* --once promises to see what was offered before it began, but this
+	 * node may not have heard of it yet. No command waits for us here. */
+	if (l->pool.once && pool_n_busy(&l->core) == 0)
+		rc = cli_catch_up(l->dir);
+	if (rc == 0)
+		rc = l->list(l, &offers.names, &offers.n);
+	offers.is_stale = l->look_again;
+	if (rc == -ENOENT)
+		l->has_lost_daemon = true;
+	else if (rc < 0)
+		take_refused(l, l->what, rc);
+	offers.linger_ms = boot_ms();
+}
+
+/* With --once: the listing had no key to take. Decide when to list again. */
+static void found_none(struct loop *l)
+{
+	if (offers.n_deferred > 0)
+		offers.linger_ms = POOL_NEVER;
+	else if (offers.is_last && !offers.is_stale)
+		TELL(l, NULL, POOL_ON_URGED, .urge = POOL_DRAIN);
+	else if (work_is_elsewhere(l->dir))
+		offers.linger_ms = boot_ms() + LINGER_MS;
+}
+
+/* Decide whether the key of job, which is new, is to be taken now. */
+static bool is_picked(struct loop *l, struct job *job)
+{
+	char facts[WORK_FACTS_SIZE];
+	char *path = work_path(l->keys_dir, "recover", job->core.key);
+	int rc = work_facts_at(path, facts);
+
+	free(path);
+	job_set_facts(job, facts);
+	/* The attempt to take it reports other errors. */
+	if (rc == -ENOENT || (!l->is_once && job_has_fact(facts, "once", "1")))
+		return false;
+	if (pool_job_adrift(&l->core, job->core.key) != NULL ||
+	    job_is_left(l, job)) {
+		pool_look_in(&l->core, STILL_BUSY_MS);
+		return false;
+	}
+	if (!pool_would_defer(&l->core, &job->core))
+		return true;
+	if (offers.n_deferred++ == 0)
+		offers.n_cleared = l->core.n_cleared;
+	return false;
+}
+
+static void consider(struct loop *l, const char *key)
+{
+	struct round *r = &offers.round;
+	struct job *job = job_create(xstrdup(key));
+
+	if (!is_picked(l, job)) {
+		job_destroy(job);
+		return;
+	}
+	offers.n_picked++;
+	r->takes[r->n_takes++] = (struct round_take){.dir = l->keys_dir,
+						     .key = job->core.key,
+						     .job = job,
+						     .is_once = l->is_once};
+	TELL(l, job, POOL_ON_TAKING);
+}
+
+static size_t room(struct loop *l)
+{
+	l->core.terms.n_waiting = offers.n - offers.n_seen;
+	return least(pool_room(&l->core), ROUND_TAKES_MAX);
+}
+
+/* Return whether there is something to take or list. */
+static bool has_more(const struct loop *l)
+{
+	return offers.n > 0 || offers.is_stale ||
+	       (l->pool.once && boot_ms() >= offers.linger_ms);
+}
+
+/* Add keys to the next round. */
+static void take_next(struct loop *l)
+{
+	if (offers.n == 0)
+		list(l);
+	size_t most = room(l);
+
+	for (int i = 0; i < PICKS_MAX && offers.round.n_takes < most &&
+			offers.n_seen < offers.n;
+	     i++)
+		consider(l, offers.names[offers.n_seen++]);
+	if (offers.n_seen < offers.n)
+		return;
+	forget_names();
+	if (l->pool.once && offers.n_picked == 0)
+		found_none(l);
+}
+
+/* The key of job could not be taken, or begun. */
+static void miss(struct loop *l, struct job *job, int rc)
+{
+	if (rc != -ENOENT && rc != -ESTALE)
+		take_refused(l, job->core.key, rc);
+	if (pool_may_pass(rc))
+		forget_names(); /* the others would be refused, too */
+	TELL(l, job, POOL_ON_LOST);
+}
+
+static int read_note(struct job *job)
+{
+	char *note = xmalloc(RING_NOTE_MAX);
+	ssize_t n = pread(job->lock, note, RING_NOTE_MAX, 0);
+	int rc = n < 0 ? -errno : 0;
+
+	if (n > 0)
+		text_add(&job->note, note, (size_t)n);
+	free(note);
+	return rc;
+}
+
+/* If this process is killed after work_begin(), the key has failed, even if no
+ * command has run yet. So all else is read before. */
+static void start(struct loop *l, struct job *job)
+{
+	int rc = l->may_begin == NULL || l->may_begin(l, job->lock) ? 0
+								    : -ENOENT;
+
+	if (rc == 0 && !l->is_once)
+		rc = read_note(job);
+	job->item = work_item(l->keys_dir, "owned", job->core.key);
+	if (rc == 0)
+		rc = work_begin(job->lock);
+	if (rc == 0)
+		rc = read_facts(job);
+	/* The daemon may have hung for so long that other nodes have the key,
+	 * and not know it yet. */
+	if (rc == 0 && !supervisor_has_time()) {
+		work_put_off(job->lock);
+		rc = -ENOENT;
+	}
+	if (rc < 0) {
+		miss(l, job, rc);
+		return;
+	}
+	job_start(l, job, job->lock);
+	mind_release(l, job, job->facts);
+}
+
+static void put_back(struct loop *l, struct job *job)
+{
+	close_fd(&job->lock);
+	TELL(l, job, POOL_ON_SETTLED);
+}
+
+/* ---- Settling ---- */
+
+static void on_answer(struct loop *l, struct job *job, int rc, bool is_parked)
+{
+	if (work_is_gone(rc))
+		l->has_lost_daemon = true;
+	else
+		TELL(l, job, POOL_ON_SETTLED, .rc = rc, .is_parked = is_parked);
+}
+
+/* Give the key back in the words of ctl that have no place for the history. */
+static int give_back_plainly(const struct loop *l, const struct job *job)
+{
+	char *verb = xasprintf("%s-at", verdict_word(l, job));
+	char why[WORK_ERROR_SIZE];
+	int rc = -EINVAL;
+
+	verdict_error(l, job, why);
+	if (job->core.verdict != JOB_RETURN)
+		rc = work_do(l->keys_dir, verb, job->core.token, job->core.key,
+			     why);
+	if (rc == -EINVAL)
+		rc = work_do(l->keys_dir, "return-at", job->core.token,
+			     job->core.key, NULL);
+	free(verb);
+	return rc;
+}
+
+static int give_back(const struct loop *l, const struct job *job)
+{
+	struct text record = {0};
+	int rc = job_is_ours(l, job);
+
+	if (rc < 0)
+		return rc;
+	verdict_add(l, job, &record);
+	rc = ctl_tell(l->keys_dir, &record);
+	if (rc == -EINVAL) /* the daemon is older */
+		rc = give_back_plainly(l, job);
+	text_finish(&record);
+	/* The key is held, but cannot be given back yet: try again later. */
+	return rc == -ENOENT ? -EAGAIN : rc;
+}
+
+static void settle(struct loop *l, struct job *job)
+{
+	if (job->core.verdict == JOB_FINISH) /* the next round does it */
+		return;
+	int rc = give_back(l, job);
+
+	on_answer(l, job, rc,
+		  rc == 0 && work_is_in(l->keys_dir, "parked", job->core.key));
+}
+
+static void ask_to_finish(struct loop *l)
+{
+	struct text *ask = &offers.round.ask;
+
+	for (struct pool_job *j = l->core.jobs; j != NULL; j = j->next) {
+		if (j->state != JOB_SETTLES || j->verdict != JOB_FINISH)
+			continue;
+		text_printf(ask, "%s-at %llu ", verdict_word(l, job_from(j)),
+			    (unsigned long long)j->token);
+		text_add(ask, j->key, strlen(j->key) + 1);
+		job_from(j)->is_in_round = true;
+	}
+}
+
+static void hear_round(struct loop *l)
+{
+	struct round *r = &offers.round;
+	size_t at = 0;
+
+	round_end(r);
+	for (struct pool_job *j = l->core.jobs, *next = NULL; j; j = next) {
+		next = j->next;
+		if (!job_from(j)->is_in_round)
+			continue;
+		job_from(j)->is_in_round = false;
+		on_answer(l, job_from(j),
+			  r->rc < 0 ? r->rc : ctl_next_answer(&r->answer, &at),
+			  false);
+	}
+	for (size_t i = 0; i < r->n_takes; i++) {
+		struct job *job = r->takes[i].job;
+
+		job->lock = r->takes[i].lock;
+		if (job->lock < 0) {
+			miss(l, job, job->lock);
+			continue;
+		}
+		offers.is_stale |= l->pool.once; /* more may have arrived */
+		TELL(l, job, POOL_ON_TAKEN);
+	}
+	round_clear(r);
+}
+
+/* ---- Events ---- */
+
+static int watch(const char *dir, const char *name, uint32_t mask)
+{
+	char *path = xasprintf("%s/%s", dir, name);
+	int wd = inotify_add_watch(offers.inotify, path, mask);
+	int rc = wd < 0 ? -errno : wd;
+
+	free(path);
+	return rc;
+}
+
+/* If the user has no instance or watch left, do without, and look often. */
+static int watch_tree(const struct loop *l)
+{
+	const uint32_t arrives = IN_CREATE | IN_MOVED_TO;
+	const char *dir = l->keys_dir;
+
+	offers.inotify = inotify_init1(IN_CLOEXEC | IN_NONBLOCK);
+	int rc = offers.inotify < 0 ? -errno : watch(dir, "recover", arrives);
+
+	if (rc >= 0 && l->is_once)
+		rc = watch(dir, "done", arrives);
+	if (rc >= 0)
+		rc = offers.state = watch(l->dir, "status/state", IN_MODIFY);
+	/* A key that is in release/ may be cancelled, or be told to leave. */
+	if (rc >= 0)
+		rc = offers.release =
+			watch(dir, "release",
+			      arrives | IN_MODIFY | IN_ATTRIB | IN_DELETE);
+	if (rc >= 0)
+		rc = offers.owned =
+			watch(dir, "owned", IN_DELETE | IN_MOVED_FROM);
+	if (rc < 0)
+		close_fd(&offers.inotify);
+	return rc >= 0 || rc == -EMFILE || rc == -ENOSPC ? 0 : rc;
+}
+
+/* The daemon waits for the commands, for some seconds. */
+static void look_at_state(struct loop *l)
+{
+	if (!cli_is_state(l->dir, "stopping"))
+		return;
+	jobs_reap(l);
+	TELL(l, NULL, POOL_ON_STOPPING);
+}
+
+static void look(struct loop *l)
+{
+	offers.is_stale = true;
+	if (offers.inotify < 0) {
+		watch_tree(l);
+		look_at_state(l);
+	}
+	check_all(l, NULL);
+}
+
+static void hear_event(struct loop *l, const struct inotify_event *e)
+{
+	const char *name = e->len > 0 ? e->name : "";
+	struct pool_job *adrift = pool_job_adrift(&l->core, name);
+
+	if (e->mask & (IN_UNMOUNT | IN_IGNORED))
+		l->has_lost_daemon = true;
+	else if (e->mask & IN_Q_OVERFLOW)
+		look(l);
+	else if (e->wd == offers.state)
+		look_at_state(l);
+	else if (e->wd == offers.owned || e->wd == offers.release)
+		check_all(l, name);
+	else if (adrift != NULL) /* before anybody else takes it */
+		retake(l, job_from(adrift));
+	if (e->wd != offers.state && e->wd != offers.owned &&
+	    e->wd != offers.release)
+		offers.is_stale |= !l->is_once || strcmp(name, l->what) == 0;
+}
+
+static void get_fds(int fds[2])
+{
+	fds[0] = offers.inotify;
+	fds[1] = offers.round.over;
+}
+
+static void hear(struct loop *l, const bool is_readable[2])
+{
+	_Alignas(struct inotify_event) char all[16384];
+	ssize_t n = 0;
+
+	while (is_readable[0] &&
+	       (n = read(offers.inotify, all, sizeof(all))) > 0) {
+		for (char *p = all; p < all + n;) {
+			/* inotify(7) guarantees the alignment. */
+			const struct inotify_event *e = (const void *)p;
+
+			hear_event(l, e);
+			p += sizeof(*e) + e->len;
+		}
+	}
+	if (is_readable[1])
+		hear_round(l);
+}
+
+/* Keep recover/ open while workers wait. This tells the ring that they wait,
+ * and it sends keys from nodes without workers (ringfs-tree.5). */
+static void say_idle(const struct loop *l, bool is_idle)
+{
+	if (!is_idle)
+		close_fd(&offers.idle);
+	if (!is_idle || offers.idle >= 0)
+		return;
+	char *path = xasprintf("%s/recover", l->dir);
+
+	offers.idle = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	free(path);
+}
+
+static uint64_t advance(struct loop *l)
+{
+	struct round *r = &offers.round;
+
+	if (offers.inotify < 0)
+		pool_look_in(&l->core, DEAF_MS);
+	if (offers.n_deferred > 0 && offers.n_cleared != l->core.n_cleared)
+		offers.is_stale = true;
+	if (pool_n_busy(&l->core) < l->pool.n_jobs)
+		r->next_ms = 0; /* a worker waits */
+	if (round_is_next(r)) {
+		if (room(l) > 0 && has_more(l))
+			take_next(l);
+		ask_to_finish(l);
+		round_begin(r);
+	}
+	bool has_room = room(l) > 0;
+
+	say_idle(l, has_room && !has_more(l) && r->n_takes == 0 && !l->is_once);
+	if (r->is_running)
+		return POOL_NEVER;
+	if (l->core.n_in[JOB_SETTLES] > 0 || (has_room && has_more(l)))
+		return r->next_ms;
+	return l->pool.once && has_room ? offers.linger_ms : POOL_NEVER;
+}
+
+static int open_listing(struct loop *l)
+{
+	struct pool_terms *t = &l->core.terms;
+	int rc = offers.round.dir == NULL
+			 ? round_init(&offers.round, l->keys_dir)
+			 : 0;
+
+	t->rejoin_ms = REJOIN_MS;
+	t->short_ms = SHORT_MS;
+	t->ahead_ms = 2 * (uint64_t)SHORT_MS;
+	t->max_attempts = work_limit(l->dir, "max_attempts");
+	/* If the node dies, all its keys count as failed. */
+	t->n_ahead = t->max_attempts > 1 ? l->pool.n_jobs : 0;
+	offers.is_stale = true;
+	return rc < 0 ? rc : watch_tree(l);
+}
+
+static void close_listing(struct loop *l)
+{
+	if (offers.round.is_running)
+		hear_round(l); /* without a daemon, it fails soon */
+	for (struct pool_job *j = l->core.jobs; j != NULL; j = j->next)
+		close_fd(&job_from(j)->lock);
+	close_fd(&offers.inotify);
+	close_fd(&offers.idle);
+	forget_names();
+}
+
+const struct source listing_source = {
+	.open = open_listing,
+	.close = close_listing,
+	.fds = get_fds,
+	.hear = hear,
+	.advance = advance,
+	.look = look,
+	.start = start,
+	.settle = settle,
+	.put_back = put_back,
+	.retake = retake,
+};

@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: MIT */
+/* What has become of a key, in words: for the daemon, and for people. */
+#include "fs/cli/work/work_impl.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <sysexits.h>
+
+#include "fs/cli/cli.h"
+#include "fs/ctl/record.h"
+#include "gossip/base/util.h"
+
+const char *verdict_word(const struct loop *l, const struct job *job)
+{
+	static const char *const words[] = {
+		[JOB_FINISH] = "finish", [JOB_GIVE] = "give",
+		[JOB_PARK] = "park",	 [JOB_DECLINE] = "decline",
+		[JOB_RETURN] = "return", [JOB_LET] = "let"};
+
+	return job->core.verdict == JOB_FINISH && l->pool.keep
+		       ? "keep"
+		       : words[job->core.verdict];
+}
+
+/* Write why the key is given back. Returns the length. */
+static int write_why(const struct loop *l, const struct job *job,
+		     char out[WORK_ERROR_SIZE])
+{
+	static const char *const whys[] = {
+		[JOB_LATE] = "the command ran out of time",
+		[JOB_TOLD] = "it was stopped",
+		[JOB_NODE_STOPS] = "its node stops",
+		[JOB_CUT_OFF] = "its node was cut off, or its daemon hung",
+		[JOB_LOST] = "its node did not show it for a while",
+		[JOB_MOVED] = "it has moved to another node",
+		[JOB_CANCELLED] = "it was cancelled"};
+	int status = job->proc.status;
+
+	if (whys[job->core.end] != NULL)
+		return snprintf(out, WORK_ERROR_SIZE, "%s",
+				whys[job->core.end]);
+	if (job->error == 0)
+		return snprintf(out, WORK_ERROR_SIZE, "the command %s %d",
+				WIFEXITED(status) ? "ended with status"
+						  : "was ended by signal",
+				WIFEXITED(status) ? WEXITSTATUS(status)
+						  : WTERMSIG(status));
+	char *shown = cli_printable(l->pool.command[0]);
+	int len = snprintf(out, WORK_ERROR_SIZE, "cannot run '%.64s': %.64s",
+			   shown, strerror(-job->error));
+
+	free(shown);
+	return len;
+}
+
+/* Copy the end of the command's stderr to out, without its NULs. */
+static void copy_tail(const struct job *job, char out[CAPTURE_TAIL_BYTES + 1])
+{
+	size_t len = 0;
+	const char *tail =
+		job->capture != NULL ? capture_tail(job->capture, &len) : "";
+
+	for (size_t i = 0; i < len; i++)
+		if (tail[i] != '\0')
+			*out++ = tail[i];
+	*out = '\0';
+}
+
+/* The reason is followed by the last line of stderr that is not empty. */
+void verdict_error(const struct loop *l, const struct job *job,
+		   char out[WORK_ERROR_SIZE])
+{
+	char tail[CAPTURE_TAIL_BYTES + 1];
+
+	copy_tail(job, tail);
+	for (size_t len = strlen(tail); len > 0 && tail[len - 1] == '\n'; len--)
+		tail[len - 1] = '\0';
+	const char *end = strrchr(tail, '\n');
+	const char *last = end != NULL ? end + 1 : tail;
+	int n = write_why(l, job, out);
+
+	if (last[0] != '\0')
+		snprintf(out + n, WORK_ERROR_SIZE - (size_t)n, ": %.*s",
+			 WORK_ERROR_SIZE - n - 3, last);
+}
+
+void verdict_add(const struct loop *l, const struct job *job, struct text *out)
+{
+	enum job_verdict verdict = job->core.verdict;
+	int status = job->proc.status;
+	char tail[CAPTURE_TAIL_BYTES + 1];
+	char why[WORK_ERROR_SIZE];
+
+	text_puts(out, verdict_word(l, job));
+	record_add_string(out, "key", job->core.key);
+	record_add_number(out, "token", job->core.token);
+	if (verdict == JOB_GIVE || verdict == JOB_PARK ||
+	    verdict == JOB_DECLINE) {
+		verdict_error(l, job, why);
+		record_add_string(out, "why", why);
+		record_add_number(out, "outcome",
+				  job->core.end == JOB_LATE
+					  ? RING_OUTCOME_TIMEOUT
+					  : RING_OUTCOME_FAILED);
+		snprintf(why, sizeof(why), "%d",
+			 WIFEXITED(status) ? WEXITSTATUS(status)
+					   : -WTERMSIG(status));
+		record_add_string(out, "status", why);
+		copy_tail(job, tail);
+		record_add_string(out, "stderr", tail);
+	}
+	text_puts(out, "\n");
+}
+
+/* A key loses its time when it starts, so its command has set this one. */
+static bool is_postponed(const struct loop *l, const struct job *job)
+{
+	char *path = work_path(l->keys_dir, "keys", job->core.key);
+	struct text at = {0};
+	int rc = cli_read_xattr(-1, path, "at", &at);
+
+	free(path);
+	text_finish(&at);
+	return rc == 0;
+}
+
+static void say_given(const struct loop *l, const struct job *job,
+		      bool is_parked)
+{
+	bool is_let = job->core.verdict == JOB_LET;
+	const char *how = is_let ? "handed over" : "given back";
+	char why[WORK_ERROR_SIZE];
+
+	write_why(l, job, why);
+	if (!is_parked && !is_let && is_postponed(l, job))
+		cli_say(l->verb, "'%s': postponed by its command",
+			job_item(job));
+	else
+		cli_say(l->verb, "'%s': %s; %s", job_item(job), why,
+			is_parked ? "parked" : how);
+}
+
+void verdict_say(const struct loop *l, const struct pool_wish *wish)
+{
+	const struct job *job = job_from(wish->job);
+
+	if (job == NULL) {
+		char *shown = cli_printable(l->dir);
+
+		cli_say(l->verb, "'%s': %s", shown, wish->text);
+		free(shown);
+	} else if (l->pool.is_quiet) {
+		return;
+	} else if (wish->kind == POOL_WISH_SAY) {
+		cli_say(l->verb, "'%s': %s%s", job_item(job), wish->text,
+			wish->rc != 0 ? strerror(-wish->rc) : "");
+	} else {
+		say_given(l, job, wish->kind == POOL_WISH_PARKED);
+	}
+}
+
+void take_refused(struct loop *l, const char *what, int rc)
+{
+	int status = pool_may_pass(rc) ? EX_TEMPFAIL : cli_status_of(rc);
+
+	if (work_is_gone(rc)) {
+		l->has_lost_daemon = true;
+		return;
+	}
+	if (l->pool.once && status > l->status)
+		l->status = status;
+	/* Report only the first of a series of refusals. */
+	if (l->core.state != POOL_REFUSED) {
+		char *shown = cli_printable(what);
+		char *why = work_refusal(l->dir, rc);
+
+		cli_say(l->verb, "'%s': cannot take it%s: %s", shown,
+			pool_may_pass(rc) && !l->pool.once ? " yet" : "", why);
+		free(why);
+		free(shown);
+	}
+	TELL(l, NULL, POOL_ON_REFUSED, .rc = rc);
+	/* If the only key of the loop may not be taken, do not wait. */
+	if (l->is_once && status == EX_NOPERM) {
+		l->status = EX_NOPERM;
+		TELL(l, NULL, POOL_ON_URGED, .urge = POOL_DRAIN);
+	}
+}
