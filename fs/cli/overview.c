@@ -178,7 +178,9 @@ void overview_put_queues(const json_t *queues, size_t most, struct text *out)
 	static const char *const titles[] = {
 		"QUEUE",  "STATE",  "WAITING", "DELAYED", "BLOCKED", "RUNNING",
 		"PARKED", "OLDEST", "RATE",    "WORKERS", "PROGRESS"};
-	struct cli_table t = {.n_columns = 11, .left = 3U | 1U << 10};
+	struct cli_table t = {.n_columns = 11,
+			      .left = 3U | 1U << 10,
+			      .expendable = {7, 4, 3, 8, 9}};
 	struct row *rows = choose(queues, most, keys_of);
 	size_t n = json_array_size(queues);
 

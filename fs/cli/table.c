@@ -12,6 +12,10 @@
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
+#define LAST_WIDTH 24 /* a last column that is wider is left to wrap */
+
+static size_t screen_width;
+
 /* Takes cell. */
 static void add(struct cli_table *t, char *cell)
 {
@@ -80,6 +84,28 @@ static void put_cell(const struct cli_table *t, size_t i, size_t wide,
 	text_puts(out, last ? "\n" : "  ");
 }
 
+/* Return the columns that have no room, as a bit set. */
+static unsigned choose_hidden(const struct cli_table *t, const size_t *wide)
+{
+	size_t total = least(wide[t->n_columns - 1], LAST_WIDTH);
+	unsigned hidden = 0;
+
+	for (size_t c = 0; c + 1 < t->n_columns; c++)
+		total += wide[c] + 2;
+	for (const unsigned char *c = t->expendable;
+	     screen_width != 0 && total > screen_width && *c != 0; c++) {
+		assert(*c + 1U < t->n_columns);
+		hidden |= 1U << *c;
+		total -= wide[*c] + 2;
+	}
+	return hidden;
+}
+
+void cli_table_fit(size_t n_columns)
+{
+	screen_width = n_columns;
+}
+
 void cli_table_put(const struct cli_table *t, struct text *out)
 {
 	size_t wide[32];
@@ -88,8 +114,11 @@ void cli_table_put(const struct cli_table *t, struct text *out)
 	assert(t->n_cells % t->n_columns == 0);
 	for (size_t c = 0; c < t->n_columns; c++)
 		wide[c] = column_width(t, c);
+	unsigned hidden = choose_hidden(t, wide);
+
 	for (size_t i = 0; i < t->n_cells; i++)
-		put_cell(t, i, wide[i % t->n_columns], out);
+		if ((hidden & 1U << i % t->n_columns) == 0)
+			put_cell(t, i, wide[i % t->n_columns], out);
 }
 
 void cli_table_finish(struct cli_table *t)

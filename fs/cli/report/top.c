@@ -3,6 +3,7 @@
  * -d` highlights only real changes. No descriptor of the tree stays open
  * between two frames, so that it can be unmounted. */
 #include "fs/cli/overview.h"
+#include "fs/cli/report/screen.h"
 #include "fs/cli/report/shares.h"
 #include "fs/cli/progress.h"
 #include "fs/cli/table.h"
@@ -14,7 +15,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sysexits.h>
 #include <time.h>
 #include <unistd.h>
@@ -104,7 +104,9 @@ static bool is_top_unused(const json_t *document)
 
 static void put_events(const struct readings *r, struct text *out)
 {
-	struct cli_table t = {.n_columns = N_EVENTS + 1, .left = 1};
+	struct cli_table t = {.n_columns = N_EVENTS + 1,
+			      .left = 1,
+			      .expendable = {8, 4, 6, 7}};
 	const json_t *now = json_object_get(r->now, "events");
 	const json_t *before = json_object_get(r->before, "events");
 
@@ -200,7 +202,9 @@ static void add_since(struct cli_table *t, const json_t *key)
 static void put_failed(const json_t *keys, const char *title, size_t most,
 		       struct text *out)
 {
-	struct cli_table t = {.n_columns = 4, .left = 1U | 1U << 2 | 1U << 3};
+	struct cli_table t = {.n_columns = 4,
+			      .left = 1U | 1U << 2 | 1U << 3,
+			      .expendable = {1}};
 
 	if (json_array_size(keys) == 0)
 		return;
@@ -230,7 +234,9 @@ static void put_running(const json_t *document, struct text *out)
 		"SINCE", "TOKEN", "ATTEMPTS",	   "REASON",
 		"NODE",	 "QUEUE", "OLDEST RUNNING"};
 	static const char *const words[] = {"reason", "node", "queue"};
-	struct cli_table t = {.n_columns = 7, .left = 1U | 0xfU << 3};
+	struct cli_table t = {.n_columns = 7,
+			      .left = 1U | 0xfU << 3,
+			      .expendable = {1, 3, 2}};
 	const json_t *keys = json_object_get(document, "running_keys"), *key;
 	size_t i;
 
@@ -256,43 +262,6 @@ static void put_running(const json_t *document, struct text *out)
 }
 
 /* ---- Frames ---- */
-
-static bool is_screen(void)
-{
-	const char *term = getenv("TERM");
-
-	return isatty(STDOUT_FILENO) && term != NULL &&
-	       strcmp(term, "dumb") != 0;
-}
-
-static size_t screen_rows(void)
-{
-	struct winsize size;
-
-	if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) < 0 || size.ws_row < 2)
-		return 24;
-	return size.ws_row;
-}
-
-/* Draw the frame over the previous one. Clearing each line only behind its
- * text, and the rest of the screen at the end, avoids flicker. The terminal
- * cuts long lines; surplus lines are cut here. */
-static void draw(const struct text *frame)
-{
-	size_t n_rows = screen_rows();
-	const char *p = frame->base, *end = p + frame->len;
-
-	fputs("\033[?7l\033[H", stdout);
-	for (size_t row = 1; p < end && row < n_rows; row++) {
-		const char *eol = memchr(p, '\n', (size_t)(end - p));
-		size_t n = (size_t)((eol != NULL ? eol : end) - p);
-		fwrite(p, 1, n, stdout);
-		fputs("\033[K\n", stdout);
-		p += n + (eol != NULL);
-	}
-	fputs("\033[J\033[?7h", stdout);
-	fflush(stdout);
-}
 
 struct top {
 	struct cli_mount mount; /* mount.fd is only open during a frame */
@@ -330,6 +299,7 @@ static int show_frame(struct top *t)
 	json_decref(r->before);
 	*r = (struct readings){r->now, now, now_ms - t->read_ms};
 	t->read_ms = now_ms;
+	cli_table_fit(t->screen ? screen_columns() : 0);
 	put_state(now, t->mount.dir, &frame);
 	progress_read(&t->progress, now, now_ms);
 	progress_put(&t->progress, &frame);
@@ -339,7 +309,7 @@ static int show_frame(struct top *t)
 	text_puts(&frame, "\n");
 	put_tables(r, t->screen ? screen_rows() / 5 + 1 : SIZE_MAX, &frame);
 	if (t->screen) {
-		draw(&frame);
+		screen_draw(&frame);
 	} else {
 		if (t->n_shown > 0)
 			putchar('\n');
@@ -367,8 +337,6 @@ static int next_frame(struct top *t)
 /* Show n frames; 0: endlessly. */
 static int show(struct top *t, unsigned n)
 {
-	struct timespec delay = {.tv_sec = delay_ms / 1000,
-				 .tv_nsec = (long)(delay_ms % 1000) * 1000000};
 	sigset_t ends;
 	int rc;
 
@@ -377,13 +345,13 @@ static int show(struct top *t, unsigned n)
 	sigaddset(&ends, SIGTERM);
 	sigprocmask(SIG_BLOCK, &ends, NULL);
 	close(t->mount.fd);
-	t->screen = is_screen();
+	t->screen = screen_is_there();
 	if (t->screen)
 		fputs("\033[H\033[J", stdout);
 	while ((rc = next_frame(t)) == EX_OK && !ferror(stdout)) {
 		if (n != 0 && t->n_shown == n)
 			break;
-		if (sigtimedwait(&ends, NULL, &delay) > 0)
+		if (screen_await_end(&ends, delay_ms, t->screen))
 			break;
 	}
 	json_decref(t->readings.before);
@@ -396,7 +364,7 @@ static int run(struct cli *c)
 	struct top t = {.mount = c->m};
 
 	c->m.fd = -1; /* show() closes it */
-	if (n_frames == 0 && !is_screen())
+	if (n_frames == 0 && !screen_is_there())
 		n_frames = 1;
 	return show(&t, n_frames);
 }
@@ -405,18 +373,18 @@ const struct cli_verb verb_top = {
 	.name = "top",
 	.summary = "show an overview that is refreshed regularly",
 	.usage = "[OPTION]...",
-	.about =
-		"Show the whole cluster: its condition, the counts of keys, "
-		"each "
-		"queue with its progress, who has how many shards, what has "
-		"failed and why, the rate of events at the top level, the "
-		"nodes, "
-		"and the keys that have run for longest, with their nodes. On "
-		"a "
-		"terminal the overview is refreshed regularly; elsewhere it is "
-		"printed once.",
+	.about = "Show the whole cluster: its condition, the counts of keys, "
+		 "each "
+		 "queue with its progress, who has how many shards, what has "
+		 "failed and why, the rate of events at the top level, the "
+		 "nodes, "
+		 "and the keys that have run for longest, with their nodes. On "
+		 "a "
+		 "terminal the overview is refreshed until you press q; "
+		 "elsewhere it is "
+		 "printed once.",
 	.options = options,
-	.status = "0 success, or stopped by INT or TERM",
+	.status = "0 success, or stopped by q, INT or TERM",
 	.examples = {"ringfs top", "ringfs top -d 5 -m /srv/ring",
 		     "watch -d ringfs top -n 1"},
 	.ring = CLI_ANY_RING,

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: MIT */
+/* The terminal on which `top` draws. */
+#ifndef FS_CLI_REPORT_SCREEN_H
+#define FS_CLI_REPORT_SCREEN_H
+
+#include <signal.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct text;
+
+/* Return whether stdout is a terminal that can move its cursor. */
+bool screen_is_there(void);
+size_t screen_rows(void);
+size_t screen_columns(void);
+
+/* Draw frame over the previous one. A long line continues on up to two more
+ * rows; rows that have no room are left out. */
+void screen_draw(const struct text *frame);
+
+/* Wait for ms, and return whether the user has asked for the end before that: by
+ * one of the signals in ends, which are blocked, or with has_keys by pressing
+ * q. */
+bool screen_await_end(const sigset_t *ends, uint64_t ms, bool has_keys);
+
+#endif
