@@ -2,6 +2,9 @@
 /* Statistics of an instance, collected from its parts. */
 #include "gossip/gossip_impl.h"
 
+/* Former members are tried at least once a minute (I7). */
+#define FOREIGN_MS 150000
+
 static void add_refused(struct gossip_stats *out, const struct seal *s)
 {
 	struct seal_stats seal;
@@ -51,6 +54,8 @@ void gossip_stats(const struct gossip *g, struct gossip_stats *out)
 	out->stream_bytes_in = net.stream_bytes_in;
 	out->stream_bytes_out = net.stream_bytes_out;
 	out->n_send_errors = net.n_send_errors;
+	if (net.foreign_ms != 0 && boot_ms() - net.foreign_ms < FOREIGN_MS)
+		net_addr_text(&net.foreign, out->foreign);
 	add_refused(out, g->lobby_seal);
 	add_refused(out, g->seal);
 	for (unsigned i = 0; i < N_CHANNELS; i++) {

@@ -401,6 +401,8 @@ struct gossip_stats {
 	uint64_t refused[16]; /* the same, by enum seal_reason */
 	uint64_t n_send_errors;
 	uint64_t n_records, record_bytes;
+	/* Where a member of another cluster has called from lately, or "". */
+	char foreign[GOSSIP_ADDR_SIZE];
 };
 void gossip_stats(const struct gossip *g, struct gossip_stats *out);
 /* Name the reason of refused[i]; NULL past the last. */

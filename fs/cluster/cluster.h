@@ -201,6 +201,7 @@ struct cluster_stats {
 	uint64_t n_packets_in, n_packets_out, bytes_in, bytes_out;
 	uint64_t n_streams_in, n_streams_out, stream_bytes_in, stream_bytes_out;
 	uint64_t n_send_errors, n_records, record_bytes;
+	char foreign[GOSSIP_ADDR_SIZE]; /* as in struct gossip_stats */
 	/* Refused packets and streams, by reason. The list ends with the reason
 	 * NULL. */
 	struct {

@@ -333,6 +333,7 @@ void cluster_stats(const struct cluster *c, struct cluster_stats *out)
 		.n_records = s.n_records,
 		.record_bytes = s.record_bytes,
 	};
+	memcpy(out->foreign, s.foreign, sizeof(out->foreign));
 	put_refusals(&s, out);
 	put_keyring(c, out);
 }

@@ -261,6 +261,16 @@ void facts_foresee(struct facts *f, const struct trend *t, uint64_t now_ms,
 		f->fills_s = ms / 1000 + 1;
 }
 
+void facts_put_foreign_reason(const struct facts *f, struct text *out)
+{
+	if (f->gossip.foreign[0] != '\0')
+		text_printf(out,
+			    "a member of another cluster, at %s, takes this "
+			    "node for one of its own: there may be two rings "
+			    "where one was meant",
+			    f->gossip.foreign);
+}
+
 void facts_put_memory_reason(const struct facts *f, struct text *out)
 {
 	const struct ring_queue *q = f->memory.largest;

@@ -196,6 +196,8 @@ void facts_put_clock_reason(const struct facts *f, struct text *out);
 /* Add a sentence that names the members whose disks are full or low; nothing if
  * there are none. */
 void facts_put_disk_reason(const struct facts *f, struct text *out);
+/* The same, if members of another cluster call this node. */
+void facts_put_foreign_reason(const struct facts *f, struct text *out);
 /* Add a sentence if the memory is full, or is foreseen to be. */
 void facts_put_memory_reason(const struct facts *f, struct text *out);
 /* Add a sentence that names the queues whose keys have had no worker for longer

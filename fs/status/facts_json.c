@@ -385,6 +385,7 @@ static void set_status(struct json *j, const struct facts *f)
 	set_count(j, "clock_skew_ms", facts_clock_skew_ms(f));
 	set_reason(j, "clock_reason", f, facts_put_clock_reason);
 	set_reason(j, "disk_reason", f, facts_put_disk_reason);
+	set_reason(j, "foreign_reason", f, facts_put_foreign_reason);
 	set_reason(j, "memory_reason", f, facts_put_memory_reason);
 	set_reason(j, "worker_reason", f, facts_put_worker_reason);
 	set_quorum(j, f);

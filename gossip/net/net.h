@@ -176,6 +176,10 @@ struct net_stats {
 	uint64_t n_send_errors; /* reported by on_send_failed */
 	/* Messages and packets without room, receiver, or known topic. */
 	uint64_t n_dropped;
+	/* The last packet of another cluster: its source, which anybody can
+	 * forge, and when it came, by boot_ms(). 0: there was none. */
+	struct gossip_addr foreign;
+	uint64_t foreign_ms;
 };
 void net_stats(const struct net *n, struct net_stats *out);
 

@@ -98,6 +98,10 @@ static void take_packet(struct net *n, uint8_t *packet, size_t len,
 	from.is_sealed = opened.is_sealed;
 	if (opened.is_former && opened.len > 0 && n->config.on_former != NULL)
 		n->config.on_former(n->config.data, &from, opened.len - 1);
+	if (reason == SEAL_CLUSTER) {
+		n->stats.foreign = from.addr;
+		n->stats.foreign_ms = boot_ms();
+	}
 	if (reason != SEAL_OK)
 		return;
 	if (opened.len == 0 || opened.body[0] < NET_SWIM ||

@@ -249,3 +249,25 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	start_plain 1 --join "${join%%;*}"
 	has_note n1 precious
 }
+
+@test "a second ring says that the first one calls it, and a repair joins it to that" {
+	cluster 3
+	claim_noted n2 precious
+	cp "$(key_of n1)" "$BATS_TEST_TMPDIR/key"
+	stop_node n1
+	rm -r "$(state_dir n1)"
+	start_plain 1 --new
+	wait_for 60 grep -q foreign_reason "$(mnt n1)/status/json"
+	run -1 ringfs status --check -m "$(mnt n1)"
+	[[ $output == 'RINGFS WARNING: '*'a member of another cluster, at 10.77.0.'* ]]
+	run -0 ringfs status -m "$(mnt n1)"
+	[[ $output == *$'\nforeign_reason '* ]]
+	stop_node n1
+	cp "$BATS_TEST_TMPDIR/key" "$(key_of n1)"
+	follow 1 1 "repair --state $(state_dir n1) --join $(addr 2)"
+	[[ $output == *'belongs to another cluster'*'use --force'* ]]
+	follow 0 1 "repair --state $(state_dir n1) --join $(addr 2) --force"
+	start_plain 1
+	has_note n1 precious
+	run ! grep -q foreign_reason "$(mnt n1)/status/json"
+}

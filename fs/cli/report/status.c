@@ -101,11 +101,13 @@ static void show_queues(const json_t *document)
 static void show_text(const json_t *document, const char *word, const char *dir)
 {
 	static const char *const names[] = {
-		"name",	       "state",		"writable",	"reason",
-		"leader",      "keys",		"owned",	"recovering",
-		"releasing",   "parked",	"done",		"version",
-		"pid",	       "level",		"level_reason", "clock_reason",
-		"disk_reason", "memory_reason", "worker_reason"};
+		"name",		 "state",	 "writable",
+		"reason",	 "leader",	 "keys",
+		"owned",	 "recovering",	 "releasing",
+		"parked",	 "done",	 "version",
+		"pid",		 "level",	 "level_reason",
+		"clock_reason",	 "disk_reason",	 "foreign_reason",
+		"memory_reason", "worker_reason"};
 	char *at = cli_printable(dir);
 
 	printf("%s\nmount %s\n", word, at);
