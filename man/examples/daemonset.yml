@@ -1,7 +1,8 @@
 # A node of the ring on each machine that has the label ringfs, which shows it to the
-# machine and all its pods as /srv/ring. Say FIRST for the address of one machine:
+# machine and all its pods as /srv/ring. Begin with one machine. Say NAME for its
+# name in `kubectl get nodes -o wide`, and FIRST, below, for its INTERNAL-IP there:
 #   kubectl create secret generic ringfs --from-literal=key="$(ringfs keygen)"
-#   kubectl label node FIRST ringfs=
+#   kubectl label node NAME ringfs=
 #   sed 's/--join FIRST:7400/--new/' daemonset.yml | kubectl apply -f -
 # When that is ready, the others:
 #   kubectl apply -f daemonset.yml && kubectl label node --all --overwrite ringfs=
@@ -14,6 +15,8 @@ spec:
     metadata: {labels: {app: ringfs}}
     spec:
       nodeSelector: {ringfs: ""}
+      # The pods that use the ring should be evicted before it is.
+      priorityClassName: system-node-critical
       hostNetwork: true
       hostPID: true # the daemon must see who calls
       containers:
@@ -26,6 +29,9 @@ spec:
             - -c
             - mkdir -p /srv/ring; cp -n /key/key /var/lib/ringfs/;
               exec ringfs mount -f --allow-other --join FIRST:7400 /srv/ring
+          # All keys are in memory: see memory_used_mib in status/limits. There is no
+          # limit, as a daemon that is throttled or killed loses its lease.
+          resources: {requests: {cpu: 100m, memory: 256Mi}}
           securityContext: {privileged: true}
           readinessProbe: {exec: {command: [grep, ready, /srv/ring/status/state]}}
           volumeMounts:
