@@ -121,8 +121,13 @@ static int find_named(const char *verb, const char *what, const char *dir,
 
 	if (rc == 0 && found != NULL)
 		return open_root(verb, found, out);
-	cli_say(verb, "%s'%s': %s", what, dir,
-		rc < 0 ? strerror(-rc) : "no ringfs is mounted here");
+	const char *why = strcmp(dir, SERVICE_MOUNT) == 0 && rc != -EACCES
+				  ? service_why_no_ring()
+				  : NULL;
+
+	if (why == NULL)
+		why = rc < 0 ? strerror(-rc) : "no ringfs is mounted here";
+	cli_say(verb, "%s'%s': %s", what, dir, why);
 	return rc == -EACCES ? EX_NOPERM : EX_UNAVAILABLE;
 }
 
@@ -145,8 +150,10 @@ static int find_only(const char *verb, struct cli_mount *out)
 			all.others);
 		rc = EX_USAGE;
 	} else if (all.dir == NULL) {
-		cli_say(verb, "no ringfs is mounted; start one with: ringfs "
-			      "mount DIR");
+		const char *why = service_why_no_ring();
+
+		cli_say(verb, "no ringfs is mounted; %s",
+			why != NULL ? why : "start one with: ringfs up");
 		rc = EX_UNAVAILABLE;
 	} else {
 		rc = open_root(verb, xstrdup(all.dir), out);

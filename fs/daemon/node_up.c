@@ -10,6 +10,7 @@
 
 #include "fs/backup/backup.h"
 #include "fs/cluster/cluster.h"
+#include "fs/daemon/config/changes.h"
 #include "fs/log/log.h"
 #include "fs/daemon/mount/mount.h"
 #include "fs/daemon/sdnotify.h"
@@ -110,6 +111,32 @@ void node_drop_passed(struct node *n)
 	n->passed = NULL;
 }
 
+/* The new program has the options of the old one. Whoever has edited the
+ * configuration before a reload expects otherwise. */
+static void report_upgrade(struct node *n)
+{
+	static const char done[] = "done the installed program runs";
+	char *names = changes_find(n->state.dir);
+
+	if (names == NULL) {
+		tree_on_upgrade(n->tree, done);
+		sdnotify("STATUS=serving");
+		return;
+	}
+	char *warning = xasprintf(
+		"changed options are not applied until a restart: %s", names);
+	char *said = xasprintf("%s; %s", done, warning);
+	char *status = xasprintf("STATUS=serving; %s", warning);
+
+	log_warning("%s", warning);
+	tree_on_upgrade(n->tree, said);
+	sdnotify(status);
+	free(status);
+	free(said);
+	free(warning);
+	free(names);
+}
+
 /* Take over the tree and the mount of the program before. */
 static int resume_mount(struct node *n, const struct mount_config *config,
 			char *errmsg)
@@ -127,7 +154,7 @@ static int resume_mount(struct node *n, const struct mount_config *config,
 	if (rc != 0)
 		return rc;
 	ring_tell_changes(n->ring);
-	tree_on_upgrade(n->tree, "done the installed program runs");
+	report_upgrade(n);
 	on_mount_ready(n);
 	mount_go_on(n->mount);
 	log_info("%s continues to serve the ring at %s", n->options->name,
@@ -172,6 +199,8 @@ static void start_tree(struct node *n)
 				     .data = n};
 	char errmsg[RING_ERRMSG_SIZE];
 
+	if (n->passed == NULL)
+		changes_save(n->state.dir, o->record);
 	n->output = output_spool_create(&n->loop, n->state.dir,
 					(uint64_t)o->output_mib << 20);
 	config.output = n->output;

@@ -76,20 +76,6 @@ int log_level_of(const char *word)
 	return -1;
 }
 
-/* Return whether stderr is the journal. systemd passes the device and inode
- * that it gave us (systemd.exec(5)), and stderr may have been redirected
- * since. */
-static bool is_journal(void)
-{
-	const char *stream = getenv("JOURNAL_STREAM");
-	unsigned long long dev, ino;
-	struct stat st;
-
-	return stream != NULL && sscanf(stream, "%llu:%llu", &dev, &ino) == 2 &&
-	       fstat(STDERR_FILENO, &st) == 0 && st.st_dev == dev &&
-	       st.st_ino == ino;
-}
-
 static void stamp(char out[STAMP_SIZE])
 {
 	uint64_t us = wall_us();
@@ -257,7 +243,8 @@ static void say_line(int level, const char *line)
 	else
 		add_text(&kept, level, line);
 	keep_tail(kept.base, kept.len);
-	if (!the_log.json && is_journal()) { /* the journal adds the time */
+	if (!the_log.json &&
+	    quote_is_journal()) { /* the journal adds the time */
 		text_printf(&journal, "<%d>", level);
 		quote_add(&journal, line, strlen(line));
 		text_puts(&journal, "\n");

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "gossip/base/text.h"
 #include "gossip/base/utf8.h"
@@ -54,13 +56,28 @@ void quote_for_shell(struct text *out, const char *word)
 	text_puts(out, "'");
 }
 
+/* systemd passes the device and inode
+ * that it gave us (systemd.exec(5)), and stderr may have been redirected
+ * since. */
+bool quote_is_journal(void)
+{
+	const char *stream = getenv("JOURNAL_STREAM");
+	unsigned long long dev, ino;
+	struct stat st;
+
+	return stream != NULL && sscanf(stream, "%llu:%llu", &dev, &ino) == 2 &&
+	       fstat(STDERR_FILENO, &st) == 0 && st.st_dev == dev &&
+	       st.st_ino == ino;
+}
+
 void quote_vsay(const char *verb, const char *format, va_list args)
 {
 	char *message = NULL;
 
 	mem_check(vasprintf(&message, format, args) < 0 ? NULL : message);
 	char *quoted = quote_string(message);
-	fprintf(stderr, "ringfs: %s: %s\n", verb, quoted);
+	fprintf(stderr, "%sringfs: %s: %s\n", quote_is_journal() ? "<3>" : "",
+		verb, quoted);
 	free(quoted);
 	free(message);
 }

@@ -5,6 +5,7 @@
 #define FS_TEXT_QUOTE_H
 
 #include <stdarg.h>
+#include <stdbool.h>
 #include <stddef.h>
 
 struct text;
@@ -24,5 +25,9 @@ void quote_vsay(const char *verb, const char *format, va_list args)
 	__attribute__((format(printf, 2, 0)));
 void quote_say(const char *verb, const char *format, ...)
 	__attribute__((format(printf, 2, 3)));
+
+/* Return whether stderr is the journal. There those lines have the priority of
+ * an error. */
+bool quote_is_journal(void);
 
 #endif

@@ -228,7 +228,7 @@ $(try "$verb")" ]
 	cd "$BATS_TEST_TMPDIR"
 	unset RINGFS
 	run -69 --separate-stderr without_rings claim K
-	[ "$stderr" = "ringfs: claim: no ringfs is mounted; start one with: ringfs mount DIR" ]
+	[ "$stderr" = "ringfs: claim: no ringfs is mounted; start one with: ringfs up" ]
 }
 
 @test "an answer that cannot be written is an error" {

@@ -44,6 +44,10 @@ static int run(struct cli *c)
 	said.base[strcspn(said.base, "\n")] = '\0';
 	bool is_done = strncmp(said.base, "done", 4) == 0;
 
+	const char *warning = strstr(said.base, "; ");
+
+	if (is_done && warning != NULL)
+		cli_say(c->verb, "%s", warning + strlen("; "));
 	if (!is_done)
 		cli_say(c->verb, "the daemon continues as before:%s",
 			said.base + strcspn(said.base, " "));

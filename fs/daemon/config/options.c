@@ -7,6 +7,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <grp.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,6 +15,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/daemon/config/changes.h"
 #include "fs/daemon/config/config.h"
 #include "fs/daemon/config/options_impl.h"
 #include "fs/log/log.h"
@@ -40,6 +42,7 @@ struct parse {
 		size_t n, cap;
 	} given[OPTIONS_N];
 	char *config;
+	struct text entries; /* of that file, for changes.h */
 	bool config_is_flag; /* it was not given by -o */
 	bool sloppy;	     /* mount(8) -s: ignore unknown names in -o */
 };
@@ -252,9 +255,11 @@ static int put_entry(struct parse *p, const char *name,
 static int on_entry(void *data, const struct config_entry *e,
 		    char why[WHY_SIZE])
 {
+	struct parse *p = data;
 	char *name = span_copy(e->name);
-	int rc = put_entry(data, name, e, why);
+	int rc = put_entry(p, name, e, why);
 
+	changes_add_entry(&p->entries, e);
 	free(name);
 	return rc;
 }
@@ -376,6 +381,29 @@ static int default_state(struct options *o)
 	return 0;
 }
 
+/* The service names the package's group in the environment: an option in its
+ * unit would override the configuration, and fail if there is no such group. */
+static void default_group(struct options *o)
+{
+	const char *name = getenv("RINGFS_MOUNT_GROUP");
+	const struct group *g = name != NULL ? getgrnam(name) : NULL;
+
+	if (g == NULL)
+		return;
+	o->group = g->gr_gid;
+	o->has_group = true;
+}
+
+static char *make_record(const struct parse *p)
+{
+	char *path = options_absolute(p->config);
+	char *record = xasprintf("%s\n%.*s", path, (int)p->entries.len,
+				 p->entries.len > 0 ? p->entries.base : "");
+
+	free(path);
+	return record;
+}
+
 static bool is_given(const struct parse *p, const char *name)
 {
 	return p->given[def_of(name)].source != NOT_GIVEN;
@@ -424,6 +452,10 @@ static int apply(struct parse *p, const char *dir, struct options *out)
 		return rc;
 	if (out->bind == NULL)
 		out->bind = xstrdup("0.0.0.0:7400");
+	if (out->allow_other && !out->has_group)
+		default_group(out);
+	if (p->config != NULL)
+		out->record = make_record(p);
 	out->allow_other |= out->has_group;
 	out->mountpoint = options_absolute(dir);
 	return 0;
@@ -457,6 +489,7 @@ int options_parse(int argc, char **argv, struct options *out)
 		free(p.given[i].words);
 	}
 	free(p.config);
+	text_finish(&p.entries);
 	if (rc != 0)
 		options_finish(out);
 	return rc;
@@ -471,6 +504,7 @@ void options_finish(struct options *o)
 	free(o->advertise);
 	free(o->key_file);
 	free(o->restore);
+	free(o->record);
 	free(o->source);
 	for (size_t i = 0; i < o->n_joins; i++)
 		free(o->joins[i]);

@@ -41,6 +41,7 @@ struct options {
 	size_t n_tags;
 	char *key_file; /* absolute; NULL: `key` in the state directory */
 	char *restore;	/* absolute, or "-"; not passed on in an upgrade */
+	char *record;	/* of --config, for changes.h, or NULL; not passed on */
 	enum options_seal seal;
 	enum options_preset preset;
 	uint32_t expect; /* do not claim before so many nodes were seen */

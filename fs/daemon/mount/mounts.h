@@ -25,4 +25,12 @@ void mounts_each(bool (*each)(void *data, const struct mounted *m), void *data);
  * another mount; or -1. */
 int mounts_ring_at(const char *dir);
 
+/* ---- service.c ---- */
+
+#define SERVICE_MOUNT "/srv/ring"
+
+/* Ask systemd, and return a sentence that says why the package's service has no
+ * ring, and what to do. NULL: it is not set up on this machine, or it runs. */
+const char *service_why_no_ring(void);
+
 #endif

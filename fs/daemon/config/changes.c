@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/daemon/config/changes.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "gossip/base/util.h"
+
+#define RECORD_MAX (2 << 20) /* bytes; a configuration has at most 1 MiB */
+#define NAMES_MAX  300	     /* bytes of the result */
+
+void changes_add_entry(struct text *record, const struct config_entry *e)
+{
+	struct span value = e->value;
+
+	for (size_t i = 0; i < e->name.len; i++)
+		text_add(record, e->name.at[i] == '_' ? "-" : &e->name.at[i],
+			 1);
+	if (!config_unquote(&value))
+		value = e->value;
+	text_printf(record, "=%.*s\n", (int)value.len, value.at);
+}
+
+void changes_save(const char *state, const char *record)
+{
+	char *path = xasprintf("%s/config", state);
+	int fd = record == NULL ? -1
+				: open(path,
+				       O_WRONLY | O_CREAT | O_TRUNC |
+					       O_CLOEXEC | O_NOFOLLOW,
+				       0600);
+
+	if (fd < 0 || write_all(fd, record, strlen(record)) != 0)
+		unlink(path);
+	if (fd >= 0)
+		close(fd);
+	free(path);
+}
+
+/* NULL: there is no record. */
+static char *read_record(const char *state)
+{
+	char *path = xasprintf("%s/config", state);
+	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+
+	free(path);
+	if (fd < 0)
+		return NULL;
+	char *record = xcalloc(1, RECORD_MAX + 1);
+
+	if (read(fd, record, RECORD_MAX) <= 0 || strchr(record, '\n') == NULL) {
+		free(record);
+		record = NULL;
+	}
+	close(fd);
+	return record;
+}
+
+/* Add the name of each line of these that those lack. Both begin with a
+ * newline. names has ", " before and after each. */
+static void add_missing(const char *these, const char *those,
+			struct text *names)
+{
+	const char *end;
+
+	for (const char *line = these; (end = strchr(line + 1, '\n')) != NULL;
+	     line = end) {
+		char *name = xasprintf(", %.*s, ",
+				       (int)strcspn(line + 1, "=\n"), line + 1);
+
+		if (memmem(those, strlen(those), line,
+			   (size_t)(end - line) + 1) == NULL &&
+		    memmem(names->base, names->len, name, strlen(name)) == NULL)
+			text_puts(names, name + strlen(", "));
+		free(name);
+	}
+}
+
+static int on_entry(void *record, const struct config_entry *e,
+		    char why[GOSSIP_ERRMSG_SIZE])
+{
+	why[0] = '\0';
+	changes_add_entry(record, e);
+	return 0;
+}
+
+static char *compare(const char *path, const char *before)
+{
+	const size_t comma = strlen(", ");
+	struct text names = {0};
+	struct text now = {0};
+	char *result = NULL;
+
+	text_puts(&names, ", ");
+	text_puts(&now, "\n");
+	int rc = config_read(path, on_entry, &now);
+
+	text_add(&now, "", 1);
+	add_missing(now.base, before, &names);
+	add_missing(before, now.base, &names);
+	if (rc != 0)
+		result = xstrdup("all, since the file cannot be read");
+	else if (names.len > comma)
+		result = xasprintf("%.*s",
+				   (int)least(names.len - 2 * comma, NAMES_MAX),
+				   names.base + comma);
+	text_finish(&names);
+	text_finish(&now);
+	return result;
+}
+
+char *changes_find(const char *state)
+{
+	char *record = read_record(state);
+	char *result = NULL;
+	struct stat st;
+
+	if (record == NULL)
+		return NULL;
+	const char *entries = strchr(record, '\n');
+	char *path = xasprintf("%.*s", (int)(entries - record), record);
+
+	/* A pipe was for the start alone. */
+	if (stat(path, &st) == 0 && S_ISREG(st.st_mode))
+		result = compare(path, entries);
+	free(path);
+	free(record);
+	return result;
+}

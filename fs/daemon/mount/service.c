@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: MIT */
+/* Asks systemd about the package's service, for a verb that finds no ring. */
+#include "fs/daemon/mount/mounts.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdbool.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define ANSWER_MS   3000
+#define ANSWER_SIZE 256
+
+static pid_t start_systemctl(int out)
+{
+	char name[] = "systemctl";
+	char verb[] = "show";
+	char what[] = "--property=LoadState,ActiveState,UnitFileState";
+	char unit[] = "ringfs.service";
+	char *args[] = {name, verb, what, unit, NULL};
+	posix_spawn_file_actions_t actions;
+	pid_t pid;
+
+	posix_spawn_file_actions_init(&actions);
+	posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO);
+	posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null",
+					 O_WRONLY, 0);
+	if (posix_spawnp(&pid, name, &actions, NULL, args, environ) != 0)
+		pid = -1;
+	posix_spawn_file_actions_destroy(&actions);
+	return pid;
+}
+
+/* answer stays as it is if there is no systemd, or if it hangs. */
+static void ask_systemd(char answer[ANSWER_SIZE])
+{
+	size_t len = 0;
+	ssize_t n = 0;
+	int ends[2];
+
+	if (pipe2(ends, O_CLOEXEC) < 0)
+		return;
+	pid_t pid = start_systemctl(ends[1]);
+	struct pollfd p = {.fd = ends[0], .events = POLLIN};
+
+	close(ends[1]);
+	while (poll(&p, 1, ANSWER_MS) > 0 &&
+	       (n = read(p.fd, answer + len, ANSWER_SIZE - 1 - len)) > 0)
+		len += (size_t)n;
+	close(ends[0]);
+	if (pid > 0) {
+		kill(pid, SIGKILL);
+		waitpid(pid, NULL, 0);
+	}
+}
+
+const char *service_why_no_ring(void)
+{
+	char answer[ANSWER_SIZE] = "";
+
+	ask_systemd(answer);
+	if (strstr(answer, "LoadState=loaded\n") == NULL ||
+	    strstr(answer, "ActiveState=active\n") != NULL)
+		return NULL;
+	if (strstr(answer, "ActiveState=activating\n") != NULL)
+		return "the service ringfs is starting, and may be waiting for "
+		       "other nodes; see: systemctl status ringfs";
+	if (strstr(answer, "ActiveState=failed\n") != NULL)
+		return "the service ringfs has failed; see why with: "
+		       "journalctl -eu ringfs";
+	/* The service makes its mountpoint at its first start. */
+	if (strstr(answer, "UnitFileState=enabled") != NULL ||
+	    access(SERVICE_MOUNT, F_OK) == 0)
+		return "the service ringfs is stopped; start it with: "
+		       "systemctl start ringfs";
+	return NULL;
+}

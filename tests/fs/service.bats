@@ -1,0 +1,90 @@
+# SPDX-License-Identifier: MIT
+# What the program does for the package's services. Those themselves are tried by
+# tests/package.bash and tests/machines.
+load ../helper
+
+# Run a verb where no ring is mounted, and systemctl reports this of the service.
+with_service() { # ACTIVE_STATE UNIT_FILE_STATE ARG...
+	mkdir -p "$BATS_TEST_TMPDIR/bin"
+	printf '#!/bin/sh\nprintf "%s"\n' \
+		"LoadState=loaded\nActiveState=$1\nUnitFileState=$2\n" \
+		>"$BATS_TEST_TMPDIR/bin/systemctl"
+	chmod +x "$BATS_TEST_TMPDIR/bin/systemctl"
+	# shellcheck disable=SC2016 # the inner shell's
+	PATH=$BATS_TEST_TMPDIR/bin:$PATH unshare --mount sh -c \
+		'umount -a -l -t fuse.ringfs; mount -t tmpfs none /srv; exec "$@"' - \
+		"$RINGFS_BIN" "${@:3}"
+}
+
+@test "a verb that finds no ring says how the service is, if that is set up" {
+	need root unshare
+	unset RINGFS
+	run -69 with_service activating enabled claim k
+	[[ $output == *'the service ringfs is starting'* ]]
+	run -69 with_service inactive enabled claim -m /srv/ring k
+	[[ $output == *'is stopped; start it with: systemctl start ringfs' ]]
+	run -69 with_service failed disabled claim k
+	[[ $output == *'has failed'*journalctl* ]]
+	run -69 with_service inactive disabled claim k
+	[[ $output == *'start one with: ringfs up' ]]
+}
+
+@test "in the journal, a worker's fatal error has the priority of an error" {
+	local journal=$BATS_TEST_TMPDIR/journal status=0
+	need fuse
+	one_node
+	: >"$journal"
+	JOURNAL_STREAM=$(stat -c %d:%i "$journal")
+	export JOURNAL_STREAM
+	ringfs work -- no-such-command 2>>"$journal" || status=$?
+	((status != 0))
+	grep '^<3>ringfs: work: .*no-such-command' "$journal"
+	run ! ringfs work -- no-such-command
+	[[ $output == 'ringfs: work: '* ]]
+}
+
+@test "a reload names the changed options that it has not applied" {
+	local conf=$BATS_TEST_TMPDIR/conf
+	need fuse
+	printf '%s\n' 'weight = 50' 'log_level = info' 'tag = a=1' 'expect = 1' >"$conf"
+	one_node --config "$conf" --restart-grace 30000
+	printf '%s\n' '# a comment' 'expect: 1' 'log-level = "info"' 'tag = a=1' 'weight=50' >"$conf"
+	run -0 ringfs upgrade
+	[ -z "$output" ]
+	printf '%s\n' 'weight = 70' 'log-level = info' 'tag = a=1' 'tag = b=2' >"$conf"
+	run -0 ringfs upgrade
+	output_is <<<'ringfs: upgrade: changed options are not applied until a restart: weight, tag, expect'
+	wait_for 10 grep 'warning: changed options' "$(log_of a)"
+}
+
+@test "the service's group may work, unless the configuration names another" {
+	need fuse root
+	RINGFS_MOUNT_GROUP=daemon one_node --allow-other
+	[ "$(stat -c '%G %a' "$M/keys")" = 'daemon 775' ]
+	stop_node a
+	RINGFS_MOUNT_GROUP=daemon one_node --group bin
+	[ "$(stat -c %G "$M/keys")" = bin ]
+	stop_node a
+	RINGFS_MOUNT_GROUP=no-such-group one_node --allow-other
+	[ "$(stat -c '%G %a' "$M/keys")" = 'root 755' ]
+}
+
+# That is what a shutdown does, by the order of the units.
+@test "if worker and daemon get SIGTERM together, a long job gets it, too, and has not failed" {
+	local worker
+	need fuse
+	cd "$BATS_TEST_TMPDIR"
+	one_node
+	ringfs queue q attempts=1
+	ringfs submit -Q q long
+	spawn "$RINGFS_BIN" work -Q q -- \
+		sh -c 'trap ": >told; exit 143" TERM; : >begun; while :; do sleep 0.1; done'
+	worker=$!
+	wait_for 10 test -e begun
+	kill "$worker"
+	stop_node a
+	wait_for 10 gone "$worker"
+	[ -e told ]
+	one_node
+	wait_for 20 test -e "$M/queues/q/recover/long"
+}
