@@ -35,6 +35,7 @@
 #define RING_ERROR_MAX	    256	  /* bytes in the reason of a failure */
 #define RING_ITEM_MAX	    4096  /* bytes in the item of a key */
 #define RING_STDERR_MAX	    2048  /* bytes kept of a failed command's stderr */
+#define RING_OUTPUT_MAX	    520	  /* bytes kept with a success */
 #define RING_AFTER_MAX	    1024  /* dependencies of a key */
 #define RING_PRIORITY_MAX   1000  /* and as many below 0 */
 #define RING_RETAIN_MAX_S   (2 * 366 * 86400)
@@ -90,6 +91,8 @@ enum ring_flag {
 	RING_FLAG_SUSPENDED = 16,
 	/* It is done, and its note was evicted for lack of memory. */
 	RING_FLAG_NOTE_LOST = 32,
+	/* It is done, and its command has printed nothing. */
+	RING_FLAG_SILENT = 128,
 };
 
 /* How an attempt has ended. The numbers are stored. */
@@ -127,7 +130,9 @@ struct ring_extra {
 	char *error;	   /* why the last attempt failed: text, or NULL */
 	char *stderr_tail; /* of the last failed attempt: text, or NULL */
 	struct after *after; /* private to machine/ */
-	uint32_t retain_s;   /* see struct ring_args */
+	char *output; /* see struct ring_args; output_len bytes, or NULL */
+	uint32_t output_len;
+	uint32_t retain_s; /* see struct ring_args */
 	uint32_t n_history;
 	uint32_t n_attempts; /* that have ended, those not kept included */
 	struct ring_attempt history[];
@@ -388,6 +393,12 @@ struct ring_args {
 	uint8_t outcome; /* FAILED, TIMEOUT, WORKER_DIED or SKIPPED */
 	int16_t status;
 	struct ring_bytes stderr_tail; /* without a NUL */
+
+	/* RING_KEEP: the command has printed nothing; or what it has, in a form
+	 * that the ring does not read. The key has it while it is done, and
+	 * memory is not short. Dropped below the level that they need. */
+	uint8_t is_silent;
+	struct ring_bytes output;
 };
 
 /* One operation. The caller fills in all but the results. */

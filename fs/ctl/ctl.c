@@ -486,7 +486,7 @@ static void on_change(struct tree *t, const struct ring_change *change)
 
 static uint64_t on_flush(struct tree *t, uint64_t now_ms)
 {
-	uint64_t due_ms = watches_tick(now_ms);
+	uint64_t due_ms = least(watches_tick(now_ms), sessions_tick(now_ms));
 
 	streams_flush(t);
 	return least(due_ms, tree_backups_reap(t, now_ms));

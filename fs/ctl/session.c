@@ -14,10 +14,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/ctl/brake.h"
 #include "fs/ctl/job.h"
 #include "fs/keys/attributes.h"
 #include "fs/keys/next.h"
 #include "fs/keys/worker.h"
+#include "fs/output/brief.h"
 #include "gossip/base/util.h"
 
 #include <utlist.h>
@@ -27,7 +29,8 @@ enum {
 	/* What a wanted key counts for in the quota: its note comes later. */
 	WANT_BYTES = RING_NOTE_MAX / 2,
 	OPS_MAX = 4 * RING_OPS_MAX, /* under way, beyond which a write fails */
-	OP_BYTES = 1024,	    /* what each counts for in the quota */
+	BRAKE_MS = 20,	 /* between two looks at keys that are failing */
+	OP_BYTES = 1024, /* what each counts for in the quota */
 };
 
 struct session {
@@ -41,11 +44,16 @@ struct session {
 	size_t n_ops; /* under way */
 	struct assignment *by_token;
 	bool is_stopping;
+	struct brake brake;
+	struct session *prev, *next; /* in braking */
 };
+
+/* The sessions that have failing keys; a process has one tree. */
+static struct session *braking;
 
 struct want {
 	struct session *session;
-	struct taker *taker;
+	struct taker *taker; /* NULL while the brake is on */
 	struct want *prev, *next;
 };
 
@@ -281,21 +289,52 @@ static bool on_taken(void *data, const struct ring_key *key, int rc)
 	return true;
 }
 
+/* Let w wait for the next key of the queue, or not. */
+static void set_taker(struct want *w, bool on)
+{
+	const struct stream *stream = w->session->stream;
+
+	if (on && w->taker == NULL) {
+		w->taker = taker_start(
+			w->session->tree,
+			&(struct taker_config){.queue = stream->queue,
+					       .uid = stream->uid,
+					       .gid = stream->gid,
+					       .on_taken = on_taken,
+					       .data = w});
+	} else if (!on && w->taker != NULL) {
+		taker_cancel(w->taker);
+		w->taker = NULL;
+	}
+}
+
 static void add_want(struct session *s)
 {
 	struct want *w = xcalloc(1, sizeof(*w));
-	const struct taker_config config = {
-		.queue = s->stream->queue,
-		.uid = s->stream->uid,
-		.gid = s->stream->gid,
-		.on_taken = on_taken,
-		.data = w,
-	};
 
 	w->session = s;
-	w->taker = taker_start(s->tree, &config);
+	set_taker(w, !brake_is_on(&s->brake));
 	DL_APPEND(s->wants, w);
 	s->n_wants++;
+}
+
+static void drop_want(struct session *s)
+{
+	set_taker(s->wants, false);
+	want_free(s, s->wants);
+}
+
+/* Call it after each change of s->brake. */
+static void apply_brake(struct session *s)
+{
+	if (s->brake.n > 0 && s->prev == NULL) {
+		DL_APPEND(braking, s);
+	} else if (s->brake.n == 0 && s->prev != NULL) {
+		DL_DELETE(braking, s);
+		s->prev = NULL;
+	}
+	for (struct want *w = s->wants; w != NULL; w = w->next)
+		set_taker(w, !brake_is_on(&s->brake));
 }
 
 static int want(struct session *s, uint64_t n)
@@ -311,10 +350,8 @@ static int want(struct session *s, uint64_t n)
 
 static void rest(struct session *s)
 {
-	while (s->wants != NULL) {
-		taker_cancel(s->wants->taker);
-		want_free(s, s->wants);
-	}
+	while (s->wants != NULL)
+		drop_want(s);
 }
 
 /* ---- Results ---- */
@@ -322,13 +359,21 @@ static void rest(struct session *s)
 static void on_took(struct session *s, const struct ring_op *op, int rc)
 {
 	const struct ring_key *key = ring_find_id(s->tree->ring, op->id);
+	struct failing *f = brake_find(&s->brake, op->id);
+	bool is_for_want = f != NULL && f->is_asked;
 
-	if (rc == 0 && s->stream == NULL)
+	if (is_for_want)
+		f->is_asked = false;
+	if (rc == 0 &&
+	    (s->stream == NULL || (is_for_want && s->wants == NULL))) {
 		worker_end(worker_make(s->tree, op->id, op->got_token));
-	else if (rc == 0 && key != NULL && key->token == op->got_token)
+	} else if (rc == 0 && key != NULL && key->token == op->got_token) {
+		if (is_for_want)
+			drop_want(s);
 		hand_out(s, key);
-	else if (s->stream != NULL)
+	} else if (s->stream != NULL && !is_for_want) {
 		send_missed(s, op->name, strlen(op->name));
+	}
 }
 
 static void on_settled(struct session *s, const struct ring_op *op, int rc)
@@ -428,8 +473,24 @@ static void settle(struct session *s, const struct record *r,
 		op.note = why.at;
 		op.note_len = (uint32_t)why.len;
 	}
+	if (type == RING_KEEP)
+		brief_lend(key, &op.args);
+	if (s->brake.limit > 0 && op.note_len > 0 && !op.args.is_excused) {
+		brake_add(&s->brake, key->id);
+		apply_brake(s);
+	}
 	a->is_settling = true;
 	add_op(s, results, op);
+}
+
+static void add_take(struct session *s, const struct ring_key *key,
+		     struct results **results)
+{
+	add_op(s, results,
+	       (struct ring_op){.type = RING_TAKE,
+				.name = xstrdup(key->name),
+				.id = key->id,
+				.token = key->token});
 }
 
 static void take(struct session *s, const struct record *r,
@@ -443,15 +504,10 @@ static void take(struct session *s, const struct record *r,
 			? ring_find_in(ring, s->stream->queue, name)
 			: NULL;
 
-	if (key != NULL && !ring_key_is_once(key)) {
-		add_op(s, results,
-		       (struct ring_op){.type = RING_TAKE,
-					.name = name,
-					.id = key->id,
-					.token = key->token});
-		return;
-	}
-	send_missed(s, wanted.at, wanted.len);
+	if (key != NULL && !ring_key_is_once(key))
+		add_take(s, key, results);
+	else
+		send_missed(s, wanted.at, wanted.len);
 	free(name);
 }
 
@@ -477,8 +533,10 @@ static int carry_out(struct session *s, const struct call *c,
 			settle(s, r, endings[i].op, results);
 			return 0;
 		}
-	if (record_is(r, "want"))
+	if (record_is(r, "want")) {
+		s->brake.limit = record_number(r, "halt");
 		return want(s, record_number(r, "n"));
+	}
 	if (record_is(r, "begin"))
 		return begin_work(s, record_number(r, "token"), c->pid);
 	if (record_is(r, "rest"))
@@ -490,6 +548,40 @@ static int carry_out(struct session *s, const struct call *c,
 	else
 		return -EINVAL;
 	return 0;
+}
+
+/* Answer wants with the failing keys whose back-off is over. */
+static void take_failing(struct session *s)
+{
+	const struct ring *ring = s->tree->ring;
+	struct results *results = NULL;
+	size_t n_asked = 0;
+
+	for (size_t i = 0; i < s->brake.n; i++)
+		n_asked += s->brake.keys[i].is_asked;
+	for (size_t i = 0; i < s->brake.n && n_asked < s->n_wants; i++) {
+		struct failing *f = &s->brake.keys[i];
+		const struct ring_key *key = ring_find_id(ring, f->id);
+
+		if (f->is_asked || !ring_shows(ring, key, RING_VIEW_RECOVER))
+			continue;
+		f->is_asked = true;
+		n_asked++;
+		add_take(s, key, &results);
+	}
+	submit(s, &results);
+}
+
+uint64_t sessions_tick(uint64_t now_ms)
+{
+	for (struct session *s = braking, *next = NULL; s != NULL; s = next) {
+		next = s->next;
+		brake_review(&s->brake, s->tree->ring, now_ms);
+		apply_brake(s);
+		if (brake_is_on(&s->brake) && !s->tree->is_held)
+			take_failing(s);
+	}
+	return braking != NULL ? now_ms + BRAKE_MS : UINT64_MAX;
 }
 
 /* ---- The stream ---- */
@@ -570,6 +662,8 @@ static void end(struct stream *stream)
 	struct session *s = stream->data;
 
 	rest(s);
+	brake_finish(&s->brake);
+	apply_brake(s);
 	s->stream = NULL;
 	for (struct assignment *a = s->by_token, *next = NULL; a; a = next) {
 		next = a->hh.next;

@@ -9,4 +9,8 @@
 
 extern const struct stream_form session_form;
 
+/* Look after the sessions that have failing keys (brake.h). Returns when the next
+ * call is due at the latest. */
+uint64_t sessions_tick(uint64_t now_ms);
+
 #endif

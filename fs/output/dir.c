@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "fs/output/brief.h"
 #include "fs/output/query.h"
 #include "fs/output/spool.h"
 #include "gossip/base/util.h"
@@ -67,6 +68,7 @@ static int store(struct call *c, struct bytes_in appends)
 			continue;
 		a.name.claimed_us = key->claimed_us;
 		output_spool_append(t->output, &a);
+		brief_append(t->ring, &a);
 	}
 	return 0;
 }
@@ -382,6 +384,12 @@ static uint64_t on_flush(struct tree *t, uint64_t now_ms)
 	return least(due_ms, output_spool_run(t->output, t->ring, now_ms));
 }
 
+static void finish(struct tree *t)
+{
+	output_queries_finish(t);
+	brief_finish();
+}
+
 const struct dir dir_output = {
 	.which = TREE_OUTPUT,
 	.name = "output",
@@ -395,5 +403,5 @@ const struct dir dir_output = {
 	.on_flush = on_flush,
 	.on_hold = output_queries_hold,
 	.init = output_queries_init,
-	.finish = output_queries_finish,
+	.finish = finish,
 };

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <utlist.h>
 
+#include "fs/output/brief.h"
 #include "fs/output/spool.h"
 #include "fs/rpc/lines.h"
 #include "fs/vfs/quota.h"
@@ -40,6 +41,7 @@ struct slot {
 	struct output_name name;
 	uint64_t at;
 	bool is_running;
+	struct buf answer;	   /* if the log has the output */
 	struct part *part;	   /* NULL: no node is asked */
 	enum output_state failure; /* then this is why */
 };
@@ -188,6 +190,10 @@ static void put_answer(const struct tree *t, const struct slot *slot,
 	struct part *p = slot->part;
 	struct output_answer a;
 
+	if (slot->answer.len > 0) {
+		buf_put(out, slot->answer.base, slot->answer.len);
+		return;
+	}
 	if (p == NULL || !output_get_answer(&p->rest, &a))
 		a = (struct output_answer){.state = p != NULL ? p->failure
 							      : slot->failure};
@@ -210,6 +216,8 @@ static void read_free(struct tree *t, struct read *r, uid_t uid)
 		free(p->answers.base);
 		free(p);
 	}
+	for (size_t i = 0; i < r->n_slots; i++)
+		free(r->slots[i].answer.base);
 	DL_DELETE(queries_of(t)->reads, r);
 	quota_give(t, uid, 0, r->max_bytes);
 	free(r);
@@ -303,6 +311,22 @@ static const struct ring_key *find_key(const struct ring *ring,
 	return queue != NULL ? ring_find_in(ring, queue->id, q->key) : NULL;
 }
 
+static void answer_from_log(struct slot *slot, const char *node,
+			    struct bytes_in stream, uint32_t max_len)
+{
+	struct output_answer a = {.state = OUTPUT_WHOLE,
+				  .name = slot->name,
+				  .size = bytes_left(&stream),
+				  .at = slot->at};
+
+	if (a.at < a.size) {
+		a.bytes = stream.at + a.at;
+		a.len = (uint32_t)least(a.size - a.at, max_len);
+	}
+	snprintf(a.node, sizeof(a.node), "%s", node);
+	output_put_answer(&slot->answer, &a);
+}
+
 static void add_slot(struct read *r, const struct output_query *q,
 		     uint32_t max_len)
 {
@@ -315,8 +339,15 @@ static void add_slot(struct read *r, const struct output_query *q,
 	uint32_t attempt =
 		q->name.attempt != 0 ? q->name.attempt : output_latest(key);
 	uint32_t node = output_node_of(key, attempt);
+	struct bytes_in stream;
 
 	slot->name = (struct output_name){key->id, key->claimed_us, attempt};
+	if (attempt == output_latest(key) &&
+	    brief_get(key, q->stream, &stream)) {
+		answer_from_log(slot, tree_node_name(r->call->tree, node),
+				stream, max_len);
+		return;
+	}
 	/* A restore by release 1.1.0 has left attempts without their nodes. */
 	slot->failure = attempt != 0 && attempt == output_latest(key)
 				? OUTPUT_NOT_STORED

@@ -3,7 +3,8 @@
  *
  * The ring says where an attempt ran. The queries of one read go to each of
  * these nodes as one conversation (fs/rpc/talk.h), whose handler is the daemon
- * itself. This node is asked in the same way. A query changes nothing, so
+ * itself. This node is asked in the same way, unless the log has the output
+ * (brief.h). A query changes nothing, so
  * nothing here is saved in an upgrade: the read is repeated.
  *
  * Thread: the loop. */

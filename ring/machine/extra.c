@@ -11,6 +11,7 @@
  *       | status i16 | outcome u8 | why_len u32 | why
  *   69  the end of stderr
  *   70  retain_s
+ *   71  the output
  *
  * A key that succeeds at its first attempt needs none of this. Its record has
  * the node and the end anyway, and the begin takes the room of its place. */
@@ -39,6 +40,7 @@ enum {
 	TAG_HISTORY,
 	TAG_STDERR,
 	TAG_RETAIN,
+	TAG_OUTPUT,
 };
 
 static size_t length(const char *text)
@@ -78,6 +80,7 @@ void extra_free(struct ring_extra *x)
 	free(x->error);
 	free(x->item);
 	free(x->stderr_tail);
+	free(x->output);
 	free(x->after);
 	free(x);
 }
@@ -88,10 +91,19 @@ void extra_set_error(struct ring_key *key, const void *text, size_t len)
 		text_replace(&extra_of(key)->error, text, len);
 }
 
+void extra_set_output(struct ring_key *key, const void *bytes, size_t len)
+{
+	if (len == 0 && key->extra == NULL)
+		return;
+	text_replace(&extra_of(key)->output, bytes, len);
+	key->extra->output_len = (uint32_t)len;
+}
+
 static bool has_tagged_fields(const struct ring_extra *x)
 {
 	return x->at_us != 0 || x->item != NULL || x->after != NULL ||
-	       x->n_history > 0 || x->stderr_tail != NULL || x->retain_s != 0;
+	       x->n_history > 0 || x->stderr_tail != NULL || x->retain_s != 0 ||
+	       x->output != NULL;
 }
 
 void extra_trim(struct ring_key *key)
@@ -111,7 +123,7 @@ uint32_t extra_bytes(const struct ring_extra *x)
 	if (!has_tagged_fields(x))
 		return (uint32_t)length(x->error);
 	size_t n = EXTRA_BYTES + length(x->error) + length(x->item) +
-		   length(x->stderr_tail) +
+		   length(x->stderr_tail) + x->output_len +
 		   (x->after != NULL ? x->after->n * (size_t)EDGE_BYTES : 0);
 
 	for (uint32_t i = 0; i < x->n_history; i++)
@@ -239,6 +251,7 @@ void extra_abridge(struct ring_key *key)
 	for (uint32_t i = 0; i < x->n_history; i++)
 		text_replace(&x->history[i].why, NULL, 0);
 	text_replace(&x->stderr_tail, NULL, 0);
+	extra_set_output(key, NULL, 0);
 	if (length(x->error) > SHORT_ERROR_MAX) {
 		size_t len = SHORT_ERROR_MAX;
 
@@ -256,7 +269,7 @@ void extra_abridge(struct ring_key *key)
 
 uint32_t extra_details(const struct ring_extra *x)
 {
-	size_t n = x != NULL ? length(x->stderr_tail) : 0;
+	size_t n = x != NULL ? length(x->stderr_tail) + x->output_len : 0;
 
 	for (uint32_t i = 0; x != NULL && i < x->n_history; i++)
 		n += (i > 0 ? EVENT_BYTES : 0) + length(x->history[i].why);
@@ -334,6 +347,8 @@ void extra_put(struct buf *b, const struct ring_extra *x)
 	put_text(b, TAG_STDERR, x->stderr_tail);
 	if (x->retain_s != 0)
 		field_put_number(b, TAG_RETAIN, x->retain_s);
+	if (x->output != NULL)
+		field_put(b, TAG_OUTPUT, x->output, x->output_len);
 	free(list.base);
 }
 
@@ -404,6 +419,9 @@ static bool get_field(struct bytes_in *in, struct field f, struct ring_key *key)
 		return get_history(f.value, key);
 	case TAG_STDERR:
 		return get_text(f.value, RING_STDERR_MAX, &x->stderr_tail);
+	case TAG_OUTPUT:
+		extra_set_output(key, f.value.at, bytes_left(&f.value));
+		return x->output_len > 0 && x->output_len <= RING_OUTPUT_MAX;
 	case TAG_RETAIN:
 		x->retain_s = (uint32_t)field_number(in, f, RING_RETAIN_MAX_S);
 		return true;

@@ -467,6 +467,7 @@ struct ring_extra *extra_of(struct ring_key *key); /* makes it if need be */
 void extra_trim(struct ring_key *key);		   /* frees it if it is empty */
 void extra_free(struct ring_extra *x);
 void extra_set_error(struct ring_key *key, const void *text, size_t len);
+void extra_set_output(struct ring_key *key, const void *bytes, size_t len);
 /* What counts for the limit of memory. */
 uint32_t extra_bytes(const struct ring_extra *x);
 uint64_t extra_bytes_added(const struct ring_args *args);
@@ -658,6 +659,8 @@ void memory_count(struct machine *k, const struct machine_was *was,
  * is NULL. */
 bool memory_has_room(struct machine *k, const struct entry_op *op,
 		     const struct ring_key *key);
+/* Is more than half of what the user of op may fill free? */
+bool memory_is_ample(const struct machine *k, const struct entry_op *op);
 /* May the user of op keep q from evicting? */
 bool memory_may_pin(struct machine *k, const struct entry_op *op,
 		    const struct queue *q);

@@ -270,6 +270,15 @@ bool memory_has_room(struct machine *k, const struct entry_op *op,
 	return admit(k, op, &g);
 }
 
+bool memory_is_ample(const struct machine *k, const struct entry_op *op)
+{
+	uint64_t half = limit_of(k) / 2, pinned = used_of(k) - k->evictable;
+
+	return op->as_owner
+		       ? pinned < half
+		       : pinned < half / 2 && pinned_by(k, op->uid) < half / 4;
+}
+
 bool memory_may_pin(struct machine *k, const struct entry_op *op,
 		    const struct queue *q)
 {

@@ -477,7 +477,8 @@ static int op_retry(struct act *a)
 		return -ENODATA;
 	key_begin(a->k, a->key, &was);
 	record(a, RING_OUTCOME_RETRIED);
-	a->key->flags &= (uint8_t)~RING_FLAG_CANCELLED;
+	a->key->flags &= (uint8_t) ~(RING_FLAG_CANCELLED | RING_FLAG_SILENT);
+	extra_set_output(a->key, NULL, 0);
 	a->key->place = 0;
 	offer_anew(a);
 	a->key->token = a->k->token;
@@ -569,6 +570,18 @@ static int op_finish(struct act *a)
 	return 0;
 }
 
+/* A success is never refused, so its output must leave the room to keys. */
+static void keep_output(struct act *a)
+{
+	const struct ring_args *args = &a->op->args;
+
+	if (args->is_silent)
+		a->key->flags |= RING_FLAG_SILENT;
+	else if (args->output.len > 0 && args->output.len <= RING_OUTPUT_MAX &&
+		 memory_is_ample(a->k, a->op))
+		extra_set_output(a->key, args->output.base, args->output.len);
+}
+
 static int op_keep(struct act *a)
 {
 	struct ring_key *key = a->key;
@@ -586,6 +599,7 @@ static int op_keep(struct act *a)
 		key->began_us = 0;
 	} else {
 		history_add_success(a->k, key);
+		keep_output(a);
 	}
 	depend_on_met(a->k, key);
 	if (key->extra != NULL)

@@ -68,6 +68,8 @@ static const struct column arg_columns[] = {
 	{11, 3, FIELD_MEMBER(struct ring_args, status)},
 	{12, 3, FIELD_MEMBER(struct ring_args, stderr_tail)},
 	{13, 4, FIELD_MEMBER(struct ring_args, retain_s)},
+	{20, 4, FIELD_MEMBER(struct ring_args, is_silent)},
+	{21, 4, FIELD_MEMBER(struct ring_args, output)},
 };
 
 static const struct column key_columns[] = {

@@ -77,7 +77,7 @@ static size_t copy_size(const struct ring_op *ops, size_t n)
 	for (size_t i = 0; i < n; i++)
 		size += strlen(ops[i].name) + 1 + ops[i].note_len +
 			ops[i].args.after.len + ops[i].args.item.len +
-			ops[i].args.stderr_tail.len;
+			ops[i].args.stderr_tail.len + ops[i].args.output.len;
 	return size;
 }
 
@@ -98,8 +98,11 @@ static struct ring_args args_of(const struct ring *r, const struct ring_op *op)
 		args.status = 0;
 		args.stderr_tail.len = 0;
 	}
-	if (machine_level(r->keys) < RING_LEVEL_1_2)
+	if (machine_level(r->keys) < RING_LEVEL_1_2) {
 		args.retain_s = 0;
+		args.is_silent = 0;
+		args.output.len = 0;
+	}
 	return args;
 }
 
@@ -174,6 +177,7 @@ static struct ring_pending *pending_of(const struct ring *r,
 		copy_bytes(&op->args.after, &at);
 		copy_bytes(&op->args.item, &at);
 		copy_bytes(&op->args.stderr_tail, &at);
+		copy_bytes(&op->args.output, &at);
 	}
 	qsort(p->by_life, p->n_ops, sizeof(*p->by_life), by_life);
 	return p;

@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/ctl/brake.h"
+
+#include <stdlib.h>
+
+#include "gossip/base/mem.h"
+
+/* If enough keys are parked, the batch halts within this time. If it does not,
+ * they are not of that batch, and must not hold it up for ever. */
+#define PARKED_MS 5000
+
+void brake_finish(struct brake *b)
+{
+	free(b->keys);
+	*b = (struct brake){0};
+}
+
+struct failing *brake_find(const struct brake *b, uint64_t id)
+{
+	for (size_t i = 0; i < b->n; i++)
+		if (b->keys[i].id == id)
+			return &b->keys[i];
+	return NULL;
+}
+
+void brake_add(struct brake *b, uint64_t id)
+{
+	if (b->limit == 0 || b->n == BRAKE_MAX || brake_find(b, id) != NULL)
+		return;
+	b->keys = xgrown(b->keys, b->n, &b->cap, sizeof(*b->keys));
+	b->keys[b->n++] = (struct failing){.id = id};
+}
+
+/* A key that runs may not have its failure in the log yet. */
+static bool is_failing(const struct ring_key *key, bool counts_parked)
+{
+	if (key == NULL || key->state == RING_DONE)
+		return false;
+	if (key->state == RING_PARKED)
+		return counts_parked;
+	return ring_key_is_running(key) || key->attempts > 0;
+}
+
+void brake_review(struct brake *b, const struct ring *ring, uint64_t now_ms)
+{
+	bool counts_parked =
+		b->parked_ms == 0 || now_ms < b->parked_ms + PARKED_MS;
+	size_t n = 0, n_parked = 0;
+
+	for (size_t i = 0; i < b->n; i++) {
+		const struct ring_key *key = ring_find_id(ring, b->keys[i].id);
+
+		if (!b->keys[i].is_asked && !is_failing(key, counts_parked))
+			continue;
+		b->keys[n++] = b->keys[i];
+		n_parked += key != NULL && key->state == RING_PARKED;
+	}
+	b->n = n;
+	if (n_parked == 0 || n_parked < b->limit)
+		b->parked_ms = 0;
+	else if (b->parked_ms == 0)
+		b->parked_ms = now_ms;
+}
