@@ -108,6 +108,13 @@ const struct ring_queue *ring_next_queue(const struct ring *r,
  * worker has waited; 0: none waits. */
 uint64_t ring_oldest_us(const struct ring *r, uint32_t queue);
 
+/* Get the leader's wall clock in the last entry that was applied here. */
+uint64_t ring_clock_us(const struct ring *r);
+
+/* Get the wall clock time at which an attempt in queue last ended, in whatever
+ * way; 0: none has. It takes time for each unfinished key. */
+uint64_t ring_ended_us(const struct ring *r, uint32_t queue);
+
 /* Report changes of RING_VIEW_RECOVER in this queue, or stop that. It costs
  * time with each change of the queue, so it is off at first. The keys that are
  * listed when it is turned on count as reported. */

@@ -32,6 +32,8 @@ static const struct verb {
 	 "offer K again, if it is parked or done"},
 	{"unpark", BATCH_UNPARK, false, "unpark K",
 	 "offer K again, only if it is parked"},
+	{"remove-at", BATCH_REMOVE, true, "remove-at T K",
+	 "remove K from parked or done, if its token is still T"},
 	{"force", BATCH_FORCE, false, "force K",
 	 "finish K, whichever node holds it"},
 	{"force-at", BATCH_FORCE, true, "force-at T K",

@@ -44,6 +44,7 @@ enum batch_verb {
 	BATCH_FINISH,
 	BATCH_RETRY,  /* a parked or done key */
 	BATCH_UNPARK, /* a parked key only */
+	BATCH_REMOVE, /* a parked or done key */
 	BATCH_KEEP,   /* finish and remember */
 	BATCH_TAKE,
 	BATCH_GIVE,

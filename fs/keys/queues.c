@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -129,6 +130,25 @@ static void put_policy(const struct ring_queue *q, struct text *out)
 	}
 }
 
+static void put_time(struct text *out, const char *name, uint64_t us)
+{
+	text_printf(out, "%s %" PRIu64 ".%06" PRIu64 "\n", name, us / 1000000,
+		    us % 1000000);
+}
+
+static int get_activity(const struct ring *ring, const struct ring_queue *q,
+			struct text *out)
+{
+	if (q == NULL)
+		return -ENOENT;
+	put_time(out, "clock", ring_clock_us(ring));
+	put_time(out, "ended", ring_ended_us(ring, q->id));
+	text_printf(out, "busy %d\n",
+		    q->n_running > 0 || (q->n_idle > 0 &&
+					 q->n_waiting + q->n_retrying > 0));
+	return 0;
+}
+
 static int get_policy(struct tree *t, uint64_t id, const char *name,
 		      struct text *out)
 {
@@ -136,6 +156,8 @@ static int get_policy(struct tree *t, uint64_t id, const char *name,
 	enum ring_policy p = ring_policy_find(attributes_word(name));
 	char value[RING_POLICY_SIZE];
 
+	if (strcmp(attributes_word(name), "activity") == 0)
+		return get_activity(t->ring, q, out);
 	if (p == RING_N_POLICIES && strcmp(name, "user.ring") != 0)
 		return -ENODATA;
 	if (q == NULL)

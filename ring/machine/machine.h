@@ -332,9 +332,10 @@ const struct ring_candidate *machine_candidate(const struct machine *k,
 /* These two give NULL before the first entry. */
 const struct ring_settings *machine_settings(const struct machine *k);
 const struct gossip_id *machine_cluster(const struct machine *k);
-unsigned machine_level(const struct machine *k); /* 1 until it is raised */
-uint64_t machine_index(const struct machine *k); /* last applied */
-uint64_t machine_epoch(const struct machine *k); /* of the placement */
+unsigned machine_level(const struct machine *k);   /* 1 until it is raised */
+uint64_t machine_index(const struct machine *k);   /* last applied */
+uint64_t machine_wall_us(const struct machine *k); /* of that entry */
+uint64_t machine_epoch(const struct machine *k);   /* of the placement */
 /* Get the index of the entry that has prolonged all leases, and by how much; 0: no
  * such entry is in force. */
 uint64_t machine_prolongation(const struct machine *k, uint32_t *ms);

@@ -237,6 +237,11 @@ unsigned machine_level(const struct machine *k)
 	return k->level;
 }
 
+uint64_t machine_wall_us(const struct machine *k)
+{
+	return k->wall_us;
+}
+
 uint64_t machine_index(const struct machine *k)
 {
 	return k->index;

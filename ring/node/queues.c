@@ -145,6 +145,30 @@ uint64_t ring_oldest_us(const struct ring *r, uint32_t queue)
 	return machine_oldest_us(r->keys, queue);
 }
 
+uint64_t ring_clock_us(const struct ring *r)
+{
+	return machine_wall_us(r->keys);
+}
+
+uint64_t ring_ended_us(const struct ring *r, uint32_t queue)
+{
+	size_t n = 0;
+	const uint64_t *ids =
+		ring_lives(r, queue, RING_VIEW_KEYS, RING_NONE, &n);
+	uint64_t us = ring_queue_id(r, queue)->last_done_us;
+
+	for (size_t i = 0; i < n; i++) {
+		const struct ring_extra *x =
+			machine_find_id(r->keys, ids[i])->extra;
+
+		for (uint32_t j = 0; x != NULL && j < x->n_history; j++)
+			if (x->history[j].number != 0 &&
+			    x->history[j].ended_us > us)
+				us = x->history[j].ended_us;
+	}
+	return us;
+}
+
 const uint64_t *ring_jobs(const struct ring *r, uint32_t node, size_t *n)
 {
 	return machine_jobs(r->keys, node, n);
