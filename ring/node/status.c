@@ -248,6 +248,7 @@ static void why_moved(const struct ring *r, char out[RING_ERRMSG_SIZE])
 {
 	put(out, "the state was moved or copied, so this node waits until a "
 		 "leader sends it all keys again, or all voters are there; if "
+		 "it is as it was last used, and "
 		 "there is no other copy, remove '");
 	put(out, r->dir);
 	put(out, "/place' and start again");
