@@ -33,7 +33,7 @@ XCFLAGS = -std=c11 $(WARN) -I. -D_GNU_SOURCE -DFUSE_USE_VERSION=314 \
 LINK   = $(CC) $(LDFLAGS) $(if $(SAN),-fsanitize=$(SAN))
 # The libraries in BUNDLED, such as "raft lz4", become part of the program.
 RAFT  ?= $(shell $(PKG_CONFIG) --libs raft 2>/dev/null)
-SHARED = $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) $(RAFT)
+SHARED = $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) $(RAFT) -lcsv
 LIBS   = $(BUNDLED:%=-l:lib%.a) $(filter-out $(BUNDLED:%=-l%),$(SHARED)) -lpthread
 SRC    = $(wildcard fs/*.c fs/*/*.c fs/*/*/*.c ring/*.c ring/*/*.c \
 	 gossip/*.c gossip/*/*.c)
@@ -58,7 +58,7 @@ $(LIB): $(filter-out $O/fs/main.o,$(OBJ))
 # One file for any Linux of this architecture, whatever its libraries are.
 $O/ringfs-static: $O/fs/main.o $O/fs/cli/static.o $(LIB)
 	$(LINK) -static -o $@ $^ $(shell $(PKG_CONFIG) --static --libs \
-		$(PKGS:libuv=libuv-static)) -lraft -llz4 -Wl,-u,mdb_env_open -llmdb
+		$(PKGS:libuv=libuv-static)) -lraft -llz4 -lcsv -Wl,-u,mdb_env_open -llmdb
 $O/fs/%.o: XCFLAGS += -DVERSION='"$(VERSION)"'
 # Before the first file is compiled, name all that is missing.
 $O/deps-found:

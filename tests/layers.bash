@@ -144,7 +144,8 @@ room fs/cli/cron "${verb[@]}"
 room fs/cli/work "${verb[@]}" fs/herald/fence.h fs/daemon/mount/mounts.h \
 	fs/output/wire.h fs/cli/{run,cron}
 room fs/cli/wait "${verb[@]}" fs/cli/run/timeout.h
-room fs/cli/batch "${verb[@]}" fs/cli/wait fs/cli/keys/adder.h fs/cli/work/pool.h \
+room fs/cli/items "${verb[@]}"
+room fs/cli/batch "${verb[@]}" fs/cli/{wait,items} fs/cli/keys/adder.h fs/cli/work/pool.h \
 	fs/cli/run/timeout.h
 room fs fs/cli fs/herald/herald.h fs/daemon/upgrade/passed.h
 
@@ -165,6 +166,7 @@ only_in sqlite3 'gossip/base/db\.h'
 only_in uthash 'gossip/base/hash\.h'
 only_in sodium 'gossip/seal/crypto\.c|fs/text/item\.c'
 only_in jansson 'fs/'
+only_in csv.h 'fs/cli/items/sheet.c'
 only_in uv 'fs/|gossip/(net/)?[a-z_]+\.[ch]'
 only_in '(fuse3/)?fuse' 'fs/(daemon/mount|fuse|vfs|posix|status|rpc|values|election|ctl|keys|output)/'
 exit $bad

@@ -139,7 +139,8 @@ static void read_options(const struct cli_verb *v, struct cli *c, int argc,
 			   help_options},
 		.has_command = has_command(v),
 		.on_option = on_option,
-		.data = c};
+		.data = c,
+		.advise = v->advise};
 	int rc = cmdline_read(&line, argc, argv);
 
 	if (rc < 0) {

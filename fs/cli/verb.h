@@ -81,7 +81,8 @@ struct cli_verb {
 	void (*check_queue)(const struct cli *c);
 	/* Gives the name of the queue if none was chosen; may be NULL. */
 	char *(*name_queue)(const struct cli *c);
-	int (*run)(struct cli *c); /* returns the exit status */
+	const char *(*advise)(const char *option); /* as in struct cmdline */
+	int (*run)(struct cli *c);		   /* returns the exit status */
 	/* Called when there is no ring, and returns the exit status; NULL:
 	 * 69. */
 	int (*no_ring)(void);

@@ -13,6 +13,7 @@ License:        MIT%{?bundled: AND LGPL-2.1-only AND LGPL-3.0-only WITH LGPL-3.0
 Source0:        %{name}-%{version}.tar.gz
 
 BuildRequires:  gcc
+BuildRequires:  libcsv-devel
 BuildRequires:  lowdown
 BuildRequires:  make
 BuildRequires:  pkgconfig
@@ -46,7 +47,7 @@ or for each piece of work.
 
 %build
 %make_build CFLAGS="%{optflags}" LDFLAGS="%{?build_ldflags}" \
-	%{?bundled:LIBS="$(printf -- '-l:lib%%s.a ' fuse3 uv_a xxhash sodium sqlite3 jansson raft lz4) -lm"}
+	%{?bundled:LIBS="$(printf -- '-l:lib%%s.a ' fuse3 uv_a xxhash sodium sqlite3 jansson csv raft lz4) -lm"}
 
 %install
 %make_install prefix=%{_prefix} sbindir=%{_sbindir} unitdir=%{_unitdir}

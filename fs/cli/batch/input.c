@@ -10,6 +10,7 @@
 #include "gossip/base/util.h"
 
 #define READ_BYTES 16384
+#define MAKE_ITEMS 1024
 /* A line that is too long is skipped up to here; it may never end. */
 #define SKIP_BYTES (1 << 20)
 
@@ -23,13 +24,16 @@ static void refuse_line(struct input *in, const char *why)
 static void add_item(struct input *in, struct span item, struct tasks *all)
 {
 	char *text = span_copy(item);
-	const char *flaw = item_flaw(text);
+	char *misfit =
+		in->template != NULL ? template_flaw(in->template, text) : NULL;
+	const char *flaw = item_flaw(text) != NULL ? item_flaw(text) : misfit;
 	int rc = flaw == NULL ? tasks_add(all, text, TASK_NEW) : 0;
 
 	free(text);
 	in->n_repeated += rc == -EEXIST;
 	if (flaw != NULL)
 		refuse_line(in, flaw);
+	free(misfit);
 	_Static_assert(TASKS_MAX == 10000000, "see the message");
 	if (rc == -EFBIG) {
 		refuse_line(in, "there can be 10,000,000 items; the rest is "
@@ -57,6 +61,16 @@ static void add_line(struct input *in, struct span line, struct tasks *all)
 	add_item(in, line, all);
 }
 
+static void skip_empty(struct input *in)
+{
+	if (!in->has_had_empty)
+		quote_say(in->verb,
+			  "warning: input, item %zu is empty; such items are "
+			  "left out",
+			  in->n_lines);
+	in->has_had_empty = true;
+}
+
 static void end_line(struct input *in, struct tasks *all)
 {
 	struct span item = {in->line, in->len};
@@ -66,7 +80,9 @@ static void end_line(struct input *in, struct tasks *all)
 	in->n_lines++;
 	if (in->delimiter == '\0' && item.len > 0)
 		add_item(in, item, all);
-	else if (in->delimiter == '\n' && is_cut)
+	else if (in->delimiter == '\0')
+		skip_empty(in);
+	else if (is_cut)
 		add_line(in, item, all);
 	else if (span_trim(textfile_clean(item)).len > 0)
 		add_line(in, textfile_clean(item), all);
@@ -114,7 +130,22 @@ static void add_bytes(struct input *in, struct span rest, struct tasks *all)
 	}
 }
 
-void input_read(struct input *in, struct tasks *all)
+static void make_items(struct input *in, struct tasks *all)
+{
+	struct text item = {0};
+
+	for (int i = 0; i < MAKE_ITEMS && in->sources->n_left > 0; i++) {
+		unsigned line = sources_next(in->sources, &item);
+
+		in->delimiter = line != 0 ? '\n' : '\0'; /* for messages */
+		in->n_lines = line != 0 ? line : in->n_lines + 1;
+		add_item(in, (struct span){item.base, item.len}, all);
+	}
+	text_finish(&item);
+	in->is_over = in->sources->n_left == 0;
+}
+
+static void read_items(struct input *in, struct tasks *all)
 {
 	char bytes[READ_BYTES];
 	ssize_t n = read(in->fd, bytes, sizeof(bytes));
@@ -122,7 +153,8 @@ void input_read(struct input *in, struct tasks *all)
 	if (n > 0) {
 		add_bytes(in, (struct span){bytes, (size_t)n}, all);
 	} else if (n == 0) {
-		if (!names_is_line_end((struct span){in->line, in->len}))
+		if (in->len > 0 &&
+		    !names_is_line_end((struct span){in->line, in->len}))
 			end_line(in, all);
 		in->is_over = true;
 	} else if (errno != EINTR && errno != EAGAIN) {
@@ -131,4 +163,9 @@ void input_read(struct input *in, struct tasks *all)
 		in->status = EX_OSERR;
 		in->is_over = true;
 	}
+}
+
+void input_read(struct input *in, struct tasks *all)
+{
+	(in->sources != NULL ? make_items : read_items)(in, all);
 }

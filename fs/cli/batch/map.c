@@ -1,40 +1,60 @@
 /* SPDX-License-Identifier: MIT */
 /* map: xargs for a cluster. This is its command line; input.c reads the items,
  * template.c makes their commands, and batch.c runs them. */
+#include <ctype.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <sched.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/cli/batch/advice.h"
 #include "fs/cli/batch/batch.h"
-#include "fs/cli/batch/template.h"
 #include "fs/cli/proc.h"
 #include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
 
-static struct input input = {.fd = STDIN_FILENO};
-static struct batch batch = {.input = &input, .pool.is_quiet = true};
+#define NOT_GIVEN UINT_MAX
+
 static struct template template;
-static bool is_null;
-static const char *halt, *arg_file;
+static struct sources sources;
+static struct input input = {.fd = STDIN_FILENO, .template = &template};
+static struct batch batch = {.input = &input, .pool.is_quiet = true};
+static bool is_dry, skips_empty_input;
+static const char *halt, *arg_file, *colsep, *max_args;
+static unsigned n_jobs = NOT_GIVEN, n_retries = NOT_GIVEN;
 
 static const struct cli_option options[] = {
-	{"jobs", 'j', .value = "N", .number = &batch.pool.n_jobs, .least = 1,
-	 .most = POOL_JOBS_MAX,
+	{"jobs", 'j', .value = "N", .number = &n_jobs, .most = POOL_JOBS_MAX,
 	 .abbreviations = ABBREVIATIONS("j", "jo", "job"),
-	 .help = "run up to N commands at a time on this machine, 1 to 1024 "
-		 "(default: one for each processor)"},
-	{"max-procs", 'P', .value = "N", .number = &batch.pool.n_jobs,
-	 .least = 1, .most = POOL_JOBS_MAX, .help = "the same as --jobs"},
+	 .help = "run up to N commands at a time on this machine, 1 to 1024, "
+		 "or 0 for 1024 (default: one for each processor)"},
+	{"max-procs", 'P', .value = "N", .number = &n_jobs,
+	 .most = POOL_JOBS_MAX,
+	 .abbreviations = ABBREVIATIONS("ma", "max", "max-"),
+	 .help = "the same as --jobs"},
+	POOL_SLOTS_OPTION(batch.pool),
+	{"command", 'c', .value = "SCRIPT", .text = &template.source,
+	 .help = "run SCRIPT by /bin/sh, in the place of CMD; each mark in it "
+		 "is one word, and never code"},
+	{"dry-run", .flag = &is_dry,
+	 .help = "only print the commands; this needs no ring"},
 	{"keep-order", 'k', .flag = &batch.keeps_order,
 	 .help = "print the results in the order of the input"},
 	{"tag", .flag = &batch.has_tags,
 	 .help = "begin each line of output with its item and a tab"},
-	{"null", '0', .flag = &is_null,
+	{"null", '0', .flag = &sources.is_null,
+	 .abbreviations = ABBREVIATIONS("n"),
 	 .help = "items end with a NUL byte, as with 'find -print0'"},
 	{"arg-file", 'a', .value = "FILE", .text = &arg_file,
 	 .help = "read the items from FILE; - is stdin"},
-	{"replace", 'I', .value = "TEXT", .text = &template.mark,
+	{"colsep", 'C', .value = "TEXT", .text = &colsep,
+	 .help = "split items into {1}, {2} ... at TEXT; \\t is a tab"},
+	{"csv", .flag = &sources.is_table,
+	 .help = "the input is a table, as a spreadsheet saves it"},
+	{"replace", 'I', .value = "TEXT", .text = &template.syntax.replacement,
 	 .help = "TEXT stands for the item, in the place of {}"},
 	{"timeout", .value = "TIME", .duration_ms = &batch.pool.timeout_ms,
 	 .least = 1, .most = 7 * DAY_MS,
@@ -43,9 +63,13 @@ static const struct cli_option options[] = {
 	 .most = 65535,
 	 .help = "an item has failed after N attempts (default, and at most: "
 		 "the queue's attempts)"},
-	{"retries", .value = "N", .number = &batch.pool.attempts, .least = 1,
-	 .most = 65535, .abbreviations = ABBREVIATIONS("ret", "retr"),
-	 .help = "the same as --attempts"},
+	{"retries", .value = "N", .number = &n_retries, .most = 65535,
+	 .abbreviations = ABBREVIATIONS("ret", "retr"),
+	 .help = "the same as --attempts; 0: until it succeeds"},
+	{"max-args", 'n', .value = "1", .text = &max_args,
+	 .help = "one item for each command, as always"},
+	{"no-run-if-empty", 'r', .flag = &skips_empty_input,
+	 .help = "without items nothing runs, as always"},
 	{"halt", .value = "N", .text = &halt,
 	 .help = "end when N items have failed, and the running commands have "
 		 "ended; with now,fail=N they are stopped"},
@@ -76,10 +100,22 @@ static void parse_halt(const char *verb)
 	batch.halt_after = (unsigned)strtoul(rest.at, NULL, 10);
 }
 
-static char **make_argv(const struct pool *p, const char *item)
+/* Get the value of the first slot, for a command that does not run here. */
+static const char *any_slot(void)
+{
+	return batch.pool.slots.n > 0 ? batch.pool.slots.values[0] : "1";
+}
+
+static char **make_command(const struct pool *p, const char *item,
+			   const char *slot)
 {
 	(void)p;
-	return template_fill(&template, item);
+	return template_fill(&template, item, slot);
+}
+
+static char **make_argv(const struct pool *p, const char *item)
+{
+	return make_command(p, item, any_slot());
 }
 
 static unsigned count_processors(void)
@@ -91,45 +127,227 @@ static unsigned count_processors(void)
 	return (unsigned)least((uint64_t)CPU_COUNT(&set), POOL_JOBS_MAX);
 }
 
+static void parse_numbers(const char *verb)
+{
+	if (halt != NULL)
+		parse_halt(verb);
+	if (max_args != NULL && strcmp(max_args, "1") != 0)
+		cli_usage(verb, "--max-args %s: %s", max_args,
+			  advice_for("-N"));
+	if (n_retries != NOT_GIVEN)
+		batch.pool.attempts = n_retries;
+	if (n_jobs != NOT_GIVEN)
+		batch.pool.n_jobs = n_jobs != 0 ? n_jobs : POOL_JOBS_MAX;
+	pool_parse_slots(verb, &batch.pool);
+	if (batch.pool.n_jobs == 0)
+		batch.pool.n_jobs = count_processors();
+}
+
+/* GNU parallel takes a regular expression, so people escape what is special in
+ * one. */
+static void parse_colsep(const char *verb)
+{
+	static char text[64];
+	size_t n = 0;
+
+	for (const char *at = colsep; *at != '\0'; at++) {
+		bool is_escape = at[0] == '\\' && at[1] != '\0';
+
+		at += is_escape;
+		if (n + 1 == sizeof(text) ||
+		    (is_escape && *at != 't' && isalnum((unsigned char)*at)))
+			cli_usage(verb,
+				  "--colsep is no regular expression, but "
+				  "text of up to 63 bytes; \\t is a tab");
+		text[n++] = is_escape && *at == 't' ? '\t' : *at;
+	}
+	if (n == 0)
+		cli_usage(verb, "--colsep: the text is empty");
+	if (sources.is_table && n > 1)
+		cli_usage(verb, "with --csv, --colsep must be one character");
+	sources.delimiter = text[0];
+	template.format.separator = sources.is_table ? NULL : text;
+}
+
+/* ---- Items ---- */
+
+/* Would release 1.1.0 have refused these options? */
+static bool has_new_option(void)
+{
+	return template.source != NULL || colsep != NULL || sources.is_table ||
+	       is_dry || batch.pool.slots.option != NULL || max_args != NULL ||
+	       skips_empty_input || n_jobs == 0 || n_retries == 0 ||
+	       batch.is_fresh || batch.retries_failed || batch.joblog != NULL;
+}
+
+static bool has_idle_stdin(void)
+{
+	struct stat in, null;
+
+	return fstat(STDIN_FILENO, &in) < 0 || isatty(STDIN_FILENO) ||
+	       (stat("/dev/null", &null) == 0 && S_ISCHR(in.st_mode) &&
+		in.st_rdev == null.st_rdev);
+}
+
+/* Find the sources behind the command, and return the number of its words. In
+ * release 1.1.0, ::: is an argument like any other. It stays one where that
+ * release had items to read. */
+static size_t find_sources(const struct cli *c)
+{
+	size_t n = sources_find(c->args, c->n);
+
+	sources.verb = c->verb;
+	if (n < c->n && arg_file == NULL &&
+	    (has_new_option() || has_idle_stdin())) {
+		sources_parse(&sources, c->args + n, c->n - n);
+		return n;
+	}
+	if (n < c->n)
+		cli_say(c->verb,
+			"warning: %s is an argument of the command, since %s",
+			c->args[n],
+			arg_file != NULL
+				? "-a names the items"
+				: "stdin has the items; if those behind it are "
+				  "meant, add -r or </dev/null");
+	if (sources.is_table)
+		sources_add_file(&sources, arg_file != NULL ? arg_file : "-");
+	return c->n;
+}
+
+static void open_input(const char *verb)
+{
+	const char *path = arg_file;
+
+	input.verb = verb;
+	input.delimiter = sources.is_null ? '\0' : '\n';
+	if (sources.n > 0) {
+		sources_load(&sources, TASKS_MAX);
+		input.sources = &sources;
+		path = "/dev/null";
+	}
+	if (path != NULL && strcmp(path, "-") != 0)
+		input.fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (input.fd < 0) {
+		cli_say(verb, "--arg-file %s: %s", path, strerror(errno));
+		exit(EX_OSERR);
+	}
+}
+
+/* ---- The command ---- */
+
+static void warn_of_stray_mark(const char *verb)
+{
+	struct span mark = template_stray_mark(&template);
+
+	if (mark.len == 0)
+		return;
+	cli_say(verb, "warning: %.*s is plain text %s", (int)mark.len, mark.at,
+		mark.at[1] == '#'   ? "here; to number the items: nl -w1 | "
+				      "ringfs map --colsep '\\t'"
+		: mark.at[1] == '%' ? "without --slots"
+				    : "without :::, --colsep or --csv");
+}
+
+/* Let the words of the script follow it as if they were arguments, so that a
+ * change of the files which they name is seen. */
+static void lend_script(struct pool *p)
+{
+	static char shell[] = TEMPLATE_SHELL, option[] = "-c";
+	const struct text *words = &template.script.words;
+
+	p->command = xcalloc(words->len + 4, sizeof(*p->command));
+	p->command[p->n_words++] = shell;
+	p->command[p->n_words++] = option;
+	p->command[p->n_words++] = xstrdup(template.source);
+	for (size_t at = 0; at < words->len; at += strlen(words->base + at) + 1)
+		p->command[p->n_words++] = words->base + at;
+}
+
+static void parse_command(const struct cli *c, size_t n_words)
+{
+	const char *replacement = template.syntax.replacement;
+
+	if (replacement != NULL && replacement[0] == '\0')
+		cli_usage(c->verb, "--replace: the text is empty");
+	if (template.source != NULL && n_words > 0)
+		cli_usage(c->verb,
+			  "'%s': with -c, the whole script is one "
+			  "argument, and there is no other command",
+			  c->args[0]);
+	template.words = batch.pool.command = c->args;
+	template.n_words = batch.pool.n_words = n_words;
+	template.syntax.has_columns = sources.n > 0 || colsep != NULL;
+	template.syntax.has_slot = batch.pool.slots.option != NULL;
+	template.format.is_quoted = sources_are_quoted(&sources);
+	const char *flaw = template_init(&template);
+
+	if (flaw != NULL)
+		cli_usage(c->verb, "-c: %s", flaw);
+	if (template.source != NULL)
+		lend_script(&batch.pool);
+	batch.pool.make_argv = make_argv;
+	batch.pool.make_command = make_command;
+	warn_of_stray_mark(c->verb);
+}
+
+static int print_commands(const char *verb)
+{
+	static struct tasks all;
+	struct text lines = {0};
+
+	if (batch.pool.n_words == 0)
+		cli_usage(verb, "--dry-run: the command is missing");
+	tasks_init(&all, verb);
+	for (size_t n = 0; !input.is_over; lines.len = 0) {
+		for (input_read(&input, &all); n < all.n; n++) {
+			char *item = tasks_item(&all, tasks_at(&all, n));
+
+			template_put(&template, item, any_slot(), &lines);
+			free(item);
+		}
+		cli_put(verb, lines.base, lines.len);
+	}
+	if (input.n_repeated > 0)
+		cli_say(verb, "repeated items count once: %zu left out",
+			input.n_repeated);
+	text_finish(&lines);
+	tasks_finish(&all);
+	return input.status;
+}
+
 static void check(const struct cli *c)
 {
 	batch.began_us = wall_us();
-	if (halt != NULL)
-		parse_halt(c->verb);
-	if (template.mark != NULL && template.mark[0] == '\0')
-		cli_usage(c->verb, "--replace: the text is empty");
-	if (batch.pool.n_jobs == 0)
-		batch.pool.n_jobs = count_processors();
-	template.words = batch.pool.command = c->args;
-	template.n_words = batch.pool.n_words = c->n;
-	batch.pool.make_argv = make_argv;
-	input.verb = c->verb;
-	input.delimiter = is_null ? '\0' : '\n';
-	if (arg_file != NULL && strcmp(arg_file, "-") != 0)
-		input.fd = open(arg_file, O_RDONLY | O_CLOEXEC);
-	if (input.fd < 0) {
-		cli_say(c->verb, "--arg-file %s: %s", arg_file,
-			strerror(errno));
-		exit(EX_OSERR);
-	}
+	parse_numbers(c->verb);
+	if (colsep != NULL)
+		parse_colsep(c->verb);
+	if (sources.is_table && sources.is_null)
+		cli_usage(c->verb, "--csv and -0 exclude each other");
+	parse_command(c, find_sources(c));
+	open_input(c->verb);
+	if (is_dry)
+		exit(print_commands(c->verb));
 }
 
 /* No queue is made for a command that cannot be run. */
 static void check_command(const struct cli *c)
 {
-	int status = c->n > 0 ? proc_check_command(c->verb, c->args[0]) : EX_OK;
+	const struct pool *p = &batch.pool;
+	int status = p->n_words > 0 ? proc_check_command(c->verb, p->command[0])
+				    : EX_OK;
 
 	if (status == EX_OK)
 		return;
-	if (strpbrk(c->args[0], " |;<>") != NULL)
-		cli_say(c->verb, "no shell is involved; for one, write: sh -c "
-				 "'echo \"$1\" | wc' sh {}");
+	if (strpbrk(p->command[0], " |;<>") != NULL)
+		cli_say(c->verb, "no shell is involved; for one, write: -c "
+				 "'gzip <{} | wc -c'");
 	exit(status);
 }
 
 static char *name_queue(const struct cli *c)
 {
-	if (c->n == 0)
+	if (batch.pool.n_words == 0)
 		cli_usage(c->verb, "the command, or -Q, is missing");
 	char *dir = getcwd(NULL, 0);
 
@@ -137,40 +355,67 @@ static char *name_queue(const struct cli *c)
 		cli_usage(c->verb,
 			  "the working directory: %s; name a queue with -Q",
 			  strerror(errno));
-	char *name = template_queue(&template, dir);
+	char *name = template_queue(&template, dir,
+				    n_retries == 0 ? "endless" : NULL);
 
 	free(dir);
 	batch.owns_queue = true;
 	return name;
 }
 
+/* The queue decides when an item is parked. Only map's own may be changed. */
+static void lift_attempts(const struct cli *c)
+{
+	struct text limit = {0};
+
+	if (batch.owns_queue)
+		setxattr(c->m.keys_dir, "user.ring.attempts", "0", 1, 0);
+	if (cli_read_xattr(-1, c->m.keys_dir, "attempts", &limit) == 0 &&
+	    strcmp(limit.base, "0") != 0)
+		cli_say(c->verb,
+			"--retries 0 has no effect: the queue parks an item "
+			"after "
+			"%s attempts; try: ringfs queue '%s' attempts=0",
+			limit.base, c->m.queue);
+	text_finish(&limit);
+}
+
 static int run(struct cli *c)
 {
+	if (n_retries == 0)
+		lift_attempts(c);
 	return batch_run(c, &batch);
 }
 
 const struct cli_verb verb_map = {
 	.name = "map",
 	.summary = "run a command for each line of stdin, on the cluster",
-	.usage = "[OPTION]... [--] CMD [ARG]...\n[OPTION]... -Q QUEUE",
-	.about = "Submit each line of stdin as an item, run CMD for the items, "
-		 "wait for all of them, and print the output of each, whole "
-		 "and once. The same line on other machines helps, and so does "
-		 "'ringfs work -Q'. Without CMD, only others work. Without -Q, "
-		 "the queue is named after CMD, its arguments and the working "
-		 "directory. A failing item is tried as often as the queue "
-		 "says, 5 times by default. Of an output, a node keeps 65 MiB "
-		 "by default (ringfs mount --output-mib); more is a failure.\n"
-		 "In an ARG, {} stands for the item, {.} for it without its "
-		 "extension, {/} for its last part, {//} for its directory, "
-		 "and {/.} for its last part without extension. If there is "
-		 "none of them, the item is the last argument. No shell is "
-		 "involved.\n"
-		 "After ^C, or the loss of any machine, the same line goes on "
-		 "where it was, and prints the whole result. An item that has "
-		 "ended runs again if its file, CMD, or a file that an ARG "
-		 "names has changed since; with -Q, only with --fresh or "
-		 "--retry-failed.",
+	.usage = "[OPTION]... [--] CMD [ARG]... [::: ITEM...]...\n"
+		 "[OPTION]... -c SCRIPT [::: ITEM...]...\n"
+		 "[OPTION]... -Q QUEUE",
+	.about =
+		"Submit each line of stdin as an item, run CMD for the items, "
+		"wait for all of them, and print the output of each, whole "
+		"and once. The same line on other machines helps, and so does "
+		"'ringfs work -Q'. Without CMD, only others work. Without -Q, "
+		"the queue is named after CMD, its arguments and the working "
+		"directory. A failing item is tried as often as the queue "
+		"says, 5 times by default. Of an output, a node keeps 65 MiB "
+		"by default (ringfs mount --output-mib); more is a failure.\n"
+		"In an ARG, {} stands for the item, {.} for it without its "
+		"extension, {/} for its last part, {//} for its directory, "
+		"and {/.} for its last part without extension. If there is "
+		"none of them, the item is the last argument. Without -c, no "
+		"shell is involved. Items may also follow :::, or be in files "
+		"that "
+		"follow ::::. Several such lists give all their "
+		"combinations, as {1}, {2} and so on. With --slots, {%} is the "
+		"command's value.\n"
+		"After ^C, or the loss of any machine, the same line goes on "
+		"where it was, and prints the whole result. An item that has "
+		"ended runs again if its file, CMD, or a file that an ARG "
+		"names has changed since; with -Q, only with --fresh or "
+		"--retry-failed.",
 	.options = options,
 	.status = "0 all items have succeeded; 1 some have not: stderr has a "
 		  "line for each; 64 an item was refused; 78 the queue keeps "
@@ -178,7 +423,7 @@ const struct cli_verb verb_map = {
 		  "126, 127 CMD cannot be run, or does not exist",
 	.examples =
 		{"find scans -name '*.tif' | ringfs map -k -- ocr >all.txt",
-		 "ls *.wav | ringfs map -j4 -- flac {} -o out/{.}.flac",
+		 "ringfs map -j4 -c 'flac -c {} >out/{/.}.flac' ::: *.wav",
 		 "ringfs map -Q urls --tag --timeout 30s -- curl -sI <urls"},
 	.ring = CLI_ANY_RING,
 	.queue = CLI_QUEUE_MAKES,
@@ -187,5 +432,6 @@ const struct cli_verb verb_map = {
 	.most = CLI_MANY,
 	.check = check,
 	.check_queue = check_command,
+	.advise = advice_for,
 	.run = run,
 };

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/cli/batch/template.h"
 
+#include <assert.h>
+#include <stdlib.h>
+
 #include "fs/cli/verb.h"
 #include "fs/text/item.h"
-#include "gossip/base/textfile.h"
-#include "gossip/base/util.h"
+#include "gossip/base/mem.h"
 
 #define QUEUE_WORD_BYTES 64
 #define QUEUE_DIGITS	 12
@@ -14,105 +16,271 @@ static struct span span_from(const char *s)
 	return (struct span){s, strlen(s)};
 }
 
-static const char *base_of(const char *path)
+/* Take the text before the next mark in a word, and that mark. False: there is
+ * none, and all is text. ${1} and ${%} belong to a shell. */
+static bool next_mark(const struct mark_syntax *syntax, struct span *rest,
+		      struct span *text, struct mark *m)
 {
-	const char *slash = strrchr(path, '/');
+	for (*text = (struct span){rest->at, 0}; rest->len > 0; text->len++) {
+		bool is_shells = text->len > 0 && rest->at[-1] == '$';
+		struct span after = *rest;
 
-	return slash != NULL ? slash + 1 : path;
+		if (mark_take(syntax, &after, m) &&
+		    !(is_shells && (m->column > 0 || m->part == MARK_SLOT))) {
+			*rest = after;
+			return true;
+		}
+		*rest = span_after(*rest, 1);
+	}
+	return false;
 }
 
-static struct span dir_of(const char *path)
+static void note_mark(struct template *t, struct mark m)
 {
-	size_t len = (size_t)(base_of(path) - path);
-
-	if (len == 0)
-		return span_from(".");
-	return (struct span){path, len > 1 ? len - 1 : 1};
+	t->n_columns = m.column > t->n_columns ? m.column : t->n_columns;
+	t->appends &= m.part == MARK_SLOT;
 }
 
-static struct span without_extension(const char *path)
+const char *template_init(struct template *t)
 {
-	const char *dot = strrchr(base_of(path), '.');
+	const char *flaw = NULL;
+	struct span text;
+	struct mark m;
 
-	return (struct span){path,
-			     dot != NULL ? (size_t)(dot - path) : strlen(path)};
+	t->appends = true;
+	if (t->source != NULL)
+		flaw = script_init(&t->script, &t->syntax, t->source);
+	for (size_t i = 0; i < t->script.n_marks; i++)
+		note_mark(t, t->script.marks[i].mark);
+	for (size_t i = 1; i < t->n_words; i++)
+		for (struct span rest = span_from(t->words[i]);
+		     next_mark(&t->syntax, &rest, &text, &m);)
+			note_mark(t, m);
+	return flaw;
 }
 
-/* If rest begins with a replacement string, take it, and get what it stands
- * for. */
-static bool take_mark(const struct template *t, struct span *rest,
-		      const char *item, struct span *value)
+static struct span stray_mark_in(const struct template *t, const char *word)
 {
-	if (span_take(rest, t->mark != NULL ? t->mark : "{}"))
-		*value = span_from(item);
-	else if (t->mark == NULL && span_take(rest, "{.}"))
-		*value = without_extension(item);
-	else if (t->mark == NULL && span_take(rest, "{/}"))
-		*value = span_from(base_of(item));
-	else if (t->mark == NULL && span_take(rest, "{//}"))
-		*value = dir_of(item);
-	else if (t->mark == NULL && span_take(rest, "{/.}"))
-		*value = without_extension(base_of(item));
-	else
-		return false;
-	return true;
+	static const struct mark_syntax all = {.has_columns = true,
+					       .has_slot = true};
+	struct mark m;
+
+	for (const char *at = word; (at = strchr(at, '{')) != NULL; at++) {
+		struct span ours = span_from(at), theirs = ours;
+
+		if ((at == word || at[-1] != '$') &&
+		    !mark_take(&t->syntax, &ours, &m) &&
+		    (mark_take(&all, &theirs, &m) || span_take(&theirs, "{#}")))
+			return (struct span){at, (size_t)(theirs.at - at)};
+	}
+	return (struct span){0};
+}
+
+struct span template_stray_mark(const struct template *t)
+{
+	struct span mark = {0};
+
+	if (t->syntax.replacement != NULL)
+		return mark;
+	if (t->source != NULL)
+		mark = stray_mark_in(t, t->source);
+	for (size_t i = 1; i < t->n_words && mark.len == 0; i++)
+		mark = stray_mark_in(t, t->words[i]);
+	return mark;
+}
+
+static char *row_flaw(const struct template *t, const struct row *r)
+{
+	if (r->n < t->n_columns)
+		return xasprintf("it has no column for {%u}", t->n_columns);
+	for (size_t i = 0; i < t->script.n_marks; i++) {
+		const struct script_mark *m = &t->script.marks[i];
+
+		if (m->must_be_number &&
+		    !script_is_number(mark_value(m->mark, r, "1")))
+			return xasprintf(
+				"%.*s stands in arithmetic, so it must "
+				"be a whole number",
+				(int)m->source.len, m->source.at);
+	}
+	return NULL;
+}
+
+char *template_flaw(const struct template *t, const char *item)
+{
+	struct row r;
+
+	if (t->n_columns == 0 && t->script.n_marks == 0)
+		return NULL;
+	row_init(&r, &t->format, item);
+	char *flaw = row_flaw(t, &r);
+
+	row_finish(&r);
+	return flaw;
+}
+
+/* ---- The command for one item ---- */
+
+struct argv {
+	char **words;
+	size_t n, cap;
+};
+
+/* Takes word. */
+static void add_word(struct argv *a, char *word)
+{
+	a->words = xgrown(a->words, a->n + 1, &a->cap, sizeof(*a->words));
+	a->words[a->n++] = word;
+	a->words[a->n] = NULL;
+}
+
+static void add_shell(struct argv *a, const char *script, const char *name)
+{
+	add_word(a, xstrdup(TEMPLATE_SHELL));
+	add_word(a, xstrdup("-c"));
+	add_word(a, xstrdup(script));
+	add_word(a, xstrdup(name));
+}
+
+static void add_columns(struct argv *a, const struct row *r)
+{
+	for (size_t i = 0; i < r->n; i++)
+		add_word(a, xstrdup(r->columns[i]));
 }
 
 static char *fill_word(const struct template *t, const char *word,
-		       const char *item, bool *has_mark)
+		       const struct row *r, const char *slot)
 {
-	struct span rest = span_from(word), value;
+	struct span rest = span_from(word), text;
 	struct text filled = {0};
+	struct mark m;
 
-	while (rest.len > 0) {
-		if (take_mark(t, &rest, item, &value)) {
-			text_add(&filled, value.at, value.len);
-			*has_mark = true;
-		} else {
-			text_add(&filled, rest.at, 1);
-			rest = span_after(rest, 1);
-		}
+	while (next_mark(&t->syntax, &rest, &text, &m)) {
+		struct span value = mark_value(m, r, slot);
+
+		text_add(&filled, text.at, text.len);
+		text_add(&filled, value.at, value.len);
 	}
-	text_add(&filled, "", 1);
+	text_add(&filled, text.at, text.len + 1);
 	return filled.base;
 }
 
-char **template_fill(const struct template *t, const char *item)
+static void fill_words(const struct template *t, const struct row *r,
+		       const char *slot, struct argv *a)
 {
-	char **words = (char **)xcalloc(t->n_words + 2, sizeof(*words));
-	bool has_mark = false;
-
 	/* The program is never chosen by an item: whoever may submit one could
 	 * run anything. */
-	words[0] = xstrdup(t->words[0]);
+	add_word(a, xstrdup(t->words[0]));
 	for (size_t i = 1; i < t->n_words; i++)
-		words[i] = fill_word(t, t->words[i], item, &has_mark);
-	if (!has_mark)
-		words[t->n_words] = xstrdup(item);
-	return words;
+		add_word(a, fill_word(t, t->words[i], r, slot));
+	if (t->appends)
+		add_columns(a, r);
 }
 
-char *template_queue(const struct template *t, const char *dir)
+static void fill_script(const struct template *t, const struct row *r,
+			const char *slot, struct argv *a)
 {
-	const char *program = base_of(t->words[0]);
+	struct text script = {0};
+
+	script_put(&t->script, &script);
+	text_add(&script, "", 1);
+	add_shell(a, script.base, "sh");
+	text_finish(&script);
+	for (size_t i = 0; i < t->script.n_marks; i++)
+		add_word(a, span_copy(mark_value(t->script.marks[i].mark, r,
+						 slot)));
+	add_columns(a, r);
+}
+
+char **template_fill(const struct template *t, const char *item,
+		     const char *slot)
+{
+	struct argv a = {0};
+	struct row r;
+
+	row_init(&r, &t->format, item);
+	char *flaw = row_flaw(t, &r);
+
+	/* Such an item was submitted in another way. */
+	if (flaw != NULL)
+		add_shell(&a, "echo \"ringfs: map: $0\" >&2; exit 64", flaw);
+	else if (t->source != NULL)
+		fill_script(t, &r, slot, &a);
+	else
+		fill_words(t, &r, slot, &a);
+	free(flaw);
+	row_finish(&r);
+	return a.words;
+}
+
+void template_put(const struct template *t, const char *item, const char *slot,
+		  struct text *out)
+{
+	struct argv a = {0};
+	struct row r;
+
+	row_init(&r, &t->format, item);
+	assert(r.n >= t->n_columns);
+	if (t->source != NULL)
+		script_put_for(&t->script, &r, slot, out);
+	else
+		fill_words(t, &r, slot, &a);
+	for (size_t i = 0; i < a.n; i++) {
+		text_puts(out, i > 0 ? " " : "");
+		row_put_word(out, span_from(a.words[i]));
+		free(a.words[i]);
+	}
+	text_puts(out, "\n");
+	free(a.words);
+	row_finish(&r);
+}
+
+/* ---- The queue ---- */
+
+static const char *program_of(const struct template *t)
+{
+	const char *word = t->source == NULL	     ? t->words[0]
+			   : t->script.words.len > 0 ? t->script.words.base
+						     : "sh";
+	const char *slash = strrchr(word, '/');
+	const char *program = slash != NULL ? slash + 1 : word;
+
+	return strlen(program) <= QUEUE_WORD_BYTES &&
+			       name_is_good(program, strlen(program))
+		       ? program
+		       : "map";
+}
+
+/* Add a part of the line that only some commands have. */
+static void add_part(struct text *line, const char *name, const char *value)
+{
+	if (value == NULL)
+		return;
+	text_add(line, "", 1);
+	text_printf(line, "%s%s", name, value);
+}
+
+/* A line that release 1.1.0 understands keeps its queue. */
+char *template_queue(const struct template *t, const char *dir,
+		     const char *variant)
+{
 	const char *outer = cli_job_queue();
 	char digest[ITEM_DIGEST_SIZE];
 	struct text line = {0};
 
-	if (strlen(program) > QUEUE_WORD_BYTES ||
-	    !name_is_good(program, strlen(program)))
-		program = "map";
 	text_add(&line, dir, strlen(dir) + 1);
 	for (size_t i = 0; i < t->n_words; i++)
 		text_add(&line, t->words[i], strlen(t->words[i]) + 1);
-	if (t->mark != NULL)
-		text_puts(&line, t->mark);
+	if (t->syntax.replacement != NULL)
+		text_puts(&line, t->syntax.replacement);
 	/* A command that maps itself must not meet its own queue. */
-	if (outer != NULL && outer[0] != '\0') {
-		text_add(&line, "", 1);
-		text_puts(&line, outer);
-	}
+	add_part(&line, "", outer != NULL && outer[0] != '\0' ? outer : NULL);
+	add_part(&line, "/script ", t->source);
+	add_part(&line, "/separator ", t->format.separator);
+	add_part(&line, "/quoted", t->format.is_quoted ? "" : NULL);
+	add_part(&line, "/columns", t->n_columns > 0 ? "" : NULL);
+	add_part(&line, "/", variant);
 	item_digest(line.base, line.len, digest);
 	text_finish(&line);
-	return xasprintf("%s-%.*s", program, QUEUE_DIGITS, digest);
+	return xasprintf("%s-%.*s", program_of(t), QUEUE_DIGITS, digest);
 }

@@ -91,6 +91,25 @@ static void say_wrong_option(const char *verb, const struct names *all,
 	free(quoted);
 }
 
+/* getopt_long() has just failed at written. */
+static void advise(const struct cmdline *line, const struct names *all,
+		   int letter, const char *written)
+{
+	size_t len = strcspn(written, "=");
+	bool is_known = letter > 0 && all->options[letter] != NULL;
+
+	for (size_t i = 0; i < all->n && letter == 0; i++) /* ambiguous */
+		is_known |=
+			strncmp(all->longs[i].name, written + 2, len - 2) == 0;
+	if (line->advise == NULL || is_known)
+		return;
+	char *option = letter != 0 ? xasprintf("-%c", letter)
+				   : xasprintf("%.*s", (int)len, written);
+
+	quote_say(line->verb, "%s", line->advise(option));
+	free(option);
+}
+
 static int handle_option(const struct cmdline *line, const struct cli_option *o,
 			 const char *written)
 {
@@ -129,7 +148,11 @@ int cmdline_read(const struct cmdline *line, int argc, char **argv)
 		if (c < 0)
 			break;
 		if (c == '?') {
+			const char *written = argv[optind - 1];
+			int letter = optopt;
+
 			say_wrong_option(line->verb, &all, argc, argv);
+			advise(line, &all, letter, written);
 			return cmdline_hint(line->verb);
 		}
 		rc = handle_option(line, all.options[c], argv[optind - 1]);

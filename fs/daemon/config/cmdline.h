@@ -63,6 +63,9 @@ struct cmdline {
 	int (*on_option)(void *data, const struct cli_option *o,
 			 const char *value);
 	void *data;
+	/* Says what to write instead of -x or --name, which is no option; may be
+	 * NULL. */
+	const char *(*advise)(const char *option);
 };
 
 /* Parse the options; afterwards the arguments begin at optind. Returns 0, the

@@ -1,0 +1,337 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/items/script.h"
+
+#include <assert.h>
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "gossip/base/mem.h"
+
+#define DEPTH_MAX 64
+
+/* ---- Scanning ---- */
+
+enum context {
+	IN_COMMANDS, /* at the top, or in ( ) and $( ) */
+	IN_BACKQUOTES,
+	IN_SINGLE,
+	IN_DOUBLE,
+	IN_ARITHMETIC,
+	IN_COMMENT,
+};
+
+struct scanner {
+	struct script *script;
+	const struct mark_syntax *syntax;
+	struct span rest;
+	enum context stack[DEPTH_MAX];
+	size_t depth;
+	bool is_at_command; /* the next word would name a program */
+	bool is_at_word;    /* a word may begin here */
+	bool is_literal;    /* the current word has no mark and no variable */
+	bool is_written;    /* it follows a > */
+	size_t word_at;	    /* where it begins in script->words */
+	bool has_here, is_in_here; /* a here-document comes, or has come */
+	bool names_item;
+	const char *flaw;
+};
+
+static enum context context(const struct scanner *sc)
+{
+	return sc->stack[sc->depth];
+}
+
+static void enter(struct scanner *sc, enum context c)
+{
+	if (sc->depth + 1 == DEPTH_MAX)
+		sc->flaw = "its quotes and brackets are nested too deeply";
+	else
+		sc->stack[++sc->depth] = c;
+}
+
+static void leave(struct scanner *sc)
+{
+	sc->depth -= sc->depth > 0;
+}
+
+static void end_word(struct scanner *sc)
+{
+	struct text *words = &sc->script->words;
+
+	bool is_word = words->len > sc->word_at || !sc->is_literal;
+
+	if (!sc->is_literal || sc->is_written)
+		words->len = sc->word_at;
+	else if (is_word)
+		text_add(words, "", 1);
+	sc->is_written &= !is_word;
+	sc->word_at = words->len;
+	sc->is_literal = sc->is_at_word = true;
+}
+
+static void begin_command(struct scanner *sc)
+{
+	end_word(sc);
+	sc->is_at_command = true;
+}
+
+/* Take n bytes as a part of the current word. */
+static void take_text(struct scanner *sc, size_t n)
+{
+	text_add(&sc->script->words, sc->rest.at, n);
+	sc->rest = span_after(sc->rest, n);
+	sc->is_at_command = sc->is_at_word = false;
+}
+
+static bool take_mark(struct scanner *sc)
+{
+	struct script *s = sc->script;
+	struct script_mark m = {.source.at = sc->rest.at,
+				.is_single_quoted = context(sc) == IN_SINGLE};
+
+	if (context(sc) == IN_COMMENT ||
+	    !mark_take(sc->syntax, &sc->rest, &m.mark))
+		return false;
+	m.source.len = (size_t)(sc->rest.at - m.source.at);
+	for (size_t i = sc->depth; sc->stack[i] != IN_COMMANDS; i--)
+		m.must_be_number |= sc->stack[i] == IN_ARITHMETIC;
+	if (sc->is_in_here)
+		sc->flaw = "a mark cannot stand in or after a here-document; "
+			   "write $1 there";
+	else if (sc->is_at_command)
+		sc->flaw = "an item cannot be the name of a command";
+	s->marks = xgrown(s->marks, s->n_marks, &s->cap, sizeof(m));
+	s->marks[s->n_marks++] = m;
+	sc->names_item |= m.mark.part != MARK_SLOT;
+	sc->is_literal = sc->is_at_word = false;
+	return true;
+}
+
+/* The dollar sign is taken already. */
+static void take_parameter(struct scanner *sc)
+{
+	span_take(&sc->rest, "{");
+	struct span name = sc->rest;
+
+	sc->script->reads_arguments |=
+		name.len > 0 && strchr("123456789@*", name.at[0]) != NULL;
+	sc->names_item |= span_take(&name, "RINGFS_ITEM") ||
+			  span_take(&name, "RINGFS_KEY");
+	sc->is_literal = sc->is_at_command = sc->is_at_word = false;
+}
+
+/* Take what means the same with and without double quotes. */
+static bool take_expansion(struct scanner *sc)
+{
+	if (sc->rest.len > 1 && span_take(&sc->rest, "\\")) {
+		take_text(sc, 1);
+	} else if (span_take(&sc->rest, "$((")) {
+		enter(sc, IN_ARITHMETIC);
+		enter(sc, IN_ARITHMETIC);
+		sc->is_literal = sc->is_at_command = false;
+	} else if (span_take(&sc->rest, "$(")) {
+		enter(sc, IN_COMMANDS);
+		begin_command(sc);
+	} else if (span_take(&sc->rest, "$")) {
+		take_parameter(sc);
+	} else if (!span_take(&sc->rest, "`")) {
+		return false;
+	} else if (context(sc) == IN_BACKQUOTES) {
+		end_word(sc);
+		leave(sc);
+	} else {
+		enter(sc, IN_BACKQUOTES);
+		begin_command(sc);
+	}
+	return true;
+}
+
+/* Take the character c, which is not quoted, if it is an operator. */
+static bool take_operator(struct scanner *sc, char c)
+{
+	bool is_arithmetic = context(sc) == IN_ARITHMETIC;
+
+	if (strchr(" \t\n;|&()<>", c) == NULL)
+		return false;
+	end_word(sc);
+	sc->is_written |= c == '>';
+	if (span_take(&sc->rest, "<<<") || span_take(&sc->rest, ">&") ||
+	    span_take(&sc->rest, "<&") || span_take(&sc->rest, ">|")) {
+		sc->is_at_command = false;
+		return true;
+	}
+	sc->has_here |= !is_arithmetic && strncmp(sc->rest.at, "<<", 2) == 0;
+	sc->is_in_here |= sc->has_here && c == '\n';
+	if (c == '(')
+		enter(sc, is_arithmetic || sc->rest.at[1] == '(' ? IN_ARITHMETIC
+								 : IN_COMMANDS);
+	if (c == ')')
+		leave(sc);
+	if (c != ' ' && c != '\t')
+		sc->is_at_command = strchr("\n;|&(", c) != NULL &&
+				    context(sc) != IN_ARITHMETIC;
+	sc->rest = span_after(sc->rest, 1);
+	return true;
+}
+
+static void step(struct scanner *sc)
+{
+	enum context in = context(sc);
+	char c = sc->rest.at[0];
+
+	if (take_mark(sc))
+		return;
+	if (in == IN_COMMENT && c == '\n') {
+		leave(sc);
+	} else if (in == IN_COMMENT) {
+		sc->rest = span_after(sc->rest, 1);
+	} else if (in == IN_SINGLE) {
+		if (span_take(&sc->rest, "'"))
+			leave(sc);
+		else
+			take_text(sc, 1);
+	} else if (take_expansion(sc)) {
+		return;
+	} else if (in == IN_DOUBLE) {
+		if (span_take(&sc->rest, "\""))
+			leave(sc);
+		else
+			take_text(sc, 1);
+	} else if (c == '\'' || c == '"') {
+		sc->rest = span_after(sc->rest, 1);
+		sc->is_at_word = false;
+		enter(sc, c == '"' ? IN_DOUBLE : IN_SINGLE);
+	} else if (c == '#' && sc->is_at_word && in != IN_ARITHMETIC) {
+		enter(sc, IN_COMMENT);
+	} else if (!take_operator(sc, c)) {
+		take_text(sc, 1);
+	}
+}
+
+const char *script_init(struct script *s, const struct mark_syntax *syntax,
+			const char *source)
+{
+	struct scanner sc = {.script = s, .syntax = syntax};
+	size_t len = strlen(source);
+
+	while (len > 0 && source[len - 1] == '\n')
+		len--;
+	*s = (struct script){.source = {source, len}};
+	sc.rest = s->source;
+	begin_command(&sc);
+	while (sc.rest.len > 0 && sc.flaw == NULL)
+		step(&sc);
+	end_word(&sc);
+	s->appends = !sc.names_item && !s->reads_arguments;
+	/* In a here-document, quotes are text. */
+	if (sc.flaw == NULL && !sc.is_in_here &&
+	    (context(&sc) == IN_SINGLE || context(&sc) == IN_DOUBLE))
+		return "a quote is not closed";
+	if (sc.flaw == NULL && s->appends &&
+	    (sc.is_at_command || sc.is_in_here || sc.depth > 0))
+		return "it does not say where the item belongs; write {} there";
+	return sc.flaw;
+}
+
+void script_finish(struct script *s)
+{
+	free(s->marks);
+	text_finish(&s->words);
+}
+
+bool script_is_number(struct span value)
+{
+	span_take(&value, "-");
+	for (size_t i = 0; i < value.len; i++)
+		if (!isdigit((unsigned char)value.at[i]))
+			return false;
+	return value.len > 0;
+}
+
+/* ---- Writing ---- */
+
+/* Add the source, with each mark as its variable, or as values[i] if that is not
+ * empty. values may be NULL. */
+static void put_body(const struct script *s, const struct span *values,
+		     struct text *out)
+{
+	const char *at = s->source.at;
+
+	for (size_t i = 0; i < s->n_marks; i++) {
+		const struct script_mark *m = &s->marks[i];
+		const char *quote = m->is_single_quoted ? "'" : "";
+
+		assert(at <= m->source.at);
+		text_add(out, at, (size_t)(m->source.at - at));
+		at = m->source.at + m->source.len;
+		if (values != NULL && values[i].len > 0)
+			text_add(out, values[i].at, values[i].len);
+		else if (m->must_be_number)
+			text_printf(out, "${ringfs_%zu}", i + 1);
+		else
+			text_printf(out, "%s${ringfs_%zu+\"$ringfs_%zu\"}%s",
+				    quote, i + 1, i + 1, quote);
+	}
+	text_add(out, at, (size_t)(s->source.at + s->source.len - at));
+}
+
+void script_put(const struct script *s, struct text *out)
+{
+	for (size_t i = 1; i <= s->n_marks; i++)
+		text_printf(out, "ringfs_%zu=${%zu}; ", i, i);
+	if (s->n_marks > 0)
+		text_printf(out, "shift %zu; ", s->n_marks);
+	put_body(s, NULL, out);
+	if (s->appends)
+		text_puts(out, " \"$@\"");
+}
+
+/* Would a value in the place of m join its neighbours, as in $x{} or {}>f? */
+static bool would_join(const struct script *s, const struct script_mark *m)
+{
+	const char *before = m->source.at;
+	char next = m->source.at[m->source.len];
+
+	while (before > s->source.at &&
+	       (isalnum((unsigned char)before[-1]) || before[-1] == '_'))
+		before--;
+	return next == '<' || next == '>' ||
+	       (before > s->source.at && strchr("$~\\", before[-1]) != NULL);
+}
+
+static void put_columns(const struct row *r, struct text *out)
+{
+	for (size_t i = 0; i < r->n; i++) {
+		text_puts(out, " ");
+		row_put_word(out, (struct span){r->columns[i],
+						strlen(r->columns[i])});
+	}
+}
+
+void script_put_for(const struct script *s, const struct row *r,
+		    const char *slot, struct text *out)
+{
+	struct span *values = xcalloc(s->n_marks + 1, sizeof(*values));
+
+	if (s->reads_arguments) {
+		text_puts(out, "set --");
+		put_columns(r, out);
+		text_puts(out, "; ");
+	}
+	for (size_t i = 0; i < s->n_marks; i++) {
+		struct span value = mark_value(s->marks[i].mark, r, slot);
+
+		if (row_is_plain(value) && !would_join(s, &s->marks[i])) {
+			values[i] = value;
+			continue;
+		}
+		text_printf(out, "ringfs_%zu=", i + 1);
+		row_put_word(out, value);
+		text_puts(out, "; ");
+	}
+	put_body(s, values, out);
+	if (s->appends)
+		put_columns(r, out);
+	free(values);
+}

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: MIT */
+/* Tables as spreadsheets save them: RFC 4180, with commas, semicolons or tabs.
+ * Only this file uses libcsv. Pure. */
+#ifndef FS_CLI_ITEMS_SHEET_H
+#define FS_CLI_ITEMS_SHEET_H
+
+#include "gossip/base/textfile.h"
+
+/* Called for each row that is not empty, with its cells as row.h writes them,
+ * and the line in which it begins. */
+typedef void (*sheet_row_cb)(void *data, struct span row, unsigned line);
+
+/* Read text, which has no NUL. With a delimiter of 0, it is the one that a first
+ * line "sep=X" names, or the one that fits the rows.
+ *
+ * 0; or -EINVAL, with the cause in why, and then on_row was not called. */
+int sheet_read(struct span text, char delimiter, sheet_row_cb on_row,
+	       void *data, char why[GOSSIP_ERRMSG_SIZE]);
+
+#endif

@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: MIT */
+/* The items of `map` that are known before the batch begins: those behind :::
+ * and in the files behind ::::, and the rows of a table. Several sources give all
+ * their combinations, in which the last source changes fastest. */
+#ifndef FS_CLI_ITEMS_SOURCES_H
+#define FS_CLI_ITEMS_SOURCES_H
+
+#include <stdint.h>
+
+#include "fs/cli/items/row.h"
+
+struct source {
+	const char *path;  /* of its file, - for stdin; or NULL */
+	char *const *args; /* without a file */
+	size_t n_args;
+
+	struct text values; /* each is ended by a NUL */
+	unsigned *lines;    /* where each value is in the file */
+	size_t n, cap;
+	size_t index, at; /* of the current value, and its offset */
+};
+
+/* Set the first four, and leave the rest zero. */
+struct sources {
+	const char *verb;
+	bool is_null;	/* values in files end with a NUL */
+	bool is_table;	/* --csv */
+	char delimiter; /* of tables; 0: see sheet_read() */
+
+	struct source *all;
+	size_t n, cap;
+	uint64_t n_left; /* items */
+};
+
+/* Return the number of words before the first ::: or ::::, or n. */
+size_t sources_find(char *const *words, size_t n);
+
+/* Add the sources that words describe, which begin with ::: or :::: and are
+ * borrowed. This reads no file. Exits with 64 if they are wrong. */
+void sources_parse(struct sources *s, char *const *words, size_t n);
+
+void sources_add_file(struct sources *s, const char *path);
+
+/* Return whether items are written as row.h describes. */
+static inline bool sources_are_quoted(const struct sources *s)
+{
+	return s->n > 1 || s->is_table;
+}
+
+/* Read all sources. Exits after a message if one is wrong, or if they would give
+ * more than most items. */
+void sources_load(struct sources *s, uint64_t most);
+
+/* Put the next item into out, with a NUL behind it; n_left must not be 0. Returns
+ * its line if the only source is a file, else 0. */
+unsigned sources_next(struct sources *s, struct text *out);
+
+void sources_finish(struct sources *s);
+
+#endif
