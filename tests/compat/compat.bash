@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: MIT
-# Helpers for tests that run this program beside release 1.0.0. Load this file
-# after helper.bash, hosts.bash and cluster.bash.
+# Helpers for tests that run this program beside release 1.0.0, or the one in
+# RELEASE. Load this file after helper.bash, hosts.bash and cluster.bash.
 #
 # Node nK runs its own copy of a program, nK/ringfs, on host K. So each node can
 # be given another one, as a package manager would do it.
 # shellcheck shell=bash disable=SC2034,SC2154 # used by bats and tests
 
 setup_file() {
-	OLD=$("$ROOT/tests/compat/release.bash" 1.0.0)
+	OLD=$("$ROOT/tests/compat/release.bash" "${RELEASE:-1.0.0}")
 	export OLD NEW=$RINGFS_BIN
 }
 
@@ -87,4 +87,19 @@ fill_store() { # ID
 		echo "$note" >"$(mnt "$1")/owned/large-$((i % 20))"
 	done
 	fail "$1 takes no snapshot"
+}
+
+# Start a new cluster of one node, n1, whose mount is $M.
+alone() { # PROGRAM [ARG...]
+	M=$(mnt n1)
+	export RINGFS=$M
+	install_on n1 "$1"
+	as n1 start_node n1 "${@:2}"
+}
+
+inventory_of() { # PROGRAM
+	alone "$1"
+	"$ROOT/tests/compat/inventory.bash" "$1" "$M"
+	stop_node n1
+	rm -r n1/state
 }

@@ -8,21 +8,6 @@ load ../hosts
 load ../cluster
 load compat
 
-# Start a new cluster of one node, n1, whose mount is $M.
-alone() { # PROGRAM [ARG...]
-	M=$(mnt n1)
-	export RINGFS=$M
-	install_on n1 "$1"
-	as n1 start_node n1 "${@:2}"
-}
-
-inventory_of() { # PROGRAM
-	alone "$1"
-	"$ROOT/tests/compat/inventory.bash" "$1" "$M"
-	stop_node n1
-	rm -r n1/state
-}
-
 @test "short: no verb, option, abbreviation, path, attribute, field or metric is gone" {
 	local kind
 	need getfattr

@@ -71,7 +71,11 @@ fill() {
 	touch keys/held keys/parked keys/done leaders/election &&
 		mv owned/parked parked/ && mv owned/done done/ &&
 		echo note >submit/offered && echo 1 >model/value &&
-		echo 1 >>events/topic
+		echo 1 >>events/topic || return
+	[ -d queues ] || return 0
+	mkdir queues/q && echo note >queues/q/submit/job && echo x >queues/q/submit/ran &&
+		"$program" work -Q q --once -- true >/dev/null 2>&1 &&
+		echo note >queues/q/submit/waiting
 }
 
 json() { # NAME: the document is on stdin
@@ -87,7 +91,8 @@ first_words() { # NAME: the text is on stdin
 tree() {
 	local f
 	find . -path ./recover -prune -o -printf 'path %p %y %m\n'
-	for f in keys/* owned/* parked/* done/* leaders/*; do
+	for f in keys/* owned/* parked/* done/* leaders/* queues/q{,/keys/*,/done/*}; do
+		[ -e "$f" ] || continue
 		getfattr -m - "$f" | awk -v f="$f" '/^user/ { print "attribute", f, $1 }'
 	done
 	for f in status/{quorum,events,limits,lease} peers/n1 leaders/election; do
@@ -104,6 +109,10 @@ answers() {
 	for verb in status members ring keys "show held"; do
 		# shellcheck disable=SC2086 # words
 		"$program" $verb --json | json "${verb% *}"
+	done
+	for verb in queues "queue q" "show -Q q job"; do
+		# shellcheck disable=SC2086 # words
+		[ ! -d queues ] || "$program" $verb --json | json "${verb// /-}"
 	done
 	"$program" status | first_words status
 	"$program" show held | first_words show

@@ -7,7 +7,7 @@
 #   short   the tests of this folder whose names begin with "short:"
 #   tests   all of them
 #   chaos   mixed clusters under load and random faults
-#   suite   the shell tests of 1.0.0 (suite.bash)
+#   suite   the shell tests of 1.0.0 and 1.1.0 (suite.bash)
 set -u
 cd "$(dirname "$0")/../.." || exit
 export BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-300}
@@ -16,27 +16,32 @@ rc=0
 # Node 1 founds the cluster, so it must be old. Some of these seeds make the
 # nodes take many snapshots, and send them to each other.
 chaos() {
-	local old seed nodes
-	old=$(tests/compat/release.bash 1.0.0 build/tests/chaos/ringfs) || return
-	while read -r seed nodes; do
+	local old release seed nodes
+	while read -r release seed nodes; do
+		old=$(tests/compat/release.bash "$release" build/tests/chaos/ringfs) || return
 		OLD=$old OLD_NODES=$nodes tests/chaos.bash "$seed" "${LASTS:-60}" \
 			</dev/null || return
 	done <<-'EOT'
-		3 1
-		9 1 2
-		10 1 3 5
-		14 1 2 4 7
+		1.0.0 3 1
+		1.0.0 9 1 2
+		1.0.0 10 1 3 5
+		1.0.0 14 1 2 4 7
+		1.1.0 9 1 2
+		1.1.0 10 1 3 5
 	EOT
 }
 
 (($# > 0)) || set -- tests chaos suite
-tests/compat/release.bash 1.0.0 >/dev/null || exit
+for release in 1.0.0 1.1.0; do tests/compat/release.bash $release >/dev/null || exit; done
 for part; do
 	case $part in
 	short) bats --tap --filter '^short:' tests/compat ;;
 	tests) bats --tap tests/compat ;;
 	chaos) chaos ;;
-	suite) tests/compat/suite.bash ;;
+	suite)
+		tests/compat/suite.bash 1.0.0 || rc=1
+		tests/compat/suite.bash 1.1.0
+		;;
 	*) echo "run.bash: there is no part '$part'" >&2 && false ;;
 	esac || rc=1
 done

@@ -1,23 +1,25 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# Run the shell tests of release 1.0.0, as they were, against this program.
+# Run the shell tests of a release, as they were, against this program.
 #
-#   tests/compat/suite.bash [FILE...]   as fs/keys.bats; by default all
+#   tests/compat/suite.bash RELEASE [FILE...]   as fs/keys.bats; by default all
 #
-# A test may fail only if suite-1.0.0.tsv says why. If a test that is listed
+# A test may fail only if suite-RELEASE.tsv says why. If a test that is listed
 # there passes, that is an error, too, unless its kind is "timing". A test that
 # fails beside others is run again alone, because many of them measure time; the
 # summary counts these. The output is kept in build/compat.
 set -u
 export LC_ALL=C
 top=$(cd "$(dirname "$0")/../.." && pwd)
-listed=$top/tests/compat/suite-1.0.0.tsv
-out=$top/build/compat
+release=${1:?name a release}
+shift
+listed=$top/tests/compat/suite-$release.tsv
+out=$top/build/compat/$release
 
-old=$("$top/tests/compat/release.bash" 1.0.0 tools) || exit
+old=$("$top/tests/compat/release.bash" "$release" tools) || exit
 old=${old%/build/ringfs}
 
-# The tests look for their tools beside the program: the tools of 1.0.0, but for
+# The tests look for their tools beside the program: those of the release, but for
 # those that are made of the program's own parts.
 rm -rf "$out"
 mkdir -p "$out/tests"
@@ -27,7 +29,9 @@ cp -r "$old"/build/tests/{tools,shim} "$top"/build/tests/{chaos,sim} "$out/tests
 ln -s "$top/build/gossip" "$out/" # a test inspects these objects
 export RINGFS_BIN=$out/ringfs BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-300} out
 cd "$old/tests" || exit
-(($# > 0)) || set -- */*.bats
+# The others test the release's own checks, or need its history or a browser.
+# shellcheck disable=SC2046 # names without blanks
+(($# > 0)) || set -- $(printf '%s\n' */*.bats | grep -vE '^(compat/|guards/|status/page)')
 
 run_file() { # FILE SUFFIX [OPTION...]
 	bats --tap "${@:3}" "$1" >"$out/${1//\//-}.$2" 2>&1 </dev/null
@@ -83,7 +87,7 @@ for file; do
 		fi
 	done < <(results "$file" tap 'not ok')
 done
-echo "1.0.0's tests: $n_passed passed, $n_again passed alone," \
+echo "$release's tests: $n_passed passed, $n_again passed alone," \
 	"$(cat "$out"/*.tap | grep -c '# skip') skipped, $n_listed failed as listed," \
 	"$n_wrong wrong"
 ((n_wrong == 0))

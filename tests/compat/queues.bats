@@ -1,0 +1,112 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# This program beside release 1.1.0: its queues, states, commands and nodes.
+# shellcheck disable=SC2016 # the commands' own variables
+
+RELEASE=1.1.0
+
+load ../helper
+load ../hosts
+load ../cluster
+load compat
+
+@test "short: nothing is gone of what programs for 1.1.0 can name" {
+	need getfattr
+	inventory_of "$OLD" >old
+	inventory_of "$NEW" >new
+	grep -qx 'option map --job --jobs' old
+	grep -qx 'attribute queues/q user.ring.limit' old
+	run -0 comm -23 old new
+	[ -z "$output" ] || fail "gone: $output"
+}
+
+# Leave keys in every state, by COMMAND, in queues whose names begin with PREFIX.
+use_queues() { # COMMAND PREFIX
+	local RINGFS_BIN=$1 q=$2-jobs
+	ringfs queue "$q" limit=9 keep=3d backoff=1ms attempts=2
+	ringfs submit -Q "$q" --note text --priority 3 good bad a/path
+	ringfs submit -Q "$q" --after good second
+	ringfs submit -Q "$q" --after bad blocked
+	ringfs submit -Q "$q" --at +1d later
+	run -1 ringfs work -Q "$q" --once --output -- sh -c 'echo "out $0"; [ $0 != bad ]'
+	ringfs wait -Q "$q" good second
+	run -1 ringfs wait -Q "$q" bad
+	ringfs retry -Q "$q" good
+	ringfs cancel -Q "$q" good
+	[ "$(ringfs output -Q "$q" second)" = "out second" ]
+	run -0 --separate-stderr ringfs map -k -- echo "$2" <<<$'a\nb'
+	output_is <<<"$2 a"$'\n'"$2 b"
+	ringfs once --every 366d "$2" -- true
+}
+
+contents() {
+	(
+		cd "$M" || exit
+		grep -r '' queues/*/{keys,done} 'done' | sort
+		getfattr -m 'ring\.(id|item|state|attempts|error|priority|at|after|history|limit|keep)$' \
+			-e text -d queues/* queues/*/{keys,done}/* done/* 2>/dev/null || true
+	)
+}
+
+@test "short: a state of 1.1.0 opens whole, and so does its backup" {
+	need getfattr
+	alone "$OLD"
+	use_queues "$OLD" stored
+	fill_store n1
+	use_queues "$OLD" logged
+	contents >before
+	grep -q 'history.*failed' before
+	"$OLD" backup saved
+	stop_node n1
+
+	alone "$NEW"
+	wait_for 20 has_level n1 4
+	contents | diff before -
+	crash_node n1
+	alone "$NEW"
+	contents | diff before -
+	run -0 --separate-stderr ringfs map -k -- echo stored <<<$'a\nb'
+	[[ $stderr == *'2 of the results'* ]]
+	ringfs once --every 366d stored -- false
+	stop_node n1
+
+	rm -r n1/state
+	alone "$NEW" --restore saved
+	diff <(grep -v history before) <(contents | grep -v history)
+}
+
+@test "short: the command of 1.1.0 works with this daemon, and this one with that daemon" {
+	alone "$NEW"
+	use_queues "$OLD" old
+	stop_node n1
+	rm -r n1/state
+	alone "$OLD"
+	use_queues "$NEW" new
+}
+
+@test "short: node by node from 1.1.0 under a running batch, with equal replicas" {
+	local id batch
+	cluster_of "$OLD" "$OLD" "$OLD"
+	mkfifo gate
+	spawn "$OLD" map -m "$(mnt n1)" -Q q -j1 -k -a <(seq 3) -- \
+		sh -c 'echo $0 >>ran; [ $0 != 2 ] || read -r _ <>gate; echo $0' >result
+	batch=$!
+	wait_for 20 grep -qx 2 ran
+
+	upgrade_to n1 "$NEW"
+	upgrade_to n2 "$NEW"
+	wait_for 10 waits_for n1 n3
+	RINGFS=$(mnt n2) use_queues "$NEW" new
+	RINGFS=$(mnt n3) use_queues "$OLD" old
+	wait_for 10 agree n1 n2 n3
+	upgrade_to n1 "$OLD"
+	upgrade_to n3 "$NEW"
+	upgrade_to n1 "$NEW"
+	for id in n1 n2 n3; do wait_for 20 has_level $id 4; done
+	wait_for 10 agree n1 n2 n3
+
+	echo >gate
+	wait_for 30 gone $batch
+	wait $batch
+	[ "$(xargs <result), $(xargs <ran)" = "1 2 3, 1 2 3" ]
+}
