@@ -199,7 +199,10 @@ static int gather(struct shown *s, const struct cli_mount *m)
 	text_finish(&s->out);
 	json_object_clear(s->object);
 	int rc = cli_read_file(dir_fd, s->path, &note);
+	bool is_lost = rc == -ENODATA;
 
+	if (is_lost)
+		rc = 0;
 	if (rc == 0)
 		put_key(s, dir_fd);
 	if (rc == 0)
@@ -208,7 +211,11 @@ static int gather(struct shown *s, const struct cli_mount *m)
 		put_once(s, dir_fd);
 	if (rc == 0)
 		put_wait(s, m);
-	if (rc == 0 && json)
+	if (is_lost && json)
+		json_object_set_new(s->object, "note_lost", json_true());
+	else if (is_lost)
+		text_puts(&s->out, "note_lost 1\n");
+	else if (rc == 0 && json)
 		nodes_set_bytes(s->object, "note", note.base, note.len);
 	else if (rc == 0)
 		text_printf(&s->out, "note_bytes %zu\n", note.len);

@@ -1,0 +1,128 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# What is finished never stops what is new, and status says when something does.
+
+load ../helper
+load ../batch
+
+small_node() {
+	batch_node
+	wait_for 20 says 'level [4-9]'
+	echo memory 1 >"$M/ctl"
+	head -c 20000 /dev/zero | tr '\0' x >note
+}
+
+finish_jobs() { # QUEUE FIRST LAST: each with a note of 20 kB
+	seq -f j%.0f "$2" "$3" | ringfs submit -Q "$1" --note-file note -
+	ringfs work -Q "$1" --once -j4 -- true
+}
+
+lacks_note() { # FILE
+	run -1 cat "$1"
+	[[ $output == *'No data available' ]]
+}
+
+checks() { # STATUS
+	local status=0
+	"$RINGFS_BIN" status --check || status=$?
+	((status == $1))
+}
+
+@test "finished jobs lose their notes to new ones, which is no alarm and no false result" {
+	small_node
+	local i
+	for i in 0 30 60 90; do finish_jobs app $((i + 1)) $((i + 30)); done
+	counts app "done" 120
+	cmp note "$M/queues/app/done/j120"
+	lacks_note "$M/queues/app/done/j1"
+	run ! bash -c 'note=$(<"$0")' "$M/queues/app/done/j1"
+	run -0 ringfs show -Q app j1
+	[[ $output == *'note_lost 1'* ]]
+	ringfs wait -Q app j1
+	run ! ringfs retry -Q app j1
+	[[ $output == *'its note was dropped'* ]]
+	counts app "done" 120
+	says 'remembers keys_s=604800 notes_s=[0-9]\{1,3\} app'
+	checks 0
+	stop_node a
+	start_node a
+	lacks_note "$M/queues/app/done/j1"
+}
+
+@test "a queue whose keep was set is refused alone, with one explanation and a warning" {
+	small_node
+	ringfs queue app keep=7d
+	finish_jobs app 1 40
+	seq -f j%.0f 41 100 >names
+	run -71 ringfs submit -Q app --note-file note - <names
+	[[ ${lines[0]} == *"the queue 'app' has 0.9 MiB: shorten its keep"*"echo memory 2 >ctl"* ]]
+	(($(grep -c "the queue 'app'" <<<"$output") == 1))
+	[[ ${lines[10]} == *'no room for 44 more keys' ]]
+	cmp note "$M/queues/app/done/j1"
+	touch "$M/keys/x"
+	ringfs once nightly -- true
+	ringfs submit -Q other k
+	run -1 ringfs status --check
+	[[ $output == *'the memory is full: the queue app has most of it'* ]]
+	setfattr -x user.ring.keep "$M/queues/app"
+	finish_jobs app 101 130
+	checks 0
+}
+
+@test "the results of a map stay until it has delivered them" {
+	small_node
+	finish_jobs q 1 40
+	mkfifo batch.in
+	exec {input}<>batch.in
+	start batch map -Q q -- echo {input}>&-
+	echo item >&$input
+	wait_for 20 grep -q item batch.out
+	seq -f j%.0f 41 60 >names
+	run -71 ringfs submit -Q q --at +1h --note-file note - <names
+	[[ $output == *'let its map end'* ]]
+	exec {input}>&-
+	ends batch 0
+	seq -f j%.0f 61 80 | ringfs submit -Q q --note-file note -
+}
+
+@test "batches that do not run are one row, and their queues go when keep is over" {
+	small_node
+	local i
+	for i in 1 2 3; do echo x | ringfs map -- echo $i; done
+	echo x | ringfs map -Q named -- echo
+	wait_for 10 grep -qx 'ringfs_queue_done{queue="map/\*"} 3' "$M/status/metrics.prom"
+	run -0 grep ^ringfs_queue_done "$M/status/metrics.prom"
+	((${#lines[@]} == 2))
+	grep -q '<td>map/\*' "$M/status/index.html"
+	run -0 ringfs top -n1
+	(($(grep -c '^map\|^named' <<<"$output") == 2))
+	(($(ringfs queues | wc -l) == 5))
+	for i in "$M"/queues/*; do ringfs queue "${i##*/}" keep=1s; done
+	wait_for 10 only_named
+}
+
+only_named() { [ "$(ls "$M/queues")" = named ]; }
+
+@test "keys without a worker are a warning, unless that is meant, or a batch was interrupted" {
+	small_node
+	seq 3 >batch.in
+	start batch map -j1 -- sh -c 'echo >>ran; read -r _ <>never'
+	wait_for 20 ran 1
+	kill -INT "${PID[batch]}"
+	wait_for 20 gone "${PID[batch]}"
+	ringfs queue "$(ls "$M/queues")" patience=1s
+	ringfs queue mail patience=2s
+	ringfs submit -Q mail k
+	wait_for 20 checks 1
+	says 'worker_reason keys have had no worker in mail for [0-9]* s (.*'
+	ringfs queue mail patience=none
+	checks 0
+	ringfs queue mail patience=1s
+	checks 1
+	ringfs work -Q mail --once -- sh -c 'sleep 0.3'
+	checks 0
+	run -0 awk '/^ringfs_queue_(waits|runs)_total/ { print $2 }
+		/^ringfs_queue_wait_seconds/ { print ($2 >= 2) }
+		/^ringfs_queue_run_seconds/ { print ($2 >= 0.3) }' "$M/status/metrics.prom"
+	[ "${lines[*]}" = "1 1 1 1" ]
+}
