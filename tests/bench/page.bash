@@ -14,7 +14,7 @@ export LC_ALL=C
 PAGE=tests/bench/README.md
 COMMIT=$(git describe --always --dirty --exclude '*')
 OUT=build/page
-LIMIT_S=300 # for each part
+LIMIT_S=300 # for each part; four times as much for endure
 RUNNING='' INTERRUPTED='' FAILED=0
 
 # Call FUNCTION for each group of figures, with: TITLE SCRIPT PART...
@@ -24,6 +24,7 @@ each_group() { # FUNCTION
 	"$1" "Queues: the command" cluster commands
 	"$1" "Queues: a long backlog, on one node" run backlog
 	"$1" "A million keys, beside another caller" run stalls
+	"$1" "Five million jobs through 64 MiB, on one node" run endure
 	"$1" "Workers at the top level" cluster jobs_rate work
 	"$1" "Loss of a node, until others offer its keys" cluster kill busy freeze siege many
 	"$1" "Locks" cluster elect waiters
@@ -66,7 +67,8 @@ interrupt() {
 # no variables that would change its sizes. The file *.missing says why a part has no
 # results, or not all; it is empty if the part is complete.
 run_part() { # SCRIPT PART
-	local at=$OUT/$1-$2 status=0 begin=$SECONDS
+	local at=$OUT/$1-$2 status=0 begin=$SECONDS LIMIT_S=$LIMIT_S
+	[ "$2" != endure ] || LIMIT_S=$((4 * LIMIT_S))
 	echo interrupted >"$at.missing"
 	[ -z "$INTERRUPTED" ] || return
 	env -i PATH="$PATH" HOME="$HOME" LC_ALL=C \
@@ -172,9 +174,11 @@ print_group() { # TITLE SCRIPT PART...
 	done
 }
 
-# Curves are named in grow.bash, queues.bash and run.bash, where they are measured.
+# Curves are named in the scripts, where they are measured.
+# With $LINEAR, the x axis is not logarithmic, and has marks of its own.
 plot() { # NAME X-LABEL Y-LABEL CURVE...
-	local name=$1 x=$2 y=$3 curve lines=()
+	local name=$1 x=$2 y=$3 curve lines=() marks=':xtic(1)' scale='set logscale x'
+	[ -z "${LINEAR-}" ] || marks='' scale=''
 	shift 3
 	rm -f "tests/bench/plots/$name.svg" # no picture of an earlier run may stay
 	for curve; do
@@ -182,7 +186,7 @@ plot() { # NAME X-LABEL Y-LABEL CURVE...
 			"$OUT"/*.points >"$OUT/$name-${#lines[@]}" 2>/dev/null
 		[ -s "$OUT/$name-${#lines[@]}" ] || return 0 # it is missing
 		lines+=("'$OUT/$name-${#lines[@]}'
-			using 1:2:xtic(1) with linespoints title '$curve'")
+			using 1:2$marks with linespoints title '$curve'")
 	done
 	gnuplot <<-EOT || { FAILED=1 && return; }
 		set terminal svg size 420,280 background '#0d1117' font 'sans-serif,12'
@@ -196,7 +200,7 @@ plot() { # NAME X-LABEL Y-LABEL CURVE...
 		set xlabel '$x' textcolor rgb '#b1bac4'
 		set ylabel '$y' textcolor rgb '#b1bac4'
 		set key top left reverse Left textcolor rgb '#b1bac4'
-		set logscale x
+		$scale
 		unset mxtics
 		set rmargin 4
 		$( ((${#lines[@]} > 1)) || echo unset key)
@@ -220,6 +224,7 @@ print_curves() {
 		"producers in submit/"
 	plot queues queues "jobs per second" "files in submit/" "next, and rm in owned/"
 	plot backlog "waiting keys" microseconds "take and finish" "a flush"
+	LINEAR=1 plot endure "thousands of jobs" MiB "resident memory" "state on disk"
 }
 
 count() { # VERDICT

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 # Usage: tests/bench/run.bash [PART...]
-# Parts: durable read herald memory batch beside keys snapshot backlog stalls release
+# Parts: durable read herald memory batch beside keys snapshot backlog stalls endure release
 # Ratios between ringfs and a bare equivalent, measured in alternation in the
 # same run. A missed goal is printed, but is not a failure. The state is in
 # $BENCH_DIR, by default below build/, so that a real disk is measured.
@@ -18,6 +18,8 @@ NODE='' TABLE=''
 . tests/bench/rows.bash
 # shellcheck source=tests/bench/stalls.bash
 . tests/bench/stalls.bash
+# shellcheck source=tests/bench/endure.bash
+. tests/bench/endure.bash
 
 stop() { # PID DIR
 	[ -n "$1" ] || return 0
@@ -354,10 +356,10 @@ rm -rf "$D"
 mkdir -p "$D/mnt" "$D/bare" "$D/state"
 header "1 node"
 (($# > 0)) || set -- durable read herald memory batch beside keys snapshot \
-	backlog stalls release
+	backlog stalls endure release
 for part; do
 	case $part in
-	durable | herald | memory | batch | beside | snapshot | backlog | stalls | release) $part ;;
+	durable | herald | memory | batch | beside | snapshot | backlog | stalls | endure | release) $part ;;
 	read) reading ;;
 	keys) growing ;;
 	*) die "no part named $part" ;;
