@@ -149,7 +149,5 @@ void record_add_number(struct text *out, const char *name, uint64_t number)
 	char room[DIGITS_MAX];
 	const char *digits = put_digits(room + DIGITS_MAX, number);
 
-	if (name == NULL) /* a policy that sessions are not told */
-		return;
 	record_add(out, name, digits, (size_t)(room + DIGITS_MAX - digits));
 }

@@ -148,15 +148,16 @@ static void send_key(struct session *s, const struct ring_key *key)
 	text_finish(&facts);
 }
 
+/* Workers are told only the values that concern them. */
 static void send_policy(struct session *s)
 {
-	static const char *const names[RING_N_POLICIES] = {
+	static const char *const names[] = {
 		"limit",   "rate",	 "paused", "attempts",
 		"backoff", "timeout_ms", "keep_s", "spread",
 	};
 	struct text *out = begin_record(s, "policy");
 
-	for (enum ring_policy p = 0; p < RING_N_POLICIES; p++)
+	for (size_t p = 0; p < sizeof(names) / sizeof(names[0]); p++)
 		record_add_number(out, names[p], queue_of(s)->policy[p]);
 	end_record(out);
 }
