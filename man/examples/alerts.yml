@@ -34,7 +34,7 @@ groups:
         annotations:
           summary: "{{ $value }} keys have failed too often; ringfs show says why"
       - alert: RingfsKeysFillMemory
-        expr: max(ringfs_keys_bytes) > 0.4 * max(ringfs_keys_bytes_limit)
+        expr: max(ringfs_keys_pinned_bytes) > 0.4 * max(ringfs_keys_bytes_limit)
         labels: {severity: warning}
         annotations:
           summary: "Keys take {{ $value }} bytes: from half of the limit on, users can add no more"
@@ -47,7 +47,7 @@ groups:
       # Every node has the numbers of all queues, and one that is cut off has old ones.
       - alert: RingfsQueueHasNoWorker
         expr: >-
-          min by (queue) (ringfs_queue_waiting) > 0
+          min by (queue) (ringfs_queue_waiting{queue!="map/*"}) > 0
           unless max by (queue) (ringfs_queue_workers + ringfs_queue_paused) > 0
         for: 5m
         labels: {severity: warning}
