@@ -25,7 +25,7 @@ dry() { # ARG...
 		printf [%s]
 		printf %s "[{}]"
 		printf %s '[{}]'
-		printf %s [""{}'']
+		printf %s "["{}']'
 		printf [%s] "$(printf %s {})"
 		printf [%s] "$(printf %s "{}")"
 		printf [%s] "$(printf %s '{}')"
@@ -65,7 +65,7 @@ dry() { # ARG...
 	run -0 ringfs map echo ::: a b < <(:)
 	[[ $output == *'add -r or </dev/null' ]]
 	run -0 --separate-stderr dry -a <(echo c) echo ::: a
-	output_is <<<'echo ::: a c'
+	output_is <<<"echo ':::' a c"
 }
 
 @test "marks without their option are text, and that is said once" {
