@@ -43,8 +43,9 @@ contents() {
 	(
 		cd "$M" || exit
 		grep -r '' queues/*/{keys,done} 'done' | sort
-		getfattr -m 'ring\.(id|item|state|attempts|error|priority|at|after|history|limit|keep)$' \
+		getfattr -m 'ring\.(id|item|state|attempts|error|priority|at|limit|keep)$' \
 			-e text -d queues/* queues/*/{keys,done}/* done/* 2>/dev/null || true
+		getfattr -n user.ring.history -e text queues/*/{keys,done}/* 2>/dev/null || true
 	)
 }
 
