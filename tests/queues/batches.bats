@@ -86,13 +86,16 @@ worker_of() { # NAME: the process that starts the commands
 	ran 30
 }
 
+# Its output is too long for the log.
+LONG='printf "%600s %s\n" $0 $RINGFS_NODE'
+
 @test "output that has died with its node is made again" {
 	three_nodes
 	seq 5 >list
-	ringfs map -m c/mnt -Q q -- sh -c 'echo $0 $RINGFS_NODE' <list
+	ringfs map -m c/mnt -Q q -- sh -c "$LONG" <list
 	crash_node c
-	run -0 --separate-stderr ringfs map -k -Q q -- sh -c 'echo $0 $RINGFS_NODE' <list
-	output_is < <(seq -f '%g a' 5)
+	run -0 --separate-stderr ringfs map -k -Q q -- sh -c "$LONG" <list
+	output_is < <(seq -f '%600g a' 5)
 }
 
 @test "output that is never stored is made again a few times, and then is a failure" {
@@ -117,11 +120,11 @@ worker_of() { # NAME: the process that starts the commands
 	ln -s "$PWD/full/output.db" b/state/
 	seq 3 >list
 	ringfs submit -Q q - <list
-	ringfs work -m b/mnt -Q q --once -- sh -c 'echo $0 $RINGFS_NODE'
-	run -0 --separate-stderr ringfs map -k -Q q -- sh -c 'echo $0 $RINGFS_NODE' <list
+	ringfs work -m b/mnt -Q q --once -- sh -c "$LONG"
+	run -0 --separate-stderr ringfs map -k -Q q -- sh -c "$LONG" <list
 	stop_node b
 	umount full
-	output_is < <(seq -f '%g a' 3)
+	output_is < <(seq -f '%600g a' 3)
 }
 
 @test "map and wait outlast the loss of the majority" {

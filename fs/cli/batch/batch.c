@@ -168,7 +168,10 @@ static void start_workers(struct map *m)
 		rest_workers(m);
 		return;
 	}
-	m->workers = pool_child_start(m->tracker.c, &m->batch->pool);
+	struct pool pool = m->batch->pool;
+
+	pool.halt_after = m->batch->halt_after;
+	m->workers = pool_child_start(m->tracker.c, &pool);
 	if (m->workers >= 0)
 		return;
 	tracker_hide(&m->tracker);

@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: MIT */
+/* The output that a key keeps with its success. */
+#include "tests/unit/machine/memory_rig.h"
+
+#define LEN 500
+
+static int succeed_with(uint32_t q, const char *name, struct ring_args args)
+{
+	check_int(submit(q, name, 0), 0);
+	check_int(act(q, RING_TAKE, name), 0);
+	return ask(q, (struct ring_op){
+			      .type = RING_KEEP, .name = name, .args = args});
+}
+
+static struct ring_args printed(size_t len)
+{
+	return (struct ring_args){.output = {filler, len}};
+}
+
+static uint32_t kept(uint32_t q, const char *name)
+{
+	const struct ring_extra *x = key(q, name)->extra;
+
+	return x != NULL ? x->output_len : 0;
+}
+
+static void test_life(void)
+{
+	world_begin(RING_LEVEL, RING_KEEP_S, 1);
+	uint32_t q = make_queue("q");
+
+	check_int(succeed_with(q, "a", (struct ring_args){.is_silent = 1}), 0);
+	check(key(q, "a")->flags & RING_FLAG_SILENT, "silence is kept");
+	check(key(q, "a")->extra == NULL, "and takes no memory");
+	uint64_t used = memory_of(w.k).used;
+
+	check_int(succeed_with(q, "b", printed(LEN)), 0);
+	check_int(kept(q, "b"), LEN);
+	check(memory_of(w.k).used >= 2 * used + LEN, "it is counted");
+	check_int(succeed_with(q, "c", printed(RING_OUTPUT_MAX + 1)), 0);
+	check_int(kept(q, "c"), 0);
+	snapshot();
+	check_int(act(q, RING_RETRY, "a"), 0);
+	check_int(act(q, RING_RETRY, "b"), 0);
+	check(!(key(q, "a")->flags & RING_FLAG_SILENT), "of the former run");
+	check_int(kept(q, "b"), 0);
+	world_end("a short output is counted and stored, until a retry");
+}
+
+static void test_room(void)
+{
+	world_begin(RING_LEVEL, RING_KEEP_S, 1);
+	uint32_t pinned = make_queue("pinned"), q = make_queue("q");
+
+	for (unsigned i = 0; i < 2000; i++)
+		check_int(succeed_with(q, named("%u", i), printed(LEN)), 0);
+	check(kept(q, "1999") == LEN && memory_of(w.k).used <= MIB, "the new");
+	check(key(q, "1000") == NULL || kept(q, "1000") == 0, "old ones go");
+	check_int(set_policy(pinned, RING_POLICY_KEEP, 3600), 0);
+	for (unsigned i = 0; i < 800; i++)
+		check_int(succeed_with(pinned, named("%u", i), printed(LEN)),
+			  0);
+	check(kept(pinned, "0") == LEN && kept(pinned, "799") == 0, "half");
+	world_end("outputs give way to keys, and no success is refused");
+}
+
+static void test_level(void)
+{
+	world_begin(RING_QUEUES_LEVEL, RING_KEEP_S, 1);
+	uint32_t q = make_queue("q");
+
+	check(machine_op_level(RING_KEEP,
+			       &(struct ring_args){.is_silent = 1}) ==
+		      RING_LEVEL_1_2,
+	      "silence");
+	check_int(succeed_with(q, "b", printed(LEN)), -EPROTONOSUPPORT);
+	world_end("they need feature level 4");
+}
+
+static void run(uint64_t seed)
+{
+	(void)seed;
+	test_life();
+	test_room();
+	test_level();
+}
+
+int main(void)
+{
+	return scratch_run(run, 0);
+}
