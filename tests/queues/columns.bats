@@ -101,6 +101,8 @@ dry() { # ARG...
 	run -64 ringfs map --slots GPU= echo ::: a
 	run -64 ringfs map --colsep '\s+' echo ::: a
 	[ -z "$(ls "$M/queues")" ]
+	run -0 dry echo :::: <(printf 'a\r\nb \r\n')
+	[[ $output == *'line 2 begins or ends with a blank'*$'echo a\necho \'b \'' ]]
 }
 
 @test "--csv reads tables as spreadsheets save them" {

@@ -115,12 +115,20 @@ static void add_lines(const struct sources *s, struct source *source,
 		      struct span text)
 {
 	struct textfile f;
+	bool has_warned = false;
 
 	textfile_init(&f, text);
 	while (textfile_next(&f)) {
 		if (textfile_flaw(f.line) != NULL)
 			cli_usage(s->verb, "%s: line %u %s", name_of(source),
 				  f.number, textfile_flaw(f.line));
+		if (!has_warned && names_doubt(f.line) != NULL) {
+			cli_say(s->verb,
+				"warning: %s, line %u %s; items are taken as "
+				"they are",
+				name_of(source), f.number, names_doubt(f.line));
+			has_warned = true;
+		}
 		add_value(s, source, f.line, f.number);
 	}
 }
