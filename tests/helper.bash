@@ -299,7 +299,7 @@ setup() {
 	mkdir "$BATS_TEST_TMPDIR/log"
 	export ASAN_OPTIONS=detect_leaks=1:log_path=$BATS_TEST_TMPDIR/log/asan
 	export UBSAN_OPTIONS=print_stacktrace=1:log_path=$BATS_TEST_TMPDIR/log/ubsan
-	export TSAN_OPTIONS=atexit_sleep_ms=0:suppressions=$ROOT/tests/tsan.supp:log_path=$BATS_TEST_TMPDIR/log/tsan
+	export TSAN_OPTIONS=atexit_sleep_ms=0:die_after_fork=0:suppressions=$ROOT/tests/tsan.supp:log_path=$BATS_TEST_TMPDIR/log/tsan
 	start_watchdog
 	await_countdown
 	if declare -F local_setup >/dev/null; then local_setup; fi

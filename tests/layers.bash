@@ -132,21 +132,21 @@ room fs/daemon ring/{ring,run,queues}.h fs/{text,log,output} fs/backup/backup.h 
 
 # The command. What a verb knows:
 verb=(ring/{ring,queues}.h ring/settings fs/{text,cli} fs/ctl/record.h)
-room fs/cli ring/{ring,queues}.h fs/text fs/ctl/{batch,record}.h fs/output/wire.h \
+room fs/front
+room fs/cli ring/{ring,queues}.h fs/{text,front} fs/ctl/{batch,record}.h fs/output/wire.h \
 	fs/status/word.h fs/daemon/config/cmdline.h fs/daemon/mount/mounts.h
 room fs/cli/keys "${verb[@]}" gossip/gossip.h fs/output/wire.h
 room fs/cli/report "${verb[@]}" ring/shards.h fs/status/word.h
 room fs/cli/admin "${verb[@]}" ring/recover/recover.h gossip/gossip.h \
 	fs/backup fs/cluster/{inquiry,port}.h fs/daemon fs/daemon/{config,state}
-room fs/cli/run "${verb[@]}" fs/herald/fence.h fs/daemon/sdnotify.h \
+room fs/cli/run "${verb[@]}" fs/front fs/herald/fence.h fs/daemon/sdnotify.h \
 	fs/daemon/mount/mounts.h fs/output/wire.h
 room fs/cli/cron "${verb[@]}"
 room fs/cli/work "${verb[@]}" fs/herald/fence.h fs/daemon/mount/mounts.h \
 	fs/output/wire.h fs/cli/{run,cron}
-room fs/cli/wait "${verb[@]}" fs/cli/run/timeout.h
+room fs/cli/wait "${verb[@]}"
 room fs/cli/items "${verb[@]}"
-room fs/cli/batch "${verb[@]}" fs/cli/{wait,items} fs/cli/keys/adder.h fs/cli/work/pool.h \
-	fs/cli/run/timeout.h
+room fs/cli/batch "${verb[@]}" fs/cli/{wait,items} fs/cli/keys/adder.h fs/cli/work/pool.h
 room fs fs/cli fs/herald/herald.h fs/daemon/upgrade/passed.h
 
 one_way

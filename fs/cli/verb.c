@@ -9,6 +9,8 @@
 
 #include "fs/cli/names.h"
 #include "fs/cli/nodes.h"
+#include "fs/front/front.h"
+#include "fs/front/silence.h"
 #include "gossip/base/util.h"
 
 /* ---- Options ---- */
@@ -269,6 +271,21 @@ static int find_queue(const struct cli_verb *v, struct cli *c)
 	return cli_queue_open(v->name, &c->m, v->queue == CLI_QUEUE_MAKES);
 }
 
+/* Prepare for a daemon that hangs. A verb with a command has a front in its
+ * supervisor; but map, which names its own queue, runs that in a child. */
+static void watch_daemon(const struct cli_verb *v, const struct cli *c)
+{
+	if (has_command(v) && v->name_queue == NULL)
+		silence_watch(v->name, c->m.dir);
+	else
+		front_start(&(struct front_config){
+			.verb = v->name,
+			.dir = c->m.dir,
+			.mount = c->m.fd,
+			.timeout_ms =
+				v->timeout_ms != NULL ? *v->timeout_ms : 0});
+}
+
 int cli_run_verb(const struct cli_verb *v, int argc, char **argv)
 {
 	struct cli c = {.verb = v->name, .m = {.fd = -1, .keys_fd = -1}};
@@ -283,6 +300,8 @@ int cli_run_verb(const struct cli_verb *v, int argc, char **argv)
 	check_arguments(v, &c, &names);
 	if (v->ring == CLI_ANY_RING)
 		rc = cli_mount_find(v->name, mount_dir, &c.m);
+	if (v->ring == CLI_ANY_RING && rc == EX_OK)
+		watch_daemon(v, &c);
 	if (v->ring == CLI_RING_AT)
 		rc = cli_mount_at(v->name, c.args[0], &c.m);
 	if (rc == EX_UNAVAILABLE && v->no_ring != NULL)

@@ -10,6 +10,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "fs/cli/cli.h"
 #include "fs/daemon/config/cmdline.h"
@@ -72,6 +73,8 @@ struct cli_verb {
 	bool may_lack;
 	const bool *has_files; /* a flag with which the arguments are no keys */
 	bool administers;      /* it ends if the daemon does not answer */
+	/* Its --timeout, after which a daemon that hangs ends it; may be NULL. */
+	const uint64_t *timeout_ms;
 	const char *what; /* the first argument, in messages: "the command" */
 	/* Exits with 64 on wrong usage. May be NULL. */
 	void (*check)(const struct cli *c);

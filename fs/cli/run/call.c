@@ -22,7 +22,6 @@
 #include <unistd.h>
 
 #include "fs/text/item.h"
-#include "fs/cli/run/timeout.h"
 #include "gossip/base/util.h"
 
 #define KEPT_MIB_MAX 64 /* of a request that has to be kept in memory */
@@ -253,11 +252,6 @@ static int say_unreached(const struct cli *c, const char *key)
 	return status;
 }
 
-static void enforce_timeout(const struct cli *c)
-{
-	timeout_enforce(c->verb, &c->m, timeout_ms);
-}
-
 static int run(struct cli *c)
 {
 	if (all)
@@ -314,6 +308,6 @@ const struct cli_verb verb_call = {
 	.most = 2,
 	.what = "the command",
 	.check = check,
-	.check_queue = enforce_timeout,
+	.timeout_ms = &timeout_ms,
 	.run = run,
 };

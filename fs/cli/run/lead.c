@@ -24,6 +24,7 @@
 #include <unistd.h>
 
 #include "fs/daemon/mount/mounts.h"
+#include "fs/front/silence.h"
 #include "gossip/base/util.h"
 #include "ring/ring.h" /* RING_VALUE_MAX */
 
@@ -158,7 +159,6 @@ static int wait_until(struct lead *l, uint64_t ms)
 	int wait_ms = (int)least(ms - least(ms, boot_ms()), LOOK_MS);
 	unsigned char byte = SIGTERM;
 
-	supervisor_beat();
 	if (poll(p, 2, ms == UINT64_MAX ? -1 : wait_ms) < 0)
 		return 0;
 	if (p[1].revents)
@@ -179,10 +179,12 @@ static int stand(struct lead *l)
 
 	if (child < 0)
 		return refuse(l, child);
-	if (child == 0)
+	if (child == 0) {
+		silence_drop_streams();
 		_exit(flock(l->fd, LOCK_EX | (no_wait ? LOCK_NB : 0)) < 0
 			      ? errno
 			      : 0);
+	}
 	while (waitpid(child, &status, WNOHANG) == 0) {
 		signo = wait_until(l, end);
 		if (signo == 0 && boot_ms() < end)

@@ -24,6 +24,7 @@
 #include <unistd.h>
 
 #include "gossip/base/text.h"
+#include "fs/front/silence.h"
 #include "gossip/base/util.h"
 #include "ring/ring.h"
 
@@ -272,6 +273,7 @@ static _Noreturn void serve(const struct serve *s)
 	sigaddset(&set, SIGTERM);
 	sigaddset(&set, SIGALRM);
 	sigprocmask(SIG_UNBLOCK, &set, NULL);
+	silence_guard_streams();
 	relay_start();
 	while (!is_asked_to_end && error == 0) {
 		int fd = open(s->path, O_RDWR | O_CLOEXEC);

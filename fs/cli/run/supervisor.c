@@ -22,17 +22,21 @@
 #include "fs/cli/run/relay.h"
 #include "fs/cli/run/watchdog.h"
 #include "fs/daemon/sdnotify.h"
+#include "fs/front/front.h"
+#include "fs/front/silence.h"
 #include "fs/herald/fence.h"
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
 #define SUSPENDED_MS 100
+#define HUNG_MS	     100 /* for processes that hang with the daemon to die */
 
 static struct {
 	const struct supervisor_config *config;
 	struct watchdog_board *board;
 	int messages; /* to the watchdog */
 	pid_t worker;
+	bool has_hung; /* the user's process has given up on the others */
 	struct lease_terms terms;
 	dev_t device;	  /* of the mount */
 	struct left left; /* the latest lease that the worker has read */
@@ -51,6 +55,7 @@ static _Noreturn void be_worker(int (*run)(void *data, int asked), void *data,
 {
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	supervisor.worker = getpid();
+	silence_guard_streams();
 	relay_start();
 	int status = run(data, asked);
 
@@ -88,6 +93,7 @@ static int be_watchdog(int (*run)(void *data, int asked), void *data,
 	 * could stay stopped for ever after its shell has ended. */
 	setsid();
 	close(asked[0]);
+	silence_drop_streams();
 	int status = watchdog_run(
 		&(struct watchdog_config){.verb = supervisor.config,
 					  .board = supervisor.board,
@@ -98,34 +104,11 @@ static int be_watchdog(int (*run)(void *data, int asked), void *data,
 					  .messages = messages[0],
 					  .asked = asked[1]});
 
-	errno = EAGAIN;
-	return status < 0 ? cannot_start() : status;
+	supervisor.board->is_unable = status < 0;
+	return status < 0 ? EX_OSERR : status;
 }
 
 /* ---- The user's process ---- */
-
-static void block_signals(sigset_t *set)
-{
-	static const int all[] = {SIGTERM, SIGINT,   SIGQUIT, SIGUSR1, SIGUSR2,
-				  SIGALRM, SIGWINCH, SIGCHLD, SIGPIPE};
-	struct sigaction hup;
-
-	sigemptyset(set);
-	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
-		sigaddset(set, all[i]);
-	if (sigaction(SIGHUP, NULL, &hup) == 0 && hup.sa_handler != SIG_IGN)
-		sigaddset(set, SIGHUP); /* nohup ignores it */
-	sigprocmask(SIG_BLOCK, set, NULL);
-}
-
-/* Was the signal sent to our whole process group? The kernel sends those of a
- * terminal to all of it. But when the terminal is closed, it first tells the
- * leader of the session alone, and an alarm is never for a group. */
-static bool is_from_terminal(const siginfo_t *info)
-{
-	return info->si_code == SI_KERNEL && info->si_signo != SIGALRM &&
-	       !(info->si_signo == SIGHUP && getsid(0) == getpid());
-}
 
 /* Reap all children: the first process of a container has any number. Returns
  * whether the watchdog was among them. */
@@ -143,18 +126,25 @@ static bool has_ended(pid_t watchdog, int *status)
 	return false;
 }
 
-/* Pass signals on until the watchdog has ended. Returns its wait status. */
+/* Pass signals on until the watchdog has ended, or the verb gives up on its
+ * daemon. Returns the wait status. */
 static int pass_signals(pid_t watchdog, int signals, const sigset_t *set)
 {
 	siginfo_t info;
 	int status;
 
 	while (!has_ended(watchdog, &status)) {
-		int signo = sigwaitinfo(set, &info);
+		int signo;
 
+		if (silence_has_ended(&signo)) {
+			supervisor.has_hung = true;
+			return W_EXITCODE(signo != 0 ? 128 + signo : CLI_LATE,
+					  0);
+		}
+		signo = sigwaitinfo(set, &info);
 		if (signo < 0 || signo == SIGCHLD || signo == SIGPIPE)
 			continue;
-		if (is_from_terminal(&info))
+		if (front_is_from_terminal(&info))
 			signo |= WATCHDOG_FROM_TERMINAL;
 		write_all(signals, &(char){(char)signo}, 1);
 	}
@@ -167,22 +157,23 @@ static int conclude(int status, const struct proc_tree *inherited)
 {
 	int signo = supervisor.board->fatal_signal;
 
-	if (WIFSIGNALED(status)) {
+	silence_ends_at(UINT64_MAX, 0);
+	if (WIFSIGNALED(status))
 		signo = WTERMSIG(status);
-		proc_tree_kill(inherited, PROC_GRACE_MS);
-	}
-	if (signo == 0 && !supervisor.board->has_hung)
+	if (WIFSIGNALED(status) || supervisor.has_hung)
+		proc_tree_kill(inherited,
+			       supervisor.has_hung ? HUNG_MS : PROC_GRACE_MS);
+	if (signo == 0 && !supervisor.board->is_unable)
 		return proc_exit_status(status);
 	relay_start();
+	errno = EAGAIN;
 	if (signo != 0)
 		cli_say(supervisor.config->verb,
 			"the process that did the work was ended by signal %d; "
 			"its commands are stopped",
 			signo);
 	else
-		cli_say(supervisor.config->verb,
-			"the time is over, and the daemon does not answer; the "
-			"command was not run");
+		cannot_start();
 	relay_flush(-1);
 	return proc_exit_status(status);
 }
@@ -205,7 +196,10 @@ int supervise(const struct supervisor_config *config,
 
 	random_fill(&n_tags, sizeof(n_tags));
 	supervisor.board->n_tags = n_tags;
-	block_signals(&set);
+	front_block_signals(&set);
+	silence_watch(NULL, config->dir); /* a child of a verb has to itself */
+	if (config->deadline_ms != 0)
+		silence_ends_at(config->deadline_ms, 0);
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	proc_tree_read(&inherited);
 	fflush(NULL);
@@ -240,11 +234,6 @@ static void tell(const struct watchdog_message *m)
 bool supervisor_is_suspended(void)
 {
 	return supervisor.board->is_suspended;
-}
-
-void supervisor_beat(void)
-{
-	supervisor.board->n_silent = 0;
 }
 
 void supervisor_set_lease(const struct lease_terms *terms)

@@ -49,9 +49,8 @@ struct supervisor_config {
 	bool holds_keys;
 	/* The user's process, if the caller is only its child; else 0. */
 	pid_t parent;
-	/* From this time of boot_ms() until its first command, a worker that does
-	 * not call supervisor_beat() for some seconds hangs with the daemon. The
-	 * verb then ends with CLI_LATE. 0: never. */
+	/* From this time of boot_ms() until its first command, a daemon that hangs
+	 * ends the verb with CLI_LATE (fs/front/silence.h). 0: never. */
 	uint64_t deadline_ms;
 };
 
@@ -70,9 +69,6 @@ int supervise(const struct supervisor_config *config,
  * its commands to their end, but begins no others. It gets SIGCHLD when this
  * changes. */
 bool supervisor_is_suspended(void);
-
-/* Show that the worker does not hang. With a deadline, do so each second. */
-void supervisor_beat(void);
 
 /* ---- The lease ---- */
 

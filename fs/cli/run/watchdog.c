@@ -18,10 +18,10 @@
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
-#include "fs/cli/nodes.h"
 #include "fs/cli/run/descendants.h"
 #include "fs/cli/run/lease.h"
 #include "fs/cli/run/proc_tree.h"
+#include "fs/front/silence.h"
 #include "fs/herald/fence.h"
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
@@ -29,14 +29,14 @@
 #include <utlist.h>
 
 #define NEVER	    UINT64_MAX
-#define TURN_MS	    1000  /* timeouts do not count the time of a suspend */
-#define LOOK_MAX_MS 100	  /* between two looks at commands that stop */
-#define STUCK_MS    1000  /* after SIGKILL: the rest hangs in the kernel */
-#define FROZEN_MS   100	  /* a wait that is so late was no ordinary one */
-#define REFRESH_MS  200	  /* to ask for the lease after that */
-#define WORKER_MS   10000 /* for the worker to end when asked urgently */
-#define RESUME_MS   100	  /* between two looks at a verb that is suspended */
-#define N_LOOKS	    3	  /* in a row, while the tree changes under them */
+#define TURN_MS	    1000 /* timeouts do not count the time of a suspend */
+#define LOOK_MAX_MS 100	 /* between two looks at commands that stop */
+#define STUCK_MS    1000 /* after SIGKILL: the rest hangs in the kernel */
+#define FROZEN_MS   100	 /* a wait that is so late was no ordinary one */
+#define REFRESH_MS  200	 /* to ask for the lease after that */
+#define SETTLE_MS   5000 /* for a silent daemon to take the last results */
+#define RESUME_MS   100	 /* between two looks at a verb that is suspended */
+#define N_LOOKS	    3	 /* in a row, while the tree changes under them */
 #define NICE	    (-10)
 
 struct command {
@@ -59,11 +59,11 @@ struct watchdog {
 	bool has_lease;
 	dev_t device; /* whose fence is to be held; 0: none */
 	int fence;    /* -1: not held */
-	bool was_asked;
-	int ending;	      /* the signal for which all is stopped; or 0 */
-	uint64_t give_up_ms;  /* when to kill the worker */
-	uint64_t look_ms;     /* when to look at the verb's processes */
-	uint64_t deadline_ms; /* as in the config, until a command starts */
+	int asked;  /* the first signal to end, for which a pool waits; or 0 */
+	int ending; /* the signal for which all is stopped; or 0 */
+	bool has_begun;	  /* a command has */
+	bool is_hurried;  /* a silent daemon ends the verb */
+	uint64_t look_ms; /* when to look at the verb's processes */
 };
 
 /* ---- The processes of a command ---- */
@@ -213,6 +213,19 @@ static uint64_t due_of(const struct command *c, const struct lease_deadlines *d)
 	return kill_ms > now_ms ? least(look_ms, kill_ms) : look_ms;
 }
 
+/* A verb that is to end, and has no commands, does not wait for a daemon that
+ * hangs. After a pool's first signal it does, if there may be results to tell. */
+static void mind_ending(struct watchdog *w, bool has_commands)
+{
+	bool has_results = w->has_begun && w->config.verb->holds_keys;
+	int signo = w->ending != 0 || has_results ? w->ending : w->asked;
+	bool is = signo != 0 && !has_commands;
+
+	if (is && !w->is_hurried)
+		silence_ends_at(has_results ? boot_ms() + SETTLE_MS : 0, signo);
+	w->is_hurried = is;
+}
+
 /* Hold the fence, and read the lease, as long as any command lives. */
 static void follow_commands(struct watchdog *w)
 {
@@ -228,10 +241,7 @@ static void follow_commands(struct watchdog *w)
 		close(w->fence);
 		w->fence = -1;
 	}
-	if (is_any || w->ending == 0 || w->config.signals < 0)
-		w->give_up_ms = NEVER;
-	else
-		w->give_up_ms = least(w->give_up_ms, boot_ms() + WORKER_MS);
+	mind_ending(w, is_any);
 }
 
 static struct lease_deadlines deadlines(struct watchdog *w)
@@ -261,7 +271,7 @@ static uint64_t advance(struct watchdog *w)
 	for (int i = 1; find_gone(w) && i < N_LOOKS; i++)
 		continue;
 	follow_commands(w);
-	uint64_t due_ms = w->give_up_ms;
+	uint64_t due_ms = NEVER;
 
 	for (c = w->commands; c != NULL; c = c->next)
 		due_ms = least(due_ms, due_of(c, &d));
@@ -284,7 +294,9 @@ static void add(struct watchdog *w, const struct watchdog_message *m)
 				      .tag = m->tag,
 				      .verb_group = w->config.verb_group,
 				      .session = w->config.session};
-	w->deadline_ms = 0;
+	w->has_begun = true;
+	w->is_hurried = false;
+	silence_ends_at(NEVER, 0);
 	w->is_tree_read = false;
 	DL_APPEND(w->commands, c);
 	if (w->has_lease)
@@ -375,8 +387,8 @@ static void on_signal(struct watchdog *w, int signo, bool is_from_terminal)
 	if (is_for_command(w, signo)) {
 		for (; c != NULL && !is_from_terminal; c = c->next)
 			kill(c->pid, signo);
-	} else if (is_pool(w) && !w->was_asked && signo != SIGQUIT) {
-		w->was_asked = true;
+	} else if (is_pool(w) && w->asked == 0 && signo != SIGQUIT) {
+		w->asked = signo;
 		tell_worker(w, signo);
 	} else if (is_pool(w)) {
 		end_urgently(w, signo);
@@ -424,7 +436,7 @@ static void hear_signal(struct watchdog *w)
 			  (byte & WATCHDOG_FROM_TERMINAL) != 0);
 }
 
-/* ---- A verb that is suspended, or hangs ---- */
+/* ---- A verb that is suspended ---- */
 
 /* A child that SIGSTOP has caught before it left the verb's group keeps the
  * worker in vfork(2). */
@@ -458,9 +470,8 @@ static void mind_suspension(struct watchdog *w)
 		continue_starting(w);
 }
 
-/* Look at the verb's processes. Returns whether the worker hangs after its
- * deadline. Looks are counted, and not the time, because all may have been frozen. */
-static bool look(struct watchdog *w)
+/* Look at the verb's processes. */
+static void look(struct watchdog *w)
 {
 	struct watchdog_board *board = w->config.board;
 	bool is_orphaned = w->config.signals < 0;
@@ -470,11 +481,8 @@ static bool look(struct watchdog *w)
 	if (is_orphaned)
 		continue_worker(w);
 	w->look_ms = boot_ms() + (board->is_suspended ? RESUME_MS : TURN_MS);
-	if (!w->config.verb->holds_keys && w->deadline_ms == 0 && !is_orphaned)
+	if (!w->config.verb->holds_keys && !is_orphaned)
 		w->look_ms = NEVER;
-	return w->deadline_ms != 0 && !board->is_suspended &&
-	       boot_ms() >= w->deadline_ms &&
-	       ++board->n_silent > NODES_ASK_MS / TURN_MS;
 }
 
 /* ---- The loop ---- */
@@ -542,11 +550,8 @@ int watchdog_run(const struct watchdog_config *config)
 	int children = proc_listen_to_children(), status;
 	const char *path = config->verb->lease_path;
 
-	w = (struct watchdog){.config = *config,
-			      .has_lease = path != NULL,
-			      .fence = -1,
-			      .give_up_ms = NEVER,
-			      .deadline_ms = config->verb->deadline_ms};
+	w = (struct watchdog){
+		.config = *config, .has_lease = path != NULL, .fence = -1};
 	/* Commands may keep all processors busy. Only root may do this. */
 	setpriority(PRIO_PROCESS, 0, NICE);
 	fcntl(config->asked, F_SETFL, O_NONBLOCK);
@@ -557,15 +562,8 @@ int watchdog_run(const struct watchdog_config *config)
 		return -1;
 	}
 	while (waitpid(config->worker, &status, WNOHANG) == 0) {
-		if (boot_ms() >= w.give_up_ms) { /* it hangs with the daemon */
-			kill(config->worker, SIGKILL);
-			return 128 + w.ending;
-		}
-		if (boot_ms() >= w.look_ms && look(&w)) {
-			kill(config->worker, SIGKILL);
-			config->board->has_hung = true;
-			return CLI_LATE;
-		}
+		if (boot_ms() >= w.look_ms)
+			look(&w);
 		hear(&w, children, least(advance(&w), w.look_ms));
 	}
 	hear_messages(&w);

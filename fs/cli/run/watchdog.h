@@ -39,10 +39,8 @@ struct watchdog_message {
 struct watchdog_board {
 	atomic_int fatal_signal;  /* by which the worker was killed; or 0 */
 	atomic_bool is_suspended; /* the user's process is stopped */
-	atomic_uint
-		n_silent; /* the watchdog's looks since the worker's last beat */
-	atomic_bool has_hung; /* the worker was killed for its silence */
-	atomic_uint n_tags;   /* from a random start: verbs may be nested */
+	atomic_bool is_unable;	  /* the watchdog could not start */
+	atomic_uint n_tags;	  /* from a random start: verbs may be nested */
 	atomic_uchar verdicts[WATCHDOG_N_PIDS]; /* by the command's pid */
 };
 

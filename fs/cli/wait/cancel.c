@@ -5,7 +5,6 @@
 #include <sysexits.h>
 
 #include "fs/cli/ctl.h"
-#include "fs/cli/run/timeout.h"
 #include "gossip/base/util.h"
 
 static bool all;
@@ -71,11 +70,6 @@ static int await_parked(struct cli *c)
 	return status;
 }
 
-static void enforce_timeout(const struct cli *c)
-{
-	timeout_enforce(c->verb, &c->m, timeout_ms);
-}
-
 static int run(struct cli *c)
 {
 	int status = all ? ctl_name_all(c, "keys") : EX_OK;
@@ -110,6 +104,6 @@ const struct cli_verb verb_cancel = {
 	.most = CLI_MANY,
 	.may_lack = true,
 	.check_early = check,
-	.check_queue = enforce_timeout,
+	.timeout_ms = &timeout_ms,
 	.run = run,
 };

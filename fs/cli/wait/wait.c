@@ -4,7 +4,6 @@
 
 #include <sysexits.h>
 
-#include "fs/cli/run/timeout.h"
 #include "gossip/base/util.h"
 
 static uint64_t timeout_ms;
@@ -35,11 +34,6 @@ static bool wait_for_queue(struct tracker *t, uint64_t end_ms)
 			return true;
 	}
 	return false;
-}
-
-static void enforce_timeout(const struct cli *c)
-{
-	timeout_enforce(c->verb, &c->m, timeout_ms);
 }
 
 static int run(struct cli *c)
@@ -83,6 +77,6 @@ const struct cli_verb verb_wait = {
 	.arguments = CLI_KEYS_OR_STDIN,
 	.most = CLI_MANY,
 	.may_lack = true,
-	.check_queue = enforce_timeout,
+	.timeout_ms = &timeout_ms,
 	.run = run,
 };

@@ -317,7 +317,6 @@ static int run(struct driver *d)
 	look_at_mount(l); /* it may have gone before the source was opened */
 	for (uint64_t due_ms = advance(d); !pool_is_over(c);
 	     due_ms = advance(d)) {
-		supervisor_beat();
 		hear(d, due_ms);
 	}
 	if (l->has_lost_daemon ||
