@@ -43,6 +43,7 @@ MAN    = $(patsubst %.md,$O/%,$(wildcard man/*.[1-8].md))
 # Without lowdown, the program is built and installed without its manual.
 PAGES := $(if $(shell command -v lowdown),$(MAN))
 UNITS  = $(wildcard fs/packaging/units/*.service)
+SLEEP  = $(DESTDIR)$(dir $(unitdir))system-sleep/ringfs
 CONF   = $(DESTDIR)$(sysconfdir)/ringfs.conf
 
 all: $O/ringfs $(PAGES)
@@ -95,9 +96,10 @@ install: all
 	for u in $(UNITS); do sed -e '/^Exec/s|=ringfs |=$(bindir)/ringfs |' \
 		-e 's| /etc/ringfs.conf| $(sysconfdir)/ringfs.conf|' $$u | \
 		install -m 644 /dev/stdin $(DESTDIR)$(unitdir)/$${u##*/} || exit; done
+	install -D -m 755 fs/packaging/units/ringfs.sleep $(SLEEP)
 	[ -e $(CONF) ] || install -m 644 fs/packaging/units/ringfs.conf $(CONF)
 uninstall:
-	rm -f $(DESTDIR)$(bindir)/ringfs $(DESTDIR)$(COMPLETION) \
+	rm -f $(DESTDIR)$(bindir)/ringfs $(DESTDIR)$(COMPLETION) $(SLEEP) \
 		$(UNITS:fs/packaging/units/%=$(DESTDIR)$(unitdir)/%)
 	for h in $(HELPERS:=/mount.ringfs); do \
 		[ "$$(readlink $$h)" != $(bindir)/ringfs ] || rm $$h; done
@@ -124,6 +126,18 @@ check-deb: deb
 check-rpm: rpm
 	@fs/packaging/deps package
 	@tests/package.bash 13 build/ringfs-$(VERSION)-*.rpm
+# The package on three booted machines, beside the former release's. TRIALS: see
+# tests/machines/trials.bash.
+FORMER = build/former/build/ringfs_1.1.0_amd64.deb
+$(FORMER):
+	@rm -rf build/former && mkdir -p build/former
+	@git archive 1b5729e | tar -x -C build/former
+	@build/former/fs/packaging/deb 1.1.0
+.PHONY: check-machines
+check-machines: deb
+	@fs/packaging/deps machines
+	@$(MAKE) -s $(FORMER)
+	@tests/machines/run.bash build/ringfs_$(VERSION)_amd64.deb $(FORMER) $(TRIALS)
 # The committed HEAD on each Debian in RELEASE, with nothing but git and make.
 check-bare:
 	@fs/packaging/deps bare

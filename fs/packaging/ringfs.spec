@@ -28,6 +28,7 @@ BuildRequires:  pkgconfig(lmdb)
 BuildRequires:  pkgconfig(raft) >= 0.22.1
 BuildRequires:  pkgconfig(sqlite3)
 Requires:       fuse3
+Requires(pre):  /usr/sbin/useradd
 Suggests:       attr
 Suggests:       inotify-tools
 Suggests:       liblmdb.so.0()(64bit)
@@ -48,6 +49,8 @@ or for each piece of work.
 %build
 %make_build CFLAGS="%{optflags}" LDFLAGS="%{?build_ldflags}" \
 	%{?bundled:LIBS="$(printf -- '-l:lib%%s.a ' fuse3 uv_a xxhash sodium sqlite3 jansson csv raft lz4) -lm"}
+# `ringfs up` sends this one to other machines.
+%{?bundled:%make_build CFLAGS="%{optflags}" build/ringfs-static}
 
 %install
 %make_install prefix=%{_prefix} sbindir=%{_sbindir} unitdir=%{_unitdir}
@@ -56,6 +59,7 @@ install -d %{buildroot}%{_mandir}/man8 %{buildroot}%{_sharedstatedir}/ringfs
 ln -s ../man1/ringfs.1 %{buildroot}%{_mandir}/man8/mount.ringfs.8
 install -D -p -m 644 fs/packaging/debian/updatedb.conf \
 	%{buildroot}%{_unitdir}/plocate-updatedb.service.d/ringfs.conf
+%{?bundled:install -D -s -t %{buildroot}%{_prefix}/lib/ringfs build/ringfs-static}
 cp -p man/recover.sh man/examples/
 
 %check
@@ -64,8 +68,11 @@ build/ringfs version | grep -Fx 'ringfs %{version}'
 # A machine that is to join a ring must not begin one of its own before it is told
 # so; and whoever works with a mount decides when its daemon is replaced. So nothing
 # is started here, or restarted.
-%if 0%{?suse_version}
 %pre
+getent group ringfs >/dev/null || groupadd --system ringfs
+getent passwd ringfs >/dev/null ||
+	useradd --system --gid ringfs --home-dir / --shell /usr/sbin/nologin ringfs
+%if 0%{?suse_version}
 %systemd_pre ringfs.service
 %endif
 
@@ -73,7 +80,7 @@ build/ringfs version | grep -Fx 'ringfs %{version}'
 %systemd_post ringfs.service
 
 %preun
-%systemd_preun ringfs.service ringfs-work@.service ringfs-lead@.service ringfs-serve@.service
+%systemd_preun ringfs.service ringfs-queue@.service ringfs-work@.service ringfs-lead@.service ringfs-serve@.service
 
 %postun
 %systemd_postun ringfs.service
@@ -87,6 +94,8 @@ build/ringfs version | grep -Fx 'ringfs %{version}'
 %{_datadir}/bash-completion/completions/ringfs
 %{_mandir}/man*/*ringfs*
 %{_unitdir}/ringfs*.service
+%{_unitdir}-sleep/ringfs
+%{?bundled:%{_prefix}/lib/ringfs/}
 %{_unitdir}/plocate-updatedb.service.d/
 %dir %attr(700, root, root) %{_sharedstatedir}/ringfs
 
