@@ -8,7 +8,7 @@
 
 #include "fs/ctl/nodes.h"
 #include "fs/keys/attributes.h"
-#include "fs/keys/worker.h"
+#include "fs/output/brief.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
@@ -236,7 +236,7 @@ static void fill_ops(const struct call *c, const struct batch_item *item,
 	}
 	op[0].id = key->id;
 	if (item->verb == BATCH_KEEP)
-		worker_lend_output(key, &op[0].args);
+		brief_lend(key, &op[0].args);
 	if (hastens(item, key)) {
 		op[0].type = RING_SET;
 		op[0].note_len = 0;

@@ -19,6 +19,7 @@
 #include "fs/keys/attributes.h"
 #include "fs/keys/next.h"
 #include "fs/keys/worker.h"
+#include "fs/output/brief.h"
 #include "gossip/base/util.h"
 
 #include <utlist.h>
@@ -474,7 +475,7 @@ static void settle(struct session *s, const struct record *r,
 		op.note_len = (uint32_t)why.len;
 	}
 	if (type == RING_KEEP)
-		worker_lend_output(key, &op.args);
+		brief_lend(key, &op.args);
 	if (s->brake.limit > 0 && op.note_len > 0 && !op.args.is_excused) {
 		brake_add(&s->brake, key->id);
 		apply_brake(s);

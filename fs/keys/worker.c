@@ -12,7 +12,6 @@
 #include "fs/keys/dirs.h"
 #include "fs/keys/keyfile.h"
 #include "fs/posix/permit.h"
-#include "fs/output/brief.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
@@ -587,9 +586,4 @@ void worker_finish(struct tree *t)
 	while (all->late != NULL)
 		forget_late(all, all->late);
 	free(all);
-}
-
-void worker_lend_output(const struct ring_key *key, struct ring_args *args)
-{
-	brief_lend(key, args);
 }

@@ -72,8 +72,4 @@ void worker_save_late(struct tree *t, struct buf *out);
 void worker_load_late(struct tree *t, struct bytes_in *in);
 bool worker_is_busy(const struct tree *t);
 
-/* Add what the command of key has printed to the args of its RING_KEEP, if that is
- * short (output/brief.h). They borrow it until the request is submitted. */
-void worker_lend_output(const struct ring_key *key, struct ring_args *args);
-
 #endif

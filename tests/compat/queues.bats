@@ -85,6 +85,16 @@ contents() {
 	use_queues "$NEW" new
 }
 
+@test "short: with a daemon of 1.1.0, map sees a changed file, and knows --fresh" {
+	alone "$OLD"
+	local RINGFS_BIN=$NEW
+	echo 1 >file
+	[ "$(ringfs map cat <<<file)" = 1 ]
+	echo 2 >file
+	[ "$(ringfs map cat <<<file)" = 2 ]
+	[ "$(ringfs map --fresh cat <<<file 2>&1)" = 2 ]
+}
+
 @test "short: node by node from 1.1.0 under a running batch, with equal replicas" {
 	local id batch
 	cluster_of "$OLD" "$OLD" "$OLD"

@@ -153,3 +153,34 @@ make_job() { # LINE...
 	exec {feed}>&-
 	ends m 0
 }
+
+@test "map warns of a program that is edited under it, and of a file that looks like an option" {
+	batch_node
+	make_job 'sleep 0.02; touch job'
+	run -0 ringfs map ./job <<<a
+	[[ $output == *"'./job' has changed while the batch ran"*--fresh* ]]
+	echo text >-n
+	run -0 ringfs map cat <<<-n
+	[[ $output == *"'-n' may be taken for an option"* ]]
+	[ "$(ringfs map cat ./{} <<<-n 2>&1)" = text ]
+	[ "$(ringfs map cat -- <<<-n 2>&1)" = text ]
+	[ "$(ringfs map echo <<<-5 2>&1)" = -5 ]
+}
+
+@test "a log whose clock is an hour off neither hides a change nor makes one up" {
+	local shift n=0
+	for shift in 3600 -3600; do
+		RINGFS_CLOCK_S=$shift LD_PRELOAD=$TOOLS/../shim/clock.so \
+			ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0 batch_node
+		make_job 'echo x >>"$1"; sleep 0.1'
+		ringfs map ./job <<<"file$shift"
+		ringfs map ./job <<<"file$shift"
+		ran $((n += 1))
+		sleep 0.1 # the clocks are compared to within one commit
+		touch "file$shift"
+		ringfs map ./job <<<"file$shift"
+		ran $((n += 1))
+		stop_node a
+		rm -r a/state
+	done
+}

@@ -38,6 +38,7 @@ struct map {
 	uint64_t read_ms;    /* when the input was last read */
 	size_t n_collected;
 	bool has_told_stall, has_told_retries, has_told_room, has_told_guard;
+	bool has_told_dash;
 	size_t n_told_old;
 
 	/* The tasks that are being submitted or retried. */
@@ -72,6 +73,32 @@ static void on_submitted(void *data, const char *name, int rc)
 		tracker_fail(&m->tracker, rc);
 }
 
+/* The command would take such a file for an option, and may succeed. */
+static void warn_of_dash(struct map *m, const char *item)
+{
+	const struct pool *p = &m->batch->pool;
+	bool is_option = false, has_options = true;
+
+	if (item[0] != '-' || m->has_told_dash || p->n_words == 0 ||
+	    access(item, F_OK) < 0)
+		return;
+	char **argv = p->make_argv(p, item);
+
+	for (size_t i = 0; argv[i] != NULL; i++) {
+		has_options &= strcmp(argv[i], "--") != 0;
+		is_option |= has_options && strcmp(argv[i], item) == 0;
+		free(argv[i]);
+	}
+	free((void *)argv);
+	if (!is_option)
+		return;
+	m->has_told_dash = true;
+	tracker_hide(&m->tracker);
+	cli_say(m->tracker.c->verb,
+		"warning: the file '%s' may be taken for an option; write ./{}",
+		item);
+}
+
 static void submit(struct map *m)
 {
 	struct adder adder = {
@@ -81,6 +108,7 @@ static void submit(struct map *m)
 	for (size_t i = 0; i < m->n_group; i++) {
 		char *item = tasks_item(&m->tracker.tasks, m->group[i]);
 
+		warn_of_dash(m, item);
 		adder_add(&adder, &(struct new_key){.item = item});
 		free(item);
 	}
@@ -331,7 +359,8 @@ static void tell_old(struct map *m)
 	if (r->review.view.is_running)
 		why = "the batch was running, and this line has joined it";
 	else if (m->batch->owns_queue)
-		why = "their files and the program have not changed";
+		why = "their files and the program have not changed, and the "
+		      "environment does not count";
 	tracker_hide(&m->tracker);
 	tracker_end_line(&m->tracker);
 	cli_say(m->tracker.c->verb,
@@ -519,6 +548,26 @@ static void wind_down(struct map *m)
 	}
 }
 
+/* Say what may be amiss although the items have succeeded. */
+static void tell_doubts(struct map *m)
+{
+	struct tracker *t = &m->tracker;
+	bool is_edited = review_is_edited(&m->results.review);
+
+	if (is_edited || m->results.n_without_stderr > 0)
+		tracker_end_line(t);
+	if (m->results.n_without_stderr > 0)
+		cli_say(t->c->verb,
+			"of %zu of the items, all or part of the standard "
+			"error is lost; no item runs again for that",
+			m->results.n_without_stderr);
+	if (is_edited)
+		cli_say(t->c->verb,
+			"warning: '%s' has changed while the batch ran; its "
+			"results count as up to date, unless --fresh is given",
+			m->batch->pool.command[0]);
+}
+
 static int sum_up(struct map *m)
 {
 	struct tracker *t = &m->tracker;
@@ -531,6 +580,7 @@ static int sum_up(struct map *m)
 		cli_say(verb, "repeated items count once: %zu left out",
 			m->input->n_repeated);
 	tell_old(m);
+	tell_doubts(m);
 	int status = tracker_sum_up(t);
 
 	if (is_halted(m) && (tracker_left(t) > 0 || !m->input->is_over))

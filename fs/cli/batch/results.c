@@ -122,10 +122,15 @@ static int collect_task(struct results *r, struct task *task, struct fetch *f)
 		return rc;
 	enum task_stage stage = judge(r, task, &f[OUTPUT_STDOUT]);
 
-	if (stage == TASK_COLLECTED)
-		return accept_task(r, task, parts);
-	tasks_move(&r->tracker->tasks, task, stage);
-	return 0;
+	if (stage != TASK_COLLECTED) {
+		tasks_move(&r->tracker->tasks, task, stage);
+		return 0;
+	}
+	rc = accept_task(r, task, parts);
+	r->n_without_stderr += rc == 0 &&
+			       f[OUTPUT_STDOUT].cursor.state == OUTPUT_WHOLE &&
+			       f[OUTPUT_STDERR].cursor.state != OUTPUT_WHOLE;
+	return rc;
 }
 
 static int open_output(struct results *r)

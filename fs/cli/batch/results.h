@@ -13,6 +13,7 @@ struct results {
 	size_t n_failed; /* of the tasks that are collected */
 	/* Those that had ended before the verb began, and their failures. */
 	size_t n_old, n_old_failed;
+	size_t n_without_stderr; /* that stream was not whole */
 	/* This node had no room for a result. The caller clears it. */
 	bool lacks_room;
 

@@ -355,6 +355,14 @@ int review_tasks(struct review *r, struct task *const *tasks, size_t n)
 	return rc != 0 ? rc : sent;
 }
 
+bool review_is_edited(const struct review *r)
+{
+	const struct pool *p = &r->batch->pool;
+
+	return p->n_words > 0 &&
+	       program_changed_us(p->command[0]) > r->view.began_us;
+}
+
 void review_finish(const struct review *r)
 {
 	uint64_t now_us = wall_us();

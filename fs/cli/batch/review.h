@@ -35,6 +35,10 @@ int review_batch(struct review *r);
  * and let them run again. */
 int review_tasks(struct review *r, struct task *const *tasks, size_t n);
 
+/* Return whether the program has been changed since `map` began. The next run
+ * cannot tell that from what the commands have written. */
+bool review_is_edited(const struct review *r);
+
 /* Wait until a file that is written from now on is newer than all results. The
  * clock of files lags by up to a tick of the kernel. */
 void review_finish(const struct review *r);
