@@ -118,7 +118,8 @@ room fs/values "${below[@]}"
 room fs/rpc "${below[@]}" fs/status/status.h
 room fs/output "${below[@]}" fs/rpc/lines.h
 room fs/keys "${below[@]}" fs/status/status.h fs/output
-room fs/ctl "${below[@]}" fs/status/status.h fs/election/elect.h fs/keys
+room fs/ctl "${below[@]}" fs/status/status.h fs/election/elect.h fs/keys \
+	fs/output/brief.h
 
 room fs/daemon/config ring/ring.h fs/text fs/log/log.h fs/cluster/{peers,port}.h
 room fs/daemon/state ring/ring.h ring/recover/recover.h fs/log/log.h \
