@@ -163,6 +163,8 @@ void memory_review(struct machine *k, struct queue *q)
 	if (evicts == q->pub.evicts)
 		return;
 	q->pub.evicts = evicts;
+	if (evicts && q->users != NULL) /* That has made room. */
+		k->is_refused = false;
 	for (const struct user *u = q->users; u != NULL; u = u->hh.next)
 		count_evictable(k, u->uid,
 				(evicts ? 1 : -1) * (int64_t)u->bytes);

@@ -85,6 +85,31 @@ checks() { # STATUS
 	seq -f j%.0f 61 80 | ringfs submit -Q q --note-file note -
 }
 
+@test "wait and map are right about keys that were forgotten early" {
+	small_node
+	seq 5 | ringfs map -Q app -k -- sh -c 'echo >>ran; echo "$0"' >first
+	ringfs submit -Q app --at +1h good bad
+	start good wait -Q app good
+	wait_for 10 watches good
+	kill -STOP "${PID[good]}"
+	ringfs finish -Q app --keep good
+	ringfs cancel -Q app bad
+	local i
+	for i in 1 2 3 4 5; do
+		seq -f "$i-%.0f" 1000 >names
+		ringfs submit -Q app - <names
+		ringfs finish -Q app --keep - <names
+	done
+	[ ! -e "$M/queues/app/done/good" ]
+	kill -CONT "${PID[good]}"
+	ends good 0
+	run -1 ringfs wait -Q app bad
+	run ! ringfs wait -Q app good # nothing proves it any more
+	seq 5 | ringfs map -Q app -k -- sh -c 'echo >>ran; echo "$0"' >second
+	cmp first second
+	ran 10
+}
+
 @test "batches that do not run are one row, and their queues go when keep is over" {
 	small_node
 	local i

@@ -92,9 +92,10 @@ static void test_asked_for(void)
 
 	check_int(set_policy(q, RING_POLICY_KEEP, RING_KEEP_S), 0);
 	is_refused_alone(q);
+	check_int(submit(q, "more", NOTE), -ENOSPC);
 	mark(q, RING_MARK_DEFAULT_KEEP);
-	check_int(flood(q, "more", 500), 500);
 	check(!memory_of(w.k).is_full, "it has room again");
+	check_int(flood(q, "more", 500), 500);
 	world_end("a queue whose keep was set is refused, before the others");
 
 	q = begin();
@@ -269,9 +270,80 @@ static void test_batches_give_way(void)
 	world_end("a new queue takes the place of the oldest finished batch");
 }
 
+static uint64_t dice;
+
+static uint32_t roll(uint32_t n)
+{
+	return (uint32_t)(check_random(&dice) % n);
+}
+
+/* Most of these are refused, since the key is in another state. */
+static void act_at_random(uint32_t q, const char *name)
+{
+	static const enum ring_op_type types[] = {
+		RING_TAKE, RING_KEEP, RING_RETRY, RING_CANCEL, RING_FINISH};
+	char target[32];
+
+	(void)snprintf(target, sizeof(target), "q%u/k%u", roll(3), roll(300));
+	if (roll(30) == 0)
+		target[3] = '\0'; /* the whole queue */
+	switch (roll(8)) {
+	case 0:
+		submit_with(q, name, roll(8000), after(target));
+		break;
+	case 1:
+		if (act(q, RING_TAKE, name) == 0)
+			ask(q,
+			    (struct ring_op){.type = RING_GIVE,
+					     .name = name,
+					     .note = filler,
+					     .note_len = roll(RING_ERROR_MAX)});
+		break;
+	case 2:
+	case 3:
+		act(q, types[roll(5)], name);
+		break;
+	default:
+		submit(q, name, roll(8000));
+		if (act(q, RING_TAKE, name) == 0)
+			act(q, RING_KEEP, name);
+	}
+}
+
+static void test_random(void)
+{
+	uint64_t n_stripped = 0;
+
+	begin();
+	for (unsigned i = 0; i < 12000; i++) {
+		w.uid = 0;
+		act(RING_TOP, RING_MAKE_QUEUE, named("q%u", roll(3)));
+		uint32_t q = (uint32_t)w.answer.id;
+
+		n_stripped += queue(q)->stripped_us != 0;
+		if (roll(100) == 0)
+			mark(q, roll(3) == 0 ? roll(RING_N_MARKS)
+					     : RING_MARK_DELIVERED);
+		if (roll(1000) == 0)
+			set_policy(q, RING_POLICY_KEEP, roll(1000));
+		w.uid = roll(10) == 0;
+		act_at_random(q, named("k%u", roll(300)));
+		check(memory_of(w.k).used <= MIB, "over the limit at %u", i);
+		if (roll(500) == 0)
+			restart();
+		if (roll(100) == 0)
+			pass(roll(40) == 0 ? KEEP_MS : roll(MINUTE_MS));
+		if (roll(400) == 0)
+			snapshot();
+	}
+	check(n_stripped > 0, "the memory was never short");
+	world_end("whatever happens, the limit holds and the replicas agree");
+}
+
 static void run(uint64_t seed)
 {
-	(void)seed;
+	dice = seed;
+	test_random();
 	test_order();
 	test_asked_for();
 	test_pins();
@@ -282,7 +354,7 @@ static void run(uint64_t seed)
 	test_batches_give_way();
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
-	return scratch_run(run, 0);
+	return scratch_run(run, check_seed(argc, argv));
 }
