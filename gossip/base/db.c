@@ -160,20 +160,34 @@ static int on_table(void *data, int n, char **columns, char **names)
 	return 0;
 }
 
-int db_check(sqlite3 *db, const struct db_tables *tables,
-	     char what[DB_WHAT_SIZE])
+int db_check_tables(sqlite3 *db, const struct db_tables *tables,
+		    char what[DB_WHAT_SIZE])
 {
 	struct look look = {tables->schema, what};
 
 	what[0] = '\0';
 	int rc = sqlite3_exec(db, "SELECT sql FROM sqlite_master", on_table,
 			      &look, NULL);
-	if (rc == SQLITE_OK)
-		rc = sqlite3_exec(db, "PRAGMA quick_check(1)", on_check, what,
-				  NULL);
 	if (rc != SQLITE_OK)
 		snprintf(what, DB_WHAT_SIZE, "%s", sqlite3_errmsg(db));
 	else if (sqlite3_db_readonly(db, "main") == 1)
 		snprintf(what, DB_WHAT_SIZE, "the header forbids writing");
 	return what[0] != '\0' ? -EUCLEAN : 0;
+}
+
+int db_check_pages(sqlite3 *db, char what[DB_WHAT_SIZE])
+{
+	what[0] = '\0';
+	if (sqlite3_exec(db, "PRAGMA quick_check(1)", on_check, what, NULL) !=
+	    SQLITE_OK)
+		snprintf(what, DB_WHAT_SIZE, "%s", sqlite3_errmsg(db));
+	return what[0] != '\0' ? -EUCLEAN : 0;
+}
+
+int db_check(sqlite3 *db, const struct db_tables *tables,
+	     char what[DB_WHAT_SIZE])
+{
+	int rc = db_check_tables(db, tables, what);
+
+	return rc != 0 ? rc : db_check_pages(db, what);
 }

@@ -51,4 +51,10 @@ int db_make_tables(sqlite3 *db, const struct db_tables *tables);
 int db_check(sqlite3 *db, const struct db_tables *tables,
 	     char what[DB_WHAT_SIZE]);
 
+/* The two halves of that. The second reads the whole file, and works with a reader,
+ * too. */
+int db_check_tables(sqlite3 *db, const struct db_tables *tables,
+		    char what[DB_WHAT_SIZE]);
+int db_check_pages(sqlite3 *db, char what[DB_WHAT_SIZE]);
+
 #endif

@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -10,6 +11,8 @@
 
 #include "gossip/base/mem.h"
 #include "ring/disk/wal.h"
+
+#define LARGE_BYTES (16 << 20)
 
 static const char *const sql[STORE_N_STMTS] = {
 	[STORE_OLD] = "SELECT sum FROM keys WHERE life = ?1",
@@ -248,6 +251,42 @@ static int load_all(struct loading *l, struct store *s, struct buf *meta,
 	return rc != 0 ? rc : load_state(l, s, STORE_SNAPSHOT, snapshot);
 }
 
+/* The check of a large file takes half as long as loading it, so a thread with a
+ * connection of its own does that meanwhile. */
+struct page_check {
+	sqlite3 *db;
+	int rc;
+	char what[DB_WHAT_SIZE];
+};
+
+static void *check_pages(void *data)
+{
+	struct page_check *c = data;
+
+	c->rc = db_check_pages(c->db, c->what);
+	return NULL;
+}
+
+static int load_and_check(struct loading *l, struct store *s, struct buf *meta,
+			  struct buf *snapshot)
+{
+	char file[STORE_PATH_SIZE];
+	struct page_check c = {0};
+	pthread_t thread;
+
+	snprintf(file, sizeof(file), "%s/" STORE_FILE, s->path);
+	int rc = db_open_reader(file, &c.db);
+
+	if (rc == 0)
+		rc = -pthread_create(&thread, NULL, check_pages, &c);
+	if (rc == 0) {
+		rc = load_all(l, s, meta, snapshot);
+		pthread_join(thread, NULL);
+	}
+	sqlite3_close(c.db);
+	return rc == 0 && c.rc != 0 ? bad_value(l, c.what) : rc;
+}
+
 int store_load(struct store *s,
 	       int (*on_key)(void *data, const void *record, size_t len),
 	       void *data, struct buf *meta, struct buf *snapshot, char *errmsg)
@@ -255,7 +294,9 @@ int store_load(struct store *s,
 	struct loading l = {.on_key = on_key, .data = data};
 
 	*meta = *snapshot = (struct buf){0};
-	int rc = load_all(&l, s, meta, snapshot);
+	int rc = (s->is_large ? load_and_check : load_all)(&l, s, meta,
+							   snapshot);
+
 	if (rc != 0) {
 		free(meta->base);
 		free(snapshot->base);
@@ -303,6 +344,7 @@ static int check_file(struct store *s, char *errmsg)
 			 s->path);
 		return -ENOENT;
 	}
+	s->is_large = st.st_size >= LARGE_BYTES;
 	return st.st_size == 0 ? fail(s, -EUCLEAN, "the file is empty", errmsg)
 			       : 0;
 }
@@ -317,7 +359,8 @@ static int open_checked(struct store *s, char *errmsg)
 			    s->db != NULL ? sqlite3_errmsg(s->db)
 					  : "cannot be opened",
 			    errmsg);
-	rc = db_check(s->db, &store_tables, what);
+	rc = (s->is_large ? db_check_tables : db_check)(s->db, &store_tables,
+							what);
 	return rc != 0 ? fail(s, rc, what, errmsg) : 0;
 }
 

@@ -38,7 +38,7 @@ struct store_batch {
 
 void store_batch_finish(struct store_batch *b); /* releases the buffers */
 
-/* Open dir/store, or create it.
+/* Open dir/store, or create it. Damage in a large one may show only in store_load().
  * 0; -EUCLEAN: damaged, errmsg names file and place; -ENOSPC, ... */
 int store_open(const char *dir, struct store **out, char *errmsg);
 

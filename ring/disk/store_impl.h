@@ -31,6 +31,7 @@ struct store {
 	char *path;			    /* dir/store, or dir/store.copy */
 	struct buf census;		    /* scratch space for writing it */
 	struct store_reader *readers;
+	bool is_large; /* so its pages are checked while it is loaded */
 };
 
 struct store_reader {

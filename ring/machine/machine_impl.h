@@ -437,6 +437,8 @@ struct machine {
 	bool loading;	      /* between the first load and machine_load_end */
 	uint64_t loaded_hash; /* what the machine's hash must be */
 	uint64_t loaded_keys;
+	struct ring_key **loaded; /* NULL where they are in the tables */
+	size_t n_loaded, cap_loaded;
 };
 
 /* NULL: there is no such node, or none any more. */
@@ -492,6 +494,9 @@ void table_init(struct machine *k);
 void table_finish(struct machine *k);	       /* frees the keys, too */
 void table_reserve(struct table *t, size_t n); /* for n keys, in one step */
 void table_insert(struct table *t, struct ring_key *key);
+/* Move k->loaded[i] into both tables. False: its life or its name is there. */
+bool table_load(struct machine *k, size_t i);
+void table_drop_loaded(struct machine *k); /* frees those that are left */
 void table_remove(struct table *t, const struct ring_key *key);
 size_t queue_rank(const struct machine *k, uint64_t id);      /* older queues */
 struct queue *queue_at(const struct machine *k, uint32_t id); /* or NULL */

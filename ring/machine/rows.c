@@ -319,8 +319,9 @@ static struct ring_key *get_key(struct machine *k,
 	struct ring_key *key = key_alloc(name, len);
 
 	memcpy(key, fields, offsetof(struct ring_key, name_len));
-	table_insert(&k->by_id, key);
-	ids_push(&k->top.all, key->id); /* until the lists are built */
+	k->loaded = xgrown((void *)k->loaded, k->n_loaded, &k->cap_loaded,
+			   sizeof(struct ring_key *));
+	k->loaded[k->n_loaded++] = key;
 	return key;
 }
 
@@ -343,8 +344,7 @@ int machine_load_key(struct machine *k, const void *record, size_t len)
 	note = bytes_take(&r, note_len);
 	if (!schema_get(&schema_key, &r, &fields) || note_len > RING_NOTE_MAX ||
 	    !text_fits(error, error_len, RING_ERROR_MAX) ||
-	    name_check(name, name_len) != 0 || !fields_valid(&fields) ||
-	    machine_find_id(k, fields.id) != NULL)
+	    name_check(name, name_len) != 0 || !fields_valid(&fields))
 		return -EBADMSG;
 
 	key = get_key(k, &fields, name, name_len);
@@ -560,14 +560,15 @@ int machine_load_meta(struct machine *k, const void *meta, size_t len)
 }
 
 /* The nodes that it had before may be forgotten. */
-static int list_key(struct machine *k, struct ring_key *key)
+static int list_key(struct machine *k, size_t i)
 {
+	struct ring_key *key = k->loaded[i];
+
 	if (!is_node(k, key->holder) ||
 	    (key->submitting && node_at(k, key->claimer) == NULL) ||
 	    key->token > k->token || queue_of(k, key) == NULL ||
-	    machine_find_in(k, key->queue, key->name, key->name_len) != NULL)
+	    !table_load(k, i))
 		return -EBADMSG;
-	table_insert(&k->by_name, key);
 	key->vnode = (uint16_t)placement_vnode(key->name, key->name_len,
 					       k->settings.vnodes);
 	index_list(k, key);
@@ -576,17 +577,21 @@ static int list_key(struct machine *k, struct ring_key *key)
 
 int machine_load_end(struct machine *k)
 {
-	struct ids loaded = k->top.all;
-	int rc = bad_unless(loaded.n == k->loaded_keys &&
-			    (k->started || loaded.n == 0));
+	struct ids dependents = {0};
+	int rc = bad_unless(k->n_loaded == k->loaded_keys &&
+			    (k->started || k->n_loaded == 0));
 
-	k->top.all = (struct ids){0};
-	table_reserve(&k->by_name, loaded.n);
-	for (uint32_t i = 0; rc == 0 && i < loaded.n; i++)
-		rc = list_key(k, machine_find_id(k, loaded.at[i]));
+	table_reserve(&k->by_id, k->n_loaded);
+	table_reserve(&k->by_name, k->n_loaded);
+	for (size_t i = 0; rc == 0 && i < k->n_loaded; i++) {
+		if (key_after(k->loaded[i]) != NULL)
+			ids_push(&dependents, k->loaded[i]->id);
+		rc = list_key(k, i);
+	}
+	table_drop_loaded(k);
 	if (rc == 0)
-		rc = bad_unless(depend_load_end(k, &loaded));
-	ids_finish(&loaded);
+		rc = bad_unless(depend_load_end(k, &dependents));
+	ids_finish(&dependents);
 	schedule_look(k);
 	if (rc == 0)
 		rc = bad_unless(machine_hash(k) == k->loaded_hash);

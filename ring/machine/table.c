@@ -17,6 +17,7 @@
 
 #define BUCKETS_MIN 64
 #define MOVES	    8 /* old buckets that are emptied with each change of a table */
+#define AHEAD	    ((size_t)4) /* keys between two steps of prefetch() */
 #define NEIGHBOURS  256 /* so many consecutive lives get consecutive buckets */
 
 static_assert(sizeof(struct key_slot) % alignof(struct ring_key) == 0,
@@ -183,6 +184,52 @@ struct ring_key *machine_find_id(const struct machine *k, uint64_t id)
 	return key;
 }
 
+/* Most of the time of a start would be spent waiting for memory. So the key, its
+ * bucket, and the first key in that are fetched ahead, in this order. */
+static void prefetch(const struct machine *k, size_t i)
+{
+	const struct table *t = &k->by_name;
+
+	if (i + 3 * AHEAD >= k->n_loaded)
+		return;
+	__builtin_prefetch(slot_of(k->loaded[i + 3 * AHEAD]));
+	__builtin_prefetch(&k->loaded[i + 3 * AHEAD]->queue);
+	__builtin_prefetch(k->loaded[i + 3 * AHEAD]->name);
+	__builtin_prefetch(bucket_of(t, hash_key(t, k->loaded[i + 2 * AHEAD])));
+	const struct ring_key *first =
+		*bucket_of(t, hash_key(t, k->loaded[i + AHEAD]));
+
+	if (first == NULL)
+		return;
+	__builtin_prefetch(next_of(t, first));
+	__builtin_prefetch(&first->queue);
+	__builtin_prefetch(first->name);
+}
+
+bool table_load(struct machine *k, size_t i)
+{
+	struct ring_key *key = k->loaded[i];
+
+	prefetch(k, i);
+	if (machine_find_id(k, key->id) != NULL ||
+	    machine_find_in(k, key->queue, key->name, key->name_len) != NULL)
+		return false;
+	table_insert(&k->by_id, key);
+	table_insert(&k->by_name, key);
+	k->loaded[i] = NULL;
+	return true;
+}
+
+void table_drop_loaded(struct machine *k)
+{
+	for (size_t i = 0; i < k->n_loaded; i++)
+		if (k->loaded[i] != NULL)
+			key_free(k->loaded[i]);
+	free((void *)k->loaded);
+	k->loaded = NULL;
+	k->n_loaded = k->cap_loaded = 0;
+}
+
 void table_init(struct machine *k)
 {
 	k->by_name.kind = TABLE_NAMES;
@@ -196,6 +243,7 @@ void table_finish(struct machine *k)
 	struct table *t = &k->by_id;
 	struct ring_key *key;
 
+	table_drop_loaded(k);
 	table_move(t, SIZE_MAX);
 	for (size_t i = 0; i <= t->now.mask; i++)
 		while ((key = t->now.at[i]) != NULL) {
