@@ -153,7 +153,6 @@ all_threads_use() { # LOG
 }
 
 @test "ringfs umount waits until the daemon is gone" {
-	ringfs umount --help >/dev/null 2>&1 || skip "umount comes later"
 	mount_in_background
 	pid=$(<"$S/lock")
 	ringfs umount "$M"

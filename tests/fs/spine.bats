@@ -327,9 +327,7 @@ same_size() { # FILE: stat's size is the length that cat reads
 }
 
 @test "status/json is one document, and metrics.prom gives a type for each metric" {
-	[ -e "$M/status/json" ] || skip "status/json comes later"
 	jq -e .state <"$M/status/json"
-	[ -e "$M/status/metrics.prom" ] || skip "metrics.prom comes later"
 	run -0 awk '!/^#/ && !($1 in t) { sub(/\{.*/, "", $1); if (!($1 in t))
 		print $1 } /^# TYPE/ { t[$3] }' "$M/status/metrics.prom"
 	output_is <<<""
