@@ -14,6 +14,11 @@
 #include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
 
+/* A member with a new key would be cut off from its cluster. */
+#define OTHER_KEY                                                              \
+	"copy another member's key file; only if there is no other, make one " \
+	"with 'ringfs keygen'"
+
 _Static_assert(GOSSIP_KEYFILE_SIZE > SEAL_FILE_MAX, "the longest key file");
 _Static_assert(GOSSIP_KEYS_MAX == SEAL_KEYS_MAX, "the limit that users see");
 
@@ -70,14 +75,12 @@ static int judge_key_file(const char *path, int rc, unsigned line, char *errmsg)
 		if (line == 0)
 			return gossip_refuse(
 				errmsg, rc,
-				"'%.300s' contains no secret key; create a key "
-				"file with 'ringfs keygen'",
+				"'%.300s' contains no secret key; " OTHER_KEY,
 				path);
-		return gossip_refuse(
-			errmsg, rc,
-			"'%.300s', line %u: this is not a secret key; create a "
-			"key file with 'ringfs keygen'",
-			path, line);
+		return gossip_refuse(errmsg, rc,
+				     "'%.300s', line %u: this is not a secret "
+				     "key; " OTHER_KEY,
+				     path, line);
 	}
 }
 

@@ -153,6 +153,14 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 		start_plain 1 --new
 		is_whole precious
 	done
+	stop_node n1
+	mv "$(key_of n1)" "$BATS_TEST_TMPDIR/key"
+	install -m 600 /dev/null "$(key_of n1)"
+	refused_start 1
+	[[ $output == *"copy another member's key file"* ]]
+	cp "$BATS_TEST_TMPDIR/key" "$(key_of n1)"
+	start_plain 1
+	is_whole precious
 }
 
 @test "a single node loses nothing to a damaged or missing identity or count of starts" {
