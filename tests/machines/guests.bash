@@ -7,10 +7,10 @@ GUESTS=(n1 n2 n3)
 NET=ringfs-machines-$$
 # The options after the first line only matter when the processor is emulated.
 BOOT=(root=/dev/vda rw console=ttyS0 quiet
-	mitigations=off cryptomgr.notests audit=0 systemd.default_timeout_start_sec=900
+	mitigations=off cryptomgr.notests no_timer_check systemd.default_timeout_start_sec=900
 	systemd.mask={ldconfig,e2scrub_reap,getty@tty1,getty-static,serial-getty@ttyS0}.service
 	systemd.mask=systemd-{hwdb-update,journal-catalog-update}.service)
-declare -A QEMU # the pid of each guest that is switched on
+declare -A QEMU=() # the pid of each guest that is switched on
 
 # On some virtual machines KVM opens, and then cannot run a kernel.
 choose_accelerator() {
