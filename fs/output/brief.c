@@ -63,6 +63,7 @@ static void sweep(const struct ring *ring)
 		    !is_running(ring_find_id(ring, b->id), b->attempt))
 			destroy(b);
 	}
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): see destroy() */
 	n_swept = HASH_COUNT(briefs);
 }
 

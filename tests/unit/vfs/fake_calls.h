@@ -333,6 +333,16 @@ uint64_t ring_oldest_us(const struct ring *r, uint32_t queue)
 	abort();
 }
 
+uint64_t ring_clock_us(const struct ring *r)
+{
+	abort();
+}
+
+uint64_t ring_ended_us(const struct ring *r, uint32_t queue)
+{
+	abort();
+}
+
 void ring_watch_queue(struct ring *r, uint32_t queue, bool on)
 {
 	abort();
