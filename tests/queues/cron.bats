@@ -75,6 +75,8 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	on_day 3 ringfs once --every 1d other -- true
 	run -0 results 3 job
 	output_is < <(printf '2027-01-0%s\n' '1 running' '2 skipped' '3 done')
+	run -0 on_day 4 script -qec "'$RINGFS_BIN' once --every 1d job -- false" /dev/null
+	[[ $output == *'skipped: the run of another slot is under way'* ]]
 	echo >never
 	ends first 0
 	on_day 2 ringfs once --every 1d job -- sh -c "$NOTE"

@@ -73,6 +73,7 @@ static uint64_t deadline_ms;	 /* the same, as boot_ms() counts; 0: none */
 static bool is_any;		 /* any node may claim the key */
 static bool is_retained; /* the cluster can remember a run beyond `keep` */
 static bool is_new;	 /* what we see is at least as new as this command */
+static bool is_settled;	 /* the key was seen in done/, or skipped */
 static uint64_t offered; /* token of the offer last seen elsewhere */
 
 /* Make the key, offered to this node if that is allowed. */
@@ -103,6 +104,7 @@ static void end(struct loop *l, int status)
 {
 	TELL(l, NULL, POOL_ON_URGED, .urge = POOL_DRAIN);
 	l->status = status;
+	is_settled = status == EX_OK;
 }
 
 static void say_parked(const struct loop *l, const char *path)
@@ -148,6 +150,11 @@ static bool may_begin(struct loop *l, int lock)
 		rc = runs_overlap(dir, job, token, &is_overlapped);
 	if (rc == 0 && is_overlapped)
 		rc = runs_skip(dir, key, token);
+	/* Whatever is printed under cron becomes a mail. */
+	if (rc == 0 && is_overlapped && isatty(STDERR_FILENO))
+		cli_say(l->verb,
+			"'%s': skipped: the run of another slot is under way",
+			item);
 	if (rc == 0 && is_overlapped)
 		end(l, EX_OK);
 	if (rc < 0 && rc != -ENOENT) {
@@ -255,7 +262,11 @@ static int work(void *loop, int asked)
 		return l->last_status;
 	if (rc != EX_OK || core->n_done > 0)
 		return rc;
-	return l->asked != 0 ? 128 + l->asked : EX_OK;
+	if (l->asked != 0)
+		return 128 + l->asked;
+	if (!is_settled)
+		cli_say(l->verb, "'%s': it is not known to be done", item);
+	return is_settled ? EX_OK : EX_TEMPFAIL;
 }
 
 /* Read the settings of the cluster, or exit. This comes before the queue is
