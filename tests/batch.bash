@@ -83,6 +83,15 @@ watches() { # NAME
 	[[ $(ls -l "/proc/${PID[$1]}/fd") == */ctl* ]]
 }
 
+# Its questions are answered: it reads nothing more.
+is_idle() { # NAME
+	local before
+	watches "$1" || return
+	before=$(grep ^rchar "/proc/${PID[$1]}/io")
+	pause 0.5
+	[ "$before" = "$(grep ^rchar "/proc/${PID[$1]}/io")" ]
+}
+
 counts() { # QUEUE FILE N: in the queue's status/
 	(($(<"$M/queues/$1/status/$2") == $3))
 }

@@ -6,15 +6,6 @@
 load ../helper
 load ../batch
 
-# Its questions are answered: it reads nothing more.
-is_idle() { # NAME
-	local before
-	watches "$1" || return
-	before=$(grep ^rchar "/proc/${PID[$1]}/io")
-	pause 0.5
-	[ "$before" = "$(grep ^rchar "/proc/${PID[$1]}/io")" ]
-}
-
 # Let the verbs miss all that happens until `go_on`.
 restart_behind() { # NAME...
 	local name
