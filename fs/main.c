@@ -43,6 +43,7 @@ enum job {
 	V(COMMANDS, call)                                                      \
 	V(COMMANDS, serve)                                                     \
 	V(LOOKING, status)                                                     \
+	V(LOOKING, list)                                                       \
 	V(LOOKING, show)                                                       \
 	V(LOOKING, output)                                                     \
 	V(LOOKING, history)                                                    \

@@ -31,6 +31,7 @@
 #include "fs/ctl/watches.h"
 #include "fs/log/log.h"
 #include "fs/ctl/backup.h"
+#include "fs/ctl/listing.h"
 #include "fs/ctl/nodes.h"
 #include "fs/ctl/job.h"
 #include "fs/ctl/session.h"
@@ -49,7 +50,8 @@ struct ctl {
 	struct stream *stream;	    /* read-write: it has become one; or NULL */
 };
 
-static const struct stream_form *const forms[] = {&session_form, &watch_form};
+static const struct stream_form *const forms[] = {&session_form, &watch_form,
+						  &listing_form};
 
 #define N_FORMS (sizeof(forms) / sizeof(forms[0]))
 
@@ -413,8 +415,8 @@ enum {
 	TAG_STREAM = 1
 };
 
-/* Save also what was written and not carried out yet. A backup is not passed on:
- * it becomes a batch that has failed. */
+/* Save also what was written and not carried out yet. A backup or a listing is
+ * not passed on: it becomes a batch that has failed. */
 static void save(struct tree *t, const struct handle *h, struct buf *out)
 {
 	const struct ctl *ctl = h->data;
@@ -423,15 +425,19 @@ static void save(struct tree *t, const struct handle *h, struct buf *out)
 	buf_u8(out, ctl != NULL);
 	if (ctl == NULL)
 		return;
+	bool is_dropped =
+		ctl->backup != NULL ||
+		(ctl->stream != NULL && ctl->stream->form->load == NULL);
+
 	buf_u8(out, ctl->batch.whole);
-	buf_u8(out, ctl->collecting || ctl->backup != NULL);
-	buf_u32(out, ctl->backup != NULL ? ECANCELED : (uint32_t)-ctl->error);
+	buf_u8(out, ctl->collecting || is_dropped);
+	buf_u32(out, is_dropped ? ECANCELED : (uint32_t)-ctl->error);
 	buf_u64(out, ctl->at);
 	buf_chunk(out, ctl->batch.base + ctl->batch.at,
 		  ctl->batch.len - ctl->batch.at);
 	struct buf fields = {0}, stream = {0};
 
-	if (ctl->stream != NULL) {
+	if (ctl->stream != NULL && !is_dropped) {
 		buf_string(&stream, ctl->stream->form->line);
 		stream_save(ctl->stream, &stream);
 		field_put_nested(&fields, TAG_STREAM, &stream);
@@ -448,8 +454,8 @@ static void load_stream(struct tree *t, struct handle *h, struct bytes_in *in)
 		take_form(&(struct span){line, strlen(line)});
 
 	free(line);
-	in->bad |= form == NULL;
-	if (form != NULL)
+	in->bad |= form == NULL || form->load == NULL;
+	if (form != NULL && form->load != NULL)
 		ctl->stream = stream_load(t, h, form, in);
 }
 
@@ -481,13 +487,15 @@ static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 static void on_change(struct tree *t, const struct ring_change *change)
 {
 	for (size_t i = 0; t->streams != NULL && i < N_FORMS; i++)
-		forms[i]->on_change(t, change);
+		if (forms[i]->on_change != NULL)
+			forms[i]->on_change(t, change);
 }
 
 static uint64_t on_flush(struct tree *t, uint64_t now_ms)
 {
 	uint64_t due_ms = least(watches_tick(now_ms), sessions_tick(now_ms));
 
+	due_ms = least(due_ms, listings_tick(now_ms));
 	streams_flush(t);
 	return least(due_ms, tree_backups_reap(t, now_ms));
 }

@@ -24,14 +24,16 @@ struct stream_form {
 	/* The last close. s is gone afterwards. */
 	void (*end)(struct stream *s);
 
-	/* Called once for each change of a key, while any stream exists. */
+	/* Called once for each change of a key, while any stream exists. May
+	 * be NULL. */
 	void (*on_change)(struct tree *t, const struct ring_change *change);
 	/* Called for each stream when the node's state has changed (change is
 	 * NULL), or its queue has. May be NULL. */
 	void (*on_news)(struct stream *s,
 			const struct ring_queue_change *change);
 
-	/* As in struct files, for s->data. save may be NULL. */
+	/* As in struct files, for s->data. save may be NULL. Without load, an
+	 * upgrade ends the stream with ECANCELED. */
 	void (*save)(const struct stream *s, struct buf *out);
 	void (*load)(struct stream *s, struct bytes_in *in);
 	bool (*is_busy)(const struct stream *s); /* NULL: never */

@@ -1,0 +1,420 @@
+/* SPDX-License-Identifier: MIT */
+/* list: print the items of keys. The daemon chooses by state, and sorts
+ * (fs/ctl/listing.h); patterns are matched here, where they hold up nobody. */
+#include <errno.h>
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <inttypes.h>
+#include <locale.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/cli/nodes.h"
+#include "fs/cli/verb.h"
+#include "fs/ctl/record.h"
+#include "fs/text/json.h"
+#include "fs/text/quote.h"
+#include "gossip/base/text.h"
+#include "gossip/base/util.h"
+#include "ring/ring.h"
+
+#define PIECE_BYTES (128 << 10)
+#define STATES	    "running, waiting, delayed, blocked, submitting, parked, done"
+
+static bool all_queues, is_long, is_null, json;
+static const char *match, *error_match, *node;
+static struct cli_words states;
+static uint64_t older_ms;
+
+static const struct cli_option options[] = {
+	{"all-queues", .flag = &all_queues,
+	 .help = "the top level and all queues; each line begins with its "
+		 "queue "
+		 "and a tab"},
+	{"state", .value = "S", .words = &states,
+	 .help = "only keys in this state, or in one of a list with "
+		 "commas: " STATES ", or all (default: all but done)"},
+	{"match", .value = "GLOB", .text = &match,
+	 .help = "only items that match GLOB; * also matches a slash"},
+	{"error", .value = "GLOB", .text = &error_match,
+	 .help = "only keys with an error that matches GLOB"},
+	{"node", .value = "N", .text = &node,
+	 .help = "only keys that the node N has, or had last"},
+	{"older", .value = "TIME", .duration_ms = &older_ms, .least = 1,
+	 .most = 49 * DAY_MS,
+	 .help = "only keys that have been in their state for TIME, up to 49d"},
+	{"long", 'l', .flag = &is_long,
+	 .help = "add state, failed attempts, node, age and error"},
+	{"null", '0', .flag = &is_null,
+	 .help = "end each item with a NUL byte"},
+	{"json", .flag = &json, .help = "print a JSON object on each line"},
+	{0}};
+
+struct list {
+	const char *verb;
+	const char *queue; /* "" is the top level */
+	uint64_t now_us;
+	bool is_terminal;
+	bool has_ended; /* the daemon has said so, of this queue */
+	size_t n_printed, n_left_out;
+	struct text out;
+};
+
+struct key {
+	char item[RING_ITEM_MAX + 1];
+	char state[16];
+	char node[RING_NAME_MAX + 1];
+	char error[RING_ERROR_MAX + 1];
+	uint64_t attempts, since_us;
+};
+
+/* ---- The request ---- */
+
+static bool is_word(struct span s, const char *word)
+{
+	return span_take(&s, word) && s.len == 0;
+}
+
+/* Add the fields for one name. False: it is no state. */
+static bool add_state(struct span name, struct text *request)
+{
+	static const char *const names[] = {"running", "waiting",    "delayed",
+					    "blocked", "submitting", "parked",
+					    "done"};
+	size_t before = request->len;
+
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		if (is_word(name, names[i]) || is_word(name, "all"))
+			record_add_string(request, "state", names[i]);
+	return request->len > before;
+}
+
+static bool needs_details(void)
+{
+	return is_long || json || error_match != NULL || node != NULL ||
+	       older_ms != 0;
+}
+
+static void put_request(const char *verb, struct text *request)
+{
+	text_puts(request, "list\nkeys");
+	for (size_t i = 0; i < states.n; i++)
+		for (const char *s = states.words[i]; s != NULL;) {
+			size_t n = strcspn(s, ",");
+
+			if (!add_state((struct span){s, n}, request))
+				cli_usage(verb,
+					  "--state %s: must be " STATES
+					  ", or all",
+					  states.words[i]);
+			s = s[n] == ',' ? s + n + 1 : NULL;
+		}
+	if (needs_details())
+		record_add_number(request, "details", 1);
+	text_puts(request, "\n");
+}
+
+static void check(const struct cli *c)
+{
+	struct text request = {0};
+
+	if (is_long + is_null + json > 1)
+		cli_usage(c->verb,
+			  "only one of -l, -0 and --json can be given");
+	put_request(c->verb, &request);
+	text_finish(&request);
+}
+
+/* ---- Printing ---- */
+
+static void flush(struct list *l)
+{
+	cli_put(l->verb, l->out.base, l->out.len);
+	l->out.len = 0;
+}
+
+static void put_name(struct list *l, const char *name, char end)
+{
+	if (is_long || (l->is_terminal && !is_null))
+		quote_add(&l->out, name, strlen(name));
+	else
+		text_puts(&l->out, name);
+	text_add(&l->out, &end, 1);
+}
+
+static uint64_t age_ms(const struct list *l, const struct key *key)
+{
+	return (l->now_us - least(l->now_us, key->since_us)) / 1000;
+}
+
+static void put_long(struct list *l, const struct key *key)
+{
+	static const struct {
+		char letter;
+		uint64_t ms;
+	} units[] = {{'d', DAY_MS},
+		     {'h', HOUR_MS},
+		     {'m', MINUTE_MS},
+		     {'s', SECOND_MS}};
+	char *name = quote_string(key->node[0] != '\0' ? key->node : "-");
+	size_t unit = 0;
+
+	while (unit < 3 && age_ms(l, key) < 2 * units[unit].ms)
+		unit++;
+	if (l->is_terminal && l->n_printed == 0)
+		text_printf(
+			&l->out,
+			"STATE      ATTEMPTS NODE          AGE %sITEM\tERROR\n",
+			all_queues ? "QUEUE\t" : "");
+	text_printf(&l->out, "%-10s %8u %-12s %3u%c ", key->state,
+		    (unsigned)key->attempts, name,
+		    (unsigned)(age_ms(l, key) / units[unit].ms),
+		    units[unit].letter);
+	free(name);
+	if (all_queues)
+		put_name(l, l->queue, '\t');
+	put_name(l, key->item, key->error[0] != '\0' ? '\t' : '\n');
+	if (key->error[0] != '\0')
+		put_name(l, key->error, '\n');
+}
+
+/* An object of jansson for each key would take most of the time. */
+static void put_bytes(struct text *out, const char *name, const char *value)
+{
+	size_t len = strlen(value);
+
+	if (json_is_utf8(value, len)) {
+		text_puts(out, "\"");
+		text_puts(out, name);
+		text_puts(out, "\":");
+		json_add_string(out, value, len);
+	} else {
+		json_t *object = json_object();
+
+		nodes_set_bytes(object, name, value, len);
+		char *members = json_dumps(object, JSON_COMPACT | JSON_EMBED);
+
+		text_puts(out, members);
+		free(members);
+		json_decref(object);
+	}
+	text_puts(out, ",");
+}
+
+static void put_json(struct list *l, const struct key *key)
+{
+	text_puts(&l->out, "{");
+	put_bytes(&l->out, "key", key->item);
+	put_bytes(&l->out, "queue", l->queue);
+	put_bytes(&l->out, "state", key->state);
+	put_bytes(&l->out, "node", key->node);
+	put_bytes(&l->out, "error", key->error);
+	text_printf(&l->out,
+		    "\"attempts\":%" PRIu64 ",\"since\":%" PRIu64 "}\n",
+		    key->attempts, key->since_us / 1000000);
+}
+
+/* The next verb would read an item with a line end as two other keys. */
+static void put_plain(struct list *l, const struct key *key)
+{
+	if (!is_null && !l->is_terminal &&
+	    (strpbrk(key->item, "\r\n") != NULL ||
+	     (all_queues && strpbrk(l->queue, "\r\n") != NULL))) {
+		l->n_left_out++;
+		return;
+	}
+	if (all_queues)
+		put_name(l, l->queue, '\t');
+	put_name(l, key->item, is_null ? '\0' : '\n');
+}
+
+/* ---- Reading ---- */
+
+static bool is_wanted(const struct list *l, const struct key *key)
+{
+	return (match == NULL || fnmatch(match, key->item, 0) == 0) &&
+	       (error_match == NULL ||
+		(key->error[0] != '\0' &&
+		 fnmatch(error_match, key->error, 0) == 0)) &&
+	       (node == NULL || strcmp(node, key->node) == 0) &&
+	       age_ms(l, key) >= older_ms;
+}
+
+static void copy_field(const struct record *r, const char *name, char *out,
+		       size_t size)
+{
+	struct span value = record_get(r, name);
+	size_t n = least(value.len, size - 1);
+
+	if (n > 0)
+		memcpy(out, value.at, n);
+	out[n] = '\0';
+}
+
+static void hear_key(struct list *l, const struct record *r)
+{
+	static struct key key;
+
+	copy_field(r, "item", key.item, sizeof(key.item));
+	if (needs_details()) {
+		copy_field(r, "state", key.state, sizeof(key.state));
+		copy_field(r, "node", key.node, sizeof(key.node));
+		copy_field(r, "error", key.error, sizeof(key.error));
+		key.attempts = record_number(r, "attempts");
+		key.since_us = record_number(r, "since_us");
+	}
+	if (!is_wanted(l, &key))
+		return;
+	if (json)
+		put_json(l, &key);
+	else if (is_long)
+		put_long(l, &key);
+	else
+		put_plain(l, &key);
+	l->n_printed++;
+}
+
+/* Handle the complete records of in, and remove them. 0 or -EPROTO. */
+static int hear(struct list *l, struct text *in)
+{
+	struct span rest = {in->base, in->len};
+	struct record r;
+	int rc = 0;
+
+	while ((rc = record_take(&rest, &r)) == 1) {
+		if (record_is(&r, "key"))
+			hear_key(l, &r);
+		l->has_ended = record_is(&r, "end");
+	}
+	memmove(in->base, rest.at, rest.len);
+	in->len = rest.len;
+	flush(l);
+	return rc < 0 ? -EPROTO : 0;
+}
+
+/* dir has the queue's ctl. 0 or a negative errno. */
+static int list_queue(struct list *l, const char *dir)
+{
+	static char piece[PIECE_BYTES];
+	char *path = xasprintf("%s/ctl", dir);
+	int fd = open(path, O_RDWR | O_CLOEXEC);
+	int rc = fd < 0 ? -errno : 0;
+	struct text text = {0};
+
+	free(path);
+	put_request(l->verb, &text);
+	if (rc == 0)
+		rc = write_all(fd, text.base, text.len);
+	text.len = 0;
+	for (l->has_ended = false; rc == 0 && !l->has_ended;) {
+		ssize_t n = read(fd, piece, sizeof(piece));
+
+		if (n <= 0) {
+			rc = n < 0 ? -errno : -EPROTO;
+			break;
+		}
+		text_add(&text, piece, (size_t)n);
+		rc = hear(l, &text);
+	}
+	if (fd >= 0)
+		close(fd);
+	text_finish(&text);
+	return rc;
+}
+
+static int by_name(const void *a, const void *b)
+{
+	return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+static int list_all(struct list *l, const char *mount)
+{
+	char **queues = NULL;
+	size_t n = 0;
+	int rc = list_queue(l, mount);
+
+	if (rc == 0)
+		rc = cli_list(mount, "queues", &queues, &n);
+	if (n > 0)
+		qsort((void *)queues, n, sizeof(*queues), by_name);
+	for (size_t i = 0; i < n && (rc == 0 || rc == -ENOENT); i++) {
+		char *dir = xasprintf("%s/queues/%s", mount, queues[i]);
+
+		l->queue = queues[i];
+		rc = list_queue(l, dir);
+		free(dir);
+	}
+	cli_list_free(queues, n);
+	return rc == -ENOENT ? 0 : rc; /* it was removed meanwhile */
+}
+
+static int refuse(const struct cli *c, int rc)
+{
+	if (rc == -EINVAL) {
+		cli_say(c->verb, "the daemon is of an older release; 'ringfs "
+				 "upgrade' replaces it");
+		return EX_UNAVAILABLE;
+	}
+	if (rc == -ECANCELED) {
+		cli_say(c->verb,
+			"the list is incomplete: the daemon was upgraded");
+		return EX_TEMPFAIL;
+	}
+	cli_say(c->verb, "the list is incomplete: %s", strerror(-rc));
+	return cli_status_of(rc);
+}
+
+static int run(struct cli *c)
+{
+	int behind = cli_catch_up(c->m.dir);
+	struct list l = {.verb = c->verb,
+			 .queue = c->m.queue != NULL && !all_queues ? c->m.queue
+								    : "",
+			 .now_us = wall_us(),
+			 .is_terminal = isatty(STDOUT_FILENO)};
+
+	(void)setlocale(LC_CTYPE, ""); /* ? matches a character, not a byte */
+	int rc = all_queues ? list_all(&l, c->m.dir)
+			    : list_queue(&l, c->m.keys_dir);
+
+	text_finish(&l.out);
+	if (rc < 0)
+		return refuse(c, rc);
+	if (l.n_left_out > 0)
+		cli_say(c->verb,
+			"items with a line end are left out, and -0 prints "
+			"them; their number is %zu",
+			l.n_left_out);
+	if (behind < 0) {
+		cli_say(c->verb, "the list may be out of date: this node "
+				 "reaches no majority");
+		return EX_TEMPFAIL;
+	}
+	return l.n_left_out > 0 ? EX_DATAERR : EX_OK;
+}
+
+const struct cli_verb verb_list = {
+	.name = "list",
+	.summary = "list keys, by state, item, error, node or age",
+	.usage = "[OPTION]...",
+	.about = "Print the whole items of the unfinished keys, one to a line: "
+		 "those that run, then those that wait, in the order in which "
+		 "they will start, then those that are parked. The verbs that "
+		 "take - for a list of keys can read this.",
+	.options = options,
+	.status =
+		"0 the list is whole, even if it is empty; 1 there is no such "
+		"queue; 65 items with a line end were left out; 75 the list "
+		"is incomplete, or may be out of date",
+	.examples =
+		{"ringfs list -Q ocr -l --state running",
+		 "ringfs list --all-queues --match '*customer-3*'",
+		 "ringfs list -Q q --error '*timeout*' | ringfs retry -Q q -"},
+	.ring = CLI_ANY_RING,
+	.queue = CLI_QUEUE_EXISTS,
+	.check = check,
+	.run = run,
+};

@@ -1,0 +1,316 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/ctl/listing.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <utlist.h>
+
+#include "fs/vfs/node.h"
+#include "gossip/base/heap.h"
+#include "gossip/base/util.h"
+#include "ring/queues.h"
+
+#define SLICE		 2048 /* keys in one turn: about a millisecond */
+#define UNREAD_BYTES_MAX (256 << 10)
+#define TIME_BITS	 50 /* of a rank; the priority has 11, and the state 3 */
+
+/* In the order in which they are listed. */
+enum state {
+	STATE_RUNNING,
+	STATE_WAITING,
+	STATE_DELAYED,
+	STATE_BLOCKED,
+	STATE_SUBMITTING,
+	STATE_PARKED,
+	STATE_DONE,
+	N_STATES
+};
+
+static const char *const state_names[N_STATES] = {
+	"running",    "waiting", "delayed", "blocked",
+	"submitting", "parked",	 "done"};
+
+struct entry {
+	uint64_t rank, id;
+};
+
+struct listing {
+	struct stream *stream;
+	enum {
+		PHASE_WAITS,
+		PHASE_SORTS,
+		PHASE_TELLS,
+		PHASE_OVER
+	} phase;
+	unsigned states; /* bits of enum state */
+	bool has_details;
+	uint64_t *ids; /* those that are not in the heap yet */
+	size_t n_ids, n_sorted;
+	struct heap heap;
+	struct listing *prev, *next;
+};
+
+static struct listing *listings; /* a process has one tree */
+
+/* ---- The order ---- */
+
+static enum state state_of(const struct ring_key *key)
+{
+	switch (key->state) {
+	case RING_OFFERED:
+		return key->submitting ? STATE_SUBMITTING : STATE_WAITING;
+	case RING_DELAYED:
+		return STATE_DELAYED;
+	case RING_BLOCKED:
+		return STATE_BLOCKED;
+	case RING_PARKED:
+		return STATE_PARKED;
+	case RING_DONE:
+		return STATE_DONE;
+	default:
+		return STATE_RUNNING;
+	}
+}
+
+/* Keys of equal rank go by their ids, which is the order of submission. */
+static uint64_t rank_of(const struct ring *r, const struct ring_key *key)
+{
+	enum state state = state_of(key);
+	uint64_t turn = 0;
+	uint64_t time = key->since_us / 1000;
+
+	if (state == STATE_WAITING || state == STATE_BLOCKED)
+		turn = (uint64_t)(RING_PRIORITY_MAX - key->priority);
+	if (state == STATE_WAITING)
+		time = key->queue != RING_TOP ? key->place
+					      : key->since_ms + key->backoff_ms;
+	else if (state == STATE_DELAYED)
+		time = ring_ready_us(r, key) / 1000;
+	else if (state == STATE_BLOCKED)
+		time = 0;
+	return (uint64_t)state << (TIME_BITS + 11) | turn << TIME_BITS |
+	       least(time, (UINT64_C(1) << TIME_BITS) - 1);
+}
+
+static bool is_before(const void *entry_a, const void *entry_b,
+		      const void *data)
+{
+	const struct entry *a = entry_a;
+	const struct entry *b = entry_b;
+
+	(void)data;
+	return a->rank != b->rank ? a->rank < b->rank : a->id < b->id;
+}
+
+static const struct heap_order first_first = {.size = sizeof(struct entry),
+					      .is_before = is_before};
+
+/* ---- Slices ---- */
+
+/* NULL: the key is gone or hidden, or not in a state that is asked for. */
+static const struct ring_key *find(const struct listing *l, uint64_t id)
+{
+	const struct ring *r = l->stream->tree->ring;
+	const struct ring_key *key = ring_find_id(r, id);
+
+	if (key == NULL || (l->states & 1U << state_of(key)) == 0)
+		return NULL;
+	return ring_shows(r, key,
+			  key->state == RING_DONE ? RING_VIEW_DONE
+						  : RING_VIEW_KEYS)
+		       ? key
+		       : NULL;
+}
+
+static void sort_slice(struct listing *l)
+{
+	size_t end = least(l->n_sorted + SLICE, l->n_ids);
+
+	for (; l->n_sorted < end; l->n_sorted++) {
+		const struct ring_key *key = find(l, l->ids[l->n_sorted]);
+
+		if (key != NULL)
+			heap_push(&l->heap, &first_first,
+				  &(struct entry){
+					  rank_of(l->stream->tree->ring, key),
+					  key->id});
+	}
+	if (l->n_sorted < l->n_ids)
+		return;
+	free(l->ids);
+	l->ids = NULL;
+	l->phase = PHASE_TELLS;
+}
+
+static void add_details(const struct tree *t, const struct ring_key *key,
+			struct text *out)
+{
+	uint32_t node = key->holder != RING_NONE ? key->holder : key->from;
+
+	record_add_string(out, "state", state_names[state_of(key)]);
+	record_add_number(out, "attempts", key->attempts);
+	record_add_number(out, "since_us", key->since_us);
+	if (node != RING_NONE)
+		record_add_string(out, "node", tree_node_name(t, node));
+	if (ring_key_error(key) != NULL)
+		record_add_string(out, "error", ring_key_error(key));
+}
+
+static void tell_slice(struct listing *l)
+{
+	struct text *out = stream_output(l->stream);
+
+	for (size_t i = 0; i < SLICE && l->heap.n > 0 &&
+			   stream_unread(l->stream) < UNREAD_BYTES_MAX;
+	     i++) {
+		struct entry first;
+
+		heap_pop(&l->heap, &first_first, &first);
+		const struct ring_key *key = find(l, first.id);
+
+		if (key == NULL)
+			continue;
+		text_puts(out, "key");
+		record_add_string(out, "item", ring_key_item(key));
+		if (l->has_details)
+			add_details(l->stream->tree, key, out);
+		text_puts(out, "\n");
+	}
+	if (l->heap.n > 0)
+		return;
+	text_puts(out, "end\n");
+	heap_finish(&l->heap);
+	l->stream->n_bytes = 0;
+	stream_charge(l->stream, 0);
+	l->phase = PHASE_OVER;
+}
+
+static bool has_work(const struct listing *l)
+{
+	return l->phase == PHASE_SORTS ||
+	       (l->phase == PHASE_TELLS &&
+		stream_unread(l->stream) < UNREAD_BYTES_MAX);
+}
+
+/* ---- The request ---- */
+
+/* Returns 0 if one is unknown. */
+static unsigned states_of(const struct record *r)
+{
+	unsigned states = 0;
+	struct span name;
+
+	for (struct span rest = r->fields;
+	     record_next(&rest, "state", &name);) {
+		unsigned i = 0;
+
+		while (i < N_STATES &&
+		       (strlen(state_names[i]) != name.len ||
+			memcmp(state_names[i], name.at, name.len) != 0))
+			i++;
+		if (i == N_STATES)
+			return 0;
+		states |= 1U << i;
+	}
+	return states != 0 ? states : (1U << STATE_DONE) - 1;
+}
+
+static int copy_ids(struct listing *l, enum ring_view view)
+{
+	size_t n;
+	const uint64_t *ids = ring_lives(l->stream->tree->ring,
+					 l->stream->queue, view, RING_NONE, &n);
+	int rc = stream_charge(l->stream,
+			       n * (sizeof(*ids) + sizeof(struct entry)));
+
+	if (rc != 0 || n == 0)
+		return rc;
+	l->ids = xrealloc(l->ids, (l->n_ids + n) * sizeof(*ids));
+	memcpy(l->ids + l->n_ids, ids, n * sizeof(*ids));
+	l->n_ids += n;
+	return 0;
+}
+
+static int request(struct listing *l, const struct record *r)
+{
+	int rc = 0;
+
+	if (l->phase != PHASE_WAITS || !record_is(r, "keys") ||
+	    states_of(r) == 0)
+		return -EINVAL;
+	if (ring_queue_id(l->stream->tree->ring, l->stream->queue) == NULL)
+		return -ENOENT;
+	l->states = states_of(r);
+	l->has_details = record_number(r, "details") != 0;
+	unsigned unfinished = l->states & ~(1U << STATE_DONE);
+
+	if (unfinished != 0)
+		rc = copy_ids(l, unfinished == 1U << STATE_PARKED
+					 ? RING_VIEW_PARKED
+					 : RING_VIEW_KEYS);
+	if (rc == 0 && l->states != unfinished)
+		rc = copy_ids(l, RING_VIEW_DONE);
+	l->phase = rc == 0 ? PHASE_SORTS : PHASE_OVER;
+	return rc;
+}
+
+/* ---- The stream ---- */
+
+static int begin(struct stream *s)
+{
+	struct listing *l = s->data = xcalloc(1, sizeof(*l));
+
+	l->stream = s;
+	DL_APPEND(listings, l);
+	return 0;
+}
+
+static int write_records(struct stream *s, const struct call *c,
+			 struct span *input)
+{
+	struct record r;
+	int rc = 0;
+
+	(void)c;
+	while (record_take(input, &r) == 1)
+		if (rc == 0)
+			rc = request(s->data, &r);
+	return rc;
+}
+
+static void end(struct stream *s)
+{
+	struct listing *l = s->data;
+
+	assert(listings != NULL);
+	DL_DELETE(listings, l);
+	heap_finish(&l->heap);
+	free(l->ids);
+	free(l);
+}
+
+const struct stream_form listing_form = {
+	.line = "list\n",
+	.begin = begin,
+	.write = write_records,
+	.end = end,
+};
+
+/* All listings share one slice, in turn. */
+uint64_t listings_tick(uint64_t now_ms)
+{
+	struct listing *l = listings;
+
+	while (l != NULL && !has_work(l))
+		l = l->next;
+	if (l == NULL)
+		return UINT64_MAX;
+	if (l->phase == PHASE_SORTS)
+		sort_slice(l);
+	if (l->phase == PHASE_TELLS)
+		tell_slice(l);
+	DL_DELETE(listings, l);
+	DL_APPEND(listings, l);
+	return now_ms;
+}
