@@ -83,9 +83,9 @@ enum ring_flag {
 	RING_FLAG_CANCELLED = 2,
 	/* Its holder got it for a caller of RING_NEXT. */
 	RING_FLAG_DISPATCHED = 4,
-	/* It is being submitted to a queue, and its note is incomplete. If the
-	 * submitting node dies, it is parked, not offered. Each RING_NOTE of the
-	 * submission sets or clears it. */
+	/* It is being submitted, and its note is incomplete. If the submitting
+	 * node dies, it is parked, not offered. Each RING_NOTE of the submission
+	 * sets or clears it. The top level ignores it below RING_LEVEL_1_2. */
 	RING_FLAG_PARTIAL = 8,
 	/* It is parked only while a key that it waits for is cancelled. */
 	RING_FLAG_SUSPENDED = 16,
