@@ -226,6 +226,7 @@ completes() { # ANSWERS WORD...
 		--only
 		--output
 		--queue
+		--slots
 		--timeout
 	EOT
 	run -0 completions finish --f
