@@ -279,3 +279,44 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	has_note n1 precious
 	run ! grep -q foreign_reason "$(mnt n1)/status/json"
 }
+
+# A repair renames rejoin, boot and identity into place, and then the log away.
+@test "a repair that is killed at any step lets the first node found no second ring" {
+	local command step
+	need strace
+	cluster 3
+	claim_noted n2 precious
+	stop_node n1
+	flip "$(segment n1)" 4200
+	for step in 1 2 3 4 5; do
+		refused_start 1
+		command=$(advice)
+		wait_for 20 grep -qx 'state dead' "$(mnt n2)/peers/n1"
+		# shellcheck disable=SC2086 # a list of words
+		run -137 on 1 strace -o /dev/null -e trace=/^rename \
+			-e "inject=/^rename:signal=KILL:when=$step" "$RINGFS_BIN" $command
+	done
+	[ ! -e "$(state_dir n1)/wal" ]
+	start_plain 1
+	is_whole precious
+}
+
+@test "a node that has left by force, and one that a recovery has dropped, are repaired" {
+	local k
+	cluster 3
+	claim_noted n1 precious
+	wait_for 10 agree n1 n2 n3
+	stop_node n1
+	stop_node n2
+	ringfs leave --force -m "$(mnt n3)"
+	wait_for 20 gone "$(pid_of n3)"
+	stop_node n3
+	ringfs recover-quorum --state "$(state_dir n1)" --yes-lose-what-only-they-had
+	start_plain 1
+	for k in 2 3; do
+		refused_start $k --key-file "$(key_of n1)"
+		follow 0 $k "$(advice)"
+		back $k
+	done
+	is_whole precious
+}
