@@ -55,6 +55,8 @@ enum job {
 	V(LOOKING, top)                                                        \
 	V(LOOKING, help)                                                       \
 	V(LOOKING, version)                                                    \
+	V(CLUSTER, up)                                                         \
+	V(CLUSTER, down)                                                       \
 	V(CLUSTER, mount)                                                      \
 	V(CLUSTER, umount)                                                     \
 	V(CLUSTER, join)                                                       \
@@ -69,6 +71,7 @@ enum job {
 	V(CLUSTER, repair)                                                     \
 	V(CLUSTER, migrate)                                                    \
 	V(CLUSTER, recover_quorum)                                             \
+	V(CLUSTER, agent)                                                      \
 	V(CLUSTER, herald)                                                     \
 	V(CLUSTER, takeover)
 
@@ -113,7 +116,8 @@ static void list_verbs(FILE *out)
 	      "'ringfs help VERB' or 'ringfs VERB --help' says more.\n"
 	      "\n"
 	      "Examples:\n"
-	      "  ringfs mount /srv/ring\n"
+	      "  ls *.wav | ringfs map -S n1,n2,n3 -- flac\n"
+	      "  ringfs up\n"
 	      "  ringfs claim order-42 && ship order-42 && "
 	      "ringfs finish order-42\n"
 	      "  ringfs status\n",

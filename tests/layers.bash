@@ -147,7 +147,8 @@ room fs/cli/work "${verb[@]}" fs/herald/fence.h fs/daemon/mount/mounts.h \
 	fs/output/wire.h fs/cli/{run,cron}
 room fs/cli/wait "${verb[@]}"
 room fs/cli/items "${verb[@]}"
-room fs/cli/batch "${verb[@]}" fs/cli/{wait,items} fs/cli/keys/adder.h fs/cli/work/pool.h
+room fs/cli/ssh "${verb[@]}" fs/daemon/mount/mounts.h
+room fs/cli/batch "${verb[@]}" fs/cli/ssh fs/cli/{wait,items} fs/cli/keys/adder.h fs/cli/work/pool.h
 room fs fs/cli fs/herald/herald.h fs/daemon/upgrade/passed.h
 
 one_way

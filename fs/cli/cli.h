@@ -162,6 +162,10 @@ struct cli_mount {
  * 0, or after a line on stderr the exit status: 64 (several), 69 (none). */
 int cli_mount_find(const char *verb, const char *given, struct cli_mount *out);
 
+/* Return whether cli_mount_find() would find a ring, or the user has named one,
+ * or the service is set up. */
+bool cli_mount_is_expected(void);
+
 /* Like cli_mount_find(), but the ring must be mounted at dir itself, not above
  * it. */
 int cli_mount_at(const char *verb, const char *dir, struct cli_mount *out);

@@ -68,7 +68,7 @@ static bool collect(void *data, const struct mounted *m)
 {
 	struct all *a = data;
 
-	if (!is_ring(m) || m->owner != a->owner)
+	if (!is_ring(m) || m->is_of_batch || m->owner != a->owner)
 		return false;
 	if (a->dir == NULL) {
 		a->device = xstrdup(m->device);
@@ -177,6 +177,27 @@ int cli_mount_find(const char *verb, const char *given, struct cli_mount *out)
 	if (ring_around(".", &around) == 0 && around != NULL)
 		return open_root(verb, around, out);
 	return find_only(verb, out);
+}
+
+bool cli_mount_is_expected(void)
+{
+	const char *env = getenv("RINGFS");
+	struct all all = {.owner = geteuid()};
+	char *around;
+
+	ring_around(".", &around);
+	mounts_each(collect, &all);
+	all.owner = 0;
+	if (all.dir == NULL)
+		mounts_each(collect, &all);
+	bool is = (env != NULL && env[0] != '\0') || around != NULL ||
+		  all.dir != NULL || service_why_no_ring() != NULL;
+
+	free(around);
+	free(all.device);
+	free(all.dir);
+	free(all.others);
+	return is;
 }
 
 int cli_mount_at(const char *verb, const char *dir, struct cli_mount *out)

@@ -293,11 +293,15 @@ int cli_run_verb(const struct cli_verb *v, int argc, char **argv)
 	int rc = EX_OK;
 
 	read_options(v, &c, argc, argv);
+	c.argv = argv;
+	c.given_mount = mount_dir;
 	c.args = argv + optind;
 	c.n = c.n_given = (size_t)(argc - optind);
 	if (v->check_early != NULL)
 		v->check_early(&c);
 	check_arguments(v, &c, &names);
+	if (v->before_ring != NULL)
+		v->before_ring(&c, queue_name);
 	if (v->ring == CLI_ANY_RING)
 		rc = cli_mount_find(v->name, mount_dir, &c.m);
 	if (v->ring == CLI_ANY_RING && rc == EX_OK)

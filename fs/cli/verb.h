@@ -47,8 +47,10 @@ enum cli_arguments {
 
 /* The arguments of a verb's run(). */
 struct cli {
-	const char *verb; /* its name */
-	char **args;	  /* what follows the options, terminated by NULL */
+	const char *verb;	 /* its name */
+	char **argv;		 /* the whole line, from the verb on */
+	const char *given_mount; /* -m, or NULL */
+	char **args; /* what follows the options, terminated by NULL */
 	size_t n;
 	size_t n_given;	    /* before '-' was replaced by the names on stdin */
 	struct cli_mount m; /* unless the verb has CLI_NO_RING */
@@ -82,6 +84,9 @@ struct cli_verb {
 	void (*check_early)(const struct cli *c);
 	/* The same, when c->m.queue is known, and before it is made. */
 	void (*check_queue)(const struct cli *c);
+	/* Called before the ring is looked for, with -Q or NULL. It exits if the
+	 * verb needs none here. May be NULL. */
+	void (*before_ring)(struct cli *c, const char *queue);
 	/* Gives the name of the queue if none was chosen; may be NULL. */
 	char *(*name_queue)(const struct cli *c);
 	const char *(*advise)(const char *option); /* as in struct cmdline */

@@ -31,6 +31,7 @@ Requires:       fuse3
 Requires(pre):  /usr/sbin/useradd
 Suggests:       attr
 Suggests:       inotify-tools
+Suggests:       openssh-clients
 Suggests:       liblmdb.so.0()(64bit)
 %{?bundled:Provides: %{bundled}}
 

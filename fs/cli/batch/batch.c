@@ -192,6 +192,11 @@ static void rest_workers(struct map *m)
 
 static void start_workers(struct map *m)
 {
+	if (m->batch->caller != NULL) {
+		m->batch->caller->start_workers();
+		m->workers_ms = UINT64_MAX;
+		return;
+	}
 	if (lacks_room(m->tracker.c)) {
 		rest_workers(m);
 		return;
@@ -460,8 +465,9 @@ static uint64_t next_due(const struct map *m)
 					       : boot_ms() + RESTART_MS;
 	if (n_in[TASK_NEW] + n_in[TASK_LOST] + n_in[TASK_ENDED] > 0)
 		return 0;
-	return needs_workers(m) ? m->workers_ms
-				: least(stall_due(m), old_due(m));
+	return needs_workers(m) && m->workers_ms != UINT64_MAX
+		       ? m->workers_ms
+		       : least(stall_due(m), old_due(m));
 }
 
 static void hear(struct map *m)
@@ -610,6 +616,9 @@ static int work_through(struct map *m)
 	printer_flush(&m->results.printer, is_halted(m));
 	if (m->tracker.status == 0 && !is_halted(m))
 		(void)mark(m->tracker.c, "delivered"); /* or else it expires */
+	if (m->batch->caller != NULL && m->tracker.status == 0 &&
+	    m->input->is_over && tracker_left(&m->tracker) == 0)
+		m->batch->caller->complete();
 	return m->tracker.status != 0 ? m->tracker.status : sum_up(m);
 }
 

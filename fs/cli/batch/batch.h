@@ -16,7 +16,19 @@
 #include "fs/cli/batch/input.h"
 #include "fs/cli/work/pool.h"
 
+/* With -S, the results are not printed but sent to a caller (remote.h), and the
+ * workers are not this process's. Items go by their numbers in the input. */
+struct batch_caller {
+	void (*put)(unsigned part, const char *bytes, size_t n); /* enum part */
+	void (*end)(uint32_t number); /* all parts of its result were put */
+	bool (*has)(uint32_t number); /* the caller has that result already */
+	void (*start_workers)(void);
+	void (*complete)(void); /* all items have their results */
+	bool is_resumed;	/* another host has begun to send */
+};
+
 struct batch {
+	const struct batch_caller *caller; /* NULL: without -S */
 	struct input *input;
 	struct pool pool; /* without words: only others work */
 	/* The queue is named after the command, so its results are used only

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "fs/cli/batch/advice.h"
-#include "fs/cli/batch/batch.h"
+#include "fs/cli/batch/remote.h"
 #include "fs/cli/proc.h"
 #include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
@@ -20,6 +20,7 @@
 
 static struct template template;
 static struct sources sources;
+static struct remote remote;
 static struct input input = {.fd = STDIN_FILENO, .template = &template};
 static struct batch batch = {.input = &input, .pool.is_quiet = true};
 static bool is_dry, skips_empty_input;
@@ -80,6 +81,7 @@ static const struct cli_option options[] = {
 	{"joblog", .value = "FILE", .text = &batch.joblog,
 	 .help = "write a line for each item to FILE, as GNU parallel does; "
 		 "+FILE appends"},
+	REMOTE_OPTIONS(remote),
 	{0}};
 
 static void parse_halt(const char *verb)
@@ -138,7 +140,8 @@ static void parse_numbers(const char *verb)
 		batch.pool.attempts = n_retries;
 	if (n_jobs != NOT_GIVEN)
 		batch.pool.n_jobs = n_jobs != 0 ? n_jobs : POOL_JOBS_MAX;
-	pool_parse_slots(verb, &batch.pool);
+	if (!remote_has_hosts(&remote) || remote_is_host() || is_dry)
+		pool_parse_slots(verb, &batch.pool);
 	if (batch.pool.n_jobs == 0)
 		batch.pool.n_jobs = count_processors();
 }
@@ -177,7 +180,8 @@ static bool has_new_option(void)
 	return template.source != NULL || colsep != NULL || sources.is_table ||
 	       is_dry || batch.pool.slots.option != NULL || max_args != NULL ||
 	       skips_empty_input || n_jobs == 0 || n_retries == 0 ||
-	       batch.is_fresh || batch.retries_failed || batch.joblog != NULL;
+	       batch.is_fresh || batch.retries_failed || batch.joblog != NULL ||
+	       remote_has_hosts(&remote);
 }
 
 static bool has_idle_stdin(void)
@@ -240,7 +244,7 @@ static void warn_of_stray_mark(const char *verb)
 {
 	struct span mark = template_stray_mark(&template);
 
-	if (mark.len == 0)
+	if (mark.len == 0 || remote_is_host())
 		return;
 	cli_say(verb, "warning: %.*s is plain text %s", (int)mark.len, mark.at,
 		mark.at[1] == '#'   ? "here; to number the items: nl -w1 | "
@@ -325,7 +329,8 @@ static void check(const struct cli *c)
 	if (sources.is_table && sources.is_null)
 		cli_usage(c->verb, "--csv and -0 exclude each other");
 	parse_command(c, find_sources(c));
-	open_input(c->verb);
+	if (!remote_is_host())
+		open_input(c->verb);
 	if (is_dry)
 		exit(print_commands(c->verb));
 }
@@ -380,11 +385,21 @@ static void lift_attempts(const struct cli *c)
 	text_finish(&limit);
 }
 
+static void go_remote(struct cli *c, const char *queue)
+{
+	if (remote_is_host()) {
+		check_command(c);
+		remote_prepare(&batch);
+	} else if (caller_is_wanted(c, &remote)) {
+		exit(caller_run(c, &remote, &batch, queue, name_queue));
+	}
+}
+
 static int run(struct cli *c)
 {
 	if (n_retries == 0)
 		lift_attempts(c);
-	return batch_run(c, &batch);
+	return remote_is_host() ? remote_run(c, &batch) : batch_run(c, &batch);
 }
 
 const struct cli_verb verb_map = {
@@ -422,7 +437,7 @@ const struct cli_verb verb_map = {
 		  "nothing, or has abandoned items that are not in the input; "
 		  "126, 127 CMD cannot be run, or does not exist",
 	.examples =
-		{"find scans -name '*.tif' | ringfs map -k -- ocr >all.txt",
+		{"find scans -name '*.tif' | ringfs map -S n1,n2,n3 -k -- ocr",
 		 "ringfs map -j4 -c 'flac -c {} >out/{/.}.flac' ::: *.wav",
 		 "ringfs map -Q urls --tag --timeout 30s -- curl -sI <urls"},
 	.ring = CLI_ANY_RING,
@@ -431,6 +446,7 @@ const struct cli_verb verb_map = {
 	.arguments = CLI_COMMAND,
 	.most = CLI_MANY,
 	.check = check,
+	.before_ring = go_remote,
 	.check_queue = check_command,
 	.advise = advice_for,
 	.run = run,

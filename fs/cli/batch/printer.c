@@ -9,8 +9,9 @@
 #include "fs/cli/batch/joblog.h"
 #include "gossip/base/util.h"
 
-#define PIECE_BYTES (64 << 10)
-#define TURN_BYTES  (1 << 20) /* then results are fetched again */
+#define PIECE_BYTES   (64 << 10)
+#define FRAMING_BYTES 16	/* what -S adds to a write */
+#define TURN_BYTES    (1 << 20) /* then results are fetched again */
 
 /* ---- From the spool to pieces ---- */
 
@@ -83,6 +84,8 @@ static void end_task(struct printer *p)
 	spool_read(&p->spool, p->task->output_at, parts, sizeof(parts));
 	for (size_t i = 0; i < N_PARTS; i++)
 		spool_discard(&p->spool, parts[i].at, parts[i].len);
+	if (p->batch->caller != NULL)
+		p->batch->caller->end(p->task->number);
 	p->task = NULL;
 	assert(p->n_held > 0);
 	if (--p->n_held == 0)
@@ -134,7 +137,12 @@ static size_t put(struct printer *p)
 	if (p->files[p->part].may_block) {
 		if (poll(&file, 1, 0) <= 0)
 			return 0;
-		n = least(n, PIPE_BUF);
+		n = least(n, PIPE_BUF - FRAMING_BYTES);
+	}
+	if (p->batch->caller != NULL) {
+		p->batch->caller->put(p->part, bytes, n);
+		p->n_written += n;
+		return n;
 	}
 	if (p->files[p->part].is_terminal) {
 		tracker_hide(p->tracker);
@@ -172,24 +180,27 @@ static void pass_in_order(struct printer *p, bool may_skip)
 
 void printer_init(struct printer *p, const struct batch *b, struct tracker *t)
 {
-	const int fds[N_PARTS] = {
-		STDOUT_FILENO, STDERR_FILENO,
-		b->joblog != NULL ? joblog_open(t->c->verb, b->joblog) : -1};
+	const int fds[N_PARTS] = {STDOUT_FILENO, STDERR_FILENO,
+				  b->joblog != NULL && b->caller == NULL
+					  ? joblog_open(t->c->verb, b->joblog)
+					  : -1};
 	struct stat st;
 
 	*p = (struct printer){.batch = b, .tracker = t};
 	spool_init(&p->spool, t->c->verb);
 	for (size_t i = 0; i < N_PARTS; i++) {
-		p->files[i].fd = fds[i];
-		p->files[i].is_terminal = isatty(fds[i]);
+		int fd = b->caller != NULL ? STDOUT_FILENO : fds[i];
+
+		p->files[i].fd = fd;
+		p->files[i].is_terminal = isatty(fd);
 		p->files[i].may_block =
-			fstat(fds[i], &st) == 0 && !S_ISREG(st.st_mode);
+			fstat(fd, &st) == 0 && !S_ISREG(st.st_mode);
 	}
 }
 
 void printer_finish(struct printer *p)
 {
-	if (p->files[PART_JOBLOG].fd >= 0)
+	if (p->files[PART_JOBLOG].fd > STDERR_FILENO)
 		close(p->files[PART_JOBLOG].fd);
 	free(p->due);
 	text_finish(&p->piece);

@@ -32,11 +32,13 @@ static int add_joblog(struct results *r, const struct task *task,
 static int accept_task(struct results *r, struct task *task,
 		       struct extent parts[N_PARTS])
 {
+	const struct batch_caller *caller = r->batch->caller;
 	int rc = r->batch->joblog != NULL ? add_joblog(r, task, parts) : 0;
 
 	if (rc < 0)
 		return rc;
 	tasks_move(&r->tracker->tasks, task, TASK_COLLECTED);
+	task->is_old &= caller == NULL || !caller->is_resumed;
 	r->n_failed += task->has_failed;
 	r->n_old += task->is_old;
 	r->n_old_failed += task->is_old && task->is_parked;
@@ -185,6 +187,11 @@ void results_finish(struct results *r)
 	review_finish(&r->review);
 }
 
+static bool is_delivered(const struct results *r, const struct task *task)
+{
+	return r->batch->caller != NULL && r->batch->caller->has(task->number);
+}
+
 void results_collect(struct results *r)
 {
 	struct tasks *all = &r->tracker->tasks;
@@ -199,7 +206,7 @@ void results_collect(struct results *r)
 	for (size_t i = 0; i < n && rc == 0; i++) {
 		if (ended[i]->stage != TASK_ENDED)
 			continue;
-		if (ended[i]->has_begun)
+		if (ended[i]->has_begun && !is_delivered(r, ended[i]))
 			begun[n_begun++] = ended[i];
 		else
 			rc = accept_task(r, ended[i],

@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/capability.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -12,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <sysexits.h>
@@ -84,9 +86,16 @@ static int child_fusermount(const char *dir)
 	return umount2(dir, MNT_DETACH | UMOUNT_NOFOLLOW) == 0 ? 0 : 127;
 }
 
+/* Root may, and so may a daemon that was given the right in a user namespace. */
+static bool may_mount(void)
+{
+	return geteuid() == 0 || prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_IS_SET,
+				       CAP_SYS_ADMIN, 0, 0) == 1;
+}
+
 int mountpoint_detach(const char *dir)
 {
-	if (geteuid() == 0)
+	if (may_mount())
 		return umount2(dir, MNT_DETACH) == 0 ? 0 : errno;
 	return in_child(child_fusermount, dir);
 }
@@ -275,7 +284,7 @@ static int check_fuse(char errmsg[RING_ERRMSG_SIZE])
 			"module with: modprobe fuse",
 			strerror(errno));
 	close(fd);
-	if (geteuid() != 0 && access("/usr/bin/fusermount3", X_OK) != 0 &&
+	if (!may_mount() && access("/usr/bin/fusermount3", X_OK) != 0 &&
 	    !in_path("fusermount3"))
 		return refuse_mountpoint(
 			EX_CONFIG, errmsg,

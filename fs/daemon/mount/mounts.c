@@ -38,7 +38,7 @@ static bool parse(char *line, struct mounted *m)
 		word = strsep(&rest, " ");
 	while (word != NULL && strcmp(word, "-") != 0);
 	const char *type = strsep(&rest, " ");
-	strsep(&rest, " ");
+	const char *source = strsep(&rest, " ");
 	if (rest == NULL)
 		return false;
 	const char *owner = strstr(rest, "user_id=");
@@ -48,6 +48,7 @@ static bool parse(char *line, struct mounted *m)
 		.root = words[3],
 		.dir = words[4],
 		.is_ring = strcmp(type, "fuse.ringfs") == 0,
+		.is_of_batch = strcmp(source, MOUNTS_BATCH_SOURCE) == 0,
 		.owner = owner != NULL ? (uid_t)strtoul(owner + 8, NULL, 10)
 				       : 0};
 	unescape(m->dir);

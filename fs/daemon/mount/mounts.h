@@ -8,12 +8,15 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
+/* The source of a ring that `map -S` has made for one batch. */
+#define MOUNTS_BATCH_SOURCE "ringfs-batch"
+
 struct mounted {
 	int id;
 	char *device; /* "major:minor": the same wherever it is mounted */
 	char *root;   /* which part of the file system is mounted */
 	char *dir;    /* mountpoint */
-	bool is_ring;
+	bool is_ring, is_of_batch;
 	uid_t owner; /* the user who mounted it, if it is a ring */
 };
 

@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/batch/remote.h"
+
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/cli/ssh/job.h"
+#include "fs/cli/ssh/frames.h"
+
+static enum job_role role; /* 0: this is no host */
+static bool keeps_queue;
+static unsigned n_jobs;
+static struct frames wire = {.in = -1, .out = STDOUT_FILENO};
+static uint8_t request[TASKS_MAX / 8 + 2]; /* the body of FRAME_READ */
+
+static void put_frame(enum frame type, struct buf *body)
+{
+	frames_put_buf(&wire, type, body);
+	if (frames_flush(&wire) < 0)
+		exit(EX_UNAVAILABLE);
+}
+
+static void put_part(unsigned part, const char *bytes, size_t n)
+{
+	struct buf b = {0};
+
+	buf_u8(&b, (uint8_t)part);
+	buf_put(&b, bytes, n);
+	put_frame(FRAME_OUTPUT, &b);
+}
+
+static bool has_result(uint32_t number)
+{
+	return (request[1 + number / 8] >> number % 8 & 1) != 0;
+}
+
+static void end_result(uint32_t number)
+{
+	struct buf b = {0};
+
+	buf_u32(&b, number);
+	put_frame(FRAME_DELIVERED, &b);
+}
+
+static void start_workers(void)
+{
+	put_frame(FRAME_ADMITTED, &(struct buf){0});
+}
+
+static void complete(void)
+{
+	put_frame(FRAME_COMPLETE, &(struct buf){0});
+}
+
+static void read_exactly(uint8_t *bytes, size_t n)
+{
+	for (size_t at = 0; at < n;) {
+		ssize_t more = read(STDIN_FILENO, bytes + at, n - at);
+
+		if (more <= 0)
+			exit(EX_UNAVAILABLE);
+		at += (size_t)more;
+	}
+}
+
+static int run_reader(struct cli *c, struct batch *b)
+{
+	static struct batch_caller caller = {put_part,	 end_result,
+					     has_result, start_workers,
+					     complete,	 false};
+	static struct input input = {.fd = STDIN_FILENO};
+	struct bytes_in length = bytes_in_of(request, 4);
+
+	read_exactly(request, 4);
+	size_t n = least(bytes_u32(&length), sizeof(request));
+
+	memset(request, 0, 4);
+	read_exactly(request, n);
+	caller.is_resumed = request[0] != 0;
+	input.verb = c->verb;
+	b->input = &input;
+	b->caller = &caller;
+	b->is_fresh &= !caller.is_resumed;
+	b->retries_failed &= !caller.is_resumed;
+	return batch_run(c, b);
+}
+
+bool remote_is_host(void)
+{
+	const char *value = getenv(JOB_ROLE);
+
+	if (value != NULL && strlen(value) > 2) {
+		role = (enum job_role)value[0];
+		keeps_queue = value[1] == '1';
+		n_jobs = (unsigned)strtoul(value + 2, NULL, 10);
+		unsetenv(JOB_ROLE); /* a command may run a `map` of its own */
+	}
+	return role != 0;
+}
+
+void remote_prepare(struct batch *b)
+{
+	if (role == ROLE_CHECKER)
+		exit(EX_OK);
+	b->owns_queue = !keeps_queue;
+	if (n_jobs > 0 && (b->pool.slots.n == 0 || n_jobs < b->pool.slots.n))
+		b->pool.n_jobs = n_jobs;
+}
+
+int remote_run(struct cli *c, struct batch *b)
+{
+	if (role == ROLE_READER)
+		return run_reader(c, b);
+	b->pool.halt_after = b->halt_after;
+	int status = pool_check(c, &b->pool);
+
+	return status == EX_OK ? pool_run(c, &b->pool) : status;
+}

@@ -1,0 +1,559 @@
+/* SPDX-License-Identifier: MIT */
+/* The agent: what a caller runs on a host, for as long as its link lasts. It
+ * reports, and does what the frames on its standard input say; it decides
+ * nothing. Nodes and keepers outlive it. */
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/cli/proc.h"
+#include "fs/cli/ssh/job.h"
+#include "fs/cli/ssh/keeper.h"
+#include "fs/cli/ssh/link.h"
+#include "fs/cli/ssh/net.h"
+#include "fs/cli/ssh/instance.h"
+#include "fs/cli/ssh/place.h"
+#include "fs/cli/verb.h"
+#include "fs/text/item.h"
+
+#define REPORT_MS     1000
+#define SOON_MS	      100   /* between reports while voters are chosen, */
+#define VOTING_MS     3000  /* for so long after a start */
+#define SILENCE_MS    60000 /* the caller is taken to be gone */
+#define BACKLOG_BYTES (1 << 20)
+
+struct agent {
+	const char *place;
+	char *own_dir, *standing_dir; /* of the nodes; the second may be NULL */
+	const char *node_dir;	      /* the one of them that is used */
+	struct frames wire;
+	struct job job;
+	struct report report;
+	int callers;   /* our lock */
+	int listener;  /* holds the port until the node needs it */
+	unsigned port; /* that one */
+	bool has_job, works, is_over;
+	uint64_t heard_ms, report_ms, soon_ms;
+
+	pid_t starter, reader; /* 0: none */
+	int starter_errors, reader_errors;
+	struct frames to_reader; /* the items go unframed */
+	bool has_asked, has_all_items;
+};
+
+static void fail(struct agent *a, const char *why)
+{
+	frames_put(&a->wire, FRAME_FAILED, why, strlen(why));
+}
+
+static void close_fd(int *fd)
+{
+	if (*fd >= 0)
+		close(*fd);
+	*fd = -1;
+}
+
+static void report(struct agent *a)
+{
+	struct report *r = &a->report;
+	struct buf b = {0};
+
+	instance_look(a->own_dir, &r->own, NULL);
+	if (a->listener >= 0)
+		r->own.port = a->port;
+	if (a->standing_dir != NULL && !place_has(a->place, "options"))
+		instance_look(a->standing_dir, &r->standing, NULL);
+	r->was_guest = place_has(a->place, "guest");
+	snprintf(r->mount, sizeof(r->mount), "%s/mnt", a->node_dir);
+	message_report(&(struct codec){.out = &b}, r);
+	frames_put_buf(&a->wire, FRAME_REPORT, &b);
+	a->report_ms =
+		boot_ms() + (boot_ms() < a->soon_ms ? SOON_MS : REPORT_MS);
+}
+
+/* ---- The first frame ---- */
+
+static char *find_up_place(const char *stem)
+{
+	static const char *const bases[] = {"/var/tmp", "/tmp"};
+
+	for (size_t i = 0; i < 2; i++) {
+		char *path = xasprintf("%s/%s-up", bases[i], stem);
+		struct stat st;
+
+		if (lstat(path, &st) == 0 && S_ISDIR(st.st_mode) &&
+		    st.st_uid == geteuid())
+			return path;
+		free(path);
+	}
+	return NULL;
+}
+
+static void find_nodes(struct agent *a)
+{
+	char *stem = xstrdup(strrchr(a->place, '/') + 1);
+
+	*strrchr(stem, '-') = '\0';
+	char *up_place = find_up_place(stem);
+
+	if (a->job.goal == GOAL_BATCH || a->job.goal == GOAL_DROP) {
+		a->own_dir = xstrdup(a->place);
+		a->standing_dir = instance_standing_dir(up_place, stem);
+	} else {
+		a->own_dir = instance_standing_dir(a->place, stem);
+	}
+	a->node_dir = a->own_dir;
+	free(up_place);
+	free(stem);
+}
+
+static void identify(struct agent *a)
+{
+	struct text all = {0};
+	struct stat st = {0};
+
+	cli_read_file(AT_FDCWD, "/proc/sys/kernel/random/boot_id", &all);
+	if (stat(a->own_dir, &st) < 0)
+		stat(a->place, &st);
+	text_printf(&all, "%ju %ju", (uintmax_t)st.st_dev,
+		    (uintmax_t)st.st_ino);
+	item_digest(all.base, all.len, a->report.id);
+	text_finish(&all);
+}
+
+/* Return why the command cannot run here, or NULL. */
+static const char *check_command(struct agent *a, struct text *said)
+{
+	const char *flaw = access(a->job.dir, X_OK) == 0
+				   ? job_put_files(a->place, &a->job)
+				   : NULL;
+	int ends[2], status = 0;
+
+	if (flaw != NULL || pipe2(ends, O_CLOEXEC) < 0)
+		return flaw;
+	int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+	pid_t pid = job_spawn(&a->job, ROLE_CHECKER, a->own_dir,
+			      (int[]){null, null, ends[1]});
+
+	close(null);
+	close(ends[1]);
+	cli_read_fd(ends[0], said);
+	close(ends[0]);
+	if (pid > 0 && waitpid(pid, &status, 0) == pid && status == 0)
+		return NULL;
+	return said->len > 0 ? place_last_line(said) : "the program has failed";
+}
+
+static const char *reserve_port(struct agent *a)
+{
+	instance_look(a->own_dir, &a->report.own, NULL);
+	a->port = a->report.own.port != 0 ? a->report.own.port : a->job.port;
+	if (instance_pid(a->own_dir) != 0)
+		return NULL;
+	a->listener = net_reserve(a->job.is_loopback, &a->port);
+	return a->listener < 0 ? "no port is free; name one with --port" : NULL;
+}
+
+static void take_job(struct agent *a)
+{
+	bool is_batch = a->job.goal == GOAL_BATCH;
+	struct text said = {0};
+	const char *flaw = NULL;
+
+	a->has_job = true;
+	find_nodes(a);
+	if (is_batch || a->job.goal == GOAL_UP) {
+		keeper_sweep(a->place);
+		flaw = instance_prepare(a->own_dir, is_batch,
+					place_holder(a->place, "keeper"));
+		if (flaw == NULL && is_batch)
+			flaw = check_command(a, &said);
+		if (flaw == NULL)
+			flaw = reserve_port(a);
+	}
+	snprintf(a->report.flaw, WHY_SIZE, "%s", flaw != NULL ? flaw : "");
+	text_finish(&said);
+	identify(a);
+	net_addresses(&a->report.addresses);
+	report(a);
+}
+
+/* ---- The node ---- */
+
+static void probe(struct agent *a, struct codec *c)
+{
+	struct probe p = {0};
+	struct buf b = {0};
+
+	message_probe(c, &p);
+	net_probe(&p);
+	message_probe(&(struct codec){.out = &b}, &p);
+	frames_put_buf(&a->wire, FRAME_PROBED, &b);
+}
+
+static void start(struct agent *a, struct codec *c)
+{
+	struct instance_wish wish = {.port = a->port,
+				     .is_batch = a->job.goal == GOAL_BATCH,
+				     .is_loopback = a->job.is_loopback};
+	int ends[2];
+
+	message_start(c, &wish.start);
+	if (c->in.bad || a->starter != 0 || pipe2(ends, O_CLOEXEC) < 0) {
+		fail(a, "cannot start the node");
+		return;
+	}
+	close_fd(&a->listener);
+	if (wish.start.is_guest && a->standing_dir != NULL) {
+		a->node_dir = a->standing_dir;
+		wish = (struct instance_wish){.is_restart = true};
+		place_write(a->place, "guest", "", 0);
+	}
+	if (wish.start.replaces[0] != '\0')
+		keeper_pause(a->place);
+	if (a->job.goal == GOAL_BATCH)
+		keeper_start(a->place, a->node_dir, a->job.queue);
+	a->starter = instance_start(a->node_dir, &wish, ends[1]);
+	a->starter_errors = ends[0];
+	close(ends[1]);
+}
+
+static void reap_starter(struct agent *a)
+{
+	struct text said = {0};
+	int status = -1;
+
+	cli_read_fd(a->starter_errors, &said);
+	close_fd(&a->starter_errors);
+	if (a->starter > 0)
+		waitpid(a->starter, &status, 0);
+	a->starter = 0;
+	a->soon_ms = boot_ms() + VOTING_MS;
+	report(a);
+	if (status == 0)
+		frames_put(&a->wire, FRAME_STARTED, NULL, 0);
+	else
+		fail(a, said.len > 0 ? said.base : "the node has not started");
+	text_finish(&said);
+}
+
+/* ---- The batch ---- */
+
+static void work(struct agent *a)
+{
+	int rc = job_save(a->place, "job", &a->job);
+
+	a->works = true;
+	a->soon_ms = 0;
+	keeper_start(a->place, a->node_dir, a->job.queue);
+	keeper_wake(a->place);
+	if (rc < 0)
+		fail(a, strerror(-rc));
+}
+
+/* Another caller of the same batch may have stopped or finished it. */
+static void insist(struct agent *a)
+{
+	futimens(a->callers, NULL);
+	unlink(place_path(a->place, "over"));
+	if (a->works && (!place_has(a->place, "job") ||
+			 place_holder(a->place, "keeper") == 0))
+		work(a);
+}
+
+/* The reader's input is a chunk with the body of FRAME_READ, then the items. */
+static void start_reader(struct agent *a, struct bytes_in body)
+{
+	int in[2], out[2], errors[2];
+
+	if (a->reader != 0 || pipe2(in, O_CLOEXEC) < 0 ||
+	    pipe2(out, O_CLOEXEC) < 0 || pipe2(errors, O_CLOEXEC) < 0) {
+		fail(a, "cannot start map");
+		return;
+	}
+	a->reader = job_spawn(&a->job, ROLE_READER, a->node_dir,
+			      (int[]){in[0], out[1], errors[1]});
+	close(in[0]);
+	close(out[1]);
+	close(errors[1]);
+	fcntl(in[1], F_SETFL, O_NONBLOCK);
+	fcntl(errors[0], F_SETFL, O_NONBLOCK);
+	a->to_reader = (struct frames){.in = out[0], .out = in[1]};
+	a->reader_errors = errors[0];
+	buf_chunk(&a->to_reader.unsent, body.at, bytes_left(&body));
+}
+
+static void feed_reader(struct agent *a)
+{
+	struct frames *w = &a->to_reader;
+
+	if (w->out < 0)
+		return;
+	if (frames_flush(w) < 0 || (w->unsent.len == 0 && a->has_all_items)) {
+		close_fd(&w->out);
+	} else if (w->unsent.len == 0 && !a->has_asked) {
+		a->has_asked = true;
+		frames_put(&a->wire, FRAME_MORE, NULL, 0);
+	}
+}
+
+static void pass_messages(struct agent *a)
+{
+	char bytes[4096];
+	ssize_t n = 0;
+
+	while ((n = read(a->reader_errors, bytes, sizeof(bytes))) > 0)
+		frames_put(&a->wire, FRAME_MESSAGE, bytes, (size_t)n);
+	if (n == 0)
+		close_fd(&a->reader_errors);
+}
+
+static void pass_results(struct agent *a)
+{
+	int rc = frames_fill(&a->to_reader), status = -1;
+	struct bytes_in body;
+	enum frame type;
+
+	while (frames_next(&a->to_reader, &type, &body))
+		frames_put(&a->wire, type, body.at, bytes_left(&body));
+	if (rc == 0 || rc == -EAGAIN)
+		return;
+	if (a->reader > 0)
+		waitpid(a->reader, &status, 0);
+	a->reader = 0;
+	pass_messages(a);
+	frames_close(&a->to_reader);
+	frames_put(&a->wire, FRAME_EXITED, &(uint8_t){proc_exit_status(status)},
+		   1);
+}
+
+/* ---- The end ---- */
+
+/* Of the directories above that of a node of `up`, those go that are empty. */
+static bool remove_standing(const struct agent *a)
+{
+	if (!instance_stop(a->own_dir))
+		return false;
+	unlink(place_path(a->own_dir, "state/started"));
+	char *dir = xstrdup(a->own_dir);
+	bool is_gone = place_remove(dir) == 0;
+
+	for (int i = 0; i < 3 && strcmp(a->own_dir, a->place) != 0; i++) {
+		*strrchr(dir, '/') = '\0';
+		const char *name = strrchr(dir, '/');
+
+		if (name == NULL || !strstr("/ringfs-up/state/.local", name) ||
+		    rmdir(dir) < 0)
+			break;
+	}
+	free(dir);
+	return is_gone;
+}
+
+static bool destroy(struct agent *a)
+{
+	struct text said = {0};
+
+	if (a->starter > 0) {
+		kill(-a->starter, SIGTERM);
+		place_end_child(a->starter, SIGTERM);
+		a->starter = 0;
+	}
+	keeper_pause(a->place);
+	if (a->report.was_guest && !a->job.keeps_queue &&
+	    a->standing_dir != NULL)
+		place_run((const char *[]){"ringfs", "queue", "--remove",
+					   "--force", "-m",
+					   place_path(a->standing_dir, "mnt"),
+					   "--", a->job.queue, NULL},
+			  &said);
+	text_finish(&said);
+	bool is_gone = strcmp(a->own_dir, a->place) == 0 || remove_standing(a);
+
+	return keeper_clear(a->place) && is_gone;
+}
+
+static const char *leave(const struct agent *a, struct text *said)
+{
+	if (a->report.own.ring[0] == '\0' || instance_pid(a->own_dir) == 0)
+		return NULL;
+	return place_run((const char *[]){"ringfs", "leave", "-m",
+					  place_path(a->own_dir, "mnt"), NULL},
+			 said) == EX_OK
+		       ? NULL
+		       : place_last_line(said);
+}
+
+/* Nothing stays of a place in which no node has come to be. */
+static void tidy_up(struct agent *a)
+{
+	if (a->starter != 0)
+		reap_starter(a);
+	if (place_holder_of(a->callers) != 0 || place_has(a->place, "guest"))
+		return;
+	if (a->own_dir == NULL && strcmp(strrchr(a->place, '-'), "-up") == 0)
+		find_nodes(a);
+	if (a->own_dir == NULL)
+		a->own_dir = xstrdup(a->place);
+	if (!place_has(a->own_dir, "state/started"))
+		destroy(a);
+}
+
+static void end(struct agent *a, enum ending how)
+{
+	struct text said = {0};
+	const char *why = how == END_LEAVE ? leave(a, &said) : NULL;
+
+	if (a->reader > 0)
+		place_end_child(a->reader, SIGKILL);
+	a->reader = 0;
+	a->report.was_guest = place_has(a->place, "guest");
+	if (how == END_PAUSE)
+		keeper_pause(a->place);
+	if (how == END_STOP && !instance_stop(a->own_dir))
+		why = "its daemon does not end";
+	if (how == END_REMOVE && place_holder_of(a->callers) != 0)
+		place_write(a->place, "over", "", 0);
+	else if (how < END_REMOVE)
+		tidy_up(a);
+	else if (why == NULL && !destroy(a))
+		why = "not all could be removed";
+	if (why != NULL)
+		fail(a, why);
+	else
+		frames_put(&a->wire, FRAME_ENDED, NULL, 0);
+	a->is_over = true;
+	text_finish(&said);
+}
+
+/* ---- The loop ---- */
+
+static void obey(struct agent *a, enum frame type, struct bytes_in body)
+{
+	struct codec c = {.in = body};
+
+	if (type == FRAME_JOB && !a->has_job)
+		message_job(&c, &a->job);
+	if (c.in.bad || a->has_job == (type == FRAME_JOB)) {
+		end(a, END_DETACH);
+		return;
+	}
+	switch (type) {
+	case FRAME_JOB:
+		take_job(a);
+		break;
+	case FRAME_PROBE:
+		probe(a, &c);
+		break;
+	case FRAME_START:
+		start(a, &c);
+		break;
+	case FRAME_WORK:
+		work(a);
+		break;
+	case FRAME_READ:
+		start_reader(a, body);
+		break;
+	case FRAME_ITEMS:
+		buf_put(&a->to_reader.unsent, body.at, bytes_left(&body));
+		a->has_all_items = bytes_left(&body) == 0;
+		a->has_asked = false;
+		break;
+	case FRAME_END:
+		end(a, (enum ending)bytes_u8(&body));
+		break;
+	default:
+		insist(a);
+	}
+}
+
+static void hear_caller(struct agent *a)
+{
+	int rc = frames_fill(&a->wire);
+	struct bytes_in body;
+	enum frame type;
+
+	while (!a->is_over && frames_next(&a->wire, &type, &body))
+		obey(a, type, body);
+	a->heard_ms = boot_ms();
+	if (rc < 0 && rc != -EAGAIN && !a->is_over)
+		end(a, END_DETACH);
+}
+
+static void turn(struct agent *a)
+{
+	bool is_behind = a->wire.unsent.len > BACKLOG_BYTES;
+	struct pollfd p[] = {
+		{a->wire.in, POLLIN, 0},
+		{a->starter_errors, POLLIN, 0},
+		{is_behind ? -1 : a->to_reader.in, POLLIN, 0},
+		{is_behind ? -1 : a->reader_errors, POLLIN, 0},
+		{a->wire.unsent.len > 0 ? a->wire.out : -1, POLLOUT, 0},
+		{a->to_reader.unsent.len > 0 ? a->to_reader.out : -1, POLLOUT,
+		 0}};
+
+	poll(p, sizeof(p) / sizeof(p[0]), SOON_MS);
+	if (p[1].revents != 0)
+		reap_starter(a);
+	if (p[2].revents != 0)
+		pass_results(a);
+	if (p[3].revents != 0)
+		pass_messages(a);
+	if (p[0].revents != 0)
+		hear_caller(a);
+	if (a->is_over)
+		return;
+	feed_reader(a);
+	if (a->has_job && !is_behind && boot_ms() >= a->report_ms)
+		report(a);
+	if (frames_flush(&a->wire) < 0 || boot_ms() - a->heard_ms > SILENCE_MS)
+		end(a, END_DETACH);
+}
+
+static bool is_place(const char *path)
+{
+	const char *name = strrchr(path, '/');
+	const char *dash = name != NULL && strncmp(name, "/ringfs-", 8) == 0
+				   ? strchr(name + 8, '-')
+				   : NULL;
+
+	return path[0] == '/' && dash != NULL && strchr(dash + 1, '-') != NULL;
+}
+
+static int run_agent(int argc, char **argv)
+{
+	static struct agent a = {
+		.listener = -1, .starter_errors = -1, .reader_errors = -1};
+
+	if (argc != 2 || !is_place(argv[1]))
+		cli_usage("agent", "only 'up', 'down' and 'map' use this verb");
+	a.place = argv[1];
+	a.callers = place_lock(a.place, "callers", F_RDLCK);
+	if (a.callers < 0) {
+		cli_say("agent", "%s: %s", a.place, strerror(errno));
+		return EX_OSERR;
+	}
+	place_program();
+	unsetenv("NOTIFY_SOCKET");
+	signal(SIGPIPE, SIG_IGN);
+	signal(SIGHUP, SIG_IGN);
+	a.wire = (struct frames){.in = STDIN_FILENO, .out = STDOUT_FILENO};
+	a.to_reader = FRAMES_CLOSED;
+	buf_put(&a.wire.unsent, LINK_GREETING, strlen(LINK_GREETING));
+	fcntl(STDOUT_FILENO, F_SETFL, O_NONBLOCK);
+	a.heard_ms = boot_ms();
+	while (!a.is_over)
+		turn(&a);
+	close(a.callers);
+	while (frames_flush(&a.wire) == 0 && a.wire.unsent.len > 0 &&
+	       poll(&(struct pollfd){STDOUT_FILENO, POLLOUT, 0}, 1, REPORT_MS) >
+		       0)
+		continue;
+	return EX_OK;
+}
+
+const struct cli_verb verb_agent = {.name = "agent", .main = run_agent};

@@ -1,0 +1,364 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/ssh/fleet.h"
+
+#include <assert.h>
+#include <signal.h>
+#include <sysexits.h>
+
+#include "fs/cli/cli.h"
+#include "fs/cli/proc.h"
+#include "fs/cli/ssh/link.h"
+#include "gossip/base/util.h"
+
+#define PORT	   7400
+#define TURN_MS	   200
+#define PING_MS	   1000
+#define LOGIN_MS   30000 /* without a sign of life, until the first report */
+#define SILENCE_MS 8000	 /* afterwards, when one is due each second */
+#define ENDING_MS  20000 /* an agent does not report while it cleans up */
+#define LEAVING_MS 60000
+
+struct peer {
+	struct link link;
+	bool has_job;
+	uint64_t heard_ms;
+	struct probe probed;
+};
+
+struct driver {
+	struct fleet *fleet;
+	struct plan *plan;
+	struct peer *peers;
+	struct pollfd *fds;
+	uint64_t now_ms, boot_ms, ping_ms;
+
+	/* Of the current reader. */
+	bool wants_items, is_complete;
+	int status; /* -1: it runs */
+};
+
+static volatile sig_atomic_t interruption;
+
+/* ---- Actions ---- */
+
+static void send_job(struct driver *d, size_t i)
+{
+	struct job *job = &d->fleet->job;
+	struct buf b = {0};
+
+	job->n_jobs = d->fleet->logins->at[i].n_jobs;
+	message_job(&(struct codec){.out = &b}, job);
+	frames_put_buf(&d->peers[i].link.wire, FRAME_JOB, &b);
+	d->peers[i].has_job = true;
+}
+
+static void put_probe(const struct driver *d, size_t i, struct buf *b)
+{
+	const struct plan_host *h = &d->plan->hosts[i];
+	struct probe p = {.n = (unsigned)h->n_targets};
+
+	for (size_t t = 0; t < h->n_targets; t++) {
+		p.at[t].port = plan_node(d->plan, h->targets[t])->port;
+		p.at[t].addresses =
+			d->plan->hosts[h->targets[t]].report.addresses;
+	}
+	message_probe(&(struct codec){.out = b}, &p);
+}
+
+static void put_start(const struct driver *d, size_t i, struct buf *b)
+{
+	const struct plan_host *h = &d->plan->hosts[i];
+	struct start s = h->start;
+
+	if (h->via != PLAN_NOBODY) {
+		const struct node_facts *member =
+			plan_node(d->plan, h->targets[h->via]);
+		const char *address =
+			d->peers[i].probed.at[h->via].addresses.at[0];
+		bool is_ipv6 = strchr(address, ':') != NULL;
+
+		snprintf(s.join, sizeof(s.join), "%s%s%s:%u",
+			 is_ipv6 ? "[" : "", address, is_ipv6 ? "]" : "",
+			 member->port);
+		memcpy(s.key, member->key, sizeof(s.key));
+	}
+	message_start(&(struct codec){.out = b}, &s);
+}
+
+static void say(const struct driver *d, size_t i)
+{
+	const struct fleet *f = d->fleet;
+
+	if (i == PLAN_NOBODY)
+		cli_say(f->verb, "%s", d->plan->why);
+	else
+		cli_say(f->verb, "'%s': %s", f->logins->at[i].host,
+			d->plan->hosts[i].why);
+}
+
+static void on_action(void *data, enum plan_action action, size_t i)
+{
+	static const enum frame frames[] = {[ACT_PROBE] = FRAME_PROBE,
+					    [ACT_START] = FRAME_START,
+					    [ACT_WORK] = FRAME_WORK,
+					    [ACT_READ] = FRAME_READ,
+					    [ACT_END] = FRAME_END};
+	struct driver *d = data;
+	const struct fleet *f = d->fleet;
+	struct buf body = {0};
+
+	switch (action) {
+	case ACT_SAY:
+		say(d, i);
+		return;
+	case ACT_CONNECT:
+		d->peers[i] = (struct peer){.heard_ms = d->now_ms};
+		link_open(&d->peers[i].link, f->logins->ssh,
+			  f->logins->at[i].host, f->place);
+		return;
+	case ACT_DISCONNECT:
+		link_close(&d->peers[i].link);
+		return;
+	case ACT_PROBE:
+		put_probe(d, i, &body);
+		break;
+	case ACT_START:
+		put_start(d, i, &body);
+		break;
+	case ACT_READ:
+		d->wants_items = d->is_complete = false;
+		d->status = -1;
+		f->batch->begin(&body);
+		break;
+	case ACT_END:
+		buf_u8(&body, (uint8_t)d->plan->ending);
+		break;
+	case ACT_WORK:
+		break;
+	}
+	assert(d->peers[i].has_job);
+	frames_put_buf(&d->peers[i].link.wire, frames[action], &body);
+}
+
+/* ---- Events ---- */
+
+static void hear_report(struct driver *d, size_t i, struct codec *c)
+{
+	struct report r = {0};
+
+	message_report(c, &r);
+	if (!c->in.bad)
+		plan_reported(d->plan, i, &r);
+}
+
+static void hear_probed(struct driver *d, size_t i, struct codec *c)
+{
+	struct probe *p = &d->peers[i].probed;
+	bool reaches[PROBES_MAX];
+
+	*p = (struct probe){0};
+	message_probe(c, p);
+	for (size_t t = 0; t < PROBES_MAX; t++)
+		reaches[t] = p->at[t].addresses.n > 0;
+	plan_probed(d->plan, i, reaches);
+}
+
+static void hear_failure(struct driver *d, size_t i, struct bytes_in body)
+{
+	char why[WHY_SIZE] = "";
+
+	bytes_copy(&body, why, least(bytes_left(&body), sizeof(why) - 1));
+	plan_failed(d->plan, i, why, true);
+}
+
+/* A reader that was killed, or has lost its daemon, is replaced. */
+static void hear_reader(struct driver *d, size_t i, enum frame type,
+			struct bytes_in body)
+{
+	if (type == FRAME_MORE)
+		d->wants_items = true;
+	else if (type == FRAME_ADMITTED)
+		plan_admitted(d->plan);
+	else if (type == FRAME_COMPLETE)
+		d->is_complete = true;
+	else if (type == FRAME_EXITED)
+		d->status = bytes_u8(&body);
+	else
+		d->fleet->batch->on_frame(type, body);
+	if (d->status == EX_UNAVAILABLE || d->status == EX_TEMPFAIL ||
+	    d->status >= PROC_NOT_EXECUTABLE) {
+		d->status = -1;
+		plan_failed(d->plan, i, "its map has ended too early", true);
+	}
+}
+
+static void hear_frame(struct driver *d, size_t i, enum frame type,
+		       struct bytes_in body)
+{
+	struct codec c = {.in = body};
+
+	if (type == FRAME_REPORT)
+		hear_report(d, i, &c);
+	else if (type == FRAME_PROBED)
+		hear_probed(d, i, &c);
+	else if (type == FRAME_STARTED)
+		plan_started(d->plan, i);
+	else if (type == FRAME_ENDED)
+		plan_ended(d->plan, i);
+	else if (type == FRAME_FAILED)
+		hear_failure(d, i, body);
+	else if (i == d->plan->reader)
+		hear_reader(d, i, type, body);
+	if (c.in.bad)
+		plan_failed(d->plan, i, "its program is of another build",
+			    false);
+}
+
+static uint64_t patience_ms(const struct driver *d, size_t i)
+{
+	enum host_state state = d->plan->hosts[i].state;
+
+	if (state == HOST_ENDING)
+		return d->plan->ending == END_LEAVE ? LEAVING_MS : ENDING_MS;
+	return state == HOST_CONNECTING ? LOGIN_MS : SILENCE_MS;
+}
+
+static void serve_host(struct driver *d, size_t i)
+{
+	struct peer *p = &d->peers[i];
+	struct bytes_in body;
+	enum frame type;
+
+	if (p->link.pid == 0)
+		return;
+	int rc = link_serve(&p->link, &d->fds[i * LINK_N_FDS]);
+
+	if (rc > 0)
+		p->heard_ms = d->now_ms;
+	if (p->link.has_agent && !p->has_job)
+		send_job(d, i);
+	while (p->link.has_agent && frames_next(&p->link.wire, &type, &body))
+		hear_frame(d, i, type, body);
+	if (rc < 0)
+		plan_failed(d->plan, i, p->link.why, p->link.may_pass);
+	else if (d->now_ms - p->heard_ms > patience_ms(d, i))
+		plan_failed(d->plan, i, "it does not answer", true);
+}
+
+/* ---- The loop ---- */
+
+static void on_signal(int signo)
+{
+	interruption = signo;
+}
+
+/* A second signal ends the caller at once. So does a hangup: then the batch goes
+ * on. */
+static void catch_signals(void)
+{
+	struct sigaction action = {.sa_handler = on_signal,
+				   .sa_flags = (int)SA_RESETHAND};
+	struct sigaction was;
+
+	if (sigaction(SIGINT, NULL, &was) == 0 && was.sa_handler != SIG_IGN)
+		sigaction(SIGINT, &action, NULL);
+	sigaction(SIGTERM, &action, NULL);
+}
+
+static void serve_batch(struct driver *d, const struct pollfd p[2])
+{
+	struct fleet *f = d->fleet;
+	int status = f->batch->serve(p);
+	struct buf items = {0};
+
+	if (interruption != 0)
+		status = 128 + interruption;
+	if (status != 0)
+		plan_end(d->plan, END_PAUSE, status);
+	if (d->status >= 0 && f->batch->has_printed_all())
+		plan_end(d->plan, d->is_complete ? END_REMOVE : END_PAUSE,
+			 d->status);
+	if (d->plan->reader == PLAN_NOBODY || !d->wants_items ||
+	    !f->batch->take_items(&items))
+		return;
+	d->wants_items = false;
+	frames_put_buf(&d->peers[d->plan->reader].link.wire, FRAME_ITEMS,
+		       &items);
+}
+
+/* Time in which we were stopped, or the lid was closed, does not count. */
+static void advance_clock(struct driver *d)
+{
+	uint64_t was_ms = d->boot_ms;
+
+	d->boot_ms = boot_ms();
+	d->now_ms += least(d->boot_ms - was_ms, PING_MS);
+}
+
+static void turn(struct driver *d)
+{
+	size_t n = d->plan->n_hosts;
+	struct pollfd *own = &d->fds[n * LINK_N_FDS];
+	bool is_ping_due = d->now_ms >= d->ping_ms;
+	bool has_batch = d->fleet->batch != NULL && d->plan->ending == END_NONE;
+
+	if (is_ping_due)
+		d->ping_ms = d->now_ms + PING_MS;
+	for (size_t i = 0; i < n; i++) {
+		struct link *l = &d->peers[i].link;
+
+		if (is_ping_due && l->has_agent && l->wire.unsent.len == 0)
+			frames_put(&l->wire, FRAME_PING, NULL, 0);
+		link_want(l, &d->fds[i * LINK_N_FDS]);
+	}
+	if (has_batch)
+		d->fleet->batch->want(own);
+	poll(d->fds, n * LINK_N_FDS + (has_batch ? 2 : 0), TURN_MS);
+	advance_clock(d);
+	for (size_t i = 0; i < n; i++)
+		serve_host(d, i);
+	if (has_batch)
+		serve_batch(d, own);
+	plan_step(d->plan, d->now_ms);
+}
+
+int fleet_run(struct fleet *f)
+{
+	size_t n = f->logins->n;
+	struct driver d = {.fleet = f,
+			   .plan = &f->plan,
+			   .peers = xcalloc(n, sizeof(*d.peers)),
+			   .fds = xcalloc(n * LINK_N_FDS + 2, sizeof(*d.fds)),
+			   .boot_ms = boot_ms(),
+			   .status = -1};
+
+	f->job.is_loopback = n == 1 && strcmp(f->logins->at[0].host, ":") == 0;
+	f->job.port = f->logins->port != 0 || f->job.is_loopback
+			      ? f->logins->port
+			      : PORT;
+	f->plan.goal = (enum goal)f->job.goal;
+	f->plan.hosts = xcalloc(n, sizeof(*f->plan.hosts));
+	f->plan.n_hosts = n;
+	f->plan.act = on_action;
+	f->plan.data = &d;
+	for (size_t i = 0; i < n; i++)
+		logins_name(&f->logins->at[i], f->plan.hosts[i].name);
+	proc_allow_files((unsigned)n * LINK_N_FDS + 64);
+	signal(SIGPIPE, SIG_IGN);
+	if (f->batch != NULL)
+		catch_signals();
+	plan_begin(&f->plan);
+	while (!f->plan.is_over)
+		turn(&d);
+	f->plan.data = NULL;
+	free(d.peers);
+	free(d.fds);
+	return f->plan.status;
+}
+
+void fleet_finish(struct fleet *f)
+{
+	free(f->plan.hosts);
+	job_finish(&f->job);
+	logins_finish(f->logins);
+}

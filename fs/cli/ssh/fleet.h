@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: MIT */
+/* The caller's side of `up`, `down` and `map -S`: a link to each host, and the
+ * loop that carries out the plan.
+ *
+ *   caller                         each host
+ *   plan.c <-> fleet.c - link.c - ssh - agent.c - instance.c `ringfs mount`
+ *                                          |----- keeper.c  the workers
+ *                                          `----- job.c     the reader, on one */
+#ifndef FS_CLI_SSH_FLEET_H
+#define FS_CLI_SSH_FLEET_H
+
+#include <poll.h>
+
+#include "fs/cli/ssh/logins.h"
+#include "fs/cli/ssh/plan.h"
+
+#define FLEET_NAME_SIZE 13 /* of a batch */
+
+/* The ends of a batch on the caller's machine. */
+struct fleet_batch {
+	/* Fill in two descriptors to wait for, and serve them afterwards. The
+	 * result is 0, or an exit status with which the batch is interrupted. */
+	void (*want)(struct pollfd p[2]);
+	int (*serve)(const struct pollfd p[2]);
+	/* There is a new reader: add the body of FRAME_READ. */
+	void (*begin)(struct buf *body);
+	/* Add the body of its next FRAME_ITEMS, or return false: not yet. */
+	bool (*take_items)(struct buf *body);
+	/* FRAME_OUTPUT, FRAME_DELIVERED or FRAME_MESSAGE has come from it. */
+	void (*on_frame)(enum frame type, struct bytes_in body);
+	bool (*has_printed_all)(void);
+};
+
+struct fleet {
+	const char *verb;
+	struct logins *logins; /* at least one */
+	struct job job;	       /* the port and the hosts' jobs are filled in */
+	const char *place;     /* "up", or the name of a batch */
+	const struct fleet_batch *batch; /* for GOAL_BATCH */
+	struct plan plan; /* set is_forced; afterwards it has the outcome */
+};
+
+/* Reach job.goal, and return the exit status. Hosts that cannot take part are
+ * named on stderr. */
+int fleet_run(struct fleet *f);
+void fleet_finish(struct fleet *f);
+
+#endif

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: MIT */
+/* Frames on a pair of pipes:  type u8 | length u32 | bytes | newline
+ *
+ * The newline is for commands like srun, which pass on only whole lines.
+ * The descriptors are the user's, and may or may not block. Functions that
+ * return int give 0 or a negative errno. */
+#ifndef FS_CLI_SSH_FRAMES_H
+#define FS_CLI_SSH_FRAMES_H
+
+#include "fs/cli/ssh/message.h"
+
+#define FRAME_BYTES_MAX (32 << 20)
+
+struct frames {
+	int in, out; /* -1: closed */
+	struct buf received, unsent;
+	size_t n_taken, n_sent; /* bytes at their beginnings that are done */
+};
+
+#define FRAMES_CLOSED ((struct frames){.in = -1, .out = -1})
+
+/* Close the descriptors, and release the buffers. */
+void frames_close(struct frames *w);
+
+/* Queue a frame. */
+void frames_put(struct frames *w, enum frame type, const void *bytes, size_t n);
+/* Like frames_put(), with the bytes of body, which is released. */
+void frames_put_buf(struct frames *w, enum frame type, struct buf *body);
+
+/* Write as much of what is queued as out takes. */
+int frames_flush(struct frames *w);
+
+/* Read once. -EPIPE at the end; -EAGAIN: nothing has come; -EMSGSIZE: the
+ * current frame is too long. */
+int frames_fill(struct frames *w);
+
+/* Take the next frame, if it is complete. body is valid until frames_fill(). */
+bool frames_next(struct frames *w, enum frame *type, struct bytes_in *body);
+
+#endif

@@ -1,0 +1,466 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/ssh/instance.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/capability.h>
+#include <linux/magic.h>
+#include <poll.h>
+#include <sched.h>
+#include <signal.h>
+#include <sys/file.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include "fs/cli/cli.h"
+#include "fs/cli/nodes.h"
+#include "fs/cli/ssh/net.h"
+#include "fs/cli/ssh/place.h"
+#include "fs/daemon/mount/mounts.h"
+#include "gossip/base/fd.h"
+#include "gossip/base/util.h"
+
+#define LOOK_MS	   2000
+#define STOP_MS	   12000 /* the daemon waits 8 s for its workers */
+#define STEP_MS	   5
+#define ROOM_MIB   100 /* the log takes 16, and output needs 64 to be free */
+#define ZFS_MAGIC  0x2fc12fc1
+#define OUTPUT_MIB "16777216" /* so that a batch's output is never dropped */
+
+/* The file `options`. Only this host reads it:
+ *   port " " is_client " " is_loopback " " name */
+struct options {
+	unsigned port, is_client, is_loopback;
+	char name[NODE_NAME_SIZE];
+};
+
+static bool is_in_namespace;
+
+/* ---- Where it is ---- */
+
+/* Go by the nearest directory that exists. */
+static bool is_on_local_disk(const char *path)
+{
+	char *at = xstrdup(path);
+	struct statfs fs = {0};
+
+	while (statfs(at, &fs) < 0 && strrchr(at, '/') > at)
+		*strrchr(at, '/') = '\0';
+	free(at);
+	unsigned type = (unsigned)fs.f_type;
+
+	return type == EXT4_SUPER_MAGIC || type == XFS_SUPER_MAGIC ||
+	       type == BTRFS_SUPER_MAGIC || type == F2FS_SUPER_MAGIC ||
+	       type == OVERLAYFS_SUPER_MAGIC || type == ZFS_MAGIC ||
+	       type == TMPFS_MAGIC;
+}
+
+/* stem is ringfs-UID-HOSTNAME. */
+char *instance_standing_dir(const char *up_place, const char *stem)
+{
+	const char *base = getenv("XDG_STATE_HOME"), *home = getenv("HOME");
+	const char *hostname = strchr(stem + strlen("ringfs-"), '-') + 1;
+	char *dir = NULL;
+
+	if (base != NULL && base[0] == '/')
+		dir = xasprintf("%s/ringfs-up/%s", base, hostname);
+	else if (home != NULL && home[0] == '/' && access(home, W_OK) == 0)
+		dir = xasprintf("%s/.local/state/ringfs-up/%s", home, hostname);
+	if (dir != NULL && is_on_local_disk(dir) &&
+	    (up_place == NULL || !place_has(up_place, "options")))
+		return dir;
+	free(dir);
+	return up_place != NULL ? xstrdup(up_place) : NULL;
+}
+
+static void make_dirs(const char *path)
+{
+	char *at = xasprintf("%s/", path);
+
+	for (char *end = strchr(at + 1, '/'); end; end = strchr(end + 1, '/')) {
+		*end = '\0';
+		mkdir(at, 0700);
+		*end = '/';
+	}
+	free(at);
+}
+
+/* ---- Facts ---- */
+
+static void read_string(const char *dir, const char *name, char *out,
+			size_t size)
+{
+	struct text text = {0};
+
+	cli_read_file(AT_FDCWD, place_path(dir, name), &text);
+	snprintf(out, size, "%s", text.base);
+	text_finish(&text);
+}
+
+static void read_options(const char *dir, struct options *o)
+{
+	char line[2 * NODE_NAME_SIZE], *at = line;
+
+	read_string(dir, "options", line, sizeof(line));
+	o->port = (unsigned)strtoul(at, &at, 10);
+	o->is_client = (unsigned)strtoul(at, &at, 10);
+	o->is_loopback = (unsigned)strtoul(at, &at, 10);
+	snprintf(o->name, sizeof(o->name), "%s", at + strspn(at, " "));
+}
+
+pid_t instance_pid(const char *dir)
+{
+	int fd = open(place_path(dir, "state/lock"), O_RDONLY | O_CLOEXEC);
+	char digits[16] = "";
+
+	if (fd < 0)
+		return 0;
+	bool runs = flock(fd, LOCK_SH | LOCK_NB) < 0 &&
+		    read(fd, digits, sizeof(digits) - 1) > 0;
+
+	close(fd);
+	return runs ? (pid_t)strtol(digits, NULL, 10) : 0;
+}
+
+/* A state whose node was never ready belongs to no ring. */
+static void read_ring(const char *dir, char ring[ID_SIZE])
+{
+	char identity[256];
+
+	read_string(dir, "state/identity", identity, sizeof(identity));
+	const char *at = strstr(identity, "cluster ");
+
+	snprintf(ring, ID_SIZE, "%s",
+		 at != NULL && place_has(dir, "state/started") ? at + 8 : "");
+}
+
+static json_t *ask_daemon(const char *dir)
+{
+	struct cli_mount m = {.fd = -1};
+	json_t *document = NULL;
+
+	if (instance_pid(dir) != 0)
+		m.fd = open(place_path(dir, "mnt"), O_PATH | O_CLOEXEC);
+	if (m.fd < 0)
+		return NULL;
+	int rc = nodes_read(&m, LOOK_MS, &document);
+
+	close(m.fd);
+	return rc == 0 ? document : NULL;
+}
+
+static void take_members(const json_t *document, struct node_facts *f)
+{
+	const json_t *nodes = json_object_get(document, "nodes");
+
+	f->n_members = f->n_voters = 0;
+	f->n_unfinished = (unsigned)nodes_number(
+		json_object_get(document, "totals"), "keys");
+	for (size_t i = 0; i < json_array_size(nodes); i++) {
+		const json_t *node = json_array_get(nodes, i);
+
+		f->n_members += strcmp(nodes_word(node, "state"), "left") != 0;
+		if (strcmp(nodes_word(node, "role"), "voter") == 0 &&
+		    f->n_voters < VOTERS_MAX)
+			snprintf(f->voters[f->n_voters++], NODE_NAME_SIZE, "%s",
+				 nodes_word(node, "name"));
+	}
+}
+
+/* Keys come and go while the daemon runs: only instance_stop() records them. */
+static void record(const char *dir, struct node_facts f, const struct text *was)
+{
+	struct buf now = {0};
+
+	f.key[0] = '\0';
+	f.is_ready = false;
+	if (was != NULL)
+		f.n_unfinished = COUNT_UNKNOWN;
+	message_node(&(struct codec){.out = &now}, &f);
+	if (was == NULL || was->len != now.len ||
+	    memcmp(was->base, now.base, now.len) != 0)
+		place_write(dir, "facts", now.base, now.len);
+	free(now.base);
+}
+
+void instance_look(const char *dir, struct node_facts *out, json_t **document)
+{
+	struct text was = {0};
+	struct options o;
+
+	*out = (struct node_facts){0};
+	cli_read_file(AT_FDCWD, place_path(dir, "facts"), &was);
+	struct codec c = {.in = bytes_in_of(was.base, was.len)};
+
+	message_node(&c, out);
+	if (c.in.bad)
+		*out = (struct node_facts){.n_unfinished = COUNT_UNKNOWN};
+	read_ring(dir, out->ring);
+	read_string(dir, "state/key", out->key, sizeof(out->key));
+	read_options(dir, &o);
+	memcpy(out->name, o.name, sizeof(o.name));
+	out->port = o.port;
+	out->is_client = o.is_client;
+	json_t *status = out->ring[0] != '\0' ? ask_daemon(dir) : NULL;
+
+	if (status != NULL) {
+		out->is_ready =
+			strcmp(nodes_word(status, "state"), "ready") == 0;
+		take_members(status, out);
+		record(dir, *out, &was);
+	}
+	text_finish(&was);
+	if (document != NULL)
+		*document = status;
+	else
+		json_decref(status);
+}
+
+/* ---- FUSE ---- */
+
+static bool has_fusermount(void)
+{
+	const char *path = getenv("PATH");
+	char *dirs = xasprintf("/usr/bin:%s", path != NULL ? path : "/bin");
+	bool has = false;
+
+	for (char *rest = dirs; rest != NULL && !has;)
+		has = access(place_path(strsep(&rest, ":"), "fusermount3"),
+			     X_OK) == 0;
+	free(dirs);
+	return has;
+}
+
+static bool write_proc(const char *name, const char *format, unsigned id)
+{
+	char line[32];
+	int fd = open(place_path("/proc/self", name), O_WRONLY | O_CLOEXEC);
+
+	if (id == UINT_MAX)
+		snprintf(line, sizeof(line), "%s", format);
+	else
+		snprintf(line, sizeof(line), "%u %u 1", id, id);
+	bool is_done = fd >= 0 && write_all(fd, line, strlen(line)) == 0;
+
+	close(fd);
+	return is_done;
+}
+
+static bool join_namespace(pid_t pid, const char *kind)
+{
+	char *path = xasprintf("/proc/%d/ns/%s", (int)pid, kind);
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	bool is_done = fd >= 0 && setns(fd, 0) == 0;
+
+	close(fd);
+	free(path);
+	return is_done;
+}
+
+/* The user keeps his ids in there, and gains the right to mount. */
+static bool enter_namespace(pid_t pid)
+{
+	uid_t uid = geteuid();
+	gid_t gid = getegid();
+
+	if (pid != 0)
+		return join_namespace(pid, "user") &&
+		       join_namespace(pid, "mnt");
+	return unshare(CLONE_NEWUSER | CLONE_NEWNS) == 0 &&
+	       write_proc("setgroups", "deny", UINT_MAX) &&
+	       write_proc("uid_map", NULL, uid) &&
+	       write_proc("gid_map", NULL, gid);
+}
+
+/* Only the daemon keeps that right when it is executed; commands do not. */
+static void pass_on_right_to_mount(void)
+{
+	struct __user_cap_header_struct head = {_LINUX_CAPABILITY_VERSION_3, 0};
+	struct __user_cap_data_struct caps[2] = {{0}};
+
+	syscall(SYS_capget, &head, caps);
+	caps[0].inheritable |= 1U << CAP_SYS_ADMIN;
+	syscall(SYS_capset, &head, caps);
+	prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_RAISE, CAP_SYS_ADMIN, 0, 0);
+}
+
+const char *instance_prepare(const char *dir, bool is_batch, pid_t keeper)
+{
+	static char why[WHY_SIZE];
+	struct statfs fs;
+	int fd = open("/dev/fuse", O_RDWR | O_CLOEXEC);
+
+	if (fd < 0) {
+		snprintf(why, sizeof(why),
+			 "no FUSE: /dev/fuse: %s; it needs the module fuse, "
+			 "mode 0666, and in a container --device /dev/fuse",
+			 strerror(errno));
+		return why;
+	}
+	close(fd);
+	if (geteuid() != 0 && !has_fusermount()) {
+		is_in_namespace =
+			is_batch &&
+			enter_namespace(keeper != 0 ? keeper
+						    : instance_pid(dir));
+		if (!is_in_namespace)
+			return "no FUSE: fusermount3 is missing; install the "
+			       "package fuse3";
+	}
+	make_dirs(dir);
+	if (place_has(dir, "state/started") || statfs(dir, &fs) < 0 ||
+	    fs.f_bavail * (uint64_t)fs.f_bsize >= (uint64_t)ROOM_MIB << 20)
+		return NULL;
+	snprintf(
+		why, sizeof(why),
+		"no room: the disk of %s has less than %d MiB free; make room, "
+		"or set %s there",
+		dir, ROOM_MIB, is_batch ? "TMPDIR" : "XDG_STATE_HOME");
+	return why;
+}
+
+/* ---- Starting and stopping ---- */
+
+static int mount_node(const char *dir, const struct instance_wish *w,
+		      const struct options *o, struct text *said)
+{
+	char *line = xasprintf("%u %u %u %s", o->port, o->is_client,
+			       o->is_loopback, o->name);
+	char *bind = xasprintf("%s:%u", net_any(o->is_loopback), o->port);
+	int rc = place_write(dir, "options", line, strlen(line));
+	const char *argv[20] = {"ringfs", "mount", "--name", o->name,
+				"--bind", bind,	   "--state"};
+	size_t n = 7;
+
+	make_dirs(place_path(dir, "mnt"));
+	make_dirs(place_path(dir, "state"));
+	if (rc == 0 && w->start.key[0] != '\0' && !place_has(dir, "state/key"))
+		rc = place_write(dir, "state/key", w->start.key,
+				 strlen(w->start.key));
+	argv[n++] = place_path(dir, "state");
+	if (w->start.join[0] != '\0') {
+		argv[n++] = "--join";
+		argv[n++] = w->start.join;
+	}
+	if (o->is_client)
+		argv[n++] = "--client";
+	if (w->is_batch) {
+		argv[n++] = "--source=" MOUNTS_BATCH_SOURCE;
+		argv[n++] = "--output-mib=" OUTPUT_MIB;
+	}
+	argv[n++] = place_path(dir, "mnt");
+	if (rc < 0)
+		text_printf(said, "%s: %s", dir, strerror(-rc));
+	rc = rc < 0 ? 1 : place_run(argv, said);
+	free(bind);
+	free(line);
+	return rc;
+}
+
+static bool is_old(const char *dir)
+{
+	json_t *status = ask_daemon(dir);
+	bool is = status != NULL &&
+		  strverscmp(nodes_word(status, "version"), VERSION) < 0;
+
+	json_decref(status);
+	return is;
+}
+
+static int make_run(const char *dir, const struct instance_wish *w,
+		    struct text *said)
+{
+	struct options o;
+	char ring[ID_SIZE];
+
+	read_ring(dir, ring);
+	read_options(dir, &o);
+	if (w->is_restart)
+		return ring[0] == '\0' || instance_pid(dir) != 0
+			       ? 0
+			       : mount_node(dir, w, &o, said);
+	if (ring[0] == '\0' || strcmp(ring, w->start.replaces) == 0) {
+		instance_stop(dir);
+		unlink(place_path(dir, "state/started"));
+		unlink(place_path(dir, "facts"));
+		unlink(place_path(dir, "state.member"));
+		place_remove(place_path(dir, "state"));
+		o = (struct options){.is_client = w->start.is_client,
+				     .is_loopback = w->is_loopback};
+		memcpy(o.name, w->start.name, sizeof(o.name));
+	}
+	if (is_old(dir))
+		place_run((const char *[]){"ringfs", "upgrade", "-m",
+					   place_path(dir, "mnt"), NULL},
+			  said);
+	if (is_old(dir) || o.is_client > w->start.is_client ||
+	    o.is_loopback > w->is_loopback)
+		instance_stop(dir);
+	o.is_client &= w->start.is_client;
+	o.is_loopback &= w->is_loopback;
+	o.port = w->port;
+	return instance_pid(dir) != 0 ? 0 : mount_node(dir, w, &o, said);
+}
+
+pid_t instance_start(const char *dir, const struct instance_wish *wish,
+		     int errors)
+{
+	struct text said = {0};
+	pid_t pid = fork();
+
+	if (pid != 0) {
+		setpgid(pid, pid);
+		return pid;
+	}
+	setpgid(0, 0);
+	dup2(errors, STDERR_FILENO);
+	dup2(open("/dev/null", O_RDWR), STDIN_FILENO);
+	dup2(STDIN_FILENO, STDOUT_FILENO);
+	fd_close_range(3, UINT_MAX);
+	place_reset_signals();
+	if (is_in_namespace)
+		pass_on_right_to_mount();
+	place_lock(dir, "starting", F_WRLCK);
+	int status = make_run(dir, wish, &said);
+
+	if (status != 0)
+		fputs(place_last_line(&said), stderr);
+	_exit(status);
+}
+
+static bool is_gone(const char *dir, const char *mountpoint)
+{
+	return instance_pid(dir) == 0 &&
+	       (mountpoint == NULL || mounts_ring_at(mountpoint) < 0);
+}
+
+bool instance_stop(const char *dir)
+{
+	struct node_facts facts;
+	json_t *status = NULL;
+	char *real = realpath(dir, NULL);
+	char *mountpoint = real != NULL ? xasprintf("%s/mnt", real) : NULL;
+
+	instance_look(dir, &facts, &status);
+	pid_t pid = instance_pid(dir);
+
+	if (pid > 0)
+		kill(pid, SIGTERM);
+	for (int ms = 0; ms < STOP_MS + LOOK_MS && !is_gone(dir, mountpoint);
+	     ms += STEP_MS) {
+		if (ms == STOP_MS && pid > 0 && instance_pid(dir) == pid)
+			kill(pid, SIGKILL);
+		poll(NULL, 0, STEP_MS);
+	}
+	if (status != NULL)
+		record(dir, facts, NULL);
+	bool is = is_gone(dir, mountpoint);
+
+	json_decref(status);
+	free(mountpoint);
+	free(real);
+	return is;
+}

@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: MIT */
+/* The node that an agent starts, with the ordinary `ringfs mount`. Its directory
+ * is the place; or, for `up`, one below XDG_STATE_HOME if that is on a local
+ * disk, since old files in /var/tmp are cleaned away.
+ *
+ *   state, mnt  the daemon's state, and its mountpoint
+ *   options     those with which it was started
+ *   facts       struct node_facts, as last seen
+ *   starting    locked by whoever starts it */
+#ifndef FS_CLI_SSH_INSTANCE_H
+#define FS_CLI_SSH_INSTANCE_H
+
+#include <jansson.h>
+#include <sys/types.h>
+
+#include "fs/cli/ssh/message.h"
+
+/* Return the directory of the node of `up`, whose place is up_place, or NULL if
+ * it has none. It may not exist, or be NULL. free() releases it. */
+char *instance_standing_dir(const char *up_place, const char *stem);
+
+/* Return the daemon's process id; 0 if none runs. */
+pid_t instance_pid(const char *dir);
+
+/* Find out the facts. If document is not NULL, it gives status/json, or NULL;
+ * json_decref() releases that. */
+void instance_look(const char *dir, struct node_facts *out, json_t **document);
+
+/* Return why no node can run in dir, or NULL. It may move this process into a
+ * user namespace, or into that of keeper, if the host has no fusermount3. */
+const char *instance_prepare(const char *dir, bool is_batch, pid_t keeper);
+
+struct instance_wish {
+	struct start start;
+	unsigned port;
+	bool is_batch, is_loopback;
+	bool is_restart; /* with the options that it had, if it has a state */
+};
+
+/* In a new process, which leads a group: make the node run as wished, and with
+ * this release. If that fails, the process writes why to the descriptor errors,
+ * and its status is not 0. Returns its id, or -1. */
+pid_t instance_start(const char *dir, const struct instance_wish *wish,
+		     int errors);
+
+/* Stop the daemon, and wait until its mount is gone. Returns whether it is. */
+bool instance_stop(const char *dir);
+
+#endif

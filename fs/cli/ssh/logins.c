@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/ssh/logins.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <unistd.h>
+
+#include "fs/cli/cli.h"
+#include "gossip/base/textfile.h"
+
+#define JOBS_MAX   1024
+#define FILE_BYTES (1 << 20)
+
+/* ssh may pass the name to a shell, in a ProxyCommand. */
+static const char *host_flaw(const char *host)
+{
+	if (host[0] == '\0')
+		return "the name of a host is missing";
+	if (host[0] == '-' || strstr(host, "@-") != NULL)
+		return "the name of a host cannot begin with a dash";
+	if (strlen(host) >= NODE_NAME_SIZE)
+		return "the name of a host has at most 255 bytes";
+	for (const char *c = host; *c != '\0'; c++)
+		if (!isalnum((unsigned char)*c) &&
+		    strchr("._-+@:%/[]", *c) == NULL)
+			return "this is no name of a host; options for ssh go "
+			       "into --ssh 'ssh OPTION...'";
+	return NULL;
+}
+
+static void add_login(struct logins *l, const char *verb, struct span word)
+{
+	char *text = span_copy(span_trim(word));
+	size_t n_digits = strspn(text, "0123456789");
+	bool has_jobs = n_digits > 0 && text[n_digits] == '/';
+	unsigned long n_jobs = has_jobs ? strtoul(text, NULL, 10) : 0;
+	const char *host = has_jobs ? text + n_digits + 1 : text;
+	const char *flaw = host_flaw(host);
+	size_t i = 0;
+
+	while (i < l->n && strcmp(l->at[i].host, host) != 0)
+		i++;
+	if (has_jobs && (n_jobs < 1 || n_jobs > JOBS_MAX))
+		flaw = "a host runs 1 to 1024 commands at a time";
+	if (i == LOGINS_MAX)
+		flaw = "there can be 1024 hosts";
+	if (flaw != NULL)
+		cli_usage(verb, "'%s': %s", text, flaw);
+	if (i < l->n) {
+		cli_say(verb, "'%s' is named twice, and counts once", host);
+	} else {
+		l->at = xgrown(l->at, l->n, &l->cap, sizeof(*l->at));
+		l->at[l->n++] = (struct login){xstrdup(host), (unsigned)n_jobs};
+	}
+	free(text);
+}
+
+void logins_add(struct logins *l, const char *verb, const char *list)
+{
+	for (const char *at = list;; at++) {
+		size_t len = strcspn(at, ",\n");
+
+		add_login(l, verb, (struct span){at, len});
+		at += len;
+		if (at[0] == '\0' || at[1] == '\0')
+			return;
+	}
+}
+
+void logins_add_file(struct logins *l, const char *verb, const char *path)
+{
+	static char bytes[FILE_BYTES + 1];
+	FILE *file = fopen(path, "re");
+	size_t n = file != NULL ? fread(bytes, 1, sizeof(bytes), file) : 0;
+
+	if (file == NULL || ferror(file))
+		cli_usage(verb, "%s: %s", path, strerror(errno));
+	fclose(file);
+	if (n > FILE_BYTES || memchr(bytes, '\0', n) != NULL)
+		cli_usage(
+			verb,
+			"%s: a list of hosts is text in UTF-8, of up to 1 MiB",
+			path);
+	bytes[n] = '\0';
+	for (char *rest = bytes; rest != NULL;) {
+		const char *line = strsep(&rest, "\r\n");
+		char *list = span_copy(span_trim(textfile_clean(
+			(struct span){line, strcspn(line, "#")})));
+
+		if (list[0] != '\0')
+			logins_add(l, verb, list);
+		free(list);
+	}
+	if (l->n == 0)
+		cli_usage(verb, "%s: it names no host", path);
+}
+
+void logins_finish(struct logins *l)
+{
+	for (size_t i = 0; i < l->n; i++)
+		free(l->at[i].host);
+	free(l->at);
+	*l = (struct logins){0};
+}
+
+void logins_name(const struct login *login, char name[NODE_NAME_SIZE])
+{
+	memset(name, 0, NODE_NAME_SIZE);
+	if (strcmp(login->host, ":") == 0)
+		gethostname(name, NODE_NAME_SIZE - 1);
+	else
+		snprintf(name, NODE_NAME_SIZE, "%s", login->host);
+	for (char *c = name; *c != '\0'; c++)
+		if (*c == '/' || *c == '%' || (*c == '.' && c == name))
+			*c = '_';
+}

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: MIT */
+/* The hosts that a command line names. Wrong ones end the program with 64. */
+#ifndef FS_CLI_SSH_LOGINS_H
+#define FS_CLI_SSH_LOGINS_H
+
+#include "fs/cli/ssh/message.h"
+
+#define LOGINS_MAX 1024
+
+struct login {
+	char *host;	 /* as ssh takes it; ":" is this machine */
+	unsigned n_jobs; /* from N/HOST; 0: not given */
+};
+
+struct logins {
+	const char *ssh; /* --ssh, or NULL */
+	unsigned port;	 /* --port, or 0 */
+	struct login *at;
+	size_t n, cap;
+};
+
+/* The options that say how hosts are reached, for a table of cli_option. */
+#define LOGINS_SSH(logins)                                                     \
+	{                                                                      \
+		"ssh", .value = "COMMAND", .text = &(logins).ssh,              \
+		       .help = "reach a host by COMMAND HOST sh (default: "    \
+			       "ssh)"                                          \
+	}
+#define LOGINS_PORT(logins)                                                    \
+	{                                                                      \
+		"port", .value = "N", .number = &(logins).port, .least = 1,    \
+			.most = 65535,                                         \
+			.help = "a new node takes the first free port from N " \
+				"on (default: 7400)"                           \
+	}
+
+/* Add those of a list with commas. One that is there already counts once. */
+void logins_add(struct logins *l, const char *verb, const char *list);
+/* Add those of a file with a list in each line, and comments behind '#'. */
+void logins_add_file(struct logins *l, const char *verb, const char *path);
+void logins_finish(struct logins *l);
+
+/* Get the name for a new node on that host. */
+void logins_name(const struct login *login, char name[NODE_NAME_SIZE]);
+
+#endif

@@ -1,0 +1,157 @@
+/* SPDX-License-Identifier: MIT */
+/* What the caller and its agent on a host tell each other, in the frames of
+ * frames.h. Both are of the same release, so the format may change with it.
+ *
+ * Each message_*() function describes one message, and either writes or reads
+ * it. Pure. */
+#ifndef FS_CLI_SSH_MESSAGE_H
+#define FS_CLI_SSH_MESSAGE_H
+
+#include <limits.h>
+
+#include "gossip/base/buf.h"
+#include "gossip/base/text.h"
+
+#define ID_SIZE	       33
+#define NODE_NAME_SIZE 256
+#define WHY_SIZE       1024
+#define KEY_FILE_SIZE  2048
+#define ADDRESS_SIZE   64
+#define ADDRESSES_MAX  8
+#define PROBES_MAX     16 /* hosts that a new one tries to reach */
+#define VOTERS_MAX     8
+#define COUNT_UNKNOWN  UINT_MAX
+
+enum frame {
+	/* To the agent. */
+	FRAME_JOB,   /* struct job; the first frame */
+	FRAME_PING,  /* each second */
+	FRAME_PROBE, /* struct probe */
+	FRAME_START, /* struct start */
+	FRAME_WORK,
+	FRAME_READ,  /* is_resumed u8 | a bit for each item that is delivered */
+	FRAME_ITEMS, /* each ends with a NUL; an empty frame ends them all */
+	FRAME_END,   /* enum ending u8 */
+	/* From the agent. */
+	FRAME_REPORT, /* struct report; each second, and before STARTED */
+	FRAME_PROBED, /* struct probe, with the address that was reached first */
+	FRAME_STARTED,
+	FRAME_ENDED,
+	FRAME_FAILED,  /* why, as text */
+	FRAME_MORE,    /* the reader has taken all ITEMS so far */
+	FRAME_MESSAGE, /* the reader's standard error */
+	FRAME_EXITED,  /* the reader's exit status u8 */
+	/* From the reader, through the agent. */
+	FRAME_ADMITTED,
+	FRAME_OUTPUT,	 /* enum stream u8 | bytes */
+	FRAME_DELIVERED, /* item u32: the OUTPUT since the last one was its */
+	FRAME_COMPLETE,	 /* all items are delivered */
+};
+
+enum stream {
+	STREAM_STDOUT,
+	STREAM_STDERR,
+	STREAM_JOBLOG,
+	N_STREAMS
+};
+
+enum goal {
+	GOAL_UP,
+	GOAL_STOP,
+	GOAL_REMOVE,
+	GOAL_DROP, /* remove a batch */
+	GOAL_BATCH,
+};
+
+enum ending {
+	END_NONE,
+	END_DETACH,  /* change nothing */
+	END_PAUSE,   /* stop the commands */
+	END_STOP,    /* stop the node */
+	END_REMOVE,  /* remove everything, once no other caller is there */
+	END_DESTROY, /* remove everything */
+	END_LEAVE,   /* the same, after leaving a ring that goes on */
+};
+
+/* A list of strings, each of any bytes. */
+struct strings {
+	struct text *at; /* each has a NUL behind it that does not count */
+	size_t n, cap;
+};
+
+void strings_add(struct strings *s, const void *bytes, size_t n);
+void strings_finish(struct strings *s);
+
+#define FILE_HEAD_BYTES 13 /* is_executable u8 | mtime: s u64 | ns u32 */
+
+struct job {
+	unsigned goal;
+	unsigned port;	  /* the first that a new node tries */
+	bool is_loopback; /* this machine is the only host */
+
+	/* Of a batch. */
+	unsigned n_jobs;  /* on this host; 0: as the arguments say */
+	bool keeps_queue; /* the user has named it */
+	char queue[NODE_NAME_SIZE], dir[PATH_MAX];
+	struct strings arguments; /* of `map` */
+	struct strings variables; /* NAME=VALUE */
+	struct strings paths;	  /* of the base files, relative to dir */
+	struct strings contents;  /* of each: a head, then its bytes */
+};
+
+void job_finish(struct job *job);
+
+/* If the node does not run, its members and keys are as last seen. */
+struct node_facts {
+	char ring[ID_SIZE]; /* empty: there is no state */
+	char name[NODE_NAME_SIZE], key[KEY_FILE_SIZE];
+	bool is_ready, is_client;
+	unsigned port, n_members, n_unfinished, n_voters;
+	char voters[VOTERS_MAX][NODE_NAME_SIZE];
+};
+
+struct addresses {
+	unsigned n;
+	char at[ADDRESSES_MAX][ADDRESS_SIZE]; /* numeric; the best first */
+};
+
+struct report {
+	char id[ID_SIZE];    /* the same for two logins to one place */
+	char flaw[WHY_SIZE]; /* why it cannot take part; or empty */
+	char mount[PATH_MAX];
+	struct addresses addresses;
+	struct node_facts own;	    /* of the batch, or of `up` and `down` */
+	struct node_facts standing; /* for a batch: that of `up` */
+	bool was_guest;		    /* the batch has begun in that ring */
+};
+
+struct probe {
+	unsigned n;
+	struct probe_target {
+		unsigned port;
+		struct addresses addresses;
+	} at[PROBES_MAX];
+};
+
+struct start {
+	bool is_guest, is_client;
+	char name[NODE_NAME_SIZE];
+	char replaces[ID_SIZE]; /* a ring whose state is to be removed */
+	/* Both are empty for a founder, and for a node that has a state. */
+	char join[ADDRESS_SIZE + 8], key[KEY_FILE_SIZE];
+};
+
+/* With out, a message is written. Else it is read from in, into a struct that
+ * is all zero; in.bad says whether that has failed. */
+struct codec {
+	struct buf *out;
+	struct bytes_in in;
+};
+
+void message_job(struct codec *c, struct job *job);
+void message_node(struct codec *c, struct node_facts *node);
+void message_report(struct codec *c, struct report *r);
+void message_probe(struct codec *c, struct probe *p);
+void message_start(struct codec *c, struct start *s);
+
+#endif

@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/ssh/place.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/wait.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/cli/cli.h"
+#include "fs/cli/proc.h"
+#include "gossip/base/util.h"
+
+#define END_MS	10000
+#define STEP_MS 2
+
+const char *place_path(const char *dir, const char *name)
+{
+	static char paths[4][PATH_MAX];
+	static unsigned next;
+	char *path = paths[next++ % 4];
+
+	/* A path that was cut might name something else. */
+	if (snprintf(path, PATH_MAX, "%s/%s", dir, name) >= PATH_MAX)
+		path[0] = '\0';
+	return path;
+}
+
+bool place_has(const char *dir, const char *name)
+{
+	return access(place_path(dir, name), F_OK) == 0;
+}
+
+int place_write(const char *dir, const char *name, const void *bytes, size_t n)
+{
+	char *draft = xasprintf("%s/%s.%d", dir, name, (int)getpid());
+	int fd = open(draft, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	int rc = fd < 0 ? -errno : write_all(fd, bytes, n);
+
+	if (fd >= 0)
+		close(fd);
+	if (rc == 0 && rename(draft, place_path(dir, name)) < 0)
+		rc = -errno;
+	if (rc < 0)
+		unlink(draft);
+	free(draft);
+	return rc;
+}
+
+int place_lock(const char *dir, const char *name, short type)
+{
+	int fd =
+		open(place_path(dir, name), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	struct flock lock = {.l_type = type};
+
+	if (fd < 0 || fcntl(fd, F_SETLKW, &lock) == 0)
+		return fd;
+	close(fd);
+	return -1;
+}
+
+pid_t place_holder_of(int fd)
+{
+	struct flock lock = {.l_type = F_WRLCK};
+
+	if (fcntl(fd, F_GETLK, &lock) < 0 || lock.l_type == F_UNLCK)
+		return 0;
+	return lock.l_pid > 0 ? lock.l_pid : 0;
+}
+
+pid_t place_holder(const char *dir, const char *name)
+{
+	int fd = open(place_path(dir, name), O_RDWR | O_CLOEXEC);
+
+	if (fd < 0)
+		return 0;
+	pid_t pid = place_holder_of(fd);
+
+	close(fd);
+	return pid;
+}
+
+static int on_entry(const char *path, const struct stat *st, int type,
+		    struct FTW *at)
+{
+	(void)st;
+	(void)type;
+	(void)at;
+	remove(path);
+	return 0;
+}
+
+int place_remove(const char *path)
+{
+	/* A process that is just ending may add a file behind us. */
+	for (int i = 0; i < 3 && access(path, F_OK) == 0; i++)
+		nftw(path, on_entry, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
+	return access(path, F_OK) == 0 ? -ENOTEMPTY : 0;
+}
+
+/* ---- Processes ---- */
+
+const char *place_program(void)
+{
+	static char path[PATH_MAX];
+
+	if (path[0] == '\0' &&
+	    readlink("/proc/self/exe", path, sizeof(path) - 1) < 0)
+		snprintf(path, sizeof(path), "/proc/self/exe");
+	char *mark = strstr(path, " (deleted)");
+
+	if (mark != NULL) /* another caller has sent the same program */
+		*mark = '\0';
+	return path;
+}
+
+void place_reset_signals(void)
+{
+	sigset_t none;
+
+	for (int signo = 1; signo < SIGRTMIN; signo++)
+		signal(signo, SIG_DFL);
+	sigemptyset(&none);
+	sigprocmask(SIG_SETMASK, &none, NULL);
+}
+
+int place_run(const char *const *argv, struct text *said)
+{
+	int ends[2], status = 0;
+
+	if (pipe2(ends, O_CLOEXEC) < 0)
+		return EX_OSERR;
+	pid_t pid = fork();
+
+	if (pid == 0) {
+		int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+
+		dup2(null, STDIN_FILENO);
+		dup2(null, STDOUT_FILENO);
+		dup2(ends[1], STDERR_FILENO);
+		place_reset_signals();
+		execv(place_program(), (char *const *)argv);
+		perror(place_program());
+		_exit(PROC_NOT_FOUND);
+	}
+	close(ends[1]);
+	cli_read_fd(ends[0], said);
+	close(ends[0]);
+	if (pid < 0 || waitpid(pid, &status, 0) < 0)
+		return EX_OSERR;
+	return proc_exit_status(status);
+}
+
+const char *place_last_line(struct text *said)
+{
+	while (said->len > 0 && strchr("\r\n ", said->base[said->len - 1]))
+		said->len--;
+	text_add(said, "", 1);
+	const char *line = strrchr(said->base, '\n');
+
+	line = line != NULL ? line + 1 : said->base;
+	const char *rest = strncmp(line, "ringfs: ", 8) == 0
+				   ? strstr(line + 8, ": ")
+				   : NULL;
+
+	return rest != NULL ? rest + 2 : line;
+}
+
+void place_end_child(pid_t pid, int signo)
+{
+	kill(pid, signo);
+	for (int ms = 0; waitpid(pid, NULL, WNOHANG) == 0; ms += STEP_MS) {
+		if (ms == END_MS)
+			kill(pid, SIGKILL);
+		if (ms == 2 * END_MS)
+			return;
+		poll(NULL, 0, STEP_MS);
+	}
+}

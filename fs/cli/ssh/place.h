@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: MIT */
+/* A place: the directory, open to its user alone, with all that one batch, or
+ * `up`, has on a host. Its name is ringfs-UID-HOSTNAME-up, or ends in the digest
+ * of the batch's queue.
+ *
+ *   ringfs     the program, if it was sent
+ *   callers    each agent has a shared lock on it, and touches it
+ *   keeper     the keeper has a lock on it
+ *   workers    it has one on this while commands may run
+ *   job        exists while commands are to run: struct job
+ *   files      the last struct job, for its base files
+ *   made       the paths that were made for those, each ended by a NUL
+ *   guest      the batch is in the ring of `up`
+ *   over       the result is delivered; the last caller has not left yet
+ *
+ * and the files of the node (instance.h). The locks are those of fcntl(2), which name
+ * their process. Functions that return int give 0 or a negative errno. */
+#ifndef FS_CLI_SSH_PLACE_H
+#define FS_CLI_SSH_PLACE_H
+
+#include <sys/types.h>
+
+#include "fs/cli/ssh/message.h"
+
+/* Return dir/name. The last four results stay valid. */
+const char *place_path(const char *dir, const char *name);
+
+bool place_has(const char *dir, const char *name);
+/* Replace a file, so that a reader sees all of it or none. */
+int place_write(const char *dir, const char *name, const void *bytes, size_t n);
+
+/* Wait for a lock, F_RDLCK or F_WRLCK, and return its descriptor, or -1. */
+int place_lock(const char *dir, const char *name, short type);
+/* Return another process that has a lock on the file; 0 if there is none. It
+ * releases this process's own lock on that file. */
+pid_t place_holder(const char *dir, const char *name);
+/* The same for an open file, whose lock stays. */
+pid_t place_holder_of(int fd);
+
+/* Remove a tree, but nothing that is mounted in it. */
+int place_remove(const char *path);
+
+/* ---- Processes ---- */
+
+/* Return the path of this program, as it was at the first call. */
+const char *place_program(void);
+
+/* In a child: unblock all signals, and give them their default actions. */
+void place_reset_signals(void);
+
+/* Run this program with argv, and wait for it. Returns its exit status; its
+ * standard error is added to said. */
+int place_run(const char *const *argv, struct text *said);
+
+/* Return the last line of said that is not empty, without "ringfs: VERB: ". It
+ * is borrowed from said, which is changed. */
+const char *place_last_line(struct text *said);
+
+/* Send signo to a child, and reap it. After 10 seconds it is killed. */
+void place_end_child(pid_t pid, int signo);
+
+#endif

@@ -1,0 +1,700 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/ssh/plan.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <sysexits.h>
+
+#include "gossip/base/duration.h"
+
+#define SLOW_HOST_MS 2000  /* a batch waits so long for a minority of hosts */
+#define RETRY_MS     2000  /* doubles, up to 16 times as much */
+#define READER_MS    8000  /* without a quorum, before another host reads */
+#define SETTLE_MS    30000 /* `up` waits so long for nodes that have started */
+#define VOTERS_MS    15000 /* commands wait so long for the voters of a new ring */
+#define FRESH_MS     3000 /* without a majority, before that is given up */
+#define SAY_WAIT_MS  15000
+#define GIVE_UP_MS   (5 * MINUTE_MS)
+
+#define IN(state)  (1U << HOST_##state)
+#define ADMITTING  (IN(PROBING) | IN(PROBED) | IN(ACCEPTED) | IN(STARTING))
+#define ON_ITS_WAY (IN(CONNECTING) | IN(GREETED) | ADMITTING)
+#define TAKES_PART (IN(GREETED) | ADMITTING | IN(MEMBER))
+#define HAS_AGENT  (TAKES_PART | IN(ASIDE))
+
+/* ---- Hosts ---- */
+
+static bool is_in(const struct plan *p, size_t i, unsigned states)
+{
+	assert(i < p->n_hosts);
+	return (states & 1U << p->hosts[i].state) != 0;
+}
+
+static size_t count(const struct plan *p, unsigned states)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < p->n_hosts; i++)
+		n += is_in(p, i, states);
+	return n;
+}
+
+static void move(struct plan *p, size_t i, enum host_state to)
+{
+	static const unsigned may_precede[HOST_N_STATES] = {
+		[HOST_CONNECTING] = IN(AWAY),
+		[HOST_GREETED] = IN(CONNECTING) | IN(ACCEPTED),
+		[HOST_PROBING] = IN(GREETED),
+		[HOST_PROBED] = IN(GREETED) | IN(PROBING),
+		[HOST_ACCEPTED] = IN(PROBED),
+		[HOST_STARTING] = IN(GREETED) | IN(ACCEPTED),
+		[HOST_MEMBER] = IN(STARTING),
+		[HOST_ASIDE] = IN(GREETED),
+		[HOST_ENDING] = HAS_AGENT,
+		[HOST_AWAY] = IN(CONNECTING) | HAS_AGENT | IN(ENDING),
+		[HOST_ENDED] = IN(ENDING)};
+
+	assert(is_in(p, i, may_precede[to]));
+	p->hosts[i].state = to;
+}
+
+static void ask(struct plan *p, size_t i, enum host_state state,
+		enum plan_action action)
+{
+	move(p, i, state);
+	p->act(p->data, action, i);
+}
+
+const struct node_facts *plan_node(const struct plan *p, size_t host)
+{
+	const struct report *r = &p->hosts[host].report;
+
+	return p->is_guest ? &r->standing : &r->own;
+}
+
+static bool holds(const struct plan *p, size_t i, const char *ring)
+{
+	return is_in(p, i, HAS_AGENT) && ring[0] != '\0' &&
+	       strcmp(plan_node(p, i)->ring, ring) == 0;
+}
+
+static bool is_ready(const struct plan *p, size_t i)
+{
+	return is_in(p, i, IN(MEMBER)) && plan_node(p, i)->is_ready;
+}
+
+static size_t first_ready(const struct plan *p)
+{
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (is_ready(p, i))
+			return i;
+	return PLAN_NOBODY;
+}
+
+/* A host is named once, until it has taken part again. */
+static void blame(struct plan *p, size_t i, const char *why)
+{
+	struct plan_host *h = &p->hosts[i];
+
+	if (p->goal != GOAL_BATCH)
+		p->status = 1;
+	if (h->why[0] != '\0')
+		return;
+	snprintf(h->why, sizeof(h->why), "%s", why);
+	p->act(p->data, ACT_SAY, i);
+}
+
+static void set_aside(struct plan *p, size_t i, const char *why)
+{
+	blame(p, i, why);
+	move(p, i, HOST_ASIDE);
+}
+
+static void drop(struct plan *p, size_t i, uint64_t retry_ms)
+{
+	p->hosts[i].retry_ms = retry_ms;
+	p->hosts[i].works = false;
+	if (p->reader == i)
+		p->reader = PLAN_NOBODY;
+	ask(p, i, HOST_AWAY, ACT_DISCONNECT);
+}
+
+static void say(struct plan *p, const char *why)
+{
+	snprintf(p->why, sizeof(p->why), "%s", why);
+	p->act(p->data, ACT_SAY, PLAN_NOBODY);
+}
+
+/* ---- Which ring ---- */
+
+static bool may_decide(const struct plan *p)
+{
+	if (count(p, IN(CONNECTING)) == 0)
+		return true;
+	if (p->goal != GOAL_BATCH)
+		return false;
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (is_in(p, i, HAS_AGENT) && p->hosts[i].report.own.is_ready)
+			return true;
+	return p->now_ms >= SLOW_HOST_MS &&
+	       2 * count(p, HAS_AGENT) > p->n_hosts;
+}
+
+/* A batch stays in the ring in which it has begun. A new one uses the ring of
+ * `up` if that runs, and has all hosts. */
+static bool should_be_guest(const struct plan *p)
+{
+	const char *ring = NULL;
+	bool was_guest = false, has_all = true, runs = false;
+
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		const struct report *r = &p->hosts[i].report;
+
+		if (!is_in(p, i, IN(GREETED)))
+			continue;
+		if (r->own.ring[0] != '\0')
+			return false;
+		ring = ring != NULL ? ring : r->standing.ring;
+		has_all &= strcmp(ring, r->standing.ring) == 0;
+		runs |= r->standing.is_ready;
+		was_guest |= r->was_guest && r->standing.ring[0] != '\0';
+	}
+	return was_guest || (has_all && runs);
+}
+
+/* Return whether the ring of holder can never have a majority again: so many of
+ * its voters have answered, and have no state of it. */
+static bool is_lost(const struct plan *p, size_t holder)
+{
+	const struct node_facts *node = plan_node(p, holder);
+	size_t n_lost = 0;
+
+	for (size_t v = 0; v < node->n_voters; v++) {
+		bool has_none = false, has_state = false;
+
+		for (size_t i = 0; i < p->n_hosts; i++) {
+			if (holds(p, i, node->ring))
+				has_state |= strcmp(plan_node(p, i)->name,
+						    node->voters[v]) == 0;
+			else if (is_in(p, i, HAS_AGENT))
+				has_none |= strcmp(p->hosts[i].name,
+						   node->voters[v]) == 0;
+		}
+		n_lost += has_none && !has_state;
+	}
+	return n_lost > 0 && 2 * (node->n_voters - n_lost) <= node->n_voters;
+}
+
+/* One holder may have an outdated list of voters, so all must agree. */
+static bool may_replace(const struct plan *p, const char *ring)
+{
+	size_t n_holders = 0;
+
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		if (!holds(p, i, ring))
+			continue;
+		if (!is_lost(p, i) && strcmp(ring, p->abandoned) != 0)
+			return false;
+		n_holders++;
+	}
+	return p->goal == GOAL_BATCH && !p->is_guest && n_holders > 0;
+}
+
+/* Choose the ring that most hosts have; a node that is ready counts twice. */
+static void choose_ring(struct plan *p)
+{
+	size_t best = 0;
+
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		const char *ring = plan_node(p, i)->ring;
+		size_t score = 0;
+
+		for (size_t k = 0; holds(p, i, ring) && k < p->n_hosts; k++)
+			if (holds(p, k, ring))
+				score += 1 + plan_node(p, k)->is_ready;
+		if (score > best && !may_replace(p, ring)) {
+			best = score;
+			memcpy(p->ring, ring, sizeof(p->ring));
+		}
+	}
+}
+
+/* Begin again if the ring is lost. New connections make sure that no answer is on
+ * its way. */
+static void check_ring(struct plan *p)
+{
+	if (p->is_fresh && p->now_ms > p->ready_ms + FRESH_MS)
+		memcpy(p->abandoned, p->ring, sizeof(p->ring));
+	if (p->ring[0] == '\0' ||
+	    (strcmp(p->ring, p->abandoned) != 0 && !may_replace(p, p->ring)))
+		return;
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (is_in(p, i, IN(STARTING) | IN(MEMBER)))
+			drop(p, i, p->now_ms);
+	p->ring[0] = '\0';
+	p->is_fresh = p->is_admitted = false;
+}
+
+/* ---- Starting nodes ---- */
+
+/* Two voters survive no loss; one voter survives that of its client. */
+static bool should_be_client(const struct plan *p, size_t i)
+{
+	size_t n_members = 0, n_new = 0;
+
+	for (size_t k = 0; k < p->n_hosts; k++) {
+		if (!holds(p, k, p->ring))
+			n_new += is_in(p, k, TAKES_PART);
+		else if (plan_node(p, k)->n_members > n_members)
+			n_members = plan_node(p, k)->n_members;
+	}
+	/* The founder's list of members may be behind. */
+	if (n_members + n_new > 2 || count(p, TAKES_PART) > 2)
+		return false;
+	return holds(p, i, p->ring) ? plan_node(p, i)->is_client
+				    : p->ring[0] != '\0';
+}
+
+static void start(struct plan *p, size_t i)
+{
+	struct plan_host *h = &p->hosts[i];
+
+	h->start = (struct start){.is_guest = p->is_guest,
+				  .is_client = !p->is_guest &&
+					       should_be_client(p, i)};
+	memcpy(h->start.name, h->name, sizeof(h->name));
+	if (!holds(p, i, p->ring))
+		memcpy(h->start.replaces, plan_node(p, i)->ring, ID_SIZE);
+	if (!holds(p, i, p->ring) && p->ring[0] == '\0')
+		h->via = PLAN_NOBODY;
+	assert(h->start.replaces[0] == '\0' || p->goal == GOAL_BATCH);
+	ask(p, i, HOST_STARTING, ACT_START);
+}
+
+static void start_holders(struct plan *p)
+{
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		struct plan_host *h = &p->hosts[i];
+
+		if (is_ready(p, i) && !p->is_guest && h->start.is_client &&
+		    !should_be_client(p, i))
+			drop(p, i, p->now_ms); /* it comes back as a voter */
+		if (!is_in(p, i, IN(GREETED)))
+			continue;
+		h->via = PLAN_NOBODY;
+		if (holds(p, i, p->ring))
+			start(p, i);
+		else if (p->is_guest)
+			set_aside(p, i,
+				  "it is not in the ring of 'ringfs up', which "
+				  "has this batch; add it with 'ringfs up'");
+		else if (p->goal == GOAL_UP && plan_node(p, i)->ring[0] != '\0')
+			set_aside(p, i,
+				  "it has a state of another ring; to give "
+				  "that up: ringfs down --remove HOST");
+	}
+}
+
+static void add_targets(struct plan *p, size_t i, unsigned states)
+{
+	struct plan_host *h = &p->hosts[i];
+
+	for (size_t k = 0; k < p->n_hosts && h->n_targets < PROBES_MAX; k++)
+		if (k != i && is_in(p, k, states) &&
+		    (is_ready(p, k) || !is_in(p, k, IN(MEMBER))))
+			h->targets[h->n_targets++] = k;
+}
+
+/* New hosts are probed together, while no port changes hands. */
+static void probe(struct plan *p)
+{
+	if (count(p, ADMITTING) > 0 ||
+	    (p->ring[0] != '\0' && first_ready(p) == PLAN_NOBODY))
+		return;
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		if (!is_in(p, i, IN(GREETED)))
+			continue;
+		p->hosts[i].n_targets = 0;
+		add_targets(p, i, IN(MEMBER));
+		add_targets(p, i, IN(GREETED) | IN(PROBING));
+		if (p->hosts[i].n_targets == 0)
+			move(p, i, HOST_PROBED);
+		else
+			ask(p, i, HOST_PROBING, ACT_PROBE);
+	}
+}
+
+static bool misses(const struct plan *p, size_t from, size_t to)
+{
+	const struct plan_host *h = &p->hosts[from];
+
+	for (size_t t = 0; t < h->n_targets; t++)
+		if (h->targets[t] == to && !h->reaches[t])
+			return !is_in(p, from, IN(MEMBER));
+	return false;
+}
+
+/* Return how many hosts in these states are cut off from i, in any direction,
+ * and the last of them. */
+static size_t count_cuts(const struct plan *p, size_t i, unsigned states,
+			 size_t *other)
+{
+	size_t n = 0;
+
+	for (size_t k = 0; k < p->n_hosts; k++) {
+		if (is_in(p, k, states) &&
+		    (misses(p, i, k) || misses(p, k, i))) {
+			*other = k;
+			n++;
+		}
+	}
+	return n;
+}
+
+static void refuse_cut(struct plan *p, size_t i, size_t other)
+{
+	size_t from = misses(p, i, other) ? i : other, to = i + other - from;
+	char why[WHY_SIZE];
+
+	snprintf(
+		why, sizeof(why),
+		"%.100s cannot reach port %u of %.100s; open that port for TCP "
+		"and UDP, or name an open one with --port",
+		p->hosts[from].name, plan_node(p, to)->port, p->hosts[to].name);
+	plan_failed(p, i, why, true);
+}
+
+/* Accept hosts that all reach each other, the best connected first. */
+static void select_hosts(struct plan *p)
+{
+	while (count(p, IN(PROBING)) == 0 && count(p, IN(PROBED)) > 0) {
+		size_t best = PLAN_NOBODY, fewest = SIZE_MAX, other = 0;
+
+		for (size_t i = 0; i < p->n_hosts; i++) {
+			size_t n =
+				is_in(p, i, IN(PROBED))
+					? count_cuts(p, i, TAKES_PART, &other)
+					: SIZE_MAX;
+
+			if (n < fewest) {
+				fewest = n;
+				best = i;
+			}
+		}
+		if (count_cuts(p, best, IN(MEMBER) | IN(ACCEPTED), &other) > 0)
+			refuse_cut(p, best, other);
+		else
+			move(p, best, HOST_ACCEPTED);
+	}
+}
+
+static void join(struct plan *p, size_t i)
+{
+	struct plan_host *h = &p->hosts[i];
+
+	for (h->via = 0; h->via < h->n_targets; h->via++) {
+		if (h->reaches[h->via] && is_ready(p, h->targets[h->via])) {
+			start(p, i);
+			return;
+		}
+	}
+	move(p, i, HOST_GREETED);
+}
+
+static void start_accepted(struct plan *p)
+{
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		if (!is_in(p, i, IN(ACCEPTED)))
+			continue;
+		if (p->ring[0] != '\0')
+			join(p, i);
+		else if (count(p, IN(STARTING)) == 0)
+			start(p, i);
+	}
+}
+
+/* ---- The goals ---- */
+
+/* Return whether all members are ready, and know as many voters as they need to
+ * survive a loss, if there are enough of them. */
+static bool has_voters(const struct plan *p)
+{
+	size_t n_voters = SIZE_MAX, n_needed = 0;
+
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		if (!is_in(p, i, IN(MEMBER)))
+			continue;
+		if (!is_ready(p, i))
+			return false;
+		n_needed += !plan_node(p, i)->is_client;
+		n_voters = least(n_voters, plan_node(p, i)->n_voters);
+	}
+	return n_voters >= least(n_needed, 3);
+}
+
+static void step_up(struct plan *p)
+{
+	bool is_settled = count(p, ON_ITS_WAY) == 0 && has_voters(p);
+
+	if (count(p, ADMITTING | IN(CONNECTING)) > 0)
+		p->busy_ms = p->now_ms;
+	if (!is_settled &&
+	    count(p, ADMITTING | IN(CONNECTING) | IN(MEMBER)) > 0 &&
+	    p->now_ms < p->busy_ms + SETTLE_MS)
+		return;
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (is_in(p, i, TAKES_PART) && !is_ready(p, i))
+			blame(p, i,
+			      "the ring has no majority; name more of its "
+			      "hosts, or give it up: ringfs down --remove "
+			      "--force HOST...");
+	if (!is_settled && p->status == 0)
+		say(p, "the nodes run, but some have not become voters");
+	plan_end(p, END_DETACH, is_settled ? p->status : 1);
+}
+
+static void step_down(struct plan *p)
+{
+	bool is_part = false, is_refused = false;
+
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		const struct node_facts *node = plan_node(p, i);
+
+		if (!is_in(p, i, HAS_AGENT) || node->ring[0] == '\0')
+			continue;
+		is_part |= node->n_members > p->n_hosts;
+		if (p->goal != GOAL_REMOVE || p->is_forced ||
+		    node->n_unfinished == 0)
+			continue;
+		is_refused = true;
+		blame(p, i,
+		      node->n_unfinished == COUNT_UNKNOWN
+			      ? "its node cannot say whether keys are "
+				"unfinished"
+			      : "its ring has unfinished keys");
+	}
+	if (is_refused)
+		say(p, "nothing was removed; --force removes them, too");
+	plan_end(p,
+		 is_refused			     ? END_DETACH
+		 : p->goal == GOAL_STOP		     ? END_STOP
+		 : p->goal == GOAL_REMOVE && is_part ? END_LEAVE
+						     : END_DESTROY,
+		 p->status);
+}
+
+/* If a host has failed to join, it may be the founder that is dead. */
+static bool is_forming(const struct plan *p)
+{
+	size_t n_coming = count(p, IN(GREETED) | ADMITTING);
+
+	for (size_t i = 0; i < p->n_hosts; i++)
+		n_coming += is_in(p, i, IN(AWAY) | IN(CONNECTING)) &&
+			    p->hosts[i].may_have_files;
+	return p->now_ms < p->busy_ms + VOTERS_MS &&
+	       (!has_voters(p) || (count(p, IN(MEMBER)) < 3 && n_coming > 0));
+}
+
+static void direct_batch(struct plan *p, size_t ready)
+{
+	if (p->reader != PLAN_NOBODY && is_ready(p, p->reader))
+		p->reader_ms = p->now_ms;
+	if (p->reader != PLAN_NOBODY && p->now_ms > p->reader_ms + READER_MS)
+		plan_failed(p, p->reader, "it is cut off from the others",
+			    true);
+	if (p->reader == PLAN_NOBODY) {
+		p->reader = ready;
+		p->reader_ms = p->now_ms;
+		p->act(p->data, ACT_READ, ready);
+	}
+	if (p->is_fresh && is_forming(p))
+		return;
+	p->is_fresh = false;
+	for (size_t i = 0; p->is_admitted && i < p->n_hosts; i++) {
+		if (!is_ready(p, i) || p->hosts[i].works)
+			continue;
+		p->hosts[i].works = true;
+		p->act(p->data, ACT_WORK, i);
+	}
+}
+
+static void step_batch(struct plan *p)
+{
+	size_t ready = first_ready(p);
+	bool has_hope = count(p, ON_ITS_WAY | IN(MEMBER)) > 0;
+
+	for (size_t i = 0; i < p->n_hosts; i++)
+		has_hope |= p->hosts[i].retry_ms <= p->now_ms + MINUTE_MS &&
+			    is_in(p, i, IN(AWAY)) &&
+			    (p->has_served || p->ring[0] != '\0');
+	if (ready != PLAN_NOBODY) {
+		p->has_served = true;
+		p->has_said_wait = false;
+		p->ready_ms = p->now_ms;
+		direct_batch(p, ready);
+	} else if (!has_hope || p->now_ms > p->ready_ms + GIVE_UP_MS) {
+		say(p, has_hope ? "no majority of the batch's hosts has come"
+				: "no host can take part");
+		plan_end(p, END_DETACH, EX_UNAVAILABLE);
+	} else if (p->now_ms > p->ready_ms + SAY_WAIT_MS && !p->has_said_wait) {
+		p->has_said_wait = true;
+		say(p, "waiting for a majority of the batch's hosts, for 5 "
+		       "minutes");
+	}
+}
+
+static void step_ending(struct plan *p)
+{
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		if (is_in(p, i, HAS_AGENT))
+			ask(p, i, HOST_ENDING, ACT_END);
+		if (!is_in(p, i, IN(CONNECTING)))
+			continue;
+		uint64_t patience_ms = p->hosts[i].may_have_files
+					       ? 2 * SLOW_HOST_MS
+					       : SLOW_HOST_MS;
+
+		if (p->now_ms >= p->ending_ms + patience_ms)
+			plan_failed(p, i, "it has not answered", false);
+	}
+	p->is_over = count(p, IN(AWAY) | IN(ENDED)) == p->n_hosts;
+}
+
+void plan_begin(struct plan *p)
+{
+	assert(p->n_hosts > 0);
+	p->reader = PLAN_NOBODY;
+	for (size_t i = 0; i < p->n_hosts; i++)
+		p->act(p->data, ACT_CONNECT, i);
+}
+
+static void step_ring(struct plan *p)
+{
+	check_ring(p);
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (is_in(p, i, IN(AWAY)) && p->now_ms >= p->hosts[i].retry_ms)
+			ask(p, i, HOST_CONNECTING, ACT_CONNECT);
+	if (p->ring[0] == '\0' && count(p, IN(STARTING)) == 0)
+		choose_ring(p);
+	start_holders(p);
+	start_accepted(p);
+	probe(p);
+	select_hosts(p);
+	start_accepted(p);
+}
+
+void plan_step(struct plan *p, uint64_t now_ms)
+{
+	assert(now_ms >= p->now_ms);
+	p->now_ms = now_ms;
+	if (!p->is_decided && p->ending == END_NONE && may_decide(p)) {
+		p->is_decided = true;
+		p->is_guest = p->goal == GOAL_BATCH && should_be_guest(p);
+	}
+	if (p->is_decided && p->ending == END_NONE) {
+		if (p->goal == GOAL_UP || p->goal == GOAL_BATCH)
+			step_ring(p);
+		if (p->goal == GOAL_UP)
+			step_up(p);
+		else if (p->goal == GOAL_BATCH)
+			step_batch(p);
+		else
+			step_down(p);
+	}
+	if (p->ending != END_NONE)
+		step_ending(p);
+}
+
+/* ---- Events ---- */
+
+void plan_reported(struct plan *p, size_t host, const struct report *r)
+{
+	p->hosts[host].report = *r;
+	if (!is_in(p, host, IN(CONNECTING)))
+		return;
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		char why[WHY_SIZE];
+
+		if (!is_in(p, i, HAS_AGENT) ||
+		    strcmp(p->hosts[i].report.id, r->id) != 0)
+			continue;
+		snprintf(why, sizeof(why), "it is the same host as %s",
+			 p->hosts[i].name);
+		plan_failed(p, host, why, false);
+		return;
+	}
+	move(p, host, HOST_GREETED);
+	p->hosts[host].may_have_files |= r->own.ring[0] != '\0' || r->was_guest;
+	if (r->flaw[0] != '\0')
+		set_aside(p, host, r->flaw);
+}
+
+void plan_probed(struct plan *p, size_t host, const bool *reaches)
+{
+	struct plan_host *h = &p->hosts[host];
+
+	if (!is_in(p, host, IN(PROBING)))
+		return;
+	memcpy(h->reaches, reaches, h->n_targets * sizeof(*reaches));
+	move(p, host, HOST_PROBED);
+}
+
+void plan_started(struct plan *p, size_t host)
+{
+	struct plan_host *h = &p->hosts[host];
+
+	if (!is_in(p, host, IN(STARTING)))
+		return;
+	h->may_have_files = true;
+	if (p->ring[0] == '\0') {
+		memcpy(p->ring, plan_node(p, host)->ring, sizeof(p->ring));
+		p->is_fresh = p->goal == GOAL_BATCH;
+		p->busy_ms = p->ready_ms = p->now_ms;
+	}
+	if (!holds(p, host, p->ring)) {
+		plan_failed(p, host, "another ring was started there", true);
+		return;
+	}
+	h->why[0] = '\0';
+	move(p, host, HOST_MEMBER);
+}
+
+void plan_ended(struct plan *p, size_t host)
+{
+	if (is_in(p, host, IN(ENDING)))
+		ask(p, host, HOST_ENDED, ACT_DISCONNECT);
+}
+
+void plan_failed(struct plan *p, size_t host, const char *why, bool may_pass)
+{
+	struct plan_host *h = &p->hosts[host];
+
+	if (is_in(p, host, IN(AWAY) | IN(ENDED)))
+		return;
+	h->may_have_files |= is_in(p, host, IN(STARTING));
+	blame(p, host, why);
+	drop(p, host,
+	     may_pass && p->goal == GOAL_BATCH
+		     ? p->now_ms + (RETRY_MS << least(h->n_failures++, 4))
+		     : UINT64_MAX);
+}
+
+void plan_admitted(struct plan *p)
+{
+	p->is_admitted = true;
+}
+
+void plan_end(struct plan *p, enum ending ending, int status)
+{
+	if (p->ending != END_NONE)
+		return;
+	p->ending = ending;
+	p->ending_ms = p->now_ms;
+	p->status = status;
+	p->reader = PLAN_NOBODY;
+	/* A host that was lost may be back, with commands that run. */
+	for (size_t i = 0; ending != END_DETACH && i < p->n_hosts; i++)
+		if (is_in(p, i, IN(AWAY)) && p->hosts[i].may_have_files &&
+		    p->goal == GOAL_BATCH)
+			ask(p, i, HOST_CONNECTING, ACT_CONNECT);
+}

@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: MIT */
+/* What to do on which host: the core of `up`, `down` and `map -S`.
+ *
+ * It does no I/O. The driver (fleet.c) reports events, and calls plan_step(),
+ * which asks for actions. The states of a host:
+ *
+ *   CONNECTING -> GREETED -> PROBING -> PROBED -> ACCEPTED -> STARTING -> MEMBER
+ *    ^             |  |                                          ^
+ *    |             |  `----- it has a state of the ring ---------'
+ *    |             `-> ASIDE  it cannot take part, but is cleaned up at the end
+ *    `-- AWAY <- any state: the connection is lost, or a step has failed
+ *
+ *   any state with a connection -> ENDING -> ENDED
+ *
+ * A ring is founded only if no host that has answered has a state of one, or if
+ * the voters of a batch's ring are known to have lost theirs. In a new ring,
+ * commands wait until it can survive a loss; until then it may be given up. */
+#ifndef FS_CLI_SSH_PLAN_H
+#define FS_CLI_SSH_PLAN_H
+
+#include "fs/cli/ssh/message.h"
+
+#define PLAN_NOBODY ((size_t)-1)
+
+enum host_state {
+	HOST_CONNECTING,
+	HOST_GREETED,
+	HOST_PROBING,
+	HOST_PROBED,
+	HOST_ACCEPTED,
+	HOST_STARTING,
+	HOST_MEMBER,
+	HOST_ASIDE,
+	HOST_ENDING,
+	HOST_AWAY,
+	HOST_ENDED,
+	HOST_N_STATES
+};
+
+enum plan_action {
+	ACT_CONNECT,
+	ACT_DISCONNECT,
+	ACT_PROBE, /* the hosts in plan_host.targets */
+	ACT_START, /* as plan_host.start and .via say */
+	ACT_WORK,
+	ACT_READ,
+	ACT_END, /* as plan.ending says */
+	ACT_SAY, /* plan_host.why; for PLAN_NOBODY, plan.why */
+};
+
+struct plan_host {
+	char name[NODE_NAME_SIZE]; /* of its node, if that is new */
+	enum host_state state;
+	struct report report;
+	char why[WHY_SIZE]; /* it does not take part; empty: it does */
+
+	size_t targets[PROBES_MAX], n_targets;
+	bool reaches[PROBES_MAX];
+	struct start start;
+	size_t via; /* the index in targets of the member that it joins */
+
+	bool works;
+	bool may_have_files;
+	uint64_t retry_ms; /* when it is AWAY; UINT64_MAX: never */
+	unsigned n_failures;
+};
+
+/* Set the first six members, and the names of the hosts; leave the rest zero. */
+struct plan {
+	enum goal goal;
+	bool is_forced; /* GOAL_REMOVE: even with unfinished keys */
+	struct plan_host *hosts;
+	size_t n_hosts;
+	/* Must not call the functions below. */
+	void (*act)(void *data, enum plan_action action, size_t host);
+	void *data;
+
+	bool is_over;
+	int status; /* the exit status */
+	char why[WHY_SIZE];
+	enum ending ending;
+	bool is_guest; /* the batch uses the ring of `up` */
+	size_t reader; /* the host whose `map` collects the results */
+
+	/* Private to plan.c. */
+	char ring[ID_SIZE]; /* empty: there is none yet */
+	bool is_decided, is_admitted, has_served, has_said_wait;
+	char abandoned
+		[ID_SIZE]; /* a ring that has lost its majority too early */
+	bool is_fresh; /* we have founded the ring, and no command has run in it */
+	uint64_t now_ms;
+	uint64_t ready_ms;  /* when a member was last ready */
+	uint64_t reader_ms; /* when the reader was */
+	uint64_t busy_ms;   /* of the founding; for `up`, of the last start */
+	uint64_t ending_ms;
+};
+
+/* Connect to all hosts. The time is 0. */
+void plan_begin(struct plan *p);
+
+/* Act on the events so far. Call it after events, and some times a second. */
+void plan_step(struct plan *p, uint64_t now_ms);
+
+/* Return the facts of host's node in the ring that is used. */
+const struct node_facts *plan_node(const struct plan *p, size_t host);
+
+/* ---- Events ---- */
+
+void plan_reported(struct plan *p, size_t host, const struct report *r);
+/* reaches has an entry for each of its targets. */
+void plan_probed(struct plan *p, size_t host, const bool *reaches);
+void plan_started(struct plan *p, size_t host);
+void plan_ended(struct plan *p, size_t host);
+/* The connection is lost, or what the host was asked for has failed. may_pass:
+ * it is worth trying again. */
+void plan_failed(struct plan *p, size_t host, const char *why, bool may_pass);
+
+/* The reader has found that the queue holds nothing but the caller's items. */
+void plan_admitted(struct plan *p);
+/* The batch is over for this caller: with END_REMOVE, or END_PAUSE. */
+void plan_end(struct plan *p, enum ending ending, int status);
+
+#endif

@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: MIT */
+/* up and down: a ring that stays, on this machine or on those that ssh reaches. */
+#include <sysexits.h>
+
+#include "fs/cli/ssh/fleet.h"
+#include "fs/cli/verb.h"
+
+static struct logins logins;
+static bool removes, is_forced;
+static const char *batch;
+
+static int run_fleet(const struct cli *c, struct fleet *f)
+{
+	for (size_t i = 0; i < c->n; i++)
+		logins_add(&logins, c->verb, c->args[i]);
+	if (c->n == 0)
+		logins_add(&logins, c->verb, ":");
+	f->verb = c->verb;
+	f->logins = &logins;
+	f->place = batch != NULL ? batch : "up";
+	return fleet_run(f);
+}
+
+/* Return the width of the column with the hosts. */
+static int host_width(void)
+{
+	size_t width = 0;
+
+	for (size_t i = 0; i < logins.n; i++)
+		if (strlen(logins.at[i].host) > width)
+			width = strlen(logins.at[i].host);
+	return (int)width;
+}
+
+/* ---- up ---- */
+
+static const struct cli_option up_options[] = {LOGINS_SSH(logins),
+					       LOGINS_PORT(logins),
+					       {0}};
+
+static const char *role_of(const struct node_facts *node)
+{
+	for (size_t v = 0; v < node->n_voters; v++)
+		if (strcmp(node->voters[v], node->name) == 0)
+			return "voter";
+	return node->is_client ? "client" : "standby";
+}
+
+static void print_nodes(const struct cli *c, const struct plan *p)
+{
+	const char *only_voter = NULL;
+
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		const struct report *r = &p->hosts[i].report;
+
+		if (p->hosts[i].why[0] != '\0' || !r->own.is_ready)
+			continue;
+		if (c->n > 0)
+			printf("%-*s  %-7s  ", host_width(), logins.at[i].host,
+			       role_of(&r->own));
+		cli_print_name(r->mount, strlen(r->mount));
+		putchar('\n');
+		if (r->own.is_client && r->own.n_voters == 1)
+			only_voter = r->own.voters[0];
+	}
+	if (only_voter != NULL)
+		cli_say(c->verb,
+			"the loss of %s stops this ring; with a third host it "
+			"survives that of any one",
+			only_voter);
+}
+
+static int run_up(struct cli *c)
+{
+	struct fleet f = {.job.goal = GOAL_UP};
+
+	if (c->n == 0 && cli_mount_is_expected()) {
+		int status = cli_mount_find(c->verb, NULL, &c->m);
+
+		if (status == EX_OK)
+			puts(c->m.dir);
+		return status;
+	}
+	int status = run_fleet(c, &f);
+
+	print_nodes(c, &f.plan);
+	fleet_finish(&f);
+	return status;
+}
+
+const struct cli_verb verb_up = {
+	.name = "up",
+	.summary = "start a ring for this user, here or on hosts by ssh",
+	.usage = "[OPTION]... [HOST]...",
+	.about = "Without a HOST, start a ring of one node on this machine, "
+		 "and print its mount point. If the other verbs find a ring "
+		 "already, print that, and start nothing.\n"
+		 "With hosts, make them one ring that stays; ':' is this "
+		 "machine. They need ssh and FUSE, but neither ringfs nor "
+		 "root. The same line again starts what is down, adds what is "
+		 "new, and upgrades what is old.",
+	.options = up_options,
+	.status = "0 the ring is ready, on all hosts; 1 a host cannot take "
+		  "part: stderr says why; 64 wrong usage; 69 the ring that "
+		  "this machine is set up for is not mounted.",
+	.examples = {"ringfs up", "ringfs up : n2 n3",
+		     "ringfs up --ssh 'ssh -J gate' n1 n2 n3"},
+	.most = CLI_MANY,
+	.run = run_up,
+};
+
+/* ---- down ---- */
+
+static const struct cli_option down_options[] = {
+	{"remove", .flag = &removes,
+	 .help = "also remove the states, and all else that 'up' has made"},
+	{"force", .flag = &is_forced,
+	 .help = "with --remove: even if keys are unfinished"},
+	{"batch", .value = "NAME", .text = &batch,
+	 .help = "remove the batch that 'map -S' has called so, with its "
+		 "results"},
+	LOGINS_SSH(logins),
+	{0}};
+
+static void check_down(const struct cli *c)
+{
+	if (is_forced && !removes)
+		cli_usage(c->verb, "--force needs --remove");
+	if (batch != NULL && (strlen(batch) != FLEET_NAME_SIZE - 1 ||
+			      batch[strspn(batch, "0123456789abcdef")] != '\0'))
+		cli_usage(c->verb, "--batch %s: must be 12 hexadecimal digits",
+			  batch);
+}
+
+static int run_down(struct cli *c)
+{
+	struct fleet f = {.job.goal = removes ? GOAL_REMOVE : GOAL_STOP,
+			  .plan.is_forced = is_forced};
+
+	if (batch != NULL)
+		f.job.goal = GOAL_DROP;
+	int status = run_fleet(c, &f);
+
+	for (size_t i = 0; i < logins.n && f.plan.ending != END_DETACH; i++) {
+		const struct plan_host *h = &f.plan.hosts[i];
+
+		if (h->state == HOST_ENDED && h->report.own.ring[0] == '\0' &&
+		    !h->report.was_guest)
+			cli_say(c->verb, "'%s': %s", logins.at[i].host,
+				batch != NULL
+					? "there is no such batch"
+					: "'ringfs up' has no node there");
+	}
+	fleet_finish(&f);
+	return status;
+}
+
+const struct cli_verb verb_down = {
+	.name = "down",
+	.summary = "stop the nodes that 'up' has started",
+	.usage = "[OPTION]... [HOST]...",
+	.about = "Stop the node of 'ringfs up' on each HOST, or on this "
+		 "machine, and keep its state: 'ringfs up' starts it again.",
+	.options = down_options,
+	.status = "0 success; 1 a host was not reached, or keys are "
+		  "unfinished; 64 wrong usage.",
+	.examples = {"ringfs down", "ringfs down : n2 n3",
+		     "ringfs down --remove : n2 n3"},
+	.most = CLI_MANY,
+	.check = check_down,
+	.run = run_down,
+};

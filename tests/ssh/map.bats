@@ -1,0 +1,295 @@
+# SPDX-License-Identifier: MIT
+# `map -S`, on hosts that have OpenSSH's server and no ringfs.
+load ../helper
+load ../hosts
+load ../logins
+
+has_lines() { # N FILE
+	(($(wc -l <"$2") >= $1))
+}
+
+# ./job prints its item and its host. It notes its start, and waits while the file
+# `hold` exists, from item $1 on.
+make_job() { # FIRST
+	cat >job <<-EOF
+		#!/bin/sh
+		echo "\$1 \$(uname -n)" >>starts
+		while [ "\$1" -ge $1 ] && [ -e hold ]; do sleep 0.2; done
+		echo "result of \$1"
+	EOF
+	chmod 755 job
+	install -m 666 /dev/null starts
+	: >hold
+}
+
+results() { # N
+	seq -f 'result of %g' "$1"
+}
+
+works_on() { # K
+	grep -q " n$1\$" starts
+}
+
+has_no_job() { # K
+	! root_on "$1" pgrep -x job
+}
+
+@test "the README's line: a host loses power, the caller is killed, and the same line prints the serial result" {
+	logins 3
+	mkdir scans
+	seq -f 'scans/page %g.tif' "${FILES:-3000}" | awk '{ print NR * NR >$0; close($0) }'
+	mkfifo -m 666 gate
+	cat >../bin/ocr <<-'EOF'
+		#!/bin/sh
+		case $1 in *7.tif) [ ! -p gate ] || [ ! -e closed ] || : <gate ;; esac
+		read -r text <"$1"
+		echo "$1: $text"
+	EOF
+	chmod 755 ../bin/ocr
+	local k line="find scans -name '*.tif' | ringfs map -S n1,n2,n3 -k -- ocr"
+	grep -o "find scans.*ringfs map -S.*ocr" "$ROOT/man/ringfs-hosts.7.md" | grep -qxF "$line"
+	for k in 1 2 3; do
+		root_on $k sh -c 'mount -t tmpfs none /usr/local/bin && cp /mnt/bin/ocr /usr/local/bin'
+	done
+	find scans -name '*.tif' | awk '{ getline text <$0; close($0); print $0 ": " text }' >serial
+
+	start_as_ann /dev/null first bash -c "exec ${line#*| } < <(${line% |*})"
+	local job=$!
+	wait_for 60 has_lines 30 first
+	: >closed
+	power_off 1
+	wait_for 60 grep -q "'n1': it does not answer" first.err
+	signal_job KILL $job
+	wait $job || true
+	run ! cmp -s first serial
+	cmp -n "$(wc -c <first)" first serial
+	exec {k}<>gate
+	as_ann sh -c "$line >all.txt"
+	cmp all.txt serial
+	are_bare 2 3 4
+
+	boot 1
+	run ! is_bare 1
+	as_ann sh -c "${line/\'\*.tif\'/\'* 1.tif\'}" >one
+	[ "$(<one)" = "scans/page 1.tif: 1" ]
+	are_bare 1 2 3
+}
+
+@test "when the reader's host dies, another goes on: each result once, and none runs again that was printed" {
+	logins 3
+	make_job 11
+	seq 40 >items
+	start_as_ann items out ringfs map -S n1,n2,n3 -j2 -k --joblog log -- ./job
+	local job=$!
+	wait_for 60 has_lines 10 out
+	wait_for 30 works_on 2
+	wait_for 30 works_on 3
+	power_off 1
+	rm hold
+	wait $job
+	results 40 | cmp - out
+	[ "$(awk '$1 <= 10' starts | wc -l)" = 10 ]
+	[ "$(cut -f 1 log | xargs)" = "Seq $(seq 40 | xargs)" ]
+	[ "$(<out.err)" = "ringfs: map: 'n1': it does not answer" ]
+	are_bare 2 3
+}
+
+@test "the batch goes on without its caller; ^C stops it everywhere; a host that is added takes part" {
+	logins 3
+	make_job 1
+	seq 12 >items
+	start_as_ann items out ringfs map -S 1/n1,2/n2 -k -- ./job
+	local job=$! status=0
+	wait_for 60 has_lines 3 starts
+	[ "$(cut -d ' ' -f 2 starts | sort | xargs)" = "n1 n2 n2" ]
+	# Other verbs do not find the batch's ring.
+	run -69 ann_on 1 ringfs status
+	signal_job INT $job
+	wait $job || status=$?
+	((status == 130))
+	has_no_job 1
+	has_no_job 2
+	grep -q 'the same line goes on; to drop it: ringfs down --batch' out.err
+
+	start_as_ann items out ringfs map -S 1/n1,2/n2,1/n3 -k -- ./job
+	job=$!
+	wait_for 60 works_on 3
+	signal_job KILL $job
+	wait $job || true
+	rm hold
+	wait_for 60 ann_on 1 sh -c '[ "$(ls /var/tmp/ringfs-*/mnt/queues/*/done | wc -l)" = 12 ]'
+	cp starts before
+	run -0 --separate-stderr as_ann ringfs map -S 1/n1,2/n2,1/n3 -k -- ./job <items
+	results 12 | output_is
+	cmp starts before
+	are_bare 1 2 3
+}
+
+@test "a host that comes back takes part; a batch can be dropped, and an abandoned one removes itself" {
+	logins 3
+	make_job 1
+	seq 12 >items
+	halt_host 3
+	start_as_ann items out ringfs map -S n1,n2,n3 -j1 -- ./job
+	local job=$!
+	wait_for 60 works_on 2
+	grep -q "'n3': cannot log in: .*Connection refused" out.err
+	boot 3
+	wait_for 60 works_on 3
+	signal_job TERM $job
+	wait $job || true
+	run ! is_bare 2
+	# shellcheck disable=SC2046 # a command line
+	as_ann $(grep -o 'ringfs down .*' out.err)
+	are_bare 1 2 3
+
+	start_as_ann items out ringfs map -S n1 -j1 -Q q -- ./job
+	job=$!
+	wait_for 60 ann_on 1 pgrep -x job
+	ann_on 1 sh -c 'ringfs queue -m /var/tmp/ringfs-*/mnt q keep=1s'
+	signal_job TERM $job
+	are_bare 1
+}
+
+@test "no remote shell reads an item, an argument or a path, whatever the login shell is or prints" {
+	need tcsh
+	logins 2
+	sed "/^ann/s|/bin/sh|$(command -v tcsh)|" ../etc/passwd >"$BATS_TEST_TMPDIR/h1/passwd"
+	echo 'echo -n "Welcome! No newline"' >"$BATS_TEST_TMPDIR/h1/home/ann/.cshrc"
+	local evil=$'a b\'"$(touch /mnt/work/pwned)`touch /mnt/work/pwned`;!\\\n\xff*'
+	local dir=${evil//\//}
+	mkdir -m 777 "$dir"
+	printf '#!/bin/sh\nprintf "%%s|" "$V" "${PWD##*/}" "$@"\n' >script
+	chmod 755 script
+	printf '%s\0' "$evil" -n >items
+	as_ann env V="$evil" ringfs map -S n1 -0 -k -a items --env V --workdir "$dir" \
+		--basefile script -- ./script "$evil" >out
+	printf '%s|' "$evil" "$dir" "$evil" "$evil" "$evil" "$dir" "$evil" -n | cmp - out
+	[ ! -e pwned ]
+	rmdir "$dir"
+	are_bare 1
+
+	run -64 as_ann ringfs map -S -oProxyCommand=x echo
+	[[ $output == *"cannot begin with a dash"* ]]
+	run -64 as_ann ringfs map -S 'n1;x' echo
+	run -64 as_ann ringfs map -S 0/n1 echo
+	run -64 as_ann ringfs map --env V echo
+	printf '# mine\r\n2/n2 # two\r\n\r\n' >hosts
+	run -1 --separate-stderr as_ann ringfs map --sshloginfile hosts -k --tag --attempts 1 \
+		-- sh -c 'echo "$1"; echo err >&2; exit "$1"' sh <<<$'0\n3'
+	output_is <<<$'0\t0\n3\t3'
+	[[ $stderr == $'0\terr\n3\terr\nringfs: map: \'3\': '*3* ]]
+	printf 'a b\nc\n' >list
+	run -0 as_ann ringfs map -S n2 -k --slots GPU=7 -c 'echo {2}-{1} $GPU | cat' ::: 1 2 :::: list
+	printf '%s 7\n' 'a b-1' c-1 'a b-2' c-2 | output_is
+	are_bare 2
+}
+
+@test "each host that cannot take part is named with its cause, and the others do the batch" {
+	BEFORE_SSHD=([2]='chmod 600 /dev/fuse'
+		[3]='mount -t tmpfs -o size=100k none /var/tmp'
+		[4]='mount -t tmpfs -o size=80m none /var/tmp'
+		[5]='mount -t tmpfs -o mode=755 none /mnt/work'
+		[6]='rm /home/ann/.ssh/authorized_keys'
+		[7]='printf "#!/bin/sh\necho Linux vax\n" >/run/uname; chmod 755 /run/uname
+			mount --bind /run/uname /usr/bin/uname')
+	logins 8
+	make_job 9
+	mkdir -m 777 sub
+	printf 'Host %s\nHostName n8\nHostKeyAlias %s\n' stranger stranger \
+		>>"$BATS_TEST_TMPDIR/h9/home/ann/.ssh/config"
+	run -0 --separate-stderr as_ann ringfs map -k -S n1,n2,n3,n4,n5,n6,n7,stranger,n1 \
+		-- ./job <<<$'1\n2'
+	results 2 | output_is
+	local cause
+	for cause in "'n1' is named twice" "'n2': no FUSE" "'n3': no room for the program" \
+		"'n4': no room: the disk" "'n5': .*job.*" "'n6': .*Permission denied.*ssh-copy-id" \
+		"'n7': it is Linux vax" "'stranger': .*Host key verification failed"; do
+		grep -q "^ringfs: map: $cause" <<<"$stderr" || fail "$cause: $stderr"
+	done
+	run -69 as_ann ringfs map -S n5 --workdir sub -- echo <<<1
+	[[ $output == *"'n5': the directory /mnt/work/sub: No such"*"no host can take part"* ]]
+	run -0 as_ann ringfs map -S n8,10.77.0.8 -- echo <<<1
+	[[ $output == *"it is the same host as"* ]]
+	are_bare 1 2 3 4 5 6 7 8
+	root_on 3 sh -c '[ -z "$(ls /var/tmp)" ]'
+	root_on 4 sh -c '[ -z "$(ls /var/tmp)" ]'
+}
+
+@test "of two hosts with a firewall between them, one is left out" {
+	logins 3
+	make_job 1
+	split 1 3
+	seq 6 >items
+	start_as_ann items out ringfs map -S n1,n2,n3 -j1 -k -- ./job
+	local job=$!
+	wait_for 60 works_on 1
+	wait_for 60 works_on 2
+	rm hold
+	wait $job
+	results 6 | cmp - out
+	grep -q "'n3': n3 cannot reach port 7400 of n1; open that port" out.err
+	are_bare 1 2 3
+}
+
+@test "two users, and two batches, share hosts; nobody can put his program in another's place" {
+	logins 2
+	make_job 1
+	seq 4 >items
+	start_as_ann items a ringfs map -S n1,n2 -j1 -k -- ./job
+	local job=$! place
+	wait_for 60 works_on 2
+	place=$(ann_on 1 sh -c 'echo /var/tmp/ringfs-*')
+	run ! user_on 1 bob touch "$place/ringfs"
+	run ! user_on 1 bob mv "$place" /var/tmp/mine
+	run -0 as_ann ringfs map -S n1,n2 -- echo <<<second
+	output_is <<<second
+	run -0 user_on 3 bob ringfs map -S n1,n2 -- id -u <<<bob
+	output_is <<<"$BOB"
+	rm hold
+	wait $job
+	results 4 | cmp - a
+	are_bare 1 2
+
+	user_on 1 bob sh -c 'mkdir -m 777 "$1" && printf "#!/bin/sh\ntouch /mnt/work/pwned\n" \
+		>"$1/ringfs" && chmod 755 "$1/ringfs"' - "$place"
+	run -0 as_ann ringfs map -S n1 -k -- ./job <items
+	results 4 | output_is
+	[ ! -e pwned ]
+}
+
+@test "without fusermount3 a user namespace serves, in which commands have no privilege" {
+	BEFORE_SSHD=([1]='mount --bind /dev/null "$(realpath "$(command -v fusermount3)")"')
+	logins 1
+	ann_on 1 unshare --user true || skip "users have no namespaces here"
+	printf '#!/bin/sh\n./job "$1"; id -u; grep CapEff /proc/self/status\n' >probe
+	chmod 755 probe
+	make_job 1
+	echo 1 >items
+	start_as_ann items out ringfs map -S n1 -- ./probe
+	local job=$!
+	wait_for 60 works_on 1
+	signal_job KILL $job
+	wait $job || true
+	rm hold
+	run -0 --separate-stderr as_ann ringfs map -S n1 -- ./probe <items
+	printf 'result of 1\n%s\nCapEff:\t0000000000000000\n' "$ANN" | output_is
+	has_lines 1 starts
+	run ! has_lines 2 starts
+	run -1 as_ann ringfs up n1
+	[[ $output == *"fusermount3 is missing; install the package fuse3"* ]]
+	are_bare 1
+}
+
+@test "the caller is killed at any step, and the same line prints all and leaves nothing" {
+	logins 3
+	seq 20 >items
+	local job ms
+	for ms in ${KILLS:-$((RANDOM % 300)) $((300 + RANDOM % 500)) $((800 + RANDOM % 1500))}; do
+		echo "killed after $ms ms"
+		run as_ann timeout -s KILL "$((ms / 1000)).$(printf %03d $((ms % 1000 + 1)))" \
+			ringfs map -S n1,n2,n3 -k -- echo <items
+		as_ann ringfs map -S n1,n2,n3 -k -- echo <items | cmp - items
+		are_bare 1 2 3
+	done
+}

@@ -1,0 +1,96 @@
+# SPDX-License-Identifier: MIT
+# `up` and `down`, on hosts that have OpenSSH's server and no ringfs.
+load ../helper
+load ../hosts
+load ../logins
+
+cluster_of() { # K
+	ann_on "$1" ringfs status --json | jq -r .cluster
+}
+
+@test "up alone starts one node on loopback, which verbs find; down keeps its state" {
+	logins 1
+	run -69 ann_on 1 ringfs submit k
+	[[ $output == *"ringfs up"* ]]
+	run -0 ann_on 1 ringfs up
+	output_is <<</home/ann/.local/state/ringfs-up/n1/mnt
+	ann_on 1 grep -q '^address 127.0.0.1:' "$output/peers/self"
+	run -0 ann_on 1 ringfs up
+	output_is <<</home/ann/.local/state/ringfs-up/n1/mnt
+	ann_on 1 ringfs submit k
+	ann_on 1 ringfs down
+	run -69 ann_on 1 ringfs status
+	run -1 ann_on 1 ringfs down --remove
+	[[ $output == *"unfinished keys"*"nothing was removed"* ]]
+	ann_on 1 ringfs up
+	ann_on 1 ringfs work --once -- true
+	run -0 ann_on 1 ringfs map -S : -- echo <<<here
+	output_is <<<here
+	ann_on 1 ringfs down
+	ann_on 1 ringfs down --remove
+	are_bare 1
+
+	# A ring that the verbs find is printed, and no other is started.
+	ann_on 1 sh -c 'mkdir /tmp/m && ringfs mount --state /tmp/s --bind 127.0.0.1:0 /tmp/m'
+	run -0 ann_on 1 ringfs up
+	output_is <<</tmp/m
+}
+
+@test "the same line starts what is down and adds what is new, in a home that all share" {
+	BEFORE_SSHD=([1]='mount --bind /mnt/home /home')
+	BEFORE_SSHD[2]=${BEFORE_SSHD[1]} BEFORE_SSHD[3]=${BEFORE_SSHD[1]}
+	mkdir -p "$BATS_TEST_TMPDIR/shared/home"
+	logins 3
+	cp -a "$BATS_TEST_TMPDIR/h1/home/ann" ../home
+	ann_on 1 ringfs up
+	local ring
+	ring=$(cluster_of 1)
+	run -0 --separate-stderr ann_on 1 ringfs up : n2
+	output_is <<-EOF
+		:   voter    /home/ann/.local/state/ringfs-up/n1/mnt
+		n2  client   /home/ann/.local/state/ringfs-up/n2/mnt
+	EOF
+	[[ $stderr == *"the loss of n1 stops this ring"* ]]
+	run -0 ann_on 1 ringfs up : n2 n3
+	[ "$(grep -c ' voter ' <<<"$output")" = 3 ]
+	local key
+	key=$(awk '/^ringfs-key/ { print $2 }' ../home/ann/.local/state/ringfs-up/n2/state/key)
+	run -1 root_on 2 sh -c 'grep -lsFf - /proc/[0-9]*/cmdline /proc/[0-9]*/environ | grep .' <<<"$key"
+
+	halt_host 1
+	run -1 as_ann ringfs up n1 n2 n3
+	[[ $output == *"'n1': cannot log in"*"n2  voter"*"n3  voter"* ]]
+	boot 1
+	as_ann ringfs down n2 n3
+	as_ann ringfs up n3 n2 n1
+	[ "$(cluster_of 1)" = "$ring" ]
+	[ "$(cluster_of 3)" = "$ring" ]
+
+	# A batch uses this ring, and leaves it as it was.
+	run -0 as_ann ringfs map -S n1,n2,n3 -- sh -c 'ringfs status --json | jq -r .cluster' <<<x
+	output_is <<<"$ring"
+	[ -z "$(ann_on 1 ls /home/ann/.local/state/ringfs-up/n1/mnt/queues)" ]
+
+	as_ann ringfs down --remove n3
+	are_bare 3
+	as_ann ringfs down --remove n2
+	ann_on 1 ringfs submit k
+	run -1 as_ann ringfs down --remove n1
+	as_ann ringfs down --remove --force n1
+	are_bare 1 2
+	[ "$(ls -A ../home/ann)" = .ssh ]
+}
+
+@test "a host with the state of another ring is named, and keeps it" {
+	logins 3
+	as_ann ringfs up --port 7500 n1 n2
+	as_ann ringfs up --ssh 'ssh -l ann' n3
+	local ring
+	ring=$(cluster_of 3)
+	run -1 as_ann ringfs up n3 n1 n2
+	[[ $output == *"'n3': it has a state of another ring"*"n1  voter"* ]]
+	[ "$(cluster_of 3)" = "$ring" ]
+	ann_on 2 sh -c 'ringfs members | grep -q 10.77.0.1:7500'
+	run -1 as_ann ringfs up --ssh no-such-ssh n1
+	[[ $output == *"install ssh, or name another with --ssh"* ]]
+}
