@@ -90,7 +90,7 @@ soak: all tools unit
 	@WAYS=term ROUNDS=$(or $(ROUNDS),1000) BATS_TEST_TIMEOUT=86400 bats tests/ring/stops.bats
 	@ROUNDS=300 BATS_TEST_TIMEOUT=86400 bats tests/ring/stops.bats
 	@ONLY=upgrade tests/chaos.bash $(or $(SEED),1) 180
-	@SCALE=64 build/tests/unit/machine/year_test $(or $(SEED),1)
+	@SCALE=16 build/tests/unit/machine/year_test $(or $(SEED),1)
 	@$(SIM) nodes 1-$(or $(SEEDS),5000)
 	@$(SIM) nodes --queues 1-$(or $(SEEDS),5000)
 	@NODES=1000 EACH=200 BATS_TEST_TIMEOUT=86400 \

@@ -176,7 +176,9 @@ static void run(uint64_t seed)
 
 int main(int argc, char **argv)
 {
-	if (getenv("SCALE") != NULL)
-		scale = strtoull(getenv("SCALE"), NULL, 10);
+	const char *given = getenv("SCALE");
+
+	if (given != NULL)
+		scale = strtoull(given, NULL, 10);
 	return scratch_run(run, check_seed(argc, argv));
 }
