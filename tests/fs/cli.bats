@@ -149,6 +149,8 @@ Try 'ringfs --help'" ]
 	for verb in $VERBS; do
 		run -64 --separate-stderr ringfs "$verb" --no-such-option
 		[ -z "$output" ]
+		# map adds what to write instead.
+		[ "$verb" != map ] || stderr=$(sed '2{/^ringfs: map: if it belongs/d}' <<<"$stderr")
 		[ "$stderr" = "ringfs: $verb: unrecognized option '--no-such-option'
 $(try "$verb")" ]
 	done
