@@ -28,7 +28,8 @@ static const unsigned job_may_follow[JOB_N_STATES] = {
 	[JOB_RETURNS] = TO(JOB_OVER),
 	[JOB_STARTS] = TO(JOB_RUNS) | TO(JOB_DEFERRED) | TO(JOB_FLUSHES) |
 		       TO(JOB_OVER),
-	[JOB_RUNS] = TO(JOB_STOPS) | TO(JOB_FLUSHES),
+	[JOB_RUNS] = TO(JOB_LINGERS) | TO(JOB_STOPS) | TO(JOB_FLUSHES),
+	[JOB_LINGERS] = TO(JOB_STOPS) | TO(JOB_FLUSHES),
 	[JOB_STOPS] = TO(JOB_FLUSHES),
 	[JOB_FLUSHES] = TO(JOB_ENDED),
 	/* A new daemon gets the output again. */
@@ -242,27 +243,25 @@ static void stop_all(struct pool_core *c, enum job_end end)
 		stop(c, job, end);
 }
 
-/* A signal for all processes may reach a command before us. So the verdict
- * waits if the command has died of one, or is a shard's, which hardly ends for
- * any other reason. */
+/* A signal for all processes may reach a command before us. So if it has died
+ * of one, the verdict waits. */
 static void flush(struct pool_core *c, struct pool_job *job)
 {
-	bool may_be_told = is_by_signal(job->end) ||
-			   (job->end == JOB_SUCCEEDED && c->terms.is_spread);
-
 	move(c, job, JOB_FLUSHES);
-	job->due_ms = may_be_told && c->urge < POOL_END
+	job->due_ms = is_by_signal(job->end) && c->urge < POOL_END
 			      ? c->now_ms + POOL_TOLD_MS
 			      : 0;
 	wish(c, POOL_WISH_FLUSH, job);
 }
 
-/* Take back a success whose verdict has waited for this. */
+/* The signal for which job has lingered has come. */
 static void doubt(struct pool_core *c, struct pool_job *job)
 {
-	if (job->end == JOB_SUCCEEDED && job->n_tries == 0 &&
-	    job->state != JOB_SETTLES && job->due_ms != 0)
-		set_end(c, job, JOB_TOLD);
+	if (job->state != JOB_LINGERS)
+		return;
+	set_end(c, job, JOB_TOLD);
+	move(c, job, JOB_STOPS);
+	wish(c, POOL_WISH_STOP, job);
 }
 
 static void on_started(struct pool_core *c, struct pool_job *job, int rc)
@@ -286,6 +285,11 @@ static void on_exited(struct pool_core *c, struct pool_job *job,
 		end = JOB_TOLD;
 	if (end != JOB_SUCCEEDED) {
 		stop(c, job, end); /* what it has left behind */
+	} else if (job->state == JOB_RUNS && c->terms.is_spread) {
+		/* Its slot is idle meanwhile, so not for long after a short run. */
+		set_end(c, job, end);
+		move(c, job, JOB_LINGERS);
+		job->due_ms = c->now_ms + least(POOL_TOLD_MS, c->took_ms / 4);
 	} else if (job->state == JOB_RUNS) {
 		set_end(c, job, end);
 		flush(c, job);
@@ -624,6 +628,8 @@ void pool_step(struct pool_core *c, uint64_t now_ms, enum pool_brake brake)
 		next = job->next;
 		if (job->is_adrift && pool_is_served(c))
 			mind_adrift(c, job);
+		if (job->state == JOB_LINGERS && is_due(c, job->due_ms))
+			flush(c, job);
 		if (job->state == JOB_FLUSHES &&
 		    (c->urge >= POOL_HURRY || c->state == POOL_GONE))
 			move(c, job, JOB_ENDED);
@@ -698,7 +704,8 @@ size_t pool_depth(const struct pool_core *c)
 
 size_t pool_n_busy(const struct pool_core *c)
 {
-	return c->n_in[JOB_STARTS] + c->n_in[JOB_RUNS] + c->n_in[JOB_STOPS];
+	return c->n_in[JOB_STARTS] + c->n_in[JOB_RUNS] + c->n_in[JOB_LINGERS] +
+	       c->n_in[JOB_STOPS];
 }
 
 bool pool_would_defer(const struct pool_core *c, const struct pool_job *job)

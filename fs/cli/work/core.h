@@ -6,12 +6,14 @@
  *
  * A job is one key, from when it is taken until the ring has its verdict:
  *
- *   TAKES -> RESERVED ---------> STARTS -> RUNS -- status 0 --> FLUSHES
- *              |  `-> DEFERRED <-> '|       `----> STOPS ------> ^  |
- *              v         |          `-- it cannot be run --------'  v
- *           RETURNS <----'               OVER <- SETTLES <------> ENDED
+ *   TAKES -> RESERVED ------> STARTS -> RUNS -> [LINGERS] -> [STOPS]
+ *             |   `-> DEFERRED <-^ |                            |
+ *             v          |         `-- it cannot be run --> FLUSHES
+ *          RETURNS <-----'                                      v
+ *             `---------------------> OVER <-- SETTLES <---> ENDED
  *
- * Until RUNS, a job whose key is lost is OVER at once. These rules hold:
+ * It STOPS unless its command succeeds. Until RUNS, a job whose key is lost is
+ * OVER at once. These rules hold:
  *
  * 1. A job has a slot from STARTS until its last process has ended. No two have
  *    the same slot, or the same key.
@@ -53,6 +55,9 @@ enum job_state {
 	JOB_RETURNS,  /* its key goes back untouched */
 	JOB_STARTS,
 	JOB_RUNS,
+	/* A shard's command has ended with 0. Most likely it has got a signal,
+	 * which is still on its way to us. */
+	JOB_LINGERS,
 	JOB_STOPS,
 	JOB_FLUSHES, /* whoever sees the verdict must find the output, too */
 	JOB_ENDED,   /* the verdict is due at due_ms */
