@@ -26,6 +26,8 @@ queues() { # ARG...
 		grep -qE "^# status 0:.* [1-9][0-9]* $verb," <<<"$output"
 	done
 	grep -qE ' [1-9][0-9]* unknown outcomes' <<<"$output"
+	# The same for the pools of `work`.
+	grep -qE '^# pools: .* [1-9][0-9]+ finishes, [1-9][0-9]* told' <<<"$output"
 }
 
 @test "queues go through upgrades and wrong wall clocks, and a seed repeats its run" {
@@ -103,4 +105,15 @@ caught() { # NAME SENTENCE
 	run -0 fleet 20 --break herd
 	[[ ${lines[2]} =~ requests=([0-9]+) ]]
 	((BASH_REMATCH[1] > 200))
+}
+
+@test "planted: a pool whose commands overlap" {
+	run -1 queues --break unwatched --only stop 1-10
+	grep -q 'has two commands' <<<"$output"
+	caught hasty 'have one slot|has two commands'
+}
+
+@test "planted: a pool that takes a stop for a success, or a refusal for an answer" {
+	caught told 'its command has not succeeded'
+	caught unsure 'held without a worker'
 }

@@ -278,6 +278,7 @@ static void run_ring(struct node *n)
 	for (size_t i = 0; i < out.n_changes; i++) {
 		if (out.changes[i].key->queue != RING_TOP) {
 			crew_on_change(n, &out.changes[i]);
+			pools_on_change(n, &out.changes[i]);
 			waiters_on_change(n, &out.changes[i]);
 			continue;
 		}
@@ -361,6 +362,7 @@ static int open_ring(struct node *n, char *errmsg)
 		.on_log = on_log,
 		.wake = on_wake,
 		.send_now = on_send_now,
+		.has_workers = pools_are_busy,
 		.data = n};
 
 	if (n->host_known)
@@ -465,8 +467,10 @@ void node_end(struct node *n, enum end how)
 		ring_close(n->ring);
 	n->ring = NULL;
 	n->group = NULL;
-	if (n->passed.len == 0)
+	if (n->passed.len == 0) {
 		crew_on_end(n);
+		pools_on_end(n, how);
+	}
 	waiters_on_end(n, n->passed.len > 0);
 	n->serial++;
 	drop_held(n);
@@ -501,6 +505,7 @@ void node_upgrade(struct node *n)
 	n->upgrade_us = world.sim.now_us + REST_US;
 	ring_yield(n->ring, node_ms(n), true);
 	crew_on_upgrade(n);
+	pools_on_upgrade(n);
 	post_node(EVENT_UPGRADE, n, MS);
 }
 
@@ -709,6 +714,9 @@ static void run(struct event *e)
 		break;
 	case EVENT_WORKER:
 		crew_run(e);
+		break;
+	case EVENT_POOL:
+		pools_run(e);
 		break;
 	case EVENT_WAITERS:
 		waiters_run();

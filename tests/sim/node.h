@@ -192,6 +192,7 @@ enum event_kind {
 	EVENT_PRODUCE, /* a producer or an operator acts */
 	EVENT_UPGRADE, /* see whether the node is at rest */
 	EVENT_WAITERS, /* the verbs that wait for keys take a step */
+	EVENT_POOL,    /* of `ringfs work`; data: the pool */
 	EVENT_N
 };
 
@@ -258,30 +259,34 @@ enum family {
 /* Deliberate bugs, which the checks must find. */
 enum planted {
 	PLANTED_NONE,
-	PLANTED_NOSYNC,	  /* flushes do nothing */
-	PLANTED_LEASE,	  /* a node uses its lease after its end */
-	PLANTED_BEHIND,	  /* or before it has caught up */
-	PLANTED_LIAR,	  /* a herald reports the death of a stopped daemon */
-	PLANTED_SKIP,	  /* a machine skips an entry */
-	PLANTED_TTL,	  /* a death ends an election at once */
-	PLANTED_PRIORITY, /* a queue ignores priorities */
-	PLANTED_ORDER,	  /* or the order within a batch */
-	PLANTED_PLACE,	  /* the key of a dead worker loses its place */
-	PLANTED_LIMIT,	  /* a queue ignores its limit, */
-	PLANTED_RATE,	  /* its rate, */
-	PLANTED_PAUSE,	  /* that it is paused, */
-	PLANTED_UNEVEN,	  /* that it is to be spread, */
-	PLANTED_EARLY,	  /* the times of keys, */
-	PLANTED_AFTER,	  /* or their dependencies */
-	PLANTED_IDLE,	  /* the machine holds keys back from idle workers */
-	PLANTED_DEAF,	  /* a node does not tell the log of its workers */
-	PLANTED_TWICE,	  /* two callers get one key */
-	PLANTED_DROPPED,  /* a key is taken, and its caller is not told */
-	PLANTED_LOST,	  /* a key that is given back is finished */
-	PLANTED_NOTE,	  /* a checkpoint is acknowledged, and not stored */
-	PLANTED_HERD,	  /* each key wakes all workers */
-	PLANTED_ABSENT,	  /* a key that is gone has succeeded */
-	PLANTED_RERUN,	  /* a retry forgets the dependencies */
+	PLANTED_NOSYNC,	   /* flushes do nothing */
+	PLANTED_LEASE,	   /* a node uses its lease after its end */
+	PLANTED_BEHIND,	   /* or before it has caught up */
+	PLANTED_LIAR,	   /* a herald reports the death of a stopped daemon */
+	PLANTED_SKIP,	   /* a machine skips an entry */
+	PLANTED_TTL,	   /* a death ends an election at once */
+	PLANTED_PRIORITY,  /* a queue ignores priorities */
+	PLANTED_ORDER,	   /* or the order within a batch */
+	PLANTED_PLACE,	   /* the key of a dead worker loses its place */
+	PLANTED_LIMIT,	   /* a queue ignores its limit, */
+	PLANTED_RATE,	   /* its rate, */
+	PLANTED_PAUSE,	   /* that it is paused, */
+	PLANTED_UNEVEN,	   /* that it is to be spread, */
+	PLANTED_EARLY,	   /* the times of keys, */
+	PLANTED_AFTER,	   /* or their dependencies */
+	PLANTED_IDLE,	   /* the machine holds keys back from idle workers */
+	PLANTED_DEAF,	   /* a node does not tell the log of its workers */
+	PLANTED_TWICE,	   /* two callers get one key */
+	PLANTED_DROPPED,   /* a key is taken, and its caller is not told */
+	PLANTED_LOST,	   /* a key that is given back is finished */
+	PLANTED_NOTE,	   /* a checkpoint is acknowledged, and not stored */
+	PLANTED_HERD,	   /* each key wakes all workers */
+	PLANTED_ABSENT,	   /* a key that is gone has succeeded */
+	PLANTED_RERUN,	   /* a retry forgets the dependencies */
+	PLANTED_UNWATCHED, /* commands of a pool outlast the lease */
+	PLANTED_HASTY,	   /* a command has ended with its first process */
+	PLANTED_TOLD,	   /* a pool misses the signal that its commands get */
+	PLANTED_UNSURE,	   /* or that its records were refused */
 	PLANTED_N
 };
 

@@ -26,18 +26,34 @@
 #define SETTLE_US (2 * (uint64_t)SECOND)
 
 static const char *const planted_names[] = {
-	[PLANTED_NOSYNC] = "nosync",	 [PLANTED_LEASE] = "lease",
-	[PLANTED_LIAR] = "liar",	 [PLANTED_SKIP] = "skip",
-	[PLANTED_TTL] = "ttl",		 [PLANTED_BEHIND] = "behind",
-	[PLANTED_PRIORITY] = "priority", [PLANTED_ORDER] = "order",
-	[PLANTED_PLACE] = "place",	 [PLANTED_LIMIT] = "limit",
-	[PLANTED_RATE] = "rate",	 [PLANTED_PAUSE] = "pause",
-	[PLANTED_UNEVEN] = "uneven",	 [PLANTED_EARLY] = "early",
-	[PLANTED_AFTER] = "after",	 [PLANTED_IDLE] = "idle",
-	[PLANTED_DEAF] = "deaf",	 [PLANTED_TWICE] = "twice",
-	[PLANTED_DROPPED] = "dropped",	 [PLANTED_LOST] = "lost",
-	[PLANTED_NOTE] = "note",	 [PLANTED_HERD] = "herd",
-	[PLANTED_ABSENT] = "absent",	 [PLANTED_RERUN] = "rerun",
+	[PLANTED_NOSYNC] = "nosync",
+	[PLANTED_LEASE] = "lease",
+	[PLANTED_LIAR] = "liar",
+	[PLANTED_SKIP] = "skip",
+	[PLANTED_TTL] = "ttl",
+	[PLANTED_BEHIND] = "behind",
+	[PLANTED_PRIORITY] = "priority",
+	[PLANTED_ORDER] = "order",
+	[PLANTED_PLACE] = "place",
+	[PLANTED_LIMIT] = "limit",
+	[PLANTED_RATE] = "rate",
+	[PLANTED_PAUSE] = "pause",
+	[PLANTED_UNEVEN] = "uneven",
+	[PLANTED_EARLY] = "early",
+	[PLANTED_AFTER] = "after",
+	[PLANTED_IDLE] = "idle",
+	[PLANTED_DEAF] = "deaf",
+	[PLANTED_TWICE] = "twice",
+	[PLANTED_DROPPED] = "dropped",
+	[PLANTED_LOST] = "lost",
+	[PLANTED_NOTE] = "note",
+	[PLANTED_HERD] = "herd",
+	[PLANTED_UNWATCHED] = "unwatched",
+	[PLANTED_HASTY] = "hasty",
+	[PLANTED_TOLD] = "told",
+	[PLANTED_UNSURE] = "unsure",
+	[PLANTED_ABSENT] = "absent",
+	[PLANTED_RERUN] = "rerun",
 };
 
 static const char *const family_names[] = {
@@ -101,8 +117,10 @@ static void print_end(void)
 	       check_instants(), (double)world.sim.now_us / SECOND);
 	if (world.has_queues)
 		printf("# %lu keys of queues have started\n", model_n_starts());
-	if (world.has_queues)
+	if (world.has_queues) {
 		waiters_print();
+		pools_print();
+	}
 	if (world.log) {
 		calls_print();
 		printf("# %lu times somebody began to lead\n", elect_led());

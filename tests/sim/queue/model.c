@@ -334,6 +334,12 @@ static void check_dependencies(const struct job *job)
 
 static void on_start(struct job *job, const struct ring_key *key)
 {
+	/* Its command has outlived a daemon, and goes on: nothing starts. */
+	if (job->is_restarting && is_asked(job, RING_TAKE)) {
+		queue_of(job->queue)->last_start_ms = model.now_ms;
+		job->keeps_place = true;
+		return;
+	}
 	if (!is_ready(job))
 		broken("%s starts, and was %s", job->name,
 		       ring_state_name((enum ring_state)job->state));

@@ -4,6 +4,7 @@
  *
  *	model.c    what users have asked for, and the checks of each entry
  *	worker.c   workers, and the checks of what they are given
+ *	pool.c     the core of `work` as further workers, and its checks
  *	waiter.c   `wait`, `map`, `cancel` and `retry`, and the checks of their statuses
  *	random.c   random producers and operators: `sim nodes --queues`
  *	script.c   one story, told step by step: `sim queue < SCRIPT`
@@ -111,6 +112,7 @@ struct tally {
 };
 
 void crew_set_manners(const struct manners *manners);
+const struct manners *crew_manners(void);
 /* Start count workers for the queue of that name, which is borrowed. */
 void crew_add(struct node *n, const char *queue, unsigned count);
 /* End all workers of n: as by SIGTERM, or as by SIGKILL. */
@@ -125,6 +127,22 @@ unsigned crew_n_waiting(const struct node *n, uint32_t queue);
 unsigned crew_n_running(const struct node *n, uint32_t queue);
 bool crew_have(const struct job *job);
 struct tally crew_take_tally(void);
+
+/* ---- pool.c ----
+ *
+ * As the functions of the crew. Its counts include those of the pools. */
+
+void pools_add(struct node *n, const char *queue, unsigned n_slots);
+void pools_run(const struct event *e); /* EVENT_POOL */
+void pools_on_change(const struct node *n, const struct ring_change *c);
+void pools_on_upgrade(const struct node *n);
+void pools_on_end(const struct node *n, enum end how);
+unsigned pools_n_waiting(const struct node *n, uint32_t queue);
+unsigned pools_n_running(const struct node *n, uint32_t queue);
+bool pools_have(const struct job *job);
+bool pools_are_busy(void *node); /* ring_config.has_workers */
+void pools_print(void);
+void pools_finish(void);
 
 /* ---- waiter.c ---- */
 

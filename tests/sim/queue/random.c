@@ -313,6 +313,12 @@ void users_begin(void)
 			crew_add(&world.nodes[i], names[q],
 				 (i == 1) + below(q == QUEUE_SHARDS ? SHARDS_MAX
 								    : 3));
+	/* Pools would take the keys that deaf workers leave waiting. */
+	for (uint32_t i = 1; i <= world.plan.n_nodes; i++)
+		for (size_t q = 0; q <= QUEUE_SHARDS; q++)
+			if (world.planted != PLANTED_DEAF && one_in(2))
+				pools_add(&world.nodes[i], names[q],
+					  1 + below(3));
 	post((struct event){.kind = EVENT_PRODUCE}, SECOND);
 	post((struct event){.kind = EVENT_WAITERS}, SECOND);
 }
@@ -379,7 +385,7 @@ static const char *job_waits(const struct job *job)
 	const struct ring_queue *shards = queue_of(QUEUE_SHARDS);
 
 	if ((job->state == RING_HELD || job->state == RING_RELEASING) &&
-	    !crew_have(job))
+	    !crew_have(job) && !pools_have(job))
 		return "is lost: it is held without a worker";
 	if (job->state == RING_HELD && job->is_endless)
 		return NULL;
@@ -451,6 +457,7 @@ void users_finish(void)
 {
 	waiters_finish();
 	crew_finish();
+	pools_finish();
 	model_finish();
 	memset(&users, 0, sizeof(users));
 }

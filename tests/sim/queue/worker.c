@@ -53,6 +53,11 @@ void crew_set_manners(const struct manners *manners)
 	all.manners = *manners;
 }
 
+const struct manners *crew_manners(void)
+{
+	return &all.manners;
+}
+
 static bool errs(uint32_t once_in)
 {
 	return all.manners.is_erratic && one_in(once_in);
@@ -190,6 +195,9 @@ static void check_begin(const struct worker *w, const struct ring_key *key)
 	    has_command(other) && key_of(other) != NULL)
 		broken("%s has two workers, on %s and on %s", job->name,
 		       other->node->name, w->node->name);
+	if (pools_have(job))
+		broken("%s has two commands, one of them on %s", job->name,
+		       w->node->name);
 	if (w->token <= job->token)
 		broken("%s has two workers with one token", job->name);
 	if (read_checkpoint(key) < job->checkpoint)
@@ -496,7 +504,7 @@ void crew_finish(void)
 
 unsigned crew_n_waiting(const struct node *n, uint32_t queue)
 {
-	unsigned count = 0;
+	unsigned count = pools_n_waiting(n, queue);
 
 	for (struct worker *w = all.of[n->number]; w != NULL; w = w->next)
 		count += w->queue == queue && w->stage == STAGE_WAITS;
@@ -505,7 +513,7 @@ unsigned crew_n_waiting(const struct node *n, uint32_t queue)
 
 unsigned crew_n_running(const struct node *n, uint32_t queue)
 {
-	unsigned count = 0;
+	unsigned count = pools_n_running(n, queue);
 
 	for (struct worker *w = all.of[n->number]; w != NULL; w = w->next)
 		count += w->queue == queue && has_command(w);
