@@ -50,6 +50,7 @@ cluster_of() { # K
 		:   voter    /home/ann/.local/state/ringfs-up/n1/mnt
 		n2  client   /home/ann/.local/state/ringfs-up/n2/mnt
 	EOF
+	ann_on 2 sh -c 'ringfs members | grep -q 10.77.0.1:7400'
 	[[ $stderr == *"the loss of n1 stops this ring"* ]]
 	run -0 ann_on 1 ringfs up : n2 n3
 	[ "$(grep -c ' voter ' <<<"$output")" = 3 ]
@@ -83,6 +84,7 @@ cluster_of() { # K
 
 @test "a host with the state of another ring is named, and keeps it" {
 	logins 3
+	as_ann ringfs up n1
 	as_ann ringfs up --port 7500 n1 n2
 	as_ann ringfs up --ssh 'ssh -l ann' n3
 	local ring

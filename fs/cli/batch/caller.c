@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "fs/cli/batch/joblog.h"
+#include "fs/cli/progress.h"
 #include "fs/cli/ssh/fleet.h"
 
 #define ITEMS_BYTES (256 << 10) /* in one frame */
@@ -36,8 +37,37 @@ static struct {
 	size_t head, n_whole, n, cap;
 	struct text messages; /* they wait for the results before them */
 	int fds[N_STREAMS];
-	bool may_block[N_STREAMS];
+	bool may_block[N_STREAMS], is_terminal[N_STREAMS];
+
+	bool shows_progress, is_drawn;
+	struct progress progress;
 } caller;
+
+/* ---- Progress ---- */
+
+/* The cursor stays at the beginning of the line. */
+static void hide_progress(void)
+{
+	if (caller.is_drawn)
+		fputs("\033[K", stderr);
+	caller.is_drawn = false;
+}
+
+static void show_progress(void)
+{
+	size_t n_done = caller.tasks.n_in[TASK_COLLECTED];
+	struct text line = {0};
+
+	if (!caller.shows_progress ||
+	    boot_ms() < caller.progress.read_ms + SECOND_MS)
+		return;
+	progress_sample(&caller.progress, (long long)n_done, boot_ms());
+	caller.progress.left = (long long)(caller.tasks.n - n_done);
+	progress_put(&caller.progress, &line);
+	text_puts(&line, "\033[K\r");
+	caller.is_drawn = write_all(STDERR_FILENO, line.base, line.len) == 0;
+	text_finish(&line);
+}
 
 /* ---- Items ---- */
 
@@ -125,6 +155,10 @@ static int print_some(struct piece *p)
 	if (may_block && poll(&file, 1, 0) <= 0)
 		return -EAGAIN;
 	spool_read(&caller.spool, p->at, bytes, n);
+	if (caller.is_terminal[p->stream]) { /* the results show the progress */
+		hide_progress();
+		caller.shows_progress = false;
+	}
 	int rc = write_all(file.fd, bytes, n);
 
 	spool_discard(&caller.spool, p->at, n);
@@ -148,7 +182,8 @@ static int print(void)
 			strerror(-rc));
 		return EX_OSERR;
 	}
-	if (caller.head == caller.n_whole) {
+	if (caller.head == caller.n_whole && caller.messages.len > 0) {
+		hide_progress();
 		write_all(STDERR_FILENO, caller.messages.base,
 			  caller.messages.len);
 		caller.messages.len = 0;
@@ -185,6 +220,7 @@ static int serve(const struct pollfd p[2])
 	    !(caller.input->is_over &&
 	      caller.tasks.n_in[TASK_COLLECTED] == caller.tasks.n))
 		return 128 + SIGPIPE;
+	show_progress();
 	return print();
 }
 
@@ -296,9 +332,12 @@ static void open_streams(const struct batch *b)
 	caller.fds[STREAM_STDERR] = STDERR_FILENO;
 	caller.fds[STREAM_JOBLOG] =
 		b->joblog != NULL ? joblog_open(caller.verb, b->joblog) : -1;
-	for (size_t i = 0; i < N_STREAMS; i++)
+	for (size_t i = 0; i < N_STREAMS; i++) {
 		caller.may_block[i] =
 			fstat(caller.fds[i], &st) == 0 && !S_ISREG(st.st_mode);
+		caller.is_terminal[i] = isatty(caller.fds[i]);
+	}
+	caller.shows_progress = caller.is_terminal[STREAM_STDERR];
 }
 
 static void say_what_stays(const struct fleet *f)
@@ -336,7 +375,8 @@ int caller_run(const struct cli *c, struct remote *r, const struct batch *b,
 	       const char *queue, char *(*name_queue)(const struct cli *c))
 {
 	static const struct fleet_batch ends = {
-		want, serve, begin, take_items, on_frame, has_printed_all};
+		want,	  serve,	   begin,	 take_items,
+		on_frame, has_printed_all, hide_progress};
 	static struct fleet f = {.job.goal = GOAL_BATCH, .batch = &ends};
 	static char name[ITEM_DIGEST_SIZE];
 
@@ -362,6 +402,8 @@ int caller_run(const struct cli *c, struct remote *r, const struct batch *b,
 	spool_init(&caller.spool, c->verb);
 	open_streams(b);
 	int status = fleet_run(&f);
+
+	hide_progress();
 
 	if (b->input->n_repeated > 0)
 		cli_say(c->verb, "repeated items count once: %zu left out",

@@ -36,6 +36,7 @@ struct agent {
 	int callers;   /* our lock */
 	int listener;  /* holds the port until the node needs it */
 	unsigned port; /* that one */
+	bool moves;    /* it is another than the node has */
 	bool has_job, works, is_over;
 	uint64_t heard_ms, report_ms, soon_ms;
 
@@ -148,11 +149,17 @@ static const char *check_command(struct agent *a, struct text *said)
 	return said->len > 0 ? place_last_line(said) : "the program has failed";
 }
 
+/* A node keeps its port once other members know that. */
 static const char *reserve_port(struct agent *a)
 {
-	instance_look(a->own_dir, &a->report.own, NULL);
-	a->port = a->report.own.port != 0 ? a->report.own.port : a->job.port;
-	if (instance_pid(a->own_dir) != 0)
+	struct node_facts *node = &a->report.own;
+
+	instance_look(a->own_dir, node, NULL);
+	a->moves = node->port != 0 && node->n_members <= 1 &&
+		   ((node->is_loopback && !a->job.is_loopback) ||
+		    (a->job.is_port_given && node->port != a->job.port));
+	a->port = node->port != 0 && !a->moves ? node->port : a->job.port;
+	if (instance_pid(a->own_dir) != 0 && !a->moves)
 		return NULL;
 	a->listener = net_reserve(a->job.is_loopback, &a->port);
 	return a->listener < 0 ? "no port is free; name one with --port" : NULL;
@@ -198,6 +205,7 @@ static void probe(struct agent *a, struct codec *c)
 static void start(struct agent *a, struct codec *c)
 {
 	struct instance_wish wish = {.port = a->port,
+				     .moves = a->moves,
 				     .is_batch = a->job.goal == GOAL_BATCH,
 				     .is_loopback = a->job.is_loopback};
 	int ends[2];
@@ -211,7 +219,12 @@ static void start(struct agent *a, struct codec *c)
 	if (wish.start.is_guest && a->standing_dir != NULL) {
 		a->node_dir = a->standing_dir;
 		wish = (struct instance_wish){.is_restart = true};
-		place_write(a->place, "guest", "", 0);
+		char *queue = xasprintf("%s/%s/mnt",
+					a->job.keeps_queue ? "" : a->job.queue,
+					a->node_dir);
+
+		place_write(a->place, "guest", queue, strlen(queue));
+		free(queue);
 	}
 	if (wish.start.replaces[0] != '\0')
 		keeper_pause(a->place);
@@ -356,22 +369,12 @@ static bool remove_standing(const struct agent *a)
 
 static bool destroy(struct agent *a)
 {
-	struct text said = {0};
 
 	if (a->starter > 0) {
 		kill(-a->starter, SIGTERM);
 		place_end_child(a->starter, SIGTERM);
 		a->starter = 0;
 	}
-	keeper_pause(a->place);
-	if (a->report.was_guest && !a->job.keeps_queue &&
-	    a->standing_dir != NULL)
-		place_run((const char *[]){"ringfs", "queue", "--remove",
-					   "--force", "-m",
-					   place_path(a->standing_dir, "mnt"),
-					   "--", a->job.queue, NULL},
-			  &said);
-	text_finish(&said);
 	bool is_gone = strcmp(a->own_dir, a->place) == 0 || remove_standing(a);
 
 	return keeper_clear(a->place) && is_gone;
@@ -411,7 +414,6 @@ static void end(struct agent *a, enum ending how)
 	if (a->reader > 0)
 		place_end_child(a->reader, SIGKILL);
 	a->reader = 0;
-	a->report.was_guest = place_has(a->place, "guest");
 	if (how == END_PAUSE)
 		keeper_pause(a->place);
 	if (how == END_STOP && !instance_stop(a->own_dir))

@@ -8,15 +8,17 @@
 #include "fs/cli/cli.h"
 #include "fs/cli/proc.h"
 #include "fs/cli/ssh/link.h"
+#include "fs/cli/ssh/net.h"
 #include "gossip/base/util.h"
 
-#define PORT	   7400
-#define TURN_MS	   200
-#define PING_MS	   1000
-#define LOGIN_MS   30000 /* without a sign of life, until the first report */
-#define SILENCE_MS 8000	 /* afterwards, when one is due each second */
-#define ENDING_MS  20000 /* an agent does not report while it cleans up */
-#define LEAVING_MS 60000
+#define PORT	    7400
+#define CRASHES_MAX 6 /* of readers, without a result between them */
+#define TURN_MS	    200
+#define PING_MS	    1000
+#define LOGIN_MS    30000 /* without a sign of life, until the first report */
+#define SILENCE_MS  8000  /* afterwards, when one is due each second */
+#define ENDING_MS   20000 /* an agent does not report while it cleans up */
+#define LEAVING_MS  60000
 
 struct peer {
 	struct link link;
@@ -31,6 +33,7 @@ struct driver {
 	struct peer *peers;
 	struct pollfd *fds;
 	uint64_t now_ms, boot_ms, ping_ms;
+	unsigned n_crashes;
 
 	/* Of the current reader. */
 	bool wants_items, is_complete;
@@ -73,13 +76,12 @@ static void put_start(const struct driver *d, size_t i, struct buf *b)
 	if (h->via != PLAN_NOBODY) {
 		const struct node_facts *member =
 			plan_node(d->plan, h->targets[h->via]);
-		const char *address =
-			d->peers[i].probed.at[h->via].addresses.at[0];
-		bool is_ipv6 = strchr(address, ':') != NULL;
+		char *join = net_with_port(
+			d->peers[i].probed.at[h->via].addresses.at[0],
+			member->port);
 
-		snprintf(s.join, sizeof(s.join), "%s%s%s:%u",
-			 is_ipv6 ? "[" : "", address, is_ipv6 ? "]" : "",
-			 member->port);
+		snprintf(s.join, sizeof(s.join), "%s", join);
+		free(join);
 		memcpy(s.key, member->key, sizeof(s.key));
 	}
 	message_start(&(struct codec){.out = b}, &s);
@@ -89,6 +91,8 @@ static void say(const struct driver *d, size_t i)
 {
 	const struct fleet *f = d->fleet;
 
+	if (f->batch != NULL)
+		f->batch->before_message();
 	if (i == PLAN_NOBODY)
 		cli_say(f->verb, "%s", d->plan->why);
 	else
@@ -185,10 +189,14 @@ static void hear_reader(struct driver *d, size_t i, enum frame type,
 		d->status = bytes_u8(&body);
 	else
 		d->fleet->batch->on_frame(type, body);
+	if (type == FRAME_DELIVERED)
+		d->n_crashes = 0;
 	if (d->status == EX_UNAVAILABLE || d->status == EX_TEMPFAIL ||
 	    d->status >= PROC_NOT_EXECUTABLE) {
 		d->status = -1;
 		plan_failed(d->plan, i, "its map has ended too early", true);
+		if (++d->n_crashes == CRASHES_MAX)
+			plan_end(d->plan, END_PAUSE, EX_UNAVAILABLE);
 	}
 }
 
@@ -333,7 +341,8 @@ int fleet_run(struct fleet *f)
 			   .status = -1};
 
 	f->job.is_loopback = n == 1 && strcmp(f->logins->at[0].host, ":") == 0;
-	f->job.port = f->logins->port != 0 || f->job.is_loopback
+	f->job.is_port_given = f->logins->port != 0;
+	f->job.port = f->job.is_port_given || f->job.is_loopback
 			      ? f->logins->port
 			      : PORT;
 	f->plan.goal = (enum goal)f->job.goal;

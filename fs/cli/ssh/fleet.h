@@ -29,6 +29,7 @@ struct fleet_batch {
 	/* FRAME_OUTPUT, FRAME_DELIVERED or FRAME_MESSAGE has come from it. */
 	void (*on_frame)(enum frame type, struct bytes_in body);
 	bool (*has_printed_all)(void);
+	void (*before_message)(void);
 };
 
 struct fleet {

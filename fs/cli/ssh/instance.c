@@ -204,6 +204,7 @@ void instance_look(const char *dir, struct node_facts *out, json_t **document)
 	memcpy(out->name, o.name, sizeof(o.name));
 	out->port = o.port;
 	out->is_client = o.is_client;
+	out->is_loopback = o.is_loopback;
 	json_t *status = out->ring[0] != '\0' ? ask_daemon(dir) : NULL;
 
 	if (status != NULL) {
@@ -329,7 +330,7 @@ static int mount_node(const char *dir, const struct instance_wish *w,
 {
 	char *line = xasprintf("%u %u %u %s", o->port, o->is_client,
 			       o->is_loopback, o->name);
-	char *bind = xasprintf("%s:%u", net_any(o->is_loopback), o->port);
+	char *bind = net_with_port(net_any(o->is_loopback), o->port);
 	int rc = place_write(dir, "options", line, strlen(line));
 	const char *argv[20] = {"ringfs", "mount", "--name", o->name,
 				"--bind", bind,	   "--state"};
@@ -397,7 +398,7 @@ static int make_run(const char *dir, const struct instance_wish *w,
 					   place_path(dir, "mnt"), NULL},
 			  said);
 	if (is_old(dir) || o.is_client > w->start.is_client ||
-	    o.is_loopback > w->is_loopback)
+	    o.is_loopback > w->is_loopback || (w->moves && o.port != w->port))
 		instance_stop(dir);
 	o.is_client &= w->start.is_client;
 	o.is_loopback &= w->is_loopback;

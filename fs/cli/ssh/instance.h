@@ -34,6 +34,7 @@ struct instance_wish {
 	struct start start;
 	unsigned port;
 	bool is_batch, is_loopback;
+	bool moves;	 /* to that port, even if it runs */
 	bool is_restart; /* with the options that it had, if it has a state */
 };
 

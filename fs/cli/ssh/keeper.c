@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "fs/cli/cli.h"
 #include "fs/cli/nodes.h"
 #include "fs/cli/ssh/job.h"
 #include "fs/cli/ssh/instance.h"
@@ -48,6 +49,23 @@ static void signal_keeper(const char *place, int signo)
 
 	if (pid != 0)
 		kill(pid, signo);
+}
+
+static void remove_queue(const char *place)
+{
+	struct text guest = {0}, said = {0};
+
+	cli_read_file(AT_FDCWD, place_path(place, "guest"), &guest);
+	char *mount = guest.base;
+	const char *queue = strsep(&mount, "/");
+
+	if (mount != NULL && queue[0] != '\0')
+		place_run((const char *[]){"ringfs", "queue", "--remove",
+					   "--force", "-m", mount, "--", queue,
+					   NULL},
+			  &said);
+	text_finish(&said);
+	text_finish(&guest);
 }
 
 static bool remove_all(const char *place)
@@ -195,8 +213,10 @@ static _Noreturn void keep(struct keeper *k, const sigset_t *signals)
 		kill(-k->starter, SIGTERM);
 		place_end_child(k->starter, SIGTERM);
 	}
-	if (is_over)
+	if (is_over) {
+		remove_queue(k->place);
 		remove_all(k->place);
+	}
 	_exit(0);
 }
 
@@ -268,6 +288,7 @@ bool keeper_clear(const char *place)
 {
 	signal_keeper(place, SIGTERM);
 	await_unlocked(place, "keeper");
+	remove_queue(place);
 	return remove_all(place);
 }
 

@@ -94,6 +94,7 @@ void message_job(struct codec *c, struct job *job)
 {
 	code_number(c, &job->goal, GOAL_BATCH);
 	code_number(c, &job->port, UINT16_MAX);
+	code_truth(c, &job->is_port_given);
 	code_truth(c, &job->is_loopback);
 	code_number(c, &job->n_jobs, UINT_MAX);
 	code_truth(c, &job->keeps_queue);
@@ -115,6 +116,7 @@ void message_node(struct codec *c, struct node_facts *node)
 	CODE_STRING(c, node->key);
 	code_truth(c, &node->is_ready);
 	code_truth(c, &node->is_client);
+	code_truth(c, &node->is_loopback);
 	code_number(c, &node->port, UINT16_MAX);
 	code_number(c, &node->n_members, UINT_MAX);
 	code_number(c, &node->n_unfinished, UINT_MAX);

@@ -86,8 +86,9 @@ void strings_finish(struct strings *s);
 
 struct job {
 	unsigned goal;
-	unsigned port;	  /* the first that a new node tries */
-	bool is_loopback; /* this machine is the only host */
+	unsigned port;	    /* the first that a new node tries */
+	bool is_port_given; /* by the user */
+	bool is_loopback;   /* this machine is the only host */
 
 	/* Of a batch. */
 	unsigned n_jobs;  /* on this host; 0: as the arguments say */
@@ -105,7 +106,7 @@ void job_finish(struct job *job);
 struct node_facts {
 	char ring[ID_SIZE]; /* empty: there is no state */
 	char name[NODE_NAME_SIZE], key[KEY_FILE_SIZE];
-	bool is_ready, is_client;
+	bool is_ready, is_client, is_loopback;
 	unsigned port, n_members, n_unfinished, n_voters;
 	char voters[VOTERS_MAX][NODE_NAME_SIZE];
 };

@@ -46,12 +46,21 @@ static void add_family(const struct ifaddrs *all, int family,
 	}
 }
 
+static const char *chosen(void)
+{
+	const char *address = getenv("RINGFS_ADDRESS");
+
+	return address != NULL && address[0] != '\0' ? address : NULL;
+}
+
 void net_addresses(struct addresses *out)
 {
 	struct ifaddrs *all = NULL;
 
 	*out = (struct addresses){0};
-	if (getifaddrs(&all) < 0)
+	if (chosen() != NULL)
+		snprintf(out->at[out->n++], ADDRESS_SIZE, "%s", chosen());
+	if (out->n > 0 || getifaddrs(&all) < 0)
 		return;
 	add_family(all, AF_INET, out);
 	if (out->n == 0)
@@ -65,8 +74,10 @@ const char *net_any(bool is_loopback)
 
 	if (is_loopback)
 		return "127.0.0.1";
+	if (chosen() != NULL)
+		return chosen();
 	net_addresses(&own);
-	return strchr(own.at[0], ':') != NULL ? "[::]" : "0.0.0.0";
+	return strchr(own.at[0], ':') != NULL ? "::" : "0.0.0.0";
 }
 
 /* Return a socket that is bound, or on its way to be connected; or -1. */
@@ -106,8 +117,7 @@ static unsigned port_of(int fd)
 
 int net_reserve(bool is_loopback, unsigned *port)
 {
-	const char *any = net_any(is_loopback);
-	const char *address = any[0] == '[' ? "::" : any;
+	const char *address = net_any(is_loopback);
 
 	for (unsigned i = 0; i < PORTS_TRIED && *port + i <= UINT16_MAX; i++) {
 		int tcp = open_socket(address, *port != 0 ? *port + i : 0,
@@ -196,4 +206,11 @@ void net_probe(struct probe *p)
 	for (size_t i = 0; i < N_SOCKETS; i++)
 		if (all[i].fd >= 0)
 			close(all[i].fd);
+}
+
+char *net_with_port(const char *address, unsigned port)
+{
+	return strchr(address, ':') != NULL
+		       ? xasprintf("[%s]:%u", address, port)
+		       : xasprintf("%s:%u", address, port);
 }

@@ -156,7 +156,7 @@ int place_run(const char *const *argv, struct text *said)
 
 const char *place_last_line(struct text *said)
 {
-	while (said->len > 0 && strchr("\r\n ", said->base[said->len - 1]))
+	while (said->len > 0 && strchr("\r\n .", said->base[said->len - 1]))
 		said->len--;
 	text_add(said, "", 1);
 	const char *line = strrchr(said->base, '\n');

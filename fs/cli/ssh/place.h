@@ -10,7 +10,7 @@
  *   job        exists while commands are to run: struct job
  *   files      the last struct job, for its base files
  *   made       the paths that were made for those, each ended by a NUL
- *   guest      the batch is in the ring of `up`
+ *   guest      the batch is in the ring of `up`: the queue to remove, "/", the mount
  *   over       the result is delivered; the last caller has not left yet
  *
  * and the files of the node (instance.h). The locks are those of fcntl(2), which name

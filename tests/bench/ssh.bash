@@ -1,0 +1,92 @@
+#!/bin/bash
+# SPDX-License-Identifier: MIT
+# Usage: tests/bench/ssh.bash [PART...]
+# Parts: first many short
+# `map -S` on the hosts of tests/logins.bash, which needs root. They share this
+# machine's processors, so many hosts cost more here than in a real fleet.
+set -u
+cd "$(dirname "$0")/../.." || exit
+ROUNDS=${ROUNDS:-3} N_HOSTS=${N_HOSTS:-30} N_SHORT=${N_SHORT:-3000}
+bats_require_minimum_version() { :; }
+skip() { echo "bench: $*" >&2 && exit 1; }
+# shellcheck source=tests/helper.bash
+. tests/helper.bash
+# shellcheck source=tests/hosts.bash
+. tests/hosts.bash
+# shellcheck source=tests/logins.bash
+. tests/logins.bash
+# shellcheck source=tests/bench/rows.bash
+. tests/bench/rows.bash
+[[ $ROWS == /* ]] || ROWS=$PWD/$ROWS
+[ "$RINGFS_BIN-static" -ot "$RINGFS_BIN" ] || RINGFS_BIN+=-static
+
+now_ms() { echo $((${EPOCHREALTIME/./} / 1000)); }
+
+until_first() { # N: prints the milliseconds until the first result, on N hosts
+	local begin
+	begin=$(now_ms)
+	seq "$1" | as_ann ringfs map -S "$(seq -s , -f n%g "$1")" -- echo | {
+		read -r _ && echo $(($(now_ms) - begin)) && cat >/dev/null
+	}
+}
+
+until_end() { # COMMAND...: it must print the items
+	local begin
+	begin=$(now_ms)
+	seq "$N_SHORT" | as_ann "$@" | cmp - <(seq "$N_SHORT") >&2 && echo $(($(now_ms) - begin))
+}
+
+first() {
+	local i
+	for ((i = 0; i < ROUNDS; i++)); do sample bare "$(until_first 3)"; done
+	limit "first result, 3 bare hosts" "$(median bare)" ms "<=3000"
+	as_ann ringfs up n1 n2 n3 >/dev/null
+	for ((i = 0; i < ROUNDS; i++)); do sample up "$(until_first 3)"; done
+	limit "first result, on a ring that is up" "$(median up)" ms "<=1000"
+	as_ann ringfs down --remove n1 n2 n3
+}
+
+many() {
+	local i
+	for ((i = 0; i < ROUNDS; i++)); do
+		sample many "$(until_first "$N_HOSTS")"
+		sample few "$(until_first 3)"
+	done
+	versus "first result, $N_HOSTS bare hosts" many few ms "on 3" "<=2"
+}
+
+# GNU parallel gets connections that are open already, and ringfs makes its own.
+short() {
+	local i k shared='ssh -o ControlMaster=auto -o ControlPath=/tmp/%h -o ControlPersist=600'
+	# shellcheck disable=SC2016 # the hosts' shell expands it
+	local script='sleep 0.01; echo $1'
+	printf '#!/bin/sh\n%s\n' "$script" >short
+	chmod 755 short
+	for k in 1 2 3; do as_ann sh -c "$shared n$k true" </dev/null >/dev/null 2>&1; done
+	for ((i = 0; i < ROUNDS; i++)); do
+		sample ours "$(until_end ringfs map -k -S 4/n1,4/n2,4/n3 -- /mnt/work/short)"
+		sample theirs "$(until_end parallel --will-cite -k --ssh "$shared" \
+			-S 4/n1,4/n2,4/n3 /mnt/work/short)"
+	done
+	versus "$N_SHORT commands of 10 ms, by ssh" ours theirs ms "parallel -S" ">=2"
+}
+
+clean_up() {
+	local_teardown
+	hosts_gone
+	rm -rf "$BATS_TEST_TMPDIR"
+}
+
+(($# > 0)) || set -- first many short
+BATS_TEST_TMPDIR=$(mktemp -d)
+trap clean_up EXIT
+mkdir "$BATS_TEST_TMPDIR/log"
+[[ " $* " == *" many "* ]] || N_HOSTS=3
+logins "$N_HOSTS"
+header "hosts by ssh"
+for part; do
+	case $part in
+	first | many | short) $part ;;
+	*) skip "no part named $part" ;;
+	esac
+done
