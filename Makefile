@@ -44,6 +44,7 @@ MAN    = $(patsubst %.md,$O/%,$(wildcard man/*.[1-8].md))
 PAGES := $(if $(shell command -v lowdown),$(MAN))
 UNITS  = $(wildcard fs/packaging/units/*.service)
 SLEEP  = $(DESTDIR)$(dir $(unitdir))system-sleep/ringfs
+STATIC = $(DESTDIR)$(dir $(bindir))lib/ringfs/ringfs-static
 CONF   = $(DESTDIR)$(sysconfdir)/ringfs.conf
 
 all: $O/ringfs $(PAGES)
@@ -82,10 +83,15 @@ demo:
 	@fs/packaging/deps
 	@[ -e $O/ringfs ] || echo "make: building ringfs, which takes about a minute"
 	@$(MAKE) -s -j$$(nproc) all
+	@$(MAKE) -s static >/dev/null 2>&1 || echo "make: 'make static' fails," \
+		"so hosts of 'map -S' need the libraries of this machine"
 	@tests/demo.sh $(PICTURE)
+	@tests/demo_ssh.sh
 
-install: all
+# The static program, if it was built, is the one that is sent to other hosts.
+install: all $(wildcard $O/ringfs-static)
 	install -D -m 755 $O/ringfs $(DESTDIR)$(bindir)/ringfs
+	[ ! -e $O/ringfs-static ] || install -D -m 755 $O/ringfs-static $(STATIC)
 	for d in $(HELPERS); do mkdir -p $$d && \
 		ln -sf $(bindir)/ringfs $$d/mount.ringfs || exit; done
 	$(if $(PAGES),,@echo "make: lowdown is missing, so the manual is not installed")
@@ -99,7 +105,7 @@ install: all
 	install -D -m 755 fs/packaging/units/ringfs.sleep $(SLEEP)
 	[ -e $(CONF) ] || install -m 644 fs/packaging/units/ringfs.conf $(CONF)
 uninstall:
-	rm -f $(DESTDIR)$(bindir)/ringfs $(DESTDIR)$(COMPLETION) $(SLEEP) \
+	rm -f $(DESTDIR)$(bindir)/ringfs $(STATIC) $(DESTDIR)$(COMPLETION) $(SLEEP) \
 		$(UNITS:fs/packaging/units/%=$(DESTDIR)$(unitdir)/%)
 	for h in $(HELPERS:=/mount.ringfs); do \
 		[ "$$(readlink $$h)" != $(bindir)/ringfs ] || rm $$h; done

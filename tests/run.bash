@@ -264,7 +264,7 @@ stage_check() {
 # With sanitizers, run only the tests of the tree and one cluster: the protocols
 # are covered by the unit tests, which also run with sanitizers.
 sanitized() {
-	local some='/(fs/([^s]|s[^t]).*|gossip/(events|model|requests)|queues/(queue.|queue_verbs|items|map|wait|output|handover)|ring/cluster|status/overview)\.bats$'
+	local some='/(fs/([^s]|s[^t]).*|gossip/(events|model|requests)|queues/(queue.|queue_verbs|items|map|wait|output|handover)|ring/cluster|ssh/up|status/overview)\.bats$'
 	export ASAN_OPTIONS=detect_leaks=1 UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1
 	{
 		part "build unit sanitized" one idle build_with address,undefined build/san unit &&

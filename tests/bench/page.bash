@@ -14,7 +14,7 @@ export LC_ALL=C
 PAGE=tests/bench/README.md
 COMMIT=$(git describe --always --dirty --exclude '*')
 OUT=build/page
-LIMIT_S=300 # for each part; four times as much for endure
+LIMIT_S=300 # for each part; four times as much for endure and short
 RUNNING='' INTERRUPTED='' FAILED=0
 
 # Call FUNCTION for each group of figures, with: TITLE SCRIPT PART...
@@ -25,6 +25,7 @@ each_group() { # FUNCTION
 	"$1" "Queues: a long backlog, on one node" run backlog
 	"$1" "A million keys, beside another caller" run stalls
 	"$1" "Five million jobs through 64 MiB, on one node" run endure
+	"$1" "From ssh to a running batch" ssh first many short
 	"$1" "Workers at the top level" cluster jobs_rate work
 	"$1" "Loss of a node, until others offer its keys" cluster kill busy freeze siege many
 	"$1" "Locks" cluster elect waiters
@@ -68,12 +69,14 @@ interrupt() {
 # results, or not all; it is empty if the part is complete.
 run_part() { # SCRIPT PART
 	local at=$OUT/$1-$2 status=0 begin=$SECONDS LIMIT_S=$LIMIT_S
-	[ "$2" != endure ] || LIMIT_S=$((4 * LIMIT_S))
+	[[ $2 != endure && $2 != short ]] || LIMIT_S=$((4 * LIMIT_S))
+	local script=tests/bench/$1.bash
+	[ "$1" != ssh ] || script=tests/ssh/bench.bash
 	echo interrupted >"$at.missing"
 	[ -z "$INTERRUPTED" ] || return
 	env -i PATH="$PATH" HOME="$HOME" LC_ALL=C \
 		RINGFS_RELEASES="${RINGFS_RELEASES-}" ROWS="$at.rows" POINTS="$at.points" \
-		timeout -k 30 $LIMIT_S "tests/bench/$1.bash" "$2" >"$at.log" 2>&1 &
+		timeout -k 30 $LIMIT_S "$script" "$2" >"$at.log" 2>&1 &
 	RUNNING=$!
 	while :; do # a signal interrupts `wait`
 		wait $RUNNING

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# Usage: tests/bench/ssh.bash [PART...]
+# Usage: tests/ssh/bench.bash [PART...]
 # Parts: first many short
 # `map -S` on the hosts of tests/logins.bash, which needs root. They share this
 # machine's processors, so many hosts cost more here than in a real fleet.
