@@ -558,6 +558,56 @@ static void test_other_format(void)
 	ok("a store of another format is refused, and the message says so");
 }
 
+static int ignore_record(void *data, const void *record, size_t len)
+{
+	(void)data;
+	(void)record;
+	(void)len;
+	return 0;
+}
+
+static int open_and_load(const char *path)
+{
+	struct store *s = NULL;
+	struct buf meta, snapshot;
+
+	check_int(store_open(path, &s, errmsg), 0);
+	int rc = store_load(s, ignore_record, NULL, &meta, &snapshot, errmsg);
+
+	free(meta.base);
+	free(snapshot.base);
+	store_close(s);
+	return rc;
+}
+
+/* No record shows that the number of free pages is wrong. */
+static void test_large(void)
+{
+	static const uint8_t record[60000];
+	struct store_batch b = {0};
+	struct store *s;
+	char path[600], file[700];
+
+	snprintf(path, sizeof(path), "%s-large", dir);
+	snprintf(file, sizeof(file), "%s/store/keys.db", path);
+	check_int(mkdir(path, 0700), 0);
+	for (; b.n_records < 300; b.n_records++) {
+		buf_u64(&b.records, b.n_records + 1);
+		buf_chunk(&b.records, record, sizeof(record));
+	}
+	check_int(store_open(path, &s, errmsg), 0);
+	check_int(store_write(s, &b), 0);
+	store_batch_finish(&b);
+	store_close(s);
+	check_int(open_and_load(path), 0);
+	int fd = open(file, O_WRONLY | O_CLOEXEC);
+
+	check_int(pwrite(fd, "\1", 1, 39), 1);
+	close(fd);
+	check_int(open_and_load(path), -EUCLEAN);
+	ok("the pages of a large store are checked while it is loaded");
+}
+
 static void body(uint64_t given)
 {
 	seed = given;
@@ -568,6 +618,7 @@ static void body(uint64_t given)
 	test_flips();
 	test_short_files();
 	test_other_format();
+	test_large();
 }
 
 int main(int argc, char **argv)

@@ -28,11 +28,12 @@ struct machine {
 	uint64_t slot[RIG_SLOTS];
 	uint32_t size[RIG_SLOTS]; /* of the payload in the slot */
 	bool dirty[RIG_SLOTS];
+	unsigned n_slices; /* that are left of a snapshot */
 };
 
 struct rig_node {
 	struct group *g;
-	struct machine m;
+	struct machine m, collected; /* the latter as of the last snapshot */
 	struct gossip_id id;
 	char dir[512];
 	uint64_t tick_ms, log_ms, store_ms; /* when due; idle: UINT64_MAX */
@@ -110,15 +111,23 @@ static inline int rig_apply(void *data, uint64_t index, const void *bytes,
 	return 0;
 }
 
+/* A snapshot takes one to four calls. */
 static inline bool rig_collect(void *data, struct store_batch *out)
 {
-	struct machine *m = &((struct rig_node *)data)->m;
+	struct rig_node *node = data;
+	const struct machine *m = &node->collected;
 	static uint8_t payload[17 << 20];
 
+	if (node->m.n_slices == 0) {
+		node->collected = node->m;
+		memset(node->m.dirty, 0, sizeof(node->m.dirty));
+		node->m.n_slices = 1 + node->m.applied % 4;
+	}
+	if (--node->m.n_slices > 0)
+		return false;
 	for (unsigned i = 0; i < RIG_SLOTS; i++) {
 		if (!m->dirty[i])
 			continue;
-		m->dirty[i] = false;
 		buf_u64(&out->records, i + 1);
 		buf_u32(&out->records, 16 + m->size[i]);
 		buf_u64(&out->records, i);
