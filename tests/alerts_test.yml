@@ -69,3 +69,52 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations: {summary: Clocks differ by 1m 30s; ringfs status says whose}
+  - name: n2 is cut off, and remembers an empty, paused queue with a worker
+    interval: 1m
+    input_series:
+      - {series: 'ringfs_writable{instance="n1"}', values: 1x30}
+      - {series: 'ringfs_queue_waiting{instance="n1",queue="mail"}', values: 7x22 0x7}
+      - {series: 'ringfs_queue_oldest_seconds{instance="n1",queue="mail"}', values: 0+60x22 0x7}
+      - {series: 'ringfs_queue_workers{instance="n1",queue="mail"}', values: 0x30}
+      - {series: 'ringfs_queue_paused{instance="n1",queue="mail"}', values: 0x30}
+      - {series: 'ringfs_writable{instance="n2"}', values: 0x30}
+      - {series: 'ringfs_queue_waiting{instance="n2",queue="mail"}', values: 0x30}
+      - {series: 'ringfs_queue_oldest_seconds{instance="n2",queue="mail"}', values: 0x30}
+      - {series: 'ringfs_queue_workers{instance="n2",queue="mail"}', values: 1x30}
+      - {series: 'ringfs_queue_paused{instance="n2",queue="mail"}', values: 1x30}
+    alert_rule_test:
+      - eval_time: 22m
+        alertname: RingfsQueueHasNoWorker
+        exp_alerts:
+          - exp_labels: {severity: warning, queue: mail}
+            exp_annotations: {summary: "7 keys wait in mail, and it has no worker"}
+      - eval_time: 22m
+        alertname: RingfsQueueGrowsOld
+        exp_alerts:
+          - exp_labels: {severity: warning, queue: mail}
+            exp_annotations: {summary: A key has waited in mail for 22m 0s}
+      - {eval_time: 24m, alertname: RingfsQueueHasNoWorker, exp_alerts: []}
+      - {eval_time: 24m, alertname: RingfsQueueGrowsOld, exp_alerts: []}
+  - name: one cron job is missed and one hangs, for a while; n2 is cut off
+    interval: 1m
+    input_series:
+      - {series: 'ringfs_cron_missed{instance="n1",name="backup"}', values: 0 0 2 0}
+      - {series: 'ringfs_cron_skipped{instance="n1",name="sync"}', values: 1 2 3 0}
+      - {series: 'ringfs_writable{instance="n2"}', values: 0x3}
+      - {series: 'ringfs_cron_missed{instance="n2",name="backup"}', values: 9x3}
+      - {series: 'ringfs_cron_skipped{instance="n2",name="sync"}', values: 0x3}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: RingfsCronMissed, exp_alerts: []}
+      - {eval_time: 1m, alertname: RingfsCronHangs, exp_alerts: []}
+      - eval_time: 2m
+        alertname: RingfsCronMissed
+        exp_alerts:
+          - exp_labels: {severity: warning, name: backup}
+            exp_annotations: {summary: backup has missed 2 runs; see ringfs history}
+      - eval_time: 2m
+        alertname: RingfsCronHangs
+        exp_alerts:
+          - exp_labels: {severity: warning, name: sync}
+            exp_annotations: {summary: 3 runs of sync were skipped behind one that goes on}
+      - {eval_time: 3m, alertname: RingfsCronMissed, exp_alerts: []}
+      - {eval_time: 3m, alertname: RingfsCronHangs, exp_alerts: []}

@@ -20,18 +20,18 @@
 #include "gossip/base/util.h"
 #include "gossip/base/utf8.h"
 
-/* ---- Reading status/json ---- */
+/* ---- Reading from a daemon that may hang ---- */
 
 /* Runs in the child. It may hang for as long as the daemon does, even if it is
  * killed, so it must not keep our output open: whoever reads that would wait
  * for its end. */
-static _Noreturn void ask(const struct cli_mount *m, int fd)
+static _Noreturn void ask(const struct cli_mount *m, const char *path, int fd)
 {
 	struct text text = {0};
 
 	close(STDOUT_FILENO);
 	close(STDERR_FILENO);
-	int rc = cli_read_file(m->fd, "status/json", &text);
+	int rc = cli_read_file(m->fd, path, &text);
 	if (write_all(fd, (const char *)&rc, sizeof(rc)) == 0)
 		write_all(fd, text.base, text.len);
 	_exit(0);
@@ -65,9 +65,10 @@ static void end_child(pid_t child)
 		poll(NULL, 0, 2);
 }
 
-/* Read status/json in a child process: while it waits for a stopped daemon it
+/* Read in a child process: while it waits for a stopped daemon it
  * can be killed, but not interrupted. */
-static int ask_status(const struct cli_mount *m, int wait_ms, struct text *out)
+int nodes_read_file(const struct cli_mount *m, const char *path, int wait_ms,
+		    struct text *out)
 {
 	struct text got = {0};
 	int fds[2], rc;
@@ -81,7 +82,7 @@ static int ask_status(const struct cli_mount *m, int wait_ms, struct text *out)
 		return child;
 	}
 	if (child == 0)
-		ask(m, fds[1]);
+		ask(m, path, fds[1]);
 	close(fds[1]);
 	rc = collect(fds[0], boot_ms() + (uint64_t)wait_ms, &got);
 	close(fds[0]);
@@ -100,7 +101,7 @@ static int ask_status(const struct cli_mount *m, int wait_ms, struct text *out)
 int nodes_read(const struct cli_mount *m, int wait_ms, json_t **out)
 {
 	struct text text = {0};
-	int rc = ask_status(m, wait_ms, &text);
+	int rc = nodes_read_file(m, "status/json", wait_ms, &text);
 
 	if (rc == 0) {
 		*out = json_loadb(text.base == NULL ? "" : text.base, text.len,

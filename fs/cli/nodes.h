@@ -9,11 +9,16 @@
 #define NODES_ASK_MS 5000 /* no answer for so long counts as a dead daemon */
 
 struct cli_mount;
+struct text;
 
 /* Read the document, from a daemon that may be stopped or dead. json_decref()
  * releases it. 0; -ETIMEDOUT when there was no answer for wait_ms; -ENOTCONN,
  * ... */
 int nodes_read(const struct cli_mount *m, int wait_ms, json_t **out);
+
+/* The same for any file of the mount, which is added to out. */
+int nodes_read_file(const struct cli_mount *m, const char *path, int wait_ms,
+		    struct text *out);
 
 /* Like nodes_read(), but reports an error on stderr. Returns the exit
  * status. */

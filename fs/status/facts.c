@@ -107,6 +107,8 @@ void facts_finish(struct facts *f)
 	while (f->n_queues > 0)
 		free(f->queues[--f->n_queues].shards.nodes);
 	free(f->queues);
+	free(f->crons);
+	f->crons = NULL;
 	free(f->nodes);
 	free(f->owners);
 	free(f->peers);
@@ -294,6 +296,48 @@ static bool lacks_workers(const struct facts_queue *q)
 	return !q->queue->is_batch && !q->queue->is_undelivered &&
 	       q->unstaffed_s >
 		       ring_patience_s(q->queue->policy[RING_POLICY_PATIENCE]);
+}
+
+static void put_cron_trouble(const struct cron_facts *c, struct text *out)
+{
+	char time[DURATION_TEXT_SIZE];
+
+	text_puts(out, "cron job ");
+	facts_put_name(out, c->name);
+	if (c->queue[0] != '\0') {
+		text_puts(out, " in ");
+		facts_put_name(out, c->queue);
+	}
+	if (c->n_skipped >= CRON_SKIPPED_WARN)
+		text_printf(out, " has run for %s, and %llu runs were skipped",
+			    duration_round((double)c->running_s, time),
+			    (unsigned long long)c->n_skipped);
+	else
+		text_printf(out, " has missed %llu run%s",
+			    (unsigned long long)c->n_missed,
+			    c->n_missed == 1 ? "" : "s");
+}
+
+void facts_put_cron_reason(const struct facts *f, struct text *out)
+{
+	bool has_missed = false;
+	size_t n = 0;
+
+	for (size_t i = 0; i < f->n_crons; i++) {
+		const struct cron_facts *c = &f->crons[i];
+		bool hangs = c->n_skipped >= CRON_SKIPPED_WARN;
+
+		if ((!hangs && c->n_missed == 0) || n++ >= FACTS_ROWS)
+			continue;
+		text_puts(out, n == 1 ? "" : "; ");
+		put_cron_trouble(c, out);
+		has_missed |= !hangs;
+	}
+	if (n > FACTS_ROWS)
+		text_printf(out, "; and %zu more", n - FACTS_ROWS);
+	if (has_missed)
+		text_puts(out,
+			  " (if that is meant: ringfs history --retire NAME)");
 }
 
 void facts_put_worker_reason(const struct facts *f, struct text *out)

@@ -25,6 +25,7 @@
 #include "fs/cluster/cluster.h"
 #include "fs/cluster/peers.h"
 #include "fs/herald/herald.h"
+#include "fs/status/cron.h"
 #include "fs/status/rates.h"
 #include "fs/status/trend.h"
 #include "gossip/base/text.h"
@@ -119,6 +120,8 @@ struct facts {
 	struct facts_queue batches;
 	struct ring_queue batches_queue;
 	size_t n_batches;
+	struct cron_facts *crons; /* n_crons. Ours. */
+	size_t n_crons;
 
 	/* Only with FACTS_LISTS; for the whole cluster. Those that wait are of
 	 * the top level. Those that are retried have no n_all. */
@@ -203,6 +206,9 @@ void facts_put_memory_reason(const struct facts *f, struct text *out);
 /* Add a sentence that names the queues whose keys have had no worker for longer
  * than their patience; nothing if there are none. Needs FACTS_QUEUES. */
 void facts_put_worker_reason(const struct facts *f, struct text *out);
+/* Add a sentence that names the jobs of `once --every` that have missed runs, or
+ * hang; nothing if there are none. Needs FACTS_QUEUES. */
+void facts_put_cron_reason(const struct facts *f, struct text *out);
 /* Walk through the rows that stand for the queues, with the batches folded:
  * pass NULL to get the first; NULL is the end. */
 const struct facts_queue *facts_next_row(const struct facts *f,

@@ -388,6 +388,7 @@ static void set_status(struct json *j, const struct facts *f)
 	set_reason(j, "foreign_reason", f, facts_put_foreign_reason);
 	set_reason(j, "memory_reason", f, facts_put_memory_reason);
 	set_reason(j, "worker_reason", f, facts_put_worker_reason);
+	set_reason(j, "cron_reason", f, facts_put_cron_reason);
 	set_quorum(j, f);
 }
 
@@ -514,8 +515,26 @@ static void set_keys(struct json *j, const char *key, const struct facts *f,
 	end(j, "]");
 }
 
+static void add_cron(struct json *j, const struct cron_facts *c)
+{
+	begin(j, NULL, "{");
+	set_node_name(j, "name", c->name);
+	set_node_name(j, "queue", c->queue);
+	set_word(j, "state", c->state);
+	set_count(j, "every_s", c->last.every_s);
+	set_count(j, "last_slot", c->last.begin_s);
+	set_count(j, "last_success", c->last_success_s);
+	set_count(j, "missed", c->n_missed);
+	set_count(j, "skipped", c->n_skipped);
+	end(j, "}");
+}
+
 static void set_work(struct json *j, const struct facts *f)
 {
+	begin(j, "cron", "[");
+	for (size_t i = 0; i < f->n_crons; i++)
+		add_cron(j, &f->crons[i]);
+	end(j, "]");
 	set_states(j, "totals", &f->totals);
 	set_states(j, "top_level", &f->top);
 	begin(j, "queues", "[");

@@ -210,22 +210,27 @@ static void put_status(const struct facts *f, struct text *out)
 
 /* ---- Queues ---- */
 
-/* Begin a sample of a queue, up to the end of that label's value. Every user can
- * name a queue, and two samples with the same labels would spoil the file. So a
+/* Every user can name a queue or a cron job, and two samples with the same labels would spoil the file. So a
  * '%' in a clean name is encoded, too. */
-static void begin_sample(struct text *out, const char *metric, const char *name)
+static void put_users_label(struct text *out, const char *name)
 {
 	struct text label = {0};
 	bool is_clean = facts_is_clean(name);
 
 	put_label(&label, name);
-	text_printf(out, "ringfs_%s{queue=\"", metric);
 	for (size_t i = 0; i < label.len; i++) {
 		text_add(out, &label.base[i], 1);
 		if (is_clean && label.base[i] == '%')
 			text_puts(out, "25");
 	}
 	text_finish(&label);
+}
+
+/* Begin a sample of a queue, up to the end of that label's value. */
+static void begin_sample(struct text *out, const char *metric, const char *name)
+{
+	text_printf(out, "ringfs_%s{queue=\"", metric);
+	put_users_label(out, name);
 }
 
 /* The samples of a metric must stand together, so each has a text of its own.
@@ -301,6 +306,39 @@ static void put_totals(const struct facts *f, struct text *out)
 			    states[i].word, states[i].value);
 }
 
+/* Prometheus has a label `job` of its own. */
+static void put_crons(const struct facts *f, struct text *out)
+{
+	struct text families[3] = {{0}};
+
+	for (const struct cron_facts *c = f->crons;
+	     c != NULL && c < f->crons + f->n_crons; c++) {
+		const struct facts_number numbers[] = {
+			{NULL, c->last_success_s,
+			 "cron_last_success_timestamp_seconds",
+			 "When a run of the cron job has last succeeded, or "
+			 "0."},
+			{NULL, c->n_missed, "cron_missed",
+			 "Slots that have passed since its last run."},
+			{NULL, c->n_skipped, "cron_skipped",
+			 "Runs that were skipped behind one that goes on."}};
+
+		for (size_t i = 0; !c->is_retired && i < 3; i++) {
+			if (families[i].len == 0)
+				number_head(&families[i], &numbers[i]);
+			begin_sample(&families[i], numbers[i].metric, c->queue);
+			text_puts(&families[i], "\",name=\"");
+			put_users_label(&families[i], c->name);
+			text_printf(&families[i], "\"} %" PRIu64 "\n",
+				    numbers[i].value);
+		}
+	}
+	for (size_t i = 0; i < 3; i++) {
+		text_add(out, families[i].base, families[i].len);
+		text_finish(&families[i]);
+	}
+}
+
 void facts_metrics(const struct facts *f, struct text *out)
 {
 	put_status(f, out);
@@ -309,6 +347,7 @@ void facts_metrics(const struct facts *f, struct text *out)
 	put_list(f, out, facts_list_counts);
 	put_totals(f, out);
 	put_queues(f, out);
+	put_crons(f, out);
 	put_durations(f, out, RING_PHASE_WAIT);
 	put_durations(f, out, RING_PHASE_RUN);
 	gauge(out, "keys_bytes", f->memory.used,

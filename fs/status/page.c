@@ -151,6 +151,7 @@ static void put_page_head(const struct facts *f, struct text *out)
 	put_warning(f, facts_put_foreign_reason, out);
 	put_warning(f, facts_put_memory_reason, out);
 	put_warning(f, facts_put_worker_reason, out);
+	put_warning(f, facts_put_cron_reason, out);
 	text_puts(out, "</header>\n");
 }
 

@@ -35,6 +35,7 @@ static void status_on_change(struct tree *t, const struct ring_change *change)
 		rates_note(&s->rates, q->id, q->n_succeeded, boot_ms());
 	status_text_key_news(t);
 	facts_count(&s->events, change);
+	cron_on_change(&s->cron, change);
 	s->events_owed = true;
 }
 
@@ -50,6 +51,7 @@ static uint64_t status_on_flush(struct tree *t, uint64_t now_ms)
 {
 	struct status *s = status_of(t);
 
+	cron_open(&s->cron, t->ring); /* before the first caller */
 	if (!s->events_owed)
 		return UINT64_MAX;
 	if (now_ms < s->events_next_ms)
@@ -132,6 +134,7 @@ static void status_finish(struct tree *t)
 		return;
 	status_texts_destroy(s->texts);
 	rates_finish(&s->rates);
+	cron_finish(&s->cron);
 	free(s);
 }
 

@@ -22,6 +22,7 @@ struct status {
 	char reason[RING_ERRMSG_SIZE];
 	struct status_texts *texts; /* private to text.c */
 	struct rates rates;
+	struct cron cron;
 	struct trend memory;	 /* that is pinned */
 	bool events_owed;	 /* a change has not been announced yet */
 	uint64_t events_next_ms; /* earliest time of the next announcement */

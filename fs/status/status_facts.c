@@ -48,6 +48,9 @@ void dir_status_facts(struct tree *t, unsigned needs, struct facts *out)
 		out->leads =
 			dir_leading_all(t, &out->n_leads, &out->n_elections);
 	facts_gather(out, t->ring, t->herald, needs);
+	if (needs & FACTS_QUEUES)
+		out->crons = cron_gather(&status_of(t)->cron, t->ring,
+					 wall_us() / 1000000, &out->n_crons);
 	facts_foresee(out, &status_of(t)->memory, boot_ms(),
 		      ring_log_ms(t->ring));
 }

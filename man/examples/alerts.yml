@@ -1,5 +1,6 @@
-# For Prometheus, which gets the numbers by the textfile collector of node_exporter:
-#   ln -s /srv/ring/status/metrics.prom /var/lib/prometheus/node-exporter/ringfs.prom
+# For Prometheus, which gets the numbers by the textfile collector of node_exporter. Copy
+# them there each minute, since a link into a mount that hangs would stall the collector:
+#   cd /var/lib/prometheus/node-exporter && { ringfs status --prometheus >ringfs.new; mv ringfs.new ringfs.prom; }
 groups:
   - name: ringfs
     rules:
@@ -45,22 +46,41 @@ groups:
         annotations:
           summary: "{{ $value }} keys are offered on {{ $labels.instance }}, and nobody works"
       # Every node has the numbers of all queues, and one that is cut off has old ones.
+      # So only those count that can be changed.
       - alert: RingfsQueueHasNoWorker
         expr: >-
-          min by (queue) (ringfs_queue_waiting{queue!="map/*"}) > 0
-          unless max by (queue) (ringfs_queue_workers + ringfs_queue_paused) > 0
+          min by (queue) (ringfs_queue_waiting{queue!="map/*"}
+            unless on (instance) ringfs_writable == 0) > 0
+          unless max by (queue) (ringfs_queue_workers + ringfs_queue_paused
+            unless on (instance) ringfs_writable == 0) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} keys wait in {{ $labels.queue }}, and it has no worker"
       - alert: RingfsQueueGrowsOld
         expr: >-
-          min by (queue) (ringfs_queue_oldest_seconds) > 900
-          unless max by (queue) (ringfs_queue_paused) > 0
+          min by (queue) (ringfs_queue_oldest_seconds
+            unless on (instance) ringfs_writable == 0) > 900
+          unless max by (queue) (ringfs_queue_paused
+            unless on (instance) ringfs_writable == 0) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "A key has waited in {{ $labels.queue }} for {{ $value | humanizeDuration }}"
+      - alert: RingfsCronMissed
+        expr: >-
+          min by (queue, name) (ringfs_cron_missed
+            unless on (instance) ringfs_writable == 0) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.name }} has missed {{ $value }} runs; see ringfs history"
+      - alert: RingfsCronHangs
+        expr: >-
+          min by (queue, name) (ringfs_cron_skipped
+            unless on (instance) ringfs_writable == 0) >= 3
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} runs of {{ $labels.name }} were skipped behind one that goes on"
       - alert: RingfsClocksDiffer
         expr: max(ringfs_clock_skew_seconds) >= 2
         for: 5m

@@ -12,14 +12,17 @@
 #include "fs/cli/events.h"
 #include "fs/cli/nodes.h"
 #include "fs/cli/table.h"
+#include "gossip/base/duration.h"
 #include "gossip/base/util.h"
 
 #define GAP_MAX 100 /* more missed slots in a row share one line */
 
-static bool json;
+static bool json, retires;
 
 static const struct cli_option options[] = {
 	{"json", .flag = &json, .help = "print one JSON document"},
+	{"retire", .flag = &retires,
+	 .help = "say that NAME will not run again, so that it is not missed"},
 	{0}};
 
 struct report {
@@ -195,8 +198,89 @@ static void print(const struct report *r)
 	text_finish(&out);
 }
 
+/* ---- All jobs ---- */
+
+static void add_job(struct cli_table *t, const json_t *job, uint64_t now_s)
+{
+	uint64_t success_s = (uint64_t)nodes_number(job, "last_success");
+	struct slot last = {(uint64_t)nodes_number(job, "last_slot"),
+			    (uint64_t)nodes_number(job, "every_s")};
+	char time[DURATION_TEXT_SIZE], slot[SLOT_TEXT_SIZE];
+
+	cli_table_add(t, nodes_word(job, "name"));
+	cli_table_add(t, nodes_word(job, "queue"));
+	duration_format(last.every_s * SECOND_MS, time, sizeof(time));
+	cli_table_add(t, time);
+	cli_table_add(t, nodes_word(job, "state"));
+	slot_format(last, slot);
+	cli_table_add(t, slot);
+	duration_round((double)(now_s - least(now_s, success_s)), time);
+	cli_table_printf(t, "%s%s", success_s != 0 ? time : "-",
+			 success_s != 0 ? " ago" : "");
+}
+
+static void print_jobs(const struct cli *c, const json_t *jobs)
+{
+	static const char *const heads[] = {"NAME",  "QUEUE", "EVERY",
+					    "STATE", "SLOT",  "SUCCEEDED"};
+	struct cli_table t = {.n_columns = 6, .left = 0x3f};
+	struct text out = {0};
+
+	for (size_t i = 0; i < t.n_columns; i++)
+		cli_table_add(&t, heads[i]);
+	for (size_t i = 0; i < json_array_size(jobs); i++)
+		add_job(&t, json_array_get(jobs, i), wall_us() / 1000000);
+	cli_table_put(&t, &out);
+	cli_put(c->verb, out.base, out.len);
+	text_finish(&out);
+	cli_table_finish(&t);
+}
+
+static int list_jobs(const struct cli *c)
+{
+	json_t *document, *job;
+	size_t i;
+	int rc = cli_catch_up(c->m.dir);
+	int status = rc < 0 ? cli_refused(c->verb, c->m.dir, rc, "")
+			    : nodes_ask(c->verb, &c->m, &document);
+
+	if (status != EX_OK)
+		return status;
+	json_t *all = json_object_get(document, "cron"), *jobs = json_array();
+
+	json_array_foreach(all, i, job)
+	{
+		if (c->m.queue == NULL ||
+		    strcmp(nodes_word(job, "queue"), c->m.queue) == 0)
+			json_array_append(jobs, job);
+	}
+	if (all == NULL) {
+		cli_say(c->verb,
+			"this daemon cannot list the jobs; name one, or "
+			"run 'ringfs upgrade'");
+		status = EX_CONFIG;
+	} else if (json) {
+		nodes_print(json_pack("{sO}", "jobs", jobs));
+	} else {
+		print_jobs(c, jobs);
+	}
+	json_decref(jobs);
+	json_decref(document);
+	return status;
+}
+
+/* ---- The verb ---- */
+
+static void check(const struct cli *c)
+{
+	if (retires && c->n_given == 0)
+		cli_usage(c->verb, "--retire needs the name of a job");
+}
+
 static int run(struct cli *c)
 {
+	if (c->n_given == 0)
+		return list_jobs(c);
 	struct runs runs = {.keys_dir = c->m.keys_dir, .job = c->args[0]};
 	struct report r = {
 		.c = c, .now_s = wall_us() / 1000000, .slots = json_array()};
@@ -207,7 +291,10 @@ static int run(struct cli *c)
 		rc = runs_list(&runs, "keys");
 	if (rc == 0)
 		rc = runs_list(&runs, "done");
-	if (rc == 0)
+	if (rc == 0 && retires && runs.n > 0)
+		rc = runs_retire(runs.keys_dir, runs.job,
+				 runs.all[runs.n - 1].slot);
+	else if (rc == 0)
 		rc = add_runs(&r, &runs);
 	if (rc < 0) {
 		status = cli_refused(c->verb, runs.job, rc, "");
@@ -215,7 +302,7 @@ static int run(struct cli *c)
 		cli_say(c->verb, "'%s': no run of 'once --every' is remembered",
 			runs.job);
 		status = 1;
-	} else {
+	} else if (!retires) {
 		print(&r);
 	}
 	json_decref(r.slots);
@@ -226,23 +313,26 @@ static int run(struct cli *c)
 
 const struct cli_verb verb_history = {
 	.name = "history",
-	.summary = "list the runs of a job of 'once --every'",
-	.usage = "[OPTION]... NAME",
+	.summary = "list the jobs of 'once --every', or the runs of one",
+	.usage = "[OPTION]... [NAME]",
 	.about = "List the time slots of the job NAME, from the first that is "
 		 "remembered until now, in UTC. A slot is done, failed, "
 		 "running or waiting; skipped, because the last run was still "
 		 "under way; or missed, because no machine began it in time. "
 		 "The other columns are about its last attempt. For the "
-		 "attempts of any other key, use 'ringfs show'.",
+		 "attempts of any other key, use 'ringfs show'.\n"
+		 "Without NAME, list the jobs of all queues, or of that of -Q.",
 	.options = options,
 	.status = "0 success; 1 no run is remembered; 75 try again (there is "
 		  "no majority)",
-	.examples = {"ringfs history sync",
+	.examples = {"ringfs history",
 		     "ringfs history -Q cron backup | grep -w failed",
 		     "ringfs history --json sync | jq -r '.slots[-1].result'"},
 	.ring = CLI_ANY_RING,
 	.queue = CLI_QUEUE_EXISTS,
 	.arguments = CLI_KEYS,
 	.most = 1,
+	.may_lack = true,
+	.check_early = check,
 	.run = run,
 };

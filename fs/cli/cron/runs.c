@@ -168,3 +168,31 @@ void runs_close(const char *keys_dir, const char *job, struct slot done,
 	tell_idle(&runs, "finish", from_s, UINT64_MAX);
 	runs_finish(&runs);
 }
+
+/* The mark is a key of `once`, so that no worker takes it, and is remembered for as
+ * long as a run. */
+int runs_retire(const char *keys_dir, const char *job, struct slot last)
+{
+	static const char *const words[] = {"once", "cancel", "keep"};
+	char *item = slot_retirement(job, last);
+	struct runs runs = {.keys_dir = keys_dir, .job = job};
+	int rc = runs_list(&runs, "keys");
+
+	tell_idle(&runs, "cancel", 0, UINT64_MAX);
+	tell_idle(&runs, "keep", 0, UINT64_MAX);
+	runs_finish(&runs);
+	for (size_t i = 0; i < 3 && rc == 0; i++) {
+		struct text record = {0};
+
+		ctl_add_key(&record, words[i], item);
+		if (i == 0)
+			record_add_number(&record, "retain", 2 * last.every_s);
+		text_puts(&record, "\n");
+		rc = ctl_tell(keys_dir, &record);
+		if (rc == (i == 0 ? -EEXIST : -ENOENT)) /* it was done before */
+			rc = 0;
+		text_finish(&record);
+	}
+	free(item);
+	return rc;
+}

@@ -6,7 +6,7 @@
 
 #include <stddef.h>
 
-#include "fs/cli/cron/slot.h"
+#include "fs/text/slot.h"
 
 struct run {
 	struct slot slot;
@@ -45,5 +45,9 @@ int runs_skip(const char *keys_dir, const char *name, uint64_t token);
  * call. */
 void runs_close(const char *keys_dir, const char *job, struct slot done,
 		uint64_t before_s);
+
+/* Record that job has ended for good with the slot last, and close its runs that have
+ * not succeeded. */
+int runs_retire(const char *keys_dir, const char *job, struct slot last);
 
 #endif

@@ -5,6 +5,7 @@
 #include "fs/cli/overview.h"
 #include "fs/cli/verb.h"
 
+#include <errno.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,17 +15,22 @@
 #include "fs/status/word.h"
 #include "gossip/base/text.h"
 
-static bool json, for_nagios;
+static bool json, for_nagios, for_prometheus;
 
 static const struct cli_option options[] = {
 	{"check", .flag = &for_nagios,
 	 .help = "print one line for Nagios and similar monitors, and use "
 		 "their statuses: 0 ok; 1 degraded, keys are parked, a once "
 		 "has failed, clocks differ, a disk is low, the memory fills, "
-		 "or a queue lacks workers; 2 isolated or "
+		 "a queue lacks workers, or a cron job is missed or hangs; 2 "
+		 "isolated or "
 		 "down; 3 a wrong call, or no permission"},
 	{"json", .flag = &json,
 	 .help = "print one JSON document, with the condition in 'word'"},
+	{"prometheus", .flag = &for_prometheus,
+	 .help = "print status/metrics.prom; or nothing, if the daemon does "
+		 "not "
+		 "answer in time"},
 	{0}};
 
 static int status_of_word(const char *word)
@@ -101,13 +107,13 @@ static void show_queues(const json_t *document)
 static void show_text(const json_t *document, const char *word, const char *dir)
 {
 	static const char *const names[] = {
-		"name",		 "state",	 "writable",
-		"reason",	 "leader",	 "keys",
-		"owned",	 "recovering",	 "releasing",
-		"parked",	 "done",	 "version",
-		"pid",		 "level",	 "level_reason",
-		"clock_reason",	 "disk_reason",	 "foreign_reason",
-		"memory_reason", "worker_reason"};
+		"name",		 "state",	  "writable",
+		"reason",	 "leader",	  "keys",
+		"owned",	 "recovering",	  "releasing",
+		"parked",	 "done",	  "version",
+		"pid",		 "level",	  "level_reason",
+		"clock_reason",	 "disk_reason",	  "foreign_reason",
+		"memory_reason", "worker_reason", "cron_reason"};
 	char *at = cli_printable(dir);
 
 	printf("%s\nmount %s\n", word, at);
@@ -191,6 +197,8 @@ static int show_down(void)
 		puts("RINGFS CRITICAL: no daemon answers");
 		return CHECK_CRITICAL;
 	}
+	if (for_prometheus)
+		return EX_UNAVAILABLE;
 	fputs(json ? "{\n  \"word\": \"down\"\n}\n" : "down\n", stdout);
 	return EX_UNAVAILABLE;
 }
@@ -212,10 +220,31 @@ static void check(const struct cli *c)
 {
 	if (json && for_nagios)
 		cli_usage(c->verb, "--json and --check are both given");
+	if (for_prometheus && (json || for_nagios))
+		cli_usage(c->verb, "--prometheus and --%s are both given",
+			  json ? "json" : "check");
+}
+
+/* A collector that reads the mount itself would hang with the daemon. */
+static int show_metrics(const struct cli *c)
+{
+	struct text text = {0};
+	int rc = nodes_read_file(&c->m, "status/metrics.prom", NODES_ASK_MS,
+				 &text);
+
+	if (rc == 0)
+		cli_put(c->verb, text.base, text.len);
+	else
+		cli_say(c->verb, "'%s': no metrics: %s", c->m.dir,
+			strerror(-rc));
+	text_finish(&text);
+	return rc == 0 ? EX_OK : rc == -EACCES ? EX_NOPERM : EX_UNAVAILABLE;
 }
 
 static int run(struct cli *c)
 {
+	if (for_prometheus)
+		return show_metrics(c);
 	json_t *document;
 	int status = nodes_ask(c->verb, &c->m, &document);
 

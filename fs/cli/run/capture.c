@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <spawn.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/stat.h>
@@ -375,6 +376,25 @@ struct captures *captures_create(const struct captures_config *config)
 	return all;
 }
 
+/* Leave the pipe of s to cat(1), if it is still open: a daemon that the command has
+ * started would get SIGPIPE otherwise. */
+static void bequeath(const struct stream *s)
+{
+	char name[] = "cat", *argv[] = {name, NULL};
+	posix_spawn_file_actions_t actions;
+	pid_t pid;
+
+	if (s->fd < 0 || posix_spawn_file_actions_init(&actions) != 0)
+		return;
+	fcntl(s->fd, F_SETFL, 0);
+	if (posix_spawn_file_actions_adddup2(&actions, s->fd, STDIN_FILENO) ==
+		    0 &&
+	    posix_spawn_file_actions_adddup2(&actions, STDERR_FILENO,
+					     STDOUT_FILENO) == 0)
+		posix_spawnp(&pid, name, &actions, NULL, argv, environ);
+	posix_spawn_file_actions_destroy(&actions);
+}
+
 void captures_destroy(struct captures *all)
 {
 	struct capture *c, *next;
@@ -385,6 +405,8 @@ void captures_destroy(struct captures *all)
 	{
 		c->has_ended = true;
 		drain(c);
+		if (all->config.has_heirs)
+			bequeath(&c->streams[OUTPUT_STDERR]);
 		capture_free(c);
 	}
 	close_ctl(all);

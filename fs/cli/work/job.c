@@ -149,7 +149,7 @@ static int start_command(struct loop *l, struct job *job, int note, int held)
 {
 	int fds[2] = {-1, -1};
 
-	if (!l->is_once)
+	if (!l->is_once || l->keeps_stderr)
 		job->capture = capture_begin(l->captures, job->id,
 					     (uint32_t)job->attempt, fds);
 	if (job->capture == NULL && l->pool.output)

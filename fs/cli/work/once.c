@@ -17,7 +17,7 @@
  * alone. The key is marked, so that no worker takes it, whatever happens to
  * it.
  *
- * With --every, each time slot has a key of its own (cron/slot.h). Whoever has
+ * With --every, each time slot has a key of its own (text/slot.h). Whoever has
  * taken it looks for a run of another slot, and if there is one, moves the key
  * to done/ as skipped. */
 #include "fs/cli/nodes.h"
@@ -362,6 +362,8 @@ static int run(struct cli *c)
 				  .timeout_ms = timeout_ms,
 				  .keep = true},
 			 .is_once = true,
+			 .keeps_stderr =
+				 every != NULL && !isatty(STDERR_FILENO),
 			 /* With claims=owner no other caller can take over, so
 			  * this one tries again. */
 			 .is_single = is_any,

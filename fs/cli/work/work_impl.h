@@ -145,7 +145,8 @@ struct loop {
 	 * exactly as the caller wrote it: it shares our streams and terminal,
 	 * and gets the key in its environment only. */
 	bool is_once;
-	bool is_single; /* as in struct pool_config */
+	bool keeps_stderr; /* all the same: that is a pipe, as for `work` */
+	bool is_single;	   /* as in struct pool_config */
 	unsigned look_ms;
 	uint64_t deadline_ms; /* as in struct supervisor_config */
 	/* For a listing: gives the names to take, like cli_list(). what is the

@@ -6,8 +6,8 @@
  *   sync@2027-01-05T03:05Z_5m    report@2027-01-05_1d
  *
  * So the names alone say which slots were missed. Pure, but for the time zone. */
-#ifndef FS_CLI_CRON_SLOT_H
-#define FS_CLI_CRON_SLOT_H
+#ifndef FS_TEXT_SLOT_H
+#define FS_TEXT_SLOT_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -41,6 +41,10 @@ void slot_format(struct slot s, char out[SLOT_TEXT_SIZE]);
 
 /* Make the item of the slot s of job. free() releases it. */
 char *slot_item(const char *job, struct slot s);
+
+/* Make the item of the key which says that job has ended for good with the slot s.
+ * free() releases it. */
+char *slot_retirement(const char *job, struct slot s);
 
 /* Return whether name is that of the key of a slot of job, and get the slot. */
 bool slot_parse(const char *job, const char *name, struct slot *out);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/cli/cron/slot.h"
+#include "fs/text/slot.h"
 
 #include <time.h>
 

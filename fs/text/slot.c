@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/cli/cron/slot.h"
+#include "fs/text/slot.h"
 
 #include <stdio.h>
 #include <time.h>
@@ -65,6 +65,14 @@ char *slot_item(const char *job, struct slot s)
 	slot_format(s, begin);
 	duration_format(s.every_s * SECOND_MS, every, sizeof(every));
 	return xasprintf("%s@%s_%s", job, begin, every);
+}
+
+char *slot_retirement(const char *job, struct slot s)
+{
+	char *run = slot_item(job, s), *item = xasprintf("%s+end", run);
+
+	free(run);
+	return item;
 }
 
 /* Parse what follows the '@' in a name. A name that was derived from an item

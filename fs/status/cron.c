@@ -1,0 +1,296 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/status/cron.h"
+
+#include <assert.h>
+#include <stddef.h>
+#include <string.h>
+#include <utlist.h>
+
+#include "fs/text/item.h"
+#include "gossip/base/hash.h"
+#include "gossip/base/util.h"
+
+#define LOOK_MAX 1000 /* runs of one list that are looked at for a judgement */
+
+struct cron_run {
+	uint64_t id;
+	struct slot slot;
+	struct cron_job *job;
+	bool is_done;
+	struct cron_run *prev, *next;
+	UT_hash_handle hh;
+};
+
+struct cron_job {
+	struct cron_run *runs[2]; /* by is_done; the newest slot first */
+	uint64_t last_success_s;
+	UT_hash_handle hh;
+	uint32_t queue; /* with the name, the key of the hash */
+	char name[];
+};
+
+static_assert(offsetof(struct cron_job, name) ==
+		      offsetof(struct cron_job, queue) + sizeof(uint32_t),
+	      "the name follows the queue");
+
+/* ---- The index ---- */
+
+/* Get the job of which key is a run, and make it if need be. NULL: it is no run. */
+static struct cron_job *job_of(struct cron *c, const struct ring_key *key,
+			       struct slot *slot)
+{
+	const char *item = ring_key_item(key), *at = strrchr(item, '@');
+
+	if (at == NULL)
+		return NULL;
+	size_t len = (size_t)(at - item), key_len = sizeof(uint32_t) + len;
+	struct cron_job *job = xcalloc(1, sizeof(*job) + len + 1), *known;
+	const char *hash_key = (char *)job + offsetof(struct cron_job, queue);
+
+	job->queue = key->queue;
+	memcpy(job->name, item, len);
+	bool is_run = slot_parse(job->name, key->name, slot);
+
+	HASH_FIND(hh, c->jobs, hash_key, key_len, known);
+	if (!is_run || known != NULL || HASH_COUNT(c->jobs) >= CRON_JOBS_MAX) {
+		free(job);
+		return is_run ? known : NULL;
+	}
+	HASH_ADD_KEYPTR(hh, c->jobs, hash_key, key_len, job);
+	return job;
+}
+
+/* Runs mostly come in the order of their slots. */
+static void list_run(struct cron_run *run, bool is_in_order)
+{
+	struct cron_run **list = &run->job->runs[run->is_done], *at = *list;
+
+	while (is_in_order && at != NULL &&
+	       at->slot.begin_s > run->slot.begin_s)
+		at = at->next;
+	if (at != NULL)
+		DL_PREPEND_ELEM(*list, at, run);
+	else
+		DL_APPEND(*list, run);
+}
+
+static void note_success(struct cron_job *job, const struct ring_key *key)
+{
+	struct ring_attempt events[RING_HISTORY_MAX];
+	size_t n = ring_key_history(key, events);
+
+	if (n > 0 && events[n - 1].outcome == RING_OUTCOME_SUCCEEDED &&
+	    events[n - 1].ended_us / 1000000 > job->last_success_s)
+		job->last_success_s = events[n - 1].ended_us / 1000000;
+}
+
+static void forget(struct cron *c, struct cron_run *run)
+{
+	struct cron_job *job = run->job;
+
+	assert(c->runs != NULL && c->jobs != NULL);
+	DL_DELETE(job->runs[run->is_done], run);
+	HASH_DEL(c->runs, run);
+	free(run);
+	if (job->runs[false] != NULL || job->runs[true] != NULL)
+		return;
+	HASH_DEL(c->jobs, job);
+	free(job);
+}
+
+static void note(struct cron *c, const struct ring_key *key)
+{
+	struct cron_run *run;
+
+	HASH_FIND(hh, c->runs, &key->id, sizeof(key->id), run);
+	if (run != NULL) {
+		DL_DELETE(run->job->runs[run->is_done], run);
+	} else {
+		struct slot slot;
+		struct cron_job *job = job_of(c, key, &slot);
+
+		if (job == NULL)
+			return;
+		run = xcalloc(1, sizeof(*run));
+		*run = (struct cron_run){
+			.id = key->id, .slot = slot, .job = job};
+		HASH_ADD(hh, c->runs, id, sizeof(run->id), run);
+	}
+	run->is_done = key->state == RING_DONE;
+	list_run(run, c->is_open);
+	if (run->is_done)
+		note_success(run->job, key);
+}
+
+static void note_view(struct cron *c, const struct ring *r, uint32_t queue,
+		      enum ring_view view)
+{
+	size_t n;
+	const uint64_t *ids = ring_lives(r, queue, view, RING_NONE, &n);
+
+	for (size_t i = 0; i < n; i++) {
+		const struct ring_key *key = ring_find_id(r, ids[i]);
+
+		if (ring_key_is_once(key))
+			note(c, key);
+	}
+}
+
+/* The keys come in no order, so the lists are sorted afterwards. */
+static int newest_first(const struct cron_run *a, const struct cron_run *b)
+{
+	return (a->slot.begin_s < b->slot.begin_s) -
+	       (a->slot.begin_s > b->slot.begin_s);
+}
+
+static void sort_runs(struct cron_run **list)
+{
+	DL_SORT(*list, newest_first);
+}
+
+void cron_open(struct cron *c, const struct ring *r)
+{
+	const struct ring_queue *q = NULL;
+
+	if (c->is_open)
+		return;
+	do {
+		uint32_t id = q != NULL ? q->id : RING_TOP;
+
+		note_view(c, r, id, RING_VIEW_KEYS);
+		note_view(c, r, id, RING_VIEW_DONE);
+	} while ((q = ring_next_queue(r, q)) != NULL);
+	for (struct cron_job *job = c->jobs; job != NULL; job = job->hh.next) {
+		sort_runs(&job->runs[false]);
+		sort_runs(&job->runs[true]);
+	}
+	c->is_open = true;
+}
+
+void cron_finish(struct cron *c)
+{
+	while (c->runs != NULL)
+		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it is the head */
+		forget(c, c->runs);
+}
+
+void cron_on_change(struct cron *c, const struct ring_change *change)
+{
+	const struct ring_key *key = change->key;
+	struct cron_run *run;
+
+	if (!ring_key_is_once(key))
+		return;
+	if (!change->removed) {
+		note(c, key);
+		return;
+	}
+	HASH_FIND(hh, c->runs, &key->id, sizeof(key->id), run);
+	if (run != NULL)
+		forget(c, run);
+}
+
+/* ---- Judging a job ---- */
+
+static const struct cron_run *newest_run(const struct cron_job *job)
+{
+	const struct cron_run *open = job->runs[false], *done = job->runs[true];
+
+	if (open == NULL || done == NULL)
+		return open != NULL ? open : done;
+	return newest_first(open, done) < 0 ? open : done;
+}
+
+static bool is_retired(const struct ring *r, const struct cron_job *job,
+		       struct slot last)
+{
+	char room[ITEM_NAME_SIZE], *item = slot_retirement(job->name, last);
+	bool is_there =
+		ring_find_in(r, job->queue, item_name(item, room)) != NULL;
+
+	free(item);
+	return is_there;
+}
+
+/* Count the runs that were skipped since running began. */
+static uint64_t count_skipped(const struct ring *r, const struct cron_job *job,
+			      const struct ring_key *running)
+{
+	struct ring_attempt events[RING_HISTORY_MAX];
+	uint64_t n = 0;
+
+	for (const struct cron_run *run = job->runs[true];
+	     run != NULL && n < LOOK_MAX; run = run->next, n++) {
+		const struct ring_key *key = ring_find_id(r, run->id);
+
+		if (key == NULL || key->token < running->token ||
+		    ring_key_history(key, events) != 1 ||
+		    events[0].outcome != RING_OUTCOME_SKIPPED)
+			break;
+	}
+	return n;
+}
+
+/* Get the oldest run that is under way, or NULL. */
+static const struct ring_key *find_running(const struct ring *r,
+					   const struct cron_job *job)
+{
+	const struct cron_run *run = job->runs[false];
+	const struct ring_key *running = NULL;
+
+	for (int i = 0; run != NULL && i < LOOK_MAX; i++, run = run->next) {
+		const struct ring_key *key = ring_find_id(r, run->id);
+
+		if (key != NULL && ring_key_is_running(key))
+			running = key;
+	}
+	return running;
+}
+
+static const char *state_of(const struct cron_facts *f, bool is_running,
+			    const struct ring_key *last)
+{
+	if (f->is_retired)
+		return "retired";
+	if (f->n_skipped >= CRON_SKIPPED_WARN)
+		return "hangs";
+	if (f->n_missed > 0)
+		return "missed";
+	if (is_running)
+		return "running";
+	return last != NULL && ring_key_error(last) != NULL ? "failed" : "ok";
+}
+
+static struct cron_facts judge(const struct ring *r, const struct cron_job *job,
+			       uint64_t now_s)
+{
+	const struct cron_run *last = newest_run(job);
+	const struct ring_key *running = find_running(r, job);
+	struct cron_facts f = {.name = job->name,
+			       .queue = ring_queue_id(r, job->queue)->name,
+			       .is_retired = is_retired(r, job, last->slot),
+			       .last = last->slot,
+			       .last_success_s = job->last_success_s};
+	uint64_t end_s = slot_end_s(last->slot);
+
+	if (!f.is_retired)
+		f.n_missed = (now_s - least(now_s, end_s)) / last->slot.every_s;
+	if (!f.is_retired && running != NULL) {
+		f.n_skipped = count_skipped(r, job, running);
+		f.running_s = now_s - least(now_s, running->since_us / 1000000);
+	}
+	f.state = state_of(&f, running != NULL, ring_find_id(r, last->id));
+	return f;
+}
+
+struct cron_facts *cron_gather(const struct cron *c, const struct ring *r,
+			       uint64_t now_s, size_t *n)
+{
+	struct cron_facts *all = xcalloc(HASH_COUNT(c->jobs) + 1, sizeof(*all));
+
+	*n = 0;
+	for (const struct cron_job *job = c->jobs; job; job = job->hh.next)
+		if (ring_queue_id(r, job->queue) != NULL)
+			all[(*n)++] = judge(r, job, now_s);
+	return all;
+}

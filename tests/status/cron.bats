@@ -1,0 +1,111 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# What status and the metrics say of cron jobs, and the rules for Prometheus.
+# shellcheck disable=SC2016 # the commands' own variables
+
+load ../helper
+load ../batch
+
+# Run COMMAND on a machine whose clock is so many days behind.
+days_ago() { # DAYS COMMAND...
+	TZ=UTC RINGFS_CLOCK_S=$((-$1 * 86400)) LD_PRELOAD=$TOOLS/../shim/clock.so \
+		ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 "${@:2}"
+}
+
+job_state() { ringfs history | awk -v name="$1" '$1 == name { print $4 }'; }
+
+@test "missed runs of a cron job are a warning, until it runs again or is retired" {
+	batch_node
+	days_ago 6 ringfs once --every 1d /bin/backup -- true
+	days_ago 3 ringfs once -Q cron --every 1d report -- true
+	days_ago 0 ringfs once --every 1d well -- true
+	run -1 ringfs status --check
+	[[ $output == *'cron job /bin/backup has missed 5 runs'* ]]
+	[[ $output == *'cron job report in cron has missed 2 runs'* ]]
+	[[ $output != *well* ]]
+	grep -x 'ringfs_cron_missed{queue="cron",name="report"} 2' "$M/status/metrics.prom"
+	[ "$(ringfs history -Q cron --json | jq -r '.jobs[].name')" = report ]
+
+	ringfs history -Q cron --retire report
+	ringfs history -Q cron --retire report
+	stop_node a
+	start_node a
+	[ "$(job_state report) $(job_state /bin/backup) $(job_state well)" = 'retired missed ok' ]
+	run ! grep 'name="report"' "$M/status/metrics.prom"
+	days_ago 0 ringfs once --every 1d /bin/backup -- true
+	ringfs status --check
+
+	days_ago 2 ringfs once -Q cron --every 1d report -- true
+	run -1 ringfs status --check
+	[[ $output == *'report in cron has missed 1 run '* ]]
+	run -1 ringfs history --retire unknown
+	run -64 ringfs history --retire
+}
+
+@test "runs that are skipped behind one that hangs are a warning, until that ends" {
+	batch_node
+	mkfifo go
+	days_ago 3 spawn "$RINGFS_BIN" once --every 1d sync -- sh -c 'touch begun; read -r _ <go'
+	local hanging=$!
+	wait_for 10 test -e begun
+	days_ago 2 ringfs once --every 1d sync -- false
+	days_ago 1 ringfs once --every 1d sync -- false
+	ringfs status --check
+	days_ago 0 ringfs once --every 1d sync -- false
+	run -1 ringfs status --check
+	[[ $output == *'cron job sync has run for '*', and 3 runs were skipped'* ]]
+	local metric='ringfs_cron_last_success_timestamp_seconds{queue="",name="sync"}'
+	grep -x "$metric 0" "$M/status/metrics.prom"
+	local before=$EPOCHSECONDS
+	echo >go
+	wait "$hanging"
+	ringfs status --check
+	[ "$(grep "^$metric" "$M/status/metrics.prom" | cut -d' ' -f2)" -ge "$before" ]
+}
+
+@test "a failed run keeps the end of its standard error, and passes it on" {
+	batch_node
+	run -3 --separate-stderr ringfs once --every 366d job -- \
+		sh -c 'echo out; echo first >&2; echo disk on fire >&2; exit 3'
+	[ "$output" = out ]
+	[[ $stderr == $'first\ndisk on fire\n'* ]]
+	ringfs history job | grep 'failed.*disk on fire'
+	ringfs show "$(ls "$M/keys")" | grep -w first
+	[ "$(job_state job)" = failed ]
+	ringfs history --retire job
+	ringfs status --check
+}
+
+@test "what a run leaves behind can still write to its standard error" {
+	batch_node
+	mkfifo go
+	ringfs once --every 366d job -- \
+		sh -c '(read -r _ <go; echo late >&2; echo later >&2) &' 2>err 3>&- >/dev/null
+	echo >go
+	wait_for 10 grep -qx later err
+}
+
+@test "status --prometheus prints the metrics, or nothing if the daemon hangs" {
+	need promtool
+	batch_node
+	ringfs once --every 1d 'a "job"' -- true
+	ringfs status --prometheus >metrics
+	grep -F 'ringfs_cron_skipped{queue="",name="a \"job\""} 0' metrics
+	run promtool check metrics <metrics
+	[[ $status == [03] ]] # 3: it has advice about names
+	kill -STOP "$(pid_of a)"
+	run -69 --separate-stderr ringfs status --prometheus
+	kill -CONT "$(pid_of a)"
+	[ -z "$output" ]
+}
+
+@test "the rules for Prometheus raise their alerts, and clear them" {
+	need promtool
+	cp "$ROOT/man/examples/alerts.yml" "$ROOT/tests/alerts_test.yml" "$BATS_TEST_TMPDIR"
+	cd "$BATS_TEST_TMPDIR"
+	promtool test rules alerts_test.yml
+	jq '{groups: [{name: "panels", rules: [.panels[].targets[].expr |
+		{record: "panel", expr: sub("\\$__rate_interval"; "1m"; "g")}]}]}' \
+		"$ROOT/man/examples/dashboard.json" >panels.yml
+	promtool check rules --lint=none panels.yml
+}
