@@ -133,6 +133,17 @@ static void find_hint(int dir_fd, const char *key, int rc, const char *verb,
 	text_finish(&fact);
 }
 
+static bool is_closed(const struct cli_mount *m)
+{
+	struct text value = {0};
+	bool is = m->queue != NULL &&
+		  cli_read_xattr(-1, m->keys_dir, "closed", &value) == 0 &&
+		  strcmp(value.base, "1") == 0;
+
+	text_finish(&value);
+	return is;
+}
+
 /* Like ctl_refused(), with what read_reason() has found. */
 static int say_refused(const struct cli_mount *m, const char *verb,
 		       const char *key, int rc, const struct reason *reason)
@@ -144,6 +155,8 @@ static int say_refused(const struct cli_mount *m, const char *verb,
 		find_hint(m->keys_fd, key, rc, verb, &hint);
 	else if (sentence != NULL)
 		text_printf(&hint, " (%s)", sentence);
+	else if (rc == -EROFS && is_closed(m))
+		text_puts(&hint, " (the queue is closed)");
 	text_add(&hint, "", 1);
 	int status = cli_refused(verb, key, rc, hint.base);
 	text_finish(&hint);

@@ -117,6 +117,7 @@ static const char *const policy_attributes[RING_N_POLICIES + 1] = {
 	"user.ring.limit",    "user.ring.rate",	   "user.ring.paused",
 	"user.ring.attempts", "user.ring.backoff", "user.ring.timeout",
 	"user.ring.keep",     "user.ring.spread",  "user.ring.patience",
+	"user.ring.closed",
 };
 
 /* Add the whole policy, as lines. */

@@ -75,6 +75,8 @@ static const char *state_of(const struct ring_queue *q)
 {
 	uint64_t limit = q->policy[RING_POLICY_LIMIT];
 
+	if (q->policy[RING_POLICY_CLOSED] != 0)
+		return "closed";
 	if (q->policy[RING_POLICY_PAUSED] != 0)
 		return "paused";
 	if (q->n_waiting > 0 && q->n_running + q->n_idle == 0)

@@ -186,7 +186,8 @@ static uint32_t allowance(struct ring *r, struct spread_queue *q,
 	uint32_t most = (uint32_t)least(
 		(s->n_shards + MOVING_PART - 1) / MOVING_PART, MOVING_MAX);
 
-	if (policy[RING_POLICY_PAUSED] || (limit && queue->n_running > limit))
+	if (policy[RING_POLICY_PAUSED] || policy[RING_POLICY_CLOSED] ||
+	    (limit && queue->n_running > limit))
 		return 0;
 	if (policy[RING_POLICY_RATE] != 0) {
 		uint64_t rate = policy[RING_POLICY_RATE];

@@ -185,6 +185,8 @@ static int op_create(struct act *a)
 
 	if (q == NULL)
 		return -ENOENT;
+	if (q->pub.policy[RING_POLICY_CLOSED] != 0)
+		return -EROFS;
 	if (a->key != NULL && done_is_over(k, a->key)) {
 		key_destroy(k, a->key);
 		a->key = NULL;

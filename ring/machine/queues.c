@@ -105,6 +105,7 @@ bool queue_may_start(const struct machine *k, const struct queue *q)
 	uint64_t limit = q->pub.policy[RING_POLICY_LIMIT];
 
 	return q->pub.policy[RING_POLICY_PAUSED] == 0 &&
+	       q->pub.policy[RING_POLICY_CLOSED] == 0 &&
 	       (limit == 0 || q->pub.n_running + q->n_restarting < limit) &&
 	       queue_opens_ms(q) <= k->now_ms;
 }

@@ -111,6 +111,7 @@ static const struct column queue_columns[] = {
 	{38, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_KEEP])},
 	{39, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_SPREAD])},
 	{40, 4, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_PATIENCE])},
+	{41, 4, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_CLOSED])},
 };
 
 struct schema {

@@ -18,6 +18,7 @@ enum ring_policy {
 	RING_POLICY_KEEP,     /* in seconds */
 	RING_POLICY_SPREAD,   /* enum ring_spread */
 	RING_POLICY_PATIENCE, /* see ring_patience_s() */
+	RING_POLICY_CLOSED,   /* 1: no key is added, and none starts */
 	RING_N_POLICIES
 };
 

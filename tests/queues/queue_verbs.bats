@@ -134,6 +134,33 @@ worker_process() { # the third of the supervisor's processes
 	wait_for 10 test -e "$M/queues/other/parked/heir"
 }
 
+@test "a closed queue takes no keys, and starts none" {
+	ringfs submit -Q q first
+	ringfs queue q closed=1
+	run -75 ringfs submit -Q q second
+	[[ $output == *'(the queue is closed)' ]]
+	run ! sh -c 'echo note >"$1"' - "$Q/submit/third"
+	[ "$(ls "$Q/keys") $(ls "$Q/recover")" = 'first ' ]
+	ringfs queue q closed=0
+	ringfs submit -Q q second
+	[ "$(ls "$Q/recover")" = $'first\nsecond' ]
+}
+
+@test "queue --remove --force closes the queue before a producer can fill it again" {
+	seq 2000 | ringfs submit -Q q -
+	work -Q q -- sh -c "$HOLD" work
+	wait_for 10 ran 1
+	spawn bash -c 'i=0; while echo "submit p$((++i))" >"$1/ctl"; do :; done' - "$Q" \
+		2>"$BATS_TEST_TMPDIR/said"
+	local producer=$!
+	wait_for 10 test -e "$Q/keys/p10"
+	ringfs queue q --remove --force
+	[ ! -e "$Q" ]
+	wait "$producer"
+	grep 'Read-only file system' "$BATS_TEST_TMPDIR/said"
+	ran 1
+}
+
 @test "work takes keys by priority, then in the order of submission, with their notes and items" {
 	seq 300 | ringfs submit -Q q -
 	ringfs submit -Q q --priority -1 last

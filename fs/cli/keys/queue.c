@@ -20,9 +20,10 @@
 #include "ring/queues.h"
 #include "ring/settings/policy.h"
 
-#define STOP_MS	 10000 /* for cancelled commands to end */
-#define LOOK_MS	 50
-#define N_PASSES 20 /* over a queue that producers keep filling */
+#define STOP_MS 10000 /* for cancelled commands to end */
+#define LOOK_MS 50
+#define N_PASSES                                                               \
+	20 /* over a queue that cannot be closed, and is being filled */
 
 static bool json, removes, force;
 
@@ -181,8 +182,20 @@ static int empty_queue(const struct cli *c)
 	return status;
 }
 
+/* Below feature level 4 a queue cannot be closed, only paused. A refusal shows again
+ * in the next step. Returns the setting that was made, or NULL. */
+static const char *close_queue(const struct cli *c)
+{
+	if (setxattr(c->m.keys_dir, "user.ring.closed", "1", 1, 0) == 0)
+		return "closed";
+	return setxattr(c->m.keys_dir, "user.ring.paused", "1", 1, 0) == 0
+		       ? "paused"
+		       : NULL;
+}
+
 static int remove_queue(const struct cli *c)
 {
+	const char *closed = NULL;
 	int status = EX_OK;
 	int rc = 0;
 
@@ -190,9 +203,14 @@ static int remove_queue(const struct cli *c)
 		rc = rmdir(c->m.keys_dir) < 0 ? -errno : 0;
 		if (rc != -ENOTEMPTY || !force || pass == N_PASSES)
 			break;
+		if (closed == NULL)
+			closed = close_queue(c);
 		cli_catch_up(c->m.dir);
 		status = empty_queue(c);
 	}
+	if (rc != 0 && closed != NULL)
+		cli_say(c->verb, "'%s': it stays %s; %s=0 undoes that",
+			c->m.queue, closed, closed);
 	if (rc == 0 || status != EX_OK)
 		return status;
 	if (rc != -ENOTEMPTY)
@@ -231,7 +249,8 @@ static const struct cli_option queue_options[] = {
 	{"remove", .flag = &removes,
 	 .help = "remove the queue, with what it remembers in done/"},
 	{"force", .flag = &force,
-	 .help = "with --remove: first cancel and discard its unfinished keys"},
+	 .help = "with --remove: first close it, and cancel and discard its "
+		 "unfinished keys"},
 	{0}};
 
 const struct cli_verb verb_queue = {
@@ -255,6 +274,7 @@ const struct cli_verb verb_queue = {
 		"  keep=TIME           how long finished keys are remembered\n"
 		"  spread=even|none    keys are long-lived, and spread over "
 		"the nodes\n"
+		"  closed=1|0          refuse new keys, and take nothing\n"
 		"  patience=TIME|none  so long without a worker is no warning",
 	.options = queue_options,
 	.status = "0 success; 1 there is no such queue, or it has unfinished "
