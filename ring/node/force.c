@@ -13,8 +13,9 @@
  *                          answer comes through the log, or as a DENIAL. While
  *                          SWIM says that the node is dead, an heir is awaited
  *
- * A key that is cancelled and still runs is parked first: to finish it where it
- * is would count as its success, and start the keys that wait for it.
+ * A key that still runs is parked first if it is cancelled, or a worker has taken
+ * it from a queue: to finish it where it is would count as its success, and start
+ * the keys that wait for it.
  *
  * Ways to fail:
  *   another token than the one named:  ENOENT
@@ -78,13 +79,20 @@ static uint32_t whose(const struct ring_key *key)
 	return key->submitting ? key->claimer : key->holder;
 }
 
+/* Is the work on key cut short if it is finished from outside? */
+static bool is_interrupted(const struct ring_key *key)
+{
+	return ring_key_is_running(key) &&
+	       (key->flags & RING_FLAG_CANCELLED ||
+		(key->queue != RING_TOP && key->reason != RING_CLAIMED));
+}
+
 /* Get the operation that takes key one step to its end. Parking changes the
  * token, so a request that names one finishes the key at once. */
 static struct ring_op op_for(const struct ring_key *key,
 			     const struct message_life *life)
 {
-	bool parks = ring_key_is_running(key) &&
-		     key->flags & RING_FLAG_CANCELLED && life->token == 0;
+	bool parks = is_interrupted(key) && life->token == 0;
 
 	return (struct ring_op){.type = parks ? RING_PARK : RING_FINISH,
 				.name = key->name,

@@ -47,3 +47,28 @@ load ../batch
 	[ ! -e "$M/queues/q/keys/k" ]
 	wait_for 10 test -e "$M/queues/q/parked/heir"
 }
+
+@test "finish --force of a key that a worker runs is no success, here or on another node" {
+	batch_node
+	join_node b a
+	local node
+	for node in a b; do
+		ringfs submit -Q $node k
+		ringfs submit -Q $node --after k heir
+		start worker work -m $node/mnt -Q $node -- sh -c 'read -r _ <>never'
+		start waiter wait -Q $node k
+		wait_for 10 counts $node running 1
+		wait_for 10 is_idle waiter
+		ringfs finish -Q $node --force k
+		ends waiter 1
+		[ ! -e "$M/queues/$node/keys/k" ]
+		wait_for 10 test -e "$M/queues/$node/parked/heir"
+		kill "${PID[worker]}"
+		ends worker 0
+	done
+	# Whoever has claimed a key may finish it from anywhere.
+	ringfs claim -m b/mnt -Q b own
+	ringfs submit -Q b --after own next
+	ringfs finish -Q b --force own
+	wait_for 10 test -e "$M/queues/b/recover/next"
+}
