@@ -184,3 +184,36 @@ make_job() { # LINE...
 		rm -r a/state
 	done
 }
+
+@test "an item runs again when a link in its path leads to another file, however old" {
+	batch_node
+	mkdir one two
+	echo 1 >one/x
+	echo 2 >two/x
+	ln -s one current
+	ln -s one/x link
+	make_job 'cat "$1"'
+	[ "$(ringfs map -k ./job <<<$'current/x\nlink')" = $'1\n1' ]
+	ln -sfn two current
+	[ "$(ringfs map -k ./job <<<$'current/x\nlink')" = $'2\n1' ]
+	ln -sfn two/x link
+	[ "$(ringfs map -k ./job <<<$'current/x\nlink')" = $'2\n2' ]
+	ran 4
+}
+
+@test "map does not call a program unchanged that is newer than a result which it uses" {
+	batch_node
+	make_job 'echo v1'
+	cp job older
+	ringfs map ./job <<<a
+	run -0 ringfs map ./job <<<a
+	[[ $output == *'have not changed'* ]]
+	mv older job
+	run -0 ringfs map ./job <<<a
+	[[ $output == *'may be out of date'*--fresh* ]]
+
+	make_job 'if [ "$1" = b ]; then sleep 0.5; touch job; fi'
+	ringfs map -j1 ./job <<<$'a\nb'
+	run -0 ringfs map -j1 ./job <<<$'a\nb'
+	[[ $output == *'may be out of date'*--fresh* ]]
+}

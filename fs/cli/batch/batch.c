@@ -363,6 +363,9 @@ static void tell_old(struct map *m)
 	pool_child_set_old(0);
 	if (r->review.view.is_running)
 		why = "the batch was running, and this line has joined it";
+	else if (r->review.has_doubts)
+		why = "they may be out of date, since the program was "
+		      "replaced, or edited while the batch ran";
 	else if (m->batch->owns_queue)
 		why = "their files and the program have not changed, and the "
 		      "environment does not count";

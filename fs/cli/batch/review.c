@@ -28,20 +28,40 @@ static uint64_t us_of(struct timespec t)
 	return (uint64_t)t.tv_sec * SECOND_US + (uint64_t)t.tv_nsec / 1000;
 }
 
+/* Return when the newest symbolic link in path was made. It may lead to a file
+ * that is older than the one before. */
+static uint64_t linked_us(const char *path)
+{
+	char *part = xstrdup(path);
+	uint64_t us = 0;
+
+	for (char *end = part + strlen(part); end != NULL;
+	     end = strrchr(part, '/')) {
+		struct stat st;
+
+		*end = '\0';
+		if (lstat(part, &st) == 0 && S_ISLNK(st.st_mode))
+			us = later(us, us_of(st.st_ctim));
+	}
+	free(part);
+	return us;
+}
+
 static uint64_t file_changed_us(const char *path, bool is_own)
 {
 	struct stat st;
 
 	if (path == NULL || stat(path, &st) < 0 || !S_ISREG(st.st_mode))
 		return 0;
-	return stale_changed_us(us_of(st.st_mtim), us_of(st.st_ctim), wall_us(),
-				is_own);
+	return later(stale_changed_us(us_of(st.st_mtim), us_of(st.st_ctim),
+				      wall_us(), is_own),
+		     is_own ? linked_us(path) : 0);
 }
 
-static uint64_t program_changed_us(const char *name)
+static uint64_t program_changed_us(const char *name, bool is_own)
 {
 	char *path = proc_find_command(name);
-	uint64_t us = file_changed_us(path, false);
+	uint64_t us = file_changed_us(path, is_own);
 
 	free(path);
 	return us;
@@ -56,7 +76,7 @@ static uint64_t argument_changed_us(const char *word, bool is_own)
 		     equals != NULL ? file_changed_us(equals + 1, is_own) : 0);
 }
 
-static uint64_t script_changed_us(const char *text)
+static uint64_t script_changed_us(const char *text, bool is_own)
 {
 	struct span script = {text, strlen(text)}, word;
 	unsigned n_words = 0;
@@ -65,8 +85,8 @@ static uint64_t script_changed_us(const char *text)
 	while (stale_next_program(&script, &n_words, &word)) {
 		char *name = span_copy(word);
 
-		us = later(us, n_words == 1 ? program_changed_us(name)
-					    : file_changed_us(name, false));
+		us = later(us, n_words == 1 ? program_changed_us(name, is_own)
+					    : file_changed_us(name, is_own));
 		free(name);
 	}
 	return us;
@@ -75,13 +95,25 @@ static uint64_t script_changed_us(const char *text)
 /* Return the last change of the files that the commands of all items have. */
 static uint64_t command_changed_us(const struct pool *p)
 {
-	uint64_t us = program_changed_us(p->command[0]);
+	uint64_t us = program_changed_us(p->command[0], false);
 
 	for (size_t i = 1; i < p->n_words; i++) {
 		us = later(us, argument_changed_us(p->command[i], false));
 		if (strcmp(p->command[i - 1], "-c") == 0)
-			us = later(us, script_changed_us(p->command[i]));
+			us = later(us, script_changed_us(p->command[i], false));
 	}
+	return us;
+}
+
+/* Return when a program of the command was last changed in any way, also by
+ * putting an older file in its place. */
+static uint64_t programs_touched_us(const struct pool *p)
+{
+	uint64_t us = program_changed_us(p->command[0], true);
+
+	for (size_t i = 1; i < p->n_words; i++)
+		if (strcmp(p->command[i - 1], "-c") == 0)
+			us = later(us, script_changed_us(p->command[i], true));
 	return us;
 }
 
@@ -244,6 +276,8 @@ void review_init(struct review *r, const struct batch *b, struct tracker *t)
 			     .view = {.is_fresh = b->is_fresh,
 				      .retries_failed = b->retries_failed,
 				      .began_us = b->began_us}};
+	if (b->owns_queue)
+		r->touched_us = programs_touched_us(&b->pool);
 }
 
 static bool has_work(const struct review *r)
@@ -322,7 +356,8 @@ static int review_task(struct review *r, struct task *task,
 	if (r->batch->owns_queue)
 		stat_item(&r->batch->pool, item, &result);
 	bool may_be_stale = r->view.is_fresh || task->is_parked ||
-			    later(result.own_us, result.shared_us) != 0;
+			    later(result.own_us, result.shared_us) != 0 ||
+			    r->touched_us != 0;
 
 	if (may_be_stale)
 		rc = read_end(r, task->is_parked ? "parked" : "done", item,
@@ -332,6 +367,9 @@ static int review_task(struct review *r, struct task *task,
 
 	if (is_stale)
 		add_change(retries, "retry", item, token);
+	else if (may_be_stale && rc == 0)
+		r->has_doubts |= stale_is_after(&r->view, r->touched_us,
+						result.ended_us);
 	/* It stays old until it is seen to run, or the retry has succeeded. */
 	if (is_stale || rc == -ENOENT)
 		tasks_move(&r->tracker->tasks, task, TASK_UNKNOWN);
@@ -360,7 +398,7 @@ bool review_is_edited(const struct review *r)
 	const struct pool *p = &r->batch->pool;
 
 	return p->n_words > 0 &&
-	       program_changed_us(p->command[0]) > r->view.began_us;
+	       program_changed_us(p->command[0], false) > r->view.began_us;
 }
 
 void review_finish(const struct review *r)

@@ -19,6 +19,8 @@ struct review {
 	struct tracker *tracker;
 	struct stale_view view;
 	bool has_looked;
+	uint64_t touched_us; /* the last change of any kind to a program */
+	bool has_doubts;     /* a result that is used is older than that */
 };
 
 void review_init(struct review *r, const struct batch *b, struct tracker *t);

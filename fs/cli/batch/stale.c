@@ -27,8 +27,8 @@ static int64_t ours(const struct stale_view *v, uint64_t log_us)
 	return (int64_t)log_us - v->skew_us;
 }
 
-static bool is_after(const struct stale_view *v, uint64_t changed_us,
-		     uint64_t ended_us)
+bool stale_is_after(const struct stale_view *v, uint64_t changed_us,
+		    uint64_t ended_us)
 {
 	return changed_us != 0 && (int64_t)changed_us > ours(v, ended_us);
 }
@@ -36,7 +36,7 @@ static bool is_after(const struct stale_view *v, uint64_t changed_us,
 bool stale_is_batch(const struct stale_view *v, uint64_t changed_us)
 {
 	return !v->is_running &&
-	       (v->is_fresh || is_after(v, changed_us, v->ended_us));
+	       (v->is_fresh || stale_is_after(v, changed_us, v->ended_us));
 }
 
 bool stale_is_earlier(const struct stale_view *v, uint64_t ended_us)
@@ -47,7 +47,7 @@ bool stale_is_earlier(const struct stale_view *v, uint64_t ended_us)
 bool stale_is_result(const struct stale_view *v, const struct stale_result *r)
 {
 	assert(r->ended_us != 0);
-	if (is_after(v, r->own_us, r->ended_us))
+	if (stale_is_after(v, r->own_us, r->ended_us))
 		return true;
 	return stale_is_earlier(v, r->ended_us) &&
 	       ((v->retries_failed && r->has_failed) ||

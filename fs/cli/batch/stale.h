@@ -46,6 +46,10 @@ int64_t stale_skew(uint64_t before_us, uint64_t stamp_us, uint64_t after_us);
 uint64_t stale_changed_us(uint64_t mtime_us, uint64_t ctime_us, uint64_t now_us,
 			  bool is_own);
 
+/* Return whether a file was changed after a command had ended. */
+bool stale_is_after(const struct stale_view *v, uint64_t changed_us,
+		    uint64_t ended_us);
+
 /* Return whether all results are void, if the program and the arguments that all
  * items share were last changed at changed_us. */
 bool stale_is_batch(const struct stale_view *v, uint64_t changed_us);
