@@ -106,11 +106,22 @@ static void add_failure(const struct ring_key *key, struct text *out)
 				  ring_outcome_name(events[n - 1].outcome));
 }
 
+/* `once --every` moves runs to done/ that were left out, or have failed. */
+static bool was_skipped(const struct ring_key *key)
+{
+	struct ring_attempt events[RING_HISTORY_MAX];
+	size_t n = ring_key_history(key, events);
+
+	return n > 0 && events[n - 1].outcome == RING_OUTCOME_SKIPPED;
+}
+
 static void add_state(const struct watch *w, const struct ring_key *key,
 		      struct text *out)
 {
 	if (key->state == RING_DONE) {
 		record_add_string(out, "state", "done");
+		if (was_skipped(key))
+			record_add_string(out, "outcome", "skipped");
 		return;
 	}
 	if (key->state == RING_PARKED) {

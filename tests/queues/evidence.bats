@@ -160,3 +160,51 @@ go_on() { # NAME...
 		[[ $output == *'a has no output of attempt 1'*restore ]]
 	done
 }
+
+@test "a run of once --every that has failed is no success when it is in done/" {
+	batch_node
+	run -1 ringfs once --every 1s --attempts 1 job -- false
+	local failed
+	failed=$(ls "$M/parked")
+	is_cleared() { ringfs once --every 1s job -- true && [ -e "$M/done/$failed" ]; }
+	wait_for 20 is_cleared
+	run -1 ringfs wait "$failed"
+	[[ $output == *'no successful run'* ]]
+}
+
+@test "work --once that a signal ends before its keys do says so with its status" {
+	batch_node
+	local queue
+	for queue in q ''; do
+		: >ran
+		rm -f go
+		ringfs submit -Q "$queue" one two
+		start worker work -Q "$queue" --once -- \
+			sh -c 'echo >>ran; until [ -e go ]; do sleep 0.05; done'
+		wait_for 10 ran 1
+		kill "${PID[worker]}"
+		pause 0.5
+		touch go
+		ends worker 143
+	done
+}
+
+@test "retry without keys leaves half a job parked" {
+	batch_node
+	ringfs submit -Q q whole
+	ringfs cancel -Q q whole
+	mkfifo written
+	spawn bash -c 'exec >"$1"; echo half; echo >written; read -r _ <>never' _ "$M/queues/q/submit/half"
+	local producer=$!
+	read -r _ <written
+	crash_node a
+	kill "$producer"
+	wait_for 10 gone "$producer"
+	batch_node
+	wait_for 10 counts q parked 2
+	run -1 ringfs retry -Q q
+	[[ $output == *"'half': its note may be incomplete"* ]]
+	[ "$(ls "$M/queues/q/parked")" = half ]
+	ringfs retry -Q q half
+	counts q parked 0
+}

@@ -6,7 +6,11 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sysexits.h>
+
+/* How the error of a key begins whose producer was cut off. */
+#define ERROR_INCOMPLETE "its note may be incomplete"
 
 /* A daemon of release 1.1.0 has no verb for parked keys alone, but a rename is
  * about just those. It takes a commit for each. */
@@ -39,18 +43,64 @@ static bool knows_unpark(const struct cli *c)
 	return rc != -EINVAL;
 }
 
+/* Half a job must not run because others have failed. Take such keys off the
+ * list, and also those that cannot be examined. Returns the exit status. */
+static int leave_incomplete(struct cli *c)
+{
+	struct ctl_report report = {.c = c};
+	size_t n = 0;
+	bool has_left = false;
+
+	for (size_t i = 0; i < c->n; i++) {
+		char *key = c->args[i], *path = cli_path_in("parked", key);
+		struct text error = {0};
+		int rc = cli_read_xattr(c->m.keys_fd, path, "error", &error);
+
+		if (rc == 0 && strncmp(error.base, ERROR_INCOMPLETE,
+				       strlen(ERROR_INCOMPLETE)) == 0) {
+			cli_say(c->verb,
+				"'%s': " ERROR_INCOMPLETE
+				", so it stays parked; to run it as it is, "
+				"name it",
+				key);
+			has_left = true;
+		} else if (rc == 0 || rc == -ENODATA) {
+			c->args[i] = c->args[n];
+			c->args[n++] = key;
+		} else if (rc != -ENOENT && rc != -ESTALE) {
+			ctl_report(&report, key, rc);
+		}
+		text_finish(&error);
+		free(path);
+	}
+	int status = ctl_report_end(&report);
+
+	c->n = n;
+	return status == EX_OK && has_left ? 1 : status;
+}
+
+static int unpark(struct cli *c)
+{
+	if (!knows_unpark(c))
+		return move_each(c);
+	return ctl_run(c,
+		       &(struct ctl_batch){.word = "unpark", .may_lack = true});
+}
+
 /* A key that was listed may have been retried by somebody else since, and may
  * even be done; or the retry of a cancelled key has taken it out of parked/. */
 static int retry_parked(struct cli *c)
 {
 	int status = ctl_name_all(c, "parked");
 
-	if (status != EX_OK || c->n == 0)
+	if (status != EX_OK)
 		return status;
-	if (!knows_unpark(c))
-		return move_each(c);
-	return ctl_run(c,
-		       &(struct ctl_batch){.word = "unpark", .may_lack = true});
+	size_t n_listed = c->n;
+	int left = leave_incomplete(c);
+
+	status = c->n > 0 ? unpark(c) : EX_OK;
+	c->n = n_listed; /* all of the names are released */
+	return status > left ? status : left;
 }
 
 static int run(struct cli *c)
@@ -71,7 +121,8 @@ const struct cli_verb verb_retry = {
 		"time or in a queue's back-off, may start now, and keeps its "
 		"count. Without K, all parked keys are "
 		"offered, and no others, however many machines do this at "
-		"once. 'ringfs show K' says why a key is parked.",
+		"once; but a key whose note may be incomplete must be named. "
+		"'ringfs show K' says why a key is parked.",
 	.status =
 		"(for several keys, the highest) 0 offered; 1 there is no such "
 		"key, or it is not parked, done or delayed; 75 try again "

@@ -70,6 +70,8 @@ static void explain(const struct outcomes *o, const struct task *task,
 		explain_parked(r, why);
 	else if (has_value(r, "state", "stuck"))
 		explain_stuck(r, why);
+	else if (has_value(r, "outcome", "skipped"))
+		text_puts(why, "it was skipped, and has no successful run");
 	else
 		text_puts(why, "it was discarded");
 }
@@ -162,7 +164,8 @@ static void set_state(struct outcomes *o, struct task *task,
 	if (has_value(r, "state", "pending")) {
 		task->is_old = false;
 		tasks_move(o->tasks, task, TASK_PENDING);
-	} else if (has_value(r, "state", "done") ||
+	} else if ((has_value(r, "state", "done") &&
+		    !has_value(r, "outcome", "skipped")) ||
 		   has_value(r, "state", "finished")) {
 		end(o, task, OUTCOME_SUCCEEDED, r);
 	} else {

@@ -14,7 +14,7 @@
  *
  *   the watch says                            the outcome is
  *   done, finished                            SUCCEEDED
- *   parked, stuck, discarded                  FAILED
+ *   parked, stuck, discarded, skipped         FAILED
  *   none, and the key was never seen          MISSING
  *   none or another life, in the same span    SUCCEEDED
  *   none or another life, in a later span     UNKNOWN

@@ -74,9 +74,14 @@ static int list(struct loop *l, char ***names, size_t *n)
 	return rc;
 }
 
+/* With --once, status 0 says that no key was left, so a signal must show. */
 static int work(void *loop, int asked)
 {
-	return loop_run(loop, asked);
+	const struct loop *l = loop;
+	int rc = loop_run(loop, asked);
+
+	return rc == EX_OK && l->pool.once && l->asked != 0 ? 128 + l->asked
+							    : rc;
 }
 
 /* A user who may not write to recover/ will never be able to take anything. In
@@ -222,11 +227,13 @@ const struct cli_verb verb_work = {
 		"keys. If it is replaced within its --restart-grace, they "
 		"continue.",
 	.options = options,
-	.status = "0 success, or stopped by a signal; 1 with --once: a CMD "
+	.status = "0 success, or without --once stopped by a signal; 1 with "
+		  "--once: a CMD "
 		  "failed; 69 there is no daemon, or the ring was unmounted; "
 		  "75 a key could not be taken or given back (there is no "
 		  "majority); 77 you may not take keys here; 126, 127 CMD "
-		  "cannot be run, or does not exist: no key was taken",
+		  "cannot be run, or does not exist: no key was taken; 128+N "
+		  "with --once: signal N has ended it",
 	.examples = {"ringfs work -- ship-order",
 		     "ringfs work -Q mail -j 8 -- sh -c 'tee "
 		     "\"log/$1\"' work",
