@@ -208,3 +208,15 @@ go_on() { # NAME...
 	ringfs retry -Q q half
 	counts q parked 0
 }
+
+@test "output that passes through a filter is whole, and one that never closes gets a warning" {
+	batch_node
+	seq 8 >items
+	run -0 --separate-stderr ringfs map -k -j8 -a items -- \
+		bash -c 'exec > >(sleep 0.1; tee -a copy); echo "$0"'
+	[[ $output == "$(<items)" && -z $stderr ]]
+	run -0 --separate-stderr ringfs map -c 'read -r _ <>never & echo {}' <<<early
+	echo 1<>never
+	[ "$output" = early ]
+	[[ $stderr == *"'early': the command has left a process behind"* ]]
+}

@@ -39,6 +39,8 @@ struct capture {
 	uint64_t id;
 	uint32_t attempt, former;
 	uint64_t send_ms; /* when to send to the daemon; 0: nothing to send */
+	uint64_t
+		linger_ms; /* until when it waits for its pipes to close; or 0 */
 	bool is_sending, has_sent, has_ended, is_released;
 	size_t tail_len;
 	char tail[CAPTURE_TAIL_BYTES];
@@ -345,8 +347,7 @@ static void capture_free(struct capture *c)
 
 static bool is_over(const struct capture *c)
 {
-	return c->is_released && c->streams[OUTPUT_STDOUT].fd < 0 &&
-	       c->streams[OUTPUT_STDERR].fd < 0;
+	return c->is_released && !capture_is_open(c);
 }
 
 static bool is_null(int fd)
@@ -432,6 +433,11 @@ void captures_run(struct captures *all, bool is_readable)
 		read_ready(all);
 	uint64_t now_ms = boot_ms();
 
+	for (c = all->captures; c != NULL; c = c->next)
+		if (c->linger_ms != 0 &&
+		    (now_ms >= c->linger_ms || !capture_is_open(c)))
+			capture_end(c, false);
+	now_ms = boot_ms();
 	while (now_ms >= all->retry_ms && send_due(all, now_ms))
 		continue;
 	if (now_ms >= all->used_ms + IDLE_MS)
@@ -445,11 +451,16 @@ void captures_run(struct captures *all, bool is_readable)
 uint64_t captures_due(const struct captures *all)
 {
 	uint64_t due_ms = all->ctl >= 0 ? all->used_ms + IDLE_MS : UINT64_MAX;
+	uint64_t linger_ms = UINT64_MAX;
 
-	for (const struct capture *c = all->captures; c != NULL; c = c->next)
+	for (const struct capture *c = all->captures; c != NULL; c = c->next) {
 		if (c->send_ms != 0)
 			due_ms = least(due_ms, c->send_ms);
-	return due_ms > all->retry_ms ? due_ms : all->retry_ms;
+		if (c->linger_ms != 0)
+			linger_ms = least(linger_ms, c->linger_ms);
+	}
+	return least(due_ms > all->retry_ms ? due_ms : all->retry_ms,
+		     linger_ms);
 }
 
 /* ---- One capture ---- */
@@ -503,19 +514,30 @@ void capture_resume(struct capture *c, uint32_t attempt)
 	c->all->failing_ms = c->all->retry_ms = 0;
 }
 
-void capture_end(struct capture *c)
+void capture_end(struct capture *c, bool lingers)
 {
 	if (c->has_ended)
 		return;
 	drain(c);
+	if (lingers && c->all->config.keeps && capture_is_open(c)) {
+		c->linger_ms = boot_ms() + CAPTURE_LINGER_MS;
+		return;
+	}
+	c->linger_ms = 0;
 	c->has_ended = true;
 	if (c->all->config.keeps)
 		c->send_ms = boot_ms();
 }
 
+bool capture_is_open(const struct capture *c)
+{
+	return c->streams[OUTPUT_STDOUT].fd >= 0 ||
+	       c->streams[OUTPUT_STDERR].fd >= 0;
+}
+
 bool capture_is_stored(const struct capture *c)
 {
-	return c->send_ms == 0 || is_stalled(c->all);
+	return c->has_ended && (c->send_ms == 0 || is_stalled(c->all));
 }
 
 const char *capture_tail(const struct capture *c, size_t *len)
@@ -529,7 +551,7 @@ void capture_release(struct capture *c)
 	if (c == NULL)
 		return;
 	c->has_ended = c->is_released = true;
-	c->send_ms = 0;
+	c->send_ms = c->linger_ms = 0;
 	for (size_t i = 0; i < OUTPUT_N_STREAMS; i++) {
 		free(c->streams[i].unsent.base);
 		c->streams[i].unsent = (struct buf){0};

@@ -15,6 +15,7 @@
 #include <stdint.h>
 
 #define CAPTURE_STALL_MS   10000
+#define CAPTURE_LINGER_MS  2000
 #define CAPTURE_TAIL_BYTES 2048
 
 struct capture;	 /* of one command */
@@ -55,8 +56,13 @@ struct capture *capture_begin(struct captures *all, uint64_t id,
 /* The key was taken again from a new daemon, as this attempt. */
 void capture_resume(struct capture *c, uint32_t attempt);
 
-/* The command has ended. What its descendants write later is only passed on. */
-void capture_end(struct capture *c);
+/* The command has ended. A filter, as in `exec > >(tee log)`, may still have some
+ * of its output. So if c lingers, it goes on until the pipes are closed, for at
+ * most CAPTURE_LINGER_MS. What is written later is only passed on. */
+void capture_end(struct capture *c, bool lingers);
+
+/* Return whether some process still has one of the pipes. */
+bool capture_is_open(const struct capture *c);
 
 /* Return whether the result of the command may be sent: the daemon has all of
  * its output, or will not get it. */

@@ -41,6 +41,7 @@ struct driver {
 	struct loop *loop;
 	struct pollfd ears[N_EARS];
 	bool has_flushed; /* captures_run() has not seen the end of some output */
+	bool has_warned; /* of output that is not kept */
 	struct progress progress;
 	uint64_t progress_ms; /* time of the next update */
 };
@@ -163,7 +164,8 @@ static void grant(struct driver *d, const struct pool_wish *wish)
 		if (job->proc.pid != 0)
 			supervisor_release(&job->proc);
 		if (job->capture != NULL)
-			capture_end(job->capture);
+			capture_end(job->capture,
+				    job->core.end == JOB_SUCCEEDED);
 		d->has_flushed = true;
 		break;
 	case POOL_WISH_SETTLE:
@@ -200,17 +202,36 @@ static void grant_all(struct driver *d)
 		grant(d, &wish);
 }
 
+static void warn_if_open(struct driver *d, const struct job *job)
+{
+	if (d->has_warned || !d->loop->pool.output || job->capture == NULL ||
+	    job->core.end != JOB_SUCCEEDED || !capture_is_open(job->capture))
+		return;
+	d->has_warned = true;
+	cli_say(d->loop->verb,
+		"warning: '%s': the command has left a process behind whose "
+		"further output is not kept; wait for it, or redirect its "
+		"output",
+		job_item(job));
+}
+
 static void mind_output(struct driver *d)
 {
 	struct loop *l = d->loop;
 
+	for (struct pool_job *j = l->core.jobs; j && l->core.urge >= POOL_HURRY;
+	     j = j->next)
+		if (j->state == JOB_FLUSHES && job_from(j)->capture != NULL)
+			capture_end(job_from(j)->capture, false);
 	captures_run(l->captures, d->ears[EAR_OUTPUT].revents != 0);
 	d->has_flushed = false;
 	for (struct pool_job *j = l->core.jobs; j != NULL; j = j->next)
 		if (j->state == JOB_FLUSHES &&
 		    (job_from(j)->capture == NULL ||
-		     capture_is_stored(job_from(j)->capture)))
+		     capture_is_stored(job_from(j)->capture))) {
+			warn_if_open(d, job_from(j));
 			TELL(l, job_from(j), POOL_ON_FLUSHED);
+		}
 }
 
 static enum pool_brake brake(void)
