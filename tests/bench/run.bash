@@ -359,7 +359,8 @@ header "1 node"
 	backlog stalls endure release
 for part; do
 	case $part in
-	durable | herald | memory | batch | beside | snapshot | backlog | stalls | endure | release) $part ;;
+	durable | herald | memory | batch | beside | snapshot | backlog | endure | release) $part ;;
+	stalls_queue | stalls_after | stalls_top | stalls_start) $part ;;
 	read) reading ;;
 	keys) growing ;;
 	*) die "no part named $part" ;;

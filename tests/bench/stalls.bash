@@ -75,30 +75,52 @@ keep_all() {
 	add_many keep "$D/mnt/queues/q" "$N_STALL" job
 }
 
-stalls() {
-	local where note
-	printf -v note %0100d 0
-	for where in "a queue" "the top"; do
-		LD_PRELOAD=$(realpath "$BENCH/../shim/turns.so") RINGFS_TURNS=$(realpath "$D")/turns \
-			fresh_node
-		make_queue
-		local in=(-Q q) dir=$D/mnt/queues/q
-		[ "$where" = "a queue" ] || in=() dir=$D/mnt
-		stall "submit, $where" to_all submit "${in[@]}" --note "$note"
-		stall "cancel --all, $where" verb cancel "${in[@]}" --all
-		stall "listings and status, $where" look_at_all "$dir"
-		stall "retry, $where" verb retry "${in[@]}"
-		if [ "$where" = "a queue" ]; then
-			stall "backup" verb backup "$D/backup"
-			stall "queue --remove --force" verb queue --remove --force q
-			verb submit -Q first one
-			stall "submit --after" to_all submit -Q q --after first/one
-			stall "their dependency is cancelled" cancel_dependency
-			stall "their dependency succeeds" finish_dependency
-			stall "all are done" keep_all
-			stall "all expire" expire
-		else
-			stall "finish, $where" to_all finish
-		fi
-	done
+timed_node() {
+	LD_PRELOAD=$(realpath "$BENCH/../shim/turns.so") RINGFS_TURNS=$(realpath "$D")/turns \
+		fresh_node
+	make_queue
+}
+
+stall_verbs() { # WHERE DIR [OPTION...]
+	stall "submit, $1" to_all submit "${@:3}" --note "$(printf %0100d 0)"
+	stall "cancel --all, $1" verb cancel "${@:3}" --all
+	stall "listings and status, $1" look_at_all "$2"
+	stall "retry, $1" verb retry "${@:3}"
+}
+
+stalls_queue() {
+	timed_node
+	stall_verbs "a queue" "$D/mnt/queues/q" -Q q
+	stall "backup" verb backup "$D/backup"
+	stall "queue --remove --force" verb queue --remove --force q
+}
+
+stalls_after() {
+	timed_node
+	verb submit -Q first one
+	stall "submit --after" to_all submit -Q q --after first/one
+	stall "their dependency is cancelled" cancel_dependency
+	stall "their dependency succeeds" finish_dependency
+	stall "all are done" keep_all
+	stall "all expire" expire
+}
+
+stalls_top() {
+	timed_node
+	stall_verbs "the top" "$D/mnt"
+	stall "finish, the top" to_all finish
+}
+
+# An upgrade holds up the callers of its node for as long as a start takes.
+stalls_start() {
+	local begin
+	fresh_node
+	make_queue
+	to_all submit -Q q --note "$(printf %0500d 0)" || die "no keys are added"
+	keep_all
+	stop_node
+	begin=${EPOCHREALTIME/./}
+	start_node
+	limit "start with $N_STALL done keys of 500 bytes" \
+		"$(quotient $((${EPOCHREALTIME/./} - begin)) 1000000)" s "<=3"
 }
