@@ -1,7 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 # Usage: tests/bench/run.bash [PART...]
-# Parts: durable read herald memory batch beside keys snapshot backlog stalls endure release
+# Parts: durable read herald memory batch beside keys snapshot backlog endure release
+#        stalls_queue stalls_after stalls_top stalls_start
 # Ratios between ringfs and a bare equivalent, measured in alternation in the
 # same run. A missed goal is printed, but is not a failure. The state is in
 # $BENCH_DIR, by default below build/, so that a real disk is measured.
@@ -356,7 +357,7 @@ rm -rf "$D"
 mkdir -p "$D/mnt" "$D/bare" "$D/state"
 header "1 node"
 (($# > 0)) || set -- durable read herald memory batch beside keys snapshot \
-	backlog stalls endure release
+	backlog stalls_{queue,after,top,start} endure release
 for part; do
 	case $part in
 	durable | herald | memory | batch | beside | snapshot | backlog | endure | release) $part ;;
