@@ -71,6 +71,14 @@ short() {
 	versus "$N_SHORT commands of 10 ms, by ssh" ours theirs ms "parallel -S" ">=2"
 }
 
+# The tests' wire is a program, which drops packets when a file is sent.
+use_bridge() {
+	local k
+	on 0 ip link add br0 up type bridge || return 0
+	kill "$WIRE"
+	for ((k = 1; k <= HOSTS; k++)); do on 0 ip link set "w$k" master br0; done
+}
+
 clean_up() {
 	local_teardown
 	hosts_gone
@@ -83,6 +91,7 @@ trap clean_up EXIT
 mkdir "$BATS_TEST_TMPDIR/log"
 [[ " $* " == *" many "* ]] || N_HOSTS=3
 logins "$N_HOSTS"
+use_bridge
 header "hosts by ssh"
 for part; do
 	case $part in

@@ -301,3 +301,24 @@ has_no_job() { # K
 	[[ $output == *"1 squared is 1, says n"*"6 squared is 36, says n"*$'wc -l\n0' ]]
 	are_bare 1
 }
+
+@test "a large result comes whole; a killed daemon is started again; a reader that leaves stops the commands" {
+	logins 1
+	as_ann ringfs map -S n1 -- seq <<<1000000 | cmp - <(seq 1000000)
+	make_job 2
+	printf '1\n2\n' >items
+	start_as_ann items out ringfs map -S n1 -j1 -k -- ./job
+	local job=$!
+	wait_for 60 has_lines 2 starts
+	ann_on 1 sh -c 'kill -KILL $(cat /var/tmp/ringfs-*/state/lock)'
+	wait_for 60 has_lines 3 starts
+	signal_job KILL $job
+	wait $job || true
+	run -141 --separate-stderr as_ann bash -o pipefail -c \
+		'ringfs map -S n1 -j1 -k -- ./job <items | head -n 1'
+	results 1 | output_is
+	has_no_job 1
+	rm hold
+	as_ann ringfs map -S n1 -j1 -k -- ./job <items | cmp - <(results 2)
+	are_bare 1
+}

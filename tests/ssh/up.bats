@@ -22,10 +22,16 @@ cluster_of() { # K
 	run -69 ann_on 1 ringfs status
 	run -1 ann_on 1 ringfs down --remove
 	[[ $output == *"unfinished keys"*"nothing was removed"* ]]
-	ann_on 1 ringfs up
+	ann_on 1 env RINGFS=/home/ann/.local/state/ringfs-up/n1/mnt ringfs up
 	ann_on 1 ringfs work --once -- true
 	run -0 ann_on 1 ringfs map -S : -- echo <<<here
 	output_is <<<here
+	# A batch that has halted stays in this ring until it is dropped.
+	run -1 ann_on 1 ringfs map -S : -j1 --attempts 1 --halt 1 -c 'sleep {}; false' ::: 0 60
+	[ -n "$(ann_on 1 ls /home/ann/.local/state/ringfs-up/n1/mnt/queues)" ]
+	# shellcheck disable=SC2046 # a command line
+	ann_on 1 $(grep -o 'ringfs down .*' <<<"$output")
+	[ -z "$(ann_on 1 ls /home/ann/.local/state/ringfs-up/n1/mnt/queues)" ]
 	ann_on 1 ringfs down
 	ann_on 1 ringfs down --remove
 	are_bare 1

@@ -215,7 +215,7 @@ static void hear_frame(struct driver *d, size_t i, enum frame type,
 		plan_ended(d->plan, i);
 	else if (type == FRAME_FAILED)
 		hear_failure(d, i, body);
-	else if (i == d->plan->reader)
+	else if (d->fleet->batch != NULL && i == d->plan->reader)
 		hear_reader(d, i, type, body);
 	if (c.in.bad)
 		plan_failed(d->plan, i, "its program is of another build",

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* up and down: a ring that stays, on this machine or on those that ssh reaches. */
+#include <fnmatch.h>
 #include <sysexits.h>
 
 #include "fs/cli/ssh/fleet.h"
@@ -70,11 +71,20 @@ static void print_nodes(const struct cli *c, const struct plan *p)
 			only_voter);
 }
 
+/* After `export RINGFS=$(ringfs up)` and `down`, `up` must start it again. */
+static bool is_own_ring_named(void)
+{
+	const char *dir = getenv("RINGFS");
+
+	return dir != NULL && (fnmatch("*/ringfs-up/*/mnt", dir, 0) == 0 ||
+			       fnmatch("*/ringfs-*-up/mnt", dir, 0) == 0);
+}
+
 static int run_up(struct cli *c)
 {
 	struct fleet f = {.job.goal = GOAL_UP};
 
-	if (c->n == 0 && cli_mount_is_expected()) {
+	if (c->n == 0 && !is_own_ring_named() && cli_mount_is_expected()) {
 		int status = cli_mount_find(c->verb, NULL, &c->m);
 
 		if (status == EX_OK)
