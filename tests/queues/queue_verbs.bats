@@ -368,7 +368,8 @@ worker_process() { # the third of the supervisor's processes
 	ringfs submit -Q q a b
 	wait_for 10 ran 2
 	counts workers 8
-	[ "$(ps -o nlwp= -p "$(worker_process)")" -eq 2 ]
+	# The loop, the relay of messages, and the guard of the streams.
+	[ "$(ps -o nlwp= -p "$(worker_process)")" -eq 3 ]
 	run -0 ls -l "/proc/$(worker_process)/fd"
 	[[ $output != *inotify* ]]
 	kill "$WORKER"
