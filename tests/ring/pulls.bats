@@ -75,18 +75,18 @@ rests() { # nothing changes for a while: no key goes round
 	wait "${workers[@]}"
 }
 
-# The loop of README.md, with `work` and a look at what inotifywait is asked.
+# The loop of ringfs-recipes(7), with `work` and a look at what inotifywait is asked.
 readme_loop() { # DIR INOTIFYWAIT WORK
 	mkdir "$1"
 	printf '#!/bin/bash\n%s\n' "$2" >"$1/inotifywait"
 	printf '#!/bin/bash\n%s\n' "$3" >"$1/work"
 	chmod +x "$1"/*
-	sed -n '/^    while \[ -d recover/,/^    done/p' "$ROOT/README.md" >"$1/loop"
+	sed -n '/^while \[ -d recover/,/^done/p' "$ROOT/man/ringfs-recipes.7.md" >"$1/loop"
 	grep -q flock "$1/loop"
 }
 
 # Time passes only in inotifywait here, which hears nothing and counts it.
-@test "what comes during a pass of the loop in README.md is done in the next, a second later" {
+@test "what comes during a pass of the loop in ringfs-recipes(7) is done in the next, a second later" {
 	cluster 1
 	cd "$BATS_TEST_TMPDIR"
 	# shellcheck disable=SC2016 # for the scripts
@@ -107,7 +107,7 @@ all_done() {
 	(($(names n3 "done" | wc -l) == 60))
 }
 
-@test "the loop in README.md gets what is offered where nobody works, also when it was idle" {
+@test "the loop in ringfs-recipes(7) gets what is offered where nobody works, also when it was idle" {
 	need inotifywait
 	cluster 3
 	# shellcheck disable=SC2016

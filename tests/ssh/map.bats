@@ -47,7 +47,7 @@ has_no_job() { # K
 	EOF
 	chmod 755 ../bin/ocr
 	local k line="find scans -name '*.tif' | ringfs map -S n1,n2,n3 -k -- ocr"
-	grep -o "find scans.*ringfs map -S.*ocr" "$ROOT/man/ringfs-hosts.7.md" | grep -qxF "$line"
+	grep -o "find scans.*ringfs map -S.*ocr" "$ROOT/README.md" | grep -qxF "$line"
 	for k in 1 2 3; do
 		root_on $k sh -c 'mount -t tmpfs none /usr/local/bin && cp /mnt/bin/ocr /usr/local/bin'
 	done

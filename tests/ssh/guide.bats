@@ -1,0 +1,17 @@
+# SPDX-License-Identifier: MIT
+# The guide, as it is printed, by a user who is not root.
+load ../helper
+load ../hosts
+load ../logins
+load ../fs/transcript
+
+on_n1() { # COMMAND
+	ann_on 1 bash -c "$1" </dev/null
+}
+
+@test "ringfs-guide(7)" {
+	local MAN=$ROOT/man RUN_EXAMPLE=on_n1 HOME=/home/ann
+	logins 3
+	play ringfs-guide.7
+	are_bare 1 2 3
+}
