@@ -98,6 +98,7 @@ static void move(struct pool_core *c, struct pool_job *job, enum job_state to)
 		job->slot = 0;
 	}
 	if (to == JOB_OVER) {
+		/* NOLINTNEXTLINE(clang-analyzer-core.NullDereference) */
 		DL_DELETE(c->jobs, job);
 		wish(c, POOL_WISH_FORGET, job);
 	}
