@@ -165,12 +165,16 @@ struct ring_key {
 	struct ring_extra *extra; /* or NULL */
 	char *note; /* note_len bytes, not terminated; NULL if empty */
 	uint32_t note_len;
-	uint32_t queue;	     /* the id of its queue, or RING_TOP */
-	uint32_t holder;     /* or RING_NONE */
-	uint32_t from;	     /* the previous holder, or RING_NONE; it may be
+	uint32_t queue;	   /* the id of its queue, or RING_TOP */
+	uint32_t holder;   /* or RING_NONE */
+	uint32_t from;	   /* the previous holder, or RING_NONE; it may be
 			      * forgotten */
-	uint32_t claimer;    /* the node that claimed or submitted it */
-	uint32_t uid, gid;   /* of who claimed, submitted or last took it */
+	uint32_t claimer;  /* the node that claimed or submitted it */
+	uint32_t uid, gid; /* of who claimed, submitted or last took it */
+	/* From feature level 4 on, a user id plus 1, or 0: who made it, once
+	 * another user has taken it; and the member whose share of the memory
+	 * it uses (machine/memory.c). */
+	uint32_t submitter, payer;
 	uint32_t backoff_ms; /* an offer is shown only after this delay */
 	uint16_t attempts;   /* failed ones since the claim or the last retry */
 	uint16_t vnode;
@@ -188,6 +192,13 @@ struct ring_key {
 static inline bool ring_key_is_once(const struct ring_key *key)
 {
 	return key->flags & RING_FLAG_ONCE;
+}
+
+/* Get the user who claimed or submitted key. Below feature level 4 that is
+ * forgotten when it is taken, and this is the taker. */
+static inline uint32_t ring_key_submitter(const struct ring_key *key)
+{
+	return key->submitter != 0 ? key->submitter - 1 : key->uid;
 }
 
 /* Get the reason why the last attempt failed: text, or NULL. */
@@ -259,7 +270,8 @@ struct ring_change {
 
 /* All operations but the first two are about a key that exists. They fail with
  * EPERM unless uid is the key's user or as_owner is set; RING_TAKE is for every
- * user, who is then the key's. Each line lists the results. */
+ * user, who is then the key's. Its submitter may still cancel it, and do all
+ * else while it does not run. Each line lists the results. */
 enum ring_op_type {
 	RING_CLAIM = 1, /* 0; EEXIST; ENOSPC; EREMOTE: with claims=owner, this
 			 * node is not the ring owner; EBUSY: the queue's policy
@@ -281,7 +293,7 @@ enum ring_op_type {
 			 * reason, which makes it a failure of the holder. 0;
 			 * ENOENT, EFBIG */
 	RING_RETRY,	/* offer a parked or done key to the heir, with attempts
-			 * = 0. 0; ENOENT; ENODATA: its note is lost */
+			 * = 0. 0; ENOENT; ENODATA: its note is lost; ENOSPC */
 	RING_LET,	/* let go of a key that is releasing here: it is offered
 			 * to the heir. With claims=any: offer a key, which is
 			 * offered to some node, on all nodes, for every user.

@@ -303,8 +303,9 @@ static int refuse_queue(const char *verb, const struct cli_mount *m, int rc)
 	if (rc == -ENOSPC && !lacks_room(m))
 		return cli_refused(
 			verb, m->queue, rc,
-			" (there can be 4096 queues, and 2048 for users other "
-			"than root and the owner of the mount; 'ringfs queues' "
+			" (there can be 4096 queues, 2048 for users other "
+			"than root and the owner of the mount, and 1024 for "
+			"each; 'ringfs queues' "
 			"lists them, and 'ringfs queue --remove' makes room)");
 	if (rc != -ENOENT)
 		return ctl_refused(m, verb, m->queue, rc);

@@ -170,6 +170,7 @@ static int put_fields(const struct call *c, const struct batch_item *item,
 {
 	static const char *const words[] = {"priority", "at", "item"};
 	const struct record r = {.fields = item->fields};
+	const struct attributes_key key = {c, c->queue, item->name};
 	struct span note = record_get(&r, "note"), value;
 	int rc = 0;
 
@@ -178,13 +179,12 @@ static int put_fields(const struct call *c, const struct batch_item *item,
 	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
 		value = record_get(&r, words[i]);
 		if (rc == 0 && value.at != NULL)
-			rc = attributes_parse(a, c->queue, words[i], value.at,
+			rc = attributes_parse(a, &key, words[i], value.at,
 					      value.len);
 	}
 	for (struct span rest = r.fields;
 	     rc == 0 && record_next(&rest, "after", &value);)
-		rc = attributes_parse(a, c->queue, "after", value.at,
-				      value.len);
+		rc = attributes_parse(a, &key, "after", value.at, value.len);
 	attributes_lend(a, &op->args);
 	if (item->verb == BATCH_SET) {
 		op->args.sets = a->sets;

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/text/item.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/name.h"
 #include "gossip/base/textfile.h"
@@ -40,16 +41,17 @@ enum attribute {
 	AFTER,
 	STDERR,
 	SUBMITTING,
+	SUBMITTER,
 	HISTORY,
 	N_ATTRIBUTES,
 };
 
 static const char *const words[N_ATTRIBUTES] = {
-	"once",	   "token",	"holder",  "heir",	 "vnode",
-	"state",   "reason",	"from",	   "attempts",	 "since",
-	"claimed", "id",	"attempt", "priority",	 "at",
-	"ready",   "cancelled", "error",   "key",	 "queue",
-	"item",	   "after",	"stderr",  "submitting", "history",
+	"once",	     "token",	 "holder",   "heir",  "vnode",	   "state",
+	"reason",    "from",	 "attempts", "since", "claimed",   "id",
+	"attempt",   "priority", "at",	     "ready", "cancelled", "error",
+	"key",	     "queue",	 "item",     "after", "stderr",	   "submitting",
+	"submitter", "history",
 };
 
 const char *const attributes_names[] = {
@@ -235,6 +237,8 @@ static bool put(const struct tree *t, const struct ring_key *key,
 		return put_string(out, extra->stderr_tail);
 	case SUBMITTING:
 		return key->submitting && put_number(out, 1);
+	case SUBMITTER:
+		return put_number(out, ring_key_submitter(key));
 	case HISTORY:
 		return put_history(t, key, out);
 	default:
@@ -345,8 +349,26 @@ static int parse_after(struct attributes *a, struct span value)
 	return 0;
 }
 
-int attributes_parse(struct attributes *a, uint32_t queue, const char *word,
-		     const char *value, size_t len)
+/* Whoever looks for a key by its item must get no other item. */
+static int parse_item(struct attributes *a, const char *name, struct span value)
+{
+	if (value.len > RING_ITEM_MAX)
+		return -E2BIG;
+	char room[ITEM_NAME_SIZE];
+	char *item = span_copy(value.len > 0 ? value : (struct span){"", 0});
+	bool fits = value.len == 0 || strcmp(item_name(item, room), name) == 0;
+
+	free(item);
+	if (!fits)
+		return -EINVAL;
+	a->item.len = 0;
+	text_add(&a->item, value.at, value.len);
+	a->sets |= RING_SETS_ITEM;
+	return 0;
+}
+
+int attributes_parse(struct attributes *a, const struct attributes_key *key,
+		     const char *word, const char *value, size_t len)
 {
 	enum attribute which = find(word);
 	char s[WORD_BYTES_MAX + 1] = "";
@@ -354,18 +376,12 @@ int attributes_parse(struct attributes *a, uint32_t queue, const char *word,
 	if (which == AFTER)
 		return parse_after(a, (struct span){value, len});
 	if (which != AT && which != ITEM &&
-	    (which != PRIORITY || queue == RING_TOP))
+	    (which != PRIORITY || key->queue == RING_TOP))
 		return -EOPNOTSUPP;
 	if (len > 0 && memchr(value, '\0', len) != NULL)
 		return -EINVAL;
-	if (which == ITEM) {
-		if (len > RING_ITEM_MAX)
-			return -E2BIG;
-		a->item.len = 0;
-		text_add(&a->item, value, len);
-		a->sets |= RING_SETS_ITEM;
-		return 0;
-	}
+	if (which == ITEM)
+		return parse_item(a, key->name, (struct span){value, len});
 	if (len > WORD_BYTES_MAX)
 		return -EINVAL;
 	if (len > 0)
@@ -392,8 +408,11 @@ void attributes_set(struct call *c, const char *value, size_t len)
 {
 	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
 	struct attributes a = {0};
-	int rc = attributes_parse(&a, key != NULL ? key->queue : RING_TOP,
-				  attributes_word(c->name), value, len);
+	const struct attributes_key of = {c,
+					  key != NULL ? key->queue : RING_TOP,
+					  key != NULL ? key->name : ""};
+	int rc =
+		attributes_parse(&a, &of, attributes_word(c->name), value, len);
 
 	if (key == NULL || rc != 0) {
 		call_reply(c, rc != 0 ? rc : -ENOENT);

@@ -33,11 +33,19 @@ struct attributes {
 	size_t n_after;
 };
 
-/* Set the attribute word of a key of queue. An `after` is added to those that a
+/* The key that they are for, which may not exist yet; and who sets them. */
+struct attributes_key {
+	const struct call *call;
+	uint32_t queue;
+	const char *name;
+};
+
+/* Set the attribute word of key. An `after` is added to those that a
  * has. 0; otherwise a is unchanged: -EOPNOTSUPP, there is no such attribute;
- * -EINVAL; -E2BIG, the item is too long, or the dependencies are too many. */
-int attributes_parse(struct attributes *a, uint32_t queue, const char *word,
-		     const char *value, size_t len);
+ * -EINVAL, also for an item that has another name; -E2BIG, the item is too long,
+ * or the dependencies are too many. */
+int attributes_parse(struct attributes *a, const struct attributes_key *key,
+		     const char *word, const char *value, size_t len);
 
 /* Lend a to an operation. */
 void attributes_lend(const struct attributes *a, struct ring_args *args);

@@ -437,8 +437,8 @@ static void set_xattr(struct call *c, const char *value, size_t len)
 
 	if (strcmp(word, "after") == 0) /* it is replaced, not added to */
 		d->attributes.after.len = d->attributes.n_after = 0;
-	int rc =
-		attributes_parse(&d->attributes, d->is.queue, word, value, len);
+	const struct attributes_key key = {c, d->is.queue, d->is.name};
+	int rc = attributes_parse(&d->attributes, &key, word, value, len);
 
 	/* The key must not start without an attribute that was meant for it. But
 	 * cp -a also tries those of other programs, and read-only ones. */

@@ -65,6 +65,11 @@ const char *item_name(const char *item, char room[ITEM_NAME_SIZE])
 	return room;
 }
 
+bool item_is_unsafe(const char *item)
+{
+	return item[0] == '/' || item[0] == '.' || strstr(item, "/..") != NULL;
+}
+
 void item_digest(const void *bytes, size_t n, char out[ITEM_DIGEST_SIZE])
 {
 	unsigned char digest[ITEM_DIGEST_SIZE / 2];

@@ -12,6 +12,7 @@
 #ifndef FS_TEXT_ITEM_H
 #define FS_TEXT_ITEM_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "gossip/base/name.h"
@@ -26,6 +27,10 @@ const char *item_flaw(const char *item);
 /* Return the name of the key for item: item itself if it is a valid name, else
  * room, to which the name was written. So a name may be passed for an item. */
 const char *item_name(const char *item, char room[ITEM_NAME_SIZE]);
+
+/* Could item, as a path, lead out of a folder, or to a hidden file in it? No
+ * name can. */
+bool item_is_unsafe(const char *item);
 
 /* Write the digest of n bytes, in hexadecimal. */
 void item_digest(const void *bytes, size_t n, char out[ITEM_DIGEST_SIZE]);

@@ -161,7 +161,7 @@ void done_expire_batch(struct machine *k, struct queue *q, size_t most)
 	memory_review(k, q);
 }
 
-bool done_evict_batch(struct machine *k)
+bool done_evict_batch(struct machine *k, const uint32_t *uid)
 {
 	struct queue *oldest = NULL;
 
@@ -171,6 +171,7 @@ bool done_evict_batch(struct machine *k)
 		if (q->pub.is_batch && q->pub.evicts && !q->is_removed &&
 		    is_abandoned(q) && q->pub.n_waiting == 0 &&
 		    q->pub.n_parked <= DISCARD_MAX &&
+		    (uid == NULL || q->pub.uid == *uid) &&
 		    (oldest == NULL || q->active_ms < oldest->active_ms))
 			oldest = q;
 	}

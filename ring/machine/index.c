@@ -147,7 +147,7 @@ static struct machine_was as_listed(const struct ring_key *key)
 				    .stage = slot_of(key)->stage,
 				    .holder = key->holder,
 				    .from = key->from,
-				    .uid = key->uid,
+				    .uid = memory_payer(key),
 				    .bytes = memory_of(key),
 				    .reserve = memory_reserve_of(key),
 				    .account = slot_of(key)->account};

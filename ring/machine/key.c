@@ -53,7 +53,7 @@ static struct machine_was was_of(const struct ring_key *key)
 				    .holder = key->holder,
 				    .from = key->from,
 				    .token = key->token,
-				    .uid = key->uid,
+				    .uid = memory_payer(key),
 				    .since_ms = key->since_ms,
 				    .bytes = memory_of(key),
 				    .reserve = memory_reserve_of(key),
@@ -89,6 +89,7 @@ struct ring_key *key_create(struct machine *k, uint32_t node,
 	key->claimer = node;
 	key->uid = op->uid;
 	key->gid = op->gid;
+	memory_charge(k, op, key);
 	key->flags = op->args.flags;
 	if (k->level >= RING_QUEUES_LEVEL)
 		key->flags &= RING_FLAG_ONCE;

@@ -552,6 +552,8 @@ bool queue_get(struct bytes_in in, struct machine *k); /* after the nodes */
 struct demand *demand_find(const struct queue *q, const struct machine_user *u);
 /* d has got a key: it wants one less, and its turn is over. */
 void demand_serve(struct machine *k, struct queue *q, struct demand *d);
+/* Has the user of op made as many queues as one member may? */
+bool queues_exceed_share(const struct machine *k, const struct entry_op *op);
 /* has_place: another queue was removed for it, so their number does not grow. */
 int queue_make(struct machine *k, const struct entry_op *op, bool has_place,
 	       struct machine_answer *answer);
@@ -651,6 +653,13 @@ uint32_t fail_backoff_ms(const struct machine *k, const struct ring_key *key,
 /* memory.c */
 uint32_t memory_of(const struct ring_key *key); /* bytes that it counts for */
 uint32_t memory_reserve_of(const struct ring_key *key); /* and these besides */
+uint32_t memory_payer(const struct ring_key *key); /* the user it counts for */
+/* Between begin and end: the user of op has made key, or makes it larger. */
+void memory_charge(const struct machine *k, const struct entry_op *op,
+		   struct ring_key *key);
+/* Is there room for key, which is done, to be unfinished again? */
+bool memory_may_revive(struct machine *k, const struct entry_op *op,
+		       const struct ring_key *key);
 enum account memory_account_of(const struct ring_key *key, bool is_pinned);
 /* A key has come to be as was describes it (n = 1), or is so no longer (-1). */
 void memory_count_in(struct machine *k, struct queue *q,
@@ -664,8 +673,9 @@ void memory_count(struct machine *k, const struct machine_was *was,
  * is NULL. */
 bool memory_has_room(struct machine *k, const struct entry_op *op,
 		     const struct ring_key *key);
-/* Is more than half of what the user of op may fill free? */
-bool memory_is_ample(const struct machine *k, const struct entry_op *op);
+/* Is more than half free of what the user of op, and key's payer, may fill? */
+bool memory_is_ample(const struct machine *k, const struct entry_op *op,
+		     const struct ring_key *key);
 /* May the user of op keep q from evicting? */
 bool memory_may_pin(struct machine *k, const struct entry_op *op,
 		    const struct queue *q);
@@ -701,8 +711,9 @@ void done_evict(struct machine *k); /* at the end of an entry */
 /* Get when done_expire_batch() has something to do in q; UINT64_MAX: never. */
 uint64_t done_batch_due_ms(const struct queue *q);
 void done_expire_batch(struct machine *k, struct queue *q, size_t most);
-/* Remove the queue of the oldest batch that is finished. False: there is none. */
-bool done_evict_batch(struct machine *k);
+/* Remove the queue of the oldest batch that is finished, among those of *uid
+ * unless that is NULL. False: there is none. */
+bool done_evict_batch(struct machine *k, const uint32_t *uid);
 
 /* schedule.c. The functions about a key are called between begin and end. token
  * is new; it becomes the key's if the holder changes, and its place if it needs

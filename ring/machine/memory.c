@@ -8,13 +8,15 @@
  * the same operations. Only operations that need more memory are refused, never
  * a finish.
  *
- * Feature level 4 adds three rules:
+ * Feature level 4 adds these rules:
  *
  * - Done keys that may be evicted (done.c) count for no limit. All other memory
  *   is "pinned".
  * - The last tenth of a limit is shared by dynamic thresholds (Choudhury and
  *   Hahne, 1998): a queue may grow there only while it has less than is still
  *   free. So the queue that has the memory is refused, and the others go on.
+ * - A key counts for the member who made it, or last made it larger, whoever
+ *   works on it. Root and the owner can add only so much to a member's keys.
  * - A failure cannot be refused. So each unfinished key reserves room for the
  *   shortest record of one, and gets no longer record if there is no room. */
 #include "ring/machine/machine_impl.h"
@@ -108,16 +110,28 @@ void memory_free_users(struct user **users)
 	}
 }
 
+uint32_t memory_payer(const struct ring_key *key)
+{
+	return key->payer != 0 ? key->payer - 1 : ring_key_submitter(key);
+}
+
+void memory_charge(const struct machine *k, const struct entry_op *op,
+		   struct ring_key *key)
+{
+	if (k->level >= RING_LEVEL_1_2 && !op->as_owner)
+		key->payer = op->uid + 1;
+}
+
 void memory_count(struct machine *k, const struct machine_was *was,
 		  const struct ring_key *key)
 {
 	uint32_t bytes = key != NULL ? memory_of(key) : 0;
 
-	if (key != NULL && key->uid == was->uid && bytes == was->bytes)
+	if (key != NULL && memory_payer(key) == was->uid && bytes == was->bytes)
 		return;
 	k->memory += (uint64_t)bytes - was->bytes;
 	if (bytes > 0)
-		count_user(&k->users, key->uid, bytes, 0);
+		count_user(&k->users, memory_payer(key), bytes, 0);
 	if (was->bytes == 0)
 		return;
 	count_user(&k->users, was->uid, -(int64_t)was->bytes, 0);
@@ -247,6 +261,16 @@ static uint64_t pinned_by(const struct machine *k, uint32_t uid)
 	return u != NULL ? u->bytes - u->evictable : 0;
 }
 
+/* May the work of others make a member's key larger by so many bytes? His
+ * backlog may fill his quarter, and must still be worked off. So this limit is
+ * higher, but leaves a part of the members' half to the others. */
+static bool payer_affords(const struct machine *k, const struct ring_key *key,
+			  uint64_t bytes)
+{
+	return key == NULL || key->payer == 0 || bytes == 0 ||
+	       pinned_by(k, memory_payer(key)) + bytes <= limit_of(k) / 3;
+}
+
 static bool admit(struct machine *k, const struct entry_op *op,
 		  const struct growth *g)
 {
@@ -269,13 +293,31 @@ bool memory_has_room(struct machine *k, const struct entry_op *op,
 {
 	const struct growth g = growth_of(k, op, key);
 
-	return admit(k, op, &g);
+	if (!op->as_owner || payer_affords(k, key, g.bytes))
+		return admit(k, op, &g);
+	k->is_refused = true;
+	k->refused_uid = memory_payer(key);
+	return false;
 }
 
-bool memory_is_ample(const struct machine *k, const struct entry_op *op)
+bool memory_may_revive(struct machine *k, const struct entry_op *op,
+		       const struct ring_key *key)
+{
+	const struct growth g = {.bytes = memory_of(key), .percent = 100};
+
+	if (op->as_owner || slot_of(key)->account < ACCOUNT_DETAILED ||
+	    !queue_of(k, key)->pub.evicts)
+		return true;
+	return admit(k, op, &g) && payer_affords(k, key, g.bytes);
+}
+
+bool memory_is_ample(const struct machine *k, const struct entry_op *op,
+		     const struct ring_key *key)
 {
 	uint64_t half = limit_of(k) / 2, pinned = used_of(k) - k->evictable;
 
+	if (key->payer != 0 && pinned_by(k, memory_payer(key)) >= half / 4)
+		return false;
 	return op->as_owner
 		       ? pinned < half
 		       : pinned < half / 2 && pinned_by(k, op->uid) < half / 4;
@@ -301,7 +343,8 @@ void memory_fit_history(const struct machine *k, struct ring_key *key,
 		now - before, own_of(queue_of(k, key), ring_key_is_once(key)),
 		SHARED_PERCENT};
 
-	if (!fits(&g, used_of(k) - k->evictable, limit_of(k)))
+	if (!fits(&g, used_of(k) - k->evictable, limit_of(k)) ||
+	    !payer_affords(k, key, g.bytes))
 		extra_abridge(key);
 }
 

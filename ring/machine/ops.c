@@ -116,6 +116,8 @@ static int op_set(struct act *a)
 	if (rc != 0)
 		return rc;
 	key_begin(a->k, key, &was);
+	if (a->op->args.after.len > 0)
+		memory_charge(a->k, a->op, key);
 	set_attributes(a, sets, after);
 	if (sets & (RING_SETS_AT | RING_SETS_AFTER) && !key->submitting &&
 	    (key->state == RING_OFFERED || is_waiting(key))) {
@@ -239,6 +241,8 @@ static int op_note(struct act *a)
 	if (!memory_has_room(a->k, a->op, a->key))
 		return -ENOSPC;
 	key_begin(a->k, a->key, &was);
+	if (a->op->note_len > a->key->note_len)
+		memory_charge(a->k, a->op, a->key);
 	key_set_note(a->k, a->key, a->op->note, a->op->note_len);
 	a->key->note_us = a->k->wall_us;
 	mark_partial(a);
@@ -477,6 +481,8 @@ static int op_retry(struct act *a)
 		return -ENOENT;
 	if (a->key->flags & RING_FLAG_NOTE_LOST)
 		return -ENODATA;
+	if (!memory_may_revive(a->k, a->op, a->key))
+		return -ENOSPC;
 	key_begin(a->k, a->key, &was);
 	record(a, RING_OUTCOME_RETRIED);
 	a->key->flags &= (uint8_t) ~(RING_FLAG_CANCELLED | RING_FLAG_SILENT);
@@ -580,7 +586,7 @@ static void keep_output(struct act *a)
 	if (args->is_silent)
 		a->key->flags |= RING_FLAG_SILENT;
 	else if (args->output.len > 0 && args->output.len <= RING_OUTPUT_MAX &&
-		 memory_is_ample(a->k, a->op))
+		 memory_is_ample(a->k, a->op, a->key))
 		extra_set_output(a->key, args->output.base, args->output.len);
 }
 
@@ -655,7 +661,8 @@ bool machine_is_users(const struct machine *k, const struct ring_key *key,
 	const struct ring_queue *q =
 		key->queue != RING_TOP ? machine_queue_id(k, key->queue) : NULL;
 
-	return uid == key->uid || (q != NULL && uid == q->uid);
+	return uid == key->uid || (q != NULL && uid == q->uid) ||
+	       (uid == ring_key_submitter(key) && !ring_key_is_running(key));
 }
 
 /* An offer is for every user who may write to the tree: a key that root has
@@ -664,6 +671,8 @@ static bool may(const struct act *a)
 {
 	return a->op->as_owner || machine_is_users(a->k, a->key, a->op->uid) ||
 	       a->op->type == RING_TAKE ||
+	       (a->op->type == RING_CANCEL &&
+		a->op->uid == ring_key_submitter(a->key)) ||
 	       (a->op->type == RING_LET && a->key->state == RING_OFFERED);
 }
 
@@ -720,7 +729,9 @@ void machine_op(struct machine *k, uint32_t node, const struct entry_op *op,
 	}
 	if (op->type == RING_MAKE_QUEUE) {
 		answer->rc = queue_make(k, op, false, answer);
-		if (answer->rc == -ENOSPC && done_evict_batch(k))
+		if (answer->rc == -ENOSPC &&
+		    done_evict_batch(k, queues_exceed_share(k, op) ? &op->uid
+								   : NULL))
 			answer->rc = queue_make(k, op, true, answer);
 		return;
 	}

@@ -345,6 +345,18 @@ static void reset_keep(const struct machine *k, struct queue *q)
 		k->level >= RING_LEVEL_1_2 && k->settings.keep_s == RING_KEEP_S;
 }
 
+bool queues_exceed_share(const struct machine *k, const struct entry_op *op)
+{
+	size_t n = 0;
+
+	if (op->as_owner || k->level < RING_LEVEL_1_2)
+		return false;
+	for (size_t i = 0; i < k->n_queues; i++)
+		n += k->queues[i]->pub.uid == op->uid &&
+		     !k->queues[i]->is_removed;
+	return n >= RING_QUEUES_MAX / 4;
+}
+
 int queue_make(struct machine *k, const struct entry_op *op, bool has_place,
 	       struct machine_answer *answer)
 {
@@ -361,7 +373,8 @@ int queue_make(struct machine *k, const struct entry_op *op, bool has_place,
 	if (k->last_queue == RING_NONE - 1 ||
 	    (HASH_CNT(by_name, k->queues_by_name) >=
 		     (op->as_owner ? RING_QUEUES_MAX : RING_QUEUES_MAX / 2) &&
-	     !has_place))
+	     !has_place) ||
+	    (!has_place && queues_exceed_share(k, op)))
 		return -ENOSPC;
 	q = xcalloc(1, sizeof(*q));
 	q->pub = (struct ring_queue){.id = ++k->last_queue,

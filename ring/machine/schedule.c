@@ -123,6 +123,9 @@ void schedule_start(struct machine *k, struct ring_key *key,
 	key->token = ++k->token;
 	key->holder = user->node;
 	key->state = RING_HELD;
+	if (k->level >= RING_LEVEL_1_2 && key->submitter == 0 &&
+	    key->uid != user->uid)
+		key->submitter = key->uid + 1;
 	key->uid = user->uid;
 	key->gid = user->gid;
 	key->backoff_ms = 0;

@@ -77,6 +77,8 @@ static const struct column key_columns[] = {
 	{2, 3, FIELD_MEMBER(struct ring_key, queue)},
 	{3, 3, FIELD_MEMBER(struct ring_key, priority)},
 	{4, 3, FIELD_MEMBER(struct ring_key, place)},
+	{10, 4, FIELD_MEMBER(struct ring_key, submitter)},
+	{11, 4, FIELD_MEMBER(struct ring_key, payer)},
 };
 
 static const struct column queue_columns[] = {

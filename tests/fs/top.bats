@@ -228,6 +228,7 @@ completes() { # ANSWERS WORD...
 		--queue
 		--slots
 		--timeout
+		--unsafe-items
 	EOT
 	run -0 completions finish --f
 	output_is <<<--force

@@ -369,7 +369,7 @@ upgrade() {
 @test "a batch carries notes and attributes, and answers for each key" {
 	one_queue
 	run -0 batch ctl < <(
-		record submit key=a $'note=two\nlines' item=/x/a
+		record submit key=a $'note=two\nlines' item=a
 		record submit key=b priority=9
 		record submit key=c after=a after=b
 		record submit key=d at=never

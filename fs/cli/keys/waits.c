@@ -7,6 +7,7 @@
 
 #include "fs/cli/cli.h"
 #include "fs/cli/keys/adder.h"
+#include "fs/text/item.h"
 #include "gossip/base/text.h"
 
 #define NAMED_MAX 5 /* of the keys for which one waits */
@@ -89,6 +90,22 @@ static void put_turn(int dir_fd, struct text *out)
 		text_puts(out, "a free worker");
 }
 
+/* Say so if not every worker of the top level takes the key. */
+static void put_trust(int dir_fd, const char *path, struct text *out)
+{
+	uint64_t uid = read_whole(dir_fd, path, "submitter");
+	struct text item = {0};
+
+	if (uid != 0 && cli_read_xattr(dir_fd, path, "item", &item) == 0 &&
+	    item_is_unsafe(item.base))
+		text_printf(
+			out,
+			"a worker of user %llu, or one with "
+			"--unsafe-items: its item could lead out of a folder",
+			(unsigned long long)uid);
+	text_finish(&item);
+}
+
 void waits_put(const struct cli_mount *m, const char *path, struct text *out)
 {
 	struct text state = {0};
@@ -103,5 +120,8 @@ void waits_put(const struct cli_mount *m, const char *path, struct text *out)
 	else if (strcmp(state.base, "offered") == 0 && m->queue != NULL &&
 		 read_whole(m->keys_fd, path, "once") == 0)
 		put_turn(m->keys_fd, out);
+	else if (strcmp(state.base, "offered") == 0 &&
+		 read_whole(m->keys_fd, path, "once") == 0)
+		put_trust(m->keys_fd, path, out);
 	text_finish(&state);
 }
