@@ -164,9 +164,20 @@ on n2 "a ring that is stopped stays so, and its services wait" '
 	[ -z "$(grep " /srv/ring " /proc/mounts)" ]
 	systemctl start ringfs
 	until systemctl is-active ringfs-serve@where; do sleep 0.1; done'
+on n2 "one command gives a queue a worker that is not root" '
+	printf "#!/bin/sh\ntrap \"echo TERM >/var/tmp/told; exit 143\" TERM\nsleep 1000 & wait\n" \
+		>/usr/local/bin/long
+	chmod +x /usr/local/bin/long
+	until ringfs queue long attempts=1; do sleep 0.1; done
+	systemctl start ringfs-queue@long
+	ringfs submit -Q long job
+	until pgrep -u ringfs -x sleep; do sleep 0.1; done'
 within n2 systemctl reboot
 wait "${init[n2]}"
 boot n2
+on n2 "a reboot has stopped its job with SIGTERM, and counted no failure" '
+	[ -s /var/tmp/told ]
+	until [ -e /srv/ring/queues/long/recover/job ]; do sleep 0.1; done'
 on n2 "after a reboot it joins again, with its services" '
 	for unit in ringfs ringfs-serve@where ringfs-lead@deploy; do
 		until systemctl is-active $unit; do sleep 0.1; done
