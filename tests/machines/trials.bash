@@ -136,9 +136,10 @@ trial_reload() { # a reload names what it has not applied; verbs say that the se
 trial_oom() { # a job that takes all memory fails alone
 	local pids='systemctl show -P MainPID ringfs ringfs-queue@job'
 	begin_jobs neighbour
-	on n3 "$pids >pids; ringfs submit -Q job hog"
+	on n3 "$pids >pids"
+	on n1 'ringfs submit -Q job hog' # n3 answers no ssh while it thrashes
 	within 300 on n1 'test -e /srv/ring/queues/job/parked/hog'
-	on n3 "dmesg | grep 'Killed process.*tail'; $pids | cmp - pids"
+	within 300 on n3 "dmesg | grep 'Killed process.*tail'; $pids | cmp - pids"
 	finish_jobs neighbour
 	has_lines n3 1 '^began neighbour'
 }
