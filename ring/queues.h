@@ -120,6 +120,17 @@ uint64_t ring_ended_us(const struct ring *r, uint32_t queue);
  * listed when it is turned on count as reported. */
 void ring_watch_queue(struct ring *r, uint32_t queue, bool on);
 
+/* A node on which the keys of a queue fail, while they succeed elsewhere. It
+ * gets only probes (machine/fail.c). */
+struct ring_bar {
+	uint32_t node;
+	const char *error; /* of the last failure there; borrowed like a key */
+};
+
+/* Get the first barred nodes of a queue. Returns the number of all. */
+size_t ring_bars(const struct ring *r, uint32_t queue, struct ring_bar *out,
+		 size_t most);
+
 /* ---- Keys of a queue ---- */
 
 /* These work as ring_find(), ring_list() and ring_count(). In a queue,

@@ -91,6 +91,8 @@ enum ring_flag {
 	RING_FLAG_SUSPENDED = 16,
 	/* It is done, and its note was evicted for lack of memory. */
 	RING_FLAG_NOTE_LOST = 32,
+	/* It was dispatched for its last attempt, and awaits RING_BEGIN. */
+	RING_FLAG_UNBEGUN = 64,
 	/* It is done, and its command has printed nothing. */
 	RING_FLAG_SILENT = 128,
 };
@@ -358,6 +360,9 @@ enum ring_op_type {
 	 * prolongation of the entry id is over. 0; EINVAL, EPERM */
 	RING_PROLONG,
 	RING_MARK_QUEUE, /* token: an enum ring_mark. 0; ENOENT, EINVAL, ENOSPC */
+	/* Private to ring/: begin the attempt of a key with RING_FLAG_UNBEGUN,
+	 * which gets a new token. 0; ENOENT */
+	RING_BEGIN,
 	RING_OPS_END
 };
 

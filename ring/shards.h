@@ -15,6 +15,10 @@ struct ring_shard_node {
 	uint32_t n_held;
 	uint32_t n_releasing;
 	uint32_t capacity; /* those two, and its workers that wait */
+	/* Shards of other queues that it has; 0 unless this one has fewer shards
+	 * than nodes. A remainder goes to the node with the fewest. */
+	uint32_t n_others;
+	bool is_barred; /* see struct ring_bar */
 	bool is_draining;
 	bool lacks_room; /* for notes, which is why it drains */
 	bool is_newest;	 /* it joined last: a spare remainder goes to it */
@@ -56,6 +60,12 @@ struct ring_shards {
 	uint32_t n_surplus;  /* that have yet to be asked for */
 	uint32_t n_unplaced; /* for which no node has a worker */
 };
+
+/* Is the queue too small to give each node a shard? */
+static inline bool ring_shards_are_few(const struct ring_shards *s)
+{
+	return s->n_shards < s->n_nodes;
+}
 
 /* Get the placement of a queue, with the shares filled in. It is the same on
  * all nodes, and takes time for each node, not for each key. False: there is

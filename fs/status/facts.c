@@ -340,6 +340,23 @@ void facts_put_cron_reason(const struct facts *f, struct text *out)
 			  " (if that is meant: ringfs history --retire NAME)");
 }
 
+/* One error is enough for a sentence; status/json has the others. */
+static void put_bars(const struct facts *f, const struct facts_queue *q,
+		     struct text *out)
+{
+	text_puts(out, "keys of ");
+	facts_put_name(out, q->queue->name);
+	for (size_t i = 0; i < q->n_bars && i < FACTS_BARS; i++) {
+		text_puts(out, i == 0 ? " fail on " : ", ");
+		facts_put_name(out, facts_node_name(f, q->bars[i].node));
+	}
+	if (q->n_bars > FACTS_BARS)
+		text_printf(out, " and %zu more", q->n_bars - FACTS_BARS);
+	text_puts(out, ", but not elsewhere (");
+	facts_put_sentence(out, q->bars[0].error);
+	text_puts(out, ")");
+}
+
 void facts_put_worker_reason(const struct facts *f, struct text *out)
 {
 	char time[DURATION_TEXT_SIZE];
@@ -360,6 +377,12 @@ void facts_put_worker_reason(const struct facts *f, struct text *out)
 	if (n > 0)
 		text_puts(out, " (if that is meant: ringfs queue Q "
 			       "patience=none)");
+	for (size_t i = 0, n_named = 0; i < f->n_queues; i++) {
+		if (f->queues[i].n_bars == 0 || n_named++ >= FACTS_ROWS)
+			continue;
+		text_puts(out, n++ > 0 ? "; " : "");
+		put_bars(f, &f->queues[i], out);
+	}
 }
 
 const struct facts_queue *facts_next_row(const struct facts *f,

@@ -48,6 +48,7 @@ void facts_count(struct facts_events *e, const struct ring_change *change);
 
 /* Some keys of one kind, and the number of all. */
 #define FACTS_ROWS 10
+#define FACTS_BARS 8 /* barred nodes that are named for a queue */
 struct facts_rows {
 	const struct ring_key *keys[FACTS_ROWS]; /* n keys */
 	size_t n, n_all;
@@ -73,6 +74,8 @@ struct facts_queue {
 	bool is_folded;	     /* a batch without workers: see batches */
 	bool is_spread;
 	struct ring_shards shards;
+	struct ring_bar bars[FACTS_BARS]; /* the first of n_bars */
+	size_t n_bars;
 };
 
 struct facts {

@@ -461,6 +461,19 @@ static void set_shards(struct json *j, const struct facts *f,
 	end(j, "}");
 }
 
+static void set_bars(struct json *j, const struct facts *f,
+		     const struct facts_queue *q)
+{
+	begin(j, "barred", "[");
+	for (size_t i = 0; i < q->n_bars && i < FACTS_BARS; i++) {
+		begin(j, NULL, "{");
+		set_node_name(j, "name", facts_node_name(f, q->bars[i].node));
+		set_as(j, "error", q->bars[i].error, facts_put_sentence);
+		end(j, "}");
+	}
+	end(j, "]");
+}
+
 static void set_queue(struct json *j, const struct facts *f,
 		      const struct facts_queue *q)
 {
@@ -482,6 +495,8 @@ static void set_queue(struct json *j, const struct facts *f,
 		set_count(j, "count", f->n_batches);
 	else
 		set_policy(j, q->queue);
+	if (q->n_bars > 0)
+		set_bars(j, f, q);
 	if (q->is_spread)
 		set_shards(j, f, &q->shards);
 }

@@ -127,6 +127,7 @@ void facts_add_queue(struct facts *f, const struct ring *r,
 		out->notes_s =
 			least(out->notes_s, age_s(q->stripped_us, now_us));
 	out->is_folded = q->is_batch && out->n_workers == 0;
+	out->n_bars = ring_bars(r, q->id, out->bars, FACTS_BARS);
 	out->is_spread = ring_shards(r, q->id, &out->shards);
 }
 

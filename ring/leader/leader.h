@@ -152,6 +152,7 @@ uint64_t balance_next_ms(const struct ring *r);
 /* ---- rebalance.c ---- */
 
 struct rebalance {
+	uint32_t mover; /* the queue that has last made room for others */
 	struct spread_queue *queues; /* by id */
 	uint64_t n_looks, index;     /* the entry of the last look */
 	uint64_t pause_ms; /* no entry causes a look before this time */

@@ -5,7 +5,9 @@
  * - it begins when the nodes of the queue have been the same for the calm time;
  * - a node that keeps going and coming back has to stay twice as long each time
  *   before keys are moved to it, as in route flap damping (RFC 2439);
- * - only a few keys of a queue are asked for at a time.
+ * - only a few keys of a queue are asked for at a time;
+ * - of the queues with few shards, one moves at a time, since each move changes
+ *   where the others belong.
  *
  * A new leader knows nothing of this, and begins with the calm time. */
 #include <stdlib.h>
@@ -264,6 +266,30 @@ static struct spread_queue *spread_queue_of(struct ring *r, uint32_t id)
 	return q;
 }
 
+/* Does the queue have a surplus only because of other queues? */
+static bool makes_room(const struct ring_shards *s)
+{
+	for (size_t i = 0; i < s->n_nodes; i++)
+		if (ring_shard_surplus(&s->nodes[i]) > 0 &&
+		    (s->nodes[i].is_draining || s->nodes[i].n_others == 0))
+			return false;
+	return true;
+}
+
+/* Get the time until which such a queue waits for the one before it. */
+static uint64_t turn_ms(const struct ring *r)
+{
+	const struct spread_queue *q;
+	struct ring_shards s;
+
+	HASH_FIND(hh, r->rebalance.queues, &r->rebalance.mover,
+		  sizeof(r->rebalance.mover), q);
+	if (q == NULL || !machine_shards(r->keys, q->id, &s))
+		return 0;
+	free(s.nodes);
+	return s.n_moving > 0 ? q->asked_ms + STUCK_MS : 0;
+}
+
 /* Returns whether entry asks for any key. */
 static bool look(struct ring *r, struct buf *entry)
 {
@@ -271,6 +297,7 @@ static bool look(struct ring *r, struct buf *entry)
 	struct spread_queue *q, *next;
 	struct ring_shards s;
 	size_t n_seen = 0;
+	uint64_t next_turn_ms = turn_ms(r);
 	bool asks = false;
 
 	for (const struct ring_queue *queue = machine_next_queue(r->keys, NULL);
@@ -279,8 +306,16 @@ static bool look(struct ring *r, struct buf *entry)
 		if (!machine_shards(r->keys, queue->id, &s))
 			continue;
 		q = spread_queue_of(r, queue->id);
-		if (is_time(r, q, &s))
+		if (!is_time(r, q, &s)) {
+			/* Nothing has to move. */
+		} else if (!makes_room(&s)) {
 			asks |= ask_all(r, entry, q, &s);
+		} else if (has_come(r, next_turn_ms) &&
+			   ask_all(r, entry, q, &s)) {
+			asks = true;
+			b->mover = q->id;
+			next_turn_ms = UINT64_MAX;
+		}
 		n_seen += s.n_nodes;
 		free(s.nodes);
 	}

@@ -61,6 +61,8 @@ static int by_priority(const void *a, const void *b)
 
 	if ((x->remainder > 0) != (y->remainder > 0))
 		return x->remainder > 0 ? -1 : 1;
+	if (x->of->n_others != y->of->n_others)
+		return x->of->n_others < y->of->n_others ? -1 : 1;
 	if (would_lose(x) != would_lose(y))
 		return would_lose(x) ? -1 : 1;
 	if (x->of->is_newest != y->of->is_newest)

@@ -217,7 +217,8 @@ void history_add(const struct machine *k, struct ring_key *key,
 		return;
 	if (!has_history(key) && ring_key_history(key, before) > 0)
 		append(key, &before[0]);
-	if (ring_key_is_running(key) && !e->is_unbegun) {
+	if (ring_key_is_running(key) && !e->is_unbegun &&
+	    !(key->flags & RING_FLAG_UNBEGUN)) {
 		event.began_us = began_us(k, key);
 		event.number = ring_key_attempt(key);
 		event.node = key->holder;

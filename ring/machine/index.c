@@ -195,7 +195,7 @@ static void count(struct machine *k, struct queue *q,
 	q->pub.n_blocked = s[STAGE_BLOCKED].n + s[STAGE_UNBLOCKED].n;
 	q->pub.n_parked = s[STAGE_PARKED].n;
 	q->pub.n_done = s[STAGE_DONE].n;
-	queue_count_load(q, was, n);
+	queue_count_load(k, q, was, n);
 	memory_count_in(k, q, was, n);
 	queue_touch(k, q);
 }

@@ -130,6 +130,8 @@ void key_end(struct machine *k, struct ring_key *key,
 	assert(key->holder != RING_NONE || key->state == RING_OFFERED ||
 	       key->state >= RING_PARKED);
 	assert(!key->submitting || key->state == RING_OFFERED);
+	if (!ring_key_is_running(key))
+		key->flags &= (uint8_t)~RING_FLAG_UNBEGUN;
 	/* The keys of a move come in no order, so memory must not decide. */
 	if (was->existed && !note && k->move == NULL)
 		memory_fit_history(k, key, was);

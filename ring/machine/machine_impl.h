@@ -13,11 +13,11 @@
  * read.c     what others may read
  * answers.c  the answers that were given
  * done.c     done keys and batches, until they expire or are evicted
- * fail.c     what counts as a failure, and its consequences
  * key.c      one key's life: made, changed, ended; sums and events
  * depend.c   keys that wait for other keys
  * index.c    the lists that keys stand in
  * queues.c   queues, their policy, and the demand of their workers
+ * fail.c     what counts as a failure, and whose it is: the key's or the node's
  * memory.c   how much memory the keys take, and who may add to it
  * order.c    the lists that have an order
  * table.c    keys in memory: made, freed, found by name and by life; queues by id
@@ -287,8 +287,18 @@ struct load {
 	UT_hash_handle hh;
 };
 
+/* The nodes on which the keys of a queue have failed; private to fail.c. */
+struct suspects {
+	struct suspect *at; /* by node */
+	size_t n, cap;
+	size_t n_barred;
+	/* When the bars are lifted, since no sound node has workers; or 0. */
+	uint64_t lift_ms;
+};
+
 struct queue {
 	struct ring_queue pub;
+	struct suspects suspects;
 	bool is_removed;  /* but done keys are left */
 	uint64_t newest;  /* the life that was made last */
 	uint64_t busy_us; /* machine time up to which its rate is used up */
@@ -348,6 +358,7 @@ struct node {
 	struct ids submitting; /* submitted by this node, not offered yet */
 	uint64_t down_ms;      /* since when it is down */
 	uint32_t n_candidates; /* in all elections */
+	uint32_t n_shards;     /* its loads in all queues that are spread */
 	UT_hash_handle by_id, by_name; /* by_name only while it is up */
 };
 
@@ -397,7 +408,7 @@ struct machine {
 	size_t n_queues, cap_queues;
 	struct queue *queues_by_name;
 	uint32_t last_queue; /* the last id that was given */
-	size_t n_demands;
+	size_t n_demands, n_suspects;
 	struct ids touched;	/* queues that schedule.c has to look at */
 	struct machine_due due; /* of the other queues */
 	bool owes_schedule;	/* it runs when the last key has moved */
@@ -500,6 +511,9 @@ void table_drop_loaded(struct machine *k); /* frees those that are left */
 void table_remove(struct table *t, const struct ring_key *key);
 size_t queue_rank(const struct machine *k, uint64_t id);      /* older queues */
 struct queue *queue_at(const struct machine *k, uint32_t id); /* or NULL */
+/* Get a value of the policy; the top level has the ring's settings. */
+uint64_t queue_policy(const struct machine *k, const struct queue *q,
+		      enum ring_policy p);
 void ids_push(struct ids *ids, uint64_t id);
 void ids_shrink(struct ids *ids); /* call it after n was lowered */
 void ids_finish(struct ids *ids);
@@ -512,14 +526,19 @@ struct demand *shards_choose(const struct machine *k, const struct queue *q,
 void shards_release(struct machine *k, uint64_t id, uint64_t token);
 
 /* queues.c */
-/* Walk through the demands of q whose nodes have enough room to be given keys:
+/* Walk through the demands of q whose nodes may be given its first key:
  * pass NULL to get the first; NULL is the end. */
 struct demand *demand_next(const struct machine *k, const struct queue *q,
 			   const struct demand *after);
 /* Have all queues looked at again: other nodes may get their keys now. */
 void queues_touch(struct machine *k);
 /* A key has come to be as was describes it (n = 1), or is so no longer (-1). */
-void queue_count_load(struct queue *q, const struct machine_was *was, int n);
+void queue_count_load(struct machine *k, struct queue *q,
+		      const struct machine_was *was, int n);
+static inline uint32_t load_total(const struct load *l)
+{
+	return l->n_held + l->n_releasing + l->n_resting;
+}
 static inline bool queue_is_spread(const struct queue *q)
 {
 	return q->pub.policy[RING_POLICY_SPREAD] == RING_SPREAD_EVEN;
@@ -536,9 +555,6 @@ static inline struct queue *queue_of(const struct machine *k,
 	return queue_at(k, key->queue);
 }
 void queue_touch(struct machine *k, struct queue *q); /* it has changed */
-/* Get a value of the policy; the top level has the ring's settings. */
-uint64_t queue_policy(const struct machine *k, const struct queue *q,
-		      enum ring_policy p);
 bool queue_may_start(const struct machine *k, const struct queue *q);
 /* Get the machine time from which its rate lets a key start. */
 uint64_t queue_opens_ms(const struct queue *q);
@@ -645,10 +661,30 @@ void key_put_record(struct buf *b, const struct ring_key *key);
  * that was worked on. why has len bytes of text, at most RING_ERROR_MAX. */
 void fail_count(struct machine *k, struct ring_key *key, const void *why,
 		size_t len);
+/* Before that, for a failure that the key's worker reports: hold it against the
+ * node. True: it is the node's alone, and the key must not count it. */
+bool fail_blame(struct machine *k, struct ring_key *key,
+		const struct ending *e);
+/* Could key run again, if its present or next attempt failed? */
+bool fail_has_spare(const struct machine *k, const struct ring_key *key);
 bool fail_is_last(const struct machine *k, const struct ring_key *key);
 /* Get the back-off of key after so many failures in a row. */
 uint32_t fail_backoff_ms(const struct machine *k, const struct ring_key *key,
 			 unsigned failures);
+bool suspect_is_barred(const struct queue *q, uint32_t node);
+/* Is node barred, and may not have the first key of q as a probe either? */
+bool suspect_is_shut(const struct machine *k, const struct queue *q,
+		     uint32_t node);
+bool suspect_awaits_probe(const struct queue *q, uint32_t node);
+void suspect_on_dispatch(const struct machine *k, struct queue *q,
+			 const struct ring_key *key);
+/* Forget what has failed on node; RING_NONE: on all nodes. */
+void suspect_clear(struct machine *k, struct queue *q, uint32_t node);
+/* Get the machine time at which suspects_review() has something to do. */
+uint64_t suspects_due_ms(const struct machine *k, const struct queue *q);
+void suspects_review(struct machine *k, struct queue *q);
+void suspects_put(struct buf *b, const struct queue *q);
+bool suspects_get(struct bytes_in in, struct machine *k, struct queue *q);
 
 /* memory.c */
 uint32_t memory_of(const struct ring_key *key); /* bytes that it counts for */

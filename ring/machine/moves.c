@@ -92,6 +92,12 @@ static void rehome_held(const struct move *m, struct ring_key *key)
 		key_end(k, key, &was, false);
 		return;
 	}
+	if (key->flags & RING_FLAG_UNBEGUN) {
+		schedule_admit(k, key, m->token);
+		key->reason = (uint8_t)m->reason;
+		key_end(k, key, &was, false);
+		return;
+	}
 	history_add(k, key, &ending);
 	if (is_dead) {
 		fail_count(k, key, m->why, strlen(m->why));

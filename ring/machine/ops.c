@@ -285,6 +285,20 @@ static int op_take(struct act *a)
 	return 0;
 }
 
+/* The new token tells the holder that it may hand the key to a worker. */
+static int op_begin(struct act *a)
+{
+	struct machine_was was;
+
+	if (!works_on(a) || !(a->key->flags & RING_FLAG_UNBEGUN))
+		return -ENOENT;
+	key_begin(a->k, a->key, &was);
+	a->key->flags &= (uint8_t)~RING_FLAG_UNBEGUN;
+	a->key->token = ++a->k->token;
+	key_end(a->k, a->key, &was, false);
+	return 0;
+}
+
 /* ---- Letting go of it ---- */
 
 /* Offer the key to the same node again; or to the heir, if the node drains and
@@ -368,9 +382,15 @@ static void end_failed(struct act *a)
 		key->queue != RING_TOP && e.outcome == RING_OUTCOME_WORKER_DIED;
 
 	history_add(a->k, key, &e);
-	fail_count(a->k, key, a->op->note, a->op->note_len);
 	if (!has_died)
 		key->place = 0;
+	if (fail_blame(a->k, key, &e)) {
+		extra_set_error(key, e.why.base, e.why.len);
+		queue_of(a->k, key)->pub.n_failed++;
+		offer_again(a, 0);
+		return;
+	}
+	fail_count(a->k, key, a->op->note, a->op->note_len);
 	uint32_t backoff_ms =
 		fail_backoff_ms(a->k, key, key->attempts - has_died);
 
@@ -432,8 +452,13 @@ static int op_park(struct act *a)
 		if (works_on(a))
 			record(a, has_failed ? RING_OUTCOME_FAILED
 					     : RING_OUTCOME_STOPPED);
-		if (has_failed)
+		if (has_failed) {
+			const struct ending e =
+				ending_of(a, RING_OUTCOME_FAILED);
+
+			fail_blame(a->k, a->key, &e); /* parked all the same */
 			fail_count(a->k, a->key, a->op->note, a->op->note_len);
+		}
 		schedule_park(a->k, a->key, ++a->k->token);
 	}
 	key_end(a->k, a->key, &was, false);
@@ -551,6 +576,7 @@ static void count_success(struct act *a)
 
 	if (q->id == RING_TOP)
 		return;
+	suspect_clear(a->k, queue_of(a->k, a->key), a->node);
 	q->n_succeeded++;
 	q->last_done_us = a->k->wall_us;
 }
@@ -626,7 +652,7 @@ static int op_keep(struct act *a)
 
 /* ---- All operations ---- */
 
-static int (*const op_run[RING_N_OPS])(struct act *a) = {
+static int (*const op_run[RING_OPS_END])(struct act *a) = {
 	[RING_CLAIM] = op_create, [RING_SUBMIT] = op_create,
 	[RING_OFFER] = op_offer,  [RING_NOTE] = op_note,
 	[RING_TAKE] = op_take,	  [RING_GIVE] = op_give,
@@ -634,6 +660,7 @@ static int (*const op_run[RING_N_OPS])(struct act *a) = {
 	[RING_LET] = op_let,	  [RING_FINISH] = op_finish,
 	[RING_KEEP] = op_keep,	  [RING_RETURN] = op_return,
 	[RING_SET] = op_set,	  [RING_CANCEL] = op_cancel,
+	[RING_BEGIN] = op_begin,
 };
 
 static bool creates(const struct entry_op *op)

@@ -5,7 +5,8 @@
  * A queue in the store is a run of tagged fields: its numbers (schema.c), then
  *
  *   64  its name
- *   65  for each demand, in turn: node u32 | uid u32 | gid u32 | n u32 */
+ *   65  for each demand, in turn: node u32 | uid u32 | gid u32 | n u32
+ *   70  its suspects (fail.c), if it has any */
 #include "ring/machine/machine_impl.h"
 
 #include <errno.h>
@@ -22,6 +23,7 @@
 enum {
 	TAG_NAME = SCHEMA_TAGS,
 	TAG_DEMANDS,
+	TAG_SUSPECTS = 70,
 };
 
 /* ---- Finding ---- */
@@ -119,13 +121,6 @@ void queue_count_start(const struct machine *k, struct queue *q)
 			     pace_of(q).interval_us;
 }
 
-uint64_t queue_policy(const struct machine *k, const struct queue *q,
-		      enum ring_policy p)
-{
-	return q == &k->top ? ring_policy_default(p, &k->settings)
-			    : q->pub.policy[p];
-}
-
 /* ---- Demand ---- */
 
 struct demand *demand_find(const struct queue *q, const struct machine_user *u)
@@ -152,7 +147,8 @@ static enum ring_disk disk_limit(const struct machine *k, const struct queue *q)
 	if (queue_is_spread(q))
 		return RING_DISK_LOW;
 	for (const struct demand *d = q->demands; d != NULL; d = d->next)
-		best = least(best, disk_of(k, d->user.node));
+		if (!suspect_is_barred(q, d->user.node))
+			best = least(best, disk_of(k, d->user.node));
 	for (const struct load *l = q->loads; l != NULL; l = l->hh.next)
 		if (l->n_held + l->n_releasing > 0)
 			best = least(best, disk_of(k, l->node));
@@ -164,11 +160,14 @@ struct demand *demand_next(const struct machine *k, const struct queue *q,
 {
 	struct demand *d = after != NULL ? after->next : q->demands;
 
+	while (d != NULL && suspect_is_shut(k, q, d->user.node))
+		d = d->next;
 	if (d == NULL || disk_of(k, d->user.node) == RING_DISK_OK)
 		return d;
 	enum ring_disk limit = disk_limit(k, q);
 
-	while (d != NULL && disk_of(k, d->user.node) > limit)
+	while (d != NULL && (disk_of(k, d->user.node) > limit ||
+			     suspect_is_shut(k, q, d->user.node)))
 		d = d->next;
 	return d;
 }
@@ -221,6 +220,8 @@ void queues_on_life(struct machine *k, uint32_t node)
 {
 	for (size_t i = 0; k->n_demands > 0 && i < k->n_queues; i++)
 		demands_drop(k, k->queues[i], node);
+	for (size_t i = 0; k->n_suspects > 0 && i < k->n_queues; i++)
+		suspect_clear(k, k->queues[i], node);
 	queues_touch(k);
 }
 
@@ -264,7 +265,23 @@ static void load_free(struct queue *q, struct load *load)
 	free(load);
 }
 
-void queue_count_load(struct queue *q, const struct machine_was *was, int n)
+static void count_shards(struct machine *k, const struct queue *q,
+			 uint32_t index, uint32_t n)
+{
+	struct node *node = node_at(k, index);
+
+	if (node != NULL && queue_is_spread(q))
+		node->n_shards += n;
+}
+
+static void count_all_shards(struct machine *k, const struct queue *q, int sign)
+{
+	for (const struct load *l = q->loads; l != NULL; l = l->hh.next)
+		count_shards(k, q, l->node, (uint32_t)sign * load_total(l));
+}
+
+void queue_count_load(struct machine *k, struct queue *q,
+		      const struct machine_was *was, int n)
 {
 	if (was->stage != STAGE_JOBS && was->stage != STAGE_BACKOFF)
 		return;
@@ -277,7 +294,8 @@ void queue_count_load(struct queue *q, const struct machine_was *was, int n)
 		load->n_releasing += (uint32_t)n;
 	else
 		load->n_held += (uint32_t)n;
-	if (load->n_held + load->n_releasing + load->n_resting == 0)
+	count_shards(k, q, load->node, (uint32_t)n);
+	if (load_total(load) == 0)
 		load_free(q, load);
 }
 
@@ -305,6 +323,7 @@ static void add(struct machine *k, struct queue *q)
 static void finish(struct machine *k, struct queue *q)
 {
 	demands_drop(k, q, RING_NONE);
+	suspect_clear(k, q, RING_NONE);
 	while (q->loads != NULL)
 		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it is the head */
 		load_free(q, q->loads);
@@ -444,7 +463,9 @@ static int op_set_policy(struct machine *k, struct queue *q,
 		q->pub.has_default_keep = false;
 		memory_review(k, q);
 	}
+	count_all_shards(k, q, -1);
 	q->pub.policy[op->id] = op->token;
+	count_all_shards(k, q, 1);
 	/* The next take waits no longer than the new rate asks for. */
 	struct pace pace = pace_of(q);
 
@@ -488,6 +509,13 @@ void queue_put(struct buf *b, const struct queue *q)
 	}
 	field_put_nested(b, TAG_DEMANDS, &demands);
 	free(demands.base);
+	if (q->suspects.n > 0) {
+		struct buf suspects = {0};
+
+		suspects_put(&suspects, q);
+		field_put_nested(b, TAG_SUSPECTS, &suspects);
+		free(suspects.base);
+	}
 }
 
 static bool get_demands(struct bytes_in in, struct machine *k, struct queue *q)
@@ -505,6 +533,18 @@ static bool get_demands(struct bytes_in in, struct machine *k, struct queue *q)
 			return false;
 		demand_set(k, q, demand_add(k, q, &user), n);
 	}
+	return !in.bad;
+}
+
+/* Read the fields that a queue may lack. */
+static bool get_rest(struct bytes_in in, struct machine *k, struct queue *q)
+{
+	struct field f;
+
+	for (uint32_t last = 0; field_next(&in, &f); last = f.tag)
+		if (f.tag <= last || f.tag != TAG_SUSPECTS ||
+		    !suspects_get(f.value, k, q))
+			return false;
 	return !in.bad;
 }
 
@@ -527,8 +567,7 @@ bool queue_get(struct bytes_in in, struct machine *k)
 	bool is_good = schema_get(&schema_queue, &in, q) &&
 		       field_next(&in, &name) && name.tag == TAG_NAME &&
 		       name_is_good(name.value.at, bytes_left(&name.value)) &&
-		       field_next(&in, &demands) &&
-		       demands.tag == TAG_DEMANDS && bytes_left(&in) == 0;
+		       field_next(&in, &demands) && demands.tag == TAG_DEMANDS;
 
 	if (is_good)
 		memcpy(q->pub.name, name.value.at, bytes_left(&name.value));
@@ -538,5 +577,5 @@ bool queue_get(struct bytes_in in, struct machine *k)
 	}
 	add(k, q);
 	queue_touch(k, q);
-	return get_demands(demands.value, k, q);
+	return get_demands(demands.value, k, q) && get_rest(in, k, q);
 }

@@ -194,8 +194,9 @@ static struct demand *choose(const struct machine *k, const struct queue *q,
 {
 	struct demand *first = demand_next(k, q, NULL);
 	struct demand *d = first;
+	bool has_failed = key->attempts > 0 || suspect_is_barred(q, key->from);
 
-	while (d != NULL && key->attempts > 0 && d->user.node == key->from)
+	while (d != NULL && has_failed && d->user.node == key->from)
 		d = demand_next(k, q, d);
 	return d != NULL ? d : first;
 }
@@ -213,6 +214,10 @@ static void dispatch(struct machine *k, struct queue *q, struct ring_shards *s)
 	key_begin(k, key, &was);
 	schedule_start(k, key, &d->user);
 	key->flags |= RING_FLAG_DISPATCHED;
+	/* The node may be dead already, and nobody knows it yet. */
+	if (k->level >= RING_LEVEL_1_2 && !fail_has_spare(k, key))
+		key->flags |= RING_FLAG_UNBEGUN;
+	suspect_on_dispatch(k, q, key);
 	demand_serve(k, q, d);
 	key_end(k, key, &was, false);
 }
@@ -229,6 +234,7 @@ static void work(struct machine *k, struct queue *q, size_t n_steps)
 
 	for (size_t i = 0; i < n_steps && (key = next_awake(k, q)) != NULL; i++)
 		wake(k, key);
+	suspects_review(k, q);
 	if (may_dispatch(k, q))
 		machine_shards(k, q->pub.id, &shards);
 	for (size_t i = 0; i < n_steps && may_dispatch(k, q); i++)
@@ -250,6 +256,7 @@ static struct machine_due due_of(const struct machine *k, const struct queue *q)
 	if (q != &k->top)
 		due.ms = least(due.ms, done_due_ms(k, q));
 	due.ms = least(due.ms, done_batch_due_ms(q));
+	due.ms = least(due.ms, suspects_due_ms(k, q));
 	if (q->pub.n_waiting > 0 && queue_opens_ms(q) > k->now_ms)
 		due.ms = least(due.ms, queue_opens_ms(q));
 	if (q->stages[STAGE_UNBLOCKED].n > 0 ||

@@ -46,6 +46,7 @@ static const struct op_kind op_kinds[RING_OPS_END] = {
 	[RING_MARK_QUEUE] = {4, OP_QUEUE},
 
 	[RING_PROLONG] = {4, 0},
+	[RING_BEGIN] = {4, OP_KEY},
 };
 
 struct column {

@@ -8,7 +8,8 @@
  * (leader/rebalance.c), which then start elsewhere like any other.
  *
  * A key that has failed counts for its node during the back-off, and starts
- * there again. So a crash moves nothing. */
+ * there again. So a crash moves nothing. But before it is parked, it is tried on
+ * another node. A node that is barred (fail.c) has room only for a probe. */
 #include "ring/machine/machine_impl.h"
 
 #include <assert.h>
@@ -61,11 +62,16 @@ static void add_load(const struct queue *q, struct ring_shard_node *n)
 {
 	const struct load *load;
 
+	n->is_barred = suspect_is_barred(q, n->node);
+	if (n->is_barred)
+		n->capacity =
+			n->capacity > 0 && suspect_awaits_probe(q, n->node);
 	HASH_FIND(hh, q->loads, &n->node, sizeof(n->node), load);
 	if (load == NULL)
 		return;
-	n->n_held =
-		load->n_held + (uint32_t)least(load->n_resting, n->capacity);
+	n->n_held = load->n_held;
+	if (!n->is_barred)
+		n->n_held += (uint32_t)least(load->n_resting, n->capacity);
 	n->n_releasing = load->n_releasing;
 	n->capacity += load->n_held + load->n_releasing;
 }
@@ -94,6 +100,23 @@ static void describe_nodes(const struct machine *k, const struct queue *q,
 			newest_epoch;
 }
 
+/* A large queue is even by itself. Small ones avoid each other, and the
+ * remainders of the large ones. */
+static void count_others(const struct machine *k, const struct queue *q,
+			 struct ring_shards *s)
+{
+	if (k->level < RING_LEVEL_1_2 || !ring_shards_are_few(s))
+		return;
+	for (size_t i = 0; i < s->n_nodes; i++) {
+		struct ring_shard_node *n = &s->nodes[i];
+		const struct load *load;
+
+		HASH_FIND(hh, q->loads, &n->node, sizeof(n->node), load);
+		n->n_others = node_at(k, n->node)->n_shards -
+			      (load != NULL ? load_total(load) : 0);
+	}
+}
+
 /* Count the keys that wait, as far as the limit lets them join n_placed. */
 static uint32_t n_admitted(const struct queue *q, uint32_t n_placed)
 {
@@ -115,6 +138,7 @@ bool machine_shards(const struct machine *k, uint32_t queue,
 	list_nodes(q, out);
 	describe_nodes(k, q, out);
 	out->n_shards += n_admitted(q, out->n_shards);
+	count_others(k, q, out);
 	ring_apportion(out->nodes, out->n_nodes, out->n_shards);
 	out->n_unplaced = out->n_shards;
 	for (size_t i = 0; i < out->n_nodes; i++) {
@@ -131,6 +155,8 @@ const char *ring_shard_reason(const struct ring_shards *s,
 
 	if (n->lacks_room)
 		return "has no room for notes";
+	if (n->is_barred)
+		return "keys fail there";
 	if (n->is_draining)
 		return n->share > 0 ? "drains, but no other node has a free "
 				      "worker"
@@ -160,23 +186,53 @@ static bool returns(const struct ring_key *key)
 	return key->reason == RING_GIVEN_BACK || key->reason == RING_RESTART;
 }
 
+/* Should key be tried on another node than the one on which it has failed? */
+static bool leaves(const struct machine *k, const struct queue *q,
+		   const struct ring_key *key)
+{
+	if (k->level < RING_LEVEL_1_2 || key->reason != RING_GIVEN_BACK)
+		return false;
+	return suspect_is_barred(q, key->from) || key->attempts == 2 ||
+	       (key->attempts > 0 && !fail_has_spare(k, key));
+}
+
+/* How well a node suits a key. Of equals, the one whose turn it is wins. */
+enum fit {
+	FIT_FAILED,
+	FIT_FULL, /* it has its share */
+	FIT_BELOW_SHARE,
+	FIT_HOME,
+};
+
+static enum fit fit_of(const struct ring_shard_node *n,
+		       const struct ring_key *key, bool must_leave)
+{
+	if (n->node == key->from && returns(key))
+		return must_leave ? FIT_FAILED : FIT_HOME;
+	return n->n_held < n->share ? FIT_BELOW_SHARE : FIT_FULL;
+}
+
 struct demand *shards_choose(const struct machine *k, const struct queue *q,
 			     const struct ring_key *key, struct ring_shards *s)
 {
-	struct demand *first = demand_next(k, q, NULL);
-	struct demand *d = returns(key) ? first : NULL;
+	bool must_leave = leaves(k, q, key);
+	enum fit ideal =
+		returns(key) && !must_leave ? FIT_HOME : FIT_BELOW_SHARE;
+	struct demand *best = NULL;
+	enum fit best_fit = FIT_FAILED;
 
-	assert(first != NULL);
-	while (d != NULL && d->user.node != key->from)
-		d = demand_next(k, q, d);
-	for (struct demand *other = first; d == NULL && other != NULL;
-	     other = demand_next(k, q, other))
-		if (node_of(s, other)->n_held < node_of(s, other)->share)
-			d = other;
-	if (d == NULL) /* all idle workers wait for keys in their back-off */
-		d = first;
-	node_of(s, d)->n_held++;
-	return d;
+	for (struct demand *d = demand_next(k, q, NULL);
+	     d != NULL && best_fit != ideal; d = demand_next(k, q, d)) {
+		enum fit fit = fit_of(node_of(s, d), key, must_leave);
+
+		if (best == NULL || fit > best_fit) {
+			best = d;
+			best_fit = fit;
+		}
+	}
+	assert(best != NULL);
+	node_of(s, best)->n_held++;
+	return best;
 }
 
 void shards_release(struct machine *k, uint64_t id, uint64_t token)

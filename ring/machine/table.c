@@ -263,6 +263,13 @@ static void ids_resize(struct ids *ids, uint32_t cap)
 	ids->cap = cap;
 }
 
+uint64_t queue_policy(const struct machine *k, const struct queue *q,
+		      enum ring_policy p)
+{
+	return q == &k->top ? ring_policy_default(p, &k->settings)
+			    : q->pub.policy[p];
+}
+
 void ids_push(struct ids *ids, uint64_t id)
 {
 	if (ids->n == ids->cap)

@@ -9,7 +9,10 @@
  * A key that the machine dispatches to this node goes to the caller that has
  * waited longest. If there is none, it is returned, and keeps its place. Tokens
  * only rise, so one number tells which keys were handed on already: no key goes
- * to two callers, even after a store was received or the program replaced. */
+ * to two callers, even after a store was received or the program replaced.
+ *
+ * A key on its last attempt is handed on only when RING_BEGIN is committed. So
+ * the log knows that it has not run, if this node was dead when it got the key. */
 #include <assert.h>
 #include <errno.h>
 #include <utlist.h>
@@ -33,13 +36,15 @@ struct pool {
 	struct taker *takers;
 	uint32_t n_takers;
 	uint32_t n_asks;
-	int64_t asked; /* what the asks under way add to the demand */
+	uint32_t
+		n_begins; /* of those; each has a caller that needs no other key */
+	int64_t asked;	  /* what the asks under way add to the demand */
 	bool is_dirty;
 	struct pool *next_dirty;
 	UT_hash_handle hh;
 };
 
-/* A request that changes the demand of a pool. */
+/* A request that changes the demand of a pool, or begins one of its keys. */
 struct ask {
 	struct ring_request req;
 	struct ring_op op;
@@ -137,6 +142,40 @@ void next_abandon(struct ring *r, struct ring_request *req)
 	answer(r, req->taker, -EINTR, 0);
 }
 
+/* ---- Asking ---- */
+
+static void submit(struct ring *r, struct pool *p, struct ring_op op,
+		   int64_t change)
+{
+	struct ask *a = xcalloc(1, sizeof(*a));
+
+	a->op = op;
+	a->req = (struct ring_request){.ops = &a->op, .n_ops = 1};
+	a->pool = p;
+	a->change = change;
+	p->asked += change;
+	p->n_asks++;
+	p->n_begins += op.type == RING_BEGIN;
+	DL_APPEND(r->takers.asks, a);
+	request_submit(r, &a->req);
+}
+
+static struct ring_op op_on(const struct ring_key *key, enum ring_op_type type)
+{
+	return (struct ring_op){.type = type,
+				.name = key->name,
+				.id = key->id,
+				.token = key->token,
+				.as_owner = true};
+}
+
+static void give_back(struct ring *r, const struct ring_key *key)
+{
+	struct ring_op op = op_on(key, RING_RETURN);
+
+	request_undo(r, &op);
+}
+
 /* ---- Keys ---- */
 
 struct dispatch {
@@ -158,7 +197,8 @@ static const struct heap_order by_token = {
 static bool is_new_here(const struct ring *r, const struct ring_key *key)
 {
 	return key != NULL && key->flags & RING_FLAG_DISPATCHED &&
-	       key->holder == r->life.self && key->token > r->takers.token;
+	       key->holder == r->life.self &&
+	       (key->token > r->takers.token || key->flags & RING_FLAG_UNBEGUN);
 }
 
 void next_on_key(struct ring *r, const struct ring_key *key)
@@ -174,18 +214,17 @@ static void hand_on(struct ring *r, const struct ring_key *key)
 	struct pool *p =
 		pool_of(r, (struct pool_key){key->queue, key->uid, key->gid});
 
-	r->takers.token = key->token;
-	if (p->takers != NULL && key->state == RING_HELD && view_may_take(r)) {
+	if (key->token > r->takers.token)
+		r->takers.token = key->token;
+	if (p->takers == NULL || key->state != RING_HELD || !view_may_take(r)) {
+		give_back(r, key);
+	} else if (key->flags & RING_FLAG_UNBEGUN) {
+		submit(r, p, op_on(key, RING_BEGIN), 0);
+	} else {
 		p->takers->req->ops[0].got_id = key->id;
 		p->takers->req->ops[0].got_token = key->token;
 		answer(r, p->takers, 0, 0);
-		return;
 	}
-	request_undo(r, &(struct ring_op){.type = RING_RETURN,
-					  .name = key->name,
-					  .id = key->id,
-					  .token = key->token,
-					  .as_owner = true});
 }
 
 /* While this life is not up, the keys are those of a former one. */
@@ -208,22 +247,25 @@ static void hand_on_all(struct ring *r)
 
 static void ask(struct ring *r, struct pool *p, int64_t change)
 {
-	struct ask *a = xcalloc(1, sizeof(*a));
+	submit(r, p,
+	       (struct ring_op){.type = RING_DEMAND,
+				.name = "",
+				.token = change > 0 ? (uint64_t)change : 0,
+				.id = change < 0 ? (uint64_t)-change : 0,
+				.uid = p->key.uid,
+				.gid = p->key.gid,
+				.args.queue = p->key.queue},
+	       change);
+}
 
-	a->op = (struct ring_op){.type = RING_DEMAND,
-				 .name = "",
-				 .token = change > 0 ? (uint64_t)change : 0,
-				 .id = change < 0 ? (uint64_t)-change : 0,
-				 .uid = p->key.uid,
-				 .gid = p->key.gid,
-				 .args.queue = p->key.queue};
-	a->req = (struct ring_request){.ops = &a->op, .n_ops = 1};
-	a->pool = p;
-	a->change = change;
-	p->asked += change;
-	p->n_asks++;
-	DL_APPEND(r->takers.asks, a);
-	request_submit(r, &a->req);
+/* If the beginning is committed after all, the key has another token by then. */
+static void on_begin_answered(struct ring *r, const struct ask *a)
+{
+	const struct ring_key *key = machine_find_id(r->keys, a->op.id);
+
+	a->pool->n_begins--;
+	if (key != NULL && key->token == a->op.token)
+		give_back(r, key);
 }
 
 static void take_answers(struct ring *r)
@@ -238,6 +280,8 @@ static void take_answers(struct ring *r)
 			answer_hasty(r, a->pool, a->req.rc, a->op.rc);
 			r->takers.retry_ms = r->now_ms + RETRY_MS;
 		}
+		if (a->op.type == RING_BEGIN)
+			on_begin_answered(r, a);
 		a->pool->asked -= a->change;
 		a->pool->n_asks--;
 		mark(r, a->pool);
@@ -250,7 +294,9 @@ static void take_answers(struct ring *r)
 static bool adjust(struct ring *r, struct pool *p)
 {
 	const struct machine_user user = {r->life.self, p->key.uid, p->key.gid};
-	int64_t wanted = view_may_take(r) ? p->n_takers : 0;
+	int64_t wanted = view_may_take(r)
+				 ? p->n_takers - least(p->n_begins, p->n_takers)
+				 : 0;
 	int64_t demand = machine_demand(r->keys, p->key.queue, &user);
 
 	if (machine_queue_id(r->keys, p->key.queue) == NULL) {

@@ -174,6 +174,12 @@ const uint64_t *ring_jobs(const struct ring *r, uint32_t node, size_t *n)
 	return machine_jobs(r->keys, node, n);
 }
 
+size_t ring_bars(const struct ring *r, uint32_t queue, struct ring_bar *out,
+		 size_t most)
+{
+	return machine_bars(r->keys, queue, out, most);
+}
+
 bool ring_shards(const struct ring *r, uint32_t queue, struct ring_shards *out)
 {
 	return machine_shards(r->keys, queue, out);

@@ -25,6 +25,7 @@ struct model_queue {
 	uint64_t n_starts;	       /* since the rate was set */
 	uint64_t last_start_ms;
 	uint32_t n_running, n_restarting;
+	bool has_bars;
 };
 
 /* A request that was made, until the end of the run. */
@@ -257,7 +258,8 @@ bool model_may_start(uint32_t queue)
 {
 	const struct model_queue *q = queue_of(queue);
 
-	if (q->policy[RING_POLICY_PAUSED] != 0 || is_full(q) || !is_rested(q))
+	if (q->policy[RING_POLICY_PAUSED] != 0 || is_full(q) || !is_rested(q) ||
+	    q->has_bars)
 		return false;
 	for (size_t i = 0; i < model.n_unfinished; i++)
 		if (model.unfinished[i]->queue == queue &&
@@ -586,6 +588,8 @@ void model_on_applied(void)
 		if (q == NULL)
 			continue;
 		check_counts(q);
+		queue_of(id)->has_bars =
+			machine_bars(model.machine, id, NULL, 0) > 0;
 		if (q->n_idle > 0 && model_may_start(id) &&
 		    !lacks_room_anywhere())
 			broken("a key of %s waits in the log while %u workers "

@@ -33,6 +33,7 @@ struct job {
 	struct numbers after; /* jobs */
 	uint32_t after_queue; /* and all that it has at the submission; or 0 */
 	bool is_endless;      /* its command never ends by itself */
+	bool is_poison;	      /* its command fails at once, on any node */
 	bool is_acknowledged; /* its producer was told that it exists */
 
 	/* As the log has it. */
@@ -81,7 +82,8 @@ struct job *const *jobs_unfinished(size_t *n);
 struct ring_op job_op(const struct job *job, enum ring_op_type type);
 /* Submit req. If it has several operations, they submit, cancel or retry. */
 void model_ask(struct node *n, struct ring_request *req);
-/* Is a key of the queue ready, and would limit, rate and pause let it start? */
+/* Is a key of the queue ready, and would limit, rate and pause let it start on
+ * any node? */
 bool model_may_start(uint32_t queue);
 bool model_is_spread(uint32_t queue);
 unsigned long model_n_starts(void);
@@ -107,6 +109,7 @@ struct manners {
 struct tally {
 	unsigned n_starts, n_requests;
 	unsigned n_moves; /* starts on another node than the last time */
+	unsigned n_stops; /* commands that got SIGTERM */
 	unsigned most_stopping;
 	uint64_t longest_gap_us; /* between two commands of one key */
 };
@@ -118,6 +121,8 @@ void crew_add(struct node *n, const char *queue, unsigned count);
 /* End all workers of n: as by SIGTERM, or as by SIGKILL. */
 void crew_remove(struct node *n, bool is_killed);
 void crew_crash(const struct job *job); /* its command fails now */
+/* Let each command that begins on n fail at once, or no longer. */
+void crew_set_broken(const struct node *n, bool is_broken);
 void crew_finish(void);
 void crew_run(const struct event *e); /* EVENT_WORKER */
 void crew_on_change(struct node *n, const struct ring_change *c);

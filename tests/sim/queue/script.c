@@ -6,6 +6,11 @@
  *
  *	set NAME=VALUE     the policy
  *	jobs N, shards N   submit keys that end after 10 ms, or never
+ *	poison N           submit keys whose command fails at once
+ *	queues N           make N more queues, each with one shard, and with a
+ *	                   worker wherever `work` starts some from now on
+ *	run-ms MS          so long a job takes, on average
+ *	break, mend NODE   all commands that begin there fail at once, or not
  *	stop-ms MS         so long a command needs after SIGTERM; at first 50
  *	work NODE N        start N workers there; NODE 0: on all nodes
  *	term NODE          its workers get SIGTERM
@@ -19,6 +24,9 @@
  *	   range             the least and the most of those, as 21..22
  *	   starts, moves     commands begun; those on another node than before
  *	   failures          failed attempts
+ *	   parked, left      keys that are parked now; that are unfinished
+ *	   barred            the nodes that are, as barred=n3
+ *	   stops             commands that were told to stop
  *	   stopping          the most commands that were being stopped at once
  *	   gap               the longest time without a command for a key, in ms
  *	   requests, entries of workers; in the log
@@ -30,12 +38,18 @@
 
 #include "tests/sim/queue/queue.h"
 
-#define QUEUE "q"
-#define BATCH 1000
+#define QUEUE	  "q"
+#define BATCH	  1000
+#define SMALL_MAX 100
 
 static struct {
 	struct manners manners;
 	uint32_t queue;
+	struct {
+		uint32_t id;
+		char name[8];
+	} small[SMALL_MAX];
+	uint32_t n_small;
 	uint64_t n_failed, index; /* at the last show */
 	struct job **jobs;
 	size_t n_jobs, cap_jobs;
@@ -110,22 +124,29 @@ static bool set_policy(char *text)
 	return true;
 }
 
-static void submit(uint32_t count, bool is_endless)
+enum kind {
+	KIND_JOB,
+	KIND_SHARD,
+	KIND_POISON,
+};
+
+static void submit(uint32_t queue, uint32_t count, enum kind kind)
 {
 	static struct ring_op ops[BATCH];
 	size_t n_ops = 0;
 
 	while (count-- > 0) {
-		struct job *job = job_create(story.queue);
+		struct job *job = job_create(queue);
 
 		story.jobs = xgrown(story.jobs, story.n_jobs, &story.cap_jobs,
 				    sizeof(struct job *));
 		story.jobs[story.n_jobs++] = job;
-		job->is_endless = is_endless;
+		job->is_endless = kind == KIND_SHARD;
+		job->is_poison = kind == KIND_POISON;
 		job->is_acknowledged = true;
 		ops[n_ops] = job_op(job, RING_SUBMIT);
-		ops[n_ops++].args = (struct ring_args){.queue = story.queue,
-						       .is_complete = true};
+		ops[n_ops++].args =
+			(struct ring_args){.queue = queue, .is_complete = true};
 		if (n_ops == BATCH || count == 0) {
 			commit(ops, n_ops);
 			n_ops = 0;
@@ -133,7 +154,36 @@ static void submit(uint32_t count, bool is_endless)
 	}
 }
 
+static void add_small_queues(uint32_t count)
+{
+	for (; count > 0; count--) {
+		char *name = story.small[story.n_small].name;
+		struct ring_op op = {.type = RING_MAKE_QUEUE, .name = name};
+
+		snprintf(name, sizeof(story.small->name), "s%u", story.n_small);
+		commit(&op, 1);
+		uint32_t id = (uint32_t)op.got_id;
+
+		story.small[story.n_small++].id = id;
+		op = (struct ring_op){.type = RING_SET_POLICY,
+				      .name = "",
+				      .id = RING_POLICY_SPREAD,
+				      .token = RING_SPREAD_EVEN,
+				      .as_owner = true,
+				      .args.queue = id};
+		commit(&op, 1);
+		submit(id, 1, KIND_SHARD);
+	}
+}
+
 /* ---- Nodes ---- */
+
+static void add_workers(struct node *n, uint32_t count)
+{
+	crew_add(n, QUEUE, count);
+	for (uint32_t i = 0; i < story.n_small; i++)
+		crew_add(n, story.small[i].name, 1);
+}
 
 static void set_cut(const struct node *n, bool is_cut)
 {
@@ -162,7 +212,9 @@ static bool tell_ring(struct node *n, const char *verb, uint32_t value)
 static bool on_node(struct node *n, const char *verb, uint32_t value)
 {
 	if (strcmp(verb, "work") == 0)
-		crew_add(n, QUEUE, value);
+		add_workers(n, value);
+	else if (strcmp(verb, "break") == 0 || strcmp(verb, "mend") == 0)
+		crew_set_broken(n, verb[0] == 'b');
 	else if (strcmp(verb, "term") == 0 || strcmp(verb, "slay") == 0)
 		crew_remove(n, verb[0] == 's');
 	else if (strcmp(verb, "cut") == 0 || strcmp(verb, "heal") == 0)
@@ -199,6 +251,8 @@ static void print_counts(bool as_range)
 	for (uint32_t i = 1; i <= world.plan.n_nodes; i++) {
 		unsigned n = crew_n_running(&world.nodes[i], story.queue);
 
+		for (uint32_t q = 0; q < story.n_small; q++)
+			n += crew_n_running(&world.nodes[i], story.small[q].id);
 		if (!as_range)
 			printf("%s%u", i > 1 ? "/" : "", n);
 		least = n > 0 && n < least ? n : least;
@@ -206,6 +260,18 @@ static void print_counts(bool as_range)
 	}
 	if (as_range)
 		printf("%u..%u", least < most ? least : most, most);
+}
+
+static void print_barred(void)
+{
+	const struct ring *r = any_ready()->ring;
+	struct ring_bar bars[NODES_MAX];
+	size_t n = ring_bars(r, story.queue, bars, NODES_MAX);
+
+	printf("barred=%s", n == 0 ? "none" : "");
+	for (size_t i = 0; i < n; i++)
+		printf("%s%s", i > 0 ? "," : "",
+		       ring_node(r, bars[i].node)->name);
 }
 
 static unsigned count_nodes(void)
@@ -222,6 +288,7 @@ static unsigned count_nodes(void)
 
 static bool print_figure(char *word, const struct tally *t, uint64_t n_failed)
 {
+	const struct ring_queue *q = ring_queue(any_ready()->ring, QUEUE);
 	const struct {
 		const char *name;
 		uint64_t value;
@@ -229,6 +296,9 @@ static bool print_figure(char *word, const struct tally *t, uint64_t n_failed)
 		{"starts", t->n_starts},
 		{"moves", t->n_moves},
 		{"failures", n_failed - story.n_failed},
+		{"parked", q->n_parked},
+		{"left", q->n_keys},
+		{"stops", t->n_stops},
 		{"stopping", t->most_stopping},
 		{"gap", t->longest_gap_us / MS},
 		{"requests", t->n_requests},
@@ -260,6 +330,8 @@ static bool show(char *words)
 
 		if (strcmp(word, "counts") == 0 || strcmp(word, "range") == 0)
 			print_counts(word[0] == 'r');
+		else if (strcmp(word, "barred") == 0)
+			print_barred();
 		else if (!print_figure(word, &tally, n_failed))
 			return false;
 		putchar(words != NULL ? ' ' : '\n');
@@ -286,7 +358,13 @@ static bool carry_out(uint64_t seed, char *line)
 	else if (strcmp(verb, "show") == 0)
 		return show(line);
 	else if (strcmp(verb, "jobs") == 0 || strcmp(verb, "shards") == 0)
-		submit(n, verb[0] == 's');
+		submit(story.queue, n, verb[0] == 's' ? KIND_SHARD : KIND_JOB);
+	else if (strcmp(verb, "poison") == 0)
+		submit(story.queue, n, KIND_POISON);
+	else if (strcmp(verb, "queues") == 0 && n <= SMALL_MAX - story.n_small)
+		add_small_queues(n);
+	else if (strcmp(verb, "run-ms") == 0)
+		story.manners.run_us = n * MS;
 	else if (strcmp(verb, "run") == 0)
 		run_ms(n);
 	else if (strcmp(verb, "crash") == 0 && n - 1 < story.n_jobs)

@@ -43,6 +43,7 @@ struct worker {
 
 static struct {
 	struct worker *of[NODES_MAX + 1];
+	bool is_broken[NODES_MAX + 1];
 	struct manners manners;
 	struct tally tally;
 	unsigned n_stopping;
@@ -257,7 +258,10 @@ static void begin(struct worker *w, const struct ring_key *given)
 			      : world.sim.now_us + all.manners.run_us / 2 +
 					below(all.manners.run_us + 1);
 	set_stage(w, STAGE_RUNS);
-	wake_in(w, 0);
+	if (w->job->is_poison || all.is_broken[w->node->number])
+		give_back(w, RING_OUTCOME_FAILED);
+	else
+		wake_in(w, 0);
 }
 
 /* The command has ended by itself. */
@@ -286,6 +290,7 @@ static void go_on(struct worker *w, const struct ring_key *key)
 
 	if (key->state == RING_RELEASING || w->is_ending) {
 		set_stage(w, STAGE_STOPS);
+		all.tally.n_stops++;
 		w->until_us = now_us + all.manners.stop_us;
 		wake_in(w, all.manners.stop_us);
 	} else if (now_us >= w->until_us) {
@@ -490,6 +495,11 @@ void crew_crash(const struct job *job)
 {
 	if (crew_have(job))
 		give_back(job->worker, RING_OUTCOME_FAILED);
+}
+
+void crew_set_broken(const struct node *n, bool is_broken)
+{
+	all.is_broken[n->number] = is_broken;
 }
 
 void crew_finish(void)

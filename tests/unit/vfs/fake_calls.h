@@ -323,6 +323,12 @@ const uint64_t *ring_jobs(const struct ring *r, uint32_t node, size_t *n)
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wunused-parameter"
 
+size_t ring_bars(const struct ring *r, uint32_t queue, struct ring_bar *out,
+		 size_t most)
+{
+	abort();
+}
+
 bool ring_shards(const struct ring *r, uint32_t queue, struct ring_shards *out)
 {
 	abort();

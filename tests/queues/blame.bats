@@ -1,0 +1,47 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# A bad key, or a bad node, harms only itself: on real mounts. blame_sim.bats has
+# more stories, and their figures.
+# shellcheck disable=SC2016 # the commands' own variables
+
+load ../helper
+load ../batch
+
+holds() { # ID N: so many keys of the queue q
+	(($(ls "$1/mnt/queues/q/owned" | wc -l) == $2))
+}
+
+end_workers() {
+	kill "${PID[@]}"
+	wait "${PID[@]}" || true
+}
+
+@test "a node on which shards fail is named, parks none, and gets its share when it is mended" {
+	local consume='[ ! -e "broken.$RINGFS_NODE" ] || { echo no libfoo >&2; exit 3; }; read -r _ <>never'
+	three_nodes
+	ringfs queue q spread=even
+	seq 12 | ringfs submit -Q q -
+	touch broken.c
+	for id in a b c; do start $id work -m $id/mnt -Q q -j12 -- sh -c "$consume"; done
+	wait_for 30 says 'worker_reason keys of q fail on c, but not elsewhere (.*status 3: no libfoo)'
+	[ "$(jq -r '.barred[].name' "$M/queues/q/status/json")" = c ]
+	for id in a b; do wait_for 30 holds $id 6; done
+	rm broken.c
+	wait_for 60 holds c 4
+	counts q parked 0
+	[ "$(jq .barred "$M/queues/q/status/json")" = null ]
+	end_workers
+}
+
+@test "jobs with one attempt are not parked for a node that was stopped before it got them" {
+	three_nodes
+	ringfs queue q attempts=1
+	for id in a c; do start $id work -m $id/mnt -Q q -j8 -- sh -c 'echo "$0" >>ran'; done
+	wait_for 10 counts q workers 16
+	kill -STOP "$(pid_of c)"
+	seq 20 | ringfs submit -Q q -
+	ringfs wait -Q q --timeout 80
+	kill -CONT "$(pid_of c)"
+	[ "$(sort -n ran)" = "$(seq 20)" ]
+	end_workers
+}

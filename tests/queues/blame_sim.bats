@@ -1,0 +1,242 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# A bad key, or a bad node, harms only itself: whole nodes in virtual time. The
+# scripts are explained in tests/sim/queue/script.c; times are in ms.
+load ../helper
+SIM=$(dirname "$RINGFS_BIN")/tests/sim/sim
+
+setup() {
+	await_countdown
+	[ -x "$SIM" ]
+	export TMPDIR=$BATS_TEST_TMPDIR
+	[ ! -w /dev/shm ] || unset TMPDIR
+}
+
+# Run the script on standard input. A line "> TEXT" is what the show before it
+# must print.
+told() {
+	local script
+	script=$(cat)
+	run -0 "$SIM" queue < <(grep -v '^>' <<<"$script")
+	sed -n 's/^> //p' <<<"$script" | output_is
+}
+
+@test "a broken node takes down no shard, gets a probe now and then, and works again when it is mended" {
+	told <<-'EOF'
+		nodes 3
+		set spread=even
+		work 1 12
+		work 2 12
+		run 100
+		shards 12
+		run 5000
+		break 3
+		work 3 12
+		run 8000
+		show counts barred parked stops<5
+		> 6/6/0 barred=n3 parked=0 stops<5
+		run 200000
+		show counts barred parked stops failures
+		> 6/6/0 barred=n3 parked=0 stops=4 failures=4
+		mend 3
+		run 130000
+		show counts barred stops failures
+		> 4/4/4 barred=none stops=4 failures=0
+		run 1000000
+		show entries
+		> entries=0
+	EOF
+}
+
+@test "a broken node with a share of one shard is barred, too" {
+	told <<-'EOF'
+		nodes 3
+		set spread=even
+		break 3
+		work 0 3
+		run 100
+		shards 3
+		run 60000
+		show range barred parked
+		> 1..2 barred=n3 parked=0
+	EOF
+}
+
+@test "a broken node uses up no attempts of jobs, be they short or long" {
+	local ms
+	for ms in 100 30000; do
+		told <<-EOF
+			nodes 3
+			set attempts=4
+			run-ms $ms
+			break 3
+			work 0 4
+			run 100
+			jobs $((ms == 100 ? 1000 : 30))
+			run 8000
+			show barred
+			> barred=n3
+			run 200000
+			show left failures<30
+			> left=0 failures<30
+		EOF
+	done
+}
+
+@test "with one attempt, a broken node parks its probes only, and no key runs twice" {
+	told <<-'EOF'
+		nodes 3
+		set attempts=1
+		break 3
+		work 0 1
+		run 100
+		jobs 500
+		run 20000
+		show starts parked<16 barred
+		> starts=500 parked<16 barred=n3
+	EOF
+}
+
+@test "a command that fails everywhere, or on the only node with workers, is parked after its attempts" {
+	local where
+	for where in 0 2; do
+		told <<-EOF
+			nodes 3
+			work $where 2
+			run 100
+			jobs 10
+			run 1000
+			break 0
+			jobs 20
+			run 60000
+			show starts parked barred
+			> starts=110 parked=20 barred=none
+		EOF
+	done
+}
+
+@test "the bar is lifted when no other node has workers" {
+	told <<-'EOF'
+		nodes 3
+		run-ms 1000
+		break 3
+		work 0 1
+		run 100
+		jobs 100
+		run 10000
+		show barred
+		> barred=n3
+		term 1
+		term 2
+		run 3000
+		show barred
+		> barred=none
+		run 60000
+		show parked left
+		> parked=82 left=82
+	EOF
+}
+
+@test "a bad shard is tried on another node, and parked alone" {
+	told <<-'EOF'
+		nodes 3
+		set spread=even
+		work 0 8
+		run 100
+		shards 12
+		run 5000
+		show starts
+		> starts=12
+		poison 1
+		run 60000
+		show counts parked barred starts moves stops
+		> 4/4/4 parked=1 barred=none starts=5 moves=2 stops=0
+	EOF
+}
+
+@test "a broken node, a bad job and the usual faults: only the job is parked" {
+	told <<-'EOF'
+		nodes 5
+		run-ms 500
+		break 5
+		work 0 2
+		run 100
+		jobs 500
+		poison 1
+		jobs 500
+		run 10000
+		kill 1
+		run 5000
+		start 1
+		run 5000
+		cut 2
+		run 8000
+		heal 2
+		run 3000
+		upgrade 3
+		run 3000
+		upgrade 5
+		run 3000
+		slay 4
+		work 4 2
+		run 1000
+		show barred
+		> barred=n5
+		mend 5
+		run 35000
+		show barred
+		> barred=none
+		run 120000
+		show parked left
+		> parked=1 left=1
+	EOF
+}
+
+@test "a last attempt that never began parks no key, and one that began does" {
+	told <<-'EOF'
+		nodes 3
+		set attempts=1
+		work 1 8
+		work 3 8
+		run 1000
+		cut 3
+		jobs 20
+		run 15000
+		show starts left failures
+		> starts=20 left=0 failures=0
+		shards 2
+		heal 3
+		run 5000
+		kill 1
+		run 5000
+		show starts parked
+		> starts=2 parked=2
+	EOF
+}
+
+@test "queues of one shard are spread, with the fewest moves" {
+	told <<-'EOF'
+		nodes 3
+		queues 6
+		work 1 0
+		run 2000
+		show counts
+		> 6/0/0
+		work 2 0
+		work 3 0
+		run 5000
+		show counts stops
+		> 2/2/2 stops=4
+		kill 2
+		run 5000
+		show counts stops
+		> 3/0/3 stops=0
+		start 2
+		run 20000
+		show counts stops
+		> 2/2/2 stops=2
+		run 60000
+		show entries
+		> entries=0
+	EOF
+}
