@@ -613,6 +613,15 @@ static bool adds_work(const struct ring *r, const struct ring_request *req)
 	return false;
 }
 
+/* What is submitted on a node that drains is work for the others. */
+static bool claims(const struct ring_request *req)
+{
+	for (size_t i = 0; i < req->n_ops; i++)
+		if (req->ops[i].type == RING_CLAIM)
+			return true;
+	return false;
+}
+
 static bool needs_higher_level(const struct ring *r,
 			       const struct ring_request *req)
 {
@@ -637,6 +646,9 @@ static int refusal(const struct ring *r, const struct ring_request *req)
 			return -EAGAIN;
 		break;
 	case RING_DRAINING:
+		if (r->leave.is_leaving ? adds_work(r, req) : claims(req))
+			return -EROFS;
+		break;
 	case RING_STOPPING:
 		if (adds_work(r, req))
 			return -EROFS;

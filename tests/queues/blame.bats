@@ -45,3 +45,20 @@ end_workers() {
 	[ "$(sort -n ran)" = "$(seq 20)" ]
 	end_workers
 }
+
+@test "a job on a node that drains submits its next step, which runs elsewhere" {
+	three_nodes
+	ringfs queue q attempts=1
+	ringfs submit -Q q first
+	start a work -Q q -- sh -c 'read -r _ <never; "$1" submit second' sh "$RINGFS_BIN"
+	wait_for 10 holds a 1
+	ringfs drain
+	echo >never
+	wait_for 10 counts q waiting 1
+	echo note >"$M/submit/top"
+	run -75 ringfs claim mine
+	ringfs work -m b/mnt -Q q --once -- sh -c 'echo "$0" >>ran'
+	[ "$(<ran)" = second ]
+	wait_for 10 eval '[ -e b/mnt/recover/top ] || [ -e c/mnt/recover/top ]'
+	end_workers
+}

@@ -86,10 +86,10 @@ WAIT='echo "$NODE" >>"$RAN"; read -r _ <>"$GO"'
 	[ "$(<err)" = "ringfs: lead: './gone': No such file or directory" ]
 }
 
-@test "a node that drains does not lead: status 75, as for submit" {
+@test "a node that drains does not lead: status 75, as for claim" {
 	one_node
 	ringfs drain
-	run -75 ringfs submit k
+	run -75 ringfs claim k
 	run -75 ringfs lead web -- true
 	[[ $output == *"this node drains)" ]]
 }

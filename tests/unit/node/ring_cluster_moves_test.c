@@ -125,7 +125,6 @@ static void test_drain(void)
 		check_int(ask(i, RING_CLAIM, name), 0);
 		ring_drain(hosts[i].ring, now_ms(), true);
 		check_int(ask(i, RING_CLAIM, "more"), -EROFS);
-		check_int(ask(i, RING_SUBMIT, "more"), -EROFS);
 		check_int(status_of(i).health, RING_DRAINING);
 		wait_until(5, self_of(i)->n_vnodes == 0, "nothing is owned");
 		check_int(self_of(i)->weight, 100);
