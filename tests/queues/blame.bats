@@ -62,3 +62,10 @@ end_workers() {
 	wait_for 10 eval '[ -e b/mnt/recover/top ] || [ -e c/mnt/recover/top ]'
 	end_workers
 }
+
+@test "the verbs that a job calls use the job's ring" {
+	batch_node
+	ringfs submit -Q q first
+	RINGFS=/no/such/ring ringfs work -m "$M" -Q q --once -- sh -c '"$1" submit -Q other second' sh "$RINGFS_BIN"
+	[ -e "$M/queues/other/keys/second" ]
+}

@@ -231,6 +231,7 @@ static int start_command(struct lead *l, uint64_t term)
 	setenv("RINGFS_TERM", text, 1);
 	setenv("RINGFS_ELECTION", l->name, 1);
 	setenv("RINGFS_MOUNT", l->dir, 1);
+	setenv("RINGFS", l->dir, 1);
 	return supervisor_start(&l->proc,
 				(struct proc_how){.argv = l->argv,
 						  .environment = environ,

@@ -386,6 +386,7 @@ static int run(struct cli *c)
 		.path = xasprintf("%s/serve/%s", c->m.dir, c->args[0])};
 	int rc = proc_check_command(c->verb, s.argv[0]);
 
+	setenv("RINGFS", c->m.dir, 1);
 	cli_mount_leave(&c->m);
 	setenv("RINGFS_CMD", s.cmd, 1);
 	if (rc == EX_OK)

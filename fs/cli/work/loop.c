@@ -432,6 +432,7 @@ int loop_run(struct loop *l, int asked)
 int loop_supervise(struct loop *l, int (*work)(void *loop, int asked))
 {
 	char *path = work_path(l->dir, "status", "lease");
+	setenv("RINGFS", l->dir, 1); /* for the verbs that commands call */
 	int rc = supervise(
 		&(struct supervisor_config){
 			.verb = l->verb,
