@@ -69,3 +69,18 @@ end_workers() {
 	RINGFS=/no/such/ring ringfs work -m "$M" -Q q --once -- sh -c '"$1" submit -Q other second' sh "$RINGFS_BIN"
 	[ -e "$M/queues/other/keys/second" ]
 }
+
+@test "what a successful command leaves behind can write to standard error after its worker has ended" {
+	local leave='(read -r _ <never; echo late >&2; echo "$0" >>ran) >/dev/null & :'
+	batch_node
+	ringfs submit -Q q k
+	start w work -Q q --once -- sh -c "$leave"
+	ends w 0
+	echo >never
+	wait_for 10 ran 1
+	wait_for 10 grep -qx late w.err
+	# map prints what an item has written until it ended, and waits for no more.
+	run -0 ringfs map -- sh -c "$leave" <<<item
+	echo >never
+	wait_for 10 ran 2
+}

@@ -388,10 +388,19 @@ static void bequeath(const struct stream *s)
 	if (s->fd < 0 || posix_spawn_file_actions_init(&actions) != 0)
 		return;
 	fcntl(s->fd, F_SETFL, 0);
-	if (posix_spawn_file_actions_adddup2(&actions, s->fd, STDIN_FILENO) ==
-		    0 &&
-	    posix_spawn_file_actions_adddup2(&actions, STDERR_FILENO,
-					     STDOUT_FILENO) == 0)
+	int rc =
+		posix_spawn_file_actions_adddup2(&actions, s->fd, STDIN_FILENO);
+
+	if (!s->capture->all->passes_on[which(s)])
+		rc |= posix_spawn_file_actions_addopen(
+			&actions, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
+	else if (which(s) == OUTPUT_STDERR)
+		rc |= posix_spawn_file_actions_adddup2(&actions, STDERR_FILENO,
+						       STDOUT_FILENO);
+	/* Whoever reads our streams waits for cat only if it writes to them. */
+	rc |= posix_spawn_file_actions_addopen(&actions, STDERR_FILENO,
+					       "/dev/null", O_WRONLY, 0);
+	if (rc == 0)
 		posix_spawnp(&pid, name, &actions, NULL, argv, environ);
 	posix_spawn_file_actions_destroy(&actions);
 }
@@ -406,8 +415,8 @@ void captures_destroy(struct captures *all)
 	{
 		c->has_ended = true;
 		drain(c);
-		if (all->config.has_heirs)
-			bequeath(&c->streams[OUTPUT_STDERR]);
+		for (size_t i = 0; i < OUTPUT_N_STREAMS; i++)
+			bequeath(&c->streams[i]);
 		capture_free(c);
 	}
 	close_ctl(all);

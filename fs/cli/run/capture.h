@@ -25,8 +25,6 @@ struct captures_config {
 	const char *dir; /* the mountpoint; borrowed */
 	bool keeps;	 /* store the output; else only stderr is a pipe */
 	bool is_quiet;	 /* pass nothing on */
-	/* Descendants of a command may outlive this process, and keep writing. */
-	bool has_heirs;
 };
 
 /* NULL, with errno, if there is no descriptor left. */

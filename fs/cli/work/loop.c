@@ -384,8 +384,7 @@ static int driver_init(struct driver *d, struct loop *l, int asked)
 	l->captures = captures_create(
 		&(struct captures_config){.dir = l->dir,
 					  .keeps = l->pool.output,
-					  .is_quiet = l->pool.is_quiet,
-					  .has_heirs = l->is_once});
+					  .is_quiet = l->pool.is_quiet});
 	if (l->captures == NULL)
 		return -errno;
 	d->ears[EAR_OUTPUT].fd = captures_fd(l->captures);
