@@ -15,6 +15,7 @@
  * cluster refused us (78), nobody answered (75), of SIGTERM or SIGINT (0), of
  * an unmount (0), because its terminal is gone (0), it has left the cluster
  * (0), or its state was copied (78). */
+#include "fs/daemon/resident.h"
 #include "fs/daemon/node_impl.h"
 
 #include <assert.h>
@@ -164,6 +165,7 @@ static void start_threads(struct node *n)
 static void init_loop(struct node *n)
 {
 	raise_files();
+	resident_begin();
 	int rc = uv_loop_init(&n->loop);
 
 	if (rc == 0)

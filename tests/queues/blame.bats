@@ -84,3 +84,11 @@ end_workers() {
 	echo >never
 	wait_for 10 ran 2
 }
+
+@test "a command is the OOM killer's choice, and another SIGKILL is no lack of memory" {
+	batch_node
+	ringfs submit -Q q k
+	run -1 ringfs work -Q q --once --attempts 1 -- sh -c 'cat /proc/self/oom_score_adj >ran; kill -KILL $$'
+	(($(<ran) >= 500))
+	[[ $output == *'ended by signal 9'* ]]
+}

@@ -19,6 +19,7 @@
 
 #include "fs/cli/cli.h"
 #include "fs/cli/run/proc_tree.h"
+#include "fs/cli/run/oom.h"
 #include "fs/cli/run/relay.h"
 #include "fs/cli/run/watchdog.h"
 #include "fs/daemon/sdnotify.h"
@@ -300,6 +301,8 @@ static int announce(void *data)
 		supervisor.left = (struct left){0};
 	if (supervisor.config->lease_path != NULL && !is_time_left())
 		return -ETIME;
+	if (supervisor.config->holds_keys)
+		oom_volunteer();
 	if (m->tag != 0)
 		proc_set_tag(m->tag);
 	m->pid = getpid();

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
+#include "fs/cli/run/oom.h"
 #include "gossip/base/util.h"
 
 #define SIGNAL_BIT(signo) (UINT64_C(1) << ((signo)-1))
@@ -61,7 +62,9 @@ void job_set_facts(struct job *job, const char *facts)
 
 	snprintf(job->core.life, sizeof(job->core.life), "%.*s", len, claimed);
 	job->core.is_suspect = begins_with(error, RING_ERROR_WORKER) ||
-			       begins_with(error, RING_ERROR_NODE);
+			       begins_with(error, RING_ERROR_NODE) ||
+			       begins_with(error, JOB_ERROR_MEMORY) ||
+			       begins_with(error, JOB_ERROR_CUT_OFF);
 	job->core.token = cli_number_in(facts, "token");
 	job->core.n_failed = cli_number_in(facts, "attempts");
 	job->id = cli_number_in(facts, "id");
@@ -184,6 +187,7 @@ void job_start(struct loop *l, struct job *job, int held)
 {
 	int note = l->is_once ? -1 : given_note(&job->note);
 
+	job->n_oom_kills = oom_count();
 	job->error = note < 0 && !l->is_once
 			     ? note
 			     : start_command(l, job, note, held);
@@ -292,6 +296,7 @@ static void on_exit_of(struct loop *l, struct job *job, int status)
 {
 	job->proc.reaped = true;
 	job->proc.status = status;
+	job->is_out_of_memory = oom_has_killed(status, job->n_oom_kills);
 	jobs_mind_signals(l);
 	follow(l, job);
 	l->last_status =

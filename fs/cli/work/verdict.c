@@ -33,7 +33,7 @@ static int write_why(const struct loop *l, const struct job *job,
 		[JOB_LATE] = "the command ran out of time",
 		[JOB_TOLD] = "it was stopped",
 		[JOB_NODE_STOPS] = "its node stops",
-		[JOB_CUT_OFF] = "its node was cut off, or its daemon hung",
+		[JOB_CUT_OFF] = JOB_ERROR_CUT_OFF,
 		[JOB_LOST] = "its node did not show it for a while",
 		[JOB_MOVED] = "it has moved to another node",
 		[JOB_CANCELLED] = "it was cancelled"};
@@ -42,6 +42,8 @@ static int write_why(const struct loop *l, const struct job *job,
 	if (whys[job->core.end] != NULL)
 		return snprintf(out, WORK_ERROR_SIZE, "%s",
 				whys[job->core.end]);
+	if (job->is_out_of_memory)
+		return snprintf(out, WORK_ERROR_SIZE, JOB_ERROR_MEMORY);
 	if (job->error == 0)
 		return snprintf(out, WORK_ERROR_SIZE, "the command %s %d",
 				WIFEXITED(status) ? "ended with status"

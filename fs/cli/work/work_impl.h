@@ -172,6 +172,10 @@ struct loop {
 	int status;	 /* our own, if it is not 0 */
 };
 
+/* Errors of keys, by which the next worker knows a suspect (core.h). */
+#define JOB_ERROR_MEMORY  "out of memory"
+#define JOB_ERROR_CUT_OFF "its node was cut off, or its daemon hung"
+
 struct job {
 	struct pool_job core; /* first: see job_from() */
 	char *item;	      /* NULL: it is the name */
@@ -181,6 +185,8 @@ struct job {
 	int lock;	  /* the open file that holds only this key; -1: none */
 	bool is_in_round; /* with its verdict */
 	int error;	  /* why the command could not be started */
+	uint64_t n_oom_kills; /* oom_count() when the command began */
+	bool is_out_of_memory;
 	struct proc proc;
 	struct capture *capture; /* of its output; NULL: it has our streams */
 };

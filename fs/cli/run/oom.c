@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/run/oom.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/cli/cli.h"
+#include "fs/cli/proc.h"
+#include "gossip/base/text.h"
+#include "gossip/base/util.h"
+
+/* The same for all commands, so that the largest one dies. Another program goes
+ * first only if it has half of the memory more than that. */
+#define SCORE	   500
+#define SCORE_TEXT "500"
+#define FRESH_MS   1000
+
+static struct {
+	uint64_t n_killed, read_ms;
+} seen;
+
+void oom_volunteer(void)
+{
+	char text[8] = "";
+	int fd = open("/proc/self/oom_score_adj", O_RDWR | O_CLOEXEC);
+
+	if (fd < 0)
+		return;
+	if (read(fd, text, sizeof(text) - 1) > 0 &&
+	    strtol(text, NULL, 10) < SCORE)
+		(void)!pwrite(fd, SCORE_TEXT, strlen(SCORE_TEXT), 0);
+	close(fd);
+}
+
+static uint64_t read_count(void)
+{
+	static const char name[] = "\noom_kill ";
+	struct text stat = {0};
+	const char *at = cli_read_file(-1, "/proc/vmstat", &stat) == 0
+				 ? strstr(stat.base, name)
+				 : NULL;
+
+	if (at != NULL)
+		seen.n_killed = strtoull(at + strlen(name), NULL, 10);
+	seen.read_ms = boot_ms();
+	text_finish(&stat);
+	return seen.n_killed;
+}
+
+uint64_t oom_count(void)
+{
+	return seen.read_ms != 0 && boot_ms() < seen.read_ms + FRESH_MS
+		       ? seen.n_killed
+		       : read_count();
+}
+
+/* A shell reports the death of its child with the same status. */
+bool oom_has_killed(int status, uint64_t n_before)
+{
+	return proc_exit_status(status) == 128 + SIGKILL &&
+	       read_count() > n_before;
+}
