@@ -197,6 +197,9 @@ uint64_t *ring_list_stuck(const struct ring *r, uint32_t queue, size_t *n);
 size_t ring_key_history(const struct ring_key *key,
 			struct ring_attempt out[RING_HISTORY_MAX]);
 
+/* Get the wall clock time at which the attempt that runs has begun. */
+uint64_t ring_began_us(const struct ring *r, const struct ring_key *key);
+
 /* Get the number of the attempt that runs, or else will run next. With the id
  * of the key, it names the attempt. An attempt that was never begun
  * (RING_RETURN) leaves its number to the next one. */

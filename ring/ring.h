@@ -564,8 +564,8 @@ enum ring_health {
 	 * up together. */
 	RING_JOINING,
 	RING_READY,
-	RING_DRAINING, /* claims and submissions are answered -EROFS */
-	RING_STOPPING, /* ring_end_work() was called: so are takes */
+	RING_DRAINING, /* claims get -EROFS; submissions too, if it leaves */
+	RING_STOPPING, /* ring_end_work() was called: both do, and takes */
 	RING_ISOLATED, /* no majority or no lease: -EROFS */
 	RING_FAILED,   /* the disk failed: -EROFS until the daemon restarts */
 	RING_FULL,     /* the disk is almost full, or those of too many voters

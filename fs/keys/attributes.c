@@ -158,9 +158,10 @@ static bool put_history(const struct tree *t, const struct ring_key *key,
 	const struct ring_attempt made = {.began_us = key->claimed_us,
 					  .ended_us = key->claimed_us,
 					  .node = key->claimer};
-	const struct ring_attempt running = {.began_us = key->since_us,
-					     .number = ring_key_attempt(key),
-					     .node = key->holder};
+	const struct ring_attempt running = {
+		.began_us = ring_began_us(t->ring, key),
+		.number = ring_key_attempt(key),
+		.node = key->holder};
 
 	put_event(t, &made, "submitted", out);
 	for (size_t i = 0; i < n; i++)

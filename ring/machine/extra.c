@@ -194,7 +194,7 @@ size_t ring_key_history(const struct ring_key *key,
 }
 
 /* Being asked to let go changes since_us, but not since_ms. */
-static uint64_t began_us(const struct machine *k, const struct ring_key *key)
+uint64_t machine_began_us(const struct machine *k, const struct ring_key *key)
 {
 	uint64_t ran_us = (k->now_ms - key->since_ms) * 1000;
 
@@ -219,7 +219,7 @@ void history_add(const struct machine *k, struct ring_key *key,
 		append(key, &before[0]);
 	if (ring_key_is_running(key) && !e->is_unbegun &&
 	    !(key->flags & RING_FLAG_UNBEGUN)) {
-		event.began_us = began_us(k, key);
+		event.began_us = machine_began_us(k, key);
 		event.number = ring_key_attempt(key);
 		event.node = key->holder;
 	}
@@ -228,6 +228,26 @@ void history_add(const struct machine *k, struct ring_key *key,
 	if (event.number != 0)
 		text_replace(&key->extra->stderr_tail, e->stderr_tail.base,
 			     e->stderr_tail.len);
+}
+
+void history_resume(const struct machine *k, struct ring_key *key)
+{
+	if (k->level < RING_LEVEL_1_2 || !has_history(key))
+		return;
+	struct ring_extra *x = key->extra;
+	struct ring_attempt *last = &x->history[x->n_history - 1];
+
+	/* Without any event, an abridged history would lose its count. */
+	if (last->outcome != RING_OUTCOME_STOPPED || last->number == 0 ||
+	    (x->n_history == 1 && last->number > 1))
+		return;
+	uint64_t ran_us = k->wall_us - least(last->began_us, k->wall_us);
+
+	key->since_us = last->began_us;
+	key->since_ms -= least(ran_us / 1000, key->since_ms);
+	x->n_attempts = last->number - 1;
+	text_replace(&last->why, NULL, 0);
+	x->n_history--;
 }
 
 void history_add_success(const struct machine *k, struct ring_key *key)
@@ -240,7 +260,7 @@ void history_add_success(const struct machine *k, struct ring_key *key)
 			k, key,
 			&(struct ending){.outcome = RING_OUTCOME_SUCCEEDED});
 	else
-		key->began_us = began_us(k, key);
+		key->began_us = machine_began_us(k, key);
 }
 
 void extra_abridge(struct ring_key *key)

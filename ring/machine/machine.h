@@ -291,6 +291,7 @@ const struct ring_queue *machine_next_queue(const struct machine *k,
 					    const struct ring_queue *q);
 uint64_t machine_oldest_us(const struct machine *k, uint32_t queue);
 const uint64_t *machine_jobs(const struct machine *k, uint32_t node, size_t *n);
+uint64_t machine_began_us(const struct machine *k, const struct ring_key *key);
 size_t machine_bars(const struct machine *k, uint32_t queue,
 		    struct ring_bar *out, size_t most);
 bool machine_shards(const struct machine *k, uint32_t queue,

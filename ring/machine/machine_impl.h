@@ -496,6 +496,9 @@ struct after *after_create(size_t n); /* free() releases it */
 /* Between begin and end, before the key's state changes. */
 void history_add(const struct machine *k, struct ring_key *key,
 		 const struct ending *e);
+/* Between begin and end, after key was started again for a command that has
+ * outlived its daemon: that is still the same attempt. */
+void history_resume(const struct machine *k, struct ring_key *key);
 void history_add_success(const struct machine *k, struct ring_key *key);
 
 /* table.c */

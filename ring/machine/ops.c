@@ -279,6 +279,8 @@ static int op_take(struct act *a)
 		return -ENOENT;
 	key_begin(a->k, a->key, &was);
 	schedule_start(a->k, a->key, &user);
+	if (was.is_restarting)
+		history_resume(a->k, a->key);
 	if (has_moved(a))
 		a->key->state = RING_RELEASING;
 	key_end(a->k, a->key, &was, false);

@@ -174,6 +174,11 @@ const uint64_t *ring_jobs(const struct ring *r, uint32_t node, size_t *n)
 	return machine_jobs(r->keys, node, n);
 }
 
+uint64_t ring_began_us(const struct ring *r, const struct ring_key *key)
+{
+	return machine_began_us(r->keys, key);
+}
+
 size_t ring_bars(const struct ring *r, uint32_t queue, struct ring_bar *out,
 		 size_t most)
 {

@@ -323,6 +323,11 @@ const uint64_t *ring_jobs(const struct ring *r, uint32_t node, size_t *n)
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wunused-parameter"
 
+uint64_t ring_began_us(const struct ring *r, const struct ring_key *key)
+{
+	return key->since_us;
+}
+
 size_t ring_bars(const struct ring *r, uint32_t queue, struct ring_bar *out,
 		 size_t most)
 {
