@@ -163,16 +163,35 @@ static void send_policy(struct session *s)
 	end_record(out);
 }
 
+/* Count the keys that are on their way to the workers of this node. Whoever ends
+ * when no key waits must not miss them. */
+static uint32_t count_unbegun(const struct session *s)
+{
+	const struct ring *r = s->tree->ring;
+	size_t n_jobs = 0;
+	const uint64_t *jobs = ring_jobs(r, ring_self(r), &n_jobs);
+	uint32_t n = 0;
+
+	for (size_t i = 0; i < n_jobs; i++) {
+		const struct ring_key *key = ring_find_id(r, jobs[i]);
+
+		n += key->queue == s->stream->queue &&
+		     key->flags & RING_FLAG_UNBEGUN;
+	}
+	return n;
+}
+
 static void send_counts(struct session *s, int rc)
 {
 	const struct ring_queue *q = queue_of(s);
 	struct text *out = begin_record(s, "counts");
+	uint32_t n_unbegun = count_unbegun(s);
 
-	record_add_number(out, "waiting", q->n_waiting - q->n_once);
+	record_add_number(out, "waiting", q->n_waiting - q->n_once + n_unbegun);
 	record_add_number(out, "delayed", q->n_delayed);
 	record_add_number(out, "retrying", q->n_retrying);
 	record_add_number(out, "blocked", q->n_blocked);
-	record_add_number(out, "running", q->n_running);
+	record_add_number(out, "running", q->n_running - n_unbegun);
 	record_add_number(out, "parked", q->n_parked);
 	if (rc != 0) /* they may be out of date */
 		record_add_number(out, "errno", (uint64_t)-rc);

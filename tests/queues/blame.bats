@@ -115,3 +115,14 @@ end_workers() {
 	kill "${PID[w]}"
 	ends w 0
 }
+
+@test "work --once does not end while a last attempt is on its way to it" {
+	local i
+	three_nodes
+	ringfs queue q attempts=1
+	for i in {1..10}; do
+		ringfs submit -Q q "$i"
+		ringfs work -m b/mnt -Q q --once -- sh -c 'echo "$0" >>ran'
+		ran "$i"
+	done
+}
