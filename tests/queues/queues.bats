@@ -265,7 +265,7 @@ upgrade() {
 	refused 'not supported' put submit/k token 5
 	refused 'not supported' setfattr -n user.other -v 1 submit/k
 	echo one >&7
-	put submit/k item 'a/b c'
+	put submit/k item k
 	echo two >&7
 	[ -z "$(ls recover)" ]
 	refused 'File exists' touch submit/k
@@ -273,7 +273,7 @@ upgrade() {
 	wait_for 10 test -e recover/k
 	[ "$(cat keys/k)" = $'one\ntwo' ]
 	has keys/k priority 7
-	has keys/k item 'a/b c'
+	has keys/k item k
 	refused 'File exists' bash -c 'echo x >submit/k'
 }
 

@@ -78,9 +78,9 @@ busy_cluster() { # ITEM
 	workers 2 "$B/queues/mail"
 
 	queue ocr 0002.tif 0003.tif
-	{ put /dev/fd/8 item "$1" && echo >&8; } 8>"$Q/submit/item"
+	ringfs submit -m "$A" -Q ocr -- "$1"
 	put "$Q" attempts 1
-	fails item 'status 3: <b>not a TIFF'
+	fails "$(cd "$Q/keys" && echo *~*)" 'status 3: <b>not a TIFF'
 	put "$Q" attempts 5
 	put "$Q" backoff 1h..1h
 	fails 0002.tif 'status 1: out of memory'
