@@ -124,6 +124,10 @@ static int on_option(void *data, const struct cli_option *o, const char *value)
 			"-Q is given twice, as '%s' and '%s'; run the command "
 			"once for each queue",
 			queue_name, value);
+	if (o->is_single && *o->text != NULL && strcmp(*o->text, value) != 0)
+		cli_usage(c->verb,
+			  "--%s is given twice, as '%s' and '%s'; it takes one",
+			  o->name, *o->text, value);
 	if (cmdline_set(o, value, why) < 0)
 		cli_usage(c->verb, "--%s %s: %s", o->name, value, why);
 	return 0;

@@ -161,3 +161,69 @@ dry() { # ARG...
 	done
 	[ "$(sort ran | xargs)" = 'a-0 a-1 b-0 b-1 c-0 c-1' ]
 }
+
+@test "--retry-failed without the items is refused, and others that have failed are counted" {
+	local line=(map --attempts 1 -c 'exit $(({} * ${BAD-0}))')
+	batch_node
+	BAD=1 run -1 ringfs "${line[@]}" --joblog jobs.tsv ::: 0 1 2
+	run -64 ringfs "${line[@]}" --retry-failed --joblog jobs.tsv </dev/null
+	[ "$(wc -l <jobs.tsv)" = 4 ]
+	run -64 ringfs "${line[@]}" --retry-failed < <(:)
+	[[ $output == *'were not retried; their number is 2'* ]]
+	run -0 ringfs "${line[@]}" --retry-failed ::: 1
+	[[ $output == *'were not retried; their number is 1'* ]]
+	run -0 ringfs "${line[@]}" --retry-failed ::: 2
+	run -0 ringfs "${line[@]}" --retry-failed < <(:)
+	[ -z "$output" ]
+}
+
+@test "a run in which {%} is a mark has no results of one in which it was text" {
+	batch_node
+	run -0 ringfs map -r echo '{%}' ::: a
+	run -0 ringfs map --slots GPU=7 echo '{%}' ::: a
+	output_is <<<'7 a'
+}
+
+@test "--joblog overwrites neither items nor results, and shows a script as --dry-run does" {
+	local file
+	batch_node
+	echo a >items
+	ln -s items link
+	run -64 ringfs map --joblog items -a link echo
+	run -64 ringfs map --joblog +link echo <items
+	run -64 ringfs map --joblog items echo ::: b :::: items
+	run -64 ringfs map --joblog items --csv echo <items
+	[ "$(<items)" = a ]
+	for file in - /dev/stdout out; do
+		ringfs map --joblog $file -c 'echo {} | cat' <items >out
+		[ "$(cut -f9 out)" = $'Command\na\necho a | cat' ]
+	done
+}
+
+@test "an option that would drop its first value is refused" {
+	run -64 dry -c 'echo 1' -c 'echo 2' ::: a
+	[[ $output == *'--command is given twice'* ]]
+	run -64 dry -a <(echo a) -a <(echo b) echo
+	[[ $output == *':::: A B'* ]]
+	batch_node
+	run -0 --separate-stderr ringfs map -a <(echo a) -a <(echo b) echo
+	output_is <<<b
+	[[ $stderr == *'only the last -a counts'* ]]
+}
+
+@test "marks and separators that only GNU parallel knows do not pass in silence" {
+	local word
+	for word in '{-1}' '{-2/.}' '{= s/a/b/ =}'; do
+		run -0 dry echo "x$word" ::: a
+		[[ $output == *"$word is plain text here"* ]]
+	done
+	run -0 --separate-stderr dry echo '{-1..1}' '{=}' '{-}' ::: a
+	[ -z "$stderr" ]
+	for word in ' +' ', *' '[,;]' '\t+'; do
+		run -64 dry --colsep "$word" echo ::: a
+	done
+	for word in + '**' '[' ' \+'; do
+		run -0 dry --colsep "$word" echo ::: "a${word/\\/}b"
+		output_is <<<'echo a b'
+	done
+}

@@ -69,6 +69,9 @@ LONG=/srv/customer-3/$(printf 'deep/%.0s' {1..20})
 	output_is <<<'["one\ntwo",null]'$'\n''["%FF$(x)",true]'
 	ringfs list -Q q -0 | ringfs cancel -Q q -
 	counts q parked 2
+	ringfs submit -Q blank ' '
+	run -65 ringfs list -Q blank
+	run -64 ringfs list -Q q --match 'a*' --match 'b*'
 	run -64 ringfs list --state parked,
 	run -64 ringfs list -l -0
 	run -64 ringfs list key

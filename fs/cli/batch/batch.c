@@ -577,6 +577,24 @@ static void tell_doubts(struct map *m)
 			m->batch->pool.command[0]);
 }
 
+/* --retry-failed concerns only the items of the input. Returns 64 if there were
+ * none, although some have failed. */
+static int tell_not_retried(struct map *m)
+{
+	struct tracker *t = &m->tracker;
+	size_t n = 0;
+
+	if (!m->batch->retries_failed || !m->input->is_over ||
+	    count_foreign(m, "parked", &n) < 0 || n == 0)
+		return EX_OK;
+	tracker_end_line(t);
+	cli_say(t->c->verb,
+		"failed items that are not in this input were not retried; "
+		"their number is %zu: ringfs list -Q '%s' --state parked",
+		n, t->c->m.queue);
+	return t->tasks.n == 0 ? EX_USAGE : EX_OK;
+}
+
 static int sum_up(struct map *m)
 {
 	struct tracker *t = &m->tracker;
@@ -590,8 +608,11 @@ static int sum_up(struct map *m)
 			m->input->n_repeated);
 	tell_old(m);
 	tell_doubts(m);
+	int misuse = tell_not_retried(m);
 	int status = tracker_sum_up(t);
 
+	if (status == EX_OK)
+		status = misuse;
 	if (is_halted(m) && (tracker_left(t) > 0 || !m->input->is_over))
 		cli_say(verb,
 			"halted; what is left stays in the queue '%s' until it "

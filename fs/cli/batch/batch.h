@@ -30,6 +30,7 @@ struct batch_caller {
 struct batch {
 	const struct batch_caller *caller; /* NULL: without -S */
 	struct input *input;
+	const struct template *template;
 	struct pool pool; /* without words: only others work */
 	/* The queue is named after the command, so its results are used only
 	 * while they are up to date. */

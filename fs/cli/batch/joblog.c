@@ -3,23 +3,45 @@
 
 #include <fcntl.h>
 #include <inttypes.h>
+#include <sys/stat.h>
 #include <sysexits.h>
 #include <unistd.h>
 
 #include "fs/cli/events.h"
-#include "fs/text/quote.h"
 #include "gossip/base/util.h"
 
 static const char header[] = "Seq\tHost\tStarttime\tJobRuntime\tSend\tReceive\t"
 			     "Exitval\tSignal\tCommand\n";
 
+bool joblog_is(const char *joblog, const char *path, int fd)
+{
+	struct stat log, other;
+
+	return stat(joblog + (joblog[0] == '+'), &log) == 0 &&
+	       (path != NULL ? stat(path, &other) : fstat(fd, &other)) == 0 &&
+	       S_ISREG(log.st_mode) && log.st_dev == other.st_dev &&
+	       log.st_ino == other.st_ino;
+}
+
+/* A file that also gets the results is written at their offset, so that neither
+ * overwrites the other. */
+static int open_file(const char *path, bool appends)
+{
+	if (strcmp(path + appends, "-") == 0 ||
+	    joblog_is(path, NULL, STDOUT_FILENO))
+		return fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 3);
+	if (joblog_is(path, NULL, STDERR_FILENO))
+		return fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 3);
+	return open(path + appends,
+		    O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC |
+			    (appends ? 0 : O_TRUNC),
+		    0666);
+}
+
 int joblog_open(const char *verb, const char *path)
 {
 	bool appends = path[0] == '+';
-	int fd = open(path + appends,
-		      O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC |
-			      (appends ? 0 : O_TRUNC),
-		      0666);
+	int fd = open_file(path, appends);
 	int rc = fd < 0 ? -errno : 0;
 
 	if (rc == 0 && (!appends || lseek(fd, 0, SEEK_END) <= 0))
@@ -30,23 +52,16 @@ int joblog_open(const char *verb, const char *path)
 	exit(EX_OSERR);
 }
 
-static void put_command(const struct pool *p, const char *item,
+/* Which slot a command had is not recorded, so that mark stays. */
+static void put_command(const struct batch *b, const char *item,
 			struct text *out)
 {
 	size_t begin = out->len;
 
-	if (p->n_words == 0) {
+	if (b->pool.n_words == 0)
 		text_puts(out, item);
-	} else {
-		char **argv = p->make_argv(p, item);
-
-		for (size_t i = 0; argv[i] != NULL; i++) {
-			text_puts(out, i > 0 ? " " : "");
-			quote_for_shell(out, argv[i]);
-			free(argv[i]);
-		}
-		free((void *)argv);
-	}
+	else
+		template_put(b->template, item, "{%}", out);
 	for (size_t i = begin; i < out->len; i++)
 		if (out->base[i] == '\n') /* GNU parallel does the same */
 			out->base[i] = '\0';
@@ -70,7 +85,7 @@ static void put_attempt(const struct event *last, const struct joblog_entry *e,
 		    status < 0 ? -status : 0);
 }
 
-int joblog_put(const struct cli_mount *m, const struct pool *p,
+int joblog_put(const struct cli_mount *m, const struct batch *b,
 	       const struct joblog_entry *e, struct text *out)
 {
 	char *path = cli_key_path(m->keys_fd, e->item);
@@ -82,7 +97,7 @@ int joblog_put(const struct cli_mount *m, const struct pool *p,
 		if (events.all[i].attempt != 0 && events.all[i].ended != 0)
 			last = events.all[i];
 	put_attempt(&last, e, out);
-	put_command(p, e->item, out);
+	put_command(b, e->item, out);
 	text_puts(out, "\n");
 	events_finish(&events);
 	free(path);

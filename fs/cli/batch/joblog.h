@@ -13,13 +13,17 @@ struct joblog_entry {
 	bool has_failed;
 };
 
-/* Make the file, with its header; +PATH appends to PATH. Returns its descriptor,
- * or exits with 71. */
+/* Return whether the option's value joblog names the regular file at path, or if
+ * that is NULL, the one that fd has open. */
+bool joblog_is(const char *joblog, const char *path, int fd);
+
+/* Make the file, with its header; +PATH appends to PATH, and - is stdout. Returns
+ * its descriptor, or exits with 71. */
 int joblog_open(const char *verb, const char *path);
 
 /* Add the line of an item that has ended to out, from the history of its key. 0
  * or a negative errno of the mount. */
-int joblog_put(const struct cli_mount *m, const struct pool *p,
+int joblog_put(const struct cli_mount *m, const struct batch *b,
 	       const struct joblog_entry *e, struct text *out);
 
 #endif

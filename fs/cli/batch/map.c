@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "fs/cli/batch/advice.h"
+#include "fs/cli/batch/joblog.h"
 #include "fs/cli/batch/remote.h"
 #include "fs/cli/proc.h"
 #include "gossip/base/textfile.h"
@@ -22,9 +23,12 @@ static struct template template;
 static struct sources sources;
 static struct remote remote;
 static struct input input = {.fd = STDIN_FILENO, .template = &template};
-static struct batch batch = {.input = &input, .pool.is_quiet = true};
+static struct batch batch = {.input = &input,
+			     .template = &template,
+			     .pool.is_quiet = true};
 static bool is_dry, skips_empty_input;
 static const char *halt, *arg_file, *colsep, *max_args;
+static struct cli_words arg_files;
 static unsigned n_jobs = NOT_GIVEN, n_retries = NOT_GIVEN;
 
 static const struct cli_option options[] = {
@@ -38,6 +42,7 @@ static const struct cli_option options[] = {
 	 .help = "the same as --jobs"},
 	POOL_SLOTS_OPTION(batch.pool),
 	{"command", 'c', .value = "SCRIPT", .text = &template.source,
+	 .is_single = true,
 	 .help = "run SCRIPT by /bin/sh, in the place of CMD; each mark in it "
 		 "is one word, and never code"},
 	{"dry-run", .flag = &is_dry,
@@ -49,9 +54,9 @@ static const struct cli_option options[] = {
 	{"null", '0', .flag = &sources.is_null,
 	 .abbreviations = ABBREVIATIONS("n"),
 	 .help = "items end with a NUL byte, as with 'find -print0'"},
-	{"arg-file", 'a', .value = "FILE", .text = &arg_file,
+	{"arg-file", 'a', .value = "FILE", .words = &arg_files,
 	 .help = "read the items from FILE; - is stdin"},
-	{"colsep", 'C', .value = "TEXT", .text = &colsep,
+	{"colsep", 'C', .value = "TEXT", .text = &colsep, .is_single = true,
 	 .help = "split items into {1}, {2} ... at TEXT; \\t is a tab"},
 	{"csv", .flag = &sources.is_table,
 	 .help = "the input is a table, as a spreadsheet saves it"},
@@ -78,7 +83,7 @@ static const struct cli_option options[] = {
 	 .help = "forget the results of earlier runs, and run all items"},
 	{"retry-failed", .flag = &batch.retries_failed,
 	 .help = "give the items that have failed new attempts"},
-	{"joblog", .value = "FILE", .text = &batch.joblog,
+	{"joblog", .value = "FILE", .text = &batch.joblog, .is_single = true,
 	 .help = "write a line for each item to FILE, as GNU parallel does; "
 		 "+FILE appends"},
 	REMOTE_OPTIONS(remote),
@@ -146,6 +151,15 @@ static void parse_numbers(const char *verb)
 		batch.pool.n_jobs = count_processors();
 }
 
+/* Return whether the character at, in text, is that of a regular expression such
+ * as ' +' or '[,;]'. Alone or doubled, it is a separator. */
+static bool is_operator(const char *text, const char *at)
+{
+	return *at == '[' ? strchr(at, ']') != NULL
+			  : strchr("+*", *at) != NULL && at > text &&
+				    at[-1] != *at;
+}
+
 /* GNU parallel takes a regular expression, so people escape what is special in
  * one. */
 static void parse_colsep(const char *verb)
@@ -158,10 +172,12 @@ static void parse_colsep(const char *verb)
 
 		at += is_escape;
 		if (n + 1 == sizeof(text) ||
-		    (is_escape && *at != 't' && isalnum((unsigned char)*at)))
+		    (is_escape ? *at != 't' && isalnum((unsigned char)*at)
+			       : is_operator(colsep, at)))
 			cli_usage(verb,
 				  "--colsep is no regular expression, but "
-				  "text of up to 63 bytes; \\t is a tab");
+				  "text of up to 63 bytes; \\t is a tab, and "
+				  "\\+, \\* and \\[ are these characters");
 		text[n++] = is_escape && *at == 't' ? '\t' : *at;
 	}
 	if (n == 0)
@@ -182,6 +198,21 @@ static bool has_new_option(void)
 	       skips_empty_input || n_jobs == 0 || n_retries == 0 ||
 	       batch.is_fresh || batch.retries_failed || batch.joblog != NULL ||
 	       remote_has_hosts(&remote);
+}
+
+/* xargs and release 1.1.0 read only the last file; GNU parallel combines them. */
+static void parse_arg_file(const char *verb)
+{
+	static const char advice[] =
+		"for the items of all files: cat A B | ringfs map; for their "
+		"combinations: :::: A B";
+
+	if (arg_files.n > 0)
+		arg_file = arg_files.words[arg_files.n - 1];
+	if (arg_files.n > 1 && has_new_option())
+		cli_usage(verb, "-a is given twice; %s", advice);
+	if (arg_files.n > 1)
+		cli_say(verb, "warning: only the last -a counts; %s", advice);
 }
 
 static bool has_idle_stdin(void)
@@ -219,6 +250,35 @@ static size_t find_sources(const struct cli *c)
 	return c->n;
 }
 
+/* GNU parallel finds the failed commands in its job log, and reads no items. */
+static void check_retry(const char *verb)
+{
+	if (batch.retries_failed && sources.n == 0 && arg_file == NULL &&
+	    has_idle_stdin())
+		cli_usage(verb, "--retry-failed needs the items: add it to the "
+				"line that has failed, with the same input");
+}
+
+/* path may be -, for stdin. */
+static void check_not_joblog(const char *verb, const char *path)
+{
+	if (joblog_is(batch.joblog, strcmp(path, "-") != 0 ? path : NULL,
+		      STDIN_FILENO))
+		cli_usage(verb, "--joblog %s: that file has the items",
+			  batch.joblog);
+}
+
+static void check_joblog(const char *verb)
+{
+	if (batch.joblog == NULL)
+		return;
+	if (sources.n == 0)
+		check_not_joblog(verb, arg_file != NULL ? arg_file : "-");
+	for (size_t i = 0; i < sources.n; i++)
+		if (sources.all[i].path != NULL)
+			check_not_joblog(verb, sources.all[i].path);
+}
+
 static void open_input(const char *verb)
 {
 	const char *path = arg_file;
@@ -240,6 +300,23 @@ static void open_input(const char *verb)
 
 /* ---- The command ---- */
 
+static const char *why_text(struct span mark)
+{
+	switch (mark.at[1]) {
+	case '#':
+		return "here; to number the items: nl -w1 | ringfs map "
+		       "--colsep '\\t'";
+	case '=':
+		return "here; compute it in a script: -c SCRIPT";
+	case '-':
+		return "here; count the columns from the left: {1}, {2}";
+	case '%':
+		return "without --slots";
+	default:
+		return "without :::, --colsep or --csv";
+	}
+}
+
 static void warn_of_stray_mark(const char *verb)
 {
 	struct span mark = template_stray_mark(&template);
@@ -247,10 +324,7 @@ static void warn_of_stray_mark(const char *verb)
 	if (mark.len == 0 || remote_is_host())
 		return;
 	cli_say(verb, "warning: %.*s is plain text %s", (int)mark.len, mark.at,
-		mark.at[1] == '#'   ? "here; to number the items: nl -w1 | "
-				      "ringfs map --colsep '\\t'"
-		: mark.at[1] == '%' ? "without --slots"
-				    : "without :::, --colsep or --csv");
+		why_text(mark));
 }
 
 /* Let the words of the script follow it as if they were arguments, so that a
@@ -308,6 +382,7 @@ static int print_commands(const char *verb)
 			char *item = tasks_item(&all, tasks_at(&all, n));
 
 			template_put(&template, item, any_slot(), &lines);
+			text_puts(&lines, "\n");
 			free(item);
 		}
 		cli_put(verb, lines.base, lines.len);
@@ -328,9 +403,13 @@ static void check(const struct cli *c)
 		parse_colsep(c->verb);
 	if (sources.is_table && sources.is_null)
 		cli_usage(c->verb, "--csv and -0 exclude each other");
+	parse_arg_file(c->verb);
 	parse_command(c, find_sources(c));
-	if (!remote_is_host())
+	if (!remote_is_host()) {
+		check_retry(c->verb);
+		check_joblog(c->verb);
 		open_input(c->verb);
+	}
 	if (is_dry)
 		exit(print_commands(c->verb));
 }

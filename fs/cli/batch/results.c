@@ -19,7 +19,7 @@ static int add_joblog(struct results *r, const struct task *task,
 					   .n_bytes = parts[PART_STDOUT].len,
 					   .has_failed = task->has_failed};
 	struct text line = {0};
-	int rc = joblog_put(&r->tracker->c->m, &r->batch->pool, &entry, &line);
+	int rc = joblog_put(&r->tracker->c->m, r->batch, &entry, &line);
 
 	parts[PART_JOBLOG] = (struct extent){
 		spool_add(&r->printer.spool, line.base, line.len), line.len};

@@ -39,6 +39,7 @@ static void note_mark(struct template *t, struct mark m)
 {
 	t->n_columns = m.column > t->n_columns ? m.column : t->n_columns;
 	t->appends &= m.part == MARK_SLOT;
+	t->names_slot |= m.part == MARK_SLOT;
 }
 
 const char *template_init(struct template *t)
@@ -59,6 +60,28 @@ const char *template_init(struct template *t)
 	return flaw;
 }
 
+/* Take a mark that only GNU parallel has: {#}, {= perl =}, or a column that is
+ * counted from the end. */
+static bool take_foreign_mark(struct span *rest)
+{
+	const char *end = strstr(rest->at, "=}");
+	struct span s = *rest;
+
+	if (span_take(&s, "{=") && end != NULL && end >= s.at) {
+		*rest = span_from(end + strlen("=}"));
+		return true;
+	}
+	s = *rest;
+	if (!span_take(&s, "{-") || s.at[0] < '1' || s.at[0] > '9')
+		return span_take(rest, "{#}");
+	s = span_after(s, strspn(s.at, "0123456789"));
+	s = span_after(s, strspn(s.at, "/."));
+	if (!span_take(&s, "}"))
+		return false;
+	*rest = s;
+	return true;
+}
+
 static struct span stray_mark_in(const struct template *t, const char *word)
 {
 	static const struct mark_syntax all = {.has_columns = true,
@@ -70,7 +93,8 @@ static struct span stray_mark_in(const struct template *t, const char *word)
 
 		if ((at == word || at[-1] != '$') &&
 		    !mark_take(&t->syntax, &ours, &m) &&
-		    (mark_take(&all, &theirs, &m) || span_take(&theirs, "{#}")))
+		    (mark_take(&all, &theirs, &m) ||
+		     take_foreign_mark(&theirs)))
 			return (struct span){at, (size_t)(theirs.at - at)};
 	}
 	return (struct span){0};
@@ -230,7 +254,6 @@ void template_put(const struct template *t, const char *item, const char *slot,
 		row_put_word(out, span_from(a.words[i]));
 		free(a.words[i]);
 	}
-	text_puts(out, "\n");
 	free(a.words);
 	row_finish(&r);
 }
@@ -279,6 +302,7 @@ char *template_queue(const struct template *t, const char *dir,
 	add_part(&line, "/separator ", t->format.separator);
 	add_part(&line, "/quoted", t->format.is_quoted ? "" : NULL);
 	add_part(&line, "/columns", t->n_columns > 0 ? "" : NULL);
+	add_part(&line, "/slot", t->names_slot ? "" : NULL);
 	add_part(&line, "/", variant);
 	item_digest(line.base, line.len, digest);
 	text_finish(&line);

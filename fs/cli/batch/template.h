@@ -18,7 +18,8 @@ struct template
 
 	struct script script;
 	unsigned n_columns; /* that an item must have */
-	bool appends; /* no mark names the item, so its columns are added */
+	bool appends;	 /* no mark names the item, so its columns are added */
+	bool names_slot; /* it has the mark {%} */
 };
 
 /* Returns why the script cannot be used, as a sentence, or NULL. */
@@ -37,7 +38,7 @@ char *template_flaw(const struct template *t, const char *item);
 char **template_fill(const struct template *t, const char *item,
 		     const char *slot);
 
-/* Add that command as a line for a shell. item has no flaw. */
+/* Add that command for a shell, without a newline. item has no flaw. */
 void template_put(const struct template *t, const char *item, const char *slot,
 		  struct text *out);
 

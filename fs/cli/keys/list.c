@@ -18,6 +18,7 @@
 #include "fs/text/json.h"
 #include "fs/text/quote.h"
 #include "gossip/base/text.h"
+#include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
 #include "ring/ring.h"
 
@@ -37,11 +38,11 @@ static const struct cli_option options[] = {
 	{"state", .value = "S", .words = &states,
 	 .help = "only keys in this state, or in one of a list with "
 		 "commas: " STATES ", or all (default: all but done)"},
-	{"match", .value = "GLOB", .text = &match,
+	{"match", .value = "GLOB", .text = &match, .is_single = true,
 	 .help = "only items that match GLOB; * also matches a slash"},
-	{"error", .value = "GLOB", .text = &error_match,
+	{"error", .value = "GLOB", .text = &error_match, .is_single = true,
 	 .help = "only keys with an error that matches GLOB"},
-	{"node", .value = "N", .text = &node,
+	{"node", .value = "N", .text = &node, .is_single = true,
 	 .help = "only keys that the node N has, or had last"},
 	{"older", .value = "TIME", .duration_ms = &older_ms, .least = 1,
 	 .most = 49 * DAY_MS,
@@ -218,10 +219,18 @@ static void put_json(struct list *l, const struct key *key)
 }
 
 /* The next verb would read an item with a line end as two other keys. */
+/* Readers of lists skip a blank line. */
+static bool is_line(const char *item)
+{
+	struct span line = textfile_clean((struct span){item, strlen(item)});
+
+	return strpbrk(item, "\r\n") == NULL && span_trim(line).len > 0;
+}
+
 static void put_plain(struct list *l, const struct key *key)
 {
 	if (!is_null && !l->is_terminal &&
-	    (strpbrk(key->item, "\r\n") != NULL ||
+	    (!is_line(key->item) ||
 	     (all_queues && strpbrk(l->queue, "\r\n") != NULL))) {
 		l->n_left_out++;
 		return;
@@ -385,7 +394,8 @@ static int run(struct cli *c)
 		return refuse(c, rc);
 	if (l.n_left_out > 0)
 		cli_say(c->verb,
-			"items with a line end are left out, and -0 prints "
+			"items that are blank or have a line end are left out, "
+			"and -0 prints "
 			"them; their number is %zu",
 			l.n_left_out);
 	if (behind < 0) {
@@ -407,7 +417,8 @@ const struct cli_verb verb_list = {
 	.options = options,
 	.status =
 		"0 the list is whole, even if it is empty; 1 there is no such "
-		"queue; 65 items with a line end were left out; 75 the list "
+		"queue; 65 items that are blank or have a line end were left "
+		"out; 75 the list "
 		"is incomplete, or may be out of date",
 	.examples =
 		{"ringfs list -Q ocr -l --state running",

@@ -23,6 +23,7 @@ struct cli_option {
 	const char *name; /* without the dashes; "": it has only a letter */
 	char letter;	  /* short option; 0: none */
 	bool in_full;	  /* abbreviations are refused */
+	bool is_single;	  /* of a verb, with a text: a second one is refused */
 	/* Its name in the help text, or "[=NAME]" if it may be left out; NULL
 	 * for a flag. */
 	const char *value;
