@@ -55,6 +55,33 @@ ran() { # N: returns whether N commands were started
 	[ ! -e shared ]
 }
 
+@test "a worker that replaces a killed one waits for the slots of its commands" {
+	local verb first name=GPU$$
+	# The first command holds a lock, and takes a second to end.
+	cat >job <<-'EOF'
+		exec 9>lock
+		flock -n 9 || echo "$1" >>shared
+		trap 'sleep 1; exit 1' TERM
+		echo "$1" >>ran
+		case $1 in hangs) sleep 600 & wait ;; esac
+	EOF
+	echo hangs >items
+	for verb in work map; do
+		: >ran
+		ringfs submit -Q $verb hangs
+		ringfs submit -Q next $verb
+		first=(work)
+		[ $verb = work ] || first=(map -a items)
+		spawn "$RINGFS_BIN" "${first[@]}" -Q $verb --slots $name=0 -- sh job
+		wait_for 20 ran 1
+		kill -KILL $!
+		wait $! || true
+		ringfs work -Q next --once --slots $name=0 -- sh job
+		ran 2
+		[ ! -e shared ]
+	done
+}
+
 @test "--slots refuses what is no list of values" {
 	local bad
 	for bad in GPU= GPU=a,,b 'GPU=a,' =a 1A=b 'A B=c' RINGFS_KEY=a NOT_SET_HERE \
@@ -62,6 +89,7 @@ ran() { # N: returns whether N commands were started
 		run -64 ringfs work --slots "$bad" -- true
 		[[ $output == *--slots* ]]
 	done
+	run -64 ringfs work --slots A=1 --slots B=2 -- true
 }
 
 child_of() { # PID

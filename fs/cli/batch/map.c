@@ -412,6 +412,8 @@ static void check(const struct cli *c)
 	}
 	if (is_dry)
 		exit(print_commands(c->verb));
+	if (!remote_has_hosts(&remote))
+		pool_await_slots(&batch.pool);
 }
 
 /* No queue is made for a command that cannot be run. */

@@ -100,7 +100,8 @@ void pool_child_catch_signals(const struct cli *c)
 
 /* Close what exec(2) would, except for what the pool needs. The parent's watch
  * must end when the parent closes it. */
-static void close_inherited(const struct cli_mount *m, int kept)
+static void close_inherited(const struct cli_mount *m, const struct pool *p,
+			    int kept)
 {
 	char **names = NULL;
 	size_t n = 0;
@@ -110,7 +111,7 @@ static void close_inherited(const struct cli_mount *m, int kept)
 		int fd = (int)strtol(names[i], NULL, 10);
 
 		if (fd != kept && fd != m->fd && fd != m->keys_fd &&
-		    fcntl(fd, F_GETFD) == FD_CLOEXEC)
+		    fd != p->slots.presence && fcntl(fd, F_GETFD) == FD_CLOEXEC)
 			close(fd);
 	}
 	cli_list_free(names, n);
@@ -146,7 +147,7 @@ int pool_child_start(struct cli *c, const struct pool *p)
 	pid_t pid = fork();
 
 	if (pid == 0) {
-		close_inherited(&c->m, ends[1]);
+		close_inherited(&c->m, p, ends[1]);
 		be_child(c, p, parent);
 	}
 	int rc = pid < 0 ? -errno : ends[0];

@@ -13,11 +13,13 @@ struct pool_slots {
 	char *name;
 	char **values;
 	size_t n;
+	int presence; /* see pool_await_slots(); 0: none */
 };
 
 #define POOL_SLOTS_OPTION(pool)                                                \
 	{                                                                      \
 		"slots", .value = "NAME[=A,B]", .text = &(pool).slots.option,  \
+			 .is_single = true,                                    \
 			 .help = "run as many commands at a time as there "    \
 				 "are values, each "                           \
 				 "with a free one in the variable NAME "       \
@@ -51,6 +53,12 @@ struct pool {
  * number of values, unless it is lower and not 0. Exits with 64 if the option
  * is wrong. */
 void pool_parse_slots(const char *verb, struct pool *p);
+
+/* Wait until the commands of killed workers, which this user has started on this
+ * machine with slots of the same name, have been stopped. Call this in the process
+ * that the user has started; those that stop its commands must keep
+ * p->slots.presence open. */
+void pool_await_slots(struct pool *p);
 
 /* Check that the pool can run for the keys of c->m. Returns the exit status,
  * after a line on stderr if it is not 0. */

@@ -1,12 +1,29 @@
 /* SPDX-License-Identifier: MIT */
-/* The option --slots. */
+/* The option --slots.
+ *
+ * The commands of a killed worker have PROC_GRACE_MS to end, and a worker that is
+ * started at once must not use their GPUs meanwhile. So each worker listens on an
+ * abstract socket, which its watchdog inherits, and accepts nothing. A connection
+ * tells which process has begun to listen, and hangs up when the socket is closed.
+ * If that process has ended and the socket is open, commands are being stopped. */
 #include "fs/cli/work/pool.h"
 
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/un.h>
+#include <unistd.h>
 
+#include "fs/cli/proc.h"
 #include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
+
+#define WORKERS_MAX                                                            \
+	16 /* with slots of one name; further ones are not awaited */
 
 static bool is_name(const char *text, size_t len)
 {
@@ -60,4 +77,70 @@ void pool_parse_slots(const char *verb, struct pool *p)
 	add_values(verb, s, list);
 	if (p->n_jobs == 0 || p->n_jobs > s->n)
 		p->n_jobs = (unsigned)s->n;
+}
+
+static struct sockaddr_un address_of(const char *name, unsigned number)
+{
+	struct sockaddr_un a = {.sun_family = AF_UNIX};
+
+	snprintf(a.sun_path + 1, sizeof(a.sun_path) - 1,
+		 "ringfs-slots/%u/%u/%.64s", (unsigned)geteuid(), number, name);
+	return a;
+}
+
+/* Unlike kill(2), this counts a zombie as ended. */
+static bool has_ended(pid_t pid)
+{
+	struct pollfd p = {(int)syscall(SYS_pidfd_open, pid, 0), POLLIN, 0};
+
+	if (p.fd < 0)
+		return errno == ESRCH;
+	bool has = poll(&p, 1, 0) > 0;
+
+	close(p.fd);
+	return has;
+}
+
+static void await_worker(const struct sockaddr_un *a)
+{
+	struct pollfd p = {
+		.fd = socket(AF_UNIX,
+			     SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
+	struct ucred peer;
+	socklen_t size = sizeof(peer);
+
+	if (p.fd < 0)
+		return;
+	if (connect(p.fd, (const struct sockaddr *)a, sizeof(*a)) == 0 &&
+	    getsockopt(p.fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 &&
+	    peer.uid == geteuid() && has_ended(peer.pid))
+		poll(&p, 1, 2 * PROC_GRACE_MS);
+	close(p.fd);
+}
+
+/* Returns the socket, or 0 if the address is in use. */
+static int listen_at(const struct sockaddr_un *a)
+{
+	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+	if (fd > STDERR_FILENO &&
+	    bind(fd, (const struct sockaddr *)a, sizeof(*a)) == 0 &&
+	    listen(fd, SOMAXCONN) == 0)
+		return fd;
+	if (fd >= 0)
+		close(fd);
+	return 0;
+}
+
+void pool_await_slots(struct pool *p)
+{
+	struct pool_slots *s = &p->slots;
+
+	for (unsigned i = 0; s->n > 0 && i < WORKERS_MAX; i++) {
+		struct sockaddr_un a = address_of(s->name, i);
+
+		await_worker(&a);
+		if (s->presence == 0)
+			s->presence = listen_at(&a);
+	}
 }

@@ -231,6 +231,7 @@ int pool_run(struct cli *c, const struct pool *p)
 static void check_options(const struct cli *c)
 {
 	pool_parse_slots(c->verb, &given);
+	pool_await_slots(&given);
 	if (given.n_jobs == 0)
 		given.n_jobs = 1;
 }
