@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/cli/run/capture.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <spawn.h>
@@ -341,6 +342,7 @@ static void capture_free(struct capture *c)
 		close_pipe(&c->streams[i]);
 		free(c->streams[i].unsent.base);
 	}
+	assert(c->next != NULL || c->all->captures->prev == c);
 	DL_DELETE(c->all->captures, c);
 	free(c);
 }
