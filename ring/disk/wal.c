@@ -27,6 +27,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "gossip/base/mem.h"
@@ -49,6 +50,16 @@ void wal_moved(struct wal *w)
 	atomic_store(&w->left, used < w->now.bytes ? w->now.bytes - used : 0);
 }
 
+/* A file that was removed takes writes and flushes, but no start finds them.
+ * Asking for its times would make the kernel update them at each write. */
+static bool is_removed(int fd)
+{
+	struct statx st;
+
+	return statx(fd, "", AT_EMPTY_PATH, STATX_NLINK, &st) == 0 &&
+	       (st.stx_mask & STATX_NLINK) != 0 && st.stx_nlink == 0;
+}
+
 int wal_sync(struct wal *w)
 {
 	if (w->failed)
@@ -56,6 +67,8 @@ int wal_sync(struct wal *w)
 	if (w->flushed == w->seq - 1)
 		return 0;
 	int rc = wal_file_flush(w->fd);
+	if (rc == 0 && is_removed(w->fd))
+		rc = -ENOENT;
 	if (rc != 0)
 		return lose(w, rc);
 	w->flushed = w->seq - 1;

@@ -113,7 +113,7 @@ int wal_recover(struct wal *w, const struct wal_entry *entry,
 int wal_restart(struct wal *w, uint64_t first);
 
 /* Flush what was appended: with one fdatasync, or none if there is nothing to
- * flush. 0 or -EIO, ...: stop. */
+ * flush. 0 or -EIO, ...: stop. -ENOENT: the log was removed. */
 int wal_sync(struct wal *w);
 
 /* Get the room for appends in the current and the spare segment, in bytes. A

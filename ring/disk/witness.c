@@ -12,8 +12,11 @@
 #include <unistd.h>
 #include <xxhash.h>
 
-#define PREFIX "flushed-"
-#define DIGITS 16
+#include "gossip/base/util.h"
+
+#define PREFIX	  "flushed-"
+#define RENAME_MS 1000
+#define DIGITS	  16
 
 /* A witness that was found in a directory. */
 struct found {
@@ -98,6 +101,7 @@ void witness_open(struct witness *w, const char *dir, uint64_t server,
 {
 	*w = WITNESS_NONE;
 	w->server = server;
+	w->named_ms = boot_ms();
 	put_name(w->name, server, seq);
 	w->dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (w->dir_fd < 0)
@@ -109,7 +113,21 @@ void witness_open(struct witness *w, const char *dir, uint64_t server,
 	fsync(w->dir_fd);
 }
 
-void witness_note(const struct witness *w, uint64_t seq)
+/* Return whether the name has changed. */
+static bool rename_to(struct witness *w, uint64_t seq)
+{
+	char name[WITNESS_NAME_SIZE];
+
+	put_name(name, w->server, seq);
+	w->named_ms = boot_ms();
+	if (w->fd < 0 || strcmp(name, w->name) == 0 ||
+	    renameat(w->dir_fd, w->name, w->dir_fd, name) != 0)
+		return false;
+	memcpy(w->name, name, sizeof(name));
+	return true;
+}
+
+void witness_note(struct witness *w, uint64_t seq)
 {
 	uint64_t words[2] = {htole64(seq)};
 
@@ -118,16 +136,16 @@ void witness_note(const struct witness *w, uint64_t seq)
 	words[1] = htole64(XXH3_64bits(words, sizeof(words[0])));
 	/* If this fails, the witness is behind the log, which is allowed. */
 	(void)!pwrite(w->fd, words, sizeof(words), 0);
+	if (boot_ms() - w->named_ms >= RENAME_MS)
+		rename_to(w, seq);
 }
 
 void witness_close(struct witness *w, uint64_t seq)
 {
-	char name[WITNESS_NAME_SIZE];
-
-	put_name(name, w->server, seq);
-	if (w->fd >= 0 && strcmp(name, w->name) != 0 &&
-	    renameat(w->dir_fd, w->name, w->dir_fd, name) == 0)
+	if (w->fd >= 0) {
+		rename_to(w, seq);
 		fsync(w->dir_fd);
+	}
 	witness_leave(w);
 	*w = WITNESS_NONE;
 }

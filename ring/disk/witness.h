@@ -4,14 +4,15 @@
  * what it had confirmed. Its server has forgotten promises, and must not vote
  * (holes 21).
  *
- *   name      DIR/flushed-SERVER-SEQ: the raft id, and the last batch when the
- *             log was last opened or closed; 16 hex digits each
+ *   name      DIR/flushed-SERVER-SEQ: the raft id, and a batch that was flushed;
+ *             16 hex digits each
  *   contents  u64 the last batch that was flushed | u64 XXH3 of that
  *
  * The contents are written after each flush of the log, and are not flushed
  * themselves: after a power failure they are behind the log, never ahead. The
  * name has a number, too, so that an older witness that is copied back with its
- * log lies beside the newer one, and does not replace it.
+ * log lies beside the newer one, and does not replace it. The name follows the
+ * log when that is opened or closed, and once a second while it grows.
  *
  * Releases before 1.2.0 ignore the file. They only make the log longer.
  *
@@ -27,6 +28,7 @@
 struct witness {
 	int dir_fd, fd; /* -1: there is no witness */
 	uint64_t server;
+	uint64_t named_ms; /* when it got its name */
 	char name[WITNESS_NAME_SIZE];
 };
 
@@ -41,7 +43,7 @@ bool witness_contradicts(const char *dir, uint64_t server, uint64_t seq);
 void witness_open(struct witness *w, const char *dir, uint64_t server,
 		  uint64_t seq);
 /* Record that the batches up to seq are on disk. */
-void witness_note(const struct witness *w, uint64_t seq);
+void witness_note(struct witness *w, uint64_t seq);
 /* Record that durably, and close the file. */
 void witness_close(struct witness *w, uint64_t seq);
 /* Close this thread's descriptors, as wal_leave(). */

@@ -65,7 +65,11 @@ static void append_done(struct disk_job *job)
 	g->appends = a->next;
 	if (g->appends == NULL)
 		g->appends_tail = &g->appends;
-	if (job->rc != 0 && !g->closing)
+	if (job->rc == -ENOENT && !g->closing)
+		group_fail(g, "the log was removed (unless other nodes have "
+			      "the keys, save them first with 'ringfs backup "
+			      "--stale FILE')");
+	else if (job->rc != 0 && !g->closing)
 		group_fail(g, "the log cannot be written: %s",
 			   strerror(-job->rc));
 	if (g->failed && !g->closing) { /* mute: the library is told later */
