@@ -92,7 +92,7 @@ room ring/node ring/{ring,queues,ring_impl}.h ring/{machine,common} ring/disk/wa
 	ring/log/group.h
 room ring ring/{settings,machine,common,leader,node} ring/log/group.h \
 	ring/lease/lease.h
-room ring/recover ring/{ring,queues}.h ring/machine ring/disk/{wal,witness}.h \
+room ring/recover ring/{ring,queues}.h ring/machine ring/disk/{store,wal,witness}.h \
 	ring/log/group.h
 room ring/backup ring/{ring,queues,ring_impl}.h ring/machine/dump.h ring/log/seed.h
 room ring/migrate ring/{ring,queues}.h ring/machine/placement.h ring/disk ring/log/seed.h

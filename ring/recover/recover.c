@@ -16,6 +16,7 @@
 #include <sys/stat.h>
 
 #include "gossip/base/mem.h"
+#include "ring/disk/store.h"
 #include "ring/disk/wal.h"
 #include "ring/disk/witness.h"
 #include "ring/log/group.h"
@@ -166,6 +167,46 @@ int ring_check_log(const char *dir, const struct gossip_id *cluster,
 		.cluster = *cluster, .node = *id, .has_witness = true};
 
 	return run(dir, &config, group_look, out, errmsg);
+}
+
+static bool is_store_damaged(const char *dir)
+{
+	char errmsg[RING_ERRMSG_SIZE];
+	struct store *store;
+	int rc = store_open(dir, &store, errmsg);
+
+	if (rc == 0)
+		store_close(store);
+	return rc == -EUCLEAN || rc == -ENOENT;
+}
+
+bool ring_find_bare_log(const char *dir, const struct gossip_id *cluster,
+			const struct gossip_id *id, struct ring_bare_log *out)
+{
+	const struct wal_config config = {.dir = dir,
+					  .cluster = *cluster,
+					  .node = *id,
+					  .segment_bytes = WAL_SEGMENT_BYTES,
+					  .has_witness = true};
+	char errmsg[RING_ERRMSG_SIZE];
+	struct wal_found found;
+	struct wal *wal;
+
+	if (wal_open(&config, false, &wal, &found, errmsg) != 0)
+		return false;
+	wal_close(wal);
+	const bool is_bare = found.n_entries > 0 && is_store_damaged(dir);
+
+	if (is_bare) {
+		const struct wal_entry *last =
+			&found.entry[found.n_entries - 1];
+
+		*out = (struct ring_bare_log){.index = last->index,
+					      .term = last->term,
+					      .is_whole = found.first == 1};
+	}
+	wal_found_finish(&found);
+	return is_bare;
 }
 
 int ring_accept_log(const char *dir)

@@ -40,6 +40,17 @@ void ring_log_finish(struct ring_log *log);
 int ring_check_log(const char *dir, const struct gossip_id *cluster,
 		   const struct gossip_id *id, struct ring_log *out,
 		   char errmsg[RING_ERRMSG_SIZE]);
+
+/* A sound log beside a store that cannot be opened. */
+struct ring_bare_log {
+	uint64_t index, term; /* of the last entry */
+	bool is_whole;	      /* it begins with entry 1, so it needs no store */
+};
+
+/* Return whether dir has such a log, with at least one entry. */
+bool ring_find_bare_log(const char *dir, const struct gossip_id *cluster,
+			const struct gossip_id *id, struct ring_bare_log *out);
+
 /* Make a start accept the log as it is. 0 or a negative errno. */
 int ring_accept_log(const char *dir);
 /* Read whose log it is. False: that cannot be read, and nothing is set. */

@@ -3,10 +3,13 @@
  *
  *   lock the state -> check its files -> say what is damaged
  *      only identity or boot -> write them anew from the log (0)
- *      no other member is known -> not safe (1)
+ *      no other member is known -> not safe
  *      ask the members
  *         a majority of the voters works without this node -> set aside (0)
- *         else -> not safe (1)
+ *         else -> not safe
+ *      not safe
+ *         only the store, and the log has every entry -> set that aside (0)
+ *         else -> say what to do (1)
  *
  * A leader that such a majority follows has every entry that was committed, so
  * this log has nothing that anybody was promised. The node comes back as a new
@@ -14,6 +17,7 @@
 #include "fs/cli/verb.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -159,6 +163,15 @@ static void advise(const struct state_exam *e, const struct inquiry_result *r)
 	free(all);
 }
 
+static void advise_bare_log(const struct ring_bare_log *log)
+{
+	printf("This node's log is sound, with term and index %" PRIu64
+	       " %" PRIu64
+	       ". If 'ringfs recover-quorum' shows less on every other node, "
+	       "going on there may lose changes that were acknowledged.\n",
+	       log->term, log->index);
+}
+
 /* ---- Repairing ---- */
 
 static int failed(const struct cli *c, int rc, const char *errmsg)
@@ -176,6 +189,25 @@ static int mend_counters(const struct cli *c, const struct state_exam *e)
 		return EX_OK;
 	int rc = state_mend_counters(e, errmsg);
 
+	if (rc != 0)
+		return failed(c, rc, errmsg);
+	puts("repaired: start the node");
+	return EX_OK;
+}
+
+static int mend_store(const struct cli *c, const struct state_exam *e)
+{
+	char errmsg[RING_ERRMSG_SIZE];
+	char *aside;
+
+	puts("safe: yes: the log is sound, and has all that the store had");
+	if (is_dry_run)
+		return EX_OK;
+	int rc = state_set_store_aside(e, &aside, errmsg);
+
+	if (rc == 0)
+		show("set aside", aside);
+	free(aside);
 	if (rc != 0)
 		return failed(c, rc, errmsg);
 	puts("repaired: start the node");
@@ -262,6 +294,8 @@ static int repair_from_members(const struct cli *c, const struct options *o,
 		return failed(c, rc, errmsg);
 	const bool is_safe = r.verdict == INQUIRY_MAJORITY;
 
+	if (!is_safe && !is_forced && e->bare.is_whole)
+		return mend_store(c, e);
 	if (is_safe)
 		printf("safe: yes: %u of %u voters work without this node, and "
 		       "have every change that was acknowledged\n",
@@ -272,6 +306,8 @@ static int repair_from_members(const struct cli *c, const struct options *o,
 		advise_alone(e);
 	else
 		advise(e, &r);
+	if (!is_safe && e->bare.index > 0 && e->peers.n > 0)
+		advise_bare_log(&e->bare);
 	fflush(stdout);
 	if (!is_dry_run && (is_safe || is_forced))
 		return set_aside(c, e, &r);
@@ -307,6 +343,9 @@ static int repair(const struct cli *c, const struct options *o,
 	if (e->damage == DAMAGE_REPAIRED ||
 	    (e->damage == DAMAGE_NONE && is_single && !is_forced)) {
 		puts("nothing to repair: start the node");
+		if (e->damage == DAMAGE_NONE)
+			puts("If it belongs in another cluster, name a member "
+			     "of that with --join ADDR:PORT.");
 		return EX_OK;
 	}
 	if (e->damage == DAMAGE_COUNTERS ||

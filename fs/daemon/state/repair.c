@@ -12,7 +12,6 @@
 
 #include "fs/daemon/state/state_impl.h"
 #include "gossip/inquiry.h"
-#include "ring/recover/recover.h"
 
 /* Starts that failed before they reached the log are counted only in the file
  * that is lost. Members may have heard of them, so the count goes on far above
@@ -76,6 +75,9 @@ static int examine_log(const struct opening *o, struct state_exam *e)
 	    rc == -ENOSPC)
 		return rc;
 	if (rc != 0) {
+		if (e->damage == DAMAGE_NONE)
+			ring_find_bare_log(o->dir, &s->cluster, &s->node,
+					   &e->bare);
 		note(e, rc == -ESTALE ? DAMAGE_OUTDATED : DAMAGE_LOG,
 		     o->errmsg);
 		return 0;
@@ -221,6 +223,33 @@ static int move_file(const struct opening *o, int to, const char *name)
 	if (fsync(to) < 0 || fsync(o->fd) < 0)
 		return state_refuse_file(o, -errno, name);
 	return 0;
+}
+
+int state_move_aside(const struct opening *o, const char *name, char **aside)
+{
+	int to = make_aside(o, aside);
+
+	if (to < 0)
+		return to;
+	int rc = move_file(o, to, name);
+
+	close(to);
+	return rc;
+}
+
+int state_set_store_aside(const struct state_exam *e, char **aside,
+			  char errmsg[RING_ERRMSG_SIZE])
+{
+	struct opening o;
+	int rc = open_again(e, &o, errmsg);
+
+	assert(e->bare.is_whole);
+	*aside = NULL;
+	if (rc != 0)
+		return rc;
+	rc = state_move_aside(&o, "store", aside);
+	close(o.fd);
+	return rc;
 }
 
 /* With these two, the folder is a state that recover-quorum can read. */

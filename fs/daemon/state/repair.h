@@ -5,6 +5,7 @@
 #define FS_DAEMON_STATE_REPAIR_H
 
 #include "fs/daemon/state/state.h"
+#include "ring/recover/recover.h"
 
 enum state_damage {
 	DAMAGE_NONE,
@@ -22,6 +23,7 @@ struct state_exam {
 	char what[RING_ERRMSG_SIZE]; /* a sentence, unless DAMAGE_NONE */
 	struct state_peers peers;    /* the members that it has known */
 	bool is_alone;		     /* by a sound log, no other node votes */
+	struct ring_bare_log bare;   /* zero unless only the store is damaged */
 };
 
 /* Lock the state, and check all its files. state_exam_finish() releases out.
@@ -34,6 +36,12 @@ void state_exam_finish(struct state_exam *e);
  * negative errno with errmsg. */
 int state_mend_counters(const struct state_exam *e,
 			char errmsg[RING_ERRMSG_SIZE]);
+
+/* Move only the store into a new folder DIR/damaged-N. The next start makes
+ * another one from the log, which must be whole. aside and the result are as
+ * below. */
+int state_set_store_aside(const struct state_exam *e, char **aside,
+			  char errmsg[RING_ERRMSG_SIZE]);
 
 /* Move log and store into a new folder DIR/damaged-N. The next start joins
  * e->peers, as the node e->state.node, after the start e->state.boot. If this is

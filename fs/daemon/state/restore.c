@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
 
@@ -52,6 +53,17 @@ int state_read_backup(struct opening *o)
 	return backup_read(o->wish->restore, &o->backup, o->errmsg);
 }
 
+/* A repair may have kept the values and events of the former cluster. */
+static int set_values_aside(const struct opening *o)
+{
+	char *aside = NULL;
+	int rc = state_has(o, "gossip") ? state_move_aside(o, "gossip", &aside)
+					: 0;
+
+	free(aside);
+	return rc;
+}
+
 int state_restore(const struct opening *o, const struct state *s)
 {
 	struct backup *b = o->backup != NULL ? o->backup : o->wish->backup;
@@ -60,9 +72,11 @@ int state_restore(const struct opening *o, const struct state *s)
 					    .node = s->node,
 					    .asked = o->wish->settings};
 	char mark[FILE_MAX];
-	int rc = state_replace_file(o->fd, STATE_RESTORED, mark,
-				    put_mark(o, mark));
+	int rc = set_values_aside(o);
 
+	if (rc != 0)
+		return rc;
+	rc = state_replace_file(o->fd, STATE_RESTORED, mark, put_mark(o, mark));
 	if (rc != 0)
 		return state_refuse_file(o, rc, STATE_RESTORED);
 	rc = backup_restore(b, &where, o->errmsg);

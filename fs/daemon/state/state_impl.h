@@ -62,6 +62,9 @@ int state_check_member(const struct opening *o);
 
 /* Check that a state which has served came from wish->restore. */
 int state_check_restored(const struct opening *o);
+/* Move a file into a new folder DIR/damaged-N, whose path the caller frees. */
+int state_move_aside(const struct opening *o, const char *name, char **aside);
+
 /* Read the backup for an empty state. */
 int state_read_backup(struct opening *o);
 /* Write it into the state s, whose identity and number of starts are on disk. */
