@@ -365,7 +365,9 @@ static void on_join_timeout(uv_timer_t *handle)
 	if (n->tree == NULL && cluster_is_unsure(n->cluster)) {
 		node_fail(n, -ETIMEDOUT,
 			  "cannot join: %s; this node's state belongs to "
-			  "another cluster: to join this one, start with an "
+			  "another cluster; do not remove it. If that node was "
+			  "started anew by mistake, stop it; else, to join "
+			  "this one, start with an "
 			  "empty --state",
 			  why);
 		return;

@@ -207,8 +207,12 @@ static int go_on(struct buf *bytes)
 		status = exitcode_of(rc);
 	if (status == 0)
 		status = node_run(n, errmsg);
-	if (status != 0 && errmsg[0] != '\0') /* else it is in the log */
-		log_error("%s", errmsg);
+	if (status != 0 && errmsg[0] != '\0') { /* else it is in the log */
+		char *advice = node_advice(&o, errmsg);
+
+		log_error("%s", advice);
+		free(advice);
+	}
 	node_drop_passed(n);
 	status = node_end(n, status, errmsg);
 	options_finish(&o);

@@ -320,3 +320,88 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	done
 	is_whole precious
 }
+
+@test "holes 21: a copy of the running node's whole state, copied back over it, is noticed" {
+	local s
+	s=$(state_dir a)
+	one_node
+	kill -STOP "$(pid_of a)"
+	cp -a "$s" "$BATS_TEST_TMPDIR/saved"
+	kill -CONT "$(pid_of a)"
+	sleep 1.1 # the witness is renamed once a second
+	touch "$M/keys/late"
+	crash_node a
+	cp -a "$BATS_TEST_TMPDIR/saved/." "$s"
+	run -78 timeout 20 "$RINGFS_BIN" mount -f --state "$s" --bind 127.0.0.1:0 "$M"
+	[[ $output == *'the log is older'* ]]
+}
+
+@test "two damaged stores are made anew from their logs, when the third node is behind" {
+	local k
+	precious_on_two
+	for k in 1 3; do
+		: >"$(state_dir n$k)/store/keys.db"
+		refused_start $k --key-file "$(key_of n1)"
+		follow 0 $k "$(advice)"
+		[[ $output == *'safe: yes: the log is sound'* ]]
+	done
+	launch_again 2
+	back 3
+	back 1
+	is_whole precious
+}
+
+@test "a damaged store is not made anew from a log that lacks its beginning" {
+	local s
+	s=$(state_dir a)
+	one_node
+	ringfs submit precious
+	ringfs backup "$BATS_TEST_TMPDIR/backup"
+	stop_node a
+	rm -r "$s"
+	one_node --restore "$BATS_TEST_TMPDIR/backup"
+	stop_node a
+	: >"$s/store/keys.db"
+	run -1 ringfs repair --state "$s" --join 127.0.0.1:1
+	[[ $output == *'safe: no'*'log is sound, with term and index'* ]]
+	[ ! -e "$s/damaged-1" ]
+}
+
+@test "a backup is restored into a state whose repair has kept the values" {
+	cluster 3
+	claim_noted n2 precious
+	ringfs backup -m "$(mnt n1)" "$BATS_TEST_TMPDIR/backup"
+	stop_node n1
+	follow 0 1 "repair --state $(state_dir n1) --force"
+	stop_node n2
+	stop_node n3
+	start_plain 1 --restore "$BATS_TEST_TMPDIR/backup"
+	has_note n1 precious
+	[ -e "$(state_dir n1)/damaged-2/gossip/records.db" ]
+}
+
+@test "a node whose state is removed acknowledges nothing more, and its keys can be saved" {
+	one_node
+	ringfs submit precious
+	rm -r "$(state_dir a)"
+	run ! ringfs submit late
+	run ! ringfs status --check
+	[[ $output == *'the log was removed'*'ringfs backup --stale FILE'* ]]
+	ringfs backup --stale "$BATS_TEST_TMPDIR/backup"
+	crash_node a
+	one_node --restore "$BATS_TEST_TMPDIR/backup"
+	[ -e "$M/keys/precious" ]
+}
+
+@test "an upgrade that finds damage names the whole command of the repair" {
+	local s
+	s=$(state_dir a)
+	one_node
+	ringfs submit one
+	flip "$(segment a)" 4200
+	run ! ringfs upgrade
+	wait_for 10 grep -qF "run: ringfs repair --state $s" "$(log_of a)"
+	wait_for 10 gone "$(pid_of a)"
+	rm "$BATS_TEST_TMPDIR/a.pid"
+	detach "$M"
+}
