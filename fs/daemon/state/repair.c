@@ -17,7 +17,6 @@
  * that is lost. Members may have heard of them, so the count goes on far above
  * the highest that is known. */
 #define BOOT_MARGIN 10000
-#define ASIDE_MAX   1000
 
 static const struct state_wish no_wish;
 
@@ -195,48 +194,6 @@ int state_mend_counters(const struct state_exam *e,
 	return rc;
 }
 
-/* Returns the folder's descriptor. */
-static int make_aside(const struct opening *o, char **path)
-{
-	char name[32];
-	int rc = -EEXIST;
-
-	for (unsigned i = 1; i <= ASIDE_MAX && rc == -EEXIST; i++) {
-		snprintf(name, sizeof(name), "damaged-%u", i);
-		rc = mkdirat(o->fd, name, 0700) < 0 ? -errno : 0;
-	}
-	int fd = rc < 0 ? -1
-			: openat(o->fd, name,
-				 O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-
-	if (fd < 0)
-		return state_refuse_file(o, rc < 0 ? rc : -errno, name);
-	*path = xasprintf("%s/%s", o->dir, name);
-	return fd;
-}
-
-/* Each move is on disk before the next begins. */
-static int move_file(const struct opening *o, int to, const char *name)
-{
-	if (renameat(o->fd, name, to, name) < 0)
-		return errno == ENOENT ? 0 : state_refuse_file(o, -errno, name);
-	if (fsync(to) < 0 || fsync(o->fd) < 0)
-		return state_refuse_file(o, -errno, name);
-	return 0;
-}
-
-int state_move_aside(const struct opening *o, const char *name, char **aside)
-{
-	int to = make_aside(o, aside);
-
-	if (to < 0)
-		return to;
-	int rc = move_file(o, to, name);
-
-	close(to);
-	return rc;
-}
-
 int state_set_store_aside(const struct state_exam *e, char **aside,
 			  char errmsg[RING_ERRMSG_SIZE])
 {
@@ -268,8 +225,8 @@ static int move_files(const struct opening *o, int to, bool with_values)
 	int rc = 0;
 
 	for (size_t i = 0; rc == 0 && names[i] != NULL; i++)
-		rc = move_file(o, to, names[i]);
-	return rc == 0 && with_values ? move_file(o, to, "gossip") : rc;
+		rc = state_move_file(o, to, names[i]);
+	return rc == 0 && with_values ? state_move_file(o, to, "gossip") : rc;
 }
 
 int state_set_aside(const struct state_exam *e, bool with_values, char **aside,
@@ -282,7 +239,7 @@ int state_set_aside(const struct state_exam *e, bool with_values, char **aside,
 	*aside = NULL;
 	if (rc != 0)
 		return rc;
-	int to = make_aside(&o, aside);
+	int to = state_make_aside(&o, aside);
 
 	if (to < 0) {
 		close(o.fd);

@@ -4,6 +4,7 @@
  *	migrate.c  converts a state of release a6dedb8
  *	repair.c   examines a damaged state, and sets files aside
  *	state.c          identity, number of starts, place
+ *	damaged.c  keeps the files that a state gives up
  *	restore.c  fills an empty state from a backup
  *	peers.c    the way back to a cluster
  *	dir.c      the directory and its lock
@@ -62,7 +63,12 @@ int state_check_member(const struct opening *o);
 
 /* Check that a state which has served came from wish->restore. */
 int state_check_restored(const struct opening *o);
-/* Move a file into a new folder DIR/damaged-N, whose path the caller frees. */
+/* Make a new folder DIR/damaged-N, whose path the caller frees. Returns its
+ * descriptor. */
+int state_make_aside(const struct opening *o, char **path);
+/* Move a file, if it exists, into that folder, durably. */
+int state_move_file(const struct opening *o, int to, const char *name);
+/* Do both. */
 int state_move_aside(const struct opening *o, const char *name, char **aside);
 
 /* Read the backup for an empty state. */
