@@ -342,7 +342,7 @@ static void capture_free(struct capture *c)
 		close_pipe(&c->streams[i]);
 		free(c->streams[i].unsent.base);
 	}
-	assert(c->next != NULL || c->all->captures->prev == c);
+	assert(c != c->all->captures || c->prev == c || c->next != NULL);
 	DL_DELETE(c->all->captures, c);
 	free(c);
 }
