@@ -27,7 +27,8 @@ enum ring_phase {
  * submitted is in none of them but n_keys. */
 struct ring_queue {
 	uint32_t id;	   /* never given to another queue */
-	uint32_t uid, gid; /* of who made it */
+	uint32_t uid, gid; /* of who made it, unless they were changed */
+	uint16_t mode;	   /* if it is private; the daemons enforce it */
 	uint64_t made_us;
 	uint64_t policy[RING_N_POLICIES];
 
@@ -66,17 +67,32 @@ struct ring_queue {
 	char name[RING_NAME_MAX + 1];
 };
 
+/* As the token of RING_MAKE_QUEUE: the queue is private from the start. Ignored
+ * below feature level 4. */
+#define RING_MAKE_PRIVATE 1
+
+static inline bool ring_queue_is_private(const struct ring_queue *q)
+{
+	return q != NULL && q->policy[RING_POLICY_PRIVATE] != 0;
+}
+
 /* What RING_MARK_QUEUE says. The log has these numbers. */
 enum ring_mark {
 	RING_MARK_DEFAULT_KEEP, /* as if nobody had set `keep` */
 	/* A batch begins. Nothing is evicted until it is delivered, or, in a
 	 * queue that is not its own, `keep` is over. */
 	RING_MARK_OPEN,
-	/* The same, and the queue is its own. That is removed, with its keys,
+	/* The same, and the queue is its own. That becomes private. It is
+	 * removed, with its keys,
 	 * when it has had no workers and no changes for `keep`; or, once it is
 	 * delivered, when a new queue needs its place. */
 	RING_MARK_OWN,
 	RING_MARK_DELIVERED,
+	/* These two are ignored unless the queue is private. The operation's id
+	 * is the mode; or the pair of owner and group, where RING_NONE keeps
+	 * one. */
+	RING_MARK_MODE,
+	RING_MARK_OWNER,
 	RING_N_MARKS
 };
 

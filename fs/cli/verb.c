@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -260,18 +261,69 @@ static void check_new_queue(const struct cli *c)
 			  c->m.queue, c->m.keys_dir);
 }
 
+/* Get the owner of the queue name. False: there is no such queue. */
+static bool find_owner(const struct cli *c, const char *name, uid_t *uid)
+{
+	char *path = xasprintf("queues/%s", name);
+	struct stat st = {0};
+	bool is_there = fstatat(c->m.fd, path, &st, 0) == 0;
+
+	free(path);
+	*uid = st.st_uid;
+	return is_there;
+}
+
+/* Choose the first of BASE, BASE-uUID, BASE-uUID-2 ... that no other user owns.
+ * A batch that has had to avoid BASE stays where it is. */
+static void choose_own_queue(struct cli *c, const char *base)
+{
+	char *mine = xasprintf("%s-u%u", base, (unsigned)geteuid());
+	uid_t uid = 0;
+	bool avoids = find_owner(c, mine, &uid) && uid == geteuid();
+	char *name = xstrdup(avoids ? mine : base);
+
+	for (unsigned i = 1; find_owner(c, name, &uid) && uid != geteuid();
+	     i++) {
+		free(name);
+		name = i == 1 ? xstrdup(mine) : xasprintf("%s-%u", mine, i);
+	}
+	cli_queue_choose(c->verb, &c->m, name);
+	free(name);
+	free(mine);
+}
+
+/* The mode makes it private from the start. If that fails, cli_queue_open() says
+ * why. */
+static int open_own_queue(struct cli *c)
+{
+	uid_t uid = 0;
+
+	mkdir(c->m.keys_dir, S_ISVTX | S_IRWXU);
+	int rc = cli_queue_open(c->verb, &c->m, true);
+
+	if (rc != EX_OK || !find_owner(c, c->m.queue, &uid) || uid == geteuid())
+		return rc;
+	cli_say(c->verb, "another user has just made the queue '%s'; try again",
+		c->m.queue);
+	return EX_TEMPFAIL;
+}
+
 static int find_queue(const struct cli_verb *v, struct cli *c)
 {
 	choose_queue(v, c);
 	check_new_queue(c);
-	if (c->m.queue == NULL && v->name_queue != NULL) {
+	bool is_own = c->m.queue == NULL && v->name_queue != NULL;
+
+	if (is_own) {
 		char *name = v->name_queue(c);
 
-		cli_queue_choose(v->name, &c->m, name);
+		choose_own_queue(c, name);
 		free(name);
 	}
 	if (v->check_queue != NULL)
 		v->check_queue(c);
+	if (is_own)
+		return open_own_queue(c);
 	return cli_queue_open(v->name, &c->m, v->queue == CLI_QUEUE_MAKES);
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/posix/permit.h"
 #include "fs/vfs/bounds.h"
 #include "fs/vfs/save.h"
 #include "gossip/base/util.h"
@@ -72,6 +73,8 @@ int stream_charge(struct stream *s, size_t n)
 int stream_begin(const struct call *c, const struct stream_form *form,
 		 struct stream **out)
 {
+	if (permit_queue(c->req, c->queue, PERMIT_READ) != 0)
+		return -EACCES;
 	struct stream *s = make(c->tree, c->handle, form);
 	struct text before = c->handle->text;
 
@@ -118,6 +121,12 @@ static void give(struct stream *s, struct call *c)
 	struct text *output = &s->handle->text;
 	size_t n = least(c->size, output->len - s->at);
 
+	/* A stream must not outlast the right to read its queue. */
+	if (c->req != NULL &&
+	    permit_queue(c->req, s->queue, PERMIT_READ) != 0) {
+		call_reply(c, -EACCES);
+		return;
+	}
 	call_reply_bytes(c, output->base + s->at, n);
 	s->at += n;
 	if (s->at < output->len - s->at)

@@ -86,7 +86,11 @@ static void add_dependency(const struct watch *w, const struct ring_key *key,
 			cause = i;
 	const struct ring_queue *q = ring_queue_id(w->ring, after[cause].queue);
 
-	record_add_string(out, "after", ring_key_item(after[cause].key));
+	bool is_secret = ring_queue_is_private(q) && q->id != w->queue;
+
+	record_add_string(out, "after",
+			  is_secret ? "(private)"
+				    : ring_key_item(after[cause].key));
 	if (q != NULL && q->id != w->queue)
 		record_add_string(out, "queue", q->name);
 }

@@ -83,7 +83,7 @@ const struct files listing_files = {
 	.load = listing_load,
 };
 
-/* Valid replies: open; err ENOTDIR, ENOSPC. */
+/* Valid replies: open; err ENOTDIR, EACCES, ENOSPC. */
 void tree_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct tree *t = fuse_req_userdata(req); /* req ends with the reply */
@@ -91,6 +91,10 @@ void tree_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 
 	if (!n.root && n.dir == NULL) {
 		fuse_reply_err(req, ENOTDIR);
+		return;
+	}
+	if (permit_queue(req, n.queue, PERMIT_READ) != 0) {
+		fuse_reply_err(req, EACCES);
 		return;
 	}
 	struct handle *h = handle_make(req, &listing_files, ino, fi->flags);

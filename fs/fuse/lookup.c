@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "fs/posix/permit.h"
 #include "fs/posix/scratch.h"
 #include "fs/vfs/turns.h"
 #include "gossip/base/name.h"
@@ -32,7 +33,9 @@ static void reply_dir(fuse_req_t req, const struct dir *d, uint32_t queue)
 	tree_attr_dir(t, d, queue, &e.attr);
 	e.ino = e.attr.st_ino;
 	e.attr_timeout = CACHED_S;
-	if (tree_is_live(t, d))
+	if (tree_is_live(t, d) &&
+	    (!t->is_shared ||
+	     !ring_queue_is_private(ring_queue_id(t->ring, queue))))
 		e.entry_timeout = CACHED_S;
 	if (fuse_reply_entry(req, &e) == -ENOENT)
 		tree_known_add(t, &n, -1);
@@ -130,6 +133,8 @@ void tree_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 
 	if (strlen(name) > RING_NAME_MAX) {
 		fuse_reply_err(req, ENAMETOOLONG);
+	} else if (permit_queue(req, n.queue, 0) != 0) {
+		fuse_reply_err(req, EACCES);
 	} else if (n.root) {
 		if (has_turn(req, dir_named(t, n.queue, name), parent, name,
 			     lookup_in_root))

@@ -103,16 +103,22 @@ static void on_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 			 : n.dir->unlink)(call_in(req, CALL_PLAIN, &n, name));
 }
 
-/* Valid replies: those of the directory; err EPERM, ENAMETOOLONG, EROFS. */
+/* mode is that of a new directory, or 0 to remove one. Valid replies: those of
+ * the directory; err EPERM, ENAMETOOLONG, EROFS. */
 static void change_dir(fuse_req_t req, const struct node *n, const char *name,
-		       enum call_what what, void (*change)(struct call *c))
+		       mode_t mode, void (*change)(struct call *c))
 {
 	int error = change == NULL ? EPERM : permit_name(req, n, name);
 
-	if (error != 0)
+	if (error != 0) {
 		fuse_reply_err(req, error);
-	else
-		change(call_in(req, what, n, name));
+		return;
+	}
+	struct call *c =
+		call_in(req, mode != 0 ? CALL_MKNOD : CALL_PLAIN, n, name);
+
+	c->mode = mode;
+	change(c);
 }
 
 static void on_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name,
@@ -120,11 +126,10 @@ static void on_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name,
 {
 	struct node n = tree_node(fuse_req_userdata(req), parent);
 
-	(void)mode;
 	if (announce_asks(fuse_req_userdata(req), req))
 		announce_mknod(req, &n, name);
 	else
-		change_dir(req, &n, name, CALL_MKNOD,
+		change_dir(req, &n, name, S_IFDIR | mode,
 			   n.dir != NULL ? n.dir->mkdir : NULL);
 }
 
@@ -135,7 +140,7 @@ static void on_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
 	if (announce_asks(fuse_req_userdata(req), req))
 		announce_unlink(req, &n, name);
 	else
-		change_dir(req, &n, name, CALL_PLAIN,
+		change_dir(req, &n, name, 0,
 			   n.dir != NULL ? n.dir->rmdir : NULL);
 }
 
@@ -388,6 +393,9 @@ static void on_write(fuse_req_t req, fuse_ino_t ino, const char *bytes,
 		fuse_reply_err(req, EPERM);
 	} else if (t->draining) {
 		fuse_reply_err(req, EROFS);
+	} else if (n.in->which == TREE_CTL &&
+		   permit_queue(req, n.queue, PERMIT_WRITE) != 0) {
+		fuse_reply_err(req, EACCES); /* it was opened before a chmod */
 	} else {
 		struct call *c = call_on(req, CALL_WRITE, &n, fi);
 

@@ -17,7 +17,13 @@ static void reply_xattr(fuse_req_t req, const struct text *x, size_t size)
 		fuse_reply_buf(req, x->base, x->len);
 }
 
-/* Valid replies: buf, xattr; err ENODATA, ENOENT, ERANGE. */
+/* The policy of a queue is for all to read, as in status/. */
+static bool is_secret(fuse_req_t req, const struct node *n)
+{
+	return !n->root && permit_within(req, n, PERMIT_READ) != 0;
+}
+
+/* Valid replies: buf, xattr; err EACCES, ENODATA, ENOENT, ERANGE. */
 void tree_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name,
 		   size_t size)
 {
@@ -27,7 +33,8 @@ void tree_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name,
 	int rc = -ENODATA;
 
 	if (n.files != NULL && n.files->xattr != NULL)
-		rc = n.files->xattr(t, n.id, name, &x);
+		rc = is_secret(req, &n) ? -EACCES
+					: n.files->xattr(t, n.id, name, &x);
 	if (rc != 0)
 		fuse_reply_err(req, -rc);
 	else
@@ -40,8 +47,9 @@ void tree_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 {
 	struct tree *t = fuse_req_userdata(req);
 	struct node n = tree_node(t, ino);
-	const char *const *names =
-		n.files != NULL ? n.files->xattr_names : NULL;
+	const char *const *names = n.files != NULL && !is_secret(req, &n)
+					   ? n.files->xattr_names
+					   : NULL;
 	struct text x = {0};
 
 	for (size_t i = 0; names != NULL && names[i] != NULL; i++) {
@@ -70,7 +78,7 @@ static struct call *call_for(fuse_req_t req, const struct node *n,
 	/* A key that waits looks like the mount's; the ring knows its user. */
 	if (error == EACCES && n->in != NULL && n->in->flags & DIR_VIEW &&
 	    permit_change(req))
-		error = 0;
+		error = permit_within(req, n, PERMIT_WRITE);
 	if (error == 0 && (!is_supported || strlen(name) > RING_NAME_MAX))
 		error = EOPNOTSUPP;
 	if (error == 0 && t->draining)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/posix/permit.h"
 #include "fs/text/item.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/name.h"
@@ -319,8 +320,26 @@ static bool is_dependency(struct span s)
 	       (n + 1 == s.len || name_is_good(slash + 1, s.len - n - 1));
 }
 
+/* To wait for a key of another queue is to learn what becomes of it. */
+static bool may_await(const struct call *c, struct span dependency)
+{
+	const char *slash = memchr(dependency.at, '/', dependency.len);
+
+	if (slash == NULL || slash == dependency.at)
+		return true;
+	char *name = span_copy(
+		(struct span){dependency.at, (size_t)(slash - dependency.at)});
+	const struct ring_queue *q = ring_queue(c->tree->ring, name);
+
+	free(name);
+	return !ring_queue_is_private(q) ||
+	       (c->req != NULL &&
+		permit_queue(c->req, q->id, PERMIT_READ) == 0);
+}
+
 /* The dependencies are lines, or end with a NUL if value has one. */
-static int parse_after(struct attributes *a, struct span value)
+static int parse_after(struct attributes *a, const struct call *c,
+		       struct span value)
 {
 	char sep = value.len > 0 && memchr(value.at, '\0', value.len) ? '\0'
 								      : '\n';
@@ -334,6 +353,8 @@ static int parse_after(struct attributes *a, struct span value)
 						     : value.len};
 
 		rc = is_dependency(one) ? 0 : -EINVAL;
+		if (rc == 0 && !may_await(c, one))
+			rc = -EPERM;
 		text_add(&a->after, one.at, one.len);
 		text_add(&a->after, "", 1);
 		value = span_after(value, one.len + (end != NULL));
@@ -375,7 +396,7 @@ int attributes_parse(struct attributes *a, const struct attributes_key *key,
 	char s[WORD_BYTES_MAX + 1] = "";
 
 	if (which == AFTER)
-		return parse_after(a, (struct span){value, len});
+		return parse_after(a, key->call, (struct span){value, len});
 	if (which != AT && which != ITEM &&
 	    (which != PRIORITY || key->queue == RING_TOP))
 		return -EOPNOTSUPP;

@@ -43,7 +43,7 @@ struct attributes_key {
 /* Set the attribute word of key. An `after` is added to those that a
  * has. 0; otherwise a is unchanged: -EOPNOTSUPP, there is no such attribute;
  * -EINVAL, also for an item that has another name; -E2BIG, the item is too long,
- * or the dependencies are too many. */
+ * or the dependencies are too many; -EPERM, one is in a private queue. */
 int attributes_parse(struct attributes *a, const struct attributes_key *key,
 		     const char *word, const char *value, size_t len);
 

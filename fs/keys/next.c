@@ -13,6 +13,7 @@
 #include "fs/keys/attributes.h"
 #include "fs/keys/keyfile.h"
 #include "fs/keys/worker.h"
+#include "fs/posix/permit.h"
 #include "fs/vfs/turns.h"
 #include "gossip/base/util.h"
 
@@ -206,6 +207,13 @@ static bool on_taken(void *data, const struct ring_key *key, int rc)
 	/* The caller may have been killed in this turn of the loop. */
 	if (c->hurries) {
 		s->taker = NULL; /* call_tick() answers it */
+		return false;
+	}
+	if (rc == 0 &&
+	    permit_queue(c->req, key->queue, PERMIT_READ | PERMIT_WRITE) != 0) {
+		s->taker = NULL; /* the mode has changed while it waited */
+		call_go_on(c);
+		call_reply(c, -EACCES);
 		return false;
 	}
 	if (rc == 0) {

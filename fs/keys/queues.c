@@ -64,8 +64,11 @@ static void on_made_or_removed(struct call *c, int rc)
 	call_reply(c, rc);
 }
 
+/* A umask can leave the mode 0700, but cannot add the sticky bit. */
 static void make(struct call *c)
 {
+	if ((c->mode & 07777) == (S_ISVTX | S_IRWXU))
+		c->op.token = RING_MAKE_PRIVATE;
 	if (name_is_good(c->name, strlen(c->name)))
 		commit(c, RING_MAKE_QUEUE, RING_TOP, on_made_or_removed);
 	else
@@ -103,6 +106,10 @@ static int attr(struct tree *t, uint64_t id, struct stat *st)
 	st->st_mode = S_IFDIR | t->write_mode;
 	st->st_nlink = 2;
 	st->st_size = 0;
+	if (ring_queue_is_private(q)) {
+		st->st_mode = S_IFDIR | q->mode;
+		st->st_gid = q->gid;
+	}
 	if (q != NULL) {
 		st->st_uid = q->uid;
 		st->st_atim = st->st_mtim = st->st_ctim =
@@ -117,7 +124,7 @@ static const char *const policy_attributes[RING_N_POLICIES + 1] = {
 	"user.ring.limit",    "user.ring.rate",	   "user.ring.paused",
 	"user.ring.attempts", "user.ring.backoff", "user.ring.timeout",
 	"user.ring.keep",     "user.ring.spread",  "user.ring.patience",
-	"user.ring.closed",
+	"user.ring.closed",   "user.ring.private",
 };
 
 /* Add the whole policy, as lines. */
@@ -236,9 +243,27 @@ static void reset_policy(struct call *c)
 		change_policy(c, NULL);
 }
 
+/* Whether the queue is private is for the ring to say: this node may lag. */
+static void set_access(struct call *c, const struct stat *st, int to_set)
+{
+	if (ring_level(c->tree->ring) < RING_LEVEL_1_2 ||
+	    !(to_set &
+	      (FUSE_SET_ATTR_MODE | FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID))) {
+		call_reply(c, 0);
+	} else if (to_set & (FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID)) {
+		c->op.id = ring_pair(
+			to_set & FUSE_SET_ATTR_UID ? st->st_uid : RING_NONE,
+			to_set & FUSE_SET_ATTR_GID ? st->st_gid : RING_NONE);
+		mark(c, RING_MARK_OWNER);
+	} else {
+		c->op.id = st->st_mode & 0777;
+		mark(c, RING_MARK_MODE);
+	}
+}
+
 static const struct files queue_files = {
 	.attr = attr,
-	.setattr = xattr_accept,
+	.setattr = set_access,
 	.xattr_names = policy_attributes,
 	.xattr = get_policy,
 	.set_xattr = set_policy,

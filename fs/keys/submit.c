@@ -220,6 +220,7 @@ const struct dir dir_submit = {
 	.files = &submit_files,
 	.lookup = lookup,
 	.lookup_unlisted = draft_lookup,
+	.queue_of = keyfile_queue_of,
 	.create = create,
 	.receive = receive,
 };

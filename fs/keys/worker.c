@@ -327,7 +327,11 @@ void worker_flock(struct call *c, int op)
 		call_reply(c, 0);
 		return;
 	}
-	int rc = permit_change(c->req) ? 0 : -EPERM;
+	uint32_t queue = keyfile_queue_of(c->tree, c->id);
+	int rc = permit_change(c->req) &&
+				 permit_queue(c->req, queue, PERMIT_WRITE) == 0
+			 ? 0
+			 : -EPERM;
 
 	if (rc == 0)
 		rc = keyfile_mean(c, RING_VIEW_RECOVER, RING_TAKE);

@@ -369,6 +369,14 @@ static const char *name_of(struct tree *t, const struct node *at, uint64_t id)
 	return key != NULL && output_latest(key) != 0 ? key->name : NULL;
 }
 
+static uint32_t queue_of(struct tree *t, uint64_t id)
+{
+	const struct ring_key *key =
+		id != CTL_ID ? ring_find_id(t->ring, id) : NULL;
+
+	return key != NULL ? key->queue : RING_TOP;
+}
+
 static void on_change(struct tree *t, const struct ring_change *change)
 {
 	if (change->removed && t->output != NULL)
@@ -399,6 +407,7 @@ const struct dir dir_output = {
 	.lookup = lookup,
 	.list = list,
 	.name_of = name_of,
+	.queue_of = queue_of,
 	.on_change = on_change,
 	.on_flush = on_flush,
 	.on_hold = output_queries_hold,

@@ -8,6 +8,7 @@
 
 #include "fs/output/brief.h"
 #include "fs/output/spool.h"
+#include "fs/posix/permit.h"
 #include "fs/rpc/lines.h"
 #include "fs/vfs/quota.h"
 #include "gossip/base/util.h"
@@ -334,7 +335,8 @@ static void add_slot(struct read *r, const struct output_query *q,
 	struct slot *slot = &r->slots[r->n_slots++];
 
 	*slot = (struct slot){.at = q->at, .failure = OUTPUT_NO_KEY};
-	if (key == NULL)
+	if (key == NULL ||
+	    permit_queue(r->call->req, key->queue, PERMIT_READ) != 0)
 		return;
 	uint32_t attempt =
 		q->name.attempt != 0 ? q->name.attempt : output_latest(key);

@@ -7,7 +7,8 @@
  *
  * Everybody who may enter the mount may search and read its directories. So
  * lookups and listings are not checked, and what the kernel has cached for one
- * user is right for all.
+ * user is right for all. A private queue is the exception: each way into it
+ * calls permit_queue(), and the kernel caches none of its names.
  *
  * Unlike the kernel, we know no capabilities: root may do everything, and others
  * what their ids permit. */
@@ -20,6 +21,7 @@
 
 #include "fs/log/log.h"
 #include "gossip/base/util.h"
+#include "ring/queues.h"
 
 /* ---- The groups of a caller ----
  *
@@ -170,12 +172,47 @@ static int rights_of(struct tree *t, const struct node *n, struct stat *st)
 	return -rc;
 }
 
+int permit_queue(fuse_req_t req, uint32_t queue, unsigned rights)
+{
+	const struct tree *t = fuse_req_userdata(req);
+
+	if (queue == RING_TOP || tree_is_owner(t, fuse_req_ctx(req)->uid))
+		return 0;
+	const struct ring_queue *q = ring_queue_id(t->ring, queue);
+
+	if (!ring_queue_is_private(q))
+		return 0;
+	const struct stat st = {.st_mode = S_IFDIR | q->mode,
+				.st_uid = q->uid,
+				.st_gid = q->gid};
+
+	return check_mode(req, &st, rights | PERMIT_EXECUTE);
+}
+
+int permit_within(fuse_req_t req, const struct node *n, unsigned rights)
+{
+	bool has_queue = n->in != NULL && n->in->queue_of != NULL;
+
+	/* What is read from ctl is only the answer to what was written. */
+	if (n->in != NULL && n->in->which == TREE_CTL && rights & PERMIT_WRITE)
+		rights = PERMIT_WRITE;
+	return permit_queue(
+		req,
+		has_queue ? n->in->queue_of(fuse_req_userdata(req), n->id)
+			  : n->queue,
+		rights);
+}
+
 int permit(fuse_req_t req, const struct node *n, unsigned rights)
 {
 	struct tree *t = fuse_req_userdata(req);
 	struct stat st;
-	int error = rights_of(t, n, &st);
+	int error = permit_within(req, n, rights);
 
+	if (error != 0 || (n->root && n->queue != RING_TOP &&
+			   tree_is_owner(t, fuse_req_ctx(req)->uid)))
+		return error;
+	error = rights_of(t, n, &st);
 	/* What is gone has no mode. The operation itself will say so. */
 	return error != 0 ? 0 : check_mode(req, &st, rights);
 }

@@ -15,6 +15,11 @@ enum permit_rights {
 
 /* To change the names in a directory needs PERMIT_WRITE. */
 int permit(fuse_req_t req, const struct node *n, unsigned rights);
+/* Only by the mode of a queue, if that is private. The right to search it is
+ * always needed, and rights may be 0. The mount's owner has all rights. */
+int permit_queue(fuse_req_t req, uint32_t queue, unsigned rights);
+/* The same, for the queue that n is or is in. permit() includes this. */
+int permit_within(fuse_req_t req, const struct node *n, unsigned rights);
 /* To create or remove name in directory n, or to move it there. */
 int permit_name(fuse_req_t req, const struct node *n, const char *name);
 /* For a file that is not open. new and to_set are those of setattr. */

@@ -83,6 +83,7 @@ struct facts {
 	const char *version, *mountpoint, *address;
 	const char *upgrade; /* result of the last one: a word and a sentence */
 	pid_t pid;
+	bool is_shared; /* other users can read it */
 	struct facts_events events;
 	const struct rates *rates;
 	uint32_t expect; /* nodes that should be seen together; 0: not set */

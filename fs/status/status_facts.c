@@ -30,6 +30,7 @@ void dir_status_facts(struct tree *t, unsigned needs, struct facts *out)
 		.mountpoint = t->mountpoint,
 		.address = t->address,
 		.upgrade = t->upgrade,
+		.is_shared = t->is_shared,
 		.pid = getpid(),
 		.events = status_of(t)->events,
 		.rates = &status_of(t)->rates,

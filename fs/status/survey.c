@@ -173,7 +173,8 @@ void facts_gather_queues(struct facts *f, const struct ring *r)
 
 /* ---- Lists of keys ---- */
 
-/* The keys with the lowest ranks are listed; UINT64_MAX: not this key. */
+/* The keys with the lowest ranks are listed; UINT64_MAX: not this key. All users
+ * read the same lists, so a shared mount leaves out private queues. */
 typedef uint64_t rank_fn(const struct ring *r, const struct ring_key *key);
 
 struct survey {
@@ -181,6 +182,7 @@ struct survey {
 	struct facts_rows *rows;
 	rank_fn *rank_of;
 	size_t n_all; /* keys in all the lists that will be examined */
+	bool is_shared;
 	uint64_t ranks[FACTS_ROWS];
 };
 
@@ -192,7 +194,9 @@ static void consider(struct survey *s, const struct ring_key *key)
 
 	while (at > 0 && rank < s->ranks[at - 1])
 		at--;
-	if (at == FACTS_ROWS || rank == UINT64_MAX)
+	if (at == FACTS_ROWS || rank == UINT64_MAX ||
+	    (s->is_shared &&
+	     ring_queue_is_private(ring_queue_id(s->ring, key->queue))))
 		return;
 	rows->n += rows->n < FACTS_ROWS;
 	for (size_t i = rows->n - 1; i > at; i--) {
@@ -251,8 +255,12 @@ static uint64_t last_failed_first(const struct ring *r,
 
 static void list_running(struct facts *f, const struct ring *r)
 {
-	struct survey s = {
-		r, &f->worked_on, oldest_first, f->totals.running, {0}};
+	struct survey s = {r,
+			   &f->worked_on,
+			   oldest_first,
+			   f->totals.running,
+			   f->is_shared,
+			   {0}};
 
 	f->worked_on.n_all = s.n_all;
 	for (uint32_t i = 0; i < f->n_nodes; i++) {
@@ -266,7 +274,9 @@ static void list_running(struct facts *f, const struct ring *r)
 
 static void list_waiting(struct facts *f, const struct ring *r)
 {
-	struct survey s = {r, &f->waiting, oldest_first, f->top.waiting, {0}};
+	struct survey s = {
+		r,  &f->waiting, oldest_first, f->top.waiting, f->is_shared,
+		{0}};
 
 	f->waiting.n_all = s.n_all;
 	examine_view(&s, RING_TOP, RING_VIEW_RECOVER, RING_NONE);
@@ -277,7 +287,9 @@ static void list_waiting(struct facts *f, const struct ring *r)
 
 static void list_parked(struct facts *f, const struct ring *r)
 {
-	struct survey s = {r, &f->failed, newest_first, f->totals.parked, {0}};
+	struct survey s = {
+		r,  &f->failed, newest_first, f->totals.parked, f->is_shared,
+		{0}};
 
 	f->failed.n_all = s.n_all;
 	examine_view(&s, RING_TOP, RING_VIEW_PARKED, RING_NONE);
@@ -289,8 +301,8 @@ static void list_parked(struct facts *f, const struct ring *r)
 /* The ring does not count the keys that wait for another attempt. */
 static void list_retrying(struct facts *f, const struct ring *r)
 {
-	struct survey s = {
-		r, &f->retrying, last_failed_first, f->top.keys, {0}};
+	struct survey s = {r,		&f->retrying, last_failed_first,
+			   f->top.keys, f->is_shared, {0}};
 
 	for (size_t i = 0; i < f->n_queues; i++)
 		if (f->queues[i].queue->n_failed > 0)

@@ -24,6 +24,7 @@ struct tree *tree_create(const struct tree_config *config)
 	t->uid = config->uid;
 	t->gid = config->gid;
 	t->write_mode = config->write_mode;
+	t->is_shared = !config->keeps_others_out;
 	t->version = xstrdup(config->version);
 	t->address = xstrdup(config->address);
 	t->upgrade = xstrdup("none");

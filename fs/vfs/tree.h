@@ -35,7 +35,8 @@ struct tree_config {
 	const char *mountpoint; /* copied */
 	uid_t uid;		/* the mount's owner */
 	gid_t gid;
-	mode_t write_mode; /* 0755, or 0775 with a group */
+	mode_t write_mode;     /* 0755, or 0775 with a group */
+	bool keeps_others_out; /* only its owner can enter the mount */
 	const char *version;
 	const char *address;	     /* ADDR:PORT of this node */
 	struct cluster *cluster;     /* borrowed; NULL: there is no cluster */

@@ -26,6 +26,7 @@ struct tree {
 	uid_t uid;
 	gid_t gid;
 	mode_t write_mode;
+	bool is_shared;
 	char *version, *address;
 	char *upgrade;				 /* content of status/upgrade */
 	int (*on_upgrade)(void *data);		 /* may be NULL */

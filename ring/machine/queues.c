@@ -16,9 +16,10 @@
 #include "gossip/base/fields.h"
 #include "gossip/base/util.h"
 
-#define DEMANDS_MAX 65536   /* in all queues */
-#define WANTED_MAX  1048576 /* keys that the workers of a queue wait for */
-#define BURST_MS    20	    /* a rate makes up for commits that are so late */
+#define DEMANDS_MAX  65536   /* in all queues */
+#define WANTED_MAX   1048576 /* keys that the workers of a queue wait for */
+#define PRIVATE_MODE 0700
+#define BURST_MS     20 /* a rate makes up for commits that are so late */
 
 enum {
 	TAG_NAME = SCHEMA_TAGS,
@@ -364,6 +365,13 @@ static void reset_keep(const struct machine *k, struct queue *q)
 		k->level >= RING_LEVEL_1_2 && k->settings.keep_s == RING_KEEP_S;
 }
 
+static void set_private(struct queue *q, bool is_private)
+{
+	if (is_private != ring_queue_is_private(&q->pub))
+		q->pub.mode = is_private ? PRIVATE_MODE : 0;
+	q->pub.policy[RING_POLICY_PRIVATE] = is_private;
+}
+
 bool queues_exceed_share(const struct machine *k, const struct entry_op *op)
 {
 	size_t n = 0;
@@ -404,6 +412,8 @@ int queue_make(struct machine *k, const struct entry_op *op, bool has_place,
 	for (enum ring_policy p = 0; p < RING_N_POLICIES; p++)
 		q->pub.policy[p] = ring_policy_default(p, &k->settings);
 	reset_keep(k, q);
+	set_private(q, k->level >= RING_LEVEL_1_2 &&
+			       op->token == RING_MAKE_PRIVATE);
 	add(k, q);
 	tell(k, q, RING_QUEUE_MADE);
 	answer->id = q->pub.id;
@@ -429,17 +439,41 @@ static int op_remove(struct machine *k, struct queue *q)
 	return 0;
 }
 
+/* Only a daemon knows a user's groups, so it has checked the new one. */
+static int op_set_access(struct machine *k, struct queue *q,
+			 const struct entry_op *op)
+{
+	uint32_t uid = ring_pair_first(op->id), gid = ring_pair_second(op->id);
+
+	if (!ring_queue_is_private(&q->pub))
+		return 0;
+	if (op->token == RING_MARK_MODE) {
+		q->pub.mode = op->id & 0777;
+	} else if (uid != RING_NONE && uid != q->pub.uid && !op->as_owner) {
+		return -EPERM;
+	} else {
+		q->pub.uid = uid != RING_NONE ? uid : q->pub.uid;
+		q->pub.gid = gid != RING_NONE ? gid : q->pub.gid;
+	}
+	tell(k, q, RING_QUEUE_CHANGED);
+	return 0;
+}
+
 static int op_mark(struct machine *k, struct queue *q,
 		   const struct entry_op *op)
 {
 	if (op->token >= RING_N_MARKS)
 		return -EINVAL;
+	if (op->token == RING_MARK_MODE || op->token == RING_MARK_OWNER)
+		return op_set_access(k, q, op);
 	if (op->token == RING_MARK_DEFAULT_KEEP) {
 		reset_keep(k, q);
 		tell(k, q, RING_QUEUE_CHANGED);
 	} else if (op->token == RING_MARK_DELIVERED) {
 		q->pub.is_undelivered = false;
 	} else if (memory_may_pin(k, op, q)) {
+		if (op->token == RING_MARK_OWN && !q->pub.is_batch)
+			set_private(q, true);
 		q->pub.is_batch |= op->token == RING_MARK_OWN;
 		q->pub.is_undelivered = true;
 		q->active_ms = k->now_ms;
@@ -464,6 +498,8 @@ static int op_set_policy(struct machine *k, struct queue *q,
 		memory_review(k, q);
 	}
 	count_all_shards(k, q, -1);
+	if (op->id == RING_POLICY_PRIVATE)
+		set_private(q, op->token != 0);
 	q->pub.policy[op->id] = op->token;
 	count_all_shards(k, q, 1);
 	/* The next take waits no longer than the new rate asks for. */

@@ -115,6 +115,8 @@ static const struct column queue_columns[] = {
 	{39, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_SPREAD])},
 	{40, 4, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_PATIENCE])},
 	{41, 4, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_CLOSED])},
+	{50, 4, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_PRIVATE])},
+	{51, 4, FIELD_MEMBER(struct queue, pub.mode)},
 };
 
 struct schema {

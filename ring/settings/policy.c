@@ -26,6 +26,7 @@ const char *const ring_policy_names[RING_N_POLICIES] = {
 	[RING_POLICY_SPREAD] = "spread",
 	[RING_POLICY_PATIENCE] = "patience",
 	[RING_POLICY_CLOSED] = "closed",
+	[RING_POLICY_PRIVATE] = "private",
 };
 
 static const char *const allowed[RING_N_POLICIES] = {
@@ -33,6 +34,7 @@ static const char *const allowed[RING_N_POLICIES] = {
 	[RING_POLICY_RATE] = "1 to 1000000 takes in up to 30d, such as 100/m "
 			     "or 5/10s, or none",
 	[RING_POLICY_PAUSED] = "0 or 1",
+	[RING_POLICY_PRIVATE] = "0 or 1",
 	[RING_POLICY_CLOSED] = "0 or 1",
 	[RING_POLICY_ATTEMPTS] = "a number from 1 to 65535, or 0 for no limit",
 	[RING_POLICY_BACKOFF] = "a time, or the first and the longest, such as "
@@ -81,6 +83,7 @@ bool ring_policy_is_valid(enum ring_policy p, uint64_t value)
 		return value == 0 || (first >= 1 && first <= COUNT_MAX &&
 				      second >= 1 && second <= PERIOD_MAX);
 	case RING_POLICY_PAUSED:
+	case RING_POLICY_PRIVATE:
 	case RING_POLICY_CLOSED:
 	case RING_POLICY_SPREAD:
 		return value <= 1;

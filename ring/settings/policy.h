@@ -19,6 +19,7 @@ enum ring_policy {
 	RING_POLICY_SPREAD,   /* enum ring_spread */
 	RING_POLICY_PATIENCE, /* see ring_patience_s() */
 	RING_POLICY_CLOSED,   /* 1: no key is added, and none starts */
+	RING_POLICY_PRIVATE,  /* 1: its owner, group and mode count */
 	RING_N_POLICIES
 };
 

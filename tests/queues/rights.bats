@@ -109,3 +109,132 @@ is_in_state() { # PATH STATE
 	[[ $output == *q1025*"No space left on device" && ${#lines[@]} == 1 ]]
 	as bob mkdir "$M/queues/his"
 }
+
+# ---- Private queues ----
+
+# Each way to the queue $1, as a script that succeeds if it gets there. The queue
+# has the done key "old" and the waiting key "new"; $2 is a name that is not used.
+declare -gA WAYS=(
+	[ls]='ls "$RINGFS/queues/$1/keys"'
+	[note]='grep -q payroll "$RINGFS/queues/$1/done/old"'
+	[attribute]='getfattr -n user.ring.history "$RINGFS/queues/$1/done/old"'
+	[output/]='grep -q payroll "$RINGFS/queues/$1/output/old"'
+	[output]='ringfs output -Q $1 old | grep -q payroll'
+	[show]='ringfs show -Q $1 old'
+	[after]='ringfs submit -Q open --after queue:$1/old $2'
+	[list]='ringfs list -Q $1 | grep -q new'
+	[wait]='ringfs wait -Q $1 old'
+	[submit/]='echo x >"$RINGFS/queues/$1/submit/$2"'
+	[submit]='ringfs submit -Q $1 $2'
+	[session]='exec 3<>"$RINGFS/queues/$1/ctl" && echo worker >&3 && head -c 1 <&3'
+	[next]='exec 3<>"$RINGFS/queues/$1/next"'
+	[flock]='flock -sn "$RINGFS/queues/$1/recover/new" true'
+	[cancel]='ringfs cancel -Q $1 late && ringfs retry -Q $1 late'
+	[policy]='ringfs queue $1 limit=9'
+	[chmod]='cd "$RINGFS/queues" && chmod u+x $1'
+)
+READ='ls note attribute output/ output show'
+ADD='submit/ submit'
+TAKE='after list wait session next flock'
+OWN='cancel policy chmod'
+
+fill() { # QUEUE
+	as ann ringfs queue "$1" attempts=0 backoff=0
+	echo payroll | as ann tee "$M/queues/$1/submit/old" >/dev/null
+	as ann ringfs work -Q "$1" --once -- sh -c cat >/dev/null
+	as ann ringfs submit -Q "$1" new late
+}
+
+may() { # USER QUEUE WAY...: these, and no others
+	local way got=() want has
+	for way in "${!WAYS[@]}"; do
+		if as "$1" bash -c "${WAYS[$way]}" _ "$2" "k$((++SERIAL))" &>/dev/null; then
+			got+=("$way")
+		fi
+		wait_for 10 test -z "$(ls "$M/queues/$2/owned")"
+	done
+	want=$(printf '%s\n' "${@:3}" | sort | xargs)
+	has=$(printf '%s\n' "${got[@]}" | sort | xargs)
+	[ "$has" = "$want" ] || fail "$1 in $2 may: $has; expected: $want"
+}
+
+@test "who may do what in an open queue, whose mode is ignored" {
+	as ann mkdir -m 700 "$M/queues/q"
+	fill q
+	as ann chmod 700 "$M/queues/q"
+	may bob q $READ $ADD $TAKE
+	may stranger q $READ
+}
+
+@test "who may do what in a private queue" {
+	as ann ringfs queue q private=1
+	fill q
+	[ "$(stat -c %a:%u:%g "$M/queues/q")" = "700:${UIDS[ann]}:${UIDS[ann]}" ]
+	may root q $READ $ADD $TAKE $OWN
+	may ann q $READ $ADD $TAKE $OWN
+	may cat q
+	may stranger q
+	as ann chgrp $TEAM "$M/queues/q"
+	as ann chmod 770 "$M/queues/q"
+	may cat q $READ $ADD $TAKE
+	may bob q
+	as ann chmod 750 "$M/queues/q"
+	may cat q $READ after
+	as ann chmod 730 "$M/queues/q"
+	may cat q $ADD
+}
+
+@test "a queue is private on all nodes, and after a restart" {
+	as ann ringfs queue q private=1
+	fill q
+	as ann chmod 710 "$M/queues/q"
+	stop_node a
+	start_node a --group "$GROUP" --allow-other
+	wait_for 20 test -e "$M/queues/q"
+	[ "$(stat -c %a "$M/queues/q")" = 710 ]
+	run -1 as bob cat "$M/queues/q/done/old"
+}
+
+@test "status/ names no key of a private queue" {
+	as ann ringfs queue q private=1 attempts=1
+	as ann ringfs submit -Q q payroll
+	run -1 as ann ringfs work -Q q --once -- sh -c 'echo payroll >&2; false'
+	as ann ringfs submit -Q open --after queue:q/ other
+	run -1 as bob grep -rl payroll "$M/status" "$M/peers"
+	as bob ringfs queues >out
+	grep -q '^q ' out
+	as bob ringfs top >>out
+	run ! as bob ringfs wait -Q open other
+	run -1 grep payroll out - <<<"$output"
+}
+
+@test "workers that wait get no key of a queue that has become private" {
+	spawn as bob ringfs work -Q open -- touch
+	local worker=$!
+	spawn as bob bash -c 'cat <>"$RINGFS/queues/open/next"'
+	local taker=$!
+	wait_for 20 grep -qx 2 "$M/queues/open/status/workers"
+	as root ringfs queue open private=1
+	as root ringfs submit -Q open a b
+	local rc=0
+	wait $worker || rc=$?
+	((rc == 77))
+	wait $taker || rc=$?
+	((rc == 1))
+	[ "$(as root ringfs work -Q open --once -- echo | sort | xargs)" = "a b" ]
+}
+
+@test "map has a private queue, and never another user's" {
+	local line=(ringfs map -- sh -c 'id -u') queue
+	rmdir "$M/queues/open"
+	[ "$(as ann "${line[@]}" <<<x)" = "${UIDS[ann]}" ]
+	queue=$(ls "$M/queues")
+	as ann mkdir "$M/queues/$queue-u0"
+	[ "$(as root "${line[@]}" <<<x)" = 0 ]
+	[ "$(stat -c %a:%u "$M/queues/$queue-u0-2")" = 700:0 ]
+	run -77 as ann ringfs submit -Q "$queue-u0-2" /etc/shadow
+	run ! as ann ringfs output -Q "$queue-u0-2" x
+	[[ $output != 0 ]]
+	[ "$(as bob "${line[@]}" <<<x)" = "${UIDS[bob]}" ]
+	[ "$(as root ringfs output -Q "$queue" x)" = "${UIDS[ann]}" ]
+}

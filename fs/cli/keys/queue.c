@@ -275,6 +275,8 @@ const struct cli_verb verb_queue = {
 		"  spread=even|none    keys are long-lived, and spread over "
 		"the nodes\n"
 		"  closed=1|0          refuse new keys, and take nothing\n"
+		"  private=0|1         its owner, group and mode say who may "
+		"use it\n"
 		"  patience=TIME|none  so long without a worker is no warning",
 	.options = queue_options,
 	.status = "0 success; 1 there is no such queue, or it has unfinished "

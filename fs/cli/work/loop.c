@@ -340,6 +340,8 @@ static int run(struct driver *d)
 	     due_ms = advance(d)) {
 		hear(d, due_ms);
 	}
+	if (l->status == EX_NOPERM)
+		return EX_NOPERM;
 	if (l->has_lost_daemon ||
 	    (c->state != POOL_WORKS && c->state != POOL_REFUSED))
 		return EX_UNAVAILABLE;

@@ -321,6 +321,8 @@ static void hear(struct loop *l, const bool is_readable[2])
 				: 0;
 
 	l->has_lost_daemon |= rc < 0;
+	if (rc == -EACCES) /* the queue has become private */
+		l->status = EX_NOPERM;
 	if (rc < 0 && !work_is_gone(rc))
 		cli_say(l->verb, "'%s': %s", l->keys_dir, strerror(-rc));
 }
