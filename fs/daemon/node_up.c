@@ -180,6 +180,7 @@ static void start_tree(struct node *n)
 				     .uid = getuid(),
 				     .gid = o->has_group ? o->group : getgid(),
 				     .write_mode = o->has_group ? 0775 : 0755,
+				     .keeps_others_out = !o->allow_other,
 				     .version = VERSION,
 				     .address = n->port.text,
 				     .cluster = n->cluster,
