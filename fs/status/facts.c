@@ -269,8 +269,10 @@ void facts_put_foreign_reason(const struct facts *f, struct text *out)
 		text_printf(out,
 			    "a member of another cluster, at %s, takes this "
 			    "node for one of its own: there may be two rings "
-			    "where one was meant",
-			    f->gossip.foreign);
+			    "where one was meant (if this node was started "
+			    "anew by mistake: stop it, copy that member's key "
+			    "file, and run 'ringfs repair --join %s')",
+			    f->gossip.foreign, f->gossip.foreign);
 }
 
 void facts_put_memory_reason(const struct facts *f, struct text *out)

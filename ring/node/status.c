@@ -334,19 +334,19 @@ static void put_memory(const struct ring *r, char out[RING_ERRMSG_SIZE])
 	struct ring_memory m;
 
 	ring_memory(r, &m);
-	if (m.largest == NULL)
+	if (!m.is_full)
 		return;
 	snprintf(out + len, RING_ERRMSG_SIZE - len,
-		 "; keys take %u of %u MiB of memory", mib(m.pinned),
-		 mib(m.limit));
+		 "; keys take %.1f of %u MiB of memory",
+		 (double)m.pinned / (1 << 20), mib(m.limit));
 	len = strlen(out);
 	if (m.is_refused)
 		snprintf(out + len, RING_ERRMSG_SIZE - len,
 			 ", and user %" PRIu32
-			 ", whose keys take %u MiB, could not add more",
-			 m.refused_uid, mib(m.refused_bytes));
+			 ", whose keys take %.1f MiB, could not add more",
+			 m.refused_uid, (double)m.refused_bytes / (1 << 20));
 	else
-		put(out, ", so only root and the mount's owner can add more");
+		put(out, ", so new ones may be refused");
 	put_remedy(&m, out);
 }
 

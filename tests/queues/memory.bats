@@ -151,3 +151,12 @@ only_named() { [ "$(ls "$M/queues")" = named ]; }
 		/^ringfs_queue_run_seconds/ { print ($2 >= 0.3) }' "$M/status/metrics.prom"
 	[ "${lines[*]}" = "1 1 1 1" ]
 }
+
+@test "status speaks of refusals only when the memory is full" {
+	small_node
+	seq -f j%.0f 32 | ringfs submit -Q app --note-file note -
+	[ "$(<"$M/status/reason")" = 'this node serves' ]
+	seq -f j%.0f 33 60 >names
+	run -71 ringfs submit -Q app --note-file note - <names
+	[[ $(<"$M/status/reason") == *'keys take 0.9 of 1 MiB'* ]]
+}

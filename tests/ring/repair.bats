@@ -268,6 +268,7 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	wait_for 60 grep -q foreign_reason "$(mnt n1)/status/json"
 	run -1 ringfs status --check -m "$(mnt n1)"
 	[[ $output == 'RINGFS WARNING: '*'a member of another cluster, at 10.77.0.'* ]]
+	[[ $output == *"run 'ringfs repair --join 10.77.0."* ]]
 	run -0 ringfs status -m "$(mnt n1)"
 	[[ $output == *$'\nforeign_reason '* ]]
 	stop_node n1
