@@ -62,7 +62,7 @@
  * that, and the values of one member a quarter. */
 #define GOSSIP_VALUES_MAX ((uint64_t)256 << 20)
 #define GOSSIP_KEYS_MAX	  8   /* secret keys of a cluster */
-#define GOSSIP_TOPIC_MAX  253 /* bytes in a new name; leaves room for ".1" */
+#define GOSSIP_TOPIC_MAX  253 /* bytes in a name that leaves room for ".1" */
 
 struct gossip_value {
 	const char *name; /* not terminated; all pointers are borrowed until

@@ -81,10 +81,10 @@ static _Noreturn void become(const struct proc_how *how, pid_t parent,
 {
 	sigset_t none;
 
-	if (how->group) {
+	if (how->group)
 		leave_group();
+	if (how->group && !how->keeps_terminal)
 		leave_terminal();
-	}
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	if (getppid() != parent)
 		_exit(PROC_NOT_FOUND); /* the parent died before prctl() */

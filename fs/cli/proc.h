@@ -37,6 +37,7 @@ struct proc_how {
 	int in, out, err; /* its standard streams; -1: inherit ours */
 	int keep;	  /* descriptor to inherit as it is; -1: none */
 	bool group; /* it gets a process group of its own, and no terminal */
+	bool keeps_terminal; /* even so; the caller must watch for SIGTTIN */
 	/* Called in the child, which shares our memory; or NULL. A negative
 	 * errno is the result of the start. */
 	int (*before_exec)(void *data);

@@ -64,7 +64,7 @@ static uint64_t *list(struct tree *t, const struct node *at, size_t *n)
 	while (t->cluster != NULL &&
 	       gossip_log_next(cluster_gossip(t->cluster), &cursor, &log)) {
 		if (log.is_former && strlen(log.topic) > GOSSIP_TOPIC_MAX)
-			continue; /* made by 1.0.0; T.1 is too long for a file */
+			continue; /* T.1 is too long for a file */
 		if (*n % 64 == 0)
 			ids = xrealloc(ids, (*n + 64) * sizeof(*ids));
 		ids[(*n)++] = log.id;
@@ -271,8 +271,6 @@ static void on_made(struct call *c, int rc)
 
 static int make_topic(const struct call *c)
 {
-	if (strlen(c->name) > GOSSIP_TOPIC_MAX)
-		return -ENAMETOOLONG;
 	int rc = check_room(c->tree, c->uid, c->name, 0);
 
 	return rc != 0 ? rc
@@ -379,14 +377,14 @@ void tree_on_topic(struct tree *t, const char *topic, enum gossip_topic news)
 		tree_post(t, TREE_EVENTS, topic, HERALD_CREATE);
 	if (news == GOSSIP_TOPIC_ADDED || news == GOSSIP_TOPIC_ROTATED)
 		tree_post(t, TREE_EVENTS, topic, HERALD_MODIFY);
+	if (news == GOSSIP_TOPIC_GONE)
+		tree_post(t, TREE_EVENTS, topic, HERALD_DELETE);
 	if (strlen(former) > RING_NAME_MAX)
 		return;
 	if (news == GOSSIP_TOPIC_FORMER || news == GOSSIP_TOPIC_ROTATED)
 		tree_post(t, TREE_EVENTS, former, HERALD_CREATE);
-	if (news == GOSSIP_TOPIC_GONE) {
-		tree_post(t, TREE_EVENTS, topic, HERALD_DELETE);
+	if (news == GOSSIP_TOPIC_GONE)
 		tree_post(t, TREE_EVENTS, former, HERALD_DELETE);
-	}
 }
 
 /* ---- Takeover by another process ---- */

@@ -147,12 +147,17 @@ utf16() { # LE|BE: converts stdin, and adds a byte order mark
 	ringfs umount mnt
 }
 
-@test "a topic is refused if the name of its former log would be too long" {
+@test "a topic may have 255 bytes, and shows its former log if that name fits" {
 	one_node
 	local topic
 	topic=$(printf 't%.0s' {1..253})
-	run ! touch "$M/events/${topic}t"
-	[[ $output == *'File name too long' ]]
+	touch "$M/events/${topic}tt"
+	setfattr -n user.ring.retain -v 2 "$M/events/${topic}tt"
+	seq 3 >>"$M/events/${topic}tt"
+	[ "$(ls "$M/events")" = "${topic}tt" ]
+	[ "$(cat "$M/events/${topic}tt")" = 3 ]
+	rm "$M/events/${topic}tt"
+	[ -z "$(ls "$M/events")" ]
 	touch "$M/events/$topic"
 	setfattr -n user.ring.retain -v 2 "$M/events/$topic"
 	seq 3 >>"$M/events/$topic"

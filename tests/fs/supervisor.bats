@@ -286,13 +286,18 @@ kill_each_verb() { # COMMAND: it sends SIGKILL
 	ends 69
 }
 
-@test "in a terminal, a command of work or serve cannot open it, and those of once and lead read it" {
+@test "in a terminal, a command of work only writes to it, one of serve cannot open it, and those of once and lead read it" {
 	need script
 	one_node
 	export ASK='read -r answer </dev/tty && echo "$answer" >>"$RAN"'
 	ringfs submit k
 	run -1 in_terminal 'work --once --attempts 1 -- bash -c "$ASK"'
-	ringfs show k | grep -q '^error .*/dev/tty: No such device or address'
+	ringfs show k | grep -q '^error the command tried to read the terminal'
+	ringfs submit prompt
+	run -1 in_terminal 'work --once --attempts 1 -- sh -c "stty -echo </dev/tty; true"'
+	ringfs submit greeting
+	run -0 in_terminal 'work --once -- sh -c "echo hello >/dev/tty" &>/dev/null'
+	[[ $output == *hello* ]]
 	in_terminal 'once j -- bash -c "$ASK"' <<<first
 	in_terminal 'lead k -- bash -c "$ASK"' <<<second
 	[ "$(<"$RAN")" = $'first\nsecond' ]

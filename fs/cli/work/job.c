@@ -164,7 +164,8 @@ static int start_command(struct loop *l, struct job *job, int note, int held)
 			       .in = note,
 			       .out = fds[0],
 			       .err = fds[1],
-			       .keep = held};
+			       .keep = held,
+			       .keeps_terminal = l->pool.shares_terminal};
 	uint64_t timeout_ms =
 		l->pool.timeout_ms != 0 ? l->pool.timeout_ms : l->timeout_ms;
 	int rc = 0;
@@ -304,18 +305,33 @@ static void on_exit_of(struct loop *l, struct job *job, int status)
 	TELL(l, job, POOL_ON_EXITED, .end = end_of(l, status));
 }
 
+/* The kernel stops a group in the background that reads its terminal, or changes
+ * its modes, and nobody would continue it. If the signal were ignored instead,
+ * prompts such as that of ssh would repeat without end. */
+static void on_stop_of(struct job *job, int signo)
+{
+	if (!job->proc.is_group || (signo != SIGTTIN && signo != SIGTTOU))
+		return;
+	job->has_used_terminal = true;
+	kill(-job->proc.pid, SIGKILL);
+}
+
 void jobs_reap(struct loop *l)
 {
 	int status = 0;
 	pid_t pid = 0;
 
-	while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
+	while ((pid = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0) {
 		struct pool_job *j = l->core.jobs;
 
 		while (j != NULL && (j->slot == 0 || job_from(j)->proc.reaped ||
 				     job_from(j)->proc.pid != pid))
 			j = j->next;
-		if (j != NULL) /* else it was a descendant of a command */
+		if (j == NULL) /* it was a descendant of a command */
+			continue;
+		if (WIFSTOPPED(status))
+			on_stop_of(job_from(j), WSTOPSIG(status));
+		else
 			on_exit_of(l, job_from(j), status);
 	}
 	for (struct pool_job *j = l->core.jobs; j != NULL; j = j->next) {

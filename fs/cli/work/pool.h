@@ -39,8 +39,9 @@ struct pool {
 	 * hands out no others; 0: no such limit. Only in a queue. */
 	unsigned halt_after;
 	bool shows_progress;
-	bool is_quiet; /* no message about a single key */
-	pid_t parent;  /* see struct supervisor_config */
+	bool shares_terminal; /* commands may write to /dev/tty */
+	bool is_quiet;	      /* no message about a single key */
+	pid_t parent;	      /* see struct supervisor_config */
 	/* Gives the command for an item, terminated by NULL; free() releases each
 	 * word and the array. NULL: the item is added to the command. */
 	char **(*make_argv)(const struct pool *p, const char *item);

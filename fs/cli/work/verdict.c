@@ -44,6 +44,10 @@ static int write_why(const struct loop *l, const struct job *job,
 				whys[job->core.end]);
 	if (job->is_out_of_memory)
 		return snprintf(out, WORK_ERROR_SIZE, JOB_ERROR_MEMORY);
+	if (job->has_used_terminal)
+		return snprintf(out, WORK_ERROR_SIZE,
+				"the command tried to read the terminal, or to "
+				"control it");
 	if (job->error == 0)
 		return snprintf(out, WORK_ERROR_SIZE, "the command %s %d",
 				WIFEXITED(status) ? "ended with status"

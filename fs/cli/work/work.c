@@ -248,6 +248,7 @@ static int run(struct cli *c)
 {
 	given.command = c->args;
 	given.n_words = c->n;
+	given.shares_terminal = true;
 	given.shows_progress = isatty(STDERR_FILENO);
 	int rc = pool_check(c, &given);
 

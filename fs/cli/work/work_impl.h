@@ -187,6 +187,7 @@ struct job {
 	int error;	  /* why the command could not be started */
 	uint64_t n_oom_kills; /* oom_count() when the command began */
 	bool is_out_of_memory;
+	bool has_used_terminal; /* and was killed for that */
 	struct proc proc;
 	struct capture *capture; /* of its output; NULL: it has our streams */
 };

@@ -36,7 +36,7 @@ static void test_one_line(void)
 	   "4096\n"
 	   "elections 4096\ncandidates 65536\nleader_value_bytes 1024\n"
 	   "value_bytes 65536\nvalues_mib 192\nnode_values_mib 64\n"
-	   "topics 4096\ntopic_bytes 253\nevent_bytes 8192\nevents_mib 192\n"
+	   "topics 4096\ntopic_bytes 255\nevent_bytes 8192\nevents_mib 192\n"
 	   "retain_lines 100000\nsecret_keys 8\ntags 16\ntag_bytes 256\n"
 	   "scratch_files 1024\nscratch_mib 64\nuser_scratch_files 256\n"
 	   "user_scratch_mib 8\nuser_open_files 1024\nuser_buffers_mib 64\n"
