@@ -263,13 +263,6 @@ static void ids_resize(struct ids *ids, uint32_t cap)
 	ids->cap = cap;
 }
 
-uint64_t queue_policy(const struct machine *k, const struct queue *q,
-		      enum ring_policy p)
-{
-	return q == &k->top ? ring_policy_default(p, &k->settings)
-			    : q->pub.policy[p];
-}
-
 void ids_push(struct ids *ids, uint64_t id)
 {
 	if (ids->n == ids->cap)
@@ -300,6 +293,13 @@ static bool is_older(const void *queues, size_t i, const void *id)
 size_t queue_rank(const struct machine *k, uint64_t id)
 {
 	return lower_bound(k->n_queues, is_older, (const void *)k->queues, &id);
+}
+
+uint64_t queue_policy(const struct machine *k, const struct queue *q,
+		      enum ring_policy p)
+{
+	return q == &k->top ? ring_policy_default(p, &k->settings)
+			    : q->pub.policy[p];
 }
 
 struct queue *queue_at(const struct machine *k, uint32_t id)

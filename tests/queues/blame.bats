@@ -126,3 +126,26 @@ end_workers() {
 		ran "$i"
 	done
 }
+
+@test "a full disk on the caller's node ends neither wait nor map" {
+	need root
+	small_state b 60m
+	three_nodes
+	ringfs submit -Q q k
+	ringfs queue m paused=0
+	cat /dev/zero >b/state/ballast || true
+	wait_for 20 grep -q 'disk .* full' b/mnt/status/reason
+	seq 3 >m.in
+	start m map -m b/mnt -Q m -k -- echo
+	wait_for 20 grep -q 'full.*trying again' m.err
+	# The log of b has room for a while yet.
+	seq 400 | ringfs submit --note "$(printf '%60000s' '')" -
+	wait_for 20 grep -q 'is full' b/mnt/status/reason
+	start w wait -m b/mnt -Q q k
+	wait_for 20 grep -q 'full; trying again' w.err
+	ringfs work -Q q --once -- true
+	resize_state b 400m
+	ends w 0
+	ends m 0
+	[ "$(<m.out)" = "$(seq 3)" ]
+}

@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/ioctl.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -229,7 +230,7 @@ bool tracker_may_act(const struct tracker *t)
 	return t->is_connected && t->status == 0 && t->again_ms == 0;
 }
 
-static void say_refused(const struct tracker *t, int rc, const char *then)
+static struct reason read_reason(const struct tracker *t)
 {
 	int root = open(t->c->m.dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	struct reason reason = {0};
@@ -238,6 +239,32 @@ static void say_refused(const struct tracker *t, int rc, const char *then)
 		reason_read(root, &reason);
 		close(root);
 	}
+	return reason;
+}
+
+/* A full disk holds up only this node, while the keys go on. Full memory is the
+ * whole ring's, and may be the caller's own doing. */
+static bool may_pass(struct tracker *t, int rc)
+{
+	static const char disk[] = "the disk";
+
+	if (rc != -ENOSPC)
+		return cli_status_of(rc) == EX_TEMPFAIL;
+	const struct reason reason = read_reason(t);
+	const char *sentence = reason_for(&reason, rc);
+
+	if (sentence != NULL)
+		return t->was_full = strncmp(sentence, disk, strlen(disk)) == 0;
+	/* There may be room again since the refusal, but that excuses only one. */
+	bool was_full = t->was_full;
+
+	t->was_full = false;
+	return was_full;
+}
+
+static void say_refused(const struct tracker *t, int rc, const char *then)
+{
+	const struct reason reason = read_reason(t);
 	const char *sentence = reason_for(&reason, rc);
 
 	cli_say(t->c->verb, "%s%s", sentence != NULL ? sentence : strerror(-rc),
@@ -259,7 +286,7 @@ void tracker_fail(struct tracker *t, int rc)
 		cli_say(t->c->verb, "the daemon is of an older release; "
 				    "'ringfs upgrade' replaces it");
 		t->status = EX_UNAVAILABLE;
-	} else if (cli_status_of(rc) != EX_TEMPFAIL) {
+	} else if (!may_pass(t, rc)) {
 		say_refused(t, rc, "");
 		t->status = cli_status_of(rc);
 	} else if (rc != t->said_rc && t->gone_ms == 0) {

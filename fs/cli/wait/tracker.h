@@ -33,6 +33,7 @@ struct tracker {
 	uint64_t again_ms; /* after an error, nothing is tried before then */
 	uint64_t gone_ms;  /* since when there is no daemon; 0: there is one */
 	int said_rc;	   /* the error that was reported last */
+	bool was_full;	   /* the last ENOSPC was that of a disk */
 	struct progress progress;
 	uint64_t draw_ms; /* when the progress is drawn next */
 	bool is_drawn;
