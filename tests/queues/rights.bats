@@ -191,8 +191,13 @@ may() { # USER QUEUE WAY...: these, and no others
 	stop_node a
 	start_node a --group "$GROUP" --allow-other
 	wait_for 20 test -e "$M/queues/q"
-	[ "$(stat -c %a "$M/queues/q")" = 710 ]
-	run -1 as bob cat "$M/queues/q/done/old"
+	join_node b a --group "$GROUP" --allow-other
+	for M in "$M" "$BATS_TEST_TMPDIR/b/mnt"; do
+		wait_for 20 as ann grep -q payroll "$M/queues/q/done/old"
+		[ "$(stat -c %a "$M/queues/q")" = 710 ]
+		run -1 as bob cat "$M/queues/q/done/old"
+		[[ $output == *"Permission denied" ]]
+	done
 }
 
 @test "status/ names no key of a private queue" {
