@@ -65,7 +65,7 @@ int status_queue_text(struct tree *t, uint32_t queue, size_t file,
 	if (q == NULL || file >= FACTS_QUEUE_FILES)
 		return -ENOENT;
 	facts_add_queue(&f, t->ring, q);
-	if (f.queues[0].is_spread)
+	if (f.queues[0].is_spread || f.queues[0].n_bars > 0)
 		facts_gather_nodes(&f, t->ring);
 	facts_queue_file(&f, &f.queues[0], file, out);
 	facts_finish(&f);
