@@ -7,7 +7,9 @@
 #
 #   - no two commands ran for the same key or election at the same time,
 #   - none was stopped on a node that was healthy,
-#   - each key was done, by the verb that it was meant for, and no caller hung.
+#   - each key was done, by the verb that it was meant for, and no caller hung;
+#   - in a queue with a poison job, whose commands all fail on n3, only that job is
+#     parked, and n3 is barred, and works again when it is mended.
 #
 # A round is a fault of one node, half of the time the leader of the log:
 #	kill, stop, cut, restart   of its daemon; these may cost its commands
@@ -90,9 +92,33 @@ produce() {
 		((++n))
 		dir=$(mnt "n$((n % 3 + 1))")
 		! ringfs submit -m "$dir" "key-$n" || echo "key-$n work" >>owed
+		ringfs submit -m "$dir" -Q mixed "job-$n"
 		RINGFS_TEST=$D timeout -s KILL 60 "$RINGFS_BIN" call -m "$dir" ask "request-$n" </dev/null
 		(($? != 137)) || echo "the caller of request-$n hung" >>hung
 		sleep 0.2
+	done
+}
+
+# The queue's workers meet the faults of their daemons, and no signals.
+keep_working() { # K
+	# shellcheck disable=SC2016 # the command's own variables
+	local job='[ "$0" != poison ] && [ ! -e "broken.$RINGFS_NODE" ] && echo "$RINGFS_NODE" >>succeeded'
+	until [ -e enough ]; do
+		spawn "$RINGFS_BIN" work -m "$(mnt "n$1")" -Q mixed -- sh -c "$job" </dev/null 2>>"log/mixed$1"
+		echo $! >"mixed.$1"
+		wait $!
+		sleep 0.1
+	done
+}
+
+start_queue() {
+	local k
+	touch broken.n3 succeeded
+	wait_for 20 ringfs queue -m "$(mnt n1)" mixed attempts=5 backoff=100ms
+	insist ringfs submit -m "$(mnt n1)" -Q mixed poison
+	for k in 1 2 3; do
+		keep_working $k 2>/dev/null &
+		LOOPS+=($!)
 	done
 }
 
@@ -190,6 +216,28 @@ is_all_done() {
 	[ -z "$(find "$dir/keys" -name 'key-*')" ]
 }
 
+is_barred() {
+	[ "$(jq -r '.barred[]?.name' "$(mnt n1)/queues/mixed/status/json")" = n3 ]
+}
+
+# The producer goes on meanwhile. Probes are up to 30 s apart.
+mend_queue() {
+	wait_for 30 is_barred || broken "n3 is not barred"
+	rm broken.n3
+	wait_for 60 grep -qx n3 succeeded || broken "n3 does not work again"
+}
+
+has_only_poison() { # DIR
+	[ "$(ls "$(mnt n1)/queues/mixed/$1")" = poison ]
+}
+
+stop_queue() {
+	local k
+	{ wait_for 30 has_only_poison keys && wait_for 30 has_only_poison parked; } ||
+		broken "of the queue, these are left: $(ls "$(mnt n1)/queues/mixed/keys")"
+	for k in 1 2 3; do kill "$(<"mixed.$k")"; done
+}
+
 # A once that waits for a key that nobody else runs any more runs it itself.
 stop_load() {
 	local k
@@ -202,6 +250,7 @@ stop_load() {
 		LOOPS+=($!)
 	done
 	wait_for 120 is_all_done || broken "keys are left: $(ls "$(mnt n1)/keys")"
+	stop_queue
 	ENDED=$(now_ms)
 	for k in 1 2 3; do signal_verbs TERM $k; done
 	for k in "${LOOPS[@]}"; do
@@ -267,10 +316,12 @@ trap 'failed=1; clean_up' EXIT
 trap exit INT TERM HUP
 mkdir log
 cluster 3 || exit
+start_queue
 start_load
 sleep 2
 RANDOM=$SEED
 for ((SECONDS = 0; SECONDS < LASTS; )); do round; done
+mend_queue
 stop_load
 check
 clean_up
