@@ -88,6 +88,25 @@ cluster_of() { # K
 	[ "$(ls -A ../home/ann)" = .ssh ]
 }
 
+@test "while the first host is down, the others found no ring beside its own" {
+	logins 3
+	as_ann ringfs up n1
+	local ring
+	ring=$(cluster_of 1)
+	halt_host 1
+	run -1 as_ann ringfs up n1 n2 n3
+	[[ $output == *"no ring is founded, since n1 may have one"* ]]
+	are_bare 2 3
+	boot 1
+	run -1 as_ann ringfs down --remove n1
+	[[ $output == *"'ringfs up' starts it"* ]]
+	as_ann ringfs up n1 n2
+	[ "$(cluster_of 2)" = "$ring" ]
+	halt_host 1
+	run -1 as_ann ringfs up n3 n1
+	[[ $output == *"this ring is new"*"n3  voter"* ]]
+}
+
 @test "a host with the state of another ring is named, and keeps it" {
 	logins 3
 	as_ann ringfs up n1

@@ -146,6 +146,9 @@ static const char *check_command(struct agent *a, struct text *said)
 	close(ends[0]);
 	if (pid > 0 && waitpid(pid, &status, 0) == pid && status == 0)
 		return NULL;
+	status = proc_exit_status(status);
+	if (status == PROC_NOT_EXECUTABLE || status == PROC_NOT_FOUND)
+		a->report.command_status = (unsigned)status;
 	return said->len > 0 ? place_last_line(said) : "the program has failed";
 }
 

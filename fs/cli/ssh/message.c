@@ -129,6 +129,7 @@ void message_report(struct codec *c, struct report *r)
 {
 	CODE_STRING(c, r->id);
 	CODE_STRING(c, r->flaw);
+	code_number(c, &r->command_status, UINT8_MAX);
 	CODE_STRING(c, r->mount);
 	code_addresses(c, &r->addresses);
 	message_node(c, &r->own);

@@ -117,8 +117,9 @@ struct addresses {
 };
 
 struct report {
-	char id[ID_SIZE];    /* the same for two logins to one place */
-	char flaw[WHY_SIZE]; /* why it cannot take part; or empty */
+	char id[ID_SIZE];	 /* the same for two logins to one place */
+	char flaw[WHY_SIZE];	 /* why it cannot take part; or empty */
+	unsigned command_status; /* 126 or 127 if that is the flaw; else 0 */
 	char mount[PATH_MAX];
 	struct addresses addresses;
 	struct node_facts own;	    /* of the batch, or of `up` and `down` */

@@ -401,15 +401,44 @@ static void join(struct plan *p, size_t i)
 	move(p, i, HOST_GREETED);
 }
 
+/* Return a lost host that is known to have a state, or that would have been the
+ * founder of this line, or of a shorter one, before the given host. */
+static size_t likely_holder(const struct plan *p, size_t founder)
+{
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (is_in(p, i, IN(AWAY)) && p->hosts[i].may_hide_state &&
+		    (i < founder || plan_node(p, i)->ring[0] != '\0'))
+			return i;
+	return PLAN_NOBODY;
+}
+
+/* A second ring of a batch only repeats work, but one of `up` would stay. */
+static void found(struct plan *p, size_t i)
+{
+	size_t holder = likely_holder(p, i);
+	char why[WHY_SIZE];
+
+	if (p->goal != GOAL_UP || holder == PLAN_NOBODY) {
+		start(p, i);
+		return;
+	}
+	snprintf(why, sizeof(why),
+		 "no ring is founded, since %s may have one; if it has none, "
+		 "name it last, or leave it out",
+		 p->hosts[holder].name);
+	say(p, why);
+	plan_end(p, END_DETACH, 1);
+}
+
 static void start_accepted(struct plan *p)
 {
-	for (size_t i = 0; i < p->n_hosts; i++) {
+	for (size_t i = 0; i < p->n_hosts && p->ending == END_NONE; i++) {
 		if (!is_in(p, i, IN(ACCEPTED)))
 			continue;
 		if (p->ring[0] != '\0')
 			join(p, i);
 		else if (count(p, IN(STARTING)) == 0)
-			start(p, i);
+			found(p, i);
 	}
 }
 
@@ -436,6 +465,8 @@ static void step_up(struct plan *p)
 {
 	bool is_settled = count(p, ON_ITS_WAY) == 0 && has_voters(p);
 
+	if (p->ending != END_NONE)
+		return;
 	if (count(p, ADMITTING | IN(CONNECTING)) > 0)
 		p->busy_ms = p->now_ms;
 	if (!is_settled &&
@@ -470,7 +501,7 @@ static void step_down(struct plan *p)
 		blame(p, i,
 		      node->n_unfinished == COUNT_UNKNOWN
 			      ? "its node cannot say whether keys are "
-				"unfinished"
+				"unfinished; 'ringfs up' starts it"
 			      : "its ring has unfinished keys");
 	}
 	if (is_refused)
@@ -518,6 +549,17 @@ static void direct_batch(struct plan *p, size_t ready)
 	}
 }
 
+/* If all hosts find the same fault with the command, the status tells which. */
+static int failure_status(const struct plan *p)
+{
+	unsigned status = p->hosts[0].report.command_status;
+
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (p->hosts[i].report.command_status != status)
+			return EX_UNAVAILABLE;
+	return status != 0 ? (int)status : EX_UNAVAILABLE;
+}
+
 static void step_batch(struct plan *p)
 {
 	size_t ready = first_ready(p);
@@ -535,7 +577,7 @@ static void step_batch(struct plan *p)
 	} else if (!has_hope || p->now_ms > p->ready_ms + GIVE_UP_MS) {
 		say(p, has_hope ? "no majority of the batch's hosts has come"
 				: "no host can take part");
-		plan_end(p, END_DETACH, EX_UNAVAILABLE);
+		plan_end(p, END_DETACH, failure_status(p));
 	} else if (p->now_ms > p->ready_ms + SAY_WAIT_MS && !p->has_said_wait) {
 		p->has_said_wait = true;
 		say(p, "waiting for a majority of the batch's hosts, for 5 "
@@ -639,6 +681,14 @@ void plan_probed(struct plan *p, size_t host, const bool *reaches)
 	move(p, host, HOST_PROBED);
 }
 
+static bool has_unheard_host(const struct plan *p)
+{
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (p->hosts[i].report.id[0] == '\0')
+			return true;
+	return false;
+}
+
 void plan_started(struct plan *p, size_t host)
 {
 	struct plan_host *h = &p->hosts[host];
@@ -650,6 +700,9 @@ void plan_started(struct plan *p, size_t host)
 		memcpy(p->ring, plan_node(p, host)->ring, sizeof(p->ring));
 		p->is_fresh = p->goal == GOAL_BATCH;
 		p->busy_ms = p->ready_ms = p->now_ms;
+		if (p->goal == GOAL_UP && has_unheard_host(p))
+			say(p, "this ring is new: no host that has answered "
+			       "had one");
 	}
 	if (!holds(p, host, p->ring)) {
 		plan_failed(p, host, "another ring was started there", true);
@@ -672,6 +725,8 @@ void plan_failed(struct plan *p, size_t host, const char *why, bool may_pass)
 	if (is_in(p, host, IN(AWAY) | IN(ENDED)))
 		return;
 	h->may_have_files |= is_in(p, host, IN(STARTING));
+	h->may_hide_state = may_pass && (h->report.id[0] == '\0' ||
+					 plan_node(p, host)->ring[0] != '\0');
 	blame(p, host, why);
 	drop(p, host,
 	     may_pass && p->goal == GOAL_BATCH

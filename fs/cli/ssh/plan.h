@@ -13,7 +13,8 @@
  *   any state with a connection -> ENDING -> ENDED
  *
  * A ring is founded only if no host that has answered has a state of one, or if
- * the voters of a batch's ring are known to have lost theirs. In a new ring,
+ * the voters of a batch's ring are known to have lost theirs. `up` also needs
+ * an answer from the hosts that are named before the founder. In a new ring,
  * commands wait until it can survive a loss; until then it may be given up. */
 #ifndef FS_CLI_SSH_PLAN_H
 #define FS_CLI_SSH_PLAN_H
@@ -61,7 +62,8 @@ struct plan_host {
 
 	bool works;
 	bool may_have_files;
-	uint64_t retry_ms; /* when it is AWAY; UINT64_MAX: never */
+	bool may_hide_state; /* it was lost, and has not said that it has none */
+	uint64_t retry_ms;   /* when it is AWAY; UINT64_MAX: never */
 	unsigned n_failures;
 };
 

@@ -314,6 +314,25 @@ static void test_up_leaves_out_the_blocked(void)
 	expect(w.hosts[0].ring == 0 && w.voters[1] == 0xe);
 }
 
+static void test_up_awaits_its_founder(void)
+{
+	call(GOAL_UP, 1);
+	pass(60000);
+	power_off(0);
+	call(GOAL_UP, 2 + below(N_MOST - 1));
+	pass(60000);
+	expect(w.plan.is_over && w.plan.status == 1 && w.n_rings == 1);
+}
+
+static void test_up_goes_on_without_a_later_host(void)
+{
+	power_off(1 + below(3));
+	call(GOAL_UP, 4);
+	pass(60000);
+	expect(w.plan.is_over && w.plan.status == 1 && has_quorum(1));
+	expect(__builtin_popcount(w.voters[1]) == 3);
+}
+
 static void repeat(void (*test)(void), unsigned runs, const char *name)
 {
 	for (unsigned i = 0; i < runs; i++) {
@@ -334,5 +353,9 @@ int main(int argc, char **argv)
 	repeat(test_up_grows, RUNS / 4, "up adds hosts to its one ring");
 	repeat(test_up_leaves_out_the_blocked, 20,
 	       "a first host that nobody reaches founds nothing");
+	repeat(test_up_awaits_its_founder, 20,
+	       "up founds no ring beside that of a host that is down");
+	repeat(test_up_goes_on_without_a_later_host, 20,
+	       "up founds a ring though a later host is down");
 	return 0;
 }
