@@ -216,6 +216,25 @@ has_no_job() { # K
 	root_on 4 sh -c '[ -z "$(ls /var/tmp)" ]'
 }
 
+@test "with --retry-failed a batch stays until all items have succeeded; a missing command is 127" {
+	logins 1
+	install -m 666 /dev/null starts
+	local line=(-S n1 -k --attempts 1 -c 'echo {} >>starts; [ {} != 2 ] || [ -e mended ] && echo {}' ::: 1 2 3)
+	run -1 as_ann ringfs map "${line[@]}"
+	[[ $output == *"the hosts keep nothing"*--retry-failed* ]]
+	are_bare 1
+	: >starts
+	run -1 as_ann ringfs map --retry-failed "${line[@]}"
+	[[ $output == *"the batch stays on its hosts"* ]]
+	mkdir mended # a new file that the script names would void all results
+	run -0 --separate-stderr as_ann ringfs map --retry-failed "${line[@]}"
+	seq 3 | output_is
+	[ "$(sort starts | xargs)" = "1 2 2 3" ]
+	run -127 as_ann ringfs map -S n1 -- no-such-command <<<1
+	run -126 as_ann ringfs map -S n1 -- ./starts <<<1
+	are_bare 1
+}
+
 @test "of two hosts with a firewall between them, one is left out" {
 	logins 3
 	make_job 1

@@ -353,6 +353,12 @@ static void say_what_stays(const struct fleet *f)
 			"on; to drop it: ringfs down --batch %s%s%.*s",
 			f->place, f->logins->ssh != NULL ? " --ssh ..." : "",
 			(int)hosts.len, hosts.base);
+	if (f->plan.ending == END_REMOVE && f->plan.status == 1 &&
+	    !(f->plan.is_guest && f->job.keeps_queue))
+		cli_say(f->verb, "the hosts keep nothing, so the next run has "
+				 "all its items to do; "
+				 "a batch that is begun with --retry-failed "
+				 "stays until all have succeeded");
 	text_finish(&hosts);
 }
 
@@ -384,6 +390,7 @@ int caller_run(const struct cli *c, struct remote *r, const struct batch *b,
 	f.logins = &r->logins;
 	f.place = name;
 	f.job.keeps_queue = queue != NULL;
+	f.keeps_failed = b->retries_failed;
 	if (b->pool.n_words == 0)
 		cli_usage(c->verb, "-S needs a command");
 	if (queue != NULL)

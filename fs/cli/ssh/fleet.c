@@ -273,6 +273,11 @@ static void catch_signals(void)
 	sigaction(SIGTERM, &action, NULL);
 }
 
+static bool is_finished(const struct driver *d)
+{
+	return d->is_complete && (d->status != 1 || !d->fleet->keeps_failed);
+}
+
 static void serve_batch(struct driver *d, const struct pollfd p[2])
 {
 	struct fleet *f = d->fleet;
@@ -284,7 +289,7 @@ static void serve_batch(struct driver *d, const struct pollfd p[2])
 	if (status != 0)
 		plan_end(d->plan, END_PAUSE, status);
 	if (d->status >= 0 && f->batch->has_printed_all())
-		plan_end(d->plan, d->is_complete ? END_REMOVE : END_PAUSE,
+		plan_end(d->plan, is_finished(d) ? END_REMOVE : END_PAUSE,
 			 d->status);
 	if (d->plan->reader == PLAN_NOBODY || !d->wants_items ||
 	    !f->batch->take_items(&items))

@@ -38,7 +38,8 @@ struct fleet {
 	struct job job;	       /* the port and the hosts' jobs are filled in */
 	const char *place;     /* "up", or the name of a batch */
 	const struct fleet_batch *batch; /* for GOAL_BATCH */
-	struct plan plan; /* set is_forced; afterwards it has the outcome */
+	bool keeps_failed; /* a batch stays while items of it have failed */
+	struct plan plan;  /* set is_forced; afterwards it has the outcome */
 };
 
 /* Reach job.goal, and return the exit status. Hosts that cannot take part are
