@@ -335,8 +335,8 @@ int review_batch(struct review *r)
 	s.unlinks = rc == -EINVAL;
 	if (s.unlinks)
 		rc = forget_all(&s);
-	if (rc == 0 && s.n_forgotten > 0 && t->has_terminal &&
-	    !r->view.is_fresh) {
+	if (rc == 0 && s.n_forgotten > 0 && !r->view.is_fresh &&
+	    (t->has_terminal || r->view.retries_failed)) {
 		tracker_hide(t);
 		cli_say(t->c->verb,
 			"the program or a file that it is given has "
