@@ -296,7 +296,7 @@ await_countdown() {
 
 setup() {
 	trace_failures_only
-	mkdir "$BATS_TEST_TMPDIR/log"
+	mkdir -m 777 "$BATS_TEST_TMPDIR/log" # for the sanitizers of other users, too
 	export ASAN_OPTIONS=detect_leaks=1:log_path=$BATS_TEST_TMPDIR/log/asan
 	export UBSAN_OPTIONS=print_stacktrace=1:log_path=$BATS_TEST_TMPDIR/log/ubsan
 	export TSAN_OPTIONS=atexit_sleep_ms=0:die_after_fork=0:suppressions=$ROOT/tests/tsan.supp:log_path=$BATS_TEST_TMPDIR/log/tsan
