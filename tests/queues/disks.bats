@@ -61,15 +61,16 @@ holds() { # ID N: so many keys of the queue q
 	small_state a 300m
 	batch_node
 	seq 3 >m.in
-	start m map -Q q -j1 -k -- sh -c 'echo >>ran; until [ -e go ]; do sleep 0.05; done; echo "$0"'
+	# The outputs are too long for the log.
+	start m map -Q q -j1 -k -- sh -c 'echo >>ran; until [ -e go ]; do sleep 0.05; done; printf "%600s\n" "$0"'
 	wait_for 10 ran 1
 	leave_free a 40
 	touch go
 	wait_for 10 grep -q 'nearly full' m.err
 	join_node b a
-	start b work -m b/mnt -Q q -- echo
+	start b work -m b/mnt -Q q -- printf '%600s\n'
 	ends m 0
-	[ "$(<m.out)" = "$(seq 3)" ]
+	[ "$(<m.out)" = "$(printf '%600s\n' 1 2 3)" ]
 	(($(wc -l <m.err) == 1))
 	kill "${PID[b]}"
 	wait "${PID[b]}" || true
