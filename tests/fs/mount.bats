@@ -287,11 +287,16 @@ write_at() { # OFFSET BYTES of standard input
 	start_node a
 	touch "$M/keys/first"
 	head -c 3000 /dev/urandom >"$BATS_TEST_TMPDIR/note"
+	mkdir "$BATS_TEST_TMPDIR/witness"
+	cp "$S"/flushed-* "$BATS_TEST_TMPDIR/witness"
 	dd if="$BATS_TEST_TMPDIR/note" of="$M/owned/first" bs=3000 conv=notrunc \
 		status=none
 	crash_node a
 	batches
 	write_at $((offsets[-1] + 512)) 4096 </dev/zero
+	# A write that is torn was never flushed, so it has no witness.
+	rm "$S"/flushed-*
+	cp "$BATS_TEST_TMPDIR"/witness/* "$S"
 	start_node a
 	[ -e "$M/recover/first" ]
 	[ ! -s "$M/recover/first" ]
