@@ -227,11 +227,15 @@ answers_all() { # TEXT
 
 @test "a list of lines with a stray NUL is not taken in silence" {
 	one_node
-	for list in 'a\nb\n\0' 'c\0d\0\n' '\xef\xbb\xbfe\0' 'f\r\ng\0'; do
+	for list in 'a\nb\n\0' 'c\0d\0\n\n' '\xef\xbb\xbfe\0' 'f\r\ng\0'; do
 		# shellcheck disable=SC2059 # escapes
 		run -0 ringfs claim - < <(printf "$list")
 		[[ $output == *"warning: standard input, name "[13]" has a line end"* ]]
 	done
+	# An editor has added this newline.
+	run -0 ringfs claim - < <(printf 'h\0\n')
+	[ -z "$output" ]
+	[ ! -e "$M/keys/"$'\n' ]
 }
 
 @test "quotes around a value of -o are removed, and protect its commas" {

@@ -221,6 +221,9 @@ int supervise(const struct supervisor_config *config,
 				  &inherited);
 	}
 	proc_tree_finish(&inherited);
+	if (supervisor
+		    .has_hung) /* exit() might wait for the thread that asks */
+		_exit(status);
 	return status;
 }
 
