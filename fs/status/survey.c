@@ -128,6 +128,10 @@ void facts_add_queue(struct facts *f, const struct ring *r,
 			least(out->notes_s, age_s(q->stripped_us, now_us));
 	out->is_folded = q->is_batch && out->n_workers == 0;
 	out->n_bars = ring_bars(r, q->id, out->bars, FACTS_BARS);
+	/* An error ends with a line of the command's stderr. */
+	if (f->is_shared && ring_queue_is_private(q))
+		for (size_t i = 0; i < FACTS_BARS; i++)
+			out->bars[i].error = "the queue is private";
 	out->is_spread = ring_shards(r, q->id, &out->shards);
 }
 

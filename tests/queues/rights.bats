@@ -213,6 +213,25 @@ may() { # USER QUEUE WAY...: these, and no others
 	run -1 grep payroll out - <<<"$output"
 }
 
+@test "status/ names a barred node of a private queue, but not what its command has printed" {
+	# shellcheck disable=SC2016 # the command's own variable
+	local job='[ "$RINGFS_NODE" = a ] || { echo payroll >&2; exit 3; }; sleep 0.2'
+	local id workers=()
+	join_node b a --group "$GROUP" --allow-other
+	wait_for 20 as root ringfs queue open private=1
+	for id in a b; do
+		"$RINGFS_BIN" work -m $id/mnt -Q open -- sh -c "$job" 2>/dev/null 3>&- &
+		workers+=($!)
+	done
+	wait_for 20 grep -qx 2 "$M/queues/open/status/workers"
+	seq 500 | as root ringfs submit -Q open -
+	wait_for 30 grep -q 'keys of open fail on b' "$M/status/json"
+	grep -q 'status 3: payroll' "$M/queues/open/status/json"
+	run -1 as bob grep -rl payroll "$M/status"
+	kill "${workers[@]}"
+	wait "${workers[@]}" || true
+}
+
 @test "workers that wait get no key of a queue that has become private" {
 	spawn as bob ringfs work -Q open -- touch
 	local worker=$!
