@@ -295,6 +295,7 @@ void index_pin_after(struct machine *k, const struct ring_key *key, int n)
 		} else if (q != NULL) {
 			q->n_pins += (uint64_t)n;
 			memory_review(k, q);
+			queue_touch(k, q); /* a batch may be due now */
 		}
 	}
 }

@@ -250,6 +250,24 @@ static void test_batches_expire(void)
 	world_end("the queue of a batch goes when its keep is over");
 }
 
+static void test_batch_unpinned(void)
+{
+	begin();
+	uint32_t q = make_batch("batch");
+
+	check_int(submit(q, "k", 0), 0);
+	check_int(submit_with(RING_TOP, "sum", 0, after("batch/")), 0);
+	pass(KEEP_MS);
+	check(queue(q) != NULL, "a key depends on it");
+	check_int(act(RING_TOP, RING_FINISH, "sum"), 0);
+	snapshot();
+	begin_entry(0);
+	commit();
+	compare_twin();
+	check(queue(q) == NULL, "it is removed");
+	world_end("all replicas remove a batch when its last dependent goes");
+}
+
 static void test_batches_give_way(void)
 {
 	uint32_t app = begin(), open = make_batch("open");
@@ -351,6 +369,7 @@ static void run(uint64_t seed)
 	test_users();
 	test_slices();
 	test_batches_expire();
+	test_batch_unpinned();
 	test_batches_give_way();
 }
 
