@@ -341,3 +341,43 @@ has_no_job() { # K
 	as_ann ringfs map -S n1 -j1 -k -- ./job <items | cmp - <(results 2)
 	are_bare 1
 }
+
+@test "a result that was printed as failed counts, although the next reader finds a success" {
+	logins 1
+	install -m 666 /dev/null starts
+	: >hold
+	seq 2 >items
+	start_as_ann items out ringfs map -S n1 -Q q -j2 -k --attempts 1 -c \
+		'echo {} >>starts; while [ {} = 2 -a -e hold ]; do sleep 0.2; done; echo {}; [ -e mended ]'
+	local job=$! status=0
+	wait_for 60 has_lines 1 out
+	: >mended
+	ann_on 1 sh -c 'export RINGFS=$(echo /var/tmp/ringfs-*/mnt)
+		ringfs retry -Q q 1 && timeout 60 ringfs wait -Q q 1'
+	ann_on 1 sh -c 'kill -KILL $(grep -lsz ^RINGFS_MAP_ROLE=r /proc/[0-9]*/environ | cut -d / -f 3)'
+	wait_for 30 grep -q 'ended too early' out.err
+	rm hold
+	wait $job || status=$?
+	seq 2 | cmp - out
+	[ $status = 1 ]
+	grep -q "'1' had failed when its result was printed" out.err
+}
+
+@test "a terminal that does not block loses no output" {
+	need python3
+	logins 1
+	as_ann python3 -c '
+import os, subprocess, sys, time, tty
+ours, theirs = os.openpty()
+tty.setraw(theirs)
+os.set_blocking(theirs, False)
+child = subprocess.Popen(sys.argv[1:], stdout=theirs)
+os.close(theirs)
+try:
+    while True:
+        os.write(1, os.read(ours, 1000))
+        time.sleep(0.001)
+except OSError:
+    sys.exit(child.wait())' ringfs map -S n1 -- seq <<<50000 >out
+	seq 50000 | cmp - out
+}

@@ -20,7 +20,8 @@
  * workers are not this process's. Items go by their numbers in the input. */
 struct batch_caller {
 	void (*put)(unsigned part, const char *bytes, size_t n); /* enum part */
-	void (*end)(uint32_t number); /* all parts of its result were put */
+	/* All parts of its result were put. */
+	void (*end)(uint32_t number, bool has_failed);
 	bool (*has)(uint32_t number); /* the caller has that result already */
 	void (*start_workers)(void);
 	void (*complete)(void); /* all items have their results */

@@ -29,6 +29,7 @@ static struct {
 	struct tasks tasks; /* those whose results have come are COLLECTED */
 	size_t n_sent;	    /* to the current reader */
 	bool was_read;	    /* a reader has delivered something */
+	char *failed;	    /* the first item whose result was a failure */
 
 	struct spool spool;
 	/* Those from head to n_whole are to be printed. The others belong to the
@@ -118,8 +119,10 @@ static void add_piece(struct bytes_in body)
 	caller.pieces[caller.n++] = (struct piece){at, n, (enum stream)stream};
 }
 
-static void end_result(uint32_t number)
+static void end_result(struct bytes_in body)
 {
+	uint32_t number = bytes_u32(&body);
+	bool has_failed = bytes_u8(&body) != 0;
 	struct task *task = number < caller.tasks.n
 				    ? tasks_at(&caller.tasks, number)
 				    : NULL;
@@ -130,6 +133,8 @@ static void end_result(uint32_t number)
 		return;
 	}
 	caller.n_whole = caller.n;
+	if (has_failed && caller.failed == NULL)
+		caller.failed = tasks_item(&caller.tasks, task);
 	tasks_move(&caller.tasks, task, TASK_COLLECTED);
 }
 
@@ -138,7 +143,7 @@ static void on_frame(enum frame type, struct bytes_in body)
 	if (type == FRAME_OUTPUT)
 		add_piece(body);
 	else if (type == FRAME_DELIVERED)
-		end_result(bytes_u32(&body));
+		end_result(body);
 	else if (type == FRAME_MESSAGE)
 		text_add(&caller.messages, body.at, bytes_left(&body));
 }
@@ -159,8 +164,14 @@ static int print_some(struct piece *p)
 		hide_progress();
 		caller.shows_progress = false;
 	}
-	int rc = write_all(file.fd, bytes, n);
+	/* Another process may have made the file non-blocking. */
+	ssize_t n_written = write(file.fd, bytes, n);
+	int rc = n_written < 0 ? -errno : 0;
 
+	if (rc == -EAGAIN || rc == -EINTR)
+		return -EAGAIN;
+	if (rc == 0)
+		n = (size_t)n_written;
 	spool_discard(&caller.spool, p->at, n);
 	p->at += n;
 	p->len -= n;
@@ -411,7 +422,13 @@ int caller_run(const struct cli *c, struct remote *r, const struct batch *b,
 	int status = fleet_run(&f);
 
 	hide_progress();
-
+	/* A later reader does not fetch that output, and may find the key done. */
+	if (status == EX_OK && caller.failed != NULL) {
+		cli_say(c->verb, "'%s' had failed when its result was printed",
+			caller.failed);
+		status = 1;
+	}
+	free(caller.failed);
 	if (b->input->n_repeated > 0)
 		cli_say(c->verb, "repeated items count once: %zu left out",
 			b->input->n_repeated);

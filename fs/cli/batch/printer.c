@@ -85,7 +85,7 @@ static void end_task(struct printer *p)
 	for (size_t i = 0; i < N_PARTS; i++)
 		spool_discard(&p->spool, parts[i].at, parts[i].len);
 	if (p->batch->caller != NULL)
-		p->batch->caller->end(p->task->number);
+		p->batch->caller->end(p->task->number, p->task->has_failed);
 	p->task = NULL;
 	assert(p->n_held > 0);
 	if (--p->n_held == 0)

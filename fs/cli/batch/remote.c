@@ -34,11 +34,12 @@ static bool has_result(uint32_t number)
 	return (request[1 + number / 8] >> number % 8 & 1) != 0;
 }
 
-static void end_result(uint32_t number)
+static void end_result(uint32_t number, bool has_failed)
 {
 	struct buf b = {0};
 
 	buf_u32(&b, number);
+	buf_u8(&b, has_failed);
 	put_frame(FRAME_DELIVERED, &b);
 }
 

@@ -44,8 +44,8 @@ enum frame {
 	/* From the reader, through the agent. */
 	FRAME_ADMITTED,
 	FRAME_OUTPUT,	 /* enum stream u8 | bytes */
-	FRAME_DELIVERED, /* item u32: the OUTPUT since the last one was its */
-	FRAME_COMPLETE,	 /* all items are delivered */
+	FRAME_DELIVERED, /* item u32 | has_failed u8: it ends the item's OUTPUT */
+	FRAME_COMPLETE, /* all items are delivered */
 };
 
 enum stream {
