@@ -121,3 +121,21 @@ cluster_of() { # K
 	run -1 as_ann ringfs up --ssh no-such-ssh n1
 	[[ $output == *"install ssh, or name another with --ssh"* ]]
 }
+
+@test "up and down remove no state that is damaged" {
+	logins 1
+	local state=/home/ann/.local/state/ringfs-up/n1/state
+	ann_on 1 ringfs up
+	ann_on 1 ringfs submit k
+	ann_on 1 ringfs down
+	ann_on 1 mv $state/identity identity
+	run -1 ann_on 1 ringfs up
+	[[ $output == *identity* ]]
+	# So it is after `repair`, until the node has joined again.
+	ann_on 1 mv $state/started started
+	ann_on 1 ringfs down
+	ann_on 1 mv identity started $state
+	ann_on 1 ringfs up
+	run -0 ann_on 1 ringfs list
+	output_is <<<k
+}

@@ -354,6 +354,7 @@ static bool remove_standing(const struct agent *a)
 {
 	if (!instance_stop(a->own_dir))
 		return false;
+	unlink(place_path(a->own_dir, "facts"));
 	unlink(place_path(a->own_dir, "state/started"));
 	char *dir = xstrdup(a->own_dir);
 	bool is_gone = place_remove(dir) == 0;
@@ -397,15 +398,18 @@ static const char *leave(const struct agent *a, struct text *said)
 /* Nothing stays of a place in which no node has come to be. */
 static void tidy_up(struct agent *a)
 {
+	bool is_up = strcmp(strrchr(a->place, '-'), "-up") == 0;
+
 	if (a->starter != 0)
 		reap_starter(a);
 	if (place_holder_of(a->callers) != 0 || place_has(a->place, "guest"))
 		return;
-	if (a->own_dir == NULL && strcmp(strrchr(a->place, '-'), "-up") == 0)
+	if (a->own_dir == NULL && is_up)
 		find_nodes(a);
 	if (a->own_dir == NULL)
 		a->own_dir = xstrdup(a->place);
-	if (!place_has(a->own_dir, "state/started"))
+	if (!place_has(a->own_dir, "state/started") &&
+	    !(is_up && instance_has_served(a->own_dir)))
 		destroy(a);
 }
 

@@ -125,6 +125,11 @@ pid_t instance_pid(const char *dir)
 	return runs ? (pid_t)strtol(digits, NULL, 10) : 0;
 }
 
+bool instance_has_served(const char *dir)
+{
+	return place_has(dir, "facts") && place_has(dir, "state");
+}
+
 /* A state whose node was never ready belongs to no ring. */
 static void read_ring(const char *dir, char ring[ID_SIZE])
 {
@@ -383,7 +388,8 @@ static int make_run(const char *dir, const struct instance_wish *w,
 		return ring[0] == '\0' || instance_pid(dir) != 0
 			       ? 0
 			       : mount_node(dir, w, &o, said);
-	if (ring[0] == '\0' || strcmp(ring, w->start.replaces) == 0) {
+	if ((ring[0] == '\0' || strcmp(ring, w->start.replaces) == 0) &&
+	    (w->is_batch || !instance_has_served(dir))) {
 		instance_stop(dir);
 		unlink(place_path(dir, "state/started"));
 		unlink(place_path(dir, "facts"));

@@ -22,6 +22,10 @@ char *instance_standing_dir(const char *up_place, const char *stem);
 /* Return the daemon's process id; 0 if none runs. */
 pid_t instance_pid(const char *dir);
 
+/* Return whether the node has been seen in a ring. Its state then is not one that
+ * a failed start has left, even if it is damaged or was set aside. */
+bool instance_has_served(const char *dir);
+
 /* Find out the facts. If document is not NULL, it gives status/json, or NULL;
  * json_decref() releases that. */
 void instance_look(const char *dir, struct node_facts *out, json_t **document);
