@@ -41,7 +41,8 @@ static void plant(unsigned i, uint64_t index)
 
 	rig_wipe(i);
 	node->m = (struct machine){.applied = index, .hash = index};
-	rig_collect(node, &batch);
+	while (!rig_collect(node, &batch))
+		continue;
 	check(group_seed(&seed, &batch, rig_errmsg) == 0, "%s", rig_errmsg);
 	store_batch_finish(&batch);
 	raft_free(voters.base);

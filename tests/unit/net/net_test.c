@@ -509,7 +509,7 @@ static void test_ask_silence(void)
 	struct node *a = node_new(1);
 	int door = bound(SOCK_STREAM, false, NULL);
 	struct gossip_addr addr = addr_of(door);
-	uint64_t began = now_ms();
+	uint64_t began = uv_now(&loop); /* from which its timers count */
 
 	check_int(listen(door, 4), 0);
 	ask(a, &addr);

@@ -226,11 +226,11 @@ static void test_torn_submission(void)
 	check_int(rig_create(r, r->dirs[SUBMIT], "big", O_WRONLY), 0);
 	f = r->file;
 	check_int(rig_pwrite(r, &f, bytes, 70000, 0), EFBIG);
-	check_int(rig_pwrite(r, &f, "short", 5, 0), 0);
+	check_int(rig_pwrite(r, &f, "short", 5, 0), EFBIG);
 	rig_close(r, &f);
-	check(rig_says(r, rig_ino(r, RECOVER, "big"), "short"), "offered");
+	check_int(r->ring->n_keys, 0);
 	rig_destroy(r);
-	ok("a submission whose last write was refused is not offered");
+	ok("a submission of which a write was refused is not offered");
 }
 
 /* Heartbeats of a worker. */
