@@ -179,6 +179,8 @@ install_and_back() {
 		echo usr/sbin/mount.ringfs
 		echo usr/share/bash-completion/completions/ringfs
 		echo etc/ringfs.conf
+		echo usr/lib/systemd/system-sleep/ringfs
+		[ ! -e build/ringfs-static ] || echo usr/lib/ringfs/ringfs-static
 		for unit in fs/packaging/units/*.service; do
 			echo "usr/lib/systemd/system/${unit##*/}"
 		done

@@ -21,6 +21,8 @@ load ../batch
 	start remover queue q --remove --force
 	wait_for 10 test -e b/mnt/queues/q/release/first
 	kill -STOP "${PID[remover]}"
+	run -75 ringfs submit -Q q second
+	ringfs queue q closed=0
 	ringfs submit -Q q second
 	ringfs submit -Q other --after q/second heir-2
 	exec {second}<>"$M/queues/q/next"
