@@ -96,15 +96,15 @@ child_of() { # PID
 	ps -o pid= --ppid "$1" | tr -d ' '
 }
 
-# Start a worker, and wait for its command. VERB, WATCHDOG, WORKER and COMMAND
+# Start a worker, and wait for its command. VERB, GUARD, WORKER and COMMAND
 # are their processes.
 work_on() { # ARG...
 	: >ran
 	spawn "$RINGFS_BIN" "$@"
 	VERB=$!
 	wait_for 10 ran 1
-	WATCHDOG=$(child_of "$VERB")
-	WORKER=$(child_of "$WATCHDOG")
+	GUARD=$(child_of "$VERB")
+	WORKER=$(child_of "$GUARD")
 	COMMAND=$(child_of "$WORKER")
 }
 
@@ -116,7 +116,7 @@ work_on() { # ARG...
 		work_on work -Q "$queue" --keep -- \
 			sh -c 'trap "exit 0" TERM; echo >>ran; while :; do sleep 0.05; done'
 		# The race at its worst: the command has ended before the verb hears.
-		kill -TERM "$WATCHDOG" "$WORKER" "$COMMAND"
+		kill -TERM "$GUARD" "$WORKER" "$COMMAND"
 		wait_for 10 gone "$COMMAND"
 		kill -TERM "$VERB"
 		wait "$VERB"
@@ -128,7 +128,7 @@ work_on() { # ARG...
 @test "a signal for the processes of ringfs alone lets the command succeed" {
 	ringfs submit -Q q k
 	work_on work -Q q -- sh -c 'echo >>ran; until [ -e go ]; do sleep 0.05; done'
-	kill -TERM "$VERB" "$WATCHDOG" "$WORKER"
+	kill -TERM "$VERB" "$GUARD" "$WORKER"
 	sleep 0.3
 	touch go
 	wait "$VERB"
