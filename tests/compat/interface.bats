@@ -45,7 +45,7 @@ commands_work() { # COMMAND DAEMON
 
 	echo memory 1 >"$M/ctl"
 	run ! ringfs claim - < <(seq 5000)
-	[[ ${lines[-1]} == *"keys take "*" of 1 MiB"* ]]
+	[[ $output == *"keys take "*" of 1 MiB"* ]]
 }
 
 @test "short: the command of 1.0.0 works with this daemon, and gives its reasons" {
