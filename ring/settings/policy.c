@@ -31,6 +31,7 @@ const char *const ring_policy_names[RING_N_POLICIES] = {
 
 static const char *const allowed[RING_N_POLICIES] = {
 	[RING_POLICY_LIMIT] = "a number from 1 to 1000000, or none",
+	/* NOLINTNEXTLINE(bugprone-suspicious-missing-comma): one sentence */
 	[RING_POLICY_RATE] = "1 to 1000000 takes in up to 30d, such as 100/m "
 			     "or 5/10s, or none",
 	[RING_POLICY_PAUSED] = "0 or 1",

@@ -238,7 +238,7 @@ static void print_jobs(const struct cli *c, const json_t *jobs)
 
 static int list_jobs(const struct cli *c)
 {
-	json_t *document, *job;
+	json_t *document = NULL, *job;
 	size_t i;
 	int rc = cli_catch_up(c->m.dir);
 	int status = rc < 0 ? cli_refused(c->verb, c->m.dir, rc, "")

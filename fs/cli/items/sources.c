@@ -156,7 +156,7 @@ static void load_file(const struct sources *s, struct source *source)
 	int rc = fd < 0 ? gossip_refuse(why, -EIO, "%s", strerror(errno))
 			: textfile_read(fd, &limits, &text, why);
 
-	if (rc < 0) {
+	if (fd < 0 || rc < 0) {
 		cli_say(s->verb, "%s: %s", name_of(source), why);
 		exit(rc == -EFBIG || rc == -EILSEQ ? EX_USAGE : EX_OSERR);
 	}
