@@ -192,7 +192,7 @@ holds() { # QUEUE N
 	ringfs submit -Q q --at +1h 3
 	run -75 ringfs call -Q q where 3 </dev/null
 	[[ $output == *'no node runs this key: it is delayed'* ]]
-	kill "${WORKERS[@]}"
+	kill "${WORKERS[@]}" "$WATCHER"
 }
 
 @test "drain --wait waits for the keys of queues, too" {
