@@ -38,9 +38,10 @@ static void close_all(const int *fds, int n)
 static void test_strangers(void)
 {
 	struct node *b = node_new(2);
-	uint64_t began = now_ms();
+	unsigned proof_ms = b->n->limits.proof_ms;
 	int fds[40];
 
+	b->n->limits.proof_ms = 600000; /* so that only their number counts */
 	b->n->limits.strangers = (struct net_places){.all = 20, .per_host = 8};
 	for (int i = 0; i < 20; i++)
 		fds[i] = connect_from(&b->addr, 2);
@@ -52,11 +53,16 @@ static void test_strangers(void)
 		fds[i] = connect_from(&b->addr, (uint8_t)i);
 	await(count_closed(fds, 20) == 20);
 	never(50, count_closed(fds + 20, 20) > 0);
-	check(now_ms() - began < b->n->limits.proof_ms, "too slow a test");
-	await(b->n->conns == NULL);
-	check(now_ms() - began < b->n->limits.proof_ms + 1000, "too patient");
-	check_calm(b);
 	close_all(fds, 40);
+	await(b->n->conns == NULL);
+	b->n->limits.proof_ms = proof_ms;
+	uint64_t began = uv_now(&loop);
+	fds[0] = connect_from(&b->addr, 2);
+	await(count_closed(fds, 1) == 1);
+	check(now_ms() - began >= proof_ms - 10, "too early");
+	await(b->n->conns == NULL);
+	check_calm(b);
+	close_all(fds, 1);
 	node_close(b);
 	ok("strangers are limited in number, per host and in total, and in "
 	   "time");

@@ -305,7 +305,7 @@ static void test_pause(void)
 {
 	struct node *a = node_new(1), *b = node_new(2);
 	struct gossip_addr gone = b->addr;
-	uint64_t began = now_ms();
+	uint64_t began = uv_now(&loop); /* from which its timers count */
 
 	node_close(b);
 	for (int i = 0; i < 5; i++) { /* 100, 200, 400, 800 ms */
@@ -614,6 +614,7 @@ static void test_linger(void)
 	check_int(listen(door, 4), 0);
 	check_int(net_send(a->n, &addr, NULL, GOSSIP_BULK, NET_LAYER, "x", 1),
 		  0);
+	usleep(50000); /* a long turn of the loop does not shorten it */
 	began = now_ms();
 	node_close(a);
 	check(now_ms() - began >= 90, "%d ms", (int)(now_ms() - began));
