@@ -11,7 +11,7 @@ seconds=${1:-60}
 bad=0
 
 make -s -j"$(nproc)" WERROR=-Werror O=build/fuzz CC=clang SAN=address,undefined,fuzzer-no-link \
-	CFLAGS="-O1 -g" fuzzers || exit
+	CFLAGS="-O1 -g1" fuzzers || exit
 ((seconds > 0)) || exit 0
 mkdir -p build/fuzz/found
 # Keep files in memory, if possible.

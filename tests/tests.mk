@@ -63,12 +63,14 @@ layers: $(OBJ)
 # SECONDS of random input for each decoder.
 fuzz:
 	@tests/fuzz.bash $(or $(SECONDS),60)
-# Disk, upgrade and work under ThreadSanitizer; unit tests with twenty more seeds;
+# The analyzer at its full depth; disk, upgrade and work under ThreadSanitizer;
+# unit tests with twenty more seeds;
 # crashes under load, ROUNDS of them; a hundred failovers of each kind;
 # membership's figures; twenty clusters,
 # from SEED on, that are broken for three minutes each; thousands of runs of
 # whole nodes in virtual time, and a year of a busy ring; an hour of random input for each decoder.
 soak: all tools unit
+	@TIDY_STEPS=225000 $(MAKE) -s tidy
 	@tests/run.bash threads
 	@for seed in $$(seq 20); do \
 		SEED=$$(($(or $(SEED),1) + seed)) tests/run.bash unit || exit; done

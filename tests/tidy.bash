@@ -3,9 +3,12 @@
 # Usage: make tidy [FILES='FILE...']
 # Runs clang-tidy on the named files, by default on each C file and header that
 # did not exist in release 1.0.0. TIDY_FLAGS are the compiler's options.
+# The analyzer gives up on a function after TIDY_STEPS steps. Its own limit, which
+# `make soak` uses, takes five times as long.
 set -u -o pipefail
 cd "$(dirname "$0")/.." || exit
 base=${TIDY_BASE:-06d1d9d}
+export TIDY_STEPS=${TIDY_STEPS:-40000}
 
 # Print what was added and renamed since the base, oldest first. Renames are
 # followed commit by commit, because a file that was moved and then rewritten no
@@ -38,6 +41,7 @@ check() { # FILE
 	local said errors
 	# shellcheck disable=SC2086 # a list of words
 	said=$(clang-tidy --quiet ${lenient:+"$lenient"} "$1" -- -x c $TIDY_FLAGS \
+		-Xclang -analyzer-config -Xclang "max-nodes=$TIDY_STEPS" \
 		-DVERSION='"0"' -w -fno-caret-diagnostics 2>&1) && {
 		grep 'warning: ' <<<"$said"
 		return 0
