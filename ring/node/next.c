@@ -11,6 +11,10 @@
  * only rise, so one number tells which keys were handed on already: no key goes
  * to two callers, even after a store was received or the program replaced.
  *
+ * No key may pass one that is being returned. So until the log has that return,
+ * the keys that follow it are returned, too, and the demand does not rise. That
+ * ends, since each of them uses up a part of the demand.
+ *
  * A key on its last attempt is handed on only when RING_BEGIN is committed. So
  * the log knows that it has not run, if this node was dead when it got the key. */
 #include <assert.h>
@@ -36,20 +40,21 @@ struct pool {
 	struct taker *takers;
 	uint32_t n_takers;
 	uint32_t n_asks;
-	uint32_t
-		n_begins; /* of those; each has a caller that needs no other key */
-	int64_t asked;	  /* what the asks under way add to the demand */
+	/* Of those. Each begin has a caller that needs no other key. */
+	uint32_t n_begins, n_returns;
+	int64_t asked; /* what the asks under way add to the demand */
 	bool is_dirty;
 	struct pool *next_dirty;
 	UT_hash_handle hh;
 };
 
-/* A request that changes the demand of a pool, or begins one of its keys. */
+/* A request that changes the demand of a pool, or begins or returns a key. */
 struct ask {
 	struct ring_request req;
 	struct ring_op op;
 	struct pool *pool;
 	int64_t change;
+	uint64_t again_ms; /* when a return that has failed is repeated; or 0 */
 	struct ask *prev, *next;
 };
 
@@ -156,6 +161,7 @@ static void submit(struct ring *r, struct pool *p, struct ring_op op,
 	p->asked += change;
 	p->n_asks++;
 	p->n_begins += op.type == RING_BEGIN;
+	p->n_returns += op.type == RING_RETURN;
 	DL_APPEND(r->takers.asks, a);
 	request_submit(r, &a->req);
 }
@@ -169,11 +175,10 @@ static struct ring_op op_on(const struct ring_key *key, enum ring_op_type type)
 				.as_owner = true};
 }
 
-static void give_back(struct ring *r, const struct ring_key *key)
+static void give_back(struct ring *r, struct pool *p,
+		      const struct ring_key *key)
 {
-	struct ring_op op = op_on(key, RING_RETURN);
-
-	request_undo(r, &op);
+	submit(r, p, op_on(key, RING_RETURN), 0);
 }
 
 /* ---- Keys ---- */
@@ -216,8 +221,9 @@ static void hand_on(struct ring *r, const struct ring_key *key)
 
 	if (key->token > r->takers.token)
 		r->takers.token = key->token;
-	if (p->takers == NULL || key->state != RING_HELD || !view_may_take(r)) {
-		give_back(r, key);
+	if (p->takers == NULL || p->n_returns > 0 || key->state != RING_HELD ||
+	    !view_may_take(r)) {
+		give_back(r, p, key);
 	} else if (key->flags & RING_FLAG_UNBEGUN) {
 		submit(r, p, op_on(key, RING_BEGIN), 0);
 	} else {
@@ -258,14 +264,26 @@ static void ask(struct ring *r, struct pool *p, int64_t change)
 	       change);
 }
 
-/* If the beginning is committed after all, the key has another token by then. */
-static void on_begin_answered(struct ring *r, const struct ask *a)
+/* A key whose begin or return has failed is still here, and is returned. If that
+ * request is committed after all, the key has another token by then. */
+static void on_key_answered(struct ring *r, const struct ask *a)
 {
 	const struct ring_key *key = machine_find_id(r->keys, a->op.id);
+	bool is_begin = a->op.type == RING_BEGIN;
 
-	a->pool->n_begins--;
-	if (key != NULL && key->token == a->op.token)
-		give_back(r, key);
+	a->pool->n_begins -= is_begin;
+	a->pool->n_returns -= !is_begin;
+	if (key != NULL && key->token == a->op.token &&
+	    (is_begin || a->req.rc != 0))
+		give_back(r, a->pool, key);
+}
+
+static void on_refused(struct ring *r, struct ask *a)
+{
+	answer_hasty(r, a->pool, a->req.rc, a->op.rc);
+	r->takers.retry_ms = r->now_ms + RETRY_MS;
+	if (a->op.type == RING_RETURN)
+		a->again_ms = r->takers.retry_ms;
 }
 
 static void take_answers(struct ring *r)
@@ -276,12 +294,13 @@ static void take_answers(struct ring *r)
 	{
 		if (!a->req.is_answered)
 			continue;
-		if (a->req.rc != 0 || (a->op.rc != 0 && a->op.rc != -ENOENT)) {
-			answer_hasty(r, a->pool, a->req.rc, a->op.rc);
-			r->takers.retry_ms = r->now_ms + RETRY_MS;
-		}
-		if (a->op.type == RING_BEGIN)
-			on_begin_answered(r, a);
+		if (a->again_ms == 0 &&
+		    (a->req.rc != 0 || (a->op.rc != 0 && a->op.rc != -ENOENT)))
+			on_refused(r, a);
+		if (r->now_ms < a->again_ms)
+			continue;
+		if (a->op.type != RING_DEMAND)
+			on_key_answered(r, a);
 		a->pool->asked -= a->change;
 		a->pool->n_asks--;
 		mark(r, a->pool);
@@ -303,6 +322,8 @@ static bool adjust(struct ring *r, struct pool *p)
 		answer_all(r, p, 0, -ENOENT);
 		return true;
 	}
+	if (p->n_returns > 0 && wanted > demand + p->asked)
+		return true; /* the answer to the return marks p again */
 	if (wanted != demand + p->asked) {
 		if (r->now_ms < r->takers.retry_ms)
 			return false;
@@ -376,13 +397,15 @@ void next_run(struct ring *r)
 
 uint64_t next_due_ms(const struct ring *r)
 {
-	const struct ask *oldest = r->takers.asks;
+	const struct takers *t = &r->takers;
+	uint64_t due_ms = t->dirty != NULL ? t->retry_ms : UINT64_MAX;
 
 	if (ring_is_behind(r))
 		return UINT64_MAX;
-	if (oldest != NULL && oldest->req.is_answered)
-		return r->now_ms;
-	return r->takers.dirty != NULL ? r->takers.retry_ms : UINT64_MAX;
+	for (const struct ask *a = t->asks; a != NULL; a = a->next)
+		if (a->req.is_answered)
+			due_ms = least(due_ms, a->again_ms);
+	return due_ms > r->now_ms ? due_ms : r->now_ms;
 }
 
 void next_cancel(struct ring *r)
