@@ -381,3 +381,60 @@ except OSError:
     sys.exit(child.wait())' ringfs map -S n1 -- seq <<<50000 >out
 	seq 50000 | cmp - out
 }
+
+end_role() { # r|w: kill that `map` on n1, as the keeper or the agent has started it
+	ann_on 1 sh -c 'for file in $(grep -lsz "^RINGFS_MAP_ROLE=$1" /proc/[0-9]*/environ); do
+		parent=$(awk "/^PPid/ { print \$2 }" "${file%/*}/status" 2>/dev/null)
+		! grep -qsz "^agent\$" "/proc/$parent/cmdline" || echo "$file" | cut -d / -f 3
+	done | xargs kill -KILL' - "$1"
+}
+
+@test "--fresh and --retry-failed hold for the items that a later reader gets" {
+	logins 1
+	as_ann ringfs up n1
+	mkfifo -m 666 items
+	local option fd job line=(ringfs map -S n1 -Q q --attempts 1 -c 'echo {} $(cat word); [ -s word ]')
+	for option in --retry-failed --fresh; do
+		: >word
+		[ $option = --fresh ] || run -1 as_ann "${line[@]}" <<<$'1\n2'
+		echo $option | tr -d - >word
+		start_as_ann items out$option "${line[@]:0:2}" $option "${line[@]:2}"
+		job=$!
+		exec {fd}>items
+		echo 1 >&$fd
+		wait_for 60 has_lines 1 out$option
+		end_role r
+		wait_for 30 grep -q 'ended too early' out$option.err
+		echo 2 >&$fd
+		exec {fd}>&-
+		wait $job
+		printf "%s $(<word)\n" 1 2 | cmp - out$option
+	done
+}
+
+@test "a worker that replaces a killed one, or that of a killed keeper, waits for its slots" {
+	logins 1
+	# A command that is told to stop keeps its lock until it is killed.
+	cat >job <<-'EOF'
+		exec 9>>lock
+		flock -n 9 || echo "$1" >>shared
+		trap '' TERM
+		[ -e hold ] && seconds=600
+		echo "$1" >>starts
+		exec sleep "${seconds-0}"
+	EOF
+	install -m 666 /dev/null starts
+	: >hold
+	seq 3 >items
+	start_as_ann items out ringfs map -S n1 --slots GPU=0 -- sh job
+	local job=$!
+	wait_for 60 has_lines 1 starts
+	end_role w
+	wait_for 60 has_lines 2 starts
+	[ ! -e shared ]
+	rm hold
+	ann_on 1 sh -c 'kill -KILL $(lslocks -nro PID,PATH | awk "/\/keeper\$/ { print \$1 }")'
+	wait $job
+	[ ! -e shared ]
+	are_bare 1
+}

@@ -14,6 +14,7 @@
 #define FS_CLI_BATCH_BATCH_H
 
 #include "fs/cli/batch/input.h"
+#include "fs/cli/batch/stale.h"
 #include "fs/cli/work/pool.h"
 
 /* With -S, the results are not printed but sent to a caller (remote.h), and the
@@ -23,6 +24,9 @@ struct batch_caller {
 	/* All parts of its result were put. */
 	void (*end)(uint32_t number, bool has_failed);
 	bool (*has)(uint32_t number); /* the caller has that result already */
+	/* Tell how the queue was found; or replace that by what the first reader
+	 * of this caller has found. No item comes before this call. */
+	void (*share_view)(struct stale_view *view);
 	void (*start_workers)(void);
 	void (*complete)(void); /* all items have their results */
 	bool is_resumed;	/* another host has begun to send */

@@ -29,7 +29,9 @@ static struct {
 	struct tasks tasks; /* those whose results have come are COLLECTED */
 	size_t n_sent;	    /* to the current reader */
 	bool was_read;	    /* a reader has delivered something */
-	char *failed;	    /* the first item whose result was a failure */
+	bool has_view;
+	uint8_t view[VIEW_BYTES]; /* of the first reader, for all later ones */
+	char *failed; /* the first item whose result was a failure */
 
 	struct spool spool;
 	/* Those from head to n_whole are to be printed. The others belong to the
@@ -77,6 +79,7 @@ static void begin(struct buf *body)
 	caller.n_sent = 0;
 	caller.n = caller.n_whole;
 	buf_u8(body, caller.was_read);
+	buf_put(body, caller.view, VIEW_BYTES);
 	for (size_t i = 0; i < caller.tasks.n; i++) {
 		if (i % 8 == 0)
 			buf_u8(body, 0);
@@ -85,8 +88,12 @@ static void begin(struct buf *body)
 	}
 }
 
+/* A reader that had changed the queue before we have its view could be lost with
+ * that. The next would then take old results for those of a running batch. */
 static bool take_items(struct buf *body)
 {
+	if (!caller.has_view)
+		return false;
 	while (caller.n_sent < caller.tasks.n && body->len < ITEMS_BYTES) {
 		char *item =
 			tasks_item(&caller.tasks,
@@ -140,6 +147,10 @@ static void end_result(struct bytes_in body)
 
 static void on_frame(enum frame type, struct bytes_in body)
 {
+	if (type == FRAME_VIEW) {
+		bytes_copy(&body, caller.view, VIEW_BYTES);
+		caller.has_view = true;
+	}
 	if (type == FRAME_OUTPUT)
 		add_piece(body);
 	else if (type == FRAME_DELIVERED)

@@ -412,7 +412,7 @@ static void check(const struct cli *c)
 	}
 	if (is_dry)
 		exit(print_commands(c->verb));
-	if (!remote_has_hosts(&remote))
+	if (!remote_has_hosts(&remote) || remote_is_worker())
 		pool_await_slots(&batch.pool);
 }
 

@@ -11,7 +11,7 @@ static enum job_role role; /* 0: this is no host */
 static bool keeps_queue;
 static unsigned n_jobs;
 static struct frames wire = {.in = -1, .out = STDOUT_FILENO};
-static uint8_t request[TASKS_MAX / 8 + 2]; /* the body of FRAME_READ */
+static uint8_t request[2 + VIEW_BYTES + TASKS_MAX / 8]; /* of FRAME_READ */
 
 static void put_frame(enum frame type, struct buf *body)
 {
@@ -31,7 +31,7 @@ static void put_part(unsigned part, const char *bytes, size_t n)
 
 static bool has_result(uint32_t number)
 {
-	return (request[1 + number / 8] >> number % 8 & 1) != 0;
+	return (request[1 + VIEW_BYTES + number / 8] >> number % 8 & 1) != 0;
 }
 
 static void end_result(uint32_t number, bool has_failed)
@@ -41,6 +41,26 @@ static void end_result(uint32_t number, bool has_failed)
 	buf_u32(&b, number);
 	buf_u8(&b, has_failed);
 	put_frame(FRAME_DELIVERED, &b);
+}
+
+/* Hosts have clocks of their own, so the times travel as those of the log. */
+static void share_view(struct stale_view *view)
+{
+	struct bytes_in first = bytes_in_of(request + 1, VIEW_BYTES);
+	bool was_running = bytes_u8(&first) != 0;
+	uint64_t began_us = bytes_u64(&first);
+	struct buf b = {0};
+
+	if (began_us != 0) {
+		view->is_running = was_running;
+		view->began_us = began_us - (uint64_t)view->skew_us;
+		view->ended_us = bytes_u64(&first);
+		return;
+	}
+	buf_u8(&b, view->is_running);
+	buf_u64(&b, view->began_us + (uint64_t)view->skew_us);
+	buf_u64(&b, view->ended_us);
+	put_frame(FRAME_VIEW, &b);
 }
 
 static void start_workers(void)
@@ -66,9 +86,9 @@ static void read_exactly(uint8_t *bytes, size_t n)
 
 static int run_reader(struct cli *c, struct batch *b)
 {
-	static struct batch_caller caller = {put_part,	 end_result,
-					     has_result, start_workers,
-					     complete,	 false};
+	static struct batch_caller caller = {
+		put_part,      end_result, has_result, share_view,
+		start_workers, complete,   false};
 	static struct input input = {.fd = STDIN_FILENO};
 	struct bytes_in length = bytes_in_of(request, 4);
 
@@ -81,8 +101,6 @@ static int run_reader(struct cli *c, struct batch *b)
 	input.verb = c->verb;
 	b->input = &input;
 	b->caller = &caller;
-	b->is_fresh &= !caller.is_resumed;
-	b->retries_failed &= !caller.is_resumed;
 	return batch_run(c, b);
 }
 
@@ -97,6 +115,11 @@ bool remote_is_host(void)
 		unsetenv(JOB_ROLE); /* a command may run a `map` of its own */
 	}
 	return role != 0;
+}
+
+bool remote_is_worker(void)
+{
+	return remote_is_host() && role == ROLE_WORKER;
 }
 
 void remote_prepare(struct batch *b)

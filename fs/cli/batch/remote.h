@@ -49,6 +49,8 @@ int caller_run(const struct cli *c, struct remote *r, const struct batch *b,
 
 /* Return whether this `map` was started on a host. */
 bool remote_is_host(void);
+/* The same, and it is the one that runs the commands there. */
+bool remote_is_worker(void);
 
 /* On a host, once the command is known to exist: exit if that was all to do. Else
  * adapt b to this host. */

@@ -297,14 +297,11 @@ static int look_roughly(struct review *r)
 	return done_s < 0 && done_s != -ENOENT ? (int)done_s : 0;
 }
 
-int review_look(struct review *r)
+static int look(struct review *r)
 {
 	const struct cli_mount *m = &r->tracker->c->m;
 	uint64_t before_us = wall_us();
 	struct text facts = {0};
-
-	if (r->has_looked || !has_work(r))
-		return 0;
 	int rc = cli_catch_up(m->dir);
 
 	if (rc == 0)
@@ -318,7 +315,18 @@ int review_look(struct review *r)
 		rc = look_roughly(r);
 	}
 	text_finish(&facts);
+	return rc;
+}
+
+int review_look(struct review *r)
+{
+	if (r->has_looked)
+		return 0;
+	int rc = has_work(r) ? look(r) : 0;
+
 	r->has_looked = rc == 0;
+	if (r->has_looked && r->batch->caller != NULL)
+		r->batch->caller->share_view(&r->view);
 	return rc;
 }
 

@@ -26,7 +26,7 @@ struct fleet_batch {
 	void (*begin)(struct buf *body);
 	/* Add the body of its next FRAME_ITEMS, or return false: not yet. */
 	bool (*take_items)(struct buf *body);
-	/* FRAME_OUTPUT, FRAME_DELIVERED or FRAME_MESSAGE has come from it. */
+	/* It has sent a FRAME_VIEW, _OUTPUT, _DELIVERED or _MESSAGE. */
 	void (*on_frame)(enum frame type, struct bytes_in body);
 	bool (*has_printed_all)(void);
 	void (*before_message)(void);

@@ -3,13 +3,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sysexits.h>
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
+#include "fs/cli/proc.h"
 #include "fs/cli/ssh/place.h"
 #include "gossip/base/util.h"
 
@@ -189,13 +188,14 @@ static void set_environment(const struct job *job, enum job_role role,
 pid_t job_spawn(const struct job *job, enum job_role role, const char *node_dir,
 		const int streams[3])
 {
-	pid_t pid = fork();
+	/* A worker that outlived its keeper would not be waited for by the next
+	 * one, as a killed one is (pool_await_slots()). */
+	pid_t pid = proc_fork();
 
 	if (pid != 0)
 		return pid;
 	char **argv = (char **)xcalloc(job->arguments.n + 2, sizeof(*argv));
 
-	prctl(PR_SET_PDEATHSIG, role == ROLE_WORKER ? SIGQUIT : SIGKILL);
 	place_reset_signals();
 	for (int fd = 0; fd < 3; fd++)
 		dup2(streams[fd], fd);

@@ -29,7 +29,7 @@ const char *job_put_files(const char *place, struct job *job);
 void job_remove_files(const char *place);
 
 /* Start `map` for the ring in node_dir, with these standard streams. Returns its
- * process id, or -1. */
+ * process id, or a negative errno. */
 pid_t job_spawn(const struct job *job, enum job_role role, const char *node_dir,
 		const int streams[3]);
 

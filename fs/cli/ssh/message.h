@@ -21,6 +21,7 @@
 #define PROBES_MAX     16 /* hosts that a new one tries to reach */
 #define VOTERS_MAX     8
 #define COUNT_UNKNOWN  UINT_MAX
+#define VIEW_BYTES     17 /* all zero: no reader has sent one */
 
 enum frame {
 	/* To the agent. */
@@ -29,7 +30,7 @@ enum frame {
 	FRAME_PROBE, /* struct probe */
 	FRAME_START, /* struct start */
 	FRAME_WORK,
-	FRAME_READ,  /* is_resumed u8 | a bit for each item that is delivered */
+	FRAME_READ,  /* is_resumed u8 | VIEW | a bit for each delivered item */
 	FRAME_ITEMS, /* each ends with a NUL; an empty frame ends them all */
 	FRAME_END,   /* enum ending u8 */
 	/* From the agent. */
@@ -42,6 +43,7 @@ enum frame {
 	FRAME_MESSAGE, /* the reader's standard error */
 	FRAME_EXITED,  /* the reader's exit status u8 */
 	/* From the reader, through the agent. */
+	FRAME_VIEW, /* is_running u8 | began_us u64 | ended_us u64; see stale.h */
 	FRAME_ADMITTED,
 	FRAME_OUTPUT,	 /* enum stream u8 | bytes */
 	FRAME_DELIVERED, /* item u32 | has_failed u8: it ends the item's OUTPUT */
