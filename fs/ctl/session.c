@@ -3,6 +3,7 @@
  *
  *   want -> key -> begin -> keep, give ... -> done
  *               -> no begin for 5 s -> lost          (keys/worker.h)
+ *           ... -> note, set -> saved
  *           ... -> forced, or moved by a path -> lost
  *           ... -> release -> let -> done
  *           ... -> the last close
@@ -74,6 +75,7 @@ struct results {
 	struct session *session;
 	struct ring_request request;
 	size_t cap;
+	size_t n_bytes; /* of its notes, for the quota */
 };
 
 static const struct {
@@ -119,6 +121,15 @@ static void send_done(struct session *s, uint64_t token, int rc, bool is_parked)
 	record_add_number(out, "errno", (uint64_t)-rc);
 	if (is_parked)
 		record_add_number(out, "parked", 1);
+	end_record(out);
+}
+
+static void send_saved(struct session *s, uint64_t token, int rc)
+{
+	struct text *out = begin_record(s, "saved");
+
+	record_add_number(out, "token", token);
+	record_add_number(out, "errno", (uint64_t)-rc);
 	end_record(out);
 }
 
@@ -411,6 +422,11 @@ static void on_settled(struct session *s, const struct ring_op *op, int rc)
 		review(a);
 }
 
+static bool is_saving(const struct ring_op *op)
+{
+	return op->type == RING_NOTE || op->type == RING_SET;
+}
+
 static void on_results(struct ring_request *request)
 {
 	struct results *results = request->data;
@@ -422,8 +438,10 @@ static void on_results(struct ring_request *request)
 
 		if (op->type == RING_TAKE)
 			on_took(s, op, rc);
-		else if (!call_is_barrier(op))
+		else if (!call_is_barrier(op) && !is_saving(op))
 			on_settled(s, op, rc);
+		else if (s->stream != NULL && is_saving(op))
+			send_saved(s, op->token, rc);
 		else if (s->stream != NULL)
 			send_counts(s, request->rc);
 		if (op->type == RING_TAKE)
@@ -431,7 +449,8 @@ static void on_results(struct ring_request *request)
 	}
 	s->n_ops -= request->n_ops;
 	if (s->stream != NULL)
-		s->stream->n_bytes -= request->n_ops * OP_BYTES;
+		s->stream->n_bytes -=
+			request->n_ops * OP_BYTES + results->n_bytes;
 	free(request->ops);
 	free(results);
 	if (s->n_ops == 0 && s->stream == NULL)
@@ -466,6 +485,7 @@ static void add_op(struct session *s, struct results **results,
 	op.gid = s->stream->gid;
 	op.as_owner = tree_is_owner(s->tree, op.uid);
 	r->request.ops[r->request.n_ops++] = op;
+	r->n_bytes += op.type == RING_NOTE ? op.note_len : 0;
 	if (r->request.n_ops == RING_OPS_MAX)
 		submit(s, results);
 }
@@ -501,6 +521,54 @@ static void settle(struct session *s, const struct record *r,
 	}
 	a->is_settling = true;
 	add_op(s, results, op);
+}
+
+/* Fill in op from a record `note` or `set`. 0, or why that is refused. */
+static int put_saving(struct session *s, const struct call *c,
+		      const struct record *r, struct ring_op *op)
+{
+	struct span value =
+		record_get(r, op->type == RING_NOTE ? "note" : "at");
+
+	if (value.at == NULL)
+		return -EINVAL;
+	if (op->type == RING_NOTE) {
+		op->note = value.at;
+		op->note_len = (uint32_t)value.len;
+		return value.len > RING_NOTE_MAX
+			       ? -EFBIG
+			       : stream_charge(s->stream, value.len);
+	}
+	const struct attributes_key key = {c, s->stream->queue, op->name};
+	struct attributes a = {0};
+	int rc = attributes_parse(&a, &key, "at", value.at, value.len);
+
+	attributes_lend(&a, &op->args); /* a time borrows nothing */
+	op->args.sets = a.sets;
+	attributes_finish(&a);
+	return rc;
+}
+
+static void save_value(struct session *s, const struct call *c,
+		       const struct record *r, struct results **results)
+{
+	struct ring_op op = {.type = record_is(r, "note") ? RING_NOTE
+							  : RING_SET,
+			     .token = record_number(r, "token")};
+	const struct assignment *a = find(s, op.token);
+	const struct ring_key *key =
+		a != NULL ? ring_find_id(s->tree->ring, a->id) : NULL;
+	int rc = -ENOENT;
+
+	if (key != NULL && !a->is_settling) {
+		op.name = key->name;
+		op.id = key->id;
+		rc = put_saving(s, c, r, &op);
+	}
+	if (rc == 0)
+		add_op(s, results, op);
+	else
+		send_saved(s, op.token, rc);
 }
 
 static void add_take(struct session *s, const struct ring_key *key,
@@ -563,6 +631,8 @@ static int carry_out(struct session *s, const struct call *c,
 		rest(s);
 	else if (record_is(r, "take"))
 		take(s, r, results);
+	else if (record_is(r, "note") || record_is(r, "set"))
+		save_value(s, c, r, results);
 	else if (record_is(r, "count"))
 		add_op(s, results, call_barrier());
 	else

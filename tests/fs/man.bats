@@ -132,7 +132,8 @@ run_unit() { # UNIT COMMAND
 }
 
 @test "ringfs-recipes(7), with the script that it prints" {
-	need inotifywait getfattr python3
+	need inotifywait getfattr python3 node
+	cp "$MAN"/examples/words.* .
 	play ringfs-recipes.7
 	diff <(sed '2,/^ring=/{/^#/d}' "$MAN/recover.sh") recover.sh
 }
