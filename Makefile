@@ -36,7 +36,7 @@ RAFT  ?= $(shell $(PKG_CONFIG) --libs raft 2>/dev/null)
 SHARED = $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) $(RAFT) -lcsv
 LIBS   = $(BUNDLED:%=-l:lib%.a) $(filter-out $(BUNDLED:%=-l%),$(SHARED)) -lpthread
 SRC    = $(wildcard fs/*.c fs/*/*.c fs/*/*/*.c ring/*.c ring/*/*.c \
-	 gossip/*.c gossip/*/*.c)
+	 ring/*/*/*.c gossip/*.c gossip/*/*.c)
 OBJ    = $(SRC:%.c=$O/%.o)
 LIB    = $O/ringfs.a
 MAN    = $(patsubst %.md,$O/%,$(wildcard man/*.[1-8].md))

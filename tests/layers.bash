@@ -32,6 +32,13 @@ room() { # ROOM [ROOM|HEADER]...
 	rooms+=("$room")
 }
 
+# FOLDER is a part of the room above it. Their files may call each other, but in
+# no circle.
+part() { # FOLDER [ROOM|HEADER]...
+	room "$1" "${1%/*}" "${@:2}"
+	parts+=("$1")
+}
+
 # Only the files that match PATTERN may include the HEADER of a library.
 only_in() { # HEADER PATTERN
 	complain "$1 is not for" "$(
@@ -63,15 +70,18 @@ one_way() {
 			tsort 2>&1 >/dev/null | sed -n 's/^tsort: \(.*\.o\)$/ \1/p'
 	)"
 	complain "these files call a room above their own" "$(
-		awk -v rooms="${rooms[*]}" '
+		awk -v rooms="${rooms[*]}" -v parts="${parts[*]}" '
 			function floor(file) { sub("/[^/]*$", "", file); return at[file] }
-			BEGIN { for (n = split(rooms, list); n > 0; n--) at[list[n]] = n }
+			BEGIN {
+				for (n = split(rooms, list); n > 0; n--) at[list[n]] = n
+				for (n = split(parts, list); n > 0; n--) at[list[n]] = floor(list[n])
+			}
 			floor($1) && floor($1) < floor($2) { print " " $1, "calls", $3, "of", $2 }
 		' <<<"$all"
 	)"
 }
 
-rooms=()
+rooms=() parts=()
 room gossip/base
 room gossip/swim
 room gossip/records
@@ -83,6 +93,7 @@ room gossip gossip/{swim,records,seal,net,disk}
 room ring/settings
 room ring/disk ring/ring.h
 room ring/machine ring/{ring,queues}.h ring/disk/store.h
+part ring/machine/queue
 room ring/log ring/ring.h ring/disk
 room ring/lease ring/ring.h
 room ring/common ring/{ring,queues,run,ring_impl}.h ring/machine ring/log/group.h \
@@ -97,7 +108,7 @@ room ring/recover ring/{ring,queues}.h ring/machine ring/disk/{store,wal,witness
 room ring/backup ring/{ring,queues,ring_impl}.h ring/machine/dump.h ring/log/seed.h
 room ring/migrate ring/{ring,queues}.h ring/machine/placement.h ring/disk ring/log/seed.h
 
-room fs/text
+room fs/text ring/ring.h
 room fs/log fs/text
 room fs/backup ring/ring.h ring/backup/backup.h gossip/image.h
 room fs/migrate ring/ring.h ring/migrate/migrate.h ring/recover/recover.h \

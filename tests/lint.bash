@@ -9,7 +9,7 @@ shopt -s nullglob
 bad=0
 
 c=(fs/*.c fs/*/*.[ch] fs/*/*/*.[ch] ring/*.[ch] ring/*/*.[ch]
-	gossip/*.[ch] gossip/*/*.[ch]
+	ring/*/*/*.[ch] gossip/*.[ch] gossip/*/*.[ch]
 	tests/*/*.[ch] tests/{unit,sim}/*/*.[ch])
 # Versions of clang-format contradict each other, so one decides: that of Debian 12.
 format=$(command -v clang-format-14 || command -v clang-format)

@@ -168,7 +168,6 @@ int job_put_outcome(const struct record *r, struct ring_op *op)
 static int put_fields(const struct call *c, const struct batch_item *item,
 		      struct attributes *a, struct ring_op *op)
 {
-	static const char *const words[] = {"priority", "at", "item"};
 	const struct record r = {.fields = item->fields};
 	const struct attributes_key key = {c, c->queue, item->name};
 	struct span note = record_get(&r, "note"), value;
@@ -176,12 +175,13 @@ static int put_fields(const struct call *c, const struct batch_item *item,
 
 	if (!makes_key(item) && item->verb != BATCH_SET)
 		return job_put_outcome(&r, op);
-	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
-		value = record_get(&r, words[i]);
-		if (rc == 0 && value.at != NULL)
-			rc = attributes_parse(a, &key, words[i], value.at,
+	for (const struct attribute *g = NULL;
+	     rc == 0 && (g = attribute_next_given(g)) != NULL;)
+		if ((value = record_get(&r, g->name)).at != NULL)
+			rc = attributes_parse(a, &key, g->name, value.at,
 					      value.len);
-	}
+	if (rc == 0 && (value = record_get(&r, "item")).at != NULL)
+		rc = attributes_parse(a, &key, "item", value.at, value.len);
 	for (struct span rest = r.fields;
 	     rc == 0 && record_next(&rest, "after", &value);)
 		rc = attributes_parse(a, &key, "after", value.at, value.len);

@@ -8,65 +8,16 @@
 
 #include "fs/posix/permit.h"
 #include "fs/text/item.h"
-#include "gossip/base/duration.h"
+#include "fs/vfs/save.h"
 #include "gossip/base/name.h"
 #include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
 
-#define WORD_BYTES_MAX 64 /* of a priority or a time */
+#define LISTED(name) ATTRIBUTE_PREFIX name,
+#define UNLISTED(name)
+#define XATTR(id, name, listing, ...) listing(name)
 
-/* Those up to ERROR have one line each in user.ring. That one comes last,
- * because it may contain newlines. */
-enum attribute {
-	ONCE,
-	TOKEN,
-	HOLDER,
-	HEIR,
-	VNODE,
-	STATE,
-	REASON,
-	FROM,
-	ATTEMPTS,
-	SINCE,
-	CLAIMED,
-	ID,
-	ATTEMPT,
-	PRIORITY,
-	AT,
-	READY,
-	CANCELLED,
-	ERROR,
-	KEY,
-	QUEUE,
-	ITEM,
-	AFTER,
-	STDERR,
-	SUBMITTING,
-	SUBMITTER,
-	HISTORY,
-	N_ATTRIBUTES,
-};
-
-static const char *const words[N_ATTRIBUTES] = {
-	"once",	     "token",	 "holder",   "heir",  "vnode",	   "state",
-	"reason",    "from",	 "attempts", "since", "claimed",   "id",
-	"attempt",   "priority", "at",	     "ready", "cancelled", "error",
-	"key",	     "queue",	 "item",     "after", "stderr",	   "submitting",
-	"submitter", "history",
-};
-
-const char *const attributes_names[] = {
-	"user.ring.token",     "user.ring.holder",
-	"user.ring.heir",      "user.ring.vnode",
-	"user.ring.state",     "user.ring.reason",
-	"user.ring.from",      "user.ring.attempts",
-	"user.ring.since",     "user.ring.claimed",
-	"user.ring.error",     "user.ring.key",
-	"user.ring.queue",     "user.ring.item",
-	"user.ring.priority",  "user.ring.at",
-	"user.ring.ready",     "user.ring.after",
-	"user.ring.cancelled", NULL,
-};
+const char *const attributes_names[] = {ATTRIBUTES(XATTR, XATTR) NULL};
 
 const char *attributes_word(const char *name)
 {
@@ -75,18 +26,9 @@ const char *attributes_word(const char *name)
 	return strncmp(name, ATTRIBUTE_PREFIX, n) == 0 ? name + n : "";
 }
 
-static enum attribute find(const char *word)
-{
-	enum attribute i = 0;
-
-	while (i < N_ATTRIBUTES && strcmp(word, words[i]) != 0)
-		i++;
-	return i;
-}
-
 bool attributes_is_typo(const char *word)
 {
-	return word[0] != '\0' && find(word) == N_ATTRIBUTES;
+	return word[0] != '\0' && attribute_find(word) == NULL;
 }
 
 /* ---- Reading ---- */
@@ -174,7 +116,7 @@ static bool put_history(const struct tree *t, const struct ring_key *key,
 }
 
 static bool put(const struct tree *t, const struct ring_key *key,
-		enum attribute which, struct text *out)
+		enum attribute_id which, struct text *out)
 {
 	static const struct ring_extra none;
 	const struct ring_extra *extra =
@@ -182,130 +124,113 @@ static bool put(const struct tree *t, const struct ring_key *key,
 	bool is_queued = key->queue != RING_TOP;
 
 	switch (which) {
-	case ONCE:
+	case ATTRIBUTE_ONCE:
 		return ring_key_is_once(key) && put_number(out, 1);
-	case TOKEN:
+	case ATTRIBUTE_TOKEN:
 		return put_number(out, key->token);
-	case HOLDER:
+	case ATTRIBUTE_HOLDER:
 		return put_string(out, tree_node_name(t, key->holder));
-	case HEIR:
+	case ATTRIBUTE_HEIR:
 		return put_string(
 			out, tree_node_name(
 				     t, ring_vnode_owner(t->ring, key->vnode)));
-	case VNODE:
+	case ATTRIBUTE_VNODE:
 		return put_number(out, key->vnode);
-	case STATE:
+	case ATTRIBUTE_STATE:
 		return put_string(out, ring_is_let_go(key)
 					       ? "leaving"
 					       : ring_state_name(key->state));
-	case REASON:
+	case ATTRIBUTE_REASON:
 		return put_string(out, ring_reason_name(key->reason));
-	case FROM:
+	case ATTRIBUTE_FROM:
 		return put_string(out, tree_node_name(t, key->from));
-	case ATTEMPTS:
+	case ATTRIBUTE_ATTEMPTS:
 		return put_number(out, key->attempts);
-	case SINCE:
+	case ATTRIBUTE_SINCE:
 		return put_time(out, "", key->since_us);
-	case CLAIMED:
+	case ATTRIBUTE_CLAIMED:
 		return put_time(out, "", key->claimed_us);
-	case ID:
+	case ATTRIBUTE_ID:
 		return put_number(out, key->id);
-	case ATTEMPT:
+	case ATTRIBUTE_ATTEMPT:
 		return put_number(out, ring_key_attempt(key));
-	case PRIORITY:
+	case ATTRIBUTE_PRIORITY:
 		if (is_queued)
 			text_printf(out, "%d", key->priority);
 		return is_queued;
-	case AT:
+	case ATTRIBUTE_AT:
 		return extra->at_us != 0 && put_time(out, "@", extra->at_us);
-	case READY:
+	case ATTRIBUTE_READY:
 		return key->state == RING_DELAYED &&
 		       put_time(out, "", ring_ready_us(t->ring, key));
-	case CANCELLED:
+	case ATTRIBUTE_CANCELLED:
 		return key->flags & RING_FLAG_CANCELLED && put_number(out, 1);
-	case ERROR:
+	case ATTRIBUTE_ERROR:
 		return put_string(out, ring_key_error(key) != NULL
 					       ? ring_key_error(key)
 					       : "");
-	case KEY:
+	case ATTRIBUTE_KEY:
 		return is_queued && put_string(out, key->name);
-	case QUEUE:
+	case ATTRIBUTE_QUEUE:
 		return put_string(out, tree_queue_name(t, key->queue));
-	case ITEM:
+	case ATTRIBUTE_ITEM:
 		return put_string(out, extra->item);
-	case AFTER:
+	case ATTRIBUTE_AFTER:
 		return put_after(t, key, out);
-	case STDERR:
+	case ATTRIBUTE_STDERR:
 		return put_string(out, extra->stderr_tail);
-	case SUBMITTING:
+	case ATTRIBUTE_SUBMITTING:
 		return key->submitting && put_number(out, 1);
-	case SUBMITTER:
+	case ATTRIBUTE_SUBMITTER:
 		return put_number(out, ring_key_submitter(key));
-	case HISTORY:
+	case ATTRIBUTE_HISTORY:
 		return put_history(t, key, out);
-	default:
-		return false;
+	case N_ATTRIBUTES:
+		break;
 	}
+	return false;
 }
 
+static void put_line(const struct tree *t, const struct ring_key *key,
+		     enum attribute_id which, struct text *out)
+{
+	size_t len = out->len;
+
+	text_printf(out, "%s ", attribute_table[which].name);
+	if (put(t, key, which, out))
+		text_puts(out, "\n");
+	else
+		out->len = len;
+}
+
+/* The error comes last, because it may contain newlines. */
 static void put_all(const struct tree *t, const struct ring_key *key,
 		    struct text *out)
 {
-	for (enum attribute i = 0; i <= ERROR; i++) {
-		size_t len = out->len;
-
-		text_puts(out, words[i]);
-		text_puts(out, " ");
-		if (put(t, key, i, out))
-			text_puts(out, "\n");
-		else
-			out->len = len;
-	}
+	for (enum attribute_id i = 0; i < N_ATTRIBUTES; i++)
+		if (attribute_table[i].traits & IS_SUMMED)
+			put_line(t, key, i, out);
+	put_line(t, key, ATTRIBUTE_ERROR, out);
 }
 
 int attributes_get(struct tree *t, uint64_t id, const char *name,
 		   struct text *out)
 {
 	const struct ring_key *key = ring_find_id(t->ring, id);
-	enum attribute which = find(attributes_word(name));
+	const struct attribute *which = attribute_find(attributes_word(name));
 	bool is_all = strcmp(name, "user.ring") == 0;
-	bool is_optional =
-		which == ONCE ||
-		(which >= PRIORITY && which != ERROR && which != HISTORY);
 
+	if (!is_all && which == NULL)
+		return -ENODATA;
 	if (key == NULL)
-		return is_optional && !is_all ? -ENODATA : -ENOENT;
+		return !is_all && which->traits & IS_OPTIONAL ? -ENODATA
+							      : -ENOENT;
 	if (is_all)
 		put_all(t, key, out);
-	return is_all || put(t, key, which, out) ? 0 : -ENODATA;
+	return is_all || put(t, key, which->id, out) ? 0 : -ENODATA;
 }
 
 /* ---- Setting ---- */
-
-static int parse_priority(struct attributes *a, const char *s)
-{
-	char *end = NULL;
-	long n = strtol(s, &end, 10);
-
-	if (end == s || *end != '\0' || n < -RING_PRIORITY_MAX ||
-	    n > RING_PRIORITY_MAX)
-		return -EINVAL;
-	a->priority = (int16_t)n;
-	a->sets |= RING_SETS_PRIORITY;
-	return 0;
-}
-
-static int parse_at(struct attributes *a, const char *s)
-{
-	char why[GOSSIP_ERRMSG_SIZE];
-	uint64_t us = 0;
-
-	if (*s != '\0' && instant_parse(s, INSTANT_RELATIVE, &us, why) != 0)
-		return -EINVAL;
-	a->at_us = us;
-	a->sets |= RING_SETS_AT;
-	return 0;
-}
 
 /* Return whether s is K, Q/K or Q/, where Q may be empty. */
 static bool is_dependency(struct span s)
@@ -374,6 +299,8 @@ static int parse_after(struct attributes *a, const struct call *c,
 /* Whoever looks for a key by its item must get no other item. */
 static int parse_item(struct attributes *a, const char *name, struct span value)
 {
+	if (value.len > 0 && memchr(value.at, '\0', value.len) != NULL)
+		return -EINVAL;
 	if (value.len > RING_ITEM_MAX)
 		return -E2BIG;
 	char room[ITEM_NAME_SIZE];
@@ -389,41 +316,111 @@ static int parse_item(struct attributes *a, const char *name, struct span value)
 	return 0;
 }
 
+/* Like attribute_parse(), but a gets a copy of a name. */
+static int keep(struct attributes *a, const struct attribute *which,
+		struct span value)
+{
+	struct ring_args args = a->args;
+	char why[GOSSIP_ERRMSG_SIZE];
+	int rc = attribute_parse(which, value, &args, why);
+
+	if (rc == 0 && which->kind == KIND_NAME) {
+		struct ring_bytes *name = attribute_in(which, &args);
+		const struct ring_bytes *old = attribute_in(which, &a->args);
+
+		free((void *)old->base);
+		name->base = value.len > 0 ? span_copy(value) : NULL;
+	}
+	a->args = args;
+	a->sets |= rc == 0 ? which->sets : 0;
+	return rc;
+}
+
 int attributes_parse(struct attributes *a, const struct attributes_key *key,
 		     const char *word, const char *value, size_t len)
 {
-	enum attribute which = find(word);
-	char s[WORD_BYTES_MAX + 1] = "";
+	const struct attribute *which = attribute_find(word);
+	const struct span text = {value, len};
 
-	if (which == AFTER)
-		return parse_after(a, key->call, (struct span){value, len});
-	if (which != AT && which != ITEM &&
-	    (which != PRIORITY || key->queue == RING_TOP))
+	if (which == NULL)
 		return -EOPNOTSUPP;
-	if (len > 0 && memchr(value, '\0', len) != NULL)
-		return -EINVAL;
-	if (which == ITEM)
-		return parse_item(a, key->name, (struct span){value, len});
-	if (len > WORD_BYTES_MAX)
-		return -EINVAL;
-	if (len > 0)
-		memcpy(s, value, len - (value[len - 1] == '\n'));
-	return which == AT ? parse_at(a, s) : parse_priority(a, s);
+	if (which->id == ATTRIBUTE_AFTER)
+		return parse_after(a, key->call, text);
+	if (which->id == ATTRIBUTE_ITEM)
+		return parse_item(a, key->name, text);
+	if (which->kind == KIND_NONE ||
+	    (which->traits & IS_QUEUED && key->queue == RING_TOP))
+		return -EOPNOTSUPP;
+	if (which->level > RING_QUEUES_LEVEL &&
+	    which->level > ring_level(key->call->tree->ring))
+		return -EPROTONOSUPPORT;
+	return keep(a, which, text);
 }
 
 void attributes_lend(const struct attributes *a, struct ring_args *args)
 {
-	args->priority = a->priority;
-	args->at_us = a->at_us;
+	for (const struct attribute *g = NULL; (g = attribute_next_given(g));)
+		memcpy(attribute_in(g, args), attribute_in(g, &a->args),
+		       g->member.size);
 	args->after = (struct ring_bytes){a->after.base, a->after.len};
 	args->item = (struct ring_bytes){a->item.base, a->item.len};
 }
 
 void attributes_finish(struct attributes *a)
 {
+	for (const struct attribute *g = NULL; (g = attribute_next_given(g));)
+		if (g->kind == KIND_NAME)
+			keep(a, g, (struct span){0});
 	text_finish(&a->after);
 	text_finish(&a->item);
 	*a = (struct attributes){0};
+}
+
+/* Those that ringfs 1.1.0 has come first, in fixed places. The later ones are
+ * fields with their texts, whose tags are their bits in `sets`. */
+void attributes_save(const struct tree *t, const struct attributes *a,
+		     struct buf *out)
+{
+	struct buf fields = {0};
+
+	buf_u8(out, a->sets);
+	buf_u16(out, (uint16_t)a->args.priority);
+	buf_u64(out, a->args.at_us);
+	tree_save_text(&a->after, out);
+	tree_save_text(&a->item, out);
+	for (const struct attribute *g = NULL; (g = attribute_next_given(g));) {
+		struct text value = {0};
+
+		if (g->level <= RING_QUEUES_LEVEL ||
+		    !attribute_is_set(g, &a->args))
+			continue;
+		attribute_format(g, &a->args, &value);
+		field_put(&fields, g->sets, value.base, value.len);
+		text_finish(&value);
+	}
+	if (fields.len > 0)
+		tree_save_fields(t, &fields, out);
+}
+
+void attributes_load(const struct tree *t, struct attributes *a,
+		     struct bytes_in *in)
+{
+	a->sets = bytes_u8(in);
+	a->args.priority = (int16_t)bytes_u16(in);
+	a->args.at_us = bytes_u64(in);
+	tree_load_text(&a->after, in);
+	tree_load_text(&a->item, in);
+	struct bytes_in fields = tree_load_fields(t, in);
+
+	for (struct field f; field_next(&fields, &f);) {
+		const struct span value = {(const char *)f.value.at,
+					   bytes_left(&f.value)};
+
+		for (const struct attribute *g = NULL;
+		     (g = attribute_next_given(g));)
+			if (g->sets == f.tag)
+				in->bad |= keep(a, g, value) != 0;
+	}
 }
 
 void attributes_set(struct call *c, const char *value, size_t len)
@@ -457,7 +454,9 @@ void attributes_set(struct call *c, const char *value, size_t len)
 
 void attributes_remove(struct call *c)
 {
-	if (find(attributes_word(c->name)) == AT)
+	const struct attribute *a = attribute_find(attributes_word(c->name));
+
+	if (a != NULL && (a->kind == KIND_TIME || a->kind == KIND_NAME))
 		c->files->set_xattr(c, "", 0);
 	else
 		call_reply(c, -EOPNOTSUPP);

@@ -4,6 +4,7 @@
 #ifndef FS_KEYS_ATTRIBUTES_H
 #define FS_KEYS_ATTRIBUTES_H
 
+#include "fs/text/attribute.h"
 #include "fs/vfs/vfs.h"
 
 #define ATTRIBUTE_PREFIX "user.ring."
@@ -21,14 +22,13 @@ extern const char *const attributes_names[];
 int attributes_get(struct tree *t, uint64_t id, const char *name,
 		   struct text *out);
 void attributes_set(struct call *c, const char *value, size_t len);
-void attributes_remove(struct call *c); /* only `at` can be removed */
+void attributes_remove(struct call *c); /* a time or a name can be removed */
 
 /* The attributes that a user has set, before the ring has them. Start from {0};
  * attributes_finish() releases them. */
 struct attributes {
-	uint8_t sets; /* enum ring_attribute */
-	int16_t priority;
-	uint64_t at_us;
+	uint8_t sets;		 /* enum ring_attribute */
+	struct ring_args args;	 /* what the table says can be given */
 	struct text after, item; /* as in struct ring_args */
 	size_t n_after;
 };
@@ -43,12 +43,19 @@ struct attributes_key {
 /* Set the attribute word of key. An `after` is added to those that a
  * has. 0; otherwise a is unchanged: -EOPNOTSUPP, there is no such attribute;
  * -EINVAL, also for an item that has another name; -E2BIG, the item is too long,
- * or the dependencies are too many; -EPERM, one is in a private queue. */
+ * or the dependencies are too many; -EPERM, one is in a private queue;
+ * -EPROTONOSUPPORT, the feature level is too low. */
 int attributes_parse(struct attributes *a, const struct attributes_key *key,
 		     const char *word, const char *value, size_t len);
 
 /* Lend a to an operation. */
 void attributes_lend(const struct attributes *a, struct ring_args *args);
 void attributes_finish(struct attributes *a);
+
+/* For an upgrade. They must be the last that a file saves. */
+void attributes_save(const struct tree *t, const struct attributes *a,
+		     struct buf *out);
+void attributes_load(const struct tree *t, struct attributes *a,
+		     struct bytes_in *in);
 
 #endif

@@ -467,7 +467,6 @@ static void save(struct tree *t, const struct handle *h, struct buf *out)
 {
 	const struct draft *d = h->data;
 
-	(void)t;
 	buf_u32(out, d->is.queue);
 	buf_string(out, d->is.name);
 	buf_u32(out, d->gid);
@@ -480,11 +479,7 @@ static void save(struct tree *t, const struct handle *h, struct buf *out)
 	buf_u8(out, d->is_torn);
 	buf_u8(out, d->producers.lacks_note);
 	buf_u32(out, (uint32_t)-d->error);
-	buf_u8(out, d->attributes.sets);
-	buf_u16(out, (uint16_t)d->attributes.priority);
-	buf_u64(out, d->attributes.at_us);
-	tree_save_text(&d->attributes.after, out);
-	tree_save_text(&d->attributes.item, out);
+	attributes_save(t, &d->attributes, out);
 }
 
 static void load(struct tree *t, struct handle *h, struct bytes_in *in)
@@ -504,11 +499,7 @@ static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 	d->is_torn = bytes_u8(in) != 0;
 	d->producers.lacks_note = bytes_u8(in) != 0;
 	d->error = -(int)bytes_u32(in);
-	d->attributes.sets = bytes_u8(in);
-	d->attributes.priority = (int16_t)bytes_u16(in);
-	d->attributes.at_us = bytes_u64(in);
-	tree_load_text(&d->attributes.after, in);
-	tree_load_text(&d->attributes.item, in);
+	attributes_load(t, &d->attributes, in);
 }
 
 static void init(struct tree *t)

@@ -120,12 +120,10 @@ static int attr(struct tree *t, uint64_t id, struct stat *st)
 
 /* ---- Policy ---- */
 
-static const char *const policy_attributes[RING_N_POLICIES + 1] = {
-	"user.ring.limit",    "user.ring.rate",	   "user.ring.paused",
-	"user.ring.attempts", "user.ring.backoff", "user.ring.timeout",
-	"user.ring.keep",     "user.ring.spread",  "user.ring.patience",
-	"user.ring.closed",   "user.ring.private",
-};
+#define POLICY_ATTRIBUTE(id, name, kind, level, help) ATTRIBUTE_PREFIX name,
+
+static const char *const policy_attributes[] = {RING_POLICIES(POLICY_ATTRIBUTE)
+							NULL};
 
 /* Add the whole policy, as lines. */
 static void put_policy(const struct ring_queue *q, struct text *out)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The leader asks nodes for the shards that they have above their shares
- * (machine/shards.c). Each move interrupts a consumer, so it is cautious:
+ * (machine/queue/shards.c). Each move interrupts a consumer, so it is cautious:
  *
  * - it begins when the nodes of the queue have been the same for the calm time;
  * - a node that keeps going and coming back has to stay twice as long each time

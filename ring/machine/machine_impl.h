@@ -1,29 +1,30 @@
 /* SPDX-License-Identifier: MIT */
-/* The inside of the key machine. Each of its files calls only those below it:
+/* The inside of the key machine. Each of its files calls only those below it.
+ * Those with a * are in queue/: they decide when a key may start, and where.
  *
- * machine.c  the machine; applies entries
- * ops.c      one function for each operation of a request
- * nodes.c    nodes up and down, and their placement
- * rows.c     to and from the store, and the hash
- * moves.c    the keys that move with the nodes
- * schedule.c when a key may start, and on which node
- * shards.c   the same for queues that are spread; apportion.c has the shares
- * known.c    the nodes that it knows, and which of them it forgets
- * election.c elections
- * read.c     what others may read
- * answers.c  the answers that were given
- * done.c     done keys and batches, until they expire or are evicted
- * key.c      one key's life: made, changed, ended; sums and events
- * depend.c   keys that wait for other keys
- * index.c    the lists that keys stand in
- * queues.c   queues, their policy, and the demand of their workers
- * fail.c     what counts as a failure, and whose it is: the key's or the node's
- * memory.c   how much memory the keys take, and who may add to it
- * order.c    the lists that have an order
- * table.c    keys in memory: made, freed, found by name and by life; queues by id
- * extra.c    what few keys have: a time, an item, an error, a history
- * entry.c    encodes and decodes log entries
- * schema.c   what operations do, and the tagged fields of them and of keys
+ * machine.c   the machine; applies entries
+ * ops.c       one function for each operation of a request
+ * nodes.c     nodes up and down, and their placement
+ * rows.c      to and from the store, and the hash
+ * moves.c     the keys that move with the nodes
+ * schedule.c* when a key may start, and on which node
+ * shards.c*   the same for queues that are spread; apportion.c has the shares
+ * known.c     the nodes that it knows, and which of them it forgets
+ * election.c  elections
+ * read.c      what others may read
+ * answers.c   the answers that were given
+ * done.c      done keys and batches, until they expire or are evicted
+ * key.c       one key's life: made, changed, ended; sums and events
+ * depend.c*   keys that wait for other keys
+ * index.c     the lists that keys stand in
+ * queues.c*   queues, their policy, and the demand of their workers
+ * fail.c      what counts as a failure, and whose it is: the key's or the node's
+ * memory.c    how much memory the keys take, and who may add to it
+ * order.c     the lists that have an order
+ * table.c     keys in memory: made, freed, found by name and by life; queues by id
+ * extra.c     what few keys have: a time, an item, an error, a history
+ * entry.c     encodes and decodes log entries
+ * schema.c    what operations do, and the tagged fields of them and of keys
  *
  * Two replicas may list the same keys in different order: one has applied the
  * whole log, the other has loaded a store. So nothing that is stored or hashed

@@ -82,6 +82,13 @@ static const struct column key_columns[] = {
 	{11, 4, FIELD_MEMBER(struct ring_key, payer)},
 };
 
+#define TAG_POLICY 32 /* of its first field */
+#define POLICY_COLUMN(id, name, kind, level, help)                             \
+	{TAG_POLICY + RING_POLICY_##id, level,                                 \
+	 FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_##id])},
+
+_Static_assert(TAG_POLICY + RING_N_POLICIES <= SCHEMA_TAGS, "no tag is left");
+
 static const struct column queue_columns[] = {
 	{1, 3, FIELD_MEMBER(struct queue, pub.id)},
 	{2, 3, FIELD_MEMBER(struct queue, pub.uid)},
@@ -101,23 +108,12 @@ static const struct column queue_columns[] = {
 	{16, 4, FIELD_MEMBER(struct queue, pub.evicted_us)},
 	{17, 4, FIELD_MEMBER(struct queue, pub.n_evicted)},
 	{18, 4, FIELD_MEMBER(struct queue, pub.n_discarded)},
+	{19, 4, FIELD_MEMBER(struct queue, pub.mode)},
 	{26, 4, FIELD_MEMBER(struct queue, pub.phases[RING_PHASE_WAIT].n)},
 	{27, 4, FIELD_MEMBER(struct queue, pub.phases[RING_PHASE_WAIT].ms)},
 	{28, 4, FIELD_MEMBER(struct queue, pub.phases[RING_PHASE_RUN].n)},
 	{29, 4, FIELD_MEMBER(struct queue, pub.phases[RING_PHASE_RUN].ms)},
-	{32, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_LIMIT])},
-	{33, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_RATE])},
-	{34, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_PAUSED])},
-	{35, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_ATTEMPTS])},
-	{36, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_BACKOFF])},
-	{37, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_TIMEOUT])},
-	{38, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_KEEP])},
-	{39, 3, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_SPREAD])},
-	{40, 4, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_PATIENCE])},
-	{41, 4, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_CLOSED])},
-	{50, 4, FIELD_MEMBER(struct queue, pub.policy[RING_POLICY_PRIVATE])},
-	{51, 4, FIELD_MEMBER(struct queue, pub.mode)},
-};
+	RING_POLICIES(POLICY_COLUMN)};
 
 struct schema {
 	const struct column *columns; /* by tag */

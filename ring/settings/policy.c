@@ -15,38 +15,35 @@
 #define PERIOD_MAX   (30 * DAY_MS) /* of a rate or a back-off */
 #define TIME_MAX     (3650 * DAY_MS)
 
-const char *const ring_policy_names[RING_N_POLICIES] = {
-	[RING_POLICY_LIMIT] = "limit",
-	[RING_POLICY_RATE] = "rate",
-	[RING_POLICY_PAUSED] = "paused",
-	[RING_POLICY_ATTEMPTS] = "attempts",
-	[RING_POLICY_BACKOFF] = "backoff",
-	[RING_POLICY_TIMEOUT] = "timeout",
-	[RING_POLICY_KEEP] = "keep",
-	[RING_POLICY_SPREAD] = "spread",
-	[RING_POLICY_PATIENCE] = "patience",
-	[RING_POLICY_CLOSED] = "closed",
-	[RING_POLICY_PRIVATE] = "private",
-};
+#define NAME(id, name, kind, level, help)  name,
+#define KIND(id, name, kind, level, help)  RING_KIND_##kind,
+#define LEVEL(id, name, kind, level, help) level,
 
-static const char *const allowed[RING_N_POLICIES] = {
-	[RING_POLICY_LIMIT] = "a number from 1 to 1000000, or none",
+const char *const ring_policy_names[] = {RING_POLICIES(NAME)};
+static const enum ring_policy_kind kinds[] = {RING_POLICIES(KIND)};
+static const unsigned levels[] = {RING_POLICIES(LEVEL)};
+
+static const char *const allowed[] = {
+	[RING_KIND_FLAG] = "0 or 1",
+	[RING_KIND_LIMIT] = "a number from 1 to 1000000, or none",
 	/* NOLINTNEXTLINE(bugprone-suspicious-missing-comma): one sentence */
-	[RING_POLICY_RATE] = "1 to 1000000 takes in up to 30d, such as 100/m "
-			     "or 5/10s, or none",
-	[RING_POLICY_PAUSED] = "0 or 1",
-	[RING_POLICY_PRIVATE] = "0 or 1",
-	[RING_POLICY_CLOSED] = "0 or 1",
-	[RING_POLICY_ATTEMPTS] = "a number from 1 to 65535, or 0 for no limit",
-	[RING_POLICY_BACKOFF] = "a time, or the first and the longest, such as "
-				"30s..6h, of at most 30d; a bare number is "
-				"seconds",
-	[RING_POLICY_TIMEOUT] = "a time such as 90s or 2h, or none",
-	[RING_POLICY_KEEP] = "a time in whole seconds, such as 7d, or 0",
-	[RING_POLICY_SPREAD] = "none or even",
-	[RING_POLICY_PATIENCE] =
+	[RING_KIND_RATE] = "1 to 1000000 takes in up to 30d, such as 100/m "
+			   "or 5/10s, or none",
+	[RING_KIND_ATTEMPTS] = "a number from 1 to 65535, or 0 for no limit",
+	[RING_KIND_BACKOFF] = "a time, or the first and the longest, such as "
+			      "30s..6h, of at most 30d; a bare number is "
+			      "seconds",
+	[RING_KIND_TIMEOUT] = "a time such as 90s or 2h, or none",
+	[RING_KIND_KEEP] = "a time in whole seconds, such as 7d, or 0",
+	[RING_KIND_SPREAD] = "none or even",
+	[RING_KIND_PATIENCE] =
 		"a time in whole seconds, such as 90s or 2h, or none",
 };
+
+unsigned ring_policy_level(enum ring_policy p)
+{
+	return levels[p];
+}
 
 enum ring_policy ring_policy_find(const char *name)
 {
@@ -77,27 +74,25 @@ bool ring_policy_is_valid(enum ring_policy p, uint64_t value)
 	uint32_t first = ring_pair_first(value);
 	uint32_t second = ring_pair_second(value);
 
-	switch (p) {
-	case RING_POLICY_LIMIT:
+	switch (kinds[p]) {
+	case RING_KIND_LIMIT:
 		return value <= COUNT_MAX;
-	case RING_POLICY_RATE:
+	case RING_KIND_RATE:
 		return value == 0 || (first >= 1 && first <= COUNT_MAX &&
 				      second >= 1 && second <= PERIOD_MAX);
-	case RING_POLICY_PAUSED:
-	case RING_POLICY_PRIVATE:
-	case RING_POLICY_CLOSED:
-	case RING_POLICY_SPREAD:
+	case RING_KIND_FLAG:
+	case RING_KIND_SPREAD:
 		return value <= 1;
-	case RING_POLICY_ATTEMPTS:
+	case RING_KIND_ATTEMPTS:
 		return value <= ATTEMPTS_MAX;
-	case RING_POLICY_BACKOFF:
+	case RING_KIND_BACKOFF:
 		return first <= second && second <= PERIOD_MAX &&
 		       (first > 0 || second == 0);
-	case RING_POLICY_TIMEOUT:
+	case RING_KIND_TIMEOUT:
 		return value <= TIME_MAX;
-	case RING_POLICY_KEEP:
+	case RING_KIND_KEEP:
 		return value <= UINT32_MAX;
-	case RING_POLICY_PATIENCE:
+	case RING_KIND_PATIENCE:
 		return value <= UINT32_MAX || value == RING_PATIENCE_NONE;
 	default:
 		return false;
@@ -176,21 +171,21 @@ static bool parse(enum ring_policy p, char *text, uint64_t *value)
 	bool is_none = strcmp(text, "none") == 0;
 
 	*value = 0;
-	switch (p) {
-	case RING_POLICY_LIMIT:
+	switch (kinds[p]) {
+	case RING_KIND_LIMIT:
 		return is_none || (parse_count(text, value) && *value > 0);
-	case RING_POLICY_RATE:
+	case RING_KIND_RATE:
 		return is_none || parse_rate(text, value);
-	case RING_POLICY_BACKOFF:
+	case RING_KIND_BACKOFF:
 		return parse_backoff(text, value);
-	case RING_POLICY_TIMEOUT:
+	case RING_KIND_TIMEOUT:
 		return is_none || parse_time(text, TIME_MAX, value);
-	case RING_POLICY_KEEP:
+	case RING_KIND_KEEP:
 		return parse_seconds(text, value);
-	case RING_POLICY_PATIENCE:
+	case RING_KIND_PATIENCE:
 		*value = RING_PATIENCE_NONE;
 		return is_none || (parse_seconds(text, value) && *value > 0);
-	case RING_POLICY_SPREAD:
+	case RING_KIND_SPREAD:
 		*value = is_none ? RING_SPREAD_NONE : RING_SPREAD_EVEN;
 		return is_none || strcmp(text, "even") == 0;
 	default:
@@ -207,7 +202,7 @@ int ring_policy_parse(enum ring_policy p, const char *text, uint64_t *value,
 	if (len < (int)sizeof(copy) && parse(p, copy, value) &&
 	    ring_policy_is_valid(p, *value))
 		return 0;
-	return gossip_refuse(why, -EINVAL, "must be %s", allowed[p]);
+	return gossip_refuse(why, -EINVAL, "must be %s", allowed[kinds[p]]);
 }
 
 /* ---- To text ---- */
@@ -221,7 +216,7 @@ static void format_pair(enum ring_policy p, uint64_t value,
 	duration_format(ring_pair_second(value), second, sizeof(second));
 	bool is_unit = second[0] == '1' && isalpha((unsigned char)second[1]);
 
-	if (p == RING_POLICY_RATE)
+	if (kinds[p] == RING_KIND_RATE)
 		(void)snprintf(out, RING_POLICY_SIZE, "%" PRIu32 "/%s",
 			       ring_pair_first(value), second + is_unit);
 	else
@@ -231,22 +226,23 @@ static void format_pair(enum ring_policy p, uint64_t value,
 void ring_policy_text(enum ring_policy p, uint64_t value,
 		      char out[RING_POLICY_SIZE])
 {
-	bool may_be_none = p == RING_POLICY_LIMIT || p == RING_POLICY_RATE ||
-			   p == RING_POLICY_TIMEOUT;
+	bool may_be_none = kinds[p] == RING_KIND_LIMIT ||
+			   kinds[p] == RING_KIND_RATE ||
+			   kinds[p] == RING_KIND_TIMEOUT;
 
-	if (p == RING_POLICY_SPREAD || (may_be_none && value == 0))
+	if (kinds[p] == RING_KIND_SPREAD || (may_be_none && value == 0))
 		(void)snprintf(out, RING_POLICY_SIZE, "%s",
 			       value == 0 ? "none" : "even");
-	else if (p == RING_POLICY_PATIENCE && value == RING_PATIENCE_NONE)
+	else if (kinds[p] == RING_KIND_PATIENCE && value == RING_PATIENCE_NONE)
 		(void)snprintf(out, RING_POLICY_SIZE, "none");
-	else if (p == RING_POLICY_PATIENCE)
+	else if (kinds[p] == RING_KIND_PATIENCE)
 		duration_format(ring_patience_s(value) * SECOND_MS, out,
 				RING_POLICY_SIZE);
-	else if (p == RING_POLICY_RATE || p == RING_POLICY_BACKOFF)
+	else if (kinds[p] == RING_KIND_RATE || kinds[p] == RING_KIND_BACKOFF)
 		format_pair(p, value, out);
-	else if (p == RING_POLICY_TIMEOUT)
+	else if (kinds[p] == RING_KIND_TIMEOUT)
 		duration_format(value, out, RING_POLICY_SIZE);
-	else if (p == RING_POLICY_KEEP)
+	else if (kinds[p] == RING_KIND_KEEP)
 		duration_format(value * SECOND_MS, out, RING_POLICY_SIZE);
 	else
 		(void)snprintf(out, RING_POLICY_SIZE, "%" PRIu64, value);

@@ -6,22 +6,61 @@
 
 #include "ring/settings/settings.h"
 
-/* The numbers are stored, so a new one goes to the end. Each value is one
- * uint64_t; a pair is made by ring_pair(). */
+/* How a value is written. Each is one uint64_t; a pair is made by ring_pair(). */
+enum ring_policy_kind {
+	RING_KIND_FLAG,	    /* 0 or 1 */
+	RING_KIND_LIMIT,    /* 0: none */
+	RING_KIND_RATE,	    /* a pair: takes, in so many ms; 0: none */
+	RING_KIND_ATTEMPTS, /* 0: no limit */
+	RING_KIND_BACKOFF,  /* a pair: the first and the longest, in ms */
+	RING_KIND_TIMEOUT,  /* in ms; 0: none */
+	RING_KIND_KEEP,	    /* in seconds */
+	RING_KIND_SPREAD,   /* enum ring_spread */
+	RING_KIND_PATIENCE, /* see ring_patience_s() */
+};
+
+/* The fields of a policy: X(ID, name, kind, feature level, help). A row makes
+ * RING_POLICY_ID, its place in the store, the attribute user.ring.NAME, the JSON
+ * member, and the setting of `ringfs queue` with its line of help. The numbers
+ * are stored, so a new row goes to the end. */
+/* clang-format off */
+#define RING_POLICIES(X) \
+	X(LIMIT, "limit", LIMIT, 3, \
+	  "N|none        keys that run at a time, in the whole cluster") \
+	X(RATE, "rate", RATE, 3, \
+	  "N/TIME|none    takes in a time, such as 100/m") \
+	X(PAUSED, "paused", FLAG, 3, \
+	  "1|0          take nothing; submitting and running go on") \
+	X(ATTEMPTS, "attempts", ATTEMPTS, 3, \
+	  "N          failures before a key is parked; 0: never") \
+	X(BACKOFF, "backoff", BACKOFF, 3, \
+	  "TIME..TIME  the first and the longest pause before a retry") \
+	X(TIMEOUT, "timeout", TIMEOUT, 3, \
+	  "TIME|none   the default of 'ringfs work --timeout'") \
+	X(KEEP, "keep", KEEP, 3, \
+	  "TIME           how long finished keys are remembered") \
+	X(SPREAD, "spread", SPREAD, 3, \
+	  "even|none    keys are long-lived, and spread over the nodes") \
+	X(PATIENCE, "patience", PATIENCE, 4, \
+	  "TIME|none  so long without a worker is no warning") \
+	X(CLOSED, "closed", FLAG, 4, \
+	  "1|0          refuse new keys, and take nothing") \
+	X(PRIVATE, "private", FLAG, 4, \
+	  "0|1         its owner, group and mode say who may use it") \
+	X(GROUP_LIMIT, "group_limit", LIMIT, 4, \
+	  "N|none  as limit, for each group; with 1, in order") \
+	X(GROUP_RATE, "group_rate", RATE, 4, \
+	  "N/TIME   as rate, for each group; or none") \
+	X(AGAIN, "again", FLAG, 4, \
+	  "0|1           a name that exists is run again, not refused")
+
 enum ring_policy {
-	RING_POLICY_LIMIT,    /* keys that run in the cluster; 0: no limit */
-	RING_POLICY_RATE,     /* a pair: takes, in so many ms; 0: no limit */
-	RING_POLICY_PAUSED,   /* 0 or 1 */
-	RING_POLICY_ATTEMPTS, /* failures before a key is parked; 0: never */
-	RING_POLICY_BACKOFF,  /* a pair: the first and the longest, in ms */
-	RING_POLICY_TIMEOUT,  /* in ms, for `work`; 0: none */
-	RING_POLICY_KEEP,     /* in seconds */
-	RING_POLICY_SPREAD,   /* enum ring_spread */
-	RING_POLICY_PATIENCE, /* see ring_patience_s() */
-	RING_POLICY_CLOSED,   /* 1: no key is added, and none starts */
-	RING_POLICY_PRIVATE,  /* 1: its owner, group and mode count */
+#define X(id, name, kind, level, help) RING_POLICY_##id,
+	RING_POLICIES(X)
+#undef X
 	RING_N_POLICIES
 };
+/* clang-format on */
 
 enum ring_spread {
 	RING_SPREAD_NONE,
@@ -55,10 +94,7 @@ static inline uint64_t ring_patience_s(uint64_t value)
 }
 
 /* Get the feature level that it takes to set p. */
-static inline unsigned ring_policy_level(enum ring_policy p)
-{
-	return p >= RING_POLICY_PATIENCE ? RING_LEVEL_1_2 : 3;
-}
+unsigned ring_policy_level(enum ring_policy p);
 
 /* "limit", "rate" ...: the attribute is user.ring.NAME. */
 extern const char *const ring_policy_names[RING_N_POLICIES];

@@ -57,23 +57,18 @@ const char *adder_afters_flaw(const char *const *after, size_t n)
 void adder_add(struct adder *a, const struct new_key *key)
 {
 	struct text *out = &a->records;
-	char text[32];
 
 	ctl_add_key(out, "submit", key->item);
 	if (key->note.len > 0)
 		record_add(out, "note", key->note.at, key->note.len);
-	if (key->priority != 0) {
-		snprintf(text, sizeof(text), "%d", key->priority);
-		record_add_string(out, "priority", text);
-	}
-	if (key->at_us & INSTANT_RELATIVE) {
-		snprintf(text, sizeof(text), "+%" PRIu64 "ms",
-			 (key->at_us - INSTANT_RELATIVE) / 1000);
-		record_add_string(out, "at", text);
-	} else if (key->at_us != 0) {
-		snprintf(text, sizeof(text), "@%" PRIu64 ".%06" PRIu64,
-			 key->at_us / 1000000, key->at_us % 1000000);
-		record_add_string(out, "at", text);
+	for (const struct attribute *g = NULL; (g = attribute_next_given(g));) {
+		struct text value = {0};
+
+		if (!attribute_is_set(g, &key->args))
+			continue;
+		attribute_format(g, &key->args, &value);
+		record_add(out, g->name, value.base, value.len);
+		text_finish(&value);
 	}
 	for (size_t i = 0; i < key->n_after; i++)
 		add_after(out, key->after[i]);

@@ -6,16 +6,15 @@
 
 #include <stdint.h>
 
-#include "gossip/base/textfile.h"
+#include "fs/text/attribute.h"
 
 struct cli_mount;
 
 struct new_key {
 	const char *item; /* see fs/text/item.h */
 	struct span note;
-	int priority;
-	uint64_t at_us;	    /* 0: at once; may have INSTANT_RELATIVE */
-	const char **after; /* each K, Q/K or Q/, where K is an item */
+	struct ring_args args; /* what the table says can be given */
+	const char **after;    /* each K, Q/K or Q/, where K is an item */
 	size_t n_after;
 };
 

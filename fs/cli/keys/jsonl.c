@@ -37,6 +37,7 @@ struct line {
 	struct span raw_note; /* the value of "note" as it is written */
 	const char *after[RING_AFTER_MAX];
 	json_t *numbers; /* an array: see name_in() */
+	struct text texts[N_ATTRIBUTES];
 	char why[GOSSIP_ERRMSG_SIZE];
 };
 
@@ -86,33 +87,64 @@ static const char *read_note_member(struct line *l, const json_t *value)
 					       : NULL;
 }
 
-static const char *read_priority(struct line *l, const json_t *value)
+/* Add value to text, as an attribute of this kind is written. */
+static const char *spell(struct line *l, enum attribute_kind kind,
+			 const json_t *value, struct text *text)
 {
+	const char *s =
+		kind == KIND_NAME ? name_in(l, value) : string_in(value);
 	double n = json_number_value(value);
 
-	if (!json_is_number(value) || n < -RING_PRIORITY_MAX ||
-	    n > RING_PRIORITY_MAX || n != (int)n)
-		return "must be a whole number from -1000 to 1000";
-	l->key.priority = (int)n;
-	return n == 0 || l->file->has_priorities ? NULL
-						 : "needs a queue: use -Q";
+	switch (kind) {
+	case KIND_FLAG:
+		if (!json_is_boolean(value) && !json_is_integer(value))
+			return "must be true or false";
+		text_printf(text, "%.0f", json_is_true(value) ? 1 : n);
+		return NULL;
+	case KIND_PRIORITY:
+		if (!json_is_number(value) || n < -RING_PRIORITY_MAX ||
+		    n > RING_PRIORITY_MAX || n != (int)n)
+			return "must be a whole number from -1000 to 1000";
+		text_printf(text, "%d", (int)n);
+		return NULL;
+	case KIND_TIME:
+		/* Before 2001 it is rather a date such as 20261227, or a delay. */
+		if (n > 1 && n < 1e9)
+			return "a number counts the seconds since 1970; write "
+			       "a date "
+			       "as \"2027-01-05\", and a delay as \"+10m\"";
+		if (json_is_number(value))
+			text_printf(text, "@%.6f", n);
+		else /* An empty text would stand for no time. */
+			text_puts(text, s != NULL && s[0] != '\0' ? s : "?");
+		return NULL;
+	default:
+		if (s == NULL)
+			return "must be a string without a NUL, or a whole "
+			       "number";
+		text_puts(text, s);
+		return NULL;
+	}
 }
 
-static const char *read_at(struct line *l, const json_t *value)
+static const char *read_attribute(struct line *l, const struct attribute *a,
+				  const json_t *value)
 {
-	const char *text = string_in(value);
-	char seconds[32] = "";
+	struct text *text = &l->texts[a->id];
 
-	/* Before 2001 it is rather a date such as 20261227, or a delay. */
-	if (json_number_value(value) > 1 && json_number_value(value) < 1e9)
-		return "a number counts the seconds since 1970; write a date "
-		       "as \"2027-01-05\", and a delay as \"+10m\"";
-	if (json_is_number(value))
-		snprintf(seconds, sizeof(seconds), "@%.6f",
-			 json_number_value(value));
-	return instant_parse(text != NULL ? text : seconds, INSTANT_RELATIVE,
-			     &l->key.at_us, l->why) < 0
-		       ? l->why
+	text->len = 0;
+	const char *flaw = spell(l, a->kind, value, text);
+
+	if (flaw != NULL)
+		return flaw;
+	if (attribute_parse(a, (struct span){text->base, text->len},
+			    &l->key.args, l->why) < 0)
+		return l->why;
+	if (!attribute_is_set(a, &l->key.args))
+		return NULL;
+	l->file->uses |= a->sets;
+	return a->traits & IS_QUEUED && !l->file->is_queued
+		       ? "needs a queue: use -Q"
 		       : NULL;
 }
 
@@ -159,15 +191,16 @@ static const char *read_member(struct line *l, const char *name,
 		const char *(*read)(struct line *l, const json_t *value);
 	} members[] = {{"key", read_name},
 		       {"note", read_note_member},
-		       {"priority", read_priority},
-		       {"at", read_at},
 		       {"after", read_after}};
+	const struct attribute *a = attribute_find(name);
 
+	if (a != NULL && a->kind != KIND_NONE)
+		return json_is_null(value) ? NULL : read_attribute(l, a, value);
 	for (size_t i = 0; i < sizeof(members) / sizeof(members[0]); i++)
 		if (strcmp(members[i].name, name) == 0)
 			return json_is_null(value) ? NULL
 						   : members[i].read(l, value);
-	return "is not key, note, priority, at or after";
+	return "is not " JSONL_MEMBERS " or after";
 }
 
 /* ---- The note as it is written ----
@@ -317,10 +350,12 @@ static void add_lines(struct jsonl *j, enum pass pass, struct adder *a)
 		json_array_clear(l.numbers);
 	}
 	json_decref(l.numbers);
+	for (size_t i = 0; i < N_ATTRIBUTES; i++)
+		text_finish(&l.texts[i]);
 }
 
 void jsonl_read(struct jsonl *j, const char *path,
-		const struct new_key *defaults, bool has_priorities)
+		const struct new_key *defaults, bool is_queued)
 {
 	static const struct textfile_limits limits = {
 		NAMES_LIST_BYTES_MAX, NAMES_LIST_MAX, LINE_BYTES_MAX};
@@ -329,7 +364,7 @@ void jsonl_read(struct jsonl *j, const char *path,
 
 	*j = (struct jsonl){.file = is_stdin ? "standard input" : path,
 			    .defaults = defaults,
-			    .has_priorities = has_priorities};
+			    .is_queued = is_queued};
 	int fd = is_stdin ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
 	int rc = fd < 0 ? gossip_refuse(why, -EIO, "%s", strerror(errno))
 			: textfile_read(fd, &limits, &j->text, why);

@@ -98,7 +98,8 @@ static int show_policy(const struct cli *c)
 		struct text value = {0};
 
 		rc = cli_read_xattr(-1, c->m.keys_dir, name, &value);
-		if (rc == -ENODATA && i >= RING_POLICY_PATIENCE) {
+		if (rc == -ENODATA &&
+		    ring_policy_level(i) > RING_QUEUES_LEVEL) {
 			rc = 0; /* The daemon is older. */
 			text_finish(&value);
 			break;
@@ -253,31 +254,15 @@ static const struct cli_option queue_options[] = {
 		 "unfinished keys"},
 	{0}};
 
+#define POLICY_HELP(id, name, kind, level, help) "\n  " name "=" help
+
 const struct cli_verb verb_queue = {
 	.name = "queue",
 	.summary = "show or set the policy of a queue, or remove it",
 	.usage = "[OPTION]... Q [NAME=VALUE]...\n--remove [--force] Q",
-	.about =
-		"Show the policy of the queue Q, or change it. A change makes "
-		"the queue if it is missing, and counts from the next take "
-		"on.\n"
-		"  limit=N|none        keys that run at a time, in the whole "
-		"cluster\n"
-		"  rate=N/TIME|none    takes in a time, such as 100/m\n"
-		"  paused=1|0          take nothing; submitting and running go "
-		"on\n"
-		"  attempts=N          failures before a key is parked; 0: "
-		"never\n"
-		"  backoff=TIME..TIME  the first and the longest pause before "
-		"a retry\n"
-		"  timeout=TIME|none   the default of 'ringfs work --timeout'\n"
-		"  keep=TIME           how long finished keys are remembered\n"
-		"  spread=even|none    keys are long-lived, and spread over "
-		"the nodes\n"
-		"  closed=1|0          refuse new keys, and take nothing\n"
-		"  private=0|1         its owner, group and mode say who may "
-		"use it\n"
-		"  patience=TIME|none  so long without a worker is no warning",
+	.about = "Show the policy of the queue Q, or change it. A change makes "
+		 "the queue if it is missing, and counts from the next take "
+		 "on." RING_POLICIES(POLICY_HELP),
 	.options = queue_options,
 	.status = "0 success; 1 there is no such queue, or it has unfinished "
 		  "keys; 75 try again (there is no majority)",

@@ -13,6 +13,7 @@
 
 #include "fs/cli/events.h"
 #include "fs/cli/nodes.h"
+#include "fs/text/attribute.h"
 #include "fs/text/item.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
@@ -34,24 +35,12 @@ struct shown {
 	json_t *object; /* with --json */
 };
 
-/* These facts are numbers whenever they exist. The value of another one may
- * only look like a number. */
-static bool is_numeric(const char *name)
+/* A value may look like a number without being one, so the table decides. */
+static bool has_trait(const char *name, enum attribute_trait trait)
 {
-	static const char *const numeric[] = {
-		"token", "vnode",    "attempts", "since",    "claimed",
-		"once",	 "priority", "ready",	 "cancelled"};
+	const struct attribute *a = attribute_find(name);
 
-	for (size_t i = 0; i < sizeof(numeric) / sizeof(numeric[0]); i++)
-		if (strcmp(name, numeric[i]) == 0)
-			return true;
-	return false;
-}
-
-static bool is_name(const char *name)
-{
-	return strcmp(name, "key") == 0 || strcmp(name, "holder") == 0 ||
-	       strcmp(name, "heir") == 0 || strcmp(name, "from") == 0;
+	return a != NULL && a->traits & trait;
 }
 
 static void put_fact(struct shown *s, const char *name, const char *value)
@@ -60,11 +49,11 @@ static void put_fact(struct shown *s, const char *name, const char *value)
 		char *safe = cli_printable(value);
 		text_printf(&s->out, "%s %s\n", name, safe);
 		free(safe);
-	} else if (is_name(name)) {
+	} else if (has_trait(name, IS_NAME)) {
 		nodes_set_bytes(s->object, name, value, strlen(value));
 	} else {
 		json_t *number =
-			is_numeric(name)
+			has_trait(name, IS_NUMBER)
 				? json_loads(value, JSON_DECODE_ANY, NULL)
 				: NULL;
 

@@ -9,13 +9,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <sysexits.h>
 #include <unistd.h>
 
 #include "gossip/base/name.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
-#include "ring/ring.h"
+#include "ring/queues.h"
 #include "fs/cli/keys/jsonl.h"
 
 static const char *note_text, *note_file;
@@ -27,44 +28,40 @@ static struct jsonl *files; /* with --jsonl, one for each argument */
 static struct adder adder;
 static struct after_names names;
 
-static int read_priority_option(const struct cli_option *o, const char *value,
-				char *why)
+static int set_attribute(const struct cli_option *o, const char *value,
+			 char *why)
 {
-	uint32_t n;
+	const struct attribute *a = attribute_find(o->name);
 
-	(void)o;
-	if (!cmdline_number(value + (value[0] == '-' || value[0] == '+'), &n) ||
-	    n > RING_PRIORITY_MAX)
-		return gossip_refuse(why, -EINVAL, "must be -1000 to 1000");
-	all.priority = value[0] == '-' ? -(int)n : (int)n;
-	return 0;
+	/* An unset variable of a script must not pass for "none". */
+	if (a->kind != KIND_FLAG && value[0] == '\0')
+		return gossip_refuse(why, -EINVAL, "must not be empty");
+	if (a->kind == KIND_FLAG)
+		value = "1";
+	return attribute_parse(a, (struct span){value, strlen(value)},
+			       &all.args, why);
 }
 
-static int set_at(const struct cli_option *o, const char *value, char *why)
-{
-	(void)o;
-	return instant_parse(value, INSTANT_RELATIVE, &all.at_us, why);
-}
+#define OPTION(id, name, listing, traits, kind, member, sets, level, word,     \
+	       says)                                                           \
+	{name, .value = (word), .set = set_attribute, .help = (says)},
 
 static const struct cli_option options[] = {
 	{"note", .value = "TEXT", .text = &note_text,
 	 .help = "the note for the keys, at most 65536 bytes"},
 	{"note-file", .value = "F", .text = &note_file,
 	 .help = "read the note from file F, or from stdin if F is -"},
-	{"priority", .value = "N", .set = read_priority_option,
-	 .help = "in a queue, keys with a higher N start first, -1000 to 1000 "
-		 "(default: 0)"},
-	{"at", .value = "WHEN", .set = set_at,
-	 .help = "start no earlier than +10m, 2027-01-05T03:00Z, '2027-01-05 "
-		 "03:00' (local) or @SECONDS"},
+	/* clang-format off */
+	ATTRIBUTES(ATTRIBUTE_SKIP, OPTION)
+	/* clang-format on */
 	{"after", .value = "K", .words = &after,
 	 .help = "start only when K has succeeded; Q/K is in the queue Q, and "
 		 "Q/ is all that is unfinished there now; if that can also be "
 		 "an item, write queue:Q/K; may be repeated"},
 	{"jsonl", .flag = &is_jsonl,
 	 .help = "the arguments are files, or - for stdin, with one JSON "
-		 "object per line: key, and if wanted note, priority, at, "
-		 "after"},
+		 "object per line: " JSONL_MEMBERS
+		 ", after; all but the key may be left out"},
 	{0}};
 
 /* Read the note from the file at path, or from stdin. Exits on failure. */
@@ -178,8 +175,11 @@ static void resolve_options(const struct cli *c)
 /* Nothing is made, not even the queue, unless all keys are well-formed. */
 static void collect(const struct cli *c)
 {
-	if (all.priority != 0 && c->m.queue == NULL)
-		cli_usage(c->verb, "--priority needs a queue: use -Q");
+	for (const struct attribute *g = NULL; (g = attribute_next_given(g));)
+		if (g->traits & IS_QUEUED && attribute_is_set(g, &all.args) &&
+		    c->m.queue == NULL)
+			cli_usage(c->verb, "--%s needs a queue: use -Q",
+				  g->name);
 	all.note = (struct span){note.base, note.len};
 	all.after = after.words;
 	all.n_after = after.n;
@@ -223,6 +223,14 @@ static int add_all(const struct cli *c)
 	return adder_send(&adder);
 }
 
+static bool has_attributes(void)
+{
+	for (const struct attribute *g = NULL; (g = attribute_next_given(g));)
+		if (attribute_is_set(g, &all.args))
+			return true;
+	return false;
+}
+
 /* Only a record has room for an item that is not its key's name. */
 static bool has_items(const struct cli *c)
 {
@@ -232,12 +240,41 @@ static bool has_items(const struct cli *c)
 	return false;
 }
 
+/* Get an attribute that is given, and that a daemon of ringfs 1.1 would drop
+ * without a word; or NULL. Such a daemon lacks the later policies, too. */
+static const struct attribute *find_dropped(const struct cli *c)
+{
+	const struct attribute *g = NULL;
+	uint8_t uses = all.args.sets;
+
+	for (size_t i = 0; i < c->n && is_jsonl; i++)
+		uses |= files[i].uses;
+	do
+		g = attribute_next_given(g);
+	while (g != NULL &&
+	       (g->level <= RING_QUEUES_LEVEL || !(uses & g->sets)));
+	return g != NULL &&
+			       getxattr(c->m.keys_dir, "user.ring.closed", NULL,
+					0) < 0 &&
+			       errno == ENODATA
+		       ? g
+		       : NULL;
+}
+
 static int run(struct cli *c)
 {
-	bool is_plain = !is_jsonl && all.at_us == 0 && all.n_after == 0 &&
+	bool is_plain = !is_jsonl && !has_attributes() && all.n_after == 0 &&
 			c->m.queue == NULL && !has_items(c);
+	const struct attribute *dropped = find_dropped(c);
 	struct ctl_report report = {.c = c};
 
+	if (dropped != NULL) {
+		cli_say(c->verb,
+			"--%s needs ringfs 1.2 on all nodes, and this one runs "
+			"an older one; see 'ringfs upgrade'",
+			dropped->name);
+		exit(EX_CONFIG);
+	}
 	if (is_plain && note.len == 0)
 		return ctl_run(c, &(struct ctl_batch){.word = "submit"});
 	adder.on_result = on_result;

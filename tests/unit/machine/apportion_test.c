@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* ring/machine/apportion.c: examples, and random series of joins, deaths and
+/* ring/machine/queue/apportion.c: examples, and random series of joins, deaths and
  * new weights. Each division is compared with quotas that are computed in
  * another way, and with all other fair divisions.
  *

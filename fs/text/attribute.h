@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: MIT */
+/* The attributes of a key: the one table that the daemon and the command share,
+ * and the text of the values that users give. Pure. */
+#ifndef FS_TEXT_ATTRIBUTE_H
+#define FS_TEXT_ATTRIBUTE_H
+
+#include "gossip/base/fields.h"
+#include "gossip/base/textfile.h"
+#include "ring/ring.h"
+
+enum attribute_trait {
+	IS_NUMBER = 1, /* in the JSON of `show` */
+	IS_NAME = 2,   /* of a node or the like: bytes, which may be no UTF-8 */
+	IS_SUMMED = 4, /* it has a line in user.ring */
+	IS_OPTIONAL = 8, /* of a key that is gone it is ENODATA, not ENOENT */
+	IS_QUEUED = 16,	 /* it can be given only in a queue */
+};
+
+/* How a value is written. An empty time or name stands for none. */
+enum attribute_kind {
+	KIND_NONE,
+	KIND_FLAG,     /* 0 or 1; its option takes no value */
+	KIND_PRIORITY, /* -1000 to 1000 */
+	KIND_TIME,     /* see instant_parse() */
+	KIND_NAME,     /* up to 255 bytes, without a newline or a NUL */
+};
+
+/*   SHOWN(ID, name, LISTED or UNLISTED, traits)
+ *   GIVEN(the same, kind, member of struct ring_args, enum ring_attribute,
+ *         feature level, the option's value, its help)
+ *
+ * A row makes user.ring.NAME, and if that is listed, its line in `show`. A GIVEN
+ * row also makes setting it, its field in the records of ctl, the option and the
+ * JSON member of `submit`, and its place in an upgrade. The compiler asks for the
+ * value of a new row in fs/keys/attributes.c. An item and dependencies are given,
+ * too, but they name keys, and have code of their own. */
+/* clang-format off */
+#define ATTRIBUTES(SHOWN, GIVEN) \
+	SHOWN(ONCE, "once", UNLISTED, IS_NUMBER | IS_SUMMED | IS_OPTIONAL) \
+	SHOWN(TOKEN, "token", LISTED, IS_NUMBER | IS_SUMMED) \
+	SHOWN(HOLDER, "holder", LISTED, IS_NAME | IS_SUMMED) \
+	SHOWN(HEIR, "heir", LISTED, IS_NAME | IS_SUMMED) \
+	SHOWN(VNODE, "vnode", LISTED, IS_NUMBER | IS_SUMMED) \
+	SHOWN(STATE, "state", LISTED, IS_SUMMED) \
+	SHOWN(REASON, "reason", LISTED, IS_SUMMED) \
+	SHOWN(FROM, "from", LISTED, IS_NAME | IS_SUMMED) \
+	SHOWN(ATTEMPTS, "attempts", LISTED, IS_NUMBER | IS_SUMMED) \
+	SHOWN(SINCE, "since", LISTED, IS_NUMBER | IS_SUMMED) \
+	SHOWN(CLAIMED, "claimed", LISTED, IS_NUMBER | IS_SUMMED) \
+	SHOWN(ID, "id", UNLISTED, IS_SUMMED) \
+	SHOWN(ATTEMPT, "attempt", UNLISTED, IS_SUMMED) \
+	SHOWN(ERROR, "error", LISTED, 0) \
+	SHOWN(KEY, "key", LISTED, IS_NAME | IS_OPTIONAL) \
+	SHOWN(QUEUE, "queue", LISTED, IS_OPTIONAL) \
+	SHOWN(ITEM, "item", LISTED, IS_OPTIONAL) \
+	GIVEN(PRIORITY, "priority", LISTED, \
+	      IS_NUMBER | IS_SUMMED | IS_OPTIONAL | IS_QUEUED, \
+	      PRIORITY, priority, RING_SETS_PRIORITY, 3, "N", \
+	      "in a queue, keys with a higher N start first, -1000 to 1000 " \
+	      "(default: 0)") \
+	GIVEN(AT, "at", LISTED, IS_SUMMED | IS_OPTIONAL, \
+	      TIME, at_us, RING_SETS_AT, 3, "WHEN", \
+	      "start no earlier than +10m, 2027-01-05T03:00Z, '2027-01-05 " \
+	      "03:00' (local) or @SECONDS") \
+	SHOWN(READY, "ready", LISTED, IS_NUMBER | IS_SUMMED | IS_OPTIONAL) \
+	SHOWN(AFTER, "after", LISTED, IS_OPTIONAL) \
+	SHOWN(CANCELLED, "cancelled", LISTED, \
+	      IS_NUMBER | IS_SUMMED | IS_OPTIONAL) \
+	SHOWN(STDERR, "stderr", UNLISTED, IS_OPTIONAL) \
+	SHOWN(SUBMITTING, "submitting", UNLISTED, IS_OPTIONAL) \
+	SHOWN(SUBMITTER, "submitter", UNLISTED, IS_OPTIONAL) \
+	SHOWN(HISTORY, "history", UNLISTED, 0)
+
+#define ATTRIBUTE_SKIP(...)
+
+enum attribute_id {
+#define X(id, ...) ATTRIBUTE_##id,
+	ATTRIBUTES(X, X)
+#undef X
+	N_ATTRIBUTES
+};
+/* clang-format on */
+
+struct attribute {
+	const char *name;
+	enum attribute_id id;
+	unsigned traits;
+	/* The rest is 0 unless it can be given. */
+	enum attribute_kind kind;
+	struct field_member member;
+	uint8_t sets;
+	unsigned level;
+};
+
+extern const struct attribute attribute_table[N_ATTRIBUTES];
+
+/* Find an attribute by its name; NULL if there is none. */
+const struct attribute *attribute_find(const char *name);
+
+/* Walk through those that can be given: pass NULL to get the first; NULL is the
+ * end. */
+const struct attribute *attribute_next_given(const struct attribute *a);
+
+/* Set a in args, and in args->sets, to what a user wrote. A name is borrowed
+ * from text. 0; -EINVAL: why is "must be ...", and args is unchanged. */
+int attribute_parse(const struct attribute *a, struct span text,
+		    struct ring_args *args, char why[GOSSIP_ERRMSG_SIZE]);
+
+/* Add the value of a in args to out, so that attribute_parse() reads it back. */
+void attribute_format(const struct attribute *a, const struct ring_args *args,
+		      struct text *out);
+
+/* Return whether a has a value in args, other than its default. */
+bool attribute_is_set(const struct attribute *a, const struct ring_args *args);
+
+/* Get the member of args that has the value of a. */
+static inline void *attribute_in(const struct attribute *a,
+				 const struct ring_args *args)
+{
+	return (char *)args + a->member.offset;
+}
+
+#endif
