@@ -438,3 +438,55 @@ end_role() { # r|w: kill that `map` on n1, as the keeper or the agent has starte
 	[ ! -e shared ]
 	are_bare 1
 }
+
+@test "--basefile replaces and removes only what the batch has made, also in a directory that hosts share" {
+	logins 2
+	mkdir -m 777 there bin
+	local line=(ringfs map -S "n1,n2" --workdir there --basefile bin/s --retry-failed --attempts 1 -- sh bin/s)
+	echo 'echo first; false' >bin/s
+	run -1 as_ann "${line[@]}" <<<1
+	cmp bin/s there/bin/s
+	echo 'echo second' >bin/s
+	run -0 --separate-stderr as_ann "${line[@]}" <<<1
+	output_is <<<second
+	[[ $stderr != *basefile* ]]
+	rmdir there
+
+	# The user's own copy has the same contents and time.
+	mkdir -m 777 there there/bin
+	echo 'echo third; false' >bin/s
+	as_ann cp -p bin/s there/bin
+	run -1 as_ann "${line[@]}" <<<1
+	echo 'echo fourth; false' >bin/s
+	run -69 as_ann "${line[@]}" <<<1
+	[[ $output == *"another file has this name"* ]]
+	grep -q third there/bin/s
+
+	# He puts such a copy in the place of the batch's.
+	rm there/bin/s
+	run -1 as_ann "${line[@]}" <<<1
+	as_ann sh -c 'cp -p bin/s there/new && mv there/new there/bin/s'
+	# shellcheck disable=SC2046 # a command line
+	as_ann $(grep -o 'ringfs down .*' <<<"$output")
+	[ "$(ls -A there/bin)" = s ]
+	are_bare 1 2
+}
+
+@test "when the disks of all hosts fill up, the caller says so, and the batch goes on with room" {
+	BEFORE_SSHD=([1]='mount -t tmpfs -o size=150m none /var/tmp')
+	BEFORE_SSHD[2]=${BEFORE_SSHD[1]}
+	logins 2
+	make_job 1
+	seq 6 >items
+	start_as_ann items out ringfs map -S n1,n2 -j1 -k -- ./job
+	local job=$! k
+	wait_for 60 has_lines 2 starts
+	root_on 1 fallocate -l 100m /var/tmp/ballast
+	root_on 2 sh -c 'cat /dev/zero >/var/tmp/ballast; true'
+	for k in 1 2; do wait_for 60 grep -q "'n$k': no room: it runs no commands" out.err; done
+	rm hold
+	for k in 1 2; do root_on $k rm /var/tmp/ballast; done
+	wait $job
+	results 6 | cmp - out
+	are_bare 1 2
+}

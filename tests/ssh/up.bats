@@ -88,7 +88,7 @@ cluster_of() { # K
 	[ "$(ls -A ../home/ann)" = .ssh ]
 }
 
-@test "while the first host is down, the others found no ring beside its own" {
+@test "while a host is down, or refuses the login, the others found no ring beside its own" {
 	logins 3
 	as_ann ringfs up n1
 	local ring
@@ -96,15 +96,31 @@ cluster_of() { # K
 	halt_host 1
 	run -1 as_ann ringfs up n1 n2 n3
 	[[ $output == *"no ring is founded, since n1 may have one"* ]]
-	are_bare 2 3
+	run -1 as_ann ringfs up n3 n2 n1
+	[[ $output == *"no ring is founded, since n1 may have one"* ]]
 	boot 1
+	ann_on 1 mv /home/ann/.ssh/authorized_keys keys
+	run -1 as_ann ringfs up n2 n1
+	[[ $output == *"Permission denied"*"no ring is founded"* ]]
+	ann_on 1 mv keys /home/ann/.ssh/authorized_keys
+	root_on 1 mount -t tmpfs -o size=100k none /var/tmp
+	run -1 as_ann ringfs up n2 n1
+	[[ $output == *"no room for the program"*"no ring is founded"* ]]
+	root_on 1 umount /var/tmp
+	are_bare 2 3
 	run -1 as_ann ringfs down --remove n1
 	[[ $output == *"'ringfs up' starts it"* ]]
 	as_ann ringfs up n1 n2
 	[ "$(cluster_of 2)" = "$ring" ]
-	halt_host 1
-	run -1 as_ann ringfs up n3 n1
-	[[ $output == *"this ring is new"*"n3  voter"* ]]
+}
+
+@test "hosts that cannot take part, and have no state, hold up no ring" {
+	BEFORE_SSHD=([1]='chmod 600 /dev/fuse' [2]='mount -t tmpfs -o size=100k none /var/tmp')
+	logins 3
+	run -1 --separate-stderr as_ann ringfs up n1 n2 n3
+	output_is <<<"n3  voter    /home/ann/.local/state/ringfs-up/n3/mnt"
+	[[ $stderr == *"'n1': no FUSE"* && $stderr == *"'n2': no room"* ]]
+	are_bare 1 2
 }
 
 @test "a host with the state of another ring is named, and keeps it" {
@@ -122,8 +138,8 @@ cluster_of() { # K
 	[[ $output == *"install ssh, or name another with --ssh"* ]]
 }
 
-@test "up and down remove no state that is damaged" {
-	logins 1
+@test "up and down remove no state that is damaged, and found no ring beside it" {
+	logins 2
 	local state=/home/ann/.local/state/ringfs-up/n1/state
 	ann_on 1 ringfs up
 	ann_on 1 ringfs submit k
@@ -131,9 +147,14 @@ cluster_of() { # K
 	ann_on 1 mv $state/identity identity
 	run -1 ann_on 1 ringfs up
 	[[ $output == *identity* ]]
+	run -1 ann_on 1 ringfs down --remove
+	[[ $output == *"unfinished keys"*"nothing was removed"* ]]
+	run -1 ann_on 1 ringfs up n2 :
+	[[ $output == *"no ring is founded, since n1 may have one"* ]]
 	# So it is after `repair`, until the node has joined again.
 	ann_on 1 mv $state/started started
 	ann_on 1 ringfs down
+	run -1 ann_on 1 ringfs down --remove
 	ann_on 1 mv identity started $state
 	ann_on 1 ringfs up
 	run -0 ann_on 1 ringfs list

@@ -12,10 +12,10 @@
 
 #include "fs/cli/batch/joblog.h"
 #include "fs/cli/progress.h"
+#include "fs/cli/ssh/basefile.h"
 #include "fs/cli/ssh/fleet.h"
 
 #define ITEMS_BYTES (256 << 10) /* in one frame */
-#define FILES_BYTES (16 << 20)	/* of all base files */
 #define PIECE_BYTES (64 << 10)
 
 struct piece {
@@ -248,48 +248,6 @@ static int serve(const struct pollfd p[2])
 
 /* ---- The job ---- */
 
-static bool leads_out(const char *path)
-{
-	char *closed = xasprintf("/%s/", path);
-	bool does = path[0] == '/' || strstr(closed, "/../") != NULL;
-
-	free(closed);
-	return does;
-}
-
-static void add_base_file(struct job *job, const char *path, size_t *n_bytes)
-{
-	struct text bytes = {0};
-	struct stat st = {0};
-	int rc = stat(path, &st) < 0 ? -errno : 0;
-
-	if (leads_out(path))
-		cli_usage(caller.verb,
-			  "--basefile %s: must be a relative path without '..'",
-			  path);
-	if (rc == 0 && (!S_ISREG(st.st_mode) ||
-			(*n_bytes += (size_t)st.st_size) > FILES_BYTES))
-		cli_usage(caller.verb,
-			  "--basefile %s: must be regular files, of 16 MiB in "
-			  "all",
-			  path);
-	uint8_t head[FILE_HEAD_BYTES];
-	struct bytes_out out = bytes_out_of(head, sizeof(head));
-
-	bytes_put_u8(&out, access(path, X_OK) == 0);
-	bytes_put_u64(&out, (uint64_t)st.st_mtim.tv_sec);
-	bytes_put_u32(&out, (uint32_t)st.st_mtim.tv_nsec);
-	text_add(&bytes, head, sizeof(head));
-	if (rc == 0)
-		rc = cli_read_file(AT_FDCWD, path, &bytes);
-	if (rc < 0)
-		cli_usage(caller.verb, "--basefile %s: %s", path,
-			  strerror(-rc));
-	strings_add(&job->paths, path, strlen(path));
-	strings_add(&job->contents, bytes.base, bytes.len);
-	text_finish(&bytes);
-}
-
 static void add_variable(struct job *job, const char *name)
 {
 	if (getenv(name) == NULL || strchr(name, '=') != NULL)
@@ -319,15 +277,13 @@ static void set_dir(struct job *job, const char *given)
 static void make_job(struct job *job, const struct cli *c,
 		     const struct remote *r)
 {
-	size_t n_bytes = 0;
-
 	set_dir(job, r->workdir);
 	for (char *const *word = c->argv; *word != NULL; word++)
 		strings_add(&job->arguments, *word, strlen(*word));
 	for (size_t i = 0; i < r->variables.n; i++)
 		add_variable(job, r->variables.words[i]);
 	for (size_t i = 0; i < r->base_files.n; i++)
-		add_base_file(job, r->base_files.words[i], &n_bytes);
+		basefile_add(c->verb, job, r->base_files.words[i]);
 }
 
 /* The queue's own name has the caller's directory in it, but not the hosts'. */

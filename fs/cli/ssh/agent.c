@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "fs/cli/proc.h"
+#include "fs/cli/ssh/basefile.h"
 #include "fs/cli/ssh/job.h"
 #include "fs/cli/ssh/keeper.h"
 #include "fs/cli/ssh/link.h"
@@ -27,7 +28,7 @@
 #define BACKLOG_BYTES (1 << 20)
 
 struct agent {
-	const char *place;
+	const char *place, *up_place; /* the second may be NULL */
 	char *own_dir, *standing_dir; /* of the nodes; the second may be NULL */
 	const char *node_dir;	      /* the one of them that is used */
 	struct frames wire;
@@ -68,6 +69,8 @@ static void report(struct agent *a)
 		r->own.port = a->port;
 	if (a->standing_dir != NULL && !place_has(a->place, "options"))
 		instance_look(a->standing_dir, &r->standing, NULL);
+	r->lacks_room =
+		a->works && !instance_has_room(a->node_dir, WORK_ROOM_MIB);
 	r->was_guest = place_has(a->place, "guest");
 	snprintf(r->mount, sizeof(r->mount), "%s/mnt", a->node_dir);
 	message_report(&(struct codec){.out = &b}, r);
@@ -78,38 +81,15 @@ static void report(struct agent *a)
 
 /* ---- The first frame ---- */
 
-static char *find_up_place(const char *stem)
-{
-	static const char *const bases[] = {"/var/tmp", "/tmp"};
-
-	for (size_t i = 0; i < 2; i++) {
-		char *path = xasprintf("%s/%s-up", bases[i], stem);
-		struct stat st;
-
-		if (lstat(path, &st) == 0 && S_ISDIR(st.st_mode) &&
-		    st.st_uid == geteuid())
-			return path;
-		free(path);
-	}
-	return NULL;
-}
-
 static void find_nodes(struct agent *a)
 {
-	char *stem = xstrdup(strrchr(a->place, '/') + 1);
-
-	*strrchr(stem, '-') = '\0';
-	char *up_place = find_up_place(stem);
-
-	if (a->job.goal == GOAL_BATCH || a->job.goal == GOAL_DROP) {
-		a->own_dir = xstrdup(a->place);
-		a->standing_dir = instance_standing_dir(up_place, stem);
+	if (strcmp(strrchr(a->place, '-'), "-up") == 0) {
+		a->own_dir = instance_standing_dir(a->place, a->place);
 	} else {
-		a->own_dir = instance_standing_dir(a->place, stem);
+		a->own_dir = xstrdup(a->place);
+		a->standing_dir = instance_standing_dir(a->place, a->up_place);
 	}
 	a->node_dir = a->own_dir;
-	free(up_place);
-	free(stem);
 }
 
 static void identify(struct agent *a)
@@ -130,7 +110,7 @@ static void identify(struct agent *a)
 static const char *check_command(struct agent *a, struct text *said)
 {
 	const char *flaw = access(a->job.dir, X_OK) == 0
-				   ? job_put_files(a->place, &a->job)
+				   ? basefile_put_all(a->place, &a->job)
 				   : NULL;
 	int ends[2], status = 0;
 
@@ -175,7 +155,6 @@ static void take_job(struct agent *a)
 	const char *flaw = NULL;
 
 	a->has_job = true;
-	find_nodes(a);
 	if (is_batch || a->job.goal == GOAL_UP) {
 		keeper_sweep(a->place);
 		flaw = instance_prepare(a->own_dir, is_batch,
@@ -261,7 +240,7 @@ static void reap_starter(struct agent *a)
 
 static void work(struct agent *a)
 {
-	int rc = job_save(a->place, "job", &a->job);
+	int rc = job_save(a->place, &a->job);
 
 	a->works = true;
 	a->soon_ms = 0;
@@ -373,7 +352,6 @@ static bool remove_standing(const struct agent *a)
 
 static bool destroy(struct agent *a)
 {
-
 	if (a->starter > 0) {
 		kill(-a->starter, SIGTERM);
 		place_end_child(a->starter, SIGTERM);
@@ -404,10 +382,6 @@ static void tidy_up(struct agent *a)
 		reap_starter(a);
 	if (place_holder_of(a->callers) != 0 || place_has(a->place, "guest"))
 		return;
-	if (a->own_dir == NULL && is_up)
-		find_nodes(a);
-	if (a->own_dir == NULL)
-		a->own_dir = xstrdup(a->place);
 	if (!place_has(a->own_dir, "state/started") &&
 	    !(is_up && instance_has_served(a->own_dir)))
 		destroy(a);
@@ -538,9 +512,11 @@ static int run_agent(int argc, char **argv)
 	static struct agent a = {
 		.listener = -1, .starter_errors = -1, .reader_errors = -1};
 
-	if (argc != 2 || !is_place(argv[1]))
+	if (argc != 3 || !is_place(argv[1]))
 		cli_usage("agent", "only 'up', 'down' and 'map' use this verb");
 	a.place = argv[1];
+	a.up_place = argv[2][0] != '\0' ? argv[2] : NULL;
+	find_nodes(&a);
 	a.callers = place_lock(a.place, "callers", F_RDLCK);
 	if (a.callers < 0) {
 		cli_say("agent", "%s: %s", a.place, strerror(errno));

@@ -172,6 +172,7 @@ static void hear_failure(struct driver *d, size_t i, struct bytes_in body)
 	char why[WHY_SIZE] = "";
 
 	bytes_copy(&body, why, least(bytes_left(&body), sizeof(why) - 1));
+	plan_declined(d->plan, i);
 	plan_failed(d->plan, i, why, true);
 }
 
@@ -247,6 +248,8 @@ static void serve_host(struct driver *d, size_t i)
 		send_job(d, i);
 	while (p->link.has_agent && frames_next(&p->link.wire, &type, &body))
 		hear_frame(d, i, type, body);
+	if (rc < 0 && p->link.is_bare)
+		plan_declined(d->plan, i);
 	if (rc < 0)
 		plan_failed(d->plan, i, p->link.why, p->link.may_pass);
 	else if (d->now_ms - p->heard_ms > patience_ms(d, i))

@@ -58,22 +58,32 @@ static bool is_on_local_disk(const char *path)
 	       type == TMPFS_MAGIC;
 }
 
-/* stem is ringfs-UID-HOSTNAME. */
-char *instance_standing_dir(const char *up_place, const char *stem)
+char *instance_standing_dir(const char *place, const char *up_place)
 {
 	const char *base = getenv("XDG_STATE_HOME"), *home = getenv("HOME");
-	const char *hostname = strchr(stem + strlen("ringfs-"), '-') + 1;
+	const char *host =
+		strchr(strrchr(place, '/') + strlen("/ringfs-"), '-') + 1;
+	int len = (int)(strrchr(host, '-') - host);
 	char *dir = NULL;
 
 	if (base != NULL && base[0] == '/')
-		dir = xasprintf("%s/ringfs-up/%s", base, hostname);
+		dir = xasprintf("%s/ringfs-up/%.*s", base, len, host);
 	else if (home != NULL && home[0] == '/' && access(home, W_OK) == 0)
-		dir = xasprintf("%s/.local/state/ringfs-up/%s", home, hostname);
+		dir = xasprintf("%s/.local/state/ringfs-up/%.*s", home, len,
+				host);
 	if (dir != NULL && is_on_local_disk(dir) &&
 	    (up_place == NULL || !place_has(up_place, "options")))
 		return dir;
 	free(dir);
 	return up_place != NULL ? xstrdup(up_place) : NULL;
+}
+
+bool instance_has_room(const char *dir, unsigned mib)
+{
+	struct statfs fs;
+
+	return statfs(dir, &fs) < 0 ||
+	       fs.f_bavail * (uint64_t)fs.f_bsize >= (uint64_t)mib << 20;
 }
 
 static void make_dirs(const char *path)
@@ -175,20 +185,16 @@ static void take_members(const json_t *document, struct node_facts *f)
 	}
 }
 
-/* Keys come and go while the daemon runs: only instance_stop() records them. */
-static void record(const char *dir, struct node_facts f, const struct text *was)
+static void record(const char *dir, struct node_facts f, unsigned n_unfinished)
 {
-	struct buf now = {0};
+	struct buf b = {0};
 
 	f.key[0] = '\0';
 	f.is_ready = false;
-	if (was != NULL)
-		f.n_unfinished = COUNT_UNKNOWN;
-	message_node(&(struct codec){.out = &now}, &f);
-	if (was == NULL || was->len != now.len ||
-	    memcmp(was->base, now.base, now.len) != 0)
-		place_write(dir, "facts", now.base, now.len);
-	free(now.base);
+	f.n_unfinished = n_unfinished;
+	message_node(&(struct codec){.out = &b}, &f);
+	place_write(dir, "facts", b.base, b.len);
+	free(b.base);
 }
 
 void instance_look(const char *dir, struct node_facts *out, json_t **document)
@@ -204,6 +210,7 @@ void instance_look(const char *dir, struct node_facts *out, json_t **document)
 	if (c.in.bad)
 		*out = (struct node_facts){.n_unfinished = COUNT_UNKNOWN};
 	read_ring(dir, out->ring);
+	out->has_state = out->ring[0] != '\0' || instance_has_served(dir);
 	read_string(dir, "state/key", out->key, sizeof(out->key));
 	read_options(dir, &o);
 	memcpy(out->name, o.name, sizeof(o.name));
@@ -216,7 +223,8 @@ void instance_look(const char *dir, struct node_facts *out, json_t **document)
 		out->is_ready =
 			strcmp(nodes_word(status, "state"), "ready") == 0;
 		take_members(status, out);
-		record(dir, *out, &was);
+		/* Keys come and go while the daemon runs. */
+		record(dir, *out, COUNT_UNKNOWN);
 	}
 	text_finish(&was);
 	if (document != NULL)
@@ -296,7 +304,6 @@ static void pass_on_right_to_mount(void)
 const char *instance_prepare(const char *dir, bool is_batch, pid_t keeper)
 {
 	static char why[WHY_SIZE];
-	struct statfs fs;
 	int fd = open("/dev/fuse", O_RDWR | O_CLOEXEC);
 
 	if (fd < 0) {
@@ -317,8 +324,7 @@ const char *instance_prepare(const char *dir, bool is_batch, pid_t keeper)
 			       "package fuse3";
 	}
 	make_dirs(dir);
-	if (place_has(dir, "state/started") || statfs(dir, &fs) < 0 ||
-	    fs.f_bavail * (uint64_t)fs.f_bsize >= (uint64_t)ROOM_MIB << 20)
+	if (place_has(dir, "state/started") || instance_has_room(dir, ROOM_MIB))
 		return NULL;
 	snprintf(
 		why, sizeof(why),
@@ -463,7 +469,7 @@ bool instance_stop(const char *dir)
 		poll(NULL, 0, STEP_MS);
 	}
 	if (status != NULL)
-		record(dir, facts, NULL);
+		record(dir, facts, facts.n_unfinished);
 	bool is = is_gone(dir, mountpoint);
 
 	json_decref(status);

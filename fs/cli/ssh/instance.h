@@ -15,9 +15,12 @@
 
 #include "fs/cli/ssh/message.h"
 
-/* Return the directory of the node of `up`, whose place is up_place, or NULL if
- * it has none. It may not exist, or be NULL. free() releases it. */
-char *instance_standing_dir(const char *up_place, const char *stem);
+/* Return the directory of the node of `up`; it may not exist, or be NULL. place is
+ * any of this host, up_place that of `up` or NULL. free() releases it. */
+char *instance_standing_dir(const char *place, const char *up_place);
+
+/* Return whether the disk of dir has so many MiB free, or does not tell. */
+bool instance_has_room(const char *dir, unsigned mib);
 
 /* Return the daemon's process id; 0 if none runs. */
 pid_t instance_pid(const char *dir);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A batch on one host: its base files, and its processes of `map`. These get the
- * caller's own arguments, and a role in a variable (fs/cli/batch/remote.h). */
+/* A batch's processes of `map` on one host. They get the caller's own arguments,
+ * and a role in a variable (fs/cli/batch/remote.h). */
 #ifndef FS_CLI_SSH_JOB_H
 #define FS_CLI_SSH_JOB_H
 
@@ -17,16 +17,10 @@ enum job_role {
 	ROLE_READER = 'r', /* submit the items, and collect the results */
 };
 
-/* Read a file of the place. Returns whether it has a job. */
-bool job_load(const char *place, const char *name, struct job *out);
-/* Write it, unless it is like that already. 0 or a negative errno. */
-int job_save(const char *place, const char *name, struct job *job);
-
-/* Put the base files into the directory. A file that somebody else has put there
- * is never changed. Returns why that has failed, or NULL. */
-const char *job_put_files(const char *place, struct job *job);
-/* Remove those that were made, and not changed since. */
-void job_remove_files(const char *place);
+/* Read the file `job` of the place. Returns whether it has one. */
+bool job_load(const char *place, struct job *out);
+/* Write it. 0 or a negative errno. */
+int job_save(const char *place, struct job *job);
 
 /* Start `map` for the ring in node_dir, with these standard streams. Returns its
  * process id, or a negative errno. */

@@ -7,13 +7,13 @@
 #include <signal.h>
 #include <sys/file.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
 #include "fs/cli/nodes.h"
+#include "fs/cli/ssh/basefile.h"
 #include "fs/cli/ssh/job.h"
 #include "fs/cli/ssh/instance.h"
 #include "fs/cli/ssh/place.h"
@@ -24,7 +24,6 @@
 #define RESTART_MS 1000
 #define WAIT_MS	   25000
 #define STEP_MS	   5
-#define ROOM_BYTES (64 << 20) /* with less, a node keeps no output */
 
 struct keeper {
 	const char *place, *node_dir, *queue;
@@ -72,7 +71,7 @@ static bool remove_all(const char *place)
 {
 	bool is_stopped = instance_stop(place);
 
-	job_remove_files(place);
+	basefile_remove_all(place);
 	/* What is left if we are killed now is no state of a ring. */
 	unlink(place_path(place, "state/started"));
 	return is_stopped && place_remove(place) == 0;
@@ -95,21 +94,13 @@ static void stop_worker(struct keeper *k)
 	forget_worker(k);
 }
 
-static bool has_room(const struct keeper *k)
-{
-	struct statvfs fs;
-
-	return statvfs(k->node_dir, &fs) < 0 ||
-	       fs.f_bavail * fs.f_frsize >= ROOM_BYTES;
-}
-
 /* The lock is taken before the job is read: who removes the job and then finds
  * no lock knows that nothing runs. */
 static void start_worker(struct keeper *k)
 {
 	k->worker_lock = place_lock(k->place, "workers", F_WRLCK);
 	if (stat(place_path(k->place, "job"), &k->job_is) == 0 &&
-	    job_load(k->place, "job", &k->job))
+	    job_load(k->place, &k->job))
 		k->worker = job_spawn(&k->job, ROLE_WORKER, k->node_dir,
 				      (int[]){0, 1, 2});
 	if (k->worker <= 0)
@@ -119,8 +110,8 @@ static void start_worker(struct keeper *k)
 static void tend_worker(struct keeper *k)
 {
 	struct stat st;
-	bool is_wanted =
-		stat(place_path(k->place, "job"), &st) == 0 && has_room(k);
+	bool is_wanted = stat(place_path(k->place, "job"), &st) == 0 &&
+			 instance_has_room(k->node_dir, WORK_ROOM_MIB);
 
 	if (k->worker != 0 && waitpid(k->worker, NULL, WNOHANG) != 0) {
 		forget_worker(k);
@@ -135,7 +126,7 @@ static void tend_worker(struct keeper *k)
 	/* Another batch with the same file may have ended. */
 	for (size_t i = 0; k->worker != 0 && i < k->job.paths.n; i++)
 		if (!place_has(k->job.dir, k->job.paths.at[i].base))
-			job_put_files(k->place, &k->job);
+			basefile_put_all(k->place, &k->job);
 }
 
 static void tend_node(struct keeper *k)

@@ -25,7 +25,11 @@
 /* clang-format off */
 static const char script[] =
 "trap '' HUP PIPE\n"
-"no() { rmdir \"$d\" 2>/dev/null; printf '\\nringfs-no %s\\n' \"$*\"; exit; }\n"
+"no() {\n"
+" rmdir \"$d\" 2>/dev/null; s=${XDG_STATE_HOME:-$HOME/.local/state}/ringfs-up\n"
+" [ -e \"$s/$host/state\" ] || [ -e \"$up/state\" ] || printf '\\nringfs-bare'\n"
+" printf '\\nringfs-no %s\\n' \"$*\"; exit\n"
+"}\n"
 "safe() {\n"
 " [ -d \"$1\" ] && { [ -k \"$1\" ] || [ -z \"$(find \"$1/.\" -prune \\\n"
 "  \\( -perm -020 -o -perm -002 \\))\" ]; }\n"
@@ -37,13 +41,13 @@ static const char script[] =
 "runs() {\n"
 " touch \"$1\" && chmod 700 \"$1\" && [ -x \"$1\" ]; s=$?; rm -f \"$1\"; return $s\n"
 "}\n"
-"stem=ringfs-$(id -u)-$(uname -n | tr -c 'A-Za-z0-9.\\n-' _)\n"
-"first=${TMPDIR-} d= p= room='make room, or set TMPDIR there'\n"
+"host=$(uname -n | tr -c 'A-Za-z0-9.\\n-' _); stem=ringfs-$(id -u)-$host\n"
+"first=${TMPDIR-} d= up= room='make room, or set TMPDIR there'\n"
 "case $place:$first in up:* | *:[!/]* | *:) first=/var/tmp; esac\n"
 "for b in \"$first\" /var/tmp /tmp; do\n"
 " [ -z \"$d\" ] && ours \"$b/$stem-$place\" && d=$b/$stem-$place\n"
-" [ -z \"$p\" ] && ours \"$b/$stem-up\" && p=$b/$stem-up/ringfs\n"
 "done\n"
+"for b in /tmp /var/tmp; do ours \"$b/$stem-up\" && up=$b/$stem-up; done\n"
 "for b in \"$first\" /var/tmp /tmp; do\n"
 " [ -z \"$d\" ] && safe \"$b\" || continue\n"
 " d=$b/$stem-$place; mkdir -m 700 \"$d\"\n"
@@ -51,8 +55,8 @@ static const char script[] =
 "done 2>/dev/null\n"
 "[ -n \"$d\" ] || no \"no room in /var/tmp or /tmp for a directory of yours\" \\\n"
 " \"from which programs may run; $room\"\n"
-"for p in \"${1-}\" \"$d/ringfs\" \"$p\" \"$(command -v ringfs)\"; do\n"
-" fits \"$p\" && exec \"$p\" agent \"$d\"\n"
+"for p in \"${1-}\" \"$d/ringfs\" \"${up:+$up/ringfs}\" \"$(command -v ringfs)\"; do\n"
+" fits \"$p\" && exec \"$p\" agent \"$d\" \"$up\"\n"
 "done\n"
 "[ \"$(uname -sm)\" = \"$machine\" ] || no \"it is $(uname -sm), and this\" \\\n"
 " \"program is for $machine; install $version there\"\n"
@@ -62,7 +66,7 @@ static const char script[] =
 "chmod 700 \"$p\"\n"
 "fits \"$p\" || { rm -f \"$p\"; no \"the program does not run there; use the\" \\\n"
 " \"static one (make static), or install $version there\"; }\n"
-"mv -f \"$p\" \"$d/ringfs\" && exec \"$d/ringfs\" agent \"$d\"\n"
+"mv -f \"$p\" \"$d/ringfs\" && exec \"$d/ringfs\" agent \"$d\" \"$up\"\n"
 "exit\n";
 /* clang-format on */
 
@@ -280,6 +284,7 @@ static int hear_script(struct link *l)
 		*end = '\0';
 		w->n_taken += (size_t)(end + 1 - line);
 		l->has_agent = strcmp(line, "ringfs-agent") == 0;
+		l->is_bare |= strcmp(line, "ringfs-bare") == 0;
 		if (strcmp(line, "ringfs-send") == 0)
 			l->program = map_program(&l->n_program);
 		if (strncmp(line, "ringfs-no ", 10) == 0) {

@@ -22,6 +22,7 @@ struct link {
 	bool has_agent;	    /* frames may be sent */
 	char why[WHY_SIZE]; /* after a failure */
 	bool may_pass;
+	bool is_bare; /* the script has found no state of `up` */
 
 	/* Private to link.c. */
 	const char *host;

@@ -114,6 +114,7 @@ void message_node(struct codec *c, struct node_facts *node)
 	CODE_STRING(c, node->ring);
 	CODE_STRING(c, node->name);
 	CODE_STRING(c, node->key);
+	code_truth(c, &node->has_state);
 	code_truth(c, &node->is_ready);
 	code_truth(c, &node->is_client);
 	code_truth(c, &node->is_loopback);
@@ -134,6 +135,7 @@ void message_report(struct codec *c, struct report *r)
 	code_addresses(c, &r->addresses);
 	message_node(c, &r->own);
 	message_node(c, &r->standing);
+	code_truth(c, &r->lacks_room);
 	code_truth(c, &r->was_guest);
 }
 

@@ -20,6 +20,7 @@
 #define ADDRESSES_MAX  8
 #define PROBES_MAX     16 /* hosts that a new one tries to reach */
 #define VOTERS_MAX     8
+#define WORK_ROOM_MIB  64 /* with less, a node keeps no output */
 #define COUNT_UNKNOWN  UINT_MAX
 #define VIEW_BYTES     17 /* all zero: no reader has sent one */
 
@@ -106,9 +107,9 @@ void job_finish(struct job *job);
 
 /* If the node does not run, its members and keys are as last seen. */
 struct node_facts {
-	char ring[ID_SIZE]; /* empty: there is no state */
+	char ring[ID_SIZE]; /* empty: there is no state, or a damaged one */
 	char name[NODE_NAME_SIZE], key[KEY_FILE_SIZE];
-	bool is_ready, is_client, is_loopback;
+	bool has_state, is_ready, is_client, is_loopback;
 	unsigned port, n_members, n_unfinished, n_voters;
 	char voters[VOTERS_MAX][NODE_NAME_SIZE];
 };
@@ -126,6 +127,7 @@ struct report {
 	struct addresses addresses;
 	struct node_facts own;	    /* of the batch, or of `up` and `down` */
 	struct node_facts standing; /* for a batch: that of `up` */
+	bool lacks_room;	    /* so its workers rest */
 	bool was_guest;		    /* the batch has begun in that ring */
 };
 

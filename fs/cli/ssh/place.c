@@ -6,6 +6,7 @@
 #include <ftw.h>
 #include <poll.h>
 #include <signal.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -34,8 +35,23 @@ bool place_has(const char *dir, const char *name)
 	return access(place_path(dir, name), F_OK) == 0;
 }
 
+bool place_file_is(const char *path, const void *bytes, size_t n)
+{
+	struct text text = {0};
+	struct stat st;
+	bool is = stat(path, &st) == 0 && S_ISREG(st.st_mode) &&
+		  (size_t)st.st_size == n &&
+		  cli_read_file(AT_FDCWD, path, &text) == 0 && text.len == n &&
+		  memcmp(text.base, bytes, n) == 0;
+
+	text_finish(&text);
+	return is;
+}
+
 int place_write(const char *dir, const char *name, const void *bytes, size_t n)
 {
+	if (place_file_is(place_path(dir, name), bytes, n))
+		return 0;
 	char *draft = xasprintf("%s/%s.%d", dir, name, (int)getpid());
 	int fd = open(draft, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	int rc = fd < 0 ? -errno : write_all(fd, bytes, n);

@@ -8,8 +8,7 @@
  *   keeper     the keeper has a lock on it
  *   workers    it has one on this while commands may run
  *   job        exists while commands are to run: struct job
- *   files      the last struct job, for its base files
- *   made       the paths that were made for those, each ended by a NUL
+ *   made       the paths of base files and their new directories, each ended by a NUL
  *   guest      the batch is in the ring of `up`: the queue to remove, "/", the mount
  *   over       the result is delivered; the last caller has not left yet
  *
@@ -26,7 +25,9 @@
 const char *place_path(const char *dir, const char *name);
 
 bool place_has(const char *dir, const char *name);
-/* Replace a file, so that a reader sees all of it or none. */
+/* Return whether the file has these contents. */
+bool place_file_is(const char *path, const void *bytes, size_t n);
+/* Replace a file unless it is like that, so that a reader sees all or none. */
 int place_write(const char *dir, const char *name, const void *bytes, size_t n);
 
 /* Wait for a lock, F_RDLCK or F_WRLCK, and return its descriptor, or -1. */

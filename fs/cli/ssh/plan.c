@@ -262,6 +262,7 @@ static void start(struct plan *p, size_t i)
 	h->start = (struct start){.is_guest = p->is_guest,
 				  .is_client = !p->is_guest &&
 					       should_be_client(p, i)};
+	h->has_no_state = false;
 	memcpy(h->start.name, h->name, sizeof(h->name));
 	if (!holds(p, i, p->ring))
 		memcpy(h->start.replaces, plan_node(p, i)->ring, ID_SIZE);
@@ -401,33 +402,23 @@ static void join(struct plan *p, size_t i)
 	move(p, i, HOST_GREETED);
 }
 
-/* Return a lost host that is known to have a state, or that would have been the
- * founder of this line, or of a shorter one, before the given host. */
-static size_t likely_holder(const struct plan *p, size_t founder)
-{
-	for (size_t i = 0; i < p->n_hosts; i++)
-		if (is_in(p, i, IN(AWAY)) && p->hosts[i].may_hide_state &&
-		    (i < founder || plan_node(p, i)->ring[0] != '\0'))
-			return i;
-	return PLAN_NOBODY;
-}
-
 /* A second ring of a batch only repeats work, but one of `up` would stay. */
 static void found(struct plan *p, size_t i)
 {
-	size_t holder = likely_holder(p, i);
 	char why[WHY_SIZE];
 
-	if (p->goal != GOAL_UP || holder == PLAN_NOBODY) {
-		start(p, i);
+	for (size_t k = 0; k < p->n_hosts && p->goal == GOAL_UP; k++) {
+		if (k == i || p->hosts[k].has_no_state)
+			continue;
+		snprintf(why, sizeof(why),
+			 "no ring is founded, since %s may have one; if it "
+			 "has none, leave it out, and add it later",
+			 p->hosts[k].name);
+		say(p, why);
+		plan_end(p, END_DETACH, 1);
 		return;
 	}
-	snprintf(why, sizeof(why),
-		 "no ring is founded, since %s may have one; if it has none, "
-		 "name it last, or leave it out",
-		 p->hosts[holder].name);
-	say(p, why);
-	plan_end(p, END_DETACH, 1);
+	start(p, i);
 }
 
 static void start_accepted(struct plan *p)
@@ -491,7 +482,7 @@ static void step_down(struct plan *p)
 	for (size_t i = 0; i < p->n_hosts; i++) {
 		const struct node_facts *node = plan_node(p, i);
 
-		if (!is_in(p, i, HAS_AGENT) || node->ring[0] == '\0')
+		if (!is_in(p, i, HAS_AGENT) || !node->has_state)
 			continue;
 		is_part |= node->n_members > p->n_hosts;
 		if (p->goal != GOAL_REMOVE || p->is_forced ||
@@ -651,22 +642,32 @@ void plan_step(struct plan *p, uint64_t now_ms)
 
 void plan_reported(struct plan *p, size_t host, const struct report *r)
 {
-	p->hosts[host].report = *r;
+	struct plan_host *h = &p->hosts[host];
+	char why[WHY_SIZE];
+
+	if (r->lacks_room && !h->report.lacks_room) {
+		snprintf(why, sizeof(why),
+			 "'%s': no room: it runs no commands until the disk "
+			 "of %.400s has %d MiB free",
+			 h->name, r->mount, WORK_ROOM_MIB);
+		say(p, why);
+	}
+	h->report = *r;
 	if (!is_in(p, host, IN(CONNECTING)))
 		return;
+	h->has_no_state = !r->own.has_state;
 	for (size_t i = 0; i < p->n_hosts; i++) {
-		char why[WHY_SIZE];
-
 		if (!is_in(p, i, HAS_AGENT) ||
 		    strcmp(p->hosts[i].report.id, r->id) != 0)
 			continue;
 		snprintf(why, sizeof(why), "it is the same host as %s",
 			 p->hosts[i].name);
+		h->has_no_state = true; /* besides that of the other */
 		plan_failed(p, host, why, false);
 		return;
 	}
 	move(p, host, HOST_GREETED);
-	p->hosts[host].may_have_files |= r->own.ring[0] != '\0' || r->was_guest;
+	h->may_have_files |= r->own.ring[0] != '\0' || r->was_guest;
 	if (r->flaw[0] != '\0')
 		set_aside(p, host, r->flaw);
 }
@@ -681,14 +682,6 @@ void plan_probed(struct plan *p, size_t host, const bool *reaches)
 	move(p, host, HOST_PROBED);
 }
 
-static bool has_unheard_host(const struct plan *p)
-{
-	for (size_t i = 0; i < p->n_hosts; i++)
-		if (p->hosts[i].report.id[0] == '\0')
-			return true;
-	return false;
-}
-
 void plan_started(struct plan *p, size_t host)
 {
 	struct plan_host *h = &p->hosts[host];
@@ -700,9 +693,6 @@ void plan_started(struct plan *p, size_t host)
 		memcpy(p->ring, plan_node(p, host)->ring, sizeof(p->ring));
 		p->is_fresh = p->goal == GOAL_BATCH;
 		p->busy_ms = p->ready_ms = p->now_ms;
-		if (p->goal == GOAL_UP && has_unheard_host(p))
-			say(p, "this ring is new: no host that has answered "
-			       "had one");
 	}
 	if (!holds(p, host, p->ring)) {
 		plan_failed(p, host, "another ring was started there", true);
@@ -718,6 +708,11 @@ void plan_ended(struct plan *p, size_t host)
 		ask(p, host, HOST_ENDED, ACT_DISCONNECT);
 }
 
+void plan_declined(struct plan *p, size_t host)
+{
+	p->hosts[host].has_no_state = !p->hosts[host].report.own.has_state;
+}
+
 void plan_failed(struct plan *p, size_t host, const char *why, bool may_pass)
 {
 	struct plan_host *h = &p->hosts[host];
@@ -725,8 +720,6 @@ void plan_failed(struct plan *p, size_t host, const char *why, bool may_pass)
 	if (is_in(p, host, IN(AWAY) | IN(ENDED)))
 		return;
 	h->may_have_files |= is_in(p, host, IN(STARTING));
-	h->may_hide_state = may_pass && (h->report.id[0] == '\0' ||
-					 plan_node(p, host)->ring[0] != '\0');
 	blame(p, host, why);
 	drop(p, host,
 	     may_pass && p->goal == GOAL_BATCH

@@ -13,9 +13,9 @@
  *   any state with a connection -> ENDING -> ENDED
  *
  * A ring is founded only if no host that has answered has a state of one, or if
- * the voters of a batch's ring are known to have lost theirs. `up` also needs
- * an answer from the hosts that are named before the founder. In a new ring,
- * commands wait until it can survive a loss; until then it may be given up. */
+ * the voters of a batch's ring are known to have lost theirs. `up` needs that
+ * answer from every host. In a new ring, commands wait until it can survive a
+ * loss; until then it may be given up. */
 #ifndef FS_CLI_SSH_PLAN_H
 #define FS_CLI_SSH_PLAN_H
 
@@ -62,8 +62,8 @@ struct plan_host {
 
 	bool works;
 	bool may_have_files;
-	bool may_hide_state; /* it was lost, and has not said that it has none */
-	uint64_t retry_ms;   /* when it is AWAY; UINT64_MAX: never */
+	bool has_no_state; /* it has said so, and was not asked to make one */
+	uint64_t retry_ms; /* when it is AWAY; UINT64_MAX: never */
 	unsigned n_failures;
 };
 
@@ -113,6 +113,9 @@ void plan_reported(struct plan *p, size_t host, const struct report *r);
 void plan_probed(struct plan *p, size_t host, const bool *reaches);
 void plan_started(struct plan *p, size_t host);
 void plan_ended(struct plan *p, size_t host);
+/* The host has answered with a failure, so its last report is complete; without
+ * a report, it has no state. Call plan_failed() next. */
+void plan_declined(struct plan *p, size_t host);
 /* The connection is lost, or what the host was asked for has failed. may_pass:
  * it is worth trying again. */
 void plan_failed(struct plan *p, size_t host, const char *why, bool may_pass);

@@ -154,7 +154,7 @@ static int run_down(struct cli *c)
 	for (size_t i = 0; i < logins.n && f.plan.ending != END_DETACH; i++) {
 		const struct plan_host *h = &f.plan.hosts[i];
 
-		if (h->state == HOST_ENDED && h->report.own.ring[0] == '\0' &&
+		if (h->state == HOST_ENDED && !h->report.own.has_state &&
 		    !h->report.was_guest)
 			cli_say(c->verb, "'%s': %s", logins.at[i].host,
 				batch != NULL

@@ -55,7 +55,8 @@ static void report(size_t i)
 	static struct report r;
 	const struct host *h = &w.hosts[i];
 
-	r = (struct report){.own.is_client = h->is_client};
+	r = (struct report){
+		.own = {.is_client = h->is_client, .has_state = h->ring != 0}};
 	snprintf(r.id, sizeof(r.id), "%zu", i);
 	snprintf(r.own.name, sizeof(r.own.name), "n%zu", i);
 	if (h->ring != 0)
@@ -80,7 +81,7 @@ static void check_start(size_t i)
 	if (p->start.replaces[0] != '\0' && w.hosts[i].ring == w.worked_in)
 		expect(!has_quorum(w.worked_in));
 	for (size_t k = 0; k < w.n && founds && w.plan.goal == GOAL_UP; k++)
-		expect(!w.hosts[k].has_greeted || w.hosts[k].ring == 0);
+		expect(w.hosts[k].ring == 0);
 	expect(!founds || !p->start.is_client);
 }
 
@@ -316,21 +317,34 @@ static void test_up_leaves_out_the_blocked(void)
 
 static void test_up_awaits_its_founder(void)
 {
-	call(GOAL_UP, 1);
-	pass(60000);
-	power_off(0);
-	call(GOAL_UP, 2 + below(N_MOST - 1));
+	size_t n = 2 + below(N_MOST - 1), holder = below((unsigned)n);
+
+	w.hosts[holder].ring = w.n_rings = 1;
+	w.voters[1] = 1U << holder;
+	power_off(holder);
+	call(GOAL_UP, n);
 	pass(60000);
 	expect(w.plan.is_over && w.plan.status == 1 && w.n_rings == 1);
 }
 
-static void test_up_goes_on_without_a_later_host(void)
+static void test_up_loses_a_host(void)
 {
-	power_off(1 + below(3));
+	size_t victim = below(2) * below(4);
+
 	call(GOAL_UP, 4);
-	pass(60000);
-	expect(w.plan.is_over && w.plan.status == 1 && has_quorum(1));
-	expect(__builtin_popcount(w.voters[1]) == 3);
+	pass(below(4000));
+	/* A founder may get as far as its state, but not to its answer. */
+	if (w.hosts[victim].asked == ACT_START && w.n_rings == 0) {
+		w.hosts[victim].ring = w.n_rings = 1;
+		w.voters[1] = 1U << victim;
+	}
+	power_off(victim);
+	pass(90000);
+	expect(w.plan.is_over && w.n_rings <= 1);
+	power_on(victim);
+	call(GOAL_UP, 4);
+	pass(90000);
+	expect(w.plan.is_over && w.plan.status == 0 && w.n_rings == 1);
 }
 
 static void repeat(void (*test)(void), unsigned runs, const char *name)
@@ -355,7 +369,7 @@ int main(int argc, char **argv)
 	       "a first host that nobody reaches founds nothing");
 	repeat(test_up_awaits_its_founder, 20,
 	       "up founds no ring beside that of a host that is down");
-	repeat(test_up_goes_on_without_a_later_host, 20,
-	       "up founds a ring though a later host is down");
+	repeat(test_up_loses_a_host, RUNS / 4,
+	       "up makes one ring, whenever a host is lost");
 	return 0;
 }
