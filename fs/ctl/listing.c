@@ -232,8 +232,9 @@ static int copy_ids(struct listing *l, enum ring_view view)
 	return 0;
 }
 
-static int request(struct listing *l, const struct record *r)
+static int request(struct stream *s, const struct record *r)
 {
+	struct listing *l = s->data;
 	int rc = 0;
 
 	if (l->phase != PHASE_WAITS || !record_is(r, "keys") ||
@@ -266,19 +267,6 @@ static int begin(struct stream *s)
 	return 0;
 }
 
-static int write_records(struct stream *s, const struct call *c,
-			 struct span *input)
-{
-	struct record r;
-	int rc = 0;
-
-	(void)c;
-	while (record_take(input, &r) == 1)
-		if (rc == 0)
-			rc = request(s->data, &r);
-	return rc;
-}
-
 static void end(struct stream *s)
 {
 	struct listing *l = s->data;
@@ -293,7 +281,7 @@ static void end(struct stream *s)
 const struct stream_form listing_form = {
 	.line = "list\n",
 	.begin = begin,
-	.write = write_records,
+	.take = request,
 	.end = end,
 };
 

@@ -94,6 +94,17 @@ int stream_begin(const struct call *c, const struct stream_form *form,
 	return 0;
 }
 
+static int take_each(struct stream *s, struct span *input)
+{
+	struct record r;
+	int rc = 0;
+
+	while (record_take(input, &r) == 1)
+		if (rc == 0)
+			rc = s->form->take(s, &r);
+	return rc;
+}
+
 int stream_write(struct stream *s, const struct call *c, struct span bytes)
 {
 	struct record r;
@@ -104,7 +115,8 @@ int stream_write(struct stream *s, const struct call *c, struct span bytes)
 		return 0;
 	text_add(&s->input, bytes.at, bytes.len);
 	struct span rest = {s->input.base, s->input.len};
-	int rc = s->form->write(s, c, &rest);
+	int rc = s->form->write != NULL ? s->form->write(s, c, &rest)
+					: take_each(s, &rest);
 	struct span ahead = rest;
 
 	if (record_take(&ahead, &r) != 0) {

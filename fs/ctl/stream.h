@@ -22,6 +22,9 @@ struct stream_form {
 	 * of the write. */
 	int (*write)(struct stream *s, const struct call *c,
 		     struct span *input);
+	/* In the place of write: carry out one record. An error is the result of
+	 * the write, whose other records are dropped. */
+	int (*take)(struct stream *s, const struct record *r);
 	/* The last close. s is gone afterwards. */
 	void (*end)(struct stream *s);
 

@@ -48,17 +48,9 @@ static void end(struct stream *s)
 	free(o);
 }
 
-static int write_records(struct stream *s, const struct call *c,
-			 struct span *input)
+static int ask(struct stream *s, const struct record *r)
 {
-	struct record r;
-	int rc = 0;
-
-	(void)c;
-	while (record_take(input, &r) == 1)
-		if (rc == 0)
-			rc = watch_ask(watch_of(s), &r);
-	return rc;
+	return watch_ask(watch_of(s), r);
 }
 
 static void on_change(struct tree *t, const struct ring_change *change)
@@ -78,7 +70,7 @@ static void load(struct stream *s, struct bytes_in *in)
 const struct stream_form watch_form = {
 	.line = "watch\n",
 	.begin = begin,
-	.write = write_records,
+	.take = ask,
 	.end = end,
 	.on_change = on_change,
 	.load = load,
