@@ -61,3 +61,20 @@ void brake_review(struct brake *b, const struct ring *ring, uint64_t now_ms)
 	else if (b->parked_ms == 0)
 		b->parked_ms = now_ms;
 }
+
+void brake_save(const struct brake *b, struct buf *out)
+{
+	buf_u64(out, b->limit);
+	buf_u32(out, (uint32_t)b->n);
+	for (size_t i = 0; i < b->n; i++)
+		buf_u64(out, b->keys[i].id);
+}
+
+void brake_load(struct brake *b, struct bytes_in *in)
+{
+	if (bytes_left(in) == 0)
+		return;
+	b->limit = bytes_u64(in);
+	for (uint32_t n = bytes_u32(in); n > 0 && !in->bad; n--)
+		brake_add(b, bytes_u64(in));
+}

@@ -6,6 +6,7 @@
 #ifndef FS_CTL_BRAKE_H
 #define FS_CTL_BRAKE_H
 
+#include "gossip/base/buf.h"
 #include "ring/ring.h"
 
 #define BRAKE_MAX 4096 /* a higher N has no effect */
@@ -34,6 +35,10 @@ void brake_add(struct brake *b, uint64_t id);
 
 /* Drop the keys that are no longer failing. */
 void brake_review(struct brake *b, const struct ring *ring, uint64_t now_ms);
+
+/* For an upgrade, when no key is being taken. An empty input loads no brake. */
+void brake_save(const struct brake *b, struct buf *out);
+void brake_load(struct brake *b, struct bytes_in *in);
 
 static inline bool brake_is_on(const struct brake *b)
 {

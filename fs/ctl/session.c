@@ -776,15 +776,14 @@ static void save(const struct stream *stream, struct buf *out)
 		buf_u8(out, worker_has_begun(a->worker));
 		buf_u8(out, a->is_released);
 	}
+	brake_save(&s->brake, out);
 }
 
 static void load(struct stream *stream, struct bytes_in *in)
 {
 	struct session *s = make(stream);
+	uint64_t n_wants = least(bytes_u32(in), WANTS_MAX);
 
-	for (uint64_t n = least(bytes_u32(in), WANTS_MAX); n > 0; n--)
-		add_want(s);
-	stream->n_bytes = s->n_wants * WANT_BYTES;
 	for (uint32_t n = bytes_u32(in); n > 0 && !in->bad; n--) {
 		uint64_t id = bytes_u64(in);
 		struct assignment *a = assign(s, id, bytes_u64(in));
@@ -793,6 +792,11 @@ static void load(struct stream *stream, struct bytes_in *in)
 			worker_begin(a->worker, 0);
 		a->is_released = bytes_u8(in) != 0;
 	}
+	brake_load(&s->brake, in);
+	apply_brake(s);
+	while (n_wants-- > 0)
+		add_want(s);
+	stream->n_bytes = s->n_wants * WANT_BYTES;
 }
 
 static bool is_busy(const struct stream *stream)

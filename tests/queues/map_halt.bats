@@ -25,3 +25,16 @@ load ../batch
 	[ "$(head -3 ran | paste -s)" = $'1\t2\t3' ]
 	ran 5
 }
+
+@test "an upgrade keeps the items that hold up the others" {
+	batch_node
+	mkdir "$M/queues/q"
+	ringfs queue q backoff=1h..1h attempts=2
+	seq 5 >m.in
+	start m map -Q q -j1 --halt 1 -- sh -c 'echo "$0" >>ran; exit 1'
+	wait_for 10 counts q delayed 1
+	ringfs upgrade
+	ringfs retry -Q q 1
+	ends m 1
+	[ "$(xargs <ran)" = '1 1' ]
+}
