@@ -103,7 +103,8 @@ char *fetch_why(const struct fetch *f)
 				 attempt, f->size, node);
 	case OUTPUT_PARTIAL:
 		return xasprintf("the output of attempt %u is incomplete: its "
-				 "worker or %s has died, or had no room",
+				 "worker or %s has died, or had no room; or it "
+				 "lost its key while it ran",
 				 attempt, node);
 	case OUTPUT_NO_KEY:
 		return xstrdup("there is no such key, or it is forgotten");

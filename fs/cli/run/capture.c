@@ -42,7 +42,7 @@ struct capture {
 	uint64_t send_ms; /* when to send to the daemon; 0: nothing to send */
 	uint64_t
 		linger_ms; /* until when it waits for its pipes to close; or 0 */
-	bool is_sending, has_sent, has_ended, is_released;
+	bool is_sending, has_sent, has_ended, is_cut, is_released;
 	size_t tail_len;
 	char tail[CAPTURE_TAIL_BYTES];
 	struct capture *prev, *next;
@@ -239,7 +239,7 @@ static void put_appends(struct capture *c, struct buf *message)
 				  .former = c->former,
 				  .flags = c->has_sent ? 0 : OUTPUT_FIRST};
 	size_t room = WRITE_BYTES - message->len;
-	bool is_last = c->has_ended;
+	bool is_last = c->has_ended && !c->is_cut;
 
 	for (size_t i = 0; i < OUTPUT_N_STREAMS; i++) {
 		struct stream *s = &c->streams[i];
@@ -538,6 +538,11 @@ void capture_end(struct capture *c, bool lingers)
 	c->has_ended = true;
 	if (c->all->config.keeps)
 		c->send_ms = boot_ms();
+}
+
+void capture_cut(struct capture *c)
+{
+	c->is_cut = true;
 }
 
 bool capture_is_open(const struct capture *c)

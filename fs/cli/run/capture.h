@@ -59,6 +59,10 @@ void capture_resume(struct capture *c, uint32_t attempt);
  * most CAPTURE_LINGER_MS. What is written later is only passed on. */
 void capture_end(struct capture *c, bool lingers);
 
+/* Before capture_end(): let readers find the output incomplete. This is for a
+ * command that was stopped while its key may count as a success. */
+void capture_cut(struct capture *c);
+
 /* Return whether some process still has one of the pipes. */
 bool capture_is_open(const struct capture *c);
 

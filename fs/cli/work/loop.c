@@ -163,6 +163,8 @@ static void grant(struct driver *d, const struct pool_wish *wish)
 	case POOL_WISH_FLUSH:
 		if (job->proc.pid != 0)
 			supervisor_release(&job->proc);
+		if (job->capture != NULL && job->core.end == JOB_LOST)
+			capture_cut(job->capture);
 		if (job->capture != NULL)
 			capture_end(job->capture,
 				    job->core.end == JOB_SUCCEEDED);
