@@ -62,7 +62,7 @@ dry() { # ARG...
 	run -0 --separate-stderr ringfs map echo ::: a b <<<c
 	output_is <<<'::: a b c'
 	[[ $stderr == *'::: is an argument'* ]]
-	run -0 ringfs map echo ::: a b < <(:)
+	run -64 ringfs map echo ::: a b < <(:)
 	[[ $output == *'add -r or </dev/null' ]]
 	run -0 --separate-stderr dry -a <(echo c) echo ::: a
 	output_is <<<"echo ':::' a c"

@@ -220,3 +220,38 @@ go_on() { # NAME...
 	[ "$output" = early ]
 	[[ $stderr == *"'early': the command has left a process behind"* ]]
 }
+
+@test "the output of a command whose key is moved to done/ is incomplete, and map makes it anew" {
+	batch_node
+	local job='echo begin; mkdir "$0.ran" 2>&- && read -r _ <never; echo end'
+	has_begun() { [ "$(ringfs output -Q "$1" "$1" 2>/dev/null)" = begin ]; }
+	ringfs submit -Q w w
+	start w work -Q w --once -- sh -c "$job"
+	wait_for 10 has_begun w
+	mv "$M/queues/w/owned/w" "$M/queues/w/done/"
+	ends w 1
+	run -65 --separate-stderr ringfs output -Q w w
+	[[ $output == begin* && $stderr == *'lost its key while it ran'* ]]
+
+	echo m >m.in
+	start m map -Q m -- sh -c "$job"
+	wait_for 10 has_begun m
+	mv "$M/queues/m/owned/m" "$M/queues/m/done/"
+	ends m 0
+	[ "$(xargs <m.out)" = 'begin end' ]
+}
+
+# Nothing else writes to the log meanwhile. The mark is what restarts `keep`.
+@test "a map that waits for workers keeps telling the ring of its batch" {
+	batch_node
+	ringfs queue q keep=1s
+	echo k >m.in
+	start m map -Q q
+	wait_for 10 counts q waiting 1
+	local before
+	before=$(<"$M/status/index")
+	is_renewed() { (($(<"$M/status/index") >= before + 4)); }
+	wait_for 10 is_renewed
+	kill "${PID[m]}"
+	ends m 143
+}

@@ -217,3 +217,33 @@ make_job() { # LINE...
 	run -0 ringfs map -j1 ./job <<<$'a\nb'
 	[[ $output == *'may be out of date'*--fresh* ]]
 }
+
+@test "the items of a directory that mv has replaced run again, and only they" {
+	batch_node
+	mkdir data new other
+	echo old | tee data/a data/b >other/c
+	echo new | tee new/a >new/b
+	make_job 'cat "$1"; : >"$1.seen"'
+	printf '%s\n' data/a data/b other/c >items
+	ringfs map -a items ./job
+	mv data old
+	mv new data
+	for _ in changed same; do
+		run -0 --separate-stderr ringfs map -k -a items ./job
+		output_is <<<$'new\nnew\nold'
+		ran 5
+	done
+}
+
+@test "a program in a directory that mv has replaced gets a warning" {
+	batch_node
+	mkdir bin new
+	make_job true
+	cp job bin/job
+	cp job new/job
+	ringfs map bin/job <<<a
+	mv bin old
+	mv new bin
+	run -0 ringfs map bin/job <<<a
+	[[ $output == *'may be out of date'*'was moved'* ]]
+}

@@ -18,6 +18,7 @@
 #define STALL_MS   10000 /* without progress, before a person is told why */
 #define RESTART_MS 500	 /* after the workers have ended by themselves */
 #define ROOM_MS	   2000	 /* between two looks at a disk that lacks room */
+#define RENEW_MS   20000 /* at most, between two marks of the batch */
 
 struct map {
 	const struct batch *batch;
@@ -28,6 +29,7 @@ struct map {
 	uint64_t workers_ms; /* they are not started before this time */
 
 	int mark_rc;	     /* of mark_begin() */
+	uint64_t renew_ms;   /* when that is repeated */
 	bool is_admitted;    /* see guard() */
 	bool is_reviewed;    /* see prepare() */
 	uint64_t guard_ms;   /* when it decides at the latest; 0: not begun */
@@ -82,7 +84,7 @@ static void warn_of_dash(struct map *m, const char *item)
 	if (item[0] != '-' || m->has_told_dash || p->n_words == 0 ||
 	    access(item, F_OK) < 0)
 		return;
-	char **argv = p->make_argv(p, item);
+	char **argv = p->make_command(p, item, pool_any_slot(p));
 
 	for (size_t i = 0; argv[i] != NULL; i++) {
 		has_options &= strcmp(argv[i], "--") != 0;
@@ -109,6 +111,7 @@ static void submit(struct map *m)
 		char *item = tasks_item(&m->tracker.tasks, m->group[i]);
 
 		warn_of_dash(m, item);
+		review_expect(&m->results.review, item);
 		adder_add(&adder, &(struct new_key){.item = item});
 		free(item);
 	}
@@ -365,7 +368,8 @@ static void tell_old(struct map *m)
 		why = "the batch was running, and this line has joined it";
 	else if (r->review.has_doubts)
 		why = "they may be out of date, since the program was "
-		      "replaced, or edited while the batch ran";
+		      "replaced, or edited while the batch ran, or the "
+		      "directory of a file in the command was moved";
 	else if (m->batch->owns_queue)
 		why = "their files and the program have not changed, and the "
 		      "environment does not count";
@@ -485,7 +489,7 @@ static void hear(struct map *m)
 		{.fd = STDOUT_FILENO},
 		{.fd = printer_fd(&m->results.printer), .events = POLLOUT}};
 
-	tracker_wait(&m->tracker, p, 4, next_due(m));
+	tracker_wait(&m->tracker, p, 4, least(next_due(m), m->renew_ms));
 	if (p[2].revents != 0) /* nobody reads the results any more */
 		raise(SIGPIPE);
 	if (p[1].revents != 0)
@@ -516,6 +520,26 @@ static int mark_begin(const struct cli *c, const struct batch *b)
 	return mark(c, b->owns_queue ? "own" : "open");
 }
 
+static uint64_t renew_due(const struct cli *c)
+{
+	uint64_t keep_s = least(cli_keep_s(&c->m), RENEW_MS);
+
+	return boot_ms() + least((keep_s + 1) * SECOND_MS / 4, RENEW_MS);
+}
+
+/* The ring removes a batch in which nothing happens for `keep`, as when it has no
+ * workers. It does not know that somebody waits, unless it is told. */
+static void renew(struct map *m)
+{
+	const struct cli *c = m->tracker.c;
+
+	if (boot_ms() < m->renew_ms)
+		return;
+	if (tracker_may_act(&m->tracker))
+		(void)mark_begin(c, m->batch); /* or else the next one counts */
+	m->renew_ms = renew_due(c);
+}
+
 static void act(struct map *m)
 {
 	struct tracker *t = &m->tracker;
@@ -523,6 +547,7 @@ static void act(struct map *m)
 	if (m->mark_rc < 0 && tracker_may_act(t) &&
 	    (m->mark_rc = mark_begin(t->c, m->batch)) < 0)
 		tracker_fail(t, m->mark_rc);
+	renew(m);
 	if (!prepare(m))
 		return;
 	explain_delay(m);
@@ -659,6 +684,7 @@ int batch_run(struct cli *c, const struct batch *b)
 	if (status != EX_OK)
 		return status;
 	m.batch = b;
+	m.renew_ms = renew_due(c);
 	m.input = b->input;
 	tracker_init(&m.tracker, c);
 	results_init(&m.results, b, &m.tracker);

@@ -145,6 +145,15 @@ static void make_items(struct input *in, struct tasks *all)
 	in->is_over = in->sources->n_left == 0;
 }
 
+static void refuse_empty(struct input *in)
+{
+	quote_say(in->verb,
+		  "nothing was run: stdin has no items; for those behind %s, "
+		  "add -r or </dev/null",
+		  in->stray);
+	in->status = EX_USAGE;
+}
+
 static void read_items(struct input *in, struct tasks *all)
 {
 	char bytes[READ_BYTES];
@@ -156,6 +165,8 @@ static void read_items(struct input *in, struct tasks *all)
 		if (in->len > 0 &&
 		    !names_is_line_end((struct span){in->line, in->len}))
 			end_line(in, all);
+		if (in->stray != NULL && all->n == 0)
+			refuse_empty(in);
 		in->is_over = true;
 	} else if (errno != EINTR && errno != EAGAIN) {
 		quote_say(in->verb, "cannot read the items: %s",

@@ -17,6 +17,9 @@ struct input {
 	 * times. */
 	struct sources *sources;
 	const struct template *template; /* items must fit it; may be NULL */
+	/* A ::: among the arguments, or NULL. With it, an empty input is refused:
+	 * a pipe from cron or ssh looks so. */
+	const char *stray;
 
 	bool is_over;
 	int status;	   /* not 0 if something was refused, and reported */

@@ -1,17 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /* map: xargs for a cluster. This is its command line; input.c reads the items,
- * template.c makes their commands, and batch.c runs them. */
-#include <ctype.h>
-#include <fcntl.h>
+ * from where origin.c says; template.c makes their commands, and batch.c runs
+ * them. */
 #include <limits.h>
 #include <sched.h>
-#include <sys/stat.h>
 #include <sys/xattr.h>
 #include <sysexits.h>
 #include <unistd.h>
 
 #include "fs/cli/batch/advice.h"
-#include "fs/cli/batch/joblog.h"
+#include "fs/cli/batch/dry_run.h"
+#include "fs/cli/batch/origin.h"
 #include "fs/cli/batch/remote.h"
 #include "fs/cli/proc.h"
 #include "gossip/base/textfile.h"
@@ -20,15 +19,14 @@
 #define NOT_GIVEN UINT_MAX
 
 static struct template template;
-static struct sources sources;
+static struct origin origin;
 static struct remote remote;
 static struct input input = {.fd = STDIN_FILENO, .template = &template};
 static struct batch batch = {.input = &input,
 			     .template = &template,
 			     .pool.is_quiet = true};
 static bool is_dry, skips_empty_input;
-static const char *halt, *arg_file, *colsep, *max_args;
-static struct cli_words arg_files;
+static const char *halt, *max_args;
 static unsigned n_jobs = NOT_GIVEN, n_retries = NOT_GIVEN;
 
 static const struct cli_option options[] = {
@@ -44,21 +42,23 @@ static const struct cli_option options[] = {
 	{"command", 'c', .value = "SCRIPT", .text = &template.source,
 	 .is_single = true,
 	 .help = "run SCRIPT by /bin/sh, in the place of CMD; each mark in it "
-		 "is one word, and never code"},
+		 "is one word, and no code unless SCRIPT evaluates it, as "
+		 "eval, ssh, sh -c and [[ {} -gt 1 ]] do"},
 	{"dry-run", .flag = &is_dry,
 	 .help = "only print the commands; this needs no ring"},
 	{"keep-order", 'k', .flag = &batch.keeps_order,
 	 .help = "print the results in the order of the input"},
 	{"tag", .flag = &batch.has_tags,
 	 .help = "begin each line of output with its item and a tab"},
-	{"null", '0', .flag = &sources.is_null,
+	{"null", '0', .flag = &origin.sources.is_null,
 	 .abbreviations = ABBREVIATIONS("n"),
 	 .help = "items end with a NUL byte, as with 'find -print0'"},
-	{"arg-file", 'a', .value = "FILE", .words = &arg_files,
+	{"arg-file", 'a', .value = "FILE", .words = &origin.arg_files,
 	 .help = "read the items from FILE; - is stdin"},
-	{"colsep", 'C', .value = "TEXT", .text = &colsep, .is_single = true,
+	{"colsep", 'C', .value = "TEXT", .text = &origin.colsep,
+	 .is_single = true,
 	 .help = "split items into {1}, {2} ... at TEXT; \\t is a tab"},
-	{"csv", .flag = &sources.is_table,
+	{"csv", .flag = &origin.sources.is_table,
 	 .help = "the input is a table, as a spreadsheet saves it"},
 	{"replace", 'I', .value = "TEXT", .text = &template.syntax.replacement,
 	 .help = "TEXT stands for the item, in the place of {}"},
@@ -107,22 +107,11 @@ static void parse_halt(const char *verb)
 	batch.halt_after = (unsigned)strtoul(rest.at, NULL, 10);
 }
 
-/* Get the value of the first slot, for a command that does not run here. */
-static const char *any_slot(void)
-{
-	return batch.pool.slots.n > 0 ? batch.pool.slots.values[0] : "1";
-}
-
 static char **make_command(const struct pool *p, const char *item,
 			   const char *slot)
 {
 	(void)p;
 	return template_fill(&template, item, slot);
-}
-
-static char **make_argv(const struct pool *p, const char *item)
-{
-	return make_command(p, item, any_slot());
 }
 
 static unsigned count_processors(void)
@@ -151,151 +140,15 @@ static void parse_numbers(const char *verb)
 		batch.pool.n_jobs = count_processors();
 }
 
-/* Return whether the character at, in text, is that of a regular expression such
- * as ' +' or '[,;]'. Alone or doubled, it is a separator. */
-static bool is_operator(const char *text, const char *at)
-{
-	return *at == '[' ? strchr(at, ']') != NULL
-			  : strchr("+*", *at) != NULL && at > text &&
-				    at[-1] != *at;
-}
-
-/* GNU parallel takes a regular expression, so people escape what is special in
- * one. */
-static void parse_colsep(const char *verb)
-{
-	static char text[64];
-	size_t n = 0;
-
-	for (const char *at = colsep; *at != '\0'; at++) {
-		bool is_escape = at[0] == '\\' && at[1] != '\0';
-
-		at += is_escape;
-		if (n + 1 == sizeof(text) ||
-		    (is_escape ? *at != 't' && isalnum((unsigned char)*at)
-			       : is_operator(colsep, at)))
-			cli_usage(verb,
-				  "--colsep is no regular expression, but "
-				  "text of up to 63 bytes; \\t is a tab, and "
-				  "\\+, \\* and \\[ are these characters");
-		text[n++] = is_escape && *at == 't' ? '\t' : *at;
-	}
-	if (n == 0)
-		cli_usage(verb, "--colsep: the text is empty");
-	if (sources.is_table && n > 1)
-		cli_usage(verb, "with --csv, --colsep must be one character");
-	sources.delimiter = text[0];
-	template.format.separator = sources.is_table ? NULL : text;
-}
-
-/* ---- Items ---- */
-
 /* Would release 1.1.0 have refused these options? */
 static bool has_new_option(void)
 {
-	return template.source != NULL || colsep != NULL || sources.is_table ||
-	       is_dry || batch.pool.slots.option != NULL || max_args != NULL ||
+	return template.source != NULL || origin.colsep != NULL ||
+	       origin.sources.is_table || is_dry ||
+	       batch.pool.slots.option != NULL || max_args != NULL ||
 	       skips_empty_input || n_jobs == 0 || n_retries == 0 ||
 	       batch.is_fresh || batch.retries_failed || batch.joblog != NULL ||
 	       remote_has_hosts(&remote);
-}
-
-/* xargs and release 1.1.0 read only the last file; GNU parallel combines them. */
-static void parse_arg_file(const char *verb)
-{
-	static const char advice[] =
-		"for the items of all files: cat A B | ringfs map; for their "
-		"combinations: :::: A B";
-
-	if (arg_files.n > 0)
-		arg_file = arg_files.words[arg_files.n - 1];
-	if (arg_files.n > 1 && has_new_option())
-		cli_usage(verb, "-a is given twice; %s", advice);
-	if (arg_files.n > 1)
-		cli_say(verb, "warning: only the last -a counts; %s", advice);
-}
-
-static bool has_idle_stdin(void)
-{
-	struct stat in, null;
-
-	return fstat(STDIN_FILENO, &in) < 0 || isatty(STDIN_FILENO) ||
-	       (stat("/dev/null", &null) == 0 && S_ISCHR(in.st_mode) &&
-		in.st_rdev == null.st_rdev);
-}
-
-/* Find the sources behind the command, and return the number of its words. In
- * release 1.1.0, ::: is an argument like any other. It stays one where that
- * release had items to read. */
-static size_t find_sources(const struct cli *c)
-{
-	size_t n = sources_find(c->args, c->n);
-
-	sources.verb = c->verb;
-	if (n < c->n && arg_file == NULL &&
-	    (has_new_option() || has_idle_stdin())) {
-		sources_parse(&sources, c->args + n, c->n - n);
-		return n;
-	}
-	if (n < c->n)
-		cli_say(c->verb,
-			"warning: %s is an argument of the command, since %s",
-			c->args[n],
-			arg_file != NULL
-				? "-a names the items"
-				: "stdin has the items; if those behind it are "
-				  "meant, add -r or </dev/null");
-	if (sources.is_table)
-		sources_add_file(&sources, arg_file != NULL ? arg_file : "-");
-	return c->n;
-}
-
-/* GNU parallel finds the failed commands in its job log, and reads no items. */
-static void check_retry(const char *verb)
-{
-	if (batch.retries_failed && sources.n == 0 && arg_file == NULL &&
-	    has_idle_stdin())
-		cli_usage(verb, "--retry-failed needs the items: add it to the "
-				"line that has failed, with the same input");
-}
-
-/* path may be -, for stdin. */
-static void check_not_joblog(const char *verb, const char *path)
-{
-	if (joblog_is(batch.joblog, strcmp(path, "-") != 0 ? path : NULL,
-		      STDIN_FILENO))
-		cli_usage(verb, "--joblog %s: that file has the items",
-			  batch.joblog);
-}
-
-static void check_joblog(const char *verb)
-{
-	if (batch.joblog == NULL)
-		return;
-	if (sources.n == 0)
-		check_not_joblog(verb, arg_file != NULL ? arg_file : "-");
-	for (size_t i = 0; i < sources.n; i++)
-		if (sources.all[i].path != NULL)
-			check_not_joblog(verb, sources.all[i].path);
-}
-
-static void open_input(const char *verb)
-{
-	const char *path = arg_file;
-
-	input.verb = verb;
-	input.delimiter = sources.is_null ? '\0' : '\n';
-	if (sources.n > 0) {
-		sources_load(&sources, TASKS_MAX);
-		input.sources = &sources;
-		path = "/dev/null";
-	}
-	if (path != NULL && strcmp(path, "-") != 0)
-		input.fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (input.fd < 0) {
-		cli_say(verb, "--arg-file %s: %s", path, strerror(errno));
-		exit(EX_OSERR);
-	}
 }
 
 /* ---- The command ---- */
@@ -355,63 +208,30 @@ static void parse_command(const struct cli *c, size_t n_words)
 			  c->args[0]);
 	template.words = batch.pool.command = c->args;
 	template.n_words = batch.pool.n_words = n_words;
-	template.syntax.has_columns = sources.n > 0 || colsep != NULL;
+	template.syntax.has_columns =
+		origin.sources.n > 0 || origin.colsep != NULL;
 	template.syntax.has_slot = batch.pool.slots.option != NULL;
-	template.format.is_quoted = sources_are_quoted(&sources);
+	template.format.is_quoted = sources_are_quoted(&origin.sources);
 	const char *flaw = template_init(&template);
 
 	if (flaw != NULL)
 		cli_usage(c->verb, "-c: %s", flaw);
 	if (template.source != NULL)
 		lend_script(&batch.pool);
-	batch.pool.make_argv = make_argv;
 	batch.pool.make_command = make_command;
 	warn_of_stray_mark(c->verb);
-}
-
-static int print_commands(const char *verb)
-{
-	static struct tasks all;
-	struct text lines = {0};
-
-	if (batch.pool.n_words == 0)
-		cli_usage(verb, "--dry-run: the command is missing");
-	tasks_init(&all, verb);
-	for (size_t n = 0; !input.is_over; lines.len = 0) {
-		for (input_read(&input, &all); n < all.n; n++) {
-			char *item = tasks_item(&all, tasks_at(&all, n));
-
-			template_put(&template, item, any_slot(), &lines);
-			text_puts(&lines, "\n");
-			free(item);
-		}
-		cli_put(verb, lines.base, lines.len);
-	}
-	if (input.n_repeated > 0)
-		cli_say(verb, "repeated items count once: %zu left out",
-			input.n_repeated);
-	text_finish(&lines);
-	tasks_finish(&all);
-	return input.status;
 }
 
 static void check(const struct cli *c)
 {
 	batch.began_us = wall_us();
 	parse_numbers(c->verb);
-	if (colsep != NULL)
-		parse_colsep(c->verb);
-	if (sources.is_table && sources.is_null)
-		cli_usage(c->verb, "--csv and -0 exclude each other");
-	parse_arg_file(c->verb);
-	parse_command(c, find_sources(c));
-	if (!remote_is_host()) {
-		check_retry(c->verb);
-		check_joblog(c->verb);
-		open_input(c->verb);
-	}
+	origin.has_new_option = has_new_option();
+	parse_command(c, origin_parse(&origin, c, &template.format));
+	if (!remote_is_host())
+		origin_open(&origin, c->verb, &batch);
 	if (is_dry)
-		exit(print_commands(c->verb));
+		exit(dry_run(c->verb, &batch));
 	if (!remote_has_hosts(&remote) || remote_is_worker())
 		pool_await_slots(&batch.pool);
 }

@@ -76,53 +76,75 @@ static uint64_t argument_changed_us(const char *word, bool is_own)
 		     equals != NULL ? file_changed_us(equals + 1, is_own) : 0);
 }
 
-static uint64_t script_changed_us(const char *text, bool is_own)
+static uint64_t listed_changed_us(const struct text *names, bool is_own,
+				  uint64_t (*changed_us)(const char *, bool))
 {
-	struct span script = {text, strlen(text)}, word;
-	unsigned n_words = 0;
 	uint64_t us = 0;
 
-	while (stale_next_program(&script, &n_words, &word)) {
-		char *name = span_copy(word);
+	for (size_t at = 0; at < names->len; at += strlen(names->base + at) + 1)
+		us = later(us, changed_us(names->base + at, is_own));
+	return us;
+}
 
-		us = later(us, n_words == 1 ? program_changed_us(name, is_own)
-					    : file_changed_us(name, is_own));
-		free(name);
+static uint64_t script_changed_us(const struct script *s, bool is_own)
+{
+	return later(
+		listed_changed_us(&s->programs, is_own, program_changed_us),
+		listed_changed_us(&s->sources, is_own, file_changed_us));
+}
+
+/* Return the last change of the command's program, and of those in its scripts.
+ * With is_own, putting an older file in the place of one counts, too. */
+static uint64_t programs_changed_us(const struct batch *b, bool is_own)
+{
+	const struct pool *p = &b->pool;
+	const struct template *t = b->template;
+	uint64_t us = later(program_changed_us(p->command[0], is_own),
+			    script_changed_us(&t->script, is_own));
+
+	/* The command of a script is `sh -c SCRIPT`, and then its words. */
+	for (size_t i = t->source != NULL ? 3 : 1; i < p->n_words; i++) {
+		struct script inner;
+
+		if (strcmp(p->command[i - 1], "-c") != 0)
+			continue;
+		(void)script_init(&inner, &t->syntax, p->command[i]);
+		us = later(us, script_changed_us(&inner, is_own));
+		script_finish(&inner);
 	}
 	return us;
 }
 
 /* Return the last change of the files that the commands of all items have. */
-static uint64_t command_changed_us(const struct pool *p)
+static uint64_t command_changed_us(const struct batch *b)
 {
-	uint64_t us = program_changed_us(p->command[0], false);
+	uint64_t us = programs_changed_us(b, false);
 
-	for (size_t i = 1; i < p->n_words; i++) {
-		us = later(us, argument_changed_us(p->command[i], false));
-		if (strcmp(p->command[i - 1], "-c") == 0)
-			us = later(us, script_changed_us(p->command[i], false));
-	}
+	for (size_t i = 1; i < b->pool.n_words; i++)
+		us = later(us, argument_changed_us(b->pool.command[i], false));
 	return us;
 }
 
-/* Return when a program of the command was last changed in any way, also by
- * putting an older file in its place. */
-static uint64_t programs_touched_us(const struct pool *p)
+/* Return when a directory was last moved that has such a file. */
+static uint64_t command_moved_us(struct review *r)
 {
-	uint64_t us = program_changed_us(p->command[0], true);
+	const struct pool *p = &r->batch->pool;
+	uint64_t us = 0;
 
-	for (size_t i = 1; i < p->n_words; i++)
-		if (strcmp(p->command[i - 1], "-c") == 0)
-			us = later(us, script_changed_us(p->command[i], true));
+	for (size_t i = 0; i < p->n_words; i++)
+		us = later(us, moved_us(&r->moved, p->command[i]));
 	return us;
 }
 
-static void stat_item(const struct pool *p, const char *item,
+/* Commands may move directories, too, so that counts as for a shared file. */
+static void stat_item(struct review *r, const char *item,
 		      struct stale_result *out)
 {
-	char **argv = p->make_argv(p, item);
+	const struct pool *p = &r->batch->pool;
+	char **argv = p->make_command(p, item, pool_any_slot(p));
 
 	out->own_us = file_changed_us(item, true);
+	out->shared_us = moved_us(&r->moved, item);
 	for (size_t i = 0; argv[i] != NULL; i++) {
 		bool is_made =
 			i >= p->n_words || strcmp(argv[i], p->command[i]) != 0;
@@ -131,6 +153,9 @@ static void stat_item(const struct pool *p, const char *item,
 
 		if (is_made && strcmp(argv[i], item) != 0)
 			*us = later(*us, argument_changed_us(argv[i], is_own));
+		if (is_made && strcmp(argv[i], item) != 0)
+			out->shared_us = later(out->shared_us,
+					       moved_us(&r->moved, argv[i]));
 		free(argv[i]);
 	}
 	free((void *)argv);
@@ -277,7 +302,8 @@ void review_init(struct review *r, const struct batch *b, struct tracker *t)
 				      .retries_failed = b->retries_failed,
 				      .began_us = b->began_us}};
 	if (b->owns_queue)
-		r->touched_us = programs_touched_us(&b->pool);
+		r->touched_us = later(programs_changed_us(b, true),
+				      command_moved_us(r));
 }
 
 static bool has_work(const struct review *r)
@@ -330,13 +356,19 @@ int review_look(struct review *r)
 	return rc;
 }
 
+void review_expect(struct review *r, const char *item)
+{
+	if (r->batch->owns_queue)
+		moved_look(&r->moved, item);
+}
+
 int review_batch(struct review *r)
 {
 	struct tracker *t = r->tracker;
 	struct sweep s = {.review = r};
 
 	if (!r->batch->owns_queue ||
-	    !stale_is_batch(&r->view, command_changed_us(&r->batch->pool)))
+	    !stale_is_batch(&r->view, command_changed_us(r->batch)))
 		return 0;
 	int rc = forget_all(&s);
 
@@ -362,7 +394,7 @@ static int review_task(struct review *r, struct task *task,
 	int rc = 0;
 
 	if (r->batch->owns_queue)
-		stat_item(&r->batch->pool, item, &result);
+		stat_item(r, item, &result);
 	bool may_be_stale = r->view.is_fresh || task->is_parked ||
 			    later(result.own_us, result.shared_us) != 0 ||
 			    r->touched_us != 0;
@@ -409,11 +441,12 @@ bool review_is_edited(const struct review *r)
 	       program_changed_us(p->command[0], false) > r->view.began_us;
 }
 
-void review_finish(const struct review *r)
+void review_finish(struct review *r)
 {
 	uint64_t now_us = wall_us();
 	struct timespec coarse;
 
+	moved_finish(&r->moved);
 	for (int n = 0; r->batch->owns_queue && n < 20; n++) {
 		clock_gettime(CLOCK_REALTIME_COARSE, &coarse);
 		if (us_of(coarse) > now_us)

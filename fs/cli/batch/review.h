@@ -11,6 +11,7 @@
 #define FS_CLI_BATCH_REVIEW_H
 
 #include "fs/cli/batch/batch.h"
+#include "fs/cli/batch/moved.h"
 #include "fs/cli/batch/stale.h"
 #include "fs/cli/wait/tracker.h"
 
@@ -18,6 +19,7 @@ struct review {
 	const struct batch *batch;
 	struct tracker *tracker;
 	struct stale_view view;
+	struct moved moved;
 	bool has_looked;
 	uint64_t touched_us; /* the last change of any kind to a program */
 	bool has_doubts;     /* a result that is used is older than that */
@@ -28,6 +30,9 @@ void review_init(struct review *r, const struct batch *b, struct tracker *t);
 /* Note the state of the queue, unless that is done. The tracker's counts must be
  * known. */
 int review_look(struct review *r);
+
+/* Look at the directories of item, before a command can write to them. */
+void review_expect(struct review *r, const char *item);
 
 /* Forget all results if the whole batch is out of date, also those of items that
  * are not in this input: after the next run nothing would show their age. */
@@ -43,6 +48,6 @@ bool review_is_edited(const struct review *r);
 
 /* Wait until a file that is written from now on is newer than all results. The
  * clock of files lags by up to a tick of the kernel. */
-void review_finish(const struct review *r);
+void review_finish(struct review *r);
 
 #endif

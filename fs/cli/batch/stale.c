@@ -4,9 +4,6 @@
 #include <assert.h>
 #include <string.h>
 
-#define COMMAND_ENDS ";|&(\n"
-#define WORD_ENDS    COMMAND_ENDS " \t<>)"
-
 int64_t stale_skew(uint64_t before_us, uint64_t stamp_us, uint64_t after_us)
 {
 	if (stamp_us > after_us)
@@ -63,42 +60,4 @@ bool stale_is_own(const char *argument, const char *item)
 		dot != NULL && dot > base ? (size_t)(dot - base) : strlen(base);
 
 	return memmem(argument, strlen(argument), base, len) != NULL;
-}
-
-static bool is_among(char c, const char *set)
-{
-	return c != '\0' && strchr(set, c) != NULL;
-}
-
-static bool has_extension(struct span word)
-{
-	const char *dot = memrchr(word.at, '.', word.len);
-
-	return dot != NULL &&
-	       memchr(dot, '/', word.len - (size_t)(dot - word.at)) == NULL;
-}
-
-bool stale_next_program(struct span *script, unsigned *n_words,
-			struct span *word)
-{
-	while (script->len > 0) {
-		char first = script->at[0];
-
-		*word = (struct span){script->at, 0};
-		while (word->len < script->len &&
-		       !is_among(word->at[word->len], WORD_ENDS))
-			word->len++;
-		*script = span_after(*script, word->len > 0 ? word->len : 1);
-		if (is_among(first, COMMAND_ENDS))
-			*n_words = 0;
-		else if (first == '>') /* what follows is written, not run */
-			*n_words = 2;
-		if (word->len == 0 ||
-		    (*n_words == 0 && memchr(word->at, '=', word->len) != NULL))
-			continue;
-		++*n_words;
-		if (*n_words == 1 || (*n_words == 2 && has_extension(*word)))
-			return true;
-	}
-	return false;
 }

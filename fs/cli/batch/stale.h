@@ -16,8 +16,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "gossip/base/textfile.h"
-
 /* What the user has asked for, and the queue as it was when `map` began. */
 struct stale_view {
 	bool is_fresh, retries_failed;
@@ -64,11 +62,5 @@ bool stale_is_result(const struct stale_view *v, const struct stale_result *r);
 /* Return whether an argument that was made from item is that item's alone, as
  * out/a.flac is for in/a.wav. */
 bool stale_is_own(const char *argument, const char *item);
-
-/* Take the next word of a shell's script that names a program: the first of a
- * command, or a second one with an extension, as in `python3 fix.py`. *n_words
- * begins at 0, and is 1 for a first word. False at the end. */
-bool stale_next_program(struct span *script, unsigned *n_words,
-			struct span *word);
 
 #endif

@@ -32,6 +32,7 @@ struct scanner {
 	bool is_literal;    /* the current word has no mark and no variable */
 	bool is_written;    /* it follows a > */
 	size_t word_at;	    /* where it begins in script->words */
+	unsigned n_words;   /* of the current command, so far */
 	bool has_here, is_in_here; /* a here-document comes, or has come */
 	bool names_item;
 	const char *flaw;
@@ -55,12 +56,41 @@ static void leave(struct scanner *sc)
 	sc->depth -= sc->depth > 0;
 }
 
+static bool has_extension(const char *word, size_t len)
+{
+	const char *dot = memrchr(word, '.', len);
+
+	return dot != NULL &&
+	       memchr(dot, '/', len - (size_t)(dot - word)) == NULL;
+}
+
+/* The current word, which is not written to, ends. */
+static void count_word(struct scanner *sc)
+{
+	struct script *s = sc->script;
+	size_t len = s->words.len - sc->word_at;
+	const char *word = len > 0 ? s->words.base + sc->word_at : "";
+
+	if (sc->n_words == 0 && memchr(word, '=', len) != NULL)
+		return;
+	sc->n_words++;
+	if (!sc->is_literal || sc->n_words > 2 ||
+	    (sc->n_words == 2 && !has_extension(word, len)))
+		return;
+	struct text *list = sc->n_words == 1 ? &s->programs : &s->sources;
+
+	text_add(list, word, len);
+	text_add(list, "", 1);
+}
+
 static void end_word(struct scanner *sc)
 {
 	struct text *words = &sc->script->words;
 
 	bool is_word = words->len > sc->word_at || !sc->is_literal;
 
+	if (is_word && !sc->is_written)
+		count_word(sc);
 	if (!sc->is_literal || sc->is_written)
 		words->len = sc->word_at;
 	else if (is_word)
@@ -74,6 +104,7 @@ static void begin_command(struct scanner *sc)
 {
 	end_word(sc);
 	sc->is_at_command = true;
+	sc->n_words = 0;
 }
 
 /* Take n bytes as a part of the current word. */
@@ -171,6 +202,8 @@ static bool take_operator(struct scanner *sc, char c)
 	if (c != ' ' && c != '\t')
 		sc->is_at_command = strchr("\n;|&(", c) != NULL &&
 				    context(sc) != IN_ARITHMETIC;
+	if (c != ' ' && c != '\t' && sc->is_at_command)
+		sc->n_words = 0;
 	sc->rest = span_after(sc->rest, 1);
 	return true;
 }
@@ -238,6 +271,8 @@ void script_finish(struct script *s)
 {
 	free(s->marks);
 	text_finish(&s->words);
+	text_finish(&s->programs);
+	text_finish(&s->sources);
 }
 
 bool script_is_number(struct span value)

@@ -29,6 +29,9 @@ struct script {
 	bool appends;	      /* nothing names the item, so it is added */
 	/* Its words that may name a file which it reads, each ended by a NUL. */
 	struct text words;
+	/* Likewise, those that name what it runs: the first word of a command, and
+	 * a second one with an extension, as in `python3 fix.py`. */
+	struct text programs, sources;
 };
 
 /* source is borrowed until script_finish(). Returns why it cannot be used, as a

@@ -132,8 +132,6 @@ char **given_argv(const struct loop *l, const struct job *job)
 			p, item,
 			p->slots.n > 0 ? p->slots.values[job->core.slot - 1]
 				       : number);
-	if (p->make_argv != NULL)
-		return p->make_argv(p, item);
 	char **argv = xcalloc(p->n_words + 2, sizeof(*argv));
 
 	for (size_t i = 0; i < p->n_words; i++)

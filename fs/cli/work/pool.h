@@ -43,12 +43,17 @@ struct pool {
 	bool is_quiet;	      /* no message about a single key */
 	pid_t parent;	      /* see struct supervisor_config */
 	/* Gives the command for an item, terminated by NULL; free() releases each
-	 * word and the array. NULL: the item is added to the command. */
-	char **(*make_argv)(const struct pool *p, const char *item);
-	/* The same, with the slot's value, or its number if there are none. */
+	 * word and the array. slot is the slot's value, or its number if there
+	 * are none. NULL: the item is added to the command. */
 	char **(*make_command)(const struct pool *p, const char *item,
 			       const char *slot);
 };
+
+/* Get the value of the first slot, for a command that is not run. */
+static inline const char *pool_any_slot(const struct pool *p)
+{
+	return p->slots.n > 0 ? p->slots.values[0] : "1";
+}
 
 /* Fill in p->slots from its option, if that was given, and set n_jobs to the
  * number of values, unless it is lower and not 0. Exits with 64 if the option

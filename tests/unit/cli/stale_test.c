@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "fs/cli/items/script.h"
 #include "gossip/base/text.h"
 #include "tests/unit/check.h"
 
@@ -74,15 +75,20 @@ static void test_files(void)
 
 static void check_programs(const char *text, const char *expected)
 {
-	struct span script = {text, strlen(text)}, word;
+	struct script s;
 	struct text found = {0};
-	unsigned n_words = 0;
 
-	while (stale_next_program(&script, &n_words, &word))
-		text_printf(&found, "%.*s,", (int)word.len, word.at);
+	(void)script_init(&s, &(struct mark_syntax){0}, text);
+	const struct text *lists[] = {&s.programs, &s.sources};
+
+	for (size_t i = 0; i < 2; i++)
+		for (size_t at = 0; at < lists[i]->len;
+		     at += strlen(lists[i]->base + at) + 1)
+			text_printf(&found, "%s,", lists[i]->base + at);
 	text_add(&found, "", 1);
 	check(strcmp(found.base, expected) == 0, "%s", found.base);
 	text_finish(&found);
+	script_finish(&s);
 }
 
 int main(void)
@@ -99,6 +105,7 @@ int main(void)
 	check_programs("A=1 ./job x y.c|python3 fix.py z.c",
 		       "./job,python3,fix.py,");
 	check_programs("echo >>a.log && touch a.d/go\n(wc)", "echo,touch,wc,");
+	check_programs("'./my job' {} 'a;b' # c; d\n$x y", "./my job,");
 	ok("old results are out of date by any clock");
 	return 0;
 }
