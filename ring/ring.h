@@ -108,8 +108,9 @@ enum ring_outcome {
 	RING_OUTCOME_MOVED,
 	RING_OUTCOME_POSTPONED,
 	RING_OUTCOME_CANCELLED,
-	RING_OUTCOME_SKIPPED, /* done without having run */
-	RING_OUTCOME_RETRIED, /* no attempt: a user has retried the key */
+	RING_OUTCOME_SKIPPED,	  /* done without having run */
+	RING_OUTCOME_RETRIED,	  /* no attempt: a user has retried the key */
+	RING_OUTCOME_RESUBMITTED, /* nor this: it was submitted again */
 	RING_N_OUTCOMES
 };
 
@@ -125,13 +126,30 @@ struct ring_attempt {
 	uint8_t outcome; /* enum ring_outcome */
 };
 
+/* What a key has once it was submitted again (machine/queue/again.c). Submissions
+ * are numbered from 1, and the retry of a done key counts as one. */
+struct ring_again {
+	uint64_t n_submitted;
+	uint64_t n_noted;  /* the submission whose note the key has got last */
+	uint64_t n_served; /* the last one whose run has succeeded; or 0 */
+	uint64_t since_us; /* of the oldest whose run has not begun; or 0 */
+
+	/* Of those after n_noted, until the attempt ends. 0: none was given. */
+	uint64_t at_us;
+	int16_t priority;
+	bool is_cancelled; /* no run follows */
+	uint32_t note_len;
+	char *note;
+};
+
 /* What most keys do not have. ring/queues.h has the functions that read it. */
 struct ring_extra {
 	uint64_t at_us;	   /* it does not start before this time; 0: no limit */
 	char *item;	   /* what the name was derived from, or NULL */
 	char *error;	   /* why the last attempt failed: text, or NULL */
 	char *stderr_tail; /* of the last failed attempt: text, or NULL */
-	struct after *after; /* private to machine/ */
+	struct after *after;	  /* private to machine/ */
+	struct ring_again *again; /* or NULL */
 	char *output; /* see struct ring_args; output_len bytes, or NULL */
 	uint32_t output_len;
 	uint32_t retain_s; /* see struct ring_args */
@@ -209,6 +227,26 @@ static inline const char *ring_key_error(const struct ring_key *key)
 	return key->extra != NULL ? key->extra->error : NULL;
 }
 
+static inline const struct ring_again *
+ring_key_again(const struct ring_key *key)
+{
+	return key->extra != NULL ? key->extra->again : NULL;
+}
+
+/* Get the number of the submission whose note key has got last. */
+static inline uint64_t ring_key_submission(const struct ring_key *key)
+{
+	return ring_key_again(key) != NULL ? key->extra->again->n_noted : 1;
+}
+
+/* Does a submission of key wait for the end of its present attempt? */
+static inline bool ring_key_runs_again(const struct ring_key *key)
+{
+	const struct ring_again *a = ring_key_again(key);
+
+	return a != NULL && a->n_submitted > a->n_noted;
+}
+
 /* Does a node work on key? */
 static inline bool ring_key_is_running(const struct ring_key *key)
 {
@@ -280,7 +318,9 @@ enum ring_op_type {
 			 * lets nothing start now */
 	RING_SUBMIT,	/* 0; EEXIST; ENOSPC. Not offered before RING_OFFER,
 			 * unless args.is_complete is set. EINVAL, ESRCH: as for
-			 * RING_SET */
+			 * RING_SET. With args.is_again, no EEXIST but for a key
+			 * of `once`; EPERM; EALREADY: the key exists, and
+			 * only a submission that is complete changes it */
 	RING_OFFER,	/* the submission is complete. 0; ENOENT */
 	RING_NOTE,	/* 0; ENOENT if id or token do not match; ENOSPC */
 	RING_TAKE,	/* take a key that is offered here, or on all nodes. 0;
@@ -377,7 +417,8 @@ enum ring_attribute {
 	RING_SETS_PRIORITY = 1,
 	RING_SETS_AT = 2,
 	RING_SETS_AFTER = 4,
-	RING_SETS_ITEM = 8, /* only while it is being submitted */
+	RING_SETS_ITEM = 8,   /* only while it is being submitted */
+	RING_SETS_AGAIN = 32, /* likewise; it has no effect */
 };
 
 /* Optional arguments of an operation; 0 means absent. Each needs a feature
@@ -387,8 +428,12 @@ struct ring_args {
 	/* RING_GIVE: record the reason, but otherwise act like RING_RETURN. */
 	uint8_t is_excused;
 	uint8_t is_complete; /* RING_SUBMIT: no RING_OFFER follows */
-	uint8_t is_nowait;   /* RING_NEXT */
-	uint8_t sets;	     /* RING_SET: enum ring_attribute */
+	/* RING_SUBMIT: a key that exists is run again. Without is_exclusive,
+	 * which is dropped below its level, the policy `again` does the same
+	 * for a submission that is complete. */
+	uint8_t is_again, is_exclusive;
+	uint8_t is_nowait; /* RING_NEXT */
+	uint8_t sets;	   /* RING_SET: enum ring_attribute */
 	/* The queue. An operation that names the id of a key needs none. ENOENT
 	 * if it does not exist. */
 	uint32_t queue;

@@ -55,13 +55,14 @@ static void release_key(struct machine *k, struct ring_key *key)
 	} else if (key->submitting) {
 		schedule_adopt(k, key, k->token);
 	}
+	key->submitting = false;
+	schedule_settle(k, key); /* It may offer the key to a node. */
 	if (key->state == RING_OFFERED && key->queue == RING_TOP) {
 		key_pass_offer(k, key, RING_NONE);
 	} else if (key->holder != RING_NONE) {
 		key_pass(k, key, RING_OFFERED, RING_NONE);
 		key->reason = RING_RESTART;
 	}
-	key->submitting = false;
 	if (key->state == RING_OFFERED)
 		key->token = k->token;
 	key_end(k, key, &was, false);

@@ -12,6 +12,9 @@
  *   69  the end of stderr
  *   70  retain_s
  *   71  the output
+ *   80  if it was submitted again: n_submitted u64 | n_noted u64 | n_served u64
+ *       | since_us u64 | at_us u64 | priority i16 | is_cancelled u8
+ *       | note_len u32 | note
  *
  * A key that succeeds at its first attempt needs none of this. Its record has
  * the node and the end anyway, and the begin takes the room of its place. */
@@ -27,6 +30,7 @@
 #define EXTRA_BYTES 64
 #define EVENT_BYTES 48
 #define EDGE_BYTES  64
+#define AGAIN_BYTES 80
 
 #define SHORT_ERROR_MAX 40 /* bytes in an error that is abridged */
 
@@ -41,6 +45,7 @@ enum {
 	TAG_STDERR,
 	TAG_RETAIN,
 	TAG_OUTPUT,
+	TAG_AGAIN = 80,
 };
 
 static size_t length(const char *text)
@@ -82,6 +87,9 @@ void extra_free(struct ring_extra *x)
 	free(x->stderr_tail);
 	free(x->output);
 	free(x->after);
+	if (x->again != NULL)
+		free(x->again->note);
+	free(x->again);
 	free(x);
 }
 
@@ -103,7 +111,7 @@ static bool has_tagged_fields(const struct ring_extra *x)
 {
 	return x->at_us != 0 || x->item != NULL || x->after != NULL ||
 	       x->n_history > 0 || x->stderr_tail != NULL || x->retain_s != 0 ||
-	       x->output != NULL;
+	       x->output != NULL || x->again != NULL;
 }
 
 void extra_trim(struct ring_key *key)
@@ -126,6 +134,8 @@ uint32_t extra_bytes(const struct ring_extra *x)
 		   length(x->stderr_tail) + x->output_len +
 		   (x->after != NULL ? x->after->n * (size_t)EDGE_BYTES : 0);
 
+	if (x->again != NULL)
+		n += AGAIN_BYTES + x->again->note_len;
 	for (uint32_t i = 0; i < x->n_history; i++)
 		n += EVENT_BYTES + length(x->history[i].why);
 	return (uint32_t)n;
@@ -320,6 +330,7 @@ const char *ring_outcome_name(enum ring_outcome outcome)
 		[RING_OUTCOME_CANCELLED] = "cancelled",
 		[RING_OUTCOME_SKIPPED] = "skipped",
 		[RING_OUTCOME_RETRIED] = "retried",
+		[RING_OUTCOME_RESUBMITTED] = "resubmitted",
 	};
 
 	return names[outcome];
@@ -342,6 +353,18 @@ static void put_event(struct buf *b, const struct ring_attempt *e)
 	buf_u16(b, (uint16_t)e->status);
 	buf_u8(b, e->outcome);
 	buf_chunk(b, e->why, length(e->why));
+}
+
+static void put_again(struct buf *b, const struct ring_again *a)
+{
+	buf_u64(b, a->n_submitted);
+	buf_u64(b, a->n_noted);
+	buf_u64(b, a->n_served);
+	buf_u64(b, a->since_us);
+	buf_u64(b, a->at_us);
+	buf_u16(b, (uint16_t)a->priority);
+	buf_u8(b, a->is_cancelled);
+	buf_chunk(b, a->note, a->note_len);
 }
 
 void extra_put(struct buf *b, const struct ring_extra *x)
@@ -370,6 +393,10 @@ void extra_put(struct buf *b, const struct ring_extra *x)
 		field_put_number(b, TAG_RETAIN, x->retain_s);
 	if (x->output != NULL)
 		field_put(b, TAG_OUTPUT, x->output, x->output_len);
+	if (x->again != NULL) {
+		put_again(&list, x->again);
+		field_put_nested(b, TAG_AGAIN, &list);
+	}
 	free(list.base);
 }
 
@@ -421,6 +448,26 @@ static bool get_history(struct bytes_in in, struct ring_key *key)
 	return !in.bad;
 }
 
+static bool get_again(struct bytes_in in, struct ring_extra *x)
+{
+	struct ring_again *a = x->again = xcalloc(1, sizeof(*a));
+
+	a->n_submitted = bytes_u64(&in);
+	a->n_noted = bytes_u64(&in);
+	a->n_served = bytes_u64(&in);
+	a->since_us = bytes_u64(&in);
+	a->at_us = bytes_u64(&in);
+	a->priority = (int16_t)bytes_u16(&in);
+	a->is_cancelled = bytes_u8(&in) != 0;
+	struct bytes_in note = bytes_chunk(&in);
+
+	if (in.bad || bytes_left(&in) > 0 || bytes_left(&note) > RING_NOTE_MAX)
+		return false;
+	a->note_len = (uint32_t)bytes_left(&note);
+	text_replace(&a->note, note.at, a->note_len);
+	return a->n_served <= a->n_noted && a->n_noted <= a->n_submitted;
+}
+
 static bool get_field(struct bytes_in *in, struct field f, struct ring_key *key)
 {
 	struct ring_extra *x = extra_of(key);
@@ -443,6 +490,8 @@ static bool get_field(struct bytes_in *in, struct field f, struct ring_key *key)
 	case TAG_OUTPUT:
 		extra_set_output(key, f.value.at, bytes_left(&f.value));
 		return x->output_len > 0 && x->output_len <= RING_OUTPUT_MAX;
+	case TAG_AGAIN:
+		return get_again(f.value, x);
 	case TAG_RETAIN:
 		x->retain_s = (uint32_t)field_number(in, f, RING_RETAIN_MAX_S);
 		return true;

@@ -127,6 +127,7 @@ static void tell_dependents(struct machine *k, const struct ring_key *key,
 void key_end(struct machine *k, struct ring_key *key,
 	     const struct machine_was *was, bool note)
 {
+	assert(!ring_key_runs_again(key) || key_is_busy(key));
 	assert(key->holder != RING_NONE || key->state == RING_OFFERED ||
 	       key->state >= RING_PARKED);
 	assert(!key->submitting || key->state == RING_OFFERED);

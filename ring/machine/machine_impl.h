@@ -9,6 +9,7 @@
  * moves.c     the keys that move with the nodes
  * schedule.c* when a key may start, and on which node
  * shards.c*   the same for queues that are spread; apportion.c has the shares
+ * again.c*    keys that are submitted again
  * known.c     the nodes that it knows, and which of them it forgets
  * election.c  elections
  * read.c      what others may read
@@ -271,6 +272,16 @@ static inline bool key_is_restarting(const struct ring_key *key)
 {
 	return key->state == RING_DELAYED && key->backoff_ms > 0 &&
 	       key->reason == RING_RESTART;
+}
+
+/* May somebody write the note of key: its producer, or a command? One that has
+ * outlived its daemon is given its key again. */
+static inline bool key_is_busy(const struct ring_key *key)
+{
+	return ring_key_is_running(key) || key->submitting ||
+	       key_is_restarting(key) ||
+	       (key->queue == RING_TOP && key->state == RING_OFFERED &&
+		key->reason == RING_RESTART);
 }
 
 /* Workers that wait for n keys. */
@@ -755,6 +766,18 @@ void done_expire_batch(struct machine *k, struct queue *q, size_t most);
  * unless that is NULL. False: there is none. */
 bool done_evict_batch(struct machine *k, const uint32_t *uid);
 
+/* again.c. All are called between begin and end. */
+void again_submit(struct machine *k, struct ring_key *key,
+		  const struct entry_op *op);
+void again_cancel(struct ring_key *key);
+/* Let a submission take effect, if it can. Returns what is left to do. */
+enum again_step {
+	AGAIN_NOTHING, /* none has */
+	AGAIN_STAYS,
+	AGAIN_ADMIT,
+	AGAIN_CANCEL,
+} again_settle(struct machine *k, struct ring_key *key);
+
 /* schedule.c. The functions about a key are called between begin and end. token
  * is new; it becomes the key's if the holder changes, and its place if it needs
  * one. */
@@ -773,6 +796,12 @@ bool schedule_block(struct machine *k, struct ring_key *key);
 /* Let this user's node hold key. */
 void schedule_start(struct machine *k, struct ring_key *key,
 		    const struct machine_user *user);
+/* Carry out the submission that was kept apart, if key is busy no longer. True:
+ * its note has changed. */
+bool schedule_settle(struct machine *k, struct ring_key *key);
+/* That, and key_end(): for every change that may start or end an attempt. */
+void schedule_end(struct machine *k, struct ring_key *key,
+		  const struct machine_was *was, bool note);
 void schedule_run(struct machine *k);  /* at the end of an entry */
 void schedule_look(struct machine *k); /* only bring k->due up to date */
 

@@ -89,13 +89,13 @@ static void rehome_held(const struct move *m, struct ring_key *key)
 	key->backoff_ms = 0;
 	if (key->flags & RING_FLAG_CANCELLED) {
 		schedule_cancel(k, key, m->token, &ending);
-		key_end(k, key, &was, false);
+		schedule_end(k, key, &was, false);
 		return;
 	}
 	if (key->flags & RING_FLAG_UNBEGUN) {
 		schedule_admit(k, key, m->token);
 		key->reason = (uint8_t)m->reason;
-		key_end(k, key, &was, false);
+		schedule_end(k, key, &was, false);
 		return;
 	}
 	history_add(k, key, &ending);
@@ -115,7 +115,7 @@ static void rehome_held(const struct move *m, struct ring_key *key)
 		key_pass(k, key, RING_OFFERED, stays(m, heir) ? m->node : heir);
 	key->token = m->token;
 	key->reason = (uint8_t)m->reason;
-	key_end(m->k, key, &was, false);
+	schedule_end(m->k, key, &was, false);
 }
 
 /* Pass on a key that was merely offered to the node, which is gone. */
@@ -127,7 +127,7 @@ static void rehome_offered(const struct move *m, struct ring_key *key)
 	if (!key->submitting)
 		key->reason = (uint8_t)m->reason;
 	pass_offer(m, key, m->k->owners[key->vnode]);
-	key_end(m->k, key, &was, false);
+	schedule_end(m->k, key, &was, false);
 }
 
 /* Ask key's holder to let go, because its vnode has moved to owner; or no
@@ -143,7 +143,7 @@ static void ask(struct machine *k, struct ring_key *key, uint32_t owner)
 	key_begin(k, key, &was);
 	key->state = other ? RING_RELEASING : RING_HELD;
 	key->since_us = k->wall_us;
-	key_end(k, key, &was, false);
+	schedule_end(k, key, &was, false);
 }
 
 static void move_offer(const struct move *m, struct ring_key *key, uint32_t to)
@@ -152,7 +152,7 @@ static void move_offer(const struct move *m, struct ring_key *key, uint32_t to)
 
 	key_begin(m->k, key, &was);
 	pass_offer(m, key, to);
-	key_end(m->k, key, &was, false);
+	schedule_end(m->k, key, &was, false);
 }
 
 /* Should this offer go to the owner of its vnode? One that this entry has made
@@ -189,7 +189,7 @@ static void move_key(const struct move *m, struct ring_key *key)
 	} else if (key->submitting && key->claimer == m->node) {
 		key_begin(k, key, &was);
 		end_submission(m, key);
-		key_end(k, key, &was, false);
+		schedule_end(k, key, &was, false);
 	}
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* One function for each operation of a request (ringfs-tree.5). Each looks at
  * the key as it is, answers with 0 or with its one refusal, and changes the key
- * between key_begin and key_end. Before that, run() has checked that the key is
+ * between key_begin and schedule_end. Before that, run() has checked that the key is
  * the one that is meant, and that the user may do this to it.
  *
  * Tokens come from one counter of the machine, so no life of a name ever has a
@@ -72,7 +72,9 @@ static int check_attributes(const struct act *a, const struct queue *q,
 	    args->retain_s > RING_RETAIN_MAX_S ||
 	    !text_fits(args->item.base, args->item.len, RING_ITEM_MAX))
 		return -EINVAL;
-	if (!memory_has_room(a->k, a->op, a->key))
+	/* To be submitted again, a key needs as much room as a new one. */
+	if (!memory_has_room(a->k, a->op,
+			     a->op->type == RING_SET ? a->key : NULL))
 		return -ENOSPC;
 	return depend_parse(a->k, q, a->key, args->after, after);
 }
@@ -109,7 +111,7 @@ static int op_set(struct act *a)
 	if (key->state == RING_DONE || key_is_restarting(key) ||
 	    (ring_key_is_running(key) &&
 	     (!works_on(a) || sets != RING_SETS_AT)) ||
-	    (sets & RING_SETS_ITEM && !submits(a)))
+	    (sets & (RING_SETS_ITEM | RING_SETS_AGAIN) && !submits(a)))
 		return -EBUSY;
 	int rc = check_attributes(a, queue_of(a->k, key), &after);
 
@@ -124,7 +126,7 @@ static int op_set(struct act *a)
 		key->backoff_ms = 0;
 		schedule_admit(a->k, key, ++a->k->token);
 	}
-	key_end(a->k, key, &was, false);
+	schedule_end(a->k, key, &was, false);
 	return 0;
 }
 
@@ -176,6 +178,45 @@ static void begin_life(struct act *a, struct queue *q, uint32_t owner)
 		schedule_admit(a->k, key, key->id);
 }
 
+static bool is_again(const struct act *a, const struct queue *q)
+{
+	const struct ring_args *args = &a->op->args;
+
+	if (a->op->type != RING_SUBMIT || args->is_exclusive ||
+	    args->flags & RING_FLAG_ONCE || ring_key_is_once(a->key))
+		return false;
+	return args->is_again ||
+	       (args->is_complete && q->pub.policy[RING_POLICY_AGAIN] != 0);
+}
+
+/* One that is not complete is only checked, so that it can be withdrawn. */
+static int submit_again(struct act *a, const struct queue *q)
+{
+	const struct entry_op *op = a->op;
+	struct after *after;
+	struct machine_was was;
+
+	if (!op->as_owner && !machine_is_users(a->k, a->key, op->uid) &&
+	    op->uid != ring_key_submitter(a->key))
+		return -EPERM;
+	if (!memory_may_revive(a->k, op, a->key))
+		return -ENOSPC;
+	int rc = check_attributes(a, q, &after);
+
+	if (rc != 0)
+		return rc;
+	if (!op->args.is_complete) {
+		free(after);
+		return -EALREADY;
+	}
+	key_begin(a->k, a->key, &was);
+	memory_charge(a->k, op, a->key);
+	set_attributes(a, after != NULL ? RING_SETS_AFTER : 0, after);
+	again_submit(a->k, a->key, op);
+	schedule_end(a->k, a->key, &was, false);
+	return 0;
+}
+
 /* Claim or submit a key. These are the two operations that make a life. */
 static int op_create(struct act *a)
 {
@@ -194,7 +235,7 @@ static int op_create(struct act *a)
 		a->key = NULL;
 	}
 	if (a->key != NULL)
-		return -EEXIST;
+		return is_again(a, q) ? submit_again(a, q) : -EEXIST;
 	uint32_t vnode =
 		placement_vnode(op->name, op->name_len, k->settings.vnodes);
 	int rc = op->type == RING_CLAIM ? check_claim(a, q, k->owners[vnode])
@@ -210,7 +251,7 @@ static int op_create(struct act *a)
 	if (op->args.retain_s != 0)
 		extra_of(a->key)->retain_s = op->args.retain_s;
 	begin_life(a, q, k->owners[vnode]);
-	key_end(k, a->key, &was, op->note_len > 0);
+	schedule_end(k, a->key, &was, op->note_len > 0);
 	return 0;
 }
 
@@ -226,7 +267,7 @@ static int op_offer(struct act *a)
 	key_stamp(a->k, a->key);
 	if (schedule_decides(a->key))
 		schedule_admit(a->k, a->key, ++a->k->token);
-	key_end(a->k, a->key, &was, false);
+	schedule_end(a->k, a->key, &was, false);
 	return 0;
 }
 
@@ -246,7 +287,7 @@ static int op_note(struct act *a)
 	key_set_note(a->k, a->key, a->op->note, a->op->note_len);
 	a->key->note_us = a->k->wall_us;
 	mark_partial(a);
-	key_end(a->k, a->key, &was, true);
+	schedule_end(a->k, a->key, &was, true);
 	return 0;
 }
 
@@ -283,7 +324,7 @@ static int op_take(struct act *a)
 		history_resume(a->k, a->key);
 	if (has_moved(a))
 		a->key->state = RING_RELEASING;
-	key_end(a->k, a->key, &was, false);
+	schedule_end(a->k, a->key, &was, false);
 	return 0;
 }
 
@@ -297,7 +338,7 @@ static int op_begin(struct act *a)
 	key_begin(a->k, a->key, &was);
 	a->key->flags &= (uint8_t)~RING_FLAG_UNBEGUN;
 	a->key->token = ++a->k->token;
-	key_end(a->k, a->key, &was, false);
+	schedule_end(a->k, a->key, &was, false);
 	return 0;
 }
 
@@ -421,7 +462,7 @@ static int op_give(struct act *a)
 	if (!end_cancelled(a) && !end_postponed(a))
 		(a->op->args.is_excused ? end_excused : end_failed)(a);
 	a->key->reason = RING_GIVEN_BACK;
-	key_end(a->k, a->key, &was, false);
+	schedule_end(a->k, a->key, &was, false);
 	return 0;
 }
 
@@ -438,7 +479,7 @@ static int op_return(struct act *a)
 	if (!end_cancelled(a) && !end_postponed(a))
 		offer_again(a, 0);
 	a->key->reason = is_new ? RING_SUBMITTED : RING_GIVEN_BACK;
-	key_end(a->k, a->key, &was, false);
+	schedule_end(a->k, a->key, &was, false);
 	return 0;
 }
 
@@ -463,7 +504,7 @@ static int op_park(struct act *a)
 		}
 		schedule_park(a->k, a->key, ++a->k->token);
 	}
-	key_end(a->k, a->key, &was, false);
+	schedule_end(a->k, a->key, &was, false);
 	return 0;
 }
 
@@ -479,13 +520,14 @@ static int op_cancel(struct act *a)
 		return -ENOENT;
 	key_begin(a->k, key, &was);
 	key->flags |= RING_FLAG_CANCELLED;
+	again_cancel(key);
 	if (key->state == RING_HELD) {
 		key->state = RING_RELEASING;
 		key->since_us = a->k->wall_us;
 	} else if (key->state != RING_RELEASING) {
 		end_cancelled(a);
 	}
-	key_end(a->k, key, &was, false);
+	schedule_end(a->k, key, &was, false);
 	return 0;
 }
 
@@ -519,7 +561,7 @@ static int op_retry(struct act *a)
 	a->key->token = a->k->token;
 	a->key->attempts = 0;
 	a->key->reason = RING_RETRIED;
-	key_end(a->k, a->key, &was, false);
+	schedule_end(a->k, a->key, &was, false);
 	return 0;
 }
 
@@ -535,7 +577,7 @@ static int open_offer(struct act *a)
 		return -ENOENT;
 	key_begin(a->k, a->key, &was);
 	key_pass_offer(a->k, a->key, RING_NONE);
-	key_end(a->k, a->key, &was, false);
+	schedule_end(a->k, a->key, &was, false);
 	return 0;
 }
 
@@ -556,7 +598,7 @@ static int op_let(struct act *a)
 		if (queue_is_spread(queue_of(a->k, a->key)))
 			a->key->attempts = 0;
 	}
-	key_end(a->k, a->key, &was, false);
+	schedule_end(a->k, a->key, &was, false);
 	return 0;
 }
 
@@ -593,19 +635,6 @@ static bool discards(const struct act *a)
 	return a->op->type == RING_FINISH && ring_key_is_discarded(a->key);
 }
 
-static int op_finish(struct act *a)
-{
-	if (is_remote(a))
-		return -EREMOTE;
-	if (discards(a))
-		key_count_discard(a->k, a->key);
-	else if (a->key->state != RING_DONE)
-		count_success(a);
-	key_destroy(a->k, a->key);
-	a->key = NULL;
-	return 0;
-}
-
 /* A success is never refused, so its output must leave the room to keys. */
 static void keep_output(struct act *a)
 {
@@ -618,16 +647,11 @@ static void keep_output(struct act *a)
 		extra_set_output(a->key, args->output.base, args->output.len);
 }
 
-static int op_keep(struct act *a)
+static int make_done(struct act *a)
 {
 	struct ring_key *key = a->key;
 	struct machine_was was;
 
-	if (key->state == RING_DONE)
-		return -ENOENT;
-	if (is_remote(a) ||
-	    queue_policy(a->k, queue_of(a->k, key), RING_POLICY_KEEP) == 0)
-		return op_finish(a);
 	key_begin(a->k, key, &was);
 	count_success(a);
 	if (a->op->args.outcome == RING_OUTCOME_SKIPPED) {
@@ -648,8 +672,50 @@ static int op_keep(struct act *a)
 		key->since_ms += key->extra->retain_s * SECOND_MS;
 	key->token = ++a->k->token;
 	key->backoff_ms = 0;
-	key_end(a->k, key, &was, false);
+	schedule_end(a->k, key, &was, false);
 	return 0;
+}
+
+/* The first submission is withdrawn, and the key stays for a later one. */
+static int withdraw(struct act *a)
+{
+	struct machine_was was;
+
+	key_begin(a->k, a->key, &was);
+	a->key->priority = 0;
+	a->key->extra->at_us = 0;
+	schedule_admit(a->k, a->key, ++a->k->token);
+	schedule_end(a->k, a->key, &was, false);
+	return 0;
+}
+
+static int op_finish(struct act *a)
+{
+	if (is_remote(a))
+		return -EREMOTE;
+	if (ring_key_runs_again(a->key) && a->key->submitting)
+		return withdraw(a);
+	if (ring_key_runs_again(a->key) && !discards(a))
+		return make_done(a);
+	if (discards(a))
+		key_count_discard(a->k, a->key);
+	else if (a->key->state != RING_DONE)
+		count_success(a);
+	key_destroy(a->k, a->key);
+	a->key = NULL;
+	return 0;
+}
+
+static int op_keep(struct act *a)
+{
+	struct ring_key *key = a->key;
+
+	if (key->state == RING_DONE)
+		return -ENOENT;
+	if (is_remote(a) ||
+	    queue_policy(a->k, queue_of(a->k, key), RING_POLICY_KEEP) == 0)
+		return op_finish(a);
+	return make_done(a);
 }
 
 /* ---- All operations ---- */

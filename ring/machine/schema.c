@@ -71,6 +71,8 @@ static const struct column arg_columns[] = {
 	{13, 4, FIELD_MEMBER(struct ring_args, retain_s)},
 	{20, 4, FIELD_MEMBER(struct ring_args, is_silent)},
 	{21, 4, FIELD_MEMBER(struct ring_args, output)},
+	{30, 4, FIELD_MEMBER(struct ring_args, is_again)},
+	{31, 4, FIELD_MEMBER(struct ring_args, is_exclusive)},
 };
 
 static const struct column key_columns[] = {

@@ -100,7 +100,7 @@ static struct ring_args args_of(const struct ring *r, const struct ring_op *op)
 	}
 	if (machine_level(r->keys) < RING_LEVEL_1_2) {
 		args.retain_s = 0;
-		args.is_silent = 0;
+		args.is_silent = args.is_exclusive = 0;
 		args.output.len = 0;
 	}
 	return args;
@@ -396,7 +396,8 @@ bool request_is_unwanted(const struct ring *r, const struct ring_pending *p,
 	if (p->req != NULL || a->rc != 0)
 		return false;
 	return op->type == RING_CLAIM ||
-	       (op->type == RING_SUBMIT && key != NULL && key->submitting);
+	       (op->type == RING_SUBMIT && !op->args.is_complete &&
+		key != NULL && key->submitting);
 }
 
 /* Get the operation that undoes operation i of p, whose caller has not learned

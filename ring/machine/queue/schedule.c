@@ -103,6 +103,31 @@ void schedule_adopt(struct machine *k, struct ring_key *key, uint64_t token)
 		schedule_admit(k, key, token);
 }
 
+bool schedule_settle(struct machine *k, struct ring_key *key)
+{
+	enum again_step step = again_settle(k, key);
+
+	if (step < AGAIN_ADMIT)
+		return step != AGAIN_NOTHING;
+	/* The keys of a move come in no order, and so share its token. */
+	uint64_t token = k->move != NULL ? k->token : ++k->token;
+
+	if (step == AGAIN_ADMIT)
+		schedule_admit(k, key, token);
+	else
+		schedule_cancel(k, key, token,
+				&(struct ending){.node = RING_NONE});
+	return true;
+}
+
+void schedule_end(struct machine *k, struct ring_key *key,
+		  const struct machine_was *was, bool note)
+{
+	bool has_note = schedule_settle(k, key);
+
+	key_end(k, key, was, note || has_note);
+}
+
 bool schedule_block(struct machine *k, struct ring_key *key)
 {
 	struct machine_was was;
@@ -111,7 +136,7 @@ bool schedule_block(struct machine *k, struct ring_key *key)
 		return false;
 	key_begin(k, key, &was);
 	schedule_admit(k, key, ++k->token);
-	key_end(k, key, &was, false);
+	schedule_end(k, key, &was, false);
 	return true;
 }
 
@@ -178,7 +203,7 @@ static void wake(struct machine *k, struct ring_key *key)
 		schedule_admit(k, key, ++k->token);
 	if (failure != NULL && loss == LOSS_CANCELLED)
 		key->flags |= RING_FLAG_SUSPENDED;
-	key_end(k, key, &was, false);
+	schedule_end(k, key, &was, false);
 }
 
 static bool may_dispatch(const struct machine *k, const struct queue *q)
@@ -219,7 +244,7 @@ static void dispatch(struct machine *k, struct queue *q, struct ring_shards *s)
 		key->flags |= RING_FLAG_UNBEGUN;
 	suspect_on_dispatch(k, q, key);
 	demand_serve(k, q, d);
-	key_end(k, key, &was, false);
+	schedule_end(k, key, &was, false);
 }
 
 static bool is_spent(const struct queue *q)

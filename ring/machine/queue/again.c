@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: MIT */
+/* Submitting a key that exists. After each such submission a run begins that has
+ * its note, or a newer one.
+ *
+ *                 the key                the submission
+ *   waits    ->   keeps its place        takes effect at once
+ *   done, parked  waits again            takes effect at once
+ *   busy     ->   goes on                is kept apart; a later one replaces it
+ *
+ * A key is busy while somebody else may write its note: a command, or the
+ * producer of its first submission. What is kept apart takes effect in the change
+ * that ends this, whichever that is. So nobody sees the key done or parked in
+ * between, and the keys that depend on it go on waiting. */
+#include "ring/machine/machine_impl.h"
+
+#include <assert.h>
+
+#include "gossip/base/duration.h"
+#include "gossip/base/util.h"
+
+#define DELAYS_MAX 10 /* for which new submissions can put a key off */
+
+static bool is_over(const struct ring_key *key)
+{
+	return key->state == RING_DONE || key->state == RING_PARKED;
+}
+
+static struct ring_again *again_of(struct ring_key *key)
+{
+	if (ring_key_again(key) != NULL)
+		return key->extra->again;
+	struct ring_again *a = xcalloc(1, sizeof(*a));
+
+	a->n_submitted = a->n_noted = 1;
+	a->n_served = key->state == RING_DONE;
+	if (ring_key_attempt(key) == 1 && !ring_key_is_running(key))
+		a->since_us = key->claimed_us;
+	extra_of(key)->again = a;
+	return a;
+}
+
+/* Get the time of a key that had old_us, and for which at_us is asked. The bound
+ * keeps it from being put off, and never makes it start sooner. */
+static uint64_t debounce(const struct machine *k, const struct ring_again *a,
+			 uint64_t old_us, uint64_t at_us)
+{
+	if (at_us & INSTANT_RELATIVE)
+		at_us = k->wall_us + (at_us - INSTANT_RELATIVE);
+	uint64_t delay_us = at_us - least(at_us, k->wall_us);
+
+	if (delay_us == 0 || delay_us > INSTANT_RELATIVE / DELAYS_MAX)
+		return at_us;
+	uint64_t bound_us = a->since_us + DELAYS_MAX * delay_us;
+
+	return least(at_us, old_us > bound_us ? old_us : bound_us);
+}
+
+void again_submit(struct machine *k, struct ring_key *key,
+		  const struct entry_op *op)
+{
+	bool was_apart = ring_key_runs_again(key);
+	struct ring_again *a = again_of(key);
+	uint64_t old_us = was_apart ? a->at_us : key_at_us(key);
+
+	assert(k->level >= RING_LEVEL_1_2 && !ring_key_is_once(key));
+	if (a->since_us == 0 || is_over(key))
+		a->since_us = k->wall_us;
+	if (op->args.at_us != 0)
+		a->at_us = debounce(k, a, old_us, op->args.at_us);
+	if (op->args.priority != 0)
+		a->priority = op->args.priority;
+	text_replace(&a->note, op->note, op->note_len);
+	a->note_len = op->note_len;
+	a->is_cancelled = false;
+	a->n_submitted++;
+}
+
+void again_cancel(struct ring_key *key)
+{
+	if (ring_key_runs_again(key))
+		key->extra->again->is_cancelled = true;
+}
+
+/* Give key what was kept apart. Returns whether it has to wait differently. */
+static bool take_effect(struct machine *k, struct ring_key *key)
+{
+	struct ring_again *a = key->extra->again;
+	bool is_timed =
+		a->at_us != 0 && (a->at_us > k->wall_us || key_at_us(key) != 0);
+
+	key_set_note(k, key, a->note, a->note_len);
+	key->note_us = k->wall_us;
+	key->flags &= (uint8_t) ~(RING_FLAG_NOTE_LOST | RING_FLAG_SILENT);
+	extra_set_output(key, NULL, 0);
+	if (a->priority != 0)
+		key->priority = a->priority;
+	if (is_timed)
+		key->extra->at_us = a->at_us;
+	free(a->note);
+	*a = (struct ring_again){.n_submitted = a->n_submitted,
+				 .n_noted = a->n_submitted,
+				 .n_served = a->n_served,
+				 .since_us = a->since_us};
+	return is_timed || key->state == RING_BLOCKED ||
+	       depend_must_wait(k, key);
+}
+
+static void revive(const struct machine *k, struct ring_key *key)
+{
+	history_add(k, key,
+		    &(struct ending){.outcome = RING_OUTCOME_RESUBMITTED,
+				     .node = RING_NONE});
+	key->flags &= (uint8_t)~RING_FLAG_CANCELLED;
+	key->place = key->attempts = 0;
+	key->reason = RING_SUBMITTED;
+}
+
+enum again_step again_settle(struct machine *k, struct ring_key *key)
+{
+	struct ring_again *a = key->extra != NULL ? key->extra->again : NULL;
+
+	if (a == NULL)
+		return AGAIN_NOTHING;
+	if (key->state == RING_DONE)
+		a->n_served = a->n_noted;
+	else if (a->n_served == a->n_submitted) /* It was retried. */
+		a->n_noted = ++a->n_submitted;
+	if (ring_key_is_running(key) && !ring_key_runs_again(key))
+		a->since_us = 0;
+	if (!ring_key_runs_again(key) || key_is_busy(key))
+		return AGAIN_NOTHING;
+	bool is_cancelled = a->is_cancelled;
+	bool must_wait = take_effect(k, key);
+
+	if (is_cancelled)
+		return key->state == RING_PARKED ? AGAIN_STAYS : AGAIN_CANCEL;
+	if (!is_over(key))
+		return must_wait ? AGAIN_ADMIT : AGAIN_STAYS;
+	revive(k, key);
+	return AGAIN_ADMIT;
+}
