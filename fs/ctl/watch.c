@@ -119,6 +119,16 @@ static bool was_skipped(const struct ring_key *key)
 	return n > 0 && events[n - 1].outcome == RING_OUTCOME_SKIPPED;
 }
 
+static void add_submissions(const struct ring_key *key, struct text *out)
+{
+	const struct ring_again *a = ring_key_again(key);
+
+	if (a == NULL)
+		return;
+	record_add_number(out, "submitted", a->n_submitted);
+	record_add_number(out, "served", a->n_served);
+}
+
 static void add_state(const struct watch *w, const struct ring_key *key,
 		      struct text *out)
 {
@@ -137,6 +147,7 @@ static void add_state(const struct watch *w, const struct ring_key *key,
 		add_dependency(w, key, out);
 	} else {
 		record_add_string(out, "state", "pending");
+		add_submissions(key, out);
 		return;
 	}
 	if (ring_key_item(key) != key->name)
@@ -313,7 +324,10 @@ void watch_on_change(struct watch *w, const struct ring_change *change)
 	else if (change->removed && key->state != RING_DONE)
 		report(w, key,
 		       ring_key_is_discarded(key) ? "discarded" : "finished");
-	else if (!change->removed && (change->before ^ change->after) & ends)
+	else if (!change->removed &&
+		 ((change->before ^ change->after) & ends ||
+		  (change->note && ring_key_again(key) != NULL &&
+		   key->state != RING_DONE)))
 		report(w, key, NULL);
 }
 

@@ -112,7 +112,8 @@ static void submit(struct map *m)
 
 		warn_of_dash(m, item);
 		review_expect(&m->results.review, item);
-		adder_add(&adder, &(struct new_key){.item = item});
+		adder_add(&adder, &(struct new_key){.item = item,
+						    .args.is_exclusive = 1});
 		free(item);
 	}
 	int rc = m->n_group > 0 ? adder_send(&adder) : 0;

@@ -154,6 +154,19 @@ static uint32_t life_of(const struct record *r)
 	return (uint32_t)record_number(r, "life");
 }
 
+/* r says that the key is pending. Has the run for task succeeded all the same? */
+static bool is_served(const struct outcomes *o, struct task *task,
+		      const struct record *r)
+{
+	uint64_t submitted = record_number(r, "submitted");
+
+	if (!o->is_by_submission)
+		return false;
+	if (task->submission == 0)
+		task->submission = submitted != 0 ? submitted : 1;
+	return record_number(r, "served") >= task->submission;
+}
+
 /* r is about the life of task. */
 static void set_state(struct outcomes *o, struct task *task,
 		      const struct record *r)
@@ -161,10 +174,13 @@ static void set_state(struct outcomes *o, struct task *task,
 	task->was_seen = true;
 	task->life = life_of(r);
 	task->span = o->span;
-	if (has_value(r, "state", "pending")) {
+	bool is_pending = has_value(r, "state", "pending");
+
+	if (is_pending && !is_served(o, task, r)) {
 		task->is_old = false;
 		tasks_move(o->tasks, task, TASK_PENDING);
-	} else if ((has_value(r, "state", "done") &&
+	} else if (is_pending ||
+		   (has_value(r, "state", "done") &&
 		    !has_value(r, "outcome", "skipped")) ||
 		   has_value(r, "state", "finished")) {
 		end(o, task, OUTCOME_SUCCEEDED, r);

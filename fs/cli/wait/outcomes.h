@@ -14,6 +14,7 @@
  *
  *   the watch says                            the outcome is
  *   done, finished                            SUCCEEDED
+ *   pending, and its submission is served     SUCCEEDED, if is_by_submission
  *   parked, stuck, discarded, skipped         FAILED
  *   none, and the key was never seen          MISSING
  *   none or another life, in the same span    SUCCEEDED
@@ -49,8 +50,11 @@ struct outcomes {
 	struct tasks *tasks;	     /* borrowed */
 	struct queue_counts *counts; /* borrowed */
 	bool is_for_all;	     /* the verb waits for the whole queue */
-	bool is_removed;	     /* the queue is */
-	uint64_t n_ends;	     /* that were reported as they happened */
+	/* A key that is submitted again need not come to rest: a task ends with
+	 * the run for the last submission before its first answer. */
+	bool is_by_submission;
+	bool is_removed; /* the queue is */
+	uint64_t n_ends; /* that were reported as they happened */
 
 	/* Private to outcomes.c. */
 	struct discards last;

@@ -41,12 +41,15 @@ enum outcome {
 };
 
 struct task {
-	uint64_t item_at;   /* in the spool of texts */
-	uint64_t why_at;    /* likewise, if it has failed */
-	uint64_t output_at; /* for results.c */
-	uint32_t number;    /* the first is 0 */
-	uint32_t life;	    /* of its key, folded, once that was seen; else 0 */
-	uint32_t span;	    /* in which that life was seen last (outcomes.h) */
+	uint64_t item_at; /* in the spool of texts */
+	uint64_t why_at;  /* likewise, if it has failed */
+	union {
+		uint64_t output_at;  /* for results.c */
+		uint64_t submission; /* the one that `wait` waits for; or 0 */
+	};
+	uint32_t number; /* the first is 0 */
+	uint32_t life;	 /* of its key, folded, once that was seen; else 0 */
+	uint32_t span;	 /* in which that life was seen last (outcomes.h) */
 	uint8_t outcome : 4; /* enum outcome */
 	uint8_t stage : 4;   /* enum task_stage */
 	uint8_t queued;	     /* the stages in whose queue it is, as bits */

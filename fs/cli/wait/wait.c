@@ -42,6 +42,7 @@ static int run(struct cli *c)
 	static struct tracker t;
 
 	tracker_init(&t, c);
+	t.outcomes.is_by_submission = c->n_given > 0;
 	tracker_add(&t, c->args, c->n);
 	bool is_late = (c->n_given == 0 && !wait_for_queue(&t, end_ms)) ||
 		       !tracker_await(&t, end_ms);

@@ -60,7 +60,9 @@ void job_set_facts(struct job *job, const char *facts)
 	const char *error = cli_fact_in(facts, "error", &len);
 	const char *claimed = cli_fact_in(facts, "claimed", &len);
 
-	snprintf(job->core.life, sizeof(job->core.life), "%.*s", len, claimed);
+	/* A command from before a submission is not the run that it asks for. */
+	snprintf(job->core.life, sizeof(job->core.life), "%.*s/%x", len,
+		 claimed, (unsigned)cli_number_in(facts, "submission"));
 	job->core.is_suspect = begins_with(error, RING_ERROR_WORKER) ||
 			       begins_with(error, RING_ERROR_NODE) ||
 			       begins_with(error, JOB_ERROR_MEMORY) ||
