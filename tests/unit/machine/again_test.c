@@ -42,6 +42,13 @@ static void is(uint32_t q, enum ring_state state, const char *note)
 	snapshot();
 }
 
+/* Unlike pass(), this also serves the times that go by the wall clock. */
+static void elapse(uint64_t ms)
+{
+	begin_entry(ms);
+	commit();
+}
+
 static void step(uint32_t q, enum ring_op_type type)
 {
 	check_int(act(q, type, "k"), 0);
@@ -85,7 +92,7 @@ static void test_running(uint32_t q, enum ring_op_type end)
 	is(q, RING_HELD, "c");
 	check_int(key(q, "k")->token, token);
 	step(q, end);
-	pass(2 * SECOND_MS);
+	elapse(2 * SECOND_MS);
 	is(q, RING_OFFERED, "3");
 	succeed(q, "k");
 	is(q, RING_DONE, "3");
@@ -141,7 +148,7 @@ static void test_debounce(void)
 
 		do {
 			again_in(q, 5);
-			pass(SECOND_MS);
+			elapse(SECOND_MS);
 		} while (key(q, "k")->state == RING_DELAYED &&
 			 w.now_ms < first_ms + MINUTE_MS);
 		check_int((w.now_ms - first_ms) / SECOND_MS, 50);
@@ -151,11 +158,11 @@ static void test_debounce(void)
 		step(q, RING_GIVE);
 	}
 	again_in(q, 3600);
-	pass(10 * MINUTE_MS);
+	elapse(10 * MINUTE_MS);
 	again_in(q, 5);
-	pass(4 * SECOND_MS);
+	elapse(4 * SECOND_MS);
 	is(q, RING_DELAYED, "");
-	pass(SECOND_MS);
+	elapse(SECOND_MS);
 	step(q, RING_TAKE);
 	again_in(q, 5);
 	step(q, RING_KEEP);
