@@ -42,6 +42,21 @@ job_state() { ringfs history | awk -v name="$1" '$1 == name { print $4 }'; }
 	run -64 ringfs history --retire
 }
 
+@test "a job that never succeeds leaves two keys, a warning, and its whole history" {
+	local day
+	batch_node
+	for day in 6 5 4; do
+		run -3 days_ago $day ringfs once --every 1d job -- sh -c 'exit 3'
+	done
+	for day in 3 2 1 0; do
+		run -3 days_ago $day ringfs once --every 1d --attempts 1 job -- sh -c 'exit 3'
+	done
+	[ "$(ls "$M/keys" | wc -l)" = 2 ]
+	run -1 ringfs status --check
+	[[ $output == *'2 parked'* ]]
+	[ "$(ringfs history job | grep -c ' failed .* status 3$')" = 7 ]
+}
+
 @test "runs that are skipped behind one that hangs are a warning, until that ends" {
 	batch_node
 	mkfifo go

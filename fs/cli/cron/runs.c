@@ -135,6 +135,13 @@ static void tell_idle(const struct runs *runs, const char *word,
 	text_finish(&records);
 }
 
+static void close_before(const struct runs *runs, uint64_t before_s)
+{
+	/* This takes each key from the node to which it is offered. */
+	tell_idle(runs, "cancel", 0, before_s);
+	tell_idle(runs, "keep", 0, before_s);
+}
+
 /* Get the time from which slots lie in the future: by the clock of the machine
  * that has just finished done, and by that of the leader at that moment. */
 static uint64_t future_s(const struct runs *runs, struct slot done)
@@ -159,13 +166,25 @@ void runs_close(const char *keys_dir, const char *job, struct slot done,
 	struct runs runs = {.keys_dir = keys_dir, .job = job};
 
 	runs_list(&runs, "keys");
-	/* This takes each key from the node to which it is offered. */
-	tell_idle(&runs, "cancel", 0, before_s);
-	tell_idle(&runs, "keep", 0, before_s);
+	close_before(&runs, before_s);
 	uint64_t from_s = runs.n > 0 ? future_s(&runs, done) : UINT64_MAX;
 
 	tell_idle(&runs, "cancel", from_s, UINT64_MAX);
 	tell_idle(&runs, "finish", from_s, UINT64_MAX);
+	runs_finish(&runs);
+}
+
+void runs_thin(const char *keys_dir, const char *job, struct slot now,
+	       uint64_t before_s)
+{
+	struct runs runs = {.keys_dir = keys_dir, .job = job};
+	uint64_t newest_s = 0;
+
+	runs_list(&runs, "keys");
+	for (size_t i = 0; i < runs.n; i++)
+		if (runs.all[i].slot.begin_s < now.begin_s)
+			newest_s = runs.all[i].slot.begin_s;
+	close_before(&runs, least(before_s, newest_s));
 	runs_finish(&runs);
 }
 
@@ -178,8 +197,7 @@ int runs_retire(const char *keys_dir, const char *job, struct slot last)
 	struct runs runs = {.keys_dir = keys_dir, .job = job};
 	int rc = runs_list(&runs, "keys");
 
-	tell_idle(&runs, "cancel", 0, UINT64_MAX);
-	tell_idle(&runs, "keep", 0, UINT64_MAX);
+	close_before(&runs, UINT64_MAX);
 	runs_finish(&runs);
 	for (size_t i = 0; i < 3 && rc == 0; i++) {
 		struct text record = {0};

@@ -46,6 +46,12 @@ int runs_skip(const char *keys_dir, const char *name, uint64_t token);
 void runs_close(const char *keys_dir, const char *job, struct slot done,
 		uint64_t before_s);
 
+/* The run of the slot now begins: move the runs that have not succeeded to done/,
+ * as runs_close() does, so that a job that always fails leaves no heap of keys.
+ * The newest of them stays, and with it the warning. */
+void runs_thin(const char *keys_dir, const char *job, struct slot now,
+	       uint64_t before_s);
+
 /* Record that job has ended for good with the slot last, and close its runs that have
  * not succeeded. */
 int runs_retire(const char *keys_dir, const char *job, struct slot last);

@@ -130,6 +130,14 @@ static void give_up(struct loop *l)
 	end(l, CLI_LATE);
 }
 
+/* Get the time before which the slots began whose deadlines are over. */
+static uint64_t over_s(void)
+{
+	uint64_t ago_s = least(begin_within_ms / SECOND_MS, slot.begin_s);
+
+	return least(wall_us() / 1000000 + 1 - ago_s, slot.begin_s);
+}
+
 /* The key is reserved: decide whether its command begins. */
 static bool may_begin(struct loop *l, int lock)
 {
@@ -141,6 +149,8 @@ static bool may_begin(struct loop *l, int lock)
 		give_up(l);
 		return false;
 	}
+	if (every != NULL)
+		runs_thin(dir, job, slot, over_s());
 	if (every == NULL || overlap)
 		return true;
 	int rc = work_facts(lock, facts);
@@ -252,12 +262,10 @@ static int work(void *loop, int asked)
 	struct loop *l = loop;
 	const struct pool_core *core = &l->core;
 	int rc = loop_run(l, asked);
-	uint64_t over_s = wall_us() / 1000000 + 1 -
-			  least(begin_within_ms / SECOND_MS, slot.begin_s);
 
 	/* Earlier failures are no reason for an alarm any more. */
 	if (core->n_done > 0 && every != NULL)
-		runs_close(l->keys_dir, job, slot, least(over_s, slot.begin_s));
+		runs_close(l->keys_dir, job, slot, over_s());
 	if (core->n_done == 0 && core->n_given > 0 && l->last_status != 0)
 		return l->last_status;
 	if (rc != EX_OK || core->n_done > 0)
