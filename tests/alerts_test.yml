@@ -34,6 +34,22 @@ tests:
           - exp_labels: {severity: warning, queue: mail}
             exp_annotations: {summary: "7 keys wait in mail, and it has no worker"}
       - {eval_time: 16m, alertname: RingfsQueueHasNoWorker, exp_alerts: []}
+  - name: one queue is meant to wait, and the patience of another ends after 20 minutes
+    interval: 1m
+    input_series:
+      - {series: 'ringfs_queue_waiting{instance="n1",queue="meant"}', values: 7x30}
+      - {series: 'ringfs_queue_oldest_seconds{instance="n1",queue="meant"}', values: 0+60x30}
+      - {series: 'ringfs_queue_patient{instance="n1",queue="meant"}', values: 1x30}
+      - {series: 'ringfs_queue_waiting{instance="n1",queue="mail"}', values: 7x30}
+      - {series: 'ringfs_queue_patient{instance="n1",queue="mail"}', values: 1x19 0x10}
+    alert_rule_test:
+      - {eval_time: 24m, alertname: RingfsQueueHasNoWorker, exp_alerts: []}
+      - {eval_time: 26m, alertname: RingfsQueueGrowsOld, exp_alerts: []}
+      - eval_time: 26m
+        alertname: RingfsQueueHasNoWorker
+        exp_alerts:
+          - exp_labels: {severity: warning, queue: mail}
+            exp_annotations: {summary: "7 keys wait in mail, and it has no worker"}
   - name: mail grows old; so does a paused queue, and one on a node that is cut off
     interval: 1m
     input_series:

@@ -293,7 +293,7 @@ void facts_put_memory_reason(const struct facts *f, struct text *out)
 }
 
 /* Whoever waits for a batch is told by `map`; else it was interrupted. */
-static bool lacks_workers(const struct facts_queue *q)
+bool facts_lacks_workers(const struct facts_queue *q)
 {
 	return !q->queue->is_batch && !q->queue->is_undelivered &&
 	       q->unstaffed_s >
@@ -367,7 +367,7 @@ void facts_put_worker_reason(const struct facts *f, struct text *out)
 	for (size_t i = 0; i < f->n_queues; i++) {
 		const struct facts_queue *q = &f->queues[i];
 
-		if (!lacks_workers(q) || n++ >= FACTS_ROWS)
+		if (!facts_lacks_workers(q) || n++ >= FACTS_ROWS)
 			continue;
 		text_puts(out, n == 1 ? "keys have had no worker in " : ", ");
 		facts_put_name(out, q->queue->name);

@@ -210,6 +210,7 @@ void facts_put_memory_reason(const struct facts *f, struct text *out);
 /* Add a sentence that names the queues whose keys have had no worker for longer
  * than their patience; nothing if there are none. Needs FACTS_QUEUES. */
 void facts_put_worker_reason(const struct facts *f, struct text *out);
+bool facts_lacks_workers(const struct facts_queue *q); /* is it named there? */
 /* Add a sentence that names the jobs of `once --every` that have missed runs, or
  * hang; nothing if there are none. Needs FACTS_QUEUES. */
 void facts_put_cron_reason(const struct facts *f, struct text *out);

@@ -46,12 +46,15 @@ groups:
         annotations:
           summary: "{{ $value }} keys are offered on {{ $labels.instance }}, and nobody works"
       # Every node has the numbers of all queues, and one that is cut off has old ones.
-      # So only those count that can be changed.
+      # So only those count that can be changed. A queue is patient while its keys may be
+      # without a worker: see its policy `patience`.
       - alert: RingfsQueueHasNoWorker
         expr: >-
           min by (queue) (ringfs_queue_waiting{queue!="map/*"}
             unless on (instance) ringfs_writable == 0) > 0
           unless max by (queue) (ringfs_queue_workers + ringfs_queue_paused
+            unless on (instance) ringfs_writable == 0) > 0
+          unless max by (queue) (ringfs_queue_patient
             unless on (instance) ringfs_writable == 0) > 0
         for: 5m
         labels: {severity: warning}
@@ -62,6 +65,8 @@ groups:
           min by (queue) (ringfs_queue_oldest_seconds
             unless on (instance) ringfs_writable == 0) > 900
           unless max by (queue) (ringfs_queue_paused
+            unless on (instance) ringfs_writable == 0) > 0
+          unless max by (queue) (ringfs_queue_patient
             unless on (instance) ringfs_writable == 0) > 0
         for: 5m
         labels: {severity: warning}

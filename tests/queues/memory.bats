@@ -140,8 +140,10 @@ only_named() { [ "$(ls "$M/queues")" = named ]; }
 	ringfs submit -Q mail k
 	wait_for 20 checks 1
 	says 'worker_reason keys have had no worker in mail for [0-9]* s (.*'
+	grep -x 'ringfs_queue_patient{queue="mail"} 0' "$M/status/metrics.prom"
 	ringfs queue mail patience=none
 	checks 0
+	grep -x 'ringfs_queue_patient{queue="mail"} 1' "$M/status/metrics.prom"
 	ringfs queue mail patience=1s
 	checks 1
 	ringfs work -Q mail --once -- sh -c 'sleep 0.3'
