@@ -333,7 +333,11 @@ int gossip_value_set(struct gossip *g, const char *name, const void *bytes,
 		     size_t len, uint64_t *ticket);
 /* True if the disk accepts writes. */
 bool gossip_value_room(const struct gossip *g);
-/* Return whether a value of len bytes would leave half of the room free. */
+/* Name the payer (base/share.h) of the values, topics, events and removals that
+ * follow. Releases before 1.2.0 refuse those that have one. */
+void gossip_set_payer(struct gossip *g, uint32_t payer);
+/* Return whether a value of len bytes would leave half of the room free, and be
+ * within the share of that payer. */
 bool gossip_value_is_fair(const struct gossip *g, size_t len);
 
 /* ---- Events: delivered to all members once ----
@@ -365,8 +369,8 @@ int gossip_topic_forget(struct gossip *g, const char *topic); /* also -ENOENT */
  * (boot_us()), or some nodes may miss lines. */
 int gossip_event_add(struct gossip *g, const char *topic, const void *bytes,
 		     size_t len, uint64_t *not_before_us);
-/* Return whether an event of len bytes, and the topic that it may create, would
- * leave half of the room free. */
+/* The same as gossip_value_is_fair(), for an event and for the topic that it may
+ * create. */
 bool gossip_event_is_fair(const struct gossip *g, const char *topic,
 			  size_t len);
 /* Get a ticket for all changes so far; 0: they are on disk. */

@@ -318,6 +318,12 @@ bool gossip_keep_last(struct gossip *g)
 
 /* ---- Interface for the layer above ---- */
 
+void gossip_set_payer(struct gossip *g, uint32_t payer)
+{
+	sb_set_payer(g->channels[CHANNEL_MODEL].sb, payer);
+	sb_set_payer(g->channels[CHANNEL_EVENTS].sb, payer);
+}
+
 int gossip_value_set(struct gossip *g, const char *name, const void *bytes,
 		     size_t len, uint64_t *ticket)
 {

@@ -105,8 +105,12 @@ static bool has_topics(const struct gossip *g, const char *topic, size_t n)
 
 bool gossip_event_is_fair(const struct gossip *g, const char *topic, size_t len)
 {
-	return sb_may_write(events_sb(g->logs->events), len, 2) &&
-	       !has_topics(g, topic, GOSSIP_TOPICS_MAX / 2);
+	const struct events *e = g->logs->events;
+
+	return sb_is_fair(events_sb(e), len) &&
+	       !has_topics(g, topic, GOSSIP_TOPICS_MAX / 2) &&
+	       (logs_find_topic(g->logs, topic) != NULL ||
+		events_admit_topic(e, GOSSIP_TOPICS_MAX));
 }
 
 /* Send our changes to the other members. */

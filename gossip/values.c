@@ -234,7 +234,7 @@ bool gossip_value_room(const struct gossip *g)
 
 bool gossip_value_is_fair(const struct gossip *g, size_t len)
 {
-	return sb_may_write(model_sb(g->values->model), len, 2);
+	return sb_is_fair(sb_of(g), len);
 }
 
 /* ---- Life cycle ---- */

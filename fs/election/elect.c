@@ -258,6 +258,7 @@ static void stand(struct seat *s)
 				 .token = s->number,
 				 .note = s->value.base,
 				 .note_len = (uint32_t)s->value.len,
+				 .uid = s->uid,
 				 .as_owner = s->as_owner};
 	q->request = (struct ring_request){
 		.ops = &q->op, .n_ops = 1, .cb = on_stood, .data = q};

@@ -67,6 +67,7 @@ static void on_made(struct call *c, int rc)
 static void create(struct call *c)
 {
 	c->op.type = RING_ELECT;
+	c->op.uid = c->uid;
 	c->op.as_owner = call_may_administer(c) == 0;
 	call_commit(c, on_made);
 }

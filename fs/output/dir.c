@@ -11,6 +11,7 @@
 #include "fs/output/brief.h"
 #include "fs/output/query.h"
 #include "fs/output/spool.h"
+#include "gossip/base/share.h"
 #include "gossip/base/util.h"
 #include "ring/queues.h"
 
@@ -67,6 +68,8 @@ static int store(struct call *c, struct bytes_in appends)
 		if (key == NULL || !may_append(c, key, a.name.attempt))
 			continue;
 		a.name.claimed_us = key->claimed_us;
+		a.payer = tree_is_owner(t, c->uid) ? key->payer
+						   : share_payer(c->uid);
 		output_spool_append(t->output, &a);
 		brief_append(t->ring, &a);
 	}

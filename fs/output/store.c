@@ -7,12 +7,14 @@
 #include <unistd.h>
 
 #include "gossip/base/db.h"
+#include "gossip/base/share.h"
 #include "gossip/base/util.h"
 
 /* The ring needs the disk more. With less free space than this, nothing is
  * written; with less than twice as much, the file does not grow. */
 #define RESERVE_BYTES RING_DISK_LOW_BYTES
 #define N_ATTEMPTS    16 /* the latest of a key that are kept, besides its first */
+#define ROW_BYTES     128 /* what an output takes besides its bytes, about */
 
 /* Each append replaces the row in outputs, so the lowest rowid is the output
  * that was written longest ago. */
@@ -28,7 +30,28 @@ static const struct db_tables tables = {
 	.format = 1,
 };
 
+/* The outputs that have a payer, in the same order, and the sum of each payer.
+ * Release 1.1.0 lacks these tables and ignores them, so a charge can outlast its
+ * output. Dropping that output then removes the charge. */
+static const char payers_schema[] =
+	"CREATE TABLE IF NOT EXISTS charges (id INTEGER, attempt INTEGER,"
+	" payer INTEGER, bytes INTEGER, UNIQUE (id, attempt));"
+	"CREATE INDEX IF NOT EXISTS by_payer ON charges (payer);"
+	"CREATE TABLE IF NOT EXISTS payers (payer INTEGER PRIMARY KEY,"
+	" bytes INTEGER);"
+	"CREATE TRIGGER IF NOT EXISTS charge AFTER INSERT ON charges BEGIN"
+	" INSERT OR IGNORE INTO payers VALUES (new.payer, 0);"
+	" UPDATE payers SET bytes = bytes + new.bytes WHERE payer = new.payer;"
+	" END;"
+	"CREATE TRIGGER IF NOT EXISTS refund AFTER DELETE ON charges BEGIN"
+	" UPDATE payers SET bytes = bytes - old.bytes WHERE payer = old.payer;"
+	" DELETE FROM payers WHERE payer = old.payer AND bytes = 0;"
+	" END;";
+
 enum statement {
+	PUT_CHARGE,
+	DROP_CHARGES,
+	GET_EXCESS,
 	PUT_OUTPUT,
 	PUT_PIECE,
 	GET_OUTPUT,
@@ -49,6 +72,11 @@ enum statement {
 #define OF_STREAM   OF_ATTEMPT " AND stream = ?3"
 
 static const char *const sql[N_STATEMENTS] = {
+	[PUT_CHARGE] = "INSERT INTO charges VALUES (?, ?, ?, ?)",
+	[DROP_CHARGES] = "DELETE FROM charges" OF_ATTEMPTS,
+	[GET_EXCESS] = "SELECT id, attempt FROM charges WHERE payer ="
+		       " (SELECT payer FROM payers WHERE bytes > ?"
+		       " ORDER BY bytes DESC LIMIT 1) ORDER BY rowid LIMIT 1",
 	[PUT_OUTPUT] = "REPLACE INTO outputs VALUES (?, ?, ?, ?, ?, ?)",
 	[PUT_PIECE] = "REPLACE INTO pieces VALUES (?, ?, ?, ?, ?)",
 	[GET_OUTPUT] = "SELECT stdout_size, stderr_size, has_ended"
@@ -148,6 +176,8 @@ static int open_file(struct output_store *s)
 				   "PRAGMA temp_store = MEMORY");
 	if (rc == 0)
 		rc = db_make_tables(s->db, &tables);
+	if (rc == 0)
+		rc = db_run(s->db, payers_schema);
 	for (int i = 0; rc == 0 && i < N_STATEMENTS; i++)
 		rc = db_err(s->db, sqlite3_prepare_v2(s->db, sql[i], -1,
 						      &s->statements[i], NULL));
@@ -220,6 +250,7 @@ static void drop(struct output_store *s, uint64_t id, uint64_t first_attempt,
 {
 	change(s, DROP_OUTPUTS, WITH(id, first_attempt, last_attempt));
 	change(s, DROP_PIECES, WITH(id, first_attempt, last_attempt));
+	change(s, DROP_CHARGES, WITH(id, first_attempt, last_attempt));
 }
 
 static void make_room(struct output_store *s, uint64_t n_bytes,
@@ -234,7 +265,8 @@ static void make_room(struct output_store *s, uint64_t n_bytes,
 	if (s->rc == 0 && n_bytes > room)
 		s->rc = -ENOSPC;
 	while (sizes[1] + n_bytes > room &&
-	       get(s, GET_OLDEST, WITH(0), oldest)) {
+	       (get(s, GET_EXCESS, WITH(share_max(room)), oldest) ||
+		get(s, GET_OLDEST, WITH(0), oldest))) {
 		drop(s, oldest[0], oldest[1], oldest[1]);
 		get(s, GET_SIZES, WITH(0), sizes);
 		++*n_dropped;
@@ -257,6 +289,18 @@ static void put_piece(struct output_store *s, const struct output_append *a)
 			    size - OUTPUT_TAIL_BYTES));
 }
 
+static void charge(struct output_store *s, const struct output_append *a)
+{
+	uint64_t id = a->name.id, attempt = a->name.attempt, bytes = ROW_BYTES;
+
+	for (int i = 0; i < OUTPUT_N_STREAMS; i++)
+		bytes += least(a->sizes[i], s->head_bytes + OUTPUT_TAIL_BYTES);
+	if (a->former != 0)
+		change(s, DROP_CHARGES, WITH(id, a->former, a->former));
+	change(s, DROP_CHARGES, WITH(id, attempt, attempt));
+	change(s, PUT_CHARGE, WITH(id, attempt, a->payer, bytes));
+}
+
 static void append(struct output_store *s, const struct output_append *a)
 {
 	uint64_t id = a->name.id, attempt = a->name.attempt;
@@ -271,6 +315,8 @@ static void append(struct output_store *s, const struct output_append *a)
 	}
 	if (a->len > 0)
 		put_piece(s, a);
+	if (a->payer != SHARE_NO_PAYER)
+		charge(s, a);
 	change(s, PUT_OUTPUT,
 	       WITH(id, attempt, a->name.claimed_us, a->sizes[OUTPUT_STDOUT],
 		    a->sizes[OUTPUT_STDERR], (a->flags & OUTPUT_LAST) != 0));

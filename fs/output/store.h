@@ -22,8 +22,8 @@ struct output_store *output_store_create(const char *dir, uint64_t limit_bytes);
 void output_store_destroy(struct output_store *s);
 
 /* Store appends, all or none. Room is made by dropping the outputs that were
- * written longest ago; n_dropped is raised for each. -ENOSPC: the rest of the
- * disk is left to the ring. */
+ * written longest ago, first of a payer who has more than his share; n_dropped
+ * is raised for each. -ENOSPC: the rest of the disk is left to the ring. */
 int output_store_write(struct output_store *s, struct bytes_in appends,
 		       uint64_t *n_dropped);
 

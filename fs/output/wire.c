@@ -84,6 +84,8 @@ void output_put_append(struct buf *out, const struct output_append *a)
 	buf_u64(out, a->sizes[OUTPUT_STDOUT]);
 	buf_u64(out, a->sizes[OUTPUT_STDERR]);
 	buf_chunk(out, a->bytes, a->len);
+	if (a->payer != 0)
+		buf_u32(out, a->payer);
 	end_record(out, start);
 }
 
@@ -99,6 +101,7 @@ bool output_get_append(struct bytes_in *in, struct output_append *a)
 	a->sizes[OUTPUT_STDOUT] = get_position(&record);
 	a->sizes[OUTPUT_STDERR] = get_position(&record);
 	a->bytes = get_piece(&record, &a->len);
+	a->payer = bytes_left(&record) >= 4 ? bytes_u32(&record) : 0;
 	in->bad |= record.bad || a->stream >= OUTPUT_N_STREAMS ||
 		   a->len > a->sizes[a->stream];
 	return !in->bad;

@@ -72,6 +72,7 @@ struct output_append {
 	/* If not 0: the command began in this attempt, and has outlived a
 	 * restart of the daemon. What is stored for it gets the new name. */
 	uint32_t former;
+	uint32_t payer; /* set by the daemon: see gossip/base/share.h */
 	uint8_t flags, stream;
 	/* How much of each stream was sent or dropped, with these bytes. */
 	uint64_t sizes[OUTPUT_N_STREAMS];

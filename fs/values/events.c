@@ -11,6 +11,7 @@
 
 #include "fs/cluster/cluster.h"
 #include "fs/values/kept.h"
+#include "fs/values/values.h"
 #include "gossip/base/util.h"
 
 #define US_PER_MS 1000
@@ -159,14 +160,13 @@ static void open_log(struct call *c)
 	call_reply(c, rc);
 }
 
-/* Users other than root and the mount's owner leave half of the room to
- * those. */
+/* The same as values_check_room(), for an event. */
 static int check_room(const struct tree *t, uid_t uid, const char *topic,
 		      size_t len)
 {
-	return tree_is_owner(t, uid) ||
-			       gossip_event_is_fair(cluster_gossip(t->cluster),
-						    topic, len)
+	const struct gossip *g = values_writer(t, uid);
+
+	return tree_is_owner(t, uid) || gossip_event_is_fair(g, topic, len)
 		       ? 0
 		       : -ENOSPC;
 }
@@ -311,10 +311,10 @@ static void remove_topic(struct call *c)
 	int rc = find_log(c->tree, c->name, &log) ? 0 : -ENOENT;
 
 	if (rc == 0)
-		rc = log.is_former ? -EPERM
-				   : gossip_topic_forget(
-					     cluster_gossip(c->tree->cluster),
-					     c->name);
+		rc = log.is_former
+			     ? -EPERM
+			     : gossip_topic_forget(
+				       values_writer(c->tree, c->uid), c->name);
 	if (rc != 0)
 		call_reply(c, rc);
 	else
@@ -356,7 +356,7 @@ static void set_xattr(struct call *c, const char *value, size_t len)
 		 log.topic == NULL)
 		rc = -ENOENT;
 	if (rc == 0)
-		rc = gossip_topic_make(cluster_gossip(c->tree->cluster),
+		rc = gossip_topic_make(values_writer(c->tree, c->uid),
 				       log.topic, (uint32_t)n);
 	if (rc != 0)
 		call_reply(c, rc);

@@ -320,7 +320,7 @@ static void unlink_value(struct call *c)
 	int rc = values_is_shown(v) ? 0 : -ENOENT;
 
 	if (rc == 0 && v->is_set)
-		rc = gossip_value_set(cluster_gossip(c->tree->cluster), c->name,
+		rc = gossip_value_set(values_writer(c->tree, c->uid), c->name,
 				      NULL, 0, &ticket);
 	if (rc == 0) {
 		values_remove(c->tree, v);

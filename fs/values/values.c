@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "fs/vfs/save.h"
+#include "gossip/base/share.h"
 #include "gossip/base/util.h"
 
 #define BUSY_MS 1000 /* of changes; then a rest */
@@ -155,12 +156,24 @@ const void *values_text(struct tree *t, const struct value *v, size_t *len)
 	return value.bytes;
 }
 
+struct gossip *values_writer(const struct tree *t, uid_t uid)
+{
+	struct gossip *g = cluster_gossip(t->cluster);
+	bool pays =
+		!tree_is_owner(t, uid) && ring_level(t->ring) >= RING_LEVEL_1_2;
+
+	gossip_set_payer(g, pays ? share_payer(uid) : SHARE_NO_PAYER);
+	return g;
+}
+
 int values_check_room(const struct tree *t, uid_t uid, size_t len)
 {
-	if (t->cluster == NULL || tree_is_owner(t, uid) ||
-	    gossip_value_is_fair(cluster_gossip(t->cluster), len))
+	if (t->cluster == NULL)
 		return 0;
-	return -ENOSPC;
+	const struct gossip *g = values_writer(t, uid);
+
+	return tree_is_owner(t, uid) || gossip_value_is_fair(g, len) ? 0
+								     : -ENOSPC;
 }
 
 int values_set(struct tree *t, struct value *v, const void *bytes, size_t len,

@@ -48,8 +48,12 @@ uint64_t *values_list(struct tree *t, size_t *n);
  * no value. */
 const void *values_text(struct tree *t, const struct value *v, size_t *len);
 
-/* Check that uid may set a value of len bytes. Users other than root and the
- * mount's owner leave half of the room to those. 0; -ENOSPC. */
+/* Get the cluster's gossip, for changes of values or events that count for
+ * uid. */
+struct gossip *values_writer(const struct tree *t, uid_t uid);
+
+/* Check that uid may set a value of len bytes, and make him the writer of what
+ * follows. Root and the mount's owner need keep to no share. 0; -ENOSPC. */
 int values_check_room(const struct tree *t, uid_t uid, size_t len);
 
 /* Set v to these bytes. 0 or a negative errno. ticket as in gossip. */

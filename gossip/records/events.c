@@ -7,7 +7,8 @@
  *	                      of OPEN: how many are kept, 0 is the default
  *	13  topic length  1   1 to 255
  *	14  topic
- *	    event             until the end */
+ *	    event             until the end
+ *	    payer         4   if the counter says so (stamp.h) */
 #include "gossip/records/events.h"
 
 #include <assert.h>
@@ -31,6 +32,7 @@ struct topic {
 	uint32_t n_said;	     /* events written in our present life */
 	struct sb_record *opened;    /* the newest OPEN record, or NULL */
 	struct sb_record *forgotten; /* the newest FORGET record, or NULL */
+	uint32_t payer;
 	size_t len;
 	char name[];
 };
@@ -38,6 +40,7 @@ struct topic {
 struct events {
 	struct sb *sb;
 	struct index topics;
+	struct shares *shares; /* of the number of topics */
 	uint64_t seed, clock;
 	bool is_applying; /* the topic is in use: do not free it */
 	struct events_user user;
@@ -46,10 +49,9 @@ struct events {
 static bool read_event_body(const struct sb_record *r, struct event *event,
 			    uint8_t *kind)
 {
-	struct bytes_in in = bytes_in_of(r->body, r->len);
+	struct bytes_in in = stamp_contents(r);
 
 	*event = (struct event){.source = r->source, .version = r->version};
-	bytes_u64(&in);
 	*kind = bytes_u8(&in);
 	event->number = bytes_u32(&in);
 	event->topic_len = bytes_u8(&in);
@@ -140,6 +142,21 @@ static const struct heap_order oldest_first = {
 static struct sb_record *oldest(const struct topic *t)
 {
 	return *(struct sb_record **)heap_first(&t->log);
+}
+
+/* A topic counts for who has made it; without such a record, for who has written
+ * its oldest event. */
+static void charge_topic(struct events *e, struct topic *t)
+{
+	uint32_t payer = SHARE_NO_PAYER;
+
+	if (exists(t))
+		payer = stamp_payer(t->opened != NULL ? t->opened : oldest(t));
+	if (payer == t->payer)
+		return;
+	shares_add(&e->shares, t->payer, -1);
+	shares_add(&e->shares, payer, 1);
+	t->payer = payer;
 }
 
 static void trim(struct events *e, struct topic *t, uint32_t n)
@@ -264,7 +281,7 @@ static bool events_on_apply(void *user, struct sb_record *r, bool is_fresh)
 	struct event event;
 	uint8_t kind;
 
-	if (!read_event_body(r, &event, &kind) || stamp_counter(r) > STAMP_MAX)
+	if (!read_event_body(r, &event, &kind))
 		return false;
 	stamp_see(&e->clock, stamp_counter(r));
 	struct topic *t = topic_of(e, event.topic, event.topic_len);
@@ -280,6 +297,7 @@ static bool events_on_apply(void *user, struct sb_record *r, bool is_fresh)
 	e->is_applying = true;
 	bool keep = apply_to(e, t, r, kind);
 	e->is_applying = false;
+	charge_topic(e, t);
 	if (existed && !exists(t))
 		tell_topic(e, event.topic, event.topic_len, false);
 	if (!keep)
@@ -301,6 +319,7 @@ static void events_on_drop(void *user, struct sb_record *r)
 		t->opened = NULL;
 	else if (kind == FORGET && t->forgotten == r)
 		t->forgotten = NULL;
+	charge_topic(e, t);
 	if (!e->is_applying)
 		tidy(e, t);
 }
@@ -318,6 +337,7 @@ static void on_reborn(void *user)
 static const struct sb_class class = {.apply = events_on_apply,
 				      .drop = events_on_drop,
 				      .reborn = on_reborn,
+				      .payer = stamp_payer,
 				      .channel = EVENTS_CHANNEL};
 
 /* ---- Life cycle ---- */
@@ -343,6 +363,7 @@ void events_destroy(struct events *e)
 		if (e->topics.slots[i].item != NULL)
 			free_topic(e->topics.slots[i].item);
 	index_finish(&e->topics);
+	shares_finish(&e->shares);
 	free(e);
 }
 
@@ -371,7 +392,8 @@ static uint64_t next_counter(const struct events *e, const struct event *event)
 static int write_event(struct events *e, enum kind kind,
 		       const struct event *event)
 {
-	uint8_t body[EVENTS_HEAD + NAME_BYTES_MAX + EVENTS_BYTES_MAX];
+	uint8_t body[EVENTS_HEAD + NAME_BYTES_MAX + EVENTS_BYTES_MAX +
+		     STAMP_PAYER_BYTES];
 	struct bytes_out out = bytes_out_of(body, sizeof(body));
 
 	if (!name_is_good(event->topic, event->topic_len))
@@ -383,12 +405,13 @@ static int write_event(struct events *e, enum kind kind,
 	uint64_t counter = next_counter(e, event);
 	if (counter > STAMP_MAX)
 		return -ENOSPC;
-	bytes_put_u64(&out, counter);
+	stamp_begin(&out, counter, sb_payer(e->sb));
 	bytes_put_u8(&out, (uint8_t)kind);
 	bytes_put_u32(&out, event->number);
 	bytes_put_u8(&out, (uint8_t)event->topic_len);
 	bytes_put(&out, event->topic, event->topic_len);
 	bytes_put(&out, event->bytes, event->len);
+	stamp_end(&out, sb_payer(e->sb));
 	return sb_write(e->sb, body, out.len, kind == FORGET);
 }
 
@@ -428,6 +451,11 @@ int events_forget(struct events *e, const char *topic, size_t len)
 }
 
 /* ---- Queries ---- */
+
+bool events_admit_topic(const struct events *e, uint64_t n_topics_max)
+{
+	return shares_admit(e->shares, sb_payer(e->sb), 1, n_topics_max);
+}
 
 static void view(const struct topic *t, struct events_topic *topic)
 {

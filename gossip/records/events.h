@@ -64,6 +64,9 @@ int events_emit(struct events *e, const char *topic, size_t topic_len,
 /* Forget a topic. Also -ENOENT. */
 int events_forget(struct events *e, const char *topic, size_t len);
 
+/* Return whether one more topic is within the share of sb_payer(). */
+bool events_admit_topic(const struct events *e, uint64_t n_topics_max);
+
 struct events_topic {
 	const char *name; /* borrowed until the next call */
 	size_t len;

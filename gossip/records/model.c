@@ -5,7 +5,8 @@
  *	 8  seen        8   counter of the record that it replaced; 0: none
  *	16  key length  1   1 to 255
  *	17  key
- *	    value           until the end; empty in a tombstone */
+ *	    value           until the end; empty in a tombstone
+ *	    payer       4   if the counter says so (stamp.h) */
 #include "gossip/records/model.h"
 
 #include <assert.h>
@@ -27,10 +28,10 @@ struct model {
 
 static bool read_model_body(const struct sb_record *r, struct model_view *view)
 {
-	struct bytes_in in = bytes_in_of(r->body, r->len);
+	struct bytes_in in = stamp_contents(r);
 
 	*view = (struct model_view){.source = r->source};
-	view->counter = bytes_u64(&in);
+	view->counter = stamp_counter(r);
 	bytes_u64(&in);
 	view->key_len = bytes_u8(&in);
 	view->key = (const char *)bytes_take(&in, view->key_len);
@@ -98,9 +99,12 @@ static bool is_conflict(const struct model *m, const struct sb_record *r,
 
 static bool is_same(const struct sb_record *a, const struct sb_record *b)
 {
-	return a->is_tomb == b->is_tomb && a->len == b->len &&
-	       memcmp(a->body + MODEL_HEAD, b->body + MODEL_HEAD,
-		      a->len - MODEL_HEAD) == 0;
+	struct model_view x, y;
+
+	read_model_body(a, &x);
+	read_model_body(b, &y);
+	return a->is_tomb == b->is_tomb && x.value_len == y.value_len &&
+	       (a->is_tomb || memcmp(x.value, y.value, x.value_len) == 0);
 }
 
 static void announce_value(const struct model *m, const struct model_view *view)
@@ -115,7 +119,7 @@ static bool model_on_apply(void *user, struct sb_record *r, bool is_fresh)
 	struct model_view view;
 
 	(void)is_fresh;
-	if (!read_model_body(r, &view) || view.counter > STAMP_MAX)
+	if (!read_model_body(r, &view))
 		return false;
 	stamp_see(&m->clock, view.counter);
 	uint64_t hash = hash_value_key(m, view.key, view.key_len);
@@ -154,6 +158,7 @@ static void model_on_drop(void *user, struct sb_record *r)
 
 static const struct sb_class class = {.apply = model_on_apply,
 				      .drop = model_on_drop,
+				      .payer = stamp_payer,
 				      .channel = MODEL_CHANNEL};
 
 struct model *model_create(const struct sb_config *config,
@@ -188,19 +193,20 @@ static int write_model_value(struct model *m, const char *key, size_t key_len,
 {
 	const struct sb_record *old = find_value(m, key, key_len);
 	uint64_t counter = stamp_after(m->clock, old);
-	size_t len = MODEL_HEAD + key_len + value_len;
+	size_t len = MODEL_HEAD + key_len + value_len + STAMP_PAYER_BYTES;
 
 	if (counter > STAMP_MAX)
 		return -ENOSPC;
 	uint8_t *body = xmalloc(len);
 	struct bytes_out out = bytes_out_of(body, len);
-	bytes_put_u64(&out, counter);
+	stamp_begin(&out, counter, sb_payer(m->sb));
 	bytes_put_u64(&out, old != NULL ? stamp_counter(old) : 0);
 	bytes_put_u8(&out, (uint8_t)key_len);
 	bytes_put(&out, key, key_len);
 	bytes_put(&out, value, value_len);
-	assert(!out.full && out.len == len);
-	int rc = sb_write(m->sb, body, len, value == NULL);
+	stamp_end(&out, sb_payer(m->sb));
+	assert(!out.full);
+	int rc = sb_write(m->sb, body, out.len, value == NULL);
 	free(body);
 	return rc;
 }
@@ -247,7 +253,7 @@ bool model_has_news(const struct model *m, uint64_t version)
 /* Write a removal again, as the newest of our own records. */
 static void write_again(struct model *m, struct sb_record *r, uint32_t since_ms)
 {
-	uint8_t body[MODEL_HEAD + NAME_BYTES_MAX];
+	uint8_t body[MODEL_HEAD + NAME_BYTES_MAX + STAMP_PAYER_BYTES];
 	size_t len = r->len;
 
 	memcpy(body, r->body, len);

@@ -64,12 +64,18 @@ bool sb_look_at(struct sb *s, const struct gossip_id *id, uint64_t life,
 
 /* ---- Writing ---- */
 
+/* The rest is for records that others have written meanwhile. */
+static uint64_t room_of(const struct sb *s)
+{
+	return s->config.bytes_max / 4 * 3;
+}
+
 bool sb_may_write(const struct sb *s, size_t len, unsigned part)
 {
 	uint64_t n = sizeof(struct sb_record) + len;
 	size_t at = 0;
 
-	if (s->n_bytes + n > s->config.bytes_max / 4 * 3 / part)
+	if (s->n_bytes + n > room_of(s) / part)
 		return false;
 	if (s->config.own_max == 0)
 		return true;
@@ -77,6 +83,26 @@ bool sb_may_write(const struct sb *s, size_t len, unsigned part)
 		if (gossip_id_equal(&src->id, &s->id))
 			n += src->n_bytes;
 	return n <= s->config.own_max / part;
+}
+
+void sb_set_payer(struct sb *s, uint32_t payer)
+{
+	s->payer = payer;
+}
+
+uint32_t sb_payer(const struct sb *s)
+{
+	return s->payer;
+}
+
+bool sb_is_fair(const struct sb *s, size_t len)
+{
+	uint64_t n = sizeof(struct sb_record) + len;
+
+	return sb_may_write(s, len, 2) &&
+	       shares_admit(s->shares, s->payer, n, room_of(s)) &&
+	       (s->config.own_max == 0 ||
+		shares_admit(s->own_shares, s->payer, n, s->config.own_max));
 }
 
 int sb_write(struct sb *s, const void *body, size_t len, bool is_tomb)

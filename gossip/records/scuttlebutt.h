@@ -165,6 +165,8 @@ struct sb_class {
 	/* A new life has begun, and sb_own() has changed. May write. NULL:
 	 * not needed. */
 	void (*reborn)(void *user);
+	/* Get the user for whom a record counts. NULL: records have none. */
+	uint32_t (*payer)(const struct sb_record *r);
 	uint8_t channel; /* of messages; those of other channels are refused */
 };
 
@@ -257,6 +259,12 @@ int sb_write(struct sb *s, const void *body, size_t len, bool is_tomb);
  * of what we may write. All our lives count, so a restart does not make
  * room. */
 bool sb_may_write(const struct sb *s, size_t len, unsigned part);
+/* Set and get the payer (base/share.h) of what the class writes next. */
+void sb_set_payer(struct sb *s, uint32_t payer);
+uint32_t sb_payer(const struct sb *s);
+/* Return whether a record of len bytes would leave half of the room free, and
+ * keep that payer within his share of all records, and of ours. */
+bool sb_is_fair(const struct sb *s, size_t len);
 /* With config.is_held: tell others of our own records up to this version.
  * Records that are dead by then are never told. */
 void sb_tell(struct sb *s, uint64_t version);

@@ -5,6 +5,7 @@
 
 #include "gossip/base/index.h"
 #include "gossip/base/random.h"
+#include "gossip/base/share.h"
 #include "gossip/records/scuttlebutt.h"
 #include "gossip/records/wire.h"
 
@@ -52,6 +53,9 @@ struct sb {
 	uint64_t seed; /* of the hash of the index */
 	uint32_t n_records, n_tombs;
 	uint64_t n_bytes;
+	/* Of these bytes, and of those that any of our lives has written. */
+	struct shares *shares, *own_shares;
+	uint32_t payer;
 	struct sb_record *judged; /* the record that apply is judging now */
 	uint64_t content;	  /* hash of all records, updated with each */
 	uint64_t vector;	  /* hash of all versions, if vector_is_known */

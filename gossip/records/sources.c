@@ -162,6 +162,19 @@ static size_t record_bytes(const struct sb_record *r)
 	return sizeof(*r) + r->len;
 }
 
+/* Count r for its payer; with sign -1, no longer. */
+static void charge(struct sb *s, const struct sb_record *r, int64_t sign)
+{
+	if (s->class->payer == NULL)
+		return;
+	uint32_t payer = s->class->payer(r);
+	int64_t n = sign * (int64_t)record_bytes(r);
+
+	shares_add(&s->shares, payer, n);
+	if (gossip_id_equal(&r->source->id, &s->id))
+		shares_add(&s->own_shares, payer, n);
+}
+
 /* Link r into its source before next; NULL: at the end. */
 static void link_record(struct sb *s, struct sb_record *r,
 			struct sb_record *next)
@@ -182,6 +195,7 @@ static void link_record(struct sb *s, struct sb_record *r,
 	s->n_tombs += r->is_tomb;
 	s->n_bytes += record_bytes(r);
 	src->n_bytes += record_bytes(r);
+	charge(s, r, 1);
 	s->content += hash_record(r);
 }
 
@@ -197,6 +211,7 @@ static void free_record(struct sb *s, struct sb_record *r)
 	s->n_tombs -= r->is_tomb;
 	s->n_bytes -= record_bytes(r);
 	src->n_bytes -= record_bytes(r);
+	charge(s, r, -1);
 	s->content -= hash_record(r);
 	s->vector_is_known = false; /* the source may no longer be listed */
 	s->may_retire |= src->n_records == 0;

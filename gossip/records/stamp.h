@@ -2,11 +2,16 @@
 /* A logical clock (S4). A record's stamp is a counter above all counters that
  * its writer had seen; ties are broken by the writer's identity. No two records
  * have equal stamps, so all members choose the same winner in whatever order
- * records arrive. */
+ * records arrive.
+ *
+ * The body of a stamped record begins with the counter, in 8 bytes. If their
+ * highest bit is set, it ends with its payer (base/share.h), in 4. Releases
+ * before 1.2.0 refuse such a record. */
 #ifndef GOSSIP_RECORDS_STAMP_H
 #define GOSSIP_RECORDS_STAMP_H
 
 #include "gossip/base/bytes.h"
+#include "gossip/base/share.h"
 #include "gossip/records/scuttlebutt.h"
 
 /* Higher counters are refused. This limit is fixed, so that all members accept
@@ -20,12 +25,51 @@
  * above its counter: stamp_after(). */
 #define STAMP_JUMP_MAX ((uint64_t)1 << 40)
 
-/* Get the counter, which begins the body of a stamped record. */
+#define STAMP_HAS_PAYER	  (STAMP_MAX + 1)
+#define STAMP_PAYER_BYTES 4
+
 static inline uint64_t stamp_counter(const struct sb_record *r)
 {
 	struct bytes_in in = bytes_in_of(r->body, r->len);
 
-	return bytes_u64(&in);
+	return bytes_u64(&in) & STAMP_MAX;
+}
+
+/* Get the body of r without its counter and its payer. */
+static inline struct bytes_in stamp_contents(const struct sb_record *r)
+{
+	struct bytes_in in = bytes_in_of(r->body, r->len);
+
+	if (bytes_u64(&in) < STAMP_HAS_PAYER)
+		return in;
+	if (bytes_left(&in) < STAMP_PAYER_BYTES)
+		return bytes_in_of(in.at, 0);
+	return bytes_in_of(in.at, bytes_left(&in) - STAMP_PAYER_BYTES);
+}
+
+static inline uint32_t stamp_payer(const struct sb_record *r)
+{
+	struct bytes_in in = bytes_in_of(r->body, r->len);
+
+	if (bytes_u64(&in) < STAMP_HAS_PAYER ||
+	    bytes_left(&in) < STAMP_PAYER_BYTES)
+		return SHARE_NO_PAYER;
+	bytes_take(&in, bytes_left(&in) - STAMP_PAYER_BYTES);
+	return bytes_u32(&in);
+}
+
+/* Write what precedes the contents of a body, and what follows them. */
+static inline void stamp_begin(struct bytes_out *out, uint64_t counter,
+			       uint32_t payer)
+{
+	bytes_put_u64(out, payer != SHARE_NO_PAYER ? counter | STAMP_HAS_PAYER
+						   : counter);
+}
+
+static inline void stamp_end(struct bytes_out *out, uint32_t payer)
+{
+	if (payer != SHARE_NO_PAYER)
+		bytes_put_u32(out, payer);
 }
 
 static inline int stamp_compare(const struct sb_record *a,

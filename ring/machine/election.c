@@ -23,6 +23,9 @@
 #include <utlist.h>
 
 #include "gossip/base/mem.h"
+#include "gossip/base/share.h"
+
+#define HAS_PAYER 0x8000u /* in a number of a record */
 
 /* The key under which a candidate is found. No process uses a number twice. */
 struct stand {
@@ -34,6 +37,7 @@ struct candidate {
 	struct ring_candidate pub;
 	struct stand key;
 	struct election *of;
+	uint32_t payer;
 	uint64_t sum; /* what it adds to elections.sum */
 	UT_hash_handle hh;
 };
@@ -41,6 +45,7 @@ struct candidate {
 struct election {
 	struct ring_election pub;
 	struct ring_candidate *waits; /* the first one that waits */
+	uint32_t payer;
 	uint64_t sum;
 	UT_hash_handle by_id, by_name;
 };
@@ -48,6 +53,7 @@ struct election {
 struct elections {
 	struct election *by_id, *by_name;
 	struct candidate *candidates;
+	struct shares *election_shares, *candidate_shares;
 	uint64_t sum;
 };
 
@@ -80,31 +86,56 @@ static struct candidate *find_stand(const struct machine *k, uint32_t node,
 
 /* ---- Records, and their sum ----
  *
- *   election   id u64 | ttl_ms u32 | n_seats u32 | name_len u8 | name
+ *   election   id u64 | ttl_ms u32 | n_seats u32 | payer | name_len u8 | name
  *   candidate  place u64 | number u64 | boot u64 | node u32 | term u64
- *              | since_us u64 | value_len u16 | value */
+ *              | since_us u64 | value_len u16 | payer | value
+ *   payer      u32, only if the number before it has the bit HAS_PAYER */
+
+_Static_assert(RING_SEATS_MOST < HAS_PAYER && RING_VALUE_MAX < HAS_PAYER,
+	       "the bit is free");
+
+static uint32_t bit_of(uint32_t payer)
+{
+	return payer != SHARE_NO_PAYER ? HAS_PAYER : 0;
+}
 
 static void put_election(struct buf *b, const struct ring_election *e)
 {
+	uint32_t payer = ((const struct election *)e)->payer;
 	size_t len = strlen(e->name);
 
 	buf_u64(b, e->id);
 	buf_u32(b, e->ttl_ms);
-	buf_u32(b, e->n_seats);
+	buf_u32(b, e->n_seats | bit_of(payer));
+	if (payer != SHARE_NO_PAYER)
+		buf_u32(b, payer);
 	buf_u8(b, (uint8_t)len);
 	buf_put(b, e->name, len);
 }
 
 static void put_candidate(struct buf *b, const struct ring_candidate *c)
 {
+	uint32_t payer = slot(c)->payer;
+
 	buf_u64(b, c->place);
 	buf_u64(b, c->number);
 	buf_u64(b, c->boot);
 	buf_u32(b, c->node);
 	buf_u64(b, c->term);
 	buf_u64(b, c->since_us);
-	buf_u16(b, c->value_len);
+	buf_u16(b, (uint16_t)(c->value_len | bit_of(payer)));
+	if (payer != SHARE_NO_PAYER)
+		buf_u32(b, payer);
 	buf_put(b, c->value, c->value_len);
+}
+
+/* Read the payer that follows *number, if any, and clear its bit there. */
+static uint32_t get_payer(struct bytes_in *r, uint32_t *number)
+{
+	bool has_payer = *number & HAS_PAYER;
+
+	*number &= ~HAS_PAYER;
+	return has_payer ? bytes_u32(r) : SHARE_NO_PAYER;
 }
 
 static void sum_election(struct machine *k, struct election *e)
@@ -136,7 +167,8 @@ static void tell(const struct machine *k, const struct election *e,
 }
 
 static struct election *add_election(struct machine *k, uint64_t id,
-				     const char *name, size_t len)
+				     const char *name, size_t len,
+				     uint32_t payer)
 {
 	struct elections *all = k->elections;
 	struct election *e = xcalloc(1, sizeof(*e));
@@ -145,6 +177,8 @@ static struct election *add_election(struct machine *k, uint64_t id,
 	e->pub.id = id;
 	e->pub.ttl_ms = RING_TTL_MS;
 	e->pub.n_seats = 1;
+	e->payer = payer;
+	shares_add(&all->election_shares, payer, 1);
 	memcpy(e->pub.name, name, len);
 	HASH_ADD(by_id, all->by_id, pub.id, sizeof(e->pub.id), e);
 	HASH_ADD_KEYPTR(by_name, all->by_name, e->pub.name, len, e);
@@ -157,6 +191,7 @@ static void end_election(struct machine *k, struct election *e)
 
 	assert(e->pub.candidates == NULL);
 	all->sum -= e->sum;
+	shares_add(&all->election_shares, e->payer, -1);
 	HASH_DELETE(by_id, all->by_id, e);
 	HASH_DELETE(by_name, all->by_name, e);
 	tell(k, e, NULL, RING_ELECTION_REMOVED);
@@ -206,8 +241,16 @@ static struct ring_candidate *candidate_add(struct machine *k,
 	return &c->pub;
 }
 
+static void candidate_charge(struct machine *k, struct candidate *c,
+			     uint32_t payer)
+{
+	c->payer = payer;
+	shares_add(&k->elections->candidate_shares, payer, 1);
+}
+
 static void candidate_free(struct machine *k, struct candidate *c)
 {
+	shares_add(&k->elections->candidate_shares, c->payer, -1);
 	HASH_DEL(k->elections->candidates, c);
 	free(c->pub.value);
 	free(c);
@@ -237,6 +280,20 @@ static bool is_value(const struct entry_op *op)
 	       memchr(op->note, '\n', op->note_len) == NULL;
 }
 
+static uint32_t payer_of(const struct machine *k, const struct entry_op *op)
+{
+	return op->as_owner || k->level < RING_LEVEL_1_2 ? SHARE_NO_PAYER
+							 : share_payer(op->uid);
+}
+
+/* Return whether op may add one to the n things that there are, of most. */
+static bool has_room(const struct machine *k, const struct entry_op *op,
+		     const struct shares *shares, uint64_t n, uint64_t most)
+{
+	return n < (op->as_owner ? most : most / 2) &&
+	       shares_admit(shares, payer_of(k, op), 1, most);
+}
+
 static int op_elect(struct machine *k, const struct entry_op *op,
 		    struct machine_answer *answer)
 {
@@ -250,11 +307,11 @@ static int op_elect(struct machine *k, const struct entry_op *op,
 		answer->id = e->pub.id;
 		return -EEXIST;
 	}
-	/* Others leave room for the owner. */
-	if (HASH_CNT(by_id, k->elections->by_id) >=
-	    (op->as_owner ? RING_ELECTIONS_MAX : RING_ELECTIONS_MAX / 2))
+	if (!has_room(k, op, k->elections->election_shares,
+		      HASH_CNT(by_id, k->elections->by_id), RING_ELECTIONS_MAX))
 		return -ENOSPC;
-	e = add_election(k, ++k->token, op->name, op->name_len);
+	e = add_election(k, ++k->token, op->name, op->name_len,
+			 payer_of(k, op));
 	sum_election(k, e);
 	tell(k, e, NULL, RING_ELECTION_MADE);
 	answer->id = e->pub.id;
@@ -302,12 +359,14 @@ static int op_stand(struct machine *k, uint32_t node, struct election *e,
 		return -EROFS;
 	if (op->type == RING_TRY && e->pub.n_leaders >= e->pub.n_seats)
 		return -EWOULDBLOCK;
-	if (HASH_COUNT(k->elections->candidates) >=
-	    (op->as_owner ? RING_CANDIDATES_MAX : RING_CANDIDATES_MAX / 2))
+	if (!has_room(k, op, k->elections->candidate_shares,
+		      HASH_COUNT(k->elections->candidates),
+		      RING_CANDIDATES_MAX))
 		return -ENOSPC;
 	struct ring_candidate *c = candidate_add(
 		k, e, op->token, node_at(k, node)->pub.boot, node);
 
+	candidate_charge(k, slot(c), payer_of(k, op));
 	c->place = ++k->token;
 	c->since_us = k->wall_us;
 	set_value(c, op->note, op->note_len);
@@ -471,7 +530,8 @@ static bool get_candidate(struct bytes_in *r, struct machine *k,
 	uint64_t boot = bytes_u64(r);
 	uint32_t node = bytes_u32(r);
 	uint64_t term = bytes_u64(r), since_us = bytes_u64(r);
-	uint16_t len = bytes_u16(r);
+	uint32_t len = bytes_u16(r);
+	uint32_t payer = get_payer(r, &len);
 	const void *value = bytes_take(r, len);
 
 	if (r->bad || node_at(k, node) == NULL || place == 0 ||
@@ -481,6 +541,7 @@ static bool get_candidate(struct bytes_in *r, struct machine *k,
 		return false;
 	struct ring_candidate *c = candidate_add(k, e, number, boot, node);
 
+	candidate_charge(k, slot(c), payer);
 	c->place = place;
 	c->term = term;
 	c->since_us = since_us;
@@ -497,6 +558,7 @@ static bool get_election(struct bytes_in *r, struct machine *k)
 {
 	uint64_t id = bytes_u64(r);
 	uint32_t ttl_ms = bytes_u32(r), n_seats = bytes_u32(r);
+	uint32_t payer = get_payer(r, &n_seats);
 	size_t len = bytes_u8(r);
 	const char *name = (const char *)bytes_take(r, len);
 	uint32_t n = bytes_u32(r);
@@ -505,7 +567,7 @@ static bool get_election(struct bytes_in *r, struct machine *k)
 	    find(k, id) != NULL || machine_election(k, name, len) != NULL ||
 	    n_seats == 0)
 		return false;
-	struct election *e = add_election(k, id, name, len);
+	struct election *e = add_election(k, id, name, len, payer);
 
 	e->pub.ttl_ms = ttl_ms;
 	e->pub.n_seats = n_seats;
@@ -545,5 +607,6 @@ void election_finish(struct machine *k)
 		HASH_DELETE(by_name, k->elections->by_name, e);
 		free(e);
 	}
+	shares_finish(&k->elections->election_shares);
 	free(k->elections);
 }

@@ -291,6 +291,59 @@ static void test_shares(void)
 	ok("users make half of all elections, and the owner has room for his");
 }
 
+static int elect_as(struct rig *g, uint32_t uid, int number)
+{
+	char name[16];
+
+	snprintf(name, sizeof(name), "e%d", number);
+	return ask(g, 0,
+		   &(struct ring_op){
+			   .type = RING_ELECT, .name = name, .uid = uid});
+}
+
+static int stand_as(struct rig *g, uint32_t uid, uint64_t number)
+{
+	struct ring_op o = {.type = RING_STAND,
+			    .name = "",
+			    .id = election,
+			    .token = number,
+			    .uid = uid};
+
+	return ask(g, 0, &o);
+}
+
+static void test_member_shares(void)
+{
+	struct rig *g = rig_new(RING_CLAIMS_ANY, 1);
+
+	entry(g);
+	machine_put_level(&g->e, RING_LEVEL_1_2, machine_settings(g->k));
+	check_int(apply(g), 0);
+	for (int i = 0; i < RING_ELECTIONS_MAX / 4; i++)
+		check_int(elect_as(g, 7, i), 0);
+	election = g->answer.id;
+	check_int(elect_as(g, 7, -1), -ENOSPC);
+	check_int(ask_seat(g, 0, RING_REMOVE, 0), 0);
+	check_int(elect_as(g, 7, -1), 0);
+	check_int(elect_as(g, 8, -2), 0);
+	election = g->answer.id;
+	for (uint64_t i = 1; i <= RING_CANDIDATES_MAX / 4; i++)
+		check_int(stand_as(g, 7, i), i == 1 ? 0 : -EINPROGRESS);
+	check_int(stand_as(g, 8, 100000), -EINPROGRESS);
+	struct machine *copy = copy_of(g);
+
+	check_int(elect_as(g, 7, -3), -ENOSPC);
+	check_int(machine_apply(copy, g->index, g->e.base, g->e.len), 0);
+	check_int(stand_as(g, 7, 100001), -ENOSPC);
+	check_int(machine_apply(copy, g->index, g->e.base, g->e.len), 0);
+	check(machine_hash(copy) == machine_hash(g->k), "a copy refuses, too");
+	check_int(ask_seat(g, 0, RING_RESIGN, 2), 0);
+	check_int(stand_as(g, 7, 100001), -EINPROGRESS);
+	machine_destroy(copy);
+	rig_free(g);
+	ok("one user has a quarter of the elections, and of the candidates");
+}
+
 int main(int argc, char **argv)
 {
 	uint64_t seed = check_seed(argc, argv);
@@ -301,5 +354,6 @@ int main(int argc, char **argv)
 	test_lives();
 	test_replicas(seed);
 	test_shares();
+	test_member_shares();
 	return 0;
 }

@@ -256,6 +256,36 @@ static void test_small_disk(void)
 	ok("the last of the disk is left to the ring");
 }
 
+static void write_paid(uint64_t id, uint32_t payer)
+{
+	struct output_append a = named(id, 1, OUTPUT_FIRST | OUTPUT_LAST);
+
+	a.payer = payer;
+	check_int(write_range(a, 0, MIB), 0);
+}
+
+static void test_shares(void)
+{
+	use_store("shares");
+	for (uint64_t id = 1; id <= 6; id++)
+		write_paid(id, id <= 3 ? 0 : 8);
+	for (uint64_t id = 11; id <= 30; id++) {
+		write_paid(id, 9);
+		if (id == 20)
+			use_store(NULL);
+	}
+	for (uint64_t id = 1; id <= 6; id++)
+		check_int(read_all(id, 1).state, OUTPUT_WHOLE);
+	check_int(read_all(11, 1).state, OUTPUT_NOT_STORED);
+	check_int(read_all(30, 1).state, OUTPUT_WHOLE);
+	for (uint64_t id = 31; id <= 38; id++)
+		write_paid(id, 0);
+	check_int(read_all(1, 1).state, OUTPUT_NOT_STORED);
+	check_int(read_all(29, 1).state, OUTPUT_WHOLE);
+	ok("who has more than his share loses output first, down to that "
+	   "share");
+}
+
 static void body(uint64_t seed)
 {
 	(void)seed;
@@ -263,6 +293,7 @@ static void body(uint64_t seed)
 	test_gaps();
 	test_attempts();
 	test_room();
+	test_shares();
 	test_damage();
 	test_small_disk();
 	output_store_destroy(store);

@@ -69,6 +69,12 @@ bool gossip_value_room(const struct gossip *c)
 	return true;
 }
 
+void gossip_set_payer(struct gossip *c, uint32_t payer)
+{
+	(void)c;
+	(void)payer;
+}
+
 bool gossip_value_is_fair(const struct gossip *c, size_t len)
 {
 	(void)c;
