@@ -124,6 +124,10 @@ static void find_hint(int dir_fd, const char *key, int rc, const char *verb,
 		break;
 	case EPERM:
 		add_who_may(hint, dir_fd, key, verb);
+		if (hint->len == 0 && strcmp(verb, "submit") == 0)
+			text_puts(hint,
+				  " (to wait for a key of a private queue, "
+				  "you must be allowed to read that)");
 		break;
 	case EHOSTUNREACH:
 		got = cli_read_fact(dir_fd, key, "holder", &fact);

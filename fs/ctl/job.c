@@ -9,6 +9,7 @@
 #include "fs/ctl/nodes.h"
 #include "fs/keys/attributes.h"
 #include "fs/output/brief.h"
+#include "fs/posix/permit.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
@@ -114,6 +115,13 @@ static int check_item(const struct call *c, const struct batch_item *item,
 	if (!shown_in(c->tree->ring, key, acts[item->verb].views))
 		return -ENOENT;
 	return item->verb == BATCH_TAKE && ring_key_is_once(key) ? -EBUSY : 0;
+}
+
+static bool takes_key(const struct batch_item *item)
+{
+	return item->verb < BATCH_MEMORY &&
+	       (acts[item->verb].op == RING_CLAIM ||
+		acts[item->verb].op == RING_TAKE);
 }
 
 /* Adapt the operation of an item to the ring. Below level 2 the log has no room
@@ -263,9 +271,11 @@ static bool part_send(struct job_part *p)
 {
 	struct call *c = p->job->call;
 	size_t n_ops = 0, at = 0;
-	bool makes = false;
+	bool makes = false, may_take = permit_take(c, c->queue) == 0;
 
 	for (size_t i = 0; i < p->n_items; i++) {
+		if (!may_take && p->items[i].rc == 0 && takes_key(&p->items[i]))
+			p->items[i].rc = -EPERM;
 		makes |= makes_key(&p->items[i]);
 		p->items[i].rc = check_item(c, &p->items[i], makes);
 		n_ops += batch_n_ops(&p->items[i]);

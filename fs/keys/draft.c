@@ -512,6 +512,13 @@ static void finish(struct tree *t)
 	free(drafts_of(t));
 }
 
+static uint32_t queue_of(struct tree *t, uint64_t id)
+{
+	const struct draft *d = find(t, id);
+
+	return d != NULL ? d->is.queue : RING_TOP;
+}
+
 static const struct files draft_files = {
 	.attr = attr,
 	.open = open_again,
@@ -534,6 +541,7 @@ const struct dir dir_draft = {
 	.level = RING_QUEUES_LEVEL,
 	.flags = DIR_NOT_AT_TOP,
 	.files = &draft_files,
+	.queue_of = queue_of,
 	.init = init,
 	.finish = finish,
 	.is_busy = is_busy,

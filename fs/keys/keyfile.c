@@ -9,6 +9,7 @@
 #include "fs/keys/attributes.h"
 #include "fs/log/log.h"
 #include "fs/keys/maker.h"
+#include "fs/posix/permit.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
@@ -105,6 +106,10 @@ static uint8_t partial(const struct tree *t)
 void keyfile_receive(struct call *c, enum ring_op_type op,
 		     void (*done)(struct call *c, int rc))
 {
+	if (op == RING_CLAIM && permit_take(c, c->queue) != 0) {
+		done(c, -EPERM);
+		return;
+	}
 	c->op.type = op;
 	c->op.uid = c->uid;
 	c->op.gid = c->gid;
@@ -126,13 +131,15 @@ void keyfile_submit(struct call *c)
 	keyfile_receive(c, RING_SUBMIT, on_submitted);
 }
 
-/* Fill in c->op: apply op to key, which must be visible in view. 0, -ENOENT or
- * -EBUSY. */
+/* Fill in c->op: apply op to key, which must be visible in view. 0, -ENOENT,
+ * -EPERM or -EBUSY. */
 static int mean(struct call *c, const struct ring_key *key, enum ring_view view,
 		enum ring_op_type op)
 {
 	if (key == NULL || !ring_shows(c->tree->ring, key, view))
 		return -ENOENT;
+	if (op == RING_TAKE && permit_take(c, key->queue) != 0)
+		return -EPERM;
 	if (op == RING_TAKE && ring_key_is_once(key) &&
 	    (c->handle == NULL || (c->handle->flags & O_SYNC) != O_SYNC))
 		return -EBUSY;

@@ -328,10 +328,7 @@ void worker_flock(struct call *c, int op)
 		return;
 	}
 	uint32_t queue = keyfile_queue_of(c->tree, c->id);
-	int rc = permit_change(c->req) &&
-				 permit_queue(c->req, queue, PERMIT_WRITE) == 0
-			 ? 0
-			 : -EPERM;
+	int rc = permit_change(c->req) ? -permit_take(c, queue) : -EPERM;
 
 	if (rc == 0)
 		rc = keyfile_mean(c, RING_VIEW_RECOVER, RING_TAKE);

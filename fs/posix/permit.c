@@ -189,6 +189,32 @@ int permit_queue(fuse_req_t req, uint32_t queue, unsigned rights)
 	return check_mode(req, &st, rights | PERMIT_EXECUTE);
 }
 
+int permit_take(const struct call *c, uint32_t queue)
+{
+	if (c->req != NULL)
+		return permit_queue(c->req, queue,
+				    PERMIT_READ | PERMIT_WRITE) == 0
+			       ? 0
+			       : EPERM;
+	/* The groups of a caller who has gone are not known. */
+	return queue == RING_TOP || tree_is_owner(c->tree, c->uid) ||
+			       !ring_queue_is_private(
+				       ring_queue_id(c->tree->ring, queue))
+		       ? 0
+		       : EPERM;
+}
+
+/* Return whether n is a file of the caller that has not become a key yet. */
+static bool is_own_draft(fuse_req_t req, const struct node *n)
+{
+	struct stat st;
+
+	return n->in != NULL &&
+	       (n->in->which == TREE_SCRATCH || n->in->which == TREE_DRAFT) &&
+	       rights_of(fuse_req_userdata(req), n, &st) == 0 &&
+	       st.st_uid == fuse_req_ctx(req)->uid;
+}
+
 int permit_within(fuse_req_t req, const struct node *n, unsigned rights)
 {
 	bool has_queue = n->in != NULL && n->in->queue_of != NULL;
@@ -196,6 +222,8 @@ int permit_within(fuse_req_t req, const struct node *n, unsigned rights)
 	/* What is read from ctl is only the answer to what was written. */
 	if (n->in != NULL && n->in->which == TREE_CTL && rights & PERMIT_WRITE)
 		rights = PERMIT_WRITE;
+	if (is_own_draft(req, n))
+		rights = 0;
 	return permit_queue(
 		req,
 		has_queue ? n->in->queue_of(fuse_req_userdata(req), n->id)

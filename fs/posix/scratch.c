@@ -463,6 +463,13 @@ static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 		s->n_open++;
 }
 
+static uint32_t queue_of(struct tree *t, uint64_t id)
+{
+	const struct scratch *s = find_id(t, id);
+
+	return s != NULL ? s->queue : RING_TOP;
+}
+
 static const struct files scratch_files = {
 	.attr = attr,
 	.open = open_file,
@@ -479,6 +486,7 @@ const struct dir dir_scratch = {
 	.name = "",
 	.flags = DIR_NOT_AT_TOP,
 	.files = &scratch_files,
+	.queue_of = queue_of,
 	.on_queue = on_queue,
 	.finish = finish,
 	.save = save_all,

@@ -294,3 +294,51 @@ struct cron_facts *cron_gather(const struct cron *c, const struct ring *r,
 			all[(*n)++] = judge(r, job, now_s);
 	return all;
 }
+
+/* ---- Private queues ---- */
+
+static bool is_in_trouble(const struct cron_facts *f)
+{
+	return f->n_missed > 0 || f->n_skipped >= CRON_SKIPPED_WARN;
+}
+
+static bool is_worse(const struct cron_facts *a, const struct cron_facts *b)
+{
+	if (a->is_retired != b->is_retired)
+		return b->is_retired;
+	if (is_in_trouble(a) != is_in_trouble(b))
+		return is_in_trouble(a);
+	return a->last_success_s < b->last_success_s;
+}
+
+/* The names of queues are borrowed from the ring, so equal ones have one address. */
+size_t cron_hide(struct cron_facts *all, size_t n, const struct ring *r)
+{
+	size_t n_left = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		struct cron_facts f = all[i];
+		size_t at = n_left;
+
+		if (ring_queue_is_private(ring_queue(r, f.queue))) {
+			f.name = "(private)";
+			for (at = 0; at < n_left && all[at].queue != f.queue;)
+				at++;
+		}
+		if (at == n_left)
+			all[n_left++] = f;
+		else if (is_worse(&f, &all[at]))
+			all[at] = f;
+	}
+	return n_left;
+}
+
+size_t cron_select(struct cron_facts *all, size_t n, const char *queue)
+{
+	size_t n_left = 0;
+
+	for (size_t i = 0; i < n; i++)
+		if (strcmp(all[i].queue, queue) == 0)
+			all[n_left++] = all[i];
+	return n_left;
+}

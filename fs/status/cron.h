@@ -39,4 +39,11 @@ void cron_on_change(struct cron *c, const struct ring_change *change);
 struct cron_facts *cron_gather(const struct cron *c, const struct ring *r,
 			       uint64_t now_s, size_t *n);
 
+/* Of the n jobs in all, leave one for each private queue: that in the worst
+ * state, as "(private)". Returns how many are left. */
+size_t cron_hide(struct cron_facts *all, size_t n, const struct ring *r);
+
+/* Leave only the jobs of one queue. Returns how many these are. */
+size_t cron_select(struct cron_facts *all, size_t n, const char *queue);
+
 #endif

@@ -544,12 +544,17 @@ static void add_cron(struct json *j, const struct cron_facts *c)
 	end(j, "}");
 }
 
-static void set_work(struct json *j, const struct facts *f)
+static void set_crons(struct json *j, const struct facts *f)
 {
 	begin(j, "cron", "[");
 	for (size_t i = 0; i < f->n_crons; i++)
 		add_cron(j, &f->crons[i]);
 	end(j, "]");
+}
+
+static void set_work(struct json *j, const struct facts *f)
+{
+	set_crons(j, f);
 	set_states(j, "totals", &f->totals);
 	set_states(j, "top_level", &f->top);
 	begin(j, "queues", "[");
@@ -606,6 +611,8 @@ void facts_queue_json(const struct facts *f, const struct facts_queue *q,
 
 	text_puts(out, "{");
 	set_queue(&j, f, q);
+	if (f->n_crons > 0)
+		set_crons(&j, f);
 	end(&j, "}");
 	text_puts(out, "\n");
 }

@@ -52,6 +52,8 @@ void dir_status_facts(struct tree *t, unsigned needs, struct facts *out)
 	if (needs & FACTS_QUEUES)
 		out->crons = cron_gather(&status_of(t)->cron, t->ring,
 					 wall_us() / 1000000, &out->n_crons);
+	if (t->is_shared)
+		out->n_crons = cron_hide(out->crons, out->n_crons, t->ring);
 	facts_foresee(out, &status_of(t)->memory, boot_ms(),
 		      ring_log_ms(t->ring));
 }
@@ -67,6 +69,12 @@ int status_queue_text(struct tree *t, uint32_t queue, size_t file,
 	facts_add_queue(&f, t->ring, q);
 	if (f.queues[0].is_spread || f.queues[0].n_bars > 0)
 		facts_gather_nodes(&f, t->ring);
+	if (ring_queue_is_private(q) &&
+	    strcmp(facts_queue_files[file], "json") == 0) {
+		f.crons = cron_gather(&status_of(t)->cron, t->ring,
+				      wall_us() / 1000000, &f.n_crons);
+		f.n_crons = cron_select(f.crons, f.n_crons, q->name);
+	}
 	facts_queue_file(&f, &f.queues[0], file, out);
 	facts_finish(&f);
 	return 0;

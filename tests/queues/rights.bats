@@ -110,6 +110,83 @@ is_in_state() { # PATH STATE
 	as bob mkdir "$M/queues/his"
 }
 
+# Make files $2-1 ... $2-$3 in a directory, side by side, as each waits for the disk.
+make_many() { # USER PREFIX N
+	as "$1" perl -e '
+		my ($prefix, $n, $failed) = @ARGV;
+		for my $part (1 .. 16) {
+			next if fork;
+			for (my $i = $part; $i <= $n; $i += 16) {
+				open my $f, ">", "$prefix-$i" or die "$prefix-$i: $!\n";
+			}
+			exit;
+		}
+		$failed |= $? while wait > 0;
+		exit !!$failed;' "${@:2}"
+}
+
+is_full_for() { # USER FILE
+	run -1 as "$1" cp /dev/null "$2"
+	[[ $output == *"No space left on device" ]]
+}
+
+@test "one member can make only a quarter of the topics and elections, on all nodes together" {
+	local dir other=$BATS_TEST_TMPDIR/b/mnt
+	for dir in events leaders; do make_many ann "$M/$dir/her" 1024; done
+	join_node b a --group "$GROUP" --allow-other
+	for dir in events leaders; do
+		wait_for 60 eval '[ "$(ls "$other/$dir" | wc -l)" = 1024 ]'
+		is_full_for ann "$other/$dir/more"
+		as bob touch "$other/$dir/his"
+		as ann rm "$other/$dir/her-1"
+		as ann touch "$other/$dir/more"
+	done
+}
+
+@test "one member can fill only a quarter of a node's values, also after a restart" {
+	run ! as ann perl -e '
+		for (1 .. 1000) {
+			open my $f, ">", "$ARGV[0]/model/$_" or die "$!\n";
+			syswrite $f, "x" x 65536;
+			close $f or die "$!\n";
+		}' "$M"
+	[ "$output" = "No space left on device" ]
+	[ "$(cat "$M/model/255" | wc -c)" = 65536 ]
+	[ ! -e "$M/model/257" ]
+	stop_node a
+	start_node a --group "$GROUP" --allow-other
+	wait_for 20 test -e "$M/queues/open"
+	run -1 as ann cp "$M/model/1" "$M/model/more"
+	as bob cp "$M/model/1" "$M/model/his"
+	as ann rm "$M/model/2"
+	as ann cp "$M/model/1" "$M/model/more"
+	cmp "$M/model/1" "$M/model/more"
+}
+
+@test "one member can fill only a quarter of the events" {
+	as ann touch "$M/events/hers"
+	as ann setfattr -n user.ring.retain -v 100000 "$M/events/hers"
+	run ! as ann perl -e '
+		open my $f, ">>", $ARGV[0] or die;
+		for (1 .. 60) { # of 1 MiB
+			my $lines = ("x" x 8191 . "\n") x 128;
+			substr $lines, 0, syswrite($f, $lines) // die("$!\n"), "" while length $lines;
+		}' "$M/events/hers"
+	[ "$output" = "No space left on device" ]
+	(($(stat -c %s "$M/events/hers") > 45 << 20))
+	head -n 1 "$M/events/hers" | as bob tee "$M/events/his" >/dev/null
+}
+
+@test "what root's worker prints for one member does not push out the output of another" {
+	stop_node a
+	start_node a --group "$GROUP" --allow-other --output-mib 16
+	wait_for 20 as bob ringfs submit -Q open his
+	as ann ringfs submit -Q open {1..20}
+	as root ringfs work -Q open --once -- sh -c 'head -c 1000000 /dev/zero' >/dev/null
+	[ "$(as bob ringfs output -Q open his | wc -c)" = 1000000 ]
+	run -65 as ann ringfs output -Q open 1
+}
+
 # ---- Private queues ----
 
 # Each way to the queue $1, as a script that succeeds if it gets there. The queue
@@ -129,13 +206,21 @@ declare -gA WAYS=(
 	[session]='exec 3<>"$RINGFS/queues/$1/ctl" && echo worker >&3 && head -c 1 <&3'
 	[next]='exec 3<>"$RINGFS/queues/$1/next"'
 	[flock]='flock -sn "$RINGFS/queues/$1/recover/new" true'
+	[mv]='cd "$RINGFS/queues/$1" && mv recover/new owned/ && mv owned/new recover/'
+	[claim]='ringfs claim -Q $1 $2 && ringfs finish -Q $1 $2'
+	[touch]='touch "$RINGFS/queues/$1/owned/$2" && rm "$RINGFS/queues/$1/owned/$2"'
+	[once]='ringfs once -Q $1 $2 -- true'
+	[scratch]='grep -q payroll "$RINGFS/queues/$1/submit/.hers"'
+	[rename]='cd "$RINGFS/queues/$1/submit" && echo x >.$2 && grep -q x .$2 && mv .$2 $2'
+	[withdraw]='ringfs submit -Q $1 $2 && ringfs cancel -Q $1 $2 && ringfs retry -Q $1 $2'
+	[history]='ringfs history -Q $1 | grep -q payroll'
 	[cancel]='ringfs cancel -Q $1 late && ringfs retry -Q $1 late'
 	[policy]='ringfs queue $1 limit=9'
 	[chmod]='cd "$RINGFS/queues" && chmod u+x $1'
 )
-READ='ls note attribute output/ output show'
-ADD='submit/ submit'
-TAKE='after list wait session next flock'
+READ='ls note attribute output/ output show scratch history'
+ADD='submit/ submit rename withdraw'
+TAKE='after list wait session next flock mv claim touch once'
 OWN='cancel policy chmod'
 
 fill() { # QUEUE
@@ -143,6 +228,8 @@ fill() { # QUEUE
 	echo payroll | as ann tee "$M/queues/$1/submit/old" >/dev/null
 	as ann ringfs work -Q "$1" --once -- sh -c cat >/dev/null
 	as ann ringfs submit -Q "$1" new late
+	echo payroll | as ann tee "$M/queues/$1/submit/.hers" >/dev/null
+	as ann ringfs once -Q "$1" --every 1d payroll -- true
 }
 
 may() { # USER QUEUE WAY...: these, and no others
@@ -184,6 +271,23 @@ may() { # USER QUEUE WAY...: these, and no others
 	may cat q $ADD
 }
 
+@test "who may only submit cannot read the submission that another has open" {
+	as ann ringfs queue q private=1
+	as ann chgrp $TEAM "$M/queues/q"
+	as ann chmod 730 "$M/queues/q"
+	exec 7>"$M/queues/q/submit/job"
+	echo note >&7
+	getfattr -n user.ring.state "$M/queues/q/submit/job"
+	run -1 as cat getfattr -n user.ring.state "$M/queues/q/submit/job"
+	[[ $output == *"Permission denied" ]]
+	exec 7>&-
+	run -77 as cat ringfs output -Q q job
+	run -77 as cat ringfs submit -Q open --after queue:q/job next
+	[[ $output == *"private queue"* ]]
+	run -1 as cat ringfs cancel -Q q none
+	[[ $output == *"there is no such key" ]]
+}
+
 @test "a queue is private on all nodes, and after a restart" {
 	as ann ringfs queue q private=1
 	fill q
@@ -204,6 +308,10 @@ may() { # USER QUEUE WAY...: these, and no others
 	as ann ringfs queue q private=1 attempts=1
 	as ann ringfs submit -Q q payroll
 	run -1 as ann ringfs work -Q q --once -- sh -c 'echo payroll >&2; false'
+	as ann ringfs once -Q q --every 1d payroll-1 -- true
+	as ann ringfs once -Q q --every 1d payroll-2 -- true
+	[ "$(as ann ringfs history | grep -c '^payroll-[12]  *q ')" = 2 ]
+	[ "$(as bob ringfs history | grep -c '^(private)  *q ')" = 1 ]
 	as ann ringfs submit -Q open --after queue:q/ other
 	run -1 as bob grep -rl payroll "$M/status" "$M/peers"
 	as bob ringfs queues >out
@@ -233,7 +341,7 @@ may() { # USER QUEUE WAY...: these, and no others
 }
 
 @test "workers that wait get no key of a queue that has become private" {
-	spawn as bob ringfs work -Q open -- touch
+	as bob ringfs work -Q open -- touch 2>said 3>&- &
 	local worker=$!
 	spawn as bob bash -c 'cat <>"$RINGFS/queues/open/next"'
 	local taker=$!
@@ -243,6 +351,7 @@ may() { # USER QUEUE WAY...: these, and no others
 	local rc=0
 	wait $worker || rc=$?
 	((rc == 77))
+	[[ $(<said) == *"you may no longer take keys of this queue" && $(wc -l <said) == 1 ]]
 	wait $taker || rc=$?
 	((rc == 1))
 	[ "$(as root ringfs work -Q open --once -- echo | sort | xargs)" = "a b" ]
@@ -257,8 +366,7 @@ may() { # USER QUEUE WAY...: these, and no others
 	[ "$(as root "${line[@]}" <<<x)" = 0 ]
 	[ "$(stat -c %a:%u "$M/queues/$queue-u0-2")" = 700:0 ]
 	run -77 as ann ringfs submit -Q "$queue-u0-2" /etc/shadow
-	run ! as ann ringfs output -Q "$queue-u0-2" x
-	[[ $output != 0 ]]
+	run -77 as ann ringfs output -Q "$queue-u0-2" x
 	[ "$(as bob "${line[@]}" <<<x)" = "${UIDS[bob]}" ]
 	[ "$(as root ringfs output -Q "$queue" x)" = "${UIDS[ann]}" ]
 }

@@ -236,6 +236,25 @@ static void print_jobs(const struct cli *c, const json_t *jobs)
 	cli_table_finish(&t);
 }
 
+/* Add job to jobs. The row that stands for the jobs of a private queue is
+ * replaced by these, if the user may read them. */
+static void append_job(const struct cli *c, json_t *jobs, json_t *job)
+{
+	const char *queue = nodes_word(job, "queue");
+	json_t *own = NULL;
+
+	if (strcmp(nodes_word(job, "name"), "(private)") == 0) {
+		char *path =
+			xasprintf("%s/queues/%s/status/json", c->m.dir, queue);
+
+		own = json_load_file(path, 0, NULL);
+		free(path);
+	}
+	if (json_array_extend(jobs, json_object_get(own, "cron")) != 0)
+		json_array_append(jobs, job);
+	json_decref(own);
+}
+
 static int list_jobs(const struct cli *c)
 {
 	json_t *document = NULL, *job;
@@ -252,7 +271,7 @@ static int list_jobs(const struct cli *c)
 	{
 		if (c->m.queue == NULL ||
 		    strcmp(nodes_word(job, "queue"), c->m.queue) == 0)
-			json_array_append(jobs, job);
+			append_job(c, jobs, job);
 	}
 	if (all == NULL) {
 		cli_say(c->verb,

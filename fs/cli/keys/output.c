@@ -158,6 +158,10 @@ static int run(struct cli *c)
 	char room[ITEM_NAME_SIZE];
 	struct fetch f;
 
+	/* The daemon answers as if a key that must not be read did not exist. */
+	if (faccessat(c->m.keys_fd, ".", R_OK, AT_EACCESS) != 0 &&
+	    errno == EACCES)
+		return cli_refused(c->verb, c->args[0], -EACCES, "");
 	fetch_init(&f, c->m.queue, item_name(c->args[0], room),
 		   wants_stderr ? OUTPUT_STDERR : OUTPUT_STDOUT);
 	cli_mount_leave(&c->m);

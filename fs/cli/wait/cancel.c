@@ -2,10 +2,17 @@
 /* cancel: park keys, and wait until their commands are stopped. */
 #include "fs/cli/wait/tracker.h"
 
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
 #include <sysexits.h>
+#include <unistd.h>
 
 #include "fs/cli/ctl.h"
+#include "fs/text/item.h"
 #include "gossip/base/util.h"
+
+#define LOOK_MS 50
 
 static bool all;
 static uint64_t timeout_ms = 30 * SECOND_MS;
@@ -25,6 +32,15 @@ static void check(const struct cli *c)
 		cli_usage(c->verb, "the name of a key, or --all, is missing");
 }
 
+static void say_held(const struct cli *c, const char *item)
+{
+	cli_say(c->verb,
+		"'%s': its holder has not let it go yet; it is parked when "
+		"that "
+		"happens, or done if its command has succeeded by then",
+		item);
+}
+
 /* Say why task is not parked, if it should be. Returns the exit status. */
 static int judge(const struct tracker *t, const struct task *task)
 {
@@ -33,11 +49,7 @@ static int judge(const struct tracker *t, const struct task *task)
 	char *item = tasks_item(&t->tasks, task);
 
 	if (task->stage != TASK_ENDED)
-		cli_say(t->c->verb,
-			"'%s': its holder has not let it go yet; it is parked "
-			"when that happens, or done if its command has "
-			"succeeded by then",
-			item);
+		say_held(t->c, item);
 	else if (task->outcome == OUTCOME_FAILED ||
 		 task->outcome == OUTCOME_UNKNOWN)
 		cli_say(t->c->verb,
@@ -70,6 +82,52 @@ static int await_parked(struct cli *c)
 	return status;
 }
 
+static bool is_in(const struct cli *c, const char *dir, const char *item)
+{
+	char room[ITEM_NAME_SIZE];
+	char *path = xasprintf("%s/%s", dir, item_name(item, room));
+	bool is = faccessat(c->m.keys_fd, path, F_OK, 0) == 0;
+
+	free(path);
+	return is;
+}
+
+/* Wait for item by looking up its name. Returns the exit status. */
+static int poll_parked(const struct cli *c, const char *item, uint64_t until_ms)
+{
+	for (;; poll(NULL, 0, LOOK_MS)) {
+		bool is_unfinished = is_in(c, "keys", item);
+
+		if (is_in(c, "parked", item))
+			return EX_OK;
+		if (!is_unfinished) {
+			cli_say(c->verb, "'%s': %s", item,
+				is_in(c, "done", item)
+					? "it has succeeded already"
+					: "there is no such key");
+			return 1;
+		}
+		if (boot_ms() >= until_ms) {
+			say_held(c, item);
+			return CLI_LATE;
+		}
+	}
+}
+
+/* Who may only submit to a private queue cannot watch it. */
+static int poll_all_parked(const struct cli *c)
+{
+	uint64_t until_ms = boot_ms() + timeout_ms;
+	int status = EX_OK;
+
+	for (size_t i = 0; i < c->n; i++) {
+		int its = poll_parked(c, c->args[i], until_ms);
+
+		status = its > status ? its : status;
+	}
+	return status;
+}
+
 static int run(struct cli *c)
 {
 	int status = all ? ctl_name_all(c, "keys") : EX_OK;
@@ -78,7 +136,12 @@ static int run(struct cli *c)
 	if (status == EX_OK)
 		status = ctl_run(c, &(struct ctl_batch){.word = "cancel",
 							.may_lack = true});
-	return status == EX_OK ? await_parked(c) : status;
+	if (status != EX_OK)
+		return status;
+	if (faccessat(c->m.keys_fd, ".", R_OK, AT_EACCESS) != 0 &&
+	    errno == EACCES)
+		return poll_all_parked(c);
+	return await_parked(c);
 }
 
 const struct cli_verb verb_cancel = {

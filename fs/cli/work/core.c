@@ -603,6 +603,10 @@ void pool_hear(struct pool_core *c, uint64_t now_ms, struct pool_event e)
 	case POOL_ON_UNSURE:
 		on_unsure(c, e.rc);
 		break;
+	case POOL_ON_DENIED:
+		give_up(c, POOL_STOPS,
+			"you may no longer take keys of this queue");
+		break;
 	case POOL_ON_STOPPING:
 		if (c->state != POOL_STOPS)
 			give_up(c, POOL_STOPS, "its daemon stops");

@@ -183,6 +183,7 @@ enum pool_event_kind {
 	POOL_ON_URGED,	  /* urge */
 	POOL_ON_REFUSED,  /* rc: why no key was taken */
 	POOL_ON_UNSURE,	  /* rc: verdicts and returns may have been dropped */
+	POOL_ON_DENIED,	  /* the user has lost his right to the queue */
 	POOL_ON_STOPPING, /* the daemon */
 	POOL_ON_GONE,	  /* ... and no more answers come from it */
 	POOL_ON_SERVED,	  /* by the next one */

@@ -321,10 +321,13 @@ static void hear(struct loop *l, const bool is_readable[2])
 				: 0;
 
 	l->has_lost_daemon |= rc < 0;
-	if (rc == -EACCES) /* the queue has become private */
+	if (rc == -EACCES) {
 		l->status = EX_NOPERM;
-	if (rc < 0 && !work_is_gone(rc))
+		jobs_reap(l);
+		TELL(l, NULL, POOL_ON_DENIED);
+	} else if (rc < 0 && !work_is_gone(rc)) {
 		cli_say(l->verb, "'%s': %s", l->keys_dir, strerror(-rc));
+	}
 }
 
 /* ---- The file ---- */
