@@ -7,14 +7,22 @@
 #ifndef GOSSIP_BASE_SHARE_H
 #define GOSSIP_BASE_SHARE_H
 
+#include <assert.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdlib.h>
+
+#include "gossip/base/hash.h"
 
 /* A payer is a user id plus 1. Root and a mount's owner do not pay. */
 #define SHARE_NO_PAYER 0
 
-/* What each payer uses. NULL is the empty table. */
-struct shares;
+/* A table of what each payer uses, if anything. NULL is the empty one. */
+struct shares {
+	uint32_t payer;
+	uint64_t used;
+	UT_hash_handle hh;
+};
 
 static inline uint32_t share_payer(uint32_t uid)
 {
@@ -28,12 +36,49 @@ static inline uint64_t share_max(uint64_t room)
 }
 
 /* Count n more for payer, or less if n is negative. */
-void shares_add(struct shares **table, uint32_t payer, int64_t n);
+static inline void shares_add(struct shares **table, uint32_t payer, int64_t n)
+{
+	struct shares *s;
+
+	if (payer == SHARE_NO_PAYER || n == 0)
+		return;
+	HASH_FIND(hh, *table, &payer, sizeof(payer), s);
+	if (s == NULL) {
+		s = xcalloc(1, sizeof(*s));
+		s->payer = payer;
+		HASH_ADD(hh, *table, payer, sizeof(s->payer), s);
+	}
+	assert(n > 0 || s->used >= (uint64_t)-n);
+	s->used += (uint64_t)n;
+	if (s->used > 0)
+		return;
+	HASH_DEL(*table, s);
+	free(s);
+}
 
 /* Return whether payer would stay within his share of room with n more. */
-bool shares_admit(const struct shares *table, uint32_t payer, uint64_t n,
-		  uint64_t room);
+static inline bool shares_admit(const struct shares *table, uint32_t payer,
+				uint64_t n, uint64_t room)
+{
+	const struct shares *s;
 
-void shares_finish(struct shares **table);
+	if (payer == SHARE_NO_PAYER)
+		return true;
+	HASH_FIND(hh, table, &payer, sizeof(payer), s);
+	return (s != NULL ? s->used : 0) + n <= share_max(room);
+}
+
+static inline void shares_finish(struct shares **table)
+{
+	struct shares *s = *table;
+
+	HASH_CLEAR(hh, *table);
+	while (s != NULL) {
+		struct shares *next = s->hh.next;
+
+		free(s);
+		s = next;
+	}
+}
 
 #endif
