@@ -124,6 +124,12 @@ static void next_line(struct call *c)
 		call_reply(c, 0);
 		return;
 	}
+	if (more == -EINPROGRESS) { /* the rest of the write is dropped */
+		ctl->busy = false;
+		batch_reset(&ctl->batch);
+		dir_ctl_await_leave(c);
+		return;
+	}
 	if (more < 0) {
 		stop_lines(c, more);
 		return;
@@ -497,6 +503,7 @@ static uint64_t on_flush(struct tree *t, uint64_t now_ms)
 
 	due_ms = least(due_ms, listings_tick(now_ms));
 	streams_flush(t);
+	dir_ctl_answer_leave(t);
 	return least(due_ms, tree_backups_reap(t, now_ms));
 }
 
@@ -527,6 +534,7 @@ const struct dir dir_ctl = {
 	.on_status = streams_on_status,
 	.on_queue = streams_on_queue,
 	.on_flush = on_flush,
+	.drain = dir_ctl_answer_leave,
 	.finish = finish,
 	.is_busy = streams_are_busy,
 };

@@ -3,8 +3,10 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <utlist.h>
 
 #include "fs/cluster/cluster.h"
 #include "fs/election/elect.h"
@@ -127,6 +129,15 @@ static int key_remove(struct tree *t, const char *argument)
 	return rc == 0 ? gossip_key_remove(cluster_gossip(t->cluster), id) : rc;
 }
 
+static bool is_waiting_leave(const struct call *c, const char *verb,
+			     const char *argument)
+{
+	return strcmp(verb, "leave") == 0 &&
+	       (strcmp(argument, "wait") == 0 ||
+		strcmp(argument, "force wait") == 0) &&
+	       c->handle != NULL && (c->handle->flags & O_ACCMODE) == O_WRONLY;
+}
+
 int dir_ctl_admin(const struct call *c, const char *verb, const char *argument,
 		  size_t len)
 {
@@ -150,9 +161,55 @@ int dir_ctl_admin(const struct call *c, const char *verb, const char *argument,
 	if (t->cluster == NULL || c->queue != RING_TOP ||
 	    strlen(argument) != len)
 		return -EINVAL;
+	if (is_waiting_leave(c, verb, argument)) {
+		rc = leave(t, argument[0] == 'f' ? "force" : "");
+		return rc != 0 ? rc : -EINPROGRESS;
+	}
 	while (strcmp(verbs[i].verb, verb) != 0) {
 		i++;
 		assert(i < sizeof(verbs) / sizeof(verbs[0]));
 	}
 	return verbs[i].run(t, argument);
+}
+
+/* ---- Callers of `leave wait` ---- */
+
+struct leaver {
+	struct call *call;
+	struct leaver *next;
+};
+
+static struct leaver *leavers; /* a process has one tree */
+
+static void answer_leaver(struct leaver *l, int rc)
+{
+	LL_DELETE(leavers, l);
+	call_go_on(l->call);
+	call_reply(l->call, rc);
+	free(l);
+}
+
+static void on_left(void *leaver)
+{
+	answer_leaver(leaver, 0);
+}
+
+void dir_ctl_await_leave(struct call *c)
+{
+	struct leaver *l = xcalloc(1, sizeof(*l));
+
+	l->call = c;
+	LL_PREPEND(leavers, l);
+	call_wait_long(c, on_left, l);
+}
+
+void dir_ctl_answer_leave(struct tree *t)
+{
+	struct ring_status status;
+
+	if (leavers == NULL)
+		return;
+	ring_status(t->ring, &status);
+	while (leavers != NULL && (status.has_left || !status.is_leaving))
+		answer_leaver(leavers, status.has_left ? 0 : -EBUSY);
 }

@@ -93,6 +93,25 @@ stays() { # ID...: only one of them is left, which is $last
 	[[ $output == *'not in reach: n2; --force leaves without'* ]]
 }
 
+@test "leave fails if the daemon is killed or stopped before it has left" {
+	cluster 3
+	kill -STOP "$(pid_of n1)" "$(pid_of n2)"
+	ends_it() { # ID HOW
+		local status=0
+		leave "$1" --timeout 1h
+		local verb=$!
+		wait_for 10 is "$1" leaving
+		"$2" "$1"
+		wait "$verb" || status=$?
+		((status == 69)) || fail "status $status after $2"
+		grep 'ended before it had left' "$BATS_TEST_TMPDIR/leave-$1"
+	}
+	ends_it n3 crash_node
+	kill -CONT "$(pid_of n2)"
+	ends_it n2 stop_node
+	kill -CONT "$(pid_of n1)"
+}
+
 @test "leave waits for a daemon whose process it cannot see" {
 	cluster 3
 	unshare --pid --fork --mount-proc "$RINGFS_BIN" leave -m "$(mnt n3)"

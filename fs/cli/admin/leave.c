@@ -4,19 +4,23 @@
  * timeout. */
 #include "fs/cli/admin/daemon.h"
 #include "fs/cli/nodes.h"
+#include "fs/cli/proc.h"
 #include "fs/cli/verb.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
+#include <unistd.h>
 
 #include "gossip/base/util.h"
 
-#define LOOK_MS 200
-#define ASK_MS	2000
+#define NO_ANSWER 1
+#define LOOK_MS	  200
+#define ASK_MS	  2000
 
 static uint64_t timeout_ms = 30 * SECOND_MS;
 static bool force;
@@ -34,6 +38,8 @@ struct leave {
 	const char *verb;
 	struct cli_mount m; /* borrowed */
 	struct cli_daemon d;
+	uint64_t end_ms;
+	int answer; /* a pipe that brings the result of `leave wait` */
 };
 
 /* Read status/json; NULL if the daemon does not answer, or has ended. */
@@ -137,8 +143,6 @@ static int end_late(struct leave *l)
 /* Wait until the daemon has ended, or has given up leaving. */
 static int wait_left(struct leave *l)
 {
-	uint64_t end = boot_ms() + timeout_ms;
-
 	if (l->d.mute)
 		return cli_daemon_wait(l->verb, &l->d, timeout_ms, "it leaves");
 	while (!has_ended(l, LOOK_MS)) {
@@ -152,10 +156,78 @@ static int wait_left(struct leave *l)
 		json_decref(document);
 		if (rc >= 0)
 			return rc;
-		if (boot_ms() >= end)
+		if (boot_ms() >= l->end_ms)
 			return end_late(l);
 	}
 	return EX_OK;
+}
+
+/* ---- Asking ---- */
+
+/* A child writes the line, since a daemon that hangs would never let it go. */
+static int ask(struct leave *l)
+{
+	int ends[2];
+
+	if (pipe2(ends, O_CLOEXEC) < 0)
+		return -errno;
+	pid_t child = proc_fork();
+
+	if (child == 0) {
+		const char *line = force ? "leave force wait" : "leave wait";
+		int rc = -EAGAIN; /* the kernel limits the time of requests */
+
+		close(STDOUT_FILENO);
+		close(STDERR_FILENO);
+		while (rc == -EAGAIN)
+			rc = cli_write_ctl(l->m.fd, line);
+		write_all(ends[1], (const char *)&rc, sizeof(rc));
+		_exit(0);
+	}
+	close(ends[1]);
+	l->answer = ends[0];
+	return child < 0 ? child : 0;
+}
+
+/* Returns the result of that line, or NO_ANSWER if it has none yet. */
+static int hear(const struct leave *l, int wait_ms)
+{
+	struct pollfd p = {.fd = l->answer, .events = POLLIN};
+	int rc = 0;
+
+	if (poll(&p, 1, wait_ms) <= 0)
+		return NO_ANSWER;
+	return read(l->answer, &rc, sizeof(rc)) == sizeof(rc) ? rc : -EIO;
+}
+
+/* Leaving cannot be cancelled before the daemon has got the line. */
+static bool may_give_up(const struct leave *l)
+{
+	if (boot_ms() < l->end_ms)
+		return false;
+	json_t *document = look(&l->m);
+	bool may = document == NULL ||
+		   strcmp(nodes_word(document, "state"), "leaving") == 0 ||
+		   strcmp(nodes_word(document, "state"), "stopping") == 0;
+
+	json_decref(document);
+	return may;
+}
+
+static int on_refused(const struct leave *l, int rc)
+{
+	json_t *document = rc == -EBUSY ? look(&l->m) : NULL;
+
+	if (document != NULL) {
+		rc = say_why(l, document);
+		json_decref(document);
+		return rc;
+	}
+	if (rc != -EROFS && cli_status_of(rc) != EX_UNAVAILABLE)
+		return cli_refused(l->verb, l->m.dir, rc, "");
+	cli_say(l->verb, "the daemon has ended before it had left; on another "
+			 "node, 'ringfs members' shows whether it is a member");
+	return EX_UNAVAILABLE;
 }
 
 static int leave(struct leave *l)
@@ -165,16 +237,24 @@ static int leave(struct leave *l)
 	if (force && document != NULL)
 		say_cost(l, document);
 	json_decref(document);
-	int rc = cli_write_ctl(l->m.fd, force ? "leave force" : "leave");
+	l->end_ms = boot_ms() + timeout_ms;
+	int rc = ask(l);
 
-	if (rc == -EBUSY && (document = look(&l->m)) != NULL) {
-		rc = say_why(l, document);
-		json_decref(document);
-		return rc;
-	}
 	if (rc < 0)
-		return cli_refused(l->verb, l->m.dir, rc, "");
-	return wait_left(l);
+		return on_refused(l, rc);
+	do
+		rc = hear(l, LOOK_MS);
+	while (rc == NO_ANSWER && !may_give_up(l));
+	if (rc == NO_ANSWER) {
+		int status = end_late(l);
+
+		if (status != EX_OK)
+			return status;
+		rc = hear(l, -1); /* the daemon has ended, so there is one */
+	}
+	if (rc == -EINVAL) /* one of 1.1.0 tells no more than that it begins */
+		rc = cli_write_ctl(l->m.fd, force ? "leave force" : "leave");
+	return rc < 0 ? on_refused(l, rc) : wait_left(l);
 }
 
 static int run(struct cli *c)
@@ -201,9 +281,11 @@ const struct cli_verb verb_leave = {
 		 "Until then, 'ringfs resume' cancels leaving. The last node "
 		 "cannot leave while there are unfinished keys.",
 	.options = options,
-	.status = "0 the daemon has ended; 1 the node stays, because it is the "
+	.status = "0 the node has left, and the daemon has ended; 1 the node "
+		  "stays, because it is the "
 		  "last one, leads an election, or 'ringfs resume' was run; "
-		  "124 not confirmed in time: the node stays, or, with "
+		  "69 the daemon has ended before that; 124 not confirmed in "
+		  "time: the node stays, or, with "
 		  "--force, the daemon still runs",
 	.examples = {"ringfs leave",
 		     "ringfs leave --timeout 5 -m /srv/ring || ringfs status",
