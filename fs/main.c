@@ -125,10 +125,23 @@ static void list_verbs(FILE *out)
 }
 
 /* Run the verb that argv[0] names, and return the exit status. */
+static bool lacks_stdout; /* the caller has closed it */
+
+/* Let each write to stdout fail, as it would without fill_first_three(). */
+static void refuse_stdout(void)
+{
+	int fd = open("/dev/null", O_RDONLY);
+
+	dup2(fd, STDOUT_FILENO);
+	close(fd);
+}
+
 static int run_verb(int argc, char **argv)
 {
 	const struct cli_verb *v = find_verb(argv[0]);
 
+	if (v != NULL && v->prints_results && lacks_stdout)
+		refuse_stdout();
 	if (v != NULL)
 		return v->main != NULL ? v->main(argc, argv)
 				       : cli_run_verb(v, argc, argv);
@@ -237,6 +250,7 @@ int main(int argc, char **argv)
 {
 	char help[] = "help", version[] = "version";
 
+	lacks_stdout = fcntl(STDOUT_FILENO, F_GETFD) < 0;
 	fill_first_three();
 	/* If our parent ignores it, the kernel would reap our children, and
 	 * nobody would learn how they have ended. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/cli/verb.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -110,6 +111,28 @@ static void put_help(const struct cli_verb *v, const struct cmdline *line)
 		printf("  %s\n", v->examples[i]);
 }
 
+/* Release 1.1.0 takes the last value, so a second one cannot be refused. */
+static void warn_if_repeated(const char *verb, const struct cli_option *o,
+			     const char *value)
+{
+	static struct {
+		const struct cli_option *option;
+		const char *value;
+	} seen[16];
+	size_t i = 0;
+
+	while (seen[i].option != NULL && seen[i].option != o) {
+		i++;
+		assert(i < sizeof(seen) / sizeof(seen[0]));
+	}
+	if (seen[i].option != NULL && strcmp(seen[i].value, value) != 0)
+		cli_say(verb,
+			"warning: --%s is given twice; only the last counts",
+			o->name);
+	seen[i].option = o;
+	seen[i].value = value;
+}
+
 /* Returns -1 for --help. */
 static int on_option(void *data, const struct cli_option *o, const char *value)
 {
@@ -129,6 +152,8 @@ static int on_option(void *data, const struct cli_option *o, const char *value)
 		cli_usage(c->verb,
 			  "--%s is given twice, as '%s' and '%s'; it takes one",
 			  o->name, *o->text, value);
+	if (o->is_data)
+		warn_if_repeated(c->verb, o, value);
 	if (cmdline_set(o, value, why) < 0)
 		cli_usage(c->verb, "--%s %s: %s", o->name, value, why);
 	return 0;

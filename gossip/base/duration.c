@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <time.h>
@@ -197,6 +198,15 @@ static bool parse_date(const char *at, uint64_t *us)
 	return s >= 0;
 }
 
+/* As seconds, 20270105 would be in 1970, and so mean at once. */
+static bool looks_like_date(const char *digits)
+{
+	unsigned long n = strtoul(digits, NULL, 10);
+
+	return strlen(digits) == 8 && n / 1000000 == 20 &&
+	       n / 100 % 100 - 1 < 12 && n % 100 - 1 < 31;
+}
+
 int instant_parse(const char *text, uint64_t now_us, uint64_t *us,
 		  char why[GOSSIP_ERRMSG_SIZE])
 {
@@ -213,6 +223,11 @@ int instant_parse(const char *text, uint64_t now_us, uint64_t *us,
 	} else if (text[0] == '@') {
 		is_valid = take_decimal(&rest, &seconds) && *rest == '\0';
 		*us = seconds.whole * 1000000 + fraction_us(&seconds);
+		if (is_valid && looks_like_date(text + 1))
+			return gossip_refuse(
+				why, -EINVAL,
+				"must be seconds since 1970 after "
+				"an @; write a date as 2027-01-05");
 	} else {
 		is_valid = parse_date(text, us);
 	}

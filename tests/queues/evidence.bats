@@ -255,3 +255,36 @@ go_on() { # NAME...
 	kill "${PID[m]}"
 	ends m 143
 }
+
+@test "results that a closed stdout cannot take are a failure" {
+	batch_node
+	run -71 bash -c '"$RINGFS_BIN" map -Q q echo <<<k >&-'
+	[[ $output == *'Bad file descriptor'* ]]
+	run ! bash -c '"$RINGFS_BIN" backup - >&-'
+	run -0 bash -c '"$RINGFS_BIN" map true <<<k >&-'
+	[ "$(ringfs map -Q q echo <<<k)" = k ]
+}
+
+@test "a repeated note or time gets a warning, and a date after @ is refused" {
+	batch_node
+	run -0 ringfs submit --note a --at +1h --note b --at +2h k
+	[[ $output == *'--note is given twice'*'--at is given twice'* ]]
+	[ "$(<"$M/keys/k")" = b ]
+	run -0 ringfs submit --note a --note a --at @1 same
+	[ -z "$output" ]
+	run -64 ringfs submit --at @20261227 date
+	[[ $output == *'write a date as'* ]]
+	run -64 ringfs submit --jsonl - <<<'{"key": "date", "at": "@20261227"}'
+	[ ! -e "$M/keys/date" ]
+}
+
+@test "finish --force warns that a running key of the top level will count as a success" {
+	batch_node
+	ringfs submit k
+	ringfs claim claimed
+	start w work --once -- sh -c 'echo >>ran; read -r _ <never'
+	wait_for 10 ran 1
+	run -0 ringfs finish --force k claimed
+	[[ $output == *"'k' is being worked on"* && $output != *claimed* ]]
+	ends w 1
+}

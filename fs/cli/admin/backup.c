@@ -334,5 +334,6 @@ const struct cli_verb verb_backup = {
 	.what = "the file",
 	.administers = true,
 	.check = check,
+	.prints_results = true,
 	.run = run,
 };

@@ -350,5 +350,6 @@ const struct cli_verb verb_map = {
 	.before_ring = go_remote,
 	.check_queue = check_command,
 	.advise = advice_for,
+	.prints_results = true,
 	.run = run,
 };

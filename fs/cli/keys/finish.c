@@ -8,6 +8,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "gossip/base/util.h"
+
+#define LOOKS_MAX 1024 /* keys of which --force warns */
+
 static struct ctl_batch batch = {.word = "finish"};
 
 static bool keep;
@@ -16,7 +20,7 @@ static const struct cli_option options[] = {
 	{"keep", .flag = &keep,
 	 .help = "remember the keys in done/, as 'mv owned/K done/' does, so "
 		 "that nobody does the work again"},
-	{"token", .value = "T", .text = &batch.token,
+	{"token", .is_data = true, .value = "T", .text = &batch.token,
 	 .help = "finish the key only if it still has the token T, which "
 		 "'ringfs show' prints; allows only one K"},
 	{"force", .flag = &batch.force,
@@ -94,10 +98,35 @@ static void refuse_path(const struct cli *c, const char *item)
 			item, slash + 1);
 }
 
+/* At the top level, a key that goes has succeeded. A worker's command may finish
+ * its own key so, and programs of release 1.1.0 rely on that. */
+static void warn_if_taken(const struct cli *c, const char *item)
+{
+	const char *own = getenv("RINGFS_ITEM");
+	char *path = cli_key_path(c->m.keys_fd, item);
+	struct text facts = {0};
+	int len = 0;
+
+	if ((own == NULL || strcmp(own, item) != 0) &&
+	    cli_read_xattr(c->m.keys_fd, path, NULL, &facts) == 0 &&
+	    strncmp(cli_fact_in(facts.base, "state", &len), "held", 4) == 0 &&
+	    strncmp(cli_fact_in(facts.base, "reason", &len), "claimed", 7) != 0)
+		cli_say(c->verb,
+			"warning: '%s' is being worked on; once finished, it "
+			"is a success for wait and --after, unlike after "
+			"'ringfs cancel'",
+			item);
+	text_finish(&facts);
+	free(path);
+}
+
 static int run(struct cli *c)
 {
 	for (size_t i = 0; batch.force && i < c->n; i++)
 		refuse_path(c, c->args[i]);
+	for (size_t i = 0; i < least(c->n, LOOKS_MAX); i++)
+		if (batch.force && c->m.queue == NULL)
+			warn_if_taken(c, c->args[i]);
 	if (batch.force || keep)
 		batch.word = keep ? "keep" : "force";
 	return ctl_run(c, &batch);

@@ -24,6 +24,7 @@ struct cli_option {
 	char letter;	  /* short option; 0: none */
 	bool in_full;	  /* abbreviations are refused */
 	bool is_single;	  /* of a verb, with a text: a second one is refused */
+	bool is_data;	  /* of a verb: a second one wins, with a warning */
 	/* Its name in the help text, or "[=NAME]" if it may be left out; NULL
 	 * for a flag. */
 	const char *value;
