@@ -4,10 +4,11 @@
 #
 #   tests/compat/run.bash [PART...]   by default: tests chaos suite
 #
-#   short   the tests of this folder whose names begin with "short:"
-#   tests   all of them
-#   chaos   mixed clusters under load and random faults
-#   suite   the shell tests of 1.0.0 and 1.1.0 (suite.bash)
+#   short    the tests of this folder whose names begin with "short:"
+#   tests    all of them
+#   chaos    mixed clusters under load and random faults
+#   suite    the shell tests of 1.0.0 and 1.1.0 (suite.bash)
+#   changed  of these, only what `make check` does not run as well
 set -u
 cd "$(dirname "$0")/../.." || exit
 export BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-300}
@@ -41,6 +42,10 @@ for part; do
 	suite)
 		tests/compat/suite.bash 1.0.0 || rc=1
 		tests/compat/suite.bash 1.1.0
+		;;
+	changed)
+		tests/compat/suite.bash --changed 1.0.0 || rc=1
+		tests/compat/suite.bash --changed 1.1.0
 		;;
 	*) echo "run.bash: there is no part '$part'" >&2 && false ;;
 	esac || rc=1

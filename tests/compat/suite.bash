@@ -2,7 +2,10 @@
 # SPDX-License-Identifier: MIT
 # Run the shell tests of a release, as they were, against this program.
 #
-#   tests/compat/suite.bash RELEASE [FILE...]   as fs/keys.bats; by default all
+#   tests/compat/suite.bash [--changed] RELEASE [FILE...]
+#
+# A FILE is written as fs/keys.bats; by default all are run. --changed leaves out
+# the tests that `make check` still runs in the same words, which are nine in ten.
 #
 # A test may fail only if suite-RELEASE.tsv says why. If a test that is listed
 # there passes, that is an error, too, unless its kind is "timing". A test that
@@ -11,6 +14,8 @@
 set -u
 export LC_ALL=C
 top=$(cd "$(dirname "$0")/../.." && pwd)
+only_changed=
+[ "${1-}" != --changed ] || { only_changed=1 && shift; }
 release=${1:?name a release}
 shift
 listed=$top/tests/compat/suite-$release.tsv
@@ -33,10 +38,53 @@ cd "$old/tests" || exit
 # shellcheck disable=SC2046 # names without blanks
 (($# > 0)) || set -- $(printf '%s\n' */*.bats | grep -vE '^(compat/|guards/|status/page)')
 
+# Print the tests of the release's FILE that are listed, that read the release's
+# other files, or that today's FILE does not have word for word. These are all, if
+# it has lost a line that the tests share.
+changed_tests() { # FILE
+	local helper is_whole=0
+	while read -r helper; do
+		helper=${1%/*}/$helper.bash
+		! grep -qvxFf "$top/tests/$helper" "$helper" || is_whole=1
+	done < <(sed -n '/helper$/d; s/^load //p' "$1")
+	awk -F '\t' -v file="$1" -v is_whole=$is_whole '
+		FNR == 1 { part++ }
+		part == 1 { if ($1 == file) is_listed[$2]; next }
+		/^@test "/ { name = $0; gsub(/^@test "|" {$/, "", name) }
+		name != "" { text[part, name] = text[part, name] "\n" $0 }
+		name != "" && part == 3 { names[name] }
+		name == "" && part == 2 { shared[$0] }
+		name == "" && part == 3 && !/^[ \t]*#/ && !($0 in shared) { is_whole = 1 }
+		/^}$/ { name = "" }
+		END {
+			for (name in names)
+				if (is_whole || name in is_listed || text[3, name] ~ /ROOT/ ||
+				    text[2, name] != text[3, name])
+					print name
+		}' "$listed" <(echo; cat "$top/tests/$1" 2>/dev/null) "$1"
+}
+
+filter_for() { # prints a pattern for the names of tests on stdin
+	sed 's/[^A-Za-z0-9 ]\{1,\}/.+/g; s/.*/^&$/' | paste -sd '|'
+}
+
 run_file() { # FILE SUFFIX [OPTION...]
 	bats --tap "${@:3}" "$1" >"$out/${1//\//-}.$2" 2>&1 </dev/null
 }
-export -f run_file
+
+run_first() { # FILE
+	run_file "$1" tap --filter "$(<"$out/${1//\//-}.filter")" || :
+}
+export -f run_file run_first
+
+files=()
+for file; do
+	filter=.
+	[ -z "$only_changed" ] || filter=$(changed_tests "$file" | filter_for)
+	[ -z "$filter" ] || files+=("$file")
+	echo "$filter" >"$out/${file//\//-}.filter"
+done
+set -- "${files[@]}"
 
 results() { # FILE SUFFIX WORD: prints "FILE<tab>NAME" of the tests with WORD
 	sed -n "/# skip/d; s|^$3 [0-9]* |$1\t|p" "$out/${1//\//-}.$2" |
@@ -49,16 +97,13 @@ is_complete() { # FILE: each test that was planned has a result
 }
 
 passes_alone() { # FILE NAME NUMBER
-	local pattern
-	# shellcheck disable=SC2001 # a class of characters
-	pattern=$(sed 's/[^A-Za-z0-9 ]/./g' <<<"$2")
-	run_file "$1" "again-$3" --filter "^$pattern\$" &&
+	run_file "$1" "again-$3" --filter "$(filter_for <<<"$2")" &&
 		[ -n "$(results "$1" "again-$3" ok)" ]
 }
 
 # shellcheck disable=SC2016 # the inner shell's
 printf '%s\n' "$@" |
-	xargs -P "${JOBS:-$((2 * $(nproc)))}" -I {} bash -c 'run_file "$1" tap; :' - {}
+	xargs -P "${JOBS:-$((2 * $(nproc)))}" -I {} bash -c 'run_first "$1"' - {}
 
 n_passed=0 n_again=0 n_listed=0 n_wrong=0
 is_listed() { # FILE NAME [KIND]
