@@ -9,11 +9,11 @@
 #
 # Each host has its own name, processes, users, /tmp, /var/tmp, /run and /home, which
 # lie in the folder hK. All share /mnt, the folder `shared`. BEFORE_SSHD[K] is a script
-# that runs on host K when it boots.
+# that runs on host K when it boots. It finds the folder SYSTEM[K] in /run/system.
 # shellcheck shell=bash
 
 ANN=60001 BOB=60002
-BEFORE_SSHD=()
+BEFORE_SSHD=() SYSTEM=()
 
 make_accounts() {
 	local dir=$BATS_TEST_TMPDIR k user
@@ -52,7 +52,7 @@ make_disks() { # K
 }
 
 # The first process of a host. It stays, to reap daemons.
-host_init() { # K SCRIPT
+host_init() { # K SCRIPT SYSTEM
 	# These copies would keep the daemons and disks of other tests busy.
 	awk '$5 != "/" && (/ - fuse.ringfs / || $5 ~ /^.run.netns.|bats-run-/) { print $5 }' \
 		/proc/self/mountinfo | tac | xargs -r -d '\n' umount -lci 2>/dev/null
@@ -63,6 +63,7 @@ host_init() { # K SCRIPT
 	mkdir /run/sshd
 	mknod -m 666 /run/fuse c 10 229
 	mount -c --bind /run/fuse /dev/fuse
+	[ -z "$3" ] || mount -c --bind --mkdir "$3" /run/system
 	mount -c --bind ../shared /mnt
 	mount -c --bind passwd /etc/passwd
 	mount -c --bind /mnt/etc/hosts /etc/hosts
@@ -82,7 +83,7 @@ launch_host() { # K
 	spawn nsenter --net="/run/netns/$(host_ns "$1")" unshare --mount --uts --pid \
 		--mount-proc --kill-child env BATS_TEST_TMPDIR="$BATS_TEST_TMPDIR" \
 		bash -c "$(declare -f host_init); host_init \"\$@\"" - "$1" \
-		"${BEFORE_SSHD[$1]-}" </dev/null >>"$BATS_TEST_TMPDIR/log/hosts" 2>&1
+		"${BEFORE_SSHD[$1]-}" "${SYSTEM[$1]-}" </dev/null >>"$BATS_TEST_TMPDIR/log/hosts" 2>&1
 	echo $! >"$dir/unshare"
 }
 

@@ -3,32 +3,7 @@
 load ../helper
 load ../hosts
 load ../logins
-
-has_lines() { # N FILE
-	(($(wc -l <"$2") >= $1))
-}
-
-# ./job prints its item and its host. It notes its start, and waits while the file
-# `hold` exists, from item $1 on.
-make_job() { # FIRST
-	cat >job <<-EOF
-		#!/bin/sh
-		echo "\$1 \$(uname -n)" >>starts
-		while [ "\$1" -ge $1 ] && [ -e hold ]; do sleep 0.2; done
-		echo "result of \$1"
-	EOF
-	chmod 755 job
-	install -m 666 /dev/null starts
-	: >hold
-}
-
-results() { # N
-	seq -f 'result of %g' "$1"
-}
-
-works_on() { # K
-	grep -q " n$1\$" starts
-}
+load jobs
 
 has_no_job() { # K
 	! root_on "$1" pgrep -x job
@@ -301,13 +276,13 @@ has_no_job() { # K
 }
 
 @test "the caller is killed at any step, and the same line prints all and leaves nothing" {
+	need strace
 	logins 3
 	seq 20 >items
-	local job ms
-	for ms in ${KILLS:-$((RANDOM % 300)) $((300 + RANDOM % 500)) $((800 + RANDOM % 1500))}; do
-		echo "killed after $ms ms"
-		run as_ann timeout -s KILL "$((ms / 1000)).$(printf %03d $((ms % 1000 + 1)))" \
-			ringfs map -S n1,n2,n3 -k -- echo <items
+	local n
+	for n in $((1 + RANDOM % 20)) $((21 + RANDOM % 20)); do # slow/steps.bats has all
+		echo "killed at write $n"
+		run killed_at $n ringfs map -S n1,n2,n3 -k -- echo <items
 		as_ann ringfs map -S n1,n2,n3 -k -- echo <items | cmp - items
 		are_bare 1 2 3
 	done
@@ -488,5 +463,63 @@ end_role() { # r|w: kill that `map` on n1, as the keeper or the agent has starte
 	for k in 1 2; do root_on $k rm /var/tmp/ballast; done
 	wait $job
 	results 6 | cmp - out
+	are_bare 1 2
+}
+
+@test "a caller behind a jump host closes its lid; the hosts go on, and see that a file has changed" {
+	logins 3
+	make_job 1
+	split 4 "2 3"
+	seq 6 >items
+	start_as_ann items out ringfs map -S n2,n3 --ssh 'ssh -J n1' -j1 -k -- ./job
+	local job=$!
+	wait_for 60 has_lines 2 starts
+	signal_job STOP $job
+	split 4 1
+	rm hold
+	wait_for 60 has_lines 6 starts
+	heal
+	kill -CONT $job # nsenter has stopped with its child, and passes this on
+	wait $job
+	results 6 | cmp - out
+
+	# The caller has no such files.
+	local line=(ringfs map -S n1 -k --retry-failed --attempts 1 -c 'cat {}' ::: /tmp/a /tmp/b)
+	ann_on 1 sh -c 'echo old >/tmp/a'
+	run -1 as_ann "${line[@]}"
+	ann_on 1 sh -c 'echo new | tee /tmp/a >/tmp/b'
+	run -0 --separate-stderr as_ann "${line[@]}"
+	output_is <<<$'new\nnew'
+	ann_on 1 rm /tmp/a /tmp/b
+	are_bare 1 2 3
+}
+
+@test "what a host has kept for a week, without a process, is removed by any batch" {
+	logins 1
+	make_job 1
+	echo 1 >items
+	start_as_ann items out ringfs map -S n1 -- ./job
+	wait_for 60 works_on 1
+	signal_job KILL $!
+	halt_host 1
+	boot 1
+	as_ann ringfs map -S n1 -- true <items
+	ann_on 1 sh -c 'touch -c -d "8 days ago" /var/tmp/ringfs-*/callers && ls /var/tmp/ringfs-*/job'
+	as_ann ringfs map -S n1 -- true <items
+	are_bare 1
+}
+
+@test "the recipe for Slurm, with an srun that passes on only whole lines" {
+	logins 2
+	make_slurm_recipe
+	printf '#!/bin/sh\necho n1; echo n2\n' >../bin/scontrol
+	cat >../bin/srun <<-'EOF'
+		#!/bin/sh
+		[ "$1 $2 $3 $4" = "--overlap --nodes=1 --ntasks=1 --nodelist" ] || exit
+		exec ssh "$5" "PATH=$PATH $6 | perl -pe 'BEGIN { \$| = 1 }'"
+	EOF
+	chmod 755 ../bin/{scontrol,srun}
+	as_ann sh recipe
+	cmp serial all.txt
 	are_bare 1 2
 }
