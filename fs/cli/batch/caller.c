@@ -1,75 +1,45 @@
 /* SPDX-License-Identifier: MIT */
 /* The caller of `map -S`. A result is printed only when all of it has come, so a
- * reader may be lost at any byte. Results wait in a spool, so that a slow reader
- * of ours holds up no link. */
+ * reader may be lost at any byte. */
 #include "fs/cli/batch/remote.h"
 
-#include <fcntl.h>
 #include <signal.h>
-#include <sys/stat.h>
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "fs/cli/batch/joblog.h"
-#include "fs/cli/progress.h"
+#include "fs/cli/batch/printer.h"
 #include "fs/cli/ssh/basefile.h"
 #include "fs/cli/ssh/fleet.h"
 
 #define ITEMS_BYTES (256 << 10) /* in one frame */
-#define PIECE_BYTES (64 << 10)
-
-struct piece {
-	uint64_t at, len; /* in the spool */
-	enum stream stream;
-};
 
 static struct {
 	const char *verb;
 	struct input *input;
-	struct tasks tasks; /* those whose results have come are COLLECTED */
-	size_t n_sent;	    /* to the current reader */
-	bool was_read;	    /* a reader has delivered something */
+	/* It has no watch. Tasks whose results have come are COLLECTED. */
+	struct tracker tracker;
+	size_t n_sent; /* to the current reader */
+	bool was_read; /* a reader has delivered something */
 	bool has_view;
 	uint8_t view[VIEW_BYTES]; /* of the first reader, for all later ones */
 	char *failed; /* the first item whose result was a failure */
 
-	struct spool spool;
-	/* Those from head to n_whole are to be printed. The others belong to the
-	 * result that is coming. */
-	struct piece *pieces;
-	size_t head, n_whole, n, cap;
+	struct printer printer;
+	struct extent parts[N_PARTS]; /* of the result that is coming */
 	struct text messages; /* they wait for the results before them */
-	int fds[N_STREAMS];
-	bool may_block[N_STREAMS], is_terminal[N_STREAMS];
-
-	bool shows_progress, is_drawn;
-	struct progress progress;
 } caller;
 
-/* ---- Progress ---- */
+static struct tasks *const tasks = &caller.tracker.tasks;
 
-/* The cursor stays at the beginning of the line. */
 static void hide_progress(void)
 {
-	if (caller.is_drawn)
-		fputs("\033[K", stderr);
-	caller.is_drawn = false;
+	tracker_hide(&caller.tracker);
 }
 
-static void show_progress(void)
+static void forget_parts(void)
 {
-	size_t n_done = caller.tasks.n_in[TASK_COLLECTED];
-	struct text line = {0};
-
-	if (!caller.shows_progress ||
-	    boot_ms() < caller.progress.read_ms + SECOND_MS)
-		return;
-	progress_sample(&caller.progress, (long long)n_done, boot_ms());
-	caller.progress.left = (long long)(caller.tasks.n - n_done);
-	progress_put(&caller.progress, &line);
-	text_puts(&line, "\033[K\r");
-	caller.is_drawn = write_all(STDERR_FILENO, line.base, line.len) == 0;
-	text_finish(&line);
+	memset(caller.parts, 0, sizeof(caller.parts));
+	caller.printer.is_filling = false;
 }
 
 /* ---- Items ---- */
@@ -77,13 +47,13 @@ static void show_progress(void)
 static void begin(struct buf *body)
 {
 	caller.n_sent = 0;
-	caller.n = caller.n_whole;
+	forget_parts();
 	buf_u8(body, caller.was_read);
 	buf_put(body, caller.view, VIEW_BYTES);
-	for (size_t i = 0; i < caller.tasks.n; i++) {
+	for (size_t i = 0; i < tasks->n; i++) {
 		if (i % 8 == 0)
 			buf_u8(body, 0);
-		if (tasks_at(&caller.tasks, i)->stage == TASK_COLLECTED)
+		if (tasks_at(tasks, i)->stage == TASK_COLLECTED)
 			body->base[body->len - 1] |= 1U << i % 8;
 	}
 }
@@ -94,10 +64,9 @@ static bool take_items(struct buf *body)
 {
 	if (!caller.has_view)
 		return false;
-	while (caller.n_sent < caller.tasks.n && body->len < ITEMS_BYTES) {
+	while (caller.n_sent < tasks->n && body->len < ITEMS_BYTES) {
 		char *item =
-			tasks_item(&caller.tasks,
-				   tasks_at(&caller.tasks, caller.n_sent++));
+			tasks_item(tasks, tasks_at(tasks, caller.n_sent++));
 
 		buf_put(body, item, strlen(item) + 1);
 		free(item);
@@ -107,42 +76,38 @@ static bool take_items(struct buf *body)
 
 /* ---- Results ---- */
 
+/* The parts come one after the other, so each lies in one piece. */
 static void add_piece(struct bytes_in body)
 {
-	unsigned stream = bytes_u8(&body);
+	unsigned part = bytes_u8(&body);
 	size_t n = bytes_left(&body);
 
-	if (stream >= N_STREAMS || n == 0)
+	if (part >= N_PARTS || n == 0)
 		return;
-	uint64_t at = spool_add(&caller.spool, body.at, n);
+	uint64_t at = spool_add(&caller.printer.spool, body.at, n);
 
-	if (caller.n > caller.n_whole &&
-	    caller.pieces[caller.n - 1].stream == stream) {
-		caller.pieces[caller.n - 1].len += n;
-		return;
-	}
-	caller.pieces = xgrown(caller.pieces, caller.n, &caller.cap,
-			       sizeof(*caller.pieces));
-	caller.pieces[caller.n++] = (struct piece){at, n, (enum stream)stream};
+	if (caller.parts[part].len == 0)
+		caller.parts[part].at = at;
+	caller.parts[part].len += n;
+	caller.printer.is_filling = true;
 }
 
 static void end_result(struct bytes_in body)
 {
 	uint32_t number = bytes_u32(&body);
 	bool has_failed = bytes_u8(&body) != 0;
-	struct task *task = number < caller.tasks.n
-				    ? tasks_at(&caller.tasks, number)
-				    : NULL;
+	struct task *task = number < tasks->n ? tasks_at(tasks, number) : NULL;
 
 	caller.was_read = true;
-	if (task == NULL || task->stage == TASK_COLLECTED) {
-		caller.n = caller.n_whole;
-		return;
+	if (task != NULL && task->stage != TASK_COLLECTED) {
+		if (has_failed && caller.failed == NULL)
+			caller.failed = tasks_item(tasks, task);
+		caller.tracker.outcomes.n_ends++;
+		tasks_set_failure(tasks, task, has_failed ? "" : NULL);
+		tasks_move(tasks, task, TASK_COLLECTED);
+		printer_add(&caller.printer, task, caller.parts);
 	}
-	caller.n_whole = caller.n;
-	if (has_failed && caller.failed == NULL)
-		caller.failed = tasks_item(&caller.tasks, task);
-	tasks_move(&caller.tasks, task, TASK_COLLECTED);
+	forget_parts();
 }
 
 static void on_frame(enum frame type, struct bytes_in body)
@@ -159,91 +124,37 @@ static void on_frame(enum frame type, struct bytes_in body)
 		text_add(&caller.messages, body.at, bytes_left(&body));
 }
 
-/* A pipe that is writable takes PIPE_BUF bytes. Returns 0, -EAGAIN, or the error
- * of the write. */
-static int print_some(struct piece *p)
-{
-	static char bytes[PIECE_BYTES];
-	struct pollfd file = {caller.fds[p->stream], POLLOUT, 0};
-	bool may_block = caller.may_block[p->stream];
-	size_t n = least(p->len, may_block ? PIPE_BUF : sizeof(bytes));
-
-	if (may_block && poll(&file, 1, 0) <= 0)
-		return -EAGAIN;
-	spool_read(&caller.spool, p->at, bytes, n);
-	if (caller.is_terminal[p->stream]) { /* the results show the progress */
-		hide_progress();
-		caller.shows_progress = false;
-	}
-	/* Another process may have made the file non-blocking. */
-	ssize_t n_written = write(file.fd, bytes, n);
-	int rc = n_written < 0 ? -errno : 0;
-
-	if (rc == -EAGAIN || rc == -EINTR)
-		return -EAGAIN;
-	if (rc == 0)
-		n = (size_t)n_written;
-	spool_discard(&caller.spool, p->at, n);
-	p->at += n;
-	p->len -= n;
-	return p->stream == STREAM_STDERR ? 0 : rc;
-}
-
-static int print(void)
-{
-	int rc = 0;
-
-	while (caller.head < caller.n_whole && rc == 0) {
-		rc = print_some(&caller.pieces[caller.head]);
-		caller.head += caller.pieces[caller.head].len == 0;
-	}
-	if (rc == -EPIPE)
-		return 128 + SIGPIPE;
-	if (rc < 0 && rc != -EAGAIN) {
-		cli_say(caller.verb, "cannot write the results: %s",
-			strerror(-rc));
-		return EX_OSERR;
-	}
-	if (caller.head == caller.n_whole && caller.messages.len > 0) {
-		hide_progress();
-		write_all(STDERR_FILENO, caller.messages.base,
-			  caller.messages.len);
-		caller.messages.len = 0;
-	}
-	if (caller.head == caller.n && caller.n > 0) {
-		caller.head = caller.n_whole = caller.n = 0;
-		spool_finish(&caller.spool);
-	}
-	return 0;
-}
-
 static bool has_printed_all(void)
 {
-	return caller.head == caller.n_whole;
+	return printer_fd(&caller.printer) < 0;
 }
 
 static void want(struct pollfd p[2])
 {
 	p[0] = (struct pollfd){caller.input->is_over ? -1 : caller.input->fd,
 			       POLLIN, 0};
-	p[1] = has_printed_all()
-		       ? (struct pollfd){STDOUT_FILENO, 0, 0}
-		       : (struct pollfd){
-				 caller.fds[caller.pieces[caller.head].stream],
-				 POLLOUT, 0};
+	p[1] = has_printed_all() ? (struct pollfd){STDOUT_FILENO, 0, 0}
+				 : (struct pollfd){printer_fd(&caller.printer),
+						   POLLOUT, 0};
 }
 
 static int serve(const struct pollfd p[2])
 {
 	if (p[0].revents != 0)
-		input_read(caller.input, &caller.tasks);
+		input_read(caller.input, tasks);
 	/* A reader that leaves when it has everything interrupts nothing. */
 	if (p[1].events == 0 && p[1].revents != 0 &&
-	    !(caller.input->is_over &&
-	      caller.tasks.n_in[TASK_COLLECTED] == caller.tasks.n))
+	    !(caller.input->is_over && tasks->n_in[TASK_COLLECTED] == tasks->n))
 		return 128 + SIGPIPE;
-	show_progress();
-	return print();
+	printer_run(&caller.printer);
+	if (has_printed_all() && caller.messages.len > 0) {
+		hide_progress();
+		write_all(STDERR_FILENO, caller.messages.base,
+			  caller.messages.len);
+		caller.messages.len = 0;
+	}
+	tracker_show(&caller.tracker, boot_ms());
+	return caller.tracker.status;
 }
 
 /* ---- The job ---- */
@@ -302,22 +213,6 @@ static void name_batch(struct job *job, const char *queue,
 
 /* ---- Running ---- */
 
-static void open_streams(const struct batch *b)
-{
-	struct stat st;
-
-	caller.fds[STREAM_STDOUT] = STDOUT_FILENO;
-	caller.fds[STREAM_STDERR] = STDERR_FILENO;
-	caller.fds[STREAM_JOBLOG] =
-		b->joblog != NULL ? joblog_open(caller.verb, b->joblog) : -1;
-	for (size_t i = 0; i < N_STREAMS; i++) {
-		caller.may_block[i] =
-			fstat(caller.fds[i], &st) == 0 && !S_ISREG(st.st_mode);
-		caller.is_terminal[i] = isatty(caller.fds[i]);
-	}
-	caller.shows_progress = caller.is_terminal[STREAM_STDERR];
-}
-
 static void say_what_stays(const struct fleet *f)
 {
 	struct text hosts = {0};
@@ -355,13 +250,14 @@ bool caller_is_wanted(const struct cli *c, const struct remote *r)
 	return is_wanted;
 }
 
-int caller_run(const struct cli *c, struct remote *r, const struct batch *b,
+int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 	       const char *queue, char *(*name_queue)(const struct cli *c))
 {
 	static const struct fleet_batch ends = {
 		want,	  serve,	   begin,	 take_items,
 		on_frame, has_printed_all, hide_progress};
 	static struct fleet f = {.job.goal = GOAL_BATCH, .batch = &ends};
+	static struct batch plain; /* the reader does the order and the tags */
 	static char name[ITEM_DIGEST_SIZE];
 
 	f.verb = caller.verb = c->verb;
@@ -383,9 +279,9 @@ int caller_run(const struct cli *c, struct remote *r, const struct batch *b,
 	name_batch(&f.job, queue != NULL ? queue : own_queue, name);
 	free(own_queue);
 	caller.input = b->input;
-	tasks_init(&caller.tasks, c->verb);
-	spool_init(&caller.spool, c->verb);
-	open_streams(b);
+	plain.joblog = b->joblog;
+	tracker_init(&caller.tracker, c);
+	printer_init(&caller.printer, &plain, &caller.tracker);
 	int status = fleet_run(&f);
 
 	hide_progress();
@@ -401,8 +297,8 @@ int caller_run(const struct cli *c, struct remote *r, const struct batch *b,
 			b->input->n_repeated);
 	say_what_stays(&f);
 	fleet_finish(&f);
-	tasks_finish(&caller.tasks);
-	spool_finish(&caller.spool);
+	printer_finish(&caller.printer);
+	tracker_finish(&caller.tracker);
 	if (status > 128) {
 		signal(status - 128, SIG_DFL);
 		raise(status - 128);

@@ -2,6 +2,7 @@
 #include "fs/cli/batch/printer.h"
 
 #include <limits.h>
+#include <signal.h>
 #include <sys/stat.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -88,7 +89,7 @@ static void end_task(struct printer *p)
 		p->batch->caller->end(p->task->number, p->task->has_failed);
 	p->task = NULL;
 	assert(p->n_held > 0);
-	if (--p->n_held == 0)
+	if (--p->n_held == 0 && !p->is_filling)
 		spool_finish(&p->spool);
 }
 
@@ -119,6 +120,10 @@ static void fail(struct printer *p, int rc)
 
 	p->has_failed = true;
 	tracker_hide(t);
+	if (rc == -EPIPE) { /* and SIGPIPE is ignored */
+		t->status = 128 + SIGPIPE;
+		return;
+	}
 	cli_say(t->c->verb, "cannot write the %s: %s",
 		p->part == PART_JOBLOG ? "job log" : "results", strerror(-rc));
 	if (t->status == 0)
@@ -144,14 +149,19 @@ static size_t put(struct printer *p)
 		p->n_written += n;
 		return n;
 	}
-	if (p->files[p->part].is_terminal) {
+	if (p->files[p->part].is_terminal)
 		tracker_hide(p->tracker);
-		p->tracker->is_mid_line = bytes[n - 1] != '\n';
-	}
-	int rc = write_all(file.fd, bytes, n);
+	/* Another process may have made the file non-blocking. */
+	ssize_t n_written = write(file.fd, bytes, n);
 
-	if (rc < 0 && p->part != PART_STDERR)
-		fail(p, rc);
+	if (n_written < 0 && (errno == EAGAIN || errno == EINTR))
+		return 0;
+	if (n_written < 0 && p->part != PART_STDERR)
+		fail(p, -errno);
+	if (n_written > 0)
+		n = (size_t)n_written;
+	if (p->files[p->part].is_terminal)
+		p->tracker->is_mid_line = bytes[n - 1] != '\n';
 	p->n_written += n;
 	return n;
 }

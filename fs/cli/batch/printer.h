@@ -22,6 +22,7 @@ struct extent {
 
 struct printer {
 	struct spool spool; /* the caller adds the bytes of results */
+	bool is_filling;    /* some are of a result that it has yet to add */
 
 	/* Private to printer.c. */
 	const struct batch *batch;

@@ -44,7 +44,7 @@ bool caller_is_wanted(const struct cli *c, const struct remote *r);
 
 /* Run b on the hosts, and return the exit status. queue is that of -Q; if it is
  * NULL, name_queue gives one. */
-int caller_run(const struct cli *c, struct remote *r, const struct batch *b,
+int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 	       const char *queue, char *(*name_queue)(const struct cli *c));
 
 /* Return whether this `map` was started on a host. */

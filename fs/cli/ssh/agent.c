@@ -112,7 +112,7 @@ static const char *check_command(struct agent *a, struct text *said)
 	const char *flaw = access(a->job.dir, X_OK) == 0
 				   ? basefile_put_all(a->place, &a->job)
 				   : NULL;
-	int ends[2], status = 0;
+	int ends[2];
 
 	if (flaw != NULL || pipe2(ends, O_CLOEXEC) < 0)
 		return flaw;
@@ -122,11 +122,10 @@ static const char *check_command(struct agent *a, struct text *said)
 
 	close(null);
 	close(ends[1]);
-	cli_read_fd(ends[0], said);
-	close(ends[0]);
-	if (pid > 0 && waitpid(pid, &status, 0) == pid && status == 0)
+	int status = place_await(pid, ends[0], said);
+
+	if (status == EX_OK)
 		return NULL;
-	status = proc_exit_status(status);
 	if (status == PROC_NOT_EXECUTABLE || status == PROC_NOT_FOUND)
 		a->report.command_status = (unsigned)status;
 	return said->len > 0 ? place_last_line(said) : "the program has failed";
@@ -220,12 +219,9 @@ static void start(struct agent *a, struct codec *c)
 static void reap_starter(struct agent *a)
 {
 	struct text said = {0};
-	int status = -1;
+	int status = place_await(a->starter, a->starter_errors, &said);
 
-	cli_read_fd(a->starter_errors, &said);
-	close_fd(&a->starter_errors);
-	if (a->starter > 0)
-		waitpid(a->starter, &status, 0);
+	a->starter_errors = -1;
 	a->starter = 0;
 	a->soon_ms = boot_ms() + VOTING_MS;
 	report(a);

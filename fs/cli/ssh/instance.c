@@ -17,6 +17,7 @@
 
 #include "fs/cli/cli.h"
 #include "fs/cli/nodes.h"
+#include "fs/cli/proc.h"
 #include "fs/cli/ssh/net.h"
 #include "fs/cli/ssh/place.h"
 #include "fs/daemon/mount/mounts.h"
@@ -235,28 +236,19 @@ void instance_look(const char *dir, struct node_facts *out, json_t **document)
 
 /* ---- FUSE ---- */
 
+/* libfuse tries this path, and then PATH. */
 static bool has_fusermount(void)
 {
-	const char *path = getenv("PATH");
-	char *dirs = xasprintf("/usr/bin:%s", path != NULL ? path : "/bin");
-	bool has = false;
+	char *found = proc_find_command("fusermount3");
+	bool has = found != NULL || access("/usr/bin/fusermount3", X_OK) == 0;
 
-	for (char *rest = dirs; rest != NULL && !has;)
-		has = access(place_path(strsep(&rest, ":"), "fusermount3"),
-			     X_OK) == 0;
-	free(dirs);
+	free(found);
 	return has;
 }
 
-static bool write_proc(const char *name, const char *format, unsigned id)
+static bool write_proc(const char *name, const char *line)
 {
-	char line[32];
 	int fd = open(place_path("/proc/self", name), O_WRONLY | O_CLOEXEC);
-
-	if (id == UINT_MAX)
-		snprintf(line, sizeof(line), "%s", format);
-	else
-		snprintf(line, sizeof(line), "%u %u 1", id, id);
 	bool is_done = fd >= 0 && write_all(fd, line, strlen(line)) == 0;
 
 	close(fd);
@@ -277,16 +269,16 @@ static bool join_namespace(pid_t pid, const char *kind)
 /* The user keeps his ids in there, and gains the right to mount. */
 static bool enter_namespace(pid_t pid)
 {
-	uid_t uid = geteuid();
-	gid_t gid = getegid();
+	char uids[32], gids[32];
 
+	snprintf(uids, sizeof(uids), "%u %u 1", geteuid(), geteuid());
+	snprintf(gids, sizeof(gids), "%u %u 1", getegid(), getegid());
 	if (pid != 0)
 		return join_namespace(pid, "user") &&
 		       join_namespace(pid, "mnt");
 	return unshare(CLONE_NEWUSER | CLONE_NEWNS) == 0 &&
-	       write_proc("setgroups", "deny", UINT_MAX) &&
-	       write_proc("uid_map", NULL, uid) &&
-	       write_proc("gid_map", NULL, gid);
+	       write_proc("setgroups", "deny") && write_proc("uid_map", uids) &&
+	       write_proc("gid_map", gids);
 }
 
 /* Only the daemon keeps that right when it is executed; commands do not. */

@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
@@ -69,28 +70,28 @@ void logins_add(struct logins *l, const char *verb, const char *list)
 
 void logins_add_file(struct logins *l, const char *verb, const char *path)
 {
-	static char bytes[FILE_BYTES + 1];
-	FILE *file = fopen(path, "re");
-	size_t n = file != NULL ? fread(bytes, 1, sizeof(bytes), file) : 0;
+	static const struct textfile_limits limits = {.max_bytes = FILE_BYTES};
+	char why[GOSSIP_ERRMSG_SIZE];
+	struct text text = {0};
+	struct textfile f;
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
 
-	if (file == NULL || ferror(file))
-		cli_usage(verb, "%s: %s", path, strerror(errno));
-	fclose(file);
-	if (n > FILE_BYTES || memchr(bytes, '\0', n) != NULL)
-		cli_usage(
-			verb,
-			"%s: a list of hosts is text in UTF-8, of up to 1 MiB",
-			path);
-	bytes[n] = '\0';
-	for (char *rest = bytes; rest != NULL;) {
-		const char *line = strsep(&rest, "\r\n");
-		char *list = span_copy(span_trim(textfile_clean(
-			(struct span){line, strcspn(line, "#")})));
+	if (fd < 0 || textfile_read(fd, &limits, &text, why) < 0)
+		cli_usage(verb, "%s: %s", path, fd < 0 ? strerror(errno) : why);
+	close(fd);
+	textfile_init(&f, (struct span){text.base, text.len});
+	while (textfile_next(&f)) {
+		if (textfile_flaw(f.line) != NULL)
+			cli_usage(verb, "%s: line %u %s", path, f.number,
+				  textfile_flaw(f.line));
+		f.line.len = least(f.line.len, strcspn(f.line.at, "#"));
+		char *list = span_copy(span_trim(f.line));
 
 		if (list[0] != '\0')
 			logins_add(l, verb, list);
 		free(list);
 	}
+	text_finish(&text);
 	if (l->n == 0)
 		cli_usage(verb, "%s: it names no host", path);
 }

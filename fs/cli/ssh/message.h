@@ -46,16 +46,9 @@ enum frame {
 	/* From the reader, through the agent. */
 	FRAME_VIEW, /* is_running u8 | began_us u64 | ended_us u64; see stale.h */
 	FRAME_ADMITTED,
-	FRAME_OUTPUT,	 /* enum stream u8 | bytes */
+	FRAME_OUTPUT,	 /* enum part u8 | bytes */
 	FRAME_DELIVERED, /* item u32 | has_failed u8: it ends the item's OUTPUT */
 	FRAME_COMPLETE, /* all items are delivered */
-};
-
-enum stream {
-	STREAM_STDOUT,
-	STREAM_STDERR,
-	STREAM_JOBLOG,
-	N_STREAMS
 };
 
 enum goal {

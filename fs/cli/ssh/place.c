@@ -143,9 +143,20 @@ void place_reset_signals(void)
 	sigprocmask(SIG_SETMASK, &none, NULL);
 }
 
+int place_await(pid_t pid, int errors, struct text *said)
+{
+	int status = 0;
+
+	cli_read_fd(errors, said);
+	close(errors);
+	if (pid <= 0 || waitpid(pid, &status, 0) < 0)
+		return EX_OSERR;
+	return proc_exit_status(status);
+}
+
 int place_run(const char *const *argv, struct text *said)
 {
-	int ends[2], status = 0;
+	int ends[2];
 
 	if (pipe2(ends, O_CLOEXEC) < 0)
 		return EX_OSERR;
@@ -163,11 +174,7 @@ int place_run(const char *const *argv, struct text *said)
 		_exit(PROC_NOT_FOUND);
 	}
 	close(ends[1]);
-	cli_read_fd(ends[0], said);
-	close(ends[0]);
-	if (pid < 0 || waitpid(pid, &status, 0) < 0)
-		return EX_OSERR;
-	return proc_exit_status(status);
+	return place_await(pid, ends[0], said);
 }
 
 const char *place_last_line(struct text *said)

@@ -49,6 +49,10 @@ const char *place_program(void);
 /* In a child: unblock all signals, and give them their default actions. */
 void place_reset_signals(void);
 
+/* Add what comes from the pipe errors to said, close that, and reap the child pid,
+ * which may be negative. Returns its exit status. */
+int place_await(pid_t pid, int errors, struct text *said);
+
 /* Run this program with argv, and wait for it. Returns its exit status; its
  * standard error is added to said. */
 int place_run(const char *const *argv, struct text *said);

@@ -110,11 +110,13 @@ static void count_progress(struct tracker *t, uint64_t now_ms)
 			  : all->n - tracker_left(t) - all->n_failed;
 }
 
-static void draw(struct tracker *t, uint64_t now_ms)
+void tracker_show(struct tracker *t, uint64_t now_ms)
 {
 	struct winsize size = {0};
 	struct text line = {0};
 
+	if (!t->has_terminal || now_ms < t->draw_ms)
+		return;
 	t->draw_ms = now_ms + DRAW_MS;
 	count_progress(t, now_ms);
 	if (t->progress.left == 0 || t->is_mid_line)
@@ -188,8 +190,7 @@ void tracker_wait(struct tracker *t, struct pollfd *more, size_t n,
 		ask(t);
 	if (t->status != 0)
 		return;
-	if (t->has_terminal && now_ms >= t->draw_ms)
-		draw(t, now_ms);
+	tracker_show(t, now_ms);
 	if (t->has_terminal)
 		due_ms = least(due_ms, t->draw_ms);
 	if (t->again_ms != 0)

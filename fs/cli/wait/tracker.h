@@ -72,6 +72,9 @@ void tracker_fail(struct tracker *t, int rc);
 /* Return the number of tasks that have not ended. */
 size_t tracker_left(const struct tracker *t);
 
+/* Draw the progress, if that is due. tracker_wait() does so, too. */
+void tracker_show(struct tracker *t, uint64_t now_ms);
+
 /* Erase the progress, before something else is printed. */
 void tracker_hide(struct tracker *t);
 
