@@ -25,8 +25,8 @@ shell=(.ci/run fs/packaging/{deps,deb,rpm} fs/packaging/debian/ringfs.p*
 shellcheck -x -S warning "${shell[@]}" || bad=1
 # SC2030, SC2031: each bats test is a subshell. SC2034, SC2154: names that the
 # helper and bats use or set.
-shellcheck -S warning -e SC2030,SC2031,SC2034,SC2154 tests/*/*.bats || bad=1
-awk -f tests/assertions.awk tests/*/*.bats ||
+shellcheck -S warning -e SC2030,SC2031,SC2034,SC2154 tests/*/*.bats tests/*/*/*.bats || bad=1
+awk -f tests/assertions.awk tests/*/*.bats tests/*/*/*.bats ||
 	{ echo "lint: these lines cannot fail a test"; bad=1; }
 # Only the simulator can keep a test to a bound of time.
 if grep -LE '^load \.\./swim|^SIM=' tests/*/*.bats | xargs grep -HnE \

@@ -102,9 +102,17 @@ soak: all tools unit
 	@$(SIM) nodes --fleet 1000 1
 	@$(SIM) reach 7 1000
 	@tests/fuzz.bash 3600
+.PHONY: check-ssh
+check-ssh:
+	@fs/packaging/deps test
+	@fs/packaging/deps bare
+	@$(MAKE) -s -j$$(nproc) all tools
+	@$(MAKE) -s static
+	@bats tests/ssh/slow
 bench:
 	@fs/packaging/deps bench
 	@$(MAKE) -s -j$$(nproc) all benches tools
+	@$(MAKE) -s static
 	@tests/bench/page.bash
 # The ratios that matter, beside those kept last. KEEP=keep keeps these.
 bench-quick: all benches tools
