@@ -152,7 +152,7 @@ size_t ring_bars(const struct ring *r, uint32_t queue, struct ring_bar *out,
 /* These work as ring_find(), ring_list() and ring_count(). In a queue,
  * RING_VIEW_RECOVER lists the first RING_WINDOW keys in the order in which they
  * will start, and is empty while the policy lets none start; ring_shows() is
- * true for the keys behind them, too. */
+ * true for the keys behind them, too. Of a group it lists only the next key. */
 const struct ring_key *ring_find_in(const struct ring *r, uint32_t queue,
 				    const char *name);
 uint64_t *ring_list_in(const struct ring *r, uint32_t queue,
@@ -201,6 +201,32 @@ size_t ring_key_after(const struct ring *r, const struct ring_key *key,
  * also waits for keys that can run may be listed only when those have ended.
  * It takes time for each blocked key. */
 uint64_t *ring_list_stuck(const struct ring *r, uint32_t queue, size_t *n);
+
+/* ---- Groups ---- */
+
+/* Why the group of a key that is ready does not let it start. */
+enum ring_hold {
+	RING_HOLD_NONE,
+	RING_HOLD_ORDER, /* *ahead is the first key of its group and priority */
+	RING_HOLD_LIMIT,
+	RING_HOLD_RATE,
+};
+
+enum ring_hold ring_key_hold(const struct ring *r, const struct ring_key *key,
+			     const struct ring_key **ahead);
+
+#define RING_GROUPS_LISTED 5
+
+struct ring_group {
+	const char *name; /* borrowed like a key */
+	uint32_t n_keys;  /* unfinished ones */
+	uint32_t n_running;
+};
+
+/* Get the largest groups of a queue, among those with more than one unfinished
+ * key. Returns their number. */
+size_t ring_groups(const struct ring *r, uint32_t queue,
+		   struct ring_group out[RING_GROUPS_LISTED]);
 
 /* ---- History ---- */
 

@@ -183,6 +183,7 @@ struct ring_key {
 				    * one attempt began, or 0 */
 	};
 	struct ring_extra *extra; /* or NULL */
+	const char *group;	  /* or NULL */
 	char *note; /* note_len bytes, not terminated; NULL if empty */
 	uint32_t note_len;
 	uint32_t queue;	   /* the id of its queue, or RING_TOP */
@@ -417,7 +418,8 @@ enum ring_attribute {
 	RING_SETS_PRIORITY = 1,
 	RING_SETS_AT = 2,
 	RING_SETS_AFTER = 4,
-	RING_SETS_ITEM = 8,   /* only while it is being submitted */
+	RING_SETS_ITEM = 8, /* only while it is being submitted */
+	RING_SETS_GROUP = 16,
 	RING_SETS_AGAIN = 32, /* likewise; it has no effect */
 };
 
@@ -445,6 +447,9 @@ struct ring_args {
 	 * all that are unfinished in Q now. The top level's keys are /K. */
 	struct ring_bytes after;
 	struct ring_bytes item; /* without a NUL */
+	/* In queues only, and not for `once`. Up to RING_NAME_MAX bytes, without a
+	 * NUL or a newline. */
+	struct ring_bytes group;
 	/* RING_CLAIM, RING_SUBMIT: when the key is done, it is remembered for so
 	 * much longer than `keep`. Dropped below the level that it needs. */
 	uint32_t retain_s;

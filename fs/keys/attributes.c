@@ -73,6 +73,20 @@ static bool put_after(const struct tree *t, const struct ring_key *key,
 	return n > 0;
 }
 
+static bool put_hold(const struct tree *t, const struct ring_key *key,
+		     struct text *out)
+{
+	const struct ring_key *ahead = NULL;
+	enum ring_hold hold = ring_key_hold(t->ring, key, &ahead);
+
+	if (hold == RING_HOLD_ORDER)
+		text_printf(out, "behind %s", ring_key_item(ahead));
+	else if (hold != RING_HOLD_NONE)
+		text_puts(out, hold == RING_HOLD_LIMIT ? "group_limit"
+						       : "group_rate");
+	return hold != RING_HOLD_NONE;
+}
+
 static void put_field(struct text *out, const char *s, char end)
 {
 	for (; s != NULL && *s != '\0'; s++)
@@ -160,6 +174,10 @@ static bool put(const struct tree *t, const struct ring_key *key,
 		return is_queued;
 	case ATTRIBUTE_AT:
 		return extra->at_us != 0 && put_time(out, "@", extra->at_us);
+	case ATTRIBUTE_GROUP:
+		return put_string(out, key->group);
+	case ATTRIBUTE_HOLD:
+		return put_hold(t, key, out);
 	case ATTRIBUTE_READY:
 		return key->state == RING_DELAYED &&
 		       put_time(out, "", ring_ready_us(t->ring, key));

@@ -62,6 +62,12 @@ enum attribute_kind {
 	      TIME, at_us, RING_SETS_AT, 3, "WHEN", \
 	      "start no earlier than +10m, 2027-01-05T03:00Z, '2027-01-05 " \
 	      "03:00' (local) or @SECONDS") \
+	GIVEN(GROUP, "group", LISTED, \
+	      IS_NAME | IS_SUMMED | IS_OPTIONAL | IS_QUEUED, \
+	      NAME, group, RING_SETS_GROUP, 4, "G", \
+	      "in a queue, a customer, host or the like: groups take turns, " \
+	      "and each has the queue's group_limit and group_rate") \
+	SHOWN(HOLD, "hold", UNLISTED, IS_OPTIONAL) \
 	SHOWN(READY, "ready", LISTED, IS_NUMBER | IS_SUMMED | IS_OPTIONAL) \
 	SHOWN(AFTER, "after", LISTED, IS_OPTIONAL) \
 	SHOWN(CANCELLED, "cancelled", LISTED, \

@@ -153,7 +153,7 @@ bool ring_has_room(const struct ring *r, const struct ring_request *req)
 
 		if (machine_op_is(op->type, OP_STORES))
 			n_added += strlen(op->name) + 1 + op->note_len +
-				   op->args.item.len;
+				   op->args.item.len + op->args.group.len;
 	}
 	return !s->full &&
 	       (n_added == 0 || (!s->lacks_room && n_added < s->free_bytes));

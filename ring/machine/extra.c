@@ -15,6 +15,7 @@
  *   80  if it was submitted again: n_submitted u64 | n_noted u64 | n_served u64
  *       | since_us u64 | at_us u64 | priority i16 | is_cancelled u8
  *       | note_len u32 | note
+ *   96  the name of its group, which is no part of the struct
  *
  * A key that succeeds at its first attempt needs none of this. Its record has
  * the node and the end anyway, and the begin takes the room of its place. */
@@ -33,6 +34,8 @@
 #define AGAIN_BYTES 80
 
 #define SHORT_ERROR_MAX 40 /* bytes in an error that is abridged */
+
+#define TAG_GROUP 96 /* the last one */
 
 #define TARGET_BYTES (4 + 8)
 
@@ -158,6 +161,21 @@ struct after *after_create(size_t n)
 
 	a->n = (uint32_t)n;
 	return a;
+}
+
+bool key_group_name_fits(const void *name, size_t len)
+{
+	return len == 0 || (text_fits(name, len, RING_NAME_MAX) &&
+			    memchr(name, '\n', len) == NULL);
+}
+
+struct key_group *key_group_draft(const void *name, size_t len)
+{
+	size_t size = offsetof(struct key_group, name) + len + 1;
+	struct key_group *g = xcalloc(1, size > sizeof(*g) ? size : sizeof(*g));
+
+	memcpy(g->name, name, len);
+	return g;
 }
 
 /* ---- History ---- */
@@ -400,6 +418,22 @@ void extra_put(struct buf *b, const struct ring_extra *x)
 	free(list.base);
 }
 
+void key_group_put_name(struct buf *b, const struct ring_key *key)
+{
+	put_text(b, TAG_GROUP, key->group);
+}
+
+static bool get_group(struct bytes_in in, struct ring_key *key)
+{
+	size_t len = bytes_left(&in);
+
+	if (len == 0 || !key_group_name_fits(in.at, len) ||
+	    key->queue == RING_TOP || ring_key_is_once(key))
+		return false;
+	key->group = key_group_draft(in.at, len)->name;
+	return true;
+}
+
 static bool get_text(struct bytes_in in, size_t most, char **out)
 {
 	if (in.bad || !text_fits(in.at, bytes_left(&in), most))
@@ -505,7 +539,9 @@ bool extra_get(struct bytes_in in, struct ring_key *key)
 	struct field f;
 
 	for (uint32_t last = 0; field_next(&in, &f); last = f.tag)
-		if (f.tag <= last || !get_field(&in, f, key))
+		if (f.tag <= last ||
+		    !(f.tag == TAG_GROUP ? get_group(f.value, key)
+					 : get_field(&in, f, key)))
 			return false;
 	return !in.bad;
 }

@@ -238,7 +238,7 @@ bool suspect_is_shut(const struct machine *k, const struct queue *q,
 {
 	if (!suspect_is_barred(q, node))
 		return false;
-	const struct ring_key *key = order_first(k, &q->stages[STAGE_READY]);
+	const struct ring_key *key = groups_next(k, q);
 
 	return !suspect_awaits_probe(q, node) || key == NULL ||
 	       (key->attempts > 0 && !fail_has_spare(k, key));

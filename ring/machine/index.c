@@ -97,6 +97,8 @@ static struct ids *stage_ids(struct machine *k, struct queue *q,
 		return &node_at(k, was->holder)->offered;
 	case STAGE_JOBS:
 		return &node_at(k, was->holder)->jobs;
+	case STAGE_READY:
+		return was->is_grouped ? NULL : &q->stages[STAGE_READY];
 	case STAGE_CANCELLED:
 	case STAGE_RESUMING:
 		return &q->stages[STAGE_PARKED];
@@ -142,6 +144,7 @@ static struct list list_of(struct machine *k, enum list_kind kind,
 static struct machine_was as_listed(const struct ring_key *key)
 {
 	return (struct machine_was){.is_restarting = key_is_restarting(key),
+				    .is_grouped = key->group != NULL,
 				    .state = key->state,
 				    .submitting = key->submitting,
 				    .stage = slot_of(key)->stage,
@@ -188,7 +191,7 @@ static void count(struct machine *k, struct queue *q,
 		node->pub.n_keys =
 			node->held.n + node->offered.n + node->jobs.n;
 	q->pub.n_keys = q->all.n;
-	q->pub.n_waiting = s[STAGE_READY].n + s[STAGE_ONCE].n;
+	q->pub.n_waiting = q->by_age.n + s[STAGE_ONCE].n;
 	q->pub.n_once = s[STAGE_ONCE].n;
 	q->pub.n_delayed = s[STAGE_TIMED].n + s[STAGE_BACKOFF].n;
 	q->pub.n_retrying = s[STAGE_BACKOFF].n;

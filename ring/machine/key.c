@@ -47,6 +47,7 @@ static struct machine_was was_of(const struct ring_key *key)
 {
 	return (struct machine_was){.existed = true,
 				    .is_restarting = key_is_restarting(key),
+				    .is_grouped = key->group != NULL,
 				    .state = key->state,
 				    .submitting = key->submitting,
 				    .stage = slot_of(key)->stage,
@@ -104,6 +105,7 @@ void key_begin(struct machine *k, struct ring_key *key, struct machine_was *was)
 {
 	key_collect(k, key);
 	*was = was_of(key);
+	key_group_leave(key);
 	index_pin_after(k, key, -1);
 	k->key_sum -= slot_of(key)->sum;
 	k->n_once_failed -= is_once_failed(key);
@@ -140,6 +142,7 @@ void key_end(struct machine *k, struct ring_key *key,
 		queue_note_activity(k, queue_of(k, key));
 	extra_trim(key);
 	depend_link(k, key);
+	key_group_join(k, key);
 	if (was->existed) {
 		uint64_t oldest = depend_oldest(queue_of(k, key));
 
@@ -171,6 +174,7 @@ void key_destroy(struct machine *k, struct ring_key *key)
 	uint64_t oldest = depend_oldest(queue_of(k, key));
 
 	depend_unlink(k, key);
+	key_group_leave(key);
 	index_remove(k, key);
 	depend_on_end(k, key, oldest);
 	if (was.stage == STAGE_CANCELLED)
@@ -178,6 +182,7 @@ void key_destroy(struct machine *k, struct ring_key *key)
 	if (slot_of(key)->stored)
 		ids_push(&k->ended, key->id);
 	tell(k, key, &was, false, true);
+	key_group_drop(k, key);
 	key_free(key);
 }
 
@@ -285,6 +290,7 @@ void key_put_fields(struct buf *b, const struct ring_key *key)
 {
 	schema_put(&schema_key, b, key);
 	extra_put(b, key->extra);
+	key_group_put_name(b, key);
 }
 
 /* Write the fields as rows.c draws them, up to the note. */

@@ -158,7 +158,7 @@ void machine_put_expire(struct buf *b, uint64_t election, uint64_t term);
 
 /* What a key was like before a change. */
 struct machine_was {
-	bool existed, is_restarting;
+	bool existed, is_restarting, is_grouped;
 	uint8_t state, submitting;
 	uint8_t stage; /* the list in which it stood: index.c */
 	uint32_t holder, from;
@@ -302,6 +302,11 @@ uint64_t *machine_list_stuck(struct machine *k, uint32_t queue, size_t *n);
 
 /* Does the policy of the queue let a key start? */
 bool machine_may_start(const struct machine *k, uint32_t queue);
+enum ring_hold machine_hold(const struct machine *k, const struct ring_key *key,
+			    const struct ring_key **ahead);
+size_t machine_groups(const struct machine *k, uint32_t queue,
+		      struct ring_group out[RING_GROUPS_LISTED]);
+size_t machine_window_size(const struct machine *k, uint32_t queue);
 /* Get the first keys that wait for a worker, in order. Returns their number. */
 size_t machine_window(const struct machine *k, uint32_t queue,
 		      uint64_t out[RING_WINDOW]);

@@ -20,6 +20,7 @@
  * index.c     the lists that keys stand in
  * queues.c*   queues, their policy, and the demand of their workers
  * fail.c      what counts as a failure, and whose it is: the key's or the node's
+ * groups.c*   the groups of a queue, and which ready key is the next
  * memory.c    how much memory the keys take, and who may add to it
  * order.c     the lists that have an order
  * table.c     keys in memory: made, freed, found by name and by life; queues by id
@@ -35,10 +36,12 @@
 #define RING_MACHINE_MACHINE_IMPL_H
 
 #include "gossip/base/hash.h"
+#include "gossip/base/heap.h"
 #include "gossip/base/mem.h"
 #include "gossip/base/name.h" /* for keys and nodes alike */
 #include "ring/disk/store.h"
 #include "ring/machine/machine.h"
+#include "ring/machine/treap.h"
 
 /* ---- Tagged fields ---- */
 
@@ -138,7 +141,7 @@ enum list_kind {
 enum stage {
 	/* Lists of its queue. */
 	STAGE_OPEN,  /* at the top level offered to no node; else submitting */
-	STAGE_READY, /* waits for a worker of its queue */
+	STAGE_READY, /* waits for a worker; with a group, in that instead */
 	STAGE_ONCE,  /* the same, but for `ringfs once` */
 	STAGE_TIMED,
 	STAGE_BACKOFF,
@@ -308,9 +311,37 @@ struct suspects {
 	uint64_t lift_ms;
 };
 
+enum group_heap {
+	GROUPS_OPEN,  /* a key of it may start; in turn */
+	GROUPS_KEPT,  /* it has a state; by when its rate changes that */
+	GROUPS_LARGE, /* it has several unfinished keys; by their number */
+	N_GROUP_HEAPS
+};
+
+/* Private to groups.c. A key points to its name. */
+struct key_group {
+	struct treap node, *line;
+	uint64_t turn;	  /* the token of its last start, or 0 */
+	uint64_t busy_us; /* as a queue's; 0: its rate is rested */
+	uint64_t rank;	  /* with the priority: its order while it is open */
+	uint32_t at[N_GROUP_HEAPS];
+	uint32_t n_keys, n_unfinished;
+	uint32_t n_running; /* with those that are restarting */
+	int16_t priority;
+	bool is_pausing; /* its rate lets no key start */
+	char name[];
+};
+
+struct groups {
+	struct treap *by_name;
+	struct heap heaps[N_GROUP_HEAPS];
+	uint64_t turn; /* of the keys without a group, while there are groups */
+};
+
 struct queue {
 	struct ring_queue pub;
 	struct suspects suspects;
+	struct groups groups;
 	bool is_removed;  /* but done keys are left */
 	uint64_t newest;  /* the life that was made last */
 	uint64_t busy_us; /* machine time up to which its rate is used up */
@@ -449,7 +480,7 @@ struct machine {
 	bool is_refused;
 	uint32_t refused_uid;
 
-	uint64_t key_sum, row_sum;
+	uint64_t key_sum, row_sum, group_sum;
 	struct ids dirty; /* lives to write; some may be over */
 	struct ids ended; /* lives to delete */
 	struct collection collection;
@@ -512,6 +543,17 @@ void history_add(const struct machine *k, struct ring_key *key,
  * outlived its daemon: that is still the same attempt. */
 void history_resume(const struct machine *k, struct ring_key *key);
 void history_add_success(const struct machine *k, struct ring_key *key);
+
+bool key_group_name_fits(const void *name, size_t len);
+/* Get a group that no queue has yet; free() releases it. A key that is being
+ * loaded has one. */
+struct key_group *key_group_draft(const void *name, size_t len);
+/* What a group counts for in the limit of memory. */
+static inline uint32_t key_group_bytes(size_t name_len)
+{
+	return name_len > 0 ? 144 + (uint32_t)name_len : 0;
+}
+void key_group_put_name(struct buf *b, const struct ring_key *key); /* tagged */
 
 /* table.c */
 struct ring_key *key_alloc(const char *name, size_t len);
@@ -700,6 +742,37 @@ uint64_t suspects_due_ms(const struct machine *k, const struct queue *q);
 void suspects_review(struct machine *k, struct queue *q);
 void suspects_put(struct buf *b, const struct queue *q);
 bool suspects_get(struct bytes_in in, struct machine *k, struct queue *q);
+
+/* groups.c. A key leaves its group's line and counts in key_begin, and joins them
+ * in key_end. */
+void key_group_leave(const struct ring_key *key);
+void key_group_join(struct machine *k, struct ring_key *key);
+bool key_group_is(const struct ring_key *key, struct ring_bytes name);
+/* Between these two. The key must not run, nor be restarting. */
+void key_group_set(struct machine *k, struct ring_key *key,
+		   struct ring_bytes name);
+/* key has left, and ends. Its group's name may be gone then. */
+void key_group_drop(struct machine *k, const struct ring_key *key);
+void key_group_count_start(struct machine *k, const struct ring_key *key);
+/* Does key keep its place when it fails? */
+bool key_group_keeps_order(const struct machine *k, const struct ring_key *key);
+void key_group_on_load(struct machine *k, struct ring_key *key);
+/* Count the ready keys without a group, and the groups that let one start. */
+static inline size_t groups_n_next(const struct queue *q)
+{
+	return q->stages[STAGE_READY].n + q->groups.heaps[GROUPS_OPEN].n;
+}
+/* Get the first of those, or NULL; or the first ones, and their number. */
+struct ring_key *groups_next(const struct machine *k, const struct queue *q);
+size_t groups_window(const struct machine *k, const struct queue *q,
+		     uint64_t out[RING_WINDOW]);
+/* Get the machine time at which groups_wake() has something to do. */
+uint64_t groups_due_ms(const struct queue *q);
+void groups_wake(struct machine *k, struct queue *q, size_t most);
+void groups_on_policy(struct machine *k, struct queue *q);
+void groups_finish(struct machine *k, struct queue *q);
+void groups_put(struct buf *b, const struct machine *k);
+bool groups_get(struct bytes_in in, struct machine *k); /* after the queues */
 
 /* memory.c */
 uint32_t memory_of(const struct ring_key *key); /* bytes that it counts for */

@@ -48,6 +48,7 @@ struct user {
 uint32_t memory_of(const struct ring_key *key)
 {
 	return KEY_BYTES + key->name_len + key->note_len +
+	       key_group_bytes(key->group != NULL ? strlen(key->group) : 0) +
 	       extra_bytes(key->extra);
 }
 
@@ -227,7 +228,8 @@ static bool fits(const struct growth *g, uint64_t pinned, uint64_t limit)
 static uint64_t bytes_added(const struct entry_op *op,
 			    const struct ring_key *key)
 {
-	uint64_t extra = extra_bytes_added(&op->args);
+	uint64_t extra = extra_bytes_added(&op->args) +
+			 key_group_bytes(op->args.group.len);
 
 	if (key == NULL)
 		return KEY_BYTES + op->name_len + op->note_len + extra;

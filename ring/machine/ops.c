@@ -59,6 +59,16 @@ static bool is_waiting(const struct ring_key *key)
 
 /* ---- Attributes ---- */
 
+static bool may_have_group(const struct act *a, const struct queue *q)
+{
+	const struct ring_args *args = &a->op->args;
+	uint8_t flags = a->key != NULL ? a->key->flags : args->flags;
+
+	return q->pub.id != RING_TOP && a->op->type != RING_CLAIM &&
+	       !(flags & RING_FLAG_ONCE) &&
+	       key_group_name_fits(args->group.base, args->group.len);
+}
+
 /* Check the attributes of the operation for its key, or for a new key of q.
  * Gives *after. */
 static int check_attributes(const struct act *a, const struct queue *q,
@@ -69,6 +79,7 @@ static int check_attributes(const struct act *a, const struct queue *q,
 	if (args->priority < -RING_PRIORITY_MAX ||
 	    args->priority > RING_PRIORITY_MAX ||
 	    (args->priority != 0 && q->pub.id == RING_TOP) ||
+	    (args->group.len > 0 && !may_have_group(a, q)) ||
 	    args->retain_s > RING_RETAIN_MAX_S ||
 	    !text_fits(args->item.base, args->item.len, RING_ITEM_MAX))
 		return -EINVAL;
@@ -95,6 +106,8 @@ static void set_attributes(struct act *a, unsigned sets, struct after *after)
 	if (sets & RING_SETS_ITEM && (args->item.len > 0 || key->extra != NULL))
 		text_replace(&extra_of(key)->item, args->item.base,
 			     args->item.len);
+	if (sets & RING_SETS_GROUP)
+		key_group_set(a->k, key, args->group);
 	if (sets & RING_SETS_AFTER)
 		depend_set(a->k, key, after);
 	else
@@ -118,7 +131,7 @@ static int op_set(struct act *a)
 	if (rc != 0)
 		return rc;
 	key_begin(a->k, key, &was);
-	if (a->op->args.after.len > 0)
+	if (a->op->args.after.len > 0 || a->op->args.group.len > 0)
 		memory_charge(a->k, a->op, key);
 	set_attributes(a, sets, after);
 	if (sets & (RING_SETS_AT | RING_SETS_AFTER) && !key->submitting &&
@@ -199,6 +212,9 @@ static int submit_again(struct act *a, const struct queue *q)
 	if (!op->as_owner && !machine_is_users(a->k, a->key, op->uid) &&
 	    op->uid != ring_key_submitter(a->key))
 		return -EPERM;
+	if (op->args.group.len > 0 && !key_group_is(a->key, op->args.group) &&
+	    (ring_key_is_running(a->key) || key_is_restarting(a->key)))
+		return -EBUSY;
 	if (!memory_may_revive(a->k, op, a->key))
 		return -ENOSPC;
 	int rc = check_attributes(a, q, &after);
@@ -212,6 +228,8 @@ static int submit_again(struct act *a, const struct queue *q)
 	key_begin(a->k, a->key, &was);
 	memory_charge(a->k, op, a->key);
 	set_attributes(a, after != NULL ? RING_SETS_AFTER : 0, after);
+	if (op->args.group.len > 0)
+		key_group_set(a->k, a->key, op->args.group);
 	again_submit(a->k, a->key, op);
 	schedule_end(a->k, a->key, &was, false);
 	return 0;
@@ -311,11 +329,13 @@ static bool is_kept_for(const struct act *a)
 static int op_take(struct act *a)
 {
 	const struct machine_user user = {a->node, a->op->uid, a->op->gid};
+	const struct ring_key *ahead;
 	struct machine_was was;
 
 	if (!is_kept_for(a) &&
 	    (!is_offered_to(a) ||
 	     !queue_may_start(a->k, queue_of(a->k, a->key)) ||
+	     machine_hold(a->k, a->key, &ahead) != RING_HOLD_NONE ||
 	     schedule_block(a->k, a->key)))
 		return -ENOENT;
 	key_begin(a->k, a->key, &was);
@@ -425,7 +445,7 @@ static void end_failed(struct act *a)
 		key->queue != RING_TOP && e.outcome == RING_OUTCOME_WORKER_DIED;
 
 	history_add(a->k, key, &e);
-	if (!has_died)
+	if (!has_died && !key_group_keeps_order(a->k, key))
 		key->place = 0;
 	if (fail_blame(a->k, key, &e)) {
 		extra_set_error(key, e.why.base, e.why.len);

@@ -172,7 +172,16 @@ bool machine_may_start(const struct machine *k, uint32_t queue)
 {
 	const struct queue *q = queue_live(k, queue);
 
-	return q != NULL && queue_may_start(k, q);
+	return q != NULL && queue_may_start(k, q) &&
+	       (q->pub.n_waiting == 0 || machine_window_size(k, queue) > 0);
+}
+
+size_t machine_window_size(const struct machine *k, uint32_t queue)
+{
+	const struct queue *q = queue_live(k, queue);
+
+	return q != NULL ? least(groups_n_next(q) + q->pub.n_once, RING_WINDOW)
+			 : 0;
 }
 
 size_t machine_window(const struct machine *k, uint32_t queue,
@@ -183,7 +192,7 @@ size_t machine_window(const struct machine *k, uint32_t queue,
 	if (q == NULL)
 		return 0;
 	const struct ids *once = &q->stages[STAGE_ONCE];
-	size_t n = order_turns(k, &q->stages[STAGE_READY], out, RING_WINDOW);
+	size_t n = groups_window(k, q, out);
 
 	for (uint32_t i = 0; i < once->n && n < RING_WINDOW; i++)
 		out[n++] = once->at[i];

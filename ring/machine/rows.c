@@ -60,6 +60,7 @@ enum meta_tag {
 	META_FORMER = 8,    /* see known.c */
 	META_PROLONGATION = 16,
 	META_PROLONG_MS = 17,
+	META_GROUPS = 32, /* see groups.c; the hash has their sum instead */
 };
 
 /* ---- To the store ---- */
@@ -159,6 +160,16 @@ static void put_tail(struct buf *b, const struct machine *k)
 	field_put_number(b, META_PROLONG_MS, k->prolong_ms);
 }
 
+static void put_groups(struct buf *b, const struct machine *k)
+{
+	struct buf groups = {0};
+
+	groups_put(&groups, k);
+	if (groups.len > 0)
+		field_put_nested(b, META_GROUPS, &groups);
+	free(groups.base);
+}
+
 static uint64_t n_keys(const struct machine *k)
 {
 	return k->by_id.n;
@@ -177,6 +188,8 @@ uint64_t machine_hash(const struct machine *k)
 	buf_u64(&b, k->row_sum);
 	buf_u64(&b, election_sum(k));
 	put_tail(&b, k);
+	if (k->group_sum != 0)
+		buf_u64(&b, k->group_sum);
 	hash = XXH3_64bits(b.base, b.len);
 	free(b.base);
 	return hash;
@@ -208,6 +221,7 @@ static void begin_collecting(struct machine *k)
 		put_rows(&out->meta, k->nodes[i]);
 	election_put(&out->meta, k);
 	put_tail(&out->meta, k);
+	put_groups(&out->meta, k);
 }
 
 /* Returns whether keys are left. */
@@ -491,6 +505,8 @@ static bool get_queues(struct bytes_in *r, struct field f, struct machine *k)
 		k->top.pub.n_discarded = field_number(r, f, UINT64_MAX);
 	else if (f.tag == META_FORMER)
 		return former_get(f.value, k);
+	else if (f.tag == META_GROUPS)
+		return groups_get(f.value, k);
 	else if (f.tag == META_FAILURES)
 		buf_put(&k->loaded_failures, f.value.at, bytes_left(&f.value));
 	else
@@ -571,6 +587,7 @@ static int list_key(struct machine *k, size_t i)
 		return -EBADMSG;
 	key->vnode = (uint16_t)placement_vnode(key->name, key->name_len,
 					       k->settings.vnodes);
+	key_group_on_load(k, key);
 	index_list(k, key);
 	return 0;
 }

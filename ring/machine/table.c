@@ -220,11 +220,19 @@ bool table_load(struct machine *k, size_t i)
 	return true;
 }
 
+/* Its group is still a draft of its own. */
+static void free_loaded(struct ring_key *key)
+{
+	if (key->group != NULL)
+		free((char *)key->group - offsetof(struct key_group, name));
+	key_free(key);
+}
+
 void table_drop_loaded(struct machine *k)
 {
 	for (size_t i = 0; i < k->n_loaded; i++)
 		if (k->loaded[i] != NULL)
-			key_free(k->loaded[i]);
+			free_loaded(k->loaded[i]);
 	free((void *)k->loaded);
 	k->loaded = NULL;
 	k->n_loaded = k->cap_loaded = 0;

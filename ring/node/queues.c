@@ -221,3 +221,15 @@ uint64_t *ring_list_stuck(const struct ring *r, uint32_t queue, size_t *n)
 {
 	return machine_list_stuck(r->keys, queue, n);
 }
+
+enum ring_hold ring_key_hold(const struct ring *r, const struct ring_key *key,
+			     const struct ring_key **ahead)
+{
+	return machine_hold(r->keys, key, ahead);
+}
+
+size_t ring_groups(const struct ring *r, uint32_t queue,
+		   struct ring_group out[RING_GROUPS_LISTED])
+{
+	return machine_groups(r->keys, queue, out);
+}

@@ -77,7 +77,8 @@ static size_t copy_size(const struct ring_op *ops, size_t n)
 	for (size_t i = 0; i < n; i++)
 		size += strlen(ops[i].name) + 1 + ops[i].note_len +
 			ops[i].args.after.len + ops[i].args.item.len +
-			ops[i].args.stderr_tail.len + ops[i].args.output.len;
+			ops[i].args.group.len + ops[i].args.stderr_tail.len +
+			ops[i].args.output.len;
 	return size;
 }
 
@@ -176,6 +177,7 @@ static struct ring_pending *pending_of(const struct ring *r,
 		op->args = args_of(r, op);
 		copy_bytes(&op->args.after, &at);
 		copy_bytes(&op->args.item, &at);
+		copy_bytes(&op->args.group, &at);
 		copy_bytes(&op->args.stderr_tail, &at);
 		copy_bytes(&op->args.output, &at);
 	}

@@ -541,10 +541,14 @@ const struct ring_key *ring_find_id(const struct ring *r, uint64_t id)
 bool ring_shows(const struct ring *r, const struct ring_key *key,
 		enum ring_view view)
 {
+	const struct ring_key *ahead;
+
 	if (key->hidden & HIDDEN_LEAVING && view != RING_VIEW_KEYS)
 		return false;
 	if (view == RING_VIEW_RECOVER && is_ready(key))
-		return shown_now(r, key) != 0 && view_may_start(r, key->queue);
+		return shown_now(r, key) != 0 &&
+		       view_may_start(r, key->queue) &&
+		       machine_hold(r->keys, key, &ahead) == RING_HOLD_NONE;
 	return shown_now(r, key) & BIT(view);
 }
 
@@ -631,9 +635,7 @@ size_t ring_count_in(const struct ring *r, uint32_t queue, enum ring_view view)
 		return ring_count(r, view);
 	if (view == RING_VIEW_RECOVER)
 		return view_may_start(r, queue)
-			       ? least(machine_queue_id(r->keys, queue)
-					       ->n_waiting,
-				       RING_WINDOW)
+			       ? machine_window_size(r->keys, queue)
 			       : 0;
 	if (BIT(view) & VIEWS_OURS)
 		return list_jobs(r, queue, view, NULL);

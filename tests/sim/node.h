@@ -274,6 +274,10 @@ enum planted {
 	PLANTED_UNEVEN,	   /* that it is to be spread, */
 	PLANTED_EARLY,	   /* the times of keys, */
 	PLANTED_AFTER,	   /* or their dependencies */
+	PLANTED_TURNS,	   /* it ignores the groups of keys, */
+	PLANTED_CROWD,	   /* the limit of groups, */
+	PLANTED_BURST,	   /* or their rate */
+	PLANTED_STALL,	   /* a group stays below its limit */
 	PLANTED_IDLE,	   /* the machine holds keys back from idle workers */
 	PLANTED_DEAF,	   /* a node does not tell the log of its workers */
 	PLANTED_TWICE,	   /* two callers get one key */

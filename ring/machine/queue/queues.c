@@ -15,11 +15,11 @@
 
 #include "gossip/base/fields.h"
 #include "gossip/base/util.h"
+#include "ring/machine/queue/pace.h"
 
 #define DEMANDS_MAX  65536   /* in all queues */
 #define WANTED_MAX   1048576 /* keys that the workers of a queue wait for */
 #define PRIVATE_MODE 0700
-#define BURST_MS     20 /* a rate makes up for commits that are so late */
 
 enum {
 	TAG_NAME = SCHEMA_TAGS,
@@ -72,35 +72,11 @@ void queue_note_activity(const struct machine *k, struct queue *q)
 		q->active_ms = k->now_ms;
 }
 
-/* ---- Policy ----
- *
- * A rate is kept by the generic cell rate algorithm (ITU-T I.371): each take
- * pushes busy_us forward by one interval. High rates get a small burst, because
- * takes happen only when an entry is applied. Their interval is longer by as
- * much, so that no period has more takes than the rate says. */
-
-struct pace {
-	uint64_t interval_us, burst_us;
-};
-
-static struct pace pace_of(const struct queue *q)
-{
-	uint64_t n = ring_pair_first(q->pub.policy[RING_POLICY_RATE]);
-	uint64_t ms = ring_pair_second(q->pub.policy[RING_POLICY_RATE]);
-
-	if (n == 0 || ms == 0)
-		return (struct pace){0};
-	uint64_t burst = least(n * BURST_MS / ms, n / 10);
-	uint64_t interval_us = (ms * 1000 + n - burst - 1) / (n - burst);
-
-	return (struct pace){interval_us, burst * interval_us};
-}
+/* ---- Policy ---- */
 
 uint64_t queue_opens_ms(const struct queue *q)
 {
-	uint64_t burst_us = pace_of(q).burst_us;
-
-	return q->busy_us > burst_us ? (q->busy_us - burst_us + 999) / 1000 : 0;
+	return pace_opens_ms(pace_of(q, RING_POLICY_RATE), q->busy_us);
 }
 
 bool queue_may_start(const struct machine *k, const struct queue *q)
@@ -115,11 +91,8 @@ bool queue_may_start(const struct machine *k, const struct queue *q)
 
 void queue_count_start(const struct machine *k, struct queue *q)
 {
-	uint64_t now_us = k->now_ms * 1000;
-
-	if (q->pub.policy[RING_POLICY_RATE] != 0)
-		q->busy_us = (q->busy_us > now_us ? q->busy_us : now_us) +
-			     pace_of(q).interval_us;
+	q->busy_us =
+		pace_take(pace_of(q, RING_POLICY_RATE), q->busy_us, k->now_ms);
 }
 
 /* ---- Demand ---- */
@@ -328,6 +301,7 @@ static void finish(struct machine *k, struct queue *q)
 	while (q->loads != NULL)
 		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it is the head */
 		load_free(q, q->loads);
+	groups_finish(k, q);
 	ids_finish(&q->all);
 	ids_finish(&q->by_age);
 	ids_finish(&q->detailed);
@@ -484,12 +458,29 @@ static int op_mark(struct machine *k, struct queue *q,
 	return 0;
 }
 
+static bool is_of_groups(uint64_t p)
+{
+	return p == RING_POLICY_GROUP_LIMIT || p == RING_POLICY_GROUP_RATE;
+}
+
+/* The shares of shards count on every key being free to start. */
+static bool clashes(const struct queue *q, const struct entry_op *op)
+{
+	if (op->token == 0)
+		return false;
+	if (op->id == RING_POLICY_SPREAD)
+		return q->pub.policy[RING_POLICY_GROUP_LIMIT] != 0 ||
+		       q->pub.policy[RING_POLICY_GROUP_RATE] != 0;
+	return is_of_groups(op->id) && queue_is_spread(q);
+}
+
 static int op_set_policy(struct machine *k, struct queue *q,
 			 const struct entry_op *op)
 {
 	if (op->id >= RING_N_POLICIES ||
 	    ring_policy_level((enum ring_policy)op->id) > k->level ||
-	    !ring_policy_is_valid((enum ring_policy)op->id, op->token))
+	    !ring_policy_is_valid((enum ring_policy)op->id, op->token) ||
+	    clashes(q, op))
 		return -EINVAL;
 	if (op->id == RING_POLICY_KEEP) {
 		if (op->token != 0 && !memory_may_pin(k, op, q))
@@ -502,11 +493,10 @@ static int op_set_policy(struct machine *k, struct queue *q,
 		set_private(q, op->token != 0);
 	q->pub.policy[op->id] = op->token;
 	count_all_shards(k, q, 1);
-	/* The next take waits no longer than the new rate asks for. */
-	struct pace pace = pace_of(q);
-
-	q->busy_us = least(q->busy_us,
-			   k->now_ms * 1000 + pace.interval_us + pace.burst_us);
+	q->busy_us =
+		pace_adopt(pace_of(q, RING_POLICY_RATE), q->busy_us, k->now_ms);
+	if (is_of_groups(op->id))
+		groups_on_policy(k, q);
 	tell(k, q, RING_QUEUE_CHANGED);
 	return 0;
 }

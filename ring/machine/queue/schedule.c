@@ -143,9 +143,11 @@ bool schedule_block(struct machine *k, struct ring_key *key)
 void schedule_start(struct machine *k, struct ring_key *key,
 		    const struct machine_user *user)
 {
-	if (!key_is_restarting(key)) /* else its command only goes on */
-		queue_count_start(k, queue_of(k, key));
 	key->token = ++k->token;
+	if (!key_is_restarting(key)) { /* else its command only goes on */
+		queue_count_start(k, queue_of(k, key));
+		key_group_count_start(k, key);
+	}
 	key->holder = user->node;
 	key->state = RING_HELD;
 	if (k->level >= RING_LEVEL_1_2 && key->submitter == 0 &&
@@ -208,7 +210,7 @@ static void wake(struct machine *k, struct ring_key *key)
 
 static bool may_dispatch(const struct machine *k, const struct queue *q)
 {
-	return q->stages[STAGE_READY].n > 0 && queue_may_start(k, q) &&
+	return groups_n_next(q) > 0 && queue_may_start(k, q) &&
 	       demand_next(k, q, NULL) != NULL;
 }
 
@@ -228,7 +230,7 @@ static struct demand *choose(const struct machine *k, const struct queue *q,
 
 static void dispatch(struct machine *k, struct queue *q, struct ring_shards *s)
 {
-	struct ring_key *key = order_first(k, &q->stages[STAGE_READY]);
+	struct ring_key *key = groups_next(k, q);
 
 	if (schedule_block(k, key))
 		return;
@@ -259,6 +261,7 @@ static void work(struct machine *k, struct queue *q, size_t n_steps)
 
 	for (size_t i = 0; i < n_steps && (key = next_awake(k, q)) != NULL; i++)
 		wake(k, key);
+	groups_wake(k, q, n_steps);
 	suspects_review(k, q);
 	if (may_dispatch(k, q))
 		machine_shards(k, q->pub.id, &shards);
@@ -282,6 +285,7 @@ static struct machine_due due_of(const struct machine *k, const struct queue *q)
 		due.ms = least(due.ms, done_due_ms(k, q));
 	due.ms = least(due.ms, done_batch_due_ms(q));
 	due.ms = least(due.ms, suspects_due_ms(k, q));
+	due.ms = least(due.ms, groups_due_ms(q));
 	if (q->pub.n_waiting > 0 && queue_opens_ms(q) > k->now_ms)
 		due.ms = least(due.ms, queue_opens_ms(q));
 	if (q->stages[STAGE_UNBLOCKED].n > 0 ||

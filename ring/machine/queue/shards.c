@@ -121,7 +121,7 @@ static void count_others(const struct machine *k, const struct queue *q,
 static uint32_t n_admitted(const struct queue *q, uint32_t n_placed)
 {
 	uint64_t limit = q->pub.policy[RING_POLICY_LIMIT];
-	uint32_t n = q->stages[STAGE_READY].n;
+	uint32_t n = q->by_age.n;
 
 	return limit == 0 ? n
 			  : (uint32_t)least(n, limit - least(limit, n_placed));

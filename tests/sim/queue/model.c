@@ -5,6 +5,8 @@
  *
  * - no key that is ready comes before it, unless it was taken by name;
  * - its queue is not paused, and is below its limit and its rate;
+ * - so is its group; with a limit of 1, no key keeps a place before it;
+ * - no other group has waited for its turn since the last start of this one;
  * - its time has come, by the clock of a leader;
  * - all that it waits for have succeeded.
  *
@@ -19,11 +21,21 @@
 #define RATE_MAX     64			 /* starts in the window of a rate */
 #define ENTRY_PLACES (UINT64_C(1) << 32) /* each request has RING_OPS_MAX */
 
+/* The starts of a queue or a group, for its rate. */
+struct starts {
+	uint64_t ms[RATE_MAX]; /* the last ones, as a ring buffer */
+	uint64_t n;	       /* since the rate was set */
+	uint64_t last_ms;
+};
+
 struct model_queue {
 	uint64_t policy[RING_N_POLICIES];
-	uint64_t started_ms[RATE_MAX]; /* the last starts, as a ring buffer */
-	uint64_t n_starts;	       /* since the rate was set */
-	uint64_t last_start_ms;
+	struct starts starts;
+	struct {
+		struct starts starts;
+		unsigned long turn; /* model.n_starts after its last one */
+		bool was_joined; /* since, by a key that has an older place */
+	} groups[JOB_GROUPS];
 	uint32_t n_running, n_restarting;
 	bool has_bars;
 };
@@ -162,6 +174,8 @@ static void plant(struct ring_op *op)
 		[RING_POLICY_LIMIT] = PLANTED_LIMIT,
 		[RING_POLICY_RATE] = PLANTED_RATE,
 		[RING_POLICY_PAUSED] = PLANTED_PAUSE,
+		[RING_POLICY_GROUP_LIMIT] = PLANTED_CROWD,
+		[RING_POLICY_GROUP_RATE] = PLANTED_BURST,
 		[RING_POLICY_SPREAD] = PLANTED_UNEVEN};
 
 	if (world.planted == PLANTED_NONE)
@@ -171,6 +185,11 @@ static void plant(struct ring_op *op)
 	if (op->type == RING_SET_POLICY && op->id == RING_POLICY_LIMIT &&
 	    world.planted == PLANTED_IDLE)
 		op->token = 1;
+	if (op->type == RING_SET_POLICY && op->id == RING_POLICY_GROUP_LIMIT &&
+	    op->token != 0 && world.planted == PLANTED_STALL)
+		op->token = 1;
+	if (world.planted == PLANTED_TURNS)
+		op->args.group = (struct ring_bytes){0};
 	if (world.planted == PLANTED_PRIORITY)
 		op->args.priority = 0;
 	if (world.planted == PLANTED_EARLY)
@@ -225,16 +244,19 @@ static bool is_asked(const struct job *job, enum ring_op_type type)
 
 /* ---- Policy ---- */
 
-/* Get the start that has to leave the window of the rate before the next one,
- * in machine time. False: there is none. */
-static bool rate_edge_ms(const struct model_queue *q, uint64_t *ms)
+/* Count the start of job. The window of the rate must have room for it. */
+static void count_start(struct starts *s, uint64_t rate, const struct job *job,
+			const char *whose)
 {
-	uint32_t n = ring_pair_first(q->policy[RING_POLICY_RATE]);
+	uint32_t n = ring_pair_first(rate);
+	uint64_t open_ms = n == 0 || s->n < n ? 0
+					      : s->ms[(s->n - n) % RATE_MAX] +
+							ring_pair_second(rate);
 
-	if (n == 0 || q->n_starts < n)
-		return false;
-	*ms = q->started_ms[(q->n_starts - n) % RATE_MAX];
-	return true;
+	if (model.now_ms < open_ms)
+		broken("%s starts above %s rate, %llu ms too early", job->name,
+		       whose, (unsigned long long)(open_ms - model.now_ms));
+	s->ms[s->n++ % RATE_MAX] = s->last_ms = model.now_ms;
 }
 
 static bool is_full(const struct model_queue *q)
@@ -246,24 +268,64 @@ static bool is_full(const struct model_queue *q)
 
 /* The ring may space starts evenly, so only a whole window without any is sure
  * to allow one. */
-static bool is_rested(const struct model_queue *q)
+static bool is_rested(const struct starts *s, uint64_t rate)
 {
-	return q->policy[RING_POLICY_RATE] == 0 ||
-	       model.now_ms >
-		       q->last_start_ms +
-			       ring_pair_second(q->policy[RING_POLICY_RATE]);
+	return rate == 0 || model.now_ms > s->last_ms + ring_pair_second(rate);
+}
+
+static bool are_fellows(const struct job *a, const struct job *b)
+{
+	return a->queue == b->queue && a->group == b->group;
+}
+
+static bool is_ordered(const struct job *job)
+{
+	return job->group != 0 &&
+	       queue_of(job->queue)->policy[RING_POLICY_GROUP_LIMIT] == 1;
+}
+
+static bool is_group_full(const struct job *job)
+{
+	uint64_t limit = queue_of(job->queue)->policy[RING_POLICY_GROUP_LIMIT];
+	uint64_t n = 0;
+
+	for (size_t i = 0; i < model.n_unfinished; i++)
+		n += are_fellows(model.unfinished[i], job) &&
+		     (is_running(model.unfinished[i]) ||
+		      model.unfinished[i]->is_restarting);
+	return job->group != 0 && limit != 0 && n >= limit;
+}
+
+/* Is it certain that the group of job lets a key of its priority start? */
+static bool is_free(const struct job *job)
+{
+	const struct model_queue *q = queue_of(job->queue);
+
+	if (job->group == 0)
+		return true;
+	for (size_t i = 0; is_ordered(job) && i < model.n_unfinished; i++) {
+		const struct job *other = model.unfinished[i];
+
+		if (are_fellows(other, job) && other->is_resting &&
+		    other->priority == job->priority)
+			return false;
+	}
+	return !is_group_full(job) &&
+	       is_rested(&q->groups[job->group].starts,
+			 q->policy[RING_POLICY_GROUP_RATE]);
 }
 
 bool model_may_start(uint32_t queue)
 {
 	const struct model_queue *q = queue_of(queue);
 
-	if (q->policy[RING_POLICY_PAUSED] != 0 || is_full(q) || !is_rested(q) ||
-	    q->has_bars)
+	if (q->policy[RING_POLICY_PAUSED] != 0 || is_full(q) ||
+	    !is_rested(&q->starts, q->policy[RING_POLICY_RATE]) || q->has_bars)
 		return false;
 	for (size_t i = 0; i < model.n_unfinished; i++)
 		if (model.unfinished[i]->queue == queue &&
-		    is_ready(model.unfinished[i]))
+		    is_ready(model.unfinished[i]) &&
+		    is_free(model.unfinished[i]))
 			return true;
 	return false;
 }
@@ -283,20 +345,21 @@ unsigned long model_n_starts(void)
 static void check_policy(const struct job *job)
 {
 	struct model_queue *q = queue_of(job->queue);
-	uint32_t window_ms = ring_pair_second(q->policy[RING_POLICY_RATE]);
-	uint64_t edge_ms;
 
 	if (q->policy[RING_POLICY_PAUSED] != 0)
 		broken("%s starts in a queue that is paused", job->name);
 	if (is_full(q))
 		broken("%s starts above the limit: %u run", job->name,
 		       q->n_running);
-	if (rate_edge_ms(q, &edge_ms) && model.now_ms < edge_ms + window_ms)
-		broken("%s starts above the rate, %llu ms too early", job->name,
-		       (unsigned long long)(edge_ms + window_ms -
-					    model.now_ms));
-	q->started_ms[q->n_starts++ % RATE_MAX] = model.now_ms;
-	q->last_start_ms = model.now_ms;
+	if (is_group_full(job))
+		broken("%s starts above its group's limit", job->name);
+	count_start(&q->starts, q->policy[RING_POLICY_RATE], job, "the");
+	if (job->group != 0)
+		count_start(&q->groups[job->group].starts,
+			    q->policy[RING_POLICY_GROUP_RATE], job,
+			    "its group's");
+	q->groups[job->group].turn = model.n_starts + 1;
+	q->groups[job->group].was_joined = false;
 }
 
 static bool comes_before(const struct job *a, const struct job *b)
@@ -305,13 +368,46 @@ static bool comes_before(const struct job *a, const struct job *b)
 					  : a->last_place < b->first_place;
 }
 
+/* Has other waited for its group's turn since the last start of that of job? */
+static bool is_passed_over(const struct job *other, const struct job *job)
+{
+	const struct model_queue *q = queue_of(job->queue);
+	unsigned long turn = q->groups[job->group].turn;
+
+	return other->priority == job->priority &&
+	       !q->groups[job->group].was_joined && other->ready_at < turn &&
+	       q->groups[other->group].turn < turn;
+}
+
+/* This holds also for a key that is taken by name. */
+static void check_group_order(const struct job *job)
+{
+	for (size_t i = 0; is_ordered(job) && i < model.n_unfinished; i++) {
+		const struct job *other = model.unfinished[i];
+
+		if (are_fellows(other, job) &&
+		    other->priority == job->priority &&
+		    (is_ready(other) || other->holds_group) &&
+		    comes_before(other, job))
+			broken("%s overtakes %s in its group", job->name,
+			       other->name);
+	}
+}
+
 static void check_order(const struct job *job)
 {
 	for (size_t i = 0; i < model.n_unfinished; i++) {
 		const struct job *other = model.unfinished[i];
 
-		if (other->queue == job->queue && is_ready(other) &&
-		    comes_before(other, job))
+		if (other->queue != job->queue || !is_ready(other) ||
+		    !is_free(other))
+			continue;
+		if (is_passed_over(other, job))
+			broken("%s starts out of turn: %s has waited since the "
+			       "last start of its group",
+			       job->name, other->name);
+		if (are_fellows(other, job) ? comes_before(other, job)
+					    : other->priority > job->priority)
 			broken("%s (priority %d) starts out of order, before "
 			       "%s (%d)",
 			       job->name, job->priority, other->name,
@@ -338,7 +434,7 @@ static void on_start(struct job *job, const struct ring_key *key)
 {
 	/* Its command has outlived a daemon, and goes on: nothing starts. */
 	if (job->is_restarting && is_asked(job, RING_TAKE)) {
-		queue_of(job->queue)->last_start_ms = model.now_ms;
+		queue_of(job->queue)->starts.last_ms = model.now_ms;
 		job->keeps_place = true;
 		return;
 	}
@@ -350,6 +446,7 @@ static void on_start(struct job *job, const struct ring_key *key)
 	check_dependencies(job);
 	if (key->flags & RING_FLAG_DISPATCHED)
 		check_order(job);
+	check_group_order(job);
 	check_policy(job);
 	job->keeps_place = true;
 	model.n_starts++;
@@ -386,6 +483,13 @@ static void on_set(struct job *job, const struct ring_args *args)
 		job->priority = args->priority;
 	if (args->sets & RING_SETS_AT)
 		set_at(job, args->at_us);
+	if (args->sets & RING_SETS_GROUP) {
+		job->group =
+			args->group.len > 0 ? args->group.base[0] - '0' : 0;
+		queue_of(job->queue)->groups[job->group].was_joined = true;
+	}
+	job->ready_at = model.n_starts;
+	job->holds_group = false;
 	job->last_place = end_of_entry();
 	job->keeps_place = false;
 }
@@ -394,6 +498,9 @@ static void on_set(struct job *job, const struct ring_args *args)
  * reasons may stand anywhere among them. */
 static void on_ready(struct job *job, bool is_new)
 {
+	job->ready_at = model.n_starts;
+	if (job->holds_group)
+		return;
 	if (is_new && model.intent != NULL) {
 		job->first_place = model.request_place + job->number -
 				   model.intent->job->number;
@@ -447,6 +554,7 @@ static void note_fate(struct job *job, const struct ring_key *key,
 	job->was_parked |= key->state == RING_PARKED;
 	if (key->state == RING_PARKED ||
 	    (is_asked(job, RING_GIVE) && !model.intent->args.is_excused &&
+	     !is_ordered(job) &&
 	     model.intent->args.outcome == RING_OUTCOME_FAILED)) {
 		job->keeps_place = false;
 		job->first_place = 0;
@@ -473,6 +581,11 @@ static void take_over(struct job *job, const struct ring_key *key,
 	job->is_restarting = !is_removed && key->reason == RING_RESTART &&
 			     key->backoff_ms > 0;
 	q->n_restarting += job->is_restarting;
+	job->is_resting = !is_removed && key->state == RING_DELAYED &&
+			  key->backoff_ms > 0;
+	if (is_running(job) || !job->is_resting)
+		job->holds_group =
+			job->is_resting && job->keeps_place && is_ordered(job);
 	job->state = key->state;
 	job->is_submitting = key->submitting;
 	job->is_over = is_removed;
@@ -526,6 +639,17 @@ void model_on_entry(const struct machine *k, const void *entry, size_t len)
 			model.unfinished[i]->at_us <= model.wall_us;
 }
 
+/* Would the policy limit the groups of shards? That is refused. */
+static bool clashes(const struct model_queue *q, const struct intent *intent)
+{
+	uint64_t p[RING_N_POLICIES];
+
+	memcpy(p, q->policy, sizeof(p));
+	p[intent->policy] = intent->value;
+	return p[RING_POLICY_SPREAD] != 0 && (p[RING_POLICY_GROUP_LIMIT] != 0 ||
+					      p[RING_POLICY_GROUP_RATE] != 0);
+}
+
 void model_on_request(const struct machine_origin *origin)
 {
 	const struct request_id wanted = {origin->id, origin->boot,
@@ -539,11 +663,14 @@ void model_on_request(const struct machine_origin *origin)
 		return;
 	struct model_queue *q = queue_of(a->intent.args.queue);
 
+	if (clashes(q, &a->intent))
+		return;
 	q->policy[a->intent.policy] = a->intent.value;
-	if (a->intent.policy == RING_POLICY_RATE) {
-		q->n_starts = 0;
-		q->last_start_ms = model.now_ms;
-	}
+	if (a->intent.policy == RING_POLICY_RATE)
+		q->starts = (struct starts){.last_ms = model.now_ms};
+	for (int i = 0;
+	     a->intent.policy == RING_POLICY_GROUP_RATE && i < JOB_GROUPS; i++)
+		q->groups[i].starts = (struct starts){.last_ms = model.now_ms};
 }
 
 void model_on_answer(void)

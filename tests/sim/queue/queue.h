@@ -20,6 +20,8 @@
 #define SECOND	      (1000 * MS)
 #define JOB_NAME_SIZE 16
 #define JOB_AFTER_MAX 3
+#define JOB_GROUPS                                                             \
+	4 /* with 0, which is none; the name of another is its digit */
 
 /* A key of a queue. Its name is "j" and its number, so each has one life. */
 struct job {
@@ -29,6 +31,7 @@ struct job {
 	/* As users have asked for it. */
 	uint32_t queue;
 	int16_t priority;
+	uint8_t group;
 	uint64_t at_us;
 	struct numbers after; /* jobs */
 	uint32_t after_queue; /* and all that it has at the submission; or 0 */
@@ -50,6 +53,10 @@ struct job {
 	/* Its place in the order of readiness lies between these two. Where the
 	 * contract leaves a choice, they differ. */
 	uint64_t first_place, last_place;
+	unsigned long
+		ready_at; /* model_n_starts() when it got ready, or changed */
+	bool is_resting;  /* in a back-off */
+	bool holds_group; /* and keeps its place in a group with an order */
 
 	/* As its workers have seen it. */
 	struct worker *worker; /* the last one that began it */

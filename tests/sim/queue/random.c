@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Random users of queues. Producers submit keys with priorities, times and
- * dependencies, whole or in two steps. Operators change policies and
+/* Random users of queues. Producers submit keys with priorities, times, groups
+ * and dependencies, whole or in two steps. Operators change policies and
  * attributes, cancel, retry and discard keys, and remove queues.
  *
  * After the faults they go on for a while, in which no key may wait for long
@@ -112,6 +112,20 @@ static int16_t draw_priority(void)
 	return (int16_t)(((int)below(3) - 1) * RING_PRIORITY_MAX);
 }
 
+/* A fault that is planted elsewhere is found sooner without groups. */
+static bool has_groups(const struct node *n)
+{
+	return ring_level(n->ring) >= RING_LEVEL_1_2 &&
+	       (world.planted == PLANTED_NONE ||
+		(world.planted >= PLANTED_TURNS &&
+		 world.planted <= PLANTED_STALL));
+}
+
+static struct ring_bytes group_name(uint8_t group)
+{
+	return (struct ring_bytes){&"0123456789"[group], group != 0};
+}
+
 /* Let job wait for some others, and write their names to text. */
 static struct ring_bytes draw_after(const struct ring *r, struct job *job,
 				    char *text)
@@ -155,6 +169,9 @@ static void submit(struct node *n, const struct ring_queue *q, bool is_shard)
 		args->is_complete = n_ops > 1 || !one_in(4);
 		if (one_in(3))
 			args->priority = job->priority = draw_priority();
+		if (has_groups(n) && strcmp(q->name, names[QUEUE_B]) != 0)
+			job->group = (uint8_t)below(JOB_GROUPS);
+		args->group = group_name(job->group);
 		if (one_in(5))
 			args->at_us = job->at_us = draw_time_us();
 		if (one_in(5))
@@ -181,10 +198,24 @@ static void complete(struct node *n)
 
 /* ---- Operators ---- */
 
+static void change_group_policy(struct node *n, const struct ring_queue *q)
+{
+	if (one_in(3))
+		set_policy(n, q, RING_POLICY_GROUP_RATE,
+			   one_in(2) ? 0 : ring_pair(1 + below(4), 1000));
+	else
+		set_policy(n, q, RING_POLICY_GROUP_LIMIT,
+			   one_in(2) ? 1 : below(4));
+}
+
 static void change_policy(struct node *n, const struct ring_queue *q)
 {
 	bool lifts = one_in(2);
 
+	if (has_groups(n) && world.planted != PLANTED_TURNS && one_in(2)) {
+		change_group_policy(n, q);
+		return;
+	}
 	switch (below(6)) {
 	case 0:
 	case 1:
@@ -221,6 +252,9 @@ static void change_key(struct node *n, const struct job *job)
 		op.type = RING_CANCEL;
 	} else if (one_in(6)) {
 		op.type = RING_FINISH;
+	} else if (has_groups(n) && one_in(4)) {
+		op.args.sets = RING_SETS_GROUP;
+		op.args.group = group_name((uint8_t)below(JOB_GROUPS));
 	} else if (one_in(2)) {
 		op.args.sets = RING_SETS_PRIORITY;
 		op.args.priority = draw_priority();
@@ -260,13 +294,15 @@ static void act(struct node *n)
 static void clear_the_way(struct node *n)
 {
 	static const enum ring_policy limits[] = {
-		RING_POLICY_LIMIT, RING_POLICY_RATE, RING_POLICY_PAUSED};
+		RING_POLICY_LIMIT, RING_POLICY_RATE, RING_POLICY_PAUSED,
+		RING_POLICY_GROUP_LIMIT, RING_POLICY_GROUP_RATE};
 	const struct job *job = any_job();
 
 	for (size_t i = 0; i < N_QUEUES; i++) {
 		const struct ring_queue *q = ring_queue(n->ring, names[i]);
 
-		for (size_t j = 0; q != NULL && j < 3; j++)
+		for (size_t j = 0;
+		     q != NULL && j < sizeof(limits) / sizeof(*limits); j++)
 			if (q->policy[limits[j]] != 0)
 				set_policy(n, q, limits[j], 0);
 		if (q != NULL && i == QUEUE_SHARDS && !model_is_spread(q->id))

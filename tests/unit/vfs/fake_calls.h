@@ -334,6 +334,18 @@ size_t ring_bars(const struct ring *r, uint32_t queue, struct ring_bar *out,
 	abort();
 }
 
+enum ring_hold ring_key_hold(const struct ring *r, const struct ring_key *key,
+			     const struct ring_key **ahead)
+{
+	return RING_HOLD_NONE;
+}
+
+size_t ring_groups(const struct ring *r, uint32_t queue,
+		   struct ring_group out[RING_GROUPS_LISTED])
+{
+	abort();
+}
+
 bool ring_shards(const struct ring *r, uint32_t queue, struct ring_shards *out)
 {
 	abort();

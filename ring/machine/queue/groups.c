@@ -1,0 +1,642 @@
+/* SPDX-License-Identifier: MIT */
+/* The groups of a queue, and which ready key is the next.
+ *
+ * A group has its waiting keys in a sorted set, its line. It is open while its
+ * limit, its rate and its order let one of them start. The open groups are in a
+ * heap, by the priority of that key, and then by their rank: the key's place, or
+ * the token of the group's last start if that is later. So a group that was served
+ * goes behind all that wait, and one that cannot start costs a take nothing. The
+ * keys without a group stay in the queue's own heap, and have one such rank.
+ *
+ * Nearly all of this follows from the keys. The rest is a group's state: its last
+ * start, while it has keys that wait or run; and its rate, until that is rested.
+ * A group exists while it has keys or a state. In the store:
+ *
+ *   for each group with a state, in no order:
+ *       queue u32 | turn u64 | busy_us u64 | is_pausing u8 | name_len u8 | name
+ *
+ * The hash has the sum of the XXH3 of these. */
+#include "ring/machine/machine_impl.h"
+
+#include <assert.h>
+#include <string.h>
+#include <xxhash.h>
+
+#include "ring/machine/queue/pace.h"
+
+#define NOWHERE	    UINT32_MAX /* as an index in a heap */
+#define STATE_BYTES (4 + 8 + 8 + 1 + 1)
+
+/* A key in the line of its group. */
+struct seat {
+	struct treap node;
+	struct ring_key *key;
+};
+
+/* The order of a line: the ready keys, then those that keep their place through a
+ * back-off. */
+struct position {
+	bool is_resting;
+	int priority;
+	uint64_t place, id;
+};
+
+struct state {
+	uint64_t turn, busy_us;
+	bool is_pausing;
+};
+
+static struct key_group *group_of(const struct ring_key *key)
+{
+	return (struct key_group *)(key->group -
+				    offsetof(struct key_group, name));
+}
+
+static int compare_numbers(uint64_t a, uint64_t b)
+{
+	return (a > b) - (a < b);
+}
+
+static uint64_t later(uint64_t a, uint64_t b)
+{
+	return a > b ? a : b;
+}
+
+/* ---- The line ---- */
+
+static bool is_seated(const struct ring_key *key)
+{
+	if (key->state == RING_OFFERED)
+		return !key->submitting;
+	return key->state == RING_DELAYED && key->backoff_ms > 0 &&
+	       key->place != 0;
+}
+
+static struct position position_of(const struct ring_key *key)
+{
+	return (struct position){key->state == RING_DELAYED, key->priority,
+				 key->place, key->id};
+}
+
+static int compare_seats(const void *sought, const struct treap *node)
+{
+	const struct position *a = sought;
+	const struct position b = position_of(((const struct seat *)node)->key);
+
+	if (a->is_resting != b.is_resting)
+		return a->is_resting ? 1 : -1;
+	if (a->priority != b.priority)
+		return b.priority - a->priority;
+	return a->place != b.place ? compare_numbers(a->place, b.place)
+				   : compare_numbers(a->id, b.id);
+}
+
+/* Get the first ready or resting key with at most this priority; or NULL. */
+static struct ring_key *first_from(const struct key_group *g, bool is_resting,
+				   int priority)
+{
+	const struct position from = {is_resting, priority, 0, 0};
+	const struct seat *s =
+		(struct seat *)treap_from(g->line, &from, compare_seats);
+
+	return s != NULL && position_of(s->key).is_resting == is_resting
+		       ? s->key
+		       : NULL;
+}
+
+/* Get the resting key that keeps a place before key, in its priority; or NULL. */
+static struct ring_key *resting_before(const struct key_group *g,
+				       const struct ring_key *key)
+{
+	struct ring_key *other = first_from(g, true, key->priority);
+
+	if (other == NULL || other->priority != key->priority)
+		return NULL;
+	return (other->place != key->place ? other->place < key->place
+					   : other->id < key->id)
+		       ? other
+		       : NULL;
+}
+
+static bool is_ordered(const struct queue *q)
+{
+	return q->pub.policy[RING_POLICY_GROUP_LIMIT] == 1;
+}
+
+static bool is_full(const struct queue *q, const struct key_group *g)
+{
+	uint64_t limit = q->pub.policy[RING_POLICY_GROUP_LIMIT];
+
+	return limit != 0 && g->n_running >= limit;
+}
+
+/* Get the key of g that may start now; or NULL. Each step passes a priority that
+ * is held up. */
+static struct ring_key *next_of(const struct queue *q,
+				const struct key_group *g)
+{
+	if (g->is_pausing || is_full(q, g))
+		return NULL;
+	struct ring_key *key = first_from(g, false, RING_PRIORITY_MAX);
+
+	while (key != NULL && is_ordered(q) && resting_before(g, key) != NULL)
+		key = first_from(g, false, key->priority - 1);
+	return key;
+}
+
+/* ---- The heaps ---- */
+
+struct sorting {
+	enum group_heap heap;
+	struct pace pace; /* only for GROUPS_KEPT */
+};
+
+static bool has_state(const struct key_group *g)
+{
+	return g->turn != 0 || g->busy_us != 0;
+}
+
+/* Get the machine time at which the rate of g opens, or else is rested. */
+static uint64_t due_ms(struct pace pace, const struct key_group *g)
+{
+	if (g->is_pausing)
+		return pace_opens_ms(pace, g->busy_us);
+	return g->busy_us != 0 ? (g->busy_us + 999) / 1000 : UINT64_MAX;
+}
+
+static bool is_before(const void *item_a, const void *item_b, const void *data)
+{
+	const struct key_group *a = *(struct key_group *const *)item_a;
+	const struct key_group *b = *(struct key_group *const *)item_b;
+	const struct sorting *s = data;
+	int side = 0;
+
+	if (s->heap == GROUPS_LARGE)
+		side = compare_numbers(b->n_unfinished, a->n_unfinished);
+	else if (s->heap == GROUPS_OPEN && a->priority != b->priority)
+		side = b->priority - a->priority;
+	else if (s->heap == GROUPS_OPEN)
+		side = compare_numbers(a->rank, b->rank);
+	else if (a->busy_us == 0 && b->busy_us == 0)
+		return false; /* Neither is ever due. */
+	else
+		side = compare_numbers(due_ms(s->pace, a), due_ms(s->pace, b));
+	return (side != 0 ? side : strcmp(a->name, b->name)) < 0;
+}
+
+static void on_move(const void *item, uint32_t at, const void *data)
+{
+	const struct sorting *s = data;
+
+	(*(struct key_group *const *)item)->at[s->heap] = at;
+}
+
+static struct key_group *group_at(const struct queue *q, enum group_heap heap,
+				  uint32_t at)
+{
+	const struct heap *h = &q->groups.heaps[heap];
+
+	return at < h->n ? ((struct key_group **)h->items)[at] : NULL;
+}
+
+/* Put g into a heap, move it to its place there, or take it out. */
+static void settle(struct queue *q, enum group_heap heap, struct key_group *g,
+		   bool belongs)
+{
+	if (!belongs && g->at[heap] == NOWHERE)
+		return;
+	const struct sorting s = {heap, pace_of(q, RING_POLICY_GROUP_RATE)};
+	const struct heap_order order = {sizeof(struct key_group *), is_before,
+					 on_move, &s};
+	struct heap *h = &q->groups.heaps[heap];
+
+	if (!belongs) {
+		heap_remove(h, &order, g->at[heap]);
+		g->at[heap] = NOWHERE;
+	} else if (g->at[heap] == NOWHERE) {
+		heap_push(h, &order, (const void *)&g);
+	} else {
+		heap_replace(h, &order, g->at[heap], (const void *)&g);
+	}
+	if (h->cap > 64 && h->n < h->cap / 4) {
+		h->cap /= 2;
+		h->items = xrealloc(h->items, h->cap * order.size);
+	}
+}
+
+/* Get the first groups of a heap, in order. Returns their number. The next one is
+ * always a child of one that was taken before. */
+static size_t list_first(const struct queue *q, enum group_heap heap,
+			 struct key_group **out, size_t most)
+{
+	const struct sorting s = {.heap = heap};
+	const struct heap_order order = {sizeof(struct key_group *), is_before,
+					 NULL, &s};
+	struct key_group *g = group_at(q, heap, 0);
+	struct heap next = {0};
+	size_t n = 0;
+
+	if (g != NULL)
+		heap_push(&next, &order, (const void *)&g);
+	for (; n < most && next.n > 0; n++) {
+		heap_pop(&next, &order, (void *)&out[n]);
+		for (uint32_t c = 1; c <= 2; c++) {
+			g = group_at(q, heap, 2 * out[n]->at[heap] + c);
+			if (g != NULL)
+				heap_push(&next, &order, (const void *)&g);
+		}
+	}
+	heap_finish(&next);
+	return n;
+}
+
+/* ---- A group's life ---- */
+
+static int compare_names(const void *name, const struct treap *node)
+{
+	return strcmp(name, ((const struct key_group *)node)->name);
+}
+
+static void put_state(struct buf *b, const struct queue *q,
+		      const struct key_group *g)
+{
+	size_t len = strlen(g->name);
+
+	buf_u32(b, q->pub.id);
+	buf_u64(b, g->turn);
+	buf_u64(b, g->busy_us);
+	buf_u8(b, g->is_pausing);
+	buf_u8(b, (uint8_t)len);
+	buf_put(b, g->name, len);
+}
+
+static uint64_t sum_of(struct machine *k, const struct queue *q,
+		       const struct key_group *g)
+{
+	if (!has_state(g))
+		return 0;
+	k->scratch.len = 0;
+	put_state(&k->scratch, q, g);
+	return XXH3_64bits(k->scratch.base, k->scratch.len);
+}
+
+static void set_state(struct machine *k, struct queue *q, struct key_group *g,
+		      struct state s)
+{
+	assert(s.busy_us != 0 || !s.is_pausing);
+	k->group_sum -= sum_of(k, q, g);
+	g->turn = s.turn;
+	g->busy_us = s.busy_us;
+	g->is_pausing = s.is_pausing;
+	k->group_sum += sum_of(k, q, g);
+	settle(q, GROUPS_KEPT, g, has_state(g));
+}
+
+static void set_busy(struct machine *k, struct queue *q, struct key_group *g,
+		     uint64_t turn, uint64_t busy_us)
+{
+	struct pace pace = pace_of(q, RING_POLICY_GROUP_RATE);
+
+	if (busy_us <= k->now_ms * 1000)
+		busy_us = 0;
+	set_state(k, q, g,
+		  (struct state){turn, busy_us,
+				 pace_opens_ms(pace, busy_us) > k->now_ms});
+}
+
+/* Each key counts for the memory of its group (memory.c). Without keys, that is
+ * left to the queue. */
+static void count_keyless(struct machine *k, struct queue *q,
+			  const struct key_group *g, int n)
+{
+	uint64_t bytes =
+		(uint64_t)(n * (int64_t)key_group_bytes(strlen(g->name)));
+
+	k->memory += bytes;
+	q->bytes[ACCOUNT_PINNED] += bytes;
+	q->pub.bytes += bytes;
+}
+
+/* Get the group of q with the name of draft, which it takes. */
+static struct key_group *intern(struct machine *k, struct queue *q,
+				struct key_group *draft)
+{
+	struct treap *found =
+		treap_from(q->groups.by_name, draft->name, compare_names);
+
+	if (found != NULL && compare_names(draft->name, found) == 0) {
+		free(draft);
+		return (struct key_group *)found;
+	}
+	for (int i = 0; i < N_GROUP_HEAPS; i++)
+		draft->at[i] = NOWHERE;
+	treap_insert(&q->groups.by_name, &draft->node, draft->name,
+		     compare_names);
+	count_keyless(k, q, draft, 1);
+	return draft;
+}
+
+/* Bring all that follows from the keys and the state of g up to date. It may be
+ * gone then. */
+static void review(struct machine *k, struct queue *q, struct key_group *g)
+{
+	const struct ring_key *next = next_of(q, g);
+
+	if (g->turn != 0 && g->line == NULL && g->n_running == 0 && !k->loading)
+		set_state(k, q, g,
+			  (struct state){0, g->busy_us, g->is_pausing});
+	if (next != NULL) {
+		g->priority = next->priority;
+		g->rank = later(next->place, g->turn);
+	}
+	settle(q, GROUPS_OPEN, g, next != NULL);
+	settle(q, GROUPS_LARGE, g, g->n_unfinished > 1);
+	if (g->n_keys > 0 || has_state(g))
+		return;
+	assert(g->line == NULL && g->n_running == 0);
+	count_keyless(k, q, g, -1);
+	free(treap_remove(&q->groups.by_name, g->name, compare_names));
+	if (q->groups.by_name == NULL)
+		q->groups.turn = 0;
+}
+
+void groups_finish(struct machine *k, struct queue *q)
+{
+	while (q->groups.by_name != NULL) {
+		struct key_group *g =
+			(struct key_group *)treap_unlink(&q->groups.by_name);
+
+		k->group_sum -= sum_of(k, q, g);
+		if (g->n_keys == 0)
+			count_keyless(k, q, g, -1);
+		while (g->line != NULL)
+			free(treap_unlink(&g->line));
+		free(g);
+	}
+	for (int i = 0; i < N_GROUP_HEAPS; i++)
+		heap_finish(&q->groups.heaps[i]);
+}
+
+/* ---- Keys ---- */
+
+static void attach(struct machine *k, struct ring_key *key,
+		   struct key_group *draft)
+{
+	struct queue *q = queue_of(k, key);
+	struct key_group *g = intern(k, q, draft);
+
+	if (g->n_keys++ == 0)
+		count_keyless(k, q, g, -1);
+	key->group = g->name;
+}
+
+bool key_group_is(const struct ring_key *key, struct ring_bytes name)
+{
+	if (key->group == NULL || name.len == 0)
+		return key->group == NULL && name.len == 0;
+	return strlen(key->group) == name.len &&
+	       memcmp(key->group, name.base, name.len) == 0;
+}
+
+void key_group_set(struct machine *k, struct ring_key *key,
+		   struct ring_bytes name)
+{
+	if (key_group_is(key, name))
+		return;
+	if (key->state == RING_DELAYED) /* It has not failed in the new one. */
+		key->place = 0;
+	key_group_drop(k, key);
+	key->group = NULL;
+	if (name.len > 0)
+		attach(k, key, key_group_draft(name.base, name.len));
+}
+
+void key_group_drop(struct machine *k, const struct ring_key *key)
+{
+	if (key->group == NULL)
+		return;
+	struct key_group *g = group_of(key);
+
+	if (--g->n_keys == 0)
+		count_keyless(k, queue_of(k, key), g, 1);
+	review(k, queue_of(k, key), g);
+}
+
+static void count(struct key_group *g, const struct ring_key *key, int n)
+{
+	if (key->state != RING_DONE)
+		g->n_unfinished += (uint32_t)n;
+	if (ring_key_is_running(key) || key_is_restarting(key))
+		g->n_running += (uint32_t)n;
+}
+
+void key_group_leave(const struct ring_key *key)
+{
+	if (key->group == NULL)
+		return;
+	const struct position at = position_of(key);
+
+	count(group_of(key), key, -1);
+	if (is_seated(key))
+		free(treap_remove(&group_of(key)->line, &at, compare_seats));
+}
+
+void key_group_join(struct machine *k, struct ring_key *key)
+{
+	if (key->group == NULL)
+		return;
+	struct key_group *g = group_of(key);
+
+	count(g, key, 1);
+	if (is_seated(key)) {
+		const struct position at = position_of(key);
+		struct seat *s = xmalloc(sizeof(*s));
+
+		s->key = key;
+		treap_insert(&g->line, &s->node, &at, compare_seats);
+	}
+	review(k, queue_of(k, key), g);
+}
+
+void key_group_count_start(struct machine *k, const struct ring_key *key)
+{
+	struct queue *q = queue_of(k, key);
+
+	if (key->group != NULL)
+		set_busy(k, q, group_of(key), key->token,
+			 pace_take(pace_of(q, RING_POLICY_GROUP_RATE),
+				   group_of(key)->busy_us, k->now_ms));
+	else if (q->groups.by_name != NULL)
+		q->groups.turn = key->token;
+}
+
+bool key_group_keeps_order(const struct machine *k, const struct ring_key *key)
+{
+	return key->group != NULL && is_ordered(queue_of(k, key));
+}
+
+enum ring_hold machine_hold(const struct machine *k, const struct ring_key *key,
+			    const struct ring_key **ahead)
+{
+	if (key->group == NULL || key->state != RING_OFFERED || key->submitting)
+		return RING_HOLD_NONE;
+	const struct queue *q = queue_of(k, key);
+	const struct key_group *g = group_of(key);
+
+	if (is_ordered(q)) {
+		const struct ring_key *first =
+			first_from(g, false, key->priority);
+
+		*ahead = resting_before(g, first);
+		if (*ahead == NULL)
+			*ahead = first;
+		if (*ahead != key)
+			return RING_HOLD_ORDER;
+	}
+	if (is_full(q, g))
+		return RING_HOLD_LIMIT;
+	return g->is_pausing ? RING_HOLD_RATE : RING_HOLD_NONE;
+}
+
+/* ---- A queue ---- */
+
+/* Does key, the first one without a group, come before the next of g? */
+static bool is_own_turn(const struct queue *q, const struct ring_key *key,
+			const struct key_group *g)
+{
+	if (key->priority != g->priority)
+		return key->priority > g->priority;
+	return later(key->place, q->groups.turn) <= g->rank;
+}
+
+struct ring_key *groups_next(const struct machine *k, const struct queue *q)
+{
+	struct ring_key *key = order_first(k, &q->stages[STAGE_READY]);
+	const struct key_group *g = group_at(q, GROUPS_OPEN, 0);
+
+	return g == NULL || (key != NULL && is_own_turn(q, key, g))
+		       ? key
+		       : next_of(q, g);
+}
+
+size_t groups_window(const struct machine *k, const struct queue *q,
+		     uint64_t out[RING_WINDOW])
+{
+	struct key_group *groups[RING_WINDOW];
+	uint64_t own[RING_WINDOW];
+	size_t n_groups = list_first(q, GROUPS_OPEN, groups, RING_WINDOW);
+	size_t n_own =
+		order_turns(k, &q->stages[STAGE_READY], own, RING_WINDOW);
+	size_t i = 0, j = 0;
+
+	while (i + j < RING_WINDOW && i < n_own && j < n_groups) {
+		const struct ring_key *key = machine_find_id(k, own[i]);
+
+		if (i == 0 ? is_own_turn(q, key, groups[j])
+			   : key->priority > groups[j]->priority) {
+			out[i++ + j] = key->id;
+		} else {
+			out[i + j] = next_of(q, groups[j])->id;
+			j++;
+		}
+	}
+	for (; i + j < RING_WINDOW && i < n_own; i++)
+		out[i + j] = own[i];
+	for (; i + j < RING_WINDOW && j < n_groups; j++)
+		out[i + j] = next_of(q, groups[j])->id;
+	return i + j;
+}
+
+uint64_t groups_due_ms(const struct queue *q)
+{
+	const struct key_group *g = group_at(q, GROUPS_KEPT, 0);
+
+	return g != NULL ? due_ms(pace_of(q, RING_POLICY_GROUP_RATE), g)
+			 : UINT64_MAX;
+}
+
+void groups_wake(struct machine *k, struct queue *q, size_t most)
+{
+	for (; most > 0 && groups_due_ms(q) <= k->now_ms; most--) {
+		struct key_group *g = group_at(q, GROUPS_KEPT, 0);
+
+		set_busy(k, q, g, g->turn, g->busy_us);
+		review(k, q, g);
+	}
+}
+
+/* Only a group with a state can be held up: one that has a key that runs or rests
+ * has had a turn. The order of their heap depends on the rate, so it is made
+ * anew. */
+void groups_on_policy(struct machine *k, struct queue *q)
+{
+	struct pace pace = pace_of(q, RING_POLICY_GROUP_RATE);
+	struct heap kept = q->groups.heaps[GROUPS_KEPT];
+
+	q->groups.heaps[GROUPS_KEPT] = (struct heap){0};
+	for (uint32_t i = 0; i < kept.n; i++) {
+		struct key_group *g = ((struct key_group **)kept.items)[i];
+
+		g->at[GROUPS_KEPT] = NOWHERE;
+		set_busy(k, q, g, g->turn,
+			 pace_adopt(pace, g->busy_us, k->now_ms));
+		review(k, q, g);
+	}
+	heap_finish(&kept);
+}
+
+size_t machine_groups(const struct machine *k, uint32_t queue,
+		      struct ring_group out[RING_GROUPS_LISTED])
+{
+	const struct queue *q = queue_at(k, queue);
+	struct key_group *groups[RING_GROUPS_LISTED];
+	size_t n = q != NULL ? list_first(q, GROUPS_LARGE, groups,
+					  RING_GROUPS_LISTED)
+			     : 0;
+
+	for (size_t i = 0; i < n; i++)
+		out[i] = (struct ring_group){groups[i]->name,
+					     groups[i]->n_unfinished,
+					     groups[i]->n_running};
+	return n;
+}
+
+/* ---- The store ---- */
+
+void groups_put(struct buf *b, const struct machine *k)
+{
+	for (size_t i = 0; i < k->n_queues; i++) {
+		const struct queue *q = k->queues[i];
+
+		for (uint32_t j = 0; j < q->groups.heaps[GROUPS_KEPT].n; j++)
+			put_state(b, q, group_at(q, GROUPS_KEPT, j));
+	}
+}
+
+bool groups_get(struct bytes_in in, struct machine *k)
+{
+	while (bytes_left(&in) >= STATE_BYTES) {
+		struct queue *q = queue_at(k, bytes_u32(&in));
+		struct state s = {.turn = bytes_u64(&in)};
+
+		s.busy_us = bytes_u64(&in);
+		s.is_pausing = bytes_u8(&in) != 0;
+		size_t len = bytes_u8(&in);
+		const void *name = bytes_take(&in, len);
+
+		if (in.bad || q == NULL || q == &k->top || len == 0 ||
+		    !key_group_name_fits(name, len) ||
+		    (s.busy_us == 0 && (s.turn == 0 || s.is_pausing)))
+			return false;
+		set_state(k, q, intern(k, q, key_group_draft(name, len)), s);
+	}
+	return bytes_left(&in) == 0;
+}
+
+void key_group_on_load(struct machine *k, struct ring_key *key)
+{
+	if (key->group == NULL)
+		return;
+	attach(k, key, group_of(key));
+	key_group_join(k, key);
+}

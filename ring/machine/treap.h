@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: MIT */
+/* A sorted set whose nodes lie in their items: a treap (Seidel and Aragon,
+ * "Randomized Search Trees", 1996).
+ *
+ * Each call costs O(log n), as expected value. A node is two pointers, and there
+ * is no table that would have to grow. Its weight is a hash of its address, so
+ * users cannot choose the shape, and nothing may depend on that. A NULL root is
+ * the empty set. All functions are inline, so that the order is compiled in. */
+#ifndef RING_MACHINE_TREAP_H
+#define RING_MACHINE_TREAP_H
+
+#include <assert.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct treap {
+	struct treap *left, *right;
+};
+
+/* Below 0: sought comes before node; 0: it is that node. */
+typedef int (*treap_compare_cb)(const void *sought, const struct treap *node);
+
+/* The finalizer of SplitMix64. */
+static inline uint64_t treap_weight(const struct treap *node)
+{
+	uint64_t x = (uintptr_t)node;
+
+	x = (x ^ x >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
+	x = (x ^ x >> 27) * UINT64_C(0x94d049bb133111eb);
+	return x ^ x >> 31;
+}
+
+/* Get the first node that does not come before sought; or NULL. */
+static inline struct treap *treap_from(struct treap *root, const void *sought,
+				       treap_compare_cb compare)
+{
+	struct treap *found = NULL;
+
+	while (root != NULL) {
+		int side = compare(sought, root);
+
+		if (side == 0)
+			return root;
+		if (side < 0)
+			found = root;
+		root = side < 0 ? root->left : root->right;
+	}
+	return found;
+}
+
+/* Add node, which belongs where sought does. No other node may be there. */
+static inline void treap_insert(struct treap **at, struct treap *node,
+				const void *sought, treap_compare_cb compare)
+{
+	struct treap **left = &node->left, **right = &node->right;
+	uint64_t weight = treap_weight(node);
+
+	while (*at != NULL && treap_weight(*at) > weight)
+		at = compare(sought, *at) < 0 ? &(*at)->left : &(*at)->right;
+	struct treap *rest = *at;
+
+	*at = node;
+	while (rest != NULL) {
+		if (compare(sought, rest) < 0) {
+			*right = rest;
+			right = &rest->left;
+			rest = rest->left;
+		} else {
+			*left = rest;
+			left = &rest->right;
+			rest = rest->right;
+		}
+	}
+	*left = *right = NULL;
+}
+
+/* Remove the node *at, which may be the root, and return it. */
+static inline struct treap *treap_unlink(struct treap **at)
+{
+	struct treap *node = *at;
+	struct treap *left = node->left, *right = node->right;
+
+	while (left != NULL && right != NULL) {
+		if (treap_weight(left) > treap_weight(right)) {
+			*at = left;
+			at = &left->right;
+			left = left->right;
+		} else {
+			*at = right;
+			at = &right->left;
+			right = right->left;
+		}
+	}
+	*at = left != NULL ? left : right;
+	return node;
+}
+
+/* Remove the node that is sought, which must be there, and return it. */
+static inline struct treap *treap_remove(struct treap **at, const void *sought,
+					 treap_compare_cb compare)
+{
+	for (;;) {
+		assert(*at != NULL);
+		int side = compare(sought, *at);
+
+		if (side == 0)
+			return treap_unlink(at);
+		at = side < 0 ? &(*at)->left : &(*at)->right;
+	}
+}
+
+#endif
