@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/keys/keyfile.h"
+#include "fs/keys/keyfile_impl.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -12,20 +12,6 @@
 #include "fs/posix/permit.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
-
-/* The data of an open file. */
-struct keyfile {
-	uint64_t token;
-	struct maker *maker;	       /* if this handle made the key */
-	struct submission *submission; /* if it did so in submit/ */
-	bool is_torn; /* the last write or truncation has failed */
-	off_t next;   /* where the last read ended */
-
-	bool replaces;	 /* it has emptied the note, which was old */
-	struct text old; /* charged to the handle */
-	uint64_t hash;	 /* of the note as this file has left it */
-	int refusal;	 /* why old was put back; later writes fail, too */
-};
 
 /* ---- Names ---- */
 
@@ -68,7 +54,7 @@ static void concern(struct call *c, const struct ring_key *key)
 	c->queue = key->queue;
 }
 
-static void set_created(struct call *c)
+void keyfile_set_created(struct call *c)
 {
 	c->id = c->op.got_id;
 	if (c->handle == NULL)
@@ -83,24 +69,8 @@ static void set_created(struct call *c)
 static void on_created(struct call *c, int rc)
 {
 	if (rc == 0)
-		set_created(c);
+		keyfile_set_created(c);
 	call_reply(c, rc);
-}
-
-static void on_submitted(struct call *c, int rc)
-{
-	if (rc == 0) {
-		set_created(c);
-		producers_init(&keyfile_add_submission(c->handle)->producers,
-			       c->pid);
-	}
-	call_reply(c, rc);
-}
-
-/* Return the flags for a note of which more may come. */
-static uint8_t partial(const struct tree *t)
-{
-	return ring_level(t->ring) >= RING_LEVEL_1_2 ? RING_FLAG_PARTIAL : 0;
 }
 
 void keyfile_receive(struct call *c, enum ring_op_type op,
@@ -123,12 +93,6 @@ void keyfile_receive(struct call *c, enum ring_op_type op,
 void keyfile_create(struct call *c, enum ring_op_type op)
 {
 	keyfile_receive(c, op, on_created);
-}
-
-void keyfile_submit(struct call *c)
-{
-	c->op.args.flags = partial(c->tree);
-	keyfile_receive(c, RING_SUBMIT, on_submitted);
 }
 
 /* Fill in c->op: apply op to key, which must be visible in view. 0, -ENOENT,
@@ -266,8 +230,8 @@ void keyfile_setattr(struct call *c, const struct stat *st, int to_set)
 
 /* Return the key of an open file, or NULL if that life is over. A key that is
  * being submitted gets a new token when its ring owner changes. */
-static const struct ring_key *key_of(const struct tree *t,
-				     const struct handle *h)
+const struct ring_key *keyfile_key_of(const struct tree *t,
+				      const struct handle *h)
 {
 	const struct keyfile *f = h->data; /* NULL: opened too late */
 	const struct ring_key *key = ring_find_id(t->ring, h->id);
@@ -385,7 +349,8 @@ static void refuse_note(struct call *c, int rc)
 {
 	struct keyfile *f = c->handle != NULL ? c->handle->data : NULL;
 	const struct ring_key *key =
-		f != NULL && f->replaces ? key_of(c->tree, c->handle) : NULL;
+		f != NULL && f->replaces ? keyfile_key_of(c->tree, c->handle)
+					 : NULL;
 	struct text now =
 		key != NULL ? note_of(c->tree, key) : (struct text){0};
 
@@ -426,30 +391,19 @@ static void on_note(struct call *c, int rc)
 static void commit_note(struct call *c, const struct ring_key *key)
 {
 	if (c->handle != NULL && keyfile_submission(c->handle) != NULL)
-		c->op.args.flags = partial(c->tree);
+		c->op.args.flags = submission_flags(c->tree);
 	concern(c, key);
 	send_note(c, key, c->handle != NULL ? c->handle->uid : c->uid, on_note);
 }
 
-/* The key is offered all the same: bash has reported success by now. */
-static void on_confirmed(struct call *c, int rc)
+void keyfile_resend(struct call *c, const struct ring_key *key,
+		    void (*done)(struct call *c, int rc))
 {
-	call_reply(c, rc == -ENOENT ? -ESTALE : rc);
-}
-
-void keyfile_confirm(struct call *c)
-{
-	const struct ring_key *key = key_of(c->tree, c->handle);
-
-	if (key == NULL || !(key->flags & RING_FLAG_PARTIAL)) {
-		call_reply(c, key == NULL ? -ESTALE : 0);
-		return;
-	}
 	struct text now = note_of(c->tree, key);
 
 	take_note(c, &now, now.len);
 	concern(c, key);
-	send_note(c, key, c->handle->uid, on_confirmed);
+	send_note(c, key, c->handle->uid, done);
 }
 
 void keyfile_replace(struct call *c, const struct ring_key *key)
@@ -519,7 +473,7 @@ static void refresh(struct text *seen, const struct ring_key *key,
 
 void keyfile_read(struct call *c, size_t size, off_t off)
 {
-	const struct ring_key *key = key_of(c->tree, c->handle);
+	const struct ring_key *key = keyfile_key_of(c->tree, c->handle);
 	struct keyfile *f = c->handle->data;
 	struct text *seen = &c->handle->text;
 
@@ -541,7 +495,7 @@ void keyfile_read(struct call *c, size_t size, off_t off)
 
 void keyfile_write(struct call *c, const char *bytes, size_t n, off_t off)
 {
-	const struct ring_key *key = key_of(c->tree, c->handle);
+	const struct ring_key *key = keyfile_key_of(c->tree, c->handle);
 
 	if (key == NULL) {
 		reply_change(c, -ESTALE);
@@ -571,7 +525,7 @@ void keyfile_write(struct call *c, const char *bytes, size_t n, off_t off)
 void keyfile_resize(struct call *c, off_t size)
 {
 	const struct ring_key *key =
-		c->handle != NULL ? key_of(c->tree, c->handle)
+		c->handle != NULL ? keyfile_key_of(c->tree, c->handle)
 				  : ring_find_id(c->tree->ring, c->id);
 
 	set_torn(c, true);
@@ -613,7 +567,7 @@ static bool is_here(const struct tree *t, const struct ring_key *key)
 
 int keyfile_fsync(struct tree *t, struct handle *h)
 {
-	if (key_of(t, h) == NULL)
+	if (keyfile_key_of(t, h) == NULL)
 		return -ESTALE;
 	end_replacing(t, h); /* the note is durable already; now it is final */
 	return 0;
@@ -622,7 +576,7 @@ int keyfile_fsync(struct tree *t, struct handle *h)
 int keyfile_lock(struct tree *t, const struct handle *h, uint64_t *ino,
 		 uint64_t *version)
 {
-	const struct ring_key *key = key_of(t, h);
+	const struct ring_key *key = keyfile_key_of(t, h);
 
 	if (key == NULL)
 		return -ESTALE;
@@ -633,27 +587,12 @@ int keyfile_lock(struct tree *t, const struct handle *h, uint64_t *ino,
 
 int keyfile_mean(struct call *c, enum ring_view view, enum ring_op_type op)
 {
-	const struct ring_key *key = key_of(c->tree, c->handle);
+	const struct ring_key *key = keyfile_key_of(c->tree, c->handle);
 
 	if (key != NULL)
 		concern(c, key);
 	c->op.name = c->name;
 	return mean(c, key, view, op);
-}
-
-struct submission *keyfile_submission(const struct handle *h)
-{
-	return keyfile_created(h) ? ((struct keyfile *)h->data)->submission
-				  : NULL;
-}
-
-struct submission *keyfile_add_submission(struct handle *h)
-{
-	struct keyfile *f = h->data;
-
-	if (keyfile_created(h) && f->submission == NULL)
-		f->submission = xcalloc(1, sizeof(*f->submission));
-	return keyfile_submission(h);
 }
 
 void keyfile_adopt(struct handle *h, const struct ring_key *key)

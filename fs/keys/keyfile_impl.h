@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: MIT */
+/* What keyfile.c and submission.c share. */
+#ifndef FS_KEYS_KEYFILE_IMPL_H
+#define FS_KEYS_KEYFILE_IMPL_H
+
+#include "fs/keys/keyfile.h"
+
+/* The data of an open file. */
+struct keyfile {
+	uint64_t token;
+	struct maker *maker;	       /* if this handle made the key */
+	struct submission *submission; /* if it did so in submit/ */
+	bool is_torn; /* the last write or truncation has failed */
+	off_t next;   /* where the last read ended */
+
+	bool replaces;	 /* it has emptied the note, which was old */
+	struct text old; /* charged to the handle */
+	uint64_t hash;	 /* of the note as this file has left it */
+	int refusal;	 /* why old was put back; later writes fail, too */
+};
+
+/* The operation of c has made its key. */
+void keyfile_set_created(struct call *c);
+
+/* Return the key of h, or NULL if h may not change it any more. */
+const struct ring_key *keyfile_key_of(const struct tree *t,
+				      const struct handle *h);
+
+/* Commit the note of key once more as it is, with the flags in c->op. */
+void keyfile_resend(struct call *c, const struct ring_key *key,
+		    void (*done)(struct call *c, int rc));
+
+/* Return the flags for a note of which more may come. */
+uint8_t submission_flags(const struct tree *t);
+
+#endif

@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: MIT */
+/* An open file that has submitted its key at the top level. Its note is partial in
+ * the log until its producers have closed it. */
+#include <errno.h>
+
+#include "fs/keys/keyfile_impl.h"
+#include "gossip/base/util.h"
+
+struct submission *keyfile_submission(const struct handle *h)
+{
+	return keyfile_created(h) ? ((struct keyfile *)h->data)->submission
+				  : NULL;
+}
+
+struct submission *keyfile_add_submission(struct handle *h)
+{
+	struct keyfile *f = h->data;
+
+	if (keyfile_created(h) && f->submission == NULL)
+		f->submission = xcalloc(1, sizeof(*f->submission));
+	return keyfile_submission(h);
+}
+
+static void on_submitted(struct call *c, int rc)
+{
+	if (rc == 0) {
+		keyfile_set_created(c);
+		producers_init(&keyfile_add_submission(c->handle)->producers,
+			       c->pid);
+	}
+	call_reply(c, rc);
+}
+
+uint8_t submission_flags(const struct tree *t)
+{
+	return ring_level(t->ring) >= RING_LEVEL_1_2 ? RING_FLAG_PARTIAL : 0;
+}
+
+void keyfile_submit(struct call *c)
+{
+	c->op.args.flags = submission_flags(c->tree);
+	keyfile_receive(c, RING_SUBMIT, on_submitted);
+}
+
+/* The key is offered all the same: bash has reported success by now. */
+static void on_confirmed(struct call *c, int rc)
+{
+	call_reply(c, rc == -ENOENT ? -ESTALE : rc);
+}
+
+void keyfile_confirm(struct call *c)
+{
+	const struct ring_key *key = keyfile_key_of(c->tree, c->handle);
+
+	if (key == NULL || !(key->flags & RING_FLAG_PARTIAL)) {
+		call_reply(c, key == NULL ? -ESTALE : 0);
+		return;
+	}
+	keyfile_resend(c, key, on_confirmed);
+}
