@@ -301,6 +301,8 @@ void front_start(const struct front_config *config)
 
 	/* One pipe for both keeps their order. */
 	is_relayed[1] &= !is_same(STDERR_FILENO, &st[0]);
-	if (!is_wanted || !split(config, st, is_relayed))
-		silence_watch(config->verb, config->dir);
+	if (is_wanted && split(config, st, is_relayed))
+		return;
+	silence_watch(config->verb, config->dir);
+	silence_lacks_front();
 }

@@ -38,7 +38,7 @@ static struct silence {
 	pid_t owner; /* the process that watches */
 	char name[64], dir[4096];
 	struct order *order; /* NULL: nobody watches */
-	atomic_bool is_asking, has_ended;
+	atomic_bool is_asking, has_ended, lacks_front;
 	int signo;
 } silence;
 
@@ -144,7 +144,12 @@ static bool is_answered(void)
 		if (must_end(++n_looks))
 			return false;
 		if (n_looks == LOOKS_TO_HANG)
-			say("the daemon does not answer; waiting for it");
+			say(silence.lacks_front
+				    ? "the daemon does not answer; waiting for "
+				      "it, perhaps even after a signal, since "
+				      "no output goes to a pipe or terminal"
+				    : "the daemon does not answer; waiting for "
+				      "it");
 	}
 	return true;
 }
@@ -178,6 +183,11 @@ void silence_watch(const char *name, const char *dir)
 		       name != NULL ? name : "");
 	(void)snprintf(silence.dir, sizeof(silence.dir), "%s", dir);
 	start_thread(watch);
+}
+
+void silence_lacks_front(void)
+{
+	silence.lacks_front = true;
 }
 
 void silence_ends_at(uint64_t end_ms, int signo)

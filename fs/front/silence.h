@@ -19,6 +19,10 @@
  * are copied. */
 void silence_watch(const char *name, const char *dir);
 
+/* No front waits for this process, so a signal may not end it while the daemon
+ * hangs. The report of a silence says so. */
+void silence_lacks_front(void);
+
 /* From end_ms on, as boot_ms() counts, a silent daemon ends the verb: for the
  * signal signo, or with 0 because its time is over. This replaces the former
  * order. UINT64_MAX: never. */

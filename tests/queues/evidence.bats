@@ -260,6 +260,7 @@ go_on() { # NAME...
 	batch_node
 	run -71 bash -c '"$RINGFS_BIN" map -Q q echo <<<k >&-'
 	[[ $output == *'Bad file descriptor'* ]]
+	run -71 bash -c '"$RINGFS_BIN" output -Q q k >&-'
 	run ! bash -c '"$RINGFS_BIN" backup - >&-'
 	run -0 bash -c '"$RINGFS_BIN" map true <<<k >&-'
 	[ "$(ringfs map -Q q echo <<<k)" = k ]

@@ -340,6 +340,13 @@ worker_process() { # the third of the supervisor's processes
 	[[ $(ringfs show -Q q --json ready | jq -r .waits_for) == *paused* ]]
 }
 
+@test "work --once says that it leaves the keys of a paused queue" {
+	ringfs submit -Q q one two
+	ringfs queue q paused=1
+	run -0 ringfs work -Q q --once -- true
+	[[ $output == *"is paused, so its keys were not run; their number is 2" ]]
+}
+
 @test "work --once waits for a back-off, and not for a later key or one of once" {
 	ringfs queue q attempts=3 backoff=200ms..200ms
 	ringfs submit -Q q flaky bad

@@ -106,6 +106,8 @@ has_worker() { # NAME: below its watchdog
 	for name in "${names[@]}" submit; do
 		wait_for 20 grep -q 'the daemon does not answer; waiting for it' "$name.err"
 	done
+	grep 'perhaps even after a signal' submit.err
+	run ! grep 'after a signal' wait.err
 	for name in "${names[@]}"; do kill -INT "$(<"$name.verb")"; done
 	for name in "${names[@]}"; do ends "$name" 130; done
 	kill -CONT "$(pid_of a)"

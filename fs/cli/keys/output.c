@@ -221,5 +221,6 @@ const struct cli_verb verb_output = {
 	.least = 1,
 	.most = 1,
 	.what = "the key",
+	.prints_results = true,
 	.run = run,
 };

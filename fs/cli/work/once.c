@@ -46,13 +46,13 @@ static unsigned attempts;
 static const struct cli_option options[] = {
 	{"no-wait", .flag = &no_wait,
 	 .help = "end with status 1 if somebody else works on K"},
-	{"every", .value = "TIME", .text = &every,
+	{"every", .is_data = true, .value = "TIME", .text = &every,
 	 .help = "run CMD once in each time slot of this length, 1s to 366d: "
 		 "the slot, in UTC, is added to K"},
 	{"overlap", .flag = &overlap,
 	 .help = "with --every: do not skip CMD while it runs for another "
 		 "slot"},
-	{"deadline", .value = "TIME", .text = &deadline,
+	{"deadline", .is_data = true, .value = "TIME", .text = &deadline,
 	 .help = "do not begin CMD later than TIME from now, or after a date "
 		 "such as 2027-01-05T03:00Z (default: that of --every)"},
 	{"timeout", .value = "TIME", .duration_ms = &timeout_ms, .least = 1,

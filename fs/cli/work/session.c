@@ -13,6 +13,7 @@
 #include "fs/cli/work/work_impl.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
@@ -281,6 +282,11 @@ static void on_counts(struct loop *l, const struct record *r)
 
 	if (is_idle && rc < 0)
 		take_refused(l, l->queue, rc);
+	if (is_empty && session.was_empty && n > 0)
+		cli_say(l->verb,
+			"'%s' is paused, so its keys were not run; their "
+			"number is %" PRIu64,
+			l->queue, n);
 	if ((is_idle && rc < 0) || (is_empty && session.was_empty))
 		TELL(l, NULL, POOL_ON_URGED, .urge = POOL_DRAIN);
 	session.was_empty = is_empty;
