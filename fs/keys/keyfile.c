@@ -595,6 +595,12 @@ int keyfile_mean(struct call *c, enum ring_view view, enum ring_op_type op)
 	return mean(c, key, view, op);
 }
 
+struct submission *keyfile_submission(const struct handle *h)
+{
+	return keyfile_created(h) ? ((struct keyfile *)h->data)->submission
+				  : NULL;
+}
+
 void keyfile_adopt(struct handle *h, const struct ring_key *key)
 {
 	h->node_id = h->id;

@@ -31,6 +31,9 @@ void keyfile_resend(struct call *c, const struct ring_key *key,
 		    void (*done)(struct call *c, int rc));
 
 /* Return the flags for a note of which more may come. */
-uint8_t submission_flags(const struct tree *t);
+static inline uint8_t submission_flags(const struct tree *t)
+{
+	return ring_level(t->ring) >= RING_LEVEL_1_2 ? RING_FLAG_PARTIAL : 0;
+}
 
 #endif

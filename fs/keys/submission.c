@@ -6,12 +6,6 @@
 #include "fs/keys/keyfile_impl.h"
 #include "gossip/base/util.h"
 
-struct submission *keyfile_submission(const struct handle *h)
-{
-	return keyfile_created(h) ? ((struct keyfile *)h->data)->submission
-				  : NULL;
-}
-
 struct submission *keyfile_add_submission(struct handle *h)
 {
 	struct keyfile *f = h->data;
@@ -29,11 +23,6 @@ static void on_submitted(struct call *c, int rc)
 			       c->pid);
 	}
 	call_reply(c, rc);
-}
-
-uint8_t submission_flags(const struct tree *t)
-{
-	return ring_level(t->ring) >= RING_LEVEL_1_2 ? RING_FLAG_PARTIAL : 0;
 }
 
 void keyfile_submit(struct call *c)
