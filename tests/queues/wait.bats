@@ -164,6 +164,14 @@ is_asleep() { # NAME
 	run -64 ringfs cancel --all held
 }
 
+@test "the time of cancel is for commands to stop, not for looking at many keys" {
+	batch_node
+	seq 5000 | ringfs submit -Q q -
+	run -0 ringfs cancel -Q q --all --timeout 1ms
+	[ -z "$output" ]
+	[ "$(<"$M/queues/q/status/parked")" = 5000 ]
+}
+
 @test "once says that its key was cancelled" {
 	batch_node
 	ringfs submit k

@@ -71,6 +71,7 @@ static int await_parked(struct cli *c)
 	tracker_init(&t, c);
 	tracker_add(&t, c->args, c->n);
 	tracker_await(&t, boot_ms() + timeout_ms);
+	tracker_await_answers(&t); /* that time is for the commands */
 	int status = t.status;
 
 	for (size_t i = 0; i < t.tasks.n && t.status == 0; i++) {

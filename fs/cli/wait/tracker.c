@@ -221,6 +221,16 @@ bool tracker_await(struct tracker *t, uint64_t end_ms)
 	return tracker_left(t) == 0;
 }
 
+void tracker_await_answers(struct tracker *t)
+{
+	const size_t *n_in = t->tasks.n_in;
+
+	while (n_in[TASK_UNKNOWN] + n_in[TASK_ASKED] > 0 && t->status == 0 &&
+	       t->again_ms == 0)
+		tracker_wait(t, NULL, 0, UINT64_MAX);
+	tracker_hide(t);
+}
+
 void tracker_ask_again(struct tracker *t)
 {
 	outcomes_ask_again(&t->outcomes);

@@ -58,6 +58,10 @@ void tracker_wait(struct tracker *t, struct pollfd *more, size_t n,
  * end_ms, or when t->status is set. */
 bool tracker_await(struct tracker *t, uint64_t end_ms);
 
+/* Wait until the daemon has answered for each task, which takes long if there are
+ * many. It gives up at the first error. */
+void tracker_await_answers(struct tracker *t);
+
 /* Ask about all pending tasks, so that what has happened until now is known
  * when the answers have come. */
 void tracker_ask_again(struct tracker *t);
