@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: MIT
 # Usage: tests/bench/run.bash [PART...]
 # Parts: durable read herald memory batch beside keys snapshot backlog endure release
-#        stalls_queue stalls_after stalls_top stalls_start
+#        stalls_queue stalls_after stalls_top stalls_nodes stalls_start
 # Ratios between ringfs and a bare equivalent, measured in alternation in the
 # same run. A missed goal is printed, but is not a failure. The state is in
 # $BENCH_DIR, by default below build/, so that a real disk is measured.
@@ -14,7 +14,7 @@ METER=$BENCH/meter
 D=${BENCH_DIR:-build/bench}
 N_MEMORY=${N_MEMORY:-1000000}
 read -ra N_KEYS <<<"${N_KEYS:-1000 10000 100000 1000000 10000000}" # in turn
-NODE='' TABLE=''
+NODE='' TABLE='' PEERS=()
 # shellcheck source=tests/bench/rows.bash
 . tests/bench/rows.bash
 # shellcheck source=tests/bench/stalls.bash
@@ -29,7 +29,16 @@ stop() { # PID DIR
 	! grep -q " $PWD/$2 " /proc/self/mounts || fusermount3 -uz "$2"
 }
 
+stop_peers() {
+	local i
+	for i in "${!PEERS[@]}"; do
+		stop "${PEERS[i]}" "$D/mnt$i"
+	done
+	PEERS=()
+}
+
 clean_up() {
+	stop_peers
 	stop "$NODE" "$D/mnt"
 	stop "$TABLE" "$D/bare"
 	rm -rf "$D"
@@ -357,11 +366,11 @@ rm -rf "$D"
 mkdir -p "$D/mnt" "$D/bare" "$D/state"
 header "1 node"
 (($# > 0)) || set -- durable read herald memory batch beside keys snapshot \
-	backlog stalls_{queue,after,top,start} endure release
+	backlog stalls_{queue,after,top,nodes,start} endure release
 for part; do
 	case $part in
 	durable | herald | memory | batch | beside | snapshot | backlog | endure | release) $part ;;
-	stalls_queue | stalls_after | stalls_top | stalls_start) $part ;;
+	stalls_queue | stalls_after | stalls_top | stalls_nodes | stalls_start) $part ;;
 	read) reading ;;
 	keys) growing ;;
 	*) die "no part named $part" ;;

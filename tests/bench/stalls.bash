@@ -58,7 +58,12 @@ expire() {
 	verb queue q keep=1s && until_none "$D/mnt/queues/q/status/done"
 }
 
-# `wait` fails when its key waits for one that is cancelled.
+# `wait` fails when its key waits for one that is parked, or cancelled.
+park_dependency() {
+	verb work -Q first --once --attempts 1 -- false 2>/dev/null
+	! verb wait -Q q job1 2>/dev/null && verb retry -Q first one
+}
+
 cancel_dependency() {
 	verb wait -Q q job1 2>/dev/null &
 	verb cancel -Q first one && ! wait $! &&
@@ -99,6 +104,7 @@ stalls_after() {
 	timed_node
 	verb submit -Q first one
 	stall "submit --after" to_all submit -Q q --after first/one
+	stall "wait, while their dependency is parked" park_dependency
 	stall "their dependency is cancelled" cancel_dependency
 	stall "their dependency succeeds" finish_dependency
 	stall "all are done" keep_all
@@ -109,6 +115,70 @@ stalls_top() {
 	timed_node
 	stall_verbs "the top" "$D/mnt"
 	stall "finish, the top" to_all finish
+}
+
+keys_of() { # NODE
+	awk -v name="ringfs_node_keys{node=\"$1\"}" '$1 == name { n = $2 } END { print n + 0 }' \
+		"$D/mnt/status/metrics.prom"
+}
+
+start_peer() { # NUMBER
+	mkdir "$D/mnt$1"
+	"$RINGFS_BIN" mount -f --name "n$1" --state "$D/state$1" --bind 127.0.0.1:0 \
+		--join "$(verb members | grep -w bench | grep -o '127[0-9.]*:[0-9]*')" \
+		--key-file "$D/state/key" "$D/mnt$1" >>"$D/log" 2>&1 &
+	PEERS[$1]=$!
+}
+
+join_node() { # NUMBER, which is also how many there are then
+	start_peer "$1"
+	until (($(keys_of "n$1") > N_STALL / $1 * 98 / 100)); do
+		kill -0 "${PEERS[$1]}" || return
+		sleep 0.2
+	done
+}
+
+kill_node() { # NUMBER
+	kill -KILL "${PEERS[$1]}"
+	wait "${PEERS[$1]}" 2>/dev/null
+	unset "PEERS[$1]"
+	until (($(keys_of "n$1") == 0)); do sleep 0.2; done
+}
+
+# The turns are those of the first node.
+stalls_nodes() {
+	timed_node
+	to_all submit --note "$(printf %0100d 0)" || die "no keys are added"
+	node_rests
+	stall "a second node joins" join_node 2
+	stall "a third node joins" join_node 3
+	stall "a node dies" kill_node 3
+	stop_peers
+}
+
+upgrade_among_three() {
+	local begin long
+	start_peer 2
+	start_peer 3
+	until grep -qx 'ringfs_voters 3' "$D/mnt/status/metrics.prom" &&
+		verb status >/dev/null; do
+		kill -0 "${PEERS[@]}" || die "a node does not join"
+		sleep 0.2
+	done
+	rm -f "$D/over" "$D/starts"
+	verb submit -Q long job
+	long_job &
+	long=$!
+	until_there 30 "$D/starts"
+	begin=${EPOCHREALTIME/./}
+	verb upgrade >/dev/null || die "the upgrade has failed"
+	limit "upgrade of one of three nodes with these keys" \
+		"$(quotient $((${EPOCHREALTIME/./} - begin)) 1000000)" s
+	sleep 3
+	touch "$D/over"
+	wait $long
+	limit "disturbances of a job that runs there" $(($(wc -l <"$D/starts") - 1)) "" "<=0"
+	stop_peers
 }
 
 # An upgrade holds up the callers of its node for as long as a start takes.
@@ -123,4 +193,5 @@ stalls_start() {
 	start_node
 	limit "start with $N_STALL done keys of 500 bytes" \
 		"$(quotient $((${EPOCHREALTIME/./} - begin)) 1000000)" s "<=3"
+	upgrade_among_three
 }
