@@ -110,8 +110,9 @@ static void find_hint(int dir_fd, const char *key, int rc, const char *verb,
 		text_puts(hint, " (the outcome is unknown: check the key)");
 		break;
 	case ESRCH:
-		text_puts(hint, " (a key that it is to wait for is neither "
-				"unfinished nor done; see --after)");
+		text_puts(hint,
+			  " (a key that it is to wait for is neither "
+			  "unfinished nor done, or was skipped; see --after)");
 		break;
 	case ENODATA:
 		text_puts(hint, " (its note was dropped for lack of memory; "

@@ -120,7 +120,9 @@ static void end(struct draft *d)
 	bool is_whole =
 		d->error == 0 && !d->is_torn && !d->producers.lacks_note;
 	const struct ring_op op = {
-		.type = is_whole ? RING_OFFER : RING_FINISH,
+		.type = is_whole ? producers_verdict(&d->producers,
+						     ring_level(t->ring))
+				 : RING_FINISH,
 		.name = d->is.name,
 		.id = d->key_id,
 		.as_owner = true,
@@ -472,7 +474,7 @@ static void save(struct tree *t, const struct handle *h, struct buf *out)
 	buf_u32(out, d->gid);
 	buf_u32(out, (uint32_t)d->tid);
 	producers_save(&d->producers, out);
-	buf_u8(out, d->producers.is_written);
+	buf_u8(out, producers_get_flags(&d->producers));
 	buf_u64(out, d->key_id);
 	buf_u8(out, d->is_partial);
 	buf_u8(out, d->is_dirty);
@@ -492,7 +494,7 @@ static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 	d->gid = bytes_u32(in);
 	d->tid = (pid_t)bytes_u32(in);
 	producers_load(&d->producers, in);
-	d->producers.is_written = bytes_u8(in) != 0;
+	producers_set_flags(&d->producers, bytes_u8(in));
 	d->key_id = bytes_u64(in);
 	d->is_partial = bytes_u8(in) != 0;
 	d->is_dirty = bytes_u8(in) != 0;

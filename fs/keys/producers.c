@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -59,8 +60,8 @@ static enum stage stage_of(pid_t tid)
 	return strtoul(at, NULL, 10) != 0 ? STAGE_RUNS : STAGE_UNKNOWN;
 }
 
-/* Return whether a thread that exits does so because of a signal. */
-static bool is_killed(pid_t tid)
+/* Return the signal because of which a thread exits, or 0. */
+static int signal_of(pid_t tid)
 {
 	enum {
 		EXIT_CODE_FIELD = 52,
@@ -69,12 +70,12 @@ static bool is_killed(pid_t tid)
 	char text[2048];
 
 	if (!read_proc(tid, "stat", text, sizeof(text)))
-		return false;
+		return 0;
 	const char *field = strrchr(text, ')'); /* the end of the second one */
 
 	for (int i = 2; field != NULL && i < EXIT_CODE_FIELD; i++)
 		field = strchr(field + 1, ' ');
-	return field != NULL && (strtol(field, NULL, 10) & SIGNAL_MASK) != 0;
+	return field != NULL ? (int)(strtol(field, NULL, 10) & SIGNAL_MASK) : 0;
 }
 
 /* Signal 0 sends nothing. False also if we may not signal that process. */
@@ -219,7 +220,7 @@ void producers_init(struct producers *p, pid_t tid)
 void producers_write(struct producers *p, pid_t tid)
 {
 	p->is_written = true;
-	p->lacks_note = false;
+	p->lacks_note = p->is_doubtful = false;
 	add(p, tid);
 }
 
@@ -230,11 +231,14 @@ enum closing producers_close(struct producers *p, pid_t tid, const char *name)
 	if (stage == STAGE_UNKNOWN)
 		return CLOSING_COPY;
 	pid_t pid = process_of(tid);
+	int signo = stage == STAGE_EXITS ? signal_of(tid) : 0;
 
 	/* The death of a child that has merely inherited the file is harmless,
-	 * unless no note ever comes: it may have had one in its buffer. */
-	if (stage == STAGE_EXITS && is_killed(tid)) {
+	 * unless no note ever comes: it may have had one in its buffer. One that
+	 * dies of SIGPIPE has written to something else. */
+	if (signo != 0) {
 		p->lacks_note = !p->is_written;
+		p->is_doubtful |= p->is_stdout && signo != SIGPIPE;
 		return is_producer(p, pid) ? CLOSING_KILLED : CLOSING_BYSTANDER;
 	}
 	size_t at = find(p, pid);
@@ -243,12 +247,21 @@ enum closing producers_close(struct producers *p, pid_t tid, const char *name)
 		return CLOSING_COPY;
 	int copy = stage == STAGE_EXITS ? NO_COPY : find_copy(tid, name);
 
+	if (stage == STAGE_RUNS && at == 0)
+		p->is_stdout = copy == STDOUT_FILENO;
 	if (copy >= 0 && copy <= STDERR_FILENO)
 		return CLOSING_REDIRECTS;
 	if (copy != NO_COPY || has_child_since(tid, p->newest_pid))
 		return CLOSING_COPY;
 	p->all[at] = p->all[--p->n];
-	return p->n == 0 && !p->lacks_note ? CLOSING_WHOLE : CLOSING_COPY;
+	return p->n == 0 && !p->lacks_note && !p->is_doubtful ? CLOSING_WHOLE
+							      : CLOSING_COPY;
+}
+
+enum ring_op_type producers_verdict(const struct producers *p, unsigned level)
+{
+	return p->is_doubtful && level >= RING_LEVEL_1_2 ? RING_PARK
+							 : RING_OFFER;
 }
 
 void producers_save(const struct producers *p, struct buf *out)
@@ -263,4 +276,18 @@ void producers_load(struct producers *p, struct bytes_in *in)
 	p->n = (uint8_t)least(bytes_u8(in), PRODUCERS_MAX);
 	for (size_t i = 0; i < p->n; i++)
 		p->all[i] = (pid_t)bytes_u32(in);
+}
+
+uint8_t producers_get_flags(const struct producers *p)
+{
+	return p->is_written
+		       ? (uint8_t)(1 | p->is_stdout << 1 | p->is_doubtful << 2)
+		       : 0;
+}
+
+void producers_set_flags(struct producers *p, uint8_t flags)
+{
+	p->is_written = flags != 0;
+	p->is_stdout = flags == 0 || (flags & 2) != 0; /* in doubt, park */
+	p->is_doubtful = (flags & 4) != 0;
 }

@@ -16,6 +16,7 @@
 #include <sys/types.h>
 
 #include "gossip/base/buf.h"
+#include "ring/ring.h"
 
 #define PRODUCERS_MAX 64 /* with so many, any process counts as one for good */
 
@@ -25,6 +26,10 @@ struct producers {
 	pid_t newest_pid; /* of the machine when the file was made; 0: unknown */
 	bool is_written;
 	bool lacks_note; /* a process was killed, and nobody has written */
+	bool is_stdout;	 /* of the first producer, at its last close */
+	/* Meanwhile a process was killed, and nobody has written since. It may
+	 * have had the rest of the note. */
+	bool is_doubtful;
 };
 
 /* The thread tid has made the file. */
@@ -44,8 +49,17 @@ enum closing {
 /* The thread tid closes a copy of the file submit/name, and waits for us. */
 enum closing producers_close(struct producers *p, pid_t tid, const char *name);
 
+/* Return the operation that ends a submission of which no part is known to be
+ * missing, at this feature level. */
+enum ring_op_type producers_verdict(const struct producers *p, unsigned level);
+
 /* Save all and n, and restore them. */
 void producers_save(const struct producers *p, struct buf *out);
 void producers_load(struct producers *p, struct bytes_in *in);
+
+/* The same for is_written, is_stdout and is_doubtful, in one byte that is 0 for
+ * an unwritten file, as release 1.1.0 expects. */
+uint8_t producers_get_flags(const struct producers *p);
+void producers_set_flags(struct producers *p, uint8_t flags);
 
 #endif

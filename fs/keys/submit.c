@@ -140,10 +140,16 @@ static void flush(struct call *c)
 
 static void release(struct tree *t, struct handle *h)
 {
+	const struct submission *s = keyfile_submission(h);
+	enum ring_op_type type =
+		s != NULL
+			? producers_verdict(&s->producers, ring_level(t->ring))
+			: RING_OFFER;
+
 	/* When draining, it is too late: the next start offers the remaining
 	 * keys, or parks them if they are partial. */
 	if (keyfile_created(h) && !t->draining)
-		complete(t, h->id, is_torn(h) ? RING_FINISH : RING_OFFER);
+		complete(t, h->id, is_torn(h) ? RING_FINISH : type);
 	keyfile_release(t, h);
 }
 
@@ -165,7 +171,7 @@ static void save(struct tree *t, const struct handle *h, struct buf *out)
 		return;
 	producers_save(&s->producers, &inner);
 	buf_u32(&inner, (uint32_t)s->producers.newest_pid);
-	buf_u8(&inner, s->producers.is_written);
+	buf_u8(&inner, producers_get_flags(&s->producers));
 	buf_u8(&inner, s->producers.lacks_note);
 	buf_u32(&inner, (uint32_t)-s->error);
 	field_put_nested(&fields, TAG_SUBMISSION, &inner);
@@ -188,7 +194,7 @@ static void load(struct tree *t, struct handle *h, struct bytes_in *in)
 			continue;
 		producers_load(&s->producers, &f.value);
 		s->producers.newest_pid = (pid_t)bytes_u32(&f.value);
-		s->producers.is_written = bytes_u8(&f.value) != 0;
+		producers_set_flags(&s->producers, bytes_u8(&f.value));
 		s->producers.lacks_note = bytes_u8(&f.value) != 0;
 		s->error = (int)-bytes_u32(&f.value);
 		in->bad |= f.value.bad;

@@ -503,11 +503,27 @@ static int op_return(struct act *a)
 	return 0;
 }
 
+/* The node that submits the key has reason to doubt that its note is whole. */
+static int park_doubtful(struct act *a)
+{
+	static const char why[] = "its note may be incomplete: a process that "
+				  "had it as its output was killed";
+	struct machine_was was;
+
+	key_begin(a->k, a->key, &was);
+	extra_set_error(a->key, why, strlen(why));
+	schedule_park(a->k, a->key, ++a->k->token);
+	key_end(a->k, a->key, &was, false);
+	return 0;
+}
+
 static int op_park(struct act *a)
 {
 	bool has_failed = works_on(a) && a->op->note_len > 0;
 	struct machine_was was;
 
+	if (submits(a) && a->k->level >= RING_LEVEL_1_2)
+		return park_doubtful(a);
 	if (!works_on(a) && !is_offered_to(a) && !is_waiting(a->key))
 		return -ENOENT;
 	key_begin(a->k, a->key, &was);
@@ -676,6 +692,8 @@ static int make_done(struct act *a)
 	count_success(a);
 	if (a->op->args.outcome == RING_OUTCOME_SKIPPED) {
 		record(a, RING_OUTCOME_SKIPPED);
+		if (a->k->level >= RING_LEVEL_1_2)
+			depend_fail(a->k, key, LOSS_DISCARDED);
 		key->began_us = 0;
 	} else {
 		history_add_success(a->k, key);

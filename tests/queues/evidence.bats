@@ -166,10 +166,15 @@ go_on() { # NAME...
 	run -1 ringfs once --every 1s --attempts 1 job -- false
 	local failed
 	failed=$(ls "$M/parked")
+	ringfs submit --after "$failed" early
 	is_cleared() { ringfs once --every 1s job -- true && [ -e "$M/done/$failed" ]; }
 	wait_for 20 is_cleared
 	run -1 ringfs wait "$failed"
 	[[ $output == *'no successful run'* ]]
+	run -1 ringfs wait --timeout 10 early
+	[[ $output == *"a dependency was skipped: /$failed"* ]]
+	run -1 ringfs submit --after "$failed" late
+	[[ $output == *'or was skipped'* && ! -e $M/keys/late ]]
 }
 
 @test "work --once that a signal ends before its keys do says so with its status" {

@@ -49,9 +49,24 @@ lists() { # DIR NAME...
 		run -0 bash -c '{ sh -c "printf a; /bin/echo b; kill \$\$"; :; } >submit/earlier'
 		run -0 bash -c '{ perl -e "print 1; kill 9, \$\$"; :; } >submit/buffered'
 		run -137 bash -c '{ /bin/echo half; kill -9 $$; } >submit/maker'
-		run -0 bash -c '{ sh -c "kill \$\$"; echo a; sh -c "kill \$\$"; } >submit/whole; :'
+		run -0 bash -c '{ sh -c "kill \$\$"; echo a; sh -c "kill \$\$"; echo b; } >submit/whole; :'
 		wait_for 10 lists keys whole
 		wait_for 10 test -e recover/whole
+	done
+}
+
+@test "if the last command that has the file as its output is killed, the key is parked" {
+	for dir in "${PLACES[@]}"; do
+		cd "$dir"
+		run -137 bash -c '{ echo A; sh -c "kill -9 \$\$"; } >submit/half'
+		run -137 bash -c '{ /bin/echo A; sh -c "kill -9 \$\$"; } >submit/child'
+		run -137 bash -c '{ echo A; "$RINGFS_BIN" upgrade >/dev/null; sh -c "kill -9 \$\$"; } >submit/upgrade'
+		run -0 bash -c 'exec 7>submit/aside; echo A >&7; sh -c "kill \$\$"; exec 7>&-'
+		run -0 bash -c '{ echo A; env --default-signal=PIPE yes | head -0; } >submit/pipe 2>&1'
+		wait_for 10 lists parked half child upgrade
+		wait_for 10 lists recover aside pipe
+		run -1 ringfs retry
+		[[ $output == *"'half': its note may be incomplete"* ]]
 	done
 }
 

@@ -15,8 +15,8 @@
  * schedule.c then changes the keys whose wait is decided, a slice at a time.
  *
  * A key that is gone looks like one that has succeeded. So if it was discarded,
- * that is stored as a failure until no linked key is left. A cancellation is
- * stored likewise, until it has parked all that were blocked, or is undone:
+ * or skipped, that is stored as a failure until no linked key is left. So is a
+ * cancellation, until it has parked all that were blocked, or is undone:
  *
  *   failure  queue u32 | id u64 | cause u64 | loss u8 | why
  *
@@ -291,6 +291,15 @@ void depend_on_met(struct machine *k, struct ring_key *key)
 
 /* ---- What users write ---- */
 
+/* Has key ended without a success, although it is in done/, or on its way there? */
+static bool was_skipped(const struct ring_key *key)
+{
+	const struct ring_extra *x = key->extra;
+
+	return x != NULL && x->n_history > 0 &&
+	       x->history[x->n_history - 1].outcome == RING_OUTCOME_SKIPPED;
+}
+
 /* Find what "K", "Q/K" or "Q/" means for a key of own; waiter is NULL if that
  * key is about to be made. Its own queue's newer keys, and those that came
  * during its submission, are not meant. */
@@ -321,7 +330,7 @@ static int resolve(const struct machine *k, const struct queue *own,
 	const struct ring_key *key =
 		machine_find_in(k, q->pub.id, name, strlen(name));
 
-	if (key == NULL)
+	if (key == NULL || (k->level >= RING_LEVEL_1_2 && was_skipped(key)))
 		return -ESRCH;
 	*out = (struct target){.id = key->id};
 	return key->id < life ? 0 : -ELOOP;
@@ -456,7 +465,9 @@ void depend_fail(struct machine *k, const struct ring_key *key, enum loss loss)
 	if (d == NULL && at == end)
 		return;
 	(void)snprintf(why, sizeof(why), "a dependency was %s: %.60s/%.160s",
-		       loss == LOSS_CANCELLED ? "cancelled" : "discarded",
+		       loss == LOSS_CANCELLED ? "cancelled"
+		       : was_skipped(key)     ? "skipped"
+					      : "discarded",
 		       queue_of(k, key)->pub.name, ring_key_item(key));
 	const struct failure f = {why, strlen(why), key->id, loss};
 
