@@ -97,6 +97,7 @@ soak: all tools unit
 	@$(SIM) nodes --queues 1-$(or $(SEEDS),5000)
 	@NODES=1000 EACH=200 BATS_TEST_TIMEOUT=86400 \
 		bats -f 'in a fleet|on 50 nodes' tests/queues/*_sim.bats
+	@SITES=200 PAGES=50000 GAP_MS=10 BATS_TEST_TIMEOUT=86400 bats tests/groups/crawler.bats
 	@SHARDS=64 BATS_TEST_TIMEOUT=86400 bats tests/queues/shards.bats
 	@$(SIM) nodes --fleet 50 1-20
 	@$(SIM) nodes --fleet 1000 1

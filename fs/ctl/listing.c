@@ -153,6 +153,8 @@ static void add_details(const struct tree *t, const struct ring_key *key,
 	record_add_number(out, "since_us", key->since_us);
 	if (node != RING_NONE)
 		record_add_string(out, "node", tree_node_name(t, node));
+	if (key->group != NULL)
+		record_add_string(out, "group", key->group);
 	if (ring_key_error(key) != NULL)
 		record_add_string(out, "error", ring_key_error(key));
 }

@@ -171,6 +171,11 @@ static void send_policy(struct session *s)
 
 	for (size_t p = 0; p < sizeof(names) / sizeof(names[0]); p++)
 		record_add_number(out, names[p], queue_of(s)->policy[p]);
+	for (size_t p = RING_POLICY_GROUP_LIMIT; p <= RING_POLICY_GROUP_RATE;
+	     p++)
+		if (queue_of(s)->policy[p] != 0)
+			record_add_number(out, ring_policy_names[p],
+					  queue_of(s)->policy[p]);
 	end_record(out);
 }
 

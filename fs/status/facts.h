@@ -76,6 +76,8 @@ struct facts_queue {
 	struct ring_shards shards;
 	struct ring_bar bars[FACTS_BARS]; /* the first of n_bars */
 	size_t n_bars;
+	struct ring_group groups[RING_GROUPS_LISTED]; /* the largest */
+	size_t n_groups;
 };
 
 struct facts {

@@ -474,6 +474,19 @@ static void set_bars(struct json *j, const struct facts *f,
 	end(j, "]");
 }
 
+static void set_groups(struct json *j, const struct facts_queue *q)
+{
+	begin(j, "groups", "[");
+	for (size_t i = 0; i < q->n_groups; i++) {
+		begin(j, NULL, "{");
+		set_node_name(j, "name", q->groups[i].name);
+		set_count(j, "keys", q->groups[i].n_keys);
+		set_count(j, "running", q->groups[i].n_running);
+		end(j, "}");
+	}
+	end(j, "]");
+}
+
 static void set_queue(struct json *j, const struct facts *f,
 		      const struct facts_queue *q)
 {
@@ -495,6 +508,8 @@ static void set_queue(struct json *j, const struct facts *f,
 		set_count(j, "count", f->n_batches);
 	else
 		set_policy(j, q->queue);
+	if (q->n_groups > 0)
+		set_groups(j, q);
 	if (q->n_bars > 0)
 		set_bars(j, f, q);
 	if (q->is_spread)

@@ -132,6 +132,8 @@ void facts_add_queue(struct facts *f, const struct ring *r,
 	if (f->is_shared && ring_queue_is_private(q))
 		for (size_t i = 0; i < FACTS_BARS; i++)
 			out->bars[i].error = "the queue is private";
+	if (!f->is_shared || !ring_queue_is_private(q))
+		out->n_groups = ring_groups(r, q->id, out->groups);
 	out->is_spread = ring_shards(r, q->id, &out->shards);
 }
 

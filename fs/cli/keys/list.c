@@ -26,7 +26,7 @@
 #define STATES	    "running, waiting, delayed, blocked, submitting, parked, done"
 
 static bool all_queues, is_long, is_null, json;
-static const char *match, *error_match, *node;
+static const char *match, *error_match, *node, *group;
 static struct cli_words states;
 static uint64_t older_ms;
 
@@ -44,6 +44,8 @@ static const struct cli_option options[] = {
 	 .help = "only keys with an error that matches GLOB"},
 	{"node", .value = "N", .text = &node, .is_single = true,
 	 .help = "only keys that the node N has, or had last"},
+	{"group", .value = "G", .text = &group, .is_single = true,
+	 .help = "only keys of the group G; if G is empty, those without one"},
 	{"older", .value = "TIME", .duration_ms = &older_ms, .least = 1,
 	 .most = 49 * DAY_MS,
 	 .help = "only keys that have been in their state for TIME, up to 49d"},
@@ -67,7 +69,7 @@ struct list {
 struct key {
 	char item[RING_ITEM_MAX + 1];
 	char state[16];
-	char node[RING_NAME_MAX + 1];
+	char node[RING_NAME_MAX + 1], group[RING_NAME_MAX + 1];
 	char error[RING_ERROR_MAX + 1];
 	uint64_t attempts, since_us;
 };
@@ -96,7 +98,7 @@ static bool add_state(struct span name, struct text *request)
 static bool needs_details(void)
 {
 	return is_long || json || error_match != NULL || node != NULL ||
-	       older_ms != 0;
+	       group != NULL || older_ms != 0;
 }
 
 static void put_request(const char *verb, struct text *request)
@@ -213,6 +215,8 @@ static void put_json(struct list *l, const struct key *key)
 	put_bytes(&l->out, "state", key->state);
 	put_bytes(&l->out, "node", key->node);
 	put_bytes(&l->out, "error", key->error);
+	if (key->group[0] != '\0')
+		put_bytes(&l->out, "group", key->group);
 	text_printf(&l->out,
 		    "\"attempts\":%" PRIu64 ",\"since\":%" PRIu64 "}\n",
 		    key->attempts, key->since_us / 1000000);
@@ -249,6 +253,7 @@ static bool is_wanted(const struct list *l, const struct key *key)
 		(key->error[0] != '\0' &&
 		 fnmatch(error_match, key->error, 0) == 0)) &&
 	       (node == NULL || strcmp(node, key->node) == 0) &&
+	       (group == NULL || strcmp(group, key->group) == 0) &&
 	       age_ms(l, key) >= older_ms;
 }
 
@@ -271,6 +276,7 @@ static void hear_key(struct list *l, const struct record *r)
 	if (needs_details()) {
 		copy_field(r, "state", key.state, sizeof(key.state));
 		copy_field(r, "node", key.node, sizeof(key.node));
+		copy_field(r, "group", key.group, sizeof(key.group));
 		copy_field(r, "error", key.error, sizeof(key.error));
 		key.attempts = record_number(r, "attempts");
 		key.since_us = record_number(r, "since_us");

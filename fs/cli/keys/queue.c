@@ -149,8 +149,18 @@ static int set_policy(const struct cli *c)
 				 : 0;
 
 		free(name);
+		if (rc == -EINVAL) { /* The value itself was checked. */
+			cli_say(c->verb,
+				"'%s': a queue with spread=even cannot have a "
+				"group_limit or a group_rate",
+				c->args[i]);
+			return 1;
+		}
+		/* An older daemon does not know the name. */
 		if (rc < 0)
-			return ctl_refused(&c->m, c->verb, c->args[i], rc);
+			return ctl_refused(&c->m, c->verb, c->args[i],
+					   rc == -EOPNOTSUPP ? -EPROTONOSUPPORT
+							     : rc);
 	}
 	return EX_OK;
 }

@@ -8,7 +8,7 @@
 #include "fs/cli/cli.h"
 #include "fs/cli/keys/adder.h"
 #include "fs/text/item.h"
-#include "gossip/base/text.h"
+#include "gossip/base/textfile.h"
 
 #define NAMED_MAX 5 /* of the keys for which one waits */
 
@@ -72,7 +72,28 @@ static void put_dependencies(const struct cli_mount *m, const char *path,
 	text_finish(&after);
 }
 
-static void put_turn(int dir_fd, struct text *out)
+/* Say what its group makes a key wait for. False: nothing. */
+static bool put_hold(int dir_fd, const char *path, struct text *out)
+{
+	struct text hold = {0}, policy = {0};
+	bool is_held = cli_read_xattr(dir_fd, path, "hold", &hold) == 0;
+	struct span ahead = {hold.base, hold.len};
+
+	if (is_held && span_take(&ahead, "behind ")) {
+		text_printf(out,
+			    "its turn in its group, whose next key is '%s'",
+			    ahead.at);
+	} else if (is_held) {
+		cli_read_xattr(dir_fd, ".", hold.base, &policy);
+		text_printf(out, "its group, which is at the %s of %s",
+			    hold.base, policy.base);
+	}
+	text_finish(&hold);
+	text_finish(&policy);
+	return is_held;
+}
+
+static void put_turn(int dir_fd, const char *path, struct text *out)
 {
 	long long limit = (long long)read_whole(dir_fd, ".", "limit");
 	long long running = cli_read_number(dir_fd, "status/running");
@@ -82,6 +103,8 @@ static void put_turn(int dir_fd, struct text *out)
 		text_puts(out, "the queue, which is paused");
 	else if (workers == 0)
 		text_puts(out, "a worker, and the queue has none");
+	else if (put_hold(dir_fd, path, out))
+		return;
 	else if (limit > 0 && running >= limit)
 		text_printf(out, "room below the queue's limit of %lld", limit);
 	else if (workers > running && read_whole(dir_fd, ".", "rate") != 0)
@@ -119,7 +142,7 @@ void waits_put(const struct cli_mount *m, const char *path, struct text *out)
 		put_dependencies(m, path, out);
 	else if (strcmp(state.base, "offered") == 0 && m->queue != NULL &&
 		 read_whole(m->keys_fd, path, "once") == 0)
-		put_turn(m->keys_fd, out);
+		put_turn(m->keys_fd, path, out);
 	else if (strcmp(state.base, "offered") == 0 &&
 		 read_whole(m->keys_fd, path, "once") == 0)
 		put_trust(m->keys_fd, path, out);

@@ -21,6 +21,7 @@
 
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
+#include "ring/queues.h"
 
 static uint64_t delay_ms = SECOND_MS;
 static unsigned n_frames;
@@ -174,6 +175,47 @@ static void put_queues(const json_t *document, size_t most, struct text *out)
 	}
 }
 
+static void add_name(struct cli_table *t, const json_t *named)
+{
+	char *name = nodes_name(named);
+
+	cli_table_add(t, name);
+	free(name);
+}
+
+/* Add at most so many groups: the largest of each queue, then the second. */
+static void put_groups(const json_t *queues, size_t most, struct text *out)
+{
+	struct cli_table t = {.n_columns = 4, .left = 3U << 2};
+	size_t n = 0;
+
+	cli_table_add(&t, "KEYS");
+	cli_table_add(&t, "RUNNING");
+	cli_table_add(&t, "QUEUE");
+	cli_table_add(&t, "LARGEST GROUPS");
+	for (size_t rank = 0; rank < RING_GROUPS_LISTED; rank++)
+		for (size_t i = 0; i < json_array_size(queues) && n < most;
+		     i++) {
+			const json_t *queue = json_array_get(queues, i);
+			const json_t *g = json_array_get(
+				json_object_get(queue, "groups"), rank);
+
+			if (g == NULL)
+				continue;
+			cli_table_printf(&t, "%lld", nodes_number(g, "keys"));
+			cli_table_printf(&t, "%lld",
+					 nodes_number(g, "running"));
+			add_name(&t, queue);
+			add_name(&t, g);
+			n++;
+		}
+	if (n > 0) {
+		cli_table_put(&t, out);
+		text_puts(out, "\n");
+	}
+	cli_table_finish(&t);
+}
+
 /* Get the exact item of a key, which the table quotes as all verbs do. free()
  * releases it. */
 static char *item_of(const json_t *key)
@@ -277,6 +319,7 @@ struct top {
 static void put_tables(const struct readings *r, size_t most, struct text *out)
 {
 	put_queues(r->now, most, out);
+	put_groups(json_object_get(r->now, "queues"), most, out);
 	put_failed(json_object_get(r->now, "parked_keys"), "PARKED",
 		   most / 2 + 1, out);
 	put_failed(json_object_get(r->now, "retrying_keys"),

@@ -22,7 +22,7 @@ static const struct variable {
 	{"KEY", NULL},	  {"ITEM", NULL},	{"MOUNT", NULL},
 	{"QUEUE", NULL},  {"NODE", NULL},	{"TOKEN", "token"},
 	{"FROM", "from"}, {"REASON", "reason"}, {"ATTEMPTS", "attempts"},
-	{"SLOT", NULL},
+	{"SLOT", NULL},	  {"GROUP", "group"},
 };
 
 #define N_VARIABLES (sizeof(variables) / sizeof(variables[0]))

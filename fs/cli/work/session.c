@@ -267,7 +267,9 @@ static void on_policy(struct loop *l, const struct record *r)
 	t->n_ahead = least(AHEAD * (size_t)l->pool.n_jobs, AHEAD_MAX);
 	/* A key that is taken ahead would count against these. */
 	if (attempts == 1 || t->is_spread || session.is_paused ||
-	    record_number(r, "limit") != 0 || record_number(r, "rate") != 0)
+	    record_number(r, "limit") != 0 || record_number(r, "rate") != 0 ||
+	    record_number(r, "group_limit") != 0 ||
+	    record_number(r, "group_rate") != 0)
 		t->n_ahead = 0;
 }
 

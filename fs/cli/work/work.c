@@ -276,7 +276,7 @@ const struct cli_verb verb_work = {
 		"The environment of CMD contains RINGFS_KEY, RINGFS_ITEM, "
 		"RINGFS_TOKEN, RINGFS_SLOT, "
 		"RINGFS_ATTEMPTS, RINGFS_REASON, RINGFS_FROM, RINGFS_NODE, "
-		"RINGFS_QUEUE and "
+		"RINGFS_QUEUE, RINGFS_GROUP and "
 		"RINGFS_MOUNT.\n"
 		"On TERM, INT or HUP, 'ringfs work' takes no more keys, waits "
 		"until the running commands have ended, and ends. On a second "
