@@ -8,6 +8,7 @@
 
 #include "fs/text/item.h"
 #include "gossip/base/hash.h"
+#include "gossip/base/share.h"
 #include "gossip/base/util.h"
 
 #define LOOK_MAX 1000 /* runs of one list that are looked at for a judgement */
@@ -24,6 +25,7 @@ struct cron_run {
 struct cron_job {
 	struct cron_run *runs[2]; /* by is_done; the newest slot first */
 	uint64_t last_success_s;
+	uint32_t payer; /* of the first run that was seen */
 	UT_hash_handle hh;
 	uint32_t queue; /* with the name, the key of the hash */
 	char name[];
@@ -34,6 +36,15 @@ static_assert(offsetof(struct cron_job, name) ==
 	      "the name follows the queue");
 
 /* ---- The index ---- */
+
+static bool has_room(const struct cron *c, uint32_t payer)
+{
+	unsigned most =
+		payer == SHARE_NO_PAYER ? CRON_JOBS_MAX : CRON_JOBS_MAX / 2;
+
+	return HASH_COUNT(c->jobs) < most &&
+	       shares_admit(c->shares, payer, 1, CRON_JOBS_MAX);
+}
 
 /* Get the job of which key is a run, and make it if need be. NULL: it is no run. */
 static struct cron_job *job_of(struct cron *c, const struct ring_key *key,
@@ -52,10 +63,12 @@ static struct cron_job *job_of(struct cron *c, const struct ring_key *key,
 	bool is_run = slot_parse(job->name, key->name, slot);
 
 	HASH_FIND(hh, c->jobs, hash_key, key_len, known);
-	if (!is_run || known != NULL || HASH_COUNT(c->jobs) >= CRON_JOBS_MAX) {
+	if (!is_run || known != NULL || !has_room(c, key->payer)) {
 		free(job);
 		return is_run ? known : NULL;
 	}
+	job->payer = key->payer;
+	shares_add(&c->shares, job->payer, 1);
 	HASH_ADD_KEYPTR(hh, c->jobs, hash_key, key_len, job);
 	return job;
 }
@@ -95,6 +108,7 @@ static void forget(struct cron *c, struct cron_run *run)
 	if (job->runs[false] != NULL || job->runs[true] != NULL)
 		return;
 	HASH_DEL(c->jobs, job);
+	shares_add(&c->shares, job->payer, -1);
 	free(job);
 }
 

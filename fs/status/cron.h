@@ -15,6 +15,7 @@ struct cron {
 	bool is_open;
 	struct cron_job *jobs;
 	struct cron_run *runs;
+	struct shares *shares; /* of the number of jobs */
 };
 
 /* Names are borrowed until the next turn of the loop. */

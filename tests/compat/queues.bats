@@ -121,3 +121,21 @@ contents() {
 	wait $batch
 	[ "$(xargs <result), $(xargs <ran)" = "1 2 3, 1 2 3" ]
 }
+
+@test "beside 1.1.0, what a member of the group writes is in a form that this reads" {
+	need root setpriv
+	chmod a+x "$BATS_RUN_TMPDIR"
+	hosts 2
+	install_on n1 "$OLD"
+	install_on n2 "$NEW"
+	as n1 member 1
+	as n2 member 2 --group 23456
+	all_see 2
+	wait_for 20 voters n2 2
+	setpriv --reuid 12346 --regid 23456 --clear-groups sh -ec \
+		'cd "$1"; echo value >model/v; echo event >events/t; touch leaders/e' \
+		_ "$(mnt n2)"
+	wait_for 20 grep -qx value "$(mnt n1)/model/v"
+	wait_for 20 grep -qx event "$(mnt n1)/events/t"
+	wait_for 10 agree n1 n2
+}

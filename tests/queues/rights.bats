@@ -177,6 +177,19 @@ is_full_for() { # USER FILE
 	head -n 1 "$M/events/hers" | as bob tee "$M/events/his" >/dev/null
 }
 
+@test "the cron jobs of one member do not crowd those of another out of status/" {
+	as ann ringfs once -Q open --every 366d j -- true
+	local run
+	run=$(ls "$M/queues/open/done")
+	as ann bash -c 'exec 3<>"$RINGFS/queues/open/ctl"
+		printf "%s\n" once {1..4100}"$1" >&3
+		cat <&3 >/dev/null' _ "$run"
+	as bob ringfs once -Q open --every 366d his -- true
+	as bob ringfs history >listed
+	grep -q '^his ' listed
+	[ "$(grep -c 'j  *open' listed)" = 1024 ]
+}
+
 @test "what root's worker prints for one member does not push out the output of another" {
 	stop_node a
 	start_node a --group "$GROUP" --allow-other --output-mib 16
