@@ -200,6 +200,8 @@ static int put_fields(const struct call *c, const struct batch_item *item,
 	}
 	op->args.retain_s =
 		(uint32_t)least(record_number(&r, "retain"), UINT32_MAX);
+	op->args.is_exclusive = record_number(&r, "exclusive") != 0;
+	op->args.is_complete |= op->args.is_again; /* at the top level, too */
 	/* A claim begins now, so it cannot wait. */
 	if (rc == 0 && op->type == RING_CLAIM && a->sets & ~RING_SETS_ITEM)
 		rc = -EINVAL;
@@ -257,7 +259,7 @@ static void fill_ops(const struct call *c, const struct batch_item *item,
 
 static int rc_of_ops(const struct batch_item *item, const struct ring_op *op)
 {
-	if (batch_n_ops(item) == 2 && op[0].rc == 0)
+	if (batch_n_ops(item) == 2 && op[0].rc == 0 && !op[0].args.is_complete)
 		return op[1].rc;
 	return op[0].rc;
 }
