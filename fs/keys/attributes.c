@@ -178,6 +178,12 @@ static bool put(const struct tree *t, const struct ring_key *key,
 		return put_string(out, key->group);
 	case ATTRIBUTE_HOLD:
 		return put_hold(t, key, out);
+	case ATTRIBUTE_AGAIN:
+		return ring_key_runs_again(key) &&
+		       !extra->again->is_cancelled && put_number(out, 1);
+	case ATTRIBUTE_SUBMISSION:
+		return ring_key_submission(key) > 1 &&
+		       put_number(out, ring_key_submission(key));
 	case ATTRIBUTE_READY:
 		return key->state == RING_DELAYED &&
 		       put_time(out, "", ring_ready_us(t->ring, key));

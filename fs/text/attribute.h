@@ -68,6 +68,12 @@ enum attribute_kind {
 	      "in a queue, a customer, host or the like: groups take turns, " \
 	      "and each has the queue's group_limit and group_rate") \
 	SHOWN(HOLD, "hold", UNLISTED, IS_OPTIONAL) \
+	GIVEN(AGAIN, "again", LISTED, IS_NUMBER | IS_SUMMED | IS_OPTIONAL, \
+	      FLAG, is_again, RING_SETS_AGAIN, 4, NULL, \
+	      "if a key exists, give it this note, and see to it that a run " \
+	      "with that note, or a newer one, follows") \
+	SHOWN(SUBMISSION, "submission", UNLISTED, \
+	      IS_NUMBER | IS_SUMMED | IS_OPTIONAL) \
 	SHOWN(READY, "ready", LISTED, IS_NUMBER | IS_SUMMED | IS_OPTIONAL) \
 	SHOWN(AFTER, "after", LISTED, IS_OPTIONAL) \
 	SHOWN(CANCELLED, "cancelled", LISTED, \

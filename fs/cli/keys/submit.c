@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/xattr.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -241,8 +240,21 @@ static bool has_items(const struct cli *c)
 	return false;
 }
 
+/* Return whether the daemon says that it understands no more than ringfs 1.1. */
+static bool is_old(const struct cli *c)
+{
+	struct text facts = {0};
+	int rc = cli_read_file(c->m.fd, "peers/self", &facts);
+
+	bool is_old = rc == 0 &&
+		      cli_number_in(facts.base, "level") <= RING_QUEUES_LEVEL;
+
+	text_finish(&facts);
+	return is_old;
+}
+
 /* Get an attribute that is given, and that a daemon of ringfs 1.1 would drop
- * without a word; or NULL. Such a daemon lacks the later policies, too. */
+ * without a word; or NULL. */
 static const struct attribute *find_dropped(const struct cli *c)
 {
 	const struct attribute *g = NULL;
@@ -254,12 +266,7 @@ static const struct attribute *find_dropped(const struct cli *c)
 		g = attribute_next_given(g);
 	while (g != NULL &&
 	       (g->level <= RING_QUEUES_LEVEL || !(uses & g->sets)));
-	return g != NULL &&
-			       getxattr(c->m.keys_dir, "user.ring.closed", NULL,
-					0) < 0 &&
-			       errno == ENODATA
-		       ? g
-		       : NULL;
+	return g != NULL && is_old(c) ? g : NULL;
 }
 
 static int run(struct cli *c)

@@ -105,6 +105,7 @@ void schedule_adopt(struct machine *k, struct ring_key *key, uint64_t token)
 
 bool schedule_settle(struct machine *k, struct ring_key *key)
 {
+	bool is_over = key->state == RING_DONE || key->state == RING_PARKED;
 	enum again_step step = again_settle(k, key);
 
 	if (step < AGAIN_ADMIT)
@@ -117,6 +118,8 @@ bool schedule_settle(struct machine *k, struct ring_key *key)
 	else
 		schedule_cancel(k, key, token,
 				&(struct ending){.node = RING_NONE});
+	if (is_over) /* A late removal of the key that was over must miss it. */
+		key->token = token;
 	return true;
 }
 

@@ -125,7 +125,11 @@ static void test_over(void)
 
 	again(q, "1");
 	succeed(q, "k");
+	const struct ring_op removal = {
+		.type = RING_FINISH, .name = "k", .token = key(q, "k")->token};
+
 	again(q, "2");
+	check_int(ask(q, removal), -ENOENT);
 	is(q, RING_OFFERED, "2");
 	fail(q, "k", RING_PARK);
 	again(q, "3");
