@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # Three guests of qemu, n1 to n3. Their bridge is in a network namespace of its own,
-# which has no other interface. $D has their disks and consoles.
+# which has no other interface. $D has their disks and pids, $LOGS their consoles.
 # shellcheck shell=bash
 
 GUESTS=(n1 n2 n3)
@@ -8,9 +8,9 @@ NET=ringfs-machines-$$
 # The options after the first line only matter when the processor is emulated.
 BOOT=(root=/dev/vda rw console=ttyS0 quiet
 	mitigations=off cryptomgr.notests no_timer_check systemd.default_timeout_start_sec=900
+	systemd.ssh_auto=no
 	systemd.mask={ldconfig,e2scrub_reap,getty@tty1,getty-static,serial-getty@ttyS0}.service
 	systemd.mask=systemd-{hwdb-update,journal-catalog-update}.service)
-declare -A QEMU=() # the pid of each guest that is switched on
 
 # On some virtual machines KVM opens, and then cannot run a kernel.
 choose_accelerator() {
@@ -72,26 +72,38 @@ switch_on() { # GUEST...
 			-append "${BOOT[*]} systemd.hostname=$guest" \
 			-drive "file=$D/$guest.disk,if=virtio" -device virtio-rng \
 			-nic "tap,ifname=$guest,script=no,downscript=no,model=virtio-net-pci,mac=02:00:00:00:07:0${guest#n}" \
-			-serial stdio </dev/null >>"$D/$guest.console" 2>&1 &
-		QEMU[$guest]=$!
+			-chardev "file,id=console,path=$LOGS/$guest.console,append=on" \
+			-serial chardev:console -daemonize -pidfile "$D/$guest.pid" 3>&-
 	done
 	for guest; do within 900 on "$guest" true; done
+}
+
+pid_of() { # GUEST: fails if it is off
+	local pid
+	pid=$(cat "$D/$1.pid" 2>/dev/null) && grep -qsF "$D/$1.disk" "/proc/$pid/cmdline" &&
+		echo "$pid"
+}
+
+# The lock of the disk is the last thing that qemu gives up.
+is_off() { # GUEST
+	! pid_of "$1" && { [ ! -e "$D/$1.disk" ] || qemu-img info "$D/$1.disk"; }
 }
 
 await_off() { # GUEST...
 	local guest
 	for guest; do
-		wait "${QEMU[$guest]}" 2>/dev/null || true
-		unset "QEMU[$guest]"
+		within 300 is_off "$guest"
 		ssh -F /dev/null -S "$D/$guest.ssh" -O exit "$guest" 2>/dev/null || true
-		rm -f "$D/$guest.ssh"
+		rm -f "$D/$guest".{ssh,pid}
 	done
 }
 
 # All that the guests' kernels have not written is lost.
 cut_power() {
-	((${#QEMU[@]} == 0)) || kill -KILL "${QEMU[@]}" 2>/dev/null || true
-	await_off "${!QEMU[@]}"
+	local guest pids
+	mapfile -t pids < <(for guest in "${GUESTS[@]}"; do pid_of "$guest" || true; done)
+	((${#pids[@]} == 0)) || kill -KILL "${pids[@]}"
+	await_off "${GUESTS[@]}"
 }
 
 # Switch on three machines that have nothing installed.

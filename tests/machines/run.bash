@@ -6,7 +6,7 @@
 # boots, shutdowns, the OOM killer, power failures. OLD is the former release's package.
 # trials.bash has the trials; without names, all of them run. This needs root and x86-64.
 #
-# IMAGE   where the guests' disk is kept; build/machines by default
+# IMAGE   where the guests' disk is kept, and logs/ of the run; build/machines by default
 # ACCEL   kvm or tcg; by default KVM if it works. Emulated, each trial takes minutes
 set -eu
 HERE=$(realpath "$(dirname "$0")")
@@ -21,7 +21,8 @@ shift 2
 (($# > 0)) || set -- "${TRIALS[@]}"
 IMAGE=$(realpath -m "${IMAGE:-$HERE/../../build/machines}")
 D=$(mktemp -d "${TMPDIR:-/tmp}/ringfs-machines.XXXXXX")
-HAS_RING='' trial=''
+LOGS=$IMAGE/logs
+has_ring='' passed=0 failed=0
 exec 3>&1
 
 within() { # SECONDS COMMAND...
@@ -32,33 +33,45 @@ within() { # SECONDS COMMAND...
 	done
 }
 
-show_failure() {
+show_failure() { # NAME
 	local guest
-	echo "not ok - $trial"
-	tail -n 30 "$D/log"
-	for guest in "${!QEMU[@]}"; do
-		on "$guest" "journalctl -q -n 25 -u 'ringfs*'" </dev/null || tail "$D/$guest.console"
+	echo "not ok - $1; $LOGS has more"
+	tail -n 30 "$LOGS/$1" | sed 's/^/# /'
+	for guest in "${GUESTS[@]}"; do
+		! pid_of "$guest" >/dev/null ||
+			on "$guest" 'journalctl -q -n 2000' </dev/null >"$LOGS/$1.$guest" 2>&1
 	done
 }
 
 clean_up() {
 	set +e
-	[ -z "$trial" ] || show_failure >&3 2>&1
 	cut_power
 	ip netns del "$NET" 2>/dev/null
 	rm -rf "$D"
 }
 trap clean_up EXIT
 trap 'exit 130' INT TERM HUP
-set -E
-trap 'echo "line ${BASH_LINENO[0]}, $LINENO: $BASH_COMMAND" >&2' ERR
 
+# After a failure the guests are not trusted: the next trial gets new ones.
 run_trial() { # NAME
-	local began=$SECONDS
-	trial=$1
-	"trial_$1" </dev/null >"$D/log" 2>&1
-	echo "ok - $1: $(sed -n "s/^trial_$1() { # //p" "$HERE/trials.bash") ($((SECONDS - began)) s)"
-	trial=
+	local began=$SECONDS status
+	set +e
+	(
+		set -eE
+		trap 'echo "line ${BASH_LINENO[0]}, $LINENO: $BASH_COMMAND" >&2' ERR
+		"trial_$1"
+	) </dev/null >"$LOGS/$1" 2>&1
+	status=$?
+	has_ring=
+	if ((status == 0)); then
+		echo "ok - $1: $(sed -n "s/^trial_$1() { # //p" "$HERE/trials.bash") ($((SECONDS - began)) s)"
+		[ "$1" = control ] || has_ring=1
+		passed=$((passed + 1))
+	else
+		show_failure "$1"
+		failed=$((failed + 1))
+	fi
+	set -e
 }
 
 for name; do
@@ -68,10 +81,15 @@ done
 image_make
 choose_accelerator
 echo "# accelerator: $ACCEL"
+rm -rf "$LOGS"
+mkdir "$LOGS"
 make_network
 for name; do
-	[[ -n $HAS_RING || $name == @(upgrade|install) ]] || run_trial install
-	[ "$name" != upgrade ] || HAS_RING=
+	if [[ -z $has_ring && $name != @(upgrade|install) ]]; then
+		run_trial install
+		[ -n "$has_ring" ] || break
+	fi
 	run_trial "$name"
 done
-echo "$# passed, 0 failed"
+echo "$passed passed, $failed failed"
+((failed == 0))

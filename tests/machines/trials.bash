@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # The trials of run.bash. Each ends at the first command that fails. All but the first
-# two need a ring of three with the new package, and leave one.
+# two need a ring of three with the new package, and all but the last leave one.
 # shellcheck shell=bash disable=SC2016,SC2034 # for the guests' shells, and run.bash
 
 TRIALS=(upgrade install queue suspend reload oom reboot repair power control)
@@ -80,6 +80,7 @@ trial_upgrade() { # the former release's package is upgraded under running jobs
 	finish_jobs old1 old2
 	on n3 "$pids | cmp - pids"
 	has_lines n3 2 ^began
+	on n3 'systemctl stop ringfs-work@job; rm -r /etc/systemd/system/ringfs-work@job.service.d'
 }
 
 trial_install() { # three new machines become a ring by the lines of README.md
@@ -87,7 +88,6 @@ trial_install() { # three new machines become a ring by the lines of README.md
 	install_package "$NEW"
 	on n1 'getent passwd ringfs; /usr/lib/ringfs/ringfs-static version'
 	make_ring
-	HAS_RING=1
 }
 
 trial_queue() { # one command gives a queue four slots, and a user that is not root
@@ -107,12 +107,15 @@ trial_queue() { # one command gives a queue four slots, and a user that is not r
 }
 
 # SNAPSHOT_FREEZE freezes all processes as a suspend does; the close thaws them.
-trial_suspend() { # an idle worker does not prevent a suspend; without the hook it does
+trial_suspend() { # idle workers do not prevent a suspend; without the hook they do
 	local hook=/usr/lib/systemd/system-sleep/ringfs
 	local freeze="perl -e 'open F, q(</dev/snapshot) or die; exit !ioctl F, 0x3301, 0'"
-	on n3 "systemctl enable --now ringfs-queue@job
+	on n3 "ringfs queue job attempts=1; ringfs queue byhand attempts=1
+		systemctl enable --now ringfs-queue@job
+		setsid ringfs work -Q byhand -- job </dev/null >/dev/null 2>&1 &
 		echo 5000 >/sys/power/pm_freeze_timeout
-		sleep 3
+		ringfs submit -Q byhand quick-first
+		timeout 120 ringfs wait -Q byhand quick-first
 		if $freeze; then echo 'frozen without the hook'; exit 1; fi
 		$hook pre suspend
 		status=0
@@ -121,6 +124,8 @@ trial_suspend() { # an idle worker does not prevent a suspend; without the hook 
 		exit \$status"
 	await_ring
 	on n1 'ringfs submit -Q job quick-woken; timeout 120 ringfs wait -Q job quick-woken'
+	on n1 'ringfs submit -Q byhand quick; timeout 120 ringfs wait -Q byhand quick'
+	on n3 '[ -z "$(find /sys/fs/cgroup -name ringfs-sleep)" ]'
 }
 
 trial_reload() { # a reload names what it has not applied; verbs say that the service is stopped
@@ -149,12 +154,13 @@ reboot_under_job() { # KEY GUEST...
 	local guest began
 	begin_jobs "$1"
 	began=$SECONDS
-	for guest in "${@:2}"; do on "$guest" 'systemd-run -q --on-active=2 systemctl reboot' & done
+	for guest in "${@:2}"; do on "$guest" 'systemctl reboot' & done
 	await_off "${@:2}"
 	echo "# the shutdown of ${*:2} took $((SECONDS - began)) s" >&3
 	switch_on "${@:2}"
 	await_ring
 	has_lines n3 1 "^stopped $1"
+	on n3 "journalctl -b -1 -u 'ringfs*' >last; grep 'given back' last; ! grep SIGKILL last"
 	finish_jobs "$1"
 }
 
@@ -240,7 +246,6 @@ has_outcome() {
 }
 
 trial_control() { # with daemons that do not flush, the same power failure does harm
-	HAS_RING=
 	on_all 'mkdir -p /run/systemd/system/ringfs.service.d
 		printf "[Service]\nEnvironment=LD_PRELOAD=libeatmydata.so\n" \
 			>/run/systemd/system/ringfs.service.d/no-flush.conf
