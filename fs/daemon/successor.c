@@ -22,6 +22,7 @@
 #include "fs/daemon/mount/mount.h"
 #include "fs/daemon/node_impl.h"
 #include "fs/daemon/dirs.h"
+#include "fs/daemon/state/repair.h"
 #include "gossip/base/util.h"
 
 #define TRIAL_FD 3
@@ -107,6 +108,28 @@ static bool can_serve(const struct passed_message *m, const struct options *o)
 	return rc == 0;
 }
 
+/* The daemon still has in memory what the disk has lost, maybe as the only one.
+ * False: after a message. */
+static bool can_load(const struct options *o)
+{
+	char errmsg[RING_ERRMSG_SIZE];
+
+	if (state_check_running(o->state, errmsg) == 0)
+		return true;
+	char *text = node_advice(o, errmsg);
+	const char *advice = strstr(text, STATE_REPAIR);
+
+	if (advice == NULL)
+		fprintf(stderr, "%s\n", text);
+	else
+		fprintf(stderr,
+			"%.*ssave the keys with 'ringfs backup FILE', stop the "
+			"node, and %s\n",
+			(int)(advice - text), text, advice);
+	free(text);
+	return false;
+}
+
 /* Check whether this program could take over. Return 0, or the exit status
  * after a message. */
 static int check(const struct buf *bytes)
@@ -126,7 +149,7 @@ static int check(const struct buf *bytes)
 			level, VERSION, RING_LEVEL);
 		return EX_CONFIG;
 	}
-	bool can = take_options(&m, &o) && can_serve(&m, &o);
+	bool can = take_options(&m, &o) && can_serve(&m, &o) && can_load(&o);
 
 	options_finish(&o);
 	return can ? 0 : EX_CONFIG;

@@ -433,6 +433,11 @@ uint64_t wal_bytes(const struct wal *w)
 	return atomic_load(&w->bytes);
 }
 
+const struct witness *wal_witness(const struct wal *w)
+{
+	return &w->witness;
+}
+
 void wal_close(struct wal *w)
 {
 	if (w == NULL)

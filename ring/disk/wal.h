@@ -34,6 +34,7 @@
 #define WAL_WAY_OUT "run: ringfs repair"
 
 struct wal;
+struct witness;
 
 struct wal_entry {
 	uint64_t index, term;
@@ -76,6 +77,10 @@ void wal_found_finish(struct wal_found *f);
  * -ESTALE older than its witness; -ENOSPC; -EIO; -EACCES ... */
 int wal_open(const struct wal_config *config, bool create, struct wal **out,
 	     struct wal_found *found, char *errmsg);
+
+/* Check the log as wal_open would, but change nothing: another process may be
+ * appending to it. Errors as above. */
+int wal_check(const struct wal_config *config, char *errmsg);
 
 /* Read whose log is in dir, from any segment with a sound header. False: there
  * is none. */
@@ -135,6 +140,9 @@ int wal_trim(struct wal *w, uint64_t index);
 
 /* Get the size of all segments on disk, in bytes. Thread: any. */
 uint64_t wal_bytes(const struct wal *w);
+
+/* Get the log's witness, which is borrowed until wal_close(). */
+const struct witness *wal_witness(const struct wal *w);
 
 void wal_close(struct wal *w); /* flushes; accepts NULL */
 

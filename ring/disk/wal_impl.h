@@ -146,6 +146,7 @@ struct wal_opening {
 	size_t n;	 /* segments */
 	size_t at;	 /* index of the one being read */
 	bool first_seen; /* found->first is known */
+	bool is_check;	 /* nothing may be written */
 };
 
 /* wal.c: the offset or the segment has changed. */

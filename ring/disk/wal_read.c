@@ -22,6 +22,8 @@
 
 #include "gossip/base/util.h"
 
+#define CHECKS_AGAIN 2
+
 /* One segment in memory. */
 struct image {
 	struct wal_head head;
@@ -185,7 +187,7 @@ static int read_segment(struct wal_opening *o, struct image *m)
 		 * has appended is on disk. Then drop the kernel's cached pages:
 		 * an earlier flush may have failed to write them, and the
 		 * kernel takes them for written ever since. */
-		int rc = wal_file_flush(fd);
+		int rc = o->is_check ? 0 : wal_file_flush(fd);
 		if (rc != 0) {
 			close(fd);
 			return failed_file(o, "cannot be flushed", rc);
@@ -500,7 +502,7 @@ static int wal_read(struct wal_opening *o)
 			"was put back from a copy, or the disk has lost "
 			"writes; " WAL_WAY_OUT,
 			o->path);
-	if (rc == 0)
+	if (rc == 0 && !o->is_check)
 		rc = enter_last(o, &m);
 	free(m.at);
 	return rc;
@@ -586,17 +588,10 @@ static int open_log(struct wal_opening *o, const struct wal_config *config,
 	return wal_read(o);
 }
 
-int wal_open(const struct wal_config *config, bool create, struct wal **out,
-	     struct wal_found *found, char *errmsg)
+static struct wal *make_wal(const struct wal_config *config)
 {
 	struct wal *w = xcalloc(1, sizeof(*w));
-	struct wal_opening o = {
-		.w = w, .config = config, .errmsg = errmsg, .found = found};
 
-	assert(config->segment_bytes >= 2 * WAL_BLOCK &&
-	       config->segment_bytes % WAL_BLOCK == 0);
-	memset(found, 0, sizeof(*found));
-	snprintf(o.path, sizeof(o.path), "%s/wal", config->dir);
 	w->cluster = config->cluster;
 	w->node = config->node;
 	w->server = config->server;
@@ -605,6 +600,55 @@ int wal_open(const struct wal_config *config, bool create, struct wal **out,
 	w->dirfd = w->fd = w->spare_fd = -1;
 	w->witness = WITNESS_NONE;
 	pthread_mutex_init(&w->lock, NULL);
+	return w;
+}
+
+/* seq gives the batch at which the reading has ended. */
+static int check_once(const struct wal_config *config, uint64_t *seq,
+		      char *errmsg)
+{
+	struct wal_found found = {0};
+	struct wal_opening o = {.w = make_wal(config),
+				.config = config,
+				.errmsg = errmsg,
+				.found = &found,
+				.is_check = true};
+
+	snprintf(o.path, sizeof(o.path), "%s/wal", config->dir);
+	int rc = open_log(&o, config, false);
+
+	*seq = o.w->seq;
+	free(o.number);
+	wal_close(o.w);
+	wal_found_finish(&found);
+	return rc;
+}
+
+/* A batch that is being written looks damaged, too; but only once. */
+int wal_check(const struct wal_config *config, char *errmsg)
+{
+	uint64_t first = 0, again = 0;
+	int rc = check_once(config, &first, errmsg);
+
+	for (int i = 0; rc != 0 && i < CHECKS_AGAIN; i++) {
+		rc = check_once(config, &again, errmsg);
+		if (again > first)
+			return 0;
+	}
+	return rc;
+}
+
+int wal_open(const struct wal_config *config, bool create, struct wal **out,
+	     struct wal_found *found, char *errmsg)
+{
+	struct wal *w = make_wal(config);
+	struct wal_opening o = {
+		.w = w, .config = config, .errmsg = errmsg, .found = found};
+
+	assert(config->segment_bytes >= 2 * WAL_BLOCK &&
+	       config->segment_bytes % WAL_BLOCK == 0);
+	memset(found, 0, sizeof(*found));
+	snprintf(o.path, sizeof(o.path), "%s/wal", config->dir);
 	int rc = open_log(&o, config, create);
 	free(o.number);
 	if (rc != 0) {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "ring/disk/witness.h"
 
+#include <assert.h>
 #include <dirent.h>
 #include <endian.h>
 #include <errno.h>
@@ -14,9 +15,11 @@
 
 #include "gossip/base/util.h"
 
-#define PREFIX	  "flushed-"
-#define RENAME_MS 1000
-#define DIGITS	  16
+#define PREFIX	       "flushed-"
+#define RENAME_MS      1000
+#define DIGITS	       16
+#define TIMELINE_AT    16
+#define TIMELINE_BYTES 4080 /* at most */
 
 /* A witness that was found in a directory. */
 struct found {
@@ -108,7 +111,7 @@ void witness_open(struct witness *w, const char *dir, uint64_t server,
 		return;
 	gather(w, dir);
 	w->fd = openat(w->dir_fd, w->name,
-		       O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+		       O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 	witness_note(w, seq);
 	fsync(w->dir_fd);
 }
@@ -140,10 +143,41 @@ void witness_note(struct witness *w, uint64_t seq)
 		rename_to(w, seq);
 }
 
+void witness_read_timeline(const struct witness *w, struct timeline *out)
+{
+	uint8_t bytes[TIMELINE_BYTES];
+	ssize_t n = pread(w->fd, bytes, sizeof(bytes), TIMELINE_AT);
+	struct bytes_in file = bytes_in_of(bytes, n > 0 ? (size_t)n : 0);
+	struct bytes_in in = bytes_chunk(&file);
+	const uint64_t sum = bytes_u64(&file);
+
+	in.bad = file.bad || sum != XXH3_64bits(in.at, bytes_left(&in));
+	if (!in.bad)
+		timeline_get(&in, out);
+	if (in.bad)
+		*out = (struct timeline){0};
+}
+
+void witness_note_timeline(const struct witness *w, const struct timeline *h)
+{
+	struct buf bytes = {0};
+	struct buf file = {0};
+
+	timeline_put(&bytes, h);
+	buf_chunk(&file, bytes.base, bytes.len);
+	buf_u64(&file, XXH3_64bits(bytes.base, bytes.len));
+	assert(file.len <= TIMELINE_BYTES);
+	/* If this fails, an older timeline stays, or none: both are true. */
+	(void)!pwrite(w->fd, file.base, file.len, TIMELINE_AT);
+	free(bytes.base);
+	free(file.base);
+}
+
 void witness_close(struct witness *w, uint64_t seq)
 {
 	if (w->fd >= 0) {
 		rename_to(w, seq);
+		fdatasync(w->fd);
 		fsync(w->dir_fd);
 	}
 	witness_leave(w);

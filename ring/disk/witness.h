@@ -6,13 +6,15 @@
  *
  *   name      DIR/flushed-SERVER-SEQ: the raft id, and a batch that was flushed;
  *             16 hex digits each
- *   contents  u64 the last batch that was flushed | u64 XXH3 of that
+ *   contents  u64 the last batch that was flushed | u64 XXH3 of that |
+ *             a chunk with the timeline (timeline.h) | u64 XXH3 of its bytes
  *
  * The contents are written after each flush of the log, and are not flushed
  * themselves: after a power failure they are behind the log, never ahead. The
  * name has a number, too, so that an older witness that is copied back with its
  * log lies beside the newer one, and does not replace it. The name follows the
  * log when that is opened or closed, and once a second while it grows.
+ * The timeline is flushed only at the close; one that is torn is empty.
  *
  * Releases before 1.2.0 ignore the file. They only make the log longer.
  *
@@ -22,6 +24,8 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+
+#include "ring/disk/timeline.h"
 
 #define WITNESS_NAME_SIZE 48
 
@@ -44,7 +48,11 @@ void witness_open(struct witness *w, const char *dir, uint64_t server,
 		  uint64_t seq);
 /* Record that the batches up to seq are on disk. */
 void witness_note(struct witness *w, uint64_t seq);
-/* Record that durably, and close the file. */
+/* Read the timeline; zeros if there is none. */
+void witness_read_timeline(const struct witness *w, struct timeline *out);
+/* Replace the timeline. Thread: any one that has the descriptors. */
+void witness_note_timeline(const struct witness *w, const struct timeline *h);
+/* Record seq durably, and close the file. */
 void witness_close(struct witness *w, uint64_t seq);
 /* Close this thread's descriptors, as wal_leave(). */
 void witness_leave(const struct witness *w);

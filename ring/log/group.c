@@ -124,6 +124,7 @@ void group_after(struct group *g)
 	check_snapshot(g);
 	group_io_prepare(g);
 	check_full(g);
+	group_moved_keep(g);
 }
 
 /* ---- The functions of group.h ---- */

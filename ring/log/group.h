@@ -158,6 +158,10 @@ struct group_status {
 	bool is_receiving; /* a snapshot is being received */
 	bool is_moved;	   /* the log may be a copy: mute, until all agree */
 	bool is_refuted;   /* the others go on without it: give it up */
+	bool is_set_back;  /* is_moved, since another remembers a longer log */
+	bool is_forked; /* the others go on without what this log has committed */
+	struct gossip_id
+		forked; /* a server whose log conflicts with it, or zeros */
 	struct gossip_id leader;
 	/* The term of that leader. A candidate may have begun a later one. */
 	uint64_t leader_term;
@@ -254,6 +258,7 @@ struct group_log {
 		term;	 /* of the last entry; the log's term may be newer */
 	uint64_t server; /* its raft id */
 	uint32_t generation;
+	bool is_forked; /* as in group_status; needs has_witness */
 	struct group_server *servers; /* of the last configuration */
 	size_t n_servers;
 };

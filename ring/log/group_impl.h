@@ -17,7 +17,7 @@
  *   servers.c   the servers, their roles, and which one leads
  *   append.c    writes the log, terms and votes
  *   post.c      messages, which wait for the votes before them
- *   moved.c     a log that may be a copy
+ *   moved.c     a log that may be a copy, or has forked
  *   peers.c     the other servers, as they are known here
  *   machine.c   the caller's machine, and what the store says of its snapshot
  *   libraft.c   the library's private fields, and its faults
@@ -30,6 +30,7 @@
 #include <stdatomic.h>
 
 #include "ring/disk/disk.h"
+#include "ring/disk/timeline.h"
 #include "ring/disk/wal.h"
 #include "ring/log/feed.h"
 #include "ring/log/group.h"
@@ -149,6 +150,11 @@ struct peer {
 	/* When it said that it would vote for us, and our last index at that
 	 * time; 0: it would not. */
 	uint64_t granted_ms, granted_index;
+
+	/* See moved.c. */
+	bool is_forked;	  /* its timeline conflicts with ours */
+	uint64_t seen_ms; /* when any message of it came; 0: never */
+	uint64_t shown_ms, shown_index; /* when it was last sent our timeline */
 };
 
 /* See election.c. */
@@ -158,6 +164,16 @@ struct election {
 	uint64_t term, term_ms;	  /* the current one, and when it began here */
 	uint64_t split_ms;	  /* when a worse one stood in it, too; or 0 */
 	uint64_t keepalive_ms;	  /* when the next ones are due */
+};
+
+/* The timeline, and how much of it the witness has. See moved.c. */
+struct kept_timeline {
+	struct timeline now;
+	bool has_changed, is_writing;
+	uint64_t written_ms;
+	uint64_t found_index; /* the log's last one at the start */
+	bool is_set_back;     /* another server remembers a longer log */
+	bool is_trusted;      /* the log goes on, whatever they remember */
 };
 
 struct group {
@@ -231,7 +247,9 @@ struct group {
 	unsigned n_ending;	  /* earlier ones whose jobs are under way */
 	struct install_job *install_waiting; /* failed; released at our close */
 	bool is_moved;			     /* see moved.c */
+	bool is_forked;			     /* the same */
 	uint64_t moved_leader, moved_term, moved_since_ms, moved_heard_ms;
+	struct kept_timeline timeline;
 	struct raft_change change;
 	struct raft_transfer transfer;
 	struct election election;
@@ -532,6 +550,21 @@ void group_install_discard(struct group *g);
 
 /* Call this when the library has its configuration. */
 void group_moved_open(struct group *g);
+/* Call this before the command b is applied. */
+void group_moved_apply(struct group *g, const struct raft_buffer *b);
+/* Write the timeline, if it has changed, and if it is time or the group closes. */
+void group_moved_keep(struct group *g);
+/* Is the sender of any message due for our timeline? Then fill out, but for its
+ * terms. */
+bool group_moved_answer(struct group *g, const struct gossip_id *from,
+			const struct wire_message *m,
+			struct wire_timeline *out);
+/* Look at any message. True: it was a timeline, or is from a server that has
+ * forked, and its memory is taken. */
+bool group_moved_recv(struct group *g, const struct gossip_id *from,
+		      struct wire_message *m);
+/* Get a server that has forked and is in the configuration, or NULL. */
+const struct peer *group_moved_forked(const struct group *g);
 /* May this message be sent, or be accepted? */
 bool group_moved_sends(const struct group *g, const struct raft_message *m);
 bool group_moved_takes(struct group *g, struct peer *p,

@@ -177,6 +177,7 @@ static int io_apply(struct raft_fsm *fsm, const struct raft_buffer *b,
 		    void **result)
 {
 	group_net_apply(fsm->data, b->len);
+	group_moved_apply(fsm->data, b);
 	return group_apply(fsm, b, result);
 }
 

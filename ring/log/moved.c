@@ -26,14 +26,41 @@
  * A log that begins with a seed (seed.h) counts as moved when a leader turns out
  * to have an older seed. Each server of a converted cluster has made its own,
  * of entries that may never have been committed, and no leader can take back a
- * part of a snapshot. */
+ * part of a snapshot.
+ *
+ * A disk that was set back to a snapshot is in its old place. Only others can
+ * tell. So servers send each other their timelines (timeline.h), before they
+ * answer the first message after a silence, and each second while these grow:
+ *
+ *   another one remembers that  the log counts as moved
+ *   this log was longer
+ *   the two have forked         it is too late: a majority has committed without
+ *                               entries that were acknowledged. Neither takes
+ *                               anything from the other. If that one leads, and
+ *                               we have no leader, the log is given up; but only
+ *                               a user may set it aside */
 #include "ring/log/group_impl.h"
 
+#include <xxhash.h>
+
+#include "gossip/base/mem.h"
+#include "gossip/base/util.h"
+#include "ring/disk/witness.h"
 #include "ring/log/seed.h"
 
-#define HEARD_MS   1000 /* after a longer break, a leader is heard anew */
-#define REFUTED_MS 2000
-#define GRANT_MS   2000 /* how long a yes counts */
+#define HEARD_MS    1000 /* after a longer break, a leader is heard anew */
+#define REFUTED_MS  2000
+#define GRANT_MS    2000       /* how long a yes counts */
+#define FORKED_TERM UINT64_MAX /* a fork's terms do not compare with ours */
+#define ABSENT_MS   3000       /* followers hear each other more often */
+#define SHOW_MS	    1000       /* between two timelines for the same server */
+#define KEEP_MS	    50	       /* between two writes of the timeline */
+
+struct keep_job {
+	struct disk_job job;
+	struct group *g;
+	struct timeline timeline;
+};
 
 static bool votes(const struct group *g, uint64_t server)
 {
@@ -66,6 +93,7 @@ bool group_moved_has_all(const struct group *g)
 static void go_on(struct group *g, const char *why)
 {
 	g->is_moved = false;
+	g->timeline.is_trusted = true;
 	group_say(g, 5,
 		  "this node uses its state although it was moved or copied, "
 		  "because %s",
@@ -79,6 +107,7 @@ void group_moved_open(struct group *g)
 
 	g->is_moved = g->config.is_moved && c->n > 0;
 	g->moved_heard_ms = NEVER;
+	g->timeline.found_index = libraft_last_index(g);
 	for (unsigned i = 0; i < c->n; i++)
 		n += c->servers[i].role == RAFT_VOTER;
 	if (g->is_moved && n == 1 && votes(g, group_server_id(g)))
@@ -113,6 +142,7 @@ static void hear_leader(struct group *g, const struct peer *p, uint64_t term)
 bool group_moved_is_refuted(const struct group *g)
 {
 	return g->is_moved && g->moved_heard_ms != NEVER &&
+	       g->moved_term != FORKED_TERM &&
 	       g->moved_heard_ms - g->moved_since_ms >= REFUTED_MS;
 }
 
@@ -178,9 +208,277 @@ static bool contradicts_seed(const struct group *g,
 	       (index == seed && term != SEED_TERM);
 }
 
+/* ---- The timeline ---- */
+
+/* Seeds differ between servers, so their term says nothing. */
+static void add_entry(struct group *g, uint64_t index)
+{
+	struct timeline_terms *h = &g->timeline.now.terms;
+	uint64_t term = libraft_term_at(g, index);
+
+	if (term > SEED_TERM && term >= timeline_newest(h).term)
+		timeline_add(h, index, term);
+}
+
+void group_moved_apply(struct group *g, const struct raft_buffer *b)
+{
+	struct timeline_terms *h = &g->timeline.now.terms;
+	const struct timeline_term was = timeline_newest(h);
+	const uint64_t index = libraft_last_applied(g) + 1;
+	const uint64_t snapshot = libraft_snapshot(g).index;
+
+	if (!g->config.has_witness || index <= was.last)
+		return;
+	const bool has_gap = snapshot > was.last;
+
+	for (uint64_t i = has_gap ? snapshot : was.last + 1; i <= index; i++)
+		add_entry(g, i);
+	if (!has_gap && timeline_newest(h).term != was.term)
+		h->at[h->n - 1].sum =
+			XXH3_64bits_withSeed(b->base, b->len, index);
+	g->timeline.now.is_forked = false;
+	g->timeline.has_changed = true;
+}
+
+static int keep_work(struct disk_job *job)
+{
+	struct keep_job *k = (struct keep_job *)job;
+
+	witness_note_timeline(wal_witness(k->g->wal), &k->timeline);
+	return 0;
+}
+
+static void keep_done(struct disk_job *job)
+{
+	((struct keep_job *)job)->g->timeline.is_writing = false;
+	free(job);
+}
+
+/* The store's worker does it, so that no append waits for it. */
+void group_moved_keep(struct group *g)
+{
+	struct kept_timeline *h = &g->timeline;
+
+	if (!h->has_changed ||
+	    (!g->closing &&
+	     (h->is_writing || g->now_ms - h->written_ms < KEEP_MS)))
+		return;
+	struct keep_job *k = xmalloc(sizeof(*k));
+
+	*k = (struct keep_job){.job = {.work = keep_work, .done = keep_done},
+			       .g = g,
+			       .timeline = h->now};
+	h->has_changed = false;
+	h->is_writing = true;
+	h->written_ms = g->now_ms;
+	disk_post(g->store_disk, &k->job);
+}
+
+/* Get what is remembered of a server, or else a free place; or NULL. */
+static struct timeline_server *place_of(struct group *g, uint64_t server)
+{
+	struct timeline_server *all = g->timeline.now.servers;
+	struct timeline_server *unused = NULL;
+
+	for (unsigned i = TIMELINE_SERVERS; i-- > 0;) {
+		if (all[i].server == server)
+			return &all[i];
+		if (group_net_server(g, all[i].server) == NULL)
+			unused = &all[i];
+	}
+	return unused;
+}
+
+static uint64_t remembered(struct group *g, uint64_t server)
+{
+	const struct timeline_server *s = place_of(g, server);
+
+	return s != NULL && s->server == server ? s->index : 0;
+}
+
+/* No leader ever takes these entries out of this log. */
+static uint64_t own_index(const struct group *g)
+{
+	return least(libraft_last_stored(g), raft_commit_index(&g->raft));
+}
+
+/* ---- What others remember ---- */
+
+static void note_fork(struct group *g, struct peer *p)
+{
+	char node[GOSSIP_ID_SIZE];
+
+	gossip_id_text(&p->node, node);
+	if (!p->is_forked)
+		group_say(g, 3,
+			  "this node and the node %.8s have acknowledged "
+			  "different changes: a voter's state was set back",
+			  node);
+	p->is_forked = true;
+}
+
+/* Once a leader has added to the log, it has all that was lost. */
+static bool is_set_back(const struct group *g, uint64_t remembered_index)
+{
+	return remembered_index > libraft_last_index(g) &&
+	       libraft_last_applied(g) <= g->timeline.found_index &&
+	       libraft_state(g) != RAFT_LEADER && !g->timeline.is_trusted;
+}
+
+static void recv_timeline(struct group *g, struct peer *p,
+			  const struct wire_timeline *m)
+{
+	struct bytes_in in = bytes_in_of(m->terms, m->len);
+	struct timeline_server *s = place_of(g, p->server);
+	struct timeline_terms terms;
+
+	timeline_get_terms(&in, &terms);
+	if (timeline_is_fork(&g->timeline.now.terms, &terms)) {
+		note_fork(g, p);
+		return;
+	}
+	if (is_set_back(g, m->yours))
+		g->is_moved = g->timeline.is_set_back = true;
+	if (s != NULL && group_net_server(g, p->server) != NULL &&
+	    m->own > remembered(g, p->server)) {
+		*s = (struct timeline_server){p->server, m->own};
+		g->timeline.has_changed = true;
+	}
+}
+
+/* A leader has all that was committed up to its term. This also finds the fork
+ * if its entries come by way of a feeder, or if it sends no timeline. */
+static bool contradicts_timeline(const struct group *g,
+				 const struct wire_message *m)
+{
+	const struct raft_append_entries *a = &m->raft.append_entries;
+	const struct timeline_terms *h = &g->timeline.now.terms;
+
+	if (m->kind != RAFT_APPEND_ENTRIES ||
+	    a->term < raft_current_term(&g->raft) ||
+	    a->term < timeline_newest(h).term)
+		return false;
+	for (unsigned i = 0; i <= a->n_entries; i++) {
+		uint64_t term =
+			i > 0 ? a->entries[i - 1].term : a->prev_log_term;
+
+		if (term > SEED_TERM &&
+		    timeline_excludes(h, a->prev_log_index + i, term))
+			return true;
+	}
+	return false;
+}
+
+/* p has forked, and leads. Wait a little, so that it learns of that, too. */
+static void hear_forked_leader(struct group *g, const struct peer *p)
+{
+	const bool has_other = g->feed.sign.server != p->server &&
+			       g->leader_heard_ms != NEVER &&
+			       g->now_ms - g->leader_heard_ms < HEARD_MS;
+
+	if (has_other || libraft_state(g) == RAFT_LEADER)
+		return;
+	hear_leader(g, p, FORKED_TERM);
+	if (g->moved_heard_ms - g->moved_since_ms < REFUTED_MS)
+		return;
+	g->timeline.now.is_forked = g->timeline.has_changed = true;
+	g->is_forked = true;
+}
+
+/* Readers are many, so they get no peer: only servers, and a leader. */
+static struct peer *sender_of(struct group *g, const struct gossip_id *from,
+			      const struct wire_message *m)
+{
+	const struct raft_server *s = group_net_server(g, m->from);
+	struct gossip_id node = *from;
+	struct peer *p = group_net_peer(g, m->from);
+
+	if (!g->config.has_witness || m->to != group_server_id(g) ||
+	    m->from == group_server_id(g) ||
+	    (s != NULL && !group_net_node(g, s->id, s->address, &node)))
+		return NULL;
+	if (p == NULL && (s != NULL || m->kind < WIRE_ASK))
+		p = group_net_add(g, m->from, &node);
+	return p != NULL && gossip_id_equal(&p->node, from) ? p : NULL;
+}
+
+bool group_moved_answer(struct group *g, const struct gossip_id *from,
+			const struct wire_message *m, struct wire_timeline *out)
+{
+	const bool is_asked = m->kind == WIRE_TIMELINE && m->timeline.asks;
+	struct peer *p = sender_of(g, from, m);
+
+	if (p == NULL)
+		return false;
+	const bool is_back =
+		p->seen_ms == 0 || g->now_ms - p->seen_ms > ABSENT_MS;
+	const bool has_news = p->is_forked || p->shown_index != own_index(g);
+
+	p->seen_ms = g->now_ms;
+	if (!is_back && !is_asked &&
+	    (!has_news || g->now_ms - p->shown_ms < SHOW_MS))
+		return false;
+	*out = (struct wire_timeline){.asks = is_back && !is_asked,
+				      .own = own_index(g),
+				      .yours = remembered(g, p->server)};
+	p->shown_ms = g->now_ms;
+	p->shown_index = out->own;
+	return true;
+}
+
+bool group_moved_recv(struct group *g, const struct gossip_id *from,
+		      struct wire_message *m)
+{
+	const bool is_timeline = m->kind == WIRE_TIMELINE;
+	struct peer *p = sender_of(g, from, m);
+
+	if (p == NULL)
+		return is_timeline;
+	if (is_timeline)
+		recv_timeline(g, p, &m->timeline);
+	/* A feeder's entries are the leader's, and group_moved_takes() has them. */
+	if (!p->is_forked || m->kind >= WIRE_ASK)
+		return is_timeline;
+	if (m->kind == RAFT_APPEND_ENTRIES)
+		hear_forked_leader(g, p);
+	group_wire_finish(m);
+	return true;
+}
+
+const struct peer *group_moved_forked(const struct group *g)
+{
+	for (size_t i = 0; i < g->n_peers; i++)
+		if (g->peers[i]->is_forked &&
+		    group_net_server(g, g->peers[i]->server) != NULL)
+			return g->peers[i];
+	return NULL;
+}
+
+/* ---- Messages ---- */
+
+/* leader may stand for one that is heard by way of a feeder. */
+static bool is_forked_leader(struct group *g, const struct peer *leader,
+			     const struct wire_message *m)
+{
+	struct peer *p = group_net_peer(g, leader->server);
+
+	if (contradicts_timeline(g, m)) {
+		p = group_net_add(g, leader->server, &leader->node);
+		if (p == NULL)
+			return true;
+		note_fork(g, p);
+	}
+	if (p == NULL || !p->is_forked)
+		return false;
+	hear_forked_leader(g, p);
+	return true;
+}
+
 bool group_moved_takes(struct group *g, struct peer *p,
 		       const struct wire_message *m)
 {
+	if (is_forked_leader(g, p, m))
+		return false;
 	note_grant(g, p, m);
 	if (contradicts_seed(g, m))
 		g->is_moved = true;

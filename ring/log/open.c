@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "gossip/base/mem.h"
+#include "ring/disk/witness.h"
 
 #define CATCH_UP_ROUNDS 100
 #define CATCH_UP_MS	10000
@@ -335,6 +336,15 @@ static struct group *group_create(const struct group_config *config)
 	return g;
 }
 
+static void load_timeline(struct group *g)
+{
+	struct timeline *h = &g->timeline.now;
+
+	witness_read_timeline(wal_witness(g->wal), h);
+	if (h->generation != g->generation)
+		*h = (struct timeline){.generation = g->generation};
+}
+
 /* Load log and store, and prepare the library, so that it can be started with
  * them. */
 static int load(struct group *g, char *errmsg)
@@ -358,6 +368,8 @@ static int load(struct group *g, char *errmsg)
 	g->generation = g->found.generation;
 	g->last_term = g->found.term;
 	g->last_vote = g->found.vote;
+	if (rc == 0 && config->has_witness)
+		load_timeline(g);
 	return rc;
 }
 
@@ -440,6 +452,7 @@ bool group_close(struct group *g)
 	g->closing = true;
 	group_io_give_up_appends(g);
 	group_io_give_up(g);
+	group_moved_keep(g);
 	bool ended = end_workers(g);
 
 	if (ended)

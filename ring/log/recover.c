@@ -75,7 +75,8 @@ static int look(struct group *g, struct group_log *out, char *errmsg)
 					   1,
 				  .term = last_term(g),
 				  .server = g->found.server,
-				  .generation = g->found.generation};
+				  .generation = g->found.generation,
+				  .is_forked = g->timeline.now.is_forked};
 	if (rc != 0) {
 		snprintf(errmsg, RING_ERRMSG_SIZE,
 			 rc == -ENODATA ? "%s: the log has no entries, so "

@@ -4,6 +4,7 @@
  * id. The library gets the others through libraft.c. */
 #include "ring/log/group_impl.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 /* Is the message for this server, and from the node that it names? */
@@ -94,6 +95,24 @@ static void dispatch(struct group *g, struct peer *p, struct wire_message *m)
 	}
 }
 
+/* The timeline must arrive before any answer to m does (moved.c). */
+static void send_timeline(struct group *g, const struct gossip_id *from,
+			  const struct wire_message *m)
+{
+	struct wire_message out = {.from = group_server_id(g),
+				   .to = m->from,
+				   .kind = WIRE_TIMELINE};
+	struct buf terms = {0};
+
+	if (!group_moved_answer(g, from, m, &out.timeline))
+		return;
+	timeline_put_terms(&terms, &g->timeline.now.terms);
+	out.timeline.terms = terms.base;
+	out.timeline.len = terms.len;
+	group_net_post(g, from, false, &out);
+	free(terms.base);
+}
+
 void group_recv(struct group *g, uint64_t now_ms, const struct gossip_id *from,
 		const void *bytes, size_t len)
 {
@@ -102,7 +121,9 @@ void group_recv(struct group *g, uint64_t now_ms, const struct gossip_id *from,
 	group_set_time(g, now_ms);
 	if (g->failed || g->stalled || group_wire_decode(&m, bytes, len) != 0)
 		return;
-	if (group_readers_recv(g, from, &m, len)) {
+	send_timeline(g, from, &m);
+	if (group_moved_recv(g, from, &m) ||
+	    group_readers_recv(g, from, &m, len)) {
 		group_after(g);
 		return;
 	}

@@ -572,7 +572,8 @@ static void remove_peer(struct group *g, size_t i)
 
 static bool is_forgotten(const struct group *g, const struct peer *p)
 {
-	return p->copy == NULL && group_net_server(g, p->server) == NULL &&
+	return p->copy == NULL && !p->is_forked &&
+	       group_net_server(g, p->server) == NULL &&
 	       (p->heard_ms == NEVER || g->now_ms - p->heard_ms > FORGET_MS);
 }
 

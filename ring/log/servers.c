@@ -93,6 +93,10 @@ void group_roles_status(const struct group *g, struct group_status *out)
 	out->is_receiving = g->arrival != NULL || libraft_is_installing(g);
 	out->is_moved = g->is_moved;
 	out->is_refuted = group_moved_is_refuted(g);
+	out->is_set_back = g->timeline.is_set_back;
+	out->is_forked = g->is_forked;
+	if (group_moved_forked(g) != NULL)
+		out->forked = group_moved_forked(g)->node;
 	out->role = self != NULL ? group_role_of(self->role) : RING_ROLE_NONE;
 	out->n_voters = count_voters(g);
 }

@@ -32,6 +32,8 @@
  *  10 feed                 8 raft id of the leader, 16 its node id, the rest as
  *                          in AppendEntries
  *  11 refusal              16 node id of another, or zeros
+ *  12 timeline              1 flags: 1 asks; 8 the sender's index, 8 the
+ *                          receiver's, the terms (timeline.h)
  *
  * A configuration is encoded as by the library; the addresses in ours are node
  * ids in hex:
@@ -49,6 +51,7 @@
 #include <xxhash.h>
 
 #include "gossip/base/mem.h"
+#include "ring/disk/timeline.h"
 
 #define WIRE_VERSION 1
 #define ENTRY_HEAD   13	  /* bytes of an entry besides its content */
@@ -155,6 +158,14 @@ static void put_ask(struct buf *b, const struct feed_ask *a)
 	buf_u8(b, (uint8_t)(a->is_anew | a->is_urgent << 1 | a->is_over << 2));
 }
 
+static void put_timeline(struct buf *b, const struct wire_timeline *h)
+{
+	buf_u8(b, h->asks);
+	buf_u64(b, h->own);
+	buf_u64(b, h->yours);
+	buf_put(b, h->terms, h->len);
+}
+
 void group_wire_encode(const struct wire_message *m, struct buf *b)
 {
 	buf_u8(b, WIRE_VERSION);
@@ -172,6 +183,9 @@ void group_wire_encode(const struct wire_message *m, struct buf *b)
 		break;
 	case WIRE_ASK:
 		put_ask(b, &m->ask);
+		break;
+	case WIRE_TIMELINE:
+		put_timeline(b, &m->timeline);
 		break;
 	case WIRE_REFUSAL:
 		buf_put(b, &m->other, sizeof(m->other));
@@ -465,6 +479,21 @@ static void get_ask(struct bytes_in *r, struct feed_ask *a)
 		r->bad = true;
 }
 
+static void get_timeline(struct bytes_in *r, struct wire_timeline *h)
+{
+	struct timeline_terms terms;
+	uint8_t flags = bytes_u8(r);
+
+	h->asks = flags & 1;
+	h->own = bytes_u64(r);
+	h->yours = bytes_u64(r);
+	h->terms = r->at;
+	h->len = bytes_left(r);
+	timeline_get_terms(r, &terms);
+	if (flags > 1)
+		r->bad = true;
+}
+
 static void get_body(struct bytes_in *r, struct wire_message *m)
 {
 	switch (m->kind) {
@@ -476,6 +505,9 @@ static void get_body(struct bytes_in *r, struct wire_message *m)
 		break;
 	case WIRE_ASK:
 		get_ask(r, &m->ask);
+		break;
+	case WIRE_TIMELINE:
+		get_timeline(r, &m->timeline);
 		break;
 	case WIRE_REFUSAL:
 		bytes_copy(r, &m->other, sizeof(m->other));

@@ -15,7 +15,8 @@ enum {
 	WIRE_ACK = 8,
 	WIRE_ASK = 9,
 	WIRE_FEED = 10, /* an AppendEntries that a feeder sends */
-	WIRE_REFUSAL = 11
+	WIRE_REFUSAL = 11,
+	WIRE_TIMELINE = 12 /* releases before 1.2.0 drop it */
 };
 
 enum wire_part {
@@ -43,6 +44,15 @@ struct wire_ack {
 	enum wire_state state;
 };
 
+/* See moved.c. */
+struct wire_timeline {
+	bool asks; /* for the receiver's */
+	uint64_t own,
+		yours; /* how far the sender has it, and the receiver had */
+	const uint8_t *terms; /* as in timeline.h; borrowed from the message */
+	size_t len;
+};
+
 struct wire_message {
 	uint64_t from, to;     /* raft ids */
 	int kind;	       /* a raft_message_type, or one of the above */
@@ -53,6 +63,7 @@ struct wire_message {
 		struct raft_message raft; /* without server_id and _address */
 		struct wire_chunk chunk;
 		struct wire_ack ack;
+		struct wire_timeline timeline;
 		struct feed_ask ask;
 		struct gossip_id other; /* refusal; zeros: none */
 	};

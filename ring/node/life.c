@@ -25,7 +25,6 @@
 
 #include "gossip/base/util.h"
 #include "ring/disk/wal.h"
-#include "ring/disk/wal.h"
 #include "ring/ring_impl.h"
 
 #define JOIN_MS	  500	  /* between two requests to join */
@@ -569,6 +568,13 @@ void life_on_leader(struct ring *r)
 
 void life_run(struct ring *r)
 {
+	if (r->log.status.is_forked)
+		refuse(r, -EXDEV,
+		       "this node has acknowledged changes that the cluster "
+		       "has lost, because a voter's state was set back; its "
+		       "log is kept as it is; stop this node, and " WAL_WAY_OUT
+		       " --state %s",
+		       r->dir);
 	lease_tick(r->life.lease, r->now_ms, &r->life.out);
 	empty_out(r);
 	campaign_run(r);

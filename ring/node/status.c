@@ -255,6 +255,31 @@ static void why_moved(const struct ring *r, char out[RING_ERRMSG_SIZE])
 	add_missing(r, out);
 }
 
+static void why_set_back(const struct ring *r, char out[RING_ERRMSG_SIZE])
+{
+	put(out,
+	    "the state was set back, since another node remembers a longer "
+	    "log here; this node waits until a leader sends it all keys "
+	    "again, or all voters are there; start the voters that are "
+	    "down, or if they are lost for good, see recover-quorum");
+	add_missing(r, out);
+}
+
+/* The node that has no majority says what to do, when it has heard the leader
+ * of the others. */
+static void put_fork(const struct ring *r, char out[RING_ERRMSG_SIZE])
+{
+	if (gossip_id_is_zero(&r->log.status.forked))
+		return;
+	put(out, "; ");
+	put_node(r, &r->log.status.forked, out);
+	put(out, " has acknowledged changes that are missing here, because a "
+		 "voter's state was set back");
+	if (r->log.status.has_leader)
+		put(out, ": stop it, and run 'ringfs repair' there, which "
+			 "keeps them");
+}
+
 /* A node that was a member before knows the voters. */
 static void why_leaderless(const struct ring *r, char out[RING_ERRMSG_SIZE])
 {
@@ -275,6 +300,8 @@ static void why_joining(const struct ring *r, char out[RING_ERRMSG_SIZE])
 			 r->config.expect, machine_most_up(r->keys));
 	else if (r->life.is_name_taken)
 		put_name_taken(r, out);
+	else if (r->log.status.is_moved && r->log.status.is_set_back)
+		why_set_back(r, out);
 	else if (r->log.status.is_moved)
 		why_moved(r, out);
 	else if (!r->log.status.has_leader)
@@ -353,6 +380,7 @@ static void put_memory(const struct ring *r, char out[RING_ERRMSG_SIZE])
 static void why_ready(const struct ring *r, char out[RING_ERRMSG_SIZE])
 {
 	put(out, "this node serves");
+	put_fork(r, out);
 	if (r->log.status.store_full) {
 		put(out, ", but the store's disk is full");
 	} else if (!add_missing(r, out) && r->log.status.n_voters == 2) {
@@ -405,9 +433,11 @@ static void reason(const struct ring *r, char out[RING_ERRMSG_SIZE])
 	switch (ring_health(r)) {
 	case RING_JOINING:
 		why_joining(r, out);
+		put_fork(r, out);
 		break;
 	case RING_ISOLATED:
 		why_isolated(r, out);
+		put_fork(r, out);
 		break;
 	case RING_FAILED:
 		put(out, r->life.is_refused ? r->life.refusal

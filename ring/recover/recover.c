@@ -108,6 +108,7 @@ static void put_log(const struct machine *keys, const struct group_log *log,
 	out->boot = self != NULL ? self->boot : 0;
 	out->index = log->index;
 	out->term = log->term;
+	out->is_forked = log->is_forked;
 	out->n_recoveries = log->generation >> WAL_GENERATION_BITS;
 	out->lease_ms = s != NULL ? s->lease_ms : 0;
 	out->n_keys = machine_n_unfinished(keys);
@@ -167,6 +168,18 @@ int ring_check_log(const char *dir, const struct gossip_id *cluster,
 		.cluster = *cluster, .node = *id, .has_witness = true};
 
 	return run(dir, &config, group_look, out, errmsg);
+}
+
+int ring_check_open_log(const char *dir, const struct gossip_id *cluster,
+			const struct gossip_id *id,
+			char errmsg[RING_ERRMSG_SIZE])
+{
+	const struct wal_config config = {.dir = dir,
+					  .cluster = *cluster,
+					  .node = *id,
+					  .has_witness = true};
+
+	return wal_check(&config, errmsg);
 }
 
 static bool is_store_damaged(const char *dir)

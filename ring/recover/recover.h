@@ -23,6 +23,7 @@ struct ring_log {
 	uint64_t written_us;  /* wall clock time of the last write to the log */
 	uint64_t boot;	      /* the last start of this node that came up */
 	uint32_t n_recoveries;
+	bool is_forked; /* it has acknowledged changes that the cluster lacks */
 	uint32_t lease_ms; /* no node shows what it holds for longer */
 	size_t n_keys;
 	struct ring_server *servers; /* of the configuration in force */
@@ -40,6 +41,12 @@ void ring_log_finish(struct ring_log *log);
 int ring_check_log(const char *dir, const struct gossip_id *cluster,
 		   const struct gossip_id *id, struct ring_log *out,
 		   char errmsg[RING_ERRMSG_SIZE]);
+
+/* Check the log of a ring that is open in another process, as its next start
+ * would. The store is not checked, since that process has locked it. */
+int ring_check_open_log(const char *dir, const struct gossip_id *cluster,
+			const struct gossip_id *id,
+			char errmsg[RING_ERRMSG_SIZE]);
 
 /* A sound log beside a store that cannot be opened. */
 struct ring_bare_log {

@@ -172,6 +172,17 @@ static void advise_bare_log(const struct ring_bare_log *log)
 	       log->term, log->index);
 }
 
+/* The folder has no addresses of members, so it stays a ring of its own. */
+static void advise_fork(const char *aside)
+{
+	printf("To see the lost keys, and submit them again, make it a ring of "
+	       "its own, with an empty directory DIR:\n"
+	       "  ringfs recover-quorum --state %s "
+	       "--yes-lose-what-only-they-had\n"
+	       "  ringfs mount --state %s --bind 127.0.0.1:0 DIR\n",
+	       aside, aside);
+}
+
 /* ---- Repairing ---- */
 
 static int failed(const struct cli *c, int rc, const char *errmsg)
@@ -250,19 +261,24 @@ static int set_aside(const struct cli *c, struct state_exam *e,
 	}
 	int rc = state_set_aside(e, with_values, &aside, errmsg);
 
-	if (rc == 0)
-		show("set aside", aside);
-	free(aside);
-	if (rc != 0)
+	if (rc != 0) {
+		free(aside);
 		return failed(c, rc, errmsg);
+	}
+	show("set aside", aside);
 	if (e->peers.n == 0)
 		puts("emptied: start the node with --restore FILE, --join "
 		     "ADDR:PORT or --new");
 	else
 		printf("repaired: start the node; it joins %s%s, and fetches "
-		       "all keys. When it serves, the folder can be removed\n",
-		       e->peers.addresses[0],
-		       is_same ? "" : " as a new member");
+		       "all keys. %s\n",
+		       e->peers.addresses[0], is_same ? "" : " as a new member",
+		       e->damage == DAMAGE_FORKED
+			       ? "Keep the folder"
+			       : "When it serves, the folder can be removed");
+	if (e->damage == DAMAGE_FORKED)
+		advise_fork(aside);
+	free(aside);
 	return EX_OK;
 }
 
@@ -296,7 +312,12 @@ static int repair_from_members(const struct cli *c, const struct options *o,
 
 	if (!is_safe && !is_forced && e->bare.is_whole)
 		return mend_store(c, e);
-	if (is_safe)
+	if (is_safe && e->damage == DAMAGE_FORKED)
+		printf("safe: yes: %u of %u voters work without this node; the "
+		       "changes that they lack stay in the files that are set "
+		       "aside\n",
+		       r.report.n_others, r.report.n_voters);
+	else if (is_safe)
 		printf("safe: yes: %u of %u voters work without this node, and "
 		       "have every change that was acknowledged\n",
 		       r.report.n_others, r.report.n_voters);

@@ -82,6 +82,10 @@ static int examine_log(const struct opening *o, struct state_exam *e)
 		return 0;
 	}
 	e->is_alone = log.n_servers == 1 && log.servers[0].is_self;
+	if (log.is_forked)
+		note(e, DAMAGE_FORKED,
+		     "the log has acknowledged changes that the cluster has "
+		     "lost");
 	if (log.boot > s->boot) {
 		note(e, DAMAGE_COUNTERS,
 		     "the file 'boot' is older than the log");
@@ -166,6 +170,26 @@ void state_exam_finish(struct state_exam *e)
 	state_close(&e->state);
 }
 
+int state_check_running(const char *dir, char errmsg[RING_ERRMSG_SIZE])
+{
+	struct opening o = {.dir = dir, .wish = &no_wish};
+	struct state s = {0};
+
+	o.errmsg = errmsg;
+	o.fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (o.fd < 0)
+		return state_refuse_file(&o, -errno, ".");
+	int rc = state_read_identity(&o, &s);
+
+	if (rc == -ENOENT)
+		rc = state_refuse_missing(&o, "identity", "lock");
+	if (rc == 0)
+		rc = state_read_boot(&o, &s.boot);
+	close(o.fd);
+	return rc != 0 ? rc
+		       : ring_check_open_log(dir, &s.cluster, &s.node, errmsg);
+}
+
 /* ---- Repairing ---- */
 
 static int write_counters(const struct opening *o, const struct state *s)
@@ -209,11 +233,31 @@ int state_set_store_aside(const struct state_exam *e, char **aside,
 	return rc;
 }
 
-/* With these two, the folder is a state that recover-quorum can read. */
-static void link_counters(const struct opening *o, int to)
+/* Link a file, or copy it if the file system has no links. One that is missing
+ * or unreadable is of no use in the folder. */
+static int keep_file(const struct opening *o, int to, const char *name)
 {
-	linkat(o->fd, "identity", to, "identity", 0);
-	linkat(o->fd, "boot", to, "boot", 0);
+	char bytes[FILE_MAX];
+	size_t len = 0;
+
+	if (linkat(o->fd, name, to, name, 0) == 0 ||
+	    state_read_file(o->fd, name, bytes, &len) != 0)
+		return 0;
+	int rc = state_replace_file(to, name, bytes, len);
+
+	return rc < 0 ? state_refuse_file(o, rc, name) : 0;
+}
+
+/* With these two, the folder is a state that recover-quorum can read. */
+static int keep_counters(const struct opening *o, int to)
+{
+	int rc = keep_file(o, to, "identity");
+
+	if (rc == 0)
+		rc = keep_file(o, to, "boot");
+	if (rc == 0 && fsync(to) < 0)
+		rc = state_refuse_file(o, -errno, "identity");
+	return rc;
 }
 
 static int move_files(const struct opening *o, int to, bool with_values)
@@ -245,8 +289,8 @@ int state_set_aside(const struct state_exam *e, bool with_values, char **aside,
 		close(o.fd);
 		return to;
 	}
-	link_counters(&o, to);
-	if (e->peers.n > 0)
+	rc = keep_counters(&o, to);
+	if (rc == 0 && e->peers.n > 0)
 		rc = state_write_rejoin(&o, &e->peers);
 	/* Before the log goes: the founder of a cluster that has neither log
 	 * nor `started` would begin that cluster a second time. */

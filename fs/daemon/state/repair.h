@@ -13,6 +13,7 @@ enum state_damage {
 	DAMAGE_COUNTERS, /* identity or boot; the log has what they said */
 	DAMAGE_COPIED,	 /* another start of this node was in the cluster */
 	DAMAGE_LEFT,
+	DAMAGE_FORKED,	 /* the log has changes that the cluster has lost */
 	DAMAGE_OUTDATED, /* the log is sound, but has lost its end */
 	DAMAGE_LOG,	 /* or the store */
 };
@@ -31,6 +32,10 @@ struct state_exam {
 int state_examine(const char *dir, struct state_exam *out,
 		  char errmsg[RING_ERRMSG_SIZE]);
 void state_exam_finish(struct state_exam *e);
+
+/* Check identity, boot and log of a node whose daemon runs, and change nothing.
+ * 0, or a negative errno with errmsg. */
+int state_check_running(const char *dir, char errmsg[RING_ERRMSG_SIZE]);
 
 /* Write identity and boot anew, and keep the log, which must be sound. 0, or a
  * negative errno with errmsg. */

@@ -4,53 +4,7 @@
 load ../helper
 load ../hosts
 load ../cluster
-
-state_dir() { # ID
-	echo "$BATS_TEST_TMPDIR/$1/state"
-}
-
-segment() { # ID
-	echo "$(state_dir "$1")/wal/0000000000000001.seg"
-}
-
-# Run a start of nK that ends with a message, which is then in $output.
-refused_start() { # K [ARG...]
-	local k=$1
-	shift
-	run -78 on "$k" env RINGFS_TEST="$BATS_TEST_TMPDIR" timeout 40 \
-		"$RINGFS_BIN" mount -f --state "$(state_dir "n$k")" --name "n$k" \
-		--bind "$(addr "$k")" "$@" "$(mnt "n$k")"
-}
-
-# Print the command that $output ends a line with.
-advice() {
-	sed -n 's/.*run: ringfs //p' <<<"$output" | tail -n 1 | grep . ||
-		fail "no advice: $output"
-}
-
-follow() { # STATUS K ADVICE [ARG...]: the shell reads it, on host K
-	run "-$1" on "$2" env RINGFS_TEST="$BATS_TEST_TMPDIR" \
-		sh -c "\"\$RINGFS_BIN\" $3 ${*:4}"
-}
-
-# Start nK as the package does on the first machine: no --join, no --key-file.
-start_plain() { # K [ARG...]
-	start_on "$1" "n$1" "${@:2}"
-}
-
-has_note() { # ID KEY
-	[ "$(<"$(mnt "$1")/keys/$2")" = "note of $2" ]
-}
-
-is_whole() { # KEY: on three nodes, which all vote, and know no fourth
-	local id
-	for id in n1 n2 n3; do
-		wait_for 20 has_note $id "$1"
-		wait_for 20 voters $id 3
-		wait_for 20 is_ok $id
-	done
-	[ "$(names n1 peers)" = "$(printf '%s\n' n1 n2 n3 self)" ]
-}
+load advice
 
 # Only n1 and n3 have the key `precious`, and all nodes are stopped. The folder
 # `saved` has n3's state from before, and `newest` the one from after.
@@ -394,15 +348,43 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	[ -e "$M/keys/precious" ]
 }
 
-@test "an upgrade that finds damage names the whole command of the repair" {
-	local s
-	s=$(state_dir a)
+@test "an upgrade over a damaged log is refused, and its advice loses nothing" {
+	local file=$BATS_TEST_TMPDIR/backup command
 	one_node
-	ringfs submit one
+	ringfs submit precious
 	flip "$(segment a)" 4200
 	run ! ringfs upgrade
-	wait_for 10 grep -qF "run: ringfs repair --state $s" "$(log_of a)"
-	wait_for 10 gone "$(pid_of a)"
-	rm "$BATS_TEST_TMPDIR/a.pid"
-	detach "$M"
+	[[ $output == *damaged*"'ringfs backup FILE', stop the node, and run: ringfs repair --state $(state_dir a)" ]]
+	command=$(advice)
+	ringfs submit later
+	ringfs backup "$file"
+	stop_node a
+	run -1 eval "ringfs $command"
+	[[ $output == *'the only copy'*'--force'*'--restore'* ]]
+	run -0 eval "ringfs $command --force"
+	one_node --restore "$file"
+	[ "$(ls "$M/keys")" = $'later\nprecious' ]
+}
+
+@test "a repair keeps identity and boot with the log where the disk has no links" {
+	local s
+	need strace
+	s=$(state_dir a)
+	one_node
+	ringfs submit precious
+	stop_node a
+	run -0 strace -o /dev/null -e inject=linkat:error=EPERM \
+		-E ASAN_OPTIONS=detect_leaks=0 "$RINGFS_BIN" repair --state "$s" --force
+	run -1 ringfs recover-quorum --state "$s/damaged-1"
+	[[ $output == *$'\nkeys: 1\n'* ]]
+}
+
+@test "nodes that share one machine are a trial, which begins anew when its states are removed" {
+	one_node
+	join_node b a
+	wait_for 20 voters a 2
+	crash_node b
+	crash_node a
+	rm -r "$(state_dir a)"
+	one_node
 }

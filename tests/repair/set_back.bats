@@ -1,0 +1,118 @@
+# SPDX-License-Identifier: MIT
+# A voter's disk is set back as a whole, so nothing on it shows that.
+load ../helper
+load ../hosts
+load ../cluster
+load advice
+
+snapshot() { # ID: of a node that runs
+	kill -STOP "$(pid_of "$1")"
+	cp -a "$(state_dir "$1")" "$BATS_TEST_TMPDIR/snapshot"
+	kill -CONT "$(pid_of "$1")"
+}
+
+# On a real disk the files would keep their inodes, which `place` vouches for.
+set_back() { # ID
+	rm -r "$(state_dir "$1")"
+	mv "$BATS_TEST_TMPDIR/snapshot" "$(state_dir "$1")"
+	rm "$(state_dir "$1")/place"
+}
+
+index_of() { # ID: its last applied entry
+	cat "$(mnt "$1")/status/index"
+}
+
+# By its witness, does ID remember that so many others had the entry?
+remembers() { # ID N INDEX
+	local n
+	n=$(od -A n -v -t u8 -w16 -j 25 -N 256 "$(state_dir "$1")"/flushed-* |
+		awk -v i="$3" '$2 >= i' | wc -l)
+	((n >= $2))
+}
+
+says() { # ID PATTERN: in the first line of status --check
+	# shellcheck disable=SC2053 # a pattern
+	[[ $(ringfs status --check -m "$(mnt "$1")") == *$2* ]]
+}
+
+# Only n1 has `precious`; n2 and n3 have gone on without it.
+fork() {
+	cluster 3
+	stop_node n2
+	snapshot n3
+	claim_noted n1 precious
+	cut_power n1 n3
+	set_back n3
+	launch_again 2
+	back 3
+	started n2
+	claim_noted n2 later
+}
+
+@test "holes 21: a voter that another remembers with a longer log waits for the third" {
+	cluster 3
+	snapshot n3
+	claim_noted n1 early
+	wait_for 20 remembers n2 2 "$(index_of n1)"
+	stop_node n2
+	claim_noted n1 precious
+	cut_power n1 n3
+	set_back n3
+	launch_again 2
+	launch_again 3
+	wait_for 20 grep -q 'was set back.*start the voters that are down' "$(log_of n3)"
+	back 1
+	started n2
+	started n3
+	is_whole precious
+}
+
+@test "holes 21: a voter that was set back under a leader is filled again" {
+	cluster 3
+	snapshot n3
+	claim_noted n1 precious
+	wait_for 20 remembers n1 2 "$(index_of n1)"
+	cut_power n3
+	set_back n3
+	back 3
+	is_whole precious
+	wait_for 20 agree n1 n2 n3
+}
+
+@test "holes 21: a log whose acknowledged keys the cluster has lost is kept, and both sides say so" {
+	local command line
+	fork
+	refused_start 1
+	[[ $output == *'has acknowledged changes that the cluster has lost'* ]]
+	command=$(advice)
+	wait_for 20 says n2 "n1 has acknowledged changes*run 'ringfs repair' there"
+	follow 0 1 "$command"
+	[[ $output == *'Keep the folder'* ]]
+	mapfile -t line < <(sed -n 's/^  ringfs //p' <<<"$output")
+	start_plain 1
+	is_whole later
+	[ ! -e "$(mnt n1)/keys/precious" ]
+	follow 0 1 "${line[0]}"
+	mkdir -p "$(mnt lost)"
+	# shellcheck disable=SC2086 # a list of words
+	spawn "$RINGFS_BIN" ${line[1]% DIR} -f "$(mnt lost)" >"$(log_of lost)" 2>&1
+	echo $! >"$BATS_TEST_TMPDIR/lost.pid"
+	started lost
+	has_note lost precious
+}
+
+@test "holes 21: that log is also kept when the others have cut theirs meanwhile" {
+	fork
+	head -c 60000 /dev/zero >"$BATS_TEST_TMPDIR/note"
+	for i in {1..150}; do
+		insist cp "$BATS_TEST_TMPDIR/note" "$(mnt n2)/owned/later"
+	done
+	stop_node n2
+	stop_node n3
+	launch_again 2
+	back 3
+	refused_start 1
+	[[ $output == *'has acknowledged changes that the cluster has lost'* ]]
+	run -1 ringfs recover-quorum --state "$(state_dir n1)"
+	[[ $output == *$'\nkeys: 1\n'* ]]
+}
