@@ -26,6 +26,7 @@ queues() { # ARG...
 		grep -qE "^# status 0:.* [1-9][0-9]* $verb," <<<"$output"
 	done
 	grep -qE ' [1-9][0-9]* unknown outcomes' <<<"$output"
+	grep -qE '^# submitted again:( [1-9][0-9]* [a-z]+.){4} [1-9][0-9]* successes' <<<"$output"
 	# The same for the pools of `work`.
 	grep -qE '^# pools: .* [1-9][0-9]+ finishes, [1-9][0-9]* told' <<<"$output"
 }
@@ -89,6 +90,11 @@ caught() { # NAME SENTENCE
 @test "planted: status 0 for work that is not done, or not after its dependencies" {
 	caught absent 'ends with 0'
 	caught rerun 'before its dependency'
+}
+
+@test "planted: a submission that no run with its note follows" {
+	caught missed 'no run has had the note|starts with the note'
+	caught stale 'starts with the note'
 }
 
 @test "planted: two workers for a key" {

@@ -291,6 +291,8 @@ enum planted {
 	PLANTED_HASTY,	   /* a command has ended with its first process */
 	PLANTED_TOLD,	   /* a pool misses the signal that its commands get */
 	PLANTED_UNSURE,	   /* or that its records were refused */
+	PLANTED_MISSED,	   /* a submission of a key that runs is lost */
+	PLANTED_STALE, /* a key is submitted again, and its note is not kept */
 	PLANTED_N
 };
 

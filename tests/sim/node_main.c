@@ -39,6 +39,8 @@ static const char *const planted_names[] = {
 	[PLANTED_RATE] = "rate",
 	[PLANTED_PAUSE] = "pause",
 	[PLANTED_UNEVEN] = "uneven",
+	[PLANTED_MISSED] = "missed",
+	[PLANTED_STALE] = "stale",
 	[PLANTED_EARLY] = "early",
 	[PLANTED_AFTER] = "after",
 	[PLANTED_TURNS] = "turns",
@@ -123,6 +125,7 @@ static void print_end(void)
 		printf("# %lu keys of queues have started\n", model_n_starts());
 	if (world.has_queues) {
 		waiters_print();
+		again_print();
 		pools_print();
 	}
 	if (world.log) {

@@ -190,6 +190,8 @@ static void plant(struct ring_op *op)
 		op->token = 1;
 	if (world.planted == PLANTED_TURNS)
 		op->args.group = (struct ring_bytes){0};
+	if (world.planted == PLANTED_STALE && op->args.is_again)
+		op->note_len = 0;
 	if (world.planted == PLANTED_PRIORITY)
 		op->args.priority = 0;
 	if (world.planted == PLANTED_EARLY)
@@ -206,15 +208,20 @@ static struct intent intent_of(const struct ring_op *op)
 {
 	bool has_job = machine_op_is(op->type, OP_KEY);
 
-	return (struct intent){.type = op->type,
-			       .job = has_job ? job_named(op->name) : NULL,
-			       .args = op->args,
-			       .policy = (enum ring_policy)op->id,
-			       .value = op->token};
+	return (struct intent){
+		.type = op->type,
+		.job = has_job ? job_named(op->name) : NULL,
+		.args = op->args,
+		.policy = (enum ring_policy)op->id,
+		.note = op->args.is_again
+				? note_number_of(op->note, op->note_len)
+				: 0,
+		.value = op->token};
 }
 
 void model_ask(struct node *n, struct ring_request *req)
 {
+	again_on_ask(n, &req->ops[0]);
 	const struct intent intent = intent_of(&req->ops[0]);
 
 	for (size_t i = 0; i < req->n_ops; i++)
@@ -605,6 +612,7 @@ void model_on_key(const struct ring_key *key, bool is_removed)
 		on_set(job, &model.intent->args);
 		model.intent = NULL;
 	}
+	again_on_key(job, key, is_removed, model.intent);
 	check_return(job, key);
 	note_fate(job, key, is_removed);
 	if (is_removed)
@@ -659,6 +667,8 @@ void model_on_request(const struct machine_origin *origin)
 	HASH_FIND(hh, model.asked, &wanted, sizeof(wanted), a);
 	model.request_place += RING_OPS_MAX;
 	model.intent = a != NULL ? &a->intent : NULL;
+	if (a != NULL && a->intent.job != NULL)
+		again_on_request(&a->intent);
 	if (a == NULL || a->intent.type != RING_SET_POLICY)
 		return;
 	struct model_queue *q = queue_of(a->intent.args.queue);

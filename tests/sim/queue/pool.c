@@ -28,7 +28,8 @@ struct task {
 	struct pool_job core; /* first */
 	struct job *job;
 	struct command *command; /* while it is supervised */
-	bool has_begun;		 /* as the daemon knows it */
+	uint32_t note;
+	bool has_begun; /* as the daemon knows it */
 	bool has_succeeded;
 };
 
@@ -212,6 +213,7 @@ static void start_command(struct sim_pool *p, struct task *t)
 	say("%s begins %s in slot %u", p->node->name, t->job->name,
 	    t->core.slot);
 	check_start(p, t);
+	again_on_command(t->job, t->note);
 	*c = (struct command){.task = t,
 			      .job = t->job,
 			      .slot = t->core.slot,
@@ -339,8 +341,10 @@ static void on_key(struct sim_pool *p, const struct ring_key *key)
 		.is_suspect = error != NULL &&
 			      (strcmp(error, RING_ERROR_WORKER) == 0 ||
 			       strcmp(error, RING_ERROR_NODE) == 0)};
-	snprintf(t->core.life, sizeof(t->core.life), "%llu",
-		 (unsigned long long)key->id);
+	t->note = note_number_of(key->note, key->note_len);
+	snprintf(t->core.life, sizeof(t->core.life), "%llu/%llu",
+		 (unsigned long long)key->id,
+		 (unsigned long long)ring_key_submission(key));
 	struct pool_job *adrift = pool_job_of_life(&p->core, &t->core);
 
 	if (adrift == NULL) {

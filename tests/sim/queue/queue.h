@@ -6,6 +6,7 @@
  *	worker.c   workers, and the checks of what they are given
  *	pool.c     the core of `work` as further workers, and its checks
  *	waiter.c   `wait`, `map`, `cancel` and `retry`, and the checks of their statuses
+ *	again.c    producers that submit keys again, and the checks of what follows
  *	random.c   random producers and operators: `sim nodes --queues`
  *	script.c   one story, told step by step: `sim queue < SCRIPT`
  *
@@ -22,6 +23,18 @@
 #define JOB_AFTER_MAX 3
 #define JOB_GROUPS                                                             \
 	4 /* with 0, which is none; the name of another is its digit */
+
+/* The submissions of a job after its first one, in the order of the log. */
+struct job_again {
+	unsigned n_submitted;
+	unsigned n_started;    /* before its last attempt */
+	unsigned n_served;     /* before its last successful one */
+	unsigned n_unanswered; /* these may still come into the log */
+	uint32_t newest, note; /* of the last submission, and of the key */
+	bool needs_attempt, needs_command; /* with the newest note */
+	bool is_debounced;		   /* one of them has had a time */
+	bool is_closed;			   /* no more are made */
+};
 
 /* A key of a queue. Its name is "j" and its number, so each has one life. */
 struct job {
@@ -58,6 +71,8 @@ struct job {
 	bool is_resting;  /* in a back-off */
 	bool holds_group; /* and keeps its place in a group with an order */
 
+	struct job_again again;
+
 	/* As its workers have seen it. */
 	struct worker *worker; /* the last one that began it */
 	uint32_t last_node;
@@ -73,6 +88,7 @@ struct intent {
 	struct ring_args args;
 	enum ring_policy policy;
 	uint64_t value;
+	uint32_t note; /* of a submission */
 };
 
 /* ---- model.c ---- */
@@ -166,6 +182,19 @@ void waiters_on_end(const struct node *n,
 const char *waiters_end(void);
 void waiters_print(void);
 void waiters_finish(void);
+
+/* ---- again.c ---- */
+
+uint32_t note_number_of(const char *note, size_t len);
+void again_act(struct node *n, const struct ring_queue *q);
+void again_on_ask(const struct node *n, struct ring_op *op); /* may change op */
+void again_on_request(const struct intent *intent);
+/* Before the model takes the change over. intent may be NULL. */
+void again_on_key(struct job *job, const struct ring_key *key, bool is_removed,
+		  const struct intent *intent);
+void again_on_command(struct job *job, uint32_t note); /* one begins */
+void again_print(void);
+void again_finish(void);
 
 /* ---- random.c ---- */
 

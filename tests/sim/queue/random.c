@@ -273,6 +273,8 @@ static void act(struct node *n)
 	size_t n_jobs;
 
 	jobs_unfinished(&n_jobs);
+	if (q != NULL && which == QUEUE_B)
+		again_act(n, q);
 	if (q == NULL)
 		ask(n, (struct ring_op){.type = RING_MAKE_QUEUE,
 					.name = names[which]});
@@ -492,6 +494,7 @@ void users_end(void)
 void users_finish(void)
 {
 	waiters_finish();
+	again_finish();
 	crew_finish();
 	pools_finish();
 	model_finish();

@@ -51,7 +51,7 @@ enum phase {
 /* What must be true of a job if the verb ends with 0. */
 struct promise {
 	struct job *job;
-	unsigned n_successes, n_parks; /* at least */
+	unsigned n_successes, n_parks, n_served; /* at least */
 };
 
 struct waiter {
@@ -94,6 +94,7 @@ static void promise(struct waiter *w, struct job *job)
 	w->promises[w->n_promises++] = (struct promise){
 		.job = job,
 		.n_successes = job->n_successes + !job->has_succeeded,
+		.n_served = w->verb == VERB_WAIT ? job->again.n_submitted : 0,
 		.n_parks = job->n_parks + (job->state != RING_PARKED)};
 }
 
@@ -114,7 +115,8 @@ static void check_zero(const struct waiter *w)
 
 		if (w->verb == VERB_CANCEL
 			    ? p->job->n_parks < p->n_parks
-			    : p->job->n_successes < p->n_successes)
+			    : p->job->n_successes < p->n_successes ||
+				      p->job->again.n_served < p->n_served)
 			broken("%s on %s ends with 0, which is false of %s",
 			       verb_names[w->verb], w->node->name,
 			       p->job->name);
@@ -470,9 +472,11 @@ static struct waiter *create(struct node *n)
 	w->queue = q->id;
 	w->seen_us = world.sim.now_us;
 	tasks_init(&w->tasks, "sim");
-	w->outcomes = (struct outcomes){.tasks = &w->tasks,
-					.counts = &w->counts,
-					.is_for_all = w->verb == VERB_WAIT_ALL};
+	w->outcomes =
+		(struct outcomes){.tasks = &w->tasks,
+				  .counts = &w->counts,
+				  .is_by_submission = w->verb == VERB_WAIT,
+				  .is_for_all = w->verb == VERB_WAIT_ALL};
 	begin(w);
 	return w;
 }

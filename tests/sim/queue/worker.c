@@ -180,11 +180,7 @@ static void write_checkpoint(struct worker *w)
 
 static uint32_t read_checkpoint(const struct ring_key *key)
 {
-	uint32_t count = 0;
-
-	for (uint32_t i = 0; i < key->note_len; i++)
-		count = 10 * count + (uint32_t)(key->note[i] - '0');
-	return count;
+	return note_number_of(key->note, key->note_len);
 }
 
 static void check_begin(const struct worker *w, const struct ring_key *key)
@@ -201,7 +197,8 @@ static void check_begin(const struct worker *w, const struct ring_key *key)
 		       w->node->name);
 	if (w->token <= job->token)
 		broken("%s has two workers with one token", job->name);
-	if (read_checkpoint(key) < job->checkpoint)
+	if (read_checkpoint(key) < job->checkpoint &&
+	    job->again.n_submitted == 0)
 		broken("%s begins at checkpoint %u, and %u is lost", job->name,
 		       read_checkpoint(key), job->checkpoint);
 }
@@ -252,6 +249,7 @@ static void begin(struct worker *w, const struct ring_key *given)
 	w->job->last_node = w->node->number;
 	w->job->ended_us = 0;
 	w->count = read_checkpoint(key);
+	again_on_command(w->job, w->count);
 	w->has_last_note = false;
 	w->until_us = w->job->is_endless
 			      ? NEVER_US
