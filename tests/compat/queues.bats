@@ -95,6 +95,23 @@ contents() {
 	[ "$(ringfs map --fresh cat <<<file 2>&1)" = 2 ]
 }
 
+@test "short: beside a node of 1.1.0 a group is refused, and never dropped" {
+	local id RINGFS_BIN
+	cluster_of "$OLD" "$NEW"
+	RINGFS_BIN=$NEW
+	wait_for 20 ringfs queue -m "$(mnt n2)" q limit=1
+	for id in n1 n2; do
+		run -78 ringfs submit -m "$(mnt $id)" -Q q --group a k
+		[[ $output == *'ringfs 1.2'* || $output == *'feature level'* ]]
+		run -78 ringfs submit -m "$(mnt $id)" -Q q --jsonl - <<<'{"key": "k", "group": "a"}'
+		run -78 ringfs queue -m "$(mnt $id)" q group_limit=1
+		[ -z "$(ls "$(mnt $id)/queues/q/keys")" ]
+	done
+	upgrade_to n1 "$NEW"
+	wait_for 20 has_level n1 4
+	ringfs submit -m "$(mnt n1)" -Q q --group a k
+}
+
 @test "short: node by node from 1.1.0 under a running batch, with equal replicas" {
 	local id batch
 	cluster_of "$OLD" "$OLD" "$OLD"
