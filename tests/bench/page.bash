@@ -23,6 +23,7 @@ each_group() { # FUNCTION
 	"$1" "Queues: producers and workers" cluster crowds slow_link growth
 	"$1" "Queues: the command" cluster commands
 	"$1" "Queues: a long backlog, on one node" run backlog
+	"$1" "Queues: groups, on one node" run grouped
 	"$1" "A million keys, beside another caller" run stalls_{queue,after,top,nodes,start}
 	"$1" "Five million jobs through 64 MiB, on one node" run endure
 	"$1" "From ssh to a running batch" ssh first many short

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 # Usage: tests/bench/run.bash [PART...]
-# Parts: durable read herald memory batch beside keys snapshot backlog endure release
+# Parts: durable read herald memory batch beside keys snapshot backlog grouped endure release
 #        stalls_queue stalls_after stalls_top stalls_nodes stalls_start
 # Ratios between ringfs and a bare equivalent, measured in alternation in the
 # same run. A missed goal is printed, but is not a failure. The state is in
@@ -292,6 +292,57 @@ backlog() {
 		"with ${N_KEYS[0]}" "<=1.3"
 }
 
+# Submit N_MEMORY keys to QUEUE. GROUP is a format for the number of the key.
+fill_groups() { # QUEUE [GROUP]
+	awk -v n="$N_MEMORY" -v group="${2-}" 'BEGIN { for (i = 0; i < n; i++)
+		printf "{\"key\": \"key-%07d\", \"group\": \"" group "\"}\n", i, i }' |
+		"$RINGFS_BIN" submit -m "$D/mnt" -Q "$1" --jsonl - || die "$1 is not filled"
+}
+
+restarted_rss() {
+	stop_node
+	start_node
+	node_rests
+	RSS+=("$(rss)")
+}
+
+# Three queues on one node: without groups, with a group for each key, and with one
+# large group beside 1,000 of 100 keys. 64 workers take from each in turn, so that
+# flushes are shared, and the daemon's own work decides.
+grouped() {
+	local RSS=() name turn before rate n
+	fresh_node
+	make_queue
+	until "$RINGFS_BIN" queue -m "$D/mnt" singles group_limit=1 2>/dev/null; do sleep 0.1; done
+	restarted_rss
+	fill_groups plain
+	restarted_rss
+	fill_groups singles g%07d
+	restarted_rss
+	limit "memory per group of one key, besides its name" \
+		$(((RSS[2] - 2 * RSS[1] + RSS[0]) * 1024 / N_MEMORY - 8)) bytes "<=150"
+	fill_groups skewed large
+	seq 100000 | awk '{ printf "{\"key\": %d, \"group\": %d}\n", $1, $1 % 1000 }' |
+		"$RINGFS_BIN" submit -m "$D/mnt" -Q skewed --jsonl - || die "no small groups"
+	node_rests
+	for ((turn = 0; turn < 7; turn++)); do
+		for name in plain singles skewed; do
+			before=$(cpu_ms)
+			read -r rate n _ < <("$BENCH/crowd" session 64 20 10000 "$D/mnt/queues/$name") ||
+				die "no key is taken"
+			sample "$name" "$(quotient 1000000 "$rate")"
+			sample "$name-cpu" "$(quotient $((($(cpu_ms) - before) * 1000)) "$n")"
+		done
+	done
+	for name in "singles:$N_MEMORY groups of one key" \
+		"skewed:a group of $N_MEMORY keys, and 1000 small ones"; do
+		row "take and finish: ${name#*:}" "$(median "${name%%:*}")" \
+			"$(median plain)" us "without groups" "<=1.3"
+		row "the daemon's processor time for that" "$(median "${name%%:*}-cpu")" \
+			"$(median plain-cpu)" us "without groups" "<=1.3"
+	done
+}
+
 weigh_beside_release() { # WHAT claim|submit
 	local name program=$RINGFS_BIN RINGFS_BIN N_MEMORY=$((N_MEMORY / 2))
 	forget_samples
@@ -366,10 +417,10 @@ rm -rf "$D"
 mkdir -p "$D/mnt" "$D/bare" "$D/state"
 header "1 node"
 (($# > 0)) || set -- durable read herald memory batch beside keys snapshot \
-	backlog stalls_{queue,after,top,nodes,start} endure release
+	backlog grouped stalls_{queue,after,top,nodes,start} endure release
 for part; do
 	case $part in
-	durable | herald | memory | batch | beside | snapshot | backlog | endure | release) $part ;;
+	durable | herald | memory | batch | beside | snapshot | backlog | grouped | endure | release) $part ;;
 	stalls_queue | stalls_after | stalls_top | stalls_nodes | stalls_start) $part ;;
 	read) reading ;;
 	keys) growing ;;
