@@ -65,7 +65,7 @@ run_trial() { # NAME
 	has_ring=
 	if ((status == 0)); then
 		echo "ok - $1: $(sed -n "s/^trial_$1() { # //p" "$HERE/trials.bash") ($((SECONDS - began)) s)"
-		[ "$1" = control ] || has_ring=1
+		[[ $1 == @(upgrade|control) ]] || has_ring=1
 		passed=$((passed + 1))
 	else
 		show_failure "$1"

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # The trials of run.bash. Each ends at the first command that fails. All but the first
-# two need a ring of three with the new package, and all but the last leave one.
+# two need a ring of three with the new package; all but the first and last leave one.
 # shellcheck shell=bash disable=SC2016,SC2034 # for the guests' shells, and run.bash
 
 TRIALS=(upgrade install queue suspend reload oom reboot repair power control)
@@ -80,7 +80,6 @@ trial_upgrade() { # the former release's package is upgraded under running jobs
 	finish_jobs old1 old2
 	on n3 "$pids | cmp - pids"
 	has_lines n3 2 ^began
-	on n3 'systemctl stop ringfs-work@job; rm -r /etc/systemd/system/ringfs-work@job.service.d'
 }
 
 trial_install() { # three new machines become a ring by the lines of README.md
