@@ -52,10 +52,10 @@ many() {
 		sample many "$(until_first "$N_HOSTS")"
 		sample few "$(until_first 3)"
 	done
-	versus "first result, $N_HOSTS bare hosts" many few ms "on 3" "<=2"
+	UNLIKE="all hosts share the processors of one machine" \
+		versus "first result, $N_HOSTS bare hosts" many few ms "on 3" "<=2"
 }
 
-# GNU parallel gets connections that are open already, and ringfs makes its own.
 short() {
 	local i k shared='ssh -o ControlMaster=auto -o ControlPath=/tmp/%h -o ControlPersist=600'
 	# shellcheck disable=SC2016 # the hosts' shell expands it
@@ -68,7 +68,8 @@ short() {
 		sample theirs "$(until_end parallel --will-cite -k --ssh "$shared" \
 			-S 4/n1,4/n2,4/n3 /mnt/work/short)"
 	done
-	versus "$N_SHORT commands of 10 ms, by ssh" ours theirs ms "parallel -S" ">=2"
+	UNLIKE="parallel gets open connections; ringfs logs in, makes its ring, and removes it" \
+		versus "$N_SHORT commands of 10 ms, by ssh" ours theirs ms "parallel -S" ">=2"
 }
 
 # The tests' wire is a program, which drops packets when a file is sent.
