@@ -137,13 +137,13 @@ uint64_t ring_ended_us(const struct ring *r, uint32_t queue);
 void ring_watch_queue(struct ring *r, uint32_t queue, bool on);
 
 /* A node on which the keys of a queue fail, while they succeed elsewhere. It
- * gets only probes (machine/fail.c). */
+ * gets only probes (machine/suspects.c). */
 struct ring_bar {
 	uint32_t node;
 	const char *error; /* of the last failure there; borrowed like a key */
 };
 
-/* Get the first barred nodes of a queue. Returns the number of all. */
+/* Get the first barred nodes of a queue, or of RING_TOP. Returns the number of all. */
 size_t ring_bars(const struct ring *r, uint32_t queue, struct ring_bar *out,
 		 size_t most);
 

@@ -215,6 +215,13 @@ static inline bool ring_key_is_once(const struct ring_key *key)
 	return key->flags & RING_FLAG_ONCE;
 }
 
+/* Does a worker of the top level have key? A claim, or `once`, is none. */
+static inline bool ring_key_is_taken(const struct ring_key *key)
+{
+	return key->queue == RING_TOP && key->state == RING_HELD &&
+	       key->reason != RING_CLAIMED && !ring_key_is_once(key);
+}
+
 /* Get the user who claimed or submitted key. Below feature level 4 that is
  * forgotten when it is taken, and this is the taker. */
 static inline uint32_t ring_key_submitter(const struct ring_key *key)
@@ -460,6 +467,12 @@ struct ring_args {
 	uint8_t outcome; /* FAILED, TIMEOUT, WORKER_DIED or SKIPPED */
 	int16_t status;
 	struct ring_bytes stderr_tail; /* without a NUL */
+	/* These two are dropped likewise. RING_GIVE: the worker that has ended
+	 * had no other key, so this is how it fails. */
+	uint8_t is_sole;
+	/* RING_PARK: only because the worker allows no more attempts. So the key
+	 * is given back instead if the node is to blame. */
+	uint8_t is_spent;
 
 	/* RING_KEEP: the command has printed nothing; or what it has, in a form
 	 * that the ring does not read. The key has it while it is done, and

@@ -116,10 +116,11 @@ struct changed {
 struct views {
 	bool shows, has_shown; /* this node is up and inside its lease; it has
 				 * been once */
-	struct heap reveals;   /* of struct reveal, by at_ms */
-	size_t n_backoff;      /* keys with HIDDEN_BACKOFF */
-	size_t n_held_back;    /* ... with HIDDEN_HELD_BACK */
-	uint64_t *to_tell; /* lives to look at, a part of them in each run */
+	bool is_shut; /* it is barred, and shows only the offers of `once` */
+	struct heap reveals; /* of struct reveal, by at_ms */
+	size_t n_backoff;    /* keys with HIDDEN_BACKOFF */
+	size_t n_held_back;  /* ... with HIDDEN_HELD_BACK */
+	uint64_t *to_tell;   /* lives to look at, a part of them in each run */
 	size_t n_to_tell;
 	struct changed *changed; /* in this run */
 	size_t n_changed, cap_changed;

@@ -19,7 +19,8 @@
 
 static bool has_workers(const struct ring *r, const struct ring_node *n)
 {
-	return n->up && !n->is_draining && lease_word(r->life.lease, &n->id);
+	return n->up && !n->is_draining && lease_word(r->life.lease, &n->id) &&
+	       !machine_is_shut(r->keys, n->index);
 }
 
 static bool has_offers(const struct ring *r, uint32_t node)

@@ -48,6 +48,7 @@ static struct machine_was was_of(const struct ring_key *key)
 	return (struct machine_was){.existed = true,
 				    .is_restarting = key_is_restarting(key),
 				    .is_grouped = key->group != NULL,
+				    .is_taken = ring_key_is_taken(key),
 				    .state = key->state,
 				    .submitting = key->submitting,
 				    .stage = slot_of(key)->stage,

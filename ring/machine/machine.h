@@ -158,7 +158,7 @@ void machine_put_expire(struct buf *b, uint64_t election, uint64_t term);
 
 /* What a key was like before a change. */
 struct machine_was {
-	bool existed, is_restarting, is_grouped;
+	bool existed, is_restarting, is_grouped, is_taken;
 	uint8_t state, submitting;
 	uint8_t stage; /* the list in which it stood: index.c */
 	uint32_t holder, from;
@@ -294,6 +294,8 @@ const uint64_t *machine_jobs(const struct machine *k, uint32_t node, size_t *n);
 uint64_t machine_began_us(const struct machine *k, const struct ring_key *key);
 size_t machine_bars(const struct machine *k, uint32_t queue,
 		    struct ring_bar *out, size_t most);
+/* Is node barred at the top level, and no probe is due? */
+bool machine_is_shut(const struct machine *k, uint32_t node);
 bool machine_shards(const struct machine *k, uint32_t queue,
 		    struct ring_shards *out);
 size_t machine_key_after(const struct machine *k, const struct ring_key *key,

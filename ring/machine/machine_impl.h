@@ -19,7 +19,8 @@
  * depend.c*   keys that wait for other keys
  * index.c     the lists that keys stand in
  * queues.c*   queues, their policy, and the demand of their workers
- * fail.c      what counts as a failure, and whose it is: the key's or the node's
+ * suspects.c  whose fault a failure is: the key's or the node's
+ * fail.c      what counts as a failure, and its back-off
  * groups.c*   the groups of a queue, and which ready key is the next
  * memory.c    how much memory the keys take, and who may add to it
  * order.c     the lists that have an order
@@ -294,7 +295,7 @@ struct demand {
 	struct demand *prev, *next;
 };
 
-/* The keys of a queue that a node has. */
+/* The keys of a queue that a node has; at the top level, that it has taken. */
 struct load {
 	uint32_t node;
 	uint32_t n_held, n_releasing;
@@ -302,7 +303,7 @@ struct load {
 	UT_hash_handle hh;
 };
 
-/* The nodes on which the keys of a queue have failed; private to fail.c. */
+/* The nodes on which the keys of a queue have failed; private to suspects.c. */
 struct suspects {
 	struct suspect *at; /* by node */
 	size_t n, cap;
@@ -510,6 +511,7 @@ struct ending {
 	enum ring_outcome outcome;
 	uint32_t node;	 /* that asks; it counts unless the key was running */
 	bool is_unbegun; /* the key was held, but nobody began to work on it */
+	bool is_death;	 /* of its worker, which says nothing about the key */
 	int16_t status;
 	struct ring_bytes why, stderr_tail;
 };
@@ -718,16 +720,22 @@ void key_put_record(struct buf *b, const struct ring_key *key);
  * that was worked on. why has len bytes of text, at most RING_ERROR_MAX. */
 void fail_count(struct machine *k, struct ring_key *key, const void *why,
 		size_t len);
-/* Before that, for a failure that the key's worker reports: hold it against the
- * node. True: it is the node's alone, and the key must not count it. */
-bool fail_blame(struct machine *k, struct ring_key *key,
-		const struct ending *e);
+/* Has key run for so long that its earlier failures are forgotten? */
+bool fail_has_run_long(const struct machine *k, const struct ring_key *key);
 /* Could key run again, if its present or next attempt failed? */
 bool fail_has_spare(const struct machine *k, const struct ring_key *key);
 bool fail_is_last(const struct machine *k, const struct ring_key *key);
 /* Get the back-off of key after so many failures in a row. */
 uint32_t fail_backoff_ms(const struct machine *k, const struct ring_key *key,
 			 unsigned failures);
+
+/* suspects.c */
+/* Before fail_count(), for a failure that the key's worker reports: hold it
+ * against the node. True: it is the node's alone, and the key must not count it. */
+bool suspect_blame(struct machine *k, struct ring_key *key,
+		   const struct ending *e);
+/* Has key only just begun, so that its end is no success of any kind? */
+bool suspect_is_early(const struct machine *k, const struct ring_key *key);
 bool suspect_is_barred(const struct queue *q, uint32_t node);
 /* Is node barred, and may not have the first key of q as a probe either? */
 bool suspect_is_shut(const struct machine *k, const struct queue *q,
@@ -735,6 +743,8 @@ bool suspect_is_shut(const struct machine *k, const struct queue *q,
 bool suspect_awaits_probe(const struct queue *q, uint32_t node);
 void suspect_on_dispatch(const struct machine *k, struct queue *q,
 			 const struct ring_key *key);
+void suspects_on_take(struct machine *k, const struct ring_key *key,
+		      const struct machine_was *was); /* at the top level */
 /* Forget what has failed on node; RING_NONE: on all nodes. */
 void suspect_clear(struct machine *k, struct queue *q, uint32_t node);
 /* Get the machine time at which suspects_review() has something to do. */

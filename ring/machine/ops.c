@@ -332,6 +332,9 @@ static int op_take(struct act *a)
 	const struct ring_key *ahead;
 	struct machine_was was;
 
+	if (a->key->queue == RING_TOP && !ring_key_is_once(a->key) &&
+	    machine_is_shut(a->k, a->node))
+		return -ENOENT;
 	if (!is_kept_for(a) &&
 	    (!is_offered_to(a) ||
 	     !queue_may_start(a->k, queue_of(a->k, a->key)) ||
@@ -344,6 +347,8 @@ static int op_take(struct act *a)
 		history_resume(a->k, a->key);
 	if (has_moved(a))
 		a->key->state = RING_RELEASING;
+	if (ring_key_is_taken(a->key))
+		suspects_on_take(a->k, a->key, &was);
 	schedule_end(a->k, a->key, &was, false);
 	return 0;
 }
@@ -402,6 +407,11 @@ static struct ending ending_of(const struct act *a, enum ring_outcome outcome)
 	if (e.why.len == strlen(RING_ERROR_WORKER) &&
 	    memcmp(e.why.base, RING_ERROR_WORKER, e.why.len) == 0)
 		e.outcome = RING_OUTCOME_WORKER_DIED;
+	/* The worker of a shard that has run for a while is rather restarted. */
+	e.is_death = e.outcome == RING_OUTCOME_WORKER_DIED &&
+		     (!op->args.is_sole ||
+		      (queue_is_spread(queue_of(a->k, a->key)) &&
+		       !suspect_is_early(a->k, a->key)));
 	return e;
 }
 
@@ -434,6 +444,19 @@ static bool end_postponed(struct act *a)
 	return true;
 }
 
+/* Give the key back for free if its node is to blame. False: it is not. */
+static bool end_blameless(struct act *a, const struct ending *e)
+{
+	if (!suspect_blame(a->k, a->key, e))
+		return false;
+	extra_set_error(a->key, e->why.base, e->why.len);
+	if (a->key->queue != RING_TOP)
+		queue_of(a->k, a->key)->pub.n_failed++;
+	a->key->reason = RING_GIVEN_BACK;
+	offer_again(a, 0);
+	return true;
+}
+
 /* In a queue, a worker's death is treated like a node's: the key keeps its
  * place, and only repeated failures delay it. A shard waits for the calm time,
  * in which its worker may come back. */
@@ -441,18 +464,14 @@ static void end_failed(struct act *a)
 {
 	struct ring_key *key = a->key;
 	const struct ending e = ending_of(a, RING_OUTCOME_FAILED);
-	bool has_died =
-		key->queue != RING_TOP && e.outcome == RING_OUTCOME_WORKER_DIED;
+	bool has_died = key->queue != RING_TOP && e.is_death;
 
 	history_add(a->k, key, &e);
-	if (!has_died && !key_group_keeps_order(a->k, key))
+	if (e.outcome != RING_OUTCOME_WORKER_DIED &&
+	    !key_group_keeps_order(a->k, key))
 		key->place = 0;
-	if (fail_blame(a->k, key, &e)) {
-		extra_set_error(key, e.why.base, e.why.len);
-		queue_of(a->k, key)->pub.n_failed++;
-		offer_again(a, 0);
+	if (end_blameless(a, &e))
 		return;
-	}
 	fail_count(a->k, key, a->op->note, a->op->note_len);
 	uint32_t backoff_ms =
 		fail_backoff_ms(a->k, key, key->attempts - has_died);
@@ -517,9 +536,27 @@ static int park_doubtful(struct act *a)
 	return 0;
 }
 
+static void end_parked(struct act *a)
+{
+	const struct ending e = ending_of(a, RING_OUTCOME_FAILED);
+	bool has_failed = works_on(a) && a->op->note_len > 0;
+
+	if (works_on(a))
+		record(a,
+		       has_failed ? RING_OUTCOME_FAILED : RING_OUTCOME_STOPPED);
+	if (!key_group_keeps_order(a->k, a->key))
+		a->key->place = 0;
+	if (has_failed && a->op->args.is_spent && end_blameless(a, &e))
+		return;
+	if (has_failed && !a->op->args.is_spent)
+		suspect_blame(a->k, a->key, &e); /* parked all the same */
+	if (has_failed)
+		fail_count(a->k, a->key, a->op->note, a->op->note_len);
+	schedule_park(a->k, a->key, ++a->k->token);
+}
+
 static int op_park(struct act *a)
 {
-	bool has_failed = works_on(a) && a->op->note_len > 0;
 	struct machine_was was;
 
 	if (submits(a) && a->k->level >= RING_LEVEL_1_2)
@@ -527,19 +564,8 @@ static int op_park(struct act *a)
 	if (!works_on(a) && !is_offered_to(a) && !is_waiting(a->key))
 		return -ENOENT;
 	key_begin(a->k, a->key, &was);
-	if (!end_cancelled(a)) {
-		if (works_on(a))
-			record(a, has_failed ? RING_OUTCOME_FAILED
-					     : RING_OUTCOME_STOPPED);
-		if (has_failed) {
-			const struct ending e =
-				ending_of(a, RING_OUTCOME_FAILED);
-
-			fail_blame(a->k, a->key, &e); /* parked all the same */
-			fail_count(a->k, a->key, a->op->note, a->op->note_len);
-		}
-		schedule_park(a->k, a->key, ++a->k->token);
-	}
+	if (!end_cancelled(a))
+		end_parked(a);
 	schedule_end(a->k, a->key, &was, false);
 	return 0;
 }
@@ -654,11 +680,13 @@ static void count_success(struct act *a)
 {
 	struct ring_queue *q = &queue_of(a->k, a->key)->pub;
 
-	if (q->id == RING_TOP)
+	if (q->id == RING_TOP &&
+	    (a->k->level < RING_LEVEL_1_2 || !ring_key_is_taken(a->key)))
 		return;
 	suspect_clear(a->k, queue_of(a->k, a->key), a->node);
 	q->n_succeeded++;
-	q->last_done_us = a->k->wall_us;
+	if (q->id != RING_TOP)
+		q->last_done_us = a->k->wall_us;
 }
 
 /* Below level 4, a submission that is withdrawn at the top level counts as a

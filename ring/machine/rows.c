@@ -54,10 +54,12 @@ enum meta_tag {
 	META_MEMORY = 2,
 	META_SETTINGS = 3,
 	META_LAST_QUEUE = 4,
-	META_QUEUE = 5,	    /* one for each: see queues.c */
-	META_FAILURES = 6,  /* see depend.c */
-	META_DISCARDED = 7, /* keys of the top level */
-	META_FORMER = 8,    /* see known.c */
+	META_QUEUE = 5,	     /* one for each: see queues.c */
+	META_FAILURES = 6,   /* see depend.c */
+	META_DISCARDED = 7,  /* keys of the top level */
+	META_FORMER = 8,     /* see known.c */
+	META_SUCCEEDED = 14, /* keys that workers of the top level have taken */
+	META_SUSPECTS = 15,  /* of the top level */
 	META_PROLONGATION = 16,
 	META_PROLONG_MS = 17,
 	META_GROUPS = 32, /* see groups.c; the hash has their sum instead */
@@ -134,6 +136,12 @@ static void put_queues(struct buf *b, const struct machine *k)
 	if (k->n_former > 0) {
 		former_put(&inner, k);
 		field_put_nested(b, META_FORMER, &inner);
+	}
+	if (k->top.pub.n_succeeded > 0)
+		field_put_number(b, META_SUCCEEDED, k->top.pub.n_succeeded);
+	if (k->top.suspects.n > 0) {
+		suspects_put(&inner, &k->top);
+		field_put_nested(b, META_SUSPECTS, &inner);
 	}
 	free(inner.base);
 }
@@ -503,6 +511,10 @@ static bool get_queues(struct bytes_in *r, struct field f, struct machine *k)
 		k->last_queue = (uint32_t)field_number(r, f, RING_NONE - 1);
 	else if (f.tag == META_DISCARDED)
 		k->top.pub.n_discarded = field_number(r, f, UINT64_MAX);
+	else if (f.tag == META_SUCCEEDED)
+		k->top.pub.n_succeeded = field_number(r, f, UINT64_MAX);
+	else if (f.tag == META_SUSPECTS)
+		return suspects_get(f.value, k, &k->top);
 	else if (f.tag == META_FORMER)
 		return former_get(f.value, k);
 	else if (f.tag == META_GROUPS)
@@ -609,6 +621,7 @@ int machine_load_end(struct machine *k)
 	if (rc == 0)
 		rc = bad_unless(depend_load_end(k, &dependents));
 	ids_finish(&dependents);
+	queue_touch(k, &k->top);
 	schedule_look(k);
 	if (rc == 0)
 		rc = bad_unless(machine_hash(k) == k->loaded_hash);

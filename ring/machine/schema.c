@@ -74,6 +74,8 @@ static const struct column arg_columns[] = {
 	{21, 4, FIELD_MEMBER(struct ring_args, output)},
 	{30, 4, FIELD_MEMBER(struct ring_args, is_again)},
 	{31, 4, FIELD_MEMBER(struct ring_args, is_exclusive)},
+	{40, 4, FIELD_MEMBER(struct ring_args, is_sole)},
+	{41, 4, FIELD_MEMBER(struct ring_args, is_spent)},
 };
 
 static const struct column key_columns[] = {

@@ -102,6 +102,7 @@ static struct ring_args args_of(const struct ring *r, const struct ring_op *op)
 	if (machine_level(r->keys) < RING_LEVEL_1_2) {
 		args.retain_s = 0;
 		args.is_silent = args.is_exclusive = 0;
+		args.is_sole = args.is_spent = 0;
 		args.output.len = 0;
 	}
 	return args;

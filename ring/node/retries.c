@@ -19,13 +19,6 @@
 #define HOLD_MOST_MS 60000 /* for a busy one, as for the longest back-off */
 #define SWEEP_MS     250
 
-/* Was key taken by a worker, which has it now? */
-static bool is_worked_on(const struct ring_key *key)
-{
-	return key->state == RING_HELD && key->reason != RING_CLAIMED &&
-	       !ring_key_is_once(key);
-}
-
 static bool has_other_node(const struct ring *r)
 {
 	const struct ring_node *n = NULL;
@@ -50,7 +43,7 @@ static bool others_work(const struct ring *r)
 			machine_list(r->keys, RING_VIEW_OWNED, node->index, &n);
 
 		if (node->index != r->life.self && n > 0 &&
-		    is_worked_on(machine_find_id(r->keys, ids[n - 1])))
+		    ring_key_is_taken(machine_find_id(r->keys, ids[n - 1])))
 			return true;
 	}
 	return false;
@@ -85,7 +78,7 @@ static void on_change(struct ring *r, struct ring_key *key)
 {
 	bool has_failed = key->hidden & MARK_FAILED_HERE;
 
-	if (is_worked_on(key) && key->holder != r->life.self) {
+	if (ring_key_is_taken(key) && key->holder != r->life.self) {
 		r->retries.worked_ms = r->now_ms;
 		if (has_failed)
 			r->retries.relieved_ms = r->now_ms;

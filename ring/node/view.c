@@ -70,6 +70,9 @@ static unsigned shown_now(const struct ring *r, const struct ring_key *key)
 	if (!ours || key->submitting || key->state == RING_DELAYED ||
 	    key->state == RING_BLOCKED)
 		return shown;
+	if (key->state == RING_OFFERED && r->views.is_shut &&
+	    !ring_key_is_once(key))
+		return shown;
 	if (key->state == RING_OFFERED)
 		return key->hidden & (HIDDEN_BACKOFF | HIDDEN_HELD_BACK)
 			       ? shown
@@ -300,6 +303,15 @@ void view_on_share(struct ring *r)
 	queue(r, RING_VIEW_RECOVER, RING_NONE);
 }
 
+static void follow_bar(struct ring *r)
+{
+	if (r->views.is_shut == machine_is_shut(r->keys, r->life.self))
+		return;
+	r->views.is_shut = !r->views.is_shut;
+	queue(r, RING_VIEW_RECOVER, r->life.self);
+	queue(r, RING_VIEW_RECOVER, RING_NONE);
+}
+
 static void tell_slice(struct ring *r)
 {
 	for (int i = 0; i < TELL_SLICE && r->views.n_to_tell > 0; i++) {
@@ -333,6 +345,7 @@ void view_open(struct ring *r)
 {
 	if (r->life.is_up && r->succession.shows)
 		r->views.shows = r->views.has_shown = true;
+	r->views.is_shut = machine_is_shut(r->keys, r->life.self);
 	r->views.n_changed = 0;
 	set_told(r);
 }
@@ -461,6 +474,7 @@ void view_run(struct ring *r)
 		set_backoff(r, key, false);
 		tell(r, key, false);
 	}
+	follow_bar(r);
 	tell_slice(r);
 }
 
@@ -594,6 +608,8 @@ size_t ring_count(const struct ring *r, enum ring_view view)
 		return 0;
 	if (view != RING_VIEW_RECOVER)
 		return n;
+	if (r->views.is_shut)
+		return 0;
 	/* A node that drains does not list the open offers that it holds back. */
 	size_t n_hidden = r->views.n_backoff + r->views.n_held_back;
 

@@ -6,7 +6,7 @@
  *
  *   64  its name
  *   65  for each demand, in turn: node u32 | uid u32 | gid u32 | n u32
- *   70  its suspects (fail.c), if it has any */
+ *   70  its suspects (suspects.c), if it has any */
 #include "ring/machine/machine_impl.h"
 
 #include <errno.h>
@@ -196,6 +196,8 @@ void queues_on_life(struct machine *k, uint32_t node)
 		demands_drop(k, k->queues[i], node);
 	for (size_t i = 0; k->n_suspects > 0 && i < k->n_queues; i++)
 		suspect_clear(k, k->queues[i], node);
+	suspect_clear(k, &k->top, node);
+	queue_touch(k, &k->top);
 	queues_touch(k);
 }
 
@@ -257,10 +259,11 @@ static void count_all_shards(struct machine *k, const struct queue *q, int sign)
 void queue_count_load(struct machine *k, struct queue *q,
 		      const struct machine_was *was, int n)
 {
-	if (was->stage != STAGE_JOBS && was->stage != STAGE_BACKOFF)
+	bool runs = was->stage == STAGE_JOBS || was->is_taken;
+
+	if (!runs && was->stage != STAGE_BACKOFF)
 		return;
-	struct load *load =
-		load_of(q, was->stage == STAGE_JOBS ? was->holder : was->from);
+	struct load *load = load_of(q, runs ? was->holder : was->from);
 
 	if (was->stage == STAGE_BACKOFF)
 		load->n_resting += (uint32_t)n;

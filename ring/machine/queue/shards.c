@@ -9,7 +9,7 @@
  *
  * A key that has failed counts for its node during the back-off, and starts
  * there again. So a crash moves nothing. But before it is parked, it is tried on
- * another node. A node that is barred (fail.c) has room only for a probe. */
+ * another node. A node that is barred (suspects.c) has room only for a probe. */
 #include "ring/machine/machine_impl.h"
 
 #include <assert.h>
