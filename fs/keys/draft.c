@@ -280,7 +280,8 @@ static int refusal(const struct call *c)
 	if (ring_find_in(c->tree->ring, c->queue, c->name) != NULL)
 		return -EEXIST;
 	ring_status(c->tree->ring, &status);
-	if (status.health == RING_READY)
+	if (status.health == RING_READY ||
+	    (status.health == RING_DRAINING && !status.is_leaving))
 		return 0;
 	if (status.health == RING_JOINING)
 		return -EAGAIN;

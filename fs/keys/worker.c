@@ -153,6 +153,14 @@ static bool is_excused(const struct worker *w, const struct ring_key *key)
 		strcmp(ring_key_error(key), RING_ERROR_WORKER) != 0);
 }
 
+/* A file with one key has no other way to fail than to be closed. A key that was
+ * taken by name from a queue is rather that of `once`, which has another. */
+static bool is_sole(const struct worker *w, const struct ring_key *key)
+{
+	return w->has_begun && w->handle != NULL && !w->is_shared &&
+	       (key->queue == RING_TOP || key->flags & RING_FLAG_DISPATCHED);
+}
+
 /* Make the operation that gives the key back. If nobody has begun to work on
  * it, it does not count as a failure. */
 static struct ring_op giving(const struct worker *w, const struct ring_key *key)
@@ -168,6 +176,7 @@ static struct ring_op giving(const struct worker *w, const struct ring_key *key)
 		.note_len = w->has_begun ? sizeof(why) - 1 : 0,
 		.as_owner = true,
 		.args.is_excused = is_excused(w, key),
+		.args.is_sole = is_sole(w, key),
 	};
 }
 
