@@ -8,8 +8,12 @@
 #   - no two commands ran for the same key or election at the same time,
 #   - none was stopped on a node that was healthy,
 #   - each key was done, by the verb that it was meant for, and no caller hung;
-#   - in a queue with a poison job, whose commands all fail on n3, only that job is
-#     parked, and n3 is barred, and works again when it is mended.
+#   - in a queue with a poison job and a hog, whose commands all fail on n3, only
+#     these two are parked, and n3 is barred, and works again when it is mended;
+#   - n3 is barred for shards, too, and each of them runs, and never twice at once.
+#
+# The hog does the worst that a lack of memory can: it kills its worker, and so the
+# other commands of that. hog.bats has one that really eats memory.
 #
 # A round is a fault of one node, half of the time the leader of the log:
 #	kill, stop, cut, restart   of its daemon; these may cost its commands
@@ -30,6 +34,7 @@ BATS_TEST_TMPDIR=$D
 VERBS=(work once lead serve)
 FAULTS=(kill stop cut restart verbs upgrade kill stop cut none)
 HANDICAPS=(nothing stopped full slow)
+N_SHARDS=9
 LOOPS=() READERS=() PRODUCER='' failed=0
 
 # Stand-ins for what bats provides to its tests.
@@ -99,27 +104,57 @@ produce() {
 	done
 }
 
-# The queue's workers meet the faults of their daemons, and no signals.
-keep_working() { # K
-	# shellcheck disable=SC2016 # the command's own variables
-	local job='[ "$0" != poison ] && [ ! -e "broken.$RINGFS_NODE" ] && echo "$RINGFS_NODE" >>succeeded'
+# The commands of the queues, with the file that has their worker's pid as $0.
+# shellcheck disable=SC2016 # their own variables
+declare -A COMMANDS=(
+	[mixed]='[ "$1" != poison ] && [ ! -e "broken.$RINGFS_NODE" ] && sleep 0.1 || exit
+		[ "$1" != hog ] || { sleep 0.3; kill -KILL "$(cat "$0")" && echo >>hogged; exit 1; }
+		echo "$RINGFS_NODE" >>succeeded'
+	[shards]='[ ! -e "broken.$RINGFS_NODE" ] && exec 9>"lock.$1" || exit
+		flock -n 9 || echo "$1" >>overlaps
+		exec sleep 100000'
+)
+
+# The workers of the queues meet the faults of their daemons, and no signals.
+keep_working() { # QUEUE K JOBS
 	until [ -e enough ]; do
-		spawn "$RINGFS_BIN" work -m "$(mnt "n$1")" -Q mixed -- sh -c "$job" </dev/null 2>>"log/mixed$1"
-		echo $! >"mixed.$1"
+		spawn "$RINGFS_BIN" work -m "$(mnt "n$2")" -Q "$1" -j "$3" -- \
+			sh -c "${COMMANDS[$1]}" "$1.$2" </dev/null 2>>"log/$1$2"
+		echo $! >"$1.$2"
 		wait $!
 		sleep 0.1
 	done
 }
 
-start_queue() {
+is_barred() { # QUEUE
+	[ "$(jq -r '.barred[]?.name' "$(mnt n1)/queues/$1/status/json")" = n3 ]
+}
+
+# A restart of n3 ends its bar, and the next one may take long for shards.
+watch_shards() {
+	until [ -e enough ]; do
+		is_barred shards && touch shards.barred && return
+		sleep 0.5
+	done
+}
+
+# Each death of its node is a failure of a shard, so shards get more attempts.
+start_queues() {
 	local k
-	touch broken.n3 succeeded
+	touch broken.n3 succeeded hogged overlaps
 	wait_for 20 ringfs queue -m "$(mnt n1)" mixed attempts=5 backoff=100ms
-	insist ringfs submit -m "$(mnt n1)" -Q mixed poison
+	insist ringfs queue -m "$(mnt n1)" shards spread=even attempts=20
+	insist ringfs submit -m "$(mnt n1)" -Q mixed poison hog
+	# shellcheck disable=SC2046 # one word for each
+	insist ringfs submit -m "$(mnt n1)" -Q shards $(seq -f shard-%g $N_SHARDS)
 	for k in 1 2 3; do
-		keep_working $k 2>/dev/null &
+		keep_working mixed $k 2 2>/dev/null &
+		LOOPS+=($!)
+		keep_working shards $k $N_SHARDS 2>/dev/null &
 		LOOPS+=($!)
 	done
+	watch_shards 2>/dev/null &
+	LOOPS+=($!)
 }
 
 start_load() {
@@ -216,26 +251,31 @@ is_all_done() {
 	[ -z "$(find "$dir/keys" -name 'key-*')" ]
 }
 
-is_barred() {
-	[ "$(jq -r '.barred[]?.name' "$(mnt n1)/queues/mixed/status/json")" = n3 ]
-}
-
-# The producer goes on meanwhile. Probes are up to 30 s apart.
+# The producer goes on meanwhile. Probes are up to 30 s apart; those of shards are
+# too far apart to wait for.
 mend_queue() {
-	wait_for 30 is_barred || broken "n3 is not barred"
+	wait_for 30 is_barred mixed || broken "n3 is not barred"
+	wait_for 60 test -e shards.barred || broken "n3 is not barred for shards"
 	rm broken.n3
 	wait_for 60 grep -qx n3 succeeded || broken "n3 does not work again"
 }
 
-has_only_poison() { # DIR
-	[ "$(ls "$(mnt n1)/queues/mixed/$1")" = poison ]
+has_only_bad() { # DIR
+	[ "$(ls "$(mnt n1)/queues/mixed/$1")" = $'hog\npoison' ]
 }
 
-stop_queue() {
+all_shards_run() {
+	(($(<"$(mnt n1)/queues/shards/status/running") == N_SHARDS))
+}
+
+stop_queues() {
 	local k
-	{ wait_for 30 has_only_poison keys && wait_for 30 has_only_poison parked; } ||
+	{ wait_for 30 has_only_bad keys && wait_for 30 has_only_bad parked; } ||
 		broken "of the queue, these are left: $(ls "$(mnt n1)/queues/mixed/keys")"
-	for k in 1 2 3; do kill "$(<"mixed.$k")"; done
+	[ -s hogged ] || broken "the hog has killed no worker"
+	wait_for 30 all_shards_run || broken "not all shards run: $(ringfs list -l -m "$(mnt n1)" -Q shards)"
+	[ ! -s overlaps ] || broken "two at once: $(<overlaps)"
+	for k in 1 2 3; do kill "$(<"mixed.$k")" "$(<"shards.$k")"; done
 }
 
 # A once that waits for a key that nobody else runs any more runs it itself.
@@ -250,7 +290,7 @@ stop_load() {
 		LOOPS+=($!)
 	done
 	wait_for 120 is_all_done || broken "keys are left: $(ls "$(mnt n1)/keys")"
-	stop_queue
+	stop_queues
 	ENDED=$(now_ms)
 	for k in 1 2 3; do signal_verbs TERM $k; done
 	for k in "${LOOPS[@]}"; do
@@ -316,7 +356,7 @@ trap 'failed=1; clean_up' EXIT
 trap exit INT TERM HUP
 mkdir log
 cluster 3 || exit
-start_queue
+start_queues
 start_load
 sleep 2
 RANDOM=$SEED
