@@ -122,6 +122,21 @@ bool work_is_elsewhere(const char *dir)
 	return is;
 }
 
+bool work_awaits_probe(const char *dir)
+{
+	json_t *document = work_status(dir), *bar;
+	json_t *top = json_object_get(document, "top_level");
+	size_t i;
+	bool is = false;
+
+	json_array_foreach(json_object_get(top, "barred"), i, bar) is |=
+		json_equal(json_object_get(bar, "name"),
+			   json_object_get(document, "name"));
+	is = is && nodes_number(top, "waiting") > 0;
+	json_decref(document);
+	return is;
+}
+
 int work_facts(int fd, char facts[WORK_FACTS_SIZE])
 {
 	ssize_t n = fgetxattr(fd, "user.ring", facts, WORK_FACTS_SIZE - 1);

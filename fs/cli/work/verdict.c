@@ -118,6 +118,9 @@ void verdict_add(const struct loop *l, const struct job *job, struct text *out)
 		copy_tail(job, tail);
 		record_add_string(out, "stderr", tail);
 	}
+	/* With --attempts 1, no key may run twice. */
+	if (verdict == JOB_PARK && l->pool.attempts > 1)
+		record_add_number(out, "spent", 1);
 	text_puts(out, "\n");
 }
 

@@ -75,6 +75,8 @@ json_t *work_status(const char *dir);
 
 /* Return whether other nodes have keys that could be sent here. */
 bool work_is_elsewhere(const char *dir);
+/* Is this node barred, so that it does not show the keys that wait? */
+bool work_awaits_probe(const char *dir);
 
 /* Like cli_read_xattr(), for a number. */
 int work_number(const char *path, const char *name, uint64_t *out);
