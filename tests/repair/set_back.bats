@@ -41,7 +41,8 @@ fork() {
 	stop_node n2
 	snapshot n3
 	claim_noted n1 precious
-	cut_power n1 n3
+	stop_node n1
+	cut_power n3
 	set_back n3
 	launch_again 2
 	back 3
