@@ -226,21 +226,27 @@ declare -gA WAYS=(
 	[scratch]='grep -q payroll "$RINGFS/queues/$1/submit/.hers"'
 	[rename]='cd "$RINGFS/queues/$1/submit" && echo x >.$2 && grep -q x .$2 && mv .$2 $2'
 	[withdraw]='ringfs submit -Q $1 $2 && ringfs cancel -Q $1 $2 && ringfs retry -Q $1 $2'
+	[group]='ringfs submit -Q $1 --group g $2'
+	[again]='ringfs submit -Q $1 $2 && ringfs submit -Q $1 --again --note x $2'
+	[groups]='ringfs list -Q $1 --group payroll | grep -q late'
+	[resubmit]='ringfs submit -Q $1 --again --priority -1 --note x late'
+	[regroup]='setfattr -n user.ring.group -v payroll "$RINGFS/queues/$1/keys/late"'
 	[history]='ringfs history -Q $1 | grep -q payroll'
 	[cancel]='ringfs cancel -Q $1 late && ringfs retry -Q $1 late'
 	[policy]='ringfs queue $1 limit=9'
 	[chmod]='cd "$RINGFS/queues" && chmod u+x $1'
 )
 READ='ls note attribute output/ output show scratch history'
-ADD='submit/ submit rename withdraw'
-TAKE='after list wait session next flock mv claim touch once'
-OWN='cancel policy chmod'
+ADD='submit/ submit rename withdraw group again'
+TAKE='after list wait session next flock mv claim touch once groups'
+OWN='cancel resubmit regroup policy chmod'
 
 fill() { # QUEUE
 	as ann ringfs queue "$1" attempts=0 backoff=0
 	echo payroll | as ann tee "$M/queues/$1/submit/old" >/dev/null
 	as ann ringfs work -Q "$1" --once -- sh -c cat >/dev/null
-	as ann ringfs submit -Q "$1" new late
+	as ann ringfs submit -Q "$1" new
+	as ann ringfs submit -Q "$1" --group payroll --priority -1 late # no taker gets it
 	echo payroll | as ann tee "$M/queues/$1/submit/.hers" >/dev/null
 	as ann ringfs once -Q "$1" --every 1d payroll -- true
 }
@@ -320,6 +326,7 @@ may() { # USER QUEUE WAY...: these, and no others
 @test "status/ names no key of a private queue" {
 	as ann ringfs queue q private=1 attempts=1
 	as ann ringfs submit -Q q payroll
+	as ann ringfs submit -Q q --group payroll --at +1h later
 	run -1 as ann ringfs work -Q q --once -- sh -c 'echo payroll >&2; false'
 	as ann ringfs once -Q q --every 1d payroll-1 -- true
 	as ann ringfs once -Q q --every 1d payroll-2 -- true
