@@ -166,6 +166,7 @@ int job_put_outcome(const struct record *r, struct ring_op *op)
 	    (tail.len > 0 && memchr(tail.at, '\0', tail.len) != NULL))
 		return -EINVAL;
 	op->args.outcome = (uint8_t)outcome;
+	op->args.is_spent = record_number(r, "spent") != 0;
 	op->args.status = (int16_t)(sign * n);
 	op->args.stderr_tail = (struct ring_bytes){tail.at, tail.len};
 	return 0;
