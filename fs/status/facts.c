@@ -343,19 +343,17 @@ void facts_put_cron_reason(const struct facts *f, struct text *out)
 }
 
 /* One error is enough for a sentence; status/json has the others. */
-static void put_bars(const struct facts *f, const struct facts_queue *q,
+static void put_bars(const struct facts *f, const struct facts_bars *bars,
 		     struct text *out)
 {
-	text_puts(out, "keys of ");
-	facts_put_name(out, q->queue->name);
-	for (size_t i = 0; i < q->n_bars && i < FACTS_BARS; i++) {
+	for (size_t i = 0; i < bars->n && i < FACTS_BARS; i++) {
 		text_puts(out, i == 0 ? " fail on " : ", ");
-		facts_put_name(out, facts_node_name(f, q->bars[i].node));
+		facts_put_name(out, facts_node_name(f, bars->at[i].node));
 	}
-	if (q->n_bars > FACTS_BARS)
-		text_printf(out, " and %zu more", q->n_bars - FACTS_BARS);
+	if (bars->n > FACTS_BARS)
+		text_printf(out, " and %zu more", bars->n - FACTS_BARS);
 	text_puts(out, ", but not elsewhere (");
-	facts_put_sentence(out, q->bars[0].error);
+	facts_put_sentence(out, bars->at[0].error);
 	text_puts(out, ")");
 }
 
@@ -379,11 +377,17 @@ void facts_put_worker_reason(const struct facts *f, struct text *out)
 	if (n > 0)
 		text_puts(out, " (if that is meant: ringfs queue Q "
 			       "patience=none)");
-	for (size_t i = 0, n_named = 0; i < f->n_queues; i++) {
-		if (f->queues[i].n_bars == 0 || n_named++ >= FACTS_ROWS)
-			continue;
+	if (f->top_bars.n > 0) {
 		text_puts(out, n++ > 0 ? "; " : "");
-		put_bars(f, &f->queues[i], out);
+		text_puts(out, "keys of the top level");
+		put_bars(f, &f->top_bars, out);
+	}
+	for (size_t i = 0, n_named = 0; i < f->n_queues; i++) {
+		if (f->queues[i].bars.n == 0 || n_named++ >= FACTS_ROWS)
+			continue;
+		text_puts(out, n++ > 0 ? "; keys of " : "keys of ");
+		facts_put_name(out, f->queues[i].queue->name);
+		put_bars(f, &f->queues[i].bars, out);
 	}
 }
 

@@ -60,6 +60,11 @@ struct facts_counts {
 	uint64_t waiting, delayed, blocked, running, parked, done;
 };
 
+struct facts_bars {
+	struct ring_bar at[FACTS_BARS]; /* the first of n */
+	size_t n;
+};
+
 struct facts_queue {
 	const struct ring_queue *queue;
 	const char *state; /* one word: see state_of() in survey.c */
@@ -74,8 +79,7 @@ struct facts_queue {
 	bool is_folded;	     /* a batch without workers: see batches */
 	bool is_spread;
 	struct ring_shards shards;
-	struct ring_bar bars[FACTS_BARS]; /* the first of n_bars */
-	size_t n_bars;
+	struct facts_bars bars;
 	struct ring_group groups[RING_GROUPS_LISTED]; /* the largest */
 	size_t n_groups;
 };
@@ -122,6 +126,7 @@ struct facts {
 	struct facts_queue *queues; /* n_queues, the oldest first. Ours. */
 	size_t n_queues, cap_queues;
 	struct facts_counts top, totals;
+	struct facts_bars top_bars;
 	/* The sum of the n_batches queues that are folded into one row. */
 	struct facts_queue batches;
 	struct ring_queue batches_queue;

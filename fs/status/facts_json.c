@@ -402,15 +402,27 @@ static void set_object(struct json *j, const char *key, const struct facts *f,
 
 /* ---- Queues and keys ---- */
 
-static void set_states(struct json *j, const char *key,
-		       const struct facts_counts *counts)
+static void set_bars(struct json *j, const struct facts *f,
+		     const struct facts_bars *bars)
+{
+	if (bars->n == 0)
+		return;
+	begin(j, "barred", "[");
+	for (size_t i = 0; i < bars->n && i < FACTS_BARS; i++) {
+		begin(j, NULL, "{");
+		set_node_name(j, "name", facts_node_name(f, bars->at[i].node));
+		set_as(j, "error", bars->at[i].error, facts_put_sentence);
+		end(j, "}");
+	}
+	end(j, "]");
+}
+
+static void set_states(struct json *j, const struct facts_counts *counts)
 {
 	struct facts_number numbers[FACTS_MAX_NUMBERS];
 
 	facts_list_states(counts, numbers);
-	begin(j, key, "{");
 	set_numbers(j, numbers);
-	end(j, "}");
 }
 
 static void set_policy(struct json *j, const struct ring_queue *q)
@@ -461,19 +473,6 @@ static void set_shards(struct json *j, const struct facts *f,
 	end(j, "}");
 }
 
-static void set_bars(struct json *j, const struct facts *f,
-		     const struct facts_queue *q)
-{
-	begin(j, "barred", "[");
-	for (size_t i = 0; i < q->n_bars && i < FACTS_BARS; i++) {
-		begin(j, NULL, "{");
-		set_node_name(j, "name", facts_node_name(f, q->bars[i].node));
-		set_as(j, "error", q->bars[i].error, facts_put_sentence);
-		end(j, "}");
-	}
-	end(j, "]");
-}
-
 static void set_groups(struct json *j, const struct facts_queue *q)
 {
 	begin(j, "groups", "[");
@@ -510,8 +509,7 @@ static void set_queue(struct json *j, const struct facts *f,
 		set_policy(j, q->queue);
 	if (q->n_groups > 0)
 		set_groups(j, q);
-	if (q->n_bars > 0)
-		set_bars(j, f, q);
+	set_bars(j, f, &q->bars);
 	if (q->is_spread)
 		set_shards(j, f, &q->shards);
 }
@@ -570,8 +568,13 @@ static void set_crons(struct json *j, const struct facts *f)
 static void set_work(struct json *j, const struct facts *f)
 {
 	set_crons(j, f);
-	set_states(j, "totals", &f->totals);
-	set_states(j, "top_level", &f->top);
+	begin(j, "totals", "{");
+	set_states(j, &f->totals);
+	end(j, "}");
+	begin(j, "top_level", "{");
+	set_states(j, &f->top);
+	set_bars(j, f, &f->top_bars);
+	end(j, "}");
 	begin(j, "queues", "[");
 	for (size_t i = 0; i < f->n_queues; i++) {
 		begin(j, NULL, "{");

@@ -67,7 +67,7 @@ int status_queue_text(struct tree *t, uint32_t queue, size_t file,
 	if (q == NULL || file >= FACTS_QUEUE_FILES)
 		return -ENOENT;
 	facts_add_queue(&f, t->ring, q);
-	if (f.queues[0].is_spread || f.queues[0].n_bars > 0)
+	if (f.queues[0].is_spread || f.queues[0].bars.n > 0)
 		facts_gather_nodes(&f, t->ring);
 	if (ring_queue_is_private(q) &&
 	    strcmp(facts_queue_files[file], "json") == 0) {

@@ -47,6 +47,7 @@ static size_t count(const struct ring *r, enum ring_view view, uint32_t node)
 static void count_top(struct facts *f, const struct ring *r)
 {
 	f->top = counts_of(ring_queue_id(r, RING_TOP));
+	f->top_bars.n = ring_bars(r, RING_TOP, f->top_bars.at, FACTS_BARS);
 	f->top.running = 0;
 	f->top.waiting = count(r, RING_VIEW_RECOVER, RING_NONE);
 	for (uint32_t i = 0; i < f->n_nodes; i++) {
@@ -127,11 +128,11 @@ void facts_add_queue(struct facts *f, const struct ring *r,
 		out->notes_s =
 			least(out->notes_s, age_s(q->stripped_us, now_us));
 	out->is_folded = q->is_batch && out->n_workers == 0;
-	out->n_bars = ring_bars(r, q->id, out->bars, FACTS_BARS);
+	out->bars.n = ring_bars(r, q->id, out->bars.at, FACTS_BARS);
 	/* An error ends with a line of the command's stderr. */
 	if (f->is_shared && ring_queue_is_private(q))
 		for (size_t i = 0; i < FACTS_BARS; i++)
-			out->bars[i].error = "the queue is private";
+			out->bars.at[i].error = "the queue is private";
 	if (!f->is_shared || !ring_queue_is_private(q))
 		out->n_groups = ring_groups(r, q->id, out->groups);
 	out->is_spread = ring_shards(r, q->id, &out->shards);
