@@ -33,6 +33,91 @@ end_workers() {
 	end_workers
 }
 
+FRAIL='echo "$0 $RINGFS_NODE" >>ran; [ ! -e "broken.$RINGFS_NODE" ] || { echo no libfoo >&2; exit 3; }'
+
+# Submit one more key unless COMMAND succeeds.
+or_submit() { # COMMAND...
+	"$@" && return
+	echo "k$(($(wc -l <submitted) + 1))" | tee -a submitted | ringfs submit -
+	return 1
+}
+
+names_c() {
+	says 'worker_reason keys of .* fail on c, but not elsewhere (.*)'
+}
+
+has_run() { # KEY NODE N: at least so often
+	(($(grep -cx "$1 $2" ran) >= $3))
+}
+
+attempts_of() { # FILE
+	getfattr --only-values -n user.ring.attempts "$1"
+}
+
+@test "the top level: a node on which keys fail is named, uses up no attempts, and works again when it is mended" {
+	three_nodes
+	start a work -- sh -c 'read -r _ <never'
+	ringfs submit long
+	wait_for 30 test -e "$M/owned/long"
+	touch broken.c submitted
+	start c work -m c/mnt -- sh -c "$FRAIL"
+	wait_for 60 or_submit names_c
+	[ "$(jq -r '.top_level.barred[].name' "$M/status/json")" = c ]
+	# Other keys would take turns with the last one.
+	ringfs finish --force - <submitted
+	ringfs submit last
+	wait_for 60 has_run last c 2
+	[ "$(attempts_of "$M/keys/last")" = 0 ]
+	kill "${PID[c]}"
+	ends c 0
+	rm broken.c
+	# It waits for the probe, though nothing is offered until then.
+	ringfs work -m c/mnt --once -- sh -c "$FRAIL"
+	wait_for 10 test ! -e "$M/keys/last"
+	wait_for 10 eval '[ "$(jq .top_level.barred "$M/status/json")" = null ]'
+	echo >never
+	kill "${PID[a]}"
+	ends a 0
+}
+
+@test "a barred node uses up none of the attempts of work --attempts" {
+	three_nodes
+	ringfs queue q backoff=1h
+	export RINGFS_QUEUE=q
+	start a work -- sh -c 'read -r _ <never'
+	ringfs submit long
+	wait_for 30 holds a 1
+	touch broken.c submitted
+	start c work -m c/mnt --attempts 2 -- sh -c "$FRAIL"
+	wait_for 60 or_submit names_c
+	ringfs retry k1 # it is in the back-off after its first attempt
+	wait_for 60 has_run k1 c 3
+	[ "$(attempts_of "$M/queues/q/keys/k1")" = 1 ]
+	counts q parked 0
+	ringfs queue q paused=1
+	echo >never
+	end_workers
+}
+
+@test "a worker on next that fails waits for the back-off, and its node is barred" {
+	three_nodes
+	ringfs queue q backoff=1h
+	ringfs submit -Q q k{1..3}
+	for _ in 1 2 3; do : <>c/mnt/queues/q/next; done
+	wait_for 10 counts q delayed 3
+	ringfs submit -Q q good long
+	start a work -Q q -- sh -c '[ "$0" = good ] || read -r _ <never'
+	wait_for 10 counts q 'done' 1
+	wait_for 10 holds a 1
+	ringfs submit -Q q k4
+	: <>c/mnt/queues/q/next
+	wait_for 10 names_c
+	[ "$(attempts_of "$M/queues/q/keys/k4")" = 0 ]
+	kill "${PID[a]}"
+	echo >never
+	ends a 0
+}
+
 @test "jobs with one attempt are not parked for a node that was stopped before it got them" {
 	three_nodes
 	ringfs queue q attempts=1
@@ -56,6 +141,9 @@ end_workers() {
 	echo >never
 	wait_for 10 counts q waiting 1
 	echo note >"$M/submit/top"
+	ringfs queue other paused=0
+	echo note >"$M/queues/other/submit/k"
+	wait_for 10 test -e b/mnt/queues/other/keys/k
 	run -75 ringfs claim mine
 	ringfs work -m b/mnt -Q q --once -- sh -c 'echo "$0" >>ran'
 	[ "$(<ran)" = second ]
