@@ -240,3 +240,158 @@ told() {
 		> entries=0
 	EOF
 }
+
+@test "a broken node, a bad job, a hog and the usual faults: only the job and the hog are parked" {
+	told <<-'EOF'
+		nodes 5
+		set attempts=4
+		run-ms 4000
+		break 5
+		pool 0 2
+		run 100
+		jobs 30
+		hogs 1
+		poison 1
+		jobs 100
+		run 10000
+		upgrade 5
+		cut 2
+		run 8000
+		heal 2
+		run 20000
+		show barred
+		> barred=n5
+		mend 5
+		jobs 300
+		run 120000
+		show barred parked innocent left
+		> barred=none parked=2 innocent=0 left=2
+	EOF
+}
+
+@test "a hog meets the same neighbours again and again, and is parked alone" {
+	told <<-'EOF'
+		nodes 3
+		set attempts=3
+		run-ms 100000
+		pool 1 4
+		run 100
+		jobs 3
+		hogs 1
+		run 400000
+		show parked innocent left
+		> parked=1 innocent=0 left=1
+	EOF
+}
+
+@test "a broken node uses up none of the attempts that its worker allows" {
+	told <<-'EOF'
+		nodes 3
+		attempts 2
+		run-ms 500
+		break 3
+		pool 0 2
+		run 100
+		jobs 200
+		run 90000
+		show barred parked left
+		> barred=n3 parked=0 left=0
+	EOF
+}
+
+@test "the top level: a broken node gets only probes, and works again when it is mended" {
+	told <<-'EOF'
+		nodes 3
+		top
+		run-ms 100
+		break 3
+		work 0 4
+		run 500
+		jobs 1000
+		poison 1
+		run 5000
+		show barred wasted<50
+		> barred=n3 wasted<50
+		upgrade 3
+		kill 1
+		run 5000
+		start 1
+		run 40000
+		show barred wasted<10 parked innocent left
+		> barred=n3 wasted<10 parked=1 innocent=0 left=1
+		mend 3
+		jobs 3000
+		run 50000
+		show barred nodes left
+		> barred=none nodes=3 left=1
+		run 60000
+		show entries
+		> entries=0
+	EOF
+}
+
+@test "the top level: keys wait for long jobs elsewhere, and are not parked by a broken node" {
+	told <<-'EOF'
+		nodes 3
+		top
+		run-ms 200000
+		break 3
+		work 0 1
+		run 500
+		jobs 6
+		run 20000
+		show barred
+		> barred=n3
+		run 900000
+		show left
+		> left=0
+	EOF
+}
+
+@test "the top level: keys are parked if they fail everywhere, or no other node has workers" {
+	told <<-'EOF'
+		nodes 3
+		top
+		work 0 2
+		run 100
+		jobs 10
+		run 1000
+		break 0
+		jobs 20
+		run 120000
+		show starts parked barred
+		> starts=110 parked=20 barred=none
+		mend 1
+		mend 2
+		jobs 100
+		run 5000
+		show barred left
+		> barred=n3 left=20
+		term 1
+		term 2
+		jobs 10
+		run 60000
+		show barred parked
+		> barred=none parked=30
+	EOF
+}
+
+@test "the top level: keys that fail, and that the workers of other nodes do not want, are parked" {
+	told <<-'EOF'
+		nodes 3
+		top
+		picky 3
+		run-ms 5000
+		work 1 1
+		work 3 1
+		run 100
+		jobs 4
+		run 6000
+		poison 20
+		run 3000
+		jobs 150
+		run 450000
+		show barred parked innocent
+		> barred=none parked=20 innocent=0
+	EOF
+}

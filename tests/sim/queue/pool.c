@@ -22,6 +22,7 @@
 #define AGAIN_US  (20 * MS)	/* while the daemon is away */
 #define WATCH_US  (100 * MS)	/* between two reads of the lease */
 #define MISHAP_US (12 * SECOND) /* at most, between two of a pool */
+#define HOG_US	  (300 * MS)	/* until a hog has eaten all memory */
 #define GRACE_US  (500 * MS)	/* between SIGTERM and SIGKILL */
 
 struct task {
@@ -39,7 +40,7 @@ struct command {
 	struct job *job;
 	unsigned slot;
 	uint64_t exit_us, gone_us; /* of its first process, and of its last */
-	uint64_t timeout_us;
+	uint64_t begun_us, timeout_us;
 	enum job_end status;
 	enum job_end cause; /* for which the watchdog has interrupted it */
 	bool is_signalled;  /* while it ran, by anybody */
@@ -217,11 +218,17 @@ static void start_command(struct sim_pool *p, struct task *t)
 	*c = (struct command){.task = t,
 			      .job = t->job,
 			      .slot = t->core.slot,
+			      .begun_us = now_us(),
 			      .exit_us = now_us() + 1 + below((uint32_t)run_us),
 			      .timeout_us = errs(10) ? now_us() + run_us / 2
 						     : NEVER_US,
 			      .status = errs(5) ? JOB_FAILED : JOB_SUCCEEDED};
-	if (t->job->is_endless && c->status == JOB_SUCCEEDED)
+	if (crew_fails(p->node, t->job)) {
+		c->status = JOB_FAILED;
+		c->exit_us = now_us() + MS;
+	}
+	if ((t->job->is_endless || t->job->is_hog) &&
+	    c->status == JOB_SUCCEEDED)
 		c->exit_us = NEVER_US;
 	/* One that fails may leave a child, which lives until it is stopped. */
 	c->gone_us =
@@ -340,7 +347,7 @@ static void on_key(struct sim_pool *p, const struct ring_key *key)
 		.n_failed = key->attempts,
 		.is_suspect = error != NULL &&
 			      (strcmp(error, RING_ERROR_WORKER) == 0 ||
-			       strcmp(error, RING_ERROR_NODE) == 0)};
+			       strstr(error, RING_ERROR_NODE) == error)};
 	t->note = note_number_of(key->note, key->note_len);
 	snprintf(t->core.life, sizeof(t->core.life), "%llu/%llu",
 		 (unsigned long long)key->id,
@@ -503,8 +510,12 @@ static void settle(struct sim_pool *p, struct task *t, enum job_verdict verdict)
 		       t->job->name);
 	all.n_finishes += verdict == JOB_FINISH;
 	op.args.is_excused = verdict == JOB_DECLINE;
-	if (verdict == JOB_GIVE || verdict == JOB_PARK)
+	if (verdict == JOB_GIVE || verdict == JOB_PARK) {
 		op.args.outcome = RING_OUTCOME_FAILED;
+		op.note = "failed";
+		op.note_len = (uint32_t)strlen(op.note);
+	}
+	op.args.is_spent = verdict == JOB_PARK && p->core.config.attempts > 1;
 	p->is_refused |= one_in(10);
 	if (!p->is_refused || one_in(2))
 		add_ask(p, op);
@@ -590,9 +601,13 @@ static void reap_all(struct sim_pool *p)
 
 static void begin(struct sim_pool *p)
 {
+	const struct manners *m = crew_manners();
+
 	pool_core_init(&p->core,
 		       &(struct pool_config){.n_slots = p->n_slots,
-					     .attempts = below(4),
+					     .attempts = m->is_erratic
+								 ? below(4)
+								 : m->attempts,
 					     .look_ms = 30000,
 					     .is_patient = true,
 					     .is_wary = one_in(4),
@@ -832,6 +847,17 @@ bool pools_have(const struct job *job)
 	for (const struct sim_pool *p = all.pools; p != NULL; p = p->next)
 		for (const struct command *c = p->commands; c; c = c->next)
 			if (c->job == job && now_us() < c->gone_us)
+				return true;
+	return false;
+}
+
+bool pools_have_hog(const struct node *n)
+{
+	for (const struct sim_pool *p = all.pools; p != NULL; p = p->next)
+		for (const struct command *c = p->commands; c; c = c->next)
+			if (p->node == n && c->job->is_hog &&
+			    now_us() >= c->begun_us + HOG_US &&
+			    now_us() < c->exit_us)
 				return true;
 	return false;
 }

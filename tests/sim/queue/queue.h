@@ -50,6 +50,7 @@ struct job {
 	uint32_t after_queue; /* and all that it has at the submission; or 0 */
 	bool is_endless;      /* its command never ends by itself */
 	bool is_poison;	      /* its command fails at once, on any node */
+	bool is_hog;	      /* under a pool, it takes its machine down */
 	bool is_acknowledged; /* its producer was told that it exists */
 
 	/* As the log has it. */
@@ -126,26 +127,33 @@ struct manners {
 	uint64_t run_us;	/* of a command that ends by itself */
 	uint64_t stop_us;	/* from SIGTERM to the end of a command */
 	uint64_t checkpoint_us; /* between two; 0: only when it stops */
+	unsigned attempts; /* as `work --attempts`, unless they are erratic */
+	/* At the top level, this node takes only poison, and no other takes any. */
+	uint32_t picky_node;
 };
 
 /* What workers have seen since crew_take_tally(). */
 struct tally {
 	unsigned n_starts, n_requests;
-	unsigned n_moves; /* starts on another node than the last time */
-	unsigned n_stops; /* commands that got SIGTERM */
+	unsigned n_moves;  /* starts on another node than the last time */
+	unsigned n_stops;  /* commands that got SIGTERM */
+	unsigned n_wasted; /* starts on a broken node */
 	unsigned most_stopping;
 	uint64_t longest_gap_us; /* between two commands of one key */
 };
 
 void crew_set_manners(const struct manners *manners);
 const struct manners *crew_manners(void);
-/* Start count workers for the queue of that name, which is borrowed. */
+/* Start count workers for the queue of that name, which is borrowed; NULL is the
+ * top level. */
 void crew_add(struct node *n, const char *queue, unsigned count);
 /* End all workers of n: as by SIGTERM, or as by SIGKILL. */
 void crew_remove(struct node *n, bool is_killed);
 void crew_crash(const struct job *job); /* its command fails now */
 /* Let each command that begins on n fail at once, or no longer. */
 void crew_set_broken(const struct node *n, bool is_broken);
+/* A command for job begins on n. Returns whether it fails at once. */
+bool crew_fails(const struct node *n, const struct job *job);
 void crew_finish(void);
 void crew_run(const struct event *e); /* EVENT_WORKER */
 void crew_on_change(struct node *n, const struct ring_change *c);
@@ -168,7 +176,8 @@ void pools_on_end(const struct node *n, enum end how);
 unsigned pools_n_waiting(const struct node *n, uint32_t queue);
 unsigned pools_n_running(const struct node *n, uint32_t queue);
 bool pools_have(const struct job *job);
-bool pools_are_busy(void *node); /* ring_config.has_workers */
+bool pools_have_hog(const struct node *n); /* that has eaten all memory */
+bool pools_are_busy(void *node);	   /* ring_config.has_workers */
 void pools_print(void);
 void pools_finish(void);
 

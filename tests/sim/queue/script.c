@@ -4,15 +4,21 @@
  * Tells the story of one queue on whole nodes with a daemon's settings. The
  * checks of queue.h are in force. The first line is `nodes N`; then follow:
  *
+ *	top                the story is about the top level instead
+ *	picky NODE         there, its workers take only poison, and others none
  *	set NAME=VALUE     the policy
  *	jobs N, shards N   submit keys that end after 10 ms, or never
  *	poison N           submit keys whose command fails at once
+ *	hogs N             submit keys that take the machine of their pool down;
+ *	                   it is back after 6 s
  *	queues N           make N more queues, each with one shard, and with a
  *	                   worker wherever `work` starts some from now on
  *	run-ms MS          so long a job takes, on average
  *	break, mend NODE   all commands that begin there fail at once, or not
  *	stop-ms MS         so long a command needs after SIGTERM; at first 50
  *	work NODE N        start N workers there; NODE 0: on all nodes
+ *	pool NODE N        start the core of `work -j N` there
+ *	attempts N         with `--attempts N`
  *	term NODE          its workers get SIGTERM
  *	slay NODE          its workers get SIGKILL
  *	crash N            the command of the Nth key fails
@@ -24,6 +30,8 @@
  *	   range             the least and the most of those, as 21..22
  *	   starts, moves     commands begun; those on another node than before
  *	   failures          failed attempts
+ *	   wasted            commands begun on a broken node
+ *	   innocent          parked keys that are neither poison nor hogs
  *	   parked, left      keys that are parked now; that are unfinished
  *	   barred            the nodes that are, as barred=n3
  *	   stops             commands that were told to stop
@@ -41,10 +49,14 @@
 #define QUEUE	  "q"
 #define BATCH	  1000
 #define SMALL_MAX 100
+#define STEP_MS	  50
+#define BOOT_US	  (6 * SECOND)
 
 static struct {
 	struct manners manners;
+	bool has_begun, has_hogs;
 	uint32_t queue;
+	uint64_t boot_us[NODES_MAX + 1]; /* of a machine that a hog took down */
 	struct {
 		uint32_t id;
 		char name[8];
@@ -55,8 +67,30 @@ static struct {
 	size_t n_jobs, cap_jobs;
 } story = {.manners = {.run_us = 10 * MS, .stop_us = 50 * MS}};
 
+static void mind_hogs(void)
+{
+	for (uint32_t i = 1; i <= world.plan.n_nodes; i++) {
+		struct node *n = &world.nodes[i];
+
+		if (n->state == NODE_UP && pools_have_hog(n)) {
+			node_end(n, END_POWER);
+			story.boot_us[i] = world.sim.now_us + BOOT_US;
+		} else if (story.boot_us[i] != 0 &&
+			   world.sim.now_us >= story.boot_us[i]) {
+			story.boot_us[i] = 0;
+			node_start(n);
+		}
+	}
+	world.now = NULL;
+	net_set();
+}
+
 static void run_ms(uint64_t ms)
 {
+	for (; story.has_hogs && ms >= STEP_MS; ms -= STEP_MS) {
+		world_run(world.sim.now_us + STEP_MS * MS);
+		mind_hogs();
+	}
 	world_run(world.sim.now_us + ms * MS);
 }
 
@@ -103,6 +137,7 @@ static void begin(uint64_t seed, uint32_t n_nodes)
 		run_ms(100);
 	commit(&op, 1);
 	story.queue = (uint32_t)op.got_id;
+	story.has_begun = true;
 	crew_set_manners(&story.manners);
 	run_ms(100);
 }
@@ -128,6 +163,7 @@ enum kind {
 	KIND_JOB,
 	KIND_SHARD,
 	KIND_POISON,
+	KIND_HOG,
 };
 
 static void submit(uint32_t queue, uint32_t count, enum kind kind)
@@ -143,14 +179,19 @@ static void submit(uint32_t queue, uint32_t count, enum kind kind)
 		story.jobs[story.n_jobs++] = job;
 		job->is_endless = kind == KIND_SHARD;
 		job->is_poison = kind == KIND_POISON;
+		job->is_hog = kind == KIND_HOG;
+		story.has_hogs |= job->is_hog;
 		job->is_acknowledged = true;
 		ops[n_ops] = job_op(job, RING_SUBMIT);
 		ops[n_ops++].args =
 			(struct ring_args){.queue = queue, .is_complete = true};
-		if (n_ops == BATCH || count == 0) {
-			commit(ops, n_ops);
-			n_ops = 0;
-		}
+		if (n_ops < BATCH && count > 0)
+			continue;
+		commit(ops, n_ops);
+		/* The model follows only the keys of queues. */
+		for (; n_ops > 0; n_ops--)
+			job_named(ops[n_ops - 1].name)->id =
+				ops[n_ops - 1].got_id;
 	}
 }
 
@@ -180,7 +221,7 @@ static void add_small_queues(uint32_t count)
 
 static void add_workers(struct node *n, uint32_t count)
 {
-	crew_add(n, QUEUE, count);
+	crew_add(n, story.queue != RING_TOP ? QUEUE : NULL, count);
 	for (uint32_t i = 0; i < story.n_small; i++)
 		crew_add(n, story.small[i].name, 1);
 }
@@ -213,6 +254,8 @@ static bool on_node(struct node *n, const char *verb, uint32_t value)
 {
 	if (strcmp(verb, "work") == 0)
 		add_workers(n, value);
+	else if (strcmp(verb, "pool") == 0)
+		pools_add(n, QUEUE, value);
 	else if (strcmp(verb, "break") == 0 || strcmp(verb, "mend") == 0)
 		crew_set_broken(n, verb[0] == 'b');
 	else if (strcmp(verb, "term") == 0 || strcmp(verb, "slay") == 0)
@@ -286,9 +329,25 @@ static unsigned count_nodes(void)
 	return n;
 }
 
+static unsigned count_innocent(void)
+{
+	const struct ring *r = any_ready()->ring;
+	unsigned n = 0;
+
+	for (size_t i = 0; i < story.n_jobs; i++) {
+		const struct job *job = story.jobs[i];
+		const struct ring_key *key = ring_find_id(r, job->id);
+
+		n += key != NULL && key->state == RING_PARKED &&
+		     !job->is_poison && !job->is_hog;
+	}
+	return n;
+}
+
 static bool print_figure(char *word, const struct tally *t, uint64_t n_failed)
 {
-	const struct ring_queue *q = ring_queue(any_ready()->ring, QUEUE);
+	const struct ring_queue *q =
+		ring_queue_id(any_ready()->ring, story.queue);
 	const struct {
 		const char *name;
 		uint64_t value;
@@ -296,6 +355,8 @@ static bool print_figure(char *word, const struct tally *t, uint64_t n_failed)
 		{"starts", t->n_starts},
 		{"moves", t->n_moves},
 		{"failures", n_failed - story.n_failed},
+		{"wasted", t->n_wasted},
+		{"innocent", count_innocent()},
 		{"parked", q->n_parked},
 		{"left", q->n_keys},
 		{"stops", t->n_stops},
@@ -349,10 +410,18 @@ static bool carry_out(uint64_t seed, char *line)
 	char none[] = "", *rest = line != NULL ? line : none;
 	uint32_t n = (uint32_t)strtoul(rest, &rest, 10);
 
-	if (story.queue == 0 && strcmp(verb, "nodes") == 0 && n - 1 < NODES_MAX)
+	if (!story.has_begun && strcmp(verb, "nodes") == 0 && n - 1 < NODES_MAX)
 		begin(seed, n);
-	else if (story.queue == 0)
+	else if (!story.has_begun)
 		return false;
+	else if (strcmp(verb, "top") == 0)
+		story.queue = RING_TOP;
+	else if (strcmp(verb, "picky") == 0)
+		story.manners.picky_node = n;
+	else if (strcmp(verb, "attempts") == 0)
+		story.manners.attempts = n;
+	else if (strcmp(verb, "hogs") == 0)
+		submit(story.queue, n, KIND_HOG);
 	else if (strcmp(verb, "set") == 0)
 		return set_policy(rest);
 	else if (strcmp(verb, "show") == 0)
@@ -397,7 +466,7 @@ int queue_main(uint64_t seed, int argc, char **argv)
 		if (!is_good)
 			fprintf(stderr, "line %u cannot be carried out\n", n);
 	}
-	if (story.queue != 0)
+	if (story.has_begun)
 		world_finish();
 	remove_tree(world.dir);
 	free(story.jobs);

@@ -143,6 +143,34 @@ static bool take_by_name(struct worker *w)
 	return n > 0;
 }
 
+static bool is_wanted(const struct node *n, const struct ring_key *key)
+{
+	return key != NULL && ring_shows(n->ring, key, RING_VIEW_RECOVER) &&
+	       (all.manners.picky_node == 0 ||
+		job_of(key)->is_poison ==
+			(n->number == all.manners.picky_node));
+}
+
+/* At the top level a worker lists the offers, and waits if it wants none. */
+static void ask_for_offer(struct worker *w)
+{
+	struct node *n = w->node;
+	size_t count, i = 0;
+	uint64_t *ids = ring_list(n->ring, RING_VIEW_RECOVER, &count);
+
+	while (i < count && !is_wanted(n, ring_find_id(n->ring, ids[i])))
+		i++;
+	ring_set_workers(n->ring, node_ms(n), i == count);
+	if (i < count) {
+		set_stage(w, STAGE_WAITS);
+		ask(w,
+		    job_op(job_of(ring_find_id(n->ring, ids[i])), RING_TAKE));
+	} else {
+		wake_in(w, AGAIN_US);
+	}
+	free(ids);
+}
+
 static void ask_for_key(struct worker *w)
 {
 	const struct ring_queue *q = ring_queue(w->node->ring, w->queue_name);
@@ -256,7 +284,7 @@ static void begin(struct worker *w, const struct ring_key *given)
 			      : world.sim.now_us + all.manners.run_us / 2 +
 					below(all.manners.run_us + 1);
 	set_stage(w, STAGE_RUNS);
-	if (w->job->is_poison || all.is_broken[w->node->number])
+	if (crew_fails(w->node, w->job))
 		give_back(w, RING_OUTCOME_FAILED);
 	else
 		wake_in(w, 0);
@@ -396,7 +424,7 @@ static void step(struct worker *w)
 	else if (has_command(w) && key == NULL)
 		give_back(w, RING_OUTCOME_STOPPED);
 	else if (w->stage == STAGE_FREE)
-		ask_for_key(w);
+		(w->queue_name != NULL ? ask_for_key : ask_for_offer)(w);
 	else if (w->stage == STAGE_RUNS)
 		go_on(w, key);
 	else if (w->stage == STAGE_STOPS)
@@ -487,6 +515,8 @@ void crew_remove(struct node *n, bool is_killed)
 			give_back(w, RING_OUTCOME_WORKER_DIED);
 		wake_in(w, 0);
 	}
+	if (n->state == NODE_UP)
+		ring_set_workers(n->ring, node_ms(n), false);
 }
 
 void crew_crash(const struct job *job)
@@ -498,6 +528,12 @@ void crew_crash(const struct job *job)
 void crew_set_broken(const struct node *n, bool is_broken)
 {
 	all.is_broken[n->number] = is_broken;
+}
+
+bool crew_fails(const struct node *n, const struct job *job)
+{
+	all.tally.n_wasted += all.is_broken[n->number];
+	return job->is_poison || all.is_broken[n->number];
 }
 
 void crew_finish(void)
