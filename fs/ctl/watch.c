@@ -172,19 +172,32 @@ static void report(struct watch *w, const struct ring_key *key, const char *end)
 	text_puts(out, "\n");
 }
 
-/* Report the keys that are among ids, and not among others. */
+/* Report the keys that are among ids, and not among others. Both are sorted. */
 static void report_missing(struct watch *w, const uint64_t *ids, size_t n,
 			   const uint64_t *others, size_t n_others)
 {
-	for (size_t i = 0; i < n; i++) {
+	for (size_t i = 0, j = 0; i < n && !w->has_missed; i++) {
+		while (j < n_others && others[j] < ids[i])
+			j++;
 		const struct ring_key *key =
-			is_among(ids[i], others, n_others)
+			j < n_others && others[j] == ids[i]
 				? NULL
 				: ring_find_id(w->ring, ids[i]);
 
 		if (key != NULL)
 			report(w, key, NULL);
 	}
+}
+
+/* Keys mostly stand in the order of their submission already. */
+static void sort_ids(uint64_t *ids, size_t n)
+{
+	size_t i = 1;
+
+	while (i < n && ids[i - 1] < ids[i])
+		i++;
+	if (i < n)
+		qsort(ids, n, sizeof(*ids), compare_ids);
 }
 
 /* A key gets stuck without a change of its own, even by one in another queue,
@@ -207,8 +220,7 @@ static uint64_t list_stuck(struct watch *w, const struct ring_queue *q,
 	w->stuck_index = status.index;
 	w->stuck_ms = now_ms + STUCK_MS + q->n_blocked / STUCK_PER_MS;
 	w->stuck = ring_list_stuck(w->ring, w->queue, &w->n_stuck);
-	if (w->n_stuck > 0)
-		qsort(w->stuck, w->n_stuck, sizeof(*w->stuck), compare_ids);
+	sort_ids(w->stuck, w->n_stuck);
 	report_missing(w, w->stuck, w->n_stuck, former, n_former);
 	report_missing(w, former, n_former, w->stuck, w->n_stuck);
 	free(former);
