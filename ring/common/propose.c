@@ -189,7 +189,7 @@ int ring_propose(struct ring *r, struct buf *b)
 
 int ring_propose_move(struct ring *r, struct buf *b)
 {
-	int rc = ring_propose(r, b);
+	int rc = machine_owes_step(r->keys) ? -EAGAIN : ring_propose(r, b);
 
 	if (rc == 0 && machine_has_many_keys(r->keys))
 		r->log.move_proposed = r->log.n_proposed;

@@ -60,6 +60,7 @@ struct lives {
 	size_t n_arrivals, cap_arrivals;
 	struct wish *wishes;
 	size_t n_wishes, cap_wishes;
+	uint64_t step_proposed; /* log.n_proposed after the last step */
 	struct calm calm;
 };
 

@@ -279,6 +279,16 @@ static size_t most_items(const struct ring *r)
 	return machine_has_many_keys(r->keys) ? 1 : SIZE_MAX;
 }
 
+/* A sole voter that starts has no callers who would get a turn between steps. */
+static void begin_move(struct ring *r, struct buf *b)
+{
+	uint32_t n_steps = machine_steps_needed(r->keys);
+
+	ring_begin_entry(r, b);
+	if (n_steps > 1 && (r->life.is_up || !r->log.is_alone))
+		machine_put_plan(b, n_steps);
+}
+
 /* The first entry of a cluster begins with its settings, and the highest level
  * that its founder understands. */
 static void put_founding(const struct ring *r, struct buf *b)
@@ -296,7 +306,7 @@ static void propose_changes(struct ring *r)
 	size_t most = most_items(r);
 	struct buf b = {0};
 
-	ring_begin_entry(r, &b);
+	begin_move(r, &b);
 	if (machine_settings(r->keys) == NULL)
 		put_founding(r, &b);
 	size_t n = choose_arrivals(r, &b, calm, most);
@@ -342,7 +352,7 @@ void lives_on_leaving(struct ring *r, const struct machine_origin *o)
 	if (lease_may_leave(r->life.lease, r->now_ms, &o->id, o->boot,
 			    o->epoch))
 		return;
-	ring_begin_entry(r, &b);
+	begin_move(r, &b);
 	machine_put_down(&b, &o->id, o->boot, o->epoch, RING_LEFT);
 	if (ring_propose_move(r, &b) != 0)
 		lease_entry_void(r->life.lease, r->now_ms, &o->id);
@@ -372,7 +382,7 @@ void lives_take_downs(struct ring *r, const struct lease_out *out)
 
 	if (n == 0)
 		return;
-	ring_begin_entry(r, &b);
+	begin_move(r, &b);
 	for (size_t i = 0; i < n; i++)
 		machine_put_down(&b, &out->downs[i].id, out->downs[i].boot,
 				 out->downs[i].epoch,
@@ -391,6 +401,24 @@ void lives_take_downs(struct ring *r, const struct lease_out *out)
 
 /* ---- Running ---- */
 
+/* One step is under way at a time, so that no node applies several in one go. */
+static bool needs_step(const struct ring *r)
+{
+	return machine_owes_step(r->keys) &&
+	       r->log.n_proposed - r->log.in_flight >= r->lives.step_proposed;
+}
+
+static void propose_step(struct ring *r)
+{
+	struct buf b = {0};
+
+	ring_begin_entry(r, &b);
+	machine_put_step(&b);
+	if (ring_propose(r, &b) == 0)
+		r->lives.step_proposed = r->log.n_proposed;
+	free(b.base);
+}
+
 void lives_unsend(struct ring *r)
 {
 	r->lives.n_arrivals = r->lives.n_wishes = 0;
@@ -405,6 +433,8 @@ bool lives_may_move_many(const struct ring *r)
 
 void lives_run(struct ring *r)
 {
+	if (needs_step(r))
+		propose_step(r);
 	forget_arrivals(r);
 	forget_wishes(r);
 	if (r->lives.n_arrivals + r->lives.n_wishes > 0)
@@ -415,8 +445,9 @@ void lives_run(struct ring *r)
 
 uint64_t lives_next_ms(const struct ring *r)
 {
-	uint64_t next =
-		r->lives.n_wishes > 0 ? r->now_ms + WAIT_MS : UINT64_MAX;
+	uint64_t next = r->lives.n_wishes > 0 || needs_step(r)
+				? r->now_ms + WAIT_MS
+				: UINT64_MAX;
 
 	for (size_t i = 0; i < r->lives.n_arrivals; i++)
 		if (!r->lives.arrivals[i].is_proposed &&

@@ -114,6 +114,7 @@ void machine_refound(struct machine *k, const struct machine_founding *f)
 	k->cluster = f->cluster;
 	k->token = f->token;
 	k->wall_us = f->wall_us;
+	move_destroy(k); /* all keys lose their nodes anyway */
 	size_t n;
 	uint64_t *ids = machine_list_all(k, &n);
 

@@ -18,6 +18,8 @@
  *   BALANCE   7 u8 | from 16 | to 16 | epoch u64 | n u32
  *   LEVEL     8 u8 | level u8 | fields: the settings (settings/codec.c)
  *   RELEASE   9 u8 | id u64 | token u64
+ *   PLAN     10 u8 | n_steps u32
+ *   STEP     11 u8
  *
  *   flags     1: a client (UP only); 2: draining; 4: it has fields (UP only);
  *             8 times enum ring_disk (SHARE only, from feature level 3 on)
@@ -188,6 +190,17 @@ void machine_put_balance(struct buf *b, const struct machine_balance *balance)
 	put_id(b, &balance->to);
 	buf_u64(b, balance->epoch);
 	buf_u32(b, balance->n);
+}
+
+void machine_put_plan(struct buf *b, uint32_t n_steps)
+{
+	buf_u8(b, ITEM_PLAN);
+	buf_u32(b, n_steps);
+}
+
+void machine_put_step(struct buf *b)
+{
+	buf_u8(b, ITEM_STEP);
 }
 
 void machine_put_release(struct buf *b, uint64_t id, uint64_t token)
@@ -384,6 +397,13 @@ bool entry_next(struct bytes_in *r, struct item *item)
 	case ITEM_RELEASE:
 		item->key = bytes_u64(r);
 		item->token = bytes_u64(r);
+		break;
+	case ITEM_PLAN:
+		item->n_steps = bytes_u32(r);
+		expect(r,
+		       item->n_steps > 1 && item->n_steps <= MACHINE_STEPS_MAX);
+		break;
+	case ITEM_STEP:
 		break;
 	case ITEM_EXPIRE:
 		item->election = bytes_u64(r);

@@ -175,8 +175,12 @@ int machine_apply(struct machine *k, uint64_t index, const void *entry,
 		k->now_ms = head.now_ms;
 	done_forget(k, &k->top, FORGET_MAX);
 	k->memory_before = k->memory;
+	k->n_steps = 1;
 	while (entry_next(&r, &item)) {
 		machine_move_all(k);
+		if (item.type == ITEM_UP || item.type == ITEM_DOWN ||
+		    item.type == ITEM_SHARE)
+			move_all_steps(k);
 		if (item.type == ITEM_SETTINGS) {
 			start(k, &item);
 		} else if (item.type == ITEM_LEVEL) {
@@ -189,6 +193,11 @@ int machine_apply(struct machine *k, uint64_t index, const void *entry,
 			machine_node_down(k, &item);
 		} else if (item.type == ITEM_SHARE) {
 			machine_node_share(k, &item);
+		} else if (item.type == ITEM_PLAN) {
+			k->n_steps =
+				k->level >= RING_LEVEL_1_2 ? item.n_steps : 1;
+		} else if (item.type == ITEM_STEP) {
+			move_step(k);
 		} else if (item.type == ITEM_BALANCE) {
 			machine_balance(k, &item);
 		} else if (item.type == ITEM_EXPIRE) {

@@ -27,6 +27,7 @@
 #define MACHINE_REMEMBER_MS 86400000 /* how long a node that is down is known */
 #define MACHINE_BALANCE_MAX 256	     /* offers that one item moves */
 #define MACHINE_SLICE	    1024     /* keys that move at a time */
+#define MACHINE_STEPS_MAX   65536    /* of one move */
 
 struct machine;
 
@@ -131,6 +132,13 @@ struct machine_balance {
 };
 void machine_put_balance(struct buf *b, const struct machine_balance *balance);
 
+/* Let the up, down or share that follows in this entry move its keys in n_steps
+ * later entries, 2 to MACHINE_STEPS_MAX, unless they are few. Each of these has
+ * a step. Steps that are left are taken at once before the next up, down or
+ * share. Both have no effect below RING_LEVEL_1_2. */
+void machine_put_plan(struct buf *b, uint32_t n_steps);
+void machine_put_step(struct buf *b);
+
 /* Ask the holder of a shard to let go of it. It has no effect unless that life
  * is held with that token, in a queue that is spread. */
 void machine_put_release(struct buf *b, uint64_t id, uint64_t token);
@@ -231,6 +239,12 @@ void machine_move(struct machine *k);
 void machine_move_all(struct machine *k);
 /* Would it take too long to move all keys in one go? */
 bool machine_has_many_keys(const struct machine *k);
+/* Get how many steps a move should have; 1: it needs no plan. */
+uint32_t machine_steps_needed(const struct machine *k);
+bool machine_owes_step(const struct machine *k);
+/* May the steps that are left have keys that the node's former life has held or
+ * submitted? Until then, the new life must neither show nor ask for anything. */
+bool machine_has_former_work(const struct machine *k, uint32_t node);
 /* Use another size than MACHINE_SLICE. Replicas need not agree on it. */
 void machine_set_slice(struct machine *k, uint32_t n_keys);
 

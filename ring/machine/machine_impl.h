@@ -71,6 +71,8 @@ enum item_type {
 	ITEM_BALANCE,
 	ITEM_LEVEL,
 	ITEM_RELEASE,
+	ITEM_PLAN,
+	ITEM_STEP,
 };
 
 /* One decoded item. Fields that its type does not have are zero. */
@@ -93,6 +95,7 @@ struct item {
 	uint64_t election, term;	/* EXPIRE */
 	struct machine_balance balance; /* BALANCE */
 	uint64_t key, token;		/* RELEASE */
+	uint32_t n_steps;		/* PLAN */
 	uint32_t n_ops; /* REQUEST: entry_op() reads them next */
 };
 
@@ -235,7 +238,7 @@ enum loss {
 /* The dependencies of a key. Only the targets are stored. */
 struct after {
 	uint32_t n;
-	uint32_t n_open, n_failed; /* of the edges, while they are linked */
+	uint32_t n_open, n_failed; /* of the edges, as they were told */
 	bool is_linked;
 	uint8_t wait;  /* as what they are linked; private to depend.c */
 	bool is_stuck; /* as machine_list_stuck() found in this walk */
@@ -244,7 +247,7 @@ struct after {
 		struct target target;
 		struct ring_key *key;
 		struct dependency *on;
-		struct edge *prev, *next;
+		uint32_t at; /* its place among the waiters */
 	} edges[];
 };
 
@@ -446,6 +449,8 @@ struct machine {
 	size_t n_once_failed; /* see struct ring_status */
 	struct move *move; /* of the last entry, while keys are left; or NULL */
 	uint32_t slice;	   /* so many keys move at a time */
+	struct plan *plan; /* a move of which steps are left; or NULL */
+	uint32_t n_steps;  /* for the moves of the entry being applied */
 
 	struct queue top;
 	struct queue **queues; /* by id */
@@ -465,7 +470,8 @@ struct machine {
 	/* This life has made the barriers behind it fail, and none was made
 	 * since. So newer lives of its queue need not look at them. */
 	struct target last_failed[N_LOSSES];
-	struct buf loaded_failures;
+	struct waiters *rounds; /* those that are not all told */
+	struct buf loaded_failures, loaded_rounds;
 	uint64_t n_walks;
 
 	uint32_t memory_mib; /* the limit for keys that was set; 0: none was */
@@ -575,6 +581,7 @@ uint64_t queue_policy(const struct machine *k, const struct queue *q,
 		      enum ring_policy p);
 void ids_push(struct ids *ids, uint64_t id);
 void ids_shrink(struct ids *ids); /* call it after n was lowered */
+void ids_sort(struct ids *ids);
 void ids_finish(struct ids *ids);
 
 /* shards.c */
@@ -664,6 +671,10 @@ void depend_set(struct machine *k, struct ring_key *key, struct after *after);
 /* Between begin and end: key waits for its dependencies no longer. */
 void depend_on_met(struct machine *k, struct ring_key *key);
 bool depend_must_wait(const struct machine *k, const struct ring_key *key);
+/* Is the wait of key, which is blocked or suspended, over or in vain? Its stage
+ * says so only when it has been told. */
+bool depend_is_decided(const struct ring_key *key);
+void depend_tell(struct machine *k); /* at the end of an entry */
 /* Get the reason why key waits in vain, and its kind; or NULL. */
 const char *depend_failure(const struct ring_key *key, enum loss *loss);
 /* Link key to its dependencies, or unlink it, as its state asks for. */
@@ -678,6 +689,7 @@ void depend_on_end(struct machine *k, const struct ring_key *key,
 void depend_on_cancel(struct machine *k, const struct ring_key *key);
 void depend_fail(struct machine *k, const struct ring_key *key, enum loss loss);
 void depend_put(struct buf *b, const struct machine *k); /* the failures */
+void depend_put_rounds(struct buf *b, const struct machine *k);
 bool depend_load_end(struct machine *k, const struct ids *keys);
 void depend_finish(struct machine *k);
 
@@ -920,7 +932,12 @@ void machine_place_count(struct machine *k);
  * this reason; RING_NONE: no life is. Takes before, the former placement. */
 void move_begin(struct machine *k, uint32_t *before, uint32_t node,
 		enum ring_reason reason);
-void move_destroy(struct machine *k);
+void move_step(struct machine *k);
+void move_all_steps(struct machine *k);
+void move_destroy(struct machine *k); /* the keys that are left do not move */
+void move_put(struct buf *b, const struct machine *k); /* its plan */
+bool move_get(struct bytes_in in, struct machine *k);  /* after the nodes */
+void move_list_plan(struct machine *k);		       /* after the keys */
 /* Move up to n of the offers that have waited longest. */
 void move_balance(struct machine *k, uint32_t from, uint32_t to, uint32_t n);
 

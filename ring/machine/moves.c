@@ -18,7 +18,16 @@
  * A million keys take longer than a lease lasts. So the keys that may move are
  * listed first, and then moved a slice at a time. What happens to one of them
  * depends on no other, and nothing else changes the machine before the last one
- * has moved: so the result is the same for slices of any size. */
+ * has moved: so the result is the same for slices of any size.
+ *
+ * That holds up all commits, so the leader may give a move a number of steps.
+ * Each is an entry of its own, and moves the keys whose ids hash to it. Requests
+ * are carried out in between. A key that has got a newer token meanwhile is
+ * where it belongs. So a step depends only on the keys as they are, and on this
+ * in the store:
+ *
+ *   plan  node u32 | reason u8 | token u64 | n_steps u32 | n_done u32
+ *         | has_work u8 | vnodes times: former owner u32 */
 #include "ring/machine/machine_impl.h"
 
 #include <assert.h>
@@ -26,8 +35,12 @@
 #include <string.h>
 
 #include "gossip/base/mem.h"
+#include "gossip/base/util.h"
 
 #define MANY_SLICES 16 /* so many in one go do no harm */
+#define STEP_SLICES 4
+#define N_SOURCES   3			  /* lists from which keys move */
+#define GOLDEN	    0x9e3779b97f4a7c15ULL /* spreads consecutive numbers */
 
 /* Commands may outlive their daemon. After a restart, their keys wait so long
  * for the same workers before their queue gives them to others. */
@@ -43,6 +56,14 @@ struct move {
 	uint32_t n_seen;  /* of these */
 	char why[RING_ERROR_MAX +
 		 1]; /* the error of keys whose node has died */
+};
+
+/* A move that takes steps. */
+struct plan {
+	struct move move; /* its keys are sorted by step */
+	uint32_t n_steps, n_done;
+	uint32_t *ends; /* of each step, in these keys */
+	bool has_work;	/* some are keys that the node has held or submitted */
 };
 
 /* ---- One key ---- */
@@ -177,10 +198,14 @@ static void move_key(const struct move *m, struct ring_key *key)
 	bool is_over = m->node != RING_NONE && key->holder == m->node;
 	struct machine_was was;
 
+	if (key->token > m->token)
+		return;
 	if (key->state != RING_OFFERED) {
 		if (is_over)
 			rehome_held(m, key);
-		else if (owner != m->before[key->vnode])
+		else if (owner != m->before[key->vnode] &&
+			 key->queue == RING_TOP &&
+			 k->settings.claims == RING_CLAIMS_OWNER)
 			ask(k, key, owner);
 	} else if (is_over && m->reason != RING_RESTART) {
 		rehome_offered(m, key);
@@ -240,39 +265,69 @@ static void add_by_vnodes(struct move *m)
 	free(has_lost);
 }
 
-/* The keys that the node has worked on come first, since they are the most
- * urgent ones. */
-static void add_by_life(struct move *m)
+/* Add the keys that the node has worked on, which are the most urgent ones; but
+ * no list of more than most. False: one was left out. A job that is blocked again
+ * must see what has become of the older ones, so jobs go by their ids. */
+static bool add_work(struct move *m, size_t most)
 {
 	const struct node *n = node_at(m->k, m->node);
 
-	snprintf(m->why, sizeof(m->why), RING_ERROR_NODE "%.240s", n->pub.name);
-	add_all(m, &n->jobs);
-	add_all(m, &n->held);
-	if (!n->pub.up)
-		add_queue(m, &n->offered);
-	add_all(m, &n->submitting);
+	if (n == NULL)
+		return true;
+	const struct ids *lists[N_SOURCES] = {&n->jobs, &n->held,
+					      &n->submitting};
+	bool is_all = true;
+
+	for (size_t i = 0; i < N_SOURCES; i++) {
+		if (lists[i]->n > most)
+			is_all = false;
+		else
+			add_all(m, lists[i]);
+		if (lists[i] == &n->jobs)
+			ids_sort(&m->keys);
+	}
+	return is_all;
 }
 
-/* ---- Moves ---- */
-
-void move_begin(struct machine *k, uint32_t *before, uint32_t node,
-		enum ring_reason reason)
+static void add_offers(struct move *m)
 {
+	const struct node *n = node_at(m->k, m->node);
+
+	if (n != NULL && !n->pub.up)
+		add_queue(m, &n->offered);
+	add_by_vnodes(m);
+}
+
+/* ---- Slices ---- */
+
+/* Begin a move for the same reason as like, without keys. */
+static void move_init(struct move *m, const struct move *like)
+{
+	size_t size = like->k->settings.vnodes * sizeof(*like->before);
+	const struct node *n = node_at(like->k, like->node);
+
+	*m = (struct move){.k = like->k,
+			   .node = like->node,
+			   .reason = like->reason,
+			   .token = like->token,
+			   .before = xmalloc(size)};
+	memcpy(m->before, like->before, size);
+	if (n != NULL)
+		snprintf(m->why, sizeof(m->why), RING_ERROR_NODE "%.240s",
+			 n->pub.name);
+}
+
+static struct move *begin_slices(const struct move *like)
+{
+	struct machine *k = like->k;
+
 	assert(k->move == NULL);
 	k->move = xmalloc(sizeof(*k->move));
-	*k->move = (struct move){.k = k,
-				 .node = node,
-				 .reason = reason,
-				 .token = ++k->token,
-				 .before = before};
-	if (node != RING_NONE)
-		add_by_life(k->move);
-	add_by_vnodes(k->move);
-	machine_move(k);
+	move_init(k->move, like);
+	return k->move;
 }
 
-void move_destroy(struct machine *k)
+static void end_slices(struct machine *k)
 {
 	if (k->move == NULL)
 		return;
@@ -280,6 +335,169 @@ void move_destroy(struct machine *k)
 	free(k->move->before);
 	free(k->move);
 	k->move = NULL;
+}
+
+/* ---- Steps ---- */
+
+static uint32_t step_of(const struct plan *p, uint64_t id)
+{
+	return (uint32_t)((id * GOLDEN >> 32) * p->n_steps >> 32);
+}
+
+static void plan_create(const struct move *like, uint32_t n_steps)
+{
+	struct plan *p = xcalloc(1, sizeof(*p));
+
+	assert(like->k->plan == NULL && n_steps > 0);
+	move_init(&p->move, like);
+	p->n_steps = n_steps;
+	p->ends = xcalloc(n_steps + 1, sizeof(*p->ends));
+	like->k->plan = p;
+}
+
+/* Offers come and go between the steps, so the whole top level is listed. This
+ * is a counting sort, which looks at no key. */
+void move_list_plan(struct machine *k)
+{
+	struct plan *p = k->plan;
+
+	if (p == NULL)
+		return;
+	const struct node *n = node_at(k, p->move.node);
+	const struct ids none = {0};
+	const struct ids *lists[N_SOURCES] = {
+		&k->top.all, n != NULL ? &n->jobs : &none,
+		n != NULL ? &n->submitting : &none};
+	struct ids *keys = &p->move.keys;
+
+	for (size_t i = 0; i < N_SOURCES; i++)
+		for (uint32_t j = 0; j < lists[i]->n; j++)
+			p->ends[step_of(p, lists[i]->at[j]) + 1]++;
+	for (uint32_t step = 0; step < p->n_steps; step++)
+		p->ends[step + 1] += p->ends[step];
+	keys->n = keys->cap = p->ends[p->n_steps];
+	keys->at = xcalloc(keys->n + 1, sizeof(*keys->at));
+	for (size_t i = 0; i < N_SOURCES; i++)
+		for (uint32_t j = 0; j < lists[i]->n; j++)
+			keys->at[p->ends[step_of(p, lists[i]->at[j])]++] =
+				lists[i]->at[j];
+}
+
+static void end_plan(struct machine *k)
+{
+	if (k->plan == NULL)
+		return;
+	ids_finish(&k->plan->move.keys);
+	free(k->plan->move.before);
+	free(k->plan->ends);
+	free(k->plan);
+	k->plan = NULL;
+}
+
+void move_step(struct machine *k)
+{
+	struct plan *p = k->plan;
+
+	if (p == NULL)
+		return;
+	struct move *m = begin_slices(&p->move);
+
+	for (uint32_t i = p->n_done > 0 ? p->ends[p->n_done - 1] : 0;
+	     i < p->ends[p->n_done]; i++)
+		ids_push(&m->keys, p->move.keys.at[i]);
+	ids_sort(&m->keys);
+	if (++p->n_done == p->n_steps)
+		end_plan(k);
+	machine_move(k);
+}
+
+void move_all_steps(struct machine *k)
+{
+	while (k->plan != NULL) {
+		move_step(k);
+		machine_move_all(k);
+	}
+}
+
+void move_put(struct buf *b, const struct machine *k)
+{
+	const struct plan *p = k->plan;
+
+	buf_u32(b, p->move.node);
+	buf_u8(b, (uint8_t)p->move.reason);
+	buf_u64(b, p->move.token);
+	buf_u32(b, p->n_steps);
+	buf_u32(b, p->n_done);
+	buf_u8(b, p->has_work);
+	for (uint32_t v = 0; v < k->settings.vnodes; v++)
+		buf_u32(b, p->move.before[v]);
+}
+
+bool move_get(struct bytes_in in, struct machine *k)
+{
+	struct move m = {.k = k, .node = bytes_u32(&in)};
+
+	m.reason = bytes_u8(&in);
+	m.token = bytes_u64(&in);
+	uint32_t n_steps = bytes_u32(&in);
+	uint32_t n_done = bytes_u32(&in);
+	unsigned has_work = bytes_u8(&in);
+
+	if (in.bad || !k->started || k->plan != NULL || m.token > k->token ||
+	    (m.node != RING_NONE && node_at(k, m.node) == NULL) ||
+	    m.reason > RING_RETRIED || n_steps > MACHINE_STEPS_MAX ||
+	    n_done >= n_steps || has_work > 1 ||
+	    bytes_left(&in) != k->settings.vnodes * sizeof(*m.before))
+		return false;
+	m.before = xcalloc(k->settings.vnodes, sizeof(*m.before));
+	for (uint32_t v = 0; v < k->settings.vnodes; v++)
+		m.before[v] = bytes_u32(&in);
+	plan_create(&m, n_steps);
+	free(m.before);
+	k->plan->n_done = n_done;
+	k->plan->has_work = has_work;
+	return true;
+}
+
+/* ---- Moves ---- */
+
+/* Get how many keys a step has on average. */
+static size_t step_size(const struct move *m, uint32_t n_steps)
+{
+	const struct node *n = node_at(m->k, m->node);
+
+	return ((size_t)m->k->top.all.n + (n != NULL ? n->jobs.n : 0)) /
+	       n_steps;
+}
+
+/* What is no more than a step moves with this entry. */
+void move_begin(struct machine *k, uint32_t *before, uint32_t node,
+		enum ring_reason reason)
+{
+	struct move *m = begin_slices(&(struct move){.k = k,
+						     .node = node,
+						     .reason = reason,
+						     .token = ++k->token,
+						     .before = before});
+	size_t most = k->n_steps > 1 ? step_size(m, k->n_steps) : SIZE_MAX;
+	bool has_work = !add_work(m, most);
+	uint32_t n_urgent = m->keys.n;
+
+	free(before);
+	add_offers(m);
+	if (has_work || m->keys.n - n_urgent > most) {
+		m->keys.n = n_urgent;
+		plan_create(m, k->n_steps);
+		k->plan->has_work = has_work;
+		move_list_plan(k);
+	}
+	machine_move(k);
+}
+
+void move_destroy(struct machine *k)
+{
+	end_slices(k);
+	end_plan(k);
 }
 
 void move_balance(struct machine *k, uint32_t from, uint32_t to, uint32_t n)
@@ -295,13 +513,37 @@ bool machine_is_moving(const struct machine *k)
 	return k->move != NULL;
 }
 
-bool machine_has_many_keys(const struct machine *k)
+static uint64_t n_movable(const struct machine *k)
 {
 	uint64_t n = k->top.all.n;
 
 	for (size_t i = 0; i < k->n_queues; i++)
 		n += k->queues[i]->pub.n_running;
-	return n > (uint64_t)MANY_SLICES * k->slice;
+	return n;
+}
+
+bool machine_has_many_keys(const struct machine *k)
+{
+	return n_movable(k) > (uint64_t)MANY_SLICES * k->slice;
+}
+
+uint32_t machine_steps_needed(const struct machine *k)
+{
+	if (k->level < RING_LEVEL_1_2 || !machine_has_many_keys(k))
+		return 1;
+	return (uint32_t)least(n_movable(k) / STEP_SLICES / k->slice,
+			       MACHINE_STEPS_MAX);
+}
+
+bool machine_owes_step(const struct machine *k)
+{
+	return k->plan != NULL;
+}
+
+bool machine_has_former_work(const struct machine *k, uint32_t node)
+{
+	return k->plan != NULL && k->plan->has_work &&
+	       k->plan->move.node == node;
 }
 
 void machine_move(struct machine *k)
@@ -310,15 +552,20 @@ void machine_move(struct machine *k)
 
 	if (m == NULL)
 		return;
-	for (uint32_t i = 0; i < k->slice && m->n_seen < m->keys.n; i++)
-		move_key(m, machine_find_id(k, m->keys.at[m->n_seen++]));
+	for (uint32_t i = 0; i < k->slice && m->n_seen < m->keys.n; i++) {
+		struct ring_key *key =
+			machine_find_id(k, m->keys.at[m->n_seen++]);
+
+		if (key != NULL)
+			move_key(m, key);
+	}
 	if (m->n_seen < m->keys.n)
 		return;
 	const struct node *n = node_at(k, m->node);
 
-	assert(n == NULL || n->pub.up || n->pub.n_keys == 0);
+	assert(n == NULL || n->pub.up || n->pub.n_keys == 0 || k->plan != NULL);
 	(void)n;
-	move_destroy(k);
+	end_slices(k);
 	if (k->owes_schedule)
 		schedule_run(k);
 	k->owes_schedule = false;

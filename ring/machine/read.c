@@ -227,8 +227,9 @@ void machine_each_demand(const struct machine *k, uint32_t node,
 struct machine_due machine_due(const struct machine *k)
 {
 	uint64_t ms = least(k->due.ms, machine_forget_ms(k));
+	bool is_owed = k->owes_eviction || k->rounds != NULL;
 
-	return (struct machine_due){k->owes_eviction ? 0 : ms, k->due.us};
+	return (struct machine_due){is_owed ? 0 : ms, k->due.us};
 }
 
 const struct ring_settings *machine_settings(const struct machine *k)

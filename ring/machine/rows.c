@@ -58,6 +58,8 @@ enum meta_tag {
 	META_FAILURES = 6,   /* see depend.c */
 	META_DISCARDED = 7,  /* keys of the top level */
 	META_FORMER = 8,     /* see known.c */
+	META_PLAN = 12,	     /* see moves.c */
+	META_ROUNDS = 13,    /* see depend.c */
 	META_SUCCEEDED = 14, /* keys that workers of the top level have taken */
 	META_SUSPECTS = 15,  /* of the top level */
 	META_PROLONGATION = 16,
@@ -136,6 +138,14 @@ static void put_queues(struct buf *b, const struct machine *k)
 	if (k->n_former > 0) {
 		former_put(&inner, k);
 		field_put_nested(b, META_FORMER, &inner);
+	}
+	if (k->plan != NULL) {
+		move_put(&inner, k);
+		field_put_nested(b, META_PLAN, &inner);
+	}
+	if (k->rounds != NULL) {
+		depend_put_rounds(&inner, k);
+		field_put_nested(b, META_ROUNDS, &inner);
 	}
 	if (k->top.pub.n_succeeded > 0)
 		field_put_number(b, META_SUCCEEDED, k->top.pub.n_succeeded);
@@ -519,6 +529,10 @@ static bool get_queues(struct bytes_in *r, struct field f, struct machine *k)
 		return former_get(f.value, k);
 	else if (f.tag == META_GROUPS)
 		return groups_get(f.value, k);
+	else if (f.tag == META_PLAN)
+		return move_get(f.value, k);
+	else if (f.tag == META_ROUNDS)
+		buf_put(&k->loaded_rounds, f.value.at, bytes_left(&f.value));
 	else if (f.tag == META_FAILURES)
 		buf_put(&k->loaded_failures, f.value.at, bytes_left(&f.value));
 	else
@@ -621,6 +635,7 @@ int machine_load_end(struct machine *k)
 	if (rc == 0)
 		rc = bad_unless(depend_load_end(k, &dependents));
 	ids_finish(&dependents);
+	move_list_plan(k);
 	queue_touch(k, &k->top);
 	schedule_look(k);
 	if (rc == 0)

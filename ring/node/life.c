@@ -129,12 +129,21 @@ static bool is_our_life(const struct ring *r, uint32_t node)
 	       gossip_id_equal(&up.life, &r->life.random);
 }
 
+/* May this process act as n? Not while keys of a former life seem to be its own
+ * (holes 31). */
+static bool may_be(const struct ring *r, const struct ring_node *n)
+{
+	return n != NULL && n->up && is_our_life(r, n->index) &&
+	       !ring_is_behind(r) &&
+	       !machine_has_former_work(r->keys, n->index);
+}
+
 /* Take over what the machine now says of this node; NULL: it knows no such
  * node. is_known: see request_life_over(). */
 static void take_own(struct ring *r, const struct ring_node *n, bool is_known)
 {
 	bool has_life = n != NULL && n->up;
-	bool up = has_life && is_our_life(r, n->index) && !ring_is_behind(r);
+	bool up = may_be(r, n);
 
 	if (r->life.is_up && up && n->epoch == r->life.epoch)
 		return;
@@ -568,6 +577,11 @@ void life_on_leader(struct ring *r)
 
 void life_run(struct ring *r)
 {
+	const struct ring_node *n =
+		r->life.is_up ? NULL : find_node(r, &r->config.id);
+
+	if (may_be(r, n) && !machine_is_moving(r->keys))
+		take_own(r, n, true);
 	if (r->log.status.is_forked)
 		refuse(r, -EXDEV,
 		       "this node has acknowledged changes that the cluster "

@@ -11,8 +11,12 @@
  * then is not linked, and is blocked when its turn comes (schedule_block()).
  *
  * While a key is blocked or being submitted, it is linked to what it waits for.
- * When that changes, the key only counts it, and may move between two lists.
- * schedule.c then changes the keys whose wait is decided, a slice at a time.
+ * When that changes, the key is told at the end of the entry: it only counts the
+ * change, and may move between two lists. schedule.c then changes the keys whose
+ * wait is decided. Both go a slice at a time, the first only from level 4 on.
+ * The oldest keys are told first, so this says what each of them believes:
+ *
+ *   round    queue u32 | id u64 | wait u8 | old u8 | news u8 | last u64
  *
  * A key that is gone looks like one that has succeeded. So if it was discarded,
  * or skipped, that is stored as a failure until no linked key is left. So is a
@@ -32,7 +36,10 @@
 #include <utlist.h>
 
 #include "gossip/base/fields.h"
+#include "gossip/base/heap.h"
 #include "gossip/base/util.h"
+
+#define TELL_MAX 4096 /* keys in one entry, but one for each dependency */
 
 /* What a linked key waits for. */
 enum wait {
@@ -41,9 +48,31 @@ enum wait {
 	N_WAITS
 };
 
+/* What a key believes of a dependency. */
+enum {
+	BELIEF_OPEN = 1,
+	BELIEF_FAILED = 2,
+	N_BELIEFS = 4
+};
+
+struct waiter {
+	uint64_t id;
+	struct edge *edge;
+};
+
+/* The keys that wait for the same event. A round tells all of them the same news,
+ * even if that is out of date meanwhile; another round follows then. */
+struct waiters {
+	struct dependency *of;
+	struct heap told, untold; /* of struct waiter; the oldest key first */
+	uint8_t news, old;	  /* what the keys in each of these believe */
+	uint64_t last; /* during a round: lives up to this one are told */
+	struct waiters *prev, *next; /* in machine.rounds, if prev is set */
+};
+
 struct dependency {
 	struct target target;
-	struct edge *edges[N_WAITS];
+	struct waiters waiters[N_WAITS];
 	bool is_open[N_WAITS];
 	char *why;	/* it has failed; or NULL */
 	uint64_t cause; /* the life that why is about */
@@ -96,6 +125,139 @@ static bool has_failed(const struct dependency *d, enum wait wait)
 	       (wait == WAIT_SUCCESS || d->loss == LOSS_DISCARDED);
 }
 
+/* ---- Telling the keys that wait ---- */
+
+static bool is_older(const void *a, const void *b, const void *data)
+{
+	(void)data;
+	return ((const struct waiter *)a)->id < ((const struct waiter *)b)->id;
+}
+
+static void on_move(const void *waiter, uint32_t at, const void *data)
+{
+	(void)data;
+	((const struct waiter *)waiter)->edge->at = at;
+}
+
+static const struct heap_order oldest_first = {sizeof(struct waiter), is_older,
+					       on_move, NULL};
+
+static bool has_waiters(const struct dependency *d, enum wait wait)
+{
+	return d->waiters[wait].told.n > 0 || d->waiters[wait].untold.n > 0;
+}
+
+static enum wait wait_of(const struct waiters *w)
+{
+	return (enum wait)(w - w->of->waiters);
+}
+
+static uint8_t truth_of(const struct waiters *w)
+{
+	return (w->of->is_open[wait_of(w)] ? BELIEF_OPEN : 0) |
+	       (has_failed(w->of, wait_of(w)) ? BELIEF_FAILED : 0);
+}
+
+static bool is_behind(const struct waiters *w)
+{
+	return w->untold.n > 0 || (w->told.n > 0 && w->news != truth_of(w));
+}
+
+static bool is_told(const struct waiters *w, const struct ring_key *key)
+{
+	return w->untold.n == 0 || key->id <= w->last;
+}
+
+static void count_belief(struct after *a, unsigned belief, int n)
+{
+	a->n_open += belief & BELIEF_OPEN ? (uint32_t)n : 0;
+	a->n_failed += belief & BELIEF_FAILED ? (uint32_t)n : 0;
+}
+
+/* Call it after a change of d, or of its waiters. */
+static void review(struct machine *k, struct dependency *d)
+{
+	for (struct waiters *w = d->waiters; w < d->waiters + N_WAITS; w++) {
+		if (is_behind(w) && w->prev == NULL) {
+			DL_APPEND(k->rounds, w);
+		} else if (!is_behind(w) && w->prev != NULL) {
+			DL_DELETE(k->rounds, w);
+			w->prev = NULL;
+		}
+	}
+}
+
+static void begin_round(struct waiters *w, uint8_t news)
+{
+	assert(w->untold.n == 0);
+	heap_finish(&w->untold);
+	w->untold = w->told;
+	w->told = (struct heap){0};
+	w->old = w->news;
+	w->news = news;
+	w->last = 0;
+}
+
+static void tell_one(struct machine *k, struct waiters *w)
+{
+	struct waiter first;
+
+	heap_pop(&w->untold, &oldest_first, &first);
+	heap_push(&w->told, &oldest_first, &first);
+	w->last = first.id;
+	struct after *a = key_after(first.edge->key);
+	bool was_decided = after_is_decided(a);
+
+	count_belief(a, w->old, -1);
+	count_belief(a, w->news, 1);
+	if (after_is_decided(a) != was_decided)
+		index_restage(k, first.edge->key);
+}
+
+static uint64_t first_untold(const struct waiters *w)
+{
+	return ((const struct waiter *)heap_first(&w->untold))->id;
+}
+
+/* A key may have named the same dependency several times. */
+static void tell_upto(struct machine *k, struct waiters *w, uint64_t id)
+{
+	while (w->untold.n > 0 && first_untold(w) <= id)
+		tell_one(k, w);
+}
+
+static void tell_some(struct machine *k, struct waiters *w, size_t most)
+{
+	for (; most > 0 && is_behind(w); most--) {
+		if (w->untold.n == 0)
+			begin_round(w, truth_of(w));
+		tell_upto(k, w, first_untold(w));
+	}
+}
+
+/* Each round gets an equal share, so their order does not matter, and a long one
+ * delays no other. */
+static void tell_all(struct machine *k, size_t most)
+{
+	struct waiters *w, *next;
+	size_t n;
+
+	DL_COUNT(k->rounds, w, n);
+	DL_FOREACH_SAFE(k->rounds, w, next)
+	{
+		tell_some(k, w, most / n + (most < n));
+		if (is_behind(w))
+			continue;
+		DL_DELETE(k->rounds, w);
+		w->prev = NULL;
+	}
+}
+
+void depend_tell(struct machine *k)
+{
+	tell_all(k, k->level >= RING_LEVEL_1_2 ? TELL_MAX : SIZE_MAX);
+}
+
 /* ---- The dependencies that have linked keys ---- */
 
 static bool lies_before(const void *barriers, size_t i, const void *t)
@@ -131,8 +293,10 @@ static struct dependency *create(struct machine *k, struct target t)
 	struct dependency *d = xcalloc(1, sizeof(*d));
 
 	d->target = t;
-	for (enum wait wait = 0; wait < N_WAITS; wait++)
+	for (enum wait wait = 0; wait < N_WAITS; wait++) {
+		d->waiters[wait].of = d;
 		d->is_open[wait] = is_open(k, t, wait);
+	}
 	if (!is_barrier(t)) {
 		HASH_ADD(hh, k->awaited, target.id, sizeof(t.id), d);
 		return d;
@@ -158,6 +322,11 @@ static void destroy(struct machine *k, struct dependency *d)
 		assert(k->awaited != NULL);
 		HASH_DEL(k->awaited, d);
 	}
+	for (enum wait wait = 0; wait < N_WAITS; wait++) {
+		heap_finish(&d->waiters[wait].told);
+		heap_finish(&d->waiters[wait].untold);
+	}
+	review(k, d);
 	k->n_failures -= d->why != NULL;
 	free(d->why);
 	free(d);
@@ -171,9 +340,7 @@ static void forgive(struct machine *k, struct dependency *d)
 	text_replace(&d->why, NULL, 0);
 	k->n_failures--;
 	k->last_failed[LOSS_CANCELLED] = (struct target){0};
-	for (struct edge *e = d->edges[WAIT_SUCCESS]; e != NULL; e = e->next)
-		if (--key_after(e->key)->n_failed == 0)
-			index_restage(k, e->key);
+	review(k, d);
 }
 
 void depend_finish(struct machine *k)
@@ -186,6 +353,7 @@ void depend_finish(struct machine *k)
 		destroy(k, k->barriers[k->n_barriers - 1]);
 	free((void *)k->barriers);
 	free(k->loaded_failures.base);
+	free(k->loaded_rounds.base);
 }
 
 /* ---- A key that waits ---- */
@@ -195,7 +363,7 @@ const char *depend_failure(const struct ring_key *key, enum loss *loss)
 	const struct after *a = key_after(key);
 	const struct dependency *worst = NULL;
 
-	for (uint32_t i = 0; a != NULL && a->n_failed > 0 && i < a->n; i++) {
+	for (uint32_t i = 0; a != NULL && a->is_linked && i < a->n; i++) {
 		const struct dependency *d = a->edges[i].on;
 
 		if (has_failed(d, a->wait) &&
@@ -220,11 +388,26 @@ static struct ring_key *first_blocker(const struct machine *k,
 	return blocker;
 }
 
+static bool waits_in_vain(const struct ring_key *key)
+{
+	enum loss loss;
+
+	return depend_failure(key, &loss) != NULL;
+}
+
 bool depend_must_wait(const struct machine *k, const struct ring_key *key)
+{
+	return waits_in_vain(key) || first_blocker(k, key) != NULL;
+}
+
+bool depend_is_decided(const struct ring_key *key)
 {
 	const struct after *a = key_after(key);
 
-	return (a != NULL && a->n_failed > 0) || first_blocker(k, key) != NULL;
+	for (uint32_t i = 0; a != NULL && i < a->n; i++)
+		if (a->edges[i].on->is_open[a->wait])
+			return waits_in_vain(key);
+	return true;
 }
 
 void depend_unlink(struct machine *k, struct ring_key *key)
@@ -234,10 +417,14 @@ void depend_unlink(struct machine *k, struct ring_key *key)
 	if (a == NULL || !a->is_linked)
 		return;
 	for (struct edge *e = a->edges; e < a->edges + a->n; e++) {
-		DL_DELETE(e->on->edges[a->wait], e);
-		if (e->on->edges[WAIT_SUCCESS] != NULL)
+		struct waiters *w = &e->on->waiters[a->wait];
+
+		heap_remove(is_told(w, key) ? &w->told : &w->untold,
+			    &oldest_first, e->at);
+		review(k, e->on);
+		if (has_waiters(e->on, WAIT_SUCCESS))
 			continue;
-		if (e->on->edges[WAIT_RETRY] != NULL)
+		if (has_waiters(e->on, WAIT_RETRY))
 			forgive(k, e->on);
 		else
 			destroy(k, e->on);
@@ -263,11 +450,15 @@ void depend_link(struct machine *k, struct ring_key *key)
 		e->on = find(k, e->target);
 		if (e->on == NULL)
 			e->on = create(k, e->target);
-		if (is_barrier(e->target) && e->on->edges[wait] == NULL)
+		struct waiters *w = &e->on->waiters[wait];
+
+		if (is_barrier(e->target) && !has_waiters(e->on, wait))
 			memset(k->last_failed, 0, sizeof(k->last_failed));
-		DL_APPEND(e->on->edges[wait], e);
-		a->n_open += e->on->is_open[wait];
-		a->n_failed += has_failed(e->on, wait);
+		if (!has_waiters(e->on, wait))
+			w->news = truth_of(w);
+		count_belief(a, is_told(w, key) ? w->news : w->old, 1);
+		heap_push(is_told(w, key) ? &w->told : &w->untold,
+			  &oldest_first, &(struct waiter){key->id, e});
 	}
 	a->is_linked = true;
 	a->wait = (uint8_t)wait;
@@ -364,7 +555,7 @@ int depend_parse(const struct machine *k, const struct queue *q,
 
 /* ---- A key that others wait for ---- */
 
-/* Tell the keys of d if it has opened or closed. False: it has not. */
+/* Note if d has opened or closed. False: it has not. */
 static bool refresh(struct machine *k, struct dependency *d, enum wait wait)
 {
 	if (d->is_open[wait] == is_open(k, d->target, wait))
@@ -372,12 +563,7 @@ static bool refresh(struct machine *k, struct dependency *d, enum wait wait)
 	d->is_open[wait] = !d->is_open[wait];
 	if (wait == WAIT_RETRY && !d->is_open[wait])
 		forgive(k, d);
-	for (struct edge *e = d->edges[wait]; e != NULL; e = e->next) {
-		struct after *a = key_after(e->key);
-
-		if (d->is_open[wait] ? a->n_open++ == 0 : --a->n_open == 0)
-			index_restage(k, e->key);
-	}
+	review(k, d);
 	return true;
 }
 
@@ -431,10 +617,7 @@ struct failure {
 static void fail(struct machine *k, struct dependency *d,
 		 const struct failure *f)
 {
-	const bool had_failed[N_WAITS] = {has_failed(d, WAIT_SUCCESS),
-					  has_failed(d, WAIT_RETRY)};
-
-	if (f->loss == LOSS_CANCELLED && d->edges[WAIT_SUCCESS] == NULL)
+	if (f->loss == LOSS_CANCELLED && !has_waiters(d, WAIT_SUCCESS))
 		return;
 	if (d->why != NULL &&
 	    (d->loss != f->loss ? d->loss > f->loss : d->cause <= f->cause))
@@ -443,13 +626,7 @@ static void fail(struct machine *k, struct dependency *d,
 	text_replace(&d->why, f->why, f->len);
 	d->cause = f->cause;
 	d->loss = f->loss;
-	for (enum wait wait = 0; wait < N_WAITS; wait++) {
-		if (had_failed[wait] == has_failed(d, wait))
-			continue;
-		for (struct edge *e = d->edges[wait]; e != NULL; e = e->next)
-			if (key_after(e->key)->n_failed++ == 0)
-				index_restage(k, e->key);
-	}
+	review(k, d);
 }
 
 void depend_fail(struct machine *k, const struct ring_key *key, enum loss loss)
@@ -498,18 +675,24 @@ size_t machine_key_after(const struct machine *k, const struct ring_key *key,
 	return n;
 }
 
+/* A key that waits in vain is about to be parked. */
+static bool stays_blocked(const struct ring_key *key)
+{
+	return slot_of(key)->stage == STAGE_BLOCKED && !waits_in_vain(key);
+}
+
 /* Follow the first open dependency of each key, to one that is not blocked. The
  * keys on the way remember the result, so a long chain is walked once. */
 static bool is_stuck(struct machine *k, struct ring_key *key)
 {
 	struct ring_key *end = key;
 
-	while (end != NULL && slot_of(end)->stage == STAGE_BLOCKED &&
+	while (end != NULL && stays_blocked(end) &&
 	       key_after(end)->walk != k->n_walks)
 		end = first_blocker(k, end);
-	bool result = end != NULL && (slot_of(end)->stage == STAGE_BLOCKED
-					      ? key_after(end)->is_stuck
-					      : end->state == RING_PARKED);
+	bool result =
+		end != NULL && (stays_blocked(end) ? key_after(end)->is_stuck
+						   : end->state == RING_PARKED);
 
 	for (; key != end && key != NULL; key = first_blocker(k, key)) {
 		key_after(key)->walk = k->n_walks;
@@ -518,10 +701,39 @@ static bool is_stuck(struct machine *k, struct ring_key *key)
 	return result;
 }
 
+static bool leads_to_parked(const struct machine *k, const struct dependency *d)
+{
+	const struct ring_key *key = blocker_of(k, d->target);
+
+	return key != NULL && key->state == RING_PARKED &&
+	       has_waiters(d, WAIT_SUCCESS) && !has_failed(d, WAIT_SUCCESS);
+}
+
+/* Could any key be stuck? That is mostly known without a look at the n keys. */
+static bool may_be_stuck(const struct machine *k, size_t n)
+{
+	size_t n_parked = 0;
+
+	for (const struct queue *q = &k->top; q != NULL; q = queue_next(k, q))
+		n_parked += q->pub.n_parked;
+	if (n_parked == 0 || HASH_COUNT(k->awaited) + k->n_barriers > n)
+		return n_parked > 0;
+	for (const struct dependency *d = k->awaited; d != NULL; d = d->hh.next)
+		if (leads_to_parked(k, d))
+			return true;
+	for (size_t i = 0; i < k->n_barriers; i++)
+		if (leads_to_parked(k, k->barriers[i]))
+			return true;
+	return false;
+}
+
 uint64_t *machine_list_stuck(struct machine *k, uint32_t queue, size_t *n)
 {
 	const struct queue *q = queue_live(k, queue);
 	size_t n_blocked = q != NULL ? q->stages[STAGE_BLOCKED].n : 0;
+
+	if (!may_be_stuck(k, n_blocked))
+		n_blocked = 0;
 	uint64_t *out = xmalloc((n_blocked + 1) * sizeof(*out));
 
 	k->n_walks++;
@@ -569,6 +781,74 @@ void depend_put(struct buf *b, const struct machine *k)
 	free((void *)failed);
 }
 
+static int by_round(const void *a, const void *b)
+{
+	const struct waiters *x = *(const struct waiters *const *)a;
+	const struct waiters *y = *(const struct waiters *const *)b;
+
+	if (x->of != y->of)
+		return by_target((const void *)&x->of, (const void *)&y->of);
+	return (int)wait_of(x) - (int)wait_of(y);
+}
+
+void depend_put_rounds(struct buf *b, const struct machine *k)
+{
+	const size_t size = sizeof(struct waiters *);
+	const struct waiters *w;
+	size_t n;
+
+	DL_COUNT(k->rounds, w, n);
+	const struct waiters **all =
+		(const struct waiters **)xcalloc(n + 1, size);
+
+	n = 0;
+	DL_FOREACH(k->rounds, w)
+	all[n++] = w;
+	qsort((void *)all, n, size, by_round);
+	for (size_t i = 0; i < n; i++) {
+		w = all[i];
+		buf_u32(b, w->of->target.queue);
+		buf_u64(b, w->of->target.id);
+		buf_u8(b, (uint8_t)wait_of(w));
+		buf_u8(b, w->untold.n > 0 ? w->old : w->news);
+		buf_u8(b, w->news);
+		buf_u64(b, w->untold.n > 0 ? w->last : UINT64_MAX);
+	}
+	free((void *)all);
+}
+
+/* Let the keys, which know the truth, believe what they did before. */
+static bool load_rounds(struct machine *k)
+{
+	struct bytes_in in =
+		bytes_in_of(k->loaded_rounds.base, k->loaded_rounds.len);
+
+	while (bytes_left(&in) > 0) {
+		struct target t = {.queue = bytes_u32(&in)};
+
+		t.id = bytes_u64(&in);
+		unsigned wait = bytes_u8(&in);
+		uint8_t old = bytes_u8(&in);
+		uint8_t news = bytes_u8(&in);
+		uint64_t last = bytes_u64(&in);
+		struct dependency *d = find(k, t);
+
+		if (in.bad || d == NULL || wait >= N_WAITS ||
+		    old >= N_BELIEFS || news >= N_BELIEFS ||
+		    is_behind(&d->waiters[wait]))
+			return false;
+		struct waiters *w = &d->waiters[wait];
+
+		begin_round(w, old);
+		tell_upto(k, w, UINT64_MAX);
+		begin_round(w, news);
+		tell_upto(k, w, last);
+		w->last = last;
+		review(k, d);
+	}
+	return true;
+}
+
 bool depend_load_end(struct machine *k, const struct ids *keys)
 {
 	struct bytes_in in =
@@ -599,5 +879,6 @@ bool depend_load_end(struct machine *k, const struct ids *keys)
 		     &(struct failure){(const char *)why.at, len, cause,
 				       (enum loss)loss});
 	}
-	return !in.bad;
+	tell_all(k, SIZE_MAX);
+	return !in.bad && load_rounds(k);
 }

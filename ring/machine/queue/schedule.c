@@ -187,9 +187,11 @@ static struct ring_key *next_awake(const struct machine *k,
 		return order_first(k, &q->stages[STAGE_BACKOFF]);
 	if (timed_due_us(k, q) <= k->wall_us && q->stages[STAGE_TIMED].n > 0)
 		return order_first(k, &q->stages[STAGE_TIMED]);
-	if (q->stages[STAGE_RESUMING].n > 0)
-		return order_first(k, &q->stages[STAGE_RESUMING]);
-	return order_first(k, &q->stages[STAGE_UNBLOCKED]);
+	struct ring_key *key = order_first(k, &q->stages[STAGE_RESUMING]);
+
+	if (key == NULL || !depend_is_decided(key))
+		key = order_first(k, &q->stages[STAGE_UNBLOCKED]);
+	return key != NULL && depend_is_decided(key) ? key : NULL;
 }
 
 static void wake(struct machine *k, struct ring_key *key)
@@ -332,13 +334,6 @@ static void look(struct machine *k, struct ids *busy)
 	k->touched.n = 0;
 }
 
-static int by_number(const void *a, const void *b)
-{
-	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-	return (x > y) - (x < y);
-}
-
 void schedule_look(struct machine *k)
 {
 	look(k, NULL);
@@ -348,6 +343,7 @@ void schedule_run(struct machine *k)
 {
 	struct ids busy = {0};
 
+	depend_tell(k);
 	done_evict(k);
 	if (has_come(k, k->due)) {
 		k->due = (struct machine_due){UINT64_MAX, UINT64_MAX};
@@ -357,7 +353,7 @@ void schedule_run(struct machine *k)
 	look(k, &busy);
 	if (busy.n == 0)
 		return;
-	qsort(busy.at, busy.n, sizeof(*busy.at), by_number);
+	ids_sort(&busy);
 	for (uint32_t i = 0; i < busy.n; i++) {
 		struct queue *q = queue_at(k, (uint32_t)busy.at[i]);
 

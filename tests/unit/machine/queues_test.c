@@ -559,6 +559,8 @@ static void test_fan_in(void)
 	q = first;
 	run_each((struct ring_op){.type = RING_KEEP}, names + 1,
 		 RING_AFTER_MAX - 1);
+	while (machine_due(g->k).ms == 0)
+		pass(1);
 	check_int(act(0, RING_RETRY, "1"), 0);
 	check_int(act(0, RING_KEEP, "0"), 0);
 	check_int(machine_queue_id(g->k, second)->n_blocked, 100);

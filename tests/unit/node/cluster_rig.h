@@ -92,6 +92,7 @@ static bool is_distant; /* see ring_config */
 static uint64_t net_seed = 1;
 static bool quiet_log = true;
 static uint32_t op_timeout_ms = 2000; /* see ring_config */
+static unsigned known_level;	      /* see ring_config */
 static uint32_t slice;		      /* see ring_config */
 static uint32_t handover_ms;	      /* for the next new_cluster(); 0: never */
 /* If set, it changes the settings of the next new_cluster(). */
@@ -492,6 +493,7 @@ static inline int try_start(int i, char *errmsg)
 				     .passed_len = h->passed.len,
 				     .inline_jobs = true,
 				     .slice = slice,
+				     .level = known_level,
 				     .on_log = on_log,
 				     .wake = on_wake,
 				     .has_workers = has_workers,

@@ -8,6 +8,9 @@
 enum {
 	HANDOVER_MS = 1000,
 	NAMES = 40,
+	MANY_KEYS = 120,
+	/* To move one of these in each run outlasts a lease. */
+	KEYS_FOR_LEASE = 3 * LEASE_MS,
 };
 
 static size_t n_in(int host, enum ring_view view)
@@ -163,12 +166,10 @@ static void test_end_work(void)
 	end_cluster();
 }
 
-/* Let host claim so many keys that a move of one in each run outlasts a lease. */
-static size_t claim_many(int host)
+static size_t claim_many(int host, size_t n)
 {
-	static struct ring_op ops[3 * LEASE_MS];
-	static char names[3 * LEASE_MS][16];
-	size_t n = sizeof(ops) / sizeof(*ops);
+	static struct ring_op ops[KEYS_FOR_LEASE];
+	static char names[KEYS_FOR_LEASE][16];
 	struct asked a = {0};
 
 	for (size_t i = 0; i < n; i++) {
@@ -193,20 +194,21 @@ static size_t n_offered(void)
 	return n;
 }
 
-/* Of five voters, n_dead die together, each with many keys. */
-static void lose_many(int n_dead)
+/* Of five voters, n_dead die together, each with many keys. Returns how many of
+ * these had not moved when a claim was answered. */
+static size_t lose_many(int n_dead, size_t n_keys)
 {
 	slice = 1;
 	op_timeout_ms = 10 * LEASE_MS;
 	new_cluster(5, RING_CLAIMS_ANY);
 	wait_until(20, status_of(0).n_voters == 5 && all_even(), "voters");
 	int f = (leader() + 1) % 5;
-	size_t n = 0, before = 0;
+	size_t n = 0, before = 0, n_left = 0;
 	struct asked a;
 
 	check_int(ask(f, RING_CLAIM, "job"), 0);
 	for (int i = 1; i <= n_dead; i++)
-		n += claim_many((f + i) % 5);
+		n += claim_many((f + i) % 5, n_keys);
 	for (int i = 1; i <= n_dead; i++)
 		kill_host((f + i) % 5);
 	wait_until(5, n_offered() > 0, "the first offer");
@@ -214,41 +216,59 @@ static void lose_many(int n_dead)
 
 	begin(f, &a, RING_CLAIM, "meanwhile");
 	while (before < n) {
-		check(n_offered() - before <= 32, "%zu keys at once",
+		check(n_offered() <= before + 32, "%zu keys at once",
 		      n_offered() - before);
 		check(shows(f, "job", RING_VIEW_OWNED), "the lease holds");
 		check(now_ms() - begin_ms < op_timeout_ms, "the move ends");
 		before = n_offered();
+		if (a.done && n_left == 0)
+			n_left = n - before;
 		turn();
 	}
-	check(now_ms() - begin_ms > LEASE_MS, "it has outlasted a lease");
-	wait_until(5, a.done, "the claim that has waited");
+	check(n_keys < KEYS_FOR_LEASE || now_ms() - begin_ms > LEASE_MS,
+	      "it has outlasted a lease");
+	wait_until(5, a.done, "the claim");
 	check_int(a.rc, 0);
 	end_cluster();
+	return n_left;
 }
 
 static void test_many(void)
 {
-	lose_many(1);
-	ok("holes 31: while many keys move, leases are renewed and claims "
-	   "wait");
-	lose_many(2);
+	check(lose_many(1, MANY_KEYS) > MANY_KEYS / 2, "the claim has waited");
+	ok("holes 31: while many keys move, claims are committed");
+	check(lose_many(2, MANY_KEYS) > MANY_KEYS, "the claim has waited");
 	ok("holes 31: the same if two nodes die together");
+	known_level = RING_LEVEL_1_2 - 1;
+	lose_many(1, KEYS_FOR_LEASE);
+	lose_many(2, KEYS_FOR_LEASE);
+	known_level = 0;
+	ok("holes 31: at the level before, claims wait, but leases are "
+	   "renewed");
+}
+
+static void restart_with_many(int n_hosts)
+{
+	slice = 1;
+	new_cluster(n_hosts, RING_CLAIMS_ANY);
+	wait_until(20, (int)status_of(0).n_voters == n_hosts, "voters");
+	size_t n = claim_many(0, MANY_KEYS);
+
+	hosts[0].same_host = true;
+	kill_host(0);
+	start_host(0);
+	wait_until(20, n_in(0, RING_VIEW_OWNED) > 0 || n_offered() == n,
+		   "all are offered");
+	check_int(n_in(0, RING_VIEW_OWNED), 0);
+	wait_until(20, is_ready(0), "ready");
+	end_cluster();
 }
 
 static void test_many_restarted(void)
 {
-	slice = 1;
-	new_cluster(1, RING_CLAIMS_ANY);
-	size_t n = claim_many(0);
-
-	kill_host(0);
-	start_host(0);
-	wait_until(5, is_ready(0), "ready");
-	check_int(n_in(0, RING_VIEW_OWNED), 0);
-	check_int(n_in(0, RING_VIEW_RECOVER), n);
+	restart_with_many(1);
+	restart_with_many(3);
 	ok("holes 31: a node never shows what its former life has held");
-	end_cluster();
 }
 
 static void all(uint64_t seed)
