@@ -16,7 +16,12 @@
  * and parked if it is still RING_FLAG_PARTIAL.
  *
  * A write cannot leave its commit to the close, because bash ignores errors of
- * that. */
+ * that.
+ *
+ * With the policy `again`, the key may exist, and must stay as it is if the
+ * submission is withdrawn. So the ring only checks each write (EALREADY), and
+ * key_id stays 0. The producers' last close sends the whole submission; where that
+ * close cannot be told from others, the last of all does. */
 #include "fs/keys/draft.h"
 
 #include <errno.h>
@@ -28,6 +33,7 @@
 #include "fs/keys/keyfile.h"
 #include "fs/keys/maker.h"
 #include "fs/keys/producers.h"
+#include "fs/log/log.h"
 #include "fs/vfs/errand.h"
 #include "fs/vfs/save.h"
 #include "gossip/base/util.h"
@@ -113,16 +119,19 @@ static struct draft *add(struct tree *t, struct handle *h, uint32_t queue,
 	return d;
 }
 
+static bool is_whole(const struct draft *d)
+{
+	return d->error == 0 && !d->is_torn && !d->producers.lacks_note;
+}
+
 /* Offer or withdraw the key, and release d. */
 static void end(struct draft *d)
 {
 	struct tree *t = d->tree;
-	bool is_whole =
-		d->error == 0 && !d->is_torn && !d->producers.lacks_note;
 	const struct ring_op op = {
-		.type = is_whole ? producers_verdict(&d->producers,
-						     ring_level(t->ring))
-				 : RING_FINISH,
+		.type = is_whole(d) ? producers_verdict(&d->producers,
+							ring_level(t->ring))
+				    : RING_FINISH,
 		.name = d->is.name,
 		.id = d->key_id,
 		.as_owner = true,
@@ -130,7 +139,7 @@ static void end(struct draft *d)
 
 	if (d->key_id != 0 && !t->draining) {
 		errand_run(t, &op, NULL);
-		if (is_whole)
+		if (is_whole(d))
 			maker_close(t, maker_add(t, d->key_id, d->tid));
 	}
 	HASH_DELETE(hh, drafts_of(t)->by_id, d);
@@ -156,7 +165,7 @@ static void on_answer(struct ring_request *request);
 
 static bool has_news(const struct draft *d)
 {
-	return d->is_dirty || d->attributes.sets != 0;
+	return d->is_dirty || (d->key_id != 0 && d->attributes.sets != 0);
 }
 
 static void send_news(struct draft *d)
@@ -180,6 +189,7 @@ static void send_news(struct draft *d)
 	if (d->key_id == 0) {
 		op->args.queue = d->is.queue;
 		attributes_lend(&d->attributes, &op->args);
+		op->args.is_complete = op->args.is_again && !d->is_partial;
 	} else if (d->attributes.sets != 0) {
 		op += d->is_dirty;
 		*op = about;
@@ -192,11 +202,30 @@ static void send_news(struct draft *d)
 					   .cb = on_answer,
 					   .data = d};
 	ring_submit(d->tree->ring, boot_ms(), &d->request);
-	attributes_finish(&d->attributes);
+	if (d->key_id != 0 || !op->args.is_again) /* else they may be needed */
+		attributes_finish(&d->attributes);
 	d->is_dirty = false;
 	d->is_asked = true;
 	d->sent = d->waiting;
 	d->waiting = NULL;
+}
+
+/* Attributes that were set meanwhile have callers that wait. */
+static void set_key(struct draft *d, uint64_t id)
+{
+	d->key_id = id;
+	if (d->waiting == NULL)
+		attributes_finish(&d->attributes);
+}
+
+/* Nobody else may learn of it. It is not asked for a second time, which could put
+ * its note behind a newer one. */
+static void warn_unless_repeated(const struct draft *d, int rc)
+{
+	if (rc != 0)
+		log_warning("a file in submit/ was closed, but its key may not "
+			    "run again: %s: %s",
+			    d->is.name, strerror(-rc));
 }
 
 static void on_answer(struct ring_request *request)
@@ -208,8 +237,12 @@ static void on_answer(struct ring_request *request)
 
 	for (size_t i = 0; rc == 0 && i < request->n_ops; i++)
 		rc = d->ops[i].rc;
-	if (d->key_id == 0 && rc == 0)
-		d->key_id = d->ops[0].got_id;
+	if (rc == -EALREADY)
+		rc = 0;
+	else if (d->ops[0].args.is_complete)
+		warn_unless_repeated(d, rc);
+	else if (d->key_id == 0 && rc == 0)
+		set_key(d, d->ops[0].got_id);
 	else if (d->key_id != 0 && rc == -ENOENT)
 		rc = -ESTALE;
 	/* A close that only confirms the note must not withdraw the key if it
@@ -270,6 +303,18 @@ static bool is_busy(const struct tree *t)
 
 /* ---- Names ---- */
 
+bool draft_may_repeat(const struct tree *t, uint32_t queue)
+{
+	const struct ring_queue *q = ring_queue_id(t->ring, queue);
+
+	return q != NULL && q->policy[RING_POLICY_AGAIN] != 0;
+}
+
+static bool is_again(const struct call *c)
+{
+	return draft_may_repeat(c->tree, c->queue) && !(c->fi.flags & O_EXCL);
+}
+
 /* Return why the ring would refuse a new key, as far as this node knows. */
 static int refusal(const struct call *c)
 {
@@ -277,7 +322,8 @@ static int refusal(const struct call *c)
 
 	if (tree_queue_name(c->tree, c->queue) == NULL)
 		return -ENOENT;
-	if (ring_find_in(c->tree->ring, c->queue, c->name) != NULL)
+	if (ring_find_in(c->tree->ring, c->queue, c->name) != NULL &&
+	    !is_again(c))
 		return -EEXIST;
 	ring_status(c->tree->ring, &status);
 	if (status.health == RING_READY ||
@@ -300,6 +346,11 @@ void draft_create(struct call *c)
 
 		d->gid = c->gid;
 		d->tid = c->pid;
+		if (is_again(c))
+			attributes_parse(
+				&d->attributes,
+				&(struct attributes_key){c, c->queue, c->name},
+				"again", "1", 1);
 		producers_init(&d->producers, c->pid);
 		d->is_dirty = d->is_partial = true;
 	}
@@ -313,6 +364,8 @@ fuse_ino_t draft_lookup(struct tree *t, const struct node *at, const char *name,
 	const struct draft *d = NULL;
 
 	(void)tid;
+	if (draft_may_repeat(t, at->queue))
+		return 0;
 	HASH_FIND(by_name, drafts_of(t)->by_name, &is, sizeof(is), d);
 	return d != NULL ? tree_ino_of(TREE_DRAFT, d->id) : 0;
 }
@@ -331,10 +384,18 @@ static int attr(struct tree *t, uint64_t id, struct stat *st)
 	return 0;
 }
 
+/* The kernel may still have the name of an earlier draft. After ESTALE it looks
+ * that up anew. */
 static void open_again(struct call *c)
 {
-	call_reply(c,
-		   (c->fi.flags & O_ACCMODE) == O_RDONLY ? -ENOENT : -EEXIST);
+	const struct draft *d = find(c->tree, c->id);
+
+	if ((c->fi.flags & O_ACCMODE) == O_RDONLY)
+		call_reply(c, -ENOENT);
+	else if (d == NULL || draft_may_repeat(c->tree, d->is.queue))
+		call_reply(c, -ESTALE);
+	else
+		call_reply(c, -EEXIST);
 }
 
 /* Truncate the note, or extend it with zeros. A refusal is kept in d. */
@@ -453,12 +514,29 @@ static void set_xattr(struct call *c, const char *value, size_t len)
 		call_reply(c, rc != 0 ? rc : d->error);
 }
 
+/* The ring has checked all writes, but no close was known to be the last. A note
+ * that is doubtful is withdrawn: to park the key would change it. */
+static void repeat_late(struct draft *d)
+{
+	if (d->key_id != 0 || !d->attributes.args.is_again || !d->is_partial ||
+	    d->is_dirty || d->is_asked || !is_whole(d))
+		return;
+	if (d->producers.is_doubtful || d->tree->draining) {
+		warn_unless_repeated(d, -ECANCELED);
+		return;
+	}
+	d->is_partial = false;
+	d->is_dirty = true;
+	send_news(d);
+}
+
 static void release(struct tree *t, struct handle *h)
 {
 	struct draft *d = h->data;
 
 	if (d == NULL) /* a second open, which was refused */
 		return;
+	repeat_late(d);
 	d->handle = NULL;
 	HASH_DELETE(by_name, drafts_of(t)->by_name, d);
 	if (!d->is_asked)

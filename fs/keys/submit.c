@@ -44,13 +44,14 @@ static void on_made(struct call *c, int rc)
 
 static void on_received(struct call *c, int rc)
 {
-	if (rc == 0)
+	if (rc == 0 && !c->op.args.is_complete)
 		complete(c->tree, c->op.got_id, RING_OFFER);
 	tree_received(c, rc);
 }
 
 static void receive(struct call *c)
 {
+	c->op.args.is_complete = draft_may_repeat(c->tree, c->queue);
 	keyfile_receive(c, RING_SUBMIT, on_received);
 }
 
@@ -62,7 +63,8 @@ static int lookup(struct tree *t, const struct node *at, const char *name,
 	const struct ring_key *key = ring_find_in(t->ring, at->queue, name);
 
 	if (key == NULL || key->reason != RING_SUBMITTED ||
-	    maker_of(t, key->id) == MAKER_NONE)
+	    maker_of(t, key->id) == MAKER_NONE ||
+	    draft_may_repeat(t, at->queue))
 		return -ENOENT;
 	*id = key->id;
 	return 0;

@@ -104,6 +104,80 @@ has_asked() { # PID: wait has had its first answer
 	end_worker
 }
 
+note_is() { # TEXT
+	[ "$(cat "$Q/keys/k")" = "$1" ]
+}
+
+@test "again=1: files in submit/ count when they are whole, and leave the key alone if not" {
+	need python3 setfattr
+	alone again=1
+	for i in {1..20}; do
+		echo "$i" >"$Q/submit/k"
+		wait_for 10 note_is "$i"
+	done
+	touch "$Q/submit/k"
+	wait_for 10 note_is ''
+	echo renamed >"$Q/submit/.t"
+	mv "$Q/submit/.t" "$Q/submit/k"
+	note_is renamed
+	echo 'submit k' >"$Q/ctl"
+	note_is ''
+	# A child may still write, so only the last close of all completes the note.
+	bash -c 'exec 4>"$0"; echo late >&4; mkfifo gate; cat gate & exec 4>&-; echo >gate; wait' "$Q/submit/k"
+	wait_for 10 note_is late
+	echo whole >"$Q/submit/k"
+	wait_for 10 note_is whole
+
+	run -137 bash -c 'exec >"$0"; echo half; kill -9 $$' "$Q/submit/k"
+	run -137 bash -c '{ echo half; sh -c "kill -9 \$\$"; } >"$0"' "$Q/submit/k"
+	run -1 bash -c 'head -c 70000 /dev/zero >"$0"' "$Q/submit/k"
+	run -1 bash -c 'exec 4>"$0"; echo half >&4; setfattr -n user.ring.at -v abort /dev/fd/4' "$Q/submit/k"
+	sync "$Q/status"
+	note_is whole
+
+	# Two at a time, each with its own attributes; the one that ends last counts.
+	python3 - "$Q/submit/k" <<-'EOT'
+		import os, sys
+		with open(sys.argv[1], "w") as last:
+		    last.write("last")
+		    last.flush()
+		    os.setxattr(last.fileno(), "user.ring.at", b"+1h")
+		    with open(sys.argv[1], "w") as first:
+		        first.write("first")
+	EOT
+	wait_for 10 note_is last
+	[ "$(cat "$Q/status/delayed")" = 1 ]
+}
+
+@test "again=1: O_EXCL, map and once get EEXIST, and a refusal reaches echo" {
+	alone again=1
+	ringfs submit -Q q --note old k
+	run -1 bash -c 'set -C; echo new >"$0"' "$Q/submit/k"
+	[[ $output == *'exist'* ]]
+	run -1 bash -c 'echo "once k" >"$0"' "$Q/ctl"
+	[[ $output == *'File exists' ]]
+	note_is old
+	rm "$Q/keys/k"
+	for _ in 1 2; do
+		echo item | ringfs map -Q q -- sh -c 'echo "$0" >>runs'
+	done
+	[ "$(grep -c item runs)" = 1 ]
+	ringfs queue q closed=1
+	run -1 bash -c 'echo new >"$0"' "$Q/submit/item"
+	[[ $output == *'Read-only file system' ]]
+}
+
+@test "a file that submits a key again outlasts an upgrade" {
+	alone again=1
+	ringfs submit -Q q --note old k
+	exec 8>"$Q/submit/k"
+	echo new >&8
+	ringfs upgrade 8>&-
+	note_is old
+	exec 8>&-
+	wait_for 10 note_is new
+}
+
 at() { # ID VERB ARG...
 	RINGFS=$(mnt "$1") ringfs "${@:2}"
 }
