@@ -77,6 +77,13 @@ caught() { # NAME SENTENCE
 	caught pause 'is paused'
 }
 
+@test "planted: groups that are ignored, or held back" {
+	caught turns 'out of turn'
+	caught crowd "above its group's limit|overtakes"
+	caught burst "above its group's rate"
+	caught stall 'waits in the log while|out of turn|out of order'
+}
+
 @test "planted: keys that do not wait" {
 	caught early 'before its time'
 	caught after 'before its dependency'
