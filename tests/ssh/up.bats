@@ -181,3 +181,15 @@ cluster_of() { # K
 	run -0 ann_on 2 env XDG_STATE_HOME=/tmp/xdg ringfs up
 	output_is <<</tmp/xdg/ringfs-up/n2/mnt
 }
+
+@test "a place that a killed caller's agent removes while the program comes is made again" {
+	BEFORE_SSHD=([1]='mount -t tmpfs none /usr/local/bin')
+	logins 1
+	root_on 1 install /dev/stdin /usr/local/bin/head <<-'EOF'
+		#!/bin/sh
+		! mkdir /mnt/work/removed || rm -r /var/tmp/ringfs-*
+		exec /usr/bin/head "$@"
+	EOF
+	as_ann ringfs up n1
+	[ -d removed ]
+}

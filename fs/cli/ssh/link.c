@@ -21,7 +21,8 @@
 
 /* It is one command, so the shell has read all of it before it runs any, and
  * nothing more is sent until it asks. $1 is the program on the caller's machine.
- * A place lies in a directory in which no other user can rename it. */
+ * A place lies in a directory in which no other user can rename it. What
+ * is left of a killed caller may remove it meanwhile; it is then made again. */
 /* clang-format off */
 static const char script[] =
 "trap '' HUP PIPE\n"
@@ -60,13 +61,19 @@ static const char script[] =
 "done\n"
 "[ \"$(uname -sm)\" = \"$machine\" ] || no \"it is $(uname -sm), and this\" \\\n"
 " \"program is for $machine; install $version there\"\n"
-"printf '\\nringfs-send\\n'; p=$d/ringfs.$$\n"
-"(umask 077; head -c $size >\"$p\") && [ $(wc -c <\"$p\") = $size ] ||\n"
-" { rm -f \"$p\"; no \"no room for the program in ${d%/*}; $room\"; }\n"
-"chmod 700 \"$p\"\n"
-"fits \"$p\" || { rm -f \"$p\"; no \"the program does not run there; use the\" \\\n"
-" \"static one (make static), or install $version there\"; }\n"
-"mv -f \"$p\" \"$d/ringfs\" && exec \"$d/ringfs\" agent \"$d\" \"$up\"\n"
+"p=$d/ringfs.$$\n"
+"whole() { [ \"$(wc -c <\"$p\")\" -eq $size ]; } 2>/dev/null\n"
+"for attempt in 1 2 3; do\n"
+" mkdir -m 700 \"$d\" 2>/dev/null; ours \"$d\" || continue\n"
+" (umask 077; { printf '\\nringfs-send\\n' >&3; head -c $size; } 3>&1 >\"$p\")\n"
+" whole && chmod 700 \"$p\" && fits \"$p\" && mv -f \"$p\" \"$d/ringfs\" &&\n"
+"  exec \"$d/ringfs\" agent \"$d\" \"$up\"\n"
+" [ -e \"$p\" ] && break\n"
+"done\n"
+"ours \"$d\" || p=\n"
+"whole || { rm -f \"$p\"; no \"no room for the program in ${d%/*}; $room\"; }\n"
+"rm -f \"$p\"; no \"the program does not run there; use the static one\" \\\n"
+" \"(make static), or install $version there\"\n"
 "exit\n";
 /* clang-format on */
 
