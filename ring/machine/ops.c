@@ -12,6 +12,7 @@
 #include "ring/machine/machine_impl.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "gossip/base/duration.h"
@@ -90,6 +91,22 @@ static int check_attributes(const struct act *a, const struct queue *q,
 	return depend_parse(a->k, q, a->key, args->after, after);
 }
 
+/* With group_by_user, no user can evade his group_limit by naming other groups. */
+static void set_group(struct act *a)
+{
+	const struct queue *q = queue_of(a->k, a->key);
+	struct ring_bytes group = a->op->args.group;
+	char name[sizeof("user-4294967295")];
+
+	if (q->pub.policy[RING_POLICY_GROUP_BY_USER] != 0 &&
+	    may_have_group(a, q)) {
+		group.base = name;
+		group.len = (uint32_t)snprintf(name, sizeof(name), "user-%u",
+					       ring_key_submitter(a->key));
+	}
+	key_group_set(a->k, a->key, group);
+}
+
 /* Set those that are named by sets. Takes after. */
 static void set_attributes(struct act *a, unsigned sets, struct after *after)
 {
@@ -107,7 +124,7 @@ static void set_attributes(struct act *a, unsigned sets, struct after *after)
 		text_replace(&extra_of(key)->item, args->item.base,
 			     args->item.len);
 	if (sets & RING_SETS_GROUP)
-		key_group_set(a->k, key, args->group);
+		set_group(a);
 	if (sets & RING_SETS_AFTER)
 		depend_set(a->k, key, after);
 	else
@@ -229,7 +246,7 @@ static int submit_again(struct act *a, const struct queue *q)
 	memory_charge(a->k, op, a->key);
 	set_attributes(a, after != NULL ? RING_SETS_AFTER : 0, after);
 	if (op->args.group.len > 0)
-		key_group_set(a->k, a->key, op->args.group);
+		set_group(a);
 	again_submit(a->k, a->key, op);
 	schedule_end(a->k, a->key, &was, false);
 	return 0;

@@ -52,7 +52,9 @@ enum ring_policy_kind {
 	X(GROUP_RATE, "group_rate", RATE, 4, \
 	  "N/TIME   as rate, for each group; or none") \
 	X(AGAIN, "again", FLAG, 4, \
-	  "0|1           a name that exists is run again, not refused")
+	  "0|1           a name that exists is run again, not refused") \
+	X(GROUP_BY_USER, "group_by_user", FLAG, 4, \
+	  "0|1   a new key's group is the user who submits it")
 
 enum ring_policy {
 #define X(id, name, kind, level, help) RING_POLICY_##id,

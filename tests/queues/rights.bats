@@ -200,6 +200,26 @@ is_full_for() { # USER FILE
 	run -65 as ann ringfs output -Q open 1
 }
 
+@test "with group_by_user, one member cannot fill the limit, whichever groups he names" {
+	as root ringfs queue open limit=2 group_limit=1 group_by_user=1
+	as ann ringfs submit -Q open --priority 9 a1 a2
+	as ann ringfs submit -Q open --priority 9 --group other a3
+	as ann setfattr -n user.ring.group -v third "$M/queues/open/keys/a2"
+	echo note | as ann tee "$M/queues/open/submit/a4" >/dev/null
+	as bob ringfs submit -Q open b1
+	wait_for 20 is_in_state queues/open/keys/a4 offered
+	for name in a{1..4}; do
+		[ "$(attribute "queues/open/keys/$name" group)" = "user-${UIDS[ann]}" ]
+	done
+	spawn "$RINGFS_BIN" work -m "$M" -Q open -j4 -- sh -c 'exec sleep 100'
+	local worker=$!
+	wait_for 20 is_in_state queues/open/keys/b1 held
+	[ "$(ls "$M/queues/open/owned")" = $'a1\nb1' ]
+	as root ringfs cancel -Q open --all
+	kill $worker
+	wait $worker
+}
+
 # ---- Private queues ----
 
 # Each way to the queue $1, as a script that succeeds if it gets there. The queue
