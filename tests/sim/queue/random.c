@@ -208,11 +208,28 @@ static void change_group_policy(struct node *n, const struct ring_queue *q)
 			   one_in(2) ? 1 : below(4));
 }
 
+/* Set the policy of groups whose fault is planted, so that it shows soon. False:
+ * not this time. */
+static bool set_planted_policy(struct node *n, const struct ring_queue *q)
+{
+	bool is_rate = world.planted == PLANTED_BURST;
+	enum ring_policy p =
+		is_rate ? RING_POLICY_GROUP_RATE : RING_POLICY_GROUP_LIMIT;
+
+	if (world.planted < PLANTED_CROWD || world.planted > PLANTED_STALL ||
+	    !has_groups(n) || !one_in(4))
+		return false;
+	set_policy(n, q, p,
+		   is_rate ? ring_pair(1, 1000)
+			   : 1 + 2 * (world.planted == PLANTED_STALL));
+	return true;
+}
+
 static void change_policy(struct node *n, const struct ring_queue *q)
 {
 	bool lifts = one_in(2);
 
-	if (has_groups(n) && world.planted != PLANTED_TURNS && one_in(2)) {
+	if (has_groups(n) && world.planted == PLANTED_NONE && one_in(2)) {
 		change_group_policy(n, q);
 		return;
 	}
@@ -278,6 +295,8 @@ static void act(struct node *n)
 	if (q == NULL)
 		ask(n, (struct ring_op){.type = RING_MAKE_QUEUE,
 					.name = names[which]});
+	else if (set_planted_policy(n, q))
+		return;
 	else if (what < 2)
 		change_policy(n, q);
 	else if (what < 5 && job != NULL)
