@@ -180,6 +180,7 @@ local_teardown() {
 }
 
 @test "a full memory takes keys again after the command that the refusal names" {
+	cd "$BATS_TEST_TMPDIR"
 	one_node
 	echo memory 1 >"$M/ctl"
 	head -c 30000 /dev/zero >note
