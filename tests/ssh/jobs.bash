@@ -35,6 +35,11 @@ killed_at() { # N COMMAND...
 		-e "inject=write:signal=KILL:when=$1" "${@:2}"
 }
 
+install_on() { # K...: then the hundreds of writes that send the program are not made
+	local k
+	for k; do root_on "$k" mount -c --bind /mnt/bin /usr/local/bin; done
+}
+
 # The recipe of the manual, and an `ocr` that prints its file. It notes its start, and
 # waits, as ./job does.
 make_slurm_recipe() {

@@ -280,11 +280,13 @@ has_no_job() { # K
 	logins 3
 	seq 20 >items
 	local n
-	for n in $((1 + RANDOM % 20)) $((21 + RANDOM % 20)); do # slow/steps.bats has all
+	# First while the program is sent, then at a request. slow/steps.bats has all.
+	for n in $((1 + RANDOM % 60)) $((4 + RANDOM % 25)); do
 		echo "killed at write $n"
 		run killed_at $n ringfs map -S n1,n2,n3 -k -- echo <items
 		as_ann ringfs map -S n1,n2,n3 -k -- echo <items | cmp - items
 		are_bare 1 2 3
+		install_on 1 2 3
 	done
 }
 

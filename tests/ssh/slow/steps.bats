@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# The caller is killed before each of its writes, in turn. This takes minutes.
+# The caller is killed before each of its requests, in turn. This takes minutes.
 load ../../helper
 load ../../hosts
 load ../../logins
@@ -9,6 +9,7 @@ at_each_step() { # CHECK COMMAND...
 	local n=0 status=137
 	need strace
 	logins 3
+	install_on 1 2 3
 	seq 3 >items
 	while ((status == 137)); do
 		echo "killed at write $((n += 1))"
