@@ -453,7 +453,8 @@ static void set_attr(struct call *c, const struct stat *st, int to_set)
 static void flush(struct call *c)
 {
 	struct draft *d = c->handle->data;
-	enum closing how = producers_close(&d->producers, c->pid, d->is.name);
+	enum closing how = producers_close(&d->producers, c->pid, d->is.name,
+					   tree_number_of(&dir_draft, d->id));
 
 	if (how == CLOSING_KILLED && d->error == 0)
 		d->error = -ESTALE;

@@ -135,10 +135,29 @@ static bool has_child_since(pid_t tid, pid_t since)
 	return false;
 }
 
+/* Return whether a descriptor of the thread tid is known to have another inode
+ * number than ino. Linux shows it from 5.14 on; stat(2) would call us. A kernel
+ * with 32 bits folds the upper half into the lower. */
+static bool is_other_inode(pid_t tid, int fd, uint64_t ino)
+{
+	static const char label[] = "\nino:";
+	char text[256];
+
+	(void)snprintf(text, sizeof(text), "/proc/%d/fdinfo/%d", (int)tid, fd);
+	const char *line =
+		read_into(text, sizeof(text)) ? strstr(text, label) : NULL;
+
+	if (line == NULL)
+		return false;
+	uint64_t shown = strtoull(line + strlen(label), NULL, 10);
+
+	return shown != ino && shown != (uint32_t)(ino ^ ino >> 32);
+}
+
 /* Return whether a descriptor is open for writing to a file with this name. Its
  * folder says nothing, since that may be mounted anywhere. The kernel may add
  * " (deleted)". */
-static bool is_copy(int files, const char *number, const char *name)
+static bool is_named(int files, const char *number, const char *name)
 {
 	char path[PATH_MAX];
 	ssize_t n = readlinkat(files, number, path, sizeof(path) - 1);
@@ -155,11 +174,11 @@ static bool is_copy(int files, const char *number, const char *name)
 	       (link.st_mode & S_IWUSR) != 0;
 }
 
-/* Return the lowest descriptor of the running thread tid for a file submit/name;
+/* Return the lowest descriptor of the running thread tid for the file submit/name;
  * NO_COPY; or -1 if that is not known. The one that it is closing is gone
  * already. Root may list the descriptors of a process without being allowed to
  * read them, so `exe` is tried first. */
-static int find_copy(pid_t tid, const char *name)
+static int find_copy(pid_t tid, const char *name, uint64_t ino)
 {
 	char path[64], byte;
 	const struct dirent *e;
@@ -174,11 +193,14 @@ static int find_copy(pid_t tid, const char *name)
 	if (files == NULL)
 		return -1;
 	for (int n = 0; found == NO_COPY && (e = readdir(files)) != NULL; n++) {
+		int fd = (int)strtol(e->d_name, NULL, 10);
+
 		if (n > FILES_MAX)
 			found = -1;
 		else if (e->d_name[0] != '.' &&
-			 is_copy(dirfd(files), e->d_name, name))
-			found = (int)strtol(e->d_name, NULL, 10);
+			 is_named(dirfd(files), e->d_name, name) &&
+			 !is_other_inode(tid, fd, ino))
+			found = fd;
 	}
 	closedir(files);
 	return found;
@@ -224,7 +246,8 @@ void producers_write(struct producers *p, pid_t tid)
 	add(p, tid);
 }
 
-enum closing producers_close(struct producers *p, pid_t tid, const char *name)
+enum closing producers_close(struct producers *p, pid_t tid, const char *name,
+			     uint64_t ino)
 {
 	enum stage stage = stage_of(tid);
 
@@ -245,7 +268,7 @@ enum closing producers_close(struct producers *p, pid_t tid, const char *name)
 
 	if (at == p->n || p->n == PRODUCERS_MAX)
 		return CLOSING_COPY;
-	int copy = stage == STAGE_EXITS ? NO_COPY : find_copy(tid, name);
+	int copy = stage == STAGE_EXITS ? NO_COPY : find_copy(tid, name, ino);
 
 	if (stage == STAGE_RUNS && at == 0)
 		p->is_stdout = copy == STDOUT_FILENO;

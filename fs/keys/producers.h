@@ -46,8 +46,10 @@ enum closing {
 	CLOSING_BYSTANDER, /* another process was killed */
 };
 
-/* The thread tid closes a copy of the file submit/name, and waits for us. */
-enum closing producers_close(struct producers *p, pid_t tid, const char *name);
+/* The thread tid closes a copy of the file submit/name, and waits for us. ino is
+ * its inode number, as stat(2) shows it. */
+enum closing producers_close(struct producers *p, pid_t tid, const char *name,
+			     uint64_t ino);
 
 /* Return the operation that ends a submission of which no part is known to be
  * missing, at this feature level. */

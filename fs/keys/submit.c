@@ -9,6 +9,7 @@
 
 #include "fs/vfs/errand.h"
 #include "fs/keys/attributes.h"
+#include "fs/keys/dirs.h"
 #include "fs/keys/draft.h"
 #include "fs/keys/keyfile.h"
 #include "fs/keys/maker.h"
@@ -130,7 +131,9 @@ static void flush(struct call *c)
 		call_reply(c, 0);
 		return;
 	}
-	enum closing how = producers_close(&s->producers, c->pid, key->name);
+	enum closing how =
+		producers_close(&s->producers, c->pid, key->name,
+				tree_number_of(&dir_submit, key->id));
 
 	if (how == CLOSING_KILLED && s->error == 0)
 		s->error = -ESTALE;
