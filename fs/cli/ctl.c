@@ -118,10 +118,17 @@ static void find_hint(int dir_fd, const char *key, int rc, const char *verb,
 		text_puts(hint, " (its note was dropped for lack of memory; "
 				"remove it from done/, and submit it anew)");
 		break;
+	case ELOOP:
+		text_puts(hint, " (a key can wait only for keys that are older "
+				"than itself; see --after)");
+		break;
 	case ENOENT:
 	case EBUSY:
 		if (strcmp(verb, "retry") == 0)
 			add_holder(hint, dir_fd, key);
+		else if (rc == -EBUSY && strcmp(verb, "submit") == 0)
+			text_puts(hint, " (a key cannot change its group while "
+					"it runs; nothing was submitted)");
 		break;
 	case EPERM:
 		add_who_may(hint, dir_fd, key, verb);

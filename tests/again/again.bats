@@ -149,6 +149,57 @@ note_is() { # TEXT
 	[ "$(cat "$Q/status/delayed")" = 1 ]
 }
 
+@test "again=1: a close commits, though its process has other files of that name" {
+	need python3
+	alone again=1
+	ringfs submit -Q q --note old k
+	python3 - "$Q" <<-'EOT'
+		import errno, os, sys
+		def begin(note):
+		    fd = os.open(sys.argv[1] + "/submit/k", os.O_WRONLY | os.O_CREAT)
+		    os.write(fd, note)
+		    return fd
+		def note():
+		    with open(sys.argv[1] + "/keys/k", "rb") as key:
+		        return key.read()
+		payload = open("k", "w")
+		first, second, refused = begin(b"1"), begin(b"2"), begin(b"3")
+		copy = os.dup(first)
+		os.close(first)
+		assert note() == b"old"
+		os.close(copy)
+		assert note() == b"1"
+		os.close(second)
+		assert note() == b"2"
+		os.setxattr(sys.argv[1], "user.ring.closed", b"1")
+		try:
+		    os.close(refused)
+		    sys.exit("the close has hidden a refusal")
+		except OSError as error:
+		    assert error.errno == errno.EROFS, error
+	EOT
+}
+
+@test "again=1: a submission outlasts the withdrawal of the one that made the key" {
+	alone again=1
+	run -137 bash -c 'exec 4>"$0"; echo half >&4
+		"$1" submit -Q q --note whole k 4>&- && kill -9 $$' "$Q/submit/k" "$RINGFS_BIN"
+	wait_for 10 note_is whole
+	wait_for 10 grep -qx 1 "$Q/status/waiting"
+}
+
+@test "submit --again says why it refuses a group or a dependency" {
+	alone again=1
+	ringfs submit -Q q --group a --note old k newer
+	run ! ringfs submit -Q q --after newer k
+	[[ $output == *'only for keys that are older'* ]]
+	exec 5<>"$Q/next"
+	run -1 ringfs submit -Q q --group b k
+	[[ $output == *'cannot change its group while it runs'* ]]
+	note_is old
+	exec 5>&-
+}
+
 @test "again=1: O_EXCL, map and once get EEXIST, and a refusal reaches echo" {
 	alone again=1
 	ringfs submit -Q q --note old k
