@@ -93,6 +93,18 @@ static uint64_t rank_of(const struct ring *r, const struct ring_key *key)
 	       least(time, (UINT64_C(1) << TIME_BITS) - 1);
 }
 
+/* A key that has failed can hold up its group through its back-off. */
+static uint64_t rank_in_group(const struct ring *r, const struct ring_key *key)
+{
+	const struct ring_key *ahead;
+
+	if (key->group != NULL && state_of(key) == STATE_WAITING &&
+	    ring_key_hold(r, key, &ahead) == RING_HOLD_ORDER &&
+	    ahead->state == RING_DELAYED)
+		return rank_of(r, ahead) + 1;
+	return rank_of(r, key);
+}
+
 static bool is_before(const void *entry_a, const void *entry_b,
 		      const void *data)
 {
@@ -133,7 +145,8 @@ static void sort_slice(struct listing *l)
 		if (key != NULL)
 			heap_push(&l->heap, &first_first,
 				  &(struct entry){
-					  rank_of(l->stream->tree->ring, key),
+					  rank_in_group(l->stream->tree->ring,
+							key),
 					  key->id});
 	}
 	if (l->n_sorted < l->n_ids)

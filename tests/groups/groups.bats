@@ -66,6 +66,7 @@ waits_for() { # KEY
 	local worker=$!
 	wait_for 20 grep -qx 1 "$Q/status/delayed"
 	[ "$(waits_for a4)" = "its turn in its group, whose next key is 'a3'" ]
+	[ "$(ringfs list -Q q --match 'a[34]' | xargs)" = "a3 a4" ]
 	ringfs cancel -Q q a3
 	[ "$(waits_for a4)" = "its group, which is at the group_rate of 1/h" ]
 	ringfs queue q group_rate=none
