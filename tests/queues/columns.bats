@@ -130,6 +130,8 @@ dry() { # ARG...
 	[[ $output == *'write --retry-failed'* ]]
 	run -64 ringfs map -kd, echo
 	[[ $output == *'ringfs map -0'* ]]
+	run -64 ringfs map --group host echo
+	[[ $output == *'ringfs submit --group'* ]]
 	run -64 ringfs map -n 2 echo
 	[[ $output == *'each command gets one item'* ]]
 	run -64 ringfs map --unheard-of echo

@@ -24,7 +24,10 @@ static const struct {
 	{"-u --ungroup --line-buffer --linebuffer --lb --latest-line",
 	 "each result is printed whole, since an attempt may fail; 'ringfs "
 	 "output -f' follows a command"},
-	{"--group --will-cite --no-notice --citation --gnu --plain --silent "
+	{"--group",
+	 "leave it out: each result is printed whole anyway; to give keys a "
+	 "group, use 'ringfs submit --group' and 'ringfs work'"},
+	{"--will-cite --no-notice --citation --gnu --plain --silent "
 	 "--no-keep-order --controlmaster -M --cleanup",
 	 "leave it out: that is what map does anyway"},
 	{"--resume", "the same line goes on where it was"},
