@@ -63,6 +63,7 @@ function connect(form, handlers) {
 
 // Nothing is submitted before the rename, however this process ends.
 async function submit(key, text) {
+	if (/^\.|\//.test(key)) throw new Error(`${key}: a key is a file name that begins with no dot`);
 	const name = randomUUID(), scratch = `${QUEUE}/submit/.${name}`;
 	const file = await open(`${TEXTS}/${name}`, 'wx');
 	await file.writeFile(text).then(() => file.sync()).finally(() => file.close());

@@ -51,6 +51,8 @@ def read_record(ctl):
 
 def submit(key, text):
     """Nothing is submitted before the rename, however this process ends."""
+    if not key or key.startswith(".") or "/" in key:
+        sys.exit(f"{key}: a key is a file name that begins with no dot")
     name = uuid.uuid4().hex
     with open(f"{TEXTS}/{name}", "xb") as file:
         file.write(text)

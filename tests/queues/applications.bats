@@ -54,6 +54,13 @@ hear() { # WORD
 	output_is <<<200000
 	run -0 "${JS[@]}" ask py-JS <<<other
 	output_is <<<200000
+	# Neither does a name that is no key.
+	for key in .hidden a/b ../ctl; do
+		run -1 "${PY[@]}" ask "$key" <<<other
+		[[ $output == *'a key is a file name'* ]]
+		run -1 "${JS[@]}" ask "$key" <<<other
+		[[ $output == *'a key is a file name'* ]]
+	done
 	[ "$(find texts -type f | wc -l)" = 8 ]
 }
 
