@@ -199,6 +199,7 @@ static int put_fields(const struct call *c, const struct batch_item *item,
 		op->args.sets = a->sets;
 		return rc;
 	}
+	op->args.sets = attributes_resets(c->tree, a);
 	op->args.retain_s =
 		(uint32_t)least(record_number(&r, "retain"), UINT32_MAX);
 	op->args.is_exclusive = record_number(&r, "exclusive") != 0;

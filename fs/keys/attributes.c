@@ -390,6 +390,13 @@ void attributes_lend(const struct attributes *a, struct ring_args *args)
 	args->item = (struct ring_bytes){a->item.base, a->item.len};
 }
 
+uint8_t attributes_resets(const struct tree *t, const struct attributes *a)
+{
+	return a->args.priority == 0 && ring_level(t->ring) >= RING_LEVEL_1_2
+		       ? a->sets & RING_SETS_PRIORITY
+		       : 0;
+}
+
 void attributes_finish(struct attributes *a)
 {
 	for (const struct attribute *g = NULL; (g = attribute_next_given(g));)

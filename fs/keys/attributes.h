@@ -50,6 +50,9 @@ int attributes_parse(struct attributes *a, const struct attributes_key *key,
 
 /* Lend a to an operation. */
 void attributes_lend(const struct attributes *a, struct ring_args *args);
+/* Get args.sets for a RING_SUBMIT: a priority of 0 that was given replaces that
+ * of a key which is submitted again. */
+uint8_t attributes_resets(const struct tree *t, const struct attributes *a);
 void attributes_finish(struct attributes *a);
 
 /* For an upgrade. They must be the last that a file saves. */

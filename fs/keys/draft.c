@@ -189,6 +189,7 @@ static void send_news(struct draft *d)
 	if (d->key_id == 0) {
 		op->args.queue = d->is.queue;
 		attributes_lend(&d->attributes, &op->args);
+		op->args.sets = attributes_resets(d->tree, &d->attributes);
 		op->args.is_complete = op->args.is_again && !d->is_partial;
 	} else if (d->attributes.sets != 0) {
 		op += d->is_dirty;

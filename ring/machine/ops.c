@@ -248,6 +248,10 @@ static int submit_again(struct act *a, const struct queue *q)
 	if (op->args.group.len > 0)
 		set_group(a);
 	again_submit(a->k, a->key, op);
+	/* What is kept apart cannot say 0. No run depends on its own priority,
+	 * so the key can have this one at once. */
+	if (op->args.sets & RING_SETS_PRIORITY && op->args.priority == 0)
+		a->key->priority = a->key->extra->again->priority = 0;
 	schedule_end(a->k, a->key, &was, false);
 	return 0;
 }

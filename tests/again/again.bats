@@ -188,6 +188,29 @@ note_is() { # TEXT
 	wait_for 10 grep -qx 1 "$Q/status/waiting"
 }
 
+@test "again=1: a priority of 0 counts if it is given, also while the key runs" {
+	need setfattr
+	alone again=1
+	priority_is() { ringfs show -Q q k | grep -qE "^priority +$1\$"; }
+	ringfs submit -Q q --priority 5 k
+	ringfs submit -Q q k
+	priority_is 5
+	ringfs submit -Q q --priority 0 k
+	priority_is 0
+	ringfs submit -Q q --priority 5 k
+	{ setfattr -n user.ring.priority -v 0 /dev/fd/5; } 5>"$Q/submit/k"
+	wait_for 10 priority_is 0
+
+	ringfs submit -Q q --priority 5 k other
+	exec 5<>"$Q/next"
+	ringfs submit -Q q --priority 7 k
+	echo '{"key": "k", "priority": 0}' | ringfs submit -Q q --jsonl -
+	mv "$Q/owned/k" "$Q/done/"
+	exec 5>&-
+	priority_is 0
+	[ "$(ringfs list -Q q | xargs)" = "other k" ]
+}
+
 @test "submit --again says why it refuses a group or a dependency" {
 	alone again=1
 	ringfs submit -Q q --group a --note old k newer

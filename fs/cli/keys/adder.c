@@ -54,6 +54,15 @@ const char *adder_afters_flaw(const char *const *after, size_t n)
 	return is_long ? "the names take more than 180 KiB together" : NULL;
 }
 
+/* A priority of 0 replaces that of a key which is submitted again. */
+static bool is_given(const struct adder *a, const struct attribute *g,
+		     const struct ring_args *args)
+{
+	return attribute_is_set(g, args) ||
+	       (g->kind == KIND_PRIORITY && args->sets & g->sets &&
+		a->m->queue != NULL);
+}
+
 void adder_add(struct adder *a, const struct new_key *key)
 {
 	struct text *out = &a->records;
@@ -64,7 +73,7 @@ void adder_add(struct adder *a, const struct new_key *key)
 	for (const struct attribute *g = NULL; (g = attribute_next_given(g));) {
 		struct text value = {0};
 
-		if (!attribute_is_set(g, &key->args))
+		if (!is_given(a, g, &key->args))
 			continue;
 		attribute_format(g, &key->args, &value);
 		record_add(out, g->name, value.base, value.len);
