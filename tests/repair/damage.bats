@@ -383,8 +383,11 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	one_node
 	join_node b a
 	wait_for 20 voters a 2
+	local herald
+	herald=$(herald_of a)
 	crash_node b
 	crash_node a
 	rm -r "$(state_dir a)"
 	one_node
+	wait_for 20 gone "$herald" # it tells b of the death, in vain
 }

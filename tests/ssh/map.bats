@@ -331,7 +331,8 @@ has_no_job() { # K
 	: >mended
 	ann_on 1 sh -c 'export RINGFS=$(echo /var/tmp/ringfs-*/mnt)
 		ringfs retry -Q q 1 && timeout 60 ringfs wait -Q q 1'
-	ann_on 1 sh -c 'kill -KILL $(grep -lsz ^RINGFS_MAP_ROLE=r /proc/[0-9]*/environ | cut -d / -f 3)'
+	ann_on 1 sh -c 'kill -KILL $(grep -lsz ^RINGFS_MAP_ROLE=r /proc/[0-9]*/environ | cut -d / -f 3)' ||
+		true # some of them end with the first
 	wait_for 30 grep -q 'ended too early' out.err
 	rm hold
 	wait $job || status=$?
