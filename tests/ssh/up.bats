@@ -193,3 +193,19 @@ cluster_of() { # K
 	as_ann ringfs up n1
 	[ -d removed ]
 }
+
+@test "an agent that comes while its place is removed waits, and makes it again" {
+	logins 1
+	cat >remover <<-'EOF'
+		place=/var/tmp/ringfs-$(id -u)-$(uname -n)-up
+		mkdir -m 700 "$place" && exec flock "$place" sh -c '
+			echo locked
+			until grep -q -- "-> FLOCK .*:$(stat -c %i "$0") " /proc/locks; do sleep 0.1; done
+			[ -x "$0/ringfs" ] && rm -r "$0"' "$place"
+	EOF
+	ann_on 1 sh <remover >said 3>&- &
+	local remover=$!
+	wait_for 20 test -s said
+	as_ann ringfs up n1
+	wait $remover
+}

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <sysexits.h>
@@ -34,10 +35,10 @@ struct agent {
 	struct frames wire;
 	struct job job;
 	struct report report;
-	int callers;   /* our lock */
-	int listener;  /* holds the port until the node needs it */
-	unsigned port; /* that one */
-	bool moves;    /* it is another than the node has */
+	int entered, callers; /* our locks */
+	int listener;	      /* holds the port until the node needs it */
+	unsigned port;	      /* that one */
+	bool moves;	      /* it is another than the node has */
 	bool has_job, works, is_over;
 	uint64_t heard_ms, report_ms, soon_ms;
 
@@ -378,8 +379,12 @@ static void tidy_up(struct agent *a)
 		reap_starter(a);
 	if (place_holder_of(a->callers) != 0 || place_has(a->place, "guest"))
 		return;
-	if (!place_has(a->own_dir, "state/started") &&
-	    !(is_up && instance_has_served(a->own_dir)))
+	if (place_has(a->own_dir, "state/started") ||
+	    (is_up && instance_has_served(a->own_dir)))
+		return;
+	/* The next caller may just be coming. That of a batch tries again. */
+	if (!is_up || flock(a->entered, LOCK_EX | LOCK_NB) == 0 ||
+	    errno != EWOULDBLOCK)
 		destroy(a);
 }
 
@@ -512,13 +517,15 @@ static int run_agent(int argc, char **argv)
 		cli_usage("agent", "only 'up', 'down' and 'map' use this verb");
 	a.place = argv[1];
 	a.up_place = argv[2][0] != '\0' ? argv[2] : NULL;
-	find_nodes(&a);
-	a.callers = place_lock(a.place, "callers", F_RDLCK);
+	a.entered = place_enter(a.place);
+	a.callers =
+		a.entered < 0 ? -1 : place_lock(a.place, "callers", F_RDLCK);
 	if (a.callers < 0) {
 		cli_say("agent", "%s: %s", a.place, strerror(errno));
 		return EX_OSERR;
 	}
 	place_program();
+	find_nodes(&a);
 	unsetenv("NOTIFY_SOCKET");
 	signal(SIGPIPE, SIG_IGN);
 	signal(SIGHUP, SIG_IGN);
@@ -530,6 +537,7 @@ static int run_agent(int argc, char **argv)
 	while (!a.is_over)
 		turn(&a);
 	close(a.callers);
+	close(a.entered);
 	while (frames_flush(&a.wire) == 0 && a.wire.unsent.len > 0 &&
 	       poll(&(struct pollfd){STDOUT_FILENO, POLLOUT, 0}, 1, REPORT_MS) >
 		       0)

@@ -6,6 +6,7 @@
 #include <ftw.h>
 #include <poll.h>
 #include <signal.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <sysexits.h>
@@ -15,8 +16,9 @@
 #include "fs/cli/proc.h"
 #include "gossip/base/util.h"
 
-#define END_MS	10000
-#define STEP_MS 2
+#define END_MS	    10000
+#define STEP_MS	    2
+#define ENTRIES_MAX 3 /* times that a place may vanish before it is entered */
 
 const char *place_path(const char *dir, const char *name)
 {
@@ -64,6 +66,45 @@ int place_write(const char *dir, const char *name, const void *bytes, size_t n)
 		unlink(draft);
 	free(draft);
 	return rc;
+}
+
+static void restore_program(const char *dir)
+{
+	struct text bytes = {0};
+
+	if (strcmp(place_program(), place_path(dir, "ringfs")) == 0 &&
+	    !place_has(dir, "ringfs") &&
+	    cli_read_file(AT_FDCWD, "/proc/self/exe", &bytes) == 0 &&
+	    place_write(dir, "ringfs", bytes.base, bytes.len) == 0)
+		chmod(place_program(), 0700);
+	text_finish(&bytes);
+}
+
+int place_enter(const char *dir)
+{
+	for (int i = 0; i < ENTRIES_MAX; i++) {
+		struct stat held, named;
+
+		mkdir(dir, 0700);
+		int fd = open(dir,
+			      O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+
+		if (fd < 0)
+			continue;
+		if (fstat(fd, &held) < 0 || held.st_uid != geteuid()) {
+			close(fd);
+			errno = EPERM;
+			return -1;
+		}
+		if (flock(fd, LOCK_SH) <
+			    0 || /* It is a file system without locks. */
+		    (lstat(dir, &named) == 0 && named.st_ino == held.st_ino)) {
+			restore_program(dir);
+			return fd;
+		}
+		close(fd);
+	}
+	return -1;
 }
 
 int place_lock(const char *dir, const char *name, short type)

@@ -30,6 +30,11 @@ bool place_file_is(const char *path, const void *bytes, size_t n);
 /* Replace a file unless it is like that, so that a reader sees all or none. */
 int place_write(const char *dir, const char *name, const void *bytes, size_t n);
 
+/* Take a shared flock(2) on the place, and return its descriptor, or -1. Whoever
+ * removes an unused place of `up` has an exclusive one, so this waits for that, and
+ * then makes the place again, with this program if it lay there. */
+int place_enter(const char *dir);
+
 /* Wait for a lock, F_RDLCK or F_WRLCK, and return its descriptor, or -1. */
 int place_lock(const char *dir, const char *name, short type);
 /* Return another process that has a lock on the file; 0 if there is none. It
