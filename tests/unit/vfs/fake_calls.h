@@ -331,7 +331,7 @@ uint64_t ring_began_us(const struct ring *r, const struct ring_key *key)
 size_t ring_bars(const struct ring *r, uint32_t queue, struct ring_bar *out,
 		 size_t most)
 {
-	abort();
+	return 0;
 }
 
 enum ring_hold ring_key_hold(const struct ring *r, const struct ring_key *key,
