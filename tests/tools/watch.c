@@ -23,6 +23,7 @@
 #include <string.h>
 #include <sys/inotify.h>
 #include <sys/ioctl.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #define BUFFER_SIZE (4 * 1024 * 1024)
@@ -122,6 +123,8 @@ int main(int argc, char **argv)
 		fprintf(stderr, "usage: watch [-a] PATH...\n");
 		return 64;
 	}
+	/* Below the herald, it would let the queue overflow on a busy machine. */
+	setpriority(PRIO_PROCESS, 0, -20);
 	int fd = inotify_init1(IN_CLOEXEC);
 	for (int i = first; i < argc; i++) {
 		int wd = inotify_add_watch(fd, argv[i], mask);
