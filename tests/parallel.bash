@@ -8,6 +8,10 @@
 # end. A job for each test would cost too much: bats reads the whole file twice
 # whenever it starts.
 #
+# A test that makes a mount namespace gets copies of all mounts, which keep the
+# daemons of other tests from seeing an unmount. So with OWN_MOUNTS=1, each job has
+# a namespace of its own, if it may.
+#
 # A bats test that only ran out of patience (`late` in helper.bash) is run once
 # more at the end, alone, and its line says "# second try". No other failure is.
 set -u
@@ -91,12 +95,15 @@ try_again() { # LOG FILE NUMBER NAME
 }
 
 main() {
-	local jobs log file test late=() number name logs
+	local jobs log file test late=() number name logs apart=()
+	local own_netns='mount -t tmpfs --mkdir none /run/netns && exec "$@"'
+	[ "${OWN_MOUNTS-}" != 1 ] || ! unshare --mount bash -c "$own_netns" - true 2>/dev/null ||
+		apart=(env -u OWN_MOUNTS unshare --mount bash -c "$own_netns" -)
 	mkdir -p "$FOLDER" || exit
 	jobs=$(plan "${@:3}")
 	mapfile -t logs < <(cut -d ' ' -f 1 <<<"$jobs")
 	rm -f "${logs[@]}"
-	xargs -P "$1" -L 1 bash -c 'run_job "$@"' - <<<"$jobs"
+	xargs -P "$1" -L 1 "${apart[@]}" bash -c 'run_job "$@"' - <<<"$jobs"
 	while read -r log file _; do
 		[[ $file == *.bats ]] || continue
 		while read -r test; do late+=("$log $file $test"); done < <(late_tests "$log")

@@ -227,7 +227,7 @@ shell_tests() { # FOLDER JOBS
 }
 
 real_tests() { # FOLDER JOBS [PATTERN]
-	real_files | grep -E "${3-.}" | shell_tests "$1" "$2"
+	real_files | grep -E "${3-.}" | OWN_MOUNTS=1 shell_tests "$1" "$2"
 }
 
 simulation() { # FOLDER
