@@ -60,6 +60,25 @@ ran() { # NOTE...
 	done
 }
 
+@test "a submission for a running key is in the backup, and runs after a restore" {
+	alone again=1 backoff=0
+	gated_worker -Q q
+	ringfs submit -Q q --note old k
+	wait_for 10 ran old
+	ringfs submit -Q q --note new k
+	ringfs backup saved
+	touch go-old go-new
+	end_worker
+	stop_node a
+	rm -r a/state
+	: >runs
+	start_node a --restore "$PWD/saved"
+	gated_worker -Q q
+	ringfs wait -Q q k
+	[ "$(tail -n 1 runs)" = new ]
+	end_worker
+}
+
 has_asked() { # PID: wait has had its first answer
 	grep -q 'submitted=' "trace-$1"
 }
