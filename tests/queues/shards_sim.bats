@@ -23,10 +23,10 @@ story() { # [WORKERS]
 	told <<<"$script"
 }
 
-told() {
+told() { # [OPTION...]
 	local script
 	script=$(cat)
-	run -0 "$SIM" queue < <(grep -v '^>' <<<"$script")
+	run -0 "$SIM" "$@" queue < <(grep -v '^>' <<<"$script")
 	sed -n 's/^> //p' <<<"$script" | output_is
 }
 
@@ -253,7 +253,8 @@ told() {
 @test "on 50 nodes, a join and a death move one node's share" {
 	local each=${EACH:-20}
 	local fewer=$((50 * each / 49))
-	told <<-EOF
+	# With seeds that 3 does not divide, a slice has one or two keys, not 1,024.
+	told --seed 3 <<-EOF
 		nodes 50
 		set spread=even
 		$(printf "work %d $((2 * each))\n" {1..49})
