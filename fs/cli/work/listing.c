@@ -156,13 +156,15 @@ static void list(struct loop *l)
 /* With --once: the listing had no key to take. Decide when to list again. */
 static void found_none(struct loop *l)
 {
-	if (offers.n_deferred > 0)
+	if (offers.n_deferred > 0) {
 		offers.linger_ms = POOL_NEVER;
-	else if (!l->is_once && work_awaits_probe(l->dir))
-		offers.linger_ms = boot_ms() + LINGER_MS;
-	else if (offers.is_last && !offers.is_stale)
+		return;
+	}
+	bool awaits_probe = !l->is_once && work_awaits_probe(l->dir);
+
+	if (!awaits_probe && offers.is_last && !offers.is_stale)
 		TELL(l, NULL, POOL_ON_URGED, .urge = POOL_DRAIN);
-	else if (work_is_elsewhere(l->dir))
+	else if (awaits_probe || work_is_elsewhere(l->dir))
 		offers.linger_ms = boot_ms() + LINGER_MS;
 }
 
