@@ -553,7 +553,7 @@ static int park_doubtful(struct act *a)
 	key_begin(a->k, a->key, &was);
 	extra_set_error(a->key, why, strlen(why));
 	schedule_park(a->k, a->key, ++a->k->token);
-	key_end(a->k, a->key, &was, false);
+	schedule_end(a->k, a->key, &was, false);
 	return 0;
 }
 

@@ -245,12 +245,14 @@ static void test_open_file(void)
 				     .note = "half",
 				     .note_len = 4,
 				     .args.is_again = 1};
+	static const enum ring_op_type ends[] = {RING_FINISH, RING_OFFER,
+						 RING_PARK};
 	uint32_t q = begin();
 
-	for (int i = 0; i < 2; i++) {
+	for (size_t i = 0; i < sizeof(ends) / sizeof(ends[0]); i++) {
 		check_int(ask(q, open), 0);
 		again(q, "whole");
-		step(q, i == 0 ? RING_FINISH : RING_OFFER);
+		step(q, ends[i]);
 		check_int(ask(q, open), -EALREADY);
 		is(q, RING_OFFERED, "whole");
 		step(q, RING_FINISH);
