@@ -218,7 +218,7 @@ none_in_d() {
 @test "random cancels leave no half key, descriptor or process" {
 	SEED=${SEED:-$((EPOCHSECONDS % 1000000))}
 	echo "# seed $SEED" >&3
-	start_on_disk
+	start_on_disk --op-timeout 60000
 	before=$(ls "/proc/$(pid_of a)/fd")
 	disk delay 8
 	"$TOOLS/cancel" "$M" "$SEED" $((${CANCELS:-400} / 8)) 8 ||

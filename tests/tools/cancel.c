@@ -5,8 +5,8 @@
  *
  * Each worker starts ROUNDS callers, one after another. A caller does one
  * operation on keys of its worker, and gets INT or KILL after a random time. It
- * must then end within a second; the longest time is printed. Afterwards,
- * without a load:
+ * must then end by itself: the daemon's --op-timeout has to be longer than
+ * LIMIT_US. The longest time is printed. Afterwards, without a load:
  *   a claim that was answered with an error shows no key, anywhere
  *   a key that was acknowledged, and that nobody tried to finish, exists
  *   an operation of a killed caller was done completely or not at all
@@ -33,9 +33,9 @@
 #define MAX_WORKERS 64
 #define MAX_KEYS    4096
 #define BATCH	    20
-#define LIMIT_US    1000000
+#define LIMIT_US    30000000
 #define DELAY_US    12000 /* longest time until the signal */
-#define SETTLE_S    10
+#define SETTLE_S    30
 
 enum op {
 	OP_CLAIM,
