@@ -3,11 +3,15 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
+#include <stdalign.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "gossip/base/util.h"
 
 #define BUSY_MS	     1000 /* an administrator's sqlite3 may be open */
 #define SHRINK_STEPS 16
@@ -44,9 +48,81 @@ int db_run(sqlite3 *db, const char *sql)
 	return db_err(db, sqlite3_exec(db, sql, NULL, NULL, NULL));
 }
 
+/* ---- SQLite's own file system, with a flush after each FLUSH_BYTES ---- */
+
+static sqlite3_vfs *unix_vfs, paced_vfs;
+
+/* It stands behind the file of unix_vfs. */
+struct pacing {
+	sqlite3_io_methods methods;
+	const sqlite3_io_methods *unix_methods;
+	size_t n_unflushed;
+};
+
+static struct pacing *pacing_of(sqlite3_file *file)
+{
+	return (struct pacing *)file->pMethods;
+}
+
+static int paced_sync(sqlite3_file *file, int flags)
+{
+	pacing_of(file)->n_unflushed = 0;
+	return pacing_of(file)->unix_methods->xSync(file, flags);
+}
+
+static int paced_write(sqlite3_file *file, const void *bytes, int n,
+		       sqlite3_int64 at)
+{
+	struct pacing *p = pacing_of(file);
+	int rc = p->n_unflushed >= FLUSH_BYTES
+			 ? paced_sync(file, SQLITE_SYNC_NORMAL)
+			 : SQLITE_OK;
+
+	p->n_unflushed += (size_t)n;
+	return rc == SQLITE_OK ? p->unix_methods->xWrite(file, bytes, n, at)
+			       : rc;
+}
+
+static int paced_open(sqlite3_vfs *vfs, const char *name, sqlite3_file *file,
+		      int flags, int *out_flags)
+{
+	int rc = unix_vfs->xOpen(unix_vfs, name, file, flags, out_flags);
+	struct pacing *p = (struct pacing *)((char *)file + vfs->szOsFile) - 1;
+
+	if (rc != SQLITE_OK)
+		return rc;
+	*p = (struct pacing){*file->pMethods, file->pMethods, 0};
+	p->methods.xWrite = paced_write;
+	p->methods.xSync = paced_sync;
+	file->pMethods = &p->methods;
+	return SQLITE_OK;
+}
+
+static void set_up_sqlite(void)
+{
+	const size_t align = alignof(struct pacing);
+
+	/* Its statistics would take a lock for each allocation. */
+	sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
+	unix_vfs = mem_check(sqlite3_vfs_find("unix-excl"));
+	paced_vfs = *unix_vfs;
+	paced_vfs.zName = "paced";
+	paced_vfs.szOsFile =
+		(int)(((size_t)unix_vfs->szOsFile + align - 1) / align * align +
+		      sizeof(struct pacing));
+	paced_vfs.xOpen = paced_open;
+	sqlite3_vfs_register(&paced_vfs, 0);
+}
+
+/* ---- Connections ---- */
+
 static int connect_to(const char *path, int flags, sqlite3 **out)
 {
-	int rc = sqlite3_open_v2(path, out, flags, "unix-excl");
+	static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+	pthread_once(&once, set_up_sqlite);
+	int rc = sqlite3_open_v2(path, out, flags | SQLITE_OPEN_NOMUTEX,
+				 paced_vfs.zName);
 
 	return db_err(*out, rc);
 }

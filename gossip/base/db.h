@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* SQLite as this project uses it: one file, written by one connection, with a
- * write-ahead log. A commit costs one flush, and readers in this process
- * neither block the writer nor wait for it.
+ * write-ahead log. A commit costs one flush, or one for each FLUSH_BYTES, and
+ * readers in this process neither block the writer nor wait for it.
  *
  * Other processes cannot open the file meanwhile. To let them in, SQLite would
  * map a file in which all of them keep an index of the log. If the disk is

@@ -39,6 +39,10 @@ char *xstrdup(const char *s);
 /* Like asprintf(); free() releases the result. */
 char *xasprintf(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
+/* A large file is flushed whenever so much was written to it. A disk serves the
+ * flushes of all files in turn, so a large one would hold up the log. */
+#define FLUSH_BYTES (2u << 20)
+
 /* Write all n bytes to fd. 0 or a negative errno. */
 int write_all(int fd, const char *bytes, size_t n);
 

@@ -16,6 +16,7 @@
 
 static const char *const sql[STORE_N_STMTS] = {
 	[STORE_OLD] = "SELECT sum FROM keys WHERE life = ?1",
+	[STORE_NEWEST] = "SELECT max(life) FROM keys",
 	[STORE_PUT] = "REPLACE INTO keys VALUES (?1, ?2, ?3)",
 	[STORE_DELETE] = "DELETE FROM keys WHERE life = ?1",
 	[STORE_PUT_STATE] = "REPLACE INTO states VALUES (?1, ?2, ?3)",
@@ -104,15 +105,29 @@ static int uncount(struct store *s, uint64_t life, struct store_census *c)
 	return rc;
 }
 
+static int find_newest(struct store *s, int64_t *life)
+{
+	sqlite3_stmt *stmt = stmt_of(s, STORE_NEWEST);
+	int rc = stmt != NULL ? sqlite3_step(stmt) : SQLITE_NOMEM;
+
+	if (rc == SQLITE_ROW)
+		*life = sqlite3_column_int64(stmt, 0);
+	sqlite3_reset(stmt);
+	return rc == SQLITE_ROW ? SQLITE_OK : rc;
+}
+
+/* No record is under a life above *newest, so most new keys need no search. */
 static int write_record(struct store *s, struct bytes_in *r,
-			struct store_census *c)
+			struct store_census *c, int64_t *newest)
 {
 	uint64_t life = bytes_u64(r);
 	uint32_t len = bytes_u32(r);
 	const uint8_t *bytes = bytes_take(r, len);
-	int rc = uncount(s, life, c);
+	int rc = (int64_t)life > *newest ? SQLITE_DONE : uncount(s, life, c);
 
 	assert(!r->bad);
+	if ((int64_t)life > *newest)
+		*newest = (int64_t)life;
 	if (rc != SQLITE_ROW && (rc != SQLITE_DONE || len == 0))
 		return rc == SQLITE_DONE ? SQLITE_OK : rc;
 	sqlite3_stmt *stmt = stmt_of(s, len > 0 ? STORE_PUT : STORE_DELETE);
@@ -132,10 +147,11 @@ static int write_all(struct store *s, const struct store_batch *b,
 		     struct store_census *c)
 {
 	struct bytes_in r = bytes_in_of(b->records.base, b->records.len);
-	int rc = SQLITE_OK;
+	int64_t newest = 0;
+	int rc = find_newest(s, &newest);
 
 	for (size_t i = 0; rc == SQLITE_OK && i < b->n_records; i++)
-		rc = write_record(s, &r, c);
+		rc = write_record(s, &r, c, &newest);
 	assert(rc != SQLITE_OK || bytes_left(&r) == 0);
 	if (rc == SQLITE_OK)
 		rc = put_state(s, STORE_MACHINE, &b->meta);

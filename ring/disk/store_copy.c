@@ -3,7 +3,7 @@
  *
  * The sender reads in one transaction. So it sends the store as of one index,
  * however long that takes, and writes can go on meanwhile. The receiver writes
- * into a folder of its own without flushing. It flushes once, when its census
+ * into a folder of its own, without a journal. The copy counts when its census
  * equals the sender's: the number of all records, and the sum of their
  * checksums, each over life and record. */
 #include "ring/disk/store_impl.h"

@@ -19,6 +19,7 @@
 
 enum store_stmt {
 	STORE_OLD,
+	STORE_NEWEST,
 	STORE_PUT,
 	STORE_DELETE,
 	STORE_PUT_STATE,

@@ -196,12 +196,26 @@ static int catch_up(const struct cli *c)
 	return allows_stale ? EX_OK : EX_TEMPFAIL;
 }
 
+/* The file may be on the disk of the node's log. */
+static int write_paced(int out, const char *bytes, size_t n,
+		       size_t *n_unflushed)
+{
+	int rc = write_all(out, bytes, n);
+
+	*n_unflushed += n;
+	if (rc != 0 || *n_unflushed < FLUSH_BYTES)
+		return rc;
+	*n_unflushed = 0;
+	return fdatasync(out) < 0 && errno != EINVAL ? -errno : 0;
+}
+
 /* Returns the exit status. */
 static int copy(const struct cli *c, int ctl, int out)
 {
 	struct backup_reader checker = {0};
 	char *bytes = xmalloc(READ_BYTES);
 	int rc = write_all(ctl, "backup\n", 7), written = 0;
+	size_t n_unflushed = 0;
 	ssize_t n;
 
 	while (rc == 0 && written == 0 &&
@@ -209,7 +223,8 @@ static int copy(const struct cli *c, int ctl, int out)
 		if (n > 0 && backup_feed(&checker, bytes, (size_t)n) != 0)
 			rc = -EUCLEAN;
 		else if (n > 0)
-			written = write_all(out, bytes, (size_t)n);
+			written = write_paced(out, bytes, (size_t)n,
+					      &n_unflushed);
 		else if (errno == EAGAIN || errno == EINTR)
 			poll(NULL, 0, PAUSE_MS);
 		else

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <sys/syscall.h>
 
-#include "gossip/base/mem.h"
+#include "gossip/base/util.h"
 #include "ring/ring.h"
 #include "tests/unit/scratch.h"
 
@@ -34,8 +34,13 @@ static bool strikes(void)
 	return true;
 }
 
+static size_t n_unflushed, most_unflushed;
+
 static ssize_t write_at(int fd, const void *bytes, size_t n, off_t at)
 {
+	n_unflushed += n;
+	if (n_unflushed > most_unflushed)
+		most_unflushed = n_unflushed;
 	if (strikes()) {
 		if (!fault.half)
 			return -1;
@@ -67,6 +72,7 @@ ssize_t write(int fd, const void *bytes, size_t n)
 int fdatasync(int fd)
 {
 	(void)fd;
+	n_unflushed = 0;
 	return strikes() && !fault.half ? -1 : 0;
 }
 
@@ -605,6 +611,10 @@ static void test_large(void)
 	check_int(pwrite(fd, "\1", 1, 39), 1);
 	close(fd);
 	check_int(open_and_load(path), -EUCLEAN);
+	check(most_unflushed < 2 * (size_t)FLUSH_BYTES, "%zu bytes at once",
+	      most_unflushed);
+	ok("a large transaction is flushed in pieces, and so is its "
+	   "checkpoint");
 	ok("the pages of a large store are checked while it is loaded");
 }
 
@@ -618,6 +628,7 @@ static void body(uint64_t given)
 	test_flips();
 	test_short_files();
 	test_other_format();
+	n_unflushed = most_unflushed = 0;
 	test_large();
 }
 
