@@ -196,11 +196,15 @@ struct ring_after {
 size_t ring_key_after(const struct ring *r, const struct ring_key *key,
 		      struct ring_after out[RING_AFTER_MAX]);
 
-/* List the blocked keys of a queue that wait for a parked key, directly or
- * through other blocked keys, as a new array of *n; free() releases it. One that
- * also waits for keys that can run may be listed only when those have ended.
- * It takes time for each blocked key. */
-uint64_t *ring_list_stuck(const struct ring *r, uint32_t queue, size_t *n);
+/* List the keys of a queue that may be stuck, in no order. The *n ids are borrowed
+ * until the next run. */
+const uint64_t *ring_list_blocked(const struct ring *r, uint32_t queue,
+				  size_t *n);
+
+/* Does the key wait for a parked key, directly or through other blocked keys? One
+ * that also waits for keys that can run may count only when those have ended. The
+ * answer may be as old as the last list of blocked keys. */
+bool ring_is_stuck(const struct ring *r, uint64_t id);
 
 /* ---- Groups ---- */
 

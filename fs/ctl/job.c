@@ -18,8 +18,10 @@
 /* The load of a full part. That of the smallest one is 1. */
 #define FULL_LOAD 256
 
-/* Among a million keys, an operation takes up to 20 us. */
-#define SLICE_ITEMS 512
+/* Among a million keys, an operation takes up to 20 us; one that makes a key takes
+ * less. */
+#define SLICE_ITEMS    256
+#define SLICE_NEW_KEYS 512
 
 /* A user with jobs. */
 struct sender {
@@ -493,9 +495,9 @@ static size_t part_items_of(const struct batch_item *items, size_t n)
 		n_ops += batch_n_ops(&items[i]);
 		n_making += makes_key(&items[i]);
 	}
-	return n_ops > RING_OPS_MAX && (n_making == 0 || n_making == n)
-		       ? SLICE_ITEMS
-		       : n;
+	if (n_ops <= RING_OPS_MAX || (n_making > 0 && n_making < n))
+		return n;
+	return n_making > 0 ? SLICE_NEW_KEYS : SLICE_ITEMS;
 }
 
 void job_run(struct call *c, struct batch_item *items, size_t n,

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "fs/ctl/stuck.h"
 #include "gossip/base/name.h"
 #include "gossip/base/util.h"
 
@@ -24,10 +25,11 @@ struct watch {
 
 	uint64_t *stuck; /* the ids of such keys, sorted */
 	size_t n_stuck;
-	uint64_t stuck_index; /* of the log when they were listed */
-	uint64_t stuck_ms;    /* they are not listed again before this time */
-	struct text counts;   /* the last record of that kind */
-	uint64_t counts_ms;   /* the next one waits until then */
+	struct stuck_search search; /* for the next such list */
+	uint64_t stuck_index;	    /* of the log when the last search began */
+	uint64_t stuck_ms;  /* they are not listed again before this time */
+	struct text counts; /* the last record of that kind */
+	uint64_t counts_ms; /* the next one waits until then */
 };
 
 static struct text *output(const struct watch *w)
@@ -189,42 +191,52 @@ static void report_missing(struct watch *w, const uint64_t *ids, size_t n,
 	}
 }
 
-/* Keys mostly stand in the order of their submission already. */
-static void sort_ids(uint64_t *ids, size_t n)
+static void set_stuck(struct watch *w, uint64_t *ids, size_t n)
 {
-	size_t i = 1;
+	uint64_t *former = w->stuck;
+	size_t n_former = w->n_stuck;
 
-	while (i < n && ids[i - 1] < ids[i])
-		i++;
-	if (i < n)
-		qsort(ids, n, sizeof(*ids), compare_ids);
+	w->stuck = ids;
+	w->n_stuck = n;
+	report_missing(w, ids, n, former, n_former);
+	report_missing(w, former, n_former, ids, n);
+	free(former);
 }
 
 /* A key gets stuck without a change of its own, even by one in another queue,
  * so the list is made anew after any entry of the log. That takes time for each
- * blocked key, and is done the less often, the more there are. */
-static uint64_t list_stuck(struct watch *w, const struct ring_queue *q,
-			   uint64_t now_ms)
+ * blocked key, and is done the less often, the more there are. Returns whether the
+ * list is up to date, or has just been made. */
+static bool list_stuck(struct watch *w, const struct ring_queue *q,
+		       uint64_t now_ms, uint64_t *due_ms)
 {
-	uint64_t *former = w->stuck;
-	size_t n_former = w->n_stuck;
 	struct ring_status status;
+	size_t n = 0;
 
-	if (q->n_blocked == 0 && n_former == 0)
-		return UINT64_MAX;
+	*due_ms = UINT64_MAX;
+	if (q->n_blocked == 0 && w->n_stuck == 0) {
+		stuck_finish(&w->search);
+		return true;
+	}
 	ring_status(w->ring, &status);
-	if (status.index == w->stuck_index)
-		return UINT64_MAX;
-	if (now_ms < w->stuck_ms)
-		return w->stuck_ms;
-	w->stuck_index = status.index;
+	if (!stuck_is_searching(&w->search)) {
+		if (status.index == w->stuck_index)
+			return true;
+		*due_ms = w->stuck_ms;
+		if (now_ms < w->stuck_ms)
+			return false;
+		w->stuck_index = status.index;
+		stuck_begin(&w->search, w->ring, w->queue);
+	}
+	uint64_t *ids = stuck_continue(&w->search, w->ring, &n);
+
+	*due_ms = now_ms;
+	if (ids == NULL)
+		return false;
+	set_stuck(w, ids, n);
 	w->stuck_ms = now_ms + STUCK_MS + q->n_blocked / STUCK_PER_MS;
-	w->stuck = ring_list_stuck(w->ring, w->queue, &w->n_stuck);
-	sort_ids(w->stuck, w->n_stuck);
-	report_missing(w, w->stuck, w->n_stuck, former, n_former);
-	report_missing(w, former, n_former, w->stuck, w->n_stuck);
-	free(former);
-	return UINT64_MAX;
+	*due_ms = status.index == w->stuck_index ? UINT64_MAX : w->stuck_ms;
+	return true;
 }
 
 /* ---- Counts ---- */
@@ -284,6 +296,7 @@ void watch_destroy(struct watch *w)
 	if (w == NULL)
 		return;
 	free(w->stuck);
+	stuck_finish(&w->search);
 	text_finish(&w->counts);
 	free(w);
 }
@@ -355,9 +368,9 @@ uint64_t watch_tick(struct watch *w, uint64_t now_ms)
 	if (w->has_missed)
 		text_puts(output(w), "missed\n");
 	w->has_missed = false;
-	uint64_t stuck_ms = list_stuck(w, q, now_ms);
+	uint64_t stuck_ms = 0;
 	/* While the list is old, its keys may have been freed. */
-	size_t n_stuck = stuck_ms == UINT64_MAX ? w->n_stuck : 0;
+	size_t n_stuck = list_stuck(w, q, now_ms, &stuck_ms) ? w->n_stuck : 0;
 
 	return least(stuck_ms, report_counts(w, q, n_stuck, now_ms));
 }

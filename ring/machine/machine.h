@@ -314,7 +314,9 @@ bool machine_shards(const struct machine *k, uint32_t queue,
 		    struct ring_shards *out);
 size_t machine_key_after(const struct machine *k, const struct ring_key *key,
 			 struct ring_after out[RING_AFTER_MAX]);
-uint64_t *machine_list_stuck(struct machine *k, uint32_t queue, size_t *n);
+const uint64_t *machine_list_blocked(struct machine *k, uint32_t queue,
+				     size_t *n);
+bool machine_is_stuck(struct machine *k, uint64_t id);
 
 /* Does the policy of the queue let a key start? */
 bool machine_may_start(const struct machine *k, uint32_t queue);

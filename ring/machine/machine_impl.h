@@ -241,7 +241,7 @@ struct after {
 	uint32_t n_open, n_failed; /* of the edges, as they were told */
 	bool is_linked;
 	uint8_t wait;  /* as what they are linked; private to depend.c */
-	bool is_stuck; /* as machine_list_stuck() found in this walk */
+	bool is_stuck; /* as machine_is_stuck() found in this walk */
 	uint64_t walk;
 	struct edge {
 		struct target target;

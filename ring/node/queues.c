@@ -217,9 +217,15 @@ size_t ring_key_after(const struct ring *r, const struct ring_key *key,
 	return machine_key_after(r->keys, key, out);
 }
 
-uint64_t *ring_list_stuck(const struct ring *r, uint32_t queue, size_t *n)
+const uint64_t *ring_list_blocked(const struct ring *r, uint32_t queue,
+				  size_t *n)
 {
-	return machine_list_stuck(r->keys, queue, n);
+	return machine_list_blocked(r->keys, queue, n);
+}
+
+bool ring_is_stuck(const struct ring *r, uint64_t id)
+{
+	return machine_is_stuck(r->keys, id);
 }
 
 enum ring_hold ring_key_hold(const struct ring *r, const struct ring_key *key,

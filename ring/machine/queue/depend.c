@@ -727,24 +727,25 @@ static bool may_be_stuck(const struct machine *k, size_t n)
 	return false;
 }
 
-uint64_t *machine_list_stuck(struct machine *k, uint32_t queue, size_t *n)
+const uint64_t *machine_list_blocked(struct machine *k, uint32_t queue,
+				     size_t *n)
 {
 	const struct queue *q = queue_live(k, queue);
-	size_t n_blocked = q != NULL ? q->stages[STAGE_BLOCKED].n : 0;
 
-	if (!may_be_stuck(k, n_blocked))
-		n_blocked = 0;
-	uint64_t *out = xmalloc((n_blocked + 1) * sizeof(*out));
-
-	k->n_walks++;
-	*n = 0;
-	for (size_t i = 0; i < n_blocked; i++) {
-		uint64_t id = q->stages[STAGE_BLOCKED].at[i];
-
-		if (is_stuck(k, machine_find_id(k, id)))
-			out[(*n)++] = id;
+	*n = q != NULL ? q->stages[STAGE_BLOCKED].n : 0;
+	if (*n == 0 || !may_be_stuck(k, *n)) {
+		*n = 0;
+		return NULL;
 	}
-	return out;
+	k->n_walks++;
+	return q->stages[STAGE_BLOCKED].at;
+}
+
+bool machine_is_stuck(struct machine *k, uint64_t id)
+{
+	struct ring_key *key = machine_find_id(k, id);
+
+	return key != NULL && stays_blocked(key) && is_stuck(k, key);
 }
 
 /* ---- The store ---- */

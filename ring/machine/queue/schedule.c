@@ -19,7 +19,10 @@
 
 #include "gossip/base/util.h"
 
-#define STEPS_MAX 1024 /* of each kind, in one entry */
+/* Of each kind, in one entry. Among a million keys, a step takes up to 20 us, and
+ * a caller waits for about five entries. */
+#define STEPS_MAX	  512
+#define STEPS_MAX_LEVEL_3 1024
 
 /* ---- One key ---- */
 
@@ -353,12 +356,15 @@ void schedule_run(struct machine *k)
 	look(k, &busy);
 	if (busy.n == 0)
 		return;
+	size_t most =
+		k->level >= RING_LEVEL_1_2 ? STEPS_MAX : STEPS_MAX_LEVEL_3;
+
 	ids_sort(&busy);
 	for (uint32_t i = 0; i < busy.n; i++) {
 		struct queue *q = queue_at(k, (uint32_t)busy.at[i]);
 
 		queue_touch(k, q);
-		work(k, q, (STEPS_MAX + busy.n - 1) / busy.n);
+		work(k, q, (most + busy.n - 1) / busy.n);
 	}
 	ids_finish(&busy);
 	look(k, NULL);

@@ -298,9 +298,18 @@ static void test_texts(void)
 	ok("a policy reads back as it was written, and nonsense is refused");
 }
 
+static size_t count_stuck(uint32_t id)
+{
+	size_t n = 0, n_stuck = 0;
+	const uint64_t *ids = machine_list_blocked(g->k, id, &n);
+
+	for (size_t i = 0; i < n; i++)
+		n_stuck += machine_is_stuck(g->k, ids[i]);
+	return n_stuck;
+}
+
 static void test_after(void)
 {
-	size_t n;
 
 	begin();
 	add("a");
@@ -320,8 +329,7 @@ static void test_after(void)
 	add("late");
 	check_int(act(0, RING_KEEP, "b"), 0);
 	check_int(act(0, RING_PARK, "a"), 0);
-	free(machine_list_stuck(g->k, second, &n));
-	check_int(n, 2);
+	check_int(count_stuck(second), 2);
 	check_int(act(0, RING_KEEP, "a"), 0);
 	q = second;
 	order_is("m");
@@ -461,13 +469,12 @@ static void add_dependents(size_t n, bool is_chain)
 static void test_many(void)
 {
 	char name[24] = "a";
-	size_t n;
 
 	begin();
 	add("a");
-	add_dependents(3000, false);
+	add_dependents(1500, false);
 	check_int(act(0, RING_FINISH, "a"), 0);
-	check_int(queue()->n_parked, 1024);
+	check_int(queue()->n_parked, 512);
 	uint32_t first = q;
 
 	make("other");
@@ -478,14 +485,14 @@ static void test_many(void)
 
 	begin();
 	add("a");
-	add_dependents(4000, false);
+	add_dependents(2000, false);
 	check_int(act(0, RING_CANCEL, "a"), 0);
 	pass(1);
-	check_int(queue()->n_parked, 1 + 2048);
+	check_int(queue()->n_parked, 1 + 1024);
 	check_int(act(0, RING_RETRY, "a"), 0);
-	check_int(queue()->n_parked, 1024);
+	check_int(queue()->n_parked, 512);
 	pass(1);
-	check_int(queue()->n_blocked, 4000);
+	check_int(queue()->n_blocked, 2000);
 	end("a retry overtakes a cancellation that has not reached all keys");
 
 	begin();
@@ -493,12 +500,12 @@ static void test_many(void)
 	has_twin = false;
 	add_dependents(100000, false);
 	check_int(act(0, RING_CANCEL, "a"), 0);
-	for (int i = 1; i < 98; i++)
+	for (int i = 1; i < 196; i++)
 		pass(1);
 	check_int(queue()->n_parked, 1 + 100000);
 	check_int(act(0, RING_RETRY, "a"), 0);
-	check_int(queue()->n_blocked, 1024);
-	for (int i = 1; i < 98; i++)
+	check_int(queue()->n_blocked, 512);
+	for (int i = 1; i < 196; i++)
 		pass(1);
 	check_int(queue()->n_blocked, 100000);
 	end("a retry reaches 100,000 parked dependents in slices");
@@ -508,8 +515,7 @@ static void test_many(void)
 	has_twin = false;
 	add_dependents(100000, true);
 	check_int(act(0, RING_PARK, "a"), 0);
-	free(machine_list_stuck(g->k, q, &n));
-	check_int(n, 100000);
+	check_int(count_stuck(q), 100000);
 	for (size_t i = 0; i < 100000; i++) {
 		check_int(act(0, RING_KEEP, name), 0);
 		(void)snprintf(name, sizeof(name), "%zu", i);

@@ -376,7 +376,13 @@ uint64_t ring_ready_us(const struct ring *r, const struct ring_key *key)
 	abort();
 }
 
-uint64_t *ring_list_stuck(const struct ring *r, uint32_t queue, size_t *n)
+bool ring_is_stuck(const struct ring *r, uint64_t id)
+{
+	abort();
+}
+
+const uint64_t *ring_list_blocked(const struct ring *r, uint32_t queue,
+				  size_t *n)
 {
 	(void)r;
 	(void)queue;
