@@ -147,7 +147,8 @@ verb=(ring/{ring,queues}.h ring/settings fs/{text,cli} fs/ctl/record.h)
 room fs/front
 room fs/cli ring/{ring,queues}.h fs/{text,front} fs/ctl/{batch,record}.h fs/output/wire.h \
 	fs/status/word.h fs/daemon/config/cmdline.h fs/daemon/mount/mounts.h
-room fs/cli/keys "${verb[@]}" gossip/gossip.h fs/output/wire.h
+room fs/cli/wait "${verb[@]}"
+room fs/cli/keys "${verb[@]}" gossip/gossip.h fs/output/wire.h fs/cli/wait/spool.h
 room fs/cli/report "${verb[@]}" ring/shards.h fs/status/word.h
 room fs/cli/admin "${verb[@]}" ring/recover/recover.h gossip/gossip.h \
 	fs/backup fs/cluster/{inquiry,port}.h fs/daemon fs/daemon/{config,state}
@@ -156,7 +157,6 @@ room fs/cli/run "${verb[@]}" fs/front fs/herald/fence.h fs/daemon/sdnotify.h \
 room fs/cli/cron "${verb[@]}"
 room fs/cli/work "${verb[@]}" fs/herald/fence.h fs/daemon/mount/mounts.h \
 	fs/output/wire.h fs/cli/{run,cron}
-room fs/cli/wait "${verb[@]}"
 room fs/cli/items "${verb[@]}"
 room fs/cli/ssh "${verb[@]}" fs/daemon/mount/mounts.h
 room fs/cli/batch "${verb[@]}" fs/cli/ssh fs/cli/{wait,items} fs/cli/keys/adder.h fs/cli/work/pool.h

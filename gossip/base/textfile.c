@@ -12,19 +12,10 @@
 #define UTF8_BOM       "\xef\xbb\xbf"
 #define NO_BREAK_SPACE "\xc2\xa0"
 #define DOS_END	       "\x1a"
+#define PART_BYTES     (256u << 10)
 #define FIRST_CAP      (128u << 10)
 
 /* ---- Words ---- */
-
-bool span_take(struct span *s, const char *prefix)
-{
-	size_t n = strlen(prefix);
-
-	if (s->len < n || memcmp(s->at, prefix, n) != 0)
-		return false;
-	*s = span_after(*s, n);
-	return true;
-}
 
 static bool drop_suffix(struct span *s, const char *suffix)
 {
@@ -242,16 +233,10 @@ static int convert_utf16(struct text *x, char why[GOSSIP_ERRMSG_SIZE])
 
 /* ---- Reading ---- */
 
-struct tally {
-	size_t n_bytes;
-	size_t n_lines;
-	size_t line_bytes;
-};
-
 /* Count the bytes that were added to x since the last call. */
 static int check_limits(const struct text *x,
-			const struct textfile_limits *limits, struct tally *t,
-			char why[GOSSIP_ERRMSG_SIZE])
+			const struct textfile_limits *limits,
+			struct textfile_tally *t, char why[GOSSIP_ERRMSG_SIZE])
 {
 	bool nul_ends = !has_utf16_bom((struct span){x->base, x->len});
 
@@ -277,19 +262,36 @@ static int check_limits(const struct text *x,
 	return 0;
 }
 
-static int read_within(int fd, const struct textfile_limits *limits,
-		       struct text *out, char why[GOSSIP_ERRMSG_SIZE])
+/* Return the length of the whole lines with which x begins, if the rest of the text
+ * can be read without them; else 0. */
+static size_t part_len(const struct text *x)
 {
-	struct tally tally = {0};
+	struct span text = {x->base, x->len};
+	const char *end =
+		has_utf16_bom(text) ? NULL : memrchr(text.at, '\n', text.len);
+
+	return end != NULL ? (size_t)(end + 1 - text.at) : 0;
+}
+
+/* Read to the end; or until the text has enough bytes, and can be cut. */
+static int read_within(struct textfile_reader *r, size_t enough,
+		       char why[GOSSIP_ERRMSG_SIZE])
+{
 	char piece[16 << 10];
-	ssize_t n;
 	int rc = 0;
 
-	while (rc == 0 && (n = read(fd, piece, sizeof(piece))) != 0) {
+	while (rc == 0 && !r->is_over) {
+		if (r->text.len >= enough && part_len(&r->text) > 0)
+			break;
+		if (r->text.len >= enough)
+			enough *= 2;
+		ssize_t n = read(r->fd, piece, sizeof(piece));
+
+		r->is_over = n == 0;
 		if (n > 0) {
-			text_add(out, piece, (size_t)n);
-			rc = check_limits(out, limits, &tally, why);
-		} else if (errno != EINTR) {
+			text_add(&r->text, piece, (size_t)n);
+			rc = check_limits(&r->text, r->limits, &r->tally, why);
+		} else if (n < 0 && errno != EINTR) {
 			rc = gossip_refuse(why, -errno, "%s", strerror(errno));
 		}
 	}
@@ -297,19 +299,46 @@ static int read_within(int fd, const struct textfile_limits *limits,
 	return rc;
 }
 
+static int read_text(struct textfile_reader *r, size_t enough,
+		     char why[GOSSIP_ERRMSG_SIZE])
+{
+	int rc = read_within(r, enough, why);
+	struct span text = {r->text.base, r->text.len};
+
+	if (rc == 0 && is_marked_utf16(text))
+		return convert_utf16(&r->text, why);
+	if (rc == 0 && is_unmarked_utf16(text))
+		return gossip_refuse(why, -EILSEQ,
+				     "looks like UTF-16 without a byte order "
+				     "mark; save it as UTF-8");
+	return rc;
+}
+
+int textfile_read_part(struct textfile_reader *r, struct span *out,
+		       char why[GOSSIP_ERRMSG_SIZE])
+{
+	if (r->is_over)
+		return 0;
+	if (r->text.base == NULL)
+		r->text = make_room();
+	r->text.len -= r->n_given;
+	r->tally.n_bytes -= r->n_given;
+	memmove(r->text.base, r->text.base + r->n_given, r->text.len);
+	int rc = read_text(r, PART_BYTES, why);
+
+	r->n_given = r->is_over ? r->text.len : part_len(&r->text);
+	*out = (struct span){r->text.base, r->n_given};
+	return rc < 0 ? rc : 1;
+}
+
 int textfile_read(int fd, const struct textfile_limits *limits,
 		  struct text *out, char why[GOSSIP_ERRMSG_SIZE])
 {
-	*out = make_room();
-	int rc = read_within(fd, limits, out, why);
-	struct span text = {out->base, out->len};
+	struct textfile_reader r = {
+		.fd = fd, .limits = limits, .text = make_room()};
+	int rc = read_text(&r, SIZE_MAX, why);
 
-	if (rc == 0 && is_marked_utf16(text))
-		rc = convert_utf16(out, why);
-	else if (rc == 0 && is_unmarked_utf16(text))
-		rc = gossip_refuse(why, -EILSEQ,
-				   "looks like UTF-16 without a byte order "
-				   "mark; save it as UTF-8");
+	*out = r.text;
 	if (rc != 0) {
 		wipe(out);
 		return rc;

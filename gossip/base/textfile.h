@@ -17,6 +17,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <string.h>
 
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
@@ -45,6 +46,28 @@ struct textfile_limits {
  * (damaged UTF-16, or no byte order mark), or the error of read(2). */
 int textfile_read(int fd, const struct textfile_limits *limits,
 		  struct text *out, char why[GOSSIP_ERRMSG_SIZE]);
+
+struct textfile_tally {
+	size_t n_bytes;
+	size_t n_lines;
+	size_t line_bytes;
+};
+
+/* Set the first two, and leave the rest zero. text_finish() releases text. */
+struct textfile_reader {
+	int fd;
+	const struct textfile_limits *limits;
+	struct text text;
+	size_t n_given; /* of text, by the last call */
+	struct textfile_tally tally;
+	bool is_over;
+};
+
+/* Like textfile_read(), but give some whole lines at a time, which are borrowed
+ * until the next call. max_bytes limits only such a part; UTF-16, and text without
+ * an LF, are one part. 1; 0 at the end; or an error, after which r is useless. */
+int textfile_read_part(struct textfile_reader *r, struct span *out,
+		       char why[GOSSIP_ERRMSG_SIZE]);
 
 /* Return whether text looks like UTF-16 or UTF-32, for a reader that does not
  * convert it. */
@@ -80,9 +103,6 @@ size_t span_blank(struct span s);
 /* Return s without blanks at either end. */
 struct span span_trim(struct span s);
 
-/* If s begins with prefix, advance it past that and return true. */
-bool span_take(struct span *s, const char *prefix);
-
 /* Skip blanks, and take what comes before the next blank. Empty at the end. */
 struct span span_take_word(struct span *s);
 
@@ -93,6 +113,18 @@ char *span_copy(struct span s);
 static inline struct span span_after(struct span s, size_t n)
 {
 	return (struct span){s.at + n, s.len - n};
+}
+
+/* If s begins with prefix, advance it past that and return true. It is inline
+ * because prefix is mostly a constant of one byte. */
+static inline bool span_take(struct span *s, const char *prefix)
+{
+	size_t n = strlen(prefix);
+
+	if (s->len < n || memcmp(s->at, prefix, n) != 0)
+		return false;
+	*s = span_after(*s, n);
+	return true;
 }
 
 #endif

@@ -318,6 +318,54 @@ worker_process() { # the third of the supervisor's processes
 	[ "$(grep -c 'there is no such key' <<<"$output")" = 1200 ]
 }
 
+# Print 2,200 lines of 64 kB, with CRLF, and a blank line behind each.
+large_lines() { # FORMAT, for the number and 64,000 blanks
+	awk -v format="$1\r\n\r\n" -v blanks="$(printf %64000s '')" 'BEGIN {
+		split(format, part, "%s")
+		for (i = 1; i <= 2200; i++)
+			printf "%s%d%s%s%s", part[1], i, part[2], blanks, part[3] }'
+}
+
+@test "submit --jsonl reads more than fits its memory, and a wrong line adds nothing" {
+	local kib=170000 noted='{"key": "k%s", "note": "%s"}'
+	if sanitized; then kib=unlimited; fi
+	export TMPDIR=$BATS_TEST_TMPDIR
+	run -64 sh -c 'ulimit -d "$0"; exec "$@"' $kib "$RINGFS_BIN" submit -Q q --jsonl - \
+		< <(large_lines "$noted" && echo '{"key": "x", "after": ["k1", "q/k2200", "k0"]}')
+	[[ $output == *'line 4401: "after": '"'k0'"* ]]
+	TMPDIR=/nowhere run -64 ringfs submit -Q q --jsonl - < <(large_lines "$noted" && echo '{')
+	[[ $output == *'line 4401: '* ]]
+	counts waiting 0
+	large_lines '{"key": "k%s", "note": "é"%s}' | ringfs submit -Q q --jsonl -
+	counts waiting 2200
+	[ "$(<"$Q/keys/k2200")" = é ]
+}
+
+@test "submit --jsonl decodes a note that is a string, or refuses it" {
+	local note
+	ringfs submit -Q q --jsonl - <<-'EOF'
+		{"key": "a", "note": "x\\"}
+		{"key": "b", "note": "\"\u00e9\""}
+		{"note": "", "key": "c"}
+	EOF
+	[ "$(<"$Q/keys/a")|$(<"$Q/keys/b")|$(<"$Q/keys/c")" = 'x\|"é"|' ]
+	for note in $'"\xff"' $'"\xc3"' $'"a\tb"' '"a" "b"' '"a""' '"'; do
+		run -64 ringfs submit -Q q --jsonl - <<<"{\"key\": \"d\", \"note\": $note}"
+	done
+}
+
+@test "wait finds all of many stuck keys, and retry all of many parked ones" {
+	ringfs submit -Q first one
+	seq 9000 | ringfs submit -Q q --after first/one -
+	run -1 ringfs work -Q first --once --attempts 1 -- false
+	run -1 ringfs wait -Q q 1 4500 9000
+	[ "$(grep -c "'first/one'" <<<"$output")" = 3 ]
+	run -1 ringfs wait -Q q
+	ringfs cancel -Q q --all
+	ringfs retry -Q q
+	counts blocked 9000
+}
+
 @test "submit names each key that exists, and adds the others" {
 	seq 2 2 1000 | ringfs submit -Q q --note old -
 	run -1 ringfs submit -Q q --note new - < <(seq 1000)

@@ -16,7 +16,9 @@
 #include "gossip/base/duration.h"
 #include "gossip/base/util.h"
 
-#define KEYS_MAX 50000 /* in a batch */
+#define HEAD "records\n"
+/* In a batch. The daemon parses one in a single turn. */
+#define KEYS_MAX 20000
 /* About the most that is sent at a time. It is much less than ctl allows, because
  * a batch counts towards the memory of its user in the daemon. */
 #define BATCH_BYTES (4 << 20)
@@ -67,6 +69,8 @@ void adder_add(struct adder *a, const struct new_key *key)
 {
 	struct text *out = &a->records;
 
+	if (a->n_records == 0)
+		text_puts(out, HEAD);
 	ctl_add_key(out, "submit", key->item);
 	if (key->note.len > 0)
 		record_add(out, "note", key->note.at, key->note.len);
@@ -127,18 +131,15 @@ static void report_batch(struct adder *a, struct span batch, int rc,
 
 static void send_batch(struct adder *a)
 {
-	struct span batch = {a->records.base, a->records.len};
-	struct text ask = {0}, answer = {0};
-
-	text_puts(&ask, "records\n");
-	text_add(&ask, batch.at, batch.len);
-	int rc = ctl_converse(a->m->keys_fd, &ask, &answer);
+	struct span batch = span_after(
+		(struct span){a->records.base, a->records.len}, strlen(HEAD));
+	struct text answer = {0};
+	int rc = ctl_converse(a->m->keys_fd, &a->records, &answer);
 
 	a->is_refused = rc == -EINVAL && !a->has_sent;
 	a->has_sent = true;
 	if (!a->is_refused)
 		report_batch(a, batch, rc, &answer);
-	text_finish(&ask);
 	text_finish(&answer);
 }
 

@@ -121,12 +121,18 @@ static void look_up(struct after_names *n, struct after_name *name)
 	name->exists = rc != -ENOENT;
 }
 
-/* prefix is Q/, or / for the top level. */
+/* prefix is Q/, or / for the top level. free() releases the result. */
+static char *path_of(const char *prefix, const char *item)
+{
+	char room[ITEM_NAME_SIZE];
+
+	return xasprintf("%s%s", prefix, item_name(item, room));
+}
+
 static struct after_name *get_key(struct after_names *n, const char *prefix,
 				  const char *item)
 {
-	char room[ITEM_NAME_SIZE];
-	char *path = xasprintf("%s%s", prefix, item_name(item, room));
+	char *path = path_of(prefix, item);
 	struct after_name *key = get_name(n, path);
 
 	free(path);
@@ -193,11 +199,27 @@ void after_init(struct after_names *n, const struct cli *c)
 			xasprintf("%s/", c->m.queue != NULL ? c->m.queue : "")};
 }
 
+void after_mention(struct after_names *n, const char *name)
+{
+	char room[ITEM_NAME_SIZE];
+	const char *key = as_item(name, room), *path = as_path(name);
+	size_t len = strlen(n->prefix);
+
+	if (key != NULL)
+		get_key(n, n->prefix, key);
+	if (path != NULL && strncmp(path, n->prefix, len) == 0 &&
+	    path[len] != '\0')
+		get_key(n, n->prefix, path + len);
+}
+
 void after_expect(struct after_names *n, const char *item)
 {
-	struct after_name *key = get_key(n, n->prefix, item);
+	char *path = path_of(n->prefix, item);
+	struct after_name *key = find_name(n, path);
 
-	key->is_known = key->exists = true;
+	if (key != NULL)
+		key->is_known = key->exists = true;
+	free(path);
 }
 
 /* ---- Choosing ---- */

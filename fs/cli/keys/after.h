@@ -26,7 +26,11 @@ const char *after_flaw(const char *name);
 /* c is borrowed; its queue need not exist yet. */
 void after_init(struct after_names *n, const struct cli *c);
 
-/* Let item count as a key of the queue from now on. */
+/* Announce name, which has no flaw, before the first after_expect(). */
+void after_mention(struct after_names *n, const char *name);
+
+/* Let item count as a key of the queue from now on. That takes memory only if a
+ * name that was mentioned can mean it. */
 void after_expect(struct after_names *n, const char *item);
 
 /* Choose the reading of name, which has no flaw. Exits if the ring cannot be

@@ -1,6 +1,14 @@
 /* SPDX-License-Identifier: MIT */
+/* No key is added before all lines are checked, and stdin cannot be read twice. So
+ * what the lines say waits in a spool, without the defaults, which could be a
+ * thousand times as long:
+ *
+ *   block  length size_t | file u32 | lines
+ *   line   number u32 | values | VALUE_END u8
+ *   value  tag u8 | its bytes and a NUL, as a chunk */
 #include "fs/cli/keys/jsonl.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -13,33 +21,57 @@
 
 #include "fs/cli/cli.h"
 #include "fs/cli/names.h"
+#include "gossip/base/buf.h"
 #include "gossip/base/duration.h"
+#include "gossip/base/utf8.h"
 #include "gossip/base/util.h"
 #include "ring/ring.h"
 #include "fs/text/item.h"
 
 #define VERB	       "submit"
 #define LINE_BYTES_MAX (1 << 20) /* has room for a note that is all escapes */
+#define BLOCK_BYTES    (256 << 10)
+#define MEMORY_BYTES   (64 << 20) /* of the spool */
 
-/* The lines are parsed anew in each pass. As records, each with a copy of the
- * defaults, they could take a thousand times the memory. */
-enum pass {
-	PASS_FORM,
-	PASS_AFTER, /* do the dependencies exist? */
-	PASS_ADD
+/* The ids of attributes are tags, too. */
+enum {
+	VALUE_KEY = N_ATTRIBUTES,
+	VALUE_NOTE,
+	VALUE_AFTER_LIST, /* empty; it replaces the default by those that follow */
+	VALUE_AFTER,
+	VALUE_END
 };
 
-/* One line. Its key borrows from the line's object, and from the rest. */
+/* One line. Its key borrows from the line's object or block, and from the rest. */
 struct line {
-	enum pass pass;
+	struct jsonl *all;
+	const char *file;
+	unsigned number;
 	struct new_key key;
-	struct jsonl *file;
-	struct span raw_note; /* the value of "note" as it is written */
 	const char *after[RING_AFTER_MAX];
-	json_t *numbers; /* an array: see name_in() */
-	struct text texts[N_ATTRIBUTES];
 	char why[GOSSIP_ERRMSG_SIZE];
+
+	/* While it is checked. */
+	struct span raw_note; /* the note, if it needs no decoding */
+	json_t *numbers;      /* an array: see name_in() */
+	struct text text;     /* of an attribute */
+	struct buf block;     /* gets its values */
 };
+
+static void put_value(struct line *l, unsigned tag, const char *bytes, size_t n)
+{
+	buf_u8(&l->block, (uint8_t)tag);
+	buf_u32(&l->block, (uint32_t)n + 1);
+	buf_put(&l->block, bytes, n);
+	buf_u8(&l->block, 0);
+}
+
+static _Noreturn void refuse_member(const struct line *l, const char *name,
+				    const char *flaw)
+{
+	cli_usage(VERB, "%s, line %u: \"%.64s\": %s", l->file, l->number, name,
+		  flaw);
+}
 
 /* Return the string that value is; NULL if it is none, or contains a NUL. */
 static const char *string_in(const json_t *value)
@@ -69,22 +101,22 @@ static const char *name_in(struct line *l, const json_t *value)
 static const char *read_name(struct line *l, const json_t *value)
 {
 	l->key.item = name_in(l, value);
-	return l->key.item == NULL
-		       ? "must be a string without a NUL, or a whole number"
-		       : item_flaw(l->key.item);
+	if (l->key.item == NULL)
+		return "must be a string without a NUL, or a whole number";
+	put_value(l, VALUE_KEY, l->key.item, strlen(l->key.item));
+	return item_flaw(l->key.item);
 }
 
 static const char *read_note_member(struct line *l, const json_t *value)
 {
-	if (json_is_string(value)) {
-		l->key.note = (struct span){json_string_value(value),
-					    json_string_length(value)};
-	} else {
-		l->key.note = l->raw_note;
-	}
+	struct span note = l->raw_note;
+
+	if (json_is_string(value))
+		note = (struct span){json_string_value(value),
+				     json_string_length(value)};
+	put_value(l, VALUE_NOTE, note.at, note.len);
 	_Static_assert(RING_NOTE_MAX == 65536, "see the message");
-	return l->key.note.len > RING_NOTE_MAX ? "is longer than 65536 bytes"
-					       : NULL;
+	return note.len > RING_NOTE_MAX ? "is longer than 65536 bytes" : NULL;
 }
 
 /* Add value to text, as an attribute of this kind is written. */
@@ -130,7 +162,7 @@ static const char *spell(struct line *l, enum attribute_kind kind,
 static const char *read_attribute(struct line *l, const struct attribute *a,
 				  const json_t *value)
 {
-	struct text *text = &l->texts[a->id];
+	struct text *text = &l->text;
 
 	text->len = 0;
 	const char *flaw = spell(l, a->kind, value, text);
@@ -140,26 +172,24 @@ static const char *read_attribute(struct line *l, const struct attribute *a,
 	if (attribute_parse(a, (struct span){text->base, text->len},
 			    &l->key.args, l->why) < 0)
 		return l->why;
+	put_value(l, a->id, text->base, text->len);
 	if (!attribute_is_set(a, &l->key.args))
 		return NULL;
-	l->file->uses |= a->sets;
-	return a->traits & IS_QUEUED && !l->file->is_queued
+	l->all->uses |= a->sets;
+	return a->traits & IS_QUEUED && !l->all->is_queued
 		       ? "needs a queue: use -Q"
 		       : NULL;
 }
 
-/* Check *name, and replace it by what it means as soon as that is known. */
-static const char *read_dependency(struct line *l, const char **name)
+static const char *read_dependency(struct line *l, const char *name)
 {
-	struct after_names *names = l->file->names;
+	const char *flaw = after_flaw(name);
 
-	l->file->has_after = true;
-	if (l->pass == PASS_FORM)
-		return after_flaw(*name);
-	if (l->pass == PASS_AFTER && after_resolve(names, *name) < 0)
-		return names->why;
-	*name = after_meaning(names, *name);
-	return NULL;
+	l->all->has_after = true;
+	put_value(l, VALUE_AFTER, name, strlen(name));
+	if (flaw == NULL)
+		after_mention(l->all->names, name);
+	return flaw;
 }
 
 static const char *read_after(struct line *l, const json_t *value)
@@ -172,12 +202,13 @@ static const char *read_after(struct line *l, const json_t *value)
 	_Static_assert(RING_AFTER_MAX == 1024, "see the message");
 	if (l->key.n_after > RING_AFTER_MAX)
 		return "has more than 1024 keys";
+	put_value(l, VALUE_AFTER_LIST, "", 0);
 	for (size_t i = 0; i < l->key.n_after && flaw == NULL; i++) {
 		l->after[i] =
 			name_in(l, is_array ? json_array_get(value, i) : value);
 		flaw = l->after[i] == NULL
 			       ? "must be a key, or an array of keys"
-			       : read_dependency(l, &l->after[i]);
+			       : read_dependency(l, l->after[i]);
 	}
 	return flaw != NULL ? flaw
 			    : adder_afters_flaw(l->after, l->key.n_after);
@@ -212,13 +243,35 @@ static const char *read_member(struct line *l, const char *name,
 /* Return the length of the string at the beginning of s; else 1. */
 static size_t token_len(struct span s)
 {
-	size_t n = 1;
-
 	if (s.at[0] != '"')
 		return 1;
-	while (n < s.len && s.at[n] != '"')
-		n += s.at[n] == '\\' ? 2 : 1;
-	return least(n + 1, s.len);
+	for (const char *end = s.at;;) {
+		size_t n_backslashes = 0;
+
+		end = memchr(end + 1, '"', (size_t)(s.at + s.len - end - 1));
+		if (end == NULL)
+			return s.len;
+		while (*(end - 1 - n_backslashes) == '\\')
+			n_backslashes++;
+		if (n_backslashes % 2 == 0)
+			return (size_t)(end + 1 - s.at);
+	}
+}
+
+/* Return whether value is a string that stands for the bytes between its quotes. */
+static bool is_plain_string(struct span value)
+{
+	const unsigned char *p = (const unsigned char *)value.at;
+	size_t end = value.len - 1;
+
+	if (value.len < 2 || p[0] != '"' || p[end] != '"')
+		return false;
+	for (size_t i = 1, n = 0; i < end; i += n) {
+		n = utf8_length(p + i, end - i);
+		if (n == 0 || p[i] < ' ' || p[i] == '"' || p[i] == '\\')
+			return false;
+	}
+	return true;
 }
 
 /* A name may be written with escapes. */
@@ -290,10 +343,13 @@ static json_t *parse_line(struct line *l, struct span line, json_error_t *error)
 	struct span note = l->raw_note = find_note(line);
 	struct text copy = {0};
 
-	/* A string is decoded, and null stands for the default. */
-	if (note.len == 0 || note.at[0] == '"' || note.at[0] == 'n')
+	/* jansson takes 30 ns for each byte of a string, so it decodes only those
+	 * with escapes. null stands for the default. */
+	if (is_plain_string(note))
+		l->raw_note = (struct span){note.at + 1, note.len - 2};
+	else if (note.len == 0 || note.at[0] == '"' || note.at[0] == 'n')
 		return json_loadb(line.at, line.len, flags, error);
-	if (l->pass == PASS_FORM && !has_outline(note, error))
+	else if (!has_outline(note, error))
 		return NULL;
 	size_t before = (size_t)(note.at - line.at);
 	struct span rest = span_after(line, before + note.len);
@@ -307,87 +363,211 @@ static json_t *parse_line(struct line *l, struct span line, json_error_t *error)
 	return value;
 }
 
-/* ---- Lines ---- */
+/* ---- Into the spool ---- */
 
-static void add_line(struct line *l, const struct textfile *f, struct adder *a)
+static void end_block(struct line *l)
 {
-	const char *file = l->file->file;
+	spool_add(&l->all->lines, &l->block.len, sizeof(l->block.len));
+	spool_add(&l->all->lines, l->block.base, l->block.len);
+	l->block.len = 0;
+}
+
+static void check_line(struct line *l, struct span text)
+{
 	json_error_t error;
-	json_t *object = parse_line(l, f->line, &error);
+	json_t *object = parse_line(l, text, &error);
 	const json_t *value = NULL;
 	const char *name = NULL;
 
 	if (!json_is_object(object))
-		cli_usage(VERB, "%s, line %u: %s", file, f->number,
+		cli_usage(VERB, "%s, line %u: %s", l->file, l->number,
 			  object == NULL ? error.text : "must be an object");
+	l->key = *l->all->defaults;
+	if (l->block.len == 0)
+		buf_u32(&l->block, (uint32_t)l->all->n_files - 1);
+	buf_u32(&l->block, l->number);
 	json_object_foreach(object, name, value)
 	{
 		const char *flaw = read_member(l, name, value);
 
 		if (flaw != NULL)
-			cli_usage(VERB, "%s, line %u: \"%.64s\": %s", file,
-				  f->number, name, flaw);
+			refuse_member(l, name, flaw);
 	}
 	if (l->key.item == NULL)
-		cli_usage(VERB, "%s, line %u: \"key\" is missing", file,
-			  f->number);
-	if (l->pass == PASS_AFTER)
-		after_expect(l->file->names, l->key.item);
-	if (l->pass == PASS_ADD)
-		adder_add(a, &l->key);
+		cli_usage(VERB, "%s, line %u: \"key\" is missing", l->file,
+			  l->number);
+	buf_u8(&l->block, VALUE_END);
+	if (l->block.len >= BLOCK_BYTES)
+		end_block(l);
 	json_decref(object);
+	json_array_clear(l->numbers);
 }
 
-static void add_lines(struct jsonl *j, enum pass pass, struct adder *a)
-{
-	struct line l = {.pass = pass, .file = j, .numbers = json_array()};
-	struct textfile f;
-
-	textfile_init(&f, (struct span){j->text.base, j->text.len});
-	while (textfile_next(&f)) {
-		l.key = *j->defaults;
-		add_line(&l, &f, a);
-		json_array_clear(l.numbers);
-	}
-	json_decref(l.numbers);
-	for (size_t i = 0; i < N_ATTRIBUTES; i++)
-		text_finish(&l.texts[i]);
-}
-
-void jsonl_read(struct jsonl *j, const char *path,
-		const struct new_key *defaults, bool is_queued)
+/* Results as of textfile_read(). */
+static int check_lines(struct line *l, int fd)
 {
 	static const struct textfile_limits limits = {
 		NAMES_LIST_BYTES_MAX, NAMES_LIST_MAX, LINE_BYTES_MAX};
-	bool is_stdin = strcmp(path, "-") == 0;
-	char why[GOSSIP_ERRMSG_SIZE];
+	struct textfile_reader reader = {.fd = fd, .limits = &limits};
+	struct textfile f;
+	struct span part;
+	int rc = 0;
 
-	*j = (struct jsonl){.file = is_stdin ? "standard input" : path,
-			    .defaults = defaults,
-			    .is_queued = is_queued};
+	l->numbers = json_array();
+	while ((rc = textfile_read_part(&reader, &part, l->why)) == 1) {
+		unsigned n_before = l->number;
+
+		for (textfile_init(&f, part); textfile_next(&f);) {
+			l->number = n_before + f.number;
+			check_line(l, f.line);
+		}
+		l->number = n_before + f.number; /* the last may be blank */
+	}
+	if (l->block.len > 0)
+		end_block(l);
+	free(l->block.base);
+	text_finish(&l->text);
+	json_decref(l->numbers);
+	text_finish(&reader.text);
+	return rc;
+}
+
+void jsonl_init(struct jsonl *j, const char *verb,
+		const struct new_key *defaults, struct after_names *names,
+		bool is_queued)
+{
+	*j = (struct jsonl){
+		.defaults = defaults, .names = names, .is_queued = is_queued};
+	spool_init(&j->lines, verb);
+	j->lines.tail_bytes = MEMORY_BYTES;
+	/* Release 1.1.0 reads so much text without a temporary file. */
+	j->lines.fallback_bytes = 4 * (size_t)NAMES_LIST_BYTES_MAX;
+}
+
+void jsonl_read(struct jsonl *j, const char *path)
+{
+	bool is_stdin = strcmp(path, "-") == 0;
+	struct line l = {.all = j, .file = is_stdin ? "standard input" : path};
+
+	j->files = (const char **)xrealloc((void *)j->files,
+					   ++j->n_files * sizeof(*j->files));
+	j->files[j->n_files - 1] = l.file;
 	int fd = is_stdin ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
-	int rc = fd < 0 ? gossip_refuse(why, -EIO, "%s", strerror(errno))
-			: textfile_read(fd, &limits, &j->text, why);
+	int rc = fd < 0 ? gossip_refuse(l.why, -EIO, "%s", strerror(errno))
+			: check_lines(&l, fd);
 
 	if (rc == -EFBIG || rc == -EILSEQ)
-		cli_usage(VERB, "%s: %s", j->file, why);
+		cli_usage(VERB, "%s: %s", l.file, l.why);
 	if (rc < 0) {
-		cli_say(VERB, "%s: %s", j->file, why);
+		cli_say(VERB, "%s: %s", l.file, l.why);
 		exit(EX_OSERR);
 	}
 	if (!is_stdin)
 		close(fd);
-	add_lines(j, PASS_FORM, NULL);
 }
 
-void jsonl_resolve(struct jsonl *j, struct after_names *names)
+/* ---- Out of the spool ---- */
+
+static const struct attribute *attribute_with(unsigned id)
 {
-	j->names = names;
-	add_lines(j, PASS_AFTER, NULL);
+	const struct attribute *a = attribute_next_given(NULL);
+
+	while (a->id != id)
+		a = attribute_next_given(a);
+	return a;
+}
+
+static void take_value(struct line *l, unsigned tag, struct span value)
+{
+	if (tag == VALUE_KEY) {
+		l->key.item = value.at;
+	} else if (tag == VALUE_NOTE) {
+		l->key.note = value;
+	} else if (tag == VALUE_AFTER_LIST) {
+		l->key.after = l->after;
+		l->key.n_after = 0;
+	} else if (tag == VALUE_AFTER) {
+		assert(l->key.n_after < RING_AFTER_MAX);
+		l->after[l->key.n_after++] = value.at;
+	} else if (attribute_parse(attribute_with(tag), value, &l->key.args,
+				   l->why) < 0) {
+		refuse_member(l, attribute_with(tag)->name, l->why);
+	}
+}
+
+static void take_line(struct line *l, struct bytes_in *block)
+{
+	l->key = *l->all->defaults;
+	l->number = bytes_u32(block);
+	for (unsigned tag = 0; (tag = bytes_u8(block)) != VALUE_END;) {
+		struct bytes_in value = bytes_chunk(block);
+
+		assert(bytes_left(&value) > 0);
+		take_value(l, tag,
+			   (struct span){(const char *)value.at,
+					 bytes_left(&value) - 1});
+	}
+}
+
+static void each_line(struct jsonl *j,
+		      void (*on_line)(struct line *l, void *data), void *data)
+{
+	struct line l = {.all = j};
+	void *bytes = NULL;
+	size_t len = 0;
+
+	for (uint64_t at = 0; at < spool_size(&j->lines); at += len) {
+		spool_read(&j->lines, at, &len, sizeof(len));
+		at += sizeof(len);
+		bytes = xrealloc(bytes, len);
+		spool_read(&j->lines, at, bytes, len);
+		struct bytes_in block = bytes_in_of(bytes, len);
+
+		l.file = j->files[bytes_u32(&block)];
+		while (bytes_left(&block) > 0) {
+			take_line(&l, &block);
+			on_line(&l, data);
+		}
+	}
+	free(bytes);
+}
+
+static size_t n_own_afters(const struct line *l)
+{
+	return l->key.after == l->after ? l->key.n_after : 0;
+}
+
+static void resolve_line(struct line *l, void *data)
+{
+	struct after_names *names = data;
+
+	for (size_t i = 0; i < n_own_afters(l); i++)
+		if (after_resolve(names, l->after[i]) < 0)
+			refuse_member(l, "after", names->why);
+	for (size_t i = 0; i < n_own_afters(l); i++)
+		l->after[i] = after_meaning(names, l->after[i]);
+	const char *flaw = adder_afters_flaw(l->after, n_own_afters(l));
+
+	if (flaw != NULL)
+		refuse_member(l, "after", flaw);
+	after_expect(names, l->key.item);
+}
+
+void jsonl_resolve(struct jsonl *j)
+{
+	each_line(j, resolve_line, j->names);
+}
+
+static void add_line(struct line *l, void *adder)
+{
+	for (size_t i = 0; i < n_own_afters(l); i++)
+		l->after[i] = after_meaning(l->all->names, l->after[i]);
+	adder_add(adder, &l->key);
 }
 
 void jsonl_add(struct jsonl *j, struct adder *a)
 {
-	add_lines(j, PASS_ADD, a);
-	text_finish(&j->text);
+	each_line(j, add_line, a);
+	spool_finish(&j->lines);
+	free((void *)j->files);
 }

@@ -7,29 +7,34 @@
 
 #include "fs/cli/keys/adder.h"
 #include "fs/cli/keys/after.h"
+#include "fs/cli/wait/spool.h"
 
 #define JSONL_MEMBER(id, name, ...) ", " name
 #define JSONL_MEMBERS		    "key, note" ATTRIBUTES(ATTRIBUTE_SKIP, JSONL_MEMBER)
 
 struct jsonl {
-	const char *file; /* for messages */
-	struct text text;
 	const struct new_key *defaults; /* for what a line leaves out */
-	bool is_queued;
-	uint8_t uses;	/* enum ring_attribute: those that any line has */
-	bool has_after; /* in any line */
 	struct after_names *names;
+	bool is_queued;
+	uint8_t uses;	    /* enum ring_attribute: those that any line has */
+	bool has_after;	    /* in any line */
+	const char **files; /* for messages */
+	size_t n_files;
+	struct spool lines; /* that are checked */
 };
 
-/* Read the file at path, or stdin for "-", and check each line. path and
- * defaults are borrowed. Exits with 64 if a line is wrong, and with 71 if the
- * file cannot be read. */
-void jsonl_read(struct jsonl *j, const char *path,
-		const struct new_key *defaults, bool is_queued);
+/* defaults and names are borrowed. */
+void jsonl_init(struct jsonl *j, const char *verb,
+		const struct new_key *defaults, struct after_names *names,
+		bool is_queued);
+
+/* Read the file at path, or stdin for "-", and check each line. path is borrowed.
+ * Exits with 64 if a line is wrong, and with 71 if the file cannot be read. */
+void jsonl_read(struct jsonl *j, const char *path);
 
 /* Find the dependencies of each line, in the ring or in earlier lines; needed if
- * j->has_after. names is borrowed. Exits with 64 if one is not clear. */
-void jsonl_resolve(struct jsonl *j, struct after_names *names);
+ * j->has_after. Exits with 64 if one is not clear. */
+void jsonl_resolve(struct jsonl *j);
 
 /* Add the keys of j to a, and release j. */
 void jsonl_add(struct jsonl *j, struct adder *a);

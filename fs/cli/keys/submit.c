@@ -23,7 +23,7 @@ static struct text note;
 static struct new_key all; /* what the options say about each key */
 static struct cli_words after;
 static bool is_jsonl;
-static struct jsonl *files; /* with --jsonl, one for each argument */
+static struct jsonl lines;
 static struct adder adder;
 static struct after_names names;
 
@@ -148,14 +148,15 @@ static void check(const struct cli *c)
 				  after_flaw(after.words[i]));
 }
 
-static void resolve_lines(const struct cli *c)
+static void read_lines(const struct cli *c)
 {
-	bool has_after = false;
-
+	jsonl_init(&lines, c->verb, &all, &names, c->m.queue != NULL);
 	for (size_t i = 0; i < c->n; i++)
-		has_after |= files[i].has_after;
-	for (size_t i = 0; i < c->n && has_after; i++)
-		jsonl_resolve(&files[i], &names);
+		jsonl_read(&lines, c->args[i]);
+	for (size_t i = 0; i < after.n; i++)
+		after_mention(&names, after.words[i]);
+	if (lines.has_after)
+		jsonl_resolve(&lines);
 }
 
 /* If one is missing, the ring refuses each key that has to wait for it. */
@@ -184,13 +185,9 @@ static void collect(const struct cli *c)
 	all.after = after.words;
 	all.n_after = after.n;
 	adder.m = &c->m;
-	if (is_jsonl)
-		files = xcalloc(c->n, sizeof(*files));
-	for (size_t i = 0; i < c->n && is_jsonl; i++)
-		jsonl_read(&files[i], c->args[i], &all, c->m.queue != NULL);
 	after_init(&names, c);
 	if (is_jsonl)
-		resolve_lines(c);
+		read_lines(c);
 	resolve_options(c);
 }
 
@@ -210,16 +207,14 @@ static void on_result(void *data, const char *name, int rc)
 /* Results as of adder_send(). */
 static int add_all(const struct cli *c)
 {
-	for (size_t i = 0; i < c->n; i++) {
+	if (is_jsonl)
+		jsonl_add(&lines, &adder);
+	for (size_t i = 0; i < c->n && !is_jsonl; i++) {
 		struct new_key key = all;
 
 		key.item = c->args[i];
-		if (is_jsonl)
-			jsonl_add(&files[i], &adder);
-		else
-			adder_add(&adder, &key);
+		adder_add(&adder, &key);
 	}
-	free(files);
 	return adder_send(&adder);
 }
 
@@ -258,10 +253,8 @@ static bool is_old(const struct cli *c)
 static const struct attribute *find_dropped(const struct cli *c)
 {
 	const struct attribute *g = NULL;
-	uint8_t uses = all.args.sets;
+	uint8_t uses = all.args.sets | lines.uses;
 
-	for (size_t i = 0; i < c->n && is_jsonl; i++)
-		uses |= files[i].uses;
 	do
 		g = attribute_next_given(g);
 	while (g != NULL &&

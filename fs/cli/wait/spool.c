@@ -30,21 +30,26 @@ static _Noreturn void fail(const struct spool *s, int err)
 	exit(EX_OSERR);
 }
 
-static void make_file(struct spool *s)
+/* False: there can be no file, and the tail may still grow. */
+static bool make_file(struct spool *s)
 {
 	char *path = xasprintf("%s/ringfs.XXXXXX", temporary_dir());
 
 	s->fd = mkostemp(path, O_CLOEXEC);
-	if (s->fd < 0)
+	if (s->fd >= 0)
+		unlink(path);
+	else if (s->tail.len >= s->fallback_bytes)
 		fail(s, errno);
-	unlink(path);
+	else
+		s->tail_bytes = s->fallback_bytes;
 	free(path);
+	return s->fd >= 0;
 }
 
 static void write_tail(struct spool *s)
 {
-	if (s->fd < 0)
-		make_file(s);
+	if (s->fd < 0 && !make_file(s))
+		return;
 	int rc = write_all(s->fd, s->tail.base, s->tail.len);
 
 	if (rc < 0)
@@ -55,7 +60,7 @@ static void write_tail(struct spool *s)
 
 void spool_init(struct spool *s, const char *verb)
 {
-	*s = (struct spool){.verb = verb, .fd = -1};
+	*s = (struct spool){.verb = verb, .fd = -1, .tail_bytes = TAIL_BYTES};
 }
 
 void spool_finish(struct spool *s)
@@ -70,7 +75,7 @@ uint64_t spool_add(struct spool *s, const void *bytes, size_t n)
 {
 	uint64_t at = spool_size(s);
 
-	if (s->tail.len >= TAIL_BYTES)
+	if (s->tail.len >= s->tail_bytes)
 		write_tail(s);
 	text_add(&s->tail, bytes, n);
 	return at;
