@@ -207,9 +207,14 @@ go_on() { # NAME...
 	wait_for 10 gone "$producer"
 	batch_node
 	wait_for 10 counts q parked 2
-	run -1 ringfs retry -Q q
-	[[ $output == *"'half': its note may be incomplete"* ]]
-	[ "$(ls "$M/queues/q/parked")" = half ]
+	for _ in few many; do
+		run -1 ringfs retry -Q q
+		[[ $output == *"'half': its note may be incomplete"* ]]
+		[ "$(ls "$M/queues/q/parked")" = half ]
+		seq 200 | ringfs submit -Q q --again -
+		ringfs cancel -Q q --all
+	done
+	seq 200 | ringfs retry -Q q - whole
 	ringfs retry -Q q half
 	counts q parked 0
 }

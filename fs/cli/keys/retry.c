@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /* retry: offer parked keys again. */
+#include "fs/cli/channel.h"
 #include "fs/cli/ctl.h"
 #include "fs/cli/verb.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +13,7 @@
 
 /* How the error of a key begins whose producer was cut off. */
 #define ERROR_INCOMPLETE "its note may be incomplete"
+#define FEW_KEYS	 100
 
 /* A daemon of release 1.1.0 has no verb for parked keys alone, but a rename is
  * about just those. It takes a commit for each. */
@@ -41,6 +44,36 @@ static bool knows_unpark(const struct cli *c)
 	text_finish(&empty_batch);
 	text_finish(&answer);
 	return rc != -EINVAL;
+}
+
+struct search {
+	bool is_over, has_found;
+};
+
+static void on_listed(void *data, const struct record *r)
+{
+	struct search *s = data;
+	struct span error = record_get(r, "error");
+
+	s->is_over |= record_is(r, "end");
+	s->has_found |= span_take(&error, ERROR_INCOMPLETE);
+}
+
+/* A listing says so a hundred times sooner than the attributes of each key. An
+ * older daemon has none. */
+static bool are_all_whole(const struct cli *c)
+{
+	struct channel ctl = CHANNEL_CLOSED;
+	struct search s = {0};
+	int rc = channel_open(&ctl, c->m.keys_dir,
+			      "list\nkeys state=6:parked details=1:1\n");
+
+	while (rc == 0 && !s.is_over && !s.has_found) {
+		poll(&(struct pollfd){.fd = ctl.news, .events = POLLIN}, 1, -1);
+		rc = channel_receive(&ctl, on_listed, &s);
+	}
+	channel_close(&ctl);
+	return s.is_over && !s.has_found;
 }
 
 /* Half a job must not run because others have failed. Take such keys off the
@@ -96,7 +129,8 @@ static int retry_parked(struct cli *c)
 	if (status != EX_OK)
 		return status;
 	size_t n_listed = c->n;
-	int left = leave_incomplete(c);
+	int left = c->n > FEW_KEYS && are_all_whole(c) ? EX_OK
+						       : leave_incomplete(c);
 
 	status = c->n > 0 ? unpark(c) : EX_OK;
 	c->n = n_listed; /* all of the names are released */
