@@ -190,6 +190,7 @@ static struct ring *ring_create(const struct ring_config *config,
 	r->now_ms = r->opened_ms = now_ms;
 	r->log.leaderless_ms = now_ms;
 	r->requests.next_seq = 1;
+	r->requests.send_ms = UINT64_MAX;
 	r->requests.tail = &r->requests.first;
 	r->requests.done_tail = &r->requests.done;
 	r->inbox.tail = &r->inbox.first;

@@ -10,6 +10,7 @@
 #include "ring/ring_impl.h"
 
 #define MOST_MS	   60000    /* the longest sleep of the loop */
+#define IDLE_MS	   1000	    /* without a request: no caller is expected */
 #define KEEP_BYTES 1048576u /* a larger buffer is not kept for the next run */
 
 uint32_t ring_vnode(const struct ring *r, const char *name, size_t len)
@@ -334,6 +335,16 @@ static void run_group(struct ring *r)
 	settle(r);
 }
 
+/* Does nobody on this node wait for the log? */
+static bool is_idle(const struct ring *r)
+{
+	return ring_level(r) >= RING_LEVEL_1_2 && r->life.is_up &&
+	       r->log.status.role != RING_ROLE_VOTER &&
+	       r->requests.first == NULL && r->takers.pools == NULL &&
+	       !r->workers.is_open &&
+	       r->now_ms - r->requests.latest_ms >= IDLE_MS;
+}
+
 /* Order matters: all parts that submit or propose something run before
  * send_run(), which sends it. */
 static void run_parts(struct ring *r)
@@ -363,7 +374,7 @@ static void run_parts(struct ring *r)
 	handover_run(r);
 	prolong_run(r);
 	send_run(r);
-	group_feed(r->group, r->now_ms);
+	group_feed(r->group, r->now_ms, is_idle(r));
 }
 
 /* Report a change of health or leader, which can happen without an entry. */

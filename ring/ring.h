@@ -517,6 +517,9 @@ struct ring_request {
 		 * -ETIMEDOUT, -EINTR, -ECANCELED: the outcome is unknown. */
 	ring_request_cb cb; /* once, by ring_tell_answers() */
 	void *data;
+	/* Another request is expected. This one may wait a moment, to share its
+	 * commit. */
+	bool expects_more;
 
 	/* Private to ring/. */
 	bool is_answered;

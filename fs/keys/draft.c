@@ -13,7 +13,8 @@
  * The last close of all, for which nobody can wait, lets the key join its queue. It
  * withdraws the key instead if a part was refused, or a signal has killed a
  * producer. If the node dies before that, the key is offered if its note is whole,
- * and parked if it is still RING_FLAG_PARTIAL.
+ * and parked if it is still RING_FLAG_PARTIAL. In a series of files, that close
+ * shares the commit of the next write.
  *
  * A write cannot leave its commit to the close, because bash ignores errors of
  * that.
@@ -66,9 +67,10 @@ struct draft {
 
 	uint64_t key_id; /* 0: the ring has no key yet */
 	bool is_partial;
-	bool is_dirty; /* the note or is_partial was not sent yet */
-	bool is_torn;  /* the last call that brought data was interrupted */
-	int error;     /* why it will be withdrawn; all later calls fail */
+	bool is_in_series; /* it came before the last file's key was offered */
+	bool is_dirty;	   /* the note or is_partial was not sent yet */
+	bool is_torn;	   /* the last call that brought data was interrupted */
+	int error;	   /* why it will be withdrawn; all later calls fail */
 
 	bool is_asked;		/* a request is under way */
 	struct waiter *sent;	/* for that one */
@@ -138,7 +140,10 @@ static void end(struct draft *d)
 	};
 
 	if (d->key_id != 0 && !t->draining) {
-		errand_run(t, &op, NULL);
+		if (d->is_in_series)
+			errand_run_corked(t, &op);
+		else
+			errand_run(t, &op, NULL);
 		if (is_whole(d))
 			maker_close(t, maker_add(t, d->key_id, d->tid));
 	}
@@ -187,6 +192,7 @@ static void send_news(struct draft *d)
 		op->args.flags = d->is_partial ? RING_FLAG_PARTIAL : 0;
 	}
 	if (d->key_id == 0) {
+		d->is_in_series = d->tree->errands != NULL;
 		op->args.queue = d->is.queue;
 		attributes_lend(&d->attributes, &op->args);
 		op->args.sets = attributes_resets(d->tree, &d->attributes);

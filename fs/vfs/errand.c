@@ -31,7 +31,7 @@ static void forget(struct errand *e)
 
 static void on_answer(struct ring_request *request);
 
-static void ask(struct errand *e)
+static void ask(struct errand *e, bool expects_more)
 {
 	e->is_asked = true;
 	e->request = (struct ring_request){
@@ -39,6 +39,7 @@ static void ask(struct errand *e)
 		.n_ops = 1,
 		.cb = on_answer,
 		.data = e,
+		.expects_more = expects_more,
 	};
 	ring_submit(e->tree->ring, boot_ms(), &e->request);
 }
@@ -64,7 +65,7 @@ static void on_left(void *errand)
 	(void)errand;
 }
 
-void errand_run(struct tree *t, const struct ring_op *op, struct call *c)
+static struct errand *add(struct tree *t, const struct ring_op *op)
 {
 	struct errand *e = xcalloc(1, sizeof(*e));
 
@@ -74,7 +75,19 @@ void errand_run(struct tree *t, const struct ring_op *op, struct call *c)
 	memcpy(e->name, op->name, strlen(op->name) + 1);
 	e->op.name = e->name;
 	DL_APPEND(t->errands, e);
-	ask(e);
+	return e;
+}
+
+void errand_run_corked(struct tree *t, const struct ring_op *op)
+{
+	ask(add(t, op), true);
+}
+
+void errand_run(struct tree *t, const struct ring_op *op, struct call *c)
+{
+	struct errand *e = add(t, op);
+
+	ask(e, false);
 	e->call = c;
 	if (c != NULL)
 		call_wait(c, on_left, e);
@@ -90,7 +103,7 @@ uint64_t errand_tick(struct tree *t, uint64_t now_ms)
 		return t->errands_ms;
 	DL_FOREACH(t->errands, e)
 	if (!e->is_asked)
-		ask(e);
+		ask(e, false);
 	t->errands_ms = now_ms + AGAIN_MS;
 	return t->errands_ms;
 }

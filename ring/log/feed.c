@@ -3,6 +3,8 @@
 
 #include <assert.h>
 
+#include "gossip/base/util.h"
+
 #define TELL_MS	  90  /* a reader is sent something at least so often */
 #define SILENT_MS 600 /* then a feeder counts as lost */
 #define STALE_MS                                                               \
@@ -60,6 +62,14 @@ static struct feed_send *add(struct feed_out *out, enum feed_what what,
 	return &out->sends[out->n++];
 }
 
+static bool is_idle(const struct feed *f, const struct feed_log *log)
+{
+	for (size_t i = 0; i < f->n_readers; i++)
+		if (!f->readers[i].is_idle)
+			return false;
+	return log->is_idle && f->is_fed;
+}
+
 static void ask(struct feed *f, uint64_t now_ms, const struct feed_log *log,
 		struct feed_out *out)
 {
@@ -71,7 +81,9 @@ static void ask(struct feed *f, uint64_t now_ms, const struct feed_log *log,
 				   .last = log->last,
 				   .last_term = log->last_term,
 				   .is_anew = f->is_anew || !f->is_fed,
-				   .is_urgent = f->n_failed >= FAILED_MAX};
+				   .is_urgent = f->n_failed >= FAILED_MAX,
+				   .is_idle = is_idle(f, log)};
+	f->was_idle = s->ask.is_idle;
 	f->asked_ms = now_ms;
 	if (f->is_anew && f->anew_ms < ANEW_MAX)
 		f->anew_ms *= 2;
@@ -119,6 +131,7 @@ static void check_feeder(struct feed *f, uint64_t now_ms,
 		leave_feeder(f, out);
 	else if (f->is_fed &&
 		 (now_ms - f->asked_ms >= ASK_MS || f->unsaid >= UNSAID_BYTES ||
+		  (f->was_idle && !is_idle(f, log)) ||
 		  (f->is_anew && now_ms - f->asked_ms >= f->anew_ms)))
 		ask(f, now_ms, log, out);
 }
@@ -335,6 +348,7 @@ void feed_on_ask(struct feed *f, uint64_t now_ms, const struct gossip_id *from,
 		r->moved_ms = now_ms;
 	}
 	r->server = server;
+	r->is_idle = a->is_idle;
 	r->heard_ms = now_ms;
 	r->acked = next - 1;
 	if (a->is_urgent)
@@ -378,16 +392,44 @@ static bool is_bulk(const struct feed_reader *r, uint64_t n,
 				 BULK_BYTES);
 }
 
-/* Send r what is due. True: there is more to send. */
-static bool feed_one(struct feed_reader *r, uint64_t now_ms,
-		     const struct feed_log *log, struct feed_out *out)
+/* Do the entries for r wait for more? */
+static bool is_batched(const struct feed_reader *r, uint64_t now_ms,
+		       const struct feed_log *log)
 {
+	return r->is_idle && now_ms < r->batch_ms &&
+	       r->next >= log->tail->first && r->next <= log->commit &&
+	       tail_bytes(log->tail, r->next - 1, log->commit) < FRAME_BYTES;
+}
+
+/* This is a token bucket, kept as the time at which it has a token. */
+static void count_frame(struct feed_reader *r, uint64_t now_ms)
+{
+	uint64_t full_ms = now_ms - least(now_ms, (uint64_t)(FEED_BURST - 1) *
+							  FEED_BATCH_MS);
+
+	if (r->batch_ms < full_ms)
+		r->batch_ms = full_ms;
+	r->batch_ms = least(r->batch_ms, now_ms) + FEED_BATCH_MS;
+}
+
+void feed_hurry(struct feed *f)
+{
+	for (size_t i = 0; i < f->n_readers; i++)
+		f->readers[i].batch_ms = 0;
+}
+
+/* Send r what is due. Returns when there is more to send. */
+static uint64_t feed_one(struct feed_reader *r, uint64_t now_ms,
+			 const struct feed_log *log, struct feed_out *out)
+{
+	if (is_batched(r, now_ms, log))
+		return r->batch_ms;
 	uint64_t n = n_to_send(r, log);
 	bool is_behind = r->next < log->tail->first;
 	bool bulk = is_bulk(r, n, log);
 
 	if (n == 0 && now_ms - r->told_ms < TELL_MS)
-		return false;
+		return UINT64_MAX;
 	struct feed_send *s = add(out, FEED_ENTRIES, &r->node);
 
 	s->server = r->server;
@@ -402,18 +444,20 @@ static bool feed_one(struct feed_reader *r, uint64_t now_ms,
 		r->bulk = r->next + n - 1;
 	r->next += n;
 	r->told_ms = now_ms;
+	if (n > 0 && r->is_idle && r->next > log->commit)
+		count_frame(r, now_ms);
 	if (is_behind) {
 		s = add(out, FEED_COPY, &r->node);
 		s->server = r->server;
 		s->since_ms = r->moved_ms;
 	}
-	return n_to_send(r, log) > 0;
+	return n_to_send(r, log) > 0 ? now_ms : UINT64_MAX;
 }
 
-bool feed_run(struct feed *f, uint64_t now_ms, const struct feed_log *log,
-	      struct feed_out *out)
+uint64_t feed_run(struct feed *f, uint64_t now_ms, const struct feed_log *log,
+		  struct feed_out *out)
 {
-	bool more = false;
+	uint64_t due_ms = UINT64_MAX;
 
 	if (f->has_feeder)
 		check_feeder(f, now_ms, log, out);
@@ -427,8 +471,10 @@ bool feed_run(struct feed *f, uint64_t now_ms, const struct feed_log *log,
 			refuse(&r->node, log->other, out);
 			remove_reader(f, r);
 		} else {
-			more |= feed_one(r, now_ms, log, out);
+			uint64_t its_ms = feed_one(r, now_ms, log, out);
+
+			due_ms = least(due_ms, its_ms);
 		}
 	}
-	return more;
+	return due_ms;
 }

@@ -18,6 +18,10 @@
  * newer sign than the reader. So there is no loop, and no node believes for
  * long in a leader that is gone.
  *
+ * A wake-up costs a reader more than many entries do. So a reader says whether it
+ * is idle: nobody waits for the log there, nor below it. After FEED_BURST frames
+ * in quick succession, it then gets one in FEED_BATCH_MS, unless that is full.
+ *
  * Only committed entries are sent, and the leader of that term has them: it
  * could have sent each of these messages itself. So they are just as safe for a
  * voter that is cut off from the leader alone.
@@ -31,7 +35,9 @@
 #include "gossip/base/id.h"
 #include "ring/log/tail.h"
 
-#define FEED_READERS 8
+#define FEED_READERS  8
+#define FEED_BATCH_MS 80
+#define FEED_BURST    16
 
 /* A sign that the leader lives. The one of the later term is newer; within a
  * term, the one of the later time, by the leader's clock. */
@@ -49,6 +55,7 @@ struct feed_log {
 	bool leads;
 	const struct gossip_id *other; /* a follower of this leader; or NULL */
 	bool is_receiving; /* another node's store is being received */
+	bool is_idle;	   /* nobody waits for the log on this node */
 };
 
 struct feed_ask {
@@ -57,6 +64,7 @@ struct feed_ask {
 	bool is_anew;	/* send all from there on, whatever was sent */
 	bool is_urgent; /* no other node answers it */
 	bool is_over;	/* it has another feeder now */
+	bool is_idle;	/* from feature level 4 on */
 };
 
 struct feed_entries {
@@ -79,6 +87,8 @@ struct feed_reader {
 	uint64_t heard_ms;
 	uint64_t told_ms;   /* when it was sent something last */
 	uint64_t urgent_ms; /* when no other node answered it; 0: never */
+	uint64_t batch_ms;  /* if it is idle, no entries go before this time */
+	bool is_idle;
 };
 
 struct feed {
@@ -93,6 +103,7 @@ struct feed {
 	struct gossip_id dead; /* a feeder that died; until there is another */
 	bool is_anew;	       /* entries are missing */
 	uint64_t anew_ms;      /* until they are asked for again */
+	bool was_idle;	       /* by the last ask */
 	size_t unsaid;	       /* bytes received since the last ask */
 
 	struct feed_reader readers[FEED_READERS];
@@ -162,9 +173,12 @@ enum feed_verdict feed_on_entries(struct feed *f, uint64_t now_ms,
 void feed_on_copied(struct feed *f, uint64_t server, uint64_t index);
 
 /* Send the readers what is new to them. Call this once per turn of the loop.
- * True: there is more to send, in the next turn. */
-bool feed_run(struct feed *f, uint64_t now_ms, const struct feed_log *log,
-	      struct feed_out *out);
+ * Returns when there is more to send; UINT64_MAX: all is sent. */
+uint64_t feed_run(struct feed *f, uint64_t now_ms, const struct feed_log *log,
+		  struct feed_out *out);
+
+/* Let the next frames go at once, to idle readers, too. */
+void feed_hurry(struct feed *f);
 
 /* Was the leader itself heard lately? */
 bool feed_is_direct(const struct feed *f, uint64_t now_ms);

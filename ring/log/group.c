@@ -171,10 +171,10 @@ void group_wake(struct group *g, uint64_t now_ms)
 
 uint64_t group_due_ms(const struct group *g)
 {
-	if (g->feeds_more || g->put_collecting != NULL)
+	if (g->put_collecting != NULL)
 		return g->now_ms;
 	return least(least(g->notice_at_ms, g->tick_at_ms),
-		     group_election_due_ms(g));
+		     least(g->feed_at_ms, group_election_due_ms(g)));
 }
 
 /* A leader that is awake anyway sends its heartbeat a little early. */

@@ -134,8 +134,11 @@ void group_follow(struct group *g, uint64_t now_ms,
 bool group_unfollow(struct group *g, const struct gossip_id *node);
 
 /* Pass committed entries on to the nodes that read from this one. Call this
- * once per turn of the loop, after everything else. */
-void group_feed(struct group *g, uint64_t now_ms);
+ * once per turn of the loop, after everything else. is_idle: this node can do with
+ * entries that come in batches, and all nodes know that request (feed.h). */
+void group_feed(struct group *g, uint64_t now_ms, bool is_idle);
+/* Let the next call pass on all entries: idle nodes wait for them, too. */
+void group_feed_hurry(struct group *g);
 
 /* Get the time at which group_tick is due. Each call into the group may make it
  * earlier. */

@@ -230,7 +230,8 @@ struct group {
 	/* Readers and feeder. */
 	struct tail tail;
 	struct feed feed;
-	bool feeds_more; /* in the next turn */
+	uint64_t feed_at_ms; /* when readers are sent more */
+	bool is_idle;	     /* see group_feed() */
 	unsigned follower_turn;
 
 	/* The other servers. */

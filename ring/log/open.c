@@ -333,6 +333,7 @@ static struct group *group_create(const struct group_config *config)
 	g->appends_tail = &g->appends;
 	g->held_tail = &g->held;
 	g->leader_heard_ms = g->notice_at_ms = g->slow_since_ms = NEVER;
+	g->feed_at_ms = NEVER;
 	return g;
 }
 

@@ -52,6 +52,7 @@ static struct feed_log log_of(struct group *g)
 		.last = libraft_last_index(g),
 		.last_term = libraft_term_at(g, libraft_last_index(g)),
 		.leads = leads,
+		.is_idle = g->is_idle,
 		.other = leads ? follower(g) : NULL,
 		.is_receiving = g->arrival != NULL || libraft_is_installing(g)};
 }
@@ -267,16 +268,22 @@ static void feed(struct group *g)
 	const struct feed_log log = log_of(g);
 	struct feed_out out = {0};
 
-	g->feeds_more = feed_run(&g->feed, g->now_ms, &log, &out);
+	g->feed_at_ms = feed_run(&g->feed, g->now_ms, &log, &out);
 	empty(g, &out);
 }
 
-void group_feed(struct group *g, uint64_t now_ms)
+void group_feed(struct group *g, uint64_t now_ms, bool is_idle)
 {
 	group_set_time(g, now_ms);
-	g->feeds_more = false;
+	g->feed_at_ms = NEVER;
+	g->is_idle = is_idle;
 	if (raft_state(&g->raft) == RAFT_LEADER)
 		sign(g);
 	if (g->feed.has_feeder || g->feed.n_readers > 0)
 		feed(g);
+}
+
+void group_feed_hurry(struct group *g)
+{
+	feed_hurry(&g->feed);
 }

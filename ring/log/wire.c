@@ -28,7 +28,8 @@
  *                          rest, the rest
  *   8 acknowledgement      8 number of the copy, 4 next seq, 1 state
  *   9 ask                  8 term, 8 leader's clock, 8 commit index, 8 last
- *                          index, 8 its term, 1 flags: 1 anew, 2 urgent, 4 over
+ *                          index, 8 its term, 1 flags: 1 anew, 2 urgent, 4 over,
+ *                          8 idle
  *  10 feed                 8 raft id of the leader, 16 its node id, the rest as
  *                          in AppendEntries
  *  11 refusal              16 node id of another, or zeros
@@ -155,7 +156,8 @@ static void put_ask(struct buf *b, const struct feed_ask *a)
 	buf_u64(b, a->commit);
 	buf_u64(b, a->last);
 	buf_u64(b, a->last_term);
-	buf_u8(b, (uint8_t)(a->is_anew | a->is_urgent << 1 | a->is_over << 2));
+	buf_u8(b, (uint8_t)(a->is_anew | a->is_urgent << 1 | a->is_over << 2 |
+			    a->is_idle << 3));
 }
 
 static void put_timeline(struct buf *b, const struct wire_timeline *h)
@@ -475,7 +477,9 @@ static void get_ask(struct bytes_in *r, struct feed_ask *a)
 	a->is_anew = flags & 1;
 	a->is_urgent = flags & 2;
 	a->is_over = flags & 4;
-	if (flags > 7 || a->commit > UINT64_MAX / 2 || a->last > UINT64_MAX / 2)
+	a->is_idle = flags & 8;
+	if (flags > 15 || a->commit > UINT64_MAX / 2 ||
+	    a->last > UINT64_MAX / 2)
 		r->bad = true;
 }
 

@@ -258,6 +258,7 @@ static void tell(struct ring *r, const struct applied_event *e)
 		tell_answer(r, e);
 		break;
 	case APPLIED_NODE:
+		group_feed_hurry(r->group);
 		life_on_node(r, &e->id);
 		expire_again(r);
 		out_status(r);

@@ -574,8 +574,7 @@ void request_run(struct ring *r)
 
 uint64_t request_next_ms(const struct ring *r)
 {
-	uint64_t next =
-		r->requests.is_gathering ? r->requests.gather_ms : UINT64_MAX;
+	uint64_t next = r->requests.send_ms;
 
 	for (const struct ring_pending *p = r->requests.first; p; p = p->next) {
 		if (!p->late && p->deadline_ms < next)
@@ -688,6 +687,9 @@ void request_submit(struct ring *r, struct ring_request *req)
 	struct ring_pending *p = pending_of(r, req);
 	p->seq = all->next_seq++;
 	set_deadline(r, p);
+	if (req->expects_more)
+		p->corked_ms = r->now_ms + GATHER_MS;
+	all->latest_ms = r->now_ms;
 	req->pending = p;
 	p->at = all->tail;
 	*p->at = p;

@@ -6,12 +6,15 @@
 
 #include "ring/machine/machine.h"
 
+#define GATHER_MS 2 /* see send.c */
+
 /* A request, from its submission until its answer is applied. */
 struct ring_pending {
 	struct ring_request *req; /* NULL: no caller waits any more */
 	uint64_t seq, deadline_ms;
 	uint64_t expires_ms; /* the deadline by the log's time; 0: unknown */
 	uint64_t sent_ms;
+	uint64_t corked_ms; /* until then it waits for another request */
 	bool sent;	    /* to the present leader, or proposed by it, in
 			     * this term */
 	bool tried;	    /* in some term: it may be in the log */
@@ -36,8 +39,9 @@ struct requests {
 	 * that finish them (orphan.c). */
 	struct ring_pending *unwanted;
 	uint64_t next_seq;
+	uint64_t latest_ms; /* when the newest one was submitted */
 	uint64_t gather_ms; /* until then, send.c gathers requests */
-	bool is_gathering;  /* some wait for that time */
+	uint64_t send_ms;   /* when those that it holds back are due */
 	unsigned in_flight; /* messages to the leader, not yet answered */
 	size_t n_abandoned; /* pending requests without a waiting caller */
 	size_t n_taking;    /* operations that may take a key away */

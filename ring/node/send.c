@@ -8,12 +8,12 @@
  * way, requests are gathered until it is applied, as in Nagle's algorithm, but
  * no longer than GATHER_MS after it was sent: on a slow disk or link, commits
  * must overlap. Nothing waits for a single operation, which is mostly the close
- * of the same caller's last file. */
+ * of the same caller's last file. If that expects more, it is corked: it waits as
+ * long for the next request, although nothing is under way. */
 #include <stdlib.h>
 
+#include "gossip/base/util.h"
 #include "ring/ring_impl.h"
-
-#define GATHER_MS 2
 
 static uint64_t floor_of(const struct ring *r)
 {
@@ -127,18 +127,33 @@ static bool send_batch(struct ring *r)
 	return batch.first != batch.end;
 }
 
+/* Get the time until which all that waits is corked. */
+static uint64_t corked_until(const struct ring *r)
+{
+	uint64_t until_ms = r->inbox.first != NULL ? 0 : UINT64_MAX;
+
+	for (const struct ring_pending *p = first_waiting(r);
+	     p != NULL && until_ms > r->now_ms; p = p->next)
+		until_ms = least(until_ms, p->corked_ms);
+	return until_ms == UINT64_MAX ? 0 : until_ms;
+}
+
 void send_run(struct ring *r)
 {
 	struct requests *all = &r->requests;
 	bool leads = r->log.status.is_leader;
 	const unsigned *in_flight = leads ? &r->log.in_flight : &all->in_flight;
 
-	all->is_gathering = false;
+	all->send_ms = UINT64_MAX;
 	if (!leads && (!r->life.is_up || ring_other_leader(r) == NULL))
 		return;
 	if (*in_flight > 0 && r->now_ms < all->gather_ms) {
-		all->is_gathering =
-			r->inbox.first != NULL || first_waiting(r) != NULL;
+		if (r->inbox.first != NULL || first_waiting(r) != NULL)
+			all->send_ms = all->gather_ms;
+		return;
+	}
+	if (r->now_ms < corked_until(r)) {
+		all->send_ms = corked_until(r);
 		return;
 	}
 	while (*in_flight < IN_FLIGHT_MAX &&

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "gossip/base/mem.h"
+#include "gossip/base/util.h"
 #include "tests/unit/check.h"
 
 #define NODES	300
@@ -478,7 +478,7 @@ static uint64_t feed_all(struct feed *f, const struct feed_log *log)
 	while (more) {
 		struct feed_out out = {0};
 
-		more = feed_run(f, 1000, log, &out);
+		more = feed_run(f, 1000, log, &out) == 1000;
 		for (size_t i = 0; i < out.n; i++)
 			n += out.sends[i].n;
 	}
@@ -513,6 +513,75 @@ static void test_window(void)
 	tail_finish(&t);
 	ok("a reader acknowledges what it has, even if it is not committed "
 	   "there yet");
+}
+
+/* Commit an entry each millisecond for 400 ms. Gives the number of frames. */
+static unsigned count_frames(bool is_idle, bool hurries)
+{
+	struct tail t = {0};
+	struct feed f = {0};
+	struct feed_out out = {0};
+	struct feed_log log = {.tail = &t, .last_term = 1};
+	uint64_t due_ms = UINT64_MAX, n_entries = 0;
+	unsigned n_frames = 0;
+
+	tail_restart(&t, 1, 0);
+	feed_on_sign(&f, 9000, &(struct feed_sign){.term = 1, .ms = 1}, true);
+	feed_on_ask(&f, 9000, &(struct gossip_id){.b = {1}}, 7,
+		    &(struct feed_ask){.is_idle = is_idle}, &log, &out);
+	for (uint64_t ms = 9000; ms != UINT64_MAX;
+	     ms = log.commit < 400 ? ms + 1 : due_ms) {
+		if (log.commit < 400)
+			tail_put(&t, log.last = ++log.commit, 1, 0, "entry", 5);
+		if (hurries)
+			feed_hurry(&f);
+		out.n = 0;
+		due_ms = feed_run(&f, ms, &log, &out);
+		n_frames += out.n;
+		n_entries += out.n > 0 ? out.sends[0].n : 0;
+		check(n_entries >= least(log.commit, FEED_BURST),
+		      "one of the first entries has to wait");
+	}
+	check_int(n_entries, 400);
+	tail_finish(&t);
+	return n_frames;
+}
+
+/* Gives what the node tells its feeder in this turn: -1 is nothing. */
+static int says_idle(struct feed *f, uint64_t ms, const struct feed_log *log)
+{
+	struct feed_out out = {0};
+
+	f->heard_ms = f->sign_at_ms = ms;
+	feed_run(f, ms, log, &out);
+	return out.n > 0 && out.sends[0].what == FEED_ASK
+		       ? out.sends[0].ask.is_idle
+		       : -1;
+}
+
+static void test_idle(void)
+{
+	struct tail t = {0};
+	struct feed f = {.has_feeder = true, .is_fed = true, .sign.term = 1};
+	struct feed_log log = {.tail = &t, .is_idle = true};
+	struct feed_out out = {0};
+
+	check_int(count_frames(false, false), 400);
+	check_int(count_frames(true, false), FEED_BURST + 400 / FEED_BATCH_MS);
+	check_int(count_frames(true, true), 400);
+	tail_restart(&t, 1, 0);
+	check_int(says_idle(&f, 1000, &log), 1);
+	check_int(says_idle(&f, 1001, &log), -1);
+	log.is_idle = false;
+	check_int(says_idle(&f, 1002, &log), 0);
+	log.is_idle = true;
+	check_int(says_idle(&f, 2002, &log), 1);
+	feed_on_ask(&f, 2002, &(struct gossip_id){.b = {1}}, 7,
+		    &(struct feed_ask){0}, &log, &out);
+	check_int(says_idle(&f, 2003, &log), 0);
+	tail_finish(&t);
+	ok("an idle reader gets batches, until it or one below it is waited "
+	   "for");
 }
 
 /* Readers that no other node answers get a place, whoever has it. */
@@ -598,6 +667,7 @@ int main(int argc, char **argv)
 	test_conflict();
 	test_large();
 	test_window();
+	test_idle();
 	test_full();
 	test_leader_alone();
 	test_copy();

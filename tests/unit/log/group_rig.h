@@ -416,7 +416,7 @@ static inline void rig_read(unsigned i)
 	other = rig_random(rig.n);
 	if (!s.has_leader && other != i)
 		group_follow(g, rig.now_ms, &rig.node[other].id);
-	group_feed(g, rig.now_ms);
+	group_feed(g, rig.now_ms, false);
 }
 
 static inline void rig_turn(void)

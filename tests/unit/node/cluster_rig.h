@@ -655,13 +655,19 @@ static inline void on_asked(struct ring_request *req)
 	a->took_ms = now_ms() - a->began_ms;
 }
 
-static inline void submit(int host, struct asked *a)
+static inline void submit_expecting(int host, struct asked *a, bool more)
 {
 	a->began_ms = now_ms();
 	a->req = (struct ring_request){
 		.ops = &a->op, .n_ops = 1, .cb = on_asked, .data = a};
+	a->req.expects_more = more;
 	ring_submit(hosts[host].ring, now_ms(), &a->req);
 	hosts[host].due_ms = 0;
+}
+
+static inline void submit(int host, struct asked *a)
+{
+	submit_expecting(host, a, false);
 }
 
 static inline void begin(int host, struct asked *a, enum ring_op_type type,

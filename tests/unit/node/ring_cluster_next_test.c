@@ -134,9 +134,41 @@ static void test_order(void)
 	end_cluster();
 }
 
+static void claim(int host, struct asked *a, const char *name,
+		  bool expects_more)
+{
+	*a = (struct asked){.op = {.type = RING_CLAIM, .name = name}};
+	submit_expecting(host, a, expects_more);
+}
+
+static void test_cork(void)
+{
+	struct asked first, second;
+
+	new_cluster(3, RING_CLAIMS_ANY);
+	for (int i = 0; i < 2; i++) {
+		int host = i == 0 ? leader() : follower();
+
+		run_for(5000);
+		uint64_t n_before = status_of(leader()).n_entries;
+
+		claim(host, &first, i == 0 ? "a" : "b", true);
+		run_for(1);
+		claim(host, &second, i == 0 ? "c" : "d", false);
+		wait_until(5, first.done && second.done, "both answers");
+		check_int(status_of(leader()).n_entries - n_before, 1);
+		claim(host, &first, i == 0 ? "e" : "f", true);
+		run_for(50);
+		check(first.done && first.rc == 0, "it waits for ever");
+	}
+	ok("a request that expects more shares its commit, or soon goes alone");
+	end_cluster();
+}
+
 static void all(uint64_t seed)
 {
-	static void (*const tests[])(void) = {test_order, test_return_fails};
+	static void (*const tests[])(void) = {test_order, test_return_fails,
+					      test_cork};
 
 	run_tests(seed, tests, sizeof(tests) / sizeof(*tests));
 }
