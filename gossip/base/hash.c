@@ -18,3 +18,8 @@ uint64_t hash_bytes(const void *bytes, size_t n)
 {
 	return XXH3_64bits_withSeed(bytes, n, seed);
 }
+
+uint64_t hash_number(uint64_t number)
+{
+	return XXH3_64bits_withSeed(&number, sizeof(number), seed);
+}

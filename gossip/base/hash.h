@@ -16,6 +16,8 @@
 
 /* Hash n bytes. Thread: any. */
 uint64_t hash_bytes(const void *bytes, size_t n);
+/* The same for a number, in less time. */
+uint64_t hash_number(uint64_t number);
 
 #define HASH_FUNCTION(bytes, n, hash) ((hash) = (unsigned)hash_bytes(bytes, n))
 #define uthash_malloc(size)	      xmalloc(size)

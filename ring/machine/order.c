@@ -9,7 +9,15 @@
 struct sorting {
 	const struct machine *k;
 	struct list list;
+	struct ring_key *moving; /* half of all lookups are for it; or NULL */
 };
+
+static struct ring_key *key_of(const struct sorting *s, uint64_t id)
+{
+	return s->moving != NULL && s->moving->id == id
+		       ? s->moving
+		       : machine_find_id(s->k, id);
+}
 
 uint64_t order_since_ms(const struct ring_key *key)
 {
@@ -35,8 +43,8 @@ static bool is_before(const void *item_a, const void *item_b, const void *data)
 
 	if (s->list.order == ORDER_ID)
 		return id_a < id_b;
-	const struct ring_key *a = machine_find_id(s->k, id_a);
-	const struct ring_key *b = machine_find_id(s->k, id_b);
+	const struct ring_key *a = key_of(s, id_a);
+	const struct ring_key *b = key_of(s, id_b);
 	uint64_t rank_a = rank_of(s->list.order, a);
 	uint64_t rank_b = rank_of(s->list.order, b);
 
@@ -48,7 +56,7 @@ static bool is_before(const void *item_a, const void *item_b, const void *data)
 static void on_move(const void *id, uint32_t at, const void *data)
 {
 	const struct sorting *s = data;
-	struct ring_key *key = machine_find_id(s->k, *(const uint64_t *)id);
+	struct ring_key *key = key_of(s, *(const uint64_t *)id);
 
 	slot_of(key)->pos[s->list.kind] = at;
 }
@@ -56,7 +64,7 @@ static void on_move(const void *id, uint32_t at, const void *data)
 void order_settle(const struct machine *k, struct list list,
 		  struct ring_key *key)
 {
-	const struct sorting s = {k, list};
+	const struct sorting s = {k, list, key};
 	const struct heap_order order = {sizeof(key->id), is_before, on_move,
 					 &s};
 	struct heap heap = {list.ids->at, list.ids->n, list.ids->cap};
@@ -89,7 +97,7 @@ size_t order_count(const struct machine *k, const struct ids *list,
 size_t order_turns(const struct machine *k, const struct ids *ready,
 		   uint64_t *out, size_t most)
 {
-	const struct sorting s = {k, {.order = ORDER_TURN}};
+	const struct sorting s = {k, {.order = ORDER_TURN}, NULL};
 	const struct heap_order order = {sizeof(*out), is_before, NULL, &s};
 	struct heap next = {0};
 	size_t n = 0;

@@ -51,9 +51,7 @@ void key_free(struct ring_key *key)
  * next bucket is mostly in the cache already. */
 static uint64_t hash_life(uint64_t id)
 {
-	uint64_t group = id / NEIGHBOURS;
-
-	return hash_bytes(&group, sizeof(group)) + id % NEIGHBOURS;
+	return hash_number(id / NEIGHBOURS) + id % NEIGHBOURS;
 }
 
 /* The same name in many queues must not fill one bucket. */
@@ -61,8 +59,7 @@ static uint64_t hash_name(uint32_t queue, const char *name, size_t len)
 {
 	uint64_t hash = hash_bytes(name, len);
 
-	return queue == RING_TOP ? hash
-				 : hash ^ hash_bytes(&queue, sizeof(queue));
+	return queue == RING_TOP ? hash : hash ^ hash_number(queue);
 }
 
 static uint64_t hash_key(const struct table *t, const struct ring_key *key)
@@ -95,12 +92,22 @@ static void put(const struct table *t, struct ring_key *key)
 	*bucket = key;
 }
 
+static void prefetch_key(const struct table *t, const struct ring_key *key)
+{
+	if (key == NULL)
+		return;
+	__builtin_prefetch(next_of(t, key));
+	__builtin_prefetch(&key->queue);
+	__builtin_prefetch(key->name);
+}
+
 /* Move the keys of n old buckets, or of as many as are left. */
 static void table_move(struct table *t, size_t n)
 {
 	for (; t->old.at != NULL && n > 0; n--) {
 		struct ring_key *key = t->old.at[t->n_moved++], *next;
 
+		prefetch_key(t, t->old.at[(t->n_moved + MOVES) & t->old.mask]);
 		for (; key != NULL; key = next) {
 			next = *next_of(t, key);
 			put(t, key);
@@ -196,14 +203,7 @@ static void prefetch(const struct machine *k, size_t i)
 	__builtin_prefetch(&k->loaded[i + 3 * AHEAD]->queue);
 	__builtin_prefetch(k->loaded[i + 3 * AHEAD]->name);
 	__builtin_prefetch(bucket_of(t, hash_key(t, k->loaded[i + 2 * AHEAD])));
-	const struct ring_key *first =
-		*bucket_of(t, hash_key(t, k->loaded[i + AHEAD]));
-
-	if (first == NULL)
-		return;
-	__builtin_prefetch(next_of(t, first));
-	__builtin_prefetch(&first->queue);
-	__builtin_prefetch(first->name);
+	prefetch_key(t, *bucket_of(t, hash_key(t, k->loaded[i + AHEAD])));
 }
 
 bool table_load(struct machine *k, size_t i)
