@@ -226,8 +226,9 @@ shell_tests() { # FOLDER JOBS
 		tests/parallel.bash "$2" "$LOG/${1//\//-}" "${files[@]}"
 }
 
-real_tests() { # FOLDER JOBS [PATTERN]
-	real_files | grep -E "${3-.}" | OWN_MOUNTS=1 shell_tests "$1" "$2"
+real_tests() { # FOLDER JOBS [[-v] PATTERN]
+	(($# > 2)) || set -- "$@" .
+	real_files | grep -E "${@:3}" | OWN_MOUNTS=1 shell_tests "$1" "$2"
 }
 
 simulation() { # FOLDER
@@ -244,14 +245,14 @@ page() {
 
 # ---- Stages ----
 
+# The shell tests of `make check`: the tree and the verbs, and a cluster of each kind.
+FIRST_TESTS='/(fs/.*|queues/(queues|map|wait)|ring/(cluster|kill)|gossip/events)\.bats$'
+
 beside_shell_tests() {
 	part "layers" one idle tests/layers.bash
 	part "lint" one idle tests/lint.bash &
-	if part "build unit" one idle build_quickly unit; then
-		part "unit in real time" tap unit build $((2 * CPUS)) -v "$VIRTUAL" &
+	part "build unit" one idle build_quickly unit &&
 		part "unit" tap idle unit build "$CPUS" "$VIRTUAL"
-	fi
-	part "simulation" tap idle simulation build
 	part "install" one idle install_and_back
 	wait
 }
@@ -259,7 +260,15 @@ beside_shell_tests() {
 stage_check() {
 	part "build" one build CC=gcc all tools || return
 	beside_shell_tests &
-	TMPDIR=$DISK part "bats" tap real_tests build $((4 * CPUS))
+	TMPDIR=$DISK part "bats" tap real_tests build $((4 * CPUS)) "$FIRST_TESTS"
+	wait
+}
+
+slow_tests() {
+	part "unit in real time" tap unit build $((2 * CPUS)) -v "$VIRTUAL" &
+	part "simulation" tap idle simulation build &
+	TMPDIR=$DISK part "bats, the others" tap real_tests build $((4 * CPUS)) \
+		-v "$FIRST_TESTS"
 	wait
 }
 
@@ -296,18 +305,23 @@ broken_clusters() {
 }
 
 stage_rest() {
-	local built
+	local builder built clusters=()
 	build CC=gcc all tools unit >/dev/null 2>&1 # else `check` has reported it
+	part "build sanitized" one idle build_with address,undefined build/san all tools &
+	builder=$!
+	(slow_tests)
 	(broken_clusters) &
+	clusters+=($!)
 	{
 		part "guards" tap guards
 		part "page" tap page
 		part "compat" tap tests/compat/run.bash short
 	} &
-	part "build sanitized" one idle build_with address,undefined build/san all tools
+	clusters+=($!)
+	wait $builder
 	built=$?
-	wait
 	other_compilers &
+	wait "${clusters[@]}"
 	((built != 0)) || (sanitized)
 	wait
 	part "fuzz" tap tests/fuzz.bash "$FUZZ_SECONDS"

@@ -8,7 +8,7 @@
 #   tests    all of them
 #   chaos    mixed clusters under load and random faults
 #   suite    the shell tests of 1.0.0 and 1.1.0 (suite.bash)
-#   changed  of these, only what `make check` does not run as well
+#   changed  of these, only what `make check-all` does not run as well
 set -u
 cd "$(dirname "$0")/../.." || exit
 export BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-300}

@@ -5,7 +5,7 @@
 #   tests/compat/suite.bash [--changed] RELEASE [FILE...]
 #
 # A FILE is written as fs/keys.bats; by default all are run. --changed leaves out
-# the tests that `make check` still runs in the same words, which are nine in ten.
+# the tests that `make check-all` still runs in the same words, which are nine in ten.
 #
 # A test may fail only if suite-RELEASE.tsv says why. If a test that is listed
 # there passes, that is an error, too, unless its kind is "timing". A test that
