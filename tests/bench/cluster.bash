@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: MIT
 # Usage: tests/bench/cluster.bash [PART...]
 # Parts: serial batch isolated elect waiters events requests grow behind work
-# jobs_rate crowds commands growth release_claims fleet slow_link release_failover
-# kill busy freeze siege many
+# jobs_rate crowds commands large_notes growth release_claims release_queues fleet
+# slow_link release_failover kill busy freeze siege many
 #
 # Three real daemons on one disk. The first seven parts run on loopback. They
 # compare the daemons with the floor (floor.c) and with Debian's etcd: three
@@ -396,8 +396,8 @@ many() {
 need fuse root ip nsenter
 [ -x "$BENCH/takeover" ] || die "run it as 'make bench'"
 (($# > 0)) || set -- serial batch isolated elect waiters events requests grow \
-	behind work jobs_rate crowds commands growth release_claims fleet slow_link \
-	release_failover kill busy freeze siege many
+	behind work jobs_rate crowds commands large_notes growth release_claims \
+	release_queues fleet slow_link release_failover kill busy freeze siege many
 trap clean_up EXIT
 trap 'exit 1' INT TERM
 rm -rf "$D"
@@ -407,7 +407,7 @@ for part; do
 	serial | batch | elect | events) SPEED=1 WITH_ETCD=1 ;;
 	isolated | waiters | requests) SPEED=1 ;;
 	grow | behind | work | jobs_rate | fleet) ALONE+=("$part") ;;
-	crowds | commands | growth | release_claims) ALONE+=("$part") ;;
+	crowds | commands | large_notes | growth | release_claims | release_queues) ALONE+=("$part") ;;
 	kill) MANY+=(kill_9) ;;
 	siege) MANY+=(besieged) ;;
 	busy | freeze | many | slow_link | release_failover) MANY+=("$part") ;;

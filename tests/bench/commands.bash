@@ -4,6 +4,7 @@
 N_NOTED=${N_NOTED:-100000}
 N_AGAIN=${N_AGAIN:-20000}
 N_TRUE=${N_TRUE:-3000}
+N_FILES=${N_FILES:-1500}
 N_BEHIND=${N_BEHIND:-50000}
 N_UNWATCHED=${N_UNWATCHED:-200000}
 
@@ -17,14 +18,72 @@ submit_to() { # QUEUE ARG...: by a follower
 	ringfs submit -m "$(mnt "$FOLLOWER")" -Q "$@"
 }
 
+noted_lines() { # N BYTES
+	seq -f "{\"key\":\"k%.0f\",\"note\":\"$(printf "%0$2d" 0)\"}" "$1"
+}
+
 submit_noted() {
 	local i
-	seq -f "{\"key\":\"k%.0f\",\"note\":\"$(printf '%0100d' 0)\"}" "$N_NOTED" >"$D/in"
+	noted_lines "$N_NOTED" 100 >"$D/in"
 	for i in 1 2 3; do timed noted submit_to "noted$i" --jsonl - <"$D/in"; done
 	[ "$(<"$(mnt "$FOLLOWER")/queues/noted3/status/waiting")" = "$N_NOTED" ] ||
 		die "jobs are missing"
 	limit "ringfs submit of $N_NOTED jobs with notes of 100 bytes" \
-		"$(median noted)" s "<=2"
+		"$(median noted)" s "<=1.5"
+}
+
+# Each of the three nodes may write a note four times: to its log, to the zeros that
+# precede that, to the store, and to the store's journal.
+submit_large() { # N BYTES
+	local i mb=$(($1 * $2 / 1000000))
+	noted_lines "$1" "$2" >"$D/in"
+	forget_samples
+	for i in 1 2 3; do
+		start_ring 3
+		make_queue large
+		timed disk dd if=/dev/zero of="$D/zeros" bs=1000000 count=$mb oflag=dsync status=none
+		timed large submit_to large --jsonl "$D/in"
+		stop_ring
+	done
+	row "ringfs submit of $1 jobs with notes of $2 bytes" \
+		"$(quotient $mb "$(median large)")" "$(quotient $mb "$(median disk)")" MB/s \
+		"one writer that flushes" ">=0.083"
+}
+
+large_notes() {
+	submit_large 100000 500
+	submit_large 50000 2000
+}
+
+# shellcheck disable=SC2016 # the inner shell's
+compress_files() {
+	local i command=(sh -c 'gzip <"$0" | wc -c')
+	mkdir "$D/files"
+	for ((i = 0; i < N_FILES; i++)); do seq $i $((i + 300)) >"$D/files/$i"; done
+	printf '%s\n' "$D"/files/* >"$D/in"
+	for ((i = 0; i < TURNS; i += 2)); do
+		timed "map files" ringfs map -m "$(mnt "$FOLLOWER")" -Q "files$i" -k -j 2 \
+			-- "${command[@]}" <"$D/in"
+		timed "xargs files" xargs -n 1 -P 2 "${command[@]}" <"$D/in"
+	done
+	versus "ringfs map -k -j2 runs gzip and wc on $N_FILES small files" \
+		"map files" "xargs files" s xargs "<=1.15"
+}
+
+n_entries() {
+	awk '/^ringfs_log_entries_total/ { print $2 }' "$(mnt "$LEADER")/status/metrics.prom"
+}
+
+echo_files() { # WHAT N COMMAND...: which runs after each file
+	local i before
+	make_queue "echo$2"
+	before=$(n_entries)
+	for ((i = 0; i < $2; i++)); do
+		echo note >"${QUEUE[0]}/submit/k$i"
+		"${@:3}"
+	done
+	limit "commits for echo >submit/K by bash, $1" \
+		"$(quotient $(($(n_entries) - before)) "$2" | xargs printf %.1f)" "" "<=2"
 }
 
 # The command says that the keys exist, and its status may say so, too.
@@ -56,15 +115,20 @@ run_all() { # NAME N COMMAND...
 	sample "$1" "$(quotient "$2" "$(seconds_since "$begin")")"
 }
 
-# GNU parallel gets fewer commands, to save time.
-run_true() {
-	local i k crew=() UNLIKE="xargs and parallel run on one machine, and store nothing"
+hire_for_true() { # adds their pids to crew
+	local k
 	make_queue true
 	for k in 0 1 2; do
 		spawn "$RINGFS_BIN" work -j 4 -m "${QUEUE[k]%/queues/*}" -Q true \
 			-- /bin/true 2>>"$D/log/work"
 		crew+=($!)
 	done
+}
+
+# GNU parallel gets fewer commands, to save time.
+run_true() {
+	local i crew=() UNLIKE="xargs and parallel run on one machine, and store nothing"
+	hire_for_true
 	for ((i = 0; i < TURNS; i += 2)); do
 		run_all work "$N_TRUE" by_work "$i-"
 		run_all xargs "$N_TRUE" xargs -n 1 -P 12 /bin/true
@@ -75,7 +139,7 @@ run_true() {
 	kill "${crew[@]}"
 	wait "${crew[@]}"
 	versus "ringfs work runs true, 12 at a time, and keeps the output" work xargs /s \
-		xargs ">=0.8"
+		xargs ">=0.833"
 	versus "ringfs map does the same, on one node" map xargs /s xargs ">=0.8"
 	versus "ringfs map, and GNU parallel" map parallel /s parallel
 }
@@ -123,6 +187,9 @@ unwatched() { # WHERE [OPTION...]
 commands() {
 	start_ring 3
 	run_true
+	compress_files
+	echo_files "one after the other" 500 :
+	echo_files "with pauses" 50 sleep 0.02
 	submit_again
 	urgent
 	unwatched "to a queue" -Q unwatched

@@ -108,6 +108,50 @@ compare_leaders() {
 	beside_few "bytes sent" "${bytes[N_FLEET]}" "${bytes[5]}" B
 }
 
+# Print the microseconds of processor time that each node ID has had.
+times_of() { # ID...
+	local id
+	for id; do
+		awk '{ ns += $1 } END { printf "%.0f\n", ns / 1000 }' \
+			"/proc/$(pid_of "$id")"/task/*/schedstat
+	done
+}
+
+# A voter of cluster N that does not lead submits jobs, and runs them. Sample what a
+# job costs the leader, and the median of the nodes that do not vote, with all that
+# they would have spent at rest.
+jobs_turn() { # N TURN
+	local k first ids=() mnt before us
+	first=$(leader "c$1-1")
+	for ((k = 1; k <= $1; k++)); do
+		if [ "$(fact "c$1-1" "c$1-$k" role)" = standby ]; then
+			ids+=("c$1-$k")
+		elif [ "c$1-$k" != "$first" ]; then
+			mnt=$(mnt "c$1-$k")
+		fi
+	done
+	before=$(times_of "$first" "${ids[@]}")
+	seq "$N_TRUE" | must ringfs map -m "$mnt" -Q "turn$2" -j 12 -- /bin/true
+	us=$(paste <(echo "$before") <(times_of "$first" "${ids[@]}") |
+		awk -v n="$N_TRUE" '{ printf "%.0f\n", ($2 - $1) / n }')
+	sample "leader of $1" "$(head -n 1 <<<"$us")"
+	((${#ids[@]} == 0)) || sample standby "$(tail -n +2 <<<"$us" | quantile 50)"
+}
+
+compare_jobs() {
+	local i
+	start_fleet 3
+	must wait_for 60 voters c3-1 3
+	for i in 1 2 3; do
+		jobs_turn 3 $i
+		jobs_turn "$N_FLEET" $i
+	done
+	limit "processor time for a job on a node that neither votes nor works" \
+		"$(median standby)" us "<=20"
+	versus "the leader's processor time for a job, $N_FLEET nodes" \
+		"leader of $N_FLEET" "leader of 3" us "with 3 nodes" "<=1.5"
+}
+
 # Wait for N IN_CREATEs in DIR of all nodes of the fleet that run, while COMMAND...
 # causes them. Sets LAST, in milliseconds.
 last_create() { # N DIR COMMAND...
@@ -168,6 +212,7 @@ fleet() {
 	for n in "${SIZES[@]}"; do must wait_for 60 voters "c$n-1" 5; done
 	compare_leaders
 	spread
+	compare_jobs
 	lose_many
 	must stop_nodes
 	rm -rf "${D:?}"/c*-* "$D/spent" "$FLEET_STATES"

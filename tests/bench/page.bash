@@ -21,8 +21,8 @@ RUNNING='' INTERRUPTED='' FAILED=0
 each_group() { # FUNCTION
 	"$1" "Three nodes" cluster serial batch isolated grow behind
 	"$1" "Queues: producers and workers" cluster crowds slow_link growth
-	"$1" "Queues: the command" cluster commands
-	"$1" "Queues: a long backlog, on one node" run backlog
+	"$1" "Queues: the command" cluster commands large_notes
+	"$1" "Queues: a long backlog, on one node" run backlog lines
 	"$1" "Queues: groups, on one node" run grouped
 	"$1" "A million keys, beside another caller" run stalls_{queue,after,top,nodes,start}
 	"$1" "Five million jobs through 64 MiB, on one node" run endure
@@ -35,8 +35,8 @@ each_group() { # FUNCTION
 	"$1" "One node" run memory durable batch read herald beside keys snapshot
 	"$1" "A large cluster" cluster fleet
 	"$1" "Membership" net 10
-	"$1" "Beside release 1.0.0" cluster release_claims release_failover
-	"$1" "Beside release 1.0.0, on one node" run release
+	"$1" "Beside release 1.1.0" cluster release_claims release_queues release_failover
+	"$1" "Beside release 1.1.0, on one node" run release
 }
 
 # The figures at the top: how the name of the row begins, what a user would call
@@ -46,7 +46,7 @@ HEADLINES='64 producers write files|64 producers submit jobs one by one, as file
 slow disk: 64 producers, a record|the same if a flush takes 3 ms more|NATS JetStream
 64 workers take and finish|64 workers take and finish jobs, on an open `ctl`|NATS JetStream
 slow disk: 64 workers take and finish|the same if a flush takes 3 ms more|NATS JetStream
-ringfs submit of|`ringfs submit --jsonl` of 100,000 jobs with notes|
+ringfs submit of 100000 jobs with notes of 100|`ringfs submit --jsonl` of 100,000 jobs with notes|
 ringfs work runs true|commands that do nothing, by `ringfs work`|`xargs -P`, which stores nothing
 from a submission to an idle worker|a job reaches an idle worker on another node|a claim
 an urgent job|an urgent job starts, with 50,000 waiting (longest)|
@@ -260,20 +260,26 @@ print_profiles() {
 		  processors with two others. A job takes six FUSE requests. Few jobs get into a commit,
 		  which costs the three nodes about 300 us; most of that is the kernel's, for flushes,
 		  sockets and wake-ups. Records on `ctl` take two requests and no lock.
-		- **One producer on a slow disk.** A file waits for one commit. But its close is a second
-		  commit, and the next file waits until that has been flushed. Delaying the close's
-		  commit would let later jobs overtake. A record on `ctl` is a single commit.
+		- **The commits of a file.** Its write needs one, because bash ignores the errors of a
+		  close. The close needs one, which says that the note is whole. Only afterwards does the
+		  kernel tell that this was the last close, so the offer is a third. In a series of files,
+		  that goes with the next write.
 		- **Records on `ctl`.** More than half of the daemons' time is in the kernel and the C
 		  library; no function of ringfs has 2 % of it. NATS has no flush to wait for.
-		- **Many jobs by `ringfs submit`.** The three nodes spend about 23 us on a job, and 40 %
-		  of that on writing it to their stores.
-		- **Short commands.** `ringfs work` itself has a sixth of the time that it and `true`
-		  take. The three daemons come on top, on the same processors, with a commit for
-		  every third job.
-		- **Memory at the top level.** A key is 15 bytes larger than in 1.0.0, for its queue, its
-		  priority and its place. A key whose attempt has ended, as by a restart, also has a
-		  history of 96 bytes.
-		- **A stopped node.** Its lease is longer than in 1.0.0, and others have to wait it out.
+		- **Many jobs by `ringfs submit`.** The processors are the limit, not the disk. The
+		  command has a ninth of the time, the three stores a third, and the three loops the
+		  rest; no function has 7 % of it. A fifth of the processors' time is unused: the check of
+		  all lines comes before the first key.
+		- **Short commands.** With `gzip | wc`, the commands have seven tenths of the time, the
+		  three daemons a sixth, and `map` with its worker a tenth, on the same processors. Most of
+		  that is the kernel's, for new processes, flushes and wake-ups.
+		- **A node that neither votes nor works.** Its cost is that of its wake-ups: each finds
+		  the caches cold, since 50 nodes share two processors, and each has a flush. Fewer would
+		  need longer batches than 80 ms.
+		- **A start.** Half of it reads the store, and half builds the tables and heaps, on one
+		  processor; that mostly waits for memory.
+		- **A million keys.** A caller waits for about five turns of the loop. Where it waits much
+		  longer, a flush of the log has taken that long, or the machine has stood still.
 	EOT
 }
 
@@ -305,6 +311,12 @@ print_page() {
 		replicas. $(beanstalkd -v) has its log on the same disk. "Slow disk" adds 3 ms to each
 		flush. "Slow link" delays each frame between two servers by 1 ms in each direction, in a
 		program that shares the processors.
+
+		Beside an operation on a million keys, another process claims and finishes a key every
+		20 ms; "claim" is its longest wait. "Turn" is the longest processor time of one turn of the
+		first node's loop, which no disk prolongs. The five million jobs have notes of 500 bytes,
+		and come 10,000 at a time, beside a cron job of every 5 seconds and a long job that writes
+		two checkpoints a second. The hosts for ssh are network namespaces with OpenSSH.
 	EOT
 	each_group print_group
 	print_curves
@@ -319,7 +331,7 @@ print_page() {
 
 		\`make bench\` installs Debian's etcd, serf, nats-server, beanstalkd, parallel and gnuplot,
 		and turns off the services that come with those that were missing. It builds release
-		1.0.0 from the history.
+		1.1.0 from the history.
 	EOT
 }
 
@@ -338,7 +350,7 @@ print_readme() {
 	exit 64
 }
 fs/packaging/deps bench || exit
-RINGFS_RELEASE_OPT=-O2 tests/compat/release.bash 1.0.0 >/dev/null # not on a part's time
+RINGFS_RELEASE_OPT=-O2 tests/compat/release.bash 1.1.0 >/dev/null # not on a part's time
 SECONDS=0
 BUSY=$(busy_percent)
 trap interrupt INT TERM HUP

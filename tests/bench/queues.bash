@@ -100,6 +100,8 @@ on_fast_disk() {
 	UNLIKE="the bare loop stores nothing" \
 		versus "64 producers write files in submit/ of one node" file bare /s \
 		"a bare FUSE loop" ">=0.4"
+	UNLIKE=$NATS_PROMISE versus "the same, and NATS" file publish /s \
+		"NATS JetStream" ">=0.5"
 	versus_nats "" ">=1" ">=0.5"
 	versus_beanstalkd ""
 }
@@ -115,7 +117,7 @@ waking() {
 	versus "from a submission to an idle worker on another node" wake claim us \
 		"a claim" "<=2"
 	versus "the same, p99" "wake p99" "claim p99" us "a claim" "<=5"
-	UNLIKE="a file takes two commits, for its write and its close" \
+	UNLIKE="a file takes three commits: its write, its close, and its offer" \
 		versus "the same by a file in submit/, median" "wake by file" claim us \
 		"a claim"
 	versus "the same with 1000 idle workers, median" "wake of many" wake us \

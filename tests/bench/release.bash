@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# This program in turn with release 1.0.0, for cluster.bash. The goals allow for the
+# This program in turn with release 1.1.0, for cluster.bash. The goals allow for the
 # noise of each measurement.
 # shellcheck shell=bash disable=SC2154 # set by cluster.bash
 
@@ -17,9 +17,47 @@ release_claims() {
 		sample new "$(claim_and_finish "$(mnt "$FOLLOWER")" 100)"
 		sample old "$(claim_and_finish "$(mnt $old_follower)" 100)"
 	done
-	versus "claim and finish on a follower, and 1.0.0" new old us 1.0.0 "<=1.1"
+	versus "claim and finish on a follower, and 1.1.0" new old us 1.1.0 "<=1.1"
 	stop_ring
 	rm -rf "${D:?}"/o[123]
+}
+
+queues_turn() { # NAME PROGRAM
+	local crew=() RINGFS_BIN=$2
+	start_ring 3
+	make_queue jobs
+	files_turn "$1 file" 64
+	produce "$1 record" record 64 "${QUEUE[@]}"
+	consume "$1 session" session 64 20 "${QUEUE[@]}"
+	wake_turn "$1 wake" record 1
+	hire_for_true
+	run_all "$1 work" "$N_TRUE" by_work k
+	kill "${crew[@]}"
+	wait "${crew[@]}"
+	run_all "$1 map" "$N_TRUE" ringfs map -m "$(mnt "$FOLLOWER")" -Q map -j 12 -- /bin/true
+	noted_lines 100000 100 >"$D/in"
+	timed "$1 lines" submit_to lines --jsonl "$D/in"
+	stop_ring
+}
+
+release_queues() {
+	local i old name unit what goal
+	old=$(optimized_release) || exit
+	for i in 1 2 3; do
+		queues_turn old "$old"
+		queues_turn new "$RINGFS_BIN"
+	done
+	while read -r name unit goal what; do
+		versus "$what, and 1.1.0" "new $name" "old $name" "$unit" 1.1.0 "$goal"
+	done <<-EOT
+		file /s >=0.9 files of 64 producers
+		record /s >=0.9 records of 64 producers
+		session /s >=0.9 takes of 64 workers
+		wake us <=1.1 a job for an idle worker
+		work /s >=0.9 true by ringfs work
+		map /s >=0.9 true by ringfs map
+		lines s <=1.1 100000 lines for ringfs submit
+	EOT
 }
 
 failover_turn() { # NAME PROGRAM
@@ -40,6 +78,6 @@ release_failover() {
 		failover_turn old "$old"
 		failover_turn new "$RINGFS_BIN"
 	done
-	versus "kill -9 of a node, and 1.0.0 (medians)" "new kill" "old kill" ms 1.0.0 "<=1.25"
-	versus "a node is stopped, and 1.0.0" "new stop" "old stop" ms 1.0.0 "<=1.25"
+	versus "kill -9 of a node, and 1.1.0 (medians)" "new kill" "old kill" ms 1.1.0 "<=1.25"
+	versus "a node is stopped, and 1.1.0" "new stop" "old stop" ms 1.1.0 "<=1.25"
 }

@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 # Usage: tests/bench/run.bash [PART...]
-# Parts: durable read herald memory batch beside keys snapshot backlog grouped endure release
-#        stalls_queue stalls_after stalls_top stalls_nodes stalls_start
+# Parts: durable read herald memory batch beside keys snapshot backlog lines grouped
+#        endure release stalls_queue stalls_after stalls_top stalls_nodes stalls_start
 # Ratios between ringfs and a bare equivalent, measured in alternation in the
 # same run. A missed goal is printed, but is not a failure. The state is in
 # $BENCH_DIR, by default below build/, so that a real disk is measured.
@@ -292,6 +292,30 @@ backlog() {
 		"with ${N_KEYS[0]}" "<=1.3"
 }
 
+lines() {
+	local n=${N_KEYS[-1]} pid kb most_kb=0 begin=$SECONDS
+	fresh_node
+	make_queue
+	"$RINGFS_BIN" submit -m "$D/mnt" -Q q --jsonl - \
+		< <(seq -f '{"key": "k%.0f", "note": "a note of 18 bytes"}' "$n") &
+	pid=$!
+	while kill -0 $pid 2>/dev/null; do # the verb may run in a child
+		for kb in $(peaks_below $pid 2>/dev/null); do
+			most_kb=$((kb > most_kb ? kb : most_kb))
+		done
+		sleep 0.5
+	done
+	wait $pid && (($(<"$D/mnt/queues/q/status/waiting") == n)) || die "lines are missing"
+	limit "memory of ringfs submit --jsonl for $n lines" \
+		$((most_kb * 1024 / 1000000)) MB "<=100"
+	limit "the time for these lines" $((SECONDS - begin)) s
+}
+
+peaks_below() { # PID: prints the most kilobytes that it ever had, and each child
+	local pid
+	for pid in "$1" $(<"/proc/$1/task/$1/children"); do NODE=$pid peak; done
+}
+
 # Submit N_MEMORY keys to QUEUE. GROUP is a format for the number of the key.
 fill_groups() { # QUEUE [GROUP]
 	awk -v n="$N_MEMORY" -v group="${2-}" 'BEGIN { for (i = 0; i < n; i++)
@@ -352,9 +376,9 @@ weigh_beside_release() { # WHAT claim|submit
 		fresh_node
 		weigh $name "$2" "$D/mnt"
 	done
-	print_row "$1, and 1.0.0" "$(median new)" "$(median old)" bytes \
+	print_row "$1, and 1.1.0" "$(median new)" "$(median old)" bytes \
 		"$(quotient "$(median new)" "$(median old)")" "<=1.02" \
-		" times as much as 1.0.0"
+		" times as much as 1.1.0"
 }
 
 release() {
@@ -417,10 +441,10 @@ rm -rf "$D"
 mkdir -p "$D/mnt" "$D/bare" "$D/state"
 header "1 node"
 (($# > 0)) || set -- durable read herald memory batch beside keys snapshot \
-	backlog grouped stalls_{queue,after,top,nodes,start} endure release
+	backlog lines grouped stalls_{queue,after,top,nodes,start} endure release
 for part; do
 	case $part in
-	durable | herald | memory | batch | beside | snapshot | backlog | grouped | endure | release) $part ;;
+	durable | herald | memory | batch | beside | snapshot | backlog | lines | grouped | endure | release) $part ;;
 	stalls_queue | stalls_after | stalls_top | stalls_nodes | stalls_start) $part ;;
 	read) reading ;;
 	keys) growing ;;
