@@ -96,8 +96,8 @@ int place_enter(const char *dir)
 			errno = EPERM;
 			return -1;
 		}
-		if (flock(fd, LOCK_SH) <
-			    0 || /* It is a file system without locks. */
+		/* It fails on a file system without locks. */
+		if (flock(fd, LOCK_SH) < 0 ||
 		    (lstat(dir, &named) == 0 && named.st_ino == held.st_ino)) {
 			restore_program(dir);
 			return fd;
