@@ -401,15 +401,16 @@ static bool is_batched(const struct feed_reader *r, uint64_t now_ms,
 	       tail_bytes(log->tail, r->next - 1, log->commit) < FRAME_BYTES;
 }
 
-/* This is a token bucket, kept as the time at which it has a token. */
-static void count_frame(struct feed_reader *r, uint64_t now_ms)
+/* This is a leaky bucket, kept as the time at which it has room again. */
+static void count_frame(struct feed_reader *r, uint64_t now_ms, size_t bytes)
 {
-	uint64_t full_ms = now_ms - least(now_ms, (uint64_t)(FEED_BURST - 1) *
-							  FEED_BATCH_MS);
+	uint64_t empty_ms = now_ms - least(now_ms, (uint64_t)(FEED_BURST - 1) *
+							   FEED_BATCH_MS);
 
-	if (r->batch_ms < full_ms)
-		r->batch_ms = full_ms;
-	r->batch_ms = least(r->batch_ms, now_ms) + FEED_BATCH_MS;
+	if (r->batch_ms < empty_ms)
+		r->batch_ms = empty_ms;
+	r->batch_ms = least(r->batch_ms, now_ms) +
+		      least(bytes / FEED_BYTES_PER_MS, FEED_BATCH_MS);
 }
 
 void feed_hurry(struct feed *f)
@@ -445,7 +446,9 @@ static uint64_t feed_one(struct feed_reader *r, uint64_t now_ms,
 	r->next += n;
 	r->told_ms = now_ms;
 	if (n > 0 && r->is_idle && r->next > log->commit)
-		count_frame(r, now_ms);
+		count_frame(
+			r, now_ms,
+			tail_bytes(log->tail, r->next - n - 1, r->next - 1));
 	if (is_behind) {
 		s = add(out, FEED_COPY, &r->node);
 		s->server = r->server;

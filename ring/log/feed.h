@@ -19,8 +19,9 @@
  * long in a leader that is gone.
  *
  * A wake-up costs a reader more than many entries do. So a reader says whether it
- * is idle: nobody waits for the log there, nor below it. After FEED_BURST frames
- * in quick succession, it then gets one in FEED_BATCH_MS, unless that is full.
+ * is idle: nobody waits for the log there, nor below it. While the log grows by
+ * more than FEED_BYTES_PER_MS, it then gets one frame in FEED_BATCH_MS, unless that
+ * is full; but FEED_BURST frames go at once in any case.
  *
  * Only committed entries are sent, and the leader of that term has them: it
  * could have sent each of these messages itself. So they are just as safe for a
@@ -35,9 +36,10 @@
 #include "gossip/base/id.h"
 #include "ring/log/tail.h"
 
-#define FEED_READERS  8
-#define FEED_BATCH_MS 80
-#define FEED_BURST    16
+#define FEED_READERS	  8
+#define FEED_BATCH_MS	  80
+#define FEED_BYTES_PER_MS 16
+#define FEED_BURST	  16
 
 /* A sign that the leader lives. The one of the later term is newer; within a
  * term, the one of the later time, by the leader's clock. */

@@ -183,7 +183,8 @@ static struct reach run(uint64_t seed, uint32_t n_nodes)
 		uint64_t next_us = world.sim.now_us + EACH_MS * MS;
 
 		ms[i] = reach_claim(any_other(l), i);
-		world_run(next_us);
+		if (next_us > world.sim.now_us)
+			world_run(next_us);
 	}
 	struct reach r = {
 		.messages =

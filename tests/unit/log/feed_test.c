@@ -516,8 +516,9 @@ static void test_window(void)
 }
 
 /* Commit an entry each millisecond for 400 ms. Gives the number of frames. */
-static unsigned count_frames(bool is_idle, bool hurries)
+static unsigned count_frames(bool is_idle, bool hurries, size_t len)
 {
+	static const char bytes[FEED_BYTES_PER_MS * FEED_BATCH_MS];
 	struct tail t = {0};
 	struct feed f = {0};
 	struct feed_out out = {0};
@@ -532,7 +533,7 @@ static unsigned count_frames(bool is_idle, bool hurries)
 	for (uint64_t ms = 9000; ms != UINT64_MAX;
 	     ms = log.commit < 400 ? ms + 1 : due_ms) {
 		if (log.commit < 400)
-			tail_put(&t, log.last = ++log.commit, 1, 0, "entry", 5);
+			tail_put(&t, log.last = ++log.commit, 1, 0, bytes, len);
 		if (hurries)
 			feed_hurry(&f);
 		out.n = 0;
@@ -566,9 +567,10 @@ static void test_idle(void)
 	struct feed_log log = {.tail = &t, .is_idle = true};
 	struct feed_out out = {0};
 
-	check_int(count_frames(false, false), 400);
-	check_int(count_frames(true, false), FEED_BURST + 400 / FEED_BATCH_MS);
-	check_int(count_frames(true, true), 400);
+	check_int(count_frames(false, false, 400), 400);
+	check(count_frames(true, false, 400) < 70, "there are no batches");
+	check_int(count_frames(true, true, 400), 400);
+	check_int(count_frames(true, false, 1), 400);
 	tail_restart(&t, 1, 0);
 	check_int(says_idle(&f, 1000, &log), 1);
 	check_int(says_idle(&f, 1001, &log), -1);
