@@ -19,10 +19,7 @@
 
 #include "gossip/base/util.h"
 
-/* Of each kind, in one entry. Among a million keys, a step takes up to 20 us, and
- * a caller waits for about five entries. */
-#define STEPS_MAX	  512
-#define STEPS_MAX_LEVEL_3 1024
+#define STEPS_MAX 1024 /* of each kind, in one entry */
 
 /* ---- One key ---- */
 
@@ -262,12 +259,16 @@ static bool is_spent(const struct queue *q)
 	return q->is_removed && q->all.n == 0 && q->stages[STAGE_DONE].n == 0;
 }
 
+/* Among a million keys a step takes up to 20 us, and a caller waits for about five
+ * entries. So from level 4 on, what no worker waits for takes half as many. */
 static void work(struct machine *k, struct queue *q, size_t n_steps)
 {
+	size_t n_timed =
+		k->level >= RING_LEVEL_1_2 ? (n_steps + 1) / 2 : n_steps;
 	struct ring_shards shards = {0};
 	struct ring_key *key;
 
-	for (size_t i = 0; i < n_steps && (key = next_awake(k, q)) != NULL; i++)
+	for (size_t i = 0; i < n_timed && (key = next_awake(k, q)) != NULL; i++)
 		wake(k, key);
 	groups_wake(k, q, n_steps);
 	suspects_review(k, q);
@@ -277,8 +278,8 @@ static void work(struct machine *k, struct queue *q, size_t n_steps)
 		dispatch(k, q, &shards);
 	free(shards.nodes);
 	if (q != &k->top)
-		done_forget(k, q, n_steps);
-	done_expire_batch(k, q, n_steps);
+		done_forget(k, q, n_timed);
+	done_expire_batch(k, q, n_timed);
 	if (is_spent(q))
 		queue_destroy(k, q);
 }
@@ -356,15 +357,12 @@ void schedule_run(struct machine *k)
 	look(k, &busy);
 	if (busy.n == 0)
 		return;
-	size_t most =
-		k->level >= RING_LEVEL_1_2 ? STEPS_MAX : STEPS_MAX_LEVEL_3;
-
 	ids_sort(&busy);
 	for (uint32_t i = 0; i < busy.n; i++) {
 		struct queue *q = queue_at(k, (uint32_t)busy.at[i]);
 
 		queue_touch(k, q);
-		work(k, q, (most + busy.n - 1) / busy.n);
+		work(k, q, (STEPS_MAX + busy.n - 1) / busy.n);
 	}
 	ids_finish(&busy);
 	look(k, NULL);
