@@ -23,6 +23,7 @@
 
 #define MS	     1000u
 #define SECOND	     1000000u
+#define ROUNDS	     3
 #define CLAIMS	     100
 #define EACH_MS	     30 /* between two claims; in all whole renewal periods */
 #define STEP_US	     100
@@ -170,31 +171,42 @@ static struct reach measure_idle(const struct node *l)
 	return idle;
 }
 
+static double median_of(double *values, size_t n)
+{
+	qsort(values, n, sizeof(*values), by_size);
+	return values[n / 2];
+}
+
+/* Now and then the renewals fall out of step for some seconds, with or without
+ * claims. So the traffic is the median of some rounds. */
 static struct reach run(uint64_t seed, uint32_t n_nodes)
 {
-	double ms[CLAIMS];
+	double ms[ROUNDS * CLAIMS], messages[ROUNDS], bytes[ROUNDS];
+	unsigned n = 0;
 
 	reach_begin(seed, n_nodes);
 	struct node *l = reach_leader();
-	struct reach idle = measure_idle(l);
-	uint64_t messages = l->n_messages, bytes = l->n_bytes;
 
-	for (unsigned i = 0; i < CLAIMS; i++) {
-		uint64_t next_us = world.sim.now_us + EACH_MS * MS;
+	for (unsigned round = 0; round < ROUNDS; round++) {
+		struct reach idle = measure_idle(l);
+		uint64_t n_messages = l->n_messages, n_bytes = l->n_bytes;
 
-		ms[i] = reach_claim(any_other(l), i);
-		if (next_us > world.sim.now_us)
-			world_run(next_us);
+		for (unsigned i = 0; i < CLAIMS; i++, n++) {
+			uint64_t next_us = world.sim.now_us + EACH_MS * MS;
+
+			ms[n] = reach_claim(any_other(l), n);
+			if (next_us > world.sim.now_us)
+				world_run(next_us);
+		}
+		messages[round] =
+			(double)(l->n_messages - n_messages) - idle.messages;
+		bytes[round] = (double)(l->n_bytes - n_bytes) - idle.bytes;
 	}
-	struct reach r = {
-		.messages =
-			((double)(l->n_messages - messages) - idle.messages) /
-			CLAIMS,
-		.bytes = ((double)(l->n_bytes - bytes) - idle.bytes) / CLAIMS};
+	struct reach r = {.median_ms = median_of(ms, n),
+			  .messages = median_of(messages, ROUNDS) / CLAIMS,
+			  .bytes = median_of(bytes, ROUNDS) / CLAIMS};
 
-	qsort(ms, CLAIMS, sizeof(*ms), by_size);
-	r.median_ms = ms[CLAIMS / 2];
-	r.most_ms = ms[CLAIMS - 1];
+	r.most_ms = ms[n - 1];
 	world_finish();
 	return r;
 }
