@@ -41,6 +41,10 @@
 
 #include <utlist.h>
 
+/* While so many drafts wait for the ring, more producers are likely to wait for the
+ * directory's lock. A commit takes the processors from them, so it waits for some. */
+#define CROWD 4
+
 /* A call that waits for the ring. */
 struct waiter {
 	struct call *call;
@@ -82,6 +86,7 @@ struct draft {
 
 struct drafts {
 	struct draft *by_id, *by_name;
+	size_t n_asked; /* of them, with a request under way */
 };
 
 static struct drafts *drafts_of(const struct tree *t)
@@ -208,6 +213,7 @@ static void send_news(struct draft *d)
 					   .n_ops = (size_t)(op - d->ops) + 1,
 					   .cb = on_answer,
 					   .data = d};
+	d->request.expects_more = drafts_of(d->tree)->n_asked++ >= CROWD;
 	ring_submit(d->tree->ring, boot_ms(), &d->request);
 	if (d->key_id != 0 || !op->args.is_again) /* else they may be needed */
 		attributes_finish(&d->attributes);
@@ -260,6 +266,7 @@ static void on_answer(struct ring_request *request)
 		d->error = rc;
 	d->is_dirty |= rc != 0; /* the next close asks again */
 	d->is_asked = false;
+	drafts_of(d->tree)->n_asked--;
 	d->sent = NULL;
 	answer(d, sent, rc);
 	if (d->waiting != NULL && d->error == 0 && has_news(d) &&
