@@ -313,7 +313,8 @@ print_page() {
 		program that shares the processors.
 
 		Beside an operation on a million keys, another process claims and finishes a key every
-		20 ms; "claim" is its longest wait. "Turn" is the longest processor time of one turn of the
+		20 ms; "claim" is its longest wait, and "other" that of a third process, which only writes
+		and flushes a file on the same disk. "Turn" is the longest processor time of one turn of the
 		first node's loop, which no disk prolongs. The five million jobs have notes of 500 bytes,
 		and come 10,000 at a time, beside a cron job of every 5 seconds and a long job that writes
 		two checkpoints a second. The hosts for ssh are network namespaces with OpenSSH.

@@ -240,6 +240,10 @@ make_queue() { # a new node has the feature level a moment after its start
 	die "there are no queues"
 }
 
+make_room() { # by default, a queue has room for nine million keys
+	echo memory 8192 >"$D/mnt/ctl" || die "the limit of memory is not raised"
+}
+
 cpu_ms() {
 	awk '{ ns += $1 } END { printf "%.0f", ns / 1e6 }' "/proc/$NODE"/task/*/schedstat
 }
@@ -276,6 +280,7 @@ backlog() {
 	weigh queue submit "$queue"
 	limit "memory per key in a queue, besides its name" "$(median queue)" bytes "<=300"
 	fresh_node
+	make_room
 	make_queue
 	for n in "${N_KEYS[@]}"; do
 		add_many submit "$queue" $((n - from)) "grow$n-"
@@ -295,6 +300,7 @@ backlog() {
 lines() {
 	local n=${N_KEYS[-1]} pid kb most_kb=0 begin=$SECONDS
 	fresh_node
+	make_room
 	make_queue
 	"$RINGFS_BIN" submit -m "$D/mnt" -Q q --jsonl - \
 		< <(seq -f '{"key": "k%.0f", "note": "a note of 18 bytes"}' "$n") &

@@ -1,19 +1,19 @@
 # SPDX-License-Identifier: MIT
 # Whether an operation on N_STALL keys holds up other callers, for run.bash. Each has
-# two figures: the longest that a claim of another process takes meanwhile, and the
-# longest turn of the daemon's loop in processor time, which is valid on a busy
-# machine, too.
+# two figures: the longest that a claim of another process takes meanwhile, beside the
+# longest flush of a process that does not use ringfs; and the longest turn of the
+# daemon's loop in processor time, which is valid on a busy machine, too.
 # shellcheck shell=bash disable=SC2154 # set by run.bash
 N_STALL=${N_STALL:-1000000}
 
-# Claim and finish a key again and again, until $D/over exists. Print the longest time
-# in milliseconds.
-bystander() {
+# Run COMMAND with `claim` and `finish` in turn, until $D/over exists. Print the longest
+# time in milliseconds.
+longest_of() { # COMMAND
 	local verb begin us longest=0
 	until [ -e "$D/over" ]; do
 		for verb in claim finish; do
 			begin=${EPOCHREALTIME/./}
-			echo "$verb bystander" >"$D/mnt/ctl" || return
+			"$1" $verb || return
 			us=$((${EPOCHREALTIME/./} - begin))
 			longest=$((us > longest ? us : longest))
 			sleep 0.01
@@ -22,18 +22,25 @@ bystander() {
 	echo $((longest / 1000))
 }
 
+by_ring() { echo "$1 bystander" >"$D/mnt/ctl"; }
+by_disk() { dd if=/dev/zero of="$D/flushed" count=1 conv=notrunc,fdatasync status=none; }
+
 # What COMMAND leaves to the daemon, such as snapshots, counts too.
 stall() { # WHAT COMMAND...
-	local pid
+	local pid bare
 	rm -f "$D/over"
 	echo 0 >"$D/turns"
-	bystander >"$D/longest" &
+	longest_of by_ring >"$D/longest" &
 	pid=$!
+	longest_of by_disk >"$D/longest-bare" &
+	bare=$!
 	"${@:2}" >/dev/null || die "$1 has failed"
 	sleep 1
 	touch "$D/over"
 	wait $pid || die "a claim beside $1 has failed"
-	limit "$1: longest claim" "$(<"$D/longest")" ms "<=100"
+	wait $bare || die "a flush beside $1 has failed"
+	print_row "$1: longest claim" "$(<"$D/longest")" "$(<"$D/longest-bare")" ms "" \
+		"<=100" " ms; other: a bare flush"
 	limit "$1: longest turn" $(($(sort -n "$D/turns" | tail -n 1) / 1000)) ms "<=50"
 }
 
