@@ -130,7 +130,8 @@ keys_of() { # NODE
 }
 
 start_peer() { # NUMBER
-	mkdir "$D/mnt$1"
+	rm -rf "$D/state$1"
+	mkdir -p "$D/mnt$1"
 	"$RINGFS_BIN" mount -f --name "n$1" --state "$D/state$1" --bind 127.0.0.1:0 \
 		--join "$(verb members | grep -w bench | grep -o '127[0-9.]*:[0-9]*')" \
 		--key-file "$D/state/key" "$D/mnt$1" >>"$D/log" 2>&1 &
