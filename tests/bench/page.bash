@@ -279,7 +279,9 @@ print_profiles() {
 		- **A start.** Half of it reads the store, and half builds the tables and heaps, on one
 		  processor; that mostly waits for memory.
 		- **A million keys.** A caller waits for about five turns of the loop. Where it waits much
-		  longer, a flush of the log has taken that long, or the machine has stood still.
+		  longer, mostly a bare flush does, too. But at the removal of a queue, the kernel frees the
+		  directory entries that it has cached for all of its keys, in one go. A node that joins
+		  applies the steps of a large move many at a time, which holds up its own callers.
 	EOT
 }
 
