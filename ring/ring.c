@@ -342,6 +342,7 @@ static bool is_idle(const struct ring *r)
 	       r->log.status.role != RING_ROLE_VOTER &&
 	       r->requests.first == NULL && r->takers.pools == NULL &&
 	       !r->workers.is_open &&
+	       !machine_has_candidates(r->keys, r->life.self) &&
 	       r->now_ms - r->requests.latest_ms >= IDLE_MS;
 }
 

@@ -501,6 +501,13 @@ const struct ring_candidate *machine_candidate(const struct machine *k,
 	return &c->pub;
 }
 
+bool machine_has_candidates(const struct machine *k, uint32_t node)
+{
+	const struct node *n = node_at(k, node);
+
+	return n != NULL && n->n_candidates > 0;
+}
+
 uint64_t election_sum(const struct machine *k)
 {
 	return k->elections->sum;

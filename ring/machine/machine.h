@@ -355,6 +355,9 @@ const struct ring_candidate *machine_candidate(const struct machine *k,
 					       uint32_t node, uint64_t number,
 					       const struct ring_election **of);
 
+/* Return whether node has a candidate in any election. */
+bool machine_has_candidates(const struct machine *k, uint32_t node);
+
 /* These two give NULL before the first entry. */
 const struct ring_settings *machine_settings(const struct machine *k);
 const struct gossip_id *machine_cluster(const struct machine *k);
