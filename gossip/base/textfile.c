@@ -17,6 +17,16 @@
 
 /* ---- Words ---- */
 
+bool span_take(struct span *s, const char *prefix)
+{
+	size_t n = strlen(prefix);
+
+	if (s->len < n || memcmp(s->at, prefix, n) != 0)
+		return false;
+	*s = span_after(*s, n);
+	return true;
+}
+
 static bool drop_suffix(struct span *s, const char *suffix)
 {
 	size_t n = strlen(suffix);

@@ -115,16 +115,7 @@ static inline struct span span_after(struct span s, size_t n)
 	return (struct span){s.at + n, s.len - n};
 }
 
-/* If s begins with prefix, advance it past that and return true. It is inline
- * because prefix is mostly a constant of one byte. */
-static inline bool span_take(struct span *s, const char *prefix)
-{
-	size_t n = strlen(prefix);
-
-	if (s->len < n || memcmp(s->at, prefix, n) != 0)
-		return false;
-	*s = span_after(*s, n);
-	return true;
-}
+/* If s begins with prefix, advance it past that and return true. */
+bool span_take(struct span *s, const char *prefix);
 
 #endif

@@ -92,22 +92,12 @@ static void put(const struct table *t, struct ring_key *key)
 	*bucket = key;
 }
 
-static void prefetch_key(const struct table *t, const struct ring_key *key)
-{
-	if (key == NULL)
-		return;
-	__builtin_prefetch(next_of(t, key));
-	__builtin_prefetch(&key->queue);
-	__builtin_prefetch(key->name);
-}
-
 /* Move the keys of n old buckets, or of as many as are left. */
 static void table_move(struct table *t, size_t n)
 {
 	for (; t->old.at != NULL && n > 0; n--) {
 		struct ring_key *key = t->old.at[t->n_moved++], *next;
 
-		prefetch_key(t, t->old.at[(t->n_moved + MOVES) & t->old.mask]);
 		for (; key != NULL; key = next) {
 			next = *next_of(t, key);
 			put(t, key);
@@ -203,7 +193,14 @@ static void prefetch(const struct machine *k, size_t i)
 	__builtin_prefetch(&k->loaded[i + 3 * AHEAD]->queue);
 	__builtin_prefetch(k->loaded[i + 3 * AHEAD]->name);
 	__builtin_prefetch(bucket_of(t, hash_key(t, k->loaded[i + 2 * AHEAD])));
-	prefetch_key(t, *bucket_of(t, hash_key(t, k->loaded[i + AHEAD])));
+	const struct ring_key *first =
+		*bucket_of(t, hash_key(t, k->loaded[i + AHEAD]));
+
+	if (first == NULL)
+		return;
+	__builtin_prefetch(next_of(t, first));
+	__builtin_prefetch(&first->queue);
+	__builtin_prefetch(first->name);
 }
 
 bool table_load(struct machine *k, size_t i)
