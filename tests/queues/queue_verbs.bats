@@ -335,6 +335,10 @@ large_lines() { # FORMAT, for the number and 64,000 blanks
 	[[ $output == *'line 4401: "after": '"'k0'"* ]]
 	TMPDIR=/nowhere run -64 ringfs submit -Q q --jsonl - < <(large_lines "$noted" && echo '{')
 	[[ $output == *'line 4401: '* ]]
+	run -64 bash -c 'ulimit -f 1000; trap "" XFSZ; exec "$@"' - \
+		"$RINGFS_BIN" submit -Q q --jsonl - \
+		< <(large_lines "$noted" && echo '{"key": "x", "after": ["k1", "k2200", "k0"]}')
+	[[ $output == *'line 4401: "after": '"'k0'"* ]]
 	counts waiting 0
 	large_lines '{"key": "k%s", "note": "é"%s}' | ringfs submit -Q q --jsonl -
 	counts waiting 2200

@@ -9,7 +9,6 @@
 #include "fs/cli/keys/jsonl.h"
 
 #include <assert.h>
-#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <jansson.h>
@@ -20,10 +19,10 @@
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
+#include "fs/cli/keys/json_line.h"
 #include "fs/cli/names.h"
 #include "gossip/base/buf.h"
 #include "gossip/base/duration.h"
-#include "gossip/base/utf8.h"
 #include "gossip/base/util.h"
 #include "ring/ring.h"
 #include "fs/text/item.h"
@@ -234,135 +233,6 @@ static const char *read_member(struct line *l, const char *name,
 	return "is not " JSONL_MEMBERS " or after";
 }
 
-/* ---- The note as it is written ----
- *
- * jansson keeps no positions, rounds numbers, and refuses large ones and some
- * strings. So it sees only the outline of a note, to say whether the line is
- * well-formed: these functions accept anything. */
-
-/* Return the length of the string at the beginning of s; else 1. */
-static size_t token_len(struct span s)
-{
-	if (s.at[0] != '"')
-		return 1;
-	for (const char *end = s.at;;) {
-		size_t n_backslashes = 0;
-
-		end = memchr(end + 1, '"', (size_t)(s.at + s.len - end - 1));
-		if (end == NULL)
-			return s.len;
-		while (*(end - 1 - n_backslashes) == '\\')
-			n_backslashes++;
-		if (n_backslashes % 2 == 0)
-			return (size_t)(end + 1 - s.at);
-	}
-}
-
-/* Return whether value is a string that stands for the bytes between its quotes. */
-static bool is_plain_string(struct span value)
-{
-	const unsigned char *p = (const unsigned char *)value.at;
-	size_t end = value.len - 1;
-
-	if (value.len < 2 || p[0] != '"' || p[end] != '"')
-		return false;
-	for (size_t i = 1, n = 0; i < end; i += n) {
-		n = utf8_length(p + i, end - i);
-		if (n == 0 || p[i] < ' ' || p[i] == '"' || p[i] == '\\')
-			return false;
-	}
-	return true;
-}
-
-/* A name may be written with escapes. */
-static bool is_note_name(struct span name)
-{
-	if (memchr(name.at, '\\', name.len) == NULL)
-		return span_take(&name, "\"note\"");
-	json_t *string = json_loadb(name.at, name.len, JSON_DECODE_ANY, NULL);
-	const char *text = string_in(string);
-	bool is_note = text != NULL && strcmp(text, "note") == 0;
-
-	json_decref(string);
-	return is_note;
-}
-
-/* Return the value of the member "note" of line; empty if there is none. */
-static struct span find_note(struct span line)
-{
-	struct span name = {0};
-	const char *value = NULL;
-	int depth = 0;
-
-	for (size_t i = 0, n = 0; i < line.len; i += n) {
-		char c = line.at[i];
-
-		n = token_len(span_after(line, i));
-		if (depth == 1 && value != NULL && (c == ',' || c == '}'))
-			return span_trim((struct span){
-				value, (size_t)(line.at + i - value)});
-		if (c == '"')
-			name = (struct span){line.at + i, n};
-		if (depth == 1 && c == ':' && name.len > 0 &&
-		    is_note_name(name))
-			value = line.at + i + 1;
-		depth += (c == '{' || c == '[') - (c == '}' || c == ']');
-	}
-	return (struct span){line.at, 0};
-}
-
-/* Return whether value is well-formed, with its strings emptied, and at most two
- * digits in a row. */
-static bool has_outline(struct span value, json_error_t *error)
-{
-	struct text outline = {0};
-	size_t n_digits = 0;
-
-	for (size_t i = 0, n = 0; i < value.len; i += n) {
-		n = token_len(span_after(value, i));
-		n_digits =
-			isdigit((unsigned char)value.at[i]) ? n_digits + 1 : 0;
-		if (value.at[i] == '"')
-			text_puts(&outline, "\"\"");
-		else if (n_digits <= 2)
-			text_add(&outline, value.at + i, n);
-	}
-	json_t *parsed =
-		json_loadb(outline.base, outline.len, JSON_DECODE_ANY, error);
-	bool is_good = parsed != NULL;
-
-	json_decref(parsed);
-	text_finish(&outline);
-	return is_good;
-}
-
-/* Return line as a new value, or NULL. Sets l->raw_note. */
-static json_t *parse_line(struct line *l, struct span line, json_error_t *error)
-{
-	const size_t flags = JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL;
-	struct span note = l->raw_note = find_note(line);
-	struct text copy = {0};
-
-	/* jansson takes 30 ns for each byte of a string, so it decodes only those
-	 * with escapes. null stands for the default. */
-	if (is_plain_string(note))
-		l->raw_note = (struct span){note.at + 1, note.len - 2};
-	else if (note.len == 0 || note.at[0] == '"' || note.at[0] == 'n')
-		return json_loadb(line.at, line.len, flags, error);
-	else if (!has_outline(note, error))
-		return NULL;
-	size_t before = (size_t)(note.at - line.at);
-	struct span rest = span_after(line, before + note.len);
-
-	text_add(&copy, line.at, before);
-	text_puts(&copy, "0");
-	text_add(&copy, rest.at, rest.len);
-	json_t *value = json_loadb(copy.base, copy.len, flags, error);
-
-	text_finish(&copy);
-	return value;
-}
-
 /* ---- Into the spool ---- */
 
 static void end_block(struct line *l)
@@ -375,7 +245,7 @@ static void end_block(struct line *l)
 static void check_line(struct line *l, struct span text)
 {
 	json_error_t error;
-	json_t *object = parse_line(l, text, &error);
+	json_t *object = json_line_parse(text, &l->raw_note, &error);
 	const json_t *value = NULL;
 	const char *name = NULL;
 
@@ -432,13 +302,12 @@ static int check_lines(struct line *l, int fd)
 	return rc;
 }
 
-void jsonl_init(struct jsonl *j, const char *verb,
-		const struct new_key *defaults, struct after_names *names,
-		bool is_queued)
+void jsonl_init(struct jsonl *j, const struct new_key *defaults,
+		struct after_names *names, bool is_queued)
 {
 	*j = (struct jsonl){
 		.defaults = defaults, .names = names, .is_queued = is_queued};
-	spool_init(&j->lines, verb);
+	spool_init(&j->lines, VERB);
 	j->lines.tail_bytes = MEMORY_BYTES;
 	/* Release 1.1.0 reads so much text without a temporary file. */
 	j->lines.fallback_bytes = 4 * (size_t)NAMES_LIST_BYTES_MAX;
@@ -468,15 +337,6 @@ void jsonl_read(struct jsonl *j, const char *path)
 
 /* ---- Out of the spool ---- */
 
-static const struct attribute *attribute_with(unsigned id)
-{
-	const struct attribute *a = attribute_next_given(NULL);
-
-	while (a->id != id)
-		a = attribute_next_given(a);
-	return a;
-}
-
 static void take_value(struct line *l, unsigned tag, struct span value)
 {
 	if (tag == VALUE_KEY) {
@@ -489,9 +349,9 @@ static void take_value(struct line *l, unsigned tag, struct span value)
 	} else if (tag == VALUE_AFTER) {
 		assert(l->key.n_after < RING_AFTER_MAX);
 		l->after[l->key.n_after++] = value.at;
-	} else if (attribute_parse(attribute_with(tag), value, &l->key.args,
+	} else if (attribute_parse(&attribute_table[tag], value, &l->key.args,
 				   l->why) < 0) {
-		refuse_member(l, attribute_with(tag)->name, l->why);
+		refuse_member(l, attribute_table[tag].name, l->why);
 	}
 }
 

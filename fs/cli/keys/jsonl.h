@@ -24,9 +24,8 @@ struct jsonl {
 };
 
 /* defaults and names are borrowed. */
-void jsonl_init(struct jsonl *j, const char *verb,
-		const struct new_key *defaults, struct after_names *names,
-		bool is_queued);
+void jsonl_init(struct jsonl *j, const struct new_key *defaults,
+		struct after_names *names, bool is_queued);
 
 /* Read the file at path, or stdin for "-", and check each line. path is borrowed.
  * Exits with 64 if a line is wrong, and with 71 if the file cannot be read. */

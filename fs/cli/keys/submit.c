@@ -150,7 +150,7 @@ static void check(const struct cli *c)
 
 static void read_lines(const struct cli *c)
 {
-	jsonl_init(&lines, c->verb, &all, &names, c->m.queue != NULL);
+	jsonl_init(&lines, &all, &names, c->m.queue != NULL);
 	for (size_t i = 0; i < c->n; i++)
 		jsonl_read(&lines, c->args[i]);
 	for (size_t i = 0; i < after.n; i++)

@@ -30,32 +30,43 @@ static _Noreturn void fail(const struct spool *s, int err)
 	exit(EX_OSERR);
 }
 
-/* False: there can be no file, and the tail may still grow. */
-static bool make_file(struct spool *s)
+/* 0 or a negative errno. */
+static int make_file(struct spool *s)
 {
 	char *path = xasprintf("%s/ringfs.XXXXXX", temporary_dir());
 
 	s->fd = mkostemp(path, O_CLOEXEC);
-	if (s->fd >= 0)
+	int rc = s->fd < 0 ? -errno : 0;
+
+	if (rc == 0)
 		unlink(path);
-	else if (s->tail.len >= s->fallback_bytes)
-		fail(s, errno);
-	else
-		s->tail_bytes = s->fallback_bytes;
 	free(path);
-	return s->fd >= 0;
+	return rc;
+}
+
+/* Undo a write that has failed halfway. False: that fails, too. */
+static bool cut_back(const struct spool *s)
+{
+	off_t end = (off_t)s->n_written;
+
+	return s->fd < 0 || (ftruncate(s->fd, end) == 0 &&
+			     lseek(s->fd, end, SEEK_SET) == end);
 }
 
 static void write_tail(struct spool *s)
 {
-	if (s->fd < 0 && !make_file(s))
-		return;
-	int rc = write_all(s->fd, s->tail.base, s->tail.len);
+	int rc = s->fd < 0 ? make_file(s) : 0;
 
-	if (rc < 0)
+	if (rc == 0)
+		rc = write_all(s->fd, s->tail.base, s->tail.len);
+	if (rc == 0) {
+		s->n_written += s->tail.len;
+		s->tail.len = 0;
+	} else if (s->tail.len < s->fallback_bytes && cut_back(s)) {
+		s->tail_bytes = s->fallback_bytes;
+	} else {
 		fail(s, -rc);
-	s->n_written += s->tail.len;
-	s->tail.len = 0;
+	}
 }
 
 void spool_init(struct spool *s, const char *verb)

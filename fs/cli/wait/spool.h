@@ -14,8 +14,8 @@ struct spool {
 	int fd;		    /* -1: there is no file yet */
 	uint64_t n_written; /* bytes in the file */
 	struct text tail;   /* the bytes behind them */
-	/* The caller may raise these: how long the tail gets, and how long if no
-	 * file can be made. */
+	/* The caller may raise these: how long the tail gets, and how long if the
+	 * file cannot be made or written. */
 	size_t tail_bytes, fallback_bytes;
 };
 

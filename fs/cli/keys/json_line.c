@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: MIT */
+/* jansson keeps no positions, rounds numbers, and refuses large ones and some
+ * strings. So it sees only the outline of a note, to say whether the line is
+ * well-formed. The functions that find the note accept anything. */
+#include "fs/cli/keys/json_line.h"
+
+#include <ctype.h>
+#include <string.h>
+
+#include "gossip/base/text.h"
+#include "gossip/base/utf8.h"
+
+/* Return the length of the string at the beginning of s; else 1. */
+static size_t token_len(struct span s)
+{
+	if (s.at[0] != '"')
+		return 1;
+	for (const char *end = s.at;;) {
+		size_t n_backslashes = 0;
+
+		end = memchr(end + 1, '"', (size_t)(s.at + s.len - end - 1));
+		if (end == NULL)
+			return s.len;
+		while (*(end - 1 - n_backslashes) == '\\')
+			n_backslashes++;
+		if (n_backslashes % 2 == 0)
+			return (size_t)(end + 1 - s.at);
+	}
+}
+
+/* Return whether value is a string that stands for the bytes between its quotes. */
+static bool is_plain_string(struct span value)
+{
+	const unsigned char *p = (const unsigned char *)value.at;
+	size_t end = value.len - 1;
+
+	if (value.len < 2 || p[0] != '"' || p[end] != '"')
+		return false;
+	for (size_t i = 1, n = 0; i < end; i += n) {
+		n = utf8_length(p + i, end - i);
+		if (n == 0 || p[i] < ' ' || p[i] == '"' || p[i] == '\\')
+			return false;
+	}
+	return true;
+}
+
+/* A name may be written with escapes. */
+static bool is_note_name(struct span name)
+{
+	if (memchr(name.at, '\\', name.len) == NULL)
+		return span_take(&name, "\"note\"");
+	json_t *string = json_loadb(name.at, name.len, JSON_DECODE_ANY, NULL);
+	bool is_note = json_string_length(string) == strlen("note") &&
+		       strcmp(json_string_value(string), "note") == 0;
+
+	json_decref(string);
+	return is_note;
+}
+
+/* Return the value of the member "note" of line; empty if there is none. */
+static struct span find_note(struct span line)
+{
+	struct span name = {0};
+	const char *value = NULL;
+	int depth = 0;
+
+	for (size_t i = 0, n = 0; i < line.len; i += n) {
+		char c = line.at[i];
+
+		n = token_len(span_after(line, i));
+		if (depth == 1 && value != NULL && (c == ',' || c == '}'))
+			return span_trim((struct span){
+				value, (size_t)(line.at + i - value)});
+		if (c == '"')
+			name = (struct span){line.at + i, n};
+		if (depth == 1 && c == ':' && name.len > 0 &&
+		    is_note_name(name))
+			value = line.at + i + 1;
+		depth += (c == '{' || c == '[') - (c == '}' || c == ']');
+	}
+	return (struct span){line.at, 0};
+}
+
+/* Return whether value is well-formed, with its strings emptied, and at most two
+ * digits in a row. */
+static bool has_outline(struct span value, json_error_t *error)
+{
+	struct text outline = {0};
+	size_t n_digits = 0;
+
+	for (size_t i = 0, n = 0; i < value.len; i += n) {
+		n = token_len(span_after(value, i));
+		n_digits =
+			isdigit((unsigned char)value.at[i]) ? n_digits + 1 : 0;
+		if (value.at[i] == '"')
+			text_puts(&outline, "\"\"");
+		else if (n_digits <= 2)
+			text_add(&outline, value.at + i, n);
+	}
+	json_t *parsed =
+		json_loadb(outline.base, outline.len, JSON_DECODE_ANY, error);
+	bool is_good = parsed != NULL;
+
+	json_decref(parsed);
+	text_finish(&outline);
+	return is_good;
+}
+
+json_t *json_line_parse(struct span line, struct span *raw_note,
+			json_error_t *error)
+{
+	const size_t flags = JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL;
+	struct span note = *raw_note = find_note(line);
+	struct text copy = {0};
+
+	/* jansson takes 30 ns for each byte of a string, so it decodes only those
+	 * with escapes. null stands for the default. */
+	if (is_plain_string(note))
+		*raw_note = (struct span){note.at + 1, note.len - 2};
+	else if (note.len == 0 || note.at[0] == '"' || note.at[0] == 'n')
+		return json_loadb(line.at, line.len, flags, error);
+	else if (!has_outline(note, error))
+		return NULL;
+	size_t before = (size_t)(note.at - line.at);
+	struct span rest = span_after(line, before + note.len);
+
+	text_add(&copy, line.at, before);
+	text_puts(&copy, "0");
+	text_add(&copy, rest.at, rest.len);
+	json_t *value = json_loadb(copy.base, copy.len, flags, error);
+
+	text_finish(&copy);
+	return value;
+}
