@@ -3,8 +3,10 @@
 #include "fs/cli/channel.h"
 #include "fs/cli/ctl.h"
 #include "fs/cli/verb.h"
+#include "fs/text/item.h"
 
 #include <errno.h>
+#include <jansson.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,7 +15,6 @@
 
 /* How the error of a key begins whose producer was cut off. */
 #define ERROR_INCOMPLETE "its note may be incomplete"
-#define FEW_KEYS	 100
 
 /* A daemon of release 1.1.0 has no verb for parked keys alone, but a rename is
  * about just those. It takes a commit for each. */
@@ -46,34 +47,65 @@ static bool knows_unpark(const struct cli *c)
 	return rc != -EINVAL;
 }
 
+/* The parked keys whose note may be incomplete. */
 struct search {
-	bool is_over, has_found;
+	json_t *names; /* an object, as a set */
+	bool is_over;
 };
 
 static void on_listed(void *data, const struct record *r)
 {
 	struct search *s = data;
 	struct span error = record_get(r, "error");
+	char room[ITEM_NAME_SIZE];
 
 	s->is_over |= record_is(r, "end");
-	s->has_found |= span_take(&error, ERROR_INCOMPLETE);
+	if (!span_take(&error, ERROR_INCOMPLETE))
+		return;
+	char *item = span_copy(record_get(r, "item"));
+
+	json_object_set_new_nocheck(s->names, item_name(item, room),
+				    json_null());
+	free(item);
 }
 
-/* A listing says so a hundred times sooner than the attributes of each key. An
- * older daemon has none. */
-static bool are_all_whole(const struct cli *c)
+/* A listing needs no request for each key. Returns a new set; NULL if the listing
+ * fails, as with an older daemon. */
+static json_t *list_incomplete(const struct cli *c)
 {
 	struct channel ctl = CHANNEL_CLOSED;
-	struct search s = {0};
+	struct search s = {.names = json_object()};
 	int rc = channel_open(&ctl, c->m.keys_dir,
 			      "list\nkeys state=6:parked details=1:1\n");
 
-	while (rc == 0 && !s.is_over && !s.has_found) {
+	while (rc == 0 && !s.is_over) {
 		poll(&(struct pollfd){.fd = ctl.news, .events = POLLIN}, 1, -1);
 		rc = channel_receive(&ctl, on_listed, &s);
 	}
 	channel_close(&ctl);
-	return s.is_over && !s.has_found;
+	if (s.is_over)
+		return s.names;
+	json_decref(s.names);
+	return NULL;
+}
+
+/* 1 if the note of key may be incomplete, 0 if not, or a negative errno. listed is
+ * from list_incomplete(). */
+static int is_incomplete(const struct cli *c, const json_t *listed,
+			 const char *key)
+{
+	if (listed != NULL)
+		return json_object_get(listed, key) != NULL;
+	char *path = cli_path_in("parked", key);
+	struct text error = {0};
+	int rc = cli_read_xattr(c->m.keys_fd, path, "error", &error);
+
+	if (rc == 0)
+		rc = strncmp(error.base, ERROR_INCOMPLETE,
+			     strlen(ERROR_INCOMPLETE)) == 0;
+	text_finish(&error);
+	free(path);
+	return rc == -ENODATA ? 0 : rc;
 }
 
 /* Half a job must not run because others have failed. Take such keys off the
@@ -81,31 +113,29 @@ static bool are_all_whole(const struct cli *c)
 static int leave_incomplete(struct cli *c)
 {
 	struct ctl_report report = {.c = c};
+	json_t *listed = c->n > 0 ? list_incomplete(c) : NULL;
 	size_t n = 0;
 	bool has_left = false;
 
 	for (size_t i = 0; i < c->n; i++) {
-		char *key = c->args[i], *path = cli_path_in("parked", key);
-		struct text error = {0};
-		int rc = cli_read_xattr(c->m.keys_fd, path, "error", &error);
+		char *key = c->args[i];
+		int rc = is_incomplete(c, listed, key);
 
-		if (rc == 0 && strncmp(error.base, ERROR_INCOMPLETE,
-				       strlen(ERROR_INCOMPLETE)) == 0) {
+		if (rc == 1) {
 			cli_say(c->verb,
 				"'%s': " ERROR_INCOMPLETE
 				", so it stays parked; to run it as it is, "
 				"name it",
 				key);
 			has_left = true;
-		} else if (rc == 0 || rc == -ENODATA) {
+		} else if (rc == 0) {
 			c->args[i] = c->args[n];
 			c->args[n++] = key;
 		} else if (rc != -ENOENT && rc != -ESTALE) {
 			ctl_report(&report, key, rc);
 		}
-		text_finish(&error);
-		free(path);
 	}
+	json_decref(listed);
 	int status = ctl_report_end(&report);
 
 	c->n = n;
@@ -129,8 +159,7 @@ static int retry_parked(struct cli *c)
 	if (status != EX_OK)
 		return status;
 	size_t n_listed = c->n;
-	int left = c->n > FEW_KEYS && are_all_whole(c) ? EX_OK
-						       : leave_incomplete(c);
+	int left = leave_incomplete(c);
 
 	status = c->n > 0 ? unpark(c) : EX_OK;
 	c->n = n_listed; /* all of the names are released */
