@@ -156,12 +156,13 @@ void verdict_say(const struct loop *l, const struct pool_wish *wish)
 {
 	const struct job *job = job_from(wish->job);
 
-	if (job == NULL) {
+	/* `map` itself says that the daemon is gone, and waits for the next. */
+	if (job == NULL && (!l->pool.is_quiet || l->core.state != POOL_GONE)) {
 		char *shown = cli_printable(l->dir);
 
 		cli_say(l->verb, "'%s': %s", shown, wish->text);
 		free(shown);
-	} else if (l->pool.is_quiet) {
+	} else if (job == NULL || l->pool.is_quiet) {
 		return;
 	} else if (wish->kind == POOL_WISH_SAY) {
 		cli_say(l->verb, "'%s': %s%s", job_item(job), wish->text,
