@@ -95,6 +95,20 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	for day in 1 2 3 4; do ends $day 0; done
 }
 
+@test "a caller whose slot a later run is closing ends quietly" {
+	local key=job@2027-01-01_1d
+	batch_node
+	run -3 on_day 1 ringfs once --every 1d job -- sh -c 'exit 3'
+	ringfs cancel $key
+	run -1 on_day 1 ringfs once --every 1d job -- true
+	[[ $output == *'was cancelled'* ]]
+	on_day 1 start late once --every 1d job -- sh -c "$NOTE"
+	wait_for 10 awaits_event "${PID[late]}"
+	mv "$M/parked/$key" "$M/done/"
+	ends late 0
+	ran 0
+}
+
 @test "a failed run of the future is removed by the next success, but not by that of a late clock" {
 	batch_node
 	off_by() { # DAYS COMMAND...

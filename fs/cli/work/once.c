@@ -36,7 +36,8 @@
 #include "fs/text/item.h"
 #include "gossip/base/util.h"
 
-#define LOOK_MS 1000 /* changes on other nodes may raise no event here */
+#define LOOK_MS	 1000 /* changes on other nodes may raise no event here */
+#define CLOSE_MS 2000 /* between the two commits that close a slot */
 
 static bool no_wait, overlap;
 static const char *every, *deadline;
@@ -107,15 +108,28 @@ static void end(struct loop *l, int status)
 	is_settled = status == EX_OK;
 }
 
-static void say_parked(const struct loop *l, const char *path)
+/* The run of a later slot cancels this one, and only then moves it to done/
+ * (runs.h). So a slot that is cancelled gets the time for that. */
+static void end_parked(struct loop *l, const char *path)
 {
+	static uint64_t closed_ms;
 	uint64_t is_cancelled = 0;
 
+	if (l->core.n_given > 0) { /* it was reported */
+		end(l, 1);
+		return;
+	}
 	work_number(path, "cancelled", &is_cancelled);
+	l->look_again = !work_is_in(l->keys_dir, "keys", key);
+	if (is_cancelled && every != NULL && closed_ms == 0)
+		closed_ms = boot_ms() + CLOSE_MS;
+	if (l->look_again || boot_ms() < closed_ms)
+		return;
 	cli_say(l->verb,
 		"'%s': it %s and is parked; 'ringfs show' says why, 'ringfs "
 		"retry' offers it again",
 		item, is_cancelled ? "was cancelled" : "has failed too often");
+	end(l, 1);
 }
 
 static bool is_late(void)
@@ -203,9 +217,7 @@ static void look_elsewhere(struct loop *l)
 		l->look_again = rc == -ENOENT;
 		l->has_lost_daemon |= work_is_gone(rc);
 	} else if (strcmp(state.base, "parked") == 0) {
-		if (l->core.n_given == 0) /* else it was reported */
-			say_parked(l, path);
-		end(l, 1);
+		end_parked(l, path);
 	} else if (is_late() && !runs_is_under_way(state.base)) {
 		give_up(l);
 	} else if (is_any && l->queue == NULL &&
