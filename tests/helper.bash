@@ -127,6 +127,51 @@ gone() { # PID: it has ended, or is a zombie that we have to reap
 	[[ ${stat##*) } == [ZX]* ]]
 }
 
+in_request() { # PID: it waits for the answer of a daemon
+	[[ $(<"/proc/$1/wchan") == *request_wait* ]]
+}
+
+in_flock() { # PID: returns whether its flock(1) waits for the lock
+	grep -q '^73 ' "/proc/$1/syscall" 2>/dev/null || in_request "$1"
+}
+
+children_in_request() { # PID N: so many of its children do
+	local pid n=0
+	for pid in $(<"/proc/$1/task/$1/children"); do
+		! in_request "$pid" || n=$((n + 1))
+	done
+	((n == $2))
+}
+
+# A watch that begins before this is true may hear of older changes.
+has_announced() { # MOUNT
+	grep -qx 'ringfs_herald_waiting 0' "$1/status/metrics.prom"
+}
+
+has_watch() { # PID: of inotify
+	grep -qs '^inotify' "/proc/$1"/fdinfo/*
+}
+
+# Return whether PID, and each process of ringfs below it, waits for an event. A process
+# is looked at before its children, because it passes signals to them.
+awaits_event() { # PID
+	local task stat child
+	for task in "/proc/$1/task"/*; do
+		{ read -r stat <"$task/stat"; } 2>/dev/null || continue
+		[[ ${stat##*) } == [SZX]* && $(<"$task/wchan") != *nanosleep* ]] || return
+	done
+	for child in $(cat "/proc/$1/task"/*/children 2>/dev/null); do
+		[ ! "/proc/$child/exe" -ef "/proc/$1/exe" ] || awaits_event "$child" || return
+	done
+}
+
+# Send a signal to a verb, and return when it has taken effect.
+deliver() { # SIGNAL PID...
+	local pid
+	kill "-$1" "${@:2}"
+	for pid in "${@:2}"; do wait_for 10 awaits_event "$pid"; done
+}
+
 pid_of() { # ID
 	local pid
 	pid=$(<"$BATS_TEST_TMPDIR/$1.pid") && echo "$pid"
