@@ -26,8 +26,8 @@ enum {
 };
 
 /* A hint takes several requests, so only the first refusals of a verb get one. */
-#define HINTS_MAX   100
-#define NO_ROOM_MAX 10 /* keys that are named when there is no room for them */
+#define HINTS_MAX 100
+#define ALIKE_MAX 10 /* keys that are named when the node refuses all alike */
 
 /* ---- Hints for errors ---- */
 
@@ -191,20 +191,52 @@ static void flush_report(struct ctl_report *r)
 	text_finish(&r->said);
 }
 
+static void sum_up_alike(struct ctl_report *r)
+{
+	size_t n_more = r->n_alike - least(r->n_alike, ALIKE_MAX);
+
+	flush_report(r);
+	if (n_more > 0 && r->alike_rc == -ENOSPC)
+		cli_say(r->c->verb, "there was no room for %zu more keys",
+			n_more);
+	else if (n_more > 0)
+		cli_say(r->c->verb,
+			"%zu more keys were refused for the same reason",
+			n_more);
+	r->n_alike = 0;
+}
+
+/* Return whether rc has the same reason for all keys, so that a few can stand for
+ * the rest. Whoever has named keys needs to know which of them were refused,
+ * unless there is no room. */
+static bool is_alike(const struct ctl_report *r, int rc)
+{
+	return rc == -ENOSPC || (r->c->n_given == 0 && reason_is_needed(rc));
+}
+
+/* Report key, and return true, if that reason has been said. */
+static bool report_alike(struct ctl_report *r, const char *key, int rc)
+{
+	if (!is_alike(r, rc))
+		return false;
+	if (rc != r->alike_rc)
+		sum_up_alike(r);
+	r->alike_rc = rc;
+	if (r->n_alike++ == 0)
+		return false;
+	if (r->n_alike <= ALIKE_MAX)
+		cli_refused(r->c->verb, key, rc, "");
+	return true;
+}
+
 void ctl_report(struct ctl_report *r, const char *key, int rc)
 {
 	int status = cli_status_of(rc);
 
 	r->status = status > r->status ? status : r->status;
-	if (rc == 0)
+	if (rc == 0 || report_alike(r, key, rc))
 		return;
-	/* All keys lack room for the same reason, so that is said once. */
-	if (rc == -ENOSPC && r->n_no_room++ > 0) {
-		if (r->n_no_room <= NO_ROOM_MAX)
-			cli_refused(r->c->verb, key, rc, "");
-		return;
-	}
-	if (++r->n_refused <= HINTS_MAX || rc == -ENOSPC) {
+	if (++r->n_refused <= HINTS_MAX || is_alike(r, rc)) {
 		ctl_refused(&r->c->m, r->c->verb, key, rc);
 		return;
 	}
@@ -217,10 +249,7 @@ void ctl_report(struct ctl_report *r, const char *key, int rc)
 
 int ctl_report_end(struct ctl_report *r)
 {
-	flush_report(r);
-	if (r->n_no_room > NO_ROOM_MAX)
-		cli_say(r->c->verb, "there was no room for %zu more keys",
-			r->n_no_room - NO_ROOM_MAX);
+	sum_up_alike(r);
 	return r->status;
 }
 
@@ -318,9 +347,10 @@ static int settle(struct ctl_report *r, const struct ctl_batch *b,
 		return cli_refused(
 			c->verb, key, rc,
 			" (the key has another token now, or is finished)");
-	if (rc != -EEXIST && rc != -ENOSPC)
-		return say_refused(&c->m, c->verb, key, rc, reason);
-	ctl_report(r, key, rc); /* there may be very many */
+	if (rc == -EEXIST)
+		ctl_report(r, key, rc); /* there may be very many */
+	else if (!report_alike(r, key, rc))
+		say_refused(&c->m, c->verb, key, rc, reason);
 	return cli_status_of(rc);
 }
 

@@ -58,7 +58,9 @@ int ctl_refused(const struct cli_mount *m, const char *verb, const char *key,
 struct ctl_report {
 	const struct cli *c;
 	int status; /* the highest so far */
-	size_t n_refused, n_no_room;
+	size_t n_refused;
+	int alike_rc;	/* the latest refusal that is the node's, not a key's */
+	size_t n_alike; /* keys that have got it */
 	struct text said; /* messages that are not written yet */
 };
 

@@ -111,6 +111,24 @@ go_on() { # NAME...
 	counts q "done" 4999
 }
 
+@test "retry without keys that is cut off gives the reason once, and counts the keys" {
+	batch_node
+	join_node b a
+	wait_for 20 grep -qx 'voters 2' "$M/status/quorum"
+	seq 50 | ringfs submit -Q q -
+	ringfs cancel -Q q --all
+	ASAN_OPTIONS+=:verify_asan_link_order=0 LD_PRELOAD=$TOOLS/../shim/listed.so \
+		start late retry -Q q
+	wait_for 10 grep -q '^State:.T' "/proc/${PID[late]}/status"
+	kill -STOP "$(pid_of b)"
+	wait_for 20 grep -qx isolated "$M/status/state"
+	go_on late
+	ends late 75
+	kill -CONT "$(pid_of b)"
+	[ "$(wc -l <late.err) $(grep -c voters late.err)" = '11 1' ]
+	grep -q '40 more keys were refused' late.err
+}
+
 @test "output says that a key has not ended" {
 	batch_node
 	ringfs submit -Q q k
@@ -187,8 +205,7 @@ go_on() { # NAME...
 		start worker work -Q "$queue" --once -- \
 			sh -c 'echo >>ran; until [ -e go ]; do sleep 0.05; done'
 		wait_for 10 ran 1
-		kill "${PID[worker]}"
-		pause 0.5
+		deliver TERM "${PID[worker]}"
 		touch go
 		ends worker 143
 	done

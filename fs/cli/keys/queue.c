@@ -179,6 +179,8 @@ static int empty_queue(const struct cli *c)
 {
 	uint64_t end_ms = boot_ms() + STOP_MS;
 	struct cli keys = *c;
+
+	keys.n_given = 0; /* the user has named none of them */
 	int rc = cli_list(c->m.keys_dir, "keys", &keys.args, &keys.n);
 	int status = rc < 0 ? cli_refused(c->verb, c->m.queue, rc, "")
 			    : apply_to(&keys, "cancel");
