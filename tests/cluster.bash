@@ -154,6 +154,7 @@ watch() { # ID DIR...
 	local id=$1 dir dirs=()
 	shift
 	for dir; do dirs+=("$(mnt "$id")/$dir"); done
+	wait_for 10 has_announced "$(mnt "$id")"
 	spawn "$TOOLS/watch" "${dirs[@]}" >"$BATS_TEST_TMPDIR/$id.events"
 	WATCHER=$!
 	wait_for 10 grep -qx watching "$BATS_TEST_TMPDIR/$id.events"

@@ -16,6 +16,7 @@ local_teardown() {
 }
 
 watch() { # DIR...: events appear in $EVENTS as "DIR EVENT NAME"
+	wait_for 10 has_announced "$M"
 	spawn inotifywait -m -e create -e delete -e moved_to -e moved_from \
 		-e modify -e unmount --format '%w %e %f' "${@/#/$M/}" \
 		>>"$EVENTS" 2>"$BATS_TEST_TMPDIR/watch"

@@ -35,11 +35,6 @@ let_go() { # NAME: returns when the lock is released
 	rm "$held"{,.taken,.pid}
 }
 
-in_flock() { # PID: returns whether its flock(1) waits for the lock
-	grep -q '^73 ' "/proc/$1/syscall" 2>/dev/null ||
-		[[ $(cat "/proc/$1/wchan") == *request_wait* ]]
-}
-
 # Waits for a lock in the background; then appends LINE to the file "order".
 queue() { # LINE FLOCK-ARG...
 	local line=$1

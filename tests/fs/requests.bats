@@ -147,7 +147,7 @@ sleeps() { # PID
 @test "TR12: a signal ends every waiting call" {
 	spawn bash -c 'exec 3<>"$M/serve/slow"; cat <&3 >/dev/null; sleep 100'
 	local server=$!
-	sleep 0.2
+	wait_for 10 in_request "$server"
 	for signal in TERM KILL; do
 		spawn cat "$M/call/slow/k" # waits for an answer
 		local reader=$!
@@ -156,7 +156,7 @@ sleeps() { # PID
 		spawn python3 -c 'import os
 os.open(os.environ["M"] + "/serve/other", os.O_RDWR)'
 		local worker=$!
-		sleep 0.3
+		for pid in $reader $writer $worker; do wait_for 10 in_request "$pid"; done
 		for pid in $reader $writer $worker; do
 			wait_for 5 sleeps "$pid" # not in state D
 			kill "-$signal" "$pid"
@@ -270,8 +270,7 @@ waits() { # PID: the grandchildren of this `ringfs serve` wait for requests
 		spawn bash -c "cat \"\$M/call/slow/$i\" >got.$i 2>&1"
 	done
 	wait_for 5 bash -c '(($(wc -l <begun) == 3))'
-	kill "$SERVER"
-	sleep 0.2
+	deliver TERM "$SERVER"
 	exec 8<>go
 	printf '\n\n\n' >&8
 	wait_for 5 bash -c '(($(cat got.? | grep -c " slow a") == 3))'

@@ -82,7 +82,7 @@ upgrade() {
 	flock 7
 	for i in 1 2 3; do
 		spawn flock "$M/owned/k" sh -c "echo $i >>order" 7<&-
-		sleep 0.2 # they shall come one after the other
+		wait_for 10 in_flock $!
 	done
 	upgrade
 	upgrade
@@ -123,6 +123,7 @@ upgrade() {
 	touch "$M/keys/mine"
 	wait_for 10 grep -qx 'owned CREATE mine' events
 	wait_for 10 grep -qx 'keys CREATE old' events
+	wait_for 10 grep -qx 'recover CREATE old' events
 	cp events before
 	upgrade
 	offer new

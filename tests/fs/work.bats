@@ -392,7 +392,7 @@ is_untouched() { # KEY: it is offered, and nobody has ever worked on it
 	submit k1
 	work -- sh -c "$WAIT" work
 	wait_for 10 ran 1
-	kill -TERM "$WORKER"
+	deliver TERM "$WORKER"
 	submit k2
 	sleep 0.3 # negative control
 	! gone "$WORKER" || fail "it did not wait"

@@ -93,11 +93,14 @@ work_on() { # KEY [FLOCK-ARG...]
 
 @test "fuse 12: a late flock gets status 1, and causes neither a file nor an event" {
 	one_node
-	offer k
-	work_on k
 	"$TOOLS/watch" "$M/recover" >events 3>&- &
 	watcher=$!
 	wait_for 10 grep -qx watching events
+	offer k
+	wait_for 10 grep -qx 'recover CREATE k' events
+	work_on k
+	wait_for 10 grep -qx 'recover DELETE k' events
+	cp events before
 	for wait in -n "-w 5" ""; do
 		# shellcheck disable=SC2086 # two words
 		run -1 --separate-stderr flock $wait "$M/recover/k" echo never
@@ -109,7 +112,7 @@ work_on() { # KEY [FLOCK-ARG...]
 	offer last
 	wait_for 10 grep -q last events
 	kill "$watcher"
-	grep -v last events | diff - <(echo watching)
+	grep -v last events | diff - before
 	run -1 touch "$M/recover/x"
 	output_is <<<"touch: cannot touch '$M/recover/x': Operation not permitted"
 	kill -KILL "$(<k.worker)"

@@ -42,9 +42,9 @@ lines() { # FILE N
 	nodes 3
 	echo first >n1/mnt/events/d
 	wait_for 2 lines n3/mnt/events/d 1
-	spawn inotifywait -qqt 10 -e modify n3/mnt/events/d
+	spawn inotifywait -qqt 60 -e modify n3/mnt/events/d
 	waiter=$!
-	sleep 0.3
+	wait_for 10 has_watch "$waiter"
 	printf 'second\nthird\nno end' >>n2/mnt/events/d
 	wait "$waiter"
 	for n in n1 n2 n3; do

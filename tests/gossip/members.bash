@@ -59,6 +59,7 @@ says() { # PART: of $output
 }
 
 watch() { # ID: events in its peers/ appear in events.ID as "EVENT NAME"
+	wait_for 10 has_announced "$1/mnt"
 	spawn inotifywait -m -e create -e delete -e modify \
 		--format '%e %f' "$1/mnt/peers" >>"events.$1" 2>"watch.$1"
 	WATCHERS+=($!)

@@ -26,6 +26,7 @@ is() { # ID NAME VALUE
 
 # What happens in model/ of node ID, until a file "end" comes there.
 watch() { # ID
+	wait_for 10 has_announced "$1/mnt"
 	spawn inotifywait -me create -e delete -e moved_to -e modify -e close_write \
 		--format '%e %f' "$1/mnt/model" >"$1.events" 2>"$1.watch"
 	WATCH=$!
@@ -33,6 +34,7 @@ watch() { # ID
 }
 
 watched() { # ID: the events so far
+	wait_for 10 has_announced "$1/mnt"
 	echo >"$1/mnt/model/end"
 	wait_for 5 grep -q end "$1.events"
 	kill "$WATCH"
@@ -118,17 +120,18 @@ watched() { # ID: the events so far
 	nodes 2
 	echo 0 >n1/mnt/model/limit
 	wait_for 2 is n2 limit 0
-	spawn inotifywait -qqt 10 -e close_write n2/mnt/model/limit
+	spawn inotifywait -qqt 60 -e close_write n2/mnt/model/limit
 	waiter=$!
 	echo n2/mnt/model/limit >list
 	spawn bash -c "exec entr -nps 'cat n2/mnt/model/limit >>woken' <list"
 	entr=$!
-	sleep 0.5
+	wait_for 10 has_watch "$waiter"
+	wait_for 10 has_watch "$entr"
 	echo 1 >n1/mnt/model/limit
 	wait "$waiter"
-	spawn inotifywait -qqt 10 -e close_write n2/mnt/model
+	spawn inotifywait -qqt 60 -e close_write n2/mnt/model
 	waiter=$!
-	sleep 0.5
+	wait_for 10 has_watch "$waiter"
 	echo 1 >n1/mnt/model/new
 	wait "$waiter"
 	wait_for 5 grep -q 1 woken

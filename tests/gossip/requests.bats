@@ -184,7 +184,8 @@ all_have() { # FILE: 20 callers have their answers
 	wait_for 5 test -s runs
 	# They wait for the only worker, and most of them on their own node.
 	spawn bash -c 'for i in {1..20}; do cat n1/mnt/call/pay/k >>out & done; wait'
-	sleep 0.3
+	wait_for 10 children_in_request $! 20
+	sleep 0.3 # for the requests to travel
 	crash_node n2
 	wait_for 10 all_have out
 	kill -KILL "$server" || true # with its handler, unless both have ended
@@ -227,7 +228,8 @@ all_have() { # FILE: 20 callers have their answers
 	wait_for 5 test -s runs
 	spawn bash -c 'for i in {1..20}; do cat n1/mnt/call/pay/k >>second & done; wait'
 	local caller=$!
-	sleep 0.3 # they wait for the only worker
+	wait_for 10 children_in_request "$caller" 20 # they wait for the only worker
+	sleep 0.3 # for the requests to travel
 	rm n2/mnt/keys/k
 	wait_for 5 touch n3/mnt/keys/k
 	wait_for 5 owns n3 k

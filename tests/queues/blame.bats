@@ -113,7 +113,7 @@ attempts_of() { # FILE
 	: <>c/mnt/queues/q/next
 	wait_for 10 names_c
 	[ "$(attempts_of "$M/queues/q/keys/k4")" = 0 ]
-	kill "${PID[a]}"
+	deliver TERM "${PID[a]}"
 	echo >never
 	ends a 0
 }
@@ -215,6 +215,13 @@ attempts_of() { # FILE
 	done
 }
 
+# In small steps, so that b keeps up with the log, and needs no snapshot.
+is_full_or_grows() {
+	! grep -q 'is full' b/mnt/status/reason || return 0
+	seq -f "$EPOCHREALTIME-%g" 10 | ringfs submit --note "$(printf '%60000s' '')" -
+	return 1
+}
+
 @test "a full disk on the caller's node ends neither wait nor map" {
 	need root
 	small_state b 60m
@@ -227,8 +234,7 @@ attempts_of() { # FILE
 	start m map -m b/mnt -Q m -k -- echo
 	wait_for 20 grep -q 'full.*trying again' m.err
 	# The log of b has room for a while yet.
-	seq 400 | ringfs submit --note "$(printf '%60000s' '')" -
-	wait_for 20 grep -q 'is full' b/mnt/status/reason
+	wait_for 30 is_full_or_grows
 	start w wait -m b/mnt -Q q k
 	wait_for 20 grep -q 'full; trying again' w.err
 	ringfs work -Q q --once -- true

@@ -139,17 +139,17 @@ moves_at_its_end() { # [STATE]
 }
 
 # Workers in shell: each waits in next, and is ended
-# when its key appears in release/.
+# when a watcher has heard its key appear in release/.
 shell_workers() { # QUEUE
 	for _ in 1 2; do
 		spawn sh -c 'while exec 9<>"$1/next"; do
 			k=$(getfattr --only-values -n user.ring.key /dev/fd/9 2>/dev/null)
 			echo "$k begins at $(cat <&9)" >>"$2"
-			until [ -e "$1/release/$k" ]; do sleep 0.05; done
+			until [ -e "$1/release/$k" ] && grep -qs "CREATE $k" "$3"; do sleep 0.05; done
 			cat "$1/release/$k" >>"$2"
 			echo last >"$1/owned/$k"
 			exec 9<&-
-		done' - "$1" "$T/story"
+		done' - "$1" "$T/story" "$T/a.events"
 		WORKERS+=($!)
 	done
 }

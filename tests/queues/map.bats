@@ -343,12 +343,23 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	[ "$(grep -cv "waiting for workers" m.err)" = "$n" ]
 }
 
+has_spooled() { # BYTES: a temporary file of ours has so many
+	local pid
+	for pid in $(ours); do
+		find "/proc/$pid/fd" -lname "$TMPDIR/ringfs.* (deleted)" -exec stat -L -c %s {} +
+	done | awk -v n="$1" '$1 >= n { has = 1 } END { exit !has }'
+}
+
 @test "a reader that waits holds up no fetch, so no output is dropped and made again" {
 	batch_node --output-mib 16
-	seq 60 >list
-	ringfs map -j2 -Q q -a list -- sh -c 'echo "$0" >>ran; head -c 500000 /dev/zero' |
-		{ wait_for 50 counts q 'done' 60 && wc -c; } >out
-	[ "${PIPESTATUS[0]} $(<out)" = '0 30000000' ]
+	# The items come in steps, so that the commands cannot outrun a slow fetch.
+	for n in {10..60..10}; do
+		seq $((n - 9)) "$n"
+		wait_for 30 has_spooled $(((n - 4) * 500000))
+		((n < 60)) || touch spooled
+	done | ringfs map -j2 -Q q -- sh -c 'echo "$0" >>ran; head -c 500000 /dev/zero' |
+		{ wait_for 50 test -e spooled && wc -c; } >out
+	[ "${PIPESTATUS[*]} $(<out)" = '0 0 0 30000000' ]
 	ran 60
 }
 

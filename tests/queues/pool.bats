@@ -128,8 +128,8 @@ work_on() { # ARG...
 @test "a signal for the processes of ringfs alone lets the command succeed" {
 	ringfs submit -Q q k
 	work_on work -Q q -- sh -c 'echo >>ran; until [ -e go ]; do sleep 0.05; done'
-	kill -TERM "$VERB" "$GUARD" "$WORKER"
-	sleep 0.3
+	deliver TERM "$VERB" "$GUARD" "$WORKER"
+	sleep 0.3 # a command that ends with the signal may have got it, too
 	touch go
 	wait "$VERB"
 	[ -e "$M/queues/q/done/k" ]

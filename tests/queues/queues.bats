@@ -125,6 +125,7 @@ says() { # PATTERN
 }
 
 start_watch() { # DIR...
+	wait_for 10 has_announced "$M"
 	spawn inotifywait -m --format '%w %e %f' -e create,delete,modify "$@" \
 		>"$T/events" 2>"$T/watching"
 	WATCHER=$!

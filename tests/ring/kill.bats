@@ -74,10 +74,9 @@ one_round() { # NUMBER
 			fail "a batch was torn: $held, seed $SEED"
 		find "$M/recover" -type f -printf '%f\n' |
 			xargs -rn 4000 "$RINGFS_BIN" finish -m "$M"
-		spawn bash -c 'exec 8<>"$1/ctl"
-			{ echo claim; seq "$2" "$3"; } >&8; cat <&8 >/dev/null' - \
-			"$M" $((round * 10000 + 1)) $((round * 10000 + 4000)) \
-			2>/dev/null
+		# A client that opened ctl after the kill would make a file of that name.
+		{ spawn bash -c '{ echo claim; seq "$1" "$2"; } >&8; cat <&8 >/dev/null' - \
+			$((round * 10000 + 1)) $((round * 10000 + 4000)) 2>/dev/null; } 8<>"$M/ctl"
 		client=$!
 		sleep "0.0$((RANDOM % 90 + 10))"
 		kill_node a
