@@ -10,8 +10,11 @@ shopt -s nullglob
 seconds=${1:-60}
 bad=0
 
-make -s -j"$(nproc)" WERROR=-Werror O=build/fuzz CC=clang SAN=address,undefined,fuzzer-no-link \
-	CFLAGS="-O1 -g1" fuzzers || exit
+# For a short run, optimization takes longer than the run itself.
+built=build/fuzz level=-O1
+((seconds > 10)) || built=build/fuzz/short level=-O0
+make -s -j"$(nproc)" WERROR=-Werror O=$built CC=clang SAN=address,undefined,fuzzer-no-link \
+	CFLAGS="$level -g1" fuzzers || exit
 ((seconds > 0)) || exit 0
 mkdir -p build/fuzz/found
 # Keep files in memory, if possible.
@@ -24,7 +27,7 @@ fuzz_one() { # NAME: its TAP line goes to build/fuzz/NAME.tap
 	local name=$1 runs seeds=() corpus=build/fuzz/corpus/$1
 	mkdir -p "$corpus"
 	[ ! -d "tests/fuzz/$name" ] || seeds=("tests/fuzz/$name")
-	if build/fuzz/tests/fuzz/"$name" -max_total_time="$seconds" -timeout=60 \
+	if "$built/tests/fuzz/$name" -max_total_time="$seconds" -timeout=60 \
 		-rss_limit_mb=2048 -artifact_prefix=build/fuzz/found/"$name"- \
 		-print_final_stats=1 "$corpus" "${seeds[@]}" \
 		>build/fuzz/"$name".log 2>&1; then
@@ -37,7 +40,7 @@ fuzz_one() { # NAME: its TAP line goes to build/fuzz/NAME.tap
 	fi >build/fuzz/"$name".tap
 }
 export -f fuzz_one
-export seconds
+export seconds built
 
 names=()
 for source in tests/fuzz/*_fuzz.c; do names+=("$(basename "$source" .c)"); done

@@ -6,6 +6,7 @@
 #	check       `make check`, and the default
 #	rest        what `make check-all` adds
 #	unit, bats  these tests alone, as they were last built
+#	sanitized   a part of `make soak`: more shell tests with sanitizers
 #	threads     a part of `make soak`, with ThreadSanitizer
 #	coverage    `make coverage`
 #
@@ -160,12 +161,8 @@ build() { # ARG...
 
 # Full optimization would take twice as long. Without it, gcc does not see how
 # long a formatted number can be.
-build_quickly() { # ARG...
-	build CC=gcc CFLAGS='-O1 -g1 -Wno-format-truncation' "$@"
-}
-
-build_with() { # SANITIZERS FOLDER TARGET...
-	build_quickly SAN="$1" O="$2" "${@:3}"
+build_with() { # SANITIZERS FOLDER ARG...
+	build CC=gcc CFLAGS='-O1 -g1 -Wno-format-truncation' SAN="$1" O="$2" "${@:3}"
 }
 
 # Check that install creates exactly these files, and that uninstall removes
@@ -196,16 +193,27 @@ install_and_back() {
 	[ -z "$(find "$root" ! -type d)" ]
 }
 
-# Run the unit programs whose paths match PATTERN, or with -v all others.
+# Print the unit programs whose paths match PATTERN, or with -v all others.
+unit_programs() { # FOLDER [-v] PATTERN
+	printf '%s\n' tests/unit/*/*_test.c | grep -E "${@:2}" | sed "s|^|$1/|; s|\.c\$||"
+}
+
 unit() { # FOLDER JOBS [-v] PATTERN
 	local programs
-	mapfile -t programs < <(printf '%s\n' tests/unit/*/*_test.c |
-		grep -E "${@:3}" | sed "s|^|$1/|; s|\.c\$||")
+	mapfile -t programs < <(unit_programs "$1" "${@:3}")
 	TMPDIR=$MEMORY tests/parallel.bash "$2" "$LOG/${1//\//-}" "${programs[@]}"
 }
 
 # The unit tests of these folders only compute; others wait for real time to pass.
 VIRTUAL='^tests/unit/(leader|lease|machine|node|records|recover|status|swim)/'
+
+# Optimization is worth its time only for those that compute.
+build_unit() { # FOLDER [SANITIZERS]
+	local programs
+	mapfile -t programs < <(unit_programs "$1" "$VIRTUAL")
+	build_with "${2-}" "$1" "${programs[@]}" &&
+		build_with "${2-}" "$1" CFLAGS='-O0 -g1 -Wno-format-truncation' unit
+}
 
 # Print the bats files of real processes: first those with several nodes, which
 # take longest, and in each group the largest first.
@@ -251,7 +259,7 @@ FIRST_TESTS='/(fs/.*|queues/(queues|map|wait)|ring/(cluster|kill)|gossip/events)
 beside_shell_tests() {
 	part "layers" one idle tests/layers.bash
 	part "lint" one idle tests/lint.bash &
-	part "build unit" one idle build_quickly unit &&
+	part "build unit" one idle build_unit build &&
 		part "unit" tap idle unit build "$CPUS" "$VIRTUAL"
 	part "install" one idle install_and_back
 	wait
@@ -273,17 +281,24 @@ slow_tests() {
 }
 
 # With sanitizers, run only the tests of the tree and one cluster: the protocols
-# are covered by the unit tests, which also run with sanitizers.
+# are covered by the unit tests, which also run with sanitizers. Those that start
+# most processes are left to `make soak`.
+SANITIZED='/(fs/([^s]|s[^t]).*|gossip/(events|model)|queues/(queue.|queue_verbs|items|map|wait|output|handover)|ring/cluster|status/overview)\.bats$'
+SANITIZED_LATER='/(fs/(hang|herald|install|man|tree_many)|gossip/requests|ssh/up)\.bats$'
+
+sanitized_tests() {
+	real_files | grep -E "$SANITIZED" | grep -vE "$SANITIZED_LATER" |
+		OWN_MOUNTS=1 shell_tests build/san $((3 * CPUS))
+}
+
 sanitized() {
-	local some='/(fs/([^s]|s[^t]).*|gossip/(events|model|requests)|queues/(queue.|queue_verbs|items|map|wait|output|handover)|ring/cluster|ssh/up|status/overview)\.bats$'
 	export ASAN_OPTIONS=detect_leaks=1 UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1
 	{
-		part "build unit sanitized" one idle build_with address,undefined build/san unit &&
+		part "build unit sanitized" one idle build_unit build/san address,undefined &&
 			part "unit sanitized" tap idle unit build/san "$CPUS" "$VIRTUAL"
 	} &
 	local unit=$! # each part has process substitutions, which change $!
-	ROUNDS=${ROUNDS:-5} TMPDIR=$MEMORY \
-		part "bats sanitized" tap real_tests build/san $((3 * CPUS)) "$some"
+	ROUNDS=${ROUNDS:-5} TMPDIR=$MEMORY part "bats sanitized" tap sanitized_tests
 	wait $unit
 	part "unit sanitized in real time" tap unit build/san $((3 * CPUS)) -v "$VIRTUAL"
 }
@@ -335,6 +350,12 @@ stage_bats() {
 	part "simulation" tap idle simulation build &
 	TMPDIR=$DISK part "bats" tap real_tests build $((4 * CPUS))
 	wait
+}
+
+stage_sanitized() {
+	part "build sanitized" one build_with address,undefined build/san all tools || return
+	TMPDIR=$MEMORY part "bats sanitized, the others" tap real_tests build/san \
+		$((3 * CPUS)) "$SANITIZED_LATER"
 }
 
 # ThreadSanitizer would turn vfork() into fork(), whose child cannot tell its

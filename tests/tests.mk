@@ -63,7 +63,8 @@ layers: $(OBJ)
 # SECONDS of random input for each decoder.
 fuzz:
 	@tests/fuzz.bash $(or $(SECONDS),60)
-# The analyzer at its full depth; disk, upgrade and work under ThreadSanitizer;
+# The analyzer at its full depth; more shell tests with sanitizers;
+# disk, upgrade and work under ThreadSanitizer;
 # unit tests with twenty more seeds;
 # crashes under load, ROUNDS of them; a hundred failovers of each kind;
 # membership's figures; twenty clusters,
@@ -71,7 +72,7 @@ fuzz:
 # whole nodes in virtual time, and a year of a busy ring; an hour of random input for each decoder.
 soak: all tools unit
 	@TIDY_STEPS=225000 $(MAKE) -s tidy
-	@tests/run.bash threads
+	@tests/run.bash sanitized threads
 	@for seed in $$(seq 20); do \
 		SEED=$$(($(or $(SEED),1) + seed)) tests/run.bash unit || exit; done
 	@build/tests/unit/log/group_random_test $(or $(SEED),1) 5000
