@@ -34,15 +34,21 @@ start_fleet() { # N
 	done
 }
 
+times_of() { # ID...: prints the processor time of each, in microseconds
+	local id
+	for id; do
+		awk '{ ns += $1 } END { printf "%.0f\n", ns / 1000 }' \
+			"/proc/$(pid_of "$id")"/task/*/schedstat
+	done
+}
+
 # Print the time, the processor time of all its threads, both in microseconds,
 # and the bytes that it has sent.
 spent() { # ID
 	local bytes
 	bytes=$(awk '/^ringfs_gossip_(stream_)?sent_bytes_total/ { n += $2 }
 		END { printf "%.0f", n }' "$(mnt "$1")/status/metrics.prom")
-	awk -v us="${EPOCHREALTIME/./}" -v bytes="$bytes" '{ ns += $1 }
-		END { printf "%.0f %.0f %.0f\n", us, ns / 1000, bytes }' \
-		"/proc/$(pid_of "$1")"/task/*/schedstat
+	echo "${EPOCHREALTIME/./} $(times_of "$1") $bytes"
 }
 
 # Add to $D/spent what each leader spends while COMMAND MNT... runs.
@@ -109,14 +115,6 @@ compare_leaders() {
 }
 
 # Print the microseconds of processor time that each node ID has had.
-times_of() { # ID...
-	local id
-	for id; do
-		awk '{ ns += $1 } END { printf "%.0f\n", ns / 1000 }' \
-			"/proc/$(pid_of "$id")"/task/*/schedstat
-	done
-}
-
 # A voter of cluster N that does not lead submits jobs, and runs them. Sample what a
 # job costs the leader, and the median of the nodes that do not vote, with all that
 # they would have spent at rest.

@@ -274,8 +274,7 @@ print_profiles() {
 		  three daemons a sixth, and `map` with its worker a tenth, on the same processors. Most of
 		  that is the kernel's, for new processes, flushes and wake-ups.
 		- **A node that neither votes nor works.** Its cost is that of its wake-ups: each finds
-		  the caches cold, since 50 nodes share two processors, and each has a flush. Fewer would
-		  need longer batches than 80 ms.
+		  the caches cold, since 50 nodes share two processors, and each has a flush.
 		- **A start.** Half of it reads the store, and half builds the tables and heaps, on one
 		  processor; that mostly waits for memory.
 		- **A million keys.** A caller waits for about five turns of the loop. Where it waits much

@@ -310,7 +310,6 @@ static size_t count_stuck(uint32_t id)
 
 static void test_after(void)
 {
-
 	begin();
 	add("a");
 	add("b");
