@@ -20,6 +20,26 @@ bool announce_looks_up(const struct tree *t, fuse_req_t req,
 		herald_works_in(t->herald, fuse_req_ctx(req)->pid, d->which));
 }
 
+/* After ENOENT, the kernel frees all names that it has cached below that one. If a
+ * thread of the herald does so beside the rmdir, the two hold up both their
+ * processors with spinlocks. ENOMEM is the one error that leaves the cache alone. */
+bool announce_stops_at(fuse_req_t req, const struct node *at, const char *name)
+{
+	const struct tree *t = fuse_req_userdata(req);
+	bool is_gone = false;
+
+	if (!announce_asks(t, req))
+		return false;
+	if (at->root)
+		is_gone = at->queue != RING_TOP &&
+			  tree_queue_name(t, at->queue) == NULL;
+	else if (at->dir != NULL && !announce_looks_up(t, req, at->dir))
+		is_gone = ring_queue(t->ring, name) == NULL;
+	if (is_gone)
+		fuse_reply_err(req, ENOMEM);
+	return is_gone;
+}
+
 static bool expects(const struct tree *t, const struct node *at,
 		    const char *name, enum herald_what what)
 {

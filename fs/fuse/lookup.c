@@ -131,6 +131,8 @@ void tree_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	struct tree *t = fuse_req_userdata(req);
 	struct node n = tree_node(t, parent);
 
+	if (announce_stops_at(req, &n, name))
+		return;
 	if (strlen(name) > RING_NAME_MAX) {
 		fuse_reply_err(req, ENAMETOOLONG);
 	} else if (permit_queue(req, n.queue, 0) != 0) {

@@ -21,6 +21,9 @@ bool announce_asks(const struct tree *t, fuse_req_t req);
  * way to the directory of a queue. */
 bool announce_looks_up(const struct tree *t, fuse_req_t req,
 		       const struct dir *d);
+/* Refuse the lookup, and return true, if it is the herald's on its way into a queue
+ * that is gone. */
+bool announce_stops_at(fuse_req_t req, const struct node *at, const char *name);
 void announce_lookup(fuse_req_t req, const struct node *at, const char *name);
 void announce_mknod(fuse_req_t req, const struct node *at, const char *name);
 void announce_unlink(fuse_req_t req, const struct node *at, const char *name);

@@ -124,7 +124,8 @@ bool herald_works_in(const struct herald *h, pid_t tid, unsigned dir);
  * is expected as CREATE: ENOENT. LOOKUP of a name that is expected as DELETE or
  * MODIFY: an entry, even if the name is gone. MKNOD, UNLINK and SETATTR:
  * success if expected, without any change. Looking up directories and getting
- * attributes is allowed, as for any caller. Everything else: EPERM.
+ * attributes is allowed, as for any caller, but a queue that is gone is ENOMEM.
+ * Everything else: EPERM.
  *
  * If the daemon does not run as root, the kernel checks permissions first:
  * announced directories must be writable by their owner, and files that are

@@ -367,7 +367,8 @@ int herald_queue_done(struct herald_queue *q, unsigned dir, uint64_t seq,
 		q->announced++;
 		forget(d, r);
 	} else if (r->state == GRANTED ||
-		   (error == ENOENT && strchr(r->name, '/') != NULL)) {
+		   ((error == ENOENT || error == ENOMEM) &&
+		    strchr(r->name, '/') != NULL)) {
 		forget(d, r); /* it is out of date, or its queue is gone */
 	} else if (error == ENOTCONN || error == ECONNABORTED ||
 		   ++r->tries < HERALD_TRIES) {

@@ -74,3 +74,18 @@ load ../batch
 	ringfs finish -Q b --force own
 	wait_for 10 test -e "$M/queues/b/recover/next"
 }
+
+@test "announcements for a queue that is gone are dropped, and count as no failure" {
+	batch_node
+	ringfs queue q paused=0
+	ls "$M/queues/q/keys"
+	wait_for 10 has_announced "$M"
+	kill -STOP "$(herald_of a)"
+	seq 500 | ringfs submit -Q q -
+	ringfs queue q --remove --force
+	run ! has_announced "$M"
+	kill -CONT "$(herald_of a)"
+	wait_for 10 has_announced "$M"
+	grep -qx 'ringfs_herald_failed_total 0' "$M/status/metrics.prom"
+	[ ! -e "$M/queues/q" ]
+}
