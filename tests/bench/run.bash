@@ -219,6 +219,7 @@ memory() {
 growing() {
 	local n from=0 claim append
 	fresh_node
+	make_room
 	for n in "${N_KEYS[@]}"; do
 		claim_many $((n - from)) "grow$n-"
 		from=$n
@@ -240,7 +241,8 @@ make_queue() { # a new node has the feature level a moment after its start
 	die "there are no queues"
 }
 
-make_room() { # by default, a queue has room for nine million keys
+make_room() { # by default, there is room for nine million keys
+	make_queue
 	echo memory 8192 >"$D/mnt/ctl" || die "the limit of memory is not raised"
 }
 
@@ -281,7 +283,6 @@ backlog() {
 	limit "memory per key in a queue, besides its name" "$(median queue)" bytes "<=300"
 	fresh_node
 	make_room
-	make_queue
 	for n in "${N_KEYS[@]}"; do
 		add_many submit "$queue" $((n - from)) "grow$n-"
 		from=$((n - 500))
@@ -301,7 +302,6 @@ lines() {
 	local n=${N_KEYS[-1]} pid kb most_kb=0 begin=$SECONDS
 	fresh_node
 	make_room
-	make_queue
 	"$RINGFS_BIN" submit -m "$D/mnt" -Q q --jsonl - \
 		< <(seq -f '{"key": "k%.0f", "note": "a note of 18 bytes"}' "$n") &
 	pid=$!
