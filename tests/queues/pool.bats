@@ -43,13 +43,14 @@ ran() { # N: returns whether N commands were started
 		exec 9>"lock$GPU"
 		flock -n 9 || echo "$1" >>shared
 		echo "$1" >>ran
-		(trap '' TERM; sleep 0.8) &
+		case $1 in late*) seconds=2.6 ;; *) seconds=0.8 ;; esac
+		(trap '' TERM; sleep $seconds) &
 		case $1 in late*) wait ;; killed*) sleep 0.1; kill -KILL $$ ;; esac
 		sleep 0.1
 		exit 1
 	EOF
 	ringfs submit -Q q {late,killed,failed}{1,2}
-	run -1 ringfs work -Q q --once --attempts 1 --timeout 400ms \
+	run -1 ringfs work -Q q --once --attempts 1 --timeout 2s \
 		--slots GPU=0,1 -- sh job
 	ran 6
 	[ ! -e shared ]
@@ -153,6 +154,7 @@ work_on() { # ARG...
 	wait_for 10 idle
 	ringfs submit -Q q k{1..20}
 	ringfs wait -Q q k{1..20}
+	for i in "${pids[@]}"; do wait_for 10 pgrep -P "$i"; done # it has begun
 	kill -TERM "${pids[@]}"
 	for i in "${pids[@]}"; do wait "$i"; done
 	run ! grep dead said?

@@ -10,10 +10,11 @@
 
 #include <utlist.h>
 
-#define AGAIN_MS    100	 /* between two tries to start, or to take by name */
-#define DEFERRED_MS 4000 /* the daemon keeps a reservation for 5 s */
-#define REST_MS	    5000
-#define LONG_LIST   4 /* waiting keys for each slot, to take any ahead */
+#define AGAIN_MS     100  /* between two tries to start, or to take by name */
+#define DEFERRED_MS  4000 /* the daemon keeps a reservation for 5 s */
+#define SIGNALLED_MS 1000 /* the same signal may still be on its way to us */
+#define REST_MS	     5000
+#define LONG_LIST    4 /* waiting keys for each slot, to take any ahead */
 
 #define TO(state) (1u << (state))
 
@@ -248,9 +249,12 @@ static void stop_all(struct pool_core *c, enum job_end end)
  * of one, the verdict waits. */
 static void flush(struct pool_core *c, struct pool_job *job)
 {
+	uint64_t wait_ms =
+		job->end == JOB_SIGNALLED ? SIGNALLED_MS : POOL_TOLD_MS;
+
 	move(c, job, JOB_FLUSHES);
 	job->due_ms = is_by_signal(job->end) && c->urge < POOL_END
-			      ? c->now_ms + POOL_TOLD_MS
+			      ? c->now_ms + wait_ms
 			      : 0;
 	wish(c, POOL_WISH_FLUSH, job);
 }
@@ -372,7 +376,8 @@ static void mind_ended(struct pool_core *c, struct pool_job *job)
 		move(c, job, JOB_OVER);
 	} else if (job->is_adrift) {
 		retry(c, job, -EAGAIN, false);
-	} else if (hurries || is_due(c, job->due_ms)) {
+	} else if (hurries || (c->urge >= POOL_END && job->n_tries == 0) ||
+		   is_due(c, job->due_ms)) {
 		job->verdict = verdict_of(c, job);
 		if (job->end == JOB_UNABLE && c->config.is_patient)
 			pool_rest(c);
