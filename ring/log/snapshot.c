@@ -8,8 +8,10 @@
 #include <string.h>
 
 #include "gossip/base/mem.h"
+#include "gossip/base/util.h"
 
-#define RETRY_MS 500 /* until a full disk is tried again */
+#define RETRY_MS  500	      /* until a full disk is tried again */
+#define LAG_BYTES (64u << 20) /* of the log, kept for a peer that follows it */
 
 struct segment_job { /* makes a spare, or trims the log up to index */
 	struct disk_job job;
@@ -106,12 +108,44 @@ static void put_finish(struct put_job *p)
 	free(p);
 }
 
-/* The log behind a copy under way stays, too, even if that copy began while the
+/* Return last, the last entry that a peer has, if the log behind it may stay; else
+ * NEVER. */
+static uint64_t lag_index(const struct group *g, uint64_t last)
+{
+	uint64_t end = g->applied_at_snapshot;
+
+	if (last == 0 || last >= end || last + 1 < g->tail.first ||
+	    end - last > g->config.trailing_entries)
+		return NEVER;
+	uint64_t bytes = tail_bytes(&g->tail, last, end);
+
+	return bytes <= LAG_BYTES && g->free_bytes > TIGHT_BYTES + LAG_BYTES
+		       ? last
+		       : NEVER;
+}
+
+/* Commits need only a majority, so in a burst of large entries a healthy peer falls
+ * behind. A copy of the store would cost it its lease. */
+static uint64_t slowest_index(const struct group *g)
+{
+	uint64_t index = NEVER;
+
+	for (size_t i = 0; i < g->n_peers; i++)
+		if (group_net_hears(g, g->peers[i]))
+			index = least(
+				index,
+				lag_index(g, group_net_match(g, g->peers[i])));
+	for (size_t i = 0; i < g->feed.n_readers; i++)
+		index = least(index, lag_index(g, g->feed.readers[i].acked));
+	return index;
+}
+
+/* The log that peers still need stays, too, even if a copy began while the
  * snapshot was written. */
-static void keep_for_copies(struct put_job *p)
+static void keep_for_peers(struct put_job *p)
 {
 	struct group *g = p->g;
-	uint64_t from = group_copy_index(g);
+	uint64_t from = least(group_copy_index(g), slowest_index(g));
 
 	if (from > p->trim)
 		return;
@@ -125,7 +159,7 @@ static void put_succeeded(struct put_job *p)
 {
 	struct group *g = p->g;
 
-	keep_for_copies(p);
+	keep_for_peers(p);
 	free(g->meta.snapshot.base);
 	g->meta.snapshot = p->batch.snapshot;
 	p->batch.snapshot = (struct buf){0};
