@@ -43,6 +43,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "fs/herald/cpu.h"
 #include "fs/herald/obituary.h"
 #include "fs/herald/wire.h"
 #include "gossip/base/fd.h"
@@ -267,6 +268,8 @@ static void work_batch(struct worker *w)
 	if (dir >= 0)
 		close(dir);
 	send_packet(&done);
+	if (n == BATCH)
+		herald_cpu_yield();
 }
 
 static void *worker_main(void *arg)

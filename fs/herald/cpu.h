@@ -10,7 +10,8 @@
  * burst, and released when everything is announced. They are also released for a
  * moment ten times a second, so that they can leave a CPU that others need.
  *
- * Thread: the loop. If the kernel refuses, announcements are just slower. */
+ * Thread: the loop, unless a function says otherwise. If the kernel refuses,
+ * announcements are just slower. */
 #ifndef FS_HERALD_CPU_H
 #define FS_HERALD_CPU_H
 
@@ -31,5 +32,11 @@ struct herald_cpu {
 void herald_cpu_bind(struct herald_cpu *c, const pid_t *tids, size_t n_tids);
 /* Undo herald_cpu_bind(). */
 void herald_cpu_free(struct herald_cpu *c, const pid_t *tids, size_t n_tids);
+
+/* For a worker of the child, in a burst. It and the loop have a high priority, and
+ * would keep commands off their CPU for seconds. So if other threads wait for a CPU,
+ * sleep through the last fifth of each 100 ms. That is the same time for all workers
+ * of the machine. */
+void herald_cpu_yield(void);
 
 #endif
