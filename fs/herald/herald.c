@@ -665,6 +665,11 @@ void herald_forget(struct herald *h, unsigned dir, const char *name)
 	herald_queue_forget(&h->queue, dir, name);
 }
 
+void herald_forget_queue(struct herald *h, unsigned dir, const char *queue)
+{
+	herald_queue_forget_below(&h->queue, dir, queue);
+}
+
 bool herald_entrust(struct herald *h, const struct herald_obituary *o)
 {
 	herald_put_obituary(&h->obituary, o);

@@ -144,6 +144,10 @@ void herald_settled(struct herald *h, unsigned dir, const char *name,
  * raising an event for a newer change of it. */
 void herald_forget(struct herald *h, unsigned dir, const char *name);
 
+/* Drop the waiting records in dir of a queue that is gone. They would reach the
+ * watchers of the next queue with that name. */
+void herald_forget_queue(struct herald *h, unsigned dir, const char *queue);
+
 /* The message that the child sends after the daemon has ended and its mount was
  * detached. The daemon seals it beforehand, since the child has no key. The
  * child sends it to all recipients repeatedly, until one of them answers with

@@ -222,6 +222,23 @@ void herald_queue_post(struct herald_queue *q, unsigned dir, const char *name,
 	append(q, d, name, what, last);
 }
 
+void herald_queue_forget_below(struct herald_queue *q, unsigned dir,
+			       const char *queue)
+{
+	assert(dir < HERALD_DIRS);
+	struct herald_queue_dir *d = &q->dirs[dir];
+	struct herald_record *r, *next;
+	size_t len = strlen(queue);
+
+	DL_FOREACH_SAFE(d->waiting, r, next)
+	{
+		if (strncmp(r->name, queue, len) != 0 || r->name[len] != '/')
+			continue;
+		leave_waiting(q, d, r);
+		forget(d, r);
+	}
+}
+
 bool herald_queue_expects(const struct herald_queue *q, unsigned dir,
 			  const char *name, enum herald_what what)
 {

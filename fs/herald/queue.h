@@ -69,6 +69,10 @@ void herald_queue_refused(struct herald_queue *q, unsigned dir,
 void herald_queue_forget(struct herald_queue *q, unsigned dir,
 			 const char *name);
 
+/* This works as herald_forget_queue(). */
+void herald_queue_forget_below(struct herald_queue *q, unsigned dir,
+			       const char *queue);
+
 struct herald_item {
 	uint64_t seq;
 	const char *name; /* borrowed until the record is done */

@@ -91,6 +91,8 @@ static void on_queue(struct tree *t, const struct ring_queue_change *change)
 			     HERALD_MODIFY);
 		return;
 	}
+	if (change->news != RING_QUEUE_MADE)
+		tree_forget_queue(t, change->id, change->name);
 	tree_touch(t, TREE_QUEUES);
 	tree_post(t, TREE_QUEUES, change->name,
 		  change->news == RING_QUEUE_MADE ? HERALD_CREATE

@@ -62,6 +62,13 @@ void tree_forget_in(struct tree *t, uint32_t queue, enum tree_dir d,
 		herald_forget(t->herald, d, path);
 }
 
+void tree_forget_queue(struct tree *t, uint32_t queue, const char *name)
+{
+	for (unsigned d = 0; d < TREE_N_DIRS; d++)
+		if (may_be_watched(t, queue, d))
+			herald_forget_queue(t->herald, d, name);
+}
+
 void tree_known_add(struct tree *t, const struct node *at, int64_t n)
 {
 	const struct dir *d = at->dir;

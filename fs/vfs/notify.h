@@ -20,6 +20,8 @@ void tree_post_in(struct tree *t, uint32_t queue, enum tree_dir d,
  * just raising an event for it. */
 void tree_forget_in(struct tree *t, uint32_t queue, enum tree_dir d,
 		    const char *name);
+/* Drop those for all names in a queue that is gone. */
+void tree_forget_queue(struct tree *t, uint32_t queue, const char *name);
 
 /* The kernel has got n more references to the directory at, or dropped -n. */
 void tree_known_add(struct tree *t, const struct node *at, int64_t n);

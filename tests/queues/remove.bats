@@ -78,12 +78,15 @@ load ../batch
 @test "announcements for a queue that is gone are dropped, and count as no failure" {
 	batch_node
 	ringfs queue q paused=0
-	ls "$M/queues/q/keys"
+	ls "$M/queues/q/done"
 	wait_for 10 has_announced "$M"
 	kill -STOP "$(herald_of a)"
-	seq 500 | ringfs submit -Q q -
+	seq 5000 | ringfs submit -Q q -
+	ringfs finish -Q q --keep {1..5000}
 	ringfs queue q --remove --force
 	run ! has_announced "$M"
+	# Only those are left that the herald has got already.
+	(($(sed -n 's/^ringfs_herald_waiting //p' "$M/status/metrics.prom") < 1000))
 	kill -CONT "$(herald_of a)"
 	wait_for 10 has_announced "$M"
 	grep -qx 'ringfs_herald_failed_total 0' "$M/status/metrics.prom"
