@@ -199,6 +199,9 @@ static void sum_up_alike(struct ctl_report *r)
 	if (n_more > 0 && r->alike_rc == -ENOSPC)
 		cli_say(r->c->verb, "there was no room for %zu more keys",
 			n_more);
+	else if (n_more > 0 && r->alike_rc == -ETIMEDOUT)
+		cli_say(r->c->verb, "the outcome for %zu more keys is unknown",
+			n_more);
 	else if (n_more > 0)
 		cli_say(r->c->verb,
 			"%zu more keys were refused for the same reason",
@@ -211,7 +214,8 @@ static void sum_up_alike(struct ctl_report *r)
  * unless there is no room. */
 static bool is_alike(const struct ctl_report *r, int rc)
 {
-	return rc == -ENOSPC || (r->c->n_given == 0 && reason_is_needed(rc));
+	return rc == -ENOSPC || (r->c->n_given == 0 &&
+				 (reason_is_needed(rc) || rc == -ETIMEDOUT));
 }
 
 /* Report key, and return true, if that reason has been said. */

@@ -336,7 +336,7 @@ static unsigned mib(uint64_t bytes)
 static void put_remedy(const struct ring_memory *m, char out[RING_ERRMSG_SIZE])
 {
 	const struct ring_queue *q = m->largest;
-	const char *remedy = "shorten its keep ('ringfs queue Q keep=1h')";
+	const char *remedy = "shorten its keep with 'ringfs queue'";
 	size_t len = strlen(out);
 
 	if (m->is_backlog)
