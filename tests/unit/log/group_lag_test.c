@@ -15,7 +15,8 @@ static bool needs_copy(unsigned node, unsigned n)
 	rig_run(2000);
 	unsigned n_resets = rig.node[node].n_resets;
 
-	for (unsigned from = 0; from < rig.n; from++) /* the lane for bulk data */
+	for (unsigned from = 0; from < rig.n;
+	     from++) /* the lane for bulk data */
 		rig.lane_ms[from][node][1] = rig.now_ms + 1000;
 	rig_write(&next_id, n, ENTRY_BYTES);
 	rig_wait_equal(60000);
