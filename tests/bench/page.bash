@@ -278,9 +278,10 @@ print_profiles() {
 		- **A start.** Half of it reads the store, and half builds the tables and heaps, on one
 		  processor; that mostly waits for memory.
 		- **A million keys.** A caller waits for about five turns of the loop. Where it waits much
-		  longer, mostly a bare flush does, too. But at the removal of a queue, the kernel frees the
-		  directory entries that it has cached for all of its keys, in one go. A node that joins
-		  applies the steps of a large move many at a time, which holds up its own callers.
+		  longer, mostly a bare flush does, too. Two things are not done in slices. A node that
+		  joins applies the steps of a large move many at a time, which holds up its own callers.
+		  And the end or cancellation of one key tells all keys that wait for its queue as it was
+		  at different times, as after `submit -Q Q --after Q/`: that takes 1 us for each.
 	EOT
 }
 
