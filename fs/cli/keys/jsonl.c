@@ -51,6 +51,7 @@ struct line {
 	char why[GOSSIP_ERRMSG_SIZE];
 
 	/* While it is checked. */
+	json_t *object;	      /* what the line says */
 	struct span raw_note; /* the note, if it needs no decoding */
 	json_t *numbers;      /* an array: see name_in() */
 	struct text text;     /* of an attribute */
@@ -245,18 +246,18 @@ static void end_block(struct line *l)
 static void check_line(struct line *l, struct span text)
 {
 	json_error_t error;
-	json_t *object = json_line_parse(text, &l->raw_note, &error);
 	const json_t *value = NULL;
 	const char *name = NULL;
 
-	if (!json_is_object(object))
+	l->object = json_line_parse(text, &l->raw_note, &error);
+	if (!json_is_object(l->object))
 		cli_usage(VERB, "%s, line %u: %s", l->file, l->number,
-			  object == NULL ? error.text : "must be an object");
+			  l->object == NULL ? error.text : "must be an object");
 	l->key = *l->all->defaults;
 	if (l->block.len == 0)
 		buf_u32(&l->block, (uint32_t)l->all->n_files - 1);
 	buf_u32(&l->block, l->number);
-	json_object_foreach(object, name, value)
+	json_object_foreach(l->object, name, value)
 	{
 		const char *flaw = read_member(l, name, value);
 
@@ -269,7 +270,7 @@ static void check_line(struct line *l, struct span text)
 	buf_u8(&l->block, VALUE_END);
 	if (l->block.len >= BLOCK_BYTES)
 		end_block(l);
-	json_decref(object);
+	json_decref(l->object);
 	json_array_clear(l->numbers);
 }
 
