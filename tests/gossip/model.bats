@@ -120,10 +120,12 @@ watched() { # ID: the events so far
 	nodes 2
 	echo 0 >n1/mnt/model/limit
 	wait_for 2 is n2 limit 0
+	wait_for 10 has_announced n2/mnt
 	spawn inotifywait -qqt 60 -e close_write n2/mnt/model/limit
 	waiter=$!
 	echo n2/mnt/model/limit >list
-	spawn bash -c "exec entr -nps 'cat n2/mnt/model/limit >>woken' <list"
+	# Without -a, entr discards what happens just after it has set its watch.
+	spawn bash -c "exec entr -anps 'cat n2/mnt/model/limit >>woken' <list"
 	entr=$!
 	wait_for 10 has_watch "$waiter"
 	wait_for 10 has_watch "$entr"

@@ -216,13 +216,15 @@ has_no_job() { # K
 	split 1 3
 	seq 6 >items
 	start_as_ann items out ringfs map -S n1,n2,n3 -j1 -k -- ./job
-	local job=$!
-	wait_for 60 works_on 1
+	local job=$! in=1 out=3
+	wait_for 60 works_on '[13]'
 	wait_for 60 works_on 2
+	works_on 1 || in=3 out=1 # a batch begins without a host that is slow to log in
+	wait_for 60 grep -q "'n$out': n$out cannot reach port 7400 of n$in; open that port" out.err
 	rm hold
 	wait $job
 	results 6 | cmp - out
-	grep -q "'n3': n3 cannot reach port 7400 of n1; open that port" out.err
+	run ! works_on $out
 	are_bare 1 2 3
 }
 
