@@ -63,7 +63,9 @@ attempts_of() { # FILE
 	start c work -m c/mnt -- sh -c "$FRAIL"
 	wait_for 60 or_submit names_c
 	[ "$(jq -r '.top_level.barred[].name' "$M/status/json")" = c ]
-	# Other keys would take turns with the last one.
+	# Other keys would take turns with the last one. To finish one that is running on c
+	# would be a success there.
+	ringfs cancel - <submitted
 	ringfs finish --force - <submitted
 	ringfs submit last
 	wait_for 60 has_run last c 2
