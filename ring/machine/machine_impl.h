@@ -486,6 +486,7 @@ struct machine {
 	 * ring_status() only, and no part of the hash. */
 	bool is_refused;
 	uint32_t refused_uid;
+	uint64_t refused_bytes, refused_pinned; /* with less, there is room */
 
 	uint64_t key_sum, row_sum, group_sum;
 	struct ids dirty; /* lives to write; some may be over */

@@ -273,6 +273,16 @@ static bool payer_affords(const struct machine *k, const struct ring_key *key,
 	       pinned_by(k, memory_payer(key)) + bytes <= limit_of(k) / 3;
 }
 
+/* Remember a refusal, and how much of the user's memory and of all has caused it. */
+static bool refuse(struct machine *k, uint32_t uid, uint64_t pinned)
+{
+	k->is_refused = true;
+	k->refused_uid = uid;
+	k->refused_bytes = pinned_by(k, uid);
+	k->refused_pinned = pinned;
+	return false;
+}
+
 static bool admit(struct machine *k, const struct entry_op *op,
 		  const struct growth *g)
 {
@@ -280,14 +290,13 @@ static bool admit(struct machine *k, const struct entry_op *op,
 	uint64_t his = pinned_by(k, op->uid);
 	struct growth mine = {g->bytes, least(g->own, his), g->percent};
 
-	if (g->bytes == 0 ||
-	    (op->as_owner ? fits(g, pinned, limit)
-			  : fits(g, pinned, limit / 2) &&
-				    fits(&mine, his, limit / 4)))
+	if (g->bytes == 0)
 		return true;
-	k->is_refused = true;
-	k->refused_uid = op->uid;
-	return false;
+	if (!op->as_owner && !fits(&mine, his, limit / 4))
+		return refuse(k, op->uid, 0);
+	if (!fits(g, pinned, op->as_owner ? limit : limit / 2))
+		return refuse(k, op->uid, pinned);
+	return true;
 }
 
 bool memory_has_room(struct machine *k, const struct entry_op *op,
@@ -297,9 +306,7 @@ bool memory_has_room(struct machine *k, const struct entry_op *op,
 
 	if (!op->as_owner || payer_affords(k, key, g.bytes))
 		return admit(k, op, &g);
-	k->is_refused = true;
-	k->refused_uid = memory_payer(key);
-	return false;
+	return refuse(k, memory_payer(key), 0);
 }
 
 bool memory_may_revive(struct machine *k, const struct entry_op *op,
@@ -412,20 +419,23 @@ static void find_largest(const struct machine *k, struct ring_memory *out)
 
 void machine_memory(const struct machine *k, struct ring_memory *out)
 {
-	uint64_t limit = limit_of(k);
+	uint64_t limit = limit_of(k), pinned = used_of(k) - k->evictable;
+	uint64_t his = pinned_by(k, k->refused_uid);
+	/* Keys that become evictable make room, too, and so do those of others. */
+	bool is_refused = k->is_refused && his >= k->refused_bytes &&
+			  pinned >= k->refused_pinned;
 
-	*out = (struct ring_memory){
-		.limit = limit,
-		.shared = k->level >= RING_LEVEL_1_2
-				  ? limit * SHARED_PERCENT / 100
-				  : limit,
-		.used = used_of(k),
-		.pinned = used_of(k) - k->evictable,
-		.is_refused = k->is_refused,
-		.refused_uid = k->refused_uid,
-		.refused_bytes =
-			k->is_refused ? pinned_by(k, k->refused_uid) : 0};
-	out->is_full = k->is_refused || out->pinned + limit / 100 > out->shared;
+	*out = (struct ring_memory){.limit = limit,
+				    .shared = k->level >= RING_LEVEL_1_2
+						      ? limit * SHARED_PERCENT /
+								100
+						      : limit,
+				    .used = used_of(k),
+				    .pinned = pinned,
+				    .is_refused = is_refused,
+				    .refused_uid = k->refused_uid,
+				    .refused_bytes = is_refused ? his : 0};
+	out->is_full = is_refused || out->pinned + limit / 100 > out->shared;
 	if (out->is_full || out->pinned > limit / 2)
 		find_largest(k, out);
 }

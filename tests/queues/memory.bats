@@ -69,6 +69,16 @@ checks() { # STATUS
 	checks 0
 }
 
+@test "the warning of a full memory ends when the backlog is done" {
+	small_node
+	seq -f j%.0f 60 >names
+	run -71 ringfs submit -Q app --note-file note - <names
+	checks 1
+	ringfs work -Q app --once -j4 -- true
+	checks 0
+	says 'reason this node serves'
+}
+
 @test "the results of a map stay until it has delivered them" {
 	small_node
 	finish_jobs q 1 40
