@@ -129,6 +129,9 @@ static void find_hint(int dir_fd, const char *key, int rc, const char *verb,
 		else if (rc == -EBUSY && strcmp(verb, "submit") == 0)
 			text_puts(hint, " (a key cannot change its group while "
 					"it runs; nothing was submitted)");
+		if (rc == -ENOENT && hint->len > 0)
+			text_puts(hint, "; only a key that is parked, done or "
+					"delayed can be retried");
 		break;
 	case EPERM:
 		add_who_may(hint, dir_fd, key, verb);

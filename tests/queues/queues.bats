@@ -334,7 +334,7 @@ upgrade() {
 	setfattr -x user.ring.at keys/removed
 	[ "$(in_order)" = "failed later removed" ]
 	has keys/failed attempts 1
-	refused '(offered)' ringfs retry later
+	refused '(offered); only a key that is parked' ringfs retry later
 	ringfs submit --after later blocked
 	ringfs cancel failed later removed
 	[ "$(jq -r .state status/json)" = parked ]
