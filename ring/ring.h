@@ -215,6 +215,14 @@ static inline bool ring_key_is_once(const struct ring_key *key)
 	return key->flags & RING_FLAG_ONCE;
 }
 
+/* Is key one of `once` that was begun, and waits for another attempt? */
+static inline bool ring_key_is_once_failed(const struct ring_key *key)
+{
+	return ring_key_is_once(key) &&
+	       (key->state == RING_OFFERED || key->state == RING_DELAYED) &&
+	       key->reason != RING_SUBMITTED && key->reason != RING_RETRIED;
+}
+
 /* Does a worker of the top level have key? A claim, or `once`, is none. */
 static inline bool ring_key_is_taken(const struct ring_key *key)
 {
@@ -671,7 +679,7 @@ struct ring_status {
 	uint64_t epoch; /* of the placement */
 	unsigned level; /* the cluster's feature level, up to RING_LEVEL */
 	uint32_t n_voters;
-	/* Keys of `once` that were begun, and are offered again. */
+	/* Keys of `once` that were begun, and wait for another attempt. */
 	size_t n_once_failed;
 	uint64_t log_bytes; /* on disk */
 	uint64_t n_entries; /* appended since the start */

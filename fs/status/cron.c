@@ -13,6 +13,13 @@
 
 #define LOOK_MAX 1000 /* runs of one list that are looked at for a judgement */
 
+#define HIDDEN_NAME "(private)"
+
+struct cron_key {
+	uint64_t id;
+	UT_hash_handle hh;
+};
+
 struct cron_run {
 	uint64_t id;
 	struct slot slot;
@@ -112,10 +119,26 @@ static void forget(struct cron *c, struct cron_run *run)
 	free(job);
 }
 
+static void set_unfinished(struct cron *c, uint64_t id, bool is_unfinished)
+{
+	struct cron_key *key;
+
+	HASH_FIND(hh, c->unfinished, &id, sizeof(id), key);
+	if (key == NULL && is_unfinished) {
+		key = xcalloc(1, sizeof(*key));
+		key->id = id;
+		HASH_ADD(hh, c->unfinished, id, sizeof(id), key);
+	} else if (key != NULL && !is_unfinished) {
+		HASH_DEL(c->unfinished, key);
+		free(key);
+	}
+}
+
 static void note(struct cron *c, const struct ring_key *key)
 {
 	struct cron_run *run;
 
+	set_unfinished(c, key->id, key->state != RING_DONE);
 	HASH_FIND(hh, c->runs, &key->id, sizeof(key->id), run);
 	if (run != NULL) {
 		DL_DELETE(run->job->runs[run->is_done], run);
@@ -186,6 +209,9 @@ void cron_finish(struct cron *c)
 	while (c->runs != NULL)
 		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it is the head */
 		forget(c, c->runs);
+	while (c->unfinished != NULL)
+		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it is the head */
+		set_unfinished(c, c->unfinished->id, false);
 }
 
 void cron_on_change(struct cron *c, const struct ring_change *change)
@@ -199,6 +225,7 @@ void cron_on_change(struct cron *c, const struct ring_change *change)
 		note(c, key);
 		return;
 	}
+	set_unfinished(c, key->id, false);
 	HASH_FIND(hh, c->runs, &key->id, sizeof(key->id), run);
 	if (run != NULL)
 		forget(c, run);
@@ -309,6 +336,27 @@ struct cron_facts *cron_gather(const struct cron *c, const struct ring *r,
 	return all;
 }
 
+size_t cron_failures(const struct cron *c, const struct ring *r, bool hides,
+		     struct cron_failure out[CRON_FAILURES])
+{
+	const struct cron_key *at = c->unfinished;
+	size_t n = 0;
+
+	for (int i = 0; at != NULL && i < LOOK_MAX && n < CRON_FAILURES;
+	     i++, at = at->hh.next) {
+		const struct ring_key *key = ring_find_id(r, at->id);
+
+		if (key == NULL || !ring_key_is_once_failed(key))
+			continue;
+		const struct ring_queue *q = ring_queue_id(r, key->queue);
+		bool is_hidden = hides && ring_queue_is_private(q);
+
+		out[n++] = (struct cron_failure){
+			is_hidden ? HIDDEN_NAME : key->name, q->name};
+	}
+	return n;
+}
+
 /* ---- Private queues ---- */
 
 static bool is_in_trouble(const struct cron_facts *f)
@@ -335,7 +383,7 @@ size_t cron_hide(struct cron_facts *all, size_t n, const struct ring *r)
 		size_t at = n_left;
 
 		if (ring_queue_is_private(ring_queue(r, f.queue))) {
-			f.name = "(private)";
+			f.name = HIDDEN_NAME;
 			for (at = 0; at < n_left && all[at].queue != f.queue;)
 				at++;
 		}

@@ -9,13 +9,15 @@
 
 #define CRON_JOBS_MAX	  4096 /* more are not watched */
 #define CRON_SKIPPED_WARN 3    /* runs in a row, behind one that goes on */
+#define CRON_FAILURES	  3    /* that a warning names */
 
 /* Zero at first. */
 struct cron {
 	bool is_open;
 	struct cron_job *jobs;
 	struct cron_run *runs;
-	struct shares *shares; /* of the number of jobs */
+	struct cron_key *unfinished; /* all of `once`, also without --every */
+	struct shares *shares;	     /* of the number of jobs */
 };
 
 /* Names are borrowed until the next turn of the loop. */
@@ -30,6 +32,11 @@ struct cron_facts {
 	uint64_t running_s;	 /* for so long */
 };
 
+/* A key of `once` that waits for another attempt. Borrowed in the same way. */
+struct cron_failure {
+	const char *name, *queue;
+};
+
 /* Look at all keys, unless that was done. */
 void cron_open(struct cron *c, const struct ring *r);
 void cron_finish(struct cron *c);
@@ -39,6 +46,11 @@ void cron_on_change(struct cron *c, const struct ring_change *change);
 /* Judge all jobs, as a new array of *n; free() releases it. */
 struct cron_facts *cron_gather(const struct cron *c, const struct ring *r,
 			       uint64_t now_s, size_t *n);
+
+/* Get the oldest failures, and return their number. With hides, those of private
+ * queues are named "(private)". */
+size_t cron_failures(const struct cron *c, const struct ring *r, bool hides,
+		     struct cron_failure out[CRON_FAILURES]);
 
 /* Of the n jobs in all, leave one for each private queue: that in the worst
  * state, as "(private)". Returns how many are left. */

@@ -300,16 +300,21 @@ bool facts_lacks_workers(const struct facts_queue *q)
 		       ring_patience_s(q->queue->policy[RING_POLICY_PATIENCE]);
 }
 
+static void put_name_in(struct text *out, const char *name, const char *queue)
+{
+	facts_put_name(out, name);
+	if (queue[0] != '\0') {
+		text_puts(out, " in ");
+		facts_put_name(out, queue);
+	}
+}
+
 static void put_cron_trouble(const struct cron_facts *c, struct text *out)
 {
 	char time[DURATION_TEXT_SIZE];
 
 	text_puts(out, "cron job ");
-	facts_put_name(out, c->name);
-	if (c->queue[0] != '\0') {
-		text_puts(out, " in ");
-		facts_put_name(out, c->queue);
-	}
+	put_name_in(out, c->name, c->queue);
 	if (c->n_skipped >= CRON_SKIPPED_WARN)
 		text_printf(out, " has run for %s, and %llu runs were skipped",
 			    duration_round((double)c->running_s, time),
@@ -340,6 +345,15 @@ void facts_put_cron_reason(const struct facts *f, struct text *out)
 	if (has_missed)
 		text_puts(out,
 			  " (if that is meant: ringfs history --retire NAME)");
+	if (f->n_failures == 0)
+		return;
+	text_puts(out, n > 0 ? "; " : "");
+	for (size_t i = 0; i < f->n_failures; i++) {
+		text_puts(out, i == 0 ? "once has failed for " : ", ");
+		put_name_in(out, f->failures[i].name, f->failures[i].queue);
+	}
+	text_puts(out, " ('ringfs show' says why; run it again, or give it up "
+		       "with 'ringfs finish')");
 }
 
 /* One error is enough for a sentence; status/json has the others. */

@@ -133,6 +133,8 @@ struct facts {
 	size_t n_batches;
 	struct cron_facts *crons; /* n_crons. Ours. */
 	size_t n_crons;
+	struct cron_failure failures[CRON_FAILURES];
+	size_t n_failures;
 
 	/* Only with FACTS_LISTS; for the whole cluster. Those that wait are of
 	 * the top level. Those that are retried have no n_all. */

@@ -49,9 +49,12 @@ void dir_status_facts(struct tree *t, unsigned needs, struct facts *out)
 		out->leads =
 			dir_leading_all(t, &out->n_leads, &out->n_elections);
 	facts_gather(out, t->ring, t->herald, needs);
-	if (needs & FACTS_QUEUES)
+	if (needs & FACTS_QUEUES) {
 		out->crons = cron_gather(&status_of(t)->cron, t->ring,
 					 wall_us() / 1000000, &out->n_crons);
+		out->n_failures = cron_failures(&status_of(t)->cron, t->ring,
+						t->is_shared, out->failures);
+	}
 	if (t->is_shared)
 		out->n_crons = cron_hide(out->crons, out->n_crons, t->ring);
 	facts_foresee(out, &status_of(t)->memory, boot_ms(),

@@ -30,12 +30,6 @@ static uint64_t note_sum(const struct ring_key *key)
 	return XXH3_64bits_withSeed(key->note, key->note_len, key->id);
 }
 
-static bool is_once_failed(const struct ring_key *key)
-{
-	return ring_key_is_once(key) && key->state == RING_OFFERED &&
-	       key->reason != RING_SUBMITTED && key->reason != RING_RETRIED;
-}
-
 static void tell(struct machine *k, struct ring_key *key,
 		 const struct machine_was *was, bool note, bool removed)
 {
@@ -109,7 +103,7 @@ void key_begin(struct machine *k, struct ring_key *key, struct machine_was *was)
 	key_group_leave(key);
 	index_pin_after(k, key, -1);
 	k->key_sum -= slot_of(key)->sum;
-	k->n_once_failed -= is_once_failed(key);
+	k->n_once_failed -= ring_key_is_once_failed(key);
 }
 
 /* Tell the keys that wait for key what has become of it. */
@@ -157,7 +151,7 @@ void key_end(struct machine *k, struct ring_key *key,
 	}
 	slot_of(key)->sum = record_sum(k, key);
 	k->key_sum += slot_of(key)->sum;
-	k->n_once_failed += is_once_failed(key);
+	k->n_once_failed += ring_key_is_once_failed(key);
 	memory_count(k, was, key);
 	key_dirty(k, key);
 	tell(k, key, was, note, false);
@@ -169,7 +163,7 @@ void key_destroy(struct machine *k, struct ring_key *key)
 
 	key_collect(k, key);
 	k->key_sum -= slot_of(key)->sum + note_sum(key);
-	k->n_once_failed -= is_once_failed(key);
+	k->n_once_failed -= ring_key_is_once_failed(key);
 	memory_count(k, &was, NULL);
 	count_phase(k, key, &was, false);
 	uint64_t oldest = depend_oldest(queue_of(k, key));
@@ -283,7 +277,7 @@ void key_loaded(struct machine *k, struct ring_key *key)
 	slot_of(key)->stored = true;
 	slot_of(key)->sum = record_sum(k, key);
 	k->key_sum += slot_of(key)->sum + note_sum(key);
-	k->n_once_failed += is_once_failed(key);
+	k->n_once_failed += ring_key_is_once_failed(key);
 	memory_count(k, &(struct machine_was){0}, key);
 }
 

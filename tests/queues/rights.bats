@@ -352,6 +352,9 @@ may() { # USER QUEUE WAY...: these, and no others
 	as ann ringfs once -Q q --every 1d payroll-2 -- true
 	[ "$(as ann ringfs history | grep -c '^payroll-[12]  *q ')" = 2 ]
 	[ "$(as bob ringfs history | grep -c '^(private)  *q ')" = 1 ]
+	as ann ringfs queue q attempts=2 backoff=1h
+	run -1 as ann ringfs once -Q q payroll-3 -- false
+	grep -qF 'once has failed for (private) in q' "$M/status/json"
 	as ann ringfs submit -Q open --after queue:q/ other
 	run -1 as bob grep -rl payroll "$M/status" "$M/peers"
 	as bob ringfs queues >out

@@ -158,7 +158,7 @@ waits_at() { # ID KEY: and it still does when workers would have moved it
 	sleep 1.5 # workers would have taken it
 	[ "$(xattr n3 "$job" state)" = offered ]
 	run -1 at n1 status --check
-	[[ $output == "RINGFS WARNING: "*"; 1 of once failed | "* ]]
+	[[ $output == "RINGFS WARNING: "*"; once has failed for $job ("*"; 1 of once failed | "* ]]
 	at n1 show "$job" | grep -x 'error the command ended with status 3'
 
 	spawn "$RINGFS_BIN" once -m "$(mnt n3)" "$job" -- sleep 100 2>/dev/null
