@@ -142,9 +142,11 @@ static bool take_mark(struct scanner *sc)
 /* The dollar sign is taken already. */
 static void take_parameter(struct scanner *sc)
 {
-	span_take(&sc->rest, "{");
+	bool is_braced = span_take(&sc->rest, "{");
 	struct span name = sc->rest;
 
+	if (is_braced) /* ${#1} is the length of $1 */
+		span_take(&name, "#");
 	sc->script->reads_arguments |=
 		name.len > 0 && strchr("123456789@*", name.at[0]) != NULL;
 	sc->names_item |= span_take(&name, "RINGFS_ITEM") ||
