@@ -95,6 +95,16 @@ checks() { # STATUS
 	seq -f j%.0f 61 80 | ringfs submit -Q q --note-file note -
 }
 
+@test "a map that does not fit says so, and goes on when there is room" {
+	small_node
+	seq -f %03000g 400 >items
+	run -71 ringfs map -a items -c 'echo ${#1}'
+	(($(grep -c 'stopped, so the output is incomplete' <<<"$output") == 1))
+	echo memory 4 >"$M/ctl"
+	ringfs map -a items -c 'echo ${#1}' >out
+	[ "$(uniq -c out | xargs)" = '400 3000' ]
+}
+
 @test "wait and map are right about keys that were forgotten early" {
 	small_node
 	seq 5 | ringfs map -Q app -k -- sh -c 'echo >>ran; echo "$0"' >first

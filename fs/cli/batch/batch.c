@@ -71,8 +71,14 @@ static void on_submitted(void *data, const char *name, int rc)
 	task->was_seen |= is_there;
 	task->is_old = rc == -EEXIST;
 	tasks_move(&m->tracker.tasks, task, is_there ? TASK_UNKNOWN : TASK_NEW);
-	if (!is_there && tracker_may_act(&m->tracker))
-		tracker_fail(&m->tracker, rc);
+	if (is_there || !tracker_may_act(&m->tracker))
+		return;
+	tracker_fail(&m->tracker, rc);
+	if (rc == -ENOSPC && m->tracker.status != 0)
+		cli_say(m->tracker.c->verb,
+			"stopped, so the output is incomplete; all items of a "
+			"batch must fit in the memory together: make room and "
+			"repeat this line, or split the input");
 }
 
 /* The command would take such a file for an option, and may succeed. */
