@@ -186,6 +186,8 @@ attempts_of() { # FILE
 @test "a command that outlives its daemon is one attempt, which began when it did, even if it is cancelled" {
 	attempts() { getfattr --only-values -n user.ring.history "$M/queues/q/keys/k" | cut -f1,3 | grep -v '^0'; }
 	batch_node --restart-grace 60s
+	# The log's clock stands still during the restart, and has no times before its zero.
+	pause 10
 	ringfs submit -Q q k
 	start w work -Q q -- sh -c 'trap "read -r _ <never; exit 1" TERM; echo >>ran; sleep 100 & wait'
 	wait_for 10 ran 1
