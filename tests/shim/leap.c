@@ -7,7 +7,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#define DAY_S (24 * 3600)
+/* If the leader changes at the leap, the new one counts a thousandth less. */
+#define DAY_S (24 * 3600 + 100)
 
 int clock_gettime(clockid_t id, struct timespec *ts)
 {
