@@ -272,14 +272,6 @@ stage_check() {
 	wait
 }
 
-slow_tests() {
-	part "unit in real time" tap unit build $((2 * CPUS)) -v "$VIRTUAL" &
-	part "simulation" tap idle simulation build &
-	TMPDIR=$DISK part "bats, the others" tap real_tests build $((4 * CPUS)) \
-		-v "$FIRST_TESTS"
-	wait
-}
-
 # With sanitizers, run only the tests of the tree and one cluster: the protocols
 # are covered by the unit tests, which also run with sanitizers. Those that start
 # most processes are left to `make soak`.
@@ -288,19 +280,16 @@ SANITIZED_LATER='/(fs/(hang|herald|install|man|tree_many)|gossip/requests|ssh/up
 
 sanitized_tests() {
 	real_files | grep -E "$SANITIZED" | grep -vE "$SANITIZED_LATER" |
-		OWN_MOUNTS=1 shell_tests build/san $((3 * CPUS))
+		OWN_MOUNTS=1 shell_tests build/san $((2 * CPUS))
 }
 
-sanitized() {
-	export ASAN_OPTIONS=detect_leaks=1 UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1
-	{
-		part "build unit sanitized" one idle build_unit build/san address,undefined &&
-			part "unit sanitized" tap idle unit build/san "$CPUS" "$VIRTUAL"
-	} &
-	local unit=$! # each part has process substitutions, which change $!
-	ROUNDS=${ROUNDS:-5} TMPDIR=$MEMORY part "bats sanitized" tap sanitized_tests
-	wait $unit
-	part "unit sanitized in real time" tap unit build/san $((3 * CPUS)) -v "$VIRTUAL"
+sanitized() { # COMMAND...
+	ASAN_OPTIONS=detect_leaks=1 UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1 "$@"
+}
+
+sanitized_unit() {
+	part "build unit sanitized" one idle build_unit build/san address,undefined &&
+		part "unit sanitized" tap sanitized idle unit build/san "$CPUS" "$VIRTUAL"
 }
 
 other_compilers() {
@@ -319,25 +308,40 @@ broken_clusters() {
 	part "jobs" one tests/jobs.bash 1 60
 }
 
+slow_tests() {
+	part "unit in real time" tap unit build "$CPUS" -v "$VIRTUAL" &
+	TMPDIR=$DISK part "bats, the others" tap real_tests build $((2 * CPUS + 1)) \
+		-v "$FIRST_TESTS"
+	wait
+	broken_clusters &
+	part "guards" tap guards
+	part "page" tap page
+	part "compat" tap tests/compat/run.bash short
+	wait
+}
+
+# There is enough to compute for the whole stage, so more tests in real time at once
+# would not shorten it, and would only delay each other.
 stage_rest() {
-	local builder built clusters=()
+	local slow unit=''
 	build CC=gcc all tools unit >/dev/null 2>&1 # else `check` has reported it
-	part "build sanitized" one idle build_with address,undefined build/san all tools &
-	builder=$!
-	(slow_tests)
-	(broken_clusters) &
-	clusters+=($!)
+	slow_tests &
+	slow=$!
+	if part "build sanitized" one idle build_with address,undefined build/san all tools; then
+		sanitized_unit &
+		unit=$!
+	fi
 	{
-		part "guards" tap guards
-		part "page" tap page
-		part "compat" tap tests/compat/run.bash short
+		part "simulation" tap idle simulation build
+		other_compilers
 	} &
-	clusters+=($!)
-	wait $builder
-	built=$?
-	other_compilers &
-	wait "${clusters[@]}"
-	((built != 0)) || (sanitized)
+	wait $slow
+	if [ -n "$unit" ]; then
+		ROUNDS=${ROUNDS:-5} TMPDIR=$MEMORY part "bats sanitized" tap sanitized sanitized_tests
+		wait $unit
+		part "unit sanitized in real time" tap sanitized unit build/san $((2 * CPUS)) \
+			-v "$VIRTUAL"
+	fi
 	wait
 	part "fuzz" tap tests/fuzz.bash "$FUZZ_SECONDS"
 }
