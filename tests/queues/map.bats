@@ -373,7 +373,8 @@ has_spooled() { # BYTES: a temporary file of ours has so many
 	run -1 ringfs map -k --attempts 1 --joblog ours -a list ./job
 	HOME=$PWD PARALLEL_SHELL=/bin/bash run -2 parallel -j1 --joblog theirs -a list ./job
 	diff <(head -1 theirs) <(head -1 ours)
-	diff <(cut -f1,5- theirs) <(cut -f1,5- ours)
+	# The parallel of Debian 12 gives a killed command the Exitval 0.
+	diff <(cut -f1,5- theirs | sed 's/\t0\t9\t/\t137\t9\t/') <(cut -f1,5- ours)
 	awk -F'\t' -v now="$EPOCHSECONDS" \
 		'NR > 1 && ($2 != "a" || $3 < now - 60 || $3 > now + 1 || $4 <= 0 || $4 > 60) { exit 1 }' ours
 	run -1 ringfs map -k --attempts 1 --joblog +ours -a list ./job

@@ -73,6 +73,8 @@ static void put_attempt(const struct event *last, const struct joblog_entry *e,
 			struct text *out)
 {
 	int status = e->has_failed ? last->status : 0;
+	int signo = status < 0 ? -status : 0;
+	int exitval = signo != 0 ? 128 + signo : status;
 	bool has_no_status =
 		e->has_failed && (status == 0 || event_is(last, "timeout"));
 
@@ -81,8 +83,7 @@ static void put_attempt(const struct event *last, const struct joblog_entry *e,
 		    e->number, last->node[0] != '\0' ? last->node : "-",
 		    last->began,
 		    last->ended > last->began ? last->ended - last->began : 0,
-		    e->n_bytes, has_no_status ? -1 : (status > 0) * status,
-		    status < 0 ? -status : 0);
+		    e->n_bytes, has_no_status ? -1 : exitval, signo);
 }
 
 int joblog_put(const struct cli_mount *m, const struct batch *b,
