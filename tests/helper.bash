@@ -127,6 +127,14 @@ gone() { # PID: it has ended, or is a zombie that we have to reap
 	[[ ${stat##*) } == [ZX]* ]]
 }
 
+# `run wait` would be in a subshell, which knows only children that have ended.
+exits_with() { # STATUS PID
+	local status=0
+	wait_for 30 gone "$2" || return
+	wait "$2" || status=$?
+	((status == $1)) || fail "process $2: status $status, not $1"
+}
+
 in_request() { # PID: it waits for the answer of a daemon
 	[[ $(<"/proc/$1/wchan") == *request_wait* ]]
 }

@@ -718,7 +718,7 @@ WORK='echo "$1 $(date +%s.%N)" >>worked'
 		sleep 0.1
 		! gone $! || break
 	done
-	run -2 wait $!
+	exits_with 2 $!
 }
 
 @test "tail -F of keys/K shows what is appended through owned/K" {

@@ -322,7 +322,7 @@ n_on_disk() { # ID: how many members it would know after a power failure
 	start_node c --name b --join "$(address a)"
 	wait_for 10 gone "$pid"
 	rm b.pid
-	run -78 wait "$pid"
+	exits_with 78 "$pid"
 	grep -q "was copied or restored" log/b
 	wait_for 10 sees a b alive
 	is a b address "$(address c)"

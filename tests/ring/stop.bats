@@ -60,7 +60,7 @@ ended() { # ID
 	begin_on_first
 	work_on n3 -- bash -c "$SLOW" work
 	stop_node n1
-	run -69 wait "$first"
+	exits_with 69 "$first"
 	wait_for 10 ran 3
 	[[ $(<"$RAN") == $'begin n1\nend n1\nbegin n'[23] ]]
 	[ "$(xattr n2 k attempts)" = 0 ]
@@ -71,7 +71,7 @@ ended() { # ID
 	begin_on_first
 	ringfs leave -m "$(mnt n1)"
 	ended n1
-	run -69 wait "$first"
+	exits_with 69 "$first"
 	wait_for 10 ran 3
 	[ "$(<"$RAN")" = $'begin n1\nend n1\nbegin n2' ]
 	[ "$(xattr n2 k attempts)" = 0 ]
