@@ -259,7 +259,9 @@ print_profiles() {
 		  producers pass one at a time, and each waits twice for a daemon that shares the
 		  processors with two others. A job takes six FUSE requests. Few jobs get into a commit,
 		  which costs the three nodes about 300 us; most of that is the kernel's, for flushes,
-		  sockets and wake-ups. Records on `ctl` take two requests and no lock.
+		  sockets and wake-ups. Records on `ctl` take two requests and no lock. Unlike in 1.1.0, a
+		  close also looks up its process in `/proc` and waits for a commit, so that no part of a
+		  note runs.
 		- **The commits of a file.** Its write needs one, because bash ignores the errors of a
 		  close. The close needs one, which says that the note is whole. Only afterwards does the
 		  kernel tell that this was the last close, so the offer is a third. In a series of files,
@@ -278,7 +280,8 @@ print_profiles() {
 		- **A start.** Half of it reads the store, and half builds the tables and heaps, on one
 		  processor; that mostly waits for memory.
 		- **A million keys.** A caller waits for about five turns of the loop. Where it waits much
-		  longer, mostly a bare flush does, too. Two things are not done in slices. A node that
+		  longer, mostly a bare flush does, too. Three things are not done in slices. The removal
+		  of a queue drops all inotify events that the herald still owes for it. A node that
 		  joins applies the steps of a large move many at a time, which holds up its own callers.
 		  And the end or cancellation of one key tells all keys that wait for its queue as it was
 		  at different times, as after `submit -Q Q --after Q/`: that takes 1 us for each.
