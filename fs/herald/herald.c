@@ -89,6 +89,7 @@ struct herald {
 	uv_timer_t
 		timer;	 /* DOWN: next start; else ticks; closing: time limit */
 	uv_idle_t flush; /* active: posted records can be sent */
+	uv_idle_t sweep; /* while void records are left */
 	uv_timer_t delay; /* active: some records are delayed */
 	unsigned n_open;  /* open handles of timer, flush and delay */
 	bool closing;
@@ -566,11 +567,13 @@ static int herald_make(const struct herald_config *config, struct herald **out)
 	h->poll.data = h;
 	h->timer.data = h;
 	h->flush.data = h;
+	h->sweep.data = h;
 	h->delay.data = h;
 	uv_timer_init(h->loop, &h->timer);
 	uv_idle_init(h->loop, &h->flush);
+	uv_idle_init(h->loop, &h->sweep);
 	uv_timer_init(h->loop, &h->delay);
-	h->n_open = 3;
+	h->n_open = 4;
 	*out = h;
 	return 0;
 }
@@ -665,9 +668,20 @@ void herald_forget(struct herald *h, unsigned dir, const char *name)
 	herald_queue_forget(&h->queue, dir, name);
 }
 
+static void on_sweep(uv_idle_t *sweep)
+{
+	struct herald *h = sweep->data;
+
+	if (!herald_queue_sweep(&h->queue))
+		uv_idle_stop(sweep);
+	pump(h);
+}
+
 void herald_forget_queue(struct herald *h, unsigned dir, const char *queue)
 {
 	herald_queue_forget_below(&h->queue, dir, queue);
+	if (!h->closing)
+		uv_idle_start(&h->sweep, on_sweep);
 }
 
 bool herald_entrust(struct herald *h, const struct herald_obituary *o)
@@ -714,6 +728,7 @@ static void finish_close(struct herald *h)
 {
 	uv_close((uv_handle_t *)&h->timer, on_closed);
 	uv_close((uv_handle_t *)&h->flush, on_closed);
+	uv_close((uv_handle_t *)&h->sweep, on_closed);
 	uv_close((uv_handle_t *)&h->delay, on_closed);
 }
 
@@ -734,6 +749,7 @@ void herald_close(struct herald *h, void (*cb)(void *data), void *data)
 	h->closing = true;
 	h->close_cb = cb;
 	h->close_data = data;
+	uv_idle_stop(&h->sweep);
 	uv_idle_stop(&h->flush);
 	uv_timer_stop(&h->timer);
 	if (h->n_child == 0) {

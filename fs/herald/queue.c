@@ -32,6 +32,46 @@ struct herald_record {
 	char name[];
 };
 
+/* The records of a removed queue, up to seq, are void. */
+struct herald_tombstone {
+	UT_hash_handle hh;
+	uint64_t seq;
+	char queue[];
+};
+
+static struct herald_tombstone *tombstone_of(const struct herald_queue_dir *d,
+					     const char *queue, size_t len)
+{
+	struct herald_tombstone *t;
+
+	HASH_FIND(hh, d->tombstones, queue, len, t);
+	return t;
+}
+
+static bool is_void(const struct herald_queue_dir *d,
+		    const struct herald_record *r)
+{
+	if (d->tombstones == NULL || r->state != WAITING)
+		return false;
+	size_t len = strcspn(r->name, "/");
+	const struct herald_tombstone *t = tombstone_of(d, r->name, len);
+
+	return len < r->len && t != NULL && r->seq <= t->seq;
+}
+
+static void free_tombstones(struct herald_queue_dir *d)
+{
+	struct herald_tombstone *t = d->tombstones;
+
+	HASH_CLEAR(hh, d->tombstones);
+	while (t != NULL) {
+		struct herald_tombstone *next = t->hh.next;
+
+		free(t);
+		t = next;
+	}
+}
+
 /* uthash chooses the bucket by the low bits of a hash. */
 static size_t table_of(unsigned hash)
 {
@@ -112,6 +152,8 @@ static void append(struct herald_queue *q, struct herald_queue_dir *d,
 static void leave_waiting(struct herald_queue *q, struct herald_queue_dir *d,
 			  struct herald_record *r)
 {
+	if (d->sweep == r)
+		d->sweep = r->next;
 	DL_DELETE(d->waiting, r);
 	d->n_waiting--;
 	q->n_waiting--;
@@ -162,6 +204,8 @@ static void wait_again(struct herald_queue *q, struct herald_queue_dir *d,
 		DL_PREPEND_ELEM(d->waiting, at, r);
 	else
 		DL_APPEND(d->waiting, r);
+	if (is_void(d, r))
+		d->sweep = d->waiting;
 	d->n_waiting++;
 	q->n_waiting++;
 }
@@ -189,6 +233,7 @@ void herald_queue_finish(struct herald_queue *q)
 			HASH_CLEAR(hh, q->dirs[i].names[table]);
 		free_list(q->dirs[i].waiting);
 		free_list(q->dirs[i].flight);
+		free_tombstones(&q->dirs[i]);
 	}
 }
 
@@ -200,7 +245,7 @@ void herald_queue_post(struct herald_queue *q, unsigned dir, const char *name,
 	struct herald_queue_dir *d = &q->dirs[dir];
 	struct herald_record *last = youngest_of(oldest_of(d, name));
 
-	if (last != NULL && last->state == WAITING) {
+	if (last != NULL && last->state == WAITING && !is_void(d, last)) {
 		if (last->what == what || what == HERALD_MODIFY)
 			return; /* covered by the waiting record */
 		if (last->what == HERALD_MODIFY ||
@@ -227,16 +272,39 @@ void herald_queue_forget_below(struct herald_queue *q, unsigned dir,
 {
 	assert(dir < HERALD_DIRS);
 	struct herald_queue_dir *d = &q->dirs[dir];
-	struct herald_record *r, *next;
 	size_t len = strlen(queue);
+	struct herald_tombstone *t = tombstone_of(d, queue, len);
 
-	DL_FOREACH_SAFE(d->waiting, r, next)
-	{
-		if (strncmp(r->name, queue, len) != 0 || r->name[len] != '/')
-			continue;
-		leave_waiting(q, d, r);
-		forget(d, r);
+	if (t == NULL) {
+		t = xcalloc(1, sizeof(*t) + len);
+		memcpy(t->queue, queue, len);
+		HASH_ADD_KEYPTR(hh, d->tombstones, t->queue, len, t);
 	}
+	t->seq = q->last_seq;
+	d->sweep = d->waiting;
+}
+
+bool herald_queue_sweep(struct herald_queue *q)
+{
+	size_t n = 0;
+
+	for (unsigned i = 0; i < HERALD_DIRS; i++) {
+		struct herald_queue_dir *d = &q->dirs[i];
+
+		while (d->sweep != NULL) {
+			struct herald_record *r = d->sweep;
+
+			if (n++ == HERALD_SWEEP_MAX)
+				return true;
+			d->sweep = r->next;
+			if (!is_void(d, r))
+				continue;
+			leave_waiting(q, d, r);
+			forget(d, r);
+		}
+		free_tombstones(d);
+	}
+	return false;
 }
 
 bool herald_queue_expects(const struct herald_queue *q, unsigned dir,
@@ -298,7 +366,7 @@ bool herald_queue_next(struct herald_queue *q, unsigned dir,
 	struct herald_record *r = d->waiting;
 
 	if (r == NULL || d->n_flight >= HERALD_WINDOW || !is_oldest(r) ||
-	    ((q->delayed >> dir & 1) != 0 && r->seq > q->ripe))
+	    is_void(d, r) || ((q->delayed >> dir & 1) != 0 && r->seq > q->ripe))
 		return false;
 	leave_waiting(q, d, r);
 	r->state = SENT;
@@ -419,10 +487,13 @@ void herald_queue_settle(struct herald_queue *q)
 
 /* ---- Takeover by another process ---- */
 
-static void save_list(const struct herald_record *r, unsigned dir,
+static void save_list(const struct herald_queue *q,
+		      const struct herald_record *r, unsigned dir,
 		      struct buf *out)
 {
 	for (; r != NULL; r = r->next) {
+		if (is_void(&q->dirs[dir], r))
+			continue;
 		buf_u8(out, (uint8_t)(dir + 1));
 		buf_u64(out, r->seq);
 		buf_u8(out, r->what);
@@ -436,8 +507,8 @@ void herald_queue_save(const struct herald_queue *q, struct buf *out)
 {
 	buf_u64(out, q->last_seq);
 	for (unsigned i = 0; i < HERALD_DIRS; i++) {
-		save_list(q->dirs[i].flight, i, out);
-		save_list(q->dirs[i].waiting, i, out);
+		save_list(q, q->dirs[i].flight, i, out);
+		save_list(q, q->dirs[i].waiting, i, out);
 	}
 	buf_u8(out, 0);
 }

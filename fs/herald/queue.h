@@ -30,7 +30,11 @@
  * are spread over several. */
 #define HERALD_TABLES 64
 
+/* herald_queue_sweep() looks at so many records. */
+#define HERALD_SWEEP_MAX 16384
+
 struct herald_record;
+struct herald_tombstone;
 
 struct herald_queue {
 	struct herald_queue_dir {
@@ -41,6 +45,9 @@ struct herald_queue {
 		/* Of flight, or NULL: the one after the last that was granted.
 		 * The child asks in this order, so the hash is rarely used. */
 		struct herald_record *turn;
+		/* The removed queues, and the next of waiting that may be theirs. */
+		struct herald_tombstone *tombstones;
+		struct herald_record *sweep;
 		size_t n_waiting, n_flight;
 	} dirs[HERALD_DIRS];
 	size_t best_effort; /* bit set of directories */
@@ -69,9 +76,12 @@ void herald_queue_refused(struct herald_queue *q, unsigned dir,
 void herald_queue_forget(struct herald_queue *q, unsigned dir,
 			 const char *name);
 
-/* This works as herald_forget_queue(). */
+/* This works as herald_forget_queue(). The records may be millions, so they only
+ * become void. Call herald_queue_sweep() until it returns false: it frees them,
+ * and until then they hold up the others. */
 void herald_queue_forget_below(struct herald_queue *q, unsigned dir,
 			       const char *queue);
+bool herald_queue_sweep(struct herald_queue *q);
 
 struct herald_item {
 	uint64_t seq;

@@ -464,6 +464,35 @@ static void test_queues(void)
 	ok("the longest record of a queue fits, and ends with its queue");
 }
 
+static void test_removed_queue(void)
+{
+	struct herald_queue q;
+	char name[32];
+
+	herald_queue_init(&q, 0);
+	for (int i = 0; i < 2 * HERALD_SWEEP_MAX; i++) {
+		snprintf(name, sizeof(name), "q/%d", i);
+		herald_queue_post(&q, DIR_A, name, HERALD_CREATE);
+	}
+	next_is(&q, DIR_A, "q/0", HERALD_CREATE);
+	herald_queue_post(&q, DIR_A, "q", HERALD_CREATE);
+	herald_queue_post(&q, DIR_A, "qq/1", HERALD_CREATE);
+	herald_queue_forget_below(&q, DIR_A, "q");
+	next_is_none(&q, DIR_A);
+	herald_queue_post(&q, DIR_A, "q/1", HERALD_CREATE);
+	check(herald_queue_sweep(&q), "all went at once");
+	check_int(q.n_waiting, HERALD_SWEEP_MAX + 2);
+	herald_queue_settle(&q);
+	while (herald_queue_sweep(&q))
+		;
+	next_is(&q, DIR_A, "q", HERALD_CREATE);
+	next_is(&q, DIR_A, "qq/1", HERALD_CREATE);
+	next_is(&q, DIR_A, "q/1", HERALD_CREATE);
+	check_int(q.n_waiting, 0);
+	herald_queue_finish(&q);
+	ok("a removed queue's records go in slices, and its successor's stay");
+}
+
 int main(int argc, char **argv)
 {
 	uint64_t seed = check_seed(argc, argv);
@@ -479,6 +508,7 @@ int main(int argc, char **argv)
 	test_delay();
 	test_order();
 	test_queues();
+	test_removed_queue();
 	test_random(seed);
 	return 0;
 }
