@@ -226,16 +226,17 @@ static void add_all(struct move *m, const struct ids *list)
 		ids_push(&m->keys, list->at[i]);
 }
 
-/* Keys leave a queue fastest from its end. */
-static void add_queue(struct move *m, const struct ids *queue)
+/* Keys leave a queue fastest from its end. A list that is longer than most is
+ * not completed, since a plan takes its place. */
+static void add_queue(struct move *m, const struct ids *queue, size_t most)
 {
-	for (uint32_t i = queue->n; i-- > 0;)
+	for (uint32_t i = queue->n; m->keys.n <= most && i-- > 0;)
 		ids_push(&m->keys, queue->at[i]);
 }
 
 /* Offers leave only a node that drains, or has lost a vnode. So a death costs
  * no look at the offers of the survivors. */
-static void add_by_vnodes(struct move *m)
+static void add_by_vnodes(struct move *m, size_t most)
 {
 	const struct machine *k = m->k;
 	bool *has_lost = xcalloc(k->n_nodes, sizeof(*has_lost));
@@ -256,7 +257,7 @@ static void add_by_vnodes(struct move *m)
 		if (!n->pub.up)
 			continue;
 		if (has_lost[i] || n->pub.is_draining)
-			add_queue(m, &n->offered);
+			add_queue(m, &n->offered, most);
 		if (is_changed && k->settings.claims == RING_CLAIMS_OWNER)
 			add_all(m, &n->held);
 	}
@@ -289,13 +290,13 @@ static bool add_work(struct move *m, size_t most)
 	return is_all;
 }
 
-static void add_offers(struct move *m)
+static void add_offers(struct move *m, size_t most)
 {
 	const struct node *n = node_at(m->k, m->node);
 
 	if (n != NULL && !n->pub.up)
-		add_queue(m, &n->offered);
-	add_by_vnodes(m);
+		add_queue(m, &n->offered, most);
+	add_by_vnodes(m, most);
 }
 
 /* ---- Slices ---- */
@@ -484,7 +485,7 @@ void move_begin(struct machine *k, uint32_t *before, uint32_t node,
 	uint32_t n_urgent = m->keys.n;
 
 	free(before);
-	add_offers(m);
+	add_offers(m, most == SIZE_MAX ? most : n_urgent + most);
 	if (has_work || m->keys.n - n_urgent > most) {
 		m->keys.n = n_urgent;
 		plan_create(m, k->n_steps);
