@@ -322,6 +322,7 @@ static void take_messages(struct ring *r)
 static void run_group(struct ring *r)
 {
 	r->is_settled = false; /* since the parts have run */
+	applied_resume(r);
 	machine_move(r->keys);
 	if (r->is_woken) {
 		r->is_woken = false;

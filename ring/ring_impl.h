@@ -496,12 +496,15 @@ struct applied {
 	size_t n, cap;
 	struct buf answers; /* struct machine_answer */
 	uint64_t by;	    /* our request being carried out, or 0 */
+	size_t n_in_run;    /* since applied_resume() */
 };
 
 /* Create an empty machine that reports to this file. */
 struct machine *applied_machine(struct ring *r);
 int applied_entry(struct ring *r, uint64_t index, const void *bytes,
 		  size_t len);
+/* Call it when a run begins: a follower applies only so much in each. */
+void applied_resume(struct ring *r);
 /* Another store has replaced the machine. */
 void applied_replaced(struct ring *r);
 /* Tell all parts what happened, in order. Call it after each call into the

@@ -144,6 +144,25 @@ void group_election_note_term(struct group *g)
 	g->election.split_ms = 0;
 }
 
+/* Could this server and s have to talk in an election? */
+static bool needs_stream(const struct group *g, const struct raft_server *s,
+			 bool is_voter)
+{
+	return s->id != g->feed.sign.server &&
+	       (is_voter ? s->role != RAFT_SPARE : s->role == RAFT_VOTER);
+}
+
+static unsigned count_streams(const struct group *g)
+{
+	const struct raft_configuration *c = libraft_servers(g);
+	bool is_voter = votes(g);
+	unsigned n = 0;
+
+	for (unsigned i = 0; i < c->n; i++)
+		n += needs_stream(g, &c->servers[i], is_voter);
+	return n;
+}
+
 /* Followers have nothing to say to each other, so their streams would be closed
  * when an election needs them; and one lost packet delays a new stream by a
  * second. The message says that this server does not read from the other. */
@@ -153,6 +172,7 @@ static void keep_streams(struct group *g)
 	bool is_voter = votes(g);
 
 	g->election.keepalive_ms = g->now_ms + KEEPALIVE_MS;
+	g->election.n_streams = count_streams(g);
 	for (unsigned i = 0; i < c->n; i++) {
 		const struct raft_server *s = &c->servers[i];
 		struct wire_message m = {.from = group_server_id(g),
@@ -163,9 +183,7 @@ static void keep_streams(struct group *g)
 
 		/* Compare nodes: one that has lost its log may find its former
 		 * server here. */
-		if (s->id != g->feed.sign.server &&
-		    (is_voter ? s->role != RAFT_SPARE
-			      : s->role == RAFT_VOTER) &&
+		if (needs_stream(g, s, is_voter) &&
 		    group_net_node(g, s->id, s->address, &node) &&
 		    !gossip_id_equal(&node, &g->config.node))
 			group_net_post(g, &node, false, &m);
@@ -228,9 +246,10 @@ void group_election_tick(struct group *g)
 {
 	if (g->now_ms >= group_election_due_ms(g))
 		stand(g);
-	if (g->now_ms >= g->election.keepalive_ms &&
-	    libraft_state(g) == RAFT_FOLLOWER && !g->feed.has_feeder &&
-	    feed_is_direct(&g->feed, g->now_ms))
+	if (libraft_state(g) == RAFT_FOLLOWER && !g->feed.has_feeder &&
+	    feed_is_direct(&g->feed, g->now_ms) &&
+	    (g->now_ms >= g->election.keepalive_ms ||
+	     count_streams(g) > g->election.n_streams))
 		keep_streams(g);
 }
 

@@ -155,6 +155,12 @@ bool feed_on_death(struct feed *f, const struct gossip_id *node)
 	return true;
 }
 
+void feed_on_installed(struct feed *f)
+{
+	f->is_anew = true;
+	f->anew_ms = ANEW_MS;
+}
+
 void feed_on_refusal(struct feed *f, uint64_t now_ms,
 		     const struct gossip_id *from,
 		     const struct gossip_id *other, const struct feed_log *log,

@@ -150,6 +150,9 @@ void feed_follow(struct feed *f, uint64_t now_ms, const struct gossip_id *node,
 
 /* Give up the feeder if it is node, which has died. Returns whether it was. */
 bool feed_on_death(struct feed *f, const struct gossip_id *node);
+/* Another node's store is in place here. The entries that came meanwhile were
+ * dropped, so ask for them again. */
+void feed_on_installed(struct feed *f);
 
 void feed_on_ask(struct feed *f, uint64_t now_ms, const struct gossip_id *from,
 		 uint64_t server, const struct feed_ask *ask,

@@ -171,7 +171,7 @@ void group_wake(struct group *g, uint64_t now_ms)
 
 uint64_t group_due_ms(const struct group *g)
 {
-	if (g->put_collecting != NULL)
+	if (g->put_collecting != NULL || group_has_backlog(g))
 		return g->now_ms;
 	return least(least(g->notice_at_ms, g->tick_at_ms),
 		     least(g->feed_at_ms, group_election_due_ms(g)));
@@ -217,6 +217,7 @@ void group_tick(struct group *g, uint64_t now_ms)
 		group_copy_tick(g);
 		group_install_tick(g);
 	}
+	group_backlog_apply(g);
 	group_election_tick(g);
 	group_net_tick(g);
 	group_io_collect(g);

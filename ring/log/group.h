@@ -140,6 +140,12 @@ void group_feed(struct group *g, uint64_t now_ms, bool is_idle);
 /* Let the next call pass on all entries: idle nodes wait for them, too. */
 void group_feed_hurry(struct group *g);
 
+/* While a follower pauses, it stores and acknowledges entries, but applies hardly
+ * any. Those are its backlog, for which group_tick() is due at once. The apply
+ * callback may call group_pause(). */
+void group_pause(struct group *g, bool on);
+bool group_has_backlog(const struct group *g);
+
 /* Get the time at which group_tick is due. Each call into the group may make it
  * earlier. */
 uint64_t group_due_ms(const struct group *g);

@@ -9,6 +9,7 @@
  *   readers.c   carries out what feed.c decides: who reads the log from whom
  *   group.c     runs the group: what has to follow each call into the library
  *   election.c  replaces a silent leader in time
+ *   backlog.c   lets a follower apply many entries in several turns
  *   io.c        struct raft_io
  *   send.c      sends what the library wants to send
  *   copy.c      sends the content of a snapshot
@@ -164,6 +165,7 @@ struct election {
 	uint64_t term, term_ms;	  /* the current one, and when it began here */
 	uint64_t split_ms;	  /* when a worse one stood in it, too; or 0 */
 	uint64_t keepalive_ms;	  /* when the next ones are due */
+	unsigned n_streams;	  /* how many were sent last */
 };
 
 /* The timeline, and how much of it the witness has. See moved.c. */
@@ -206,6 +208,8 @@ struct group {
 	struct proposal *proposals; /* oldest first */
 	struct raft_barrier barrier;
 	bool barrier_sent, confirmed;
+	bool is_paused;	      /* see group_pause() */
+	uint64_t backlog_end; /* up to here, entries are stored and committed */
 
 	/* Snapshots. */
 	uint64_t bytes_since_snapshot, applied_at_snapshot, snapshot_ms;
@@ -307,14 +311,18 @@ int libraft_assign(struct group *g, uint64_t server, int role);
 void libraft_keep_vote(const struct group *g, const struct peer *p,
 		       struct raft_append_entries *a);
 
-/* Give a message from p to the library: any, as it is; an AppendEntries, whose
- * memory is taken; or the answer to one. */
+/* Give a message from p to the library: any, as it is; or the answer to an
+ * AppendEntries. */
 void libraft_deliver(struct group *g, const struct peer *p,
 		     struct raft_message *m);
-void libraft_deliver_entries(struct group *g, struct peer *p,
-			     struct wire_message *m);
 void libraft_deliver_result(struct group *g, struct peer *p,
 			    struct raft_message *m);
+/* Give it an AppendEntries, whose memory is taken, but commit only up to index
+ * most. If that holds any back, returns the last stored entry that is committed. */
+uint64_t libraft_deliver_entries(struct group *g, struct peer *p,
+				 struct wire_message *m, uint64_t most);
+/* Tell it, in the name of its leader, that a stored entry is committed. */
+void libraft_commit(struct group *g, const struct peer *leader, uint64_t index);
 /* Fill in what the library has left out of its own answer. */
 void libraft_complete_result(const struct group *g,
 			     struct raft_append_entries_result *result);
@@ -474,6 +482,13 @@ void group_change_urge(struct group *g, const struct peer *p);
 
 /* Fill g->io and g->fsm. */
 void group_io_set(struct group *g);
+
+/* ---- backlog.c ---- */
+
+/* Handle an AppendEntries from p, and take its memory. */
+void group_backlog_recv(struct group *g, struct peer *p,
+			struct wire_message *m);
+void group_backlog_apply(struct group *g);
 
 /* ---- election.c ---- */
 

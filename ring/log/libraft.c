@@ -26,12 +26,15 @@
  *     them sooner.
  * 15  A refusal for an old term has no last index.
  * 16  A change that it refuses stays registered, and blocks all later ones.
+ * 17  It applies all committed entries in one call; backlog.c paces that.
  *
  * election.c decides when to stand and who leads next, where the library would
  * be slow, but not wrong. */
 #include "ring/log/group_impl.h"
 
 #include <inttypes.h>
+
+#include "gossip/base/util.h"
 
 /* ---- Its state ---- */
 
@@ -134,7 +137,8 @@ bool libraft_can_snapshot(const struct group *g)
 {
 	uint64_t index = g->raft.configuration_uncommitted_index;
 
-	return index == 0 || index > raft_commit_index(&g->raft);
+	return index == 0 || (index > raft_commit_index(&g->raft) &&
+			      g->backlog_end <= raft_commit_index(&g->raft));
 }
 
 /* ---- Changes of the configuration ---- */
@@ -274,10 +278,39 @@ static void begin_at_snapshot(const struct group *g, struct wire_message *m)
 	a->prev_log_term = t->snapshot.term;
 }
 
-void libraft_deliver_entries(struct group *g, struct peer *p,
-			     struct wire_message *m)
+/* Deliver entries that need no cut; see libraft_deliver_entries(). The library
+ * remembers only one uncommitted configuration. So its commit is not held back when
+ * another one comes that may yet be rolled back. */
+static uint64_t deliver_piece(struct group *g, const struct peer *p,
+			      struct wire_message *m, uint64_t most)
 {
 	struct raft_append_entries *a = &m->raft.append_entries;
+	uint64_t last = a->prev_log_index + a->n_entries;
+	uint64_t last_term = a->n_entries > 0
+				     ? a->entries[a->n_entries - 1].term
+				     : a->prev_log_term;
+	uint64_t commit = least(a->leader_commit, last);
+	uint64_t change = g->raft.configuration_uncommitted_index;
+
+	if (a->n_entries > 0 && a->entries[0].type == RAFT_CHANGE &&
+	    commit <= a->prev_log_index && change > most)
+		most = change;
+	a->leader_commit = least(a->leader_commit, most);
+	keep_commit(g, a);
+	g->is_noticed = m->is_notice;
+	libraft_deliver(g, p, &m->raft);
+	g->is_noticed = false;
+	return commit > most && last_term != 0 &&
+			       libraft_term_at(g, last) == last_term
+		       ? least(commit, libraft_last_stored(g))
+		       : 0;
+}
+
+uint64_t libraft_deliver_entries(struct group *g, struct peer *p,
+				 struct wire_message *m, uint64_t most)
+{
+	struct raft_append_entries *a = &m->raft.append_entries;
+	uint64_t commit = 0;
 
 	begin_at_snapshot(g, m);
 	while (!g->failed && !has_conflict(g, a)) {
@@ -286,15 +319,28 @@ void libraft_deliver_entries(struct group *g, struct peer *p,
 
 		if (k > 0)
 			group_wire_cut(a, k, &tail.raft.append_entries);
-		keep_commit(g, a);
-		g->is_noticed = m->is_notice;
-		libraft_deliver(g, p, &m->raft);
-		g->is_noticed = false;
+		commit = deliver_piece(g, p, m, most);
 		if (k == 0)
-			return;
+			return commit;
 		*m = tail;
 	}
 	group_wire_finish(m);
+	return commit;
+}
+
+void libraft_commit(struct group *g, const struct peer *leader, uint64_t index)
+{
+	struct wire_message m = {
+		.is_notice = true,
+		.raft = {.type = RAFT_APPEND_ENTRIES,
+			 .append_entries = {.version = 1,
+					    .term = raft_current_term(&g->raft),
+					    .prev_log_index = index,
+					    .prev_log_term =
+						    libraft_term_at(g, index),
+					    .leader_commit = index}}};
+
+	deliver_piece(g, leader, &m, index);
 }
 
 /* Add a rejection that the library understands (7). It waits until the peer has the

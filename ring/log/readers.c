@@ -195,7 +195,7 @@ static void recv_entries(struct group *g, const struct gossip_id *from,
 	m->kind = RAFT_APPEND_ENTRIES;
 	m->raft.type = RAFT_APPEND_ENTRIES;
 	if (group_moved_takes(g, &leader, m))
-		libraft_deliver_entries(g, &leader, m);
+		group_backlog_recv(g, &leader, m);
 	else
 		group_wire_finish(m);
 }

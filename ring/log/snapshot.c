@@ -332,6 +332,7 @@ int group_fsm_restore(struct raft_fsm *fsm, struct raft_buffer *b)
 	g->received = NULL;
 	g->bytes_since_snapshot = 0;
 	g->applied_at_snapshot = raft_commit_index(&g->raft);
+	feed_on_installed(&g->feed);
 	g->config.use(g->config.data, machine);
 	return 0;
 }

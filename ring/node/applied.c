@@ -10,6 +10,7 @@
 #include "ring/ring_impl.h"
 
 #define KEEP_BYTES 1048576u /* a larger array is not kept for the next call */
+#define RUN_EVENTS 4096	    /* a follower pauses after so many in a run */
 
 enum applied_kind {
 	APPLIED_KEY,
@@ -46,6 +47,7 @@ static struct applied_event *add(struct ring *r, enum applied_kind kind)
 	struct applied *a = &r->applied;
 
 	a->events = xgrown(a->events, a->n, &a->cap, sizeof(*a->events));
+	a->n_in_run++;
 	a->events[a->n].kind = kind;
 	return &a->events[a->n++];
 }
@@ -172,7 +174,16 @@ int applied_entry(struct ring *r, uint64_t index, const void *bytes, size_t len)
 	if (!first && machine_level(r->keys) != level)
 		add(r, APPLIED_LEVEL);
 	log_on_applied(r);
+	if (r->is_open &&
+	    (r->applied.n_in_run >= RUN_EVENTS || machine_is_moving(r->keys)))
+		group_pause(r->group, true);
 	return rc;
+}
+
+void applied_resume(struct ring *r)
+{
+	r->applied.n_in_run = 0;
+	group_pause(r->group, false);
 }
 
 void applied_replaced(struct ring *r)

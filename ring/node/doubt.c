@@ -11,6 +11,9 @@
 void doubt_on_replaced(struct ring *r, const struct machine *old)
 {
 	size_t n;
+
+	if (r->requests.first == NULL)
+		return;
 	uint64_t *ids = machine_list_all(r->keys, &n);
 
 	for (size_t i = 0; i < n; i++) {

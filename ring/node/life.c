@@ -466,7 +466,8 @@ static void follow(struct ring *r)
 }
 
 /* Should this node send JOIN? Without a log, it has to find out whether it is
- * refused. If it reads the log, it may be needed as a server. */
+ * refused. If it reads the log, it may be needed as a server; but a voter that is
+ * still moving keys would slow down all commits. */
 static bool must_join(struct ring *r)
 {
 	if (r->life.is_refused || r->leave.is_leaving ||
@@ -474,7 +475,8 @@ static bool must_join(struct ring *r)
 		return false;
 	if (!r->log.status.has_leader)
 		return !r->life.is_up;
-	return r->life.is_up && !r->config.is_client && voters_want(r);
+	return r->life.is_up && !r->config.is_client && voters_want(r) &&
+	       !machine_owes_step(r->keys);
 }
 
 static void join(struct ring *r)

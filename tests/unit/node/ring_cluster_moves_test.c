@@ -247,6 +247,34 @@ static void test_many(void)
 	   "renewed");
 }
 
+static void test_backlog(void)
+{
+	slice = 1;
+	new_cluster(5, RING_CLAIMS_ANY);
+	wait_until(20, status_of(0).n_voters == 5 && all_even(), "voters");
+	int late = (leader() + 1) % 5, dead = (late + 1) % 5;
+	size_t n = claim_many(dead, 4 * MANY_KEYS);
+
+	check_int(ask(late, RING_CLAIM, "job"), 0);
+	kill_host(dead);
+	wait_until(5, n_offered() > 0, "the first offer");
+	hosts[late].stopped = hosts[late].held_swim = true;
+	wait_until(5, status_of(leader()).index > status_of(late).index + 64,
+		   "it falls behind");
+	hosts[late].stopped = false;
+	for (uint64_t end_ms = now_ms() + 5000; n_offered() < n;) {
+		uint64_t before = status_of(late).index;
+
+		turn();
+		check(status_of(late).index <= before + 16, "%d steps at once",
+		      (int)(status_of(late).index - before));
+		check(now_ms() < end_ms, "it catches up");
+	}
+	check(shows(late, "job", RING_VIEW_OWNED), "it keeps its key");
+	ok("holes 31: a follower applies a backlog of steps a few at a time");
+	end_cluster();
+}
+
 static void restart_with_many(int n_hosts)
 {
 	slice = 1;
@@ -274,8 +302,9 @@ static void test_many_restarted(void)
 static void all(uint64_t seed)
 {
 	static void (*const tests[])(void) = {
-		test_never,    test_handover, test_isolated,	  test_drain,
-		test_end_work, test_many,     test_many_restarted};
+		test_never,   test_handover,	  test_isolated,
+		test_drain,   test_end_work,	  test_many,
+		test_backlog, test_many_restarted};
 
 	run_tests(seed, tests, sizeof(tests) / sizeof(*tests));
 }
