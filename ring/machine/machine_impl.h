@@ -465,7 +465,7 @@ struct machine {
 	/* Private to depend.c. */
 	struct dependency *awaited;   /* single lives */
 	struct dependency **barriers; /* by queue and life */
-	size_t n_barriers, cap_barriers;
+	size_t n_barriers, cap_barriers, barrier_gap;
 	size_t n_failures;
 	/* This life has made the barriers behind it fail, and none was made
 	 * since. So newer lives of its queue need not look at them. */

@@ -260,17 +260,41 @@ void depend_tell(struct machine *k)
 
 /* ---- The dependencies that have linked keys ---- */
 
-static bool lies_before(const void *barriers, size_t i, const void *t)
+static struct dependency *barrier_at(const struct machine *k, size_t i)
 {
-	return is_before(((struct dependency *const *)barriers)[i]->target,
-			 *(const struct target *)t);
+	assert(i < k->n_barriers);
+	return k->barriers[i < k->barrier_gap
+				   ? i
+				   : i + k->cap_barriers - k->n_barriers];
+}
+
+/* The barriers are in a gap buffer, because each key of a queue can have its own,
+ * and a slice of keys then removes thousands of neighbours. */
+static void move_gap(struct machine *k, size_t to)
+{
+	size_t size = k->cap_barriers - k->n_barriers, from = k->barrier_gap;
+
+	assert(to <= k->n_barriers);
+	if (to < from)
+		memmove((void *)&k->barriers[to + size],
+			(void *)&k->barriers[to],
+			(from - to) * sizeof(struct dependency *));
+	else if (to > from)
+		memmove((void *)&k->barriers[from],
+			(void *)&k->barriers[from + size],
+			(to - from) * sizeof(struct dependency *));
+	k->barrier_gap = to;
+}
+
+static bool lies_before(const void *k, size_t i, const void *t)
+{
+	return is_before(barrier_at(k, i)->target, *(const struct target *)t);
 }
 
 /* Count the barriers before t. */
 static size_t rank_of(const struct machine *k, struct target t)
 {
-	return lower_bound(k->n_barriers, lies_before,
-			   (const void *)k->barriers, &t);
+	return lower_bound(k->n_barriers, lies_before, k, &t);
 }
 
 static struct dependency *find(const struct machine *k, struct target t)
@@ -283,8 +307,8 @@ static struct dependency *find(const struct machine *k, struct target t)
 	}
 	size_t at = rank_of(k, t);
 
-	return at < k->n_barriers && !is_before(t, k->barriers[at]->target)
-		       ? k->barriers[at]
+	return at < k->n_barriers && !is_before(t, barrier_at(k, at)->target)
+		       ? barrier_at(k, at)
 		       : NULL;
 }
 
@@ -303,21 +327,21 @@ static struct dependency *create(struct machine *k, struct target t)
 	}
 	size_t at = rank_of(k, t);
 
+	if (k->n_barriers == k->cap_barriers)
+		k->barrier_gap = k->n_barriers; /* It grows at its end. */
 	k->barriers = xgrown((void *)k->barriers, k->n_barriers,
 			     &k->cap_barriers, sizeof(struct dependency *));
-	memmove((void *)&k->barriers[at + 1], (void *)&k->barriers[at],
-		(k->n_barriers++ - at) * sizeof(struct dependency *));
-	k->barriers[at] = d;
+	move_gap(k, at);
+	k->barriers[k->barrier_gap++] = d;
+	k->n_barriers++;
 	return d;
 }
 
 static void destroy(struct machine *k, struct dependency *d)
 {
 	if (is_barrier(d->target)) {
-		size_t at = rank_of(k, d->target);
-
-		memmove((void *)&k->barriers[at], (void *)&k->barriers[at + 1],
-			(--k->n_barriers - at) * sizeof(struct dependency *));
+		move_gap(k, rank_of(k, d->target));
+		k->n_barriers--;
 	} else {
 		assert(k->awaited != NULL);
 		HASH_DEL(k->awaited, d);
@@ -350,7 +374,7 @@ void depend_finish(struct machine *k)
 	HASH_ITER (hh, k->awaited, d, next)
 		destroy(k, d);
 	while (k->n_barriers > 0)
-		destroy(k, k->barriers[k->n_barriers - 1]);
+		destroy(k, barrier_at(k, k->n_barriers - 1));
 	free((void *)k->barriers);
 	free(k->loaded_failures.base);
 	free(k->loaded_rounds.base);
@@ -588,7 +612,7 @@ void depend_on_end(struct machine *k, const struct ring_key *key,
 	if (key->queue == RING_TOP)
 		return;
 	for (size_t i = rank_of(k, from), end = rank_of(k, to); i < end; i++)
-		refresh(k, k->barriers[i], WAIT_SUCCESS);
+		refresh(k, barrier_at(k, i), WAIT_SUCCESS);
 }
 
 /* The barriers that have changed are those from the key up to the oldest of the
@@ -601,7 +625,7 @@ void depend_on_cancel(struct machine *k, const struct ring_key *key)
 
 	if (d != NULL)
 		refresh(k, d, WAIT_RETRY);
-	while (at < end && refresh(k, k->barriers[at], WAIT_RETRY))
+	while (at < end && refresh(k, barrier_at(k, at), WAIT_RETRY))
 		at++;
 }
 
@@ -651,7 +675,7 @@ void depend_fail(struct machine *k, const struct ring_key *key, enum loss loss)
 	if (d != NULL)
 		fail(k, d, &f);
 	for (; at < end; at++)
-		fail(k, k->barriers[at], &f);
+		fail(k, barrier_at(k, at), &f);
 	if (!is_known)
 		k->last_failed[loss] = from;
 }
@@ -722,7 +746,7 @@ static bool may_be_stuck(const struct machine *k, size_t n)
 		if (leads_to_parked(k, d))
 			return true;
 	for (size_t i = 0; i < k->n_barriers; i++)
-		if (leads_to_parked(k, k->barriers[i]))
+		if (leads_to_parked(k, barrier_at(k, i)))
 			return true;
 	return false;
 }
@@ -769,8 +793,8 @@ void depend_put(struct buf *b, const struct machine *k)
 		if (d->why != NULL)
 			failed[n++] = d;
 	for (size_t i = 0; i < k->n_barriers; i++)
-		if (k->barriers[i]->why != NULL)
-			failed[n++] = k->barriers[i];
+		if (barrier_at(k, i)->why != NULL)
+			failed[n++] = barrier_at(k, i);
 	qsort((void *)failed, n, size, by_target);
 	for (size_t i = 0; i < n; i++) {
 		buf_u32(b, failed[i]->target.queue);
