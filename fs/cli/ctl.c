@@ -124,11 +124,12 @@ static void find_hint(int dir_fd, const char *key, int rc, const char *verb,
 		break;
 	case ENOENT:
 	case EBUSY:
-		if (strcmp(verb, "retry") == 0)
-			add_holder(hint, dir_fd, key);
-		else if (rc == -EBUSY && strcmp(verb, "submit") == 0)
+		if (rc == -EBUSY && strcmp(verb, "submit") == 0)
 			text_puts(hint, " (a key cannot change its group while "
 					"it runs; nothing was submitted)");
+		if (strcmp(verb, "retry") != 0)
+			break;
+		add_holder(hint, dir_fd, key);
 		if (rc == -ENOENT && hint->len > 0)
 			text_puts(hint, "; only a key that is parked, done or "
 					"delayed can be retried");
