@@ -63,47 +63,11 @@ layers: $(OBJ)
 # SECONDS of random input for each decoder.
 fuzz:
 	@tests/fuzz.bash $(or $(SECONDS),60)
-# The analyzer at its full depth; more shell tests with sanitizers;
-# disk, upgrade and work under ThreadSanitizer;
-# unit tests with twenty more seeds;
-# crashes under load, ROUNDS of them; a hundred failovers of each kind;
-# membership's figures; twenty clusters,
-# from SEED on, that are broken for three minutes each; thousands of runs of
-# whole nodes in virtual time, and a year of a busy ring; an hour of random input for each decoder.
-soak: all tools unit
-	@TIDY_STEPS=225000 $(MAKE) -s tidy
-	@tests/run.bash sanitized threads
-	@for seed in $$(seq 20); do \
-		SEED=$$(($(or $(SEED),1) + seed)) tests/run.bash unit || exit; done
-	@build/tests/unit/log/group_random_test $(or $(SEED),1) 5000
-	@ROUNDS=$(or $(ROUNDS),1000) BATS_TEST_TIMEOUT=86400 bats tests/ring/kill.bats
-	@CALLS=all BATS_TEST_TIMEOUT=86400 bats -f 'killed at any' \
-		tests/ring/migrate.bats tests/ring/backup.bats
-	@ROUNDS=100 build/tests/unit/node/ring_failover_test $(or $(SEED),1)
-	@ROUNDS=100 KEYS=150000 BATS_TEST_TIMEOUT=86400 bats tests/ring/failover.bats
-	@KEYS=1000000 CANCELS=5000 BATS_TEST_TIMEOUT=86400 \
-		bats -f 'listed exactly|random cancels' tests/fs
-	@FILES=3000 ITEMS=1000000 FLOOD=10G BATS_TEST_TIMEOUT=86400 bats -f \
-		'serial result|little memory|over the limit' \
-		tests/queues/batches.bats tests/queues/map.bats
-	@MOST=10000 REPEAT=10 tests/sim/statistics.bash
-	@for seed in $$(seq $(or $(SEED),1) $$(($(or $(SEED),1) + 19))); do \
-		tests/chaos.bash $$seed 180 || exit; done
-	@BUSY=4 tests/jobs.bash $(or $(SEED),1) 3600
-	@WAYS=term ROUNDS=$(or $(ROUNDS),1000) BATS_TEST_TIMEOUT=86400 bats tests/ring/stops.bats
-	@ROUNDS=300 BATS_TEST_TIMEOUT=86400 bats tests/ring/stops.bats
-	@ONLY=upgrade tests/chaos.bash $(or $(SEED),1) 180
-	@SCALE=16 build/tests/unit/machine/year_test $(or $(SEED),1)
-	@$(SIM) nodes 1-$(or $(SEEDS),5000)
-	@$(SIM) nodes --queues 1-$(or $(SEEDS),5000)
-	@NODES=1000 EACH=200 BATS_TEST_TIMEOUT=86400 \
-		bats -f 'in a fleet|on 50 nodes' tests/queues/*_sim.bats
-	@SITES=200 PAGES=50000 GAP_MS=10 BATS_TEST_TIMEOUT=86400 bats tests/groups/crawler.bats
-	@SHARDS=64 BATS_TEST_TIMEOUT=86400 bats tests/queues/shards.bats
-	@$(SIM) nodes --fleet 50 1-20
-	@$(SIM) nodes --fleet 1000 1
-	@$(SIM) reach 7 1000
-	@tests/fuzz.bash 3600
+# SEED, PERCENT and STAGES: see tests/soak.bash.
+soak:
+	@fs/packaging/deps test
+	@$(MAKE) -s -j$$(nproc) all tools unit
+	@tests/soak.bash $(STAGES)
 .PHONY: check-ssh
 check-ssh:
 	@fs/packaging/deps test
