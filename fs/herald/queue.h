@@ -31,7 +31,7 @@
 #define HERALD_TABLES 64
 
 /* herald_queue_sweep() looks at so many records. */
-#define HERALD_SWEEP_MAX 16384
+#define HERALD_SWEEP_MAX 2048
 
 struct herald_record;
 struct herald_tombstone;
