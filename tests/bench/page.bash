@@ -24,7 +24,7 @@ each_group() { # FUNCTION
 	"$1" "Queues: the command" cluster commands large_notes
 	"$1" "Queues: a long backlog, on one node" run backlog lines
 	"$1" "Queues: groups, on one node" run grouped
-	"$1" "A million keys, beside another caller" run stalls_{queue,after,top,nodes,start}
+	"$1" "A million keys, beside another caller" run stalls_{queue,after,chain,top,nodes,start}
 	"$1" "Five million jobs through 64 MiB, on one node" run endure
 	"$1" "From ssh to a running batch" ssh first many short
 	"$1" "Workers at the top level" cluster jobs_rate work

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: MIT
 # Usage: tests/bench/run.bash [PART...]
 # Parts: durable read herald memory batch beside keys snapshot backlog lines grouped
-#        endure release stalls_queue stalls_after stalls_top stalls_nodes stalls_start
+#        endure release stalls_queue stalls_after stalls_chain stalls_top stalls_nodes stalls_start
 # Ratios between ringfs and a bare equivalent, measured in alternation in the
 # same run. A missed goal is printed, but is not a failure. The state is in
 # $BENCH_DIR, by default below build/, so that a real disk is measured.
@@ -447,11 +447,11 @@ rm -rf "$D"
 mkdir -p "$D/mnt" "$D/bare" "$D/state"
 header "1 node"
 (($# > 0)) || set -- durable read herald memory batch beside keys snapshot \
-	backlog lines grouped stalls_{queue,after,top,nodes,start} endure release
+	backlog lines grouped stalls_{queue,after,chain,top,nodes,start} endure release
 for part; do
 	case $part in
 	durable | herald | memory | batch | beside | snapshot | backlog | lines | grouped | endure | release) $part ;;
-	stalls_queue | stalls_after | stalls_top | stalls_nodes | stalls_start) $part ;;
+	stalls_queue | stalls_after | stalls_chain | stalls_top | stalls_nodes | stalls_start) $part ;;
 	read) reading ;;
 	keys) growing ;;
 	*) die "no part named $part" ;;

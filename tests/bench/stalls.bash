@@ -87,9 +87,12 @@ keep_all() {
 	add_many keep "$D/mnt/queues/q" "$N_STALL" job
 }
 
+with_turns() { # COMMAND...
+	LD_PRELOAD=$(realpath "$BENCH/../shim/turns.so") RINGFS_TURNS=$(realpath "$D")/turns "$@"
+}
+
 timed_node() {
-	LD_PRELOAD=$(realpath "$BENCH/../shim/turns.so") RINGFS_TURNS=$(realpath "$D")/turns \
-		fresh_node
+	with_turns fresh_node
 	make_queue
 }
 
@@ -118,6 +121,18 @@ stalls_after() {
 	stall "all expire" expire
 }
 
+cancel_chain() {
+	verb cancel -Q q job0 && until_none "$D/mnt/queues/q/status/blocked"
+}
+
+# Each key waits for all keys before it, so no two have the same dependency.
+stalls_chain() {
+	timed_node
+	to_all submit -Q q --after q/ || die "no keys are added"
+	node_rests
+	stall "the first of a chain is cancelled" cancel_chain
+}
+
 stalls_top() {
 	timed_node
 	stall_verbs "the top" "$D/mnt"
@@ -139,7 +154,7 @@ start_peer() { # NUMBER
 }
 
 join_node() { # NUMBER, which is also how many there are then
-	start_peer "$1"
+	with_turns start_peer "$1"
 	until (($(keys_of "n$1") > N_STALL / $1 * 98 / 100)); do
 		kill -0 "${PEERS[$1]}" || return
 		sleep 0.2
@@ -153,7 +168,7 @@ kill_node() { # NUMBER
 	until (($(keys_of "n$1") == 0)); do sleep 0.2; done
 }
 
-# The turns are those of the first node.
+# The turns are those of all nodes.
 stalls_nodes() {
 	timed_node
 	to_all submit --note "$(printf %0100d 0)" || die "no keys are added"
