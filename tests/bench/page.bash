@@ -280,11 +280,10 @@ print_profiles() {
 		- **A start.** Half of it reads the store, and half builds the tables and heaps, on one
 		  processor; that mostly waits for memory.
 		- **A million keys.** A caller waits for about five turns of the loop. Where it waits much
-		  longer, mostly a bare flush does, too. Three things are not done in slices. The removal
-		  of a queue drops all inotify events that the herald still owes for it. A node that
-		  joins applies the steps of a large move many at a time, which holds up its own callers.
-		  And the end or cancellation of one key tells all keys that wait for its queue as it was
-		  at different times, as after `submit -Q Q --after Q/`: that takes 1 us for each.
+		  longer, mostly a bare flush does, too. Two things are not done in slices. A node that
+		  joins lists the keys that it has received, before it has any callers. And the end or
+		  cancellation of one key tells all keys that wait for its queue as it was at different
+		  times, as in the chain of `submit -Q Q --after Q/`.
 	EOT
 }
 
@@ -319,8 +318,8 @@ print_page() {
 
 		Beside an operation on a million keys, another process claims and finishes a key every
 		20 ms; "claim" is its longest wait, and "other" that of a third process, which only writes
-		and flushes a file on the same disk. "Turn" is the longest processor time of one turn of the
-		first node's loop, which no disk prolongs. The five million jobs have notes of 500 bytes,
+		and flushes a file on the same disk. "Turn" is the longest processor time of one turn of
+		any node's loop, which no disk prolongs. The five million jobs have notes of 500 bytes,
 		and come 10,000 at a time, beside a cron job of every 5 seconds and a long job that writes
 		two checkpoints a second. The hosts for ssh are network namespaces with OpenSSH.
 	EOT
