@@ -154,7 +154,7 @@ static int unpark(struct cli *c)
  * even be done; or the retry of a cancelled key has taken it out of parked/. */
 static int retry_parked(struct cli *c)
 {
-	int status = ctl_name_all(c, "parked");
+	int status = ctl_name_all(c, "parked/");
 
 	if (status != EX_OK)
 		return status;

@@ -131,7 +131,7 @@ static int poll_all_parked(const struct cli *c)
 
 static int run(struct cli *c)
 {
-	int status = all ? ctl_name_all(c, "keys") : EX_OK;
+	int status = all ? ctl_name_all(c, "keys/") : EX_OK;
 
 	/* The ring does not tell a missing key from one that is parked. */
 	if (status == EX_OK)
