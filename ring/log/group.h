@@ -144,7 +144,6 @@ void group_feed_hurry(struct group *g);
  * any. Those are its backlog, for which group_tick() is due at once. The apply
  * callback may call group_pause(). */
 void group_pause(struct group *g, bool on);
-bool group_has_backlog(const struct group *g);
 
 /* Get the time at which group_tick is due. Each call into the group may make it
  * earlier. */

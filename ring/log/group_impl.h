@@ -488,6 +488,8 @@ void group_io_set(struct group *g);
 /* Handle an AppendEntries from p, and take its memory. */
 void group_backlog_recv(struct group *g, struct peer *p,
 			struct wire_message *m);
+/* Are there entries that it could apply now, if it did not pause? */
+bool group_has_backlog(const struct group *g);
 void group_backlog_apply(struct group *g);
 
 /* ---- election.c ---- */

@@ -132,7 +132,7 @@ bool libraft_can_install(const struct group *g)
 }
 
 /* If a configuration is committed, but the library has not noted that yet, it
- * would be missing from the snapshot (12). */
+ * would be missing from the snapshot (12). A backlog may hold such a one. */
 bool libraft_can_snapshot(const struct group *g)
 {
 	uint64_t index = g->raft.configuration_uncommitted_index;
@@ -221,13 +221,16 @@ static bool has_conflict(struct group *g, const struct raft_append_entries *a)
 			term = a->entries[i - 1].term;
 		if (have == 0 || have == term)
 			continue;
-		if (index <= raft_commit_index(r))
+		bool is_committed = index <= raft_commit_index(r) ||
+				    index <= g->backlog_end;
+
+		if (is_committed)
 			group_fail(g,
 				   "entry %" PRIu64
 				   " is committed, but the leader has a "
 				   "different one",
 				   index);
-		return index <= raft_commit_index(r) ||
+		return is_committed ||
 		       (i > 0 && r->last_stored < raft_last_index(&g->raft));
 	}
 	return false;
