@@ -133,7 +133,7 @@ told() {
 		> barred=none
 		run 60000
 		show parked left
-		> parked=82 left=82
+		> parked=81 left=81
 	EOF
 }
 

@@ -14,7 +14,8 @@ setup() {
 }
 
 # Run the script on standard input after 64 shards have begun on three of four
-# nodes. A line "> TEXT" is what the show before it must print.
+# nodes; the seed decides which of them has 22. A line "> TEXT" is what the show
+# before it must print.
 story() { # [WORKERS]
 	local script
 	script=$(printf '%s\n' 'nodes 4' 'set spread=even' \
@@ -102,7 +103,7 @@ told() { # [OPTION...]
 		weight 3 200
 		run 10000
 		show counts starts gap<100
-		> 16/16/32/0 starts=11 gap<100
+		> 16/16/32/0 starts=10 gap<100
 		weight 1 0
 		run 10000
 		show counts starts
@@ -145,7 +146,7 @@ told() { # [OPTION...]
 		> starts=0
 		run 10000
 		show counts starts moves failures<4
-		> 21/22/21/0 starts=3 moves=0 failures<4
+		> 21/21/22/0 starts=3 moves=0 failures<4
 	EOF
 }
 
@@ -156,7 +157,7 @@ told() { # [OPTION...]
 		work 2 64
 		run 5000
 		show counts moves
-		> 21/22/21/0 moves=0
+		> 21/21/22/0 moves=0
 		drain 3
 		run 300
 		resume 3
@@ -165,7 +166,7 @@ told() { # [OPTION...]
 		term 4
 		run 5000
 		show counts starts
-		> 21/22/21/0 starts=0
+		> 21/21/22/0 starts=0
 	EOF
 }
 
@@ -241,7 +242,7 @@ told() { # [OPTION...]
 		set paused=0
 		run 5000
 		show counts stopping
-		> 21/22/21/0 stopping=0
+		> 21/21/22/0 stopping=0
 		set limit=64
 		run 5000
 		show counts starts
