@@ -9,7 +9,6 @@
  *   readers.c   carries out what feed.c decides: who reads the log from whom
  *   group.c     runs the group: what has to follow each call into the library
  *   election.c  replaces a silent leader in time
- *   backlog.c   lets a follower apply many entries in several turns
  *   io.c        struct raft_io
  *   send.c      sends what the library wants to send
  *   copy.c      sends the content of a snapshot
@@ -19,8 +18,8 @@
  *   append.c    writes the log, terms and votes
  *   post.c      messages, which wait for the votes before them
  *   moved.c     a log that may be a copy, or has forked
- *   peers.c     the other servers, as they are known here
  *   machine.c   the caller's machine, and what the store says of its snapshot
+ *   peers.c     the other servers, as they are known here
  *   libraft.c   the library's private fields, and its faults
  *   fail.c      log lines, and failures
  *   feed.c, tail.c, wire.c are pure */
@@ -375,6 +374,13 @@ int group_load_machine(const struct group *g, struct store *s,
 		       struct machine **out, struct buf *snapshot,
 		       char *errmsg);
 
+/* Handle an AppendEntries from p, and take its memory. */
+void group_backlog_recv(struct group *g, struct peer *p,
+			struct wire_message *m);
+/* Are there entries that it could apply now, if it did not pause? */
+bool group_has_backlog(const struct group *g);
+void group_backlog_apply(struct group *g);
+
 /* ---- peers.c ---- */
 
 const struct raft_server *group_net_server(const struct group *g,
@@ -482,15 +488,6 @@ void group_change_urge(struct group *g, const struct peer *p);
 
 /* Fill g->io and g->fsm. */
 void group_io_set(struct group *g);
-
-/* ---- backlog.c ---- */
-
-/* Handle an AppendEntries from p, and take its memory. */
-void group_backlog_recv(struct group *g, struct peer *p,
-			struct wire_message *m);
-/* Are there entries that it could apply now, if it did not pause? */
-bool group_has_backlog(const struct group *g);
-void group_backlog_apply(struct group *g);
 
 /* ---- election.c ---- */
 

@@ -26,7 +26,7 @@
  *     them sooner.
  * 15  A refusal for an old term has no last index.
  * 16  A change that it refuses stays registered, and blocks all later ones.
- * 17  It applies all committed entries in one call; backlog.c paces that.
+ * 17  It applies all committed entries in one call; machine.c paces that.
  *
  * election.c decides when to stand and who leads next, where the library would
  * be slow, but not wrong. */
