@@ -373,18 +373,23 @@ stage_threads() {
 		'/(disk|output|upgrade|work)\.bats$'
 }
 
-# Other users run the program, too, and cannot write its counters; they must not
-# say so in the output that a test compares.
+build_coverage() {
+	local counters=build/tests/coverage/counters.o
+	build CC=gcc $counters &&
+		build O=build/coverage CC=gcc CFLAGS='-Og -g --coverage -Wno-format-truncation' \
+			LDFLAGS="--coverage -Wl,--wrap=__gcov_exit,--wrap=__gcov_dump $counters" \
+			WERROR= all tools unit
+}
+
 stage_coverage() {
-	export GCOV_ERROR_FILE=/dev/null
-	part "build coverage" one build O=build/coverage CC=gcc LDFLAGS=--coverage \
-		CFLAGS='-Og -g --coverage -Wno-format-truncation' WERROR= all tools unit || return
+	export RINGFS_COVERAGE=$PWD/build/coverage
+	part "build coverage" one build_coverage || return
 	find build/coverage -name '*.gcda' -delete
 	part "unit" tap unit build/coverage $((2 * CPUS)) .
 	part "simulation" tap idle simulation build/coverage &
 	TMPDIR=$MEMORY part "bats" tap real_tests build/coverage $((3 * CPUS))
 	wait
-	part "coverage" one tests/coverage.bash build/coverage && cat "$LOG/coverage.log"
+	part "coverage" one tests/coverage/report.bash build/coverage && cat "$LOG/coverage.log"
 }
 
 main() {

@@ -1,14 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# Usage: tests/coverage.bash FOLDER
+# Usage: tests/coverage/report.bash FOLDER
 # Reports what the programs in FOLDER, built with --coverage, have not run: prints
 # the share of lines that were reached in each folder of the source, and writes
 # the functions that were never called and the lines that never ran to files.
 #
-# A process that ends by kill -9 or _exit() does not write its counters, so some
-# of these lines have run all the same.
+# A process that ends by kill -9 or _exit(), or is another user's, does not write
+# its counters, so some of these lines have run all the same.
 set -eu -o pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 find "$1"/{fs,ring,gossip} -name '*.gcno' -print0 |
 	xargs -0 gcov --stdout --branch-probabilities --relative-only 2>/dev/null |
 	awk -F : -v functions="$1/functions.txt" -v lines="$1/lines.txt" '
