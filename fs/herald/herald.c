@@ -91,7 +91,7 @@ struct herald {
 	uv_idle_t flush; /* active: posted records can be sent */
 	uv_idle_t sweep; /* while void records are left */
 	uv_timer_t delay; /* active: some records are delayed */
-	unsigned n_open;  /* open handles of timer, flush and delay */
+	unsigned n_open;  /* open handles of these four */
 	bool closing;
 	bool is_left; /* the child is left to the next process */
 	void (*close_cb)(void *data);
