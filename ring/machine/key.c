@@ -108,15 +108,16 @@ void key_begin(struct machine *k, struct ring_key *key, struct machine_was *was)
 
 /* Tell the keys that wait for key what has become of it. */
 static void tell_dependents(struct machine *k, const struct ring_key *key,
-			    const struct machine_was *was, uint64_t oldest)
+			    const struct machine_was *was,
+			    struct frontiers before)
 {
 	bool is_cancelled = slot_of(key)->stage == STAGE_CANCELLED;
 
 	if ((was->state == RING_DONE) != (key->state == RING_DONE))
-		depend_on_end(k, key, oldest);
+		depend_on_change(k, key, WAIT_SUCCESS, before);
 	if (is_cancelled == (was->stage == STAGE_CANCELLED))
 		return;
-	depend_on_cancel(k, key);
+	depend_on_change(k, key, WAIT_RETRY, before);
 	if (is_cancelled)
 		depend_fail(k, key, LOSS_CANCELLED);
 }
@@ -139,12 +140,12 @@ void key_end(struct machine *k, struct ring_key *key,
 	depend_link(k, key);
 	key_group_join(k, key);
 	if (was->existed) {
-		uint64_t oldest = depend_oldest(queue_of(k, key));
+		struct frontiers before = depend_frontiers(queue_of(k, key));
 
 		index_move(k, key, was);
 		index_pin_after(k, key, 1);
 		count_phase(k, key, was, ring_key_is_running(key));
-		tell_dependents(k, key, was, oldest);
+		tell_dependents(k, key, was, before);
 	} else {
 		index_name(k, key);
 		index_list(k, key);
@@ -166,14 +167,14 @@ void key_destroy(struct machine *k, struct ring_key *key)
 	k->n_once_failed -= ring_key_is_once_failed(key);
 	memory_count(k, &was, NULL);
 	count_phase(k, key, &was, false);
-	uint64_t oldest = depend_oldest(queue_of(k, key));
+	struct frontiers before = depend_frontiers(queue_of(k, key));
 
 	depend_unlink(k, key);
 	key_group_leave(key);
 	index_remove(k, key);
-	depend_on_end(k, key, oldest);
+	depend_on_change(k, key, WAIT_SUCCESS, before);
 	if (was.stage == STAGE_CANCELLED)
-		depend_on_cancel(k, key);
+		depend_on_change(k, key, WAIT_RETRY, before);
 	if (slot_of(key)->stored)
 		ids_push(&k->ended, key->id);
 	tell(k, key, &was, false, true);

@@ -228,6 +228,19 @@ struct target {
 	uint64_t id;
 };
 
+/* What a linked key waits for. */
+enum wait {
+	WAIT_SUCCESS,
+	WAIT_RETRY, /* it is suspended */
+	N_WAITS
+};
+
+/* A queue's oldest life that is unfinished, and the oldest that is cancelled; or
+ * UINT64_MAX. The barriers from there on are open. */
+struct frontiers {
+	uint64_t at[N_WAITS];
+};
+
 /* Why a key will not succeed. A later one outweighs an earlier one. */
 enum loss {
 	LOSS_CANCELLED, /* until it is retried */
@@ -462,11 +475,15 @@ struct machine {
 	struct machine_due due; /* of the other queues */
 	bool owes_schedule;	/* it runs when the last key has moved */
 
-	/* Private to depend.c. */
+	/* Private to depend.c and sweep.c. */
 	struct dependency *awaited;   /* single lives */
 	struct dependency **barriers; /* by queue and life */
 	size_t n_barriers, cap_barriers, barrier_gap;
+	struct dependency *failed;
 	size_t n_failures;
+	struct sweep *sweeps;
+	uint64_t swept_index; /* this entry has changed n_swept barriers */
+	size_t n_swept;
 	/* This life has made the barriers behind it fail, and none was made
 	 * since. So newer lives of its queue need not look at them. */
 	struct target last_failed[N_LOSSES];
@@ -674,25 +691,26 @@ void depend_on_met(struct machine *k, struct ring_key *key);
 bool depend_must_wait(const struct machine *k, const struct ring_key *key);
 /* Is the wait of key, which is blocked or suspended, over or in vain? Its stage
  * says so only when it has been told. */
-bool depend_is_decided(const struct ring_key *key);
+bool depend_is_decided(const struct machine *k, const struct ring_key *key);
 void depend_tell(struct machine *k); /* at the end of an entry */
 /* Get the reason why key waits in vain, and its kind; or NULL. */
-const char *depend_failure(const struct ring_key *key, enum loss *loss);
+const char *depend_failure(const struct machine *k, const struct ring_key *key,
+			   enum loss *loss);
 /* Link key to its dependencies, or unlink it, as its state asks for. */
 void depend_link(struct machine *k, struct ring_key *key);
 void depend_unlink(struct machine *k, struct ring_key *key);
-/* Get the oldest unfinished life of q; UINT64_MAX: there is none. */
-uint64_t depend_oldest(const struct queue *q);
-/* key is finished, or unfinished again, and the lists show that already. */
-void depend_on_end(struct machine *k, const struct ring_key *key,
-		   uint64_t oldest_before);
-/* key is cancelled, or is so no longer, and the lists show that already. */
-void depend_on_cancel(struct machine *k, const struct ring_key *key);
+struct frontiers depend_frontiers(const struct queue *q); /* q may be NULL */
+/* key is finished (WAIT_SUCCESS) or cancelled (WAIT_RETRY), or is so no longer,
+ * and the lists show that already. */
+void depend_on_change(struct machine *k, const struct ring_key *key,
+		      enum wait wait, struct frontiers before);
 void depend_fail(struct machine *k, const struct ring_key *key, enum loss loss);
 void depend_put(struct buf *b, const struct machine *k); /* the failures */
 void depend_put_rounds(struct buf *b, const struct machine *k);
 bool depend_load_end(struct machine *k, const struct ids *keys);
 void depend_finish(struct machine *k);
+void sweep_put(struct buf *b, const struct machine *k);
+bool sweep_get(struct bytes_in in, struct machine *k);
 
 /* key.c */
 /* Begin a new life, held or offered. Fills was for key_end. */

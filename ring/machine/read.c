@@ -227,7 +227,8 @@ void machine_each_demand(const struct machine *k, uint32_t node,
 struct machine_due machine_due(const struct machine *k)
 {
 	uint64_t ms = least(k->due.ms, machine_forget_ms(k));
-	bool is_owed = k->owes_eviction || k->rounds != NULL;
+	bool is_owed =
+		k->owes_eviction || k->rounds != NULL || k->sweeps != NULL;
 
 	return (struct machine_due){is_owed ? 0 : ms, k->due.us};
 }

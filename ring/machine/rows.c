@@ -58,6 +58,7 @@ enum meta_tag {
 	META_FAILURES = 6,   /* see depend.c */
 	META_DISCARDED = 7,  /* keys of the top level */
 	META_FORMER = 8,     /* see known.c */
+	META_SWEEPS = 11,    /* see sweep.c */
 	META_PLAN = 12,	     /* see moves.c */
 	META_ROUNDS = 13,    /* see depend.c */
 	META_SUCCEEDED = 14, /* keys that workers of the top level have taken */
@@ -138,6 +139,10 @@ static void put_queues(struct buf *b, const struct machine *k)
 	if (k->n_former > 0) {
 		former_put(&inner, k);
 		field_put_nested(b, META_FORMER, &inner);
+	}
+	if (k->sweeps != NULL) {
+		sweep_put(&inner, k);
+		field_put_nested(b, META_SWEEPS, &inner);
 	}
 	if (k->plan != NULL) {
 		move_put(&inner, k);
@@ -531,6 +536,8 @@ static bool get_queues(struct bytes_in *r, struct field f, struct machine *k)
 		return groups_get(f.value, k);
 	else if (f.tag == META_PLAN)
 		return move_get(f.value, k);
+	else if (f.tag == META_SWEEPS)
+		return sweep_get(f.value, k);
 	else if (f.tag == META_ROUNDS)
 		buf_put(&k->loaded_rounds, f.value.at, bytes_left(&f.value));
 	else if (f.tag == META_FAILURES)

@@ -280,10 +280,9 @@ print_profiles() {
 		- **A start.** Half of it reads the store, and half builds the tables and heaps, on one
 		  processor; that mostly waits for memory.
 		- **A million keys.** A caller waits for about five turns of the loop. Where it waits much
-		  longer, mostly a bare flush does, too. Two things are not done in slices. A node that
-		  joins lists the keys that it has received, before it has any callers. And the end or
-		  cancellation of one key tells all keys that wait for its queue as it was at different
-		  times, as in the chain of `submit -Q Q --after Q/`.
+		  longer, mostly a bare flush does, too. Not done in slices: a node lists the keys of a
+		  store that it has received, and a follower applies its whole backlog when it becomes the
+		  leader, or when two changes of the voters overlap.
 	EOT
 }
 

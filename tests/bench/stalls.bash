@@ -125,12 +125,18 @@ cancel_chain() {
 	verb cancel -Q q job0 && until_none "$D/mnt/queues/q/status/blocked"
 }
 
+retry_chain() {
+	verb retry -Q q job0 && until_none "$D/mnt/queues/q/status/parked"
+}
+
 # Each key waits for all keys before it, so no two have the same dependency.
 stalls_chain() {
 	timed_node
 	to_all submit -Q q --after q/ || die "no keys are added"
 	node_rests
 	stall "the first of a chain is cancelled" cancel_chain
+	stall "the first of a chain is retried" retry_chain
+	stall "a chain is removed" verb queue --remove --force q
 }
 
 stalls_top() {

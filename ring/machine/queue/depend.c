@@ -27,7 +27,7 @@
  * A key that a cancellation has parked is suspended. It stays linked, and its
  * wait is decided when none of its dependencies is cancelled any more, or one
  * is discarded. */
-#include "ring/machine/machine_impl.h"
+#include "ring/machine/queue/depend_impl.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -40,13 +40,6 @@
 #include "gossip/base/util.h"
 
 #define TELL_MAX 4096 /* keys in one entry, but one for each dependency */
-
-/* What a linked key waits for. */
-enum wait {
-	WAIT_SUCCESS,
-	WAIT_RETRY, /* it is suspended */
-	N_WAITS
-};
 
 /* What a key believes of a dependency. */
 enum {
@@ -73,10 +66,11 @@ struct waiters {
 struct dependency {
 	struct target target;
 	struct waiters waiters[N_WAITS];
-	bool is_open[N_WAITS];
-	char *why;	/* it has failed; or NULL */
-	uint64_t cause; /* the life that why is about */
+	bool is_open[N_WAITS]; /* of a barrier: as far as sweep.c has come */
+	char *why;	       /* it has failed; or NULL */
+	uint64_t cause;	       /* the life that why is about */
 	enum loss loss;
+	struct dependency *prev, *next; /* in machine.failed, if why is set */
 	UT_hash_handle hh;
 };
 
@@ -100,23 +94,19 @@ static struct ring_key *blocker_of(const struct machine *k, struct target t)
 	}
 	const struct queue *q = queue_at(k, t.queue);
 
-	return q != NULL && depend_oldest(q) <= t.id ? order_first(k, &q->all)
-						     : NULL;
+	return q != NULL && depend_frontiers(q).at[WAIT_SUCCESS] <= t.id
+		       ? order_first(k, &q->all)
+		       : NULL;
 }
 
 static bool is_open(const struct machine *k, struct target t, enum wait wait)
 {
-	if (wait == WAIT_SUCCESS)
-		return blocker_of(k, t) != NULL;
-	if (!is_barrier(t)) {
-		const struct ring_key *key = machine_find_id(k, t.id);
+	if (is_barrier(t))
+		return depend_frontiers(queue_at(k, t.queue)).at[wait] <= t.id;
+	const struct ring_key *key = blocker_of(k, t);
 
-		return key != NULL && slot_of(key)->stage == STAGE_CANCELLED;
-	}
-	const struct queue *q = queue_at(k, t.queue);
-
-	return q != NULL && q->stages[STAGE_CANCELLED].n > 0 &&
-	       q->stages[STAGE_CANCELLED].at[0] <= t.id;
+	return key != NULL &&
+	       (wait == WAIT_SUCCESS || slot_of(key)->stage == STAGE_CANCELLED);
 }
 
 static bool has_failed(const struct dependency *d, enum wait wait)
@@ -255,6 +245,7 @@ static void tell_all(struct machine *k, size_t most)
 
 void depend_tell(struct machine *k)
 {
+	sweep_run(k);
 	tell_all(k, k->level >= RING_LEVEL_1_2 ? TELL_MAX : SIZE_MAX);
 }
 
@@ -291,8 +282,12 @@ static bool lies_before(const void *k, size_t i, const void *t)
 	return is_before(barrier_at(k, i)->target, *(const struct target *)t);
 }
 
-/* Count the barriers before t. */
-static size_t rank_of(const struct machine *k, struct target t)
+uint64_t barrier_id(const struct machine *k, size_t rank)
+{
+	return barrier_at(k, rank)->target.id;
+}
+
+size_t barrier_rank(const struct machine *k, struct target t)
 {
 	return lower_bound(k->n_barriers, lies_before, k, &t);
 }
@@ -305,7 +300,7 @@ static struct dependency *find(const struct machine *k, struct target t)
 		HASH_FIND(hh, k->awaited, &t.id, sizeof(t.id), d);
 		return d;
 	}
-	size_t at = rank_of(k, t);
+	size_t at = barrier_rank(k, t);
 
 	return at < k->n_barriers && !is_before(t, barrier_at(k, at)->target)
 		       ? barrier_at(k, at)
@@ -319,13 +314,15 @@ static struct dependency *create(struct machine *k, struct target t)
 	d->target = t;
 	for (enum wait wait = 0; wait < N_WAITS; wait++) {
 		d->waiters[wait].of = d;
-		d->is_open[wait] = is_open(k, t, wait);
+		d->is_open[wait] =
+			is_barrier(t) ? sweep_frontier(k, t.queue, wait) <= t.id
+				      : is_open(k, t, wait);
 	}
 	if (!is_barrier(t)) {
 		HASH_ADD(hh, k->awaited, target.id, sizeof(t.id), d);
 		return d;
 	}
-	size_t at = rank_of(k, t);
+	size_t at = barrier_rank(k, t);
 
 	if (k->n_barriers == k->cap_barriers)
 		k->barrier_gap = k->n_barriers; /* It grows at its end. */
@@ -337,10 +334,19 @@ static struct dependency *create(struct machine *k, struct target t)
 	return d;
 }
 
+static void drop_failure(struct machine *k, struct dependency *d)
+{
+	if (d->why == NULL)
+		return;
+	text_replace(&d->why, NULL, 0);
+	DL_DELETE(k->failed, d);
+	k->n_failures--;
+}
+
 static void destroy(struct machine *k, struct dependency *d)
 {
 	if (is_barrier(d->target)) {
-		move_gap(k, rank_of(k, d->target));
+		move_gap(k, barrier_rank(k, d->target));
 		k->n_barriers--;
 	} else {
 		assert(k->awaited != NULL);
@@ -351,8 +357,7 @@ static void destroy(struct machine *k, struct dependency *d)
 		heap_finish(&d->waiters[wait].untold);
 	}
 	review(k, d);
-	k->n_failures -= d->why != NULL;
-	free(d->why);
+	drop_failure(k, d);
 	free(d);
 }
 
@@ -361,8 +366,7 @@ static void forgive(struct machine *k, struct dependency *d)
 {
 	if (d->why == NULL || d->loss != LOSS_CANCELLED)
 		return;
-	text_replace(&d->why, NULL, 0);
-	k->n_failures--;
+	drop_failure(k, d);
 	k->last_failed[LOSS_CANCELLED] = (struct target){0};
 	review(k, d);
 }
@@ -375,6 +379,7 @@ void depend_finish(struct machine *k)
 		destroy(k, d);
 	while (k->n_barriers > 0)
 		destroy(k, barrier_at(k, k->n_barriers - 1));
+	sweep_finish(k);
 	free((void *)k->barriers);
 	free(k->loaded_failures.base);
 	free(k->loaded_rounds.base);
@@ -382,14 +387,20 @@ void depend_finish(struct machine *k)
 
 /* ---- A key that waits ---- */
 
-const char *depend_failure(const struct ring_key *key, enum loss *loss)
+const char *depend_failure(const struct machine *k, const struct ring_key *key,
+			   enum loss *loss)
 {
 	const struct after *a = key_after(key);
 	const struct dependency *worst = NULL;
 
 	for (uint32_t i = 0; a != NULL && a->is_linked && i < a->n; i++) {
 		const struct dependency *d = a->edges[i].on;
+		const char *discard = sweep_discard(k, d->target);
 
+		if (discard != NULL && !has_failed(d, WAIT_RETRY)) {
+			*loss = LOSS_DISCARDED;
+			return discard;
+		}
 		if (has_failed(d, a->wait) &&
 		    (worst == NULL || d->loss > worst->loss))
 			worst = d;
@@ -412,25 +423,27 @@ static struct ring_key *first_blocker(const struct machine *k,
 	return blocker;
 }
 
-static bool waits_in_vain(const struct ring_key *key)
+static bool waits_in_vain(const struct machine *k, const struct ring_key *key)
 {
 	enum loss loss;
 
-	return depend_failure(key, &loss) != NULL;
+	return depend_failure(k, key, &loss) != NULL;
 }
 
 bool depend_must_wait(const struct machine *k, const struct ring_key *key)
 {
-	return waits_in_vain(key) || first_blocker(k, key) != NULL;
+	return waits_in_vain(k, key) || first_blocker(k, key) != NULL;
 }
 
-bool depend_is_decided(const struct ring_key *key)
+bool depend_is_decided(const struct machine *k, const struct ring_key *key)
 {
 	const struct after *a = key_after(key);
 
 	for (uint32_t i = 0; a != NULL && i < a->n; i++)
-		if (a->edges[i].on->is_open[a->wait])
-			return waits_in_vain(key);
+		if (a->edges[i].on->is_open[a->wait] ||
+		    (k->sweeps != NULL &&
+		     is_open(k, a->edges[i].target, a->wait)))
+			return waits_in_vain(k, key);
 	return true;
 }
 
@@ -579,62 +592,45 @@ int depend_parse(const struct machine *k, const struct queue *q,
 
 /* ---- A key that others wait for ---- */
 
-/* Note if d has opened or closed. False: it has not. */
-static bool refresh(struct machine *k, struct dependency *d, enum wait wait)
+static void set_open(struct machine *k, struct dependency *d, enum wait wait,
+		     bool on)
 {
-	if (d->is_open[wait] == is_open(k, d->target, wait))
-		return false;
-	d->is_open[wait] = !d->is_open[wait];
-	if (wait == WAIT_RETRY && !d->is_open[wait])
+	if (d->is_open[wait] == on)
+		return;
+	d->is_open[wait] = on;
+	if (wait == WAIT_RETRY && !on)
 		forgive(k, d);
 	review(k, d);
-	return true;
 }
 
-uint64_t depend_oldest(const struct queue *q)
+void barrier_set_open(struct machine *k, size_t rank, enum wait wait, bool on)
 {
-	return q->all.n > 0 ? q->all.at[0] : UINT64_MAX;
+	set_open(k, barrier_at(k, rank), wait, on);
 }
 
-/* The barriers that have opened or closed are those from the key up to the
- * oldest of the other unfinished keys. */
-void depend_on_end(struct machine *k, const struct ring_key *key,
-		   uint64_t oldest_before)
+static uint64_t oldest_of(const struct ids *lives)
 {
-	struct dependency *d = find(k, (struct target){.id = key->id});
-	uint64_t oldest = depend_oldest(queue_of(k, key));
-	struct target from = {key->queue, least(oldest, oldest_before)};
-	struct target to = {key->queue,
-			    oldest > oldest_before ? oldest : oldest_before};
-
-	if (d != NULL)
-		refresh(k, d, WAIT_SUCCESS);
-	if (key->queue == RING_TOP)
-		return;
-	for (size_t i = rank_of(k, from), end = rank_of(k, to); i < end; i++)
-		refresh(k, barrier_at(k, i), WAIT_SUCCESS);
+	return lives->n > 0 ? lives->at[0] : UINT64_MAX;
 }
 
-/* The barriers that have changed are those from the key up to the oldest of the
- * other cancelled keys. */
-void depend_on_cancel(struct machine *k, const struct ring_key *key)
+struct frontiers depend_frontiers(const struct queue *q)
+{
+	if (q == NULL)
+		return (struct frontiers){{UINT64_MAX, UINT64_MAX}};
+	return (struct frontiers){
+		{oldest_of(&q->all), oldest_of(&q->stages[STAGE_CANCELLED])}};
+}
+
+void depend_on_change(struct machine *k, const struct ring_key *key,
+		      enum wait wait, struct frontiers before)
 {
 	struct dependency *d = find(k, (struct target){.id = key->id});
-	size_t at = rank_of(k, (struct target){key->queue, key->id});
-	size_t end = rank_of(k, (struct target){key->queue, UINT64_MAX});
 
 	if (d != NULL)
-		refresh(k, d, WAIT_RETRY);
-	while (at < end && refresh(k, barrier_at(k, at), WAIT_RETRY))
-		at++;
+		set_open(k, d, wait, is_open(k, d->target, wait));
+	if (key->queue != RING_TOP)
+		sweep_on_frontier(k, key->queue, wait, before.at[wait]);
 }
-
-struct failure {
-	const char *why;
-	size_t len;
-	uint64_t cause;
-	enum loss loss;
-};
 
 /* Of equal losses the oldest cause wins, because the keys of a move come in no
  * order. */
@@ -646,6 +642,8 @@ static void fail(struct machine *k, struct dependency *d,
 	if (d->why != NULL &&
 	    (d->loss != f->loss ? d->loss > f->loss : d->cause <= f->cause))
 		return;
+	if (d->why == NULL)
+		DL_APPEND(k->failed, d);
 	k->n_failures += d->why == NULL;
 	text_replace(&d->why, f->why, f->len);
 	d->cause = f->cause;
@@ -653,17 +651,17 @@ static void fail(struct machine *k, struct dependency *d,
 	review(k, d);
 }
 
+void barrier_fail(struct machine *k, size_t rank, const struct failure *f)
+{
+	fail(k, barrier_at(k, rank), f);
+}
+
 void depend_fail(struct machine *k, const struct ring_key *key, enum loss loss)
 {
 	struct dependency *d = find(k, (struct target){.id = key->id});
-	const struct target from = {key->queue, key->id};
-	bool is_known = k->last_failed[loss].queue == from.queue &&
-			k->last_failed[loss].id <= from.id;
-	size_t end = rank_of(k, (struct target){key->queue, UINT64_MAX});
-	size_t at = is_known ? end : rank_of(k, from);
 	char why[RING_ERROR_MAX + 1];
 
-	if (d == NULL && at == end)
+	if (d == NULL && k->n_barriers == 0 && k->move == NULL)
 		return;
 	(void)snprintf(why, sizeof(why), "a dependency was %s: %.60s/%.160s",
 		       loss == LOSS_CANCELLED ? "cancelled"
@@ -674,10 +672,8 @@ void depend_fail(struct machine *k, const struct ring_key *key, enum loss loss)
 
 	if (d != NULL)
 		fail(k, d, &f);
-	for (; at < end; at++)
-		fail(k, barrier_at(k, at), &f);
-	if (!is_known)
-		k->last_failed[loss] = from;
+	if (key->queue != RING_TOP)
+		sweep_on_failure(k, key->queue, &f);
 }
 
 /* ---- Reading ---- */
@@ -700,9 +696,9 @@ size_t machine_key_after(const struct machine *k, const struct ring_key *key,
 }
 
 /* A key that waits in vain is about to be parked. */
-static bool stays_blocked(const struct ring_key *key)
+static bool stays_blocked(const struct machine *k, const struct ring_key *key)
 {
-	return slot_of(key)->stage == STAGE_BLOCKED && !waits_in_vain(key);
+	return slot_of(key)->stage == STAGE_BLOCKED && !waits_in_vain(k, key);
 }
 
 /* Follow the first open dependency of each key, to one that is not blocked. The
@@ -711,12 +707,12 @@ static bool is_stuck(struct machine *k, struct ring_key *key)
 {
 	struct ring_key *end = key;
 
-	while (end != NULL && stays_blocked(end) &&
+	while (end != NULL && stays_blocked(k, end) &&
 	       key_after(end)->walk != k->n_walks)
 		end = first_blocker(k, end);
-	bool result =
-		end != NULL && (stays_blocked(end) ? key_after(end)->is_stuck
-						   : end->state == RING_PARKED);
+	bool result = end != NULL &&
+		      (stays_blocked(k, end) ? key_after(end)->is_stuck
+					     : end->state == RING_PARKED);
 
 	for (; key != end && key != NULL; key = first_blocker(k, key)) {
 		key_after(key)->walk = k->n_walks;
@@ -769,7 +765,7 @@ bool machine_is_stuck(struct machine *k, uint64_t id)
 {
 	struct ring_key *key = machine_find_id(k, id);
 
-	return key != NULL && stays_blocked(key) && is_stuck(k, key);
+	return key != NULL && stays_blocked(k, key) && is_stuck(k, key);
 }
 
 /* ---- The store ---- */
@@ -789,12 +785,9 @@ void depend_put(struct buf *b, const struct machine *k)
 		(const struct dependency **)xcalloc(k->n_failures + 1, size);
 	size_t n = 0;
 
-	for (const struct dependency *d = k->awaited; d != NULL; d = d->hh.next)
-		if (d->why != NULL)
-			failed[n++] = d;
-	for (size_t i = 0; i < k->n_barriers; i++)
-		if (barrier_at(k, i)->why != NULL)
-			failed[n++] = barrier_at(k, i);
+	for (const struct dependency *d = k->failed; d != NULL; d = d->next)
+		failed[n++] = d;
+	assert(n == k->n_failures);
 	qsort((void *)failed, n, size, by_target);
 	for (size_t i = 0; i < n; i++) {
 		buf_u32(b, failed[i]->target.queue);

@@ -189,15 +189,15 @@ static struct ring_key *next_awake(const struct machine *k,
 		return order_first(k, &q->stages[STAGE_TIMED]);
 	struct ring_key *key = order_first(k, &q->stages[STAGE_RESUMING]);
 
-	if (key == NULL || !depend_is_decided(key))
+	if (key == NULL || !depend_is_decided(k, key))
 		key = order_first(k, &q->stages[STAGE_UNBLOCKED]);
-	return key != NULL && depend_is_decided(key) ? key : NULL;
+	return key != NULL && depend_is_decided(k, key) ? key : NULL;
 }
 
 static void wake(struct machine *k, struct ring_key *key)
 {
 	enum loss loss = LOSS_CANCELLED;
-	const char *failure = depend_failure(key, &loss);
+	const char *failure = depend_failure(k, key, &loss);
 	struct machine_was was;
 
 	key_begin(k, key, &was);

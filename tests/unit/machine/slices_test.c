@@ -93,6 +93,78 @@ static void test_changes(void)
 	world_end("a cancellation, a retry and a discard overtake each other");
 }
 
+/* ---- Chains: each key has a barrier of its own ---- */
+
+static uint32_t begin_chain(void)
+{
+	world_begin(RING_LEVEL, RING_KEEP_S, 64);
+	uint32_t q = make_queue("q");
+
+	check_int(submit(q, "a", 0), 0);
+	add_dependents(q, "q/", 3);
+	return q;
+}
+
+static void test_chain_cancels(void)
+{
+	uint32_t q = begin_chain();
+
+	check_int(act(q, RING_CANCEL, "a"), 0);
+	check_int(queue(q)->n_parked, 1);
+	check_int(submit_with(q, "late", 0, after("q/")), 0);
+	snapshot();
+	pass(0);
+	check_int(queue(q)->n_parked, DEPENDENTS + 1);
+	check_int(key(q, "late")->state, RING_BLOCKED);
+	check_int(act(q, RING_FINISH, "late"), 0);
+	ok("a cancellation goes through a chain in slices");
+
+	static const char *const names[] = {"a", "k3000", "k9000"};
+
+	for (int i = 0; i < 60; i++) {
+		act(q, below(2) ? RING_CANCEL : RING_RETRY, names[below(3)]);
+		check(queue(q)->n_blocked + queue(q)->n_parked >= DEPENDENTS,
+		      "a key is ready before its turn");
+		if (i % 10 == 0)
+			snapshot();
+	}
+	for (int i = 0; i < 3; i++)
+		act(q, RING_RETRY, names[i]);
+	pass(0);
+	check_int(queue(q)->n_blocked, DEPENDENTS);
+	succeed(q, "a");
+	check_int(key(q, "k0")->state, RING_OFFERED);
+	world_end("retries undo cancellations that are still on their way");
+}
+
+/* The frontier is faster than the failure, so the keys hear first that they have
+ * nothing left to wait for. */
+static void test_chain_end(bool succeeds)
+{
+	world_begin(RING_LEVEL, RING_KEEP_S, 64);
+	uint32_t first = make_queue("first"), q = make_queue("q");
+
+	check_int(submit(first, "a", 0), 0);
+	for (int i = 0; i < DEPENDENTS; i++) {
+		check_int(submit(first, named("k%d", i), 0), 0);
+		succeed(first, named("k%d", i));
+		check_int(submit_with(q, named("k%d", i), 0, after("first/")),
+			  0);
+	}
+	if (succeeds)
+		succeed(first, "a");
+	else
+		check_int(act(first, RING_FINISH, "a"), 0);
+	snapshot();
+	pass(0);
+	check_int(queue(q)->n_blocked, 0);
+	check_int(queue(q)->n_parked, succeeds ? 0 : DEPENDENTS);
+	world_end(
+		succeeds
+			? "a success closes many barriers"
+			: "no key starts because a discard has not reached it");
+}
+
 /* ---- Moves ---- */
 
 static struct machine_origin nodes[NODES];
@@ -222,13 +294,31 @@ static void test_moves(void)
 	world_end("holes 31: keys move in steps, whatever is asked in between");
 }
 
+static void test_chain_move(void)
+{
+	uint32_t q = begin_chain();
+
+	asker = 0;
+	check_int(act(q, RING_TAKE, "a") + act(q, RING_CANCEL, "a"), 0);
+	come_up(0, 1);
+	check_int(queue(q)->n_parked, 1);
+	snapshot();
+	pass(0);
+	check_int(queue(q)->n_parked, DEPENDENTS + 1);
+	world_end("a chain is cancelled by the death of its worker's node");
+}
+
 static void run(uint64_t seed)
 {
 	dice = seed;
 	test_turns(RING_LEVEL_1_2 - 1);
 	test_turns(RING_LEVEL);
 	test_changes();
+	test_chain_cancels();
+	test_chain_end(true);
+	test_chain_end(false);
 	test_moves();
+	test_chain_move();
 }
 
 int main(int argc, char **argv)

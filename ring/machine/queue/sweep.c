@@ -1,0 +1,302 @@
+/* SPDX-License-Identifier: MIT */
+/* Changes to many barriers, a slice at a time.
+ *
+ * Each key can wait for its queue as it was at another time, so the end of one
+ * key can change a million barriers. From feature level 4 on, an entry changes
+ * only some at once, and leaves a sweep for the others. There are two kinds:
+ *
+ * - A frontier. The barriers from `at` on are marked as open, and `at` follows
+ *   the queue's true frontier, up or down.
+ * - A failure. It has yet to reach the barriers from `at` to `last`.
+ *
+ *   sweep  queue u32 | kind u8 | at u64 | last u64 | cause u64 | why
+ *
+ * No key starts because of a mark that is out of date: depend.c also asks the
+ * queue, and sweep_discard(). */
+#include "ring/machine/queue/depend_impl.h"
+
+#include <assert.h>
+#include <string.h>
+#include <utlist.h>
+
+#include "gossip/base/fields.h"
+#include "gossip/base/util.h"
+
+#define SLICE 4096 /* barriers in one entry */
+/* Each failure is stored until its keys are parked, so failures must not run far
+ * ahead of schedule.c. */
+#define FAILURE_SLICE	   1024
+#define FAILURES_AHEAD	   4096
+#define SLOW_FAILURE_SLICE 64
+
+enum {
+	KIND_FRONTIER = 0,	/* plus an enum wait */
+	KIND_FAILURE = N_WAITS, /* plus an enum loss */
+	N_KINDS = KIND_FAILURE + N_LOSSES,
+};
+
+struct sweep {
+	uint32_t queue;
+	unsigned kind;
+	uint64_t at, last, cause;
+	char *why;
+	struct sweep *prev, *next; /* in machine.sweeps, by compare() */
+};
+
+static int compare(const struct sweep *a, const struct sweep *b)
+{
+	if (a->queue != b->queue)
+		return a->queue < b->queue ? -1 : 1;
+	if (a->kind != b->kind)
+		return a->kind < b->kind ? -1 : 1;
+	return (a->at > b->at) - (a->at < b->at);
+}
+
+/* This takes over s.why. */
+static void add(struct machine *k, struct sweep s)
+{
+	struct sweep *copy = xmalloc(sizeof(*copy)), *next = k->sweeps;
+
+	*copy = s;
+	while (next != NULL && compare(next, copy) < 0)
+		next = next->next;
+	DL_PREPEND_ELEM(k->sweeps, next, copy);
+}
+
+static void drop(struct machine *k, struct sweep *s)
+{
+	DL_DELETE(k->sweeps, s);
+	free(s->why);
+	free(s);
+}
+
+/* Find a sweep that has yet to pass some life from t up to last. */
+static struct sweep *find(const struct machine *k, unsigned kind,
+			  struct target t, uint64_t last)
+{
+	for (struct sweep *s = k->sweeps; s != NULL; s = s->next)
+		if (s->queue == t.queue && s->kind == kind && s->at <= last &&
+		    t.id <= s->last)
+			return s;
+	return NULL;
+}
+
+static size_t rank(const struct machine *k, uint32_t queue, uint64_t id)
+{
+	return barrier_rank(k, (struct target){queue, id});
+}
+
+/* Take n barriers from what this entry may change at once. The keys of a move
+ * come in no order, so none of them may be the one that gets it. */
+static bool take_budget(struct machine *k, size_t n)
+{
+	if (k->level < RING_LEVEL_1_2)
+		return true;
+	if (k->swept_index != k->index)
+		k->n_swept = 0;
+	k->swept_index = k->index;
+	if (k->move != NULL || k->n_swept + n > SLICE)
+		return false;
+	k->n_swept += n;
+	return true;
+}
+
+/* ---- Frontiers ---- */
+
+static const struct sweep *find_frontier(const struct machine *k,
+					 uint32_t queue, enum wait wait)
+{
+	return find(k, KIND_FRONTIER + wait, (struct target){queue, 0},
+		    UINT64_MAX);
+}
+
+static uint64_t true_frontier(const struct machine *k, uint32_t queue,
+			      enum wait wait)
+{
+	return depend_frontiers(queue_at(k, queue)).at[wait];
+}
+
+uint64_t sweep_frontier(const struct machine *k, uint32_t queue, enum wait wait)
+{
+	const struct sweep *s = find_frontier(k, queue, wait);
+
+	return s != NULL ? s->at : true_frontier(k, queue, wait);
+}
+
+/* Return whether s has arrived. */
+static bool move_frontier(struct machine *k, struct sweep *s, size_t most)
+{
+	const enum wait wait = (enum wait)(s->kind - KIND_FRONTIER);
+	const size_t to = rank(k, s->queue, true_frontier(k, s->queue, wait));
+	size_t at = rank(k, s->queue, s->at);
+
+	assert(most > 0);
+	for (; most > 0 && at != to; most--) {
+		if (at < to)
+			barrier_set_open(k, at++, wait, false);
+		else
+			barrier_set_open(k, --at, wait, true);
+	}
+	if (at != to)
+		s->at = barrier_id(k, at);
+	return at == to;
+}
+
+void sweep_on_frontier(struct machine *k, uint32_t queue, enum wait wait,
+		       uint64_t before)
+{
+	const uint64_t now = true_frontier(k, queue, wait);
+
+	if (now == before || find_frontier(k, queue, wait) != NULL)
+		return;
+	const size_t from = rank(k, queue, before), to = rank(k, queue, now);
+	struct sweep s = {
+		.queue = queue, .kind = KIND_FRONTIER + wait, .at = before};
+
+	if (take_budget(k, from < to ? to - from : from - to))
+		move_frontier(k, &s, SIZE_MAX);
+	else
+		add(k, s);
+}
+
+/* ---- Failures ---- */
+
+/* A cancellation is forgiven when the frontier of cancelled keys passes it. So it
+ * may only be put behind that frontier. */
+static bool awaits_frontier(const struct machine *k, uint32_t queue,
+			    enum loss loss)
+{
+	return loss == LOSS_CANCELLED &&
+	       find_frontier(k, queue, WAIT_RETRY) != NULL;
+}
+
+/* Failures that overlap become one, with the oldest cause. */
+static void add_failure(struct machine *k, uint32_t queue,
+			const struct failure *f, uint64_t last)
+{
+	struct sweep *old, s = {.queue = queue,
+				.kind = KIND_FAILURE + f->loss,
+				.at = f->cause,
+				.last = last,
+				.cause = f->cause};
+
+	text_replace(&s.why, f->why, f->len);
+	while ((old = find(k, s.kind, (struct target){queue, s.at}, s.last))) {
+		s.at = least(s.at, old->at);
+		s.last = s.last > old->last ? s.last : old->last;
+		if (old->cause < s.cause)
+			text_replace(&s.why, old->why, strlen(old->why));
+		s.cause = least(s.cause, old->cause);
+		drop(k, old);
+	}
+	add(k, s);
+}
+
+void sweep_on_failure(struct machine *k, uint32_t queue,
+		      const struct failure *f)
+{
+	struct target *known = &k->last_failed[f->loss];
+	const size_t end = rank(k, queue, UINT64_MAX);
+	size_t at = rank(k, queue, f->cause);
+
+	if (awaits_frontier(k, queue, f->loss) || !take_budget(k, end - at)) {
+		/* During a move, which barriers exist depends on the order. */
+		if (k->move != NULL)
+			add_failure(k, queue, f, queue_at(k, queue)->newest);
+		else if (at < end)
+			add_failure(k, queue, f, barrier_id(k, end - 1));
+	} else if (known->queue != queue || known->id > f->cause) {
+		while (at < end)
+			barrier_fail(k, at++, f);
+		*known = (struct target){queue, f->cause};
+	}
+}
+
+/* Return whether s has ended. */
+static bool spread_failure(struct machine *k, struct sweep *s, size_t most)
+{
+	const struct failure f = {s->why, strlen(s->why), s->cause,
+				  (enum loss)(s->kind - KIND_FAILURE)};
+
+	if (awaits_frontier(k, s->queue, f.loss))
+		return false;
+	if (f.loss == LOSS_CANCELLED &&
+	    s->at < true_frontier(k, s->queue, WAIT_RETRY))
+		s->at = true_frontier(k, s->queue, WAIT_RETRY);
+	const size_t end = rank(k, s->queue, s->last + 1);
+	size_t at = rank(k, s->queue, s->at);
+
+	for (; most > 0 && at < end; most--)
+		barrier_fail(k, at++, &f);
+	if (at < end)
+		s->at = barrier_id(k, at);
+	return at >= end;
+}
+
+const char *sweep_discard(const struct machine *k, struct target t)
+{
+	const struct sweep *s = find(k, KIND_FAILURE + LOSS_DISCARDED, t, t.id);
+
+	return s != NULL ? s->why : NULL;
+}
+
+/* ---- All sweeps ---- */
+
+/* Each gets an equal share, so a long one delays no other. */
+void sweep_run(struct machine *k)
+{
+	const size_t n_failures = k->n_failures < FAILURES_AHEAD
+					  ? FAILURE_SLICE
+					  : SLOW_FAILURE_SLICE;
+	struct sweep *s, *next;
+	size_t n;
+
+	DL_COUNT(k->sweeps, s, n);
+	DL_FOREACH_SAFE(k->sweeps, s, next)
+	{
+		if (s->kind < KIND_FAILURE
+			    ? move_frontier(k, s, (SLICE + n - 1) / n)
+			    : spread_failure(k, s, (n_failures + n - 1) / n))
+			drop(k, s);
+	}
+}
+
+void sweep_finish(struct machine *k)
+{
+	while (k->sweeps != NULL)
+		drop(k, k->sweeps);
+}
+
+void sweep_put(struct buf *b, const struct machine *k)
+{
+	for (const struct sweep *s = k->sweeps; s != NULL; s = s->next) {
+		buf_u32(b, s->queue);
+		buf_u8(b, (uint8_t)s->kind);
+		buf_u64(b, s->at);
+		buf_u64(b, s->last);
+		buf_u64(b, s->cause);
+		buf_string(b, s->why != NULL ? s->why : "");
+	}
+}
+
+bool sweep_get(struct bytes_in in, struct machine *k)
+{
+	while (bytes_left(&in) > 0) {
+		struct sweep s = {.queue = bytes_u32(&in)};
+
+		s.kind = bytes_u8(&in);
+		s.at = bytes_u64(&in);
+		s.last = bytes_u64(&in);
+		s.cause = bytes_u64(&in);
+		struct bytes_in why = bytes_chunk(&in);
+		const size_t len = bytes_left(&why);
+
+		if (in.bad || s.queue == RING_TOP || s.kind >= N_KINDS ||
+		    len > RING_ERROR_MAX ||
+		    (len > 0) != (s.kind >= KIND_FAILURE))
+			return false;
+		text_replace(&s.why, (const char *)why.at, len);
+		add(k, s);
+	}
+	return true;
+}
