@@ -161,12 +161,15 @@ has_watch() { # PID: of inotify
 }
 
 # Return whether PID, and each process of ringfs below it, waits for an event. A process
-# is looked at before its children, because it passes signals to them.
+# is looked at before its children, because it passes signals to them. ThreadSanitizer
+# has a thread that always sleeps.
 awaits_event() { # PID
 	local task stat child
 	for task in "/proc/$1/task"/*; do
 		{ read -r stat <"$task/stat"; } 2>/dev/null || continue
-		[[ ${stat##*) } == [SZX]* && $(<"$task/wchan") != *nanosleep* ]] || return
+		[[ ${stat##*) } == [SZX]* ]] || return
+		[[ $(<"$task/wchan") != *nanosleep* ]] ||
+			{ [ "${task##*/}" != "$1" ] && grep -qs libtsan "$task/maps"; } || return
 	done
 	for child in $(cat "/proc/$1/task"/*/children 2>/dev/null); do
 		[ ! "/proc/$child/exe" -ef "/proc/$1/exe" ] || awaits_event "$child" || return

@@ -300,7 +300,8 @@ ask() { # NAME: until somebody serves it
 	wait_for 10 grep -qx end y
 	[ "$(<x)" = $'begun x\nrest\nend' ]
 	[ "$(<y)" = $'begun y\nrest\nend' ]
-	kill "$server"
+	# ThreadSanitizer runs no signal handler in the child of a process with threads.
+	if grep -q libtsan "/proc/$server/maps"; then stop_node a; else kill "$server"; fi
 	wait "$server" || true
 }
 
