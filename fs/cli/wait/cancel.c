@@ -137,6 +137,9 @@ static int run(struct cli *c)
 	if (status == EX_OK)
 		status = ctl_run(c, &(struct ctl_batch){.word = "cancel",
 							.may_lack = true});
+	if (all && status == EX_TEMPFAIL)
+		cli_say(c->verb, "some keys may be cancelled, and others not; "
+				 "it is safe to run this again");
 	if (status != EX_OK)
 		return status;
 	if (faccessat(c->m.keys_fd, ".", R_OK, AT_EACCESS) != 0 &&
