@@ -166,11 +166,13 @@ void node_stop_after_hand_over(struct node *n)
 
 void node_stop_after_work(struct node *n)
 {
+	n->term_ms = boot_ms();
 	if (n->stopping || n->stop_ms != 0) {
 		node_stop(n);
-	} else if (must_wait(n)) {
-		n->stop_ms = boot_ms() + RING_WORK_MS;
-		ring_end_work(n->ring, boot_ms());
+	} else if (must_wait(n) || node_linger_ms(n, n->term_ms) > 0) {
+		n->stop_ms = n->term_ms + RING_WORK_MS;
+		if (n->options->restart_grace_ms == 0)
+			ring_end_work(n->ring, n->term_ms);
 	} else {
 		node_stop_after_hand_over(n);
 	}
@@ -190,7 +192,12 @@ uint32_t node_stop_when_ready(struct node *n, uint64_t now_ms)
 		if (is_done || is_late)
 			node_stop(n);
 	} else if (is_late || !must_wait(n)) {
-		if (is_late)
+		uint32_t linger_ms =
+			n->stopping ? 0 : node_linger_ms(n, now_ms);
+
+		if (linger_ms > 0)
+			return linger_ms;
+		if (must_wait(n))
 			log_warning("stopping, although workers here still "
 				    "have keys");
 		node_stop_after_hand_over(n);

@@ -9,6 +9,7 @@
  *	node_ring.c      opening the ring, and processing its output
  *	upgrade.c        handing the node over to another program
  *	node_down.c      stopping
+ *	node_linger.c    voting on for nodes that stop at the same time
  *	node_repair.c    the daemon's part in repairs */
 #ifndef FS_DAEMON_NODE_IMPL_H
 #define FS_DAEMON_NODE_IMPL_H
@@ -78,7 +79,8 @@ struct node {
 	struct mount *mount;
 	int place;	   /* the lock on the mountpoint, or -1 */
 	bool has_terminal; /* the process has a terminal */
-	bool is_mounted, serving, stopping;
+	bool is_mounted, serving, stopping, has_lingered;
+	uint64_t term_ms; /* when a signal asked it to stop; or 0 */
 	uint64_t stop_ms; /* it stops by then, and waits for workers; or 0 */
 	bool hands_over;  /* it waits for the log's next leader instead */
 	bool has_news;	  /* the ring's status has changed */
@@ -187,6 +189,11 @@ void node_fail(struct node *n, int rc, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
 /* Close the remaining handles, and the loop. */
 void node_close_loop(struct node *n);
+
+/* ---- node_linger.c ---- */
+
+/* Return for how long others may still need the vote of this node, which stops. */
+uint32_t node_linger_ms(struct node *n, uint64_t now_ms);
 
 /* ---- node_repair.c ---- */
 

@@ -75,3 +75,26 @@ stop_commands() { # K WAY
 	stop_nodes
 	for k in 1 2 3; do end_workers $k; done
 }
+
+@test "when all services stop, the idle voters wait for a command to save its note" {
+	need fuse
+	local k
+	NOTIFY_SOCKET=$BATS_TEST_TMPDIR/notify cluster 3
+	cd "$BATS_TEST_TMPDIR"
+	ringfs queue -m "$(mnt n3)" q attempts=1
+	ringfs submit -m "$(mnt n3)" -Q q job
+	spawn "$RINGFS_BIN" work -m "$(mnt n3)" -Q q -- sh -c \
+		'trap "sleep 1; echo saved >$0; exit 1" TERM; touch begun; sleep 600 & wait' \
+		"$(mnt n3)/queues/q/owned/job" </dev/null 2>log/work
+	wait_for 10 test -e begun
+	for k in 1 2; do wait_for 10 grep -qx 1 "$(mnt n$k)/queues/q/status/running"; done
+	kill "$(pid_of n1)" "$(pid_of n2)"
+	stop_node n3
+	for k in 1 2; do wait_for 20 gone "$(pid_of n$k)"; done
+	stop_nodes
+	grep "'job': its node stops; given back" log/work
+	launch_again 2
+	back 1
+	[ "$(<"$(mnt n1)/queues/q/keys/job")" = saved ]
+	[ ! -e "$(mnt n1)/queues/q/parked/job" ]
+}

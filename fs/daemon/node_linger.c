@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: MIT */
+/* A voter that is asked to stop may linger.
+ *
+ * When all machines shut down together, the idle ones would end first. Without
+ * their votes, commands on the others could neither save their notes nor give
+ * their keys back, and that would count as a failure. */
+#include "fs/daemon/node_impl.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "fs/log/log.h"
+
+#define STAGGER_MS 4000 /* by so much, the shutdowns may differ */
+
+/* Only a service is told of a shutdown while its network still works. */
+static bool is_service(void)
+{
+	const char *socket = getenv("NOTIFY_SOCKET");
+
+	return socket != NULL && socket[0] != '\0';
+}
+
+/* A node that stops drains, until its workers have ended. */
+uint32_t node_linger_ms(struct node *n, uint64_t now_ms)
+{
+	const struct ring_node *other = NULL;
+	uint64_t until_ms = 0;
+
+	assert(n->term_ms != 0);
+	if (!is_service() || n->ring == NULL || !ring_is_shown(n->ring) ||
+	    ring_node_role(n->ring, ring_self(n->ring)) != RING_ROLE_VOTER)
+		return 0;
+	while ((other = ring_next_node(n->ring, other)) != NULL) {
+		const uint64_t its_ms = n->term_ms + STAGGER_MS +
+					(other->is_draining ? RING_WORK_MS : 0);
+
+		if (other->up && other->n_keys > 0 &&
+		    other->index != ring_self(n->ring) && its_ms > until_ms)
+			until_ms = its_ms;
+	}
+	if (until_ms <= now_ms)
+		return 0;
+	if (!n->has_lingered)
+		log_info("voting for a few more seconds, in case the nodes "
+			 "that have keys stop, too");
+	n->has_lingered = true;
+	return (uint32_t)(until_ms - now_ms);
+}
