@@ -16,7 +16,7 @@
  * answers.c   the answers that were given
  * done.c      done keys and batches, until they expire or are evicted
  * key.c       one key's life: made, changed, ended; sums and events
- * depend.c*   keys that wait for other keys
+ * depend.c*   keys that wait for other keys; with sweep.c*, waiters.c*
  * index.c     the lists that keys stand in
  * queues.c*   queues, their policy, and the demand of their workers
  * suspects.c  whose fault a failure is: the key's or the node's
@@ -475,7 +475,7 @@ struct machine {
 	struct machine_due due; /* of the other queues */
 	bool owes_schedule;	/* it runs when the last key has moved */
 
-	/* Private to depend.c and sweep.c. */
+	/* Private to depend.c, sweep.c and waiters.c. */
 	struct dependency *awaited;   /* single lives */
 	struct dependency **barriers; /* by queue and life */
 	size_t n_barriers, cap_barriers, barrier_gap;

@@ -55,12 +55,12 @@ enum meta_tag {
 	META_SETTINGS = 3,
 	META_LAST_QUEUE = 4,
 	META_QUEUE = 5,	     /* one for each: see queues.c */
-	META_FAILURES = 6,   /* see depend.c */
+	META_FAILURES = 6,   /* see waiters.c */
 	META_DISCARDED = 7,  /* keys of the top level */
 	META_FORMER = 8,     /* see known.c */
 	META_SWEEPS = 11,    /* see sweep.c */
 	META_PLAN = 12,	     /* see moves.c */
-	META_ROUNDS = 13,    /* see depend.c */
+	META_ROUNDS = 13,    /* see waiters.c */
 	META_SUCCEEDED = 14, /* keys that workers of the top level have taken */
 	META_SUSPECTS = 15,  /* of the top level */
 	META_PROLONGATION = 16,

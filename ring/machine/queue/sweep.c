@@ -133,12 +133,13 @@ static bool move_frontier(struct machine *k, struct sweep *s, size_t most)
 	assert(most > 0);
 	for (; most > 0 && at != to; most--) {
 		if (at < to)
-			barrier_set_open(k, at++, wait, false);
+			dependency_set_open(k, barrier_at(k, at++), wait,
+					    false);
 		else
-			barrier_set_open(k, --at, wait, true);
+			dependency_set_open(k, barrier_at(k, --at), wait, true);
 	}
 	if (at != to)
-		s->at = barrier_id(k, at);
+		s->at = barrier_at(k, at)->target.id;
 	return at == to;
 }
 
@@ -204,10 +205,11 @@ void sweep_on_failure(struct machine *k, uint32_t queue,
 		if (k->move != NULL)
 			add_failure(k, queue, f, queue_at(k, queue)->newest);
 		else if (at < end)
-			add_failure(k, queue, f, barrier_id(k, end - 1));
+			add_failure(k, queue, f,
+				    barrier_at(k, end - 1)->target.id);
 	} else if (known->queue != queue || known->id > f->cause) {
 		while (at < end)
-			barrier_fail(k, at++, f);
+			dependency_fail(k, barrier_at(k, at++), f);
 		*known = (struct target){queue, f->cause};
 	}
 }
@@ -227,9 +229,9 @@ static bool spread_failure(struct machine *k, struct sweep *s, size_t most)
 	size_t at = rank(k, s->queue, s->at);
 
 	for (; most > 0 && at < end; most--)
-		barrier_fail(k, at++, &f);
+		dependency_fail(k, barrier_at(k, at++), &f);
 	if (at < end)
-		s->at = barrier_id(k, at);
+		s->at = barrier_at(k, at)->target.id;
 	return at >= end;
 }
 

@@ -143,6 +143,7 @@ static void test_chain_end(bool succeeds)
 {
 	world_begin(RING_LEVEL, RING_KEEP_S, 64);
 	uint32_t first = make_queue("first"), q = make_queue("q");
+	uint32_t other = make_queue("other");
 
 	check_int(submit(first, "a", 0), 0);
 	for (int i = 0; i < DEPENDENTS; i++) {
@@ -151,6 +152,7 @@ static void test_chain_end(bool succeeds)
 		check_int(submit_with(q, named("k%d", i), 0, after("first/")),
 			  0);
 	}
+	check_int(submit_with(other, "last", 0, after("first/")), 0);
 	if (succeeds)
 		succeed(first, "a");
 	else
