@@ -9,6 +9,7 @@
 #include "fs/daemon/node_impl.h"
 
 #include <assert.h>
+#include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,6 +18,7 @@
 
 #include "fs/cluster/cluster.h"
 #include "fs/daemon/exitcode.h"
+#include "fs/herald/fence.h"
 #include "fs/log/log.h"
 #include "fs/daemon/mount/mount.h"
 #include "fs/daemon/mount/mountpoint.h"
@@ -79,6 +81,7 @@ static void on_herald_closed(void *data)
 	/* Send the obituary only now that the mount is gone: before, this node
 	 * is alive, and would refute it. */
 	if (n->obituary.len > 0 && !n->is_passing) {
+		fence_wait(n->fence, n->fence_ms);
 		ring_mark_stopped(n->obituary.bytes);
 		cluster_send_obituary(n->cluster, n->obituary.bytes,
 				      n->obituary.len);
@@ -118,6 +121,13 @@ void node_stop(struct node *n)
 		return;
 	}
 	sdnotify("STOPPING=1");
+	/* After a second signal or an error, commands may still run. */
+	if (n->mount != NULL && n->options->restart_grace_ms == 0 &&
+	    node_has_workers(n)) {
+		n->fence = fence_device(AT_FDCWD, n->options->mountpoint);
+		n->fence_ms = (n->term_ms != 0 ? n->term_ms : boot_ms()) +
+			      RING_WORK_MS;
+	}
 	if (n->tree != NULL)
 		tree_drain(n->tree);
 	if (n->mount != NULL) {

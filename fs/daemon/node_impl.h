@@ -83,8 +83,10 @@ struct node {
 	uint64_t term_ms; /* when a signal asked it to stop; or 0 */
 	uint64_t stop_ms; /* it stops by then, and waits for workers; or 0 */
 	bool hands_over;  /* it waits for the log's next leader instead */
-	bool has_news;	  /* the ring's status has changed */
-	bool told_leave;  /* the ring has left, and so does the cluster */
+	dev_t fence; /* the obituary waits for commands on this mount; or 0 */
+	uint64_t fence_ms; /* but only until then */
+	bool has_news;	   /* the ring's status has changed */
+	bool told_leave;   /* the ring has left, and so does the cluster */
 	struct {
 		size_t len;
 		uint8_t bytes[HERALD_OBITUARY_MAX];

@@ -509,7 +509,7 @@ static bool detach_alone(int *root)
 	/* Wait for the commands, whose supervisors have now seen the mount go.
 	 * The lock keeps a new daemon from offering their keys meanwhile. */
 	if (is_detached && *root >= 0 && child.obituary.n_to > 0)
-		fence_wait(*root, COMMANDS_MS);
+		fence_wait(fence_device(*root, ""), boot_ms() + COMMANDS_MS);
 	herald_place_unlock(HERALD_FD_PLACE);
 	return is_detached;
 }

@@ -38,18 +38,22 @@ static bool is_held(int file, unsigned minor_number)
 	return fcntl(file, F_OFD_GETLK, &byte) == 0 && byte.l_type != F_UNLCK;
 }
 
-void fence_wait(int fd, unsigned limit_ms)
+dev_t fence_device(int fd, const char *path)
 {
-	uint64_t end_ms = boot_ms() + limit_ms;
 	struct statx st;
 
-	if (statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &st) < 0)
-		return;
-	int file = open(FENCE_FILE, O_RDONLY | O_CLOEXEC);
+	if (statx(fd, path, AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &st) < 0)
+		return 0;
+	return makedev(st.stx_dev_major, st.stx_dev_minor);
+}
+
+void fence_wait(dev_t device, uint64_t end_ms)
+{
+	int file = device != 0 ? open(FENCE_FILE, O_RDONLY | O_CLOEXEC) : -1;
 
 	if (file < 0)
 		return;
-	while (is_held(file, st.stx_dev_minor) && boot_ms() < end_ms)
+	while (is_held(file, minor(device)) && boot_ms() < end_ms)
 		poll(NULL, 0, 1);
 	close(file);
 }

@@ -25,8 +25,11 @@ static inline uint64_t fence_notice_ms(uint64_t keep_ms)
 /* Hold the fence of a mount until the result is closed; -1 if that fails. */
 int fence_hold(dev_t device);
 
-/* Wait until nobody holds the fence of the mount in which fd is, for at most
- * limit_ms. Its daemon is not asked. */
-void fence_wait(int fd, unsigned limit_ms);
+/* Get the device of the mount whose root is path, or fd if path is ""; or 0. Its
+ * daemon is not asked. */
+dev_t fence_device(int fd, const char *path);
+
+/* Wait until nobody holds the fence of a mount, or until boot_ms() is end_ms. */
+void fence_wait(dev_t device, uint64_t end_ms);
 
 #endif

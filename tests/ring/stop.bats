@@ -67,6 +67,15 @@ ended() { # ID
 	[ "$(<"$(mnt n2)/keys/k")" = "half of it" ]
 }
 
+@test "so does a node that gets a second signal" {
+	begin_on_first
+	stopping n1
+	stop_node n1
+	wait_for 10 ran 3
+	[ "$(<"$RAN")" = $'begin n1\nend n1\nbegin n2' ]
+	[ "$(xattr n2 k attempts)" = 0 ]
+}
+
 @test "so does a node that leaves" {
 	begin_on_first
 	ringfs leave -m "$(mnt n1)"

@@ -85,7 +85,9 @@ char *options_absolute(const char *path)
 	const char *base = basename(for_base);
 	char *dir = realpath(dirname(for_dir), NULL);
 	char *cwd = path[0] == '/' ? NULL : getcwd(NULL, 0);
-	if (dir != NULL && strcmp(base, "..") != 0)
+	if (dir != NULL && strcmp(base, ".") == 0)
+		out = xstrdup(dir);
+	else if (dir != NULL && strcmp(base, "..") != 0)
 		out = xasprintf("%s/%s", dir[1] == '\0' ? "" : dir, base);
 	else if (cwd != NULL)
 		out = xasprintf("%s/%s", cwd, path);
