@@ -206,6 +206,9 @@ const uint64_t *ring_list_blocked(const struct ring *r, uint32_t queue,
  * answer may be as old as the last list of blocked keys. */
 bool ring_is_stuck(const struct ring *r, uint64_t id);
 
+/* Is key parked only because the retry of a dependency has yet to reach it? */
+bool ring_is_resuming(const struct ring *r, const struct ring_key *key);
+
 /* ---- Groups ---- */
 
 /* Why the group of a key that is ready does not let it start. */

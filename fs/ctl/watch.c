@@ -11,7 +11,8 @@
 
 #define UNREAD_BYTES_MAX  (1 << 20)  /* beyond this, reports are dropped */
 #define ANSWERS_BYTES_MAX (12 << 20) /* and beyond this, questions refused */
-#define COUNTS_MS	  250 /* between two of them, while keys are left */
+#define COUNTS_MS	  250  /* between two of them, while keys are left */
+#define RESUME_MS	  1000 /* see recheck_resuming() */
 #define STUCK_MS	  100 /* between two listings of stuck keys, at least */
 #define STUCK_PER_MS	  100 /* a ms more for so many blocked keys */
 
@@ -19,9 +20,11 @@ struct watch {
 	struct watch_reader reader;
 	const struct ring *ring;
 	uint32_t queue;
-	uint64_t series; /* see add_discards() */
-	bool has_missed; /* reports were dropped */
-	bool is_over;	 /* the queue was removed, and that is reported */
+	uint64_t series;     /* see add_discards() */
+	bool has_missed;     /* reports were dropped */
+	bool is_over;	     /* the queue was removed, and that is reported */
+	bool has_resuming;   /* a parked key was reported as pending */
+	uint64_t recheck_ms; /* when the reader is to ask again; or 0 */
 
 	uint64_t *stuck; /* the ids of such keys, sorted */
 	size_t n_stuck;
@@ -131,7 +134,7 @@ static void add_submissions(const struct ring_key *key, struct text *out)
 	record_add_number(out, "served", a->n_served);
 }
 
-static void add_state(const struct watch *w, const struct ring_key *key,
+static void add_state(struct watch *w, const struct ring_key *key,
 		      struct text *out)
 {
 	if (key->state == RING_DONE) {
@@ -140,7 +143,10 @@ static void add_state(const struct watch *w, const struct ring_key *key,
 			record_add_string(out, "outcome", "skipped");
 		return;
 	}
-	if (key->state == RING_PARKED) {
+	bool is_resuming = ring_is_resuming(w->ring, key);
+
+	w->has_resuming |= is_resuming;
+	if (key->state == RING_PARKED && !is_resuming) {
 		record_add_string(out, "state", "parked");
 		add_failure(key, out);
 	} else if (key->state == RING_BLOCKED &&
@@ -356,6 +362,22 @@ void watch_on_change(struct watch *w, const struct ring_change *change)
 		report(w, key, NULL);
 }
 
+/* A key that was about to resume stays parked, without a change of its own, if its
+ * dependency is cancelled again. So the reader has to ask once more. */
+static uint64_t recheck_resuming(struct watch *w, uint64_t now_ms)
+{
+	if (!w->has_resuming)
+		return UINT64_MAX;
+	if (w->recheck_ms == 0)
+		w->recheck_ms = now_ms + RESUME_MS;
+	if (now_ms < w->recheck_ms)
+		return w->recheck_ms;
+	w->has_resuming = false;
+	w->recheck_ms = 0;
+	text_puts(output(w), "missed\n");
+	return UINT64_MAX;
+}
+
 uint64_t watch_tick(struct watch *w, uint64_t now_ms)
 {
 	const struct ring_queue *q = ring_queue_id(w->ring, w->queue);
@@ -368,9 +390,10 @@ uint64_t watch_tick(struct watch *w, uint64_t now_ms)
 	if (w->has_missed)
 		text_puts(output(w), "missed\n");
 	w->has_missed = false;
-	uint64_t stuck_ms = 0;
+	uint64_t recheck_ms = recheck_resuming(w, now_ms), stuck_ms = 0;
 	/* While the list is old, its keys may have been freed. */
 	size_t n_stuck = list_stuck(w, q, now_ms, &stuck_ms) ? w->n_stuck : 0;
 
-	return least(stuck_ms, report_counts(w, q, n_stuck, now_ms));
+	return least(least(stuck_ms, recheck_ms),
+		     report_counts(w, q, n_stuck, now_ms));
 }

@@ -317,6 +317,7 @@ size_t machine_key_after(const struct machine *k, const struct ring_key *key,
 const uint64_t *machine_list_blocked(struct machine *k, uint32_t queue,
 				     size_t *n);
 bool machine_is_stuck(struct machine *k, uint64_t id);
+bool machine_is_resuming(const struct machine *k, const struct ring_key *key);
 
 /* Does the policy of the queue let a key start? */
 bool machine_may_start(const struct machine *k, uint32_t queue);

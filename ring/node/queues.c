@@ -223,6 +223,11 @@ const uint64_t *ring_list_blocked(const struct ring *r, uint32_t queue,
 	return machine_list_blocked(r->keys, queue, n);
 }
 
+bool ring_is_resuming(const struct ring *r, const struct ring_key *key)
+{
+	return machine_is_resuming(r->keys, key);
+}
+
 bool ring_is_stuck(const struct ring *r, uint64_t id)
 {
 	return machine_is_stuck(r->keys, id);

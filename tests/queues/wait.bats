@@ -194,3 +194,24 @@ is_asleep() { # NAME
 	output_is <<<$'c0\nc1\nc2'
 	[ "$(ls "$M/queues/c/parked")" = unwanted ]
 }
+
+@test "a key has not failed while the retry of its dependency is on its way to it" {
+	batch_node
+	seq 40000 | ringfs submit -Q q --after q/ -
+	ringfs submit -Q other --after q/40000 last
+	ringfs cancel -Q q 1
+	wait_for 60 grep -qx 40000 "$RINGFS/queues/q/status/parked"
+	ringfs retry -Q q 1
+	start behind wait -Q other --timeout 2
+	run -124 ringfs wait -Q q --timeout 2 40000
+	ends behind 124
+
+	ringfs cancel -Q q 1
+	wait_for 60 grep -qx 40000 "$RINGFS/queues/q/status/parked"
+	ringfs submit -Q q unrelated
+	ringfs retry -Q q 1
+	start again wait -Q q 40000
+	wait_for 10 watches again
+	ringfs cancel -Q q 1
+	ends again 1
+}

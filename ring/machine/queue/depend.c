@@ -303,6 +303,18 @@ size_t machine_key_after(const struct machine *k, const struct ring_key *key,
 	return n;
 }
 
+bool machine_is_resuming(const struct machine *k, const struct ring_key *key)
+{
+	if (!key_is_suspended(key) || waits_in_vain(k, key))
+		return false;
+	const struct after *a = key_after(key);
+
+	for (uint32_t i = 0; i < a->n; i++)
+		if (is_open(k, a->edges[i].target, WAIT_RETRY))
+			return false;
+	return true;
+}
+
 /* A key that waits in vain is about to be parked. */
 static bool stays_blocked(const struct machine *k, const struct ring_key *key)
 {
@@ -318,9 +330,11 @@ static bool is_stuck(struct machine *k, struct ring_key *key)
 	while (end != NULL && stays_blocked(k, end) &&
 	       key_after(end)->walk != k->n_walks)
 		end = first_blocker(k, end);
-	bool result = end != NULL &&
-		      (stays_blocked(k, end) ? key_after(end)->is_stuck
-					     : end->state == RING_PARKED);
+	bool result =
+		end != NULL &&
+		(stays_blocked(k, end) ? key_after(end)->is_stuck
+				       : end->state == RING_PARKED &&
+						 !machine_is_resuming(k, end));
 
 	for (; key != end && key != NULL; key = first_blocker(k, key)) {
 		key_after(key)->walk = k->n_walks;
@@ -400,5 +414,5 @@ bool depend_load_end(struct machine *k, const struct ids *keys)
 void depend_finish(struct machine *k)
 {
 	sweep_finish(k);
-	waiters_finish(k);
+	dependencies_finish(k);
 }

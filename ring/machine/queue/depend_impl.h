@@ -69,7 +69,7 @@ void waiters_remove(struct machine *k, struct edge *e, enum wait wait);
 void waiters_tell(struct machine *k, size_t most);
 /* Restore the failures and rounds, when all keys are linked. */
 bool waiters_load(struct machine *k);
-void waiters_finish(struct machine *k);
+void dependencies_finish(struct machine *k);
 
 /* ---- sweep.c ---- */
 

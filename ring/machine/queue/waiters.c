@@ -288,7 +288,7 @@ static void forgive(struct machine *k, struct dependency *d)
 	review(k, d);
 }
 
-void waiters_finish(struct machine *k)
+void dependencies_finish(struct machine *k)
 {
 	struct dependency *d, *next;
 

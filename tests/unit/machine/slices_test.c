@@ -137,8 +137,8 @@ static void test_chain_cancels(void)
 	world_end("retries undo cancellations that are still on their way");
 }
 
-/* The frontier is faster than the failure, so the keys hear first that they have
- * nothing left to wait for. */
+/* The frontier is faster than the failure, so the last key hears first that it
+ * has nothing left to wait for. */
 static void test_chain_end(bool succeeds)
 {
 	world_begin(RING_LEVEL, RING_KEEP_S, 64);
@@ -161,6 +161,8 @@ static void test_chain_end(bool succeeds)
 	pass(0);
 	check_int(queue(q)->n_blocked, 0);
 	check_int(queue(q)->n_parked, succeeds ? 0 : DEPENDENTS);
+	check_int(key(other, "last")->state,
+		  succeeds ? RING_OFFERED : RING_PARKED);
 	world_end(
 		succeeds
 			? "a success closes many barriers"

@@ -376,6 +376,11 @@ uint64_t ring_ready_us(const struct ring *r, const struct ring_key *key)
 	abort();
 }
 
+bool ring_is_resuming(const struct ring *r, const struct ring_key *key)
+{
+	return false;
+}
+
 bool ring_is_stuck(const struct ring *r, uint64_t id)
 {
 	abort();
