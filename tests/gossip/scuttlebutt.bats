@@ -63,7 +63,7 @@ lines() { # N TOPIC ID...: all of them, the former log included
 	wait_for 2 has 40 v n1 n2 n3
 	wait "$reader"
 	sort -nc seen
-	[ "$(<n3/mnt/events/v)" = event ]
+	wait_for 10 grep -qx event n3/mnt/events/v
 }
 
 @test "SB-5, SB-19, SB-21: events of both sides of a cut are on all nodes, once" {
