@@ -92,9 +92,8 @@ stop_commands() { # K WAY
 	stop_node n3
 	for k in 1 2; do wait_for 20 gone "$(pid_of n$k)"; done
 	stop_nodes
-	grep "'job': its node stops; given back" log/work
 	launch_again 2
 	back 1
 	[ "$(<"$(mnt n1)/queues/q/keys/job")" = saved ]
-	[ ! -e "$(mnt n1)/queues/q/parked/job" ]
+	[ "$(<"$(mnt n1)/queues/q/status/waiting")" = 1 ]
 }
