@@ -504,6 +504,18 @@ const void *gossip_said(const struct gossip *g, const struct gossip_id *id,
 	return trait.value;
 }
 
+/* A dead member may have had our address. A stream to it would fail for ever, and
+ * this node would take itself for one that TCP does not reach. */
+static bool find_other(const struct gossip *g, const struct gossip_id *id,
+		       struct swim_view *out)
+{
+	struct swim_view self;
+
+	return g->phase == PHASE_MEMBER && swim_find(g->swim, id, out) &&
+	       swim_find(g->swim, &g->config.self, &self) &&
+	       !gossip_addr_equal(&out->facts->addr, &self.facts->addr);
+}
+
 int gossip_send(struct gossip *g, const struct gossip_id *to,
 		enum gossip_lane lane, const void *bytes, size_t len)
 {
@@ -511,8 +523,7 @@ int gossip_send(struct gossip *g, const struct gossip_id *to,
 
 	if (len > GOSSIP_MESSAGE_MAX)
 		return -EMSGSIZE;
-	if (g->phase != PHASE_MEMBER || gossip_id_equal(to, &g->config.self) ||
-	    !swim_find(g->swim, to, &view))
+	if (!find_other(g, to, &view))
 		return -EHOSTUNREACH;
 	int rc = net_send(g->net, &view.facts->addr, to, lane, NET_LAYER, bytes,
 			  len);
@@ -529,8 +540,7 @@ int gossip_dial(struct gossip *g, const struct gossip_id *to,
 {
 	struct swim_view view;
 
-	if (g->phase != PHASE_MEMBER || gossip_id_equal(to, &g->config.self) ||
-	    !swim_find(g->swim, to, &view))
+	if (!find_other(g, to, &view))
 		return -EHOSTUNREACH;
 	int rc = net_dial(g->net, &view.facts->addr, to, line);
 	return rc == -ENOBUFS ? -EAGAIN : rc;

@@ -329,3 +329,13 @@ lacking() { # ID KEY N: so many members lack the cluster's key
 	[ "$(ls "$(mnt n3)/keys" | wc -l)" = 80000 ]
 	wait_for 10 agree n1 n2 n3
 }
+
+@test "a node that replaces a voter at the same address does not call itself" {
+	cluster 3
+	stop_node n3
+	rm -r "$BATS_TEST_TMPDIR/n3/state"
+	member 3
+	wait_for 30 grep -q '^role *\(standby\|voter\)' "$(mnt n3)/peers/self"
+	sleep 2 # negative control
+	run -1 grep 'refused by us: own' "$(log_of n3)"
+}
