@@ -9,6 +9,7 @@
  *	the called side has closed, and goes over a new connection
  *	net_close(): the same when the queue is empty
  *
+ *	no answer to the first packet: it calls once more, and keeps the queue
  *	no answer, another member than expected, or refused: the queue is lost,
  *	  and so are new messages during a pause of 100 ms, which doubles
  *	the connection breaks: the queue is lost; the next message opens a new
@@ -28,6 +29,10 @@
 
 #define LIVED_MS 1000
 
+/* TCP repeats a lost SYN only after a second, which is most of a lease. So the
+ * first call gets this part of connect_ms; the second has time for a distant peer. */
+#define FIRST_CALL_PART 5
+
 struct message {
 	struct message *next;
 	uint8_t topic;
@@ -46,6 +51,7 @@ struct net_link {
 	size_t queued; /* bytes, as counted by cost() */
 	uint64_t failed_ms;
 	unsigned pause_ms; /* begins at failed_ms */
+	bool is_redial;	   /* the connection is a second call */
 };
 
 /* Get how much of the queue's limit a message uses. Even an empty one
@@ -81,7 +87,7 @@ static bool is_paused(const struct net_link *l)
 	return uv_now(l->n->config.loop) < l->failed_ms + l->pause_ms;
 }
 
-static void call(struct net_link *l)
+static void dial(struct net_link *l, bool is_redial)
 {
 	struct net *n = l->n;
 	struct net_conn *c = net_conn_create(n, &net_link_kind);
@@ -89,11 +95,18 @@ static void call(struct net_link *l)
 	c->peer = l->to;
 	c->link = l;
 	l->conn = c;
-	net_conn_wait(c, n->limits.connect_ms);
+	l->is_redial = is_redial;
+	net_conn_wait(c,
+		      n->limits.connect_ms / (is_redial ? 1 : FIRST_CALL_PART));
 	net_conn_call(c, n->config.seal,
 		      gossip_id_is_zero(&l->expect) ? NULL : &l->expect);
 	if (l->lane == GOSSIP_URGENT)
 		net_conn_repeat_soon(c);
+}
+
+static void call(struct net_link *l)
+{
+	dial(l, false);
 }
 
 static uint64_t hash_address(const struct gossip_addr *addr)
@@ -223,6 +236,11 @@ static void link_on_end(struct net_conn *c)
 	struct net_link *l = c->link;
 
 	l->conn = NULL;
+	if (c->rc == -ETIMEDOUT && !c->is_connected && !l->is_redial &&
+	    !l->n->is_closing) {
+		dial(l, true);
+		return;
+	}
 	if (c->rc == 0 && l->first != NULL && !l->n->is_closing) {
 		l->at = 0;
 		call(l);

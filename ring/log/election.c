@@ -164,7 +164,7 @@ static unsigned count_streams(const struct group *g)
 }
 
 /* Followers have nothing to say to each other, so their streams would be closed
- * when an election needs them; and one lost packet delays a new stream by a
+ * when an election needs them; and lost packets delay a new stream by up to a
  * second. The message says that this server does not read from the other. */
 static void keep_streams(struct group *g)
 {

@@ -301,6 +301,27 @@ static void test_try(void)
 	ok("a stream can be tried without a message");
 }
 
+/* The kernel drops a SYN while the listener's queue is full, and would repeat it
+ * only after connect_ms. */
+static void test_lost_syn(void)
+{
+	struct node *a = node_new(1), *b = node_new(2);
+
+	a->n->limits.connect_ms = 800;
+	check_int(listen(b->n->tcp_fd, 0), 0);
+	int filler = raw_connect(&b->addr);
+
+	check_int(net_send(a->n, &b->addr, NULL, GOSSIP_URGENT, NET_LAYER, "x",
+			   1),
+		  0);
+	await(b->n_messages + a->n_streams_failed > 0);
+	check_int(a->n_streams_failed, 0);
+	close(filler);
+	node_close(a);
+	node_close(b);
+	ok("after a lost SYN a link calls again, and keeps its queue");
+}
+
 static void test_pause(void)
 {
 	struct node *a = node_new(1), *b = node_new(2);
@@ -685,6 +706,7 @@ int main(void)
 	ok("a closed port at the other end is reported, with its address");
 	test_send_fails();
 	test_try();
+	test_lost_syn();
 	test_pause();
 	test_expect();
 	test_not_taken();
