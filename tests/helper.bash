@@ -140,7 +140,13 @@ in_request() { # PID: it waits for the answer of a daemon
 }
 
 in_flock() { # PID: returns whether its flock(1) waits for the lock
-	grep -q '^73 ' "/proc/$1/syscall" 2>/dev/null || in_request "$1"
+	local call
+	# A request may also be the one that opens the file.
+	if [ "$HOSTTYPE" = x86_64 ] && read -r call _ 2>/dev/null <"/proc/$1/syscall"; then
+		[ "$call" = 73 ]
+	else
+		in_request "$1"
+	fi
 }
 
 children_in_request() { # PID N: so many of its children do

@@ -118,8 +118,11 @@ can_claim() {
 @test "if the keys themselves fill the disk, they can be finished, and then there is room" {
 	small_disk 64M
 	start_node a
-	claim_until_refused 60000 f
-	[[ $refusal == *"No space left on device"* ]] || fail "said: $refusal"
+	for size in 60000 3000 0; do # a note is refused while a shorter one still fits
+		claim_until_refused $size "f$size-"
+		[[ $refusal == *"No space left on device"* ]] || fail "said: $refusal"
+		[ "$(<"$M/status/writable")" = 1 ] || break
+	done
 	grep -q "can be finished" "$M/status/reason"
 	(($(ls "$M/owned" | wc -l) > 100)) || fail "it is full too early"
 	rm "$M"/owned/*
