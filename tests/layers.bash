@@ -95,6 +95,7 @@ room ring/disk ring/ring.h
 room ring/machine ring/{ring,queues}.h ring/disk/store.h
 part ring/machine/queue
 room ring/log ring/ring.h ring/disk
+part ring/log/seed ring/ring.h ring/disk
 room ring/lease ring/ring.h
 room ring/common ring/{ring,queues,run,ring_impl}.h ring/machine ring/log/group.h \
 	ring/lease/lease.h
@@ -105,8 +106,8 @@ room ring ring/{settings,machine,common,leader,node} ring/log/group.h \
 	ring/lease/lease.h
 room ring/recover ring/{ring,queues}.h ring/machine ring/disk/{store,wal,witness}.h \
 	ring/log/group.h
-room ring/backup ring/{ring,queues,ring_impl}.h ring/machine/dump.h ring/log/seed.h
-room ring/migrate ring/{ring,queues}.h ring/machine/placement.h ring/disk ring/log/seed.h
+room ring/backup ring/{ring,queues,ring_impl}.h ring/machine/dump.h ring/log/seed/seed.h
+room ring/migrate ring/{ring,queues}.h ring/machine/placement.h ring/disk ring/log/seed/seed.h
 
 room fs/text ring/ring.h
 room fs/log fs/text
@@ -171,7 +172,7 @@ complain "these folders have no line here" "$(
 
 only_in 'raft(\.h|/)' 'ring/log/(group_impl|wire)\.h'
 complain "only ring/log/libraft.c may look into struct raft" "$(
-	grep -nE 'g->raft\.|struct raft \*[a-z_]+ =' ring/log/*.[ch] |
+	grep -nE 'g->raft\.|struct raft \*[a-z_]+ =' ring/log/{,seed/}*.[ch] |
 		grep -v '^ring/log/libraft\.c:'
 )"
 only_in lmdb 'fs/migrate/table\.c'

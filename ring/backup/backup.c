@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "gossip/base/mem.h"
-#include "ring/log/seed.h"
+#include "ring/log/seed/seed.h"
 #include "ring/machine/dump.h"
 #include "ring/ring_impl.h"
 

@@ -29,6 +29,10 @@
 #include "ring/disk/store.h"
 #include "ring/ring.h"
 
+/* The term of a seed (seed/seed.h). In every other log only entry 1 has this term,
+ * because the first leader begins a new one. So moved.c can tell a seed. */
+#define SEED_TERM 1
+
 struct group;
 struct machine; /* the caller's; it is only passed on here */
 

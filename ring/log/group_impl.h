@@ -19,6 +19,7 @@
  *   post.c      messages, which wait for the votes before them
  *   moved.c     a log that may be a copy, or has forked
  *   machine.c   the caller's machine, and what the store says of its snapshot
+ *   backlog.c   committed entries that a follower has yet to apply
  *   peers.c     the other servers, as they are known here
  *   libraft.c   the library's private fields, and its faults
  *   fail.c      log lines, and failures
@@ -373,6 +374,8 @@ const uint8_t *group_entry_bytes(const struct raft_buffer *b, size_t *len);
 int group_load_machine(const struct group *g, struct store *s,
 		       struct machine **out, struct buf *snapshot,
 		       char *errmsg);
+
+/* ---- backlog.c ---- */
 
 /* Handle an AppendEntries from p, and take its memory. */
 void group_backlog_recv(struct group *g, struct peer *p,

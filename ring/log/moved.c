@@ -46,7 +46,6 @@
 #include "gossip/base/mem.h"
 #include "gossip/base/util.h"
 #include "ring/disk/witness.h"
-#include "ring/log/seed.h"
 
 #define HEARD_MS    1000 /* after a longer break, a leader is heard anew */
 #define REFUTED_MS  2000

@@ -9,7 +9,7 @@
 
 #include "gossip/base/util.h"
 #include "ring/disk/wal.h"
-#include "ring/log/seed.h"
+#include "ring/log/seed/seed.h"
 #include "ring/migrate/old.h"
 
 /* The consensus library's types of entries. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Servers whose logs begin with different seeds, as after `ringfs migrate`. */
-#include "ring/log/seed.h"
+#include "ring/log/seed/seed.h"
 #include "ring/log/wire.h"
 #include "tests/unit/log/group_rig.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "ring/log/seed.h"
+#include "ring/log/seed/seed.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -7,11 +7,8 @@
 #define RING_LOG_SEED_H
 
 #include "ring/disk/store.h"
+#include "ring/log/group.h"
 #include "ring/ring.h"
-
-/* The term of such a snapshot. In every other log only entry 1 has this term,
- * because the first leader begins a new one. So moved.c can tell a seed. */
-#define SEED_TERM 1
 
 struct group_seed {
 	const char *dir; /* has neither a log nor a store */
