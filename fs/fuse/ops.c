@@ -396,6 +396,8 @@ static void on_write(fuse_req_t req, fuse_ino_t ino, const char *bytes,
 	} else if (n.in->which == TREE_CTL &&
 		   permit_queue(req, n.queue, PERMIT_WRITE) != 0) {
 		fuse_reply_err(req, EACCES); /* it was opened before a chmod */
+	} else if (off < 0) {
+		fuse_reply_err(req, EFBIG); /* off + size would wrap around */
 	} else {
 		struct call *c = call_on(req, CALL_WRITE, &n, fi);
 

@@ -177,6 +177,7 @@ static void test_room(void)
 	check_int(error, ENOSPC);
 	check_int(at, 8 << 20);
 	check_int(rig_pwrite(r, &f, "x", 1, INT64_MAX), ENOSPC);
+	check_int(rig_pwrite(r, &f, "x", 1, UINT64_MAX), EFBIG);
 	rig_close(r, &f);
 	check_int(move(r, KEYS, ".his", KEYS, "his"), EFBIG);
 	rig_destroy(r);
