@@ -401,7 +401,7 @@ enum ring_op_type {
 			    * EINVAL */
 	RING_REMOVE_QUEUE, /* 0; ENOENT; ENOTEMPTY: it has unfinished keys */
 	RING_SET_POLICY,   /* id: an enum ring_policy; token: the value. 0;
-			    * ENOENT, EINVAL */
+			    * ENOENT, EINVAL. RING_TOP has only a patience */
 	RING_DEMAND,	   /* private to ring/: this node wants token more keys
 			    * for this user, and id fewer */
 	/* Wait until this caller has taken the next key of the queue. It must be

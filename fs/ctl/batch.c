@@ -61,6 +61,8 @@ static const struct verb {
 	 "park K; if it runs, ask its worker to stop first"},
 	{"memory", BATCH_MEMORY, false, "memory MIB",
 	 "limit the memory that all keys take on each node"},
+	{"patience", BATCH_PATIENCE, false, "patience TIME|none",
+	 "so long without a worker is no warning at the top level"},
 	{"join", BATCH_ADMIN, false, "join ADDR:PORT",
 	 "contact the member at this address"},
 	{"leave", BATCH_ADMIN, false, "leave [force]",

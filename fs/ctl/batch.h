@@ -55,9 +55,10 @@ enum batch_verb {
 	BATCH_LET,  /* let go of a key of release/ */
 	BATCH_SET,  /* set attributes; only as a record */
 	BATCH_CANCEL,
-	BATCH_FORCE,  /* finish, whichever node holds it */
-	BATCH_MEMORY, /* limit the memory of all keys; the name is a number */
-	BATCH_ADMIN,  /* a verb about the node: see item.admin */
+	BATCH_FORCE,	/* finish, whichever node holds it */
+	BATCH_MEMORY,	/* limit the memory of all keys; the name is a number */
+	BATCH_PATIENCE, /* that of the top level; the name is its value */
+	BATCH_ADMIN,	/* a verb about the node: see item.admin */
 };
 
 /* A request about one key. */

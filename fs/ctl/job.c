@@ -61,6 +61,7 @@ static const struct act {
 	[BATCH_PARK] = {RING_PARK,
 			1u << RING_VIEW_OWNED | 1u << RING_VIEW_RECOVER},
 	[BATCH_MEMORY] = {RING_MEMORY, 0},
+	[BATCH_PATIENCE] = {RING_SET_POLICY, 0},
 	[BATCH_OPEN] = {RING_LET, 1u << RING_VIEW_KEYS},
 	[BATCH_LET] = {RING_LET, 1u << RING_VIEW_RELEASE},
 	[BATCH_SET] = {RING_SET, 1u << RING_VIEW_KEYS},
@@ -73,10 +74,25 @@ static bool makes_key(const struct batch_item *item)
 	       item->verb == BATCH_OFFER || item->verb == BATCH_ONCE;
 }
 
+static bool is_setting(const struct batch_item *item)
+{
+	return item->verb == BATCH_MEMORY || item->verb == BATCH_PATIENCE;
+}
+
 /* Is it about a key that must be there? */
 static bool needs_key(const struct batch_item *item)
 {
-	return !makes_key(item) && item->verb != BATCH_MEMORY;
+	return !makes_key(item) && !is_setting(item);
+}
+
+static int parse_patience(const struct ring *r, const struct batch_item *item,
+			  uint64_t *out)
+{
+	char why[RING_ERRMSG_SIZE];
+
+	if (ring_policy_level(RING_POLICY_PATIENCE) > ring_level(r))
+		return -EPROTONOSUPPORT;
+	return ring_policy_parse(RING_POLICY_PATIENCE, item->name, out, why);
 }
 
 static bool shown_in(const struct ring *r, const struct ring_key *key,
@@ -101,8 +117,10 @@ static bool hastens(const struct batch_item *item, const struct ring_key *key)
 static int check_item(const struct call *c, const struct batch_item *item,
 		      bool makes)
 {
-	if (item->verb == BATCH_MEMORY && item->is_in_queue)
+	if (is_setting(item) && item->is_in_queue)
 		return -EINVAL;
+	if (item->verb == BATCH_PATIENCE && item->rc == 0)
+		return parse_patience(c->tree->ring, item, &(uint64_t){0});
 	if (item->rc != 0 || !needs_key(item))
 		return item->rc;
 	if (item->verb == BATCH_ADMIN)
@@ -244,6 +262,10 @@ static void fill_ops(const struct call *c, const struct batch_item *item,
 
 	if (item->verb == BATCH_MEMORY)
 		op[0].token = xattr_number(item->name, item->len);
+	if (item->verb == BATCH_PATIENCE) {
+		op[0].id = RING_POLICY_PATIENCE;
+		parse_patience(c->tree->ring, item, &op[0].token);
+	}
 	if (key == NULL) {
 		op[0].args.queue = c->queue;
 		return;

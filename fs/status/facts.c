@@ -391,6 +391,12 @@ void facts_put_worker_reason(const struct facts *f, struct text *out)
 	if (n > 0)
 		text_puts(out, " (if that is meant: ringfs queue Q "
 			       "patience=none)");
+	if (f->top_unstaffed_s > ring_patience_s(f->top_patience))
+		text_printf(out,
+			    "%skeys have had no worker at the top level for %s "
+			    "(if that is meant: echo patience none >ctl)",
+			    n++ > 0 ? "; " : "",
+			    duration_round((double)f->top_unstaffed_s, time));
 	if (f->top_bars.n > 0) {
 		text_puts(out, n++ > 0 ? "; " : "");
 		text_puts(out, "keys of the top level");

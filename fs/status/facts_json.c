@@ -425,15 +425,19 @@ static void set_states(struct json *j, const struct facts_counts *counts)
 	set_numbers(j, numbers);
 }
 
+static void set_policy_value(struct json *j, enum ring_policy p, uint64_t value)
+{
+	char text[RING_POLICY_SIZE];
+
+	ring_policy_text(p, value, text);
+	set_word(j, ring_policy_names[p], text);
+}
+
 static void set_policy(struct json *j, const struct ring_queue *q)
 {
-	char value[RING_POLICY_SIZE];
-
 	begin(j, "policy", "{");
-	for (enum ring_policy p = 0; p < RING_N_POLICIES; p++) {
-		ring_policy_text(p, q->policy[p], value);
-		set_word(j, ring_policy_names[p], value);
-	}
+	for (enum ring_policy p = 0; p < RING_N_POLICIES; p++)
+		set_policy_value(j, p, q->policy[p]);
 	end(j, "}");
 }
 
@@ -574,6 +578,8 @@ static void set_work(struct json *j, const struct facts *f)
 	begin(j, "top_level", "{");
 	set_states(j, &f->top);
 	set_bars(j, f, &f->top_bars);
+	if (f->top_patience != 0)
+		set_policy_value(j, RING_POLICY_PATIENCE, f->top_patience);
 	end(j, "}");
 	begin(j, "queues", "[");
 	for (size_t i = 0; i < f->n_queues; i++) {

@@ -184,7 +184,9 @@ static void count(struct machine *k, struct queue *q,
 		k->n_offered += (size_t)n;
 	if (was->stage == STAGE_JOBS)
 		q->pub.n_running += (uint32_t)n;
-	if (was->stage == STAGE_JOBS && n < 0)
+	if (was->is_taken)
+		q->pub.n_taken += (uint32_t)n;
+	if ((was->stage == STAGE_JOBS || was->is_taken) && n < 0)
 		q->pub.staffed_us = k->wall_us;
 	if (was->is_restarting)
 		q->n_restarting += (uint32_t)n;

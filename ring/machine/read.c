@@ -159,8 +159,33 @@ const struct ring_queue *machine_next_queue(const struct machine *k,
 	return q != NULL ? &q->pub : NULL;
 }
 
+/* Get the earlier of us and the time since when key can be taken. */
+static uint64_t earlier_offer_us(uint64_t us, const struct ring_key *key)
+{
+	if (key == NULL || order_since_ms(key) == UINT64_MAX)
+		return us;
+	return least(us, key->since_us + key->backoff_ms * UINT64_C(1000));
+}
+
+/* The open offers have no order, so only some of them are looked at. */
+static uint64_t oldest_offer_us(const struct machine *k)
+{
+	const struct ids *open = &k->top.stages[STAGE_OPEN];
+	uint64_t us = UINT64_MAX;
+
+	for (uint32_t i = 0; i < k->n_nodes; i++)
+		if (k->nodes[i] != NULL)
+			us = earlier_offer_us(
+				us, order_first(k, &k->nodes[i]->offered));
+	for (size_t i = 0; i < least(open->n, RING_WINDOW); i++)
+		us = earlier_offer_us(us, machine_find_id(k, open->at[i]));
+	return us != UINT64_MAX ? us : 0;
+}
+
 uint64_t machine_oldest_us(const struct machine *k, uint32_t queue)
 {
+	if (queue == RING_TOP)
+		return oldest_offer_us(k);
 	const struct queue *q = queue_live(k, queue);
 	const struct ring_key *key =
 		q != NULL ? order_first(k, &q->by_age) : NULL;

@@ -65,7 +65,8 @@ enum meta_tag {
 	META_SUSPECTS = 15,  /* of the top level */
 	META_PROLONGATION = 16,
 	META_PROLONG_MS = 17,
-	META_GROUPS = 32, /* see groups.c; the hash has their sum instead */
+	META_PATIENCE = 18, /* of the top level */
+	META_GROUPS = 32,   /* see groups.c; the hash has their sum instead */
 };
 
 /* ---- To the store ---- */
@@ -177,10 +178,13 @@ static void put_tail(struct buf *b, const struct machine *k)
 	field_put_nested(b, META_SETTINGS, &settings);
 	free(settings.base);
 	put_queues(b, k);
-	if (k->prolongation == 0)
-		return;
-	field_put_number(b, META_PROLONGATION, k->prolongation);
-	field_put_number(b, META_PROLONG_MS, k->prolong_ms);
+	if (k->prolongation != 0) {
+		field_put_number(b, META_PROLONGATION, k->prolongation);
+		field_put_number(b, META_PROLONG_MS, k->prolong_ms);
+	}
+	if (k->top.pub.policy[RING_POLICY_PATIENCE] != 0)
+		field_put_number(b, META_PATIENCE,
+				 k->top.pub.policy[RING_POLICY_PATIENCE]);
 }
 
 static void put_groups(struct buf *b, const struct machine *k)
@@ -528,6 +532,9 @@ static bool get_queues(struct bytes_in *r, struct field f, struct machine *k)
 		k->top.pub.n_discarded = field_number(r, f, UINT64_MAX);
 	else if (f.tag == META_SUCCEEDED)
 		k->top.pub.n_succeeded = field_number(r, f, UINT64_MAX);
+	else if (f.tag == META_PATIENCE)
+		k->top.pub.policy[RING_POLICY_PATIENCE] =
+			field_number(r, f, UINT64_MAX);
 	else if (f.tag == META_SUSPECTS)
 		return suspects_get(f.value, k, &k->top);
 	else if (f.tag == META_FORMER)

@@ -174,6 +174,31 @@ only_named() { [ "$(ls "$M/queues")" = named ]; }
 	[ "${lines[*]}" = "1 1 1 1" ]
 }
 
+@test "so are keys of the top level, but not claims, nor keys behind a busy worker" {
+	small_node
+	echo patience 1s >"$M/ctl"
+	touch "$M/keys/claimed"
+	sleep 2
+	checks 0
+	ringfs submit j k
+	wait_for 20 checks 1
+	says 'worker_reason keys have had no worker at the top level for [0-9]* s (.*'
+	echo patience none >"$M/ctl"
+	checks 0
+	run -1 bash -c 'echo patience soon >"$0"' "$M/ctl"
+	mkdir "$M/queues/q"
+	run -1 bash -c 'echo patience 1s >"$0"' "$M/queues/q/ctl"
+	stop_node a
+	start_node a
+	[ "$(jq -r .top_level.patience "$M/status/json")" = none ]
+	echo patience 1s >"$M/ctl"
+	wait_for 20 checks 1
+	start worker work -j1 -- sh -c 'echo >>ran; read -r _ <>never'
+	wait_for 20 ran 1
+	sleep 2
+	checks 0
+}
+
 @test "status speaks of refusals only when the memory is full" {
 	small_node
 	seq -f j%.0f 32 | ringfs submit -Q app --note-file note -

@@ -504,12 +504,28 @@ static int op_set_policy(struct machine *k, struct queue *q,
 	return 0;
 }
 
+/* The settings are the policy of the top level, except for its patience. */
+static int op_on_top(struct machine *k, const struct entry_op *op)
+{
+	if (op->type != RING_SET_POLICY || op->id != RING_POLICY_PATIENCE ||
+	    ring_policy_level(RING_POLICY_PATIENCE) > k->level)
+		return -ENOENT;
+	if (!op->as_owner)
+		return -EPERM;
+	if (!ring_policy_is_valid(RING_POLICY_PATIENCE, op->token))
+		return -EINVAL;
+	k->top.pub.policy[RING_POLICY_PATIENCE] = op->token;
+	return 0;
+}
+
 int queues_op(struct machine *k, uint32_t node, const struct entry_op *op)
 {
 	struct queue *q = queue_live(k, op->args.queue);
 
-	if (q == NULL || q == &k->top)
+	if (q == NULL)
 		return -ENOENT;
+	if (q == &k->top)
+		return op_on_top(k, op);
 	queue_touch(k, q);
 	if (op->type == RING_DEMAND)
 		return op_demand(k, q, node, op);

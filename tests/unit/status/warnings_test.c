@@ -119,6 +119,16 @@ static void test_workers(void)
 	mail.policy[RING_POLICY_PATIENCE] = RING_PATIENCE_NONE;
 	says(facts_put_worker_reason, "");
 	ok("a minute without a worker is a warning, unless that is meant");
+
+	f.top_unstaffed_s = 60;
+	says(facts_put_worker_reason, "");
+	f.top_unstaffed_s++;
+	says(facts_put_worker_reason,
+	     "keys have had no worker at the top level for 61 s (if that is "
+	     "meant: echo patience none >ctl)");
+	f.top_patience = RING_PATIENCE_NONE;
+	says(facts_put_worker_reason, "");
+	ok("so it is at the top level");
 }
 
 int main(void)
