@@ -34,7 +34,12 @@ int db_err(sqlite3 *db, int rc)
 	case SQLITE_LOCKED:
 		return -EAGAIN;
 	case SQLITE_READONLY:
-		return -EROFS;
+		/* db_open() has opened the file for writing, so without a more
+		 * exact cause it is the header that forbids it. */
+		return db != NULL && sqlite3_extended_errcode(db) ==
+					       SQLITE_READONLY
+			       ? -EUCLEAN
+			       : -EROFS;
 	case SQLITE_IOERR:
 	case SQLITE_CANTOPEN:
 		return err == EDQUOT ? -ENOSPC : err > 0 ? -err : -EIO;

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 
+#include "gossip/base/db.h"
 #include "gossip/base/util.h"
 #include "tests/unit/scratch.h"
 
@@ -229,11 +230,24 @@ static void test_damage(void)
 
 	check_int(write_all(fd, path, strlen(path)), 0);
 	close(fd);
-	free(path);
 	check_int(read_all(1, 1).state, OUTPUT_UNREADABLE);
 	check_int(write_whole(1, 1, 10), 0);
 	check_int(read_all(1, 1).state, OUTPUT_WHOLE);
 	ok("a damaged file is made anew");
+
+	sqlite3 *db;
+
+	use_store(NULL);
+	check_int(db_open(path, &db), 0);
+	sqlite3_close(db); /* This moves the log into the file. */
+	fd = open(path, O_WRONLY | O_CLOEXEC);
+	check_int(pwrite(fd, "\3", 1, 18), 1); /* SQLite's write version */
+	close(fd);
+	free(path);
+	check_int(write_whole(2, 1, 10), -EUCLEAN);
+	check_int(write_whole(3, 1, 10), 0);
+	check_int(read_all(3, 1).state, OUTPUT_WHOLE);
+	ok("so is one whose header forbids writing");
 }
 
 static void test_small_disk(void)
