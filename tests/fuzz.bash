@@ -35,8 +35,8 @@ fuzz_one() { # NAME: its TAP line goes to build/fuzz/NAME.tap
 			build/fuzz/"$name".log)
 		echo "ok - $name: $runs inputs in $seconds s"
 	else
-		tail -n 40 build/fuzz/"$name".log
 		echo "not ok - $name"
+		tail -n 60 build/fuzz/"$name".log | sed 's/^/# /'
 	fi >build/fuzz/"$name".tap
 }
 export -f fuzz_one
