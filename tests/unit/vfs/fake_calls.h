@@ -353,7 +353,8 @@ bool ring_shards(const struct ring *r, uint32_t queue, struct ring_shards *out)
 
 uint64_t ring_oldest_us(const struct ring *r, uint32_t queue)
 {
-	abort();
+	assert(queue == RING_TOP);
+	return 0; /* No time passes here. */
 }
 
 uint64_t ring_clock_us(const struct ring *r)
