@@ -39,8 +39,7 @@ struct ring_queue {
 	uint32_t n_retrying; /* of the delayed ones, those in a back-off */
 	uint32_t n_blocked;  /* for other keys */
 	uint32_t n_running, n_parked, n_done;
-	uint32_t n_taken; /* of the top level: see ring_key_is_taken() */
-	uint32_t n_idle;  /* workers that wait; with n_running, all workers */
+	uint32_t n_idle; /* workers that wait; with n_running, all workers */
 	/* Since the queue was made: keys that have succeeded, and attempts that
 	 * have failed. */
 	uint64_t n_succeeded, n_failed;
@@ -59,8 +58,6 @@ struct ring_queue {
 	 * forgotten early; 0: there is none. */
 	uint64_t stripped_us, evicted_us;
 	uint64_t n_evicted;
-	/* When it last lost a worker; 0: not since this replica was loaded. */
-	uint64_t staffed_us;
 	/* From feature level 4 on: how many have ended, and their total time. */
 	struct {
 		uint64_t n, ms;
@@ -122,8 +119,12 @@ const struct ring_queue *ring_next_queue(const struct ring *r,
 					 const struct ring_queue *q);
 
 /* Get the wall clock time since when the key that has waited longest for a
- * worker has waited; 0: none waits. At the top level, it may be a later time. */
+ * worker has waited; 0: none waits. */
 uint64_t ring_oldest_us(const struct ring *r, uint32_t queue);
+
+/* Get the wall clock time since when keys have waited without a worker that does
+ * them; 0: they have one, or none waits. */
+uint64_t ring_unstaffed_us(const struct ring *r, uint32_t queue);
 
 /* Get the leader's wall clock in the last entry that was applied here. */
 uint64_t ring_clock_us(const struct ring *r);

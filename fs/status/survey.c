@@ -48,25 +48,21 @@ static uint64_t age_s(uint64_t since_us, uint64_t now_us)
 	return (now_us - least(since_us, now_us)) / 1000000;
 }
 
-/* Get for how long the keys that wait in q have had no worker. */
-static uint64_t unstaffed_s(const struct ring *r, const struct ring_queue *q)
+static uint64_t unstaffed_s(const struct ring *r, uint32_t queue)
 {
-	uint64_t oldest_us = ring_oldest_us(r, q->id), now_us = wall_us();
+	uint64_t us = ring_unstaffed_us(r, queue);
 
-	if (oldest_us == 0)
-		return 0;
-	return least(age_s(oldest_us, now_us), age_s(q->staffed_us, now_us));
+	return us != 0 ? age_s(us, wall_us()) : 0;
 }
 
-/* The keys of the top level that wait or run are kept by node. The log does not
- * know its idle workers, but these would have taken the keys. */
+/* The keys of the top level that wait or run are kept by node. */
 static void count_top(struct facts *f, const struct ring *r)
 {
 	const struct ring_queue *top = ring_queue_id(r, RING_TOP);
 
 	f->top = counts_of(top);
 	f->top_patience = top->policy[RING_POLICY_PATIENCE];
-	f->top_unstaffed_s = top->n_taken == 0 ? unstaffed_s(r, top) : 0;
+	f->top_unstaffed_s = unstaffed_s(r, RING_TOP);
 	f->top_bars.n = ring_bars(r, RING_TOP, f->top_bars.at, FACTS_BARS);
 	f->top.running = 0;
 	f->top.waiting = count(r, RING_VIEW_RECOVER, RING_NONE);
@@ -132,7 +128,7 @@ void facts_add_queue(struct facts *f, const struct ring *r,
 	if (oldest_us != 0)
 		out->oldest_s = age_s(oldest_us, now_us);
 	if (strcmp(out->state, "no-worker") == 0)
-		out->unstaffed_s = unstaffed_s(r, q);
+		out->unstaffed_s = unstaffed_s(r, q->id);
 	out->remembers_s = q->policy[RING_POLICY_KEEP];
 	if (q->evicted_us != 0)
 		out->remembers_s =

@@ -172,11 +172,12 @@ static void classify(const struct machine *k, struct ring_key *key)
 		key, key->state == RING_DONE && find_pin(k, key->id) != NULL);
 }
 
-/* Bring the counts up to date: a key has come to be as was describes it (n = 1),
+/* Bring the counts up to date: key has come to be as was describes it (n = 1),
  * or is so no longer (n = -1). */
-static void count(struct machine *k, struct queue *q,
+static void count(struct machine *k, const struct ring_key *key,
 		  const struct machine_was *was, int n)
 {
+	struct queue *q = queue_of(k, key);
 	const struct ids *s = q->stages;
 	struct node *node = node_at(k, was->holder);
 
@@ -185,9 +186,9 @@ static void count(struct machine *k, struct queue *q,
 	if (was->stage == STAGE_JOBS)
 		q->pub.n_running += (uint32_t)n;
 	if (was->is_taken)
-		q->pub.n_taken += (uint32_t)n;
+		q->staffing.n_taken += (uint32_t)n;
 	if ((was->stage == STAGE_JOBS || was->is_taken) && n < 0)
-		q->pub.staffed_us = k->wall_us;
+		staffing_on_leave(k, q, key);
 	if (was->is_restarting)
 		q->n_restarting += (uint32_t)n;
 	if (was->holder != RING_NONE)
@@ -219,7 +220,7 @@ void index_list(struct machine *k, struct ring_key *key)
 
 	for (enum list_kind kind = 0; kind < N_LISTS; kind++)
 		list_add(k, list_of(k, kind, key, &now), key);
-	count(k, queue_of(k, key), &now, 1);
+	count(k, key, &now, 1);
 	index_pin_after(k, key, 1);
 }
 
@@ -229,7 +230,7 @@ void index_remove(struct machine *k, struct ring_key *key)
 
 	for (enum list_kind kind = 0; kind < N_LISTS; kind++)
 		list_remove(k, list_of(k, kind, key, &now), key);
-	count(k, queue_of(k, key), &now, -1);
+	count(k, key, &now, -1);
 	index_pin_after(k, key, -1);
 	table_remove(&k->by_name, key);
 	table_remove(&k->by_id, key);
@@ -252,8 +253,8 @@ void index_move(struct machine *k, struct ring_key *key,
 			order_settle(k, to, key);
 		}
 	}
-	count(k, queue_of(k, key), was, -1);
-	count(k, queue_of(k, key), &now, 1);
+	count(k, key, was, -1);
+	count(k, key, &now, 1);
 }
 
 void index_restage(struct machine *k, struct ring_key *key)

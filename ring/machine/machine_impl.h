@@ -19,6 +19,7 @@
  * depend.c*   keys that wait for other keys; with sweep.c*, waiters.c*
  * index.c     the lists that keys stand in
  * queues.c*   queues, their policy, and the demand of their workers
+ * staffing.c* since when keys have had no worker
  * suspects.c  whose fault a failure is: the key's or the node's
  * fail.c      what counts as a failure, and its back-off
  * groups.c*   the groups of a queue, and which ready key is the next
@@ -355,8 +356,19 @@ struct groups {
 	uint64_t turn; /* of the keys without a group, while there are groups */
 };
 
+/* What staffing.c knows of a queue's workers. The times are wall clock. */
+struct staffing {
+	uint32_t n_taken;    /* of the top level: see ring_key_is_taken() */
+	uint64_t left_us;    /* when a worker has left, or let go of a key */
+	uint64_t claimed_us; /* of that key, at the top level */
+	/* A streak of returned keys: the first and the last return, and how many
+	 * attempts had ended by then. */
+	uint64_t streak_us, returned_us, n_ended;
+};
+
 struct queue {
 	struct ring_queue pub;
+	struct staffing staffing;
 	struct suspects suspects;
 	struct groups groups;
 	bool is_removed;  /* but done keys are left */
@@ -661,6 +673,16 @@ int queues_op(struct machine *k, uint32_t node, const struct entry_op *op);
 /* The life of node is over, or it drains: drop its demands. */
 void queues_on_life(struct machine *k, uint32_t node);
 void queues_finish(struct machine *k);
+
+/* staffing.c */
+/* A worker of q has let go of key; NULL: one no longer waits for any. */
+void staffing_on_leave(const struct machine *k, struct queue *q,
+		       const struct ring_key *key);
+/* A worker has given a key back, without a failure. */
+void staffing_on_return(const struct machine *k, struct queue *q);
+/* Get ring_unstaffed_us(), if the oldest key has waited since oldest_us. */
+uint64_t staffing_lacks_since_us(const struct machine *k, const struct queue *q,
+				 uint64_t oldest_us);
 
 /* index.c */
 void index_name(struct machine *k, struct ring_key *key); /* the tables only */

@@ -538,6 +538,8 @@ static int op_return(struct act *a)
 	key_begin(a->k, a->key, &was);
 	if (!end_cancelled(a) && !end_postponed(a))
 		offer_again(a, 0);
+	if (!is_new)
+		staffing_on_return(a->k, queue_of(a->k, a->key));
 	a->key->reason = is_new ? RING_SUBMITTED : RING_GIVEN_BACK;
 	schedule_end(a->k, a->key, &was, false);
 	return 0;

@@ -184,13 +184,23 @@ static uint64_t oldest_offer_us(const struct machine *k)
 
 uint64_t machine_oldest_us(const struct machine *k, uint32_t queue)
 {
-	if (queue == RING_TOP)
-		return oldest_offer_us(k);
 	const struct queue *q = queue_live(k, queue);
 	const struct ring_key *key =
 		q != NULL ? order_first(k, &q->by_age) : NULL;
 
 	return key != NULL ? key->since_us : 0;
+}
+
+uint64_t machine_unstaffed_us(const struct machine *k, uint32_t queue)
+{
+	const struct queue *q = queue_live(k, queue);
+
+	if (q == NULL)
+		return 0;
+	return staffing_lacks_since_us(k, q,
+				       q == &k->top
+					       ? oldest_offer_us(k)
+					       : machine_oldest_us(k, queue));
 }
 
 bool machine_may_start(const struct machine *k, uint32_t queue)

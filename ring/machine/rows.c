@@ -576,7 +576,10 @@ static int get_tagged(struct bytes_in *r, struct machine *k)
 			return -EBADMSG;
 	}
 	ring_settings_add(&k->settings, &settings, 1);
-	return bad_unless(k->level > 1);
+	return bad_unless(
+		k->level > 1 &&
+		ring_policy_is_valid(RING_POLICY_PATIENCE,
+				     k->top.pub.policy[RING_POLICY_PATIENCE]));
 }
 
 int machine_load_meta(struct machine *k, const void *meta, size_t len)

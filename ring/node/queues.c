@@ -145,6 +145,11 @@ uint64_t ring_oldest_us(const struct ring *r, uint32_t queue)
 	return machine_oldest_us(r->keys, queue);
 }
 
+uint64_t ring_unstaffed_us(const struct ring *r, uint32_t queue)
+{
+	return machine_unstaffed_us(r->keys, queue);
+}
+
 uint64_t ring_clock_us(const struct ring *r)
 {
 	return machine_wall_us(r->keys);

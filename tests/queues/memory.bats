@@ -199,6 +199,41 @@ only_named() { [ "$(ls "$M/queues")" = named ]; }
 	checks 0
 }
 
+@test "a worker that cannot run its command counts as none" {
+	small_node
+	printf '#!/bin/sh\necho >>ran\n' >job
+	chmod +x job
+	echo patience 7s >"$M/ctl" # a worker rests for 5 s
+	ringfs queue mail patience=7s
+	start top work -- "$PWD/job"
+	start mail work -Q mail -- "$PWD/job"
+	ringfs submit first
+	ringfs submit -Q mail first
+	wait_for 20 ran 2
+	mv job away
+	ringfs submit k
+	ringfs submit -Q mail k
+	wait_for 30 says 'worker_reason keys have had no worker in mail .* at the top level .*'
+	mv away job
+	wait_for 20 ran 4
+	wait_for 20 checks 0
+}
+
+@test "nor does one that takes only other keys" {
+	small_node
+	echo patience 2s >"$M/ctl"
+	start worker work --only 'a*' -- true
+	ringfs submit b
+	is_warned_beside_work() {
+		ringfs submit "a${EPOCHREALTIME/./}"
+		sleep 0.2
+		checks 1
+	}
+	wait_for 30 is_warned_beside_work
+	ringfs work --once -- true
+	checks 0
+}
+
 @test "status speaks of refusals only when the memory is full" {
 	small_node
 	seq -f j%.0f 32 | ringfs submit -Q app --note-file note -

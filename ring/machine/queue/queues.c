@@ -163,7 +163,7 @@ static void demand_set(struct machine *k, struct queue *q, struct demand *d,
 	if (!k->loading)
 		queue_note_activity(k, q);
 	if (n < d->n)
-		q->pub.staffed_us = k->wall_us;
+		staffing_on_leave(k, q, NULL);
 	q->pub.n_idle += n - d->n;
 	d->n = n;
 	if (n > 0)

@@ -353,6 +353,11 @@ bool ring_shards(const struct ring *r, uint32_t queue, struct ring_shards *out)
 
 uint64_t ring_oldest_us(const struct ring *r, uint32_t queue)
 {
+	abort();
+}
+
+uint64_t ring_unstaffed_us(const struct ring *r, uint32_t queue)
+{
 	assert(queue == RING_TOP);
 	return 0; /* No time passes here. */
 }

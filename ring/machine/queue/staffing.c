@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: MIT */
+/* Since when the keys of a queue have waited without a worker.
+ *
+ * The time begins anew when a worker leaves, so that its restart is no alarm. Two
+ * kinds of workers do not count: one that only returns its keys, because it cannot
+ * run its command; and at the top level, one that takes only keys which are much
+ * younger than the oldest, because it does not want that one.
+ *
+ * No entry's result depends on this, so it is neither stored nor hashed. */
+#include <assert.h>
+
+#include "gossip/base/util.h"
+#include "ring/machine/machine_impl.h"
+
+#define STREAK_GAP_US 30000000 /* between two returns; `work` rests for 5 s */
+
+static bool is_beyond_patience(const struct queue *q, uint64_t from_us,
+			       uint64_t to_us)
+{
+	return (to_us - least(from_us, to_us)) / 1000000 >=
+	       ring_patience_s(q->pub.policy[RING_POLICY_PATIENCE]);
+}
+
+void staffing_on_leave(const struct machine *k, struct queue *q,
+		       const struct ring_key *key)
+{
+	struct staffing *s = &q->staffing;
+	uint64_t claimed_us = q == &k->top && key != NULL ? key->claimed_us : 0;
+
+	/* A worker of young keys must not hide one that works off the old ones. */
+	if (is_beyond_patience(q, s->claimed_us, claimed_us) &&
+	    !is_beyond_patience(q, s->left_us, k->wall_us))
+		return;
+	s->left_us = k->wall_us;
+	s->claimed_us = claimed_us;
+}
+
+static uint64_t n_ended(const struct queue *q)
+{
+	return q->pub.n_succeeded + q->pub.n_failed;
+}
+
+static bool has_streak(const struct machine *k, const struct queue *q)
+{
+	const struct staffing *s = &q->staffing;
+
+	return s->streak_us != 0 && s->n_ended == n_ended(q) &&
+	       k->wall_us <= s->returned_us + STREAK_GAP_US;
+}
+
+void staffing_on_return(const struct machine *k, struct queue *q)
+{
+	struct staffing *s = &q->staffing;
+
+	if (!has_streak(k, q))
+		s->streak_us = k->wall_us;
+	s->returned_us = k->wall_us;
+	s->n_ended = n_ended(q);
+}
+
+/* The log does not know the idle workers of the top level, but these would have
+ * taken the keys that they want. */
+uint64_t staffing_lacks_since_us(const struct machine *k, const struct queue *q,
+				 uint64_t oldest_us)
+{
+	const struct staffing *s = &q->staffing;
+	uint64_t us = oldest_us;
+
+	assert(q == &k->top || s->n_taken == 0);
+	if (oldest_us == 0 || q->pub.n_running + q->pub.n_idle + s->n_taken > 0)
+		return 0;
+	if (s->left_us > us && !is_beyond_patience(q, oldest_us, s->claimed_us))
+		us = s->left_us;
+	return has_streak(k, q) ? least(us, s->streak_us) : us;
+}
