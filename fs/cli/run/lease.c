@@ -37,11 +37,22 @@ int left_read(const char *path, struct left *out)
 
 /* ---- The thread ---- */
 
-/* A later daemon at the same path has a lease, too, but not our keys. */
+/* A later daemon at the same path has a lease, too, but not our keys.
+ *
+ * An answer counts from its question. So one that was long in coming, as during an
+ * upgrade, seems to shorten the lease; but only if it does so even when counted
+ * from now is that true. */
 static void take(struct lease_watch *w, const struct left *left)
 {
-	if (!w->is_gone && left->asked_ms >= w->left.asked_ms)
-		w->left = *left;
+	uint64_t known_ms = w->left.until_ms;
+	uint64_t latest_ms = left->until_ms + (boot_ms() - left->asked_ms);
+	bool confirms = left->term == w->left.term && known_ms <= latest_ms;
+
+	if (w->is_gone || left->asked_ms < w->left.asked_ms)
+		return;
+	w->left = *left;
+	if (confirms && known_ms > left->until_ms)
+		w->left.until_ms = known_ms;
 }
 
 static struct lease_terms wait_until_wanted(struct lease_watch *w)
