@@ -6,9 +6,9 @@
  *	TRIED    it could. Leadership of the log goes to another voter,
  *		 conversations with other nodes end, and the disk shows that it
  *		 answers; callers notice nothing
- *	PROLONGED if the next program needs longer to start than a lease lasts:
- *		 the cluster grants longer ones, and the commands of all nodes
- *		 learn of them
+ *	PROLONGED if the next program may need longer to start, and to connect,
+ *		 than a lease lasts: the cluster grants longer ones, and the
+ *		 commands of all nodes learn of them
  *	PAUSED   no request is received until nothing is under way
  *	passing  the state is saved for the next program. This one shuts down
  *		 as usual, but does not unmount, and tells no other node
@@ -47,6 +47,7 @@ enum {
 	PAUSE_MS = 1000, /* for requests under way; callers wait */
 	LOOK_MS = 10,
 	START_MS = 300,	   /* until the next program can renew the lease */
+	CONNECT_MS = 4000, /* more for that, if the link loses packets */
 	AMPLE_MS = 2000,   /* with so much to spare, no renewal is awaited */
 	KEYS_PER_MS = 100, /* read at the start; measured 400 at best */
 	SPREAD_MS = 1800,  /* until all nodes and verbs know of longer leases */
@@ -387,18 +388,24 @@ static bool can_prolong(const struct node *n)
 	return ring_level(n->ring) >= RING_LEVEL_1_2;
 }
 
+static bool has_others(const struct node *n)
+{
+	const struct ring_node *other = NULL;
+
+	while ((other = ring_next_node(n->ring, other)) != NULL)
+		if (other->up && other->index != ring_self(n->ring))
+			return true;
+	return false;
+}
+
 /* Get the time until the commands of other nodes are stopped, if they need this one
  * for a majority. */
 static uint64_t others_left_ms(const struct node *n, uint64_t now_ms)
 {
 	uint64_t ms = ring_lease_ms(n->ring, now_ms);
-	const struct ring_node *other = NULL;
 
 	ms -= least(ms, fence_notice_ms(ring_settings(n->ring)->lease_ms));
-	while ((other = ring_next_node(n->ring, other)) != NULL)
-		if (other->up && other->index != ring_self(n->ring))
-			return ms;
-	return UINT64_MAX;
+	return has_others(n) ? ms : UINT64_MAX;
 }
 
 /* Get the time until a command is stopped, if the lease is not renewed. The verbs
@@ -454,6 +461,13 @@ static const char *why_too_slow(const struct node *n, uint64_t now_ms)
 	return NULL;
 }
 
+/* Return whether a few lost packets could make the next program too late. */
+static bool is_tight(const struct node *n, uint64_t now_ms)
+{
+	return has_others(n) &&
+	       time_needed_ms(n) + CONNECT_MS > time_left_ms(n, now_ms);
+}
+
 /* Return whether the lease was renewed since the last look. That is the moment
  * at which the next program has most time. */
 static bool is_just_renewed(const struct node *n, uint64_t now_ms)
@@ -478,13 +492,15 @@ static void begin_prolonging(struct node *n, uint64_t now_ms)
 {
 	struct upgrade *u = n->upgrade;
 	uint64_t ms = time_to_spread_ms(n) + 2 * time_needed_ms(n) +
+		      CONNECT_MS +
 		      fence_notice_ms(ring_settings(n->ring)->lease_ms +
 				      n->options->restart_grace_ms);
 
 	u->step = PROLONGED;
 	u->prolong_ms = (uint32_t)least(ms, RING_PROLONG_MAX_MS);
 	u->until_ms = now_ms + TRY_MS;
-	log_info("the start will take long: asking for leases of %u s",
+	tree_hold(n->tree, false); /* requests need not wait for this */
+	log_info("asking for leases of %u s, which outlast the upgrade",
 		 u->prolong_ms / 1000);
 }
 
@@ -501,7 +517,10 @@ static bool prolong(struct node *n, uint64_t now_ms)
 		u->ask_ms = now_ms + ASK_MS;
 		ring_prolong(n->ring, now_ms, u->prolong_ms + ASK_MS);
 	}
-	return u->spread_ms != 0 && now_ms >= u->spread_ms;
+	if (u->spread_ms == 0 || now_ms < u->spread_ms)
+		return false;
+	tree_hold(n->tree, true);
+	return true;
 }
 
 /* Return why the mount cannot be paused yet, or NULL. */
@@ -518,16 +537,18 @@ static const char *why_not_paused(struct node *n, uint64_t now_ms)
 	if (status.n_voters > 1 && status.leader == ring_self(n->ring))
 		return "this node leads the cluster's log, and no other node "
 		       "can take over";
+	const char *why = why_too_slow(n, now_ms);
+
+	if (n->upgrade->step == TRIED && can_prolong(n) &&
+	    (why != NULL ? is_renewed : is_tight(n, now_ms)))
+		begin_prolonging(n, now_ms);
+	if (n->upgrade->step == PROLONGED && !prolong(n, now_ms))
+		return "the leases are not prolonged";
 	if (tree_is_talking(n->tree))
 		return "a request between two nodes ('ringfs call') does not "
 		       "end";
-	const char *why = why_too_slow(n, now_ms);
-
 	if (n->upgrade->step == PROLONGED)
-		return prolong(n, now_ms) ? why
-					  : "the leases are not prolonged";
-	if (why != NULL && is_renewed && can_prolong(n))
-		begin_prolonging(n, now_ms);
+		return why;
 	if (why != NULL || is_renewed)
 		return why;
 	/* A long lease may not be renewed while the upgrade waits. */

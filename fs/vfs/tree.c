@@ -164,6 +164,8 @@ uint32_t tree_flush(struct tree *t, uint64_t now_ms)
 
 void tree_hold(struct tree *t, bool on)
 {
+	if (t->is_held == on)
+		return;
 	t->is_held = on;
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
 		if (t->dirs[i]->on_hold != NULL)

@@ -44,6 +44,10 @@ is_offered() { # ID KEY
 	[ "$(xattr "$1" "$2" state)" = offered ]
 }
 
+can_prolong() { # ID
+	ringfs status -m "$(mnt "$1")" | grep -x 'level [4-9]'
+}
+
 at_peace() {
 	local id
 	for id in n1 n2 n3; do wait_for 30 is "$id" ready; done
@@ -139,6 +143,21 @@ slow_link() {
 	begin_cluster
 	slow_link
 	rounds upgrade_leader restart_leader
+}
+
+@test "nor does a new program that comes later than a lease lasts" {
+	begin_cluster
+	wait_for 20 can_prolong n2
+	begin_commands n2
+	spawn "$RINGFS_BIN" upgrade -m "$(mnt n2)"
+	local verb=$!
+	wait_for 20 grep -q 'takes over' "$(log_of n2)"
+	kill -STOP "$(pid_of n2)"
+	sleep 2.6
+	kill -CONT "$(pid_of n2)"
+	wait "$verb"
+	at_peace
+	end_commands
 }
 
 @test "a leader that is terminated or unmounted hands over first" {
