@@ -100,6 +100,8 @@ struct voters {
 	uint64_t server, since_ms; /* the server it is about, and its start */
 	uint64_t lacks_ms;	   /* when one went missing; 0: none has */
 	bool yields;		   /* another voter shall lead */
+	uint64_t yielded_term;	   /* in which it was handed over; or 0 */
+	uint64_t yields_from_ms;
 };
 
 void voters_destroy(struct ring *r);

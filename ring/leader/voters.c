@@ -20,9 +20,10 @@
 #include "ring/ring_impl.h"
 
 #define JOINERS_MAX 1024
-#define ROLES_MS    1000	    /* at most, between two looks at the view */
-#define TRANSFER_MS 1000	    /* then leadership was not taken over */
-#define YIELD_MS    50		    /* between two transfers */
+#define ROLES_MS    1000 /* at most, between two looks at the view */
+#define TRANSFER_MS 1000 /* then leadership was not taken over */
+#define YIELD_MS    50	 /* between two transfers */
+#define RETURNED_MS 700	 /* leadership that has come back is kept so long */
 #define FRESH_MS    (REPEAT_MS / 2) /* a younger leave is ignored */
 
 void voters_destroy(struct ring *r)
@@ -461,6 +462,22 @@ static void take_step(struct ring *r, struct role_node *nodes,
 		note_failure(r, r->voters.server);
 }
 
+/* If the others yield as well, leadership comes back. Passed on at once, it would
+ * go round, and nothing would be committed. */
+static void yield(struct ring *r)
+{
+	struct voters *v = &r->voters;
+	uint64_t term = r->log.status.term;
+
+	if (v->yielded_term != 0 && v->yielded_term != term) {
+		v->yielded_term = 0;
+		v->yields_from_ms = r->now_ms + RETURNED_MS;
+	}
+	if (r->now_ms >= v->yields_from_ms &&
+	    group_transfer(r->group, r->now_ms, 0) == 0)
+		v->yielded_term = term;
+}
+
 uint64_t voters_next_ms(const struct ring *r)
 {
 	if (r->voters.yields && !r->log.is_alone)
@@ -474,8 +491,7 @@ uint64_t voters_next_ms(const struct ring *r)
 void voters_run(struct ring *r)
 {
 	if (r->voters.yields && !r->log.is_alone) {
-		group_transfer(r->group, r->now_ms,
-			       0); /* may be under way already */
+		yield(r);
 		return;
 	}
 	look_back(r);

@@ -160,6 +160,24 @@ slow_link() {
 	end_commands
 }
 
+@test "nor do upgrades of all nodes at once, beside which the log goes on" {
+	local id verbs=()
+	begin_cluster
+	wait_for 20 can_prolong n1
+	begin_commands n1 n2 n3
+	for id in n1 n2 n3; do
+		spawn "$RINGFS_BIN" upgrade -m "$(mnt $id)" 2>"$BATS_TEST_TMPDIR/$id.said"
+		verbs+=($!)
+	done
+	for id in 1 2 3; do
+		wait "${verbs[id - 1]}" ||
+			grep 'continues as before' "$BATS_TEST_TMPDIR/n$id.said"
+	done
+	run ! grep 'not prolonged' "$BATS_TEST_TMPDIR"/n?.said
+	at_peace
+	end_commands
+}
+
 @test "a leader that is terminated or unmounted hands over first" {
 	local id how
 	begin_cluster
