@@ -124,7 +124,8 @@ uint64_t ring_oldest_us(const struct ring *r, uint32_t queue);
 
 /* Get the wall clock time since when keys have waited without a worker that does
  * them; 0: they have one, or none waits. */
-uint64_t ring_unstaffed_us(const struct ring *r, uint32_t queue);
+uint64_t ring_unstaffed_us(const struct ring *r, uint32_t queue,
+			   uint64_t now_us);
 
 /* Get the leader's wall clock in the last entry that was applied here. */
 uint64_t ring_clock_us(const struct ring *r);

@@ -50,9 +50,9 @@ static uint64_t age_s(uint64_t since_us, uint64_t now_us)
 
 static uint64_t unstaffed_s(const struct ring *r, uint32_t queue)
 {
-	uint64_t us = ring_unstaffed_us(r, queue);
+	uint64_t now_us = wall_us(), us = ring_unstaffed_us(r, queue, now_us);
 
-	return us != 0 ? age_s(us, wall_us()) : 0;
+	return us != 0 ? age_s(us, now_us) : 0;
 }
 
 /* The keys of the top level that wait or run are kept by node. */
@@ -127,7 +127,7 @@ void facts_add_queue(struct facts *f, const struct ring *r,
 	};
 	if (oldest_us != 0)
 		out->oldest_s = age_s(oldest_us, now_us);
-	if (strcmp(out->state, "no-worker") == 0)
+	if (q->policy[RING_POLICY_CLOSED] + q->policy[RING_POLICY_PAUSED] == 0)
 		out->unstaffed_s = unstaffed_s(r, q->id);
 	out->remembers_s = q->policy[RING_POLICY_KEEP];
 	if (q->evicted_us != 0)

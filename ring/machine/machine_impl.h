@@ -359,6 +359,7 @@ struct groups {
 /* What staffing.c knows of a queue's workers. The times are wall clock. */
 struct staffing {
 	uint32_t n_taken;    /* of the top level: see ring_key_is_taken() */
+	uint64_t arrived_us; /* when one has come, while there was none */
 	uint64_t left_us;    /* when a worker has left, or let go of a key */
 	uint64_t claimed_us; /* of that key, at the top level */
 	/* A streak of returned keys: the first and the last return, and how many
@@ -675,14 +676,16 @@ void queues_on_life(struct machine *k, uint32_t node);
 void queues_finish(struct machine *k);
 
 /* staffing.c */
+/* A worker of q is about to be counted. */
+void staffing_on_arrival(const struct machine *k, struct queue *q);
 /* A worker of q has let go of key; NULL: one no longer waits for any. */
 void staffing_on_leave(const struct machine *k, struct queue *q,
 		       const struct ring_key *key);
 /* A worker has given a key back, without a failure. */
 void staffing_on_return(const struct machine *k, struct queue *q);
 /* Get ring_unstaffed_us(), if the oldest key has waited since oldest_us. */
-uint64_t staffing_lacks_since_us(const struct machine *k, const struct queue *q,
-				 uint64_t oldest_us);
+uint64_t staffing_lacks_since_us(const struct queue *q, uint64_t oldest_us,
+				 uint64_t now_us);
 
 /* index.c */
 void index_name(struct machine *k, struct ring_key *key); /* the tables only */

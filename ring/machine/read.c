@@ -191,16 +191,17 @@ uint64_t machine_oldest_us(const struct machine *k, uint32_t queue)
 	return key != NULL ? key->since_us : 0;
 }
 
-uint64_t machine_unstaffed_us(const struct machine *k, uint32_t queue)
+uint64_t machine_unstaffed_us(const struct machine *k, uint32_t queue,
+			      uint64_t now_us)
 {
 	const struct queue *q = queue_live(k, queue);
 
 	if (q == NULL)
 		return 0;
-	return staffing_lacks_since_us(k, q,
-				       q == &k->top
-					       ? oldest_offer_us(k)
-					       : machine_oldest_us(k, queue));
+	uint64_t oldest_us =
+		q == &k->top ? oldest_offer_us(k) : machine_oldest_us(k, queue);
+
+	return staffing_lacks_since_us(q, oldest_us, now_us);
 }
 
 bool machine_may_start(const struct machine *k, uint32_t queue)

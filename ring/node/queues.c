@@ -145,9 +145,10 @@ uint64_t ring_oldest_us(const struct ring *r, uint32_t queue)
 	return machine_oldest_us(r->keys, queue);
 }
 
-uint64_t ring_unstaffed_us(const struct ring *r, uint32_t queue)
+uint64_t ring_unstaffed_us(const struct ring *r, uint32_t queue,
+			   uint64_t now_us)
 {
-	return machine_unstaffed_us(r->keys, queue);
+	return machine_unstaffed_us(r->keys, queue, now_us);
 }
 
 uint64_t ring_clock_us(const struct ring *r)

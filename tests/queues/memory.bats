@@ -214,6 +214,10 @@ only_named() { [ "$(ls "$M/queues")" = named ]; }
 	ringfs submit k
 	ringfs submit -Q mail k
 	wait_for 30 says 'worker_reason keys have had no worker in mail .* at the top level .*'
+	local end=$((SECONDS + 7)) # the warning lasts while they try again
+	while ((SECONDS < end)); do
+		[[ $(<"$M/status/json") == *'no worker in mail'*'at the top level'* ]]
+	done
 	mv away job
 	wait_for 20 ran 4
 	wait_for 20 checks 0

@@ -162,6 +162,8 @@ static void demand_set(struct machine *k, struct queue *q, struct demand *d,
 {
 	if (!k->loading)
 		queue_note_activity(k, q);
+	if (n > d->n)
+		staffing_on_arrival(k, q);
 	if (n < d->n)
 		staffing_on_leave(k, q, NULL);
 	q->pub.n_idle += n - d->n;

@@ -13,12 +13,24 @@
 #include "ring/machine/machine_impl.h"
 
 #define STREAK_GAP_US 30000000 /* between two returns; `work` rests for 5 s */
+#define BRIEF_US      2000000  /* so long such a worker may have a key */
 
 static bool is_beyond_patience(const struct queue *q, uint64_t from_us,
 			       uint64_t to_us)
 {
 	return (to_us - least(from_us, to_us)) / 1000000 >=
 	       ring_patience_s(q->pub.policy[RING_POLICY_PATIENCE]);
+}
+
+static bool has_workers(const struct queue *q)
+{
+	return q->pub.n_running + q->pub.n_idle + q->staffing.n_taken > 0;
+}
+
+void staffing_on_arrival(const struct machine *k, struct queue *q)
+{
+	if (!has_workers(q))
+		q->staffing.arrived_us = k->wall_us;
 }
 
 void staffing_on_leave(const struct machine *k, struct queue *q,
@@ -40,19 +52,19 @@ static uint64_t n_ended(const struct queue *q)
 	return q->pub.n_succeeded + q->pub.n_failed;
 }
 
-static bool has_streak(const struct machine *k, const struct queue *q)
+static bool has_streak(const struct queue *q, uint64_t now_us)
 {
 	const struct staffing *s = &q->staffing;
 
 	return s->streak_us != 0 && s->n_ended == n_ended(q) &&
-	       k->wall_us <= s->returned_us + STREAK_GAP_US;
+	       now_us <= s->returned_us + STREAK_GAP_US;
 }
 
 void staffing_on_return(const struct machine *k, struct queue *q)
 {
 	struct staffing *s = &q->staffing;
 
-	if (!has_streak(k, q))
+	if (!has_streak(q, k->wall_us))
 		s->streak_us = k->wall_us;
 	s->returned_us = k->wall_us;
 	s->n_ended = n_ended(q);
@@ -60,16 +72,20 @@ void staffing_on_return(const struct machine *k, struct queue *q)
 
 /* The log does not know the idle workers of the top level, but these would have
  * taken the keys that they want. */
-uint64_t staffing_lacks_since_us(const struct machine *k, const struct queue *q,
-				 uint64_t oldest_us)
+uint64_t staffing_lacks_since_us(const struct queue *q, uint64_t oldest_us,
+				 uint64_t now_us)
 {
 	const struct staffing *s = &q->staffing;
-	uint64_t us = oldest_us;
+	bool is_passed_over = oldest_us != 0 &&
+			      is_beyond_patience(q, oldest_us, s->claimed_us);
+	bool is_brief = now_us < s->arrived_us + BRIEF_US;
+	uint64_t us = is_passed_over || oldest_us > s->left_us ? oldest_us
+							       : s->left_us;
 
-	assert(q == &k->top || s->n_taken == 0);
-	if (oldest_us == 0 || q->pub.n_running + q->pub.n_idle + s->n_taken > 0)
+	assert(q->pub.id == RING_TOP || s->n_taken == 0);
+	if (has_workers(q) ? !is_brief : oldest_us == 0)
 		return 0;
-	if (s->left_us > us && !is_beyond_patience(q, oldest_us, s->claimed_us))
-		us = s->left_us;
-	return has_streak(k, q) ? least(us, s->streak_us) : us;
+	if (has_streak(q, now_us))
+		return least(us, s->streak_us);
+	return is_passed_over || !has_workers(q) ? us : 0;
 }

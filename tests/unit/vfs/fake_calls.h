@@ -356,7 +356,8 @@ uint64_t ring_oldest_us(const struct ring *r, uint32_t queue)
 	abort();
 }
 
-uint64_t ring_unstaffed_us(const struct ring *r, uint32_t queue)
+uint64_t ring_unstaffed_us(const struct ring *r, uint32_t queue,
+			   uint64_t now_us)
 {
 	assert(queue == RING_TOP);
 	return 0; /* No time passes here. */
