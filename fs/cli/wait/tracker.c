@@ -258,14 +258,18 @@ static struct reason read_reason(const struct tracker *t)
 static bool may_pass(struct tracker *t, int rc)
 {
 	static const char disk[] = "the disk";
+	static const char store[] = ", but the store's disk is full";
 
 	if (rc != -ENOSPC)
 		return cli_status_of(rc) == EX_TEMPFAIL;
 	const struct reason reason = read_reason(t);
 	const char *sentence = reason_for(&reason, rc);
 
-	if (sentence != NULL)
-		return t->was_full = strncmp(sentence, disk, strlen(disk)) == 0;
+	if (sentence != NULL) {
+		t->was_full = strncmp(sentence, disk, strlen(disk)) == 0 ||
+			      strstr(sentence, store) != NULL;
+		return t->was_full;
+	}
 	/* There may be room again since the refusal, but that excuses only one. */
 	bool was_full = t->was_full;
 
