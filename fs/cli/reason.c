@@ -32,6 +32,8 @@ static bool read_code(int dir_fd, struct text *text, struct reason *out)
 
 	if (has_code) {
 		out->kind = kind_of_code(code);
+		out->is_disk = strcmp(code, "disk-full") == 0 ||
+			       strcmp(code, "store-full") == 0;
 		snprintf(out->sentence, sizeof(out->sentence), "%s",
 			 nodes_word(document, "reason"));
 	}

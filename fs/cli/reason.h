@@ -16,6 +16,7 @@ enum reason_kind {
 
 struct reason {
 	enum reason_kind kind;
+	bool is_disk; /* what lacks room is a disk, not the memory */
 	char sentence[RING_ERRMSG_SIZE];
 	char level[RING_ERRMSG_SIZE]; /* who holds the feature level back */
 };

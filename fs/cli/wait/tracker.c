@@ -257,17 +257,12 @@ static struct reason read_reason(const struct tracker *t)
  * whole ring's, and may be the caller's own doing. */
 static bool may_pass(struct tracker *t, int rc)
 {
-	static const char disk[] = "the disk";
-	static const char store[] = ", but the store's disk is full";
-
 	if (rc != -ENOSPC)
 		return cli_status_of(rc) == EX_TEMPFAIL;
 	const struct reason reason = read_reason(t);
-	const char *sentence = reason_for(&reason, rc);
 
-	if (sentence != NULL) {
-		t->was_full = strncmp(sentence, disk, strlen(disk)) == 0 ||
-			      strstr(sentence, store) != NULL;
+	if (reason_for(&reason, rc) != NULL) {
+		t->was_full = reason.is_disk;
 		return t->was_full;
 	}
 	/* There may be room again since the refusal, but that excuses only one. */

@@ -2,6 +2,7 @@
 /* The hints that the verbs add to a refusal. A plain directory stands for the
  * mount. */
 #include "fs/cli/ctl.h"
+#include "fs/cli/reason.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -78,6 +79,27 @@ static void test_codes(void)
 	ok("if the daemon has a code, that decides, whatever its sentence is");
 }
 
+static bool is_disk(const char *code)
+{
+	int fd = openat(mount.fd, "status/json", O_WRONLY | O_CREAT, 0600);
+	struct reason reason;
+
+	dprintf(fd, "{\"reason\": \"the disk\", \"reason_code\": \"%s\"}",
+		code);
+	close(fd);
+	reason_read(mount.fd, &reason);
+	unlinkat(mount.fd, "status/json", 0);
+	return reason.is_disk;
+}
+
+static void test_disks(void)
+{
+	check(is_disk("disk-full"), "disk");
+	check(is_disk("store-full"), "store");
+	check(!is_disk("memory"), "memory");
+	ok("the code tells a full disk, which may pass, from a full memory");
+}
+
 static void test_level(void)
 {
 	const char *sentence = "feature level 1 of 2; upgrade ringfs on n1, n2";
@@ -107,6 +129,7 @@ int main(void)
 	check_int(mkdirat(mount.fd, "status", 0700), 0);
 	test_reasons();
 	test_codes();
+	test_disks();
 	test_level();
 	unlinkat(mount.fd, "status/reason", 0);
 	unlinkat(mount.fd, "status", AT_REMOVEDIR);
