@@ -13,19 +13,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations: {summary: No daemon of ringfs answers on any machine}
-  - name: mail loses its worker and gets another; the other queues are empty or paused
+  - name: the worker of mail lacks its program for a while; the other queue is served
     interval: 1m
     input_series:
       - {series: 'ringfs_queue_waiting{instance="n1",queue="mail"}', values: 7x30}
       - {series: 'ringfs_queue_waiting{instance="n2",queue="mail"}', values: 7x30}
-      - {series: 'ringfs_queue_workers{instance="n1",queue="mail"}', values: 1x4 0x9 1x9}
-      - {series: 'ringfs_queue_paused{instance="n1",queue="mail"}', values: 0x30}
-      - {series: 'ringfs_queue_waiting{instance="n1",queue="empty"}', values: 0x30}
-      - {series: 'ringfs_queue_workers{instance="n1",queue="empty"}', values: 0x30}
-      - {series: 'ringfs_queue_paused{instance="n1",queue="empty"}', values: 0x30}
-      - {series: 'ringfs_queue_waiting{instance="n1",queue="held"}', values: 9x30}
-      - {series: 'ringfs_queue_workers{instance="n1",queue="held"}', values: 0x30}
-      - {series: 'ringfs_queue_paused{instance="n1",queue="held"}', values: 1x30}
+      - {series: 'ringfs_queue_workers{instance="n1",queue="mail"}', values: 1x4 0 1 0 1 0 1x20}
+      - {series: 'ringfs_queue_unstaffed{instance="n1",queue="mail"}', values: 0x4 1x9 0x9}
+      - {series: 'ringfs_queue_waiting{instance="n1",queue="ocr"}', values: 9x30}
+      - {series: 'ringfs_queue_unstaffed{instance="n1",queue="ocr"}', values: 0x30}
     alert_rule_test:
       - {eval_time: 9m, alertname: RingfsQueueHasNoWorker, exp_alerts: []}
       - eval_time: 11m
@@ -34,22 +30,27 @@ tests:
           - exp_labels: {severity: warning, queue: mail}
             exp_annotations: {summary: "7 keys wait in mail, and it has no worker"}
       - {eval_time: 16m, alertname: RingfsQueueHasNoWorker, exp_alerts: []}
-  - name: one queue is meant to wait, and the patience of another ends after 20 minutes
+  - name: the top level has no worker for a while; n2 is cut off
     interval: 1m
     input_series:
-      - {series: 'ringfs_queue_waiting{instance="n1",queue="meant"}', values: 7x30}
+      - {series: 'ringfs_keys_unstaffed{instance="n1"}', values: 0x4 1x9 0x9}
+      - {series: 'ringfs_writable{instance="n2"}', values: 0x30}
+      - {series: 'ringfs_keys_unstaffed{instance="n2"}', values: 0x30}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: RingfsKeysHaveNoWorker, exp_alerts: []}
+      - eval_time: 11m
+        alertname: RingfsKeysHaveNoWorker
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: "Keys wait at the top level, and no worker runs them"}
+      - {eval_time: 16m, alertname: RingfsKeysHaveNoWorker, exp_alerts: []}
+  - name: a queue that is meant to wait may grow old
+    interval: 1m
+    input_series:
       - {series: 'ringfs_queue_oldest_seconds{instance="n1",queue="meant"}', values: 0+60x30}
       - {series: 'ringfs_queue_patient{instance="n1",queue="meant"}', values: 1x30}
-      - {series: 'ringfs_queue_waiting{instance="n1",queue="mail"}', values: 7x30}
-      - {series: 'ringfs_queue_patient{instance="n1",queue="mail"}', values: 1x19 0x10}
     alert_rule_test:
-      - {eval_time: 24m, alertname: RingfsQueueHasNoWorker, exp_alerts: []}
       - {eval_time: 26m, alertname: RingfsQueueGrowsOld, exp_alerts: []}
-      - eval_time: 26m
-        alertname: RingfsQueueHasNoWorker
-        exp_alerts:
-          - exp_labels: {severity: warning, queue: mail}
-            exp_annotations: {summary: "7 keys wait in mail, and it has no worker"}
   - name: mail grows old; so does a paused queue, and one on a node that is cut off
     interval: 1m
     input_series:
@@ -91,12 +92,12 @@ tests:
       - {series: 'ringfs_writable{instance="n1"}', values: 1x30}
       - {series: 'ringfs_queue_waiting{instance="n1",queue="mail"}', values: 7x22 0x7}
       - {series: 'ringfs_queue_oldest_seconds{instance="n1",queue="mail"}', values: 0+60x22 0x7}
-      - {series: 'ringfs_queue_workers{instance="n1",queue="mail"}', values: 0x30}
+      - {series: 'ringfs_queue_unstaffed{instance="n1",queue="mail"}', values: 1x22 0x7}
       - {series: 'ringfs_queue_paused{instance="n1",queue="mail"}', values: 0x30}
       - {series: 'ringfs_writable{instance="n2"}', values: 0x30}
       - {series: 'ringfs_queue_waiting{instance="n2",queue="mail"}', values: 0x30}
       - {series: 'ringfs_queue_oldest_seconds{instance="n2",queue="mail"}', values: 0x30}
-      - {series: 'ringfs_queue_workers{instance="n2",queue="mail"}', values: 1x30}
+      - {series: 'ringfs_queue_unstaffed{instance="n2",queue="mail"}', values: 0x30}
       - {series: 'ringfs_queue_paused{instance="n2",queue="mail"}', values: 1x30}
     alert_rule_test:
       - eval_time: 22m

@@ -300,6 +300,11 @@ bool facts_lacks_workers(const struct facts_queue *q)
 		       ring_patience_s(q->queue->policy[RING_POLICY_PATIENCE]);
 }
 
+bool facts_top_lacks_workers(const struct facts *f)
+{
+	return f->top_unstaffed_s > ring_patience_s(f->top_patience);
+}
+
 static void put_name_in(struct text *out, const char *name, const char *queue)
 {
 	facts_put_name(out, name);
@@ -391,7 +396,7 @@ void facts_put_worker_reason(const struct facts *f, struct text *out)
 	if (n > 0)
 		text_puts(out, " (if that is meant: ringfs queue Q "
 			       "patience=none)");
-	if (f->top_unstaffed_s > ring_patience_s(f->top_patience))
+	if (facts_top_lacks_workers(f))
 		text_printf(out,
 			    "%skeys have had no worker at the top level for %s "
 			    "(if that is meant: echo patience none >ctl)",

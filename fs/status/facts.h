@@ -221,6 +221,7 @@ void facts_put_memory_reason(const struct facts *f, struct text *out);
  * than their patience; nothing if there are none. Needs FACTS_QUEUES. */
 void facts_put_worker_reason(const struct facts *f, struct text *out);
 bool facts_lacks_workers(const struct facts_queue *q); /* is it named there? */
+bool facts_top_lacks_workers(const struct facts *f);
 /* Add a sentence that names the jobs of `once --every` that have missed runs, or
  * hang; nothing if there are none. Needs FACTS_QUEUES. */
 void facts_put_cron_reason(const struct facts *f, struct text *out);

@@ -304,6 +304,11 @@ static void put_totals(const struct facts *f, struct text *out)
 		text_printf(out,
 			    "ringfs_cluster_keys{state=\"%s\"} %" PRIu64 "\n",
 			    states[i].word, states[i].value);
+	head(out, "keys_unstaffed", "gauge",
+	     "Whether keys of the top level have had no worker for longer than "
+	     "their patience.");
+	text_printf(out, "ringfs_keys_unstaffed %d\n",
+		    facts_top_lacks_workers(f));
 }
 
 /* Prometheus has a label `job` of its own. */

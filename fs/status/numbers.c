@@ -210,7 +210,7 @@ void facts_list_states(const struct facts_counts *c,
 void facts_list_queue(const struct facts_queue *q,
 		      struct facts_number out[FACTS_MAX_NUMBERS])
 {
-	bool is_unstaffed = q->counts.waiting > 0 && q->n_workers == 0;
+	bool is_unserved = q->counts.waiting > 0 && q->n_workers == 0;
 	const struct facts_number more[] = {
 		{"succeeded", q->queue->n_succeeded, "queue_succeeded_total",
 		 "Keys that have succeeded."},
@@ -227,9 +227,12 @@ void facts_list_queue(const struct facts_queue *q,
 		 "Longest time that a key has waited for a worker."},
 		{"paused", q->queue->policy[RING_POLICY_PAUSED], "queue_paused",
 		 "Whether the queue is paused."},
-		{"patient", is_unstaffed && !facts_lacks_workers(q),
+		{"patient", is_unserved && !facts_lacks_workers(q),
 		 "queue_patient",
 		 "Whether keys have no worker, and that is no warning."},
+		{"unstaffed", facts_lacks_workers(q), "queue_unstaffed",
+		 "Whether keys have had no worker for longer than their "
+		 "patience."},
 		{"moving", q->shards.n_moving, "queue_moving",
 		 "Shards that are being handed over."},
 		{"bytes", q->queue->bytes, "queue_bytes",

@@ -50,16 +50,20 @@ groups:
       # without a worker: see its policy `patience`.
       - alert: RingfsQueueHasNoWorker
         expr: >-
-          min by (queue) (ringfs_queue_waiting{queue!="map/*"}
-            unless on (instance) ringfs_writable == 0) > 0
-          unless max by (queue) (ringfs_queue_workers + ringfs_queue_paused
-            unless on (instance) ringfs_writable == 0) > 0
-          unless max by (queue) (ringfs_queue_patient
+          min by (queue) (ringfs_queue_waiting
+            unless on (instance) ringfs_writable == 0)
+          and min by (queue) (ringfs_queue_unstaffed
             unless on (instance) ringfs_writable == 0) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} keys wait in {{ $labels.queue }}, and it has no worker"
+      - alert: RingfsKeysHaveNoWorker
+        expr: min(ringfs_keys_unstaffed unless on (instance) ringfs_writable == 0) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Keys wait at the top level, and no worker runs them"
       - alert: RingfsQueueGrowsOld
         expr: >-
           min by (queue) (ringfs_queue_oldest_seconds

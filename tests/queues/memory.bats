@@ -161,8 +161,10 @@ only_named() { [ "$(ls "$M/queues")" = named ]; }
 	wait_for 20 checks 1
 	says 'worker_reason keys have had no worker in mail for [0-9]* s (.*'
 	grep -x 'ringfs_queue_patient{queue="mail"} 0' "$M/status/metrics.prom"
+	grep -x 'ringfs_queue_unstaffed{queue="mail"} 1' "$M/status/metrics.prom"
 	ringfs queue mail patience=none
 	checks 0
+	grep -x 'ringfs_queue_unstaffed{queue="mail"} 0' "$M/status/metrics.prom"
 	grep -x 'ringfs_queue_patient{queue="mail"} 1' "$M/status/metrics.prom"
 	ringfs queue mail patience=1s
 	checks 1
@@ -183,8 +185,10 @@ only_named() { [ "$(ls "$M/queues")" = named ]; }
 	ringfs submit j k
 	wait_for 20 checks 1
 	says 'worker_reason keys have had no worker at the top level for [0-9]* s (.*'
+	grep -x 'ringfs_keys_unstaffed 1' "$M/status/metrics.prom"
 	echo patience none >"$M/ctl"
 	checks 0
+	grep -x 'ringfs_keys_unstaffed 0' "$M/status/metrics.prom"
 	run -1 bash -c 'echo patience soon >"$0"' "$M/ctl"
 	mkdir "$M/queues/q"
 	run -1 bash -c 'echo patience 1s >"$0"' "$M/queues/q/ctl"
