@@ -56,6 +56,10 @@ is_gone() { # NODE
 	[ -z "$(pid_of "$1")" ]
 }
 
+has_ended() { # WORKER: with all that it has started
+	! pgrep -g "$1" -r RSDT
+}
+
 # Whatever there is by then: workers, daemons, mounts, files.
 clean_up() {
 	local id pid
@@ -70,6 +74,9 @@ clean_up() {
 		wait_for 5 "node $id stops" is_gone "$id"
 		! grep -q " $D/$id " /proc/self/mounts ||
 			fusermount3 -uz "$D/$id"
+	done
+	for pid in "${workers[@]}"; do
+		wait_for 5 "a worker ends" has_ended "$pid"
 	done
 	rm -rf "$D"
 }
