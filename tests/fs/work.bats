@@ -155,10 +155,12 @@ STUBBORN='trap "" TERM; echo "$1" >>"$RAN"; while :; do read -rt 9 _ <>"$GO"; do
 
 @test "a key whose command fails is given back, with back-off" {
 	submit k
+	local began=${EPOCHREALTIME/./}
 	run -1 ringfs work --once -- false
 	output_is <<<"ringfs: work: 'k': the command ended with status 1; given back"
-	empty owned recover
+	empty owned
 	wait_for 10 test -e "$M/recover/k"
+	((${EPOCHREALTIME/./} - began >= 900000))
 	[ "$(xattr reason "$M/recover/k")" = given-back ]
 	[ "$(xattr attempts "$M/recover/k")" = 1 ]
 }
