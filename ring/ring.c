@@ -271,10 +271,10 @@ void ring_yield(struct ring *r, uint64_t now_ms, bool on)
 {
 	note_input(r, now_ms);
 	r->voters.yields = on;
-	if (!on)
-		r->voters.yielded_term = r->voters.yields_from_ms = 0;
 	if (on)
 		group_try_disk(r->group);
+	else
+		r->voters.yielded_term = r->voters.yields_from_ms = 0;
 }
 
 void ring_prolong(struct ring *r, uint64_t now_ms, uint32_t ms)

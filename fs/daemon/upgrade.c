@@ -547,9 +547,7 @@ static const char *why_not_paused(struct node *n, uint64_t now_ms)
 	if (tree_is_talking(n->tree))
 		return "a request between two nodes ('ringfs call') does not "
 		       "end";
-	if (n->upgrade->step == PROLONGED)
-		return why;
-	if (why != NULL || is_renewed)
+	if (n->upgrade->step == PROLONGED || why != NULL || is_renewed)
 		return why;
 	/* A long lease may not be renewed while the upgrade waits. */
 	if (time_needed_ms(n) + AMPLE_MS <= time_left_ms(n, now_ms))

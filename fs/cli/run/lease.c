@@ -39,9 +39,9 @@ int left_read(const char *path, struct left *out)
 
 /* A later daemon at the same path has a lease, too, but not our keys.
  *
- * An answer counts from its question. So one that was long in coming, as during an
- * upgrade, seems to shorten the lease; but only if it does so even when counted
- * from now is that true. */
+ * The time left is counted from when we asked, so a late answer, as during an
+ * upgrade, makes the lease look shorter than it is. We keep the known end, unless
+ * the answer is earlier even when it is counted from now. */
 static void take(struct lease_watch *w, const struct left *left)
 {
 	uint64_t known_ms = w->left.until_ms;
