@@ -155,6 +155,9 @@ void node_wake_after(struct node *n, uint32_t ms);
 
 /* ---- upgrade.c ---- */
 
+/* The variable by which a program that takes over from itself learns why. */
+#define UPGRADE_FAILURE "RINGFS_UPGRADE_FAILURE"
+
 /* Begin an upgrade. This is on_upgrade() of struct tree_config. */
 int node_upgrade(void *node);
 /* Continue the upgrade, once per turn. Return the milliseconds until the next

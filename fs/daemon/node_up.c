@@ -111,11 +111,30 @@ void node_drop_passed(struct node *n)
 	n->passed = NULL;
 }
 
+/* Return whether this program has taken over from itself, and say why. */
+static bool report_failure(struct node *n)
+{
+	const char *why = getenv(UPGRADE_FAILURE);
+
+	if (why == NULL)
+		return false;
+	char *said = xasprintf("refused %s", why);
+
+	log_warning("no upgrade: %s", why);
+	tree_on_upgrade(n->tree, said);
+	sdnotify("STATUS=serving");
+	free(said);
+	return true;
+}
+
 /* The new program has the options of the old one. Whoever has edited the
  * configuration before a reload expects otherwise. */
 static void report_upgrade(struct node *n)
 {
 	static const char done[] = "done the installed program runs";
+
+	if (report_failure(n))
+		return;
 	char *names = changes_find(n->state.dir);
 
 	if (names == NULL) {

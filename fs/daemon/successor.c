@@ -248,7 +248,7 @@ int successor_main(int argc, char **argv)
 	bool is_trial = argc == 2 && strcmp(argv[1], "--check") == 0;
 	int fd = is_trial ? TRIAL_FD : argc == 3 ? atoi(argv[1]) : -1;
 
-	alarm(0);		      /* upgrade_exec() has set one */
+	alarm(0);		      /* upgrade_exec() may have set one */
 	prctl(PR_SET_NAME, "ringfs"); /* it may have been /proc/self/exe */
 	if (read_file(fd, &bytes) != 0) {
 		fputs("ringfs takeover: started by ringfs mount only\n",

@@ -31,6 +31,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sysexits.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "fs/log/log.h"
@@ -82,6 +83,7 @@ struct upgrade {
 	unsigned n_open; /* open handles of these two */
 	bool is_over;	 /* release this when they are closed */
 	int status;	 /* exit status, or minus the signal that ended it */
+	int message;	 /* the file that it is to read, or -1 */
 	struct text said;
 	char piece[512];
 };
@@ -90,6 +92,8 @@ struct upgrade {
 
 static void release(struct upgrade *u)
 {
+	if (u->message >= 0)
+		close(u->message);
 	text_finish(&u->said);
 	free(u->bytes.base);
 	free(u);
@@ -212,6 +216,13 @@ static void on_tried(struct node *n)
 		try_format(n, PASSED_FIXED);
 		return;
 	}
+	/* An empty file, too, ends with 0. Its offset is shared with ours. */
+	if (u->status == 0 &&
+	    lseek(u->message, 0, SEEK_CUR) != (off_t)u->bytes.len) {
+		refuse(n, "%s is not ringfs: it has not read the mount's state",
+		       u->program);
+		return;
+	}
 	if (u->status == 0 && u->format == PASSED_FIXED && refuse_old(n))
 		return;
 	text_add(&u->said, "", 1);
@@ -221,6 +232,9 @@ static void on_tried(struct node *n)
 		u->until_ms = boot_ms() + REST_MS;
 		ring_yield(n->ring, boot_ms(), true);
 		tree_hold(n->tree, true);
+	} else if (u->until_ms == UINT64_MAX) {
+		refuse(n, "%s has not answered within %d s", u->program,
+		       TRY_MS / 1000);
 	} else if (u->status < 0) {
 		refuse(n, "%s was ended by signal %d (%s)", u->program,
 		       -u->status, strsignal(-u->status));
@@ -318,8 +332,9 @@ static void try_format(struct node *n, uint32_t format)
 	int fd = make_file(&u->bytes);
 	int rc = fd < 0 ? fd : start_trial(n, fd);
 
-	if (fd >= 0)
-		close(fd);
+	if (u->message >= 0)
+		close(u->message);
+	u->message = fd < 0 ? -1 : fd;
 	u->until_ms = boot_ms() + TRY_MS;
 	if (rc != 0)
 		refuse(n, "%s cannot be started: %s", u->program,
@@ -335,7 +350,7 @@ int node_upgrade(void *node)
 		return -EBUSY;
 	struct upgrade *u = n->upgrade = xcalloc(1, sizeof(*u));
 
-	u->device = -1;
+	u->device = u->message = -1;
 	tree_on_upgrade(n->tree, "running");
 	find_program(u->program);
 	ring_status(n->ring, &status);
@@ -625,6 +640,19 @@ void upgrade_on_signal(struct node *n, int signum)
 	n->upgrade->signal = signum;
 }
 
+/* exec waits for all threads, and callers wait for it. If the disk has died since it
+ * was tried, a thread cannot end. Unlike alarm(), such a timer ends with the exec,
+ * so it does not kill a next program that is stopped as it starts. */
+static void limit_exec(void)
+{
+	const struct itimerspec limit = {.it_value.tv_sec = EXEC_S};
+	timer_t timer;
+
+	if (timer_create(CLOCK_MONOTONIC, NULL, &timer) != 0 ||
+	    timer_settime(timer, 0, &limit, NULL) != 0)
+		alarm(EXEC_S); /* untested: needs a kernel out of timers */
+}
+
 void upgrade_exec(struct node *n)
 {
 	struct upgrade *u = n->upgrade;
@@ -642,13 +670,15 @@ void upgrade_exec(struct node *n)
 	upgrade_hold_signals(true);
 	if (u->signal != 0)
 		kill(getpid(), u->signal);
-	/* exec waits for all threads, and callers wait for it. If the disk has
-	 * died since it was tried, a thread cannot end. */
-	alarm(EXEC_S);
+	limit_exec();
 	if (fd >= 0) {
+		unsetenv(UPGRADE_FAILURE);
 		execv(u->program, args);
-		fprintf(stderr, "ringfs: %s: %s\n", u->program,
-			strerror(errno));
+		char *why = xasprintf("%s cannot be started: %s", u->program,
+				      strerror(errno));
+
+		setenv(UPGRADE_FAILURE, why, 1);
+		free(why);
 		execv("/proc/self/exe", args);
 	}
 	free(number);

@@ -198,6 +198,48 @@ upgrade() {
 	[ -e "$M/owned/k" ]
 }
 
+@test "a file that only ends with 0, or hangs, does not take over" {
+	one_node
+	touch "$M/keys/k"
+	local other
+	: >empty
+	printf '#!/bin/sh\nexec sleep 60\n' >hangs
+	for other in empty "$(type -P true)"; do
+		install_program "$other"
+		run -1 upgrade
+		[[ $output == *"continues as before"*"is not ringfs"* ]]
+	done
+	install_program hangs
+	run -1 upgrade
+	[[ $output == *"has not answered within 5 s" ]]
+	[ -e "$M/owned/k" ]
+}
+
+@test "a program that is gone after its check is no success" {
+	one_node
+	touch "$M/keys/k"
+	printf '#!/bin/sh\nrm %s/bin/ringfs\nexec "%s" "$@"\n' "$PWD" "$OTHER" >other
+	install_program other
+	run -1 upgrade
+	[[ $output == *"continues as before"*"cannot be started: No such file"* ]]
+	[ -e "$M/owned/k" ]
+	install_program "$OTHER"
+	upgrade
+}
+
+@test "a program that is held up for long as it starts takes over" {
+	one_node
+	touch "$M/keys/k"
+	cat >other <<-EOT
+		#!/bin/sh
+		[ "\$2" = --check ] || sleep 11
+		exec "$OTHER" "\$@"
+	EOT
+	install_program other
+	upgrade
+	[ -e "$M/keys/k" ]
+}
+
 # What a program of another release would be told, or say.
 @test "a state of another format, or a damaged one, is refused" {
 	one_node

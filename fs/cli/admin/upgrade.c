@@ -39,7 +39,10 @@ static int run(struct cli *c)
 		rc = wait_end(&c->m, &said);
 	if (rc < 0) {
 		text_finish(&said);
-		return cli_refused(c->verb, c->m.dir, rc, "");
+		return cli_refused(c->verb, c->m.dir, rc,
+				   rc == -EBUSY ? " (an upgrade is under way, "
+						  "or the daemon stops)"
+						: "");
 	}
 	said.base[strcspn(said.base, "\n")] = '\0';
 	bool is_done = strncmp(said.base, "done", 4) == 0;
