@@ -49,6 +49,20 @@ bool event_is(const struct event *e, const char *outcome)
 	return strcmp(e->outcome, outcome) == 0;
 }
 
+bool events_end_in_failure(const struct events *events)
+{
+	bool has_failed = false, was_cancelled = false;
+
+	for (size_t i = 0; i < events->n; i++) {
+		const struct event *e = &events->all[i];
+
+		was_cancelled |= event_is(e, "cancelled");
+		if (e->attempt != 0 && !event_is(e, "skipped"))
+			has_failed = !event_is(e, "succeeded");
+	}
+	return has_failed && was_cancelled;
+}
+
 void event_put_began(const struct event *e, struct text *out)
 {
 	time_t began = (time_t)e->began;

@@ -32,6 +32,9 @@ void events_finish(struct events *events);
 
 bool event_is(const struct event *e, const char *outcome);
 
+/* Has the key been cancelled and skipped, after an attempt that has failed? */
+bool events_end_in_failure(const struct events *events);
+
 /* Add when e began, in UTC; and for how long it has run, as in 1.25s. */
 void event_put_began(const struct event *e, struct text *out);
 void event_put_took(const struct event *e, struct text *out);

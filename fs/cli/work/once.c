@@ -23,6 +23,7 @@
 #include "fs/cli/nodes.h"
 #include "fs/cli/cron/runs.h"
 #include "fs/cli/ctl.h"
+#include "fs/cli/events.h"
 #include "fs/cli/verb.h"
 #include "fs/cli/work/work_impl.h"
 
@@ -130,6 +131,32 @@ static void end_parked(struct loop *l, const char *path)
 		"retry' offers it again",
 		item, is_cancelled ? "was cancelled" : "has failed too often");
 	end(l, 1);
+}
+
+/* Was the key moved to done/ after a failure, instead of being run again? */
+static bool has_failed(const struct loop *l)
+{
+	char *path = work_path(l->keys_dir, "done", key);
+	struct events events;
+	bool has = false;
+
+	if (events_read(-1, path, &events) == 0)
+		has = events_end_in_failure(&events);
+	events_finish(&events);
+	free(path);
+	return has;
+}
+
+static void end_done(struct loop *l)
+{
+	bool is_closed = every != NULL && l->core.n_given == 0 && has_failed(l);
+
+	if (is_closed)
+		cli_say(l->verb,
+			"'%s': it has failed, and was closed; 'ringfs retry' "
+			"offers it again",
+			item);
+	end(l, is_closed ? 1 : EX_OK);
 }
 
 static bool is_late(void)
@@ -241,7 +268,7 @@ static int list(struct loop *l, char ***names, size_t *n)
 	if (!is_new && (is_late() || work_is_in(dir, "done", key)))
 		is_new = cli_catch_up(l->dir) == 0;
 	if (work_is_in(dir, "done", key)) {
-		end(l, EX_OK);
+		end_done(l);
 		return 0;
 	}
 	if (is_late() && (!is_new || !work_is_in(dir, "keys", key))) {
@@ -416,7 +443,8 @@ const struct cli_verb verb_once = {
 		"'ringfs work'. A signal that ends this command also ends CMD.",
 	.options = options,
 	.status = "0 K is done, on whichever node; 1 K has failed too often "
-		  "and is parked, or, with --no-wait, somebody else works on "
+		  "and is parked or closed, or, with --no-wait, somebody else "
+		  "works on "
 		  "it; 77 you may not take K; 124 the deadline is over, or CMD "
 		  "ran out of time; 126, 127 CMD cannot be run, or "
 		  "does not exist: K was not taken; otherwise the status of "
