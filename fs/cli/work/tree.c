@@ -180,7 +180,7 @@ int work_number(const char *path, const char *name, uint64_t *out)
 
 char *work_refusal(const char *dir, int rc)
 {
-	bool asks = rc == -EROFS || rc == -EPROTONOSUPPORT;
+	bool asks = rc == -EROFS || rc == -ENOSPC || rc == -EPROTONOSUPPORT;
 	int fd = asks ? open(dir, O_PATH | O_CLOEXEC) : -1;
 	struct reason why = {0};
 
@@ -190,7 +190,14 @@ char *work_refusal(const char *dir, int rc)
 	}
 	const char *sentence = reason_for(&why, rc);
 
-	return cli_printable(sentence != NULL ? sentence : strerror(-rc));
+	if (sentence == NULL || rc != -ENOSPC)
+		return cli_printable(sentence != NULL ? sentence
+						      : strerror(-rc));
+	char *both = xasprintf("%s (%s)", strerror(-rc), sentence);
+	char *shown = cli_printable(both);
+
+	free(both);
+	return shown;
 }
 
 bool work_is_gone(int rc)

@@ -242,6 +242,11 @@ static void check(const struct cli *c)
 	if (only.n > 0 && c->m.queue != NULL)
 		cli_usage(c->verb, "--only cannot be used in a queue; give "
 				   "each kind of work a queue of its own");
+	/* A mistyped command must leave no queue behind. */
+	int rc = proc_check_command(c->verb, c->args[0]);
+
+	if (rc != EX_OK)
+		exit(rc);
 }
 
 static int run(struct cli *c)
