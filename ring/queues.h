@@ -53,7 +53,9 @@ struct ring_queue {
 	uint64_t bytes;			  /* of memory that its keys take */
 	uint8_t has_default_keep;	  /* nobody has set `keep` */
 	uint8_t is_batch, is_undelivered; /* see enum ring_mark */
-	bool evicts; /* these three and its dependents allow that */
+	/* While it is undelivered: the queue has had other work, too. */
+	uint8_t is_mixed;
+	bool evicts; /* `keep`, the batch and its dependents allow that */
 	/* When the newest key had ended that lost its details, and that was
 	 * forgotten early; 0: there is none. */
 	uint64_t stripped_us, evicted_us;

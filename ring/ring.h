@@ -466,7 +466,8 @@ struct ring_args {
 	 * NUL or a newline. */
 	struct ring_bytes group;
 	/* RING_CLAIM, RING_SUBMIT: when the key is done, it is remembered for so
-	 * much longer than `keep`. Dropped below the level that it needs. */
+	 * much longer than `keep`. RING_KEEP: so is a key that is done already,
+	 * counted from now. Dropped below the level that it needs. */
 	uint32_t retain_s;
 
 	/* RING_GIVE, RING_PARK: for the history. RING_KEEP: only

@@ -37,13 +37,32 @@ tests:
       - {series: 'ringfs_writable{instance="n2"}', values: 0x30}
       - {series: 'ringfs_keys_unstaffed{instance="n2"}', values: 0x30}
     alert_rule_test:
-      - {eval_time: 9m, alertname: RingfsKeysHaveNoWorker, exp_alerts: []}
+      - {eval_time: 9m, alertname: RingfsKeysWait, exp_alerts: []}
       - eval_time: 11m
-        alertname: RingfsKeysHaveNoWorker
+        alertname: RingfsKeysWait
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations: {summary: "Keys wait at the top level, and no worker runs them"}
-      - {eval_time: 16m, alertname: RingfsKeysHaveNoWorker, exp_alerts: []}
+      - {eval_time: 16m, alertname: RingfsKeysWait, exp_alerts: []}
+  - name: a run of once fails and a disk is low, both for a while
+    interval: 1m
+    input_series:
+      - {series: 'ringfs_once_failed{instance="n1"}', values: 0x4 2x9 0x9}
+      - {series: 'ringfs_warning{instance="n1",kind="disk"}', values: 0x4 1x9 0x9}
+      - {series: 'ringfs_warning{instance="n1",kind="memory"}', values: 0x30}
+    alert_rule_test:
+      - eval_time: 11m
+        alertname: RingfsOnceFailed
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: 2 runs of once have failed; ringfs status names them}
+      - eval_time: 11m
+        alertname: RingfsWarns
+        exp_alerts:
+          - exp_labels: {severity: warning, kind: disk}
+            exp_annotations: {summary: See disk_reason in ringfs status}
+      - {eval_time: 16m, alertname: RingfsOnceFailed, exp_alerts: []}
+      - {eval_time: 16m, alertname: RingfsWarns, exp_alerts: []}
   - name: a queue that is meant to wait may grow old
     interval: 1m
     input_series:

@@ -7,6 +7,7 @@
 #include <utlist.h>
 
 #include "fs/text/item.h"
+#include "gossip/base/duration.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/share.h"
 #include "gossip/base/util.h"
@@ -32,7 +33,8 @@ struct cron_run {
 struct cron_job {
 	struct cron_run *runs[2]; /* by is_done; the newest slot first */
 	uint64_t last_success_s;
-	uint32_t payer; /* of the first run that was seen */
+	uint64_t renewed_ms; /* log time when this node last asked for that */
+	uint32_t payer;	     /* of the first run that was seen */
 	UT_hash_handle hh;
 	uint32_t queue; /* with the name, the key of the hash */
 	char name[];
@@ -334,6 +336,35 @@ struct cron_facts *cron_gather(const struct cron *c, const struct ring *r,
 		if (ring_queue_id(r, job->queue) != NULL)
 			all[(*n)++] = judge(r, job, now_s);
 	return all;
+}
+
+const struct ring_key *cron_next_stale(struct cron *c, const struct ring *r,
+				       struct cron_job **at)
+{
+	uint64_t now_ms = ring_log_ms(r);
+
+	while ((*at = *at != NULL ? (*at)->hh.next : c->jobs) != NULL) {
+		struct cron_job *job = *at;
+		const struct cron_run *last = newest_run(job);
+		const struct ring_key *key = ring_find_id(r, last->id);
+		const struct ring_queue *q = ring_queue_id(r, job->queue);
+
+		if (!last->is_done || key == NULL || q == NULL)
+			continue;
+		uint64_t keep_s = q->id == RING_TOP
+					  ? ring_settings(r)->keep_s
+					  : q->policy[RING_POLICY_KEEP];
+		uint64_t since_ms = key->since_ms > job->renewed_ms
+					    ? key->since_ms
+					    : job->renewed_ms;
+
+		if (now_ms < since_ms + keep_s * SECOND_MS / 2 ||
+		    is_retired(r, job, last->slot))
+			continue;
+		job->renewed_ms = now_ms;
+		return key;
+	}
+	return NULL;
 }
 
 size_t cron_failures(const struct cron *c, const struct ring *r, bool hides,

@@ -47,6 +47,12 @@ void cron_on_change(struct cron *c, const struct ring_change *change);
 struct cron_facts *cron_gather(const struct cron *c, const struct ring *r,
 			       uint64_t now_s, size_t *n);
 
+/* Get the next run that must be renewed, or NULL: the last one of a job that is not
+ * retired, when half of its `keep` is over. Without it, a job that has stopped would
+ * be forgotten, and with it the warning. *at is NULL at first. */
+const struct ring_key *cron_next_stale(struct cron *c, const struct ring *r,
+				       struct cron_job **at);
+
 /* Get the oldest failures, and return their number. With hides, those of private
  * queues are named "(private)". */
 size_t cron_failures(const struct cron *c, const struct ring *r, bool hides,

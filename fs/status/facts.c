@@ -293,9 +293,14 @@ void facts_put_memory_reason(const struct facts *f, struct text *out)
 }
 
 /* Whoever waits for a batch is told by `map`; else it was interrupted. */
+static bool has_only_batch(const struct ring_queue *q)
+{
+	return q->is_batch || (q->is_undelivered && !q->is_mixed);
+}
+
 bool facts_lacks_workers(const struct facts_queue *q)
 {
-	return !q->queue->is_batch && !q->queue->is_undelivered &&
+	return !has_only_batch(q->queue) &&
 	       q->unstaffed_s >
 		       ring_patience_s(q->queue->policy[RING_POLICY_PATIENCE]);
 }
@@ -332,7 +337,7 @@ static void put_cron_trouble(const struct cron_facts *c, struct text *out)
 
 void facts_put_cron_reason(const struct facts *f, struct text *out)
 {
-	bool has_missed = false;
+	bool has_missed = false, has_queue = false;
 	size_t n = 0;
 
 	for (size_t i = 0; i < f->n_crons; i++) {
@@ -344,21 +349,28 @@ void facts_put_cron_reason(const struct facts *f, struct text *out)
 		text_puts(out, n == 1 ? "" : "; ");
 		put_cron_trouble(c, out);
 		has_missed |= !hangs;
+		has_queue |= !hangs && c->queue[0] != '\0';
 	}
 	if (n > FACTS_ROWS)
 		text_printf(out, "; and %zu more", n - FACTS_ROWS);
 	if (has_missed)
-		text_puts(out,
-			  " (if that is meant: ringfs history --retire NAME)");
+		text_printf(
+			out,
+			" (if that is meant: ringfs history%s --retire NAME)",
+			has_queue ? " -Q QUEUE" : "");
 	if (f->n_failures == 0)
 		return;
 	text_puts(out, n > 0 ? "; " : "");
+	has_queue = false;
 	for (size_t i = 0; i < f->n_failures; i++) {
+		has_queue |= f->failures[i].queue[0] != '\0';
 		text_puts(out, i == 0 ? "once has failed for " : ", ");
 		put_name_in(out, f->failures[i].name, f->failures[i].queue);
 	}
-	text_puts(out, " ('ringfs show' says why; run it again, or give it up "
-		       "with 'ringfs finish')");
+	text_printf(out,
+		    " ('ringfs show' says why; run it again, or give it up "
+		    "with 'ringfs finish%s')",
+		    has_queue ? " -Q QUEUE" : "");
 }
 
 /* One error is enough for a sentence; status/json has the others. */

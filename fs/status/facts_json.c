@@ -339,7 +339,7 @@ static const char *reason_code(const struct facts *f)
 		return codes[f->status.health];
 	if (f->status.is_low)
 		return "store-full";
-	if (f->memory.largest != NULL)
+	if (f->memory.is_full)
 		return "memory";
 	return "serves";
 }

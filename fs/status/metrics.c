@@ -304,11 +304,34 @@ static void put_totals(const struct facts *f, struct text *out)
 		text_printf(out,
 			    "ringfs_cluster_keys{state=\"%s\"} %" PRIu64 "\n",
 			    states[i].word, states[i].value);
-	head(out, "keys_unstaffed", "gauge",
-	     "Whether keys of the top level have had no worker for longer than "
-	     "their patience.");
-	text_printf(out, "ringfs_keys_unstaffed %d\n",
-		    facts_top_lacks_workers(f));
+}
+
+/* What `status --check` warns of, and no other metric shows. */
+static void put_warnings(const struct facts *f, struct text *out)
+{
+	static const struct {
+		const char *kind;
+		void (*put)(const struct facts *f, struct text *out);
+	} reasons[] = {{"disk", facts_put_disk_reason},
+		       {"foreign", facts_put_foreign_reason},
+		       {"memory", facts_put_memory_reason}};
+
+	gauge(out, "keys_unstaffed", facts_top_lacks_workers(f),
+	      "Whether keys of the top level have had no worker for longer "
+	      "than "
+	      "their patience.");
+	gauge(out, "once_failed", f->status.n_once_failed,
+	      "Keys of once that have failed, and wait for another caller.");
+	head(out, "warning", "gauge",
+	     "Whether status has a reason of this kind.");
+	for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++) {
+		struct text sentence = {0};
+
+		reasons[i].put(f, &sentence);
+		text_printf(out, "ringfs_warning{kind=\"%s\"} %d\n",
+			    reasons[i].kind, sentence.len > 0);
+		text_finish(&sentence);
+	}
 }
 
 /* Prometheus has a label `job` of its own. */
@@ -351,6 +374,7 @@ void facts_metrics(const struct facts *f, struct text *out)
 	put_nodes(f, out);
 	put_list(f, out, facts_list_counts);
 	put_totals(f, out);
+	put_warnings(f, out);
 	put_queues(f, out);
 	put_crons(f, out);
 	put_durations(f, out, RING_PHASE_WAIT);

@@ -14,10 +14,12 @@
 #include "fs/log/log.h"
 #include "fs/status/facts.h"
 #include "fs/status/text.h"
+#include "fs/vfs/errand.h"
 #include "fs/vfs/vfs.h"
 #include "gossip/base/util.h"
 
 #define EVENTS_MS 100
+#define RENEW_MS  1000
 
 static void changed(struct tree *t, const char *name)
 {
@@ -47,11 +49,38 @@ static void status_on_queue(struct tree *t,
 	status_text_key_news(t);
 }
 
-static uint64_t status_on_flush(struct tree *t, uint64_t now_ms)
+/* The leader keeps the cron jobs from being forgotten. Returns when that is due. */
+static uint64_t renew_runs(struct tree *t, uint64_t now_ms)
+{
+	struct status *s = status_of(t);
+	struct ring_status status;
+	struct cron_job *at = NULL;
+	const struct ring_key *run = NULL;
+
+	if (s->cron.jobs == NULL)
+		return UINT64_MAX;
+	if (now_ms < s->renew_ms)
+		return s->renew_ms;
+	ring_status(t->ring, &status);
+	while (status.is_shown && status.leader == ring_self(t->ring) &&
+	       status.level >= RING_LEVEL_1_2 &&
+	       (run = cron_next_stale(&s->cron, t->ring, &at)) != NULL)
+		errand_run(t,
+			   &(struct ring_op){.type = RING_KEEP,
+					     .name = run->name,
+					     .id = run->id,
+					     .token = run->token,
+					     .as_owner = true,
+					     .args.retain_s = 1},
+			   NULL);
+	s->renew_ms = now_ms + RENEW_MS;
+	return s->renew_ms;
+}
+
+static uint64_t announce_events(struct tree *t, uint64_t now_ms)
 {
 	struct status *s = status_of(t);
 
-	cron_open(&s->cron, t->ring); /* before the first caller */
 	if (!s->events_owed)
 		return UINT64_MAX;
 	if (now_ms < s->events_next_ms)
@@ -64,6 +93,14 @@ static uint64_t status_on_flush(struct tree *t, uint64_t now_ms)
 	s->events_next_ms = now_ms + EVENTS_MS;
 	changed(t, "events");
 	return UINT64_MAX;
+}
+
+static uint64_t status_on_flush(struct tree *t, uint64_t now_ms)
+{
+	cron_open(&status_of(t)->cron, t->ring); /* before the first caller */
+	uint64_t due_ms = renew_runs(t, now_ms);
+
+	return least(due_ms, announce_events(t, now_ms));
 }
 
 /* Log changes of the node's health, so that the log tells since when it is so.

@@ -23,6 +23,7 @@ struct status {
 	struct status_texts *texts; /* private to text.c */
 	struct rates rates;
 	struct cron cron;
+	uint64_t renew_ms;	 /* when the cron jobs are next looked at */
 	struct trend memory;	 /* that is pinned */
 	bool events_owed;	 /* a change has not been announced yet */
 	uint64_t events_next_ms; /* earliest time of the next announcement */

@@ -39,12 +39,24 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Keys take {{ $value }} bytes: from half of the limit on, users can add no more"
-      - alert: RingfsKeysWait
-        expr: ringfs_keys_recovering > 0 and increase(ringfs_takes_total[15m]) == 0
-        for: 15m
+      - alert: RingfsWarns
+        expr: max by (kind) (ringfs_warning) > 0
+        for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} keys are offered on {{ $labels.instance }}, and nobody works"
+          summary: "See {{ $labels.kind }}_reason in ringfs status"
+      - alert: RingfsKeysWait
+        expr: min(ringfs_keys_unstaffed unless on (instance) ringfs_writable == 0) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Keys wait at the top level, and no worker runs them"
+      - alert: RingfsOnceFailed
+        expr: min(ringfs_once_failed unless on (instance) ringfs_writable == 0) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} runs of once have failed; ringfs status names them"
       # Every node has the numbers of all queues, and one that is cut off has old ones.
       # So only those count that can be changed. A queue is patient while its keys may be
       # without a worker: see its policy `patience`.
@@ -58,12 +70,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} keys wait in {{ $labels.queue }}, and it has no worker"
-      - alert: RingfsKeysHaveNoWorker
-        expr: min(ringfs_keys_unstaffed unless on (instance) ringfs_writable == 0) > 0
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "Keys wait at the top level, and no worker runs them"
       - alert: RingfsQueueGrowsOld
         expr: >-
           min by (queue) (ringfs_queue_oldest_seconds

@@ -157,7 +157,7 @@ void done_expire_batch(struct machine *k, struct queue *q, size_t most)
 		return;
 	}
 	/* The queue stays, but no `map` has come for the results. */
-	q->pub.is_undelivered = false;
+	q->pub.is_undelivered = q->pub.is_mixed = false;
 	memory_review(k, q);
 }
 

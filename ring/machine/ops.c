@@ -269,6 +269,11 @@ static int op_create(struct act *a)
 		return -ENOENT;
 	if (q->pub.policy[RING_POLICY_CLOSED] != 0)
 		return -EROFS;
+	/* The items of `map` are exclusive. */
+	if (q->pub.is_undelivered && !op->args.is_exclusive) {
+		q->pub.is_mixed = true;
+		queue_touch(k, q);
+	}
 	if (a->key != NULL && done_is_over(k, a->key)) {
 		key_destroy(k, a->key);
 		a->key = NULL;
@@ -795,12 +800,27 @@ static int op_finish(struct act *a)
 	return 0;
 }
 
+/* `keep` begins anew for a key that is done. */
+static int renew(struct act *a)
+{
+	uint64_t since_ms = a->k->now_ms + a->op->args.retain_s * SECOND_MS;
+	struct machine_was was;
+
+	if (a->op->args.retain_s > RING_RETAIN_MAX_S)
+		return -EINVAL;
+	key_begin(a->k, a->key, &was);
+	if (since_ms > a->key->since_ms)
+		a->key->since_ms = since_ms;
+	key_end(a->k, a->key, &was, false);
+	return 0;
+}
+
 static int op_keep(struct act *a)
 {
 	struct ring_key *key = a->key;
 
 	if (key->state == RING_DONE)
-		return -ENOENT;
+		return a->op->args.retain_s != 0 ? renew(a) : -ENOENT;
 	if (is_remote(a) ||
 	    queue_policy(a->k, queue_of(a->k, key), RING_POLICY_KEEP) == 0)
 		return op_finish(a);

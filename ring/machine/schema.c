@@ -119,6 +119,7 @@ static const struct column queue_columns[] = {
 	{27, 4, FIELD_MEMBER(struct queue, pub.phases[RING_PHASE_WAIT].ms)},
 	{28, 4, FIELD_MEMBER(struct queue, pub.phases[RING_PHASE_RUN].n)},
 	{29, 4, FIELD_MEMBER(struct queue, pub.phases[RING_PHASE_RUN].ms)},
+	{30, 4, FIELD_MEMBER(struct queue, pub.is_mixed)},
 	RING_POLICIES(POLICY_COLUMN)};
 
 struct schema {

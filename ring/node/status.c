@@ -338,8 +338,11 @@ static void put_remedy(const struct ring_memory *m, char out[RING_ERRMSG_SIZE])
 	const struct ring_queue *q = m->largest;
 	const char *remedy = "shorten its keep with 'ringfs queue'";
 	size_t len = strlen(out);
+	uint64_t most = m->pinned > m->limit ? m->pinned : m->limit;
 
-	if (m->is_backlog)
+	if (m->is_backlog && q->n_parked > q->n_keys / 2)
+		remedy = "retry or finish its parked keys";
+	else if (m->is_backlog)
 		remedy = "let workers finish its keys, or remove them";
 	else if (q->id == RING_TOP)
 		remedy = "remove keys from done/";
@@ -350,8 +353,7 @@ static void put_remedy(const struct ring_memory *m, char out[RING_ERRMSG_SIZE])
 		 "memory %u >ctl')",
 		 q->id == RING_TOP ? "the top level" : "the queue '", q->name,
 		 q->id == RING_TOP ? "" : "'",
-		 (double)m->largest_bytes / (1 << 20), remedy,
-		 2 * mib(m->limit));
+		 (double)m->largest_bytes / (1 << 20), remedy, mib(2 * most));
 }
 
 /* Say if a user was refused more keys, or would be. */

@@ -34,10 +34,11 @@ static const char *const allowed[] = {
 			      "30s..6h, of at most 30d; a bare number is "
 			      "seconds",
 	[RING_KIND_TIMEOUT] = "a time such as 90s or 2h, or none",
-	[RING_KIND_KEEP] = "a time in whole seconds, such as 7d, or 0",
+	[RING_KIND_KEEP] =
+		"a time in whole seconds, such as 7d, or 0; at most 3650d",
 	[RING_KIND_SPREAD] = "none or even",
 	[RING_KIND_PATIENCE] =
-		"a time in whole seconds, such as 90s or 2h, or none",
+		"a time in whole seconds, from 1s to 3650d, or none",
 };
 
 unsigned ring_policy_level(enum ring_policy p)

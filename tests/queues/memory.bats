@@ -176,7 +176,23 @@ only_named() { [ "$(ls "$M/queues")" = named ]; }
 	[ "${lines[*]}" = "1 1 1 1" ]
 }
 
-@test "so are keys of the top level, but not claims, nor keys behind a busy worker" {
+@test "an interrupted batch excuses only itself, not the other keys of its queue" {
+	small_node
+	ringfs queue mail patience=1s
+	seq 3 >batch.in
+	start batch map -Q mail -j1 -- sh -c 'echo >>ran; read -r _ <>never'
+	wait_for 20 ran 1
+	kill -INT "${PID[batch]}"
+	wait_for 20 gone "${PID[batch]}"
+	sleep 2
+	checks 0
+	ringfs submit -Q mail late
+	stop_node a
+	start_node a
+	wait_for 20 says 'worker_reason keys have had no worker in mail .*'
+}
+
+@test "keys of the top level without a worker are a warning, but not claims, nor keys behind a busy worker" {
 	small_node
 	echo patience 1s >"$M/ctl"
 	touch "$M/keys/claimed"
@@ -240,6 +256,27 @@ only_named() { [ "$(ls "$M/queues")" = named ]; }
 	wait_for 30 is_warned_beside_work
 	ringfs work --once -- true
 	checks 0
+}
+
+@test "the remedies for a full memory fit parked keys, and a limit that was lowered" {
+	small_node
+	echo memory 8 >"$M/ctl"
+	seq -f j%.0f 200 | ringfs submit -Q 'a|b' --note-file note -
+	ringfs cancel -Q 'a|b' --all
+	echo memory 1 >"$M/ctl"
+	run -1 ringfs status --check
+	[[ $output == *"retry or finish its parked keys"*"parked in a%7Cb; 200 parked | "* ]]
+	[[ ${output%|*} != *'|'* ]]
+	[ "$(jq -r .reason_code "$M/status/json")" = memory ]
+	grep -x 'ringfs_warning{kind="memory"} 1' "$M/status/metrics.prom"
+	run ! ringfs once --no-wait k -- true
+	[[ $output == *"No space left on device ("*"the queue 'a|b' has"* ]]
+	[[ $output =~ echo\ (memory\ [0-9]+) ]]
+	echo "${BASH_REMATCH[1]}" >"$M/ctl"
+	ringfs submit -Q other k
+	[ "$(jq -r .reason_code "$M/status/json")" = serves ]
+	run -127 ringfs work -Q mistyped -- /none
+	[ ! -e "$M/queues/mistyped" ]
 }
 
 @test "status speaks of refusals only when the memory is full" {

@@ -42,6 +42,40 @@ job_state() { ringfs history | awk -v name="$1" '$1 == name { print $4 }'; }
 	run -64 ringfs history --retire
 }
 
+@test "a job that has stopped stays a warning beyond keep, until it is retired" {
+	batch_node
+	ringfs queue cron keep=6s
+	ringfs once -Q cron --every 1s stopped -- true
+	ringfs once -Q cron --every 1s retired -- true
+	ringfs history -Q cron --retire retired
+	sleep 3
+	ringfs once -Q cron witness -- true # it expires after both runs
+	wait_for 30 test ! -e "$M/queues/cron/done/witness"
+	[ "$(job_state stopped),$(job_state retired)" = missed, ]
+	stop_node a
+	start_node a
+	run -1 ringfs status --check
+	[[ $output == *'stopped in cron has missed '*'history -Q QUEUE --retire NAME'* ]]
+	ringfs history -Q cron --retire stopped
+	ringfs status --check
+	wait_for 30 counts cron "done" 0
+	ringfs status --check
+}
+
+@test "a failed run that was closed is no success for the next caller" {
+	batch_node
+	run -3 ringfs once --every 366d job -- sh -c 'exit 3'
+	grep -x 'ringfs_once_failed 1' "$M/status/metrics.prom"
+	ringfs history --retire job
+	grep -x 'ringfs_once_failed 0' "$M/status/metrics.prom"
+	run -1 ringfs once --every 366d job -- touch ran
+	[[ $output == *'has failed, and was closed'* ]]
+	ringfs retry "$(ringfs list --state "done" | grep -v 'end$')"
+	ringfs once --every 366d job -- touch ran
+	[ -e ran ]
+	ringfs once --every 366d job -- false
+}
+
 @test "a job that never succeeds leaves two keys, a warning, and its whole history" {
 	local day
 	batch_node

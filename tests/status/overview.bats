@@ -41,7 +41,7 @@ check_status() { # MOUNT
 	run -0 ringfs status -m "$1"
 	shows 'queue waiting=3 delayed=1 blocked=1 running=2 parked=0 oldest_s=[0-9]+ workers=2 rate=[0-9.]+ state=working mail'
 	run -1 ringfs status --check -m "$1"
-	shows 'RINGFS WARNING: this node serves.*; 1 parked \| .*'
+	shows 'RINGFS WARNING: this node serves.*; keys are parked in ocr; 1 parked \| .*'
 	run -0 cat "$1/status/metrics.prom"
 	shows 'ringfs_queue_waiting\{queue="mail"\} 3'
 	shows 'ringfs_queue_workers\{queue="ocr"\} 0'

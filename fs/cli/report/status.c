@@ -151,12 +151,40 @@ static void show_json(json_t *document, const char *word)
 
 /* ---- Output for monitoring systems ---- */
 
+#define PARKED_NAMED 3 /* queues */
+
 enum {
 	CHECK_OK,
 	CHECK_WARNING,
 	CHECK_CRITICAL,
 	CHECK_UNKNOWN
 };
+
+static void put_parked_queues(const json_t *document, struct text *out)
+{
+	const json_t *queue = NULL;
+	size_t i = 0, n = 0;
+
+	json_array_foreach(json_object_get(document, "queues"), i, queue)
+	{
+		if (nodes_number(queue, "parked") > 0 && n++ < PARKED_NAMED)
+			text_printf(out, "%s%s",
+				    n == 1 ? "; keys are parked in " : ", ",
+				    nodes_word(queue, "name"));
+	}
+	if (n > PARKED_NAMED)
+		text_printf(out, " and %zu more", n - PARKED_NAMED);
+}
+
+/* For Nagios, the first bar begins the numbers. Names may have one. */
+static void print_without_bars(const char *s)
+{
+	for (; *s != '\0'; s++)
+		if (*s == '|')
+			fputs("%7C", stdout);
+		else
+			putchar(*s);
+}
 
 /* "RINGFS WARNING: this node serves; n3 dead; 2 parked | keys=7 ...". */
 static int show_check(const json_t *document, const char *word)
@@ -176,9 +204,11 @@ static int show_check(const json_t *document, const char *word)
 
 	if (level == CHECK_OK && (parked > 0 || failed > 0 || warns))
 		level = CHECK_WARNING;
+	put_parked_queues(document, &missing);
 	text_add(&missing, "", 1);
-	printf("RINGFS %s: %s%s", levels[level], nodes_word(document, "reason"),
-	       missing.base);
+	printf("RINGFS %s: ", levels[level]);
+	print_without_bars(nodes_word(document, "reason"));
+	print_without_bars(missing.base);
 	text_finish(&missing);
 	if (parked > 0)
 		printf("; %lld parked", parked);

@@ -449,11 +449,13 @@ static int op_mark(struct machine *k, struct queue *q,
 		reset_keep(k, q);
 		tell(k, q, RING_QUEUE_CHANGED);
 	} else if (op->token == RING_MARK_DELIVERED) {
-		q->pub.is_undelivered = false;
+		q->pub.is_undelivered = q->pub.is_mixed = false;
 	} else if (memory_may_pin(k, op, q)) {
 		if (op->token == RING_MARK_OWN && !q->pub.is_batch)
 			set_private(q, true);
 		q->pub.is_batch |= op->token == RING_MARK_OWN;
+		if (!q->pub.is_undelivered)
+			q->pub.is_mixed = q->pub.n_keys > q->pub.n_parked;
 		q->pub.is_undelivered = true;
 		q->active_ms = k->now_ms;
 	} else {

@@ -99,6 +99,21 @@ static void test_asked_for(void)
 	world_end("a queue whose keep was set is refused, before the others");
 
 	q = begin();
+	check_int(submit(q, "early", 0), 0);
+	mark(q, RING_MARK_OPEN);
+	check(machine_queue_id(w.k, q)->is_mixed, "a key was there before");
+	mark(q, RING_MARK_DELIVERED);
+	succeed(q, "early");
+	mark(q, RING_MARK_OPEN);
+	check_int(submit_with(q, "item", 0,
+			      (struct ring_args){.is_exclusive = 1}),
+		  0);
+	check(!machine_queue_id(w.k, q)->is_mixed, "it has only the batch");
+	check_int(submit(q, "late", 0), 0);
+	check(machine_queue_id(w.k, q)->is_mixed, "a key has come since");
+	world_end("a queue knows whether it has other work than its batch");
+
+	q = begin();
 	mark(q, RING_MARK_OPEN);
 	is_refused_alone(q);
 	mark(q, RING_MARK_DELIVERED);
