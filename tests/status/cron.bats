@@ -62,14 +62,14 @@ job_state() { ringfs history | awk -v name="$1" '$1 == name { print $4 }'; }
 	ringfs status --check
 }
 
-@test "a failed run that was closed is no success for the next caller" {
+@test "a failed run that was retired is no success for the next caller" {
 	batch_node
 	run -3 ringfs once --every 366d job -- sh -c 'exit 3'
 	grep -x 'ringfs_once_failed 1' "$M/status/metrics.prom"
 	ringfs history --retire job
 	grep -x 'ringfs_once_failed 0' "$M/status/metrics.prom"
 	run -1 ringfs once --every 366d job -- touch ran
-	[[ $output == *'has failed, and was closed'* ]]
+	[[ $output == *'has failed, and was retired'* ]]
 	ringfs retry "$(ringfs list --state "done" | grep -v 'end$')"
 	ringfs once --every 366d job -- touch ran
 	[ -e ran ]

@@ -147,13 +147,24 @@ static bool has_failed(const struct loop *l)
 	return has;
 }
 
+static bool is_retired(const struct loop *l)
+{
+	char room[ITEM_NAME_SIZE], *mark = slot_retirement(job, slot);
+	bool is = work_is_in(l->keys_dir, "done", item_name(mark, room));
+
+	free(mark);
+	return is;
+}
+
+/* A slot that a later run has closed counts as skipped: that run stands for it. */
 static void end_done(struct loop *l)
 {
-	bool is_closed = every != NULL && l->core.n_given == 0 && has_failed(l);
+	bool is_closed = every != NULL && l->core.n_given == 0 &&
+			 is_retired(l) && has_failed(l);
 
 	if (is_closed)
 		cli_say(l->verb,
-			"'%s': it has failed, and was closed; 'ringfs retry' "
+			"'%s': it has failed, and was retired; 'ringfs retry' "
 			"offers it again",
 			item);
 	end(l, is_closed ? 1 : EX_OK);
@@ -443,7 +454,7 @@ const struct cli_verb verb_once = {
 		"'ringfs work'. A signal that ends this command also ends CMD.",
 	.options = options,
 	.status = "0 K is done, on whichever node; 1 K has failed too often "
-		  "and is parked or closed, or, with --no-wait, somebody else "
+		  "and is parked or retired, or, with --no-wait, somebody else "
 		  "works on "
 		  "it; 77 you may not take K; 124 the deadline is over, or CMD "
 		  "ran out of time; 126, 127 CMD cannot be run, or "
