@@ -4,15 +4,13 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <net/if.h>
 #include <netinet/in.h>
-#include <sched.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "tests/unit/check.h"
+#include "tests/unit/network.h"
 
 static char errmsg[RING_ERRMSG_SIZE];
 
@@ -164,20 +162,6 @@ static void ipv6(void)
 	port_close(&q);
 	port_close(&p);
 	ok("an IPv6 address is in brackets, and accepts only IPv6");
-}
-
-/* If possible, use a network of our own, where no other program takes a port
- * that was just closed. */
-static void own_network(void)
-{
-	struct ifreq lo = {.ifr_name = "lo", .ifr_flags = IFF_UP};
-
-	if (unshare(CLONE_NEWNET) != 0)
-		return;
-	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-
-	check_int(ioctl(fd, SIOCSIFFLAGS, &lo), 0);
-	close(fd);
 }
 
 int main(void)

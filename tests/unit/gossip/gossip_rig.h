@@ -24,6 +24,7 @@
 #include "gossip/net/net.h"
 #include "gossip/seal/seal.h"
 #include "tests/unit/check.h"
+#include "tests/unit/network.h"
 
 #define RIG_NODES 6
 #define PATIENCE  120 /* seconds; only a hung test waits so long */
@@ -501,6 +502,7 @@ static inline void rig_begin(void)
 {
 	const char *tmp = getenv("TMPDIR");
 
+	own_network();
 	signal(SIGPIPE, SIG_IGN); /* as the daemon does */
 	snprintf(rig_dir, sizeof(rig_dir), "%s/gossip_test.XXXXXX",
 		 tmp != NULL ? tmp : "/tmp");

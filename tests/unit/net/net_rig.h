@@ -17,6 +17,7 @@
 #include "gossip/base/mem.h"
 #include "gossip/net/net_impl.h"
 #include "tests/unit/check.h"
+#include "tests/unit/network.h"
 
 #define N_HEARD 4096
 
@@ -313,6 +314,7 @@ static inline void turn(void)
 
 static inline void rig_start(void)
 {
+	own_network();
 	signal(SIGPIPE, SIG_IGN); /* as the daemon does */
 	uv_loop_init(&loop);
 	uv_timer_init(&loop, &turn_timer);
