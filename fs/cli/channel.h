@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /* A session of ctl: an open file through which records (fs/ctl/record.h) go in
  * both directions. A write does not wait for a commit. A read waits until there
- * is a record, and the file cannot be polled, so one thread copies what it reads
- * into a pipe.
+ * is a record, so one thread copies what it reads into a pipe. The client does not
+ * poll the file itself: poll(2) ignores its timeout while the daemon hangs, and
+ * older daemons always report the file as readable.
  *
  * Functions that return int give 0 or a negative errno. Thread: the main one. */
 #ifndef FS_CLI_CHANNEL_H

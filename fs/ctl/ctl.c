@@ -373,6 +373,14 @@ static void ctl_write(struct call *c, const char *bytes, size_t n, off_t off)
 		write_lines(c, bytes, n);
 }
 
+static bool ctl_is_readable(const struct handle *h)
+{
+	const struct ctl *ctl = h->data;
+
+	return ctl == NULL || ctl->stream == NULL ||
+	       stream_unread(ctl->stream) > 0;
+}
+
 /* A truncation, as by > in the shell, succeeds without effect. */
 static void ctl_setattr(struct call *c, const struct stat *st, int to_set)
 {
@@ -518,6 +526,7 @@ static const struct files files_ctl = {
 	.open = ctl_open,
 	.read = ctl_read,
 	.write = ctl_write,
+	.is_readable = ctl_is_readable,
 	.setattr = ctl_setattr,
 	.flush = ctl_flush,
 	.release = ctl_release,

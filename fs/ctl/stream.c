@@ -244,6 +244,8 @@ void streams_flush(struct tree *t)
 			give(s, take_reader(s));
 		else if (s->handle->flags & O_NONBLOCK && stream_unread(s) > 0)
 			announce(s);
+		if (stream_unread(s) > 0)
+			handle_wake(t, s->handle);
 	}
 }
 

@@ -3,7 +3,8 @@
  *
  * A write is carried out, or begun, at once. A read waits until there is
  * something, while writes go on. What was added in one turn of the loop comes in
- * one read. A file that was opened with O_NONBLOCK gets an inotify event instead.
+ * one read. An event loop waits in poll(2) instead, or for the inotify event that
+ * is raised if the file was opened with O_NONBLOCK.
  * Each form of stream has its own records. Thread: the loop. */
 #ifndef FS_CTL_STREAM_H
 #define FS_CTL_STREAM_H

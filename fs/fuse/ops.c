@@ -433,6 +433,16 @@ static void on_fsync(fuse_req_t req, fuse_ino_t ino, int datasync,
 	fuse_reply_err(req, -rc);
 }
 
+/* Valid replies: poll. ENOSYS would disable polling for the whole mount. */
+static void on_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi,
+		    struct fuse_pollhandle *poller)
+{
+	struct handle *h = handle_find(fuse_req_userdata(req), fi->fh);
+
+	(void)ino;
+	fuse_reply_poll(req, handle_poll(h, poller));
+}
+
 /* For files and directories. */
 static void on_release(fuse_req_t req, fuse_ino_t ino,
 		       struct fuse_file_info *fi)
@@ -500,7 +510,7 @@ static void on_fsyncdir(fuse_req_t req, fuse_ino_t ino, int datasync,
 }
 
 /* Not implemented: write_buf (it would use pipes), readdirplus (it would count
- * lookups), lseek and poll (the kernel's defaults are correct). */
+ * lookups) and lseek (the kernel's default is correct). */
 const struct fuse_lowlevel_ops tree_ops = {
 	.init = on_init,
 	.lookup = tree_lookup,
@@ -523,6 +533,7 @@ const struct fuse_lowlevel_ops tree_ops = {
 	.flush = on_flush,
 	.release = on_release,
 	.fsync = on_fsync,
+	.poll = on_poll,
 	.opendir = tree_opendir,
 	.readdir = tree_readdir,
 	.releasedir = on_release,

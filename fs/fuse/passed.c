@@ -222,9 +222,10 @@ static void save(struct tree *t, struct buf *out, bool is_fixed)
 	tree_known_save(t, &item);
 	if (item.len > 0)
 		put_item(t, out, TAG_KNOWN_DIRS, &item);
-	for (const struct handle *h = t->handles; h != NULL; h = h->hh.next) {
+	for (struct handle *h = t->handles; h != NULL; h = h->hh.next) {
 		if (h->is_opening)
 			continue;
+		handle_wake(t, h); /* its pollers then ask the next program */
 		if (is_fixed)
 			buf_u8(&item, fixed_kind(kind_of(t, h->files)));
 		else

@@ -112,6 +112,10 @@ struct files {
 	/* NULL: 0. */
 	int (*fsync)(struct tree *t, struct handle *h);
 
+	/* For poll(2). Call handle_wake() when this becomes true. NULL: the file
+	 * is always readable. */
+	bool (*is_readable)(const struct handle *h);
+
 	/* A copy of the open file c->handle, which is open for writing, is
 	 * closed; close(2) waits for the reply. NULL: do nothing; the kernel
 	 * does not even ask. */

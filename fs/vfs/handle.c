@@ -2,6 +2,7 @@
 #include "fs/vfs/vfs.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdlib.h>
 
 #include "fs/vfs/quota.h"
@@ -66,11 +67,39 @@ int handle_render(struct tree *t, struct handle *h)
 	return rc;
 }
 
+static void set_poller(struct handle *h, struct fuse_pollhandle *poller)
+{
+	if (h->poller != NULL)
+		fuse_pollhandle_destroy(h->poller);
+	h->poller = poller;
+}
+
+unsigned handle_poll(struct handle *h, struct fuse_pollhandle *poller)
+{
+	unsigned events = POLLOUT | POLLWRNORM;
+
+	if (poller != NULL) /* one notification wakes all who wait for h */
+		set_poller(h, poller);
+	if (h->files->is_readable == NULL || h->files->is_readable(h))
+		events |= POLLIN | POLLRDNORM;
+	return events;
+}
+
+void handle_wake(const struct tree *t, struct handle *h)
+{
+	/* While the tree drains, the FUSE session may be gone. The kernel then
+	 * reports POLLERR by itself. */
+	if (h->poller != NULL && !t->draining)
+		fuse_lowlevel_notify_poll(h->poller);
+	set_poller(h, NULL);
+}
+
 void handle_free(struct tree *t, struct handle *h)
 {
 	if (h->files->release != NULL)
 		h->files->release(t, h);
 	tree_lock_close(t, h);
+	set_poller(h, NULL);
 	HASH_DEL(t->handles, h);
 	quota_give(t, h->uid, 1, h->n_bytes);
 	text_finish(&h->text);

@@ -23,6 +23,8 @@ struct handle {
 	struct file_lock *lock; /* private to flock.c */
 	struct worker *worker;	/* private to worker.c */
 
+	struct fuse_pollhandle *poller; /* private to handle.c */
+
 	uint64_t number; /* struct fuse_file_info's fh */
 	UT_hash_handle hh;
 };
@@ -47,5 +49,11 @@ int handle_charge(struct tree *t, struct handle *h, size_t n_bytes);
 /* Replace the text of h by what its file contains now. 0; -ENOENT; -ENOSPC as
  * above. */
 int handle_render(struct tree *t, struct handle *h);
+
+/* Return the poll(2) events for which h is ready. Takes poller, which is NULL
+ * unless a process waits for h. */
+unsigned handle_poll(struct handle *h, struct fuse_pollhandle *poller);
+/* If a process waits for h in poll(2), make the kernel poll h again. */
+void handle_wake(const struct tree *t, struct handle *h);
 
 #endif

@@ -451,6 +451,13 @@ static void do_odd(struct fuzz *z)
 		fixed = sizeof(struct fuse_link_in);
 	uint64_t ino = node(z);
 
+	if (opcode == FUSE_POLL) { /* the kernel polls only open files */
+		if (z->n_files == 0)
+			return;
+		struct fuse_poll_in poll = {.fh = z->files[0].fh};
+
+		memcpy(in, &poll, sizeof(poll));
+	}
 	rig_ask(z->rig, opcode, ino, in, fixed, name_of(z));
 }
 

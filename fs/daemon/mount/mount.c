@@ -94,7 +94,8 @@ static ssize_t write_device(int fd, struct iovec *iov, int n, void *userdata)
 		HASH_DEL(m->asked, a);
 		free(a);
 	}
-	m->answered = out->unique;
+	if (out->unique != 0) /* 0 marks a notification */
+		m->answered = out->unique;
 	for (int i = 0; i < n && !m->ready; i++)
 		buf_put(&m->init_reply, iov[i].iov_base, iov[i].iov_len);
 	return m->is_silent ? (ssize_t)out->len
