@@ -11,7 +11,9 @@
 
 #include "tests/unit/check.h"
 
+#ifndef GOLDEN_FILE
 #define GOLDEN_FILE "tests/golden/packets"
+#endif
 
 /* Read the bytes of that name. Return their length, or 0 if there are none. */
 static inline size_t golden_read(const char *name, uint8_t *out, size_t size)
