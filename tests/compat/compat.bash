@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# Helpers for tests that run this program beside release 1.0.0, or the one in
+# Helpers for tests that run this program beside the latest release, or the one in
 # RELEASE. Load this file after helper.bash, hosts.bash and cluster.bash.
 #
 # Node nK runs its own copy of a program, nK/ringfs, on host K. So each node can
@@ -7,8 +7,11 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # used by bats and tests
 
 setup_file() {
-	OLD=$("$ROOT/tests/compat/release.bash" "${RELEASE:-1.0.0}")
-	export OLD NEW=$RINGFS_BIN
+	local release=${RELEASE:-1.2.0}
+	local -A levels=([1.0.0]=1 [1.1.0]=3 [1.2.0]=4)
+	OLD=$("$ROOT/tests/compat/release.bash" "$release")
+	NEW_LEVEL=$(sed -n 's/^#define RING_LEVEL\s\+//p' "$ROOT/ring/settings/settings.h")
+	export OLD NEW=$RINGFS_BIN OLD_LEVEL=${levels[$release]} NEW_LEVEL
 }
 
 local_setup() {
@@ -57,7 +60,7 @@ upgrade_to() { # ID PROGRAM
 }
 
 runs() { # ID PROGRAM
-	[ "ringfs $(<"$(mnt "$1")/status/version")" = "$("$2" --version | head -n 1)" ]
+	cmp -s "/proc/$(pid_of "$1")/exe" "$2"
 }
 
 has_level() { # ID LEVEL

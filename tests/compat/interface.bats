@@ -3,12 +3,14 @@
 # What programs of users see of release 1.0.0 is still there, and the command of
 # each release works with the daemon of the other.
 
+RELEASE=1.0.0
+
 load ../helper
 load ../hosts
 load ../cluster
 load compat
 
-@test "short: no verb, option, abbreviation, path, attribute, field or metric is gone" {
+@test "no verb, option, abbreviation, path, attribute, field or metric is gone" {
 	local kind
 	need getfattr
 	inventory_of "$OLD" >old
@@ -48,11 +50,11 @@ commands_work() { # COMMAND DAEMON
 	[[ $output == *"keys take "*" of 1 MiB"* ]]
 }
 
-@test "short: the command of 1.0.0 works with this daemon, and gives its reasons" {
+@test "the command of 1.0.0 works with this daemon, and gives its reasons" {
 	commands_work "$OLD" "$NEW"
 }
 
-@test "short: this command works with the daemon of 1.0.0, and gives its reasons" {
+@test "this command works with the daemon of 1.0.0, and gives its reasons" {
 	commands_work "$NEW" "$OLD"
 }
 
@@ -86,13 +88,13 @@ state_opens_whole() { # PROGRAM: that writes it
 
 	alone "$NEW"
 	contents | diff before -
-	wait_for 20 has_level n1 4
+	wait_for 20 has_level n1 "$NEW_LEVEL"
 	crash_node n1
 	alone "$NEW"
 	contents | diff before -
 }
 
-@test "short: a state of 1.0.0 opens whole, with a store and a log" {
+@test "a state of 1.0.0 opens whole, with a store and a log" {
 	state_opens_whole "$OLD"
 }
 

@@ -2,6 +2,8 @@
 # SPDX-License-Identifier: MIT
 # The feature level, with real nodes of release 1.0.0.
 
+RELEASE=1.0.0
+
 load ../helper
 load ../hosts
 load ../cluster
@@ -15,14 +17,14 @@ fails_to_start() { # ID
 	if wait "$pid"; then fail "$1 has ended with status 0"; fi
 }
 
-@test "short: restarted one by one, the nodes keep their keys, and the level rises" {
+@test "restarted one by one, the nodes keep their keys, and the level rises" {
 	cluster_of "$OLD" "$OLD" "$NEW"
 	claim_some n1 2
 	claim_some n3 2
 	wait_for 10 waits_for n3 '\(n1, n2\|n2, n1\)'
 	run -0 ringfs members -m "$(mnt n3)"
 	[ "$(awk '{ print $1, $NF }' <<<"$output" | sort | xargs)" = \
-		"NAME LEVEL n1 1 n2 1 n3 4" ]
+		"NAME LEVEL n1 1 n2 1 n3 $NEW_LEVEL" ]
 	run ringfs status -m "$(mnt n3)"
 	[[ $output == *$'\nlevel 1\n'*"upgrade ringfs on n"[12]", n"[12]* ]]
 
@@ -34,19 +36,19 @@ fails_to_start() { # ID
 
 	restart_with 2 "$NEW"
 	restart_with 3 "$NEW"
-	for id in n1 n2 n3; do wait_for 20 has_level $id 4; done
+	for id in n1 n2 n3; do wait_for 20 has_level $id "$NEW_LEVEL"; done
 	wait_for 10 agree n1 n2 n3
 	[ "$(cat "$(mnt n2)"/keys/n{1,3}-2)" = $'note of n1-2\nnote of n3-2' ]
 }
 
-@test "short: a new cluster has the highest level, and refuses 1.0.0 at the door" {
+@test "a new cluster has the highest level, and refuses 1.0.0 at the door" {
 	hosts 2
 	cluster_of "$NEW"
-	has_level n1 4
+	has_level n1 "$NEW_LEVEL"
 	install_on n2 "$OLD"
 	as n2 launch_member 2
 	fails_to_start n2
-	grep -q 'feature level 4, .* only level 1; install ringfs' "$(log_of n2)"
+	grep -q "feature level $NEW_LEVEL, .* only level 1; install ringfs" "$(log_of n2)"
 	[ "$(names n1 peers | xargs)" = "n1 self" ]
 }
 
@@ -61,7 +63,7 @@ fails_to_start() { # ID
 	sleep 4 # longer than the leader waits
 	has_level n2 1
 	ringfs forget -m "$(mnt n2)" n1
-	wait_for 20 has_level n2 4
+	wait_for 20 has_level n2 "$NEW_LEVEL"
 
 	as n1 launch_again 1
 	wait_for 20 grep -q 'a newer ringfs may have written it' "$(log_of n1)"
@@ -74,7 +76,7 @@ fails_to_start() { # ID
 	[ "$(<"$(mnt n1)/keys/n3-2")" = "note of n3-2" ]
 }
 
-@test "1.0.0 refuses a state of level 4, and leaves it whole" {
+@test "1.0.0 refuses a state of the highest level, and leaves it whole" {
 	local stop
 	cluster_of "$NEW"
 	claim_some n1 1
@@ -102,4 +104,12 @@ fails_to_start() { # ID
 	ringfs once -m "$(mnt n2)" --every 1d job -- true
 	run -0 ringfs history -m "$(mnt n2)" --json job
 	[ "$(jq -r '.slots[0].result' <<<"$output")" = unknown ]
+}
+
+@test "beside 1.0.0, once refuses an item and does not wait" {
+	cluster_of "$OLD" "$NEW"
+	run -78 ringfs once -m "$(mnt n1)" a/b -- touch ran
+	run -78 ringfs once -m "$(mnt n2)" a/b -- touch ran
+	[[ $output == *"upgrade ringfs on n1" ]]
+	[ ! -e ran ]
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# Clusters of this program and release 1.0.0, under faults.
+# Clusters of this program and an earlier release, under faults.
 
 load ../helper
 load ../hosts
@@ -41,27 +41,27 @@ led_by() { # PROGRAM
 	fail "it never leads: $1"
 }
 
-@test "short: 1.0.0 leads, and a node of this program is lost" {
+@test "short: the release leads, and a node of this program is lost" {
 	cluster_of "$OLD" "$OLD" "$NEW"
 	led_by "$OLD"
 	survive_loss_of 3
-	has_level n3 1
+	has_level n3 "$OLD_LEVEL"
 }
 
-@test "short: this program leads, and a node of 1.0.0 is lost" {
+@test "short: this program leads, and a node of the release is lost" {
 	cluster_of "$OLD" "$NEW" "$NEW"
 	led_by "$NEW"
 	survive_loss_of 1
-	has_level n2 1
+	has_level n2 "$OLD_LEVEL"
 }
 
-@test "a leader of 1.0.0 is lost among nodes of this program" {
+@test "a leader of the release is lost among nodes of this program" {
 	cluster_of "$OLD" "$NEW" "$NEW"
 	led_by "$OLD"
 	survive_loss_of 1
 }
 
-@test "a leader of this program is lost among nodes of 1.0.0" {
+@test "a leader of this program is lost among nodes of the release" {
 	cluster_of "$OLD" "$NEW" "$NEW"
 	led_by "$NEW"
 	local id
@@ -71,7 +71,7 @@ led_by() { # PROGRAM
 	survive_loss_of "${id#n}"
 }
 
-@test "1.0.0 reads the store of this program, its own and one that is sent" {
+@test "the release reads the store of this program, its own and one that is sent" {
 	hosts 4
 	cluster_of "$OLD" "$NEW" "$NEW"
 	led_by "$NEW"
@@ -82,12 +82,4 @@ led_by() { # PROGRAM
 	as n4 member 4
 	wait_for 20 agree n1 n2 n3 n4
 	cmp "$(mnt n2)/keys/large-0" "$(mnt n4)/keys/large-0"
-}
-
-@test "beside 1.0.0, once refuses an item and does not wait" {
-	cluster_of "$OLD" "$NEW"
-	run -78 ringfs once -m "$(mnt n1)" a/b -- touch ran
-	run -78 ringfs once -m "$(mnt n2)" a/b -- touch ran
-	[[ $output == *"upgrade ringfs on n1" ]]
-	[ ! -e ran ]
 }

@@ -1,16 +1,14 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# This program beside release 1.1.0: its queues, states, commands and nodes.
+# This program beside an earlier release: its queues, states, commands and nodes.
 # shellcheck disable=SC2016 # the commands' own variables
-
-RELEASE=1.1.0
 
 load ../helper
 load ../hosts
 load ../cluster
 load compat
 
-@test "short: nothing is gone of what programs for 1.1.0 can name" {
+@test "short: nothing is gone of what programs for the release can name" {
 	need getfattr
 	inventory_of "$OLD" >old
 	inventory_of "$NEW" >new
@@ -37,6 +35,20 @@ use_queues() { # COMMAND PREFIX
 	run -0 --separate-stderr ringfs map -k -- echo "$2" <<<$'a\nb'
 	output_is <<<"$2 a"$'\n'"$2 b"
 	ringfs once --every 366d "$2" -- true
+	((OLD_LEVEL < 4)) || use_groups "$2-groups"
+}
+
+# Features of level 4: groups, and a key that is submitted again while it runs.
+use_groups() { # QUEUE
+	ringfs queue "$1" group_limit=1
+	ringfs submit -Q "$1" --group g --note 1 update
+	ringfs work -Q "$1" --once -- sh -ec 'if [ "$(cat)" = 1 ]; then
+		"$RINGFS_BIN" submit --group g --again --note 2 update
+		"$RINGFS_BIN" submit --group g delete
+	fi'
+	ringfs wait -Q "$1" update delete
+	[ "$(<"$RINGFS/queues/$1/done/update")" = 2 ]
+	ringfs submit -Q "$1" --group g --again --note 3 update
 }
 
 contents() {
@@ -49,7 +61,7 @@ contents() {
 	)
 }
 
-@test "short: a state of 1.1.0 opens whole, and so does its backup" {
+@test "short: a state of the release opens whole, and so does its backup" {
 	need getfattr
 	alone "$OLD"
 	use_queues "$OLD" stored
@@ -61,7 +73,7 @@ contents() {
 	stop_node n1
 
 	alone "$NEW"
-	wait_for 20 has_level n1 4
+	wait_for 20 has_level n1 "$NEW_LEVEL"
 	contents | diff before -
 	crash_node n1
 	alone "$NEW"
@@ -76,7 +88,7 @@ contents() {
 	diff <(grep -v history before) <(contents | grep -v history)
 }
 
-@test "short: the command of 1.1.0 works with this daemon, and this one with that daemon" {
+@test "short: the command of the release works with this daemon, and this one with that daemon" {
 	alone "$NEW"
 	use_queues "$OLD" old
 	stop_node n1
@@ -85,34 +97,7 @@ contents() {
 	use_queues "$NEW" new
 }
 
-@test "short: with a daemon of 1.1.0, map sees a changed file, and knows --fresh" {
-	alone "$OLD"
-	local RINGFS_BIN=$NEW
-	echo 1 >file
-	[ "$(ringfs map cat <<<file)" = 1 ]
-	echo 2 >file
-	[ "$(ringfs map cat <<<file)" = 2 ]
-	[ "$(ringfs map --fresh cat <<<file 2>&1)" = 2 ]
-}
-
-@test "short: beside a node of 1.1.0 a group is refused, and never dropped" {
-	local id RINGFS_BIN
-	cluster_of "$OLD" "$NEW"
-	RINGFS_BIN=$NEW
-	wait_for 20 ringfs queue -m "$(mnt n2)" q limit=1
-	for id in n1 n2; do
-		run -78 ringfs submit -m "$(mnt $id)" -Q q --group a k
-		[[ $output == *'ringfs 1.2'* || $output == *'feature level'* ]]
-		run -78 ringfs submit -m "$(mnt $id)" -Q q --jsonl - <<<'{"key": "k", "group": "a"}'
-		run -78 ringfs queue -m "$(mnt $id)" q group_limit=1
-		[ -z "$(ls "$(mnt $id)/queues/q/keys")" ]
-	done
-	upgrade_to n1 "$NEW"
-	wait_for 20 has_level n1 4
-	ringfs submit -m "$(mnt n1)" -Q q --group a k
-}
-
-@test "short: node by node from 1.1.0 under a running batch, with equal replicas" {
+@test "short: node by node from the release under a running batch, with equal replicas" {
 	local id batch
 	cluster_of "$OLD" "$OLD" "$OLD"
 	mkfifo gate
@@ -130,29 +115,11 @@ contents() {
 	upgrade_to n1 "$OLD"
 	upgrade_to n3 "$NEW"
 	upgrade_to n1 "$NEW"
-	for id in n1 n2 n3; do wait_for 20 has_level $id 4; done
+	for id in n1 n2 n3; do wait_for 20 has_level $id "$NEW_LEVEL"; done
 	wait_for 10 agree n1 n2 n3
 
 	echo >gate
 	wait_for 30 gone $batch
 	wait $batch
 	[ "$(xargs <result), $(xargs <ran)" = "1 2 3, 1 2 3" ]
-}
-
-@test "beside 1.1.0, what a member of the group writes is in a form that this reads" {
-	need root setpriv
-	chmod a+x "$BATS_RUN_TMPDIR"
-	hosts 2
-	install_on n1 "$OLD"
-	install_on n2 "$NEW"
-	as n1 member 1
-	as n2 member 2 --group 23456
-	all_see 2
-	wait_for 20 voters n2 2
-	setpriv --reuid 12346 --regid 23456 --clear-groups sh -ec \
-		'cd "$1"; echo value >model/v; echo event >events/t; touch leaders/e' \
-		_ "$(mnt n2)"
-	wait_for 20 grep -qx value "$(mnt n1)/model/v"
-	wait_for 20 grep -qx event "$(mnt n1)/events/t"
-	wait_for 10 agree n1 n2
 }

@@ -4,10 +4,11 @@
 #
 #   tests/compat/run.bash [PART...]   by default: tests chaos suite
 #
-#   short    the tests of this folder whose names begin with "short:"
-#   tests    all of them
+#   short    the tests of this folder whose names begin with "short:"; they need
+#            only the latest release
+#   tests    all of them, with all releases
 #   chaos    mixed clusters under load and random faults
-#   suite    the shell tests of 1.0.0 and 1.1.0 (suite.bash)
+#   suite    the shell tests of each release (suite.bash)
 #   changed  of these, only what `make check-all` does not run as well
 set -u
 cd "$(dirname "$0")/../.." || exit
@@ -29,24 +30,35 @@ chaos() {
 		1.0.0 14 1 2 4 7
 		1.1.0 9 1 2
 		1.1.0 10 1 3 5
+		1.2.0 9 1 2
+		1.2.0 10 1 3 5
 	EOT
 }
 
+all_tests() {
+	local rc=0
+	bats --tap tests/compat || rc=1
+	RELEASE=1.1.0 bats --tap tests/compat/queues.bats || rc=1
+	RELEASE=1.0.0 bats --tap tests/compat/{mixed,upgrade}.bats || rc=1
+	return $rc
+}
+
+suites() { # [--changed]
+	local release rc=0
+	for release in 1.0.0 1.1.0 1.2.0; do
+		tests/compat/suite.bash "$@" $release || rc=1
+	done
+	return $rc
+}
+
 (($# > 0)) || set -- tests chaos suite
-for release in 1.0.0 1.1.0; do tests/compat/release.bash $release >/dev/null || exit; done
 for part; do
 	case $part in
 	short) bats --tap --filter '^short:' tests/compat ;;
-	tests) bats --tap tests/compat ;;
+	tests) all_tests ;;
 	chaos) chaos ;;
-	suite)
-		tests/compat/suite.bash 1.0.0 || rc=1
-		tests/compat/suite.bash 1.1.0
-		;;
-	changed)
-		tests/compat/suite.bash --changed 1.0.0 || rc=1
-		tests/compat/suite.bash --changed 1.1.0
-		;;
+	suite) suites ;;
+	changed) suites --changed ;;
 	*) echo "run.bash: there is no part '$part'" >&2 && false ;;
 	esac || rc=1
 done

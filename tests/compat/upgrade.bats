@@ -1,13 +1,13 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# `ringfs upgrade` from release 1.0.0, and back to it.
+# `ringfs upgrade` from an earlier release, and back to it.
 
 load ../helper
 load ../hosts
 load ../cluster
 load compat
 
-# Let programs of 1.0.0 use n1: a worker with a job, a lock and a caller that
+# Let programs of the release use n1: a worker with a job, a lock and a caller that
 # waits for it, the leader of an election, an open file, and a watcher.
 begin_use() {
 	M=$(mnt n1)
@@ -64,7 +64,7 @@ end_use() {
 	for pid in "${USERS[@]}"; do wait_for 20 gone "$pid"; done
 }
 
-@test "short: node by node from 1.0.0, and back until the level has risen" {
+@test "short: node by node from the release, and back until the level has risen" {
 	MEMBER_ARGS=(--tag rack=7 --tag role=web --weight 50 --group 1234
 		--restart-grace 20000 --lease 5000)
 	cluster_of "$OLD" "$OLD" "$OLD"
@@ -76,11 +76,13 @@ end_use() {
 	still_used again
 	upgrade_to n2 "$NEW"
 	wait_for 10 waits_for n2 n3
-	run -1 mkdir "$M/queues/q"
-	[[ $output == *"Protocol not supported"* ]]
+	if ((OLD_LEVEL < 3)); then
+		run -1 mkdir "$M/queues/q"
+		[[ $output == *"Protocol not supported"* ]]
+	fi
 	upgrade_to n1 "$OLD"
 	still_used back
-	[ ! -e "$M/queues" ]
+	((OLD_LEVEL >= 3)) || [ ! -e "$M/queues" ]
 
 	upgrade_to n3 "$NEW"
 	wait_for 10 waits_for n3 n1
@@ -89,7 +91,7 @@ end_use() {
 	install_on n1 "$OLD"
 	run -1 ringfs upgrade -m "$M"
 	[[ $output == *"too old for this cluster, whose feature level has risen"* ]]
-	for id in n1 n2 n3; do wait_for 20 has_level $id 4; done
+	for id in n1 n2 n3; do wait_for 20 has_level $id "$NEW_LEVEL"; done
 	still_used risen
 
 	run -1 ringfs upgrade -m "$M"
@@ -99,7 +101,7 @@ end_use() {
 	wait_for 10 agree n1 n2 n3
 	end_use
 
-	# The herald is still that of 1.0.0, which knows no queues.
+	# The herald is still that of the release, which may know no queues.
 	mkdir "$(mnt n2)/queues/q"
 	wait_for 10 test -d "$M/queues/q"
 	watch n1 queues/q/keys
