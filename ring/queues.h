@@ -39,7 +39,8 @@ struct ring_queue {
 	uint32_t n_retrying; /* of the delayed ones, those in a back-off */
 	uint32_t n_blocked;  /* for other keys */
 	uint32_t n_running, n_parked, n_done;
-	uint32_t n_idle; /* workers that wait; with n_running, all workers */
+	uint32_t n_failing; /* see ring_key_is_failing() */
+	uint32_t n_idle;    /* workers that wait; with n_running, all workers */
 	/* Since the queue was made: keys that have succeeded, and attempts that
 	 * have failed. */
 	uint64_t n_succeeded, n_failed;
@@ -111,7 +112,7 @@ struct ring_queue_change {
 
 /* Find a queue by its name or by its id; NULL if there is none. RING_TOP has an
  * empty name, and of all the rest only n_keys, n_delayed, n_blocked, n_parked,
- * n_done and n_discarded. */
+ * n_done, n_failing and n_discarded. */
 const struct ring_queue *ring_queue(const struct ring *r, const char *name);
 const struct ring_queue *ring_queue_id(const struct ring *r, uint32_t id);
 

@@ -28,6 +28,7 @@
 #include <stdint.h>
 
 #include "gossip/base/id.h"
+#include "ring/result.h"
 #include "ring/settings/settings.h"
 
 #define RING_NAME_MAX	    255	  /* bytes in a key or node name */
@@ -132,6 +133,7 @@ struct ring_again {
 	uint64_t n_submitted;
 	uint64_t n_noted;  /* the submission whose note the key has got last */
 	uint64_t n_served; /* the last one whose run has succeeded; or 0 */
+	uint64_t n_failed; /* the last one that used up the attempts; or 0 */
 	uint64_t since_us; /* of the oldest whose run has not begun; or 0 */
 
 	/* Of those after n_noted, until the attempt ends. 0: none was given. */
@@ -145,6 +147,7 @@ struct ring_again {
 /* What most keys do not have. ring/queues.h has the functions that read it. */
 struct ring_extra {
 	uint64_t at_us;	   /* it does not start before this time; 0: no limit */
+	uint64_t began_us; /* of the running attempt, if not since_us; or 0 */
 	char *item;	   /* what the name was derived from, or NULL */
 	char *error;	   /* why the last attempt failed: text, or NULL */
 	char *stderr_tail; /* of the last failed attempt: text, or NULL */
@@ -157,12 +160,6 @@ struct ring_extra {
 	uint32_t n_attempts; /* that have ended, those not kept included */
 	struct ring_attempt history[];
 };
-
-/* The error of a key whose worker has ended, and the beginning of that of one
- * whose node has died. They are stored with keys, so they must not change. */
-#define RING_ERROR_WORKER    "its worker has ended"
-#define RING_ERROR_NODE	     "the node died: "
-#define RING_ERROR_CANCELLED "cancelled"
 
 /* A key. Read-only outside of machine/; the pointer is valid until the next
  * turn of the loop. Times in microseconds are wall clock time since the epoch,
@@ -204,8 +201,9 @@ struct ring_key {
 	uint8_t reason;	    /* enum ring_reason */
 	uint8_t submitting; /* 1: the submission's handle is still open */
 	uint8_t flags;	    /* enum ring_flag */
-	uint8_t hidden;	    /* view.c: HIDDEN_ bits, why it is not shown */
-	uint8_t told;	    /* view.c: the views last reported to the daemon */
+	uint8_t cause;	/* enum ring_cause; read it with ring_key_verdict() */
+	uint8_t hidden; /* view.c: HIDDEN_ bits, why it is not shown */
+	uint8_t told;	/* view.c: the views last reported to the daemon */
 	uint8_t name_len;
 	char name[]; /* name_len bytes and a NUL */
 };
@@ -474,6 +472,7 @@ struct ring_args {
 	 * RING_OUTCOME_SKIPPED counts. These are dropped, not refused, below the
 	 * level that they need. */
 	uint8_t outcome; /* FAILED, TIMEOUT, WORKER_DIED or SKIPPED */
+	uint8_t cause;	 /* enum ring_cause, up to RING_CAUSE_WORKER_DIED */
 	int16_t status;
 	struct ring_bytes stderr_tail; /* without a NUL */
 	/* These two are dropped likewise. RING_GIVE: the worker that has ended

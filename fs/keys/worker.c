@@ -149,8 +149,7 @@ static bool is_excused(const struct worker *w, const struct ring_key *key)
 
 	return w->has_begun && w->is_shared && ring_level(r) >= 2 &&
 	       (max != 0 || q == NULL) && key->attempts + 1u >= max &&
-	       (ring_key_error(key) == NULL ||
-		strcmp(ring_key_error(key), RING_ERROR_WORKER) != 0);
+	       ring_key_verdict(key).cause != RING_CAUSE_WORKER_DIED;
 }
 
 /* A file with one key has no other way to fail than to be closed. A key that was
@@ -175,6 +174,8 @@ static struct ring_op giving(const struct worker *w, const struct ring_key *key)
 		.note = w->has_begun ? why : NULL,
 		.note_len = w->has_begun ? sizeof(why) - 1 : 0,
 		.as_owner = true,
+		.args.outcome = w->has_begun ? RING_OUTCOME_WORKER_DIED : 0,
+		.args.cause = w->has_begun ? RING_CAUSE_WORKER_DIED : 0,
 		.args.is_excused = is_excused(w, key),
 		.args.is_sole = is_sole(w, key),
 	};

@@ -12,9 +12,11 @@
  *   69  the end of stderr
  *   70  retain_s
  *   71  the output
+ *   72  began_us
  *   80  if it was submitted again: n_submitted u64 | n_noted u64 | n_served u64
  *       | since_us u64 | at_us u64 | priority i16 | is_cancelled u8
  *       | note_len u32 | note
+ *   81  n_failed, of such a key
  *   96  the name of its group, which is no part of the struct
  *
  * A key that succeeds at its first attempt needs none of this. Its record has
@@ -48,7 +50,9 @@ enum {
 	TAG_STDERR,
 	TAG_RETAIN,
 	TAG_OUTPUT,
+	TAG_BEGAN,
 	TAG_AGAIN = 80,
+	TAG_AGAIN_FAILED,
 };
 
 static size_t length(const char *text)
@@ -96,8 +100,11 @@ void extra_free(struct ring_extra *x)
 	free(x);
 }
 
-void extra_set_error(struct ring_key *key, const void *text, size_t len)
+void extra_set_error(const struct machine *k, struct ring_key *key,
+		     enum ring_cause cause, const void *text, size_t len)
 {
+	if (k->level >= RING_LEVEL_1_3)
+		key->cause = (uint8_t)cause;
 	if (len > 0 || key->extra != NULL)
 		text_replace(&extra_of(key)->error, text, len);
 }
@@ -119,9 +126,13 @@ static bool has_tagged_fields(const struct ring_extra *x)
 
 void extra_trim(struct ring_key *key)
 {
-	const struct ring_extra *x = key->extra;
+	struct ring_extra *x = key->extra;
 
-	if (x == NULL || x->error != NULL || has_tagged_fields(x))
+	if (x == NULL)
+		return;
+	if (!ring_key_is_running(key))
+		x->began_us = 0;
+	if (x->error != NULL || x->began_us != 0 || has_tagged_fields(x))
 		return;
 	extra_free(key->extra);
 	key->extra = NULL;
@@ -221,14 +232,25 @@ size_t ring_key_history(const struct ring_key *key,
 	return 1;
 }
 
-/* Being asked to let go changes since_us, but not since_ms. */
+/* Being asked to let go changes since_us. Below feature level 5 the begin is then
+ * estimated from machine time, which stands still while the cluster is down. */
 uint64_t machine_began_us(const struct machine *k, const struct ring_key *key)
 {
+	if (key->extra != NULL && key->extra->began_us != 0)
+		return key->extra->began_us;
 	uint64_t ran_us = (k->now_ms - key->since_ms) * 1000;
 
 	return key->state == RING_HELD || ran_us > k->wall_us
 		       ? key->since_us
 		       : k->wall_us - ran_us;
+}
+
+void history_keep_begin(const struct machine *k, struct ring_key *key)
+{
+	uint64_t began_us = machine_began_us(k, key);
+
+	if (k->level >= RING_LEVEL_1_3)
+		extra_of(key)->began_us = began_us;
 }
 
 void history_add(const struct machine *k, struct ring_key *key,
@@ -411,9 +433,14 @@ void extra_put(struct buf *b, const struct ring_extra *x)
 		field_put_number(b, TAG_RETAIN, x->retain_s);
 	if (x->output != NULL)
 		field_put(b, TAG_OUTPUT, x->output, x->output_len);
+	if (x->began_us != 0)
+		field_put_number(b, TAG_BEGAN, x->began_us);
 	if (x->again != NULL) {
 		put_again(&list, x->again);
 		field_put_nested(b, TAG_AGAIN, &list);
+		if (x->again->n_failed != 0)
+			field_put_number(b, TAG_AGAIN_FAILED,
+					 x->again->n_failed);
 	}
 	free(list.base);
 }
@@ -526,6 +553,14 @@ static bool get_field(struct bytes_in *in, struct field f, struct ring_key *key)
 		return x->output_len > 0 && x->output_len <= RING_OUTPUT_MAX;
 	case TAG_AGAIN:
 		return get_again(f.value, x);
+	case TAG_AGAIN_FAILED:
+		if (x->again != NULL)
+			x->again->n_failed =
+				field_number(in, f, x->again->n_noted);
+		return x->again != NULL;
+	case TAG_BEGAN:
+		x->began_us = field_number(in, f, UINT64_MAX);
+		return true;
 	case TAG_RETAIN:
 		x->retain_s = (uint32_t)field_number(in, f, RING_RETAIN_MAX_S);
 		return true;

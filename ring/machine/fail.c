@@ -27,14 +27,14 @@ static uint64_t most_attempts(const struct machine *k, const struct queue *q)
 	return queue_policy(k, q, RING_POLICY_ATTEMPTS);
 }
 
-void fail_count(struct machine *k, struct ring_key *key, const void *why,
-		size_t len)
+void fail_count(struct machine *k, struct ring_key *key, enum ring_cause cause,
+		const void *why, size_t len)
 {
 	if (fail_has_run_long(k, key))
 		key->attempts = 0;
 	if (key->attempts < UINT16_MAX)
 		key->attempts++;
-	extra_set_error(key, why, len);
+	extra_set_error(k, key, cause, why, len);
 	if (key->queue != RING_TOP)
 		queue_of(k, key)->pub.n_failed++;
 }

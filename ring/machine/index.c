@@ -146,6 +146,7 @@ static struct machine_was as_listed(const struct ring_key *key)
 	return (struct machine_was){.is_restarting = key_is_restarting(key),
 				    .is_grouped = key->group != NULL,
 				    .is_taken = ring_key_is_taken(key),
+				    .is_failing = ring_key_is_failing(key),
 				    .state = key->state,
 				    .submitting = key->submitting,
 				    .stage = slot_of(key)->stage,
@@ -193,6 +194,8 @@ static void count(struct machine *k, const struct ring_key *key,
 		staffing_on_leave(k, q, key);
 	if (was->is_restarting)
 		q->n_restarting += (uint32_t)n;
+	if (was->is_failing)
+		q->pub.n_failing += (uint32_t)n;
 	if (was->holder != RING_NONE)
 		node->pub.n_keys =
 			node->held.n + node->offered.n + node->jobs.n;

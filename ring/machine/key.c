@@ -43,6 +43,7 @@ static struct machine_was was_of(const struct ring_key *key)
 				    .is_restarting = key_is_restarting(key),
 				    .is_grouped = key->group != NULL,
 				    .is_taken = ring_key_is_taken(key),
+				    .is_failing = ring_key_is_failing(key),
 				    .state = key->state,
 				    .submitting = key->submitting,
 				    .stage = slot_of(key)->stage,

@@ -561,7 +561,9 @@ bool text_fits(const void *bytes, size_t len, size_t most);
 struct ring_extra *extra_of(struct ring_key *key); /* makes it if need be */
 void extra_trim(struct ring_key *key);		   /* frees it if it is empty */
 void extra_free(struct ring_extra *x);
-void extra_set_error(struct ring_key *key, const void *text, size_t len);
+/* Replace the error of key, and from feature level 5 on its cause. */
+void extra_set_error(const struct machine *k, struct ring_key *key,
+		     enum ring_cause cause, const void *text, size_t len);
 void extra_set_output(struct ring_key *key, const void *bytes, size_t len);
 /* What counts for the limit of memory. */
 uint32_t extra_bytes(const struct ring_extra *x);
@@ -582,6 +584,8 @@ void history_add(const struct machine *k, struct ring_key *key,
  * outlived its daemon: that is still the same attempt. */
 void history_resume(const struct machine *k, struct ring_key *key);
 void history_add_success(const struct machine *k, struct ring_key *key);
+/* Call this before since_us changes while the attempt of key goes on. */
+void history_keep_begin(const struct machine *k, struct ring_key *key);
 
 bool key_group_name_fits(const void *name, size_t len);
 /* Get a group that no queue has yet; free() releases it. A key that is being
@@ -774,8 +778,8 @@ void key_put_record(struct buf *b, const struct ring_key *key);
 /* fail.c */
 /* Between begin and end, before the key is stamped: count a failure of a key
  * that was worked on. why has len bytes of text, at most RING_ERROR_MAX. */
-void fail_count(struct machine *k, struct ring_key *key, const void *why,
-		size_t len);
+void fail_count(struct machine *k, struct ring_key *key, enum ring_cause cause,
+		const void *why, size_t len);
 /* Has key run for so long that its earlier failures are forgotten? */
 bool fail_has_run_long(const struct machine *k, const struct ring_key *key);
 /* Could key run again, if its present or next attempt failed? */

@@ -121,7 +121,8 @@ static void rehome_held(const struct move *m, struct ring_key *key)
 	}
 	history_add(k, key, &ending);
 	if (is_dead) {
-		fail_count(k, key, m->why, strlen(m->why));
+		fail_count(k, key, RING_CAUSE_NODE_DIED, m->why,
+			   strlen(m->why));
 		if (!queue_is_spread(queue_of(k, key)))
 			key->backoff_ms =
 				fail_backoff_ms(k, key, key->attempts - 1u);
@@ -162,6 +163,7 @@ static void ask(struct machine *k, struct ring_key *key, uint32_t owner)
 	    key->flags & RING_FLAG_CANCELLED)
 		return;
 	key_begin(k, key, &was);
+	history_keep_begin(k, key);
 	key->state = other ? RING_RELEASING : RING_HELD;
 	key->since_us = k->wall_us;
 	schedule_end(k, key, &was, false);

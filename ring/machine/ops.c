@@ -371,8 +371,10 @@ static int op_take(struct act *a)
 	schedule_start(a->k, a->key, &user);
 	if (was.is_restarting)
 		history_resume(a->k, a->key);
-	if (has_moved(a))
+	if (has_moved(a)) {
+		history_keep_begin(a->k, a->key);
 		a->key->state = RING_RELEASING;
+	}
 	if (ring_key_is_taken(a->key))
 		suspects_on_take(a->k, a->key, &was);
 	schedule_end(a->k, a->key, &was, false);
@@ -430,7 +432,9 @@ static struct ending ending_of(const struct act *a, enum ring_outcome outcome)
 	if (op->args.outcome == RING_OUTCOME_TIMEOUT ||
 	    op->args.outcome == RING_OUTCOME_WORKER_DIED)
 		e.outcome = op->args.outcome;
-	if (e.why.len == strlen(RING_ERROR_WORKER) &&
+	/* Daemons up to 1.2.0 report this only in the text. */
+	if (a->k->level < RING_LEVEL_1_3 &&
+	    e.why.len == strlen(RING_ERROR_WORKER) &&
 	    memcmp(e.why.base, RING_ERROR_WORKER, e.why.len) == 0)
 		e.outcome = RING_OUTCOME_WORKER_DIED;
 	/* The worker of a shard that has run for a while is rather restarted. */
@@ -475,7 +479,8 @@ static bool end_blameless(struct act *a, const struct ending *e)
 {
 	if (!suspect_blame(a->k, a->key, e))
 		return false;
-	extra_set_error(a->key, e->why.base, e->why.len);
+	extra_set_error(a->k, a->key, a->op->args.cause, e->why.base,
+			e->why.len);
 	if (a->key->queue != RING_TOP)
 		queue_of(a->k, a->key)->pub.n_failed++;
 	a->key->reason = RING_GIVEN_BACK;
@@ -498,7 +503,7 @@ static void end_failed(struct act *a)
 		key->place = 0;
 	if (end_blameless(a, &e))
 		return;
-	fail_count(a->k, key, a->op->note, a->op->note_len);
+	fail_count(a->k, key, a->op->args.cause, a->op->note, a->op->note_len);
 	uint32_t backoff_ms =
 		fail_backoff_ms(a->k, key, key->attempts - has_died);
 
@@ -513,7 +518,8 @@ static void end_failed(struct act *a)
 static void end_excused(struct act *a)
 {
 	record(a, RING_OUTCOME_STOPPED);
-	extra_set_error(a->key, a->op->note, a->op->note_len);
+	extra_set_error(a->k, a->key, a->op->args.cause, a->op->note,
+			a->op->note_len);
 	offer_again(a, 0);
 }
 
@@ -553,12 +559,12 @@ static int op_return(struct act *a)
 /* The node that submits the key has reason to doubt that its note is whole. */
 static int park_doubtful(struct act *a)
 {
-	static const char why[] = "its note may be incomplete: a process that "
-				  "had it as its output was killed";
+	static const char why[] = RING_ERROR_INCOMPLETE
+		": a process that had it as its output was killed";
 	struct machine_was was;
 
 	key_begin(a->k, a->key, &was);
-	extra_set_error(a->key, why, strlen(why));
+	extra_set_error(a->k, a->key, RING_CAUSE_INCOMPLETE, why, strlen(why));
 	schedule_park(a->k, a->key, ++a->k->token);
 	schedule_end(a->k, a->key, &was, false);
 	return 0;
@@ -579,7 +585,8 @@ static void end_parked(struct act *a)
 	if (has_failed && !a->op->args.is_spent)
 		suspect_blame(a->k, a->key, &e); /* parked all the same */
 	if (has_failed)
-		fail_count(a->k, a->key, a->op->note, a->op->note_len);
+		fail_count(a->k, a->key, a->op->args.cause, a->op->note,
+			   a->op->note_len);
 	schedule_park(a->k, a->key, ++a->k->token);
 }
 
@@ -612,6 +619,7 @@ static int op_cancel(struct act *a)
 	key->flags |= RING_FLAG_CANCELLED;
 	again_cancel(key);
 	if (key->state == RING_HELD) {
+		history_keep_begin(a->k, key);
 		key->state = RING_RELEASING;
 		key->since_us = a->k->wall_us;
 	} else if (key->state != RING_RELEASING) {
@@ -644,6 +652,8 @@ static int op_retry(struct act *a)
 		return -ENOSPC;
 	key_begin(a->k, a->key, &was);
 	record(a, RING_OUTCOME_RETRIED);
+	if (a->key->state == RING_DONE)
+		a->key->cause = RING_CAUSE_NONE;
 	a->key->flags &= (uint8_t) ~(RING_FLAG_CANCELLED | RING_FLAG_SILENT);
 	extra_set_output(a->key, NULL, 0);
 	a->key->place = 0;
@@ -741,12 +751,14 @@ static void keep_output(struct act *a)
 
 static int make_done(struct act *a)
 {
+	bool is_closed = a->op->args.outcome == RING_OUTCOME_SKIPPED;
 	struct ring_key *key = a->key;
 	struct machine_was was;
 
 	key_begin(a->k, key, &was);
-	count_success(a);
-	if (a->op->args.outcome == RING_OUTCOME_SKIPPED) {
+	if (!is_closed || a->k->level < RING_LEVEL_1_3)
+		count_success(a);
+	if (is_closed) {
 		record(a, RING_OUTCOME_SKIPPED);
 		if (a->k->level >= RING_LEVEL_1_2)
 			depend_fail(a->k, key, LOSS_DISCARDED);
@@ -760,8 +772,11 @@ static int make_done(struct act *a)
 		key->extra->at_us = 0;
 	key->flags &= (uint8_t) ~(RING_FLAG_CANCELLED | RING_FLAG_PARTIAL);
 	key->submitting = false;
-	extra_set_error(key, NULL, 0);
+	extra_set_error(a->k, key, RING_CAUSE_NONE, NULL, 0);
 	key_pass(a->k, key, RING_DONE, RING_NONE);
+	if (is_closed) /* The verdict must outlast an evicted history. */
+		extra_set_error(a->k, key, ring_key_verdict(key).cause, NULL,
+				0);
 	if (key->extra != NULL) /* `keep` counts from since_ms */
 		key->since_ms += key->extra->retain_s * SECOND_MS;
 	key->token = ++a->k->token;
@@ -901,6 +916,7 @@ static int run(struct act *a, struct machine_answer *answer)
 	if (op->note_len > (is_why ? RING_ERROR_MAX : RING_NOTE_MAX))
 		return -EFBIG;
 	if ((is_why && !text_fits(op->note, op->note_len, RING_ERROR_MAX)) ||
+	    op->args.cause > RING_CAUSE_WORKER_DIED ||
 	    !text_fits(op->args.stderr_tail.base, op->args.stderr_tail.len,
 		       RING_STDERR_MAX))
 		return -EINVAL;

@@ -347,6 +347,7 @@ static bool fields_valid(const struct ring_key *key)
 
 	return key->id > 0 && key->id <= key->token &&
 	       key->state <= RING_BLOCKED && key->reason <= RING_RETRIED &&
+	       key->cause < RING_N_CAUSES &&
 	       (!held || key->holder != RING_NONE) &&
 	       (key->state < RING_PARKED || key->holder == RING_NONE) &&
 	       (held || key->queue == RING_TOP || key->holder == RING_NONE) &&
@@ -389,7 +390,8 @@ int machine_load_key(struct machine *k, const void *record, size_t len)
 		return -EBADMSG;
 
 	key = get_key(k, &fields, name, name_len);
-	extra_set_error(key, error, error_len);
+	if (error_len > 0)
+		text_replace(&extra_of(key)->error, error, error_len);
 	key->note_len = note_len;
 	if (note_len > 0) {
 		key->note = xmalloc(note_len);

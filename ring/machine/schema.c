@@ -76,6 +76,7 @@ static const struct column arg_columns[] = {
 	{31, 4, FIELD_MEMBER(struct ring_args, is_exclusive)},
 	{40, 4, FIELD_MEMBER(struct ring_args, is_sole)},
 	{41, 4, FIELD_MEMBER(struct ring_args, is_spent)},
+	{42, 5, FIELD_MEMBER(struct ring_args, cause)},
 };
 
 static const struct column key_columns[] = {
@@ -85,6 +86,7 @@ static const struct column key_columns[] = {
 	{4, 3, FIELD_MEMBER(struct ring_key, place)},
 	{10, 4, FIELD_MEMBER(struct ring_key, submitter)},
 	{11, 4, FIELD_MEMBER(struct ring_key, payer)},
+	{12, 5, FIELD_MEMBER(struct ring_key, cause)},
 };
 
 #define TAG_POLICY 32 /* of its first field */

@@ -105,6 +105,8 @@ static struct ring_args args_of(const struct ring *r, const struct ring_op *op)
 		args.is_sole = args.is_spent = 0;
 		args.output.len = 0;
 	}
+	if (machine_level(r->keys) < RING_LEVEL_1_3)
+		args.cause = RING_CAUSE_NONE;
 	return args;
 }
 

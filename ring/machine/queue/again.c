@@ -10,7 +10,8 @@
  * A key is busy while somebody else may write its note: a command, or the
  * producer of its first submission. What is kept apart takes effect in the change
  * that ends this, whichever that is. So nobody sees the key done or parked in
- * between, and the keys that depend on it go on waiting. */
+ * between, and the keys that depend on it go on waiting. n_served and n_failed
+ * record these ends for whoever waits for one submission. */
 #include "ring/machine/machine_impl.h"
 
 #include <assert.h>
@@ -100,6 +101,7 @@ static bool take_effect(struct machine *k, struct ring_key *key)
 	*a = (struct ring_again){.n_submitted = a->n_submitted,
 				 .n_noted = a->n_submitted,
 				 .n_served = a->n_served,
+				 .n_failed = a->n_failed,
 				 .since_us = a->since_us};
 	return is_timed || key->state == RING_BLOCKED ||
 	       depend_must_wait(k, key);
@@ -111,6 +113,8 @@ static void revive(const struct machine *k, struct ring_key *key)
 		    &(struct ending){.outcome = RING_OUTCOME_RESUBMITTED,
 				     .node = RING_NONE});
 	key->flags &= (uint8_t)~RING_FLAG_CANCELLED;
+	if (key->state == RING_DONE)
+		key->cause = RING_CAUSE_NONE;
 	key->place = key->attempts = 0;
 	key->reason = RING_SUBMITTED;
 }
@@ -129,6 +133,9 @@ enum again_step again_settle(struct machine *k, struct ring_key *key)
 		a->since_us = 0;
 	if (!ring_key_runs_again(key) || key_is_busy(key))
 		return AGAIN_NOTHING;
+	if (k->level >= RING_LEVEL_1_3 && key->state == RING_PARKED &&
+	    key->attempts > 0 && !(key->flags & RING_FLAG_CANCELLED))
+		a->n_failed = a->n_noted;
 	bool is_cancelled = a->is_cancelled;
 	bool must_wait = take_effect(k, key);
 

@@ -178,15 +178,6 @@ void depend_on_met(struct machine *k, struct ring_key *key)
 
 /* ---- What users write ---- */
 
-/* Has key ended without a success, although it is in done/, or on its way there? */
-static bool was_skipped(const struct ring_key *key)
-{
-	const struct ring_extra *x = key->extra;
-
-	return x != NULL && x->n_history > 0 &&
-	       x->history[x->n_history - 1].outcome == RING_OUTCOME_SKIPPED;
-}
-
 /* Find what "K", "Q/K" or "Q/" means for a key of own; waiter is NULL if that
  * key is about to be made. Its own queue's newer keys, and those that came
  * during its submission, are not meant. */
@@ -217,7 +208,8 @@ static int resolve(const struct machine *k, const struct queue *own,
 	const struct ring_key *key =
 		machine_find_in(k, q->pub.id, name, strlen(name));
 
-	if (key == NULL || (k->level >= RING_LEVEL_1_2 && was_skipped(key)))
+	if (key == NULL ||
+	    (k->level >= RING_LEVEL_1_2 && ring_key_is_closed(key)))
 		return -ESRCH;
 	*out = (struct target){.id = key->id};
 	return key->id < life ? 0 : -ELOOP;
@@ -271,10 +263,11 @@ void depend_fail(struct machine *k, const struct ring_key *key, enum loss loss)
 
 	if (d == NULL && k->n_barriers == 0 && k->move == NULL)
 		return;
-	(void)snprintf(why, sizeof(why), "a dependency was %s: %.60s/%.160s",
-		       loss == LOSS_CANCELLED ? "cancelled"
-		       : was_skipped(key)     ? "skipped"
-					      : "discarded",
+	(void)snprintf(why, sizeof(why),
+		       RING_ERROR_DEPENDENCY "%s: %.60s/%.160s",
+		       loss == LOSS_CANCELLED	 ? "cancelled"
+		       : ring_key_is_closed(key) ? "skipped"
+						 : "discarded",
 		       queue_of(k, key)->pub.name, ring_key_item(key));
 	const struct failure f = {why, strlen(why), key->id, loss};
 

@@ -76,9 +76,9 @@ void schedule_park(struct machine *k, struct ring_key *key, uint64_t token)
 }
 
 static void park_for(struct machine *k, struct ring_key *key, uint64_t token,
-		     const char *why)
+		     enum ring_cause cause, const char *why)
 {
-	extra_set_error(key, why, strlen(why));
+	extra_set_error(k, key, cause, why, strlen(why));
 	schedule_park(k, key, token);
 }
 
@@ -90,15 +90,15 @@ void schedule_cancel(struct machine *k, struct ring_key *key, uint64_t token,
 	cancelled.outcome = RING_OUTCOME_CANCELLED;
 	history_add(k, key, &cancelled);
 	key->flags |= RING_FLAG_CANCELLED;
-	park_for(k, key, token, RING_ERROR_CANCELLED);
+	park_for(k, key, token, RING_CAUSE_CANCELLED, RING_ERROR_CANCELLED);
 }
 
 void schedule_adopt(struct machine *k, struct ring_key *key, uint64_t token)
 {
 	if (key->flags & RING_FLAG_PARTIAL)
-		park_for(k, key, token,
-			 "its note may be incomplete: the node that submitted "
-			 "it has ended");
+		park_for(k, key, token, RING_CAUSE_INCOMPLETE,
+			 RING_ERROR_INCOMPLETE
+			 ": the node that submitted it has ended");
 	else if (schedule_decides(key))
 		schedule_admit(k, key, token);
 }
@@ -203,9 +203,9 @@ static void wake(struct machine *k, struct ring_key *key)
 	key_begin(k, key, &was);
 	key->backoff_ms = 0;
 	if (key->state == RING_PARKED)
-		extra_set_error(key, NULL, 0);
+		extra_set_error(k, key, RING_CAUSE_NONE, NULL, 0);
 	if (failure != NULL)
-		park_for(k, key, ++k->token, failure);
+		park_for(k, key, ++k->token, RING_CAUSE_DEPENDENCY, failure);
 	else
 		schedule_admit(k, key, ++k->token);
 	if (failure != NULL && loss == LOSS_CANCELLED)

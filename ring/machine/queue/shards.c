@@ -244,6 +244,7 @@ void shards_release(struct machine *k, uint64_t id, uint64_t token)
 	    !queue_is_spread(queue_of(k, key)))
 		return;
 	key_begin(k, key, &was);
+	history_keep_begin(k, key);
 	key->state = RING_RELEASING;
 	key->since_us = k->wall_us;
 	key_end(k, key, &was, false);

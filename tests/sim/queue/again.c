@@ -176,6 +176,7 @@ static void on_end(struct job *job, const struct ring_key *key, bool ends,
 		job->again.n_served = job->again.n_started;
 	if (ends || job->again.n_submitted == job->again.n_started)
 		return;
+	job->again.has_failed |= !has_succeeded;
 	again.n_followed += has_succeeded;
 	job->n_successes += has_succeeded;
 	job->keeps_place = key->place != 0 && key->place != key->token;

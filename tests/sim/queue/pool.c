@@ -314,6 +314,7 @@ static void give_back(struct sim_pool *p, const struct job *job, uint64_t token,
 	if (!has_begun)
 		return;
 	a->op.args.outcome = RING_OUTCOME_WORKER_DIED;
+	a->op.args.cause = RING_CAUSE_WORKER_DIED;
 	a->op.note = RING_ERROR_WORKER;
 	a->op.note_len = sizeof(RING_ERROR_WORKER) - 1;
 }
@@ -338,16 +339,13 @@ static void destroy_task(struct task *t)
 static void on_key(struct sim_pool *p, const struct ring_key *key)
 {
 	struct task *t = xcalloc(1, sizeof(*t));
-	const char *error = ring_key_error(key);
 
 	t->job = job_of(key);
 	t->core = (struct pool_job){
 		.key = t->job->name,
 		.token = key->token,
 		.n_failed = key->attempts,
-		.is_suspect = error != NULL &&
-			      (strcmp(error, RING_ERROR_WORKER) == 0 ||
-			       strstr(error, RING_ERROR_NODE) == error)};
+		.is_suspect = ring_cause_is_crash(ring_key_verdict(key).cause)};
 	t->note = note_number_of(key->note, key->note_len);
 	snprintf(t->core.life, sizeof(t->core.life), "%llu/%llu",
 		 (unsigned long long)key->id,

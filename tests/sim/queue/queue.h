@@ -26,6 +26,7 @@
 
 /* The submissions of a job after its first one, in the order of the log. */
 struct job_again {
+	bool has_failed; /* an attempt has, while a submission was waiting */
 	unsigned n_submitted;
 	unsigned n_started;    /* before its last attempt */
 	unsigned n_served;     /* before its last successful one */

@@ -135,7 +135,7 @@ static void check_task(const struct waiter *w, const struct task *task)
 		broken("%s ends with 0 for %s, which has never succeeded",
 		       verb_names[w->verb], job->name);
 	if (task->outcome == OUTCOME_FAILED && job->n_parks == 0 &&
-	    !job->was_given_up && !may_be_stuck)
+	    !job->was_given_up && !job->again.has_failed && !may_be_stuck)
 		broken("%s is said to have failed, without a cause", job->name);
 	if (task->outcome >= OUTCOME_MISSING && !job->is_over &&
 	    job->is_acknowledged)
