@@ -9,6 +9,7 @@
 #include "fs/cli/cli.h"
 #include "fs/cli/nodes.h"
 #include "gossip/base/util.h"
+#include "ring/queues.h"
 
 static const char *take_field(char **line)
 {
@@ -49,18 +50,74 @@ bool event_is(const struct event *e, const char *outcome)
 	return strcmp(e->outcome, outcome) == 0;
 }
 
-bool events_end_in_failure(const struct events *events)
+/* Convert the events that the ring stores, and return their number. */
+static size_t to_history(const struct events *events,
+			 struct ring_attempt out[EVENTS_MAX])
 {
-	bool has_failed = false, was_cancelled = false;
+	size_t n = 0;
 
-	for (size_t i = 0; i < events->n; i++) {
-		const struct event *e = &events->all[i];
+	for (const struct event *e = events->all; e < events->all + events->n;
+	     e++)
+		for (enum ring_outcome o = 0; o < RING_N_OUTCOMES; o++)
+			if (event_is(e, ring_outcome_name(o)))
+				out[n++] = (struct ring_attempt){
+					.why = (char *)e->why,
+					.number = e->attempt,
+					.status = (int16_t)e->status,
+					.outcome = (uint8_t)o};
+	return n;
+}
 
-		was_cancelled |= event_is(e, "cancelled");
-		if (e->attempt != 0 && !event_is(e, "skipped"))
-			has_failed = !event_is(e, "succeeded");
+static int judge_here(int dir_fd, const char *path, struct ring_verdict *out)
+{
+	struct ring_attempt history[EVENTS_MAX];
+	struct text state = {0}, error = {0};
+	struct events events = {0};
+	int rc = cli_read_xattr(dir_fd, path, "state", &state);
+
+	if (rc == 0)
+		rc = cli_read_xattr(dir_fd, path, "error", &error);
+	if (rc == 0)
+		rc = events_read(dir_fd, path, &events);
+	if (rc == 0)
+		*out = ring_judge(&(struct ring_evidence){
+			.is_done = strcmp(state.base, "done") == 0,
+			.is_parked = strcmp(state.base, "parked") == 0,
+			.error = error.base,
+			.history = history,
+			.n_history = to_history(&events, history)});
+	events_finish(&events);
+	text_finish(&error);
+	text_finish(&state);
+	return rc;
+}
+
+int events_read_verdict(int dir_fd, const char *path, struct ring_verdict *out)
+{
+	struct text result = {0}, cause = {0};
+	int rc = cli_read_xattr(dir_fd, path, "result", &result);
+
+	*out = (struct ring_verdict){0};
+	if (rc == -ENODATA) {
+		rc = judge_here(dir_fd, path, out);
+	} else if (rc == 0) {
+		out->result = ring_result_parse(result.base, result.len);
+		if (out->result != RING_RESULT_SUCCEEDED)
+			rc = cli_read_xattr(dir_fd, path, "cause", &cause);
+		out->cause = ring_cause_parse(cause.base, cause.len);
+		rc = rc == -ENODATA ? 0 : rc;
 	}
-	return has_failed && was_cancelled;
+	text_finish(&cause);
+	text_finish(&result);
+	return rc;
+}
+
+enum ring_cause events_cause(const char *name, size_t len, const char *error)
+{
+	const struct ring_evidence e = {.cause = ring_cause_parse(name, len),
+					.error = error};
+
+	return ring_judge(&e).cause;
 }
 
 void event_put_began(const struct event *e, struct text *out)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The history of a key, as its attribute user.ring.history has it. */
+/* The history of a key, as its attribute user.ring.history has it, and the verdict
+ * on it (ring/result.h). */
 #ifndef FS_CLI_EVENTS_H
 #define FS_CLI_EVENTS_H
 
@@ -7,6 +8,7 @@
 #include <stdbool.h>
 
 #include "gossip/base/text.h"
+#include "ring/ring.h"
 
 #define EVENTS_MAX 18 /* the submission, 16 that are kept, and one that runs */
 
@@ -32,8 +34,13 @@ void events_finish(struct events *events);
 
 bool event_is(const struct event *e, const char *outcome);
 
-/* Has the key been cancelled and skipped, after an attempt that has failed? */
-bool events_end_in_failure(const struct events *events);
+/* Read the verdict on the key at path, below dir_fd. If the daemon is too old to
+ * report one, the ring's rules are applied here. 0 or a negative errno. */
+int events_read_verdict(int dir_fd, const char *path, struct ring_verdict *out);
+
+/* Get the cause of an unfinished key from its reported name, of len bytes. If there
+ * is none, as with an older daemon, the key's error decides. */
+enum ring_cause events_cause(const char *name, size_t len, const char *error);
 
 /* Add when e began, in UTC; and for how long it has run, as in 1.25s. */
 void event_put_began(const struct event *e, struct text *out);

@@ -170,7 +170,9 @@ static void adapt_op(const struct ring *r, const struct batch_item *item,
 int job_put_outcome(const struct record *r, struct ring_op *op)
 {
 	struct span status = record_get(r, "status"),
-		    tail = record_get(r, "stderr");
+		    tail = record_get(r, "stderr"),
+		    name = record_get(r, "cause");
+	enum ring_cause cause = ring_cause_parse(name.at, name.len);
 	uint64_t outcome = record_number(r, "outcome");
 	int sign = status.len > 0 && span_take(&status, "-") ? -1 : 1;
 	int n = 0;
@@ -182,10 +184,11 @@ int job_put_outcome(const struct record *r, struct ring_op *op)
 	}
 	if (tail.len > RING_STDERR_MAX)
 		tail = span_after(tail, tail.len - RING_STDERR_MAX);
-	if (outcome >= RING_N_OUTCOMES ||
+	if (outcome >= RING_N_OUTCOMES || cause > RING_CAUSE_WORKER_DIED ||
 	    (tail.len > 0 && memchr(tail.at, '\0', tail.len) != NULL))
 		return -EINVAL;
 	op->args.outcome = (uint8_t)outcome;
+	op->args.cause = (uint8_t)cause;
 	op->args.is_spent = record_number(r, "spent") != 0;
 	op->args.status = (int16_t)(sign * n);
 	op->args.stderr_tail = (struct ring_bytes){tail.at, tail.len};

@@ -160,8 +160,12 @@ static void add_details(const struct tree *t, const struct ring_key *key,
 			struct text *out)
 {
 	uint32_t node = key->holder != RING_NONE ? key->holder : key->from;
+	struct ring_verdict v = ring_key_verdict(key);
 
 	record_add_string(out, "state", state_names[state_of(key)]);
+	record_add_string(out, "result", ring_result_name(v.result));
+	if (v.cause != RING_CAUSE_NONE)
+		record_add_string(out, "cause", ring_cause_name(v.cause));
 	record_add_number(out, "attempts", key->attempts);
 	record_add_number(out, "since_us", key->since_us);
 	if (node != RING_NONE)

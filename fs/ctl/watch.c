@@ -115,13 +115,10 @@ static void add_failure(const struct ring_key *key, struct text *out)
 				  ring_outcome_name(events[n - 1].outcome));
 }
 
-/* `once --every` moves runs to done/ that were left out, or have failed. */
-static bool was_skipped(const struct ring_key *key)
+static void add_verdict(struct ring_verdict v, struct text *out)
 {
-	struct ring_attempt events[RING_HISTORY_MAX];
-	size_t n = ring_key_history(key, events);
-
-	return n > 0 && events[n - 1].outcome == RING_OUTCOME_SKIPPED;
+	record_add_string(out, "result", ring_result_name(v.result));
+	record_add_string(out, "cause", ring_cause_name(v.cause));
 }
 
 static void add_submissions(const struct ring_key *key, struct text *out)
@@ -132,23 +129,33 @@ static void add_submissions(const struct ring_key *key, struct text *out)
 		return;
 	record_add_number(out, "submitted", a->n_submitted);
 	record_add_number(out, "served", a->n_served);
+	if (!ring_key_is_failing(key))
+		return;
+	record_add_number(out, "failed", a->n_failed);
+	if (ring_key_error(key) != NULL)
+		record_add_string(out, "error", ring_key_error(key));
 }
 
 static void add_state(struct watch *w, const struct ring_key *key,
 		      struct text *out)
 {
+	struct ring_verdict v = ring_key_verdict(key);
+
 	if (key->state == RING_DONE) {
 		record_add_string(out, "state", "done");
-		if (was_skipped(key))
-			record_add_string(out, "outcome", "skipped");
+		if (v.result == RING_RESULT_SUCCEEDED)
+			return;
+		record_add_string(out, "outcome", "skipped");
+		add_verdict(v, out);
 		return;
 	}
 	bool is_resuming = ring_is_resuming(w->ring, key);
 
 	w->has_resuming |= is_resuming;
-	if (key->state == RING_PARKED && !is_resuming) {
+	if (v.result == RING_RESULT_FAILED && !is_resuming) {
 		record_add_string(out, "state", "parked");
 		add_failure(key, out);
+		add_verdict(v, out);
 	} else if (key->state == RING_BLOCKED &&
 		   is_among(key->id, w->stuck, w->n_stuck)) {
 		record_add_string(out, "state", "stuck");

@@ -189,6 +189,12 @@ static bool put(const struct tree *t, const struct ring_key *key,
 		       put_time(out, "", ring_ready_us(t->ring, key));
 	case ATTRIBUTE_CANCELLED:
 		return key->flags & RING_FLAG_CANCELLED && put_number(out, 1);
+	case ATTRIBUTE_RESULT:
+		return put_string(
+			out, ring_result_name(ring_key_verdict(key).result));
+	case ATTRIBUTE_CAUSE:
+		return put_string(out,
+				  ring_cause_name(ring_key_verdict(key).cause));
 	case ATTRIBUTE_ERROR:
 		return put_string(out, ring_key_error(key) != NULL
 					       ? ring_key_error(key)

@@ -98,12 +98,11 @@ static void list_run(struct cron_run *run, bool is_in_order)
 
 static void note_success(struct cron_job *job, const struct ring_key *key)
 {
-	struct ring_attempt events[RING_HISTORY_MAX];
-	size_t n = ring_key_history(key, events);
+	uint64_t ended_s = key->since_us / 1000000;
 
-	if (n > 0 && events[n - 1].outcome == RING_OUTCOME_SUCCEEDED &&
-	    events[n - 1].ended_us / 1000000 > job->last_success_s)
-		job->last_success_s = events[n - 1].ended_us / 1000000;
+	if (ring_key_verdict(key).result == RING_RESULT_SUCCEEDED &&
+	    ended_s > job->last_success_s)
+		job->last_success_s = ended_s;
 }
 
 static void forget(struct cron *c, struct cron_run *run)
@@ -157,8 +156,7 @@ static void note(struct cron *c, const struct ring_key *key)
 	}
 	run->is_done = key->state == RING_DONE;
 	list_run(run, c->is_open);
-	if (run->is_done)
-		note_success(run->job, key);
+	note_success(run->job, key);
 }
 
 static void note_view(struct cron *c, const struct ring *r, uint32_t queue,
@@ -259,7 +257,6 @@ static bool is_retired(const struct ring *r, const struct cron_job *job,
 static uint64_t count_skipped(const struct ring *r, const struct cron_job *job,
 			      const struct ring_key *running)
 {
-	struct ring_attempt events[RING_HISTORY_MAX];
 	uint64_t n = 0;
 
 	for (const struct cron_run *run = job->runs[true];
@@ -267,8 +264,7 @@ static uint64_t count_skipped(const struct ring *r, const struct cron_job *job,
 		const struct ring_key *key = ring_find_id(r, run->id);
 
 		if (key == NULL || key->token < running->token ||
-		    ring_key_history(key, events) != 1 ||
-		    events[0].outcome != RING_OUTCOME_SKIPPED)
+		    ring_key_verdict(key).cause != RING_CAUSE_OVERLAP)
 			break;
 	}
 	return n;
@@ -301,7 +297,13 @@ static const char *state_of(const struct cron_facts *f, bool is_running,
 		return "missed";
 	if (is_running)
 		return "running";
-	return last != NULL && ring_key_error(last) != NULL ? "failed" : "ok";
+	if (last == NULL)
+		return "ok";
+	struct ring_verdict v = ring_key_verdict(last);
+
+	return v.cause == RING_CAUSE_NONE || v.result == RING_RESULT_SKIPPED
+		       ? "ok"
+		       : "failed";
 }
 
 static struct cron_facts judge(const struct ring *r, const struct cron_job *job,

@@ -388,6 +388,28 @@ static void put_bars(const struct facts *f, const struct facts_bars *bars,
 	text_puts(out, ")");
 }
 
+/* These keys would be parked if they had not been submitted again. */
+static void put_failing(const struct facts *f, bool is_first, struct text *out)
+{
+	uint64_t n_keys = f->top_failing;
+	size_t n = f->top_failing > 0;
+
+	for (size_t i = 0; i < f->n_queues; i++)
+		n_keys += f->queues[i].queue->n_failing;
+	if (n_keys == 0)
+		return;
+	text_printf(out, "%s%llu resubmitted after failing all attempts%s",
+		    is_first ? "" : "; ", (unsigned long long)n_keys,
+		    n > 0 ? ", at the top level" : "");
+	for (size_t i = 0; i < f->n_queues; i++) {
+		if (f->queues[i].queue->n_failing == 0 || n++ >= FACTS_ROWS)
+			continue;
+		text_puts(out, ", in ");
+		facts_put_name(out, f->queues[i].queue->name);
+	}
+	text_puts(out, " ('ringfs list -l' shows the errors)");
+}
+
 void facts_put_worker_reason(const struct facts *f, struct text *out)
 {
 	char time[DURATION_TEXT_SIZE];
@@ -426,6 +448,7 @@ void facts_put_worker_reason(const struct facts *f, struct text *out)
 		facts_put_name(out, f->queues[i].queue->name);
 		put_bars(f, &f->queues[i].bars, out);
 	}
+	put_failing(f, n == 0, out);
 }
 
 const struct facts_queue *facts_next_row(const struct facts *f,

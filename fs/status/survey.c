@@ -61,6 +61,7 @@ static void count_top(struct facts *f, const struct ring *r)
 	const struct ring_queue *top = ring_queue_id(r, RING_TOP);
 
 	f->top = counts_of(top);
+	f->top_failing = top->n_failing;
 	f->top_patience = top->policy[RING_POLICY_PATIENCE];
 	f->top_unstaffed_s = unstaffed_s(r, RING_TOP);
 	f->top_bars.n = ring_bars(r, RING_TOP, f->top_bars.at, FACTS_BARS);

@@ -41,7 +41,7 @@ struct row {
 	unsigned n_attempts;
 	const struct event *last;    /* the last attempt, or NULL */
 	const struct events *events; /* or NULL */
-	bool is_in_done;
+	struct ring_verdict verdict;
 };
 
 static void add_json(struct report *r, const struct row *row, const char *slot)
@@ -53,6 +53,10 @@ static void add_json(struct report *r, const struct row *row, const char *slot)
 			  (json_int_t)row->n_slots, "result", row->result,
 			  "attempts", (int)row->n_attempts);
 
+	if (row->verdict.cause != RING_CAUSE_NONE)
+		json_object_set_new(
+			object, "cause",
+			json_string(ring_cause_name(row->verdict.cause)));
 	json_object_set_new(object, "history",
 			    row->events != NULL ? events_json(row->events)
 						: json_array());
@@ -112,35 +116,32 @@ static void add_missed(struct report *r, struct slot last, uint64_t until_s)
 	}
 }
 
-/* A run that `once` has closed for a later one was cancelled before it was
- * skipped. Below feature level 3, no attempt is recorded. */
-static void judge(const struct report *r, struct row *row)
+static void find_last_attempt(struct row *row)
 {
-	bool was_cancelled = false, was_skipped = false;
-
 	for (size_t i = 0; i < row->events->n; i++) {
 		const struct event *e = &row->events->all[i];
 
-		was_cancelled |= event_is(e, "cancelled");
-		was_skipped |= event_is(e, "skipped");
 		if (e->attempt == 0 || event_is(e, "skipped"))
 			continue;
 		row->last = e;
 		row->n_attempts = e->attempt;
 	}
+}
+
+/* Below feature level 3 no event is recorded, so a skipped run looks like a success. */
+static const char *result_word(const struct report *r, const struct row *row)
+{
+	struct ring_verdict v = row->verdict;
+
+	if (v.result == RING_RESULT_SUCCEEDED)
+		return row->events->n > 1 ? "done" : "unknown";
+	if (v.result == RING_RESULT_SKIPPED)
+		return v.cause == RING_CAUSE_MISSED ? "missed" : "skipped";
 	if (row->last != NULL && event_is(row->last, "running"))
-		row->result = "running";
-	else if (row->last != NULL)
-		row->result =
-			event_is(row->last, "succeeded") ? "done" : "failed";
-	else if (was_skipped && !was_cancelled)
-		row->result = "skipped";
-	else if (row->is_in_done && !was_cancelled)
-		row->result = "unknown";
-	else if (was_cancelled || slot_end_s(row->slot) <= r->now_s)
-		row->result = "missed";
-	else
-		row->result = "waiting";
+		return "running";
+	if (v.cause != RING_CAUSE_NONE)
+		return "failed";
+	return slot_end_s(row->slot) <= r->now_s ? "missed" : "waiting";
 }
 
 static int add_run(struct report *r, const struct run *run)
@@ -154,14 +155,17 @@ static int add_run(struct report *r, const struct run *run)
 		char *path = cli_key_path(r->c->m.keys_fd, run->name);
 
 		rc = events_read(r->c->m.keys_fd, path, &events);
-		row.is_in_done = strncmp(path, "done/", 5) == 0;
+		if (rc == 0)
+			rc = events_read_verdict(r->c->m.keys_fd, path,
+						 &row.verdict);
 		free(path);
 		if (rc < 0)
 			events_finish(&events);
 	}
 	if (rc < 0)
 		return rc == -ENOENT ? 0 : rc;
-	judge(r, &row);
+	find_last_attempt(&row);
+	row.result = result_word(r, &row);
 	add_row(r, &row);
 	events_finish(&events);
 	return 0;

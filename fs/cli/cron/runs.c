@@ -7,6 +7,7 @@
 
 #include "fs/cli/cli.h"
 #include "fs/cli/ctl.h"
+#include "fs/cli/events.h"
 #include "fs/ctl/record.h"
 #include "fs/text/item.h"
 #include "gossip/base/util.h"
@@ -92,6 +93,35 @@ int runs_overlap(const char *keys_dir, const char *job, uint64_t token,
 	}
 	runs_finish(&runs);
 	return rc;
+}
+
+static bool has_later(const char *keys_dir, const char *folder, const char *job,
+		      struct slot slot)
+{
+	struct runs runs = {.keys_dir = keys_dir, .job = job};
+	bool has = false;
+
+	runs_list(&runs, folder);
+	for (size_t i = 0; i < runs.n && !has; i++) {
+		if (runs.all[i].slot.begin_s <= slot.begin_s)
+			continue;
+		char *path = xasprintf("%s/%s/%s", keys_dir, folder,
+				       runs.all[i].name);
+		struct ring_verdict v;
+
+		has = events_read_verdict(-1, path, &v) == 0 &&
+		      v.cause != RING_CAUSE_MISSED;
+		free(path);
+	}
+	runs_finish(&runs);
+	return has;
+}
+
+/* In this order, a run that moves to done/ meanwhile is not overlooked. */
+bool runs_is_superseded(const char *keys_dir, const char *job, struct slot slot)
+{
+	return has_later(keys_dir, "keys", job, slot) ||
+	       has_later(keys_dir, "done", job, slot);
 }
 
 static void add_record(struct text *records, const char *word, const char *name,

@@ -35,6 +35,10 @@ bool runs_is_under_way(const char *state);
 int runs_overlap(const char *keys_dir, const char *job, uint64_t token,
 		 bool *is_overlapped);
 
+/* Return whether a later slot than this one has a run that was not missed. */
+bool runs_is_superseded(const char *keys_dir, const char *job,
+			struct slot slot);
+
 /* Move the key name to done/ as one that was skipped. token may be 0. */
 int runs_skip(const char *keys_dir, const char *name, uint64_t token);
 

@@ -68,7 +68,7 @@ struct list {
 
 struct key {
 	char item[RING_ITEM_MAX + 1];
-	char state[16];
+	char state[16], result[16], cause[32];
 	char node[RING_NAME_MAX + 1], group[RING_NAME_MAX + 1];
 	char error[RING_ERROR_MAX + 1];
 	uint64_t attempts, since_us;
@@ -215,6 +215,10 @@ static void put_json(struct list *l, const struct key *key)
 	put_bytes(&l->out, "state", key->state);
 	put_bytes(&l->out, "node", key->node);
 	put_bytes(&l->out, "error", key->error);
+	if (key->result[0] != '\0')
+		put_bytes(&l->out, "result", key->result);
+	if (key->cause[0] != '\0')
+		put_bytes(&l->out, "cause", key->cause);
 	if (key->group[0] != '\0')
 		put_bytes(&l->out, "group", key->group);
 	text_printf(&l->out,
@@ -278,9 +282,15 @@ static void hear_key(struct list *l, const struct record *r)
 		copy_field(r, "node", key.node, sizeof(key.node));
 		copy_field(r, "group", key.group, sizeof(key.group));
 		copy_field(r, "error", key.error, sizeof(key.error));
+		copy_field(r, "result", key.result, sizeof(key.result));
+		copy_field(r, "cause", key.cause, sizeof(key.cause));
 		key.attempts = record_number(r, "attempts");
 		key.since_us = record_number(r, "since_us");
 	}
+	/* A key in done/ has no error text, even if it has not succeeded. */
+	if (key.cause[0] != '\0' && strcmp(key.state, "done") == 0)
+		(void)snprintf(key.error, sizeof(key.error), "%s: %s",
+			       key.result, key.cause);
 	if (!is_wanted(l, &key))
 		return;
 	if (json)

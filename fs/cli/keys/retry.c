@@ -2,6 +2,7 @@
 /* retry: offer parked keys again. */
 #include "fs/cli/channel.h"
 #include "fs/cli/ctl.h"
+#include "fs/cli/events.h"
 #include "fs/cli/verb.h"
 #include "fs/text/item.h"
 
@@ -12,9 +13,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
-
-/* How the error of a key begins whose producer was cut off. */
-#define ERROR_INCOMPLETE "its note may be incomplete"
 
 /* A daemon of release 1.1.0 has no verb for parked keys alone, but a rename is
  * about just those. It takes a commit for each. */
@@ -57,10 +55,14 @@ static void on_listed(void *data, const struct record *r)
 {
 	struct search *s = data;
 	struct span error = record_get(r, "error");
+	struct span name = record_get(r, "cause");
+	char *text = error.len > 0 ? span_copy(error) : NULL;
+	enum ring_cause cause = events_cause(name.at, name.len, text);
 	char room[ITEM_NAME_SIZE];
 
+	free(text);
 	s->is_over |= record_is(r, "end");
-	if (!span_take(&error, ERROR_INCOMPLETE))
+	if (cause != RING_CAUSE_INCOMPLETE)
 		return;
 	char *item = span_copy(record_get(r, "item"));
 
@@ -97,15 +99,11 @@ static int is_incomplete(const struct cli *c, const json_t *listed,
 	if (listed != NULL)
 		return json_object_get(listed, key) != NULL;
 	char *path = cli_path_in("parked", key);
-	struct text error = {0};
-	int rc = cli_read_xattr(c->m.keys_fd, path, "error", &error);
+	struct ring_verdict v;
+	int rc = events_read_verdict(c->m.keys_fd, path, &v);
 
-	if (rc == 0)
-		rc = strncmp(error.base, ERROR_INCOMPLETE,
-			     strlen(ERROR_INCOMPLETE)) == 0;
-	text_finish(&error);
 	free(path);
-	return rc == -ENODATA ? 0 : rc;
+	return rc < 0 ? rc : v.cause == RING_CAUSE_INCOMPLETE;
 }
 
 /* Half a job must not run because others have failed. Take such keys off the
@@ -123,7 +121,7 @@ static int leave_incomplete(struct cli *c)
 
 		if (rc == 1) {
 			cli_say(c->verb,
-				"'%s': " ERROR_INCOMPLETE
+				"'%s': " RING_ERROR_INCOMPLETE
 				", so it stays parked; to run it as it is, "
 				"name it",
 				key);

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "fs/cli/ctl.h"
+#include "fs/cli/events.h"
 #include "fs/text/item.h"
 #include "gossip/base/util.h"
 
@@ -41,6 +42,21 @@ static void say_held(const struct cli *c, const char *item)
 		item);
 }
 
+/* Say what became of item, if it is in done/. Returns whether it is. */
+static bool say_done(const struct cli *c, const char *item)
+{
+	char *path = cli_path_in("done", item);
+	struct ring_verdict v;
+	int rc = events_read_verdict(c->m.keys_fd, path, &v);
+
+	free(path);
+	if (rc == 0)
+		cli_say(c->verb, "'%s': it %s %s already", item,
+			v.result == RING_RESULT_SKIPPED ? "was" : "has",
+			ring_result_name(v.result));
+	return rc == 0;
+}
+
 /* Say why task is not parked, if it should be. Returns the exit status. */
 static int judge(const struct tracker *t, const struct task *task)
 {
@@ -50,16 +66,15 @@ static int judge(const struct tracker *t, const struct task *task)
 
 	if (task->stage != TASK_ENDED)
 		say_held(t->c, item);
-	else if (task->outcome == OUTCOME_FAILED ||
-		 task->outcome == OUTCOME_UNKNOWN)
+	else if (task->outcome == OUTCOME_MISSING)
+		cli_say(t->c->verb, "'%s': there is no such key", item);
+	else if (task->outcome == OUTCOME_SUCCEEDED)
+		cli_say(t->c->verb, "'%s': it has succeeded already", item);
+	else if (!say_done(t->c, item))
 		cli_say(t->c->verb,
 			"'%s': it was removed or retried before it was seen "
 			"parked",
 			item);
-	else if (task->outcome == OUTCOME_MISSING)
-		cli_say(t->c->verb, "'%s': there is no such key", item);
-	else
-		cli_say(t->c->verb, "'%s': it has succeeded already", item);
 	free(item);
 	return task->stage == TASK_ENDED ? 1 : CLI_LATE;
 }
@@ -102,10 +117,9 @@ static int poll_parked(const struct cli *c, const char *item, uint64_t until_ms)
 		if (is_in(c, "parked", item))
 			return EX_OK;
 		if (!is_unfinished) {
-			cli_say(c->verb, "'%s': %s", item,
-				is_in(c, "done", item)
-					? "it has succeeded already"
-					: "there is no such key");
+			if (!say_done(c, item))
+				cli_say(c->verb, "'%s': there is no such key",
+					item);
 			return 1;
 		}
 		if (boot_ms() >= until_ms) {

@@ -53,6 +53,27 @@ static void explain_stuck(const struct record *r, struct text *why)
 	text_puts(why, "', which cannot succeed");
 }
 
+static void explain_closed(const struct record *r, struct text *why)
+{
+	text_puts(why, has_value(r, "result", "failed")
+			       ? "it has failed, and was closed"
+			       : "it was skipped, and has no successful run");
+	if (record_get(r, "cause").len == 0)
+		return;
+	text_puts(why, " (");
+	add_field(why, r, "cause");
+	text_puts(why, ")");
+}
+
+static void explain_resubmitted(const struct record *r, struct text *why)
+{
+	text_puts(why, "it has failed, and was submitted again");
+	if (record_get(r, "error").len == 0)
+		return;
+	text_puts(why, ": ");
+	add_field(why, r, "error");
+}
+
 static void explain(const struct outcomes *o, const struct task *task,
 		    const struct record *r, struct text *why)
 {
@@ -71,7 +92,9 @@ static void explain(const struct outcomes *o, const struct task *task,
 	else if (has_value(r, "state", "stuck"))
 		explain_stuck(r, why);
 	else if (has_value(r, "outcome", "skipped"))
-		text_puts(why, "it was skipped, and has no successful run");
+		explain_closed(r, why);
+	else if (has_value(r, "state", "pending"))
+		explain_resubmitted(r, why);
 	else
 		text_puts(why, "it was discarded");
 }
@@ -154,17 +177,35 @@ static uint32_t life_of(const struct record *r)
 	return (uint32_t)record_number(r, "life");
 }
 
-/* r says that the key is pending. Has the run for task succeeded all the same? */
-static bool is_served(const struct outcomes *o, struct task *task,
-		      const struct record *r)
+/* r says that the key is pending. The runs for task may have ended all the same. */
+static enum outcome outcome_of_submission(const struct outcomes *o,
+					  struct task *task,
+					  const struct record *r)
 {
 	uint64_t submitted = record_number(r, "submitted");
 
 	if (!o->is_by_submission)
-		return false;
+		return OUTCOME_PENDING;
 	if (task->submission == 0)
 		task->submission = submitted != 0 ? submitted : 1;
-	return record_number(r, "served") >= task->submission;
+	if (record_number(r, "served") >= task->submission)
+		return OUTCOME_SUCCEEDED;
+	return record_number(r, "failed") >= task->submission ? OUTCOME_FAILED
+							      : OUTCOME_PENDING;
+}
+
+/* Decode the daemon's verdict, from the fields that every release sends. */
+static enum outcome outcome_of(const struct outcomes *o, struct task *task,
+			       const struct record *r)
+{
+	if (has_value(r, "state", "pending"))
+		return outcome_of_submission(o, task, r);
+	if (has_value(r, "outcome", "skipped"))
+		return OUTCOME_FAILED;
+	return has_value(r, "state", "done") ||
+			       has_value(r, "state", "finished")
+		       ? OUTCOME_SUCCEEDED
+		       : OUTCOME_FAILED;
 }
 
 /* r is about the life of task. */
@@ -174,18 +215,13 @@ static void set_state(struct outcomes *o, struct task *task,
 	task->was_seen = true;
 	task->life = life_of(r);
 	task->span = o->span;
-	bool is_pending = has_value(r, "state", "pending");
+	enum outcome outcome = outcome_of(o, task, r);
 
-	if (is_pending && !is_served(o, task, r)) {
+	if (outcome == OUTCOME_PENDING) {
 		task->is_old = false;
 		tasks_move(o->tasks, task, TASK_PENDING);
-	} else if (is_pending ||
-		   (has_value(r, "state", "done") &&
-		    !has_value(r, "outcome", "skipped")) ||
-		   has_value(r, "state", "finished")) {
-		end(o, task, OUTCOME_SUCCEEDED, r);
 	} else {
-		end(o, task, OUTCOME_FAILED, r);
+		end(o, task, outcome, r);
 	}
 }
 

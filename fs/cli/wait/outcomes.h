@@ -15,6 +15,7 @@
  *   the watch says                            the outcome is
  *   done, finished                            SUCCEEDED
  *   pending, and its submission is served     SUCCEEDED, if is_by_submission
+ *   pending, and its submission has failed    FAILED, likewise
  *   parked, stuck, discarded, skipped         FAILED
  *   none, and the key was never seen          MISSING
  *   none or another life, in the same span    SUCCEEDED

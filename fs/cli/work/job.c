@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
+#include "fs/cli/events.h"
 #include "fs/cli/run/oom.h"
 #include "gossip/base/util.h"
 
@@ -49,24 +50,18 @@ void job_destroy(struct job *job)
 	free(job);
 }
 
-static bool begins_with(const char *text, const char *prefix)
-{
-	return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 void job_set_facts(struct job *job, const char *facts)
 {
 	int len = 0;
 	const char *error = cli_fact_in(facts, "error", &len);
+	const char *name = cli_fact_in(facts, "cause", &len);
+	enum ring_cause cause = events_cause(name, (size_t)len, error);
 	const char *claimed = cli_fact_in(facts, "claimed", &len);
 
 	/* A command from before a submission is not the run that it asks for. */
 	snprintf(job->core.life, sizeof(job->core.life), "%.*s/%x", len,
 		 claimed, (unsigned)cli_number_in(facts, "submission"));
-	job->core.is_suspect = begins_with(error, RING_ERROR_WORKER) ||
-			       begins_with(error, RING_ERROR_NODE) ||
-			       begins_with(error, JOB_ERROR_MEMORY) ||
-			       begins_with(error, JOB_ERROR_CUT_OFF);
+	job->core.is_suspect = ring_cause_is_crash(cause);
 	job->core.token = cli_number_in(facts, "token");
 	job->core.n_failed = cli_number_in(facts, "attempts");
 	job->id = cli_number_in(facts, "id");
@@ -80,7 +75,8 @@ bool job_has_fact(const char *facts, const char *name, const char *value)
 	int len = 0;
 	const char *has = cli_fact_in(facts, name, &len);
 
-	return (size_t)len == strlen(value) && begins_with(has, value);
+	return (size_t)len == strlen(value) &&
+	       strncmp(has, value, (size_t)len) == 0;
 }
 
 int job_is_ours(const struct loop *l, const struct job *job)
@@ -197,9 +193,11 @@ void job_start(struct loop *l, struct job *job, int held)
 	if (note >= 0)
 		close(note);
 	text_finish(&job->note);
-	if (job->error < 0)
+	if (job->error < 0) {
 		l->last_status = job->error == -ENOENT ? PROC_NOT_FOUND
 						       : PROC_NOT_EXECUTABLE;
+		job->proc.status = W_EXITCODE(l->last_status, 0);
+	}
 	TELL(l, job, POOL_ON_STARTED, .rc = job->error);
 }
 

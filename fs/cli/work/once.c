@@ -77,6 +77,7 @@ static bool is_retained; /* the cluster can remember a run beyond `keep` */
 static bool is_new;	 /* what we see is at least as new as this command */
 static bool is_settled;	 /* the key was seen in done/, or skipped */
 static uint64_t offered; /* token of the offer last seen elsewhere */
+static int unable;	 /* 126 or 127 if this machine cannot run the command */
 
 /* Make the key, offered to this node if that is allowed. */
 static int make(const char *dir)
@@ -133,20 +134,6 @@ static void end_parked(struct loop *l, const char *path)
 	end(l, 1);
 }
 
-/* Was the key moved to done/ after a failure, instead of being run again? */
-static bool has_failed(const struct loop *l)
-{
-	char *path = work_path(l->keys_dir, "done", key);
-	struct events events;
-	bool has = false;
-
-	if (events_read(-1, path, &events) == 0)
-		has = events_end_in_failure(&events);
-	events_finish(&events);
-	free(path);
-	return has;
-}
-
 static bool is_retired(const struct loop *l)
 {
 	char room[ITEM_NAME_SIZE], *mark = slot_retirement(job, slot);
@@ -156,18 +143,39 @@ static bool is_retired(const struct loop *l)
 	return is;
 }
 
-/* A slot that a later run has closed counts as skipped: that run stands for it. */
-static void end_done(struct loop *l)
+/* A skipped slot is not an error as long as another run takes its place. */
+static bool is_satisfied(const struct loop *l, struct ring_verdict v)
 {
-	bool is_closed = every != NULL && l->core.n_given == 0 &&
-			 is_retired(l) && has_failed(l);
+	if (v.result != RING_RESULT_SKIPPED || every == NULL)
+		return v.result == RING_RESULT_SUCCEEDED;
+	return v.cause == RING_CAUSE_OVERLAP ||
+	       runs_is_superseded(l->keys_dir, job, slot);
+}
 
-	if (is_closed)
+static int end_done(struct loop *l)
+{
+	char *path = work_path(l->keys_dir, "done", key);
+	struct ring_verdict v;
+	int rc = events_read_verdict(-1, path, &v);
+
+	free(path);
+	if (rc == -ENOENT || (rc == 0 && v.result == RING_RESULT_PENDING)) {
+		l->look_again = true; /* It was just retried or removed. */
+		return 0;
+	}
+	if (rc < 0)
+		return rc;
+	bool is_ok = is_satisfied(l, v);
+
+	if (!is_ok)
 		cli_say(l->verb,
-			"'%s': it has failed, and was retired; 'ringfs retry' "
-			"offers it again",
-			item);
-	end(l, is_closed ? 1 : EX_OK);
+			"'%s': it has %s, and was %s; 'ringfs retry' offers it "
+			"again",
+			item,
+			v.result == RING_RESULT_FAILED ? "failed" : "not run",
+			every != NULL && is_retired(l) ? "retired" : "closed");
+	end(l, is_ok ? EX_OK : 1);
+	return 0;
 }
 
 static bool is_late(void)
@@ -218,7 +226,7 @@ static bool may_begin(struct loop *l, int lock)
 			"'%s': skipped: the run of another slot is under way",
 			item);
 	if (rc == 0 && is_overlapped)
-		end(l, EX_OK);
+		rc = end_done(l);
 	if (rc < 0 && rc != -ENOENT) {
 		take_refused(l, item, rc);
 		pool_rest(&l->core);
@@ -278,10 +286,8 @@ static int list(struct loop *l, char ***names, size_t *n)
 	 * a majority, what this node knows has to do. */
 	if (!is_new && (is_late() || work_is_in(dir, "done", key)))
 		is_new = cli_catch_up(l->dir) == 0;
-	if (work_is_in(dir, "done", key)) {
-		end_done(l);
-		return 0;
-	}
+	if (work_is_in(dir, "done", key))
+		return end_done(l);
 	if (is_late() && (!is_new || !work_is_in(dir, "keys", key))) {
 		give_up(l);
 		return 0;
@@ -316,6 +322,8 @@ static int work(void *loop, int asked)
 	/* Earlier failures are no reason for an alarm any more. */
 	if (core->n_done > 0 && every != NULL)
 		runs_close(l->keys_dir, job, slot, over_s());
+	if (core->n_done == 0 && unable != 0)
+		return unable;
 	if (core->n_done == 0 && core->n_given > 0 && l->last_status != 0)
 		return l->last_status;
 	if (rc != EX_OK || core->n_done > 0)
@@ -332,12 +340,16 @@ static int work(void *loop, int asked)
 static void read_settings(const struct cli *c)
 {
 	json_t *document;
-	int rc = proc_check_command(c->verb, c->args[1]);
 
-	if (rc == EX_OK)
-		rc = nodes_ask(c->verb, &c->m, &document);
+	/* A cron job goes on, so that its history and `status` show the failure. */
+	unable = proc_check_command(c->verb, c->args[1]);
+	if (unable != 0 && every == NULL)
+		exit(unable);
+	no_wait |= unable != 0;
+	int rc = nodes_ask(c->verb, &c->m, &document);
+
 	if (rc != EX_OK)
-		exit(rc);
+		exit(unable != 0 ? unable : rc);
 	const json_t *limits = json_object_get(document, "limits");
 	is_any = c->m.queue != NULL ||
 		 strcmp(nodes_word(limits, "claims"), "any") == 0;
@@ -418,6 +430,7 @@ static int run(struct cli *c)
 				  .n_jobs = 1,
 				  .attempts = attempts,
 				  .timeout_ms = timeout_ms,
+				  .is_quiet = unable != 0,
 				  .keep = true},
 			 .is_once = true,
 			 .keeps_stderr =
@@ -453,12 +466,12 @@ const struct cli_verb verb_once = {
 		"environment contains RINGFS_KEY and the other variables of "
 		"'ringfs work'. A signal that ends this command also ends CMD.",
 	.options = options,
-	.status = "0 K is done, on whichever node; 1 K has failed too often "
-		  "and is parked or retired, or, with --no-wait, somebody else "
-		  "works on "
-		  "it; 77 you may not take K; 124 the deadline is over, or CMD "
+	.status = "0 K has succeeded, on whichever node, or was skipped for "
+		  "another slot; 1 K is parked, or was closed without a "
+		  "success, or, with --no-wait, somebody else works on it; 77 "
+		  "you may not take K; 124 the deadline is over, or CMD "
 		  "ran out of time; 126, 127 CMD cannot be run, or "
-		  "does not exist: K was not taken; otherwise the status of "
+		  "does not exist; otherwise the status of "
 		  "CMD, which has failed",
 	.examples =
 		{"ringfs once --every 1d --timeout 2h backup -- backup /srv",

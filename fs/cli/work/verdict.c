@@ -25,6 +25,26 @@ const char *verdict_word(const struct loop *l, const struct job *job)
 		       : words[job->core.verdict];
 }
 
+static enum ring_cause cause_of(const struct job *job)
+{
+	switch (job->core.end) {
+	case JOB_LATE:
+		return RING_CAUSE_TIMEOUT;
+	case JOB_CUT_OFF:
+		return RING_CAUSE_LEASE_LOST;
+	case JOB_UNABLE:
+		return RING_CAUSE_CANNOT_RUN;
+	case JOB_FAILED:
+		return job->is_out_of_memory ? RING_CAUSE_OUT_OF_MEMORY
+					     : RING_CAUSE_ERROR;
+	case JOB_SIGNALLED:
+		return job->core.verdict == JOB_DECLINE ? RING_CAUSE_STOPPED
+							: RING_CAUSE_ERROR;
+	default:
+		return RING_CAUSE_STOPPED;
+	}
+}
+
 /* Write why the key is given back. Returns the length. */
 static int write_why(const struct loop *l, const struct job *job,
 		     char out[WORK_ERROR_SIZE])
@@ -33,7 +53,7 @@ static int write_why(const struct loop *l, const struct job *job,
 		[JOB_LATE] = "the command ran out of time",
 		[JOB_TOLD] = "it was stopped",
 		[JOB_NODE_STOPS] = "its node stops",
-		[JOB_CUT_OFF] = JOB_ERROR_CUT_OFF,
+		[JOB_CUT_OFF] = RING_ERROR_LEASE,
 		[JOB_LOST] = "its node did not show it for a while",
 		[JOB_MOVED] = "it has moved to another node",
 		[JOB_CANCELLED] = "it was cancelled"};
@@ -43,7 +63,7 @@ static int write_why(const struct loop *l, const struct job *job,
 		return snprintf(out, WORK_ERROR_SIZE, "%s",
 				whys[job->core.end]);
 	if (job->is_out_of_memory)
-		return snprintf(out, WORK_ERROR_SIZE, JOB_ERROR_MEMORY);
+		return snprintf(out, WORK_ERROR_SIZE, RING_ERROR_MEMORY);
 	if (job->has_used_terminal)
 		return snprintf(out, WORK_ERROR_SIZE,
 				"the command tried to read the terminal, or to "
@@ -107,6 +127,7 @@ void verdict_add(const struct loop *l, const struct job *job, struct text *out)
 	    verdict == JOB_DECLINE) {
 		verdict_error(l, job, why);
 		record_add_string(out, "why", why);
+		record_add_string(out, "cause", ring_cause_name(cause_of(job)));
 		record_add_number(out, "outcome",
 				  job->core.end == JOB_LATE
 					  ? RING_OUTCOME_TIMEOUT

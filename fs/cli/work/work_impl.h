@@ -174,10 +174,6 @@ struct loop {
 	int status;	 /* our own, if it is not 0 */
 };
 
-/* Errors of keys, by which the next worker knows a suspect (core.h). */
-#define JOB_ERROR_MEMORY  "out of memory"
-#define JOB_ERROR_CUT_OFF "its node was cut off, or its daemon hung"
-
 struct job {
 	struct pool_job core; /* first: see job_from() */
 	char *item;	      /* NULL: it is the name */
