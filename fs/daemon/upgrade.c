@@ -552,6 +552,9 @@ static const char *why_not_paused(struct node *n, uint64_t now_ms)
 	if (status.n_voters > 1 && status.leader == ring_self(n->ring))
 		return "this node leads the cluster's log, and no other node "
 		       "can take over";
+	/* Wait for the herald before the pause, which holds up callers. */
+	if (n->herald != NULL && herald_is_starting(n->herald))
+		return "the herald is not ready yet";
 	const char *why = why_too_slow(n, now_ms);
 
 	if (n->upgrade->step == TRIED && can_prolong(n) &&

@@ -770,6 +770,11 @@ void herald_close(struct herald *h, void (*cb)(void *data), void *data)
 
 /* ---- Upgrades ---- */
 
+bool herald_is_starting(const struct herald *h)
+{
+	return h->state == STARTING || h->state == IDLE;
+}
+
 bool herald_is_steady(const struct herald *h)
 {
 	return h->state == DOWN ||

@@ -177,6 +177,7 @@ bool herald_entrust(struct herald *h, const struct herald_obituary *o);
  * only if there is none. */
 struct buf;
 bool herald_is_steady(const struct herald *h);
+bool herald_is_starting(const struct herald *h);
 void herald_pass_on(struct herald *h, struct buf *out);
 int herald_adopt(const struct herald_config *config, struct bytes_in *in,
 		 struct herald **out);

@@ -31,13 +31,8 @@ upgrade_node() { # ID
 	"$OTHER" upgrade -m "$BATS_TEST_TMPDIR/$1/mnt" && ! gone "$(pid_of "$1")"
 }
 
-# The daemon waits a second for a herald that is still starting, and then refuses.
 upgrade() {
-	local said status=0
-	said=$(upgrade_node a 2>&1) || status=$?
-	[[ $said != *"the herald is not ready yet" ]] || late "$said" || return
-	[ -z "$said" ] || printf '%s\n' "$said" >&2
-	return $status
+	upgrade_node a
 }
 
 @test "open files, working directories and keys stay" {
