@@ -154,7 +154,7 @@ RELEASE = 12 13
 # This program beside its releases. PARTS: see tests/compat/run.bash.
 .PHONY: check-compat
 check-compat:
-	@fs/packaging/deps test
+	@fs/packaging/deps all-tests
 	@$(MAKE) -s -j$$(nproc) all tools
 	@tests/compat/run.bash $(PARTS)
 clean:

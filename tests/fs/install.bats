@@ -124,6 +124,29 @@ fake_apt() { # COMMAND, which it runs to download
 	done
 }
 
+@test "test dependencies start no service, and the machine's own policy comes back" {
+	need root dpkg unshare
+	only_programs dpkg grep mv cat env
+	fake_apt true
+	mkdir sbin
+	printf '#!/bin/sh\nexit 104\n' >policy
+	install policy sbin/policy-rc.d
+	printf '#!/bin/sh\necho "$*" >>said\n' | install /dev/stdin bin/systemctl
+	cat >bin/apt-get <<-'EOT'
+		#!/bin/sh
+		case $* in *install*) echo "$*" >packages ;; *) exit 0 ;; esac
+		/usr/sbin/policy-rc.d ssh start; echo "ours $?" >>said
+		env -i /usr/sbin/policy-rc.d cron start; echo "others $?" >>said
+		exit 100
+	EOT
+	run -1 unshare -m sh -c 'mount --bind sbin /usr/sbin && PATH=$PWD/bin "$0" test' \
+		"$ROOT/fs/packaging/deps"
+	diff said - <<<$'ours 101\nothers 104\n-q disable ssh.socket ssh'
+	run -1 grep -E 'prometheus|tcsh|clang' packages
+	cmp policy sbin/policy-rc.d
+	[ "$(ls sbin)" = policy-rc.d ]
+}
+
 @test "a user installs below ~/.local, and the units name its paths" {
 	need root setpriv
 	make_source
