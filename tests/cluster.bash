@@ -11,7 +11,7 @@ insist() { # COMMAND...
 	local said end=$((EPOCHSECONDS + 30 * PATIENCE))
 	until said=$("$@" 2>&1); do
 		[[ $said == *'Read-only file system'* ]] || fail "$said" || return
-		((EPOCHSECONDS < end)) || late "$said" || return
+		((EPOCHSECONDS < end)) || fail "$said" || return
 		pause 0.1
 	done
 }
@@ -90,7 +90,7 @@ inherited() { # "KEY..." ID...
 leader() { # ID
 	local name end=$((EPOCHSECONDS + 30 * PATIENCE))
 	until read -r name _ <"$(mnt "$1")/status/leader" && [ -n "$name" ]; do
-		((EPOCHSECONDS < end)) || late "$1 knows no leader" || return
+		((EPOCHSECONDS < end)) || fail "$1 knows no leader" || return
 		pause 0.05
 	done
 	echo "$name"

@@ -19,13 +19,6 @@ fail() {
 	return 1
 }
 
-# Fail because something has not happened yet, which a busy machine can explain.
-# Only a test that ends with this status (EX_TEMPFAIL) gets a second try.
-late() {
-	printf 'LATE: %s\n' "$*" >&2
-	return 75
-}
-
 # Compare $output with standard input; on failure the difference is shown.
 output_is() {
 	diff -u --label want --label got - <(printf '%s\n' "${output-}")
@@ -74,7 +67,7 @@ wait_for() { # SECONDS COMMAND...
 	shift
 	until out=$("$@" 2>&1); do
 		((${EPOCHREALTIME/./} < end)) ||
-			late "waited in vain for: $*: $out" || return
+			fail "waited in vain for: $*: $out" || return
 		printf -v seconds '0.%03d' $ms
 		pause "$seconds"
 		ms=$((ms < 120 ? ms * 5 / 4 : 150))
@@ -90,7 +83,7 @@ is_quick() { # MS COMMAND...
 		"${@:2}" || return
 		((${EPOCHREALTIME/./} - begin >= $1 * 1000)) || return 0
 	done
-	late "it never took less than $1 ms: ${*:2}"
+	fail "it never took less than $1 ms: ${*:2}"
 }
 
 # Run the program, marked as ours.

@@ -1,41 +1,42 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# Usage: tests/parallel.bash JOBS FOLDER FILE...
+# Usage: tests/parallel.bash JOBS FOLDER [FILE...]
 # Runs bats files and unit programs, JOBS at a time and in the given order, and
-# prints their results as TAP. The output of each job stays in FOLDER.
+# prints their results as TAP. The output of each job stays in FOLDER. Without a
+# FILE, standard input has the tests, as tiers/select.bash prints them. With
+# TIMES=N, each test runs N times, and must pass every time.
 #
 # A bats file is cut into slices, so that no long file is left to run alone at the
 # end. A job for each test would cost too much: bats reads the whole file twice
 # whenever it starts.
 #
-# A test that makes a mount namespace gets copies of all mounts, which keep the
-# daemons of other tests from seeing an unmount. So with OWN_MOUNTS=1, each job has
-# a namespace of its own, if it may.
-#
-# A bats test that only ran out of patience (`late` in helper.bash) is run once
-# more at the end, alone, and its line says "# second try". No other failure is.
+# As root, each job has its own network, mount and PID namespaces. So it cannot
+# meet the ports or processes of another test, or keep a copy of its mounts.
 set -u
 export LC_ALL=C FOLDER=$2
 SLICE=10 # tests
-MOST_LATE=8 # more cannot be accidents
 
-names_in() { # FILE
-	sed -nE 's/^@test "(.*)" \{.*/\1/p' "$1"
-}
-
-# Print a line "LOG FILE SLICE SLICES" for each job.
-plan() { # FILE...
-	local file i n name
-	for file; do
-		n=1
-		[[ $file != *.bats ]] || grep -q '^setup_file' "$file" ||
-			n=$((($(names_in "$file" | wc -l) + SLICE - 1) / SLICE))
-		name=${file##*tests/}
-		((n > 0)) || n=1
-		for ((i = 0; i < n; i++)); do
-			echo "$FOLDER/${name//\//-}.$i.log $file $i $n"
-		done
-	done
+# Read lines "FILE<tab>NAME". For each job, print "LOG FILE", and write the names of
+# its tests to LOG.names.
+plan() {
+	awk -F '\t' -v folder="$FOLDER" -v size=$SLICE -v times="${TIMES:-1}" '
+		!($1 in count) { files[n_files++] = $1 }
+		{ names[$1, count[$1]++] = $2 }
+		function cut(file,    base, n, job, out, i) {
+			base = file
+			sub(/.*tests\//, "", base)
+			gsub(/\//, "-", base)
+			n = int((count[file] + size - 1) / size)
+			for (job = 0; job < n * times; job++) {
+				out = folder "/" base "." job ".log"
+				print out, file
+				out = out ".names"
+				for (i = job % n; i < count[file]; i += n)
+					print names[file, i] >out
+				close(out)
+			}
+		}
+		END { for (f = 0; f < n_files; f++) cut(files[f]) }'
 }
 
 # Run the tests whose names are on standard input. A filter that matches fewer
@@ -52,14 +53,11 @@ run_named() { # FILE
 	return $status
 }
 
-run_job() { # LOG FILE SLICE SLICES
-	local status TIMEFORMAT="# $2 ($(($3 + 1))/$4): %1R s, %1U s user, %1S s system"
+run_job() { # LOG FILE
+	local status TIMEFORMAT="# $2: %1R s, %1U s user, %1S s system"
 	exec >"$1" 2>&1
 	if [[ $2 == *.bats ]]; then
-		(($3 > 0 || $(names_in "$2" | wc -l) == $(grep -c '^[[:blank:]]*@test' "$2"))) ||
-			echo "not ok - $2: a test does not begin with: @test \"NAME\" {"
-		time names_in "$2" | awk -v i="$3" -v n="$4" '(NR - 1) % n == i' |
-			run_named "$2"
+		time run_named "$2" <"$1.names"
 	else
 		time SEED=${SEED:-1} timeout "${UNIT_TIMEOUT:-900}" "$2" </dev/null
 	fi
@@ -68,51 +66,26 @@ run_job() { # LOG FILE SLICE SLICES
 	((status == 0)) || grep -aq '^not ok' "$1" || echo "not ok - $2: status $status"
 	grep -aqE '^(not )?ok' "$1" || echo "not ok - $2: no test has run"
 }
-export -f names_in run_named run_job
-
-# Print the number and the name of each test that ended by `late`, and in which
-# nothing else went wrong, not in its teardown either.
-late_tests() { # LOG
-	awk '
-		function end() { if (name != "" && ended && said && !wrong) print name }
-		/^(not )?ok / {
-			end()
-			name = ended = said = wrong = ""
-			if (sub(/^not ok /, "") && sub(/ in [0-9]+ms$/, "")) name = $0
-		}
-		/^#   `.* failed with status 75$/ { ended = 1 }
-		/^# LATE: / { said = 1 }
-		/^# FAIL: |Sanitizer|Assertion|Segmentation fault|Aborted|Bus error/ { wrong = 1 }
-		END { end() }' "$1"
-}
-
-# In the log, the first try becomes a comment, and the second one follows.
-try_again() { # LOG FILE NUMBER NAME
-	awk -v n="$3" '/^(not )?ok / { first = $1 == "not" && $3 == n && !/# second try$/ }
-		{ print (first ? "# first try: " : "") $0 }' "$1" >"$1.new"
-	run_named "$2" <<<"$4" | sed -E 's/^(not )?ok .*/& # second try/' >>"$1.new"
-	mv "$1.new" "$1"
-}
+export -f run_named run_job
 
 main() {
-	local jobs log file test late=() number name logs apart=()
-	local own_netns='mount -t tmpfs --mkdir none /run/netns && exec "$@"'
-	[ "${OWN_MOUNTS-}" != 1 ] || ! unshare --mount bash -c "$own_netns" - true 2>/dev/null ||
-		apart=(env -u OWN_MOUNTS unshare --mount bash -c "$own_netns" -)
+	local tests jobs logs status
+	local isolated=(unshare --net --pid --mount-proc --kill-child bash -c
+		'ip link set lo up && mount -t tmpfs --mkdir none /run/netns && exec "$@"' -)
+	"${isolated[@]}" true 2>/dev/null </dev/null || isolated=()
+	if (($# > 2)); then
+		tests=$("${0%/*}/tiers/select.bash" "${@:3}") || exit
+	else
+		tests=$(cat)
+	fi
+	[ -n "$tests" ] || { echo "not ok - no test was selected" && exit 1; }
 	mkdir -p "$FOLDER" || exit
-	jobs=$(plan "${@:3}")
+	jobs=$(plan <<<"$tests")
 	mapfile -t logs < <(cut -d ' ' -f 1 <<<"$jobs")
 	rm -f "${logs[@]}"
-	xargs -P "$1" -L 1 "${apart[@]}" bash -c 'run_job "$@"' - <<<"$jobs"
-	while read -r log file _; do
-		[[ $file == *.bats ]] || continue
-		while read -r test; do late+=("$log $file $test"); done < <(late_tests "$log")
-	done <<<"$jobs"
-	((${#late[@]} > MOST_LATE)) || for test in "${late[@]}"; do
-		read -r log file number name <<<"$test"
-		try_again "$log" "$file" "$number" "$name"
-	done
-	cat "${logs[@]}" && ! grep -aq '^not ok' "${logs[@]}"
+	xargs -P "$1" -L 1 "${isolated[@]}" bash -c 'run_job "$@"' - <<<"$jobs"
+	status=$?
+	cat "${logs[@]}" && ((status == 0)) && ! grep -aq '^not ok' "${logs[@]}"
 }
 
 main "$@"

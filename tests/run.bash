@@ -4,7 +4,8 @@
 # Runs the tests; tests/README.md has the kinds. The stages:
 #
 #	check       `make check`, and the default
-#	rest        what `make check-all` adds
+#	ci          what .ci/run adds
+#	release     what `make check-all` adds to both
 #	unit, bats  these tests alone, as they were last built
 #	sanitized   a part of `make soak`: more shell tests with sanitizers
 #	threads     a part of `make soak`, with ThreadSanitizer
@@ -33,8 +34,7 @@ die() {
 
 need_all() {
 	local tool
-	for tool in gcc clang clang-format make pkg-config bats shellcheck groff jq \
-		getfattr inotifywait fsnotifywait entr fusermount3 setpriv; do
+	for tool in gcc make pkg-config bats jq getfattr inotifywait fusermount3; do
 		command -v "$tool" >/dev/null ||
 			die "$tool is missing; 'make deps' and 'fs/packaging/deps test' install what is needed"
 	done
@@ -91,19 +91,18 @@ interrupted() {
 
 # ---- Parts and their results ----
 
-# Print the numbers of passed, failed, skipped and repeated tests in a TAP file.
+# Print the numbers of passed, failed and skipped tests in a TAP file.
 count() { # FILE
 	awk -v strict="$STRICT" '
 		/^ok .*# skip/ { strict == 1 ? failed++ : skipped++; next }
-		/^ok / { passed++; again += /# second try$/ }
+		/^ok / { passed++ }
 		/^not ok/ { failed++ }
-		END { print passed + 0, failed + 0, skipped + 0, again + 0 }' "$1"
+		END { print passed + 0, failed + 0, skipped + 0 }' "$1"
 }
 
 show_failures() { # FILE
 	awk '/^(not )?ok / { bad = /^not/ } bad' "$1" | head -n 200
 	[ "$STRICT" != 1 ] || grep -aE '^ok .*# skip' "$1"
-	grep -aE '^# first try: (not ok|# LATE)|^ok .*# second try$' "$1"
 }
 
 # Run a part, and show its output if it fails. It counts as one check, unless it
@@ -111,15 +110,16 @@ show_failures() { # FILE
 # says "failed" until the part has ended.
 part() { # NAME tap|one COMMAND...
 	local name=$1 kind=$2 begin=$EPOCHREALTIME rc report='' verdict=ok
-	local file=$LOG/${name// /-}.log tally=$LOG/tally/${name// /-}
-	local passed=1 failed=0 skipped=0 again=0 TIMEFORMAT='%0U %0S' user system
+	local JOB_LOGS=$LOG/${name// /-} # a folder for parallel.bash
+	local file=$JOB_LOGS.log tally=$LOG/tally/${JOB_LOGS##*/}
+	local passed=1 failed=0 skipped=0 TIMEFORMAT='%0U %0S' user system
 	[ ! -e "$LOG/tally/.interrupted" ] || exit
-	echo 0 1 0 0 >"$tally"
+	echo 0 1 0 >"$tally"
 	(time "${@:3}" >"$file" 2>&1) 2>"$file.time"
 	rc=$?
 	read -r user system <"$file.time"
 	if [ "$kind" = tap ]; then
-		read -r passed failed skipped again < <(count "$file")
+		read -r passed failed skipped < <(count "$file")
 		report=$(show_failures "$file")
 	fi
 	# Something died without printing "not ok", or no test has run.
@@ -127,7 +127,7 @@ part() { # NAME tap|one COMMAND...
 		[ "$kind" = tap ] || passed=0
 		failed=1 report=$(tail -n 60 "$file")
 	fi
-	echo "$passed $failed $skipped $again" >"$tally"
+	echo "$passed $failed $skipped" >"$tally"
 	((failed == 0)) || verdict=FAILED
 	printf '%s%-28s %5d s, %4d s of processor time  %s\n' "${report:+$report$'\n'}" \
 		"$name" $(((${EPOCHREALTIME/./} - ${begin/./}) / 1000000)) \
@@ -137,9 +137,8 @@ part() { # NAME tap|one COMMAND...
 
 summary() {
 	cat "$LOG"/tally/* | awk '
-		{ passed += $1; failed += $2; skipped += $3; again += $4 }
+		{ passed += $1; failed += $2; skipped += $3 }
 		END {
-			if (again) print again " passed only at the second try"
 			printf "%d passed, %d failed%s\n", passed, failed,
 				skipped ? ", " skipped " skipped" : ""
 			exit failed || !passed
@@ -193,161 +192,121 @@ install_and_back() {
 	[ -z "$(find "$root" ! -type d)" ]
 }
 
-# Print the unit programs whose paths match PATTERN, or with -v all others.
-unit_programs() { # FOLDER [-v] PATTERN
-	printf '%s\n' tests/unit/*/*_test.c | grep -E "${@:2}" | sed "s|^|$1/|; s|\.c\$||"
+# Below, each LIST selects tests: +NAME or -NAME, as in tiers/select.bash.
+
+unit_programs() { # FOLDER LIST...
+	local sources
+	sources=$(tests/tiers/select.bash "${@:2}" tests/unit/*/*_test.c) &&
+		sed "s|^|$1/|; s|\.c\$||" <<<"$sources"
 }
 
-unit() { # FOLDER JOBS [-v] PATTERN
-	local programs
-	mapfile -t programs < <(unit_programs "$1" "${@:3}")
-	TMPDIR=$MEMORY tests/parallel.bash "$2" "$LOG/${1//\//-}" "${programs[@]}"
+unit() { # FOLDER JOBS LIST...
+	unit_programs "$1" "${@:3}" | TMPDIR=$MEMORY tests/parallel.bash "$2" "$JOB_LOGS"
 }
 
-# The unit tests of these folders only compute; others wait for real time to pass.
-VIRTUAL='^tests/unit/(leader|lease|machine|node|records|recover|status|swim)/'
-
-# Optimization is worth its time only for those that compute.
-build_unit() { # FOLDER [SANITIZERS]
-	local programs
-	mapfile -t programs < <(unit_programs "$1" "$VIRTUAL")
-	build_with "${2-}" "$1" "${programs[@]}" &&
-		build_with "${2-}" "$1" CFLAGS='-O0 -g1 -Wno-format-truncation' unit
+# Optimization is worth its time only for the programs that compute.
+build_unit() { # FOLDER SANITIZERS LIST...
+	local computing waiting
+	computing=$(unit_programs "$1" +virtual "${@:3}") || return
+	waiting=$(unit_programs "$1" -virtual "${@:3}") || return
+	# shellcheck disable=SC2086 # lists of paths
+	build_with "$2" "$1" $computing &&
+		build_with "$2" "$1" CFLAGS='-O0 -g1 -Wno-format-truncation' $waiting
 }
 
-# Print the bats files of real processes: first those with several nodes, which
-# take longest, and in each group the largest first.
-SIMULATED='^load \.\./swim|^SIM='
-real_files() {
+# Print all bats files: first those with several nodes, which take longest, and in
+# each group the largest first.
+bats_files() {
 	local several='^load \.\./(hosts|cluster)|^# Several nodes' files
-	mapfile -t files < <(grep -LE "$SIMULATED" tests/*/*.bats |
-		grep -vE '^tests/(compat/|guards/|status/page)' | xargs ls -S)
+	mapfile -t files < <(ls -S tests/*/*.bats)
 	grep -lE "$several" "${files[@]}"
 	grep -LE "$several" "${files[@]}"
 }
 
-# Run the bats files that are named on standard input, with the program in FOLDER.
-shell_tests() { # FOLDER JOBS
+# Run shell tests with the program in FOLDER.
+shell_tests() { # FOLDER JOBS LIST...
 	local files
-	mapfile -t files
-	RINGFS_BIN=$PWD/$1/ringfs BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-600} \
-		tests/parallel.bash "$2" "$LOG/${1//\//-}" "${files[@]}"
+	mapfile -t files < <(bats_files)
+	tests/tiers/select.bash "${@:3}" "${files[@]}" |
+		RINGFS_BIN=$PWD/$1/ringfs BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-600} \
+			tests/parallel.bash "$2" "$JOB_LOGS"
 }
 
-real_tests() { # FOLDER JOBS [[-v] PATTERN]
-	(($# > 2)) || set -- "$@" .
-	real_files | grep -E "${@:3}" | OWN_MOUNTS=1 shell_tests "$1" "$2"
+real_tests() { # FOLDER JOBS LIST...
+	shell_tests "$@" -virtual -separate
 }
 
-simulation() { # FOLDER
-	grep -lE "$SIMULATED" tests/*/*.bats | shell_tests "$1" "$CPUS"
+simulation() { # FOLDER LIST...
+	shell_tests "$1" "$CPUS" +virtual "${@:2}"
 }
 
-guards() {
-	printf '%s\n' tests/guards/*.bats | shell_tests build "$CPUS"
-}
-
-page() {
-	echo tests/status/page.bats | shell_tests build 1
-}
-
-# ---- Stages ----
-
-# The shell tests of `make check`: the tree and the verbs, and a cluster of each kind.
-FIRST_TESTS='/(fs/.*|queues/(queues|map|wait)|ring/(cluster|kill)|gossip/events)\.bats$'
-
-beside_shell_tests() {
-	part "layers" one idle tests/layers.bash
-	part "lint" one idle tests/lint.bash &
-	part "build unit" one idle build_unit build &&
-		part "unit" tap idle unit build "$CPUS" "$VIRTUAL"
-	part "install" one idle install_and_back
-	wait
-}
-
-stage_check() {
-	part "build" one build CC=gcc all tools || return
-	beside_shell_tests &
-	TMPDIR=$DISK part "bats" tap real_tests build $((4 * CPUS)) "$FIRST_TESTS"
-	wait
-}
-
-# With sanitizers, run only the tests of the tree and one cluster: the protocols
-# are covered by the unit tests, which also run with sanitizers. Those that start
-# most processes are left to `make soak`.
-SANITIZED='/(fs/([^s]|s[^t]).*|gossip/(events|model)|queues/(queue.|queue_verbs|items|map|wait|output|handover)|ring/cluster|status/overview)\.bats$'
-SANITIZED_LATER='/(fs/(hang|herald|install|man|tree_many)|gossip/requests|ssh/up)\.bats$'
-
-sanitized_tests() {
-	real_files | grep -E "$SANITIZED" | grep -vE "$SANITIZED_LATER" |
-		OWN_MOUNTS=1 shell_tests build/san $((2 * CPUS))
+separate_tests() { # FILE...
+	BATS_TEST_TIMEOUT=600 tests/parallel.bash "$CPUS" "$JOB_LOGS" "$@"
 }
 
 sanitized() { # COMMAND...
 	ASAN_OPTIONS=detect_leaks=1 UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1 "$@"
 }
 
-sanitized_unit() {
-	part "build unit sanitized" one idle build_unit build/san address,undefined &&
-		part "unit sanitized" tap sanitized idle unit build/san "$CPUS" "$VIRTUAL"
+# ---- Stages ----
+
+# Build and run unit tests. Those in real time must not run at idle priority.
+unit_parts() { # NAME FOLDER SANITIZERS LIST...
+	part "build $1" one idle build_unit "${@:2}" || return
+	part "$1 in real time" tap unit "$2" "$CPUS" -virtual "${@:4}" &
+	part "$1" tap idle unit "$2" "$CPUS" +virtual "${@:4}"
+	wait $!
 }
 
-other_compilers() {
-	part "tidy" one idle make -s tidy
-	part "build benches" one idle build CC=gcc benches
-	part "build clang" one idle build O=build/clang CC=clang CFLAGS=-O0 \
-		all unit tools benches
-	part "build fuzzers" one idle tests/fuzz.bash 0
-}
-
-# Clusters under load and with faults. They take minutes, but little processor
-# time.
-broken_clusters() {
-	export RINGFS_BIN=$PWD/build/ringfs
-	SIEGE=1 part "chaos" one tests/chaos.bash 903 "$CHAOS_SECONDS" 5 owner
-	part "jobs" one tests/jobs.bash 1 60
-}
-
-slow_tests() {
-	part "unit in real time" tap unit build "$CPUS" -v "$VIRTUAL" &
-	TMPDIR=$DISK part "bats, the others" tap real_tests build $((2 * CPUS + 1)) \
-		-v "$FIRST_TESTS"
+stage_check() {
+	part "build" one build CC=gcc all tools || return
+	{
+		part "layers" one idle tests/layers.bash
+		part "install" one idle install_and_back
+		part "simulation" tap idle simulation build +check
+	} &
+	unit_parts "unit" build '' +check &
+	TMPDIR=$DISK part "bats" tap real_tests build $((4 * CPUS)) +check
 	wait
-	broken_clusters &
-	part "guards" tap guards
-	part "page" tap page
+}
+
+stage_ci() {
+	build CC=gcc all tools >/dev/null 2>&1 # else `check` has reported it
+	sanitized unit_parts "sanitized unit" build/san address,undefined &
+	{
+		unit_parts "other unit" build '' -check
+		part "guards" tap separate_tests tests/guards/*.bats
+	} &
+	{
+		part "other simulation" tap idle simulation build -check
+		part "lint" one idle tests/lint.bash
+		part "tidy" one idle make -s tidy
+	} &
+	TMPDIR=$MEMORY part "other bats" tap real_tests build $((4 * CPUS)) -check
+	part "page" tap separate_tests tests/status/page.bats
 	part "compat" tap tests/compat/run.bash short
 	wait
 }
 
-# There is enough to compute for the whole stage, so more tests in real time at once
-# would not shorten it, and would only delay each other.
-stage_rest() {
-	local slow unit=''
-	build CC=gcc all tools unit >/dev/null 2>&1 # else `check` has reported it
-	slow_tests &
-	slow=$!
-	if part "build sanitized" one idle build_with address,undefined build/san all tools; then
-		sanitized_unit &
-		unit=$!
-	fi
+stage_release() {
+	part "build sanitized" one build_with address,undefined build/san all tools || return
+	part "build benches" one build CC=gcc all tools benches || return
 	{
-		part "simulation" tap idle simulation build
-		other_compilers
+		part "build clang" one idle build O=build/clang CC=clang CFLAGS=-O0 \
+			all unit tools benches
+		part "build fuzzers" one idle tests/fuzz.bash 0
 	} &
-	wait $slow
-	if [ -n "$unit" ]; then
-		ROUNDS=${ROUNDS:-5} TMPDIR=$MEMORY part "bats sanitized" tap sanitized sanitized_tests
-		wait $unit
-		part "unit sanitized in real time" tap sanitized unit build/san $((2 * CPUS)) \
-			-v "$VIRTUAL"
-	fi
+	export RINGFS_BIN=$PWD/build/ringfs
+	SIEGE=1 part "chaos" one tests/chaos.bash 903 "$CHAOS_SECONDS" 5 owner
+	part "jobs" one tests/jobs.bash 1 60
+	ROUNDS=${ROUNDS:-5} TMPDIR=$MEMORY part "sanitized bats" tap sanitized \
+		real_tests build/san $((2 * CPUS)) +sanitized -sanitized-soak
 	wait
 	part "fuzz" tap tests/fuzz.bash "$FUZZ_SECONDS"
 }
 
 stage_unit() {
-	part "unit" tap unit build $((3 * CPUS)) .
+	part "unit" tap unit build $((3 * CPUS))
 }
 
 stage_bats() {
@@ -358,8 +317,8 @@ stage_bats() {
 
 stage_sanitized() {
 	part "build sanitized" one build_with address,undefined build/san all tools || return
-	TMPDIR=$MEMORY part "bats sanitized, the others" tap real_tests build/san \
-		$((3 * CPUS)) "$SANITIZED_LATER"
+	TMPDIR=$MEMORY part "other sanitized bats" tap real_tests build/san \
+		$((3 * CPUS)) +sanitized-soak
 }
 
 # ThreadSanitizer would turn vfork() into fork(), whose child cannot tell its
@@ -368,9 +327,8 @@ stage_threads() {
 	part "build threads" one build_with thread build/tsan \
 		CPPFLAGS=-Dvfork=__vfork all tools unit || return
 	TSAN_OPTIONS=suppressions=$PWD/tests/tsan.supp \
-		part "unit threads" tap unit build/tsan "$CPUS" '/(disk|herald)/|/log_test'
-	TMPDIR=$MEMORY part "bats threads" tap real_tests build/tsan "$CPUS" \
-		'/(disk|output|upgrade|work)\.bats$'
+		part "unit threads" tap unit build/tsan "$CPUS" +threads
+	TMPDIR=$MEMORY part "bats threads" tap real_tests build/tsan "$CPUS" +threads
 }
 
 build_coverage() {
@@ -385,7 +343,7 @@ stage_coverage() {
 	export RINGFS_COVERAGE=$PWD/build/coverage
 	part "build coverage" one build_coverage || return
 	find build/coverage -name '*.gcda' -delete
-	part "unit" tap unit build/coverage $((2 * CPUS)) .
+	part "unit" tap unit build/coverage $((2 * CPUS))
 	part "simulation" tap idle simulation build/coverage &
 	TMPDIR=$MEMORY part "bats" tap real_tests build/coverage $((3 * CPUS))
 	wait

@@ -56,7 +56,7 @@ stage_chaos() {
 stage_seeds() {
 	local seed
 	for seed in $(seq "$FIRST" "$(last_seed 20)"); do
-		SEED=$((seed + 1)) part "unit $((seed + 1))" tap unit build "$CPUS" .
+		SEED=$((seed + 1)) part "unit $((seed + 1))" tap unit build "$CPUS"
 	done
 	part "random logs" tap build/tests/unit/log/group_random_test "$FIRST" "$(share 5000)"
 }

@@ -47,11 +47,11 @@ check:
 	@fs/packaging/deps test
 	@tests/run.bash check
 check-all:
-	@fs/packaging/deps test
+	@fs/packaging/deps all-tests
 	@fs/packaging/deps browser
-	@tests/run.bash check rest
+	@tests/run.bash check ci release
 coverage:
-	@fs/packaging/deps test
+	@fs/packaging/deps all-tests
 	@tests/run.bash coverage
 lint:
 	@tests/lint.bash
@@ -65,12 +65,12 @@ fuzz:
 	@tests/fuzz.bash $(or $(SECONDS),60)
 # SEED, PERCENT and STAGES: see tests/soak.bash.
 soak:
-	@fs/packaging/deps test
+	@fs/packaging/deps all-tests
 	@$(MAKE) -s -j$$(nproc) all tools unit
 	@tests/soak.bash $(STAGES)
 .PHONY: check-ssh
 check-ssh:
-	@fs/packaging/deps test
+	@fs/packaging/deps all-tests
 	@fs/packaging/deps bare
 	@$(MAKE) -s -j$$(nproc) all tools
 	@$(MAKE) -s static

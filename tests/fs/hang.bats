@@ -127,7 +127,7 @@ ended_by() { # SIGNAL COMMAND...
 	[[ $status == @(124|137) ]] || fail "did not wait, but ended with $status: $*"
 	took=$(($(now_ms) - begin - 200))
 	echo "# $signal: $took ms: $*"
-	((took < LATE)) || late "$signal came $took ms before the end: $*"
+	((took < LATE)) || fail "$signal came $took ms before the end: $*"
 }
 
 answers() { # COMMAND...: at once; status and output are ignored
@@ -136,7 +136,7 @@ answers() { # COMMAND...: at once; status and output are ignored
 	timeout -s KILL 20 "$@" >/dev/null 2>&1 </dev/null || true
 	took=$(($(now_ms) - begin))
 	echo "# $took ms: $*"
-	((took < LATE)) || late "$took ms: $*"
+	((took < LATE)) || fail "$took ms: $*"
 }
 
 # Commands that are used as callers: WRITE TEXT FILE, and BATCH CTL VERB NAME...
@@ -292,7 +292,7 @@ none_in_d() {
 	for ((i = 0; i < 20; i++)); do wait_for 10 has_ended $i; done
 	echo "# the queue was drained in $(($(now_ms) - begin)) ms"
 	((${EPOCHREALTIME/./} / 1000 - begin < 1000 + LATE)) ||
-		late "not drained in time"
+		fail "not drained in time"
 	cat "$BATS_TEST_TMPDIR"/call.*.said >"$BATS_TEST_TMPDIR/said"
 	[ "$(grep -c 'timed out' "$BATS_TEST_TMPDIR/said")" = 1 ]
 	[ "$(grep -c 'Read-only' "$BATS_TEST_TMPDIR/said")" = 19 ]

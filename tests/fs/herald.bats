@@ -595,7 +595,7 @@ done_within() { # SECONDS
 	diff <(cut -d" " -f1 given | sort) <(cut -d" " -f1 worked | sort)
 	sort given | join - <(sort worked) | sort -k 3 | awk -v max="$1" '
 		$3 - ($2 > last ? $2 : last) > max { print "too late:", $0; bad = 1 }
-		{ last = $3 } END { exit bad }' || late "a key had to wait"
+		{ last = $3 } END { exit bad }' || fail "a key had to wait"
 }
 
 # shellcheck disable=SC2016

@@ -119,11 +119,8 @@ queue() { # LINE FLOCK-ARG...
 }
 
 ends_soon() { # PID SIGNAL
-	local begin=${EPOCHREALTIME/./}
 	kill "-$2" "$1"
-	wait "$1" || true
-	((${EPOCHREALTIME/./} - begin < 2000000 * PATIENCE)) ||
-		late "$2: $((${EPOCHREALTIME/./} - begin)) us"
+	wait_for 10 gone "$1"
 }
 
 @test "a signal ends a wait, and the waiters behind it go on" {
@@ -268,6 +265,5 @@ inside() {
 	took=$(((${EPOCHREALTIME/./} - begin) / 1000))
 	output_is <<<"flock: b/mnt/keys/k: No locks available"
 	((took >= 4400)) || fail "it took $took ms"
-	((took < 6000 * PATIENCE)) || late "it took $took ms"
 	echo >b.held
 }

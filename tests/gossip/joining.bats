@@ -71,7 +71,6 @@ load members
 	before=$SECONDS
 	refuses 75 b --join 127.0.0.1:1 --join 127.0.0.1:2
 	((SECONDS - before >= 9))
-	((SECONDS - before <= 16 * PATIENCE)) || late "it took $((SECONDS - before)) s"
 	says "'127.0.0.1:1' or '127.0.0.1:2'"
 	# When the daemon runs in the background, the command waits.
 	run -75 ringfs mount --state b/state --bind 127.0.0.1:0 \

@@ -132,7 +132,7 @@ is_at() { # ID NAME ADDR
 	sleep 5 # no event, or a single death, is allowed in all that time
 	kill "$watch"
 	changes=$(grep -c -E 'MODIFY.*n[12]$' "$BATS_TEST_TMPDIR/events") || true
-	((changes <= 6)) || late "$changes changes: $(cat "$BATS_TEST_TMPDIR/events")"
+	((changes <= 6)) || fail "$changes changes: $(cat "$BATS_TEST_TMPDIR/events")"
 	heal
 	all_see 4
 }

@@ -1,13 +1,12 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# Which failures get a second try (parallel.bash), and how results are counted
-# (run.bash).
+# How tests are selected (tiers/), run (parallel.bash) and counted (run.bash).
 
 load ../helper
 load guards
 
 local_setup() {
-	small_tree tests/{helper,parallel,run}.bash
+	small_tree tests/{helper,parallel,run,tiers/select}.bash
 }
 
 # Run a test that executes COMMANDS at its first try, and passes at any other.
@@ -18,30 +17,42 @@ fails_once() { # COMMANDS
 	without_bats tests/parallel.bash 1 logs tests/a.bats
 }
 
-not_repeated() { # COMMANDS
-	run -1 fails_once "$1"
-	[ "$(wc -l <tries)" = 1 ]
-}
-
-@test "a test that ran out of patience is tried once more, and named" {
-	run -0 fails_once 'late slow'
-	says '# first try: not ok 1 planted (x)'
-	grep -qx 'ok 1 planted (x) in .* # second try' <<<"$output"
-	run -1 fails_once "rm $PWD/tries; echo >>$PWD/all; late slow"
-	[ "$(wc -l <all)" = 2 ]
-}
-
-@test "a wrong result gets no second try, not even after some wait was in vain" {
-	not_repeated '[ 1 = 2 ]'
-	not_repeated 'fail wrong'
-	not_repeated '(exit 75)'
-	not_repeated 'late slow || true\nfalse'
-}
-
-@test "a report or a crash gets no second try, even if it makes the test wait in vain" {
+@test "a test that times out, crashes a node or leaves a report fails, and is not run again" {
 	need fuse
-	not_repeated 'echo "ERROR: AddressSanitizer" >$BATS_TEST_TMPDIR/log/a\nlate slow'
-	not_repeated 'ulimit -c 0\nstart_node a\nkill -SEGV $(pid_of a)\nwait_for 5 gone $(pid_of a)\nlate slow'
+	for fault in 'is_quick 0 true' \
+		'echo "ERROR: AddressSanitizer" >$BATS_TEST_TMPDIR/log/a' \
+		'ulimit -c 0\nstart_node a\nkill -SEGV $(pid_of a)'; do
+		run -1 fails_once "$fault"
+		says 'not ok 1 planted (x)'
+		[ "$(wc -l <tries)" = 1 ]
+	done
+	run -0 fails_once true
+}
+
+@test "a job has its own network, mounts and processes" {
+	need root ip
+	printf '#!/bin/sh\necho ok\ncd /proc/self/ns\nreadlink net mnt pid\n' >tests/spaces
+	chmod +x tests/spaces
+	run -0 tests/parallel.bash 1 logs tests/spaces
+	for kind in net mnt pid; do
+		says "$kind:["
+		[[ $output != *"$(readlink /proc/self/ns/$kind)"* ]]
+	done
+}
+
+@test "a list and its complement have each test once, and a stale line is an error" {
+	printf '@test "%s" {\n\ttrue\n}\n' 'one' 'two (x)' 'not two' >tests/a.bats
+	printf '# comment\n\n*.bats two\n' >tests/tiers/some.list
+	run -0 tests/tiers/select.bash +some tests/a.bats
+	output_is <<<$'tests/a.bats\ttwo (x)'
+	run -0 tests/tiers/select.bash -some tests/a.bats
+	output_is <<<$'tests/a.bats\tone\ntests/a.bats\tnot two'
+	for stale in 'a.bats three' b.bats; do
+		printf 'a.bats\n%s\n' "$stale" >tests/tiers/some.list
+		run -1 tests/tiers/select.bash -some tests/a.bats
+		says "no test matches: $stale"
+	done
+	run -1 tests/parallel.bash 1 logs </dev/null
 }
 
 # Without helper.bash, a quick test can outrun its timeout: see await_countdown.
@@ -76,9 +87,9 @@ counted() { # STRICT PARTS
 	STRICT=$1 bash -c "source tests/run.bash; $2; summary" tests/x
 }
 
-@test "the summary counts failures, second tries, skips, and parts that have died" {
-	run -0 counted '' 'part a one true; part b tap echo "ok 1 x # second try"'
-	says $'1 passed only at the second try\n2 passed, 0 failed'
+@test "the summary counts failures, skips, and parts that have died" {
+	run -0 counted '' 'part a one true; part b tap echo "ok 1 x"'
+	[ "${lines[-1]}" = '2 passed, 0 failed' ]
 	run -1 counted '' 'part a one false; part b tap echo "not ok 1"; part c tap true'
 	[ "${lines[-1]}" = '0 passed, 3 failed' ]
 	run -0 counted '' 'part a one true; part b tap echo "ok 1 x # skip"'

@@ -79,15 +79,15 @@ says() { # ID NAME LINE...
 
 @test "TE2, TE3, TE4: the candidates of all nodes lead in order, without waiting for the ttl" {
 	cluster 3
+	touch "$(leaders n1 q)"
+	setfattr -n user.ring.ttl -v 3600 "$(leaders n1 q)"
 	hold n1 q
 	i=0
 	for id in n2 n3 n1 n2; do queue $id q "w$((++i))"; done
 	kill -KILL "$HOLDER" # its command still has the file open
 	[ ! -e "$BATS_TEST_TMPDIR/w1" ]
-	begin=$(date +%s%3N)
 	let_go q
 	for i in 1 2 3 4; do wait_for 10 test -e "$BATS_TEST_TMPDIR/w$i"; done
-	(($(<"$BATS_TEST_TMPDIR/w1") - begin < 3000)) || late "w1 had to wait" # the ttl is 10 s
 	cat "$BATS_TEST_TMPDIR"/w? | sort -c
 }
 
@@ -109,7 +109,6 @@ says() { # ID NAME LINE...
 	wait_for 12 test -e "$BATS_TEST_TMPDIR/next"
 	took=$(($(<"$BATS_TEST_TMPDIR/next") - begin))
 	((took >= 2600)) || fail "after $took ms"
-	((took < 6000 * PATIENCE)) || late "after $took ms"
 	wait_for 10 test -e "$BATS_TEST_TMPDIR/last"
 	(($(<"$BATS_TEST_TMPDIR/next") <= $(<"$BATS_TEST_TMPDIR/last")))
 	let_go d

@@ -123,15 +123,13 @@ WAIT='echo "$NODE" >>"$RAN"; read -r _ <>"$GO"'
 
 @test "kill -9 of lead: the command ends, and another node leads before the ttl is over" {
 	cluster 3
-	lead 1 web -- sh -c "$WAIT"
+	lead 1 --ttl 3600 web -- sh -c "$WAIT"
 	wait_for 10 ran 1
-	lead 2 web -- sh -c "$WAIT"
-	lead 3 web -- sh -c "$WAIT"
+	lead 2 --ttl 3600 web -- sh -c "$WAIT"
+	lead 3 --ttl 3600 web -- sh -c "$WAIT"
 	wait_for 10 eval "(( \$(grep -c ^waiting '$(mnt n1)/leaders/web') == 2 ))"
-	begin=${EPOCHREALTIME/./}
 	kill -KILL "${LEAD[1]}"
 	wait_for 10 ran 2
-	((${EPOCHREALTIME/./} - begin < 1000000 * PATIENCE)) || late "n2 had to wait"
 	kill -TERM "${LEAD[@]:2}"
 	ends "${LEAD[2]}" 143
 	ends "${LEAD[3]}" 143

@@ -350,5 +350,5 @@ refused() { # K [ARG...]: a start that ends with a message, in $output
 		for id in n1 n3; do
 			awk '/VmHWM/ { print $2 }' "/proc/$(pid_of $id)/status"
 		done | paste -s -d ' ')" >&3
-	((worst < 2000 * PATIENCE)) || late "a claim took $worst ms"
+	((worst < 2000 * PATIENCE)) || fail "a claim took $worst ms"
 }

@@ -45,7 +45,7 @@ callers_end() { # ID N SECONDS
 	for i in "${pids[@]}"; do wait "$i" || true; done
 	cat "$BATS_TEST_TMPDIR/$id.refused".* >"$BATS_TEST_TMPDIR/$id.refused"
 	((${EPOCHREALTIME/./} - ${begin/./} < $3 * PATIENCE * 1000000)) ||
-		late "they took $begin to $EPOCHREALTIME" || return
+		fail "they took $begin to $EPOCHREALTIME" || return
 	[ "$(grep -c 'Read-only file system' "$BATS_TEST_TMPDIR/$id.refused")" -ge $((callers - 1)) ] ||
 		fail "$id: $(sed 's/.*: //' "$BATS_TEST_TMPDIR/$id.refused" | sort | uniq -c)"
 }
