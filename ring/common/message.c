@@ -11,9 +11,10 @@
  *   REFUSAL   5 u8 | whom u64 | why u8 | settings
  *   FAREWELL  6 u8 | number u64 | is_over u8, 0 or 1 | to 16, or nothing
  *   FINISH    7 u8 | n times: id u64 | token u64 | uid u32 | as_owner u8
+ *             | then once, or not at all: expires_ms u64 | last_token u64
  *   LEAVE     8 u8 | hops u8 | node 16 | number u64 | boot u64 | epoch u64
  *             | wish u8
- *   DENIAL    9 u8 | as FINISH
+ *   DENIAL    9 u8 | n times, as in FINISH
  *   RELAY    10 u8 | hops u8 | origin 16 | as ITEMS
  *
  *   settings  vnodes u32 | claims u32 | lease_ms u32 | calm_ms u32
@@ -210,6 +211,25 @@ bool message_next_life(struct bytes_in *body, struct message_life *out)
 
 	out->as_owner = as_owner;
 	return !body->bad && as_owner <= 1;
+}
+
+void message_put_limits(struct buf *b, const struct message_limits *limits)
+{
+	buf_u64(b, limits->expires_ms);
+	buf_u64(b, limits->last_token);
+}
+
+struct message_limits message_get_limits(struct bytes_in body)
+{
+	struct message_limits limits = {.last_token = UINT64_MAX};
+	size_t len = bytes_left(&body) % MESSAGE_LIFE_BYTES;
+
+	if (len != 2 * sizeof(uint64_t))
+		return limits;
+	body.at += bytes_left(&body) - len;
+	limits.expires_ms = bytes_u64(&body);
+	limits.last_token = bytes_u64(&body);
+	return limits;
 }
 
 static void take_up(const struct item *item, struct message_item *out)

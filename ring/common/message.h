@@ -124,6 +124,16 @@ void message_put_life(struct buf *b, const struct message_life *life);
  * malformed. */
 bool message_next_life(struct bytes_in *body, struct message_life *out);
 
+/* The end of a MESSAGE_FINISH, which makes it harmless if it is delayed. It must
+ * stay shorter than a life, so that releases before 1.3.0 ignore it. */
+struct message_limits {
+	uint64_t expires_ms; /* the sender's deadline in log time; 0: none */
+	uint64_t last_token; /* the highest token that the sender knows */
+};
+void message_put_limits(struct buf *b, const struct message_limits *limits);
+/* If body has no limits, the result allows everything. */
+struct message_limits message_get_limits(struct bytes_in body);
+
 /* One item that a node wants to have in the log. */
 struct message_item {
 	bool is_up, is_share; /* neither: a request */

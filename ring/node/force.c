@@ -3,8 +3,9 @@
  * is up, except an entry of its own (holes 4). So the holder is asked to finish
  * the key, and hides it first, as always.
  *
- * A request names lives. Whenever the machine has changed, each of them is
- * looked up:
+ * This node may be behind, so it first commits a barrier, and then finds the
+ * lives that have the names by then. Whenever the machine has changed, each of
+ * them is looked up:
  *
  *   it is over:            done, no matter who ended it
  *   this node holds it,
@@ -26,19 +27,22 @@
  *   the caller was interrupted:        EINTR; no node is asked any more
  *   the ring is closed:                ECANCELED
  *
- * A life is named by its id, which no other life ever has. So a FINISH that
- * comes late or twice finishes that life, or nothing. */
+ * A key keeps its id when it is retried or resubmitted. So a FINISH expires with
+ * its request, and does not apply to attempts that its sender did not know. */
 #include <assert.h>
 #include <errno.h>
 
-#include "gossip/base/mem.h"
+#include "gossip/base/util.h"
+#include "ring/machine/dump.h"
 #include "ring/ring_impl.h"
 
 /* A life that is to be finished. */
 struct forced {
 	struct message_life life;
 	bool is_settled, is_local; /* is_local: by our own request */
-	bool was_sent;
+	bool was_sent;		   /* or our own request has changed the key */
+	uint32_t queue;
+	char *name; /* NULL: the life was over from the start */
 	int rc;
 };
 
@@ -49,6 +53,8 @@ struct force {
 	struct ring_request local; /* our own request, while is_local */
 	struct ring_op *ops;
 	bool is_local;
+	bool has_caught_up;  /* until then, local is the barrier */
+	uint64_t expires_ms; /* the deadline in log time; 0: unknown */
 	uint64_t deadline_ms, again_ms, index; /* index: at the last look */
 	struct force *next;
 };
@@ -67,6 +73,8 @@ static void force_free(struct ring *r, struct force *f)
 	while (*at != f)
 		at = &(*at)->next;
 	*at = f->next;
+	for (size_t i = 0; i < f->n; i++)
+		free(f->items[i].name);
 	free(f->items);
 	free(f->ops);
 	free(f);
@@ -113,6 +121,33 @@ static void settle(struct force *f, struct forced *item, int rc)
 
 /* ---- Our own request ---- */
 
+/* Let item refer to the key that has its name now. */
+static void resolve(const struct ring *r, struct force *f, struct forced *item)
+{
+	const struct ring_op op = {.name = item->name,
+				   .args.queue = item->queue};
+	const struct ring_key *key =
+		item->name != NULL ? request_key(r, &op) : NULL;
+
+	if (key != NULL && key->state == RING_DONE)
+		settle(f, item, -ENOENT);
+	else if (key != NULL)
+		item->life.id = key->id;
+}
+
+static void take_barrier(const struct ring *r, struct force *f)
+{
+	if (f->has_caught_up || !f->local.is_answered)
+		return;
+	f->has_caught_up = true;
+	f->is_local = false;
+	for (size_t i = 0; i < f->n; i++)
+		if (f->local.rc != 0)
+			settle(f, &f->items[i], f->local.rc);
+		else
+			resolve(r, f, &f->items[i]);
+}
+
 /* Take the results of our own request, whose operations are in the order of
  * their items. Whatever a result was, except for EPERM, the machine decides:
  * look at it again. */
@@ -134,6 +169,8 @@ static void take_local(struct force *f)
 			settle(f, item, item->was_sent ? -ETIMEDOUT : req->rc);
 		else if (op->rc == -EPERM)
 			settle(f, item, -EPERM);
+		else if (op->rc == 0)
+			item->was_sent = true;
 		op++;
 		item->is_local = false;
 	}
@@ -142,8 +179,6 @@ static void take_local(struct force *f)
 static void put_local(struct force *f, struct forced *item,
 		      const struct ring_key *key)
 {
-	if (f->ops == NULL)
-		f->ops = xcalloc(f->n, sizeof(*f->ops));
 	item->is_local = true;
 	f->ops[f->local.n_ops++] = op_for(key, &item->life);
 }
@@ -190,9 +225,15 @@ static void put_letter(const struct ring *r, struct letters *l, uint32_t node,
 	item->was_sent = true;
 }
 
-static void send_letters(struct ring *r, struct letters *l)
+static void send_letters(struct ring *r, const struct force *f,
+			 struct letters *l)
 {
+	const struct message_limits limits = {
+		.expires_ms = f->expires_ms,
+		.last_token = machine_last_token(r->keys)};
+
 	for (size_t i = 0; i < l->n; i++) {
+		message_put_limits(&l->at[i].b, &limits);
 		ring_send(r, &machine_node(r->keys, l->at[i].node)->id,
 			  &l->at[i].b);
 		free(l->at[i].b.base);
@@ -266,7 +307,7 @@ static void look(struct ring *r, struct force *f)
 		f->local = (struct ring_request){0};
 	for (size_t i = 0; i < f->n; i++)
 		look_at(r, f, &f->items[i], again ? &letters : NULL);
-	send_letters(r, &letters);
+	send_letters(r, f, &letters);
 	submit_local(r, f);
 }
 
@@ -281,8 +322,9 @@ static void reply(struct ring *r, struct force *f)
 
 static void run(struct ring *r, struct force *f)
 {
+	take_barrier(r, f);
 	take_local(f);
-	if (f->req != NULL)
+	if (f->req != NULL && f->has_caught_up)
 		look(r, f);
 	if (f->is_local)
 		return;
@@ -299,7 +341,7 @@ uint64_t force_next_ms(const struct ring *r)
 	for (const struct force *f = r->forces.first; f != NULL; f = f->next) {
 		if (f->is_local && f->local.is_answered)
 			return r->now_ms;
-		if (f->req == NULL)
+		if (f->req == NULL || !f->has_caught_up)
 			continue;
 		if (f->again_ms < next)
 			next = f->again_ms;
@@ -376,9 +418,11 @@ void force_on_finish(struct ring *r, const struct gossip_id *from,
 		     struct bytes_in *body)
 {
 	size_t most = bytes_left(body) / MESSAGE_LIFE_BYTES;
+	const struct message_limits limits = message_get_limits(*body);
 	struct message_life life;
 
-	if (most == 0 || most > RING_OPS_MAX)
+	if (most == 0 || most > RING_OPS_MAX ||
+	    (limits.expires_ms != 0 && ring_log_ms(r) > limits.expires_ms))
 		return;
 	struct wanted *w = xcalloc(1, sizeof(*w) + most * sizeof(w->ops[0]));
 
@@ -387,7 +431,8 @@ void force_on_finish(struct ring *r, const struct gossip_id *from,
 	while (message_next_life(body, &life)) {
 		const struct ring_key *key = machine_find_id(r->keys, life.id);
 
-		if (is_ours(r, key, life.token))
+		if (is_ours(r, key, life.token) &&
+		    key->token <= limits.last_token)
 			w->ops[w->req.n_ops++] = op_for(key, &life);
 	}
 	if (w->req.n_ops == 0) {
@@ -397,6 +442,8 @@ void force_on_finish(struct ring *r, const struct gossip_id *from,
 	w->next = r->forces.wanted;
 	r->forces.wanted = w;
 	request_submit(r, &w->req);
+	if (w->req.pending != NULL && limits.expires_ms != 0)
+		w->req.pending->expires_ms = limits.expires_ms;
 }
 
 /* ---- Running ---- */
@@ -414,6 +461,19 @@ void force_run(struct ring *r)
 
 /* ---- Requests ---- */
 
+static struct forced item_of(const struct ring *r, const struct ring_op *op)
+{
+	const struct ring_key *key = machine_find_id(r->keys, op->id);
+
+	assert(op->type == RING_FINISH && op->id != 0);
+	return (struct forced){.life = {.id = op->id,
+					.token = op->token,
+					.uid = op->uid,
+					.as_owner = op->as_owner},
+			       .queue = key != NULL ? key->queue : RING_TOP,
+			       .name = key != NULL ? xstrdup(key->name) : NULL};
+}
+
 void force_submit(struct ring *r, struct ring_request *req)
 {
 	if (!request_accept(r, req))
@@ -426,14 +486,14 @@ void force_submit(struct ring *r, struct ring_request *req)
 			    .deadline_ms = r->now_ms + r->config.op_timeout_ms,
 			    .next = r->forces.first};
 	f->items = xcalloc(f->n, sizeof(*f->items));
-	for (size_t i = 0; i < f->n; i++) {
-		assert(req->ops[i].type == RING_FINISH && req->ops[i].id != 0);
-		f->items[i].life =
-			(struct message_life){.id = req->ops[i].id,
-					      .token = req->ops[i].token,
-					      .uid = req->ops[i].uid,
-					      .as_owner = req->ops[i].as_owner};
-	}
+	for (size_t i = 0; i < f->n; i++)
+		f->items[i] = item_of(r, &req->ops[i]);
+	f->ops = xcalloc(f->n, sizeof(*f->ops));
+	f->ops[f->local.n_ops++] = (struct ring_op){
+		.type = RING_FINISH, .name = "no key", .id = UINT64_MAX};
+	submit_local(r, f);
+	if (f->local.pending != NULL)
+		f->expires_ms = f->local.pending->expires_ms;
 	req->pending = NULL;
 	req->force = f;
 	r->forces.first = f;
