@@ -253,6 +253,22 @@ static inline uint64_t ring_key_submission(const struct ring_key *key)
 	return ring_key_again(key) != NULL ? key->extra->again->n_noted : 1;
 }
 
+/* Count the submissions of key, including one that waits for its attempt to end. */
+static inline uint64_t ring_key_n_submissions(const struct ring_key *key)
+{
+	return ring_key_again(key) != NULL ? key->extra->again->n_submitted : 1;
+}
+
+/* May the producer that created key still change or withdraw it? That is so while
+ * its submission is open, and if the key was parked instead of being started and
+ * nobody has retried or resubmitted it. */
+static inline bool ring_key_is_incomplete(const struct ring_key *key)
+{
+	return key->submitting ||
+	       (key->state == RING_PARKED && key->reason == RING_SUBMITTED &&
+		key->attempts == 0 && ring_key_n_submissions(key) == 1);
+}
+
 /* Does a submission of key wait for the end of its present attempt? */
 static inline bool ring_key_runs_again(const struct ring_key *key)
 {
@@ -487,6 +503,17 @@ struct ring_args {
 	 * memory is not short. Dropped below the level that they need. */
 	uint8_t is_silent;
 	struct ring_bytes output;
+
+	/* The next two name the submission that an operation belongs to; for any
+	 * other, the result is ENOENT. Below the level that they need, the sender
+	 * checks them and names the key's token instead.
+	 *
+	 * The operation belongs to the submission that created the key, so it
+	 * requires ring_key_is_incomplete(). EAGAIN: send it again. */
+	uint8_t is_producer;
+	/* Must equal ring_key_n_submissions(), unless the key is running or being
+	 * submitted. ring_submit() sets it for RING_FINISH and RING_KEEP. */
+	uint64_t n_submissions;
 };
 
 /* One operation. The caller fills in all but the results. */
@@ -542,13 +569,14 @@ void ring_submit(struct ring *r, uint64_t now_ms, struct ring_request *req);
 
 /* Finish keys, whichever nodes hold them. Each holder is asked to finish its
  * keys, and hides them first. ops are RING_FINISH, each with the id of a life.
- * Each operation gets its own result within op_timeout_ms; req->rc is 0, or a
- * refusal as of ring_submit.
+ * This node catches up first. If another key has that name by then, the operation
+ * applies to that key. Each operation gets its own result within op_timeout_ms;
+ * req->rc is 0, or a refusal as of ring_submit.
  *
  * 0              the life is over, whoever ended it; this node knows it, too
- * -ENOENT        the key does not have the token that the operation names
+ * -ENOENT        the key is done, or lacks the token that the operation names
  * -EHOSTUNREACH  the holder cannot be reached; nothing was done
- * -ETIMEDOUT     the holder did not finish it in time, and still may */
+ * -ETIMEDOUT     there was no answer in time; the outcome is unknown */
 void ring_force(struct ring *r, uint64_t now_ms, struct ring_request *req);
 
 /* Stop waiting for req, because its caller was interrupted. Unless it is

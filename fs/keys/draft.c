@@ -142,6 +142,7 @@ static void end(struct draft *d)
 		.name = d->is.name,
 		.id = d->key_id,
 		.as_owner = true,
+		.args.is_producer = 1,
 	};
 
 	if (d->key_id != 0 && !t->draining) {
@@ -186,6 +187,7 @@ static void send_news(struct draft *d)
 		.uid = d->uid,
 		.gid = d->gid,
 		.as_owner = tree_is_owner(d->tree, d->uid),
+		.args.is_producer = d->key_id != 0,
 	};
 	struct ring_op *op = d->ops;
 
@@ -259,11 +261,13 @@ static void on_answer(struct ring_request *request)
 	else if (d->key_id != 0 && rc == -ENOENT)
 		rc = -ESTALE;
 	/* A close that only confirms the note must not withdraw the key if it
-	 * fails: bash has reported success by then. */
+	 * fails: bash has reported success by then. So the key may still run. */
 	for (const struct waiter *w = sent; w != NULL; w = w->next)
 		is_needed |= w->brings_data;
 	if (is_needed && d->error == 0)
 		d->error = rc;
+	if (d->error == 0)
+		rc = call_in_doubt(rc);
 	d->is_dirty |= rc != 0; /* the next close asks again */
 	d->is_asked = false;
 	drafts_of(d->tree)->n_asked--;
@@ -294,7 +298,9 @@ static void commit(struct draft *d, struct call *c, bool brings_data)
 		return;
 	}
 	if (c->tree->draining) {
-		call_reply(c, -EROFS);
+		bool may_run = !brings_data && (d->key_id != 0 || d->is_asked);
+
+		call_reply(c, may_run ? -ETIMEDOUT : -EROFS);
 		return;
 	}
 	struct waiter *w = xcalloc(1, sizeof(*w));

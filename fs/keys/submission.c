@@ -34,7 +34,7 @@ void keyfile_submit(struct call *c)
 /* The key is offered all the same: bash has reported success by now. */
 static void on_confirmed(struct call *c, int rc)
 {
-	call_reply(c, rc == -ENOENT ? -ESTALE : rc);
+	call_reply(c, rc == -ENOENT ? -ESTALE : call_in_doubt(rc));
 }
 
 void keyfile_confirm(struct call *c)

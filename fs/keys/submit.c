@@ -29,7 +29,8 @@ static void complete(struct tree *t, uint64_t id, enum ring_op_type type)
 			   &(struct ring_op){.type = type,
 					     .name = key->name,
 					     .id = id,
-					     .as_owner = true},
+					     .as_owner = true,
+					     .args.is_producer = 1},
 			   NULL);
 }
 
@@ -166,6 +167,18 @@ static void open_submitted(struct call *c)
 		   (c->fi.flags & O_ACCMODE) == O_RDONLY ? -ENOENT : -EEXIST);
 }
 
+/* The kernel passes no handle, but only the producer can have this file open. */
+static void set_xattr(struct call *c, const char *value, size_t len)
+{
+	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
+
+	if (key != NULL && maker_of(c->tree, c->id) == MAKER_OPEN &&
+	    !key->submitting && ring_key_n_submissions(key) > 1)
+		call_reply(c, -ESTALE);
+	else
+		attributes_set(c, value, len);
+}
+
 static void save(struct tree *t, const struct handle *h, struct buf *out)
 {
 	const struct submission *s = keyfile_submission(h);
@@ -220,7 +233,7 @@ static const struct files submit_files = {
 	.load = load,
 	.xattr_names = attributes_names,
 	.xattr = attributes_get,
-	.set_xattr = attributes_set,
+	.set_xattr = set_xattr,
 	.remove_xattr = attributes_remove,
 };
 

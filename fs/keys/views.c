@@ -136,6 +136,11 @@ static void owned_receive(struct call *c)
 	keyfile_receive(c, RING_CLAIM, tree_received);
 }
 
+static void on_source_finished(struct call *c, int rc)
+{
+	call_reply(c, call_in_doubt(rc));
+}
+
 /* The note has arrived, so the key that had it is not needed any more. If both
  * changes were one commit, the key would be gone even if the note came too
  * late. */
@@ -158,7 +163,7 @@ static void finish_source(struct call *c, int rc)
 		.gid = c->gid,
 		.as_owner = call_may_administer(c) == 0,
 	};
-	call_commit(c, NULL);
+	call_commit(c, on_source_finished);
 }
 
 /* Check that the caller may act on key, as the ring would. 0 or -EPERM. */

@@ -3,6 +3,8 @@
 #ifndef FS_VFS_CALL_H
 #define FS_VFS_CALL_H
 
+#include <errno.h>
+
 #include "fs/vfs/dir.h"
 
 enum call_what {
@@ -91,6 +93,14 @@ void call_reply_text(struct call *c, size_t size, off_t off);
  * not called if the call was interrupted in the meantime. Data borrowed by op
  * may be released when this function returns. */
 void call_commit(struct call *c, void (*done)(struct call *c, int rc));
+
+/* Return the result for a call whose last step had the result rc, but whose earlier
+ * steps may still take effect. Errors that promise that nothing was done become
+ * -ETIMEDOUT: the outcome is unknown. */
+static inline int call_in_doubt(int rc)
+{
+	return rc == -EROFS || rc == -EAGAIN || rc == -ENOSPC ? -ETIMEDOUT : rc;
+}
 
 /* Make, and recognize, an operation that can only be refused. Its answer comes
  * when everything before it in the log has been applied. */

@@ -51,7 +51,7 @@ static void on_answer(struct ring_request *request)
 
 	e->is_asked = false;
 	e->call = NULL;
-	if (request->rc == 0)
+	if (request->rc == 0 && e->op.rc != -EAGAIN)
 		forget(e); /* done, or there is nothing left to do */
 	if (c != NULL) {
 		call_go_on(c);
@@ -69,7 +69,7 @@ static struct errand *add(struct tree *t, const struct ring_op *op)
 {
 	struct errand *e = xcalloc(1, sizeof(*e));
 
-	assert(op->id != 0);
+	assert(op->id != 0 && (op->token != 0 || op->args.is_producer));
 	e->tree = t;
 	e->op = *op;
 	memcpy(e->name, op->name, strlen(op->name) + 1);

@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "gossip/base/duration.h"
+#include "ring/machine/fence.h"
 #include "ring/machine/placement.h"
 
 struct act {
@@ -869,7 +870,7 @@ static bool is_meant(const struct act *a)
 	const struct ring_key *key = a->key;
 
 	if (key == NULL || (op->token != 0 && op->token != key->token) ||
-	    queue_of(a->k, key)->is_removed)
+	    queue_of(a->k, key)->is_removed || !fence_admits(&op->args, key))
 		return false;
 	return op->id != 0 ? op->id == key->id : key->id > a->k->before_request;
 }

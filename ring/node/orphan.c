@@ -37,8 +37,19 @@ static void take_unwanted(struct ring *r)
 	}
 }
 
+/* An open submission gets a new token when its ring owner changes. */
+static void update_token(const struct ring *r, struct ring_op *op)
+{
+	const struct ring_key *key = machine_find_id(r->keys, op->id);
+
+	if (op->args.is_producer && key != NULL && key->submitting)
+		op->token = key->token;
+}
+
 static void finish(struct ring *r, struct orphan *o)
 {
+	for (size_t i = 0; i < o->made->n_ops; i++)
+		update_token(r, &o->made->ops[i]);
 	o->retry_ms = r->now_ms + RETRY_MS;
 	o->req = (struct ring_request){.ops = o->made->ops,
 				       .n_ops = o->made->n_ops};
@@ -58,6 +69,16 @@ static void show_rest(struct ring *r, const struct orphan *o)
 	}
 }
 
+static bool is_done(const struct orphan *o)
+{
+	if (!o->req.is_answered || o->req.rc != 0)
+		return false;
+	for (size_t i = 0; i < o->req.n_ops; i++)
+		if (o->req.ops[i].rc == -EAGAIN)
+			return false;
+	return true;
+}
+
 static void release(struct orphan *o)
 {
 	free(o->made);
@@ -72,7 +93,7 @@ void orphan_run(struct ring *r)
 	while (*at != NULL) {
 		struct orphan *o = *at;
 
-		if (o->req.is_answered && o->req.rc == 0) {
+		if (is_done(o)) {
 			*at = o->next;
 			show_rest(r, o);
 			release(o);

@@ -33,7 +33,10 @@
 #include <string.h>
 
 #include "gossip/base/util.h"
+#include "ring/machine/fence.h"
 #include "ring/ring_impl.h"
+
+#define NO_SUCH_TOKEN UINT64_MAX
 
 /* ---- Answering ---- */
 
@@ -107,7 +110,46 @@ static struct ring_args args_of(const struct ring *r, const struct ring_op *op)
 	}
 	if (machine_level(r->keys) < RING_LEVEL_1_3)
 		args.cause = RING_CAUSE_NONE;
+	if (machine_level(r->keys) < RING_LEVEL_1_3)
+		args.n_submissions = args.is_producer = 0;
 	return args;
+}
+
+/* Restrict op to the submission that it belongs to. A removal belongs to those
+ * that this node knows now, unless it follows a submission of our own. */
+static void set_fence(const struct ring *r, struct ring_op *op,
+		      bool follows_submit)
+{
+	struct ring_args *args = &op->args;
+	bool is_fenced = args->is_producer || args->n_submissions != 0;
+	bool removes = op->type == RING_FINISH || op->type == RING_KEEP;
+
+	if (!is_fenced && (!removes || follows_submit))
+		return;
+	const struct ring_key *key = machine_find_id(r->keys, op->id);
+
+	if (key == NULL)
+		return;
+	if (!is_fenced) {
+		if (!ring_key_is_running(key))
+			args->n_submissions = ring_key_n_submissions(key);
+	} else if (machine_level(r->keys) < RING_LEVEL_1_3) {
+		if (!fence_admits(args, key))
+			op->token = NO_SUCH_TOKEN;
+		else if (op->token == 0)
+			op->token = key->token;
+	}
+}
+
+/* Was op refused only because of its token? At the top level, an open submission
+ * gets a new token when its ring owner changes. */
+static bool must_repeat(const struct ring *r, const struct ring_op *op)
+{
+	if (op->rc != -ENOENT || !op->args.is_producer)
+		return false;
+	const struct ring_key *key = machine_find_id(r->keys, op->id);
+
+	return key != NULL && key->submitting && key->claimer == r->life.self;
 }
 
 /* Copy the bytes to *at, and move that on. */
@@ -163,6 +205,7 @@ static struct ring_pending *pending_of(const struct ring *r,
 				   .by_life = (void *)&p->ops[req->n_ops],
 				   .n_ops = req->n_ops};
 	char *at = (char *)&p->by_life[req->n_ops];
+	bool follows_submit = false;
 
 	for (size_t i = 0; i < req->n_ops; i++) {
 		struct ring_op *op = &p->ops[i];
@@ -177,6 +220,8 @@ static struct ring_pending *pending_of(const struct ring *r,
 			op->note = memcpy(at, op->note, op->note_len);
 			at += op->note_len;
 		}
+		set_fence(r, op, follows_submit);
+		follows_submit |= op->type == RING_SUBMIT;
 		op->args = args_of(r, op);
 		copy_bytes(&op->args.after, &at);
 		copy_bytes(&op->args.item, &at);
@@ -247,7 +292,8 @@ static void abandon(struct ring *r, struct ring_pending *p, int rc)
 static bool is_meant(const struct ring_op *op, const struct ring_key *key)
 {
 	return (op->id == 0 || op->id == key->id) &&
-	       (op->token == 0 || op->token == key->token);
+	       (op->token == 0 || op->token == key->token) &&
+	       fence_admits(&op->args, key);
 }
 
 /* Will op be refused, whatever is applied before it, because key is another
@@ -423,7 +469,9 @@ static void keep_unwanted(struct ring *r, struct ring_pending *p,
 {
 	size_t n = 0;
 
-	for (size_t i = 0; i < p->n_ops; i++)
+	for (size_t i = 0; i < p->n_ops; i++) {
+		bool withdraws = p->ops[i].type == RING_SUBMIT;
+
 		if (undo_of(r, p, i, &a[i]) != 0)
 			p->ops[n++] = (struct ring_op){
 				.type = undo_of(r, p, i, &a[i]),
@@ -431,7 +479,11 @@ static void keep_unwanted(struct ring *r, struct ring_pending *p,
 				.id = a[i].id,
 				.token = a[i].token,
 				.as_owner = true,
+				.args.is_producer = withdraws,
+				.args.n_submissions =
+					p->ops[i].type == RING_CLAIM,
 			};
+	}
 	p->n_ops = n;
 	if (n == 0) {
 		free(p);
@@ -462,6 +514,8 @@ static bool take_answer(struct ring *r, struct ring_pending *p, size_t i,
 		op->rc = a->rc;
 		op->got_id = a->id;
 		op->got_token = a->token;
+		if (must_repeat(r, op))
+			op->rc = -EAGAIN;
 	}
 	return set_leaving(r, &p->ops[i], false);
 }

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: MIT */
+/* Keeps a delayed operation away from a newer job of the same name.
+ *
+ * A key keeps its id when it is retried or resubmitted, and a waiting key also
+ * keeps its token when it is resubmitted. So an operation may name a submission
+ * as well: see is_producer and n_submissions in struct ring_args. */
+#ifndef RING_MACHINE_FENCE_H
+#define RING_MACHINE_FENCE_H
+
+#include "ring/ring.h"
+
+/* Return whether an operation with these arguments may be applied to key. */
+static inline bool fence_admits(const struct ring_args *args,
+				const struct ring_key *key)
+{
+	if (args->is_producer && !ring_key_is_incomplete(key))
+		return false;
+	/* In these two states, a newer submission is stored separately, and
+	 * survives the operation. */
+	if (ring_key_is_running(key) || key->submitting)
+		return true;
+	return args->n_submissions == 0 ||
+	       args->n_submissions == ring_key_n_submissions(key);
+}
+
+#endif
