@@ -338,7 +338,86 @@ static void status_on_change(struct tree *t, const struct ring_change *change)
 			     HERALD_MODIFY);
 }
 
-static const struct files status_files = {.render = status_render};
+/* When the files of a queue were first seen with their present contents. Some
+ * change without any event, so the contents are compared, as in the top status/. */
+struct status_times {
+	uint32_t queue;
+	uint64_t hash[FACTS_QUEUE_FILES];
+	uint64_t changed_us[FACTS_QUEUE_FILES];
+	struct status_times *next;
+};
+
+static struct status_times **status_times_link(struct tree *t, uint32_t queue)
+{
+	struct status_times **link =
+		(struct status_times **)tree_data(t, TREE_QUEUE_STATUS);
+
+	while (*link != NULL && (*link)->queue != queue)
+		link = &(*link)->next;
+	return link;
+}
+
+static uint64_t status_changed_us(struct tree *t, uint64_t id, uint64_t hash)
+{
+	uint32_t queue = status_queue_of(t, id);
+	struct status_times **link = status_times_link(t, queue);
+	uint8_t file = (uint8_t)id;
+
+	if (*link == NULL) {
+		*link = xcalloc(1, sizeof(**link));
+		(*link)->queue = queue;
+	}
+	struct status_times *times = *link;
+
+	if (times->changed_us[file] == 0 || times->hash[file] != hash) {
+		times->hash[file] = hash;
+		times->changed_us[file] = wall_us();
+	}
+	return times->changed_us[file];
+}
+
+static int status_attr(struct tree *t, uint64_t id, struct stat *st)
+{
+	struct text text = {0};
+	int rc = status_render(t, id, &text);
+	uint64_t hash = text.len > 0 ? hash_bytes(text.base, text.len) : 0;
+
+	st->st_size = (off_t)text.len;
+	if (rc == 0)
+		st->st_mtim = st->st_ctim =
+			tree_time_of(status_changed_us(t, id, hash));
+	text_finish(&text);
+	return rc;
+}
+
+static void status_times_remove(struct status_times **link)
+{
+	struct status_times *times = *link;
+
+	if (times != NULL)
+		*link = times->next;
+	free(times);
+}
+
+static void status_on_queue(struct tree *t,
+			    const struct ring_queue_change *change)
+{
+	if (change->news == RING_QUEUE_REMOVED)
+		status_times_remove(status_times_link(t, change->id));
+}
+
+static void status_times_finish(struct tree *t)
+{
+	void **first = tree_data(t, TREE_QUEUE_STATUS);
+
+	while (*first != NULL)
+		status_times_remove((struct status_times **)first);
+}
+
+static const struct files status_files = {
+	.attr = status_attr,
+	.render = status_render,
+};
 
 const struct dir dir_queue_status = {
 	.which = TREE_QUEUE_STATUS,
@@ -351,4 +430,6 @@ const struct dir dir_queue_status = {
 	.name_of = status_name_of,
 	.queue_of = status_queue_of,
 	.on_change = status_on_change,
+	.on_queue = status_on_queue,
+	.finish = status_times_finish,
 };
