@@ -149,6 +149,52 @@ static void find_hint(int dir_fd, const char *key, int rc, const char *verb,
 	text_finish(&fact);
 }
 
+static bool has_fact(const struct cli_mount *m, const char *key,
+		     const char *name, const char *value)
+{
+	struct text fact = {0};
+	bool has = cli_read_fact(m->keys_fd, key, name, &fact) == 0 &&
+		   strcmp(fact.base, value) == 0;
+
+	text_finish(&fact);
+	return has;
+}
+
+static void add_release_command(struct text *hint, const char *dir,
+				const char *key)
+{
+	char room[ITEM_NAME_SIZE];
+	char *from = xasprintf("%s/owned/%s", dir, item_name(key, room));
+	char *to = xasprintf("%s/recover/", dir);
+
+	text_puts(hint, "mv ");
+	quote_for_shell(hint, from);
+	text_puts(hint, " ");
+	quote_for_shell(hint, to);
+	free(from);
+	free(to);
+}
+
+void ctl_hint_unattended(const struct cli_mount *m, const char *key,
+			 const char *prefix, struct text *hint)
+{
+	if (has_fact(m, key, "unattended", "1")) {
+		text_printf(hint,
+			    "%sno process has locked it; if nothing is working "
+			    "on it, release it with: ",
+			    prefix);
+		add_release_command(hint, m->keys_dir, key);
+	} else if (has_fact(m, key, "reason", "claimed") &&
+		   has_fact(m, key, "state", "held") &&
+		   !has_fact(m, key, "unattended", "0")) {
+		text_printf(hint,
+			    "%sit was claimed, not taken by a worker; if "
+			    "nothing is working on it, move it from owned/ to "
+			    "recover/ on the node that holds it",
+			    prefix);
+	}
+}
+
 static bool is_closed(const struct cli_mount *m)
 {
 	struct text value = {0};
@@ -173,6 +219,8 @@ static int say_refused(const struct cli_mount *m, const char *verb,
 		text_printf(&hint, " (%s)", sentence);
 	else if (rc == -EROFS && is_closed(m))
 		text_puts(&hint, " (the queue is closed)");
+	if (rc == -ENOENT && strcmp(verb, "retry") == 0)
+		ctl_hint_unattended(m, key, "; ", &hint);
 	text_add(&hint, "", 1);
 	int status = cli_refused(verb, key, rc, hint.base);
 	text_finish(&hint);

@@ -50,6 +50,11 @@ int ctl_converse(int dir_fd, const struct text *ask, struct text *answer);
  * NULs. */
 int ctl_next_answer(const struct text *answer, size_t *at);
 
+/* If key is held but no process is known to work on it, add prefix and a sentence
+ * that says so, and how to release the key. */
+void ctl_hint_unattended(const struct cli_mount *m, const char *key,
+			 const char *prefix, struct text *hint);
+
 /* Like cli_refused(), with a hint that is looked up in the tree. */
 int ctl_refused(const struct cli_mount *m, const char *verb, const char *key,
 		int rc);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/keys/dirs.h"
 #include "fs/posix/permit.h"
 #include "fs/text/item.h"
 #include "fs/vfs/save.h"
@@ -129,7 +130,17 @@ static bool put_history(const struct tree *t, const struct ring_key *key,
 	return true;
 }
 
-static bool put(const struct tree *t, const struct ring_key *key,
+/* Only the holder knows its processes. A key that was dispatched has a worker, even
+ * before that has begun. */
+static bool put_unattended(struct tree *t, const struct ring_key *key,
+			   struct text *out)
+{
+	return ring_shows(t->ring, key, RING_VIEW_OWNED) &&
+	       put_number(out, !(key->flags & RING_FLAG_DISPATCHED) &&
+				       !tree_has_worker(t, key));
+}
+
+static bool put(struct tree *t, const struct ring_key *key,
 		enum attribute_id which, struct text *out)
 {
 	static const struct ring_extra none;
@@ -213,6 +224,8 @@ static bool put(const struct tree *t, const struct ring_key *key,
 		return key->submitting && put_number(out, 1);
 	case ATTRIBUTE_SUBMITTER:
 		return put_number(out, ring_key_submitter(key));
+	case ATTRIBUTE_UNATTENDED:
+		return put_unattended(t, key, out);
 	case ATTRIBUTE_HISTORY:
 		return put_history(t, key, out);
 	case N_ATTRIBUTES:
@@ -221,7 +234,7 @@ static bool put(const struct tree *t, const struct ring_key *key,
 	return false;
 }
 
-static void put_line(const struct tree *t, const struct ring_key *key,
+static void put_line(struct tree *t, const struct ring_key *key,
 		     enum attribute_id which, struct text *out)
 {
 	size_t len = out->len;
@@ -234,7 +247,7 @@ static void put_line(const struct tree *t, const struct ring_key *key,
 }
 
 /* The error comes last, because it may contain newlines. */
-static void put_all(const struct tree *t, const struct ring_key *key,
+static void put_all(struct tree *t, const struct ring_key *key,
 		    struct text *out)
 {
 	for (enum attribute_id i = 0; i < N_ATTRIBUTES; i++)

@@ -11,6 +11,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/cli/ctl.h"
 #include "fs/cli/events.h"
 #include "fs/cli/nodes.h"
 #include "fs/text/attribute.h"
@@ -113,6 +114,17 @@ static void put_wait(struct shown *s, const struct cli_mount *m)
 	text_finish(&what);
 }
 
+static void put_hint(struct shown *s, const struct cli_mount *m)
+{
+	struct text hint = {0};
+
+	ctl_hint_unattended(m, s->key, "", &hint);
+	text_add(&hint, "", 1);
+	if (hint.len > 1)
+		put_fact(s, "hint", hint.base);
+	text_finish(&hint);
+}
+
 /* A key goes by its item. Its name is shown only if that is another. */
 static void put_key(struct shown *s, int dir_fd)
 {
@@ -209,6 +221,7 @@ static int gather(struct shown *s, const struct cli_mount *m)
 	else if (rc == 0)
 		text_printf(&s->out, "note_bytes %zu\n", note.len);
 	if (rc == 0) {
+		put_hint(s, m);
 		put_history(s, dir_fd);
 		put_stderr(s, dir_fd);
 	}
@@ -272,7 +285,9 @@ const struct cli_verb verb_show = {
 	.summary = "show the attributes of a key",
 	.usage = "[OPTION]... K",
 	.about = "Show the attributes of the key K, as lines of NAME VALUE. If "
-		 "it waits, waits_for says for what. Lines with 'history' tell "
+		 "it waits, waits_for says for what. If no process holds a "
+		 "running key, hint says how to release it. Lines with "
+		 "'history' tell "
 		 "of its submission and its attempts, and those with 'stderr' "
 		 "what the last failed command has printed. "
 		 "The note is not among them: read it in keys/K, or use "
