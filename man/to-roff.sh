@@ -3,7 +3,8 @@
 # Usage: man/to-roff.sh man/NAME.SECTION.md VERSION
 # Print a page of the manual in the format of man(1). lowdown does the work, after the
 # parts that only suit a browser are rewritten: the title becomes the section NAME, a link
-# becomes its text, and a table becomes a tagged list, which fits any terminal.
+# becomes its text, and a table becomes a tagged list, which fits any terminal. A list
+# item whose first line is only "- `TERM`:" also becomes a tagged paragraph.
 set -eu
 page=$(basename "$1" .md)
 
@@ -24,6 +25,12 @@ markdown=$(awk '
 	}
 	/^## / { print toupper(substr($0, 2)); next }
 	/^###/ { print substr($0, 2); next }
+	/^- `[^`]*`(, `[^`]*`)*:$/ {
+		printf "\n%s\n:", substr($0, 3, length($0) - 3)
+		after_tag = 1
+		next
+	}
+	after_tag { sub(/^ */, " "); after_tag = 0 }
 	!/^\|/ { row = 0; print; next }
 	{
 		gsub(/\\\|/, "\001")

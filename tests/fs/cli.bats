@@ -70,8 +70,12 @@ without_rings() {
 	done
 }
 
-section() { # VERB: what ringfs(1) says under its heading
-	awk -v verb="$1" '/^##/ { inside = $0 == "### ringfs " verb } inside' \
+section() { # VERB: its own page, or else its section of ringfs(1)
+	if [ -e "$ROOT/man/ringfs-$1.1.md" ]; then
+		cat "$ROOT/man/ringfs-$1.1.md"
+		return
+	fi
+	awk -v verb="$1" '/^###? / { inside = $0 == "### ringfs " verb } inside' \
 		"$ROOT/man/ringfs.1.md"
 }
 
@@ -81,9 +85,9 @@ options_in_help() { # VERB
 		grep -vx -- -h | sort -u
 }
 
-options_in_manual() { # VERB: its usage lines; for mount: the tables below them
+options_in_manual() { # VERB: its usage lines; for mount: the lists below them
 	if [ "$1" = mount ]; then
-		section mount | sed -n 's/^| \(`[^|]*\).*/\1/p' | sed 's/, `--foreground`//'
+		section mount | sed -n 's/^- \(`.*`\):$/\1/p' | sed 's/, `--foreground`//'
 	else
 		section "$1" | awk '/^```/ { n++ } n == 1'
 	fi | grep -oP '(?<=[][ `])(--[a-z][a-z-]*|-[a-zA-Z0]\b)' | sort -u
