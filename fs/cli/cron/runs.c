@@ -146,6 +146,22 @@ int runs_skip(const char *keys_dir, const char *name, uint64_t token)
 	return rc;
 }
 
+/* Get the token of run if it is not under way, else 0. The token is read first, so
+ * an operation that names it misses an attempt that starts later. */
+static uint64_t idle_token(const struct runs *runs, const struct run *run)
+{
+	char *path = xasprintf("%s/keys/%s", runs->keys_dir, run->name);
+	struct text number = {0};
+	uint64_t token = 0, running = 0;
+
+	if (cli_read_xattr(-1, path, "token", &number) == 0 &&
+	    read_running(runs, run, &running) == 0 && running == 0)
+		token = strtoull(number.base, NULL, 10);
+	text_finish(&number);
+	free(path);
+	return token;
+}
+
 /* Apply a verb of ctl to the runs that are not under way, and whose slots began
  * from from_s on, and before before_s. */
 static void tell_idle(const struct runs *runs, const char *word,
@@ -157,9 +173,8 @@ static void tell_idle(const struct runs *runs, const char *word,
 	for (size_t i = 0; i < runs->n; i++)
 		if (runs->all[i].slot.begin_s >= from_s &&
 		    runs->all[i].slot.begin_s < before_s &&
-		    read_running(runs, &runs->all[i], &token) == 0 &&
-		    token == 0)
-			add_record(&records, word, runs->all[i].name, 0);
+		    (token = idle_token(runs, &runs->all[i])) != 0)
+			add_record(&records, word, runs->all[i].name, token);
 	if (records.len > 0)
 		ctl_tell(runs->keys_dir, &records);
 	text_finish(&records);
