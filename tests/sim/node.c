@@ -16,6 +16,7 @@
 #include <xxhash.h>
 
 #include "tests/sim/queue/queue.h"
+#include "tests/sim/queue/reuse.h"
 
 #define LOOP_US	 200	 /* the longest turn of a busy loop */
 #define REST_US	 3000000 /* an upgrade waits so long for the node to rest */
@@ -277,6 +278,8 @@ static void run_ring(struct node *n)
 		net_send(n, &out.messages[i], out.bytes + out.messages[i].at);
 	for (size_t i = 0; i < out.n_changes; i++) {
 		if (out.changes[i].key->queue != RING_TOP) {
+			if (world.reuses_names)
+				continue;
 			crew_on_change(n, &out.changes[i]);
 			pools_on_change(n, &out.changes[i]);
 			waiters_on_change(n, &out.changes[i]);
@@ -357,6 +360,7 @@ static int open_ring(struct node *n, char *errmsg)
 		.settings = n->has_joined ? unset : world.plan.settings,
 		.op_timeout_ms = world.plan.op_timeout_ms,
 		.join = n->has_joined,
+		.level = world_level(),
 		.passed = n->passed.base,
 		.passed_len = n->passed.len,
 		.on_log = on_log,
@@ -722,7 +726,7 @@ static void run(struct event *e)
 		waiters_run();
 		break;
 	case EVENT_PRODUCE:
-		users_run();
+		(world.reuses_names ? reuse_run : users_run)();
 		break;
 	case EVENT_ABANDON:
 		calls_abandon(e->data);
@@ -763,6 +767,7 @@ void world_init(uint64_t seed, const struct plan *plan)
 {
 	enum planted planted = world.planted;
 	bool log = world.log, has_queues = world.has_queues;
+	bool reuses_names = world.reuses_names;
 	char dir[sizeof(world.dir)];
 
 	memcpy(dir, world.dir, sizeof(dir));
@@ -771,6 +776,7 @@ void world_init(uint64_t seed, const struct plan *plan)
 	world.planted = planted;
 	world.log = log;
 	world.has_queues = has_queues;
+	world.reuses_names = reuses_names;
 	world.seed = seed;
 	world.random.state = seed * 2 + 1;
 	world.kernel.state = seed ^ 0x6b65726e656c;

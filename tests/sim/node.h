@@ -293,6 +293,7 @@ enum planted {
 	PLANTED_UNSURE,	   /* or that its records were refused */
 	PLANTED_MISSED,	   /* a submission of a key that runs is lost */
 	PLANTED_STALE, /* a key is submitted again, and its note is not kept */
+	PLANTED_UNFENCED, /* a producer does not name its submission */
 	PLANTED_N
 };
 
@@ -305,6 +306,7 @@ struct world {
 	enum planted planted;
 	bool log;
 	bool has_queues;
+	bool reuses_names; /* queue/reuse.c replaces the other users of queues */
 	char dir[256];
 	struct gossip_id cluster;
 	struct node nodes[NODES_MAX + 1]; /* from 1 */
@@ -319,6 +321,14 @@ struct world {
 };
 
 extern struct world world;
+
+/* Get the feature level of all nodes. Late operations are rejected by other means
+ * at level 4, so half of the seeds test that. */
+static inline unsigned world_level(void)
+{
+	return world.reuses_names && world.seed % 2 == 0 ? RING_LEVEL_1_2
+							 : RING_LEVEL;
+}
 
 static inline uint32_t below(uint32_t n)
 {

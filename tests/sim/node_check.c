@@ -27,6 +27,7 @@
 #include <xxhash.h>
 
 #include "tests/sim/queue/queue.h"
+#include "tests/sim/queue/reuse.h"
 
 #define INDEXES	  (1u << 20)
 #define EFFECTS	  65536u
@@ -90,7 +91,9 @@ void broken(const char *format, ...)
 	fprintf(stderr,
 		"\nseed %llu: again with its log: sim nodes --log %s%llu\n",
 		(unsigned long long)world.seed,
-		world.has_queues ? "--queues " : "",
+		world.reuses_names ? "--reuse "
+		: world.has_queues ? "--queues "
+				   : "",
 		(unsigned long long)world.seed);
 	exit(1);
 }
@@ -253,7 +256,8 @@ static void on_key(void *data, struct ring_key *key,
 	if (history.is_first)
 		check_key(m, key, was, removed);
 	if (history.is_first && key->queue != RING_TOP)
-		model_on_key(key, removed);
+		(world.reuses_names ? reuse_on_key : model_on_key)(key,
+								   removed);
 	m->events.on_key(m->events.data, key, was, note, removed);
 }
 

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /* sim nodes [--log] [--twice] [--break NAME] [--only FAMILY,...] [--fleet N]
- *	[--queues] SEED[-SEED]...
+ *	[--queues | --reuse] SEED[-SEED]...
  *
  * Runs each seed in a process of its own, one after the other, until one fails;
  * then stderr says what was broken, and the seed. --log prints the events;
  * --twice runs each seed twice, and expects the same trace; --break plants a
  * bug (node.h), which must be found; --only selects families of faults; --fleet
  * sets the number of nodes, with a daemon's settings; --queues adds the users of
- * queues (queue.h), upgrades and wrong wall clocks. */
+ * queues (queue.h), upgrades and wrong wall clocks; --reuse does the same with
+ * the users of queue/reuse.c. */
 #include "tests/sim/node.h"
 
 #include <errno.h>
@@ -20,6 +21,7 @@
 #include <unistd.h>
 
 #include "tests/sim/queue/queue.h"
+#include "tests/sim/queue/reuse.h"
 
 #define HEAL_US	  (90 * (uint64_t)SECOND)
 #define STEP_US	  (100000)
@@ -60,6 +62,7 @@ static const char *const planted_names[] = {
 	[PLANTED_UNSURE] = "unsure",
 	[PLANTED_ABSENT] = "absent",
 	[PLANTED_RERUN] = "rerun",
+	[PLANTED_UNFENCED] = "unfenced",
 };
 
 static const char *const family_names[] = {
@@ -121,9 +124,10 @@ static void print_end(void)
 	       (unsigned long long)(world.hash ^ world.sim.hash),
 	       (unsigned long long)world.n_run, (unsigned long long)check_top(),
 	       check_instants(), (double)world.sim.now_us / SECOND);
-	if (world.has_queues)
+	if (world.reuses_names) {
+		reuse_print();
+	} else if (world.has_queues) {
 		printf("# %lu keys of queues have started\n", model_n_starts());
-	if (world.has_queues) {
 		waiters_print();
 		again_print();
 		pools_print();
@@ -178,7 +182,9 @@ static void run_seed(uint64_t seed, int fd)
 	if (only != 0)
 		world.plan.families = only;
 	faults_begin();
-	if (world.has_queues)
+	if (world.reuses_names)
+		reuse_run();
+	else if (world.has_queues)
 		users_begin();
 	world_run(world.plan.faults_us);
 	faults_heal();
@@ -186,7 +192,7 @@ static void run_seed(uint64_t seed, int fd)
 	world_run(world.sim.now_us + SETTLE_US);
 	converge();
 	probe_all();
-	if (world.has_queues)
+	if (world.has_queues && !world.reuses_names)
 		users_end();
 	converge();
 	print_end();
@@ -292,7 +298,8 @@ static bool set_only(const char *list)
 static int usage(void)
 {
 	fputs("usage: sim nodes [--log] [--twice] [--break NAME] "
-	      "[--only FAMILY,...] [--fleet N] [--queues] SEED[-SEED]...\n",
+	      "[--only FAMILY,...] [--fleet N] [--queues | --reuse] "
+	      "SEED[-SEED]...\n",
 	      stderr);
 	return 64;
 }
@@ -320,6 +327,8 @@ int nodes_main(int argc, char **argv)
 			twice = true;
 		else if (strcmp(argv[i], "--queues") == 0)
 			world.has_queues = true;
+		else if (strcmp(argv[i], "--reuse") == 0)
+			world.has_queues = world.reuses_names = true;
 		else if (strcmp(argv[i], "--break") == 0 &&
 			 nodes_plant(argv[i + 1]))
 			i++;

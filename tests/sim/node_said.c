@@ -16,7 +16,7 @@ static void tell(struct node *n, uint32_t other, const struct gossip_id *id,
 	say("%s SWIM: %u is %s", n->name, other, names[state]);
 	ring_member(n->ring, node_ms(n), id, state);
 	if (world.has_queues && state != MEMBER_FORGOTTEN)
-		ring_member_level(n->ring, id, RING_LEVEL);
+		ring_member_level(n->ring, id, world_level());
 }
 
 /* Report what SWIM believes of node i, if it differs from what was reported. */

@@ -1,148 +1,290 @@
 /* SPDX-License-Identifier: MIT */
-/* Several rings: a request is not carried out when nobody wants it any more.
- * The rig checks at every instant that no two nodes show the same key.
+/* Operations that arrive after their key was resubmitted, retried or replaced
+ * (holes 35), at feature level 4 and at the highest level.
  *
  * ring_cluster_late_test [SEED]; ONLY=N runs one test. */
-#include "ring/common/message.h"
 #include "tests/unit/node/cluster_rig.h"
 
-/* A node's requests are lost again and again, for longer than their callers
- * wait. Then the leader gets them. */
-static void test_late(void)
+#include "ring/common/message.h"
+
+/* The leader, the follower whose operations are late, and the other follower. */
+static int head, slow, other;
+
+static void settle(void)
 {
-	struct asked finish, claim;
-
-	new_cluster(3, RING_CLAIMS_ANY);
-	int f = follower();
-
-	check_int(ask(f, RING_CLAIM, "job"), 0);
-	hosts[f].deaf_kind = MESSAGE_ITEMS;
-	begin(f, &finish, RING_FINISH, "job");
-	begin(f, &claim, RING_CLAIM, "other");
-	wait_until(5, finish.done && claim.done, "answers");
-	check_int(finish.rc, -ETIMEDOUT);
-	check_int(claim.rc, -ETIMEDOUT);
-	hosts[f].deaf_kind = 0;
-	wait_until(5, is_ready(f), "%s", status_of(f).reason);
-	check(shows(f, "job", RING_VIEW_OWNED), "it was finished too late");
-	check_int(ask(leader(), RING_CLAIM, "other"), 0);
-	ok("a request is not carried out when nobody waits for it any more");
-	end_cluster();
+	wait_until(20, all_ready(3) && all_even(), "nodes at the same index");
 }
 
-static uint64_t placement(void)
-{
-	return status_of(leader()).epoch;
-}
-
-static void change_mind(int host)
-{
-	struct ring *r = hosts[host].ring;
-
-	ring_set_weight(r, now_ms(), 50);
-	run_for(CALM_MS / 4);
-	ring_set_weight(r, now_ms(), 100);
-	run_for(CALM_MS / 4);
-	ring_drain(r, now_ms(), true);
-	run_for(CALM_MS / 4);
-	ring_drain(r, now_ms(), false);
-	run_for(10 * CALM_MS);
-}
-
-static void test_withdrawn(void)
-{
-	new_cluster(3, RING_CLAIMS_OWNER);
-	uint64_t before = placement();
-
-	change_mind(leader());
-	change_mind(follower());
-	check_int(placement(), before);
-	ring_set_weight(hosts[0].ring, now_ms(), 50);
-	wait_until(5, placement() != before, "it is still heard");
-	ok("a share that is requested and withdrawn moves nothing");
-	end_cluster();
-}
-
-/* SWIM works in spite of the cut; so must the lease, the log and requests. */
-static void test_cut_from_leader(void)
+static void cluster(void)
 {
 	new_cluster(3, RING_CLAIMS_ANY);
-	wait_until(10, status_of(0).n_voters == 3 && all_even(), "voters");
-	int f = follower(), l = leader();
-
-	check_int(ask(f, RING_CLAIM, "job"), 0);
-	for (int i = 0; i < HOSTS_MAX; i++)
-		hosts[i].held_swim = true;
-	cut[f][l] = cut[l][f] = true;
-	run_for(3000);
-	wait_until(5, is_ready(f), "%s", status_of(f).reason);
-	check_int(leader(), l);
-	check(shows(f, "job", RING_VIEW_OWNED), "it has lost its key");
-	check_int(ask(f, RING_CLAIM, "more"), 0);
-	check_int(ask(l, RING_CLAIM, "others"), 0);
-	wait_until(5, ring_find(hosts[f].ring, "others") != NULL, "it reads");
-	ok("a node that is cut off only from the leader works through the "
-	   "others");
-	end_cluster();
+	wait_until(20, status_of(0).n_voters == 3, "three voters");
+	settle();
+	head = leader();
+	slow = follower();
+	other = 3 - head - slow;
+	check_int(ring_level(hosts[head].ring), known_level);
 }
 
-/* Only the leader's log says that another node votes, too. That node must vote
- * though it does not know it, or there will never be a leader again. */
-static void test_new_voter(void)
+static const struct ring_key *key_on(int host, const char *name)
 {
-	new_cluster(3, RING_CLAIMS_ANY);
-	check_int(ask(1, RING_CLAIM, "job"), 0);
-	for (int i = 0; i < 3; i++) {
-		hosts[i].held_swim = true;
-		cut[0][i] = cut[i][0] = i > 0;
+	const struct ring_key *key = ring_find(hosts[host].ring, name);
+
+	check(key != NULL, "%s exists on %d", name, host);
+	return key;
+}
+
+static int await(const struct asked *a)
+{
+	wait_until(5, a->done, "an answer");
+	return a->rc;
+}
+
+static int ask_with(int host, enum ring_op_type type, const char *name,
+		    struct ring_args args)
+{
+	struct asked a = {.op = {.type = type, .name = name, .args = args}};
+
+	submit(host, &a);
+	return await(&a);
+}
+
+static void resubmit(const char *name)
+{
+	const struct ring_args again = {.is_again = 1, .is_complete = 1};
+
+	check_int(ask_with(head, RING_SUBMIT, name, again), 0);
+}
+
+static void partition(bool on)
+{
+	for (int i = 0; i < 3; i++)
+		cut[slow][i] = cut[i][slow] = on && i != slow;
+}
+
+/* Leave a key offered to host. */
+static void offer_to(int host, const char *name)
+{
+	check_int(ask(host, RING_CLAIM, name), 0);
+	check_int(ask(host, RING_RETURN, name), 0);
+	settle();
+}
+
+/* ---- Producers ---- */
+
+static void test_producer(void)
+{
+	static const enum ring_op_type types[] = {RING_NOTE, RING_OFFER,
+						  RING_PARK, RING_FINISH};
+	const struct ring_args partial = {.flags = RING_FLAG_PARTIAL};
+	const struct ring_args producer = {.is_producer = 1};
+	const char *name = "k";
+
+	cluster();
+	check_int(ask_with(slow, RING_SUBMIT, name, partial), 0);
+	check_int(ask_with(slow, RING_SUBMIT, "alone", partial), 0);
+	partition(true);
+	wait_until(10, key_on(head, name)->state == RING_PARKED, "parked");
+	resubmit(name);
+	check_int(ask(head, RING_LET, name), 0); /* offer it to all nodes */
+	partition(false);
+	settle();
+	wait_until(10, shows(slow, name, RING_VIEW_RECOVER), "offered");
+	check_int(ask(slow, RING_TAKE, name), 0);
+	for (size_t i = 0; i < sizeof(types) / sizeof(*types); i++) {
+		struct asked a = {.op = {.type = types[i],
+					 .name = name,
+					 .args = producer}};
+
+		submit(slow, &a);
+		check(shows(slow, name, RING_VIEW_OWNED), "it is not hidden");
+		check_int(await(&a), -ENOENT);
 	}
-	run_for(3000);
-	memset(cut, 0, sizeof(cut));
-	wait_until(10, all_ready(3), "%s", status_of(0).reason);
-	ok("a node that became a voter and was cut off at once still votes");
+	check_int(ask_with(slow, RING_FINISH, "alone", producer), 0);
+	ok("holes 35: a late producer affects only its own submission");
 	end_cluster();
 }
 
-static bool all_have(const char *name)
+static void test_new_owner(void)
 {
-	for (int i = 0; i < HOSTS_MAX; i++)
-		if (hosts[i].ring != NULL &&
-		    ring_find(hosts[i].ring, name) == NULL)
-			return false;
-	return true;
+	struct asked a = {.op = {.type = RING_OFFER, .args.is_producer = 1}};
+
+	cluster();
+	(void)snprintf(a.name, sizeof(a.name), "%s", free_name(other, true));
+	a.op.name = a.name;
+	check_int(ask(slow, RING_SUBMIT, a.name), 0);
+	uint64_t token = key_on(slow, a.name)->token;
+
+	hosts[slow].deaf_kind = KIND_ITEMS;
+	submit(slow, &a);
+	ring_drain(hosts[other].ring, now_ms(), true);
+	wait_until(1, key_on(slow, a.name)->token != token, "a new token");
+	hosts[slow].deaf_kind = 0;
+	if (known_level < RING_LEVEL_1_3) {
+		check_int(await(&a), -EAGAIN);
+		a.done = false;
+		submit(slow, &a);
+	}
+	check_int(await(&a), 0);
+	ok("a submission is completed although its ring owner has changed");
+	end_cluster();
 }
 
-/* There are five voters. The others read the log from other nodes. */
-static void test_readers(void)
-{
-	new_cluster(HOSTS_MAX, RING_CLAIMS_ANY);
-	wait_until(20, status_of(leader()).n_voters == 5, "five voters");
-	for (int i = 0; i < HOSTS_MAX; i++) {
-		char name[] = {'k', (char)('0' + i), '\0'};
+/* ---- Removals ---- */
 
-		check_int(ask(i, RING_CLAIM, name), 0);
-		wait_until(5, all_have(name), "all read of %s", name);
+static void test_removal(void)
+{
+	struct asked a;
+
+	cluster();
+	offer_to(slow, "k");
+	hosts[slow].deaf_kind = KIND_ITEMS;
+	begin(slow, &a, RING_FINISH, "k");
+	resubmit("k");
+	hosts[slow].deaf_kind = 0;
+	if (known_level >= RING_LEVEL_1_3) {
+		check_int(await(&a), -ENOENT);
+		begin(slow, &a, RING_FINISH, "k");
 	}
-	for (int i = 0, n = 0; n < 2; i++)
-		if (i != leader()) {
-			kill_host(i);
-			n++;
+	check_int(await(&a), 0);
+	ok("from level 5 on, a delayed removal misses a newer submission");
+	end_cluster();
+}
+
+/* The caller of a request that claims and offers a key is interrupted, and the
+ * operation that undoes this is delayed beyond its first deadline. */
+static void test_undo(void)
+{
+	struct ring_op ops[] = {{.type = RING_CLAIM, .name = "k"},
+				{.type = RING_RETURN, .name = "k"}};
+	struct asked a = {
+		.req = {.ops = ops, .n_ops = 2, .cb = on_asked, .data = &a}};
+
+	cluster();
+	ring_submit(hosts[slow].ring, now_ms(), &a.req);
+	run_ring(&hosts[slow]);
+	ring_abandon(hosts[slow].ring, &a.req);
+	hosts[slow].deaf_kind = KIND_ITEMS;
+	wait_until(1, ring_find(hosts[head].ring, "k") != NULL, "claimed");
+	resubmit("k");
+	run_for(op_timeout_ms + 200);
+	hosts[slow].deaf_kind = 0;
+	run_for(3000);
+	check_int(ring_key_n_submissions(key_on(head, "k")), 2);
+	ok("undoing an interrupted claim does not remove a newer submission");
+	end_cluster();
+}
+
+/* ---- Forced finishes ---- */
+
+static void begin_force(struct asked *a, uint64_t token)
+{
+	*a = (struct asked){
+		.op = {.type = RING_FINISH,
+		       .name = "k",
+		       .id = key_on(slow, "k")->id,
+		       .token = token},
+		.req = {.ops = &a->op, .n_ops = 1, .cb = on_asked, .data = a}};
+	ring_force(hosts[slow].ring, now_ms(), &a->req);
+	hosts[slow].due_ms = 0;
+}
+
+static int force_while_behind(bool with_token)
+{
+	struct asked a;
+
+	settle();
+	partition(true);
+	check_int(ask(head, RING_FINISH, "k"), 0);
+	check_int(ask(head, RING_CLAIM, "k"), 0);
+	begin_force(&a, with_token ? key_on(slow, "k")->token : 0);
+	partition(false);
+	return await(&a);
+}
+
+static void test_force_behind(void)
+{
+	cluster();
+	check_int(ask(head, RING_CLAIM, "k"), 0);
+	check_int(force_while_behind(true), -ENOENT);
+	check_int(force_while_behind(false), 0);
+	check(ring_find(hosts[head].ring, "k") == NULL, "the new key is gone");
+	ok("a node that is behind forces the key that has the name now");
+	end_cluster();
+}
+
+static struct packet *take_finish_message(void)
+{
+	for (struct packet **at = &lanes[slow][other][0]; *at != NULL;
+	     at = &(*at)->next) {
+		struct packet *p = *at;
+
+		if (p->bytes[0] == MESSAGE_FINISH) {
+			*at = p->next;
+			return p;
 		}
-	check_int(ask(leader(), RING_CLAIM, "next"), 0);
-	wait_until(10, all_have("next"), "all read on");
-	check_int(ask(HOSTS_MAX - 1, RING_CLAIM, "last"), 0);
-	ok("ten nodes: those that are no servers read and claim through "
-	   "others, even if some die");
+	}
+	return NULL;
+}
+
+/* Begin to force a key of the other follower, and hold back the message. */
+static struct packet *delay_force(struct asked *a)
+{
+	struct packet *p = NULL;
+
+	offer_to(other, "k");
+	delay_least_ms = 20;
+	begin_force(a, 0);
+	wait_until(1, p != NULL || (p = take_finish_message()) != NULL,
+		   "a message");
+	hosts[slow].deaf_kind = MESSAGE_FINISH;
+	return p;
+}
+
+static void test_force_expired(void)
+{
+	struct asked a;
+
+	cluster();
+	struct packet *p = delay_force(&a);
+
+	check_int(await(&a), -ETIMEDOUT);
+	resubmit("k");
+	settle();
+	enqueue(p);
+	run_for(500);
+	check(shows(other, "k", RING_VIEW_RECOVER), "still offered");
+	ok("a forced finish expires with its request");
+	end_cluster();
+}
+
+static void test_force_new_attempt(void)
+{
+	struct asked a;
+
+	cluster();
+	struct packet *p = delay_force(&a);
+
+	ring_abandon(hosts[slow].ring, &a.req);
+	check_int(ask(other, RING_TAKE, "k"), 0);
+	enqueue(p);
+	run_for(500);
+	check(shows(other, "k", RING_VIEW_OWNED), "still running");
+	ok("a delayed forced finish misses a newer attempt");
 	end_cluster();
 }
 
 static void all(uint64_t seed)
 {
-	static void (*const tests[])(void) = {test_late, test_withdrawn,
-					      test_cut_from_leader,
-					      test_new_voter, test_readers};
+	static void (*const tests[])(void) = {
+		test_producer,	       test_new_owner,
+		test_removal,	       test_undo,
+		test_force_behind,     test_force_expired,
+		test_force_new_attempt};
 
-	run_tests(seed, tests, sizeof(tests) / sizeof(*tests));
+	for (known_level = RING_LEVEL_1_2; known_level <= RING_LEVEL;
+	     known_level++)
+		run_tests(seed, tests, sizeof(tests) / sizeof(*tests));
 }
 
 int main(int argc, char **argv)

@@ -1,0 +1,74 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# Files in submit/ that are open while their node is partitioned. The variants are in
+# tests/unit/node/ring_cluster_late_test.c.
+# shellcheck disable=SC2016 # perl has its own variables
+load ../helper
+load ../hosts
+load ../cluster
+
+local_setup() {
+	need fuse perl
+	T=$BATS_TEST_TMPDIR
+	cluster 3
+	wait_for 20 mkdir -p "$(mnt n3)/queues/q"
+	PLACES=(. queues/q)
+}
+
+# Start a producer on n3 that writes once, waits for the file $T/WHEN, and then runs
+# CODE. Its result goes to $T/results/PLACE/NAME.
+producer() { # PLACE NAME WHEN CODE
+	mkdir -p "$T/results/$1"
+	spawn perl -e '($path, $when, $code, $result) = @ARGV;
+		open F, ">", $path and syswrite F, "old" or die $!;
+		open R, ">", $result;
+		select undef, undef, undef, 0.05 until -e $when;
+		$error = eval $code ? "ok" : (grep { $!{$_} } keys %!)[0];
+		close F; print R $error' \
+		"$(mnt n3)/$1/submit/$2" "$T/$3" "$4" "$T/results/$1/$2"
+	wait_for 10 test -e "$T/results/$1/$2"
+}
+
+result_is() { # PLACE NAME ERRNO
+	wait_for 20 test -s "$T/results/$1/$2"
+	[ "$(<"$T/results/$1/$2")" = "$3" ] || fail "$1/$2: $(<"$T/results/$1/$2")"
+}
+
+@test "holes 35: a partitioned producer cannot remove a newer job, and its close is in doubt" {
+	for place in "${PLACES[@]}"; do
+		for name in again retried alone; do
+			producer "$place" $name cut 'syswrite F, "more"'
+		done
+		producer "$place" closed cut 'close F'
+	done
+	producer queues/q running healed 'syswrite F, "more"'
+	split 3 '1 2'
+	wait_for 20 is n3 isolated
+	touch "$T/cut"
+	for place in "${PLACES[@]}"; do
+		for name in again retried alone; do result_is "$place" $name EROFS; done
+		result_is "$place" closed ETIMEDOUT
+		wait_for 30 shows n1 "$place/parked" retried
+		insist mv "$(mnt n1)/$place/parked/retried" "$(mnt n1)/$place/recover/"
+	done
+	insist ringfs submit -m "$(mnt n1)" --again --note new again
+	insist ringfs submit -m "$(mnt n1)" -Q q --again --note new again running
+	# A parked key has no holder, so any node could remove it.
+	insist ringfs cancel -m "$(mnt n1)" again retried
+
+	heal
+	# All withdrawals are repeated together. Those that hit no newer job still work.
+	for place in "${PLACES[@]}"; do wait_for 30 hides n1 "$place/keys" alone; done
+	wait_for 20 sync "$(mnt n3)/status"
+	for place in "${PLACES[@]}"; do
+		[ "$(<"$(mnt n3)/$place/keys/again")" = new ]
+		[ "$(<"$(mnt n3)/$place/keys/retried")" = old ]
+	done
+
+	local queue
+	queue=$(mnt n3)/queues/q
+	wait_for 20 mv "$queue/recover/running" "$queue/owned/"
+	touch "$T/healed"
+	result_is queues/q running ESTALE
+	[ "$(<"$queue/keys/running")" = new ]
+}
