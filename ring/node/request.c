@@ -143,11 +143,12 @@ static void set_fence(const struct ring *r, struct ring_op *op,
 
 /* Was op refused only because of its token? At the top level, an open submission
  * gets a new token when its ring owner changes. */
-static bool must_repeat(const struct ring *r, const struct ring_op *op)
+static bool must_repeat(const struct ring *r, const struct ring_op *op,
+			uint64_t id)
 {
 	if (op->rc != -ENOENT || !op->args.is_producer)
 		return false;
-	const struct ring_key *key = machine_find_id(r->keys, op->id);
+	const struct ring_key *key = machine_find_id(r->keys, id);
 
 	return key != NULL && key->submitting && key->claimer == r->life.self;
 }
@@ -514,7 +515,7 @@ static bool take_answer(struct ring *r, struct ring_pending *p, size_t i,
 		op->rc = a->rc;
 		op->got_id = a->id;
 		op->got_token = a->token;
-		if (must_repeat(r, op))
+		if (must_repeat(r, op, p->ops[i].id))
 			op->rc = -EAGAIN;
 	}
 	return set_leaving(r, &p->ops[i], false);
