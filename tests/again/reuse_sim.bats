@@ -16,7 +16,7 @@ reuse() { # ARG...
 }
 
 @test "holes 35: no late operation of a producer changes a newer job of the same name" {
-	run -0 reuse "1-${SEEDS:-4}"
+	run -0 reuse "1-${SEEDS:-6}"
 	grep -qE '^# level 4: .* [1-9][0-9]* withdrawn, [1-9][0-9]* late' <<<"$output"
 	grep -qE '^# level [5-9]: .* [1-9][0-9]* withdrawn, [1-9][0-9]* late' <<<"$output"
 }
