@@ -32,7 +32,7 @@ static void reply_dir(fuse_req_t req, const struct dir *d, uint32_t queue)
 	tree_known_add(t, &n, 1);
 	tree_attr_dir(t, d, queue, &e.attr);
 	e.ino = e.attr.st_ino;
-	e.attr_timeout = CACHED_S;
+	e.attr_timeout = DIR_ATTR_S;
 	if (tree_is_live(t, d) &&
 	    (!t->is_shared ||
 	     !ring_queue_is_private(ring_queue_id(t->ring, queue))))

@@ -183,6 +183,12 @@ static struct call *call_on(fuse_req_t req, enum call_what what,
 	return c;
 }
 
+/* A daemon that hangs must not block `ls -l` in the mount point's parent. */
+static double dir_attr_timeout(fuse_ino_t ino)
+{
+	return ino == FUSE_ROOT_ID ? CACHED_S : DIR_ATTR_S;
+}
+
 /* Valid replies: attr; err ESTALE. For an open file this is correct; for a
  * path, it lets the kernel look up the name again and find that it is gone. */
 static void on_getattr(fuse_req_t req, fuse_ino_t ino,
@@ -201,7 +207,7 @@ static void on_getattr(fuse_req_t req, fuse_ino_t ino,
 	} else if (n.files == NULL) {
 		tree_attr_dir(t, n.dir, n.queue, &st);
 		st.st_ino = ino;
-		fuse_reply_attr(req, &st, CACHED_S);
+		fuse_reply_attr(req, &st, dir_attr_timeout(ino));
 		return;
 	} else if (tree_attr(t, n.in, n.id, &st) != 0) {
 		fuse_reply_err(req, ESTALE);
@@ -225,7 +231,7 @@ static void setattr_dir(fuse_req_t req, const struct node *n)
 		return;
 	}
 	tree_attr_dir(fuse_req_userdata(req), d, n->queue, &st);
-	fuse_reply_attr(req, &st, CACHED_S);
+	fuse_reply_attr(req, &st, DIR_ATTR_S);
 }
 
 /* Valid replies: attr; err EPERM, ENOENT, EROFS and the files'. */

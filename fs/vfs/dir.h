@@ -185,6 +185,10 @@ enum {
  * name. Otherwise open(2) and stat(2) ask for them once more. The kernel rounds
  * this up to one or two ticks of its clock. */
 #define ONE_CALL_S 0.001
+/* The kernel answers stat(2) from its cache even after the daemon has exited.
+ * Directory attributes are not cached, so `while [ -d recover ]` ends then.
+ * Resolving a path does not need them. */
+#define DIR_ATTR_S 0.0
 
 /* With DIR_SERIALS, the lowest bits of an id identify the file. The bits above
  * only distinguish nodes, and are not part of the inode number. */

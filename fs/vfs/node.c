@@ -248,8 +248,9 @@ double tree_attr_timeout(const struct dir *d)
 {
 	if (d->files != NULL && d->files->get_size != NULL)
 		return 0; /* a lookup does not have the size */
-	return d->below != NULL || d->flags & DIR_CONSTANT ? CACHED_S
-							   : ONE_CALL_S;
+	if (d->below != NULL)
+		return DIR_ATTR_S;
+	return d->flags & DIR_CONSTANT ? CACHED_S : ONE_CALL_S;
 }
 
 int tree_entry(struct tree *t, const struct dir *d, uint64_t id,
