@@ -10,6 +10,7 @@ FOR_USER := $(or $(filter $(HOME:%/=%)/%,$(filter-out /usr /usr/local,$(prefix))
 bindir ?= $(prefix)/bin
 sbindir ?= $(prefix)/sbin
 mandir ?= $(prefix)/share/man
+docdir ?= $(prefix)/share/doc/ringfs
 unitdir ?= $(prefix)/lib/systemd/system
 sysconfdir ?= $(if $(FOR_USER),$(prefix))/etc
 helperdir ?= $(if $(FOR_USER)$(filter /usr,$(prefix)),$(sbindir),$(realpath /sbin))
@@ -43,6 +44,7 @@ MAN    = $(patsubst %.md,$O/%,$(wildcard man/*.[1-8].md))
 # Without lowdown, the program is built and installed without its manual.
 PAGES := $(if $(shell command -v lowdown),$(MAN))
 UNITS  = $(wildcard fs/packaging/units/*.service)
+EXAMPLES = $(wildcard man/examples/*)
 SLEEP  = $(DESTDIR)$(dir $(unitdir))system-sleep/ringfs
 STATIC = $(DESTDIR)$(dir $(bindir))lib/ringfs/ringfs-static
 CONF   = $(DESTDIR)$(sysconfdir)/ringfs.conf
@@ -87,6 +89,7 @@ demo:
 		"so hosts of 'map -S' need the libraries of this machine"
 	@tests/demo.sh $(PICTURE)
 	@tests/demo_ssh.sh
+	@tests/demo.sh --by-hand
 
 # The static program, if it was built, is the one that is sent to other hosts.
 install: all $(wildcard $O/ringfs-static)
@@ -97,6 +100,8 @@ install: all $(wildcard $O/ringfs-static)
 	$(if $(PAGES),,@echo "make: lowdown is missing, so the manual is not installed")
 	for m in $(PAGES); do install -D -m 644 $$m \
 		$(DESTDIR)$(mandir)/man$${m##*.}/$${m##*/} || exit; done
+	for e in $(EXAMPLES); do install -D -m $$([ -x $$e ] && echo 755 || echo 644) \
+		$$e $(DESTDIR)$(docdir)/$${e#man/} || exit; done
 	install -D -m 644 fs/cli/ringfs.bash-completion $(DESTDIR)$(COMPLETION)
 	install -d $(DESTDIR)$(unitdir) $(DESTDIR)$(sysconfdir)
 	for u in $(UNITS); do sed -e '/^Exec/s|=ringfs |=$(bindir)/ringfs |' \
@@ -106,6 +111,7 @@ install: all $(wildcard $O/ringfs-static)
 	[ -e $(CONF) ] || install -m 644 fs/packaging/units/ringfs.conf $(CONF)
 uninstall:
 	rm -f $(DESTDIR)$(bindir)/ringfs $(STATIC) $(DESTDIR)$(COMPLETION) $(SLEEP) \
+		$(EXAMPLES:man/%=$(DESTDIR)$(docdir)/%) \
 		$(UNITS:fs/packaging/units/%=$(DESTDIR)$(unitdir)/%)
 	for h in $(HELPERS:=/mount.ringfs); do \
 		[ "$$(readlink $$h)" != $(bindir)/ringfs ] || rm $$h; done

@@ -1,15 +1,21 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# Usage: tests/demo.sh [PICTURE]
+# Usage: tests/demo.sh [PICTURE | --by-hand]
 #
-# Three nodes on this machine, 127.0.0.1 and three ports: one claims keys and is
-# killed, and the others finish its work. Then they share a batch, and it is killed
-# again. Takes a few seconds and leaves nothing behind, also when it is
-# interrupted. With PICTURE, what the terminal shows is drawn into that file:
-# `make demo PICTURE=man/demo.svg` made the one in README.md.
+# Starts three nodes on 127.0.0.1. One claims keys and is killed, and recover.sh
+# finishes its work on the others. Then the nodes share a batch, and the same node is
+# killed again. The demo takes a few seconds and cleans up, even if it is interrupted.
+#
+# With PICTURE, the output is also drawn into that file: `make demo PICTURE=man/demo.svg`
+# updates the picture in README.md. --by-hand only prints commands for the user to try.
 set -u
 cd "$(dirname "$0")/.." || exit
-if [ $# -gt 0 ]; then
+if [ "${1-}" = --by-hand ]; then
+	printf '\n# To try it by hand, paste these commands. README.md continues from there.\n'
+	sed -n '/^```$/q; s/^\$ //p' README.md
+	printf '\n# To clean up: ringfs umount n1; ringfs umount n2\n'
+	exit
+elif [ $# -gt 0 ]; then
 	tests/demo.sh 2>&1 | tests/picture.sh "$1"
 	exit "${PIPESTATUS[0]}"
 fi
@@ -32,7 +38,7 @@ say() {
 run() { # COMMAND [STATUS]
 	printf '$ %s\n' "$1"
 	(cd "$D" && PATH=$D/bin:$PATH bash -c "$1")
-	[ $? = "${2-0}" ] || die "that ended otherwise than expected: $1"
+	[ $? = "${2-0}" ] || die "unexpected exit status: $1"
 }
 
 wait_for() { # SECONDS WHAT COMMAND...
@@ -94,9 +100,10 @@ free_ports() { # three that nobody listens at just now
 make_worker() {
 	mkdir "$D/bin"
 	ln -s "$RINGFS_BIN" "$D/bin/ringfs"
+	grep -v '^# ' man/examples/recover.sh | expand -t 2 >"$D/recover.sh"
 	cat >"$D/bin/pack" <<-'EOT'
 		#!/bin/sh
-		echo "$RINGFS_NODE goes on with $1: $(cat)"
+		echo "$1 resumes $2: $(cat)"
 	EOT
 	cat >"$D/bin/square" <<-'EOT'
 		#!/bin/sh
@@ -145,7 +152,7 @@ configure() { # K
 
 [ -c /dev/fuse ] ||
 	die "/dev/fuse is missing: the kernel has no FUSE here, or this container was not given the device (--device /dev/fuse --cap-add SYS_ADMIN)"
-for tool in fusermount3 flock; do
+for tool in fusermount3 flock inotifywait getfattr; do
 	command -v $tool >/dev/null ||
 		die "$tool is missing; 'make deps' installs it"
 done
@@ -161,17 +168,18 @@ mapfile -t ports < <(free_ports)
 [ ${#ports[@]} = 3 ] || die "no three ports are free from 7400 to 7499"
 for k in 1 2 3; do configure $k; done
 
-say "Three machines, here three folders of this one, mount one ring."
+say "Three nodes, all on this machine, mount one ring."
 run 'for n in n1 n2 n3; do ringfs mount --config $n.conf $n; done'
 wait_for 10 "three voters" grep -qx 'voters 3' "$D/n1/status/quorum"
 
-say "n3 claims four orders, and notes how far it is. Nobody else gets them."
+say "n3 claims four orders and records its progress. Nobody else can claim them."
 run 'touch n3/keys/order-{1..4}'
 run 'for k in n3/owned/*; do echo "charged, not yet packed" > $k; done'
 run 'touch n1/keys/order-1' 1
 
-say "The others wait for work."
-for id in n1 n2; do start "ringfs work -m $id -- pack"; done
+say "The others wait for work, with inotifywait."
+run 'cat recover.sh'
+for id in n1 n2; do start "sh recover.sh $id pack $id"; done
 for pid in "${workers[@]}"; do wait_for 5 "a worker" waits "$pid"; done
 
 say "n3 dies."
@@ -180,17 +188,17 @@ run 'kill -9 $(cat n3.state/lock)'
 wait_for 20 "n3's orders are finished" all_finished
 took=$(((${EPOCHREALTIME/./} - ${began/./}) / 1000))
 
-say "All that it had to do is done, $took ms later."
+say "All four orders were finished $took ms later."
 run 'ringfs ring -m n1'
 
-say "n3 is back. Now a batch: the same line on each machine."
+say "n3 is back. Now a batch: the same command on each node."
 run 'ringfs mount --config n3.conf n3'
 for id in n3 n2 n1; do start "seq 18 | ringfs map -m $id -j1 -k -- square > $id.out"; done
 wait_for 20 "n3 works on the batch" n3_has_a_result
 
-say "n3 dies again, and the results on its disk are out of reach."
+say "n3 dies again, and the results on its disk are unreachable."
 run 'kill -9 $(cat n3.state/lock)'
 wait "${workers[-1]}" || die "the batch has failed: $(cat "$D/work.log")"
 
-say "The result is whole, and in order."
+say "The output is complete and in order."
 run 'paste -s -d " " n1.out'

@@ -13,7 +13,7 @@ function put(y, class, s) {
 }
 END {
 	for (first = 1; first < n && line[first] == ""; ) first++
-	printf "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"680\" " \
+	printf "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"900\" " \
 		"height=\"%d\" font-size=\"14\" xml:space=\"preserve\" " \
 		"font-family=\"ui-monospace,Menlo,Consolas,DejaVu Sans Mono,monospace\">\n" \
 		"<title>What make demo shows</title>\n" \

@@ -29,8 +29,8 @@ BuildRequires:  pkgconfig(raft) >= 0.22.1
 BuildRequires:  pkgconfig(sqlite3)
 Requires:       fuse3
 Requires(pre):  /usr/sbin/useradd
-Suggests:       attr
-Suggests:       inotify-tools
+Recommends:     attr
+Recommends:     inotify-tools
 Suggests:       openssh-clients
 Suggests:       liblmdb.so.0()(64bit)
 %{?bundled:Provides: %{bundled}}
@@ -54,14 +54,13 @@ or for each piece of work.
 %{?bundled:%make_build CFLAGS="%{optflags}" build/ringfs-static}
 
 %install
-%make_install prefix=%{_prefix} sbindir=%{_sbindir} unitdir=%{_unitdir}
+%make_install prefix=%{_prefix} sbindir=%{_sbindir} unitdir=%{_unitdir} EXAMPLES=
 ln -sf ../bin/ringfs %{buildroot}%{_sbindir}/mount.ringfs
 install -d %{buildroot}%{_mandir}/man8 %{buildroot}%{_sharedstatedir}/ringfs
 ln -s ../man1/ringfs.1 %{buildroot}%{_mandir}/man8/mount.ringfs.8
 install -D -p -m 644 fs/packaging/debian/updatedb.conf \
 	%{buildroot}%{_unitdir}/plocate-updatedb.service.d/ringfs.conf
 %{?bundled:install -D -s -t %{buildroot}%{_prefix}/lib/ringfs build/ringfs-static}
-cp -p man/recover.sh man/examples/
 
 %check
 build/ringfs version | grep -Fx 'ringfs %{version}'

@@ -604,13 +604,11 @@ WORK='echo "$1 $(date +%s.%N)" >>worked'
 @test "arm, list, work, wait: the script of the manual is never late" {
 	need inotifywait getfattr
 	echo "# seed $SEED" >&3
-	other setsid sh "$ROOT/man/recover.sh" "$M" \
+	other setsid sh "$ROOT/man/examples/recover.sh" "$M" \
 		sh -c "$WORK" work
 	random_load 60
 	done_within $((5 * PATIENCE))
-	stop_node a
-	wait_for 10 gone "${OTHERS[-1]}"
-	start_node a
+	kill -- "-${OTHERS[-1]}"
 }
 
 @test "list, work, wait with a limit: the one-shot form loses nothing" {

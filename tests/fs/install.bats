@@ -19,7 +19,8 @@ local_teardown() {
 
 # Make src/, from which `make -o all install` installs the program under test.
 make_source() {
-	mkdir -p src/{build,fs/cli,fs/packaging,tests}
+	mkdir -p src/{build,fs/cli,fs/packaging,man,tests}
+	cp -r "$ROOT/man/examples" src/man/
 	cp "$ROOT/Makefile" src/
 	cp "$ROOT/tests/tests.mk" src/tests/
 	cp -r "$ROOT/fs/packaging/units" src/fs/packaging/
@@ -158,6 +159,7 @@ fake_apt() { # COMMAND, which it runs to download
 	grep -x "ExecStart=$prefix/bin/ringfs mount -f --config $prefix/etc/ringfs.conf /srv/ring" \
 		"$prefix/lib/systemd/system/ringfs.service"
 	run -1 grep '^Exec[A-Za-z]*=ringfs' "$prefix"/lib/systemd/system/*
+	[ -x home/.local/share/doc/ringfs/examples/recover.sh ]
 	HOME=$T/home "${NOBODY[@]}" $MAKE uninstall 'prefix=~/.local'
 	[ -z "$(find home ! -type d)" ]
 }

@@ -135,7 +135,7 @@ run_unit() { # UNIT COMMAND
 	need inotifywait getfattr python3 node
 	cp "$MAN"/examples/words.* .
 	play ringfs-recipes.7
-	diff <(sed '2,/^ring=/{/^#/d}' "$MAN/recover.sh") recover.sh
+	diff <(grep -v SPDX "$MAN/examples/recover.sh") recover.sh
 }
 
 @test "ringfs-queues(7)" {

@@ -758,9 +758,9 @@ family_is_gone() { # other tests have a key k, too
 	grep -q '[01] of 2 done' "$BATS_TEST_TMPDIR/screen"
 }
 
-# ---- man/recover.sh ----
+# ---- man/examples/recover.sh ----
 
-SCRIPT=$ROOT/man/recover.sh
+SCRIPT=$ROOT/man/examples/recover.sh
 
 recover() { # COMMAND [ARG...]: in the background, in its own group; pid in $WORKER
 	need inotifywait setsid
@@ -771,7 +771,7 @@ recover() { # COMMAND [ARG...]: in the background, in its own group; pid in $WOR
 
 @test "the script of the manual finishes existing and new keys" {
 	local k
-	for k in 'a b' $'x\ny' -dash '*'; do printf 'n\0%s' "$k" >"$M/submit/$k"; done
+	for k in 'a b' $'x\ny' $'z\n' ' \n ' -dash '*'; do printf 'n\0%s' "$k" >"$M/submit/$k"; done
 	# shellcheck disable=SC2016
 	recover sh -c '{ printf "%s=" "$1"; cat; printf "\0"; } >>"$RAN"' work
 	wait_for 10 empty keys
@@ -811,11 +811,11 @@ recover() { # COMMAND [ARG...]: in the background, in its own group; pid in $WOR
 	diff <(seq 60 | sort) <(sort "$RAN")
 }
 
-@test "the script of the manual ends when the daemon is stopped" {
-	recover true
+@test "the script of the manual takes no key without a command, and needs a mount" {
+	need inotifywait getfattr
 	submit k
-	wait_for 10 empty keys
-	wait_for 10 pgrep -g "$WORKER" inotifywait
-	stop_node a
-	ends 69
+	run ! sh "$SCRIPT" "$M"
+	[[ $output == *usage:* ]]
+	run -69 sh "$SCRIPT" "$BATS_TEST_TMPDIR" true
+	[ -e "$M/recover/k" ]
 }

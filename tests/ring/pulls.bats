@@ -75,18 +75,17 @@ rests() { # nothing changes for a while: no key goes round
 	wait "${workers[@]}"
 }
 
-# The loop of ringfs-recipes(7), with `work` and a look at what inotifywait is asked.
+# The shell loop of 1.2.0, with `work` and a look at what inotifywait is asked.
 readme_loop() { # DIR INOTIFYWAIT WORK
 	mkdir "$1"
 	printf '#!/bin/bash\n%s\n' "$2" >"$1/inotifywait"
 	printf '#!/bin/bash\n%s\n' "$3" >"$1/work"
 	chmod +x "$1"/*
-	sed -n '/^while \[ -d recover/,/^done/p' "$ROOT/man/ringfs-recipes.7.md" >"$1/loop"
-	grep -q flock "$1/loop"
+	cp "$ROOT/tests/workers/loop-1.2.0.sh" "$1/loop"
 }
 
 # Time passes only in inotifywait here, which hears nothing and counts it.
-@test "what comes during a pass of the loop in ringfs-recipes(7) is done in the next, a second later" {
+@test "what comes during a pass of the shell loop of 1.2.0 is done in the next, a second later" {
 	cluster 1
 	cd "$BATS_TEST_TMPDIR"
 	# shellcheck disable=SC2016 # for the scripts
@@ -107,7 +106,7 @@ all_done() {
 	(($(names n3 "done" | wc -l) == 60))
 }
 
-@test "the loop in ringfs-recipes(7) gets what is offered where nobody works, also when it was idle" {
+@test "the shell loop of 1.2.0 gets what is offered where nobody works, also when it was idle" {
 	need inotifywait
 	cluster 3
 	# shellcheck disable=SC2016
@@ -131,7 +130,7 @@ all_done() {
 	cluster 3
 	key=0
 	while [ "$(ringfs route -m "$(mnt n1)" $key)" = n1 ]; do ((++key)); done
-	spawn setsid sh "$ROOT/man/recover.sh" "$(mnt n1)" true
+	spawn setsid sh "$ROOT/man/examples/recover.sh" "$(mnt n1)" true
 	workers+=($!)
 	ringfs submit -m "$(mnt n1)" $key
 	wait_for 10 keys_left 0
