@@ -22,7 +22,7 @@ enum ring_result {
 /* Why a key has not succeeded so far. The numbers are stored. */
 enum ring_cause {
 	RING_CAUSE_NONE,
-	RING_CAUSE_ERROR, /* its worker reported a failure */
+	RING_CAUSE_FAILURE, /* its worker reported a failure */
 	RING_CAUSE_TIMEOUT,
 	RING_CAUSE_OUT_OF_MEMORY,
 	RING_CAUSE_CANNOT_RUN,	/* the program is missing or not executable */
@@ -84,7 +84,7 @@ const char *ring_result_name(enum ring_result result);
 const char *ring_cause_name(enum ring_cause cause);
 
 /* Parse a name of len bytes. An unknown one, as from a later release, gives
- * RING_RESULT_FAILED or RING_CAUSE_ERROR. An empty cause is RING_CAUSE_NONE. */
+ * RING_RESULT_FAILED or RING_CAUSE_FAILURE. An empty cause is RING_CAUSE_NONE. */
 enum ring_result ring_result_parse(const char *name, size_t len);
 enum ring_cause ring_cause_parse(const char *name, size_t len);
 

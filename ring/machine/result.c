@@ -20,7 +20,7 @@ static const struct {
 	const char *name;
 	const char *legacy_error; /* how its text begins in 1.2.0, or NULL */
 } causes[RING_N_CAUSES] = {
-	[RING_CAUSE_ERROR] = {"error", NULL},
+	[RING_CAUSE_FAILURE] = {"failure", NULL},
 	[RING_CAUSE_TIMEOUT] = {"timeout", NULL},
 	[RING_CAUSE_OUT_OF_MEMORY] = {"out-of-memory", RING_ERROR_MEMORY},
 	[RING_CAUSE_CANNOT_RUN] = {"cannot-run", NULL},
@@ -52,7 +52,7 @@ static enum ring_cause legacy_cause(const char *error)
 static enum ring_cause event_cause(const struct ring_attempt *event)
 {
 	static const uint8_t by_outcome[RING_N_OUTCOMES] = {
-		[RING_OUTCOME_FAILED] = RING_CAUSE_ERROR,
+		[RING_OUTCOME_FAILED] = RING_CAUSE_FAILURE,
 		[RING_OUTCOME_TIMEOUT] = RING_CAUSE_TIMEOUT,
 		[RING_OUTCOME_WORKER_DIED] = RING_CAUSE_WORKER_DIED,
 		[RING_OUTCOME_NODE_DIED] = RING_CAUSE_NODE_DIED,
@@ -98,7 +98,7 @@ static enum ring_cause unfinished_cause(const struct ring_evidence *e)
 		cause = event_cause(&e->history[i]);
 	}
 	if (has_error)
-		return cause != RING_CAUSE_NONE ? cause : RING_CAUSE_ERROR;
+		return cause != RING_CAUSE_NONE ? cause : RING_CAUSE_FAILURE;
 	if (e->is_parked &&
 	    (cause == RING_CAUSE_NONE || cause == RING_CAUSE_STOPPED))
 		return RING_CAUSE_PARKED;
@@ -198,8 +198,8 @@ enum ring_result ring_result_parse(const char *name, size_t len)
 
 enum ring_cause ring_cause_parse(const char *name, size_t len)
 {
-	for (enum ring_cause c = RING_CAUSE_ERROR; c < RING_N_CAUSES; c++)
+	for (enum ring_cause c = RING_CAUSE_FAILURE; c < RING_N_CAUSES; c++)
 		if (is_name(causes[c].name, name, len))
 			return c;
-	return len == 0 ? RING_CAUSE_NONE : RING_CAUSE_ERROR;
+	return len == 0 ? RING_CAUSE_NONE : RING_CAUSE_FAILURE;
 }

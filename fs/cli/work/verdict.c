@@ -36,10 +36,10 @@ static enum ring_cause cause_of(const struct job *job)
 		return RING_CAUSE_CANNOT_RUN;
 	case JOB_FAILED:
 		return job->is_out_of_memory ? RING_CAUSE_OUT_OF_MEMORY
-					     : RING_CAUSE_ERROR;
+					     : RING_CAUSE_FAILURE;
 	case JOB_SIGNALLED:
 		return job->core.verdict == JOB_DECLINE ? RING_CAUSE_STOPPED
-							: RING_CAUSE_ERROR;
+							: RING_CAUSE_FAILURE;
 	default:
 		return RING_CAUSE_STOPPED;
 	}

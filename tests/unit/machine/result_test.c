@@ -47,7 +47,7 @@ static void test_old_workers(unsigned level)
 		uint8_t outcome;
 		enum ring_cause cause;
 	} rows[] = {
-		{"the command ended with status 3", 0, RING_CAUSE_ERROR},
+		{"the command ended with status 3", 0, RING_CAUSE_FAILURE},
 		{"too slow", RING_OUTCOME_TIMEOUT, RING_CAUSE_TIMEOUT},
 		{"out of memory: Killed", 0, RING_CAUSE_OUT_OF_MEMORY},
 		{"its worker has ended", 0, RING_CAUSE_WORKER_DIED},
@@ -94,9 +94,9 @@ static void test_recorded(void)
 
 	step(q, RING_TAKE);
 	check_int(report(q, RING_PARK, "out of memory", args), -EINVAL);
-	args.cause = RING_CAUSE_ERROR;
+	args.cause = RING_CAUSE_FAILURE;
 	check_int(report(q, RING_PARK, "out of memory", args), 0);
-	is(q, RING_RESULT_FAILED, RING_CAUSE_ERROR);
+	is(q, RING_RESULT_FAILED, RING_CAUSE_FAILURE);
 	world_end("a reported cause counts, whatever the error says");
 }
 

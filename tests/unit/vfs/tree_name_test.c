@@ -201,7 +201,7 @@ static void test_xattr_lists(void)
 		n++;
 		check_int(rig_getxattr(r, ino, names + at, 0), 0);
 	}
-	check_int(n, 11);
+	check_int(n, 12);
 	free(names);
 	check_int(rig_listxattr(r, rig_ino(r, STATUS, "state"), 100), 0);
 	check_int(r->len, 0);
