@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// The jobs of an application, without a library: count the words of a text.
+// A job queue without a client library: each job counts the words of a text.
 //
 // Usage: words.mjs ask KEY <TEXT    submit a job, and print its result
 //        words.mjs work [N]         work on jobs, N at a time
@@ -14,13 +14,18 @@ import { buffer } from 'node:stream/consumers';
 const QUEUE = `${process.env.RINGFS}/queues/words`;
 const TEXTS = process.env.TEXTS;
 
+function die(message) {
+	console.error(message);
+	process.exit(1);
+}
+
 async function countWords(job) {
 	const words = (await readFile(`${TEXTS}/${job.text}`, 'utf8')).match(/\S+/g);
 	if (!words) throw new RangeError('the text is empty');
 	return words.length;
 }
 
-// Return the word, the fields and the size of the first record, if it is whole.
+// Return the word, the fields and the size of the first record, if it is complete.
 function decode(bytes) {
 	const textAt = (at) => bytes.toString('latin1', at, at + 64);
 	const word = /^[^ \n]*/.exec(textAt(0))[0], fields = {};
@@ -34,20 +39,22 @@ function decode(bytes) {
 }
 
 // Open ctl as a `worker` or a `watch`, and call handlers[word] for each record.
-// No thread waits for them: an inotify event says when there is one to read.
+// Node.js cannot poll(2) a regular file, so inotify signals new records. No event
+// reports that the daemon has died, so a timer also reads once a second.
 function connect(form, handlers) {
 	const fd = fs.openSync(`${QUEUE}/ctl`, fs.constants.O_RDWR | fs.constants.O_NONBLOCK);
 	const chunk = Buffer.alloc(65536);
 	let unread = Buffer.alloc(0);
-	const watcher = fs.watch(`${QUEUE}/status`, () => {
+	const read = () => {
 		try {
 			for (;;) unread = Buffer.concat([unread, chunk.subarray(0, fs.readSync(fd, chunk))]);
 		} catch (error) {
-			if (error.code !== 'EAGAIN') throw error; // the daemon has ended
+			if (error.code !== 'EAGAIN') die(`lost the ringfs daemon: ${error.message}`);
 		}
 		for (let r; (r = decode(unread)); handlers[r.word]?.(r.fields))
 			unread = unread.subarray(r.size);
-	});
+	};
+	const watcher = fs.watch(`${QUEUE}/status`, read), timer = setInterval(read, 1000);
 	fs.writeSync(fd, `${form}\n`);
 	return {
 		send(word, fields) {
@@ -56,6 +63,7 @@ function connect(form, handlers) {
 		},
 		close() {
 			watcher.close();
+			clearInterval(timer);
 			fs.closeSync(fd);
 		},
 	};
@@ -63,7 +71,7 @@ function connect(form, handlers) {
 
 // Nothing is submitted before the rename, however this process ends.
 async function submit(key, text) {
-	if (/^\.|\//.test(key)) throw new Error(`${key}: a key is a file name that begins with no dot`);
+	if (/^\.|\//.test(key)) throw new Error(`${key}: a key is a file name and must not begin with a dot`);
 	const name = randomUUID(), scratch = `${QUEUE}/submit/.${name}`;
 	const file = await open(`${TEXTS}/${name}`, 'wx');
 	await file.writeFile(text).then(() => file.sync()).finally(() => file.close());
@@ -72,7 +80,7 @@ async function submit(key, text) {
 		await rename(scratch, `${QUEUE}/submit/${key}`);
 	} catch (error) {
 		if (error.code !== 'EEXIST') throw error;
-		await rm(`${TEXTS}/${name}`); // the job is known: its result will do
+		await rm(`${TEXTS}/${name}`); // the job already exists: use its result
 	} finally {
 		await rm(scratch, { force: true });
 	}
@@ -102,7 +110,7 @@ function work(n) {
 				ctl.send('begin', { token });
 			} catch (error) {
 				if (error.code !== 'ESTALE') throw error;
-				return ctl.send('want', { n: 1 }); // the key has moved on
+				return ctl.send('want', { n: 1 }); // the key was reassigned
 			}
 			try {
 				// The note keeps the job: if we die now, it can be repeated.
@@ -118,10 +126,10 @@ function work(n) {
 			else fail(token, `the result was refused with errno ${errno}`);
 		},
 		done({ errno }) {
-			// The end of the process gives back the keys that it still has.
+			// Exiting gives back the keys that this process still holds.
 			if (errno !== '0' && errno !== '2') throw new Error(`the ring says errno ${errno}`);
 		},
-		stopping: () => process.exit(),
+		stopping: () => die('the ringfs daemon is stopping'),
 		removed: () => process.exit(),
 	});
 	ctl.send('want', { n });
@@ -139,6 +147,5 @@ try {
 		throw new Error('usage: words.mjs ask KEY <TEXT, or words.mjs work [N]');
 	}
 } catch (error) {
-	console.error(error.message);
-	process.exitCode = 1;
+	die(error.message);
 }

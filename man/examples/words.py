@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The jobs of an application, without a library: count the words of a text.
+"""A job queue without a client library: each job counts the words of a text.
 
 Usage: words.py ask KEY <TEXT    submit a job, and print its result
        words.py work             work on jobs, one at a time
@@ -52,7 +52,7 @@ def read_record(ctl):
 def submit(key, text):
     """Nothing is submitted before the rename, however this process ends."""
     if not key or key.startswith(".") or "/" in key:
-        sys.exit(f"{key}: a key is a file name that begins with no dot")
+        sys.exit(f"{key}: a key is a file name and must not begin with a dot")
     name = uuid.uuid4().hex
     with open(f"{TEXTS}/{name}", "xb") as file:
         file.write(text)
@@ -63,7 +63,7 @@ def submit(key, text):
         with open(scratch, "x") as note:
             json.dump({"text": name}, note)
         os.rename(scratch, f"{QUEUE}/submit/{key}")
-    except FileExistsError:  # the job is known: its result will do
+    except FileExistsError:  # the job already exists: use its result
         os.remove(f"{TEXTS}/{name}")
     finally:
         if os.path.exists(scratch):
@@ -89,7 +89,7 @@ def tell(word, **fields):
     with open(f"{QUEUE}/ctl", "r+b", buffering=0) as ctl:
         ctl.write(b"records\n" + record(word, **fields))
         answer = ctl.read()
-    if not answer.startswith(b"ok "):  # for example, the key has moved on
+    if not answer.startswith(b"ok "):  # for example, the key was reassigned
         print(word, answer.decode().rstrip("\0"), file=sys.stderr)
 
 
