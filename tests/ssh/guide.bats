@@ -11,7 +11,9 @@ on_n1() { # COMMAND
 
 @test "ringfs-guide(7)" {
 	local MAN=$ROOT/man RUN_EXAMPLE=on_n1 HOME=/home/ann
+	need inotifywait getfattr
 	logins 3
+	install "$MAN/examples/recover.sh" "$BATS_TEST_TMPDIR/shared/work"
 	play ringfs-guide.7
 	are_bare 1 2 3
 }
