@@ -138,6 +138,7 @@ struct ring_again {
 
 	/* Of those after n_noted, until the attempt ends. 0: none was given. */
 	uint64_t at_us;
+	uint64_t place; /* of the newest, if the key's group is ordered */
 	int16_t priority;
 	bool is_cancelled; /* no run follows */
 	uint32_t note_len;

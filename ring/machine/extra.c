@@ -17,6 +17,7 @@
  *       | since_us u64 | at_us u64 | priority i16 | is_cancelled u8
  *       | note_len u32 | note
  *   81  n_failed, of such a key
+ *   82  the place of its pending submission
  *   96  the name of its group, which is no part of the struct
  *
  * A key that succeeds at its first attempt needs none of this. Its record has
@@ -53,6 +54,7 @@ enum {
 	TAG_BEGAN,
 	TAG_AGAIN = 80,
 	TAG_AGAIN_FAILED,
+	TAG_AGAIN_PLACE,
 };
 
 static size_t length(const char *text)
@@ -441,6 +443,8 @@ void extra_put(struct buf *b, const struct ring_extra *x)
 		if (x->again->n_failed != 0)
 			field_put_number(b, TAG_AGAIN_FAILED,
 					 x->again->n_failed);
+		if (x->again->place != 0)
+			field_put_number(b, TAG_AGAIN_PLACE, x->again->place);
 	}
 	free(list.base);
 }
@@ -557,6 +561,10 @@ static bool get_field(struct bytes_in *in, struct field f, struct ring_key *key)
 		if (x->again != NULL)
 			x->again->n_failed =
 				field_number(in, f, x->again->n_noted);
+		return x->again != NULL;
+	case TAG_AGAIN_PLACE:
+		if (x->again != NULL)
+			x->again->place = field_number(in, f, UINT64_MAX);
 		return x->again != NULL;
 	case TAG_BEGAN:
 		x->began_us = field_number(in, f, UINT64_MAX);

@@ -11,7 +11,10 @@
  * producer of its first submission. What is kept apart takes effect in the change
  * that ends this, whichever that is. So nobody sees the key done or parked in
  * between, and the keys that depend on it go on waiting. n_served and n_failed
- * record these ends for whoever waits for one submission. */
+ * record these ends for whoever waits for one submission.
+ *
+ * In an ordered group, a submission that is kept apart reserves its place when it
+ * is made, so that keys submitted after it cannot overtake its run. */
 #include "ring/machine/machine_impl.h"
 
 #include <assert.h>
@@ -70,6 +73,8 @@ void again_submit(struct machine *k, struct ring_key *key,
 		a->at_us = debounce(k, a, old_us, op->args.at_us);
 	if (op->args.priority != 0)
 		a->priority = op->args.priority;
+	if (k->level >= RING_LEVEL_1_3 && key_is_busy(key))
+		a->place = key_group_keeps_order(k, key) ? ++k->token : 0;
 	text_replace(&a->note, op->note, op->note_len);
 	a->note_len = op->note_len;
 	a->is_cancelled = false;
@@ -137,12 +142,17 @@ enum again_step again_settle(struct machine *k, struct ring_key *key)
 	    key->attempts > 0 && !(key->flags & RING_FLAG_CANCELLED))
 		a->n_failed = a->n_noted;
 	bool is_cancelled = a->is_cancelled;
+	uint64_t place = a->place;
 	bool must_wait = take_effect(k, key);
 
 	if (is_cancelled)
 		return key->state == RING_PARKED ? AGAIN_STAYS : AGAIN_CANCEL;
-	if (!is_over(key))
-		return must_wait ? AGAIN_ADMIT : AGAIN_STAYS;
-	revive(k, key);
-	return AGAIN_ADMIT;
+	if (is_over(key)) {
+		revive(k, key);
+		key->place = place;
+		return AGAIN_ADMIT;
+	}
+	if (place != 0)
+		key->place = least(key->place, place);
+	return must_wait ? AGAIN_ADMIT : AGAIN_STAYS;
 }

@@ -238,6 +238,51 @@ static void test_restart(void)
 	world_end("a command that outlives its daemon is no new run");
 }
 
+static void again_in_group(uint32_t q, const char *name)
+{
+	const struct ring_args args = {.group = {"g", 1}};
+
+	check_int(again_with(q, name, "", args), 0);
+}
+
+/* Submit the keys named by the letters of submitted while "k" runs, and end that
+ * run. They must then start in the order of expected, and in no other. */
+static void check_order(uint32_t q, const char *submitted,
+			enum ring_op_type end, const char *expected)
+{
+	check_int(set_policy(q, RING_POLICY_GROUP_LIMIT, 1), 0);
+	again_in_group(q, "k");
+	step(q, RING_TAKE);
+	for (const char *c = submitted; *c != '\0'; c++)
+		again_in_group(q, named("%c", *c));
+	snapshot();
+	step(q, end);
+	elapse(2 * SECOND_MS);
+	for (const char *c = expected; *c != '\0'; c++) {
+		for (const char *later = c + 1; *later != '\0'; later++)
+			check_int(act(q, RING_TAKE, named("%c", *later)),
+				  -ENOENT);
+		succeed(q, named("%c", *c));
+	}
+}
+
+static void test_group_order(void)
+{
+	uint32_t q = begin();
+
+	check_order(q, "akb", RING_KEEP, "akb");
+	check_order(q, "akb", RING_FINISH, "akb");
+	check_order(q, "akb", RING_PARK, "akb");
+	check_order(q, "kakb", RING_KEEP, "akb");
+	check_order(q, "akb", RING_GIVE, "kab");
+	world_end(
+		"a submission during a run has its place in an ordered group");
+
+	world_begin(RING_LEVEL_1_2, RING_KEEP_S, 1);
+	check_order(make_queue("q"), "akb", RING_KEEP, "abk");
+	world_end("at feature level 4 it goes last, as in 1.2.0");
+}
+
 static void test_open_file(void)
 {
 	const struct ring_op open = {.type = RING_SUBMIT,
@@ -327,6 +372,7 @@ static void run(uint64_t seed)
 	test_attributes();
 	test_cancel();
 	test_restart();
+	test_group_order();
 	test_open_file();
 	test_refusals();
 	test_memory();
