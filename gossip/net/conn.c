@@ -549,6 +549,8 @@ static void on_connected(uv_connect_t *req, int status)
 		return;
 	}
 	c->n->stats.n_streams_out++;
+	if (c->kind->on_connect != NULL)
+		c->kind->on_connect(c);
 	if (!c->is_timed)
 		net_conn_wait(c, c->n->limits.proof_ms);
 	net_conn_pump(c);

@@ -9,7 +9,7 @@
  *	the called side has closed, and goes over a new connection
  *	net_close(): the same when the queue is empty
  *
- *	no answer to the first packet: it calls once more, and keeps the queue
+ *	no answer to the first packet: backup connections race with it
  *	no answer, another member than expected, or refused: the queue is lost,
  *	  and so are new messages during a pause of 100 ms, which doubles
  *	the connection breaks: the queue is lost; the next message opens a new
@@ -29,9 +29,10 @@
 
 #define LIVED_MS 1000
 
-/* TCP repeats a lost SYN only after a second, which is most of a lease. So the
- * first call gets this part of connect_ms; the second has time for a distant peer. */
-#define FIRST_CALL_PART 5
+/* TCP repeats a lost SYN only after a second, which is most of a lease. So while a
+ * connection is pending, a new backup is tried this many times within connect_ms.
+ * The first one stays open, since the peer may just be distant. */
+#define N_BACKUPS 5
 
 struct message {
 	struct message *next;
@@ -50,8 +51,9 @@ struct net_link {
 	size_t at;     /* bytes of the first message that were sent */
 	size_t queued; /* bytes, as counted by cost() */
 	uint64_t failed_ms;
-	unsigned pause_ms; /* begins at failed_ms */
-	bool is_redial;	   /* the connection is a second call */
+	unsigned pause_ms;	 /* begins at failed_ms */
+	struct net_conn *backup; /* races with conn while that is pending */
+	unsigned n_backups;	 /* that were tried for conn */
 };
 
 /* Get how much of the queue's limit a message uses. Even an empty one
@@ -87,17 +89,16 @@ static bool is_paused(const struct net_link *l)
 	return uv_now(l->n->config.loop) < l->failed_ms + l->pause_ms;
 }
 
-static void dial(struct net_link *l, bool is_redial)
+/* Open the connection or the backup of l, whichever slot points to. */
+static void dial(struct net_link *l, struct net_conn **slot)
 {
 	struct net *n = l->n;
 	struct net_conn *c = net_conn_create(n, &net_link_kind);
 
 	c->peer = l->to;
 	c->link = l;
-	l->conn = c;
-	l->is_redial = is_redial;
-	net_conn_wait(c,
-		      n->limits.connect_ms / (is_redial ? 1 : FIRST_CALL_PART));
+	*slot = c;
+	net_conn_wait(l->conn, n->limits.connect_ms / N_BACKUPS);
 	net_conn_call(c, n->config.seal,
 		      gossip_id_is_zero(&l->expect) ? NULL : &l->expect);
 	if (l->lane == GOSSIP_URGENT)
@@ -106,7 +107,19 @@ static void dial(struct net_link *l, bool is_redial)
 
 static void call(struct net_link *l)
 {
-	dial(l, false);
+	l->n_backups = 0;
+	dial(l, &l->conn);
+}
+
+static void abandon_backup(struct net_link *l)
+{
+	struct net_conn *c = l->backup;
+
+	if (c == NULL)
+		return;
+	l->backup = NULL;
+	c->link = NULL;
+	net_conn_close(c, -ECANCELED);
 }
 
 static uint64_t hash_address(const struct gossip_addr *addr)
@@ -129,6 +142,17 @@ static void tell(const struct net_link *l, bool works)
 
 	if (config->on_stream != NULL && !l->n->is_closing)
 		config->on_stream(config->data, &l->to, works);
+}
+
+static void link_on_connect(struct net_conn *c)
+{
+	struct net_link *l = c->link;
+
+	if (c == l->backup) {
+		l->backup = l->conn;
+		l->conn = c;
+	}
+	abandon_backup(l);
 }
 
 static void link_on_proof(struct net_conn *c)
@@ -182,9 +206,16 @@ static void link_on_flushed(struct net_conn *c)
 
 static void link_on_time(struct net_conn *c)
 {
+	struct net_link *l = c->link;
+
 	if (c->has_said_last) {
 		net_conn_close(c, 0);
-	} else if (!c->has_proof || c->link->first != NULL) {
+	} else if (!c->is_connected && l->n_backups < N_BACKUPS &&
+		   !l->n->is_closing) {
+		abandon_backup(l);
+		l->n_backups++;
+		dial(l, &l->backup);
+	} else if (!c->has_proof || l->first != NULL) {
 		net_conn_close(c, -ETIMEDOUT);
 	} else {
 		say_last(c);
@@ -207,7 +238,8 @@ static void link_on_last(struct net_conn *c)
 
 static void link_on_closing(struct net_conn *c)
 {
-	(void)c;
+	if (c->link != NULL)
+		abandon_backup(c->link);
 }
 
 static void pause_after(struct net_link *l, const struct net_conn *c)
@@ -235,12 +267,9 @@ static void link_on_end(struct net_conn *c)
 {
 	struct net_link *l = c->link;
 
-	l->conn = NULL;
-	if (c->rc == -ETIMEDOUT && !c->is_connected && !l->is_redial &&
-	    !l->n->is_closing) {
-		dial(l, true);
+	if (l == NULL)
 		return;
-	}
+	l->conn = NULL;
 	if (c->rc == 0 && l->first != NULL && !l->n->is_closing) {
 		l->at = 0;
 		call(l);
@@ -260,6 +289,7 @@ static void link_on_end(struct net_conn *c)
 const struct net_kind net_link_kind = {
 	.name = "to",
 	.is_caller = true,
+	.on_connect = link_on_connect,
 	.on_proof = link_on_proof,
 	.on_message = link_on_message,
 	.on_last = link_on_last,
@@ -288,7 +318,7 @@ void net_link_heard(struct net *n, const struct gossip_addr *addr)
 
 void net_link_leave(struct net_conn *c)
 {
-	if (!c->has_proof && c->link->first == NULL)
+	if (c->link == NULL || (!c->has_proof && c->link->first == NULL))
 		net_conn_close(c, 0);
 	else
 		net_conn_pump(c);

@@ -60,6 +60,8 @@ struct net_conn;
 struct net_kind {
 	const char *name; /* for logs */
 	bool is_caller;
+	/* A caller's TCP connection is established. May be NULL. */
+	void (*on_connect)(struct net_conn *c);
 	void (*on_proof)(struct net_conn *c);
 	/* Return 0, or a negative errno to close the connection. */
 	int (*on_message)(struct net_conn *c, const struct net_message *m);
@@ -124,7 +126,7 @@ struct net_conn {
 	enum seal_reason reason;
 	struct net_from from; /* valid once it has proved itself */
 	union {
-		struct net_link *link;
+		struct net_link *link; /* NULL: abandoned */
 		struct net_ask *ask;
 		struct gossip_line *line; /* NULL: hung up */
 	};

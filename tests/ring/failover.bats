@@ -115,15 +115,7 @@ begin_cluster() { # ARG...
 	at_peace
 }
 
-has_stream() { # FROM TO
-	[ -n "$(on "$1" ss -Htn state established dst "$(addr "$2")")" ]
-}
-
-# New followers connect to each other at the next heartbeat. Packets that are lost
-# then can cost a second.
 slow_link() {
-	wait_for 10 has_stream 2 3
-	wait_for 10 has_stream 3 2
 	wire delay 20000 0
 	wire loss 20
 }

@@ -3,6 +3,8 @@
  * and closing at any moment. net_hostile_test.c has the strangers. */
 #include "tests/unit/net/net_rig.h"
 
+#include <linux/filter.h>
+
 #define MIB ((size_t)1 << 20)
 
 static struct node *node_as(unsigned id, enum seal_mode mode, bool is_ipv6)
@@ -320,6 +322,38 @@ static void test_lost_syn(void)
 	node_close(a);
 	node_close(b);
 	ok("after a lost SYN a link calls again, and keeps its queue");
+}
+
+/* A socket filter drops the SYNs of the first three connections. */
+static void test_lost_syns(void)
+{
+	struct sock_filter drop = BPF_STMT(BPF_RET | BPF_K, 0);
+	const struct sock_fprog filter = {1, &drop};
+	struct node *a = node_new(1), *b = node_new(2);
+
+	a->n->limits.connect_ms = 500;
+	check_int(setsockopt(b->n->tcp_fd, SOL_SOCKET, SO_ATTACH_FILTER,
+			     &filter, sizeof(filter)),
+		  0);
+	check_int(net_send(a->n, &b->addr, NULL, GOSSIP_URGENT, NET_LAYER, "x",
+			   1),
+		  0);
+	for (int i = 0; i < 2; i++) {
+		uint64_t newest_ms = a->n->conns->since_ms;
+
+		await(a->n_streams_failed > 0 ||
+		      a->n->conns->since_ms > newest_ms);
+		check_int(a->n_streams_failed, 0);
+	}
+	check_int(setsockopt(b->n->tcp_fd, SOL_SOCKET, SO_DETACH_FILTER,
+			     &(int){0}, sizeof(int)),
+		  0);
+	await(b->n_messages + a->n_streams_failed > 0);
+	check_int(a->n_streams_failed, 0);
+	check(a->n->conns->next == NULL, "only one connection is left");
+	node_close(a);
+	node_close(b);
+	ok("a link keeps trying after several lost SYNs");
 }
 
 static void test_pause(void)
@@ -707,6 +741,7 @@ int main(void)
 	test_send_fails();
 	test_try();
 	test_lost_syn();
+	test_lost_syns();
 	test_pause();
 	test_expect();
 	test_not_taken();
