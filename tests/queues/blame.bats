@@ -186,8 +186,6 @@ attempts_of() { # FILE
 @test "a command that outlives its daemon is one attempt, which began when it did, even if it is cancelled" {
 	attempts() { getfattr --only-values -n user.ring.history "$M/queues/q/keys/k" | cut -f1,3 | grep -v '^0'; }
 	batch_node --restart-grace 60s
-	# The log's clock stands still during the restart, and has no times before its zero.
-	pause 10
 	ringfs submit -Q q k
 	start w work -Q q -- sh -c 'trap "read -r _ <never; exit 1" TERM; echo >>ran; sleep 100 & wait'
 	wait_for 10 ran 1
@@ -196,11 +194,9 @@ attempts_of() { # FILE
 	start_node a --restart-grace 60s
 	wait_for 20 holds a 1
 	attempts | cmp before -
-	pause 0.2
 	start c cancel -Q q k
 	wait_for 10 test -e "$M/queues/q/release/k"
-	# That time is computed from two clocks now, and may be off by a moment.
-	attempts | paste before - | awk '{ d = $4 - $2 } END { exit NR != 1 || $3 != 1 || d * d > 0.01 }'
+	attempts | cmp before -
 	echo >never
 	ends c 0
 	ran 1
