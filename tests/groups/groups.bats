@@ -123,3 +123,14 @@ waits_for() { # KEY
 	start_node a --restore "$BATS_TEST_TMPDIR/saved"
 	wait_for 20 is_as_before
 }
+
+@test "a key that is submitted again while it runs is not overtaken in its group" {
+	groups_node again=1
+	ringfs submit -Q q --group ann --note 1 update
+	mv "$Q/recover/update" "$Q/owned/"
+	ringfs submit -Q q --group ann --note 2 update
+	ringfs submit -Q q --group ann --note 3 delete
+	rm "$Q/owned/update"
+	run -0 ringfs work -Q q --once -- sh -c 'echo "$0:$(cat)"'
+	printf '%s\n' update:2 delete:3 | output_is
+}

@@ -6,6 +6,7 @@
  * - no key that is ready comes before it, unless it was taken by name;
  * - its queue is not paused, and is below its limit and its rate;
  * - so is its group; with a limit of 1, no key keeps a place before it;
+ *   a submission during a run has its place from when it was made;
  * - no other group has waited for its turn since the last start of this one;
  * - its time has come, by the clock of a leader;
  * - all that it waits for have succeeded.
@@ -519,6 +520,25 @@ static void on_ready(struct job *job, bool is_new)
 	}
 }
 
+static void on_resubmitted(struct job *job)
+{
+	bool reserves = (is_running(job) || job->is_restarting) &&
+			is_ordered(job) &&
+			machine_level(model.machine) >= RING_LEVEL_1_3;
+
+	job->again.place = reserves ? model.request_place : 0;
+}
+
+/* The run has ended, and the key is ready for a submission that came meanwhile. If
+ * that run has not succeeded, the key may keep its earlier place. */
+static void take_reserved_place(struct job *job)
+{
+	job->last_place = job->again.place;
+	if (is_asked(job, RING_KEEP) || is_asked(job, RING_FINISH) ||
+	    job->first_place > job->last_place)
+		job->first_place = job->last_place;
+}
+
 static void on_removed(struct job *job)
 {
 	if (job->state == RING_DONE || !job->is_acknowledged)
@@ -623,6 +643,10 @@ void model_on_key(const struct ring_key *key, bool is_removed)
 		 !is_ready(job))
 		on_ready(job, is_new);
 	take_over(job, key, is_removed);
+	if (job->again.place != 0 && is_ready(job))
+		take_reserved_place(job);
+	if (!is_running(job) && !job->is_restarting)
+		job->again.place = 0;
 	if (was_listed && !is_unfinished(job))
 		unlist(job);
 	else if (!was_listed && is_unfinished(job))
@@ -669,6 +693,8 @@ void model_on_request(const struct machine_origin *origin)
 	model.intent = a != NULL ? &a->intent : NULL;
 	if (a != NULL && a->intent.job != NULL)
 		again_on_request(&a->intent);
+	if (a != NULL && a->intent.job != NULL && a->intent.args.is_again)
+		on_resubmitted(a->intent.job);
 	if (a == NULL || a->intent.type != RING_SET_POLICY)
 		return;
 	struct model_queue *q = queue_of(a->intent.args.queue);

@@ -32,6 +32,8 @@ struct job_again {
 	unsigned n_served;     /* before its last successful one */
 	unsigned n_unanswered; /* these may still come into the log */
 	uint32_t newest, note; /* of the last submission, and of the key */
+	uint64_t
+		place; /* of one that waits for the run to end, in an ordered group */
 	bool needs_attempt, needs_command; /* with the newest note */
 	bool is_debounced;		   /* one of them has had a time */
 	bool is_closed;			   /* no more are made */
