@@ -32,12 +32,13 @@ struct ring_queue {
 	uint64_t made_us;
 	uint64_t policy[RING_N_POLICIES];
 
-	uint32_t n_keys;     /* unfinished ones, in whatever state */
-	uint32_t n_waiting;  /* for a worker only */
-	uint32_t n_once;     /* of those, the ones that only `once` takes */
-	uint32_t n_delayed;  /* for a time, or the end of a back-off */
-	uint32_t n_retrying; /* of the delayed ones, those in a back-off */
-	uint32_t n_blocked;  /* for other keys */
+	uint32_t n_keys;       /* unfinished ones, in whatever state */
+	uint32_t n_waiting;    /* for a worker only */
+	uint32_t n_once;       /* of those, the ones that only `once` takes */
+	uint32_t n_delayed;    /* for a time, or the end of a back-off */
+	uint32_t n_retrying;   /* of the delayed ones, those in a back-off */
+	uint32_t n_blocked;    /* for other keys */
+	uint32_t n_restarting; /* of those, see ring_is_restarting() */
 	uint32_t n_running, n_parked, n_done;
 	uint32_t n_failing; /* see ring_key_is_failing() */
 	uint32_t n_idle;    /* workers that wait; with n_running, all workers */
@@ -184,6 +185,22 @@ static inline bool ring_key_is_discarded(const struct ring_key *key)
 	return !ring_key_is_running(key) && key->state != RING_DONE &&
 	       (key->state != RING_OFFERED || key->queue != RING_TOP ||
 		key->submitting);
+}
+
+/* Is key reserved for a command that may have survived a restart of the daemon of
+ * the node key->from? The log has such a key as delayed, or at the top level as
+ * offered, until its worker takes it back or a few seconds have passed. */
+bool ring_is_restarting(const struct ring *r, const struct ring_key *key);
+
+/* Count such keys of a node, in all queues except the top level. */
+uint32_t ring_n_restarting(const struct ring *r, uint32_t node);
+
+/* May a command be running for key? Reports ask this. ring_key_is_running() tells
+ * only whether a node holds the key, and so may change it. */
+static inline bool ring_counts_as_running(const struct ring *r,
+					  const struct ring_key *key)
+{
+	return ring_key_is_running(key) || ring_is_restarting(r, key);
 }
 
 /* ---- What a key waits for ---- */

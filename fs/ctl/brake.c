@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "gossip/base/mem.h"
+#include "ring/queues.h"
 
 /* If enough keys are parked, the batch halts within this time. If it does not,
  * they are not of that batch, and must not hold it up for ever. */
@@ -32,13 +33,14 @@ void brake_add(struct brake *b, uint64_t id)
 }
 
 /* A key that runs may not have its failure in the log yet. */
-static bool is_failing(const struct ring_key *key, bool counts_parked)
+static bool is_failing(const struct ring *ring, const struct ring_key *key,
+		       bool counts_parked)
 {
 	if (key == NULL || key->state == RING_DONE)
 		return false;
 	if (key->state == RING_PARKED)
 		return counts_parked;
-	return ring_key_is_running(key) || key->attempts > 0;
+	return ring_counts_as_running(ring, key) || key->attempts > 0;
 }
 
 void brake_review(struct brake *b, const struct ring *ring, uint64_t now_ms)
@@ -50,7 +52,8 @@ void brake_review(struct brake *b, const struct ring *ring, uint64_t now_ms)
 	for (size_t i = 0; i < b->n; i++) {
 		const struct ring_key *key = ring_find_id(ring, b->keys[i].id);
 
-		if (!b->keys[i].is_asked && !is_failing(key, counts_parked))
+		if (!b->keys[i].is_asked &&
+		    !is_failing(ring, key, counts_parked))
 			continue;
 		b->keys[n++] = b->keys[i];
 		n_parked += key != NULL && key->state == RING_PARKED;

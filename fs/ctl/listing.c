@@ -55,8 +55,10 @@ static struct listing *listings; /* a process has one tree */
 
 /* ---- The order ---- */
 
-static enum state state_of(const struct ring_key *key)
+static enum state state_of(const struct ring *r, const struct ring_key *key)
 {
+	if (ring_is_restarting(r, key))
+		return STATE_RUNNING;
 	switch (key->state) {
 	case RING_OFFERED:
 		return key->submitting ? STATE_SUBMITTING : STATE_WAITING;
@@ -76,7 +78,7 @@ static enum state state_of(const struct ring_key *key)
 /* Keys of equal rank go by their ids, which is the order of submission. */
 static uint64_t rank_of(const struct ring *r, const struct ring_key *key)
 {
-	enum state state = state_of(key);
+	enum state state = state_of(r, key);
 	uint64_t turn = 0;
 	uint64_t time = key->since_us / 1000;
 
@@ -98,7 +100,7 @@ static uint64_t rank_in_group(const struct ring *r, const struct ring_key *key)
 {
 	const struct ring_key *ahead;
 
-	if (key->group != NULL && state_of(key) == STATE_WAITING &&
+	if (key->group != NULL && state_of(r, key) == STATE_WAITING &&
 	    ring_key_hold(r, key, &ahead) == RING_HOLD_ORDER &&
 	    ahead->state == RING_DELAYED)
 		return rank_of(r, ahead) + 1;
@@ -126,7 +128,7 @@ static const struct ring_key *find(const struct listing *l, uint64_t id)
 	const struct ring *r = l->stream->tree->ring;
 	const struct ring_key *key = ring_find_id(r, id);
 
-	if (key == NULL || (l->states & 1U << state_of(key)) == 0)
+	if (key == NULL || (l->states & 1U << state_of(r, key)) == 0)
 		return NULL;
 	return ring_shows(r, key,
 			  key->state == RING_DONE ? RING_VIEW_DONE
@@ -162,7 +164,7 @@ static void add_details(const struct tree *t, const struct ring_key *key,
 	uint32_t node = key->holder != RING_NONE ? key->holder : key->from;
 	struct ring_verdict v = ring_key_verdict(key);
 
-	record_add_string(out, "state", state_names[state_of(key)]);
+	record_add_string(out, "state", state_names[state_of(t->ring, key)]);
 	record_add_string(out, "result", ring_result_name(v.result));
 	if (v.cause != RING_CAUSE_NONE)
 		record_add_string(out, "cause", ring_cause_name(v.cause));

@@ -108,6 +108,20 @@ static void put_event(const struct tree *t, const struct ring_attempt *a,
 	put_field(out, a->why, '\n');
 }
 
+/* A restarting key of a queue is shown as still held: only its worker can take it. */
+static enum ring_state shown_state(const struct tree *t,
+				   const struct ring_key *key)
+{
+	if (key->state != RING_DELAYED || !ring_is_restarting(t->ring, key))
+		return key->state;
+	return key->flags & RING_FLAG_CANCELLED ? RING_RELEASING : RING_HELD;
+}
+
+static uint32_t shown_holder(const struct tree *t, const struct ring_key *key)
+{
+	return ring_is_restarting(t->ring, key) ? key->from : key->holder;
+}
+
 static bool put_history(const struct tree *t, const struct ring_key *key,
 			struct text *out)
 {
@@ -116,16 +130,23 @@ static bool put_history(const struct tree *t, const struct ring_key *key,
 	const struct ring_attempt made = {.began_us = key->claimed_us,
 					  .ended_us = key->claimed_us,
 					  .node = key->claimer};
-	const struct ring_attempt running = {
-		.began_us = ring_began_us(t->ring, key),
-		.number = ring_key_attempt(key),
-		.node = key->holder};
+	struct ring_attempt running = {.began_us = ring_began_us(t->ring, key),
+				       .number = ring_key_attempt(key),
+				       .node = key->holder};
 
+	/* The log has ended that attempt, but its command may go on. */
+	bool goes_on = ring_is_restarting(t->ring, key) && n > 0 &&
+		       events[n - 1].outcome == RING_OUTCOME_STOPPED;
+
+	if (goes_on) {
+		running = events[--n];
+		running.ended_us = 0;
+	}
 	put_event(t, &made, "submitted", out);
 	for (size_t i = 0; i < n; i++)
 		put_event(t, &events[i], ring_outcome_name(events[i].outcome),
 			  out);
-	if (ring_key_is_running(key))
+	if (ring_key_is_running(key) || goes_on)
 		put_event(t, &running, "running", out);
 	return true;
 }
@@ -154,7 +175,7 @@ static bool put(struct tree *t, const struct ring_key *key,
 	case ATTRIBUTE_TOKEN:
 		return put_number(out, key->token);
 	case ATTRIBUTE_HOLDER:
-		return put_string(out, tree_node_name(t, key->holder));
+		return put_string(out, tree_node_name(t, shown_holder(t, key)));
 	case ATTRIBUTE_HEIR:
 		return put_string(
 			out, tree_node_name(
@@ -162,9 +183,10 @@ static bool put(struct tree *t, const struct ring_key *key,
 	case ATTRIBUTE_VNODE:
 		return put_number(out, key->vnode);
 	case ATTRIBUTE_STATE:
-		return put_string(out, ring_is_let_go(key)
-					       ? "leaving"
-					       : ring_state_name(key->state));
+		return put_string(
+			out, ring_is_let_go(key)
+				     ? "leaving"
+				     : ring_state_name(shown_state(t, key)));
 	case ATTRIBUTE_REASON:
 		return put_string(out, ring_reason_name(key->reason));
 	case ATTRIBUTE_FROM:
@@ -198,6 +220,8 @@ static bool put(struct tree *t, const struct ring_key *key,
 	case ATTRIBUTE_READY:
 		return key->state == RING_DELAYED &&
 		       put_time(out, "", ring_ready_us(t->ring, key));
+	case ATTRIBUTE_RESTARTING:
+		return ring_is_restarting(t->ring, key) && put_number(out, 1);
 	case ATTRIBUTE_CANCELLED:
 		return key->flags & RING_FLAG_CANCELLED && put_number(out, 1);
 	case ATTRIBUTE_RESULT:

@@ -356,7 +356,8 @@ static void add_slot(struct read *r, const struct output_query *q,
 				: OUTPUT_NO_ATTEMPT;
 	if (node == RING_NONE)
 		return;
-	slot->is_running = is_running(key, attempt);
+	slot->is_running = attempt == output_latest(key) &&
+			   ring_counts_as_running(r->call->tree->ring, key);
 	slot->part = part_for(r, node);
 	output_put_query(&slot->part->queries,
 			 &(struct output_query){.name = slot->name,

@@ -280,7 +280,7 @@ static const struct ring_key *find_running(const struct ring *r,
 	for (int i = 0; run != NULL && i < LOOK_MAX; i++, run = run->next) {
 		const struct ring_key *key = ring_find_id(r, run->id);
 
-		if (key != NULL && ring_key_is_running(key))
+		if (key != NULL && ring_counts_as_running(r, key))
 			running = key;
 	}
 	return running;

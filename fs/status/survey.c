@@ -13,13 +13,18 @@
 
 /* ---- Counts ---- */
 
+static uint32_t running_in(const struct ring_queue *q)
+{
+	return q->n_running + q->n_restarting;
+}
+
 static struct facts_counts counts_of(const struct ring_queue *q)
 {
 	return (struct facts_counts){.keys = q->n_keys,
 				     .waiting = q->n_waiting,
-				     .delayed = q->n_delayed,
+				     .delayed = q->n_delayed - q->n_restarting,
 				     .blocked = q->n_blocked,
-				     .running = q->n_running,
+				     .running = running_in(q),
 				     .parked = q->n_parked,
 				     .done = q->n_done};
 }
@@ -83,7 +88,8 @@ static void count_by_peer(struct facts *f, const struct ring *r)
 		if (p->node == RING_NONE)
 			continue;
 		ring_jobs(r, p->node, &n);
-		p->n_running = n + count(r, RING_VIEW_OWNED, p->node);
+		p->n_running = n + count(r, RING_VIEW_OWNED, p->node) +
+			       ring_n_restarting(r, p->node);
 	}
 }
 
@@ -97,11 +103,11 @@ static const char *state_of(const struct ring_queue *q)
 		return "closed";
 	if (q->policy[RING_POLICY_PAUSED] != 0)
 		return "paused";
-	if (q->n_waiting > 0 && q->n_running + q->n_idle == 0)
+	if (q->n_waiting > 0 && running_in(q) + q->n_idle == 0)
 		return "no-worker";
-	if (q->n_waiting > 0 && limit != 0 && q->n_running >= limit)
+	if (q->n_waiting > 0 && limit != 0 && running_in(q) >= limit)
 		return "at-limit";
-	if (q->n_waiting + q->n_running > 0)
+	if (q->n_waiting + running_in(q) > 0)
 		return "working";
 	if (q->n_delayed > 0)
 		return "delayed";
@@ -123,7 +129,7 @@ void facts_add_queue(struct facts *f, const struct ring *r,
 		.queue = q,
 		.state = state_of(q),
 		.counts = counts_of(q),
-		.n_workers = (uint64_t)q->n_idle + q->n_running,
+		.n_workers = (uint64_t)q->n_idle + running_in(q),
 		.rate = rates_get(f->rates, q->id, boot_ms()),
 	};
 	if (oldest_us != 0)
@@ -166,7 +172,7 @@ static void fold(struct facts *f, const struct facts_queue *q)
 	sum->bytes += q->queue->bytes;
 	sum->n_succeeded += q->queue->n_succeeded;
 	sum->n_failed += q->queue->n_failed;
-	sum->n_retrying += q->queue->n_retrying;
+	sum->n_retrying += q->queue->n_retrying - q->queue->n_restarting;
 	if (q->queue->last_done_us > sum->last_done_us)
 		sum->last_done_us = q->queue->last_done_us;
 	row->remembers_s = least(row->remembers_s, q->remembers_s);
@@ -266,7 +272,8 @@ static uint64_t last_failed_first(const struct ring *r,
 {
 	bool waits = key->state == RING_OFFERED || key->state == RING_DELAYED;
 
-	return waits && key->attempts > 0 && ring_key_error(key) != NULL
+	return waits && !ring_is_restarting(r, key) && key->attempts > 0 &&
+			       ring_key_error(key) != NULL
 		       ? newest_first(r, key)
 		       : UINT64_MAX;
 }

@@ -193,7 +193,7 @@ static void count(struct machine *k, const struct ring_key *key,
 	if ((was->stage == STAGE_JOBS || was->is_taken) && n < 0)
 		staffing_on_leave(k, q, key);
 	if (was->is_restarting)
-		q->n_restarting += (uint32_t)n;
+		q->pub.n_restarting += (uint32_t)n;
 	if (was->is_failing)
 		q->pub.n_failing += (uint32_t)n;
 	if (was->holder != RING_NONE)

@@ -308,6 +308,10 @@ uint64_t machine_unstaffed_us(const struct machine *k, uint32_t queue,
 			      uint64_t now_us);
 const uint64_t *machine_jobs(const struct machine *k, uint32_t node, size_t *n);
 uint64_t machine_began_us(const struct machine *k, const struct ring_key *key);
+/* See ring_is_restarting() and ring_n_restarting(). now_ms is machine time. */
+bool machine_is_restarting(const struct machine *k, const struct ring_key *key,
+			   uint64_t now_ms);
+uint32_t machine_n_restarting(const struct machine *k, uint32_t node);
 size_t machine_bars(const struct machine *k, uint32_t queue,
 		    struct ring_bar *out, size_t most);
 /* Is node barred at the top level, and no probe is due? */

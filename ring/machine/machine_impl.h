@@ -316,7 +316,8 @@ struct demand {
 struct load {
 	uint32_t node;
 	uint32_t n_held, n_releasing;
-	uint32_t n_resting; /* in their back-off, after they ran there */
+	uint32_t n_resting;    /* in their back-off, after they ran there */
+	uint32_t n_restarting; /* of those, see key_is_restarting() */
 	UT_hash_handle hh;
 };
 
@@ -385,8 +386,7 @@ struct queue {
 	/* Machine time at which a batch was last marked; in its own queue, also
 	 * that of the last change of its work or its workers. */
 	uint64_t active_ms;
-	struct load *loads;    /* by node */
-	uint32_t n_restarting; /* keys; they count for the limit */
+	struct load *loads; /* by node */
 	uint64_t version;
 	bool is_touched; /* it is in machine.touched */
 	UT_hash_handle by_name;

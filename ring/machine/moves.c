@@ -68,6 +68,19 @@ struct plan {
 
 /* ---- One key ---- */
 
+/* At the top level any worker of the node may take the key at once. So it counts
+ * only if the node has a restart grace, without which commands are stopped. */
+bool machine_is_restarting(const struct machine *k, const struct ring_key *key,
+			   uint64_t now_ms)
+{
+	if (key->queue != RING_TOP)
+		return key_is_restarting(key);
+	return key->state == RING_OFFERED && key->reason == RING_RESTART &&
+	       key->holder != RING_NONE && key->holder == key->from &&
+	       node_at(k, key->holder)->grace_ms > 0 &&
+	       now_ms < key->since_ms + RESTART_MS;
+}
+
 static void end_submission(const struct move *m, struct ring_key *key)
 {
 	if (!key->submitting || key->claimer != m->node)
@@ -92,6 +105,15 @@ static bool stays(const struct move *m, uint32_t heir)
 	       (heir == RING_NONE || !node_at(m->k, m->node)->pub.is_draining);
 }
 
+/* May the command of a cancelled key have survived? Then the key is not parked
+ * yet, since a retry would start a second command. */
+static bool may_be_stopping(const struct move *m, const struct ring_key *key)
+{
+	return m->k->level >= RING_LEVEL_1_3 && m->reason == RING_RESTART &&
+	       key->queue != RING_TOP && !(key->flags & RING_FLAG_UNBEGUN) &&
+	       node_at(m->k, m->node)->grace_ms > 0;
+}
+
 /* Pass on a key that the node has worked on: to its heir; or to the node itself
  * if that is back, since it can finish best what it has begun. The first death
  * delays nobody. A key that has failed before has to wait, like all that have
@@ -108,7 +130,7 @@ static void rehome_held(const struct move *m, struct ring_key *key)
 
 	key_begin(k, key, &was);
 	key->backoff_ms = 0;
-	if (key->flags & RING_FLAG_CANCELLED) {
+	if (key->flags & RING_FLAG_CANCELLED && !may_be_stopping(m, key)) {
 		schedule_cancel(k, key, m->token, &ending);
 		schedule_end(k, key, &was, false);
 		return;
@@ -131,6 +153,9 @@ static void rehome_held(const struct move *m, struct ring_key *key)
 	}
 	if (is_dead && fail_is_last(k, key))
 		schedule_park(k, key, m->token);
+	else if (k->level >= RING_LEVEL_1_3 && m->reason == RING_RESTART &&
+		 key->queue != RING_TOP) /* whatever else it has to wait for */
+		key_pass(k, key, RING_DELAYED, RING_NONE);
 	else if (schedule_decides(key))
 		schedule_admit(k, key, m->token);
 	else
@@ -187,6 +212,10 @@ static bool follows(const struct move *m, const struct ring_key *key)
 
 	if (owner == RING_NONE || owner == key->holder ||
 	    key->token == m->token || key->queue != RING_TOP)
+		return false;
+	if (m->k->level >= RING_LEVEL_1_3 &&
+	    machine_is_restarting(m->k, key, m->k->now_ms) &&
+	    !node_at(m->k, key->holder)->pub.is_draining)
 		return false;
 	return key->holder == m->before[key->vnode] ||
 	       (key->holder != RING_NONE &&

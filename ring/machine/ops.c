@@ -372,7 +372,8 @@ static int op_take(struct act *a)
 	schedule_start(a->k, a->key, &user);
 	if (was.is_restarting)
 		history_resume(a->k, a->key);
-	if (has_moved(a)) {
+	if (has_moved(a) ||
+	    (was.is_restarting && a->key->flags & RING_FLAG_CANCELLED)) {
 		history_keep_begin(a->k, a->key);
 		a->key->state = RING_RELEASING;
 	}
@@ -607,7 +608,8 @@ static int op_park(struct act *a)
 }
 
 /* No entry takes a key from a node that works on it (holes 4), so the holder is
- * asked for it. */
+ * asked for it. A restarting key is asked for when its worker takes it back, and is
+ * parked if none does. */
 static int op_cancel(struct act *a)
 {
 	struct ring_key *key = a->key;
@@ -623,7 +625,8 @@ static int op_cancel(struct act *a)
 		history_keep_begin(a->k, key);
 		key->state = RING_RELEASING;
 		key->since_us = a->k->wall_us;
-	} else if (key->state != RING_RELEASING) {
+	} else if (key->state != RING_RELEASING &&
+		   (a->k->level < RING_LEVEL_1_3 || !key_is_restarting(key))) {
 		end_cancelled(a);
 	}
 	schedule_end(a->k, key, &was, false);

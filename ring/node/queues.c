@@ -180,6 +180,17 @@ const uint64_t *ring_jobs(const struct ring *r, uint32_t node, size_t *n)
 	return machine_jobs(r->keys, node, n);
 }
 
+bool ring_is_restarting(const struct ring *r, const struct ring_key *key)
+{
+	return key->reason == RING_RESTART &&
+	       machine_is_restarting(r->keys, key, ring_log_ms(r));
+}
+
+uint32_t ring_n_restarting(const struct ring *r, uint32_t node)
+{
+	return machine_n_restarting(r->keys, node);
+}
+
 uint64_t ring_began_us(const struct ring *r, const struct ring_key *key)
 {
 	return machine_began_us(r->keys, key);

@@ -132,6 +132,27 @@ bool job_is_left(struct loop *l, const struct job *job)
 	return is_among_left(l, job->core.key);
 }
 
+/* A token that is not newer than the job's means that the daemon is behind. */
+bool job_is_forfeit(const struct loop *l, const struct job *job)
+{
+	char *path = work_path(l->keys_dir, "keys", job->core.key);
+	char facts[WORK_FACTS_SIZE];
+	int len = 0;
+	int rc = work_facts_at(path, facts);
+
+	free(path);
+	if (rc < 0 || cli_number_in(facts, "token") <= job->core.token)
+		return false;
+	if (!job_has_fact(facts, "state", "held"))
+		return job_has_fact(facts, "state", "parked");
+	const char *from = cli_fact_in(facts, "from", &len);
+	char *former = xasprintf("%.*s", len, from);
+	bool has_moved = !job_has_fact(facts, "holder", former);
+
+	free(former);
+	return has_moved;
+}
+
 void job_adopt(struct loop *l, struct job *job, struct job *taken)
 {
 	job->lock = taken->lock;

@@ -121,12 +121,15 @@ static void retake(struct loop *l, struct job *job)
 
 	/* It may not be offered yet, or not to this node. */
 	taken->lock = work_take(l->keys_dir, job->core.key, l->is_once);
-	if (taken->lock >= 0 && read_facts(taken) == 0 &&
-	    pool_job_of_life(&l->core, &taken->core) != NULL &&
-	    work_begin(taken->lock) == 0)
-		job_adopt(l, job, taken);
-	else
+	if (taken->lock < 0 || read_facts(taken) != 0 ||
+	    pool_job_of_life(&l->core, &taken->core) == NULL ||
+	    work_begin(taken->lock) != 0) {
 		job_destroy(taken);
+		return;
+	}
+	if (job_has_fact(taken->facts, "cancelled", "1"))
+		pool_look_in(&l->core, 0);
+	job_adopt(l, job, taken);
 }
 
 /* ---- Taking ---- */

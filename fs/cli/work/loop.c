@@ -177,7 +177,10 @@ static void grant(struct driver *d, const struct pool_wish *wish)
 		l->source->put_back(l, job);
 		break;
 	case POOL_WISH_RETAKE:
-		l->source->retake(l, job);
+		if (job_is_forfeit(l, job))
+			TELL(l, job, POOL_ON_LOST);
+		else
+			l->source->retake(l, job);
 		d->has_flushed = true;
 		break;
 	case POOL_WISH_FORGET:

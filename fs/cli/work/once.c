@@ -249,6 +249,17 @@ static void fetch(struct loop *l, uint64_t token)
 	l->look_again = rc == 0;
 }
 
+/* Is the key reserved for a command that may have survived its daemon? */
+static bool is_restarting(const struct loop *l)
+{
+	char *path = work_path(l->keys_dir, "keys", key);
+	uint64_t is = 0;
+
+	work_number(path, "restarting", &is);
+	free(path);
+	return is != 0;
+}
+
 /* The key is not offered here: see where it is. */
 static void look_elsewhere(struct loop *l)
 {
@@ -264,6 +275,9 @@ static void look_elsewhere(struct loop *l)
 		l->has_lost_daemon |= work_is_gone(rc);
 	} else if (strcmp(state.base, "parked") == 0) {
 		end_parked(l, path);
+	} else if (is_restarting(l)) {
+		if (no_wait)
+			end(l, 1);
 	} else if (is_late() && !runs_is_under_way(state.base)) {
 		give_up(l);
 	} else if (is_any && l->queue == NULL &&
@@ -292,7 +306,8 @@ static int list(struct loop *l, char ***names, size_t *n)
 		give_up(l);
 		return 0;
 	}
-	if (!is_late() && work_is_in(dir, "recover", key)) {
+	if (!is_late() && work_is_in(dir, "recover", key) &&
+	    !is_restarting(l)) {
 		*names = xcalloc(1, sizeof(**names));
 		(*names)[(*n)++] = xstrdup(key);
 		return 0;

@@ -253,6 +253,8 @@ int job_is_ours(const struct loop *l, const struct job *job);
 /* Return whether a command that has lost its daemon still works on the key,
  * which must then be left alone. */
 bool job_is_left(struct loop *l, const struct job *job);
+/* Was the key of job parked, or taken by another node, while it had no daemon? */
+bool job_is_forfeit(const struct loop *l, const struct job *job);
 
 /* Run the command, which inherits held, and tell the core. */
 void job_start(struct loop *l, struct job *job, int held);

@@ -85,7 +85,7 @@ bool queue_may_start(const struct machine *k, const struct queue *q)
 
 	return q->pub.policy[RING_POLICY_PAUSED] == 0 &&
 	       q->pub.policy[RING_POLICY_CLOSED] == 0 &&
-	       (limit == 0 || q->pub.n_running + q->n_restarting < limit) &&
+	       (limit == 0 || q->pub.n_running + q->pub.n_restarting < limit) &&
 	       queue_opens_ms(q) <= k->now_ms;
 }
 
@@ -273,9 +273,27 @@ void queue_count_load(struct machine *k, struct queue *q,
 		load->n_releasing += (uint32_t)n;
 	else
 		load->n_held += (uint32_t)n;
+	if (was->is_restarting)
+		load->n_restarting += (uint32_t)n;
 	count_shards(k, q, load->node, (uint32_t)n);
 	if (load_total(load) == 0)
 		load_free(q, load);
+}
+
+uint32_t machine_n_restarting(const struct machine *k, uint32_t node)
+{
+	uint32_t n = 0;
+
+	for (size_t i = 0; i < k->n_queues; i++) {
+		const struct queue *q = k->queues[i];
+		struct load *load = NULL;
+
+		if (q->pub.n_restarting > 0)
+			HASH_FIND(hh, q->loads, &node, sizeof(node), load);
+		if (load != NULL)
+			n += load->n_restarting;
+	}
+	return n;
 }
 
 /* ---- A queue's life ---- */

@@ -197,14 +197,20 @@ static struct ring_key *next_awake(const struct machine *k,
 static void wake(struct machine *k, struct ring_key *key)
 {
 	enum loss loss = LOSS_CANCELLED;
-	const char *failure = depend_failure(k, key, &loss);
+	bool is_cancelled =
+		key_is_restarting(key) && key->flags & RING_FLAG_CANCELLED;
+	const char *failure =
+		is_cancelled ? NULL : depend_failure(k, key, &loss);
 	struct machine_was was;
 
 	key_begin(k, key, &was);
 	key->backoff_ms = 0;
 	if (key->state == RING_PARKED)
 		extra_set_error(k, key, RING_CAUSE_NONE, NULL, 0);
-	if (failure != NULL)
+	if (is_cancelled)
+		schedule_cancel(k, key, ++k->token,
+				&(struct ending){.node = key->from});
+	else if (failure != NULL)
 		park_for(k, key, ++k->token, RING_CAUSE_DEPENDENCY, failure);
 	else
 		schedule_admit(k, key, ++k->token);

@@ -118,7 +118,7 @@ static inline void snapshot(void)
 	free(rest.base);
 }
 
-static inline void restart(void)
+static inline void restart_with_grace(uint32_t grace_ms)
 {
 	w.me.boot++;
 	w.me.seq = w.me.floor = 1;
@@ -128,9 +128,15 @@ static inline void restart(void)
 					    .life = {{(uint8_t)w.me.boot}},
 					    .boot = w.me.boot,
 					    .weight = 100,
+					    .grace_ms = grace_ms,
 					    .name = "n1",
 					    .level = RING_LEVEL});
 	commit();
+}
+
+static inline void restart(void)
+{
+	restart_with_grace(0);
 }
 
 /* The text is valid until the next call. */
