@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/xattr.h>
 
 #include "fs/cli/cli.h"
 #include "fs/cli/ctl.h"
@@ -12,6 +13,8 @@
 #include "fs/text/item.h"
 #include "gossip/base/util.h"
 #include "ring/ring.h"
+
+#define FACTS_SIZE 4096 /* of the attribute user.ring */
 
 static int compare_runs(const void *a, const void *b)
 {
@@ -59,21 +62,32 @@ bool runs_is_under_way(const char *state)
 	       strcmp(state, "leaving") == 0;
 }
 
-/* Get the token of run if it is under way, else 0. */
-static int read_running(const struct runs *runs, const struct run *run,
-			uint64_t *token)
+struct activity {
+	uint64_t token;
+	bool is_under_way;
+	bool was_restarted; /* then its command may be older than its token */
+};
+
+/* All facts are read at once, since the key may be taken at any time. */
+static int read_activity(const struct runs *runs, const struct run *run,
+			 struct activity *a)
 {
 	char *path = xasprintf("%s/keys/%s", runs->keys_dir, run->name);
-	struct text state = {0}, number = {0};
-	int rc = cli_read_xattr(-1, path, "state", &state);
+	char facts[FACTS_SIZE] = "";
+	int rc = getxattr(path, "user.ring", facts, sizeof(facts) - 1) < 0
+			 ? -errno
+			 : 0;
+	int len = 0;
+	const char *word = cli_fact_in(facts, "state", &len);
+	char *state = xasprintf("%.*s", len, word);
 
-	*token = 0;
-	if (rc == 0 && runs_is_under_way(state.base))
-		rc = cli_read_xattr(-1, path, "token", &number);
-	if (rc == 0 && number.len > 0)
-		*token = strtoull(number.base, NULL, 10);
-	text_finish(&state);
-	text_finish(&number);
+	a->token = cli_number_in(facts, "token");
+	a->is_under_way = runs_is_under_way(state) ||
+			  cli_number_in(facts, "restarting") != 0;
+	word = cli_fact_in(facts, "reason", &len);
+	a->was_restarted =
+		len > 0 && strncmp(word, "restart", (size_t)len) == 0;
+	free(state);
 	free(path);
 	return rc == -ENOENT ? 0 : rc;
 }
@@ -86,10 +100,11 @@ int runs_overlap(const char *keys_dir, const char *job, uint64_t token,
 
 	*is_overlapped = false;
 	for (size_t i = 0; i < runs.n && rc == 0; i++) {
-		uint64_t its;
+		struct activity its;
 
-		rc = read_running(&runs, &runs.all[i], &its);
-		*is_overlapped |= its != 0 && its < token;
+		rc = read_activity(&runs, &runs.all[i], &its);
+		*is_overlapped |= its.is_under_way && its.token != token &&
+				  (its.token < token || its.was_restarted);
 	}
 	runs_finish(&runs);
 	return rc;
@@ -146,20 +161,14 @@ int runs_skip(const char *keys_dir, const char *name, uint64_t token)
 	return rc;
 }
 
-/* Get the token of run if it is not under way, else 0. The token is read first, so
- * an operation that names it misses an attempt that starts later. */
+/* Get the token of run if it is not under way, else 0. An operation that names it
+ * misses an attempt that starts later. */
 static uint64_t idle_token(const struct runs *runs, const struct run *run)
 {
-	char *path = xasprintf("%s/keys/%s", runs->keys_dir, run->name);
-	struct text number = {0};
-	uint64_t token = 0, running = 0;
+	struct activity a;
 
-	if (cli_read_xattr(-1, path, "token", &number) == 0 &&
-	    read_running(runs, run, &running) == 0 && running == 0)
-		token = strtoull(number.base, NULL, 10);
-	text_finish(&number);
-	free(path);
-	return token;
+	return read_activity(runs, run, &a) == 0 && !a.is_under_way ? a.token
+								    : 0;
 }
 
 /* Apply a verb of ctl to the runs that are not under way, and whose slots began

@@ -31,7 +31,7 @@ bool runs_is_under_way(const char *state);
 
 /* Find out whether a run is under way that was taken before token. Tokens are in
  * the order of the log, so of two runs that begin together, exactly one sees the
- * other. */
+ * other. A run that was taken back after a restart counts as earlier. */
 int runs_overlap(const char *keys_dir, const char *job, uint64_t token,
 		 bool *is_overlapped);
 
