@@ -42,6 +42,10 @@ void store_batch_finish(struct store_batch *b); /* releases the buffers */
  * 0; -EUCLEAN: damaged, errmsg names file and place; -ENOSPC, ... */
 int store_open(const char *dir, struct store **out, char *errmsg);
 
+/* Return a bit for each file of dir/store that exists. No file disappears by itself
+ * except in store_swap() and store_close(). Thread: any. */
+unsigned store_files(const char *dir);
+
 /* Remove dir/store, if it is there. */
 void store_remove(const char *dir);
 

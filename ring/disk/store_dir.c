@@ -46,6 +46,21 @@ static void name_in(char out[STORE_PATH_SIZE], const char *dir,
 	snprintf(out, STORE_PATH_SIZE, "%s/%s", dir, name);
 }
 
+unsigned store_files(const char *dir)
+{
+	static const char *const names[] = {"store/" STORE_FILE,
+					    "store/" STORE_FILE "-wal"};
+	char path[STORE_PATH_SIZE];
+	unsigned files = 0;
+
+	for (size_t i = 0; i < 2; i++) {
+		name_in(path, dir, names[i]);
+		if (access(path, F_OK) == 0 || errno != ENOENT)
+			files |= 1U << i;
+	}
+	return files;
+}
+
 void store_remove(const char *dir)
 {
 	char store[STORE_PATH_SIZE];

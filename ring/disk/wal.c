@@ -76,6 +76,23 @@ int wal_sync(struct wal *w)
 	return 0;
 }
 
+bool wal_has_lost_segment(struct wal *w)
+{
+	char name[WAL_NAME_SIZE];
+	bool has_lost = false;
+
+	/* A flush must not wait for the store's worker. The next one checks. */
+	if (pthread_mutex_trylock(&w->lock) != 0)
+		return false;
+	for (size_t i = 0; i < w->n_old && !has_lost; i++) {
+		wal_file_name(name, w->old[i].number);
+		has_lost = faccessat(w->dirfd, name, F_OK, 0) != 0 &&
+			   errno == ENOENT;
+	}
+	pthread_mutex_unlock(&w->lock);
+	return has_lost;
+}
+
 /* Complete the batch in w->batch; write_batch() writes it, with one call. */
 static void seal_batch(struct wal *w, uint32_t count)
 {

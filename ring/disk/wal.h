@@ -9,7 +9,8 @@
  * One append is one batch, the unit that a crash may tear. A batch that did not
  * reach the disk complete and was not flushed is cut off: nobody had been told
  * that it was written. Any other damage, even a flipped bit in the last batch,
- * is reported with file and offset, and never repaired.
+ * is reported with file and offset. wal_salvage() drops it if the store has all
+ * entries up to there.
  *
  * An entry replaces everything that earlier batches held at its index and
  * above. That is how a conflicting tail is cut, without a separate call.
@@ -32,6 +33,8 @@
 /* The end of each message about a damaged log or store. The daemon adds the
  * command's options. */
 #define WAL_WAY_OUT "run: ringfs repair"
+
+#define WAL_DAMAGED_DIR "damaged-log" /* beside dir/wal: see wal_salvage() */
 
 struct wal;
 struct witness;
@@ -82,6 +85,19 @@ int wal_open(const struct wal_config *config, bool create, struct wal **out,
  * appending to it. Errors as above. */
 int wal_check(const struct wal_config *config, char *errmsg);
 
+/* What the store knows about the beginning of the log. */
+struct wal_cover {
+	uint64_t index;		   /* it has all entries up to this one */
+	uint64_t only_voter;	   /* raft id; 0 if there are several voters */
+	uint64_t only_voter_since; /* index of that configuration */
+};
+
+/* Drop the beginning of a damaged log that is not open, if that loses nothing. The
+ * old segments are moved to dir/WAL_DAMAGED_DIR.
+ * 0; -EUCLEAN: something would be lost, or there is no damage; -ENOSPC; -EIO ... */
+int wal_salvage(const struct wal_config *config, const struct wal_cover *cover,
+		bool is_dry_run);
+
 /* Read whose log is in dir, from any segment with a sound header. False: there
  * is none. */
 bool wal_owner(const char *dir, struct gossip_id *cluster,
@@ -120,6 +136,9 @@ int wal_restart(struct wal *w, uint64_t first);
 /* Flush what was appended: with one fdatasync, or none if there is nothing to
  * flush. 0 or -EIO, ...: stop. -ENOENT: the log was removed. */
 int wal_sync(struct wal *w);
+
+/* Return whether somebody has deleted a segment before the current one. */
+bool wal_has_lost_segment(struct wal *w);
 
 /* Get the room for appends in the current and the spare segment, in bytes. A
  * batch takes 40 bytes plus 22 per entry, besides the entries' data, rounded up

@@ -285,6 +285,19 @@ enum wal_look wal_look_at(const uint8_t *segment, size_t bytes, size_t offset,
 	return WAL_LOOK_DAMAGED;
 }
 
+bool wal_find_batch(const uint8_t *segment, size_t bytes, size_t *offset,
+		    struct wal_batch *b)
+{
+	for (size_t at = *offset + WAL_ALIGN; at < bytes; at += WAL_ALIGN) {
+		if (head_is_sound(segment + at) &&
+		    wal_look_at(segment, bytes, at, b) == WAL_LOOK_BATCH) {
+			*offset = at;
+			return true;
+		}
+	}
+	return false;
+}
+
 bool wal_was_flushed(const uint8_t *segment, size_t bytes, size_t offset,
 		     uint64_t seq)
 {

@@ -3,8 +3,8 @@
  * calls.
  *
  * wal.c appends, wal_read.c creates a log or reads one back,
- * wal_format.c encodes and decodes, wal_file.c makes the system calls. Private
- * to these four files. */
+ * wal_format.c encodes and decodes, wal_file.c makes the system calls,
+ * wal_salvage.c rewrites a damaged log. Private to these files. */
 #ifndef RING_DISK_WAL_IMPL_H
 #define RING_DISK_WAL_IMPL_H
 
@@ -73,6 +73,9 @@ enum wal_look {
 };
 enum wal_look wal_look_at(const uint8_t *segment, size_t bytes, size_t offset,
 			  struct wal_batch *b);
+/* Find the first sound batch behind *offset, and move *offset there. */
+bool wal_find_batch(const uint8_t *segment, size_t bytes, size_t *offset,
+		    struct wal_batch *b);
 /* Does any batch header from offset on prove that batch seq had been
  * flushed? */
 bool wal_was_flushed(const uint8_t *segment, size_t bytes, size_t offset,
@@ -147,7 +150,16 @@ struct wal_opening {
 	size_t at;	 /* index of the one being read */
 	bool first_seen; /* found->first is known */
 	bool is_check;	 /* nothing may be written */
+
+	/* Only for wal_salvage(), which reads past damage. */
+	const struct wal_cover *cover;
+	bool has_skipped;
+	bool is_last_unknown; /* no entry was read since the damage */
+	bool is_vote_unknown; /* nor a header, with term, vote and generation */
 };
+
+/* wal_salvage.c: replace the log by the entries in o->found. */
+int wal_rewrite(const struct wal_opening *o);
 
 /* wal.c: the offset or the segment has changed. */
 void wal_moved(struct wal *w);

@@ -253,8 +253,9 @@ static bool read_record(struct wal_opening *o, struct image *m,
 		e.term = bytes_u64(r);
 		e.data = bytes_take(r, e.len);
 		if (r->bad || e.index < m->head.first ||
-		    e.index > o->w->last + 1)
+		    (e.index > o->w->last + 1 && !o->is_last_unknown))
 			return false;
+		o->is_last_unknown = false;
 		take_entry(o, e);
 		return true;
 	case WAL_VOTE:
@@ -379,12 +380,64 @@ static void begin_anew(struct wal_opening *o, uint64_t last)
 	}
 }
 
+/* ---- Reading past damage ---- */
+
+/* Continue at the next sound batch of m, without the entries before it.
+ *
+ * The lost batches may have held a vote or a recovery. That cannot matter if this
+ * server was the only voter all the time: a recovery changes the configuration,
+ * and each of its entries has its current term. */
+static bool skip_batches(struct wal_opening *o, struct image *m)
+{
+	const struct wal_cover *c = o->cover;
+	struct wal *w = o->w;
+	struct wal_batch b;
+
+	if (m->closed || !wal_find_batch(m->at, m->bytes, &m->end, &b) ||
+	    b.seq < w->seq)
+		return false;
+	if (c->only_voter != w->server ||
+	    (c->only_voter_since > 1 && c->only_voter_since > w->last))
+		o->is_vote_unknown = true;
+	o->has_skipped = o->is_last_unknown = true;
+	drop_entries(o->found, 0);
+	w->seq = b.seq;
+	return true;
+}
+
+/* Return whether to continue with the next segment after the error rc. */
+static bool skip_segment(struct wal_opening *o, int rc)
+{
+	if (o->cover == NULL || o->at + 1 == o->n ||
+	    (rc != -EUCLEAN && rc != -EIO))
+		return false;
+	o->has_skipped = true;
+	return true;
+}
+
+/* Trust the header h more than what was read before it. Those entries stay only if
+ * no batch is missing but the closing one. */
+static void resume_at_head(struct wal_opening *o, const struct wal_head *h)
+{
+	const struct wal *w = o->w;
+	const bool has_gap = h->seq - w->seq > 1;
+
+	if (has_gap || h->restart || h->last != w->last)
+		drop_entries(o->found, 0);
+	o->has_skipped |= has_gap && o->first_seen;
+	o->first_seen = o->is_last_unknown = o->is_vote_unknown = false;
+}
+
+/* ---- From one segment to the next ---- */
+
 /* Check that m continues what was read so far. */
 static int join_segment(struct wal_opening *o, const struct image *m)
 {
 	struct wal *w = o->w;
 	const struct wal_head *h = &m->head;
 
+	if (o->cover != NULL)
+		resume_at_head(o, h);
 	if (!o->first_seen) {
 		o->first_seen = true;
 		w->server = h->server;
@@ -474,7 +527,10 @@ static int read_next(struct wal_opening *o, struct image *m)
 				      .bytes = m->bytes,
 				      .lowest = UINT64_MAX};
 	w->bytes += m->bytes;
-	return scan_segment(o, m);
+	do
+		rc = scan_segment(o, m);
+	while (rc == -EUCLEAN && o->cover != NULL && skip_batches(o, m));
+	return rc;
 }
 
 /* Read all segments, and prepare the last one for appends. */
@@ -482,13 +538,13 @@ static int wal_read(struct wal_opening *o)
 {
 	struct wal *w = o->w;
 	struct image m;
-	int rc = check_sequence(o);
+	int rc = o->cover == NULL ? check_sequence(o) : 0;
 
 	if (rc != 0)
 		return rc;
 	for (;; o->at++) {
 		rc = read_next(o, &m);
-		if (rc != 0 || !m.closed)
+		if (rc != 0 ? !skip_segment(o, rc) : !m.closed)
 			break;
 		w->old = xrealloc(w->old, (w->n_old + 1) * sizeof(*w->old));
 		w->old[w->n_old++] = w->now;
@@ -635,6 +691,50 @@ int wal_check(const struct wal_config *config, char *errmsg)
 		if (again > first)
 			return 0;
 	}
+	return rc;
+}
+
+/* Return whether the store and the entries that were found are the whole log. */
+static bool is_covered(const struct wal_opening *o)
+{
+	const uint64_t last = o->w->last;
+
+	return !o->is_last_unknown && !o->is_vote_unknown &&
+	       last - o->found->n_entries <= o->cover->index &&
+	       o->cover->index <= last;
+}
+
+/* An only voter may have lost its vote for itself: see skip_batches(). */
+static void restore_vote(struct wal *w, const struct wal_found *f)
+{
+	if (f->n_entries > 0 && f->entry[f->n_entries - 1].term > w->term) {
+		w->term = f->entry[f->n_entries - 1].term;
+		w->vote = w->server;
+	}
+}
+
+int wal_salvage(const struct wal_config *config, const struct wal_cover *cover,
+		bool is_dry_run)
+{
+	char errmsg[RING_ERRMSG_SIZE];
+	struct wal_found found = {0};
+	struct wal_opening o = {.w = make_wal(config),
+				.config = config,
+				.errmsg = errmsg,
+				.found = &found,
+				.is_check = true,
+				.cover = cover};
+	int rc = open_log(&o, config, false);
+
+	if (rc != 0 || !o.has_skipped || !is_covered(&o)) {
+		rc = -EUCLEAN;
+	} else if (!is_dry_run) {
+		restore_vote(o.w, &found);
+		rc = wal_rewrite(&o);
+	}
+	free(o.number);
+	wal_close(o.w);
+	wal_found_finish(&found);
 	return rc;
 }
 

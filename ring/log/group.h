@@ -275,6 +275,10 @@ struct group_log {
 	size_t n_servers;
 };
 
+/* Drop the damaged beginning of the log if the store has its entries, as group_open
+ * does. config needs dir, cluster and node. Errors as in wal_salvage. */
+int group_salvage(const struct group_config *config, bool is_dry_run);
+
 /* Open and load log and store as group_open does, and apply what the log has
  * behind the store, committed or not. config needs dir, cluster, node and the
  * callbacks for the machine. Changes nothing that a start would not change. The

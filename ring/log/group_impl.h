@@ -27,6 +27,7 @@
 #ifndef RING_LOG_GROUP_IMPL_H
 #define RING_LOG_GROUP_IMPL_H
 
+#include <pthread.h>
 #include <raft.h>
 #include <stdatomic.h>
 
@@ -68,7 +69,11 @@
 #define SNAPSHOT_ENTRIES 8192
 #define SNAPSHOT_BYTES	 (2u << 20)
 #define TRAILING_ENTRIES 1024
-#define TRAILING_BYTES	 (4u << 20)
+
+/* The result of a flush if the store was deleted. For the log it is -ENOENT. */
+#define GROUP_STORE_REMOVED (-EIDRM)
+
+#define TRAILING_BYTES (4u << 20)
 
 /* So much of the disk is kept free for changes that make keys end: a new
  * segment of the log for them, and the next snapshots, which then free room.
@@ -265,6 +270,10 @@ struct group {
 	bool stalled; /* mute until the log's disk answers (rule 16) */
 	uint64_t n_entries, bytes_appended;
 	atomic_uint_fast64_t n_syncs; /* written by the log's worker */
+	/* The store_files() that must exist. The store's worker holds the lock while
+	 * it removes files, and then resets the set. */
+	pthread_mutex_t store_files_lock;
+	unsigned store_files;
 	char errmsg[RING_ERRMSG_SIZE];
 };
 

@@ -424,7 +424,12 @@ static int swap_work(struct disk_job *job)
 	i->machine = g->copy_machine;
 	g->copy_machine = NULL;
 	g->copy = NULL;
-	return store_swap(g->store, g->dir, copy);
+	pthread_mutex_lock(&g->store_files_lock);
+	int rc = store_swap(g->store, g->dir, copy);
+
+	g->store_files = store_files(g->dir);
+	pthread_mutex_unlock(&g->store_files_lock);
+	return rc;
 }
 
 static int restart_once(struct disk_job *job)

@@ -191,6 +191,19 @@ static int peek_log(const struct group *g,
 	return 0;
 }
 
+/* SQLite keeps writing to a file that was deleted, but no start would find it. */
+static bool has_lost_store(struct group *g)
+{
+	if (pthread_mutex_trylock(&g->store_files_lock) != 0)
+		return false;
+	const unsigned files = store_files(g->dir);
+	const bool has_lost = (g->store_files & ~files) != 0;
+
+	g->store_files |= files;
+	pthread_mutex_unlock(&g->store_files_lock);
+	return has_lost;
+}
+
 static int flush_log(void *data)
 {
 	struct group *g = data;
@@ -198,7 +211,11 @@ static int flush_log(void *data)
 	if (g->wal == NULL) /* closed, and flushed by that */
 		return 0;
 	g->n_syncs++;
-	return wal_sync(g->wal);
+	int rc = wal_sync(g->wal);
+
+	if (rc == 0 && wal_has_lost_segment(g->wal))
+		rc = -ENOENT;
+	return rc == 0 && has_lost_store(g) ? GROUP_STORE_REMOVED : rc;
 }
 
 static void start_workers(struct group *g)
@@ -214,6 +231,7 @@ static void start_workers(struct group *g)
 				    .wake_data = g->config.data,
 				    .inline_jobs = g->config.inline_jobs};
 
+	g->store_files = store_files(g->dir);
 	g->log_disk = disk_create(&log);
 	g->store_disk = disk_create(&store);
 	/* A worker that hangs in a dead disk survives SIGKILL, and keeps
@@ -231,7 +249,10 @@ static int close_store_work(struct disk_job *job)
 	struct group *g = ((struct close_job *)job)->g;
 
 	group_install_discard(g);
+	pthread_mutex_lock(&g->store_files_lock);
 	store_close(g->store);
+	g->store_files = 0;
+	pthread_mutex_unlock(&g->store_files_lock);
 	g->store = NULL;
 	return 0;
 }
@@ -289,6 +310,7 @@ static void release(struct group *g)
 	store_close(g->copy);
 	store_close(g->store);
 	wal_close(g->wal);
+	pthread_mutex_destroy(&g->store_files_lock);
 	free(g->dir);
 	free(g);
 }
@@ -330,6 +352,7 @@ static struct group *group_create(const struct group_config *config)
 		g->config.snapshot_entries = SNAPSHOT_ENTRIES;
 	if (config->trailing_entries == 0)
 		g->config.trailing_entries = TRAILING_ENTRIES;
+	pthread_mutex_init(&g->store_files_lock, NULL);
 	g->appends_tail = &g->appends;
 	g->held_tail = &g->held;
 	g->leader_heard_ms = g->notice_at_ms = g->slow_since_ms = NEVER;
@@ -393,12 +416,36 @@ void group_release(struct group *g)
 	release(g);
 }
 
+/* Load a group whose log may be damaged in entries that the store has. */
+static int load_or_salvage(const struct group_config *config,
+			   struct group **out, char *errmsg)
+{
+	char damage[RING_ERRMSG_SIZE];
+	int rc = group_load(config, out, errmsg);
+
+	if (rc == 0)
+		return 0;
+	const char *advice = strstr(errmsg, WAL_WAY_OUT);
+
+	if (advice == NULL || group_salvage(config, false) != 0)
+		return rc;
+	snprintf(damage, sizeof(damage), "%.*s", (int)(advice - errmsg),
+		 errmsg);
+	rc = group_load(config, out, errmsg);
+	if (rc == 0)
+		group_say(*out, 4,
+			  "%sthe store has those entries, so nothing is lost; "
+			  "the old segments are now in " WAL_DAMAGED_DIR,
+			  damage);
+	return rc;
+}
+
 int group_open(const struct group_config *config, uint64_t now_ms,
 	       int (*peek)(void *data, const void *bytes, size_t len),
 	       struct group **out, char errmsg[RING_ERRMSG_SIZE])
 {
 	struct group *g;
-	int rc = group_load(config, &g, errmsg);
+	int rc = load_or_salvage(config, &g, errmsg);
 
 	if (rc != 0)
 		return rc;

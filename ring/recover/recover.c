@@ -170,6 +170,17 @@ int ring_check_log(const char *dir, const struct gossip_id *cluster,
 	return run(dir, &config, group_look, out, errmsg);
 }
 
+int ring_salvage_log(const char *dir, const struct gossip_id *cluster,
+		     const struct gossip_id *id, bool is_dry_run)
+{
+	const struct group_config config = {.dir = dir,
+					    .cluster = *cluster,
+					    .node = *id,
+					    .has_witness = true};
+
+	return group_salvage(&config, is_dry_run);
+}
+
 int ring_check_open_log(const char *dir, const struct gossip_id *cluster,
 			const struct gossip_id *id,
 			char errmsg[RING_ERRMSG_SIZE])

@@ -75,4 +75,9 @@ int ring_recover(const char *dir, const struct gossip_id *cluster,
  * is a new server, which the others fill. 0 or negative errno. */
 int ring_remove_log(const char *dir);
 
+/* Drop the damaged beginning of the log if the store has all its entries. 0;
+ * -EUCLEAN: that is not the case; -ENOSPC, -EIO ... */
+int ring_salvage_log(const char *dir, const struct gossip_id *cluster,
+		     const struct gossip_id *id, bool is_dry_run);
+
 #endif

@@ -683,6 +683,139 @@ static void bench(void)
 	       raw[ROUNDS / 2], log[ROUNDS / 2]);
 }
 
+/* ---- Salvage ---- */
+
+#define BATCH_BYTES 320 /* of an entry with 250 bytes of data */
+#define PER_SEGMENT 12
+#define N_SALVAGE   (3 * PER_SEGMENT - 2)
+
+/* Write three segments. Each ends with a vote, and entries have the current term. */
+static uint64_t write_for_salvage(struct model *m)
+{
+	struct wal_found f;
+
+	begin(m, "salvage");
+	struct wal *w = open_log(&f);
+
+	for (m->last = 1;; m->last++) {
+		m->entry[m->last] = random_entry(m->last, 250);
+		m->entry[m->last].term = m->term;
+		check_int(wal_append(w, &m->entry[m->last], 1), 0);
+		if (m->last % PER_SEGMENT == 0 || m->last == N_SALVAGE)
+			set_vote(w, m, m->term + 1);
+		if (m->last == N_SALVAGE)
+			break;
+	}
+	wal_close(w);
+	return f.server;
+}
+
+static void flip_in_entry(uint64_t index)
+{
+	char name[32];
+
+	numbered(name, (unsigned)(index - 1) / PER_SEGMENT + 1);
+	struct image s = load(name);
+
+	s.at[4096 + (index - 1) % PER_SEGMENT * BATCH_BYTES +
+	     check_random(&seed) % 300] ^= 1;
+	save(name, s.at, s.n);
+	free(s.at);
+}
+
+/* Damage one entry. since is 0 if there are other voters. */
+static void check_salvage(uint64_t index, uint64_t covered, uint64_t since,
+			  bool succeeds)
+{
+	static struct model m;
+	const struct wal_config c = config();
+	const uint64_t server = write_for_salvage(&m);
+	const struct wal_cover cover = {covered, since > 0 ? server : 0, since};
+
+	check_int(wal_salvage(&c, &cover, false), -EUCLEAN); /* no damage */
+	flip_in_entry(index);
+	check_int(wal_salvage(&c, &cover, true) == 0, succeeds);
+	check_int(try_open(NULL), -EUCLEAN);
+	check_int(wal_salvage(&c, &cover, false) == 0, succeeds);
+	m.first = index + 1;
+	check_int(try_open(&m), succeeds ? 0 : -EUCLEAN);
+	if (succeeds) {
+		struct wal *w = reopen_with(&m, NULL);
+
+		append(w, &m, m.last + 1, 2, 100);
+		wal_close(w);
+		check_int(try_open(&m), 0);
+	}
+	end(&m);
+}
+
+/* Put back what a crash would have left: the old segments from the first on. */
+static void check_interrupted_salvage(unsigned first)
+{
+	static struct model m;
+	const struct wal_config c = config();
+	const struct wal_cover cover = {.index = 20};
+	char name[32], from[600], to[600];
+
+	write_for_salvage(&m);
+	flip_in_entry(15);
+	check_int(wal_salvage(&c, &cover, false), 0);
+	for (unsigned i = first; i <= 3; i++) {
+		numbered(name, i);
+		log_path(to, name);
+		snprintf(from, sizeof(from), "%s/" WAL_DAMAGED_DIR "/%s", dir,
+			 name);
+		check_int(rename(from, to), 0);
+	}
+	check_int(wal_salvage(&c, &cover, false), 0);
+	m.first = 16;
+	check_int(try_open(&m), 0);
+	end(&m);
+}
+
+/* Delete the second segment, or leave only an empty file. */
+static void check_lost_segment(bool is_deleted)
+{
+	static struct model m;
+	const struct wal_config c = config();
+	struct wal_cover cover = {.index = 2 * PER_SEGMENT - 1};
+	char name[32], path[600];
+
+	write_for_salvage(&m);
+	struct wal *w = reopen_with(&m, NULL);
+
+	numbered(name, 2);
+	log_path(path, name);
+	check_int(is_deleted ? unlink(path) : truncate(path, 0), 0);
+	check_int(wal_has_lost_segment(w), is_deleted);
+	wal_close(w);
+	check_int(wal_salvage(&c, &cover, false), -EUCLEAN);
+	cover.index++;
+	check_int(wal_salvage(&c, &cover, false), 0);
+	m.first = cover.index + 1;
+	check_int(try_open(&m), 0);
+	end(&m);
+}
+
+static void test_salvage(void)
+{
+	for (uint64_t i = 2; i <= N_SALVAGE; i++) {
+		const bool has_later_head = i <= 2 * PER_SEGMENT;
+
+		check_salvage(i, i - 1, 1, false);
+		check_salvage(i, i, 1, i < N_SALVAGE);
+		check_salvage(i, i, 0, has_later_head);
+		check_salvage(i, i, i, has_later_head);
+	}
+	ok("damage is dropped only if no entry, vote or recovery can be lost");
+	check_lost_segment(true);
+	check_lost_segment(false);
+	ok("so is a segment that is missing or empty");
+	for (unsigned first = 1; first <= 3; first++)
+		check_interrupted_salvage(first);
+	ok("an interrupted salvage is completed by the next one");
+}
+
 static void body(uint64_t given)
 {
 	seed = given;
@@ -695,6 +828,7 @@ static void body(uint64_t given)
 	test_missing();
 	test_wrong_files();
 	test_identity();
+	test_salvage();
 	bench();
 }
 

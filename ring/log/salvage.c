@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: MIT */
+/* Finds out which part of a damaged log the store makes unnecessary. */
+#include "ring/log/group_impl.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+static int ignore_key(void *data, const void *record, size_t len)
+{
+	(void)data;
+	(void)record;
+	(void)len;
+	return 0;
+}
+
+/* Read the whole store, so that a damaged one does not count as a substitute. */
+static int read_snapshot_record(const char *dir, struct buf *out)
+{
+	char errmsg[RING_ERRMSG_SIZE];
+	struct buf meta = {0};
+	struct store *store = NULL;
+
+	if (store_files(dir) == 0) /* store_open() would create it */
+		return -ENOENT;
+	int rc = store_open(dir, &store, errmsg);
+
+	if (rc == 0)
+		rc = store_load(store, ignore_key, NULL, &meta, out, errmsg);
+	free(meta.base);
+	store_close(store);
+	return rc;
+}
+
+/* Return the raft id of the only voter, or 0 if there are several. */
+static uint64_t only_voter(const struct raft_configuration *c)
+{
+	uint64_t id = 0;
+
+	for (unsigned i = 0; i < c->n; i++) {
+		if (c->servers[i].role != RAFT_VOTER)
+			continue;
+		if (id != 0)
+			return 0;
+		id = c->servers[i].id;
+	}
+	return id;
+}
+
+static bool find_cover(const char *dir, struct wal_cover *out)
+{
+	struct raft_snapshot s = {0};
+	struct buf record = {0};
+	bool is_received = false;
+	bool is_found = read_snapshot_record(dir, &record) == 0 &&
+			record.len > 0 &&
+			group_io_snapshot(&record, &s, &is_received) == 0;
+
+	free(record.base);
+	if (!is_found)
+		return false;
+	*out = (struct wal_cover){.index = s.index,
+				  .only_voter = only_voter(&s.configuration),
+				  .only_voter_since = s.configuration_index};
+	raft_configuration_close(&s.configuration);
+	/* A store that was received from the leader says nothing about this log. */
+	return !is_received;
+}
+
+int group_salvage(const struct group_config *config, bool is_dry_run)
+{
+	const struct wal_config log = {.dir = config->dir,
+				       .cluster = config->cluster,
+				       .node = config->node,
+				       .segment_bytes = WAL_SEGMENT_BYTES,
+				       .has_witness = config->has_witness};
+	struct wal_cover cover;
+
+	if (!find_cover(config->dir, &cover))
+		return -EUCLEAN;
+	return wal_salvage(&log, &cover, is_dry_run);
+}
