@@ -169,7 +169,7 @@ cluster_of() { # K
 	local version pid
 	version=$(ringfs version | cut -d ' ' -f 2)
 	perl -0777 -pe "s/\\Q$version\\E(?=[\\0\\n])/0${version:1}/g" ../bin/ringfs | install /dev/stdin old
-	run -0 as_ann ./old up n1
+	run -0 --separate-stderr as_ann ./old up n1
 	output_is <<<"n1  voter    /var/tmp/ringfs-$ANN-n1-up/mnt"
 	[ "$(ann_on 1 ringfs status --json | jq -r .version)" = "0${version:1}" ]
 	pid=$(ann_on 1 cat "/var/tmp/ringfs-$ANN-n1-up/state/lock")
@@ -178,7 +178,7 @@ cluster_of() { # K
 	[ "$(ann_on 1 cat "/var/tmp/ringfs-$ANN-n1-up/state/lock")" = "$pid" ]
 	ann_on 2 test ! -e "/var/tmp/ringfs-$ANN-n2-up/ringfs"
 	as_ann ringfs down --remove n1 n2
-	run -0 ann_on 2 env XDG_STATE_HOME=/tmp/xdg ringfs up
+	run -0 --separate-stderr ann_on 2 env XDG_STATE_HOME=/tmp/xdg ringfs up
 	output_is <<</tmp/xdg/ringfs-up/n2/mnt
 }
 

@@ -19,6 +19,7 @@
 #include "fs/cli/ssh/net.h"
 #include "fs/cli/ssh/instance.h"
 #include "fs/cli/ssh/place.h"
+#include "fs/cli/ssh/standing.h"
 #include "fs/cli/verb.h"
 #include "fs/text/item.h"
 
@@ -82,13 +83,21 @@ static void report(struct agent *a)
 
 /* ---- The first frame ---- */
 
-static void find_nodes(struct agent *a)
+static bool is_for_up(const struct agent *a)
 {
-	if (strcmp(strrchr(a->place, '-'), "-up") == 0) {
-		a->own_dir = instance_standing_dir(a->place, a->place);
+	return strcmp(strrchr(a->place, '-'), "-up") == 0;
+}
+
+/* login is empty until the caller has sent it. */
+static void find_nodes(struct agent *a, const char *login)
+{
+	free(a->own_dir);
+	free(a->standing_dir);
+	if (is_for_up(a)) {
+		a->own_dir = standing_dir(a->place, a->place, login);
 	} else {
 		a->own_dir = xstrdup(a->place);
-		a->standing_dir = instance_standing_dir(a->place, a->up_place);
+		a->standing_dir = standing_dir(a->place, a->up_place, login);
 	}
 	a->node_dir = a->own_dir;
 }
@@ -148,13 +157,31 @@ static const char *reserve_port(struct agent *a)
 	return a->listener < 0 ? "no port is free; name one with --port" : NULL;
 }
 
-static void take_job(struct agent *a)
+static void send_warnings(struct agent *a)
 {
+	struct text lines = {0};
+	char *rest = NULL;
+
+	standing_warn(a->place, a->own_dir, &lines);
+	text_add(&lines, "", 1);
+	for (char *line = strtok_r(lines.base, "\n", &rest); line != NULL;
+	     line = strtok_r(NULL, "\n", &rest))
+		frames_put(&a->wire, FRAME_WARNING, line, strlen(line));
+	text_finish(&lines);
+}
+
+static void take_job(struct agent *a, struct bytes_in rest)
+{
+	char login[NODE_NAME_SIZE] = "";
 	bool is_batch = a->job.goal == GOAL_BATCH;
 	struct text said = {0};
 	const char *flaw = NULL;
 
 	a->has_job = true;
+	bytes_copy(&rest, login, least(bytes_left(&rest), sizeof(login) - 1));
+	find_nodes(a, login);
+	if (a->job.goal == GOAL_UP)
+		send_warnings(a);
 	if (is_batch || a->job.goal == GOAL_UP) {
 		keeper_sweep(a->place);
 		flaw = instance_prepare(a->own_dir, is_batch,
@@ -225,6 +252,8 @@ static void reap_starter(struct agent *a)
 	a->starter_errors = -1;
 	a->starter = 0;
 	a->soon_ms = boot_ms() + VOTING_MS;
+	if (status == 0 && a->job.goal == GOAL_UP)
+		standing_remember(a->place, a->own_dir);
 	report(a);
 	if (status == 0)
 		frames_put(&a->wire, FRAME_STARTED, NULL, 0);
@@ -325,26 +354,12 @@ static void pass_results(struct agent *a)
 
 /* ---- The end ---- */
 
-/* Of the directories above that of a node of `up`, those go that are empty. */
 static bool remove_standing(const struct agent *a)
 {
 	if (!instance_stop(a->own_dir))
 		return false;
-	unlink(place_path(a->own_dir, "facts"));
-	unlink(place_path(a->own_dir, "state/started"));
-	char *dir = xstrdup(a->own_dir);
-	bool is_gone = place_remove(dir) == 0;
-
-	for (int i = 0; i < 3 && strcmp(a->own_dir, a->place) != 0; i++) {
-		*strrchr(dir, '/') = '\0';
-		const char *name = strrchr(dir, '/');
-
-		if (name == NULL || !strstr("/ringfs-up/state/.local", name) ||
-		    rmdir(dir) < 0)
-			break;
-	}
-	free(dir);
-	return is_gone;
+	instance_disown(a->own_dir);
+	return place_remove(a->own_dir) == 0;
 }
 
 static bool destroy(struct agent *a)
@@ -354,8 +369,12 @@ static bool destroy(struct agent *a)
 		place_end_child(a->starter, SIGTERM);
 		a->starter = 0;
 	}
+	if (a->job.goal == GOAL_REMOVE)
+		standing_forget(a->own_dir);
 	bool is_gone = strcmp(a->own_dir, a->place) == 0 || remove_standing(a);
 
+	if (is_for_up(a))
+		standing_remove_empty();
 	return keeper_clear(a->place) && is_gone;
 }
 
@@ -373,7 +392,7 @@ static const char *leave(const struct agent *a, struct text *said)
 /* Nothing stays of a place in which no node has come to be. */
 static void tidy_up(struct agent *a)
 {
-	bool is_up = strcmp(strrchr(a->place, '-'), "-up") == 0;
+	bool is_up = is_for_up(a);
 
 	if (a->starter != 0)
 		reap_starter(a);
@@ -428,7 +447,7 @@ static void obey(struct agent *a, enum frame type, struct bytes_in body)
 	}
 	switch (type) {
 	case FRAME_JOB:
-		take_job(a);
+		take_job(a, c.in);
 		break;
 	case FRAME_PROBE:
 		probe(a, &c);
@@ -525,7 +544,7 @@ static int run_agent(int argc, char **argv)
 		return EX_OSERR;
 	}
 	place_program();
-	find_nodes(&a);
+	find_nodes(&a, "");
 	unsetenv("NOTIFY_SOCKET");
 	signal(SIGPIPE, SIG_IGN);
 	signal(SIGHUP, SIG_IGN);

@@ -46,11 +46,13 @@ static volatile sig_atomic_t interruption;
 
 static void send_job(struct driver *d, size_t i)
 {
+	const char *login = d->fleet->logins->at[i].host;
 	struct job *job = &d->fleet->job;
 	struct buf b = {0};
 
 	job->n_jobs = d->fleet->logins->at[i].n_jobs;
 	message_job(&(struct codec){.out = &b}, job);
+	buf_put(&b, login, strlen(login));
 	frames_put_buf(&d->peers[i].link.wire, FRAME_JOB, &b);
 	d->peers[i].has_job = true;
 }
@@ -176,6 +178,18 @@ static void hear_failure(struct driver *d, size_t i, struct bytes_in body)
 	plan_failed(d->plan, i, why, true);
 }
 
+static void hear_warning(const struct fleet *f, size_t i, struct bytes_in body)
+{
+	const int len = (int)bytes_left(&body);
+	const char *text = (const char *)body.at;
+
+	if (f->job.is_loopback)
+		cli_say(f->verb, "%.*s", len, text);
+	else
+		cli_say(f->verb, "'%s': %.*s", f->logins->at[i].host, len,
+			text);
+}
+
 /* A reader that was killed, or has lost its daemon, is replaced. */
 static void hear_reader(struct driver *d, size_t i, enum frame type,
 			struct bytes_in body)
@@ -216,6 +230,8 @@ static void hear_frame(struct driver *d, size_t i, enum frame type,
 		plan_ended(d->plan, i);
 	else if (type == FRAME_FAILED)
 		hear_failure(d, i, body);
+	else if (type == FRAME_WARNING)
+		hear_warning(d->fleet, i, body);
 	else if (d->fleet->batch != NULL && i == d->plan->reader)
 		hear_reader(d, i, type, body);
 	if (c.in.bad)

@@ -3,8 +3,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <linux/capability.h>
-#include <linux/magic.h>
 #include <poll.h>
 #include <sched.h>
 #include <signal.h>
@@ -28,7 +28,6 @@
 #define STOP_MS	   12000 /* the daemon waits 8 s for its workers */
 #define STEP_MS	   5
 #define ROOM_MIB   100 /* the log takes 16, and output needs 64 to be free */
-#define ZFS_MAGIC  0x2fc12fc1
 #define OUTPUT_MIB "16777216" /* so that a batch's output is never dropped */
 
 /* The file `options`. Only this host reads it:
@@ -40,44 +39,7 @@ struct options {
 
 static bool is_in_namespace;
 
-/* ---- Where it is ---- */
-
-/* Go by the nearest directory that exists. */
-static bool is_on_local_disk(const char *path)
-{
-	char *at = xstrdup(path);
-	struct statfs fs = {0};
-
-	while (statfs(at, &fs) < 0 && strrchr(at, '/') > at)
-		*strrchr(at, '/') = '\0';
-	free(at);
-	unsigned type = (unsigned)fs.f_type;
-
-	return type == EXT4_SUPER_MAGIC || type == XFS_SUPER_MAGIC ||
-	       type == BTRFS_SUPER_MAGIC || type == F2FS_SUPER_MAGIC ||
-	       type == OVERLAYFS_SUPER_MAGIC || type == ZFS_MAGIC ||
-	       type == TMPFS_MAGIC;
-}
-
-char *instance_standing_dir(const char *place, const char *up_place)
-{
-	const char *base = getenv("XDG_STATE_HOME"), *home = getenv("HOME");
-	const char *host =
-		strchr(strrchr(place, '/') + strlen("/ringfs-"), '-') + 1;
-	int len = (int)(strrchr(host, '-') - host);
-	char *dir = NULL;
-
-	if (base != NULL && base[0] == '/')
-		dir = xasprintf("%s/ringfs-up/%.*s", base, len, host);
-	else if (home != NULL && home[0] == '/' && access(home, W_OK) == 0)
-		dir = xasprintf("%s/.local/state/ringfs-up/%.*s", home, len,
-				host);
-	if (dir != NULL && is_on_local_disk(dir) &&
-	    (up_place == NULL || !place_has(up_place, "options")))
-		return dir;
-	free(dir);
-	return up_place != NULL ? xstrdup(up_place) : NULL;
-}
+/* ---- Its disk ---- */
 
 bool instance_has_room(const char *dir, unsigned mib)
 {
@@ -85,18 +47,6 @@ bool instance_has_room(const char *dir, unsigned mib)
 
 	return statfs(dir, &fs) < 0 ||
 	       fs.f_bavail * (uint64_t)fs.f_bsize >= (uint64_t)mib << 20;
-}
-
-static void make_dirs(const char *path)
-{
-	char *at = xasprintf("%s/", path);
-
-	for (char *end = strchr(at + 1, '/'); end; end = strchr(end + 1, '/')) {
-		*end = '\0';
-		mkdir(at, 0700);
-		*end = '/';
-	}
-	free(at);
 }
 
 /* ---- Facts ---- */
@@ -136,9 +86,44 @@ pid_t instance_pid(const char *dir)
 	return runs ? (pid_t)strtol(digits, NULL, 10) : 0;
 }
 
+static bool has_log(const char *dir)
+{
+	glob_t segments = {0};
+	bool has = glob(place_path(dir, "state/wal/*.seg"), 0, NULL,
+			&segments) == 0;
+
+	globfree(&segments);
+	return has;
+}
+
+bool instance_has_data(const char *dir)
+{
+	return place_has(dir, "state/identity") || has_log(dir);
+}
+
+/* A cleaner of old files takes the small ones long before the log. So a log counts
+ * unless the state shows an incomplete first start: it has no `place` yet, and the
+ * identity of a node that joins (format 2) or bootstraps (3). */
 bool instance_has_served(const char *dir)
 {
-	return place_has(dir, "facts") && place_has(dir, "state");
+	char format[sizeof("format N")];
+
+	if (place_has(dir, "facts"))
+		return instance_has_data(dir) ||
+		       place_has(dir, "state/store/keys.db");
+	read_string(dir, "state/identity", format, sizeof(format));
+	const bool is_incomplete = !place_has(dir, "state/place") &&
+				   (strcmp(format, "format 2") == 0 ||
+				    strcmp(format, "format 3") == 0);
+
+	return has_log(dir) && !is_incomplete;
+}
+
+void instance_disown(const char *dir)
+{
+	unlink(place_path(dir, "facts"));
+	unlink(place_path(dir, "state/started"));
+	place_remove(place_path(dir, "state/wal"));
 }
 
 /* A state whose node was never ready belongs to no ring. */
@@ -315,7 +300,7 @@ const char *instance_prepare(const char *dir, bool is_batch, pid_t keeper)
 			return "no FUSE: fusermount3 is missing; install the "
 			       "package fuse3";
 	}
-	make_dirs(dir);
+	place_make_dirs(dir);
 	if (place_has(dir, "state/started") || instance_has_room(dir, ROOM_MIB))
 		return NULL;
 	snprintf(
@@ -339,8 +324,8 @@ static int mount_node(const char *dir, const struct instance_wish *w,
 				"--bind", bind,	   "--state"};
 	size_t n = 7;
 
-	make_dirs(place_path(dir, "mnt"));
-	make_dirs(place_path(dir, "state"));
+	place_make_dirs(place_path(dir, "mnt"));
+	place_make_dirs(place_path(dir, "state"));
 	if (rc == 0 && w->start.key[0] != '\0' && !place_has(dir, "state/key"))
 		rc = place_write(dir, "state/key", w->start.key,
 				 strlen(w->start.key));
@@ -389,10 +374,12 @@ static int make_run(const char *dir, const struct instance_wish *w,
 	if ((ring[0] == '\0' || strcmp(ring, w->start.replaces) == 0) &&
 	    (w->is_batch || !instance_has_served(dir))) {
 		instance_stop(dir);
-		unlink(place_path(dir, "state/started"));
-		unlink(place_path(dir, "facts"));
+		instance_disown(dir);
 		unlink(place_path(dir, "state.member"));
 		place_remove(place_path(dir, "state"));
+		o.name[0] = '\0';
+	}
+	if (o.name[0] == '\0') {
 		o = (struct options){.is_client = w->start.is_client,
 				     .is_loopback = w->is_loopback};
 		memcpy(o.name, w->start.name, sizeof(o.name));

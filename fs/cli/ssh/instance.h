@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The node that an agent starts, with the ordinary `ringfs mount`. Its directory
- * is the place; or, for `up`, one below XDG_STATE_HOME if that is on a local
- * disk, since old files in /var/tmp are cleaned away.
+ * is the place; or, for `up`, the one that standing.h chooses.
  *
  *   state, mnt  the daemon's state, and its mountpoint
  *   options     those with which it was started
@@ -15,15 +14,17 @@
 
 #include "fs/cli/ssh/message.h"
 
-/* Return the directory of the node of `up`; it may not exist, or be NULL. place is
- * any of this host, up_place that of `up` or NULL. free() releases it. */
-char *instance_standing_dir(const char *place, const char *up_place);
-
 /* Return whether the disk of dir has so many MiB free, or does not tell. */
 bool instance_has_room(const char *dir, unsigned mib);
 
 /* Return the daemon's process id; 0 if none runs. */
 pid_t instance_pid(const char *dir);
+
+/* Return whether the node's identity or a part of its log exists. */
+bool instance_has_data(const char *dir);
+
+/* Begin to remove a state. If the rest is interrupted, it counts as a leftover. */
+void instance_disown(const char *dir);
 
 /* Return whether the node has been seen in a ring. Its state then is not one that
  * a failed start has left, even if it is damaged or was set aside. */

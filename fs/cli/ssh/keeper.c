@@ -73,7 +73,7 @@ static bool remove_all(const char *place)
 
 	basefile_remove_all(place);
 	/* What is left if we are killed now is no state of a ring. */
-	unlink(place_path(place, "state/started"));
+	instance_disown(place);
 	return is_stopped && place_remove(place) == 0;
 }
 

@@ -26,7 +26,7 @@
 
 enum frame {
 	/* To the agent. */
-	FRAME_JOB,   /* struct job; the first frame */
+	FRAME_JOB,   /* struct job, then the login; the first frame */
 	FRAME_PING,  /* each second */
 	FRAME_PROBE, /* struct probe */
 	FRAME_START, /* struct start */
@@ -49,6 +49,8 @@ enum frame {
 	FRAME_OUTPUT,	 /* enum part u8 | bytes */
 	FRAME_DELIVERED, /* item u32 | has_failed u8: it ends the item's OUTPUT */
 	FRAME_COMPLETE, /* all items are delivered */
+	/* From the agent. */
+	FRAME_WARNING, /* for the user, as text */
 };
 
 enum goal {

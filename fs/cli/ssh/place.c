@@ -37,6 +37,18 @@ bool place_has(const char *dir, const char *name)
 	return access(place_path(dir, name), F_OK) == 0;
 }
 
+void place_make_dirs(const char *path)
+{
+	char *at = xasprintf("%s/", path);
+
+	for (char *end = strchr(at + 1, '/'); end; end = strchr(end + 1, '/')) {
+		*end = '\0';
+		mkdir(at, 0700);
+		*end = '/';
+	}
+	free(at);
+}
+
 bool place_file_is(const char *path, const void *bytes, size_t n)
 {
 	struct text text = {0};

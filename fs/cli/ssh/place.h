@@ -25,6 +25,8 @@
 const char *place_path(const char *dir, const char *name);
 
 bool place_has(const char *dir, const char *name);
+/* Make a directory and its parents, with mode 0700. */
+void place_make_dirs(const char *path);
 /* Return whether the file has these contents. */
 bool place_file_is(const char *path, const void *bytes, size_t n);
 /* Replace a file unless it is like that, so that a reader sees all or none. */

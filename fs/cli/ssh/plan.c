@@ -251,6 +251,9 @@ static bool should_be_client(const struct plan *p, size_t i)
 	/* The founder's list of members may be behind. */
 	if (n_members + n_new > 2 || count(p, TAKES_PART) > 2)
 		return false;
+	/* A node that was repaired has no ring yet, and keeps its role. */
+	if (p->goal == GOAL_UP && plan_node(p, i)->has_state)
+		return plan_node(p, i)->is_client;
 	return holds(p, i, p->ring) ? plan_node(p, i)->is_client
 				    : p->ring[0] != '\0';
 }

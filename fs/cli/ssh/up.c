@@ -4,6 +4,7 @@
 #include <sysexits.h>
 
 #include "fs/cli/ssh/fleet.h"
+#include "fs/cli/ssh/instance.h"
 #include "fs/cli/verb.h"
 
 static struct logins logins;
@@ -71,26 +72,39 @@ static void print_nodes(const struct cli *c, const struct plan *p)
 			only_voter);
 }
 
-/* After `export RINGFS=$(ringfs up)` and `down`, `up` must start it again. */
-static bool is_own_ring_named(void)
+static bool is_own_mount(const char *dir)
 {
-	const char *dir = getenv("RINGFS");
-
 	return dir != NULL && (fnmatch("*/ringfs-up/*/mnt", dir, 0) == 0 ||
 			       fnmatch("*/ringfs-*-up/mnt", dir, 0) == 0);
+}
+
+static int print_mounted(struct cli *c)
+{
+	int status = cli_mount_find(c->verb, NULL, &c->m);
+
+	if (status != EX_OK)
+		return status;
+	char *dir = xasprintf("%s/..", c->m.dir);
+
+	if (is_own_mount(c->m.dir) && !instance_has_data(dir))
+		cli_say(c->verb,
+			"warning: the state of this running node is gone; save "
+			"its keys with 'ringfs backup --stale FILE', then stop "
+			"it with 'ringfs umount %s'",
+			c->m.dir);
+	free(dir);
+	puts(c->m.dir);
+	return EX_OK;
 }
 
 static int run_up(struct cli *c)
 {
 	struct fleet f = {.job.goal = GOAL_UP};
 
-	if (c->n == 0 && !is_own_ring_named() && cli_mount_is_expected()) {
-		int status = cli_mount_find(c->verb, NULL, &c->m);
-
-		if (status == EX_OK)
-			puts(c->m.dir);
-		return status;
-	}
+	/* After `export RINGFS=$(ringfs up)` and `down`, start it again. */
+	if (c->n == 0 && !is_own_mount(getenv("RINGFS")) &&
+	    cli_mount_is_expected())
+		return print_mounted(c);
 	int status = run_fleet(c, &f);
 
 	print_nodes(c, &f.plan);
