@@ -135,7 +135,8 @@ room fs/ctl "${below[@]}" fs/status/status.h fs/election/elect.h fs/keys \
 
 room fs/daemon/config ring/ring.h fs/text fs/log/log.h fs/cluster/{peers,port}.h
 room fs/daemon/state ring/ring.h ring/recover/recover.h fs/log/log.h \
-	fs/backup/backup.h fs/migrate/convert.h gossip/inquiry.h
+	fs/backup/backup.h fs/migrate/convert.h gossip/inquiry.h \
+	fs/daemon/config/options.h fs/text/quote.h
 room fs/daemon/mount ring/ring.h fs/log/log.h fs/herald/herald.h
 room fs/daemon/upgrade fs/daemon/config
 room fs/daemon ring/{ring,run,queues}.h fs/{text,log,output} fs/backup/backup.h \
@@ -151,15 +152,16 @@ room fs/cli ring/{ring,queues}.h fs/{text,front} fs/ctl/{batch,record}.h fs/outp
 room fs/cli/wait "${verb[@]}"
 room fs/cli/keys "${verb[@]}" gossip/gossip.h fs/output/wire.h fs/cli/wait/spool.h
 room fs/cli/report "${verb[@]}" ring/shards.h fs/status/word.h
-room fs/cli/admin "${verb[@]}" ring/recover/recover.h gossip/gossip.h \
-	fs/backup fs/cluster/{inquiry,port}.h fs/daemon fs/daemon/{config,state}
 room fs/cli/run "${verb[@]}" fs/front fs/herald/fence.h fs/daemon/sdnotify.h \
 	fs/daemon/mount/mounts.h fs/output/wire.h
 room fs/cli/cron "${verb[@]}"
 room fs/cli/work "${verb[@]}" fs/herald/fence.h fs/daemon/mount/mounts.h \
 	fs/output/wire.h fs/cli/{run,cron}
 room fs/cli/items "${verb[@]}"
-room fs/cli/ssh "${verb[@]}" fs/daemon/mount/mounts.h
+room fs/cli/ssh "${verb[@]}" fs/daemon/mount/mounts.h fs/daemon/state/location.h
+room fs/cli/admin "${verb[@]}" ring/recover/recover.h gossip/gossip.h \
+	fs/backup fs/cluster/{inquiry,port}.h fs/daemon fs/daemon/{config,state} \
+	fs/cli/ssh/standing.h
 room fs/cli/batch "${verb[@]}" fs/cli/ssh fs/cli/{wait,items} fs/cli/keys/adder.h fs/cli/work/pool.h
 room fs fs/cli fs/herald/herald.h fs/daemon/upgrade/passed.h
 

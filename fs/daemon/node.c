@@ -35,6 +35,7 @@
 #include "fs/daemon/exitcode.h"
 #include "fs/daemon/kernel.h"
 #include "fs/daemon/mount/mountpoint.h"
+#include "fs/daemon/state/launch.h"
 #include "fs/daemon/upgrade/aside.h"
 #include "fs/log/log.h"
 #include "fs/text/quote.h"
@@ -341,6 +342,16 @@ static int read_piped_backup(const struct options *o, struct backup **out)
 	return rc == 0 ? 0 : exitcode_of(rc);
 }
 
+/* A start that fails may have wrong options, so it does not replace a record. */
+static void record_first_launch(const struct options *o)
+{
+	struct launch launch;
+
+	if (!launch_load(o->state, &launch))
+		launch_save(o);
+	launch_finish(&launch);
+}
+
 static int open_state(struct node *n, struct backup *backup, char *errmsg)
 {
 	const struct options *o = n->options;
@@ -355,6 +366,7 @@ static int open_state(struct node *n, struct backup *backup, char *errmsg)
 
 	if (rc != 0)
 		return exitcode_of(rc);
+	record_first_launch(o);
 	if (n->state.is_restored)
 		log_info("founding a new cluster from the backup '%s'",
 			 o->restore);

@@ -9,27 +9,33 @@
 
 #include "fs/cluster/cluster.h"
 #include "fs/cluster/hello.h"
+#include "fs/daemon/state/launch.h"
 #include "fs/log/log.h"
+#include "fs/text/quote.h"
 #include "gossip/base/text.h"
-
-#define PLAIN                                                                  \
-	"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+@"
+#include "gossip/base/util.h"
 
 /* ---- The command ---- */
 
 static void put_option(struct text *out, const char *name, const char *path)
 {
-	if (path[strspn(path, PLAIN)] == '\0') {
-		text_printf(out, " --%s %s", name, path);
-		return;
-	}
-	text_printf(out, " --%s '", name);
-	for (; *path != '\0'; path++)
-		if (*path == '\'')
-			text_puts(out, "'\\''");
-		else
-			text_add(out, path, 1);
-	text_puts(out, "'");
+	text_printf(out, " --%s ", name);
+	quote_for_shell(out, path);
+}
+
+/* Advice to use --join or --new, for a node that is not started by a command line. */
+static char *explain_options(const struct options *o, const char *sentence)
+{
+	if (launch_is_by_up(o->state))
+		return xasprintf("%s; with 'ringfs up', name a running member "
+				 "as another HOST, or delete this node first: "
+				 "ringfs down --remove --force",
+				 sentence);
+	if (o->record != NULL)
+		return xasprintf(
+			"%s; in %.*s, write 'join = ADDR:PORT' or 'new = yes'",
+			sentence, (int)strcspn(o->record, "\n"), o->record);
+	return xstrdup(sentence);
 }
 
 char *node_advice(const struct options *o, const char *sentence)
@@ -38,9 +44,14 @@ char *node_advice(const struct options *o, const char *sentence)
 	struct text out = {0};
 
 	if (advice == NULL)
-		return xstrdup(sentence);
+		return strstr(sentence, " --new") != NULL
+			       ? explain_options(o, sentence)
+			       : xstrdup(sentence);
+	char *program = launch_program();
+
 	text_add(&out, sentence, (size_t)(advice - sentence));
-	text_puts(&out, STATE_REPAIR);
+	text_printf(&out, "run: %s repair", program);
+	free(program);
 	put_option(&out, "state", o->state);
 	if (o->key_file != NULL)
 		put_option(&out, "key-file", o->key_file);

@@ -11,6 +11,7 @@
 #include "fs/backup/backup.h"
 #include "fs/cluster/cluster.h"
 #include "fs/daemon/config/changes.h"
+#include "fs/daemon/state/launch.h"
 #include "fs/log/log.h"
 #include "fs/daemon/mount/mount.h"
 #include "fs/daemon/sdnotify.h"
@@ -237,6 +238,8 @@ static void start_tree(struct node *n)
 		node_fail(n, rc, "%s", errmsg);
 		return;
 	}
+	if (n->passed == NULL)
+		launch_save(o);
 	/* Not earlier: until this node appears in the log, ring_settings() has
 	 * its own initial settings, not those in force. From now on, others can
 	 * join through this node. */

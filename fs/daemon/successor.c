@@ -117,7 +117,7 @@ static bool can_load(const struct options *o)
 	if (state_check_running(o->state, errmsg) == 0)
 		return true;
 	char *text = node_advice(o, errmsg);
-	const char *advice = strstr(text, STATE_REPAIR);
+	const char *advice = strstr(errmsg, STATE_REPAIR);
 
 	if (advice == NULL)
 		fprintf(stderr, "%s\n", text);
@@ -125,7 +125,7 @@ static bool can_load(const struct options *o)
 		fprintf(stderr,
 			"%.*ssave the keys with 'ringfs backup FILE', stop the "
 			"node, and %s\n",
-			(int)(advice - text), text, advice);
+			(int)(advice - errmsg), text, text + (advice - errmsg));
 	free(text);
 	return false;
 }

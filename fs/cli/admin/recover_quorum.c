@@ -23,6 +23,7 @@
 #include <sysexits.h>
 #include <time.h>
 
+#include "fs/daemon/state/launch.h"
 #include "fs/daemon/state/state.h"
 #include "gossip/base/util.h"
 #include "ring/recover/recover.h"
@@ -154,6 +155,7 @@ static int recover(const struct state *s, const struct ring_log *log,
 	printf("recovered: generation %" PRIu32 "; start this node; on each "
 	       "other one, run 'ringfs repair', and start it\n",
 	       log->n_recoveries + 1);
+	launch_print(s->dir, NULL);
 	return 0;
 }
 

@@ -2,6 +2,7 @@
 /* repair: make the damaged state of a stopped node usable again.
  *
  *   lock the state -> check its files -> say what is damaged
+ *      log entries that the store has -> drop them, and check again
  *      only identity or boot -> write them anew from the log (0)
  *      no other member is known -> not safe
  *      ask the members
@@ -23,13 +24,19 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
+#include <unistd.h>
 
+#include "fs/cli/ssh/standing.h"
 #include "fs/cluster/inquiry.h"
 #include "fs/daemon/config/options.h"
 #include "fs/daemon/exitcode.h"
+#include "fs/daemon/state/launch.h"
 #include "fs/daemon/state/repair.h"
+#include "fs/text/quote.h"
+#include "gossip/base/text.h"
 
-#define NOT_SAFE 1
+#define NOT_SAFE       1
+#define SERVICE_CONFIG "/etc/ringfs.conf"
 
 static const char *config_file, *state_dir, *key_file;
 static struct cli_words joins;
@@ -37,7 +44,8 @@ static bool is_insecure, is_dry_run, is_forced;
 
 static const struct cli_option options[] = {
 	{"state", .value = "DIR", .text = &state_dir,
-	 .help = "the state directory; the default is that of mount"},
+	 .help = "the state directory; the default is that of mount, or if "
+		 "that does not exist, that of up or of the service"},
 	{"config", .value = "FILE", .text = &config_file,
 	 .help = "take the state and the next three options from this "
 		 "configuration of mount"},
@@ -54,11 +62,12 @@ static const struct cli_option options[] = {
 	{0}};
 
 /* Resolve the options as mount would. Returns the exit status. */
-static int read_mount_options(struct options *out)
+static int read_mount_options(const char *config, const char *state,
+			      struct options *out)
 {
 	const char *const pairs[][2] = {
-		{"config", config_file},
-		{"state", state_dir},
+		{"config", config},
+		{"state", state},
 		{"key-file", key_file},
 		{"insecure", is_insecure ? "yes" : NULL}};
 	char *args[8] = {xstrdup("mount"), xstrdup("--name=repair")};
@@ -76,6 +85,70 @@ static int read_mount_options(struct options *out)
 	while (n > 0)
 		free(owned[--n]);
 	return status;
+}
+
+/* Find this machine's node, however it was started. Returns the exit status. */
+static int find_node(struct options *out)
+{
+	int status = read_mount_options(config_file, state_dir, out);
+
+	if (status != EX_OK || config_file != NULL || state_dir != NULL ||
+	    access(out->state, F_OK) == 0)
+		return status;
+	char *state = standing_state();
+
+	if (state == NULL && access(SERVICE_CONFIG, R_OK) != 0)
+		return EX_OK;
+	options_finish(out);
+	status = read_mount_options(state == NULL ? SERVICE_CONFIG : NULL,
+				    state, out);
+	free(state);
+	return status;
+}
+
+/* Talk to the members as the daemon did, unless the user has said how. */
+static void use_recorded_key(struct options *o)
+{
+	struct launch launch;
+
+	if (o->key_file != NULL || o->seal != OPTIONS_SEALED)
+		return;
+	launch_load(o->state, &launch);
+	const char *key = launch.field[LAUNCH_KEY_FILE];
+
+	if (key != NULL && access(key, F_OK) == 0)
+		o->key_file = xstrdup(key);
+	if (launch.field[LAUNCH_INSECURE] != NULL)
+		o->seal = OPTIONS_CLEAR;
+	launch_finish(&launch);
+}
+
+static void print_command(const char *verb, const char *state, const char *rest)
+{
+	char *program = launch_program();
+	struct text dir = {0};
+
+	quote_for_shell(&dir, state);
+	printf("%s %s --state %.*s %s\n", program, verb, (int)dir.len, dir.base,
+	       rest);
+	text_finish(&dir);
+	free(program);
+}
+
+static void advise_start(const struct state_exam *e, const char *result)
+{
+	printf("%s: start the node\n", result);
+	launch_print(e->state.dir, NULL);
+}
+
+static void advise_empty(const struct state_exam *e, const char *result)
+{
+	printf("%s: start the node with --restore FILE, --join ADDR:PORT or "
+	       "--new\n",
+	       result);
+	launch_print(e->state.dir, "--restore FILE");
+	launch_print(e->state.dir, "--join ADDR:PORT");
+	launch_print(e->state.dir, "--new");
 }
 
 static void show(const char *word, const char *text)
@@ -98,12 +171,14 @@ static void advise_alone(const struct state_exam *e)
 	puts("safe: no: this node knows no other member, so its files are the "
 	     "only copy");
 	puts("If it has members after all, name one with --join ADDR:PORT.");
-	if (e->damage == DAMAGE_OUTDATED || e->damage == DAMAGE_LEFT)
+	if (e->damage == DAMAGE_OUTDATED || e->damage == DAMAGE_LEFT) {
 		printf("To go on with the log as it is, without any later "
-		       "changes, run: ringfs recover-quorum --state %s "
-		       "--yes-lose-what-only-they-had\n",
-		       e->state.dir);
+		       "changes, run: ");
+		print_command("recover-quorum", e->state.dir,
+			      "--yes-lose-what-only-they-had");
+	}
 	puts(from_backup);
+	launch_print(e->state.dir, "--restore FILE");
 }
 
 static void advise_no_majority(const char *who, const struct hello_report *r)
@@ -133,6 +208,7 @@ static void advise(const struct state_exam *e, const struct inquiry_result *r)
 		       "moved. If they are damaged, too, see 'ringfs "
 		       "recover-quorum --help'.\n%s\n",
 		       all, from_backup);
+		launch_print(e->state.dir, "--restore FILE");
 		break;
 	case INQUIRY_OTHER_KEY:
 		printf("safe: unknown: the node at %s has another secret key\n"
@@ -176,11 +252,10 @@ static void advise_bare_log(const struct ring_bare_log *log)
 static void advise_fork(const char *aside)
 {
 	printf("To see the lost keys, and submit them again, make it a ring of "
-	       "its own, with an empty directory DIR:\n"
-	       "  ringfs recover-quorum --state %s "
-	       "--yes-lose-what-only-they-had\n"
-	       "  ringfs mount --state %s --bind 127.0.0.1:0 DIR\n",
-	       aside, aside);
+	       "its own, with an empty directory DIR:\n  ");
+	print_command("recover-quorum", aside, "--yes-lose-what-only-they-had");
+	printf("  ");
+	print_command("mount", aside, "--bind 127.0.0.1:0 DIR");
 }
 
 /* ---- Repairing ---- */
@@ -202,7 +277,7 @@ static int mend_counters(const struct cli *c, const struct state_exam *e)
 
 	if (rc != 0)
 		return failed(c, rc, errmsg);
-	puts("repaired: start the node");
+	advise_start(e, "repaired");
 	return EX_OK;
 }
 
@@ -221,7 +296,7 @@ static int mend_store(const struct cli *c, const struct state_exam *e)
 	free(aside);
 	if (rc != 0)
 		return failed(c, rc, errmsg);
-	puts("repaired: start the node");
+	advise_start(e, "repaired");
 	return EX_OK;
 }
 
@@ -267,8 +342,7 @@ static int set_aside(const struct cli *c, struct state_exam *e,
 	}
 	show("set aside", aside);
 	if (e->peers.n == 0)
-		puts("emptied: start the node with --restore FILE, --join "
-		     "ADDR:PORT or --new");
+		advise_empty(e, "emptied");
 	else
 		printf("repaired: start the node; it joins %s%s, and fetches "
 		       "all keys. %s\n",
@@ -276,8 +350,12 @@ static int set_aside(const struct cli *c, struct state_exam *e,
 		       e->damage == DAMAGE_FORKED
 			       ? "Keep the folder"
 			       : "When it serves, the folder can be removed");
-	if (e->damage == DAMAGE_FORKED)
+	if (e->damage == DAMAGE_FORKED) {
 		advise_fork(aside);
+		advise_start(e, "to rejoin the cluster");
+	} else if (e->peers.n > 0) {
+		launch_print(e->state.dir, NULL);
+	}
 	free(aside);
 	return EX_OK;
 }
@@ -363,7 +441,10 @@ static int repair(const struct cli *c, const struct options *o,
 	fflush(stdout);
 	if (e->damage == DAMAGE_REPAIRED ||
 	    (e->damage == DAMAGE_NONE && is_single && !is_forced)) {
-		puts("nothing to repair: start the node");
+		if (e->damage == DAMAGE_REPAIRED && is_single)
+			advise_empty(e, "nothing to repair");
+		else
+			advise_start(e, "nothing to repair");
 		if (e->damage == DAMAGE_NONE)
 			puts("If it belongs in another cluster, name a member "
 			     "of that with --join ADDR:PORT.");
@@ -375,23 +456,60 @@ static int repair(const struct cli *c, const struct options *o,
 	return repair_from_members(c, o, e);
 }
 
+/* Drop the part of the log that the store has. Takes e. Other files may be damaged
+ * as well, so the state is then examined again. */
+static int salvage(const struct cli *c, const struct options *o,
+		   struct state_exam *e)
+{
+	char errmsg[RING_ERRMSG_SIZE];
+	int status = EX_OK;
+
+	show("state", o->state);
+	show("damage", e->what);
+	puts("safe: yes: the store has all entries in the damaged part of the "
+	     "log");
+	int rc = is_dry_run ? 0
+			    : ring_salvage_log(o->state, &e->state.cluster,
+					       &e->state.node, false);
+
+	state_exam_finish(e);
+	if (is_dry_run)
+		return EX_OK;
+	if (rc != 0)
+		gossip_refuse(errmsg, rc, "cannot rewrite the log: %s",
+			      strerror(-rc));
+	else
+		rc = state_examine(o->state, e, errmsg);
+	if (rc != 0)
+		return failed(c, rc, errmsg);
+	if (e->damage == DAMAGE_NONE)
+		advise_start(e, "repaired");
+	else
+		status = repair(c, o, e);
+	state_exam_finish(e);
+	return status;
+}
+
 static int run(struct cli *c)
 {
 	char errmsg[RING_ERRMSG_SIZE];
 	struct state_exam exam;
 	struct options o;
-	int status = read_mount_options(&o);
+	int status = find_node(&o);
 
 	if (status != EX_OK)
 		return status;
+	use_recorded_key(&o);
 	signal(SIGPIPE, SIG_IGN); /* a member may hang up */
 	int rc = state_examine(o.state, &exam, errmsg);
 
-	if (rc == 0) {
+	if (rc != 0) {
+		status = failed(c, rc, errmsg);
+	} else if (exam.is_salvageable && !is_forced) {
+		status = salvage(c, &o, &exam);
+	} else {
 		status = repair(c, &o, &exam);
 		state_exam_finish(&exam);
-	} else {
-		status = failed(c, rc, errmsg);
 	}
 	options_finish(&o);
 	return status;

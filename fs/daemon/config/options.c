@@ -404,6 +404,47 @@ static char *make_record(const struct parse *p)
 	return record;
 }
 
+static void spell_option(struct text *out, const char *name, const char *value)
+{
+	const size_t i = def_of(name);
+	/* Only -o can give a flag the value "no". */
+	const bool is_flag = i < OPTIONS_N && options_defs[i].value == NULL;
+
+	text_printf(out, is_flag ? " -o %s=" : " --%s=", name);
+	quote_for_shell(out, value);
+}
+
+/* Spell the options from the source weakest and stronger ones, with absolute paths.
+ * Those that only a first start needs are left out. */
+static char *spell(const struct parse *p, const struct options *o,
+		   enum source weakest)
+{
+	struct text out = {0};
+
+	if (weakest > FROM_FILE && p->config != NULL) {
+		char *path = options_absolute(p->config);
+
+		spell_option(&out, "config", path);
+		free(path);
+	}
+	spell_option(&out, "state", o->state);
+	if (o->key_file != NULL)
+		spell_option(&out, "key-file", o->key_file);
+	for (size_t i = 0; i < OPTIONS_N; i++) {
+		const struct given *g = &p->given[i];
+		const bool is_path = options_defs[i].data_suffix != NULL;
+
+		if (g->source < weakest || is_path || i == def_of("join") ||
+		    i == def_of("new") || i == def_of("foreground"))
+			continue;
+		for (size_t k = 0; k < g->n; k++)
+			spell_option(&out, options_defs[i].name,
+				     g->words[k].value);
+	}
+	text_add(&out, "", 1);
+	return out.base;
+}
+
 static bool is_given(const struct parse *p, const char *name)
 {
 	return p->given[def_of(name)].source != NOT_GIVEN;
@@ -456,6 +497,8 @@ static int apply(struct parse *p, const char *dir, struct options *out)
 		default_group(out);
 	if (p->config != NULL)
 		out->record = make_record(p);
+	out->given_words = spell(p, out, FROM_O);
+	out->all_words = spell(p, out, FROM_FILE);
 	out->allow_other |= out->has_group;
 	out->mountpoint = options_absolute(dir);
 	return 0;
@@ -505,6 +548,8 @@ void options_finish(struct options *o)
 	free(o->key_file);
 	free(o->restore);
 	free(o->record);
+	free(o->given_words);
+	free(o->all_words);
 	free(o->source);
 	for (size_t i = 0; i < o->n_joins; i++)
 		free(o->joins[i]);

@@ -42,6 +42,10 @@ struct options {
 	char *key_file; /* absolute; NULL: `key` in the state directory */
 	char *restore;	/* absolute, or "-"; not passed on in an upgrade */
 	char *record;	/* of --config, for changes.h, or NULL; not passed on */
+	/* For launch.h, and not passed on: the options of a later start, as shell words
+	 * that each follow a blank. all_words has the entries of the configuration file
+	 * in the place of --config. */
+	char *given_words, *all_words;
 	enum options_seal seal;
 	enum options_preset preset;
 	uint32_t expect; /* do not claim before so many nodes were seen */

@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/daemon/state/launch.h"
 #include "gossip/base/util.h"
 
 #define LOCK_MS	     1000
@@ -203,9 +204,9 @@ static int refuse_locked(const struct opening *o, int lock_fd)
 
 /* Try for a while: a daemon that was killed just now keeps the lock until its
  * last thread has ended. */
-static bool get_lock(int fd)
+static bool get_lock(int fd, int type)
 {
-	for (int ms = 0; flock(fd, LOCK_EX | LOCK_NB) < 0; ms += LOCK_STEP_MS) {
+	for (int ms = 0; flock(fd, type | LOCK_NB) < 0; ms += LOCK_STEP_MS) {
 		if (errno != EWOULDBLOCK || ms >= LOCK_MS)
 			return false;
 		poll(NULL, 0, LOCK_STEP_MS);
@@ -225,7 +226,7 @@ int state_take_lock(const struct opening *o)
 
 	if (fd < 0)
 		return state_refuse_file(o, -errno, "lock");
-	if (!get_lock(fd)) {
+	if (!get_lock(fd, LOCK_EX)) {
 		rc = errno == EWOULDBLOCK
 			     ? refuse_locked(o, fd)
 			     : state_refuse_file(o, -errno, "lock");
@@ -241,4 +242,23 @@ int state_take_lock(const struct opening *o)
 err_fd:
 	close(fd);
 	return rc;
+}
+
+static void guard_dir(const struct opening *o, const char *name,
+		      struct state *s)
+{
+	int fd = openat(o->fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	if (fd < 0)
+		return;
+	/* A node must also start on a file system that cannot lock directories. */
+	get_lock(fd, LOCK_SH);
+	s->guard_fds[s->n_guard_fds++] = fd;
+}
+
+void state_guard(const struct opening *o, struct state *s)
+{
+	guard_dir(o, ".", s);
+	if (launch_is_by_up(o->dir)) /* which has more files beside the state */
+		guard_dir(o, "..", s);
 }

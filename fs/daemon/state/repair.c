@@ -74,6 +74,8 @@ static int examine_log(const struct opening *o, struct state_exam *e)
 	    rc == -ENOSPC)
 		return rc;
 	if (rc != 0) {
+		e->is_salvageable = ring_salvage_log(o->dir, &s->cluster,
+						     &s->node, true) == 0;
 		if (e->damage == DAMAGE_NONE)
 			ring_find_bare_log(o->dir, &s->cluster, &s->node,
 					   &e->bare);

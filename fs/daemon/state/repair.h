@@ -24,7 +24,8 @@ struct state_exam {
 	char what[RING_ERRMSG_SIZE]; /* a sentence, unless DAMAGE_NONE */
 	struct state_peers peers;    /* the members that it has known */
 	bool is_alone;		     /* by a sound log, no other node votes */
-	struct ring_bare_log bare;   /* zero unless only the store is damaged */
+	bool is_salvageable; /* the store has the damaged part of the log */
+	struct ring_bare_log bare; /* zero unless only the store is damaged */
 };
 
 /* Lock the state, and check all its files. state_exam_finish() releases out.

@@ -415,6 +415,7 @@ int state_open(const char *dir, const struct state_wish *wish,
 	out->is_moved = state_was_moved(&o);
 	if (rc == 0) {
 		out->dir = xstrdup(dir);
+		state_guard(&o, out);
 	} else {
 		state_peers_finish(&out->rejoin);
 		close(out->lock_fd);
@@ -488,6 +489,8 @@ bool state_has_cluster(const struct state *s)
 
 void state_close(struct state *s)
 {
+	while (s->n_guard_fds > 0)
+		close(s->guard_fds[--s->n_guard_fds]);
 	close(s->lock_fd); /* this releases the lock */
 	free(s->dir);
 	state_peers_finish(&s->rejoin);

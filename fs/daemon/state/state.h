@@ -11,6 +11,7 @@
  * DIR/copied      there was a newer life of this node: the state is unusable
  * DIR/left        the node has left by force: only recover-quorum may use it
  * DIR/restored    the cluster was founded from a backup (restore.c)
+ * DIR/launch      how the node was started (launch.h)
  * DIR/rejoin DIR.member   see peers.c
  * DIR/damaged-N   what a repair has set aside (repair.h)
  * DIR/migrating DIR/before-migration   see migrate.c
@@ -51,6 +52,8 @@ void state_peers_finish(struct state_peers *p);
 struct state {
 	char *dir; /* absolute */
 	int lock_fd;
+	int guard_fds[2]; /* see state_guard() */
+	size_t n_guard_fds;
 	struct gossip_id cluster; /* zeros until a cluster is joined */
 	struct gossip_id node;
 	uint32_t boot;	 /* number of this start */

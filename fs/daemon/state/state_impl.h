@@ -97,6 +97,9 @@ int state_refuse_old(const struct opening *o);
 int state_remove_tree(const struct opening *o, const char *name);
 /* Lock the directory. Returns the descriptor that holds the lock. */
 int state_take_lock(const struct opening *o);
+/* Keep systemd-tmpfiles from deleting old files of the state until state_close(). It
+ * skips a directory that is locked with flock(2); see "Age" in tmpfiles.d(5). */
+void state_guard(const struct opening *o, struct state *s);
 
 /* ---- file.c ---- */
 

@@ -1,0 +1,180 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/daemon/state/launch.h"
+
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "fs/daemon/config/options.h"
+#include "fs/daemon/state/state_impl.h"
+#include "fs/text/quote.h"
+#include "gossip/base/text.h"
+#include "gossip/base/util.h"
+
+#define RECORD_MAX 65536 /* bytes; a longer record is ignored */
+
+/* Return the beginning of a file, followed by a NUL. free() releases it. */
+static char *read_start(const char *path, size_t *len)
+{
+	char *bytes = xcalloc(1, RECORD_MAX + 1);
+	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+	ssize_t n = fd < 0 ? 0 : read(fd, bytes, RECORD_MAX);
+
+	if (fd >= 0)
+		close(fd);
+	*len = n > 0 ? (size_t)n : 0;
+	return bytes;
+}
+
+static char *shell_word(const char *word)
+{
+	struct text out = {0};
+
+	quote_for_shell(&out, word);
+	text_add(&out, "", 1);
+	return out.base;
+}
+
+bool launch_is_by_up(const char *state)
+{
+	return fnmatch("*/ringfs-up/*/state", state, 0) == 0 ||
+	       fnmatch("*/tmp/ringfs-[0-9]*-up/state", state, 0) == 0;
+}
+
+char *launch_program(void)
+{
+	char path[PATH_MAX] = "";
+	bool is_sent = readlink("/proc/self/exe", path, sizeof(path) - 1) > 0 &&
+		       fnmatch("*/ringfs-*-up/ringfs", path, 0) == 0;
+
+	return shell_word(is_sent ? path : "ringfs");
+}
+
+/* Return the command that starts the systemd service whose main process this is,
+ * or NULL. The unit's name is the last component of the cgroup. */
+static char *service_command(void)
+{
+	const char *pid = getenv("SYSTEMD_EXEC_PID");
+	char *command = NULL;
+	char *rest = NULL;
+	size_t len = 0;
+
+	if (pid == NULL || strtol(pid, NULL, 10) != getpid())
+		return NULL;
+	char *cgroups = read_start("/proc/self/cgroup", &len);
+
+	for (char *line = strtok_r(cgroups, "\n", &rest);
+	     line != NULL && command == NULL;
+	     line = strtok_r(NULL, "\n", &rest)) {
+		if (fnmatch("0::*/*.service", line, 0) != 0 &&
+		    fnmatch("*:name=systemd:*/*.service", line, 0) != 0)
+			continue;
+		char *unit = shell_word(strrchr(line, '/') + 1);
+
+		command = xasprintf("systemctl%s start %s",
+				    strstr(line, "/user@") ? " --user" : "",
+				    unit);
+		free(unit);
+	}
+	free(cgroups);
+	return command;
+}
+
+static void put_record(struct text *out, const struct options *o)
+{
+	char *program = launch_program();
+	char *service = service_command();
+	char *dir = shell_word(o->mountpoint);
+
+	text_printf(out, "%s%c", o->state, 0);
+	if (launch_is_by_up(o->state))
+		text_printf(out, "%s up :%c", program, 0);
+	else if (service != NULL)
+		text_printf(out, "%s%c", service, 0);
+	else
+		text_printf(out, "%s mount%s %s%c", program, o->given_words,
+			    dir, 0);
+	text_printf(out, "%s mount%s %s%c", program, o->all_words, dir, 0);
+	text_printf(out, "%s umount %s%c", program, dir, 0);
+	text_printf(out, "%s%c", o->key_file != NULL ? o->key_file : "", 0);
+	text_printf(out, "%s%c", o->seal == OPTIONS_CLEAR ? "yes" : "", 0);
+	free(dir);
+	free(service);
+	free(program);
+}
+
+void launch_save(const struct options *o)
+{
+	struct text record = {0};
+	struct launch old;
+	int dir = open(o->state, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	if (dir < 0)
+		return;
+	put_record(&record, o);
+	if (!launch_load(o->state, &old) || record.len > RECORD_MAX ||
+	    memcmp(old.bytes, record.base, record.len) != 0)
+		state_replace_file(dir, "launch", record.base, record.len);
+	launch_finish(&old);
+	text_finish(&record);
+	close(dir);
+}
+
+bool launch_load(const char *state, struct launch *out)
+{
+	char *path = xasprintf("%s/launch", state);
+	size_t len = 0;
+	size_t at = 0;
+	struct launch l = {.bytes = read_start(path, &len)};
+
+	free(path);
+	for (size_t i = 0; i < LAUNCH_N_FIELDS && at <= len; i++) {
+		l.field[i] = l.bytes[at] != '\0' ? l.bytes + at : NULL;
+		at += strlen(l.bytes + at) + 1;
+	}
+	bool is_valid = at <= len && strcmp(l.bytes, state) == 0;
+
+	for (size_t i = 0; i < LAUNCH_KEY_FILE; i++)
+		is_valid = is_valid && l.field[i] != NULL;
+	*out = is_valid ? l : (struct launch){.bytes = l.bytes};
+	return is_valid;
+}
+
+void launch_finish(struct launch *l)
+{
+	free(l->bytes);
+	*l = (struct launch){0};
+}
+
+/* A service and `up` cannot pass an option on, and a configuration file may
+ * contradict it. So such a node is first mounted once by hand. */
+static char *start_command(const struct launch *l, const char *option)
+{
+	const char *start = l->field[LAUNCH_START];
+	const char *mount = l->field[LAUNCH_MOUNT];
+
+	if (option == NULL)
+		return xstrdup(start);
+	if (strcmp(start, mount) == 0)
+		return xasprintf("%s %s", mount, option);
+	return xasprintf("%s %s && %s && %s", mount, option,
+			 l->field[LAUNCH_UMOUNT], start);
+}
+
+void launch_print(const char *state, const char *option)
+{
+	struct launch l;
+
+	if (launch_load(state, &l)) {
+		char *command = start_command(&l, option);
+		char *printable = quote_string(command);
+
+		printf("  %s\n", printable);
+		free(printable);
+		free(command);
+	}
+	launch_finish(&l);
+}

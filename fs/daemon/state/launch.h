@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: MIT */
+/* How a node was started: by `ringfs mount`, as a service, or by `ringfs up`. The
+ * daemon records this in STATE/launch, so that `repair` can print commands that
+ * work for this node. The file has the fields below, each ended by a NUL.
+ *
+ * Thread: any; blocks. */
+#ifndef FS_DAEMON_STATE_LAUNCH_H
+#define FS_DAEMON_STATE_LAUNCH_H
+
+#include <stdbool.h>
+
+struct options;
+
+enum launch_field {
+	LAUNCH_STATE,	 /* the record is not valid in a copy of the state */
+	LAUNCH_START,	 /* the shell command that starts the node */
+	LAUNCH_MOUNT,	 /* `ringfs mount`, with all options spelled out */
+	LAUNCH_UMOUNT,	 /* the command that undoes that */
+	LAUNCH_KEY_FILE, /* or empty */
+	LAUNCH_INSECURE, /* "yes", or empty */
+	LAUNCH_N_FIELDS
+};
+
+struct launch {
+	char *bytes;
+	const char *field[LAUNCH_N_FIELDS]; /* NULL: empty, or unknown */
+};
+
+/* Return whether `ringfs up` manages the state at this path. */
+bool launch_is_by_up(const char *state);
+
+/* Return the shell word that runs this program: "ringfs", or its path on a host to
+ * which `up` has sent it. free() releases it. */
+char *launch_program(void);
+
+/* Record how this process was started. A failure only makes advice less exact. */
+void launch_save(const struct options *o);
+
+/* Return whether there is a record. Call launch_finish() in either case. */
+bool launch_load(const char *state, struct launch *out);
+void launch_finish(struct launch *l);
+
+/* Print an indented line with the command that starts the node, if that is known.
+ * option is NULL, or one of mount for this start only, such as "--restore FILE". */
+void launch_print(const char *state, const char *option);
+
+#endif
