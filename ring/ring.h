@@ -434,6 +434,10 @@ enum ring_op_type {
 	/* Private to ring/: begin the attempt of a key with RING_FLAG_UNBEGUN,
 	 * which gets a new token. 0; ENOENT */
 	RING_BEGIN,
+	/* Replace the note of a key that is waiting or parked. Its state stays
+	 * the same. 0; ENOENT; EBUSY: it is done, or a process may be using its
+	 * note; ENOSPC */
+	RING_EDIT,
 	RING_OPS_END
 };
 

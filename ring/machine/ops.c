@@ -318,12 +318,10 @@ static int op_offer(struct act *a)
 
 /* ---- Working on it ---- */
 
-static int op_note(struct act *a)
+static int replace_note(struct act *a)
 {
 	struct machine_was was;
 
-	if (!works_on(a) && !submits(a))
-		return -ENOENT;
 	if (!memory_has_room(a->k, a->op, a->key))
 		return -ENOSPC;
 	key_begin(a->k, a->key, &was);
@@ -332,8 +330,23 @@ static int op_note(struct act *a)
 	key_set_note(a->k, a->key, a->op->note, a->op->note_len);
 	a->key->note_us = a->k->wall_us;
 	mark_partial(a);
+	/* A late withdrawal by its producer must not remove a corrected key. */
+	if (a->op->type == RING_EDIT && ring_key_is_incomplete(a->key))
+		a->key->reason = RING_RETRIED;
 	schedule_end(a->k, a->key, &was, true);
 	return 0;
+}
+
+static int op_note(struct act *a)
+{
+	return works_on(a) || submits(a) ? replace_note(a) : -ENOENT;
+}
+
+static int op_edit(struct act *a)
+{
+	if (key_is_busy(a->key) || a->key->state == RING_DONE)
+		return -EBUSY;
+	return replace_note(a);
 }
 
 /* Has the key's vnode moved to another node meanwhile? Then a key that is taken
@@ -856,7 +869,7 @@ static int (*const op_run[RING_OPS_END])(struct act *a) = {
 	[RING_LET] = op_let,	  [RING_FINISH] = op_finish,
 	[RING_KEEP] = op_keep,	  [RING_RETURN] = op_return,
 	[RING_SET] = op_set,	  [RING_CANCEL] = op_cancel,
-	[RING_BEGIN] = op_begin,
+	[RING_BEGIN] = op_begin,  [RING_EDIT] = op_edit,
 };
 
 static bool creates(const struct entry_op *op)

@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: MIT */
+/* RING_EDIT: replacing the note of a key that is not running. */
+#include "tests/unit/machine/memory_rig.h"
+
+static int edit(uint32_t q, uint64_t n_submissions)
+{
+	return ask(q, (struct ring_op){.type = RING_EDIT,
+				       .name = "k",
+				       .note = "new",
+				       .note_len = 3,
+				       .args.n_submissions = n_submissions});
+}
+
+static int ask_with(uint32_t q, enum ring_op_type type, struct ring_args args)
+{
+	return ask(q,
+		   (struct ring_op){.type = type, .name = "k", .args = args});
+}
+
+static uint32_t begin_at(unsigned level)
+{
+	world_begin(level, RING_KEEP_S, 1);
+	return make_queue("q");
+}
+
+static void test_states(void)
+{
+	uint32_t q = begin_at(RING_LEVEL);
+
+	check_int(submit(q, "k", 0), 0);
+	uint64_t place = key(q, "k")->place;
+
+	check_int(edit(q, 1), 0);
+	check_int(key(q, "k")->note_len, 3);
+	check_int(key(q, "k")->place, place);
+	snapshot();
+	check_int(act(q, RING_TAKE, "k"), 0);
+	check_int(edit(q, 1), -EBUSY);
+	check_int(act(q, RING_KEEP, "k"), 0);
+	check_int(edit(q, 1), -EBUSY);
+	world_end("an edit keeps the key's place, and is refused once it runs");
+}
+
+static void test_late(void)
+{
+	const struct ring_args producer = {.is_producer = 1};
+	const struct ring_args again = {.is_again = 1, .is_complete = 1};
+	uint32_t q = begin_at(RING_LEVEL);
+
+	check_int(act(q, RING_SUBMIT, "k"), 0);
+	check_int(edit(q, 1), -EBUSY);
+	check_int(ask_with(q, RING_PARK, producer), 0);
+	check_int(edit(q, 1), 0);
+	check_int(ask_with(q, RING_FINISH, producer), -ENOENT);
+	check_int(ask_with(q, RING_SUBMIT, again), 0);
+	check_int(edit(q, 1), -ENOENT);
+	check_int(edit(q, 2), 0);
+	world_end("a late withdrawal spares an edit, and a late edit a "
+		  "resubmission");
+}
+
+static void run(uint64_t seed)
+{
+	(void)seed;
+	test_states();
+	test_late();
+}
+
+int main(void)
+{
+	return scratch_run(run, 0);
+}
