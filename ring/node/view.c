@@ -561,7 +561,8 @@ bool ring_shows(const struct ring *r, const struct ring_key *key,
 		return false;
 	/* `once` has no session, and takes its key back by name. */
 	if (view == RING_VIEW_RECOVER && key->queue != RING_TOP &&
-	    ring_key_is_once(key) && ring_is_restarting(r, key))
+	    ring_key_is_once(key) &&
+	    machine_is_restarting(r->keys, key, ring_log_ms(r)))
 		return r->views.shows && key->from == r->life.self;
 	if (view == RING_VIEW_RECOVER && is_ready(key))
 		return shown_now(r, key) != 0 &&
