@@ -35,6 +35,23 @@ queues() { # ARG...
 	run -0 queues --twice --only upgrade,clock,kill 1-2
 }
 
+@test "a submission during a run has its place in an ordered group" {
+	run -0 "$SIM" queue <<-EOF
+		nodes 3
+		set group_limit=1
+		run-ms 2000
+		work 0 1
+		run 1000
+		group 1
+		jobs 2
+		again 1
+		jobs 1
+		run 20000
+		show starts left
+	EOF
+	output_is <<<'starts=4 left=0'
+}
+
 # Workers wait on all nodes, and keys come one by one.
 fleet() { # NODES [OPTION]...
 	"$SIM" queue "${@:2}" <<-EOF

@@ -8,6 +8,8 @@
  *	picky NODE         there, its workers take only poison, and others none
  *	set NAME=VALUE     the policy
  *	jobs N, shards N   submit keys that end after 10 ms, or never
+ *	group N            the group of the keys that follow, 1 to 3; 0: none
+ *	again N            submit the Nth key again
  *	poison N           submit keys whose command fails at once
  *	hogs N             submit keys that take the machine of their pool down;
  *	                   it is back after 6 s
@@ -56,6 +58,7 @@ static struct {
 	struct manners manners;
 	bool has_begun, has_hogs;
 	uint32_t queue;
+	uint8_t group;
 	uint64_t boot_us[NODES_MAX + 1]; /* of a machine that a hog took down */
 	struct {
 		uint32_t id;
@@ -182,9 +185,12 @@ static void submit(uint32_t queue, uint32_t count, enum kind kind)
 		job->is_hog = kind == KIND_HOG;
 		story.has_hogs |= job->is_hog;
 		job->is_acknowledged = true;
+		job->group = story.group;
 		ops[n_ops] = job_op(job, RING_SUBMIT);
-		ops[n_ops++].args =
-			(struct ring_args){.queue = queue, .is_complete = true};
+		ops[n_ops++].args = (struct ring_args){
+			.queue = queue,
+			.is_complete = true,
+			.group = {&"0123"[job->group], job -> group != 0}};
 		if (n_ops < BATCH && count > 0)
 			continue;
 		commit(ops, n_ops);
@@ -193,6 +199,15 @@ static void submit(uint32_t queue, uint32_t count, enum kind kind)
 			job_named(ops[n_ops - 1].name)->id =
 				ops[n_ops - 1].got_id;
 	}
+}
+
+static void resubmit(const struct job *job)
+{
+	struct ring_op op = job_op(job, RING_SUBMIT);
+
+	op.args = (struct ring_args){
+		.queue = job->queue, .is_complete = true, .is_again = true};
+	commit(&op, 1);
 }
 
 static void add_small_queues(uint32_t count)
@@ -438,6 +453,10 @@ static bool carry_out(uint64_t seed, char *line)
 		run_ms(n);
 	else if (strcmp(verb, "crash") == 0 && n - 1 < story.n_jobs)
 		crew_crash(story.jobs[n - 1]);
+	else if (strcmp(verb, "group") == 0 && n < JOB_GROUPS)
+		story.group = (uint8_t)n;
+	else if (strcmp(verb, "again") == 0 && n - 1 < story.n_jobs)
+		resubmit(story.jobs[n - 1]);
 	else if (strcmp(verb, "stop-ms") == 0)
 		story.manners.stop_us = n * MS;
 	else
