@@ -2,7 +2,7 @@
 /* The language of ctl: parses a stream of bytes into verbs and keys, and
  * formats the answers.
  *
- * Two forms (ringfs-tree.5), chosen by how the file was opened:
+ * Two forms (ringfs-ctl.5), chosen by how the file was opened:
  *
  *   lines   write-only: each complete line is a verb with its arguments. Bytes
  *           after the last newline wait for the rest of their line.
@@ -136,7 +136,7 @@ void batch_answer(const struct batch *b, const struct batch_item *item, int rc,
 void batch_help(struct text *out);
 
 /* Return "EEXIST" for EEXIST and -EEXIST, "ok" for 0, and "EIO" for errors that
- * ringfs-tree(5) does not name. */
+ * ringfs-ctl(5) does not name. */
 const char *batch_errno_name(int err);
 
 #endif

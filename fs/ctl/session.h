@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* A worker's session: one open ctl of a queue takes keys and settles them, with
- * the records that ringfs-tree(5) lists. Its last close gives back what it has,
+ * the records that ringfs-ctl(5) lists. Its last close gives back what it has,
  * like that of a lock in recover/. Thread: the loop. */
 #ifndef FS_CTL_SESSION_H
 #define FS_CTL_SESSION_H

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* A watch (ringfs-tree.5) reports the keys of one queue that end, and the queue's
+/* A watch (ringfs-ctl.5) reports the keys of one queue that end, and the queue's
  * counts, as records. It does no I/O: watches.c connects it to an open ctl.
  *
  * A key has ended when it can make no more progress without help: it is done,

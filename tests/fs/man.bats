@@ -122,6 +122,12 @@ run_unit() { # UNIT COMMAND
 	play ringfs-tree.5
 }
 
+@test "ringfs-ctl(5)" {
+	mount_ring
+	cd ring
+	play ringfs-ctl.5
+}
+
 @test "ringfs.conf(5)" {
 	play ringfs.conf.5
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Submits any number of keys, with their notes and attributes, by batches of
- * records in ctl (ringfs-tree.5). Thread: the main one. */
+ * records in ctl (ringfs-ctl.5). Thread: the main one. */
 #ifndef FS_CLI_KEYS_ADDER_H
 #define FS_CLI_KEYS_ADDER_H
 

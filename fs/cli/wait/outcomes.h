@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Decides what has become of tasks, from the records of a watch (ringfs-tree.5).
+/* Decides what has become of tasks, from the records of a watch (ringfs-ctl.5).
  * It does no I/O and reads no clock: tracker.c connects it to a daemon, and the
  * simulator to a node.
  *

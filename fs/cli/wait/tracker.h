@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Follows tasks to their end, through a watch in ctl (ringfs-tree.5), and shows
+/* Follows tasks to their end, through a watch in ctl (ringfs-ctl.5), and shows
  * the progress on a terminal. This is the I/O around outcomes.h, which decides.
  *
  * The daemon reports keys that end. Whenever reports may have been missed, as

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Keys from a queue, through one open file of its ctl: a worker's session
- * (ringfs-tree.5). Nothing here waits for a commit.
+ * (ringfs-ctl.5). Nothing here waits for a commit.
  *
  *   want -> key -> begin -> the command runs -> finish, give, let ... -> done
  *              `-> return, because no command will run soon
