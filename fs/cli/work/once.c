@@ -110,27 +110,41 @@ static void end(struct loop *l, int status)
 	is_settled = status == EX_OK;
 }
 
+static const char *why_parked(enum ring_cause cause)
+{
+	switch (cause) {
+	case RING_CAUSE_CANCELLED:
+		return "was cancelled";
+	case RING_CAUSE_PARKED:
+	case RING_CAUSE_DEPENDENCY:
+	case RING_CAUSE_INCOMPLETE:
+		return "has not succeeded";
+	default:
+		return "has failed too often";
+	}
+}
+
 /* The run of a later slot cancels this one, and only then moves it to done/
  * (runs.h). So a slot that is cancelled gets the time for that. */
 static void end_parked(struct loop *l, const char *path)
 {
 	static uint64_t closed_ms;
-	uint64_t is_cancelled = 0;
+	struct ring_verdict v;
 
 	if (l->core.n_given > 0) { /* it was reported */
 		end(l, 1);
 		return;
 	}
-	work_number(path, "cancelled", &is_cancelled);
+	events_read_verdict(-1, path, &v);
 	l->look_again = !work_is_in(l->keys_dir, "keys", key);
-	if (is_cancelled && every != NULL && closed_ms == 0)
+	if (v.cause == RING_CAUSE_CANCELLED && every != NULL && closed_ms == 0)
 		closed_ms = boot_ms() + CLOSE_MS;
 	if (l->look_again || boot_ms() < closed_ms)
 		return;
 	cli_say(l->verb,
 		"'%s': it %s and is parked; 'ringfs show' says why, 'ringfs "
 		"retry' offers it again",
-		item, is_cancelled ? "was cancelled" : "has failed too often");
+		item, why_parked(v.cause));
 	end(l, 1);
 }
 
