@@ -105,6 +105,21 @@ static void test_producer(void)
 	end_cluster();
 }
 
+static void test_edited(void)
+{
+	const struct ring_args producer = {.is_producer = 1};
+
+	if (known_level < RING_LEVEL_1_3)
+		return;
+	cluster();
+	check_int(ask(slow, RING_SUBMIT, "k"), 0);
+	check_int(ask(slow, RING_PARK, "k"), 0);
+	check_int(ask(head, RING_EDIT, "k"), 0);
+	check_int(ask_with(slow, RING_FINISH, "k", producer), -ENOENT);
+	ok("a parked key whose note was repaired is not withdrawn");
+	end_cluster();
+}
+
 static void test_new_owner(void)
 {
 	struct asked a = {.op = {.type = RING_OFFER, .args.is_producer = 1}};
@@ -277,10 +292,10 @@ static void test_force_new_attempt(void)
 static void all(uint64_t seed)
 {
 	static void (*const tests[])(void) = {
-		test_producer,	       test_new_owner,
-		test_removal,	       test_undo,
-		test_force_behind,     test_force_expired,
-		test_force_new_attempt};
+		test_producer,		test_new_owner,
+		test_removal,		test_undo,
+		test_force_behind,	test_force_expired,
+		test_force_new_attempt, test_edited};
 
 	for (known_level = RING_LEVEL_1_2; known_level <= RING_LEVEL;
 	     known_level++)
