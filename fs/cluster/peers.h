@@ -79,6 +79,7 @@ struct peer {
 	enum ring_disk disk;
 
 	uint64_t n_running; /* keys that it works on, for status/ */
+	uint64_t n_offered; /* top-level keys that wait only on this node */
 	/* By how much its wall clock is ahead of this node's. Only known of
 	 * members that are alive. */
 	int64_t clock_ms;

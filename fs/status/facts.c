@@ -410,6 +410,21 @@ static void put_failing(const struct facts *f, bool is_first, struct text *out)
 	text_puts(out, " ('ringfs list -l' shows the errors)");
 }
 
+/* Unlike the keys of a queue, a top-level key is usually listed on one node. */
+static void put_offering_nodes(const struct facts *f, struct text *out)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < f->n_peers; i++) {
+		if (f->peers[i].n_offered == 0 || n++ >= FACTS_ROWS)
+			continue;
+		text_puts(out, n == 1 ? "; they wait in recover/ on " : ", ");
+		facts_put_name(out, facts_node_name(f, f->peers[i].node));
+	}
+	if (n > FACTS_ROWS)
+		text_printf(out, " and %zu more", n - FACTS_ROWS);
+}
+
 void facts_put_worker_reason(const struct facts *f, struct text *out)
 {
 	char time[DURATION_TEXT_SIZE];
@@ -430,12 +445,14 @@ void facts_put_worker_reason(const struct facts *f, struct text *out)
 	if (n > 0)
 		text_puts(out, " (if that is meant: ringfs queue Q "
 			       "patience=none)");
-	if (facts_top_lacks_workers(f))
+	if (facts_top_lacks_workers(f)) {
 		text_printf(out,
 			    "%skeys have had no worker at the top level for %s "
 			    "(if that is meant: echo patience none >ctl)",
 			    n++ > 0 ? "; " : "",
 			    duration_round((double)f->top_unstaffed_s, time));
+		put_offering_nodes(f, out);
+	}
 	if (f->top_bars.n > 0) {
 		text_puts(out, n++ > 0 ? "; " : "");
 		text_puts(out, "keys of the top level");

@@ -90,6 +90,7 @@ static void count_by_peer(struct facts *f, const struct ring *r)
 		ring_jobs(r, p->node, &n);
 		p->n_running = n + count(r, RING_VIEW_OWNED, p->node) +
 			       ring_n_restarting(r, p->node);
+		p->n_offered = count(r, RING_VIEW_RECOVER, p->node);
 	}
 }
 

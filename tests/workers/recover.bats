@@ -1,0 +1,88 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# Recovery with inotifywait in a cluster. fs/work.bats tests recover.sh on one node.
+load ../helper
+load ../hosts
+load ../cluster
+load ../fs/transcript
+
+local_setup() {
+	need fuse inotifywait getfattr
+	cd "$BATS_TEST_TMPDIR" || return
+	mkdir bin
+	PATH=$PWD/bin:$PATH
+	WORKERS=()
+}
+
+local_teardown() {
+	local pid
+	for pid in "${WORKERS[@]}"; do kill -KILL -- "-$pid" 2>/dev/null || true; done
+}
+
+start() { # COMMAND...
+	spawn setsid "$@" 2>>log/workers
+	WORKERS+=($!)
+}
+
+@test "recover.sh survives the death of each daemon in turn" {
+	cluster 3
+	# The script has a function of this name, which must not be called instead.
+	printf '#!/bin/sh\ncat >>notes\n' | install /dev/stdin bin/run
+	for k in 1 2 3; do start "$ROOT/man/examples/recover.sh" "n$k/mnt" run; done
+	# In the last round, both remaining scripts have lost their daemon before.
+	for k in 1 2 3; do
+		claim_noted "n$k" "key-$k"
+		crash_node "n$k"
+		wait_for 20 grep -qx "note of key-$k" notes
+		back "$k"
+		wait_for 20 hides "n$k" keys "key-$k"
+	done
+}
+
+@test "recover.sh leaves the mount point empty if the daemon dies during a command" {
+	one_node
+	offer k
+	start "$ROOT/man/examples/recover.sh" "$M" \
+		sh -c 'cat >>notes; until [ -e go ]; do sleep 0.1; done'
+	wait_for 10 test -s notes
+	crash_node a
+	touch go
+	wait_for 10 grep -q ctl log/workers
+	[ -z "$(ls -A "$M")" ]
+	start_node a
+	wait_for 20 hides a keys k
+	[ "$(grep -cx 'note of k' notes)" = 2 ]
+}
+
+@test "the shell loop of 1.2.0 exits when its daemon is gone" {
+	one_node
+	ln -s /bin/true bin/work
+	offer k
+	start env -C "$M" sh "$BATS_TEST_DIRNAME/loop-1.2.0.sh"
+	wait_for 10 shows a "done" k
+	wait_for 10 is_watching $!
+	crash_node a
+	wait_for 10 gone "${WORKERS[0]}"
+}
+
+is_watching() { # PROCESS_GROUP
+	has_watch "$(pgrep -g "$1" inotifywait)"
+}
+
+warns_of() { # NODE
+	ringfs status -m "$(mnt n1)" | grep -x "worker_reason .*; they wait in recover/ on $1"
+}
+
+@test "the naive loop handles its own node's keys, and status names the node without a worker" {
+	cluster 2
+	ln -s /bin/true bin/ship
+	examples "$ROOT/man/ringfs-recipes.7.md" |
+		sed -n '/^file naive.sh/,/^[^t]/s/^text //p' >naive.sh
+	insist bash -c 'echo patience 1s >n2/mnt/ctl'
+	insist bash -c 'echo offer there >n2/mnt/ctl'
+	start env -C n1/mnt sh "$PWD/naive.sh"
+	wait_for 10 is_watching $!
+	wait_for 20 warns_of n2
+	insist bash -c 'echo offer here >n1/mnt/ctl'
+	wait_for 10 hides n1 keys here
+}
