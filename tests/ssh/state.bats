@@ -105,3 +105,14 @@ has_key() {
 	as_ann ssh n1 "cd /mnt/work; $(grep '^  .*--restore' <<<"$output")"
 	has_key
 }
+
+@test "a client of up is repaired without options, and stays a client" {
+	logins 2
+	as_ann ringfs up n1 n2
+	ann_on 2 sh -ec 'ringfs submit k; ringfs down'
+	flip "$BATS_TEST_TMPDIR/h2${IN_HOME%n1}n2/state/wal/0000000000000001.seg" 100
+	run -0 ann_on 2 ringfs repair
+	run -0 ann_on 2 sh -c "${lines[-1]}"
+	[[ $output == *' client '* ]]
+	[ "$(ann_on 2 ringfs list)" = k ]
+}
