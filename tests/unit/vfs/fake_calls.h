@@ -328,6 +328,16 @@ uint64_t ring_began_us(const struct ring *r, const struct ring_key *key)
 	return key->since_us;
 }
 
+bool ring_is_restarting(const struct ring *r, const struct ring_key *key)
+{
+	return false;
+}
+
+uint32_t ring_n_restarting(const struct ring *r, uint32_t node)
+{
+	return 0;
+}
+
 size_t ring_bars(const struct ring *r, uint32_t queue, struct ring_bar *out,
 		 size_t most)
 {
