@@ -4,7 +4,7 @@
 #include "fs/vfs/dir.h"
 
 extern const struct dir dir_peers, dir_status, dir_ctl, dir_leaders,
-	dir_leading, dir_scratch, dir_output;
+	dir_leading, dir_scratch, dir_output, dir_edit;
 
 const struct dir *const daemon_dirs[TREE_N_DIRS] = {
 	[TREE_KEYS] = &dir_keys,
@@ -31,4 +31,5 @@ const struct dir *const daemon_dirs[TREE_N_DIRS] = {
 	[TREE_DRAFT] = &dir_draft,
 	[TREE_QUEUE_STATUS] = &dir_queue_status,
 	[TREE_OUTPUT] = &dir_output,
+	[TREE_EDIT] = &dir_edit,
 };

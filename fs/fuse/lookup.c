@@ -81,6 +81,9 @@ static void find_name(fuse_req_t req, const struct node *n, const char *name)
 		rc = tree_find(t, n, name, &e);
 	else if (scratch_lookup(t, n, name, &id) == 0)
 		rc = tree_entry(t, &dir_scratch, id, &e);
+	if (rc == 0 && n->dir->hides != NULL &&
+	    n->dir->hides(t, e.ino, fuse_req_ctx(req)->pid))
+		rc = -ENOENT;
 	fuse_ino_t ino = rc != 0 && n->dir->lookup_unlisted != NULL
 				 ? n->dir->lookup_unlisted(
 					   t, n, name, fuse_req_ctx(req)->pid)

@@ -35,6 +35,7 @@
 #include "fs/keys/maker.h"
 #include "fs/keys/producers.h"
 #include "fs/log/log.h"
+#include "fs/posix/receipt.h"
 #include "fs/vfs/errand.h"
 #include "fs/vfs/save.h"
 #include "gossip/base/util.h"
@@ -359,6 +360,7 @@ void draft_create(struct call *c)
 	int rc = refusal(c);
 
 	if (rc == 0) {
+		receipt_issue(c);
 		c->dir = &dir_draft;
 		c->files = c->handle->files = dir_draft.files;
 		c->id = c->handle->id = ++c->tree->last_serial;
@@ -421,19 +423,12 @@ static void open_again(struct call *c)
 /* Truncate the note, or extend it with zeros. A refusal is kept in d. */
 static void resize(struct draft *d, uint64_t len)
 {
-	static const char zeros[RING_NOTE_MAX];
-	struct text *note = &d->handle->text;
+	size_t old_len = d->handle->text.len;
 
 	if (d->error == 0)
-		d->error = len > RING_NOTE_MAX
-				   ? -EFBIG
-				   : handle_charge(d->tree, d->handle, len);
-	if (d->error != 0 || len == note->len)
-		return;
-	if (len > note->len)
-		text_add(note, zeros, len - note->len);
-	note->len = len;
-	d->is_dirty = d->is_partial = true;
+		d->error = handle_resize_note(d->tree, d->handle, len);
+	if (d->error == 0 && len != old_len)
+		d->is_dirty = d->is_partial = true;
 }
 
 static void write_note(struct call *c, const char *bytes, size_t n, off_t off)
@@ -476,6 +471,8 @@ static void flush(struct call *c)
 	enum closing how = producers_close(&d->producers, c->pid, d->is.name,
 					   tree_number_of(&dir_draft, d->id));
 
+	if (how == CLOSING_REDIRECTS) /* a shell has no use for it */
+		receipt_revoke(c->tree, c->pid);
 	if (how == CLOSING_KILLED && d->error == 0)
 		d->error = -ESTALE;
 	if (how == CLOSING_WHOLE && d->is_partial && !d->is_torn) {

@@ -6,10 +6,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/keys/attributes.h"
+#include "fs/keys/discards.h"
 #include "fs/log/log.h"
 #include "fs/keys/maker.h"
+#include "fs/keys/replace.h"
 #include "fs/posix/permit.h"
+#include "fs/posix/receipt.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
@@ -64,6 +66,7 @@ void keyfile_set_created(struct call *c)
 	f->token = c->op.got_token;
 	f->maker = maker_add(c->tree, c->id, c->pid);
 	c->handle->data = f;
+	receipt_issue(c);
 }
 
 static void on_created(struct call *c, int rc)
@@ -116,7 +119,8 @@ static int mean(struct call *c, const struct ring_key *key, enum ring_view view,
 	return 0;
 }
 
-void keyfile_act(struct call *c, enum ring_op_type op)
+static void act(struct call *c, enum ring_op_type op,
+		void (*done)(struct call *c, int rc))
 {
 	enum ring_view view = c->dir->view;
 	int rc = mean(c, ring_find_in(c->tree->ring, c->queue, c->name), view,
@@ -126,12 +130,37 @@ void keyfile_act(struct call *c, enum ring_op_type op)
 	if (rc != 0)
 		call_reply(c, rc);
 	else
-		call_commit(c, NULL);
+		call_commit(c, done);
+}
+
+void keyfile_act(struct call *c, enum ring_op_type op)
+{
+	act(c, op, NULL);
+}
+
+/* Return whether the unlink c drops a key on which nobody has finished working. In
+ * the top level's recover/, removing a key is how a script reports success. */
+static bool is_discard(const struct call *c)
+{
+	const struct ring_key *key =
+		ring_find_in(c->tree->ring, c->queue, c->name);
+
+	return key != NULL && !ring_key_is_running(key) &&
+	       key->state != RING_DONE &&
+	       (c->queue != RING_TOP || c->dir->view != RING_VIEW_RECOVER);
+}
+
+static void on_discarded(struct call *c, int rc)
+{
+	if (rc == 0)
+		discards_add(c);
+	call_reply(c, rc);
 }
 
 void keyfile_finish(struct call *c)
 {
-	keyfile_act(c, RING_FINISH);
+	if (!replace_unlink(c))
+		act(c, RING_FINISH, is_discard(c) ? on_discarded : NULL);
 }
 
 /* The operation for a rename between two directories; 0: there is none. */
@@ -208,6 +237,8 @@ void keyfile_setattr(struct call *c, const struct stat *st, int to_set)
 			return;
 		}
 		rc = -EEXIST;
+	} else if (receipt_use(c, key, to_set)) {
+		rc = 0;
 	} else if (to_set & KEYFILE_TIMES && maker != MAKER_OPEN) {
 		/* Answer as for an existing key: this caller has not claimed
 		 * it. */
@@ -272,8 +303,8 @@ static struct text note_of(struct tree *t, const struct ring_key *key)
 	const struct call *c = call_waiting(t, key->name);
 
 	for (; c != NULL; c = c->next)
-		if (c->op.type == RING_NOTE && c->op.id == key->id &&
-		    c->op.token == key->token)
+		if ((c->op.type == RING_NOTE || c->op.type == RING_EDIT) &&
+		    c->op.id == key->id && c->op.token == key->token)
 			return c->note; /* the newest write comes first */
 	return (struct text){.base = key->note, .len = key->note_len};
 }
@@ -293,6 +324,10 @@ static void send_note(struct call *c, const struct ring_key *key, uid_t uid,
 		      void (*done)(struct call *c, int rc))
 {
 	c->op.type = RING_NOTE;
+	if (key->state == RING_PARKED) {
+		c->op.type = RING_EDIT;
+		c->op.args.n_submissions = ring_key_n_submissions(key);
+	}
 	c->op.id = key->id;
 	c->op.token = key->token;
 	c->op.uid = uid;
@@ -679,17 +714,26 @@ void keyfile_load(struct tree *t, struct handle *h, struct bytes_in *in)
 
 /* ---- The files in owned/, parked/ and done/ ---- */
 
-/* Check that the note may be written: only the node that works on the key may
- * do that, so the key must be in owned/. */
+/* Check that the note may be written: the key must be in owned/, or be edited
+ * in parked/. */
 static int may_write(const struct call *c)
 {
 	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
 
 	if (key == NULL)
 		return c->what == CALL_WRITE ? -ESTALE : -ENOENT;
-	if (ring_key_is_running(key))
+	if (c->dir->which == TREE_PARKED
+		    ? key->state == RING_PARKED &&
+			      ring_level(c->tree->ring) >= RING_LEVEL_1_3
+		    : ring_key_is_running(key))
 		return 0;
 	return c->what == CALL_WRITE ? -ESTALE : -EPERM;
+}
+
+static unsigned written_views(const struct call *c)
+{
+	return 1u << (c->dir->which == TREE_PARKED ? RING_VIEW_PARKED
+						   : RING_VIEW_OWNED);
 }
 
 void held_open(struct call *c)
@@ -698,11 +742,12 @@ void held_open(struct call *c)
 		(c->fi.flags & O_ACCMODE) != O_RDONLY || c->fi.flags & O_TRUNC;
 	int rc = writes ? may_write(c) : 0;
 
+	replace_on_open(c);
 	if (rc != 0) {
 		call_reply(c, rc);
 		return;
 	}
-	c->modifies = 1u << RING_VIEW_OWNED;
+	c->modifies = written_views(c);
 	keyfile_open(c);
 }
 
@@ -714,7 +759,7 @@ void held_write(struct call *c, const char *bytes, size_t n, off_t off)
 		call_reply(c, rc);
 		return;
 	}
-	c->modifies = 1u << RING_VIEW_OWNED;
+	c->modifies = written_views(c);
 	keyfile_write(c, bytes, n, off);
 }
 
@@ -744,26 +789,9 @@ void held_setattr(struct call *c, const struct stat *st, int to_set)
 	else if (rc != 0)
 		call_reply(c, rc);
 	else if (to_set & FUSE_SET_ATTR_SIZE) {
-		c->modifies = 1u << RING_VIEW_OWNED;
+		c->modifies = written_views(c);
 		keyfile_resize(c, st->st_size);
 	} else {
 		set_others(c, to_set);
 	}
 }
-
-const struct files held_files = {
-	.attr = keyfile_attr,
-	.open = held_open,
-	.read = keyfile_read,
-	.write = held_write,
-	.setattr = held_setattr,
-	.fsync = keyfile_fsync,
-	.lock = keyfile_lock,
-	.release = keyfile_release,
-	.save = keyfile_save,
-	.load = keyfile_load,
-	.xattr_names = attributes_names,
-	.xattr = attributes_get,
-	.set_xattr = attributes_set,
-	.remove_xattr = attributes_remove,
-};

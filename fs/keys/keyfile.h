@@ -100,7 +100,6 @@ void keyfile_on_change(struct tree *t, const struct ring_change *change);
 
 /* The files in owned/, parked/ and done/, and what those in recover/ share with
  * them. */
-extern const struct files held_files;
 void held_open(struct call *c);
 void held_write(struct call *c, const char *bytes, size_t n, off_t off);
 void held_setattr(struct call *c, const struct stat *st, int to_set);

@@ -51,6 +51,9 @@ enum closing {
 enum closing producers_close(struct producers *p, pid_t tid, const char *name,
 			     uint64_t ino);
 
+/* Return whether the thread tid closes its files because a signal has killed it. */
+bool producers_is_killed(pid_t tid);
+
 /* Return the operation that ends a submission of which no part is known to be
  * missing, at this feature level. */
 enum ring_op_type producers_verdict(const struct producers *p, unsigned level);

@@ -13,6 +13,7 @@
 #include "fs/keys/draft.h"
 #include "fs/keys/keyfile.h"
 #include "fs/keys/maker.h"
+#include "fs/posix/receipt.h"
 #include "fs/vfs/save.h"
 #include "gossip/base/fields.h"
 
@@ -72,10 +73,22 @@ static int lookup(struct tree *t, const struct node *at, const char *name,
 	return 0;
 }
 
+static fuse_ino_t lookup_unlisted(struct tree *t, const struct node *at,
+				  const char *name, pid_t tid)
+{
+	fuse_ino_t ino = draft_lookup(t, at, name, tid);
+
+	return ino != 0 ? ino : receipt_lookup(t, at, name, tid);
+}
+
 /* The submitter may set times and mode through the file, so here it belongs to
  * that user, not to the mount's owner. */
 static int attr(struct tree *t, uint64_t id, struct stat *st)
 {
+	if (id & RECEIPT_PLACEHOLDER) {
+		st->st_uid = (uint32_t)id;
+		return 0;
+	}
 	int rc = keyfile_attr(t, id, st);
 
 	if (rc != 0)
@@ -83,10 +96,22 @@ static int attr(struct tree *t, uint64_t id, struct stat *st)
 	const struct ring_key *key = ring_find_id(t->ring, id);
 
 	if (key != NULL) { /* otherwise the key is gone, but its file is open */
-		st->st_uid = key->uid;
+		st->st_uid = ring_key_submitter(key);
 		st->st_gid = key->gid;
 	}
 	return 0;
+}
+
+/* A worker may have finished the key since its lookup. After ESTALE the kernel looks
+ * up the name again, and the submitter gets its placeholder. */
+static void set_attr(struct call *c, const struct stat *st, int to_set)
+{
+	if (c->id & RECEIPT_PLACEHOLDER)
+		call_reply(c, receipt_use(c, NULL, to_set) ? 0 : -ENOENT);
+	else if (ring_find_id(c->tree->ring, c->id) == NULL)
+		call_reply(c, -ESTALE);
+	else
+		keyfile_setattr(c, st, to_set);
 }
 
 static void create(struct call *c)
@@ -136,6 +161,8 @@ static void flush(struct call *c)
 		producers_close(&s->producers, c->pid, key->name,
 				tree_number_of(&dir_submit, key->id));
 
+	if (how == CLOSING_REDIRECTS) /* a shell has no use for it */
+		receipt_revoke(c->tree, c->pid);
 	if (how == CLOSING_KILLED && s->error == 0)
 		s->error = -ESTALE;
 	if (how == CLOSING_WHOLE && !is_torn(c->handle))
@@ -160,11 +187,15 @@ static void release(struct tree *t, struct handle *h)
 }
 
 /* There is nothing to open for reading, and opening an existing key for writing
- * is refused. */
+ * is refused. ESTALE makes the kernel create the file instead. */
 static void open_submitted(struct call *c)
 {
-	call_reply(c,
-		   (c->fi.flags & O_ACCMODE) == O_RDONLY ? -ENOENT : -EEXIST);
+	if ((c->fi.flags & O_ACCMODE) == O_RDONLY) {
+		call_reply(c, -ENOENT);
+		return;
+	}
+	receipt_revoke(c->tree, c->pid);
+	call_reply(c, c->id & RECEIPT_PLACEHOLDER ? -ESTALE : -EEXIST);
 }
 
 /* The kernel passes no handle, but only the producer can have this file open. */
@@ -224,7 +255,7 @@ static const struct files submit_files = {
 	.open = open_submitted,
 	.read = keyfile_read,
 	.write = write_note,
-	.setattr = keyfile_setattr,
+	.setattr = set_attr,
 	.fsync = keyfile_fsync,
 	.flush = flush,
 	.lock = keyfile_lock,
@@ -243,8 +274,11 @@ const struct dir dir_submit = {
 	.flags = DIR_WRITABLE | DIR_IN_QUEUES,
 	.files = &submit_files,
 	.lookup = lookup,
-	.lookup_unlisted = draft_lookup,
+	.lookup_unlisted = lookup_unlisted,
 	.queue_of = keyfile_queue_of,
 	.create = create,
 	.receive = receive,
+	.finish = receipt_finish,
+	.save = receipt_save,
+	.load = receipt_load,
 };

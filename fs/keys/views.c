@@ -8,20 +8,27 @@
 #include <string.h>
 
 #include "fs/keys/attributes.h"
+#include "fs/keys/discards.h"
 #include "fs/keys/keyfile.h"
 #include "fs/keys/maker.h"
+#include "fs/keys/parked.h"
+#include "fs/keys/replace.h"
 #include "fs/keys/worker.h"
+#include "fs/posix/permit.h"
 #include "gossip/base/util.h"
 
 #define VIEW_FLAGS (DIR_VIEW | DIR_WRITABLE | DIR_HERALDED | DIR_IN_QUEUES)
 #define SHOWS(v)                                                               \
 	.view = (v), .lookup = keyfile_lookup, .list = keyfile_list,           \
-	.name_of = keyfile_name_of, .queue_of = keyfile_queue_of
+	.name_of = keyfile_name_of, .queue_of = keyfile_queue_of,              \
+	.hides = replace_hides
 
 /* keys/: all unfinished keys of the cluster. Creating a file claims the key. */
 
 static void keys_create(struct call *c)
 {
+	if (replace_create(c))
+		return;
 	c->creates = 1u << RING_VIEW_KEYS;
 	keyfile_create(c, RING_CLAIM);
 }
@@ -61,6 +68,7 @@ static void open_key(struct call *c)
 {
 	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
 
+	replace_on_open(c);
 	if ((c->fi.flags & O_ACCMODE) == O_RDONLY && !(c->fi.flags & O_TRUNC))
 		keyfile_open(c);
 	else if (is_ours(c->tree, key))
@@ -119,6 +127,8 @@ const struct dir dir_keys = {
 
 static void owned_create(struct call *c)
 {
+	if (replace_create(c))
+		return;
 	c->creates = 1u << RING_VIEW_OWNED;
 	keyfile_create(c, RING_CLAIM);
 }
@@ -166,16 +176,6 @@ static void finish_source(struct call *c, int rc)
 	call_commit(c, on_source_finished);
 }
 
-/* Check that the caller may act on key, as the ring would. 0 or -EPERM. */
-static int may_act_on(const struct call *c, const struct ring_key *key)
-{
-	const struct ring_queue *q = ring_queue_id(c->tree->ring, key->queue);
-
-	if (key->queue != RING_TOP && q != NULL && q->uid == c->uid)
-		return 0;
-	return call_may(c, key->uid);
-}
-
 /* The note of c->name becomes that of new_name; then c->name is finished. */
 static void owned_move(struct call *c, const char *new_name)
 {
@@ -187,7 +187,10 @@ static void owned_move(struct call *c, const char *new_name)
 	 * moved already. */
 	if (rc == -ENOENT && key != NULL &&
 	    ring_shows(c->tree->ring, key, RING_VIEW_OWNED))
-		rc = may_act_on(c, key);
+		rc = permit_key(c->tree, key, c->uid) &&
+				     !replace_is_backup(c, new_name)
+			     ? 0
+			     : -EPERM;
 	if (rc != 0) {
 		call_reply(c, rc);
 		return;
@@ -197,6 +200,24 @@ static void owned_move(struct call *c, const char *new_name)
 		       &(struct text){.base = key->note, .len = key->note_len},
 		       finish_source);
 }
+
+/* Also the files in parked/ and done/. */
+static const struct files held_files = {
+	.attr = keyfile_attr,
+	.open = held_open,
+	.read = keyfile_read,
+	.write = held_write,
+	.setattr = held_setattr,
+	.fsync = keyfile_fsync,
+	.lock = keyfile_lock,
+	.release = keyfile_release,
+	.save = keyfile_save,
+	.load = keyfile_load,
+	.xattr_names = attributes_names,
+	.xattr = attributes_get,
+	.set_xattr = attributes_set,
+	.remove_xattr = attributes_remove,
+};
 
 const struct dir dir_owned = {
 	.which = TREE_OWNED,
@@ -209,6 +230,9 @@ const struct dir dir_owned = {
 	.receive = owned_receive,
 	.move = owned_move,
 	.rename = keyfile_move,
+	.finish = replace_finish,
+	.save = replace_save,
+	.load = replace_load,
 };
 
 /* recover/: keys that are offered to this node and not yet taken by a worker.
@@ -304,15 +328,25 @@ static int release_render(struct tree *t, uint64_t id, struct text *out)
 	return 0;
 }
 
+static void release_open(struct call *c)
+{
+	bool reads = (c->fi.flags & (O_ACCMODE | O_TRUNC)) == O_RDONLY;
+
+	replace_on_open(c);
+	call_reply(c, reads ? handle_render(c->tree, c->handle) : -EPERM);
+}
+
 static void let_go(struct call *c)
 {
+	if (replace_unlink(c))
+		return;
 	struct ring *r = c->tree->ring;
 	const struct ring_key *key = ring_find_in(r, c->queue, c->name);
 
 	if (key == NULL || !ring_shows(r, key, RING_VIEW_RELEASE) ||
 	    !tree_has_worker(c->tree, key)) {
 		keyfile_act(c, RING_LET);
-	} else if (may_act_on(c, key) != 0) {
+	} else if (!permit_key(c->tree, key, c->uid)) {
 		call_reply(c, -EPERM);
 	} else {
 		ring_let_go(r, boot_ms(), key->id);
@@ -356,6 +390,7 @@ static void release_finish(struct tree *t)
 static const struct files release_files = {
 	.attr = release_attr,
 	.render = release_render,
+	.open = release_open,
 	.xattr_names = attributes_names,
 	.xattr = attributes_get,
 	.set_xattr = attributes_set,
@@ -374,7 +409,14 @@ const struct dir dir_release = {
 };
 
 /* parked/: keys that failed too often and are offered to nobody. Moving one to
- * recover/ offers it again. */
+ * recover/ offers it again. Its note can be corrected before that. */
+
+/* The counts of discarded keys are logged rather than passed to the next program. */
+static void parked_save(struct tree *t, struct buf *out)
+{
+	(void)out;
+	discards_finish(t);
+}
 
 const struct dir dir_parked = {
 	.which = TREE_PARKED,
@@ -382,8 +424,15 @@ const struct dir dir_parked = {
 	.flags = VIEW_FLAGS,
 	.files = &held_files,
 	SHOWS(RING_VIEW_PARKED),
-	.unlink = keyfile_finish,
+	.lookup_unlisted = parked_lookup_temporary,
+	.create = parked_create,
+	.unlink = parked_unlink,
+	.receive = parked_receive,
+	.move = parked_move,
 	.rename = keyfile_move,
+	.on_flush = discards_tick,
+	.finish = discards_finish,
+	.save = parked_save,
 };
 
 /* done/: keys that are finished, and remembered for `keep`, so that nobody does

@@ -231,6 +231,29 @@ int permit_within(fuse_req_t req, const struct node *n, unsigned rights)
 		rights);
 }
 
+bool permit_key(const struct tree *t, const struct ring_key *key, uid_t uid)
+{
+	const struct ring_queue *q = ring_queue_id(t->ring, key->queue);
+
+	return tree_is_owner(t, uid) || uid == key->uid ||
+	       (key->queue != RING_TOP && q != NULL && uid == q->uid) ||
+	       (uid == ring_key_submitter(key) && !ring_key_is_running(key));
+}
+
+/* Return whether n is a key in directory d that the caller may edit. A key that does
+ * not run is shown as the mount owner's, so its mode cannot express that. */
+static bool may_edit(fuse_req_t req, const struct node *n, enum tree_dir d)
+{
+	const struct tree *t = fuse_req_userdata(req);
+
+	if (n->in == NULL || n->in->which != d)
+		return false;
+	const struct ring_key *key = ring_find_id(t->ring, n->id);
+
+	return key != NULL && permit_key(t, key, fuse_req_ctx(req)->uid) &&
+	       permit_change(req) && permit_within(req, n, PERMIT_WRITE) == 0;
+}
+
 int permit(fuse_req_t req, const struct node *n, unsigned rights)
 {
 	struct tree *t = fuse_req_userdata(req);
@@ -240,6 +263,8 @@ int permit(fuse_req_t req, const struct node *n, unsigned rights)
 	if (error != 0 || (n->root && n->queue != RING_TOP &&
 			   tree_is_owner(t, fuse_req_ctx(req)->uid)))
 		return error;
+	if (rights & PERMIT_WRITE && may_edit(req, n, TREE_PARKED))
+		rights &= ~(unsigned)PERMIT_WRITE;
 	error = rights_of(t, n, &st);
 	/* What is gone has no mode. The operation itself will say so. */
 	return error != 0 ? 0 : check_mode(req, &st, rights);
@@ -271,6 +296,9 @@ int permit_setattr(fuse_req_t req, const struct node *n, const struct stat *new,
 	 * files that they have written, and expect to be allowed to. */
 	if (is_shared(n) && check_mode(req, &st, PERMIT_WRITE) == 0)
 		return 0;
+	if (may_edit(req, n, TREE_PARKED) ||
+	    (to_set & FUSE_SET_ATTR_MODE && may_edit(req, n, TREE_KEYS)))
+		st.st_uid = uid;
 	bool is_owner = uid == st.st_uid;
 
 	if (to_set & FUSE_SET_ATTR_UID &&

@@ -23,6 +23,8 @@ int permit_within(fuse_req_t req, const struct node *n, unsigned rights);
 /* To take or claim a key there. Who may only submit must not be able to finish
  * the keys of others, or to fill the queue's limit. 0 or EPERM. */
 int permit_take(const struct call *c, uint32_t queue);
+/* Return whether the ring lets uid change key, for example retry it. */
+bool permit_key(const struct tree *t, const struct ring_key *key, uid_t uid);
 /* To create or remove name in directory n, or to move it there. */
 int permit_name(fuse_req_t req, const struct node *n, const char *name);
 /* For a file that is not open. new and to_set are those of setattr. */

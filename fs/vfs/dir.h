@@ -66,6 +66,7 @@ enum tree_dir {
 	TREE_DRAFT,
 	TREE_QUEUE_STATUS,
 	TREE_OUTPUT,
+	TREE_EDIT,
 
 	/* A new directory goes here. The numbers are part of node ids, which
 	 * the kernel keeps across an upgrade. */
@@ -232,6 +233,10 @@ struct dir {
 	 * has not found; 0: none. */
 	fuse_ino_t (*lookup_unlisted)(struct tree *t, const struct node *at,
 				      const char *name, pid_t tid);
+
+	/* Return whether the entry ino, which lookup() has found, is hidden from
+	 * the thread tid. */
+	bool (*hides)(struct tree *t, fuse_ino_t ino, pid_t tid);
 
 	/* Return the ids of all entries, as a new array of *n that free()
 	 * releases (or NULL and 0). Called once per opendir. Each entry is

@@ -55,6 +55,19 @@ int handle_charge(struct tree *t, struct handle *h, size_t n_bytes)
 	return 0;
 }
 
+int handle_resize_note(struct tree *t, struct handle *h, uint64_t len)
+{
+	static const char zeros[RING_NOTE_MAX];
+	int rc = len > RING_NOTE_MAX ? -EFBIG : handle_charge(t, h, len);
+
+	if (rc != 0)
+		return rc;
+	if (len > h->text.len)
+		text_add(&h->text, zeros, len - h->text.len);
+	h->text.len = len;
+	return 0;
+}
+
 int handle_render(struct tree *t, struct handle *h)
 {
 	h->text.len = 0;

@@ -46,6 +46,10 @@ struct handle *handle_find(const struct tree *t, uint64_t number);
  * -ENOSPC: the user has too much already, so this is not allowed. */
 int handle_charge(struct tree *t, struct handle *h, size_t n_bytes);
 
+/* Truncate the text of h, which is a note, or extend it with zeros. 0; -EFBIG;
+ * -ENOSPC as above. */
+int handle_resize_note(struct tree *t, struct handle *h, uint64_t len);
+
 /* Replace the text of h by what its file contains now. 0; -ENOENT; -ENOSPC as
  * above. */
 int handle_render(struct tree *t, struct handle *h);

@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/keys/discards.h"
+
+#include <stdlib.h>
+
+#include "fs/log/log.h"
+#include "fs/posix/program.h"
+#include "fs/text/quote.h"
+#include "gossip/base/util.h"
+
+#define INTERVAL_MS 10000
+#define USERS_MAX   16 /* per interval; further users share one line */
+
+struct tally {
+	uid_t uid;
+	size_t n_keys;
+	char *first; /* describes the first key, and who removed it */
+};
+
+struct discards {
+	struct tally users[USERS_MAX];
+	size_t n_users;
+	size_t n_other_keys;
+	uint64_t due_ms;
+};
+
+static char *describe(const struct call *c)
+{
+	const char *queue = tree_queue_name(c->tree, c->queue);
+	char program[PROGRAM_NAME_SIZE];
+	struct text text = {0};
+
+	if (queue != NULL)
+		text_printf(&text, "queues/%s/", queue);
+	text_printf(&text, "%s/%s", c->dir->name, c->name);
+	if (program_name(c->pid, program))
+		text_printf(&text, " (%s, pid %d)", program, (int)c->pid);
+	text_add(&text, "", 1);
+	char *quoted = quote_string(text.base);
+
+	text_finish(&text);
+	return quoted;
+}
+
+void discards_add(const struct call *c)
+{
+	void **data = tree_data(c->tree, TREE_PARKED);
+
+	if (*data == NULL)
+		*data = xcalloc(1, sizeof(struct discards));
+	struct discards *d = *data;
+
+	for (size_t i = 0; i < d->n_users; i++)
+		if (d->users[i].uid == c->uid) {
+			d->users[i].n_keys++;
+			return;
+		}
+	if (d->n_users == USERS_MAX)
+		d->n_other_keys++;
+	else
+		d->users[d->n_users++] = (struct tally){c->uid, 1, describe(c)};
+	discards_tick(c->tree, boot_ms());
+}
+
+static void log_counts(struct discards *d)
+{
+	for (struct tally *u = d->users; u < d->users + d->n_users; u++) {
+		log_warning("user %u discarded %zu unfinished %s %s", u->uid,
+			    u->n_keys,
+			    u->n_keys == 1 ? "key:" : "keys, starting with",
+			    u->first);
+		free(u->first);
+	}
+	if (d->n_other_keys > 0)
+		log_warning("other users discarded %zu unfinished keys",
+			    d->n_other_keys);
+	d->n_users = d->n_other_keys = 0;
+}
+
+uint64_t discards_tick(struct tree *t, uint64_t now_ms)
+{
+	struct discards *d = *tree_data(t, TREE_PARKED);
+
+	if (d == NULL || d->n_users == 0)
+		return UINT64_MAX;
+	if (now_ms < d->due_ms)
+		return d->due_ms;
+	log_counts(d);
+	d->due_ms = now_ms + INTERVAL_MS;
+	return UINT64_MAX;
+}
+
+void discards_finish(struct tree *t)
+{
+	void **data = tree_data(t, TREE_PARKED);
+
+	if (*data != NULL)
+		log_counts(*data);
+	free(*data);
+	*data = NULL;
+}

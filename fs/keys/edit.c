@@ -1,0 +1,218 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/keys/edit.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/keys/producers.h"
+#include "fs/posix/receipt.h"
+#include "gossip/base/util.h"
+
+#include <utlist.h>
+
+struct edit {
+	struct edit_target target;
+	struct handle *handle; /* its text is the new note */
+	int error;	       /* once set, nothing is committed */
+	struct edit *prev, *next;
+};
+
+struct edit_target edit_target_of(const struct dir *dir,
+				  const struct ring_key *key)
+{
+	struct edit_target target = {
+		.id = key->id,
+		.token = key->token,
+		.n_submissions = ring_key_n_submissions(key),
+		.ino = tree_ino_of(dir->which, key->id),
+		.queue = key->queue,
+		.is_running = ring_key_is_running(key),
+	};
+
+	memcpy(target.name, key->name, key->name_len);
+	return target;
+}
+
+void edit_target_save(const struct edit_target *target, struct buf *out)
+{
+	buf_u64(out, target->id);
+	buf_u64(out, target->token);
+	buf_u64(out, target->n_submissions);
+	buf_u64(out, target->ino);
+	buf_u32(out, target->queue);
+	buf_u8(out, target->is_running);
+	buf_string(out, target->name);
+}
+
+void edit_target_load(struct edit_target *target, struct bytes_in *in)
+{
+	target->id = bytes_u64(in);
+	target->token = bytes_u64(in);
+	target->n_submissions = bytes_u64(in);
+	target->ino = bytes_u64(in);
+	target->queue = bytes_u32(in);
+	target->is_running = bytes_u8(in) != 0;
+	char *name = buf_string_of(in);
+
+	(void)snprintf(target->name, sizeof(target->name), "%s", name);
+	free(name);
+}
+
+static struct edit **edits_of(struct tree *t)
+{
+	return (struct edit **)tree_data(t, TREE_EDIT);
+}
+
+static struct edit *add_edit(struct tree *t, struct handle *h)
+{
+	struct edit *e = xcalloc(1, sizeof(*e));
+
+	e->handle = h;
+	h->data = e;
+	DL_APPEND(*edits_of(t), e);
+	return e;
+}
+
+void edit_create(struct call *c, const struct edit_target *target)
+{
+	receipt_issue(c);
+	c->dir = &dir_edit;
+	c->files = c->handle->files = dir_edit.files;
+	c->id = c->handle->id = ++c->tree->last_serial;
+	add_edit(c->tree, c->handle)->target = *target;
+	call_reply(c, 0);
+}
+
+/* vim refuses to write if the inode number differs from that of the old file. */
+static int get_attr(struct tree *t, uint64_t id, struct stat *st)
+{
+	const struct edit *e = *edits_of(t);
+
+	while (e != NULL && e->handle->id != id)
+		e = e->next;
+	if (e == NULL)
+		return -ENOENT;
+	st->st_ino = e->target.ino;
+	st->st_uid = e->handle->uid;
+	st->st_size = (off_t)e->handle->text.len;
+	return 0;
+}
+
+/* This makes the kernel look up the name again, and find the key. */
+static void refuse_open(struct call *c)
+{
+	call_reply(c, -ESTALE);
+}
+
+static void set_length(struct tree *t, struct edit *e, uint64_t len)
+{
+	if (e->error == 0)
+		e->error = handle_resize_note(t, e->handle, len);
+}
+
+static void write_edit(struct call *c, const char *bytes, size_t n, off_t off)
+{
+	struct edit *e = c->handle->data;
+
+	if ((uint64_t)off + n > c->handle->text.len)
+		set_length(c->tree, e, (uint64_t)off + n);
+	if (e->error == 0 && n > 0)
+		memcpy(c->handle->text.base + off, bytes, n);
+	call_reply(c, e->error);
+}
+
+/* Modes, owners and times are accepted, but not stored. */
+static void set_attr(struct call *c, const struct stat *st, int to_set)
+{
+	if (!(to_set & FUSE_SET_ATTR_SIZE)) {
+		call_reply(c, 0);
+	} else if (c->handle == NULL) {
+		call_reply(c, -ESTALE);
+	} else {
+		struct edit *e = c->handle->data;
+
+		set_length(c->tree, e, (uint64_t)st->st_size);
+		call_reply(c, e->error);
+	}
+}
+
+static void on_committed(struct call *c, int rc)
+{
+	call_reply(c, rc == -ENOENT ? -ESTALE : rc);
+}
+
+static void commit_edit(struct call *c)
+{
+	const struct handle *h = c->handle;
+	struct edit *e = h->data;
+
+	if (e->error == 0 && c->tree->draining)
+		e->error = -EROFS;
+	if (e->error == 0 && producers_is_killed(c->pid))
+		e->error = -ESTALE;
+	if (e->error != 0) {
+		call_reply(c, e->error);
+		return;
+	}
+	c->op = (struct ring_op){
+		.type = e->target.is_running ? RING_NOTE : RING_EDIT,
+		.name = e->target.name,
+		.id = e->target.id,
+		.token = e->target.token,
+		.note = h->text.base,
+		.note_len = (uint32_t)h->text.len,
+		.uid = h->uid,
+		.gid = c->gid,
+		.as_owner = tree_is_owner(c->tree, h->uid),
+		.args.n_submissions = e->target.n_submissions,
+	};
+	call_commit(c, on_committed);
+}
+
+static void release_edit(struct tree *t, struct handle *h)
+{
+	struct edit *e = h->data;
+
+	if (e == NULL) /* from refuse_open() */
+		return;
+	DL_DELETE(*edits_of(t), e);
+	free(e);
+}
+
+static void save_edit(struct tree *t, const struct handle *h, struct buf *out)
+{
+	const struct edit *e = h->data;
+
+	(void)t;
+	edit_target_save(&e->target, out);
+	buf_u32(out, (uint32_t)-e->error);
+}
+
+static void load_edit(struct tree *t, struct handle *h, struct bytes_in *in)
+{
+	struct edit *e = add_edit(t, h);
+
+	edit_target_load(&e->target, in);
+	e->error = (int)-bytes_u32(in);
+}
+
+static const struct files edit_files = {
+	.attr = get_attr,
+	.open = refuse_open,
+	.write = write_edit,
+	.setattr = set_attr,
+	.flush = commit_edit,
+	.release = release_edit,
+	.save = save_edit,
+	.load = load_edit,
+};
+
+const struct dir dir_edit = {
+	.which = TREE_EDIT,
+	.name = "edit",
+	.level = RING_LEVEL_1_3,
+	.flags = DIR_NOT_AT_TOP,
+	.files = &edit_files,
+};

@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: MIT */
+/* `sed -i` and `perl -i` make their temporary file with mkstemp(3), and its name has
+ * no leading dot. No key can be created in parked/, so there such a name becomes an
+ * alias of a scratch file. Listings show only the scratch file, which cannot be
+ * mistaken for a key if it is left behind. */
+#include "fs/keys/parked.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "fs/keys/keyfile.h"
+#include "fs/keys/replace.h"
+#include "fs/posix/scratch.h"
+
+/* Returns false if the name is too long to have a scratch file. */
+static bool scratch_name_for(const char *name, char out[RING_NAME_MAX + 1])
+{
+	return snprintf(out, RING_NAME_MAX + 1, ".mkstemp-%s", name) <=
+	       RING_NAME_MAX;
+}
+
+static bool redirect_to_scratch(struct call *c)
+{
+	char name[RING_NAME_MAX + 1] = "";
+
+	if (!scratch_name_for(c->name, name))
+		return false;
+	memcpy(c->name, name, sizeof(name));
+	return true;
+}
+
+static const struct ring_key *find_parked(const struct call *c)
+{
+	const struct ring_key *key =
+		ring_find_in(c->tree->ring, c->queue, c->name);
+
+	return key != NULL && key->state == RING_PARKED ? key : NULL;
+}
+
+static bool is_mkstemp(const struct call *c)
+{
+	return c->handle != NULL && (c->mode & 0777) == 0600 &&
+	       (c->fi.flags & (O_ACCMODE | O_EXCL)) == (O_RDWR | O_EXCL);
+}
+
+void parked_create(struct call *c)
+{
+	if (replace_create(c))
+		return;
+	if (!is_mkstemp(c) || !redirect_to_scratch(c)) {
+		call_reply(c, -EPERM);
+		return;
+	}
+	c->files = c->handle->files = dir_scratch.files;
+	scratch_create(c);
+}
+
+fuse_ino_t parked_lookup_temporary(struct tree *t, const struct node *at,
+				   const char *name, pid_t tid)
+{
+	char scratch[RING_NAME_MAX + 1];
+	uint64_t id = 0;
+
+	(void)tid;
+	if (!scratch_name_for(name, scratch) ||
+	    scratch_lookup(t, at, scratch, &id) != 0)
+		return 0;
+	return tree_ino_of(TREE_SCRATCH, id);
+}
+
+void parked_unlink(struct call *c)
+{
+	if (find_parked(c) == NULL && redirect_to_scratch(c))
+		scratch_unlink(c);
+	else
+		keyfile_finish(c);
+}
+
+void parked_move(struct call *c, const char *new_name)
+{
+	const struct node here = {.dir = c->dir, .queue = c->queue};
+
+	if (find_parked(c) == NULL && redirect_to_scratch(c))
+		scratch_rename(c, &here, new_name);
+	else
+		call_reply(c, -EPERM);
+}
+
+void parked_receive(struct call *c)
+{
+	const struct ring_key *key = find_parked(c);
+
+	if (key != NULL && ring_level(c->tree->ring) >= RING_LEVEL_1_3)
+		keyfile_replace(c, key);
+	else
+		tree_received(c, -EPERM);
+}

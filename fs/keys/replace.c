@@ -1,0 +1,243 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/keys/replace.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/keys/edit.h"
+#include "fs/posix/permit.h"
+#include "fs/posix/program.h"
+#include "fs/vfs/save.h"
+#include "gossip/base/fields.h"
+#include "gossip/base/util.h"
+
+#define TAG_TOOL  1  /* in an upgrade */
+#define SWEEP_MIN 64 /* new tools between two sweeps */
+
+/* A thread of one of the programs in enum program. */
+struct tool {
+	pid_t tid;
+	uint64_t start_time;
+	uint64_t opened_id;	   /* the key that it opened last, or 0 */
+	struct edit_target target; /* what it has unlinked; id 0: nothing */
+	UT_hash_handle hh;
+};
+
+struct tools {
+	struct tool *by_tid;
+	unsigned n_after_sweep;
+};
+
+/* ---- The table ---- */
+
+static struct tools *tools_of(struct tree *t)
+{
+	void **data = tree_data(t, TREE_OWNED);
+
+	if (*data == NULL)
+		*data = xcalloc(1, sizeof(struct tools));
+	return *data;
+}
+
+static void insert(struct tools *all, struct tool *tool)
+{
+	HASH_ADD(hh, all->by_tid, tid, sizeof(tool->tid), tool);
+}
+
+/* Forget the tools that have exited, or all of them. */
+static void sweep(struct tools *all, bool keeps_running)
+{
+	struct tool *tool = all->by_tid;
+
+	HASH_CLEAR(hh, all->by_tid);
+	for (struct tool *next = NULL; tool != NULL; tool = next) {
+		next = tool->hh.next;
+		if (keeps_running &&
+		    (kill(tool->tid, 0) == 0 || errno != ESRCH))
+			insert(all, tool);
+		else
+			free(tool);
+	}
+	all->n_after_sweep = HASH_COUNT(all->by_tid);
+}
+
+static struct tool *find_tool(struct tree *t, pid_t tid)
+{
+	struct tools *all = tools_of(t);
+	struct tool *tool = NULL;
+
+	HASH_FIND(hh, all->by_tid, &tid, sizeof(tid), tool);
+	if (tool == NULL || tool->start_time == program_start_time(tid))
+		return tool;
+	HASH_DEL(all->by_tid, tool); /* the id was reused */
+	free(tool);
+	return NULL;
+}
+
+static struct tool *find_or_add_tool(const struct call *c)
+{
+	struct tools *all = tools_of(c->tree);
+	struct tool *tool = find_tool(c->tree, c->pid);
+
+	if (tool != NULL)
+		return tool;
+	if (HASH_COUNT(all->by_tid) >= 2 * all->n_after_sweep + SWEEP_MIN)
+		sweep(all, true);
+	tool = xcalloc(1, sizeof(*tool));
+	tool->tid = c->pid;
+	tool->start_time = program_start_time(c->pid);
+	insert(all, tool);
+	return tool;
+}
+
+/* ---- Requests ---- */
+
+/* Without edits, a running key can only be replaced by claiming it again. */
+static bool is_protected(const struct tree *t, const struct ring_key *key)
+{
+	if (key == NULL)
+		return false;
+	if (!ring_key_is_running(key))
+		return true;
+	return tree_is_live(t, &dir_edit) &&
+	       (key->queue != RING_TOP || key->reason != RING_CLAIMED);
+}
+
+void replace_on_open(const struct call *c)
+{
+	if (is_protected(c->tree, ring_find_id(c->tree->ring, c->id)) &&
+	    program_of(c->pid) != PROGRAM_OTHER)
+		find_or_add_tool(c)->opened_id = c->id;
+}
+
+static bool is_replacing(const struct call *c, const struct ring_key *key)
+{
+	switch (program_of(c->pid)) {
+	case PROGRAM_CP:
+	case PROGRAM_INSTALL:
+		return true;
+	case PROGRAM_MV:
+		return find_or_add_tool(c)->opened_id == 0;
+	case PROGRAM_VIM:
+		return find_or_add_tool(c)->opened_id == key->id;
+	case PROGRAM_OTHER:
+		break;
+	}
+	return false;
+}
+
+/* The directories that accept new notes are those that receive files. */
+static int check_replace(const struct call *c, const struct ring_key *key)
+{
+	if (c->dir->receive == NULL || !tree_is_live(c->tree, &dir_edit) ||
+	    !permit_key(c->tree, key, c->uid))
+		return -EPERM;
+	if (ring_key_is_running(key) && key->holder != ring_self(c->tree->ring))
+		return -EREMOTE;
+	return 0;
+}
+
+bool replace_unlink(struct call *c)
+{
+	struct ring *ring = c->tree->ring;
+	const struct ring_key *key = ring_find_in(ring, c->queue, c->name);
+
+	if (!is_protected(c->tree, key) ||
+	    !ring_shows(ring, key, c->dir->view) || !is_replacing(c, key))
+		return false;
+	int rc = check_replace(c, key);
+
+	if (rc == 0)
+		find_or_add_tool(c)->target = edit_target_of(c->dir, key);
+	call_reply(c, rc);
+	return true;
+}
+
+bool replace_is_backup(const struct call *c, const char *name)
+{
+	size_t len = strlen(name);
+
+	if (len < 2 || name[len - 1] != '~')
+		return false;
+	char original[RING_NAME_MAX + 1] = "";
+
+	memcpy(original, name, len - 1);
+	const struct ring_key *key =
+		ring_find_in(c->tree->ring, c->queue, original);
+
+	return is_protected(c->tree, key) && program_of(c->pid) == PROGRAM_VIM;
+}
+
+/* This goes by the name, since the key may have ended in the meantime. The edit
+ * then fails, where a claim would leave a key that nobody works on. */
+bool replace_create(struct call *c)
+{
+	if (replace_is_backup(c, c->name)) {
+		call_reply(c, -EPERM);
+		return true;
+	}
+	struct tool *tool = find_tool(c->tree, c->pid);
+
+	if (tool == NULL || c->handle == NULL ||
+	    tool->target.queue != c->queue ||
+	    strcmp(tool->target.name, c->name) != 0)
+		return false;
+	edit_create(c, &tool->target);
+	tool->target = (struct edit_target){0};
+	return true;
+}
+
+bool replace_hides(struct tree *t, fuse_ino_t ino, pid_t tid)
+{
+	const struct tool *tool = find_tool(t, tid);
+
+	return tool != NULL && tool->target.ino == ino;
+}
+
+/* ---- Upgrades ---- */
+
+void replace_save(struct tree *t, struct buf *out)
+{
+	const struct tool *tool = tools_of(t)->by_tid;
+	struct buf fields = {0};
+
+	for (; tool != NULL; tool = tool->hh.next) {
+		struct buf one = {0};
+
+		buf_u32(&one, (uint32_t)tool->tid);
+		buf_u64(&one, tool->start_time);
+		buf_u64(&one, tool->opened_id);
+		edit_target_save(&tool->target, &one);
+		field_put_nested(&fields, TAG_TOOL, &one);
+		free(one.base);
+	}
+	tree_save_fields(t, &fields, out);
+}
+
+void replace_load(struct tree *t, struct bytes_in *in)
+{
+	struct bytes_in fields = tree_load_fields(t, in);
+
+	for (struct field f; field_next(&fields, &f);) {
+		if (f.tag != TAG_TOOL)
+			continue;
+		struct tool *tool = xcalloc(1, sizeof(*tool));
+
+		tool->tid = (pid_t)bytes_u32(&f.value);
+		tool->start_time = bytes_u64(&f.value);
+		tool->opened_id = bytes_u64(&f.value);
+		edit_target_load(&tool->target, &f.value);
+		insert(tools_of(t), tool);
+		in->bad |= f.value.bad;
+	}
+}
+
+void replace_finish(struct tree *t)
+{
+	struct tools *all = tools_of(t);
+
+	sweep(all, false);
+	free(all);
+}

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: MIT */
+/* Keeps a job alive while a tool overwrites its file.
+ *
+ * mv(1) from another filesystem, install(1), `cp -f` and vim(1) remove the old file
+ * and then create the new one. Removing a key ends it at once: its dependents fail,
+ * and `wait` returns. The create could not undo that, and may never come. The
+ * request is the same as that of rm(1), so we go by the program that sends it:
+ *
+ *   cp, install   only remove a file to replace it.
+ *   mv            also removes its sources, but has opened those before.
+ *   vim           is saving if it removes the key that it has opened last.
+ *
+ * Such an unlink changes nothing in the ring. It hides the name from its caller,
+ * whose create then begins an edit of the same key (edit.h). Where the note cannot
+ * be changed, the unlink fails instead.
+ *
+ * A plain claim at the top level is not a job: these tools finish it and claim it
+ * again. Thread: the loop. */
+#ifndef FS_KEYS_REPLACE_H
+#define FS_KEYS_REPLACE_H
+
+#include "fs/vfs/vfs.h"
+
+/* Record that the caller of c tries to open the key c->id. */
+void replace_on_open(const struct call *c);
+
+/* Each returns true if c is a step of a replacement, and has then answered it. */
+bool replace_unlink(struct call *c);
+bool replace_create(struct call *c);
+
+/* Return whether c would make name as vim's backup file of a job. That must be
+ * refused, because the backup would be a key. vim then uses another directory. */
+bool replace_is_backup(const struct call *c, const char *name);
+
+/* For struct dir. */
+bool replace_hides(struct tree *t, fuse_ino_t ino, pid_t tid);
+void replace_save(struct tree *t, struct buf *out);
+void replace_load(struct tree *t, struct bytes_in *in);
+void replace_finish(struct tree *t);
+
+#endif

@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/posix/program.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+static const struct known_program {
+	const char *name;
+	enum program program;
+	const char *binary; /* a part of the name of its executable */
+} known[] = {
+	{"cp", PROGRAM_CP, "cp"},
+	{"install", PROGRAM_INSTALL, "install"},
+	{"mv", PROGRAM_MV, "mv"},
+	{"vi", PROGRAM_VIM, "vi"},
+	{"vim", PROGRAM_VIM, "vim"},
+	{"vim.basic", PROGRAM_VIM, "vim"},
+	{"vim.tiny", PROGRAM_VIM, "vim"},
+	{"vimdiff", PROGRAM_VIM, "vim"},
+	{"gvim", PROGRAM_VIM, "vim"},
+	{"nvim", PROGRAM_VIM, "vim"},
+	{"view", PROGRAM_VIM, "vim"},
+	{"ex", PROGRAM_VIM, "vim"},
+	{"editor", PROGRAM_VIM, "vim"},
+	{0},
+};
+
+/* Read the start of /proc/TID/FILE as a string, which is empty on failure. */
+static void read_start(pid_t tid, const char *file, char *text, size_t size)
+{
+	char path[64];
+
+	memset(text, 0, size);
+	(void)snprintf(path, sizeof(path), "/proc/%d/%s", (int)tid, file);
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+	if (fd < 0)
+		return;
+	if (read(fd, text, size - 1) < 0)
+		text[0] = '\0';
+	close(fd);
+}
+
+bool program_name(pid_t tid, char name[PROGRAM_NAME_SIZE])
+{
+	read_start(tid, "comm", name, PROGRAM_NAME_SIZE);
+	name[strcspn(name, "\n")] = '\0';
+	return name[0] != '\0';
+}
+
+/* A script called "install" has that command name, too. Its executable tells them
+ * apart, if we are allowed to see it. */
+static bool runs_other_binary(pid_t tid, const char *binary)
+{
+	char path[64], target[PATH_MAX] = "";
+
+	(void)snprintf(path, sizeof(path), "/proc/%d/exe", (int)tid);
+	if (readlink(path, target, sizeof(target) - 1) < 0)
+		return false;
+	const char *name = strrchr(target, '/');
+
+	return name != NULL && strstr(name, binary) == NULL &&
+	       strstr(name, "busybox") == NULL &&
+	       strstr(name, "coreutils") == NULL;
+}
+
+enum program program_of(pid_t tid)
+{
+	char name[PROGRAM_NAME_SIZE];
+
+	if (!program_name(tid, name))
+		return PROGRAM_OTHER;
+	for (const struct known_program *k = known; k->name != NULL; k++)
+		if (strcmp(name, k->name) == 0 &&
+		    !runs_other_binary(tid, k->binary))
+			return k->program;
+	return PROGRAM_OTHER;
+}
+
+uint64_t program_start_time(pid_t tid)
+{
+	const int start_time_field = 22;
+	char text[1024];
+
+	read_start(tid, "stat", text, sizeof(text));
+	const char *field = strrchr(text, ')'); /* the end of field 2 */
+
+	for (int i = 2; field != NULL && i < start_time_field; i++)
+		field = strchr(field + 1, ' ');
+	return field != NULL ? strtoull(field, NULL, 10) : 0;
+}

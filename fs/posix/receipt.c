@@ -1,0 +1,165 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/posix/receipt.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/posix/program.h"
+#include "fs/vfs/save.h"
+#include "gossip/base/fields.h"
+#include "gossip/base/util.h"
+
+#define LIFETIME_MS  10000
+#define RECEIPTS_MAX 4096     /* beyond that, the oldest ends early */
+#define TID_MASK     0x3fffff /* Linux has at most 2^22 threads */
+#define TAG_RECEIPT  1	      /* in an upgrade */
+
+struct receipt {
+	pid_t tid;
+	uid_t uid;
+	uint32_t queue;
+	char *name;
+	bool is_submission;
+	bool is_exclusive; /* it was created with O_EXCL */
+	uint64_t until_ms;
+	UT_hash_handle hh; /* by tid, oldest first */
+};
+
+static struct receipt **receipts_of(struct tree *t)
+{
+	return (struct receipt **)tree_data(t, TREE_SUBMIT);
+}
+
+void receipt_revoke(struct tree *t, pid_t tid)
+{
+	struct receipt **all = receipts_of(t), *r = NULL;
+
+	HASH_FIND(hh, *all, &tid, sizeof(tid), r);
+	if (r == NULL)
+		return;
+	HASH_DEL(*all, r);
+	free(r->name);
+	free(r);
+}
+
+static struct receipt *add_receipt(struct tree *t, pid_t tid)
+{
+	struct receipt **all = receipts_of(t);
+	struct receipt *r = xcalloc(1, sizeof(*r));
+
+	receipt_revoke(t, tid);
+	if (*all != NULL &&
+	    (HASH_COUNT(*all) == RECEIPTS_MAX || (*all)->until_ms <= boot_ms()))
+		receipt_revoke(t, (*all)->tid);
+	r->tid = tid;
+	HASH_ADD(hh, *all, tid, sizeof(r->tid), r);
+	return r;
+}
+
+void receipt_issue(const struct call *c)
+{
+	if (c->pid == 0) /* all callers outside our pid namespace */
+		return;
+	struct receipt *r = add_receipt(c->tree, c->pid);
+
+	r->uid = c->uid;
+	r->queue = c->queue;
+	r->name = xstrdup(c->name);
+	r->is_submission = c->dir->which == TREE_SUBMIT;
+	r->is_exclusive = c->fi.flags & O_EXCL;
+	r->until_ms = boot_ms() + LIFETIME_MS;
+}
+
+static const struct receipt *find_receipt(struct tree *t, pid_t tid)
+{
+	const struct receipt *r = NULL;
+
+	HASH_FIND(hh, *receipts_of(t), &tid, sizeof(tid), r);
+	return r != NULL && boot_ms() < r->until_ms ? r : NULL;
+}
+
+static bool is_for(const struct receipt *r, uint32_t queue, const char *name)
+{
+	return r->queue == queue && strcmp(r->name, name) == 0;
+}
+
+static uint64_t placeholder_of(const struct receipt *r)
+{
+	return RECEIPT_PLACEHOLDER | (uint64_t)(r->tid & TID_MASK) << 32 |
+	       r->uid;
+}
+
+bool receipt_use(const struct call *c, const struct ring_key *key, int to_set)
+{
+	const struct receipt *r = find_receipt(c->tree, c->pid);
+
+	if (r == NULL ||
+	    to_set & (FUSE_SET_ATTR_SIZE | FUSE_SET_ATTR_ATIME_NOW |
+		      FUSE_SET_ATTR_MTIME_NOW))
+		return false;
+	if (key != NULL ? !is_for(r, key->queue, key->name)
+			: c->id != placeholder_of(r))
+		return false;
+	if (to_set & FUSE_SET_ATTR_MODE)
+		receipt_revoke(c->tree, c->pid);
+	return true;
+}
+
+fuse_ino_t receipt_lookup(struct tree *t, const struct node *at,
+			  const char *name, pid_t tid)
+{
+	const struct receipt *r = find_receipt(t, tid);
+
+	if (r == NULL || !r->is_submission || !is_for(r, at->queue, name))
+		return 0;
+	/* A producer that uses O_EXCL may be submitting the name again. If it
+	 * found a placeholder, the kernel would refuse that without asking us. */
+	if (r->is_exclusive && program_of(tid) != PROGRAM_INSTALL)
+		return 0;
+	return tree_ino_of(TREE_SUBMIT, placeholder_of(r));
+}
+
+void receipt_save(struct tree *t, struct buf *out)
+{
+	struct buf fields = {0};
+
+	for (const struct receipt *r = *receipts_of(t); r; r = r->hh.next) {
+		struct buf one = {0};
+
+		buf_u32(&one, (uint32_t)r->tid);
+		buf_u32(&one, r->uid);
+		buf_u32(&one, r->queue);
+		buf_string(&one, r->name);
+		buf_u8(&one, r->is_submission);
+		buf_u8(&one, r->is_exclusive);
+		buf_u64(&one, r->until_ms);
+		field_put_nested(&fields, TAG_RECEIPT, &one);
+		free(one.base);
+	}
+	tree_save_fields(t, &fields, out);
+}
+
+void receipt_load(struct tree *t, struct bytes_in *in)
+{
+	struct bytes_in fields = tree_load_fields(t, in);
+
+	for (struct field f; field_next(&fields, &f);) {
+		if (f.tag != TAG_RECEIPT)
+			continue;
+		struct receipt *r = add_receipt(t, (pid_t)bytes_u32(&f.value));
+
+		r->uid = bytes_u32(&f.value);
+		r->queue = bytes_u32(&f.value);
+		r->name = buf_string_of(&f.value);
+		r->is_submission = bytes_u8(&f.value) != 0;
+		r->is_exclusive = bytes_u8(&f.value) != 0;
+		r->until_ms = bytes_u64(&f.value);
+		in->bad |= f.value.bad;
+	}
+}
+
+void receipt_finish(struct tree *t)
+{
+	while (*receipts_of(t) != NULL)
+		receipt_revoke(t, (*receipts_of(t))->tid);
+}

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: MIT */
+/* A receipt records the last file that a thread has created in a directory of keys.
+ *
+ * install(1) and Python's shutil set times and mode by path after they have closed
+ * the file. The receipt entitles them to that. By then a worker may have finished the
+ * key, and with the policy `again` submit/ has no names at all. So in submit/, that
+ * thread alone finds a placeholder under the name.
+ *
+ * A receipt ends with the change of mode, which these programs make last, or after
+ * 10 seconds. Thread: the loop. */
+#ifndef FS_POSIX_RECEIPT_H
+#define FS_POSIX_RECEIPT_H
+
+#include "fs/vfs/vfs.h"
+
+/* The caller of c has created c->name. This replaces its previous receipt. */
+void receipt_issue(const struct call *c);
+void receipt_revoke(struct tree *t, pid_t tid);
+
+/* Return whether the caller's receipt allows it to set to_set on key, or on its
+ * placeholder if key is NULL. Setting the current time is never allowed: that is a
+ * touch, whose success would mean that it has created the key. */
+bool receipt_use(const struct call *c, const struct ring_key *key, int to_set);
+
+/* Return the node id of the placeholder that tid finds under name, or 0. */
+fuse_ino_t receipt_lookup(struct tree *t, const struct node *at,
+			  const char *name, pid_t tid);
+
+/* The id of a placeholder is this bit, the thread id, and 32 bits of user id. */
+#define RECEIPT_PLACEHOLDER (UINT64_C(1) << 55)
+
+/* For the struct dir of submit/. */
+void receipt_save(struct tree *t, struct buf *out);
+void receipt_load(struct tree *t, struct bytes_in *in);
+void receipt_finish(struct tree *t);
+
+#endif
