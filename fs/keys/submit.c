@@ -108,7 +108,8 @@ static void set_attr(struct call *c, const struct stat *st, int to_set)
 {
 	if (c->id & RECEIPT_PLACEHOLDER)
 		call_reply(c, receipt_use(c, NULL, to_set) ? 0 : -ENOENT);
-	else if (ring_find_id(c->tree->ring, c->id) == NULL)
+	else if (ring_find_id(c->tree->ring, c->id) == NULL &&
+		 maker_of(c->tree, c->id) != MAKER_OPEN)
 		call_reply(c, -ESTALE);
 	else
 		keyfile_setattr(c, st, to_set);
