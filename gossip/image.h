@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What gossip/ keeps, apart from a running instance: written out for a backup,
- * and collected in memory to become the disk of a node that has not started. */
+/* Dumps gossip's persistent state for a backup, and builds such state for a
+ * node that has not started yet. */
 #ifndef GOSSIP_IMAGE_H
 #define GOSSIP_IMAGE_H
 
@@ -9,9 +9,9 @@
 /* row is borrowed for the call. */
 typedef void (*gossip_dump_cb)(void *data, const void *row, size_t len);
 
-/* Give all values and events, as rows. Members, their traits and the cluster's
- * keys are not among them. g is of no use afterwards: call this in a forked
- * child. 0; -EAGAIN: the node is fetching all records anew, and lacks some. */
+/* Pass all values and events to on_row. Members, traits and secret keys are not
+ * included. This leaves g unusable, so call it in a forked child. 0; -EAGAIN:
+ * the node is still refetching its records. */
 int gossip_dump(struct gossip *g, gossip_dump_cb on_row, void *data);
 
 struct gossip_image;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* For a program that is no member, such as a repair: find the members that a
- * state has known, and put a question to their lobbies without joining.
- * Thread: any; blocks. */
+/* Lets a non-member, such as `ringfs repair`, list the members recorded in a
+ * state directory and query them without joining. Thread: any; blocks. */
 #ifndef GOSSIP_INQUIRY_H
 #define GOSSIP_INQUIRY_H
 
@@ -18,8 +17,8 @@ void gossip_known_members(const char *dir,
 
 enum gossip_reply_kind {
 	GOSSIP_SILENT,	  /* nothing there, or no answer in time */
-	GOSSIP_OTHER_KEY, /* it refuses our key, or the lack of one */
-	GOSSIP_NOT_READY, /* it has the key, and would admit nobody now */
+	GOSSIP_OTHER_KEY, /* our secret key is wrong or missing */
+	GOSSIP_NOT_READY, /* the key is right, but joins are refused now */
 	GOSSIP_ANSWERED,
 };
 

@@ -21,7 +21,7 @@ struct topic {
 	struct log *now, *former;   /* shown; NULL: not yet, or none */
 	uint64_t now_id, former_id; /* after all edits; 0: none */
 	uint64_t n_now, n_former;   /* their lines, after all edits */
-	uint64_t due_us;	    /* limits the pace of our own events */
+	uint64_t due_us;	    /* rate limit for local events */
 	struct topic *next;
 };
 
@@ -52,15 +52,14 @@ struct logs {
 	size_t n_bytes; /* size of the edits */
 	uint64_t last_id;
 	struct edit *first, **last;
-	struct edit *to_write; /* the first one that is in no batch */
+	struct edit *to_write; /* the first edit not yet in a batch */
 	size_t n_written;      /* edits in the batch */
 };
 
 /* Find a topic as it is after all edits; NULL: there is none. */
 struct topic *logs_find_topic(const struct logs *l, const char *name);
 void logs_remove_topic(struct gossip *g, struct topic *t);
-/* Find a log that is shown, and its topic; or one that is only held,
- * without a topic. */
+/* Find a log and its topic. A log that only readers still hold has no topic. */
 struct log *logs_find_log(const struct gossip *g, uint64_t id,
 			  const struct topic **of);
 void logs_free_log(struct log *log);

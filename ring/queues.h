@@ -14,7 +14,7 @@
 #include "ring/shards.h"
 
 #define RING_QUEUES_LEVEL 3
-#define RING_QUEUES_MAX	  4096 /* users other than as_owner can make half */
+#define RING_QUEUES_MAX	  4096 /* half as many without as_owner */
 #define RING_WINDOW	  256 /* keys that RING_VIEW_RECOVER of a queue lists */
 
 enum ring_phase {
@@ -27,26 +27,26 @@ enum ring_phase {
  * submitted is in none of them but n_keys. */
 struct ring_queue {
 	uint32_t id;	   /* never given to another queue */
-	uint32_t uid, gid; /* of who made it, unless they were changed */
-	uint16_t mode;	   /* if it is private; the daemons enforce it */
+	uint32_t uid, gid; /* the creator's, unless changed */
+	uint16_t mode;	   /* of a private queue; enforced by the daemons */
 	uint64_t made_us;
 	uint64_t policy[RING_N_POLICIES];
 
 	uint32_t n_keys;       /* unfinished ones, in whatever state */
-	uint32_t n_waiting;    /* for a worker only */
+	uint32_t n_waiting;    /* ready, and waiting for a worker */
 	uint32_t n_once;       /* of those, the ones that only `once` takes */
-	uint32_t n_delayed;    /* for a time, or the end of a back-off */
+	uint32_t n_delayed;    /* waiting for a start time or a backoff */
 	uint32_t n_retrying;   /* of the delayed ones, those in a back-off */
-	uint32_t n_blocked;    /* for other keys */
-	uint32_t n_restarting; /* of those, see ring_is_restarting() */
+	uint32_t n_blocked;    /* waiting for other keys */
+	uint32_t n_restarting; /* of n_delayed; see ring_is_restarting() */
 	uint32_t n_running, n_parked, n_done;
 	uint32_t n_failing; /* see ring_key_is_failing() */
 	uint32_t n_idle;    /* workers that wait; with n_running, all workers */
 	/* Since the queue was made: keys that have succeeded, and attempts that
 	 * have failed. */
 	uint64_t n_succeeded, n_failed;
-	/* Keys that were discarded, since feature level 4. While it stays the
-	 * same, every key that goes has succeeded. */
+	/* Keys discarded since feature level 4. While this count is unchanged,
+	 * every key that disappears has succeeded. */
 	uint64_t n_discarded;
 	uint64_t last_done_us; /* 0: none has succeeded yet */
 
@@ -57,12 +57,13 @@ struct ring_queue {
 	uint8_t is_batch, is_undelivered; /* see enum ring_mark */
 	/* While it is undelivered: the queue has had other work, too. */
 	uint8_t is_mixed;
-	bool evicts; /* `keep`, the batch and its dependents allow that */
-	/* When the newest key had ended that lost its details, and that was
-	 * forgotten early; 0: there is none. */
+	bool evicts; /* `keep`, the batch and dependents allow eviction */
+	/* The end times of the newest key that lost its note and history, and
+	 * of the newest key that was evicted. 0: none. */
 	uint64_t stripped_us, evicted_us;
 	uint64_t n_evicted;
-	/* From feature level 4 on: how many have ended, and their total time. */
+	/* From feature level 4: the count and total duration of completed waits
+	 * and runs. */
 	struct {
 		uint64_t n, ms;
 	} phases[RING_N_PHASES];
@@ -78,21 +79,21 @@ static inline bool ring_queue_is_private(const struct ring_queue *q)
 	return q != NULL && q->policy[RING_POLICY_PRIVATE] != 0;
 }
 
-/* What RING_MARK_QUEUE says. The log has these numbers. */
+/* Arguments of RING_MARK_QUEUE. These numbers are stored in the log. */
 enum ring_mark {
 	RING_MARK_DEFAULT_KEEP, /* as if nobody had set `keep` */
-	/* A batch begins. Nothing is evicted until it is delivered, or, in a
-	 * queue that is not its own, `keep` is over. */
+	/* A batch starts. No key is evicted until the batch is delivered or, in
+	 * a queue that the batch does not own, until `keep` expires. */
 	RING_MARK_OPEN,
-	/* The same, and the queue is its own. That becomes private. It is
-	 * removed, with its keys,
-	 * when it has had no workers and no changes for `keep`; or, once it is
-	 * delivered, when a new queue needs its place. */
+	/* Like RING_MARK_OPEN, but the batch owns the queue, which becomes
+	 * private. The queue and its keys are removed after `keep` without
+	 * workers or changes. After delivery, they are also removed to make
+	 * room for a new queue. */
 	RING_MARK_OWN,
 	RING_MARK_DELIVERED,
-	/* These two are ignored unless the queue is private. The operation's id
-	 * is the mode; or the pair of owner and group, where RING_NONE keeps
-	 * one. */
+	/* These two apply only to private queues. The operation's id is the
+	 * mode, or the pair of owner and group, in which RING_NONE means
+	 * unchanged. */
 	RING_MARK_MODE,
 	RING_MARK_OWNER,
 	RING_N_MARKS
@@ -111,9 +112,9 @@ struct ring_queue_change {
 
 /* ---- Queues ---- */
 
-/* Find a queue by its name or by its id; NULL if there is none. RING_TOP has an
- * empty name, and of all the rest only n_keys, n_delayed, n_blocked, n_parked,
- * n_done, n_failing and n_discarded. */
+/* Find a queue by name or id, or return NULL. RING_TOP has an empty name, and
+ * only these counts: n_keys, n_delayed, n_blocked, n_parked, n_done, n_failing
+ * and n_discarded. */
 const struct ring_queue *ring_queue(const struct ring *r, const char *name);
 const struct ring_queue *ring_queue_id(const struct ring *r, uint32_t id);
 
@@ -122,25 +123,25 @@ const struct ring_queue *ring_queue_id(const struct ring *r, uint32_t id);
 const struct ring_queue *ring_next_queue(const struct ring *r,
 					 const struct ring_queue *q);
 
-/* Get the wall clock time since when the key that has waited longest for a
- * worker has waited; 0: none waits. */
+/* Return the wall clock time at which the oldest ready key started waiting for
+ * a worker, or 0 if no key is waiting. */
 uint64_t ring_oldest_us(const struct ring *r, uint32_t queue);
 
-/* Get the wall clock time since when keys have waited without a worker that does
- * them; 0: they have one, or none waits. */
+/* Return the wall clock time since which waiting keys have had no worker. 0:
+ * there is a worker, or no key is waiting. */
 uint64_t ring_unstaffed_us(const struct ring *r, uint32_t queue,
 			   uint64_t now_us);
 
 /* Get the leader's wall clock in the last entry that was applied here. */
 uint64_t ring_clock_us(const struct ring *r);
 
-/* Get the wall clock time at which an attempt in queue last ended, in whatever
- * way; 0: none has. It takes time for each unfinished key. */
+/* Return the wall clock time at which the last attempt in queue ended, with any
+ * outcome, or 0. The cost is linear in the number of unfinished keys. */
 uint64_t ring_ended_us(const struct ring *r, uint32_t queue);
 
-/* Report changes of RING_VIEW_RECOVER in this queue, or stop that. It costs
- * time with each change of the queue, so it is off at first. The keys that are
- * listed when it is turned on count as reported. */
+/* Enable or disable change reports for this queue's RING_VIEW_RECOVER. They are
+ * off by default, because they slow down every change. Keys that are already
+ * listed count as reported. */
 void ring_watch_queue(struct ring *r, uint32_t queue, bool on);
 
 /* A node on which the keys of a queue fail, while they succeed elsewhere. It
@@ -150,7 +151,8 @@ struct ring_bar {
 	const char *error; /* of the last failure there; borrowed like a key */
 };
 
-/* Get the first barred nodes of a queue, or of RING_TOP. Returns the number of all. */
+/* Get up to `most` barred nodes of a queue or RING_TOP. Returns their total
+ * number. */
 size_t ring_bars(const struct ring *r, uint32_t queue, struct ring_bar *out,
 		 size_t most);
 
@@ -166,20 +168,21 @@ uint64_t *ring_list_in(const struct ring *r, uint32_t queue,
 		       enum ring_view view, size_t *n);
 size_t ring_count_in(const struct ring *r, uint32_t queue, enum ring_view view);
 
-/* Get the lives of all queues but RING_TOP that node works on, in no order.
- * Borrowed until the next turn of the loop. */
+/* Return the ids of the keys that node is running, in all queues except
+ * RING_TOP. The array is unordered, and borrowed until the next loop
+ * iteration. */
 const uint64_t *ring_jobs(const struct ring *r, uint32_t node, size_t *n);
 
-/* Get what people and commands know key by: its item, else its name. */
+/* Return the key's item if it has one, otherwise its name. */
 static inline const char *ring_key_item(const struct ring_key *key)
 {
 	return key->extra != NULL && key->extra->item != NULL ? key->extra->item
 							      : key->name;
 }
 
-/* Was key, which a change reports as removed, thrown away instead of finished?
- * That is so unless a node worked on it, it was done, or it was offered at the
- * top level, with a complete submission. */
+/* Return whether a removed key was discarded rather than finished. It counts as
+ * finished if it was running, done, or offered at the top level with a complete
+ * submission. */
 static inline bool ring_key_is_discarded(const struct ring_key *key)
 {
 	return !ring_key_is_running(key) && key->state != RING_DONE &&
@@ -211,7 +214,7 @@ uint64_t ring_ready_us(const struct ring *r, const struct ring_key *key);
 /* A dependency that has not succeeded yet. */
 struct ring_after {
 	uint32_t queue;
-	bool is_all; /* all keys that the queue had; key is the oldest left */
+	bool is_all; /* on the whole queue; key is the oldest one left */
 	const struct ring_key *key;
 };
 
@@ -224,9 +227,9 @@ size_t ring_key_after(const struct ring *r, const struct ring_key *key,
 const uint64_t *ring_list_blocked(const struct ring *r, uint32_t queue,
 				  size_t *n);
 
-/* Does the key wait for a parked key, directly or through other blocked keys? One
- * that also waits for keys that can run may count only when those have ended. The
- * answer may be as old as the last list of blocked keys. */
+/* Return whether the key waits for a parked key, directly or through other
+ * blocked keys. If it also waits for runnable keys, it may be reported only
+ * after those end. The result may date from the last list of blocked keys. */
 bool ring_is_stuck(const struct ring *r, uint64_t id);
 
 /* Is key parked only because the retry of a dependency has yet to reach it? */
@@ -272,9 +275,9 @@ size_t ring_key_history(const struct ring_key *key,
 /* Get the wall clock time at which the attempt that runs has begun. */
 uint64_t ring_began_us(const struct ring *r, const struct ring_key *key);
 
-/* Get the number of the attempt that runs, or else will run next. With the id
- * of the key, it names the attempt. An attempt that was never begun
- * (RING_RETURN) leaves its number to the next one. */
+/* Return the number of the current or next attempt. Together with the key's id,
+ * it identifies the attempt. The number of an attempt that never started
+ * (RING_RETURN) is reused. */
 static inline uint32_t ring_key_attempt(const struct ring_key *key)
 {
 	if (key->extra != NULL && key->extra->n_history > 0)

@@ -10,17 +10,17 @@
 struct ring_shard_node {
 	uint32_t node;	 /* distinct; the lowest wins a tie */
 	uint32_t weight; /* at most RING_WEIGHT_MAX */
-	/* Shards that it runs and is not asked for, and those that are to start
-	 * there again after a failure. */
+	/* Running shards that the node was not asked to release, plus shards
+	 * that will restart there after a failure. */
 	uint32_t n_held;
 	uint32_t n_releasing;
-	uint32_t capacity; /* those two, and its workers that wait */
+	uint32_t capacity; /* n_held + n_releasing + idle workers */
 	/* Shards of other queues that it has; 0 unless this one has fewer shards
 	 * than nodes. A remainder goes to the node with the fewest. */
 	uint32_t n_others;
 	bool is_barred; /* see struct ring_bar */
 	bool is_draining;
-	bool lacks_room; /* for notes, which is why it drains */
+	bool lacks_room; /* draining because it has no space for notes */
 	bool is_newest;	 /* it joined last: a spare remainder goes to it */
 	uint32_t share;	 /* result: how many it should have */
 };
@@ -55,9 +55,9 @@ void ring_apportion(struct ring_shard_node *nodes, size_t n, uint32_t n_shards);
 struct ring_shards {
 	struct ring_shard_node *nodes; /* by index; free() releases them */
 	size_t n_nodes;
-	uint32_t n_shards;   /* that run or could, within the queue's limit */
+	uint32_t n_shards;   /* running or runnable, within the queue's limit */
 	uint32_t n_moving;   /* in some node's release/ */
-	uint32_t n_surplus;  /* that have yet to be asked for */
+	uint32_t n_surplus;  /* above a share, but not yet in release/ */
 	uint32_t n_unplaced; /* for which no node has a worker */
 };
 
@@ -67,13 +67,13 @@ static inline bool ring_shards_are_few(const struct ring_shards *s)
 	return s->n_shards < s->n_nodes;
 }
 
-/* Get the placement of a queue, with the shares filled in. It is the same on
- * all nodes, and takes time for each node, not for each key. False: there is
- * no such queue, or it is not spread; out is all zeros. */
+/* Get the placement and shares of a queue. All nodes compute the same result,
+ * at a cost that depends on the number of nodes, not keys. Returns false and
+ * zeroes out if the queue does not exist or is not spread. */
 bool ring_shards(const struct ring *r, uint32_t queue, struct ring_shards *out);
 
-/* Say in a few words why n, which is one of s, does not simply run its part by
- * weight: "drains", "above its share" ... NULL: it does. */
+/* Return a short reason why node n of s does not run its weighted share, such
+ * as "drains" or "above its share". NULL if it does. */
 const char *ring_shard_reason(const struct ring_shards *s,
 			      const struct ring_shard_node *n);
 

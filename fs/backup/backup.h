@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A backup: what the ring and gossip have, in one file (format.h), and the
- * state of a new cluster that is made from it. Thread: any; blocks. */
+/* Writes the state of ring/ and gossip/ to a backup file (format.h), and
+ * restores a backup as a new cluster. Thread: any; blocks. */
 #ifndef FS_BACKUP_BACKUP_H
 #define FS_BACKUP_BACKUP_H
 
@@ -8,16 +8,16 @@
 
 struct gossip;
 
-/* Write a backup to fd. ring and gossip are of no use afterwards: call this in a
- * forked child. 0; -EAGAIN as gossip_dump(); an error of write(2). */
+/* Write a backup to fd. This leaves ring and gossip unusable, so call it in a
+ * forked child. 0; -EAGAIN as for gossip_dump(); an error of write(2). */
 int backup_dump(struct ring *ring, struct gossip *gossip, int fd);
 
 /* A backup in memory, checked. */
 struct backup;
 
-/* Read the whole file at path; "-" is standard input. 0; else errmsg says what
- * is wrong: -EUCLEAN: it is no backup, damaged, cut, or of a later release;
- * -ENOENT, -EACCES, ... */
+/* Read the whole file at path; "-" is standard input. 0; otherwise errmsg is
+ * filled: -EUCLEAN if the file is not a backup, is damaged or truncated, or is
+ * from a later release; -ENOENT, -EACCES, ... */
 int backup_read(const char *path, struct backup **out,
 		char errmsg[RING_ERRMSG_SIZE]);
 void backup_destroy(struct backup *b); /* accepts NULL */

@@ -48,8 +48,7 @@ void backup_write(struct backup_writer *w, enum backup_type type,
  * -EFBIG: an item had more than 1 GiB. */
 int backup_write_end(struct backup_writer *w);
 
-/* A reader is fed with the file in pieces of any size. Zeros are an empty
- * one. */
+/* Parses a file that arrives in chunks of any size. Initialize with zeros. */
 struct backup_reader {
 	/* Called for each item of a block whose sum is right. bytes are borrowed
 	 * for the call. An error ends the reading. May be NULL. */
@@ -64,9 +63,9 @@ struct backup_reader {
 	struct buf part;
 };
 
-/* Read the next len bytes of the file. 0; the error of on_item; -EMEDIUMTYPE:
- * it is no backup; -EPROTONOSUPPORT: it has a later version; -EUCLEAN: it is
- * damaged at r->offset. */
+/* Parse the next len bytes of the file. 0; the error of on_item; -EMEDIUMTYPE:
+ * not a backup; -EPROTONOSUPPORT: a later format version; -EUCLEAN: damaged at
+ * r->offset. */
 int backup_feed(struct backup_reader *r, const void *bytes, size_t len);
 void backup_reader_finish(struct backup_reader *r);
 

@@ -21,8 +21,8 @@ struct channel {
 
 	struct text in; /* a record that is not complete yet */
 	pthread_t reader;
-	int pipe;	  /* the reader's end of news */
-	atomic_int error; /* why the reader has ended, or is to end */
+	int pipe;	  /* the write end of the pipe `news` */
+	atomic_int error; /* why the thread has exited, or must exit */
 };
 
 #define CHANNEL_CLOSED ((struct channel){.fd = -1, .news = -1})
@@ -31,8 +31,8 @@ struct channel {
 int channel_open(struct channel *s, const char *dir, const char *line);
 void channel_close(struct channel *s);
 
-/* Send all records, also after an error, and empty them. Returns the last
- * error. */
+/* Send all records, continuing after errors, and clear the buffer. Returns the
+ * last error. */
 int channel_send(const struct channel *s, struct text *records);
 
 /* Call on_record, which must not close s, for each record that has come. */

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /* The client verbs: what a person or a script asks of a mounted ring.
  *
- * The verbs use nothing but the mounted tree (paths, extended attributes, ctl),
- * so whatever a verb does can be done without it. A verb returns its exit
- * status (ringfs.1), or calls exit() after wrong usage. Answers go to stdout,
- * everything else to stderr, one line per failing key:
+ * Most verbs use only the mounted tree (paths, extended attributes, ctl). Some
+ * also work without a mount: for example, `repair` opens the state directory,
+ * and `up` uses ssh. A verb returns its exit status (ringfs.1), or calls exit()
+ * after wrong usage. Answers go to stdout, everything else to stderr, one line
+ * per failing key:
  *
  *   ringfs: claim: 'order-42': File exists (held by n2)
  *

@@ -10,11 +10,11 @@
 #include "gossip/base/text.h"
 #include "ring/ring.h"
 
-#define EVENTS_MAX 18 /* the submission, 16 that are kept, and one that runs */
+#define EVENTS_MAX 18 /* the submission, 16 stored, and 1 running */
 
 /* The strings are empty where nothing is known. */
 struct event {
-	unsigned attempt; /* 0: it is none */
+	unsigned attempt; /* 0: the event is not an attempt */
 	const char *node, *outcome, *why;
 	double began, ended; /* seconds since 1970; ended is 0 while it runs */
 	int status;	     /* exit status; below 0 a signal; 0: not known */
@@ -42,7 +42,7 @@ int events_read_verdict(int dir_fd, const char *path, struct ring_verdict *out);
  * is none, as with an older daemon, the key's error decides. */
 enum ring_cause events_cause(const char *name, size_t len, const char *error);
 
-/* Add when e began, in UTC; and for how long it has run, as in 1.25s. */
+/* Append the start time of e in UTC, or its duration, such as 1.25s. */
 void event_put_began(const struct event *e, struct text *out);
 void event_put_took(const struct event *e, struct text *out);
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* Reading the output of commands, from whichever nodes ran them.
  *
- * Calls block: for one round trip, or up to 10 s if a node hangs. They return 0
- * or a negative errno of the mount, such as -EINTR or -ENOTCONN; then they may
- * be repeated, with a new descriptor if the daemon is a new one. What became of
- * each output is in its cursor.state. */
+ * Calls block for one round trip, or for up to 10 s if a node hangs. They
+ * return 0 or a negative errno from the mount, such as -EINTR or -ENOTCONN. A
+ * failed call may be repeated; reopen the descriptor if the daemon has
+ * restarted. cursor.state has the result of each fetch. */
 #ifndef FS_CLI_FETCH_H
 #define FS_CLI_FETCH_H
 
@@ -15,7 +15,7 @@ struct fetch {
 	struct output_cursor cursor;
 	struct text bytes; /* fetched, and not taken yet */
 	uint64_t size;	   /* of the whole stream, so far */
-	bool lacks_room;   /* on the disk of that node */
+	bool lacks_room;   /* the node's disk is too full for output */
 	char node[RING_NAME_MAX + 1];
 };
 
@@ -23,18 +23,17 @@ struct fetch {
  * a negative errno. */
 int fetch_open(const char *dir);
 
-/* Begin with the latest attempt of key, which is a name and no item. queue is
- * NULL at the top level. Both are copied. */
+/* Prepare to fetch the latest attempt of key, which is a key name rather than
+ * an item. queue is NULL at the top level. Both are copied. */
 void fetch_init(struct fetch *f, const char *queue, const char *key,
 		enum output_stream stream);
 void fetch_finish(struct fetch *f);
 
-/* Add the next piece to the bytes of each of n fetches, up to
- * OUTPUT_QUERIES_MAX, with one request to each node. A piece has 3 to 64 KiB;
- * the fewer fetches, the more. */
+/* Append the next chunk to each of n fetches, with one request per node. n is
+ * at most OUTPUT_QUERIES_MAX. Chunks shrink from 64 to 3 KiB as n grows. */
 int fetch_next(int fd, struct fetch *const *all, size_t n);
 
-/* Say why f is not whole, in a sentence. free() releases it. */
+/* Return a sentence that explains why f is incomplete. free() releases it. */
 char *fetch_why(const struct fetch *f);
 
 #endif

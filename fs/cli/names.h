@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The names of keys that a verb is given: its arguments, and for each '-' among
- * them the list on stdin. */
+/* The key names given to a subcommand. An argument of '-' stands for a list on
+ * stdin. */
 #ifndef FS_CLI_NAMES_H
 #define FS_CLI_NAMES_H
 
@@ -32,20 +32,20 @@ struct names {
  * 64 unless all are valid, so that nothing is done for a faulty list. */
 void names_init(struct names *l, const char *verb, char *const *args, size_t n);
 
-/* Where the ring has a key with the very bytes of a line, let the line name
- * that key. Otherwise `ls owned | ringfs finish -` would miss a key that ends
- * with a carriage return, and a list that made such keys would make them again
- * without it. */
+/* If a key exists whose name is exactly the raw line, use that name. Otherwise
+ * `ls owned | ringfs finish -` would miss a key that ends with a carriage
+ * return, and reusing the list that created such a key would create a
+ * duplicate. */
 void names_prefer_existing(struct names *l, int dir_fd);
 
 void names_finish(struct names *l);
 
-/* Return what an editor may have done to a name, or NULL. File names can be
- * like that, too, so the name is not changed. */
+/* Return a warning if name has surrounding blanks or is not UTF-8, or NULL. The
+ * name is not corrected, because real file names can look like that. */
 const char *names_doubt(struct span name);
 
-/* Return whether rest, which follows the last NUL of a list, is only the line
- * end that echo or an editor adds. That is no name. */
+/* Return whether rest, the text after the last NUL of a list, is just a line
+ * ending added by echo or an editor, rather than a name. */
 bool names_is_line_end(struct span rest);
 
 #endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The whole cluster for people, from status/json: its word, and tables of queues
- * and shards. A daemon of an older release has no queues, so their tables are
- * left out. */
+/* Formats status/json for people: cluster health, and tables of queues and
+ * shards. The tables are omitted if the daemon is too old to have queues. */
 #ifndef FS_CLI_OVERVIEW_H
 #define FS_CLI_OVERVIEW_H
 
@@ -10,7 +9,7 @@
 
 struct text;
 
-/* Get the word of `ringfs status`: ok, degraded or isolated. */
+/* Return the health that `ringfs status` prints: ok, degraded or isolated. */
 const char *overview_word(const json_t *document);
 
 /* Add "; NAME WORD" for each member that is missing or partly reachable. */
@@ -20,17 +19,17 @@ void overview_put_missing(const json_t *document, struct text *out);
  * whether there is anything. */
 bool overview_put_warnings(const json_t *document, struct text *out);
 
-/* Give the queues of the document as a new array, in which those of batches
- * without workers are one; json_decref() releases it. */
+/* Return the document's queues as a new array, in which all batch queues
+ * without workers are merged into one element. json_decref() releases it. */
 json_t *overview_fold_batches(const json_t *document);
 
-/* Add a table with a row for each queue. Of more than most queues, it has those
- * with the most unfinished keys. */
+/* Append a table with one row per queue, up to `most` rows. Queues with more
+ * unfinished keys are preferred. */
 void overview_put_queues(const json_t *queues, size_t most, struct text *out);
 
-/* Add a heading and a table for a queue with spread=even: which node has how
- * many shards, what moves, and why. At most most nodes are listed, those that
- * have a reason first. */
+/* Append a heading and a table for a queue with spread=even: the shards per
+ * node, which are moving, and why. Lists up to `most` nodes, starting with
+ * those that have a reason. */
 void overview_put_shards(const json_t *queue, size_t most, struct text *out);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Why the node refuses changes: the sentence for the user, and the code by
- * which the command knows what the sentence is about. */
+/* Why the node rejects changes, as a message for the user and as a code for the
+ * program. */
 #ifndef FS_CLI_REASON_H
 #define FS_CLI_REASON_H
 
@@ -10,13 +10,13 @@
 
 enum reason_kind {
 	REASON_NONE,	/* the node serves, or its reason is not known */
-	REASON_NO_ROOM, /* it serves, but lacks memory or room for its store */
+	REASON_NO_ROOM, /* ready, but short of memory or disk space */
 	REASON_REFUSES,
 };
 
 struct reason {
 	enum reason_kind kind;
-	bool is_disk; /* what lacks room is a disk, not the memory */
+	bool is_disk; /* the shortage is of disk space, not memory */
 	char sentence[RING_ERRMSG_SIZE];
 	char level[RING_ERRMSG_SIZE]; /* who holds the feature level back */
 };
@@ -27,8 +27,8 @@ bool reason_is_needed(int rc);
 /* Ask the mount at dir_fd. */
 void reason_read(int dir_fd, struct reason *out);
 
-/* Get the sentence of reason that explains the refusal rc, or NULL. It is read
- * after the refusal, and the node may serve again by then. */
+/* Return the message in reason that explains the error rc, or NULL. The reason
+ * is read after the error, so the node may have recovered by then. */
 const char *reason_for(const struct reason *reason, int rc);
 
 #endif

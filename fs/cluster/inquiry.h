@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Asks the members of a cluster, from outside, whether they can do without the
- * log of one node. Thread: any; blocks. */
+/* Asks the members of a cluster, without joining it, whether they have a quorum
+ * without one node's log. Thread: any; blocks. */
 #ifndef FS_CLUSTER_INQUIRY_H
 #define FS_CLUSTER_INQUIRY_H
 
@@ -12,7 +12,7 @@ enum inquiry_verdict {
 	INQUIRY_OTHER_KEY,
 	INQUIRY_OTHER_CLUSTER,
 	INQUIRY_NO_MAJORITY,
-	INQUIRY_TOO_OLD, /* the member's release cannot say */
+	INQUIRY_TOO_OLD, /* the member does not support the query */
 	INQUIRY_MAJORITY,
 };
 
@@ -26,7 +26,7 @@ struct inquiry {
 
 struct inquiry_result {
 	enum inquiry_verdict verdict;
-	size_t who; /* index of the address that has given it */
+	size_t who; /* index of the address that answered */
 	struct hello_report report;
 };
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* Backups under way, each for one open ctl.
+/* Backups in progress, each for one open ctl.
  *
- * A forked child writes the backup into a pipe. Its memory is the daemon's as
- * of one turn of the loop, so the backup is consistent, and the loop goes on
- * meanwhile. A slow reader holds up only that child. The child's memory grows
- * by the pages that the daemon changes, at most to the daemon's own size.
+ * A forked child writes the backup to a pipe. The child has a copy-on-write
+ * snapshot of the daemon, so the backup is consistent while the event loop
+ * continues. A slow reader delays only the child. Pages that the daemon changes
+ * meanwhile need extra memory, up to the daemon's own size.
  *
  * Thread: the loop. */
 #ifndef FS_CTL_BACKUP_H

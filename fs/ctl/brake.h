@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* The keys that have failed in a worker's session, and have not succeeded since.
- * While there are enough of them to halt a batch, the session takes no others
- * (`want halt=N`): a key that has failed goes to the end of its queue, so all the
- * rest would begin before it has had its last attempt. Thread: the loop. */
+/* Implements `want halt=N`. Tracks the keys that have failed in a worker's
+ * session and not succeeded since. While there are at least N, the session
+ * takes no other keys. Otherwise the whole batch would start before any key had
+ * used up its attempts, because a failed key goes to the back of the queue.
+ * Thread: the loop. */
 #ifndef FS_CTL_BRAKE_H
 #define FS_CTL_BRAKE_H
 

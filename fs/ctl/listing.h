@@ -4,10 +4,10 @@
  *
  *   WAITS ---> SORTS ---> TELLS ---> OVER
  *
- * The reader's request makes a copy of the ids. In each turn of the loop, a slice
- * of them goes into a heap; then slices come out of it, as fast as the reader
- * takes them. So a listing holds up nobody, and needs 24 bytes for a key. Each
- * key is told as it is when its turn comes. Thread: the loop. */
+ * A request copies the key ids. Each loop iteration pushes some ids onto a
+ * heap, and later pops them as fast as the client reads. A listing therefore
+ * never stalls the loop, and needs 24 bytes per key. Each record shows the
+ * key's state at the time when the record is sent. Thread: the loop. */
 #ifndef FS_CTL_LISTING_H
 #define FS_CTL_LISTING_H
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* A worker's session: one open ctl of a queue takes keys and settles them, with
- * the records that ringfs-ctl(5) lists. Its last close gives back what it has,
- * like that of a lock in recover/. Thread: the loop. */
+/* A worker's session: an open ctl of a queue that takes keys and reports their
+ * results (ringfs-ctl(5)). The last close gives back all of its keys, like
+ * closing a locked file in recover/. Thread: the loop. */
 #ifndef FS_CTL_SESSION_H
 #define FS_CTL_SESSION_H
 

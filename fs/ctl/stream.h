@@ -15,7 +15,7 @@
 struct stream;
 
 struct stream_form {
-	const char *line; /* the first one that is written, with its newline */
+	const char *line; /* selects this form; includes the newline */
 	/* Make s->data. 0, or a negative errno: then end() is not called. */
 	int (*begin)(struct stream *s);
 	/* Carry out the complete records of a write, up to the first that is
@@ -23,8 +23,8 @@ struct stream_form {
 	 * of the write. */
 	int (*write)(struct stream *s, const struct call *c,
 		     struct span *input);
-	/* In the place of write: carry out one record. An error is the result of
-	 * the write, whose other records are dropped. */
+	/* Alternative to write(): handle one record. On error, the write fails
+	 * and its remaining records are dropped. */
 	int (*take)(struct stream *s, const struct record *r);
 	/* The last close. s is gone afterwards. */
 	void (*end)(struct stream *s);
@@ -51,7 +51,7 @@ struct stream {
 	uid_t uid;
 	gid_t gid;
 	void *data;
-	size_t n_bytes; /* that the form keeps, for the user's quota */
+	size_t n_bytes; /* memory charged to the user's quota */
 
 	/* Private to stream.c. */
 	struct handle *handle; /* its text is the output */
@@ -64,9 +64,9 @@ struct stream {
 
 /* Return the text to which the form adds records for the reader. */
 struct text *stream_output(struct stream *s);
-/* Return how many bytes of that the reader has not read yet. */
+/* Return the number of unread output bytes. */
 size_t stream_unread(const struct stream *s);
-/* Let the user keep n more bytes in s->n_bytes. 0 or -ENOSPC. */
+/* Add n to s->n_bytes, if the user's quota allows it. 0 or -ENOSPC. */
 int stream_charge(struct stream *s, size_t n);
 
 /* ---- For ctl.c ---- */
@@ -86,7 +86,7 @@ struct stream *stream_load(struct tree *t, struct handle *h,
 
 void streams_on_status(struct tree *t);
 void streams_on_queue(struct tree *t, const struct ring_queue_change *change);
-/* Answer the readers for which there is something. */
+/* Reply to blocked reads that now have output. */
 void streams_flush(struct tree *t);
 bool streams_are_busy(const struct tree *t);
 void streams_finish(struct tree *t);

@@ -2,11 +2,12 @@
 /* A watch (ringfs-ctl.5) reports the keys of one queue that end, and the queue's
  * counts, as records. It does no I/O: watches.c connects it to an open ctl.
  *
- * A key has ended when it can make no more progress without help: it is done,
+ * A key has ended when it cannot progress without intervention: it is done,
  * finished, discarded, parked, or stuck behind a parked key. A watch keeps
- * nothing for a key unless that is stuck. If its reader falls behind, the daemon
- * is upgraded, or the node skips entries of the log, it drops reports and says
- * so; the reader then asks for what it needs. Thread: the loop. */
+ * per-key state only for stuck keys. Reports are dropped if the reader falls
+ * behind, the daemon is upgraded, or the node skips log entries. The watch then
+ * notifies the reader, which queries the keys that it needs. Thread: the
+ * loop. */
 #ifndef FS_CTL_WATCH_H
 #define FS_CTL_WATCH_H
 
@@ -31,8 +32,8 @@ void watch_destroy(struct watch *w);
 /* Tell the reader that it has missed reports. */
 void watch_on_gap(struct watch *w);
 
-/* Answer a record of the reader. 0; -EINVAL: it is no question; -ENOENT: the
- * queue is removed; -ENOSPC: too many answers are unread. */
+/* Answer a query from the reader. 0; -EINVAL: the record is not a query;
+ * -ENOENT: the queue was removed; -ENOSPC: too many replies are unread. */
 int watch_ask(struct watch *w, const struct record *r);
 
 /* Call this for each change of a key, of whichever queue. */

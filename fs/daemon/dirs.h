@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The directories of the tree, and what the daemon calls in their rooms. */
+/* The table of directories, and the headers that the daemon needs for them. */
 #ifndef FS_DAEMON_DIRS_H
 #define FS_DAEMON_DIRS_H
 

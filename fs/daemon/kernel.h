@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What the daemon needs of the kernel, and has no substitute for. */
+/* Checks for the kernel features that the daemon requires. */
 #ifndef FS_DAEMON_KERNEL_H
 #define FS_DAEMON_KERNEL_H
 

@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: MIT */
-/* The process that a verb's caller waits for.
+/* A wrapper process that lets a subcommand ("verb") exit while the daemon
+ * hangs.
  *
  *   caller ----> front ----> the verb
  *
- * A process cannot end, even by SIGKILL, while a request that the daemon has read
- * is unanswered, and it keeps its files open until then. So the verb goes on in a
- * child. The front passes signals to it, and its output to the caller's pipes. It
- * leaves the child behind when silence.h says so.
+ * Once the daemon has read a FUSE request, the requesting process cannot exit
+ * or close its files until the reply, even after SIGKILL. The subcommand
+ * therefore runs in a child. The front forwards signals to the child, and the
+ * child's output to the caller's pipes. silence.h decides when the front
+ * abandons the child.
  *
- * A verb that runs commands has a front in its supervisor. */
+ * For subcommands that run commands, the supervisor acts as the front. */
 #ifndef FS_FRONT_FRONT_H
 #define FS_FRONT_FRONT_H
 
@@ -22,16 +24,16 @@ struct front_config {
 	const char *verb;
 	const char *dir;     /* the mountpoint */
 	int mount;	     /* a descriptor of it, which the front closes */
-	uint64_t timeout_ms; /* the verb's own time; 0: none */
+	uint64_t timeout_ms; /* the subcommand's timeout; 0: none */
 };
 
-/* Watch the daemon, and return in the process that is to run the verb. The front
- * ends as the verb does; or, if the daemon hangs, by the signal that it got, or
- * with FRONT_LATE after timeout_ms. While the daemon answers, the verb keeps its
- * own time.
+/* Start watching the daemon, and return in the process that runs the
+ * subcommand. The front exits in the same way as that process. If the daemon
+ * hangs, the front exits on a signal, or with FRONT_LATE after timeout_ms.
+ * While the daemon responds, the subcommand enforces its own timeout.
  *
- * A verb with neither a time, nor a terminal, pipe or socket for its output stays
- * one process, which SIGSTOP stops. */
+ * If there is no timeout and the output is not a terminal, pipe or socket, no
+ * child is forked, so SIGSTOP stops the subcommand. */
 void front_start(const struct front_config *config);
 
 /* Block the signals that a front passes on, and SIGCHLD and SIGPIPE. They are

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* Notices that a verb's daemon hangs, and decides when the verb gives up.
+/* Detects a hung daemon, and decides when a subcommand gives up.
  *
- * A thread of the user's process asks the daemon now and then. A silence of some
- * seconds is reported on stderr, once. The verb waits on, since the daemon may
- * continue; it gives up only if it is also meant to end, because its time is over
- * or a signal says so. The process that waits for it (front.h, or the supervisor)
- * then gets SIGCHLD, and finds the verdict here.
+ * A thread in the user's process polls the daemon, and warns once on stderr
+ * after several seconds without a reply. The subcommand keeps waiting, because
+ * the daemon may recover. It gives up only after its timeout or a termination
+ * signal. The front (front.h) or the supervisor then gets SIGCHLD, and calls
+ * silence_has_ended().
  *
  * Thread: any, also of a child of the user's process. */
 #ifndef FS_FRONT_SILENCE_H
@@ -19,22 +19,23 @@
  * are copied. */
 void silence_watch(const char *name, const char *dir);
 
-/* No front waits for this process, so a signal may not end it while the daemon
- * hangs. The report of a silence says so. */
+/* Record that this process has no front. The warning then says that signals may
+ * have no effect while the daemon hangs. */
 void silence_lacks_front(void);
 
-/* From end_ms on, as boot_ms() counts, a silent daemon ends the verb: for the
- * signal signo, or with 0 because its time is over. This replaces the former
- * order. UINT64_MAX: never. */
+/* Give up if the daemon is unresponsive after the boot_ms() time end_ms;
+ * UINT64_MAX means never. signo is the signal that caused this, or 0 for a
+ * timeout. Replaces the previous setting. */
 void silence_ends_at(uint64_t end_ms, int signo);
 
-/* Return whether the verb has given up. If so, *signo is that of the order, and
- * the user has been told. */
+/* Return whether the subcommand has given up. If so, *signo is the value from
+ * silence_ends_at(), and the user has been informed. */
 bool silence_has_ended(int *signo);
 
-/* A process that hangs with the daemon keeps its files open even after SIGKILL,
- * and whoever reads a pipe among them waits. So a child that needs the caller's
- * own streams calls this: a thread closes them if the verb gives up. */
+/* Start a thread that closes the standard streams if the subcommand gives up.
+ * Call this in a child that uses the caller's streams directly. A process
+ * blocked on a hung daemon keeps its pipes open even after SIGKILL, which would
+ * block their readers. */
 void silence_guard_streams(void);
 
 /* Close the caller's streams in this process now. */

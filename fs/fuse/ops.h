@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The tree as the kernel sees it, and as the next program does. Thread: the
- * loop. */
+/* The FUSE operations, and saving the tree for an upgrade. Thread: the loop. */
 #ifndef FS_FUSE_OPS_H
 #define FS_FUSE_OPS_H
 
@@ -25,8 +24,9 @@ void tree_save(struct tree *t, struct buf *out);
 int tree_load(struct tree *t, struct bytes_in *in);
 bool tree_fits_fixed(const struct tree *t);
 
-/* Save the names of the directories; and return whether this program has all
- * that were saved, under the same numbers. It may have more. */
+/* tree_save_dirs() saves the directory names. tree_has_dirs() returns whether
+ * this program has all saved directories under the same numbers. It may have
+ * more. */
 void tree_save_dirs(const struct tree *t, struct buf *out);
 bool tree_has_dirs(const struct dir *const *dirs, struct bytes_in in);
 

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* Holds back a dead daemon's obituary while commands of `ringfs work` or `ringfs
- * once` still run on its mount. Their keys then move when the commands have
- * ended, and no heir works beside them.
+/* Delays the report of a daemon's death while commands of `ringfs work` or
+ * `ringfs once` are still running on its mount. Their keys move after the
+ * commands exit, so no other node works on them at the same time.
  *
- * The fence must outlive the daemon, and be open to every user. So it is a shared
- * lock on one byte of /dev/null, whose offset is the device number of the mount.
- * Whoever holds it for nothing only makes the others wait for the lease, as after
- * a power failure. A container with a /dev of its own has no fence.
+ * The fence must outlive the daemon and be available to every user. It is
+ * therefore a shared lock on one byte of /dev/null, at the offset given by the
+ * mount's device number. Holding the lock needlessly only makes other nodes
+ * wait for the lease, as after a power failure. A container with its own /dev
+ * has no fence.
  *
  * Thread: any. */
 #ifndef FS_HERALD_FENCE_H
@@ -15,8 +16,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-/* Return how long before the end of a lease, or of a longer restart grace, of
- * keep_ms the verbs stop their commands: a fifth of it, and at most 5 s. */
+/* Return how long before expiry commands are stopped: a fifth of keep_ms, at
+ * most 5 s. keep_ms is the lease, or the restart grace period if longer. */
 static inline uint64_t fence_notice_ms(uint64_t keep_ms)
 {
 	return keep_ms < 25000 ? keep_ms / 5 : 5000;

@@ -9,7 +9,7 @@
 
 #define ATTRIBUTE_PREFIX "user.ring."
 
-/* Return what follows ATTRIBUTE_PREFIX in name; "" if it has another one. */
+/* Return the part of name after ATTRIBUTE_PREFIX, or "" without that prefix. */
 const char *attributes_word(const char *name);
 
 /* Return whether word, from attributes_word(), is meant for us but names no
@@ -28,12 +28,12 @@ void attributes_remove(struct call *c); /* a time or a name can be removed */
  * attributes_finish() releases them. */
 struct attributes {
 	uint8_t sets;		 /* enum ring_attribute */
-	struct ring_args args;	 /* what the table says can be given */
+	struct ring_args args;	 /* GIVEN rows of fs/text/attribute.h */
 	struct text after, item; /* as in struct ring_args */
 	size_t n_after;
 };
 
-/* The key that they are for, which may not exist yet; and who sets them. */
+/* The target key, which may not exist yet, and the request that sets them. */
 struct attributes_key {
 	const struct call *call;
 	uint32_t queue;
@@ -48,14 +48,14 @@ struct attributes_key {
 int attributes_parse(struct attributes *a, const struct attributes_key *key,
 		     const char *word, const char *value, size_t len);
 
-/* Lend a to an operation. */
+/* Fill in args with values borrowed from a. */
 void attributes_lend(const struct attributes *a, struct ring_args *args);
-/* Get args.sets for a RING_SUBMIT: a priority of 0 that was given replaces that
- * of a key which is submitted again. */
+/* Return args.sets for a RING_SUBMIT, so that an explicit priority of 0
+ * replaces the priority of a resubmitted key. */
 uint8_t attributes_resets(const struct tree *t, const struct attributes *a);
 void attributes_finish(struct attributes *a);
 
-/* For an upgrade. They must be the last that a file saves. */
+/* For upgrades. The attributes must come last in a file's saved data. */
 void attributes_save(const struct tree *t, const struct attributes *a,
 		     struct buf *out);
 void attributes_load(const struct tree *t, struct attributes *a,

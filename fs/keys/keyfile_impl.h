@@ -13,10 +13,10 @@ struct keyfile {
 	bool is_torn; /* the last write or truncation has failed */
 	off_t next;   /* where the last read ended */
 
-	bool replaces;	 /* it has emptied the note, which was old */
-	struct text old; /* charged to the handle */
-	uint64_t hash;	 /* of the note as this file has left it */
-	int refusal;	 /* why old was put back; later writes fail, too */
+	bool replaces;	 /* this file has truncated an existing note */
+	struct text old; /* the previous note; charged to the handle */
+	uint64_t hash;	 /* of the note after this file's last change */
+	int refusal;	 /* error that restored `old`; later writes fail too */
 };
 
 /* The operation of c has made its key. */
@@ -30,7 +30,7 @@ const struct ring_key *keyfile_key_of(const struct tree *t,
 void keyfile_resend(struct call *c, const struct ring_key *key,
 		    void (*done)(struct call *c, int rc));
 
-/* Return the flags for a note of which more may come. */
+/* Return the flags for a note that may still be incomplete. */
 static inline uint8_t submission_flags(const struct tree *t)
 {
 	return ring_level(t->ring) >= RING_LEVEL_1_2 ? RING_FLAG_PARTIAL : 0;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Taking the next key of a queue, for the file `next` and for sessions of ctl.
  *
- * A taker waits until the ring has taken a key for it. It outlasts what passes:
- * a node that drains or lacks the majority, and the beginning of an upgrade.
+ * A taker waits until the ring assigns it a key. It keeps waiting through
+ * temporary conditions: a drain, a lost quorum, or the start of an upgrade.
  * Thread: the loop. */
 #ifndef FS_KEYS_NEXT_H
 #define FS_KEYS_NEXT_H
@@ -16,16 +16,16 @@ struct taker_config {
 	uid_t uid;
 	gid_t gid;
 	bool is_nowait; /* ask once, and fail with -EAGAIN if no key may start */
-	/* Called once, on a later turn of the loop, when the taker is gone: with
-	 * a key that this node holds for the user, or with NULL and a negative
-	 * errno. -ENOENT: the queue was removed. Returns whether it keeps the
-	 * key; otherwise the key goes back to its place. */
+	/* Called once, in a later loop iteration, after the taker has ended.
+	 * Gets a key that this node holds for the user, or NULL and a negative
+	 * errno (-ENOENT: the queue was removed). Returns true to keep the key,
+	 * or false to return it to its position in the queue. */
 	bool (*on_taken)(void *data, const struct ring_key *key, int rc);
 	void *data;
 };
 
 struct taker *taker_start(struct tree *t, const struct taker_config *config);
-/* End k, which takes nothing then. on_taken() is not called. */
+/* Cancel k without taking a key. on_taken() is not called. */
 void taker_cancel(struct taker *k);
 
 #endif

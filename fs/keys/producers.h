@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* The producers of a file in submit/: the process that made it and those that
- * wrote to it, as long as they have it open.
+/* Tracks the producers of a file in submit/: the processes that created or
+ * wrote to the file and still have it open.
  *
- * The kernel reports the close of each copy of the file, and waits for the reply.
- * That it was the last one, it says only afterwards, when close(2) has succeeded.
- * So the process that closes is looked up in /proc: whether a signal has killed
- * it, and whether it has another copy, or a child that may have inherited one.
- * When no producer has the file, the note is whole. A process that cannot be
- * looked up stays a producer. Thread: the loop. */
+ * The kernel waits for a reply each time a descriptor is closed, but reports
+ * the last close only after close(2) has returned. The closing process is
+ * therefore inspected in /proc, to see whether a signal killed it, and whether
+ * it or a child may have another descriptor. The note is complete when no
+ * producer has the file open. A process that cannot be inspected remains a
+ * producer. Thread: the loop. */
 #ifndef FS_KEYS_PRODUCERS_H
 #define FS_KEYS_PRODUCERS_H
 
@@ -18,17 +18,17 @@
 #include "gossip/base/buf.h"
 #include "ring/ring.h"
 
-#define PRODUCERS_MAX 64 /* with so many, any process counts as one for good */
+#define PRODUCERS_MAX 64 /* once reached, every process counts as a producer */
 
 struct producers {
 	pid_t all[PRODUCERS_MAX];
 	uint8_t n;
-	pid_t newest_pid; /* of the machine when the file was made; 0: unknown */
+	pid_t newest_pid; /* last pid allocated at creation; 0: unknown */
 	bool is_written;
 	bool lacks_note; /* a process was killed, and nobody has written */
-	bool is_stdout;	 /* of the first producer, at its last close */
-	/* Meanwhile a process was killed, and nobody has written since. It may
-	 * have had the rest of the note. */
+	bool is_stdout;	 /* was the first producer's stdout at its last close */
+	/* While is_stdout was set, a process was killed, and nothing was
+	 * written since. The note may be incomplete. */
 	bool is_doubtful;
 };
 
@@ -40,9 +40,9 @@ void producers_write(struct producers *p, pid_t tid);
 
 enum closing {
 	CLOSING_COPY,	   /* more of the note may come */
-	CLOSING_REDIRECTS, /* the same: it has become a standard stream */
+	CLOSING_REDIRECTS, /* likewise; the file became a standard stream */
 	CLOSING_WHOLE,
-	CLOSING_KILLED,	   /* a producer: the submission is to be withdrawn */
+	CLOSING_KILLED,	   /* a producer was killed: withdraw the submission */
 	CLOSING_BYSTANDER, /* another process was killed */
 };
 
@@ -54,8 +54,8 @@ enum closing producers_close(struct producers *p, pid_t tid, const char *name,
 /* Return whether the thread tid closes its files because a signal has killed it. */
 bool producers_is_killed(pid_t tid);
 
-/* Return the operation that ends a submission of which no part is known to be
- * missing, at this feature level. */
+/* Return the operation that ends a submission at this feature level, if no data
+ * is known to be missing. */
 enum ring_op_type producers_verdict(const struct producers *p, unsigned level);
 
 /* Save all and n, and restore them. */

@@ -11,8 +11,8 @@ struct conversion {
 	const char *log;  /* a folder with a copy of from/wal */
 	const char *to;	  /* gets wal, store and gossip */
 	struct ring_migration_ids ids;
-	size_t n_keys, n_members; /* gives */
-	bool has_lost_members;	  /* gives: their file is damaged */
+	size_t n_keys, n_members; /* output */
+	bool has_lost_members;	  /* output: the members file is damaged */
 };
 
 /* Get the id that the cluster has after the conversion. Every node derives the

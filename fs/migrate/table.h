@@ -10,7 +10,7 @@
 
 struct table_row {
 	struct bytes_in key, value; /* borrowed for the call */
-	uint64_t sum;		    /* of the value; it is right */
+	uint64_t sum;		    /* verified checksum of the value */
 	uint64_t transaction;	    /* the last one that wrote the table */
 };
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* Outputs that are short enough to go into the log with the success of their key,
- * so that they outlive the node that ran the command.
+/* Short output is committed to the log together with the key's success, so that
+ * it survives the loss of the node that ran the command.
  *
- * The daemon sees each append before the worker's `keep`, and holds the short
- * ones in memory until then. An output of which it has missed a part, as in an
- * upgrade, is only in the node's store.
+ * The daemon receives all output before the worker's `keep`, and buffers short
+ * output until then. If the daemon missed a part, as in an upgrade, the output
+ * exists only in the node's store.
  *
  * Thread: the loop. */
 #ifndef FS_OUTPUT_BRIEF_H
@@ -18,8 +18,8 @@
 void brief_append(const struct ring *ring, const struct output_append *a);
 void brief_finish(void);
 
-/* Put the output of the running attempt of key into the args of its RING_KEEP, if
- * it is whole and short. They borrow it until the next append. */
+/* Add the output of key's running attempt to the args of its RING_KEEP, if the
+ * output is complete and short. args borrows it until the next append. */
 void brief_lend(const struct ring_key *key, struct ring_args *args);
 
 /* Get a stream of the attempt with which key has succeeded, borrowed like the key.

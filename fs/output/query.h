@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* Queries for output on their way to the nodes that have it, and back.
+/* Routes output queries to the nodes that have the output.
  *
- * The ring says where an attempt ran. The queries of one read go to each of
- * these nodes as one conversation (fs/rpc/talk.h), whose handler is the daemon
- * itself. This node is asked in the same way, unless the log has the output
- * (brief.h). A query changes nothing, so
- * nothing here is saved in an upgrade: the read is repeated.
+ * The ring records where each attempt ran. One read opens one RPC session
+ * (fs/rpc/talk.h) per node, which that node's daemon handles itself. The local
+ * node is queried in the same way, unless the output is in the log (brief.h).
+ * Queries have no side effects, so an upgrade saves nothing and repeats the
+ * read.
  *
  * Thread: the loop. */
 #ifndef FS_OUTPUT_QUERY_H

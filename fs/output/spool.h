@@ -17,14 +17,14 @@ struct uv_loop_s;
 struct output_spool *output_spool_create(struct uv_loop_s *loop,
 					 const char *dir, uint64_t limit_bytes);
 
-/* Do all that was accepted, and release s. cb runs once, later; never if the
- * disk hangs. */
+/* Complete all accepted work, and free s. cb runs once, later, unless the disk
+ * hangs. */
 void output_spool_close(struct output_spool *s, void (*cb)(void *data),
 			void *data);
 
 uint64_t output_spool_limit(const struct output_spool *s);
 
-/* Return whether more appends may be added, or too much waits for the disk. */
+/* Return false if too much output is waiting for the disk to accept more. */
 bool output_spool_has_room(const struct output_spool *s);
 void output_spool_append(struct output_spool *s, const struct output_append *a);
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /* The output of the commands that ran on this node, in one SQLite file.
  *
- * A commit is not flushed. After a loss of power the file lacks its last
- * commits, and readers see that (wire.h). The file is made with the first
- * output, and made anew if it is damaged: nothing depends on it.
+ * Commits are not fsynced. A power failure loses the latest commits, which
+ * readers can detect (wire.h). The file is created on first use, and recreated
+ * if it is damaged, because no other state depends on it.
  *
  * Functions that return int give 0 or an error of db_err(). They block.
  * Thread: one at a time, with the same descriptor table. */
@@ -21,9 +21,9 @@ struct output_store;
 struct output_store *output_store_create(const char *dir, uint64_t limit_bytes);
 void output_store_destroy(struct output_store *s);
 
-/* Store appends, all or none. Room is made by dropping the outputs that were
- * written longest ago, first of a payer who has more than his share; n_dropped
- * is raised for each. -ENOSPC: the rest of the disk is left to the ring. */
+/* Store appends atomically. To make room, evict the oldest outputs, starting
+ * with users who are over their quota, and count them in n_dropped. -ENOSPC:
+ * the remaining disk space is reserved for the ring. */
 int output_store_write(struct output_store *s, struct bytes_in appends,
 		       uint64_t *n_dropped);
 
@@ -32,8 +32,8 @@ int output_store_write(struct output_store *s, struct bytes_in appends,
 int output_store_read(struct output_store *s, struct bytes_in queries,
 		      struct buf *out);
 
-/* List the ids above after that have output, in order. Fewer than
- * OUTPUT_LIST_MAX: there are no more. */
+/* List the ids greater than `after` that have output, in order. Fewer than
+ * OUTPUT_LIST_MAX results mean that the list has ended. */
 int output_store_list(struct output_store *s, uint64_t after,
 		      uint64_t ids[OUTPUT_LIST_MAX], size_t *n);
 

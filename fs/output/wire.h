@@ -13,9 +13,9 @@
 #include "gossip/base/text.h"
 #include "ring/ring.h"
 
-/* A write to this file is one enum output_verb, and its records. A read gives
- * the answers to the queries that were written last; before there are any, the
- * size of the head of a stream, in 8 bytes. */
+/* A write to this file consists of an enum output_verb and its records. A read
+ * returns the answers to the last queries. Before the first query, it returns
+ * the size of a stream's head, in 8 bytes. */
 #define OUTPUT_CTL_NAME ".ctl"
 #define OUTPUT_CTL	"output/" OUTPUT_CTL_NAME
 
@@ -24,8 +24,8 @@ enum output_verb {
 	OUTPUT_QUERY,
 };
 
-/* A stream keeps its head, which is a share of the node's limit, and its
- * tail. */
+/* Only the head and the tail of a long stream are kept. The head's size is a
+ * fraction of the node's limit. */
 #define OUTPUT_HEAD_SHARE  16
 #define OUTPUT_TAIL_BYTES  (1u << 20)
 #define OUTPUT_PIECE_BYTES (64u << 10)	/* at most, in an append or an answer */
@@ -38,7 +38,7 @@ enum output_stream {
 	OUTPUT_N_STREAMS
 };
 
-/* The numbers are sent, so a new one goes to the end. */
+/* These numbers are part of the protocol, so add new ones at the end. */
 enum output_state {
 	OUTPUT_WHOLE,	/* the command has ended, and this is all it wrote */
 	OUTPUT_RUNNING, /* more may come */
@@ -74,7 +74,7 @@ struct output_append {
 	uint32_t former;
 	uint32_t payer; /* set by the daemon: see gossip/base/share.h */
 	uint8_t flags, stream;
-	/* How much of each stream was sent or dropped, with these bytes. */
+	/* Bytes sent or dropped per stream, including this append. */
 	uint64_t sizes[OUTPUT_N_STREAMS];
 	const void *bytes; /* borrowed */
 	uint32_t len;
@@ -90,16 +90,15 @@ struct output_query {
 };
 
 struct output_answer {
-	/* What holds after the last byte of the stream, if the reader has seen
-	 * no gap. */
+	/* The state at the end of the stream, if the reader saw no gap. */
 	enum output_state state;
 	bool is_over_limit;
 	bool lacks_room; /* the node's disk is too full to store output now */
 	struct output_name name;
 	char node[RING_NAME_MAX + 1]; /* where the attempt ran */
 	uint64_t size;		      /* of the stream, so far */
-	uint64_t at;	   /* of bytes; behind a gap, if there is one */
-	const void *bytes; /* borrowed */
+	uint64_t at;		      /* offset of `bytes`, after any gap */
+	const void *bytes;	      /* borrowed */
 	uint32_t len;
 };
 
@@ -114,7 +113,7 @@ bool output_get_query(struct bytes_in *in, struct output_query *q);
 void output_put_answer(struct buf *out, const struct output_answer *a);
 bool output_get_answer(struct bytes_in *in, struct output_answer *a);
 
-/* A reader's way through a stream. Start from {0}, and fill in the query. */
+/* A reader's position in a stream. Start from {0}, and fill in the query. */
 struct output_cursor {
 	struct output_query query; /* for the next bytes */
 	bool has_gap;
@@ -122,8 +121,8 @@ struct output_cursor {
 	enum output_state state; /* final if is_at_end */
 };
 
-/* Move c behind the answer to its query, and add the bytes to out. A gap
- * becomes a line that says how many bytes are missing. */
+/* Advance c past the answer a, and append its bytes to out. A gap is replaced
+ * by a line that gives the number of missing bytes. */
 void output_advance(struct output_cursor *c, const struct output_answer *a,
 		    struct text *out);
 

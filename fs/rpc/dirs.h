@@ -12,9 +12,9 @@ extern const struct dir dir_call, dir_call_cmd, dir_serve;
 struct gossip_line *tree_on_dialled(struct tree *t,
 				    const struct gossip_id *from);
 
-/* Return whether a conversation with another node is under way. It cannot be
- * saved, and ends only if requests are received. While tree_hold() is on, none
- * begins. */
+/* Return whether an RPC session with another node is active. A session cannot
+ * be saved for an upgrade, and can end only while requests are being received.
+ * No session starts while tree_hold() is on. */
 bool tree_is_talking(const struct tree *t);
 
 #endif

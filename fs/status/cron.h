@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The jobs of `once --every`. The log knows only the keys of their runs, so each node
- * keeps an index of those, from which it judges the jobs. Thread: the loop. */
+/* The status of `once --every` jobs. The log has only the keys of their runs,
+ * so each node indexes these keys to derive each job's state. Thread: the
+ * loop. */
 #ifndef FS_STATUS_CRON_H
 #define FS_STATUS_CRON_H
 
@@ -8,8 +9,8 @@
 #include "ring/queues.h"
 
 #define CRON_JOBS_MAX	  4096 /* more are not watched */
-#define CRON_SKIPPED_WARN 3    /* runs in a row, behind one that goes on */
-#define CRON_FAILURES	  3    /* that a warning names */
+#define CRON_SKIPPED_WARN 3    /* consecutive runs skipped due to overlap */
+#define CRON_FAILURES	  3    /* failures listed in a warning */
 
 /* Zero at first. */
 struct cron {
@@ -17,7 +18,7 @@ struct cron {
 	struct cron_job *jobs;
 	struct cron_run *runs;
 	struct cron_key *unfinished; /* all of `once`, also without --every */
-	struct shares *shares;	     /* of the number of jobs */
+	struct shares *shares;	     /* per-user job counts */
 };
 
 /* Names are borrowed until the next turn of the loop. */
@@ -28,8 +29,8 @@ struct cron_facts {
 	struct slot last;	 /* the newest slot that has a run */
 	uint64_t last_success_s; /* 0: none is known */
 	uint64_t n_missed;	 /* whole slots since last */
-	uint64_t n_skipped;	 /* behind a run that goes on */
-	uint64_t running_s;	 /* for so long */
+	uint64_t n_skipped;	 /* because an earlier run is still active */
+	uint64_t running_s;	 /* duration of the active run */
 };
 
 /* A key of `once` that waits for another attempt. Borrowed in the same way. */
@@ -37,19 +38,20 @@ struct cron_failure {
 	const char *name, *queue;
 };
 
-/* Look at all keys, unless that was done. */
+/* Build the index from all keys, unless it already exists. */
 void cron_open(struct cron *c, const struct ring *r);
 void cron_finish(struct cron *c);
 
 void cron_on_change(struct cron *c, const struct ring_change *change);
 
-/* Judge all jobs, as a new array of *n; free() releases it. */
+/* Return the status of all jobs, as a new array of *n. free() releases it. */
 struct cron_facts *cron_gather(const struct cron *c, const struct ring *r,
 			       uint64_t now_s, size_t *n);
 
-/* Get the next run that must be renewed, or NULL: the last one of a job that is not
- * retired, when half of its `keep` is over. Without it, a job that has stopped would
- * be forgotten, and with it the warning. *at is NULL at first. */
+/* Return the next run to renew, or NULL. The last run of an unretired job is
+ * renewed after half of its `keep` time. Otherwise a job that stopped running
+ * would be forgotten, and its warning would disappear. Start with *at set to
+ * NULL. */
 const struct ring_key *cron_next_stale(struct cron *c, const struct ring *r,
 				       struct cron_job **at);
 
@@ -58,8 +60,8 @@ const struct ring_key *cron_next_stale(struct cron *c, const struct ring *r,
 size_t cron_failures(const struct cron *c, const struct ring *r, bool hides,
 		     struct cron_failure out[CRON_FAILURES]);
 
-/* Of the n jobs in all, leave one for each private queue: that in the worst
- * state, as "(private)". Returns how many are left. */
+/* For each private queue, keep only the job in the worst state, and name it
+ * "(private)". Returns the new number of jobs. */
 size_t cron_hide(struct cron_facts *all, size_t n, const struct ring *r);
 
 /* Leave only the jobs of one queue. Returns how many these are. */

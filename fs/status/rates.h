@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* How many keys of each queue succeed in a second, as a moving average over the
- * last minute. The log has only the totals; each daemon takes the time itself.
- * An idle queue costs no timer. Pure: time is passed in. */
+/* Successful keys per second for each queue, averaged over the last minute. The
+ * log has only totals, so each daemon measures the time itself. An idle queue
+ * needs no timer. Pure: time is passed in. */
 #ifndef FS_STATUS_RATES_H
 #define FS_STATUS_RATES_H
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* Whether a quantity grows steadily, and when it will then reach a limit.
+/* Detects steady growth of a quantity, and predicts when it reaches a limit.
  *
- * It is sampled on three scales: of a minute, an hour and four days. On each,
- * its rate is the least growth in the last four intervals, so that one burst
- * foretells nothing. A short scale also looks only a short way ahead. An idle
- * quantity costs no timer. Pure: time is passed in. */
+ * The quantity is sampled on three time scales: a minute, an hour and four
+ * days. The rate on each scale is the smallest growth in the last four
+ * intervals, so a single burst is ignored. Shorter scales predict less far
+ * ahead. An idle quantity needs no timer. Pure: time is passed in. */
 #ifndef FS_STATUS_TREND_H
 #define FS_STATUS_TREND_H
 
@@ -17,7 +17,7 @@
 struct trend {
 	uint64_t value; /* the last one that was noted */
 	struct trend_scale {
-		uint64_t interval; /* of the newest sample: time / its length */
+		uint64_t interval; /* number of the newest interval */
 		uint64_t samples[TREND_SAMPLES]; /* the newest first */
 		unsigned n;
 	} scales[TREND_SCALES];

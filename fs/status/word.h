@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* The word of `ringfs status`, and the words for members that it rests on.
+/* One-word health summaries of the cluster and its members, for `ringfs
+ * status`.
  *
- * The daemon shows them in its documents. The command derives them from the
- * members of status/json, because a daemon of an older release does not show
- * them. So the arguments are the words of that document. Pure. */
+ * The daemon includes them in its status files. Older daemons do not, so the
+ * command derives them from status/json. The arguments are therefore strings
+ * from that file. Pure. */
 #ifndef FS_STATUS_WORD_H
 #define FS_STATUS_WORD_H
 

@@ -9,10 +9,10 @@
 #include "ring/ring.h"
 
 enum attribute_trait {
-	IS_NUMBER = 1, /* in the JSON of `show` */
-	IS_NAME = 2,   /* of a node or the like: bytes, which may be no UTF-8 */
-	IS_SUMMED = 4, /* it has a line in user.ring */
-	IS_OPTIONAL = 8, /* of a key that is gone it is ENODATA, not ENOENT */
+	IS_NUMBER = 1,	 /* in the JSON of `show` */
+	IS_NAME = 2,	 /* a name, which may not be valid UTF-8 */
+	IS_SUMMED = 4,	 /* it has a line in user.ring */
+	IS_OPTIONAL = 8, /* ENODATA instead of ENOENT if the key is gone */
 	IS_QUEUED = 16,	 /* it can be given only in a queue */
 };
 
@@ -29,11 +29,12 @@ enum attribute_kind {
  *   GIVEN(the same, kind, member of struct ring_args, enum ring_attribute,
  *         feature level, the option's value, its help)
  *
- * A row makes user.ring.NAME, and if that is listed, its line in `show`. A GIVEN
- * row also makes setting it, its field in the records of ctl, the option and the
- * JSON member of `submit`, and its place in an upgrade. The compiler asks for the
- * value of a new row in fs/keys/attributes.c. An item and dependencies are given,
- * too, but they name keys, and have code of their own. */
+ * Each row defines user.ring.NAME and, if LISTED, a line in `show`. A GIVEN
+ * attribute can also be set by users. Its row additionally defines a ctl record
+ * field, an option and JSON member of `submit`, and a field in the upgrade
+ * message. The compiler reports a new row whose value is missing in
+ * fs/keys/attributes.c. The item and dependencies can be set too, but have
+ * their own code because they name keys. */
 /* clang-format off */
 #define ATTRIBUTES(SHOWN, GIVEN) \
 	SHOWN(ONCE, "once", UNLISTED, IS_NUMBER | IS_SUMMED | IS_OPTIONAL) \
@@ -102,7 +103,7 @@ struct attribute {
 	const char *name;
 	enum attribute_id id;
 	unsigned traits;
-	/* The rest is 0 unless it can be given. */
+	/* The rest is 0 unless users can set the attribute. */
 	enum attribute_kind kind;
 	struct field_member member;
 	uint8_t sets;
@@ -114,12 +115,13 @@ extern const struct attribute attribute_table[N_ATTRIBUTES];
 /* Find an attribute by its name; NULL if there is none. */
 const struct attribute *attribute_find(const char *name);
 
-/* Walk through those that can be given: pass NULL to get the first; NULL is the
- * end. */
+/* Iterate over the attributes that users can set. Pass NULL to get the first.
+ * Returns NULL at the end. */
 const struct attribute *attribute_next_given(const struct attribute *a);
 
-/* Set a in args, and in args->sets, to what a user wrote. A name is borrowed
- * from text. 0; -EINVAL: why is "must be ...", and args is unchanged. */
+/* Parse text as the value of attribute a, store it in args, and update
+ * args->sets. A name is borrowed from text. 0; -EINVAL: why is "must be ...",
+ * and args is unchanged. */
 int attribute_parse(const struct attribute *a, struct span text,
 		    struct ring_args *args, char why[GOSSIP_ERRMSG_SIZE]);
 

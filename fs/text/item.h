@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* Items: any string as the name of a key.
+/* Maps an arbitrary string, an item, to a key name.
  *
- * A valid name is its own item. Any other item gets a name that consists of its
- * end, made harmless, and of its BLAKE2b digest, as `b2sum -l 128` prints it:
+ * A valid name maps to itself. Any other item maps to its sanitized tail,
+ * followed by its BLAKE2b digest as printed by `b2sum -l 128`:
  *
  *   scans/2027/a b.tif  ->  scans_2027_a_b.tif~<32 hexadecimal digits>
  *
- * Such names are stored, so the rule must never change. The digest is a
- * cryptographic one because strangers may choose the items, as with URLs.
- * Thread: any. */
+ * These names are stored, so the mapping must never change. The digest is
+ * cryptographic because items such as URLs may be untrusted. Thread: any. */
 #ifndef FS_TEXT_ITEM_H
 #define FS_TEXT_ITEM_H
 
@@ -21,15 +20,15 @@
 #define ITEM_NAME_SIZE	 (NAME_BYTES_MAX + 1)
 #define ITEM_DIGEST_SIZE 33
 
-/* Return why item cannot be one, as a sentence; or NULL. */
+/* Return a sentence that explains why item is invalid, or NULL. */
 const char *item_flaw(const char *item);
 
-/* Return the name of the key for item: item itself if it is a valid name, else
- * room, to which the name was written. So a name may be passed for an item. */
+/* Return the key name for item: item itself if it is a valid name, otherwise
+ * the buffer `room`, filled with the name. A name is thus also a valid item. */
 const char *item_name(const char *item, char room[ITEM_NAME_SIZE]);
 
-/* Could item, as a path, lead out of a folder, or to a hidden file in it? No
- * name can. */
+/* Return whether item, used as a path, could escape a directory or refer to a
+ * hidden file. This is never true of a valid key name. */
 bool item_is_unsafe(const char *item);
 
 /* Write the digest of n bytes, in hexadecimal. */

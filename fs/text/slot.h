@@ -26,9 +26,9 @@ static inline struct slot slot_at(uint64_t now_s, uint64_t every_s)
 	return (struct slot){now_s - now_s % every_s, every_s};
 }
 
-/* Get the slot of a caller at now_s. cron follows the local clock, so during
- * daylight saving time it starts a line earlier in UTC, maybe in the slot before.
- * For slots of more than an hour that shift is added again. */
+/* Return the slot for a caller that starts at now_s. cron uses local time, so
+ * during daylight saving time a job starts earlier in UTC, possibly in the
+ * previous slot. This shift is compensated for slots longer than an hour. */
 struct slot slot_of_caller(uint64_t now_s, uint64_t every_s);
 
 static inline uint64_t slot_end_s(struct slot s)
@@ -42,11 +42,11 @@ void slot_format(struct slot s, char out[SLOT_TEXT_SIZE]);
 /* Make the item of the slot s of job. free() releases it. */
 char *slot_item(const char *job, struct slot s);
 
-/* Make the item of the key which says that job has ended for good with the slot s.
- * free() releases it. */
+/* Return the item that marks job as retired after slot s. free() releases
+ * it. */
 char *slot_retirement(const char *job, struct slot s);
 
-/* Return whether name is that of the key of a slot of job, and get the slot. */
+/* If name is the key of one of job's slots, set *out and return true. */
 bool slot_parse(const char *job, const char *name, struct slot *out);
 
 #endif

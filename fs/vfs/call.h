@@ -40,7 +40,7 @@ struct call {
 	struct fuse_file_info fi;
 	size_t size;
 	bool is_stream;	 /* the file is read and written in parallel */
-	bool may_repeat; /* it waits, and may be repeated after a takeover */
+	bool may_repeat; /* blocked, and safe to repeat after an upgrade */
 
 	/* The views (bit sets of 1 << enum ring_view) in which the kernel
 	 * itself raises an event if this call succeeds. Set them before
@@ -102,8 +102,8 @@ static inline int call_in_doubt(int rc)
 	return rc == -EROFS || rc == -EAGAIN || rc == -ENOSPC ? -ETIMEDOUT : rc;
 }
 
-/* Make, and recognize, an operation that can only be refused. Its answer comes
- * when everything before it in the log has been applied. */
+/* Create or recognize a barrier: an operation that is always rejected. Its
+ * reply proves that all earlier log entries have been applied. */
 struct ring_op call_barrier(void);
 bool call_is_barrier(const struct ring_op *op);
 
@@ -111,18 +111,18 @@ bool call_is_barrier(const struct ring_op *op);
  * here. Then done(c, rc) is called, as in call_commit(). */
 void call_catch_up(struct call *c, void (*done)(struct call *c, int rc));
 
-/* The lookup of name in at has found nothing: catch up, and then let look()
- * answer req. If that fails, is interrupted or takes long, the answer is
+/* Retry a failed lookup of name in `at`: catch up with the log, then let look()
+ * answer req. If catching up fails, is interrupted or times out, reply
  * ENOENT. */
 void call_look_again(fuse_req_t req, const struct node *at, const char *name,
 		     void (*look)(fuse_req_t req, const struct node *at,
 				  const char *name));
 
-/* Let c wait until call_go_on(), for code that submits its own requests to the
- * ring. If c is interrupted and still waits some ms later, or the mount ends
- * (in that case also inside this function), c is answered, c->req becomes NULL,
- * and left(data) is called once, to abandon the requests. It may end c at
- * once. */
+/* Block c until call_go_on(). This is for code that submits its own ring
+ * requests. If c is still blocked shortly after an interrupt, or the mount
+ * ends, c is answered, c->req becomes NULL, and left(data) is called once to
+ * abandon the requests. left() may end c immediately. If the mount is already
+ * ending, this happens inside call_wait(). */
 void call_wait(struct call *c, void (*left)(void *data), void *data);
 
 /* Like call_wait(), for a caller that waits for others and has changed nothing.
@@ -130,9 +130,8 @@ void call_wait(struct call *c, void (*left)(void *data), void *data);
  * time of requests, it gets EAGAIN before that (fuse 9). */
 void call_wait_long(struct call *c, void (*left)(void *data), void *data);
 
-/* End the waiting of c, because none of its requests is under way any more.
- * Afterwards c ends with call_reply(), which only releases it if c->req is
- * NULL. */
+/* Unblock c once none of its requests is pending. The caller must then use
+ * call_reply(), which just frees c if c->req is NULL. */
 void call_go_on(struct call *c);
 
 /* Return the first of the calls that wait for the ring and concern name, linked
@@ -162,8 +161,8 @@ void call_hand_over(struct call *c, const char *name, const struct text *text,
 /* End a receive(). */
 void tree_received(struct call *c, int rc);
 
-/* Parse the value of an extended attribute: a decimal number of at most 9
- * digits. Returns 0 if it is none. */
+/* Parse the value of an extended attribute as a decimal number of at most 9
+ * digits. Returns 0 if the value is invalid. */
 uint64_t xattr_number(const char *value, size_t len);
 
 /* For struct files: accept every change of attributes without effect, because

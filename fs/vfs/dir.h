@@ -171,8 +171,8 @@ enum {
 	DIR_SHARED = 128,
 	DIR_CONSTANT = 256, /* the attributes of its files never change */
 	DIR_VIEW = 1 << 9,  /* it lists the keys of a view of the ring */
-	/* Who has opened it at the top level, and does not read it, is a worker
-	 * that waits for keys. */
+	/* A process that opens this directory at the top level without reading
+	 * it counts as a worker waiting for keys. */
 	DIR_AWAITED = 1 << 10,
 	DIR_NOT_AT_TOP = 1 << 11,  /* the root of the mount does not show it */
 	DIR_IN_QUEUES = 1 << 12,   /* the roots of the other queues show it */
@@ -202,8 +202,9 @@ struct dir {
 	enum tree_dir which;
 	/* Unique. What comes before a slash is not shown. */
 	const char *name;
-	/* The feature level below which it is empty. Until then the mount can
-	 * go back to a program that lacks it. Such directories come last. */
+	/* Below this feature level the directory is empty, and the daemon can
+	 * be downgraded to a release that lacks it. Such directories come
+	 * last. */
 	unsigned level;
 	unsigned flags;
 	const struct files *files;
@@ -214,10 +215,9 @@ struct dir {
 	 * files. */
 	const struct dir *below;
 
-	/* Replaces lookup where every name exists, and is remembered only while
-	 * the kernel refers to it. Count one more reference to name in the
-	 * directory at. uid is the user
-	 * who looks the name up, and is charged for it (quota.h). 0; -ENOENT,
+	/* Replaces lookup() in directories where every name exists, and is
+	 * stored only while the kernel references it. Adds a reference to name
+	 * in `at`, and charges it to the user uid (quota.h). 0; -ENOENT,
 	 * -ENOSPC. */
 	int (*refer)(struct tree *t, const struct node *at, const char *name,
 		     uid_t uid, uint64_t *id);
@@ -279,8 +279,8 @@ struct dir {
 	/* Called after each change of a queue itself. */
 	void (*on_queue)(struct tree *t,
 			 const struct ring_queue_change *change);
-	/* Called when this directory of a queue can have watchers from now on,
-	 * and when it cannot any more (notify.h). */
+	/* Called when this directory of a queue starts or stops being able to
+	 * have inotify watchers (notify.h). */
 	void (*on_watch)(struct tree *t, uint32_t queue, bool on);
 	/* Called when members have arrived, changed or gone. */
 	void (*on_peers)(struct tree *t);
@@ -289,7 +289,7 @@ struct dir {
 	uint64_t (*on_flush)(struct tree *t, uint64_t now_ms);
 	/* Called when tree->is_held has changed. */
 	void (*on_hold)(struct tree *t);
-	/* The mount ends: answer the callers that call_wait() does not know. */
+	/* On unmount, answer blocked callers that did not use call_wait(). */
 	void (*drain)(struct tree *t);
 	/* Make tree_data() when the tree is created, and release it. */
 	void (*init)(struct tree *t);

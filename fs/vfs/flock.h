@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Local locks, and the limits of callers that wait. Thread: the loop. */
+/* Node-local file locks, and limits on blocked callers. Thread: the loop. */
 #ifndef FS_VFS_FLOCK_H
 #define FS_VFS_FLOCK_H
 
@@ -17,8 +17,8 @@ void tree_lock_take(struct tree *t, struct handle *h);
 void tree_lock_drop(struct tree *t, struct handle *h);
 /* Handle the last close of h. */
 void tree_lock_close(struct tree *t, struct handle *h);
-/* The object of the local lock ino has this version now. Callers that wait for
- * another version are told so. */
+/* Set the version of the object that the lock ino protects. Callers waiting for
+ * another version are notified. */
 void tree_lock_renew(struct tree *t, uint64_t ino, uint64_t version);
 
 /* Answer callers that have waited too long. Returns when the next call is
@@ -31,8 +31,8 @@ void tree_lock_drain(struct tree *t);
  * case. */
 bool tree_wait_begin(struct tree *t, uid_t uid);
 void tree_wait_end(struct tree *t, uid_t uid);
-/* Return until when a call that begins now may wait, because the kernel may
- * have a limit. */
+/* Return the deadline for a call that starts waiting now, given the kernel's
+ * request timeout. */
 uint64_t tree_wait_until(const struct tree *t);
 
 /* Return whether h has an exclusive local lock. */

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* Node ids, and the attributes of what they stand for. Thread: the loop. */
+/* FUSE node ids and their attributes. Thread: the loop. */
 #ifndef FS_VFS_NODE_H
 #define FS_VFS_NODE_H
 
 #include "fs/vfs/dir.h"
 #include "gossip/base/hash.h"
 
-/* The meaning of a node id. The root of a queue is also an entry of queues/, so
- * it has all that a file has. */
+/* A decoded node id. The root of a queue is also an entry of queues/, so the
+ * members for files are set for it too. */
 struct node {
 	const struct dir *dir;	   /* for a directory other than the root */
 	const struct dir *in;	   /* for a file: its directory */
@@ -26,7 +26,8 @@ struct known_dir {
 };
 
 struct node tree_node(const struct tree *t, fuse_ino_t ino);
-/* The directory that has ino as an entry; NULL: the tree itself, or nobody. */
+/* Return the directory that contains ino, or NULL if ino is part of the tree's
+ * fixed structure or belongs to no directory. */
 const struct dir *tree_dir_of(const struct tree *t, fuse_ino_t ino);
 /* Count the directories that have reached their feature level. */
 unsigned tree_n_live_dirs(const struct tree *t);
@@ -73,10 +74,10 @@ int tree_entry(struct tree *t, const struct dir *d, uint64_t id,
 /* Find name in at, as an entry. 0 or a negative errno. */
 int tree_find(struct tree *t, const struct node *at, const char *name,
 	      struct fuse_entry_param *e);
-/* Make an entry for a name in d that has no node of its own, because it is gone
- * again, or because only the herald has asked for it. All of these names share
- * one node: the kernel needs about 1 KiB for each node that it knows. When
- * somebody else looks the name up, the kernel replaces the node. */
+/* Create a placeholder entry for a name in d that is already gone, or that only
+ * the herald has looked up. All such names share one node, because each node
+ * costs the kernel about 1 KiB. The kernel replaces the node when another
+ * process looks up the name. */
 void tree_ghost(const struct tree *t, const struct dir *d,
 		struct fuse_entry_param *e);
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* Announcements to the watchers of a directory, and its times for stat(2).
+/* inotify events and modification times of directories.
  *
- * An inotify watch pins its inode. So nobody watches a directory of a queue
- * unless the kernel has looked it up and not forgotten it, and changes in all
- * others cost nothing here. The keys at the top level are announced in a
- * directory from its first lookup on. Thread: the loop. */
+ * An inotify watch pins its inode, so a queue's directory can have watchers
+ * only while the kernel holds a lookup reference. Changes in other queue
+ * directories are skipped. A top-level directory of keys gets events after its
+ * first lookup. Thread: the loop. */
 #ifndef FS_VFS_NOTIFY_H
 #define FS_VFS_NOTIFY_H
 
@@ -23,7 +23,7 @@ void tree_forget_in(struct tree *t, uint32_t queue, enum tree_dir d,
 /* Drop those for all names in a queue that is gone. */
 void tree_forget_queue(struct tree *t, uint32_t queue, const char *name);
 
-/* The kernel has got n more references to the directory at, or dropped -n. */
+/* Add n, which may be negative, to the kernel's lookup count for `at`. */
 void tree_known_add(struct tree *t, const struct node *at, int64_t n);
 /* Save these references for the program that takes over, and restore them. */
 void tree_known_save(const struct tree *t, struct buf *out);
@@ -34,7 +34,7 @@ void tree_known_finish(struct tree *t);
 bool tree_herald_name(const struct tree *t, uint32_t queue, const char *name,
 		      char out[HERALD_PATH_SIZE]);
 
-/* The first three at the top level. */
+/* Shorthands for the top level. */
 #define tree_touch(t, d)	    tree_touch_in(t, 0, d)
 #define tree_post(t, d, name, what) tree_post_in(t, 0, d, name, what)
 #define tree_forget(t, d, name)	    tree_forget_in(t, 0, d, name)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Returns free memory to the system. A batch of changes leaves as much free
- * memory behind as its keys take, and the C library would keep that.
+/* Returns free memory to the system. A batch of changes frees about as much
+ * memory as its keys use, and the C library would otherwise retain it.
  *
  * Thread: the loop. */
 #ifndef FS_VFS_TRIM_H
@@ -15,7 +15,7 @@
 struct trim {
 	uint64_t n_trimmed; /* events when memory was last returned */
 	uint64_t n_seen;    /* events at the last tick */
-	uint64_t calm_ms;   /* when their burst counts as over */
+	uint64_t calm_ms;   /* when the current burst counts as over */
 };
 
 /* Return memory if that is due. n_events counts all changes and announcements so

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What the directories are built on: the state of the tree, and the headers of
- * this room, of which dir.h is the one to read first. Thread: the loop. */
+/* The state of the tree, and all headers that a directory needs. Read dir.h
+ * first. Thread: the loop. */
 #ifndef FS_VFS_VFS_H
 #define FS_VFS_VFS_H
 
@@ -40,8 +40,8 @@ struct tree {
 	bool draining;
 	struct call *waiting[CALL_BUCKETS]; /* by name; private to call.c */
 	struct call *hurried; /* interrupted calls, oldest first; private */
-	uint64_t
-		limit_ms; /* no waiting call reaches its limit before; private */
+	/* No call times out earlier; private. */
+	uint64_t limit_ms;
 	struct handle *handles; /* by number */
 	uint64_t last_handle;
 	unsigned n_waiting; /* unread listings of a DIR_AWAITED */
@@ -51,7 +51,7 @@ struct tree {
 	uint64_t turn;			     /* counts the turns of the loop */
 	uint64_t last_serial;
 	struct errand *errands;
-	uint64_t errands_ms; /* when to repeat refused ones */
+	uint64_t errands_ms; /* when to retry rejected errands */
 	struct kept_waiter *kept_waiters;
 	const struct dir *queues;     /* the one with DIR_QUEUES */
 	struct known_dir *known_dirs; /* by node id */
@@ -70,7 +70,7 @@ struct tree {
 	struct timespec changed[TREE_N_DIRS]; /* mtime of each directory */
 	uint64_t n_changes;		      /* of keys, so far */
 	struct trim trim;
-	bool passes_fixed; /* it is saved or loaded as ringfs 1.0.0 does it */
+	bool passes_fixed; /* an upgrade uses the fixed format of 1.0.0 */
 	bool warned_pid;
 };
 

@@ -20,7 +20,7 @@
 
 /* What one option accepts. */
 struct duration_rule {
-	uint64_t bare_ms; /* unit of a number without one: 1 or SECOND_MS */
+	uint64_t bare_ms; /* default unit: 1 or SECOND_MS */
 	uint64_t min_ms;
 	uint64_t max_ms;
 	bool whole_seconds;
@@ -39,8 +39,8 @@ void duration_format(uint64_t ms, char *out, size_t size);
 /* Write a time roughly, for people: 90 s, 5 min, 30 h, 3 d. Returns out. */
 const char *duration_round(double seconds, char out[DURATION_TEXT_SIZE]);
 
-/* As now_us, this leaves open when now is: the result for +10m is the duration
- * with this bit. */
+/* Pass this as now_us to keep relative times unresolved. The result for +10m is
+ * then the duration with this bit set. */
 #define INSTANT_RELATIVE (UINT64_C(1) << 63)
 
 /* Parse a point in time into microseconds since the epoch:

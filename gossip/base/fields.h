@@ -28,7 +28,8 @@ void field_put_nested(struct buf *b, uint32_t tag, struct buf *inner);
 /* Read the next field. False at the end, and if it is malformed, which sets
  * in->bad. */
 bool field_next(struct bytes_in *in, struct field *out);
-/* Get the number in f, which was read from in. One above max sets in->bad. */
+/* Decode the number in f, which was read from `in`. A value greater than max
+ * sets in->bad. */
 uint64_t field_number(struct bytes_in *in, struct field f, uint64_t max);
 
 /* An unsigned, enum or bool member of a struct, for formats that are described

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* The share that one user has of something that all users need.
+/* Per-user quotas on shared resources.
  *
- * Whatever a member of the mount's group adds has him as its *payer*. No payer
- * gets more than a quarter of the room, and all together get half, so none can
- * shut out another, nor all of them root. Pure. */
+ * Anything that a member of the mount's group adds is charged to that user, the
+ * *payer*. One payer may use a quarter of the capacity, and all payers together
+ * half. One user therefore cannot lock out another, and all users together
+ * cannot lock out root. Pure. */
 #ifndef GOSSIP_BASE_SHARE_H
 #define GOSSIP_BASE_SHARE_H
 
@@ -29,7 +30,7 @@ static inline uint32_t share_payer(uint32_t uid)
 	return uid + 1;
 }
 
-/* Return how much of room one payer may use. */
+/* Return one payer's quota, given the total capacity `room`. */
 static inline uint64_t share_max(uint64_t room)
 {
 	return room / 4;
@@ -56,7 +57,7 @@ static inline void shares_add(struct shares **table, uint32_t payer, int64_t n)
 	free(s);
 }
 
-/* Return whether payer would stay within his share of room with n more. */
+/* Return whether payer can use n more without exceeding the quota. */
 static inline bool shares_admit(const struct shares *table, uint32_t payer,
 				uint64_t n, uint64_t room)
 {

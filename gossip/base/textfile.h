@@ -58,14 +58,15 @@ struct textfile_reader {
 	int fd;
 	const struct textfile_limits *limits;
 	struct text text;
-	size_t n_given; /* of text, by the last call */
+	size_t n_given; /* bytes of text returned by the last call */
 	struct textfile_tally tally;
 	bool is_over;
 };
 
-/* Like textfile_read(), but give some whole lines at a time, which are borrowed
- * until the next call. max_bytes limits only such a part; UTF-16, and text without
- * an LF, are one part. 1; 0 at the end; or an error, after which r is useless. */
+/* Like textfile_read(), but return a chunk of complete lines, borrowed until
+ * the next call. max_bytes applies per chunk. UTF-16 text, and text without an
+ * LF, form a single chunk. Returns 1, 0 at end of file, or an error that leaves
+ * r unusable. */
 int textfile_read_part(struct textfile_reader *r, struct span *out,
 		       char why[GOSSIP_ERRMSG_SIZE]);
 
@@ -79,7 +80,7 @@ struct textfile {
 	struct span rest;
 	char line_end;
 	unsigned number;  /* of the current line; the first is 1 */
-	struct span line; /* as its writer saw it */
+	struct span line; /* without byte order mark and line ending */
 	struct span raw;  /* the same with all its bytes, except for an LF */
 };
 
@@ -97,7 +98,7 @@ const char *textfile_flaw(struct span line);
 
 /* ---- Words ---- */
 
-/* Return the bytes of the blank with which s begins; 0 if there is none. */
+/* Return the length in bytes of the blank character that starts s, or 0. */
 size_t span_blank(struct span s);
 
 /* Return s without blanks at either end. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The ring's part of a backup: the machine's meta and its records, in the form
- * in which the store has them. So every release that opens a store of this one
- * reads them, and a new field of a key needs nothing here. */
+/* The ring's part of a backup: the state machine's metadata and key records, in
+ * the store's format. Any release that can open the store can therefore read
+ * the backup, and new key fields need no change here. */
 #ifndef RING_BACKUP_BACKUP_H
 #define RING_BACKUP_BACKUP_H
 
@@ -10,8 +10,8 @@
 /* bytes are borrowed for the call. */
 typedef void (*ring_dump_cb)(void *data, const void *bytes, size_t len);
 
-/* Give the meta, then the record of each key. r is of no use afterwards: call
- * this in a forked child. */
+/* Emit the metadata, then each key's record. This leaves r unusable, so call it
+ * in a forked child. */
 void ring_dump(struct ring *r, ring_dump_cb on_meta, ring_dump_cb on_record,
 	       void *data);
 
@@ -49,8 +49,8 @@ struct ring_founding {
 int ring_image_found(struct ring_image *image, const struct ring_founding *f,
 		     char errmsg[RING_ERRMSG_SIZE]);
 
-/* Get the token at which a cluster begins that is restored at now_us from a dump
- * whose last token was last. */
+/* Return the first token of a cluster restored at now_us. `last` is the highest
+ * token in the dump, which was made at taken_us. */
 uint64_t ring_first_token(uint64_t last, uint64_t taken_us, uint64_t now_us);
 
 #endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What both the node's and the leader's side stand on: the output to the daemon,
- * the state of the log, and the state of the members. Each is a part of struct
- * ring. */
+/* State shared by node/ and leader/: output to the daemon, the log's status and
+ * the members' states. Each is a part of struct ring. */
 #ifndef RING_COMMON_COMMON_H
 #define RING_COMMON_COMMON_H
 
@@ -22,7 +21,7 @@ struct output {
 
 void out_obituary(struct ring *r, const void *bytes, size_t len);
 void out_status(struct ring *r); /* ring_status() may have changed */
-/* Send a message of the group, which decides itself what is bulk. */
+/* Send a Raft message. The caller decides whether it is bulk traffic. */
 void out_group(struct ring *r, const struct gossip_id *to, bool bulk,
 	       const void *bytes, size_t len);
 /* Send the message that was added last at once, if the daemon can do that. */
@@ -43,29 +42,29 @@ struct log {
 	size_t n_servers, cap_servers;
 	struct lease_voter *voters;
 	size_t n_voters;
-	bool is_alone;		/* this node is the only voter */
-	uint64_t receiving_ms;	/* a store was being received then; 0: never */
+	bool is_alone;	       /* this node is the only voter */
+	uint64_t receiving_ms; /* last time a snapshot was arriving; 0: never */
 	uint64_t leaderless_ms; /* since when there is no leader; UINT64_MAX:
 				 * there is one */
 	struct gossip_id last_leader; /* not this node; zeros: none yet */
 	uint64_t base_ms;	      /* machine time when leadership began */
 	uint64_t leader_since_ms;     /* our clock at that moment (holes 23) */
 	uint64_t n_proposed;	      /* entries, by this node */
-	uint64_t move_proposed;	      /* the last of them that may be sliced */
-	bool is_relayed;	      /* items reach the leader by the feeder */
-	uint64_t turned_ms;	      /* when is_relayed was last changed */
-	unsigned in_flight;	      /* our proposals, not yet applied */
+	uint64_t move_proposed;	      /* the last proposal that may move keys */
+	bool is_relayed; /* requests go through the node that relays our log */
+	uint64_t turned_ms; /* when is_relayed was last changed */
+	unsigned in_flight; /* our proposals, not yet applied */
 };
 
-/* Read the state of the group again. True: there is another leader, or another
- * term of the same one, so everything that was sent must be sent again. */
+/* Refresh the Raft status. Returns true if the leader or term has changed, in
+ * which case all pending requests must be resent. */
 bool log_refresh(struct ring *r);
 void log_destroy(struct ring *r);
 /* Send items to the leader, which is another node: directly or, after that has
  * failed, by way of the node that feeds this one. */
 void ring_send_items(struct ring *r, const struct buf *items);
 void log_on_silence(struct ring *r); /* the items were not answered */
-void log_on_calm(struct ring *r);    /* what waited for calm is applied */
+void log_on_calm(struct ring *r);    /* our up or share change was applied */
 void log_on_relay(struct ring *r, struct bytes_in *body,
 		  const struct message_relay *relay);
 void log_on_applied(struct ring *r); /* an entry was applied */
@@ -74,12 +73,13 @@ void log_on_applied(struct ring *r); /* an entry was applied */
 int ring_propose(struct ring *r, struct buf *b);
 /* The same for an entry with ups, downs or shares. */
 int ring_propose_move(struct ring *r, struct buf *b);
-/* Does the leader hold entries back, because many keys move, or are about to?
- * The next entry would make all nodes move the rest at once (holes 31). */
+/* Return whether the leader must delay proposals because many keys are moving
+ * or about to move. Another entry would force all nodes to finish the move at
+ * once (holes 31). */
 bool log_waits_for_move(const struct ring *r);
 void ring_begin_entry(struct ring *r, struct buf *b);
-/* Has the disk room for req? What adds no key and no note may use the
- * reserve. */
+/* Return whether the disk has space for req. Requests that add no key or note
+ * may use the reserved space. */
 bool ring_has_room(const struct ring *r, const struct ring_request *req);
 
 /* ---- member.c ---- */
@@ -95,7 +95,7 @@ struct member {
 
 struct members {
 	struct member **items, *by_id;
-	size_t n, cap, next; /* the one whose turn it is */
+	size_t n, cap, next; /* next: the round-robin position */
 	uint64_t n_changes;
 };
 

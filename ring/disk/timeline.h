@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* What a server knows to be committed, by terms, and how far the others have
- * had it. Raft assumes that no disk forgets. If one is set back as a whole, it
- * and a voter that was away can commit other entries at the same indexes. Two
- * timelines show such a fork, even after both logs were cut.
+/* A timeline lists the committed index ranges by term, and how far other
+ * servers have stored them. Raft assumes that disks never lose data. If a
+ * server's disk is rolled back, that server and a lagging voter can commit
+ * different entries at the same indexes. Comparing timelines reveals such a
+ * fork, even after both logs were compacted.
  *
  *   terms    u8 number; for each u64 term, first index, last index, sum
  *   timeline  u32 generation, u8 is_forked, TIMELINE_SERVERS times u64 raft id
@@ -24,8 +25,9 @@
  * may have more, which this server has got in a snapshot. */
 struct timeline_term {
 	uint64_t term, first, last;
-	/* Of the term's first command, or 0 if that is unknown. A voter that
-	 * has forgotten its vote can elect a second leader for the same term. */
+	/* Checksum of the term's first command, or 0 if unknown. It is needed
+	 * because a voter that lost its vote can elect a second leader for the
+	 * same term. */
 	uint64_t sum;
 };
 
@@ -42,26 +44,26 @@ struct timeline_server {
 struct timeline {
 	uint32_t
 		generation; /* of the log; a recovery makes the timeline void */
-	bool is_forked;	    /* the cluster has gone on along another one */
+	bool is_forked;	    /* the cluster has followed a different timeline */
 	struct timeline_server servers[TIMELINE_SERVERS]; /* zeros: unused */
 	struct timeline_terms terms;
 };
 
 /* Get the newest term, or zeros. */
 struct timeline_term timeline_newest(const struct timeline_terms *h);
-/* Record a committed entry, which is behind all that h has. */
+/* Record a committed entry, which must come after all entries in h. */
 void timeline_add(struct timeline_terms *h, uint64_t index, uint64_t term);
 
-/* Is it impossible that a log has both the entries of h and this one? */
+/* Return whether this entry conflicts with the entries in h. */
 bool timeline_excludes(const struct timeline_terms *h, uint64_t index,
 		       uint64_t term);
-/* Is it impossible that a log has the entries of both? */
+/* Return whether a and b conflict, so that no log can contain both. */
 bool timeline_is_fork(const struct timeline_terms *a,
 		      const struct timeline_terms *b);
 
 void timeline_put_terms(struct buf *out, const struct timeline_terms *h);
 void timeline_put(struct buf *out, const struct timeline *h);
-/* These two set in->bad if the bytes are no such thing. */
+/* These two set in->bad if the input is malformed. */
 void timeline_get_terms(struct bytes_in *in, struct timeline_terms *out);
 void timeline_get(struct bytes_in *in, struct timeline *out);
 

@@ -1,22 +1,23 @@
 /* SPDX-License-Identifier: MIT */
-/* The witness of a log: a file beside it that says how far the log was flushed.
- * A log that ends earlier was put back from a copy, or its disk has dropped
- * what it had confirmed. Its server has forgotten promises, and must not vote
- * (holes 21).
+/* A witness is a file next to the log that records how far the log was synced.
+ * A log that ends earlier was restored from a copy, or its disk lost synced
+ * writes. Its server may have forgotten votes and acknowledgements, and must
+ * not vote (holes 21).
  *
  *   name      DIR/flushed-SERVER-SEQ: the raft id, and a batch that was flushed;
  *             16 hex digits each
  *   contents  u64 the last batch that was flushed | u64 XXH3 of that |
  *             a chunk with the timeline (timeline.h) | u64 XXH3 of its bytes
  *
- * The contents are written after each flush of the log, and are not flushed
- * themselves: after a power failure they are behind the log, never ahead. The
- * name has a number, too, so that an older witness that is copied back with its
- * log lies beside the newer one, and does not replace it. The name follows the
- * log when that is opened or closed, and once a second while it grows.
- * The timeline is flushed only at the close; one that is torn is empty.
+ * The contents are written after each sync of the log, but are not synced
+ * themselves. After a power failure they can be behind the log, but never
+ * ahead. The name also has a batch number, so that restoring an old copy does
+ * not overwrite the newer witness. The file is renamed when the log is opened
+ * or closed, and once a second while the log grows. The timeline is synced only
+ * on close, and a torn timeline reads as empty.
  *
- * Releases before 1.2.0 ignore the file. They only make the log longer.
+ * Releases before 1.2.0 ignore the file. That is safe, because they only make
+ * the log longer.
  *
  * Thread: as the log. */
 #ifndef RING_DISK_WITNESS_H
@@ -32,7 +33,7 @@
 struct witness {
 	int dir_fd, fd; /* -1: there is no witness */
 	uint64_t server;
-	uint64_t named_ms; /* when it got its name */
+	uint64_t named_ms; /* time of the last rename */
 	char name[WITNESS_NAME_SIZE];
 };
 
@@ -42,8 +43,9 @@ struct witness {
  * than that of server. */
 bool witness_contradicts(const char *dir, uint64_t server, uint64_t seq);
 
-/* Begin to witness a log that nothing contradicts. A node must start on a full
- * disk, so a failure only leaves the log without one. */
+/* Open the witness of a log that has passed witness_contradicts(). On failure
+ * the log has no witness, because a node must be able to start on a full
+ * disk. */
 void witness_open(struct witness *w, const char *dir, uint64_t server,
 		  uint64_t seq);
 /* Record that the batches up to seq are on disk. */

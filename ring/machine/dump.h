@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The machine in a backup: written as the store has it, and made the machine of
- * another cluster. */
+/* Dumps the state machine in the store's format, and turns a loaded dump into
+ * the state of a new cluster. */
 #ifndef RING_MACHINE_DUMP_H
 #define RING_MACHINE_DUMP_H
 
@@ -9,9 +9,9 @@
 /* bytes are borrowed for the call. */
 typedef void (*machine_dump_cb)(void *data, const void *bytes, size_t len);
 
-/* Give the meta, then each record, as machine_load_meta() and
- * machine_load_key() take them. The machine forgets what it has not written to
- * its store, so call this on a copy. */
+/* Emit the metadata and then each record, in the format of machine_load_meta()
+ * and machine_load_key(). This loses track of unsaved changes, so call it on a
+ * copy. */
 void machine_dump(struct machine *k, machine_dump_cb on_meta,
 		  machine_dump_cb on_record, void *data);
 
@@ -24,9 +24,9 @@ struct machine_founding {
 	uint64_t wall_us;
 };
 
-/* Make a loaded machine that of a new cluster, which has no nodes yet. Keys that
- * were held or offered wait for the first node; elections stay, without
- * candidates. The next machine_collect() gives every key. */
+/* Turn a loaded state machine into that of a new cluster without nodes. Held
+ * and offered keys wait for the first node. Elections are kept, without
+ * candidates. The next machine_collect() returns every key. */
 void machine_refound(struct machine *k, const struct machine_founding *f);
 
 #endif

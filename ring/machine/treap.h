@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* A sorted set whose nodes lie in their items: a treap (Seidel and Aragon,
+/* An intrusive sorted set, implemented as a treap (Seidel and Aragon,
  * "Randomized Search Trees", 1996).
  *
- * Each call costs O(log n), as expected value. A node is two pointers, and there
- * is no table that would have to grow. Its weight is a hash of its address, so
- * users cannot choose the shape, and nothing may depend on that. A NULL root is
- * the empty set. All functions are inline, so that the order is compiled in. */
+ * Each call takes expected O(log n) time. A node is two pointers, and there is
+ * no table to resize. A node's weight is a hash of its address, so users cannot
+ * control the tree's shape, and code must not depend on the shape. A NULL root
+ * is the empty set. All functions are inline, so that the comparison can be
+ * inlined. */
 #ifndef RING_MACHINE_TREAP_H
 #define RING_MACHINE_TREAP_H
 
@@ -48,7 +49,7 @@ static inline struct treap *treap_from(struct treap *root, const void *sought,
 	return found;
 }
 
-/* Add node, which belongs where sought does. No other node may be there. */
+/* Insert node with the sort key `sought`, which must not be in the set. */
 static inline void treap_insert(struct treap **at, struct treap *node,
 				const void *sought, treap_compare_cb compare)
 {

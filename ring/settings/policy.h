@@ -10,9 +10,9 @@
 enum ring_policy_kind {
 	RING_KIND_FLAG,	    /* 0 or 1 */
 	RING_KIND_LIMIT,    /* 0: none */
-	RING_KIND_RATE,	    /* a pair: takes, in so many ms; 0: none */
+	RING_KIND_RATE,	    /* pair: takes, period in ms; 0: none */
 	RING_KIND_ATTEMPTS, /* 0: no limit */
-	RING_KIND_BACKOFF,  /* a pair: the first and the longest, in ms */
+	RING_KIND_BACKOFF,  /* pair: initial and maximum delay, in ms */
 	RING_KIND_TIMEOUT,  /* in ms; 0: none */
 	RING_KIND_KEEP,	    /* in seconds */
 	RING_KIND_SPREAD,   /* enum ring_spread */
@@ -88,8 +88,8 @@ static inline uint32_t ring_pair_second(uint64_t pair)
 
 #define RING_PATIENCE_NONE UINT64_MAX
 
-/* Get how long keys may wait without a worker before that is a warning. A queue
- * of an earlier release has the value 0, so that stands for the default. */
+/* Return how long keys may wait without a worker before a warning is shown. 0
+ * means the default, because queues from earlier releases have that value. */
 static inline uint64_t ring_patience_s(uint64_t value)
 {
 	return value != 0 ? value : 60;
@@ -101,7 +101,7 @@ unsigned ring_policy_level(enum ring_policy p);
 /* "limit", "rate" ...: the attribute is user.ring.NAME. */
 extern const char *const ring_policy_names[RING_N_POLICIES];
 
-/* Find a name. RING_N_POLICIES: there is none like it. */
+/* Find a field by name. Returns RING_N_POLICIES if there is none. */
 enum ring_policy ring_policy_find(const char *name);
 
 /* Get the value that a new queue has in a ring with these settings. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What to write instead of an option of xargs or GNU parallel that `map` lacks.
- * Pure. */
+/* Suggests alternatives to the options of xargs and GNU parallel that `map`
+ * does not support. Pure. */
 #ifndef FS_CLI_BATCH_ADVICE_H
 #define FS_CLI_BATCH_ADVICE_H
 

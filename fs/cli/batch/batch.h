@@ -8,8 +8,8 @@
  *       v
  *   printer.c
  *
- * All that matters is in the queue, so the same line can begin again at any
- * time, and on any number of machines. */
+ * The state of a batch is in its queue, so the same command line can be run
+ * again at any time, and on any number of machines. */
 #ifndef FS_CLI_BATCH_BATCH_H
 #define FS_CLI_BATCH_BATCH_H
 
@@ -17,26 +17,28 @@
 #include "fs/cli/batch/stale.h"
 #include "fs/cli/work/pool.h"
 
-/* With -S, the results are not printed but sent to a caller (remote.h), and the
- * workers are not this process's. Items go by their numbers in the input. */
+/* With -S, results are sent to the caller (remote.h) instead of being printed,
+ * and another process runs the workers. Items are identified by their position
+ * in the input. */
 struct batch_caller {
 	void (*put)(unsigned part, const char *bytes, size_t n); /* enum part */
-	/* All parts of its result were put. */
+	/* Called after put() has been given the item's whole result. */
 	void (*end)(uint32_t number, bool has_failed);
 	bool (*has)(uint32_t number); /* the caller has that result already */
-	/* Tell how the queue was found; or replace that by what the first reader
-	 * of this caller has found. No item comes before this call. */
+	/* The caller's first reader sends its initial view of the queue. Later
+	 * readers replace *view with that view. Called before any result is
+	 * sent. */
 	void (*share_view)(struct stale_view *view);
 	void (*start_workers)(void);
 	void (*complete)(void); /* all items have their results */
-	bool is_resumed;	/* another host has begun to send */
+	bool is_resumed;	/* taking over from another host */
 };
 
 struct batch {
 	const struct batch_caller *caller; /* NULL: without -S */
 	struct input *input;
 	const struct template *template;
-	struct pool pool; /* without words: only others work */
+	struct pool pool; /* no command: no local workers */
 	/* The queue is named after the command, so its results are used only
 	 * while they are up to date. */
 	bool owns_queue;
@@ -45,7 +47,7 @@ struct batch {
 	bool keeps_order, has_tags;
 	const char *joblog;  /* a path, or NULL */
 	unsigned halt_after; /* failures; 0: never */
-	bool halts_now;	     /* running commands are stopped then */
+	bool halts_now;	     /* halting also stops running commands */
 };
 
 /* Run b in the queue of c, and print the results. Returns the exit status. */

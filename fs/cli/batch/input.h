@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The items of `map`, read as they come: lines that end with LF or CRLF, or
- * exact strings that end with a NUL. Or they are made from sources. */
+/* Reads the items of `map` as they arrive: lines that end with LF or CRLF, or
+ * NUL-terminated strings. Items can also come from sources.h. */
 #ifndef FS_CLI_BATCH_INPUT_H
 #define FS_CLI_BATCH_INPUT_H
 
@@ -13,27 +13,28 @@ struct input {
 	const char *verb;
 	int fd;
 	char delimiter; /* '\n' or '\0' */
-	/* Loaded ones, or NULL. They replace fd, which must be readable at all
-	 * times. */
+	/* Loaded sources to use instead of fd, or NULL. With sources, fd must
+	 * always poll as readable. */
 	struct sources *sources;
 	const struct template *template; /* items must fit it; may be NULL */
-	/* A ::: among the arguments, or NULL. With it, an empty input is refused:
-	 * a pipe from cron or ssh looks so. */
+	/* A ::: that was treated as an ordinary argument, or NULL. If set,
+	 * empty input is an error, because stdin may just be an unused pipe
+	 * from cron or ssh. */
 	const char *stray;
 
 	bool is_over;
-	int status;	   /* not 0 if something was refused, and reported */
-	size_t n_repeated; /* items that had come before */
+	int status;	   /* nonzero after an input error was reported */
+	size_t n_repeated; /* duplicate items */
 	size_t n_lines;
 	bool has_warned, has_had_empty;
-	/* The beginning of the current line, with room for a byte order mark,
-	 * carriage returns, and a byte too many. */
+	/* The start of the current line. The extra space is for a byte order
+	 * mark, carriage returns, and one byte to detect overflow. */
 	char line[ITEM_BYTES_MAX + 8];
 	size_t len;
-	size_t n_skipped; /* bytes of it for which there was no room */
+	size_t n_skipped; /* bytes that did not fit in line */
 };
 
-/* Read once, and add the items that are complete to all, as TASK_NEW. */
+/* Read once, and add each complete item to `all` as TASK_NEW. */
 void input_read(struct input *in, struct tasks *all);
 
 #endif

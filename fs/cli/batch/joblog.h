@@ -13,8 +13,8 @@ struct joblog_entry {
 	bool has_failed;
 };
 
-/* Return whether the option's value joblog names the regular file at path, or if
- * that is NULL, the one that fd has open. */
+/* Return whether joblog, the option's value, names the regular file at path. If
+ * path is NULL, compare with the open file fd. */
 bool joblog_is(const char *joblog, const char *path, int fd);
 
 /* Make the file, with its header; +PATH appends to PATH, and - is stdout. Returns

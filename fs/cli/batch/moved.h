@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* Finds out when a directory of a path was put in its place. After `mv new data`
- * the files in data/ are others, although none of their times has changed.
+/* Detects when a parent directory of a path was renamed. After `mv new data`,
+ * data/ has different files, although no file's timestamps have changed.
  *
- * A rename sets the ctime of the directory, but not its mtime, and the mtime of
- * its parent. The next change of its entries hides that, so the first look at each
- * directory is remembered. Times are microseconds since 1970; 0: there is none. */
+ * A rename updates the directory's ctime and its parent's mtime, but not the
+ * directory's own mtime. Any later change to its entries hides this, so the
+ * first result for each directory is cached. Times are microseconds since 1970;
+ * 0 means none. */
 #ifndef FS_CLI_BATCH_MOVED_H
 #define FS_CLI_BATCH_MOVED_H
 
@@ -19,8 +20,8 @@ struct moved {
 
 void moved_finish(struct moved *m);
 
-/* Return the last move of a directory above path, which need not exist. Those of
- * a relative path end with the working directory. */
+/* Return when a parent directory of path was last renamed. path need not exist.
+ * For a relative path, the search stops at the working directory. */
 uint64_t moved_look(struct moved *m, const char *path);
 
 /* The same if path is a regular file, else 0. */

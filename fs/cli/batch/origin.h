@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Where the items of `map` come from, and how they are split, as its command line
- * says. These functions exit if that is wrong. */
+/* Parses the arguments of `map` that say where items come from and how they are
+ * split. These functions exit on a usage error. */
 #ifndef FS_CLI_BATCH_ORIGIN_H
 #define FS_CLI_BATCH_ORIGIN_H
 
@@ -11,14 +11,14 @@ struct origin {
 	struct cli_words arg_files;
 	const char *colsep;
 	struct sources sources;
-	bool has_new_option; /* release 1.1.0 would have refused the line */
+	bool has_new_option; /* uses options that 1.1.0 would reject */
 
-	const char *arg_file; /* the one that counts, or NULL */
+	const char *arg_file; /* the last of arg_files, or NULL */
 	const char *stray;    /* a ::: that is taken as an argument, or NULL */
 };
 
-/* Check the options, and find the sources behind the command. Sets the separator
- * of format, and returns the number of the command's words. */
+/* Check the options, and parse the sources that follow the command. Sets the
+ * separator in format, and returns the number of words in the command. */
 size_t origin_parse(struct origin *o, const struct cli *c,
 		    struct row_format *format);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Prints the results of `map`: whole, once, and as fast as their reader takes
- * them. They wait in a spool, so that a slow reader holds up nothing else. */
+/* Prints each result of `map` once, without interleaving. Results are buffered
+ * in a spool, so that a slow reader does not delay the batch. */
 #ifndef FS_CLI_BATCH_PRINTER_H
 #define FS_CLI_BATCH_PRINTER_H
 
@@ -22,7 +22,7 @@ struct extent {
 
 struct printer {
 	struct spool spool; /* the caller adds the bytes of results */
-	bool is_filling;    /* some are of a result that it has yet to add */
+	bool is_filling;    /* the spool has a result that is not added yet */
 
 	/* Private to printer.c. */
 	const struct batch *batch;
@@ -34,15 +34,15 @@ struct printer {
 	bool has_failed;
 	size_t n_held;	 /* results that are not printed yet */
 	size_t n_passed; /* with keeps_order: tasks whose turn has come */
-	uint32_t *due;	 /* those of them that wait, from head on */
+	uint32_t *due;	 /* tasks ready to print, from index head */
 	size_t head, n_due, cap;
 
-	const struct task *task;     /* the one that is printed, or NULL */
-	enum part part;		     /* and its part */
-	struct extent rest[N_PARTS]; /* what is still in the spool of it */
-	struct text piece;	     /* what is taken out, */
-	size_t n_written;	     /* and how much of that is written */
-	bool is_mid_line;	     /* behind that piece */
+	const struct task *task;     /* being printed, or NULL */
+	enum part part;		     /* being printed */
+	struct extent rest[N_PARTS]; /* of task, still in the spool */
+	struct text piece;	     /* the chunk being written */
+	size_t n_written;	     /* bytes of piece already written */
+	bool is_mid_line;	     /* piece ends in the middle of a line */
 };
 
 void printer_init(struct printer *p, const struct batch *b, struct tracker *t);
@@ -52,14 +52,14 @@ void printer_finish(struct printer *p);
 void printer_add(struct printer *p, struct task *task,
 		 const struct extent parts[N_PARTS]);
 
-/* Write some of what is due, without waiting for a reader. */
+/* Write some of the pending output, without blocking. */
 void printer_run(struct printer *p);
 
-/* Get the descriptor that must be writable for it to go on; -1: nothing is due. */
+/* Return the descriptor to poll for writing, or -1 if no output is pending. */
 int printer_fd(const struct printer *p);
 
-/* Write all that is due. With may_skip, also the results whose turn has not
- * come. */
+/* Write all pending output. With may_skip, also write the results that are
+ * waiting for an earlier item. */
 void printer_flush(struct printer *p, bool may_skip);
 
 #endif

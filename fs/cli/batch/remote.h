@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /* `map -S`: the batch runs on other hosts (fs/cli/ssh/fleet.h).
  *
- * The same command line is run in several roles. The caller reads the items, and
- * prints. Each host checks the command, and runs workers. One host's `map`, the
- * reader, does all the rest; if it is lost, another gets the items again, and is
- * told which results the caller has. caller.c is the caller, remote.c the others. */
+ * The same command line runs in several roles. The caller reads the items and
+ * prints the results. Each host checks the command and runs workers. On one
+ * host, the reader submits the items and collects the results. If that host
+ * fails, another host is sent the items and the list of delivered results.
+ * caller.c implements the caller, and remote.c the other roles. */
 #ifndef FS_CLI_BATCH_REMOTE_H
 #define FS_CLI_BATCH_REMOTE_H
 
@@ -39,21 +40,22 @@ static inline bool remote_has_hosts(const struct remote *r)
 	return r->hosts.n + r->files.n > 0;
 }
 
-/* Return whether hosts are named. Exits with 64 if only options for them are. */
+/* Return whether hosts were given. Exits with status 64 if an option that needs
+ * hosts was given without any. */
 bool caller_is_wanted(const struct cli *c, const struct remote *r);
 
-/* Run b on the hosts, and return the exit status. queue is that of -Q; if it is
- * NULL, name_queue gives one. */
+/* Run b on the hosts, and return the exit status. queue is the value of -Q. If
+ * it is NULL, name_queue() supplies the name. */
 int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 	       const char *queue, char *(*name_queue)(const struct cli *c));
 
 /* Return whether this `map` was started on a host. */
 bool remote_is_host(void);
-/* The same, and it is the one that runs the commands there. */
+/* Return whether this `map` runs the commands on a host. */
 bool remote_is_worker(void);
 
-/* On a host, once the command is known to exist: exit if that was all to do. Else
- * adapt b to this host. */
+/* Call this on a host, after checking that the command exists. Exits if that
+ * check was the only job; otherwise adapts b to this host. */
 void remote_prepare(struct batch *b);
 
 /* On a host, take the place of batch_run(). */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The output of `map`. It is fetched as soon as a task has ended, because its
- * node may die, or drop it for newer output. */
+/* Collects the output of `map`. Output is fetched as soon as a task ends,
+ * because its node may die or evict it. */
 #ifndef FS_CLI_BATCH_RESULTS_H
 #define FS_CLI_BATCH_RESULTS_H
 
@@ -11,9 +11,9 @@ struct results {
 	struct review review;
 	struct printer printer;
 	size_t n_failed; /* of the tasks that are collected */
-	/* Those that had ended before the verb began, and their failures. */
+	/* Tasks that had ended before `map` started, and how many failed. */
 	size_t n_old, n_old_failed;
-	size_t n_without_stderr; /* that stream was not whole */
+	size_t n_without_stderr; /* tasks with incomplete stderr */
 	/* This node had no room for a result. The caller clears it. */
 	bool lacks_room;
 
@@ -27,8 +27,8 @@ struct results {
 void results_init(struct results *r, const struct batch *b, struct tracker *t);
 void results_finish(struct results *r);
 
-/* Move some tasks on from TASK_ENDED, and give their results to the printer. If their
- * output or their key is gone, they become TASK_LOST or TASK_NEW. */
+/* Collect the results of some TASK_ENDED tasks, and pass them to the printer. A
+ * task becomes TASK_LOST if its output is gone, and TASK_NEW if its key is. */
 void results_collect(struct results *r);
 
 #endif

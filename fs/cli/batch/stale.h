@@ -5,11 +5,12 @@
  *   the item's own              the item's run ended
  *   the program, an argument    the batch's last command ended, or was lost
  *
- * So what the commands write is no change. While the batch runs, the second line
- * cannot be judged, and whoever joins leaves the results as they are.
+ * Writes by the commands themselves therefore do not count as changes. The
+ * second rule cannot be evaluated while the batch is running, so it does not
+ * apply to a `map` that joins a running batch.
  *
- * Ends have the time of the log, which is the leader's clock. Files have that of
- * this machine. All times are microseconds since 1970; 0: there is none. */
+ * End times come from the log, which uses the leader's clock. File times use
+ * the local clock. All times are microseconds since 1970; 0 means none. */
 #ifndef FS_CLI_BATCH_STALE_H
 #define FS_CLI_BATCH_STALE_H
 
@@ -22,7 +23,7 @@ struct stale_view {
 	bool is_running;   /* others were working on the batch */
 	int64_t skew_us;   /* the log's clock minus ours */
 	uint64_t began_us; /* when this `map` began, by our clock */
-	uint64_t ended_us; /* of the batch's last command, by the log's */
+	uint64_t ended_us; /* of the last command, by the log's clock */
 };
 
 struct stale_result {
@@ -33,14 +34,15 @@ struct stale_result {
 	uint64_t own_us, shared_us;
 };
 
-/* Estimate the skew from a time that the log has stamped between two readings of
- * our clock. It is the smallest that fits, so 0 for clocks that agree. */
+/* Estimate the clock skew from a log timestamp taken between two readings of
+ * the local clock. Returns the smallest possible skew, which is 0 if the clocks
+ * agree. */
 int64_t stale_skew(uint64_t before_us, uint64_t stamp_us, uint64_t after_us);
 
-/* Return when a file has changed. An mtime in the future says nothing about
- * that. For an item's own file the ctime counts, too, since mv and `cp -p` put
- * other contents there with an old mtime. For the others it does not: it would
- * void the whole batch on a machine that was set up later. */
+/* Return when a file last changed. The ctime replaces an mtime in the future.
+ * For an item's own file a later ctime also counts, because mv and `cp -p`
+ * preserve an old mtime. For shared files it does not, because a newly
+ * installed machine would invalidate the whole batch. */
 uint64_t stale_changed_us(uint64_t mtime_us, uint64_t ctime_us, uint64_t now_us,
 			  bool is_own);
 
@@ -48,19 +50,19 @@ uint64_t stale_changed_us(uint64_t mtime_us, uint64_t ctime_us, uint64_t now_us,
 bool stale_is_after(const struct stale_view *v, uint64_t changed_us,
 		    uint64_t ended_us);
 
-/* Return whether all results are void, if the program and the arguments that all
- * items share were last changed at changed_us. */
+/* Return whether all results are out of date, given that the program and the
+ * shared arguments last changed at changed_us. */
 bool stale_is_batch(const struct stale_view *v, uint64_t changed_us);
 
-/* Return whether a result was there when this `map` began. A later one is from a
- * machine that runs the line at the same time, and is shared. */
+/* Return whether a result existed when this `map` started. A later result comes
+ * from a concurrent run of the same command line, and is shared. */
 bool stale_is_earlier(const struct stale_view *v, uint64_t ended_us);
 
 /* Return whether the item of r must run again. */
 bool stale_is_result(const struct stale_view *v, const struct stale_result *r);
 
-/* Return whether an argument that was made from item is that item's alone, as
- * out/a.flac is for in/a.wav. */
+/* Return whether an argument derived from item is specific to that item, as
+ * out/a.flac is to in/a.wav. */
 bool stale_is_own(const char *argument, const char *item);
 
 #endif

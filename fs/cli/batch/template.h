@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The command of `map`, and what it becomes for each item. Pure. */
+/* Expands the command of `map` for each item. Pure. */
 #ifndef FS_CLI_BATCH_TEMPLATE_H
 #define FS_CLI_BATCH_TEMPLATE_H
 
@@ -18,33 +18,33 @@ struct template
 
 	struct script script;
 	unsigned n_columns; /* that an item must have */
-	bool appends;	 /* no mark names the item, so its columns are added */
-	bool names_slot; /* it has the mark {%} */
+	bool appends;	    /* no item placeholder: append the columns */
+	bool names_slot;    /* the command contains {%} */
 };
 
 /* Returns why the script cannot be used, as a sentence, or NULL. */
 const char *template_init(struct template *t);
 
-/* Find something that GNU parallel would take for a mark, and that is text here;
- * empty if there is none. */
+/* Find text that is a placeholder in GNU parallel but literal here. Returns an
+ * empty span if there is none. */
 struct span template_stray_mark(const struct template *t);
 
 /* Return why the command cannot be run for item, or NULL. free() releases it. */
 char *template_flaw(const struct template *t, const char *item);
 
-/* Make the words of the command for item, terminated by NULL; for an item with a
- * flaw, of one that says so and fails. slot is what {%} stands for. free()
- * releases each word, and the array. */
+/* Build the NULL-terminated argv for item. If template_flaw() rejects the item,
+ * the command prints the reason and fails. slot is the value of {%}. free()
+ * releases each word and the array. */
 char **template_fill(const struct template *t, const char *item,
 		     const char *slot);
 
-/* Add that command for a shell, without a newline. item has no flaw. */
+/* Append the command to out in shell syntax, without a newline. item must pass
+ * template_flaw(). */
 void template_put(const struct template *t, const char *item, const char *slot,
 		  struct text *out);
 
-/* Make the name of a queue, which differs for different commands, working
- * directories, queues of the surrounding job, and variants, which may be NULL.
- * free() releases it. */
+/* Derive a queue name from the command, the working directory, the queue of the
+ * enclosing job, and variant, which may be NULL. free() releases it. */
 char *template_queue(const struct template *t, const char *dir,
 		     const char *variant);
 

@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: MIT */
-/* The marks in a command of `map`, which GNU parallel calls replacement strings:
- * {}, {.}, {/}, {//} and {/.}, the same for a column as in {2/}, and {%}. Pure. */
+/* Placeholders ("marks") in a command of `map`, which GNU parallel calls
+ * replacement strings: {}, {.}, {/}, {//} and {/.}, their column forms such as
+ * {2/}, and {%}. Pure. */
 #ifndef FS_CLI_ITEMS_MARK_H
 #define FS_CLI_ITEMS_MARK_H
 
 #include "fs/cli/items/row.h"
 
-/* Which marks have a meaning. The others are text. */
+/* Which placeholders are enabled. All others are literal text. */
 struct mark_syntax {
-	const char *
-		replacement; /* -I: it stands for the item, and is the only one */
+	/* With -I, the only placeholder; it expands to the item. */
+	const char *replacement;
 	bool has_columns, has_slot;
 };
 
@@ -31,7 +32,7 @@ struct mark {
 bool mark_take(const struct mark_syntax *syntax, struct span *rest,
 	       struct mark *out);
 
-/* Get what m stands for, borrowed from r or slot. r must have its column. */
+/* Return the value of m, borrowed from r or slot. m.column must exist in r. */
 struct span mark_value(struct mark m, const struct row *r, const char *slot);
 
 #endif

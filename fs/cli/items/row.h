@@ -16,12 +16,12 @@ struct row_format {
 };
 
 struct row {
-	char *whole; /* the item; if it is quoted, its words with blanks between */
+	char *whole; /* the item; if quoted, its words joined by spaces */
 	char **columns;
 	size_t n, cap;
 };
 
-/* Return whether a shell reads s as that word, however it is quoted. */
+/* Return whether s needs no quoting in a shell. */
 bool row_is_plain(struct span s);
 
 /* Add word to out, quoted for a shell if it needs that. */

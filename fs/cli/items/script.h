@@ -1,23 +1,23 @@
 /* SPDX-License-Identifier: MIT */
-/* The script of `map -c`. No item ever becomes a part of it: each mark is
- * replaced by a variable, whose value the shell gets as an argument.
+/* The script of `map -c`. Items are never inserted into the script. Each
+ * placeholder becomes a variable, whose value is passed as an argument.
  *
  *   gzip <{}   ->   ringfs_1=$1; shift 1; gzip <${ringfs_1+"$ringfs_1"}
  *
- * That form is one word both inside and outside of double quotes. So the scanner
- * needs little of the shell's grammar, and where it errs, an item is still not
- * read as code. Pure. */
+ * This form expands to one word both inside and outside double quotes. The
+ * scanner therefore needs little shell grammar, and even a misparse does not
+ * execute an item as code. Pure. */
 #ifndef FS_CLI_ITEMS_SCRIPT_H
 #define FS_CLI_ITEMS_SCRIPT_H
 
 #include "fs/cli/items/mark.h"
 
-/* A mark, and where it stands. */
+/* A placeholder and its position in the script. */
 struct script_mark {
 	struct mark mark;
 	struct span source;
 	bool is_single_quoted;
-	/* In arithmetic, bash runs what a variable contains. */
+	/* Set in arithmetic, where bash evaluates a variable as code. */
 	bool must_be_number;
 };
 
@@ -26,11 +26,12 @@ struct script {
 	struct script_mark *marks;
 	size_t n_marks, cap;
 	bool reads_arguments; /* it has $1 or "$@", which are the columns */
-	bool appends;	      /* nothing names the item, so it is added */
-	/* Its words that may name a file which it reads, each ended by a NUL. */
+	bool appends;	      /* the script does not use the item: append it */
+	/* Words that may name input files, each terminated by a NUL. */
 	struct text words;
-	/* Likewise, those that name what it runs: the first word of a command, and
-	 * a second one with an extension, as in `python3 fix.py`. */
+	/* Words that name code, in the same format: the first word of each
+	 * command, and the second if it has an extension, as in `python3
+	 * fix.py`. */
 	struct text programs, sources;
 };
 
@@ -47,7 +48,7 @@ bool script_is_number(struct span value);
  * then the columns. */
 void script_put(const struct script *s, struct text *out);
 
-/* Add a script for people that does the same for r, without arguments. */
+/* Append an equivalent script for display, with the values of r filled in. */
 void script_put_for(const struct script *s, const struct row *r,
 		    const char *slot, struct text *out);
 

@@ -10,8 +10,8 @@
  * and the line in which it begins. */
 typedef void (*sheet_row_cb)(void *data, struct span row, unsigned line);
 
-/* Read text, which has no NUL. With a delimiter of 0, it is the one that a first
- * line "sep=X" names, or the one that fits the rows.
+/* Parse text, which must not contain NULs. If delimiter is 0, it is taken from
+ * a first line "sep=X", or detected from the rows.
  *
  * 0; or -EINVAL, with the cause in why, and then on_row was not called. */
 int sheet_read(struct span text, char delimiter, sheet_row_cb on_row,

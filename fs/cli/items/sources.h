@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The items of `map` that are known before the batch begins: those behind :::
- * and in the files behind ::::, and the rows of a table. Several sources give all
- * their combinations, in which the last source changes fastest. */
+/* Items of `map` that are known in advance: arguments after :::, the contents
+ * of files after ::::, and table rows. Several sources produce their Cartesian
+ * product, with the last source varying fastest. */
 #ifndef FS_CLI_ITEMS_SOURCES_H
 #define FS_CLI_ITEMS_SOURCES_H
 
@@ -47,8 +47,8 @@ static inline bool sources_are_quoted(const struct sources *s)
 	return s->n > 1 || s->is_table;
 }
 
-/* Read all sources. Exits after a message if one is wrong, or if they would give
- * more than most items. */
+/* Read all sources. Prints a message and exits if a source is invalid, or if
+ * the number of items would exceed `most`. */
 void sources_load(struct sources *s, uint64_t most);
 
 /* Put the next item into out, with a NUL behind it; n_left must not be 0. Returns

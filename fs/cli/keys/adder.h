@@ -13,7 +13,7 @@ struct cli_mount;
 struct new_key {
 	const char *item; /* see fs/text/item.h */
 	struct span note;
-	struct ring_args args; /* what the table says can be given */
+	struct ring_args args; /* GIVEN rows of fs/text/attribute.h */
 	const char **after;    /* each K, Q/K or Q/, where K is an item */
 	size_t n_after;
 };
@@ -28,15 +28,15 @@ struct adder {
 
 	struct text records; /* that are not sent yet */
 	size_t n_records;
-	bool has_sent;	 /* so the daemon knows such batches */
-	bool is_refused; /* it does not */
+	bool has_sent;	 /* the daemon has accepted a batch */
+	bool is_refused; /* the daemon does not support such batches */
 };
 
 /* Return why a key cannot wait for these n dependencies together; or NULL. */
 const char *adder_afters_flaw(const char *const *after, size_t n);
 
-/* Add user.ring.NAME of the key that after names to out; nothing if it names a
- * whole queue. 0 or a negative errno. */
+/* Append the attribute user.ring.NAME of the dependency `after` to out. Appends
+ * nothing if the dependency is a whole queue. 0 or a negative errno. */
 int adder_read_after(const struct cli_mount *m, const char *after,
 		     const char *name, struct text *out);
 

@@ -13,14 +13,14 @@
 #define JSONL_MEMBERS		    "key, note" ATTRIBUTES(ATTRIBUTE_SKIP, JSONL_MEMBER)
 
 struct jsonl {
-	const struct new_key *defaults; /* for what a line leaves out */
+	const struct new_key *defaults; /* for members that a line omits */
 	struct after_names *names;
 	bool is_queued;
 	uint8_t uses;	    /* enum ring_attribute: those that any line has */
 	bool has_after;	    /* in any line */
 	const char **files; /* for messages */
 	size_t n_files;
-	struct spool lines; /* that are checked */
+	struct spool lines; /* validated lines */
 };
 
 /* defaults and names are borrowed. */
@@ -31,8 +31,8 @@ void jsonl_init(struct jsonl *j, const struct new_key *defaults,
  * Exits with 64 if a line is wrong, and with 71 if the file cannot be read. */
 void jsonl_read(struct jsonl *j, const char *path);
 
-/* Find the dependencies of each line, in the ring or in earlier lines; needed if
- * j->has_after. Exits with 64 if one is not clear. */
+/* Resolve each line's dependencies against the ring and earlier lines. Required
+ * if j->has_after. Exits with status 64 if one cannot be resolved. */
 void jsonl_resolve(struct jsonl *j);
 
 /* Add the keys of j to a, and release j. */

@@ -19,9 +19,8 @@ size_t screen_columns(void);
  * rows; rows that have no room are left out. */
 void screen_draw(const struct text *frame);
 
-/* Wait for ms, and return whether the user has asked for the end before that: by
- * one of the signals in ends, which are blocked, or with has_keys by pressing
- * q. */
+/* Wait up to ms, and return whether the user asked to quit: with a signal in
+ * `ends`, which must be blocked, or by pressing q if has_keys is set. */
 bool screen_await_end(const sigset_t *ends, uint64_t ms, bool has_keys);
 
 #endif

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The tables of the nodes' shares: as they are (ring.c), and as they would be
- * (plan.c). */
+/* Tables of the nodes' current shares (ring.c) and planned shares (plan.c). */
 #ifndef FS_CLI_REPORT_SHARES_H
 #define FS_CLI_REPORT_SHARES_H
 

@@ -19,12 +19,12 @@
 #define CAPTURE_TAIL_BYTES 2048
 
 struct capture;	 /* of one command */
-struct captures; /* of all */
+struct captures; /* of all commands */
 
 struct captures_config {
 	const char *dir; /* the mountpoint; borrowed */
 	bool keeps;	 /* store the output; else only stderr is a pipe */
-	bool is_quiet;	 /* pass nothing on */
+	bool is_quiet;	 /* do not forward output */
 };
 
 /* NULL, with errno, if there is no descriptor left. */
@@ -35,14 +35,15 @@ void captures_destroy(struct captures *all);
 /* Get the descriptor that is readable when captures_run() has work. */
 int captures_fd(const struct captures *all);
 
-/* Return whether what was passed on last has left its line unfinished. */
+/* Return whether the forwarded output ends in the middle of a line. */
 bool captures_is_mid_line(const struct captures *all);
 
-/* Do what is due. Call it in each turn of the loop, after capture_end() and
- * before capture_is_stored(); is_readable says whether captures_fd() was. */
+/* Process pending output. Call this in each loop iteration, after capture_end()
+ * and before capture_is_stored(). is_readable is the poll result for
+ * captures_fd(). */
 void captures_run(struct captures *all, bool is_readable);
 
-/* Return when the next call of that is due; UINT64_MAX: never. */
+/* Return when captures_run() must be called next; UINT64_MAX: never. */
 uint64_t captures_due(const struct captures *all);
 
 /* Make the pipes for the command of this attempt. fds gets its stdout and its
@@ -51,16 +52,17 @@ uint64_t captures_due(const struct captures *all);
 struct capture *capture_begin(struct captures *all, uint64_t id,
 			      uint32_t attempt, int fds[2]);
 
-/* The key was taken again from a new daemon, as this attempt. */
+/* Continue under a new attempt number, after a daemon restart. */
 void capture_resume(struct capture *c, uint32_t attempt);
 
-/* The command has ended. A filter, as in `exec > >(tee log)`, may still have some
- * of its output. So if c lingers, it goes on until the pipes are closed, for at
- * most CAPTURE_LINGER_MS. What is written later is only passed on. */
+/* Call this when the command has exited. A filter, as in `exec > >(tee log)`,
+ * may still hold output. If lingers is set, capturing therefore continues until
+ * the pipes close, for at most CAPTURE_LINGER_MS. Later output is forwarded but
+ * not stored. */
 void capture_end(struct capture *c, bool lingers);
 
-/* Before capture_end(): let readers find the output incomplete. This is for a
- * command that was stopped while its key may count as a success. */
+/* Mark the output as incomplete, before capture_end(). Use this for a stopped
+ * command whose key may still count as a success. */
 void capture_cut(struct capture *c);
 
 /* Return whether some process still has one of the pipes. */

@@ -1,18 +1,19 @@
 /* SPDX-License-Identifier: MIT */
-/* The processes of one command: which they are, and whether all have ended.
+/* Finds the processes of a command, and proves that all of them have exited.
  *
- * A single command has all processes below the worker. In a pool, a command has
- * its own process group, and the groups of its descendants: timeout(1) and
- * shells make such groups. A descendant that has lost its parent is recognized by
- * its tag (proc_tree.h). If it has also left the session before the command was
- * stopped, it is a daemon, and is spared.
+ * A single command owns all processes below the worker. In a pool, a command
+ * owns its process group and those of its descendants, such as the groups that
+ * timeout(1) and shells create. An orphan is recognized by its tag
+ * (proc_tree.h). An orphan that left the session before the command was stopped
+ * is a daemon, and is left running.
  *
- * A look at the tree misses the children of a process that ends meanwhile, so it
- * is no evidence that a look finds nothing running. But while a descendant runs,
- * so does its topmost ancestor, which is the command or a child of the worker.
- * And a process hands its children over before it becomes a zombie. So all have
- * ended if the list of the worker's children is complete, and each process that
- * a look finds, and the command, was known to have ended before that look.
+ * A scan of the process tree misses the children of a process that exits during
+ * the scan, so finding nothing is not proof. However, a running descendant
+ * always has a running topmost ancestor, which is the command or a child of the
+ * worker, and children are reparented before their parent becomes a zombie. All
+ * processes have therefore exited if the list of the worker's children is
+ * complete, and the command and every process found were known to have exited
+ * before the scan.
  *
  * Thread: the watchdog's main one. */
 #ifndef FS_CLI_RUN_DESCENDANTS_H
@@ -34,7 +35,7 @@ struct descendants {
 
 	bool was_marked;
 	struct pid_set groups; /* besides that of the command */
-	struct pid_set spared; /* sessions */
+	struct pid_set spared; /* sessions of daemons */
 	struct pid_set ended;
 };
 
@@ -51,7 +52,7 @@ void descendants_signal(const struct descendants *d, const struct proc_tree *t,
 
 enum descendants_state {
 	DESCENDANTS_RUN,
-	DESCENDANTS_UNKNOWN, /* the next look may tell */
+	DESCENDANTS_UNKNOWN, /* scan again */
 	DESCENDANTS_ENDED,
 };
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* A node's lease. For the watchdog, a thread reads it again and again while
- * commands run, and hangs when the daemon does. The time is kept by our own
- * clock:
+/* Tracks the node's lease for the watchdog. While commands run, a thread polls
+ * the lease, and blocks if the daemon hangs. Deadlines are therefore measured
+ * with this process's own clock:
  *
  *              keys (work, once)     elections (lead)
  *   0          the last renewal that was granted was sent
@@ -17,8 +17,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* How long this node is certain to keep something, measured by our own clock,
- * because the daemon that reports it may hang at any moment. */
+/* When a lease or a leadership expires at the earliest. It uses our own clock,
+ * because the daemon may hang at any moment. */
 struct left {
 	uint64_t asked_ms, until_ms; /* as boot_ms() counts */
 	uint64_t term;		     /* of the election; 0 for a lease */
@@ -30,10 +30,10 @@ struct left {
 int left_read(const char *path, struct left *out);
 
 struct lease_terms {
-	int mount;	    /* id of the mount whose daemon is believed */
-	uint64_t look_ms;   /* read the file so often */
-	uint64_t notice_ms; /* SIGTERM is sent so long before left_ms is 0 */
-	uint64_t kill_ms;   /* SIGKILL follows so much later */
+	int mount;	    /* id of the mount whose lease is tracked */
+	uint64_t look_ms;   /* polling interval */
+	uint64_t notice_ms; /* from SIGTERM until expiry */
+	uint64_t kill_ms;   /* from SIGTERM until SIGKILL */
 	/* Other nodes take over as soon as the daemon is gone. */
 	bool ends_with_daemon;
 };
@@ -48,7 +48,7 @@ struct lease_watch {
 	bool is_wanted;
 	struct lease_terms terms;
 	struct left left;  /* the latest report */
-	uint64_t tried_ms; /* when the latest read that is over began */
+	uint64_t tried_ms; /* start of the last completed read */
 	bool is_stopping;  /* the daemon waits for the commands to end */
 	bool is_gone;
 };
@@ -57,13 +57,13 @@ struct lease_watch {
  * as the process. 0 or a negative errno. */
 int lease_watch_start(struct lease_watch *w, const char *dir, const char *path);
 
-/* Follow another daemon. The time that the former one has promised stays. */
+/* Switch to a new daemon. The previous daemon's lease remains valid. */
 void lease_watch_set(struct lease_watch *w, const struct lease_terms *terms);
 
 /* Take a report that another process has read, if it is newer than ours. */
 void lease_watch_report(struct lease_watch *w, const struct left *left);
 
-/* Let the thread read, or rest. */
+/* Start or pause polling. */
 void lease_watch_want(struct lease_watch *w, bool is_wanted);
 
 /* Call this when news or mounts is ready. */

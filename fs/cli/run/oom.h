@@ -6,16 +6,16 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Make the calling process, which is about to become a command, the killer's
- * choice before its worker and the daemon. Safe in a child of vfork(2). */
+/* Make the OOM killer prefer this process, which is about to execute a command,
+ * to the worker and the daemon. Safe in a child of vfork(2). */
 void oom_volunteer(void);
 
-/* Count the killer's victims on this machine, as of at most a second ago. */
+/* Return the number of OOM kills on this machine, cached for up to a second. */
 uint64_t oom_count(void);
 
-/* Did a command die for lack of memory? status is that of waitpid(2), and
- * n_before is oom_count() at its start. The kernel tells only that it has killed
- * somebody, so another SIGKILL in that time is mistaken for it. */
+/* Return whether the OOM killer ended a command. status is from waitpid(2), and
+ * n_before is oom_count() at the command's start. The kernel provides only a
+ * count, so an unrelated SIGKILL can be mistaken for an OOM kill. */
 bool oom_has_killed(int status, uint64_t n_before);
 
 #endif

@@ -46,14 +46,14 @@ uint32_t proc_tag_for(uint32_t n);
 /* Tag this process, unless its hard limit forbids that. */
 void proc_set_tag(uint32_t tag);
 
-/* Return whether pid exists, and is no zombie. */
+/* Return whether pid exists and is not a zombie. */
 bool proc_is_running(pid_t pid);
 
 /* Return whether a signal has stopped pid. */
 bool proc_is_stopped(pid_t pid);
 
-/* Kill all descendants, and wait until they have ended, for at most limit_ms.
- * Those in spared, which may be NULL, and their descendants go on. The caller
+/* Kill all descendants, and wait up to limit_ms for them to exit. Processes in
+ * spared, which may be NULL, and their descendants are left running. The caller
  * must be a subreaper. */
 void proc_tree_kill(const struct proc_tree *spared, unsigned limit_ms);
 

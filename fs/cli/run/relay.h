@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Standard error and output for a process that must not wait for their readers:
- * one queue, and a thread that writes it. Whoever adds much must look at relay_backlog(), and
- * hold back.
+/* Non-blocking stdout and stderr: output is queued, and a thread writes it.
+ * Callers with a lot of output must throttle themselves with relay_backlog().
  *
  * Thread: the main one. */
 #ifndef FS_CLI_RUN_RELAY_H
@@ -14,7 +13,7 @@
  * stays as it is. A child that was forked must call this again. */
 void relay_start(void);
 
-/* Queue bytes for fd, which is 1 or 2; or for stderr. */
+/* Queue bytes for fd, which is 1 or 2. relay_put() uses stderr. */
 void relay_put_to(int fd, const char *bytes, size_t n);
 void relay_put(const char *bytes, size_t n);
 
@@ -25,9 +24,9 @@ size_t relay_backlog(void);
  * Call this before relay_backlog(), so that no progress is missed. */
 int relay_listen(void);
 
-/* Wait until all is written. If the reader takes nothing for a second, the rest
- * is dropped; but not before the descriptor hurry is readable, unless it is
- * -1. */
+/* Wait until the queue is written. If the reader stalls for a second, drop the
+ * rest. Unless hurry is -1, nothing is dropped before that descriptor is
+ * readable. */
 void relay_flush(int hurry);
 
 #endif

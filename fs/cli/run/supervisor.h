@@ -3,17 +3,17 @@
  *
  *   ringfs VERB ----> watchdog ----> worker ----> CMD ----> what CMD starts
  *
- * The process that the user knows only passes its signals to the watchdog. The
- * worker is the verb itself: it uses the mount, and starts commands. It may hang
- * with the daemon, or be stopped by ^Z. So commands are stopped by the watchdog
- * alone: when the node's lease ends, the daemon is gone, their time is up, a
- * signal says so, or the worker asks for it. The watchdog has a session of its
- * own, which signals for the verb's process group do not reach, and it waits for
- * no stream and no file (watchdog.c).
+ * The process that the user started only forwards signals to the watchdog. The
+ * worker runs the subcommand: it accesses the mount and starts commands. The
+ * worker can block on a hung daemon or be suspended by ^Z, so only the watchdog
+ * stops commands. It does so when the lease expires, the daemon exits, a
+ * timeout is reached, a signal arrives, or the worker asks. The watchdog has
+ * its own session, so signals to the user's process group do not reach it, and
+ * it never blocks on a stream or file (watchdog.c).
  *
- * All three are subreapers. If any of them is killed, the others end the
- * commands and their descendants. If all are killed at once, the kernel kills
- * CMD, and what CMD has started still holds the file that it has inherited.
+ * All three are subreapers. If one is killed, the others end the commands and
+ * their descendants. If all are killed at once, the kernel kills CMD, but its
+ * descendants keep the inherited file open.
  *
  * Thread: the main one of the worker, or of a child that it has forked. */
 #ifndef FS_CLI_RUN_SUPERVISOR_H
@@ -27,11 +27,11 @@
 #include "fs/cli/proc.h"
 
 enum supervisor_kind {
-	/* Many commands, each in a process group of its own and without a
-	 * terminal. The first signal to end lets them finish. */
+	/* Many commands, each in its own process group, without a terminal. The
+	 * first termination signal lets them finish. */
 	SUPERVISOR_POOL,
-	/* One command, in the caller's process group. A signal to end stops
-	 * it. */
+	/* One command, in the caller's process group. A termination signal
+	 * stops it. */
 	SUPERVISOR_JOB,
 	/* The same, but the command decides what a signal means. */
 	SUPERVISOR_SERVICE,
@@ -44,30 +44,31 @@ struct supervisor_config {
 	/* The file that has left_ms: for how long commands may run. NULL: they
 	 * need no lease. */
 	const char *lease_path;
-	/* Others wait for what the worker holds. So it goes on while the user's
-	 * process is stopped: see supervisor_is_suspended(). */
+	/* Other nodes may wait for the worker's keys, so the worker keeps
+	 * running while the user's process is suspended. See
+	 * supervisor_is_suspended(). */
 	bool holds_keys;
 	/* The user's process, if the caller is only its child; else 0. */
 	pid_t parent;
-	/* From this time of boot_ms() until its first command, a daemon that hangs
-	 * ends the verb with CLI_LATE (fs/front/silence.h). 0: never. */
+	/* If the daemon hangs after this boot_ms() time and before the first
+	 * command, exit with CLI_LATE (fs/front/silence.h). 0: never. */
 	uint64_t deadline_ms;
 };
 
 /* Call run in the worker, and return the exit status that it returns. The
  * service manager is notified that we are ready.
  *
- * In run, the signals that are passed on are blocked, and stderr does not block
- * (relay.h). The descriptor asked has one byte for each signal that asks the
- * verb to end: its number, with SUPERVISOR_URGENT if the commands are being
- * stopped. It is at its end when the user's process was killed. */
+ * In run, the forwarded signals are blocked, and stderr does not block
+ * (relay.h). The descriptor `asked` delivers one byte per termination signal:
+ * the signal number, plus SUPERVISOR_URGENT if the commands are being stopped.
+ * End of file means that the user's process was killed. */
 #define SUPERVISOR_URGENT 0x80
 int supervise(const struct supervisor_config *config,
 	      int (*run)(void *data, int asked), void *data);
 
-/* Return whether the user's process is stopped, as by ^Z. The worker then sees
- * its commands to their end, but begins no others. It gets SIGCHLD when this
- * changes. */
+/* Return whether the user's process is suspended, as by ^Z. The worker then
+ * lets running commands finish, but starts no new ones. The worker gets SIGCHLD
+ * when this changes. */
 bool supervisor_is_suspended(void);
 
 /* ---- The lease ---- */
@@ -84,20 +85,20 @@ bool supervisor_has_time(void);
 
 /* ---- Commands ---- */
 
-/* Why a command is being stopped. The first cause stays. */
+/* Why a command is being stopped. Only the first cause is recorded. */
 enum stop_cause {
 	STOP_NONE,
 	STOP_ASKED,  /* by supervisor_stop() */
 	STOP_SIGNAL, /* the verb was asked to end, or killed */
 	STOP_TIMEOUT,
 	STOP_LEASE,
-	STOP_DAEMON, /* it stops, or is gone */
+	STOP_DAEMON, /* the daemon is stopping or gone */
 };
 
-/* Start a command that may run for timeout_ms; 0: for ever. Results as of
- * proc_start(); -ETIME: the lease that was read last has run out, as after ^Z,
- * or the daemon has died. The caller reaps the command. It gets SIGCHLD, too,
- * whenever one of the answers below changes. */
+/* Start a command with a timeout; 0 means none. Returns as proc_start(), or
+ * -ETIME if the daemon has died or the last lease read has expired, as after
+ * ^Z. The caller reaps the command, and also gets SIGCHLD whenever the result
+ * of a function below changes. */
 int supervisor_start(struct proc *p, struct proc_how how, uint64_t timeout_ms);
 
 /* Send SIGTERM to the command and its descendants, and SIGKILL after
@@ -114,8 +115,7 @@ bool supervisor_has_interrupted(const struct proc *p);
  * one that is being stopped. */
 bool supervisor_is_gone(const struct proc *p);
 
-/* End the supervision of a command that is reaped. What it has left behind goes
- * on. */
+/* Stop supervising a reaped command. Its remaining descendants keep running. */
 void supervisor_release(const struct proc *p);
 
 /* Kill and release the commands of a child of the worker that has ended. */

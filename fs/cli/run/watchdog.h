@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* What the watchdog and the other processes of the supervisor tell each other.
- * Messages to the watchdog go through one socket, which it always reads. Its
- * answers are in shared memory, so that it never waits for a reader, and so
- * that the cause of a stop is known before its effect. */
+/* The protocol between the watchdog and the supervisor's other processes.
+ * Requests use one socket, which the watchdog always reads. Replies use shared
+ * memory, so the watchdog never blocks on a reader, and the cause of a stop is
+ * visible before the command exits. */
 #ifndef FS_CLI_RUN_WATCHDOG_H
 #define FS_CLI_RUN_WATCHDOG_H
 
@@ -40,7 +40,7 @@ struct watchdog_board {
 	atomic_int fatal_signal;  /* by which the worker was killed; or 0 */
 	atomic_bool is_suspended; /* the user's process is stopped */
 	atomic_bool is_unable;	  /* the watchdog could not start */
-	atomic_uint n_tags;	  /* from a random start: verbs may be nested */
+	atomic_uint n_tags; /* starts at random, as supervisors can nest */
 	atomic_uchar verdicts[WATCHDOG_N_PIDS]; /* by the command's pid */
 };
 

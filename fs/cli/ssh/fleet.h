@@ -16,17 +16,17 @@
 
 #define FLEET_NAME_SIZE 13 /* of a batch */
 
-/* The ends of a batch on the caller's machine. */
+/* Callbacks for a batch's input and output on the caller's machine. */
 struct fleet_batch {
-	/* Fill in two descriptors to wait for, and serve them afterwards. The
-	 * result is 0, or an exit status with which the batch is interrupted. */
+	/* want() fills in two descriptors for poll(2), and serve() handles
+	 * them. serve() returns 0, or an exit status that aborts the batch. */
 	void (*want)(struct pollfd p[2]);
 	int (*serve)(const struct pollfd p[2]);
 	/* There is a new reader: add the body of FRAME_READ. */
 	void (*begin)(struct buf *body);
-	/* Add the body of its next FRAME_ITEMS, or return false: not yet. */
+	/* Append the body of the next FRAME_ITEMS. False: none is ready. */
 	bool (*take_items)(struct buf *body);
-	/* It has sent a FRAME_VIEW, _OUTPUT, _DELIVERED or _MESSAGE. */
+	/* Handle the reader's FRAME_VIEW, _OUTPUT, _DELIVERED or _MESSAGE. */
 	void (*on_frame)(enum frame type, struct bytes_in body);
 	bool (*has_printed_all)(void);
 	void (*before_message)(void);
@@ -38,7 +38,7 @@ struct fleet {
 	struct job job;	       /* the port and the hosts' jobs are filled in */
 	const char *place;     /* "up", or the name of a batch */
 	const struct fleet_batch *batch; /* for GOAL_BATCH */
-	bool keeps_failed; /* a batch stays while items of it have failed */
+	bool keeps_failed; /* keep the batch if any item has failed */
 	struct plan plan;  /* set is_forced; afterwards it has the outcome */
 };
 

@@ -14,7 +14,7 @@
 struct frames {
 	int in, out; /* -1: closed */
 	struct buf received, unsent;
-	size_t n_taken, n_sent; /* bytes at their beginnings that are done */
+	size_t n_taken, n_sent; /* bytes consumed from each buffer */
 };
 
 #define FRAMES_CLOSED ((struct frames){.in = -1, .out = -1})

@@ -14,7 +14,7 @@
 
 #include "fs/cli/ssh/message.h"
 
-/* Return whether the disk of dir has so many MiB free, or does not tell. */
+/* Return whether dir has at least mib MiB free. True if that is unknown. */
 bool instance_has_room(const char *dir, unsigned mib);
 
 /* Return the daemon's process id; 0 if none runs. */
@@ -23,15 +23,16 @@ pid_t instance_pid(const char *dir);
 /* Return whether the node's identity or a part of its log exists. */
 bool instance_has_data(const char *dir);
 
-/* Begin to remove a state. If the rest is interrupted, it counts as a leftover. */
+/* Start removing a state directory. If the removal is interrupted after this
+ * call, the remaining files are treated as leftovers. */
 void instance_disown(const char *dir);
 
-/* Return whether the node has been seen in a ring. Its state then is not one that
- * a failed start has left, even if it is damaged or was set aside. */
+/* Return whether the node has ever been in a cluster. If so, its state is not a
+ * leftover of a failed start, even if it is damaged or was set aside. */
 bool instance_has_served(const char *dir);
 
-/* Find out the facts. If document is not NULL, it gives status/json, or NULL;
- * json_decref() releases that. */
+/* Inspect the node. Unless document is NULL, *document is set to status/json or
+ * NULL; json_decref() releases it. */
 void instance_look(const char *dir, struct node_facts *out, json_t **document);
 
 /* Return why no node can run in dir, or NULL. It may move this process into a
@@ -42,17 +43,17 @@ struct instance_wish {
 	struct start start;
 	unsigned port;
 	bool is_batch, is_loopback;
-	bool moves;	 /* to that port, even if it runs */
-	bool is_restart; /* with the options that it had, if it has a state */
+	bool moves;	 /* move to port, even if already running */
+	bool is_restart; /* reuse the saved options of an existing node */
 };
 
-/* In a new process, which leads a group: make the node run as wished, and with
- * this release. If that fails, the process writes why to the descriptor errors,
- * and its status is not 0. Returns its id, or -1. */
+/* Fork a process group leader that makes the node run this release as described
+ * by wish. On failure, the process writes a message to the descriptor `errors`
+ * and exits with a nonzero status. Returns its pid, or -1. */
 pid_t instance_start(const char *dir, const struct instance_wish *wish,
 		     int errors);
 
-/* Stop the daemon, and wait until its mount is gone. Returns whether it is. */
+/* Stop the daemon, and wait for the unmount. Returns true on success. */
 bool instance_stop(const char *dir);
 
 #endif

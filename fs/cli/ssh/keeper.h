@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* The keeper: the process that holds a batch's place on a host while no caller is
- * there. It runs workers while the file `job` exists, starts a daemon again that
- * has died, and removes the place when it is abandoned. */
+/* The keeper maintains a batch on a host, even while no caller is connected. It
+ * runs workers while the file `job` exists, restarts a daemon that has died,
+ * and removes the work directory (place.h) once the batch is abandoned. */
 #ifndef FS_CLI_SSH_KEEPER_H
 #define FS_CLI_SSH_KEEPER_H
 
 #include <stdbool.h>
 
-/* Start it, unless it runs. node_dir is the place, or that of a guest's node. */
+/* Start the keeper, unless it is running. node_dir is place, or the directory
+ * of the `up` node if the batch uses that node. */
 void keeper_start(const char *place, const char *node_dir, const char *queue);
 
 /* Make it look at the file `job` at once. */
@@ -20,8 +21,8 @@ void keeper_pause(const char *place);
  * whether all is gone. */
 bool keeper_clear(const char *place);
 
-/* Remove the places of this user's other batches, beside place, that no process
- * has looked after for a week: their host was restarted. */
+/* Remove this user's other batch directories next to place if they have been
+ * unattended for a week, as happens after a reboot. */
 void keeper_sweep(const char *place);
 
 #endif

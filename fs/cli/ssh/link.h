@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* The connection to one host: from starting ssh until the agent answers.
  *
- * The user's login shell reads one word, `sh`. That shell gets a script on its
- * standard input, in which no text of the user's appears. The script finds or
- * makes the place (place.h), asks for the program if it must, and runs the
- * agent. From then on there are only frames. */
+ * The login shell is given only the command `sh`, which reads a script from
+ * standard input. The script contains no user-supplied text. It finds or
+ * creates the work directory (place.h), requests the program if necessary, and
+ * runs the agent. All further traffic consists of frames. */
 #ifndef FS_CLI_SSH_LINK_H
 #define FS_CLI_SSH_LINK_H
 
@@ -27,7 +27,7 @@ struct link {
 	/* Private to link.c. */
 	const char *host;
 	int errors;
-	struct text said; /* the end of what ssh has printed there */
+	struct text said; /* the tail of ssh's standard error */
 	const char *program;
 	size_t n_program; /* bytes of it that are still to be sent */
 };
@@ -42,8 +42,9 @@ void link_close(struct link *l);
 /* Fill in what to wait for. */
 void link_want(const struct link *l, struct pollfd p[LINK_N_FDS]);
 
-/* Move bytes after poll(2). Returns 1 if the host has shown life, else 0; or -1
- * if the link has failed. Frames that came before may still be taken. */
+/* Transfer data after poll(2). Returns 1 if the host was active, 0 if not, and
+ * -1 if the link has failed. Frames received before a failure can still be
+ * read. */
 int link_serve(struct link *l, const struct pollfd p[LINK_N_FDS]);
 
 #endif

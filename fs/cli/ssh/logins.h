@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The hosts that a command line names. Wrong ones end the program with 64. */
+/* The hosts named on a command line. An invalid host exits with status 64. */
 #ifndef FS_CLI_SSH_LOGINS_H
 #define FS_CLI_SSH_LOGINS_H
 
@@ -34,9 +34,9 @@ struct logins {
 				"on (default: 7400)"                           \
 	}
 
-/* Add those of a list with commas. One that is there already counts once. */
+/* Add the hosts in a comma-separated list, skipping duplicates. */
 void logins_add(struct logins *l, const char *verb, const char *list);
-/* Add those of a file with a list in each line, and comments behind '#'. */
+/* Add the hosts in a file, which has one list per line and '#' comments. */
 void logins_add_file(struct logins *l, const char *verb, const char *path);
 void logins_finish(struct logins *l);
 

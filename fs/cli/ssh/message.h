@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* What the caller and its agent on a host tell each other, in the frames of
- * frames.h. Both are of the same release, so the format may change with it.
+/* Messages between the caller and its agent on a host, framed by frames.h. Both
+ * ends run the same release, so the format may change between releases.
  *
- * Each message_*() function describes one message, and either writes or reads
- * it. Pure. */
+ * Each message_*() function both encodes and decodes one message. Pure. */
 #ifndef FS_CLI_SSH_MESSAGE_H
 #define FS_CLI_SSH_MESSAGE_H
 
@@ -32,7 +31,7 @@ enum frame {
 	FRAME_START, /* struct start */
 	FRAME_WORK,
 	FRAME_READ,  /* is_resumed u8 | VIEW | a bit for each delivered item */
-	FRAME_ITEMS, /* each ends with a NUL; an empty frame ends them all */
+	FRAME_ITEMS, /* NUL-terminated items; empty at end of input */
 	FRAME_END,   /* enum ending u8 */
 	/* From the agent. */
 	FRAME_REPORT, /* struct report; each second, and before STARTED */
@@ -68,12 +67,12 @@ enum ending {
 	END_STOP,    /* stop the node */
 	END_REMOVE,  /* remove everything, once no other caller is there */
 	END_DESTROY, /* remove everything */
-	END_LEAVE,   /* the same, after leaving a ring that goes on */
+	END_LEAVE,   /* leave the cluster, then remove everything */
 };
 
 /* A list of strings, each of any bytes. */
 struct strings {
-	struct text *at; /* each has a NUL behind it that does not count */
+	struct text *at; /* NUL-terminated; len excludes the NUL */
 	size_t n, cap;
 };
 
@@ -90,7 +89,7 @@ struct job {
 
 	/* Of a batch. */
 	unsigned n_jobs;  /* on this host; 0: as the arguments say */
-	bool keeps_queue; /* the user has named it */
+	bool keeps_queue; /* the user named the queue */
 	char queue[NODE_NAME_SIZE], dir[PATH_MAX];
 	struct strings arguments; /* of `map` */
 	struct strings variables; /* NAME=VALUE */
@@ -115,15 +114,15 @@ struct addresses {
 };
 
 struct report {
-	char id[ID_SIZE];	 /* the same for two logins to one place */
-	char flaw[WHY_SIZE];	 /* why it cannot take part; or empty */
+	char id[ID_SIZE];    /* equal if two logins share a work directory */
+	char flaw[WHY_SIZE]; /* why it cannot take part; or empty */
 	unsigned command_status; /* 126 or 127 if that is the flaw; else 0 */
 	char mount[PATH_MAX];
 	struct addresses addresses;
 	struct node_facts own;	    /* of the batch, or of `up` and `down` */
-	struct node_facts standing; /* for a batch: that of `up` */
-	bool lacks_room;	    /* so its workers rest */
-	bool was_guest;		    /* the batch has begun in that ring */
+	struct node_facts standing; /* for a batch: the node of `up` */
+	bool lacks_room;	    /* low disk space: workers are paused */
+	bool was_guest; /* the batch was started in the cluster of `up` */
 };
 
 struct probe {
@@ -138,12 +137,12 @@ struct start {
 	bool is_guest, is_client;
 	char name[NODE_NAME_SIZE];
 	char replaces[ID_SIZE]; /* a ring whose state is to be removed */
-	/* Both are empty for a founder, and for a node that has a state. */
+	/* Both are empty for the first node, and for an existing node. */
 	char join[ADDRESS_SIZE + 8], key[KEY_FILE_SIZE];
 };
 
-/* With out, a message is written. Else it is read from in, into a struct that
- * is all zero; in.bad says whether that has failed. */
+/* Encodes to `out` if that is set. Otherwise decodes from `in` into a zeroed
+ * struct, and sets in.bad on failure. */
 struct codec {
 	struct buf *out;
 	struct bytes_in in;

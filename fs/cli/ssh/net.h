@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The addresses of this host, a port for its node, and whether it reaches those
- * of other hosts. A host uses IPv6 only if it has no other address. With
- * RINGFS_ADDRESS it uses only that one. */
+/* Finds this host's addresses and a free port, and probes other hosts. IPv6 is
+ * used only if the host has no other address. RINGFS_ADDRESS overrides the
+ * addresses. */
 #ifndef FS_CLI_SSH_NET_H
 #define FS_CLI_SSH_NET_H
 
@@ -13,16 +13,17 @@ void net_addresses(struct addresses *out);
 /* Return the address at which a node listens. */
 const char *net_any(bool is_loopback);
 
-/* Listen at the first port from *port on that is free for TCP and UDP, and store
- * it; 0 is any. Others can then probe it, and no other agent takes it. Returns
- * the socket, or a negative errno. */
+/* Listen on the first port from *port up that is free for TCP and UDP, and
+ * store it in *port; 0 means any port. This lets other hosts probe the port,
+ * and keeps other agents from taking it. Returns the socket or a negative
+ * errno. */
 int net_reserve(bool is_loopback, unsigned *port);
 
 /* Connect to all targets at once, for at most 3 seconds. Each is left with the
  * one address that has answered, or with none. */
 void net_probe(struct probe *p);
 
-/* Return both as `ringfs mount` takes them. free() releases it. */
+/* Format an address and port for `ringfs mount`. free() releases the result. */
 char *net_with_port(const char *address, unsigned port);
 
 #endif

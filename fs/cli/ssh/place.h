@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* A place: the directory, open to its user alone, with all that one batch, or
- * `up`, has on a host. Its name is ringfs-UID-HOSTNAME-up, or ends in the digest
- * of the batch's queue.
+/* A place is the private work directory of one batch, or of `up`, on a host.
+ * Its name is ringfs-UID-HOSTNAME-up, or ends in the digest of the batch's
+ * queue. It contains:
  *
  *   ringfs     the program, if it was sent
  *   callers    each agent has a shared lock on it, and touches it
@@ -12,8 +12,9 @@
  *   guest      the batch is in the ring of `up`: the queue to remove, "/", the mount
  *   over       the result is delivered; the last caller has not left yet
  *
- * and the files of the node (instance.h). The locks are those of fcntl(2), which name
- * their process. Functions that return int give 0 or a negative errno. */
+ * It also has the node's files (instance.h). The locks are fcntl(2) locks,
+ * which identify their holder. Functions that return int return 0 or a negative
+ * errno. */
 #ifndef FS_CLI_SSH_PLACE_H
 #define FS_CLI_SSH_PLACE_H
 
@@ -29,12 +30,13 @@ bool place_has(const char *dir, const char *name);
 void place_make_dirs(const char *path);
 /* Return whether the file has these contents. */
 bool place_file_is(const char *path, const void *bytes, size_t n);
-/* Replace a file unless it is like that, so that a reader sees all or none. */
+/* Replace a file atomically, unless it already has these contents. */
 int place_write(const char *dir, const char *name, const void *bytes, size_t n);
 
-/* Take a shared flock(2) on the place, and return its descriptor, or -1. Whoever
- * removes an unused place of `up` has an exclusive one, so this waits for that, and
- * then makes the place again, with this program if it lay there. */
+/* Take a shared flock(2) on the place, and return the descriptor or -1. A
+ * process that removes an unused place of `up` holds an exclusive lock. In that
+ * case, wait and recreate the place, including this program if it was stored
+ * there. */
 int place_enter(const char *dir);
 
 /* Wait for a lock, F_RDLCK or F_WRLCK, and return its descriptor, or -1. */
@@ -42,7 +44,7 @@ int place_lock(const char *dir, const char *name, short type);
 /* Return another process that has a lock on the file; 0 if there is none. It
  * releases this process's own lock on that file. */
 pid_t place_holder(const char *dir, const char *name);
-/* The same for an open file, whose lock stays. */
+/* Like place_holder(), for an open file. This process keeps its lock. */
 pid_t place_holder_of(int fd);
 
 /* Remove a tree, but nothing that is mounted in it. */
@@ -56,8 +58,8 @@ const char *place_program(void);
 /* In a child: unblock all signals, and give them their default actions. */
 void place_reset_signals(void);
 
-/* Add what comes from the pipe errors to said, close that, and reap the child pid,
- * which may be negative. Returns its exit status. */
+/* Read the pipe `errors` into `said`, close the pipe, and reap the child pid,
+ * which may be negative. Returns the child's exit status. */
 int place_await(pid_t pid, int errors, struct text *said);
 
 /* Run this program with argv, and wait for it. Returns its exit status; its

@@ -12,10 +12,10 @@
  *
  *   any state with a connection -> ENDING -> ENDED
  *
- * A ring is founded only if no host that has answered has a state of one, or if
- * the voters of a batch's ring are known to have lost theirs. `up` needs that
- * answer from every host. In a new ring, commands wait until it can survive a
- * loss; until then it may be given up. */
+ * A cluster is bootstrapped only if no responding host has cluster state, or if
+ * the voters of a batch's cluster are known to have lost theirs. `up` needs a
+ * response from every host. In a new cluster, commands wait until it can
+ * tolerate a failure; until then the cluster may be abandoned. */
 #ifndef FS_CLI_SSH_PLAN_H
 #define FS_CLI_SSH_PLAN_H
 
@@ -53,7 +53,7 @@ struct plan_host {
 	char name[NODE_NAME_SIZE]; /* of its node, if that is new */
 	enum host_state state;
 	struct report report;
-	char why[WHY_SIZE]; /* it does not take part; empty: it does */
+	char why[WHY_SIZE]; /* why the host is excluded, or empty */
 
 	size_t targets[PROBES_MAX], n_targets;
 	bool reaches[PROBES_MAX];
@@ -62,7 +62,7 @@ struct plan_host {
 
 	bool works;
 	bool may_have_files;
-	bool has_no_state; /* it has said so, and was not asked to make one */
+	bool has_no_state; /* as reported, and no node was started since */
 	uint64_t retry_ms; /* when it is AWAY; UINT64_MAX: never */
 	unsigned n_failures;
 };
@@ -87,20 +87,21 @@ struct plan {
 	/* Private to plan.c. */
 	char ring[ID_SIZE]; /* empty: there is none yet */
 	bool is_decided, is_admitted, has_served, has_said_wait;
-	char abandoned
-		[ID_SIZE]; /* a ring that has lost its majority too early */
-	bool is_fresh; /* we have founded the ring, and no command has run in it */
+	/* A cluster that lost its quorum too early. */
+	char abandoned[ID_SIZE];
+	bool is_fresh; /* we bootstrapped the cluster; no command has run */
 	uint64_t now_ms;
 	uint64_t ready_ms;  /* when a member was last ready */
-	uint64_t reader_ms; /* when the reader was */
-	uint64_t busy_ms;   /* of the founding; for `up`, of the last start */
+	uint64_t reader_ms; /* when the reader was last ready */
+	uint64_t busy_ms;   /* last bootstrap or, for `up`, node start */
 	uint64_t ending_ms;
 };
 
 /* Connect to all hosts. The time is 0. */
 void plan_begin(struct plan *p);
 
-/* Act on the events so far. Call it after events, and some times a second. */
+/* Act on the events so far. Call this after events, and several times a
+ * second. */
 void plan_step(struct plan *p, uint64_t now_ms);
 
 /* Return the facts of host's node in the ring that is used. */
@@ -116,8 +117,8 @@ void plan_ended(struct plan *p, size_t host);
 /* The host has answered with a failure, so its last report is complete; without
  * a report, it has no state. Call plan_failed() next. */
 void plan_declined(struct plan *p, size_t host);
-/* The connection is lost, or what the host was asked for has failed. may_pass:
- * it is worth trying again. */
+/* The connection was lost, or a request failed. may_pass means that the error
+ * is temporary. */
 void plan_failed(struct plan *p, size_t host, const char *why, bool may_pass);
 
 /* The reader has found that the queue holds nothing but the caller's items. */

@@ -3,7 +3,8 @@
  * It does no I/O and reads no clock: tracker.c connects it to a daemon, and the
  * simulator to a node.
  *
- * A task is about one life of a key: the first that is seen under its name.
+ * A task tracks one incarnation ("life") of a key: the first one seen under its
+ * name.
  *
  *              ask             pending
  *   UNKNOWN --------> ASKED -------------> PENDING <--------.
@@ -21,17 +22,18 @@
  *   none or another life, in the same span    SUCCEEDED
  *   none or another life, in a later span     UNKNOWN
  *
- * In a gap reports are lost: the daemon ends, or says `missed`. A key that goes
- * then leaves no trace, but the log counts the discards of each queue. A span is
- * a time in which that count is known and stays the same, so a key that went
- * within one was finished. Below feature level 4 there is no count. */
+ * Reports are lost in a gap, when the daemon exits or sends `missed`. A key
+ * removed during a gap leaves no trace, but the log counts each queue's
+ * discards. A span is a period in which this count is known and constant, so a
+ * key removed within a span was finished. There is no count below feature level
+ * 4. */
 #ifndef FS_CLI_WAIT_OUTCOMES_H
 #define FS_CLI_WAIT_OUTCOMES_H
 
 #include "fs/cli/wait/tasks.h"
 #include "fs/ctl/record.h"
 
-#define OUTCOMES_ASKED_MAX 1024 /* questions without an answer */
+#define OUTCOMES_ASKED_MAX 1024 /* unanswered queries */
 
 /* Of the whole queue, as the daemon has reported them last. */
 struct queue_counts {
@@ -43,7 +45,7 @@ struct queue_counts {
 /* The log's count of the discarded keys of a queue. */
 struct discards {
 	bool is_counted;
-	uint64_t series; /* only counts of the same one can be compared */
+	uint64_t series; /* counts are comparable only within a series */
 	uint64_t n;
 };
 
@@ -51,11 +53,11 @@ struct outcomes {
 	struct tasks *tasks;	     /* borrowed */
 	struct queue_counts *counts; /* borrowed */
 	bool is_for_all;	     /* the verb waits for the whole queue */
-	/* A key that is submitted again need not come to rest: a task ends with
-	 * the run for the last submission before its first answer. */
+	/* End a task when the submission that was current at its first reply
+	 * has run, because a key that keeps being resubmitted may never end. */
 	bool is_by_submission;
-	bool is_removed; /* the queue is */
-	uint64_t n_ends; /* that were reported as they happened */
+	bool is_removed; /* the queue was removed */
+	uint64_t n_ends; /* key endings reported as they happened */
 
 	/* Private to outcomes.c. */
 	struct discards last;
@@ -65,10 +67,10 @@ struct outcomes {
 	uint64_t n_named;     /* discards that were reported */
 };
 
-/* Add the next questions to out, as records. */
+/* Append the next queries to out, as records. */
 void outcomes_ask(struct outcomes *o, struct text *out);
 
-/* Take in a record of the watch. */
+/* Process a record from the watch. */
 void outcomes_hear(struct outcomes *o, const struct record *r);
 
 /* The watch is closed, and the next records come from another one. */
@@ -80,11 +82,11 @@ void outcomes_ask_again(struct outcomes *o);
 /* Return the number of tasks that have not ended. */
 size_t outcomes_left(const struct outcomes *o);
 
-/* How far a wait for the whole queue is. */
+/* The progress of a wait for the whole queue. */
 enum queue_stage {
 	QUEUE_BUSY,
 	QUEUE_UNLISTED, /* only keys that have failed are left: add their tasks */
-	QUEUE_AT_REST, /* the tasks, if any, have the rest of the result */
+	QUEUE_AT_REST, /* idle; any tasks complete the result */
 };
 enum queue_stage outcomes_queue_stage(const struct outcomes *o);
 

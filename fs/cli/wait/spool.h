@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Bytes that are appended and read back. The latest MiB is in memory, the rest
- * in a file without a name in $TMPDIR. If that file fails, the command ends
- * with status 71. */
+/* An append-only buffer. The latest MiB is in memory, and the rest is in an
+ * unnamed file in $TMPDIR. An I/O error on the file exits with status 71. */
 #ifndef FS_CLI_WAIT_SPOOL_H
 #define FS_CLI_WAIT_SPOOL_H
 
@@ -13,9 +12,9 @@ struct spool {
 	const char *verb;   /* for the message */
 	int fd;		    /* -1: there is no file yet */
 	uint64_t n_written; /* bytes in the file */
-	struct text tail;   /* the bytes behind them */
-	/* The caller may raise these: how long the tail gets, and how long if the
-	 * file cannot be made or written. */
+	struct text tail;   /* the rest, in memory */
+	/* The size limit of tail, normally and when the file cannot be created
+	 * or written. The caller may raise both. */
 	size_t tail_bytes, fallback_bytes;
 };
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The items that a verb waits for, in the order in which they came, and how far
- * each one is. A task takes about 70 bytes of memory, however long its item is:
- * texts are kept in a spool. */
+/* The items that a subcommand waits for, in input order, and their progress. A
+ * task uses about 70 bytes of memory regardless of the item's length, because
+ * strings are kept in a spool. */
 #ifndef FS_CLI_WAIT_TASKS_H
 #define FS_CLI_WAIT_TASKS_H
 
@@ -47,12 +47,12 @@ struct task {
 		uint64_t output_at;  /* for results.c */
 		uint64_t submission; /* the one that `wait` waits for; or 0 */
 	};
-	uint32_t number; /* the first is 0 */
-	uint32_t life;	 /* of its key, folded, once that was seen; else 0 */
-	uint32_t span;	 /* in which that life was seen last (outcomes.h) */
+	uint32_t number;     /* the first is 0 */
+	uint32_t life;	     /* its key's id folded to 32 bits; 0: not seen */
+	uint32_t span;	     /* in which that life was seen last (outcomes.h) */
 	uint8_t outcome : 4; /* enum outcome */
 	uint8_t stage : 4;   /* enum task_stage */
-	uint8_t queued;	     /* the stages in whose queue it is, as bits */
+	uint8_t queued;	     /* bit set of the stage queues that contain it */
 	uint8_t n_losses;    /* how often its key or output was gone */
 	bool has_failed : 1; /* it has ended, and has a message */
 	bool is_parked : 1;
@@ -92,18 +92,17 @@ static inline struct task *tasks_at(const struct tasks *all, size_t number)
 /* Find the task of the key with this name; NULL if there is none. */
 struct task *tasks_find(const struct tasks *all, const char *name);
 
-/* Move t to a stage. Only an ended or collected task has an outcome, and can have
- * failed. One that goes back to before TASK_PENDING is then about whichever key
- * has its name. */
+/* Move t to a stage. Only ended or collected tasks have an outcome or a
+ * failure. A task that returns to a stage before TASK_PENDING tracks whichever
+ * key has its name then. */
 void tasks_move(struct tasks *all, struct task *t, enum task_stage stage);
 
-/* Take the task that has been in stage for longest from that stage's queue;
- * NULL if there is none. The caller then moves it, if only to the same stage.
- * ASKED, PENDING and COLLECTED have no queue. */
+/* Dequeue the oldest task in stage, or return NULL. The caller must then call
+ * tasks_move(), even if the stage stays the same. ASKED, PENDING and COLLECTED
+ * have no queue. */
 struct task *tasks_take(struct tasks *all, enum task_stage stage);
 
-/* Record the message that says why t, which has ended, has failed; NULL: it has
- * not. */
+/* Set the failure message of an ended task. NULL means that it did not fail. */
 void tasks_set_failure(struct tasks *all, struct task *t, const char *why);
 
 /* These return copies, which free() releases. */

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* Follows tasks to their end, through a watch in ctl (ringfs-ctl.5), and shows
- * the progress on a terminal. This is the I/O around outcomes.h, which decides.
+/* Tracks tasks through a watch in ctl (ringfs-ctl.5), and shows progress on a
+ * terminal. This file does the I/O, and outcomes.h makes the decisions.
  *
- * The daemon reports keys that end. Whenever reports may have been missed, as
- * after its restart, it is asked about each task that has not ended. So a verb
- * needs no state in the daemon, and outlasts it. */
+ * The daemon reports keys as they end. If reports may have been missed, as
+ * after a restart, the tracker queries every unfinished task. A subcommand
+ * therefore needs no state in the daemon, and survives its restart. */
 #ifndef FS_CLI_WAIT_TRACKER_H
 #define FS_CLI_WAIT_TRACKER_H
 
@@ -22,16 +22,16 @@ struct tracker {
 	struct tasks tasks;
 	struct queue_counts counts;
 	struct outcomes outcomes;
-	int status; /* not 0: the verb must end with it; that was said */
+	int status; /* exit status of a reported fatal error, or 0 */
 	unsigned n_connections; /* one for each daemon, so far */
-	bool has_terminal;	/* stderr is one */
-	bool is_mid_line; /* other output has left a line of it unfinished */
+	bool has_terminal;	/* stderr is a terminal */
+	bool is_mid_line;	/* other output ended in the middle of a line */
 
 	/* Private to tracker.c. */
 	struct channel channel;
 	bool is_connected;
 	uint64_t again_ms; /* after an error, nothing is tried before then */
-	uint64_t gone_ms;  /* since when there is no daemon; 0: there is one */
+	uint64_t gone_ms;  /* when the daemon went away; 0: it is running */
 	int said_rc;	   /* the error that was reported last */
 	bool was_full;	   /* the last ENOSPC was that of a disk */
 	struct progress progress;
@@ -62,15 +62,15 @@ bool tracker_await(struct tracker *t, uint64_t end_ms);
  * many. It gives up at the first error. */
 void tracker_await_answers(struct tracker *t);
 
-/* Ask about all pending tasks, so that what has happened until now is known
- * when the answers have come. */
+/* Query all pending tasks, so that their state is current once the replies
+ * arrive. */
 void tracker_ask_again(struct tracker *t);
 
 /* Return whether the daemon is there, and no recent error says to pause. */
 bool tracker_may_act(const struct tracker *t);
 
-/* Handle rc < 0, with which the mount has answered: pause if the error may
- * pass, else set t->status. -EINTR is a pause without a message. */
+/* Handle the error rc from the mount. Pauses if the error is temporary, and
+ * sets t->status otherwise. -EINTR pauses without a message. */
 void tracker_fail(struct tracker *t, int rc);
 
 /* Return the number of tasks that have not ended. */

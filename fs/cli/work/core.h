@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* The core of a pool of workers. It decides how many keys to take, when their
- * commands begin and are stopped, and what becomes of each key. It reads no
- * clock and opens nothing: events and time go in, wishes come out. loop.c
- * drives it with processes and a mount, and the simulator with its own.
+/* The core of a worker pool. It decides how many keys to take, when to start
+ * and stop their commands, and what to report for each key (the "verdict"). It
+ * does no I/O: it is given events and the time, and returns actions ("wishes").
+ * Both loop.c and the simulator drive it.
  *
- * A job is one key, from when it is taken until the ring has its verdict:
+ * A job lasts from taking a key until the ring has accepted the verdict:
  *
  *   TAKES -> RESERVED ------> STARTS -> RUNS -> [LINGERS] -> [STOPS]
  *             |   `-> DEFERRED <-^ |                            |
@@ -12,20 +12,20 @@
  *          RETURNS <-----'                                      v
  *             `---------------------> OVER <-- SETTLES <---> ENDED
  *
- * It STOPS unless its command succeeds. Until RUNS, a job whose key is lost is
- * OVER at once. These rules hold:
+ * A job passes through STOPS unless its command succeeds. A job that loses its
+ * key before RUNS goes directly to OVER. The invariants are:
  *
- * 1. A job has a slot from STARTS until its last process has ended. No two have
- *    the same slot, or the same key.
- * 2. A key is finished only if its command has ended with 0, and nobody had
- *    told it to stop. Any other key is given back when no process is left.
- * 3. A verdict is repeated until the ring has answered it. A key that was lost
- *    gets one, too: it may only have been invisible, and must not stay held.
- * 4. If a worker or its node dies, any of its keys may be the cause. These
- *    suspects come back together, and would die together until all are parked.
- *    So a suspect on its last attempt does not run beside another one.
+ * 1. A job has a slot from STARTS until its last process exits. No two such
+ *    jobs have the same slot or key.
+ * 2. A key is finished only if its command exited with status 0 without being
+ *    told to stop. Any other key is given back once no process is left.
+ * 3. A verdict is resent until the ring answers. A lost key also gets a
+ *    verdict, because it may only have been hidden and must not stay held.
+ * 4. If a worker or node crashes, any of its keys may be the cause. These
+ *    suspects would keep crashing together until all were parked, so a suspect
+ *    on its last attempt does not run alongside another suspect.
  *
- * The pool follows its daemon:
+ * The state of the pool depends on the daemon:
  *
  *   WORKS <-> REFUSED     the daemon answers, but gives no keys
  *     |^        |
@@ -51,30 +51,31 @@ enum job_state {
 	JOB_NEW,
 	JOB_TAKES,    /* its key is being taken */
 	JOB_RESERVED, /* it waits for a slot */
-	JOB_DEFERRED, /* it waits for something else, and others may pass it */
+	JOB_DEFERRED, /* cannot start yet; other jobs may overtake it */
 	JOB_RETURNS,  /* its key goes back untouched */
 	JOB_STARTS,
 	JOB_RUNS,
-	/* A shard's command has ended with 0. Most likely it has got a signal,
-	 * which is still on its way to us. */
+	/* A shard's command exited with status 0. It probably received a signal
+	 * that has not reached this process yet. */
 	JOB_LINGERS,
 	JOB_STOPS,
-	JOB_FLUSHES, /* whoever sees the verdict must find the output, too */
+	JOB_FLUSHES, /* output is stored before the verdict is sent */
 	JOB_ENDED,   /* the verdict is due at due_ms */
 	JOB_SETTLES, /* the verdict is under way */
 	JOB_OVER,
 	JOB_N_STATES
 };
 
-/* How a command has ended, or why it is being stopped. The first cause stays. */
+/* How a command ended, or why it is being stopped. Only the first cause is
+ * recorded. */
 enum job_end {
 	JOB_END_NONE,
 	JOB_SUCCEEDED,
 	JOB_FAILED,
 	JOB_UNABLE,    /* this machine cannot run it, but others may */
 	JOB_LATE,      /* it has run out of time */
-	JOB_SIGNALLED, /* a signal to end has ended it */
-	JOB_TOLD,      /* it was told to stop, by us or with us */
+	JOB_SIGNALLED, /* killed by a termination signal */
+	JOB_TOLD,      /* stopped by us, or by a signal that we also got */
 	JOB_NODE_STOPS,
 	JOB_CUT_OFF, /* the node's lease has run out */
 	JOB_LOST,    /* the key is not ours any more */
@@ -82,14 +83,14 @@ enum job_end {
 	JOB_CANCELLED,
 };
 
-/* These are the verbs of ctl. */
+/* Each verdict corresponds to a command of ctl. */
 enum job_verdict {
 	JOB_FINISH,
 	JOB_GIVE,    /* a failed attempt */
-	JOB_PARK,    /* the last one */
-	JOB_DECLINE, /* no failure, but the key's history keeps the reason */
+	JOB_PARK,    /* the last attempt has failed */
+	JOB_DECLINE, /* not a failure, but recorded in the history */
 	JOB_RETURN,  /* as if it had not been taken */
-	JOB_LET,     /* to whoever has asked for it */
+	JOB_LET,     /* release the key, as requested */
 };
 
 /* The driver makes a job, and keeps it in place until POOL_WISH_FORGET. */
@@ -97,15 +98,15 @@ struct pool_job {
 	/* Set by the driver. */
 	char *key;
 	uint64_t token;
-	char life[32];	   /* tells the lives of a key apart, across restarts */
+	char life[32]; /* identifies the key's incarnation across restarts */
 	uint64_t n_failed; /* attempts before this one */
-	bool is_suspect;   /* the last one ended with its worker or node */
+	bool is_suspect;   /* its last attempt ended in a crash */
 
 	enum job_state state;
 	enum job_end end;
 	enum job_verdict verdict;
 	unsigned slot;	   /* from 1; 0: it has none */
-	bool is_adrift;	   /* the daemon that knew of it is gone */
+	bool is_adrift;	   /* the daemon that gave us the key is gone */
 	bool is_told;	   /* somebody else has told its command to stop */
 	bool has_stayed;   /* the key has left release/ again */
 	uint64_t since_ms; /* when it was reserved, or its command began */
@@ -122,16 +123,16 @@ enum pool_state {
 	POOL_GONE,
 };
 
-/* How urgently the pool is to end. It only rises. */
+/* How urgently the pool must exit. The value only increases. */
 enum pool_urge {
 	POOL_GO_ON,
 	POOL_DRAIN,  /* take no more keys */
-	POOL_END,    /* a signal says so: a command that stops has not failed */
+	POOL_END,    /* signalled: stopped commands are not failures */
 	POOL_HURRY,  /* stop the commands, and try each verdict only once */
-	POOL_ORPHAN, /* our guard was killed: only success can be proven */
+	POOL_ORPHAN, /* a parent was killed: report only successes */
 };
 
-/* What holds the pool up from outside. */
+/* External conditions that pause the pool. */
 enum pool_brake {
 	POOL_FREE,
 	POOL_CLOGGED,	/* output waits for its reader: take no more keys */
@@ -140,35 +141,35 @@ enum pool_brake {
 
 struct pool_config {
 	unsigned n_slots;
-	unsigned attempts; /* park after so many; 0: the ring's limit */
+	unsigned attempts; /* failures before parking; 0: the ring's limit */
 	unsigned look_ms;  /* between two POOL_WISH_LOOK */
 	bool is_single;	   /* end after the first key that was settled */
-	bool is_patient;   /* rest, and do not end, if no command can be run */
-	bool is_wary; /* want no key for a slot before its last verdict is sent */
-	bool keeps_stops;   /* decline the key of a command that was stopped */
-	bool keeps_reasons; /* ... and that of one that could not be run */
+	bool is_patient;   /* pause instead of exiting if commands cannot run */
+	bool is_wary;	   /* refill a slot only after its verdict is sent */
+	bool keeps_stops;  /* decline the key of a command that was stopped */
+	bool keeps_reasons; /* decline a key whose command cannot run */
 };
 
-/* What the source of the keys says. The driver may change it at any time. */
+/* Parameters from the ring or queue. The driver may change them at any time. */
 struct pool_terms {
-	uint64_t grace_ms;  /* for which a node without a daemon keeps keys */
-	uint64_t stop_ms;   /* that it may take to stop a command */
-	uint64_t rejoin_ms; /* for the next daemon to give them to us */
+	uint64_t grace_ms;     /* how long keys are kept without a daemon */
+	uint64_t stop_ms;      /* time allowed for stopping a command */
+	uint64_t rejoin_ms;    /* time for a new daemon to return our keys */
 	uint64_t max_attempts; /* the ring's or the queue's */
 	bool is_spread;	       /* the keys are shards */
-	/* To take a key needs a commit. So while commands end within short_ms,
-	 * and many keys wait, up to n_ahead are taken before they have a slot.
-	 * Idle workers elsewhere miss them, so they go back after ahead_ms. */
+	/* Taking a key costs a commit, so up to n_ahead keys are prefetched
+	 * while commands finish within short_ms and many keys are waiting. They
+	 * are returned after ahead_ms, because other workers may be idle. */
 	uint64_t short_ms, ahead_ms;
 	size_t n_ahead, n_waiting;
 };
 
 enum pool_event_kind {
 	/* About a job and its key. */
-	POOL_ON_TAKING,	  /* it is new, and its key is asked for */
-	POOL_ON_TAKEN,	  /* it may be new */
-	POOL_ON_RETAKEN,  /* it was adrift, and has its new token */
-	POOL_ON_LOST,	  /* or the key was not to be had */
+	POOL_ON_TAKING,	  /* a new job's key was requested */
+	POOL_ON_TAKEN,	  /* may also introduce a new job */
+	POOL_ON_RETAKEN,  /* an adrift job has a new token */
+	POOL_ON_LOST,	  /* the key was lost, or could not be taken */
 	POOL_ON_RELEASED, /* end: JOB_MOVED or JOB_CANCELLED */
 	POOL_ON_SETTLED,  /* rc, is_parked: the answer to a verdict or return */
 	/* About a job and its command. */
@@ -183,10 +184,10 @@ enum pool_event_kind {
 	POOL_ON_URGED,	  /* urge */
 	POOL_ON_REFUSED,  /* rc: why no key was taken */
 	POOL_ON_UNSURE,	  /* rc: verdicts and returns may have been dropped */
-	POOL_ON_DENIED,	  /* the user has lost his right to the queue */
-	POOL_ON_STOPPING, /* the daemon */
-	POOL_ON_GONE,	  /* ... and no more answers come from it */
-	POOL_ON_SERVED,	  /* by the next one */
+	POOL_ON_DENIED,	  /* the user has lost access to the queue */
+	POOL_ON_STOPPING, /* the daemon is stopping */
+	POOL_ON_GONE,	  /* the daemon is gone; no more replies will come */
+	POOL_ON_SERVED,	  /* a new daemon is ready */
 };
 
 struct pool_event {
@@ -198,7 +199,7 @@ struct pool_event {
 	bool is_parked;
 };
 
-/* Each says which events answer it. */
+/* Actions for the driver. The comments name the events that it replies with. */
 enum pool_wish_kind {
 	POOL_WISH_START,  /* STARTED, DEFERRED or LOST, before the next step */
 	POOL_WISH_STOP,	  /* STOPPED */
@@ -206,7 +207,7 @@ enum pool_wish_kind {
 	POOL_WISH_SETTLE, /* SETTLED */
 	POOL_WISH_RETURN, /* SETTLED */
 	POOL_WISH_RETAKE, /* RETAKEN, or nothing */
-	POOL_WISH_FORGET, /* the job is the driver's again */
+	POOL_WISH_FORGET, /* the driver may free the job */
 	POOL_WISH_LOOK,	  /* check everything, in case an event was missed */
 	POOL_WISH_SAY,	  /* text, and rc unless it is 0; job may be NULL */
 	POOL_WISH_GIVEN,  /* say that the key was given back */
@@ -220,7 +221,7 @@ struct pool_wish {
 	int rc;
 };
 
-/* The driver reads all of it, and writes only the terms. */
+/* The driver may read every member, but writes only `terms`. */
 struct pool_core {
 	struct pool_config config;
 	struct pool_terms terms;
@@ -241,9 +242,9 @@ struct pool_core {
 	uint64_t ended_ms, took_ms; /* of the last command that has ended */
 
 	size_t n_done, n_given; /* keys */
-	size_t n_unsettled;	/* verdicts that were given up */
+	size_t n_unsettled;	/* abandoned verdicts */
 	size_t n_failed;	/* commands that have not succeeded or moved */
-	size_t n_cleared;	/* suspects that hold up no other any more */
+	size_t n_cleared;	/* suspects that have stopped blocking others */
 
 	struct pool_wish *wishes;
 	size_t n_wishes, n_granted, cap_wishes;
@@ -251,10 +252,10 @@ struct pool_core {
 
 void pool_core_init(struct pool_core *c, const struct pool_config *config,
 		    uint64_t now_ms);
-/* The jobs that are left are the driver's again. */
+/* Ownership of the remaining jobs returns to the driver. */
 void pool_core_finish(struct pool_core *c);
 
-/* Take note of an event. It may be called while a wish is carried out. */
+/* Process an event. May be called while carrying out a wish. */
 void pool_hear(struct pool_core *c, uint64_t now_ms, struct pool_event e);
 
 /* Do what is due. All wishes must have been taken. */
@@ -263,7 +264,7 @@ void pool_step(struct pool_core *c, uint64_t now_ms, enum pool_brake brake);
 /* Take the next wish. Returns whether there was one. */
 bool pool_next_wish(struct pool_core *c, struct pool_wish *out);
 
-/* Wish for the next look in ms at the latest. */
+/* Schedule the next POOL_WISH_LOOK within ms. */
 void pool_look_in(struct pool_core *c, uint64_t ms);
 
 /* Leave the keys to other workers for some seconds. */
@@ -272,7 +273,7 @@ void pool_rest(struct pool_core *c);
 /* Return how many more keys the pool wants now. */
 size_t pool_room(const struct pool_core *c);
 
-/* Return how many keys are to be taken ahead for each slot. */
+/* Return how many keys to prefetch per slot. */
 size_t pool_depth(const struct pool_core *c);
 
 /* Return how many slots are in use. */
@@ -285,8 +286,8 @@ bool pool_would_defer(const struct pool_core *c, const struct pool_job *job);
 struct pool_job *pool_job_with(const struct pool_core *c, uint64_t token);
 struct pool_job *pool_job_adrift(const struct pool_core *c, const char *key);
 
-/* Find the job that is adrift in the life of taken, which is new; or NULL. One
- * in another life of that key has lost it. */
+/* Find the adrift job for the same key incarnation as the new job `taken`, or
+ * return NULL. An adrift job for another incarnation is marked as lost. */
 struct pool_job *pool_job_of_life(struct pool_core *c,
 				  const struct pool_job *taken);
 
@@ -296,8 +297,8 @@ bool pool_is_over(const struct pool_core *c);
 /* Return whether a daemon answers. */
 bool pool_is_served(const struct pool_core *c);
 
-/* Return whether an error is temporary: no majority, outcome unknown, disk full
- * ... */
+/* Return whether an error is temporary, such as a lost quorum, an unknown
+ * outcome or a full disk. */
 bool pool_may_pass(int rc);
 
 #endif

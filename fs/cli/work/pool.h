@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* A pool of workers: all that `ringfs work` does, for any verb. */
+/* The worker pool of `ringfs work`, which other subcommands also use. */
 #ifndef FS_CLI_WORK_POOL_H
 #define FS_CLI_WORK_POOL_H
 
@@ -9,7 +9,7 @@
 
 /* --slots NAME=a,b,b: each running command has one of the values. */
 struct pool_slots {
-	const char *option; /* as it was given; NULL: it was not */
+	const char *option; /* the option's text, or NULL */
 	char *name;
 	char **values;
 	size_t n;
@@ -35,8 +35,8 @@ struct pool {
 	uint64_t timeout_ms;
 	bool keep, once, handover, output;
 	struct pool_slots slots;
-	/* While so many keys have failed here and not succeeded since, the daemon
-	 * hands out no others; 0: no such limit. Only in a queue. */
+	/* Take no other keys while this many have failed here and not succeeded
+	 * since. 0: no limit. Applies only to queues. */
 	unsigned halt_after;
 	bool shows_progress;
 	bool shares_terminal; /* commands may write to /dev/tty */
@@ -55,14 +55,14 @@ static inline const char *pool_any_slot(const struct pool *p)
 	return p->slots.n > 0 ? p->slots.values[0] : "1";
 }
 
-/* Fill in p->slots from its option, if that was given, and set n_jobs to the
- * number of values, unless it is lower and not 0. Exits with 64 if the option
- * is wrong. */
+/* Parse p->slots.option, if set. Sets n_jobs to the number of values, unless
+ * n_jobs is already lower and nonzero. Exits with status 64 if the option is
+ * invalid. */
 void pool_parse_slots(const char *verb, struct pool *p);
 
-/* Wait until the commands of killed workers, which this user has started on this
- * machine with slots of the same name, have been stopped. Call this in the process
- * that the user has started; those that stop its commands must keep
+/* Wait until commands left by killed workers have stopped, if they belong to
+ * this user and machine and use the same slot name. Call this in the process
+ * that the user started. The processes that stop its commands must keep
  * p->slots.presence open. */
 void pool_await_slots(struct pool *p);
 

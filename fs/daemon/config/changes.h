@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Which options of the configuration file have changed since the daemon started.
- * An upgrade keeps the old ones, and must say so. The start leaves a record in
- * STATE/config: the file's path, then its entries as NAME=VALUE, one to a line.
- * Thread: any; blocks. */
+/* Detects changes to the configuration file since the daemon started. An
+ * upgrade keeps the old options, and must warn about that. At startup the
+ * daemon saves the file's path in STATE/config, followed by one NAME=VALUE line
+ * per entry. Thread: any; blocks. */
 #ifndef FS_DAEMON_CONFIG_CHANGES_H
 #define FS_DAEMON_CONFIG_CHANGES_H
 

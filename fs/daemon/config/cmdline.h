@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The options of a command line, for the daemon and for all other verbs: one
- * kind of table, from which they are parsed, converted and described. */
+/* Command-line options of the daemon and all subcommands. One table drives
+ * parsing, conversion and --help. */
 #ifndef FS_DAEMON_CONFIG_CMDLINE_H
 #define FS_DAEMON_CONFIG_CMDLINE_H
 
@@ -23,9 +23,9 @@ struct cli_option {
 	const char *name; /* without the dashes; "": it has only a letter */
 	char letter;	  /* short option; 0: none */
 	bool in_full;	  /* abbreviations are refused */
-	bool is_single;	  /* of a verb, with a text: a second one is refused */
-	bool is_data;	  /* of a verb: a second one wins, with a warning */
-	/* Its name in the help text, or "[=NAME]" if it may be left out; NULL
+	bool is_single;	  /* reject a second, different text (subcommands) */
+	bool is_data;	  /* if repeated, warn and use the last (subcommands) */
+	/* The value's name in --help; "[=NAME]" if the value is optional; NULL
 	 * for a flag. */
 	const char *value;
 	const char *help;
@@ -46,7 +46,7 @@ struct cli_option {
 	int (*set)(const struct cli_option *o, const char *value, char *why);
 
 	/* For the daemon, whose options also come from -o and from a file. */
-	const char *alias; /* there, if mount(8) takes the name for its own */
+	const char *alias; /* used if mount(8) reserves the name */
 	bool is_list;	   /* may be repeated; set() is called for each */
 	/* For a path: if a file exists at the path with this suffix, the path
 	 * is in use. */
@@ -65,8 +65,7 @@ struct cmdline {
 	int (*on_option)(void *data, const struct cli_option *o,
 			 const char *value);
 	void *data;
-	/* Says what to write instead of -x or --name, which is no option; may be
-	 * NULL. */
+	/* Suggests an alternative to an unknown -x or --name. May be NULL. */
 	const char *(*advise)(const char *option);
 };
 

@@ -13,7 +13,7 @@ struct config_entry {
 	unsigned line;
 	struct span name;
 	struct span value; /* without its comment, but with its quotes */
-	/* The value for 1.0.0, to which '#' and a lone CR were part of it. */
+	/* The value as 1.0.0 parsed it, including any '#' or lone CR. */
 	struct span literal;
 };
 

@@ -6,20 +6,20 @@
 
 #include "ring/ring.h"
 
-/* The folder in the state that has the original afterwards: a complete state,
- * which the old program can use. */
+/* The subdirectory that keeps the original state, which the old program can
+ * still use. */
 #define STATE_ORIGINAL "before-migration"
 
 struct state_migration {
 	bool was_needed;
-	bool was_resumed; /* an earlier run had converted it: no numbers */
+	bool was_resumed; /* converted by an earlier run; no counts */
 	size_t n_keys, n_members;
 	bool has_lost_members; /* their file is damaged */
 };
 
-/* Convert the state in dir, or finish a conversion that was interrupted. After
- * a failure or a crash, either the state is as it was, or no program opens it
- * until this was called again.
+/* Convert the state in dir, or resume an interrupted conversion. After a
+ * failure or crash, the state is either unchanged, or cannot be opened until
+ * this function is called again.
  *
  * 0; else errmsg is filled: as state_look(); -EEXIST: STATE_ORIGINAL is in the
  * way; -ELIBACC: liblmdb is missing. */

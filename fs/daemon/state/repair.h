@@ -9,13 +9,13 @@
 
 enum state_damage {
 	DAMAGE_NONE,
-	DAMAGE_REPAIRED, /* it waits for the start that fills it */
-	DAMAGE_COUNTERS, /* identity or boot; the log has what they said */
+	DAMAGE_REPAIRED, /* already repaired; the next start refills it */
+	DAMAGE_COUNTERS, /* identity or boot; recoverable from the log */
 	DAMAGE_COPIED,	 /* another start of this node was in the cluster */
 	DAMAGE_LEFT,
 	DAMAGE_FORKED,	 /* the log has changes that the cluster has lost */
-	DAMAGE_OUTDATED, /* the log is sound, but has lost its end */
-	DAMAGE_LOG,	 /* or the store */
+	DAMAGE_OUTDATED, /* the log is valid, but lacks its last entries */
+	DAMAGE_LOG,	 /* the log or the store */
 };
 
 struct state_exam {
@@ -23,7 +23,7 @@ struct state_exam {
 	enum state_damage damage;
 	char what[RING_ERRMSG_SIZE]; /* a sentence, unless DAMAGE_NONE */
 	struct state_peers peers;    /* the members that it has known */
-	bool is_alone;		     /* by a sound log, no other node votes */
+	bool is_alone;		     /* a valid log shows no other voter */
 	bool is_salvageable; /* the store has the damaged part of the log */
 	struct ring_bare_log bare; /* zero unless only the store is damaged */
 };
@@ -38,8 +38,8 @@ void state_exam_finish(struct state_exam *e);
  * 0, or a negative errno with errmsg. */
 int state_check_running(const char *dir, char errmsg[RING_ERRMSG_SIZE]);
 
-/* Write identity and boot anew, and keep the log, which must be sound. 0, or a
- * negative errno with errmsg. */
+/* Rewrite the identity and boot files, and keep the log, which must be valid.
+ * 0, or a negative errno with errmsg. */
 int state_mend_counters(const struct state_exam *e,
 			char errmsg[RING_ERRMSG_SIZE]);
 
@@ -49,9 +49,10 @@ int state_mend_counters(const struct state_exam *e,
 int state_set_store_aside(const struct state_exam *e, char **aside,
 			  char errmsg[RING_ERRMSG_SIZE]);
 
-/* Move log and store into a new folder DIR/damaged-N. The next start joins
- * e->peers, as the node e->state.node, after the start e->state.boot. If this is
- * interrupted, that start either refuses the state as before, or joins.
+/* Move the log and the store to a new directory DIR/damaged-N. At the next
+ * start, the node joins e->peers with the id e->state.node and a start count
+ * above e->state.boot. If this call is interrupted, the next start either
+ * rejects the state as before, or joins.
  *
  * with_values  move gossip's records, too
  * aside        gives the folder's path; free() releases it

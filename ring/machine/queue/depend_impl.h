@@ -9,26 +9,26 @@
 struct failure {
 	const char *why;
 	size_t len;
-	uint64_t cause; /* the life that why is about */
+	uint64_t cause; /* id of the key that failed */
 	enum loss loss;
 };
 
-/* The keys that wait for the same event. A round tells all of them the same news,
- * even if that is out of date meanwhile; another round follows then. */
+/* The keys that wait for the same event. A round notifies all of them of the
+ * same state. If the state changes during a round, another round follows. */
 struct waiters {
 	struct dependency *of;
 	struct heap told, untold; /* of struct waiter; the oldest key first */
-	uint8_t news, old;	  /* what the keys in each of these believe */
-	uint64_t last; /* during a round: lives up to this one are told */
+	uint8_t news, old; /* the state known to `told` and to `untold` */
+	uint64_t last;	   /* during a round: the highest id notified */
 	struct waiters *prev, *next; /* in machine.rounds, if prev is set */
 };
 
 struct dependency {
 	struct target target;
 	struct waiters waiters[N_WAITS];
-	bool is_open[N_WAITS]; /* of a barrier: as far as sweep.c has come */
-	char *why;	       /* it has failed; or NULL */
-	uint64_t cause;	       /* the life that why is about */
+	bool is_open[N_WAITS]; /* unsatisfied; for barriers, set by sweep.c */
+	char *why;	       /* failure message, or NULL */
+	uint64_t cause;	       /* id of the key that failed */
 	enum loss loss;
 	struct dependency *prev, *next; /* in machine.failed, if why is set */
 	UT_hash_handle hh;
@@ -52,7 +52,7 @@ static inline bool has_waiters(const struct dependency *d, enum wait wait)
 
 /* ---- waiters.c ---- */
 
-/* The barriers are ordered by queue and life. Count those before t. */
+/* Count the barriers before t, in the order of queue and key id. */
 size_t barrier_rank(const struct machine *k, struct target t);
 struct dependency *barrier_at(const struct machine *k, size_t i);
 
@@ -76,10 +76,11 @@ void dependencies_finish(struct machine *k);
 /* A frontier of queue may have moved. */
 void sweep_on_frontier(struct machine *k, uint32_t queue, enum wait wait,
 		       uint64_t before);
-/* Let the barriers of queue fail that include the life f->cause. */
+/* Fail the barriers of queue that include the key f->cause. */
 void sweep_on_failure(struct machine *k, uint32_t queue,
 		      const struct failure *f);
-/* Get the life from which the barriers of queue are marked as open. */
+/* Return the key id from which the barriers of queue are marked as
+ * unsatisfied. */
 uint64_t sweep_frontier(const struct machine *k, uint32_t queue,
 			enum wait wait);
 /* Get the reason of a discard that has yet to reach the barrier t, or NULL. */

@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: MIT */
-/* The rate of a queue, or of a group.
+/* The rate limit of a queue or group.
  *
- * It is kept by the generic cell rate algorithm (ITU-T I.371): each take pushes
- * busy_us, a machine time, forward by one interval. High rates get a small burst,
- * because takes happen only when an entry is applied. Their interval is longer by
- * as much, so that no period has more takes than the rate says. */
+ * It uses the generic cell rate algorithm (ITU-T I.371): each take advances
+ * busy_us, in state machine time, by one interval. High rates allow a small
+ * burst, because takes happen only when an entry is applied. The interval is
+ * lengthened to compensate, so no period exceeds the rate. */
 #ifndef RING_MACHINE_QUEUE_PACE_H
 #define RING_MACHINE_QUEUE_PACE_H
 
 #include "gossip/base/util.h"
 #include "ring/machine/machine_impl.h"
 
-#define PACE_BURST_MS 20 /* a rate makes up for commits that are so late */
+#define PACE_BURST_MS 20 /* commit delay that a burst can make up for */
 
 struct pace {
 	uint64_t interval_us, burst_us; /* 0: there is no rate */
@@ -46,7 +46,8 @@ static inline uint64_t pace_take(struct pace p, uint64_t busy_us,
 	       p.interval_us;
 }
 
-/* Get busy_us for a new rate: the next take waits no longer than that asks. */
+/* Cap busy_us after a rate change, so that the next take waits no longer than
+ * the new rate requires. */
 static inline uint64_t pace_adopt(struct pace p, uint64_t busy_us,
 				  uint64_t now_ms)
 {

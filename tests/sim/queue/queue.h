@@ -26,7 +26,7 @@
 
 /* The submissions of a job after its first one, in the order of the log. */
 struct job_again {
-	bool has_failed; /* an attempt has, while a submission was waiting */
+	bool has_failed; /* an attempt failed while a submission waited */
 	unsigned n_submitted;
 	unsigned n_started;    /* before its last attempt */
 	unsigned n_served;     /* before its last successful one */
@@ -35,28 +35,29 @@ struct job_again {
 	uint64_t
 		place; /* of one that waits for the run to end, in an ordered group */
 	bool needs_attempt, needs_command; /* with the newest note */
-	bool is_debounced;		   /* one of them has had a time */
+	bool is_debounced;		   /* a submission had a start time */
 	bool is_closed;			   /* no more are made */
 };
 
-/* A key of a queue. Its name is "j" and its number, so each has one life. */
+/* A key in a queue. Its name is "j" plus its number, and is never reused. */
 struct job {
 	uint32_t number;
 	char name[JOB_NAME_SIZE];
 
-	/* As users have asked for it. */
+	/* The state that users requested. */
 	uint32_t queue;
 	int16_t priority;
 	uint8_t group;
 	uint64_t at_us;
 	struct numbers after; /* jobs */
-	uint32_t after_queue; /* and all that it has at the submission; or 0 */
+	/* Depends on this queue's keys at submission; or 0. */
+	uint32_t after_queue;
 	bool is_endless;      /* its command never ends by itself */
 	bool is_poison;	      /* its command fails at once, on any node */
 	bool is_hog;	      /* under a pool, it takes its machine down */
 	bool is_acknowledged; /* its producer was told that it exists */
 
-	/* As the log has it. */
+	/* The state in the log. */
 	uint64_t id; /* 0: it was not made yet */
 	uint8_t state;
 	bool is_submitting, is_over;
@@ -67,8 +68,8 @@ struct job {
 	bool was_parked;
 	bool is_due;	  /* a leader's clock has reached at_us */
 	bool keeps_place; /* when it is ready the next time */
-	/* Its place in the order of readiness lies between these two. Where the
-	 * contract leaves a choice, they differ. */
+	/* Bounds on its position in the ready order. They differ where the
+	 * manual allows more than one order. */
 	uint64_t first_place, last_place;
 	unsigned long
 		ready_at; /* model_n_starts() when it got ready, or changed */
@@ -77,7 +78,7 @@ struct job {
 
 	struct job_again again;
 
-	/* As its workers have seen it. */
+	/* The state that workers observed. */
 	struct worker *worker; /* the last one that began it */
 	uint32_t last_node;
 	uint64_t token;	     /* of that worker */
@@ -103,7 +104,7 @@ size_t jobs_count(void);
 struct job *job_numbered(size_t number);
 struct job *job_named(const char *name);
 struct job *job_of(const struct ring_key *key);
-/* Get the jobs that the log has and that are not done, in no order. */
+/* Return the committed jobs that are not done, in no particular order. */
 struct job *const *jobs_unfinished(size_t *n);
 /* Make an operation on the present life of job, with all rights. */
 struct ring_op job_op(const struct job *job, enum ring_op_type type);
@@ -129,9 +130,10 @@ struct manners {
 	bool is_erratic;	/* they fail, die, postpone and stop waiting */
 	uint64_t run_us;	/* of a command that ends by itself */
 	uint64_t stop_us;	/* from SIGTERM to the end of a command */
-	uint64_t checkpoint_us; /* between two; 0: only when it stops */
+	uint64_t checkpoint_us; /* interval; 0: only when stopping */
 	unsigned attempts; /* as `work --attempts`, unless they are erratic */
-	/* At the top level, this node takes only poison, and no other takes any. */
+	/* At the top level, this node takes only is_poison jobs, and no other
+	 * node takes them. */
 	uint32_t picky_node;
 };
 
@@ -153,15 +155,15 @@ void crew_add(struct node *n, const char *queue, unsigned count);
 /* End all workers of n: as by SIGTERM, or as by SIGKILL. */
 void crew_remove(struct node *n, bool is_killed);
 void crew_crash(const struct job *job); /* its command fails now */
-/* Let each command that begins on n fail at once, or no longer. */
+/* Set whether every command started on n fails immediately. */
 void crew_set_broken(const struct node *n, bool is_broken);
 /* A command for job begins on n. Returns whether it fails at once. */
 bool crew_fails(const struct node *n, const struct job *job);
 void crew_finish(void);
 void crew_run(const struct event *e); /* EVENT_WORKER */
 void crew_on_change(struct node *n, const struct ring_change *c);
-void crew_on_upgrade(struct node *n); /* it begins */
-void crew_on_end(struct node *n);     /* of its life */
+void crew_on_upgrade(struct node *n); /* an upgrade starts */
+void crew_on_end(struct node *n);     /* the node's run ends */
 unsigned crew_n_waiting(const struct node *n, uint32_t queue);
 unsigned crew_n_running(const struct node *n, uint32_t queue);
 bool crew_have(const struct job *job);
@@ -190,7 +192,8 @@ void waiters_run(void); /* EVENT_WAITERS */
 void waiters_on_change(const struct node *n, const struct ring_change *c);
 void waiters_on_end(const struct node *n,
 		    bool is_upgraded); /* of its process */
-/* Begin no more verbs. Returns the name of one that has not ended, or NULL. */
+/* Stop starting subcommands. Returns the name of one that is still running, or
+ * NULL. */
 const char *waiters_end(void);
 void waiters_print(void);
 void waiters_finish(void);
@@ -201,7 +204,7 @@ uint32_t note_number_of(const char *note, size_t len);
 void again_act(struct node *n, const struct ring_queue *q);
 void again_on_ask(const struct node *n, struct ring_op *op); /* may change op */
 void again_on_request(const struct intent *intent);
-/* Before the model takes the change over. intent may be NULL. */
+/* Called before the model records the change. intent may be NULL. */
 void again_on_key(struct job *job, const struct ring_key *key, bool is_removed,
 		  const struct intent *intent);
 void again_on_command(struct job *job, uint32_t note); /* one begins */
