@@ -48,7 +48,7 @@ struct task {
 		uint64_t submission; /* the one that `wait` waits for; or 0 */
 	};
 	uint32_t number;     /* the first is 0 */
-	uint32_t life;	     /* its key's id folded to 32 bits; 0: not seen */
+	uint32_t life;	     /* hash of its key's incarnation; 0: not seen */
 	uint32_t span;	     /* in which that life was seen last (outcomes.h) */
 	uint8_t outcome : 4; /* enum outcome */
 	uint8_t stage : 4;   /* enum task_stage */
