@@ -1,0 +1,239 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# Ordinary tools neither destroy nor strand a job.
+
+load ../helper
+
+GROUP=23456
+
+local_setup() {
+	need fuse
+	cd "$BATS_TEST_TMPDIR" || return
+	export HOME=$BATS_TEST_TMPDIR # for the backup files of vim
+	echo right >fixed
+}
+
+local_teardown() {
+	cd /
+}
+
+start_with_queue() { # [ARG...]
+	one_node "$@"
+	Q=$M/queues/q
+	wait_for 20 mkdir "$Q"
+}
+
+park() { # KEY
+	ringfs submit -Q q --note wrong "$1"
+	mv "$Q/recover/$1" "$Q/parked/"
+}
+
+as() { # UID COMMAND...
+	setpriv --reuid "$1" --regid "$1" --groups "$GROUP" "${@:2}"
+}
+
+check_table() { # ROOT DIRECTORY...
+	need python3 rsync vim
+	python3 "$BATS_TEST_DIRNAME/table.py" "$@"
+}
+
+# Start to overwrite keys/k with cp, which reads from descriptor 5 of this shell.
+# Returns when cp has written the first line.
+begin_copy() {
+	rm -f pipe
+	mkfifo pipe
+	spawn cp --remove-destination pipe "$Q/keys/k"
+	copier=$!
+	exec 5>pipe
+	echo first >&5
+	wait_for 10 grep -qx 'wchar: 6' "/proc/$copier/io"
+}
+
+@test "each tool writes only the note, or fails harmlessly: keys/ at the top level" {
+	start_with_queue
+	check_table "$M" keys/
+}
+
+@test "each tool writes only the note, or fails harmlessly: keys/ in a queue" {
+	start_with_queue
+	check_table "$Q" keys/
+}
+
+@test "each tool writes only the note, or fails harmlessly: owned/ parked/ at the top level" {
+	start_with_queue
+	check_table "$M" owned/ parked/
+}
+
+@test "each tool writes only the note, or fails harmlessly: owned/ parked/ in a queue" {
+	start_with_queue
+	check_table "$Q" owned/ parked/
+}
+
+@test "each tool writes only the note, or fails harmlessly: recover/ release/ done/ at the top level" {
+	start_with_queue
+	check_table "$M" recover/ release/ done/
+}
+
+@test "each tool writes only the note, or fails harmlessly: recover/ release/ done/ in a queue" {
+	start_with_queue
+	check_table "$Q" recover/ release/ done/
+}
+
+@test "each tool writes only the note, or fails harmlessly: submit/ at the top level" {
+	start_with_queue
+	check_table "$M" submit/
+}
+
+@test "each tool writes only the note, or fails harmlessly: submit/ in a queue" {
+	start_with_queue
+	check_table "$Q" submit/
+}
+
+@test "a corrected job survives a restart, and runs before its dependents" {
+	start_with_queue
+	park k
+	ringfs submit -Q q --after k --note later dependent
+	mv fixed "$Q/parked/k"
+	crash_node a
+	start_node a
+	ringfs retry -Q q k
+	run -0 --separate-stderr ringfs work -Q q --once -- sh -c cat
+	output_is <<<$'right\nlater'
+}
+
+@test "a replacement that is too large or is killed leaves the old note" {
+	start_with_queue
+	park k
+	head -c 70000 /dev/zero >big
+	for tool in cp mv install; do
+		run -1 "$tool" big "$Q/parked/k"
+		[ "$(<"$Q/parked/k")" = wrong ]
+	done
+	begin_copy
+	kill -KILL "$copier"
+	exits_with 137 "$copier"
+	exec 5>&-
+	[ "$(<"$Q/parked/k")" = wrong ]
+}
+
+@test "a replacement is atomic, survives an upgrade, and spares a newer submission" {
+	start_with_queue
+	ringfs submit -Q q --note wrong k
+	begin_copy
+	ringfs upgrade
+	[ "$(<"$Q/recover/k")" = wrong ]
+	echo second >&5
+	exec 5>&-
+	exits_with 0 "$copier"
+	[ "$(<"$Q/recover/k")" = $'first\nsecond' ]
+
+	begin_copy
+	ringfs submit -Q q --again --note newer k
+	exec 5>&-
+	exits_with 1 "$copier"
+	[ "$(<"$Q/recover/k")" = newer ]
+}
+
+@test "rm, mv out of the mount, and a script named install still remove a job" {
+	need perl
+	start_with_queue
+	for key in k1 k2 k3 k4; do park "$key"; done
+	rm "$Q/parked/k1"
+	mv "$Q/parked/k2" "$Q/keys/k3" .
+	printf '#!%s\nunlink @ARGV or die' "$(command -v perl)" >install
+	chmod +x install
+	./install "$Q/parked/k4"
+	[ -z "$(ls -A "$Q/keys")" ]
+}
+
+@test "only those who may retry a parked job may correct it" {
+	need root setpriv
+	chmod a+x "$BATS_RUN_TMPDIR"
+	start_with_queue --group "$GROUP" --allow-other
+	as 12346 touch "$Q/submit/k"
+	wait_for 10 mv "$Q/recover/k" "$Q/owned/"
+	mv "$Q/owned/k" "$Q/parked/"
+	for edit in "cp fixed" "cp -f fixed" "install fixed" "sed -i s/wrong/right/"; do
+		echo wrong >"$Q/parked/k"
+		run ! as 12347 $edit "$Q/parked/k"
+		[ "$(<"$Q/parked/k")" = wrong ]
+		as 12346 $edit "$Q/parked/k"
+		[ "$(<"$Q/parked/k")" = right ]
+	done
+	# install removes the target before it finds that it cannot read the source.
+	chmod 600 fixed
+	run -1 as 12346 install fixed "$Q/parked/k"
+	[ "$(<"$Q/parked/k")" = right ]
+}
+
+@test "shutil and install can submit again, and after the job has finished" {
+	need python3
+	start_with_queue
+	python3 - "$Q" <<-'EOF'
+		import os, pathlib, shutil, sys, unittest
+		queue = sys.argv[1]
+		target, key = f"{queue}/submit/k", f"{queue}/keys/k"
+
+		shutil.copyfile("fixed", target)
+		os.unlink(key)
+		shutil.copystat("fixed", target)
+		assert not os.path.exists(target)
+
+		shutil.copyfile("fixed", target)
+		for duplicate in shutil.copy, shutil.copy2, shutil.move:
+		    unittest.TestCase().assertRaises(FileExistsError, duplicate, "fixed", target)
+
+		os.setxattr(queue, "user.ring.again", b"1")
+		for submit in shutil.copy, shutil.copyfile, shutil.copy2, shutil.move, shutil.copyfile:
+		    pathlib.Path("note").write_text(submit.__name__)
+		    submit("note", target)
+		    assert pathlib.Path(key).read_text() == submit.__name__
+		pathlib.Path(target).touch()
+		assert pathlib.Path(key).read_text() == ""
+	EOF
+	install fixed "$Q/submit/installed"
+	cmp fixed "$Q/keys/installed"
+}
+
+@test "rm -rf logs who discarded how many keys, and finishing a key logs nothing" {
+	start_with_queue
+	offer handled
+	touch "$Q/keys/claimed"
+	rm "$M/recover/handled" "$Q/owned/claimed"
+	ringfs submit top{1..10}
+	ringfs submit -Q q job{1..30}
+	run -1 rm -rf "$M"
+	grep -E "user $UID discarded 1 unfinished key: keys/top[0-9]+ \(rm, pid" "$M/status/log"
+	stop_node a
+	grep -oP 'discarded \K[0-9]+' "$(log_of a)" >counts
+	(($(paste -sd+ counts) == 40 && $(wc -l <counts) < 10))
+}
+
+@test "show and retry say how to release a key that no process holds" {
+	start_with_queue
+	touch "$Q/keys/a key"
+	run -0 flock "$Q/owned/a key" "$RINGFS_BIN" show -Q q "a key"
+	[[ $output != *hint* ]]
+	hint=$(ringfs show -Q q "a key" | sed -n 's/^hint //p')
+	[[ $hint == "no process has locked it"* ]]
+	run -1 ringfs retry -Q q "a key"
+	[[ $output == *"$hint" ]]
+
+	join_node b a
+	run -0 ringfs show -m b/mnt -Q q "a key"
+	[[ $output == *"hint it was claimed, not taken by a worker"* ]]
+
+	sh -c "${hint#*: }"
+	wait_for 10 test -e "$Q/recover/a key"
+	run -0 ringfs work -Q q --once -- "$RINGFS_BIN" show -Q q
+	[[ $output == *"state held"* && $output != *hint* ]]
+}
+
+@test "a status file of a queue gets a new modification time only when it changes" {
+	start_with_queue
+	touch -r "$Q/status/waiting" waiting
+	touch -r "$Q/status/parked" parked
+	ringfs submit -Q q k
+	[ "$Q/status/waiting" -nt waiting ]
+	[ ! "$Q/status/parked" -nt parked ]
+}
