@@ -123,3 +123,23 @@ contents() {
 	wait $batch
 	[ "$(xargs <result), $(xargs <ran)" = "1 2 3, 1 2 3" ]
 }
+
+@test "short: beside the release, edits, resubmissions and discards leave equal replicas" {
+	local q
+	cluster_of "$OLD" "$NEW"
+	export RINGFS=$BATS_TEST_TMPDIR/n2/mnt
+	q=$RINGFS/queues/q
+	insist ringfs submit -Q q --note old parked discarded
+	ringfs cancel -Q q parked
+	run ! cp <(echo new) "$q/parked/parked"
+	[ "$(<"$q/parked/parked")" = old ]
+	rm "$q/keys/discarded"
+	{ echo one && echo two; } >"$q/submit/discarded"
+	ringfs retry -Q q parked
+	run -1 ringfs work -Q q --once --attempts 1 --timeout 1ms -- sleep 300
+	ringfs claim -m "$(mnt n1)" held
+	wait_for 10 test -e "$RINGFS/keys/held"
+	ringfs finish --force held
+	wait_for 10 agree n1 n2
+	has_level n2 "$OLD_LEVEL"
+}
