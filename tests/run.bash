@@ -158,10 +158,10 @@ build() { # ARG...
 	make -s -j"$CPUS" WERROR=-Werror "$@"
 }
 
-# Full optimization would take twice as long. Without it, gcc does not see how
+# Full optimization would take three times as long. Without it, gcc does not see how
 # long a formatted number can be.
 build_with() { # SANITIZERS FOLDER ARG...
-	build CC=gcc CFLAGS='-O1 -g1 -Wno-format-truncation' SAN="$1" O="$2" "${@:3}"
+	build CC=gcc CFLAGS='-Og -g1 -Wno-format-truncation' SAN="$1" O="$2" "${@:3}"
 }
 
 # Check that install creates exactly these files, and that uninstall removes

@@ -34,8 +34,8 @@
 		fflush(stdout);                                                \
 	} while (0)
 
-/* The number of rounds for a random test that forks. With sanitizers it is a
- * sixth, because a fork then copies memory for milliseconds. */
+/* The number of rounds for a long test. With sanitizers, which make each round
+ * several times slower, it is a sixth. CI also runs all rounds without them. */
 #ifdef __SANITIZE_ADDRESS__
 #define check_times(n) (((n) + 5) / 6)
 #else

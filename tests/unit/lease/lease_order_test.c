@@ -154,7 +154,12 @@ static void play_one(const char *events)
 
 int main(int argc, char **argv)
 {
-	unsigned depth = argc > 1 ? (unsigned)atoi(argv[1]) : 5;
+#ifdef __SANITIZE_ADDRESS__
+	const unsigned default_depth = 4; /* see check_times() */
+#else
+	const unsigned default_depth = 5;
+#endif
+	unsigned depth = argc > 1 ? (unsigned)atoi(argv[1]) : default_depth;
 
 	by_relay = argc > 3;
 	if (argc > 2)

@@ -642,7 +642,7 @@ static void run(uint64_t seed)
 int main(int argc, char **argv)
 {
 	uint64_t seed = check_seed(argc, argv);
-	unsigned n = argc > 2 ? (unsigned)atoi(argv[2]) : 200;
+	unsigned n = argc > 2 ? (unsigned)atoi(argv[2]) : check_times(200);
 
 	verbose = argc > 3;
 	for (unsigned i = 0; i < n; i++)

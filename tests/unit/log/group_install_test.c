@@ -465,7 +465,7 @@ static void close_while_receiving(uint64_t seed)
 
 static void body(uint64_t seed)
 {
-	for (unsigned i = 0; i < 20; i++)
+	for (unsigned i = 0; i < check_times(20); i++)
 		catch_up_under_load(seed + i);
 	ok("a node needs one copy to catch up, while others write");
 	install_slowly(seed);

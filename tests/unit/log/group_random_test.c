@@ -227,7 +227,7 @@ static void one_round(uint64_t seed)
 	rig_end();
 }
 
-static unsigned n_rounds = 6;
+static unsigned n_rounds = check_times(6);
 
 static void body(uint64_t seed)
 {

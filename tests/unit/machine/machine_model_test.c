@@ -445,7 +445,8 @@ static void run(enum ring_claims mode, size_t n_ops)
 
 int main(int argc, char **argv)
 {
-	size_t n_ops = argc > 2 ? strtoull(argv[2], NULL, 0) : 1000000;
+	size_t n_ops =
+		argc > 2 ? strtoull(argv[2], NULL, 0) : check_times(1000000);
 
 	seed = check_seed(argc, argv);
 	run(RING_CLAIMS_OWNER, n_ops / 2);

@@ -817,7 +817,7 @@ int main(int argc, char **argv)
 	test_lives();
 	begin();
 	make("r");
-	for (int i = 0; i < 20000; i++)
+	for (int i = 0; i < check_times(20000); i++)
 		random_step();
 	end("a replica that is loaded after each random entry stays equal");
 	return 0;

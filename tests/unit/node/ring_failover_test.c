@@ -231,7 +231,8 @@ static void test_setups(void)
 	op_timeout_ms = 5000;
 	for (size_t i = 0; i < sizeof(setups) / sizeof(setups[0]); i++) {
 		setup = &setups[i];
-		run_setup(rounds != NULL ? strtoul(rounds, NULL, 10) : 2);
+		run_setup(rounds != NULL ? strtoul(rounds, NULL, 10)
+					 : check_times(2));
 	}
 }
 
