@@ -54,6 +54,26 @@ start() { # COMMAND...
 	[ "$(grep -cx 'note of k' notes)" = 2 ]
 }
 
+# Stop the process group while its inotifywait has a watch.
+stop_watching() { # PROCESS_GROUP
+	kill -STOP -- "-$1" || return
+	is_watching "$1" || { kill -CONT -- "-$1" && false; }
+}
+
+@test "recover.sh finds a key whose event was lost in a queue overflow" {
+	one_node
+	start "$ROOT/man/examples/recover.sh" "$M" sh -c 'cat >>notes'
+	wait_for 10 stop_watching "${WORKERS[0]}"
+	seq -f 'filler-%.0f' "$(</proc/sys/fs/inotify/max_queued_events)" >fillers
+	ringfs submit - <fillers
+	wait_for 60 has_announced "$M"
+	offer k
+	ringfs finish - <fillers
+	kill -CONT -- "-${WORKERS[0]}"
+	wait_for 20 hides a keys k
+	[ "$(<notes)" = 'note of k' ]
+}
+
 @test "the shell loop of 1.2.0 exits when its daemon is gone" {
 	one_node
 	ln -s /bin/true bin/work
