@@ -32,16 +32,27 @@ has_key() {
 	output_is <<<"$IN_TMP/mnt"
 	[[ $stderr == *'may delete'* && $stderr != *gone* ]]
 	run -1 ann_on 1 flock -n "$IN_TMP" true
+	ann_on 1 ringfs submit k
 	ann_on 1 rm -r "$IN_TMP/state"
-	run -0 ann_on 1 ringfs up
-	[[ $output == *'the state of this running node is gone'* ]]
-	ann_on 1 ringfs umount "$IN_TMP/mnt"
+	for verb in up down; do
+		run -1 as_ann ringfs $verb n1
+		[[ $output == *'the state of this running node is gone'* ]]
+	done
+	run -78 ann_on 1 ringfs repair
+	[[ $output == *"$IN_TMP/state"* ]]
+	run -0 --separate-stderr ann_on 1 ringfs up
+	ann_on 1 sh -c "${stderr#*otherwise run: }"
+	has_key
+
+	ann_on 1 ringfs down
 	ann_on 1 rm -r "$IN_TMP"
 	ann_on 1 ringfs down
 	run -0 ann_on 1 ringfs up
 	[[ $output == *"the state in $IN_TMP is gone"* ]]
 
-	ann_on 1 ringfs down --remove
+	ann_on 1 rm -r "$IN_TMP/state"
+	run -1 ann_on 1 ringfs down --remove
+	ann_on 1 ringfs down --remove --force
 	run -0 ann_on 1 ringfs up
 	[[ $output != *gone* ]]
 }

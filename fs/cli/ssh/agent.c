@@ -176,13 +176,17 @@ static void take_job(struct agent *a, struct bytes_in rest)
 	bool is_batch = a->job.goal == GOAL_BATCH;
 	struct text said = {0};
 	const char *flaw = NULL;
+	char *advice = NULL;
 
 	a->has_job = true;
 	bytes_copy(&rest, login, least(bytes_left(&rest), sizeof(login) - 1));
 	find_nodes(a, login);
-	if (a->job.goal == GOAL_UP)
-		send_warnings(a);
-	if (is_batch || a->job.goal == GOAL_UP) {
+	if ((a->job.goal == GOAL_UP || a->job.goal == GOAL_STOP) &&
+	    instance_is_orphan(a->own_dir)) {
+		flaw = advice = standing_orphan_advice(a->own_dir);
+	} else if (is_batch || a->job.goal == GOAL_UP) {
+		if (!is_batch)
+			send_warnings(a);
 		keeper_sweep(a->place);
 		flaw = instance_prepare(a->own_dir, is_batch,
 					place_holder(a->place, "keeper"));
@@ -193,6 +197,7 @@ static void take_job(struct agent *a, struct bytes_in rest)
 	}
 	snprintf(a->report.flaw, WHY_SIZE, "%s", flaw != NULL ? flaw : "");
 	text_finish(&said);
+	free(advice);
 	identify(a);
 	net_addresses(&a->report.addresses);
 	report(a);
@@ -399,7 +404,8 @@ static void tidy_up(struct agent *a)
 	if (place_holder_of(a->callers) != 0 || place_has(a->place, "guest"))
 		return;
 	if (place_has(a->own_dir, "state/started") ||
-	    (is_up && instance_has_served(a->own_dir)))
+	    (is_up && (instance_has_served(a->own_dir) ||
+		       instance_is_orphan(a->own_dir))))
 		return;
 	/* The next caller may just be coming. That of a batch tries again. */
 	if (!is_up || flock(a->entered, LOCK_EX | LOCK_NB) == 0 ||
@@ -417,7 +423,9 @@ static void end(struct agent *a, enum ending how)
 	a->reader = 0;
 	if (how == END_PAUSE)
 		keeper_pause(a->place);
-	if (how == END_STOP && !instance_stop(a->own_dir))
+	/* An orphan may have the last copy of its keys in memory. */
+	if (how == END_STOP && !instance_is_orphan(a->own_dir) &&
+	    !instance_stop(a->own_dir))
 		why = "its daemon does not end";
 	if (how == END_REMOVE && place_holder_of(a->callers) != 0)
 		place_write(a->place, "over", "", 0);

@@ -72,6 +72,20 @@ static void read_options(const char *dir, struct options *o)
 	snprintf(o->name, sizeof(o->name), "%s", at + strspn(at, " "));
 }
 
+static json_t *read_status(const char *dir)
+{
+	struct cli_mount m = {
+		.fd = open(place_path(dir, "mnt"), O_PATH | O_CLOEXEC)};
+	json_t *document = NULL;
+
+	if (m.fd < 0)
+		return NULL;
+	int rc = nodes_read(&m, LOOK_MS, &document);
+
+	close(m.fd);
+	return rc == 0 ? document : NULL;
+}
+
 pid_t instance_pid(const char *dir)
 {
 	int fd = open(place_path(dir, "state/lock"), O_RDONLY | O_CLOEXEC);
@@ -140,17 +154,16 @@ static void read_ring(const char *dir, char ring[ID_SIZE])
 
 static json_t *ask_daemon(const char *dir)
 {
-	struct cli_mount m = {.fd = -1};
-	json_t *document = NULL;
+	return instance_pid(dir) != 0 ? read_status(dir) : NULL;
+}
 
-	if (instance_pid(dir) != 0)
-		m.fd = open(place_path(dir, "mnt"), O_PATH | O_CLOEXEC);
-	if (m.fd < 0)
-		return NULL;
-	int rc = nodes_read(&m, LOOK_MS, &document);
+bool instance_is_orphan(const char *dir)
+{
+	json_t *status = place_has(dir, "state/lock") ? NULL : read_status(dir);
+	const bool is_orphan = status != NULL;
 
-	close(m.fd);
-	return rc == 0 ? document : NULL;
+	json_decref(status);
+	return is_orphan;
 }
 
 static void take_members(const json_t *document, struct node_facts *f)
@@ -196,7 +209,8 @@ void instance_look(const char *dir, struct node_facts *out, json_t **document)
 	if (c.in.bad)
 		*out = (struct node_facts){.n_unfinished = COUNT_UNKNOWN};
 	read_ring(dir, out->ring);
-	out->has_state = out->ring[0] != '\0' || instance_has_served(dir);
+	out->has_state = out->ring[0] != '\0' || instance_has_served(dir) ||
+			 instance_is_orphan(dir);
 	read_string(dir, "state/key", out->key, sizeof(out->key));
 	read_options(dir, &o);
 	memcpy(out->name, o.name, sizeof(o.name));
@@ -429,6 +443,16 @@ static bool is_gone(const char *dir, const char *mountpoint)
 	       (mountpoint == NULL || mounts_ring_at(mountpoint) < 0);
 }
 
+static void unmount(const char *dir)
+{
+	struct text said = {0};
+
+	place_run((const char *[]){"ringfs", "umount", place_path(dir, "mnt"),
+				   NULL},
+		  &said);
+	text_finish(&said);
+}
+
 bool instance_stop(const char *dir)
 {
 	struct node_facts facts;
@@ -441,6 +465,8 @@ bool instance_stop(const char *dir)
 
 	if (pid > 0)
 		kill(pid, SIGTERM);
+	else if (instance_is_orphan(dir))
+		unmount(dir);
 	for (int ms = 0; ms < STOP_MS + LOOK_MS && !is_gone(dir, mountpoint);
 	     ms += STEP_MS) {
 		if (ms == STOP_MS && pid > 0 && instance_pid(dir) == pid)

@@ -23,6 +23,9 @@ pid_t instance_pid(const char *dir);
 /* Return whether the node's identity or a part of its log exists. */
 bool instance_has_data(const char *dir);
 
+/* Return whether a daemon runs although its state was deleted. */
+bool instance_is_orphan(const char *dir);
+
 /* Start removing a state directory. If the removal is interrupted after this
  * call, the remaining files are treated as leftovers. */
 void instance_disown(const char *dir);

@@ -211,9 +211,10 @@ char *standing_state(void)
 			*c = '_';
 	char *place = xasprintf("/var/tmp/ringfs-%u-%s-up", geteuid(), host);
 	char *dir = standing_dir(place, place, ":");
-	char *state = dir != NULL && has_own_node(dir)
-			      ? xasprintf("%s/state", dir)
-			      : NULL;
+	char *state =
+		dir != NULL && (has_own_node(dir) || place_has(dir, "options"))
+			? xasprintf("%s/state", dir)
+			: NULL;
 
 	free(dir);
 	free(place);
@@ -248,6 +249,23 @@ static void warn_of_unused(const char *place, struct text *out)
 	}
 	globfree(&dirs);
 	free(link);
+}
+
+char *standing_orphan_advice(const char *dir)
+{
+	struct text out = {0};
+
+	text_puts(&out, "the state of this running node is gone; if its keys "
+			"are on other nodes or not needed, run 'ringfs down "
+			"--remove --force' on that host; otherwise run: d=");
+	quote_for_shell(&out, dir);
+	text_puts(&out, " && ringfs backup --stale -m \"$d/mnt\" FILE"
+			" && ringfs umount \"$d/mnt\""
+			" && ringfs mount --restore FILE --state \"$d/state\""
+			" --bind 127.0.0.1:0 \"$d/mnt\""
+			" && ringfs umount \"$d/mnt\" && ringfs up :");
+	text_add(&out, "", 1);
+	return out.base;
 }
 
 static bool is_temporary(const char *dir)

@@ -35,4 +35,7 @@ void standing_forget(const char *dir);
 /* Remove the directories that `up` makes in the home, as far as they are empty. */
 void standing_remove_empty(void);
 
+/* Return what to do if instance_is_orphan(). free() releases it. */
+char *standing_orphan_advice(const char *dir);
+
 #endif

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /* up and down: a ring that stays, on this machine or on those that ssh reaches. */
 #include <fnmatch.h>
+#include <libgen.h>
 #include <sysexits.h>
 
 #include "fs/cli/ssh/fleet.h"
 #include "fs/cli/ssh/instance.h"
+#include "fs/cli/ssh/standing.h"
 #include "fs/cli/verb.h"
 
 static struct logins logins;
@@ -84,14 +86,14 @@ static int print_mounted(struct cli *c)
 
 	if (status != EX_OK)
 		return status;
-	char *dir = xasprintf("%s/..", c->m.dir);
+	char *dir = xstrdup(c->m.dir);
 
-	if (is_own_mount(c->m.dir) && !instance_has_data(dir))
-		cli_say(c->verb,
-			"warning: the state of this running node is gone; save "
-			"its keys with 'ringfs backup --stale FILE', then stop "
-			"it with 'ringfs umount %s'",
-			c->m.dir);
+	if (is_own_mount(dir) && instance_is_orphan(dirname(dir))) {
+		char *advice = standing_orphan_advice(dir);
+
+		cli_say(c->verb, "warning: %s", advice);
+		free(advice);
+	}
 	free(dir);
 	puts(c->m.dir);
 	return EX_OK;
