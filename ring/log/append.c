@@ -67,11 +67,7 @@ static void append_done(struct disk_job *job)
 		g->appends_tail = &g->appends;
 	if ((job->rc == -ENOENT || job->rc == GROUP_STORE_REMOVED) &&
 	    !g->closing)
-		group_fail(g,
-			   "the %s was removed (unless other nodes have "
-			   "the keys, save them first with 'ringfs backup "
-			   "--stale FILE')",
-			   job->rc == -ENOENT ? "log" : "store");
+		group_fail_removed(g, job->rc == -ENOENT ? "log" : "store");
 	else if (job->rc != 0 && !g->closing)
 		group_fail(g, "the log cannot be written: %s",
 			   strerror(-job->rc));

@@ -32,6 +32,27 @@ __attribute__((format(printf, 2, 3))) void group_fail(struct group *g,
 		  g->errmsg);
 }
 
+/* SQLite keeps writing to a file that was deleted, but no start would find it. */
+bool group_has_lost_store(struct group *g)
+{
+	if (pthread_mutex_trylock(&g->store_files_lock) != 0)
+		return false;
+	const unsigned files = store_files(g->dir);
+	const bool has_lost = (g->store_files & ~files) != 0;
+
+	g->store_files |= files;
+	pthread_mutex_unlock(&g->store_files_lock);
+	return has_lost;
+}
+
+void group_fail_removed(struct group *g, const char *what)
+{
+	group_fail(g,
+		   "the %s was removed (unless other nodes have the keys, save "
+		   "them first with 'ringfs backup --stale FILE')",
+		   what);
+}
+
 void group_set_time(struct group *g, uint64_t now_ms)
 {
 	if (now_ms > g->now_ms)

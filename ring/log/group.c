@@ -63,8 +63,14 @@ static void look_at_disk(struct group *g)
 		return;
 	g->look_at_ms = g->now_ms + LOOK_MS;
 	g->look_at_bytes = g->bytes_appended + LOOK_BYTES;
-	if (statvfs(g->dir, &fs) != 0)
+	/* Each flush checks for deleted files, but an idle node does not flush. */
+	if (statvfs(g->dir, &fs) != 0) {
+		if (errno == ENOENT)
+			group_fail_removed(g, "log");
 		return;
+	}
+	if (group_has_lost_store(g))
+		group_fail_removed(g, "store");
 	uint64_t bytes = (uint64_t)fs.f_bavail * fs.f_frsize;
 	g->free_bytes = bytes > RESERVE_BYTES ? bytes - RESERVE_BYTES : 0;
 	g->io.capacity = g->free_bytes > 0 ? UINT16_MAX : 0;

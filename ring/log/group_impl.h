@@ -284,6 +284,10 @@ __attribute__((format(printf, 3, 4))) void group_say(struct group *g, int level,
 /* Make the server mute until the process restarts (rule 14). */
 __attribute__((format(printf, 2, 3))) void group_fail(struct group *g,
 						      const char *format, ...);
+/* Fail because somebody has deleted what, the "log" or the "store". */
+void group_fail_removed(struct group *g, const char *what);
+/* Return whether a file of the store was deleted. Thread: any. */
+bool group_has_lost_store(struct group *g);
 /* Set the time, unless that is earlier than before. */
 void group_set_time(struct group *g, uint64_t now_ms);
 

@@ -191,19 +191,6 @@ static int peek_log(const struct group *g,
 	return 0;
 }
 
-/* SQLite keeps writing to a file that was deleted, but no start would find it. */
-static bool has_lost_store(struct group *g)
-{
-	if (pthread_mutex_trylock(&g->store_files_lock) != 0)
-		return false;
-	const unsigned files = store_files(g->dir);
-	const bool has_lost = (g->store_files & ~files) != 0;
-
-	g->store_files |= files;
-	pthread_mutex_unlock(&g->store_files_lock);
-	return has_lost;
-}
-
 static int flush_log(void *data)
 {
 	struct group *g = data;
@@ -215,7 +202,7 @@ static int flush_log(void *data)
 
 	if (rc == 0 && wal_has_lost_segment(g->wal))
 		rc = -ENOENT;
-	return rc == 0 && has_lost_store(g) ? GROUP_STORE_REMOVED : rc;
+	return rc == 0 && group_has_lost_store(g) ? GROUP_STORE_REMOVED : rc;
 }
 
 static void start_workers(struct group *g)
