@@ -98,6 +98,10 @@ struct wal_cover {
 int wal_salvage(const struct wal_config *config, const struct wal_cover *cover,
 		bool is_dry_run);
 
+/* Correct a log that is not open, and in which exactly one byte is wrong. The
+ * checksum identifies that byte. 0; -EUCLEAN: that is not the case; -EIO ... */
+int wal_correct(const struct wal_config *config, bool is_dry_run);
+
 /* Read whose log is in dir, from any segment with a sound header. False: there
  * is none. */
 bool wal_owner(const char *dir, struct gossip_id *cluster,

@@ -320,3 +320,47 @@ struct bytes_in wal_records(uint8_t *segment, size_t offset,
 	whiten(at, n, server, b->seq);
 	return bytes_in_of(at, n);
 }
+
+/* ---- Correcting one byte ---- */
+
+/* The search takes quadratic time. At this length it tries 2^21 candidates, so a wrong
+ * one matches a 56-bit seal with a probability of 2^-35. */
+#define CORRECT_MAX 8192
+
+static uint8_t *correct(uint8_t *at, size_t n,
+			bool (*is_sound)(const uint8_t *at, size_t n))
+{
+	for (size_t i = 0; i < n; i++) {
+		const uint8_t was = at[i];
+
+		while (++at[i] != was)
+			if (is_sound(at, n))
+				return &at[i];
+	}
+	return NULL;
+}
+
+static bool ends_with_hash(const uint8_t *at, size_t n)
+{
+	return get_at(at + n - 8, 8) == XXH3_64bits(at, n - 8);
+}
+
+static bool ends_with_seal(const uint8_t *at, size_t n)
+{
+	return get_at(at + n - SEAL, SEAL) == seal(at, n - SEAL);
+}
+
+uint8_t *wal_correct_head(uint8_t block[WAL_BLOCK])
+{
+	return correct(block, WAL_BLOCK, ends_with_hash);
+}
+
+uint8_t *wal_correct_batch(uint8_t *segment, size_t bytes, size_t offset)
+{
+	uint8_t *at = segment + offset;
+	const size_t n = head_is_sound(at) ? get_at(at + 4, 4) : WAL_BATCH;
+
+	if (n < WAL_BATCH || n > CORRECT_MAX || n > bytes - offset)
+		return NULL;
+	return correct(at, n, ends_with_seal);
+}

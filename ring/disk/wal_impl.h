@@ -76,6 +76,10 @@ enum wal_look wal_look_at(const uint8_t *segment, size_t bytes, size_t offset,
 /* Find the first sound batch behind *offset, and move *offset there. */
 bool wal_find_batch(const uint8_t *segment, size_t bytes, size_t *offset,
 		    struct wal_batch *b);
+/* Change the one byte that makes a segment's header, or the batch at offset, match
+ * its checksum. Returns that byte; NULL if there is none, or the batch is too long. */
+uint8_t *wal_correct_head(uint8_t block[WAL_BLOCK]);
+uint8_t *wal_correct_batch(uint8_t *segment, size_t bytes, size_t offset);
 /* Does any batch header from offset on prove that batch seq had been
  * flushed? */
 bool wal_was_flushed(const uint8_t *segment, size_t bytes, size_t offset,
@@ -138,6 +142,12 @@ struct wal {
 	atomic_size_t left;	/* room for appends in now: see wal_moved() */
 };
 
+struct wal_correction {
+	uint64_t segment; /* its number; 0: none was made */
+	size_t offset;
+	uint8_t byte;
+};
+
 struct wal_opening {
 	struct wal *w;
 	const struct wal_config *config;
@@ -151,6 +161,8 @@ struct wal_opening {
 	bool first_seen; /* found->first is known */
 	bool is_check;	 /* nothing may be written */
 
+	struct wal_correction *correction; /* only for wal_correct() */
+
 	/* Only for wal_salvage(), which reads past damage. */
 	const struct wal_cover *cover;
 	bool has_skipped;
@@ -160,6 +172,8 @@ struct wal_opening {
 
 /* wal_salvage.c: replace the log by the entries in o->found. */
 int wal_rewrite(const struct wal_opening *o);
+/* wal_salvage.c: write the corrected byte, durably. */
+int wal_write_correction(int dirfd, const struct wal_correction *c);
 
 /* wal.c: the offset or the segment has changed. */
 void wal_moved(struct wal *w);

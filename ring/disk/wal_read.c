@@ -122,6 +122,21 @@ static int check_sequence(const struct wal_opening *o)
 
 /* ---- One segment ---- */
 
+static bool may_correct(const struct wal_opening *o)
+{
+	return o->correction != NULL && o->correction->segment == 0;
+}
+
+/* Record the byte of the segment at start that was corrected. False if it is NULL. */
+static bool note_correction(struct wal_opening *o, const uint8_t *start,
+			    const uint8_t *byte)
+{
+	if (byte != NULL)
+		*o->correction = (struct wal_correction){
+			o->number[o->at], (size_t)(byte - start), *byte};
+	return byte != NULL;
+}
+
 static int check_head(struct wal_opening *o, const struct image *m)
 {
 	const struct wal *w = o->w;
@@ -162,6 +177,9 @@ static int read_head(struct wal_opening *o, int fd, struct image *m)
 	if (rc != 0)
 		return failed_file(o, "cannot be read", rc);
 	rc = wal_head_decode(&m->head, block);
+	if (rc != 0 && may_correct(o) &&
+	    note_correction(o, block, wal_correct_head(block)))
+		rc = wal_head_decode(&m->head, block);
 	if (rc == -EPROTONOSUPPORT)
 		return wal_fail(
 			o, rc,
@@ -354,6 +372,10 @@ static int scan_segment(struct wal_opening *o, struct image *m)
 	while (!m->closed && m->end < m->bytes) {
 		enum wal_look look = wal_look_at(m->at, m->bytes, m->end, &b);
 
+		if (look != WAL_LOOK_BATCH && may_correct(o) &&
+		    note_correction(o, m->at,
+				    wal_correct_batch(m->at, m->bytes, m->end)))
+			continue;
 		if (look == WAL_LOOK_DAMAGED)
 			return damaged(o, m->end, "a batch fails its checksum");
 		if (look != WAL_LOOK_BATCH)
@@ -659,6 +681,13 @@ static struct wal *make_wal(const struct wal_config *config)
 	return w;
 }
 
+static void finish_check(struct wal_opening *o)
+{
+	free(o->number);
+	wal_close(o->w);
+	wal_found_finish(o->found);
+}
+
 /* seq gives the batch at which the reading has ended. */
 static int check_once(const struct wal_config *config, uint64_t *seq,
 		      char *errmsg)
@@ -674,9 +703,7 @@ static int check_once(const struct wal_config *config, uint64_t *seq,
 	int rc = open_log(&o, config, false);
 
 	*seq = o.w->seq;
-	free(o.number);
-	wal_close(o.w);
-	wal_found_finish(&found);
+	finish_check(&o);
 	return rc;
 }
 
@@ -732,9 +759,28 @@ int wal_salvage(const struct wal_config *config, const struct wal_cover *cover,
 		restore_vote(o.w, &found);
 		rc = wal_rewrite(&o);
 	}
-	free(o.number);
-	wal_close(o.w);
-	wal_found_finish(&found);
+	finish_check(&o);
+	return rc;
+}
+
+int wal_correct(const struct wal_config *config, bool is_dry_run)
+{
+	char errmsg[RING_ERRMSG_SIZE];
+	struct wal_correction correction = {0};
+	struct wal_found found = {0};
+	struct wal_opening o = {.w = make_wal(config),
+				.config = config,
+				.errmsg = errmsg,
+				.found = &found,
+				.is_check = true,
+				.correction = &correction};
+	int rc = open_log(&o, config, false);
+
+	if (rc != 0 || correction.segment == 0)
+		rc = -EUCLEAN;
+	else if (!is_dry_run)
+		rc = wal_write_correction(o.w->dirfd, &correction);
+	finish_check(&o);
 	return rc;
 }
 

@@ -79,3 +79,20 @@ int wal_rewrite(const struct wal_opening *o)
 	close(to);
 	return rc;
 }
+
+int wal_write_correction(int dirfd, const struct wal_correction *c)
+{
+	char name[WAL_NAME_SIZE];
+
+	wal_file_name(name, c->segment);
+	int fd = openat(dirfd, name, O_WRONLY | O_CLOEXEC);
+
+	if (fd < 0)
+		return -errno;
+	int rc = wal_file_write(fd, &c->byte, 1, c->offset);
+
+	if (rc == 0)
+		rc = wal_file_flush(fd);
+	close(fd);
+	return rc;
+}

@@ -181,6 +181,17 @@ int ring_salvage_log(const char *dir, const struct gossip_id *cluster,
 	return group_salvage(&config, is_dry_run);
 }
 
+int ring_correct_log(const char *dir, const struct gossip_id *cluster,
+		     const struct gossip_id *id, bool is_dry_run)
+{
+	const struct wal_config config = {.dir = dir,
+					  .cluster = *cluster,
+					  .node = *id,
+					  .has_witness = true};
+
+	return wal_correct(&config, is_dry_run);
+}
+
 int ring_check_open_log(const char *dir, const struct gossip_id *cluster,
 			const struct gossip_id *id,
 			char errmsg[RING_ERRMSG_SIZE])

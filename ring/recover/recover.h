@@ -80,4 +80,8 @@ int ring_remove_log(const char *dir);
 int ring_salvage_log(const char *dir, const struct gossip_id *cluster,
 		     const struct gossip_id *id, bool is_dry_run);
 
+/* Correct a log in which exactly one byte is wrong. Results as above. */
+int ring_correct_log(const char *dir, const struct gossip_id *cluster,
+		     const struct gossip_id *id, bool is_dry_run);
+
 #endif

@@ -145,6 +145,7 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	[[ $output == *'is in use'* ]]
 	stop_node a
 	flip "$(segment a)" 4200
+	flip "$(segment a)" 4201
 	run -78 ringfs mount -f --state "$(state_dir a)" --bind 127.0.0.1:0 "$M"
 	command=$(advice)
 	run -1 eval "ringfs $command"
@@ -341,7 +342,7 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	rm -r "$(state_dir a)"
 	run ! ringfs submit late
 	run ! ringfs status --check
-	[[ $output == *'the log was removed'*'ringfs backup --stale FILE'* ]]
+	[[ $output == *' was removed'*'ringfs backup --stale FILE'* ]]
 	ringfs backup --stale "$BATS_TEST_TMPDIR/backup"
 	crash_node a
 	one_node --restore "$BATS_TEST_TMPDIR/backup"
@@ -353,6 +354,7 @@ put_back() { # FOLDER FILE...: into n3's state, in place
 	one_node
 	ringfs submit precious
 	flip "$(segment a)" 4200
+	flip "$(segment a)" 4201
 	run ! ringfs upgrade
 	[[ $output == *damaged*"'ringfs backup FILE', stop the node, and run: ringfs repair --state $(state_dir a)" ]]
 	command=$(advice)

@@ -63,6 +63,7 @@ has_all_keys() {
 
 @test "a damaged log is left alone if the store is damaged, too" {
 	damage_covered_entry
+	flip "$(segment a)" 4201
 	: >a/state/store/keys.db
 	run -78 ringfs mount -f --state a/state --insecure --bind 127.0.0.1:0 "$M"
 	run -1 ringfs repair --state a/state
@@ -84,6 +85,31 @@ has_all_keys() {
 	done
 	one_node --restore keys.db.backup
 	[ -e "$M/keys/precious" ]
+}
+
+is_critical() {
+	ringfs status --check | grep 'CRITICAL.*was removed'
+}
+
+@test "an idle node notices that its state was deleted" {
+	one_node
+	rm -r a/state
+	wait_for 10 is_critical
+	crash_node a
+}
+
+@test "repair corrects one wrong byte in a log that the store does not cover" {
+	local offset
+	one_node
+	ringfs submit precious
+	for offset in 3 4200; do
+		crash_node a
+		flip "$(segment a)" $offset
+		run -0 ringfs repair --state a/state
+		[[ $output == *'one byte is wrong'*repaired* ]]
+		one_node
+		[ -e "$M/keys/precious" ]
+	done
 }
 
 @test "the state directory is locked against cleaners, also after an upgrade" {

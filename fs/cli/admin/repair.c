@@ -3,6 +3,7 @@
  *
  *   lock the state -> check its files -> say what is damaged
  *      log entries that the store has -> drop them, and check again
+ *      one byte of the log of a single node -> correct it, and check again
  *      only identity or boot -> write them anew from the log (0)
  *      no other member is known -> not safe
  *      ask the members
@@ -456,8 +457,23 @@ static int repair(const struct cli *c, const struct options *o,
 	return repair_from_members(c, o, e);
 }
 
-/* Drop the part of the log that the store has. Takes e. Other files may be damaged
- * as well, so the state is then examined again. */
+static int fix_log(const struct state_exam *e)
+{
+	const struct state *s = &e->state;
+
+	puts(e->is_correctable ? "safe: yes: one byte is wrong, and the "
+				 "checksum identifies it"
+			       : "safe: yes: the store has all entries in the "
+				 "damaged part of the log");
+	if (is_dry_run)
+		return 0;
+	if (e->is_correctable)
+		return ring_correct_log(s->dir, &s->cluster, &s->node, false);
+	return ring_salvage_log(s->dir, &s->cluster, &s->node, false);
+}
+
+/* Repair the log without another node. Takes e. Other files may be damaged as well,
+ * so the state is then examined again. */
 static int salvage(const struct cli *c, const struct options *o,
 		   struct state_exam *e)
 {
@@ -466,11 +482,7 @@ static int salvage(const struct cli *c, const struct options *o,
 
 	show("state", o->state);
 	show("damage", e->what);
-	puts("safe: yes: the store has all entries in the damaged part of the "
-	     "log");
-	int rc = is_dry_run ? 0
-			    : ring_salvage_log(o->state, &e->state.cluster,
-					       &e->state.node, false);
+	int rc = fix_log(e);
 
 	state_exam_finish(e);
 	if (is_dry_run)
@@ -505,7 +517,7 @@ static int run(struct cli *c)
 
 	if (rc != 0) {
 		status = failed(c, rc, errmsg);
-	} else if (exam.is_salvageable && !is_forced) {
+	} else if ((exam.is_salvageable || exam.is_correctable) && !is_forced) {
 		status = salvage(c, &o, &exam);
 	} else {
 		status = repair(c, &o, &exam);

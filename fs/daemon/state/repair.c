@@ -76,6 +76,9 @@ static int examine_log(const struct opening *o, struct state_exam *e)
 	if (rc != 0) {
 		e->is_salvageable = ring_salvage_log(o->dir, &s->cluster,
 						     &s->node, true) == 0;
+		e->is_correctable = !e->is_salvageable && e->peers.n == 0 &&
+				    ring_correct_log(o->dir, &s->cluster,
+						     &s->node, true) == 0;
 		if (e->damage == DAMAGE_NONE)
 			ring_find_bare_log(o->dir, &s->cluster, &s->node,
 					   &e->bare);

@@ -25,6 +25,7 @@ struct state_exam {
 	struct state_peers peers;    /* the members that it has known */
 	bool is_alone;		     /* a valid log shows no other voter */
 	bool is_salvageable; /* the store has the damaged part of the log */
+	bool is_correctable; /* one byte of the only copy of the log is wrong */
 	struct ring_bare_log bare; /* zero unless only the store is damaged */
 };
 

@@ -816,6 +816,27 @@ static void test_salvage(void)
 	ok("an interrupted salvage is completed by the next one");
 }
 
+static void test_correct(void)
+{
+	static struct model m;
+	const struct wal_config c = config();
+
+	write_for_salvage(&m);
+	check_int(wal_correct(&c, false), -EUCLEAN);
+	for (uint64_t i = 1; i <= N_SALVAGE; i++) {
+		flip_in_entry(i);
+		check_int(wal_correct(&c, true), 0);
+		check_int(try_open(NULL), -EUCLEAN);
+		check_int(wal_correct(&c, false), 0);
+		check_int(try_open(&m), 0);
+	}
+	flip_in_entry(3);
+	flip_in_entry(4);
+	check_int(wal_correct(&c, false), -EUCLEAN);
+	end(&m);
+	ok("one wrong byte is corrected, and two are not");
+}
+
 static void body(uint64_t given)
 {
 	seed = given;
@@ -829,6 +850,7 @@ static void body(uint64_t given)
 	test_wrong_files();
 	test_identity();
 	test_salvage();
+	test_correct();
 	bench();
 }
 
