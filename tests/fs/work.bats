@@ -669,14 +669,18 @@ family_is_gone() { # other tests have a key k, too
 	submit k
 	work -- sh -c "$WAIT" work
 	wait_for 10 ran 1
-	kill -STOP "$(inner)" # so that it is late
-	stopped=$(inner)
+	# The worker is late, and the watchdog must not stop the command for it.
+	frozen=("$WORKER" "$(keeper)" "$(inner)")
+	for pid in "${frozen[@]}"; do
+		kill -STOP "$pid"
+		wait_for 10 grep -q '^State:.T' "/proc/$pid/status"
+	done
 	crash_node a
 	start_node a --restart-grace 20000
 	wait_for 10 test -e "$M/recover/k"
 	run -0 ringfs work --once -- sh -c "$NOTE" work
 	[ -e "$M/recover/k" ]
-	kill -CONT "$stopped"
+	kill -CONT "${frozen[@]}"
 	wait_for 10 test -e "$M/owned/k"
 	echo >"$GO"
 	wait_for 10 empty keys

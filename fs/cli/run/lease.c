@@ -131,6 +131,7 @@ int lease_watch_start(struct lease_watch *w, const char *dir, const char *path)
 		.path = path,
 		.news = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK),
 		.mounts = open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC),
+		.replaced_ms = UINT64_MAX,
 		.lock = PTHREAD_MUTEX_INITIALIZER,
 		.wanted = PTHREAD_COND_INITIALIZER};
 	if (w->news < 0 || w->mounts < 0)
@@ -146,6 +147,8 @@ void lease_watch_set(struct lease_watch *w, const struct lease_terms *terms)
 	w->terms = *terms;
 	w->is_gone = w->is_stopping = false;
 	pthread_mutex_unlock(&w->lock);
+	w->seen = terms->mount;
+	w->replaced_ms = UINT64_MAX;
 	lease_watch_hear(w);
 }
 
@@ -171,6 +174,9 @@ void lease_watch_hear(struct lease_watch *w)
 	int mount = mounts_ring_at(w->dir);
 
 	eventfd_read(w->news, &n);
+	if (mount >= 0 && mount != w->seen)
+		w->replaced_ms = least(w->replaced_ms, boot_ms());
+	w->seen = mount;
 	pthread_mutex_lock(&w->lock);
 	w->is_gone |= mount != w->terms.mount;
 	pthread_mutex_unlock(&w->lock);

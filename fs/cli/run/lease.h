@@ -42,6 +42,9 @@ struct lease_watch {
 	const char *dir, *path; /* borrowed */
 	int news;		/* readable when the daemon has ended */
 	int mounts;		/* has POLLPRI when any mount has changed */
+	int seen;		/* id of the mount last seen at dir, or -1 */
+	/* When a mount after that of the terms was first seen, or UINT64_MAX. */
+	uint64_t replaced_ms;
 
 	pthread_mutex_t lock; /* protects the rest */
 	pthread_cond_t wanted;

@@ -335,6 +335,12 @@ int supervisor_start(struct proc *p, struct proc_how how, uint64_t timeout_ms)
 	return rc;
 }
 
+void supervisor_retaken(const struct proc *p)
+{
+	tell(&(struct watchdog_message){.request = WATCHDOG_RETAKEN,
+					.pid = p->pid});
+}
+
 /* Return whether the worker has a child with this tag that is no daemon. The
  * list has no gaps, because only the caller reaps these children. */
 static bool has_orphan(uint32_t tag)

@@ -92,7 +92,8 @@ enum stop_cause {
 	STOP_SIGNAL, /* the verb was asked to end, or killed */
 	STOP_TIMEOUT,
 	STOP_LEASE,
-	STOP_DAEMON, /* the daemon is stopping or gone */
+	STOP_DAEMON,  /* the daemon is stopping or gone */
+	STOP_RESTART, /* its key was not taken back from a new daemon in time */
 };
 
 /* Start a command with a timeout; 0 means none. Returns as proc_start(), or
@@ -100,6 +101,11 @@ enum stop_cause {
  * ^Z. The caller reaps the command, and also gets SIGCHLD whenever the result
  * of a function below changes. */
 int supervisor_start(struct proc *p, struct proc_how how, uint64_t timeout_ms);
+
+/* Report that the command's key was taken back from the daemon of the last
+ * supervisor_set_lease(). With holds_keys, a command is otherwise stopped a few
+ * seconds after a new daemon has mounted. */
+void supervisor_retaken(const struct proc *p);
 
 /* Send SIGTERM to the command and its descendants, and SIGKILL after
  * PROC_GRACE_MS. Does nothing if they are being stopped already. */

@@ -39,10 +39,18 @@
 #define N_LOOKS	    3	 /* in a row, while the tree changes under them */
 #define NICE	    (-10)
 
+/* A restarted node's keys can move 5 s after it has rejoined (BACK_MS), or 6 s
+ * in a queue (RESTART_MS). It mounts right after rejoining. These times count
+ * from the mount, and so leave a second for mounting. */
+#define RETAKE_TERM_MS 3500
+#define RETAKE_KILL_MS 4000
+
 struct command {
 	pid_t pid, owner; /* owner 0: it has ended */
 	struct descendants all;
 	uint64_t timeout_ms; /* when its time is up */
+	/* When the first new daemon appeared since its key was taken, or NEVER. */
+	uint64_t restart_ms;
 	enum stop_cause cause;
 	uint64_t stopped_ms, kill_ms;
 	uint64_t killed_ms; /* when it got its first SIGKILL */
@@ -148,6 +156,30 @@ static bool is_stopping(const struct command *c)
 	return c->cause != STOP_NONE && !c->is_gone;
 }
 
+/* A new daemon appeared at at_ms, so all keys must be taken back. A further
+ * restart does not extend their reservations. */
+static void note_restart(struct watchdog *w, uint64_t at_ms)
+{
+	if (!w->config.verb->holds_keys)
+		return;
+	for (struct command *c = w->commands; c != NULL; c = c->next)
+		c->restart_ms = least(c->restart_ms, at_ms);
+}
+
+static uint64_t retake_due_ms(const struct command *c)
+{
+	return c->restart_ms != NEVER ? c->restart_ms + RETAKE_TERM_MS : NEVER;
+}
+
+/* End c before its key can start elsewhere, even if it is stopping already. */
+static void stop_unless_retaken(struct watchdog *w, struct command *c)
+{
+	if (boot_ms() < retake_due_ms(c))
+		return;
+	stop(w, c, STOP_RESTART, SIGTERM);
+	c->kill_ms = least(c->kill_ms, c->restart_ms + RETAKE_KILL_MS);
+}
+
 /* Send SIGKILL where it is due. */
 static void kill_late(struct watchdog *w, uint64_t lease_kill_ms)
 {
@@ -203,7 +235,8 @@ static uint64_t due_of(const struct command *c, const struct lease_deadlines *d)
 	uint64_t now_ms = boot_ms(), kill_ms = least(c->kill_ms, d->kill_ms);
 
 	if (c->cause == STOP_NONE)
-		return least(c->timeout_ms, d->term_ms);
+		return least(least(c->timeout_ms, d->term_ms),
+			     retake_due_ms(c));
 	if (c->is_gone)
 		return NEVER;
 	uint64_t last_ms = kill_ms <= now_ms ? c->kill_ms : c->stopped_ms;
@@ -261,7 +294,9 @@ static uint64_t advance(struct watchdog *w)
 		stop_all(w, STOP_DAEMON, SIGTERM);
 	if (boot_ms() >= d.term_ms)
 		stop_all(w, STOP_LEASE, SIGTERM);
+	note_restart(w, w->lease.replaced_ms);
 	for (c = w->commands; c != NULL; c = c->next) {
+		stop_unless_retaken(w, c);
 		if (boot_ms() >= c->timeout_ms)
 			stop(w, c, STOP_TIMEOUT, SIGTERM);
 		if (c->cause == STOP_LEASE) /* even if the lease comes back */
@@ -287,7 +322,7 @@ static void add(struct watchdog *w, const struct watchdog_message *m)
 	c->pid = m->pid;
 	c->owner = m->owner;
 	c->timeout_ms = m->timeout_ms != 0 ? boot_ms() + m->timeout_ms : NEVER;
-	c->kill_ms = c->killed_ms = NEVER;
+	c->restart_ms = c->kill_ms = c->killed_ms = NEVER;
 	c->all = (struct descendants){.command = m->pid,
 				      .worker = w->config.worker,
 				      .is_pool = is_pool(w),
@@ -312,11 +347,16 @@ static void handle(struct watchdog *w, const struct watchdog_message *m)
 	DL_SEARCH_SCALAR(w->commands, c, pid, m->pid);
 	switch (m->request) {
 	case WATCHDOG_LEASE:
+		note_restart(w, boot_ms()); /* the worker may see it first */
 		lease_watch_set(&w->lease, &m->terms);
 		w->device = m->terms.ends_with_daemon ? m->device : 0;
 		break;
 	case WATCHDOG_START:
 		add(w, m);
+		break;
+	case WATCHDOG_RETAKEN:
+		if (c != NULL)
+			c->restart_ms = NEVER;
 		break;
 	case WATCHDOG_STOP:
 		/* To many services a second SIGTERM means: do not clean up. */
@@ -512,12 +552,14 @@ static void catch_up(struct watchdog *w)
 static void hear(struct watchdog *w, int children, uint64_t due_ms)
 {
 	bool is_busy = w->has_lease && w->commands != NULL;
+	/* A stalled worker may yet start a command for a former daemon's key. */
+	bool needs_mounts = is_busy || w->config.verb->holds_keys;
 	struct pollfd p[] = {
 		{.fd = w->config.signals, .events = POLLIN},
 		{.fd = w->config.messages, .events = POLLIN},
 		{.fd = children, .events = POLLIN},
 		{.fd = is_busy ? w->lease.news : -1, .events = POLLIN},
-		{.fd = is_busy ? w->lease.mounts : -1, .events = POLLPRI}};
+		{.fd = needs_mounts ? w->lease.mounts : -1, .events = POLLPRI}};
 	uint64_t wait_ms = least(due_ms - least(due_ms, boot_ms()), TURN_MS);
 	uint64_t late_ms = awake_ms() + wait_ms + FROZEN_MS;
 

@@ -13,6 +13,7 @@
 enum watchdog_request {
 	WATCHDOG_LEASE,	  /* terms, device */
 	WATCHDOG_START,	  /* pid, owner, tag, timeout_ms, left; a fence */
+	WATCHDOG_RETAKEN, /* pid */
 	WATCHDOG_STOP,	  /* pid */
 	WATCHDOG_RELEASE, /* pid */
 	WATCHDOG_ABANDON, /* owner */

@@ -155,6 +155,8 @@ bool job_is_forfeit(const struct loop *l, const struct job *job)
 
 void job_adopt(struct loop *l, struct job *job, struct job *taken)
 {
+	if (job->core.slot != 0) /* else its pid may have been reused */
+		supervisor_retaken(&job->proc);
 	job->lock = taken->lock;
 	taken->lock = -1;
 	job->core.token = taken->core.token;
@@ -287,11 +289,10 @@ void jobs_mind_signals(struct loop *l)
 /* Learn whether the supervisor has stopped the job's command. */
 static void follow(struct loop *l, struct job *job)
 {
-	static const enum job_end ends[] = {[STOP_ASKED] = JOB_TOLD,
-					    [STOP_SIGNAL] = JOB_TOLD,
-					    [STOP_TIMEOUT] = JOB_LATE,
-					    [STOP_LEASE] = JOB_CUT_OFF,
-					    [STOP_DAEMON] = JOB_NODE_STOPS};
+	static const enum job_end ends[] = {
+		[STOP_ASKED] = JOB_TOLD,	[STOP_SIGNAL] = JOB_TOLD,
+		[STOP_TIMEOUT] = JOB_LATE,	[STOP_LEASE] = JOB_CUT_OFF,
+		[STOP_DAEMON] = JOB_NODE_STOPS, [STOP_RESTART] = JOB_LOST};
 
 	if (job->core.state == JOB_RUNS &&
 	    supervisor_has_interrupted(&job->proc))
