@@ -19,6 +19,7 @@
 /* ---- The table of verbs ---- */
 
 enum job {
+	MOUNTING,
 	KEYS,
 	COMMANDS,
 	LOOKING,
@@ -28,6 +29,10 @@ enum job {
 
 /* In the order of `ringfs help`. */
 #define VERBS(V)                                                               \
+	V(MOUNTING, mount)                                                     \
+	V(MOUNTING, umount)                                                    \
+	V(MOUNTING, up)                                                        \
+	V(MOUNTING, down)                                                      \
 	V(KEYS, claim)                                                         \
 	V(KEYS, finish)                                                        \
 	V(KEYS, submit)                                                        \
@@ -55,10 +60,6 @@ enum job {
 	V(LOOKING, top)                                                        \
 	V(LOOKING, help)                                                       \
 	V(LOOKING, version)                                                    \
-	V(CLUSTER, up)                                                         \
-	V(CLUSTER, down)                                                       \
-	V(CLUSTER, mount)                                                      \
-	V(CLUSTER, umount)                                                     \
 	V(CLUSTER, join)                                                       \
 	V(CLUSTER, drain)                                                      \
 	V(CLUSTER, resume)                                                     \
@@ -94,14 +95,18 @@ static const struct cli_verb *find_verb(const char *name)
 }
 
 /* The completion for bash takes each line with two blanks in front for a verb,
- * up to the first empty line. */
+ * from the heading "Verbs:" to the first empty line. Installed copies of the
+ * completion depend on that heading. */
 static void list_verbs(FILE *out)
 {
-	static const char *const titles[N_JOBS] = {"Keys", "Running commands",
-						   "Looking", "The cluster"};
+	static const char *const titles[N_JOBS] = {
+		"Mounting", "Keys and queues", "Running commands", "Inspection",
+		"Administration"};
 
-	fputs("Usage: ringfs VERB [OPTION]... [ARGUMENT]...\n"
-	      "Show the ownership of a cluster's work as files.\n"
+	fputs("Usage: ringfs SUBCOMMAND [OPTION]... [ARGUMENT]...\n"
+	      "Mount and manage a filesystem that shows who works on what.\n"
+	      "Each unit of work is a file, called a key. Create the file to\n"
+	      "claim the key, write progress to it, and remove it when done.\n"
 	      "\n"
 	      "Verbs:\n",
 	      out);
@@ -113,13 +118,13 @@ static void list_verbs(FILE *out)
 				r->verb->summary);
 	}
 	fputs("\n"
-	      "'ringfs help VERB' or 'ringfs VERB --help' says more.\n"
+	      "For details, run 'ringfs help SUBCOMMAND' or see ringfs(1).\n"
 	      "\n"
 	      "Examples:\n"
-	      "  ls *.wav | ringfs map -S n1,n2,n3 -- flac\n"
-	      "  ringfs up\n"
-	      "  ringfs claim order-42 && ship order-42 && "
-	      "ringfs finish order-42\n"
+	      "  ringfs mount /srv/ring && cd /srv/ring\n"
+	      "  touch keys/order-42\n"
+	      "  echo 'card charged' > owned/order-42\n"
+	      "  rm owned/order-42\n"
 	      "  ringfs status\n",
 	      out);
 }
@@ -146,9 +151,10 @@ static int run_verb(int argc, char **argv)
 		return v->main != NULL ? v->main(argc, argv)
 				       : cli_run_verb(v, argc, argv);
 	char *quoted = cli_printable(argv[0]);
-	fprintf(stderr, "ringfs: '%s': no such verb%s\nTry 'ringfs --help'\n",
+	fprintf(stderr,
+		"ringfs: '%s': no such subcommand%s\nTry 'ringfs --help'\n",
 		quoted,
-		argv[0][0] == '-' ? "; options come after the verb" : "");
+		argv[0][0] == '-' ? "; options come after the subcommand" : "");
 	free(quoted);
 	return EX_USAGE;
 }
@@ -166,17 +172,17 @@ static int run_help(struct cli *c)
 	const struct cli_verb *v = find_verb(argv[0]);
 
 	if (v != NULL && v->summary == NULL)
-		cli_usage(c->verb, "'%s': only the daemon uses this verb",
+		cli_usage(c->verb, "'%s': only the daemon uses this subcommand",
 			  argv[0]);
 	return run_verb(2, argv);
 }
 
 const struct cli_verb verb_help = {
 	.name = "help",
-	.summary = "show this text, or the help of a verb",
-	.usage = "[VERB]",
-	.about = "List all verbs, or show the help of one verb.",
-	.status = "0 success; 64 wrong usage, or no such verb.",
+	.summary = "show this text, or the help of a subcommand",
+	.usage = "[SUBCOMMAND]",
+	.about = "List the subcommands, or show the help of one subcommand.",
+	.status = "0 success; 64 usage error, or no such subcommand.",
 	.examples = {"ringfs help", "ringfs help work", "ringfs work --help"},
 	.most = 1,
 	.run = run_help,
@@ -194,7 +200,7 @@ const struct cli_verb verb_version = {
 	.summary = "print the version",
 	.usage = "[OPTION]...",
 	.about = "Print the version.",
-	.status = "0 success; 64 wrong usage.",
+	.status = "0 success; 64 usage error.",
 	.examples = {"ringfs version", "ringfs --version",
 		     "ringfs version | cut -d ' ' -f 2"},
 	.run = run_version,

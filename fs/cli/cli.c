@@ -416,11 +416,11 @@ int cli_check_keep(const char *verb, const struct cli_mount *m)
 	if (cli_keep_s(m) != 0)
 		return EX_OK;
 	if (m->queue == NULL)
-		cli_say(verb, "this cluster remembers nothing that is done: it "
+		cli_say(verb, "this cluster does not keep finished keys: it "
 			      "was started with --keep 0");
 	else
 		cli_say(verb,
-			"the queue remembers nothing that is done; try: ringfs "
+			"the queue does not keep finished keys; try: ringfs "
 			"queue '%s' keep=1d",
 			m->queue);
 	return EX_CONFIG;

@@ -110,13 +110,12 @@ static void find_hint(int dir_fd, const char *key, int rc, const char *verb,
 		text_puts(hint, " (the outcome is unknown: check the key)");
 		break;
 	case ESRCH:
-		text_puts(hint,
-			  " (a key that it is to wait for is neither "
-			  "unfinished nor done, or was skipped; see --after)");
+		text_puts(hint, " (the key to wait for is neither unfinished "
+				"nor done, or was skipped; see --after)");
 		break;
 	case ENODATA:
 		text_puts(hint, " (its note was dropped for lack of memory; "
-				"remove it from done/, and submit it anew)");
+				"remove it from done/, and submit it again)");
 		break;
 	case ELOOP:
 		text_puts(hint, " (a key can wait only for keys that are older "
@@ -138,8 +137,8 @@ static void find_hint(int dir_fd, const char *key, int rc, const char *verb,
 		add_who_may(hint, dir_fd, key, verb);
 		if (hint->len == 0 && strcmp(verb, "submit") == 0)
 			text_puts(hint,
-				  " (to wait for a key of a private queue, "
-				  "you must be allowed to read that)");
+				  " (to wait for a key of a private queue, you "
+				  "must be allowed to read that queue)");
 		break;
 	case EHOSTUNREACH:
 		got = cli_read_fact(dir_fd, key, "holder", &fact);
@@ -206,6 +205,21 @@ static bool is_closed(const struct cli_mount *m)
 	return is;
 }
 
+/* Return a replacement for strerror() where that would mislead, or NULL. */
+static const char *describe_error(int rc, const struct text *hint)
+{
+	switch (-rc) {
+	case ESRCH:
+		return "missing dependency";
+	case ELOOP:
+		return "invalid dependency";
+	case ENOENT: /* only retry has a hint, and only for an existing key */
+		return hint->len > 0 ? "cannot be retried" : NULL;
+	default:
+		return NULL;
+	}
+}
+
 /* Like ctl_refused(), with what read_reason() has found. */
 static int say_refused(const struct cli_mount *m, const char *verb,
 		       const char *key, int rc, const struct reason *reason)
@@ -221,10 +235,15 @@ static int say_refused(const struct cli_mount *m, const char *verb,
 		text_puts(&hint, " (the queue is closed)");
 	if (rc == -ENOENT && strcmp(verb, "retry") == 0)
 		ctl_hint_unattended(m, key, "; ", &hint);
+	const char *error = describe_error(rc, &hint);
+
 	text_add(&hint, "", 1);
-	int status = cli_refused(verb, key, rc, hint.base);
+	if (error != NULL)
+		cli_say(verb, "'%s': %s%s", key, error, hint.base);
+	else
+		cli_refused(verb, key, rc, hint.base);
 	text_finish(&hint);
-	return status;
+	return cli_status_of(rc);
 }
 
 int ctl_refused(const struct cli_mount *m, const char *verb, const char *key,
@@ -399,10 +418,12 @@ static int settle(struct ctl_report *r, const struct ctl_batch *b,
 		return EX_OK;
 	if (b->quiet && rc == -EEXIST)
 		return cli_status_of(rc);
-	if (rc == -ENOENT && b->token != NULL)
-		return cli_refused(
-			c->verb, key, rc,
-			" (the key has another token now, or is finished)");
+	if (rc == -ENOENT && b->token != NULL) {
+		cli_say(c->verb,
+			"'%s': the key has another token now, or is finished",
+			key);
+		return cli_status_of(rc);
+	}
 	if (rc == -EEXIST)
 		ctl_report(r, key, rc); /* there may be very many */
 	else if (!report_alike(r, key, rc))

@@ -89,10 +89,10 @@ char *fetch_why(const struct fetch *f)
 
 	if (f->lacks_room && (f->cursor.state == OUTPUT_NOT_STORED ||
 			      f->cursor.state == OUTPUT_PARTIAL))
-		return xasprintf(
-			"%s could not keep the output of attempt %u: the disk "
-			"of its state has no room, with less than 64 MiB free",
-			node, attempt);
+		return xasprintf("%s could not keep the output of attempt %u: "
+				 "the disk of its state directory has no room, "
+				 "with less than 64 MiB free",
+				 node, attempt);
 	switch (f->cursor.state) {
 	case OUTPUT_WHOLE:
 	case OUTPUT_RUNNING:
@@ -107,7 +107,7 @@ char *fetch_why(const struct fetch *f)
 				 "lost its key while it ran",
 				 attempt, node);
 	case OUTPUT_NO_KEY:
-		return xstrdup("there is no such key, or it is forgotten");
+		return xstrdup("there is no such key, or it has expired");
 	case OUTPUT_NO_ATTEMPT:
 		return attempt == 0 ? xstrdup("it has not run yet")
 				    : xasprintf("its history has no attempt %u",

@@ -21,13 +21,13 @@ static const char *mount_dir, *queue_name;
 
 static const struct cli_option queue_options[] = {
 	{"queue", 'Q', .value = "QUEUE", .text = &queue_name,
-	 .help = "the keys of this queue; '' is the top level"},
+	 .help = "use this queue; '' is the top level"},
 	{0}};
 
 /* Of every verb that looks for its ring, and of all verbs. */
 static const struct cli_option mount_options[] = {
 	{"mount", 'm', .value = "DIR", .text = &mount_dir,
-	 .help = "the ring mounted at DIR"},
+	 .help = "use the ring mounted at DIR"},
 	{0}};
 static const struct cli_option help_options[] = {
 	{"help", 'h', .abbreviations = ABBREVIATIONS("h"),
@@ -55,12 +55,12 @@ static void put_queue_help(const struct cli_verb *v)
 {
 	cmdline_put_text(
 		v->name_queue != NULL
-			? "$RINGFS_QUEUE, or else a working directory in a "
-			  "queue, stands for -Q, except inside a job."
-			: "Without -Q, it uses the queue in $RINGFS_QUEUE, "
-			  "else "
-			  "the one that contains the working directory, else "
-			  "the top level.");
+			? "Outside a job, -Q defaults to $RINGFS_QUEUE, or "
+			  "else to the queue that contains the working "
+			  "directory."
+			: "Without -Q, the command uses the queue in "
+			  "$RINGFS_QUEUE, else the one that contains the "
+			  "working directory, else the top level.");
 	if (v->name_queue == NULL && has_command(v))
 		cmdline_put_text("Inside a job of a queue, -Q must be given.");
 }
@@ -101,8 +101,8 @@ static void put_help(const struct cli_verb *v, const struct cmdline *line)
 			"CRLF, and blank ones are skipped.");
 	char *status = xasprintf(
 		"\nExit status: %s%s", v->status,
-		finds ? "; for all verbs: 64 wrong usage, 69 no daemon, 71 "
-			"system error, 77 permission denied."
+		finds ? "; for all subcommands: 64 usage error, 69 no daemon, "
+			"71 system error, 77 permission denied."
 		      : "");
 	cmdline_put_text(status);
 	free(status);
@@ -216,7 +216,7 @@ static void check_arguments(const struct cli_verb *v, struct cli *c,
 		cli_usage(v->name, "%s is missing",
 			  keys ? "the name of a key" : v->what);
 	if (v->most == 0 && c->n > 0)
-		cli_usage(v->name, "'%s': this verb takes no arguments",
+		cli_usage(v->name, "'%s': this subcommand takes no arguments",
 			  c->args[0]);
 	if (c->n > v->most)
 		cli_usage(v->name, "'%s': one argument too many",
@@ -282,7 +282,7 @@ static void check_new_queue(const struct cli *c)
 	    access(c->m.keys_dir, F_OK) != 0)
 		cli_usage(c->verb,
 			  "there is no queue '%s', and that looks like a "
-			  "mistyped option; if it is meant, mkdir '%s'",
+			  "mistyped option; to create it anyway, mkdir '%s'",
 			  c->m.queue, c->m.keys_dir);
 }
 
@@ -328,7 +328,8 @@ static int open_own_queue(struct cli *c)
 
 	if (rc != EX_OK || !find_owner(c, c->m.queue, &uid) || uid == geteuid())
 		return rc;
-	cli_say(c->verb, "another user has just made the queue '%s'; try again",
+	cli_say(c->verb,
+		"another user has just created the queue '%s'; try again",
 		c->m.queue);
 	return EX_TEMPFAIL;
 }

@@ -160,7 +160,7 @@ static void watch(void)
 		rest(boot_ms() + PAUSE_MS);
 	say(silence.signo != 0
 		    ? "the daemon does not answer; not waiting for it"
-		    : "the time is over, and the daemon does not answer");
+		    : "timed out, and the daemon does not answer");
 	sem_post(&silence.order->drop);
 	poll(NULL, 0, DROP_MS);
 	silence.has_ended = true;

@@ -42,10 +42,10 @@ without_rings() {
 	run -0 awk '/^ [A-Z]/ { job = $1 } /^  (claim|work|top|mount) / { print job, $1 }' \
 		<<<"$output"
 	output_is <<-'EOT'
-		Keys: claim
+		Mounting: mount
+		Keys claim
 		Running work
-		Looking: top
-		The mount
+		Inspection: top
 	EOT
 }
 
@@ -136,13 +136,13 @@ options_in_manual() { # VERB: its usage lines; for mount: the lists below them
 @test "a missing or unknown verb is status 64, with nothing on stdout" {
 	run -64 --separate-stderr ringfs
 	[ -z "$output" ]
-	[[ $stderr == "Usage: ringfs VERB "* ]]
+	[[ $stderr == "Usage: ringfs SUBCOMMAND "* ]]
 	run -64 --separate-stderr ringfs brew
 	[ -z "$output" ]
-	[ "$stderr" = "ringfs: 'brew': no such verb
+	[ "$stderr" = "ringfs: 'brew': no such subcommand
 Try 'ringfs --help'" ]
 	run -64 --separate-stderr ringfs -m /mnt status
-	[ "${stderr%%$'\n'*}" = "ringfs: '-m': no such verb; options come after the verb" ]
+	[ "${stderr%%$'\n'*}" = "ringfs: '-m': no such subcommand; options come after the subcommand" ]
 	run -64 ringfs help brew
 	run -64 ringfs help herald
 	run -64 ringfs version now

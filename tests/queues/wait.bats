@@ -40,7 +40,17 @@ is_asleep() { # NAME
 	ringfs submit -Q q --at +1h k
 	run -124 ringfs wait -Q q --timeout 100ms
 	run -124 ringfs wait -Q q --timeout 100ms k
+	[[ $output == *'timed out'* ]]
 	ringfs wait -Q q - </dev/null
+}
+
+@test "a refusal is not described by an errno text that misleads" {
+	batch_node
+	ringfs claim k
+	run -1 ringfs retry k
+	[[ $output == "ringfs: retry: 'k': cannot be retried (held by "* ]]
+	run -1 ringfs finish --token 999999 k
+	[[ $output == "ringfs: finish: 'k': the key has another token now"* ]]
 }
 
 @test "at the top level, a key that is finished and not kept has succeeded" {

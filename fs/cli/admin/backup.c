@@ -34,11 +34,11 @@ static bool allows_stale, verifies;
 
 static const struct cli_option options[] = {
 	{"stale", .flag = &allows_stale,
-	 .help = "if the node has no majority, write what it knows, which may "
-		 "lack the latest changes"},
+	 .help = "without a quorum, write this node's copy, which may lack the "
+		 "latest changes"},
 	{"verify", .flag = &verifies,
-	 .help = "write nothing: check FILE, and print what is in it and how "
-		 "old it is. This needs no ring"},
+	 .help = "check FILE and print a summary and its age, without writing "
+		 "anything; needs no mount"},
 	{0}};
 
 /* ---- Where the backup goes ---- */
@@ -159,11 +159,11 @@ static int refuse_node(const struct cli *c, int rc)
 		 "only the mount's owner and root may do this"},
 		{-EINVAL, EX_UNAVAILABLE,
 		 "the daemon is too old for this; see ringfs-upgrade(7)"},
-		{-EBUSY, EX_TEMPFAIL, "too many backups are under way"},
+		{-EBUSY, EX_TEMPFAIL, "too many backups are in progress"},
 		{-ENODATA, EX_TEMPFAIL,
 		 "the node is fetching values and events; try again"},
 		{-ETIMEDOUT, EX_TEMPFAIL,
-		 "the node has given up, because it was upgraded or the "
+		 "the node aborted the backup, because it was upgraded or the "
 		 "process that writes the backup was killed; try again"},
 		{-EUCLEAN, EX_OSERR, "the node sent a damaged backup"},
 	};
@@ -191,8 +191,9 @@ static int catch_up(const struct cli *c)
 		"the node cannot make sure that it has the latest changes "
 		"(%s)%s",
 		rc == -EROFS ? "it has no majority" : strerror(-rc),
-		allows_stale ? "; the backup may lack some"
-			     : "; with --stale, it writes what it has");
+		allows_stale
+			? "; the backup may lack some"
+			: "; use --stale to back up this node's copy anyway");
 	return allows_stale ? EX_OK : EX_TEMPFAIL;
 }
 
@@ -327,19 +328,18 @@ const struct cli_verb verb_backup = {
 	.name = "backup",
 	.summary = "write the cluster's data to a file",
 	.usage = "[OPTION]... FILE",
-	.about = "Write all keys with their notes and results, the elections, "
-		 "the values and the events to FILE, as they are at one "
-		 "moment. With -, write to standard output. The node goes on "
-		 "serving meanwhile. FILE is replaced only by a complete "
-		 "backup, and only its owner may read it. It contains no "
-		 "secret key.\n"
-		 "'ringfs mount --restore FILE' founds a new cluster from it.",
+	.about = "Write a consistent snapshot of all keys, notes, results, "
+		 "elections, values and events to FILE, or to standard output "
+		 "if FILE is -. The node keeps running. FILE is replaced only "
+		 "by a complete backup, is readable only by its owner, and "
+		 "contains no secret key.\n"
+		 "'ringfs mount --restore FILE' bootstraps a new cluster from "
+		 "the backup.",
 	.options = options,
-	.status = "0 success; 1 with --verify: FILE cannot be restored; 78 it "
-		  "is missing; "
-		  "71 FILE cannot be written; 75 the node has no "
-		  "majority, or the backup was interrupted; 77 you are neither "
-		  "the mount's owner nor root",
+	.status = "0 success; 1 with --verify: FILE cannot be restored; 78 "
+		  "FILE is missing; 71 FILE cannot be written; 75 the node has "
+		  "no quorum, or the backup was interrupted; 77 you are "
+		  "neither the mount's owner nor root",
 	.examples = {"ringfs backup /var/backups/ring.backup",
 		     "ringfs backup - | gzip > ring.backup.gz",
 		     "ringfs backup - | ringfs backup --verify -"},

@@ -17,8 +17,8 @@ static uint64_t timeout_ms;
 
 static const struct cli_option options[] = {
 	{"wait", .flag = &waits,
-	 .help = "wait until this node holds no more keys, that is, until "
-		 "owned/ and recover/ are empty, and owned/ of each queue"},
+	 .help = "wait until this node holds no keys: owned/, recover/ and "
+		 "every queue's owned/ are empty"},
 	CLI_TIMEOUT_MS(
 		&timeout_ms,
 		"with --wait: wait at most TIME, up to 1d (default: no limit)"),
@@ -108,7 +108,7 @@ const struct cli_verb verb_drain = {
 		 "is still a member and a voter. Draining ends with 'ringfs "
 		 "resume', or when the daemon is restarted.",
 	.options = options,
-	.status = "0 success; 124 the node drains, but still holds keys",
+	.status = "0 success; 124 the node is draining, but still holds keys",
 	.examples = {"ringfs drain", "ringfs drain --wait && ringfs leave",
 		     "ringfs drain --wait --timeout 600 || ls owned recover"},
 	.ring = CLI_ANY_RING,
@@ -128,10 +128,10 @@ static int run_resume(struct cli *c)
 
 const struct cli_verb verb_resume = {
 	.name = "resume",
-	.summary = "end 'drain': own and claim keys again",
+	.summary = "return a drained node to service",
 	.usage = "[OPTION]...",
-	.about = "End 'ringfs drain': this node owns its part of the ring and "
-		 "can claim keys again.",
+	.about = "Undo 'ringfs drain': this node gets its part of the hash "
+		 "ring back and can claim keys again.",
 	.status = "0 success",
 	.examples = {"ringfs resume", "ringfs resume -m /srv/ring",
 		     "ringfs resume && cat status/state"},

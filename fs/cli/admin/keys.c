@@ -418,11 +418,10 @@ const struct cli_verb verb_keys = {
 		 "members. LACK is the number of known members that have not "
 		 "confirmed the key yet, including dead ones.\n\n"
 		 "To change the secret key: add a new key. When LACK is 0 for "
-		 "the "
-		 "new key, use it. Then remove the old key. A step that would "
-		 "lock out a member is refused; forget members that will not "
-		 "come back.\n\n"
-		 "If somebody else may have the current key, he can read a new "
+		 "the new key, use it. Then remove the old key. A step that "
+		 "would lock out a member is refused; forget members that will "
+		 "not come back.\n\n"
+		 "If the current key has leaked, an attacker can read a new "
 		 "key that is sent to the members. In that case create the new "
 		 "key with 'ringfs keygen', copy the file to each machine, and "
 		 "add it there with --by-hand.\n\n"
@@ -490,7 +489,7 @@ const struct cli_verb verb_keygen = {
 		 "it to the file 'key' in the state directory, or name the "
 		 "file with 'ringfs mount --key-file'. The node that starts a "
 		 "cluster creates a key by itself.",
-	.status = "0 success; 64 wrong usage; 71 system error; 77 permission "
+	.status = "0 success; 64 usage error; 71 system error; 77 permission "
 		  "denied; 78 FILE already exists.",
 	.examples = {"ringfs keygen ring.key",
 		     "ringfs keygen | ssh n2 'umask 077; cat > ring.key'",

@@ -29,8 +29,8 @@ static const struct cli_option options[] = {
 	CLI_TIMEOUT_MS(&timeout_ms,
 		       "wait at most TIME, up to 1d (default: 30s)"),
 	{"force", .flag = &force,
-	 .help = "leave in any case: even if this is the last node, or if no "
-		 "majority confirms within 5 seconds. The command prints the "
+	 .help = "leave even if this is the last node, or if no quorum "
+		 "confirms within 5 seconds. The command prints the "
 		 "consequences"},
 	{0}};
 
@@ -134,7 +134,7 @@ static int end_late(struct leave *l)
 	document = look(&l->m); /* the reason without "this node is leaving" */
 	cli_say(l->verb,
 		"no majority has confirmed it after %g s, so this node stays: "
-		"%s; --force leaves without",
+		"%s; --force leaves without confirmation",
 		(double)timeout_ms / SECOND_MS, nodes_word(document, "reason"));
 	json_decref(document);
 	return CLI_LATE;
@@ -271,22 +271,21 @@ const struct cli_verb verb_leave = {
 	.name = "leave",
 	.summary = "take this node out of the cluster, and unmount",
 	.usage = "[OPTION]...",
-	.about = "Take this node out of the cluster. The node owns no part of "
-		 "the ring and claims no more keys; its workers continue until "
-		 "another node has taken over its vote. Then its keys are "
-		 "offered to their heirs, the ring is unmounted, and the "
-		 "daemon ends. The state directory is kept: if the node is "
-		 "mounted again, it is a member again.\n"
-		 "If this is not confirmed in time, the node stays as it was. "
-		 "Until then, 'ringfs resume' cancels leaving. The last node "
-		 "cannot leave while there are unfinished keys.",
+	.about = "Remove this node from the cluster. The node gives up its "
+		 "part of the hash ring and stops claiming keys; its workers "
+		 "continue until another node has taken over its vote. Then "
+		 "its keys are offered to other nodes, the ring is unmounted, "
+		 "and the daemon exits. The state directory is kept, so "
+		 "mounting it again rejoins the cluster.\n"
+		 "If the cluster does not confirm the change in time, the node "
+		 "remains a member. 'ringfs resume' cancels a pending leave. "
+		 "The last node cannot leave while there are unfinished keys.",
 	.options = options,
-	.status = "0 the node has left, and the daemon has ended; 1 the node "
-		  "stays, because it is the "
-		  "last one, leads an election, or 'ringfs resume' was run; "
-		  "69 the daemon has ended before that; 124 not confirmed in "
-		  "time: the node stays, or, with "
-		  "--force, the daemon still runs",
+	.status = "0 the node has left, and the daemon has exited; 1 the node "
+		  "stays, because it is the last one, leads an election, or "
+		  "'ringfs resume' was run; 69 the daemon exited before the "
+		  "node had left; 124 not confirmed in time: the node stays, "
+		  "or, with --force, the daemon still runs",
 	.examples = {"ringfs leave",
 		     "ringfs leave --timeout 5 -m /srv/ring || ringfs status",
 		     "ringfs drain --wait && ringfs leave && rm -r "

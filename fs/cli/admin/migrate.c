@@ -48,7 +48,7 @@ static int run(struct cli *c)
 
 const struct cli_verb verb_migrate = {
 	.name = "migrate",
-	.summary = "convert a state from before release 1.0.0",
+	.summary = "convert a state directory from before 1.0.0",
 	.usage = "--state DIR",
 	.about =
 		"Convert the state of a node of the release before 1.0.0 "
@@ -60,10 +60,10 @@ const struct cli_verb verb_migrate = {
 		"start them again. Nodes of the two releases do not talk to "
 		"each other.",
 	.options = options,
-	.status = "0 the state was converted, or needs no conversion; 64 wrong "
-		  "usage; 69 liblmdb is missing; 71 system error, such as a "
-		  "full disk; 77 permission denied; 78 the daemon runs, or the "
-		  "state is damaged or missing.",
+	.status = "0 the state was converted, or needs no conversion; 64 usage "
+		  "error; 69 liblmdb is missing; 71 system error, such as a "
+		  "full disk; 77 permission denied; 78 the daemon is running, "
+		  "or the state is damaged or missing.",
 	.examples = {"ringfs migrate --state /var/lib/ringfs",
 		     "sudo -u ring ringfs migrate --state /srv/ring.state",
 		     "ssh n2 ringfs migrate --state /var/lib/ringfs"},

@@ -35,7 +35,7 @@ static const struct cli_option options[] = {
 	{"state", .value = "DIR", .text = &state_dir,
 	 .help = "the state directory of the node"},
 	{"yes-lose-what-only-they-had", .in_full = true, .flag = &is_told,
-	 .help = "change the state; without this option, only show it"},
+	 .help = "perform the recovery (default: dry run)"},
 	{0}};
 
 static int status_of(int rc)
@@ -214,25 +214,26 @@ static int run(struct cli *c)
 
 const struct cli_verb verb_recover_quorum = {
 	.name = "recover-quorum",
-	.summary = "continue with one node when a majority is lost",
+	.summary = "continue with one node after losing the quorum",
 	.usage = "--state DIR [OPTION]...",
-	.about = "Use this only when a majority of the voters is lost for "
-		 "good. The command makes one node the only voter, and the "
+	.about = "Use this only when a majority of the voters is permanently "
+		 "lost. The command makes one node the only voter, and the "
 		 "cluster continues from what the log of this node contains. "
-		 "The node's state is in DIR, and its daemon must not run. "
+		 "The node's state is in DIR, and its daemon must be stopped. "
 		 "Changes that only the lost voters had in their logs are "
 		 "lost, although they were acknowledged. Without "
 		 "--yes-lose-what-only-they-had, the command only prints what "
 		 "the log contains, and changes nothing.\n\n"
 		 "Do this on only ONE of the remaining nodes: the one with the "
 		 "highest term, and among equal terms the one with the highest "
-		 "index. Stop all other remaining nodes. When this one serves, "
-		 "run 'ringfs repair' on each of them, and start them.",
+		 "index. Stop all other remaining nodes. When the recovered "
+		 "node is ready, run 'ringfs repair' on each of them, and "
+		 "start them.",
 	.options = options,
 	.status = "0 success; 1 nothing was changed, because the option was "
-		  "missing or there is nothing to recover; 64 wrong usage; 71 "
-		  "system error; 77 permission denied; 78 the daemon runs, or "
-		  "the state is damaged or missing.",
+		  "missing or there is nothing to recover; 64 usage error; 71 "
+		  "system error; 77 permission denied; 78 the daemon is "
+		  "running, or the state is damaged or missing.",
 	.examples = {"ringfs recover-quorum --state /var/lib/ringfs",
 		     "ssh n2 ringfs recover-quorum --state /var/lib/ringfs | "
 		     "grep '^term'",

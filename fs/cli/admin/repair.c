@@ -45,21 +45,21 @@ static bool is_insecure, is_dry_run, is_forced;
 
 static const struct cli_option options[] = {
 	{"state", .value = "DIR", .text = &state_dir,
-	 .help = "the state directory; the default is that of mount, or if "
-		 "that does not exist, that of up or of the service"},
+	 .help = "the state directory (default: that of 'ringfs mount' if it "
+		 "exists, otherwise that of 'ringfs up' or of the service)"},
 	{"config", .value = "FILE", .text = &config_file,
-	 .help = "take the state and the next three options from this "
-		 "configuration of mount"},
+	 .help = "read --state, --key-file, --insecure and --join from this "
+		 "configuration file"},
 	{"key-file", .value = "FILE", .text = &key_file,
-	 .help = "the secret key, if it is not in the state"},
+	 .help = "the secret key, if it is not in the state directory"},
 	{"insecure", .flag = &is_insecure,
-	 .help = "the cluster does not encrypt"},
+	 .help = "the cluster's traffic is not encrypted"},
 	{"join", .value = "ADDR:PORT", .words = &joins,
-	 .help = "ask this member, besides those that the state knows"},
+	 .help = "contact this member in addition to the known members"},
 	{"dry-run", 'n', .flag = &is_dry_run,
 	 .help = "only say what is damaged, and whether a repair is safe"},
 	{"force", .in_full = true, .flag = &is_forced,
-	 .help = "set the files aside although that is not safe"},
+	 .help = "set the files aside even if that is not safe"},
 	{0}};
 
 /* Resolve the options as mount would. Returns the exit status. */
@@ -529,20 +529,20 @@ static int run(struct cli *c)
 
 const struct cli_verb verb_repair = {
 	.name = "repair",
-	.summary = "make a node with a damaged state usable again",
+	.summary = "repair a node whose state directory is damaged",
 	.usage = "[OPTION]...",
-	.about = "Check the state of a node whose daemon does not run, and ask "
-		 "the other members whether they have all that it had. If so, "
-		 "move its log and its store to a folder damaged-N in the "
-		 "state. At its next start, with the same options as before, "
-		 "the node fetches everything from the others. It keeps its "
-		 "secret key, its name and its members.\n"
-		 "If that is not safe, the command changes nothing, and says "
-		 "what to do.",
+	.about = "Check the state directory of a stopped node, and ask the "
+		 "other members whether they have all of its data. If so, move "
+		 "the Raft log and the key database to the subdirectory "
+		 "damaged-N. Then start the node with its usual options, and "
+		 "it fetches all keys from the cluster. The node keeps its "
+		 "secret key, name and list of members.\n"
+		 "If a repair is not safe, the command changes nothing and "
+		 "prints advice.",
 	.options = options,
 	.status = "0 success; 1 it is not safe, and nothing was changed; 64 "
-		  "wrong usage; 71 system error; 77 permission denied; 78 the "
-		  "daemon runs, or there is no state or no key.",
+		  "usage error; 71 system error; 77 permission denied; 78 the "
+		  "daemon is running, or there is no state or no key.",
 	.examples = {"ringfs repair && systemctl start ringfs",
 		     "ringfs repair --dry-run --state /var/lib/ringfs",
 		     "ringfs repair --join 127.0.0.1:7400"},

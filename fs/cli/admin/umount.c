@@ -241,13 +241,13 @@ static int run(struct cli *c)
 
 const struct cli_verb verb_umount = {
 	.name = "umount",
-	.summary = "unmount a ring, and wait until its daemon has ended",
+	.summary = "unmount a ring and wait for its daemon to exit",
 	.usage = "[OPTION]... DIR",
 	.about = "Unmount the ring at DIR, as 'fusermount3 -u' does, and wait "
-		 "until its daemon has ended.",
+		 "for its daemon to exit.",
 	.options = options,
 	.status = "0 success; 1 DIR is in use (stderr names the processes); 64 "
-		  "wrong usage; 69 no ring is mounted at DIR; 71 system error; "
+		  "usage error; 69 no ring is mounted at DIR; 71 system error; "
 		  "77 permission denied; 124 the ring is unmounted, but the "
 		  "daemon may still run.",
 	.examples = {"ringfs umount /srv/ring",

@@ -40,9 +40,10 @@ static int run(struct cli *c)
 	if (rc < 0) {
 		text_finish(&said);
 		return cli_refused(c->verb, c->m.dir, rc,
-				   rc == -EBUSY ? " (an upgrade is under way, "
-						  "or the daemon stops)"
-						: "");
+				   rc == -EBUSY
+					   ? " (an upgrade is in progress, or "
+					     "the daemon is stopping)"
+					   : "");
 	}
 	said.base[strcspn(said.base, "\n")] = '\0';
 	bool is_done = strncmp(said.base, "done", 4) == 0;
@@ -60,16 +61,16 @@ static int run(struct cli *c)
 
 const struct cli_verb verb_upgrade = {
 	.name = "upgrade",
-	.summary = "replace the daemon's program, and keep the mount",
+	.summary = "upgrade the daemon without unmounting",
 	.usage = "[OPTION]...",
-	.about = "Replace the program of the running daemon by the one that is "
-		 "installed now, while the mount stays. Open files, locks, "
-		 "workers, elections and watches are not interrupted. Programs "
-		 "that use the mount wait for some tenths of a second. The "
-		 "node keeps its keys.\n"
-		 "If the upgrade is not possible, the command prints the "
-		 "reason, and the daemon continues as before. You can restart "
-		 "it instead.",
+	.about =
+		"Replace the running daemon with the installed executable, "
+		"without unmounting. Open files, locks, workers, elections and "
+		"watches are not interrupted. Programs that use the mount "
+		"pause for a few tenths of a second. The node keeps its keys.\n"
+		"If the upgrade is not possible, the command prints the "
+		"reason, and the daemon continues as before. You can restart "
+		"it instead.",
 	.status = "0 success; 1 the upgrade is not possible, and the daemon "
 		  "continues as before",
 	.examples = {"apt install ./ringfs_*.deb && ringfs upgrade",

@@ -30,7 +30,7 @@ static const struct {
 	{"--will-cite --no-notice --citation --gnu --plain --silent "
 	 "--no-keep-order --controlmaster -M --cleanup",
 	 "leave it out: that is what map does anyway"},
-	{"--resume", "the same line goes on where it was"},
+	{"--resume", "run the same command line again to resume"},
 	{"--resume-failed", "write --retry-failed"},
 	{"--bar --eta --progress",
 	 "a terminal shows the progress by itself; 'ringfs top' shows more"},
@@ -82,6 +82,6 @@ const char *advice_for(const char *option)
 				return table[i].advice;
 		}
 	}
-	return "if it belongs to the command, write -- before that; what else "
-	       "xargs or GNU parallel would do, a script can: -c SCRIPT";
+	return "if it belongs to the command, write -- before that; for other "
+	       "features of xargs or GNU parallel, use -c SCRIPT";
 }

@@ -77,8 +77,8 @@ static void on_submitted(void *data, const char *name, int rc)
 	if (rc == -ENOSPC && m->tracker.status != 0)
 		cli_say(m->tracker.c->verb,
 			"stopped, so the output is incomplete; all items of a "
-			"batch must fit in the memory together: make room and "
-			"repeat this line, or split the input");
+			"batch must fit in memory at once: free some and run "
+			"the command again, or split the input");
 }
 
 /* The command would take such a file for an option, and may succeed. */
@@ -273,8 +273,8 @@ static bool may_be_named(const struct map *m)
 static void advise_foreign(const char *verb, const char *queue)
 {
 	cli_say(verb,
-		"to run them, give the former input again, or: ringfs work -Q "
-		"'%s' -- CMD",
+		"to run them, supply the earlier input again, or: ringfs work "
+		"-Q '%s' -- CMD",
 		queue);
 	cli_say(verb, "to drop them: ringfs cancel --all -Q '%s'", queue);
 }
@@ -372,7 +372,8 @@ static void tell_old(struct map *m)
 	m->n_told_old = r->n_old;
 	pool_child_set_old(0);
 	if (r->review.view.is_running)
-		why = "the batch was running, and this line has joined it";
+		why = "the batch was already running, and this command has "
+		      "joined it";
 	else if (r->review.has_doubts)
 		why = "they may be out of date, since the program was "
 		      "replaced, or edited while the batch ran, or the "
@@ -387,8 +388,9 @@ static void tell_old(struct map *m)
 		"again%s%s",
 		r->n_old, why,
 		r->review.view.is_running ? " once it has ended" : "",
-		r->n_old_failed > 0 ? "; --retry-failed, those that have failed"
-				    : "");
+		r->n_old_failed > 0
+			? "; --retry-failed reruns only the failed items"
+			: "");
 }
 
 /* Return when that is said, if the input stays open. */
@@ -447,9 +449,10 @@ static void explain_delay(struct map *m)
 			"CMD",
 			queue);
 	else
-		cli_say(verb, "nothing has ended for longer than --timeout, "
-			      "which does not bind other workers; 'ringfs top' "
-			      "shows where the items are");
+		cli_say(verb,
+			"no item has completed for longer than --timeout, "
+			"which does not apply to other workers; 'ringfs top' "
+			"shows where the items are");
 }
 
 /* ---- The loop ---- */
@@ -599,8 +602,8 @@ static void tell_doubts(struct map *m)
 		tracker_end_line(t);
 	if (m->results.n_without_stderr > 0)
 		cli_say(t->c->verb,
-			"of %zu of the items, all or part of the standard "
-			"error is lost; no item runs again for that",
+			"for %zu of the items, all or part of the standard "
+			"error is lost; those items are not run again",
 			m->results.n_without_stderr);
 	if (is_edited)
 		cli_say(t->c->verb,
@@ -647,8 +650,8 @@ static int sum_up(struct map *m)
 		status = misuse;
 	if (is_halted(m) && (tracker_left(t) > 0 || !m->input->is_over))
 		cli_say(verb,
-			"halted; what is left stays in the queue '%s' until it "
-			"is worked on or cancelled",
+			"halted; the remaining items stay in the queue '%s' "
+			"until they are run or cancelled",
 			t->c->m.queue);
 	return m->input->status != 0 ? m->input->status : status;
 }

@@ -228,10 +228,10 @@ static void say_what_stays(const struct fleet *f)
 			(int)hosts.len, hosts.base);
 	if (f->plan.ending == END_REMOVE && f->plan.status == 1 &&
 	    !(f->plan.is_guest && f->job.keeps_queue))
-		cli_say(f->verb, "the hosts keep nothing, so the next run has "
-				 "all its items to do; "
-				 "a batch that is begun with --retry-failed "
-				 "stays until all have succeeded");
+		cli_say(f->verb,
+			"the hosts keep nothing, so the next run repeats all "
+			"items; a batch started with --retry-failed is kept "
+			"until all items have succeeded");
 	text_finish(&hosts);
 }
 
@@ -245,7 +245,7 @@ bool caller_is_wanted(const struct cli *c, const struct remote *r)
 		cli_usage(c->verb, "--workdir, --basefile, --env, --ssh and "
 				   "--port need -S");
 	if (is_wanted && c->given_mount != NULL)
-		cli_usage(c->verb, "-S finds or makes its ring on the hosts; "
+		cli_usage(c->verb, "-S finds or creates its ring on the hosts; "
 				   "leave out -m");
 	return is_wanted;
 }

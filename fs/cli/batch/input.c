@@ -36,8 +36,9 @@ static void add_item(struct input *in, struct span item, struct tasks *all)
 	free(misfit);
 	_Static_assert(TASKS_MAX == 10000000, "see the message");
 	if (rc == -EFBIG) {
-		refuse_line(in, "there can be 10,000,000 items; the rest is "
-				"not read");
+		refuse_line(
+			in,
+			"the limit is 10,000,000 items; the rest is not read");
 		in->is_over = true;
 	}
 }
@@ -148,8 +149,8 @@ static void make_items(struct input *in, struct tasks *all)
 static void refuse_empty(struct input *in)
 {
 	quote_say(in->verb,
-		  "nothing was run: stdin has no items; for those behind %s, "
-		  "add -r or </dev/null",
+		  "nothing was run: stdin has no items; for the items after "
+		  "%s, add -r or </dev/null",
 		  in->stray);
 	in->status = EX_USAGE;
 }

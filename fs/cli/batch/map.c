@@ -41,11 +41,11 @@ static const struct cli_option options[] = {
 	POOL_SLOTS_OPTION(batch.pool),
 	{"command", 'c', .value = "SCRIPT", .text = &template.source,
 	 .is_single = true,
-	 .help = "run SCRIPT by /bin/sh, in the place of CMD; each mark in it "
-		 "is one word, and no code unless SCRIPT evaluates it, as "
-		 "eval, ssh, sh -c and [[ {} -gt 1 ]] do"},
+	 .help = "run SCRIPT with /bin/sh instead of CMD; each placeholder "
+		 "expands to one word, and is not executed unless SCRIPT "
+		 "evaluates it, as eval, ssh, sh -c and [[ {} -gt 1 ]] do"},
 	{"dry-run", .flag = &is_dry,
-	 .help = "only print the commands; this needs no ring"},
+	 .help = "print the commands without running them; needs no mount"},
 	{"keep-order", 'k', .flag = &batch.keeps_order,
 	 .help = "print the results in the order of the input"},
 	{"tag", .flag = &batch.has_tags,
@@ -59,30 +59,30 @@ static const struct cli_option options[] = {
 	 .is_single = true,
 	 .help = "split items into {1}, {2} ... at TEXT; \\t is a tab"},
 	{"csv", .flag = &origin.sources.is_table,
-	 .help = "the input is a table, as a spreadsheet saves it"},
+	 .help = "parse the input as CSV"},
 	{"replace", 'I', .value = "TEXT", .text = &template.syntax.replacement,
-	 .help = "TEXT stands for the item, in the place of {}"},
+	 .help = "use TEXT as the placeholder instead of {}"},
 	{"timeout", .value = "TIME", .duration_ms = &batch.pool.timeout_ms,
 	 .least = 1, .most = 7 * DAY_MS,
 	 .help = "stop a CMD that runs for longer than TIME, up to 7d"},
 	{"attempts", .value = "N", .number = &batch.pool.attempts, .least = 1,
 	 .most = 65535,
-	 .help = "an item has failed after N attempts (default, and at most: "
+	 .help = "give up on an item after N attempts (default and maximum: "
 		 "the queue's attempts)"},
 	{"retries", .value = "N", .number = &n_retries, .most = 65535,
 	 .abbreviations = ABBREVIATIONS("ret", "retr"),
 	 .help = "the same as --attempts; 0: until it succeeds"},
 	{"max-args", 'n', .value = "1", .text = &max_args,
-	 .help = "one item for each command, as always"},
+	 .help = "for compatibility: each command always gets one item"},
 	{"no-run-if-empty", 'r', .flag = &skips_empty_input,
-	 .help = "without items nothing runs, as always"},
+	 .help = "for compatibility: nothing runs if there are no items"},
 	{"halt", .value = "N", .text = &halt,
-	 .help = "end when N items have failed, and the running commands have "
-		 "ended; with now,fail=N they are stopped"},
+	 .help = "after N items have failed, wait for the running commands and "
+		 "exit; now,fail=N stops them instead"},
 	{"fresh", .flag = &batch.is_fresh,
 	 .help = "forget the results of earlier runs, and run all items"},
 	{"retry-failed", .flag = &batch.retries_failed,
-	 .help = "give the items that have failed new attempts"},
+	 .help = "retry the items that failed in an earlier run"},
 	{"joblog", .value = "FILE", .text = &batch.joblog, .is_single = true,
 	 .help = "write a line for each item to FILE, as GNU parallel does; "
 		 "+FILE appends"},
@@ -246,8 +246,8 @@ static void check_command(const struct cli *c)
 	if (status == EX_OK)
 		return;
 	if (strpbrk(p->command[0], " |;<>") != NULL)
-		cli_say(c->verb, "no shell is involved; for one, write: -c "
-				 "'gzip <{} | wc -c'");
+		cli_say(c->verb, "no shell is involved; to use a shell, write: "
+				 "-c 'gzip <{} | wc -c'");
 	exit(status);
 }
 
@@ -310,32 +310,31 @@ const struct cli_verb verb_map = {
 		 "[OPTION]... -c SCRIPT [::: ITEM...]...\n"
 		 "[OPTION]... -Q QUEUE",
 	.about =
-		"Submit each line of stdin as an item, run CMD for the items, "
-		"wait for all of them, and print the output of each, whole "
-		"and once. The same line on other machines helps, and so does "
-		"'ringfs work -Q'. Without CMD, only others work. Without -Q, "
-		"the queue is named after CMD, its arguments and the working "
-		"directory. A failing item is tried as often as the queue "
-		"says, 5 times by default. Of an output, a node keeps 65 MiB "
-		"by default (ringfs mount --output-mib); more is a failure.\n"
-		"In an ARG, {} stands for the item, {.} for it without its "
-		"extension, {/} for its last part, {//} for its directory, "
-		"and {/.} for its last part without extension. If there is "
-		"none of them, the item is the last argument. Without -c, no "
+		"Submit each line of stdin as an item, run CMD for each item, "
+		"and print each item's complete output once. To add workers, "
+		"run the same command line or 'ringfs work -Q' on other "
+		"machines. Without CMD, only those workers run the items. "
+		"Without -Q, the queue is named after CMD, its arguments and "
+		"the working directory. The queue sets the number of attempts "
+		"for an item, 5 by default. An item fails if its output "
+		"exceeds the limit, 65 MiB by default (ringfs mount "
+		"--output-mib).\n"
+		"An ARG can contain placeholders: {} is the item, {.} the item "
+		"without its extension, {/} its base name, {//} its directory, "
+		"and {/.} its base name without the extension. Without a "
+		"placeholder, the item is the last argument. Without -c, no "
 		"shell is involved. Items may also follow :::, or be in files "
-		"that "
-		"follow ::::. Several such lists give all their "
+		"that follow ::::. Several such lists give all their "
 		"combinations, as {1}, {2} and so on. With --slots, {%} is the "
-		"command's value.\n"
-		"After ^C, or the loss of any machine, the same line goes on "
-		"where it was, and prints the whole result. An item that has "
-		"ended runs again if its file, CMD, or a file that an ARG "
-		"names has changed since; with -Q, only with --fresh or "
-		"--retry-failed.",
+		"value assigned to the command.\n"
+		"After ^C or a machine failure, run the same command line "
+		"again to resume and print all results. A completed item runs "
+		"again if its file, CMD, or a file named by an ARG has "
+		"changed; with -Q, only if --fresh or --retry-failed is given.",
 	.options = options,
 	.status = "0 all items have succeeded; 1 some have not: stderr has a "
-		  "line for each; 64 an item was refused; 78 the queue keeps "
-		  "nothing, or has abandoned items that are not in the input; "
+		  "line for each; 64 an item was refused; 78 the queue has "
+		  "keep=0, or has abandoned items that are not in the input; "
 		  "126, 127 CMD cannot be run, or does not exist",
 	.examples =
 		{"find scans -name '*.tif' | ringfs map -S n1,n2,n3 -k -- ocr",

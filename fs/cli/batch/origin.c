@@ -34,10 +34,11 @@ static void parse_colsep(struct origin *o, const char *verb,
 		if (n + 1 == sizeof(text) ||
 		    (is_escape ? *at != 't' && isalnum((unsigned char)*at)
 			       : is_operator(o->colsep, at)))
-			cli_usage(verb,
-				  "--colsep is no regular expression, but "
-				  "text of up to 63 bytes; \\t is a tab, and "
-				  "\\+, \\* and \\[ are these characters");
+			cli_usage(
+				verb,
+				"--colsep is not a regular expression, but "
+				"literal text of up to 63 bytes; \\t is a tab, "
+				"and \\+, \\* and \\[ are these characters");
 		text[n++] = is_escape && *at == 't' ? '\t' : *at;
 	}
 	if (n == 0)
@@ -91,8 +92,8 @@ static size_t find_sources(struct origin *o, const struct cli *c)
 			c->args[n],
 			o->arg_file != NULL
 				? "-a names the items"
-				: "stdin has the items; if those behind it are "
-				  "meant, add -r or </dev/null");
+				: "stdin has the items; to use the arguments "
+				  "after it instead, add -r or </dev/null");
 	if (n < c->n && o->arg_file == NULL)
 		o->stray = c->args[n];
 	if (o->sources.is_table)
@@ -107,8 +108,9 @@ static void check_retry(const struct origin *o, const char *verb,
 {
 	if (b->retries_failed && o->sources.n == 0 && o->arg_file == NULL &&
 	    has_idle_stdin())
-		cli_usage(verb, "--retry-failed needs the items: add it to the "
-				"line that has failed, with the same input");
+		cli_usage(verb,
+			  "--retry-failed needs the items: add it to the "
+			  "command line that failed, with the same input");
 }
 
 /* path may be -, for stdin. */

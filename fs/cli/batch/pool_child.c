@@ -87,8 +87,8 @@ void pool_child_catch_signals(const struct cli *c)
 	char *queue = cli_printable(c->m.queue);
 
 	text_printf(&farewell,
-		    " left in the queue; the same line goes on; to drop them: "
-		    "ringfs cancel --all -Q '%s'\n",
+		    " left in the queue; run the same command again to resume; "
+		    "to drop them: ringfs cancel --all -Q '%s'\n",
 		    queue);
 	free(queue);
 	sigfillset(&action.sa_mask);

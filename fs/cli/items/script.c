@@ -128,8 +128,8 @@ static bool take_mark(struct scanner *sc)
 	for (size_t i = sc->depth; sc->stack[i] != IN_COMMANDS; i--)
 		m.must_be_number |= sc->stack[i] == IN_ARITHMETIC;
 	if (sc->is_in_here)
-		sc->flaw = "a mark cannot stand in or after a here-document; "
-			   "write $1 there";
+		sc->flaw = "a placeholder cannot be used in or after a "
+			   "here-document; write $1 there";
 	else if (sc->is_at_command)
 		sc->flaw = "an item cannot be the name of a command";
 	s->marks = xgrown(s->marks, s->n_marks, &s->cap, sizeof(m));
@@ -265,7 +265,8 @@ const char *script_init(struct script *s, const struct mark_syntax *syntax,
 		return "a quote is not closed";
 	if (sc.flaw == NULL && s->appends &&
 	    (sc.is_at_command || sc.is_in_here || sc.depth > 0))
-		return "it does not say where the item belongs; write {} there";
+		return "the script has no placeholder; write {} where the item "
+		       "belongs";
 	return sc.flaw;
 }
 

@@ -144,11 +144,10 @@ int sheet_read(struct span text, char delimiter, sheet_row_cb on_row,
 		return -EINVAL;
 	parse(&check, text, delimiter);
 	if (check.is_malformed)
-		return gossip_refuse(
-			why, -EINVAL,
-			"line %u: a quote is not closed, or stands "
-			"in the middle of a cell",
-			check.row_line);
+		return gossip_refuse(why, -EINVAL,
+				     "line %u: a quote is not closed, or "
+				     "appears in the middle of a cell",
+				     check.row_line);
 	parse(&p, text, delimiter);
 	return 0;
 }

@@ -59,7 +59,7 @@ void sources_parse(struct sources *s, char *const *words, size_t n)
 				"map --colsep '\\t'",
 				words[0]);
 		if (n_args == 0)
-			cli_usage(s->verb, "%s has no %s behind it", words[0],
+			cli_usage(s->verb, "%s has no %s after it", words[0],
 				  are_files ? "file" : "item");
 		for (size_t i = 1; are_files && i <= n_args; i++)
 			sources_add_file(s, words[i]);

@@ -243,7 +243,7 @@ static char *explain_missing(const char *name, const char *path)
 
 static char *explain_both(const struct after_names *n, const char *name)
 {
-	return xasprintf("'%s' has two meanings; write '" PREFIX
+	return xasprintf("'%s' is ambiguous; write '" PREFIX
 			 "%s%s' for this item, or '" PREFIX
 			 "%s' if the first slash ends the name of a queue",
 			 name, n->prefix, name, name);

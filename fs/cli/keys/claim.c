@@ -7,7 +7,7 @@ static struct ctl_batch batch = {.word = "claim"};
 static const struct cli_option options[] = {
 	{"quiet", 'q', .abbreviations = ABBREVIATIONS("q", "qu"),
 	 .flag = &batch.quiet,
-	 .help = "print no message for keys that are already claimed; the "
+	 .help = "print no message for keys that are already claimed; the exit "
 		 "status is still 1"},
 	{0}};
 
@@ -24,10 +24,9 @@ const struct cli_verb verb_claim = {
 		 "commit. If some of the keys cannot be claimed, the others "
 		 "still are; stderr gives the reasons.",
 	.options = options,
-	.status =
-		"(for several keys, the highest) 0 claimed; 1 already claimed, "
-		"or only another node may claim it; 75 try again (there is no "
-		"majority, or the outcome is unknown: check the key first)",
+	.status = "(for several keys, the highest) 0 claimed; 1 already "
+		  "claimed, or only another node may claim it; 75 try again "
+		  "(no quorum, or the outcome is unknown: check the key first)",
 	.examples = {"ringfs claim order-42 && ship order-42 && ringfs finish "
 		     "order-42",
 		     "ringfs claim order-{1..1000}",

@@ -43,7 +43,7 @@ static const struct cli_option options[] = {
 	{"error", .value = "GLOB", .text = &error_match, .is_single = true,
 	 .help = "only keys with an error that matches GLOB"},
 	{"node", .value = "N", .text = &node, .is_single = true,
-	 .help = "only keys that the node N has, or had last"},
+	 .help = "only keys whose current or last node is N"},
 	{"group", .value = "G", .text = &group, .is_single = true,
 	 .help = "only keys of the group G; if G is empty, those without one"},
 	{"older", .value = "TIME", .duration_ms = &older_ms, .least = 1,
@@ -379,7 +379,7 @@ static int list_all(struct list *l, const char *mount)
 static int refuse(const struct cli *c, int rc)
 {
 	if (rc == -EINVAL) {
-		cli_say(c->verb, "the daemon is of an older release; 'ringfs "
+		cli_say(c->verb, "the daemon runs an older release; 'ringfs "
 				 "upgrade' replaces it");
 		return EX_UNAVAILABLE;
 	}
@@ -426,16 +426,15 @@ const struct cli_verb verb_list = {
 	.name = "list",
 	.summary = "list keys, by state, item, error, node or age",
 	.usage = "[OPTION]...",
-	.about = "Print the whole items of the unfinished keys, one to a line: "
-		 "those that run, then those that wait, in the order in which "
-		 "they will start, then those that are parked. The verbs that "
-		 "take - for a list of keys can read this.",
+	.about = "Print the full item of each unfinished key, one per line: "
+		 "first running keys, then waiting keys in the order in which "
+		 "they will start, then parked keys. The output can be piped "
+		 "to any subcommand that accepts - for a list of keys.",
 	.options = options,
-	.status =
-		"0 the list is whole, even if it is empty; 1 there is no such "
-		"queue; 65 items that are blank or have a line end were left "
-		"out; 75 the list "
-		"is incomplete, or may be out of date",
+	.status = "0 the list is complete, even if it is empty; 1 there is no "
+		  "such queue; 65 items that are blank or contain a line break "
+		  "were omitted; 75 the list is incomplete, or may be out of "
+		  "date",
 	.examples =
 		{"ringfs list -Q ocr -l --state running",
 		 "ringfs list --all-queues --match '*customer-3*'",

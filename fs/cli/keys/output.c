@@ -21,7 +21,8 @@ static unsigned attempt;
 
 static const struct cli_option options[] = {
 	{"follow", 'f', .flag = &follows,
-	 .help = "wait for the attempt to begin, and print until it has ended"},
+	 .help = "wait for the attempt to start, and follow its output until "
+		 "it ends"},
 	{"stderr", .flag = &wants_stderr,
 	 .help = "print the standard error, not the standard output"},
 	{"attempt", .value = "N", .number = &attempt, .least = 1,
@@ -144,7 +145,7 @@ static void mention_unended(const struct cli *c, const struct fetch *f,
 	if (f->cursor.state == OUTPUT_RUNNING)
 		cli_say(c->verb,
 			"'%s': it has not ended: attempt %u still runs, and "
-			"this is a part of its output; -f waits for the rest",
+			"its output is incomplete; -f waits for the rest",
 			c->args[0], printed);
 	else if (is_latest && next_attempt(c, f) > printed)
 		cli_say(c->verb,
@@ -178,7 +179,7 @@ static int run(struct cli *c)
 	if (rc == 0 && status != EX_OK) {
 		char *why = f.cursor.state == OUTPUT_NOT_STORED && is_of_once(c)
 				    ? xstrdup("'ringfs once' keeps no output: "
-					      "its caller has got it")
+					      "the output went to its caller")
 				    : fetch_why(&f);
 
 		cli_say(c->verb, "'%s': %s", c->args[0], why);
@@ -195,23 +196,22 @@ static int run(struct cli *c)
 
 const struct cli_verb verb_output = {
 	.name = "output",
-	.summary = "print what the command of a key has printed",
+	.summary = "print the output of a key's command",
 	.usage = "[OPTION]... KEY",
 	.about = "Print the standard output of the latest attempt of KEY, from "
-		 "whichever node ran it; of a running command, what it has "
-		 "printed so far. 'ringfs work' keeps it in a queue, and with "
-		 "--output at the top level, for as long as the key is "
-		 "remembered.\n"
-		 "A node keeps 1 GiB by default (ringfs mount --output-mib); "
-		 "of each stream, the first sixteenth of that, and the last "
-		 "MiB. A line "
-		 "in brackets stands for bytes that are missing, and the exit "
-		 "status is not 0 then.",
+		 "whichever node ran it. If the command is still running, "
+		 "print its output so far. 'ringfs work' stores output for "
+		 "keys in a queue, and with --output for top-level keys. "
+		 "Output expires with its key.\n"
+		 "A node stores 1 GiB by default (ringfs mount --output-mib). "
+		 "For each stream it keeps the first sixteenth of that limit "
+		 "and the last MiB. Missing bytes are marked by a line in "
+		 "brackets, and make the exit status nonzero.",
 	.options = options,
-	.status = "0 the output is whole, or the command still runs, as stderr "
-		  "then says; 1 there "
-		  "is no such key or attempt; 65 the output is cut, lost, or "
-		  "was not kept; 75 the node that has it is down",
+	.status = "0 the output is complete, or the command is still running "
+		  "(noted on stderr); 1 there is no such key or attempt; 65 "
+		  "the output is truncated, lost, or was not kept; 75 the node "
+		  "that has it is down",
 	.examples = {"ringfs output -Q ocr scans/0001.tif >0001.txt",
 		     "ringfs output -Q build -f --stderr nightly",
 		     "ringfs output -Q mail --stderr --attempt 1 reminder-42"},

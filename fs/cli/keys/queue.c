@@ -260,7 +260,7 @@ static int run_queue(struct cli *c)
 static const struct cli_option queue_options[] = {
 	{"json", .flag = &json, .help = "show the policy as one JSON document"},
 	{"remove", .flag = &removes,
-	 .help = "remove the queue, with what it remembers in done/"},
+	 .help = "remove the queue, including its keys in done/"},
 	{"force", .flag = &force,
 	 .help = "with --remove: first close it, and cancel and discard its "
 		 "unfinished keys"},
@@ -272,12 +272,12 @@ const struct cli_verb verb_queue = {
 	.name = "queue",
 	.summary = "show or set the policy of a queue, or remove it",
 	.usage = "[OPTION]... Q [NAME=VALUE]...\n--remove [--force] Q",
-	.about = "Show the policy of the queue Q, or change it. A change makes "
-		 "the queue if it is missing, and counts from the next take "
-		 "on." RING_POLICIES(POLICY_HELP),
+	.about = "Show or change the policy of the queue Q. A change creates "
+		 "the queue if necessary, and applies to keys that are taken "
+		 "afterwards." RING_POLICIES(POLICY_HELP),
 	.options = queue_options,
 	.status = "0 success; 1 there is no such queue, or it has unfinished "
-		  "keys; 75 try again (there is no majority)",
+		  "keys; 75 try again (no quorum)",
 	.examples = {"ringfs queue mail limit=10 attempts=20 backoff=30s..6h",
 		     "ringfs queue mail paused=1",
 		     "ringfs queue mail --remove --force"},

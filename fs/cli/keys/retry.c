@@ -122,8 +122,8 @@ static int leave_incomplete(struct cli *c)
 		if (rc == 1) {
 			cli_say(c->verb,
 				"'%s': " RING_ERROR_INCOMPLETE
-				", so it stays parked; to run it as it is, "
-				"name it",
+				", so it stays parked; to retry it anyway, "
+				"give its name",
 				key);
 			has_left = true;
 		} else if (rc == 0) {
@@ -175,20 +175,17 @@ const struct cli_verb verb_retry = {
 	.name = "retry",
 	.summary = "offer parked keys again",
 	.usage = "[OPTION]... [K]...",
-	.about =
-		"Offer keys again that are parked because they failed too "
-		"often, or that are done, in one commit. Their count of "
-		"attempts is reset to zero. A delayed key, which waits for its "
-		"time or in a queue's back-off, may start now, and keeps its "
-		"count. Without K, all parked keys are "
-		"offered, and no others, however many machines do this at "
-		"once; but a key whose note may be incomplete must be named. "
-		"'ringfs show K' says why a key is parked.",
+	.about = "Offer parked or done keys again, in one commit, and reset "
+		 "their attempt counts. A delayed key, which is waiting for "
+		 "its start time or a queue's back-off, becomes ready at once "
+		 "and keeps its count. Without K, retry all parked keys and no "
+		 "others, even if several machines do so at once. A key whose "
+		 "note may be incomplete is retried only if you name it. "
+		 "'ringfs show K' says why a key is parked.",
 	.status =
 		"(for several keys, the highest) 0 offered; 1 there is no such "
-		"key, or it is not parked, done or delayed; 75 try again "
-		"(there is "
-		"no majority, or the outcome is unknown: check the key first)",
+		"key, or it is not parked, done or delayed; 75 try again (no "
+		"quorum, or the outcome is unknown: check the key first)",
 	.examples = {"ringfs retry", "ringfs show order-42 | grep error",
 		     "ls parked | grep ^thumb- | ringfs retry -"},
 	.ring = CLI_ANY_RING,

@@ -272,7 +272,7 @@ static int run(struct cli *c)
 		rc == 0 ? EX_OK
 			: cli_refused(c->verb, s.key, rc,
 				      rc == -ENOENT ? " (there is no such key, "
-						      "or it is forgotten)"
+						      "or it has expired)"
 						    : "");
 
 	if (rc == -ENOENT && c->m.queue == NULL)
@@ -284,13 +284,12 @@ const struct cli_verb verb_show = {
 	.name = "show",
 	.summary = "show the attributes of a key",
 	.usage = "[OPTION]... K",
-	.about = "Show the attributes of the key K, as lines of NAME VALUE. If "
-		 "it waits, waits_for says for what. If no process holds a "
-		 "running key, hint says how to release it. Lines with "
-		 "'history' tell "
-		 "of its submission and its attempts, and those with 'stderr' "
-		 "what the last failed command has printed. "
-		 "The note is not among them: read it in keys/K, or use "
+	.about = "Show the attributes of the key K, as lines of NAME VALUE. "
+		 "For a waiting key, waits_for gives the reason. If no process "
+		 "holds a running key, hint says how to release it. The "
+		 "'history' lines list the submission and the attempts, and "
+		 "the 'stderr' lines show the errors of the last failed "
+		 "command. The note is not included: read it in keys/K, or use "
 		 "--json. In JSON, text that is not valid UTF-8 is "
 		 "percent-encoded, and NAME_encoded is true.",
 	.options = options,

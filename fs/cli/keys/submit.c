@@ -55,9 +55,9 @@ static const struct cli_option options[] = {
 	ATTRIBUTES(ATTRIBUTE_SKIP, OPTION)
 	/* clang-format on */
 	{"after", .value = "K", .words = &after,
-	 .help = "start only when K has succeeded; Q/K is in the queue Q, and "
-		 "Q/ is all that is unfinished there now; if that can also be "
-		 "an item, write queue:Q/K; may be repeated"},
+	 .help = "start only after K has succeeded; Q/K is a key in the queue "
+		 "Q, and Q/ means all keys now unfinished in Q; write "
+		 "queue:Q/K if Q/K could also be an item; may be repeated"},
 	{"jsonl", .flag = &is_jsonl,
 	 .help = "the arguments are files, or - for stdin, with one JSON "
 		 "object per line: " JSONL_MEMBERS
@@ -286,9 +286,9 @@ static int run(struct cli *c)
 	if (rc < 0 && is_plain) {
 		status = cli_each(c, submit);
 	} else if (rc < 0) {
-		cli_say(c->verb, "--at, --after, --jsonl and names that are no "
-				 "file names need ringfs 1.1 on all nodes; see "
-				 "'ringfs status'");
+		cli_say(c->verb, "--at, --after, --jsonl and names that are "
+				 "not valid file names need ringfs 1.1 on all "
+				 "nodes; see 'ringfs status'");
 		status = EX_CONFIG;
 	}
 	after_finish(&names);
@@ -298,19 +298,18 @@ static int run(struct cli *c)
 
 const struct cli_verb verb_submit = {
 	.name = "submit",
-	.summary = "add keys, to a queue or for their ring owners",
+	.summary = "add keys for workers to take",
 	.usage = "[OPTION]... K...\n[OPTION]... --jsonl FILE...",
 	.about = "Add keys, from any node, many in one commit. In a queue, "
-		 "which is made if it is missing, they start in the order of "
-		 "their priority, and then of their submission. At the top "
-		 "level each key is offered to its ring owner: it appears in "
-		 "recover/ on that node.",
+		 "which is created if necessary, keys start in order of "
+		 "priority, then of submission. At the top level each key is "
+		 "offered to its ring owner: it appears in recover/ on that "
+		 "node.",
 	.options = options,
 	.status = "(for several keys, the highest) 0 added; 1 the key already "
-		  "exists, or one that --after names does not; 64 wrong usage, "
-		  "or the note is too long; 75 try "
-		  "again (there is no majority, or the outcome is unknown: "
-		  "check the key first)",
+		  "exists, or one that --after names does not; 64 usage error, "
+		  "or the note is too long; 75 try again (no quorum, or the "
+		  "outcome is unknown: check the key first)",
 	.examples =
 		{"ls *.jpg | ringfs submit -",
 		 "ringfs submit -Q mail --at +10m --note \"$json\" reminder-42",

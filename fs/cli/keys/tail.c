@@ -222,7 +222,7 @@ static void say_gone(struct tail *t, bool is_waiting)
 {
 	if (is_waiting && !t->is_waiting)
 		cli_say(t->verb,
-			"the daemon has ended; waiting for the next one");
+			"the daemon has exited; waiting for it to restart");
 	t->is_waiting = is_waiting;
 }
 
@@ -285,8 +285,7 @@ const struct cli_verb verb_tail = {
 		 "would print old events again. While there is no daemon, the "
 		 "command waits for the next one.",
 	.options = options,
-	.status = "0 the command was stopped by TERM, or nobody reads its "
-		  "output any more",
+	.status = "0 the command was stopped by TERM, or its output was closed",
 	.examples = {"ringfs tail deploy | while read -r b; do deploy "
 		     "\"$b\"; done",
 		     "ringfs tail -n 10 deploy",

@@ -98,7 +98,7 @@ static int run(struct cli *c)
 
 const struct cli_verb verb_track = {
 	.name = "track",
-	.summary = "print the ring owner of a key, at each change",
+	.summary = "follow changes of a key's ring owner",
 	.usage = "[OPTION]... K",
 	.about = "Print the ring owner of K, and print another line each time "
 		 "the owner changes, until the command is interrupted. '-' "

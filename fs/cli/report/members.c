@@ -144,10 +144,10 @@ const struct cli_verb verb_members = {
 	.about = "Show the members of the cluster, one per line. Dead members "
 		 "are shown until they are forgotten. If a member can be "
 		 "reached only by TCP, its state is no-udp; if only by UDP, "
-		 "no-tcp. SINCE is the time in UTC when the state began. "
-		 "While members of an older ringfs hold the cluster's feature "
-		 "level back, LEVEL is the highest that each understands. "
-		 "Unknown values are shown as '-'.",
+		 "no-tcp. SINCE is the time in UTC when the state began. If "
+		 "older members limit the cluster's feature level, LEVEL shows "
+		 "the highest level that each member supports. Unknown values "
+		 "are shown as '-'.",
 	.options = options,
 	.status = "0 success",
 	.examples = {"ringfs members", "ringfs members | awk '$2 != \"alive\"'",

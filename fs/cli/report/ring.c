@@ -178,9 +178,8 @@ const struct cli_verb verb_ring = {
 		 "will leave, and a new NAME for a node that will join. Each "
 		 "line names the old and the new owner, and the number of "
 		 "vnodes and unfinished keys that would move. For each queue "
-		 "with spread=even, a second table has the shards of each "
-		 "node, now and then. Nothing is "
-		 "changed.",
+		 "with spread=even, a second table shows each node's shards "
+		 "before and after. Nothing is changed.",
 	.options = options,
 	.status = "0 success; 1 --plan: there is no such node; 75 --plan: the "
 		  "ring is changing all the time",

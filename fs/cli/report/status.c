@@ -20,11 +20,11 @@ static bool json, for_nagios, for_prometheus;
 static const struct cli_option options[] = {
 	{"check", .flag = &for_nagios,
 	 .help = "print one line for Nagios and similar monitors, and use "
-		 "their statuses: 0 ok; 1 degraded, keys are parked, a once "
-		 "has failed, clocks differ, a disk is low, the memory fills, "
-		 "a queue lacks workers, or a cron job is missed or hangs; 2 "
-		 "isolated or "
-		 "down; 3 a wrong call, or no permission"},
+		 "their exit statuses: 0 ok; 1 degraded, keys are parked, a "
+		 "'ringfs once' job has failed, clocks differ, a disk is low, "
+		 "memory is low, a queue lacks workers, or a cron job is "
+		 "missed or hangs; 2 isolated or down; 3 usage error or "
+		 "permission denied"},
 	{"json", .flag = &json,
 	 .help = "print one JSON document, with the condition in 'word'"},
 	{"prometheus", .flag = &for_prometheus,
@@ -321,24 +321,23 @@ static int run_for_monitor_or_user(int argc, char **argv)
 
 const struct cli_verb verb_status = {
 	.name = "status",
-	.summary = "show the condition of the ring",
+	.summary = "show the health of the ring",
 	.usage = "[OPTION]...",
 	.about =
-		"Print the condition of the ring in one word, then details, "
-		"as lines of NAME VALUE:\n"
+		"Print the health of the ring in one word, then details, as "
+		"lines of NAME VALUE:\n"
 		"  ok         this node can change keys, and all members are "
 		"alive\n"
 		"  degraded   the ring works, but not completely: 'reason' "
 		"says why this\n"
-		"             node cannot change keys, and each line "
-		"'missing' names a\n"
+		"             node cannot change keys, and each line 'missing' "
+		"names a\n"
 		"             member that is suspected or dead; a line "
 		"'no-udp' or\n"
 		"             'no-tcp' names a member for which a firewall "
 		"blocks this\n"
 		"             protocol\n"
-		"  isolated   this node reaches no majority: nothing can be "
-		"changed\n"
+		"  isolated   this node has no quorum: nothing can be changed\n"
 		"  down       there is no ring, or its daemon does not answer\n"
 		"Each queue has a line, with its name at the end. A line "
 		"'clock_reason' says that the clocks of two nodes differ, and "

@@ -414,18 +414,13 @@ static int run(struct cli *c)
 
 const struct cli_verb verb_top = {
 	.name = "top",
-	.summary = "show an overview that is refreshed regularly",
+	.summary = "show a live overview of the cluster",
 	.usage = "[OPTION]...",
-	.about = "Show the whole cluster: its condition, the counts of keys, "
-		 "each "
-		 "queue with its progress, who has how many shards, what has "
-		 "failed and why, the rate of events at the top level, the "
-		 "nodes, "
-		 "and the keys that have run for longest, with their nodes. On "
-		 "a "
-		 "terminal the overview is refreshed until you press q; "
-		 "elsewhere it is "
-		 "printed once.",
+	.about = "Show an overview of the cluster: health, key counts, the "
+		 "progress of each queue, shards per node, failures and their "
+		 "causes, the top-level event rate, the nodes, and the "
+		 "longest-running keys. On a terminal the overview is "
+		 "refreshed until you press q; otherwise it is printed once.",
 	.options = options,
 	.status = "0 success, or stopped by q, INT or TERM",
 	.examples = {"ringfs top", "ringfs top -d 5 -m /srv/ring",

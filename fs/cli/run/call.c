@@ -240,7 +240,7 @@ static int say_unreached(const struct cli *c, const char *key)
 	if (rc == -ENOENT)
 		status = cli_refused(
 			c->verb, key, rc,
-			" (there is no such key, or it is forgotten)");
+			" (there is no such key, or it has expired)");
 	else if (rc < 0 || strcmp(state.base, "held") == 0 ||
 		 strcmp(state.base, "releasing") == 0)
 		cli_refused(c->verb, key, -EHOSTUNREACH,

@@ -40,7 +40,7 @@ static const char *value;
 
 static const struct cli_option options[] = {
 	{"no-wait", 'n', .flag = &no_wait,
-	 .help = "end with status 1 if somebody else leads"},
+	 .help = "exit with status 1 if there is already a leader"},
 	CLI_TIMEOUT_MS(&timeout_ms, "wait at most TIME to become the leader, "
 				    "up to 1d (default: no limit)"),
 	{"value", .is_data = true, .value = "V", .text = &value,
@@ -346,23 +346,23 @@ const struct cli_verb verb_lead = {
 	.name = "lead",
 	.summary = "run a command while this node leads an election",
 	.usage = "[OPTION]... N -- CMD [ARG]...",
-	.about =
-		"Stand for the election N, and run CMD while this node leads. "
-		"CMD runs on one node of the cluster at a time.\n"
-		"If this node may no longer lead, because it is cut off or "
-		"its daemon hangs, CMD gets TERM, and then KILL before "
-		"another node leads. When CMD ends, all processes that it has "
-		"left behind are stopped, and another node leads at once.\n"
-		"The environment of CMD contains RINGFS_ELECTION, "
-		"RINGFS_MOUNT and RINGFS_TERM, which only increases. TERM and "
-		"INT are passed on to CMD and its descendants; HUP, QUIT, USR1 "
-		"and USR2 to CMD alone.",
+	.about = "Become a candidate in the election N, and run CMD while this "
+		 "node leads. CMD runs on one node of the cluster at a time.\n"
+		 "If this node cannot confirm its leadership, because of a "
+		 "network partition or a hung daemon, CMD gets TERM, and then "
+		 "KILL before another node leads. When CMD exits, all "
+		 "processes that it has left behind are stopped, and another "
+		 "node leads at once.\n"
+		 "The environment of CMD contains RINGFS_ELECTION, "
+		 "RINGFS_MOUNT and RINGFS_TERM, which only increases. TERM and "
+		 "INT are passed on to CMD and its descendants; HUP, QUIT, "
+		 "USR1 and USR2 to CMD alone.",
 	.options = options,
-	.status = "the status of CMD; 1 with -n: somebody else leads; 75 there "
-		  "is no majority, or this node drains; 78 the election has a "
-		  "different ttl or number of seats; 79 this node may no "
-		  "longer lead; 124 this node did not lead in time; 126, 127 "
-		  "CMD cannot be run, or does not exist",
+	.status = "the exit status of CMD; 1 with -n: somebody else leads; 75 "
+		  "no quorum, or this node is draining; 78 the election has a "
+		  "different ttl or number of seats; 79 leadership was lost or "
+		  "could not be confirmed; 124 timed out waiting to lead; 126, "
+		  "127 CMD cannot be run, or does not exist",
 	.examples = {"ringfs lead web -- /usr/sbin/webd",
 		     "ringfs lead -n nightly -- backup /srv",
 		     "ringfs lead --value $HOSTNAME:80 web -- webd"},

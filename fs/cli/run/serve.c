@@ -408,12 +408,12 @@ const struct cli_verb verb_serve = {
 		 "and this node owns.\n"
 		 "PROG reads the request from standard input, and writes the "
 		 "answer to standard output. Its environment contains "
-		 "RINGFS_KEY, RINGFS_CMD and RINGFS_FROM, the name of the node "
-		 "that asks. If PROG fails, the caller gets the output so far, "
-		 "and then an error. If the caller gives up, PROG gets TERM, "
-		 "and KILL 5 seconds later.\n"
-		 "On the first signal to end, 'ringfs serve' completes the "
-		 "requests that have begun; on the second, it stops them.",
+		 "RINGFS_KEY, RINGFS_CMD and RINGFS_FROM, the name of the "
+		 "calling node. If PROG fails, the caller gets the output so "
+		 "far, and then an error. If the caller gives up, PROG gets "
+		 "TERM, and KILL 5 seconds later.\n"
+		 "On the first termination signal, 'ringfs serve' completes "
+		 "the requests in progress; on the second, it stops them.",
 	.options = options,
 	.status = "0 the command was stopped by a signal; 126, 127 PROG cannot "
 		  "be run, or does not exist",

@@ -16,7 +16,7 @@
 static const char *host_flaw(const char *host)
 {
 	if (host[0] == '\0')
-		return "the name of a host is missing";
+		return "the host name is missing";
 	if (host[0] == '-' || strstr(host, "@-") != NULL)
 		return "the name of a host cannot begin with a dash";
 	if (strlen(host) >= NODE_NAME_SIZE)
@@ -24,7 +24,7 @@ static const char *host_flaw(const char *host)
 	for (const char *c = host; *c != '\0'; c++)
 		if (!isalnum((unsigned char)*c) &&
 		    strchr("._-+@:%/[]", *c) == NULL)
-			return "this is no name of a host; options for ssh go "
+			return "this is not a host name; options for ssh go "
 			       "into --ssh 'ssh OPTION...'";
 	return NULL;
 }
@@ -44,7 +44,7 @@ static void add_login(struct logins *l, const char *verb, struct span word)
 	if (has_jobs && (n_jobs < 1 || n_jobs > JOBS_MAX))
 		flaw = "a host runs 1 to 1024 commands at a time";
 	if (i == LOGINS_MAX)
-		flaw = "there can be 1024 hosts";
+		flaw = "the limit is 1024 hosts";
 	if (flaw != NULL)
 		cli_usage(verb, "'%s': %s", text, flaw);
 	if (i < l->n) {

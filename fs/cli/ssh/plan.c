@@ -294,8 +294,8 @@ static void start_holders(struct plan *p)
 				  "has this batch; add it with 'ringfs up'");
 		else if (p->goal == GOAL_UP && plan_node(p, i)->ring[0] != '\0')
 			set_aside(p, i,
-				  "it has a state of another ring; to give "
-				  "that up: ringfs down --remove HOST");
+				  "it has a state of another ring; to delete "
+				  "that state: ringfs down --remove HOST");
 	}
 }
 

@@ -118,16 +118,16 @@ const struct cli_verb verb_up = {
 	.name = "up",
 	.summary = "start a ring for this user, here or on hosts by ssh",
 	.usage = "[OPTION]... [HOST]...",
-	.about = "Without a HOST, start a ring of one node on this machine, "
-		 "and print its mount point. If the other verbs find a ring "
-		 "already, print that, and start nothing.\n"
-		 "With hosts, make them one ring that stays; ':' is this "
-		 "machine. They need ssh and FUSE, but neither ringfs nor "
-		 "root. The same line again starts what is down, adds what is "
-		 "new, and upgrades what is old.",
+	.about = "Without a HOST, start a single-node ring on this machine and "
+		 "print its mount point. If a ring is already mounted, only "
+		 "print its mount point.\n"
+		 "With hosts, start a persistent ring on them; ':' is this "
+		 "machine. The hosts need ssh and FUSE, but neither ringfs nor "
+		 "root. Run the command again to restart stopped nodes, add "
+		 "new hosts and upgrade old nodes.",
 	.options = up_options,
 	.status = "0 the ring is ready, on all hosts; 1 a host cannot take "
-		  "part: stderr says why; 64 wrong usage; 69 the ring that "
+		  "part: stderr says why; 64 usage error; 69 the ring that "
 		  "this machine is set up for is not mounted.",
 	.examples = {"ringfs up", "ringfs up : n2 n3",
 		     "ringfs up --ssh 'ssh -J gate' n1 n2 n3"},
@@ -139,12 +139,12 @@ const struct cli_verb verb_up = {
 
 static const struct cli_option down_options[] = {
 	{"remove", .flag = &removes,
-	 .help = "also remove the states, and all else that 'up' has made"},
+	 .help = "also remove the state directories and everything else that "
+		 "'up' created"},
 	{"force", .flag = &is_forced,
 	 .help = "with --remove: even if keys are unfinished"},
 	{"batch", .value = "NAME", .text = &batch,
-	 .help = "remove the batch that 'map -S' has called so, with its "
-		 "results"},
+	 .help = "remove the 'map -S' batch with this ID, and its results"},
 	LOGINS_SSH(logins),
 	{0}};
 
@@ -189,7 +189,7 @@ const struct cli_verb verb_down = {
 		 "machine, and keep its state: 'ringfs up' starts it again.",
 	.options = down_options,
 	.status = "0 success; 1 a host was not reached, or keys are "
-		  "unfinished; 64 wrong usage.",
+		  "unfinished; 64 usage error.",
 	.examples = {"ringfs down", "ringfs down : n2 n3",
 		     "ringfs down --remove : n2 n3"},
 	.most = CLI_MANY,

@@ -21,8 +21,9 @@ static uint64_t timeout_ms = 30 * SECOND_MS;
 static const struct cli_option options[] = {
 	{"all", .flag = &all,
 	 .help = "cancel all unfinished keys of the queue"},
-	CLI_TIMEOUT_MS(&timeout_ms, "wait so long for the commands to stop "
-				    "(default: 30s)"),
+	CLI_TIMEOUT_MS(
+		&timeout_ms,
+		"wait at most TIME for the commands to stop (default: 30s)"),
 	{0}};
 
 static void check(const struct cli *c)
@@ -36,9 +37,9 @@ static void check(const struct cli *c)
 static void say_held(const struct cli *c, const char *item)
 {
 	cli_say(c->verb,
-		"'%s': its holder has not let it go yet; it is parked when "
-		"that "
-		"happens, or done if its command has succeeded by then",
+		"'%s': its holder has not released it yet; it will be parked "
+		"when that happens, or done if its command has succeeded by "
+		"then",
 		item);
 }
 
@@ -72,8 +73,8 @@ static int judge(const struct tracker *t, const struct task *task)
 		cli_say(t->c->verb, "'%s': it has succeeded already", item);
 	else if (!say_done(t->c, item))
 		cli_say(t->c->verb,
-			"'%s': it was removed or retried before it was seen "
-			"parked",
+			"'%s': it was removed or retried before the "
+			"cancellation could be confirmed",
 			item);
 	free(item);
 	return task->stage == TASK_ENDED ? 1 : CLI_LATE;
@@ -166,16 +167,16 @@ const struct cli_verb verb_cancel = {
 	.name = "cancel",
 	.summary = "stop the work on keys, and park them",
 	.usage = "[OPTION]... K...\n[OPTION]... --all",
-	.about = "Park keys with the reason 'cancelled', whether they wait or "
-		 "run, on whichever node. Their commands get TERM, and KILL 5 "
-		 "seconds later; this command ends when they have ended. Keys "
-		 "that wait for a cancelled key are parked, too. 'ringfs "
-		 "retry' undoes it.",
+	.about = "Park keys with the reason 'cancelled', whether they are "
+		 "waiting or running, on any node. Their commands get TERM, "
+		 "and KILL 5 seconds later; 'ringfs cancel' waits for them to "
+		 "exit. Keys that wait for a cancelled key are parked, too. "
+		 "'ringfs retry' undoes a cancellation.",
 	.options = options,
 	.status = "(for several keys, the highest) 0 parked; 1 there is no "
-		  "such key, or it has succeeded; 75 try again (there is no "
-		  "majority); 77 the key belongs to another user; 124 its "
-		  "holder has not let it go in time",
+		  "such key, or it has succeeded; 75 try again (no quorum); 77 "
+		  "the key belongs to another user; 124 timed out waiting for "
+		  "the holder to release the key",
 	.examples = {"ringfs cancel -Q ocr scans/huge.tif",
 		     "ringfs cancel -Q ocr --all",
 		     "ls keys | grep ^thumb- | ringfs cancel -"},

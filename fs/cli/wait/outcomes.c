@@ -383,7 +383,7 @@ char *outcomes_queue_doubt(const struct outcomes *o)
 	return o->is_blind ? xstrdup("keys may have been discarded or lost: "
 				     "reports were missed, and the cluster is "
 				     "of an older release, or was restored, or "
-				     "the queue was made anew")
+				     "the queue was recreated")
 			   : NULL;
 }
 

@@ -25,7 +25,8 @@ static const char *temporary_dir(void)
 static _Noreturn void fail(const struct spool *s, int err)
 {
 	quote_say(s->verb,
-		  "a temporary file in '%s': %s; TMPDIR names another place",
+		  "a temporary file in '%s': %s; set TMPDIR to use another "
+		  "directory",
 		  temporary_dir(), strerror(err));
 	exit(EX_OSERR);
 }

@@ -33,9 +33,10 @@ static void lose_daemon(struct tracker *t)
 	if (t->gone_ms == 0) {
 		t->gone_ms = boot_ms();
 		cli_say(t->c->verb,
-			"the daemon has ended; waiting for the next one");
+			"the daemon has exited; waiting for it to restart");
 	} else if (boot_ms() - t->gone_ms > GONE_MINUTES * MINUTE_MS) {
-		cli_say(t->c->verb, "no other daemon has come in %d minutes",
+		cli_say(t->c->verb,
+			"the daemon has not restarted within %d minutes",
 			GONE_MINUTES);
 		t->status = EX_UNAVAILABLE;
 	}
@@ -293,8 +294,8 @@ void tracker_fail(struct tracker *t, int rc)
 		cli_say(t->c->verb, "the queue was removed");
 		t->status = 1;
 	} else if (rc == -EINVAL) {
-		cli_say(t->c->verb, "the daemon is of an older release; "
-				    "'ringfs upgrade' replaces it");
+		cli_say(t->c->verb, "the daemon runs an older release; 'ringfs "
+				    "upgrade' replaces it");
 		t->status = EX_UNAVAILABLE;
 	} else if (!may_pass(t, rc)) {
 		say_refused(t, rc, "");
@@ -335,7 +336,8 @@ static void advise(const struct tracker *t)
 	cli_say(t->c->verb, "to see why:   ringfs show%s ITEM", option);
 	cli_say(t->c->verb, "their output: ringfs output%s --stderr ITEM",
 		option);
-	cli_say(t->c->verb, "to try again: ringfs retry%s, and then this line",
+	cli_say(t->c->verb,
+		"to try again: ringfs retry%s, then repeat this command",
 		option);
 	free(option);
 }

@@ -2,6 +2,7 @@
 /* wait: wait until keys, or a whole queue, can make no more progress. */
 #include "fs/cli/wait/tracker.h"
 
+#include <inttypes.h>
 #include <sysexits.h>
 
 #include "gossip/base/util.h"
@@ -11,7 +12,7 @@ static uint64_t timeout_ms;
 static const struct cli_option options[] = {
 	{"timeout", .value = "TIME", .duration_ms = &timeout_ms, .least = 1,
 	 .most = 30 * DAY_MS,
-	 .help = "give up after TIME, up to 30d; the work goes on"},
+	 .help = "give up after TIME, up to 30d; the keys are not cancelled"},
 	{0}};
 
 /* Returns whether the queue has come to rest before end_ms. */
@@ -36,6 +37,21 @@ static bool wait_for_queue(struct tracker *t, uint64_t end_ms)
 	return false;
 }
 
+static void report_timeout(const struct tracker *t)
+{
+	double seconds = (double)timeout_ms / SECOND_MS;
+	uint64_t n =
+		t->outcomes.is_for_all ? t->counts.n_left : tracker_left(t);
+
+	/* Without a reply from the daemon, there is no count to report. */
+	if (n == 0 || !t->counts.are_known)
+		cli_say(t->c->verb, "timed out after %.10g s", seconds);
+	else
+		cli_say(t->c->verb,
+			"timed out after %.10g s; %" PRIu64 " %s unfinished",
+			seconds, n, n == 1 ? "key is" : "keys are");
+}
+
 static int run(struct cli *c)
 {
 	uint64_t end_ms = timeout_ms > 0 ? boot_ms() + timeout_ms : UINT64_MAX;
@@ -49,7 +65,7 @@ static int run(struct cli *c)
 	int status = t.status != 0 ? t.status : tracker_sum_up(&t);
 
 	if (t.status == 0 && is_late) {
-		cli_say(c->verb, "the time is over, and the work is not");
+		report_timeout(&t);
 		status = CLI_LATE;
 	}
 	tracker_finish(&t);
@@ -62,14 +78,13 @@ const struct cli_verb verb_wait = {
 	.usage = "[OPTION]... [K]...",
 	.about = "Wait until each K, or without K every key of the queue, has "
 		 "succeeded or can make no more progress: it is parked, or "
-		 "waits for a key that is. Each key that has not succeeded "
-		 "gets a line on stderr, with the cause.\n"
-		 "A terminal shows the progress. The command outlasts a "
+		 "waits for a parked key. Each key that has not succeeded gets "
+		 "a line on stderr, with the cause.\n"
+		 "A terminal shows the progress. The command survives a "
 		 "restart or an upgrade of the daemon.",
 	.options = options,
-	.status = "0 all have succeeded; 1 some have not, do not exist, or are "
-		  "gone without a proof of success; "
-		  "124 the time is over",
+	.status = "0 all have succeeded; 1 some have not, do not exist, or "
+		  "were removed with an unknown outcome; 124 timed out",
 	.examples = {"ringfs wait -Q ocr && echo all done",
 		     "ringfs wait -Q final --timeout 2h publish",
 		     "find scans -name '*.tif' | ringfs wait -Q ocr -"},

@@ -32,26 +32,26 @@ static const struct cli_option options[] = {
 		 "repeated; not in a queue"},
 	{"unsafe-items", .flag = &takes_unsafe,
 	 .help = "also take other users' items that begin with / or a dot, or "
-		 "contain /..; always so in a queue"},
+		 "contain /..; always on in a queue"},
 	{"keep", .flag = &given.keep,
 	 .help = "remember finished keys in done/, so that nobody does the "
-		 "work again; always so in a queue"},
+		 "work again; always on in a queue"},
 	{"attempts", .value = "N", .number = &given.attempts, .least = 1,
 	 .most = 65535,
-	 .help = "park a key when it fails for the Nth time or later (default, "
-		 "and at most: the ring's max-attempts)"},
+	 .help = "park a key after N or more failures (default and maximum: "
+		 "the ring's max-attempts)"},
 	{"timeout", .value = "TIME", .duration_ms = &given.timeout_ms,
 	 .least = 1, .most = 7 * DAY_MS,
 	 .help = "stop a CMD that runs for longer than TIME, up to 7d "
 		 "(default: the queue's timeout)"},
 	{"once", .abbreviations = ABBREVIATIONS("o", "on"), .flag = &given.once,
 	 .help = "work on all keys that are offered, here or on other nodes, "
-		 "then end; in a queue, also wait for those in back-off"},
+		 "then exit; in a queue, also wait for those in back-off"},
 	{"handover", .flag = &given.handover,
 	 .help = "stop CMD when its key has moved to another node, which then "
-		 "goes on with it; always so in a queue"},
+		 "resumes the work; always on in a queue"},
 	{"output", .flag = &given.output,
-	 .help = "keep what CMD prints, for 'ringfs output'; always so in a "
+	 .help = "store the output of CMD for 'ringfs output'; always on in a "
 		 "queue"},
 	{0}};
 
@@ -264,40 +264,37 @@ const struct cli_verb verb_work = {
 	.name = "work",
 	.summary = "run a command for each key that is offered here",
 	.usage = "[OPTION]... [--] CMD [ARG]...",
-	.about =
-		"Take each key that is offered in recover/, and run CMD for "
-		"it. The last argument of CMD is the key as it was submitted; "
-		"outside a queue, ./K if the key K begins with a dash. Its "
-		"stdin is the key's note.\n"
-		"If CMD ends with status 0, the key is finished. Otherwise "
-		"the key is given back, and offered again after a back-off of "
-		"1, 2, 4 ... seconds, first to the workers of other nodes. If "
-		"the key is lost while CMD runs, CMD "
-		"and its process group get TERM, and KILL 5 seconds later.\n"
-		"In a queue, keys are taken in its order, and its policy "
-		"applies. With spread=even, a key that moves is handed over: "
-		"CMD gets TERM, may write its last note, and only when it has "
-		"ended does the next node begin.\n"
-		"The environment of CMD contains RINGFS_KEY, RINGFS_ITEM, "
-		"RINGFS_TOKEN, RINGFS_SLOT, "
-		"RINGFS_ATTEMPTS, RINGFS_REASON, RINGFS_FROM, RINGFS_NODE, "
-		"RINGFS_QUEUE, RINGFS_GROUP and "
-		"RINGFS_MOUNT.\n"
-		"On TERM, INT or HUP, 'ringfs work' takes no more keys, waits "
-		"until the running commands have ended, and ends. On a second "
-		"signal it stops the commands and gives their keys back. If "
-		"it is killed, its commands are stopped, too. If the daemon is "
-		"stopped, so are the commands, and then other nodes get their "
-		"keys. If it is replaced within its --restart-grace, they "
-		"continue.",
+	.about = "Take each key that is offered in recover/, and run CMD for "
+		 "it. The last argument of CMD is the key as it was submitted; "
+		 "outside a queue, ./K if the key K begins with a dash. Its "
+		 "stdin is the key's note.\n"
+		 "If CMD exits with status 0, the key is finished. Otherwise "
+		 "the key is given back, and offered again after a back-off of "
+		 "1, 2, 4 ... seconds, first to the workers of other nodes. If "
+		 "the key is lost while CMD runs, CMD and its process group "
+		 "get TERM, and KILL 5 seconds later.\n"
+		 "In a queue, keys are taken in its order, and its policy "
+		 "applies. With spread=even, a key that moves is handed over: "
+		 "CMD gets TERM, may write its last note, and exits before the "
+		 "next node starts.\n"
+		 "The environment of CMD contains RINGFS_KEY, RINGFS_ITEM, "
+		 "RINGFS_TOKEN, RINGFS_SLOT, RINGFS_ATTEMPTS, RINGFS_REASON, "
+		 "RINGFS_FROM, RINGFS_NODE, RINGFS_QUEUE, RINGFS_GROUP and "
+		 "RINGFS_MOUNT.\n"
+		 "On TERM, INT or HUP, 'ringfs work' takes no more keys, waits "
+		 "for the running commands, and exits. On a second signal it "
+		 "stops the commands and gives their keys back. If it is "
+		 "killed, its commands are stopped, too. If the daemon is "
+		 "stopped, so are the commands, and then other nodes get their "
+		 "keys. If the daemon restarts within its --restart-grace, the "
+		 "commands continue.",
 	.options = options,
 	.status = "0 success, or without --once stopped by a signal; 1 with "
-		  "--once: a CMD "
-		  "failed; 69 there is no daemon, or the ring was unmounted; "
-		  "75 a key could not be taken or given back (there is no "
-		  "majority); 77 you may not take keys here; 126, 127 CMD "
+		  "--once: a CMD failed; 69 there is no daemon, or the ring "
+		  "was unmounted; 75 a key could not be taken or given back "
+		  "(no quorum); 77 you may not take keys here; 126, 127 CMD "
 		  "cannot be run, or does not exist: no key was taken; 128+N "
-		  "with --once: signal N has ended it",
+		  "with --once: terminated by signal N",
 	.examples = {"ringfs work -- ship-order",
 		     "ringfs work -Q mail -j 8 -- sh -c 'tee "
 		     "\"log/$1\"' work",

@@ -423,8 +423,8 @@ const struct cli_option options_defs[] = {
 	{"join", .value = "ADDR:PORT", .set = set_join, .is_list = true,
 	 .section = CLUSTER,
 	 .help = "join the cluster of this member; may be repeated. A node "
-		 "without this option and without a state creates a new "
-		 "cluster"},
+		 "without this option and with an empty state directory "
+		 "bootstraps a new cluster"},
 	{"tag", .value = "NAME=VALUE", .set = set_tag, .is_list = true,
 	 .section = NODE,
 	 .help = "tag of this node, which all nodes show in peers/ and by "
@@ -436,8 +436,8 @@ const struct cli_option options_defs[] = {
 		 "copy it to the others"},
 	{"restore", .value = "FILE", .set = set_restore, .data_suffix = "",
 	 .section = CLUSTER,
-	 .help = "with an empty state, create a new cluster from this backup; "
-		 "- is standard input"},
+	 .help = "bootstrap a new cluster from this backup (- is standard "
+		 "input); the state directory must be empty"},
 	{"insecure", .value = "[=both]", .set = set_insecure,
 	 .section = CLUSTER,
 	 .help = "send unencrypted packets, and accept both kinds; with both, "
@@ -451,7 +451,7 @@ const struct cli_option options_defs[] = {
 	 .help = "do not claim keys until N nodes have been up at the same "
 		 "time, 1 to 65535 (default: 1)"},
 	{"new", .flag = &options_parsed.is_new, .section = CLUSTER,
-	 .help = "create a new cluster even if there is a key file"},
+	 .help = "bootstrap a new cluster even if there is a key file"},
 	{"client", .flag = &options_parsed.is_client, .section = NODE,
 	 .help = "never own a part of the ring, and never vote"},
 	{"weight", .value = "W", .number = &options_parsed.weight,
@@ -461,7 +461,7 @@ const struct cli_option options_defs[] = {
 	{"op-timeout", .value = "TIME", .abbreviations = ABBREVIATIONS("o"),
 	 .set = set_duration, .number = &options_parsed.op_timeout_ms,
 	 .least = 10, .most = 600000, .section = NODE,
-	 .help = "longest wait for the result of a change, 10ms to 10m "
+	 .help = "how long to wait for a change to be committed, 10ms to 10m "
 		 "(default: 2s)"},
 	{"restart-grace", .value = "TIME",
 	 .abbreviations = ABBREVIATIONS("r", "re", "res", "rest"),
@@ -471,27 +471,26 @@ const struct cli_option options_defs[] = {
 		 "node keeps its keys, 0 to 1h (default: 0)"},
 	{"output-mib", .value = "N", .number = &options_parsed.output_mib,
 	 .least = 16, .most = 1u << 24, .section = NODE,
-	 .help = "keep N MiB of the output of commands, 16 to 16777216; of one "
-		 "stream, the first sixteenth of that and the last MiB "
-		 "(default: 1024)"},
+	 .help = "store at most N MiB of job output, 16 to 16777216; for each "
+		 "stream, the first N/16 MiB and the last MiB (default: 1024)"},
 	{"claims", .value = "any|owner", .set = set_setting,
 	 .section = SETTINGS,
 	 .help = "who may claim a key: any node, or only its ring owner "
 		 "(default: any)"},
 	{"vnodes", .value = "N", .set = set_setting, .section = SETTINGS,
-	 .help = "number of parts of the ring, a power of two, 16 to 65536 "
-		 "(default: 4096)"},
+	 .help = "number of partitions of the hash ring, a power of two, 16 to "
+		 "65536 (default: 4096)"},
 	{"calm", .value = "TIME", .set = set_setting, .section = SETTINGS,
-	 .help = "time without further changes after which keys move, 0 to 10m "
-		 "(default: 500ms)"},
+	 .help = "how long membership must be stable before keys are "
+		 "rebalanced, 0 to 10m (default: 500ms)"},
 	{"lease", .value = "TIME", .set = set_setting, .section = SETTINGS,
 	 .help = "time without contact after which a node no longer shows keys "
 		 "as its own, 100ms to 10m; 1s is added for elections "
 		 "(default: 1500ms, with wan 10s)"},
 	{"handover-timeout", .value = "TIME|never", .set = set_setting,
 	 .section = SETTINGS,
-	 .help = "time after which a holder that is alive loses a key that has "
-		 "moved to another node, 1s to 4000000s (default: never)"},
+	 .help = "how long a key may stay in release/ before it is taken by "
+		 "force, 1s to 4000000s (default: never)"},
 	{"max-attempts", .value = "N", .set = set_setting, .section = SETTINGS,
 	 .help = "number of failures after which a key is parked, 1 to 65535 "
 		 "(default: 5)"},
@@ -552,12 +551,12 @@ void options_put_help(void)
 		"both. The options join and tag can be repeated there. -o "
 		"ignores the options of mount(8) that have no meaning for a "
 		"ring. In fstab, write listen for bind and gid for group: "
-		"mount(8) takes those two names for its own.\n\n"
+		"mount(8) does not pass those two options on.\n\n"
 		"A TIME has the units ms, s, m, h or d, as in 90s or 1h30m. A "
 		"bare number means seconds for --handover-timeout and --keep, "
 		"else milliseconds.\n\n"
 		"Exit status: 0 the mount is ready, or (with -f) the daemon "
-		"was stopped; 64 wrong usage; 71 system error; 75 not ready in "
+		"was stopped; 64 usage error; 71 system error; 75 not ready in "
 		"time, no member answered, the port is in use, or the machine "
 		"lacks the address; 77 permission denied; 78 the "
 		"configuration, DIR, the state, the secret key or the kernel "
