@@ -182,12 +182,24 @@ static inline const char *ring_key_item(const struct ring_key *key)
 
 /* Return whether a removed key was discarded rather than finished. It counts as
  * finished if it was running, done, or offered at the top level with a complete
- * submission. */
+ * submission, unless a forced finish aborted it. */
 static inline bool ring_key_is_discarded(const struct ring_key *key)
 {
+	if (key->is_aborted)
+		return true;
 	return !ring_key_is_running(key) && key->state != RING_DONE &&
 	       (key->state != RING_OFFERED || key->queue != RING_TOP ||
 		key->submitting);
+}
+
+/* Does a forced finish discard key, although its holder's finish would be a
+ * success? */
+static inline bool ring_force_aborts(const struct ring_key *key)
+{
+	if (key->state == RING_DONE || ring_key_is_discarded(key))
+		return false;
+	return key->flags & (RING_FLAG_CANCELLED | RING_FLAG_ONCE) ||
+	       (key->queue != RING_TOP && key->reason != RING_CLAIMED);
 }
 
 /* Is key reserved for a command that may have survived a restart of the daemon of

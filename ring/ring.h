@@ -202,9 +202,10 @@ struct ring_key {
 	uint8_t reason;	    /* enum ring_reason */
 	uint8_t submitting; /* 1: the submission's handle is still open */
 	uint8_t flags;	    /* enum ring_flag */
-	uint8_t cause;	/* enum ring_cause; read it with ring_key_verdict() */
-	uint8_t hidden; /* view.c: HIDDEN_ bits, why it is not shown */
-	uint8_t told;	/* view.c: the views last reported to the daemon */
+	uint8_t cause;	 /* enum ring_cause; read it with ring_key_verdict() */
+	uint8_t hidden;	 /* view.c: HIDDEN_ bits, why it is not shown */
+	uint8_t told;	 /* view.c: the views last reported to the daemon */
+	bool is_aborted; /* a forced finish is discarding it; never stored */
 	uint8_t name_len;
 	char name[]; /* name_len bytes and a NUL */
 };
@@ -519,6 +520,9 @@ struct ring_args {
 	/* Must equal ring_key_n_submissions(), unless the key is running or being
 	 * submitted. ring_submit() sets it for RING_FINISH and RING_KEEP. */
 	uint64_t n_submissions;
+	/* RING_FINISH, from feature level 5 on: end all submissions up to
+	 * n_submissions in one step, and keep any later one. See ring_force(). */
+	uint8_t is_forced;
 };
 
 /* One operation. The caller fills in all but the results. */
@@ -578,7 +582,8 @@ void ring_submit(struct ring *r, uint64_t now_ms, struct ring_request *req);
  * applies to that key. Each operation gets its own result within op_timeout_ms;
  * req->rc is 0, or a refusal as of ring_submit.
  *
- * 0              the life is over, whoever ended it; this node knows it, too
+ * 0              the life is over, whoever ended it, or continues only for a
+ *                later submission; this node knows it, too
  * -ENOENT        the key is done, or lacks the token that the operation names
  * -EHOSTUNREACH  the holder cannot be reached; nothing was done
  * -ETIMEDOUT     there was no answer in time; the outcome is unknown */

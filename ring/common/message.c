@@ -217,6 +217,7 @@ void message_put_limits(struct buf *b, const struct message_limits *limits)
 {
 	buf_u64(b, limits->expires_ms);
 	buf_u64(b, limits->last_token);
+	buf_u32(b, limits->n_submissions);
 }
 
 struct message_limits message_get_limits(struct bytes_in body)
@@ -224,11 +225,12 @@ struct message_limits message_get_limits(struct bytes_in body)
 	struct message_limits limits = {.last_token = UINT64_MAX};
 	size_t len = bytes_left(&body) % MESSAGE_LIFE_BYTES;
 
-	if (len != 2 * sizeof(uint64_t))
+	if (len != 2 * sizeof(uint64_t) + sizeof(uint32_t))
 		return limits;
 	body.at += bytes_left(&body) - len;
 	limits.expires_ms = bytes_u64(&body);
 	limits.last_token = bytes_u64(&body);
+	limits.n_submissions = bytes_u32(&body);
 	return limits;
 }
 

@@ -129,6 +129,8 @@ bool message_next_life(struct bytes_in *body, struct message_life *out);
 struct message_limits {
 	uint64_t expires_ms; /* the sender's deadline in log time; 0: none */
 	uint64_t last_token; /* the highest token that the sender knows */
+	/* How many submissions of each key to end, modulo 2^32; 0: all. */
+	uint32_t n_submissions;
 };
 void message_put_limits(struct buf *b, const struct message_limits *limits);
 /* If body has no limits, the result allows everything. */

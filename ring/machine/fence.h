@@ -15,6 +15,8 @@ static inline bool fence_admits(const struct ring_args *args,
 {
 	if (args->is_producer && !ring_key_is_incomplete(key))
 		return false;
+	if (args->is_forced)
+		return ring_key_submission(key) <= args->n_submissions;
 	/* In these two states, a newer submission is stored separately, and
 	 * survives the operation. */
 	if (ring_key_is_running(key) || key->submitting)

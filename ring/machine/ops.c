@@ -815,14 +815,8 @@ static int withdraw(struct act *a)
 	return 0;
 }
 
-static int op_finish(struct act *a)
+static int remove_key(struct act *a)
 {
-	if (is_remote(a))
-		return -EREMOTE;
-	if (ring_key_runs_again(a->key) && a->key->submitting)
-		return withdraw(a);
-	if (ring_key_runs_again(a->key) && !discards(a))
-		return make_done(a);
 	if (discards(a))
 		key_count_discard(a->k, a->key);
 	else if (a->key->state != RING_DONE)
@@ -830,6 +824,35 @@ static int op_finish(struct act *a)
 	key_destroy(a->k, a->key);
 	a->key = NULL;
 	return 0;
+}
+
+/* If a later submission is pending, only the current attempt ends, and the key
+ * waits again. */
+static int finish_by_force(struct act *a)
+{
+	struct ring_key *key = a->key;
+
+	if (ring_key_n_submissions(key) <= a->op->args.n_submissions) {
+		key->is_aborted = ring_force_aborts(key);
+		return remove_key(a);
+	}
+	if (key->submitting)
+		return withdraw(a);
+	return ring_force_aborts(key) || discards(a) ? op_park(a)
+						     : make_done(a);
+}
+
+static int op_finish(struct act *a)
+{
+	if (is_remote(a))
+		return -EREMOTE;
+	if (a->op->args.is_forced)
+		return finish_by_force(a);
+	if (ring_key_runs_again(a->key) && a->key->submitting)
+		return withdraw(a);
+	if (ring_key_runs_again(a->key) && !discards(a))
+		return make_done(a);
+	return remove_key(a);
 }
 
 /* `keep` begins anew for a key that is done. */

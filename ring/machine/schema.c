@@ -80,6 +80,7 @@ static const struct column arg_columns[] = {
 	{42, 5, FIELD_MEMBER(struct ring_args, cause)},
 	{50, 5, FIELD_MEMBER(struct ring_args, is_producer)},
 	{51, 5, FIELD_MEMBER(struct ring_args, n_submissions)},
+	{52, 5, FIELD_MEMBER(struct ring_args, is_forced)},
 };
 
 static const struct column key_columns[] = {

@@ -14,12 +14,15 @@
  *                          answer comes through the log, or as a DENIAL. While
  *                          SWIM says that the node is dead, an heir is awaited
  *
- * A key that still runs is parked first if it is cancelled, or a worker has taken
- * it from a queue: to finish it where it is would count as its success, and start
- * the keys that wait for it.
+ * The request covers the submissions that the key has at the barrier. It is also
+ * done when a later submission has replaced those.
+ *
+ * Some keys must not count as a success: see ring_force_aborts(). Below feature
+ * level 5 that takes two steps, parking and then finishing.
  *
  * Ways to fail:
  *   another token than the one named:  ENOENT
+ *   the key has moved to done/:        ENOENT
  *   our own request was refused:       its result
  *   the user may not do this:          EPERM, from our request or the holder
  *   deadline:                          EHOSTUNREACH if nothing was sent, else
@@ -39,6 +42,7 @@
 /* A life that is to be finished. */
 struct forced {
 	struct message_life life;
+	uint64_t n_submissions;	   /* of the key at the barrier */
 	bool is_settled, is_local; /* is_local: by our own request */
 	bool was_sent;		   /* or our own request has changed the key */
 	uint32_t queue;
@@ -59,9 +63,10 @@ struct force {
 	struct force *next;
 };
 
-/* A message for one node. */
+/* A message for one node, about keys with the same number of submissions. */
 struct letter {
 	uint32_t node;
+	uint64_t n_submissions;
 	struct buf b;
 };
 
@@ -87,27 +92,27 @@ static uint32_t whose(const struct ring_key *key)
 	return key->submitting ? key->claimer : key->holder;
 }
 
-/* Is the work on key cut short if it is finished from outside? */
-static bool is_interrupted(const struct ring_key *key)
+/* Get the operation that ends the first n_submissions of key, or that is the next
+ * step to their end. A request that names a token acts for the key's holder. */
+static struct ring_op op_for(const struct ring *r, const struct ring_key *key,
+			     const struct message_life *life,
+			     uint64_t n_submissions)
 {
-	return ring_key_is_running(key) &&
-	       (key->flags & RING_FLAG_CANCELLED ||
-		(key->queue != RING_TOP && key->reason != RING_CLAIMED));
-}
+	struct ring_op op = {.type = RING_FINISH,
+			     .name = key->name,
+			     .id = key->id,
+			     .token = key->token,
+			     .uid = life->uid,
+			     .as_owner = life->as_owner,
+			     .args.n_submissions = n_submissions};
 
-/* Get the operation that takes key one step to its end. Parking changes the
- * token, so a request that names one finishes the key at once. */
-static struct ring_op op_for(const struct ring_key *key,
-			     const struct message_life *life)
-{
-	bool parks = is_interrupted(key) && life->token == 0;
-
-	return (struct ring_op){.type = parks ? RING_PARK : RING_FINISH,
-				.name = key->name,
-				.id = key->id,
-				.token = key->token,
-				.uid = life->uid,
-				.as_owner = life->as_owner};
+	if (life->token != 0)
+		return op;
+	if (machine_level(r->keys) >= RING_LEVEL_1_3)
+		op.args.is_forced = 1;
+	else if (ring_force_aborts(key))
+		op.type = RING_PARK;
+	return op;
 }
 
 static void settle(struct force *f, struct forced *item, int rc)
@@ -122,17 +127,17 @@ static void settle(struct force *f, struct forced *item, int rc)
 /* ---- Our own request ---- */
 
 /* Let item refer to the key that has its name now. */
-static void resolve(const struct ring *r, struct force *f, struct forced *item)
+static void resolve(const struct ring *r, struct forced *item)
 {
 	const struct ring_op op = {.name = item->name,
 				   .args.queue = item->queue};
 	const struct ring_key *key =
 		item->name != NULL ? request_key(r, &op) : NULL;
 
-	if (key != NULL && key->state == RING_DONE)
-		settle(f, item, -ENOENT);
-	else if (key != NULL)
-		item->life.id = key->id;
+	if (key == NULL)
+		return;
+	item->life.id = key->id;
+	item->n_submissions = ring_key_n_submissions(key);
 }
 
 static void take_barrier(const struct ring *r, struct force *f)
@@ -145,7 +150,7 @@ static void take_barrier(const struct ring *r, struct force *f)
 		if (f->local.rc != 0)
 			settle(f, &f->items[i], f->local.rc);
 		else
-			resolve(r, f, &f->items[i]);
+			resolve(r, &f->items[i]);
 }
 
 /* Take the results of our own request, whose operations are in the order of
@@ -176,11 +181,12 @@ static void take_local(struct force *f)
 	}
 }
 
-static void put_local(struct force *f, struct forced *item,
-		      const struct ring_key *key)
+static void put_local(const struct ring *r, struct force *f,
+		      struct forced *item, const struct ring_key *key)
 {
 	item->is_local = true;
-	f->ops[f->local.n_ops++] = op_for(key, &item->life);
+	f->ops[f->local.n_ops++] =
+		op_for(r, key, &item->life, item->n_submissions);
 }
 
 static void submit_local(struct ring *r, struct force *f)
@@ -214,11 +220,13 @@ static void put_letter(const struct ring *r, struct letters *l, uint32_t node,
 
 	if (!is_in_reach(r, node))
 		return;
-	while (i < l->n && l->at[i].node != node)
+	while (i < l->n && (l->at[i].node != node ||
+			    l->at[i].n_submissions != item->n_submissions))
 		i++;
 	if (i == l->n) {
 		l->at = xgrown(l->at, l->n, &l->cap, sizeof(*l->at));
-		l->at[l->n++] = (struct letter){.node = node};
+		l->at[l->n++] = (struct letter){
+			.node = node, .n_submissions = item->n_submissions};
 		message_put_kind(&l->at[i].b, MESSAGE_FINISH);
 	}
 	message_put_life(&l->at[i].b, &item->life);
@@ -228,11 +236,12 @@ static void put_letter(const struct ring *r, struct letters *l, uint32_t node,
 static void send_letters(struct ring *r, const struct force *f,
 			 struct letters *l)
 {
-	const struct message_limits limits = {
-		.expires_ms = f->expires_ms,
-		.last_token = machine_last_token(r->keys)};
+	struct message_limits limits = {.expires_ms = f->expires_ms,
+					.last_token =
+						machine_last_token(r->keys)};
 
 	for (size_t i = 0; i < l->n; i++) {
+		limits.n_submissions = (uint32_t)l->at[i].n_submissions;
 		message_put_limits(&l->at[i].b, &limits);
 		ring_send(r, &machine_node(r->keys, l->at[i].node)->id,
 			  &l->at[i].b);
@@ -278,15 +287,16 @@ static void look_at(const struct ring *r, struct force *f, struct forced *item,
 
 	if (item->is_settled || item->is_local)
 		return;
-	if (key == NULL) {
+	if (key == NULL || ring_key_submission(key) > item->n_submissions) {
 		settle(f, item, 0);
-	} else if (item->life.token != 0 && item->life.token != key->token) {
+	} else if (key->state == RING_DONE ||
+		   (item->life.token != 0 && item->life.token != key->token)) {
 		settle(f, item, -ENOENT);
 	} else if (r->now_ms >= f->deadline_ms) {
 		settle(f, item, item->was_sent ? -ETIMEDOUT : -EHOSTUNREACH);
 	} else if (whose(key) == RING_NONE || whose(key) == r->life.self) {
 		if (!f->is_local)
-			put_local(f, item, key);
+			put_local(r, f, item, key);
 	} else if (l != NULL) {
 		put_letter(r, l, whose(key), item);
 	}
@@ -414,6 +424,16 @@ static bool is_ours(const struct ring *r, const struct ring_key *key,
 	       (token == 0 || token == key->token);
 }
 
+/* Restore the upper bits of the sender's count, which is close to ours. */
+static uint64_t submissions_meant(const struct ring_key *key,
+				  const struct message_limits *limits)
+{
+	uint64_t ours = ring_key_n_submissions(key);
+	int32_t difference = (int32_t)(limits->n_submissions - (uint32_t)ours);
+
+	return limits->n_submissions != 0 ? ours + (uint64_t)difference : ours;
+}
+
 void force_on_finish(struct ring *r, const struct gossip_id *from,
 		     struct bytes_in *body)
 {
@@ -431,9 +451,13 @@ void force_on_finish(struct ring *r, const struct gossip_id *from,
 	while (message_next_life(body, &life)) {
 		const struct ring_key *key = machine_find_id(r->keys, life.id);
 
-		if (is_ours(r, key, life.token) &&
-		    key->token <= limits.last_token)
-			w->ops[w->req.n_ops++] = op_for(key, &life);
+		if (!is_ours(r, key, life.token) ||
+		    key->token > limits.last_token)
+			continue;
+		uint64_t n = submissions_meant(key, &limits);
+
+		if (ring_key_submission(key) <= n)
+			w->ops[w->req.n_ops++] = op_for(r, key, &life, n);
 	}
 	if (w->req.n_ops == 0) {
 		free(w);

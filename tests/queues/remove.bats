@@ -61,8 +61,10 @@ load ../batch
 		start waiter wait -Q $node k
 		wait_for 10 counts $node running 1
 		wait_for 10 is_idle waiter
+		ringfs submit -Q $node --again k
 		ringfs finish -Q $node --force k
 		ends waiter 1
+		grep 'it was discarded' waiter.err
 		[ ! -e "$M/queues/$node/keys/k" ]
 		wait_for 10 test -e "$M/queues/$node/parked/heir"
 		kill "${PID[worker]}"

@@ -109,6 +109,7 @@ static void warn_if_taken(const struct cli *c, const char *item)
 
 	if ((own == NULL || strcmp(own, item) != 0) &&
 	    cli_read_xattr(c->m.keys_fd, path, NULL, &facts) == 0 &&
+	    cli_number_in(facts.base, "once") == 0 &&
 	    strncmp(cli_fact_in(facts.base, "state", &len), "held", 4) == 0 &&
 	    strncmp(cli_fact_in(facts.base, "reason", &len), "claimed", 7) != 0)
 		cli_say(c->verb,

@@ -289,13 +289,62 @@ static void test_force_new_attempt(void)
 	end_cluster();
 }
 
+static void test_force_resubmitted(void)
+{
+	struct asked a;
+
+	cluster();
+	struct packet *p = delay_force(&a);
+
+	resubmit("k");
+	settle();
+	enqueue(p);
+	check_int(await(&a), 0);
+	run_for(500);
+	check(shows(other, "k", RING_VIEW_RECOVER), "still offered");
+	ok("a forced finish keeps a waiting key that was resubmitted later");
+	end_cluster();
+}
+
+/* The key is resubmitted while the holder's own request is in transit. */
+static void force_running(bool is_cancelled)
+{
+	struct asked a;
+
+	cluster();
+	check_int(ask(other, RING_CLAIM, "k"), 0);
+	resubmit("k");
+	if (is_cancelled)
+		check_int(ask(other, RING_CANCEL, "k"), 0);
+	settle();
+	hosts[other].deaf_kind = KIND_ITEMS;
+	begin_force(&a, 0);
+	wait_until(1, !shows(other, "k", RING_VIEW_OWNED), "hidden");
+	resubmit("k");
+	hosts[other].deaf_kind = 0;
+	check_int(await(&a), 0);
+	run_for(500);
+	check_int(key_on(head, "k")->state, RING_OFFERED);
+	check_int(ring_key_submission(key_on(head, "k")), 3);
+	check_int(ring_key_again(key_on(head, "k"))->n_served, !is_cancelled);
+	end_cluster();
+}
+
+static void test_force_running(void)
+{
+	force_running(false);
+	force_running(true);
+	ok("a forced finish ends the attempt, and keeps a later submission");
+}
+
 static void all(uint64_t seed)
 {
 	static void (*const tests[])(void) = {
 		test_producer,		test_new_owner,
 		test_removal,		test_undo,
 		test_force_behind,	test_force_expired,
-		test_force_new_attempt, test_edited};
+		test_force_new_attempt, test_edited,
+		test_force_resubmitted, test_force_running};
 
 	for (known_level = RING_LEVEL_1_2; known_level <= RING_LEVEL;
 	     known_level++)
