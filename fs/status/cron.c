@@ -383,9 +383,12 @@ size_t cron_failures(const struct cron *c, const struct ring *r, bool hides,
 			continue;
 		const struct ring_queue *q = ring_queue_id(r, key->queue);
 		bool is_hidden = hides && ring_queue_is_private(q);
+		const struct cron_run *run;
 
-		out[n++] = (struct cron_failure){
-			is_hidden ? HIDDEN_NAME : key->name, q->name};
+		HASH_FIND(hh, c->runs, &key->id, sizeof(key->id), run);
+		out[n++] = (struct cron_failure){is_hidden ? HIDDEN_NAME
+							   : key->name,
+						 q->name, run != NULL};
 	}
 	return n;
 }

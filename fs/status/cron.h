@@ -36,6 +36,7 @@ struct cron_facts {
 /* A key of `once` that waits for another attempt. Borrowed in the same way. */
 struct cron_failure {
 	const char *name, *queue;
+	bool is_slot; /* of a cron job */
 };
 
 /* Build the index from all keys, unless it already exists. */

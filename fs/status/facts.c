@@ -335,6 +335,30 @@ static void put_cron_trouble(const struct cron_facts *c, struct text *out)
 			    c->n_missed == 1 ? "" : "s");
 }
 
+/* Both commands work on any node, and neither counts as a success. */
+static void put_once_failures(const struct facts *f, struct text *out)
+{
+	const char *option = "";
+	size_t n_slots = 0;
+
+	for (size_t i = 0; i < f->n_failures; i++) {
+		if (f->failures[i].queue[0] != '\0')
+			option = " -Q QUEUE";
+		n_slots += f->failures[i].is_slot;
+		text_puts(out, i == 0 ? "once has failed for " : ", ");
+		put_name_in(out, f->failures[i].name, f->failures[i].queue);
+	}
+	text_puts(
+		out,
+		" ('ringfs show' says why; run it again, or give it up with ");
+	if (n_slots < f->n_failures)
+		text_printf(out, "'ringfs finish%s --force KEY'%s", option,
+			    n_slots > 0 ? ", or a cron job with " : "");
+	if (n_slots > 0)
+		text_printf(out, "'ringfs history%s --retire NAME'", option);
+	text_puts(out, ")");
+}
+
 void facts_put_cron_reason(const struct facts *f, struct text *out)
 {
 	bool has_missed = false, has_queue = false;
@@ -361,16 +385,7 @@ void facts_put_cron_reason(const struct facts *f, struct text *out)
 	if (f->n_failures == 0)
 		return;
 	text_puts(out, n > 0 ? "; " : "");
-	has_queue = false;
-	for (size_t i = 0; i < f->n_failures; i++) {
-		has_queue |= f->failures[i].queue[0] != '\0';
-		text_puts(out, i == 0 ? "once has failed for " : ", ");
-		put_name_in(out, f->failures[i].name, f->failures[i].queue);
-	}
-	text_printf(out,
-		    " ('ringfs show' says why; run it again, or give it up "
-		    "with 'ringfs finish%s')",
-		    has_queue ? " -Q QUEUE" : "");
+	put_once_failures(f, out);
 }
 
 /* One error is enough for a sentence; status/json has the others. */

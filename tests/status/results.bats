@@ -34,6 +34,9 @@ table() {
 		overlap     skipped   overlap     skipped ok      parked  1    0     1      0
 		no_program  pending   cannot-run  failed  failed  blocked -    1     0      1
 		discarded   -         -           -       -       parked  1    0     1      -
+		given_up    failed    failure     failed  retired parked  1    0     1      1
+		forced      -         -           -       -       parked  1    0     1      -
+		aborted     -         -           -       -       parked  1    0     1      -
 		dead_node   failed    node-died   failed  failed  blocked 1    1     0      1
 	EOF
 }
@@ -53,6 +56,14 @@ hold() { # [OPTION]...: start a run that goes on until `never` is written
 	wait_for 10 test -e "$Q.runs"
 }
 
+follow_advice() { # NAME [OPTION]...: give up a failed run as `status` suggests
+	local words
+	run -1 ringfs status --check
+	[[ $output =~ "give it up with 'ringfs "([^\']*)\ (KEY|NAME)\' ]]
+	read -ra words <<<"${BASH_REMATCH[1]/QUEUE/${Q-}}"
+	ringfs "${words[@]}" "${@:2}" "$1"
+}
+
 by_success() { create && cron -- true; }
 by_second_try() { by_error && q retry "$K" && cron -- true; }
 by_accepted() { by_error && mv "$DIR/parked/$K" "$DIR/done/"; }
@@ -68,6 +79,9 @@ by_abandoned() { create && q history --retire job; }
 by_superseded() { create && in_slot 1 cron -- true; }
 by_no_program() { create && run -127 cron -- ./missing; }
 by_discarded() { create && q finish "$K"; }
+by_given_up() { create && ringfs queue "$Q" attempts=2 && run -1 cron -- false && follow_advice job; }
+by_forced() { by_error && q finish --force "$K"; }
+by_aborted() { create && hold && q finish --force "$K" && ends held 1; }
 by_overlap() { in_slot -1 hold && create && cron -- false && echo >never && ends held 0; }
 
 by_dead_worker() {
@@ -132,6 +146,40 @@ expect() { # WHAT WANTED GOT
 		rm -f "$DIR/parked/$K"
 	done 5< <(table | tail -n +2)
 	diff /dev/null wrong
+}
+
+@test "giving up a failed run at the top level ends the warning, and is not a success" {
+	local every
+	batch_node
+	join_node b a --client
+	for every in '' --every=366d; do
+		run -3 ringfs once $every job -- sh -c 'echo "$RINGFS_KEY" >key; exit 3'
+		ringfs submit --after "$(<key)" dependent
+		start waiter wait "$(<key)"
+		wait_for 10 is_idle waiter
+		sync b/mnt/status
+		follow_advice job -m b/mnt
+		ends waiter 1
+		wait_for 10 test -e "$M/parked/dependent"
+		ringfs finish dependent
+		ringfs status --check
+	done
+	ringfs history job | grep 'failed .*status 3'
+}
+
+@test "finish --force of a running once discards it, and the command is not restarted" {
+	batch_node
+	start first once k -- sh -c 'echo >>ran; read -r _ <>never'
+	wait_for 10 ran 1
+	start waiter wait k
+	wait_for 10 is_idle waiter
+	run -0 ringfs finish --force k
+	[ -z "$output" ]
+	ends first 1
+	ends waiter 1
+	grep 'it was discarded' waiter.err
+	ran 1
+	ringfs once k -- true
 }
 
 @test "a cron job whose program is missing is a warning, until another caller runs it" {

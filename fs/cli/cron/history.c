@@ -93,6 +93,9 @@ static void add_row(struct report *r, const struct row *row)
 	if (row->n_slots > 1)
 		cli_table_printf(&r->table, "and the %llu after it",
 				 (unsigned long long)row->n_slots - 1);
+	else if (row->verdict.result == RING_RESULT_SUCCEEDED &&
+		 e->why[0] != '\0')
+		cli_table_printf(&r->table, "marked as done after: %s", e->why);
 	else
 		cli_table_add(&r->table, e->why[0] != '\0' ? e->why : "-");
 }

@@ -8,7 +8,7 @@
  *                                                 `-- else -> given back: that
  *   elsewhere -> wait -> done/: 0
  *                  |---> offered here: take, run
- *                  |---> nowhere: offer
+ *                  |---> nowhere: 1 if a run was seen, otherwise offer
  *                  |---> offered elsewhere, and nobody takes it: open it to all
  *                  |     nodes, so that it is offered here, too
  *                  `---> parked: 1
@@ -73,11 +73,12 @@ static struct slot slot;	 /* with --every */
 static uint64_t begin_within_ms; /* as --deadline says */
 static uint64_t deadline_ms;	 /* the same, as boot_ms() counts; 0: none */
 static bool is_any;		 /* any node may claim the key */
-static bool is_retained; /* the cluster can remember a run beyond `keep` */
-static bool is_new;	 /* what we see is at least as new as this command */
-static bool is_settled;	 /* the key was seen in done/, or skipped */
-static uint64_t offered; /* token of the offer last seen elsewhere */
-static int unable;	 /* 126 or 127 if this machine cannot run the command */
+static bool is_retained;  /* the cluster can remember a run beyond `keep` */
+static bool is_new;	  /* what we see is at least as new as this command */
+static bool is_settled;	  /* the key was seen in done/, or skipped */
+static bool has_seen_run; /* by this caller, or by another one */
+static uint64_t offered;  /* token of the offer last seen elsewhere */
+static int unable; /* 126 or 127 if this machine cannot run the command */
 
 /* Make the key, offered to this node if that is allowed. */
 static int make(const char *dir)
@@ -219,6 +220,7 @@ static bool may_begin(struct loop *l, int lock)
 	char facts[WORK_FACTS_SIZE];
 	bool is_overlapped = false;
 
+	has_seen_run = true;
 	if (is_late()) {
 		give_up(l);
 		return false;
@@ -263,15 +265,43 @@ static void fetch(struct loop *l, uint64_t token)
 	l->look_again = rc == 0;
 }
 
-/* Is the key reserved for a command that may have survived its daemon? */
-static bool is_restarting(const struct loop *l)
+static bool has_flag(const struct loop *l, const char *name)
 {
 	char *path = work_path(l->keys_dir, "keys", key);
 	uint64_t is = 0;
 
-	work_number(path, "restarting", &is);
+	work_number(path, name, &is);
 	free(path);
 	return is != 0;
+}
+
+/* Is the key reserved for a command that may have survived its daemon? */
+static bool is_restarting(const struct loop *l)
+{
+	return has_flag(l, "restarting");
+}
+
+/* Unlike !work_is_in(), this is false if the daemon does not answer. */
+static bool is_absent(const struct loop *l, const char *folder)
+{
+	char *path = work_path(l->keys_dir, folder, key);
+	bool is = access(path, F_OK) < 0 && errno == ENOENT;
+
+	free(path);
+	return is;
+}
+
+/* Whoever removes the key of a run wants it to stop, so do not create it again. */
+static int end_if_removed(struct loop *l)
+{
+	int rc = cli_catch_up(l->dir);
+
+	if (rc == 0 && is_absent(l, "keys") && is_absent(l, "done")) {
+		cli_say(l->verb, "'%s': it was removed before it was done",
+			item);
+		end(l, 1);
+	}
+	return rc;
 }
 
 /* The key is not offered here: see where it is. */
@@ -284,6 +314,8 @@ static void look_elsewhere(struct loop *l)
 
 	if (rc == 0)
 		rc = cli_read_xattr(-1, path, "state", &state);
+	if (rc == 0 && runs_is_under_way(state.base))
+		has_seen_run |= has_flag(l, "once");
 	if (rc < 0) {
 		l->look_again = rc == -ENOENT;
 		l->has_lost_daemon |= work_is_gone(rc);
@@ -328,7 +360,7 @@ static int list(struct loop *l, char ***names, size_t *n)
 	}
 	int rc;
 	if (!work_is_in(dir, "keys", key)) {
-		rc = make(dir);
+		rc = has_seen_run ? end_if_removed(l) : make(dir);
 	} else if (!is_new) {
 		rc = cli_catch_up(l->dir);
 		is_new = rc == 0;
@@ -496,8 +528,9 @@ const struct cli_verb verb_once = {
 		"'ringfs work'. A signal that ends this command also ends CMD.",
 	.options = options,
 	.status = "0 K has succeeded, on whichever node, or was skipped for "
-		  "another slot; 1 K is parked, or was closed without a "
-		  "success, or, with --no-wait, somebody else works on it; 77 "
+		  "another slot; 1 K is parked, or was closed or removed "
+		  "without a success, or, with --no-wait, somebody else works "
+		  "on it; 77 "
 		  "you may not take K; 124 the deadline is over, or CMD "
 		  "ran out of time; 126, 127 CMD cannot be run, or "
 		  "does not exist; otherwise the status of "
