@@ -182,6 +182,24 @@ expect() { # WHAT WANTED GOT
 	ringfs once k -- true
 }
 
+@test "closing old slots spares one that starts after it was found idle" {
+	need strace
+	batch_node
+	Q=q
+	ringfs queue q backoff=1ms..1ms
+	run -1 cron -- false
+	ASAN_OPTIONS=$ASAN_OPTIONS:detect_leaks=0 spawn strace -f -o trace -P ctl \
+		-e inject=openat:signal=STOP:when=1 "$RINGFS_BIN" history -Q q --retire job
+	local closer=$!
+	wait_for 10 grep -qs 'stopped by SIGSTOP' trace
+	hold
+	kill -CONT "$(awk '/stopped by/ { print $1; exit }' trace)"
+	wait "$closer"
+	[ "$(q show --json "$(q list)" | jq -r .state)" = held ]
+	echo >never
+	ends held 0
+}
+
 @test "a cron job whose program is missing is a warning, until another caller runs it" {
 	batch_node
 	run -127 ringfs once --every 366d job -- ./missing

@@ -337,6 +337,27 @@ static void test_force_running(void)
 	ok("a forced finish ends the attempt, and keeps a later submission");
 }
 
+static void test_force_one_step(void)
+{
+	struct asked a;
+
+	if (known_level < RING_LEVEL_1_3)
+		return;
+	cluster();
+	check_int(ask(other, RING_CLAIM, "k"), 0);
+	check_int(ask(other, RING_CANCEL, "k"), 0);
+	resubmit("k");
+	settle();
+	begin_force(&a, 0);
+	wait_until(1, !shows(other, "k", RING_VIEW_OWNED), "hidden");
+	partition(true);
+	await(&a);
+	check(ring_find(hosts[head].ring, "k") == NULL, "no rerun is left");
+	check_int(ring_queue_id(hosts[head].ring, RING_TOP)->n_discarded, 1);
+	ok("a running key and its pending rerun are discarded in one step");
+	end_cluster();
+}
+
 static void all(uint64_t seed)
 {
 	static void (*const tests[])(void) = {
@@ -344,7 +365,8 @@ static void all(uint64_t seed)
 		test_removal,		test_undo,
 		test_force_behind,	test_force_expired,
 		test_force_new_attempt, test_edited,
-		test_force_resubmitted, test_force_running};
+		test_force_resubmitted, test_force_running,
+		test_force_one_step};
 
 	for (known_level = RING_LEVEL_1_2; known_level <= RING_LEVEL;
 	     known_level++)
