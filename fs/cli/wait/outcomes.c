@@ -56,7 +56,7 @@ static void explain_stuck(const struct record *r, struct text *why)
 static void explain_closed(const struct record *r, struct text *why)
 {
 	text_puts(why, has_value(r, "result", "failed")
-			       ? "it has failed, and was closed"
+			       ? "it was closed, and has no successful run"
 			       : "it was skipped, and has no successful run");
 	if (record_get(r, "cause").len == 0)
 		return;
