@@ -22,7 +22,7 @@ static bool json, retires;
 static const struct cli_option options[] = {
 	{"json", .flag = &json, .help = "print one JSON document"},
 	{"retire", .flag = &retires,
-	 .help = "say that NAME will not run again, so that it is not missed"},
+	 .help = "mark NAME as retired, so that it is not reported as missed"},
 	{0}};
 
 struct report {
@@ -343,14 +343,14 @@ const struct cli_verb verb_history = {
 	.usage = "[OPTION]... [NAME]",
 	.about = "List the time slots of the job NAME, from the first that is "
 		 "remembered until now, in UTC. A slot is done, failed, "
-		 "running or waiting; skipped, because the last run was still "
-		 "under way; or missed, because no machine began it in time. "
-		 "The other columns are about its last attempt. For the "
-		 "attempts of any other key, use 'ringfs show'.\n"
-		 "Without NAME, list the jobs of all queues, or of that of -Q.",
+		 "running or waiting; skipped, because the previous run was "
+		 "still in progress; or missed, because no machine started it "
+		 "in time. The other columns describe the slot's last attempt. "
+		 "For the attempts of any other key, use 'ringfs show'.\n"
+		 "Without NAME, list the jobs of all queues, or of the queue "
+		 "given with -Q.",
 	.options = options,
-	.status = "0 success; 1 no run is remembered; 75 try again (there is "
-		  "no majority)",
+	.status = "0 success; 1 no run is remembered; 75 try again (no quorum)",
 	.examples = {"ringfs history",
 		     "ringfs history -Q cron backup | grep -w failed",
 		     "ringfs history --json sync | jq -r '.slots[-1].result'"},

@@ -91,11 +91,10 @@ static void refuse_path(const struct cli *c, const char *item)
 	if (has_key(c, &mount, slash + 1) ||
 	    is_file_of(&mount, c->m.fd, item) ||
 	    is_file_of(&mount, AT_FDCWD, item))
-		cli_usage(
-			c->verb,
-			"'%s': this is a path in the tree, and no key's item; "
-			"name the key, as in '%s', and its queue with -Q",
-			item, slash + 1);
+		cli_usage(c->verb,
+			  "'%s': this is a path in the tree, not a key; name "
+			  "the key, as in '%s', and its queue with -Q",
+			  item, slash + 1);
 }
 
 /* At the top level, a key that goes has succeeded. A worker's command may finish
@@ -142,9 +141,9 @@ const struct cli_verb verb_finish = {
 	.options = options,
 	.status = "(for several keys, the highest) 0 finished; 1 there is no "
 		  "such key, it has another token, or another node holds it; "
-		  "75 try again (there is no majority, the holder cannot be "
-		  "reached, or the outcome is unknown: check the key first); "
-		  "77 the key belongs to another user",
+		  "75 try again (no quorum, the holder cannot be reached, or "
+		  "the outcome is unknown: check the key first); 77 the key "
+		  "belongs to another user",
 	.examples = {"ringfs finish order-42",
 		     "ringfs finish --token 17 order-42",
 		     "ringfs finish --force order-{1..1000}"},

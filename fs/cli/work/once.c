@@ -47,7 +47,7 @@ static unsigned attempts;
 
 static const struct cli_option options[] = {
 	{"no-wait", .flag = &no_wait,
-	 .help = "end with status 1 if somebody else works on K"},
+	 .help = "exit with status 1 if K is already running"},
 	{"every", .is_data = true, .value = "TIME", .text = &every,
 	 .help = "run CMD once in each time slot of this length, 1s to 366d: "
 		 "the slot, in UTC, is added to K"},
@@ -55,15 +55,14 @@ static const struct cli_option options[] = {
 	 .help = "with --every: do not skip CMD while it runs for another "
 		 "slot"},
 	{"deadline", .is_data = true, .value = "TIME", .text = &deadline,
-	 .help = "do not begin CMD later than TIME from now, or after a date "
+	 .help = "do not start CMD later than TIME from now, or after a date "
 		 "such as 2027-01-05T03:00Z (default: that of --every)"},
 	{"timeout", .value = "TIME", .duration_ms = &timeout_ms, .least = 1,
 	 .most = 7 * DAY_MS,
 	 .help = "stop a CMD that runs for longer than TIME, up to 7d"},
 	{"attempts", .value = "N", .number = &attempts, .least = 1,
 	 .most = 65535,
-	 .help = "park K when it fails for the Nth time or later, on whichever "
-		 "nodes"},
+	 .help = "park K after N or more failures, counted across all nodes"},
 	{0}};
 
 static const char *job;		 /* K, as it was given */
@@ -200,8 +199,8 @@ static bool is_late(void)
 
 static void give_up(struct loop *l)
 {
-	cli_say(l->verb, "'%s': the deadline is over; the command was not run",
-		item);
+	cli_say(l->verb,
+		"'%s': the deadline has passed; the command was not run", item);
 	end(l, CLI_LATE);
 }
 
@@ -517,12 +516,12 @@ const struct cli_verb verb_once = {
 		"put the same line into the crontab of every machine.\n"
 		"On the other nodes the command waits until K is done. If CMD "
 		"fails or its node dies, one of the waiting nodes runs its "
-		"CMD. If K is already done, the command ends at once. It "
+		"CMD. If K is already done, the command exits at once. It "
 		"prints nothing unless there is a problem. 'ringfs work' does "
 		"not take K.\n"
-		"With --every, the line is a whole cron job. A run that would "
-		"overlap another is skipped quietly, and 'ringfs history K' "
-		"lists the slots: done, failed, skipped or missed.\n"
+		"With --every, CMD runs once in each time slot. A run that "
+		"would overlap another is skipped quietly, and 'ringfs history "
+		"K' lists the slots: done, failed, skipped or missed.\n"
 		"CMD uses the stdin, stdout and stderr of this command. Its "
 		"environment contains RINGFS_KEY and the other variables of "
 		"'ringfs work'. A signal that ends this command also ends CMD.",
