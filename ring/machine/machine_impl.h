@@ -987,6 +987,9 @@ void move_put(struct buf *b, const struct machine *k); /* its plan */
 bool move_get(struct bytes_in in, struct machine *k);  /* after the nodes */
 void move_list_plan(struct machine *k);		       /* after the keys */
 /* Move up to n of the offers that have waited longest. */
+/* If key is restarting, delay it until its reservation ends, and return true.
+ * Call this between key_begin() and key_end(). */
+bool move_defer_cancel(struct machine *k, struct ring_key *key);
 void move_balance(struct machine *k, uint32_t from, uint32_t to, uint32_t n);
 
 /* known.c */

@@ -43,7 +43,8 @@
 #define GOLDEN	    0x9e3779b97f4a7c15ULL /* spreads consecutive numbers */
 
 /* Commands may outlive their daemon. After a restart, their keys wait so long
- * for the same workers before their queue gives them to others. */
+ * for the same workers before their queue gives them to others. The watchdog of
+ * the commands relies on this time (RETAKE_KILL_MS). */
 #define RESTART_MS 6000
 
 struct move {
@@ -73,12 +74,25 @@ struct plan {
 bool machine_is_restarting(const struct machine *k, const struct ring_key *key,
 			   uint64_t now_ms)
 {
-	if (key->queue != RING_TOP)
+	if (key->queue != RING_TOP || key->state == RING_DELAYED)
 		return key_is_restarting(key);
 	return key->state == RING_OFFERED && key->reason == RING_RESTART &&
 	       key->holder != RING_NONE && key->holder == key->from &&
 	       node_at(k, key->holder)->grace_ms > 0 &&
 	       now_ms < key->since_ms + RESTART_MS;
+}
+
+bool move_defer_cancel(struct machine *k, struct ring_key *key)
+{
+	if (k->level < RING_LEVEL_1_3 ||
+	    !machine_is_restarting(k, key, k->now_ms))
+		return false;
+	if (key->state == RING_OFFERED) { /* an offer would never expire */
+		key->backoff_ms =
+			(uint32_t)(key->since_ms + RESTART_MS - k->now_ms);
+		key_pass(k, key, RING_DELAYED, RING_NONE);
+	}
+	return true;
 }
 
 static void end_submission(const struct move *m, struct ring_key *key)
@@ -110,7 +124,7 @@ static bool stays(const struct move *m, uint32_t heir)
 static bool may_be_stopping(const struct move *m, const struct ring_key *key)
 {
 	return m->k->level >= RING_LEVEL_1_3 && m->reason == RING_RESTART &&
-	       key->queue != RING_TOP && !(key->flags & RING_FLAG_UNBEGUN) &&
+	       !(key->flags & RING_FLAG_UNBEGUN) &&
 	       node_at(m->k, m->node)->grace_ms > 0;
 }
 
@@ -123,6 +137,9 @@ static void rehome_held(const struct move *m, struct ring_key *key)
 	struct machine *k = m->k;
 	uint32_t heir = k->owners[key->vnode];
 	bool is_dead = m->reason == RING_DEAD;
+	bool is_delayed =
+		m->reason == RING_RESTART &&
+		(key->queue != RING_TOP || key->flags & RING_FLAG_CANCELLED);
 	const struct ending ending = {.outcome =
 					      is_dead ? RING_OUTCOME_NODE_DIED
 						      : RING_OUTCOME_STOPPED};
@@ -148,13 +165,13 @@ static void rehome_held(const struct move *m, struct ring_key *key)
 		if (!queue_is_spread(queue_of(k, key)))
 			key->backoff_ms =
 				fail_backoff_ms(k, key, key->attempts - 1u);
-	} else if (m->reason == RING_RESTART && key->queue != RING_TOP) {
+	} else if (is_delayed) {
 		key->backoff_ms = RESTART_MS;
 	}
 	if (is_dead && fail_is_last(k, key))
 		schedule_park(k, key, m->token);
-	else if (k->level >= RING_LEVEL_1_3 && m->reason == RING_RESTART &&
-		 key->queue != RING_TOP) /* whatever else it has to wait for */
+	else if (k->level >= RING_LEVEL_1_3 &&
+		 is_delayed) /* whatever else it has to wait for */
 		key_pass(k, key, RING_DELAYED, RING_NONE);
 	else if (schedule_decides(key))
 		schedule_admit(k, key, m->token);

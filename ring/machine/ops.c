@@ -639,7 +639,7 @@ static int op_cancel(struct act *a)
 		key->state = RING_RELEASING;
 		key->since_us = a->k->wall_us;
 	} else if (key->state != RING_RELEASING &&
-		   (a->k->level < RING_LEVEL_1_3 || !key_is_restarting(key))) {
+		   !move_defer_cancel(a->k, key)) {
 		end_cancelled(a);
 	}
 	schedule_end(a->k, key, &was, false);

@@ -559,9 +559,9 @@ bool ring_shows(const struct ring *r, const struct ring_key *key,
 
 	if (key->hidden & HIDDEN_LEAVING && view != RING_VIEW_KEYS)
 		return false;
-	/* `once` has no session, and takes its key back by name. */
-	if (view == RING_VIEW_RECOVER && key->queue != RING_TOP &&
-	    ring_key_is_once(key) &&
+	/* Workers without a session take their keys back by name. */
+	if (view == RING_VIEW_RECOVER && key->state == RING_DELAYED &&
+	    (key->queue == RING_TOP || ring_key_is_once(key)) &&
 	    machine_is_restarting(r->keys, key, ring_log_ms(r)))
 		return r->views.shows && key->from == r->life.self;
 	if (view == RING_VIEW_RECOVER && is_ready(key))

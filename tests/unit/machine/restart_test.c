@@ -14,11 +14,11 @@ static void step(uint32_t q, enum ring_op_type type, enum ring_state state)
 	snapshot();
 }
 
-/* Make a queue in which the key "k" runs. */
-static uint32_t begin(unsigned level)
+/* Run the key "k" in a new queue, or at the top level if queue is NULL. */
+static uint32_t begin(unsigned level, const char *queue)
 {
 	world_begin(level, RING_KEEP_S, 1);
-	uint32_t q = make_queue("q");
+	uint32_t q = queue != NULL ? make_queue(queue) : RING_TOP;
 
 	check_int(submit(q, "older", 0), 0);
 	check_int(submit(q, "k", 0), 0);
@@ -28,7 +28,7 @@ static uint32_t begin(unsigned level)
 
 static void test_reservation(void)
 {
-	uint32_t q = begin(RING_LEVEL);
+	uint32_t q = begin(RING_LEVEL, "q");
 	uint32_t node = key(q, "k")->holder;
 
 	check_int(submit(RING_TOP, "k", 0), 0);
@@ -46,9 +46,9 @@ static void test_reservation(void)
 	world_end("a key is reserved for its command for a few seconds");
 }
 
-static void test_cancel(void)
+static void test_cancel(const char *queue)
 {
-	uint32_t q = begin(RING_LEVEL);
+	uint32_t q = begin(RING_LEVEL, queue);
 
 	restart_with_grace(MINUTE_MS);
 	step(q, RING_CANCEL, RING_DELAYED);
@@ -59,14 +59,18 @@ static void test_cancel(void)
 	step(q, RING_LET, RING_PARKED);
 	world_end("a cancelled key is parked only when its command has ended");
 
-	q = begin(RING_LEVEL);
+	q = begin(RING_LEVEL, queue);
 	restart_with_grace(MINUTE_MS);
+	pass(3 * SECOND_MS);
 	step(q, RING_CANCEL, RING_DELAYED);
-	pass(7 * SECOND_MS);
+	pass(2 * SECOND_MS);
+	check(is_restarting(q), "it is still reserved");
+	pass(2 * SECOND_MS);
 	check_int(key(q, "k")->state, RING_PARKED);
+	step(q, RING_RETRY, RING_OFFERED);
 	world_end("or when no worker has taken it back");
 
-	q = begin(RING_LEVEL_1_2);
+	q = begin(RING_LEVEL_1_2, queue);
 	restart_with_grace(MINUTE_MS);
 	step(q, RING_CANCEL, RING_PARKED);
 	world_end("at feature level 4 it is parked at once, as in 1.2.0");
@@ -74,7 +78,7 @@ static void test_cancel(void)
 
 static void test_next_run(void)
 {
-	uint32_t q = begin(RING_LEVEL);
+	uint32_t q = begin(RING_LEVEL, "q");
 	struct ring_args args = after("older");
 
 	args.is_again = 1;
@@ -91,7 +95,8 @@ static void run(uint64_t seed)
 {
 	(void)seed;
 	test_reservation();
-	test_cancel();
+	test_cancel("q");
+	test_cancel(NULL);
 	test_next_run();
 }
 
