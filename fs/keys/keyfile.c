@@ -10,6 +10,7 @@
 #include "fs/log/log.h"
 #include "fs/keys/maker.h"
 #include "fs/keys/replace.h"
+#include "fs/keys/undo.h"
 #include "fs/posix/permit.h"
 #include "fs/posix/receipt.h"
 #include "gossip/base/hash.h"
@@ -150,17 +151,26 @@ static bool is_discard(const struct call *c)
 	       (c->queue != RING_TOP || c->dir->view != RING_VIEW_RECOVER);
 }
 
+static void on_finished(struct call *c, int rc)
+{
+	if (rc == 0)
+		undo_confirm(c);
+	call_reply(c, rc);
+}
+
 static void on_discarded(struct call *c, int rc)
 {
 	if (rc == 0)
 		discards_add(c);
-	call_reply(c, rc);
+	on_finished(c, rc);
 }
 
 void keyfile_finish(struct call *c)
 {
-	if (!replace_unlink(c))
-		act(c, RING_FINISH, is_discard(c) ? on_discarded : NULL);
+	if (replace_unlink(c))
+		return;
+	undo_prepare(c);
+	act(c, RING_FINISH, is_discard(c) ? on_discarded : on_finished);
 }
 
 /* The operation for a rename between two directories; 0: there is none. */

@@ -32,6 +32,9 @@ uint32_t keyfile_queue_of(struct tree *t, uint64_t id);
 
 /* Make the key c->name. op is RING_CLAIM or RING_SUBMIT. */
 void keyfile_create(struct call *c, enum ring_op_type op);
+
+/* The operation of c has made its key. */
+void keyfile_set_created(struct call *c);
 /* Make the key c->name as a submission, with a file that is open for writing. Its
  * note counts as partial until keyfile_confirm(). */
 void keyfile_submit(struct call *c);

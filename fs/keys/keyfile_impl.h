@@ -19,9 +19,6 @@ struct keyfile {
 	int refusal;	 /* error that restored `old`; later writes fail too */
 };
 
-/* The operation of c has made its key. */
-void keyfile_set_created(struct call *c);
-
 /* Return the key of h, or NULL if h may not change it any more. */
 const struct ring_key *keyfile_key_of(const struct tree *t,
 				      const struct handle *h);

@@ -11,6 +11,7 @@
 
 #include "fs/keys/keyfile.h"
 #include "fs/keys/replace.h"
+#include "fs/keys/undo.h"
 #include "fs/posix/scratch.h"
 
 /* Returns false if the name is too long to have a scratch file. */
@@ -46,7 +47,7 @@ static bool is_mkstemp(const struct call *c)
 
 void parked_create(struct call *c)
 {
-	if (replace_create(c))
+	if (replace_create(c) || undo_create(c, 0))
 		return;
 	if (!is_mkstemp(c) || !redirect_to_scratch(c)) {
 		call_reply(c, -EPERM);

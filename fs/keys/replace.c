@@ -20,7 +20,7 @@
 struct tool {
 	pid_t tid;
 	uint64_t start_time;
-	uint64_t opened_id;	   /* the key that it opened last, or 0 */
+	struct edit_target opened; /* the key that it opened last; id 0: none */
 	struct edit_target target; /* what it has unlinked; id 0: nothing */
 	UT_hash_handle hh;
 };
@@ -107,9 +107,10 @@ static bool is_protected(const struct tree *t, const struct ring_key *key)
 
 void replace_on_open(const struct call *c)
 {
-	if (is_protected(c->tree, ring_find_id(c->tree->ring, c->id)) &&
-	    program_of(c->pid) != PROGRAM_OTHER)
-		find_or_add_tool(c)->opened_id = c->id;
+	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
+
+	if (is_protected(c->tree, key) && program_of(c->pid) != PROGRAM_OTHER)
+		find_or_add_tool(c)->opened = edit_target_of(c->dir, key);
 }
 
 static bool is_replacing(const struct call *c, const struct ring_key *key)
@@ -119,9 +120,9 @@ static bool is_replacing(const struct call *c, const struct ring_key *key)
 	case PROGRAM_INSTALL:
 		return true;
 	case PROGRAM_MV:
-		return find_or_add_tool(c)->opened_id == 0;
+		return find_or_add_tool(c)->opened.id == 0;
 	case PROGRAM_VIM:
-		return find_or_add_tool(c)->opened_id == key->id;
+		return find_or_add_tool(c)->opened.id == key->id;
 	case PROGRAM_OTHER:
 		break;
 	}
@@ -155,6 +156,18 @@ bool replace_unlink(struct call *c)
 	return true;
 }
 
+bool replace_in_place(const struct call *c)
+{
+	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
+
+	if ((c->fi.flags & (O_ACCMODE | O_APPEND)) != O_WRONLY ||
+	    !is_protected(c->tree, key) || program_of(c->pid) != PROGRAM_VIM ||
+	    check_replace(c, key) != 0)
+		return false;
+	find_or_add_tool(c)->target = edit_target_of(c->dir, key);
+	return true;
+}
+
 bool replace_is_backup(const struct call *c, const char *name)
 {
 	size_t len = strlen(name);
@@ -170,6 +183,11 @@ bool replace_is_backup(const struct call *c, const char *name)
 	return is_protected(c->tree, key) && program_of(c->pid) == PROGRAM_VIM;
 }
 
+static bool is_named(const struct edit_target *target, const struct call *c)
+{
+	return target->queue == c->queue && strcmp(target->name, c->name) == 0;
+}
+
 /* This goes by the name, since the key may have ended in the meantime. The edit
  * then fails, where a claim would leave a key that nobody works on. */
 bool replace_create(struct call *c)
@@ -180,10 +198,15 @@ bool replace_create(struct call *c)
 	}
 	struct tool *tool = find_tool(c->tree, c->pid);
 
-	if (tool == NULL || c->handle == NULL ||
-	    tool->target.queue != c->queue ||
-	    strcmp(tool->target.name, c->name) != 0)
+	if (tool == NULL || c->handle == NULL)
 		return false;
+	if (!is_named(&tool->target, c)) {
+		if (!is_named(&tool->opened, c) ||
+		    program_of(c->pid) != PROGRAM_VIM)
+			return false;
+		call_reply(c, -ESTALE); /* the job ended while it was edited */
+		return true;
+	}
 	edit_create(c, &tool->target);
 	tool->target = (struct edit_target){0};
 	return true;
@@ -208,7 +231,7 @@ void replace_save(struct tree *t, struct buf *out)
 
 		buf_u32(&one, (uint32_t)tool->tid);
 		buf_u64(&one, tool->start_time);
-		buf_u64(&one, tool->opened_id);
+		edit_target_save(&tool->opened, &one);
 		edit_target_save(&tool->target, &one);
 		field_put_nested(&fields, TAG_TOOL, &one);
 		free(one.base);
@@ -227,7 +250,7 @@ void replace_load(struct tree *t, struct bytes_in *in)
 
 		tool->tid = (pid_t)bytes_u32(&f.value);
 		tool->start_time = bytes_u64(&f.value);
-		tool->opened_id = bytes_u64(&f.value);
+		edit_target_load(&tool->opened, &f.value);
 		edit_target_load(&tool->target, &f.value);
 		insert(tools_of(t), tool);
 		in->bad |= f.value.bad;

@@ -3,7 +3,7 @@
  *
  * mv(1) from another filesystem, install(1), `cp -f` and vim(1) remove the old file
  * and then create the new one. Removing a key ends it at once: its dependents fail,
- * and `wait` returns. The create could not undo that, and may never come. The
+ * and `wait` returns. undo.h cannot repair that, and the create may never come. The
  * request is the same as that of rm(1), so we go by the program that sends it:
  *
  *   cp, install   only remove a file to replace it.
@@ -23,6 +23,10 @@
 
 /* Record that the caller of c tries to open the key c->id. */
 void replace_on_open(const struct call *c);
+
+/* Return whether the open c is vim saving a job without removing it first. The name
+ * is then hidden as after an unlink, so ESTALE turns the open into a create. */
+bool replace_in_place(const struct call *c);
 
 /* Each returns true if c is a step of a replacement, and has then answered it. */
 bool replace_unlink(struct call *c);

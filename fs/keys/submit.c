@@ -195,7 +195,7 @@ static void open_submitted(struct call *c)
 		call_reply(c, -ENOENT);
 		return;
 	}
-	receipt_revoke(c->tree, c->pid);
+	receipt_on_duplicate(c);
 	call_reply(c, c->id & RECEIPT_PLACEHOLDER ? -ESTALE : -EEXIST);
 }
 

@@ -13,8 +13,10 @@
 #include "fs/keys/maker.h"
 #include "fs/keys/parked.h"
 #include "fs/keys/replace.h"
+#include "fs/keys/undo.h"
 #include "fs/keys/worker.h"
 #include "fs/posix/permit.h"
+#include "fs/posix/receipt.h"
 #include "gossip/base/util.h"
 
 #define VIEW_FLAGS (DIR_VIEW | DIR_WRITABLE | DIR_HERALDED | DIR_IN_QUEUES)
@@ -25,12 +27,24 @@
 
 /* keys/: all unfinished keys of the cluster. Creating a file claims the key. */
 
+static void on_claimed(struct call *c, int rc)
+{
+	if (rc == 0) {
+		keyfile_set_created(c);
+		undo_on_claimed(c);
+	} else if (rc != -EEXIST && undo_create(c, rc)) {
+		return;
+	}
+	call_reply(c, rc);
+}
+
 static void keys_create(struct call *c)
 {
 	if (replace_create(c))
 		return;
 	c->creates = 1u << RING_VIEW_KEYS;
-	keyfile_create(c, RING_CLAIM);
+	undo_expect_claim(c);
+	keyfile_receive(c, RING_CLAIM, on_claimed);
 }
 
 static void keys_receive(struct call *c)
@@ -69,8 +83,13 @@ static void open_key(struct call *c)
 	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
 
 	replace_on_open(c);
-	if ((c->fi.flags & O_ACCMODE) == O_RDONLY && !(c->fi.flags & O_TRUNC))
+	if ((c->fi.flags & O_ACCMODE) == O_RDONLY && !(c->fi.flags & O_TRUNC)) {
 		keyfile_open(c);
+		return;
+	}
+	receipt_on_duplicate(c);
+	if (replace_in_place(c))
+		call_reply(c, -ESTALE);
 	else if (is_ours(c->tree, key))
 		call_reply(c, -EEXIST);
 	else
@@ -89,6 +108,16 @@ static void set_attr(struct call *c, const struct stat *st, int to_set)
 	keyfile_setattr(c, st, to_set);
 }
 
+static void close_key(struct tree *t, struct handle *h)
+{
+	const struct ring_key *key = ring_find_id(t->ring, h->id);
+
+	if (keyfile_created(h) && is_ours(t, key) &&
+	    key->reason == RING_CLAIMED)
+		undo_on_close(t, key, keyfile_is_torn(h));
+	keyfile_release(t, h);
+}
+
 static const struct files key_files = {
 	.attr = keyfile_attr,
 	.open = open_key,
@@ -97,7 +126,7 @@ static const struct files key_files = {
 	.setattr = set_attr,
 	.fsync = keyfile_fsync,
 	.lock = keyfile_lock,
-	.release = keyfile_release,
+	.release = close_key,
 	.save = keyfile_save,
 	.load = keyfile_load,
 	.xattr_names = attributes_names,
@@ -276,6 +305,13 @@ static const struct files recover_files = {
 	.remove_xattr = attributes_remove,
 };
 
+/* A worker that comes too late may also create the file, but without O_EXCL. */
+static void recover_create(struct call *c)
+{
+	if (!(c->fi.flags & O_EXCL) || !undo_create(c, -EPERM))
+		worker_create(c);
+}
+
 static void recover_on_watch(struct tree *t, uint32_t queue, bool on)
 {
 	ring_watch_queue(t->ring, queue, on);
@@ -288,7 +324,7 @@ const struct dir dir_recover = {
 	.files = &recover_files,
 	SHOWS(RING_VIEW_RECOVER),
 	.lookup_unlisted = worker_lookup_late,
-	.create = worker_create,
+	.create = recover_create,
 	.unlink = keyfile_finish,
 	.rename = keyfile_move,
 	.on_watch = recover_on_watch,
@@ -448,4 +484,10 @@ const struct dir dir_done = {
 	SHOWS(RING_VIEW_DONE),
 	.unlink = keyfile_finish,
 	.rename = keyfile_move,
+	.init = undo_init,
+	.on_change = undo_on_change,
+	.is_busy = undo_is_busy,
+	.save = undo_save,
+	.load = undo_load,
+	.finish = undo_finish,
 };

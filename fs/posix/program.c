@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 static const struct known_program {
@@ -79,6 +80,44 @@ enum program program_of(pid_t tid)
 		    !runs_other_binary(tid, k->binary))
 			return k->program;
 	return PROGRAM_OTHER;
+}
+
+/* Return the system call in which tid waits, or -1. The kernel only shows it once
+ * the thread sleeps, and we may have preempted it just before that. */
+static long system_call_of(pid_t tid)
+{
+	const unsigned tries_max = 500, pause_us = 50;
+	char text[sizeof("running")];
+
+	for (unsigned i = 0; i < tries_max; i++) {
+		read_start(tid, "syscall", text, sizeof(text));
+		if (strcmp(text, "running") != 0)
+			return text[0] != '\0' ? strtol(text, NULL, 10) : -1;
+		usleep(pause_us);
+	}
+	return -1;
+}
+
+bool program_may_set_attributes(pid_t tid)
+{
+	switch (system_call_of(tid)) {
+	case -1:
+#ifdef SYS_chmod
+	case SYS_chmod:
+	case SYS_chown:
+	case SYS_lchown:
+#endif
+#ifdef SYS_utimensat_time64
+	case SYS_utimensat_time64:
+#endif
+	case SYS_fchmodat:
+	case SYS_fchownat:
+	case SYS_setxattr:
+	case SYS_utimensat:
+		return true;
+	default:
+		return false;
+	}
 }
 
 uint64_t program_start_time(pid_t tid)

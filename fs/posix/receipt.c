@@ -7,6 +7,7 @@
 #include "fs/posix/program.h"
 #include "fs/vfs/save.h"
 #include "gossip/base/fields.h"
+#include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
 #define LIFETIME_MS  10000
@@ -56,11 +57,24 @@ static struct receipt *add_receipt(struct tree *t, pid_t tid)
 	return r;
 }
 
+/* Without a thread id, a negative number derived from the name takes its place. */
+static pid_t holder_of(const struct call *c, const char *name)
+{
+	if (c->pid != 0)
+		return c->pid;
+	return -1 - (pid_t)(hash_bytes(name, strlen(name)) & INT32_MAX);
+}
+
+void receipt_on_duplicate(const struct call *c)
+{
+	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
+
+	receipt_revoke(c->tree, holder_of(c, key != NULL ? key->name : ""));
+}
+
 void receipt_issue(const struct call *c)
 {
-	if (c->pid == 0) /* all callers outside our pid namespace */
-		return;
-	struct receipt *r = add_receipt(c->tree, c->pid);
+	struct receipt *r = add_receipt(c->tree, holder_of(c, c->name));
 
 	r->uid = c->uid;
 	r->queue = c->queue;
@@ -91,9 +105,10 @@ static uint64_t placeholder_of(const struct receipt *r)
 
 bool receipt_use(const struct call *c, const struct ring_key *key, int to_set)
 {
-	const struct receipt *r = find_receipt(c->tree, c->pid);
+	const struct receipt *r = find_receipt(
+		c->tree, holder_of(c, key != NULL ? key->name : ""));
 
-	if (r == NULL ||
+	if (r == NULL || r->uid != c->uid ||
 	    to_set & (FUSE_SET_ATTR_SIZE | FUSE_SET_ATTR_ATIME_NOW |
 		      FUSE_SET_ATTR_MTIME_NOW))
 		return false;
@@ -101,7 +116,7 @@ bool receipt_use(const struct call *c, const struct ring_key *key, int to_set)
 			: c->id != placeholder_of(r))
 		return false;
 	if (to_set & FUSE_SET_ATTR_MODE)
-		receipt_revoke(c->tree, c->pid);
+		receipt_revoke(c->tree, r->tid);
 	return true;
 }
 
@@ -115,6 +130,8 @@ fuse_ino_t receipt_lookup(struct tree *t, const struct node *at,
 	/* A producer that uses O_EXCL may be submitting the name again. If it
 	 * found a placeholder, the kernel would refuse that without asking us. */
 	if (r->is_exclusive && program_of(tid) != PROGRAM_INSTALL)
+		return 0;
+	if (!program_may_set_attributes(tid))
 		return 0;
 	return tree_ino_of(TREE_SUBMIT, placeholder_of(r));
 }

@@ -6,6 +6,9 @@
  * key, and with the policy `again` submit/ has no names at all. So in submit/, that
  * thread alone finds a placeholder under the name.
  *
+ * Callers outside our pid namespace cannot be told apart. They share one receipt for
+ * each name, and get no placeholder.
+ *
  * A receipt ends with the change of mode, which these programs make last, or after
  * 10 seconds. Thread: the loop. */
 #ifndef FS_POSIX_RECEIPT_H
@@ -16,6 +19,9 @@
 /* The caller of c has created c->name. This replaces its previous receipt. */
 void receipt_issue(const struct call *c);
 void receipt_revoke(struct tree *t, pid_t tid);
+
+/* The caller of c has tried to create the existing key c->id: end its receipt. */
+void receipt_on_duplicate(const struct call *c);
 
 /* Return whether the caller's receipt allows it to set to_set on key, or on its
  * placeholder if key is NULL. Setting the current time is never allowed: that is a

@@ -6,12 +6,16 @@
 #include <string.h>
 #include <time.h>
 
+#include "fs/log/log.h"
+#include "fs/text/quote.h"
 #include "fs/vfs/bounds.h"
 #include "fs/vfs/save.h"
 #include "gossip/base/fields.h"
 #include "gossip/base/util.h"
 
 #include <utlist.h>
+
+#define REPORT_MS 10000 /* between two checks for forgotten files */
 
 struct scratch {
 	uint64_t id;
@@ -25,12 +29,15 @@ struct scratch {
 	gid_t gid;
 	struct timespec mtime, ctime;
 	unsigned n_open;
+	bool is_idle; /* closed and unchanged since the last check */
+	bool is_reported;
 	struct scratch *prev, *next;
 };
 
 struct scratches {
 	struct scratch *files;
 	uint64_t last_id;
+	uint64_t check_ms;
 };
 
 static struct scratches *scratches(struct tree *t)
@@ -117,6 +124,7 @@ static void touch(struct scratch *s)
 {
 	clock_gettime(CLOCK_REALTIME, &s->ctime);
 	s->mtime = s->ctime;
+	s->is_idle = false;
 }
 
 static void remove_name(struct tree *t, struct scratch *s)
@@ -124,6 +132,52 @@ static void remove_name(struct tree *t, struct scratch *s)
 	tree_touch_in(t, s->queue, s->dir->which);
 	s->dir = NULL;
 	free_if_unused(t, s);
+}
+
+/* `mv .env submit/` succeeds, but submits nothing. Log one line about such files:
+ * those that are idle, or all that remain when they are about to be dropped. */
+static void report_forgotten(struct tree *t, bool is_last)
+{
+	const struct scratch *first = NULL;
+	size_t n = 0;
+
+	for (struct scratch *s = scratches(t)->files; s != NULL; s = s->next) {
+		if (s->dir == NULL || !(s->dir->flags & DIR_IN_QUEUES) ||
+		    s->is_reported)
+			continue;
+		s->is_reported = is_last || (s->is_idle && s->n_open == 0);
+		s->is_idle = s->n_open == 0;
+		if (s->is_reported && n++ == 0)
+			first = s;
+	}
+	if (first == NULL)
+		return;
+	const char *queue = tree_queue_name(t, first->queue);
+	char *name = quote_string(first->name);
+
+	log_warning("%s/%s%s%s is a scratch file, not a key; rename it without "
+		    "the leading dot (%zu such %s)",
+		    first->dir->name, name, queue != NULL ? " in queue " : "",
+		    queue != NULL ? queue : "", n, n == 1 ? "file" : "files");
+	free(name);
+}
+
+static uint64_t check_forgotten(struct tree *t, uint64_t now_ms)
+{
+	struct scratches *all = scratches(t);
+
+	if (all->files == NULL)
+		return UINT64_MAX;
+	if (all->check_ms <= now_ms) {
+		report_forgotten(t, false);
+		all->check_ms = now_ms + REPORT_MS;
+	}
+	return all->check_ms;
+}
+
+static void drain(struct tree *t)
+{
+	report_forgotten(t, true);
 }
 
 /* Nobody could reach the files of a removed queue to remove them. */
@@ -488,6 +542,8 @@ const struct dir dir_scratch = {
 	.files = &scratch_files,
 	.queue_of = queue_of,
 	.on_queue = on_queue,
+	.on_flush = check_forgotten,
+	.drain = drain,
 	.finish = finish,
 	.save = save_all,
 	.load = load_all,

@@ -15,6 +15,7 @@ local_setup() {
 
 local_teardown() {
 	cd /
+	[ -z "${ON-}" ] || umount "$M" # unshare does not forward SIGTERM
 }
 
 start_with_queue() { # [ARG...]
@@ -236,4 +237,59 @@ begin_copy() {
 	ringfs submit -Q q k
 	[ "$Q/status/waiting" -nt waiting ]
 	[ ! "$Q/status/parked" -nt parked ]
+}
+
+check_undo() { # [outside]
+	need root perl python3 tar setpriv
+	chmod a+x "$BATS_RUN_TMPDIR"
+	start_with_queue --group "$GROUP" --allow-other
+	python3 "$BATS_TEST_DIRNAME/undo.py" "$RINGFS_BIN" "$Q" "$GROUP" "$@"
+}
+
+@test "a job that tar or a script removes and creates again is put back" {
+	check_undo
+}
+
+@test "a job is put back when the daemon has its own pid namespace" {
+	need unshare
+	# The mount must stay visible here, so /proc is not remounted.
+	ON="unshare --pid --kill-child"
+	check_undo outside
+}
+
+@test "a finished submission does not exist, and can be created with O_EXCL" {
+	need root python3
+	start_with_queue
+	echo x >"$Q/submit/k"
+	wait_for 10 rm "$Q/recover/k"
+	[ ! -e "$Q/submit/k" ]
+	python3 - "$Q" <<-'EOF'
+		import os, sys
+		os.chdir(sys.argv[1])
+		open("submit/k", "w").close()
+		while not os.path.exists("recover/k"):
+		    os.sched_yield()
+		os.unlink("keys/k")
+		assert not os.path.exists("submit/k")
+		open("submit/k", "x").close()
+	EOF
+}
+
+@test "vim saves a job on a shared mount, and fails if the job has finished" {
+	need root vim
+	start_with_queue --group "$GROUP"
+	offer k
+	vim -N -u NONE -i NONE -es -c 'set backupskip=' -c s/note/text/ -c wq "$M/keys/k" </dev/null
+	[ "$(<"$M/recover/k")" = "text of k" ]
+	run -1 vim -N -u NONE -i NONE -es -c "!rm $M/recover/k" -c w -c 'q!' "$M/keys/k" </dev/null
+	[ -z "$(ls "$M/keys")" ]
+}
+
+@test "a scratch file that is never renamed is logged" {
+	start_with_queue
+	cp fixed "$Q/submit/.tmp"
+	mv "$Q/submit/.tmp" "$Q/submit/k"
+	mv fixed "$Q/submit/.env"
+	stop_node a
+	grep 'submit/.env in queue q is a scratch file.*(1 such file)' "$(log_of a)"
 }

@@ -1,0 +1,441 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/keys/undo.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/keys/edit.h"
+#include "fs/log/log.h"
+#include "fs/posix/permit.h"
+#include "fs/vfs/save.h"
+#include "gossip/base/fields.h"
+#include "gossip/base/duration.h"
+#include "gossip/base/util.h"
+
+#define LIFETIME_MS 60000
+#define JOBS_MAX    256 /* beyond that, the oldest is dropped */
+#define TAG_JOB	    1	/* in an upgrade */
+#define IN_AN_HOUR  (INSTANT_RELATIVE | UINT64_C(3600000000))
+
+enum stage {
+	STAGE_REMOVING,
+	STAGE_REMOVED,
+	STAGE_CLAIMING,
+	STAGE_CLAIMED
+};
+enum {
+	TEXT_NOTE,
+	TEXT_ITEM,
+	TEXT_GROUP,
+	TEXT_AFTER,
+	N_TEXTS
+};
+
+struct job {
+	struct edit_target key; /* with STAGE_CLAIMED, the id is the claim's */
+	enum stage stage;
+	pid_t tid;
+	uid_t remover;
+	uint64_t until_ms;
+
+	uint32_t uid, gid, retain_s;
+	uint64_t at_us;
+	int16_t priority;
+	bool is_parked, is_cancelled;
+	struct text texts[N_TEXTS];
+
+	/* While it is being put back. */
+	struct tree *tree;
+	struct call *call; /* or NULL */
+	int refusal;
+	struct ring_op ops[5], *submission;
+	struct ring_request request;
+};
+
+struct jobs {
+	struct job *all[JOBS_MAX]; /* oldest first */
+	size_t n, n_requests;
+};
+
+/* ---- The table ---- */
+
+static struct jobs *jobs_of(const struct tree *t)
+{
+	return t->data[TREE_DONE];
+}
+
+static void free_job(struct job *job)
+{
+	for (size_t i = 0; i < N_TEXTS; i++)
+		text_finish(&job->texts[i]);
+	free(job);
+}
+
+static struct job *detach(struct jobs *jobs, struct job *job)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < jobs->n; i++)
+		if (jobs->all[i] != job)
+			jobs->all[n++] = jobs->all[i];
+	jobs->n = n;
+	return job;
+}
+
+static struct job *add_job(struct jobs *jobs)
+{
+	if (jobs->n == JOBS_MAX)
+		free_job(detach(jobs, jobs->all[0]));
+	return jobs->all[jobs->n++] = xcalloc(1, sizeof(struct job));
+}
+
+static struct job *find_job(const struct tree *t, uint32_t queue,
+			    const char *name)
+{
+	const struct jobs *jobs = jobs_of(t);
+
+	for (size_t i = 0; i < jobs->n; i++)
+		if (jobs->all[i]->key.queue == queue &&
+		    strcmp(jobs->all[i]->key.name, name) == 0)
+			return jobs->all[i];
+	return NULL;
+}
+
+/* Find the job that the caller of c has unlinked in the same directory. */
+static struct job *find_own(const struct call *c)
+{
+	struct job *job = find_job(c->tree, c->queue, c->name);
+
+	if (job == NULL || job->tid != c->pid || job->remover != c->uid ||
+	    tree_dir_of(c->tree, job->key.ino) != c->dir)
+		return NULL;
+	return boot_ms() < job->until_ms ? job : NULL;
+}
+
+/* Find the job that the create c overwrites. touch(1) uses neither flag. */
+static struct job *find_overwritten(const struct call *c)
+{
+	struct job *job = find_own(c);
+
+	if (job == NULL || c->handle == NULL ||
+	    !(c->fi.flags & (O_EXCL | O_TRUNC)))
+		return NULL;
+	return job->stage == STAGE_REMOVED || job->stage == STAGE_CLAIMING
+		       ? job
+		       : NULL;
+}
+
+void undo_on_change(struct tree *t, const struct ring_change *change)
+{
+	const struct ring_key *key = change->key;
+	struct jobs *jobs = jobs_of(t);
+	struct job *job = find_job(t, key->queue, key->name);
+
+	if (job != NULL && key->id > job->key.id &&
+	    (job->stage != STAGE_CLAIMING || change->removed))
+		free_job(detach(jobs, job));
+	else if (jobs->n > 0 && jobs->all[0]->until_ms <= boot_ms())
+		free_job(detach(jobs, jobs->all[0]));
+}
+
+/* ---- Copying a job ---- */
+
+static void copy_extra(struct job *job, const struct tree *t,
+		       const struct ring_key *key)
+{
+	struct ring_after after[RING_AFTER_MAX];
+	size_t n = ring_key_after(t->ring, key, after);
+
+	for (size_t i = 0; i < n; i++) {
+		const char *queue = tree_queue_name(t, after[i].queue);
+
+		text_printf(&job->texts[TEXT_AFTER], "%s/%s",
+			    queue != NULL ? queue : "",
+			    after[i].is_all ? "" : after[i].key->name);
+		text_add(&job->texts[TEXT_AFTER], "", 1);
+	}
+	if (key->extra->item != NULL)
+		text_puts(&job->texts[TEXT_ITEM], key->extra->item);
+	job->at_us = key->extra->at_us;
+	job->retain_s = key->extra->retain_s;
+}
+
+void undo_prepare(const struct call *c)
+{
+	struct tree *t = c->tree;
+	const struct ring_key *key = ring_find_in(t->ring, c->queue, c->name);
+
+	if (key == NULL || ring_key_is_running(key) ||
+	    key->state == RING_DONE || key->submitting ||
+	    ring_key_is_once(key) || !tree_is_live(t, &dir_edit) ||
+	    !permit_key(t, key, c->uid))
+		return;
+	struct job *job = find_job(t, c->queue, c->name);
+
+	if (job != NULL)
+		free_job(detach(jobs_of(t), job));
+	job = add_job(jobs_of(t));
+	*job = (struct job){
+		.key = edit_target_of(c->dir, key),
+		.tid = c->pid,
+		.remover = c->uid,
+		.until_ms = boot_ms() + LIFETIME_MS,
+		.uid = ring_key_submitter(key),
+		.gid = key->gid,
+		.priority = key->priority,
+		.is_parked = key->state == RING_PARKED,
+		.is_cancelled = key->flags & RING_FLAG_CANCELLED,
+	};
+	text_add(&job->texts[TEXT_NOTE], key->note, key->note_len);
+	if (key->group != NULL)
+		text_puts(&job->texts[TEXT_GROUP], key->group);
+	if (key->extra != NULL)
+		copy_extra(job, t, key);
+}
+
+void undo_confirm(const struct call *c)
+{
+	struct job *job = find_own(c);
+
+	if (job != NULL && job->key.id == c->op.id &&
+	    job->stage == STAGE_REMOVING)
+		job->stage = STAGE_REMOVED;
+}
+
+/* ---- Putting it back ---- */
+
+/* With id 0, an operation only applies to a key that the same request has made. */
+static struct ring_op *add_op(struct job *job, enum ring_op_type type)
+{
+	struct ring_op *op = &job->ops[job->request.n_ops++];
+
+	*op = (struct ring_op){
+		.type = type,
+		.name = job->key.name,
+		.uid = job->uid,
+		.gid = job->gid,
+		.as_owner = type != RING_SUBMIT ||
+			    tree_is_owner(job->tree, job->uid),
+		.args.queue = job->key.queue,
+	};
+	return op;
+}
+
+static struct ring_bytes bytes_of(const struct text *text)
+{
+	return (struct ring_bytes){text->base, text->len};
+}
+
+static void send_job(struct job *job, ring_request_cb done)
+{
+	job->request =
+		(struct ring_request){.ops = job->ops, .cb = done, .data = job};
+	if (job->stage == STAGE_CLAIMED) {
+		/* Finishing a running key would count as a success. */
+		add_op(job, RING_PARK)->id = job->key.id;
+		add_op(job, RING_FINISH)->id = job->key.id;
+	}
+	struct ring_op *op = job->submission = add_op(job, RING_SUBMIT);
+
+	op->note = job->texts[TEXT_NOTE].base;
+	op->note_len = (uint32_t)job->texts[TEXT_NOTE].len;
+	op->args.is_complete = op->args.is_exclusive = 1;
+	op->args.priority = job->priority;
+	op->args.retain_s = job->retain_s;
+	op->args.item = bytes_of(&job->texts[TEXT_ITEM]);
+	op->args.group = bytes_of(&job->texts[TEXT_GROUP]);
+	op->args.after = bytes_of(&job->texts[TEXT_AFTER]);
+	/* A delayed key is offered to nobody, and any node may park it. */
+	op->args.at_us = job->is_parked ? IN_AN_HOUR : job->at_us;
+	if (job->is_parked) {
+		add_op(job, job->is_cancelled ? RING_CANCEL : RING_PARK);
+		op = add_op(job, RING_SET);
+		op->args.sets = RING_SETS_AT;
+		op->args.at_us = job->at_us;
+	}
+	jobs_of(job->tree)->n_requests++;
+	ring_submit(job->tree->ring, boot_ms(), &job->request);
+}
+
+static void answer_create(const struct job *job, int rc)
+{
+	struct call *c = job->call;
+	const struct ring_key *key =
+		ring_find_id(c->tree->ring, job->submission->got_id);
+
+	call_go_on(c);
+	if (rc == 0 && (key == NULL || ring_key_is_running(key)))
+		rc = -EBUSY;
+	if (rc != 0 || job->refusal != 0) {
+		call_reply(c, job->refusal != 0 ? job->refusal : rc);
+		return;
+	}
+	struct edit_target target = edit_target_of(c->dir, key);
+
+	target.ino = job->key.ino;
+	edit_create(c, &target);
+}
+
+static void on_answer(struct ring_request *request)
+{
+	struct job *job = request->data;
+	int rc = request->rc != 0 ? request->rc : job->submission->rc;
+
+	jobs_of(job->tree)->n_requests--;
+	if (rc == -ESRCH && !job->tree->draining) {
+		/* A dependency has ended meanwhile, and may have failed. */
+		job->texts[TEXT_AFTER].len = 0;
+		job->is_parked = true;
+		send_job(job, on_answer);
+		return;
+	}
+	if (rc != 0)
+		log_warning("cannot restore the overwritten job %s: %s",
+			    job->key.name, strerror(-rc));
+	if (job->call != NULL)
+		answer_create(job, rc);
+	free_job(job);
+}
+
+/* The job is put back even if its caller was interrupted. */
+static void on_interrupted(void *data)
+{
+	struct job *job = data;
+
+	job->refusal = -EINTR;
+}
+
+bool undo_create(struct call *c, int refusal)
+{
+	struct job *job = find_overwritten(c);
+
+	if (job == NULL)
+		return false;
+	job->tree = c->tree;
+	job->call = c;
+	job->refusal = refusal;
+	c->creates = 1U << c->dir->view;
+	send_job(detach(jobs_of(c->tree), job), on_answer);
+	call_wait(c, on_interrupted, job);
+	return true;
+}
+
+void undo_expect_claim(const struct call *c)
+{
+	struct job *job = find_overwritten(c);
+
+	if (job != NULL)
+		job->stage = STAGE_CLAIMING;
+}
+
+void undo_on_claimed(const struct call *c)
+{
+	struct job *job = find_overwritten(c);
+
+	if (job == NULL)
+		return;
+	job->stage = STAGE_CLAIMED;
+	job->key.id = c->id;
+}
+
+void undo_on_close(struct tree *t, const struct ring_key *claim, bool is_torn)
+{
+	struct job *job = find_job(t, claim->queue, claim->name);
+
+	if (job == NULL || job->stage != STAGE_CLAIMED ||
+	    job->key.id != claim->id)
+		return;
+	detach(jobs_of(t), job);
+	if (t->draining || claim->state != RING_HELD ||
+	    ring_key_runs_again(claim) || (claim->note_len == 0 && !is_torn)) {
+		free_job(job);
+		return;
+	}
+	if (!is_torn) {
+		job->texts[TEXT_NOTE].len = 0;
+		text_add(&job->texts[TEXT_NOTE], claim->note, claim->note_len);
+	}
+	job->tree = t;
+	send_job(job, on_answer);
+}
+
+/* ---- Start, upgrade and end ---- */
+
+void undo_init(struct tree *t)
+{
+	*tree_data(t, TREE_DONE) = xcalloc(1, sizeof(struct jobs));
+}
+
+bool undo_is_busy(const struct tree *t)
+{
+	return jobs_of(t)->n_requests > 0;
+}
+
+static void save_job(const struct job *job, struct buf *out)
+{
+	edit_target_save(&job->key, out);
+	buf_u8(out, (uint8_t)job->stage);
+	buf_u32(out, (uint32_t)job->tid);
+	buf_u32(out, job->remover);
+	buf_u64(out, job->until_ms);
+	buf_u32(out, job->uid);
+	buf_u32(out, job->gid);
+	buf_u32(out, job->retain_s);
+	buf_u64(out, job->at_us);
+	buf_u16(out, (uint16_t)job->priority);
+	buf_u8(out, job->is_parked);
+	buf_u8(out, job->is_cancelled);
+	for (size_t i = 0; i < N_TEXTS; i++)
+		tree_save_text(&job->texts[i], out);
+}
+
+static void load_job(struct job *job, struct bytes_in *in)
+{
+	edit_target_load(&job->key, in);
+	job->stage = bytes_u8(in);
+	job->tid = (pid_t)bytes_u32(in);
+	job->remover = bytes_u32(in);
+	job->until_ms = bytes_u64(in);
+	job->uid = bytes_u32(in);
+	job->gid = bytes_u32(in);
+	job->retain_s = bytes_u32(in);
+	job->at_us = bytes_u64(in);
+	job->priority = (int16_t)bytes_u16(in);
+	job->is_parked = bytes_u8(in) != 0;
+	job->is_cancelled = bytes_u8(in) != 0;
+	for (size_t i = 0; i < N_TEXTS; i++)
+		tree_load_text(&job->texts[i], in);
+}
+
+void undo_save(struct tree *t, struct buf *out)
+{
+	struct buf fields = {0};
+
+	for (size_t i = 0; i < jobs_of(t)->n; i++) {
+		struct buf one = {0};
+
+		save_job(jobs_of(t)->all[i], &one);
+		field_put_nested(&fields, TAG_JOB, &one);
+		free(one.base);
+	}
+	tree_save_fields(t, &fields, out);
+}
+
+void undo_load(struct tree *t, struct bytes_in *in)
+{
+	struct bytes_in fields = tree_load_fields(t, in);
+
+	for (struct field f; field_next(&fields, &f);) {
+		if (f.tag == TAG_JOB)
+			load_job(add_job(jobs_of(t)), &f.value);
+		in->bad |= f.value.bad;
+	}
+}
+
+void undo_finish(struct tree *t)
+{
+	for (size_t i = 0; i < jobs_of(t)->n; i++)
+		free_job(jobs_of(t)->all[i]);
+	free(jobs_of(t));
+}

@@ -1,0 +1,93 @@
+# SPDX-License-Identifier: MIT
+"""Overwrite jobs with programs that the daemon does not recognize.
+
+Usage: undo.py RINGFS QUEUE GROUP [outside], the last if the daemon cannot see our pid.
+"""
+import os
+import shutil
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+RINGFS, QUEUE, GROUP = sys.argv[1], Path(sys.argv[2]), sys.argv[3]
+IS_OUTSIDE = len(sys.argv) > 4
+KEY, PARKED = QUEUE / "keys/k", QUEUE / "parked/k"
+TAR = 'tar -xf k.tar -C "${0%/*}"'
+SCRIPT = """perl -e 'unlink $ARGV[0]; open F, ">", $ARGV[0] or die; print F "right\n"' $0"""
+
+
+def succeeds(script, path, uid=0):
+    return subprocess.call(["setpriv", f"--reuid={uid}", f"--regid={GROUP}",
+                            "--clear-groups", "sh", "-c", script, path]) == 0
+
+
+def get(name):
+    return os.getxattr(KEY, f"user.ring.{name}").decode()
+
+
+def submit(state):
+    KEY.unlink(missing_ok=True)
+    after = "--after first" if state == "blocked" else ""
+    options = f"-Q {QUEUE.name} --note wrong --priority 7 --group g {after}"
+    assert succeeds(f"$0 submit {options} k", "./ringfs", 12346)
+    if state == "parked":
+        (QUEUE / "recover/k").rename(PARKED)
+
+
+def expect(state, note):
+    while os.listdir(QUEUE / "owned") or not KEY.exists():
+        time.sleep(0.01)
+    found = [*map(get, ("state", "submitter", "priority", "group")), KEY.read_text()]
+    assert found == [state, "12346", "7", "g", note], found
+
+
+shutil.copy(RINGFS, "ringfs")  # where other users can run it
+Path("k").write_text("right\n")
+subprocess.check_call(["tar", "-cf", "k.tar", "k"])
+shutil.copy2("k", QUEUE / "submit/first")
+assert not succeeds("touch -d yesterday $0", QUEUE / "submit/first")
+
+for tool in TAR, SCRIPT, "cp k copy && mv copy $0":
+    for path, state in (PARKED, "parked"), (KEY, "parked"), (KEY, "offered"), (KEY, "blocked"):
+        submit(state)
+        assert succeeds(tool, path), (tool, path, state)
+        expect(state, "right\n")
+
+submit("offered")
+assert not succeeds(TAR, QUEUE / "recover/k")
+expect("offered", "wrong")
+
+# Only the user who removed the job gets it back, also after an upgrade.
+submit("parked")
+PARKED.unlink()
+assert not succeeds("echo other >$0", PARKED, 12347)
+if not IS_OUTSIDE:
+    subprocess.check_call([RINGFS, "upgrade"])
+PARKED.write_text("right")
+PARKED.rename(QUEUE / "recover/k")
+expect("offered", "right")
+
+# A newer job is left alone.
+submit("parked")
+PARKED.unlink()
+submit("offered")
+try:
+    PARKED.write_text("right")
+    sys.exit("a newer job was overwritten")
+except PermissionError:
+    expect("offered", "wrong")
+
+# Without a note, the create is a claim.
+for mode in "awx":
+    submit("offered")
+    KEY.unlink()
+    KEY.open(mode).close()
+    (QUEUE / "owned/k").write_text("mine")
+    assert get("state") == "held"
+
+# The job also comes back if the claim is refused.
+submit("offered")
+os.setxattr(QUEUE, "user.ring.paused", b"1")
+assert not succeeds(TAR, KEY)
+expect("offered", "wrong")
