@@ -113,13 +113,15 @@ static struct job *find_own(const struct call *c)
 	return boot_ms() < job->until_ms ? job : NULL;
 }
 
-/* Find the job that the create c overwrites. touch(1) uses neither flag. */
+/* Find the job that the create c overwrites. touch(1) does not overwrite; it
+ * uses O_NONBLOCK, but neither O_EXCL nor O_TRUNC. */
 static struct job *find_overwritten(const struct call *c)
 {
 	struct job *job = find_own(c);
 
 	if (job == NULL || c->handle == NULL ||
-	    !(c->fi.flags & (O_EXCL | O_TRUNC)))
+	    (c->fi.flags & O_ACCMODE) == O_RDONLY ||
+	    (c->fi.flags & (O_NONBLOCK | O_EXCL | O_TRUNC)) == O_NONBLOCK)
 		return NULL;
 	return job->stage == STAGE_REMOVED || job->stage == STAGE_CLAIMING
 		       ? job
@@ -337,6 +339,16 @@ void undo_on_claimed(const struct call *c)
 		return;
 	job->stage = STAGE_CLAIMED;
 	job->key.id = c->id;
+}
+
+void undo_keep_inode(const struct tree *t, uint64_t id, struct stat *st)
+{
+	const struct jobs *jobs = jobs_of(t);
+
+	for (size_t i = 0; i < jobs->n; i++)
+		if (jobs->all[i]->key.id == id &&
+		    jobs->all[i]->stage == STAGE_CLAIMED)
+			st->st_ino = jobs->all[i]->key.ino;
 }
 
 void undo_on_close(struct tree *t, const struct ring_key *claim, bool is_torn)

@@ -28,6 +28,9 @@ void undo_expect_claim(const struct call *c);
 void undo_on_claimed(const struct call *c);
 void undo_on_close(struct tree *t, const struct ring_key *claim, bool is_torn);
 
+/* Until then, the claim id has the inode number of the job, or vim would not write. */
+void undo_keep_inode(const struct tree *t, uint64_t id, struct stat *st);
+
 /* For struct dir. */
 void undo_init(struct tree *t);
 void undo_on_change(struct tree *t, const struct ring_change *change);

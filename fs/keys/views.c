@@ -108,6 +108,12 @@ static void set_attr(struct call *c, const struct stat *st, int to_set)
 	keyfile_setattr(c, st, to_set);
 }
 
+static int get_attr(struct tree *t, uint64_t id, struct stat *st)
+{
+	undo_keep_inode(t, id, st);
+	return keyfile_attr(t, id, st);
+}
+
 static void close_key(struct tree *t, struct handle *h)
 {
 	const struct ring_key *key = ring_find_id(t->ring, h->id);
@@ -119,7 +125,7 @@ static void close_key(struct tree *t, struct handle *h)
 }
 
 static const struct files key_files = {
-	.attr = keyfile_attr,
+	.attr = get_attr,
 	.open = open_key,
 	.read = keyfile_read,
 	.write = write_note,
@@ -305,10 +311,9 @@ static const struct files recover_files = {
 	.remove_xattr = attributes_remove,
 };
 
-/* A worker that comes too late may also create the file, but without O_EXCL. */
 static void recover_create(struct call *c)
 {
-	if (!(c->fi.flags & O_EXCL) || !undo_create(c, -EPERM))
+	if (!undo_create(c, -EPERM))
 		worker_create(c);
 }
 

@@ -115,7 +115,7 @@ bool receipt_use(const struct call *c, const struct ring_key *key, int to_set)
 	if (key != NULL ? !is_for(r, key->queue, key->name)
 			: c->id != placeholder_of(r))
 		return false;
-	if (to_set & FUSE_SET_ATTR_MODE)
+	if (to_set & FUSE_SET_ATTR_MODE && c->pid != 0)
 		receipt_revoke(c->tree, r->tid);
 	return true;
 }

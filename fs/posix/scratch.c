@@ -7,7 +7,6 @@
 #include <time.h>
 
 #include "fs/log/log.h"
-#include "fs/text/quote.h"
 #include "fs/vfs/bounds.h"
 #include "fs/vfs/save.h"
 #include "gossip/base/fields.h"
@@ -153,13 +152,12 @@ static void report_forgotten(struct tree *t, bool is_last)
 	if (first == NULL)
 		return;
 	const char *queue = tree_queue_name(t, first->queue);
-	char *name = quote_string(first->name);
 
 	log_warning("%s/%s%s%s is a scratch file, not a key; rename it without "
 		    "the leading dot (%zu such %s)",
-		    first->dir->name, name, queue != NULL ? " in queue " : "",
+		    first->dir->name, first->name,
+		    queue != NULL ? " in queue " : "",
 		    queue != NULL ? queue : "", n, n == 1 ? "file" : "files");
-	free(name);
 }
 
 static uint64_t check_forgotten(struct tree *t, uint64_t now_ms)

@@ -240,7 +240,7 @@ begin_copy() {
 }
 
 check_undo() { # [outside]
-	need root perl python3 tar setpriv
+	need root perl python3 tar setpriv vim
 	chmod a+x "$BATS_RUN_TMPDIR"
 	start_with_queue --group "$GROUP" --allow-other
 	python3 "$BATS_TEST_DIRNAME/undo.py" "$RINGFS_BIN" "$Q" "$GROUP" "$@"

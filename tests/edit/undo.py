@@ -14,6 +14,7 @@ RINGFS, QUEUE, GROUP = sys.argv[1], Path(sys.argv[2]), sys.argv[3]
 IS_OUTSIDE = len(sys.argv) > 4
 KEY, PARKED = QUEUE / "keys/k", QUEUE / "parked/k"
 TAR = 'tar -xf k.tar -C "${0%/*}"'
+VIM = "vim -N -u NONE -i NONE -es -c s/wrong/right/ -c w! -c q! $0 </dev/null"
 SCRIPT = """perl -e 'unlink $ARGV[0]; open F, ">", $ARGV[0] or die; print F "right\n"' $0"""
 
 
@@ -35,8 +36,15 @@ def submit(state):
         (QUEUE / "recover/k").rename(PARKED)
 
 
+def is_claim():
+    try:
+        return get("reason") == "claimed"
+    except FileNotFoundError:
+        return True
+
+
 def expect(state, note):
-    while os.listdir(QUEUE / "owned") or not KEY.exists():
+    while is_claim():  # it is replaced shortly after the close
         time.sleep(0.01)
     found = [*map(get, ("state", "submitter", "priority", "group")), KEY.read_text()]
     assert found == [state, "12346", "7", "g", note], found
@@ -48,15 +56,16 @@ subprocess.check_call(["tar", "-cf", "k.tar", "k"])
 shutil.copy2("k", QUEUE / "submit/first")
 assert not succeeds("touch -d yesterday $0", QUEUE / "submit/first")
 
-for tool in TAR, SCRIPT, "cp k copy && mv copy $0":
+for tool in TAR, SCRIPT, VIM, "cp k copy && mv copy $0":
     for path, state in (PARKED, "parked"), (KEY, "parked"), (KEY, "offered"), (KEY, "blocked"):
         submit(state)
         assert succeeds(tool, path), (tool, path, state)
         expect(state, "right\n")
 
-submit("offered")
-assert not succeeds(TAR, QUEUE / "recover/k")
-expect("offered", "wrong")
+for tool in TAR, SCRIPT, VIM:
+    submit("offered")
+    assert not succeeds(tool, QUEUE / "recover/k")
+    expect("offered", "wrong")
 
 # Only the user who removed the job gets it back, also after an upgrade.
 submit("parked")
