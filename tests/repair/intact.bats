@@ -87,14 +87,14 @@ has_all_keys() {
 	[ -e "$M/keys/precious" ]
 }
 
-is_critical() {
-	ringfs status --check | grep 'CRITICAL.*was removed'
+warns_of_removal() {
+	ringfs status --check | grep 'WARNING.*was removed'
 }
 
 @test "an idle node notices that its state was deleted" {
 	one_node
 	rm -r a/state
-	wait_for 10 is_critical
+	wait_for 10 warns_of_removal
 	crash_node a
 }
 

@@ -202,9 +202,6 @@ static int show_check(const json_t *document, const char *word)
 	overview_put_missing(document, &missing);
 	bool warns = overview_put_warnings(document, &missing);
 
-	/* Such a node accepts no change until somebody restarts it. */
-	if (strcmp(nodes_word(document, "reason_code"), "failed") == 0)
-		level = CHECK_CRITICAL;
 	if (level == CHECK_OK && (parked > 0 || failed > 0 || warns))
 		level = CHECK_WARNING;
 	put_parked_queues(document, &missing);
