@@ -46,11 +46,11 @@ need_all() {
 }
 
 # Tests work in $DISK, and in $MEMORY if there is plenty of it, so that their
-# duration does not depend on the disk.
+# duration does not depend on the disk. On many systems /tmp is not a disk.
 make_folders() {
 	local free
 	free=$(df --output=avail -B 1M /dev/shm 2>/dev/null | tail -n 1)
-	DISK=$(mktemp -d "${TMPDIR:-/tmp}/ringfs-check.XXXXXX") || exit
+	DISK=$(mktemp -d "${TMPDIR:-/var/tmp}/ringfs-check.XXXXXX") || exit
 	MEMORY=$DISK
 	((${free:-0} < 8000)) ||
 		MEMORY=$(mktemp -d /dev/shm/ringfs-check.XXXXXX) || exit
@@ -180,6 +180,9 @@ install_and_back() {
 		for unit in fs/packaging/units/*.service; do
 			echo "usr/lib/systemd/system/${unit##*/}"
 		done
+		for example in man/examples/*; do
+			echo "usr/share/doc/ringfs/examples/${example##*/}"
+		done
 		for page in man/*.[1-8].md; do
 			page=${page%.md}
 			echo "usr/share/man/man${page##*.}/${page##*/}"
@@ -282,7 +285,8 @@ stage_ci() {
 		part "lint" one idle tests/lint.bash
 		part "tidy" one idle make -s tidy
 	} &
-	TMPDIR=$MEMORY part "other bats" tap real_tests build $((4 * CPUS)) -check
+	TMPDIR=$DISK part "other bats on disk" tap real_tests build "$CPUS" -check +disk &
+	TMPDIR=$MEMORY part "other bats" tap real_tests build $((4 * CPUS)) -check -disk
 	part "page" tap separate_tests tests/status/page.bats
 	part "compat" tap tests/compat/run.bash short
 	wait
@@ -317,7 +321,7 @@ stage_bats() {
 
 stage_sanitized() {
 	part "build sanitized" one build_with address,undefined build/san all tools || return
-	TMPDIR=$MEMORY part "other sanitized bats" tap real_tests build/san \
+	TMPDIR=$DISK part "other sanitized bats" tap real_tests build/san \
 		$((3 * CPUS)) +sanitized-soak
 }
 
@@ -345,7 +349,7 @@ stage_coverage() {
 	find build/coverage -name '*.gcda' -delete
 	part "unit" tap unit build/coverage $((2 * CPUS))
 	part "simulation" tap idle simulation build/coverage &
-	TMPDIR=$MEMORY part "bats" tap real_tests build/coverage $((3 * CPUS))
+	TMPDIR=$DISK part "bats" tap real_tests build/coverage $((3 * CPUS))
 	wait
 	part "coverage" one tests/coverage/report.bash build/coverage && cat "$LOG/coverage.log"
 }
