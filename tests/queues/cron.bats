@@ -13,7 +13,7 @@ HOLD="$NOTE; read -r _ <>never"
 # Run COMMAND on a machine whose clock shows 03:00 UTC on this day of January 2027.
 on_day() { # DAY COMMAND...
 	RINGFS_CLOCK_S=$((1798772400 + ($1 - 1) * 86400 - EPOCHSECONDS)) \
-		LD_PRELOAD=$TOOLS/../shim/clock.so \
+		LD_PRELOAD=$TOOLS/../shim/clock.so:${MORE_SHIMS-} \
 		ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 "${@:2}"
 }
 
@@ -102,7 +102,8 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 	ringfs cancel $key
 	run -1 on_day 1 ringfs once --every 1d job -- true
 	[[ $output == *'was cancelled'* ]]
-	on_day 1 start late once --every 1d job -- sh -c "$NOTE"
+	# The slow clock stretches the two seconds for which the caller waits.
+	MORE_SHIMS=$TOOLS/../shim/slow.so on_day 1 start late once --every 1d job -- sh -c "$NOTE"
 	wait_for 10 awaits_event "${PID[late]}"
 	mv "$M/parked/$key" "$M/done/"
 	ends late 0

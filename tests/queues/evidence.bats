@@ -122,6 +122,7 @@ go_on() { # NAME...
 	wait_for 10 grep -q '^State:.T' "/proc/${PID[late]}/status"
 	kill -STOP "$(pid_of b)"
 	wait_for 20 grep -qx isolated "$M/status/state"
+	wait_for 20 grep -q voters "$M/status/reason"
 	go_on late
 	ends late 75
 	kill -CONT "$(pid_of b)"

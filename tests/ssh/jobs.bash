@@ -28,6 +28,12 @@ works_on() { # K
 	grep -q " n$1\$" starts
 }
 
+# A batch starts without a host whose login is slow. It can survive a loss only
+# after that host has become a voter.
+knows_three_voters() { # K
+	ann_on "$1" sh -c 'grep -x "voters 3" /var/tmp/*/mnt/status/quorum'
+}
+
 # Run ann's command, and kill it as it is about to make its Nth write: each request to
 # a host is one. The status is 137 unless it has fewer. Its ssh is not traced.
 killed_at() { # N COMMAND...

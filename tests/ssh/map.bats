@@ -32,6 +32,8 @@ has_no_job() { # K
 	local job=$!
 	wait_for 60 has_lines 30 first
 	: >closed
+	wait_for 30 knows_three_voters 2
+	wait_for 30 knows_three_voters 3
 	power_off 1
 	wait_for 60 grep -q "'n1': it does not answer" first.err
 	signal_job KILL $job
@@ -59,6 +61,8 @@ has_no_job() { # K
 	wait_for 60 has_lines 10 out
 	wait_for 30 works_on 2
 	wait_for 30 works_on 3
+	wait_for 30 knows_three_voters 2
+	wait_for 30 knows_three_voters 3
 	power_off 1
 	rm hold
 	wait $job
