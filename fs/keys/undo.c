@@ -18,12 +18,6 @@
 #define TAG_JOB	    1	/* in an upgrade */
 #define IN_AN_HOUR  (INSTANT_RELATIVE | UINT64_C(3600000000))
 
-enum stage {
-	STAGE_REMOVING,
-	STAGE_REMOVED,
-	STAGE_CLAIMING,
-	STAGE_CLAIMED
-};
 enum {
 	TEXT_NOTE,
 	TEXT_ITEM,
@@ -33,8 +27,8 @@ enum {
 };
 
 struct job {
-	struct edit_target key; /* with STAGE_CLAIMED, the id is the claim's */
-	enum stage stage;
+	struct edit_target key;
+	bool is_removed; /* the unlink has succeeded */
 	pid_t tid;
 	uid_t remover;
 	uint64_t until_ms;
@@ -47,9 +41,9 @@ struct job {
 
 	/* While it is being put back. */
 	struct tree *tree;
-	struct call *call; /* or NULL */
+	struct call *call;
 	int refusal;
-	struct ring_op ops[5], *submission;
+	struct ring_op ops[3], *submission;
 	struct ring_request request;
 };
 
@@ -123,9 +117,7 @@ static struct job *find_overwritten(const struct call *c)
 	    (c->fi.flags & O_ACCMODE) == O_RDONLY ||
 	    (c->fi.flags & (O_NONBLOCK | O_EXCL | O_TRUNC)) == O_NONBLOCK)
 		return NULL;
-	return job->stage == STAGE_REMOVED || job->stage == STAGE_CLAIMING
-		       ? job
-		       : NULL;
+	return job->is_removed ? job : NULL;
 }
 
 void undo_on_change(struct tree *t, const struct ring_change *change)
@@ -134,8 +126,7 @@ void undo_on_change(struct tree *t, const struct ring_change *change)
 	struct jobs *jobs = jobs_of(t);
 	struct job *job = find_job(t, key->queue, key->name);
 
-	if (job != NULL && key->id > job->key.id &&
-	    (job->stage != STAGE_CLAIMING || change->removed))
+	if (job != NULL && key->id > job->key.id)
 		free_job(detach(jobs, job));
 	else if (jobs->n > 0 && jobs->all[0]->until_ms <= boot_ms())
 		free_job(detach(jobs, jobs->all[0]));
@@ -200,9 +191,8 @@ void undo_confirm(const struct call *c)
 {
 	struct job *job = find_own(c);
 
-	if (job != NULL && job->key.id == c->op.id &&
-	    job->stage == STAGE_REMOVING)
-		job->stage = STAGE_REMOVED;
+	if (job != NULL && job->key.id == c->op.id)
+		job->is_removed = true;
 }
 
 /* ---- Putting it back ---- */
@@ -233,11 +223,6 @@ static void send_job(struct job *job, ring_request_cb done)
 {
 	job->request =
 		(struct ring_request){.ops = job->ops, .cb = done, .data = job};
-	if (job->stage == STAGE_CLAIMED) {
-		/* Finishing a running key would count as a success. */
-		add_op(job, RING_PARK)->id = job->key.id;
-		add_op(job, RING_FINISH)->id = job->key.id;
-	}
 	struct ring_op *op = job->submission = add_op(job, RING_SUBMIT);
 
 	op->note = job->texts[TEXT_NOTE].base;
@@ -295,8 +280,7 @@ static void on_answer(struct ring_request *request)
 	if (rc != 0)
 		log_warning("cannot restore the overwritten job %s: %s",
 			    job->key.name, strerror(-rc));
-	if (job->call != NULL)
-		answer_create(job, rc);
+	answer_create(job, rc);
 	free_job(job);
 }
 
@@ -323,55 +307,6 @@ bool undo_create(struct call *c, int refusal)
 	return true;
 }
 
-void undo_expect_claim(const struct call *c)
-{
-	struct job *job = find_overwritten(c);
-
-	if (job != NULL)
-		job->stage = STAGE_CLAIMING;
-}
-
-void undo_on_claimed(const struct call *c)
-{
-	struct job *job = find_overwritten(c);
-
-	if (job == NULL)
-		return;
-	job->stage = STAGE_CLAIMED;
-	job->key.id = c->id;
-}
-
-void undo_keep_inode(const struct tree *t, uint64_t id, struct stat *st)
-{
-	const struct jobs *jobs = jobs_of(t);
-
-	for (size_t i = 0; i < jobs->n; i++)
-		if (jobs->all[i]->key.id == id &&
-		    jobs->all[i]->stage == STAGE_CLAIMED)
-			st->st_ino = jobs->all[i]->key.ino;
-}
-
-void undo_on_close(struct tree *t, const struct ring_key *claim, bool is_torn)
-{
-	struct job *job = find_job(t, claim->queue, claim->name);
-
-	if (job == NULL || job->stage != STAGE_CLAIMED ||
-	    job->key.id != claim->id)
-		return;
-	detach(jobs_of(t), job);
-	if (t->draining || claim->state != RING_HELD ||
-	    ring_key_runs_again(claim) || (claim->note_len == 0 && !is_torn)) {
-		free_job(job);
-		return;
-	}
-	if (!is_torn) {
-		job->texts[TEXT_NOTE].len = 0;
-		text_add(&job->texts[TEXT_NOTE], claim->note, claim->note_len);
-	}
-	job->tree = t;
-	send_job(job, on_answer);
-}
-
 /* ---- Start, upgrade and end ---- */
 
 void undo_init(struct tree *t)
@@ -387,7 +322,7 @@ bool undo_is_busy(const struct tree *t)
 static void save_job(const struct job *job, struct buf *out)
 {
 	edit_target_save(&job->key, out);
-	buf_u8(out, (uint8_t)job->stage);
+	buf_u8(out, job->is_removed);
 	buf_u32(out, (uint32_t)job->tid);
 	buf_u32(out, job->remover);
 	buf_u64(out, job->until_ms);
@@ -405,7 +340,7 @@ static void save_job(const struct job *job, struct buf *out)
 static void load_job(struct job *job, struct bytes_in *in)
 {
 	edit_target_load(&job->key, in);
-	job->stage = bytes_u8(in);
+	job->is_removed = bytes_u8(in) != 0;
 	job->tid = (pid_t)bytes_u32(in);
 	job->remover = bytes_u32(in);
 	job->until_ms = bytes_u64(in);

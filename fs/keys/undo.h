@@ -3,7 +3,9 @@
  *
  * This is the fallback for programs that replace.h does not recognize. Their unlink
  * has really ended the job, so it is submitted again from a copy, with its owner and
- * attributes. Its history is lost, and its dependents have seen it end.
+ * attributes. Its history is lost, and its dependents have seen it end. A create
+ * in keys/ is a claim, on which its caller may rely; there the job comes back only if
+ * the claim is refused.
  *
  * The caller is a thread and a user; outside our pid namespace, only a user. Whoever
  * could remove the job may also retry it. The copy is dropped when a newer key gets
@@ -21,15 +23,6 @@ void undo_confirm(const struct call *c);
 /* If the create c follows such an unlink, put the job back with its old note and
  * return true. c then fails with refusal, or begins an edit if that is 0. */
 bool undo_create(struct call *c, int refusal);
-
-/* A create in keys/ may be meant as a claim, so it is carried out as one. The job
- * replaces that claim at the last close, and only if a note was written. */
-void undo_expect_claim(const struct call *c);
-void undo_on_claimed(const struct call *c);
-void undo_on_close(struct tree *t, const struct ring_key *claim, bool is_torn);
-
-/* Until then, the claim id has the inode number of the job, or vim would not write. */
-void undo_keep_inode(const struct tree *t, uint64_t id, struct stat *st);
 
 /* For struct dir. */
 void undo_init(struct tree *t);

@@ -29,12 +29,10 @@
 
 static void on_claimed(struct call *c, int rc)
 {
-	if (rc == 0) {
+	if (rc == 0)
 		keyfile_set_created(c);
-		undo_on_claimed(c);
-	} else if (rc != -EEXIST && undo_create(c, rc)) {
+	else if (rc != -EEXIST && undo_create(c, rc))
 		return;
-	}
 	call_reply(c, rc);
 }
 
@@ -43,7 +41,6 @@ static void keys_create(struct call *c)
 	if (replace_create(c))
 		return;
 	c->creates = 1u << RING_VIEW_KEYS;
-	undo_expect_claim(c);
 	keyfile_receive(c, RING_CLAIM, on_claimed);
 }
 
@@ -108,31 +105,15 @@ static void set_attr(struct call *c, const struct stat *st, int to_set)
 	keyfile_setattr(c, st, to_set);
 }
 
-static int get_attr(struct tree *t, uint64_t id, struct stat *st)
-{
-	undo_keep_inode(t, id, st);
-	return keyfile_attr(t, id, st);
-}
-
-static void close_key(struct tree *t, struct handle *h)
-{
-	const struct ring_key *key = ring_find_id(t->ring, h->id);
-
-	if (keyfile_created(h) && is_ours(t, key) &&
-	    key->reason == RING_CLAIMED)
-		undo_on_close(t, key, keyfile_is_torn(h));
-	keyfile_release(t, h);
-}
-
 static const struct files key_files = {
-	.attr = get_attr,
+	.attr = keyfile_attr,
 	.open = open_key,
 	.read = keyfile_read,
 	.write = write_note,
 	.setattr = set_attr,
 	.fsync = keyfile_fsync,
 	.lock = keyfile_lock,
-	.release = close_key,
+	.release = keyfile_release,
 	.save = keyfile_save,
 	.load = keyfile_load,
 	.xattr_names = attributes_names,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/posix/program.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
@@ -82,8 +83,9 @@ enum program program_of(pid_t tid)
 	return PROGRAM_OTHER;
 }
 
-/* Return the system call in which tid waits, or -1. The kernel only shows it once
- * the thread sleeps, and we may have preempted it just before that. */
+/* Return the system call in which tid waits. The kernel only shows it once the
+ * thread sleeps, and we may have preempted it just before that. Errors: -EACCES,
+ * or -ETIMEDOUT. */
 static long system_call_of(pid_t tid)
 {
 	const unsigned tries_max = 500, pause_us = 50;
@@ -92,16 +94,17 @@ static long system_call_of(pid_t tid)
 	for (unsigned i = 0; i < tries_max; i++) {
 		read_start(tid, "syscall", text, sizeof(text));
 		if (strcmp(text, "running") != 0)
-			return text[0] != '\0' ? strtol(text, NULL, 10) : -1;
+			return text[0] != '\0' ? strtol(text, NULL, 10)
+					       : -EACCES;
 		usleep(pause_us);
 	}
-	return -1;
+	return -ETIMEDOUT;
 }
 
 bool program_may_set_attributes(pid_t tid)
 {
 	switch (system_call_of(tid)) {
-	case -1:
+	case -ETIMEDOUT:
 #ifdef SYS_chmod
 	case SYS_chmod:
 	case SYS_chown:

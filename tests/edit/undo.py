@@ -7,7 +7,6 @@ import os
 import shutil
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 RINGFS, QUEUE, GROUP = sys.argv[1], Path(sys.argv[2]), sys.argv[3]
@@ -33,19 +32,10 @@ def submit(state):
     options = f"-Q {QUEUE.name} --note wrong --priority 7 --group g {after}"
     assert succeeds(f"$0 submit {options} k", "./ringfs", 12346)
     if state == "parked":
-        (QUEUE / "recover/k").rename(PARKED)
-
-
-def is_claim():
-    try:
-        return get("reason") == "claimed"
-    except FileNotFoundError:
-        return True
+        subprocess.check_call([RINGFS, "cancel", "-Q", QUEUE.name, "k"])
 
 
 def expect(state, note):
-    while is_claim():  # it is replaced shortly after the close
-        time.sleep(0.01)
     found = [*map(get, ("state", "submitter", "priority", "group")), KEY.read_text()]
     assert found == [state, "12346", "7", "g", note], found
 
@@ -57,10 +47,9 @@ shutil.copy2("k", QUEUE / "submit/first")
 assert not succeeds("touch -d yesterday $0", QUEUE / "submit/first")
 
 for tool in TAR, SCRIPT, VIM, "cp k copy && mv copy $0":
-    for path, state in (PARKED, "parked"), (KEY, "parked"), (KEY, "offered"), (KEY, "blocked"):
-        submit(state)
-        assert succeeds(tool, path), (tool, path, state)
-        expect(state, "right\n")
+    submit("parked")
+    assert succeeds(tool, PARKED), tool
+    expect("parked", "right\n")
 
 for tool in TAR, SCRIPT, VIM:
     submit("offered")
@@ -87,16 +76,18 @@ try:
 except PermissionError:
     expect("offered", "wrong")
 
-# Without a note, the create is a claim.
+# In keys/, the create is a claim, and its caller keeps it.
 for mode in "awx":
     submit("offered")
     KEY.unlink()
-    KEY.open(mode).close()
+    with KEY.open(mode) as file:
+        file.write("claimed")
     (QUEUE / "owned/k").write_text("mine")
     assert get("state") == "held"
 
 # The job also comes back if the claim is refused.
-submit("offered")
 os.setxattr(QUEUE, "user.ring.paused", b"1")
-assert not succeeds(TAR, KEY)
-expect("offered", "wrong")
+for state in "offered", "blocked", "parked":
+    submit(state)
+    assert not succeeds(TAR, KEY)
+    expect(state, "wrong")
