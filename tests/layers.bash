@@ -129,7 +129,8 @@ room fs/status "${below[@]}" fs/herald/herald.h fs/election/elect.h
 room fs/values "${below[@]}"
 room fs/rpc "${below[@]}" fs/status/status.h
 room fs/output "${below[@]}" fs/rpc/lines.h
-room fs/keys "${below[@]}" fs/status/status.h fs/output
+room fs/edit "${below[@]}"
+room fs/keys "${below[@]}" fs/status/status.h fs/output fs/edit
 room fs/ctl "${below[@]}" fs/status/status.h fs/election/elect.h fs/keys \
 	fs/output/brief.h
 
@@ -141,7 +142,7 @@ room fs/daemon/mount ring/ring.h fs/log/log.h fs/herald/herald.h
 room fs/daemon/upgrade fs/daemon/config
 room fs/daemon ring/{ring,run,queues}.h fs/{text,log,output} fs/backup/backup.h \
 	gossip/gossip.h fs/cluster/{cluster,hello,peers,port}.h fs/herald/{herald,fence}.h \
-	fs/vfs/{tree,dir}.h fs/fuse/ops.h fs/{keys,rpc,values}/dirs.h \
+	fs/vfs/{tree,dir}.h fs/fuse/ops.h fs/{keys,rpc,values}/dirs.h fs/edit/edit.h \
 	fs/daemon/{config,state,mount,upgrade}
 
 # The command. What a verb knows:

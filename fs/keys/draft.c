@@ -33,7 +33,7 @@
 #include "fs/keys/dirs.h"
 #include "fs/keys/keyfile.h"
 #include "fs/keys/maker.h"
-#include "fs/keys/producers.h"
+#include "fs/posix/producers.h"
 #include "fs/log/log.h"
 #include "fs/posix/receipt.h"
 #include "fs/vfs/errand.h"

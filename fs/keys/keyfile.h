@@ -12,7 +12,7 @@
 #ifndef FS_KEYS_KEYFILE_H
 #define FS_KEYS_KEYFILE_H
 
-#include "fs/keys/producers.h"
+#include "fs/posix/producers.h"
 #include "fs/vfs/vfs.h"
 
 /* Groups of setattr's to_set flags. */

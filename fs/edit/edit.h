@@ -2,8 +2,8 @@
 /* An edit is an open file whose contents replace the note of an existing key when
  * it is closed. That is one commit, so a worker never gets a partial note. If a write
  * was refused or the writer was killed, the key keeps its note. Thread: the loop. */
-#ifndef FS_KEYS_EDIT_H
-#define FS_KEYS_EDIT_H
+#ifndef FS_EDIT_EDIT_H
+#define FS_EDIT_EDIT_H
 
 #include "fs/vfs/vfs.h"
 

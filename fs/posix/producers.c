@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/keys/producers.h"
+#include "fs/posix/producers.h"
 
 #include <dirent.h>
 #include <fcntl.h>

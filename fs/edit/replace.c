@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/keys/replace.h"
+#include "fs/edit/replace.h"
 
 #include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/keys/edit.h"
+#include "fs/edit/edit.h"
 #include "fs/posix/permit.h"
 #include "fs/posix/program.h"
 #include "fs/vfs/save.h"

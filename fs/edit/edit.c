@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/keys/edit.h"
+#include "fs/edit/edit.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/keys/producers.h"
+#include "fs/posix/producers.h"
 #include "fs/posix/receipt.h"
 #include "gossip/base/util.h"
 

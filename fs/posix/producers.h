@@ -8,8 +8,8 @@
  * it or a child may have another descriptor. The note is complete when no
  * producer has the file open. A process that cannot be inspected remains a
  * producer. Thread: the loop. */
-#ifndef FS_KEYS_PRODUCERS_H
-#define FS_KEYS_PRODUCERS_H
+#ifndef FS_POSIX_PRODUCERS_H
+#define FS_POSIX_PRODUCERS_H
 
 #include <stdbool.h>
 #include <stdint.h>
