@@ -334,7 +334,8 @@ static void hear(struct loop *l, const bool is_readable[2])
 		l->status = EX_NOPERM;
 		jobs_reap(l);
 		TELL(l, NULL, POOL_ON_DENIED);
-	} else if (rc < 0 && !work_is_gone(rc)) {
+	} else if (rc < 0 && rc != -EROFS && !work_is_gone(rc)) {
+		/* EROFS only means that the daemon is shutting down. */
 		cli_say(l->verb, "'%s': %s", l->keys_dir, strerror(-rc));
 	}
 }
