@@ -142,7 +142,7 @@ room fs/daemon/mount ring/ring.h fs/log/log.h fs/herald/herald.h
 room fs/daemon/upgrade fs/daemon/config
 room fs/daemon ring/{ring,run,queues}.h fs/{text,log,output} fs/backup/backup.h \
 	gossip/gossip.h fs/cluster/{cluster,hello,peers,port}.h fs/herald/{herald,fence}.h \
-	fs/vfs/{tree,dir}.h fs/fuse/ops.h fs/{keys,rpc,values}/dirs.h fs/edit/edit.h \
+	fs/vfs/{tree,dir}.h fs/fuse/ops.h fs/{keys,rpc,values}/dirs.h \
 	fs/daemon/{config,state,mount,upgrade}
 
 # The command. What a verb knows:
