@@ -207,14 +207,16 @@ unit() { # FOLDER JOBS LIST...
 	unit_programs "$1" "${@:3}" | TMPDIR=$MEMORY tests/parallel.bash "$2" "$JOB_LOGS"
 }
 
-# Optimization is worth its time only for the programs that compute.
+# Optimization is worth its time only for the programs that compute, and for the
+# protocols that they run.
 build_unit() { # FOLDER SANITIZERS LIST...
-	local computing waiting
+	local computing waiting objects
 	computing=$(unit_programs "$1" +virtual "${@:3}") || return
 	waiting=$(unit_programs "$1" -virtual "${@:3}") || return
-	# shellcheck disable=SC2086 # lists of paths
-	build_with "$2" "$1" $computing &&
-		build_with "$2" "$1" CFLAGS='-O0 -g1 -Wno-format-truncation' $waiting
+	objects=$(find ring gossip -name '*.c' | sed "s|^|$1/|; s|c\$|o|")
+	# shellcheck disable=SC2046,SC2086 # lists of paths
+	build_with "$2" "$1" $objects $(printf '%s.o ' $computing) &&
+		build_with "$2" "$1" CFLAGS='-O0 -g1 -Wno-format-truncation' $computing $waiting
 }
 
 # Print all bats files: first those with several nodes, which take longest, and in
@@ -277,10 +279,6 @@ stage_ci() {
 	build CC=gcc all tools >/dev/null 2>&1 # else `check` has reported it
 	sanitized unit_parts "sanitized unit" build/san address,undefined &
 	{
-		unit_parts "other unit" build '' -check
-		part "guards" tap separate_tests tests/guards/*.bats
-	} &
-	{
 		part "other simulation" tap idle simulation build -check
 		part "lint" one idle tests/lint.bash
 		part "tidy" one idle make -s tidy
@@ -295,6 +293,8 @@ stage_ci() {
 stage_release() {
 	part "build sanitized" one build_with address,undefined build/san all tools || return
 	part "build benches" one build CC=gcc all tools benches || return
+	unit_parts "other unit" build '' -check
+	part "guards" tap separate_tests tests/guards/*.bats
 	{
 		part "build clang" one idle build O=build/clang CC=clang CFLAGS=-O0 \
 			all unit tools benches

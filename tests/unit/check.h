@@ -35,7 +35,7 @@
 	} while (0)
 
 /* The number of rounds for a long test. With sanitizers, which make each round
- * several times slower, it is a sixth. CI also runs all rounds without them. */
+ * several times slower, it is a sixth. `make check-all` runs all rounds. */
 #ifdef __SANITIZE_ADDRESS__
 #define check_times(n) (((n) + 5) / 6)
 #else
