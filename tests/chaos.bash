@@ -574,7 +574,8 @@ tell_all() {
 }
 
 # Note what each node knows at the end, while nothing changes: a node that has
-# come up again may still be offered keys.
+# come up again may still be offered keys. A node hides a key whose creation timed
+# out until its withdrawal is committed, so that must be over, too.
 note_last() {
 	local k index
 	: >"$D/last"
@@ -583,6 +584,9 @@ note_last() {
 		timeout -s KILL 60 "$TOOLS/history" last "n$k" "$(mnt "n$k")" \
 			"$D/last" "$KEYS"
 	done
+	awk '$4 != "last" { next }
+		$5 in errno && errno[$5] != $6 { print "only some nodes show " $5; exit 1 }
+		{ errno[$5] = $6 }' "$D/last" || return
 	agree "$@" && [ "$(<"$(mnt n1)/status/index")" = "$index" ]
 }
 
