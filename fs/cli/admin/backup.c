@@ -193,7 +193,7 @@ static int catch_up(const struct cli *c)
 		rc == -EROFS ? "it has no majority" : strerror(-rc),
 		allows_stale
 			? "; the backup may lack some"
-			: "; use --stale to back up this node's copy anyway");
+			: "; run it with --stale to back up this node's copy");
 	return allows_stale ? EX_OK : EX_TEMPFAIL;
 }
 

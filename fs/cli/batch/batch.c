@@ -602,7 +602,8 @@ static void tell_doubts(struct map *m)
 		tracker_end_line(t);
 	if (m->results.n_without_stderr > 0)
 		cli_say(t->c->verb,
-			"for %zu of the items, all or part of the standard "
+			"in the output of %zu of the items, all or part of the "
+			"standard "
 			"error is lost; those items are not run again",
 			m->results.n_without_stderr);
 	if (is_edited)
