@@ -328,8 +328,8 @@ static void test_submit(void)
 	check_int(rig_pwrite(r, &f, "work", 4, 0), 0);
 	rig_close(r, &f);
 	check(rig_says(r, rig_ino(r, RECOVER, "mine"), "work"), "offered");
-	r->boot_ms += 9999;
-	check(rig_has(r, SUBMIT, "mine"), "for its creator, for ten seconds");
+	r->boot_ms += 999;
+	check(rig_has(r, SUBMIT, "mine"), "a second long");
 	r->boot_ms += 1;
 	check(!rig_has(r, SUBMIT, "mine"), "and no longer");
 	check_int(rig_create(r, r->dirs[SUBMIT], "rmine", O_WRONLY), 0);
