@@ -123,7 +123,8 @@ ended_by() { # SIGNAL COMMAND...
 	local signal=$1 begin took status=0
 	shift
 	begin=$(now_ms)
-	timeout -s "$signal" 0.2 "$@" >/dev/null 2>&1 </dev/null || status=$?
+	# Without --foreground, KILL also hits timeout, which then does not wait.
+	timeout --foreground -s "$signal" 0.2 "$@" >/dev/null 2>&1 </dev/null || status=$?
 	[[ $status == @(124|137) ]] || fail "did not wait, but ended with $status: $*"
 	took=$(($(now_ms) - begin - 200))
 	echo "# $signal: $took ms: $*"
