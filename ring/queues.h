@@ -234,6 +234,10 @@ struct ring_after {
 size_t ring_key_after(const struct ring *r, const struct ring_key *key,
 		      struct ring_after out[RING_AFTER_MAX]);
 
+/* List the other keys, in any queue and state, that depend on one of the *n given
+ * keys directly or indirectly. Sets *n to their number; free() releases them. */
+uint64_t *ring_dependents(const struct ring *r, const uint64_t *ids, size_t *n);
+
 /* List the keys of a queue that may be stuck, in no order. The *n ids are borrowed
  * until the next run. */
 const uint64_t *ring_list_blocked(const struct ring *r, uint32_t queue,

@@ -386,7 +386,7 @@ enum ring_op_type {
 		      * a postponement; `after` is replaced. 0; ENOENT;
 		      * EBUSY: it runs, may still run after a restart, or is
 		      * done; EINVAL; ENOSPC; ESRCH: a dependency does not exist;
-		      * ELOOP: it is not older than the key */
+		      * ELOOP: it depends on the key */
 	RING_CANCEL, /* park the key, whichever node has it. One that runs is
 		      * releasing first, and parked when it is let go or given
 		      * back. 0; ENOENT, also if it is parked or done */

@@ -118,8 +118,14 @@ static void find_hint(int dir_fd, const char *key, int rc, const char *verb,
 				"remove it from done/, and submit it again)");
 		break;
 	case ELOOP:
-		text_puts(hint, " (a key can wait only for keys that are older "
-				"than itself; see --after)");
+		text_puts(hint,
+			  " (the key would wait for itself, directly or "
+			  "through other keys; until all nodes run ringfs "
+			  "1.3, it also cannot wait for newer keys)");
+		break;
+	case E2BIG:
+		text_puts(hint, " (its own queue has too many new keys to wait "
+				"for; remove the key, and submit it again)");
 		break;
 	case ENOENT:
 	case EBUSY:

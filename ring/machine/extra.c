@@ -485,7 +485,7 @@ static bool get_after(struct bytes_in in, struct ring_key *key)
 
 		t->queue = bytes_u32(&in);
 		t->id = bytes_u64(&in);
-		if (t->id >= key->id)
+		if (t->id == key->id)
 			return false;
 	}
 	return bytes_left(&in) == 0;

@@ -388,7 +388,8 @@ struct queue {
 	uint64_t active_ms;
 	struct load *loads; /* by node */
 	uint64_t version;
-	bool is_touched; /* it is in machine.touched */
+	bool has_dependencies; /* false: none of its keys has any */
+	bool is_touched;       /* it is in machine.touched */
 	UT_hash_handle by_name;
 };
 
@@ -503,6 +504,10 @@ struct machine {
 	struct waiters *rounds; /* those that are not all told */
 	struct buf loaded_failures, loaded_rounds;
 	uint64_t n_walks;
+	/* Both only shorten the searches of graph.c, and are not stored. */
+	struct key_set *ancestors;
+	uint64_t
+		newest_awaited; /* the highest id that an older key depends on */
 
 	uint32_t memory_mib; /* the limit for keys that was set; 0: none was */
 	uint64_t memory;     /* bytes that keys take */
@@ -710,9 +715,13 @@ void index_finish(struct machine *k);
 /* Read the dependencies that a user wrote for a key of q; key is NULL for the
  * next new one. Gives *out, or NULL if there are none. 0; -EINVAL, -ESRCH,
  * -ELOOP. */
-int depend_parse(const struct machine *k, const struct queue *q,
+int depend_parse(struct machine *k, const struct queue *q,
 		 const struct ring_key *key, struct ring_bytes text,
 		 struct after **out);
+/* For a key that is submitted again. A barrier on its own queue covers only older
+ * keys, so add the newer ones to *after. 0; or -E2BIG, with *after released. */
+int depend_add_new_inputs(struct machine *k, const struct ring_key *key,
+			  struct after **after);
 /* Between begin and end: replace the dependencies of key. Takes after. */
 void depend_set(struct machine *k, struct ring_key *key, struct after *after);
 /* Between begin and end: key waits for its dependencies no longer. */

@@ -237,6 +237,8 @@ static int submit_again(struct act *a, const struct queue *q)
 		return -ENOSPC;
 	int rc = check_attributes(a, q, &after);
 
+	if (rc == 0)
+		rc = depend_add_new_inputs(a->k, a->key, &after);
 	if (rc != 0)
 		return rc;
 	if (!op->args.is_complete) {

@@ -228,6 +228,11 @@ uint64_t ring_ready_us(const struct ring *r, const struct ring_key *key)
 	return key->extra != NULL ? key->extra->at_us : 0;
 }
 
+uint64_t *ring_dependents(const struct ring *r, const uint64_t *ids, size_t *n)
+{
+	return machine_dependents(r->keys, ids, n);
+}
+
 size_t ring_key_after(const struct ring *r, const struct ring_key *key,
 		      struct ring_after out[RING_AFTER_MAX])
 {

@@ -3,8 +3,9 @@
  *
  * A key's record lists what it waits for: lives, and barriers. A barrier stands
  * for all keys of a queue up to some life. Either is open while such a key is
- * unfinished, so the records alone say whether a key may go on. Dependencies are
- * always older than the key, so there are no cycles.
+ * unfinished, so the records alone say whether a key may go on. Below feature
+ * level 5, dependencies are always older than the key, which rules out cycles. From
+ * level 5 on, graph.c looks for them.
  *
  * From feature level 4 on a key keeps its dependencies for life, so that they
  * hold in every run: one that is retried is open again. A key that is ready by
@@ -167,6 +168,7 @@ void depend_set(struct machine *k, struct ring_key *key, struct after *after)
 	key->flags &= (uint8_t)~RING_FLAG_SUSPENDED;
 	if (after != NULL || key->extra != NULL)
 		extra_of(key)->after = after;
+	graph_add(k, key);
 }
 
 void depend_on_met(struct machine *k, struct ring_key *key)
@@ -189,6 +191,7 @@ static int resolve(const struct machine *k, const struct queue *own,
 	const char *name = slash != NULL ? slash + 1 : text;
 	const struct queue *q = own;
 	uint64_t life = waiter != NULL ? waiter->id : k->token + 1;
+	bool allows_newer = k->level >= RING_LEVEL_1_3;
 
 	if (slash != NULL)
 		q = slash == text
@@ -203,7 +206,10 @@ static int resolve(const struct machine *k, const struct queue *own,
 			return -EINVAL;
 		bool is_complete = waiter != NULL && !waiter->submitting;
 
-		return is_complete && q != own && q->newest > life ? -ELOOP : 0;
+		if (!is_complete || q == own || q->newest <= life)
+			return 0;
+		out->id = q->newest;
+		return allows_newer ? 0 : -ELOOP;
 	}
 	const struct ring_key *key =
 		machine_find_in(k, q->pub.id, name, strlen(name));
@@ -212,10 +218,10 @@ static int resolve(const struct machine *k, const struct queue *own,
 	    (k->level >= RING_LEVEL_1_2 && ring_key_is_closed(key)))
 		return -ESRCH;
 	*out = (struct target){.id = key->id};
-	return key->id < life ? 0 : -ELOOP;
+	return key->id < life || allows_newer ? 0 : -ELOOP;
 }
 
-int depend_parse(const struct machine *k, const struct queue *q,
+int depend_parse(struct machine *k, const struct queue *q,
 		 const struct ring_key *key, struct ring_bytes text,
 		 struct after **out)
 {
@@ -234,6 +240,8 @@ int depend_parse(const struct machine *k, const struct queue *q,
 
 	for (size_t i = 0; rc == 0 && i < n; i++, at += strlen(at) + 1)
 		rc = resolve(k, q, key, at, &a->edges[i].target);
+	if (rc == 0 && key != NULL && graph_has_cycle(k, key, a))
+		rc = -ELOOP;
 	if (rc != 0)
 		free(a);
 	else
@@ -387,6 +395,7 @@ bool machine_is_stuck(struct machine *k, uint64_t id)
 
 void depend_tell(struct machine *k)
 {
+	graph_forget(k);
 	sweep_run(k);
 	waiters_tell(k, k->level >= RING_LEVEL_1_2 ? TELL_MAX : SIZE_MAX);
 }
@@ -398,6 +407,7 @@ bool depend_load_end(struct machine *k, const struct ids *keys)
 
 		if (key_after(key) == NULL)
 			continue;
+		graph_add(k, key);
 		depend_link(k, key);
 		index_restage(k, key);
 	}
@@ -406,6 +416,7 @@ bool depend_load_end(struct machine *k, const struct ids *keys)
 
 void depend_finish(struct machine *k)
 {
+	graph_forget(k);
 	sweep_finish(k);
 	dependencies_finish(k);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What depend.c, sweep.c and waiters.c share. */
+/* What depend.c, graph.c, sweep.c and waiters.c share. */
 #ifndef RING_MACHINE_QUEUE_DEPEND_IMPL_H
 #define RING_MACHINE_QUEUE_DEPEND_IMPL_H
 
@@ -70,6 +70,15 @@ void waiters_tell(struct machine *k, size_t most);
 /* Restore the failures and rounds, when all keys are linked. */
 bool waiters_load(struct machine *k);
 void dependencies_finish(struct machine *k);
+
+/* ---- graph.c ---- */
+
+/* Call this when key has got its dependencies. */
+void graph_add(struct machine *k, const struct ring_key *key);
+/* Return whether key would wait for itself if it had the dependencies a. */
+bool graph_has_cycle(struct machine *k, const struct ring_key *key,
+		     const struct after *a);
+void graph_forget(struct machine *k); /* at the end of an entry */
 
 /* ---- sweep.c ---- */
 

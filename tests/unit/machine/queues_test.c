@@ -359,8 +359,12 @@ static void test_after(void)
 	q = first;
 	add("late");
 	q = second;
-	check_int(run(0, set), -ELOOP);
-	end("a key cannot be made to wait for a queue that has newer keys");
+	check_int(run(0, set), 0);
+	q = first;
+	check_int(act(0, RING_KEEP, "a"), 0);
+	q = second;
+	check_int(key("m")->state, RING_BLOCKED);
+	end("a key can be made to wait for a queue that has newer keys");
 
 	begin();
 	add("a");
