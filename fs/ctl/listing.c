@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <utlist.h>
 
+#include "fs/posix/permit.h"
 #include "fs/vfs/node.h"
 #include "gossip/base/heap.h"
 #include "gossip/base/util.h"
@@ -34,6 +35,8 @@ static const char *const state_names[N_STATES] = {
 struct entry {
 	uint64_t rank, id;
 };
+
+#define KEY_BYTES (sizeof(uint64_t) + sizeof(struct entry))
 
 struct listing {
 	struct stream *stream;
@@ -130,6 +133,10 @@ static const struct ring_key *find(const struct listing *l, uint64_t id)
 
 	if (key == NULL || (l->states & 1U << state_of(r, key)) == 0)
 		return NULL;
+	if (key->queue != l->stream->queue &&
+	    ring_queue_is_private(ring_queue_id(r, key->queue)) &&
+	    !permit_key(l->stream->tree, key, l->stream->uid))
+		return NULL;
 	return ring_shows(r, key,
 			  key->state == RING_DONE ? RING_VIEW_DONE
 						  : RING_VIEW_KEYS)
@@ -192,8 +199,14 @@ static void tell_slice(struct listing *l)
 
 		if (key == NULL)
 			continue;
+		const char *queue =
+			tree_queue_name(l->stream->tree, key->queue);
+
 		text_puts(out, "key");
 		record_add_string(out, "item", ring_key_item(key));
+		if (key->queue != l->stream->queue)
+			record_add_string(out, "queue",
+					  queue != NULL ? queue : "");
 		if (l->has_details)
 			add_details(l->stream->tree, key, out);
 		text_puts(out, "\n");
@@ -242,8 +255,7 @@ static int copy_ids(struct listing *l, enum ring_view view)
 	size_t n;
 	const uint64_t *ids = ring_lives(l->stream->tree->ring,
 					 l->stream->queue, view, RING_NONE, &n);
-	int rc = stream_charge(l->stream,
-			       n * (sizeof(*ids) + sizeof(struct entry)));
+	int rc = stream_charge(l->stream, n * KEY_BYTES);
 
 	if (rc != 0 || n == 0)
 		return rc;
@@ -253,19 +265,10 @@ static int copy_ids(struct listing *l, enum ring_view view)
 	return 0;
 }
 
-static int request(struct stream *s, const struct record *r)
+static int select_keys(struct listing *l)
 {
-	struct listing *l = s->data;
-	int rc = 0;
-
-	if (l->phase != PHASE_WAITS || !record_is(r, "keys") ||
-	    states_of(r) == 0)
-		return -EINVAL;
-	if (ring_queue_id(l->stream->tree->ring, l->stream->queue) == NULL)
-		return -ENOENT;
-	l->states = states_of(r);
-	l->has_details = record_number(r, "details") != 0;
 	unsigned unfinished = l->states & ~(1U << STATE_DONE);
+	int rc = 0;
 
 	if (unfinished != 0)
 		rc = copy_ids(l, unfinished == 1U << STATE_PARKED
@@ -273,6 +276,45 @@ static int request(struct stream *s, const struct record *r)
 					 : RING_VIEW_KEYS);
 	if (rc == 0 && l->states != unfinished)
 		rc = copy_ids(l, RING_VIEW_DONE);
+	return rc;
+}
+
+static int select_dependents(struct listing *l, const struct record *r)
+{
+	const struct ring *ring = l->stream->tree->ring;
+	uint64_t *ids = NULL;
+	struct span field;
+
+	for (struct span rest = r->fields; record_next(&rest, "key", &field);) {
+		char *name = span_copy(field);
+		const struct ring_key *key =
+			ring_find_in(ring, l->stream->queue, name);
+
+		free(name);
+		if (key == NULL)
+			continue;
+		ids = xrealloc(ids, (l->n_ids + 1) * sizeof(*ids));
+		ids[l->n_ids++] = key->id;
+	}
+	l->ids = ring_dependents(ring, ids, &l->n_ids);
+	free(ids);
+	return stream_charge(l->stream, l->n_ids * KEY_BYTES);
+}
+
+static int request(struct stream *s, const struct record *r)
+{
+	struct listing *l = s->data;
+	bool wants_dependents = record_is(r, "dependents");
+
+	if (l->phase != PHASE_WAITS || states_of(r) == 0 ||
+	    (!wants_dependents && !record_is(r, "keys")))
+		return -EINVAL;
+	if (ring_queue_id(l->stream->tree->ring, l->stream->queue) == NULL)
+		return -ENOENT;
+	l->states = states_of(r);
+	l->has_details = record_number(r, "details") != 0;
+	int rc = wants_dependents ? select_dependents(l, r) : select_keys(l);
+
 	l->phase = rc == 0 ? PHASE_SORTS : PHASE_OVER;
 	return rc;
 }

@@ -12,6 +12,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/cli/keys/scope.h"
 #include "fs/cli/nodes.h"
 #include "fs/cli/verb.h"
 #include "fs/ctl/record.h"
@@ -23,12 +24,15 @@
 #include "ring/ring.h"
 
 #define PIECE_BYTES (128 << 10)
-#define STATES	    "running, waiting, delayed, blocked, submitting, parked, done"
+#define STATES                                                                 \
+	"running, waiting, delayed, blocked, submitting, parked (or failed), " \
+	"done"
 
 static bool all_queues, is_long, is_null, json;
 static const char *match, *error_match, *node, *group;
 static struct cli_words states;
 static uint64_t older_ms;
+static bool wants_parked; /* --state names it */
 
 static const struct cli_option options[] = {
 	{"all-queues", .flag = &all_queues,
@@ -89,6 +93,11 @@ static bool add_state(struct span name, struct text *request)
 					    "done"};
 	size_t before = request->len;
 
+	if (is_word(name, "failed") || is_word(name, "parked")) {
+		record_add_string(request, "state", "parked");
+		wants_parked = true;
+		return true;
+	}
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
 		if (is_word(name, names[i]) || is_word(name, "all"))
 			record_add_string(request, "state", names[i]);
@@ -320,16 +329,16 @@ static int hear(struct list *l, struct text *in)
 	return rc < 0 ? -EPROTO : 0;
 }
 
-/* dir has the queue's ctl. 0 or a negative errno. */
-static int list_queue(struct list *l, const char *dir)
+/* 0 or a negative errno. */
+static int list_queue(void *data, const struct cli_mount *m)
 {
 	static char piece[PIECE_BYTES];
-	char *path = xasprintf("%s/ctl", dir);
-	int fd = open(path, O_RDWR | O_CLOEXEC);
+	struct list *l = data;
+	int fd = openat(m->keys_fd, "ctl", O_RDWR | O_CLOEXEC);
 	int rc = fd < 0 ? -errno : 0;
 	struct text text = {0};
 
-	free(path);
+	l->queue = m->queue != NULL ? m->queue : "";
 	put_request(l->verb, &text);
 	if (rc == 0)
 		rc = write_all(fd, text.base, text.len);
@@ -348,32 +357,6 @@ static int list_queue(struct list *l, const char *dir)
 		close(fd);
 	text_finish(&text);
 	return rc;
-}
-
-static int by_name(const void *a, const void *b)
-{
-	return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
-static int list_all(struct list *l, const char *mount)
-{
-	char **queues = NULL;
-	size_t n = 0;
-	int rc = list_queue(l, mount);
-
-	if (rc == 0)
-		rc = cli_list(mount, "queues", &queues, &n);
-	if (n > 0)
-		qsort((void *)queues, n, sizeof(*queues), by_name);
-	for (size_t i = 0; i < n && (rc == 0 || rc == -ENOENT); i++) {
-		char *dir = xasprintf("%s/queues/%s", mount, queues[i]);
-
-		l->queue = queues[i];
-		rc = list_queue(l, dir);
-		free(dir);
-	}
-	cli_list_free(queues, n);
-	return rc == -ENOENT ? 0 : rc; /* it was removed meanwhile */
 }
 
 static int refuse(const struct cli *c, int rc)
@@ -396,18 +379,18 @@ static int run(struct cli *c)
 {
 	int behind = cli_catch_up(c->m.dir);
 	struct list l = {.verb = c->verb,
-			 .queue = c->m.queue != NULL && !all_queues ? c->m.queue
-								    : "",
 			 .now_us = wall_us(),
 			 .is_terminal = isatty(STDOUT_FILENO)};
 
 	(void)setlocale(LC_CTYPE, ""); /* ? matches a character, not a byte */
-	int rc = all_queues ? list_all(&l, c->m.dir)
-			    : list_queue(&l, c->m.keys_dir);
+	int rc = all_queues ? scope_each_queue(&c->m, list_queue, &l)
+			    : list_queue(&l, &c->m);
 
 	text_finish(&l.out);
 	if (rc < 0)
 		return refuse(c, rc);
+	if (wants_parked && !all_queues)
+		scope_mention_parked(c);
 	if (l.n_left_out > 0)
 		cli_say(c->verb,
 			"items that are blank or have a line end are left out, "

@@ -3,8 +3,10 @@
 #include "fs/cli/channel.h"
 #include "fs/cli/ctl.h"
 #include "fs/cli/events.h"
+#include "fs/cli/keys/scope.h"
 #include "fs/cli/verb.h"
 #include "fs/text/item.h"
+#include "fs/text/quote.h"
 
 #include <errno.h>
 #include <jansson.h>
@@ -13,6 +15,16 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
+
+#define NAMED_MAX     10	 /* of the dependent keys */
+#define REQUEST_BYTES (60 << 10) /* of names in one record */
+
+static bool all_queues;
+
+static const struct cli_option options[] = {
+	{"all-queues", .flag = &all_queues,
+	 .help = "retry the parked keys of the top level and of all queues"},
+	{0}};
 
 /* A daemon of release 1.1.0 has no verb for parked keys alone, but a rename is
  * about just those. It takes a commit for each. */
@@ -45,8 +57,9 @@ static bool knows_unpark(const struct cli *c)
 	return rc != -EINVAL;
 }
 
-/* The parked keys whose note may be incomplete. */
+/* The keys that a listing has found. */
 struct search {
+	const struct cli *c;
 	json_t *names; /* an object, as a set */
 	bool is_over;
 };
@@ -71,21 +84,27 @@ static void on_listed(void *data, const struct record *r)
 	free(item);
 }
 
-/* A listing needs no request for each key. Returns a new set; NULL if the listing
- * fails, as with an older daemon. */
-static json_t *list_incomplete(const struct cli *c)
+/* Returns false if the listing fails, as with an older daemon. */
+static bool search(struct search *s, const char *request,
+		   void (*on_record)(void *data, const struct record *r))
 {
 	struct channel ctl = CHANNEL_CLOSED;
-	struct search s = {.names = json_object()};
-	int rc = channel_open(&ctl, c->m.keys_dir,
-			      "list\nkeys state=6:parked details=1:1\n");
+	int rc = channel_open(&ctl, s->c->m.keys_dir, request);
 
-	while (rc == 0 && !s.is_over) {
+	for (s->is_over = false; rc == 0 && !s->is_over;) {
 		poll(&(struct pollfd){.fd = ctl.news, .events = POLLIN}, 1, -1);
-		rc = channel_receive(&ctl, on_listed, &s);
+		rc = channel_receive(&ctl, on_record, s);
 	}
 	channel_close(&ctl);
-	if (s.is_over)
+	return s->is_over;
+}
+
+/* Return a new set of the parked keys whose note may be incomplete, or NULL. */
+static json_t *list_incomplete(const struct cli *c)
+{
+	struct search s = {.c = c, .names = json_object()};
+
+	if (search(&s, "list\nkeys state=6:parked details=1:1\n", on_listed))
 		return s.names;
 	json_decref(s.names);
 	return NULL;
@@ -148,6 +167,81 @@ static int unpark(struct cli *c)
 		       &(struct ctl_batch){.word = "unpark", .may_lack = true});
 }
 
+static void on_dependent(void *data, const struct record *r)
+{
+	struct search *s = data;
+	struct span queue = {0}, fields = r->fields;
+	struct text command = {0};
+
+	s->is_over |= record_is(r, "end");
+	if (s->is_over)
+		return;
+	if (!record_next(&fields, "queue", &queue) && s->c->m.queue != NULL)
+		queue = (struct span){s->c->m.queue, strlen(s->c->m.queue)};
+	char *name = queue.len > 0 ? span_copy(queue) : xstrdup("");
+	char *item = span_copy(record_get(r, "item"));
+
+	text_puts(&command, "ringfs retry -Q ");
+	quote_for_shell(&command, name);
+	text_puts(&command, item[0] == '-' ? " -- " : " ");
+	quote_for_shell(&command, item);
+	text_add(&command, "", 1);
+	json_object_set_new_nocheck(s->names, command.base, json_null());
+	text_finish(&command);
+	free(name);
+	free(item);
+}
+
+/* Return a new set of the commands that retry the finished dependents. */
+static json_t *list_dependents(const struct cli *c)
+{
+	struct search s = {.c = c, .names = json_object(), .is_over = true};
+	char room[ITEM_NAME_SIZE];
+
+	for (size_t i = 0; i < c->n && s.is_over;) {
+		struct text request = {0};
+
+		text_puts(&request, "list\ndependents state=4:done");
+		while (i < c->n && request.len < REQUEST_BYTES)
+			record_add_string(&request, "key",
+					  item_name(c->args[i++], room));
+		text_add(&request, "\n", sizeof("\n"));
+		search(&s, request.base, on_dependent);
+		text_finish(&request);
+	}
+	return s.names;
+}
+
+static void name_dependents(const char *verb, json_t *commands)
+{
+	size_t n = json_object_size(commands);
+	void *at = json_object_iter(commands);
+
+	if (n > 0)
+		cli_say(verb, "finished keys that depend on this work keep "
+			      "their old results; to run them again too:");
+	for (size_t i = 0; i < least(n, NAMED_MAX); i++) {
+		cli_say(verb, "  %s", json_object_iter_key(at));
+		at = json_object_iter_next(commands, at);
+	}
+	if (n > NAMED_MAX)
+		cli_say(verb, "  and %zu more", n - NAMED_MAX);
+}
+
+/* The dependents are listed first, since a retried key may be gone at once. */
+static int retry_keys(struct cli *c)
+{
+	json_t *dependents = list_dependents(c);
+	int status = c->n_given == 0
+			     ? unpark(c)
+			     : ctl_run(c, &(struct ctl_batch){.word = "retry"});
+
+	if (status == EX_OK || c->n > 1)
+		name_dependents(c->verb, dependents);
+	json_decref(dependents);
+	return status;
+}
+
 /* A key that was listed may have been retried by somebody else since, and may
  * even be done; or the retry of a cancelled key has taken it out of parked/. */
 static int retry_parked(struct cli *c)
@@ -159,16 +253,52 @@ static int retry_parked(struct cli *c)
 	size_t n_listed = c->n;
 	int left = leave_incomplete(c);
 
-	status = c->n > 0 ? unpark(c) : EX_OK;
+	status = c->n > 0 ? retry_keys(c) : EX_OK;
 	c->n = n_listed; /* all of the names are released */
 	return status > left ? status : left;
 }
 
+static int retry_queue(void *data, const struct cli_mount *queue)
+{
+	struct cli c = {.verb = "retry", .m = *queue};
+	int *highest = data;
+
+	/* The top level comes first, and makes this node catch up. */
+	if (queue->queue != NULL &&
+	    cli_read_number(queue->keys_fd, "status/parked") == 0)
+		return 0;
+	int status = retry_parked(&c);
+
+	cli_list_free(c.args, c.n);
+	if (status != EX_OK && queue->queue != NULL)
+		cli_say(c.verb, "not all keys of the queue '%s' were retried",
+			queue->queue);
+	if (status > *highest)
+		*highest = status;
+	return 0;
+}
+
+static void check(const struct cli *c)
+{
+	if (all_queues && c->n > 0)
+		cli_usage(c->verb, "--all-queues retries all parked keys; to "
+				   "retry particular keys, use -Q QUEUE");
+}
+
 static int run(struct cli *c)
 {
-	if (c->n_given == 0)
-		return retry_parked(c);
-	return ctl_run(c, &(struct ctl_batch){.word = "retry"});
+	int status = EX_OK;
+
+	if (c->n_given > 0)
+		return retry_keys(c);
+	if (!all_queues) {
+		status = retry_parked(c);
+		scope_mention_parked(c);
+		return status;
+	}
+	int rc = scope_each_queue(&c->m, retry_queue, &status);
+
+	return rc < 0 ? ctl_refused(&c->m, c->verb, "queues/", rc) : status;
 }
 
 const struct cli_verb verb_retry = {
@@ -182,16 +312,19 @@ const struct cli_verb verb_retry = {
 		 "others, even if several machines do so at once. A key whose "
 		 "note may be incomplete is retried only if you name it. "
 		 "'ringfs show K' says why a key is parked.",
+	.options = options,
 	.status =
 		"(for several keys, the highest) 0 offered; 1 there is no such "
 		"key, or it is not parked, done or delayed; 75 try again (no "
 		"quorum, or the outcome is unknown: check the key first)",
-	.examples = {"ringfs retry", "ringfs show order-42 | grep error",
+	.examples = {"ringfs retry --all-queues",
+		     "ringfs show order-42 | grep error",
 		     "ls parked | grep ^thumb- | ringfs retry -"},
 	.ring = CLI_ANY_RING,
 	.queue = CLI_QUEUE_EXISTS,
 	.arguments = CLI_KEYS_OR_STDIN,
 	.most = CLI_MANY,
 	.may_lack = true,
+	.check_early = check,
 	.run = run,
 };

@@ -22,7 +22,7 @@ static const char *note_text, *note_file;
 static struct text note;
 static struct new_key all; /* what the options say about each key */
 static struct cli_words after;
-static bool is_jsonl;
+static bool is_jsonl, ignores_existing;
 static struct jsonl lines;
 static struct adder adder;
 static struct after_names names;
@@ -58,6 +58,8 @@ static const struct cli_option options[] = {
 	 .help = "start only after K has succeeded; Q/K is a key in the queue "
 		 "Q, and Q/ means all keys now unfinished in Q; write "
 		 "queue:Q/K if Q/K could also be an item; may be repeated"},
+	{"ignore-existing", .flag = &ignores_existing,
+	 .help = "leave a key that already exists unchanged, without an error"},
 	{"jsonl", .flag = &is_jsonl,
 	 .help = "the arguments are files, or - for stdin, with one JSON "
 		 "object per line: " JSONL_MEMBERS
@@ -96,6 +98,8 @@ static int submit(const struct cli *c, const char *key)
 	int rc = fd < 0 ? -errno : 0;
 
 	free(path);
+	if (rc == -EEXIST && ignores_existing)
+		return EX_OK;
 	if (rc < 0)
 		return ctl_refused(&c->m, c->verb, key, rc);
 	/* Write the note at once: each write is a commit. */
@@ -126,6 +130,9 @@ static bool consumes_stdin(const char *path)
 
 static void check(const struct cli *c)
 {
+	if (ignores_existing && all.args.is_again)
+		cli_usage(c->verb, "--again and --ignore-existing cannot be "
+				   "combined");
 	if (note_text != NULL && note_file != NULL)
 		cli_usage(c->verb, "--note and --note-file are both given");
 	for (size_t i = 0; i < c->n && note_file != NULL; i++)
@@ -195,6 +202,8 @@ static void on_result(void *data, const char *name, int rc)
 {
 	struct ctl_report *report = data;
 
+	if (rc == -EEXIST && ignores_existing)
+		return;
 	if (rc != -ESRCH || names.why == NULL) {
 		ctl_report(report, name, rc);
 		return;
@@ -276,7 +285,7 @@ static int run(struct cli *c)
 			dropped->name);
 		exit(EX_CONFIG);
 	}
-	if (is_plain && note.len == 0)
+	if (is_plain && note.len == 0 && !ignores_existing)
 		return ctl_run(c, &(struct ctl_batch){.word = "submit"});
 	adder.on_result = on_result;
 	adder.data = &report;

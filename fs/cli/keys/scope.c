@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/keys/scope.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "gossip/base/text.h"
+
+#define NAMED_MAX 10
+
+static int by_name(const void *a, const void *b)
+{
+	return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+int scope_each_queue(const struct cli_mount *m,
+		     int (*visit)(void *data, const struct cli_mount *queue),
+		     void *data)
+{
+	struct cli_mount one = {.dir = m->dir,
+				.fd = m->fd,
+				.keys_dir = m->dir,
+				.keys_fd = m->fd};
+	char **names = NULL;
+	size_t n = 0;
+	int rc = visit(data, &one);
+
+	if (rc == 0)
+		rc = cli_list(m->dir, "queues", &names, &n);
+	if (n > 0)
+		qsort((void *)names, n, sizeof(*names), by_name);
+	for (size_t i = 0; i < n && (rc == 0 || rc == -ENOENT); i++) {
+		one.queue = names[i];
+		one.keys_dir = xasprintf("%s/queues/%s", m->dir, names[i]);
+		one.keys_fd = open(one.keys_dir, O_RDONLY | O_CLOEXEC);
+		if (one.keys_fd >= 0) {
+			rc = visit(data, &one);
+			close(one.keys_fd);
+		} else if (errno != EACCES) {
+			rc = -errno;
+		}
+		free(one.keys_dir);
+	}
+	cli_list_free(names, n);
+	return rc == -ENOENT ? 0 : rc;
+}
+
+struct mention {
+	struct text names;
+	size_t n;
+};
+
+static int add_if_parked(void *data, const struct cli_mount *queue)
+{
+	struct mention *m = data;
+	long long n = cli_read_number(queue->keys_fd, "status/parked");
+
+	if (queue->queue != NULL && n > 0 && ++m->n <= NAMED_MAX)
+		text_printf(&m->names, "%s'%s' (%lld)", m->n > 1 ? ", " : "",
+			    queue->queue, n);
+	return 0;
+}
+
+void scope_mention_parked(const struct cli *c)
+{
+	struct mention m = {0};
+
+	if (c->m.queue == NULL)
+		(void)scope_each_queue(&c->m, add_if_parked, &m);
+	if (m.n > NAMED_MAX)
+		text_printf(&m.names, " and %zu more", m.n - NAMED_MAX);
+	if (m.n > 0)
+		cli_say(c->verb,
+			"these queues have parked keys: %.*s; use -Q QUEUE or "
+			"--all-queues to %s them",
+			(int)m.names.len, m.names.base, c->verb);
+	text_finish(&m.names);
+}
