@@ -101,9 +101,11 @@ static long system_call_of(pid_t tid)
 	return -ETIMEDOUT;
 }
 
-bool program_may_set_attributes(pid_t tid)
+bool program_may_set_attributes(pid_t tid, bool if_hidden)
 {
 	switch (system_call_of(tid)) {
+	case -EACCES:
+		return if_hidden;
 	case -ETIMEDOUT:
 #ifdef SYS_chmod
 	case SYS_chmod:

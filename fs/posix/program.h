@@ -30,7 +30,8 @@ enum program program_of(pid_t tid);
 uint64_t program_start_time(pid_t tid);
 
 /* Return whether the thread tid, which waits for our reply, is in a system call that
- * sets a file's mode, owner, times or attributes. False if we may not see that. */
-bool program_may_set_attributes(pid_t tid);
+ * sets a file's mode, owner, times or attributes. Seeing that needs the right to
+ * trace the thread; without it, the result is if_hidden. */
+bool program_may_set_attributes(pid_t tid, bool if_hidden);
 
 #endif

@@ -14,6 +14,7 @@
 #define RECEIPTS_MAX 4096     /* beyond that, the oldest ends early */
 #define TID_MASK     0x3fffff /* Linux has at most 2^22 threads */
 #define TAG_RECEIPT  1	      /* in an upgrade */
+#define COPY_LOOKUPS 3	      /* two by stat(2), and one by open(2) */
 
 struct receipt {
 	pid_t tid;
@@ -22,6 +23,7 @@ struct receipt {
 	char *name;
 	bool is_submission;
 	bool is_exclusive; /* it was created with O_EXCL */
+	bool is_copy;	   /* see count_lookup() */
 	uint64_t until_ms;
 	UT_hash_handle hh; /* by tid, oldest first */
 };
@@ -72,6 +74,23 @@ void receipt_on_duplicate(const struct call *c)
 	receipt_revoke(c->tree, holder_of(c, key != NULL ? key->name : ""));
 }
 
+/* Add n to the consecutive lookups of name by tid, and return their number; n = 0
+ * also starts the count again. shutil examines its target twice before it opens it,
+ * which tells it from other producers if we may not see their system calls. */
+static unsigned count_lookup(pid_t tid, const char *name, unsigned n)
+{
+	static struct lookups {
+		uint64_t hash;
+		unsigned n;
+	} by_tid[RECEIPTS_MAX];
+	struct lookups *l = &by_tid[(unsigned)tid % RECEIPTS_MAX];
+	uint64_t hash = hash_bytes(name, strlen(name)) ^ (uint64_t)tid;
+	unsigned total = (l->hash == hash ? l->n : 0) + n;
+
+	*l = (struct lookups){hash, n > 0 ? total : 0};
+	return total;
+}
+
 void receipt_issue(const struct call *c)
 {
 	struct receipt *r = add_receipt(c->tree, holder_of(c, c->name));
@@ -81,6 +100,7 @@ void receipt_issue(const struct call *c)
 	r->name = xstrdup(c->name);
 	r->is_submission = c->dir->which == TREE_SUBMIT;
 	r->is_exclusive = c->fi.flags & O_EXCL;
+	r->is_copy = count_lookup(c->pid, c->name, 0) >= COPY_LOOKUPS;
 	r->until_ms = boot_ms() + LIFETIME_MS;
 }
 
@@ -125,13 +145,14 @@ fuse_ino_t receipt_lookup(struct tree *t, const struct node *at,
 {
 	const struct receipt *r = find_receipt(t, tid);
 
+	count_lookup(tid, name, 1);
 	if (r == NULL || !r->is_submission || !is_for(r, at->queue, name))
 		return 0;
 	/* A producer that uses O_EXCL may be submitting the name again. If it
 	 * found a placeholder, the kernel would refuse that without asking us. */
 	if (r->is_exclusive && program_of(tid) != PROGRAM_INSTALL)
 		return 0;
-	if (!program_may_set_attributes(tid))
+	if (!program_may_set_attributes(tid, r->is_exclusive || r->is_copy))
 		return 0;
 	return tree_ino_of(TREE_SUBMIT, placeholder_of(r));
 }
@@ -149,6 +170,7 @@ void receipt_save(struct tree *t, struct buf *out)
 		buf_string(&one, r->name);
 		buf_u8(&one, r->is_submission);
 		buf_u8(&one, r->is_exclusive);
+		buf_u8(&one, r->is_copy);
 		buf_u64(&one, r->until_ms);
 		field_put_nested(&fields, TAG_RECEIPT, &one);
 		free(one.base);
@@ -170,6 +192,7 @@ void receipt_load(struct tree *t, struct bytes_in *in)
 		r->name = buf_string_of(&f.value);
 		r->is_submission = bytes_u8(&f.value) != 0;
 		r->is_exclusive = bytes_u8(&f.value) != 0;
+		r->is_copy = bytes_u8(&f.value) != 0;
 		r->until_ms = bytes_u64(&f.value);
 		in->bad |= f.value.bad;
 	}
