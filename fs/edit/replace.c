@@ -13,8 +13,9 @@
 #include "gossip/base/fields.h"
 #include "gossip/base/util.h"
 
-#define TAG_TOOL  1  /* in an upgrade */
-#define SWEEP_MIN 64 /* new tools between two sweeps */
+#define TAG_TOOL  1	 /* in an upgrade */
+#define SWEEP_MIN 64	 /* new tools between two sweeps */
+#define VIM_PROBE "4913" /* the file with which vim tests a directory */
 
 /* A thread of one of the programs in enum program. */
 struct tool {
@@ -22,6 +23,9 @@ struct tool {
 	uint64_t start_time;
 	struct edit_target opened; /* the key that it opened last; id 0: none */
 	struct edit_target target; /* what it has unlinked; id 0: nothing */
+	/* Bits by key id % 64. vim opens a file twice to load it. */
+	uint64_t opened_once, opened_twice;
+	bool may_be_saving; /* it has done more than load each key */
 	UT_hash_handle hh;
 };
 
@@ -109,24 +113,27 @@ void replace_on_open(const struct call *c)
 {
 	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
 
-	if (is_protected(c->tree, key) && program_of(c->pid) != PROGRAM_OTHER)
-		find_or_add_tool(c)->opened = edit_target_of(c->dir, key);
+	if (!is_protected(c->tree, key) || program_of(c->pid) == PROGRAM_OTHER)
+		return;
+	struct tool *tool = find_or_add_tool(c);
+	uint64_t bit = UINT64_C(1) << key->id % 64;
+
+	tool->opened = edit_target_of(c->dir, key);
+	if (tool->opened_twice & bit || (c->fi.flags & O_ACCMODE) != O_RDONLY)
+		tool->may_be_saving = true;
+	tool->opened_twice |= tool->opened_once & bit;
+	tool->opened_once |= bit;
 }
 
-static bool is_replacing(const struct call *c, const struct ring_key *key)
+static bool refuse_if_saving(struct call *c, const struct ring_key *key)
 {
-	switch (program_of(c->pid)) {
-	case PROGRAM_CP:
-	case PROGRAM_INSTALL:
-		return true;
-	case PROGRAM_MV:
-		return find_or_add_tool(c)->opened.id == 0;
-	case PROGRAM_VIM:
-		return find_or_add_tool(c)->opened.id == key->id;
-	case PROGRAM_OTHER:
-		break;
-	}
-	return false;
+	struct tool *tool = find_or_add_tool(c);
+
+	if (!tool->may_be_saving || tool->opened.id != key->id)
+		return false;
+	tool->may_be_saving = false;
+	call_reply(c, -EBUSY);
+	return true;
 }
 
 /* The directories that accept new notes are those that receive files. */
@@ -145,8 +152,14 @@ bool replace_unlink(struct call *c)
 	struct ring *ring = c->tree->ring;
 	const struct ring_key *key = ring_find_in(ring, c->queue, c->name);
 
-	if (!is_protected(c->tree, key) ||
-	    !ring_shows(ring, key, c->dir->view) || !is_replacing(c, key))
+	if (!is_protected(c->tree, key) || !ring_shows(ring, key, c->dir->view))
+		return false;
+	enum program program = program_of(c->pid);
+
+	if (program == PROGRAM_VIM)
+		return refuse_if_saving(c, key);
+	if (program == PROGRAM_OTHER ||
+	    (program == PROGRAM_MV && find_or_add_tool(c)->opened.id != 0))
 		return false;
 	int rc = check_replace(c, key);
 
@@ -168,6 +181,15 @@ bool replace_in_place(const struct call *c)
 	return true;
 }
 
+/* c is a step of a save if it comes from vim. Return whether it does. */
+static bool note_if_vim(const struct call *c)
+{
+	if (program_of(c->pid) != PROGRAM_VIM)
+		return false;
+	find_or_add_tool(c)->may_be_saving = true;
+	return true;
+}
+
 bool replace_is_backup(const struct call *c, const char *name)
 {
 	size_t len = strlen(name);
@@ -180,7 +202,7 @@ bool replace_is_backup(const struct call *c, const char *name)
 	const struct ring_key *key =
 		ring_find_in(c->tree->ring, c->queue, original);
 
-	return is_protected(c->tree, key) && program_of(c->pid) == PROGRAM_VIM;
+	return is_protected(c->tree, key) && note_if_vim(c);
 }
 
 static bool is_named(const struct edit_target *target, const struct call *c)
@@ -192,6 +214,8 @@ static bool is_named(const struct edit_target *target, const struct call *c)
  * then fails, where a claim would leave a key that nobody works on. */
 bool replace_create(struct call *c)
 {
+	if (strcmp(c->name, VIM_PROBE) == 0)
+		note_if_vim(c);
 	if (replace_is_backup(c, c->name)) {
 		call_reply(c, -EPERM);
 		return true;
@@ -233,6 +257,9 @@ void replace_save(struct tree *t, struct buf *out)
 		buf_u64(&one, tool->start_time);
 		edit_target_save(&tool->opened, &one);
 		edit_target_save(&tool->target, &one);
+		buf_u64(&one, tool->opened_once);
+		buf_u64(&one, tool->opened_twice);
+		buf_u8(&one, tool->may_be_saving);
 		field_put_nested(&fields, TAG_TOOL, &one);
 		free(one.base);
 	}
@@ -252,6 +279,9 @@ void replace_load(struct tree *t, struct bytes_in *in)
 		tool->start_time = bytes_u64(&f.value);
 		edit_target_load(&tool->opened, &f.value);
 		edit_target_load(&tool->target, &f.value);
+		tool->opened_once = bytes_u64(&f.value);
+		tool->opened_twice = bytes_u64(&f.value);
+		tool->may_be_saving = bytes_u8(&f.value) != 0;
 		insert(tools_of(t), tool);
 		in->bad |= f.value.bad;
 	}

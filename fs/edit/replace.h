@@ -8,11 +8,13 @@
  *
  *   cp, install   only remove a file to replace it.
  *   mv            also removes its sources, but has opened those before.
- *   vim           is saving if it removes the key that it has opened last.
  *
  * Such an unlink changes nothing in the ring. It hides the name from its caller,
  * whose create then begins an edit of the same key (edit.h). Where the note cannot
  * be changed, the unlink fails instead.
+ *
+ * vim also deletes files on request, so its unlink is never faked. If it may be part
+ * of a save, it fails, and vim goes on to write the file in place.
  *
  * A plain claim at the top level is not a job: these tools finish it and claim it
  * again. Thread: the loop. */

@@ -167,7 +167,7 @@ begin_copy() {
 	[ "$(<"$Q/parked/k")" = right ]
 }
 
-@test "shutil and install can submit again, and after the job has finished" {
+check_copies() {
 	need python3
 	start_with_queue
 	python3 - "$Q" <<-'EOF'
@@ -194,6 +194,18 @@ begin_copy() {
 	EOF
 	install fixed "$Q/submit/installed"
 	cmp fixed "$Q/keys/installed"
+}
+
+@test "shutil and install can submit again, and after the job has finished" {
+	check_copies
+}
+
+@test "shutil and install can submit again if the daemon may not trace them" {
+	need root setpriv
+	ON="setpriv --bounding-set -sys_ptrace"
+	check_copies
+	mkdir "$M/queues/plain"
+	check_exclusive "$M/queues/plain"
 }
 
 @test "rm -rf logs who discarded how many keys, and finishing a key logs nothing" {
@@ -258,8 +270,13 @@ check_undo() { # [outside]
 }
 
 @test "a finished submission does not exist, and can be created with O_EXCL" {
-	need root python3
+	need python3
 	start_with_queue
+	check_exclusive "$Q"
+}
+
+check_exclusive() { # QUEUE
+	local Q=$1
 	echo x >"$Q/submit/k"
 	wait_for 10 rm "$Q/recover/k"
 	[ ! -e "$Q/submit/k" ]
@@ -283,6 +300,23 @@ check_undo() { # [outside]
 	[ "$(<"$M/recover/k")" = "text of k" ]
 	run -1 vim -N -u NONE -i NONE -es -c "!rm $M/recover/k" -c w -c 'q!' "$M/keys/k" </dev/null
 	[ -z "$(ls "$M/keys")" ]
+}
+
+@test "vim deletes a job on request, and keeps it through each kind of save" {
+	need vim
+	start_with_queue
+	local vim=(vim -N -u NONE -i NONE -es -c 'set backupskip=')
+	ringfs submit -Q q --note a k other
+	for options in backupcopy={yes,no,auto}\ backupdir={.\,$PWD,$PWD} nowritebackup; do
+		"${vim[@]}" -c "set $options" -c 's/a/ab/' -c 'wq!' "$Q/keys/k" </dev/null
+	done
+	[ "$(<"$Q/recover/k")" = abbbbbbb ]
+	"${vim[@]}" -c 'call writefile([delete(@%)], "status")' -c q "$Q/keys/other" </dev/null
+	[ "$(<status)" = 0 ]
+	[ "$(ls "$Q/keys")" = k ]
+	"${vim[@]}" -c w -c 'call writefile([delete(@%), delete(@%)], "status")' -c q "$Q/keys/k" </dev/null
+	[ "$(xargs <status)" = "-1 0" ]
+	[ -z "$(ls "$Q/keys")" ]
 }
 
 @test "a scratch file that is never renamed is logged" {
