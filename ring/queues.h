@@ -67,6 +67,8 @@ struct ring_queue {
 	struct {
 		uint64_t n, ms;
 	} phases[RING_N_PHASES];
+	char *fingerprint;	/* see RING_MARK_FINGERPRINT; or NULL */
+	uint64_t changed_files; /* see struct ring_args */
 	char name[RING_NAME_MAX + 1];
 };
 
@@ -96,6 +98,9 @@ enum ring_mark {
 	 * unchanged. */
 	RING_MARK_MODE,
 	RING_MARK_OWNER,
+	/* From feature level 5: store the operation's fingerprint in the queue.
+	 * An empty one also clears changed_files. */
+	RING_MARK_FINGERPRINT,
 	RING_N_MARKS
 };
 

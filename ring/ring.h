@@ -37,6 +37,7 @@
 #define RING_ITEM_MAX	    4096  /* bytes in the item of a key */
 #define RING_STDERR_MAX	    2048  /* bytes kept of a failed command's stderr */
 #define RING_OUTPUT_MAX	    520	  /* bytes kept with a success */
+#define RING_FILES_MAX	    2048  /* bytes in a fingerprint of files */
 #define RING_AFTER_MAX	    1024  /* dependencies of a key */
 #define RING_PRIORITY_MAX   1000  /* and as many below 0 */
 #define RING_RETAIN_MAX_S   (2 * 366 * 86400)
@@ -154,7 +155,8 @@ struct ring_extra {
 	char *stderr_tail; /* of the last failed attempt: text, or NULL */
 	struct after *after;	  /* private to machine/ */
 	struct ring_again *again; /* or NULL */
-	char *output; /* see struct ring_args; output_len bytes, or NULL */
+	char *output;	   /* see struct ring_args; output_len bytes, or NULL */
+	char *fingerprint; /* see struct ring_args; text, or NULL */
 	uint32_t output_len;
 	uint32_t retain_s; /* see struct ring_args */
 	uint32_t n_history;
@@ -509,6 +511,13 @@ struct ring_args {
 	 * memory is not short. Dropped below the level that they need. */
 	uint8_t is_silent;
 	struct ring_bytes output;
+
+	/* RING_KEEP, RING_GIVE, RING_PARK: one line that describes the files of
+	 * the command; the ring does not interpret it. Unless memory is short,
+	 * the key keeps it while it is done or parked. changed_files is added
+	 * to the queue's bit set. Both are dropped below their level. */
+	struct ring_bytes fingerprint;
+	uint64_t changed_files;
 
 	/* The next two name the submission that an operation belongs to; for any
 	 * other, the result is ENOENT. Below the level that they need, the sender

@@ -171,6 +171,7 @@ int job_put_outcome(const struct record *r, struct ring_op *op)
 {
 	struct span status = record_get(r, "status"),
 		    tail = record_get(r, "stderr"),
+		    files = record_get(r, "fingerprint"),
 		    name = record_get(r, "cause");
 	enum ring_cause cause = ring_cause_parse(name.at, name.len);
 	uint64_t outcome = record_number(r, "outcome");
@@ -187,6 +188,11 @@ int job_put_outcome(const struct record *r, struct ring_op *op)
 	if (outcome >= RING_N_OUTCOMES || cause > RING_CAUSE_WORKER_DIED ||
 	    (tail.len > 0 && memchr(tail.at, '\0', tail.len) != NULL))
 		return -EINVAL;
+	if (files.len > RING_FILES_MAX ||
+	    (files.len > 0 && memchr(files.at, '\n', files.len) != NULL))
+		return -EINVAL;
+	op->args.fingerprint = (struct ring_bytes){files.at, files.len};
+	op->args.changed_files = record_number(r, "changed");
 	op->args.outcome = (uint8_t)outcome;
 	op->args.cause = (uint8_t)cause;
 	op->args.is_spent = record_number(r, "spent") != 0;

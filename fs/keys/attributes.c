@@ -242,6 +242,8 @@ static bool put(struct tree *t, const struct ring_key *key,
 		return put_string(out, extra->item);
 	case ATTRIBUTE_AFTER:
 		return put_after(t, key, out);
+	case ATTRIBUTE_FINGERPRINT:
+		return put_string(out, extra->fingerprint);
 	case ATTRIBUTE_STDERR:
 		return put_string(out, extra->stderr_tail);
 	case ATTRIBUTE_SUBMITTING:

@@ -154,6 +154,9 @@ static int get_activity(const struct ring *ring, const struct ring_queue *q,
 	text_printf(out, "busy %d\n",
 		    q->n_running > 0 || (q->n_idle > 0 &&
 					 q->n_waiting + q->n_retrying > 0));
+	if (q->fingerprint != NULL)
+		text_printf(out, "changed %" PRIu64 "\nfingerprint %s\n",
+			    q->changed_files, q->fingerprint);
 	return 0;
 }
 
@@ -219,6 +222,17 @@ static void mark_batch(struct call *c, const char *text)
 		call_reply(c, -EINVAL);
 }
 
+static void set_fingerprint(struct call *c, const char *text)
+{
+	c->op.args.fingerprint = (struct ring_bytes){text, strlen(text)};
+	if (ring_level(c->tree->ring) < RING_LEVEL_1_3)
+		call_reply(c, -EPROTONOSUPPORT);
+	else if (strlen(text) > RING_FILES_MAX || strchr(text, '\n') != NULL)
+		call_reply(c, -EINVAL);
+	else
+		mark(c, RING_MARK_FINGERPRINT);
+}
+
 static void set_policy(struct call *c, const char *value, size_t len)
 {
 	if (len > 0 && value[len - 1] == '\n')
@@ -229,6 +243,8 @@ static void set_policy(struct call *c, const char *value, size_t len)
 		call_reply(c, -EINVAL);
 	else if (strcmp(attributes_word(c->name), "batch") == 0)
 		mark_batch(c, text);
+	else if (strcmp(attributes_word(c->name), "fingerprint") == 0)
+		set_fingerprint(c, text);
 	else
 		change_policy(c, text);
 	free(text);

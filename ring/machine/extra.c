@@ -18,6 +18,7 @@
  *       | note_len u32 | note
  *   81  n_failed, of such a key
  *   82  the place of its pending submission
+ *   90  the fingerprint
  *   96  the name of its group, which is no part of the struct
  *
  * A key that succeeds at its first attempt needs none of this. Its record has
@@ -55,6 +56,7 @@ enum {
 	TAG_AGAIN = 80,
 	TAG_AGAIN_FAILED,
 	TAG_AGAIN_PLACE,
+	TAG_FINGERPRINT = 90,
 };
 
 static size_t length(const char *text)
@@ -95,6 +97,7 @@ void extra_free(struct ring_extra *x)
 	free(x->item);
 	free(x->stderr_tail);
 	free(x->output);
+	free(x->fingerprint);
 	free(x->after);
 	if (x->again != NULL)
 		free(x->again->note);
@@ -123,7 +126,7 @@ static bool has_tagged_fields(const struct ring_extra *x)
 {
 	return x->at_us != 0 || x->item != NULL || x->after != NULL ||
 	       x->n_history > 0 || x->stderr_tail != NULL || x->retain_s != 0 ||
-	       x->output != NULL || x->again != NULL;
+	       x->output != NULL || x->again != NULL || x->fingerprint != NULL;
 }
 
 void extra_trim(struct ring_key *key)
@@ -134,6 +137,8 @@ void extra_trim(struct ring_key *key)
 		return;
 	if (!ring_key_is_running(key))
 		x->began_us = 0;
+	if (key->state != RING_DONE && key->state != RING_PARKED)
+		text_replace(&x->fingerprint, NULL, 0);
 	if (x->error != NULL || x->began_us != 0 || has_tagged_fields(x))
 		return;
 	extra_free(key->extra);
@@ -148,6 +153,7 @@ uint32_t extra_bytes(const struct ring_extra *x)
 		return (uint32_t)length(x->error);
 	size_t n = EXTRA_BYTES + length(x->error) + length(x->item) +
 		   length(x->stderr_tail) + x->output_len +
+		   length(x->fingerprint) +
 		   (x->after != NULL ? x->after->n * (size_t)EDGE_BYTES : 0);
 
 	if (x->again != NULL)
@@ -446,6 +452,7 @@ void extra_put(struct buf *b, const struct ring_extra *x)
 		if (x->again->place != 0)
 			field_put_number(b, TAG_AGAIN_PLACE, x->again->place);
 	}
+	put_text(b, TAG_FINGERPRINT, x->fingerprint);
 	free(list.base);
 }
 
@@ -552,6 +559,8 @@ static bool get_field(struct bytes_in *in, struct field f, struct ring_key *key)
 		return get_history(f.value, key);
 	case TAG_STDERR:
 		return get_text(f.value, RING_STDERR_MAX, &x->stderr_tail);
+	case TAG_FINGERPRINT:
+		return get_text(f.value, RING_FILES_MAX, &x->fingerprint);
 	case TAG_OUTPUT:
 		extra_set_output(key, f.value.at, bytes_left(&f.value));
 		return x->output_len > 0 && x->output_len <= RING_OUTPUT_MAX;

@@ -469,6 +469,19 @@ static void record(struct act *a, enum ring_outcome outcome)
 	history_add(a->k, a->key, &e);
 }
 
+/* extra_trim() drops the fingerprint unless the key ends up done or parked. */
+static void keep_fingerprint(struct act *a)
+{
+	const struct ring_args *args = &a->op->args;
+
+	if (a->key->queue == RING_TOP || !works_on(a))
+		return;
+	queue_of(a->k, a->key)->pub.changed_files |= args->changed_files;
+	if (args->fingerprint.len > 0 && memory_is_ample(a->k, a->op, a->key))
+		text_replace(&extra_of(a->key)->fingerprint,
+			     args->fingerprint.base, args->fingerprint.len);
+}
+
 /* Park the key if it was cancelled. False: it was not. */
 static bool end_cancelled(struct act *a)
 {
@@ -547,6 +560,7 @@ static int op_give(struct act *a)
 	if (!works_on(a))
 		return -ENOENT;
 	key_begin(a->k, a->key, &was);
+	keep_fingerprint(a);
 	if (!end_cancelled(a) && !end_postponed(a))
 		(a->op->args.is_excused ? end_excused : end_failed)(a);
 	a->key->reason = RING_GIVEN_BACK;
@@ -616,6 +630,7 @@ static int op_park(struct act *a)
 	if (!works_on(a) && !is_offered_to(a) && !is_waiting(a->key))
 		return -ENOENT;
 	key_begin(a->k, a->key, &was);
+	keep_fingerprint(a);
 	if (!end_cancelled(a))
 		end_parked(a);
 	schedule_end(a->k, a->key, &was, false);
@@ -785,6 +800,7 @@ static int make_done(struct act *a)
 	} else {
 		history_add_success(a->k, key);
 		keep_output(a);
+		keep_fingerprint(a);
 	}
 	depend_on_met(a->k, key);
 	if (key->extra != NULL)
@@ -959,6 +975,8 @@ static int run(struct act *a, struct machine_answer *answer)
 		return -EFBIG;
 	if ((is_why && !text_fits(op->note, op->note_len, RING_ERROR_MAX)) ||
 	    op->args.cause > RING_CAUSE_WORKER_DIED ||
+	    !text_fits(op->args.fingerprint.base, op->args.fingerprint.len,
+		       RING_FILES_MAX) ||
 	    !text_fits(op->args.stderr_tail.base, op->args.stderr_tail.len,
 		       RING_STDERR_MAX))
 		return -EINVAL;

@@ -81,6 +81,8 @@ static const struct column arg_columns[] = {
 	{50, 5, FIELD_MEMBER(struct ring_args, is_producer)},
 	{51, 5, FIELD_MEMBER(struct ring_args, n_submissions)},
 	{52, 5, FIELD_MEMBER(struct ring_args, is_forced)},
+	{60, 5, FIELD_MEMBER(struct ring_args, fingerprint)},
+	{61, 5, FIELD_MEMBER(struct ring_args, changed_files)},
 };
 
 static const struct column key_columns[] = {
@@ -126,6 +128,7 @@ static const struct column queue_columns[] = {
 	{28, 4, FIELD_MEMBER(struct queue, pub.phases[RING_PHASE_RUN].n)},
 	{29, 4, FIELD_MEMBER(struct queue, pub.phases[RING_PHASE_RUN].ms)},
 	{30, 4, FIELD_MEMBER(struct queue, pub.is_mixed)},
+	{31, 5, FIELD_MEMBER(struct queue, pub.changed_files)},
 	RING_POLICIES(POLICY_COLUMN)};
 
 struct schema {

@@ -81,7 +81,7 @@ static size_t copy_size(const struct ring_op *ops, size_t n)
 		size += strlen(ops[i].name) + 1 + ops[i].note_len +
 			ops[i].args.after.len + ops[i].args.item.len +
 			ops[i].args.group.len + ops[i].args.stderr_tail.len +
-			ops[i].args.output.len;
+			ops[i].args.output.len + ops[i].args.fingerprint.len;
 	return size;
 }
 
@@ -110,8 +110,10 @@ static struct ring_args args_of(const struct ring *r, const struct ring_op *op)
 	}
 	if (machine_level(r->keys) < RING_LEVEL_1_3)
 		args.cause = RING_CAUSE_NONE;
-	if (machine_level(r->keys) < RING_LEVEL_1_3)
+	if (machine_level(r->keys) < RING_LEVEL_1_3) {
 		args.n_submissions = args.is_producer = 0;
+		args.changed_files = args.fingerprint.len = 0;
+	}
 	return args;
 }
 
@@ -229,6 +231,7 @@ static struct ring_pending *pending_of(const struct ring *r,
 		copy_bytes(&op->args.group, &at);
 		copy_bytes(&op->args.stderr_tail, &at);
 		copy_bytes(&op->args.output, &at);
+		copy_bytes(&op->args.fingerprint, &at);
 	}
 	qsort(p->by_life, p->n_ops, sizeof(*p->by_life), by_life);
 	return p;

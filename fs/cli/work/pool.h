@@ -47,6 +47,11 @@ struct pool {
 	 * are none. NULL: the item is added to the command. */
 	char **(*make_command)(const struct pool *p, const char *item,
 			       const char *slot);
+	/* Both or neither. before_command() saves what it needs in *state.
+	 * after_command() adds fields to the record that reports the result. */
+	void (*before_command)(const char *item, struct text *state);
+	void (*after_command)(const char *item, const struct text *state,
+			      bool has_failed, struct text *record);
 };
 
 /* Get the value of the first slot, for a command that is not run. */

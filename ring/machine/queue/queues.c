@@ -6,7 +6,8 @@
  *
  *   64  its name
  *   65  for each demand, in turn: node u32 | uid u32 | gid u32 | n u32
- *   70  its suspects (suspects.c), if it has any */
+ *   70  its suspects (suspects.c), if it has any
+ *   90  its fingerprint, if it has one */
 #include "ring/machine/machine_impl.h"
 
 #include <errno.h>
@@ -25,6 +26,7 @@ enum {
 	TAG_NAME = SCHEMA_TAGS,
 	TAG_DEMANDS,
 	TAG_SUSPECTS = 70,
+	TAG_FINGERPRINT = 90,
 };
 
 /* ---- Finding ---- */
@@ -340,6 +342,7 @@ void queue_destroy(struct machine *k, struct queue *q)
 
 	memmove((void *)&k->queues[at], (void *)&k->queues[at + 1],
 		(--k->n_queues - at) * sizeof(struct queue *));
+	free(q->pub.fingerprint);
 	finish(k, q);
 	free(q);
 }
@@ -456,6 +459,18 @@ static int op_set_access(struct machine *k, struct queue *q,
 	return 0;
 }
 
+static int op_set_fingerprint(const struct machine *k, struct queue *q,
+			      struct ring_bytes text)
+{
+	if (k->level < RING_LEVEL_1_3 ||
+	    !text_fits(text.base, text.len, RING_FILES_MAX))
+		return -EINVAL;
+	text_replace(&q->pub.fingerprint, text.base, text.len);
+	if (text.len == 0)
+		q->pub.changed_files = 0;
+	return 0;
+}
+
 static int op_mark(struct machine *k, struct queue *q,
 		   const struct entry_op *op)
 {
@@ -463,6 +478,8 @@ static int op_mark(struct machine *k, struct queue *q,
 		return -EINVAL;
 	if (op->token == RING_MARK_MODE || op->token == RING_MARK_OWNER)
 		return op_set_access(k, q, op);
+	if (op->token == RING_MARK_FINGERPRINT)
+		return op_set_fingerprint(k, q, op->args.fingerprint);
 	if (op->token == RING_MARK_DEFAULT_KEEP) {
 		reset_keep(k, q);
 		tell(k, q, RING_QUEUE_CHANGED);
@@ -583,6 +600,9 @@ void queue_put(struct buf *b, const struct queue *q)
 		field_put_nested(b, TAG_SUSPECTS, &suspects);
 		free(suspects.base);
 	}
+	if (q->pub.fingerprint != NULL)
+		field_put(b, TAG_FINGERPRINT, q->pub.fingerprint,
+			  strlen(q->pub.fingerprint));
 }
 
 static bool get_demands(struct bytes_in in, struct machine *k, struct queue *q)
@@ -603,14 +623,26 @@ static bool get_demands(struct bytes_in in, struct machine *k, struct queue *q)
 	return !in.bad;
 }
 
+static bool get_optional(struct field f, struct machine *k, struct queue *q)
+{
+	size_t len = bytes_left(&f.value);
+
+	if (f.tag == TAG_SUSPECTS)
+		return suspects_get(f.value, k, q);
+	if (f.tag != TAG_FINGERPRINT || len == 0 ||
+	    !text_fits(f.value.at, len, RING_FILES_MAX))
+		return false;
+	text_replace(&q->pub.fingerprint, f.value.at, len);
+	return true;
+}
+
 /* Read the fields that a queue may lack. */
 static bool get_rest(struct bytes_in in, struct machine *k, struct queue *q)
 {
 	struct field f;
 
 	for (uint32_t last = 0; field_next(&in, &f); last = f.tag)
-		if (f.tag <= last || f.tag != TAG_SUSPECTS ||
-		    !suspects_get(f.value, k, q))
+		if (f.tag <= last || !get_optional(f, k, q))
 			return false;
 	return !in.bad;
 }

@@ -47,6 +47,36 @@ static void test_life(void)
 	world_end("a short output is counted and stored, until a retry");
 }
 
+static void test_fingerprint(void)
+{
+	world_begin(RING_LEVEL, RING_KEEP_S, 1);
+	uint32_t q = make_queue("q");
+	struct ring_op op = {.type = RING_MARK_QUEUE,
+			     .name = "q",
+			     .token = RING_MARK_FINGERPRINT,
+			     .args.fingerprint = {"files", 5}};
+	struct ring_args args = op.args;
+
+	check_int(ask(q, op), 0);
+	args.changed_files = 1;
+	check_int(succeed_with(q, "a", args), 0);
+	args.changed_files = 4;
+	check_int(succeed_with(q, "b", args), 0);
+	snapshot();
+	check(strcmp(key(q, "a")->extra->fingerprint, "files") == 0, "key");
+	check(strcmp(machine_queue_id(w.k, q)->fingerprint, "files") == 0,
+	      "queue");
+	check_int(machine_queue_id(w.k, q)->changed_files, 5);
+	check_int(act(q, RING_RETRY, "a"), 0);
+	check(key(q, "a")->extra->fingerprint == NULL, "a retry drops it");
+	op.args.fingerprint.len = 0;
+	check_int(ask(q, op), 0);
+	check_int(machine_queue_id(w.k, q)->changed_files, 0);
+	args.fingerprint = (struct ring_bytes){filler, RING_FILES_MAX + 1};
+	check_int(succeed_with(q, "c", args), -EINVAL);
+	world_end("keys and queues store fingerprints");
+}
+
 static void test_room(void)
 {
 	world_begin(RING_LEVEL, RING_KEEP_S, 1);
@@ -81,6 +111,7 @@ static void run(uint64_t seed)
 {
 	(void)seed;
 	test_life();
+	test_fingerprint();
 	test_room();
 	test_level();
 }
