@@ -25,15 +25,20 @@ PKGS   = fuse3 libuv libxxhash libsodium sqlite3 jansson
 WARN   = -Wall -Wextra -Wpedantic -Wshadow -Wvla -Wstrict-prototypes \
 	 -Wmissing-prototypes -Wwrite-strings $(WERROR)
 CFLAGS ?= -O2 -g
+# Without a suitable package, or with RAFT_ARCHIVE=FILE, libraft is built in RAFT_DIR.
+RAFT_DIR = build/raft
+OWN_RAFT := $(if $(RAFT_ARCHIVE)$(wildcard $(RAFT_DIR)/libraft.a)$(shell $(PKG_CONFIG) \
+	    --exists 'raft = 0.22.1' 2>/dev/null || echo missing),$(RAFT_DIR))
 # As system headers, those of the libraries need not satisfy our warnings.
-PKG_CFLAGS := $(shell $(PKG_CONFIG) --cflags $(PKGS) raft lmdb 2>/dev/null)
+PKG_CFLAGS := $(OWN_RAFT:%=-I%) \
+	$(shell $(PKG_CONFIG) --cflags $(PKGS) $(if $(OWN_RAFT),,raft) lmdb 2>/dev/null)
 XCFLAGS = -std=c11 $(WARN) -I. -D_GNU_SOURCE -DFUSE_USE_VERSION=314 \
 	  -isystem /usr/include/uthash \
 	  $(PKG_CFLAGS:-I%=-isystem %) \
 	  $(if $(SAN),-fsanitize=$(SAN) -fno-omit-frame-pointer)
-LINK   = $(CC) $(LDFLAGS) $(if $(SAN),-fsanitize=$(SAN))
+LINK   = $(CC) $(OWN_RAFT:%=-L%) $(LDFLAGS) $(if $(SAN),-fsanitize=$(SAN))
 # The libraries in BUNDLED, such as "raft lz4", become part of the program.
-RAFT  ?= $(shell $(PKG_CONFIG) --libs raft 2>/dev/null)
+RAFT  ?= $(if $(OWN_RAFT),-lraft,$(shell $(PKG_CONFIG) --libs raft 2>/dev/null))
 SHARED = $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) $(RAFT) -lcsv
 LIBS   = $(BUNDLED:%=-l:lib%.a) $(filter-out $(BUNDLED:%=-l%),$(SHARED)) -lpthread
 SRC    = $(wildcard fs/*.c fs/*/*.c fs/*/*/*.c ring/*.c ring/*/*.c \
@@ -63,12 +68,15 @@ $(LIB): $(filter-out $O/fs/main.o,$(OBJ))
 $O/ringfs-static: $O/fs/main.o $O/fs/cli/static.o $(LIB)
 	$(LINK) -static -o $@ $^ $(shell $(PKG_CONFIG) --static --libs \
 		$(PKGS:libuv=libuv-static)) -lraft -llz4 -lcsv -Wl,-u,mdb_env_open -llmdb
+	fs/packaging/licenses $O/licenses $(OWN_RAFT)
 $O/fs/%.o: XCFLAGS += -DVERSION='"$(VERSION)"'
 # Before the first file is compiled, name all that is missing.
 $O/deps-found:
 	@CC='$(CC)' PKG_CONFIG='$(PKG_CONFIG)' fs/packaging/deps --check
 	@mkdir -p $(@D) && touch $@
-$O/%.o: %.c Makefile | $O/deps-found
+$(RAFT_DIR)/libraft.a: | $O/deps-found
+	@CC='$(CC)' AR='$(AR)' fs/packaging/raft $(@D)
+$O/%.o: %.c Makefile $(OWN_RAFT:%=%/libraft.a) | $O/deps-found
 	@mkdir -p $(@D)
 	$(CC) $(XCFLAGS) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
 $O/man/%: man/%.md man/to-roff.sh Makefile
@@ -95,6 +103,7 @@ demo:
 install: all $(wildcard $O/ringfs-static)
 	install -D -m 755 $O/ringfs $(DESTDIR)$(bindir)/ringfs
 	[ ! -e $O/ringfs-static ] || install -D -m 755 $O/ringfs-static $(STATIC)
+	[ ! -e $O/licenses ] || install -D -m 644 -t $(DESTDIR)$(docdir)/licenses $O/licenses/*
 	for d in $(HELPERS); do mkdir -p $$d && \
 		ln -sf $(bindir)/ringfs $$d/mount.ringfs || exit; done
 	$(if $(PAGES),,@echo "make: lowdown is missing, so the manual is not installed")
@@ -110,6 +119,7 @@ install: all $(wildcard $O/ringfs-static)
 	install -D -m 755 fs/packaging/units/ringfs.sleep $(SLEEP)
 	[ -e $(CONF) ] || install -m 644 fs/packaging/units/ringfs.conf $(CONF)
 uninstall:
+	rm -rf $(DESTDIR)$(docdir)/licenses
 	rm -f $(DESTDIR)$(bindir)/ringfs $(STATIC) $(DESTDIR)$(COMPLETION) $(SLEEP) \
 		$(EXAMPLES:man/%=$(DESTDIR)$(docdir)/%) \
 		$(UNITS:fs/packaging/units/%=$(DESTDIR)$(unitdir)/%)

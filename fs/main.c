@@ -199,7 +199,15 @@ const struct cli_verb verb_version = {
 	.name = "version",
 	.summary = "print the version",
 	.usage = "[OPTION]...",
-	.about = "Print the version.",
+	.about = "Print the version.\n"
+		 "ringfs is under the MIT License. It uses, and its static "
+		 "build "
+		 "contains, glibc, libfuse, libcsv and libraft (GNU LGPL), and "
+		 "Jansson, libsodium, libuv, LMDB, LZ4, SQLite, uthash, xxHash "
+		 "and "
+		 "zlib. Their notices, and how to get their sources, are in "
+		 "the directory 'licenses' that comes with the static build "
+		 "and the packages.",
 	.status = "0 success; 64 usage error.",
 	.examples = {"ringfs version", "ringfs --version",
 		     "ringfs version | cut -d ' ' -f 2"},

@@ -9,7 +9,7 @@ Name:           ringfs
 Version:        1.2.0
 Release:        1%{?dist}
 Summary:        Who does what in a cluster, as files
-License:        MIT%{?bundled: AND LGPL-2.1-only AND LGPL-3.0-only WITH LGPL-3.0-linking-exception AND BSD-1-Clause AND BSD-2-Clause AND BSD-3-Clause AND ISC AND blessing}
+License:        MIT%{?bundled: AND LGPL-2.1-only AND LGPL-3.0-only WITH LGPL-3.0-linking-exception AND BSD-1-Clause AND BSD-2-Clause AND BSD-3-Clause AND ISC AND blessing AND LGPL-2.1-or-later AND OLDAP-2.8 AND Zlib}
 Source0:        %{name}-%{version}.tar.gz
 
 BuildRequires:  gcc
@@ -55,6 +55,7 @@ or for each piece of work.
 
 %install
 %make_install prefix=%{_prefix} sbindir=%{_sbindir} unitdir=%{_unitdir} EXAMPLES=
+rm -rf %{buildroot}%{_prefix}/share/doc/ringfs/licenses
 ln -sf ../bin/ringfs %{buildroot}%{_sbindir}/mount.ringfs
 install -d %{buildroot}%{_mandir}/man8 %{buildroot}%{_sharedstatedir}/ringfs
 ln -s ../man1/ringfs.1 %{buildroot}%{_mandir}/man8/mount.ringfs.8
@@ -86,7 +87,7 @@ getent passwd ringfs >/dev/null ||
 %systemd_postun ringfs.service
 
 %files
-%license LICENSE %{?bundled:licenses}
+%license LICENSE %{?bundled:build/licenses}
 %doc CHANGES.md README.md man/examples
 %config(noreplace) %{_sysconfdir}/ringfs.conf
 %{_bindir}/ringfs

@@ -6,6 +6,7 @@ RUN make -C /ringfs -j4 static
 
 FROM busybox
 COPY --from=build /ringfs/build/ringfs-static /bin/ringfs
+COPY --from=build /ringfs/build/licenses /usr/share/doc/ringfs/licenses
 RUN mkdir -p /srv/ring
 ENV RINGFS=/srv/ring
 ENTRYPOINT ["ringfs"]

@@ -38,6 +38,9 @@ if [ ! -d "$dir" ]; then
 	git -C "$top" archive "$commit" | tar -x -C "$dir.new"
 	mv "$dir.new" "$dir"
 fi
+if [ -e "$top/build/raft/raft.pc" ]; then
+	export PKG_CONFIG_PATH=$top/build/raft LIBRARY_PATH=$top/build/raft CPATH=$top/build/raft
+fi
 # The caller's make must not pass its variables on, and a newer compiler's
 # warnings are no errors in an old release.
 if [ ! -x "$dir/build/ringfs" ] || (($# > 1)); then

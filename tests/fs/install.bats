@@ -68,18 +68,9 @@ hide_libraries() { # NAME...
 	export PKG_CONFIG=$T/pkg-config
 }
 
-# An apt like that of Debian 12, whose libraft is too old.
-fake_apt() { # COMMAND, which it runs to download
-	cat >bin/apt-get <<-EOT
-		#!/bin/sh
-		case \$* in
-		indextargets*'Origin: Debian'*) echo file:/mirror/ ;;
-		*download*) $1 ;;
-		*install*/libraft.deb) : >$T/hidden ;;
-		*SourceList=*) read -r line <"\${3#*=}" && echo "\$line" >$T/source ;;
-		esac
-	EOT
-	printf '#!/bin/sh\necho "  Candidate: 0.15.0-1"\n' >bin/apt-cache
+fake_apt() { # VERSION of its libraft
+	printf '#!/bin/sh\ncase $* in *install*) echo "$*" >packages ;; esac\n' >bin/apt-get
+	printf '#!/bin/sh\necho "  Candidate: %s"\n' "$1" >bin/apt-cache
 	chmod +x bin/apt-*
 }
 
@@ -97,7 +88,7 @@ fake_apt() { # COMMAND, which it runs to download
 	[[ $output == *"the program inotifywait (Debian: inotify-tools)"* ]]
 	hide_libraries libsodium raft
 	run -1 env PATH="$T/bin" "$ROOT/fs/packaging/deps"
-	[[ $output == *"library libsodium"*"library raft >= 0.22.1"*"package manager"*cowsql/raft* ]]
+	[[ $output == *"library libsodium"*"package manager"* && $output != *raft* ]]
 }
 
 @test "make names a missing library before it compiles, and warnings do not stop it" {
@@ -109,26 +100,49 @@ fake_apt() { # COMMAND, which it runs to download
 	[[ $output == *-Wall* && $output != *-Werror* ]]
 }
 
-@test "deps gets libraft from backports, and leaves no source however it ends" {
-	need root dpkg
-	only_programs fusermount3 getfattr inotifywait ps lowdown dpkg
-	mkdir tmp
-	before=$(ls -lR /etc/apt)
-	for ending in '1 exit 100' '1 kill -TERM $(($(sed "s/.*) . //; s/ .*//" /proc/$PPID/stat)))' \
-		'0 : >libraft.deb'; do
-		hide_libraries raft
-		fake_apt "${ending#* }"
-		run "-${ending%% *}" env PATH="$T/bin" TMPDIR="$T/tmp" "$ROOT/fs/packaging/deps"
-		[[ $(<source) == "deb "*" file:/mirror bookworm-backports main" ]]
-		[ -z "$(ls tmp)" ]
-		[ "$(ls -lR /etc/apt)" = "$before" ]
+@test "deps installs the package of libraft only if it has the pinned version" {
+	need root
+	only_programs grep
+	hide_libraries raft
+	for version in 0.15.0-1 0.22.0-1 0.22.1-1 0.23.0-1; do
+		fake_apt "$version"
+		run -1 env PATH="$T/bin" "$ROOT/fs/packaging/deps"
+		! grep -q libraft-dev packages || echo "$version" >>installed
 	done
+	[ "$(<installed)" = 0.22.1-1 ]
+}
+
+@test "without a suitable libraft, make builds it, but only from the pinned sources" {
+	local make=(env -u MAKEFLAGS make -C "$ROOT" O="$T/build" RAFT_DIR="$T/raft")
+	hide_libraries raft
+	run -0 "${make[@]}" -n
+	[[ $output == *"fs/packaging/raft $T/raft"*"-isystem $T/raft"*"-L$T/raft"* ]]
+	mkdir -p other/{src,include}
+	touch other/{LICENSE,src/raft.c,include/raft.h.in}
+	tar -czf other.tgz other
+	run -2 "${make[@]}" RAFT_ARCHIVE="$T/other.tgz"
+	[[ $output == *"wrong checksum: $T/other.tgz"* ]]
+	[ -z "$(ls raft)" ]
+}
+
+@test "the static program loads no NSS module for an unknown user, and has its notices" {
+	need root unshare
+	cc -static -w -x c -o lookup "$ROOT/fs/cli/static.c" - <<-'EOT' 2>/dev/null
+		#include <pwd.h>
+		int main(void) { return getpwnam("no-such-user") != 0 || !getpwnam("root"); }
+	EOT
+	echo 'passwd: compat files' >nsswitch.conf
+	unshare -m sh -c 'mount --bind nsswitch.conf /etc/nsswitch.conf && strace -o calls ./lookup'
+	run -1 grep libnss calls
+	"$ROOT/fs/packaging/licenses" notices
+	grep 'apt-get source fuse3=' notices/SOURCES
+	[[ -s notices/libfuse3 && -s notices/LGPL-2.1 ]]
 }
 
 @test "test dependencies start no service, and the machine's own policy comes back" {
 	need root dpkg unshare
 	only_programs dpkg grep mv cat env
-	fake_apt true
+	fake_apt 0.15.0-1
 	mkdir sbin
 	printf '#!/bin/sh\nexit 104\n' >policy
 	install policy sbin/policy-rc.d
