@@ -123,7 +123,10 @@ static void on_action(void *data, enum plan_action action, size_t i)
 			  f->logins->at[i].host, f->place);
 		return;
 	case ACT_DISCONNECT:
-		link_close(&d->peers[i].link);
+		if (d->plan->hosts[i].state == HOST_ENDED)
+			link_release(&d->peers[i].link);
+		else
+			link_close(&d->peers[i].link);
 		return;
 	case ACT_PROBE:
 		put_probe(d, i, &body);
@@ -254,7 +257,7 @@ static void serve_host(struct driver *d, size_t i)
 	struct bytes_in body;
 	enum frame type;
 
-	if (p->link.pid == 0)
+	if (p->link.phase == LINK_CLOSED)
 		return;
 	int rc = link_serve(&p->link, &d->fds[i * LINK_N_FDS]);
 

@@ -11,71 +11,26 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "fs/cli/access/openssh.h"
 #include "fs/cli/proc.h"
 #include "fs/cli/ssh/place.h"
 #include "gossip/base/util.h"
 
-#define SAID_BYTES   600
+#define SAID_BYTES   4096 /* of ssh's standard error are kept */
 #define BANNER_BYTES (1 << 20)
-#define LAST_WORD_MS 200
+#define LAST_WORD_MS 200 /* to wait for the error message of a failed ssh */
+#define REDIAL_MS    200 /* doubles with each attempt */
+#define REDIALS_MAX  5
+#define STARTUPS_MAX 8U /* sshd's default MaxStartups is 10 */
 
-/* It is one command, so the shell has read all of it before it runs any, and
- * nothing more is sent until it asks. $1 is the program on the caller's machine.
- * A place lies in a directory in which no other user can rename it. What
- * is left of a killed caller may remove it meanwhile; it is then made again. */
-/* clang-format off */
-static const char script[] =
-"trap '' HUP PIPE\n"
-"no() {\n"
-" rmdir \"$d\" 2>/dev/null; s=${XDG_STATE_HOME:-$HOME/.local/state}/ringfs-up\n"
-" [ -e \"$s/$host/state\" ] || [ -e \"$up/state\" ] || printf '\\nringfs-bare'\n"
-" printf '\\nringfs-no %s\\n' \"$*\"; exit\n"
-"}\n"
-"safe() {\n"
-" [ -d \"$1\" ] && { [ -k \"$1\" ] || [ -z \"$(find \"$1/.\" -prune \\\n"
-"  \\( -perm -020 -o -perm -002 \\))\" ]; }\n"
-"}\n"
-"ours() { [ -d \"$1\" ] && [ -O \"$1\" ] && [ ! -h \"$1\" ] && safe \"${1%/*}\"; }\n"
-"fits() {\n"
-" [ -x \"$1\" ] && [ \"$(\"$1\" version 2>&1 </dev/null)\" = \"$version\" ]\n"
-"}\n"
-"runs() {\n"
-" touch \"$1\" && chmod 700 \"$1\" && [ -x \"$1\" ]; s=$?; rm -f \"$1\"; return $s\n"
-"}\n"
-"host=$(uname -n | tr -c 'A-Za-z0-9.\\n-' _); stem=ringfs-$(id -u)-$host\n"
-"first=${TMPDIR-} d= up= room='make room, or set TMPDIR there'\n"
-"case $place:$first in up:* | *:[!/]* | *:) first=/var/tmp; esac\n"
-"for b in \"$first\" /var/tmp /tmp; do\n"
-" [ -z \"$d\" ] && ours \"$b/$stem-$place\" && d=$b/$stem-$place\n"
-"done\n"
-"for b in /tmp /var/tmp; do ours \"$b/$stem-up\" && up=$b/$stem-up; done\n"
-"for b in \"$first\" /var/tmp /tmp; do\n"
-" [ -z \"$d\" ] && safe \"$b\" || continue\n"
-" d=$b/$stem-$place; mkdir -m 700 \"$d\"\n"
-" ours \"$d\" && runs \"$d/x$$\" || { ours \"$d\" && rmdir \"$d\"; d=; }\n"
-"done 2>/dev/null\n"
-"[ -n \"$d\" ] || no \"no room in /var/tmp or /tmp for a directory of yours\" \\\n"
-" \"from which programs may run; $room\"\n"
-"for p in \"${1-}\" \"$d/ringfs\" \"${up:+$up/ringfs}\" \"$(command -v ringfs)\"; do\n"
-" fits \"$p\" && exec \"$p\" agent \"$d\" \"$up\"\n"
-"done\n"
-"[ \"$(uname -sm)\" = \"$machine\" ] || no \"it is $(uname -sm), and this\" \\\n"
-" \"program is for $machine; install $version there\"\n"
-"p=$d/ringfs.$$\n"
-"whole() { [ \"$(wc -c <\"$p\")\" -eq $size ]; } 2>/dev/null\n"
-"for attempt in 1 2 3; do\n"
-" mkdir -m 700 \"$d\" 2>/dev/null; ours \"$d\" || continue\n"
-" (umask 077; { printf '\\nringfs-send\\n' >&3; head -c $size; } 3>&1 >\"$p\")\n"
-" whole && chmod 700 \"$p\" && fits \"$p\" && mv -f \"$p\" \"$d/ringfs\" &&\n"
-"  exec \"$d/ringfs\" agent \"$d\" \"$up\"\n"
-" [ -e \"$p\" ] && break\n"
-"done\n"
-"ours \"$d\" || p=\n"
-"whole || { rm -f \"$p\"; no \"no room for the program in ${d%/*}; $room\"; }\n"
-"rm -f \"$p\"; no \"the program does not run there; use the static one\" \\\n"
-" \"(make static), or install $version there\"\n"
-"exit\n";
-/* clang-format on */
+extern const char link_script[];
+__asm__(".pushsection .rodata\n"
+	".globl link_script\n"
+	"link_script: .incbin \"fs/cli/access/bootstrap.sh\"\n"
+	".byte 0\n"
+	".popsection");
+
+static unsigned n_redialing; /* links in LINK_REDIALING */
 
 /* ---- The program ---- */
 
@@ -90,8 +45,8 @@ static int open_beside(const char *name)
 	return fd;
 }
 
-/* Prefer a static program, which runs whatever libraries a host has: this one,
- * the one of its package, or that of its build unless that is outdated. */
+/* Prefer a static binary, because it needs no libraries on the host. Try this
+ * binary, an up-to-date one in the build directory, and the installed one. */
 static int open_program(void)
 {
 	int self = open("/proc/self/exe", O_RDONLY | O_CLOEXEC);
@@ -112,7 +67,7 @@ static int open_program(void)
 	return fd >= 0 ? fd : self;
 }
 
-/* The mapping serves all links, and stays. *size is 0 if there is none. */
+/* All links share one permanent mapping. *size is 0 if mapping fails. */
 static const char *map_program(size_t *size)
 {
 	static const char *bytes;
@@ -133,21 +88,7 @@ static const char *map_program(size_t *size)
 
 /* ---- ssh ---- */
 
-/* OpenSSH must not ask questions: many run at once, and again in the middle of a
- * batch. The user's options come first, and so they win. */
-static char *ssh_line(const char *ssh)
-{
-	size_t len = strcspn(ssh, " \t");
-	bool is_openssh = len >= 3 && strncmp(ssh + len - 3, "ssh", 3) == 0 &&
-			  (len == 3 || ssh[len - 4] == '/');
-
-	return xasprintf("exec %s%s \"$1\" sh", ssh,
-			 is_openssh ? " -T -x -o BatchMode=yes -o "
-				      "ConnectTimeout=10 -o RemoteCommand=none"
-				    : "");
-}
-
-/* In a session of its own, ^C does not reach it: the link must carry the request
+/* ssh gets its own session, so that it survives ^C and can still carry the request
  * to stop the commands. */
 static _Noreturn void be_ssh(const char *ssh, const char *host,
 			     int ends[LINK_N_FDS][2])
@@ -159,39 +100,46 @@ static _Noreturn void be_ssh(const char *ssh, const char *host,
 	if (strcmp(host, ":") == 0)
 		execl("/bin/sh", "sh", "-s", place_program(), (char *)NULL);
 	else
-		execl("/bin/sh", "sh", "-c",
-		      ssh_line(ssh != NULL ? ssh : "ssh"), "sh", host,
+		execl("/bin/sh", "sh", "-c", openssh_command(ssh), "sh", host,
 		      (char *)NULL);
 	_exit(PROC_NOT_FOUND);
 }
 
-static void put_script(struct link *l, const char *place)
+static void put_script(struct link *l)
 {
 	struct utsname own = {0};
 	size_t size = 0;
 
 	uname(&own);
 	l->program = map_program(&size);
-	char *text = xasprintf("{ place=%s version='ringfs %s' machine='%s %s' "
-			       "size=%zu\n%s}\n",
-			       place, VERSION, own.sysname, own.machine, size,
-			       script);
+	char *text =
+		xasprintf("{ subcommand=%s place=%s version='ringfs %s' "
+			  "machine='%s %s' size=%zu\n%s}\n",
+			  l->place != NULL ? "agent" : "survey",
+			  l->place != NULL ? l->place : "survey.$$", VERSION,
+			  own.sysname, own.machine, size, link_script);
 
 	buf_put(&l->wire.unsent, text, strlen(text));
 	free(text);
 }
 
-void link_open(struct link *l, const char *ssh, const char *host,
-	       const char *place)
+static void set_phase(struct link *l, enum link_phase phase)
+{
+	n_redialing -= l->phase == LINK_REDIALING;
+	n_redialing += phase == LINK_REDIALING;
+	l->phase = phase;
+}
+
+static void dial(struct link *l)
 {
 	int ends[LINK_N_FDS][2] = {{-1, -1}, {-1, -1}, {-1, -1}}, rc = 0;
 
-	*l = (struct link){.host = host};
+	set_phase(l, l->n_drops > 0 ? LINK_REDIALING : LINK_DIALING);
 	for (int fd = 0; fd < LINK_N_FDS && rc == 0; fd++)
 		rc = pipe2(ends[fd], O_CLOEXEC);
 	l->pid = rc == 0 ? fork() : -1;
 	if (l->pid == 0)
-		be_ssh(ssh, host, ends);
+		be_ssh(l->ssh, l->host, ends);
 	if (l->pid < 0)
 		snprintf(l->why, sizeof(l->why), "cannot start ssh: %s",
 			 strerror(errno));
@@ -201,23 +149,38 @@ void link_open(struct link *l, const char *ssh, const char *host,
 	}
 	l->wire = (struct frames){.in = ends[1][0], .out = ends[0][1]};
 	l->errors = ends[2][0];
-	put_script(l, place);
+	put_script(l);
 }
 
-/* The end of its input tells the agent that we are gone. On this machine it may
- * then have to clean up, so only ssh is ended. */
-void link_close(struct link *l)
+void link_open(struct link *l, const char *ssh, const char *host,
+	       const char *place)
 {
-	if (l->pid == 0)
-		return;
-	frames_close(&l->wire);
-	if (l->errors >= 0)
-		close(l->errors);
-	if (l->pid > 0 && strcmp(l->host, ":") != 0)
-		place_end_child(l->pid, SIGTERM);
+	*l = (struct link){.ssh = ssh, .host = host, .place = place};
+	dial(l);
+}
+
+void link_release(struct link *l)
+{
+	if (l->pid != 0) {
+		frames_close(&l->wire);
+		if (l->errors >= 0)
+			close(l->errors);
+	}
 	text_finish(&l->said);
 	l->pid = 0;
 	l->has_agent = false;
+	set_phase(l, LINK_CLOSED);
+}
+
+/* The agent cleans up when its input ends. On this machine the agent is our own
+ * child, so it must not be killed. */
+void link_close(struct link *l)
+{
+	pid_t pid = l->pid;
+
+	link_release(l);
+	if (pid > 0 && strcmp(l->host, ":") != 0)
+		place_end_child(pid, SIGTERM);
 }
 
 /* ---- Failures ---- */
@@ -240,38 +203,47 @@ static void hear_errors(struct link *l)
 	}
 }
 
-/* A refused login is not tried again: that could lock the account. */
-static int fail(struct link *l)
+static void hear_last_errors(struct link *l)
 {
-	static const struct {
-		const char *sign, *remedy;
-	} causes[] = {
-		{"Host key verification failed",
-		 "; log in once with ssh, and check its host key"},
-		{"Permission denied", "; ssh must log in without asking: see "
-				      "ssh-copy-id(1) and ssh-add(1)"},
-		{"Too many authentication",
-		 "; see IdentitiesOnly in ssh_config(5)"},
-		{": not found", "; install ssh, or name another with --ssh"},
-	};
 	struct pollfd p = {.fd = l->errors, .events = POLLIN};
 	uint64_t end_ms = boot_ms() + LAST_WORD_MS;
-	const char *remedy = "";
 
-	if (l->why[0] != '\0')
-		return -1;
 	while (l->errors >= 0 && boot_ms() < end_ms &&
 	       poll(&p, 1, LAST_WORD_MS) > 0)
 		hear_errors(l);
-	const char *line = place_last_line(&l->said);
+	text_add(&l->said, "", 1);
+}
 
-	for (size_t i = 0; i < sizeof(causes) / sizeof(causes[0]); i++)
-		if (!l->has_agent && strstr(line, causes[i].sign) != NULL)
-			remedy = causes[i].remedy;
-	l->may_pass = remedy[0] == '\0';
-	snprintf(l->why, sizeof(l->why), "%s%s%s%s",
+/* A jump host drops connections while too many others are authenticating. After
+ * each drop, wait longer and allow fewer logins at the same time. */
+static void redial_when_due(struct link *l)
+{
+	if (boot_ms() >= l->redial_ms &&
+	    (n_redialing == 0 ||
+	     n_redialing < STARTUPS_MAX >> (l->n_drops - 1)))
+		dial(l);
+}
+
+/* Handle the end of the connection. Returns what link_serve() does. */
+static int fail(struct link *l)
+{
+	if (l->why[0] != '\0')
+		return -1;
+	hear_last_errors(l);
+	struct openssh_diagnosis d = openssh_diagnose(l->said.base);
+
+	if (d.failure == OPENSSH_DROPPED && l->phase != LINK_LOGGED_IN &&
+	    l->n_drops < REDIALS_MAX) {
+		link_close(l);
+		set_phase(l, LINK_WAITING);
+		l->redial_ms = boot_ms() + (REDIAL_MS << l->n_drops++);
+		return 1;
+	}
+	l->may_pass = l->has_agent || d.failure != OPENSSH_REFUSED;
+	snprintf(l->why, sizeof(l->why), "%s%s%.*s%s",
 		 l->has_agent ? "the connection is lost" : "cannot log in",
-		 line[0] != '\0' ? ": " : "", line, remedy);
+		 d.cause.len > 0 ? ": " : "", (int)d.cause.len, d.cause.at,
+		 l->has_agent ? "" : d.remedy);
 	return -1;
 }
 
@@ -302,7 +274,7 @@ static int hear_script(struct link *l)
 	return 0;
 }
 
-/* If a write fails, the reason is still to be read. */
+/* A failed write is ignored here; the read side reports it, with ssh's reason. */
 static bool send_some(struct link *l)
 {
 	if (frames_flush(&l->wire) < 0)
@@ -333,6 +305,10 @@ void link_want(const struct link *l, struct pollfd p[LINK_N_FDS])
 
 int link_serve(struct link *l, const struct pollfd p[LINK_N_FDS])
 {
+	if (l->phase == LINK_WAITING) {
+		redial_when_due(l);
+		return 1;
+	}
 	if (l->pid < 0)
 		return -1;
 	bool has_sent = p[0].revents != 0 && send_some(l);
@@ -345,5 +321,6 @@ int link_serve(struct link *l, const struct pollfd p[LINK_N_FDS])
 		return has_sent;
 	if (rc < 0)
 		return fail(l);
+	set_phase(l, LINK_LOGGED_IN);
 	return hear_script(l) < 0 ? -1 : l->has_agent;
 }

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
+#include "fs/text/quote.h"
 #include "gossip/base/textfile.h"
 
 #define JOBS_MAX   1024
@@ -102,6 +103,14 @@ void logins_finish(struct logins *l)
 		free(l->at[i].host);
 	free(l->at);
 	*l = (struct logins){0};
+}
+
+void logins_put_options(const struct logins *l, struct text *out)
+{
+	if (l->ssh == NULL)
+		return;
+	text_puts(out, " --ssh ");
+	quote_for_shell(out, l->ssh);
 }
 
 void logins_name(const struct login *login, char name[NODE_NAME_SIZE])

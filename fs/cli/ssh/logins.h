@@ -40,6 +40,9 @@ void logins_add(struct logins *l, const char *verb, const char *list);
 void logins_add_file(struct logins *l, const char *verb, const char *path);
 void logins_finish(struct logins *l);
 
+/* Append " --ssh COMMAND", quoted for a shell, if that option was given. */
+void logins_put_options(const struct logins *l, struct text *out);
+
 /* Get the name for a new node on that host. */
 void logins_name(const struct login *login, char name[NODE_NAME_SIZE]);
 

@@ -206,7 +206,7 @@ char *standing_state(void)
 	char host[HOST_NAME_MAX + 1] = "";
 
 	gethostname(host, sizeof(host) - 1);
-	for (char *c = host; *c != '\0'; c++) /* as the script in link.c */
+	for (char *c = host; *c != '\0'; c++) /* as in access/bootstrap.sh */
 		if (!isalnum((unsigned char)*c) && *c != '.' && *c != '-')
 			*c = '_';
 	char *place = xasprintf("/var/tmp/ringfs-%u-%s-up", geteuid(), host);
