@@ -146,7 +146,7 @@ room fs/daemon ring/{ring,run,queues}.h fs/{text,log,output} fs/backup/backup.h 
 	fs/daemon/{config,state,mount,upgrade}
 
 # The command. What a verb knows:
-verb=(ring/{ring,queues}.h ring/settings fs/{text,cli} fs/ctl/record.h)
+verb=(ring/{ring,queues}.h ring/settings fs/{text,cli} fs/ctl/record.h fs/front/title.h)
 room fs/front
 room fs/cli ring/{ring,queues}.h fs/{text,front} fs/ctl/{batch,record}.h fs/output/wire.h \
 	fs/status/word.h fs/daemon/config/cmdline.h fs/daemon/mount/mounts.h
@@ -159,7 +159,8 @@ room fs/cli/cron "${verb[@]}"
 room fs/cli/work "${verb[@]}" fs/herald/fence.h fs/daemon/mount/mounts.h \
 	fs/output/wire.h fs/cli/{run,cron}
 room fs/cli/items "${verb[@]}"
-room fs/cli/ssh "${verb[@]}" fs/daemon/mount/mounts.h fs/daemon/state/location.h
+room fs/cli/access "${verb[@]}" fs/daemon/mount/mounts.h
+room fs/cli/ssh "${verb[@]}" fs/cli/access fs/daemon/mount/mounts.h fs/daemon/state/location.h
 room fs/cli/admin "${verb[@]}" ring/recover/recover.h gossip/gossip.h \
 	fs/backup fs/cluster/{inquiry,port}.h fs/daemon fs/daemon/{config,state} \
 	fs/cli/ssh/standing.h

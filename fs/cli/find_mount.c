@@ -179,6 +179,17 @@ int cli_mount_find(const char *verb, const char *given, struct cli_mount *out)
 	return find_only(verb, out);
 }
 
+/* The ring of root's `up`, for example, is in a private directory. */
+static bool is_out_of_reach(const char *dir)
+{
+	int fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+
+	if (fd < 0)
+		return errno == EACCES;
+	close(fd);
+	return false;
+}
+
 bool cli_mount_is_expected(void)
 {
 	const char *env = getenv("RINGFS");
@@ -191,7 +202,8 @@ bool cli_mount_is_expected(void)
 	if (all.dir == NULL)
 		mounts_each(collect, &all);
 	bool is = (env != NULL && env[0] != '\0') || around != NULL ||
-		  all.dir != NULL || service_why_no_ring() != NULL;
+		  (all.dir != NULL && !is_out_of_reach(all.dir)) ||
+		  service_why_no_ring() != NULL;
 
 	free(around);
 	free(all.device);

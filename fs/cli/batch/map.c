@@ -13,6 +13,7 @@
 #include "fs/cli/batch/origin.h"
 #include "fs/cli/batch/remote.h"
 #include "fs/cli/proc.h"
+#include "fs/front/title.h"
 #include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
 
@@ -288,7 +289,9 @@ static void lift_attempts(const struct cli *c)
 
 static void go_remote(struct cli *c, const char *queue)
 {
+	title_enable();
 	if (remote_is_host()) {
+		title_set(remote_is_worker() ? "supervisor" : "relay");
 		check_command(c);
 		remote_prepare(&batch);
 	} else if (caller_is_wanted(c, &remote)) {
@@ -298,6 +301,7 @@ static void go_remote(struct cli *c, const char *queue)
 
 static int run(struct cli *c)
 {
+	title_set_if_forked(remote_is_worker() ? "supervisor" : "reader");
 	if (n_retries == 0)
 		lift_attempts(c);
 	return remote_is_host() ? remote_run(c, &batch) : batch_run(c, &batch);

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "fs/cli/proc.h"
+#include "fs/front/title.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
@@ -148,6 +149,7 @@ int pool_child_start(struct cli *c, const struct pool *p)
 
 	if (pid == 0) {
 		close_inherited(&c->m, p, ends[1]);
+		title_set("supervisor");
 		be_child(c, p, parent);
 	}
 	int rc = pid < 0 ? -errno : ends[0];

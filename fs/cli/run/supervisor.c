@@ -26,6 +26,7 @@
 #include "fs/front/front.h"
 #include "fs/front/silence.h"
 #include "fs/herald/fence.h"
+#include "fs/front/title.h"
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
@@ -87,6 +88,7 @@ static int be_watchdog(int (*run)(void *data, int asked), void *data,
 		close(messages[0]);
 		close(asked[1]);
 		supervisor.messages = messages[1];
+		title_set("worker");
 		be_worker(run, data, asked[0]);
 	}
 	/* A group of our own would not do. With a parent in another group of
@@ -209,6 +211,7 @@ int supervise(const struct supervisor_config *config,
 	if (watchdog == 0) {
 		proc_tree_finish(&inherited);
 		close(signals[1]);
+		title_set("watchdog");
 		/* Not exit(): a thread of it may hang in the mount. */
 		_exit(be_watchdog(run, data, signals[0]));
 	}

@@ -4,23 +4,20 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
-#include <linux/capability.h>
 #include <poll.h>
-#include <sched.h>
 #include <signal.h>
 #include <sys/file.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include "fs/cli/access/mounter.h"
 #include "fs/cli/cli.h"
 #include "fs/cli/nodes.h"
-#include "fs/cli/proc.h"
 #include "fs/cli/ssh/net.h"
 #include "fs/cli/ssh/place.h"
 #include "fs/daemon/mount/mounts.h"
+#include "fs/front/title.h"
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
@@ -37,9 +34,7 @@ struct options {
 	char name[NODE_NAME_SIZE];
 };
 
-static bool is_in_namespace;
-
-/* ---- Its disk ---- */
+/* ---- Disk space ---- */
 
 bool instance_has_room(const char *dir, unsigned mib)
 {
@@ -115,9 +110,9 @@ bool instance_has_data(const char *dir)
 	return place_has(dir, "state/identity") || has_log(dir);
 }
 
-/* A cleaner of old files takes the small ones long before the log. So a log counts
- * unless the state shows an incomplete first start: it has no `place` yet, and the
- * identity of a node that joins (format 2) or bootstraps (3). */
+/* A cleaner of temporary files deletes the small files long before the log. A log
+ * is therefore enough evidence, unless the first start was incomplete: there is no
+ * file `place`, and the identity says joining (format 2) or bootstrapping (3). */
 bool instance_has_served(const char *dir)
 {
 	char format[sizeof("format N")];
@@ -223,7 +218,7 @@ void instance_look(const char *dir, struct node_facts *out, json_t **document)
 		out->is_ready =
 			strcmp(nodes_word(status, "state"), "ready") == 0;
 		take_members(status, out);
-		/* Keys come and go while the daemon runs. */
+		/* The number of keys would be outdated after a crash. */
 		record(dir, *out, COUNT_UNKNOWN);
 	}
 	text_finish(&was);
@@ -233,90 +228,17 @@ void instance_look(const char *dir, struct node_facts *out, json_t **document)
 		json_decref(status);
 }
 
-/* ---- FUSE ---- */
-
-/* libfuse tries this path, and then PATH. */
-static bool has_fusermount(void)
-{
-	char *found = proc_find_command("fusermount3");
-	bool has = found != NULL || access("/usr/bin/fusermount3", X_OK) == 0;
-
-	free(found);
-	return has;
-}
-
-static bool write_proc(const char *name, const char *line)
-{
-	int fd = open(place_path("/proc/self", name), O_WRONLY | O_CLOEXEC);
-	bool is_done = fd >= 0 && write_all(fd, line, strlen(line)) == 0;
-
-	close(fd);
-	return is_done;
-}
-
-static bool join_namespace(pid_t pid, const char *kind)
-{
-	char *path = xasprintf("/proc/%d/ns/%s", (int)pid, kind);
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
-	bool is_done = fd >= 0 && setns(fd, 0) == 0;
-
-	close(fd);
-	free(path);
-	return is_done;
-}
-
-/* The user keeps his ids in there, and gains the right to mount. */
-static bool enter_namespace(pid_t pid)
-{
-	char uids[32], gids[32];
-
-	snprintf(uids, sizeof(uids), "%u %u 1", geteuid(), geteuid());
-	snprintf(gids, sizeof(gids), "%u %u 1", getegid(), getegid());
-	if (pid != 0)
-		return join_namespace(pid, "user") &&
-		       join_namespace(pid, "mnt");
-	return unshare(CLONE_NEWUSER | CLONE_NEWNS) == 0 &&
-	       write_proc("setgroups", "deny") && write_proc("uid_map", uids) &&
-	       write_proc("gid_map", gids);
-}
-
-/* Only the daemon keeps that right when it is executed; commands do not. */
-static void pass_on_right_to_mount(void)
-{
-	struct __user_cap_header_struct head = {_LINUX_CAPABILITY_VERSION_3, 0};
-	struct __user_cap_data_struct caps[2] = {{0}};
-
-	syscall(SYS_capget, &head, caps);
-	caps[0].inheritable |= 1U << CAP_SYS_ADMIN;
-	syscall(SYS_capset, &head, caps);
-	prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_RAISE, CAP_SYS_ADMIN, 0, 0);
-}
+/* ---- Starting and stopping ---- */
 
 const char *instance_prepare(const char *dir, bool is_batch, pid_t keeper)
 {
 	static char why[WHY_SIZE];
-	int fd = open("/dev/fuse", O_RDWR | O_CLOEXEC);
 
-	if (fd < 0) {
-		snprintf(why, sizeof(why),
-			 "no FUSE: /dev/fuse: %s; it needs the module fuse, "
-			 "mode 0666, and in a container --device /dev/fuse",
-			 strerror(errno));
-		return why;
-	}
-	close(fd);
-	if (geteuid() != 0 && !has_fusermount()) {
-		is_in_namespace =
-			is_batch &&
-			enter_namespace(keeper != 0 ? keeper
-						    : instance_pid(dir));
-		if (!is_in_namespace)
-			return "no FUSE: fusermount3 is missing; install the "
-			       "package fuse3";
-	}
 	place_make_dirs(dir);
 	if (place_has(dir, "state/started") || instance_has_room(dir, ROOM_MIB))
-		return NULL;
+		return mounter_prepare(dir, is_batch,
+				       keeper != 0 ? keeper
+						   : instance_pid(dir));
 	snprintf(
 		why, sizeof(why),
 		"no room: the disk of %s has less than %d MiB free; make room, "
@@ -324,8 +246,6 @@ const char *instance_prepare(const char *dir, bool is_batch, pid_t keeper)
 		dir, ROOM_MIB, is_batch ? "TMPDIR" : "XDG_STATE_HOME");
 	return why;
 }
-
-/* ---- Starting and stopping ---- */
 
 static int mount_node(const char *dir, const struct instance_wish *w,
 		      const struct options *o, struct text *said)
@@ -338,7 +258,10 @@ static int mount_node(const char *dir, const struct instance_wish *w,
 				"--bind", bind,	   "--state"};
 	size_t n = 7;
 
-	place_make_dirs(place_path(dir, "mnt"));
+	char *mountpoint = mounter_create(dir);
+
+	if (mountpoint == NULL)
+		rc = -errno;
 	place_make_dirs(place_path(dir, "state"));
 	if (rc == 0 && w->start.key[0] != '\0' && !place_has(dir, "state/key"))
 		rc = place_write(dir, "state/key", w->start.key,
@@ -354,10 +277,11 @@ static int mount_node(const char *dir, const struct instance_wish *w,
 		argv[n++] = "--source=" MOUNTS_BATCH_SOURCE;
 		argv[n++] = "--output-mib=" OUTPUT_MIB;
 	}
-	argv[n++] = place_path(dir, "mnt");
+	argv[n++] = mountpoint;
 	if (rc < 0)
 		text_printf(said, "%s: %s", dir, strerror(-rc));
 	rc = rc < 0 ? 1 : place_run(argv, said);
+	free(mountpoint);
 	free(bind);
 	free(line);
 	return rc;
@@ -427,8 +351,8 @@ pid_t instance_start(const char *dir, const struct instance_wish *wish,
 	dup2(STDIN_FILENO, STDOUT_FILENO);
 	fd_close_range(3, UINT_MAX);
 	place_reset_signals();
-	if (is_in_namespace)
-		pass_on_right_to_mount();
+	title_set("starter");
+	mounter_pass_on_capability();
 	place_lock(dir, "starting", F_WRLCK);
 	int status = make_run(dir, wish, &said);
 
@@ -457,8 +381,7 @@ bool instance_stop(const char *dir)
 {
 	struct node_facts facts;
 	json_t *status = NULL;
-	char *real = realpath(dir, NULL);
-	char *mountpoint = real != NULL ? xasprintf("%s/mnt", real) : NULL;
+	char *mountpoint = mounter_path(dir);
 
 	instance_look(dir, &facts, &status);
 	pid_t pid = instance_pid(dir);
@@ -477,8 +400,9 @@ bool instance_stop(const char *dir)
 		record(dir, facts, facts.n_unfinished);
 	bool is = is_gone(dir, mountpoint);
 
+	if (is)
+		mounter_remove(dir);
 	json_decref(status);
 	free(mountpoint);
-	free(real);
 	return is;
 }

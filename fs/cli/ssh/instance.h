@@ -39,7 +39,7 @@ bool instance_has_served(const char *dir);
 void instance_look(const char *dir, struct node_facts *out, json_t **document);
 
 /* Return why no node can run in dir, or NULL. It may move this process into a
- * user namespace, or into that of keeper, if the host has no fusermount3. */
+ * new user namespace, or into the keeper's (access/mounter.h). */
 const char *instance_prepare(const char *dir, bool is_batch, pid_t keeper);
 
 struct instance_wish {
