@@ -1,0 +1,181 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/batch/messages.h"
+
+#include <unistd.h>
+
+/* Make room for a message on the terminal, and return its prefix. */
+static const char *begin(struct messages *m)
+{
+	tracker_hide(m->tracker);
+	tracker_end_line(m->tracker);
+	return m->tracker->c->verb;
+}
+
+static const char *queue(const struct messages *m)
+{
+	return m->tracker->c->m.queue;
+}
+
+static void advise_on_foreign(struct messages *m)
+{
+	cli_say(begin(m),
+		"to run them, supply the earlier input again, or: ringfs work "
+		"-Q '%s' -- CMD",
+		queue(m));
+	cli_say(begin(m), "to drop them: ringfs cancel --all -Q '%s'",
+		queue(m));
+}
+
+void messages_notice(struct messages *m, enum batch_notice notice)
+{
+	switch (notice) {
+	case NOTICE_GUARDING:
+		cli_say(begin(m),
+			"nothing runs yet: the queue has unfinished items from "
+			"an earlier run, and no workers; waiting until all of "
+			"them have appeared in the input");
+		advise_on_foreign(m);
+		break;
+	case NOTICE_NO_ROOM:
+		cli_say(begin(m),
+			"the disk with this node's state directory is nearly "
+			"full, and storing output needs 64 MiB free; waiting "
+			"for free space, or for workers on other nodes");
+		break;
+	case NOTICE_RETRYING:
+		if (m->tracker->has_terminal)
+			cli_say(begin(m),
+				"a command has failed, and will be tried "
+				"again; --attempts 1 gives up at once");
+		break;
+	case NOTICE_NO_WORKERS:
+		cli_say(begin(m),
+			"waiting for workers, such as: ringfs work -Q '%s' -- "
+			"CMD",
+			queue(m));
+		break;
+	case NOTICE_OVERDUE:
+		cli_say(begin(m),
+			"no item has completed for longer than --timeout, "
+			"which does not apply to other workers; 'ringfs top' "
+			"shows where the items are");
+		break;
+	}
+}
+
+static bool is_passed_as_option(const struct pool *p, const char *item)
+{
+	char **argv = p->make_command(p, item, pool_any_slot(p));
+	bool is_option = false, has_options = true;
+
+	for (size_t i = 0; argv[i] != NULL; i++) {
+		has_options &= strcmp(argv[i], "--") != 0;
+		is_option |= has_options && strcmp(argv[i], item) == 0;
+		free(argv[i]);
+	}
+	free((void *)argv);
+	return is_option;
+}
+
+void messages_check_item(struct messages *m, const char *item)
+{
+	const struct pool *p = &m->batch->pool;
+
+	if (item[0] != '-' || m->has_warned_of_dash || p->n_words == 0 ||
+	    access(item, F_OK) < 0 || !is_passed_as_option(p, item))
+		return;
+	m->has_warned_of_dash = true;
+	cli_say(begin(m),
+		"warning: the file '%s' may be taken for an option; write ./{}",
+		item);
+}
+
+static const char *why_reused(const struct messages *m)
+{
+	const struct review *review = &m->results->review;
+
+	if (review->view.is_running)
+		return "the batch was already running, and this command has "
+		       "joined it";
+	if (review->has_doubts)
+		return "they may be out of date, since the program was "
+		       "replaced, or edited while the batch ran, or the "
+		       "directory of a file in the command was moved";
+	if (m->batch->owns_queue)
+		return "their files and the program have not changed "
+		       "(environment variables are not compared)";
+	return "an item that has ended in this queue does not run again, even "
+	       "if the command, its directory or its files have changed";
+}
+
+void messages_reused(struct messages *m)
+{
+	const struct results *r = m->results;
+
+	if (r->n_old == m->n_reused)
+		return;
+	m->n_reused = r->n_old;
+	cli_say(begin(m),
+		"%zu of the results were there already: %s; --fresh runs them "
+		"again%s%s",
+		r->n_old, why_reused(m),
+		r->review.view.is_running ? " once it has ended" : "",
+		r->n_old_failed > 0
+			? "; --retry-failed reruns only the failed items"
+			: "");
+}
+
+void messages_foreign(struct messages *m, size_t n)
+{
+	cli_say(begin(m),
+		"nothing was run: the queue has no workers, and has unfinished "
+		"items that are not in this input; their number is %zu",
+		n);
+	advise_on_foreign(m);
+}
+
+void messages_no_memory(struct messages *m)
+{
+	cli_say(begin(m), "stopped, so the output is incomplete; all items of "
+			  "a batch must fit in memory at once: free some and "
+			  "run the command again, or split the input");
+}
+
+void messages_cannot_start(struct messages *m, int rc)
+{
+	cli_say(begin(m), "cannot start the workers: %s", strerror(-rc));
+}
+
+void messages_sum_up(struct messages *m, size_t n_not_retried)
+{
+	const struct results *r = m->results;
+
+	if (m->batch->input->n_repeated > 0)
+		cli_say(begin(m), "repeated items count once: %zu left out",
+			m->batch->input->n_repeated);
+	messages_reused(m);
+	if (r->n_without_stderr > 0)
+		cli_say(begin(m),
+			"in the output of %zu of the items, all or part of the "
+			"standard error is lost; those items are not run again",
+			r->n_without_stderr);
+	if (review_is_edited(&r->review))
+		cli_say(begin(m),
+			"warning: '%s' has changed while the batch ran; its "
+			"results count as up to date, unless --fresh is given",
+			m->batch->pool.command[0]);
+	if (n_not_retried > 0)
+		cli_say(begin(m),
+			"failed items that are not in this input were not "
+			"retried; their number is %zu: ringfs list -Q '%s' "
+			"--state parked",
+			n_not_retried, queue(m));
+}
+
+void messages_halted(struct messages *m)
+{
+	cli_say(begin(m),
+		"halted; the remaining items stay in the queue '%s' until they "
+		"are run or cancelled",
+		queue(m));
+}

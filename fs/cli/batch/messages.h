@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: MIT */
+/* What a batch tells its user on stderr. core.h decides when. */
+#ifndef FS_CLI_BATCH_MESSAGES_H
+#define FS_CLI_BATCH_MESSAGES_H
+
+#include "fs/cli/batch/core.h"
+#include "fs/cli/batch/results.h"
+
+/* Set the pointers, which are borrowed, and leave the rest zero. */
+struct messages {
+	const struct batch *batch;
+	struct tracker *tracker;
+	const struct results *results;
+
+	size_t n_reused; /* results of earlier runs that have been reported */
+	bool has_warned_of_dash;
+};
+
+/* Explain why the batch is slow. */
+void messages_notice(struct messages *m, enum batch_notice notice);
+
+/* Warn once if item is a file that the command would take for an option. */
+void messages_check_item(struct messages *m, const char *item);
+
+/* Report the results that came from an earlier run, if there are new ones. */
+void messages_reused(struct messages *m);
+
+/* Report a fatal error: n unfinished keys are not in the input, the ring has no
+ * memory for more keys, or starting the workers failed with errno -rc. */
+void messages_foreign(struct messages *m, size_t n);
+void messages_no_memory(struct messages *m);
+void messages_cannot_start(struct messages *m, int rc);
+
+/* Report everything noteworthy at the end, except for the failed items.
+ * n_not_retried: failed keys that --retry-failed did not find in the input. */
+void messages_sum_up(struct messages *m, size_t n_not_retried);
+
+/* Report that --halt has left items unfinished. */
+void messages_halted(struct messages *m);
+
+#endif
