@@ -9,6 +9,7 @@
 #include "gossip/base/util.h"
 
 #define HOUR_S 3600
+#define SKEW_S 300 /* between the clocks of callers that start together */
 #define WEEK_S (7 * 86400)
 
 static long utc_offset_s(time_t when)
@@ -41,6 +42,13 @@ struct slot slot_of_caller(uint64_t now_s, uint64_t every_s)
 	return slot_at(now_s, every_s);
 }
 
+bool slot_is_used_up(uint64_t now_s, uint64_t every_s, uint64_t created_s)
+{
+	return created_s + SKEW_S < now_s &&
+	       slot_of_caller(created_s, every_s).begin_s <
+		       slot_of_caller(now_s, every_s).begin_s;
+}
+
 static const char *format_of(uint64_t every_s)
 {
 	if (every_s % 60 != 0)
@@ -69,7 +77,8 @@ char *slot_item(const char *job, struct slot s)
 
 char *slot_retirement(const char *job, struct slot s)
 {
-	char *run = slot_item(job, s), *item = xasprintf("%s+end", run);
+	char *run = slot_item(job, s),
+	     *item = xasprintf("%s" SLOT_RETIRED, run);
 
 	free(run);
 	return item;

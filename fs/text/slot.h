@@ -15,6 +15,7 @@
 #define SLOT_EVERY_MAX_S (366 * 86400)
 #define SLOT_TEXT_SIZE	 24 /* for the beginning, NUL included */
 #define SLOT_SUFFIX_MAX	 32 /* bytes that a slot adds to its job's name */
+#define SLOT_RETIRED	 "+end"
 
 struct slot {
 	uint64_t begin_s, every_s;
@@ -30,6 +31,11 @@ static inline struct slot slot_at(uint64_t now_s, uint64_t every_s)
  * during daylight saving time a job starts earlier in UTC, possibly in the
  * previous slot. This shift is compensated for slots longer than an hour. */
 struct slot slot_of_caller(uint64_t now_s, uint64_t every_s);
+
+/* If that is not slot_at(), callers in other time zones use slot_at() at the same
+ * moment, and the caller must join them unless an earlier start has used that slot.
+ * Return whether a run that was created at created_s is from an earlier start. */
+bool slot_is_used_up(uint64_t now_s, uint64_t every_s, uint64_t created_s);
 
 static inline uint64_t slot_end_s(struct slot s)
 {

@@ -35,16 +35,28 @@ results() { # DAY [ARG...]: the first two columns of the history, as seen then
 }
 
 @test "a daily line runs in each night around the beginning of summer time" {
-	local day
+	local day # The nights must be later than the daemon's clock
 	batch_node
 	export TZ=CET-1CEST,M3.5.0,M10.5.0/3
 	for day in 27 28 29 30; do
-		RINGFS_CLOCK_S=$(($(date -d "2027-03-$day 01:00:01" +%s) - EPOCHSECONDS)) \
+		RINGFS_CLOCK_S=$(($(date -d "2094-03-$day 01:00:01" +%s) - EPOCHSECONDS)) \
 			LD_PRELOAD=$TOOLS/../shim/clock.so \
 			ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 \
 			ringfs once --every 1d job -- sh -c "$NOTE"
 	done
-	diff ran <(printf 'job@2027-03-%d_1d\n' 27 28 29 30)
+	diff ran <(printf 'job@2094-03-%d_1d\n' 27 28 29 30)
+}
+
+@test "callers with and without summer time run a job once, whoever is first" {
+	local zone sydney=AEST-10AEDT,M10.1.0,M4.1.0/3
+	batch_node
+	for zone in "a UTC" "a $sydney" "b $sydney" "b UTC" "b $sydney"; do
+		TZ=${zone#* } RINGFS_CLOCK_S=$(($(date -d 2026-01-15T03:30Z +%s) - EPOCHSECONDS)) \
+			LD_PRELOAD=$TOOLS/../shim/clock.so \
+			ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 \
+			ringfs once --every 2h "${zone% *}" -- sh -c "$NOTE"
+	done
+	diff ran <(printf '%s@2026-01-15T02:00Z_2h\n' a b)
 }
 
 @test "a run is remembered while its slot lasts, however short keep is" {

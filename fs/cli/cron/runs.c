@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/xattr.h>
 
 #include "fs/cli/cli.h"
@@ -54,6 +55,41 @@ int runs_list(struct runs *runs, const char *folder)
 	if (runs->n > 0)
 		qsort(runs->all, runs->n, sizeof(run), compare_runs);
 	return rc;
+}
+
+/* Return when the run of slot was created, or 0 if there is none. */
+static uint64_t creation_s(const char *keys_dir, const char *job,
+			   struct slot slot)
+{
+	char room[ITEM_NAME_SIZE], *item = slot_item(job, slot);
+	const char *name = item_name(item, room);
+	char *unfinished = xasprintf("%s/keys/%s", keys_dir, name);
+	char *done = xasprintf("%s/done/%s", keys_dir, name);
+	struct stat st;
+	bool exists = stat(unfinished, &st) == 0 || stat(done, &st) == 0;
+
+	free(done);
+	free(unfinished);
+	free(item);
+	return exists ? (uint64_t)st.st_ctime : 0;
+}
+
+struct slot runs_choose_slot(const char *keys_dir, const char *job,
+			     uint64_t now_s, uint64_t every_s)
+{
+	struct slot utc = slot_at(now_s, every_s);
+	struct slot local = slot_of_caller(now_s, every_s);
+
+	if (local.begin_s == utc.begin_s)
+		return utc;
+	/* Without a quorum, what this node knows has to do. */
+	(void)cli_catch_up(keys_dir);
+	uint64_t created_s = creation_s(keys_dir, job, utc);
+
+	if (creation_s(keys_dir, job, local) != 0 ||
+	    (created_s != 0 && slot_is_used_up(now_s, every_s, created_s)))
+		return local;
+	return utc;
 }
 
 bool runs_is_under_way(const char *state)

@@ -26,6 +26,10 @@ void runs_finish(struct runs *runs);
 /* Add the runs listed in folder, skipping duplicates. */
 int runs_list(struct runs *runs, const char *folder);
 
+/* Return the slot in which a caller that started at now_s runs job. */
+struct slot runs_choose_slot(const char *keys_dir, const char *job,
+			     uint64_t now_s, uint64_t every_s);
+
 /* Return whether a key with this user.ring.state is being worked on. */
 bool runs_is_under_way(const char *state);
 

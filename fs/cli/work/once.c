@@ -69,6 +69,7 @@ static const char *job;		 /* K, as it was given */
 static char *item;		 /* the same, with the slot */
 static const char *key;		 /* the name for that */
 static struct slot slot;	 /* with --every */
+static uint64_t started_s;	 /* the wall clock, with --every */
 static uint64_t begin_within_ms; /* as --deadline says */
 static uint64_t deadline_ms;	 /* the same, as boot_ms() counts; 0: none */
 static bool is_any;		 /* any node may claim the key */
@@ -446,14 +447,13 @@ static void parse_every(const char *verb)
 		cli_usage(verb,
 			  "with --every, a name cannot be longer than %d bytes",
 			  ITEM_BYTES_MAX - SLOT_SUFFIX_MAX);
-	slot = slot_of_caller(wall_us() / 1000000, begin_within_ms / SECOND_MS);
+	slot.every_s = begin_within_ms / SECOND_MS;
+	started_s = wall_us() / 1000000;
 }
 
 /* The clock is read before the daemon is asked, which may take long. */
 static void check(const struct cli *c)
 {
-	static char room[ITEM_NAME_SIZE];
-
 	job = c->args[0];
 	if (overlap && every == NULL)
 		cli_usage(c->verb, "--overlap can only be used with --every");
@@ -463,6 +463,15 @@ static void check(const struct cli *c)
 		parse_deadline(c->verb);
 	if (every != NULL || deadline != NULL)
 		deadline_ms = boot_ms() + begin_within_ms;
+}
+
+static void choose_key(const struct cli *c)
+{
+	static char room[ITEM_NAME_SIZE];
+
+	if (every != NULL)
+		slot = runs_choose_slot(c->m.keys_dir, job, started_s,
+					slot.every_s);
 	item = every != NULL ? slot_item(job, slot) : xstrdup(job);
 	key = item_name(item, room);
 }
@@ -474,6 +483,7 @@ static int run(struct cli *c)
 
 	if (rc != EX_OK)
 		return rc;
+	choose_key(c);
 	if (every != NULL && !is_retained && cli_keep_s(&c->m) < slot.every_s)
 		cli_say(c->verb,
 			"'%s' may run twice in a slot: until all nodes have "
