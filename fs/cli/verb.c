@@ -20,7 +20,7 @@
 static const char *mount_dir, *queue_name;
 
 static const struct cli_option queue_options[] = {
-	{"queue", 'Q', .value = "QUEUE", .text = &queue_name,
+	{"queue", 'Q', .value = "QUEUE", .text = &queue_name, .is_data = true,
 	 .help = "use this queue; '' is the top level"},
 	{0}};
 
@@ -141,13 +141,6 @@ static int on_option(void *data, const struct cli_option *o, const char *value)
 
 	if (o == help_options)
 		return -1;
-	if (o == queue_options && queue_name != NULL &&
-	    strcmp(queue_name, value) != 0)
-		cli_usage(
-			c->verb,
-			"-Q is given twice, as '%s' and '%s'; run the command "
-			"once for each queue",
-			queue_name, value);
 	if (o->is_single && *o->text != NULL && strcmp(*o->text, value) != 0)
 		cli_usage(c->verb,
 			  "--%s is given twice, as '%s' and '%s'; it takes one",

@@ -254,10 +254,14 @@ worker_process() { # the third of the supervisor's processes
 	[[ $(ringfs queue q) == *100/m* ]]
 }
 
-@test "a -Q that is repeated, or lacks its value, is refused and makes no queue" {
-	run -64 ringfs work --once -Q high -Q low -- true
-	[[ $output == *"'high' and 'low'"* ]]
-	run -64 ringfs wait -Q high -Q q
+@test "a second -Q replaces the first, with a warning" {
+	run -0 ringfs submit -Q high -Q low k
+	[[ $output == *"warning: --queue is given twice"* ]]
+	[ "$(ringfs list -Q low -Q low 2>&1)" = k ]
+	[ ! -e "$M/queues/high" ]
+}
+
+@test "a -Q that lacks its value is refused and makes no queue" {
 	run -64 ringfs work --once -Q -- true
 	[[ $output == *"--queue is missing"* ]]
 	run -64 ringfs work -Q --once -- true
