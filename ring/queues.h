@@ -131,6 +131,8 @@ const struct ring_queue *ring_next_queue(const struct ring *r,
 /* Return the wall clock time at which the oldest ready key started waiting for
  * a worker, or 0 if no key is waiting. */
 uint64_t ring_oldest_us(const struct ring *r, uint32_t queue);
+/* The same, but if its group holds that key back, for the key that starts next. */
+uint64_t ring_startable_us(const struct ring *r, uint32_t queue);
 
 /* Return the wall clock time since which waiting keys have had no worker. 0:
  * there is a worker, or no key is waiting. */

@@ -68,12 +68,15 @@ tests:
     input_series:
       - {series: 'ringfs_queue_oldest_seconds{instance="n1",queue="meant"}', values: 0+60x30}
       - {series: 'ringfs_queue_patient{instance="n1",queue="meant"}', values: 1x30}
+      - {series: 'ringfs_queue_oldest_seconds{instance="n1",queue="polite"}', values: 0+60x30}
+      - {series: 'ringfs_queue_startable_seconds{instance="n1",queue="polite"}', values: 2x30}
     alert_rule_test:
       - {eval_time: 26m, alertname: RingfsQueueGrowsOld, exp_alerts: []}
   - name: mail grows old; so does a paused queue, and one on a node that is cut off
     interval: 1m
     input_series:
       - {series: 'ringfs_queue_oldest_seconds{instance="n1",queue="mail"}', values: 0+60x30}
+      - {series: 'ringfs_queue_startable_seconds{instance="n1",queue="mail"}', values: 0+60x30}
       - {series: 'ringfs_queue_oldest_seconds{instance="n1",queue="held"}', values: 0+60x30}
       - {series: 'ringfs_queue_paused{instance="n1",queue="held"}', values: 1x30}
       - {series: 'ringfs_queue_oldest_seconds{instance="n1",queue="ocr"}', values: 3x30}

@@ -70,8 +70,9 @@ struct facts_queue {
 	const char *state; /* one word: see state_of() in survey.c */
 	struct facts_counts counts;
 	uint64_t n_workers;
-	uint64_t oldest_s; /* the longest wait for a worker */
-	double rate;	   /* keys that succeed, per second */
+	uint64_t oldest_s;    /* the longest wait for a worker */
+	uint64_t startable_s; /* the same, unless its group holds a key back */
+	double rate;	      /* keys that succeed, per second */
 	/* How far back it knows its done keys, and has their notes. */
 	uint64_t remembers_s, notes_s;
 	uint64_t

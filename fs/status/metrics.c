@@ -233,15 +233,33 @@ static void begin_sample(struct text *out, const char *metric, const char *name)
 	put_users_label(out, name);
 }
 
+#define RECENT_BATCHES 16
+
+/* Return the queue with its own samples that follows q, or the first one for NULL.
+ * These are the rows of the status, and the newest of the idle batches. *n_idle counts
+ * the idle batches so far. */
+static const struct facts_queue *
+next_sampled(const struct facts *f, const struct facts_queue *q, size_t *n_idle)
+{
+	if (q == &f->batches)
+		return NULL;
+	for (size_t i = q != NULL ? (size_t)(q - f->queues) + 1 : 0;
+	     i < f->n_queues; i++)
+		if (!f->queues[i].is_folded ||
+		    ++*n_idle + RECENT_BATCHES > f->n_batches)
+			return &f->queues[i];
+	return f->n_batches > 0 ? &f->batches : NULL;
+}
+
 /* The samples of a metric must stand together, so each has a text of its own.
  * The row of the batches has no counters, since its sums also fall. */
 static void put_queues(const struct facts *f, struct text *out)
 {
 	struct text families[FACTS_MAX_NUMBERS] = {{0}};
 	struct facts_number numbers[FACTS_MAX_NUMBERS];
+	const struct facts_queue *q = NULL;
 
-	for (const struct facts_queue *q = facts_next_row(f, NULL); q != NULL;
-	     q = facts_next_row(f, q)) {
+	for (size_t n_idle = 0; (q = next_sampled(f, q, &n_idle)) != NULL;) {
 		facts_list_queue(q, numbers);
 		for (size_t i = 0; numbers[i].word != NULL; i++) {
 			if (q == &f->batches && is_counter(&numbers[i]))
@@ -276,13 +294,15 @@ static void put_durations(const struct facts *f, struct text *out,
 
 	for (int is_time = 0; is_time < 2; is_time++) {
 		const struct facts_number *n = &metrics[phase][is_time];
+		const struct facts_queue *row = NULL;
 
-		if (f->n_queues > f->n_batches)
+		if (f->n_queues > 0)
 			number_head(out, n);
-		for (size_t i = 0; i < f->n_queues; i++) {
-			const struct ring_queue *q = f->queues[i].queue;
+		for (size_t n_idle = 0;
+		     (row = next_sampled(f, row, &n_idle)) != NULL;) {
+			const struct ring_queue *q = row->queue;
 
-			if (f->queues[i].is_folded)
+			if (row == &f->batches)
 				continue;
 			begin_sample(out, n->metric, q->name);
 			text_printf(out, "\"} %.*f\n", is_time ? 3 : 0,

@@ -121,6 +121,7 @@ void facts_add_queue(struct facts *f, const struct ring *r,
 		     const struct ring_queue *q)
 {
 	uint64_t oldest_us = ring_oldest_us(r, q->id), now_us = wall_us();
+	uint64_t startable_us = ring_startable_us(r, q->id);
 
 	f->queues = xgrown(f->queues, f->n_queues, &f->cap_queues,
 			   sizeof(*f->queues));
@@ -133,6 +134,8 @@ void facts_add_queue(struct facts *f, const struct ring *r,
 		.n_workers = (uint64_t)q->n_idle + running_in(q),
 		.rate = rates_get(f->rates, q->id, boot_ms()),
 	};
+	if (startable_us != 0)
+		out->startable_s = age_s(startable_us, now_us);
 	if (oldest_us != 0)
 		out->oldest_s = age_s(oldest_us, now_us);
 	if (q->policy[RING_POLICY_CLOSED] + q->policy[RING_POLICY_PAUSED] == 0)

@@ -74,6 +74,8 @@ groups:
         expr: >-
           min by (queue) (ringfs_queue_oldest_seconds
             unless on (instance) ringfs_writable == 0) > 900
+          unless min by (queue) (ringfs_queue_startable_seconds
+            unless on (instance) ringfs_writable == 0) <= 900
           unless max by (queue) (ringfs_queue_paused
             unless on (instance) ringfs_writable == 0) > 0
           unless max by (queue) (ringfs_queue_patient

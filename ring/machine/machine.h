@@ -304,6 +304,7 @@ bool machine_is_users(const struct machine *k, const struct ring_key *key,
 const struct ring_queue *machine_next_queue(const struct machine *k,
 					    const struct ring_queue *q);
 uint64_t machine_oldest_us(const struct machine *k, uint32_t queue);
+uint64_t machine_startable_us(const struct machine *k, uint32_t queue);
 uint64_t machine_unstaffed_us(const struct machine *k, uint32_t queue,
 			      uint64_t now_us);
 const uint64_t *machine_jobs(const struct machine *k, uint32_t node, size_t *n);

@@ -191,6 +191,18 @@ uint64_t machine_oldest_us(const struct machine *k, uint32_t queue)
 	return key != NULL ? key->since_us : 0;
 }
 
+uint64_t machine_startable_us(const struct machine *k, uint32_t queue)
+{
+	const struct queue *q = queue_live(k, queue);
+	const struct ring_key *ahead = NULL;
+	const struct ring_key *key =
+		q != NULL ? order_first(k, &q->by_age) : NULL;
+
+	if (key != NULL && machine_hold(k, key, &ahead) != RING_HOLD_NONE)
+		key = groups_next(k, q);
+	return key != NULL ? key->since_us : 0;
+}
+
 uint64_t machine_unstaffed_us(const struct machine *k, uint32_t queue,
 			      uint64_t now_us)
 {

@@ -140,6 +140,11 @@ const struct ring_queue *ring_next_queue(const struct ring *r,
 	return machine_next_queue(r->keys, q);
 }
 
+uint64_t ring_startable_us(const struct ring *r, uint32_t queue)
+{
+	return machine_startable_us(r->keys, queue);
+}
+
 uint64_t ring_oldest_us(const struct ring *r, uint32_t queue)
 {
 	return machine_oldest_us(r->keys, queue);

@@ -18,6 +18,16 @@ waits_for() { # KEY
 	ringfs show -Q q "$1" | sed -n 's/^waits_for //p'
 }
 
+@test "a key that only its group holds back does not count as startable" {
+	groups_node
+	ringfs submit -Q q --group g first second
+	wait_for 10 jq -e '.queues[0].startable_s > 0' "$M/status/json"
+	mv "$Q/recover/first" "$Q/owned/"
+	wait_for 10 jq -e '.queues[0] | .oldest_s > 0 and .startable_s == 0' "$M/status/json"
+	ringfs submit -Q q free
+	wait_for 10 grep '^ringfs_queue_startable_seconds{queue="q"} [1-9]' "$M/status/metrics.prom"
+}
+
 @test "a group comes from the option, the member or the attribute, and groups take turns" {
 	groups_node
 	ringfs submit -Q q --group 'big one' a1 a2 a3

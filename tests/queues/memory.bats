@@ -130,6 +130,17 @@ checks() { # STATUS
 	ran 10
 }
 
+@test "the newest 16 idle batches keep their own metrics" {
+	small_node
+	local i
+	for i in {11..28}; do
+		wait_for 10 mkdir "$M/queues/b$i"
+		setfattr -n user.ring.batch -v own "$M/queues/b$i"
+	done
+	diff <(seq 13 28) <(sed -n 's/^ringfs_queue_succeeded_total{queue="b\(..\).*/\1/p' \
+		"$M/status/metrics.prom")
+}
+
 @test "batches that do not run are one row, and their queues go when keep is over" {
 	small_node
 	local i
@@ -137,7 +148,7 @@ checks() { # STATUS
 	echo x | ringfs map -Q named -- echo
 	wait_for 10 grep -qx 'ringfs_queue_done{queue="map/\*"} 3' "$M/status/metrics.prom"
 	run -0 grep ^ringfs_queue_done "$M/status/metrics.prom"
-	((${#lines[@]} == 2))
+	((${#lines[@]} == 5))
 	grep -q '<td>map/\*' "$M/status/index.html"
 	run -0 ringfs top -n1
 	(($(grep -c '^map\|^named' <<<"$output") == 2))
