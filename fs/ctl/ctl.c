@@ -35,6 +35,7 @@
 #include "fs/ctl/nodes.h"
 #include "fs/ctl/job.h"
 #include "fs/ctl/session.h"
+#include "fs/posix/permit.h"
 #include "fs/vfs/save.h"
 #include "gossip/base/fields.h"
 #include "gossip/base/util.h"
@@ -300,6 +301,17 @@ static void write_batch(struct call *c, const char *bytes, size_t n)
 
 /* ---- The file ---- */
 
+/* Such a write needs only the right to read, which the stream checks. */
+static bool is_for_listing(const struct call *c, struct span bytes)
+{
+	const struct ctl *ctl = c->handle->data;
+
+	if (ctl->stream != NULL)
+		return ctl->stream->form == &listing_form;
+	return (c->handle->flags & O_ACCMODE) == O_RDWR && !ctl->collecting &&
+	       take_form(&bytes) == &listing_form;
+}
+
 static int ctl_render(struct tree *t, uint64_t id, struct text *out)
 {
 	(void)t;
@@ -364,7 +376,10 @@ static void ctl_write(struct call *c, const char *bytes, size_t n, off_t off)
 	const struct ctl *ctl = c->handle->data;
 
 	(void)off;
-	if (ctl->stream != NULL)
+	if (!is_for_listing(c, (struct span){bytes, n}) &&
+	    permit_queue(c->req, c->queue, PERMIT_WRITE) != 0)
+		call_reply(c, -EACCES);
+	else if (ctl->stream != NULL)
 		call_reply(c, stream_write(ctl->stream, c,
 					   (struct span){bytes, n}));
 	else if ((c->handle->flags & O_ACCMODE) == O_RDWR)

@@ -399,9 +399,6 @@ static void on_write(fuse_req_t req, fuse_ino_t ino, const char *bytes,
 		fuse_reply_err(req, EPERM);
 	} else if (t->draining) {
 		fuse_reply_err(req, EROFS);
-	} else if (n.in->which == TREE_CTL &&
-		   permit_queue(req, n.queue, PERMIT_WRITE) != 0) {
-		fuse_reply_err(req, EACCES); /* it was opened before a chmod */
 	} else if (off < 0) {
 		fuse_reply_err(req, EFBIG); /* off + size would wrap around */
 	} else {

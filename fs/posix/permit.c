@@ -219,9 +219,13 @@ int permit_within(fuse_req_t req, const struct node *n, unsigned rights)
 {
 	bool has_queue = n->in != NULL && n->in->queue_of != NULL;
 
-	/* What is read from ctl is only the answer to what was written. */
-	if (n->in != NULL && n->in->which == TREE_CTL && rights & PERMIT_WRITE)
-		rights = PERMIT_WRITE;
+	/* What is read from ctl is only the answer to what was written, and a
+	 * reader may ask for a listing. Each write is checked. */
+	if (n->in != NULL && n->in->which == TREE_CTL &&
+	    rights == (PERMIT_READ | PERMIT_WRITE))
+		rights = permit_queue(req, n->queue, PERMIT_READ) == 0
+				 ? PERMIT_READ
+				 : PERMIT_WRITE;
 	if (is_own_draft(req, n))
 		rights = 0;
 	return permit_queue(
