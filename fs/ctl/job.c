@@ -10,6 +10,8 @@
 #include "fs/keys/attributes.h"
 #include "fs/output/brief.h"
 #include "fs/posix/permit.h"
+#include "fs/text/item.h"
+#include "fs/text/slot.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
@@ -110,6 +112,26 @@ static bool hastens(const struct batch_item *item, const struct ring_key *key)
 	return item->verb == BATCH_RETRY && key->state == RING_DELAYED;
 }
 
+/* If item marks a periodic job as retired, it needs the right to the last run. */
+static bool may_retire(const struct call *c, const struct batch_item *item)
+{
+	struct span given =
+		record_get(&(struct record){.fields = item->fields}, "item");
+	char *text = given.len > 0 ? span_copy(given) : xstrdup(item->name);
+	char *suffix = strrchr(text, '+'), room[ITEM_NAME_SIZE];
+	const struct ring_key *run = NULL;
+
+	if (suffix != NULL && suffix > text &&
+	    strcmp(suffix, SLOT_RETIRED) == 0) {
+		*suffix = '\0';
+		run = ring_find_in(c->tree->ring, c->queue,
+				   item_name(text, room));
+	}
+	free(text);
+	return run == NULL || !ring_key_is_once(run) ||
+	       permit_key(c->tree, run, c->uid);
+}
+
 /* Check an item before it is sent. 0 or a negative errno. Whether the caller
  * has permission is decided by the ring. Verbs that are about no key run here,
  * exactly once. makes: an earlier item of the same request makes a key, which
@@ -121,6 +143,8 @@ static int check_item(const struct call *c, const struct batch_item *item,
 		return -EINVAL;
 	if (item->verb == BATCH_PATIENCE && item->rc == 0)
 		return parse_patience(c->tree->ring, item, &(uint64_t){0});
+	if (item->verb == BATCH_ONCE && item->rc == 0 && !may_retire(c, item))
+		return -EPERM;
 	if (item->rc != 0 || !needs_key(item))
 		return item->rc;
 	if (item->verb == BATCH_ADMIN)
@@ -207,7 +231,7 @@ static int put_fields(const struct call *c, const struct batch_item *item,
 		      struct attributes *a, struct ring_op *op)
 {
 	const struct record r = {.fields = item->fields};
-	const struct attributes_key key = {c, c->queue, item->name};
+	const struct attributes_key key = {c, c->queue};
 	struct span note = record_get(&r, "note"), value;
 	int rc = 0;
 

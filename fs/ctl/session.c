@@ -544,7 +544,7 @@ static int put_saving(struct session *s, const struct call *c,
 			       ? -EFBIG
 			       : stream_charge(s->stream, value.len);
 	}
-	const struct attributes_key key = {c, s->stream->queue, op->name};
+	const struct attributes_key key = {c, s->stream->queue};
 	struct attributes a = {0};
 	int rc = attributes_parse(&a, &key, "at", value.at, value.len);
 

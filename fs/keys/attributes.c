@@ -68,8 +68,15 @@ static bool put_after(const struct tree *t, const struct ring_key *key,
 			put_string(out, tree_queue_name(t, after[i].queue));
 			text_puts(out, "/");
 		}
+		bool is_secret = t->is_shared && after[i].queue != key->queue &&
+				 ring_queue_is_private(ring_queue_id(
+					 t->ring, after[i].queue)) &&
+				 !ring_queue_is_private(
+					 ring_queue_id(t->ring, key->queue));
+
 		if (!after[i].is_all)
-			text_puts(out, after[i].key->name);
+			text_puts(out,
+				  is_secret ? "(private)" : after[i].key->name);
 	}
 	return n > 0;
 }
@@ -365,20 +372,12 @@ static int parse_after(struct attributes *a, const struct call *c,
 	return 0;
 }
 
-/* Whoever looks for a key by its item must get no other item. */
-static int parse_item(struct attributes *a, const char *name, struct span value)
+static int parse_item(struct attributes *a, struct span value)
 {
 	if (value.len > 0 && memchr(value.at, '\0', value.len) != NULL)
 		return -EINVAL;
 	if (value.len > RING_ITEM_MAX)
 		return -E2BIG;
-	char room[ITEM_NAME_SIZE];
-	char *item = span_copy(value.len > 0 ? value : (struct span){"", 0});
-	bool fits = value.len == 0 || strcmp(item_name(item, room), name) == 0;
-
-	free(item);
-	if (!fits)
-		return -EINVAL;
 	a->item.len = 0;
 	text_add(&a->item, value.at, value.len);
 	a->sets |= RING_SETS_ITEM;
@@ -416,7 +415,7 @@ int attributes_parse(struct attributes *a, const struct attributes_key *key,
 	if (which->id == ATTRIBUTE_AFTER)
 		return parse_after(a, key->call, text);
 	if (which->id == ATTRIBUTE_ITEM)
-		return parse_item(a, key->name, text);
+		return parse_item(a, text);
 	if (which->kind == KIND_NONE ||
 	    (which->traits & IS_QUEUED && key->queue == RING_TOP))
 		return -EOPNOTSUPP;
@@ -504,8 +503,7 @@ void attributes_set(struct call *c, const char *value, size_t len)
 	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
 	struct attributes a = {0};
 	const struct attributes_key of = {c,
-					  key != NULL ? key->queue : RING_TOP,
-					  key != NULL ? key->name : ""};
+					  key != NULL ? key->queue : RING_TOP};
 	int rc =
 		attributes_parse(&a, &of, attributes_word(c->name), value, len);
 

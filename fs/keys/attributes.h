@@ -37,12 +37,11 @@ struct attributes {
 struct attributes_key {
 	const struct call *call;
 	uint32_t queue;
-	const char *name;
 };
 
 /* Set the attribute word of key. An `after` is added to those that a
  * has. 0; otherwise a is unchanged: -EOPNOTSUPP, there is no such attribute;
- * -EINVAL, also for an item that has another name; -E2BIG, the item is too long,
+ * -EINVAL; -E2BIG, the item is too long,
  * or the dependencies are too many; -EPERM, one is in a private queue;
  * -EPROTONOSUPPORT, the feature level is too low. */
 int attributes_parse(struct attributes *a, const struct attributes_key *key,

@@ -369,10 +369,9 @@ void draft_create(struct call *c)
 		d->gid = c->gid;
 		d->tid = c->pid;
 		if (is_again(c))
-			attributes_parse(
-				&d->attributes,
-				&(struct attributes_key){c, c->queue, c->name},
-				"again", "1", 1);
+			attributes_parse(&d->attributes,
+					 &(struct attributes_key){c, c->queue},
+					 "again", "1", 1);
 		producers_init(&d->producers, c->pid);
 		d->is_dirty = d->is_partial = true;
 	}
@@ -519,7 +518,7 @@ static void set_xattr(struct call *c, const char *value, size_t len)
 
 	if (strcmp(word, "after") == 0) /* it is replaced, not added to */
 		d->attributes.after.len = d->attributes.n_after = 0;
-	const struct attributes_key key = {c, d->is.queue, d->is.name};
+	const struct attributes_key key = {c, d->is.queue};
 	int rc = attributes_parse(&d->attributes, &key, word, value, len);
 
 	/* The key must not start without an attribute that was meant for it. But

@@ -242,15 +242,20 @@ static const struct cron_run *newest_run(const struct cron_job *job)
 	return newest_first(open, done) < 0 ? open : done;
 }
 
+/* Only a mark that is newer than the run has passed the check of permissions. */
 static bool is_retired(const struct ring *r, const struct cron_job *job,
-		       struct slot last)
+		       const struct cron_run *last)
 {
-	char room[ITEM_NAME_SIZE], *item = slot_retirement(job->name, last);
-	bool is_there =
-		ring_find_in(r, job->queue, item_name(item, room)) != NULL;
+	char room[ITEM_NAME_SIZE],
+		*item = slot_retirement(job->name, last->slot);
+	const struct ring_key *mark =
+		ring_find_in(r, job->queue, item_name(item, room));
+	bool is_valid = mark != NULL && ring_key_is_once(mark) &&
+			mark->id > last->id &&
+			strcmp(ring_key_item(mark), item) == 0;
 
 	free(item);
-	return is_there;
+	return is_valid;
 }
 
 /* Count the runs that were skipped since running began. */
@@ -313,7 +318,7 @@ static struct cron_facts judge(const struct ring *r, const struct cron_job *job,
 	const struct ring_key *running = find_running(r, job);
 	struct cron_facts f = {.name = job->name,
 			       .queue = ring_queue_id(r, job->queue)->name,
-			       .is_retired = is_retired(r, job, last->slot),
+			       .is_retired = is_retired(r, job, last),
 			       .last = last->slot,
 			       .last_success_s = job->last_success_s};
 	uint64_t end_s = slot_end_s(last->slot);
@@ -361,7 +366,7 @@ const struct ring_key *cron_next_stale(struct cron *c, const struct ring *r,
 					    : job->renewed_ms;
 
 		if (now_ms < since_ms + keep_s * SECOND_MS / 2 ||
-		    is_retired(r, job, last->slot))
+		    is_retired(r, job, last))
 			continue;
 		job->renewed_ms = now_ms;
 		return key;

@@ -49,28 +49,77 @@ is_in_state() { # PATH STATE
 	mv "$M/recover/$name" "$M/owned/"
 	echo "return-at $(attribute "keys/$name" token) $name" >"$M/ctl"
 	[ "$(attribute "recover/$name" submitter)" = "${UIDS[ann]}" ]
-	[ -z "$(as root ringfs work --once -- echo)" ]
+	[ -z "$(as root ringfs work --once -- echo 2>said)" ]
+	[ "$(grep -c 'not run: .*--unsafe-items' said)" = 4 ]
 	[ "$(as ann ringfs work --once --only '/*' -- echo)" = /etc/x ]
 	[ "$(as root ringfs work --once --unsafe-items -- echo | LC_ALL=C sort | xargs)" = \
 		"../private .profile a/../../b" ]
 }
 
-@test "an item must have the name of its key" {
-	local name dir
+submit_mismatched() { # USER DIR NAME ITEM
+	as "$1" bash -c 'exec 7<>"$0/ctl"
+		printf "records\nsubmit key=%d:%s item=%d:%s\n" ${#1} "$1" ${#2} "$2" >&7
+		grep -qz ^ok <&7' "${@:2}"
+}
+
+@test "an item that does not match its key runs only for its own user" {
+	local name
 	name=docs_a~$(printf docs/a | b2sum -l 128 | cut -d ' ' -f 1)
-	for dir in "$M" "$M/queues/open"; do
-		exec 7<>"$dir/ctl"
-		printf 'records\nsubmit key=%d:%s item=8:../other\n' ${#name} "$name" >&7
-		[ "$(tr -d '\0' <&7)" = "EINVAL $name" ]
-		exec 7>&-
-		[ ! -e "$dir/keys/$name" ]
-		exec 7>"$dir/submit/$name"
-		run -1 setfattr -n user.ring.item -v ../other /proc/self/fd/7 7>&7
-		[[ $output == *"Invalid argument" ]]
-		exec 7>&- || true
+	submit_mismatched ann "$M" "$name" other
+	run -0 as root ringfs work --once -- echo ran
+	[[ $output == *"'other': not run: "*"does not match"* && $output != *"ran other"* ]]
+	[ "$(as ann ringfs work --once -- echo)" = other ]
+
+	submit_mismatched ann "$M/queues/open" s_a s/a
+	submit_mismatched root "$M/queues/open" s_b s/b
+	as ann ringfs submit -Q open s/c
+	[ "$(as bob ringfs work -Q open --once -- echo 2>said | xargs)" = "s/b s/c" ]
+	grep "does not match" said
+	[[ $(attribute queues/open/parked/s_a error) == *--unsafe-items* ]]
+	as ann ringfs retry -Q open
+	[ "$(as ann ringfs work -Q open --once -- echo)" = s/a ]
+	as ann ringfs retry -Q open s_a
+	[ "$(as bob ringfs work -Q open --once --unsafe-items -- echo)" = s/a ]
+}
+
+@test "list shows all that a user may read, and reading allows no change" {
+	as ann ringfs queue first private=1
+	as ann ringfs submit -Q first secret
+	as bob ringfs submit -Q open k
+	[ "$(as cat ringfs list --all-queues)" = $'open\tk' ]
+	as cat ringfs retry --all-queues
+	chgrp "$TEAM" "$M/queues/first"
+	chmod 750 "$M/queues/first"
+	[ "$(as cat ringfs list --all-queues)" = $'first\tsecret\nopen\tk' ]
+	run -77 as cat ringfs submit -Q first more
+	run -77 as bob ringfs list -Q first
+}
+
+@test "a public key does not reveal the name of its private dependency" {
+	as ann ringfs queue pay private=1
+	as ann ringfs submit -Q pay bonus
+	as ann ringfs submit -Q pay --after bonus inner
+	as ann ringfs submit -Q open --after pay/bonus k
+	[ "$(attribute queues/open/keys/k after)" = "pay/(private)" ]
+	as ann ringfs cancel -Q pay bonus
+	wait_for 10 grep -qF 'cancelled: pay/(private)' "$M/status/json"
+	run -1 grep -r bonus "$M/status"
+	[[ $(attribute queues/pay/parked/inner error) == *pay/bonus ]]
+}
+
+@test "only those who may retry the last run can retire a periodic job" {
+	local job
+	for job in backup /bin/backup; do
+		as ann ringfs once --every 1d "$job" -- true
+		run -77 as bob ringfs history --retire "$job"
 	done
-	as ann ringfs submit -Q open docs/a
-	[ "$(attribute "queues/open/keys/$name" item)" = docs/a ]
+	job=$(cd "$M/done" && echo backup@*)
+	as bob touch "$M/keys/$job+end"
+	[[ $(as bob ringfs history) != *retired* ]]
+	rm "$M/keys/$job+end"
+	as ann ringfs history --retire backup
+	as root ringfs history --retire /bin/backup
+	[ "$(as bob ringfs history | grep -c retired)" = 2 ]
 }
 
 @test "a submitter can cancel and retry a job that another user has taken" {
@@ -305,7 +354,7 @@ may() { # USER QUEUE WAY...: these, and no others
 	may cat q $READ $ADD $TAKE
 	may bob q
 	as ann chmod 750 "$M/queues/q"
-	may cat q $READ after
+	may cat q $READ after list groups
 	as ann chmod 730 "$M/queues/q"
 	may cat q $ADD
 }

@@ -323,7 +323,12 @@ static int run(struct cli *c)
 	else if (rc == 0)
 		rc = add_runs(&r, &runs);
 	if (rc < 0) {
-		status = cli_refused(c->verb, runs.job, rc, "");
+		status = cli_refused(
+			c->verb, runs.job, rc,
+			rc == -EPERM ? " (only the user of its last run, the "
+				       "queue's creator, the mount's owner and "
+				       "root may retire a job)"
+				     : "");
 	} else if (runs.n == 0) {
 		cli_say(c->verb, "'%s': no run of 'once --every' is remembered",
 			runs.job);

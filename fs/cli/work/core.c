@@ -269,14 +269,15 @@ static void doubt(struct pool_core *c, struct pool_job *job)
 	wish(c, POOL_WISH_STOP, job);
 }
 
-static void on_started(struct pool_core *c, struct pool_job *job, int rc)
+static void on_started(struct pool_core *c, struct pool_job *job, int rc,
+		       enum job_end end)
 {
 	job->since_ms = c->now_ms;
 	if (rc == 0) {
 		move(c, job, JOB_RUNS);
 		return;
 	}
-	set_end(c, job, JOB_UNABLE);
+	set_end(c, job, end == JOB_FORBIDDEN ? end : JOB_UNABLE);
 	flush(c, job);
 }
 
@@ -329,6 +330,8 @@ static enum job_verdict verdict_of(const struct pool_core *c,
 {
 	if (job->end == JOB_SUCCEEDED)
 		return JOB_FINISH;
+	if (job->end == JOB_FORBIDDEN)
+		return JOB_PARK;
 	if (job->end == JOB_UNABLE)
 		return c->config.keeps_reasons ? JOB_DECLINE : JOB_RETURN;
 	if ((job->end == JOB_MOVED || job->end == JOB_CANCELLED) &&
@@ -576,7 +579,7 @@ void pool_hear(struct pool_core *c, uint64_t now_ms, struct pool_event e)
 		on_settled(c, job, e.rc, e.is_parked);
 		break;
 	case POOL_ON_STARTED:
-		on_started(c, job, e.rc);
+		on_started(c, job, e.rc, e.end);
 		break;
 	case POOL_ON_DEFERRED:
 		move(c, job, JOB_DEFERRED);

@@ -81,6 +81,7 @@ enum job_end {
 	JOB_LOST,    /* the key is not ours any more */
 	JOB_MOVED,   /* the key is in release/, for another node */
 	JOB_CANCELLED,
+	JOB_FORBIDDEN, /* its item must not be run */
 };
 
 /* Each verdict corresponds to a command of ctl. */

@@ -208,6 +208,12 @@ static int start_command(struct loop *l, struct job *job, int note, int held)
 /* A command that cannot be started is like one that ends with 126 or 127. */
 void job_start(struct loop *l, struct job *job, int held)
 {
+	if (job->objection != NULL) {
+		job->proc.status = W_EXITCODE(PROC_NOT_EXECUTABLE, 0);
+		TELL(l, job, POOL_ON_STARTED, .rc = -EPERM,
+		     .end = JOB_FORBIDDEN);
+		return;
+	}
 	int note = l->is_once ? -1 : given_note(&job->note);
 
 	if (l->pool.before_command != NULL)

@@ -6,7 +6,7 @@
  * recover/ means: list again. The names of a listing are taken as commands end
  * and make room. After that, if there was an event in the meantime, the next
  * listing is made. */
-#include "fs/cli/work/work_impl.h"
+#include "fs/cli/work/trust.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -275,6 +275,10 @@ static void start(struct loop *l, struct job *job)
 	if (rc == 0 && !l->is_once)
 		rc = read_note(job);
 	job->item = work_item(l->keys_dir, "owned", job->core.key);
+	/* The name may have passed to another user's key since it was listed. */
+	if (!l->is_once &&
+	    trust_objection(l, "owned", job->core.key, job->item) != NULL)
+		rc = -ENOENT;
 	if (rc == 0)
 		rc = work_begin(job->lock);
 	if (rc == 0)

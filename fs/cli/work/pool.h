@@ -38,6 +38,7 @@ struct pool {
 	/* Take no other keys while this many have failed here and not succeeded
 	 * since. 0: no limit. Applies only to queues. */
 	unsigned halt_after;
+	bool takes_unsafe; /* run the items that trust.h objects to */
 	bool shows_progress;
 	bool shares_terminal; /* commands may write to /dev/tty */
 	bool is_quiet;	      /* no message about a single key */

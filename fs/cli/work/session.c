@@ -10,7 +10,7 @@
  * While keys are taken ahead, records are collected for some milliseconds, so
  * that many share a commit. An urgent key waits behind those that were taken
  * ahead, so their time is short. */
-#include "fs/cli/work/work_impl.h"
+#include "fs/cli/work/trust.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -228,6 +228,7 @@ static void on_key(struct loop *l, const struct record *r)
 		return;
 	}
 	job->item = item.len > 0 ? span_copy(item) : NULL;
+	job->objection = trust_objection(l, "keys", job->core.key, job->item);
 	if (note.len > 0)
 		text_add(&job->note, note.at, note.len);
 	session.n_wanted -= session.n_wanted > 0;

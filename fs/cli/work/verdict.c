@@ -32,6 +32,7 @@ static enum ring_cause cause_of(const struct job *job)
 		return RING_CAUSE_TIMEOUT;
 	case JOB_CUT_OFF:
 		return RING_CAUSE_LEASE_LOST;
+	case JOB_FORBIDDEN:
 	case JOB_UNABLE:
 		return RING_CAUSE_CANNOT_RUN;
 	case JOB_FAILED:
@@ -56,12 +57,17 @@ static int write_why(const struct loop *l, const struct job *job,
 		[JOB_CUT_OFF] = RING_ERROR_LEASE,
 		[JOB_LOST] = "its node did not show it for a while",
 		[JOB_MOVED] = "it has moved to another node",
-		[JOB_CANCELLED] = "it was cancelled"};
+		[JOB_CANCELLED] = "it was cancelled",
+		[JOB_FORBIDDEN] = NULL};
 	int status = job->proc.status;
 
 	if (whys[job->core.end] != NULL)
 		return snprintf(out, WORK_ERROR_SIZE, "%s",
 				whys[job->core.end]);
+	if (job->objection != NULL)
+		return snprintf(out, WORK_ERROR_SIZE,
+				"not run without --unsafe-items: %s",
+				job->objection);
 	if (job->is_out_of_memory)
 		return snprintf(out, WORK_ERROR_SIZE, RING_ERROR_MEMORY);
 	if (job->has_used_terminal)
@@ -143,7 +149,8 @@ void verdict_add(const struct loop *l, const struct job *job, struct text *out)
 		l->pool.after_command(job_item(job), &job->state,
 				      verdict != JOB_FINISH, out);
 	/* With --attempts 1, no key may run twice. */
-	if (verdict == JOB_PARK && l->pool.attempts > 1)
+	if (verdict == JOB_PARK && l->pool.attempts > 1 &&
+	    job->objection == NULL)
 		record_add_number(out, "spent", 1);
 	text_puts(out, "\n");
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* work: run a command for each key that is offered here. */
 #include "fs/cli/work/pool.h"
-#include "fs/cli/work/work_impl.h"
+#include "fs/cli/work/trust.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -20,7 +20,6 @@
 
 static struct pool given;
 static struct cli_words only;
-static bool takes_unsafe;
 
 static const struct cli_option options[] = {
 	{"jobs", 'j', .value = "N", .number = &given.n_jobs, .least = 1,
@@ -30,9 +29,10 @@ static const struct cli_option options[] = {
 	{"only", .value = "GLOB", .words = &only,
 	 .help = "take only keys whose names match this shell pattern; may be "
 		 "repeated; not in a queue"},
-	{"unsafe-items", .flag = &takes_unsafe,
+	{"unsafe-items", .flag = &given.takes_unsafe,
 	 .help = "also take other users' items that begin with / or a dot, or "
-		 "contain /..; always on in a queue"},
+		 "contain /.. (always on in a queue), or do not match their "
+		 "key"},
 	{"keep", .flag = &given.keep,
 	 .help = "remember finished keys in done/, so that nobody does the "
 		 "work again; always on in a queue"},
@@ -55,65 +55,20 @@ static const struct cli_option options[] = {
 		 "queue"},
 	{0}};
 
-/* Has root, or this user, submitted the key at path? A daemon of release 1.1.0
- * does not tell, so there it counts whether its mount has a group. */
-static bool is_trusted(const struct loop *l, const char *path)
-{
-	char number[16] = "";
-
-	if (getxattr(path, "user.ring.submitter", number, sizeof(number) - 1) >
-	    0) {
-		unsigned long uid = strtoul(number, NULL, 10);
-
-		return uid == 0 || uid == geteuid();
-	}
-	if (errno != ENODATA)
-		return false;
-	char *dir = xasprintf("%s/recover", l->dir);
-	struct stat st;
-	bool is = stat(dir, &st) == 0 && !(st.st_mode & (S_IWGRP | S_IWOTH));
-
-	free(dir);
-	return is;
-}
-
-/* A command for the top level may rely on getting a file name. item is that of
- * the key at path, or NULL. */
-static bool may_run(const struct loop *l, const char *path, const char *item)
-{
-	return takes_unsafe || item == NULL || !item_is_unsafe(item) ||
-	       is_trusted(l, path);
-}
-
-/* The name may have passed to another user's key since it was listed. */
-static bool may_begin(struct loop *l, int lock)
-{
-	char *path = xasprintf("/proc/self/fd/%d", lock);
-	char item[RING_ITEM_MAX + 1];
-	ssize_t n = fgetxattr(lock, "user.ring.item", item, RING_ITEM_MAX);
-	bool may = n < 0 && errno == ENODATA;
-
-	if (n >= 0) {
-		item[n] = '\0';
-		may = may_run(l, path, item);
-	}
-	free(path);
-	return may;
-}
-
 static bool is_wanted(const struct loop *l, const char *name)
 {
 	char *item = work_item(l->keys_dir, "recover", name);
-	char *path = work_path(l->keys_dir, "recover", name);
 	bool is = only.n == 0;
 
 	for (size_t i = 0; i < only.n; i++)
 		is |= fnmatch(only.words[i], item != NULL ? item : name, 0) ==
 		      0;
-	is = is && may_run(l, path, item);
-	free(path);
+	const char *why = is ? trust_objection(l, "recover", name, item) : NULL;
+
+	if (why != NULL && work_is_in(l->keys_dir, "recover", name))
+		trust_report_left(l, item, why);
 	free(item);
-	return is;
+	return is && why == NULL;
 }
 
 static int list(struct loop *l, char ***names, size_t *n)
@@ -219,7 +174,6 @@ int pool_run(struct cli *c, const struct pool *p)
 			 .pool = *p,
 			 .look_ms = WORK_LOOK_MS,
 			 .list = list,
-			 .may_begin = is_queue ? NULL : may_begin,
 			 .what = "recover"};
 
 	l.pool.keep |= is_queue;

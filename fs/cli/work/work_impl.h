@@ -184,7 +184,8 @@ struct job {
 	int lock;	  /* the open file that holds only this key; -1: none */
 	bool is_in_round; /* with its verdict */
 	int error;	  /* why the command could not be started */
-	uint64_t n_oom_kills; /* oom_count() when the command began */
+	const char *objection; /* why it must not be started (trust.h) */
+	uint64_t n_oom_kills;  /* oom_count() when the command began */
 	bool is_out_of_memory;
 	bool has_used_terminal; /* and was killed for that */
 	struct proc proc;

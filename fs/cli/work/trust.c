@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/work/trust.h"
+
+#include <errno.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include "fs/text/item.h"
+#include "gossip/base/hash.h"
+
+#define REPORTS_MAX 20
+
+/* Has root, or this user, submitted the key at path? A daemon of release 1.1.0
+ * does not tell, so there it counts whether its mount has a group. */
+static bool is_trusted(const struct loop *l, const char *path)
+{
+	char number[16] = "";
+
+	if (getxattr(path, "user.ring.submitter", number, sizeof(number) - 1) >
+	    0) {
+		unsigned long uid = strtoul(number, NULL, 10);
+
+		return uid == 0 || uid == geteuid();
+	}
+	if (errno != ENODATA)
+		return false;
+	char *dir = xasprintf("%s/recover", l->dir);
+	struct stat st;
+	bool is = stat(dir, &st) == 0 && !(st.st_mode & (S_IWGRP | S_IWOTH));
+
+	free(dir);
+	return is;
+}
+
+const char *trust_objection(const struct loop *l, const char *folder,
+			    const char *name, const char *item)
+{
+	char room[ITEM_NAME_SIZE];
+	const char *why = NULL;
+
+	if (item == NULL || l->pool.takes_unsafe)
+		return NULL;
+	if (strcmp(item_name(item, room), name) != 0)
+		why = "another user's item does not match the name of its key";
+	else if (l->queue == NULL && item_is_unsafe(item))
+		why = "another user's item could name a hidden file, or one "
+		      "outside the working directory";
+	else
+		return NULL;
+	char *path = work_path(l->keys_dir, folder, name);
+	bool is_allowed = is_trusted(l, path);
+
+	free(path);
+	return is_allowed ? NULL : why;
+}
+
+void trust_report_left(const struct loop *l, const char *item, const char *why)
+{
+	static uint64_t reported[REPORTS_MAX];
+	static size_t n;
+	uint64_t hash = hash_bytes(item, strlen(item));
+
+	for (size_t i = 0; i < n; i++)
+		if (reported[i] == hash || n == REPORTS_MAX)
+			return;
+	reported[n++] = hash;
+	cli_say(l->verb, "'%s': not run: %s; --unsafe-items runs it%s", item,
+		why,
+		n == REPORTS_MAX ? " (further such items are not reported)"
+				 : "");
+}
