@@ -297,6 +297,27 @@ static bool is_old(const char *dir)
 	return is;
 }
 
+static void discard_state(const char *dir)
+{
+	instance_stop(dir);
+	instance_disown(dir);
+	unlink(place_path(dir, "state.member"));
+	place_remove(place_path(dir, "state"));
+}
+
+/* If the first node of a new ring fails to start, its state must not remain: the
+ * next caller would wait for that ring. */
+static int start_daemon(const char *dir, const struct instance_wish *w,
+			const struct options *o, struct text *said)
+{
+	bool is_new_ring = !place_has(dir, "state") && w->start.join[0] == '\0';
+	int status = mount_node(dir, w, o, said);
+
+	if (status != 0 && is_new_ring)
+		discard_state(dir);
+	return status;
+}
+
 static int make_run(const char *dir, const struct instance_wish *w,
 		    struct text *said)
 {
@@ -311,10 +332,7 @@ static int make_run(const char *dir, const struct instance_wish *w,
 			       : mount_node(dir, w, &o, said);
 	if ((ring[0] == '\0' || strcmp(ring, w->start.replaces) == 0) &&
 	    (w->is_batch || !instance_has_served(dir))) {
-		instance_stop(dir);
-		instance_disown(dir);
-		unlink(place_path(dir, "state.member"));
-		place_remove(place_path(dir, "state"));
+		discard_state(dir);
 		o.name[0] = '\0';
 	}
 	if (o.name[0] == '\0') {
@@ -332,7 +350,7 @@ static int make_run(const char *dir, const struct instance_wish *w,
 	o.is_client &= w->start.is_client;
 	o.is_loopback &= w->is_loopback;
 	o.port = w->port;
-	return instance_pid(dir) != 0 ? 0 : mount_node(dir, w, &o, said);
+	return instance_pid(dir) != 0 ? 0 : start_daemon(dir, w, &o, said);
 }
 
 pid_t instance_start(const char *dir, const struct instance_wish *wish,
