@@ -73,9 +73,11 @@ static struct span find_note(struct span line)
 				value, (size_t)(line.at + i - value)});
 		if (c == '"')
 			name = (struct span){line.at + i, n};
-		if (depth == 1 && c == ':' && name.len > 0 &&
-		    is_note_name(name))
-			value = line.at + i + 1;
+		if (depth == 1 && c == ':' && name.len > 0) {
+			if (is_note_name(name))
+				value = line.at + i + 1;
+			name.len = 0; /* Decode each name only once. */
+		}
 		depth += (c == '{' || c == '[') - (c == '}' || c == ']');
 	}
 	return (struct span){line.at, 0};
