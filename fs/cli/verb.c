@@ -30,7 +30,7 @@ static const struct cli_option mount_options[] = {
 	 .help = "use the ring mounted at DIR"},
 	{0}};
 static const struct cli_option help_options[] = {
-	{"help", 'h', .abbreviations = ABBREVIATIONS("h"),
+	{"help", 'h', .abbreviations = ABBREVIATIONS("h", "he"),
 	 .help = "show this text"},
 	{0}};
 

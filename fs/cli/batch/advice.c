@@ -46,8 +46,7 @@ static const struct {
 	 "give the queue a rate: ringfs queue Q rate=2/s, and map -Q Q"},
 	{"--link --xapply",
 	 "to pair lists, write: paste A B | ringfs map --colsep '\\t'"},
-	{"--header --skip-first-line", "leave out the first line with tail -n "
-				       "+2, and number the columns: {1}, {2}"},
+	{"--skip-first-line", "write --header, with --csv or --colsep"},
 	{"--shuf", "write: shuf | ringfs map"},
 	{"--trim", "trim the input first, as with awk '{ $1 = $1; print }'"},
 	{"--nice", "put nice in front of the command"},

@@ -4,6 +4,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/cli/items/shape.h"
 #include "fs/cli/names.h"
 #include "fs/text/quote.h"
 #include "gossip/base/textfile.h"
@@ -21,6 +22,33 @@ static void refuse_line(struct input *in, const char *why)
 	in->status = EX_USAGE;
 }
 
+/* Later rows of a stream are not known yet, so compare with the first. */
+static void check_width(struct input *in, const char *item)
+{
+	const char *unit = in->delimiter == '\n' ? "line" : "item";
+	struct row r;
+
+	if (in->sources != NULL || in->template == NULL ||
+	    in->template->format.separator == NULL)
+		return;
+	row_init(&r, &in->template->format, item);
+	if (in->first_line == 0) {
+		in->first_line = in->n_lines;
+		in->first_width = r.n;
+	}
+	if (r.n != in->first_width && ++in->n_unequal <= SHAPE_WARNINGS_MAX)
+		quote_say(in->verb,
+			  "warning: input, %s %zu has %zu column%s, but %s %zu "
+			  "has %zu; %s",
+			  unit, in->n_lines, r.n, r.n == 1 ? "" : "s", unit,
+			  in->first_line, in->first_width,
+			  in->n_unequal == SHAPE_WARNINGS_MAX
+				  ? "further such rows are not reported"
+				  : "check for a title, or a separator inside "
+				    "a cell");
+	row_finish(&r);
+}
+
 static void add_item(struct input *in, struct span item, struct tasks *all)
 {
 	char *text = span_copy(item);
@@ -29,6 +57,8 @@ static void add_item(struct input *in, struct span item, struct tasks *all)
 	const char *flaw = item_flaw(text) != NULL ? item_flaw(text) : misfit;
 	int rc = flaw == NULL ? tasks_add(all, text, TASK_NEW) : 0;
 
+	if (flaw == NULL)
+		check_width(in, text);
 	free(text);
 	in->n_repeated += rc == -EEXIST;
 	if (flaw != NULL)
@@ -94,7 +124,8 @@ static void refuse_nul(struct input *in, struct span rest)
 {
 	in->n_lines++;
 	refuse_line(in, textfile_is_wide(rest)
-				? "it looks like UTF-16; save it as UTF-8"
+				? "it looks like UTF-16; save it as UTF-8, or "
+				  "read it with -a"
 				: "it has a NUL byte, so the rest is not read; "
 				  "if NULs end the items, use -0");
 	in->is_over = true;
@@ -131,6 +162,56 @@ static void add_bytes(struct input *in, struct span rest, struct tasks *all)
 	}
 }
 
+static void decode_held(struct input *in, struct tasks *all)
+{
+	static const struct textfile_limits limits = {
+		.max_bytes = NAMES_LIST_BYTES_MAX};
+	struct textfile_reader reader = {
+		.fd = in->fd, .limits = &limits, .text = in->held};
+	char why[GOSSIP_ERRMSG_SIZE];
+	struct textfile f;
+	struct span text;
+
+	in->held = (struct text){0};
+	if (textfile_read_part(&reader, &text, why) < 0) {
+		quote_say(in->verb, "input: %s", why);
+		in->status = EX_USAGE;
+		text.len = 0;
+	}
+	for (textfile_init(&f, text); !in->is_over && textfile_next(&f);) {
+		in->n_lines = f.number - 1;
+		add_bytes(in, f.raw, all);
+		add_bytes(in, (struct span){"\n", 1}, all);
+	}
+	text_finish(&reader.text);
+	in->is_over = true;
+}
+
+static void hold_bytes(struct input *in, struct span bytes, struct tasks *all)
+{
+	text_add(&in->held, bytes.at, bytes.len);
+	struct span held = {in->held.base, in->held.len};
+	bool has_bom =
+		textfile_is_wide((struct span){held.at, least(held.len, 2)});
+
+	in->is_plain =
+		!has_bom && (memchr(bytes.at, '\n', bytes.len) != NULL ||
+			     memchr(bytes.at, '\0', bytes.len) != NULL ||
+			     (held.len > SKIP_BYTES &&
+			      memchr(held.at, '\r', SKIP_BYTES) == NULL));
+	if (in->is_plain) {
+		add_bytes(in, held, all);
+		text_finish(&in->held);
+	} else if (held.len > NAMES_LIST_BYTES_MAX) {
+		quote_say(in->verb,
+			  "input: the limit for UTF-16 or CR line ends "
+			  "is 128 MiB; convert it to UTF-8 with LF");
+		in->status = EX_USAGE;
+		in->is_over = true;
+		text_finish(&in->held);
+	}
+}
+
 static void make_items(struct input *in, struct tasks *all)
 {
 	struct text item = {0};
@@ -160,9 +241,16 @@ static void read_items(struct input *in, struct tasks *all)
 	char bytes[READ_BYTES];
 	ssize_t n = read(in->fd, bytes, sizeof(bytes));
 
-	if (n > 0) {
+	if (n > 0 && in->is_arg_file && !in->is_plain) {
+		hold_bytes(in, (struct span){bytes, (size_t)n}, all);
+	} else if (n > 0) {
 		add_bytes(in, (struct span){bytes, (size_t)n}, all);
+	} else if (n == 0 && in->held.len > 0) {
+		decode_held(in, all);
 	} else if (n == 0) {
+		if (in->is_arg_file && in->len > 0 &&
+		    in->line[in->len - 1] == '\x1a')
+			in->len--; /* DOS ends a file with Ctrl-Z. */
 		if (in->len > 0 &&
 		    !names_is_line_end((struct span){in->line, in->len}))
 			end_line(in, all);

@@ -21,12 +21,19 @@ struct input {
 	 * empty input is an error, because stdin may just be an unused pipe
 	 * from cron or ssh. */
 	const char *stray;
+	bool is_arg_file; /* also accept UTF-16, and lines that end with CR */
 
 	bool is_over;
 	int status;	   /* nonzero after an input error was reported */
 	size_t n_repeated; /* duplicate items */
 	size_t n_lines;
 	bool has_warned, has_had_empty;
+	/* With --colsep: the first row, and how many others differ from it. */
+	size_t first_line, first_width, n_unequal;
+	/* With is_arg_file, input is held back until it proves to be plain lines.
+	 * Other formats are decoded at the end of the file. */
+	struct text held;
+	bool is_plain;
 	/* The start of the current line. The extra space is for a byte order
 	 * mark, carriage returns, and one byte to detect overflow. */
 	char line[ITEM_BYTES_MAX + 8];

@@ -12,6 +12,8 @@
 #include "fs/cli/batch/dry_run.h"
 #include "fs/cli/batch/origin.h"
 #include "fs/cli/batch/remote.h"
+#include "fs/cli/items/header.h"
+#include "fs/cli/items/shell.h"
 #include "fs/cli/proc.h"
 #include "fs/front/title.h"
 #include "gossip/base/textfile.h"
@@ -44,7 +46,9 @@ static const struct cli_option options[] = {
 	 .is_single = true,
 	 .help = "run SCRIPT with /bin/sh instead of CMD; each placeholder "
 		 "expands to one word, and is not executed unless SCRIPT "
-		 "evaluates it, as eval, ssh, sh -c and [[ {} -gt 1 ]] do"},
+		 "evaluates it, as eval, ssh and sh -c do"},
+	{"shell", .value = "SHELL", .text = &template.shell, .is_single = true,
+	 .help = "run SCRIPT with SHELL: bash, dash, sh, or a path to one"},
 	{"dry-run", .flag = &is_dry,
 	 .help = "print the commands without running them; needs no mount"},
 	{"keep-order", 'k', .flag = &batch.keeps_order,
@@ -61,6 +65,9 @@ static const struct cli_option options[] = {
 	 .help = "split items into {1}, {2} ... at TEXT; \\t is a tab"},
 	{"csv", .flag = &origin.sources.is_table,
 	 .help = "parse the input as CSV"},
+	{"header", .flag = &origin.sources.has_header,
+	 .help = "with --csv or --colsep: the first row names the columns, and "
+		 "{name} expands to a column"},
 	{"replace", 'I', .value = "TEXT", .text = &template.syntax.replacement,
 	 .help = "use TEXT as the placeholder instead of {}"},
 	{"timeout", .value = "TIME", .duration_ms = &batch.pool.timeout_ms,
@@ -185,15 +192,66 @@ static void warn_of_stray_mark(const char *verb)
  * change of the files which they name is seen. */
 static void lend_script(struct pool *p)
 {
-	static char shell[] = TEMPLATE_SHELL, option[] = "-c";
+	static char option[] = "-c";
 	const struct text *words = &template.script.words;
 
 	p->command = xcalloc(words->len + 4, sizeof(*p->command));
-	p->command[p->n_words++] = shell;
+	p->command[p->n_words++] = xstrdup(template_shell(&template));
 	p->command[p->n_words++] = option;
 	p->command[p->n_words++] = xstrdup(template.source);
 	for (size_t at = 0; at < words->len; at += strlen(words->base + at) + 1)
 		p->command[p->n_words++] = words->base + at;
+}
+
+static void parse_shell(const char *verb)
+{
+	const char *shell = template_shell(&template);
+
+	if (template.shell != NULL && template.source == NULL)
+		cli_usage(verb, "--shell needs -c SCRIPT");
+	if (!shell_is_supported(shell))
+		cli_usage(verb,
+			  "--shell %s: must be bash, dash, sh, or a path to "
+			  "one of them",
+			  shell);
+	template.syntax.is_bash =
+		template.source != NULL &&shell_is_bash(shell);
+}
+
+/* With -S, each host checks the script, since its shell may differ from ours. */
+static void check_script(const char *verb)
+{
+	const char *shell = template_shell(&template);
+
+	if (!remote_has_hosts(&remote) || remote_is_host() || is_dry)
+		shell_check(verb, shell, &template.script);
+	if (!remote_is_host())
+		shell_warn(verb, shell, &template.script);
+}
+
+/* Read the input early, because the command's placeholders depend on it. */
+static void read_header(const struct cli *c, size_t n_words)
+{
+	struct cli_words *sent = &remote.variables;
+
+	if (remote_is_host()) {
+		if (!header_import(&template.syntax.names))
+			cli_usage(c->verb,
+				  "--header: the caller sent no names");
+		return;
+	}
+	origin_open(&origin, c->verb, &batch);
+	template.syntax.names = origin.sources.names;
+	if (template.source != NULL)
+		header_check(c->verb, &template.syntax, template.source);
+	for (size_t i = 1; i < n_words; i++)
+		header_check(c->verb, &template.syntax, c->args[i]);
+	if (!remote_has_hosts(&remote))
+		return;
+	header_export(&template.syntax.names);
+	sent->words = (const char **)xrealloc(
+		(void *)sent->words, (sent->n + 1) * sizeof(*sent->words));
+	sent->words[sent->n++] = HEADER_VARIABLE;
 }
 
 static void parse_command(const struct cli *c, size_t n_words)
@@ -213,12 +271,17 @@ static void parse_command(const struct cli *c, size_t n_words)
 		origin.sources.n > 0 || origin.colsep != NULL;
 	template.syntax.has_slot = batch.pool.slots.option != NULL;
 	template.format.is_quoted = sources_are_quoted(&origin.sources);
+	parse_shell(c->verb);
+	if (origin.sources.has_header)
+		read_header(c, n_words);
 	const char *flaw = template_init(&template);
 
 	if (flaw != NULL)
 		cli_usage(c->verb, "-c: %s", flaw);
-	if (template.source != NULL)
+	if (template.source != NULL) {
+		check_script(c->verb);
 		lend_script(&batch.pool);
+	}
 	batch.pool.make_command = make_command;
 	warn_of_stray_mark(c->verb);
 }
@@ -229,7 +292,7 @@ static void check(const struct cli *c)
 	parse_numbers(c->verb);
 	origin.has_new_option = has_new_option();
 	parse_command(c, origin_parse(&origin, c, &template.format));
-	if (!remote_is_host())
+	if (!remote_is_host() && !origin.sources.has_header)
 		origin_open(&origin, c->verb, &batch);
 	if (is_dry)
 		exit(dry_run(c->verb, &batch));

@@ -10,8 +10,8 @@
 #include "fs/cli/batch/joblog.h"
 #include "gossip/base/util.h"
 
-/* Return whether the character at, in text, is that of a regular expression such
- * as ' +' or '[,;]'. Alone or doubled, it is a separator. */
+/* Return whether *at looks like an operator of a regular expression, as in ' +'
+ * or '[,;]'. Alone or doubled, such a character is an ordinary separator. */
 static bool is_operator(const char *text, const char *at)
 {
 	return *at == '[' ? strchr(at, ']') != NULL
@@ -47,6 +47,7 @@ static void parse_colsep(struct origin *o, const char *verb,
 		cli_usage(verb, "with --csv, --colsep must be one character");
 	o->sources.delimiter = text[0];
 	format->separator = o->sources.is_table ? NULL : text;
+	o->sources.separator = format->separator;
 }
 
 /* xargs and release 1.1.0 read only the last file; GNU parallel combines them. */
@@ -73,7 +74,7 @@ static bool has_idle_stdin(void)
 		in.st_rdev == null.st_rdev);
 }
 
-/* Find the sources behind the command, and return the number of its words. In
+/* Find the sources after the command, and return the number of its words. In
  * release 1.1.0, ::: is an argument like any other. It stays one where that
  * release had items to read. */
 static size_t find_sources(struct origin *o, const struct cli *c)
@@ -96,7 +97,7 @@ static size_t find_sources(struct origin *o, const struct cli *c)
 				  "after it instead, add -r or </dev/null");
 	if (n < c->n && o->arg_file == NULL)
 		o->stray = c->args[n];
-	if (o->sources.is_table)
+	if (o->sources.is_table || o->sources.has_header)
 		sources_add_file(&o->sources,
 				 o->arg_file != NULL ? o->arg_file : "-");
 	return c->n;
@@ -136,6 +137,19 @@ static void check_joblog(const struct origin *o, const char *verb,
 			check_not_joblog(verb, b, o->sources.all[i].path);
 }
 
+static void check_header(const struct origin *o, const struct cli *c)
+{
+	if (c->n > 0 && strcmp(c->args[0], ":") == 0)
+		cli_usage(c->verb, "--header takes no value; remove the ':'");
+	if (!o->sources.is_table && o->colsep == NULL)
+		cli_usage(c->verb, "--header needs --csv or --colsep");
+	for (size_t i = 0; i < o->sources.n; i++)
+		if (o->sources.all[i].path != NULL)
+			return;
+	cli_usage(c->verb, "--header needs a file or standard input; a list "
+			   "after ::: has no header");
+}
+
 size_t origin_parse(struct origin *o, const struct cli *c,
 		    struct row_format *format)
 {
@@ -144,7 +158,11 @@ size_t origin_parse(struct origin *o, const struct cli *c,
 	if (o->sources.is_table && o->sources.is_null)
 		cli_usage(c->verb, "--csv and -0 exclude each other");
 	parse_arg_file(o, c->verb);
-	return find_sources(o, c);
+	size_t n_words = find_sources(o, c);
+
+	if (o->sources.has_header)
+		check_header(o, c);
+	return n_words;
 }
 
 void origin_open(struct origin *o, const char *verb, const struct batch *b)
@@ -155,6 +173,7 @@ void origin_open(struct origin *o, const char *verb, const struct batch *b)
 	check_joblog(o, verb, b);
 	b->input->stray = o->stray;
 	b->input->verb = verb;
+	b->input->is_arg_file = path != NULL && !o->sources.is_null;
 	b->input->delimiter = o->sources.is_null ? '\0' : '\n';
 	if (o->sources.n > 0) {
 		sources_load(&o->sources, TASKS_MAX);

@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "fs/cli/items/operand.h"
 #include "fs/cli/verb.h"
 #include "fs/text/item.h"
 #include "gossip/base/mem.h"
@@ -40,6 +41,9 @@ static void note_mark(struct template *t, struct mark m)
 	t->n_columns = m.column > t->n_columns ? m.column : t->n_columns;
 	t->appends &= m.part == MARK_SLOT;
 	t->names_slot |= m.part == MARK_SLOT;
+	if (m.is_named)
+		text_printf(&t->named, "{%s}=%u",
+			    t->syntax.names.columns[m.column - 1], m.column);
 }
 
 const char *template_init(struct template *t)
@@ -57,6 +61,8 @@ const char *template_init(struct template *t)
 		for (struct span rest = span_from(t->words[i]);
 		     next_mark(&t->syntax, &rest, &text, &m);)
 			note_mark(t, m);
+	if (t->named.len > 0)
+		text_add(&t->named, "", 1);
 	return flaw;
 }
 
@@ -117,24 +123,14 @@ static char *row_flaw(const struct template *t, const struct row *r)
 {
 	if (r->n < t->n_columns)
 		return xasprintf("it has no column for {%u}", t->n_columns);
-	for (size_t i = 0; i < t->script.n_marks; i++) {
-		const struct script_mark *m = &t->script.marks[i];
-
-		if (m->must_be_number &&
-		    !script_is_number(mark_value(m->mark, r, "1")))
-			return xasprintf(
-				"%.*s stands in arithmetic, so it must "
-				"be a whole number",
-				(int)m->source.len, m->source.at);
-	}
-	return NULL;
+	return operand_flaw(&t->script, r);
 }
 
 char *template_flaw(const struct template *t, const char *item)
 {
 	struct row r;
 
-	if (t->n_columns == 0 && t->script.n_marks == 0)
+	if (t->n_columns == 0 && t->source == NULL)
 		return NULL;
 	row_init(&r, &t->format, item);
 	char *flaw = row_flaw(t, &r);
@@ -158,9 +154,13 @@ static void add_word(struct argv *a, char *word)
 	a->words[a->n] = NULL;
 }
 
-static void add_shell(struct argv *a, const char *script, const char *name)
+static void add_shell(const struct template *t, struct argv *a,
+		      const char *script, const char *name)
 {
-	add_word(a, xstrdup(TEMPLATE_SHELL));
+	add_word(a, xstrdup(template_shell(t)));
+	/* Under sshd, bash would read ~/.bashrc for every item. */
+	if (t->shell != NULL && t->syntax.is_bash)
+		add_word(a, xstrdup("--norc"));
 	add_word(a, xstrdup("-c"));
 	add_word(a, xstrdup(script));
 	add_word(a, xstrdup(name));
@@ -208,11 +208,11 @@ static void fill_script(const struct template *t, const struct row *r,
 
 	script_put(&t->script, &script);
 	text_add(&script, "", 1);
-	add_shell(a, script.base, "sh");
+	add_shell(t, a, script.base, basename(template_shell(t)));
 	text_finish(&script);
 	for (size_t i = 0; i < t->script.n_marks; i++)
-		add_word(a, span_copy(mark_value(t->script.marks[i].mark, r,
-						 slot)));
+		add_word(a, operand_value(&t->script, &t->script.marks[i], r,
+					  slot));
 	add_columns(a, r);
 }
 
@@ -225,9 +225,9 @@ char **template_fill(const struct template *t, const char *item,
 	row_init(&r, &t->format, item);
 	char *flaw = row_flaw(t, &r);
 
-	/* Such an item was submitted in another way. */
+	/* The item may have been submitted without `map`, and not checked. */
 	if (flaw != NULL)
-		add_shell(&a, "echo \"ringfs: map: $0\" >&2; exit 64", flaw);
+		add_shell(t, &a, "echo \"ringfs: map: $0\" >&2; exit 64", flaw);
 	else if (t->source != NULL)
 		fill_script(t, &r, slot, &a);
 	else
@@ -283,7 +283,7 @@ static void add_part(struct text *line, const char *name, const char *value)
 	text_printf(line, "%s%s", name, value);
 }
 
-/* A line that release 1.1.0 understands keeps its queue. */
+/* A command line must keep its queue across releases, so that it can resume. */
 char *template_queue(const struct template *t, const char *dir,
 		     const char *variant)
 {
@@ -296,13 +296,15 @@ char *template_queue(const struct template *t, const char *dir,
 		text_add(&line, t->words[i], strlen(t->words[i]) + 1);
 	if (t->syntax.replacement != NULL)
 		text_puts(&line, t->syntax.replacement);
-	/* A command that maps itself must not meet its own queue. */
+	/* A recursive `map` must not use the queue of its parent. */
 	add_part(&line, "", outer != NULL && outer[0] != '\0' ? outer : NULL);
 	add_part(&line, "/script ", t->source);
 	add_part(&line, "/separator ", t->format.separator);
 	add_part(&line, "/quoted", t->format.is_quoted ? "" : NULL);
 	add_part(&line, "/columns", t->n_columns > 0 ? "" : NULL);
 	add_part(&line, "/slot", t->names_slot ? "" : NULL);
+	add_part(&line, "/shell ", t->shell);
+	add_part(&line, "/names ", t->named.base);
 	add_part(&line, "/", variant);
 	item_digest(line.base, line.len, digest);
 	text_finish(&line);

@@ -13,6 +13,7 @@ struct template
 	char *const *words; /* or none, for a script */
 	size_t n_words;
 	const char *source; /* of the script; or NULL */
+	const char *shell;  /* --shell, or NULL */
 	struct mark_syntax syntax;
 	struct row_format format;
 
@@ -20,7 +21,13 @@ struct template
 	unsigned n_columns; /* that an item must have */
 	bool appends;	    /* no item placeholder: append the columns */
 	bool names_slot;    /* the command contains {%} */
+	struct text named; /* the column of each {name}, for template_queue() */
 };
+
+static inline const char *template_shell(const struct template *t)
+{
+	return t->shell != NULL ? t->shell : TEMPLATE_SHELL;
+}
 
 /* Returns why the script cannot be used, as a sentence, or NULL. */
 const char *template_init(struct template *t);

@@ -19,14 +19,46 @@ static unsigned take_column(struct span *rest)
 	return column;
 }
 
-bool mark_take(const struct mark_syntax *syntax, struct span *rest,
-	       struct mark *out)
+/* Take the end of a placeholder, such as "/.}". */
+static bool take_part(struct span *rest, enum mark_part *part)
 {
 	static const char *const ends[] = {
 		[MARK_ALL] = "}",	  [MARK_STEM] = ".}",
 		[MARK_BASE] = "/}",	  [MARK_DIR] = "//}",
 		[MARK_BASE_STEM] = "/.}",
 	};
+
+	for (*part = MARK_ALL; *part < MARK_SLOT; ++*part)
+		if (span_take(rest, ends[*part]))
+			return true;
+	return false;
+}
+
+/* If s begins with a column name and the end of a placeholder, set *rest to the
+ * text after them. The longest name wins, so that {No.} can mean "No.". */
+static bool take_name(const struct row *names, struct span s, struct span *rest,
+		      struct mark *out)
+{
+	size_t longest = 0;
+
+	for (unsigned i = 0; i < names->n; i++) {
+		const char *name = names->columns[i];
+		struct mark m = {.column = i + 1, .is_named = true};
+		struct span after = s;
+
+		if (strlen(name) > longest && span_take(&after, name) &&
+		    take_part(&after, &m.part)) {
+			longest = strlen(name);
+			*rest = after;
+			*out = m;
+		}
+	}
+	return longest > 0;
+}
+
+bool mark_take(const struct mark_syntax *syntax, struct span *rest,
+	       struct mark *out)
+{
 	struct span s = *rest;
 
 	*out = (struct mark){0};
@@ -38,12 +70,14 @@ bool mark_take(const struct mark_syntax *syntax, struct span *rest,
 	}
 	if (!span_take(&s, "{"))
 		return false;
+	struct span inside = s;
+
 	out->column = syntax->has_columns ? take_column(&s) : 0;
-	while (out->part < MARK_SLOT && !span_take(&s, ends[out->part]))
-		out->part++;
-	if (out->part == MARK_SLOT)
-		return false;
+	if (!take_part(&s, &out->part))
+		return take_name(&syntax->names, inside, rest, out);
 	*rest = s;
+	if (out->column > syntax->names.n) /* {2024} may be a name */
+		take_name(&syntax->names, inside, rest, out);
 	return true;
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Placeholders ("marks") in a command of `map`, which GNU parallel calls
  * replacement strings: {}, {.}, {/}, {//} and {/.}, their column forms such as
- * {2/}, and {%}. Pure. */
+ * {2/} and {name/}, and {%}. Pure. */
 #ifndef FS_CLI_ITEMS_MARK_H
 #define FS_CLI_ITEMS_MARK_H
 
@@ -12,6 +12,8 @@ struct mark_syntax {
 	/* With -I, the only placeholder; it expands to the item. */
 	const char *replacement;
 	bool has_columns, has_slot;
+	struct row names; /* of the columns, from --header; may be empty */
+	bool is_bash;	  /* the surrounding script is run by bash */
 };
 
 enum mark_part {
@@ -26,6 +28,7 @@ enum mark_part {
 struct mark {
 	unsigned column; /* from 1; 0: the whole item */
 	enum mark_part part;
+	bool is_named; /* written as {name} */
 };
 
 /* If rest begins with a mark, advance past it and return true. */

@@ -27,7 +27,7 @@ bool row_is_plain(struct span s)
 	return is_plain;
 }
 
-static void add_column(struct row *r, struct span column)
+void row_add_column(struct row *r, struct span column)
 {
 	r->columns = xgrown(r->columns, r->n, &r->cap, sizeof(*r->columns));
 	r->columns[r->n++] = span_copy(column);
@@ -39,10 +39,10 @@ static void add_columns(struct row *r, const char *word, const char *separator)
 
 	assert(separator == NULL || separator[0] != '\0');
 	while (separator != NULL && (end = strstr(word, separator)) != NULL) {
-		add_column(r, (struct span){word, (size_t)(end - word)});
+		row_add_column(r, (struct span){word, (size_t)(end - word)});
 		word = end + strlen(separator);
 	}
-	add_column(r, (struct span){word, strlen(word)});
+	row_add_column(r, (struct span){word, strlen(word)});
 }
 
 /* Copy the word at *from to *to, without its quotes, and advance both. */

@@ -31,4 +31,7 @@ void row_put_word(struct text *out, struct span word);
 void row_init(struct row *r, const struct row_format *f, const char *item);
 void row_finish(struct row *r);
 
+/* Append a copy of column to r->columns. */
+void row_add_column(struct row *r, struct span column);
+
 #endif

@@ -6,7 +6,8 @@
  *
  * This form expands to one word both inside and outside double quotes. The
  * scanner therefore needs little shell grammar, and even a misparse does not
- * execute an item as code. Pure. */
+ * execute an item as code. operand.h handles the places where a shell
+ * evaluates the value of a variable. Pure. */
 #ifndef FS_CLI_ITEMS_SCRIPT_H
 #define FS_CLI_ITEMS_SCRIPT_H
 
@@ -16,7 +17,9 @@
 struct script_mark {
 	struct mark mark;
 	struct span source;
-	bool is_single_quoted;
+	const char *quote;   /* the ' or $' that is open here, or "" */
+	size_t level;	     /* nesting depth of the command that receives it */
+	bool needs_variable; /* its value could be syntax if it were inlined */
 	/* Set in arithmetic, where bash evaluates a variable as code. */
 	bool must_be_number;
 };
@@ -25,6 +28,10 @@ struct script {
 	struct span source;
 	struct script_mark *marks;
 	size_t n_marks, cap;
+	bool is_bash;
+	bool may_evaluate;    /* the item may reach arithmetic indirectly */
+	bool expands_twice;   /* the item may be part of the word after >& */
+	struct span bashism;  /* syntax that a POSIX shell lacks, or empty */
 	bool reads_arguments; /* it has $1 or "$@", which are the columns */
 	bool appends;	      /* the script does not use the item: append it */
 	/* Words that may name input files, each terminated by a NUL. */
@@ -40,9 +47,6 @@ struct script {
 const char *script_init(struct script *s, const struct mark_syntax *syntax,
 			const char *source);
 void script_finish(struct script *s);
-
-/* Return whether value can stand for a mark that must be a number. */
-bool script_is_number(struct span value);
 
 /* Add the script for `sh -c`. Its arguments are the values of the marks, and
  * then the columns. */

@@ -2,6 +2,7 @@
 #include "fs/cli/items/sheet.h"
 
 #include <csv.h>
+#include <ctype.h>
 #include <errno.h>
 #include <string.h>
 
@@ -10,11 +11,15 @@
 static const char delimiters[] = {',', ';', '\t'};
 
 #define N_DELIMITERS sizeof(delimiters)
+#define STRICT	     (CSV_STRICT | CSV_STRICT_FINI | CSV_REPALL_NL)
+#define UTF8_BOM     "\xef\xbb\xbf"
 
 /* One pass over the text, with one delimiter. */
 struct pass {
 	sheet_row_cb on_row; /* NULL: the rows are only counted */
 	void *data;
+	bool is_guess; /* the delimiter may be wrong */
+	char line_end;
 	unsigned line;	   /* that is being parsed */
 	unsigned row_line; /* in which the current row has begun */
 	struct text row;
@@ -52,7 +57,7 @@ static void on_row_end(int end, void *data)
 			  p->row_line);
 	p->row.len = p->n_cells = 0;
 	p->is_filled = false;
-	p->row_line = p->line + (end == '\n');
+	p->row_line = p->line + (end == p->line_end);
 }
 
 /* Blanks around a cell belong to it. */
@@ -62,11 +67,46 @@ static int is_no_space(unsigned char c)
 	return 0;
 }
 
+/* Return whether line.at[i], which libcsv has rejected, is a literal quote as in
+ * 27" monitor. After leading spaces, or after another possible delimiter, it was
+ * probably meant to open a quoted cell. */
+static bool is_literal_quote(const struct pass *p, struct span line, size_t i,
+			     char delimiter)
+{
+	if (line.at[i] != '"' || i == 0 ||
+	    (p->is_guess &&
+	     memchr(delimiters, line.at[i - 1], N_DELIMITERS) != NULL))
+		return false;
+	while (i > 0 && line.at[i - 1] == ' ')
+		i--;
+	return i > 0 && line.at[i - 1] != delimiter;
+}
+
+static bool parse_line(struct pass *p, struct csv_parser *parser,
+		       struct span line)
+{
+	if (p->line == p->row_line) /* Files may have been concatenated. */
+		span_take(&line, UTF8_BOM);
+	for (size_t i = 0;; i++) {
+		i += csv_parse(parser, line.at + i, line.len - i, on_cell,
+			       on_row_end, p);
+		if (i == line.len)
+			return true;
+		if (!is_literal_quote(p, line, i, (char)csv_get_delim(parser)))
+			return false;
+		csv_set_opts(parser, CSV_REPALL_NL);
+		csv_parse(parser, line.at + i, 1, on_cell, on_row_end, p);
+		csv_set_opts(parser, STRICT);
+	}
+}
+
 static void parse(struct pass *p, struct span text, char delimiter)
 {
 	struct csv_parser parser;
 
-	csv_init(&parser, CSV_STRICT | CSV_STRICT_FINI | CSV_REPALL_NL);
+	p->line_end =
+		memchr(text.at, p->line_end, text.len) != NULL ? '\n' : '\r';
+	csv_init(&parser, STRICT);
 	csv_set_delim(&parser, (unsigned char)delimiter);
 	csv_set_space_func(&parser, is_no_space);
 	csv_set_blk_size(&parser, 1 << 20); /* its buffer grows by so much */
@@ -75,8 +115,8 @@ static void parse(struct pass *p, struct span text, char delimiter)
 		const char *end = memchr(text.at, '\n', text.len);
 		size_t n = end != NULL ? (size_t)(end + 1 - text.at) : text.len;
 
-		p->is_malformed = csv_parse(&parser, text.at, n, on_cell,
-					    on_row_end, p) != n;
+		p->is_malformed =
+			!parse_line(p, &parser, (struct span){text.at, n});
 		text = span_after(text, n);
 	}
 	p->is_malformed = p->is_malformed ||
@@ -101,7 +141,7 @@ static int guess(struct span text, char *delimiter, char *why)
 	char rival = 0;
 
 	for (size_t i = 0; i < N_DELIMITERS; i++) {
-		struct pass p = {0};
+		struct pass p = {.is_guess = true};
 
 		parse(&p, text, delimiters[i]);
 		if (i > 0 && fit(&p) > 1 && fit(&p) == fit(&best))
@@ -122,13 +162,46 @@ static int guess(struct span text, char *delimiter, char *why)
 			     *delimiter, rival == ';' ? ";" : "\\t");
 }
 
+/* Accepts forms such as -0,5 and 1.234,5 and 1,0E-03 and 2,5 %. */
+static bool is_decimal(struct span line, const char *comma)
+{
+	for (const char *at = line.at; at < line.at + line.len; at++)
+		if (at != comma &&
+		    strchr(at < comma ? "0123456789+-. " : "0123456789+-eE% ",
+			   *at) == NULL)
+			return false;
+	return comma > line.at && comma + 1 < line.at + line.len &&
+	       isdigit((unsigned char)comma[1]);
+}
+
+bool sheet_is_decimal_column(struct span text)
+{
+	bool has_comma = false;
+	struct textfile f;
+
+	textfile_init(&f, text);
+	if (!textfile_next(&f) || span_take(&f.line, "sep="))
+		return false;
+	for (size_t i = 0; i < N_DELIMITERS; i++)
+		if (memchr(f.line.at, delimiters[i], f.line.len) != NULL)
+			return false;
+	while (textfile_next(&f)) {
+		const char *comma = memchr(f.line.at, ',', f.line.len);
+
+		if (comma != NULL && !is_decimal(f.line, comma))
+			return false;
+		has_comma |= comma != NULL;
+	}
+	return has_comma;
+}
+
 int sheet_read(struct span text, char delimiter, sheet_row_cb on_row,
 	       void *data, char why[GOSSIP_ERRMSG_SIZE])
 {
 	struct pass check = {.line = 1};
 	struct textfile f;
 
-	span_take(&text, "\xef\xbb\xbf");
+	span_take(&text, UTF8_BOM);
 	textfile_init(&f, text);
 	text = f.rest;
 	if (textfile_next(&f) && f.line.len == strlen("sep=;") &&
@@ -144,10 +217,11 @@ int sheet_read(struct span text, char delimiter, sheet_row_cb on_row,
 		return -EINVAL;
 	parse(&check, text, delimiter);
 	if (check.is_malformed)
-		return gossip_refuse(why, -EINVAL,
-				     "line %u: a quote is not closed, or "
-				     "appears in the middle of a cell",
-				     check.row_line);
+		return gossip_refuse(
+			why, -EINVAL,
+			"line %u: a quote is not closed, or "
+			"a quoted cell has text or spaces outside its quotes",
+			check.row_line);
 	parse(&p, text, delimiter);
 	return 0;
 }

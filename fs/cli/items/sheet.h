@@ -10,6 +10,10 @@
  * and the line in which it begins. */
 typedef void (*sheet_row_cb)(void *data, struct span row, unsigned line);
 
+/* Return whether text is a heading above one column of numbers, some of which
+ * have a decimal comma. */
+bool sheet_is_decimal_column(struct span text);
+
 /* Parse text, which must not contain NULs. If delimiter is 0, it is taken from
  * a first line "sep=X", or detected from the rows.
  *

@@ -11,8 +11,10 @@
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
+#include "fs/cli/items/shape.h"
 #include "fs/cli/items/sheet.h"
 #include "fs/cli/names.h"
+#include "fs/text/json.h"
 #include "gossip/base/mem.h"
 
 /* ---- The command line ---- */
@@ -73,13 +75,6 @@ void sources_parse(struct sources *s, char *const *words, size_t n)
 
 /* ---- Loading ---- */
 
-static const char *name_of(const struct source *source)
-{
-	if (source->path == NULL)
-		return ":::";
-	return strcmp(source->path, "-") == 0 ? "input" : source->path;
-}
-
 static void add_row(void *data, struct span row, unsigned line)
 {
 	struct source *source = data;
@@ -101,14 +96,49 @@ static void add_value(const struct sources *s, struct source *source,
 	add_row(source, value, line);
 }
 
+/* The bytes are not converted: the encoding is unknown, and they may be the
+ * correct name of a file. */
+static void check_encoding(const struct sources *s, const struct source *source,
+			   struct span text)
+{
+	struct textfile f;
+
+	for (textfile_init(&f, text); textfile_next(&f);)
+		if (!json_is_utf8(f.line.at, f.line.len)) {
+			cli_say(s->verb,
+				"warning: %s, line %u is not UTF-8, and is "
+				"passed on unchanged; if it is Windows-1252, "
+				"save it as CSV UTF-8, or convert it with "
+				"iconv -f WINDOWS-1252 -t UTF-8",
+				sources_name(source), f.number);
+			return;
+		}
+}
+
+static char choose_delimiter(const struct sources *s,
+			     const struct source *source, struct span text)
+{
+	if (s->delimiter != 0 || !sheet_is_decimal_column(text))
+		return s->delimiter;
+	if (s->has_header)
+		return ';';
+	cli_say(s->verb,
+		"warning: %s looks like a heading above numbers with decimal "
+		"commas; to read it as one column, add --header",
+		sources_name(source));
+	return 0;
+}
+
 static void add_table(const struct sources *s, struct source *source,
 		      struct span text)
 {
 	char why[GOSSIP_ERRMSG_SIZE] = "it has a NUL byte";
 
 	if (memchr(text.at, '\0', text.len) != NULL ||
-	    sheet_read(text, s->delimiter, add_row, source, why) < 0)
-		cli_usage(s->verb, "%s: %s", name_of(source), why);
+	    sheet_read(text, choose_delimiter(s, source, text), add_row, source,
+		       why) < 0)
+		cli_usage(s->verb, "%s: %s", sources_name(source), why);
+	check_encoding(s, source, text);
 }
 
 static void add_lines(const struct sources *s, struct source *source,
@@ -120,20 +150,22 @@ static void add_lines(const struct sources *s, struct source *source,
 	textfile_init(&f, text);
 	while (textfile_next(&f)) {
 		if (textfile_flaw(f.line) != NULL)
-			cli_usage(s->verb, "%s: line %u %s", name_of(source),
-				  f.number, textfile_flaw(f.line));
+			cli_usage(s->verb, "%s: line %u %s",
+				  sources_name(source), f.number,
+				  textfile_flaw(f.line));
 		if (!has_warned && names_doubt(f.line) != NULL) {
 			cli_say(s->verb,
 				"warning: %s, line %u %s; items are taken as "
 				"they are",
-				name_of(source), f.number, names_doubt(f.line));
+				sources_name(source), f.number,
+				names_doubt(f.line));
 			has_warned = true;
 		}
 		add_value(s, source, f.line, f.number);
 	}
 }
 
-/* An editor may have added a newline behind the last NUL. */
+/* An editor may have added a newline after the last NUL. */
 static void add_strings(const struct sources *s, struct source *source,
 			const struct text *text)
 {
@@ -141,7 +173,8 @@ static void add_strings(const struct sources *s, struct source *source,
 
 	for (const char *at = text->base; at < end; at += strlen(at) + 1)
 		if (at + 1 != end || *at != '\n')
-			add_value(s, source, (struct span){at, strlen(at)}, 0);
+			add_value(s, source, (struct span){at, strlen(at)},
+				  (unsigned)source->n + 1);
 }
 
 static void load_file(const struct sources *s, struct source *source)
@@ -157,7 +190,7 @@ static void load_file(const struct sources *s, struct source *source)
 			: textfile_read(fd, &limits, &text, why);
 
 	if (fd < 0 || rc < 0) {
-		cli_say(s->verb, "%s: %s", name_of(source), why);
+		cli_say(s->verb, "%s: %s", sources_name(source), why);
 		exit(rc == -EFBIG || rc == -EILSEQ ? EX_USAGE : EX_OSERR);
 	}
 	if (!is_stdin)
@@ -171,7 +204,7 @@ static void load_file(const struct sources *s, struct source *source)
 	text_finish(&text);
 }
 
-static void load(const struct sources *s, struct source *source)
+static void load(struct sources *s, struct source *source)
 {
 	if (source->path != NULL)
 		load_file(s, source);
@@ -183,9 +216,13 @@ static void load(const struct sources *s, struct source *source)
 		else
 			add_value(s, source, arg, 0);
 	}
+	if (source->path != NULL && (s->is_table || s->separator != NULL))
+		shape_check(s, source);
+	if (s->has_header && source->n > 0)
+		shape_take_header(s, source);
 	if (source->n == 0 && s->n > 1)
 		cli_usage(s->verb, "%s is empty, so there is no combination",
-			  name_of(source));
+			  sources_name(source));
 }
 
 void sources_load(struct sources *s, uint64_t most)
@@ -206,7 +243,7 @@ void sources_load(struct sources *s, uint64_t most)
 unsigned sources_next(struct sources *s, struct text *out)
 {
 	assert(s->n > 0 && s->n_left > 0);
-	bool has_lines = s->n == 1 && s->all->path != NULL;
+	bool has_lines = s->n == 1 && s->all->path != NULL && !s->is_null;
 	unsigned line = has_lines ? s->all->lines[s->all->index] : 0;
 
 	out->len = 0;
@@ -233,6 +270,8 @@ void sources_finish(struct sources *s)
 		text_finish(&s->all[i].values);
 		free(s->all[i].lines);
 	}
+	row_finish(&s->names);
+	s->names = (struct row){0};
 	free(s->all);
 	s->all = NULL;
 	s->n = 0;

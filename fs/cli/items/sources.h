@@ -20,13 +20,16 @@ struct source {
 	size_t index, at; /* of the current value, and its offset */
 };
 
-/* Set the first four, and leave the rest zero. */
+/* Set the first group, and leave the rest zero. */
 struct sources {
 	const char *verb;
-	bool is_null;	/* values in files end with a NUL */
-	bool is_table;	/* --csv */
-	char delimiter; /* of tables; 0: see sheet_read() */
+	bool is_null;	       /* values in files end with a NUL */
+	bool is_table;	       /* --csv */
+	char delimiter;	       /* of tables; 0: see sheet_read() */
+	const char *separator; /* --colsep without --csv, or NULL */
+	bool has_header; /* the first row of each file names its columns */
 
+	struct row names; /* of all columns, if has_header */
 	struct source *all;
 	size_t n, cap;
 	uint64_t n_left; /* items */
@@ -41,6 +44,14 @@ void sources_parse(struct sources *s, char *const *words, size_t n);
 
 void sources_add_file(struct sources *s, const char *path);
 
+/* Return the name of source for messages. */
+static inline const char *sources_name(const struct source *source)
+{
+	if (source->path == NULL)
+		return ":::";
+	return strcmp(source->path, "-") == 0 ? "input" : source->path;
+}
+
 /* Return whether items are written as row.h describes. */
 static inline bool sources_are_quoted(const struct sources *s)
 {
@@ -51,7 +62,7 @@ static inline bool sources_are_quoted(const struct sources *s)
  * the number of items would exceed `most`. */
 void sources_load(struct sources *s, uint64_t most);
 
-/* Put the next item into out, with a NUL behind it; n_left must not be 0. Returns
+/* Put the next item into out, NUL-terminated; n_left must not be 0. Returns
  * its line if the only source is a file, else 0. */
 unsigned sources_next(struct sources *s, struct text *out);
 
