@@ -1,31 +1,23 @@
 /* SPDX-License-Identifier: MIT */
-/* The caller of `map -S`. A result is printed only when all of it has come, so a
- * reader may be lost at any byte. */
+/* The caller of `map -S`. It reads the items and prints the results, as
+ * delivery.h decides. */
 #include "fs/cli/batch/remote.h"
 
 #include <signal.h>
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "fs/cli/batch/printer.h"
+#include "fs/cli/batch/delivery.h"
 #include "fs/cli/ssh/basefile.h"
 #include "fs/cli/ssh/fleet.h"
-
-#define ITEMS_BYTES (256 << 10) /* in one frame */
 
 static struct {
 	const char *verb;
 	struct input *input;
 	/* It has no watch. Tasks whose results have come are COLLECTED. */
 	struct tracker tracker;
-	size_t n_sent; /* to the current reader */
-	bool was_read; /* a reader has delivered something */
-	bool has_view;
-	uint8_t view[VIEW_BYTES]; /* of the first reader, for all later ones */
-	char *failed; /* the first item whose result was a failure */
-
+	struct delivery delivery;
 	struct printer printer;
-	struct extent parts[N_PARTS]; /* of the result that is coming */
 	struct text messages; /* they wait for the results before them */
 } caller;
 
@@ -36,92 +28,36 @@ static void hide_progress(void)
 	tracker_hide(&caller.tracker);
 }
 
-static void forget_parts(void)
-{
-	memset(caller.parts, 0, sizeof(caller.parts));
-	caller.printer.is_filling = false;
-}
-
-/* ---- Items ---- */
+/* ---- Items and results ---- */
 
 static void begin(struct buf *body)
 {
-	caller.n_sent = 0;
-	forget_parts();
-	buf_u8(body, caller.was_read);
-	buf_put(body, caller.view, VIEW_BYTES);
-	for (size_t i = 0; i < tasks->n; i++) {
-		if (i % 8 == 0)
-			buf_u8(body, 0);
-		if (tasks_at(tasks, i)->stage == TASK_COLLECTED)
-			body->base[body->len - 1] |= 1U << i % 8;
-	}
+	delivery_begin(&caller.delivery, body);
 }
 
-/* A reader that had changed the queue before we have its view could be lost with
- * that. The next would then take old results for those of a running batch. */
 static bool take_items(struct buf *body)
 {
-	if (!caller.has_view)
-		return false;
-	while (caller.n_sent < tasks->n && body->len < ITEMS_BYTES) {
-		char *item =
-			tasks_item(tasks, tasks_at(tasks, caller.n_sent++));
-
-		buf_put(body, item, strlen(item) + 1);
-		free(item);
-	}
-	return body->len > 0 || caller.input->is_over;
+	return delivery_take_items(&caller.delivery, caller.input->is_over,
+				   body);
 }
 
-/* ---- Results ---- */
-
-/* The parts come one after the other, so each lies in one piece. */
-static void add_piece(struct bytes_in body)
+static uint64_t store(const void *bytes, size_t n)
 {
-	unsigned part = bytes_u8(&body);
-	size_t n = bytes_left(&body);
-
-	if (part >= N_PARTS || n == 0)
-		return;
-	uint64_t at = spool_add(&caller.printer.spool, body.at, n);
-
-	if (caller.parts[part].len == 0)
-		caller.parts[part].at = at;
-	caller.parts[part].len += n;
-	caller.printer.is_filling = true;
+	return spool_add(&caller.printer.spool, bytes, n);
 }
 
-static void end_result(struct bytes_in body)
+static void print(struct task *task, const struct extent parts[N_PARTS])
 {
-	uint32_t number = bytes_u32(&body);
-	bool has_failed = bytes_u8(&body) != 0;
-	struct task *task = number < tasks->n ? tasks_at(tasks, number) : NULL;
-
-	caller.was_read = true;
-	if (task != NULL && task->stage != TASK_COLLECTED) {
-		if (has_failed && caller.failed == NULL)
-			caller.failed = tasks_item(tasks, task);
-		caller.tracker.outcomes.n_ends++;
-		tasks_set_failure(tasks, task, has_failed ? "" : NULL);
-		tasks_move(tasks, task, TASK_COLLECTED);
-		printer_add(&caller.printer, task, caller.parts);
-	}
-	forget_parts();
+	caller.tracker.outcomes.n_ends++;
+	printer_add(&caller.printer, task, parts);
 }
 
 static void on_frame(enum frame type, struct bytes_in body)
 {
-	if (type == FRAME_VIEW) {
-		bytes_copy(&body, caller.view, VIEW_BYTES);
-		caller.has_view = true;
-	}
-	if (type == FRAME_OUTPUT)
-		add_piece(body);
-	else if (type == FRAME_DELIVERED)
-		end_result(body);
-	else if (type == FRAME_MESSAGE)
+	if (type == FRAME_MESSAGE)
 		text_add(&caller.messages, body.at, bytes_left(&body));
+	else
+		delivery_hear(&caller.delivery, type, body);
 }
 
 static bool has_printed_all(void)
@@ -146,6 +82,7 @@ static int serve(const struct pollfd p[2])
 	if (p[1].events == 0 && p[1].revents != 0 &&
 	    !(caller.input->is_over && tasks->n_in[TASK_COLLECTED] == tasks->n))
 		return 128 + SIGPIPE;
+	caller.printer.is_filling = delivery_is_receiving(&caller.delivery);
 	printer_run(&caller.printer);
 	if (has_printed_all() && caller.messages.len > 0) {
 		hide_progress();
@@ -154,6 +91,8 @@ static int serve(const struct pollfd p[2])
 		caller.messages.len = 0;
 	}
 	tracker_show(&caller.tracker, boot_ms());
+	if (caller.tracker.status == 0 && has_printed_all())
+		delivery_flushed(&caller.delivery);
 	return caller.tracker.status;
 }
 
@@ -254,8 +193,7 @@ int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 	       const char *queue, char *(*name_queue)(const struct cli *c))
 {
 	static const struct fleet_batch ends = {
-		want,	  serve,	   begin,	 take_items,
-		on_frame, has_printed_all, hide_progress};
+		want, serve, begin, take_items, on_frame, hide_progress};
 	static struct fleet f = {.job.goal = GOAL_BATCH, .batch = &ends};
 	static struct batch plain; /* the reader does the order and the tags */
 	static char name[ITEM_DIGEST_SIZE];
@@ -264,7 +202,11 @@ int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 	f.logins = &r->logins;
 	f.place = name;
 	f.job.keeps_queue = queue != NULL;
-	f.keeps_failed = b->retries_failed;
+	caller.delivery = (struct delivery){.plan = &f.plan,
+					    .tasks = tasks,
+					    .keeps_failed = b->retries_failed,
+					    .store = store,
+					    .print = print};
 	if (b->pool.n_words == 0)
 		cli_usage(c->verb, "-S needs a command");
 	if (queue != NULL)
@@ -286,12 +228,14 @@ int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 
 	hide_progress();
 	/* A later reader does not fetch that output, and may find the key done. */
-	if (status == EX_OK && caller.failed != NULL) {
+	if (status == EX_OK && caller.delivery.first_failed != NULL) {
+		char *item = tasks_item(tasks, caller.delivery.first_failed);
+
 		cli_say(c->verb, "'%s' had failed when its result was printed",
-			caller.failed);
+			item);
+		free(item);
 		status = 1;
 	}
-	free(caller.failed);
 	if (b->input->n_repeated > 0)
 		cli_say(c->verb, "repeated items count once: %zu left out",
 			b->input->n_repeated);

@@ -4,6 +4,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/cli/batch/delivery.h"
 #include "fs/cli/ssh/job.h"
 #include "fs/cli/ssh/frames.h"
 
@@ -31,7 +32,7 @@ static void put_part(unsigned part, const char *bytes, size_t n)
 
 static bool has_result(uint32_t number)
 {
-	return (request[1 + VIEW_BYTES + number / 8] >> number % 8 & 1) != 0;
+	return delivery_has(bytes_in_of(request, sizeof(request)), number);
 }
 
 static void end_result(uint32_t number, bool has_failed)

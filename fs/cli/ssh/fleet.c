@@ -11,14 +11,13 @@
 #include "fs/cli/ssh/net.h"
 #include "gossip/base/util.h"
 
-#define PORT	    7400
-#define CRASHES_MAX 6 /* of readers, without a result between them */
-#define TURN_MS	    200
-#define PING_MS	    1000
-#define LOGIN_MS    30000 /* without a sign of life, until the first report */
-#define SILENCE_MS  8000  /* afterwards, when one is due each second */
-#define ENDING_MS   20000 /* an agent does not report while it cleans up */
-#define LEAVING_MS  60000
+#define PORT	   7400
+#define TURN_MS	   200
+#define PING_MS	   1000
+#define LOGIN_MS   30000 /* without a sign of life, until the first report */
+#define SILENCE_MS 8000	 /* afterwards, when one is due each second */
+#define ENDING_MS  20000 /* an agent does not report while it cleans up */
+#define LEAVING_MS 60000
 
 struct peer {
 	struct link link;
@@ -33,11 +32,6 @@ struct driver {
 	struct peer *peers;
 	struct pollfd *fds;
 	uint64_t now_ms, boot_ms, ping_ms;
-	unsigned n_crashes;
-
-	/* Of the current reader. */
-	bool wants_items, is_complete;
-	int status; /* -1: it runs */
 };
 
 static volatile sig_atomic_t interruption;
@@ -135,8 +129,6 @@ static void on_action(void *data, enum plan_action action, size_t i)
 		put_start(d, i, &body);
 		break;
 	case ACT_READ:
-		d->wants_items = d->is_complete = false;
-		d->status = -1;
 		f->batch->begin(&body);
 		break;
 	case ACT_END:
@@ -193,31 +185,6 @@ static void hear_warning(const struct fleet *f, size_t i, struct bytes_in body)
 			text);
 }
 
-/* A reader that was killed, or has lost its daemon, is replaced. */
-static void hear_reader(struct driver *d, size_t i, enum frame type,
-			struct bytes_in body)
-{
-	if (type == FRAME_MORE)
-		d->wants_items = true;
-	else if (type == FRAME_ADMITTED)
-		plan_admitted(d->plan);
-	else if (type == FRAME_COMPLETE)
-		d->is_complete = true;
-	else if (type == FRAME_EXITED)
-		d->status = bytes_u8(&body);
-	else
-		d->fleet->batch->on_frame(type, body);
-	if (type == FRAME_DELIVERED)
-		d->n_crashes = 0;
-	if (d->status == EX_UNAVAILABLE || d->status == EX_TEMPFAIL ||
-	    d->status >= PROC_NOT_EXECUTABLE) {
-		d->status = -1;
-		plan_failed(d->plan, i, "its map has ended too early", true);
-		if (++d->n_crashes == CRASHES_MAX)
-			plan_end(d->plan, END_PAUSE, EX_UNAVAILABLE);
-	}
-}
-
 static void hear_frame(struct driver *d, size_t i, enum frame type,
 		       struct bytes_in body)
 {
@@ -236,7 +203,7 @@ static void hear_frame(struct driver *d, size_t i, enum frame type,
 	else if (type == FRAME_WARNING)
 		hear_warning(d->fleet, i, body);
 	else if (d->fleet->batch != NULL && i == d->plan->reader)
-		hear_reader(d, i, type, body);
+		d->fleet->batch->on_frame(type, body);
 	if (c.in.bad)
 		plan_failed(d->plan, i, "its program is of another build",
 			    false);
@@ -295,28 +262,17 @@ static void catch_signals(void)
 	sigaction(SIGTERM, &action, NULL);
 }
 
-static bool is_finished(const struct driver *d)
-{
-	return d->is_complete && (d->status != 1 || !d->fleet->keeps_failed);
-}
-
 static void serve_batch(struct driver *d, const struct pollfd p[2])
 {
 	struct fleet *f = d->fleet;
-	int status = f->batch->serve(p);
+	int status =
+		interruption != 0 ? 128 + interruption : f->batch->serve(p);
 	struct buf items = {0};
 
-	if (interruption != 0)
-		status = 128 + interruption;
 	if (status != 0)
 		plan_end(d->plan, END_PAUSE, status);
-	if (d->status >= 0 && f->batch->has_printed_all())
-		plan_end(d->plan, is_finished(d) ? END_REMOVE : END_PAUSE,
-			 d->status);
-	if (d->plan->reader == PLAN_NOBODY || !d->wants_items ||
-	    !f->batch->take_items(&items))
+	if (d->plan->reader == PLAN_NOBODY || !f->batch->take_items(&items))
 		return;
-	d->wants_items = false;
 	frames_put_buf(&d->peers[d->plan->reader].link.wire, FRAME_ITEMS,
 		       &items);
 }
@@ -364,8 +320,7 @@ int fleet_run(struct fleet *f)
 			   .plan = &f->plan,
 			   .peers = xcalloc(n, sizeof(*d.peers)),
 			   .fds = xcalloc(n * LINK_N_FDS + 2, sizeof(*d.fds)),
-			   .boot_ms = boot_ms(),
-			   .status = -1};
+			   .boot_ms = boot_ms()};
 
 	f->job.is_loopback = n == 1 && strcmp(f->logins->at[0].host, ":") == 0;
 	f->job.is_port_given = f->logins->port != 0;

@@ -26,9 +26,8 @@ struct fleet_batch {
 	void (*begin)(struct buf *body);
 	/* Append the body of the next FRAME_ITEMS. False: none is ready. */
 	bool (*take_items)(struct buf *body);
-	/* Handle the reader's FRAME_VIEW, _OUTPUT, _DELIVERED or _MESSAGE. */
+	/* Handle a frame from or about the current reader. */
 	void (*on_frame)(enum frame type, struct bytes_in body);
-	bool (*has_printed_all)(void);
 	void (*before_message)(void);
 };
 
@@ -38,8 +37,7 @@ struct fleet {
 	struct job job;	       /* the port and the hosts' jobs are filled in */
 	const char *place;     /* "up", or the name of a batch */
 	const struct fleet_batch *batch; /* for GOAL_BATCH */
-	bool keeps_failed; /* keep the batch if any item has failed */
-	struct plan plan;  /* set is_forced; afterwards it has the outcome */
+	struct plan plan; /* set is_forced; afterwards it has the outcome */
 };
 
 /* Reach job.goal, and return the exit status. Hosts that cannot take part are

@@ -1,0 +1,158 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/batch/delivery.h"
+
+#include <sysexits.h>
+
+#include "fs/cli/proc.h"
+
+#define ITEMS_BYTES (256 << 10) /* in one frame */
+#define CRASHES_MAX 6		/* of readers, without a result between them */
+
+/* ---- To the reader ---- */
+
+void delivery_begin(struct delivery *d, struct buf *body)
+{
+	memset(&d->reader, 0, sizeof(d->reader));
+	d->reader.state = READER_READING;
+	buf_u8(body, d->tasks->n_in[TASK_COLLECTED] > 0);
+	buf_put(body, d->view, VIEW_BYTES);
+	for (size_t i = 0; i < d->tasks->n; i++) {
+		if (i % 8 == 0)
+			buf_u8(body, 0);
+		if (tasks_at(d->tasks, i)->stage == TASK_COLLECTED)
+			body->base[body->len - 1] |= 1U << i % 8;
+	}
+}
+
+bool delivery_has(struct bytes_in request, uint32_t number)
+{
+	size_t at = 1 + VIEW_BYTES + number / 8;
+
+	return at < bytes_left(&request) &&
+	       (request.at[at] >> number % 8 & 1) != 0;
+}
+
+/* Items wait for the view. If a reader changed the queue and was lost before its
+ * view arrived, the next would take old results for those of a running batch. */
+bool delivery_take_items(struct delivery *d, bool is_input_over,
+			 struct buf *body)
+{
+	if (!d->has_view || !d->reader.wants_items ||
+	    (d->reader.n_sent == d->tasks->n && !is_input_over))
+		return false;
+	while (d->reader.n_sent < d->tasks->n && body->len < ITEMS_BYTES) {
+		char *item = tasks_item(d->tasks,
+					tasks_at(d->tasks, d->reader.n_sent++));
+
+		buf_put(body, item, strlen(item) + 1);
+		free(item);
+	}
+	d->reader.wants_items = false;
+	return true;
+}
+
+/* ---- From the reader ---- */
+
+/* The parts come one after the other, so each is contiguous in the buffer. */
+static void add_piece(struct delivery *d, struct bytes_in body)
+{
+	unsigned part = bytes_u8(&body);
+	size_t n = bytes_left(&body);
+
+	if (part >= N_PARTS || n == 0)
+		return;
+	struct extent *extent = &d->reader.parts[part];
+	uint64_t at = d->store(body.at, n);
+
+	if (extent->len == 0)
+		extent->at = at;
+	extent->len += n;
+}
+
+static void end_result(struct delivery *d, struct bytes_in body)
+{
+	uint32_t number = bytes_u32(&body);
+	bool has_failed = bytes_u8(&body) != 0;
+	struct task *task =
+		number < d->tasks->n ? tasks_at(d->tasks, number) : NULL;
+
+	if (task != NULL && task->stage != TASK_COLLECTED) {
+		if (has_failed && d->first_failed == NULL)
+			d->first_failed = task;
+		d->n_crashes = 0;
+		tasks_set_failure(d->tasks, task, has_failed ? "" : NULL);
+		tasks_move(d->tasks, task, TASK_COLLECTED);
+		d->print(task, d->reader.parts);
+	}
+	memset(d->reader.parts, 0, sizeof(d->reader.parts));
+}
+
+static void end_reader(struct delivery *d, int status)
+{
+	bool has_crashed = status == EX_UNAVAILABLE || status == EX_TEMPFAIL ||
+			   status >= PROC_NOT_EXECUTABLE;
+
+	if (!has_crashed) {
+		d->reader.status = status;
+		d->reader.state = d->reader.state == READER_COMPLETE
+					  ? READER_FINISHED
+					  : READER_STOPPED;
+		return;
+	}
+	d->reader.state = READER_NONE;
+	plan_failed(d->plan, d->plan->reader, "its map has ended too early",
+		    true);
+	if (++d->n_crashes == CRASHES_MAX)
+		plan_end(d->plan, END_PAUSE, EX_UNAVAILABLE);
+}
+
+void delivery_hear(struct delivery *d, enum frame type, struct bytes_in body)
+{
+	switch (type) {
+	case FRAME_MORE:
+		d->reader.wants_items = true;
+		break;
+	case FRAME_VIEW:
+		bytes_copy(&body, d->view, VIEW_BYTES);
+		d->has_view = true;
+		break;
+	case FRAME_ADMITTED:
+		plan_admitted(d->plan);
+		break;
+	case FRAME_OUTPUT:
+		add_piece(d, body);
+		break;
+	case FRAME_DELIVERED:
+		end_result(d, body);
+		break;
+	case FRAME_COMPLETE:
+		d->reader.state = READER_COMPLETE;
+		break;
+	case FRAME_EXITED:
+		end_reader(d, bytes_u8(&body));
+		break;
+	default:
+		break;
+	}
+}
+
+bool delivery_is_receiving(const struct delivery *d)
+{
+	for (size_t i = 0; i < N_PARTS; i++)
+		if (d->reader.parts[i].len > 0)
+			return true;
+	return false;
+}
+
+void delivery_flushed(struct delivery *d)
+{
+	int status = d->reader.status;
+
+	if (d->reader.state == READER_STOPPED)
+		plan_end(d->plan, END_PAUSE, status);
+	else if (d->reader.state == READER_FINISHED)
+		plan_end(d->plan,
+			 status == 1 && d->keeps_failed ? END_PAUSE
+							: END_REMOVE,
+			 status);
+}

@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: MIT */
+/* The core of the caller of `map -S`. It decides which results are printed, what
+ * a new reader is told, and how the batch ends. It does no I/O. Both caller.c and
+ * the simulator drive it.
+ *
+ * ssh/plan.h chooses the reader, and may replace it in any of these states:
+ *
+ *   NONE -> READING -> COMPLETE -> FINISHED
+ *    ^       |   `--------|------> STOPPED   it exited with items left
+ *    `-------+------------'  it was killed, or has lost its daemon
+ *
+ * Each result is printed exactly once, because:
+ *
+ * 1. A result is printed only when all of it has come from one reader. So a
+ *    reader may be lost at any byte.
+ * 2. A printed task is TASK_COLLECTED. A new reader is told not to fetch those
+ *    results, and whatever it sends about them is ignored.
+ * 3. The hosts keep the batch until the reader is FINISHED, and all output has
+ *    been written. */
+#ifndef FS_CLI_BATCH_DELIVERY_H
+#define FS_CLI_BATCH_DELIVERY_H
+
+#include "fs/cli/batch/printer.h"
+#include "fs/cli/ssh/plan.h"
+
+enum reader_state {
+	READER_NONE,
+	READER_READING,
+	READER_COMPLETE, /* it has sent every result */
+	READER_FINISHED,
+	READER_STOPPED,
+};
+
+/* Set the first group, and leave the rest zero. */
+struct delivery {
+	struct plan *plan;
+	struct tasks *tasks; /* the items so far */
+	bool keeps_failed; /* the hosts keep a batch in which an item failed */
+	/* Append n bytes to a buffer, and return their position in it. */
+	uint64_t (*store)(const void *bytes, size_t n);
+	/* Print the result of task, whose parts are in that buffer. */
+	void (*print)(struct task *task, const struct extent parts[N_PARTS]);
+
+	const struct task *first_failed; /* of the printed tasks, or NULL */
+
+	/* Private to delivery.c. */
+	bool has_view;
+	uint8_t view[VIEW_BYTES]; /* of the first reader, for all later ones */
+	unsigned n_crashes;	  /* of readers, since the last result */
+	struct {
+		enum reader_state state;
+		int status; /* once it has exited */
+		bool wants_items;
+		size_t n_sent;		      /* items */
+		struct extent parts[N_PARTS]; /* of the incoming result */
+	} reader;
+};
+
+/* There is a new reader. Append the body of its FRAME_READ. */
+void delivery_begin(struct delivery *d, struct buf *body);
+
+/* Return whether request, such a body, says that the caller has a result. */
+bool delivery_has(struct bytes_in request, uint32_t number);
+
+/* Append the body of the next FRAME_ITEMS. Returns false if none is due. */
+bool delivery_take_items(struct delivery *d, bool is_input_over,
+			 struct buf *body);
+
+/* Process a frame from the current reader. */
+void delivery_hear(struct delivery *d, enum frame type, struct bytes_in body);
+
+/* Return whether the buffer holds the beginning of an incoming result. */
+bool delivery_is_receiving(const struct delivery *d);
+
+/* All results so far have been written. Ends the plan if no more will come. */
+void delivery_flushed(struct delivery *d);
+
+#endif
