@@ -512,10 +512,11 @@ struct ring_args {
 	uint8_t is_silent;
 	struct ring_bytes output;
 
-	/* RING_KEEP, RING_GIVE, RING_PARK: one line that describes the files of
-	 * the command; the ring does not interpret it. Unless memory is short,
-	 * the key keeps it while it is done or parked. changed_files is added
-	 * to the queue's bit set. Both are dropped below their level. */
+	/* RING_SUBMIT, RING_RETRY, RING_KEEP, RING_GIVE, RING_PARK: one line that
+	 * describes the files of the command; the ring does not interpret it.
+	 * The key keeps the latest one, unless memory is short. The holder's
+	 * changed_files is added to the queue's bit set. Both are dropped below
+	 * their level. */
 	struct ring_bytes fingerprint;
 	uint64_t changed_files;
 

@@ -191,11 +191,21 @@ static void adapt_op(const struct ring *r, const struct batch_item *item,
 	}
 }
 
+static int put_fingerprint(const struct record *r, struct ring_op *op)
+{
+	struct span line = record_get(r, "fingerprint");
+
+	if (line.len > RING_FILES_MAX ||
+	    (line.len > 0 && memchr(line.at, '\n', line.len) != NULL))
+		return -EINVAL;
+	op->args.fingerprint = (struct ring_bytes){line.at, line.len};
+	return 0;
+}
+
 int job_put_outcome(const struct record *r, struct ring_op *op)
 {
 	struct span status = record_get(r, "status"),
 		    tail = record_get(r, "stderr"),
-		    files = record_get(r, "fingerprint"),
 		    name = record_get(r, "cause");
 	enum ring_cause cause = ring_cause_parse(name.at, name.len);
 	uint64_t outcome = record_number(r, "outcome");
@@ -212,10 +222,8 @@ int job_put_outcome(const struct record *r, struct ring_op *op)
 	if (outcome >= RING_N_OUTCOMES || cause > RING_CAUSE_WORKER_DIED ||
 	    (tail.len > 0 && memchr(tail.at, '\0', tail.len) != NULL))
 		return -EINVAL;
-	if (files.len > RING_FILES_MAX ||
-	    (files.len > 0 && memchr(files.at, '\n', files.len) != NULL))
+	if (put_fingerprint(r, op) < 0)
 		return -EINVAL;
-	op->args.fingerprint = (struct ring_bytes){files.at, files.len};
 	op->args.changed_files = record_number(r, "changed");
 	op->args.outcome = (uint8_t)outcome;
 	op->args.cause = (uint8_t)cause;
@@ -252,6 +260,8 @@ static int put_fields(const struct call *c, const struct batch_item *item,
 		op->args.sets = a->sets;
 		return rc;
 	}
+	if (rc == 0)
+		rc = put_fingerprint(&r, op);
 	op->args.sets = attributes_resets(c->tree, a);
 	op->args.retain_s =
 		(uint32_t)least(record_number(&r, "retain"), UINT32_MAX);

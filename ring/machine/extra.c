@@ -137,8 +137,6 @@ void extra_trim(struct ring_key *key)
 		return;
 	if (!ring_key_is_running(key))
 		x->began_us = 0;
-	if (key->state != RING_DONE && key->state != RING_PARKED)
-		text_replace(&x->fingerprint, NULL, 0);
 	if (x->error != NULL || x->began_us != 0 || has_tagged_fields(x))
 		return;
 	extra_free(key->extra);

@@ -132,6 +132,23 @@ static void set_attributes(struct act *a, unsigned sets, struct after *after)
 		free(after);
 }
 
+/* Replace the key's fingerprint. Like output, it must leave room for keys. */
+static void keep_fingerprint(struct act *a)
+{
+	const struct ring_args *args = &a->op->args;
+
+	if (a->key->queue == RING_TOP)
+		return;
+	if (works_on(a))
+		queue_of(a->k, a->key)->pub.changed_files |=
+			args->changed_files;
+	if (args->fingerprint.len > 0 && memory_is_ample(a->k, a->op, a->key))
+		text_replace(&extra_of(a->key)->fingerprint,
+			     args->fingerprint.base, args->fingerprint.len);
+	else if (a->key->extra != NULL)
+		text_replace(&a->key->extra->fingerprint, NULL, 0);
+}
+
 static int op_set(struct act *a)
 {
 	struct ring_key *key = a->key;
@@ -298,6 +315,7 @@ static int op_create(struct act *a)
 	if (op->args.retain_s != 0)
 		extra_of(a->key)->retain_s = op->args.retain_s;
 	begin_life(a, q, k->owners[vnode]);
+	keep_fingerprint(a);
 	schedule_end(k, a->key, &was, op->note_len > 0);
 	return 0;
 }
@@ -467,19 +485,6 @@ static void record(struct act *a, enum ring_outcome outcome)
 	const struct ending e = ending_of(a, outcome);
 
 	history_add(a->k, a->key, &e);
-}
-
-/* extra_trim() drops the fingerprint unless the key ends up done or parked. */
-static void keep_fingerprint(struct act *a)
-{
-	const struct ring_args *args = &a->op->args;
-
-	if (a->key->queue == RING_TOP || !works_on(a))
-		return;
-	queue_of(a->k, a->key)->pub.changed_files |= args->changed_files;
-	if (args->fingerprint.len > 0 && memory_is_ample(a->k, a->op, a->key))
-		text_replace(&extra_of(a->key)->fingerprint,
-			     args->fingerprint.base, args->fingerprint.len);
 }
 
 /* Park the key if it was cancelled. False: it was not. */
@@ -690,6 +695,7 @@ static int op_retry(struct act *a)
 		a->key->cause = RING_CAUSE_NONE;
 	a->key->flags &= (uint8_t) ~(RING_FLAG_CANCELLED | RING_FLAG_SILENT);
 	extra_set_output(a->key, NULL, 0);
+	keep_fingerprint(a);
 	a->key->place = 0;
 	offer_anew(a);
 	a->key->token = a->k->token;

@@ -83,6 +83,8 @@ void adder_add(struct adder *a, const struct new_key *key)
 		record_add(out, g->name, value.base, value.len);
 		text_finish(&value);
 	}
+	if (key->fingerprint != NULL)
+		record_add_string(out, "fingerprint", key->fingerprint);
 	if (key->args.is_exclusive)
 		record_add_number(out, "exclusive", 1);
 	for (size_t i = 0; i < key->n_after; i++)

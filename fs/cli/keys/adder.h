@@ -16,6 +16,7 @@ struct new_key {
 	struct ring_args args; /* GIVEN rows of fs/text/attribute.h */
 	const char **after;    /* each K, Q/K or Q/, where K is an item */
 	size_t n_after;
+	const char *fingerprint; /* see ringfs-ctl.5; or NULL */
 };
 
 /* Set the first three, and leave the rest zero. */

@@ -51,8 +51,9 @@ struct pool {
 	/* Both or neither. before_command() saves what it needs in *state.
 	 * after_command() adds fields to the record that reports the result. */
 	void (*before_command)(const char *item, struct text *state);
-	void (*after_command)(const char *item, const struct text *state,
-			      bool has_failed, struct text *record);
+	void (*after_command)(const char *item, const char *facts,
+			      const struct text *state, bool has_failed,
+			      struct text *record);
 };
 
 /* Get the value of the first slot, for a command that is not run. */

@@ -146,7 +146,7 @@ void verdict_add(const struct loop *l, const struct job *job, struct text *out)
 		record_add_string(out, "stderr", tail);
 	}
 	if (l->pool.after_command != NULL)
-		l->pool.after_command(job_item(job), &job->state,
+		l->pool.after_command(job_item(job), job->facts, &job->state,
 				      verdict != JOB_FINISH, out);
 	/* With --attempts 1, no key may run twice. */
 	if (verdict == JOB_PARK && l->pool.attempts > 1 &&
