@@ -104,15 +104,14 @@ static void parse(struct pass *p, struct span text, char delimiter)
 {
 	struct csv_parser parser;
 
-	p->line_end =
-		memchr(text.at, p->line_end, text.len) != NULL ? '\n' : '\r';
+	p->line_end = memchr(text.at, '\n', text.len) != NULL ? '\n' : '\r';
 	csv_init(&parser, STRICT);
 	csv_set_delim(&parser, (unsigned char)delimiter);
 	csv_set_space_func(&parser, is_no_space);
 	csv_set_blk_size(&parser, 1 << 20); /* its buffer grows by so much */
 	for (p->row_line = p->line; text.len > 0 && !p->is_malformed;
 	     p->line++) {
-		const char *end = memchr(text.at, '\n', text.len);
+		const char *end = memchr(text.at, p->line_end, text.len);
 		size_t n = end != NULL ? (size_t)(end + 1 - text.at) : text.len;
 
 		p->is_malformed =
