@@ -126,7 +126,11 @@ void operand_add_word(struct script *s, struct operand_command *c,
 
 void operand_add_descriptor(struct script *s, struct span word)
 {
-	s->expands_twice |= s->is_bash && is_computed(s, word);
+	if (!s->is_bash)
+		return;
+	s->expands_twice |= is_computed(s, word);
+	for (size_t i = 0; i < s->n_marks; i++)
+		s->marks[i].is_expanded_twice |= is_inside(&s->marks[i], word);
 }
 
 /* Only echo and printf %s are known to print their arguments. The item in
@@ -174,6 +178,29 @@ static bool is_number(const struct script *s, const struct script_mark *m,
 	return is_valid;
 }
 
+static bool has_substitution(struct span text)
+{
+	return contains(text, "$(") || contains(text, "${") ||
+	       contains(text, "`");
+}
+
+/* A variable after >& usually holds a descriptor rather than the item, so it
+ * excludes only the items that could run a command. */
+static bool is_safe_to_expand(const struct script *s, const struct row *r)
+{
+	struct span item = {r->whole, strlen(r->whole)};
+
+	for (size_t i = 0; i < s->n_marks; i++) {
+		struct span value = mark_value(s->marks[i].mark, r, "1");
+
+		if (s->marks[i].is_expanded_twice &&
+		    strcspn(value.at, "$`\\\"'<>*?[{~") < value.len)
+			return false;
+	}
+	return !has_substitution(item) && !contains(item, "<(") &&
+	       !contains(item, ">(");
+}
+
 char *operand_flaw(const struct script *s, const struct row *r)
 {
 	struct span item = {r->whole, strlen(r->whole)};
@@ -187,13 +214,11 @@ char *operand_flaw(const struct script *s, const struct row *r)
 					 "bits",
 					 (int)m->source.len, m->source.at);
 	}
-	if (s->may_evaluate && contains(item, "[") &&
-	    (contains(item, "$(") || contains(item, "${") ||
-	     contains(item, "`")))
+	if (s->may_evaluate && contains(item, "[") && has_substitution(item))
 		return xstrdup("it contains '[' and a substitution, which the "
 			       "shell could run as a command in the script's "
 			       "arithmetic or variable names");
-	if (s->expands_twice && strpbrk(r->whole, "$`\\\"'<>*?[{~") != NULL)
+	if (s->expands_twice && !is_safe_to_expand(s, r))
 		return xstrdup("it contains shell syntax, which bash would "
 			       "evaluate after >&; write &> in the script");
 	return NULL;

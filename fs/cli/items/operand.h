@@ -20,7 +20,7 @@ struct operand_command {
 void operand_add_word(struct script *s, struct operand_command *c,
 		      struct span word);
 
-/* Report the word that follows >& in c. */
+/* Report the word that follows >&. */
 void operand_add_descriptor(struct script *s, struct span word);
 
 /* Report that the output of c is substituted into a command at `level`. */

@@ -356,9 +356,9 @@ static bool take_operator(struct scanner *sc, char c)
 	sc->is_in_here |= sc->has_here && c == '\n';
 	if (!is_arithmetic && strncmp(sc->rest.at, "((", 2) == 0)
 		sc->script->bashism = (struct span){sc->rest.at, 2};
-	/* a=({} x) is an array, not a subshell. */
-	bool is_array = c == '(' && sc->rest.at > sc->script->source.at &&
-			sc->rest.at[-1] == '=';
+	/* The array a=({} x) and the pattern !({}) are not subshells. */
+	bool is_list = c == '(' && sc->rest.at > sc->script->source.at &&
+		       strchr("=!@?*+", sc->rest.at[-1]) != NULL;
 
 	if (c == '(')
 		enter(sc, is_arithmetic || sc->rest.at[1] == '(' ? IN_ARITHMETIC
@@ -367,7 +367,7 @@ static bool take_operator(struct scanner *sc, char c)
 		leave(sc);
 	if (c != ' ' && c != '\t')
 		sc->is_at_command = strchr("\n;|&(", c) != NULL &&
-				    context(sc) != IN_ARITHMETIC && !is_array &&
+				    context(sc) != IN_ARITHMETIC && !is_list &&
 				    !sc->stack[sc->depth].command.is_in_test;
 	if (c != ' ' && c != '\t' && sc->is_at_command)
 		sc->n_words = 0;

@@ -22,6 +22,7 @@ struct script_mark {
 	bool needs_variable; /* its value could be syntax if it were inlined */
 	/* Set in arithmetic, where bash evaluates a variable as code. */
 	bool must_be_number;
+	bool is_expanded_twice; /* by bash, in the word after >& */
 };
 
 struct script {

@@ -10,7 +10,8 @@
 
 struct shape {
 	size_t n_columns;
-	size_t n_used; /* up to the last column that is not empty */
+	size_t n_used;	  /* up to the last column that is not empty */
+	bool has_padding; /* a cell begins or ends with a blank */
 };
 
 static void split(const struct sources *s, const char *value, struct row *r)
@@ -25,8 +26,13 @@ static struct shape shape_of(const struct sources *s, const char *value)
 	struct row r;
 
 	split(s, value, &r);
-	struct shape shape = {r.n, r.n};
+	struct shape shape = {.n_columns = r.n, .n_used = r.n};
 
+	for (size_t i = 0; i < r.n; i++) {
+		struct span cell = {r.columns[i], strlen(r.columns[i])};
+
+		shape.has_padding |= span_trim(cell).len != cell.len;
+	}
 	while (shape.n_used > 0 && r.columns[shape.n_used - 1][0] == '\0')
 		shape.n_used--;
 	row_finish(&r);
@@ -99,6 +105,21 @@ static const char *advice(const struct sources *s, size_t row, bool is_short)
 			   : "if quoted cells contain the separator, add --csv";
 }
 
+/* Names are trimmed but cells are not, which would go unnoticed in "a, b". */
+static void check_padding(const struct sources *s, const struct source *source)
+{
+	const char *value = source->values.base;
+
+	for (size_t i = 0; i < source->n; i++, value = next(value))
+		if (shape_of(s, value).has_padding) {
+			cli_say(s->verb,
+				"warning: %s, line %u has a cell that begins "
+				"or ends with a blank; cells are not trimmed",
+				sources_name(source), source->lines[i]);
+			return;
+		}
+}
+
 void shape_check(const struct sources *s, const struct source *source)
 {
 	const char *first = source->values.base, *value = first;
@@ -165,4 +186,5 @@ void shape_take_header(struct sources *s, struct source *source)
 	memmove(first, first + size, source->values.len);
 	memmove(source->lines, source->lines + 1,
 		source->n * sizeof(*source->lines));
+	check_padding(s, source);
 }

@@ -136,7 +136,8 @@ static const char *check_command(struct agent *a, struct text *said)
 
 	if (status == EX_OK)
 		return NULL;
-	if (status == PROC_NOT_EXECUTABLE || status == PROC_NOT_FOUND)
+	if (status == PROC_NOT_EXECUTABLE || status == PROC_NOT_FOUND ||
+	    status == EX_USAGE)
 		a->report.command_status = (unsigned)status;
 	return said->len > 0 ? place_last_line(said) : "the program has failed";
 }

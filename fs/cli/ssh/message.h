@@ -116,7 +116,7 @@ struct addresses {
 struct report {
 	char id[ID_SIZE];    /* equal if two logins share a work directory */
 	char flaw[WHY_SIZE]; /* why it cannot take part; or empty */
-	unsigned command_status; /* 126 or 127 if that is the flaw; else 0 */
+	unsigned command_status; /* 64, 126 or 127 if it cannot run; else 0 */
 	char mount[PATH_MAX];
 	struct addresses addresses;
 	struct node_facts own;	    /* of the batch, or of `up` and `down` */
