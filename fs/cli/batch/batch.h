@@ -36,6 +36,10 @@ struct batch_caller {
 
 struct batch {
 	const struct batch_caller *caller; /* NULL: without -S */
+	/* With -S, for commands that messages suggest: the options that name the
+	 * hosts, quoted for a shell. Otherwise NULL. */
+	const char *host_options;
+	bool has_temporary_ring; /* which no other batch uses */
 	struct input *input;
 	const struct template *template;
 	struct pool pool; /* no command: no local workers */

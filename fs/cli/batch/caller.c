@@ -201,6 +201,7 @@ int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 	f.verb = caller.verb = c->verb;
 	f.logins = &r->logins;
 	f.place = name;
+	f.plan.may_start_over = b->is_fresh;
 	f.job.keeps_queue = queue != NULL;
 	caller.delivery = (struct delivery){.plan = &f.plan,
 					    .tasks = tasks,

@@ -10,6 +10,7 @@
 
 #include "fs/cli/batch/advice.h"
 #include "fs/cli/batch/dry_run.h"
+#include "fs/cli/batch/messages.h"
 #include "fs/cli/batch/origin.h"
 #include "fs/cli/batch/remote.h"
 #include "fs/cli/items/header.h"
@@ -338,7 +339,7 @@ static void lift_attempts(const struct cli *c)
 {
 	struct text limit = {0};
 
-	if (batch.owns_queue)
+	if (batch.owns_queue || batch.has_temporary_ring)
 		setxattr(c->m.keys_dir, "user.ring.attempts", "0", 1, 0);
 	if (cli_read_xattr(-1, c->m.keys_dir, "attempts", &limit) == 0 &&
 	    strcmp(limit.base, "0") != 0)
@@ -365,6 +366,8 @@ static void go_remote(struct cli *c, const char *queue)
 static int run(struct cli *c)
 {
 	title_set_if_forked(remote_is_worker() ? "supervisor" : "reader");
+	if (remote_is_host())
+		remote_prepare_hints(c, &remote, &batch);
 	if (n_retries == 0)
 		lift_attempts(c);
 	return remote_is_host() ? remote_run(c, &batch) : batch_run(c, &batch);

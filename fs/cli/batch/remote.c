@@ -7,6 +7,8 @@
 #include "fs/cli/batch/delivery.h"
 #include "fs/cli/ssh/job.h"
 #include "fs/cli/ssh/frames.h"
+#include "fs/daemon/mount/mounts.h"
+#include "fs/text/quote.h"
 
 static enum job_role role; /* 0: this is no host */
 static bool keeps_queue;
@@ -130,6 +132,47 @@ void remote_prepare(struct batch *b)
 	b->owns_queue = !keeps_queue;
 	if (n_jobs > 0 && (b->pool.slots.n == 0 || n_jobs < b->pool.slots.n))
 		b->pool.n_jobs = n_jobs;
+}
+
+static void put_option(struct text *out, const char *option,
+		       const struct cli_words *values)
+{
+	for (size_t i = 0; i < values->n; i++) {
+		text_printf(out, " %s ", option);
+		quote_for_shell(out, values->words[i]);
+	}
+}
+
+struct ring_search {
+	const char *dir;
+	bool is_of_batch;
+};
+
+static bool on_mount(void *data, const struct mounted *m)
+{
+	struct ring_search *search = data;
+
+	search->is_of_batch =
+		m->is_of_batch && strcmp(m->dir, search->dir) == 0;
+	return search->is_of_batch;
+}
+
+void remote_prepare_hints(const struct cli *c, const struct remote *r,
+			  struct batch *b)
+{
+	struct ring_search search = {.dir = c->m.dir};
+	struct text options = {0};
+
+	put_option(&options, "-S", &r->hosts);
+	for (size_t i = 0; i < options.len; i++)
+		if (options.base[i] == '\n') /* a message has only one line */
+			options.base[i] = ',';
+	put_option(&options, "--sshloginfile", &r->files);
+	logins_put_options(&r->logins, &options);
+	text_add(&options, "", 1);
+	b->host_options = options.base;
+	mounts_each(on_mount, &search);
+	b->has_temporary_ring = search.is_of_batch;
 }
 
 int remote_run(struct cli *c, struct batch *b)

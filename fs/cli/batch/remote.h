@@ -58,6 +58,10 @@ bool remote_is_worker(void);
  * check was the only job; otherwise adapts b to this host. */
 void remote_prepare(struct batch *b);
 
+/* On a host, set b->host_options and b->has_temporary_ring. */
+void remote_prepare_hints(const struct cli *c, const struct remote *r,
+			  struct batch *b);
+
 /* On a host, take the place of batch_run(). */
 int remote_run(struct cli *c, struct batch *b);
 

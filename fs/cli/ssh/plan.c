@@ -219,6 +219,51 @@ static void choose_ring(struct plan *p)
 	}
 }
 
+static bool has_voter(const struct plan *p, const char *ring, const char *name)
+{
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (holds(p, i, ring) &&
+		    strcmp(plan_node(p, i)->name, name) == 0)
+			return true;
+	return false;
+}
+
+/* Return whether the ring is down, and the hosts that have answered are too few
+ * to revive it. Every host gets one attempt to log in. */
+static bool lacks_majority(const struct plan *p, const char *ring)
+{
+	size_t n_holders = 0;
+
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		const struct node_facts *node = plan_node(p, i);
+		size_t n_present = 0;
+
+		if (is_in(p, i, IN(CONNECTING)) && p->hosts[i].n_failures == 0)
+			return false;
+		if (!holds(p, i, ring))
+			continue;
+		for (size_t v = 0; v < node->n_voters; v++)
+			n_present += has_voter(p, ring, node->voters[v]);
+		if (node->is_ready || 2 * n_present > node->n_voters)
+			return false;
+		n_holders++;
+	}
+	return n_holders > 0;
+}
+
+/* With --fresh the old results are not wanted, so there is no reason to wait for
+ * their ring. A ring of `up` is left alone, and the batch gets its own. */
+static void consider_starting_over(struct plan *p)
+{
+	if (!p->may_start_over || p->is_admitted || p->is_fresh ||
+	    !lacks_majority(p, p->ring))
+		return;
+	say(p, "the majority of the batch's hosts is gone; starting over on "
+	       "the others");
+	memcpy(p->abandoned, p->ring, sizeof(p->ring));
+	p->is_guest = false;
+}
+
 /* Begin again if the ring is lost. New connections make sure that no answer is on
  * its way. */
 static void check_ring(struct plan *p)
@@ -575,7 +620,8 @@ static void step_batch(struct plan *p)
 	} else if (p->now_ms > p->ready_ms + SAY_WAIT_MS && !p->has_said_wait) {
 		p->has_said_wait = true;
 		say(p, "waiting for a majority of the batch's hosts, for 5 "
-		       "minutes");
+		       "minutes; if they are gone for good, run the command "
+		       "again with --fresh");
 	}
 }
 
@@ -607,11 +653,13 @@ void plan_begin(struct plan *p)
 static void step_ring(struct plan *p)
 {
 	check_ring(p);
+	if (p->ring[0] == '\0' && count(p, IN(STARTING)) == 0)
+		choose_ring(p);
+	consider_starting_over(p);
+	check_ring(p);
 	for (size_t i = 0; i < p->n_hosts; i++)
 		if (is_in(p, i, IN(AWAY)) && p->now_ms >= p->hosts[i].retry_ms)
 			ask(p, i, HOST_CONNECTING, ACT_CONNECT);
-	if (p->ring[0] == '\0' && count(p, IN(STARTING)) == 0)
-		choose_ring(p);
 	start_holders(p);
 	start_accepted(p);
 	probe(p);

@@ -13,7 +13,8 @@
  *   any state with a connection -> ENDING -> ENDED
  *
  * A cluster is bootstrapped only if no responding host has cluster state, or if
- * the voters of a batch's cluster are known to have lost theirs. `up` needs a
+ * the voters of a batch's cluster are known to have lost theirs (with
+ * --fresh: are absent). `up` needs a
  * response from every host. In a new cluster, commands wait until it can
  * tolerate a failure; until then the cluster may be abandoned. */
 #ifndef FS_CLI_SSH_PLAN_H
@@ -76,6 +77,8 @@ struct plan {
 	/* Must not call the functions below. */
 	void (*act)(void *data, enum plan_action action, size_t host);
 	void *data;
+
+	bool may_start_over; /* optional: `map --fresh` */
 
 	bool is_over;
 	int status; /* the exit status */

@@ -287,6 +287,34 @@ static void test_minority_waits(void)
 	expect(w.n_rings == 1 && w.hosts[2].ring == 1);
 }
 
+static void test_fresh_starts_over(void)
+{
+	size_t n = 2 + below(2), n_dead = below((unsigned)n);
+
+	call(GOAL_BATCH, n);
+	pass(20000);
+	for (size_t i = 0; i < n_dead; i++)
+		power_off(i);
+	bool survives = has_quorum(1);
+
+	for (size_t i = 0; i < n; i++)
+		w.hosts[i].runs &= below(2) != 0;
+	call(GOAL_BATCH, n);
+	w.plan.may_start_over = true;
+	pass(60000);
+	expect(w.plan.reader != PLAN_NOBODY && w.n_rings == (survives ? 1 : 2));
+	for (size_t i = 0; i < n_dead; i++)
+		power_on(i);
+	pass(90000);
+	check_works(PLAN_NOBODY);
+
+	/* The results of this run are worth waiting for. */
+	for (size_t i = 0; i + 1 < n; i++)
+		power_off(i);
+	pass(60000);
+	expect(w.n_rings == (survives ? 1 : 2));
+}
+
 static void test_up_grows(void)
 {
 	size_t n = 1 + below(2);
@@ -364,6 +392,8 @@ int main(int argc, char **argv)
 	repeat(test_stale_state, RUNS / 4,
 	       "a state whose fellow voters have none is replaced");
 	repeat(test_minority_waits, 10, "a minority founds no second ring");
+	repeat(test_fresh_starts_over, RUNS / 4,
+	       "--fresh starts over only if the majority is gone");
 	repeat(test_up_grows, RUNS / 4, "up adds hosts to its one ring");
 	repeat(test_up_leaves_out_the_blocked, 20,
 	       "a first host that nobody reaches founds nothing");
