@@ -158,6 +158,13 @@ struct ring_bar {
 	const char *error; /* of the last failure there; borrowed like a key */
 };
 
+/* Return whether this node hides the offers of the top level, because it is
+ * paused or barred (blame.h). */
+bool ring_is_shut(const struct ring *r);
+
+/* Count the nodes that have idle or busy workers for queue, which must exist. */
+size_t ring_n_worker_nodes(const struct ring *r, uint32_t queue);
+
 /* Get up to `most` barred nodes of a queue or RING_TOP. Returns their total
  * number. */
 size_t ring_bars(const struct ring *r, uint32_t queue, struct ring_bar *out,

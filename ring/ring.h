@@ -28,6 +28,7 @@
 #include <stdint.h>
 
 #include "gossip/base/id.h"
+#include "ring/blame.h"
 #include "ring/result.h"
 #include "ring/settings/settings.h"
 
@@ -505,6 +506,9 @@ struct ring_args {
 	/* RING_PARK: only because the worker allows no more attempts. So the key
 	 * is given back instead if the node is to blame. */
 	uint8_t is_spent;
+	/* RING_GIVE, RING_PARK: an enum blame, if the worker suspects its slot.
+	 * Dropped below the level that it needs. */
+	uint8_t blame;
 
 	/* RING_KEEP: the command has printed nothing; or what it has, in a form
 	 * that the ring does not read. The key has it while it is done, and

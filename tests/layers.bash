@@ -94,6 +94,7 @@ room ring/settings
 room ring/disk ring/ring.h
 room ring/machine ring/{ring,queues}.h ring/disk/store.h
 part ring/machine/queue
+part ring/machine/blame ring/blame.h
 room ring/log ring/ring.h ring/disk
 part ring/log/seed ring/ring.h ring/disk
 room ring/lease ring/ring.h
@@ -156,7 +157,7 @@ room fs/cli/report "${verb[@]}" ring/shards.h fs/status/word.h
 room fs/cli/run "${verb[@]}" fs/front fs/herald/fence.h fs/daemon/sdnotify.h \
 	fs/daemon/mount/mounts.h fs/output/wire.h
 room fs/cli/cron "${verb[@]}"
-room fs/cli/work "${verb[@]}" fs/herald/fence.h fs/daemon/mount/mounts.h \
+room fs/cli/work "${verb[@]}" ring/blame.h fs/herald/fence.h fs/daemon/mount/mounts.h \
 	fs/output/wire.h fs/cli/{run,cron}
 room fs/cli/items "${verb[@]}"
 room fs/cli/access "${verb[@]}" fs/daemon/mount/mounts.h

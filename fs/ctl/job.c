@@ -209,6 +209,7 @@ int job_put_outcome(const struct record *r, struct ring_op *op)
 		    name = record_get(r, "cause");
 	enum ring_cause cause = ring_cause_parse(name.at, name.len);
 	uint64_t outcome = record_number(r, "outcome");
+	uint64_t blame = record_number(r, "blame");
 	int sign = status.len > 0 && span_take(&status, "-") ? -1 : 1;
 	int n = 0;
 
@@ -219,7 +220,8 @@ int job_put_outcome(const struct record *r, struct ring_op *op)
 	}
 	if (tail.len > RING_STDERR_MAX)
 		tail = span_after(tail, tail.len - RING_STDERR_MAX);
-	if (outcome >= RING_N_OUTCOMES || cause > RING_CAUSE_WORKER_DIED ||
+	if (outcome >= RING_N_OUTCOMES || blame >= N_BLAMES ||
+	    cause > RING_CAUSE_WORKER_DIED ||
 	    (tail.len > 0 && memchr(tail.at, '\0', tail.len) != NULL))
 		return -EINVAL;
 	if (put_fingerprint(r, op) < 0)
@@ -227,6 +229,7 @@ int job_put_outcome(const struct record *r, struct ring_op *op)
 	op->args.changed_files = record_number(r, "changed");
 	op->args.outcome = (uint8_t)outcome;
 	op->args.cause = (uint8_t)cause;
+	op->args.blame = (uint8_t)blame;
 	op->args.is_spent = record_number(r, "spent") != 0;
 	op->args.status = (int16_t)(sign * n);
 	op->args.stderr_tail = (struct ring_bytes){tail.at, tail.len};

@@ -209,6 +209,8 @@ static void send_counts(struct session *s, int rc)
 	record_add_number(out, "blocked", q->n_blocked);
 	record_add_number(out, "running", q->n_running - n_unbegun);
 	record_add_number(out, "parked", q->n_parked);
+	record_add_number(out, "nodes",
+			  ring_n_worker_nodes(s->tree->ring, q->id));
 	if (rc != 0) /* they may be out of date */
 		record_add_number(out, "errno", (uint64_t)-rc);
 	end_record(out);

@@ -70,6 +70,7 @@ static void count_top(struct facts *f, const struct ring *r)
 	f->top_patience = top->policy[RING_POLICY_PATIENCE];
 	f->top_unstaffed_s = unstaffed_s(r, RING_TOP);
 	f->top_bars.n = ring_bars(r, RING_TOP, f->top_bars.at, FACTS_BARS);
+	f->is_top_shut = ring_is_shut(r);
 	f->top.running = 0;
 	f->top.waiting = count(r, RING_VIEW_RECOVER, RING_NONE);
 	for (uint32_t i = 0; i < f->n_nodes; i++) {

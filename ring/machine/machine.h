@@ -315,7 +315,11 @@ bool machine_is_restarting(const struct machine *k, const struct ring_key *key,
 uint32_t machine_n_restarting(const struct machine *k, uint32_t node);
 size_t machine_bars(const struct machine *k, uint32_t queue,
 		    struct ring_bar *out, size_t most);
-/* Is node barred at the top level, and no probe is due? */
+/* Is any node paused or barred in queue, which must exist? */
+bool machine_has_pauses(const struct machine *k, uint32_t queue);
+/* See ring_n_worker_nodes(). */
+size_t machine_n_worker_nodes(const struct machine *k, uint32_t queue);
+/* Is node paused at the top level, or barred and not due for a probe? */
 bool machine_is_shut(const struct machine *k, uint32_t node);
 bool machine_shards(const struct machine *k, uint32_t queue,
 		    struct ring_shards *out);

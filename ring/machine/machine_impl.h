@@ -20,7 +20,7 @@
  * index.c     the lists that keys stand in
  * queues.c*   queues, their policy, and the demand of their workers
  * staffing.c* since when keys have had no worker
- * suspects.c  whose fault a failure is: the key's or the node's
+ * blame/      whose fault a failure is: the key's or the node's
  * fail.c      what counts as a failure, and its back-off
  * groups.c*   the groups of a queue, and which ready key is the next
  * memory.c    how much memory the keys take, and who may add to it
@@ -321,7 +321,7 @@ struct load {
 	UT_hash_handle hh;
 };
 
-/* The nodes on which the keys of a queue have failed; private to suspects.c. */
+/* The nodes on which the keys of a queue have failed; private to blame/. */
 struct suspects {
 	struct suspect *at; /* by node */
 	size_t n, cap;
@@ -798,22 +798,33 @@ bool fail_is_last(const struct machine *k, const struct ring_key *key);
 uint32_t fail_backoff_ms(const struct machine *k, const struct ring_key *key,
 			 unsigned failures);
 
-/* suspects.c */
-/* Before fail_count(), for a failure that the key's worker reports: hold it
- * against the node. True: it is the node's alone, and the key must not count it. */
-bool suspect_blame(struct machine *k, struct ring_key *key,
-		   const struct ending *e);
+/* blame/evidence.c */
+/* Decide who is at fault for the failure that op reports. Call this between
+ * history_add() and fail_count(). */
+enum blame evidence_on_failure(struct machine *k, const struct ring_key *key,
+			       const struct entry_op *op,
+			       const struct ending *e);
+void evidence_on_success(struct machine *k, const struct ring_key *key);
+void evidence_on_take(struct machine *k, const struct ring_key *key,
+		      const struct machine_was *was); /* at the top level */
+/* Always false below feature level 5. */
+bool evidence_has_failed_on(const struct machine *k, const struct ring_key *key,
+			    uint32_t node);
+/* Get the backoff of key after BLAME_UNDECIDED. */
+uint32_t evidence_backoff_ms(const struct machine *k,
+			     const struct ring_key *key);
+
+/* blame/suspects.c */
 /* Has key only just begun, so that its end is no success of any kind? */
 bool suspect_is_early(const struct machine *k, const struct ring_key *key);
+bool suspect_is_paused(const struct queue *q, uint32_t node);
 bool suspect_is_barred(const struct queue *q, uint32_t node);
-/* Is node barred, and may not have the first key of q as a probe either? */
+/* Is node paused, or barred and not due for a probe? */
 bool suspect_is_shut(const struct machine *k, const struct queue *q,
 		     uint32_t node);
 bool suspect_awaits_probe(const struct queue *q, uint32_t node);
 void suspect_on_dispatch(const struct machine *k, struct queue *q,
 			 const struct ring_key *key);
-void suspects_on_take(struct machine *k, const struct ring_key *key,
-		      const struct machine_was *was); /* at the top level */
 /* Forget what has failed on node; RING_NONE: on all nodes. */
 void suspect_clear(struct machine *k, struct queue *q, uint32_t node);
 /* Get the machine time at which suspects_review() has something to do. */

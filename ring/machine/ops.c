@@ -411,7 +411,7 @@ static int op_take(struct act *a)
 		a->key->state = RING_RELEASING;
 	}
 	if (ring_key_is_taken(a->key))
-		suspects_on_take(a->k, a->key, &was);
+		evidence_on_take(a->k, a->key, &was);
 	schedule_end(a->k, a->key, &was, false);
 	return 0;
 }
@@ -509,17 +509,21 @@ static bool end_postponed(struct act *a)
 	return true;
 }
 
-/* Give the key back for free if its node is to blame. False: it is not. */
+/* Give the key back without counting the attempt. False: the key is at fault. */
 static bool end_blameless(struct act *a, const struct ending *e)
 {
-	if (!suspect_blame(a->k, a->key, e))
+	enum blame blame = evidence_on_failure(a->k, a->key, a->op, e);
+
+	if (blame == BLAME_KEY)
 		return false;
 	extra_set_error(a->k, a->key, a->op->args.cause, e->why.base,
 			e->why.len);
 	if (a->key->queue != RING_TOP)
 		queue_of(a->k, a->key)->pub.n_failed++;
 	a->key->reason = RING_GIVEN_BACK;
-	offer_again(a, 0);
+	offer_again(a, blame == BLAME_PLACE
+			       ? 0
+			       : evidence_backoff_ms(a->k, a->key));
 	return true;
 }
 
@@ -531,6 +535,7 @@ static void end_failed(struct act *a)
 	struct ring_key *key = a->key;
 	const struct ending e = ending_of(a, RING_OUTCOME_FAILED);
 	bool has_died = key->queue != RING_TOP && e.is_death;
+	uint64_t place = key->place;
 
 	history_add(a->k, key, &e);
 	if (e.outcome != RING_OUTCOME_WORKER_DIED &&
@@ -538,6 +543,10 @@ static void end_failed(struct act *a)
 		key->place = 0;
 	if (end_blameless(a, &e))
 		return;
+	/* Its retry may prove the node bad, so it must not wait for a backlog. */
+	if (key->attempts == 0 &&
+	    suspect_is_paused(queue_of(a->k, key), a->node))
+		key->place = place;
 	fail_count(a->k, key, a->op->args.cause, a->op->note, a->op->note_len);
 	uint32_t backoff_ms =
 		fail_backoff_ms(a->k, key, key->attempts - has_died);
@@ -616,10 +625,8 @@ static void end_parked(struct act *a)
 		       has_failed ? RING_OUTCOME_FAILED : RING_OUTCOME_STOPPED);
 	if (!key_group_keeps_order(a->k, a->key))
 		a->key->place = 0;
-	if (has_failed && a->op->args.is_spent && end_blameless(a, &e))
+	if (has_failed && end_blameless(a, &e))
 		return;
-	if (has_failed && !a->op->args.is_spent)
-		suspect_blame(a->k, a->key, &e); /* parked all the same */
 	if (has_failed)
 		fail_count(a->k, a->key, a->op->args.cause, a->op->note,
 			   a->op->note_len);
@@ -762,6 +769,8 @@ static void count_success(struct act *a)
 	    (a->k->level < RING_LEVEL_1_2 || !ring_key_is_taken(a->key)))
 		return;
 	suspect_clear(a->k, queue_of(a->k, a->key), a->node);
+	if (works_on(a) && !a->op->args.is_forced)
+		evidence_on_success(a->k, a->key);
 	q->n_succeeded++;
 	if (q->id != RING_TOP)
 		q->last_done_us = a->k->wall_us;
@@ -981,6 +990,7 @@ static int run(struct act *a, struct machine_answer *answer)
 		return -EFBIG;
 	if ((is_why && !text_fits(op->note, op->note_len, RING_ERROR_MAX)) ||
 	    op->args.cause > RING_CAUSE_WORKER_DIED ||
+	    op->args.blame >= N_BLAMES ||
 	    !text_fits(op->args.fingerprint.base, op->args.fingerprint.len,
 		       RING_FILES_MAX) ||
 	    !text_fits(op->args.stderr_tail.base, op->args.stderr_tail.len,

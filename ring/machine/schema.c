@@ -78,6 +78,7 @@ static const struct column arg_columns[] = {
 	{40, 4, FIELD_MEMBER(struct ring_args, is_sole)},
 	{41, 4, FIELD_MEMBER(struct ring_args, is_spent)},
 	{42, 5, FIELD_MEMBER(struct ring_args, cause)},
+	{43, 5, FIELD_MEMBER(struct ring_args, blame)},
 	{50, 5, FIELD_MEMBER(struct ring_args, is_producer)},
 	{51, 5, FIELD_MEMBER(struct ring_args, n_submissions)},
 	{52, 5, FIELD_MEMBER(struct ring_args, is_forced)},

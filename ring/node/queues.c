@@ -201,6 +201,16 @@ uint64_t ring_began_us(const struct ring *r, const struct ring_key *key)
 	return machine_began_us(r->keys, key);
 }
 
+bool ring_is_shut(const struct ring *r)
+{
+	return r->views.is_shut;
+}
+
+size_t ring_n_worker_nodes(const struct ring *r, uint32_t queue)
+{
+	return machine_n_worker_nodes(r->keys, queue);
+}
+
 size_t ring_bars(const struct ring *r, uint32_t queue, struct ring_bar *out,
 		 size_t most)
 {

@@ -111,7 +111,7 @@ static struct ring_args args_of(const struct ring *r, const struct ring_op *op)
 	if (machine_level(r->keys) < RING_LEVEL_1_3)
 		args.cause = RING_CAUSE_NONE;
 	if (machine_level(r->keys) < RING_LEVEL_1_3) {
-		args.n_submissions = args.is_producer = 0;
+		args.n_submissions = args.is_producer = args.blame = 0;
 		args.changed_files = args.fingerprint.len = 0;
 	}
 	return args;

@@ -35,13 +35,6 @@ end_workers() {
 
 FRAIL='echo "$0 $RINGFS_NODE" >>ran; [ ! -e "broken.$RINGFS_NODE" ] || { echo no libfoo >&2; exit 3; }'
 
-# Submit one more key unless COMMAND succeeds.
-or_submit() { # COMMAND...
-	"$@" && return
-	echo "k$(($(wc -l <submitted) + 1))" | tee -a submitted | ringfs submit -
-	return 1
-}
-
 names_c() {
 	says 'worker_reason keys of .* fail on c, but not elsewhere (.*)'
 }
@@ -54,19 +47,32 @@ attempts_of() { # FILE
 	getfattr --only-values -n user.ring.attempts "$1"
 }
 
+# Three keys fail on c and then succeed on a, which goes on with a long job.
+bar_c() { # DIR [OPTION]...
+	local key
+	touch broken.c
+	start a work -- sh -c 'case $0 in long*) read -r _ <never ;; esac'
+	ringfs submit long1
+	wait_for 30 test -e "$1/owned/long1"
+	start c work -m c/mnt "${@:2}" -- sh -c "$FRAIL"
+	ringfs submit k{1..3}
+	for key in k{1..3}; do wait_for 30 has_failed "$1/keys/$key"; done
+	run ! names_c
+	echo >never
+	for key in k{1..3}; do wait_for 60 test ! -e "$1/keys/$key"; done
+	wait_for 30 names_c
+	ringfs submit long2
+	wait_for 60 test -e "$1/owned/long2"
+}
+
+has_failed() { # FILE
+	(($(attempts_of "$1") > 0))
+}
+
 @test "the top level: a node on which keys fail is named, uses up no attempts, and works again when it is mended" {
 	three_nodes
-	start a work -- sh -c 'read -r _ <never'
-	ringfs submit long
-	wait_for 30 test -e "$M/owned/long"
-	touch broken.c submitted
-	start c work -m c/mnt -- sh -c "$FRAIL"
-	wait_for 60 or_submit names_c
+	bar_c "$M"
 	[ "$(jq -r '.top_level.barred[].name' "$M/status/json")" = c ]
-	# Other keys would take turns with the last one. To finish one that is running on c
-	# would be a success there.
-	ringfs cancel - <submitted
-	ringfs finish --force - <submitted
 	ringfs submit last
 	wait_for 60 has_run last c 2
 	[ "$(attempts_of "$M/keys/last")" = 0 ]
@@ -84,30 +90,29 @@ attempts_of() { # FILE
 
 @test "a barred node uses up none of the attempts of work --attempts" {
 	three_nodes
-	ringfs queue q backoff=1h
+	ringfs queue q backoff=100ms
 	export RINGFS_QUEUE=q
-	start a work -- sh -c 'read -r _ <never'
-	ringfs submit long
-	wait_for 30 holds a 1
-	touch broken.c submitted
-	start c work -m c/mnt --attempts 2 -- sh -c "$FRAIL"
-	wait_for 60 or_submit names_c
-	ringfs retry k1 # it is in the back-off after its first attempt
-	wait_for 60 has_run k1 c 3
-	[ "$(attempts_of "$M/queues/q/keys/k1")" = 1 ]
+	bar_c "$M/queues/q" --attempts 2
+	ringfs submit last
+	wait_for 60 has_run last c 3
+	[ "$(attempts_of "$M/queues/q/keys/last")" = 0 ]
 	counts q parked 0
 	ringfs queue q paused=1
 	echo >never
 	end_workers
 }
 
-@test "a worker on next that fails waits for the back-off, and its node is barred" {
+@test "a worker on next that fails waits for the back-off, and its node is barred on proof" {
 	three_nodes
 	ringfs queue q backoff=1h
 	ringfs submit -Q q k{1..3}
 	for _ in 1 2 3; do : <>c/mnt/queues/q/next; done
 	wait_for 10 counts q delayed 3
-	ringfs submit -Q q good long
+	ringfs queue q backoff=100ms
+	ringfs submit -Q q good
+	: <>c/mnt/queues/q/next
+	wait_for 10 counts q waiting 1
+	ringfs submit -Q q long
 	start a work -Q q -- sh -c '[ "$0" = good ] || read -r _ <never'
 	wait_for 10 counts q 'done' 1
 	wait_for 10 holds a 1

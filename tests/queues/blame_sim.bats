@@ -62,7 +62,7 @@ told() {
 	EOF
 }
 
-@test "a broken node uses up no attempts of jobs, be they short or long" {
+@test "a broken node parks no job, short or long, and is barred once one of its jobs succeeds elsewhere" {
 	local ms
 	for ms in 100 30000; do
 		told <<-EOF
@@ -73,7 +73,7 @@ told() {
 			work 0 4
 			run 100
 			jobs $((ms == 100 ? 1000 : 30))
-			run 8000
+			run $((ms == 100 ? 8000 : 80000))
 			show barred
 			> barred=n3
 			run 200000
@@ -133,7 +133,7 @@ told() {
 		> barred=none
 		run 60000
 		show parked left
-		> parked=81 left=81
+		> parked=80 left=80
 	EOF
 }
 
@@ -341,10 +341,10 @@ told() {
 		jobs 6
 		run 20000
 		show barred
-		> barred=n3
+		> barred=none
 		run 900000
-		show left
-		> left=0
+		show left barred
+		> left=0 barred=n3
 	EOF
 }
 
@@ -393,5 +393,83 @@ told() {
 		run 450000
 		show barred parked innocent
 		> barred=none parked=20 innocent=0
+	EOF
+}
+
+@test "bad keys idle no healthy node while another node runs a long job" {
+	local setting
+	for setting in 'set attempts=5' 'set attempts=1' top; do
+		told <<-EOF
+			nodes 3
+			$setting
+			work 1 1
+			run 100
+			shards 1
+			run 5000
+			work 2 1
+			work 3 1
+			poison 60
+			run 1000
+			jobs 20
+			run 4000
+			show left barred
+			> left=61 barred=none
+			run 100000
+			show parked innocent barred
+			> parked=60 innocent=0 barred=none
+		EOF
+	done
+}
+
+@test "two broken nodes park no job while the third is busy, and work again when they are repaired" {
+	told <<-'EOF'
+		nodes 3
+		work 1 1
+		run 100
+		shards 1
+		break 2
+		break 3
+		work 2 1
+		work 3 1
+		jobs 20
+		run 200000
+		show parked barred wasted<200
+		> parked=0 barred=none wasted<200
+		mend 2
+		mend 3
+		run 61000
+		show left
+		> left=1
+	EOF
+}
+
+@test "dead slots park no good job, and a bad job is still parked" {
+	local dead
+	for dead in 0 1 2; do
+		told <<-EOF
+			nodes 1
+			run-ms 100000
+			dead-slots $dead
+			pool 1 $((dead + 1))
+			run 100
+			jobs 12
+			poison 1
+			run 1000000
+			show left parked innocent
+			> left=1 parked=1 innocent=0
+		EOF
+	done
+}
+
+@test "if all slots are dead, jobs are parked" {
+	told <<-'EOF'
+		nodes 3
+		dead-slots 2
+		pool 0 2
+		run 100
+		jobs 30
+		run 200000
+		show parked barred failures<180
+		> parked=30 barred=none failures<180
 	EOF
 }

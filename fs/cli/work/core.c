@@ -9,6 +9,7 @@
 #include "gossip/base/util.h"
 
 #include <utlist.h>
+#include <xxhash.h>
 
 #define AGAIN_MS     100  /* between two tries to start, or to take by name */
 #define DEFERRED_MS  4000 /* the daemon keeps a reservation for 5 s */
@@ -72,11 +73,15 @@ static bool has_slot(enum job_state state)
 	return state >= JOB_STARTS && state <= JOB_STOPS;
 }
 
-static void take_slot(struct pool_core *c, struct pool_job *job)
+static uint64_t hash_of(const struct pool_job *job)
 {
-	for (job->slot = 1; c->is_slot_used[job->slot]; job->slot++)
-		assert(job->slot < c->config.n_slots);
-	c->is_slot_used[job->slot] = true;
+	return XXH3_64bits_withSeed(job->key, strlen(job->key),
+				    XXH3_64bits(job->life, strlen(job->life)));
+}
+
+static size_t n_usable(const struct pool_core *c)
+{
+	return c->config.n_slots - places_n_closed(c->places);
 }
 
 static void move(struct pool_core *c, struct pool_job *job, enum job_state to)
@@ -93,9 +98,9 @@ static void move(struct pool_core *c, struct pool_job *job, enum job_state to)
 	c->due_ms = 0;
 	c->n_cleared += job->is_suspect && from <= JOB_STOPS && to > JOB_STOPS;
 	if (to == JOB_STARTS)
-		take_slot(c, job);
+		job->slot = places_take(c->places, hash_of(job), c->now_ms);
 	if (has_slot(from) && !has_slot(to)) {
-		c->is_slot_used[job->slot] = false;
+		places_release(c->places, job->slot);
 		job->slot = 0;
 	}
 	if (to == JOB_OVER) {
@@ -177,7 +182,7 @@ static void give_up_reserved(struct pool_core *c, struct pool_job *job)
 static void mind_reserved(struct pool_core *c, struct pool_job *job)
 {
 	bool is_deferred = job->state == JOB_DEFERRED;
-	bool has_room = pool_n_busy(c) < c->config.n_slots;
+	bool has_room = pool_n_busy(c) < n_usable(c);
 	bool is_late =
 		is_deferred
 			? is_due(c, job->since_ms + DEFERRED_MS)
@@ -245,6 +250,25 @@ static void stop_all(struct pool_core *c, enum job_end end)
 		stop(c, job, end);
 }
 
+static void judge_slot(struct pool_core *c, struct pool_job *job)
+{
+	uint64_t most = least(c->terms.max_attempts,
+			      c->config.attempts != 0 ? c->config.attempts
+						      : UINT64_MAX);
+	const struct blame_failure f = {.now_ms = c->now_ms,
+					.ran_ms = c->now_ms - job->since_ms,
+					.is_last = job->n_failed + 1 >= most,
+					.is_final = most == 1,
+					.is_shard = c->terms.is_spread};
+
+	job->last_slot = job->slot;
+	if (job->end == JOB_SUCCEEDED)
+		places_on_success(c->places, job->slot, hash_of(job));
+	else if (job->end == JOB_FAILED || job->end == JOB_LATE)
+		job->blame = places_on_failure(c->places, job->slot,
+					       hash_of(job), f);
+}
+
 /* A signal for all processes may reach a command before us. So if it has died
  * of one, the verdict waits. */
 static void flush(struct pool_core *c, struct pool_job *job)
@@ -252,6 +276,7 @@ static void flush(struct pool_core *c, struct pool_job *job)
 	uint64_t wait_ms =
 		job->end == JOB_SIGNALLED ? SIGNALLED_MS : POOL_TOLD_MS;
 
+	judge_slot(c, job);
 	move(c, job, JOB_FLUSHES);
 	job->due_ms = is_by_signal(job->end) && c->urge < POOL_END
 			      ? c->now_ms + wait_ms
@@ -400,6 +425,8 @@ static void on_confirmed(struct pool_core *c, struct pool_job *job,
 		c->n_given += job->verdict != JOB_LET || is_parked;
 		wish(c, is_parked ? POOL_WISH_PARKED : POOL_WISH_GIVEN, job);
 	}
+	if (is_parked)
+		places_forget(c->places, hash_of(job));
 	if (c->config.is_single && c->n_done + c->n_given > 0)
 		urge(c, POOL_DRAIN);
 	move(c, job, JOB_OVER);
@@ -533,6 +560,19 @@ static void mind_adrift(struct pool_core *c, struct pool_job *job)
 	}
 }
 
+static void mind_places(struct pool_core *c)
+{
+	bool is_barred = false;
+	unsigned slot = 0;
+
+	is_due(c, places_step(c->places, c->now_ms));
+	while ((slot = places_next_change(c->places, &is_barred)) != 0)
+		add_wish(c, (struct pool_wish){
+				    .kind = is_barred ? POOL_WISH_BARRED
+						      : POOL_WISH_UNBARRED,
+				    .text = c->config.values[slot - 1]});
+}
+
 /* ---- For the driver ---- */
 
 void pool_core_init(struct pool_core *c, const struct pool_config *config,
@@ -542,14 +582,14 @@ void pool_core_init(struct pool_core *c, const struct pool_config *config,
 	*c = (struct pool_core){
 		.config = *config,
 		.terms.max_attempts = UINT64_MAX,
-		.is_slot_used = xcalloc(config->n_slots + 1, sizeof(bool)),
+		.places = places_create(config->n_slots, config->values),
 		.now_ms = now_ms,
 		.look_ms = now_ms + config->look_ms};
 }
 
 void pool_core_finish(struct pool_core *c)
 {
-	free(c->is_slot_used);
+	places_destroy(c->places);
 	free(c->wishes);
 }
 
@@ -636,6 +676,7 @@ void pool_step(struct pool_core *c, uint64_t now_ms, enum pool_brake brake)
 	c->due_ms = POOL_NEVER;
 	if (c->state == POOL_WAITS && is_due(c, c->until_ms))
 		give_up(c, POOL_GONE, "no other daemon has come");
+	mind_places(c);
 	/* Verdicts come first: one of them may make the pool rest. */
 	for (struct pool_job *job = c->jobs, *next = NULL; job; job = next) {
 		next = job->next;
@@ -690,7 +731,7 @@ void pool_rest(struct pool_core *c)
 
 size_t pool_room(const struct pool_core *c)
 {
-	size_t n_slots = c->config.n_slots;
+	size_t n_slots = n_usable(c);
 	size_t most = n_slots * (1 + pool_depth(c));
 	size_t n_deferred = c->n_in[JOB_DEFERRED];
 	size_t n = pool_n_busy(c) + c->n_in[JOB_TAKES] + c->n_in[JOB_RESERVED] +

@@ -42,6 +42,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "fs/cli/work/places.h"
+
 #define POOL_NEVER	  UINT64_MAX
 #define POOL_RETRY_MIN_MS 1000 /* after a temporary refusal; doubles */
 #define POOL_RETRY_MAX_MS 30000
@@ -106,11 +108,13 @@ struct pool_job {
 	enum job_state state;
 	enum job_end end;
 	enum job_verdict verdict;
-	unsigned slot;	   /* from 1; 0: it has none */
-	bool is_adrift;	   /* the daemon that gave us the key is gone */
-	bool is_told;	   /* somebody else has told its command to stop */
-	bool has_stayed;   /* the key has left release/ again */
-	uint64_t since_ms; /* when it was reserved, or its command began */
+	unsigned slot;	    /* from 1; 0: it has none */
+	unsigned last_slot; /* in which its command ran; or 0 */
+	enum blame blame;   /* for a failure: the key, or that slot */
+	bool is_adrift;	    /* the daemon that gave us the key is gone */
+	bool is_told;	    /* somebody else has told its command to stop */
+	bool has_stayed;    /* the key has left release/ again */
+	uint64_t since_ms;  /* when it was reserved, or its command began */
 	uint64_t due_ms, wait_ms, retake_ms;
 	unsigned n_tries; /* verdicts that were not confirmed */
 	struct pool_job *prev, *next;
@@ -142,12 +146,13 @@ enum pool_brake {
 
 struct pool_config {
 	unsigned n_slots;
-	unsigned attempts; /* failures before parking; 0: the ring's limit */
-	unsigned look_ms;  /* between two POOL_WISH_LOOK */
-	bool is_single;	   /* end after the first key that was settled */
-	bool is_patient;   /* pause instead of exiting if commands cannot run */
-	bool is_wary;	   /* refill a slot only after its verdict is sent */
-	bool keeps_stops;  /* decline the key of a command that was stopped */
+	char *const *values; /* of the slots, or NULL; borrowed */
+	unsigned attempts;   /* failures before parking; 0: the ring's limit */
+	unsigned look_ms;    /* between two POOL_WISH_LOOK */
+	bool is_single;	     /* end after the first key that was settled */
+	bool is_patient;  /* pause instead of exiting if commands cannot run */
+	bool is_wary;	  /* refill a slot only after its verdict is sent */
+	bool keeps_stops; /* decline the key of a command that was stopped */
 	bool keeps_reasons; /* decline a key whose command cannot run */
 };
 
@@ -213,6 +218,8 @@ enum pool_wish_kind {
 	POOL_WISH_SAY,	  /* text, and rc unless it is 0; job may be NULL */
 	POOL_WISH_GIVEN,  /* say that the key was given back */
 	POOL_WISH_PARKED, /* ... or parked */
+	POOL_WISH_BARRED, /* say that the slot with the value text is barred */
+	POOL_WISH_UNBARRED, /* ... or is in use again */
 };
 
 struct pool_wish {
@@ -232,7 +239,7 @@ struct pool_core {
 
 	struct pool_job *jobs; /* in the order in which they came */
 	size_t n_in[JOB_N_STATES];
-	bool *is_slot_used; /* from 1 */
+	struct places *places;
 
 	uint64_t now_ms;
 	uint64_t due_ms;   /* of the next step; 0: as soon as no wish is left */

@@ -191,6 +191,8 @@ static void grant(struct driver *d, const struct pool_wish *wish)
 		if (pool_is_served(&l->core) && !l->has_lost_daemon)
 			l->source->look(l);
 		break;
+	case POOL_WISH_BARRED:
+	case POOL_WISH_UNBARRED:
 	case POOL_WISH_SAY:
 	case POOL_WISH_GIVEN:
 	case POOL_WISH_PARKED:
@@ -368,6 +370,7 @@ static int driver_init(struct driver *d, struct loop *l, int asked)
 	pool_core_init(&l->core,
 		       &(struct pool_config){
 			       .n_slots = l->pool.n_jobs,
+			       .values = l->pool.slots.values,
 			       .attempts = l->pool.attempts,
 			       .look_ms = l->look_ms,
 			       .is_single = l->is_single,

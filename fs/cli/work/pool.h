@@ -35,6 +35,7 @@ struct pool {
 	uint64_t timeout_ms;
 	bool keep, once, handover, output;
 	struct pool_slots slots;
+	unsigned n_hosts; /* that start such a pool together (share.h); or 0 */
 	/* Take no other keys while this many have failed here and not succeeded
 	 * since. 0: no limit. Applies only to queues. */
 	unsigned halt_after;

@@ -20,6 +20,7 @@
 
 #include "fs/cli/channel.h"
 #include "fs/cli/cli.h"
+#include "fs/cli/work/share.h"
 #include "fs/ctl/record.h"
 #include "gossip/base/util.h"
 
@@ -43,6 +44,7 @@ static struct session {
 	uint64_t count_ms; /* when to send `count` */
 	bool was_empty;	   /* by the last counts, and no key has come since */
 	bool is_paused;
+	struct share share;
 } session = {.ctl = {.fd = -1, .news = -1}};
 
 /* ---- Writing ---- */
@@ -88,7 +90,10 @@ static void want_less(const struct loop *l)
 static void want_more(const struct loop *l)
 {
 	size_t n = least(pool_room(&l->core), session.most_wanted);
+	size_t limit = share_limit(&session.share, boot_ms());
+	size_t n_held = pool_n_busy(&l->core) + l->core.n_in[JOB_RESERVED];
 
+	n = least(n, limit - least(limit, n_held));
 	if (n <= session.n_wanted)
 		return;
 	text_puts(&session.out, "want");
@@ -126,12 +131,24 @@ static void start(struct loop *l, struct job *job)
 		TELL(l, job, POOL_ON_DEFERRED);
 }
 
+/* Ask for the counts that the share depends on. Returns when to call this again. */
+static uint64_t ask_share(void)
+{
+	if (share_limit(&session.share, boot_ms()) == SHARE_ALL)
+		return POOL_NEVER;
+	if (boot_ms() >= session.count_ms) {
+		session.count_ms = POOL_NEVER; /* until the answer */
+		add_record(&session.out, "count", NULL, 0);
+	}
+	return least(session.count_ms, session.share.until_ms);
+}
+
 /* With --once: ask whether anything is left. Returns when that is due. */
 static uint64_t ask_counts(const struct loop *l)
 {
 	if (l->core.jobs != NULL && session.count_ms != POOL_NEVER)
 		session.count_ms = 0; /* ask as soon as they have ended */
-	if (!l->pool.once || l->core.urge != POOL_GO_ON || l->core.jobs != NULL)
+	if (l->core.urge != POOL_GO_ON || l->core.jobs != NULL)
 		return POOL_NEVER;
 	if (boot_ms() >= session.count_ms) {
 		session.count_ms = POOL_NEVER; /* until the answer */
@@ -178,7 +195,7 @@ static uint64_t advance(struct loop *l)
 {
 	const struct pool_core *c = &l->core;
 	struct text begins = {0};
-	uint64_t due_ms = ask_counts(l);
+	uint64_t due_ms = l->pool.once ? ask_counts(l) : ask_share();
 
 	want_less(l);
 	want_more(l);
@@ -297,6 +314,15 @@ static void on_counts(struct loop *l, const struct record *r)
 	session.count_ms = is_idle && !is_empty ? boot_ms() + COUNT_MS : 0;
 }
 
+static void on_share_counts(const struct record *r)
+{
+	share_on_counts(&session.share,
+			record_number(r, "waiting") +
+				record_number(r, "running"),
+			record_number(r, "nodes"));
+	session.count_ms = boot_ms() + SHARE_POLL_MS;
+}
+
 static void on_record(void *loop, const struct record *r)
 {
 	struct loop *l = loop;
@@ -308,8 +334,10 @@ static void on_record(void *loop, const struct record *r)
 		on_news(l, r);
 	} else if (record_is(r, "policy")) {
 		on_policy(l, r);
-	} else if (record_is(r, "counts")) {
+	} else if (record_is(r, "counts") && l->pool.once) {
 		on_counts(l, r);
+	} else if (record_is(r, "counts")) {
+		on_share_counts(r);
 	} else if (record_is(r, "stopping")) {
 		jobs_reap(l);
 		TELL(l, NULL, POOL_ON_STOPPING);
@@ -348,7 +376,10 @@ static int open_session(struct loop *l)
 	l->core.terms.rejoin_ms = REJOIN_MS;
 	l->core.terms.short_ms = SHORT_MS;
 	l->core.terms.ahead_ms = AHEAD_MS;
-	session = (struct session){.most_wanted = WANTS_MAX};
+	session = (struct session){.most_wanted = WANTS_MAX,
+				   .share = share_begin(l->pool.n_hosts,
+							l->pool.n_jobs,
+							boot_ms())};
 	return channel_open(&session.ctl, l->keys_dir, "worker\n");
 }
 

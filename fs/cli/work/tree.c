@@ -127,7 +127,7 @@ bool work_awaits_probe(const char *dir)
 	json_t *document = work_status(dir), *bar;
 	json_t *top = json_object_get(document, "top_level");
 	size_t i;
-	bool is = false;
+	bool is = json_is_true(json_object_get(top, "withheld"));
 
 	json_array_foreach(json_object_get(top, "barred"), i, bar) is |=
 		json_equal(json_object_get(bar, "name"),

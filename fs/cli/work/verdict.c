@@ -46,8 +46,8 @@ static enum ring_cause cause_of(const struct job *job)
 	}
 }
 
-/* Write why the key is given back. Returns the length. */
-static int write_why(const struct loop *l, const struct job *job,
+/* Write how the command has ended. Returns the length. */
+static int write_end(const struct loop *l, const struct job *job,
 		     char out[WORK_ERROR_SIZE])
 {
 	static const char *const whys[] = {
@@ -86,6 +86,24 @@ static int write_why(const struct loop *l, const struct job *job,
 
 	free(shown);
 	return len;
+}
+
+/* Write why the key is given back. Returns the length. */
+static int write_why(const struct loop *l, const struct job *job,
+		     char out[WORK_ERROR_SIZE])
+{
+	const struct pool_slots *s = &l->pool.slots;
+	int n = write_end(l, job, out);
+
+	if (s->n == 0 || job->core.last_slot == 0 ||
+	    (job->core.end != JOB_FAILED && job->core.end != JOB_LATE))
+		return n;
+	char *shown = cli_printable(s->values[job->core.last_slot - 1]);
+
+	n += snprintf(out + n, WORK_ERROR_SIZE - (size_t)n, " (%.40s=%.64s)",
+		      s->name, shown);
+	free(shown);
+	return n;
 }
 
 /* Copy the end of the command's stderr to out, without its NULs. */
@@ -148,6 +166,8 @@ void verdict_add(const struct loop *l, const struct job *job, struct text *out)
 	if (l->pool.after_command != NULL)
 		l->pool.after_command(job_item(job), job->facts, &job->state,
 				      verdict != JOB_FINISH, out);
+	if (job->core.blame != BLAME_KEY)
+		record_add_number(out, "blame", job->core.blame);
 	/* With --attempts 1, no key may run twice. */
 	if (verdict == JOB_PARK && l->pool.attempts > 1 &&
 	    job->objection == NULL)
@@ -183,10 +203,28 @@ static void say_given(const struct loop *l, const struct job *job,
 			is_parked ? "parked" : how);
 }
 
+static void say_slot(const struct loop *l, const struct pool_wish *wish)
+{
+	char *shown = cli_printable(wish->text);
+
+	cli_say(l->verb, "%s=%s: %s", l->pool.slots.name, shown,
+		wish->kind == POOL_WISH_BARRED
+			? "commands fail in this slot, but succeed in others; "
+			  "it gets only an occasional command until one "
+			  "succeeds"
+			: "this slot is in full use again");
+	free(shown);
+}
+
 void verdict_say(const struct loop *l, const struct pool_wish *wish)
 {
 	const struct job *job = job_from(wish->job);
 
+	if (wish->kind == POOL_WISH_BARRED ||
+	    wish->kind == POOL_WISH_UNBARRED) {
+		say_slot(l, wish);
+		return;
+	}
 	/* `map` itself says that the daemon is gone, and waits for the next. */
 	if (job == NULL && (!l->pool.is_quiet || l->core.state != POOL_GONE)) {
 		char *shown = cli_printable(l->dir);

@@ -248,8 +248,8 @@ static bool may_dispatch(const struct machine *k, const struct queue *q)
 	       demand_next(k, q, NULL) != NULL;
 }
 
-/* Choose the workers whose turn it is. A key that has failed goes to another
- * node, if workers wait on one. */
+/* Choose the workers whose turn it is. If possible, a key that has failed goes to
+ * a node where it has not, or at least to another node than last time. */
 static struct demand *choose(const struct machine *k, const struct queue *q,
 			     const struct ring_key *key)
 {
@@ -257,6 +257,10 @@ static struct demand *choose(const struct machine *k, const struct queue *q,
 	struct demand *d = first;
 	bool has_failed = key->attempts > 0 || suspect_is_barred(q, key->from);
 
+	while (d != NULL && evidence_has_failed_on(k, key, d->user.node))
+		d = demand_next(k, q, d);
+	if (d == NULL)
+		d = first;
 	while (d != NULL && has_failed && d->user.node == key->from)
 		d = demand_next(k, q, d);
 	return d != NULL ? d : first;

@@ -9,7 +9,7 @@
  *
  * A key that has failed counts for its node during the back-off, and starts
  * there again. So a crash moves nothing. But before it is parked, it is tried on
- * another node. A node that is barred (suspects.c) has room only for a probe. */
+ * another node. A node that is barred (blame/) has room only for a probe. */
 #include "ring/machine/machine_impl.h"
 
 #include <assert.h>
@@ -199,6 +199,7 @@ static bool leaves(const struct machine *k, const struct queue *q,
 /* How well a node suits a key. Of equals, the one whose turn it is wins. */
 enum fit {
 	FIT_FAILED,
+	FIT_FAILED_EARLIER,
 	FIT_FULL, /* it has its share */
 	FIT_BELOW_SHARE,
 	FIT_HOME,
@@ -225,6 +226,9 @@ struct demand *shards_choose(const struct machine *k, const struct queue *q,
 	     d != NULL && best_fit != ideal; d = demand_next(k, q, d)) {
 		enum fit fit = fit_of(node_of(s, d), key, must_leave);
 
+		if (must_leave && d->user.node != key->from &&
+		    evidence_has_failed_on(k, key, d->user.node))
+			fit = FIT_FAILED_EARLIER;
 		if (best == NULL || fit > best_fit) {
 			best = d;
 			best_fit = fit;

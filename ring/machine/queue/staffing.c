@@ -89,3 +89,22 @@ uint64_t staffing_lacks_since_us(const struct queue *q, uint64_t oldest_us,
 		return least(us, s->streak_us);
 	return is_passed_over || !has_workers(q) ? us : 0;
 }
+
+size_t machine_n_worker_nodes(const struct machine *k, uint32_t queue)
+{
+	const struct queue *q = queue_at(k, queue);
+	struct ids nodes = {0};
+	size_t n = 0;
+
+	for (const struct demand *d = q->demands; d != NULL; d = d->next)
+		ids_push(&nodes, d->user.node);
+	for (const struct load *l = q->loads; l != NULL; l = l->hh.next)
+		if (l->n_held + l->n_releasing > 0)
+			ids_push(&nodes, l->node);
+	if (nodes.n > 0)
+		ids_sort(&nodes);
+	for (uint32_t i = 0; i < nodes.n; i++)
+		n += i == 0 || nodes.at[i] != nodes.at[i - 1];
+	ids_finish(&nodes);
+	return n;
+}

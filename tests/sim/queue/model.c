@@ -38,7 +38,7 @@ struct model_queue {
 		bool was_joined; /* since, by a key that has an older place */
 	} groups[JOB_GROUPS];
 	uint32_t n_running, n_restarting;
-	bool has_bars;
+	bool has_pauses;
 };
 
 /* A request that was made, until the end of the run. */
@@ -328,7 +328,8 @@ bool model_may_start(uint32_t queue)
 	const struct model_queue *q = queue_of(queue);
 
 	if (q->policy[RING_POLICY_PAUSED] != 0 || is_full(q) ||
-	    !is_rested(&q->starts, q->policy[RING_POLICY_RATE]) || q->has_bars)
+	    !is_rested(&q->starts, q->policy[RING_POLICY_RATE]) ||
+	    q->has_pauses)
 		return false;
 	for (size_t i = 0; i < model.n_unfinished; i++)
 		if (model.unfinished[i]->queue == queue &&
@@ -580,11 +581,14 @@ static void note_fate(struct job *job, const struct ring_key *key,
 			     key->flags & RING_FLAG_CANCELLED;
 	job->was_parked |= key->state == RING_PARKED;
 	if (key->state == RING_PARKED ||
-	    (is_asked(job, RING_GIVE) && !model.intent->args.is_excused &&
-	     !is_ordered(job) &&
+	    ((is_asked(job, RING_GIVE) || is_asked(job, RING_PARK)) &&
+	     !model.intent->args.is_excused && !is_ordered(job) &&
 	     model.intent->args.outcome == RING_OUTCOME_FAILED)) {
 		job->keeps_place = false;
-		job->first_place = 0;
+		/* A first failure on a paused node keeps the position. */
+		if (key->state == RING_PARKED || key->attempts != 1 ||
+		    !machine_has_pauses(model.machine, job->queue))
+			job->first_place = 0;
 	}
 }
 
@@ -751,8 +755,8 @@ void model_on_applied(void)
 		if (q == NULL)
 			continue;
 		check_counts(q);
-		queue_of(id)->has_bars =
-			machine_bars(model.machine, id, NULL, 0) > 0;
+		queue_of(id)->has_pauses =
+			machine_has_pauses(model.machine, id);
 		if (q->n_idle > 0 && model_may_start(id) &&
 		    !lacks_room_anywhere())
 			broken("a key of %s waits in the log while %u workers "

@@ -223,7 +223,8 @@ static void start_command(struct sim_pool *p, struct task *t)
 			      .timeout_us = errs(10) ? now_us() + run_us / 2
 						     : NEVER_US,
 			      .status = errs(5) ? JOB_FAILED : JOB_SUCCEEDED};
-	if (crew_fails(p->node, t->job)) {
+	if (crew_fails(p->node, t->job) ||
+	    c->slot <= crew_manners()->n_dead_slots) {
 		c->status = JOB_FAILED;
 		c->exit_us = now_us() + MS;
 	}
@@ -510,6 +511,7 @@ static void settle(struct sim_pool *p, struct task *t, enum job_verdict verdict)
 	op.args.is_excused = verdict == JOB_DECLINE;
 	if (verdict == JOB_GIVE || verdict == JOB_PARK) {
 		op.args.outcome = RING_OUTCOME_FAILED;
+		op.args.blame = (uint8_t)t->core.blame;
 		op.note = "failed";
 		op.note_len = (uint32_t)strlen(op.note);
 	}
@@ -562,6 +564,8 @@ static void grant(struct sim_pool *p, const struct pool_wish *wish)
 	case POOL_WISH_LOOK:
 		p->may_want = true;
 		break;
+	case POOL_WISH_BARRED:
+	case POOL_WISH_UNBARRED:
 	case POOL_WISH_SAY:
 	case POOL_WISH_GIVEN:
 	case POOL_WISH_PARKED:
@@ -599,18 +603,23 @@ static void reap_all(struct sim_pool *p)
 
 static void begin(struct sim_pool *p)
 {
+	static char names[][2] = {"a", "b", "c", "d"};
+	static char *const values[] = {names[0], names[1], names[2], names[3]};
 	const struct manners *m = crew_manners();
+	bool has_values = (m->has_slots || m->is_erratic) &&
+			  p->n_slots <= sizeof(values) / sizeof(*values);
 
-	pool_core_init(&p->core,
-		       &(struct pool_config){.n_slots = p->n_slots,
-					     .attempts = m->is_erratic
-								 ? below(4)
-								 : m->attempts,
-					     .look_ms = 30000,
-					     .is_patient = true,
-					     .is_wary = one_in(4),
-					     .keeps_stops = true},
-		       now_us() / MS);
+	pool_core_init(
+		&p->core,
+		&(struct pool_config){.n_slots = p->n_slots,
+				      .values = has_values ? values : NULL,
+				      .attempts = m->is_erratic ? below(4)
+								: m->attempts,
+				      .look_ms = 30000,
+				      .is_patient = true,
+				      .is_wary = one_in(4),
+				      .keeps_stops = true},
+		now_us() / MS);
 	p->core.terms = (struct pool_terms){.stop_ms = GRACE_US / MS,
 					    .rejoin_ms = 3000,
 					    .short_ms = 25,

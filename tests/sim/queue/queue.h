@@ -135,6 +135,8 @@ struct manners {
 	/* At the top level, this node takes only is_poison jobs, and no other
 	 * node takes them. */
 	uint32_t picky_node;
+	bool has_slots;	       /* pools have --slots, with distinct values */
+	unsigned n_dead_slots; /* commands fail at once in the first slots */
 };
 
 /* What workers have seen since crew_take_tally(). */

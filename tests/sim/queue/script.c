@@ -21,6 +21,7 @@
  *	work NODE N        start N workers there; NODE 0: on all nodes
  *	pool NODE N        start the core of `work -j N` there
  *	attempts N         with `--attempts N`
+ *	dead-slots N       with `--slots`; commands fail at once in the first N
  *	term NODE          its workers get SIGTERM
  *	slay NODE          its workers get SIGKILL
  *	crash N            the command of the Nth key fails
@@ -419,6 +420,12 @@ static bool show(char *words)
 
 /* ---- The script ---- */
 
+static void set_dead_slots(unsigned n)
+{
+	story.manners.has_slots = true;
+	story.manners.n_dead_slots = n;
+}
+
 static bool carry_out(uint64_t seed, char *line)
 {
 	const char *verb = strsep(&line, " ");
@@ -435,6 +442,8 @@ static bool carry_out(uint64_t seed, char *line)
 		story.manners.picky_node = n;
 	else if (strcmp(verb, "attempts") == 0)
 		story.manners.attempts = n;
+	else if (strcmp(verb, "dead-slots") == 0)
+		set_dead_slots(n);
 	else if (strcmp(verb, "hogs") == 0)
 		submit(story.queue, n, KIND_HOG);
 	else if (strcmp(verb, "set") == 0)

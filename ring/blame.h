@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: MIT */
+/* Decides whether a failure is the fault of the key or of the place where it ran.
+ * A place is a node (machine/blame/) or a value of `work --slots`.
+ *
+ * A key's first failure is a strike against its place, and any success there
+ * erases the place's record. Three strikes make the place a suspect. A run of bad
+ * keys has the same effect, so a suspect is only paused briefly. It is barred on
+ * proof: a key that failed there has succeeded elsewhere.
+ *
+ *   PAUSED <--> OPEN --three strikes and proof--> BARRED <--> PROBED
+ *
+ * Proof can take as long as a job. Until then keys are protected by a second
+ * rule: a last attempt is not counted while another place should try the key. */
+#ifndef RING_BLAME_H
+#define RING_BLAME_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define BLAME_STRIKES	    3
+#define BLAME_DOUBLINGS_MAX 16
+#define BLAME_TRIAL_MS	    3000 /* the minimum of blame_trial_ms() */
+
+/* Who is at fault. The numbers are in the log and in the ctl protocol. */
+enum blame {
+	BLAME_KEY,	 /* the attempt counts */
+	BLAME_UNDECIDED, /* it does not; retry after a backoff */
+	BLAME_PLACE,	 /* it does not; retry immediately */
+	N_BLAMES
+};
+
+/* The numbers are stored. */
+enum blame_standing {
+	STANDING_OPEN,	 /* gets keys like any other place */
+	STANDING_BARRED, /* gets no keys until a probe is due */
+	STANDING_PROBED, /* barred, but may have one key */
+	STANDING_PAUSED, /* gets no keys for less than a second */
+	N_STANDINGS
+};
+
+/* What has happened in a place since its last success. Starts as all zero. */
+struct blame_record {
+	uint8_t standing;
+	uint8_t n_strikes;    /* up to BLAME_STRIKES */
+	uint8_t n_doublings;  /* of the pause */
+	uint32_t longest_ms;  /* of the failed attempts */
+	uint64_t n_succeeded; /* in all places, as of the last failure */
+	uint64_t failed_ms;   /* of the last failure */
+};
+
+/* A failed attempt. */
+struct blame_failure {
+	uint64_t now_ms, ran_ms;
+	uint64_t n_succeeded;	/* in all places so far */
+	bool is_first, is_last; /* of the key's attempts */
+	bool is_final;		/* the key must not run again */
+	bool is_shard;
+	/* Set by blame_add_tried() and blame_add_untried(). */
+	unsigned n_tried;
+	bool has_sound_tried, has_untried, has_sound_untried;
+};
+
+/* For these four functions, r is NULL if the place has no record. */
+bool blame_is_suspect(const struct blame_record *r);
+bool blame_is_barred(const struct blame_record *r);
+/* Add a place where the key has failed, including this time. Call it once for
+ * each such place. */
+void blame_add_tried(struct blame_failure *f, const struct blame_record *r);
+/* Add any other place that has workers, whether idle or busy. */
+void blame_add_untried(struct blame_failure *f, const struct blame_record *r);
+
+/* Record a failure in the place r, and decide who is at fault. */
+enum blame blame_on_failure(struct blame_record *r,
+			    const struct blame_failure *f);
+
+/* A key whose failure is in r has succeeded elsewhere. */
+void blame_on_proof(struct blame_record *r);
+
+/* A key starts in r, which is STANDING_PROBED. */
+void blame_on_probe(struct blame_record *r);
+
+/* Return when r gets keys again; UINT64_MAX if it gets them now. Call
+ * blame_resume() at that time, unless a probe is still running. */
+uint64_t blame_resume_ms(const struct blame_record *r, bool has_shards);
+void blame_resume(struct blame_record *r);
+
+/* Return how long a new attempt must run in r to count as a success there.
+ * Shards never end, and long jobs do not end soon enough. */
+uint64_t blame_trial_ms(const struct blame_record *r);
+
+#endif

@@ -1,0 +1,251 @@
+/* SPDX-License-Identifier: MIT */
+/* Collects the facts that ring/blame.h needs: on which nodes a key has failed,
+ * which other nodes could run it, and what its success proves. */
+#include "ring/machine/blame/blame_impl.h"
+
+#include "gossip/base/util.h"
+
+#define SKEW_MS	 50   /* between the wall clock and machine time */
+#define RETRY_MS 1000 /* the shortest backoff after an uncounted attempt */
+
+/* A key's failed attempts since it was last submitted or retried, newest first. */
+struct failures {
+	const struct ring_attempt *at[RING_HISTORY_MAX];
+	unsigned n;
+};
+
+static struct failures failures_of(const struct ring_key *key)
+{
+	struct failures all = {.n = 0};
+
+	for (uint32_t i = key->extra ? key->extra->n_history : 0; i-- > 0;) {
+		const struct ring_attempt *a = &key->extra->history[i];
+
+		if (a->outcome == RING_OUTCOME_SUCCEEDED ||
+		    a->outcome == RING_OUTCOME_RETRIED ||
+		    a->outcome == RING_OUTCOME_RESUBMITTED)
+			break;
+		if (a->outcome == RING_OUTCOME_FAILED ||
+		    a->outcome == RING_OUTCOME_TIMEOUT ||
+		    a->outcome == RING_OUTCOME_WORKER_DIED)
+			all.at[all.n++] = a;
+	}
+	return all;
+}
+
+static const struct ring_attempt *last_on(const struct failures *all,
+					  uint32_t node)
+{
+	for (unsigned i = 0; i < all->n; i++)
+		if (all->at[i]->node == node)
+			return all->at[i];
+	return NULL;
+}
+
+static uint64_t age_ms(const struct machine *k, uint64_t wall_us)
+{
+	return (k->wall_us - least(wall_us, k->wall_us)) / 1000;
+}
+
+bool evidence_has_failed_on(const struct machine *k, const struct ring_key *key,
+			    uint32_t node)
+{
+	const struct failures all = failures_of(key);
+
+	return k->level >= RING_LEVEL_1_3 && last_on(&all, node) != NULL;
+}
+
+uint32_t evidence_backoff_ms(const struct machine *k,
+			     const struct ring_key *key)
+{
+	uint32_t ms = fail_backoff_ms(k, key, failures_of(key).n);
+
+	return ms > RETRY_MS ? ms : RETRY_MS;
+}
+
+/* ---- Other nodes ---- */
+
+/* At the top level, the workers of a node may not want this kind of key. They
+ * count if they have been busy since it first failed, or run a key that has
+ * failed on the same node. */
+static bool may_want(const struct machine *k, uint32_t node,
+		     const struct failures *all)
+{
+	const struct ids *held = &node_at(k, node)->held;
+	uint64_t first_us = all->at[all->n - 1]->ended_us;
+
+	for (uint32_t i = 0; held->n <= SEARCH_MAX && i < held->n; i++) {
+		const struct ring_key *key = machine_find_id(k, held->at[i]);
+
+		if (ring_key_is_taken(key) &&
+		    (key->since_us <= first_us + UNSEEN_MS * 1000ULL ||
+		     evidence_has_failed_on(k, key, all->at[0]->node)))
+			return true;
+	}
+	return false;
+}
+
+/* A node that drains, or has less disk space, would not be given the key. */
+static void add_untried(const struct machine *k, const struct ring_key *key,
+			uint32_t node, struct blame_failure *f)
+{
+	const struct ring_node *n = machine_node(k, node);
+
+	if (n->up && !n->is_draining &&
+	    n->disk <= machine_node(k, key->holder)->disk &&
+	    !evidence_has_failed_on(k, key, node))
+		blame_add_untried(f, suspect_record(queue_of(k, key), node));
+}
+
+/* Add the nodes whose workers have just ended a key. A success since the record
+ * of the holder began was on another node, or it would have erased the record. */
+static void add_unseen(const struct machine *k, const struct ring_key *key,
+		       struct blame_failure *f)
+{
+	const struct queue *q = queue_of(k, key);
+	uint64_t since_ms = suspect_find(q, key->holder)->since_ms;
+
+	if (age_ms(k, q->pub.last_done_us) + SKEW_MS <
+	    least(k->now_ms - since_ms, UNSEEN_MS))
+		blame_add_untried(f, NULL);
+	for (size_t i = 0; i < q->suspects.n; i++)
+		if (k->now_ms < q->suspects.at[i].record.failed_ms + UNSEEN_MS)
+			add_untried(k, key, q->suspects.at[i].node, f);
+}
+
+static void add_places(const struct machine *k, const struct ring_key *key,
+		       struct blame_failure *f)
+{
+	const struct queue *q = queue_of(k, key);
+	const struct failures all = failures_of(key);
+
+	if (all.n == 0)
+		return;
+	for (unsigned i = 0; i < all.n; i++)
+		if (last_on(&all, all.at[i]->node) == all.at[i])
+			blame_add_tried(f, suspect_record(q, all.at[i]->node));
+	for (const struct demand *d = q->demands; d != NULL; d = d->next)
+		add_untried(k, key, d->user.node, f);
+	for (const struct load *l = q->loads; l != NULL; l = l->hh.next)
+		if (l->n_held + l->n_releasing > 0 &&
+		    (q != &k->top || may_want(k, l->node, &all)))
+			add_untried(k, key, l->node, f);
+	if (q != &k->top)
+		add_unseen(k, key, f);
+}
+
+/* ---- Failures ---- */
+
+/* Could key have gone to any node? One that was taken by name from a queue would
+ * come straight back, and with claims=owner no key has a choice. */
+static bool is_movable(const struct machine *k, const struct ring_key *key)
+{
+	return key->queue != RING_TOP
+		       ? (key->flags & RING_FLAG_DISPATCHED) != 0
+		       : ring_key_is_taken(key) &&
+				 k->settings.claims == RING_CLAIMS_ANY;
+}
+
+/* A shard never succeeds. The equivalent proof is that it ran well on another
+ * node until it was moved to s. */
+static bool was_healthy(const struct ring_key *key, const struct suspect *s)
+{
+	if (key->extra->n_history < 2)
+		return false;
+	const struct ring_attempt *a =
+		&key->extra->history[key->extra->n_history - 2];
+
+	return a->outcome == RING_OUTCOME_MOVED && a->node != s->node &&
+	       a->ended_us > a->began_us + 2000ULL * s->record.longest_ms;
+}
+
+static enum blame judge(const struct machine *k, const struct ring_key *key,
+			struct suspect *s, struct blame_failure f)
+{
+	struct queue *q = queue_of(k, key);
+
+	f.now_ms = k->now_ms;
+	f.ran_ms = k->now_ms - key->since_ms;
+	f.n_succeeded = q->pub.n_succeeded;
+	f.is_shard = queue_is_spread(q);
+	if (f.is_last && !f.is_final)
+		add_places(k, key, &f);
+	enum blame blame = blame_on_failure(&s->record, &f);
+
+	if (f.is_shard && was_healthy(key, s))
+		blame_on_proof(&s->record);
+	if (s->trial == key->id)
+		s->trial = s->trial_ms = 0;
+	suspect_recount(q, s);
+	return blame;
+}
+
+/* A dead worker or a lost lease ends all keys of a node at once, which says
+ * nothing about how commands fare there. */
+static bool is_by_command(const struct entry_op *op, const struct ending *e)
+{
+	return !e->is_death && op->args.cause != RING_CAUSE_LEASE_LOST &&
+	       op->args.cause != RING_CAUSE_STOPPED;
+}
+
+enum blame evidence_on_failure(struct machine *k, const struct ring_key *key,
+			       const struct entry_op *op,
+			       const struct ending *e)
+{
+	struct queue *q = queue_of(k, key);
+	bool parks = op->type == RING_PARK;
+	const struct blame_failure f = {
+		.is_first = key->attempts == 0,
+		/* A shard moves only when its counted attempts say so. */
+		.is_last = (parks && !queue_is_spread(q)) ||
+			   !fail_has_spare(k, key),
+		.is_final = (parks && !op->args.is_spent) ||
+			    queue_policy(k, q, RING_POLICY_ATTEMPTS) == 1};
+
+	if (op->args.blame != BLAME_KEY && !f.is_final)
+		return op->args.blame; /* The worker has judged its slot. */
+	if (k->level < RING_LEVEL_1_2 || !is_movable(k, key) ||
+	    fail_has_run_long(k, key))
+		return BLAME_KEY;
+	if (k->level < RING_LEVEL_1_3)
+		return level4_blame(k, key, e) && !f.is_final ? BLAME_PLACE
+							      : BLAME_KEY;
+	if (!is_by_command(op, e) && !suspect_is_barred(q, key->holder))
+		return BLAME_KEY;
+	struct suspect *s = suspect_find(q, key->holder);
+
+	if (s == NULL && (s = suspect_add(k, q, key->holder)) == NULL)
+		return BLAME_KEY;
+	text_replace(&s->error, e->why.base, e->why.len);
+	return judge(k, key, s, f);
+}
+
+/* ---- Starts and successes ---- */
+
+void evidence_on_take(struct machine *k, const struct ring_key *key,
+		      const struct machine_was *was)
+{
+	if (k->level < RING_LEVEL_1_3)
+		level4_on_take(k, key, was);
+	suspect_on_dispatch(k, &k->top, key);
+}
+
+/* A failure from before a node's last success proves nothing. */
+void evidence_on_success(struct machine *k, const struct ring_key *key)
+{
+	struct queue *q = queue_of(k, key);
+
+	if (k->level < RING_LEVEL_1_3 || q->suspects.n == 0)
+		return;
+	const struct failures all = failures_of(key);
+
+	for (unsigned i = 0; i < all.n; i++) {
+		struct suspect *s = suspect_find(q, all.at[i]->node);
+
+		if (s == NULL || age_ms(k, all.at[i]->ended_us) >
+					 k->now_ms - s->since_ms + SKEW_MS)
+			continue;
+		blame_on_proof(&s->record);
+		suspect_recount(q, s);
+	}
+}

@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: MIT */
+/* The state machine uses this rule, so a change needs a new feature level. */
+#include "ring/blame.h"
+
+#include <assert.h>
+
+#include "gossip/base/util.h"
+
+/* The pause of a suspect. */
+#define PAUSE_MS	25
+#define PAUSE_DOUBLINGS 5
+
+/* The intervals between probes. A probe with a shard stops a healthy one. */
+#define PROBE_MS	   100
+#define PROBE_MAX_MS	   30000
+#define SHARD_PROBE_MS	   10000
+#define SHARD_PROBE_MAX_MS 300000
+
+bool blame_is_suspect(const struct blame_record *r)
+{
+	return r != NULL && r->n_strikes >= BLAME_STRIKES;
+}
+
+bool blame_is_barred(const struct blame_record *r)
+{
+	return r != NULL && (r->standing == STANDING_BARRED ||
+			     r->standing == STANDING_PROBED);
+}
+
+void blame_add_tried(struct blame_failure *f, const struct blame_record *r)
+{
+	f->n_tried++;
+	f->has_sound_tried |= !blame_is_suspect(r);
+}
+
+void blame_add_untried(struct blame_failure *f, const struct blame_record *r)
+{
+	f->has_untried |= !blame_is_barred(r);
+	f->has_sound_untried |= !blame_is_suspect(r);
+}
+
+/* One place is never enough to park a job, and several are not enough if all are
+ * suspects. The workers of shards stay busy for ever, so a shard waits for them
+ * only in the second case. */
+static bool needs_other_place(const struct blame_failure *f)
+{
+	if (f->n_tried == 1 && !f->is_shard)
+		return f->has_untried;
+	return !f->has_sound_tried && f->has_sound_untried;
+}
+
+/* A suspect has failed again, while other keys have succeeded elsewhere. Keys
+ * that run only once can give no better proof than a series of these. */
+static void slow_down(struct blame_record *r, const struct blame_failure *f)
+{
+	r->standing = STANDING_PAUSED;
+	if (r->n_doublings < PAUSE_DOUBLINGS)
+		r->n_doublings++;
+	else if (f->is_first && f->is_final)
+		r->standing = STANDING_BARRED;
+}
+
+enum blame blame_on_failure(struct blame_record *r,
+			    const struct blame_failure *f)
+{
+	bool may_pause = blame_is_suspect(r) && r->standing == STANDING_OPEN;
+	bool others_succeed = f->n_succeeded > r->n_succeeded;
+
+	r->n_strikes += f->is_first && r->n_strikes < BLAME_STRIKES;
+	r->n_succeeded = f->n_succeeded;
+	r->failed_ms = f->now_ms;
+	if (f->ran_ms > r->longest_ms)
+		r->longest_ms = (uint32_t)least(f->ran_ms, UINT32_MAX);
+	if (blame_is_barred(r)) {
+		r->standing = STANDING_BARRED;
+		return f->is_final ? BLAME_KEY : BLAME_PLACE;
+	}
+	if (may_pause && others_succeed && f->is_first)
+		slow_down(r, f);
+	if (f->is_final || !f->is_last || !needs_other_place(f))
+		return BLAME_KEY;
+	if (may_pause) /* Nothing else limits attempts that are not counted. */
+		r->standing = STANDING_PAUSED;
+	return BLAME_UNDECIDED;
+}
+
+/* With fewer strikes, the key was more likely flaky. */
+void blame_on_proof(struct blame_record *r)
+{
+	if (!blame_is_suspect(r) || blame_is_barred(r))
+		return;
+	r->standing = STANDING_BARRED;
+	r->n_doublings = 0;
+}
+
+void blame_on_probe(struct blame_record *r)
+{
+	assert(r->standing == STANDING_PROBED);
+	r->standing = STANDING_BARRED;
+	r->n_doublings += r->n_doublings < BLAME_DOUBLINGS_MAX;
+}
+
+static uint64_t after_pause_ms(const struct blame_record *r, uint64_t first_ms,
+			       uint64_t max_ms)
+{
+	return r->failed_ms + least(first_ms << r->n_doublings, max_ms);
+}
+
+uint64_t blame_resume_ms(const struct blame_record *r, bool has_shards)
+{
+	if (r->standing == STANDING_PAUSED)
+		return after_pause_ms(r, PAUSE_MS, PAUSE_MS << PAUSE_DOUBLINGS);
+	if (r->standing != STANDING_BARRED)
+		return UINT64_MAX;
+	return has_shards
+		       ? after_pause_ms(r, SHARD_PROBE_MS, SHARD_PROBE_MAX_MS)
+		       : after_pause_ms(r, PROBE_MS, PROBE_MAX_MS);
+}
+
+void blame_resume(struct blame_record *r)
+{
+	r->standing = blame_is_barred(r) ? STANDING_PROBED : STANDING_OPEN;
+}
+
+uint64_t blame_trial_ms(const struct blame_record *r)
+{
+	uint64_t ms = 2 * (uint64_t)r->longest_ms;
+
+	return ms > BLAME_TRIAL_MS ? ms : BLAME_TRIAL_MS;
+}

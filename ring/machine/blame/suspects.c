@@ -1,0 +1,379 @@
+/* SPDX-License-Identifier: MIT */
+/* The nodes on which the keys of a queue, or of the top level, have failed.
+ *
+ * This file ends their pauses, and erases a record when a new attempt has run for
+ * long enough. If only suspects have workers, all bars are lifted: either the
+ * command fails everywhere, or there is nowhere else to go.
+ *
+ * At the top level, workers take keys by name. So a node that is paused, or
+ * between two probes, shows no offers (node/view.c), and the leader moves them
+ * away. The log does not know the idle workers there: they count as missing if
+ * offers are left alone.
+ *
+ * The suspects of a queue in the store are lift_ms u64, and then for each:
+ *
+ *   node u32 | standing u8 | n_strikes u8 | n_doublings u8 | others u8
+ *   | longest_ms u32 | n_succeeded u64 | since_ms u64 | failed_ms u64
+ *   | trial u64 | trial_ms u64 | error_len u32 | error */
+#include "ring/machine/blame/blame_impl.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "gossip/base/util.h"
+
+#define FORGET_MS    900000 /* after the last failure; above all pauses */
+#define SUSPECTS_MAX 16384  /* in all queues */
+
+/* ---- Suspects ---- */
+
+/* Count the suspects with a lower index than node. */
+static size_t rank_of(const struct suspects *all, uint32_t node)
+{
+	size_t low = 0, high = all->n;
+
+	while (low < high) {
+		size_t middle = low + (high - low) / 2;
+
+		if (all->at[middle].node < node)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
+}
+
+struct suspect *suspect_find(const struct queue *q, uint32_t node)
+{
+	size_t i = rank_of(&q->suspects, node);
+
+	return i < q->suspects.n && q->suspects.at[i].node == node
+		       ? &q->suspects.at[i]
+		       : NULL;
+}
+
+const struct blame_record *suspect_record(const struct queue *q, uint32_t node)
+{
+	const struct suspect *s = suspect_find(q, node);
+
+	return s != NULL ? &s->record : NULL;
+}
+
+struct suspect *suspect_add(struct machine *k, struct queue *q, uint32_t node)
+{
+	struct suspects *all = &q->suspects;
+	size_t i = rank_of(all, node);
+
+	assert(suspect_find(q, node) == NULL);
+	if (k->n_suspects >= SUSPECTS_MAX)
+		return NULL;
+	all->at = xgrown(all->at, all->n, &all->cap, sizeof(*all->at));
+	memmove(&all->at[i + 1], &all->at[i], (all->n - i) * sizeof(*all->at));
+	all->at[i] = (struct suspect){.node = node,
+				      .record.n_succeeded = q->pub.n_succeeded,
+				      .since_ms = k->now_ms};
+	all->n++;
+	k->n_suspects++;
+	return &all->at[i];
+}
+
+void suspect_recount(struct queue *q, struct suspect *s)
+{
+	q->suspects.n_barred -= s->is_counted;
+	s->is_counted = blame_is_barred(&s->record);
+	q->suspects.n_barred += s->is_counted;
+	if (q->suspects.n_barred == 0)
+		q->suspects.lift_ms = 0;
+}
+
+void suspect_set_standing(struct queue *q, struct suspect *s,
+			  enum blame_standing to)
+{
+	s->record.standing = (uint8_t)to;
+	suspect_recount(q, s);
+	if (!blame_is_barred(&s->record))
+		text_replace(&s->error, NULL, 0);
+}
+
+static void drop(struct machine *k, struct queue *q, size_t i)
+{
+	struct suspects *all = &q->suspects;
+
+	assert(i < all->n && k->n_suspects > 0);
+	suspect_set_standing(q, &all->at[i], STANDING_OPEN);
+	all->n--;
+	k->n_suspects--;
+	memmove(&all->at[i], &all->at[i + 1], (all->n - i) * sizeof(*all->at));
+	if (all->n > 0)
+		return;
+	free(all->at);
+	*all = (struct suspects){0};
+}
+
+void suspect_clear(struct machine *k, struct queue *q, uint32_t node)
+{
+	if (suspect_find(q, node) != NULL)
+		drop(k, q, rank_of(&q->suspects, node));
+	while (node == RING_NONE && q->suspects.n > 0)
+		drop(k, q, q->suspects.n - 1);
+}
+
+bool suspect_is_paused(const struct queue *q, uint32_t node)
+{
+	const struct blame_record *r = suspect_record(q, node);
+
+	return r != NULL && r->standing == STANDING_PAUSED;
+}
+
+bool suspect_is_barred(const struct queue *q, uint32_t node)
+{
+	return q->suspects.n_barred > 0 &&
+	       blame_is_barred(suspect_record(q, node));
+}
+
+bool suspect_awaits_probe(const struct queue *q, uint32_t node)
+{
+	const struct suspect *s = suspect_find(q, node);
+
+	return s != NULL && s->record.standing == STANDING_PROBED;
+}
+
+bool suspect_is_shut(const struct machine *k, const struct queue *q,
+		     uint32_t node)
+{
+	const struct blame_record *r = suspect_record(q, node);
+
+	if (r == NULL || r->standing != STANDING_PROBED)
+		return r != NULL && r->standing != STANDING_OPEN;
+	if (k->level >= RING_LEVEL_1_3)
+		return false;
+	/* At level 4, a retry that is the last attempt is not used as a probe. */
+	const struct ring_key *key = groups_next(k, q);
+
+	return key == NULL || (key->attempts > 0 && !fail_has_spare(k, key));
+}
+
+bool machine_has_pauses(const struct machine *k, uint32_t queue)
+{
+	const struct suspects *all = &queue_at(k, queue)->suspects;
+
+	for (size_t i = 0; i < all->n; i++)
+		if (all->at[i].record.standing != STANDING_OPEN)
+			return true;
+	return false;
+}
+
+bool machine_is_shut(const struct machine *k, uint32_t node)
+{
+	return suspect_is_paused(&k->top, node) ||
+	       (suspect_is_barred(&k->top, node) &&
+		!suspect_awaits_probe(&k->top, node));
+}
+
+size_t machine_bars(const struct machine *k, uint32_t queue,
+		    struct ring_bar *out, size_t most)
+{
+	const struct queue *q = queue_at(k, queue);
+	size_t n = 0;
+
+	for (size_t i = 0; q != NULL && i < q->suspects.n; i++) {
+		const struct suspect *s = &q->suspects.at[i];
+
+		if (blame_is_barred(&s->record) && n++ < most)
+			out[n - 1] = (struct ring_bar){
+				s->node, s->error != NULL ? s->error : ""};
+	}
+	return n;
+}
+
+/* ---- Workers ---- */
+
+static bool has_sound_workers(const struct queue *q)
+{
+	for (const struct demand *d = q->demands; d != NULL; d = d->next)
+		if (!blame_is_suspect(suspect_record(q, d->user.node)))
+			return true;
+	for (const struct load *l = q->loads; l != NULL; l = l->hh.next)
+		if (l->n_held + l->n_releasing > 0 &&
+		    !blame_is_suspect(suspect_record(q, l->node)))
+			return true;
+	return false;
+}
+
+bool suspect_is_early(const struct machine *k, const struct ring_key *key)
+{
+	return k->now_ms - key->since_ms < BLAME_TRIAL_MS;
+}
+
+void suspect_on_dispatch(const struct machine *k, struct queue *q,
+			 const struct ring_key *key)
+{
+	struct suspect *s = suspect_find(q, key->holder);
+
+	if (s == NULL || (s->trial != 0 && !blame_is_barred(&s->record)))
+		return;
+	s->trial = key->id;
+	s->trial_ms = k->now_ms;
+	if (blame_is_barred(&s->record))
+		blame_on_probe(&s->record);
+}
+
+/* ---- Time ---- */
+
+static bool is_on_trial(const struct machine *k, const struct suspect *s)
+{
+	const struct ring_key *key = machine_find_id(k, s->trial);
+
+	return key != NULL && ring_key_is_running(key) &&
+	       key->holder == s->node && key->since_ms == s->trial_ms;
+}
+
+static uint64_t resume_ms(const struct queue *q, const struct suspect *s)
+{
+	return blame_is_barred(&s->record) && s->trial != 0
+		       ? UINT64_MAX
+		       : blame_resume_ms(&s->record, queue_is_spread(q));
+}
+
+static uint64_t drop_ms(const struct machine *k, const struct suspect *s)
+{
+	if (s->trial != 0)
+		return is_on_trial(k, s)
+			       ? s->trial_ms + blame_trial_ms(&s->record)
+			       : 0;
+	return s->record.failed_ms + FORGET_MS;
+}
+
+/* Get since when a key of the top level may be taken; UINT64_MAX: none may. */
+static uint64_t offered_ms(const struct machine *k)
+{
+	uint64_t ms = k->top.stages[STAGE_OPEN].n > 0 ? 0 : UINT64_MAX;
+
+	for (uint32_t i = 0; i < k->n_nodes; i++) {
+		const struct ring_key *key =
+			order_first(k, &k->nodes[i]->offered);
+
+		if (key != NULL)
+			ms = least(ms, order_since_ms(key));
+	}
+	return ms;
+}
+
+/* Get from when the barred nodes are all that q has; UINT64_MAX: they are not. */
+static uint64_t alone_ms(const struct machine *k, const struct queue *q)
+{
+	if (q->suspects.n_barred == 0 || has_sound_workers(q))
+		return UINT64_MAX;
+	return q == &k->top ? offered_ms(k) : 0;
+}
+
+uint64_t suspects_due_ms(const struct machine *k, const struct queue *q)
+{
+	const struct suspects *all = &q->suspects;
+	uint64_t ms = alone_ms(k, q);
+
+	if (all->lift_ms != 0)
+		ms = ms <= k->now_ms ? all->lift_ms : 0;
+	for (size_t i = 0; i < all->n; i++)
+		ms = least(ms, least(resume_ms(q, &all->at[i]),
+				     drop_ms(k, &all->at[i])));
+	return ms;
+}
+
+/* To be barred again, a node needs new evidence. */
+static void lift(struct queue *q)
+{
+	for (size_t i = 0; i < q->suspects.n; i++) {
+		suspect_set_standing(q, &q->suspects.at[i], STANDING_OPEN);
+		q->suspects.at[i].record.n_succeeded = q->pub.n_succeeded;
+	}
+}
+
+/* It changes nothing before suspects_due_ms(), so it does not matter how often a
+ * replica calls it. */
+void suspects_review(struct machine *k, struct queue *q)
+{
+	struct suspects *all = &q->suspects;
+
+	for (size_t i = all->n; i-- > 0;) {
+		struct suspect *s = &all->at[i];
+
+		if (s->trial != 0 && !is_on_trial(k, s))
+			s->trial = s->trial_ms = 0;
+		if (resume_ms(q, s) <= k->now_ms)
+			blame_resume(&s->record);
+		else if (drop_ms(k, s) <= k->now_ms)
+			drop(k, q, i);
+	}
+	if (alone_ms(k, q) > k->now_ms)
+		all->lift_ms = 0;
+	else if (all->lift_ms == 0)
+		all->lift_ms = k->now_ms + UNSEEN_MS;
+	else if (all->lift_ms <= k->now_ms)
+		lift(q);
+}
+
+/* ---- The store ---- */
+
+void suspects_put(struct buf *b, const struct queue *q)
+{
+	buf_u64(b, q->suspects.lift_ms);
+	for (size_t i = 0; i < q->suspects.n; i++) {
+		const struct suspect *s = &q->suspects.at[i];
+
+		buf_u32(b, s->node);
+		buf_u8(b, s->record.standing);
+		buf_u8(b, s->record.n_strikes);
+		buf_u8(b, s->record.n_doublings);
+		buf_u8(b, s->others);
+		buf_u32(b, s->record.longest_ms);
+		buf_u64(b, s->record.n_succeeded);
+		buf_u64(b, s->since_ms);
+		buf_u64(b, s->record.failed_ms);
+		buf_u64(b, s->trial);
+		buf_u64(b, s->trial_ms);
+		buf_chunk(b, s->error, s->error != NULL ? strlen(s->error) : 0);
+	}
+}
+
+static bool get_suspect(struct bytes_in *in, struct machine *k, struct queue *q)
+{
+	uint32_t node = bytes_u32(in);
+	uint8_t standing = bytes_u8(in);
+	struct suspect *s =
+		node_at(k, node) != NULL && suspect_find(q, node) == NULL
+			? suspect_add(k, q, node)
+			: NULL;
+
+	if (s == NULL || standing >= N_STANDINGS)
+		return false;
+	suspect_set_standing(q, s, standing);
+	s->record.n_strikes = bytes_u8(in);
+	s->record.n_doublings = bytes_u8(in);
+	s->others = bytes_u8(in);
+	s->record.longest_ms = bytes_u32(in);
+	s->record.n_succeeded = bytes_u64(in);
+	s->since_ms = bytes_u64(in);
+	s->record.failed_ms = bytes_u64(in);
+	s->trial = bytes_u64(in);
+	s->trial_ms = bytes_u64(in);
+	struct bytes_in error = bytes_chunk(in);
+
+	if (in->bad || s->record.n_doublings > BLAME_DOUBLINGS_MAX ||
+	    s->others >= N_OTHERS ||
+	    !text_fits(error.at, bytes_left(&error), RING_ERROR_MAX))
+		return false;
+	text_replace(&s->error, error.at, bytes_left(&error));
+	return true;
+}
+
+bool suspects_get(struct bytes_in in, struct machine *k, struct queue *q)
+{
+	uint64_t lift_ms = bytes_u64(&in);
+
+	while (bytes_left(&in) > 0)
+		if (!get_suspect(&in, k, q))
+			return false;
+	q->suspects.lift_ms = lift_ms;
+	return !in.bad && q->suspects.n > 0;
+}

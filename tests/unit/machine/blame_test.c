@@ -1,0 +1,245 @@
+/* SPDX-License-Identifier: MIT */
+/* When the state machine bars a node, and which attempts it counts. */
+#include "tests/unit/machine/machine_rig.h"
+#include "tests/unit/machine/mem_store.h"
+
+static struct rig *g;
+static uint32_t q;
+
+static struct ring_key *key(const char *name)
+{
+	return machine_find_in(g->k, q, name, strlen(name));
+}
+
+static void run(int node, struct ring_op o)
+{
+	o.name = o.name != NULL ? o.name : "";
+	o.args.queue = q;
+	o.args.is_complete = o.type == RING_SUBMIT;
+	o.as_owner = true;
+	if (machine_op_is(o.type, OP_KEY) && key(o.name) != NULL)
+		o.id = key(o.name)->id;
+	check_int(ask_all(g, &g->me[node], &o, 1), 0);
+	g->me[node].floor = ++g->me[node].seq;
+}
+
+static void act(int node, enum ring_op_type type, const char *name)
+{
+	run(node, (struct ring_op){.type = type, .name = name});
+	check_int(g->answer.rc, 0);
+}
+
+static void want(int node)
+{
+	run(node, (struct ring_op){.type = RING_DEMAND, .token = 1});
+}
+
+static void pass(uint64_t ms)
+{
+	g->wall += ms * 1000;
+	entry(g);
+	check_int(apply(g), 0);
+}
+
+static void begin(unsigned level, uint64_t attempts)
+{
+	g = rig_new(RING_CLAIMS_ANY, 3);
+	g->quiet = true;
+	q = RING_TOP;
+	entry(g);
+	machine_put_level(&g->e, level, machine_settings(g->k));
+	check_int(apply(g), 0);
+	act(0, RING_MAKE_QUEUE, "q");
+	q = (uint32_t)g->answer.id;
+	run(0, (struct ring_op){.type = RING_SET_POLICY,
+				.id = RING_POLICY_ATTEMPTS,
+				.token = attempts});
+}
+
+static void end(const char *what)
+{
+	rig_free(g);
+	ok("%s", what);
+}
+
+/* Start a key on node, ahead of those that wait. */
+static void start(int node, const char *name)
+{
+	static int16_t priority;
+
+	if (key(name) == NULL)
+		act(0, RING_SUBMIT, name);
+	run(0, (struct ring_op){.type = RING_SET,
+				.name = name,
+				.args = {.sets = RING_SETS_PRIORITY,
+					 .priority = ++priority}});
+	pass(61000);
+	want(node);
+	check_int(key(name)->holder, node);
+	if (key(name)->flags & RING_FLAG_UNBEGUN)
+		act(node, RING_BEGIN, name);
+}
+
+/* Each letter of names is a key that fails once on node. */
+static void fail_on(int node, const char *names)
+{
+	for (; *names != '\0'; names++) {
+		const char name[] = {*names, '\0'};
+
+		start(node, name);
+		act(node, RING_GIVE, name);
+	}
+}
+
+static void succeed_on(int node, const char *name)
+{
+	start(node, name);
+	act(node, RING_FINISH, name);
+}
+
+static size_t n_barred(void)
+{
+	return machine_bars(g->k, q, NULL, 0);
+}
+
+static void test_proof(void)
+{
+	begin(RING_LEVEL, 5);
+	start(0, "long");
+	fail_on(2, "abc");
+	succeed_on(1, "other");
+	fail_on(2, "d");
+	check_int(n_barred(), 0);
+	succeed_on(1, "a");
+	check_int(n_barred(), 1);
+	fail_on(2, "e");
+	check_int(key("e")->attempts, 0);
+	succeed_on(2, "e");
+	check_int(n_barred(), 0);
+	end("only the success of a key that failed on a node bars it");
+}
+
+static void test_no_proof(void)
+{
+	begin(RING_LEVEL, 5);
+	fail_on(2, "aaab");
+	succeed_on(1, "a"); /* only two keys have failed */
+	check_int(n_barred(), 0);
+	succeed_on(2, "good");
+	fail_on(2, "cde");
+	succeed_on(1, "b"); /* it failed before that success */
+	act(0, RING_CANCEL, "c");
+	act(0, RING_RETRY, "c");
+	succeed_on(1, "c");	  /* its input may have been corrected */
+	act(0, RING_FINISH, "d"); /* it did not run */
+	check_int(n_barred(), 0);
+	end("flaky, old, retried and discarded keys prove nothing");
+}
+
+static void test_last_attempt(void)
+{
+	begin(RING_LEVEL, 2);
+	fail_on(2, "aa");
+	check_int(key("a")->state, RING_PARKED);
+	start(0, "long");
+	fail_on(2, "bbbb");
+	check_int(key("b")->state, RING_DELAYED);
+	check_int(key("b")->attempts, 1);
+	fail_on(1, "b");
+	check_int(key("b")->state, RING_PARKED);
+	share(g, 0, 1, true);
+	fail_on(2, "cc");
+	check_int(key("c")->state, RING_PARKED);
+	end("one node parks a key only if no other could run it");
+
+	begin(RING_LEVEL, 1);
+	start(0, "long");
+	fail_on(2, "a");
+	check_int(key("a")->state, RING_PARKED);
+	end("with one attempt, a key does not wait for another node");
+}
+
+/* Commands mostly fail on node 2, and mostly succeed on the others. */
+static void random_step(uint32_t dice)
+{
+	const char name[] = {(char)('a' + dice % 16), '\0'};
+	const struct ring_key *k = key(name);
+	int node = k != NULL && ring_key_is_running(k) ? (int)k->holder
+						       : (int)(dice / 16 % 3);
+	struct ring_op o = {.name = name};
+
+	dice /= 64;
+	if (k == NULL)
+		o.type = RING_SUBMIT;
+	else if (k->state == RING_PARKED || k->state == RING_DONE)
+		o.type = RING_RETRY;
+	else if (!ring_key_is_running(k) && q == RING_TOP)
+		o.type = dice % 4 == 0 ? RING_LET : RING_TAKE;
+	else if (!ring_key_is_running(k))
+		o = (struct ring_op){.type = RING_DEMAND, .token = 1};
+	else if (dice % 16 < (node == 2 ? 1 : 10))
+		o.type = RING_FINISH;
+	else
+		o = (struct ring_op){.type = dice % 5 == 0 ? RING_PARK
+							   : RING_GIVE,
+				     .name = name,
+				     .note = "no",
+				     .note_len = 2,
+				     .args.is_spent = dice % 3 == 0};
+	run(node, o);
+	if (dice % 7 == 0)
+		pass(dice % 11 == 0 ? 4000 : 150);
+}
+
+static void check_reload(struct mem_store *store)
+{
+	struct store_batch b = {0};
+
+	machine_collect(g->k, &b);
+	mem_store_write(store, &b);
+	mem_batch_finish(&b);
+	struct machine *twin =
+		mem_store_load(store, &(struct machine_events){0});
+
+	check(twin != NULL, "the store loads");
+	pass(30);
+	check_int(machine_apply(twin, g->index, g->e.base, g->e.len), 0);
+	check(machine_hash(twin) == machine_hash(g->k), "replicas are equal");
+	machine_destroy(twin);
+}
+
+/* Returns the sum of the hashes of all states. */
+static uint64_t random_run(unsigned level)
+{
+	struct mem_store store = {0};
+	uint64_t sum = 0, seed = 1, n_bars = 0;
+
+	begin(level, 3);
+	for (int i = 0; i < 8000; i++) {
+		seed = seed * 6364136223846793005ULL + 1;
+		q = i < 4000 ? q : RING_TOP;
+		random_step((uint32_t)(seed >> 33));
+		sum += machine_hash(g->k);
+		n_bars += n_barred();
+		if (i % 16 == 0)
+			check_reload(&store);
+	}
+	check(n_bars > 0, "a node was barred");
+	mem_store_finish(&store);
+	return sum;
+}
+
+int main(void)
+{
+	uint64_t sum = random_run(RING_LEVEL_1_2);
+
+	check(sum == 0x709a13dfe15ac225ULL, "the sum is %llx",
+	      (unsigned long long)sum);
+	end("feature level 4 passes through the same states as in 1.2.0");
+	random_run(RING_LEVEL);
+	end("a replica that is loaded from the store stays equal");
+	test_proof();
+	test_no_proof();
+	test_last_attempt();
+	return 0;
+}
