@@ -12,7 +12,7 @@
 
 static enum job_role role; /* 0: this is no host */
 static bool keeps_queue;
-static unsigned n_jobs;
+static unsigned n_jobs, n_hosts;
 static struct frames wire = {.in = -1, .out = STDOUT_FILENO};
 static uint8_t request[2 + VIEW_BYTES + TASKS_MAX / 8]; /* of FRAME_READ */
 
@@ -110,11 +110,13 @@ static int run_reader(struct cli *c, struct batch *b)
 bool remote_is_host(void)
 {
 	const char *value = getenv(JOB_ROLE);
+	char *rest = NULL;
 
 	if (value != NULL && strlen(value) > 2) {
 		role = (enum job_role)value[0];
 		keeps_queue = value[1] == '1';
-		n_jobs = (unsigned)strtoul(value + 2, NULL, 10);
+		n_jobs = (unsigned)strtoul(value + 2, &rest, 10);
+		n_hosts = (unsigned)strtoul(rest, NULL, 10);
 		unsetenv(JOB_ROLE); /* a command may run a `map` of its own */
 	}
 	return role != 0;
@@ -130,6 +132,7 @@ void remote_prepare(struct batch *b)
 	if (role == ROLE_CHECKER)
 		exit(EX_OK);
 	b->owns_queue = !keeps_queue;
+	b->pool.n_hosts = n_hosts;
 	if (n_jobs > 0 && (b->pool.slots.n == 0 || n_jobs < b->pool.slots.n))
 		b->pool.n_jobs = n_jobs;
 }

@@ -45,6 +45,7 @@ static void send_job(struct driver *d, size_t i)
 	struct buf b = {0};
 
 	job->n_jobs = d->fleet->logins->at[i].n_jobs;
+	job->n_hosts = (unsigned)d->fleet->logins->n;
 	message_job(&(struct codec){.out = &b}, job);
 	buf_put(&b, login, strlen(login));
 	frames_put_buf(&d->peers[i].link.wire, FRAME_JOB, &b);

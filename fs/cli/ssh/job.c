@@ -50,8 +50,8 @@ static void set_environment(const struct job *job, enum job_role role,
 
 	putenv(xasprintf("PATH=%s:%.*s", path != NULL ? path : "/usr/bin:/bin",
 			 (int)(strrchr(self, '/') - self), self));
-	putenv(xasprintf(JOB_ROLE "=%c%d%u", role, job->keeps_queue,
-			 job->n_jobs));
+	putenv(xasprintf(JOB_ROLE "=%c%d%u %u", role, job->keeps_queue,
+			 job->n_jobs, job->n_hosts));
 	setenv("RINGFS", place_path(node_dir, "mnt"), 1);
 	setenv("RINGFS_QUEUE", job->queue, 1);
 	setenv("PWD", job->dir, 1);

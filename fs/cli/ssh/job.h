@@ -8,7 +8,8 @@
 
 #include "fs/cli/ssh/message.h"
 
-/* Its value is the letter of a role, keeps_queue as a digit, and n_jobs. */
+/* Its value is the letter of a role, keeps_queue as a digit, n_jobs, a space
+ * and n_hosts. */
 #define JOB_ROLE "RINGFS_MAP_ROLE"
 
 enum job_role {

@@ -104,6 +104,9 @@ void message_job(struct codec *c, struct job *job)
 	code_strings(c, &job->variables);
 	code_strings(c, &job->paths);
 	code_strings(c, &job->contents);
+	/* A job file from 1.2.0 ends here. */
+	if (c->out != NULL || bytes_left(&c->in) > 0)
+		code_number(c, &job->n_hosts, UINT_MAX);
 	c->in.bad |= job->paths.n != job->contents.n;
 	for (size_t i = 0; i < job->contents.n; i++)
 		c->in.bad |= job->contents.at[i].len < FILE_HEAD_BYTES;

@@ -89,6 +89,7 @@ struct job {
 
 	/* Of a batch. */
 	unsigned n_jobs;  /* on this host; 0: as the arguments say */
+	unsigned n_hosts; /* matters only while a worker starts */
 	bool keeps_queue; /* the user named the queue */
 	char queue[NODE_NAME_SIZE], dir[PATH_MAX];
 	struct strings arguments; /* of `map` */
