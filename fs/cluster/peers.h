@@ -76,6 +76,7 @@ struct peer {
 	uint32_t node; /* its node index, or RING_NONE */
 	bool is_self;
 	bool is_draining;
+	bool is_evicted; /* the ring has recorded that it is down */
 	enum ring_disk disk;
 
 	uint64_t n_running; /* keys that it works on, for status/ */

@@ -136,6 +136,62 @@ static void add_submissions(const struct ring_key *key, struct text *out)
 		record_add_string(out, "error", ring_key_error(key));
 }
 
+/* Return the cause if the attempt e of key ended through no fault of its command,
+ * and else RING_CAUSE_NONE. */
+static enum ring_cause interruption_of(const struct ring_key *key,
+				       const struct ring_attempt *e,
+				       bool is_last)
+{
+	enum ring_cause cause =
+		ring_judge(
+			&(struct ring_evidence){.history = e, .n_history = 1})
+			.cause;
+	/* A command may outlive a restart of its daemon, and get its key back. */
+	bool may_resume =
+		is_last && e->why == NULL && !ring_key_is_running(key);
+	bool is_interrupted = cause == RING_CAUSE_LEASE_LOST ||
+			      cause == RING_CAUSE_NODE_DIED ||
+			      cause == RING_CAUSE_WORKER_DIED ||
+			      (cause == RING_CAUSE_STOPPED && !may_resume);
+
+	return is_interrupted && e->number != 0 ? cause : RING_CAUSE_NONE;
+}
+
+static bool was_just_interrupted(const struct ring_key *key)
+{
+	struct ring_attempt events[RING_HISTORY_MAX];
+	size_t n = key->queue != RING_TOP ? ring_key_history(key, events) : 0;
+
+	return n > 0 &&
+	       interruption_of(key, &events[n - 1], true) != RING_CAUSE_NONE;
+}
+
+/* Add the latest interrupted attempt since key was submitted or retried. */
+static void add_interruption(const struct watch *w, const struct ring_key *key,
+			     struct text *out)
+{
+	struct ring_attempt events[RING_HISTORY_MAX];
+	size_t n = ring_key_history(key, events);
+
+	for (size_t i = n; i-- > 0 && events[i].number != 0;) {
+		const struct ring_attempt *e = &events[i];
+		enum ring_cause cause = interruption_of(key, e, i == n - 1);
+
+		if (cause == RING_CAUSE_NONE)
+			continue;
+		const struct ring_node *node =
+			e->node != RING_NONE ? ring_node(w->ring, e->node)
+					     : NULL;
+
+		record_add_number(out, "interrupted", e->number);
+		record_add_string(out, "interrupted_on",
+				  node != NULL ? node->name : "");
+		record_add_string(out, "interrupted_by",
+				  ring_cause_name(cause));
+		return;
+	}
+}
+
 static void add_state(struct watch *w, const struct ring_key *key,
 		      struct text *out)
 {
@@ -184,6 +240,7 @@ static void report(struct watch *w, const struct ring_key *key, const char *end)
 	else
 		add_state(w, key, out);
 	add_life(key, out);
+	add_interruption(w, key, out);
 	text_puts(out, "\n");
 }
 
@@ -341,6 +398,7 @@ int watch_ask(struct watch *w, const struct record *r)
 	if (key != NULL) {
 		add_state(w, key, out);
 		add_life(key, out);
+		add_interruption(w, key, out);
 	} else {
 		record_add_string(out, "state", "none");
 	}
@@ -364,6 +422,7 @@ void watch_on_change(struct watch *w, const struct ring_change *change)
 		       ring_key_is_discarded(key) ? "discarded" : "finished");
 	else if (!change->removed &&
 		 ((change->before ^ change->after) & ends ||
+		  was_just_interrupted(key) ||
 		  (change->note && ring_key_again(key) != NULL &&
 		   key->state != RING_DONE)))
 		report(w, key, NULL);

@@ -210,8 +210,10 @@ static void add_node(struct json *j, const struct peer *p)
 	set_time(j, "since", p->since_us);
 	set_said(j, "reach", peers_reach_name(p->reach));
 	set_known(j, "weight", p->weight);
-	if (p->node != RING_NONE)
+	if (p->node != RING_NONE) {
 		set_bool(j, "draining", p->is_draining);
+		set_bool(j, "evicted", p->is_evicted);
+	}
 	if (p->disk == RING_DISK_LOW || p->disk == RING_DISK_FULL)
 		set_word(j, "disk", p->disk == RING_DISK_LOW ? "low" : "full");
 	set_known(j, "vnodes", p->n_vnodes);

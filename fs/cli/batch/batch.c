@@ -223,6 +223,28 @@ static int mark_open(struct map *m, const struct cli *c)
 	return rc;
 }
 
+/* ---- Lost work ---- */
+
+static void on_interrupted(void *data, const struct task *task,
+			   const char *node, enum ring_cause cause)
+{
+	struct map *m = data;
+	const struct batch_caller *caller = m->batch->caller;
+
+	/* Not if --halt has stopped it, or an earlier reader has reported it. */
+	if (m->core.phase == BATCH_RUNNING &&
+	    (caller == NULL || !caller->has(task->number)))
+		messages_interrupted(&m->messages, task, node, cause);
+}
+
+static void on_lost(void *data, const struct task *task, const char *why)
+{
+	struct map *m = data;
+
+	if (m->core.phase == BATCH_RUNNING)
+		messages_lost(&m->messages, task, why);
+}
+
 /* ---- The loop ---- */
 
 static void await_event(struct map *m)
@@ -311,6 +333,9 @@ static void perform(struct map *m, enum batch_action action)
 		break;
 	case BATCH_ASK_AGAIN:
 		tracker_ask_again(t);
+		break;
+	case BATCH_ASK_DEFERRED:
+		outcomes_ask_deferred(&t->outcomes);
 		break;
 	case BATCH_PRINT:
 		printer_run(&m->results.printer);
@@ -403,6 +428,9 @@ int batch_run(struct cli *c, const struct batch *b)
 		return status;
 	tracker_init(&m.tracker, c);
 	results_init(&m.results, b, &m.tracker);
+	m.tracker.outcomes.on_interrupted = on_interrupted;
+	m.results.on_lost = on_lost;
+	m.tracker.outcomes.data = m.results.data = &m;
 	pool_child_catch_signals(c);
 	while (m.core.phase != BATCH_OVER)
 		step(&m);

@@ -12,6 +12,7 @@
 #define POLL_MS	   500	 /* between two checks before RUNNING */
 #define RESTART_MS 500	 /* after the workers have exited by themselves */
 #define ROOM_MS	   2000	 /* between two checks of a full disk */
+#define REFETCH_MS 250	 /* between two fetches of unreachable output */
 #define RENEW_MS   20000 /* at most, between two marks */
 
 #define IN(phase) (1U << BATCH_##phase)
@@ -163,6 +164,19 @@ static uint64_t reused_due(const struct batch_core *b)
 					  : BATCH_NEVER;
 }
 
+static uint64_t refetch_due(const struct batch_core *b)
+{
+	return count(b, TASK_DEFERRED) > 0 ? b->refetch_ms : BATCH_NEVER;
+}
+
+/* Each task costs a query, so many tasks are fetched less often. */
+static enum batch_action refetch(struct batch_core *b)
+{
+	b->refetch_ms = b->facts.now_ms + REFETCH_MS +
+			least(count(b, TASK_DEFERRED), 5 * SECOND_MS);
+	return BATCH_ASK_DEFERRED;
+}
+
 /* The items are left to other nodes until there is room again. */
 static enum batch_action pause_workers(struct batch_core *b)
 {
@@ -191,6 +205,8 @@ static enum batch_action run(struct batch_core *b)
 	}
 	if (count(b, TASK_ENDED) > 0 && may_request(b, BATCH_COLLECT))
 		return BATCH_COLLECT;
+	if (f->now_ms >= refetch_due(b) && may_request(b, BATCH_ASK_DEFERRED))
+		return refetch(b);
 	if (count(b, TASK_LOST) > 0 && may_request(b, BATCH_RETRY))
 		return BATCH_RETRY;
 	if (count(b, TASK_NEW) > 0 && may_request(b, BATCH_SUBMIT))
@@ -314,7 +330,8 @@ static uint64_t phase_due(const struct batch_core *b)
 						: now_ms + POLL_MS;
 	if (count(b, TASK_NEW) + count(b, TASK_LOST) + count(b, TASK_ENDED) > 0)
 		return 0;
-	return least(workers_due(b), least(stall_due(b), reused_due(b)));
+	return least(least(workers_due(b), refetch_due(b)),
+		     least(stall_due(b), reused_due(b)));
 }
 
 uint64_t batch_core_due(const struct batch_core *b)

@@ -60,6 +60,7 @@ enum batch_action {
 	BATCH_COLLECT,	      /* a group of TASK_ENDED */
 	BATCH_RETRY,	      /* a group of TASK_LOST */
 	BATCH_ASK_AGAIN,      /* about all of TASK_PENDING */
+	BATCH_ASK_DEFERRED,   /* about all of TASK_DEFERRED */
 	BATCH_PRINT,	      /* as much as is possible without blocking */
 	BATCH_FLUSH,
 	BATCH_MARK_DELIVERED,
@@ -117,6 +118,7 @@ struct batch_core {
 	unsigned taken; /* bit set of the actions since the last wait */
 	unsigned said;	/* bit set of notices */
 	uint64_t renew_ms;
+	uint64_t refetch_ms; /* deferred tasks wait until then */
 	enum batch_workers workers;
 	uint64_t workers_ms; /* they do not start before this time */
 	struct {

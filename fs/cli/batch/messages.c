@@ -3,6 +3,10 @@
 
 #include <unistd.h>
 
+#include "gossip/base/util.h"
+
+#define NAMED_MAX 10 /* items with lost work, in a minute */
+
 /* Make room for a message on the terminal, and return its prefix. */
 static const char *begin(struct messages *m)
 {
@@ -125,6 +129,54 @@ void messages_reused(struct messages *m)
 			: "");
 }
 
+static void name_item(struct messages *m, const struct task *task,
+		      const char *what, const char *why)
+{
+	if (m->n_named == 0 || boot_ms() >= m->naming_ms + MINUTE_MS) {
+		m->naming_ms = boot_ms();
+		m->n_named = 0;
+	}
+	if (++m->n_named > NAMED_MAX) {
+		m->has_unnamed = true;
+		return;
+	}
+	char *item = tasks_item(&m->tracker->tasks, task);
+
+	cli_say(begin(m), "'%s' %s: %s", item, what, why);
+	free(item);
+}
+
+static const char *why_interrupted(enum ring_cause cause)
+{
+	switch (cause) {
+	case RING_CAUSE_NODE_DIED:
+		return "the node died, or was unreachable for too long";
+	case RING_CAUSE_LEASE_LOST:
+		return "the node was without a quorum for too long";
+	case RING_CAUSE_WORKER_DIED:
+		return "its worker process died";
+	default:
+		return "its worker or the node was stopped";
+	}
+}
+
+void messages_interrupted(struct messages *m, const struct task *task,
+			  const char *node, enum ring_cause cause)
+{
+	char *what = xasprintf("was interrupted on %s",
+			       node[0] != '\0' ? node : "a forgotten node");
+
+	m->n_interrupted++;
+	name_item(m, task, what, why_interrupted(cause));
+	free(what);
+}
+
+void messages_lost(struct messages *m, const struct task *task, const char *why)
+{
+	m->n_lost++;
+	name_item(m, task, "had finished, but runs again", why);
+}
+
 void messages_foreign(struct messages *m, size_t n)
 {
 	cli_say(begin(m),
@@ -154,6 +206,11 @@ void messages_sum_up(struct messages *m, size_t n_not_retried)
 		cli_say(begin(m), "repeated items count once: %zu left out",
 			m->batch->input->n_repeated);
 	messages_reused(m);
+	if (m->has_unnamed)
+		cli_say(begin(m),
+			"in total, %zu commands were interrupted, and %zu ran "
+			"again because their output was lost",
+			m->n_interrupted, m->n_lost);
 	if (r->n_without_stderr > 0)
 		cli_say(begin(m),
 			"in the output of %zu of the items, all or part of the "

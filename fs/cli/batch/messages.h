@@ -14,6 +14,10 @@ struct messages {
 
 	size_t n_reused; /* results of earlier runs that have been reported */
 	bool has_warned_of_dash;
+	size_t n_interrupted, n_lost;
+	size_t n_named; /* of those two kinds, since naming_ms */
+	uint64_t naming_ms;
+	bool has_unnamed;
 };
 
 /* Explain why the batch is slow. */
@@ -24,6 +28,14 @@ void messages_check_item(struct messages *m, const char *item);
 
 /* Report the results that came from an earlier run, if there are new ones. */
 void messages_reused(struct messages *m);
+
+/* Report lost work: a command was interrupted on node, or a finished task runs
+ * again. A dead node may affect thousands of items, so only a few are named in each
+ * minute. The summary counts all of them. */
+void messages_interrupted(struct messages *m, const struct task *task,
+			  const char *node, enum ring_cause cause);
+void messages_lost(struct messages *m, const struct task *task,
+		   const char *why);
 
 /* Report a fatal error: n unfinished keys are not in the input, the ring has no
  * memory for more keys, or starting the workers failed with errno -rc. */

@@ -7,8 +7,7 @@
 #include "fs/cli/fetch.h"
 #include "gossip/base/util.h"
 
-#define GROUP_MAX  (OUTPUT_QUERIES_MAX / OUTPUT_N_STREAMS)
-#define LOSSES_MAX 3 /* a task runs again so often for its output */
+#define GROUP_MAX (OUTPUT_QUERIES_MAX / OUTPUT_N_STREAMS)
 
 static int add_joblog(struct results *r, const struct task *task,
 		      struct extent parts[N_PARTS])
@@ -88,28 +87,69 @@ static bool is_lost_here(const struct results *r, const struct fetch *f)
 	       strcmp(self, f->node) == 0;
 }
 
-/* Decide what becomes of a task whose standard output is as f says. Standard
- * error is no part of the result, and is not made again. */
-static enum task_stage judge(struct results *r, struct task *task,
-			     const struct fetch *f)
+/* A daemon of an older release reports only what gossip knows. */
+static bool is_evicted(const json_t *node)
 {
-	enum output_state state = f->cursor.state;
+	const json_t *evicted = json_object_get(node, "evicted");
 
-	if (state == OUTPUT_WHOLE || !task->has_run)
-		return TASK_COLLECTED;
-	if (state == OUTPUT_RUNNING) {
-		/* Somebody has retried it, or its node is behind this one. */
-		tracker_fail(r->tracker, -EINTR);
-		return TASK_UNKNOWN;
+	return evicted != NULL
+		       ? json_is_true(evicted)
+		       : strcmp(nodes_word(node, "state"), "alive") != 0;
+}
+
+static struct absence_facts look_up(void *data, const char *name)
+{
+	struct results *r = data;
+
+	if (r->status == NULL &&
+	    nodes_read(&r->tracker->c->m, NODES_ASK_MS, &r->status) < 0)
+		r->status = json_object();
+	const json_t *nodes = json_object_get(r->status, "nodes");
+	const json_t *limits = json_object_get(r->status, "limits");
+	const char *state = nodes_word(r->status, "state");
+	struct absence_facts facts = {
+		.now_ms = boot_ms(),
+		.has_quorum = strcmp(state, "ready") == 0 ||
+			      strcmp(state, "draining") == 0,
+		.tolerance_ms =
+			(uint64_t)nodes_number(limits, "restart_grace_ms"),
+		.is_evicted = true};
+
+	for (size_t i = 0; i < json_array_size(nodes); i++) {
+		const json_t *node = json_array_get(nodes, i);
+		double since_s =
+			json_number_value(json_object_get(node, "since"));
+		char *its = nodes_name(node);
+
+		if (strcmp(its, name) == 0) {
+			facts.is_evicted = is_evicted(node);
+			facts.since_ms = (uint64_t)(since_s * SECOND_MS);
+		}
+		free(its);
 	}
+	return facts;
+}
+
+/* Return the next stage of task, and report its output if that is lost. */
+static enum task_stage judge(struct results *r, struct task *task,
+			     const struct fetch streams[OUTPUT_N_STREAMS])
+{
+	const struct fetch *f = &streams[OUTPUT_STDOUT];
+	enum task_stage stage = losses_judge(&r->losses, task, streams);
+
+	if (stage == TASK_DEFERRED || f->cursor.state == OUTPUT_WHOLE ||
+	    !task->has_run)
+		return stage;
 	r->lacks_room |= is_lost_here(r, f);
-	if (state == OUTPUT_CUT || task->n_losses == LOSSES_MAX) {
+	if (stage == TASK_COLLECTED) {
 		fail_for_output(r, task, f);
-		return TASK_COLLECTED;
+		return stage;
 	}
-	task->n_losses++;
-	task->is_old = false;
-	return state == OUTPUT_NO_KEY ? TASK_NEW : TASK_LOST;
+	char *why = fetch_why(f);
+
+	r->on_lost(r->data, task, why);
+	free(why);
+	return stage;
 }
 
 /* f has the first piece of both streams. 0 or a negative errno. */
@@ -122,7 +162,7 @@ static int collect_task(struct results *r, struct task *task, struct fetch *f)
 		rc = fetch_rest(r, &f[OUTPUT_STDERR], &parts[PART_STDERR]);
 	if (rc < 0)
 		return rc;
-	enum task_stage stage = judge(r, task, &f[OUTPUT_STDOUT]);
+	enum task_stage stage = judge(r, task, f);
 
 	if (stage != TASK_COLLECTED) {
 		tasks_move(&r->tracker->tasks, task, stage);
@@ -169,12 +209,15 @@ static int collect_group(struct results *r, struct task **group, size_t n)
 	for (size_t i = 0; i < n * OUTPUT_N_STREAMS; i++)
 		fetch_finish(all[i]);
 	free(fetches);
+	json_decref(r->status);
+	r->status = NULL;
 	return rc;
 }
 
 void results_init(struct results *r, const struct batch *b, struct tracker *t)
 {
 	*r = (struct results){.batch = b, .tracker = t, .fd = -1};
+	r->losses = (struct losses){.look_up = look_up, .data = r};
 	review_init(&r->review, b, t);
 	printer_init(&r->printer, b, t);
 }
@@ -183,6 +226,7 @@ void results_finish(struct results *r)
 {
 	if (r->fd >= 0)
 		close(r->fd);
+	losses_finish(&r->losses);
 	printer_finish(&r->printer);
 	review_finish(&r->review);
 }

@@ -4,8 +4,10 @@
 #ifndef FS_CLI_BATCH_RESULTS_H
 #define FS_CLI_BATCH_RESULTS_H
 
+#include "fs/cli/batch/losses.h"
 #include "fs/cli/batch/printer.h"
 #include "fs/cli/batch/review.h"
+#include "fs/cli/nodes.h"
 
 struct results {
 	struct review review;
@@ -16,8 +18,13 @@ struct results {
 	size_t n_without_stderr; /* tasks with incomplete stderr */
 	/* This node had no room for a result. The caller clears it. */
 	bool lacks_room;
+	/* Called when a finished task has to run again. The caller sets these. */
+	void (*on_lost)(void *data, const struct task *task, const char *why);
+	void *data;
 
 	/* Private to results.c. */
+	struct losses losses;
+	json_t *status; /* of the daemon; read at most once for each group */
 	const struct batch *batch;
 	struct tracker *tracker;
 	int fd;		     /* for fetch.h; -1: none */
@@ -28,7 +35,7 @@ void results_init(struct results *r, const struct batch *b, struct tracker *t);
 void results_finish(struct results *r);
 
 /* Collect the results of some TASK_ENDED tasks, and pass them to the printer. A
- * task becomes TASK_LOST if its output is gone, and TASK_NEW if its key is. */
+ * task whose output is missing moves to the stage that losses.h chooses. */
 void results_collect(struct results *r);
 
 #endif

@@ -208,10 +208,32 @@ static enum outcome outcome_of(const struct outcomes *o, struct task *task,
 		       : OUTCOME_FAILED;
 }
 
+static void note_interruption(struct outcomes *o, struct task *task,
+			      const struct record *r)
+{
+	uint64_t attempt = record_number(r, "interrupted");
+
+	if (o->on_interrupted == NULL || attempt == 0 ||
+	    attempt % 64 == task->interrupted)
+		return;
+	struct span name = record_get(r, "interrupted_by");
+	enum ring_cause cause = ring_cause_parse(name.at, name.len);
+
+	task->interrupted = attempt % 64;
+	/* The user knows of the ^C that ended an earlier run. */
+	if (cause == RING_CAUSE_STOPPED && task->is_old)
+		return;
+	char *node = span_copy(record_get(r, "interrupted_on"));
+
+	o->on_interrupted(o->data, task, node, cause);
+	free(node);
+}
+
 /* r is about the life of task. */
 static void set_state(struct outcomes *o, struct task *task,
 		      const struct record *r)
 {
+	note_interruption(o, task, r);
 	task->was_seen = true;
 	task->life = life_of(r);
 	task->span = o->span;
@@ -355,6 +377,11 @@ void outcomes_on_close(struct outcomes *o)
 void outcomes_ask_again(struct outcomes *o)
 {
 	ask_again(o, TASK_PENDING);
+}
+
+void outcomes_ask_deferred(struct outcomes *o)
+{
+	ask_again(o, TASK_DEFERRED);
 }
 
 size_t outcomes_left(const struct outcomes *o)

@@ -32,6 +32,7 @@
 
 #include "fs/cli/wait/tasks.h"
 #include "fs/ctl/record.h"
+#include "ring/ring.h"
 
 #define OUTCOMES_ASKED_MAX 1024 /* unanswered queries */
 
@@ -58,6 +59,11 @@ struct outcomes {
 	bool is_by_submission;
 	bool is_removed; /* the queue was removed */
 	uint64_t n_ends; /* key endings reported as they happened */
+	/* Called for an attempt that ended through no fault of its command. May
+	 * be NULL. */
+	void (*on_interrupted)(void *data, const struct task *task,
+			       const char *node, enum ring_cause cause);
+	void *data;
 
 	/* Private to outcomes.c. */
 	struct discards last;
@@ -78,6 +84,9 @@ void outcomes_on_close(struct outcomes *o);
 
 /* Ask about all pending tasks. */
 void outcomes_ask_again(struct outcomes *o);
+
+/* Ask about all deferred tasks. */
+void outcomes_ask_deferred(struct outcomes *o);
 
 /* Return the number of tasks that have not ended. */
 size_t outcomes_left(const struct outcomes *o);

@@ -16,16 +16,18 @@
 
 /*  NEW -> UNKNOWN -> ASKED -> PENDING <-> ENDED -> COLLECTED
  *   ^        ^                             |
+ *   |        |-------- DEFERRED <----------|  its output is unreachable
  *   |        `---------- LOST <------------|  its output is gone
  *   `--------------------------------------'  its key is gone
  *
- * Only `map` uses NEW, LOST and COLLECTED. */
+ * Only `map` uses NEW, DEFERRED, LOST and COLLECTED. */
 enum task_stage {
 	TASK_NEW,	/* it must be submitted */
 	TASK_UNKNOWN,	/* the daemon must be asked about it */
 	TASK_ASKED,	/* the answer is on its way */
 	TASK_PENDING,	/* the daemon will report its end */
 	TASK_ENDED,	/* it can make no more progress */
+	TASK_DEFERRED,	/* its output is fetched again later */
 	TASK_LOST,	/* it must run again */
 	TASK_COLLECTED, /* its output is here, or was printed */
 	TASK_N_STAGES
@@ -53,8 +55,9 @@ struct task {
 	uint8_t outcome : 4; /* enum outcome */
 	uint8_t stage : 4;   /* enum task_stage */
 	uint8_t queued;	     /* bit set of the stage queues that contain it */
-	uint8_t n_losses;    /* how often its key or output was gone */
-	bool has_failed : 1; /* it has ended, and has a message */
+	uint8_t n_losses : 2;	 /* how often its key or output was gone */
+	uint8_t interrupted : 6; /* low bits of the last such attempt */
+	bool has_failed : 1;	 /* it has ended, and has a message */
 	bool is_parked : 1;
 	bool has_begun : 1; /* it may have output */
 	bool has_run : 1;   /* its last attempt ran to an end */
