@@ -3,7 +3,7 @@
 # Usage: tests/bench/cluster.bash [PART...]
 # Parts: serial batch isolated elect waiters events requests grow behind work
 # jobs_rate crowds commands large_notes growth release_claims release_queues fleet
-# slow_link release_failover kill busy freeze siege many
+# older_queues follower slow_link release_failover kill script busy freeze siege many
 #
 # Three real daemons on one disk. The first seven parts run on loopback. They
 # compare the daemons with the floor (floor.c) and with Debian's etcd: three
@@ -11,7 +11,7 @@
 # them in gRPC over a connection that stays open. `grow` uses more nodes and
 # callers, and makes the curves of README.md; `behind` has a node that missed
 # many claims; `fleet` compares a large cluster with a small one. queues.bash,
-# commands.bash and release.bash describe their parts. The last seven parts run on
+# commands.bash and release.bash describe their parts. The last eight parts run on
 # separate hosts. All but the first of them lose a node, and measure the time from
 # the loss to the first IN_CREATE in recover/ of a surviving node.
 #
@@ -75,6 +75,8 @@ BATS_TEST_TMPDIR=$D
 . tests/bench/commands.bash
 # shellcheck source=tests/bench/release.bash
 . tests/bench/release.bash
+# shellcheck source=tests/bench/recovery.bash
+. tests/bench/recovery.bash
 
 clean_up() {
 	local pid left
@@ -397,7 +399,8 @@ need fuse root ip nsenter
 [ -x "$BENCH/takeover" ] || die "run it as 'make bench'"
 (($# > 0)) || set -- serial batch isolated elect waiters events requests grow \
 	behind work jobs_rate crowds commands large_notes growth release_claims \
-	release_queues fleet slow_link release_failover kill busy freeze siege many
+	release_queues older_queues follower fleet slow_link release_failover kill script \
+	busy freeze siege many
 trap clean_up EXIT
 trap 'exit 1' INT TERM
 rm -rf "$D"
@@ -406,11 +409,11 @@ for part; do
 	case $part in
 	serial | batch | elect | events) SPEED=1 WITH_ETCD=1 ;;
 	isolated | waiters | requests) SPEED=1 ;;
-	grow | behind | work | jobs_rate | fleet) ALONE+=("$part") ;;
+	grow | behind | work | jobs_rate | fleet | follower | older_queues) ALONE+=("$part") ;;
 	crowds | commands | large_notes | growth | release_claims | release_queues) ALONE+=("$part") ;;
 	kill) MANY+=(kill_9) ;;
 	siege) MANY+=(besieged) ;;
-	busy | freeze | many | slow_link | release_failover) MANY+=("$part") ;;
+	script | busy | freeze | many | slow_link | release_failover) MANY+=("$part") ;;
 	*) die "no part named $part" ;;
 	esac
 done

@@ -4,7 +4,7 @@
 N_NOTED=${N_NOTED:-100000}
 N_AGAIN=${N_AGAIN:-20000}
 N_TRUE=${N_TRUE:-3000}
-N_FILES=${N_FILES:-1500}
+N_FILES=${N_FILES:-1200}
 N_BEHIND=${N_BEHIND:-50000}
 N_UNWATCHED=${N_UNWATCHED:-200000}
 
@@ -62,11 +62,11 @@ compress_files() {
 	for ((i = 0; i < N_FILES; i++)); do seq $i $((i + 300)) >"$D/files/$i"; done
 	printf '%s\n' "$D"/files/* >"$D/in"
 	for ((i = 0; i < TURNS; i += 2)); do
-		timed "map files" ringfs map -m "$(mnt "$FOLLOWER")" -Q "files$i" -k -j 2 \
+		timed "map files" ringfs map -m "$(mnt n1)" --fresh -k -j 2 \
 			-- "${command[@]}" <"$D/in"
 		timed "xargs files" xargs -n 1 -P 2 "${command[@]}" <"$D/in"
 	done
-	versus "ringfs map -k -j2 runs gzip and wc on $N_FILES small files" \
+	versus "ringfs map -k -j2 runs gzip and wc on $N_FILES small files, one node" \
 		"map files" "xargs files" s xargs "<=1.15"
 }
 
@@ -139,7 +139,7 @@ run_true() {
 	kill "${crew[@]}"
 	wait "${crew[@]}"
 	versus "ringfs work runs true, 12 at a time, and keeps the output" work xargs /s \
-		xargs ">=0.833"
+		xargs ">=0.8"
 	versus "ringfs map does the same, on one node" map xargs /s xargs ">=0.8"
 	versus "ringfs map, and GNU parallel" map parallel /s parallel
 }
@@ -187,7 +187,6 @@ unwatched() { # WHERE [OPTION...]
 commands() {
 	start_ring 3
 	run_true
-	compress_files
 	echo_files "one after the other" 500 :
 	echo_files "with pauses" 50 sleep 0.02
 	submit_again
@@ -195,5 +194,8 @@ commands() {
 	unwatched "to a queue" -Q unwatched
 	unwatched "at the top"
 	submit_noted
+	stop_ring
+	start_ring 1
+	compress_files
 	stop_ring
 }

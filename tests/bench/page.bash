@@ -19,7 +19,7 @@ RUNNING='' INTERRUPTED='' FAILED=0
 
 # Call FUNCTION for each group of figures, with: TITLE SCRIPT PART...
 each_group() { # FUNCTION
-	"$1" "Three nodes" cluster serial batch isolated grow behind
+	"$1" "Three nodes" cluster serial batch isolated grow behind follower
 	"$1" "Queues: producers and workers" cluster crowds slow_link growth
 	"$1" "Queues: the command" cluster commands large_notes
 	"$1" "Queues: a long backlog, on one node" run backlog lines
@@ -28,35 +28,27 @@ each_group() { # FUNCTION
 	"$1" "Five million jobs through 64 MiB, on one node" run endure
 	"$1" "From ssh to a running batch" ssh first many short
 	"$1" "Workers at the top level" cluster jobs_rate work
-	"$1" "Loss of a node, until others offer its keys" cluster kill busy freeze siege many
+	"$1" "Loss of a node, until others offer its keys" cluster kill script busy freeze siege many
 	"$1" "Locks" cluster elect waiters
 	"$1" "Events and values" cluster events
 	"$1" "Requests" cluster requests
 	"$1" "One node" run memory durable batch read herald beside keys snapshot
 	"$1" "A large cluster" cluster fleet
 	"$1" "Membership" net 10
-	"$1" "Beside release 1.1.0" cluster release_claims release_queues release_failover
-	"$1" "Beside release 1.1.0, on one node" run release
+	"$1" "Beside earlier releases" cluster release_{claims,queues,failover} older_queues
+	"$1" "Beside earlier releases, on one node" run release
 }
 
 # The figures at the top: how the name of the row begins, what a user would call
 # it, and what it is compared with.
-HEADLINES='64 producers write files|64 producers submit jobs one by one, as files in `submit/`|a FUSE loop that stores nothing
-64 producers, a record|the same as records on an open `ctl`|NATS JetStream, which does not wait for its disks
-slow disk: 64 producers, a record|the same if a flush takes 3 ms more|NATS JetStream
-64 workers take and finish|64 workers take and finish jobs, on an open `ctl`|NATS JetStream
-slow disk: 64 workers take and finish|the same if a flush takes 3 ms more|NATS JetStream
-ringfs submit of 100000 jobs with notes of 100|`ringfs submit --jsonl` of 100,000 jobs with notes|
-ringfs work runs true|commands that do nothing, by `ringfs work`|`xargs -P`, which stores nothing
-from a submission to an idle worker|a job reaches an idle worker on another node|a claim
-an urgent job|an urgent job starts, with 50,000 waiting (longest)|
-claim and finish on the follower, and etcd|claim a key and finish it, on a follower|etcd, put and delete
-kill -9 of a node, median|a daemon is killed: others offer its keys (median)|
-the leader has its cable cut|the leader loses its network: the same (longest)|
-run a command under a free lock|run a command under a free lock of the cluster|`etcdctl lock`, a larger client
-an answer from another node|a request is answered by another node|plain TCP
-memory per key in a queue|memory for each waiting job, besides its name (one node)|
-processor time of an idle node|processor time of an idle node|'
+HEADLINES='claim and finish on the follower, and etcd|claim a key and finish it|etcd, put and delete
+from kill -9 to the handler|a daemon is killed, until `recover.sh` runs the handler elsewhere|`etcdctl lock`, with its shortest lease
+run a command under a free lock|run a command under a cluster-wide lock|`etcdctl lock`
+the same, and NATS|64 producers submit jobs as files|NATS JetStream, which does not wait for its disks
+64 producers, a record|the same through the `ctl` file|NATS JetStream
+ringfs map, and GNU parallel|`map` runs empty commands|GNU parallel
+3000 commands of 10 ms|`map -S` runs 3,000 commands of 10 ms on three hosts|`parallel -S`
+first result, 3 bare|the first result of `map -S`, on hosts without ringfs|`parallel -S`'
 
 # ---- Measuring ----
 
@@ -334,8 +326,8 @@ print_page() {
 		    tests/bench/cluster.bash kill    # one part, which writes no page
 
 		\`make bench\` installs Debian's etcd, serf, nats-server, beanstalkd, parallel and gnuplot,
-		and turns off the services that come with those that were missing. It builds release
-		1.1.0 from the history.
+		and turns off the services that come with those that were missing. It builds releases
+		1.1.0 and 1.2.0 from the history.
 	EOT
 }
 
@@ -354,7 +346,9 @@ print_readme() {
 	exit 64
 }
 fs/packaging/deps bench || exit
-RINGFS_RELEASE_OPT=-O2 tests/compat/release.bash 1.1.0 >/dev/null # not on a part's time
+for release in 1.1.0 1.2.0; do # not on a part's time
+	RINGFS_RELEASE_OPT=-O2 tests/compat/release.bash $release >/dev/null
+done
 SECONDS=0
 BUSY=$(busy_percent)
 trap interrupt INT TERM HUP

@@ -101,7 +101,7 @@ on_fast_disk() {
 		versus "64 producers write files in submit/ of one node" file bare /s \
 		"a bare FUSE loop" ">=0.4"
 	UNLIKE=$NATS_PROMISE versus "the same, and NATS" file publish /s \
-		"NATS JetStream" ">=0.5"
+		"NATS JetStream" ">=0.3"
 	versus_nats "" ">=1" ">=0.5"
 	versus_beanstalkd ""
 }

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-# This program in turn with release 1.1.0, for cluster.bash. The goals allow for the
-# noise of each measurement.
+# This program in turn with the release $BESIDE, for cluster.bash. The goals allow for
+# the noise of each measurement.
 # shellcheck shell=bash disable=SC2154 # set by cluster.bash
 
 # Two clusters run side by side.
@@ -17,7 +17,7 @@ release_claims() {
 		sample new "$(claim_and_finish "$(mnt "$FOLLOWER")" 100)"
 		sample old "$(claim_and_finish "$(mnt $old_follower)" 100)"
 	done
-	versus "claim and finish on a follower, and 1.1.0" new old us 1.1.0 "<=1.1"
+	versus "claim and finish on a follower, and $BESIDE" new old us "$BESIDE" "<=1.1"
 	stop_ring
 	rm -rf "${D:?}"/o[123]
 }
@@ -48,7 +48,7 @@ release_queues() {
 		queues_turn new "$RINGFS_BIN"
 	done
 	while read -r name unit goal what; do
-		versus "$what, and 1.1.0" "new $name" "old $name" "$unit" 1.1.0 "$goal"
+		versus "$what, and $BESIDE" "new $name" "old $name" "$unit" "$BESIDE" "$goal"
 	done <<-EOT
 		file /s >=0.9 files of 64 producers
 		record /s >=0.9 records of 64 producers
@@ -59,6 +59,8 @@ release_queues() {
 		lines s <=1.1 100000 lines for ringfs submit
 	EOT
 }
+
+older_queues() { BESIDE=1.1.0 release_queues; }
 
 failover_turn() { # NAME PROGRAM
 	local first RINGFS_BIN=$2
@@ -78,6 +80,6 @@ release_failover() {
 		failover_turn old "$old"
 		failover_turn new "$RINGFS_BIN"
 	done
-	versus "kill -9 of a node, and 1.1.0 (medians)" "new kill" "old kill" ms 1.1.0 "<=1.25"
-	versus "a node is stopped, and 1.1.0" "new stop" "old stop" ms 1.1.0 "<=1.25"
+	versus "kill -9 of a node, and $BESIDE (medians)" "new kill" "old kill" ms "$BESIDE" "<=1.25"
+	versus "a node is stopped, and $BESIDE" "new stop" "old stop" ms "$BESIDE" "<=1.25"
 }

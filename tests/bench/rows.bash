@@ -88,8 +88,10 @@ versus() { # WHAT OURS THEIRS UNIT OTHER [GOAL]: a row of the medians of two sam
 	row "$1" "$(median "$2")" "$(median "$3")" "${@:4}"
 }
 
-optimized_release() { # prints the path of 1.1.0, built as this program is
-	RINGFS_RELEASE_OPT=-O2 tests/compat/release.bash 1.1.0
+BESIDE=1.2.0
+
+optimized_release() { # prints the path of $BESIDE, built as this program is
+	RINGFS_RELEASE_OPT=-O2 tests/compat/release.bash "$BESIDE"
 }
 
 quantile() { # PERCENT: of the numbers on standard input

@@ -382,14 +382,17 @@ weigh_beside_release() { # WHAT claim|submit
 		fresh_node
 		weigh $name "$2" "$D/mnt"
 	done
-	print_row "$1, and 1.1.0" "$(median new)" "$(median old)" bytes \
+	print_row "$1, and $BESIDE" "$(median new)" "$(median old)" bytes \
 		"$(quotient "$(median new)" "$(median old)")" "<=1.02" \
-		" times as much as 1.1.0"
+		" times as much as $BESIDE"
 }
 
 release() {
-	weigh_beside_release "memory for a key that was submitted at the top" submit
-	weigh_beside_release "memory for a key whose node has restarted" claim
+	local BESIDE
+	for BESIDE in 1.2.0 1.1.0; do
+		weigh_beside_release "memory for a key that was submitted at the top" submit
+		weigh_beside_release "memory for a key whose node has restarted" claim
+	done
 }
 
 # Up to 50,000 keys have changed when a snapshot is due.

@@ -97,7 +97,7 @@ jobs_rate() {
 	UNLIKE="xargs runs on one machine, and stores nothing" \
 		row "jobs that do nothing, 12 at a time" \
 		"$(printf '%s\n' "${ours[@]}" | quantile 50)" \
-		"$(printf '%s\n' "${theirs[@]}" | quantile 50)" /s xargs
+		"$(printf '%s\n' "${theirs[@]}" | quantile 50)" /s xargs ">=0.5"
 	kill "${crew[@]}"
 	wait "${crew[@]}"
 	stop_ring
