@@ -75,8 +75,6 @@ BATS_TEST_TMPDIR=$D
 . tests/bench/commands.bash
 # shellcheck source=tests/bench/release.bash
 . tests/bench/release.bash
-# shellcheck source=tests/bench/recovery.bash
-. tests/bench/recovery.bash
 
 clean_up() {
 	local pid left

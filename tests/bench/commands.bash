@@ -5,6 +5,7 @@ N_NOTED=${N_NOTED:-100000}
 N_AGAIN=${N_AGAIN:-20000}
 N_TRUE=${N_TRUE:-3000}
 N_FILES=${N_FILES:-1200}
+N_CHANGED=${N_CHANGED:-300000}
 N_BEHIND=${N_BEHIND:-50000}
 N_UNWATCHED=${N_UNWATCHED:-200000}
 
@@ -182,6 +183,43 @@ unwatched() { # WHERE [OPTION...]
 	heralds_rest
 	limit "processor time after $N_UNWATCHED submissions $1, which nobody watches" \
 		"$(quotient $(($(cpu_us) - before)) 1000000)" s "<=0.5"
+}
+
+longest_ms() { # COMMAND...: runs it until $D/over exists
+	local begin
+	until [ -e "$D/over" ]; do
+		begin=${EPOCHREALTIME/./}
+		"$@" || echo 999999
+		echo $(((${EPOCHREALTIME/./} - begin) / 1000))
+		sleep 0.02
+	done | quantile 100
+}
+
+sync_during() { # WHAT SUBCOMMAND ARG...
+	local pids=()
+	rm -f "$D/over"
+	longest_ms sync "$(mnt "$FOLLOWER")" >"$D/sync" &
+	pids+=($!)
+	longest_ms dd if=/dev/zero of="$D/flushed" count=1 conv=notrunc,fdatasync status=none \
+		>"$D/flush" &
+	pids+=($!)
+	must ringfs "$2" -m "$(mnt "$LEADER")" "${@:3}"
+	sleep 1
+	touch "$D/over"
+	wait "${pids[@]}"
+	print_row "longest sync on a follower during $1 of $N_CHANGED keys" "$(<"$D/sync")" \
+		"$(<"$D/flush")" ms "" "<=$(($(<"$D/flush") + 100))" \
+		" ms, which is 100 ms beyond a bare flush"
+}
+
+follower() {
+	start_ring 3
+	seq "$N_CHANGED" | must submit_to q -
+	sleep 2
+	sync_during "cancel --all" cancel -Q q --all
+	sync_during retry retry -Q q
+	sync_during "queue --remove" queue --remove --force q
+	stop_ring
 }
 
 commands() {

@@ -102,3 +102,100 @@ jobs_rate() {
 	wait "${crew[@]}"
 	stop_ring
 }
+
+# ---- Recovery by the example script ----
+
+N_RECOVERED=${N_RECOVERED:-500}
+SCRIPT=man/examples/recover.sh
+STAMP='echo "${EPOCHREALTIME/./}" >"$0"'
+
+start_script() { # SCRIPT DIR COMMAND...
+	spawn setsid sh "$@" 2>>"$D/log/script"
+	SCRIPTS+=("-$!")
+}
+
+stop_scripts() {
+	kill -- "${SCRIPTS[@]}"
+	wait "${SCRIPTS[@]#-}"
+	SCRIPTS=()
+}
+
+plain_keys() { # DIR N
+	mkdir -p "$1"
+	(cd "$1" && seq "$2" | xargs touch && seq "$2" | xargs setfattr -n user.ring.token -v 1)
+}
+
+until_stamp() { # NAME COMMAND...: samples the milliseconds until a handler runs
+	local begin=${EPOCHREALTIME/./} started
+	"${@:2}"
+	read -rt 20 started <&"$STAMPS" || die "$1: the handler does not run"
+	sample "$1" "$(quotient $((started - begin)) 1000)"
+}
+
+kill_for_script() { # ROUND
+	local k id
+	must wait_for 30 settled
+	k=$(victim other)
+	for id in $(others 3 "n$k"); do
+		start_script $SCRIPT "$(mnt "$id")" bash -c "$STAMP" "$D/stamps"
+	done
+	start_script "$D/plain.sh" "$D/plain" bash -c "$STAMP" "$D/stamps"
+	claim_on "n$k" "s$1-" 1
+	plain_keys "$D/plain" 1
+	sleep 0.3
+	until_stamp ring lose_kill "$k"
+	sleep 0.2
+	until_stamp plain mv "$D/plain/1" "$D/plain/recover/"
+	sleep 0.2
+	stop_scripts
+	must regain_kill "$k"
+}
+
+# Two seconds are the shortest lease that etcd grants with its defaults.
+kill_for_etcd() { # ROUND
+	local holder lock=(etcdctl --endpoints "$ETCD_FOLLOWER" lock --ttl 2 -- "lock$1")
+	spawn "${lock[@]}" >"$D/lock$1"
+	holder=$!
+	must wait_for 10 test -s "$D/lock$1"
+	spawn "${lock[@]}" bash -c "$STAMP" "$D/stamps"
+	sleep 0.3
+	until_stamp etcd kill -KILL "$holder"
+	wait "$holder" $! 2>/dev/null
+}
+
+script_rate() { # NAME SCRIPT DIR
+	local begin=${EPOCHREALTIME/./} keys=("$3"/recover/*)
+	start_script "$2" "$3" true
+	while [ -e "${keys[-1]}" ]; do sleep 0.05; done
+	sample "$1" "$(quotient ${#keys[@]} "$(seconds_since "$begin")")"
+	stop_scripts
+}
+
+# It runs on hosts. A plain directory has no ctl, so there the script uses rm.
+script() {
+	local i id SCRIPTS=() STAMPS
+	sed 's/^finish() .*/finish() { rm "$file"; }/' $SCRIPT >"$D/plain.sh"
+	mkdir -p "$D/plain/recover"
+	mkfifo "$D/stamps"
+	exec {STAMPS}<>"$D/stamps"
+	must start_etcd
+	for i in 1 2 3 4 5; do
+		kill_for_script $i
+		kill_for_etcd $i
+	done
+	stop_etcd
+	UNLIKE="etcd has to wait for a lease of 2 s, as ringfs does if a whole machine is lost" \
+		versus "from kill -9 to the handler of recover.sh" ring etcd ms "etcdctl lock"
+	versus "the same, and from mv into a plain directory" ring plain ms "the same script"
+	must wait_for 30 settled
+	id=n$(victim other)
+	for i in 1 2 3; do
+		seq -f "b$i-%.0f" $((3 * N_RECOVERED)) | must ringfs submit -m "$(mnt "$id")" -
+		plain_keys "$D/plain/recover" "$N_RECOVERED"
+		script_rate "ring rate" $SCRIPT "$(mnt "$id")"
+		ringfs list -m "$(mnt "$id")" | ringfs finish -m "$(mnt "$id")" --force -
+		script_rate "plain rate" "$D/plain.sh" "$D/plain"
+	done
+	versus "keys that one recover.sh handles" "ring rate" "plain rate" /s \
+		"the same script on a plain directory"
+}
