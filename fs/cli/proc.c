@@ -47,7 +47,8 @@ int proc_allow_files(unsigned n)
 		return -errno;
 	if (ours.rlim_cur >= n)
 		return 0;
-	files = ours;
+	if (files.rlim_max == 0)
+		files = ours;
 	ours.rlim_cur = n;
 	return setrlimit(RLIMIT_NOFILE, &ours) < 0 ? -errno : 0;
 }

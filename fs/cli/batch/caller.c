@@ -10,6 +10,10 @@
 #include "fs/cli/batch/delivery.h"
 #include "fs/cli/ssh/basefile.h"
 #include "fs/cli/ssh/fleet.h"
+#include "fs/cli/ssh/job.h"
+#include "fs/text/quote.h"
+
+#define HINT_BYTES 400 /* a longer command line is not repeated in a message */
 
 static struct {
 	const char *verb;
@@ -18,7 +22,9 @@ static struct {
 	struct tracker tracker;
 	struct delivery delivery;
 	struct printer printer;
-	struct text messages; /* they wait for the results before them */
+	struct text messages;	/* they wait for the results before them */
+	bool has_begun;		/* a reader was chosen */
+	enum conflict conflict; /* that a host reported before then */
 } caller;
 
 static struct tasks *const tasks = &caller.tracker.tasks;
@@ -32,6 +38,7 @@ static void hide_progress(void)
 
 static void begin(struct buf *body)
 {
+	caller.has_begun = true;
 	delivery_begin(&caller.delivery, body);
 }
 
@@ -74,8 +81,20 @@ static void want(struct pollfd p[2])
 						   POLLOUT, 0};
 }
 
+/* Once the batch has begun, a conflict only excludes the host that reports it. */
+static void check_conflicts(struct plan *plan)
+{
+	for (size_t i = 0; i < plan->n_hosts && !caller.has_begun; i++) {
+		if (plan->hosts[i].report.conflict == CONFLICT_NONE)
+			continue;
+		caller.conflict = (enum conflict)plan->hosts[i].report.conflict;
+		plan_end(plan, END_DETACH, EX_TEMPFAIL);
+	}
+}
+
 static int serve(const struct pollfd p[2])
 {
+	check_conflicts(caller.delivery.plan);
 	if (p[0].revents != 0)
 		input_read(caller.input, tasks);
 	/* A reader that leaves when it has everything interrupts nothing. */
@@ -136,41 +155,128 @@ static void make_job(struct job *job, const struct cli *c,
 		basefile_add(c->verb, job, r->base_files.words[i]);
 }
 
-/* The queue's own name has the caller's directory in it, but not the hosts'. */
-static void name_batch(struct job *job, const char *queue,
-		       char name[ITEM_DIGEST_SIZE])
+/* Add what the hosts need to compare this job with the one that they have. */
+static void describe_job(struct job *job, const struct batch *b)
 {
-	char *both =
-		xasprintf("%s/%s", queue, job->keeps_queue ? "" : job->dir);
+	const char *slots =
+		b->pool.slots.option != NULL ? b->pool.slots.option : "";
+	char *command = template_queue(b->template, "", NULL);
 
-	item_digest(both, strlen(both), name);
+	item_digest(command, strlen(command), job->command);
+	item_digest(slots, strlen(slots), job->slots);
+	job->retries_failed = b->retries_failed;
+	job->queue_names_files = !job->keeps_queue && job->paths.n > 0;
+	free(command);
+}
+
+/* Name the work directory. queue covers the command and the caller's directory.
+ * Batches with different variables get different names, and run independently. */
+static void name_place(const struct job *job, const char *queue,
+		       bool with_variables, char name[ID_SIZE])
+{
+	char variables[ID_SIZE] = "";
+
+	if (with_variables)
+		job_digest_variables(job, variables);
+	char *all = xasprintf("%s%s/%s", queue, variables,
+			      job->keeps_queue ? "" : job->dir);
+
+	item_digest(all, strlen(all), name);
 	name[FLEET_NAME_SIZE - 1] = '\0';
-	snprintf(job->queue, sizeof(job->queue), "%s%s%.4s", queue,
-		 job->keeps_queue ? "" : "-", job->keeps_queue ? "" : name);
-	free(both);
+	free(all);
+}
+
+/* Two versions of a base file cannot coexist, so the new one takes over the work
+ * directory. It gets its own queue, to which a host that still runs the old
+ * version cannot add results. */
+static void set_queue(struct job *job, const char *queue, const char *place)
+{
+	char files[ID_SIZE] = "";
+
+	if (job->queue_names_files)
+		job_digest_files(job, files);
+	snprintf(job->queue, sizeof(job->queue), "%s%s%.4s%.12s", queue,
+		 job->keeps_queue ? "" : "-", job->keeps_queue ? "" : place,
+		 files);
 }
 
 /* ---- Running ---- */
 
+/* Legacy names cover neither the variables nor the base files. If a host has the
+ * batch under such a name, connect again with that name. */
+static int run_fleet(struct fleet *f, const char *queue)
+{
+	static char name[ID_SIZE];
+	const struct plan unused = f->plan;
+	struct job *job = &f->job;
+	bool with_variables = !job->keeps_queue && job->variables.n > 0;
+
+	f->place = name;
+	name_place(job, queue, false, job->legacy_place);
+	for (;;) {
+		name_place(job, queue, with_variables, name);
+		set_queue(job, queue, name);
+		caller.conflict = CONFLICT_NONE;
+		int status = fleet_run(f);
+
+		if (caller.conflict == CONFLICT_LEGACY_PLACE && with_variables)
+			with_variables = false;
+		else if (caller.conflict == CONFLICT_LEGACY_QUEUE &&
+			 job->queue_names_files)
+			job->queue_names_files = false;
+		else
+			return status;
+		free(f->plan.hosts);
+		f->plan = unused;
+	}
+}
+
+static void say_how_to_retry(const struct fleet *f)
+{
+	const struct strings *words = &f->job.arguments;
+	struct text line = {0};
+
+	text_puts(&line, f->job.retries_failed ? "ringfs map"
+					       : "ringfs map --retry-failed");
+	for (size_t i = 1; i < words->n; i++) {
+		text_puts(&line, " ");
+		quote_for_shell(&line, words->at[i].base);
+	}
+	if (f->plan.may_start_over || line.len > HINT_BYTES ||
+	    memchr(line.base, '\n', line.len) != NULL)
+		cli_say(f->verb,
+			"to retry only the failed items, run the same command "
+			"with --retry-failed%s",
+			f->plan.may_start_over ? " instead of --fresh" : "");
+	else
+		cli_say(f->verb,
+			"to retry only the failed items, with the same input: "
+			"%.*s",
+			(int)line.len, line.base);
+	text_finish(&line);
+}
+
 static void say_what_stays(const struct fleet *f)
 {
+	bool is_kept = f->plan.ending == END_KEEP;
 	struct text hosts = {0};
+
+	logins_put_options(f->logins, &hosts);
+	size_t options_len = hosts.len;
 
 	for (size_t i = 0; i < f->logins->n; i++)
 		if (f->plan.hosts[i].may_have_files)
 			text_printf(&hosts, " %s", f->logins->at[i].host);
-	if (f->plan.ending != END_REMOVE && hosts.len > 0)
+	if (is_kept)
+		say_how_to_retry(f);
+	if (f->plan.ending != END_REMOVE && hosts.len > options_len &&
+	    caller.conflict == CONFLICT_NONE)
 		cli_say(f->verb,
-			"the batch stays on its hosts, and the same line goes "
-			"on; to drop it: ringfs down --batch %s%s%.*s",
-			f->place, f->logins->ssh != NULL ? " --ssh ..." : "",
-			(int)hosts.len, hosts.base);
-	if (f->plan.ending == END_REMOVE && f->plan.status == 1 &&
-	    !(f->plan.is_guest && f->job.keeps_queue))
-		cli_say(f->verb,
-			"the hosts keep nothing, so the next run repeats all "
-			"items; a batch started with --retry-failed is kept "
-			"until all items have succeeded");
+			"the batch stays on its hosts%s; to drop it: ringfs "
+			"down --batch %s%.*s",
+			is_kept ? " until it expires"
+				: ", and the same line goes on",
+			f->place, (int)hosts.len, hosts.base);
 	text_finish(&hosts);
 }
 
@@ -196,16 +302,15 @@ int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 		want, serve, begin, take_items, on_frame, hide_progress};
 	static struct fleet f = {.job.goal = GOAL_BATCH, .batch = &ends};
 	static struct batch plain; /* the reader does the order and the tags */
-	static char name[ITEM_DIGEST_SIZE];
 
 	f.verb = caller.verb = c->verb;
 	f.logins = &r->logins;
-	f.place = name;
 	f.plan.may_start_over = b->is_fresh;
 	f.job.keeps_queue = queue != NULL;
 	caller.delivery = (struct delivery){.plan = &f.plan,
 					    .tasks = tasks,
-					    .keeps_failed = b->retries_failed,
+					    .retries_failed = b->retries_failed,
+					    .keeps_queue = queue != NULL,
 					    .store = store,
 					    .print = print};
 	if (b->pool.n_words == 0)
@@ -219,14 +324,14 @@ int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 	for (size_t i = 0; i < r->files.n; i++)
 		logins_add_file(f.logins, c->verb, r->files.words[i]);
 	make_job(&f.job, c, r);
-	name_batch(&f.job, queue != NULL ? queue : own_queue, name);
-	free(own_queue);
+	describe_job(&f.job, b);
 	caller.input = b->input;
 	plain.joblog = b->joblog;
 	tracker_init(&caller.tracker, c);
 	printer_init(&caller.printer, &plain, &caller.tracker);
-	int status = fleet_run(&f);
+	int status = run_fleet(&f, queue != NULL ? queue : own_queue);
 
+	free(own_queue);
 	hide_progress();
 	/* A later reader does not fetch that output, and may find the key done. */
 	if (status == EX_OK && caller.delivery.first_failed != NULL) {

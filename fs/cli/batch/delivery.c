@@ -10,11 +10,29 @@
 
 /* ---- To the reader ---- */
 
+/* A host may have missed a later run, so no other may have an unfinished batch. */
+static bool was_kept(const struct plan *p)
+{
+	bool was = false;
+
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		unsigned state = p->hosts[i].report.state;
+
+		if (state != STATE_NEW && state != STATE_KEPT)
+			return false;
+		was |= state == STATE_KEPT;
+	}
+	return was;
+}
+
 void delivery_begin(struct delivery *d, struct buf *body)
 {
 	memset(&d->reader, 0, sizeof(d->reader));
 	d->reader.state = READER_READING;
-	buf_u8(body, d->tasks->n_in[TASK_COLLECTED] > 0);
+	if (!d->has_view && d->plan->is_guest && !d->retries_failed)
+		d->starts_over |= was_kept(d->plan);
+	buf_u8(body, (d->tasks->n_in[TASK_COLLECTED] > 0 ? READ_RESUMED : 0) |
+			     (d->starts_over ? READ_FRESH : 0));
 	buf_put(body, d->view, VIEW_BYTES);
 	for (size_t i = 0; i < d->tasks->n; i++) {
 		if (i % 8 == 0)
@@ -147,12 +165,11 @@ bool delivery_is_receiving(const struct delivery *d)
 void delivery_flushed(struct delivery *d)
 {
 	int status = d->reader.status;
+	/* A named queue in the ring of `up` outlives the batch anyway. */
+	bool keeps = status == 1 && !(d->plan->is_guest && d->keeps_queue);
 
 	if (d->reader.state == READER_STOPPED)
 		plan_end(d->plan, END_PAUSE, status);
 	else if (d->reader.state == READER_FINISHED)
-		plan_end(d->plan,
-			 status == 1 && d->keeps_failed ? END_PAUSE
-							: END_REMOVE,
-			 status);
+		plan_end(d->plan, keeps ? END_KEEP : END_REMOVE, status);
 }

@@ -35,7 +35,8 @@ enum reader_state {
 struct delivery {
 	struct plan *plan;
 	struct tasks *tasks; /* the items so far */
-	bool keeps_failed; /* the hosts keep a batch in which an item failed */
+	bool retries_failed; /* --retry-failed */
+	bool keeps_queue;    /* -Q */
 	/* Append n bytes to a buffer, and return their position in it. */
 	uint64_t (*store)(const void *bytes, size_t n);
 	/* Print the result of task, whose parts are in that buffer. */
@@ -44,6 +45,7 @@ struct delivery {
 	const struct task *first_failed; /* of the printed tasks, or NULL */
 
 	/* Private to delivery.c. */
+	bool starts_over; /* discard the results of a kept batch */
 	bool has_view;
 	uint8_t view[VIEW_BYTES]; /* of the first reader, for all later ones */
 	unsigned n_crashes;	  /* of readers, since the last result */

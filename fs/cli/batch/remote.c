@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/cli/batch/remote.h"
 
+#include <inttypes.h>
 #include <sysexits.h>
 #include <unistd.h>
 
 #include "fs/cli/batch/delivery.h"
 #include "fs/cli/ssh/job.h"
 #include "fs/cli/ssh/frames.h"
+#include "fs/cli/ssh/place.h"
 #include "fs/daemon/mount/mounts.h"
 #include "fs/text/quote.h"
 
 static enum job_role role; /* 0: this is no host */
+static char *place;	   /* of a worker */
 static bool keeps_queue;
 static unsigned n_jobs, n_hosts;
 static struct frames wire = {.in = -1, .out = STDOUT_FILENO};
@@ -100,7 +103,8 @@ static int run_reader(struct cli *c, struct batch *b)
 
 	memset(request, 0, 4);
 	read_exactly(request, n);
-	caller.is_resumed = request[0] != 0;
+	caller.is_resumed = (request[0] & READ_RESUMED) != 0;
+	b->is_fresh |= (request[0] & READ_FRESH) != 0;
 	input.verb = c->verb;
 	b->input = &input;
 	b->caller = &caller;
@@ -129,12 +133,31 @@ bool remote_is_worker(void)
 
 void remote_prepare(struct batch *b)
 {
-	if (role == ROLE_CHECKER)
-		exit(EX_OK);
 	b->owns_queue = !keeps_queue;
 	b->pool.n_hosts = n_hosts;
 	if (n_jobs > 0 && (b->pool.slots.n == 0 || n_jobs < b->pool.slots.n))
 		b->pool.n_jobs = n_jobs;
+	if (role != ROLE_CHECKER)
+		return;
+	dprintf(STDOUT_FILENO, "%u %u %u %" PRIu64, b->pool.n_jobs,
+		b->pool.attempts, b->halt_after, b->pool.timeout_ms);
+	exit(EX_OK);
+}
+
+/* Follow what the checker of the latest caller has printed. */
+static void update_limits(struct pool *p)
+{
+	char limits[PLACE_VALUE_SIZE], *at = limits;
+
+	place_get(place, "limits", limits);
+	unsigned n = (unsigned)strtoul(at, &at, 10);
+
+	if (n == 0)
+		return;
+	p->n_jobs = n;
+	p->attempts = (unsigned)strtoul(at, &at, 10);
+	p->halt_after = (unsigned)strtoul(at, &at, 10);
+	p->timeout_ms = strtoull(at, &at, 10);
 }
 
 static void put_option(struct text *out, const char *option,
@@ -182,6 +205,13 @@ int remote_run(struct cli *c, struct batch *b)
 {
 	if (role == ROLE_READER)
 		return run_reader(c, b);
+	const char *dir = getenv(JOB_PLACE);
+
+	if (dir != NULL) {
+		place = xstrdup(dir);
+		b->pool.update = update_limits;
+		unsetenv(JOB_PLACE);
+	}
 	b->pool.halt_after = b->halt_after;
 	int status = pool_check(c, &b->pool);
 

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* The agent: what a caller runs on a host, for as long as its link lasts. It
- * reports, and does what the frames on its standard input say; it decides
- * nothing. Nodes and keepers outlive it. */
+/* The agent runs on a host for as long as the caller is connected. It reports
+ * the host's state, and executes the requests on its standard input. Nodes and
+ * keepers outlive it. */
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/file.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <sysexits.h>
@@ -20,13 +21,15 @@
 #include "fs/cli/ssh/instance.h"
 #include "fs/cli/ssh/place.h"
 #include "fs/cli/ssh/standing.h"
+#include "fs/cli/ssh/state.h"
 #include "fs/cli/verb.h"
 #include "fs/text/item.h"
 
 #define REPORT_MS     1000
-#define SOON_MS	      100   /* between reports while voters are chosen, */
-#define VOTING_MS     3000  /* for so long after a start */
-#define SILENCE_MS    60000 /* the caller is taken to be gone */
+#define SOON_MS	      100   /* between reports while voters are chosen */
+#define VOTING_MS     3000  /* how long that lasts after a start */
+#define SILENCE_MS    60000 /* until the caller is considered gone */
+#define LEAVING_MS    2000  /* for the agent of a killed caller to exit */
 #define BACKLOG_BYTES (1 << 20)
 
 struct agent {
@@ -38,8 +41,9 @@ struct agent {
 	struct report report;
 	int entered, callers; /* our locks */
 	int listener;	      /* holds the port until the node needs it */
-	unsigned port;	      /* that one */
-	bool moves;	      /* it is another than the node has */
+	unsigned port;	      /* the listener's */
+	bool moves;	      /* the node must move to that port */
+	char limits[PLACE_VALUE_SIZE]; /* as the checker printed them */
 	bool has_job, works, is_over;
 	uint64_t heard_ms, report_ms, soon_ms;
 
@@ -73,7 +77,7 @@ static void report(struct agent *a)
 		instance_look(a->standing_dir, &r->standing, NULL);
 	r->lacks_room =
 		a->works && !instance_has_room(a->node_dir, WORK_ROOM_MIB);
-	r->was_guest = place_has(a->place, "guest");
+	r->was_guest = state_is_guest(a->place);
 	snprintf(r->mount, sizeof(r->mount), "%s/mnt", a->node_dir);
 	message_report(&(struct codec){.out = &b}, r);
 	frames_put_buf(&a->wire, FRAME_REPORT, &b);
@@ -127,22 +131,128 @@ static const char *check_command(struct agent *a, struct text *said)
 	if (flaw != NULL || pipe2(ends, O_CLOEXEC) < 0)
 		return flaw;
 	int null = open("/dev/null", O_RDWR | O_CLOEXEC);
-	pid_t pid = job_spawn(&a->job, ROLE_CHECKER, a->own_dir,
-			      (int[]){null, null, ends[1]});
+	int limits = memfd_create("limits", MFD_CLOEXEC);
+	pid_t pid =
+		job_spawn(&a->job, ROLE_CHECKER, a->own_dir,
+			  (int[]){null, limits >= 0 ? limits : null, ends[1]});
 
 	close(null);
 	close(ends[1]);
 	int status = place_await(pid, ends[0], said);
 
+	if (limits >= 0 &&
+	    pread(limits, a->limits, sizeof(a->limits) - 1, 0) < 0)
+		status = EX_OSERR;
+	close_fd(&limits);
 	if (status == EX_OK)
 		return NULL;
 	if (status == PROC_NOT_EXECUTABLE || status == PROC_NOT_FOUND ||
 	    status == EX_USAGE)
 		a->report.command_status = (unsigned)status;
-	return said->len > 0 ? place_last_line(said) : "the program has failed";
+	return said->len > 0 ? place_last_line(said)
+			     : "cannot check the command";
 }
 
-/* A node keeps its port once other members know that. */
+static bool is_only_caller(const struct agent *a)
+{
+	for (int ms = 0; ms < LEAVING_MS && place_holder_of(a->callers) != 0;
+	     ms += SOON_MS)
+		poll(NULL, 0, SOON_MS);
+	return place_holder_of(a->callers) == 0;
+}
+
+/* Stop the commands of the stored job, because `setting` has changed. */
+static void retire_job(struct agent *a, const struct job *stored,
+		       const char *setting)
+{
+	bool discards = stored->queue[0] != '\0' &&
+			strcmp(stored->queue, a->job.queue) != 0;
+	bool was_running = state_holder(a->place, LOCK_WORKERS) != 0;
+	char *line = xasprintf(
+		"%s has changed since the last run; %s%s", setting,
+		was_running ? "running commands are stopped, and " : "",
+		discards
+			? "all items run again"
+			: "earlier results are reused unless --fresh is given");
+
+	frames_put(&a->wire, FRAME_WARNING, line, strlen(line));
+	free(line);
+	keeper_pause(a->place);
+	keeper_stop(a->place);
+	if (discards)
+		keeper_remove_queue(a->place, stored->queue);
+}
+
+/* Replace the stored job. setting is from job_difference(). A job that cannot run
+ * leaves the old one running, unless the check has to replace its base files. */
+static const char *replace_job(struct agent *a, const struct job *stored,
+			       const char *setting, struct text *said)
+{
+	bool replaces_files = !job_has_same_files(stored, &a->job);
+	bool is_new = state_read(a->place) == STATE_NEW;
+
+	if (setting != NULL && !is_new && replaces_files)
+		retire_job(a, stored, setting);
+	const char *flaw = check_command(a, said);
+
+	if (flaw != NULL)
+		return flaw;
+	if (setting != NULL && !is_new && !replaces_files)
+		retire_job(a, stored, setting);
+	/* A job without a recorded state would look like a legacy batch. */
+	if (is_new)
+		state_move(a->place, STATE_NEW);
+	int rc = job_save(a->place, &a->job);
+
+	return rc < 0 ? strerror(-rc) : NULL;
+}
+
+/* Make our job that of the work directory. Returns why that failed, or NULL. */
+static const char *admit_job(struct agent *a, struct text *said)
+{
+	const char *setting = NULL, *flaw = NULL;
+	struct job stored;
+
+	a->report.state = state_read(a->place);
+	a->report.conflict = job_find_legacy(a->place, &a->job);
+	if (a->report.conflict != CONFLICT_NONE)
+		return "it has this batch from an older version of ringfs";
+	if (a->report.state == STATE_KEPT &&
+	    (!a->job.retries_failed || state_is_expired(a->place)))
+		keeper_reset(a->place);
+	if (job_load(a->place, &stored))
+		setting = job_difference(&stored, &a->job);
+	else if (state_is_legacy(a->place))
+		setting = "the version of ringfs";
+	if (setting == NULL || is_only_caller(a)) {
+		flaw = replace_job(a, &stored, setting, said);
+	} else {
+		a->report.conflict = CONFLICT_IN_USE;
+		text_printf(said,
+			    "another map is running this batch, and %s "
+			    "differs; stop that map, or wait for it",
+			    setting);
+		flaw = place_last_line(said);
+	}
+	job_finish(&stored);
+	return flaw;
+}
+
+/* The nodes of a kept batch will look for each other at their old ports. */
+static bool is_port_kept(const struct agent *a)
+{
+	struct strings others = {0};
+	struct node_facts node = {0};
+
+	place_list_others(a->place, &others);
+	for (size_t i = 0; i < others.n && node.port != a->port; i++)
+		if (state_read(others.at[i].base) == STATE_KEPT)
+			instance_look(others.at[i].base, &node, NULL);
+	strings_finish(&others);
+	return node.port == a->port;
+}
+
+/* A node keeps its port once other members know it. */
 static const char *reserve_port(struct agent *a)
 {
 	struct node_facts *node = &a->report.own;
@@ -155,6 +265,12 @@ static const char *reserve_port(struct agent *a)
 	if (instance_pid(a->own_dir) != 0 && !a->moves)
 		return NULL;
 	a->listener = net_reserve(a->job.is_loopback, &a->port);
+	while (a->listener >= 0 && node->port == 0 && !a->job.is_port_given &&
+	       is_port_kept(a)) {
+		close(a->listener);
+		a->port++;
+		a->listener = net_reserve(a->job.is_loopback, &a->port);
+	}
 	return a->listener < 0 ? "no port is free; name one with --port" : NULL;
 }
 
@@ -190,9 +306,13 @@ static void take_job(struct agent *a, struct bytes_in rest)
 			send_warnings(a);
 		keeper_sweep(a->place);
 		flaw = instance_prepare(a->own_dir, is_batch,
-					place_holder(a->place, "keeper"));
-		if (flaw == NULL && is_batch)
-			flaw = check_command(a, &said);
+					state_holder(a->place, LOCK_KEEPER));
+		if (flaw == NULL && is_batch) {
+			int lock = state_lock(a->place, LOCK_ADMITTING);
+
+			flaw = admit_job(a, &said);
+			close_fd(&lock);
+		}
 		if (flaw == NULL)
 			flaw = reserve_port(a);
 	}
@@ -230,16 +350,17 @@ static void start(struct agent *a, struct codec *c)
 		fail(a, "cannot start the node");
 		return;
 	}
+	enum batch_state state = state_read(a->place);
+
+	if (wish.is_batch && (state == STATE_NEW || state == STATE_KEPT))
+		state_move(a->place, STATE_PAUSED);
 	close_fd(&a->listener);
 	if (wish.start.is_guest && a->standing_dir != NULL) {
 		a->node_dir = a->standing_dir;
 		wish = (struct instance_wish){.is_restart = true};
-		char *queue = xasprintf("%s/%s/mnt",
-					a->job.keeps_queue ? "" : a->job.queue,
-					a->node_dir);
-
-		place_write(a->place, "guest", queue, strlen(queue));
-		free(queue);
+		state_set_guest(a->place,
+				a->job.keeps_queue ? "" : a->job.queue,
+				a->node_dir);
 	}
 	if (wish.start.replaces[0] != '\0')
 		keeper_pause(a->place);
@@ -272,8 +393,10 @@ static void reap_starter(struct agent *a)
 
 static void work(struct agent *a)
 {
-	int rc = job_save(a->place, &a->job);
+	int rc = place_set(a->place, "limits", a->limits);
 
+	if (rc == 0)
+		rc = state_move(a->place, STATE_RUNNING);
 	a->works = true;
 	a->soon_ms = 0;
 	keeper_start(a->place, a->node_dir, a->job.queue);
@@ -283,12 +406,11 @@ static void work(struct agent *a)
 }
 
 /* Another caller of the same batch may have stopped or finished it. */
-static void insist(struct agent *a)
+static void keep_working(struct agent *a)
 {
-	futimens(a->callers, NULL);
-	unlink(place_path(a->place, "over"));
-	if (a->works && (!place_has(a->place, "job") ||
-			 place_holder(a->place, "keeper") == 0))
+	state_touch(a->place);
+	if (a->works && (state_read(a->place) != STATE_RUNNING ||
+			 state_holder(a->place, LOCK_KEEPER) == 0))
 		work(a);
 }
 
@@ -395,23 +517,39 @@ static const char *leave(const struct agent *a, struct text *said)
 		       : place_last_line(said);
 }
 
-/* Nothing stays of a place in which no node has come to be. */
+/* Remove the work directory if no node was ever started in it. */
 static void tidy_up(struct agent *a)
 {
 	bool is_up = is_for_up(a);
 
 	if (a->starter != 0)
 		reap_starter(a);
-	if (place_holder_of(a->callers) != 0 || place_has(a->place, "guest"))
+	if (place_holder_of(a->callers) != 0 || state_is_guest(a->place))
 		return;
 	if (place_has(a->own_dir, "state/started") ||
 	    (is_up && (instance_has_served(a->own_dir) ||
 		       instance_is_orphan(a->own_dir))))
 		return;
-	/* The next caller may just be coming. That of a batch tries again. */
+	/* Another caller may be connecting. Only `map` retries if that fails. */
 	if (!is_up || flock(a->entered, LOCK_EX | LOCK_NB) == 0 ||
 	    errno != EWOULDBLOCK)
 		destroy(a);
+}
+
+/* All results are printed. If other callers are connected, the last of them or the
+ * keeper cleans up. Returns an error message, or NULL. */
+static const char *conclude(struct agent *a, enum batch_state outcome)
+{
+	if (outcome == STATE_FAILED && a->starter != 0)
+		reap_starter(a);
+	if (!state_is_legacy(a->place))
+		state_move(a->place, outcome);
+	if (place_holder_of(a->callers) != 0)
+		return NULL;
+	if (outcome == STATE_FAILED && state_read(a->place) >= STATE_FAILED)
+		return keeper_shelve(a->place) ? NULL
+					       : "its daemon does not stop";
+	return destroy(a) ? NULL : "some files could not be removed";
 }
 
 static void end(struct agent *a, enum ending how)
@@ -422,18 +560,22 @@ static void end(struct agent *a, enum ending how)
 	if (a->reader > 0)
 		place_end_child(a->reader, SIGKILL);
 	a->reader = 0;
+	if (a->report.conflict !=
+	    CONFLICT_NONE) /* the batch here is not ours */
+		how = END_DETACH;
 	if (how == END_PAUSE)
 		keeper_pause(a->place);
 	/* An orphan may have the last copy of its keys in memory. */
 	if (how == END_STOP && !instance_is_orphan(a->own_dir) &&
 	    !instance_stop(a->own_dir))
-		why = "its daemon does not end";
-	if (how == END_REMOVE && place_holder_of(a->callers) != 0)
-		place_write(a->place, "over", "", 0);
+		why = "its daemon does not stop";
+	if (how == END_KEEP || how == END_REMOVE)
+		why = conclude(a, how == END_KEEP ? STATE_FAILED
+						  : STATE_DELIVERED);
 	else if (how < END_REMOVE)
 		tidy_up(a);
 	else if (why == NULL && !destroy(a))
-		why = "not all could be removed";
+		why = "some files could not be removed";
 	if (why != NULL)
 		fail(a, why);
 	else
@@ -479,7 +621,7 @@ static void obey(struct agent *a, enum frame type, struct bytes_in body)
 		end(a, (enum ending)bytes_u8(&body));
 		break;
 	default:
-		insist(a);
+		keep_working(a);
 	}
 }
 
@@ -546,8 +688,7 @@ static int run_agent(int argc, char **argv)
 	a.place = argv[1];
 	a.up_place = argv[2][0] != '\0' ? argv[2] : NULL;
 	a.entered = place_enter(a.place);
-	a.callers =
-		a.entered < 0 ? -1 : place_lock(a.place, "callers", F_RDLCK);
+	a.callers = a.entered < 0 ? -1 : state_lock(a.place, LOCK_CALLERS);
 	if (a.callers < 0) {
 		cli_say("agent", "%s: %s", a.place, strerror(errno));
 		return EX_OSERR;

@@ -179,6 +179,8 @@ static void hear_warning(const struct fleet *f, size_t i, struct bytes_in body)
 	const int len = (int)bytes_left(&body);
 	const char *text = (const char *)body.at;
 
+	if (f->batch != NULL)
+		f->batch->before_message();
 	if (f->job.is_loopback)
 		cli_say(f->verb, "%.*s", len, text);
 	else

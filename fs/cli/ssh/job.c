@@ -9,6 +9,8 @@
 #include "fs/cli/cli.h"
 #include "fs/cli/proc.h"
 #include "fs/cli/ssh/place.h"
+#include "fs/cli/ssh/state.h"
+#include "fs/text/item.h"
 #include "gossip/base/util.h"
 
 bool job_load(const char *place, struct job *out)
@@ -37,6 +39,130 @@ int job_save(const char *place, struct job *job)
 	return rc;
 }
 
+/* ---- Comparing ---- */
+
+static int compare_texts(const void *a, const void *b)
+{
+	return strcmp(((const struct text *)a)->base,
+		      ((const struct text *)b)->base);
+}
+
+/* Digest a set of strings, and release it. */
+static void digest_set(struct strings *set, char out[ID_SIZE])
+{
+	struct text all = {0};
+
+	text_add(&all, "", 1);
+	if (set->n > 0)
+		qsort(set->at, set->n, sizeof(*set->at), compare_texts);
+	for (size_t i = 0; i < set->n; i++)
+		if (i == 0 || compare_texts(&set->at[i - 1], &set->at[i]) != 0)
+			text_add(&all, set->at[i].base, set->at[i].len + 1);
+	item_digest(all.base, all.len, out);
+	text_finish(&all);
+	strings_finish(set);
+}
+
+void job_digest_variables(const struct job *job, char out[ID_SIZE])
+{
+	struct strings set = {0};
+
+	for (size_t i = 0; i < job->variables.n; i++)
+		strings_add(&set, job->variables.at[i].base,
+			    job->variables.at[i].len);
+	digest_set(&set, out);
+}
+
+void job_digest_files(const struct job *job, char out[ID_SIZE])
+{
+	struct strings set = {0};
+
+	for (size_t i = 0; i < job->paths.n; i++) {
+		const struct text *file = &job->contents.at[i];
+
+		item_digest(file->base + FILE_HEAD_BYTES,
+			    file->len - FILE_HEAD_BYTES, out);
+		char *entry = xasprintf("%s %s", out, job->paths.at[i].base);
+
+		strings_add(&set, entry, strlen(entry));
+		free(entry);
+	}
+	digest_set(&set, out);
+}
+
+static bool has_same_variables(const struct job *a, const struct job *b)
+{
+	char of_a[ID_SIZE], of_b[ID_SIZE];
+
+	job_digest_variables(a, of_a);
+	job_digest_variables(b, of_b);
+	return strcmp(of_a, of_b) == 0;
+}
+
+bool job_has_same_files(const struct job *a, const struct job *b)
+{
+	char of_a[ID_SIZE], of_b[ID_SIZE];
+
+	job_digest_files(a, of_a);
+	job_digest_files(b, of_b);
+	return strcmp(of_a, of_b) == 0;
+}
+
+const char *job_difference(const struct job *stored, const struct job *job)
+{
+	if (!job_has_same_files(stored, job))
+		return "--basefile";
+	if (!has_same_variables(stored, job))
+		return "--env";
+	if (strcmp(stored->dir, job->dir) != 0)
+		return "the working directory";
+	if (stored->command[0] == '\0' ||
+	    strcmp(stored->queue, job->queue) != 0)
+		return "the version of ringfs";
+	if (strcmp(stored->command, job->command) != 0)
+		return "the command";
+	return strcmp(stored->slots, job->slots) != 0 ? "--slots" : NULL;
+}
+
+static bool has_legacy_queue(const struct job *stored, const struct job *job)
+{
+	return !stored->queue_names_files && job_has_same_files(stored, job);
+}
+
+/* A paused legacy batch has no stored job, so it is assumed to match. */
+static bool holds(const char *place, const struct job *job,
+		  bool (*matches)(const struct job *, const struct job *))
+{
+	struct job stored;
+	bool does = job_load(place, &stored) ? matches(&stored, job)
+					     : state_is_legacy(place);
+
+	job_finish(&stored);
+	return does;
+}
+
+enum conflict job_find_legacy(const char *place, const struct job *job)
+{
+	enum conflict found = CONFLICT_NONE;
+	struct strings others = {0};
+
+	if (state_read(place) == STATE_NEW)
+		place_list_others(place, &others);
+	else if (job->queue_names_files && holds(place, job, has_legacy_queue))
+		found = CONFLICT_LEGACY_QUEUE;
+	for (size_t i = 0; i < others.n; i++) {
+		const char *other = others.at[i].base;
+
+		if (strcmp(strrchr(other, '-') + 1, job->legacy_place) == 0 &&
+		    holds(other, job, has_same_variables))
+			found = CONFLICT_LEGACY_PLACE;
+	}
+	strings_finish(&others);
+	return found;
+}
+
+/* ---- Running ---- */
+
 /* Commands find the ring, and the program, as they would on any node. */
 static void set_environment(const struct job *job, enum job_role role,
 			    const char *node_dir)
@@ -60,8 +186,8 @@ static void set_environment(const struct job *job, enum job_role role,
 pid_t job_spawn(const struct job *job, enum job_role role, const char *node_dir,
 		const int streams[3])
 {
-	/* A worker that outlived its keeper would not be waited for by the next
-	 * one, as a killed one is (pool_await_slots()). */
+	/* The worker must die with its keeper, because the next worker waits only
+	 * for the commands of a dead one (pool_await_slots()). */
 	pid_t pid = proc_fork();
 
 	if (pid != 0)

@@ -12,8 +12,12 @@
  * and n_hosts. */
 #define JOB_ROLE "RINGFS_MAP_ROLE"
 
+/* The work directory, for a worker. The checker prints the limits for this host,
+ * such as -j. The agent stores them as `limits`, which the worker polls. */
+#define JOB_PLACE "RINGFS_MAP_PLACE"
+
 enum job_role {
-	ROLE_CHECKER = 'c', /* only look whether the command can run */
+	ROLE_CHECKER = 'c', /* check that the command can run */
 	ROLE_WORKER = 'w',
 	ROLE_READER = 'r', /* submit the items, and collect the results */
 };
@@ -22,6 +26,18 @@ enum job_role {
 bool job_load(const char *place, struct job *out);
 /* Write it. 0 or a negative errno. */
 int job_save(const char *place, struct job *job);
+
+/* Digests that do not depend on the order of the options, or on file times. */
+void job_digest_variables(const struct job *job, char out[ID_SIZE]);
+void job_digest_files(const struct job *job, char out[ID_SIZE]);
+
+bool job_has_same_files(const struct job *a, const struct job *b);
+
+/* Name a setting that differs and can affect the commands, or return NULL. */
+const char *job_difference(const struct job *stored, const struct job *job);
+
+/* Return whether this host has job's batch under a legacy name. */
+enum conflict job_find_legacy(const char *place, const struct job *job);
 
 /* Start `map` for the ring in node_dir, with these standard streams. Returns its
  * process id, or a negative errno. */

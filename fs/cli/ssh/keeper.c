@@ -2,11 +2,9 @@
 #include "fs/cli/ssh/keeper.h"
 
 #include <fcntl.h>
-#include <glob.h>
 #include <poll.h>
 #include <signal.h>
 #include <sys/file.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -17,10 +15,10 @@
 #include "fs/cli/ssh/job.h"
 #include "fs/cli/ssh/instance.h"
 #include "fs/cli/ssh/place.h"
+#include "fs/cli/ssh/state.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/fd.h"
 
-#define KEEP_MS	   (7 * DAY_MS) /* until the queue has said otherwise */
 #define RESTART_MS 1000
 #define WAIT_MS	   25000
 #define STEP_MS	   5
@@ -30,41 +28,42 @@ struct keeper {
 	pid_t worker, starter; /* 0: none */
 	int worker_lock;
 	struct job job;			/* of the worker */
-	struct stat job_is;		/* its file */
-	uint64_t worker_ms, starter_ms; /* neither is started again before */
-	uint64_t busy_ms, keep_ms;
+	uint64_t worker_ms, starter_ms; /* earliest time of the next start */
+	uint64_t busy_ms; /* when a caller or a command was last seen */
 };
 
-static void await_unlocked(const char *place, const char *name)
+static void await_unlocked(const char *place, enum state_lock lock)
 {
-	for (int ms = 0; ms < WAIT_MS && place_holder(place, name) != 0;
+	for (int ms = 0; ms < WAIT_MS && state_holder(place, lock) != 0;
 	     ms += STEP_MS)
 		poll(NULL, 0, STEP_MS);
 }
 
 static void signal_keeper(const char *place, int signo)
 {
-	pid_t pid = place_holder(place, "keeper");
+	pid_t pid = state_holder(place, LOCK_KEEPER);
 
 	if (pid != 0)
 		kill(pid, signo);
 }
 
-static void remove_queue(const char *place)
+static void remove_guest_queue(const char *place)
 {
-	struct text guest = {0}, said = {0};
+	char *queue = state_guest_queue(place);
 
-	cli_read_file(AT_FDCWD, place_path(place, "guest"), &guest);
-	char *mount = guest.base;
-	const char *queue = strsep(&mount, "/");
+	if (queue != NULL)
+		keeper_remove_queue(place, queue);
+	free(queue);
+}
 
-	if (mount != NULL && queue[0] != '\0')
-		place_run((const char *[]){"ringfs", "queue", "--remove",
-					   "--force", "-m", mount, "--", queue,
-					   NULL},
-			  &said);
-	text_finish(&said);
-	text_finish(&guest);
+/* The next run sends the base files again. */
+static bool shelve(const char *place)
+{
+	if (state_move(place, STATE_KEPT) < 0)
+		return true;
+	state_touch(place);
+	basefile_remove_all(place);
+	return instance_stop(place);
 }
 
 static bool remove_all(const char *place)
@@ -72,7 +71,7 @@ static bool remove_all(const char *place)
 	bool is_stopped = instance_stop(place);
 
 	basefile_remove_all(place);
-	/* What is left if we are killed now is no state of a ring. */
+	/* If we are killed after this, the remains are not taken for a node. */
 	instance_disown(place);
 	return is_stopped && place_remove(place) == 0;
 }
@@ -94,12 +93,12 @@ static void stop_worker(struct keeper *k)
 	forget_worker(k);
 }
 
-/* The lock is taken before the job is read: who removes the job and then finds
- * no lock knows that nothing runs. */
+/* The lock is taken before the state is read. So an agent that pauses the batch,
+ * and then finds no lock, knows that nothing runs. */
 static void start_worker(struct keeper *k)
 {
-	k->worker_lock = place_lock(k->place, "workers", F_WRLCK);
-	if (stat(place_path(k->place, "job"), &k->job_is) == 0 &&
+	k->worker_lock = state_lock(k->place, LOCK_WORKERS);
+	if (state_read(k->place) == STATE_RUNNING &&
 	    job_load(k->place, &k->job))
 		k->worker = job_spawn(&k->job, ROLE_WORKER, k->node_dir,
 				      (int[]){0, 1, 2});
@@ -109,19 +108,17 @@ static void start_worker(struct keeper *k)
 
 static void tend_worker(struct keeper *k)
 {
-	struct stat st;
-	bool is_wanted = stat(place_path(k->place, "job"), &st) == 0 &&
-			 instance_has_room(k->node_dir, WORK_ROOM_MIB);
+	enum batch_state state = state_read(k->place);
 
 	if (k->worker != 0 && waitpid(k->worker, NULL, WNOHANG) != 0) {
 		forget_worker(k);
 		k->worker_ms = boot_ms() + RESTART_MS;
 	}
-	if (!is_wanted || st.st_ino != k->job_is.st_ino ||
-	    st.st_mtime != k->job_is.st_mtime)
+	if (state == STATE_PAUSED || state == STATE_NEW)
 		stop_worker(k);
-	if (is_wanted && k->worker == 0 && boot_ms() >= k->worker_ms &&
-	    instance_pid(k->node_dir) != 0)
+	if (state == STATE_RUNNING && k->worker == 0 &&
+	    boot_ms() >= k->worker_ms && instance_pid(k->node_dir) != 0 &&
+	    instance_has_room(k->node_dir, WORK_ROOM_MIB))
 		start_worker(k);
 	/* Another batch with the same file may have ended. */
 	for (size_t i = 0; k->worker != 0 && i < k->job.paths.n; i++)
@@ -161,10 +158,12 @@ static void look_at_queue(struct keeper *k)
 		char *name = nodes_name(queue);
 
 		if (strcmp(name, k->queue) == 0) {
-			duration_parse(
-				nodes_word(json_object_get(queue, "policy"),
-					   "keep"),
-				&rule, &k->keep_ms, why);
+			const char *keep = nodes_word(
+				json_object_get(queue, "policy"), "keep");
+			uint64_t ms = state_keep_s(k->place) * SECOND_MS;
+
+			duration_parse(keep, &rule, &ms, why);
+			state_set_keep(k->place, ms / SECOND_MS);
 			if (facts.is_ready &&
 			    nodes_number(queue, "running") > 0)
 				k->busy_ms = boot_ms();
@@ -176,14 +175,30 @@ static void look_at_queue(struct keeper *k)
 
 static bool is_abandoned(struct keeper *k)
 {
-	if (place_holder(k->place, "callers") != 0) {
+	if (state_holder(k->place, LOCK_CALLERS) != 0) {
 		k->busy_ms = boot_ms();
 		return false;
 	}
-	/* The sweep of other batches goes by this time. */
-	utimensat(AT_FDCWD, place_path(k->place, "callers"), NULL, 0);
-	return place_has(k->place, "over") || !place_has(k->place, "keeper") ||
-	       boot_ms() - k->busy_ms > k->keep_ms;
+	enum batch_state state = state_read(k->place);
+
+	state_touch(k->place);
+	return (state != STATE_PAUSED && state != STATE_RUNNING) ||
+	       (boot_ms() - k->busy_ms) / SECOND_MS >= state_keep_s(k->place);
+}
+
+/* A caller that has just connected keeps the batch, and starts another keeper. */
+static void clean_up(const char *place)
+{
+	enum batch_state state = state_read(place);
+
+	if (state_try_lock(place, LOCK_CALLERS) < 0 && state != STATE_NEW)
+		return;
+	if (state == STATE_FAILED || state == STATE_KEPT) {
+		shelve(place);
+	} else {
+		remove_guest_queue(place);
+		remove_all(place);
+	}
 }
 
 static _Noreturn void keep(struct keeper *k, const sigset_t *signals)
@@ -204,17 +219,14 @@ static _Noreturn void keep(struct keeper *k, const sigset_t *signals)
 		kill(-k->starter, SIGTERM);
 		place_end_child(k->starter, SIGTERM);
 	}
-	if (is_over) {
-		remove_queue(k->place);
-		remove_all(k->place);
-	}
+	if (is_over)
+		clean_up(k->place);
 	_exit(0);
 }
 
-/* The caller's pipe is closed once the lock is held. */
+/* Closing `ready` tells the agent that the lock is held. */
 static _Noreturn void be_keeper(struct keeper *k, int ready)
 {
-	struct flock lock = {.l_type = F_WRLCK};
 	sigset_t signals;
 
 	sigemptyset(&signals);
@@ -228,12 +240,10 @@ static _Noreturn void be_keeper(struct keeper *k, int ready)
 		dup2(null, fd);
 	dup2(ready, 3);
 	fd_close_range(4, UINT_MAX);
-	int fd = open(place_path(k->place, "keeper"),
-		      O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-
-	if (fcntl(fd, F_SETLK, &lock) < 0 || chdir("/") < 0)
+	setenv(JOB_PLACE, k->place, 1);
+	if (state_try_lock(k->place, LOCK_KEEPER) < 0 || chdir("/") < 0)
 		_exit(0);
-	/* systemd-tmpfiles cleans no directory that is locked. */
+	/* systemd-tmpfiles skips locked directories. */
 	flock(open(k->place, O_RDONLY | O_CLOEXEC), LOCK_SH | LOCK_NB);
 	close(3);
 	keep(k, &signals);
@@ -243,11 +253,10 @@ static _Noreturn void be_keeper(struct keeper *k, int ready)
 
 void keeper_start(const char *place, const char *node_dir, const char *queue)
 {
-	struct keeper k = {place, node_dir, queue, .busy_ms = boot_ms(),
-			   .keep_ms = KEEP_MS};
+	struct keeper k = {place, node_dir, queue, .busy_ms = boot_ms()};
 	int ends[2];
 
-	if (place_holder(place, "keeper") != 0 || pipe2(ends, O_CLOEXEC) < 0)
+	if (state_holder(place, LOCK_KEEPER) != 0 || pipe2(ends, O_CLOEXEC) < 0)
 		return;
 	pid_t pid = fork();
 
@@ -270,38 +279,74 @@ void keeper_wake(const char *place)
 
 void keeper_pause(const char *place)
 {
-	unlink(place_path(place, "job"));
+	enum batch_state state = state_read(place);
+
+	if (state == STATE_NEW || state == STATE_KEPT)
+		return;
+	if (state_is_legacy(place))
+		keeper_stop(place);
+	if (state_move(place, STATE_PAUSED) < 0)
+		keeper_stop(place);
 	keeper_wake(place);
-	await_unlocked(place, "workers");
+	await_unlocked(place, LOCK_WORKERS);
+}
+
+void keeper_stop(const char *place)
+{
+	signal_keeper(place, SIGTERM);
+	await_unlocked(place, LOCK_KEEPER);
+}
+
+void keeper_remove_queue(const char *place, const char *queue)
+{
+	char *node_dir = state_node_dir(place);
+	struct text said = {0};
+
+	place_run((const char *[]){"ringfs", "queue", "--remove", "--force",
+				   "-m", place_path(node_dir, "mnt"), "--",
+				   queue, NULL},
+		  &said);
+	text_finish(&said);
+	free(node_dir);
+}
+
+bool keeper_shelve(const char *place)
+{
+	keeper_stop(place);
+	return shelve(place);
+}
+
+/* A queue in the ring of `up` stays, because the new run may already be using it
+ * on other hosts. The reader discards its results. */
+void keeper_reset(const char *place)
+{
+	keeper_stop(place);
+	instance_stop(place);
+	instance_disown(place);
+	place_remove(place_path(place, "state"));
+	unlink(place_path(place, "options"));
+	state_move(place, STATE_NEW);
 }
 
 bool keeper_clear(const char *place)
 {
-	signal_keeper(place, SIGTERM);
-	await_unlocked(place, "keeper");
-	remove_queue(place);
+	keeper_stop(place);
+	remove_guest_queue(place);
 	return remove_all(place);
 }
 
 void keeper_sweep(const char *place)
 {
-	char *pattern = xasprintf("%.*s-????????????",
-				  (int)(strrchr(place, '-') - place), place);
-	glob_t found = {0};
+	struct strings others = {0};
 
-	glob(pattern, GLOB_NOSORT, NULL, &found);
-	for (size_t i = 0; i < found.gl_pathc; i++) {
-		const char *other = found.gl_pathv[i];
-		struct stat st;
+	place_list_others(place, &others);
+	for (size_t i = 0; i < others.n; i++) {
+		const char *other = others.at[i].base;
 
-		if (strcmp(other, place) != 0 && lstat(other, &st) == 0 &&
-		    S_ISDIR(st.st_mode) && st.st_uid == geteuid() &&
-		    stat(place_path(other, "callers"), &st) == 0 &&
-		    time(NULL) - st.st_mtime > (time_t)(KEEP_MS / SECOND_MS) &&
-		    place_holder(other, "keeper") == 0 &&
-		    place_holder(other, "callers") == 0)
+		if (state_is_expired(other) &&
+		    state_holder(other, LOCK_KEEPER) == 0 &&
+		    state_holder(other, LOCK_CALLERS) == 0)
 			remove_all(other);
 	}
-	globfree(&found);
-	free(pattern);
+	strings_finish(&others);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The keeper maintains a batch on a host, even while no caller is connected. It
- * runs workers while the file `job` exists, restarts a daemon that has died,
+ * runs workers as its state requires (state.h), restarts a daemon that has died,
  * and removes the work directory (place.h) once the batch is abandoned. */
 #ifndef FS_CLI_SSH_KEEPER_H
 #define FS_CLI_SSH_KEEPER_H
@@ -11,18 +11,30 @@
  * of the `up` node if the batch uses that node. */
 void keeper_start(const char *place, const char *node_dir, const char *queue);
 
-/* Make it look at the file `job` at once. */
+/* Make it read the state immediately. */
 void keeper_wake(const char *place);
 
 /* Stop the commands, and wait until they have ended. */
 void keeper_pause(const char *place);
 
+/* Stop the commands and the keeper, but not the node. */
+void keeper_stop(const char *place);
+
+/* Remove a queue from the batch's ring, if that ring is available. */
+void keeper_remove_queue(const char *place, const char *queue);
+
+/* Take a FAILED batch to KEPT. Returns whether its node has stopped. */
+bool keeper_shelve(const char *place);
+
+/* Take a KEPT batch to NEW, deleting its node. */
+void keeper_reset(const char *place);
+
 /* End the keeper and the node, and remove the place and the base files. Returns
  * whether all is gone. */
 bool keeper_clear(const char *place);
 
-/* Remove this user's other batch directories next to place if they have been
- * unattended for a week, as happens after a reboot. */
+/* Remove this user's other batch directories next to place if they have expired
+ * and have no keeper: those that are KEPT, or were left by a reboot. */
 void keeper_sweep(const char *place);
 
 #endif

@@ -104,12 +104,18 @@ void message_job(struct codec *c, struct job *job)
 	code_strings(c, &job->variables);
 	code_strings(c, &job->paths);
 	code_strings(c, &job->contents);
-	/* A job file from 1.2.0 ends here. */
-	if (c->out != NULL || bytes_left(&c->in) > 0)
-		code_number(c, &job->n_hosts, UINT_MAX);
 	c->in.bad |= job->paths.n != job->contents.n;
 	for (size_t i = 0; i < job->contents.n; i++)
 		c->in.bad |= job->contents.at[i].len < FILE_HEAD_BYTES;
+	/* A stored legacy job ends here. Add new members only at the end. */
+	if (c->out == NULL && bytes_left(&c->in) == 0)
+		return;
+	code_number(c, &job->n_hosts, UINT_MAX);
+	CODE_STRING(c, job->command);
+	CODE_STRING(c, job->slots);
+	CODE_STRING(c, job->legacy_place);
+	code_truth(c, &job->queue_names_files);
+	code_truth(c, &job->retries_failed);
 }
 
 void message_node(struct codec *c, struct node_facts *node)
@@ -140,6 +146,8 @@ void message_report(struct codec *c, struct report *r)
 	message_node(c, &r->standing);
 	code_truth(c, &r->lacks_room);
 	code_truth(c, &r->was_guest);
+	code_number(c, &r->state, STATE_KEPT);
+	code_number(c, &r->conflict, CONFLICT_LEGACY_QUEUE);
 }
 
 void message_probe(struct codec *c, struct probe *p)

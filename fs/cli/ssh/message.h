@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Messages between the caller and its agent on a host, framed by frames.h. Both
- * ends run the same release, so the format may change between releases.
+ * ends run the same release, so the format may change between releases. The
+ * exceptions are struct job and struct node_facts, which hosts also store.
  *
  * Each message_*() function both encodes and decodes one message. Pure. */
 #ifndef FS_CLI_SSH_MESSAGE_H
@@ -30,7 +31,7 @@ enum frame {
 	FRAME_PROBE, /* struct probe */
 	FRAME_START, /* struct start */
 	FRAME_WORK,
-	FRAME_READ,  /* is_resumed u8 | VIEW | a bit for each delivered item */
+	FRAME_READ,  /* READ_* u8 | VIEW | a bit for each delivered item */
 	FRAME_ITEMS, /* NUL-terminated items; empty at end of input */
 	FRAME_END,   /* enum ending u8 */
 	/* From the agent. */
@@ -52,6 +53,9 @@ enum frame {
 	FRAME_WARNING, /* for the user, as text */
 };
 
+#define READ_RESUMED 1 /* the caller has results from an earlier reader */
+#define READ_FRESH   2 /* act as if --fresh had been given */
+
 enum goal {
 	GOAL_UP,
 	GOAL_STOP,
@@ -65,9 +69,29 @@ enum ending {
 	END_DETACH,  /* change nothing */
 	END_PAUSE,   /* stop the commands */
 	END_STOP,    /* stop the node */
+	END_KEEP,    /* like END_REMOVE, but keep the results */
 	END_REMOVE,  /* remove everything, once no other caller is there */
 	END_DESTROY, /* remove everything */
 	END_LEAVE,   /* leave the cluster, then remove everything */
+};
+
+/* See state.h. */
+enum batch_state {
+	STATE_NEW,
+	STATE_PAUSED,
+	STATE_RUNNING,
+	STATE_DELIVERED,
+	STATE_FAILED,
+	STATE_KEPT,
+};
+
+/* Why a host has refused a job. */
+enum conflict {
+	CONFLICT_NONE,
+	CONFLICT_IN_USE, /* another caller runs it with different settings */
+	/* It has the batch under a legacy name; see batch/caller.c. */
+	CONFLICT_LEGACY_PLACE,
+	CONFLICT_LEGACY_QUEUE,
 };
 
 /* A list of strings, each of any bytes. */
@@ -96,6 +120,11 @@ struct job {
 	struct strings variables; /* NAME=VALUE */
 	struct strings paths;	  /* of the base files, relative to dir */
 	struct strings contents;  /* of each: a head, then its bytes */
+	char command[ID_SIZE],
+		slots[ID_SIZE];	    /* digests; empty in a legacy job */
+	char legacy_place[ID_SIZE]; /* the batch's name without its variables */
+	bool queue_names_files; /* queue ends in a digest of the base files */
+	bool retries_failed;
 };
 
 void job_finish(struct job *job);
@@ -123,7 +152,9 @@ struct report {
 	struct node_facts own;	    /* of the batch, or of `up` and `down` */
 	struct node_facts standing; /* for a batch: the node of `up` */
 	bool lacks_room;	    /* low disk space: workers are paused */
-	bool was_guest; /* the batch was started in the cluster of `up` */
+	bool was_guest;	   /* the batch was started in the cluster of `up` */
+	unsigned state;	   /* enum batch_state, as the agent found it */
+	unsigned conflict; /* enum conflict */
 };
 
 struct probe {

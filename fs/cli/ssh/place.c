@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <glob.h>
 #include <poll.h>
 #include <signal.h>
 #include <sys/file.h>
@@ -26,7 +27,7 @@ const char *place_path(const char *dir, const char *name)
 	static unsigned next;
 	char *path = paths[next++ % 4];
 
-	/* A path that was cut might name something else. */
+	/* A truncated path might name something else. */
 	if (snprintf(path, PATH_MAX, "%s/%s", dir, name) >= PATH_MAX)
 		path[0] = '\0';
 	return path;
@@ -78,6 +79,46 @@ int place_write(const char *dir, const char *name, const void *bytes, size_t n)
 		unlink(draft);
 	free(draft);
 	return rc;
+}
+
+int place_set(const char *dir, const char *name, const char *value)
+{
+	char *draft = xasprintf("%s/%s.%d", dir, name, (int)getpid());
+	int rc = 0;
+
+	unlink(draft);
+	if (symlink(value, draft) < 0 ||
+	    rename(draft, place_path(dir, name)) < 0)
+		rc = -errno;
+	free(draft);
+	return rc;
+}
+
+void place_get(const char *dir, const char *name, char value[PLACE_VALUE_SIZE])
+{
+	ssize_t n =
+		readlink(place_path(dir, name), value, PLACE_VALUE_SIZE - 1);
+
+	value[n > 0 ? n : 0] = '\0';
+}
+
+void place_list_others(const char *place, struct strings *out)
+{
+	char *pattern = xasprintf("%.*s-????????????",
+				  (int)(strrchr(place, '-') - place), place);
+	glob_t found = {0};
+
+	glob(pattern, GLOB_NOSORT, NULL, &found);
+	for (size_t i = 0; i < found.gl_pathc; i++) {
+		const char *other = found.gl_pathv[i];
+		struct stat st;
+
+		if (strcmp(other, place) != 0 && lstat(other, &st) == 0 &&
+		    S_ISDIR(st.st_mode) && st.st_uid == geteuid())
+			strings_add(out, other, strlen(other));
+	}
+	globfree(&found);
+	free(pattern);
 }
 
 static void restore_program(const char *dir)
@@ -164,7 +205,7 @@ static int on_entry(const char *path, const struct stat *st, int type,
 
 int place_remove(const char *path)
 {
-	/* A process that is just ending may add a file behind us. */
+	/* An exiting process may create a file during the walk. */
 	for (int i = 0; i < 3 && access(path, F_OK) == 0; i++)
 		nftw(path, on_entry, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
 	return access(path, F_OK) == 0 ? -ENOTEMPTY : 0;

@@ -4,15 +4,11 @@
  * queue. It contains:
  *
  *   ringfs     the program, if it was sent
- *   callers    each agent has a shared lock on it, and touches it
- *   keeper     the keeper has a lock on it
- *   workers    it has one on this while commands may run
- *   job        exists while commands are to run: struct job
+ *   job        the command line, variables and base files (job.h)
+ *   limits     the options that a running worker follows (job.h)
  *   made       the paths of base files and their new directories, each ended by a NUL
- *   guest      the batch is in the ring of `up`: the queue to remove, "/", the mount
- *   over       the result is delivered; the last caller has not left yet
  *
- * It also has the node's files (instance.h). The locks are fcntl(2) locks,
+ * It also has the files of state.h and instance.h. The locks are fcntl(2) locks,
  * which identify their holder. Functions that return int return 0 or a negative
  * errno. */
 #ifndef FS_CLI_SSH_PLACE_H
@@ -32,6 +28,15 @@ void place_make_dirs(const char *path);
 bool place_file_is(const char *path, const void *bytes, size_t n);
 /* Replace a file atomically, unless it already has these contents. */
 int place_write(const char *dir, const char *name, const void *bytes, size_t n);
+
+/* Store a short string as a symbolic link. That needs no data block, so it works
+ * on a full disk. place_get() gives an empty string if there is no such link. */
+#define PLACE_VALUE_SIZE 60
+int place_set(const char *dir, const char *name, const char *value);
+void place_get(const char *dir, const char *name, char value[PLACE_VALUE_SIZE]);
+
+/* Add the paths of this user's other batch directories next to place. */
+void place_list_others(const char *place, struct strings *out);
 
 /* Take a shared flock(2) on the place, and return the descriptor or -1. A
  * process that removes an unused place of `up` holds an exclusive lock. In that

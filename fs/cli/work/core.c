@@ -81,7 +81,7 @@ static uint64_t hash_of(const struct pool_job *job)
 
 static size_t n_usable(const struct pool_core *c)
 {
-	return c->config.n_slots - places_n_closed(c->places);
+	return least(c->n_jobs, c->config.n_slots - places_n_closed(c->places));
 }
 
 static void move(struct pool_core *c, struct pool_job *job, enum job_state to)
@@ -581,6 +581,7 @@ void pool_core_init(struct pool_core *c, const struct pool_config *config,
 	assert(config->n_slots > 0);
 	*c = (struct pool_core){
 		.config = *config,
+		.n_jobs = config->n_slots,
 		.terms.max_attempts = UINT64_MAX,
 		.places = places_create(config->n_slots, config->values),
 		.now_ms = now_ms,
@@ -591,6 +592,15 @@ void pool_core_finish(struct pool_core *c)
 {
 	places_destroy(c->places);
 	free(c->wishes);
+}
+
+void pool_adjust(struct pool_core *c, unsigned n_jobs, unsigned attempts,
+		 bool is_wary)
+{
+	assert(n_jobs > 0);
+	c->n_jobs = n_jobs;
+	c->config.attempts = attempts;
+	c->config.is_wary = is_wary;
 }
 
 void pool_hear(struct pool_core *c, uint64_t now_ms, struct pool_event e)
@@ -750,10 +760,9 @@ size_t pool_depth(const struct pool_core *c)
 
 	if (is_off(c) || c->config.is_wary || c->brake != POOL_FREE ||
 	    c->now_ms >= c->ended_ms + t->short_ms ||
-	    t->n_waiting < LONG_LIST * (size_t)c->config.n_slots)
+	    t->n_waiting < LONG_LIST * (size_t)c->n_jobs)
 		return 0;
-	return least(t->n_ahead / c->config.n_slots,
-		     t->short_ms / (c->took_ms + 1));
+	return least(t->n_ahead / c->n_jobs, t->short_ms / (c->took_ms + 1));
 }
 
 size_t pool_n_busy(const struct pool_core *c)

@@ -232,6 +232,7 @@ struct pool_wish {
 /* The driver may read every member, but writes only `terms`. */
 struct pool_core {
 	struct pool_config config;
+	unsigned n_jobs; /* slots that may be in use at once */
 	struct pool_terms terms;
 	enum pool_state state;
 	enum pool_urge urge;
@@ -262,6 +263,10 @@ void pool_core_init(struct pool_core *c, const struct pool_config *config,
 		    uint64_t now_ms);
 /* Ownership of the remaining jobs returns to the driver. */
 void pool_core_finish(struct pool_core *c);
+
+/* Change the limits from the next step on. No command is stopped. */
+void pool_adjust(struct pool_core *c, unsigned n_jobs, unsigned attempts,
+		 bool is_wary);
 
 /* Process an event. May be called while carrying out a wish. */
 void pool_hear(struct pool_core *c, uint64_t now_ms, struct pool_event e);

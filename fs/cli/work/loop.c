@@ -21,6 +21,7 @@
 
 #define RETURN_LOOK_MS 100 /* how often to check for the next daemon */
 #define PROGRESS_MS    1000
+#define UPDATE_MS      1000
 #define LEASE_LOOK_MS  1000 /* at most, between two reads of the lease */
 /* While so much waits for the reader of our output, no progress is shown; and
  * no keys are taken. */
@@ -44,6 +45,7 @@ struct driver {
 	bool has_warned; /* of output that is not kept */
 	struct progress progress;
 	uint64_t progress_ms; /* time of the next update */
+	uint64_t update_ms;   /* when to call pool.update */
 };
 
 /* ---- The daemon ---- */
@@ -248,12 +250,27 @@ static enum pool_brake brake(void)
 	return relay_backlog() >= CLOGGED_BYTES ? POOL_CLOGGED : POOL_FREE;
 }
 
+static void update_limits(struct driver *d)
+{
+	struct pool *p = &d->loop->pool;
+	unsigned n_jobs = p->n_jobs;
+
+	if (p->update == NULL || boot_ms() < d->update_ms)
+		return;
+	d->update_ms = boot_ms() + UPDATE_MS;
+	p->update(p);
+	while (p->n_jobs > n_jobs && proc_allow_files(32 + 4 * p->n_jobs) < 0)
+		p->n_jobs--;
+	pool_adjust(&d->loop->core, p->n_jobs, p->attempts, p->halt_after != 0);
+}
+
 /* Do all that is due. Returns when there is more, without an event. */
 static uint64_t advance(struct driver *d)
 {
 	struct loop *l = d->loop;
 	uint64_t due_ms = POOL_NEVER;
 
+	update_limits(d);
 	grant_all(d);
 	if (l->has_lost_daemon && pool_is_served(&l->core))
 		on_gone(l);
@@ -312,6 +329,8 @@ static void hear(struct driver *d, uint64_t due_ms)
 
 	if (l->pool.shows_progress)
 		due_ms = least(due_ms, d->progress_ms);
+	if (l->pool.update != NULL)
+		due_ms = least(due_ms, d->update_ms);
 	l->source->fds(fds);
 	ears[EAR_SOURCE].fd = fds[0];
 	ears[EAR_SOURCE + 1].fd = fds[1];
@@ -359,6 +378,13 @@ static int run(struct driver *d)
 	return l->pool.once && c->n_failed > 0 ? 1 : EX_OK;
 }
 
+static unsigned most_jobs(const struct pool *p)
+{
+	if (p->update == NULL)
+		return p->n_jobs;
+	return p->slots.n > 0 ? (unsigned)p->slots.n : POOL_JOBS_MAX;
+}
+
 /* 0 or a negative errno. */
 static int driver_init(struct driver *d, struct loop *l, int asked)
 {
@@ -369,7 +395,7 @@ static int driver_init(struct driver *d, struct loop *l, int asked)
 	 * has not failed. */
 	pool_core_init(&l->core,
 		       &(struct pool_config){
-			       .n_slots = l->pool.n_jobs,
+			       .n_slots = most_jobs(&l->pool),
 			       .values = l->pool.slots.values,
 			       .attempts = l->pool.attempts,
 			       .look_ms = l->look_ms,

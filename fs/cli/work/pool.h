@@ -44,6 +44,9 @@ struct pool {
 	bool shares_terminal; /* commands may write to /dev/tty */
 	bool is_quiet;	      /* no message about a single key */
 	pid_t parent;	      /* see struct supervisor_config */
+	/* If set, it is called every second, and may change n_jobs, attempts,
+	 * halt_after and timeout_ms. Running commands are not affected. */
+	void (*update)(struct pool *p);
 	/* Gives the command for an item, terminated by NULL; free() releases each
 	 * word and the array. slot is the slot's value, or its number if there
 	 * are none. NULL: the item is added to the command. */
