@@ -41,3 +41,16 @@ judges_all() {
 	run -124 old once --every 366d --attempts 1 --timeout 10ms later -- sleep 600
 	judges later 1 failed timeout
 }
+
+@test "a batch that the previous release began is resumed" {
+	alone "$OLD"
+	wait_for 20 has_level n1 "$OLD_LEVEL"
+	local line=(map -k -c 'echo {} >>ran; cat {}' :::)
+	echo old | tee x y >z
+	old "${line[@]}" x y
+	upgrade_to n1 "$NEW"
+	wait_for 20 has_level n1 "$NEW_LEVEL"
+	echo new >y
+	[ "$(RINGFS_BIN=$NEW ringfs "${line[@]}" x y z)" = $'old\nnew\nold' ]
+	[ "$(sort ran | xargs)" = 'x y y z' ]
+}

@@ -22,7 +22,7 @@ make_job() { # LINE...
 	[ "$(zcat app.log.gz)" = tuesday ]
 	gunzip db.log.gz # it gets its old mtime back
 	run -0 ringfs map gzip <<<db.log
-	[[ -z $output && ! -e db.log ]]
+	[[ $output == *"because 'db.log' has changed" && ! -e db.log ]]
 
 	make_job 'echo x >>"$1"; echo "$1" >>"$2"; touch "$3"'
 	ringfs map ./job {} shared '{.}.out' <<<$'a.in\nb.in'
@@ -40,7 +40,7 @@ make_job() { # LINE...
 	ringfs map -k ./job <<<$'a\nb'
 	make_job 'echo new "$1"'
 	run -0 ringfs map ./job <<<a
-	output_is <<<'new a'
+	output_is <<<"ringfs: map: './job' has changed, so all items run again"$'\nnew a'
 	run -0 ringfs map ./job <<<b
 	output_is <<<'new b'
 
@@ -67,7 +67,7 @@ make_job() { # LINE...
 	ran 3
 	echo good >y
 	run -1 ringfs map --halt 2 "${line[@]}" <<<$'x\ny\nz'
-	[[ $output != *"'y'"* ]]
+	[[ $output != *"'y':"* ]]
 	ran 4
 	touch mended
 	run -0 ringfs map --retry-failed "${line[@]}" <<<$'x\ny\nz'
@@ -172,11 +172,10 @@ make_job() { # LINE...
 	for shift in 3600 -3600; do
 		RINGFS_CLOCK_S=$shift LD_PRELOAD=$TOOLS/../shim/clock.so \
 			ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0 batch_node
-		make_job 'echo x >>"$1"; sleep 0.1'
+		make_job 'echo x >>"$1"'
 		ringfs map ./job <<<"file$shift"
 		ringfs map ./job <<<"file$shift"
 		ran $((n += 1))
-		sleep 0.1 # the clocks are compared to within one commit
 		touch "file$shift"
 		ringfs map ./job <<<"file$shift"
 		ran $((n += 1))
@@ -201,23 +200,6 @@ make_job() { # LINE...
 	ran 4
 }
 
-@test "map does not call a program unchanged that is newer than a result which it uses" {
-	batch_node
-	make_job 'echo v1'
-	cp job older
-	ringfs map ./job <<<a
-	run -0 ringfs map ./job <<<a
-	[[ $output == *'have not changed'* ]]
-	mv older job
-	run -0 ringfs map ./job <<<a
-	[[ $output == *'may be out of date'*--fresh* ]]
-
-	make_job 'if [ "$1" = b ]; then sleep 0.5; touch job; fi'
-	ringfs map -j1 ./job <<<$'a\nb'
-	run -0 ringfs map -j1 ./job <<<$'a\nb'
-	[[ $output == *'may be out of date'*--fresh* ]]
-}
-
 @test "the items of a directory that mv has replaced run again, and only they" {
 	batch_node
 	mkdir data new other
@@ -233,17 +215,4 @@ make_job() { # LINE...
 		output_is <<<$'new\nnew\nold'
 		ran 5
 	done
-}
-
-@test "a program in a directory that mv has replaced gets a warning" {
-	batch_node
-	mkdir bin new
-	make_job true
-	cp job bin/job
-	cp job new/job
-	ringfs map bin/job <<<a
-	mv bin old
-	mv new bin
-	run -0 ringfs map bin/job <<<a
-	[[ $output == *'may be out of date'*'was moved'* ]]
 }

@@ -12,6 +12,7 @@
 #include "fs/cli/ctl.h"
 #include "fs/cli/keys/adder.h"
 #include "fs/cli/nodes.h"
+#include "fs/cli/reuse/recorder.h"
 #include "gossip/base/util.h"
 
 #define NODES_MS 2000 /* for the daemon to list the nodes */
@@ -68,11 +69,13 @@ static void submit(struct map *m)
 	take_group(m, TASK_NEW);
 	for (size_t i = 0; i < m->n_group; i++) {
 		char *item = tasks_item(&m->tracker.tasks, m->group[i]);
+		char *copies = recorder_copies(m->batch->paths, item);
 
 		messages_check_item(&m->messages, item);
-		review_expect(&m->results.review, item);
 		adder_add(&adder, &(struct new_key){.item = item,
+						    .fingerprint = copies,
 						    .args.is_exclusive = 1});
+		free(copies);
 		free(item);
 	}
 	int rc = m->n_group > 0 ? adder_send(&adder) : 0;

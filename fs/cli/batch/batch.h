@@ -14,7 +14,8 @@
 #define FS_CLI_BATCH_BATCH_H
 
 #include "fs/cli/batch/input.h"
-#include "fs/cli/batch/stale.h"
+#include "fs/cli/reuse/paths.h"
+#include "fs/cli/reuse/rule.h"
 #include "fs/cli/work/pool.h"
 
 /* With -S, results are sent to the caller (remote.h) instead of being printed,
@@ -46,6 +47,7 @@ struct batch {
 	/* The queue is named after the command, so its results are used only
 	 * while they are up to date. */
 	bool owns_queue;
+	const struct paths *paths; /* of the command, if owns_queue */
 	bool is_fresh, retries_failed;
 	uint64_t began_us; /* wall clock */
 	bool keeps_order, has_tags;

@@ -16,6 +16,8 @@
 #include "fs/cli/items/header.h"
 #include "fs/cli/items/shell.h"
 #include "fs/cli/proc.h"
+#include "fs/cli/reuse/inspect.h"
+#include "fs/cli/reuse/recorder.h"
 #include "fs/front/title.h"
 #include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
@@ -189,19 +191,14 @@ static void warn_of_stray_mark(const char *verb)
 		why_text(mark));
 }
 
-/* Let the words of the script follow it as if they were arguments, so that a
- * change of the files which they name is seen. */
 static void lend_script(struct pool *p)
 {
 	static char option[] = "-c";
-	const struct text *words = &template.script.words;
 
-	p->command = xcalloc(words->len + 4, sizeof(*p->command));
+	p->command = xcalloc(4, sizeof(*p->command));
 	p->command[p->n_words++] = xstrdup(template_shell(&template));
 	p->command[p->n_words++] = option;
 	p->command[p->n_words++] = xstrdup(template.source);
-	for (size_t at = 0; at < words->len; at += strlen(words->base + at) + 1)
-		p->command[p->n_words++] = words->base + at;
 }
 
 static void parse_shell(const char *verb)
@@ -363,8 +360,25 @@ static void go_remote(struct cli *c, const char *queue)
 	}
 }
 
+static void record_files(const struct cli *c)
+{
+	static struct paths paths = {.syntax = &template.syntax,
+				     .format = &template.format};
+
+	paths.home = getenv("HOME");
+	if (template.source != NULL)
+		paths_add_script(&paths, &template.script);
+	else
+		paths_add_words(&paths, template.words, template.n_words);
+	batch.paths = &paths;
+	inspect_init(c->m.fd);
+	recorder_attach(&batch.pool, &paths);
+}
+
 static int run(struct cli *c)
 {
+	if (batch.owns_queue)
+		record_files(c);
 	title_set_if_forked(remote_is_worker() ? "supervisor" : "reader");
 	if (remote_is_host())
 		remote_prepare_hints(c, &remote, &batch);
@@ -399,8 +413,9 @@ const struct cli_verb verb_map = {
 		"value assigned to the command.\n"
 		"After ^C or a machine failure, run the same command line "
 		"again to resume and print all results. A completed item runs "
-		"again if its file, CMD, or a file named by an ARG has "
-		"changed; with -Q, only if --fresh or --retry-failed is given.",
+		"again if a file that its command line names has changed, or "
+		"its output file is missing; "
+		"with -Q, only if --fresh or --retry-failed is given.",
 	.options = options,
 	.status = "0 all items have succeeded; 1 some have not: stderr has a "
 		  "line for each; 64 an item was refused; 78 the queue has "

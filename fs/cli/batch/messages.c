@@ -94,24 +94,6 @@ void messages_check_item(struct messages *m, const char *item)
 		item);
 }
 
-static const char *why_reused(const struct messages *m)
-{
-	const struct review *review = &m->results->review;
-
-	if (review->view.is_running)
-		return "the batch was already running, and this command has "
-		       "joined it";
-	if (review->has_doubts)
-		return "they may be out of date, since the program was "
-		       "replaced, or edited while the batch ran, or the "
-		       "directory of a file in the command was moved";
-	if (m->batch->owns_queue)
-		return "their files and the program have not changed "
-		       "(environment variables are not compared)";
-	return "an item that has ended in this queue does not run again, even "
-	       "if the command, its directory or its files have changed";
-}
-
 void messages_reused(struct messages *m)
 {
 	const struct results *r = m->results;
@@ -119,14 +101,7 @@ void messages_reused(struct messages *m)
 	if (r->n_old == m->n_reused)
 		return;
 	m->n_reused = r->n_old;
-	cli_say(begin(m),
-		"%zu of the results were there already: %s; --fresh runs them "
-		"again%s%s",
-		r->n_old, why_reused(m),
-		r->review.view.is_running ? " once it has ended" : "",
-		r->n_old_failed > 0
-			? "; --retry-failed reruns only the failed items"
-			: "");
+	review_tell_reused(&m->results->review, r->n_old, r->n_old_failed > 0);
 }
 
 static void name_item(struct messages *m, const struct task *task,
@@ -216,11 +191,7 @@ void messages_sum_up(struct messages *m, size_t n_not_retried)
 			"in the output of %zu of the items, all or part of the "
 			"standard error is lost; those items are not run again",
 			r->n_without_stderr);
-	if (review_is_edited(&r->review))
-		cli_say(begin(m),
-			"warning: '%s' has changed while the batch ran; its "
-			"results count as up to date, unless --fresh is given",
-			m->batch->pool.command[0]);
+	review_conclude(&m->results->review);
 	if (n_not_retried > 0)
 		cli_say(begin(m),
 			"failed items that are not in this input were not "

@@ -10,7 +10,7 @@
 struct messages {
 	const struct batch *batch;
 	struct tracker *tracker;
-	const struct results *results;
+	struct results *results;
 
 	size_t n_reused; /* results of earlier runs that have been reported */
 	bool has_warned_of_dash;

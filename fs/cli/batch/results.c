@@ -218,7 +218,16 @@ void results_init(struct results *r, const struct batch *b, struct tracker *t)
 {
 	*r = (struct results){.batch = b, .tracker = t, .fd = -1};
 	r->losses = (struct losses){.look_up = look_up, .data = r};
-	review_init(&r->review, b, t);
+	r->review =
+		(struct review){.tracker = t,
+				.paths = b->paths,
+				.view = {.is_fresh = b->is_fresh,
+					 .retries_failed = b->retries_failed,
+					 .began_us = b->began_us}};
+	if (b->caller != NULL) {
+		r->review.share_view = b->caller->share_view;
+		r->review.is_resumed = b->caller->is_resumed;
+	}
 	printer_init(&r->printer, b, t);
 }
 

@@ -6,7 +6,7 @@
 
 #include "fs/cli/batch/losses.h"
 #include "fs/cli/batch/printer.h"
-#include "fs/cli/batch/review.h"
+#include "fs/cli/reuse/review.h"
 #include "fs/cli/nodes.h"
 
 struct results {

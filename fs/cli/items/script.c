@@ -48,6 +48,7 @@ struct scanner {
 	bool is_written;    /* it follows a > */
 	size_t word_at;	    /* where it begins in script->words */
 	unsigned n_words;   /* of the current command, so far */
+	char redirection;   /* an enum script_word, & for a descriptor, or 0 */
 	bool has_here, is_in_here; /* a here-document comes, or has come */
 	bool names_item;
 	const char *flaw;
@@ -161,31 +162,37 @@ static void track_brackets(struct scanner *sc, char c)
 		f->bracket = NULL;
 }
 
-static bool has_extension(const char *word, size_t len)
-{
-	const char *dot = memrchr(word, '.', len);
-
-	return dot != NULL &&
-	       memchr(dot, '/', len - (size_t)(dot - word)) == NULL;
-}
-
-/* The current word, which is not written to, ends. */
-static void count_word(struct scanner *sc)
+/* Add the current word, which has ended, to the names. */
+static void add_name(struct scanner *sc)
 {
 	struct script *s = sc->script;
 	size_t len = s->words.len - sc->word_at;
-	const char *word = len > 0 ? s->words.base + sc->word_at : "";
+	char kind = sc->redirection;
 
-	if (sc->n_words == 0 && memchr(word, '=', len) != NULL)
+	sc->redirection = 0;
+	if (len == 0 || kind == '&' || context(sc) == IN_ARITHMETIC)
 		return;
-	sc->n_words++;
-	if (!sc->is_literal || sc->n_words > 2 ||
-	    (sc->n_words == 2 && !has_extension(word, len)))
-		return;
-	struct text *list = sc->n_words == 1 ? &s->programs : &s->sources;
+	const char *word = s->words.base + sc->word_at;
 
-	text_add(list, word, len);
-	text_add(list, "", 1);
+	if (len == 1 && isdigit((unsigned char)word[0]) &&
+	    sc->rest.at[0] == '>')
+		return;
+	if (kind == 0)
+		kind = sc->n_words++ == 0 ? SCRIPT_FIRST : SCRIPT_ARGUMENT;
+	text_add(&s->names, &kind, 1);
+	text_add(&s->names, word, len);
+	text_add(&s->names, "", 1);
+}
+
+/* The rest begins with < or >. */
+static void note_redirection(struct scanner *sc)
+{
+	if (sc->rest.at[1] == '&')
+		sc->redirection = '&';
+	else if (sc->rest.at[0] == '>' && sc->redirection == SCRIPT_WRITTEN)
+		sc->redirection = SCRIPT_APPENDED;
+	else if (sc->rest.at[1] != '(')
+		sc->redirection = sc->rest.at[0];
 }
 
 static void end_word(struct scanner *sc)
@@ -194,8 +201,8 @@ static void end_word(struct scanner *sc)
 
 	bool is_word = words->len > sc->word_at || !sc->is_literal;
 
-	if (is_word && !sc->is_written)
-		count_word(sc);
+	if (is_word)
+		add_name(sc);
 	if (!sc->is_literal || sc->is_written)
 		words->len = sc->word_at;
 	else if (is_word)
@@ -244,6 +251,7 @@ static bool take_mark(struct scanner *sc)
 		sc->flaw = "an item cannot be the name of a command";
 	s->marks = xgrown(s->marks, s->n_marks, &s->cap, sizeof(m));
 	s->marks[s->n_marks++] = m;
+	text_add(&s->words, m.source.at, m.source.len);
 	sc->names_item |= m.mark.part != MARK_SLOT;
 	sc->is_literal = sc->is_at_word = false;
 	return true;
@@ -294,6 +302,7 @@ static void take_parameter(struct scanner *sc)
 	bool is_braced = span_take(&sc->rest, "{");
 	struct span name = sc->rest;
 
+	text_puts(&sc->script->words, is_braced ? "${" : "$");
 	if (is_braced) /* ${#1} is the length of $1 */
 		span_take(&name, "#");
 	sc->script->reads_arguments |=
@@ -346,6 +355,8 @@ static bool take_operator(struct scanner *sc, char c)
 	if (strchr(" \t\n;|&()<>", c) == NULL)
 		return false;
 	end_word(sc);
+	if (c == '<' || c == '>')
+		note_redirection(sc);
 	sc->is_written |= c == '>';
 	if (span_take(&sc->rest, "<<<") || span_take(&sc->rest, ">&") ||
 	    span_take(&sc->rest, "<&") || span_take(&sc->rest, ">|")) {
@@ -454,8 +465,7 @@ void script_finish(struct script *s)
 {
 	free(s->marks);
 	text_finish(&s->words);
-	text_finish(&s->programs);
-	text_finish(&s->sources);
+	text_finish(&s->names);
 }
 
 /* ---- Writing ---- */

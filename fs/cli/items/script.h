@@ -25,6 +25,14 @@ struct script_mark {
 	bool is_expanded_twice; /* by bash, in the word after >& */
 };
 
+enum script_word {
+	SCRIPT_FIRST = 'c', /* of a command */
+	SCRIPT_ARGUMENT = 'a',
+	SCRIPT_READ = '<',
+	SCRIPT_WRITTEN = '>',
+	SCRIPT_APPENDED = '+',
+};
+
 struct script {
 	struct span source;
 	struct script_mark *marks;
@@ -35,12 +43,11 @@ struct script {
 	struct span bashism;  /* syntax that a POSIX shell lacks, or empty */
 	bool reads_arguments; /* it has $1 or "$@", which are the columns */
 	bool appends;	      /* the script does not use the item: append it */
-	/* Words that may name input files, each terminated by a NUL. */
+	/* Literal words that do not follow a >, each terminated by a NUL. */
 	struct text words;
-	/* Words that name code, in the same format: the first word of each
-	 * command, and the second if it has an extension, as in `python3
-	 * fix.py`. */
-	struct text programs, sources;
+	/* All words, unquoted but not expanded. Each begins with its enum
+	 * script_word, and ends with a NUL. */
+	struct text names;
 };
 
 /* source is borrowed until script_finish(). Returns why it cannot be used, as a

@@ -1,0 +1,242 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/reuse/paths.h"
+
+#include <ctype.h>
+#include <fnmatch.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "gossip/base/util.h"
+
+#define SHELLS "@(|a|ba|da|k|z)sh"
+#define INTERPRETERS                                                           \
+	"@(" SHELLS                                                            \
+	"|.|source|python*([0-9.])|perl|ruby|node|php|Rscript|julia)"
+#define SCRIPTS "*.@(sh|bash|py|pl|rb|R|jl|lua|awk|sed|jar)"
+/* These are followed by another command. */
+#define WRAPPERS                                                               \
+	"@(if|then|elif|else|while|until|do|{|!|exec|time|env|nice|ionice|"    \
+	"nohup|timeout|taskset|stdbuf)"
+
+/* What the earlier words of a command say about the next one. */
+struct position {
+	unsigned expected; /* PATH_COMMAND, PATH_SCRIPT or 0 */
+	bool is_wrapped;
+};
+
+static bool matches(const char *pattern, const char *path)
+{
+	const char *slash = strrchr(path, '/');
+	const char *base = slash != NULL ? slash + 1 : path;
+
+	return strlen(base) <= NAME_MAX &&
+	       fnmatch(pattern, base, FNM_EXTMATCH) == 0;
+}
+
+static struct path *find(const struct path_list *list, const char *name)
+{
+	for (size_t i = 0; i < list->n; i++)
+		if (strcmp(list->at[i].name, name) == 0)
+			return &list->at[i];
+	return NULL;
+}
+
+static void add(struct path_list *list, size_t most, const char *name,
+		unsigned traits)
+{
+	struct path *known = find(list, name);
+
+	if (known != NULL)
+		known->traits |= traits;
+	if (known != NULL || list->n == most || name[0] == '\0')
+		return;
+	list->at = xgrown(list->at, list->n, &list->cap, sizeof(*list->at));
+	list->at[list->n++] = (struct path){xstrdup(name), traits};
+}
+
+/* Take a placeholder, or in a script $1 to $9. */
+static bool take_mark(const struct paths *p, unsigned traits, struct span *rest,
+		      struct mark *m)
+{
+	struct span s = *rest;
+	bool is_braced = span_take(&s, "${");
+
+	if (!(traits & PATH_SHELL) || !(is_braced || span_take(&s, "$")) ||
+	    s.at[0] < '1' || s.at[0] > '9' || (is_braced && s.at[1] != '}'))
+		return mark_take(p->syntax, rest, m);
+	*m = (struct mark){.column = (unsigned)(s.at[0] - '0')};
+	*rest = span_after(s, is_braced ? 2 : 1);
+	return true;
+}
+
+/* ---- The command line ---- */
+
+static void add_name(struct paths *p, const char *word, unsigned traits)
+{
+	struct span rest = {word, strlen(word)};
+	bool is_at_home = p->home != NULL && (span_take(&rest, "~/") ||
+					      span_take(&rest, "$HOME/"));
+	char *name = is_at_home ? xasprintf("%s/%s", p->home, rest.at)
+				: xstrdup(word);
+	bool has_mark = false;
+
+	for (struct mark m; rest.len > 0 && !has_mark;)
+		if (!(has_mark = take_mark(p, traits, &rest, &m)))
+			rest = span_after(rest, 1);
+	if (has_mark)
+		add(&p->patterns, PATHS_OWN_MAX, name, traits);
+	else
+		add(&p->shared, PATHS_SHARED_MAX, name,
+		    traits | (matches(SCRIPTS, name) ? PATH_SCRIPT : 0));
+	free(name);
+}
+
+/* Return the traits of word, and move past it. */
+static unsigned advance(struct position *at, const char *word)
+{
+	unsigned traits = at->expected;
+
+	if (word[0] == '-' || strchr(word, '=') != NULL ||
+	    (at->is_wrapped && isdigit((unsigned char)word[0])))
+		return 0;
+	at->is_wrapped = traits == PATH_COMMAND && matches(WRAPPERS, word);
+	if (!at->is_wrapped)
+		at->expected = matches(INTERPRETERS, word) &&
+					       (traits != 0 || word[1] != '\0')
+				       ? PATH_SCRIPT
+				       : 0;
+	return traits;
+}
+
+/* A word names a file as a whole, or as in --config=FILE. */
+static void add_word(struct paths *p, const char *word, unsigned traits)
+{
+	const char *equals = strchr(word, '=');
+
+	if (word[0] != '-')
+		add_name(p, word, traits);
+	if (equals != NULL)
+		add_name(p, equals + 1, traits);
+}
+
+static void add_script(struct paths *p, const struct script *s, unsigned traits)
+{
+	struct position at = {PATH_COMMAND, false};
+
+	for (size_t i = 0; i < s->names.len;
+	     i += strlen(s->names.base + i) + 1) {
+		char kind = s->names.base[i];
+		const char *word = s->names.base + i + 1;
+
+		if (kind == SCRIPT_FIRST)
+			at = (struct position){PATH_COMMAND, false};
+		if (kind == SCRIPT_APPENDED)
+			add_name(p, word,
+				 traits | PATH_WRITTEN | PATH_APPENDED);
+		else if (kind == SCRIPT_WRITTEN)
+			add_name(p, word, traits | PATH_WRITTEN);
+		else if (kind == SCRIPT_READ)
+			add_name(p, word, traits);
+		else
+			add_word(p, word, traits | advance(&at, word));
+	}
+}
+
+void paths_add_words(struct paths *p, char *const *words, size_t n)
+{
+	struct position at = {PATH_COMMAND, false};
+	bool has_shell = false;
+
+	for (size_t i = 0; i < n; i++) {
+		unsigned traits = advance(&at, words[i]);
+		struct script inner;
+
+		if (has_shell && matches("-*([a-z])c", words[i - 1])) {
+			/* After a flaw, the words before it still count. */
+			(void)script_init(&inner, p->syntax, words[i]);
+			add_script(p, &inner, 0);
+			script_finish(&inner);
+			continue;
+		}
+		add_word(p, words[i], traits);
+		has_shell = matches(SHELLS, words[i]) ||
+			    (has_shell && words[i][0] == '-');
+	}
+}
+
+void paths_add_script(struct paths *p, const struct script *s)
+{
+	add_script(p, s, PATH_SHELL);
+}
+
+void paths_finish(struct paths *p)
+{
+	path_list_finish(&p->shared);
+	path_list_finish(&p->patterns);
+}
+
+/* ---- One item ---- */
+
+static void add_own(const struct paths *p, struct path_list *own,
+		    const char *name, unsigned traits)
+{
+	const struct path *shared = find(&p->shared, name);
+
+	if (shared == NULL || !(shared->traits & PATH_WRITTEN))
+		add(own, PATHS_OWN_MAX, name, traits);
+}
+
+/* A word with {%} is skipped, because the next run may use another slot. */
+static void expand(const struct paths *p, const struct path *pattern,
+		   const struct row *r, struct path_list *own)
+{
+	struct span rest = {pattern->name, strlen(pattern->name)};
+	uint64_t unused = r->n < 64 ? (UINT64_C(1) << r->n) - 1 : UINT64_MAX;
+	struct text name = {0};
+	struct mark m;
+
+	while (rest.len > 0) {
+		struct span part = {rest.at, 1};
+
+		if (!take_mark(p, pattern->traits, &rest, &m)) {
+			rest = span_after(rest, 1);
+		} else if (m.part == MARK_SLOT || m.column > r->n) {
+			name.len = 0;
+			break;
+		} else {
+			part = mark_value(m, r, "");
+			if (m.part != MARK_DIR && m.column == 0)
+				unused = 0;
+			else if (m.part != MARK_DIR && m.column < 64)
+				unused &= ~(UINT64_C(1) << (m.column - 1));
+		}
+		text_add(&name, part.at, part.len);
+	}
+	text_add(&name, "", 1);
+	add_own(p, own, name.base,
+		pattern->traits | (unused == 0 ? PATH_UNIQUE : 0));
+	text_finish(&name);
+}
+
+struct path_list paths_of_item(const struct paths *p, const char *item)
+{
+	struct path_list own = {0};
+	struct row r;
+
+	row_init(&r, p->format, item);
+	for (size_t i = 0; i < p->patterns.n; i++)
+		expand(p, &p->patterns.at[i], &r, &own);
+	for (size_t i = 0; i < r.n; i++)
+		add_own(p, &own, r.columns[i],
+			r.n == 1 ? PATH_ITEM | PATH_UNIQUE : 0);
+	row_finish(&r);
+	return own;
+}
+
+void path_list_finish(struct path_list *list)
+{
+	for (size_t i = 0; i < list->n; i++)
+		free(list->at[i].name);
+	free(list->at);
+}

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: MIT */
+/* Makes the workers of `map` report, with each result, the fingerprint of the
+ * item's own files and the shared files that have changed. The record is thus
+ * complete even if nobody collects the results. */
+#ifndef FS_CLI_REUSE_RECORDER_H
+#define FS_CLI_REUSE_RECORDER_H
+
+#include "fs/cli/reuse/fingerprint.h"
+#include "fs/cli/reuse/paths.h"
+#include "fs/cli/work/pool.h"
+
+/* Set the hooks of pool. paths is borrowed until the process exits. */
+void recorder_attach(struct pool *pool, const struct paths *paths);
+
+/* Give the fingerprint with which item is submitted or retried; free() releases
+ * it. NULL: paths is NULL, or the item has no files here. */
+char *recorder_copies(const struct paths *paths, const char *item);
+
+/* Get the fingerprint from the attributes of a key or a queue. */
+void recorder_parse(const char *facts, struct fingerprint *out);
+
+#endif

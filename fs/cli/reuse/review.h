@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: MIT */
+/* Applies rule.h to the results of earlier runs: removes or retries those that
+ * are out of date, and tells the user what was reused.
+ *
+ * Each change is conditional on the token of the examined key, so the item runs
+ * only once even if several machines reach the same conclusion.
+ *
+ * Functions that return int return 0 or a negative errno from the mount. They
+ * may be called again after an error. */
+#ifndef FS_CLI_REUSE_REVIEW_H
+#define FS_CLI_REUSE_REVIEW_H
+
+#include "fs/cli/reuse/inspect.h"
+#include "fs/cli/reuse/rule.h"
+#include "fs/cli/wait/tracker.h"
+
+/* The most serious verdict about some files, and the file that has caused it. */
+struct finding {
+	enum reuse verdict;
+	char name[256]; /* may be truncated */
+};
+
+/* Set the first group, which is borrowed, and leave the rest zero. */
+struct review {
+	struct tracker *tracker;
+	const struct paths *paths; /* NULL: files are not compared */
+	struct stale_view view;	   /* the options and began_us */
+	void (*share_view)(struct stale_view *view); /* or NULL; see batch.h */
+	bool is_resumed; /* this process replaces a lost reader of `map -S` */
+
+	bool has_looked;
+	struct inspection
+		*shared; /* of each shared path, at the start; or NULL */
+	struct finding shared_doubt, own_doubt; /* about reused results */
+	uint64_t oldest_us;			/* of the reused results */
+	size_t n_outdated;			/* items that run again */
+};
+
+/* Record the initial state of the queue, once. The tracker's counts must be
+ * known. */
+int review_look(struct review *r);
+
+/* Record the shared files. If they have changed, first remove all results, also
+ * those of items outside the current input. */
+int review_batch(struct review *r);
+
+/* Of n ended tasks, move those whose old results are out of date to TASK_UNKNOWN,
+ * and let them run again. */
+int review_tasks(struct review *r, struct task *const *tasks, size_t n);
+
+/* Say that n results were reused, and why they may be out of date. */
+void review_tell_reused(struct review *r, size_t n, bool has_failures);
+
+/* Call this when the batch has ended. It says how many items ran again, and
+ * warns if a program has changed meanwhile. */
+void review_conclude(struct review *r);
+
+void review_finish(struct review *r);
+
+#endif

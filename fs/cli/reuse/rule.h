@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: MIT */
+/* Decides whether `map` may reuse a result. Pure.
+ *
+ *   recorded as          differs now    is gone now
+ *   absent               run again      -
+ *   input, program       run again      reuse
+ *   copy of an input     run again      warn
+ *   output               run again      run again
+ *   common output        warn           run again
+ *   directory            reuse          run again
+ *
+ * An item's own files are recorded in its key when its command ends. Shared files
+ * are recorded in the queue before the first command starts. A record is compared
+ * only on the node that made it, or on the same disk. So that the node which
+ * submits an item notices changes if the command ran on another disk, it records
+ * its own copies of the inputs. */
+#ifndef FS_CLI_REUSE_RULE_H
+#define FS_CLI_REUSE_RULE_H
+
+#include "fs/cli/reuse/fingerprint.h"
+
+/* In the order of precedence. From REUSE_CHANGED on, the item runs again. */
+enum reuse {
+	REUSE_OK,
+	REUSE_UNCHECKED, /* the command used a file on another disk */
+	REUSE_DOUBTFUL,	 /* it changed, but perhaps only by the batch itself */
+	REUSE_CHANGED,
+	REUSE_MISSING,
+};
+
+/* What the user has asked for, and the queue as it was when `map` began. Times
+ * are microseconds since 1970. */
+struct stale_view {
+	bool is_fresh, retries_failed;
+	bool is_running;   /* others were working on the batch */
+	int64_t skew_us;   /* the log's clock minus ours */
+	uint64_t began_us; /* when this `map` began, by our clock */
+	uint64_t ended_us; /* of the last command, by the log's clock */
+};
+
+/* Return the role of an item's own file, given its states before and after the
+ * command. traits is a set of enum path_trait. */
+enum file_role rule_role(unsigned traits, struct file_state before,
+			 struct file_state after);
+
+/* Add to f the submitter's copy of a file that the command has not changed, unless
+ * the copy is that very file. */
+void rule_keep_copy(struct fingerprint *f, const struct fingerprint *submitted,
+		    struct file_state file);
+
+/* Compare an item's own file with the item's fingerprint. */
+enum reuse rule_own(const struct fingerprint *f, struct file_state now);
+
+/* Compare a shared file with the queue's fingerprint. was_written: a worker saw
+ * it change while the batch ran. */
+enum reuse rule_shared(const struct fingerprint *f, struct file_state now,
+		       unsigned traits, bool was_written);
+
+/* Judge a file for a result that has no fingerprint, as in an older ring. The
+ * only evidence is then that the file changed after the result's end. */
+enum reuse rule_unrecorded(const struct stale_view *v, uint64_t changed_us,
+			   uint64_t ended_us, bool others_may_write);
+
+/* Estimate the clock skew from a log timestamp taken between two readings of
+ * the local clock. Returns the smallest possible skew, which is 0 if the clocks
+ * agree. */
+int64_t rule_skew(uint64_t before_us, uint64_t stamp_us, uint64_t after_us);
+
+/* Return whether a result existed when this `map` started. A later result comes
+ * from a concurrent run of the same command line, and is shared. */
+bool rule_is_earlier(const struct stale_view *v, uint64_t ended_us);
+
+/* Return whether --fresh or --retry-failed applies to a result. */
+bool rule_is_rejected(const struct stale_view *v, uint64_t ended_us,
+		      bool has_failed);
+
+#endif
