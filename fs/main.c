@@ -73,6 +73,7 @@ enum job {
 	V(CLUSTER, migrate)                                                    \
 	V(CLUSTER, recover_quorum)                                             \
 	V(CLUSTER, agent)                                                      \
+	V(CLUSTER, survey)                                                     \
 	V(CLUSTER, herald)                                                     \
 	V(CLUSTER, takeover)
 

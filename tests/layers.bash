@@ -152,16 +152,17 @@ room fs/front
 room fs/cli ring/{ring,queues}.h fs/{text,front} fs/ctl/{batch,record}.h fs/output/wire.h \
 	fs/status/word.h fs/daemon/config/cmdline.h fs/daemon/mount/mounts.h
 room fs/cli/wait "${verb[@]}"
-room fs/cli/keys "${verb[@]}" gossip/gossip.h fs/output/wire.h fs/cli/wait/spool.h
-room fs/cli/report "${verb[@]}" ring/shards.h fs/status/word.h
+room fs/cli/access "${verb[@]}" fs/daemon/mount/mounts.h
+room fs/cli/ssh "${verb[@]}" fs/cli/access fs/daemon/mount/mounts.h fs/daemon/state/location.h
+room fs/cli/survey "${verb[@]}" fs/cli/ssh
+room fs/cli/keys "${verb[@]}" fs/cli/survey gossip/gossip.h fs/output/wire.h fs/cli/wait/spool.h
+room fs/cli/report "${verb[@]}" fs/cli/survey ring/shards.h fs/status/word.h
 room fs/cli/run "${verb[@]}" fs/front fs/herald/fence.h fs/daemon/sdnotify.h \
 	fs/daemon/mount/mounts.h fs/output/wire.h
 room fs/cli/cron "${verb[@]}"
 room fs/cli/work "${verb[@]}" ring/blame.h fs/herald/fence.h fs/daemon/mount/mounts.h \
 	fs/output/wire.h fs/cli/{run,cron}
 room fs/cli/items "${verb[@]}"
-room fs/cli/access "${verb[@]}" fs/daemon/mount/mounts.h
-room fs/cli/ssh "${verb[@]}" fs/cli/access fs/daemon/mount/mounts.h fs/daemon/state/location.h
 room fs/cli/admin "${verb[@]}" ring/recover/recover.h gossip/gossip.h \
 	fs/backup fs/cluster/{inquiry,port}.h fs/daemon fs/daemon/{config,state} \
 	fs/cli/ssh/standing.h

@@ -52,9 +52,14 @@ is_complete() { # BINARY
 	[ "$(wc -c <"$1")" -eq "$size" ]
 } 2>/dev/null
 
+start() { # BINARY
+	[ "$subcommand" = survey ] && exec "$1" survey "$dir" "$stem"
+	exec "$1" agent "$dir" "$up_dir"
+}
+
 try_binaries() { # BINARY...: returns only if none is suitable
 	for binary; do
-		is_same_release "$binary" && exec "$binary" "$subcommand" "$dir" "$up_dir"
+		is_same_release "$binary" && start "$binary"
 	done
 }
 
@@ -62,6 +67,7 @@ try_binaries() { # BINARY...: returns only if none is suitable
 # works on a full disk.
 try_binaries_of_batches() {
 	for other in "$preferred/$stem"-* "/var/tmp/$stem"-* "/tmp/$stem"-*; do
+		case $other in *.temporary) continue ;; esac
 		is_ours "$other" && try_binaries "$other/ringfs"
 	done
 }
@@ -104,8 +110,7 @@ receive_binary() {
 			} 3>&1 >"$draft"
 		)
 		is_complete "$draft" && chmod 700 "$draft" && is_same_release "$draft" &&
-			mv -f "$draft" "$dir/ringfs" &&
-			exec "$dir/ringfs" "$subcommand" "$dir" "$up_dir"
+			mv -f "$draft" "$dir/ringfs" && start "$dir/ringfs"
 		[ -e "$draft" ] && break
 	done
 	is_ours "$dir" || draft=

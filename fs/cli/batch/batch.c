@@ -434,7 +434,8 @@ int batch_run(struct cli *c, const struct batch *b)
 	m.tracker.outcomes.on_interrupted = on_interrupted;
 	m.results.on_lost = on_lost;
 	m.tracker.outcomes.data = m.results.data = &m;
-	pool_child_catch_signals(c);
+	if (b->caller == NULL) /* the caller of -S gives its own advice */
+		pool_child_catch_signals(c);
 	while (m.core.phase != BATCH_OVER)
 		step(&m);
 	status = m.tracker.status != 0 ? m.tracker.status : sum_up(&m);

@@ -340,11 +340,7 @@ static void lift_attempts(const struct cli *c)
 		setxattr(c->m.keys_dir, "user.ring.attempts", "0", 1, 0);
 	if (cli_read_xattr(-1, c->m.keys_dir, "attempts", &limit) == 0 &&
 	    strcmp(limit.base, "0") != 0)
-		cli_say(c->verb,
-			"--retries 0 has no effect: the queue parks an item "
-			"after "
-			"%s attempts; try: ringfs queue '%s' attempts=0",
-			limit.base, c->m.queue);
+		messages_attempts_limited(c, &batch, limit.base);
 	text_finish(&limit);
 }
 

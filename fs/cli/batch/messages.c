@@ -3,6 +3,8 @@
 
 #include <unistd.h>
 
+#include "fs/text/quote.h"
+
 #include "gossip/base/util.h"
 
 #define NAMED_MAX 10 /* items with lost work, in a minute */
@@ -20,14 +22,56 @@ static const char *queue(const struct messages *m)
 	return m->tracker->c->m.queue;
 }
 
+/* Suggest `ringfs SUBCOMMAND QUEUE LAST`. The caller of -S has no mount, so there
+ * the command runs as a batch of one item, in the ring of `up`. */
+static void suggest(const struct cli *c, const struct batch *b,
+		    const char *purpose, const char *subcommand,
+		    const char *last)
+{
+	struct text name = {0};
+
+	quote_for_shell(&name, c->m.queue);
+	text_add(&name, "", 1);
+	if (b->host_options == NULL)
+		cli_say(c->verb, "%s: ringfs %s '%s'%s", purpose, subcommand,
+			c->m.queue, last);
+	else
+		cli_say(c->verb,
+			"%s: ringfs map%s --workdir / -- ringfs %s {}%s ::: %s",
+			purpose, b->host_options, subcommand, last, name.base);
+	text_finish(&name);
+}
+
 static void advise_on_foreign(struct messages *m)
 {
-	cli_say(begin(m),
-		"to run them, supply the earlier input again, or: ringfs work "
-		"-Q '%s' -- CMD",
-		queue(m));
-	cli_say(begin(m), "to drop them: ringfs cancel --all -Q '%s'",
-		queue(m));
+	const struct batch *b = m->batch;
+
+	if (b->host_options == NULL)
+		cli_say(begin(m),
+			"to run them, supply the earlier input again, or: "
+			"ringfs work "
+			"-Q '%s' -- CMD",
+			queue(m));
+	else
+		cli_say(begin(m),
+			"to run them, supply the earlier input again");
+	if (b->has_temporary_ring)
+		cli_say(begin(m), "to drop them, drop the batch; map prints "
+				  "the command when it exits");
+	else
+		suggest(m->tracker->c, b, "to drop them", "cancel --all -Q",
+			"");
+}
+
+void messages_attempts_limited(const struct cli *c, const struct batch *b,
+			       const char *limit)
+{
+	char *why = xasprintf("--retries 0 has no effect: the queue parks an "
+			      "item after %s attempts; try",
+			      limit);
+
+	suggest(c, b, why, "queue", " attempts=0");
+	free(why);
 }
 
 void messages_notice(struct messages *m, enum batch_notice notice)
@@ -61,8 +105,10 @@ void messages_notice(struct messages *m, enum batch_notice notice)
 	case NOTICE_OVERDUE:
 		cli_say(begin(m),
 			"no item has completed for longer than --timeout, "
-			"which does not apply to other workers; 'ringfs top' "
-			"shows where the items are");
+			"which does not apply to other workers; to see where "
+			"the items are: ringfs top%s",
+			m->batch->host_options != NULL ? m->batch->host_options
+						       : "");
 		break;
 	}
 }
@@ -192,7 +238,13 @@ void messages_sum_up(struct messages *m, size_t n_not_retried)
 			"standard error is lost; those items are not run again",
 			r->n_without_stderr);
 	review_conclude(&m->results->review);
-	if (n_not_retried > 0)
+	if (n_not_retried > 0 && m->batch->host_options != NULL)
+		cli_say(begin(m),
+			"failed items that are not in this input were not "
+			"retried; their number is %zu; to retry them, supply "
+			"the earlier input again",
+			n_not_retried);
+	else if (n_not_retried > 0)
 		cli_say(begin(m),
 			"failed items that are not in this input were not "
 			"retried; their number is %zu: ringfs list -Q '%s' "

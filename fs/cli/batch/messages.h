@@ -50,4 +50,8 @@ void messages_sum_up(struct messages *m, size_t n_not_retried);
 /* Report that --halt has left items unfinished. */
 void messages_halted(struct messages *m);
 
+/* Warn that the queue's limit on attempts overrides --retries 0. */
+void messages_attempts_limited(const struct cli *c, const struct batch *b,
+			       const char *limit);
+
 #endif

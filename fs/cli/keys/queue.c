@@ -15,6 +15,7 @@
 #include "fs/cli/ctl.h"
 #include "fs/cli/nodes.h"
 #include "fs/cli/overview.h"
+#include "fs/cli/survey/survey.h"
 #include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
 #include "ring/queues.h"
@@ -26,6 +27,7 @@
 	20 /* over a queue that cannot be closed, and is being filled */
 
 static bool json, removes, force;
+static struct survey survey;
 
 /* If that fails, what this node knows has to do. */
 static void catch_up_or_warn(const struct cli *c)
@@ -65,6 +67,29 @@ static int run_queues(struct cli *c)
 	return EX_OK;
 }
 
+/* With -S, list the batches and exit. */
+static void list_batches(struct cli *c, const char *queue)
+{
+	struct text table = {0};
+
+	(void)queue;
+	if (!survey_init(&survey, c))
+		return;
+	int status = survey_read(&survey);
+
+	for (size_t i = 0; i < json_array_size(survey.errors); i++)
+		cli_say(c->verb, "%s",
+			json_string_value(json_array_get(survey.errors, i)));
+	survey_put_table(&survey, &table);
+	if (status != EX_UNAVAILABLE && json)
+		nodes_print(json_pack("{s:O}", "batches", survey.batches));
+	else if (status != EX_UNAVAILABLE)
+		fwrite(table.base, 1, table.len, stdout);
+	text_finish(&table);
+	survey_finish(&survey);
+	exit(status);
+}
+
 const struct cli_verb verb_queues = {
 	.name = "queues",
 	.summary = "list the queues",
@@ -75,13 +100,15 @@ const struct cli_verb verb_queues = {
 	.options =
 		(const struct cli_option[]){{"json", .flag = &json,
 					     .help = "print one JSON document"},
+					    SURVEY_OPTIONS(survey),
 					    {0}},
-	.status = "0 success",
+	.status = "0 success; 1 some hosts of -S did not answer",
 	.examples =
 		{"ringfs queues", "watch ringfs queues",
 		 "ringfs queues --json | jq '.queues[] | select(.parked > 0)'"},
 	.ring = CLI_ANY_RING,
 	.administers = true,
+	.before_ring = list_batches,
 	.run = run_queues,
 };
 

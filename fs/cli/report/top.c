@@ -6,6 +6,7 @@
 #include "fs/cli/report/screen.h"
 #include "fs/cli/report/shares.h"
 #include "fs/cli/progress.h"
+#include "fs/cli/survey/survey.h"
 #include "fs/cli/table.h"
 #include "fs/cli/verb.h"
 
@@ -25,6 +26,7 @@
 
 static uint64_t delay_ms = SECOND_MS;
 static unsigned n_frames;
+static struct survey survey;
 
 static const struct cli_option options[] = {
 	{"delay", 'd', .value = "TIME", .duration_ms = &delay_ms, .least = 100,
@@ -32,6 +34,7 @@ static const struct cli_option options[] = {
 	 .help = "refresh every TIME, 100ms to 1h (default: 1s)"},
 	{"frames", 'n', .value = "N", .number = &n_frames, .least = 1,
 	 .most = 999999999, .help = "end after N refreshes"},
+	SURVEY_OPTIONS(survey),
 	{0}};
 
 /* ---- The parts of a frame ---- */
@@ -312,6 +315,7 @@ struct top {
 	uint64_t read_ms;
 	bool screen;
 	unsigned n_shown;
+	int survey_status; /* with -S */
 };
 
 /* On a screen, no table of the work may push the others out: each has at most so
@@ -327,6 +331,21 @@ static void put_tables(const struct readings *r, size_t most, struct text *out)
 	put_events(r, out);
 	nodes_put_shares(r->now, out);
 	put_running(r->now, out);
+}
+
+/* Takes frame. */
+static void print_frame(struct top *t, struct text *frame)
+{
+	if (t->screen) {
+		screen_draw(frame);
+	} else {
+		if (t->n_shown > 0)
+			putchar('\n');
+		fwrite(frame->base, 1, frame->len, stdout);
+		fflush(stdout);
+	}
+	t->n_shown++;
+	text_finish(frame);
 }
 
 static int show_frame(struct top *t)
@@ -351,16 +370,7 @@ static int show_frame(struct top *t)
 	put_totals(now, &frame);
 	text_puts(&frame, "\n");
 	put_tables(r, t->screen ? screen_rows() / 5 + 1 : SIZE_MAX, &frame);
-	if (t->screen) {
-		screen_draw(&frame);
-	} else {
-		if (t->n_shown > 0)
-			putchar('\n');
-		fwrite(frame.base, 1, frame.len, stdout);
-		fflush(stdout);
-	}
-	t->n_shown++;
-	text_finish(&frame);
+	print_frame(t, &frame);
 	return EX_OK;
 }
 
@@ -377,9 +387,54 @@ static int next_frame(struct top *t)
 	return rc;
 }
 
-/* Show n frames; 0: endlessly. */
-static int show(struct top *t, unsigned n)
+/* Concatenate one list of keys of all batches. json_decref() releases it. */
+static json_t *keys_of_batches(const char *list)
 {
+	json_t *keys = json_array();
+
+	for (size_t i = 0; i < json_array_size(survey.batches); i++)
+		json_array_extend(
+			keys, json_object_get(json_array_get(survey.batches, i),
+					      list));
+	return keys;
+}
+
+static int next_frame_of_batches(struct top *t)
+{
+	size_t most = t->screen ? screen_rows() / 10 + 1 : SIZE_MAX;
+	struct text frame = {0};
+
+	if (t->n_shown > 0)
+		t->survey_status = survey_read(&survey);
+	json_t *parked = keys_of_batches("parked_keys");
+	json_t *retrying = keys_of_batches("retrying_keys");
+	json_t *running = json_pack("{s:o}", "running_keys",
+				    keys_of_batches("running_keys"));
+
+	for (size_t i = 0; i < json_array_size(survey.errors); i++) {
+		char *line = cli_printable(
+			json_string_value(json_array_get(survey.errors, i)));
+
+		text_printf(&frame, "%s\n", line);
+		free(line);
+	}
+	cli_table_fit(t->screen ? screen_columns() : 0);
+	survey_put_table(&survey, &frame);
+	text_puts(&frame, "\n");
+	put_failed(parked, "PARKED", most, &frame);
+	put_failed(retrying, "FAILED, TO BE RETRIED", most, &frame);
+	frame.len--; /* the next table begins with its own empty line */
+	put_running(running, &frame);
+	print_frame(t, &frame);
+	json_decref(parked);
+	json_decref(retrying);
+	json_decref(running);
+	return EX_OK;
+}
+
+static int show(struct top *t, int (*next)(struct top *t))
+{
+	unsigned n = n_frames == 0 && !screen_is_there() ? 1 : n_frames;
 	sigset_t ends;
 	int rc;
 
@@ -387,11 +442,10 @@ static int show(struct top *t, unsigned n)
 	sigaddset(&ends, SIGINT);
 	sigaddset(&ends, SIGTERM);
 	sigprocmask(SIG_BLOCK, &ends, NULL);
-	close(t->mount.fd);
 	t->screen = screen_is_there();
 	if (t->screen)
 		fputs("\033[H\033[J", stdout);
-	while ((rc = next_frame(t)) == EX_OK && !ferror(stdout)) {
+	while ((rc = next(t)) == EX_OK && !ferror(stdout)) {
 		if (n != 0 && t->n_shown == n)
 			break;
 		if (screen_await_end(&ends, delay_ms, t->screen))
@@ -406,10 +460,23 @@ static int run(struct cli *c)
 {
 	struct top t = {.mount = c->m};
 
-	c->m.fd = -1; /* show() closes it */
-	if (n_frames == 0 && !screen_is_there())
-		n_frames = 1;
-	return show(&t, n_frames);
+	close(c->m.fd);
+	c->m.fd = -1;
+	return show(&t, next_frame);
+}
+
+/* With -S, watch the batches and exit. The logins come before show(), which
+ * blocks ^C. */
+static void watch_batches(struct cli *c, const char *queue)
+{
+	(void)queue;
+	if (!survey_init(&survey, c))
+		return;
+	struct top t = {.survey_status = survey_read(&survey)};
+
+	show(&t, next_frame_of_batches);
+	survey_finish(&survey);
+	exit(t.survey_status);
 }
 
 const struct cli_verb verb_top = {
@@ -422,9 +489,11 @@ const struct cli_verb verb_top = {
 		 "longest-running keys. On a terminal the overview is "
 		 "refreshed until you press q; otherwise it is printed once.",
 	.options = options,
-	.status = "0 success, or stopped by q, INT or TERM",
+	.status = "0 success, or stopped by q, INT or TERM; 1 some hosts of -S "
+		  "did not answer",
 	.examples = {"ringfs top", "ringfs top -d 5 -m /srv/ring",
 		     "watch -d ringfs top -n 1"},
 	.ring = CLI_ANY_RING,
+	.before_ring = watch_batches,
 	.run = run,
 };

@@ -23,6 +23,7 @@
 #include "fs/cli/ssh/standing.h"
 #include "fs/cli/ssh/state.h"
 #include "fs/cli/verb.h"
+#include "fs/front/title.h"
 #include "fs/text/item.h"
 
 #define REPORT_MS     1000
@@ -362,6 +363,12 @@ static void start(struct agent *a, struct codec *c)
 				a->job.keeps_queue ? "" : a->job.queue,
 				a->node_dir);
 	}
+	if (a->node_dir == a->own_dir &&
+	    state_is_guest(a->place)) { /* after --fresh */
+		keeper_pause(a->place);
+		keeper_stop(a->place);
+		state_unset_guest(a->place);
+	}
 	if (wish.start.replaces[0] != '\0')
 		keeper_pause(a->place);
 	if (a->job.goal == GOAL_BATCH)
@@ -694,6 +701,7 @@ static int run_agent(int argc, char **argv)
 		return EX_OSERR;
 	}
 	place_program();
+	title_enable();
 	find_nodes(&a, "");
 	unsetenv("NOTIFY_SOCKET");
 	signal(SIGPIPE, SIG_IGN);

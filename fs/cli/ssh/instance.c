@@ -228,6 +228,37 @@ void instance_look(const char *dir, struct node_facts *out, json_t **document)
 		json_decref(status);
 }
 
+json_t *instance_status(const char *dir)
+{
+	json_t *status = ask_daemon(dir);
+
+	if (status != NULL)
+		return status;
+	char *inside =
+		xasprintf("/proc/%d/root%s", (int)instance_pid(dir), dir);
+	char *mountpoint = mounter_path(dir);
+
+	if (mountpoint != NULL && mounts_ring_at(mountpoint) < 0)
+		status = read_status(inside);
+	free(mountpoint);
+	free(inside);
+	return status;
+}
+
+const json_t *instance_queue(const json_t *status, const char *name)
+{
+	const json_t *queues = json_object_get(status, "queues"), *found = NULL;
+
+	for (size_t i = 0; found == NULL && i < json_array_size(queues); i++) {
+		char *other = nodes_name(json_array_get(queues, i));
+
+		if (strcmp(other, name) == 0)
+			found = json_array_get(queues, i);
+		free(other);
+	}
+	return found;
+}
+
 /* ---- Starting and stopping ---- */
 
 const char *instance_prepare(const char *dir, bool is_batch, pid_t keeper)

@@ -38,6 +38,13 @@ bool instance_has_served(const char *dir);
  * NULL; json_decref() releases it. */
 void instance_look(const char *dir, struct node_facts *out, json_t **document);
 
+/* Read status/json, even if the node is in another mount namespace. Returns NULL
+ * if it does not answer. json_decref() releases the result. */
+json_t *instance_status(const char *dir);
+
+/* Return the named queue, borrowed from status; or NULL. */
+const json_t *instance_queue(const json_t *status, const char *name);
+
 /* Return why no node can run in dir, or NULL. It may move this process into a
  * new user namespace, or into the keeper's (access/mounter.h). */
 const char *instance_prepare(const char *dir, bool is_batch, pid_t keeper);

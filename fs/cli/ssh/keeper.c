@@ -16,6 +16,7 @@
 #include "fs/cli/ssh/instance.h"
 #include "fs/cli/ssh/place.h"
 #include "fs/cli/ssh/state.h"
+#include "fs/front/title.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/fd.h"
 
@@ -151,24 +152,18 @@ static void look_at_queue(struct keeper *k)
 	json_t *status = NULL;
 
 	instance_look(k->node_dir, &facts, &status);
-	const json_t *queues = json_object_get(status, "queues");
+	const json_t *queue = instance_queue(status, k->queue);
 
-	for (size_t i = 0; i < json_array_size(queues); i++) {
-		const json_t *queue = json_array_get(queues, i);
-		char *name = nodes_name(queue);
+	if (queue != NULL) {
+		const char *keep =
+			nodes_word(json_object_get(queue, "policy"), "keep");
+		uint64_t ms = state_keep_s(k->place) * SECOND_MS;
 
-		if (strcmp(name, k->queue) == 0) {
-			const char *keep = nodes_word(
-				json_object_get(queue, "policy"), "keep");
-			uint64_t ms = state_keep_s(k->place) * SECOND_MS;
-
-			duration_parse(keep, &rule, &ms, why);
-			state_set_keep(k->place, ms / SECOND_MS);
-			if (facts.is_ready &&
-			    nodes_number(queue, "running") > 0)
-				k->busy_ms = boot_ms();
-		}
-		free(name);
+		duration_parse(keep, &rule, &ms, why);
+		state_set_keep(k->place, ms / SECOND_MS);
+		if (facts.is_ready && nodes_number(queue, "running") > 0)
+			k->busy_ms = boot_ms();
+		state_set_progress(k->place, state_progress_of(queue));
 	}
 	json_decref(status);
 }
@@ -214,6 +209,8 @@ static _Noreturn void keep(struct keeper *k, const sigset_t *signals)
 			look_at_queue(k);
 		is_over = signo != SIGTERM && is_abandoned(k);
 	}
+	if (state_read(k->place) == STATE_FAILED)
+		look_at_queue(k); /* for the final progress */
 	stop_worker(k);
 	if (k->starter > 0) {
 		kill(-k->starter, SIGTERM);
@@ -229,6 +226,7 @@ static _Noreturn void be_keeper(struct keeper *k, int ready)
 {
 	sigset_t signals;
 
+	title_set("keeper");
 	sigemptyset(&signals);
 	sigaddset(&signals, SIGTERM);
 	sigaddset(&signals, SIGUSR1);

@@ -116,8 +116,8 @@ static void put_script(struct link *l)
 		xasprintf("{ subcommand=%s place=%s version='ringfs %s' "
 			  "machine='%s %s' size=%zu\n%s}\n",
 			  l->place != NULL ? "agent" : "survey",
-			  l->place != NULL ? l->place : "survey.$$", VERSION,
-			  own.sysname, own.machine, size, link_script);
+			  l->place != NULL ? l->place : "survey.$$.temporary",
+			  VERSION, own.sysname, own.machine, size, link_script);
 
 	buf_put(&l->wire.unsent, text, strlen(text));
 	free(text);

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
+#include "fs/cli/nodes.h"
 #include "fs/cli/ssh/place.h"
 #include "gossip/base/util.h"
 
@@ -93,7 +94,7 @@ int state_move(const char *place, enum batch_state to)
 
 	if (states[l.state].may_follow & 1U << to) {
 		if (to == STATE_NEW)
-			unlink(place_path(place, "guest"));
+			state_unset_guest(place);
 		rc = save(place, to, to == STATE_NEW ? STATE_KEEP_S : l.keep_s);
 	}
 	close(lock);
@@ -136,6 +137,42 @@ bool state_is_expired(const char *place)
 	       (uint64_t)(now - st.st_mtime) > state_keep_s(place);
 }
 
+/* ---- Progress ---- */
+
+struct state_progress state_progress_of(const json_t *queue)
+{
+	long long n_done = nodes_number(queue, "done");
+
+	return (struct state_progress){
+		.n_items = n_done + nodes_number(queue, "keys"),
+		.n_done = n_done,
+		.n_failed = nodes_number(queue, "parked")};
+}
+
+void state_set_progress(const char *place, struct state_progress p)
+{
+	char old[PLACE_VALUE_SIZE];
+	char *value =
+		xasprintf("%lld %lld %lld", p.n_items, p.n_done, p.n_failed);
+
+	place_get(place, "progress", old);
+	if (strcmp(old, value) != 0)
+		place_set(place, "progress", value);
+	free(value);
+}
+
+struct state_progress state_progress(const char *place)
+{
+	char value[PLACE_VALUE_SIZE], *at = value;
+	struct state_progress p;
+
+	place_get(place, "progress", value);
+	p.n_items = strtoll(at, &at, 10);
+	p.n_done = strtoll(at, &at, 10);
+	p.n_failed = strtoll(at, &at, 10);
+	return p;
+}
+
 /* ---- The ring of `up` ---- */
 
 bool state_is_guest(const char *place)
@@ -150,6 +187,11 @@ int state_set_guest(const char *place, const char *queue, const char *node_dir)
 
 	free(line);
 	return rc;
+}
+
+void state_unset_guest(const char *place)
+{
+	unlink(place_path(place, "guest"));
 }
 
 char *state_node_dir(const char *place)

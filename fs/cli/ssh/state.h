@@ -27,6 +27,7 @@
 #ifndef FS_CLI_SSH_STATE_H
 #define FS_CLI_SSH_STATE_H
 
+#include <jansson.h>
 #include <sys/types.h>
 
 #include "fs/cli/ssh/message.h" /* enum batch_state */
@@ -51,11 +52,25 @@ void state_touch(const char *place);
 /* Return whether the keep time has passed since then. */
 bool state_is_expired(const char *place);
 
+/* ---- Progress ---- */
+
+struct state_progress {
+	long long n_items, n_done, n_failed;
+};
+
+/* Extract the progress from a queue of status/json. */
+struct state_progress state_progress_of(const json_t *queue);
+
+/* The link `progress` lets `queues -S` describe a batch whose node is stopped. */
+void state_set_progress(const char *place, struct state_progress p);
+struct state_progress state_progress(const char *place);
+
 /* ---- The ring of `up` ---- */
 
 bool state_is_guest(const char *place);
 /* queue is empty if the queue must outlive the batch. */
 int state_set_guest(const char *place, const char *queue, const char *node_dir);
+void state_unset_guest(const char *place);
 
 /* Return the directory of the batch's node. free() releases it. */
 char *state_node_dir(const char *place);

@@ -1,0 +1,98 @@
+# SPDX-License-Identifier: MIT
+# Finding and rescuing a batch from a machine that has no mount.
+load ../helper
+load ../hosts
+load ../logins
+load jobs
+
+@test "--fresh starts over on the second of two hosts when the first is gone" {
+	logins 2
+	make_job 1
+	seq 4 >items
+	start_as_ann items out ringfs map -S n1,n2 -j1 -k -- ./job
+	local job=$!
+	wait_for 60 works_on 1
+	wait_for 60 works_on 2
+	signal_job KILL $job
+	wait $job || true
+	halt_host 1
+	rm hold
+	run -0 --separate-stderr as_ann ringfs map -S n1,n2 --fresh -j1 -k -- ./job <items
+	results 4 | output_is
+	[[ $stderr == *"starting over"* ]]
+	are_bare 2
+}
+
+@test "--fresh leaves a ring of up that has lost its majority" {
+	logins 2
+	as_ann ringfs up n1 n2
+	make_job 1
+	seq 4 >items
+	start_as_ann items out ringfs map -S n1,n2 -j1 -k -- ./job
+	local job=$!
+	wait_for 60 works_on 2
+	signal_job KILL $job
+	wait $job || true
+	halt_host 1
+	rm hold
+	run -0 --separate-stderr as_ann ringfs map -S n2 --fresh -j1 -k -- ./job <items
+	results 4 | output_is
+	ann_on 2 test -e /home/ann/.local/state/ringfs-up/n2/state/identity
+}
+
+is_listed() { # HOSTS PATTERN
+	as_ann ringfs queues -S "$1" | tr -s ' ' | grep -E "$2"
+}
+
+@test "queues -S and top -S follow a batch through its states, and leave nothing behind" {
+	need jq
+	logins 2
+	run -0 as_ann ringfs queues -S n1 --json
+	[ "$(jq -c . <<<"$output")" = '{"batches":[]}' ]
+	are_bare 1
+	make_job 3
+	start_as_ann /dev/null out ringfs map -S n1,n2 -j1 --attempts 1 \
+		-c './job {} && [ {} != 2 ]' ::: 1 2 3 4 5
+	local job=$! role command
+	wait_for 60 has_lines 4 starts
+	wait_for 60 is_listed n1,n2 ' attached 2 2 1 1 of 5 done.* /mnt/work ringfs map -S'
+	for role in keeper supervisor watchdog worker reader relay; do
+		{ ann_on 1 ps -C ringfs -o args && ann_on 2 ps -C ringfs -o args; } | grep -F " [$role] "
+	done
+	signal_job KILL $job
+	wait $job || true
+	wait_for 60 is_listed n1,n2 ' detached '
+	run -0 as_ann ringfs top -S n1,n2 -n 2 -d 100ms
+	[[ $output == *detached*PARKED*" 2: "*"OLDEST RUNNING"*detached* ]]
+	run -0 user_on 3 bob ringfs queues -S n1
+	[ ${#lines[@]} = 1 ]
+
+	command=$(as_ann ringfs queues -S n2 --json | jq -r '.batches[0].command')
+	rm hold
+	run -1 as_ann sh -c "$command"
+	[ "$(wc -l <starts)" = 5 ]
+	is_listed n1,n2 ' failed 2 0 1 4 of 5 done'
+	halt_host 2
+	run -69 as_ann ringfs top -S n2
+	run -1 --separate-stderr as_ann ringfs queues -S n1,n2
+	[[ $stderr == *"'n2': cannot log in"* ]]
+	as_ann ringfs down --batch "${lines[1]%% *}" n1
+	are_bare 1
+	run -64 as_ann ringfs queues -S n1 -m /
+	run -64 as_ann ringfs top --ssh ssh
+}
+
+@test "queues -S sees a batch in a user namespace, and after a reboot" {
+	BEFORE_SSHD=([1]='mount --bind /dev/null "$(realpath "$(command -v fusermount3)")"')
+	logins 1
+	ann_on 1 unshare --user true || skip "users have no namespaces here"
+	make_job 2
+	start_as_ann /dev/null out ringfs map -S n1 -j1 ./job ::: 1 2
+	local job=$!
+	wait_for 60 ann_on 1 sh -c 'readlink /var/tmp/*/progress | grep -x "2 1 0"'
+	wait_for 60 is_listed n1 ' attached 1 1 0 1 of 2 done'
+	signal_job KILL $job
+	halt_host 1
+	boot 1
+	is_listed n1 ' stopped 1 0 0 1 of 2 done'
+}
