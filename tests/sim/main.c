@@ -2,6 +2,7 @@
 /* sim [--seed N] < SCRIPT
  * sim [--seed N] measure NAME [ARG...]
  * sim nodes ...			see node_main.c
+ * sim batch ...			see batch/main.c
  * sim [--seed N] work ...		see node_work.c
  * sim [--seed N] reach ...		see node_reach.c
  * sim [--seed N] detour ...		see node_detour.c
@@ -11,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/sim/batch/main.h"
 #include "tests/sim/queue/queue.h"
 
 static int usage(void)
@@ -21,6 +23,7 @@ static int usage(void)
 	      "                              stop|deaf|slow|oneway|stopped|"
 	      "heal|values [ARG...]\n"
 	      "       sim nodes ...\n"
+	      "       sim batch ...\n"
 	      "       sim [--seed N] work ...\n"
 	      "       sim [--seed N] reach ...\n"
 	      "       sim [--seed N] detour ...\n"
@@ -37,6 +40,8 @@ int main(int argc, char **argv)
 
 	if (argc > 1 && strcmp(argv[1], "nodes") == 0)
 		return nodes_main(argc - 1, argv + 1);
+	if (argc > 1 && strcmp(argv[1], "batch") == 0)
+		return batch_main(argc - 1, argv + 1);
 	if (argc > 2 && strcmp(argv[1], "--seed") == 0) {
 		seed = strtoull(argv[2], NULL, 0);
 		argc -= 2;
