@@ -289,6 +289,9 @@ bool caller_is_wanted(const struct cli *c, const struct remote *r)
 	     r->workdir != NULL || r->logins.ssh != NULL))
 		cli_usage(c->verb, "--workdir, --basefile, --env, --ssh and "
 				   "--port need -S");
+	if (!is_wanted && r->logins.outage_ms != 0)
+		cli_usage(c->verb, "--outage needs -S; for a mounted ring, see "
+				   "'ringfs mount --lease'");
 	if (is_wanted && c->given_mount != NULL)
 		cli_usage(c->verb, "-S finds or creates its ring on the hosts; "
 				   "leave out -m");

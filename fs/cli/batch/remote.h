@@ -32,7 +32,8 @@ struct remote {
 	 .help = "with -S: send FILE to that directory; may be repeated"},     \
 	{"env", .value = "NAME", .words = &(r).variables,                      \
 	 .help = "with -S: pass this variable; may be repeated"},              \
-	LOGINS_SSH((r).logins), LOGINS_PORT((r).logins)
+	LOGINS_SSH((r).logins), LOGINS_PORT((r).logins),                       \
+	LOGINS_OUTAGE((r).logins)
 /* clang-format on */
 
 static inline bool remote_has_hosts(const struct remote *r)

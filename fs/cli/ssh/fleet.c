@@ -9,6 +9,7 @@
 #include "fs/cli/proc.h"
 #include "fs/cli/ssh/link.h"
 #include "fs/cli/ssh/net.h"
+#include "fs/herald/fence.h"
 #include "gossip/base/util.h"
 
 #define PORT	   7400
@@ -18,6 +19,10 @@
 #define SILENCE_MS 8000	 /* afterwards, when one is due each second */
 #define ENDING_MS  20000 /* an agent does not report while it cleans up */
 #define LEAVING_MS 60000
+
+#define OUTAGE_MS    30000 /* the default of --outage */
+#define RECOVERY_MS  5000  /* to reconnect, elect a leader and renew a lease */
+#define LEASE_MIN_MS 1500  /* the default of `ringfs mount` */
 
 struct peer {
 	struct link link;
@@ -65,11 +70,24 @@ static void put_probe(const struct driver *d, size_t i, struct buf *b)
 	message_probe(&(struct codec){.out = b}, &p);
 }
 
+/* Return a lease that covers an outage, the recovery from it, and the notice that
+ * commands get before a lease expires. Nodes retry less often as an outage goes
+ * on, so they recover faster from a short one. */
+static unsigned lease_for(const struct logins *l)
+{
+	uint64_t ms = l->outage_ms != 0 ? l->outage_ms : OUTAGE_MS;
+
+	ms += least(2 * ms, RECOVERY_MS);
+	ms += fence_notice_ms(ms + ms / 4);
+	return ms > LEASE_MIN_MS ? (unsigned)ms : LEASE_MIN_MS;
+}
+
 static void put_start(const struct driver *d, size_t i, struct buf *b)
 {
 	const struct plan_host *h = &d->plan->hosts[i];
 	struct start s = h->start;
 
+	s.lease_ms = lease_for(d->fleet->logins);
 	if (h->via != PLAN_NOBODY) {
 		const struct node_facts *member =
 			plan_node(d->plan, h->targets[h->via]);

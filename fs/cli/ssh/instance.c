@@ -278,6 +278,11 @@ const char *instance_prepare(const char *dir, bool is_batch, pid_t keeper)
 	return why;
 }
 
+static bool is_new_ring(const char *dir, const struct instance_wish *w)
+{
+	return !place_has(dir, "state") && w->start.join[0] == '\0';
+}
+
 static int mount_node(const char *dir, const struct instance_wish *w,
 		      const struct options *o, struct text *said)
 {
@@ -288,7 +293,10 @@ static int mount_node(const char *dir, const struct instance_wish *w,
 	const char *argv[20] = {"ringfs", "mount", "--name", o->name,
 				"--bind", bind,	   "--state"};
 	size_t n = 7;
+	char lease[32];
 
+	snprintf(lease, sizeof(lease), "--lease=%u", w->start.lease_ms);
+	const bool is_first = is_new_ring(dir, w);
 	char *mountpoint = mounter_create(dir);
 
 	if (mountpoint == NULL)
@@ -302,6 +310,8 @@ static int mount_node(const char *dir, const struct instance_wish *w,
 		argv[n++] = "--join";
 		argv[n++] = w->start.join;
 	}
+	if (is_first)
+		argv[n++] = lease;
 	if (o->is_client)
 		argv[n++] = "--client";
 	if (w->is_batch) {
@@ -341,10 +351,10 @@ static void discard_state(const char *dir)
 static int start_daemon(const char *dir, const struct instance_wish *w,
 			const struct options *o, struct text *said)
 {
-	bool is_new_ring = !place_has(dir, "state") && w->start.join[0] == '\0';
+	const bool is_first = is_new_ring(dir, w);
 	int status = mount_node(dir, w, o, said);
 
-	if (status != 0 && is_new_ring)
+	if (status != 0 && is_first)
 		discard_state(dir);
 	return status;
 }

@@ -4,6 +4,7 @@
 #define FS_CLI_SSH_LOGINS_H
 
 #include "fs/cli/ssh/message.h"
+#include "gossip/base/duration.h"
 
 #define LOGINS_MAX 1024
 
@@ -13,8 +14,9 @@ struct login {
 };
 
 struct logins {
-	const char *ssh; /* --ssh, or NULL */
-	unsigned port;	 /* --port, or 0 */
+	const char *ssh;    /* --ssh, or NULL */
+	unsigned port;	    /* --port, or 0 */
+	uint64_t outage_ms; /* --outage, or 0 */
 	struct login *at;
 	size_t n, cap;
 };
@@ -32,6 +34,13 @@ struct logins {
 			.most = 65535,                                         \
 			.help = "a new node takes the first free port from N " \
 				"on (default: 7400)"                           \
+	}
+#define LOGINS_OUTAGE(logins)                                                  \
+	{                                                                      \
+		"outage", .value = "TIME", .duration_ms = &(logins).outage_ms, \
+			  .least = 1, .most = 9 * MINUTE_MS,                   \
+			  .help = "in a new ring, commands survive a network " \
+				  "outage of this length (default: 30s)"       \
 	}
 
 /* Add the hosts in a comma-separated list, skipping duplicates. */

@@ -167,4 +167,5 @@ void message_start(struct codec *c, struct start *s)
 	CODE_STRING(c, s->replaces);
 	CODE_STRING(c, s->join);
 	CODE_STRING(c, s->key);
+	code_number(c, &s->lease_ms, UINT_MAX);
 }

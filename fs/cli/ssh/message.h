@@ -167,6 +167,7 @@ struct probe {
 
 struct start {
 	bool is_guest, is_client;
+	unsigned lease_ms; /* used only by the first node of a new ring */
 	char name[NODE_NAME_SIZE];
 	char replaces[ID_SIZE]; /* a ring whose state is to be removed */
 	/* Both are empty for the first node, and for an existing node. */

@@ -40,6 +40,7 @@ static int host_width(void)
 
 static const struct cli_option up_options[] = {LOGINS_SSH(logins),
 					       LOGINS_PORT(logins),
+					       LOGINS_OUTAGE(logins),
 					       {0}};
 
 static const char *role_of(const struct node_facts *node)
