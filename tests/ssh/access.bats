@@ -111,6 +111,18 @@ confine_fusermount() { # K PATTERN
 	ann_on 1 ringfs submit k
 }
 
+@test "the binary arrives stripped, whether or not the caller and the host have gzip" {
+	need gzip
+	logins 2
+	local k
+	for k in 2 "$CALLER"; do
+		root_on "$k" mount -c --bind /dev/null "$(realpath "$(command -v gzip)")"
+		as_ann ringfs down n1 n2
+	done
+	run -0 as_ann ringfs map -S n1 -c 'cat /var/tmp/*/{} | wc -c' ::: ringfs
+	((output > 0 && output < $(wc -c <../bin/ringfs)))
+}
+
 @test "the demo names the capability that a container lacks" {
 	need fuse root setpriv
 	run -1 setpriv --bounding-set -sys_admin "$ROOT/tests/demo.sh"

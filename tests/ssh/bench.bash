@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 # Usage: tests/ssh/bench.bash [PART...]
-# Parts: first many short
+# Parts: sent first many short
 # `map -S` on the hosts of tests/logins.bash, which needs root. They share this
 # machine's processors, so many hosts cost more here than in a real fleet.
 set -u
@@ -21,6 +21,14 @@ skip() { echo "bench: $*" >&2 && exit 1; }
 [ "$RINGFS_BIN-static" -ot "$RINGFS_BIN" ] || RINGFS_BIN+=-static
 
 now_ms() { echo $((${EPOCHREALTIME/./} / 1000)); }
+
+sent() { # as ssh counts them, from a binary that has its debug information
+	cp "$RINGFS_BIN" ../bin/unstripped
+	as_ann unstripped map -S n1 --ssh 'ssh -v -E ssh.log' true ::: 1
+	wait_for 10 grep -q ^Transferred ssh.log
+	limit "bytes sent to a bare host" \
+		"$(awk '/^Transferred/ { print int($3 / 1000) }' ssh.log)" kB "<=3000"
+}
 
 until_first() { # N: prints the milliseconds until the first result, on N hosts
 	local begin
@@ -86,7 +94,7 @@ clean_up() {
 	rm -rf "$BATS_TEST_TMPDIR"
 }
 
-(($# > 0)) || set -- first many short
+(($# > 0)) || set -- sent first many short
 BATS_TEST_TMPDIR=$(mktemp -d)
 trap clean_up EXIT
 mkdir "$BATS_TEST_TMPDIR/log"
@@ -96,7 +104,7 @@ use_bridge
 header "hosts by ssh"
 for part; do
 	case $part in
-	first | many | short) $part ;;
+	sent | first | many | short) $part ;;
 	*) skip "no part named $part" ;;
 	esac
 done

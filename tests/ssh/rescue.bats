@@ -40,6 +40,20 @@ load jobs
 	ann_on 2 test -e /home/ann/.local/state/ringfs-up/n2/state/identity
 }
 
+@test "the commands that map -S suggests work on the caller's machine" {
+	logins 1
+	as_ann ringfs up n1
+	local map=(ringfs map -S alias --ssh 'ssh -o "HostName n1"' -Q "it's")
+	ann_on 1 ringfs submit -Q "it's" foreign
+	run -78 as_ann "${map[@]}" --retries 0 echo ::: 1
+	grep -oE 'ringfs (map|down) .*' <<<"$output" >hints
+	has_lines 3 hints
+	as_ann sh -e hints
+	run -0 --separate-stderr as_ann "${map[@]}" --retries 0 echo ::: 1
+	output_is <<<1
+	[[ $stderr != *"no effect"* ]]
+}
+
 is_listed() { # HOSTS PATTERN
 	as_ann ringfs queues -S "$1" | tr -s ' ' | grep -E "$2"
 }

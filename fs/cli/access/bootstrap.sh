@@ -8,16 +8,15 @@
 # If the host is the caller's own machine, $1 is the caller's binary.
 #
 # The caller ignores all output except these lines:
-#   ringfs-send     send the binary now
-#   ringfs-bare     this host has no state of `ringfs up`
-#   ringfs-no WHY   this host cannot be used
+#   ringfs-send FORMAT  send the binary now (payload.h); FORMAT is gzip or plain
+#   ringfs-bare         this host has no state of `ringfs up`
+#   ringfs-no WHY       this host cannot be used
 
 # link.c sets these variables.
 : "${subcommand:?}" # agent or survey
 : "${place:?}"      # the last part of the work directory's name
 : "${version:?}"    # the output of `ringfs version` on the caller's machine
 : "${machine:?}"    # the output of `uname -sm` there
-: "${size:?}"       # of the binary, in bytes
 
 give_up() { # WHY...
 	rmdir "$dir" 2>/dev/null
@@ -95,6 +94,17 @@ create_dir() {
 		"from which programs may run; $make_room"
 }
 
+download() { # asks on descriptor 3, writes the binary to stdout, and sets $size
+	format=plain
+	gzip </dev/null >/dev/null 2>&1 && format=gzip
+	printf '\nringfs-send %s\n' $format >&3
+	read -r format length size || return
+	case $format in
+	gzip) head -c "$length" | gzip -d ;;
+	*) head -c "$length" ;;
+	esac
+}
+
 # The agent of a killed caller may remove the directory during the transfer. In
 # that case, create it again and repeat the transfer.
 receive_binary() {
@@ -102,13 +112,7 @@ receive_binary() {
 	for _ in 1 2 3; do
 		mkdir -m 700 "$dir" 2>/dev/null
 		is_ours "$dir" || continue
-		(
-			umask 077
-			{
-				printf '\nringfs-send\n' >&3
-				head -c "$size"
-			} 3>&1 >"$draft"
-		)
+		{ download; } 3>&1 >"$draft"
 		is_complete "$draft" && chmod 700 "$draft" && is_same_release "$draft" &&
 			mv -f "$draft" "$dir/ringfs" && start "$dir/ringfs"
 		[ -e "$draft" ] && break

@@ -72,7 +72,7 @@ static const struct sign {
 	 "; the jump host does not allow forwarding to this host"},
 	{"*Your * has expired*", 3, OPENSSH_REFUSED, ""},
 	{"*exec: *: not found", 3, OPENSSH_REFUSED,
-	 "; install it, or name another command with --ssh"},
+	 "; install ssh, or name another with --ssh"},
 	{"* UNKNOWN port 65535*", 0, OPENSSH_UNREACHABLE, ""},
 	{"Connection closed by * port *", 2, OPENSSH_DROPPED, ""},
 	{"Connection reset by * port *", 2, OPENSSH_DROPPED, ""},

@@ -15,7 +15,7 @@
 #define PORT	   7400
 #define TURN_MS	   200
 #define PING_MS	   1000
-#define LOGIN_MS   30000 /* without a sign of life, until the first report */
+#define LOGIN_MS   30000 /* silence allowed before the first report */
 #define SILENCE_MS 8000	 /* afterwards, when one is due each second */
 #define ENDING_MS  20000 /* an agent does not report while it cleans up */
 #define LEAVING_MS 60000
@@ -226,8 +226,8 @@ static void hear_frame(struct driver *d, size_t i, enum frame type,
 	else if (d->fleet->batch != NULL && i == d->plan->reader)
 		d->fleet->batch->on_frame(type, body);
 	if (c.in.bad)
-		plan_failed(d->plan, i, "its program is of another build",
-			    false);
+		plan_failed(d->plan, i,
+			    "it runs an incompatible build of ringfs", false);
 }
 
 static uint64_t patience_ms(const struct driver *d, size_t i)
@@ -270,8 +270,8 @@ static void on_signal(int signo)
 	interruption = signo;
 }
 
-/* A second signal ends the caller at once. So does a hangup: then the batch goes
- * on. */
+/* A second signal, or a hangup, terminates the caller immediately. The batch then
+ * continues on the hosts. */
 static void catch_signals(void)
 {
 	struct sigaction action = {.sa_handler = on_signal,
@@ -298,7 +298,7 @@ static void serve_batch(struct driver *d, const struct pollfd p[2])
 		       &items);
 }
 
-/* Time in which we were stopped, or the lid was closed, does not count. */
+/* Do not count time during which this process was stopped or suspended. */
 static void advance_clock(struct driver *d)
 {
 	uint64_t was_ms = d->boot_ms;

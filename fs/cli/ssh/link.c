@@ -4,14 +4,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
-#include <sys/auxv.h>
-#include <sys/mman.h>
-#include <sys/stat.h>
 #include <sys/utsname.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "fs/cli/access/openssh.h"
+#include "fs/cli/access/payload.h"
 #include "fs/cli/proc.h"
 #include "fs/cli/ssh/place.h"
 #include "gossip/base/util.h"
@@ -31,60 +29,6 @@ __asm__(".pushsection .rodata\n"
 	".popsection");
 
 static unsigned n_redialing; /* links in LINK_REDIALING */
-
-/* ---- The program ---- */
-
-static int open_beside(const char *name)
-{
-	const char *self = place_program();
-	char *path = xasprintf("%.*s/%s", (int)(strrchr(self, '/') - self),
-			       self, name);
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
-
-	free(path);
-	return fd;
-}
-
-/* Prefer a static binary, because it needs no libraries on the host. Try this
- * binary, an up-to-date one in the build directory, and the installed one. */
-static int open_program(void)
-{
-	int self = open("/proc/self/exe", O_RDONLY | O_CLOEXEC);
-	struct stat own, built;
-
-	if (getauxval(AT_BASE) == 0)
-		return self;
-	int fd = open_beside("ringfs-static");
-
-	if (fd >= 0 && (fstat(self, &own) < 0 || fstat(fd, &built) < 0 ||
-			built.st_mtime < own.st_mtime)) {
-		close(fd);
-		fd = -1;
-	}
-	if (fd < 0)
-		fd = open_beside("../lib/ringfs/ringfs-static");
-	close(fd >= 0 ? self : -1);
-	return fd >= 0 ? fd : self;
-}
-
-/* All links share one permanent mapping. *size is 0 if mapping fails. */
-static const char *map_program(size_t *size)
-{
-	static const char *bytes;
-	static size_t n;
-	struct stat st;
-	int fd = bytes == NULL ? open_program() : -1;
-
-	if (fd >= 0 && fstat(fd, &st) == 0) {
-		bytes = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE,
-			     fd, 0);
-		n = bytes != MAP_FAILED ? (size_t)st.st_size : 0;
-	}
-	if (fd >= 0)
-		close(fd);
-	*size = n;
-	return bytes;
-}
 
 /* ---- ssh ---- */
 
@@ -108,16 +52,14 @@ static _Noreturn void be_ssh(const char *ssh, const char *host,
 static void put_script(struct link *l)
 {
 	struct utsname own = {0};
-	size_t size = 0;
 
 	uname(&own);
-	l->program = map_program(&size);
 	char *text =
 		xasprintf("{ subcommand=%s place=%s version='ringfs %s' "
-			  "machine='%s %s' size=%zu\n%s}\n",
+			  "machine='%s %s'\n%s}\n",
 			  l->place != NULL ? "agent" : "survey",
 			  l->place != NULL ? l->place : "survey.$$.temporary",
-			  VERSION, own.sysname, own.machine, size, link_script);
+			  VERSION, own.sysname, own.machine, link_script);
 
 	buf_put(&l->wire.unsent, text, strlen(text));
 	free(text);
@@ -249,6 +191,14 @@ static int fail(struct link *l)
 
 /* ---- Serving ---- */
 
+static void queue_program(struct link *l, bool may_compress)
+{
+	const struct text *payload = payload_get(place_program(), may_compress);
+
+	l->program = payload->base;
+	l->n_program = payload->len;
+}
+
 /* Skip what the login has printed, up to the agent's greeting. */
 static int hear_script(struct link *l)
 {
@@ -264,8 +214,8 @@ static int hear_script(struct link *l)
 		w->n_taken += (size_t)(end + 1 - line);
 		l->has_agent = strcmp(line, "ringfs-agent") == 0;
 		l->is_bare |= strcmp(line, "ringfs-bare") == 0;
-		if (strcmp(line, "ringfs-send") == 0)
-			l->program = map_program(&l->n_program);
+		if (strncmp(line, "ringfs-send ", 12) == 0)
+			queue_program(l, strcmp(line + 12, "gzip") == 0);
 		if (strncmp(line, "ringfs-no ", 10) == 0) {
 			snprintf(l->why, sizeof(l->why), "%s", line + 10);
 			return -1;

@@ -25,7 +25,7 @@ struct logins {
 #define LOGINS_SSH(logins)                                                     \
 	{                                                                      \
 		"ssh", .value = "COMMAND", .text = &(logins).ssh,              \
-		       .help = "reach a host by COMMAND HOST sh (default: "    \
+		       .help = "connect with COMMAND HOST sh (default: "       \
 			       "ssh)"                                          \
 	}
 #define LOGINS_PORT(logins)                                                    \
