@@ -59,9 +59,11 @@ static int resume(struct tree *t, const char *argument)
 
 static int upgrade(struct tree *t, const char *argument)
 {
-	if (argument[0] != '\0' || t->on_upgrade == NULL)
+	bool promotes = strcmp(argument, "promote") == 0;
+
+	if ((!promotes && argument[0] != '\0') || t->on_upgrade == NULL)
 		return -EINVAL;
-	return t->on_upgrade(t->data_of_owner);
+	return t->on_upgrade(t->data_of_owner, promotes);
 }
 
 static int weight(struct tree *t, const char *argument)

@@ -159,7 +159,7 @@ void node_wake_after(struct node *n, uint32_t ms);
 #define UPGRADE_FAILURE "RINGFS_UPGRADE_FAILURE"
 
 /* Begin an upgrade. This is on_upgrade() of struct tree_config. */
-int node_upgrade(void *node);
+int node_upgrade(void *node, bool promotes);
 /* Continue the upgrade, once per turn. Return the milliseconds until the next
  * call is due. */
 uint32_t upgrade_run(struct node *n, uint64_t now_ms);

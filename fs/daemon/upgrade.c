@@ -74,6 +74,7 @@ struct upgrade {
 	struct buf bytes; /* the message to the next program */
 	uint32_t format;  /* of that message */
 	unsigned level;	  /* the cluster's, when the program was asked */
+	bool promotes;	  /* the next program runs without --client */
 	int device;
 	int signal; /* that arrived during the shutdown, or 0 */
 
@@ -150,10 +151,13 @@ static void find_program(char path[PATH_MAX])
 /* Fill the parts that the check needs. */
 static void put_head(const struct node *n, struct buf parts[PASSED_N_PARTS])
 {
+	struct options next = *n->options;
+
+	next.is_client &= !n->upgrade->promotes;
 	if (n->upgrade->format == PASSED_FIXED)
-		options_save(n->options, &parts[PASSED_OPTIONS]);
+		options_save(&next, &parts[PASSED_OPTIONS]);
 	else
-		options_save_named(n->options, &parts[PASSED_OPTIONS]);
+		options_save_named(&next, &parts[PASSED_OPTIONS]);
 	buf_put(&parts[PASSED_ADDRESS], n->port.text, strlen(n->port.text));
 	mount_save(n->mount, &parts[PASSED_MOUNT]);
 	buf_u8(&parts[PASSED_LEVEL], (uint8_t)ring_level_due(n->ring));
@@ -341,7 +345,7 @@ static void try_format(struct node *n, uint32_t format)
 		       strerror(-rc));
 }
 
-int node_upgrade(void *node)
+int node_upgrade(void *node, bool promotes)
 {
 	struct node *n = node;
 	struct ring_status status;
@@ -352,6 +356,7 @@ int node_upgrade(void *node)
 
 	u->device = u->message = -1;
 	tree_on_upgrade(n->tree, "running");
+	u->promotes = promotes;
 	find_program(u->program);
 	ring_status(n->ring, &status);
 	if (status.is_leaving) {

@@ -45,7 +45,7 @@ struct tree_config {
 	uint32_t restart_grace_ms;   /* for status/limits */
 	/* Begin an upgrade, and report its progress by tree_on_upgrade().
 	 * Return 0 or -EBUSY. May be NULL. */
-	int (*on_upgrade)(void *data);
+	int (*on_upgrade)(void *data, bool promotes);
 	/* Write a backup to fd, in a forked child. Return 0 or a negative errno.
 	 * May be NULL. */
 	int (*write_backup)(void *data, int fd);

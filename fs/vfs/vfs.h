@@ -28,10 +28,10 @@ struct tree {
 	mode_t write_mode;
 	bool is_shared;
 	char *version, *address;
-	char *upgrade;				 /* content of status/upgrade */
-	int (*on_upgrade)(void *data);		 /* may be NULL */
-	int (*write_backup)(void *data, int fd); /* may be NULL */
-	struct tree_backup *backups;		 /* a list */
+	char *upgrade; /* content of status/upgrade */
+	int (*on_upgrade)(void *data, bool promotes); /* may be NULL */
+	int (*write_backup)(void *data, int fd);      /* may be NULL */
+	struct tree_backup *backups;		      /* a list */
 	void *data_of_owner;
 	struct cluster *cluster;     /* may be NULL */
 	struct output_spool *output; /* may be NULL */

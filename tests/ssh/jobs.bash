@@ -20,6 +20,10 @@ make_job() { # FIRST
 	: >hold
 }
 
+drop_batch() { # with the command that map has suggested on stdin
+	as_ann sh -c "$(grep -o 'ringfs down .*')"
+}
+
 results() { # N
 	seq -f 'result of %g' "$1"
 }

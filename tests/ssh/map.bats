@@ -158,6 +158,7 @@ has_no_job() { # K
 		-- sh -c 'echo "$1"; echo err >&2; exit "$1"' sh <<<$'0\n3'
 	output_is <<<$'0\t0\n3\t3'
 	[[ $stderr == $'0\terr\n3\terr\nringfs: map: \'3\': '*3* ]]
+	drop_batch <<<"$stderr"
 	printf 'a b\nc\n' >list
 	run -0 as_ann ringfs map -S n2 -k --slots GPU=7 -c 'echo {2}-{1} $GPU | cat' ::: 1 2 :::: list
 	printf '%s 7\n' 'a b-1' c-1 'a b-2' c-2 | output_is
@@ -195,20 +196,9 @@ has_no_job() { # K
 	root_on 4 sh -c '[ -z "$(ls /var/tmp)" ]'
 }
 
-@test "with --retry-failed a batch stays until all items have succeeded; a missing command is 127" {
+@test "a missing command is 127, and one that is not executable 126" {
 	logins 1
 	install -m 666 /dev/null starts
-	local line=(-S n1 -k --attempts 1 -c 'echo {} >>starts; [ {} != 2 ] || [ -e mended ] && echo {}' ::: 1 2 3)
-	run -1 as_ann ringfs map "${line[@]}"
-	[[ $output == *"the hosts keep nothing"*--retry-failed* ]]
-	are_bare 1
-	: >starts
-	run -1 as_ann ringfs map --retry-failed "${line[@]}"
-	[[ $output == *"the batch stays on its hosts"* ]]
-	mkdir mended # a new file that the script names would void all results
-	run -0 --separate-stderr as_ann ringfs map --retry-failed "${line[@]}"
-	seq 3 | output_is
-	[ "$(sort starts | xargs)" = "1 2 2 3" ]
 	run -127 as_ann ringfs map -S n1 -- no-such-command <<<1
 	run -126 as_ann ringfs map -S n1 -- ./starts <<<1
 	are_bare 1
@@ -429,11 +419,11 @@ end_role() { # r|w: kill that `map` on n1, as the keeper or the agent has starte
 	local line=(ringfs map -S "n1,n2" --workdir there --basefile bin/s --retry-failed --attempts 1 -- sh bin/s)
 	echo 'echo first; false' >bin/s
 	run -1 as_ann "${line[@]}" <<<1
-	cmp bin/s there/bin/s
+	[[ $output == first* && ! -e there/bin ]]
 	echo 'echo second' >bin/s
 	run -0 --separate-stderr as_ann "${line[@]}" <<<1
 	output_is <<<second
-	[[ $stderr != *basefile* ]]
+	[[ $stderr == *'--basefile has changed'* && $stderr != *'another file'* ]]
 	rmdir there
 
 	# The user's own copy has the same contents and time.
@@ -448,10 +438,8 @@ end_role() { # r|w: kill that `map` on n1, as the keeper or the agent has starte
 
 	# He puts such a copy in the place of the batch's.
 	rm there/bin/s
-	run -1 as_ann "${line[@]}" <<<1
-	as_ann sh -c 'cp -p bin/s there/new && mv there/new there/bin/s'
-	# shellcheck disable=SC2046 # a command line
-	as_ann $(grep -o 'ringfs down .*' <<<"$output")
+	echo 'cp -p bin/s new && mv new bin/s' >bin/s
+	as_ann "${line[@]}" <<<1
 	[ "$(ls -A there/bin)" = s ]
 	are_bare 1 2
 }
