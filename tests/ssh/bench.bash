@@ -30,10 +30,11 @@ sent() { # as ssh counts them, from a binary that has its debug information
 		"$(awk '/^Transferred/ { print int($3 / 1000) }' ssh.log)" kB "<=3000"
 }
 
-until_first() { # N: prints the milliseconds until the first result, on N hosts
+until_first() { # N [TOOL...]: prints the milliseconds until the first result, on N hosts
 	local begin
+	(($# > 1)) || set -- "$1" ringfs map
 	begin=$(now_ms)
-	seq "$1" | as_ann ringfs map -S "$(seq -s , -f n%g "$1")" -- echo | {
+	seq "$1" | as_ann "${@:2}" -S "$(seq -s , -f n%g "$1")" -- echo | {
 		read -r _ && echo $(($(now_ms) - begin)) && cat >/dev/null
 	}
 }
@@ -46,8 +47,11 @@ until_end() { # COMMAND...: it must print the items
 
 first() {
 	local i
-	for ((i = 0; i < ROUNDS; i++)); do sample bare "$(until_first 3)"; done
-	limit "first result, 3 bare hosts" "$(median bare)" ms "<=3000"
+	for ((i = 0; i < ROUNDS; i++)); do
+		sample bare "$(until_first 3)"
+		sample parallel "$(until_first 3 parallel --will-cite)"
+	done
+	versus "first result, 3 bare hosts" bare parallel ms "parallel -S" "<=6"
 	as_ann ringfs up n1 n2 n3 >/dev/null
 	for ((i = 0; i < ROUNDS; i++)); do sample up "$(until_first 3)"; done
 	limit "first result, on a ring that is up" "$(median up)" ms "<=1000"

@@ -28,6 +28,7 @@ has_no_job() { # K
 	done
 	find scans -name '*.tif' | awk '{ getline text <$0; close($0); print $0 ": " text }' >serial
 
+	line=${line/ -k / -k --outage 100ms }
 	start_as_ann /dev/null first bash -c "exec ${line#*| } < <(${line% |*})"
 	local job=$!
 	wait_for 60 has_lines 30 first
@@ -56,7 +57,7 @@ has_no_job() { # K
 	logins 3
 	make_job 11
 	seq 40 >items
-	start_as_ann items out ringfs map -S n1,n2,n3 -j2 -k --joblog log -- ./job
+	start_as_ann items out ringfs map -S n1,n2,n3 -j2 -k --joblog log --outage 100ms -- ./job
 	local job=$!
 	wait_for 60 has_lines 10 out
 	wait_for 30 works_on 2
