@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <sysexits.h>
 
+#include "fs/cli/ssh/census.h"
 #include "gossip/base/duration.h"
 
 #define SLOW_HOST_MS 2000  /* a batch waits so long for a minority of hosts */
@@ -12,23 +13,12 @@
 #define READER_MS    8000  /* without a quorum, before another host reads */
 #define SETTLE_MS    30000 /* `up` waits so long for nodes that have started */
 #define VOTERS_MS    15000 /* commands wait so long for the voters of a new ring */
-#define FRESH_MS     3000 /* without a majority, before that is given up */
+#define FRESH_MS     3000  /* without a majority, before that is given up */
+#define RESUME_MS    60000 /* a new ring yields to an earlier one for so long */
 #define SAY_WAIT_MS  15000
 #define GIVE_UP_MS   (5 * MINUTE_MS)
 
-#define IN(state)  (1U << HOST_##state)
-#define ADMITTING  (IN(PROBING) | IN(PROBED) | IN(ACCEPTED) | IN(STARTING))
-#define ON_ITS_WAY (IN(CONNECTING) | IN(GREETED) | ADMITTING)
-#define TAKES_PART (IN(GREETED) | ADMITTING | IN(MEMBER))
-#define HAS_AGENT  (TAKES_PART | IN(ASIDE))
-
 /* ---- Hosts ---- */
-
-static bool is_in(const struct plan *p, size_t i, unsigned states)
-{
-	assert(i < p->n_hosts);
-	return (states & 1U << p->hosts[i].state) != 0;
-}
 
 static size_t count(const struct plan *p, unsigned states)
 {
@@ -63,19 +53,6 @@ static void ask(struct plan *p, size_t i, enum host_state state,
 {
 	move(p, i, state);
 	p->act(p->data, action, i);
-}
-
-const struct node_facts *plan_node(const struct plan *p, size_t host)
-{
-	const struct report *r = &p->hosts[host].report;
-
-	return p->is_guest ? &r->standing : &r->own;
-}
-
-static bool holds(const struct plan *p, size_t i, const char *ring)
-{
-	return is_in(p, i, HAS_AGENT) && ring[0] != '\0' &&
-	       strcmp(plan_node(p, i)->ring, ring) == 0;
 }
 
 static bool is_ready(const struct plan *p, size_t i)
@@ -140,128 +117,33 @@ static bool may_decide(const struct plan *p)
 	       2 * count(p, HAS_AGENT) > p->n_hosts;
 }
 
-/* A batch stays in the ring in which it has begun. A new one uses the ring of
- * `up` if that runs, and has all hosts. */
-static bool should_be_guest(const struct plan *p)
-{
-	const char *ring = NULL;
-	bool was_guest = false, has_all = true, runs = false;
-
-	for (size_t i = 0; i < p->n_hosts; i++) {
-		const struct report *r = &p->hosts[i].report;
-
-		if (!is_in(p, i, IN(GREETED)))
-			continue;
-		if (r->own.ring[0] != '\0')
-			return false;
-		ring = ring != NULL ? ring : r->standing.ring;
-		has_all &= strcmp(ring, r->standing.ring) == 0;
-		runs |= r->standing.is_ready;
-		was_guest |= r->was_guest && r->standing.ring[0] != '\0';
-	}
-	return was_guest || (has_all && runs);
-}
-
-/* Return whether the ring of holder can never have a majority again: so many of
- * its voters have answered, and have no state of it. */
-static bool is_lost(const struct plan *p, size_t holder)
-{
-	const struct node_facts *node = plan_node(p, holder);
-	size_t n_lost = 0;
-
-	for (size_t v = 0; v < node->n_voters; v++) {
-		bool has_none = false, has_state = false;
-
-		for (size_t i = 0; i < p->n_hosts; i++) {
-			if (holds(p, i, node->ring))
-				has_state |= strcmp(plan_node(p, i)->name,
-						    node->voters[v]) == 0;
-			else if (is_in(p, i, HAS_AGENT))
-				has_none |= strcmp(p->hosts[i].name,
-						   node->voters[v]) == 0;
-		}
-		n_lost += has_none && !has_state;
-	}
-	return n_lost > 0 && 2 * (node->n_voters - n_lost) <= node->n_voters;
-}
-
-/* One holder may have an outdated list of voters, so all must agree. */
-static bool may_replace(const struct plan *p, const char *ring)
-{
-	size_t n_holders = 0;
-
-	for (size_t i = 0; i < p->n_hosts; i++) {
-		if (!holds(p, i, ring))
-			continue;
-		if (!is_lost(p, i) && strcmp(ring, p->abandoned) != 0)
-			return false;
-		n_holders++;
-	}
-	return p->goal == GOAL_BATCH && !p->is_guest && n_holders > 0;
-}
-
-/* Choose the ring that most hosts have; a node that is ready counts twice. */
-static void choose_ring(struct plan *p)
-{
-	size_t best = 0;
-
-	for (size_t i = 0; i < p->n_hosts; i++) {
-		const char *ring = plan_node(p, i)->ring;
-		size_t score = 0;
-
-		for (size_t k = 0; holds(p, i, ring) && k < p->n_hosts; k++)
-			if (holds(p, k, ring))
-				score += 1 + plan_node(p, k)->is_ready;
-		if (score > best && !may_replace(p, ring)) {
-			best = score;
-			memcpy(p->ring, ring, sizeof(p->ring));
-		}
-	}
-}
-
-static bool has_voter(const struct plan *p, const char *ring, const char *name)
-{
-	for (size_t i = 0; i < p->n_hosts; i++)
-		if (holds(p, i, ring) &&
-		    strcmp(plan_node(p, i)->name, name) == 0)
-			return true;
-	return false;
-}
-
-/* Return whether the ring is down, and the hosts that have answered are too few
- * to revive it. Every host gets one attempt to log in. */
-static bool lacks_majority(const struct plan *p, const char *ring)
-{
-	size_t n_holders = 0;
-
-	for (size_t i = 0; i < p->n_hosts; i++) {
-		const struct node_facts *node = plan_node(p, i);
-		size_t n_present = 0;
-
-		if (is_in(p, i, IN(CONNECTING)) && p->hosts[i].n_failures == 0)
-			return false;
-		if (!holds(p, i, ring))
-			continue;
-		for (size_t v = 0; v < node->n_voters; v++)
-			n_present += has_voter(p, ring, node->voters[v]);
-		if (node->is_ready || 2 * n_present > node->n_voters)
-			return false;
-		n_holders++;
-	}
-	return n_holders > 0;
-}
-
 /* With --fresh the old results are not wanted, so there is no reason to wait for
  * their ring. A ring of `up` is left alone, and the batch gets its own. */
 static void consider_starting_over(struct plan *p)
 {
 	if (!p->may_start_over || p->is_admitted || p->is_fresh ||
-	    !lacks_majority(p, p->ring))
+	    !census_lacks_majority(p, p->ring))
 		return;
 	say(p, "the majority of the batch's hosts is gone; starting over on "
 	       "the others");
 	memcpy(p->abandoned, p->ring, sizeof(p->ring));
 	p->is_guest = false;
+}
+
+/* A batch starts without slow or absent hosts, but those may have been running it
+ * for hours. Their work is worth more than that of a ring that has just begun. */
+static void consider_resuming(struct plan *p)
+{
+	for (size_t i = 0; i < p->n_hosts && p->now_ms < p->resume_ms; i++) {
+		if (!is_in(p, i, IN(GREETED)) || p->ring[0] == '\0' ||
+		    !census_has_other_ring(p, i))
+			continue;
+		say(p, "a host that answered late already has this batch; "
+		       "resuming that run, and stopping any commands that were "
+		       "started without it");
+		memcpy(p->abandoned, p->ring, sizeof(p->ring));
+		p->resume_ms = 0;
+	}
 }
 
 /* Begin again if the ring is lost. New connections make sure that no answer is on
@@ -270,8 +152,8 @@ static void check_ring(struct plan *p)
 {
 	if (p->is_fresh && p->now_ms > p->ready_ms + FRESH_MS)
 		memcpy(p->abandoned, p->ring, sizeof(p->ring));
-	if (p->ring[0] == '\0' ||
-	    (strcmp(p->ring, p->abandoned) != 0 && !may_replace(p, p->ring)))
+	if (p->ring[0] == '\0' || (strcmp(p->ring, p->abandoned) != 0 &&
+				   !census_may_replace(p, p->ring)))
 		return;
 	for (size_t i = 0; i < p->n_hosts; i++)
 		if (is_in(p, i, IN(STARTING) | IN(MEMBER)))
@@ -311,6 +193,13 @@ static void start(struct plan *p, size_t i)
 				  .is_client = !p->is_guest &&
 					       should_be_client(p, i)};
 	h->has_no_state = false;
+	if (census_has_other_ring(p, i)) {
+		h->why[0] = '\0';
+		blame(p, i,
+		      "it has a separate run of this batch, which is stopped "
+		      "and discarded because the other hosts went on without "
+		      "it");
+	}
 	memcpy(h->start.name, h->name, sizeof(h->name));
 	if (!holds(p, i, p->ring))
 		memcpy(h->start.replaces, plan_node(p, i)->ring, ID_SIZE);
@@ -652,9 +541,10 @@ void plan_begin(struct plan *p)
 
 static void step_ring(struct plan *p)
 {
+	consider_resuming(p);
 	check_ring(p);
 	if (p->ring[0] == '\0' && count(p, IN(STARTING)) == 0)
-		choose_ring(p);
+		census_choose_ring(p);
 	consider_starting_over(p);
 	check_ring(p);
 	for (size_t i = 0; i < p->n_hosts; i++)
@@ -673,7 +563,8 @@ void plan_step(struct plan *p, uint64_t now_ms)
 	p->now_ms = now_ms;
 	if (!p->is_decided && p->ending == END_NONE && may_decide(p)) {
 		p->is_decided = true;
-		p->is_guest = p->goal == GOAL_BATCH && should_be_guest(p);
+		p->is_guest =
+			p->goal == GOAL_BATCH && census_should_be_guest(p);
 	}
 	if (p->is_decided && p->ending == END_NONE) {
 		if (p->goal == GOAL_UP || p->goal == GOAL_BATCH)
@@ -744,6 +635,8 @@ void plan_started(struct plan *p, size_t host)
 		memcpy(p->ring, plan_node(p, host)->ring, sizeof(p->ring));
 		p->is_fresh = p->goal == GOAL_BATCH;
 		p->busy_ms = p->ready_ms = p->now_ms;
+		if (p->is_fresh && !p->may_start_over)
+			p->resume_ms = p->now_ms + RESUME_MS;
 	}
 	if (!holds(p, host, p->ring)) {
 		plan_failed(p, host, "another ring was started there", true);

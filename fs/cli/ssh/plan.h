@@ -97,6 +97,7 @@ struct plan {
 	uint64_t ready_ms;  /* when a member was last ready */
 	uint64_t reader_ms; /* when the reader was last ready */
 	uint64_t busy_ms;   /* last bootstrap or, for `up`, node start */
+	uint64_t resume_ms; /* until then, our new ring yields to another */
 	uint64_t ending_ms;
 };
 

@@ -24,6 +24,8 @@ static struct {
 	struct tasks tasks;
 	struct text buffer;
 	uint64_t began_ms;
+	bool has_heard[N_CLUSTERS_MAX];
+	bool had_heard[N_CLUSTERS_MAX]; /* when it last started a node */
 	size_t first;	/* the order of the hosts differs between callers */
 	unsigned delay; /* mean ticks between two items of the input */
 } caller;
@@ -38,7 +40,8 @@ static bool receive(struct frames *w, enum frame *type, struct bytes_in *body)
 {
 	buf_put(&w->received, w->unsent.base, w->unsent.len);
 	w->unsent.len = 0;
-	return w->n_taken < w->received.len && bw_below(3) != 0 && frames_next(w, type, body);
+	return w->n_taken < w->received.len && bw_below(3) != 0 &&
+	       frames_next(w, type, body);
 }
 
 /* ---- The output ---- */
@@ -55,7 +58,9 @@ static bool is_result(uint32_t item, struct extent output)
 
 	for (unsigned run = 1; run <= bw.items[item].n_runs; run++) {
 		result_of(item, run, text);
-		if (output.len == strlen(text) && memcmp(caller.buffer.base + output.at, text, output.len) == 0)
+		if (output.len == strlen(text) &&
+		    memcmp(caller.buffer.base + output.at, text, output.len) ==
+			    0)
 			return true;
 	}
 	return false;
@@ -102,8 +107,11 @@ static void disconnect(size_t i)
 
 static void on_action(void *data, enum plan_action action, size_t i)
 {
-	static const enum frame frames[] = {[ACT_PROBE] = FRAME_PROBE, [ACT_START] = FRAME_START,
-		[ACT_WORK] = FRAME_WORK, [ACT_READ] = FRAME_READ, [ACT_END] = FRAME_END};
+	static const enum frame frames[] = {[ACT_PROBE] = FRAME_PROBE,
+					    [ACT_START] = FRAME_START,
+					    [ACT_WORK] = FRAME_WORK,
+					    [ACT_READ] = FRAME_READ,
+					    [ACT_END] = FRAME_END};
 	struct buf body = {0};
 
 	(void)data;
@@ -112,11 +120,19 @@ static void on_action(void *data, enum plan_action action, size_t i)
 	} else if (action == ACT_SAY) {
 		bw_trace("map: %s: %s", host_at(i)->name, caller.hosts[i].why);
 	} else if (action == ACT_CONNECT) {
-		caller.links[i] = (struct connection){.is_open = true, .down = FRAMES_CLOSED, .up = FRAMES_CLOSED,
-			.login_ms = bw.now_ms + bw_below(bw_below(6) == 0 ? 5000 : 500), .heard_ms = bw.now_ms};
+		caller.links[i] = (struct connection){
+			.is_open = true,
+			.down = FRAMES_CLOSED,
+			.up = FRAMES_CLOSED,
+			.login_ms = bw.now_ms +
+				    bw_below(bw_below(6) == 0 ? 5000 : 500),
+			.heard_ms = bw.now_ms};
 	} else if (action == ACT_DISCONNECT) {
 		disconnect(i);
 	} else {
+		if (action == ACT_START)
+			memcpy(caller.had_heard, caller.has_heard,
+			       sizeof(caller.has_heard));
 		if (action == ACT_READ)
 			begin_reading(&body);
 		frames_put_buf(&caller.links[i].down, frames[action], &body);
@@ -130,6 +146,8 @@ static void report(size_t i)
 	struct report r = {0};
 
 	host_report(host_at(i), &r);
+	if (host_at(i)->cluster != NULL)
+		caller.has_heard[host_at(i)->cluster - bw.clusters] = true;
 	caller.links[i].report_ms = bw.now_ms + REPORT_MS;
 	plan_reported(&caller.plan, i, &r);
 }
@@ -147,7 +165,8 @@ static void probe(size_t i)
 static void start(size_t i)
 {
 	const struct plan_host *h = &caller.hosts[i];
-	const struct host *via = h->via != PLAN_NOBODY ? host_at(h->targets[h->via]) : NULL;
+	const struct host *via =
+		h->via != PLAN_NOBODY ? host_at(h->targets[h->via]) : NULL;
 	bool has_started = host_start(host_at(i), &h->start, via);
 
 	report(i);
@@ -162,10 +181,13 @@ static void start(size_t i)
 static void end(size_t i)
 {
 	if (caller.plan.ending != END_DETACH)
-		host_stop_workers(host_at(i), caller.plan.status == 128 + SIGINT);
+		host_stop_workers(host_at(i),
+				  caller.plan.status == 128 + SIGINT);
 	for (size_t k = 0; k < N_ITEMS && caller.plan.ending == END_REMOVE; k++)
 		if (!bw.items[k].is_printed)
-			bw_fail("the batch is removed, but item %zu was not printed", k);
+			bw_fail("the batch is removed, but item %zu was not "
+				"printed",
+				k);
 	plan_ended(&caller.plan, i);
 }
 
@@ -195,7 +217,8 @@ static void serve(size_t i)
 		return;
 	if (!host_is_reachable(host_at(i))) {
 		if (bw.now_ms > c->heard_ms + SILENCE_MS)
-			plan_failed(&caller.plan, i, "it does not answer", true);
+			plan_failed(&caller.plan, i, "it does not answer",
+				    true);
 		return;
 	}
 	if (c->is_broken) {
@@ -222,11 +245,18 @@ void sim_caller_start(size_t n_hosts)
 	caller.began_ms = bw.now_ms;
 	caller.first = bw_below(n_hosts);
 	caller.delay = bw_below(3) == 0 ? 10 : 0;
-	caller.plan = (struct plan){.goal = GOAL_BATCH, .hosts = caller.hosts, .n_hosts = n_hosts, .act = on_action};
-	caller.delivery = (struct delivery){.plan = &caller.plan, .tasks = &caller.tasks, .store = store, .print = print};
+	caller.plan = (struct plan){.goal = GOAL_BATCH,
+				    .hosts = caller.hosts,
+				    .n_hosts = n_hosts,
+				    .act = on_action};
+	caller.delivery = (struct delivery){.plan = &caller.plan,
+					    .tasks = &caller.tasks,
+					    .store = store,
+					    .print = print};
 	tasks_init(&caller.tasks, "sim");
 	for (size_t i = 0; i < n_hosts; i++)
-		snprintf(caller.hosts[i].name, NODE_NAME_SIZE, "%s", host_at(i)->name);
+		snprintf(caller.hosts[i].name, NODE_NAME_SIZE, "%s",
+			 host_at(i)->name);
 	plan_begin(&caller.plan);
 }
 
@@ -244,10 +274,20 @@ int sim_caller_tick(void)
 		serve(i);
 	if (bw_below(10) == 0) /* stdout is slow */
 		delivery_flushed(&caller.delivery);
-	if (p->reader != PLAN_NOBODY && delivery_take_items(&caller.delivery, caller.tasks.n == N_ITEMS, &items))
-		frames_put_buf(&caller.links[p->reader].down, FRAME_ITEMS, &items);
+	if (p->reader != PLAN_NOBODY &&
+	    delivery_take_items(&caller.delivery, caller.tasks.n == N_ITEMS,
+				&items))
+		frames_put_buf(&caller.links[p->reader].down, FRAME_ITEMS,
+			       &items);
+	if (bw.planted == PLANTED_USURPER)
+		p->resume_ms = 0;
 	plan_step(p, bw.now_ms - caller.began_ms);
 	return p->is_over ? p->status : -1;
+}
+
+bool sim_caller_knows(const struct model_cluster *c)
+{
+	return caller.had_heard[c - bw.clusters];
 }
 
 void sim_caller_interrupt(void)

@@ -4,8 +4,7 @@
 
 #include "tests/sim/batch/world.h"
 
-#define READY_MS 2000
-#define N_SLOTS	 2
+#define N_SLOTS 2
 
 static unsigned count_bits(unsigned set)
 {
@@ -14,8 +13,10 @@ static unsigned count_bits(unsigned set)
 
 bool host_reaches(const struct host *from, const struct host *to)
 {
-	return from->has_daemon && to->has_daemon && from->cluster == to->cluster &&
-	       (from == to || (host_is_reachable(from) && host_is_reachable(to)));
+	return from->has_daemon && to->has_daemon &&
+	       from->cluster == to->cluster &&
+	       (from == to ||
+		(host_is_reachable(from) && host_is_reachable(to)));
 }
 
 bool host_has_quorum(const struct host *h)
@@ -27,12 +28,14 @@ bool host_has_quorum(const struct host *h)
 	for (size_t i = 0; i < bw.n_hosts; i++)
 		if (host_reaches(h, &bw.hosts[i]))
 			reached |= bw.hosts[i].bit;
-	return 2 * count_bits(reached & h->cluster->voters) > count_bits(h->cluster->voters);
+	return 2 * count_bits(reached & h->cluster->voters) >
+	       count_bits(h->cluster->voters);
 }
 
 bool host_is_ready(const struct host *h)
 {
-	return host_has_quorum(h) || (h->has_daemon && bw.now_ms < h->quorum_ms + READY_MS);
+	return host_has_quorum(h) ||
+	       (h->has_daemon && bw.now_ms < h->quorum_ms + bw.ready_ms);
 }
 
 void host_report(const struct host *h, struct report *r)
@@ -50,10 +53,12 @@ void host_report(const struct host *h, struct report *r)
 	node->n_members = count_bits(h->cluster->members);
 	for (size_t i = 0; i < bw.n_hosts; i++)
 		if (h->voters & bw.hosts[i].bit)
-			memcpy(node->voters[node->n_voters++], bw.hosts[i].name, sizeof(h->name));
+			memcpy(node->voters[node->n_voters++], bw.hosts[i].name,
+			       sizeof(h->name));
 }
 
-static void stop_commands(struct model_cluster *c, const struct host *h, bool is_excused)
+static void stop_commands(struct model_cluster *c, const struct host *h,
+			  bool is_excused)
 {
 	for (size_t i = 0; c != NULL && i < N_ITEMS; i++) {
 		if (c->keys[i].state != KEY_RUNNING || c->keys[i].host != h)
@@ -77,18 +82,36 @@ static struct model_cluster *bootstrap(const struct host *h)
 
 	snprintf(c->id, sizeof(c->id), "ring%zu", bw.n_clusters);
 	c->voters = h->bit;
+	c->began_ms = bw.now_ms;
+	c->caller = batch_totals.n_callers;
+	for (const struct model_cluster *old = bw.clusters; old < c; old++)
+		bw.has_blind_start |= old->has_worked && !sim_caller_knows(old);
+	batch_totals.n_blind += bw.has_blind_start;
 	return c;
+}
+
+static void check_replacement(const struct host *h,
+			      const struct model_cluster *by)
+{
+	if (by > h->cluster && by->caller == batch_totals.n_callers &&
+	    bw.now_ms < by->began_ms + TOLERANCE_MS && h->cluster->has_worked &&
+	    host_has_quorum(h))
+		bw_fail("the working cluster on %s is replaced by a new one",
+			h->name);
 }
 
 bool host_start(struct host *h, const struct start *s, const struct host *via)
 {
 	if (h->cluster != NULL && strcmp(s->replaces, h->cluster->id) == 0) {
+		if (via != NULL && via->cluster != NULL)
+			check_replacement(h, via->cluster);
 		host_stop_workers(h, false);
 		h->cluster = NULL;
 		h->has_daemon = false;
 	}
 	if (h->cluster == NULL) {
-		if (via != NULL && !(host_is_reachable(via) && host_has_quorum(via)))
+		if (via != NULL &&
+		    !(host_is_reachable(via) && host_has_quorum(via)))
 			return false;
 		h->cluster = via != NULL ? via->cluster : bootstrap(h);
 		h->cluster->members |= h->bit;
@@ -97,7 +120,8 @@ bool host_start(struct host *h, const struct start *s, const struct host *via)
 	}
 	h->has_daemon = true;
 	h->is_client = s->is_client;
-	bw_trace("%s is a %s of %s", h->name, h->is_client ? "client" : "server", h->cluster->id);
+	bw_trace("%s is a %s of %s", h->name,
+		 h->is_client ? "client" : "server", h->cluster->id);
 	return true;
 }
 
@@ -119,15 +143,20 @@ static void start_command(struct host *h, size_t i)
 	struct model_item *item = &bw.items[i];
 
 	bw_trace("%s runs item %zu", h->name, i);
-	if (item->is_printed)
+	h->cluster->has_worked = true;
+	item->is_excused |= bw.has_blind_start;
+	if (item->is_printed && !bw.has_blind_start)
 		bw_fail("item %zu runs again after it was printed", i);
-	if (item->n_runs > 0 && !item->is_excused && item->host->lost_ms < item->began_ms)
-		bw_fail("item %zu runs again, but %s was not lost", i, item->host->name);
+	if (item->n_runs > 0 && !item->is_excused &&
+	    item->host->lost_ms < item->began_ms)
+		bw_fail("item %zu runs again, but %s was not lost", i,
+			item->host->name);
 	batch_totals.n_repeats += item->n_runs > 0;
 	item->host = h;
 	item->began_ms = bw.now_ms;
 	item->is_excused = false;
-	h->cluster->keys[i] = (struct model_key){KEY_RUNNING, h, ++item->n_runs,
+	h->cluster->keys[i] = (struct model_key){
+		KEY_RUNNING, h, ++item->n_runs,
 		bw.now_ms + bw_below(bw_below(3) == 0 ? 60000 : 4000)};
 }
 
@@ -170,7 +199,8 @@ void hosts_tick(void)
 	for (struct host *h = bw.hosts; h < bw.hosts + bw.n_hosts; h++) {
 		if (host_has_quorum(h)) {
 			take_part(h);
-		} else if (h->cluster != NULL && bw.now_ms >= h->quorum_ms + TOLERANCE_MS) {
+		} else if (h->cluster != NULL &&
+			   bw.now_ms >= h->quorum_ms + TOLERANCE_MS) {
 			h->lost_ms = bw.now_ms;
 			h->cluster->evicted |= h->bit;
 			stop_commands(h->cluster, h, false);

@@ -25,7 +25,8 @@ static struct {
 	size_t n_hosts;	   /* on its command line */
 } user;
 
-__attribute__((format(printf, 1, 0))) static void print_line(const char *format, va_list args)
+__attribute__((format(printf, 1, 0))) static void print_line(const char *format,
+							     va_list args)
 {
 	printf("[%7.1f] ", (double)bw.now_ms / 1000);
 	vprintf(format, args);
@@ -60,7 +61,7 @@ static void end_caller(void)
 	sim_caller_finish();
 	user.has_caller = false;
 	user.start_ms = bw.now_ms + bw_below(20000);
-	user.n_hosts += user.n_hosts < bw.n_hosts;
+	user.n_hosts = bw.n_hosts;
 }
 
 /* ---- Faults ---- */
@@ -71,7 +72,8 @@ static bool may_die(const struct host *h)
 	for (size_t i = 0; i < bw.n_hosts; i++)
 		if (bw.hosts[i].off_ms == FOREVER)
 			return false;
-	return h->cluster != NULL && __builtin_popcount(h->cluster->voters) >= 3;
+	return h->cluster != NULL &&
+	       __builtin_popcount(h->cluster->voters) >= 3;
 }
 
 static void cut(struct host *h, unsigned ms)
@@ -135,7 +137,9 @@ static void check_output(int status)
 	for (size_t i = 0; i < N_ITEMS; i++) {
 		has_bad |= bw.items[i].is_bad;
 		if (!bw.items[i].is_printed)
-			bw_fail("map has finished, but item %zu was not printed", i);
+			bw_fail("map has finished, but item %zu was not "
+				"printed",
+				i);
 	}
 	if (status != has_bad)
 		bw_fail("the status %d is wrong", status);
@@ -161,14 +165,19 @@ static bool tick_user(void)
 
 static void run_seed(uint64_t seed)
 {
-	bw = (struct batch_world){.seed = seed, .random = {seed}, .planted = bw.planted, .is_traced = bw.is_traced};
+	bw = (struct batch_world){.seed = seed,
+				  .random = {seed},
+				  .planted = bw.planted,
+				  .is_traced = bw.is_traced};
 	bw.n_hosts = 1 + bw_below(N_HOSTS_MAX);
 	for (unsigned i = 0; i < N_HOSTS_MAX; i++)
-		bw.hosts[i] = (struct host){.name = {'n', (char)('1' + i)}, .bit = 1U << i};
+		bw.hosts[i] = (struct host){.name = {'n', (char)('1' + i)},
+					    .bit = 1U << i};
 	for (size_t i = 0; i < N_ITEMS; i++)
 		bw.items[i].is_bad = bw_below(N_ITEMS) == 0;
+	bw.ready_ms = bw_below(TOLERANCE_MS);
 	user.start_ms = 0;
-	user.n_hosts = bw.n_hosts - (bw.n_hosts > 1 && bw_below(3) == 0);
+	user.n_hosts = bw_below(3) == 0 ? 1 + bw_below(bw.n_hosts) : bw.n_hosts;
 	unsigned fault_ticks = 20 + bw_below(100);
 
 	while (!tick_user()) {
@@ -184,7 +193,9 @@ static void run_seed(uint64_t seed)
 
 static bool plant(const char *name)
 {
-	static const char *const names[N_PLANTED] = {"none", "forgetful", "splice", "early", "hasty", "patient"};
+	static const char *const names[N_PLANTED] = {
+		"none",	 "forgetful", "splice", "early",
+		"hasty", "patient",   "usurper"};
 
 	for (bw.planted = 0; bw.planted < N_PLANTED; bw.planted++)
 		if (strcmp(name, names[bw.planted]) == 0)
@@ -216,7 +227,9 @@ int batch_main(int argc, char **argv)
 		return usage();
 	for (uint64_t seed = first; seed <= last; seed++)
 		run_seed(seed);
-	printf("# %u callers, %u readers, %u torn results, %u deferred fetches, %u lost outputs, %u repeated runs, %u blind starts\n",
-	       t->n_callers, t->n_readers, t->n_torn, t->n_deferred, t->n_lost, t->n_repeats, t->n_blind);
+	printf("# %u callers, %u readers, %u torn results, %u deferred "
+	       "fetches, %u lost outputs, %u repeated runs, %u blind starts\n",
+	       t->n_callers, t->n_readers, t->n_torn, t->n_deferred, t->n_lost,
+	       t->n_repeats, t->n_blind);
 	return 0;
 }

@@ -40,7 +40,8 @@ static void tell_state(const char *word, uint32_t i)
 	snprintf(name, sizeof(name), "%u", i);
 	text_puts(&line, word);
 	record_add_string(&line, "key", name);
-	record_add_string(&line, "state", reader.keys[i].state == KEY_ENDED ? end : "pending");
+	record_add_string(&line, "state",
+			  reader.keys[i].state == KEY_ENDED ? end : "pending");
 	if (bw.items[i].is_bad)
 		record_add_string(&line, "outcome", "failed");
 	text_puts(&line, "\n");
@@ -55,13 +56,15 @@ static void catch_up(void)
 	const struct model_cluster *c = reader.host->cluster;
 
 	reader.evicted = c->evicted;
-	reader.counts = (struct queue_counts){.are_known = true, .lacks_workers = true};
+	reader.counts =
+		(struct queue_counts){.are_known = true, .lacks_workers = true};
 	for (uint32_t i = 0; i < N_ITEMS; i++) {
 		bool had_ended = reader.keys[i].state == KEY_ENDED;
 		const struct model_key *key = &c->keys[i];
 
 		reader.keys[i] = *key;
-		reader.counts.n_left += key->state == KEY_WAITING || key->state == KEY_RUNNING;
+		reader.counts.n_left +=
+			key->state == KEY_WAITING || key->state == KEY_RUNNING;
 		reader.counts.lacks_workers &= key->state != KEY_RUNNING;
 		if (had_ended != (key->state == KEY_ENDED))
 			tell_state("changed", i);
@@ -88,7 +91,8 @@ static struct absence_facts look_up(void *data, const char *node)
 	(void)data;
 	return (struct absence_facts){
 		.now_ms = bw.now_ms,
-		.has_quorum = host_is_ready(reader.host) && bw.planted != PLANTED_PATIENT,
+		.has_quorum = host_is_ready(reader.host) &&
+			      bw.planted != PLANTED_PATIENT,
 		.tolerance_ms = TOLERANCE_MS,
 		.is_evicted = (reader.evicted & h->bit) != 0,
 		.since_ms = h->quorum_ms};
@@ -101,7 +105,9 @@ static enum task_stage fetch(struct task *task)
 
 	memcpy(f->node, h->name, sizeof(h->name));
 	if (!host_reaches(reader.host, h))
-		f->cursor.state = bw.planted == PLANTED_HASTY ? OUTPUT_NOT_STORED : OUTPUT_NODE_DOWN;
+		f->cursor.state = bw.planted == PLANTED_HASTY
+					  ? OUTPUT_NOT_STORED
+					  : OUTPUT_NODE_DOWN;
 	return losses_judge(&reader.losses, task, f);
 }
 
@@ -121,13 +127,16 @@ static void send_output(uint32_t i)
 
 static bool is_delivered(const struct task *task)
 {
-	return delivery_has(bytes_in_of(reader.request.base, reader.request.len), task->number);
+	return delivery_has(
+		bytes_in_of(reader.request.base, reader.request.len),
+		task->number);
 }
 
 static void collect(void)
 {
 	struct task *task = tasks_take(&reader.tasks, TASK_ENDED);
-	enum task_stage stage = is_delivered(task) ? TASK_COLLECTED : fetch(task);
+	enum task_stage stage =
+		is_delivered(task) ? TASK_COLLECTED : fetch(task);
 	struct buf body = {0};
 
 	tasks_move(&reader.tasks, task, stage);
@@ -153,7 +162,8 @@ static void enqueue(enum task_stage stage, unsigned state)
 	if (!host_has_quorum(reader.host))
 		return;
 	while ((task = tasks_take(&reader.tasks, stage)) != NULL) {
-		struct model_key *key = &reader.host->cluster->keys[task->number];
+		struct model_key *key =
+			&reader.host->cluster->keys[task->number];
 
 		if (key->state == state)
 			key->state = KEY_WAITING;
@@ -167,7 +177,8 @@ static size_t count_foreign(void)
 	size_t n = 0;
 
 	for (size_t i = reader.tasks.n; i < N_ITEMS; i++)
-		n += reader.keys[i].state == KEY_WAITING || reader.keys[i].state == KEY_RUNNING;
+		n += reader.keys[i].state == KEY_WAITING ||
+		     reader.keys[i].state == KEY_RUNNING;
 	return n;
 }
 
@@ -175,7 +186,8 @@ static void perform(enum batch_action action)
 {
 	switch (action) {
 	case BATCH_LOOK:
-		frames_put(reader.wire, FRAME_VIEW, (uint8_t[VIEW_BYTES]){1}, VIEW_BYTES);
+		frames_put(reader.wire, FRAME_VIEW, (uint8_t[VIEW_BYTES]){1},
+			   VIEW_BYTES);
 		batch_core_advance(&reader.core);
 		break;
 	case BATCH_OPEN:
@@ -220,7 +232,8 @@ static void perform(enum batch_action action)
 	}
 }
 
-void sim_reader_start(struct host *h, struct frames *wire, struct bytes_in request)
+void sim_reader_start(struct host *h, struct frames *wire,
+		      struct bytes_in request)
 {
 	if (reader.host != NULL)
 		bw_fail("there are two readers");
@@ -264,7 +277,8 @@ void sim_reader_tick(void)
 	answer();
 	reader.facts.now_ms = bw.now_ms;
 	while (reader.host != NULL && bw.now_ms >= reader.due_ms) {
-		enum batch_action action = batch_core_next(&reader.core, &reader.facts);
+		enum batch_action action =
+			batch_core_next(&reader.core, &reader.facts);
 
 		perform(action);
 		if (action == BATCH_WAIT)

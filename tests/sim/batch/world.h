@@ -12,7 +12,10 @@
  * 2. A caller that exits with 0 or 1 has printed all, and its status is right.
  * 3. An item runs again only if the node of its previous run was lost, or the
  *    user interrupted that run. It never does after this caller has printed it.
- * 4. The batch finishes once the faults have ended. */
+ * 4. The exception is a blind start: no host that had answered knew of the batch,
+ *    so there is a second cluster. That must not replace the first one if the
+ *    first turns up in working order within the outage tolerance.
+ * 5. The batch finishes once the faults have ended. */
 #ifndef TESTS_SIM_BATCH_WORLD_H
 #define TESTS_SIM_BATCH_WORLD_H
 
@@ -36,11 +39,17 @@ enum planted {
 	PLANTED_EARLY,	   /* it takes a killed reader for a finished one */
 	PLANTED_HASTY,	   /* unreachable output counts as lost */
 	PLANTED_PATIENT,   /* it never does */
+	PLANTED_USURPER,   /* a new cluster never yields to an earlier one */
 	N_PLANTED
 };
 
 struct model_key {
-	enum { KEY_ABSENT, KEY_WAITING, KEY_RUNNING, KEY_ENDED } state;
+	enum {
+		KEY_ABSENT,
+		KEY_WAITING,
+		KEY_RUNNING,
+		KEY_ENDED
+	} state;
 	struct host *host; /* of the latest run */
 	unsigned run;	   /* counts the runs of the item in all clusters */
 	uint64_t end_ms;
@@ -49,6 +58,9 @@ struct model_key {
 /* The sets have a bit for each host. */
 struct model_cluster {
 	char id[ID_SIZE];
+	uint64_t began_ms;
+	unsigned caller; /* that has bootstrapped it */
+	bool has_worked;
 	unsigned voters, members, evicted;
 	struct model_key keys[N_ITEMS];
 };
@@ -78,6 +90,8 @@ extern struct batch_world {
 	struct random random;
 	enum planted planted;
 	bool is_traced;
+	bool has_blind_start;
+	uint64_t ready_ms; /* see host_is_ready() */
 	struct host hosts[N_HOSTS_MAX];
 	size_t n_hosts, n_clusters;
 	struct model_cluster clusters[N_CLUSTERS_MAX];
@@ -86,7 +100,8 @@ extern struct batch_world {
 
 /* Of all seeds. They show that the interesting cases occur. */
 extern struct batch_totals {
-	unsigned n_callers, n_readers, n_torn, n_deferred, n_lost, n_repeats, n_blind;
+	unsigned n_callers, n_readers, n_torn, n_deferred, n_lost, n_repeats,
+		n_blind;
 } batch_totals;
 
 static inline uint32_t bw_below(size_t n)
@@ -101,12 +116,13 @@ static inline bool host_is_reachable(const struct host *h)
 
 /* main.c */
 __attribute__((format(printf, 1, 2))) void bw_trace(const char *format, ...);
-__attribute__((format(printf, 1, 2))) _Noreturn void bw_fail(const char *format, ...);
+__attribute__((format(printf, 1, 2))) _Noreturn void bw_fail(const char *format,
+							     ...);
 
 /* cluster.c */
 bool host_reaches(const struct host *from, const struct host *to);
 bool host_has_quorum(const struct host *h);
-/* A node stays ready for a moment after it has lost its quorum. */
+/* A node stays ready for a while after it has lost its quorum. */
 bool host_is_ready(const struct host *h);
 void host_report(const struct host *h, struct report *r);
 /* Start the node, which joins via unless that is NULL. False: it failed. */
@@ -117,7 +133,8 @@ void hosts_tick(void);
 void result_of(uint32_t item, unsigned run, char out[RESULT_SIZE]);
 
 /* reader.c. There is at most one reader. It adds its frames to wire. */
-void sim_reader_start(struct host *h, struct frames *wire, struct bytes_in request);
+void sim_reader_start(struct host *h, struct frames *wire,
+		      struct bytes_in request);
 void sim_reader_feed(struct bytes_in items);
 void sim_reader_tick(void);
 /* End the reader with this exit status, if it runs on h. */
@@ -127,6 +144,8 @@ void sim_reader_exit(const struct host *h, uint8_t status);
 void sim_caller_start(size_t n_hosts);
 /* Returns the caller's exit status, or -1 while it runs. */
 int sim_caller_tick(void);
+/* Return whether any host has reported c to this caller. */
+bool sim_caller_knows(const struct model_cluster *c);
 void sim_caller_interrupt(void);
 void sim_caller_lose_link(const struct host *h);
 void sim_caller_finish(void);

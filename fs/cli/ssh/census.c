@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/cli/ssh/census.h"
+
+const struct node_facts *plan_node(const struct plan *p, size_t host)
+{
+	const struct report *r = &p->hosts[host].report;
+
+	return p->is_guest ? &r->standing : &r->own;
+}
+
+/* A batch stays in the ring in which it has begun. A new one uses the ring of
+ * `up` if that runs, and has all hosts. */
+bool census_should_be_guest(const struct plan *p)
+{
+	const char *ring = NULL;
+	bool was_guest = false, has_all = true, runs = false;
+
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		const struct report *r = &p->hosts[i].report;
+
+		if (!is_in(p, i, IN(GREETED)))
+			continue;
+		if (r->own.ring[0] != '\0')
+			return false;
+		ring = ring != NULL ? ring : r->standing.ring;
+		has_all &= strcmp(ring, r->standing.ring) == 0;
+		runs |= r->standing.is_ready;
+		was_guest |= r->was_guest && r->standing.ring[0] != '\0';
+	}
+	return was_guest || (has_all && runs);
+}
+
+/* Return whether the ring of holder can never have a majority again: so many of
+ * its voters have answered, and have no state of it. */
+static bool is_lost(const struct plan *p, size_t holder)
+{
+	const struct node_facts *node = plan_node(p, holder);
+	size_t n_lost = 0;
+
+	for (size_t v = 0; v < node->n_voters; v++) {
+		bool has_none = false, has_state = false;
+
+		for (size_t i = 0; i < p->n_hosts; i++) {
+			if (holds(p, i, node->ring))
+				has_state |= strcmp(plan_node(p, i)->name,
+						    node->voters[v]) == 0;
+			else if (is_in(p, i, HAS_AGENT))
+				has_none |= strcmp(p->hosts[i].name,
+						   node->voters[v]) == 0;
+		}
+		n_lost += has_none && !has_state;
+	}
+	return n_lost > 0 && 2 * (node->n_voters - n_lost) <= node->n_voters;
+}
+
+/* One holder may have an outdated list of voters, so all must agree. */
+bool census_may_replace(const struct plan *p, const char *ring)
+{
+	size_t n_holders = 0;
+
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		if (!holds(p, i, ring))
+			continue;
+		if (!is_lost(p, i) && strcmp(ring, p->abandoned) != 0)
+			return false;
+		n_holders++;
+	}
+	return p->goal == GOAL_BATCH && !p->is_guest && n_holders > 0;
+}
+
+/* Choose the ring that most hosts have; a node that is ready counts twice. */
+void census_choose_ring(struct plan *p)
+{
+	size_t best = 0;
+
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		const char *ring = plan_node(p, i)->ring;
+		size_t score = 0;
+
+		for (size_t k = 0; holds(p, i, ring) && k < p->n_hosts; k++)
+			if (holds(p, k, ring))
+				score += 1 + plan_node(p, k)->is_ready;
+		if (score > best && !census_may_replace(p, ring)) {
+			best = score;
+			memcpy(p->ring, ring, sizeof(p->ring));
+		}
+	}
+}
+
+static bool has_voter(const struct plan *p, const char *ring, const char *name)
+{
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (holds(p, i, ring) &&
+		    strcmp(plan_node(p, i)->name, name) == 0)
+			return true;
+	return false;
+}
+
+/* Return whether the ring of holder runs, or most of its voters have answered. */
+static bool sees_majority(const struct plan *p, size_t holder)
+{
+	const struct node_facts *node = plan_node(p, holder);
+	size_t n_present = 0;
+
+	for (size_t v = 0; v < node->n_voters; v++)
+		n_present += has_voter(p, node->ring, node->voters[v]);
+	return node->is_ready || 2 * n_present > node->n_voters;
+}
+
+bool census_lacks_majority(const struct plan *p, const char *ring)
+{
+	size_t n_holders = 0;
+
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		if (is_in(p, i, IN(CONNECTING)) && p->hosts[i].n_failures == 0)
+			return false;
+		if (!holds(p, i, ring))
+			continue;
+		if (sees_majority(p, i))
+			return false;
+		n_holders++;
+	}
+	return n_holders > 0;
+}
+
+bool census_has_other_ring(const struct plan *p, size_t i)
+{
+	const char *ring = plan_node(p, i)->ring;
+
+	return holds(p, i, ring) && !holds(p, i, p->ring) &&
+	       sees_majority(p, i) && !census_may_replace(p, ring);
+}

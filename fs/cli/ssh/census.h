@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: MIT */
+/* What the reports of the hosts say about the rings on them. Private to plan.c.
+ * Pure. */
+#ifndef FS_CLI_SSH_CENSUS_H
+#define FS_CLI_SSH_CENSUS_H
+
+#include <assert.h>
+
+#include "fs/cli/ssh/plan.h"
+
+#define IN(state)  (1U << HOST_##state)
+#define ADMITTING  (IN(PROBING) | IN(PROBED) | IN(ACCEPTED) | IN(STARTING))
+#define ON_ITS_WAY (IN(CONNECTING) | IN(GREETED) | ADMITTING)
+#define TAKES_PART (IN(GREETED) | ADMITTING | IN(MEMBER))
+#define HAS_AGENT  (TAKES_PART | IN(ASIDE))
+
+static inline bool is_in(const struct plan *p, size_t i, unsigned states)
+{
+	assert(i < p->n_hosts);
+	return (states & 1U << p->hosts[i].state) != 0;
+}
+
+static inline bool holds(const struct plan *p, size_t i, const char *ring)
+{
+	return is_in(p, i, HAS_AGENT) && ring[0] != '\0' &&
+	       strcmp(plan_node(p, i)->ring, ring) == 0;
+}
+
+/* Return whether the batch belongs in the ring of `up`. */
+bool census_should_be_guest(const struct plan *p);
+
+/* Return whether ring was abandoned, or can never have a majority again. */
+bool census_may_replace(const struct plan *p, const char *ring);
+
+/* Set p->ring, unless no host has a usable one. */
+void census_choose_ring(struct plan *p);
+
+/* Return whether ring is down, and the hosts that have answered are too few to
+ * revive it. Every host gets one attempt to log in. */
+bool census_lacks_majority(const struct plan *p, const char *ring);
+
+/* Return whether host i has a usable ring other than p->ring. */
+bool census_has_other_ring(const struct plan *p, size_t i);
+
+#endif
