@@ -123,10 +123,18 @@ bool census_lacks_majority(const struct plan *p, const char *ring)
 	return n_holders > 0;
 }
 
+static bool has_work(const struct plan *p, size_t i)
+{
+	unsigned state = p->hosts[i].report.state;
+
+	return state == STATE_RUNNING ||
+	       (state == STATE_PAUSED && plan_node(p, i)->n_unfinished > 0);
+}
+
 bool census_has_other_ring(const struct plan *p, size_t i)
 {
 	const char *ring = plan_node(p, i)->ring;
 
-	return holds(p, i, ring) && !holds(p, i, p->ring) &&
+	return holds(p, i, ring) && !holds(p, i, p->ring) && has_work(p, i) &&
 	       sees_majority(p, i) && !census_may_replace(p, ring);
 }

@@ -48,6 +48,9 @@ void host_report(const struct host *h, struct report *r)
 	memcpy(node->ring, h->cluster->id, ID_SIZE);
 	memcpy(node->name, h->name, sizeof(h->name));
 	node->has_state = true;
+	r->state = h->has_workers ? STATE_RUNNING : STATE_PAUSED;
+	for (size_t i = 0; i < N_ITEMS; i++)
+		node->n_unfinished += key_is_unfinished(&h->cluster->keys[i]);
 	node->is_ready = host_is_ready(h);
 	node->is_client = h->is_client;
 	node->n_members = count_bits(h->cluster->members);
@@ -85,7 +88,8 @@ static struct model_cluster *bootstrap(const struct host *h)
 	c->began_ms = bw.now_ms;
 	c->caller = batch_totals.n_callers;
 	for (const struct model_cluster *old = bw.clusters; old < c; old++)
-		bw.has_blind_start |= old->has_worked && !sim_caller_knows(old);
+		bw.has_blind_start |= old->keys[0].state != KEY_ABSENT &&
+				      !sim_caller_knows(old);
 	batch_totals.n_blind += bw.has_blind_start;
 	return c;
 }
@@ -94,7 +98,7 @@ static void check_replacement(const struct host *h,
 			      const struct model_cluster *by)
 {
 	if (by > h->cluster && by->caller == batch_totals.n_callers &&
-	    bw.now_ms < by->began_ms + TOLERANCE_MS && h->cluster->has_worked &&
+	    bw.now_ms < by->began_ms + TOLERANCE_MS && h->has_workers &&
 	    host_has_quorum(h))
 		bw_fail("the working cluster on %s is replaced by a new one",
 			h->name);
@@ -143,7 +147,6 @@ static void start_command(struct host *h, size_t i)
 	struct model_item *item = &bw.items[i];
 
 	bw_trace("%s runs item %zu", h->name, i);
-	h->cluster->has_worked = true;
 	item->is_excused |= bw.has_blind_start;
 	if (item->is_printed && !bw.has_blind_start)
 		bw_fail("item %zu runs again after it was printed", i);

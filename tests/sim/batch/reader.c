@@ -63,8 +63,7 @@ static void catch_up(void)
 		const struct model_key *key = &c->keys[i];
 
 		reader.keys[i] = *key;
-		reader.counts.n_left +=
-			key->state == KEY_WAITING || key->state == KEY_RUNNING;
+		reader.counts.n_left += key_is_unfinished(key);
 		reader.counts.lacks_workers &= key->state != KEY_RUNNING;
 		if (had_ended != (key->state == KEY_ENDED))
 			tell_state("changed", i);
@@ -177,8 +176,7 @@ static size_t count_foreign(void)
 	size_t n = 0;
 
 	for (size_t i = reader.tasks.n; i < N_ITEMS; i++)
-		n += reader.keys[i].state == KEY_WAITING ||
-		     reader.keys[i].state == KEY_RUNNING;
+		n += key_is_unfinished(&reader.keys[i]);
 	return n;
 }
 

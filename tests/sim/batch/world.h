@@ -60,7 +60,6 @@ struct model_cluster {
 	char id[ID_SIZE];
 	uint64_t began_ms;
 	unsigned caller; /* that has bootstrapped it */
-	bool has_worked;
 	unsigned voters, members, evicted;
 	struct model_key keys[N_ITEMS];
 };
@@ -112,6 +111,11 @@ static inline uint32_t bw_below(size_t n)
 static inline bool host_is_reachable(const struct host *h)
 {
 	return bw.now_ms >= h->off_ms && bw.now_ms >= h->cut_ms;
+}
+
+static inline bool key_is_unfinished(const struct model_key *key)
+{
+	return key->state == KEY_WAITING || key->state == KEY_RUNNING;
 }
 
 /* main.c */
