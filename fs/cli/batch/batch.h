@@ -29,7 +29,7 @@ struct batch_caller {
 	/* The caller's first reader sends its initial view of the queue. Later
 	 * readers replace *view with that view. Called before any result is
 	 * sent. */
-	void (*share_view)(struct stale_view *view);
+	void (*share_view)(struct reuse_view *view);
 	void (*start_workers)(void);
 	void (*complete)(void); /* all items have their results */
 	bool is_resumed;	/* taking over from another host */

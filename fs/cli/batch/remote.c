@@ -50,7 +50,7 @@ static void end_result(uint32_t number, bool has_failed)
 }
 
 /* Hosts have clocks of their own, so the times travel as those of the log. */
-static void share_view(struct stale_view *view)
+static void share_view(struct reuse_view *view)
 {
 	struct bytes_in first = bytes_in_of(request + 1, VIEW_BYTES);
 	bool was_running = bytes_u8(&first) != 0;

@@ -24,8 +24,8 @@ struct finding {
 struct review {
 	struct tracker *tracker;
 	const struct paths *paths; /* NULL: files are not compared */
-	struct stale_view view;	   /* the options and began_us */
-	void (*share_view)(struct stale_view *view); /* or NULL; see batch.h */
+	struct reuse_view view;	   /* the options and began_us */
+	void (*share_view)(struct reuse_view *view); /* or NULL; see batch.h */
 	bool is_resumed; /* this process replaces a lost reader of `map -S` */
 
 	bool has_looked;

@@ -103,12 +103,12 @@ enum reuse rule_shared(const struct fingerprint *f, struct file_state now,
 }
 
 /* Convert a time of the log into one of our clock. */
-static int64_t local_us(const struct stale_view *v, uint64_t log_us)
+static int64_t local_us(const struct reuse_view *v, uint64_t log_us)
 {
 	return (int64_t)log_us - v->skew_us;
 }
 
-enum reuse rule_unrecorded(const struct stale_view *v, uint64_t changed_us,
+enum reuse rule_unrecorded(const struct reuse_view *v, uint64_t changed_us,
 			   uint64_t ended_us, bool others_may_write)
 {
 	if (ended_us == 0 || (int64_t)changed_us <= local_us(v, ended_us))
@@ -123,12 +123,12 @@ int64_t rule_skew(uint64_t before_us, uint64_t stamp_us, uint64_t after_us)
 	return stamp_us < before_us ? -(int64_t)(before_us - stamp_us) : 0;
 }
 
-bool rule_is_earlier(const struct stale_view *v, uint64_t ended_us)
+bool rule_is_earlier(const struct reuse_view *v, uint64_t ended_us)
 {
 	return local_us(v, ended_us) <= (int64_t)v->began_us;
 }
 
-bool rule_is_rejected(const struct stale_view *v, uint64_t ended_us,
+bool rule_is_rejected(const struct reuse_view *v, uint64_t ended_us,
 		      bool has_failed)
 {
 	return rule_is_earlier(v, ended_us) &&

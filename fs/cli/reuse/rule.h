@@ -30,7 +30,7 @@ enum reuse {
 
 /* What the user has asked for, and the queue as it was when `map` began. Times
  * are microseconds since 1970. */
-struct stale_view {
+struct reuse_view {
 	bool is_fresh, retries_failed;
 	bool is_running;   /* others were working on the batch */
 	int64_t skew_us;   /* the log's clock minus ours */
@@ -58,7 +58,7 @@ enum reuse rule_shared(const struct fingerprint *f, struct file_state now,
 
 /* Judge a file for a result that has no fingerprint, as in an older ring. The
  * only evidence is then that the file changed after the result's end. */
-enum reuse rule_unrecorded(const struct stale_view *v, uint64_t changed_us,
+enum reuse rule_unrecorded(const struct reuse_view *v, uint64_t changed_us,
 			   uint64_t ended_us, bool others_may_write);
 
 /* Estimate the clock skew from a log timestamp taken between two readings of
@@ -68,10 +68,10 @@ int64_t rule_skew(uint64_t before_us, uint64_t stamp_us, uint64_t after_us);
 
 /* Return whether a result existed when this `map` started. A later result comes
  * from a concurrent run of the same command line, and is shared. */
-bool rule_is_earlier(const struct stale_view *v, uint64_t ended_us);
+bool rule_is_earlier(const struct reuse_view *v, uint64_t ended_us);
 
 /* Return whether --fresh or --retry-failed applies to a result. */
-bool rule_is_rejected(const struct stale_view *v, uint64_t ended_us,
+bool rule_is_rejected(const struct reuse_view *v, uint64_t ended_us,
 		      bool has_failed);
 
 #endif

@@ -454,6 +454,22 @@ static bool is_forming(const struct plan *p)
 	       (!has_voters(p) || (count(p, IN(MEMBER)) < 3 && n_coming > 0));
 }
 
+/* The reader compares files with what its host recorded in earlier runs, so each
+ * run should have the same reader: the first host that can take part. */
+static bool awaits_earlier_host(const struct plan *p, size_t ready)
+{
+	unsigned coming =
+		TAKES_PART | (p->now_ms < SLOW_HOST_MS ? IN(CONNECTING) : 0);
+
+	if (p->reader != PLAN_NOBODY || p->is_admitted || p->is_fresh ||
+	    p->now_ms >= p->reader_ms + READER_MS)
+		return false;
+	for (size_t i = 0; i < ready; i++)
+		if (is_in(p, i, coming))
+			return true;
+	return false;
+}
+
 static void direct_batch(struct plan *p, size_t ready)
 {
 	if (p->reader != PLAN_NOBODY && is_ready(p, p->reader))
@@ -498,10 +514,13 @@ static void step_batch(struct plan *p)
 			    is_in(p, i, IN(AWAY)) &&
 			    (p->has_served || p->ring[0] != '\0');
 	if (ready != PLAN_NOBODY) {
+		if (!p->has_served)
+			p->reader_ms = p->now_ms;
 		p->has_served = true;
 		p->has_said_wait = false;
 		p->ready_ms = p->now_ms;
-		direct_batch(p, ready);
+		if (!awaits_earlier_host(p, ready))
+			direct_batch(p, ready);
 	} else if (!has_hope || p->now_ms > p->ready_ms + GIVE_UP_MS) {
 		say(p, has_hope ? "no majority of the batch's hosts has come"
 				: "no host can take part");

@@ -159,7 +159,7 @@ static void test_shared(void)
 
 static void test_clock(int64_t skew)
 {
-	struct stale_view v = {
+	struct reuse_view v = {
 		.skew_us = rule_skew(NOW, NOW + 1000 + skew, NOW + 2000),
 		.began_us = NOW};
 	uint64_t old = NOW - HOUR + skew;
