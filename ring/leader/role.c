@@ -13,6 +13,7 @@
 #define CLOSE	   1000	    /* entries behind the last: caught up */
 #define SETTLE_MS  5000	    /* a node is alive so long before it votes */
 #define HASTE_MS   1000	    /* the same, if fewer than three vote */
+#define SOON_MS	   10	    /* between checks while a new standby catches up */
 #define DEAD_MS	   10000    /* then a dead voter is replaced */
 #define FORGET_MS  86400000 /* then a dead voter is removed */
 #define PACE_MS	   5000	    /* between changes that are not urgent */
@@ -303,11 +304,22 @@ static struct role_change let_go(struct count *c)
 		       : nothing(c);
 }
 
+/* Get how long a standby must have been alive. The risk is to be left with two
+ * voters, one of which dies; so there is no wait if three can vote at once. */
 static uint64_t settle_ms(struct count *c)
 {
+	size_t n_ready = 0;
+
 	if (!can_vote(c, c->self))
 		return 0; /* it waits for a node to hand over to */
-	return c->n_keepers < 3 ? HASTE_MS : SETTLE_MS;
+	if (c->n_keepers >= 3)
+		return SETTLE_MS;
+	candidate(c, 0, &n_ready);
+	if (c->n_keepers + n_ready >= 3)
+		return 0;
+	if (c->target >= 3 && c->now_ms < c->view->changed_ms + HASTE_MS)
+		(void)is_ripe(c, c->now_ms + SOON_MS);
+	return HASTE_MS;
 }
 
 /* Demote a dead voter when a standby is ready to replace it. If the number of
