@@ -173,7 +173,8 @@ static const char *why_interrupted(enum ring_cause cause)
 	case RING_CAUSE_NODE_DIED:
 		return "the node died, or was unreachable for too long";
 	case RING_CAUSE_LEASE_LOST:
-		return "the node was without a quorum for too long";
+		return "the node could not renew its lease in time; see "
+		       "--outage, or 'ringfs mount --lease'";
 	case RING_CAUSE_WORKER_DIED:
 		return "its worker process died";
 	default:

@@ -234,9 +234,10 @@ static void stop(struct pool_core *c, struct pool_job *job, enum job_end end)
 	move(c, job, JOB_STOPS);
 	if (end == JOB_CUT_OFF)
 		say(c, job,
-		    "this node was cut off, or its daemon hung; the command "
-		    "was "
-		    "stopped",
+		    "this node was cut off, or its daemon hung, or its disk "
+		    "did; the command was stopped because the lease expired "
+		    "('ringfs mount --lease' or 'ringfs up --outage' sets a "
+		    "longer one)",
 		    0);
 	if (end == JOB_LOST)
 		say(c, job, "it is no longer held here; its command is stopped",

@@ -205,6 +205,24 @@ static int start_command(struct loop *l, struct job *job, int note, int held)
 	return rc;
 }
 
+/* The worker on a lost node cannot report the loss, so the next one does. */
+static void say_if_repeated(const struct loop *l, const struct job *job)
+{
+	int len = 0;
+
+	if (l->pool.is_quiet || l->is_once ||
+	    !job_has_fact(job->facts, "reason", "dead") ||
+	    !job_has_fact(job->facts, "cause",
+			  ring_cause_name(RING_CAUSE_NODE_DIED)))
+		return;
+	const char *from = cli_fact_in(job->facts, "from", &len);
+
+	cli_say(l->verb,
+		"'%s': running it again, because its node%s%.*s died or was "
+		"unreachable for too long",
+		job_item(job), len > 0 ? " " : "", len, from);
+}
+
 /* A command that cannot be started is like one that ends with 126 or 127. */
 void job_start(struct loop *l, struct job *job, int held)
 {
@@ -216,6 +234,7 @@ void job_start(struct loop *l, struct job *job, int held)
 	}
 	int note = l->is_once ? -1 : given_note(&job->note);
 
+	say_if_repeated(l, job);
 	if (l->pool.before_command != NULL)
 		l->pool.before_command(job_item(job), &job->state);
 	job->n_oom_kills = oom_count();
