@@ -71,7 +71,7 @@ static uint64_t due_ms(const struct lease *l, const struct row *row,
 	uint64_t grace = row->life.grace_ms;
 	uint64_t at = lease_out_ms(most(row->base_ms, row->heard_ms),
 				   l->since_ms, lease_grant_ms(l)) +
-		      most((uint64_t)SILENT_LEASES * l->lease_ms, grace);
+		      most(SILENT_LEASES * lease_prompt_ms(l), grace);
 	/* A node that SWIM cannot reach may still renew, by way of a relay. */
 	uint64_t last = most(most(row->base_ms, l->since_ms), row->dead_ms);
 	uint64_t dead = most(row_out_ms(l, row), last + grace);
@@ -147,7 +147,7 @@ static void note_end(struct ends *e, uint64_t at, uint64_t out_ms,
  * together in the next entry. */
 static bool is_busy(struct lease *l)
 {
-	uint64_t until = l->ending_ms + l->lease_ms / 2;
+	uint64_t until = l->ending_ms + lease_prompt_ms(l) / 2;
 
 	for (size_t i = 0; i < l->n_rows && l->now_ms < until; i++)
 		if (l->rows[i]->is_ending) {
@@ -181,7 +181,7 @@ static void look(struct lease *l, struct ends *ends)
  * not reported dead yet, wait for it, for at most half a lease. */
 static bool must_wait(struct lease *l, const struct ends *e)
 {
-	uint64_t until = e->first_ms + l->lease_ms / 2;
+	uint64_t until = e->first_ms + lease_prompt_ms(l) / 2;
 	uint64_t period = l->lease_ms / 4;
 
 	if (e->is_proven || l->now_ms >= until)

@@ -18,8 +18,9 @@
 
 bool hold_may_renew(const struct lease *l)
 {
-	return l->epoch != 0 && !l->is_telling && !l->raft.is_mute &&
-	       !l->raft.is_deaf;
+	return l->epoch != 0 && !l->is_telling &&
+	       (l->raft.keeps_renewing ||
+		(!l->raft.is_mute && !l->raft.is_deaf));
 }
 
 /* Run a thousandth slow, in case this node's clock is fast: no clock is off by

@@ -70,7 +70,7 @@ struct lease_send {
 enum lease_cause {
 	LEASE_PROOF,  /* an obituary */
 	LEASE_DEAD,   /* SWIM says dead, and the lease is out */
-	LEASE_SILENT, /* the lease has been out for ten leases (7) */
+	LEASE_SILENT, /* the lease has been out for a long time (7) */
 };
 
 /* A life that the leader has to declare down, by an entry that does not wait
@@ -168,6 +168,7 @@ struct lease_raft {
 		        * leads, though it may lead again later */
 	bool is_deaf;  /* the log does not reach this node: it lets its lease
 		        * expire, even if others could relay its renewals */
+	bool keeps_renewing; /* its own lease, even if mute or deaf */
 	/* If this node leads: the log's time minus this node's, modulo 2^64. */
 	uint64_t log_offset_ms;
 	struct gossip_id leader; /* all zero: unknown */

@@ -237,6 +237,15 @@ static inline uint32_t lease_grant_ms(const struct lease *l)
 	return (uint32_t)least(l->lease_ms + l->extra_ms, LEASE_MS_MAX);
 }
 
+#define PROMPT_MAX_MS 3000
+
+/* Get the base of the delays that safety does not need. It is the duration of a
+ * lease, but a long lease must not slow down the reaction to a death. */
+static inline uint64_t lease_prompt_ms(const struct lease *l)
+{
+	return least(l->lease_ms, PROMPT_MAX_MS);
+}
+
 /* Get the time between two renewals. Each renewal also prolongs the lead in
  * elections, whose ttl may be much shorter than a long lease. While nodes of
  * 1.0.0 may take part, all keep their period, so that they renew in step. */

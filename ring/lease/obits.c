@@ -59,7 +59,7 @@ void obits_run(struct lease *l)
 			continue;
 		if (may_send && l->now_ms >= o->next_ms) {
 			send_on(l, o);
-			o->next_ms = l->now_ms + l->lease_ms / 4;
+			o->next_ms = l->now_ms + lease_prompt_ms(l) / 4;
 		}
 		l->obits[n++] = *o;
 	}
@@ -113,8 +113,9 @@ int obits_take(struct lease *l, const struct lease_packet *p, bool by_herald)
 			    .epoch = p->epoch,
 			    .round = p->round,
 			    .came_ms = l->now_ms,
-			    .next_ms = l->now_ms +
-				       (by_herald ? l->lease_ms / 64 : 0)};
+			    .next_ms =
+				    l->now_ms +
+				    (by_herald ? lease_prompt_ms(l) / 64 : 0)};
 	struct obit *kept = obit_find(l, &obit);
 
 	/* The obituary is about this very process: an old herald is wrong

@@ -242,6 +242,8 @@ void group_status(const struct group *g, struct group_status *out)
 		.is_leader = g->confirmed && !g->stalled,
 		.failed = g->failed,
 		.stalled = g->stalled,
+		.is_slow = group_is_disk_slow(g),
+		.stalled_ms = g->slow_since_ms,
 		.full = is_full(g),
 		.store_full = g->store_full,
 		.copy_full = g->copy_full,

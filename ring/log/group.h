@@ -157,12 +157,14 @@ uint64_t group_due_ms(const struct group *g);
 bool group_is_due(const struct group *g, uint64_t now_ms);
 
 struct group_status {
-	bool is_leader;	  /* and has committed in this term */
-	bool failed;	  /* mute; errmsg says why */
-	bool stalled;	  /* mute until the log's disk answers */
-	bool full;	  /* no room for the log; errmsg says where */
-	bool store_full;  /* no room for the store: the log cannot be cut */
-	bool in_contact;  /* as the leader: a majority was heard within the
+	bool is_leader;	     /* and has committed in this term */
+	bool failed;	     /* mute; errmsg says why */
+	bool stalled;	     /* mute until the log's disk answers */
+	bool is_slow;	     /* a write to the log is overdue */
+	uint64_t stalled_ms; /* since when, if stalled */
+	bool full;	     /* no room for the log; errmsg says where */
+	bool store_full;     /* no room for the store: the log cannot be cut */
+	bool in_contact;     /* as the leader: a majority was heard within the
 			    * election timeout; else: a leader was */
 	bool has_leader;  /* leader is set: this node, or the one it follows */
 	bool is_changing; /* a group_change() is under way */

@@ -266,6 +266,7 @@ struct group {
 	uint32_t lease_ms; /* see group_set_lease() */
 
 	uint64_t slow_since_ms; /* when it became slow, as we led; or NEVER */
+	uint64_t all_slow_ms; /* when the other disks were last slow as well */
 	bool was_full, failed, closing;
 	bool stalled; /* mute until the log's disk answers (rule 16) */
 	uint64_t n_entries, bytes_appended;
@@ -619,5 +620,6 @@ bool group_leads(const struct group *g); /* and is not mute */
 void group_roles_status(const struct group *g, struct group_status *out);
 /* Rule 16: stop leading if the log's disk does not answer. */
 void group_roles_check_disk(struct group *g);
+bool group_is_disk_slow(const struct group *g);
 
 #endif

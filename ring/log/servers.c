@@ -5,7 +5,8 @@
 #include <assert.h>
 #include <string.h>
 
-#define DISK_SLOW_MS 1000 /* rule 16 */
+#define DISK_SLOW_MS 1000  /* rule 16 */
+#define DISK_HUNG_MS 10000 /* then even a slow disk is a better one */
 
 enum ring_role group_role_of(int role)
 {
@@ -138,23 +139,62 @@ static void set_stalled(struct group *g, bool stalled)
 			  : "the log's disk answers again");
 }
 
+/* Has a majority stored an entry that this leader is still writing? */
+static bool is_overtaken(struct group *g)
+{
+	const struct raft_configuration *c = libraft_servers(g);
+	unsigned n = 0;
+
+	for (unsigned i = 0; i < c->n; i++) {
+		raft_index match = 0;
+
+		n += c->servers[i].role == RAFT_VOTER &&
+		     raft_match_index(&g->raft, c->servers[i].id, &match) ==
+			     0 &&
+		     match > libraft_last_stored(g);
+	}
+	return 2 * n > count_voters(g);
+}
+
+/* Should the leader hand over, because of the slow write that began at write_ms?
+ * An election needs several flushes, while renewing a lease needs none. So if the
+ * other disks are slow too, a handover would only let all leases expire. */
+static bool should_hand_over(struct group *g, uint64_t write_ms)
+{
+	if (g->log_full)
+		return true;
+	if (!is_overtaken(g)) {
+		g->all_slow_ms = g->now_ms;
+		return false;
+	}
+	return g->all_slow_ms < write_ms ||
+	       g->now_ms - g->all_slow_ms > DISK_HUNG_MS;
+}
+
+bool group_is_disk_slow(const struct group *g)
+{
+	uint64_t oldest = group_io_oldest(g);
+
+	return oldest != NEVER && g->now_ms - oldest > DISK_SLOW_MS;
+}
+
 /* React if the log's disk does not answer. Without other voters there is no
  * server to hand over to, and none that waits. A full disk is slow as well; but
  * a leader that reports this is better than none, and a follower goes on
  * listening. */
 void group_roles_check_disk(struct group *g)
 {
-	uint64_t oldest = group_io_oldest(g);
 	bool leader = libraft_state(g) == RAFT_LEADER;
 
-	if (oldest == NEVER || g->now_ms - oldest <= DISK_SLOW_MS) {
+	if (!group_is_disk_slow(g)) {
 		set_stalled(g, false);
 		g->slow_since_ms = NEVER;
 	} else if (g->slow_since_ms != NEVER) {
 		if (!g->log_full && (!leader || g->now_ms - g->slow_since_ms >
 							group_election_ms(g)))
 			set_stalled(g, true);
-	} else if (leader && count_voters(g) > 1) {
+	} else if (leader && count_voters(g) > 1 &&
+		   should_hand_over(g, group_io_oldest(g))) {
 		g->slow_since_ms = g->now_ms;
 		memset(&g->transfer, 0, sizeof(g->transfer));
 		if (!libraft_is_transferring(g))

@@ -27,11 +27,13 @@
 #include "ring/disk/wal.h"
 #include "ring/ring_impl.h"
 
-#define JOIN_MS	  500	  /* between two requests to join */
-#define SEEK_MS	  1000	  /* then a node without a feeder knows no leader */
-#define FOLLOW_MS 50	  /* between two requests for the log */
-#define NAME_MS	  1000	  /* until a name that is taken is tried again */
-#define ALONE_MS  3600000 /* what ring_keeps_ms() says to a sole voter */
+#define JOIN_MS	     500  /* between two requests to join */
+#define SEEK_MS	     1000 /* then a node without a feeder knows no leader */
+#define FOLLOW_MS    50	  /* between two requests for the log */
+#define NAME_MS	     1000 /* until a name that is taken is tried again */
+#define STALL_MS     5000 /* a node with a stalled disk renews for so long, */
+#define STALL_LEASES 3	  /* or for so many leases if that is less */
+#define ALONE_MS     3600000 /* what ring_keeps_ms() says to a sole voter */
 
 void life_create(struct ring *r)
 {
@@ -250,6 +252,17 @@ void life_on_up_answer(struct ring *r, const struct machine_origin *o, int rc)
 
 /* ---- The lease ---- */
 
+/* A disk that has only just stalled may merely be busy (holes 16). */
+static bool is_stall_brief(const struct ring *r)
+{
+	const struct group_status *s = &r->log.status;
+	uint64_t lease_ms = ring_settings(r)->lease_ms;
+
+	return s->stalled && !s->failed &&
+	       r->now_ms <
+		       s->stalled_ms + least(STALL_LEASES * lease_ms, STALL_MS);
+}
+
 void life_set_raft(struct ring *r)
 {
 	const struct group_status *s = &r->log.status;
@@ -271,6 +284,7 @@ void life_set_raft(struct ring *r)
 	if (s->has_leader)
 		raft.leader = s->leader;
 	if (settings != NULL) {
+		raft.keeps_renewing = is_stall_brief(r);
 		lease_set_duration(r->life.lease, settings->lease_ms);
 		group_set_lease(r->group, settings->lease_ms);
 	}

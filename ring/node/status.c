@@ -212,7 +212,12 @@ static void why_isolated(const struct ring *r, char out[RING_ERRMSG_SIZE])
 	}
 	if (r->leave.is_leaving)
 		put(out, "this node is leaving; ");
-	if (!r->log.status.has_leader) {
+	if (r->log.status.is_slow) {
+		put(out,
+		    "the log has not answered in time, because the disk of '");
+		put(out, r->dir);
+		put(out, "' is slow or hangs");
+	} else if (!r->log.status.has_leader) {
 		unsigned voters = put_missing(r, out);
 
 		if (voters == 0)
@@ -225,7 +230,7 @@ static void why_isolated(const struct ring *r, char out[RING_ERRMSG_SIZE])
 		put_copy_full(r, out);
 	} else if (r->log.status.is_receiving) {
 		put(out, "this node is far behind, and is receiving the keys");
-	} else if (r->requests.stalled || r->log.status.stalled) {
+	} else if (r->requests.stalled) {
 		put(out, "the log has not answered in time");
 	} else if (r->life.is_name_taken) {
 		put_name_taken(r, out);

@@ -675,6 +675,33 @@ static void test_slow_disk(void)
 	rig_end();
 }
 
+static void test_all_disks_slow(void)
+{
+	rig_make(3);
+	rig_write(&next_id, 10, 64);
+	unsigned old = rig_wait_leader(1000);
+	uint64_t term = rig_status(old).term;
+
+	for (unsigned i = 0; i < 3; i++)
+		rig.node[i].log_hangs = true;
+	check_int(rig_propose(old, next_id++, 64), 0);
+	rig_run(20000);
+	check(rig_status(old).is_leader && rig_status(old).is_slow, "leads");
+	for (unsigned i = 0; i < 3; i++)
+		rig.node[i].log_hangs = i == old;
+	rig_run(9000);
+	check(rig_status(old).is_leader, "handed over to a slow disk");
+	check_int(rig_status(old).term, term);
+	ok("holes 16: a leader stays if the other disks are slow, too");
+
+	rig_run(3000);
+	check(rig_wait_leader(1000) != old, "it leads with a disk that hangs");
+	rig.node[old].log_hangs = false;
+	rig_wait_equal(5000);
+	ok("holes 16: it hands over if only the other disks recover");
+	rig_end();
+}
+
 static void test_threads(void)
 {
 	rig.threads = true;
@@ -714,7 +741,7 @@ static void body(uint64_t seed)
 		test_large_entries,  test_stopped_peer,
 		test_unheard,	     test_votes,
 		test_end_of_segment, test_slow_disk,
-		test_threads};
+		test_all_disks_slow, test_threads};
 
 	rig_run_tests(seed, tests, sizeof(tests) / sizeof(tests[0]));
 }
