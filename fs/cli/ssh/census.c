@@ -131,6 +131,16 @@ static bool has_work(const struct plan *p, size_t i)
 	       (state == STATE_PAUSED && plan_node(p, i)->n_unfinished > 0);
 }
 
+bool census_is_idle(const struct plan *p)
+{
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (holds(p, i, p->ring) &&
+		    (has_work(p, i) ||
+		     p->hosts[i].report.state > STATE_RUNNING))
+			return false;
+	return true;
+}
+
 bool census_has_other_ring(const struct plan *p, size_t i)
 {
 	const char *ring = plan_node(p, i)->ring;

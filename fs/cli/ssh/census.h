@@ -39,6 +39,9 @@ void census_choose_ring(struct plan *p);
  * revive it. Every host gets one attempt to log in. */
 bool census_lacks_majority(const struct plan *p, const char *ring);
 
+/* Return whether no host reports work in p->ring. */
+bool census_is_idle(const struct plan *p);
+
 /* Return whether host i has begun the batch in a usable ring other than p->ring. */
 bool census_has_other_ring(const struct plan *p, size_t i);
 

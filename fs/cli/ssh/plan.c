@@ -130,6 +130,17 @@ static void consider_starting_over(struct plan *p)
 	p->is_guest = false;
 }
 
+static void choose_ring(struct plan *p)
+{
+	if (p->ring[0] != '\0' || count(p, IN(STARTING)) > 0)
+		return;
+	census_choose_ring(p);
+	bool may_yield = p->goal == GOAL_BATCH && !p->is_guest &&
+			 !p->may_start_over && census_is_idle(p);
+
+	p->resume_ms = may_yield ? p->now_ms + RESUME_MS : 0;
+}
+
 /* A batch starts without slow or absent hosts, but those may have been running it
  * for hours. Their work is worth more than that of a ring that has just begun. */
 static void consider_resuming(struct plan *p)
@@ -138,7 +149,7 @@ static void consider_resuming(struct plan *p)
 		if (!is_in(p, i, IN(GREETED)) || p->ring[0] == '\0' ||
 		    !census_has_other_ring(p, i))
 			continue;
-		say(p, "a host that answered late already has this batch; "
+		say(p, "another host already has this batch; "
 		       "resuming that run, and stopping any commands that were "
 		       "started without it");
 		memcpy(p->abandoned, p->ring, sizeof(p->ring));
@@ -560,12 +571,12 @@ void plan_begin(struct plan *p)
 
 static void step_ring(struct plan *p)
 {
-	consider_resuming(p);
 	check_ring(p);
-	if (p->ring[0] == '\0' && count(p, IN(STARTING)) == 0)
-		census_choose_ring(p);
+	choose_ring(p);
+	consider_resuming(p);
 	consider_starting_over(p);
 	check_ring(p);
+	choose_ring(p);
 	for (size_t i = 0; i < p->n_hosts; i++)
 		if (is_in(p, i, IN(AWAY)) && p->now_ms >= p->hosts[i].retry_ms)
 			ask(p, i, HOST_CONNECTING, ACT_CONNECT);
@@ -654,8 +665,6 @@ void plan_started(struct plan *p, size_t host)
 		memcpy(p->ring, plan_node(p, host)->ring, sizeof(p->ring));
 		p->is_fresh = p->goal == GOAL_BATCH;
 		p->busy_ms = p->ready_ms = p->now_ms;
-		if (p->is_fresh && !p->may_start_over)
-			p->resume_ms = p->now_ms + RESUME_MS;
 	}
 	if (!holds(p, host, p->ring)) {
 		plan_failed(p, host, "another ring was started there", true);

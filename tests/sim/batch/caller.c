@@ -86,7 +86,8 @@ static void begin_reading(struct buf *body)
 	const struct extent half = d->reader.parts[PART_STDOUT];
 
 	batch_totals.n_torn += delivery_is_receiving(d);
-	if (bw.planted == PLANTED_FORGETFUL && caller.tasks.n > 0)
+	if (bw.planted == PLANTED_FORGETFUL && bw.items[0].is_printed &&
+	    bw.items[0].host == host_at(caller.plan.reader))
 		tasks_move(&caller.tasks, tasks_at(&caller.tasks, 0), TASK_NEW);
 	delivery_begin(d, body);
 	if (bw.planted == PLANTED_SPLICE)
