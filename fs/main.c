@@ -237,11 +237,12 @@ static void fill_first_three(void)
 
 /* Return large blocks to the system as soon as they are freed. By default the C
  * library soon keeps blocks of many megabytes, and then a daemon's keys lie
- * between what its largest batches have left. */
+ * between what its largest batches have left. Log entries, of up to 4 MiB, stay
+ * below the threshold: mapping each copy anew takes a third of a large submission. */
 static void return_large_blocks(void)
 {
-	mallopt(M_MMAP_THRESHOLD, 1 << 20);
-	mallopt(M_TRIM_THRESHOLD, 8 << 20);
+	mallopt(M_MMAP_THRESHOLD, 8 << 20);
+	mallopt(M_TRIM_THRESHOLD, 32 << 20);
 }
 
 /* If the answer could not be written completely, fail. */
