@@ -49,6 +49,7 @@ struct agent {
 	uint64_t heard_ms, report_ms, soon_ms;
 
 	pid_t starter, reader; /* 0: none */
+	pid_t busy_daemon; /* if it had workers when the starter began; or 0 */
 	int starter_errors, reader_errors;
 	struct frames to_reader; /* the items go unframed */
 	bool has_asked, has_all_items;
@@ -57,6 +58,11 @@ struct agent {
 static void fail(struct agent *a, const char *why)
 {
 	frames_put(&a->wire, FRAME_FAILED, why, strlen(why));
+}
+
+static void warn_user(struct agent *a, const char *text)
+{
+	frames_put(&a->wire, FRAME_WARNING, text, strlen(text));
 }
 
 static void close_fd(int *fd)
@@ -176,7 +182,7 @@ static void retire_job(struct agent *a, const struct job *stored,
 			? "all items run again"
 			: "earlier results are reused unless --fresh is given");
 
-	frames_put(&a->wire, FRAME_WARNING, line, strlen(line));
+	warn_user(a, line);
 	free(line);
 	keeper_pause(a->place);
 	keeper_stop(a->place);
@@ -284,7 +290,7 @@ static void send_warnings(struct agent *a)
 	text_add(&lines, "", 1);
 	for (char *line = strtok_r(lines.base, "\n", &rest); line != NULL;
 	     line = strtok_r(NULL, "\n", &rest))
-		frames_put(&a->wire, FRAME_WARNING, line, strlen(line));
+		warn_user(a, line);
 	text_finish(&lines);
 }
 
@@ -373,6 +379,9 @@ static void start(struct agent *a, struct codec *c)
 		keeper_pause(a->place);
 	if (a->job.goal == GOAL_BATCH)
 		keeper_start(a->place, a->node_dir, a->job.queue);
+	a->busy_daemon = state_holder(a->place, LOCK_WORKERS) != 0
+				 ? instance_pid(a->node_dir)
+				 : 0;
 	a->starter = instance_start(a->node_dir, &wish, ends[1]);
 	a->starter_errors = ends[0];
 	close(ends[1]);
@@ -386,6 +395,9 @@ static void reap_starter(struct agent *a)
 	a->starter_errors = -1;
 	a->starter = 0;
 	a->soon_ms = boot_ms() + VOTING_MS;
+	if (a->busy_daemon != 0 && a->busy_daemon != instance_pid(a->node_dir))
+		warn_user(a, "its node had to restart to change its address or "
+			     "role, so its running commands start again");
 	if (status == 0 && a->job.goal == GOAL_UP)
 		standing_remember(a->place, a->own_dir);
 	report(a);

@@ -216,6 +216,8 @@ static _Noreturn void keep(struct keeper *k, const sigset_t *signals)
 		kill(-k->starter, SIGTERM);
 		place_end_child(k->starter, SIGTERM);
 	}
+	if (state_read(k->place) == STATE_FAILED)
+		look_at_queue(k); /* for the final keep time */
 	if (is_over)
 		clean_up(k->place);
 	_exit(0);
