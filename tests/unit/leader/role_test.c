@@ -177,6 +177,15 @@ static void ripening(void)
 	expect(1, ROLE_TO_VOTER, 3);
 	ok("a change that is not urgent waits until 5 s after the last one");
 
+	cluster("VSS");
+	nodes[1].since_ms = nodes[2].since_ms = now;
+	nodes[2].match = view.last - 1001;
+	expect(500, ROLE_NOTHING, 0);
+	nodes[2].match = view.last;
+	expect(0, ROLE_TO_VOTER, 1);
+	expect(0, ROLE_TO_VOTER, 2);
+	ok("new nodes vote at once if that makes three voters");
+
 	cluster("VS");
 	nodes[1].since_ms = now;
 	expect(999, ROLE_NOTHING, 0);

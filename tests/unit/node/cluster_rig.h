@@ -61,6 +61,7 @@ struct host {
 	bool is_moved;	      /* see ring_config */
 	bool has_workers;     /* see ring_config */
 	bool woken;
+	uint64_t disk_busy_ms;		  /* its disk does nothing until then */
 	uint64_t unreached_ms[HOSTS_MAX]; /* since when; 0: it is reached */
 	bool said_dead[HOSTS_MAX], said[HOSTS_MAX];
 	unsigned n_changes, n_hidden; /* n_hidden: held keys that vanished */
@@ -411,7 +412,7 @@ static inline void turn(void)
 		h->woken = false;
 		run_ring(h);
 		h->due_ms = now_ms() + ring_due_ms(h->ring, now_ms());
-		if (ring_disk_step(h->ring))
+		if (now_ms() >= h->disk_busy_ms && ring_disk_step(h->ring))
 			h->due_ms = 0;
 	}
 	check_holders();
