@@ -258,6 +258,7 @@ static void take_share(const struct item *item, struct message_item *out)
 					    .epoch = item->origin.epoch,
 					    .weight = item->weight,
 					    .is_draining = item->is_draining,
+					    .promotes = item->promotes,
 					    .disk = item->disk};
 }
 

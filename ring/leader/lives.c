@@ -193,7 +193,8 @@ static bool is_wanted(const struct ring *r, const struct machine_share *share)
 	return n != NULL && n->up && n->boot == share->boot &&
 	       n->epoch == share->epoch &&
 	       (n->weight != share->weight || n->disk != share->disk ||
-		n->is_draining != share->is_draining);
+		n->is_draining != share->is_draining ||
+		(n->is_client && share->promotes));
 }
 
 static struct wish *find_wish(const struct ring *r, const struct gossip_id *id)

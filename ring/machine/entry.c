@@ -22,7 +22,8 @@
  *   STEP     11 u8
  *
  *   flags     1: a client (UP only); 2: draining; 4: it has fields (UP only);
- *             8 times enum ring_disk (SHARE only, from feature level 3 on)
+ *             8 times enum ring_disk (SHARE only, from feature level 3 on);
+ *             32 no longer a client (SHARE only, from feature level 5 on)
  *   operation type u8 | name | id u64 | token u64 | uid u32 | gid u32
  *             | as_owner u8
  *             if it has a note (schema.c): | note_len u32 | note
@@ -54,6 +55,7 @@ enum {
 	FLAG_DRAINING = 2,
 	FLAG_FIELDS = 4,
 	FLAG_DISK = 8, /* the lower of two bits */
+	FLAG_PROMOTES = 32,
 };
 
 static void put_name(struct buf *b, const char *name)
@@ -173,6 +175,7 @@ void machine_put_share(struct buf *b, const struct machine_share *share)
 	buf_u64(b, share->epoch);
 	buf_u32(b, share->weight);
 	buf_u8(b, (uint8_t)((share->is_draining ? FLAG_DRAINING : 0) |
+			    (share->promotes ? FLAG_PROMOTES : 0) |
 			    share->disk * FLAG_DISK));
 }
 
@@ -329,10 +332,12 @@ static void get_share(struct bytes_in *r, struct item *item)
 	item->origin.boot = bytes_u64(r);
 	item->origin.epoch = bytes_u64(r);
 	item->weight = bytes_u32(r);
-	unsigned flags =
-		get_flags(r, item, FLAG_DRAINING | RING_DISK_FULL * FLAG_DISK);
+	unsigned flags = get_flags(r, item,
+				   FLAG_DRAINING | FLAG_PROMOTES |
+					   RING_DISK_FULL * FLAG_DISK);
 
-	item->disk = (uint8_t)(flags / FLAG_DISK);
+	item->promotes = flags & FLAG_PROMOTES;
+	item->disk = (uint8_t)(flags % FLAG_PROMOTES / FLAG_DISK);
 	expect(r, item->weight <= RING_WEIGHT_MAX);
 }
 

@@ -118,7 +118,8 @@ struct machine_share {
 	uint64_t boot, epoch;
 	uint32_t weight; /* at most 10000 */
 	bool is_draining;
-	uint8_t disk; /* enum ring_disk; needs feature level 3 */
+	uint8_t disk;  /* enum ring_disk; needs feature level 3 */
+	bool promotes; /* it stops being a client; needs RING_LEVEL_1_3 */
 };
 void machine_put_share(struct buf *b, const struct machine_share *share);
 

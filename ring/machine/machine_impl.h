@@ -89,6 +89,7 @@ struct item {
 	bool is_client;			/* UP */
 	bool is_draining;		/* UP, SHARE */
 	uint8_t disk;			/* SHARE: enum ring_disk */
+	bool promotes;			/* SHARE */
 	const uint8_t *host;		/* UP: points into the entry */
 	const char *name;		/* UP: name_len bytes in the entry */
 	size_t name_len;		/* UP */

@@ -184,8 +184,13 @@ void machine_node_share(struct machine *k, const struct item *item)
 	if (n->disk != item->disk)
 		queues_touch(k);
 	n->disk = item->disk;
-	if (n->weight == item->weight && n->is_draining == item->is_draining)
+	bool promotes =
+		item->promotes && n->is_client && k->level >= RING_LEVEL_1_3;
+
+	if (n->weight == item->weight && n->is_draining == item->is_draining &&
+	    !promotes)
 		return;
+	n->is_client &= !promotes;
 	n->weight = item->weight;
 	n->is_draining = item->is_draining;
 	move_begin(k, replan(k), RING_NONE, 0);

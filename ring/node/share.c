@@ -12,6 +12,14 @@ static bool wants_drain(const struct ring *r)
 	return r->life.is_draining || r->leave.is_leaving;
 }
 
+/* An upgrade has dropped --client, without starting a new incarnation. */
+static bool wants_promotion(const struct ring *r)
+{
+	return !r->config.is_client &&
+	       machine_node(r->keys, r->life.self)->is_client &&
+	       machine_level(r->keys) >= RING_LEVEL_1_3;
+}
+
 static enum ring_disk disk_of(const struct ring *r)
 {
 	const struct group_status *s = &r->log.status;
@@ -34,6 +42,7 @@ static struct machine_share wanted(const struct ring *r)
 				      .epoch = r->life.epoch,
 				      .weight = r->life.weight,
 				      .is_draining = wants_drain(r),
+				      .promotes = wants_promotion(r),
 				      .disk = (uint8_t)disk_of(r)};
 }
 
@@ -43,7 +52,8 @@ static bool differs(const struct ring *r, struct machine_share share)
 	const struct ring_node *n = machine_node(r->keys, r->life.self);
 
 	return n->weight != share.weight || n->disk != share.disk ||
-	       n->is_draining != share.is_draining;
+	       n->is_draining != share.is_draining ||
+	       (n->is_client && share.promotes);
 }
 
 /* Was a different share asked for, and is it not in force yet? Then the leader

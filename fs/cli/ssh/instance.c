@@ -21,11 +21,12 @@
 #include "gossip/base/fd.h"
 #include "gossip/base/util.h"
 
-#define LOOK_MS	   2000
-#define STOP_MS	   12000 /* the daemon waits 8 s for its workers */
-#define STEP_MS	   5
-#define ROOM_MIB   100 /* the log takes 16, and output needs 64 to be free */
-#define OUTPUT_MIB "16777216" /* so that a batch's output is never dropped */
+#define LOOK_MS	       2000
+#define STOP_MS	       12000 /* the daemon waits 8 s for its workers */
+#define PROMOTIONS_MAX 3     /* a busy daemon may refuse one */
+#define STEP_MS	       5
+#define ROOM_MIB       100 /* the log takes 16, and output needs 64 to be free */
+#define OUTPUT_MIB     "16777216" /* so that a batch's output is never dropped */
 
 /* The file `options`. Only this host reads it:
  *   port " " is_client " " is_loopback " " name */
@@ -65,6 +66,16 @@ static void read_options(const char *dir, struct options *o)
 	o->is_client = (unsigned)strtoul(at, &at, 10);
 	o->is_loopback = (unsigned)strtoul(at, &at, 10);
 	snprintf(o->name, sizeof(o->name), "%s", at + strspn(at, " "));
+}
+
+static int write_options(const char *dir, const struct options *o)
+{
+	char *line = xasprintf("%u %u %u %s", o->port, o->is_client,
+			       o->is_loopback, o->name);
+	int rc = place_write(dir, "options", line, strlen(line));
+
+	free(line);
+	return rc;
 }
 
 static json_t *read_status(const char *dir)
@@ -286,10 +297,8 @@ static bool is_new_ring(const char *dir, const struct instance_wish *w)
 static int mount_node(const char *dir, const struct instance_wish *w,
 		      const struct options *o, struct text *said)
 {
-	char *line = xasprintf("%u %u %u %s", o->port, o->is_client,
-			       o->is_loopback, o->name);
 	char *bind = net_with_port(net_any(o->is_loopback), o->port);
-	int rc = place_write(dir, "options", line, strlen(line));
+	int rc = write_options(dir, o);
 	const char *argv[20] = {"ringfs", "mount", "--name", o->name,
 				"--bind", bind,	   "--state"};
 	size_t n = 7;
@@ -324,7 +333,6 @@ static int mount_node(const char *dir, const struct instance_wish *w,
 	rc = rc < 0 ? 1 : place_run(argv, said);
 	free(mountpoint);
 	free(bind);
-	free(line);
 	return rc;
 }
 
@@ -359,6 +367,29 @@ static int start_daemon(const char *dir, const struct instance_wish *w,
 	return status;
 }
 
+/* Let a running client become a voter. Unlike a restart, this stops no command. */
+static void promote(const char *dir, struct options *o)
+{
+	int fd = open(place_path(dir, "mnt"), O_PATH | O_CLOEXEC);
+
+	for (int i = 0; i < PROMOTIONS_MAX && o->is_client &&
+			cli_write_ctl(fd, "upgrade promote") == 0;
+	     i++) {
+		char outcome[sizeof("running")];
+
+		do {
+			poll(NULL, 0, 10 * STEP_MS);
+			read_string(dir, "mnt/status/upgrade", outcome,
+				    sizeof(outcome));
+		} while (strcmp(outcome, "running") == 0);
+		o->is_client = strncmp(outcome, "done", 4) != 0;
+	}
+	if (!o->is_client)
+		write_options(dir, o);
+	if (fd >= 0)
+		close(fd);
+}
+
 static int make_run(const char *dir, const struct instance_wish *w,
 		    struct text *said)
 {
@@ -385,6 +416,8 @@ static int make_run(const char *dir, const struct instance_wish *w,
 		place_run((const char *[]){"ringfs", "upgrade", "-m",
 					   place_path(dir, "mnt"), NULL},
 			  said);
+	if (w->is_batch && o.is_client > w->start.is_client)
+		promote(dir, &o);
 	if (is_old(dir) || o.is_client > w->start.is_client ||
 	    o.is_loopback > w->is_loopback || (w->moves && o.port != w->port))
 		instance_stop(dir);
