@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -78,6 +79,40 @@ static char *receipt_of(const char *place, const char *path)
 			 path, strrchr(place, '-'), digest);
 }
 
+/* Return whether another batch has a receipt for the same copy. */
+static bool is_shared(const char *receipt)
+{
+	const char *name = strrchr(receipt, '/') + 1;
+	char *dir = xasprintf("%.*s", (int)(name - receipt), receipt);
+	char *pattern = xasprintf(RECEIPT "%s", "-*", strrchr(name, '-') + 1);
+	DIR *list = opendir(dir);
+	bool is = false;
+
+	for (struct dirent *e;
+	     !is && list != NULL && (e = readdir(list)) != NULL;)
+		is = fnmatch(pattern, e->d_name, 0) == 0 &&
+		     strcmp(e->d_name, name) != 0;
+	if (list != NULL)
+		closedir(list);
+	free(pattern);
+	free(dir);
+	return is;
+}
+
+/* If another batch has made the file, keep it from replacing or removing it. */
+static void share(const char *place, const char *path)
+{
+	char *receipt = receipt_of(place, path);
+	int fd = is_shared(receipt)
+			 ? open(receipt,
+				O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)
+			 : -1;
+
+	if (fd >= 0)
+		close(fd);
+	free(receipt);
+}
+
 /* The path of a directory ends with a slash. */
 static void note(const char *place, const char *path, size_t len)
 {
@@ -119,6 +154,8 @@ static int publish(const char *place, const char *draft, const char *path)
 	if (rc == 0 && link(draft, path) < 0) {
 		if (errno == EEXIST && access(former, F_OK) < 0)
 			rc = -EEXIST;
+		else if (is_shared(former))
+			rc = -EBUSY;
 		else if (rename(draft, path) < 0)
 			rc = -errno;
 	}
@@ -179,10 +216,15 @@ const char *basefile_put_all(const char *place, const struct job *job)
 			rc = put_file(place, path, bytes);
 		if (rc < 0 && is_in_place(path, bytes)) /* by another host */
 			rc = 0;
+		if (rc == 0)
+			share(place, path);
 		snprintf(why, sizeof(why), "--basefile: %s: %s", path,
 			 rc == -EEXIST
 				 ? "another file has this name; remove it, "
 				   "or choose a --workdir"
+			 : rc == -EBUSY
+				 ? "another batch uses the old version; drop "
+				   "that batch, or choose a --workdir"
 				 : strerror(-rc));
 		free(path);
 	}
@@ -193,7 +235,10 @@ static void remove_file(const char *place, const char *path)
 {
 	char *receipt = receipt_of(place, path);
 
-	if (access(receipt, F_OK) == 0)
+	/* Check twice, in case the other batch ends at the same time. */
+	if (access(receipt, F_OK) == 0 &&
+	    (!is_shared(receipt) ||
+	     (unlink(receipt) == 0 && !is_shared(receipt))))
 		unlink(path);
 	free(receipt);
 }

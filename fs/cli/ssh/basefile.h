@@ -4,7 +4,8 @@
  * The directory belongs to the user and may be shared between hosts, so
  * ownership is recorded in the directory itself. Each copied file gets a
  * receipt: an empty file named after the batch and the copy's inode, size and
- * timestamps. A file without a receipt is never replaced or removed. */
+ * timestamps. A file without a receipt is never replaced or removed, and nor is
+ * one for which another batch also has a receipt. */
 #ifndef FS_CLI_SSH_BASEFILE_H
 #define FS_CLI_SSH_BASEFILE_H
 
