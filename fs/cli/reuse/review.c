@@ -441,11 +441,8 @@ int review_tasks(struct review *r, struct task *const *tasks, size_t n)
 static void tell_doubt(const struct review *r, struct finding *f)
 {
 	static const char *const whys[] = {
-		[REUSE_UNCHECKED] =
-			"was not compared on the other hosts that ran commands",
-		[REUSE_DOUBTFUL] =
-			"has changed, but counts as an output that the "
-			"items share",
+		[REUSE_UNCHECKED] = "was not compared on the other hosts",
+		[REUSE_DOUBTFUL] = "has changed, but counts as an output",
 		[REUSE_CHANGED] = "has changed, but the batch is still running",
 		[REUSE_MISSING] = "is missing, but the batch is still running"};
 
