@@ -153,7 +153,7 @@ room fs/cli ring/{ring,queues}.h fs/{text,front} fs/ctl/{batch,record}.h fs/outp
 	fs/status/word.h fs/daemon/config/cmdline.h fs/daemon/mount/mounts.h
 room fs/cli/wait "${verb[@]}"
 room fs/cli/access "${verb[@]}" fs/daemon/mount/mounts.h
-room fs/cli/ssh "${verb[@]}" fs/cli/access fs/daemon/mount/mounts.h fs/daemon/state/location.h
+room fs/cli/ssh "${verb[@]}" fs/herald/fence.h fs/cli/access fs/daemon/mount/mounts.h fs/daemon/state/location.h
 room fs/cli/survey "${verb[@]}" fs/cli/ssh
 room fs/cli/keys "${verb[@]}" fs/cli/survey gossip/gossip.h fs/output/wire.h fs/cli/wait/spool.h
 room fs/cli/report "${verb[@]}" fs/cli/survey ring/shards.h fs/status/word.h

@@ -321,6 +321,8 @@ static int mount_node(const char *dir, const struct instance_wish *w,
 	}
 	if (is_first)
 		argv[n++] = lease;
+	if (is_first && w->is_batch) /* it has no keys to rebalance */
+		argv[n++] = "--calm=0";
 	if (o->is_client)
 		argv[n++] = "--client";
 	if (w->is_batch) {
