@@ -14,7 +14,7 @@ JOB=(sh -c 'echo $1 >>ran; seq $1' sh)
 	crash_node c
 	sync a/mnt/status
 	printf '%s\n' 1000 1 >list
-	spawn ringfs map -m a/mnt -Q q -a list -- "${JOB[@]}" >second 2>err
+	spawn "$RINGFS_BIN" map -m a/mnt -Q q -a list -- "${JOB[@]}" >second 2>err
 	local map=$!
 	# The short output is replicated, and is fetched after the long one.
 	wait_for 30 test -s second
@@ -33,14 +33,19 @@ JOB=(sh -c 'echo $1 >>ran; seq $1' sh)
 @test "map reports an interrupted command at once, and only once" {
 	batch_node
 	echo x >list
-	spawn ringfs map -Q q -a list >out 2>err
+	spawn "$RINGFS_BIN" map -Q q -a list >out 2>err
 	local map=$!
-	spawn ringfs work -Q q -- sh -c 'touch begun; exec sleep 1000'
+	spawn "$RINGFS_BIN" work -Q q -- sh -c 'touch begun; exec sleep 1000'
+	local worker=$!
 	wait_for 30 test -e begun
-	kill -KILL $!
+	kill -KILL $worker
+	wait $worker || true
 	wait_for 30 grep "'x' was interrupted on .*: its worker process died" err
-	spawn ringfs work -Q q -- echo >/dev/null
+	spawn "$RINGFS_BIN" work -Q q -- echo >/dev/null
+	worker=$!
 	wait $map
+	kill $worker
+	wait $worker
 	[ "$(<out)" = x ]
 	[ "$(grep -c interrupted err)" = 1 ]
 }

@@ -68,7 +68,15 @@ bool census_may_replace(const struct plan *p, const char *ring)
 	return p->goal == GOAL_BATCH && !p->is_guest && n_holders > 0;
 }
 
-/* Choose the ring that most hosts have; a node that is ready counts twice. */
+/* Choose the ring that most hosts have. A node that is ready counts twice, and one
+ * that runs commands outweighs all that do not. */
+static size_t weight(const struct plan *p, size_t i)
+{
+	if (!plan_node(p, i)->is_ready)
+		return 1;
+	return p->hosts[i].report.state == STATE_RUNNING ? 2 * p->n_hosts : 2;
+}
+
 void census_choose_ring(struct plan *p)
 {
 	size_t best = 0;
@@ -79,7 +87,7 @@ void census_choose_ring(struct plan *p)
 
 		for (size_t k = 0; holds(p, i, ring) && k < p->n_hosts; k++)
 			if (holds(p, k, ring))
-				score += 1 + plan_node(p, k)->is_ready;
+				score += weight(p, k);
 		if (score > best && !census_may_replace(p, ring)) {
 			best = score;
 			memcpy(p->ring, ring, sizeof(p->ring));

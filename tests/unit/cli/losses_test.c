@@ -16,9 +16,11 @@ static struct absence_facts look_up(void *data, const char *node)
 }
 
 /* Fetch once a second, for up to max_s. Returns how long the task was deferred. */
-static unsigned wait_s(struct losses *l, enum output_state state, unsigned max_s)
+static unsigned wait_s(struct losses *l, enum output_state state,
+		       unsigned max_s)
 {
-	struct fetch f[OUTPUT_N_STREAMS] = {{.cursor.state = state, .node = "n"}};
+	struct fetch f[OUTPUT_N_STREAMS] = {
+		{.cursor.state = state, .node = "n"}};
 	struct task task = {.has_run = true};
 	unsigned s = 0;
 
@@ -42,8 +44,12 @@ static void test_evidence(void)
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct losses l = {.look_up = look_up};
 
-		facts = (struct absence_facts){.has_quorum = cases[i].has_quorum, .is_evicted = cases[i].is_evicted, .tolerance_ms = cases[i].tolerance_ms};
-		check(wait_s(&l, cases[i].state, NEVER_S) == cases[i].wait_s, "case %zu", i);
+		facts = (struct absence_facts){
+			.has_quorum = cases[i].has_quorum,
+			.is_evicted = cases[i].is_evicted,
+			.tolerance_ms = cases[i].tolerance_ms};
+		check(wait_s(&l, cases[i].state, NEVER_S) == cases[i].wait_s,
+		      "case %zu", i);
 		losses_finish(&l);
 	}
 	ok("output is lost only on evidence");
