@@ -84,12 +84,13 @@ struct plan {
 	int status; /* the exit status */
 	char why[WHY_SIZE];
 	enum ending ending;
-	bool is_guest; /* the batch uses the ring of `up` */
-	size_t reader; /* the host whose `map` collects the results */
+	bool is_guest;	  /* the batch uses the ring of `up` */
+	bool is_admitted; /* a reader has let commands run in this ring */
+	size_t reader;	  /* the host whose `map` collects the results */
 
-	/* Private to plan.c. */
+	/* Private to plan.c and census.c. */
 	char ring[ID_SIZE]; /* empty: there is none yet */
-	bool is_decided, is_admitted, has_served, has_said_wait;
+	bool is_decided, has_served, has_said_wait;
 	/* A cluster that lost its quorum too early. */
 	char abandoned[ID_SIZE];
 	bool is_fresh; /* we bootstrapped the cluster; no command has run */
@@ -97,7 +98,7 @@ struct plan {
 	uint64_t ready_ms;  /* when a member was last ready */
 	uint64_t reader_ms; /* when the reader was last ready */
 	uint64_t busy_ms;   /* last bootstrap or, for `up`, node start */
-	uint64_t resume_ms; /* until then, our new ring yields to another */
+	uint64_t resume_ms; /* until then, the ring yields to one with work */
 	uint64_t ending_ms;
 };
 
