@@ -167,7 +167,8 @@ room fs/cli/admin "${verb[@]}" ring/recover/recover.h gossip/gossip.h \
 	fs/backup fs/cluster/{inquiry,port}.h fs/daemon fs/daemon/{config,state} \
 	fs/cli/ssh/standing.h
 room fs/cli/reuse "${verb[@]}" fs/cli/{wait,items} fs/cli/work/pool.h
-room fs/cli/batch "${verb[@]}" fs/cli/reuse fs/daemon/mount/mounts.h \
+room fs/cli/flow "${verb[@]}" fs/cli/wait
+room fs/cli/batch "${verb[@]}" fs/cli/flow fs/cli/reuse fs/daemon/mount/mounts.h \
 	fs/cli/ssh fs/cli/{wait,items} fs/cli/keys/adder.h fs/cli/work/pool.h
 room fs fs/cli fs/herald/herald.h fs/daemon/upgrade/passed.h
 

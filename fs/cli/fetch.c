@@ -11,6 +11,8 @@
 
 #include "gossip/base/util.h"
 
+#define ANSWER_BYTES (OUTPUT_PIECE_BYTES + OUTPUT_ANSWER_BYTES)
+
 int fetch_open(const char *dir)
 {
 	char *path = xasprintf("%s/" OUTPUT_CTL, dir);
@@ -37,48 +39,77 @@ void fetch_finish(struct fetch *f)
 	text_finish(&f->bytes);
 }
 
-static int ask(int fd, struct fetch *const *all, size_t n)
+/* Send n queries. answers is valid until the next call. */
+static int exchange(int fd, const struct buf *message, size_t n,
+		    struct bytes_in *answers)
 {
-	struct buf message = {0};
+	static char room[OUTPUT_READ_BYTES];
 
-	buf_u8(&message, OUTPUT_QUERY);
-	for (size_t i = 0; i < n; i++)
-		output_put_query(&message, &all[i]->cursor.query);
-	int rc = write(fd, message.base, message.len) < 0 ? -errno : 0;
+	if (write(fd, message->base, message->len) < 0)
+		return -errno;
+	/* The kernel pins each page of the buffer. */
+	ssize_t len = read(fd, room, least(n * ANSWER_BYTES + 1, sizeof(room)));
 
-	free(message.base);
-	return rc;
+	if (len < 0)
+		return -errno;
+	*answers = bytes_in_of(room, (size_t)len);
+	return 0;
+}
+
+static int take_answer(struct fetch *f, struct bytes_in *answers)
+{
+	struct output_answer a;
+
+	if (!output_get_answer(answers, &a))
+		return -EPROTO;
+	output_advance(&f->cursor, &a, &f->bytes);
+	f->size = a.size;
+	f->lacks_room = a.lacks_room;
+	f->is_pinned = a.is_pinned;
+	f->is_too_large = a.is_too_large;
+	f->pressure = a.pressure;
+	memcpy(f->node, a.node, strlen(a.node) + 1);
+	return 0;
+}
+
+/* Add queries for the pieces of f after the next one, and return their number. */
+static size_t put_ahead(const struct fetch *f, struct buf *message)
+{
+	struct output_query q = f->cursor.query;
+	size_t n = 0;
+
+	while (n + 1 < OUTPUT_READ_BYTES / ANSWER_BYTES &&
+	       q.at + OUTPUT_PIECE_BYTES < f->size) {
+		q.at += OUTPUT_PIECE_BYTES;
+		output_put_query(message, &q);
+		n++;
+	}
+	return n;
 }
 
 int fetch_next(int fd, struct fetch *const *all, size_t n)
 {
-	static char room[OUTPUT_READ_BYTES];
-	/* The kernel pins each page of the buffer. */
-	size_t size = least(n * (OUTPUT_PIECE_BYTES + OUTPUT_ANSWER_BYTES) + 1,
-			    sizeof(room));
-	int rc = ask(fd, all, n);
+	struct buf message = {0};
+	struct bytes_in answers = {0};
 
 	assert(n >= 1 && n <= OUTPUT_QUERIES_MAX);
-	if (rc != 0)
-		return rc;
-	ssize_t len = read(fd, room, size);
+	buf_u8(&message, OUTPUT_QUERY);
+	for (size_t i = 0; i < n; i++)
+		output_put_query(&message, &all[i]->cursor.query);
+	size_t n_ahead = n == 1 ? put_ahead(all[0], &message) : 0;
+	uint64_t at = all[0]->cursor.query.at;
+	int rc = exchange(fd, &message, n + n_ahead, &answers);
 
-	if (len < 0)
-		return -errno;
-	struct bytes_in in = bytes_in_of(room, (size_t)len);
-
-	for (size_t i = 0; i < n; i++) {
-		struct fetch *f = all[i];
-		struct output_answer a;
-
-		if (!output_get_answer(&in, &a))
-			return -EPROTO;
-		output_advance(&f->cursor, &a, &f->bytes);
-		f->size = a.size;
-		f->lacks_room = a.lacks_room;
-		memcpy(f->node, a.node, strlen(a.node) + 1);
+	free(message.base);
+	for (size_t i = 0; i < n && rc == 0; i++)
+		rc = take_answer(all[i], &answers);
+	for (size_t i = 0; i < n_ahead && rc == 0; i++) {
+		at += OUTPUT_PIECE_BYTES;
+		if (all[0]->cursor.query.at != at) /* a short piece, or a gap */
+			break;
+		rc = take_answer(all[0], &answers);
 	}
-	return 0;
+	return rc;
 }
 
 char *fetch_why(const struct fetch *f)
@@ -93,6 +124,13 @@ char *fetch_why(const struct fetch *f)
 				 "the disk of its state directory has no room, "
 				 "with less than 64 MiB free",
 				 node, attempt);
+	if (f->is_too_large)
+		return xasprintf(
+			"the output of %" PRIu64
+			" bytes does not fit on %s, and was truncated; free "
+			"disk space there, raise --output-mib, lower -j, or "
+			"write the output to a file",
+			f->size, node);
 	switch (f->cursor.state) {
 	case OUTPUT_WHOLE:
 	case OUTPUT_RUNNING:

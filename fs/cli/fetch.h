@@ -16,6 +16,8 @@ struct fetch {
 	struct text bytes; /* fetched, and not taken yet */
 	uint64_t size;	   /* of the whole stream, so far */
 	bool lacks_room;   /* the node's disk is too full for output */
+	bool is_pinned, is_too_large; /* see fs/output/pins.h */
+	enum output_pressure pressure;
 	char node[RING_NAME_MAX + 1];
 };
 
@@ -30,7 +32,8 @@ void fetch_init(struct fetch *f, const char *queue, const char *key,
 void fetch_finish(struct fetch *f);
 
 /* Append the next chunk to each of n fetches, with one request per node. n is
- * at most OUTPUT_QUERIES_MAX. Chunks shrink from 64 to 3 KiB as n grows. */
+ * at most OUTPUT_QUERIES_MAX. Chunks shrink from 64 to 3 KiB as n grows. A
+ * single fetch reads ahead, up to OUTPUT_READ_BYTES. */
 int fetch_next(int fd, struct fetch *const *all, size_t n);
 
 /* Return a sentence that explains why f is incomplete. free() releases it. */

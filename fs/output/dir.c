@@ -47,33 +47,64 @@ static bool is_joining(const struct ring *ring)
 	return status.health == RING_JOINING;
 }
 
-/* Appends for other nodes' or users' attempts are ignored, since they share a
- * write with those of other keys. */
+/* Get the next append, and fill in the daemon's fields. Appends for other
+ * nodes' or users' attempts are skipped, since they share a write with those of
+ * other keys. */
+static bool next_append(const struct call *c, struct bytes_in *in,
+			struct output_append *a)
+{
+	while (output_get_append(in, a)) {
+		const struct ring_key *key =
+			ring_find_id(c->tree->ring, a->name.id);
+
+		if (key == NULL || !may_append(c, key, a->name.attempt))
+			continue;
+		a->flags &= OUTPUT_WORKER_FLAGS;
+		a->name.claimed_us = key->claimed_us;
+		a->payer = tree_is_owner(c->tree, c->uid) ? key->payer
+							  : share_payer(c->uid);
+		return true;
+	}
+	return false;
+}
+
 static int store(struct call *c, struct bytes_in appends)
 {
 	struct tree *t = c->tree;
 	struct bytes_in checked = appends;
 	struct output_append a;
+	int rc = 0;
 
 	while (output_get_append(&checked, &a))
 		continue;
 	if (checked.bad)
 		return -EINVAL;
-	if (t->output == NULL || !output_spool_has_room(t->output) ||
-	    is_joining(t->ring))
+	if (t->output == NULL || is_joining(t->ring))
 		return -EAGAIN;
-	while (output_get_append(&appends, &a)) {
-		const struct ring_key *key = ring_find_id(t->ring, a.name.id);
-
-		if (key == NULL || !may_append(c, key, a.name.attempt))
-			continue;
-		a.name.claimed_us = key->claimed_us;
-		a.payer = tree_is_owner(t, c->uid) ? key->payer
-						   : share_payer(c->uid);
-		output_spool_append(t->output, &a);
+	checked = appends;
+	while (rc == 0 && next_append(c, &checked, &a))
+		rc = output_spool_admit(t->output, t->ring, &a);
+	while (rc == 0 && next_append(c, &appends, &a)) {
+		output_spool_append(t->output, t->ring, a);
 		brief_append(t->ring, &a);
 	}
-	return 0;
+	return rc;
+}
+
+static int may_start(const struct tree *t, struct bytes_in in)
+{
+	char name[RING_NAME_MAX + 1] = "";
+
+	if (bytes_left(&in) > RING_NAME_MAX)
+		return -EINVAL;
+	if (t->output == NULL || is_joining(t->ring))
+		return -EAGAIN;
+	bytes_copy(&in, name, bytes_left(&in));
+	const struct ring_queue *queue = ring_queue(t->ring, name);
+
+	return queue != NULL
+		       ? output_spool_may_start(t->output, t->ring, queue->id)
+		       : -ENOENT;
 }
 
 /* The queries wait in the handle's text for the next read. */
@@ -98,6 +129,8 @@ static void write_ctl(struct call *c, const char *bytes, size_t n, off_t off)
 	(void)off;
 	if (verb == OUTPUT_STORE)
 		call_reply(c, store(c, in));
+	else if (verb == OUTPUT_MAY_START)
+		call_reply(c, may_start(c->tree, in));
 	else
 		call_reply(c,
 			   verb == OUTPUT_QUERY ? set_queries(c, in) : -EINVAL);

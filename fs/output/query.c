@@ -86,37 +86,6 @@ static int receive(struct talk_end *e, struct buf *out, size_t max_bytes)
 	return rc;
 }
 
-/* ---- Attempts ---- */
-
-static bool is_running(const struct ring_key *key, uint32_t attempt)
-{
-	return ring_key_is_running(key) && attempt == ring_key_attempt(key);
-}
-
-uint32_t output_latest(const struct ring_key *key)
-{
-	struct ring_attempt history[RING_HISTORY_MAX];
-	size_t n = ring_key_history(key, history);
-
-	if (ring_key_is_running(key))
-		return ring_key_attempt(key);
-	while (n > 0 && history[n - 1].number == 0)
-		n--;
-	return n > 0 ? history[n - 1].number : 0;
-}
-
-uint32_t output_node_of(const struct ring_key *key, uint32_t attempt)
-{
-	struct ring_attempt history[RING_HISTORY_MAX];
-
-	if (is_running(key, attempt))
-		return key->holder;
-	for (size_t i = ring_key_history(key, history); i > 0; i--)
-		if (attempt != 0 && history[i - 1].number == attempt)
-			return history[i - 1].node;
-	return RING_NONE;
-}
-
 size_t output_count_queries(struct bytes_in queries)
 {
 	struct output_query q;
@@ -167,7 +136,7 @@ static void on_handler_news(struct talk_end *e)
 		rc == 0 && h->tree->output != NULL &&
 		output_count_queries(bytes_in_of(queries->base, queries->len));
 	if (h->is_reading)
-		output_spool_read(h->tree->output, &h->read);
+		output_spool_read(h->tree->output, h->tree->ring, &h->read);
 	else
 		sit_again(h, -EIO);
 }
@@ -360,10 +329,13 @@ static void add_slot(struct read *r, const struct output_query *q,
 			   ring_counts_as_running(r->call->tree->ring, key);
 	slot->part = part_for(r, node);
 	output_put_query(&slot->part->queries,
-			 &(struct output_query){.name = slot->name,
-						.stream = q->stream,
-						.at = q->at,
-						.max_len = max_len});
+			 &(struct output_query){
+				 .name = slot->name,
+				 .stream = q->stream,
+				 .at = q->at,
+				 .max_len = max_len,
+				 .receipt = slot->is_running ? OUTPUT_NO_RECEIPT
+							     : q->receipt});
 }
 
 static void ask(struct call *c, struct part *p)

@@ -4,22 +4,15 @@
  * The ring records where each attempt ran. One read opens one RPC session
  * (fs/rpc/talk.h) per node, which that node's daemon handles itself. The local
  * node is queried in the same way, unless the output is in the log (brief.h).
- * Queries have no side effects, so an upgrade saves nothing and repeats the
- * read.
+ * Queries are idempotent, so an upgrade saves nothing and repeats the read.
  *
  * Thread: the loop. */
 #ifndef FS_OUTPUT_QUERY_H
 #define FS_OUTPUT_QUERY_H
 
+#include "fs/output/attempt.h"
 #include "fs/output/wire.h"
 #include "fs/vfs/vfs.h"
-
-/* Get the number of the attempt of key that began last; 0: there is none. */
-uint32_t output_latest(const struct ring_key *key);
-
-/* Get the node on which that attempt of key runs or ran; RING_NONE if the key
- * does not remember it. */
-uint32_t output_node_of(const struct ring_key *key, uint32_t attempt);
 
 /* Check queries that come from outside, and return their number; 0 if they are
  * malformed, or too many. */

@@ -7,13 +7,20 @@
 #include <uv.h>
 
 #include "fs/log/log.h"
+#include "fs/output/attempt.h"
+#include "fs/output/brief.h"
+#include "fs/output/pins.h"
 #include "fs/output/store.h"
 #include "gossip/base/util.h"
+#include "ring/queues.h"
 
 #define BACKLOG_BYTES (2u << 20)
 #define COMMIT_MS     10    /* between commits, unless somebody waits */
 #define STEP_MS	      50    /* between the steps of a sweep */
 #define SWEEP_MS      2000  /* between sweeps */
+#define SPACE_MS      100   /* between measurements for waiting workers */
+#define REVIEW_MS     1000  /* between reviews of the pins, at least */
+#define PINS_PER_MS   20    /* that interval grows with their number */
 #define NOTICE_MS     60000 /* between notices of dropped output */
 
 /* What the thread does at a time, in this order. It is the thread's while
@@ -28,14 +35,21 @@ struct task {
 	uint64_t ids[OUTPUT_LIST_MAX], after;
 	size_t n_ids;
 	bool closes;
+	uint64_t pinned_bytes;
 	/* Results. */
+	bool has_listed_pins; /* the first task does that */
+	struct buf old_pins;
+	struct output_space space;
 	int write_rc, read_rc;
 	uint64_t n_dropped;
 };
 
 struct output_spool {
 	uv_loop_t *loop;
-	uint64_t limit_bytes;
+	struct pins pins;
+	bool has_pins;	  /* those of earlier daemons are restored */
+	bool wants_space; /* a worker depends on a new measurement */
+	uint64_t space_ms, review_ms; /* not before these times */
 	struct task task;
 	bool is_busy;
 	struct buf appends;
@@ -66,10 +80,14 @@ static void do_task(uv_work_t *work)
 {
 	struct task *task = (struct task *)(void *)work;
 
+	if (!task->has_listed_pins)
+		task->read_rc =
+			output_store_list_pins(task->store, &task->old_pins);
+	task->has_listed_pins = true;
 	if (task->appends.len > 0)
-		task->write_rc = output_store_write(task->store,
-						    bytes_of(&task->appends),
-						    &task->n_dropped);
+		task->write_rc = output_store_write(
+			task->store, bytes_of(&task->appends),
+			task->pinned_bytes, &task->n_dropped);
 	for (struct output_read *r = task->reads; r != NULL; r = r->next) {
 		int rc = output_store_read(task->store, bytes_of(&r->queries),
 					   &r->answers);
@@ -79,8 +97,115 @@ static void do_task(uv_work_t *work)
 	}
 	if (task->sweeps)
 		sweep(task);
+	task->space = output_store_space(task->store);
 	if (task->closes)
 		output_store_destroy(task->store);
+}
+
+/* ---- Pins ---- */
+
+/* Return whether a `map` will come for all output of the queue. Nodes of older
+ * releases would not pass on its receipts. */
+static bool is_awaited(const struct ring *ring, uint32_t queue)
+{
+	const struct ring_queue *q = ring_queue_id(ring, queue);
+
+	return q != NULL && q->is_undelivered &&
+	       (q->is_batch || !q->is_mixed) &&
+	       ring_level(ring) >= RING_LEVEL_1_3;
+}
+
+static bool has_ended(const struct ring_key *key)
+{
+	return key->state == RING_DONE || key->state == RING_PARKED;
+}
+
+static bool needs_pin(const struct output_spool *s, const struct ring *ring,
+		      const struct ring_key *key, const struct output_append *a)
+{
+	bool goes_to_log = a->flags & OUTPUT_SUCCEEDED &&
+			   a->sizes[OUTPUT_STDOUT] + a->sizes[OUTPUT_STDERR] <=
+				   BRIEF_BYTES;
+
+	return a->flags & OUTPUT_CAN_WAIT && !goes_to_log &&
+	       (is_awaited(ring, key->queue) || pins_has(&s->pins, key->id)) &&
+	       ring_counts_as_running(ring, key) &&
+	       a->name.attempt >= output_latest(key);
+}
+
+static enum pin_state state_of(const void *data, struct output_name name)
+{
+	const struct ring *ring = data;
+	const struct ring_key *key = ring_find_id(ring, name.id);
+
+	if (key == NULL ||
+	    output_node_of(key, output_latest(key)) != ring_self(ring))
+		return PIN_OBSOLETE;
+	/* A command that outlives its daemon gets a new attempt number. */
+	if (ring_counts_as_running(ring, key))
+		return PIN_RUNNING;
+	return has_ended(key) && name.attempt == output_latest(key) &&
+			       is_awaited(ring, key->queue)
+		       ? PIN_ENDED
+		       : PIN_OBSOLETE;
+}
+
+static void on_release(void *data, struct output_name name)
+{
+	struct output_spool *s = data;
+
+	output_put_append(
+		&s->appends,
+		&(struct output_append){.name = name, .flags = OUTPUT_UNPIN});
+}
+
+static void restore_pins(struct output_spool *s, const struct ring *ring)
+{
+	struct bytes_in in = bytes_of(&s->task.old_pins);
+	struct output_append a;
+
+	while (output_get_append(&in, &a)) {
+		const struct ring_key *key = ring_find_id(ring, a.name.id);
+
+		if (key == NULL) /* the sweep removes its output */
+			continue;
+		a.payer = key->payer;
+		pins_restore(&s->pins, key->queue, &a);
+	}
+	free(s->task.old_pins.base);
+	s->task.old_pins = (struct buf){0};
+	s->has_pins = true;
+}
+
+/* Returns when the next review is due. */
+static uint64_t review_pins(struct output_spool *s, const struct ring *ring,
+			    uint64_t now_ms)
+{
+	if (!s->has_pins && s->task.has_listed_pins && ring_is_shown(ring))
+		restore_pins(s, ring);
+	if (pins_count(&s->pins) == 0 || !ring_is_shown(ring))
+		return UINT64_MAX;
+	if (now_ms >= s->review_ms) {
+		pins_review(&s->pins, state_of, ring, now_ms);
+		s->review_ms =
+			now_ms + REVIEW_MS + pins_count(&s->pins) / PINS_PER_MS;
+	}
+	return s->review_ms;
+}
+
+/* Act on the receipt in q, and set q->pressure. */
+static void apply_query(struct output_spool *s, const struct ring *ring,
+			struct output_query *q)
+{
+	const struct ring_key *key = ring_find_id(ring, q->name.id);
+	bool is_paused = key != NULL && pins_is_paused(&s->pins, key->queue);
+
+	q->pressure = pins_is_blocked(&s->pins, q->name.id) ? OUTPUT_BLOCKED
+		      : is_paused			    ? OUTPUT_PAUSED
+							    : OUTPUT_FLOWING;
+	if (q->receipt == OUTPUT_RECEIVED ||
+	    (q->receipt == OUTPUT_UNWANTED && is_paused))
+		pins_release(&s->pins, q->name, boot_ms());
 }
 
 /* ---- The loop ---- */
@@ -126,13 +251,25 @@ static void on_task_done(uv_work_t *work, int status)
 
 	(void)status;
 	report(s);
-	free(s->task.appends.base);
+	s->pins.capacity_bytes = s->task.space.capacity_bytes;
+	s->pins.free_bytes = s->task.space.free_bytes;
+	s->space_ms = boot_ms() + SPACE_MS;
+	s->wants_space = false;
+	s->task.appends.len = 0;
+	/* Reuse the buffer while a batch is writing, to avoid page faults. */
+	if (s->pins.n_bytes == 0 || s->task.closes) {
+		free(s->task.appends.base);
+		s->task.appends = (struct buf){0};
+	}
 	LL_FOREACH_SAFE(s->task.reads, r, next)
 	r->done(r);
 	if (s->task.closes) {
 		void (*cb)(void *data) = s->on_closed;
 		void *data = s->data;
 
+		pins_finish(&s->pins);
+		free(s->task.old_pins.base);
+		free(s->appends.base);
 		free(s);
 		cb(data);
 		return;
@@ -148,12 +285,14 @@ static void on_task_done(uv_work_t *work, int status)
 static void start_task(struct output_spool *s, bool sweeps)
 {
 	struct task *task = &s->task;
+	struct buf spare = task->appends;
 
+	task->pinned_bytes = s->pins.n_bytes;
 	task->closes = s->on_closed != NULL;
 	task->sweeps = sweeps;
 	task->appends = s->appends;
 	task->reads = s->reads;
-	s->appends = (struct buf){0};
+	s->appends = spare;
 	s->reads = NULL;
 	s->is_busy = true;
 	uv_queue_work(s->loop, &task->work, do_task, on_task_done);
@@ -165,7 +304,9 @@ struct output_spool *output_spool_create(struct uv_loop_s *loop,
 	struct output_spool *s = xcalloc(1, sizeof(*s));
 
 	s->loop = loop;
-	s->limit_bytes = limit_bytes;
+	s->pins = (struct pins){.limit_bytes = limit_bytes,
+				.on_release = on_release,
+				.data = s};
 	s->task.work.data = s;
 	s->task.store = output_store_create(dir, limit_bytes);
 	s->has_garbage = true; /* keys may have gone while the node was down */
@@ -183,21 +324,79 @@ void output_spool_close(struct output_spool *s, void (*cb)(void *data),
 
 uint64_t output_spool_limit(const struct output_spool *s)
 {
-	return s->limit_bytes;
+	return s->pins.limit_bytes;
 }
 
-bool output_spool_has_room(const struct output_spool *s)
+/* Return whether the pins may decide. An idle node does not measure its disk, so
+ * the first caller after a pause has to try again. */
+static bool knows_space(struct output_spool *s)
 {
-	return s->appends.len < BACKLOG_BYTES;
+	s->wants_space = true;
+	return s->has_pins && boot_ms() < s->space_ms + SPACE_MS;
 }
 
-void output_spool_append(struct output_spool *s, const struct output_append *a)
+int output_spool_admit(struct output_spool *s, const struct ring *ring,
+		       const struct output_append *a)
 {
-	output_put_append(&s->appends, a);
+	const struct ring_key *key = ring_find_id(ring, a->name.id);
+	bool is_behind = s->appends.len >= BACKLOG_BYTES;
+	uint64_t head = s->pins.limit_bytes / OUTPUT_HEAD_SHARE;
+
+	if (!needs_pin(s, ring, key, a)) {
+		if (is_behind)
+			return is_awaited(ring, key->queue) &&
+					       a->flags & OUTPUT_CAN_WAIT
+				       ? -EBUSY
+				       : -EAGAIN;
+		return a->flags & OUTPUT_CAN_WAIT &&
+				       a->sizes[OUTPUT_STDOUT] > head
+			       ? -EFBIG
+			       : 0;
+	}
+	if (is_behind || !knows_space(s))
+		return -EBUSY;
+	return pins_admit(&s->pins, key->queue, a, boot_ms()) ? 0 : -ENOBUFS;
 }
 
-void output_spool_read(struct output_spool *s, struct output_read *r)
+void output_spool_append(struct output_spool *s, const struct ring *ring,
+			 struct output_append a)
 {
+	const struct ring_key *key = ring_find_id(ring, a.name.id);
+
+	if (needs_pin(s, ring, key, &a))
+		pins_add(&s->pins, key->queue, &a);
+	else
+		pins_release(&s->pins, a.name, boot_ms());
+	output_put_append(&s->appends, &a);
+}
+
+int output_spool_may_start(struct output_spool *s, const struct ring *ring,
+			   uint32_t queue)
+{
+	if (!is_awaited(ring, queue))
+		return -ENOENT;
+	bool is_known = knows_space(s);
+
+	if (is_known && pins_is_disk_low(&s->pins))
+		return -ENOSPC;
+	if (pins_is_paused(&s->pins, queue))
+		return -ENOBUFS;
+	return is_known ? 0 : -EBUSY;
+}
+
+void output_spool_read(struct output_spool *s, const struct ring *ring,
+		       struct output_read *r)
+{
+	struct buf asked = r->queries;
+	struct bytes_in in = bytes_of(&asked);
+	struct output_query q;
+
+	r->queries = (struct buf){0};
+	while (output_get_query(&in, &q)) {
+		apply_query(s, ring, &q);
+		output_put_query(&r->queries, &q);
+	}
+	free(asked.base);
 	LL_APPEND(s->reads, r);
 }
 
@@ -227,6 +426,8 @@ uint64_t output_spool_run(struct output_spool *s, const struct ring *ring,
 
 	if (s->is_busy)
 		return UINT64_MAX;
+	uint64_t review_ms = review_pins(s, ring, now_ms);
+
 	/* Without a lease, this node may not have learnt of its keys yet. */
 	if ((s->has_garbage || s->task.n_ids > 0) && ring_is_shown(ring))
 		sweep_ms = s->sweep_ms;
@@ -234,8 +435,10 @@ uint64_t output_spool_run(struct output_spool *s, const struct ring *ring,
 		commit_ms = 0;
 	else if (s->appends.len > 0)
 		commit_ms = s->commit_ms;
+	else if (s->wants_space)
+		commit_ms = s->space_ms;
 	if (now_ms < least(sweep_ms, commit_ms))
-		return least(sweep_ms, commit_ms);
+		return least(least(sweep_ms, commit_ms), review_ms);
 	if (now_ms >= sweep_ms)
 		prepare_step(s, ring);
 	if (s->appends.len > 0)

@@ -2,7 +2,7 @@
 /* The event loop's side of the store (store.h), which works in a thread of
  * libuv. Appends wait in memory, and many share one commit. A read sees all
  * appends that were accepted before it. The output of keys that the ring has
- * forgotten is removed in the background.
+ * forgotten is removed in the background. The spool also drives pins.h.
  *
  * Thread: the loop. */
 #ifndef FS_OUTPUT_SPOOL_H
@@ -24,9 +24,17 @@ void output_spool_close(struct output_spool *s, void (*cb)(void *data),
 
 uint64_t output_spool_limit(const struct output_spool *s);
 
-/* Return false if too much output is waiting for the disk to accept more. */
-bool output_spool_has_room(const struct output_spool *s);
-void output_spool_append(struct output_spool *s, const struct output_append *a);
+/* Check whether a, whose key exists, can be accepted now. 0, or an error of
+ * OUTPUT_STORE. */
+int output_spool_admit(struct output_spool *s, const struct ring *ring,
+		       const struct output_append *a);
+/* Accept an append that was admitted. */
+void output_spool_append(struct output_spool *s, const struct ring *ring,
+			 struct output_append a);
+
+/* Answer OUTPUT_MAY_START for a queue. */
+int output_spool_may_start(struct output_spool *s, const struct ring *ring,
+			   uint32_t queue);
 
 /* Owned by the caller; it stays in place, and untouched, until done. */
 struct output_read {
@@ -35,7 +43,8 @@ struct output_read {
 	void (*done)(struct output_read *r);
 	struct output_read *next; /* private */
 };
-void output_spool_read(struct output_spool *s, struct output_read *r);
+void output_spool_read(struct output_spool *s, const struct ring *ring,
+		       struct output_read *r);
 
 /* Note that the ring has forgotten a key. */
 void output_spool_on_removed(struct output_spool *s);

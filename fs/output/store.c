@@ -6,6 +6,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "fs/output/bulk.h"
 #include "gossip/base/db.h"
 #include "gossip/base/share.h"
 #include "gossip/base/util.h"
@@ -15,6 +16,10 @@
 #define RESERVE_BYTES RING_DISK_LOW_BYTES
 #define N_ATTEMPTS    16 /* the latest of a key that are kept, besides its first */
 #define ROW_BYTES     128 /* what an output takes besides its bytes, about */
+/* Pinned output may use more of the disk, but leaves the log room to grow. */
+#define PIN_RESERVE_BYTES (RESERVE_BYTES + RING_DISK_FULL_BYTES)
+#define SHRINK_BYTES	  (4u << 20) /* unused pages that are worth returning */
+#define ENDED_TOO_LARGE	  2	     /* a value of has_ended */
 
 /* Each append replaces the row in outputs, so the lowest rowid is the output
  * that was written longest ago. */
@@ -48,7 +53,25 @@ static const char payers_schema[] =
 	" DELETE FROM payers WHERE payer = old.payer AND bytes = 0;"
 	" END;";
 
+/* A row in files says that `len` bytes of stdout, from position `at`, are in a
+ * plain file instead of in pieces. */
+static const char batches_schema[] =
+	"CREATE TABLE IF NOT EXISTS pins (id INTEGER PRIMARY KEY,"
+	" attempt INTEGER);"
+	"CREATE TABLE IF NOT EXISTS files (id INTEGER, attempt INTEGER,"
+	" at INTEGER, len INTEGER, PRIMARY KEY (id, attempt)) WITHOUT ROWID;";
+
 enum statement {
+	PUT_PIN,
+	GET_PIN,
+	DROP_PINS,
+	LIST_PINS,
+	PUT_FILE,
+	GET_FILE,
+	DROP_FILE,
+	RENAME_FILE,
+	SUM_FILES,
+	GET_ROWID,
 	PUT_CHARGE,
 	DROP_CHARGES,
 	GET_EXCESS,
@@ -70,13 +93,28 @@ enum statement {
 #define OF_ATTEMPT  " WHERE id = ?1 AND attempt = ?2"
 #define OF_ATTEMPTS " WHERE id = ?1 AND attempt BETWEEN ?2 AND ?3"
 #define OF_STREAM   OF_ATTEMPT " AND stream = ?3"
+#define NOT_PINNED                                                             \
+	" NOT EXISTS (SELECT 1 FROM pins"                                      \
+	" WHERE id = o.id AND attempt = o.attempt)"
 
 static const char *const sql[N_STATEMENTS] = {
+	[PUT_PIN] = "REPLACE INTO pins VALUES (?, ?)",
+	[GET_PIN] = "SELECT 1 FROM pins" OF_ATTEMPT,
+	[DROP_PINS] = "DELETE FROM pins" OF_ATTEMPTS,
+	[LIST_PINS] = "SELECT id, attempt, stdout_size, stderr_size"
+		      " FROM pins JOIN outputs USING (id, attempt)",
+	[PUT_FILE] = "REPLACE INTO files VALUES (?, ?, ?, ?)",
+	[GET_FILE] = "SELECT at, len, attempt FROM files" OF_ATTEMPTS,
+	[DROP_FILE] = "DELETE FROM files" OF_ATTEMPT,
+	[RENAME_FILE] = "UPDATE OR REPLACE files SET attempt = ?3" OF_ATTEMPT,
+	[SUM_FILES] = "SELECT sum(len) FROM files",
+	[GET_ROWID] = "SELECT rowid FROM outputs" OF_ATTEMPT,
 	[PUT_CHARGE] = "INSERT INTO charges VALUES (?, ?, ?, ?)",
 	[DROP_CHARGES] = "DELETE FROM charges" OF_ATTEMPTS,
-	[GET_EXCESS] = "SELECT id, attempt FROM charges WHERE payer ="
+	[GET_EXCESS] = "SELECT id, attempt FROM charges o WHERE payer ="
 		       " (SELECT payer FROM payers WHERE bytes > ?"
-		       " ORDER BY bytes DESC LIMIT 1) ORDER BY rowid LIMIT 1",
+		       " ORDER BY bytes DESC LIMIT 1) AND" NOT_PINNED
+		       " ORDER BY rowid LIMIT 1",
 	[PUT_OUTPUT] = "REPLACE INTO outputs VALUES (?, ?, ?, ?, ?, ?)",
 	[PUT_PIECE] = "REPLACE INTO pieces VALUES (?, ?, ?, ?, ?)",
 	[GET_OUTPUT] = "SELECT stdout_size, stderr_size, has_ended"
@@ -92,7 +130,9 @@ static const char *const sql[N_STATEMENTS] = {
 		"UPDATE OR REPLACE outputs SET attempt = ?3" OF_ATTEMPT,
 	[RENAME_PIECES] =
 		"UPDATE OR REPLACE pieces SET attempt = ?3" OF_ATTEMPT,
-	[GET_OLDEST] = "SELECT id, attempt FROM outputs ORDER BY rowid LIMIT 1",
+	[GET_OLDEST] =
+		"SELECT id, attempt, rowid FROM outputs o"
+		" WHERE rowid >= ? AND" NOT_PINNED " ORDER BY rowid LIMIT 1",
 	[GET_SIZES] = "SELECT page_count * page_size,"
 		      " (page_count - freelist_count) * page_size FROM"
 		      " pragma_page_count, pragma_freelist_count,"
@@ -101,9 +141,12 @@ static const char *const sql[N_STATEMENTS] = {
 };
 
 struct output_store {
-	char *dir, *path;
+	char *dir, *path, *bulk_dir;
 	uint64_t limit_bytes, head_bytes;
-	sqlite3 *db; /* NULL: not open */
+	uint64_t db_bytes, bulk_bytes; /* on the disk */
+	uint64_t evict_from; /* all outputs with a lower rowid are pinned */
+	bool is_counted;     /* the three members above are valid */
+	sqlite3 *db;	     /* NULL: not open */
 	sqlite3_stmt *statements[N_STATEMENTS];
 	/* The first error of the current call. No statement runs after it. */
 	int rc;
@@ -178,6 +221,8 @@ static int open_file(struct output_store *s)
 		rc = db_make_tables(s->db, &tables);
 	if (rc == 0)
 		rc = db_run(s->db, payers_schema);
+	if (rc == 0)
+		rc = db_run(s->db, batches_schema);
 	for (int i = 0; rc == 0 && i < N_STATEMENTS; i++)
 		rc = db_err(s->db, sqlite3_prepare_v2(s->db, sql[i], -1,
 						      &s->statements[i], NULL));
@@ -199,6 +244,53 @@ static void remove_file(struct output_store *s)
 	free(log);
 }
 
+/* The part of a standard output that is in a plain file. */
+struct range {
+	uint64_t at, len;
+};
+
+static struct range bulk_range(struct output_store *s, struct output_name name)
+{
+	uint64_t row[3] = {0};
+
+	if (s->bulk_bytes > 0)
+		get(s, GET_FILE, WITH(name.id, name.attempt, name.attempt),
+		    row);
+	return (struct range){row[0], row[1]};
+}
+
+static bool is_known(void *data, struct output_name name)
+{
+	struct output_store *s = data;
+
+	return bulk_range(s, name).len > 0 || s->rc != 0;
+}
+
+/* Return the size of all stored output, and update s->db_bytes. */
+static uint64_t used_bytes(struct output_store *s)
+{
+	uint64_t sizes[3] = {0}; /* of the file; of its used pages */
+
+	get(s, GET_SIZES, WITH(0), sizes);
+	s->db_bytes = sizes[0];
+	return sizes[1] + s->bulk_bytes;
+}
+
+/* A crash or a rollback can leave plain files that have no row. */
+static void recount(struct output_store *s)
+{
+	uint64_t sum[3] = {0};
+
+	s->db_bytes = s->evict_from = 0;
+	if (s->db != NULL) {
+		get(s, SUM_FILES, WITH(0), sum);
+		used_bytes(s);
+	}
+	s->bulk_bytes = sum[0];
+	bulk_prune(s->bulk_dir, is_known, s);
+	s->is_counted = true;
+}
+
 /* Begin a call, and its transaction. False if there is no file, or s->rc is
  * set. end() follows in any case. */
 static bool begin(struct output_store *s, bool makes_file)
@@ -208,6 +300,8 @@ static bool begin(struct output_store *s, bool makes_file)
 		s->rc = open_file(s);
 	if (s->db != NULL)
 		s->rc = db_run(s->db, "BEGIN");
+	if (s->rc == 0 && !s->is_counted)
+		recount(s);
 	return s->db != NULL && s->rc == 0;
 }
 
@@ -219,6 +313,7 @@ static int end(struct output_store *s)
 		db_run(s->db, "ROLLBACK");
 	if (s->rc == -EUCLEAN)
 		remove_file(s);
+	s->is_counted &= s->rc == 0;
 	return s->rc;
 }
 
@@ -228,6 +323,7 @@ struct output_store *output_store_create(const char *dir, uint64_t limit_bytes)
 
 	s->dir = xstrdup(dir);
 	s->path = xasprintf("%s/" OUTPUT_STORE_FILE, dir);
+	s->bulk_dir = xasprintf("%s/" OUTPUT_BULK_DIR, dir);
 	s->limit_bytes = limit_bytes;
 	s->head_bytes = limit_bytes / OUTPUT_HEAD_SHARE;
 	return s;
@@ -238,39 +334,118 @@ void output_store_destroy(struct output_store *s)
 	if (s == NULL)
 		return;
 	close_file(s);
+	free(s->bulk_dir);
 	free(s->path);
 	free(s->dir);
 	free(s);
 }
 
+/* ---- Space ---- */
+
+/* Return how much the store can hold while `reserve` bytes stay free. */
+static uint64_t room_above(const struct output_store *s, uint64_t free_bytes,
+			   uint64_t reserve)
+{
+	uint64_t total = s->db_bytes + s->bulk_bytes + free_bytes;
+
+	return least(s->limit_bytes, total - least(total, reserve));
+}
+
+struct output_space output_store_space(const struct output_store *s)
+{
+	struct statvfs disk;
+	uint64_t free_bytes = statvfs(s->dir, &disk) == 0
+				      ? (uint64_t)disk.f_bavail * disk.f_frsize
+				      : 0;
+
+	return (struct output_space){
+		room_above(s, free_bytes, PIN_RESERVE_BYTES), free_bytes};
+}
+
+/* Return the size above which output is evicted. Even on a small disk, other
+ * output gets a part of the capacity that is not pinned. */
+static uint64_t room_of(const struct output_store *s, uint64_t pinned_bytes,
+			struct output_space space)
+{
+	uint64_t room = room_above(s, space.free_bytes, 2 * RESERVE_BYTES);
+	uint64_t spare = space.capacity_bytes -
+			 least(space.capacity_bytes, pinned_bytes);
+	uint64_t minimum = pinned_bytes > 0
+				   ? pinned_bytes + spare / 4
+				   : least(s->db_bytes, s->limit_bytes);
+
+	return room > minimum ? room : minimum;
+}
+
 /* ---- Writing ---- */
+
+static void drop_bytes(struct output_store *s, uint64_t id,
+		       uint64_t first_attempt, uint64_t last_attempt)
+{
+	uint64_t file[3] = {0}; /* at, len, attempt */
+
+	change(s, DROP_PIECES, WITH(id, first_attempt, last_attempt));
+	while (s->bulk_bytes > 0 &&
+	       get(s, GET_FILE, WITH(id, first_attempt, last_attempt), file)) {
+		bulk_remove(s->bulk_dir,
+			    (struct output_name){id, 0, (uint32_t)file[2]});
+		change(s, DROP_FILE, WITH(id, file[2]));
+		s->bulk_bytes -= file[1];
+	}
+}
 
 static void drop(struct output_store *s, uint64_t id, uint64_t first_attempt,
 		 uint64_t last_attempt)
 {
 	change(s, DROP_OUTPUTS, WITH(id, first_attempt, last_attempt));
-	change(s, DROP_PIECES, WITH(id, first_attempt, last_attempt));
+	drop_bytes(s, id, first_attempt, last_attempt);
+	change(s, DROP_PINS, WITH(id, first_attempt, last_attempt));
 	change(s, DROP_CHARGES, WITH(id, first_attempt, last_attempt));
 }
 
-static void make_room(struct output_store *s, uint64_t n_bytes,
-		      uint64_t free_bytes, uint64_t *n_dropped)
+/* Returns false if all remaining output is pinned. */
+static bool evict_one(struct output_store *s, uint64_t room)
 {
-	uint64_t sizes[3] = {0}, oldest[3] = {0}; /* sizes: of the file; used */
+	uint64_t row[3] = {0}; /* id, attempt, rowid */
 
-	get(s, GET_SIZES, WITH(0), sizes);
-	uint64_t growth = free_bytes - least(free_bytes, 2 * RESERVE_BYTES);
-	uint64_t room = least(s->limit_bytes, sizes[0] + growth);
+	if (!get(s, GET_EXCESS, WITH(share_max(room)), row)) {
+		bool is_found = get(s, GET_OLDEST, WITH(s->evict_from), row);
 
-	if (s->rc == 0 && n_bytes > room)
-		s->rc = -ENOSPC;
-	while (sizes[1] + n_bytes > room &&
-	       (get(s, GET_EXCESS, WITH(share_max(room)), oldest) ||
-		get(s, GET_OLDEST, WITH(0), oldest))) {
-		drop(s, oldest[0], oldest[1], oldest[1]);
-		get(s, GET_SIZES, WITH(0), sizes);
-		++*n_dropped;
+		s->evict_from = is_found ? row[2] : INT64_MAX;
+		if (!is_found)
+			return false;
 	}
+	drop(s, row[0], row[1], row[1]);
+	return true;
+}
+
+static void unpin(struct output_store *s, struct output_name name)
+{
+	uint64_t row[3] = {0};
+
+	change(s, DROP_PINS, WITH(name.id, name.attempt, name.attempt));
+	if (get(s, GET_ROWID, WITH(name.id, name.attempt), row))
+		s->evict_from = least(s->evict_from, row[0]);
+}
+
+/* Store a in a plain file, if it belongs there. Such a file has no gaps. */
+static bool put_bulk(struct output_store *s, const struct output_append *a)
+{
+	uint64_t size = a->sizes[a->stream], at = size - a->len;
+
+	if (!(a->flags & OUTPUT_PIN) || a->stream != OUTPUT_STDOUT ||
+	    size < OUTPUT_PIECE_BYTES)
+		return false;
+	struct range file = bulk_range(s, a->name);
+
+	if (s->rc != 0 || (file.len > 0 && file.at + file.len != at))
+		return false;
+	s->rc = bulk_write(s->bulk_dir, a, file.len);
+	s->bulk_bytes += a->len;
+	change(s, PUT_FILE,
+	       WITH(a->name.id, a->name.attempt, at - file.len,
+		    file.len + a->len));
+	return true;
 }
 
 static void put_piece(struct output_store *s, const struct output_append *a)
@@ -291,10 +466,14 @@ static void put_piece(struct output_store *s, const struct output_append *a)
 
 static void charge(struct output_store *s, const struct output_append *a)
 {
-	uint64_t id = a->name.id, attempt = a->name.attempt, bytes = ROW_BYTES;
+	uint64_t id = a->name.id, attempt = a->name.attempt;
+	struct range file = bulk_range(s, a->name);
+	uint64_t bytes = ROW_BYTES + file.len;
 
 	for (int i = 0; i < OUTPUT_N_STREAMS; i++)
-		bytes += least(a->sizes[i], s->head_bytes + OUTPUT_TAIL_BYTES);
+		bytes += least(i == OUTPUT_STDOUT && file.len > 0 ? file.at
+								  : a->sizes[i],
+			       s->head_bytes + OUTPUT_TAIL_BYTES);
 	if (a->former != 0)
 		change(s, DROP_CHARGES, WITH(id, a->former, a->former));
 	change(s, DROP_CHARGES, WITH(id, attempt, attempt));
@@ -304,49 +483,98 @@ static void charge(struct output_store *s, const struct output_append *a)
 static void append(struct output_store *s, const struct output_append *a)
 {
 	uint64_t id = a->name.id, attempt = a->name.attempt;
+	uint64_t ended = a->flags & OUTPUT_TOO_LARGE ? ENDED_TOO_LARGE : 1;
 
 	if (a->flags & OUTPUT_FIRST)
-		change(s, DROP_PIECES, WITH(id, attempt, attempt));
+		drop_bytes(s, id, attempt, attempt);
 	if (a->flags & OUTPUT_FIRST && attempt > N_ATTEMPTS)
 		drop(s, id, 2, attempt - N_ATTEMPTS);
 	if (a->former != 0) {
 		change(s, RENAME_OUTPUT, WITH(id, a->former, attempt));
 		change(s, RENAME_PIECES, WITH(id, a->former, attempt));
+		change(s, RENAME_FILE, WITH(id, a->former, attempt));
+		bulk_rename(s->bulk_dir, a->name, a->former);
 	}
-	if (a->len > 0)
+	if (a->flags & OUTPUT_PIN)
+		change(s, PUT_PIN, WITH(id, attempt));
+	if (a->len > 0 && !put_bulk(s, a))
 		put_piece(s, a);
 	if (a->payer != SHARE_NO_PAYER)
 		charge(s, a);
 	change(s, PUT_OUTPUT,
 	       WITH(id, attempt, a->name.claimed_us, a->sizes[OUTPUT_STDOUT],
-		    a->sizes[OUTPUT_STDERR], (a->flags & OUTPUT_LAST) != 0));
+		    a->sizes[OUTPUT_STDERR],
+		    a->flags & OUTPUT_LAST ? ended : 0));
+	s->evict_from = least(s->evict_from,
+			      (uint64_t)sqlite3_last_insert_rowid(s->db));
+}
+
+static bool changes_pins(struct bytes_in appends)
+{
+	struct output_append a;
+
+	while (output_get_append(&appends, &a))
+		if (a.flags & (OUTPUT_PIN | OUTPUT_UNPIN))
+			return true;
+	return false;
+}
+
+/* Returns false if an append was left out. */
+static bool append_all(struct output_store *s, struct bytes_in appends,
+		       bool has_room)
+{
+	struct output_append a;
+	bool is_complete = true;
+
+	while (s->rc == 0 && output_get_append(&appends, &a))
+		if (a.flags & OUTPUT_UNPIN)
+			unpin(s, a.name);
+		else if (a.flags & OUTPUT_PIN || has_room)
+			append(s, &a);
+		else
+			is_complete = false;
+	return is_complete;
 }
 
 int output_store_write(struct output_store *s, struct bytes_in appends,
-		       uint64_t *n_dropped)
+		       uint64_t pinned_bytes, uint64_t *n_dropped)
 {
-	struct output_append a;
-	struct statvfs disk;
-
-	if (statvfs(s->dir, &disk) != 0)
-		return -errno;
-	uint64_t free_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
-
-	if (free_bytes < RESERVE_BYTES)
+	if (s->db == NULL && !changes_pins(appends) &&
+	    output_store_space(s).free_bytes < RESERVE_BYTES)
 		return -ENOSPC;
-	if (begin(s, true))
-		make_room(s, bytes_left(&appends), free_bytes, n_dropped);
-	while (s->rc == 0 && output_get_append(&appends, &a))
-		append(s, &a);
-	return end(s);
+	if (!begin(s, true))
+		return end(s);
+	uint64_t used = used_bytes(s), n = bytes_left(&appends);
+	struct output_space space = output_store_space(s);
+	uint64_t room = room_of(s, pinned_bytes, space);
+	bool has_room = space.free_bytes >= RESERVE_BYTES && n <= room;
+	/* Evicting from the database alone would not help a full disk. */
+	bool evicts = has_room || s->bulk_bytes > 0 ||
+		      (space.free_bytes >= RESERVE_BYTES && pinned_bytes > 0);
+
+	while (used + n > room && evicts && evict_one(s, room)) {
+		used = used_bytes(s);
+		++*n_dropped;
+	}
+	/* Plain files cannot use the database's free pages. */
+	uint64_t on_disk = s->db_bytes + s->bulk_bytes;
+	bool shrinks = s->bulk_bytes > 0 && on_disk > room &&
+		       on_disk > used + n + SHRINK_BYTES;
+	bool is_complete = append_all(s, appends, has_room);
+
+	if (end(s) == 0 && shrinks) {
+		db_shrink(s->db);
+		used_bytes(s);
+	}
+	return s->rc == 0 && !is_complete ? -ENOSPC : s->rc;
 }
 
 /* ---- Reading ---- */
 
 /* Collect the first bytes at or behind q->at, up to the next gap. Returns their
  * position. */
-static uint64_t get_bytes(struct output_store *s, const struct output_query *q,
-			  struct buf *bytes)
+static uint64_t get_pieces(struct output_store *s, const struct output_query *q,
+			   struct buf *bytes)
 {
 	sqlite3_stmt *st =
 		bound(s, GET_PIECES,
@@ -373,11 +601,25 @@ static uint64_t get_bytes(struct output_store *s, const struct output_query *q,
 	return next - bytes->len;
 }
 
+/* The same for a stream of which a part is in a plain file. */
+static uint64_t get_bytes(struct output_store *s, const struct output_query *q,
+			  struct range file, struct buf *bytes)
+{
+	if (s->rc != 0 || q->at < file.at || q->at >= file.at + file.len)
+		return get_pieces(s, q, bytes);
+	uint64_t offset = q->at - file.at;
+
+	s->rc = bulk_read(s->bulk_dir, q->name, offset,
+			  least(file.len - offset, q->max_len), bytes);
+	return q->at;
+}
+
 static void answer(struct output_store *s, const struct output_query *q,
 		   struct buf *out)
 {
 	struct output_answer a = {.state = OUTPUT_NOT_STORED, .name = q->name};
 	struct buf bytes = {0};
+	struct range file = {0};
 	uint64_t row[3] = {0}; /* the sizes of the streams; has_ended */
 
 	if (s->db != NULL &&
@@ -385,10 +627,18 @@ static void answer(struct output_store *s, const struct output_query *q,
 		WITH(q->name.id, q->name.attempt, q->name.claimed_us), row)) {
 		a.state = row[2] != 0 ? OUTPUT_WHOLE : OUTPUT_RUNNING;
 		a.size = row[q->stream];
-		a.is_over_limit = a.size > s->head_bytes + OUTPUT_TAIL_BYTES;
+		if (q->stream == OUTPUT_STDOUT) {
+			file = bulk_range(s, q->name);
+			a.is_too_large = row[2] == ENDED_TOO_LARGE;
+		}
+		a.is_over_limit = a.is_too_large ||
+				  (file.len == 0 &&
+				   a.size > s->head_bytes + OUTPUT_TAIL_BYTES);
+		a.is_pinned =
+			get(s, GET_PIN, WITH(q->name.id, q->name.attempt), row);
 	}
 	if (q->at < a.size)
-		a.at = get_bytes(s, q, &bytes);
+		a.at = get_bytes(s, q, file, &bytes);
 	if (bytes.len == 0)
 		a.at = a.size;
 	a.bytes = bytes.base;
@@ -396,10 +646,9 @@ static void answer(struct output_store *s, const struct output_query *q,
 	if (s->rc != 0)
 		a = (struct output_answer){.state = OUTPUT_UNREADABLE,
 					   .name = q->name};
-	struct statvfs disk;
-
-	a.lacks_room = a.state != OUTPUT_WHOLE && statvfs(s->dir, &disk) == 0 &&
-		       (uint64_t)disk.f_bavail * disk.f_frsize < RESERVE_BYTES;
+	a.pressure = q->pressure;
+	a.lacks_room = a.state != OUTPUT_WHOLE &&
+		       output_store_space(s).free_bytes < RESERVE_BYTES;
 	output_put_answer(out, &a);
 	free(bytes.base);
 }
@@ -412,6 +661,25 @@ int output_store_read(struct output_store *s, struct bytes_in queries,
 	begin(s, false);
 	while (output_get_query(&queries, &q))
 		answer(s, &q, out);
+	return end(s);
+}
+
+int output_store_list_pins(struct output_store *s, struct buf *out)
+{
+	if (!begin(s, false))
+		return end(s);
+	sqlite3_stmt *st = s->statements[LIST_PINS];
+
+	while (next_row(s, st)) {
+		struct output_append a = {
+			.name.id = (uint64_t)sqlite3_column_int64(st, 0),
+			.name.attempt = (uint32_t)sqlite3_column_int64(st, 1),
+			.sizes = {(uint64_t)sqlite3_column_int64(st, 2),
+				  (uint64_t)sqlite3_column_int64(st, 3)}};
+
+		output_put_append(out, &a);
+	}
+	sqlite3_reset(st);
 	return end(s);
 }
 
@@ -437,7 +705,9 @@ int output_store_remove(struct output_store *s, const uint64_t *ids, size_t n)
 
 	for (size_t i = 0; is_open && i < n; i++)
 		drop(s, ids[i], 0, UINT32_MAX);
-	if (end(s) == 0 && is_open)
+	if (end(s) == 0 && is_open) {
 		db_shrink(s->db);
+		used_bytes(s);
+	}
 	return s->rc;
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The output of the commands that ran on this node, in one SQLite file.
+/* The output of the commands that ran on this node, in one SQLite file. Large
+ * results of batches are in plain files next to it (bulk.h).
  *
  * Commits are not fsynced. A power failure loses the latest commits, which
  * readers can detect (wire.h). The file is created on first use, and recreated
@@ -13,6 +14,7 @@
 #include "fs/output/wire.h"
 
 #define OUTPUT_STORE_FILE "output.db"
+#define OUTPUT_BULK_DIR	  "output.d"
 #define OUTPUT_LIST_MAX	  1024
 
 struct output_store;
@@ -21,11 +23,20 @@ struct output_store;
 struct output_store *output_store_create(const char *dir, uint64_t limit_bytes);
 void output_store_destroy(struct output_store *s);
 
-/* Store appends atomically. To make room, evict the oldest outputs, starting
- * with users who are over their quota, and count them in n_dropped. -ENOSPC:
- * the remaining disk space is reserved for the ring. */
+/* Store appends atomically. To make room, evict the oldest outputs that are not
+ * pinned, starting with users who are over their quota, and count them in
+ * n_dropped. pinned_bytes is the total of pins.h. -ENOSPC: the remaining disk
+ * space is reserved for the ring, so at most the pinned appends were stored. */
 int output_store_write(struct output_store *s, struct bytes_in appends,
-		       uint64_t *n_dropped);
+		       uint64_t pinned_bytes, uint64_t *n_dropped);
+
+struct output_space {
+	uint64_t capacity_bytes, free_bytes; /* as in struct pins */
+};
+struct output_space output_store_space(const struct output_store *s);
+
+/* Add an append without bytes to out for each pinned output. */
+int output_store_list_pins(struct output_store *s, struct buf *out);
 
 /* Add an answer to out for each of queries. An output without an end is
  * OUTPUT_RUNNING; after an error the answers are OUTPUT_UNREADABLE. */

@@ -4,7 +4,8 @@
  *
  *	name	id 8, claimed_us 8, attempt 4
  *	append	name, former 4, flags 1, stream 1, sizes 8 + 8, chunk of bytes
- *	query	name, queue text, key text, stream 1, at 8, max_len 4
+ *	query	name, queue text, key text, stream 1, at 8, max_len 4,
+ *		optionally receipt 1, pressure 1
  *	answer	name, state 1, flags 1, node text, size 8, at 8,
  *		chunk of bytes */
 #include "fs/output/wire.h"
@@ -116,6 +117,10 @@ void output_put_query(struct buf *out, const struct output_query *q)
 	buf_u8(out, q->stream);
 	buf_u64(out, q->at);
 	buf_u32(out, q->max_len);
+	if (q->receipt != 0 || q->pressure != 0) {
+		buf_u8(out, q->receipt);
+		buf_u8(out, q->pressure);
+	}
 	end_record(out, start);
 }
 
@@ -130,6 +135,8 @@ bool output_get_query(struct bytes_in *in, struct output_query *q)
 	q->stream = bytes_u8(&record);
 	q->at = get_position(&record);
 	q->max_len = bytes_u32(&record);
+	q->receipt = bytes_left(&record) > 0 ? bytes_u8(&record) : 0;
+	q->pressure = bytes_left(&record) > 0 ? bytes_u8(&record) : 0;
 	in->bad |= record.bad || q->stream >= OUTPUT_N_STREAMS ||
 		   q->max_len > OUTPUT_PIECE_BYTES;
 	return !in->bad;
@@ -140,7 +147,9 @@ void output_put_answer(struct buf *out, const struct output_answer *a)
 	size_t start = begin_record(out, &a->name);
 
 	buf_u8(out, (uint8_t)a->state);
-	buf_u8(out, (uint8_t)(a->is_over_limit | a->lacks_room << 1));
+	buf_u8(out, (uint8_t)(a->is_over_limit | a->lacks_room << 1 |
+			      a->is_pinned << 2 | a->is_too_large << 3 |
+			      a->pressure << 4));
 	put_text(out, a->node);
 	buf_u64(out, a->size);
 	buf_u64(out, a->at);
@@ -160,6 +169,9 @@ bool output_get_answer(struct bytes_in *in, struct output_answer *a)
 
 	a->is_over_limit = (flags & 1) != 0;
 	a->lacks_room = (flags & 2) != 0;
+	a->is_pinned = (flags & 4) != 0;
+	a->is_too_large = (flags & 8) != 0;
+	a->pressure = flags >> 4 & 3;
 	get_text(&record, a->node);
 	a->size = get_position(&record);
 	a->at = get_position(&record);

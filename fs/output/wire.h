@@ -20,12 +20,24 @@
 #define OUTPUT_CTL	"output/" OUTPUT_CTL_NAME
 
 enum output_verb {
-	OUTPUT_STORE = 1, /* appends. EAGAIN: none was accepted; try again */
+	/* Appends. After an error, none was accepted:
+	 * EAGAIN   the daemon is busy; try again soon
+	 * EBUSY    the same, but a batch needs the output, so do not drop it
+	 * ENOBUFS  one of them must wait for space (pins.h)
+	 * EFBIG    one of them has OUTPUT_CAN_WAIT, but is past the head of a
+	 *          stream that no batch needs */
+	OUTPUT_STORE = 1,
 	OUTPUT_QUERY,
+	/* A queue's name. Succeeds if its batch may start more commands here.
+	 * ENOBUFS  too much of its output has not been received
+	 * ENOSPC   the disk is nearly full
+	 * EBUSY    not known yet; ask again
+	 * ENOENT   the queue has no batch, and therefore never pauses */
+	OUTPUT_MAY_START,
 };
 
-/* Only the head and the tail of a long stream are kept. The head's size is a
- * fraction of the node's limit. */
+/* Only the head and the tail of a long stream are kept, unless it is a pinned
+ * standard output. The head's size is a fraction of the node's limit. */
 #define OUTPUT_HEAD_SHARE  16
 #define OUTPUT_TAIL_BYTES  (1u << 20)
 #define OUTPUT_PIECE_BYTES (64u << 10)	/* at most, in an append or an answer */
@@ -64,6 +76,14 @@ struct output_name {
 enum output_append_flag {
 	OUTPUT_FIRST = 1, /* discard what is stored under this name */
 	OUTPUT_LAST = 2,  /* the command has ended, and sizes are final */
+	/* The worker sends all of stdout, and waits if it is told to. */
+	OUTPUT_CAN_WAIT = 4,
+	OUTPUT_SUCCEEDED = 8, /* with OUTPUT_LAST: the exit status was 0 */
+	OUTPUT_WORKER_FLAGS = 15,
+	/* The daemon sets the others, for its store. */
+	OUTPUT_PIN = 16,
+	OUTPUT_UNPIN = 32,     /* only the name counts */
+	OUTPUT_TOO_LARGE = 64, /* the end of stdout was dropped */
 };
 
 /* The next bytes of a stream, if any. */
@@ -80,6 +100,20 @@ struct output_append {
 	uint32_t len;
 };
 
+/* With a query, `map` can release the pin of an attempt that has ended. */
+enum output_receipt {
+	OUTPUT_NO_RECEIPT,
+	OUTPUT_RECEIVED,
+	OUTPUT_UNWANTED, /* release it only if its queue is paused */
+};
+
+/* How a node is holding back the queue of a key. */
+enum output_pressure {
+	OUTPUT_FLOWING,
+	OUTPUT_PAUSED,	/* no new command starts */
+	OUTPUT_BLOCKED, /* this key's command is waiting for space, too */
+};
+
 struct output_query {
 	/* With id 0, queue and key name the key. Attempt 0 is the latest. */
 	struct output_name name;
@@ -87,6 +121,8 @@ struct output_query {
 	uint8_t stream;
 	uint64_t at;
 	uint32_t max_len; /* set by the daemon */
+	uint8_t receipt;  /* enum output_receipt */
+	uint8_t pressure; /* set by the daemon, for its store's answer */
 };
 
 struct output_answer {
@@ -94,6 +130,8 @@ struct output_answer {
 	enum output_state state;
 	bool is_over_limit;
 	bool lacks_room; /* the node's disk is too full to store output now */
+	bool is_pinned, is_too_large;
+	uint8_t pressure; /* enum output_pressure */
 	struct output_name name;
 	char node[RING_NAME_MAX + 1]; /* where the attempt ran */
 	uint64_t size;		      /* of the stream, so far */

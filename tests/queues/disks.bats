@@ -65,6 +65,7 @@ holds() { # ID N: so many keys of the queue q
 	start m map -Q q -j1 -k -- sh -c 'echo >>ran; until [ -e go ]; do sleep 0.05; done; printf "%600s\n" "$0"'
 	wait_for 10 ran 1
 	leave_free a 40
+	run ringfs output -Q q 1 # a read makes the node measure its disk
 	touch go
 	wait_for 10 grep -q 'nearly full' m.err
 	join_node b a

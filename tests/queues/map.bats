@@ -104,10 +104,11 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 
 @test "output over the limit is a failure that is not made again" {
 	batch_node --output-mib 16
-	run -1 --separate-stderr ringfs map -k -- sh -c \
-		'echo >>ran; yes | head -c "$0"' <<<"${FLOOD:-5M}"$'\n4'
-	[[ $output == *'bytes'*$'y\ny' ]]
-	[[ $stderr == "ringfs: map: '${FLOOD:-5M}': "*"dropped the middle"* ]]
+	printf '%s\n' "${FLOOD:-17M}" 4 >m.in
+	start m map -k -- sh -c 'echo >>ran; yes | head -c "$0"'
+	ends m 1
+	[[ $(tail -n 3 m.out) == *$'bytes are missing]\ny\ny' ]]
+	grep -q "^ringfs: map: '${FLOOD:-17M}': .* does not fit on a" m.err
 	ran 2
 }
 

@@ -252,17 +252,21 @@ static void on_lost(void *data, const struct task *task, const char *why)
 
 static void await_event(struct map *m)
 {
+	const struct batch_caller *caller = m->batch->caller;
 	struct input *input = m->batch->input;
 	struct pollfd p[] = {
 		{.fd = batch_core_wants_input(&m->core) ? input->fd : -1,
 		 .events = POLLIN},
 		{.fd = m->workers},
-		{.fd = STDOUT_FILENO},
+		{.fd = caller != NULL ? caller->fd : STDOUT_FILENO,
+		 .events = caller != NULL ? POLLIN : 0},
 		{.fd = printer_fd(&m->results.printer), .events = POLLOUT}};
 
 	tracker_wait(&m->tracker, p, m->core.phase == BATCH_DRAINING ? 0 : 4,
 		     batch_core_due(&m->core));
-	if (p[2].revents != 0) /* nobody reads the results any more */
+	if (caller != NULL && p[2].revents == POLLIN)
+		caller->hear(&m->results.flow);
+	else if (p[2].revents != 0) /* nobody reads the results any more */
 		raise(SIGPIPE);
 	if (p[1].revents != 0)
 		reap_workers(m);
@@ -283,6 +287,7 @@ static void advance(struct map *m, int rc)
 
 static void collect(struct map *m)
 {
+	m->results.flow.is_unlimited = m->core.phase == BATCH_DRAINING;
 	results_collect(&m->results);
 	if (m->results.lacks_room)
 		batch_core_lacks_room(&m->core);
@@ -341,7 +346,7 @@ static void perform(struct map *m, enum batch_action action)
 		outcomes_ask_deferred(&t->outcomes);
 		break;
 	case BATCH_PRINT:
-		printer_run(&m->results.printer);
+		results_print(&m->results);
 		break;
 	case BATCH_FLUSH:
 		printer_flush(&m->results.printer,
@@ -378,6 +383,8 @@ static void step(struct map *m)
 		.is_input_over = m->batch->input->is_over,
 		.input_ms = m->input_ms,
 		.is_printing = printer_fd(&m->results.printer) >= 0,
+		.is_backlogged = flow_is_held(&m->results.flow),
+		.collect_ms = flow_due(&m->results.flow),
 		.n_failed = m->results.n_failed,
 		.n_reused = m->results.n_old - m->messages.n_reused};
 

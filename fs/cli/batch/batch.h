@@ -18,12 +18,17 @@
 #include "fs/cli/reuse/rule.h"
 #include "fs/cli/work/pool.h"
 
+#define BATCH_NO_ITEM UINT32_MAX
+
+struct flow;
+
 /* With -S, results are sent to the caller (remote.h) instead of being printed,
  * and another process runs the workers. Items are identified by their position
  * in the input. */
 struct batch_caller {
 	void (*put)(unsigned part, const char *bytes, size_t n); /* enum part */
-	/* Called after put() has been given the item's whole result. */
+	/* Called after put() has been given the item's whole result.
+	 * BATCH_NO_ITEM discards what it was given. */
 	void (*end)(uint32_t number, bool has_failed);
 	bool (*has)(uint32_t number); /* the caller has that result already */
 	/* The caller's first reader sends its initial view of the queue. Later
@@ -32,7 +37,11 @@ struct batch_caller {
 	void (*share_view)(struct reuse_view *view);
 	void (*start_workers)(void);
 	void (*complete)(void); /* all items have their results */
-	bool is_resumed;	/* taking over from another host */
+	/* Pass the caller's reports to flow, when fd is readable. */
+	void (*hear)(struct flow *flow);
+	void (*warn)(const char *text); /* printed ahead of waiting results */
+	int fd;
+	bool is_resumed; /* taking over from another host */
 };
 
 struct batch {

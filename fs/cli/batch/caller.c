@@ -48,6 +48,13 @@ static bool take_items(struct buf *body)
 				   body);
 }
 
+static bool take_receipt(struct buf *body)
+{
+	return delivery_take_receipt(&caller.delivery,
+				     printer_demand(&caller.printer), boot_ms(),
+				     body);
+}
+
 static uint64_t store(const void *bytes, size_t n)
 {
 	return spool_add(&caller.printer.spool, bytes, n);
@@ -59,10 +66,19 @@ static void print(struct task *task, const struct extent parts[N_PARTS])
 	printer_add(&caller.printer, task, parts);
 }
 
+static void say_notice(struct bytes_in text)
+{
+	hide_progress();
+	cli_say(caller.verb, "%.*s", (int)bytes_left(&text),
+		(const char *)text.at);
+}
+
 static void on_frame(enum frame type, struct bytes_in body)
 {
 	if (type == FRAME_MESSAGE)
 		text_add(&caller.messages, body.at, bytes_left(&body));
+	else if (type == FRAME_NOTICE)
+		say_notice(body);
 	else
 		delivery_hear(&caller.delivery, type, body);
 }
@@ -102,6 +118,8 @@ static int serve(const struct pollfd p[2])
 	    !(caller.input->is_over && tasks->n_in[TASK_COLLECTED] == tasks->n))
 		return 128 + SIGPIPE;
 	caller.printer.is_filling = delivery_is_receiving(&caller.delivery);
+	if (delivery_is_halted(&caller.delivery))
+		printer_skip(&caller.printer);
 	printer_run(&caller.printer);
 	if (has_printed_all() && caller.messages.len > 0) {
 		hide_progress();
@@ -302,9 +320,9 @@ int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 	       const char *queue, char *(*name_queue)(const struct cli *c))
 {
 	static const struct fleet_batch ends = {
-		want, serve, begin, take_items, on_frame, hide_progress};
+		want,	      serve,	begin,	      take_items,
+		take_receipt, on_frame, hide_progress};
 	static struct fleet f = {.job.goal = GOAL_BATCH, .batch = &ends};
-	static struct batch plain; /* the reader does the order and the tags */
 
 	f.verb = caller.verb = c->verb;
 	f.logins = &r->logins;
@@ -329,9 +347,8 @@ int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 	make_job(&f.job, c, r);
 	describe_job(&f.job, b);
 	caller.input = b->input;
-	plain.joblog = b->joblog;
 	tracker_init(&caller.tracker, c);
-	printer_init(&caller.printer, &plain, &caller.tracker);
+	printer_init(&caller.printer, b, &caller.tracker);
 	int status = run_fleet(&f, queue != NULL ? queue : own_queue);
 
 	free(own_queue);

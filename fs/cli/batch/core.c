@@ -144,13 +144,20 @@ static uint64_t stall_due(const struct batch_core *b)
 	const struct queue_counts *counts = b->facts.counts;
 
 	if (has_said(b, stall_notice(b)) || count(b, TASK_PENDING) == 0 ||
-	    counts->is_paused)
+	    counts->is_paused || count(b, TASK_ENDED) > 0)
 		return BATCH_NEVER;
 	if (stall_notice(b) == NOTICE_NO_WORKERS)
 		return b->progress.at_ms + GUARD_MS;
 	if (b->config.timeout_ms == 0 || counts->n_retrying > 0)
 		return BATCH_NEVER;
 	return b->progress.at_ms + b->config.timeout_ms + STALL_MS;
+}
+
+static uint64_t collect_due(const struct batch_core *b)
+{
+	if (count(b, TASK_ENDED) > 0 && !b->facts.is_backlogged)
+		return 0;
+	return b->facts.collect_ms != 0 ? b->facts.collect_ms : BATCH_NEVER;
 }
 
 /* Reused results are reported at the end, or when an open input is idle. */
@@ -203,7 +210,7 @@ static enum batch_action run(struct batch_core *b)
 		b->workers = WORKERS_RUNNING;
 		return BATCH_START_WORKERS;
 	}
-	if (count(b, TASK_ENDED) > 0 && may_request(b, BATCH_COLLECT))
+	if (f->now_ms >= collect_due(b) && may_request(b, BATCH_COLLECT))
 		return BATCH_COLLECT;
 	if (f->now_ms >= refetch_due(b) && may_request(b, BATCH_ASK_DEFERRED))
 		return refetch(b);
@@ -328,10 +335,11 @@ static uint64_t phase_due(const struct batch_core *b)
 	if (b->phase != BATCH_RUNNING)
 		return b->guard.due_ms > now_ms ? b->guard.due_ms
 						: now_ms + POLL_MS;
-	if (count(b, TASK_NEW) + count(b, TASK_LOST) + count(b, TASK_ENDED) > 0)
+	if (count(b, TASK_NEW) + count(b, TASK_LOST) > 0)
 		return 0;
-	return least(least(workers_due(b), refetch_due(b)),
-		     least(stall_due(b), reused_due(b)));
+	return least(
+		least(workers_due(b), least(collect_due(b), refetch_due(b))),
+		least(stall_due(b), reused_due(b)));
 }
 
 uint64_t batch_core_due(const struct batch_core *b)

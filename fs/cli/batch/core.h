@@ -93,10 +93,12 @@ struct batch_facts {
 	bool may_act;	/* the daemon is there, and has not just refused */
 	bool has_error; /* a fatal one, which has been reported */
 	bool is_input_over;
-	uint64_t input_ms; /* when the input was last read */
-	bool is_printing;  /* output is waiting to be written */
-	size_t n_failed;   /* of the collected tasks */
-	size_t n_reused;   /* results of earlier runs, not yet reported */
+	uint64_t input_ms;   /* when the input was last read */
+	bool is_printing;    /* output is waiting to be written */
+	bool is_backlogged;  /* ended tasks must wait for the printer */
+	uint64_t collect_ms; /* BATCH_COLLECT is due then in any case; or 0 */
+	size_t n_failed;     /* of the collected tasks */
+	size_t n_reused;     /* results of earlier runs, not yet reported */
 };
 
 struct batch_config {

@@ -6,7 +6,8 @@
 #include "fs/cli/proc.h"
 
 #define ITEMS_BYTES (256 << 10) /* in one frame */
-#define CRASHES_MAX 6		/* of readers, without a result between them */
+#define RECEIPT_MS  500 /* it is repeated, because the agent may drop it */
+#define CRASHES_MAX 6	/* of readers, without a result between them */
 
 /* ---- To the reader ---- */
 
@@ -69,6 +70,23 @@ bool delivery_take_items(struct delivery *d, bool is_input_over,
 	return true;
 }
 
+bool delivery_take_receipt(struct delivery *d, enum flow_demand demand,
+			   uint64_t now_ms, struct buf *body)
+{
+	bool is_due = demand != d->reader.demand ||
+		      d->reader.n_new_bytes >= OUTPUT_PIECE_BYTES ||
+		      now_ms >= d->reader.reported_ms + RECEIPT_MS;
+
+	if (d->reader.state != READER_READING || !is_due)
+		return false;
+	d->reader.demand = demand;
+	d->reader.reported_ms = now_ms;
+	d->reader.n_new_bytes = 0;
+	buf_u32(body, d->reader.n_received);
+	buf_u8(body, (uint8_t)demand);
+	return true;
+}
+
 /* ---- From the reader ---- */
 
 /* The parts come one after the other, so each is contiguous in the buffer. */
@@ -94,6 +112,9 @@ static void end_result(struct delivery *d, struct bytes_in body)
 	struct task *task =
 		number < d->tasks->n ? tasks_at(d->tasks, number) : NULL;
 
+	d->reader.n_received += task != NULL;
+	for (size_t i = 0; i < N_PARTS; i++)
+		d->reader.n_new_bytes += d->reader.parts[i].len;
 	if (task != NULL && task->stage != TASK_COLLECTED) {
 		if (has_failed && d->first_failed == NULL)
 			d->first_failed = task;
@@ -152,6 +173,11 @@ void delivery_hear(struct delivery *d, enum frame type, struct bytes_in body)
 	default:
 		break;
 	}
+}
+
+bool delivery_is_halted(const struct delivery *d)
+{
+	return d->reader.state == READER_STOPPED && d->reader.status == 1;
 }
 
 bool delivery_is_receiving(const struct delivery *d)

@@ -55,6 +55,10 @@ struct delivery {
 		bool wants_items;
 		size_t n_sent;		      /* items */
 		struct extent parts[N_PARTS]; /* of the incoming result */
+		uint32_t n_received;	      /* results */
+		/* Of the last FRAME_RECEIVED, and the results since. */
+		enum flow_demand demand;
+		uint64_t reported_ms, n_new_bytes;
 	} reader;
 };
 
@@ -67,6 +71,13 @@ bool delivery_has(struct bytes_in request, uint32_t number);
 /* Append the body of the next FRAME_ITEMS. Returns false if none is due. */
 bool delivery_take_items(struct delivery *d, bool is_input_over,
 			 struct buf *body);
+
+/* Append the body of the next FRAME_RECEIVED. Returns false if none is due. */
+bool delivery_take_receipt(struct delivery *d, enum flow_demand demand,
+			   uint64_t now_ms, struct buf *body);
+
+/* Return whether --halt has ended the batch, so that no more results come. */
+bool delivery_is_halted(const struct delivery *d);
 
 /* Process a frame from the current reader. */
 void delivery_hear(struct delivery *d, enum frame type, struct bytes_in body);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/cli/batch/printer.h"
 
+#include <fcntl.h>
 #include <limits.h>
 #include <signal.h>
 #include <sys/stat.h>
@@ -10,9 +11,16 @@
 #include "fs/cli/batch/joblog.h"
 #include "gossip/base/util.h"
 
-#define PIECE_BYTES   (64 << 10)
-#define FRAMING_BYTES 16	/* what -S adds to a write */
-#define TURN_BYTES    (1 << 20) /* then results are fetched again */
+#define PIECE_BYTES (64 << 10)
+#define TURN_BYTES  (16 << 20) /* then results are fetched again */
+#define DUE_BYTES   (64 << 20) /* may wait for a slow reader */
+/* Free space to leave in $TMPDIR, which may share its disk with a node. */
+#define SPARE_BYTES (256 << 20)
+
+static uint64_t size_of(const struct extent parts[N_PARTS])
+{
+	return parts[PART_STDOUT].len + parts[PART_STDERR].len;
+}
 
 /* ---- From the spool to pieces ---- */
 
@@ -85,8 +93,7 @@ static void end_task(struct printer *p)
 	spool_read(&p->spool, p->task->output_at, parts, sizeof(parts));
 	for (size_t i = 0; i < N_PARTS; i++)
 		spool_discard(&p->spool, parts[i].at, parts[i].len);
-	if (p->batch->caller != NULL)
-		p->batch->caller->end(p->task->number, p->task->has_failed);
+	p->due_bytes -= size_of(parts);
 	p->task = NULL;
 	assert(p->n_held > 0);
 	if (--p->n_held == 0 && !p->is_filling)
@@ -131,8 +138,7 @@ static void fail(struct printer *p, int rc)
 }
 
 /* Write the next bytes of the piece, and return their number; 0: the reader is
- * behind. Other processes share the file, so it cannot be made non-blocking. But
- * a pipe that is writable takes PIPE_BUF bytes. */
+ * behind. A file that may block takes PIPE_BUF bytes once it is writable. */
 static size_t put(struct printer *p)
 {
 	struct pollfd file = {p->files[p->part].fd, POLLOUT, 0};
@@ -142,12 +148,7 @@ static size_t put(struct printer *p)
 	if (p->files[p->part].may_block) {
 		if (poll(&file, 1, 0) <= 0)
 			return 0;
-		n = least(n, PIPE_BUF - FRAMING_BYTES);
-	}
-	if (p->batch->caller != NULL) {
-		p->batch->caller->put(p->part, bytes, n);
-		p->n_written += n;
-		return n;
+		n = least(n, PIPE_BUF);
 	}
 	if (p->files[p->part].is_terminal)
 		tracker_hide(p->tracker);
@@ -170,6 +171,10 @@ static size_t put(struct printer *p)
 
 static void add_due(struct printer *p, const struct task *task)
 {
+	struct extent parts[N_PARTS];
+
+	spool_read(&p->spool, task->output_at, parts, sizeof(parts));
+	p->due_bytes += size_of(parts);
 	p->due = xgrown(p->due, p->n_due, &p->cap, sizeof(*p->due));
 	p->due[p->n_due++] = task->number;
 }
@@ -188,6 +193,21 @@ static void pass_in_order(struct printer *p, bool may_skip)
 	}
 }
 
+/* Other processes share stdout, so it cannot be made non-blocking. A pipe can be
+ * opened again, however, which allows large writes. */
+static void reopen_pipe(struct printer *p)
+{
+	int fd = fcntl(STDOUT_FILENO, F_GETPIPE_SZ) < 0
+			 ? -1
+			 : open("/proc/self/fd/1",
+				O_WRONLY | O_NONBLOCK | O_CLOEXEC);
+
+	if (fd < 0)
+		return;
+	p->files[PART_STDOUT].fd = fd;
+	p->files[PART_STDOUT].may_block = false;
+}
+
 void printer_init(struct printer *p, const struct batch *b, struct tracker *t)
 {
 	const int fds[N_PARTS] = {STDOUT_FILENO, STDERR_FILENO,
@@ -199,19 +219,23 @@ void printer_init(struct printer *p, const struct batch *b, struct tracker *t)
 	*p = (struct printer){.batch = b, .tracker = t};
 	spool_init(&p->spool, t->c->verb);
 	for (size_t i = 0; i < N_PARTS; i++) {
-		int fd = b->caller != NULL ? STDOUT_FILENO : fds[i];
+		int fd = fds[i];
 
 		p->files[i].fd = fd;
 		p->files[i].is_terminal = isatty(fd);
 		p->files[i].may_block =
-			fstat(fd, &st) == 0 && !S_ISREG(st.st_mode);
+			p->files[i].is_terminal ||
+			(fstat(fd, &st) == 0 &&
+			 (S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode)));
 	}
+	reopen_pipe(p);
 }
 
 void printer_finish(struct printer *p)
 {
-	if (p->files[PART_JOBLOG].fd > STDERR_FILENO)
-		close(p->files[PART_JOBLOG].fd);
+	for (size_t i = 0; i < N_PARTS; i++)
+		if (p->files[i].fd > STDERR_FILENO)
+			close(p->files[i].fd);
 	free(p->due);
 	text_finish(&p->piece);
 	spool_finish(&p->spool);
@@ -223,6 +247,8 @@ void printer_add(struct printer *p, struct task *task,
 	assert(task->stage == TASK_COLLECTED);
 	task->output_at = spool_add(&p->spool, parts, N_PARTS * sizeof(*parts));
 	p->n_held++;
+	if (size_of(parts) > p->largest_bytes)
+		p->largest_bytes = size_of(parts);
 	if (p->batch->keeps_order)
 		pass_in_order(p, false);
 	else
@@ -242,10 +268,26 @@ int printer_fd(const struct printer *p)
 	return !p->has_failed && p->task != NULL ? p->files[p->part].fd : -1;
 }
 
+enum flow_demand printer_demand(const struct printer *p)
+{
+	if (p->due_bytes >= DUE_BYTES)
+		return FLOW_NONE;
+	if (p->n_held == 0 ||
+	    spool_free_bytes(&p->spool) >= SPARE_BYTES + 2 * p->largest_bytes)
+		return FLOW_ALL;
+	return p->task != NULL || p->n_due > 0 ? FLOW_NONE : FLOW_NEXT;
+}
+
+void printer_skip(struct printer *p)
+{
+	if (p->batch->keeps_order)
+		pass_in_order(p, true);
+}
+
 void printer_flush(struct printer *p, bool may_skip)
 {
-	if (may_skip && p->batch->keeps_order)
-		pass_in_order(p, true);
+	if (may_skip)
+		printer_skip(p);
 	for (printer_run(p); printer_fd(p) >= 0; printer_run(p))
 		poll(&(struct pollfd){printer_fd(p), POLLOUT, 0}, 1, -1);
 }

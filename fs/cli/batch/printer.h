@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /* Prints each result of `map` once, without interleaving. Results are buffered
- * in a spool, so that a slow reader does not delay the batch. */
+ * in a spool, and printer_demand() keeps that from growing too large. */
 #ifndef FS_CLI_BATCH_PRINTER_H
 #define FS_CLI_BATCH_PRINTER_H
 
 #include "fs/cli/batch/batch.h"
+#include "fs/cli/flow/flow.h"
 #include "fs/cli/wait/tracker.h"
 
 /* The parts of a result, in the order in which they are written. */
@@ -36,6 +37,8 @@ struct printer {
 	size_t n_passed; /* with keeps_order: tasks whose turn has come */
 	uint32_t *due;	 /* tasks ready to print, from index head */
 	size_t head, n_due, cap;
+	uint64_t due_bytes;	/* of those tasks, and the one being printed */
+	uint64_t largest_bytes; /* of any result so far */
 
 	const struct task *task;     /* being printed, or NULL */
 	enum part part;		     /* being printed */
@@ -57,6 +60,12 @@ void printer_run(struct printer *p);
 
 /* Return the descriptor to poll for writing, or -1 if no output is pending. */
 int printer_fd(const struct printer *p);
+
+/* Return which results there is space for. */
+enum flow_demand printer_demand(const struct printer *p);
+
+/* Stop waiting for the results that are missing from the order. */
+void printer_skip(struct printer *p);
 
 /* Write all pending output. With may_skip, also write the results that are
  * waiting for an earlier item. */

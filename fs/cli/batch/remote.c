@@ -2,10 +2,12 @@
 #include "fs/cli/batch/remote.h"
 
 #include <inttypes.h>
+#include <fcntl.h>
 #include <sysexits.h>
 #include <unistd.h>
 
 #include "fs/cli/batch/delivery.h"
+#include "fs/cli/flow/flow.h"
 #include "fs/cli/ssh/job.h"
 #include "fs/cli/ssh/frames.h"
 #include "fs/cli/ssh/place.h"
@@ -16,7 +18,7 @@ static enum job_role role; /* 0: this is no host */
 static char *place;	   /* of a worker */
 static bool keeps_queue;
 static unsigned n_jobs, n_hosts;
-static struct frames wire = {.in = -1, .out = STDOUT_FILENO};
+static struct frames wire = {.in = -1, .out = -1};	/* to the agent */
 static uint8_t request[2 + VIEW_BYTES + TASKS_MAX / 8]; /* of FRAME_READ */
 
 static void put_frame(enum frame type, struct buf *body)
@@ -79,6 +81,28 @@ static void complete(void)
 	put_frame(FRAME_COMPLETE, &(struct buf){0});
 }
 
+/* The agent sends only FRAME_RECEIVED on this socket. */
+static void hear(struct flow *flow)
+{
+	struct bytes_in body;
+	enum frame type;
+
+	frames_fill(&wire);
+	while (frames_next(&wire, &type, &body)) {
+		uint32_t n = bytes_u32(&body);
+
+		flow_received(flow, n, (enum flow_demand)bytes_u8(&body));
+	}
+}
+
+static void warn(const char *text)
+{
+	struct buf b = {0};
+
+	buf_put(&b, text, strlen(text));
+	put_frame(FRAME_NOTICE, &b);
+}
+
 static void read_exactly(uint8_t *bytes, size_t n)
 {
 	for (size_t at = 0; at < n;) {
@@ -93,8 +117,8 @@ static void read_exactly(uint8_t *bytes, size_t n)
 static int run_reader(struct cli *c, struct batch *b)
 {
 	static struct batch_caller caller = {
-		put_part,      end_result, has_result, share_view,
-		start_workers, complete,   false};
+		put_part, end_result, has_result, share_view, start_workers,
+		complete, hear,	      warn,	  -1,	      false};
 	static struct input input = {.fd = STDIN_FILENO};
 	struct bytes_in length = bytes_in_of(request, 4);
 
@@ -103,6 +127,7 @@ static int run_reader(struct cli *c, struct batch *b)
 
 	memset(request, 0, 4);
 	read_exactly(request, n);
+	caller.fd = wire.in;
 	caller.is_resumed = (request[0] & READ_RESUMED) != 0;
 	b->is_fresh |= (request[0] & READ_FRESH) != 0;
 	input.verb = c->verb;
@@ -123,6 +148,9 @@ bool remote_is_host(void)
 		n_hosts = (unsigned)strtoul(rest, NULL, 10);
 		unsetenv(JOB_ROLE); /* a command may run a `map` of its own */
 	}
+	/* Keep the agent's socket: the front replaces stdout with a pipe. */
+	if (role == ROLE_READER && wire.in < 0)
+		wire.in = wire.out = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 3);
 	return role != 0;
 }
 

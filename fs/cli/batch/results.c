@@ -7,7 +7,31 @@
 #include "fs/cli/fetch.h"
 #include "gossip/base/util.h"
 
-#define GROUP_MAX (OUTPUT_QUERIES_MAX / OUTPUT_N_STREAMS)
+/* Add bytes to a part of the result that is being collected. */
+static void put(struct results *r, struct extent parts[N_PARTS], enum part part,
+		const struct text *bytes)
+{
+	if (bytes->len == 0)
+		return;
+	if (parts[part].len == 0)
+		parts[part].at = spool_size(&r->printer.spool);
+	parts[part].len += bytes->len;
+	if (r->batch->caller != NULL)
+		r->batch->caller->put(part, bytes->base, bytes->len);
+	else
+		spool_add(&r->printer.spool, bytes->base, bytes->len);
+}
+
+/* Undo put() for a result that is incomplete. */
+static void discard(struct results *r, const struct extent parts[N_PARTS])
+{
+	if (r->batch->caller != NULL)
+		r->batch->caller->end(BATCH_NO_ITEM, false);
+	else
+		for (size_t i = 0; i < N_PARTS; i++)
+			spool_discard(&r->printer.spool, parts[i].at,
+				      parts[i].len);
+}
 
 static int add_joblog(struct results *r, const struct task *task,
 		      struct extent parts[N_PARTS])
@@ -20,16 +44,17 @@ static int add_joblog(struct results *r, const struct task *task,
 	struct text line = {0};
 	int rc = joblog_put(&r->tracker->c->m, r->batch, &entry, &line);
 
-	parts[PART_JOBLOG] = (struct extent){
-		spool_add(&r->printer.spool, line.base, line.len), line.len};
+	if (rc == 0)
+		put(r, parts, PART_JOBLOG, &line);
 	text_finish(&line);
 	free(item);
 	return rc;
 }
 
-/* parts has the output. 0 or a negative errno. */
+/* parts has the output of streams, which may be NULL. 0 or a negative errno. */
 static int accept_task(struct results *r, struct task *task,
-		       struct extent parts[N_PARTS])
+		       struct extent parts[N_PARTS],
+		       const struct fetch *streams)
 {
 	const struct batch_caller *caller = r->batch->caller;
 	int rc = r->batch->joblog != NULL ? add_joblog(r, task, parts) : 0;
@@ -41,24 +66,27 @@ static int accept_task(struct results *r, struct task *task,
 	r->n_failed += task->has_failed;
 	r->n_old += task->is_old;
 	r->n_old_failed += task->is_old && task->is_parked;
-	printer_add(&r->printer, task, parts);
+	flow_sent(&r->flow, streams);
+	if (caller != NULL)
+		caller->end(task->number, task->has_failed);
+	else
+		printer_add(&r->printer, task, parts);
 	return 0;
 }
 
-/* Fetch the rest of f into the spool. 0 or a negative errno. */
-static int fetch_rest(struct results *r, struct fetch *f, struct extent *out)
+/* Fetch the rest of f into a part. 0 or a negative errno. */
+static int fetch_rest(struct results *r, struct fetch *f,
+		      struct extent parts[N_PARTS], enum part part)
 {
 	int rc = 0;
 
-	out->at = spool_size(&r->printer.spool);
 	while (rc == 0) {
-		spool_add(&r->printer.spool, f->bytes.base, f->bytes.len);
+		put(r, parts, part, &f->bytes);
 		f->bytes.len = 0;
 		if (f->cursor.is_at_end || f->cursor.state == OUTPUT_RUNNING)
 			break;
 		rc = fetch_next(r->fd, &f, 1);
 	}
-	out->len = spool_size(&r->printer.spool) - out->at;
 	return rc;
 }
 
@@ -156,20 +184,19 @@ static enum task_stage judge(struct results *r, struct task *task,
 static int collect_task(struct results *r, struct task *task, struct fetch *f)
 {
 	struct extent parts[N_PARTS] = {{0}};
-	int rc = fetch_rest(r, &f[OUTPUT_STDOUT], &parts[PART_STDOUT]);
+	int rc = fetch_rest(r, &f[OUTPUT_STDOUT], parts, PART_STDOUT);
 
 	if (rc == 0)
-		rc = fetch_rest(r, &f[OUTPUT_STDERR], &parts[PART_STDERR]);
-	if (rc < 0)
-		return rc;
-	enum task_stage stage = judge(r, task, f);
+		rc = fetch_rest(r, &f[OUTPUT_STDERR], parts, PART_STDERR);
+	enum task_stage stage = rc == 0 ? judge(r, task, f) : TASK_ENDED;
 
-	if (stage != TASK_COLLECTED) {
+	if (stage == TASK_COLLECTED)
+		rc = accept_task(r, task, parts, f);
+	else
 		tasks_move(&r->tracker->tasks, task, stage);
-		return 0;
-	}
-	rc = accept_task(r, task, parts);
-	r->n_without_stderr += rc == 0 &&
+	if (task->stage != TASK_COLLECTED)
+		discard(r, parts);
+	r->n_without_stderr += task->stage == TASK_COLLECTED &&
 			       f[OUTPUT_STDOUT].cursor.state == OUTPUT_WHOLE &&
 			       f[OUTPUT_STDERR].cursor.state != OUTPUT_WHOLE;
 	return rc;
@@ -186,7 +213,7 @@ static int open_output(struct results *r)
 	return r->fd < 0 ? r->fd : 0;
 }
 
-/* The tasks that an error has kept from being collected stay as they are. */
+/* After an error, or once the flow is full, the remaining tasks stay ended. */
 static int collect_group(struct results *r, struct task **group, size_t n)
 {
 	struct tracker *t = r->tracker;
@@ -200,11 +227,9 @@ static int collect_group(struct results *r, struct task **group, size_t n)
 		fetch_init(all[i], t->c->m.queue, name, i % OUTPUT_N_STREAMS);
 		free(name);
 	}
-	int rc = open_output(r);
+	int rc = fetch_next(r->fd, all, n * OUTPUT_N_STREAMS);
 
-	if (rc == 0)
-		rc = fetch_next(r->fd, all, n * OUTPUT_N_STREAMS);
-	for (size_t i = 0; i < n && rc == 0; i++)
+	for (size_t i = 0; i < n && rc == 0 && !flow_is_full(&r->flow); i++)
 		rc = collect_task(r, group[i], all[i * OUTPUT_N_STREAMS]);
 	for (size_t i = 0; i < n * OUTPUT_N_STREAMS; i++)
 		fetch_finish(all[i]);
@@ -212,6 +237,11 @@ static int collect_group(struct results *r, struct task **group, size_t n)
 	json_decref(r->status);
 	r->status = NULL;
 	return rc;
+}
+
+static void warn_here(const char *text)
+{
+	cli_say("map", "%s", text);
 }
 
 void results_init(struct results *r, const struct batch *b, struct tracker *t)
@@ -228,6 +258,11 @@ void results_init(struct results *r, const struct batch *b, struct tracker *t)
 		r->review.share_view = b->caller->share_view;
 		r->review.is_resumed = b->caller->is_resumed;
 	}
+	r->flow.tracker = t;
+	if (b->caller != NULL)
+		r->flow.warn = b->caller->warn;
+	else if (b->pool.n_words == 0) /* local workers report a pause */
+		r->flow.warn = warn_here;
 	printer_init(&r->printer, b, t);
 }
 
@@ -235,6 +270,7 @@ void results_finish(struct results *r)
 {
 	if (r->fd >= 0)
 		close(r->fd);
+	flow_finish(&r->flow);
 	losses_finish(&r->losses);
 	printer_finish(&r->printer);
 	review_finish(&r->review);
@@ -245,16 +281,13 @@ static bool is_delivered(const struct results *r, const struct task *task)
 	return r->batch->caller != NULL && r->batch->caller->has(task->number);
 }
 
-void results_collect(struct results *r)
+/* 0 or a negative errno. */
+static int collect_ended(struct results *r)
 {
 	struct tasks *all = &r->tracker->tasks;
-	struct task *ended[GROUP_MAX], *begun[GROUP_MAX];
-	size_t n = 0, n_begun = 0;
-
-	while (n < GROUP_MAX &&
-	       (ended[n] = tasks_take(all, TASK_ENDED)) != NULL)
-		n++;
-	int rc = review_tasks(&r->review, ended, n);
+	struct task *ended[FLOW_GROUP_MAX], *begun[FLOW_GROUP_MAX];
+	size_t n = flow_take(&r->flow, r->fd, ended), n_begun = 0;
+	int rc = n > 0 ? review_tasks(&r->review, ended, n) : 0;
 
 	for (size_t i = 0; i < n && rc == 0; i++) {
 		if (ended[i]->stage != TASK_ENDED)
@@ -263,14 +296,39 @@ void results_collect(struct results *r)
 			begun[n_begun++] = ended[i];
 		else
 			rc = accept_task(r, ended[i],
-					 (struct extent[N_PARTS]){{0}});
+					 (struct extent[N_PARTS]){{0}}, NULL);
 	}
 	if (rc == 0 && n_begun > 0)
 		rc = collect_group(r, begun, n_begun);
-	if (rc == 0)
-		return;
 	for (size_t i = 0; i < n; i++)
 		if (ended[i]->stage == TASK_ENDED)
 			tasks_move(all, ended[i], TASK_ENDED);
-	tracker_fail(r->tracker, rc);
+	return rc;
+}
+
+/* With -S, the caller reports this instead. */
+static void update_demand(struct results *r)
+{
+	if (r->batch->caller == NULL)
+		flow_received(&r->flow, r->flow.n_sent,
+			      printer_demand(&r->printer));
+}
+
+void results_collect(struct results *r)
+{
+	int rc = open_output(r);
+
+	if (rc == 0)
+		rc = collect_ended(r);
+	update_demand(r);
+	if (rc == 0)
+		flow_run(&r->flow, r->fd);
+	else
+		tracker_fail(r->tracker, rc);
+}
+
+void results_print(struct results *r)
+{
+	printer_run(&r->printer);
+	update_demand(r);
 }

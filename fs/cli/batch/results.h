@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Collects the output of `map`. Output is fetched as soon as a task ends,
- * because its node may die or evict it. */
+ * because its node may die, unless the printer is behind (flow.h). With -S, it
+ * goes straight to the caller, without a copy on this host's disk. */
 #ifndef FS_CLI_BATCH_RESULTS_H
 #define FS_CLI_BATCH_RESULTS_H
 
@@ -12,6 +13,7 @@
 struct results {
 	struct review review;
 	struct printer printer;
+	struct flow flow;
 	size_t n_failed; /* of the tasks that are collected */
 	/* Tasks that had ended before `map` started, and how many failed. */
 	size_t n_old, n_old_failed;
@@ -37,5 +39,8 @@ void results_finish(struct results *r);
 /* Collect the results of some TASK_ENDED tasks, and pass them to the printer. A
  * task whose output is missing moves to the stage that losses.h chooses. */
 void results_collect(struct results *r);
+
+/* Write some of the collected results, without blocking. */
+void results_print(struct results *r);
 
 #endif

@@ -15,13 +15,16 @@
 #include "fs/output/wire.h"
 #include "gossip/base/util.h"
 
-#define SEND_MS	       200 /* output of a running command may wait so long */
-#define BUSY_MS	       5   /* until a daemon without room is asked again */
-#define RETRY_MS       100 /* the same after other errors */
+#define SEND_MS	       200  /* output of a running command may wait so long */
+#define BUSY_MS	       5    /* until a daemon without room is asked again */
+#define RETRY_MS       100  /* the same after other errors */
+#define PAUSE_MS       50   /* the same while a batch waits for space */
+#define ASK_MS	       1000 /* between OUTPUT_MAY_START, with little output */
 #define IDLE_MS	       300 /* until the file is closed: it keeps the mount busy */
 #define WRITE_BYTES    (96u << 10) /* the kernel would split a longer write */
 #define RELAY_BYTES    (64u << 10) /* with more to pass on, commands wait */
 #define PIPE_BYTES     (1u << 20)  /* an unprivileged pipe holds no more */
+#define SHORT_BYTES    512	   /* such output is no reason to ask */
 #define EVENTS_AT_ONCE 64
 
 struct stream {
@@ -43,6 +46,10 @@ struct capture {
 	uint64_t
 		linger_ms; /* until when it waits for its pipes to close; or 0 */
 	bool is_sending, has_sent, has_ended, is_cut, is_released;
+	bool has_succeeded;
+	bool is_bounded;  /* only the head and the tail of stdout are needed */
+	bool sends_alone; /* its last write was refused, maybe due to another */
+	uint64_t blocked_ms; /* since when it waits for space; or 0 */
 	size_t tail_len;
 	char tail[CAPTURE_TAIL_BYTES];
 	struct capture *prev, *next;
@@ -60,6 +67,11 @@ struct captures {
 	uint64_t used_ms;    /* of the last write, or the last try */
 	uint64_t retry_ms;   /* no write before */
 	uint64_t failing_ms; /* since when writes fail; 0: they do not */
+	bool limits_waiting;
+	/* The answer to OUTPUT_MAY_START, and when to ask again. */
+	bool is_batch;
+	enum captures_pause pause;
+	uint64_t asked_ms, ask_ms;
 };
 
 static enum output_stream which(const struct stream *s)
@@ -74,7 +86,7 @@ static size_t n_unsent(const struct stream *s)
 
 static bool is_stalled(const struct captures *all)
 {
-	return all->failing_ms != 0 &&
+	return !all->is_batch && all->failing_ms != 0 &&
 	       all->used_ms >= all->failing_ms + CAPTURE_STALL_MS;
 }
 
@@ -82,7 +94,8 @@ static bool is_stalled(const struct captures *all)
  * need be sent, and a command that floods runs at the speed of its pipe. */
 static bool is_behind_head(const struct stream *s)
 {
-	return s->size - n_unsent(s) >= s->capture->all->head_bytes;
+	return (s->capture->is_bounded || which(s) == OUTPUT_STDERR) &&
+	       s->size - n_unsent(s) >= s->capture->all->head_bytes;
 }
 
 static bool may_drop(const struct stream *s)
@@ -134,6 +147,8 @@ static void keep(struct stream *s, const char *bytes, size_t n)
 	}
 	buf_put(&s->unsent, bytes, n);
 	s->size += n;
+	if (c->blocked_ms != 0)
+		return;
 	if (n_unsent(s) >= OUTPUT_PIECE_BYTES && !is_behind_head(s))
 		c->send_ms = boot_ms();
 	else if (c->send_ms == 0)
@@ -261,7 +276,10 @@ static void put_appends(struct capture *c, struct buf *message)
 		a.len = s->n_sending;
 		a.bytes = a.len > 0 ? s->unsent.base + s->at : NULL;
 		a.sizes[i] += a.len;
-		a.flags |= is_final && is_last ? OUTPUT_LAST : 0;
+		a.flags |= c->is_bounded ? 0 : OUTPUT_CAN_WAIT;
+		if (is_final && is_last)
+			a.flags |= OUTPUT_LAST |
+				   (c->has_succeeded ? OUTPUT_SUCCEEDED : 0);
 		output_put_append(message, &a);
 		if (is_final)
 			return;
@@ -279,51 +297,93 @@ static void on_sent(struct capture *c)
 		n_left += n_unsent(&c->streams[i]);
 	}
 	c->has_sent = true;
+	c->sends_alone = false;
+	c->blocked_ms = 0;
 	c->former = 0;
-	if (n_left == 0)
-		c->send_ms = 0;
+	if (n_left > 0)
+		return;
+	c->send_ms = 0;
+	if (c->has_ended && c->all->is_batch &&
+	    c->streams[OUTPUT_STDOUT].size + c->streams[OUTPUT_STDERR].size >
+		    SHORT_BYTES)
+		c->all->ask_ms = 0; /* before its slot is used again */
+}
+
+/* The daemon has refused a write with ENOBUFS or EFBIG. It does not say for
+ * which capture, so each of them first tries again alone. */
+static void on_refused(struct capture *c, int rc, uint64_t now_ms)
+{
+	if (!c->sends_alone) {
+		c->sends_alone = true;
+		return;
+	}
+	if (c->blocked_ms == 0)
+		c->blocked_ms = c->all->ask_ms = now_ms;
+	if (rc == -EFBIG || (c->all->limits_waiting &&
+			     now_ms >= c->blocked_ms + CAPTURE_STALL_MS)) {
+		c->is_bounded = true;
+		c->blocked_ms = 0;
+		return;
+	}
+	c->send_ms = now_ms + PAUSE_MS;
+	if (c->linger_ms != 0) /* a filter cannot finish meanwhile */
+		c->linger_ms = now_ms + CAPTURE_LINGER_MS;
 }
 
 static void note_result(struct captures *all, int rc)
 {
 	uint64_t now_ms = boot_ms();
+	bool is_busy = rc == -EAGAIN || rc == -EBUSY;
 
-	if (rc == 0)
+	if (rc == 0 || rc == -EBUSY)
 		all->failing_ms = 0;
 	else if (all->failing_ms == 0 ||
 		 now_ms > all->used_ms + CAPTURE_STALL_MS)
 		all->failing_ms = now_ms;
 	all->used_ms = now_ms;
 	if (rc != 0)
-		all->retry_ms = now_ms + (rc == -EAGAIN ? BUSY_MS : RETRY_MS);
-	if (rc != 0 && rc != -EAGAIN)
+		all->retry_ms = now_ms + (is_busy ? BUSY_MS : RETRY_MS);
+	if (rc != 0 && !is_busy)
 		close_ctl(all);
 }
 
-/* Make one write with what is due. Returns whether there was one, and it
- * succeeded. */
+static void put_due(struct captures *all, uint64_t now_ms, struct buf *message)
+{
+	for (struct capture *c = all->captures;
+	     c != NULL && message->len < WRITE_BYTES; c = c->next) {
+		if (c->send_ms == 0 || c->send_ms > now_ms ||
+		    (c->sends_alone && message->len > 0))
+			continue;
+		c->is_sending = true;
+		if (message->len == 0)
+			buf_u8(message, OUTPUT_STORE);
+		put_appends(c, message);
+		if (c->sends_alone)
+			return;
+	}
+}
+
+/* Make one write with what is due. Returns whether another may follow. */
 static bool send_due(struct captures *all, uint64_t now_ms)
 {
 	struct buf message = {0};
 	struct capture *c;
 
-	for (c = all->captures; c != NULL && message.len < WRITE_BYTES;
-	     c = c->next) {
-		c->is_sending = c->send_ms != 0 && c->send_ms <= now_ms;
-		if (c->is_sending && message.len == 0)
-			buf_u8(&message, OUTPUT_STORE);
-		if (c->is_sending)
-			put_appends(c, &message);
-	}
+	put_due(all, now_ms, &message);
 	if (message.len == 0)
 		return false;
 	int rc = write_ctl(all, &message);
+	bool is_refused = rc == -ENOBUFS || rc == -EFBIG;
 
 	free(message.base);
-	note_result(all, rc);
+	note_result(all, is_refused ? 0 : rc);
+	if (now_ms >= all->asked_ms + ASK_MS)
+		all->ask_ms = now_ms;
 	for (c = all->captures; c != NULL; c = c->next) {
 		if (c->is_sending && rc == 0)
 			on_sent(c);
+		else if (c->is_sending && is_refused)
+			on_refused(c, rc, now_ms);
 		c->is_sending = false;
 	}
 	c = all->captures; /* a command that floods must not always be first */
@@ -331,7 +391,36 @@ static bool send_due(struct captures *all, uint64_t now_ms)
 		DL_DELETE(all->captures, c);
 		DL_APPEND(all->captures, c);
 	}
-	return rc == 0;
+	return rc == 0 || is_refused;
+}
+
+static void ask_may_start(struct captures *all, uint64_t now_ms)
+{
+	struct buf message = {0};
+
+	all->asked_ms = now_ms;
+	all->ask_ms = UINT64_MAX;
+	if (!all->config.keeps || all->config.queue == NULL)
+		return;
+	buf_u8(&message, OUTPUT_MAY_START);
+	buf_put(&message, all->config.queue, strlen(all->config.queue));
+	int rc = write_ctl(all, &message);
+
+	free(message.base);
+	if (rc == -EBUSY) {
+		all->is_batch = true;
+		all->ask_ms = now_ms + PAUSE_MS;
+		return;
+	}
+	all->pause = rc == -ENOBUFS  ? CAPTURES_UNRECEIVED
+		     : rc == -ENOSPC ? CAPTURES_DISK_LOW
+				     : CAPTURES_NO_PAUSE;
+	if (rc == 0 || rc == -ENOENT || all->pause != CAPTURES_NO_PAUSE)
+		all->is_batch = rc != -ENOENT;
+	else /* the daemon is gone, or of an older release */
+		close_ctl(all);
+	if (all->pause != CAPTURES_NO_PAUSE)
+		all->ask_ms = now_ms + PAUSE_MS;
 }
 
 /* ---- All captures ---- */
@@ -436,6 +525,22 @@ bool captures_is_mid_line(const struct captures *all)
 	return all->is_mid_line;
 }
 
+enum captures_pause captures_pause(const struct captures *all)
+{
+	const struct capture *c = all->captures;
+
+	if (all->pause != CAPTURES_NO_PAUSE)
+		return all->pause;
+	while (c != NULL && c->blocked_ms == 0)
+		c = c->next;
+	return c != NULL ? CAPTURES_UNRECEIVED : CAPTURES_NO_PAUSE;
+}
+
+void captures_limit_waiting(struct captures *all)
+{
+	all->limits_waiting = true;
+}
+
 void captures_run(struct captures *all, bool is_readable)
 {
 	struct capture *c, *next;
@@ -451,6 +556,8 @@ void captures_run(struct captures *all, bool is_readable)
 	now_ms = boot_ms();
 	while (now_ms >= all->retry_ms && send_due(all, now_ms))
 		continue;
+	if (now_ms >= all->ask_ms)
+		ask_may_start(all, now_ms);
 	if (now_ms >= all->used_ms + IDLE_MS)
 		close_ctl(all);
 	watch_all(all);
@@ -471,7 +578,7 @@ uint64_t captures_due(const struct captures *all)
 			linger_ms = least(linger_ms, c->linger_ms);
 	}
 	return least(due_ms > all->retry_ms ? due_ms : all->retry_ms,
-		     linger_ms);
+		     least(linger_ms, all->ask_ms));
 }
 
 /* ---- One capture ---- */
@@ -495,6 +602,7 @@ struct capture *capture_begin(struct captures *all, uint64_t id,
 
 	c->all = all;
 	c->id = id;
+	c->is_bounded = all->config.queue == NULL;
 	c->attempt = attempt;
 	for (size_t i = 0; i < OUTPUT_N_STREAMS; i++)
 		c->streams[i] = (struct stream){.capture = c, .fd = -1};
@@ -525,12 +633,13 @@ void capture_resume(struct capture *c, uint32_t attempt)
 	c->all->failing_ms = c->all->retry_ms = 0;
 }
 
-void capture_end(struct capture *c, bool lingers)
+void capture_end(struct capture *c, bool has_succeeded)
 {
 	if (c->has_ended)
 		return;
 	drain(c);
-	if (lingers && c->all->config.keeps && capture_is_open(c)) {
+	c->has_succeeded |= has_succeeded;
+	if (has_succeeded && c->all->config.keeps && capture_is_open(c)) {
 		c->linger_ms = boot_ms() + CAPTURE_LINGER_MS;
 		return;
 	}
@@ -567,7 +676,7 @@ void capture_release(struct capture *c)
 	if (c == NULL)
 		return;
 	c->has_ended = c->is_released = true;
-	c->send_ms = c->linger_ms = 0;
+	c->send_ms = c->linger_ms = c->blocked_ms = 0;
 	for (size_t i = 0; i < OUTPUT_N_STREAMS; i++) {
 		free(c->streams[i].unsent.base);
 		c->streams[i].unsent = (struct buf){0};

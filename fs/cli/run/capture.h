@@ -5,6 +5,8 @@
  * Nothing here waits for a reader or a disk. If either is slow, the pipes are
  * not read, so that the command waits. If the daemon takes nothing for
  * CAPTURE_STALL_MS, output is dropped instead, and its readers see the gap.
+ * The output of a batch is not dropped: its commands wait for as long as the
+ * daemon has no space for it (fs/output/pins.h).
  *
  * Thread: the main one of the worker. */
 #ifndef FS_CLI_RUN_CAPTURE_H
@@ -22,9 +24,10 @@ struct capture;	 /* of one command */
 struct captures; /* of all commands */
 
 struct captures_config {
-	const char *dir; /* the mountpoint; borrowed */
-	bool keeps;	 /* store the output; else only stderr is a pipe */
-	bool is_quiet;	 /* do not forward output */
+	const char *dir;   /* the mountpoint; borrowed */
+	const char *queue; /* borrowed; NULL at the top level */
+	bool keeps;	   /* store the output; else only stderr is a pipe */
+	bool is_quiet;	   /* do not forward output */
 };
 
 /* NULL, with errno, if there is no descriptor left. */
@@ -37,6 +40,17 @@ int captures_fd(const struct captures *all);
 
 /* Return whether the forwarded output ends in the middle of a line. */
 bool captures_is_mid_line(const struct captures *all);
+
+/* Why no new command may start. */
+enum captures_pause {
+	CAPTURES_NO_PAUSE,
+	CAPTURES_UNRECEIVED, /* `map` must receive some results first */
+	CAPTURES_DISK_LOW,
+};
+enum captures_pause captures_pause(const struct captures *all);
+
+/* From now on, drop output that has waited for space for CAPTURE_STALL_MS. */
+void captures_limit_waiting(struct captures *all);
 
 /* Process pending output. Call this in each loop iteration, after capture_end()
  * and before capture_is_stored(). is_readable is the poll result for
@@ -56,10 +70,10 @@ struct capture *capture_begin(struct captures *all, uint64_t id,
 void capture_resume(struct capture *c, uint32_t attempt);
 
 /* Call this when the command has exited. A filter, as in `exec > >(tee log)`,
- * may still hold output. If lingers is set, capturing therefore continues until
+ * may still hold output. After a success, capturing therefore continues until
  * the pipes close, for at most CAPTURE_LINGER_MS. Later output is forwarded but
  * not stored. */
-void capture_end(struct capture *c, bool lingers);
+void capture_end(struct capture *c, bool has_succeeded);
 
 /* Mark the output as incomplete, before capture_end(). Use this for a stopped
  * command whose key may still count as a success. */

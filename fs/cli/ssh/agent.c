@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <sys/file.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <sysexits.h>
@@ -439,7 +440,8 @@ static void start_reader(struct agent *a, struct bytes_in body)
 	int in[2], out[2], errors[2];
 
 	if (a->reader != 0 || pipe2(in, O_CLOEXEC) < 0 ||
-	    pipe2(out, O_CLOEXEC) < 0 || pipe2(errors, O_CLOEXEC) < 0) {
+	    socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, out) < 0 ||
+	    pipe2(errors, O_CLOEXEC) < 0) {
 		fail(a, "cannot start map");
 		return;
 	}
@@ -467,6 +469,19 @@ static void feed_reader(struct agent *a)
 		a->has_asked = true;
 		frames_put(&a->wire, FRAME_MORE, NULL, 0);
 	}
+}
+
+/* The reader's input ends with the items, so a receipt goes to its output socket.
+ * If that is full, the receipt is dropped, and the next one replaces it. */
+static void pass_receipt(const struct agent *a, struct bytes_in body)
+{
+	struct frames one = FRAMES_CLOSED;
+
+	frames_put(&one, FRAME_RECEIVED, body.at, bytes_left(&body));
+	if (a->to_reader.in >= 0)
+		(void)send(a->to_reader.in, one.unsent.base, one.unsent.len,
+			   MSG_DONTWAIT);
+	frames_close(&one);
 }
 
 static void pass_messages(struct agent *a)
@@ -635,6 +650,9 @@ static void obey(struct agent *a, enum frame type, struct bytes_in body)
 		buf_put(&a->to_reader.unsent, body.at, bytes_left(&body));
 		a->has_all_items = bytes_left(&body) == 0;
 		a->has_asked = false;
+		break;
+	case FRAME_RECEIVED:
+		pass_receipt(a, body);
 		break;
 	case FRAME_END:
 		end(a, (enum ending)bytes_u8(&body));

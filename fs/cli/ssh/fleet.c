@@ -288,14 +288,18 @@ static void serve_batch(struct driver *d, const struct pollfd p[2])
 	struct fleet *f = d->fleet;
 	int status =
 		interruption != 0 ? 128 + interruption : f->batch->serve(p);
-	struct buf items = {0};
+	struct buf body = {0};
 
 	if (status != 0)
 		plan_end(d->plan, END_PAUSE, status);
-	if (d->plan->reader == PLAN_NOBODY || !f->batch->take_items(&items))
+	if (d->plan->reader == PLAN_NOBODY)
 		return;
-	frames_put_buf(&d->peers[d->plan->reader].link.wire, FRAME_ITEMS,
-		       &items);
+	struct frames *wire = &d->peers[d->plan->reader].link.wire;
+
+	if (f->batch->take_items(&body))
+		frames_put_buf(wire, FRAME_ITEMS, &body);
+	if (f->batch->take_receipt(&body))
+		frames_put_buf(wire, FRAME_RECEIVED, &body);
 }
 
 /* Do not count time during which this process was stopped or suspended. */

@@ -26,6 +26,7 @@ struct fleet_batch {
 	void (*begin)(struct buf *body);
 	/* Append the body of the next FRAME_ITEMS. False: none is ready. */
 	bool (*take_items)(struct buf *body);
+	bool (*take_receipt)(struct buf *body); /* likewise: FRAME_RECEIVED */
 	/* Handle a frame from or about the current reader. */
 	void (*on_frame)(enum frame type, struct bytes_in body);
 	void (*before_message)(void);

@@ -51,6 +51,9 @@ enum frame {
 	FRAME_COMPLETE, /* all items are delivered */
 	/* From the agent. */
 	FRAME_WARNING, /* for the user, as text */
+	/* To and from the reader; see fs/cli/flow/flow.h. */
+	FRAME_RECEIVED, /* its results so far u32 | enum flow_demand u8 */
+	FRAME_NOTICE,	/* for the user, as text */
 };
 
 #define READ_RESUMED 1 /* the caller has results from an earlier reader */

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/statvfs.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -119,4 +120,13 @@ void spool_discard(const struct spool *s, uint64_t at, uint64_t n)
 		(void)fallocate(s->fd,
 				FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
 				(off_t)at, (off_t)least(n, s->n_written - at));
+}
+
+uint64_t spool_free_bytes(const struct spool *s)
+{
+	struct statvfs disk;
+
+	if (s->fd < 0 || fstatvfs(s->fd, &disk) != 0)
+		return UINT64_MAX;
+	return (uint64_t)disk.f_bavail * disk.f_frsize;
 }

@@ -42,7 +42,8 @@ struct driver {
 	struct loop *loop;
 	struct pollfd ears[N_EARS];
 	bool has_flushed; /* captures_run() has not seen the end of some output */
-	bool has_warned; /* of output that is not kept */
+	bool has_warned;      /* of output that is not kept */
+	unsigned said_pauses; /* bit set of enum captures_pause */
 	struct progress progress;
 	uint64_t progress_ms; /* time of the next update */
 	uint64_t update_ms;   /* when to call pool.update */
@@ -224,6 +225,21 @@ static void warn_if_open(struct driver *d, const struct job *job)
 		job_item(job));
 }
 
+static void explain_pause(struct driver *d)
+{
+	enum captures_pause pause = captures_pause(d->loop->captures);
+
+	if (pause == CAPTURES_NO_PAUSE || d->said_pauses & 1U << pause)
+		return;
+	d->said_pauses |= 1U << pause;
+	cli_say(d->loop->verb, "pausing new commands %s",
+		pause == CAPTURES_DISK_LOW
+			? "until 64 MiB are free: the disk of this node's "
+			  "state is nearly full"
+			: "until the results of 'map' have been read: this "
+			  "node's space for output is running low");
+}
+
 static void mind_output(struct driver *d)
 {
 	struct loop *l = d->loop;
@@ -232,7 +248,11 @@ static void mind_output(struct driver *d)
 	     j = j->next)
 		if (j->state == JOB_FLUSHES && job_from(j)->capture != NULL)
 			capture_end(job_from(j)->capture, false);
+	/* After --halt, `map` reads no results until its workers have exited. */
+	if (l->pool.halt_after != 0 && l->core.urge >= POOL_END)
+		captures_limit_waiting(l->captures);
 	captures_run(l->captures, d->ears[EAR_OUTPUT].revents != 0);
+	explain_pause(d);
 	d->has_flushed = false;
 	for (struct pool_job *j = l->core.jobs; j != NULL; j = j->next)
 		if (j->state == JOB_FLUSHES &&
@@ -243,9 +263,10 @@ static void mind_output(struct driver *d)
 		}
 }
 
-static enum pool_brake brake(void)
+static enum pool_brake brake(const struct loop *l)
 {
-	if (supervisor_is_suspended())
+	if (supervisor_is_suspended() ||
+	    captures_pause(l->captures) != CAPTURES_NO_PAUSE)
 		return POOL_SUSPENDED;
 	return relay_backlog() >= CLOGGED_BYTES ? POOL_CLOGGED : POOL_FREE;
 }
@@ -280,7 +301,7 @@ static uint64_t advance(struct driver *d)
 	grant_all(d);
 	mind_output(d);
 	do {
-		pool_step(&l->core, boot_ms(), brake());
+		pool_step(&l->core, boot_ms(), brake(l));
 		grant_all(d);
 		if (pool_is_served(&l->core))
 			due_ms = l->source->advance(l);
@@ -419,6 +440,7 @@ static int driver_init(struct driver *d, struct loop *l, int asked)
 		return -errno;
 	l->captures = captures_create(
 		&(struct captures_config){.dir = l->dir,
+					  .queue = l->queue,
 					  .keeps = l->pool.output,
 					  .is_quiet = l->pool.is_quiet});
 	if (l->captures == NULL)

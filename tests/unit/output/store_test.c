@@ -36,7 +36,7 @@ static int write_one(struct output_append a)
 
 	output_put_append(&appends, &a);
 	int rc = output_store_write(
-		store, bytes_in_of(appends.base, appends.len), &n_dropped);
+		store, bytes_in_of(appends.base, appends.len), 0, &n_dropped);
 
 	free(appends.base);
 	return rc;
@@ -55,7 +55,7 @@ static int write_range(struct output_append a, uint64_t at, uint64_t behind)
 		for (uint32_t i = 0; i < a.len; i++)
 			piece[i] = byte_at(at++);
 		a.sizes[OUTPUT_STDOUT] = at;
-		a.flags = at == behind ? flags : flags & OUTPUT_FIRST;
+		a.flags = at == behind ? flags : flags & ~OUTPUT_LAST;
 		flags &= ~OUTPUT_FIRST;
 		rc = write_one(a);
 	} while (rc == 0 && at < behind);
@@ -300,6 +300,48 @@ static void test_shares(void)
 	   "share");
 }
 
+static void test_pins(void)
+{
+	use_store("pins");
+	write_range(named(1, 1, OUTPUT_FIRST | OUTPUT_PIN), 0, 10);
+	write_range(named(1, 1, OUTPUT_LAST | OUTPUT_PIN), 10, 12 * MIB);
+	use_store(NULL);
+	for (uint64_t id = 2; id <= 8; id++)
+		write_whole(id, 1, MIB);
+	check_int(read_all(1, 1).state, OUTPUT_WHOLE);
+	check_int(read_all(2, 1).state, OUTPUT_NOT_STORED);
+	ok("pinned output is neither truncated nor evicted");
+	write_one(named(1, 1, OUTPUT_UNPIN));
+	write_whole(9, 1, 2 * MIB);
+	check_int(read_all(1, 1).state, OUTPUT_NOT_STORED);
+	check_int(read_all(6, 1).state, OUTPUT_WHOLE);
+	ok("without its pin, it is the oldest");
+}
+
+static void test_bulk(void)
+{
+	struct output_append goes_on = named(1, 2, OUTPUT_LAST | OUTPUT_PIN);
+
+	use_store("bulk");
+	char *path = xasprintf("%s/" OUTPUT_BULK_DIR "/1.2", dir);
+
+	write_range(named(1, 1, OUTPUT_FIRST | OUTPUT_PIN), 0, 3 * MIB);
+	goes_on.former = 1;
+	write_range(goes_on, 3 * MIB, 3 * MIB + 1);
+	check_int(read_all(1, 2).state, OUTPUT_WHOLE);
+	ok("a plain file follows its command to the next attempt");
+	check_int(truncate(path, MIB), 0);
+	check_int(read_all(1, 2).state, OUTPUT_PARTIAL);
+	ok("one that has lost its end is not whole");
+	output_store_remove(store, (uint64_t[]){1}, 1);
+	check_int(mknod(path, S_IFREG | 0600, 0), 0);
+	use_store(NULL);
+	read_all(1, 2);
+	check_int(access(path, F_OK), -1);
+	ok("files are removed with their keys, and after a crash");
+	free(path);
+}
+
 static void body(uint64_t seed)
 {
 	(void)seed;
@@ -308,6 +350,8 @@ static void body(uint64_t seed)
 	test_attempts();
 	test_room();
 	test_shares();
+	test_pins();
+	test_bulk();
 	test_damage();
 	test_small_disk();
 	output_store_destroy(store);

@@ -1,0 +1,25 @@
+# SPDX-License-Identifier: MIT
+# `map -S` with more output than its host can store.
+# shellcheck disable=SC2016,SC2034 # the hosts' variables; those of logins.bash
+load ../helper
+load ../hosts
+load ../logins
+
+@test "a host with little disk pauses for the caller, and runs each item once" {
+	BEFORE_SSHD=([1]='mount -t tmpfs -o size=135m none /var/tmp')
+	logins 1
+	root_on 2 mount -t tmpfs -o size=30m none /var/tmp
+	install -m 666 /dev/null ran
+	: >hold
+	seq 30 >items
+	start_as_ann items out env TMPDIR=/var/tmp ringfs map -S n1 -j2 -k -- sh -c '
+		echo >>ran
+		while [ $0 = 1 ] && [ -e hold ]; do sleep 0.2; done
+		yes $0 | head -c 2M'
+	local job=$! i
+	wait_for 60 grep -q 'pausing new commands on n1' out.err
+	rm hold
+	wait $job
+	for i in {1..30}; do head -c 2M < <(yes "$i"); done | cmp - out
+	(($(wc -l <ran) == 30))
+}
