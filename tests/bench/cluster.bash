@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: MIT
 # Usage: tests/bench/cluster.bash [PART...]
 # Parts: serial batch isolated elect waiters events requests grow behind work
-# jobs_rate crowds commands large_notes growth release_claims release_queues fleet
+# jobs_rate crowds commands large_notes large_outputs growth release_claims release_queues fleet
 # older_queues follower slow_link release_failover kill script busy freeze siege many
 #
 # Three real daemons on one disk. The first seven parts run on loopback. They
@@ -396,7 +396,7 @@ many() {
 need fuse root ip nsenter
 [ -x "$BENCH/takeover" ] || die "run it as 'make bench'"
 (($# > 0)) || set -- serial batch isolated elect waiters events requests grow \
-	behind work jobs_rate crowds commands large_notes growth release_claims \
+	behind work jobs_rate crowds commands large_notes large_outputs growth release_claims \
 	release_queues older_queues follower fleet slow_link release_failover kill script \
 	busy freeze siege many
 trap clean_up EXIT
@@ -408,7 +408,7 @@ for part; do
 	serial | batch | elect | events) SPEED=1 WITH_ETCD=1 ;;
 	isolated | waiters | requests) SPEED=1 ;;
 	grow | behind | work | jobs_rate | fleet | follower | older_queues) ALONE+=("$part") ;;
-	crowds | commands | large_notes | growth | release_claims | release_queues) ALONE+=("$part") ;;
+	crowds | commands | large_notes | large_outputs | growth | release_claims | release_queues) ALONE+=("$part") ;;
 	kill) MANY+=(kill_9) ;;
 	siege) MANY+=(besieged) ;;
 	script | busy | freeze | many | slow_link | release_failover) MANY+=("$part") ;;

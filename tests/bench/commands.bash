@@ -71,6 +71,22 @@ compress_files() {
 		"map files" "xargs files" s xargs "<=1.15"
 }
 
+large_outputs() {
+	local i command=(sh -c "cat $D/blob")
+	start_ring 1
+	head -c 10000000 /dev/urandom >"$D/blob"
+	seq 40 >"$D/in"
+	for ((i = 0; i < TURNS; i += 2)); do
+		timed "map large" ringfs map -m "$(mnt n1)" --fresh -k -j 2 \
+			-- "${command[@]}" <"$D/in"
+		timed "parallel large" env PARALLEL_HOME="$D" parallel -q -k -j 2 \
+			"${command[@]}" <"$D/in"
+	done
+	versus "ringfs map -k -j2 prints 40 outputs of 10 MB, one node" \
+		"map large" "parallel large" s parallel "<=2"
+	stop_ring
+}
+
 n_entries() {
 	awk '/^ringfs_log_entries_total/ { print $2 }' "$(mnt "$LEADER")/status/metrics.prom"
 }

@@ -21,12 +21,12 @@ RUNNING='' INTERRUPTED='' FAILED=0
 each_group() { # FUNCTION
 	"$1" "Three nodes" cluster serial batch isolated grow behind follower
 	"$1" "Queues: producers and workers" cluster crowds slow_link growth
-	"$1" "Queues: the command" cluster commands large_notes
+	"$1" "Queues: the command" cluster commands large_notes large_outputs
 	"$1" "Queues: a long backlog, on one node" run backlog lines
 	"$1" "Queues: groups, on one node" run grouped
 	"$1" "A million keys, beside another caller" run stalls_{queue,after,chain,top,nodes,start}
 	"$1" "Five million jobs through 64 MiB, on one node" run endure
-	"$1" "From ssh to a running batch" ssh first many short
+	"$1" "From ssh to a running batch" ssh first many short large
 	"$1" "Workers at the top level" cluster jobs_rate work
 	"$1" "Loss of a node, until others offer its keys" cluster kill script busy freeze siege many
 	"$1" "Locks" cluster elect waiters

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 # Usage: tests/ssh/bench.bash [PART...]
-# Parts: sent first many short
+# Parts: sent first many short large
 # `map -S` on the hosts of tests/logins.bash, which needs root. They share this
 # machine's processors, so many hosts cost more here than in a real fleet.
 set -u
@@ -84,6 +84,27 @@ short() {
 		versus "$N_SHORT commands of 10 ms, by ssh" ours theirs ms "parallel -S" ">=2"
 }
 
+until_printed() { # COMMAND...: it must print 10 MB for each item
+	local begin
+	begin=$(now_ms)
+	(($(seq 40 | as_ann "$@" | wc -c) == 400000000)) && echo $(($(now_ms) - begin))
+}
+
+large() {
+	local i k shared='ssh -o ControlMaster=auto -o ControlPath=/tmp/%h -o ControlPersist=600'
+	head -c 10000000 /dev/urandom >blob
+	printf '#!/bin/sh\nexec cat /mnt/work/blob\n' >large
+	chmod 755 large blob
+	for k in 1 2 3; do as_ann sh -c "$shared n$k true" </dev/null >/dev/null 2>&1; done
+	for ((i = 0; i < ROUNDS; i++)); do
+		sample map "$(until_printed ringfs map -k --ssh "$shared" \
+			-S 4/n1,4/n2,4/n3 -- /mnt/work/large)"
+		sample parallel "$(until_printed parallel --will-cite -k --ssh "$shared" \
+			-S 4/n1,4/n2,4/n3 /mnt/work/large)"
+	done
+	versus "40 outputs of 10 MB, by ssh" map parallel ms "parallel -S" "<=1.5"
+}
+
 # The tests' wire is a program, which drops packets when a file is sent.
 use_bridge() {
 	local k
@@ -98,7 +119,7 @@ clean_up() {
 	rm -rf "$BATS_TEST_TMPDIR"
 }
 
-(($# > 0)) || set -- sent first many short
+(($# > 0)) || set -- sent first many short large
 BATS_TEST_TMPDIR=$(mktemp -d)
 trap clean_up EXIT
 mkdir "$BATS_TEST_TMPDIR/log"
@@ -108,7 +129,7 @@ use_bridge
 header "hosts by ssh"
 for part; do
 	case $part in
-	sent | first | many | short) $part ;;
+	sent | first | many | short | large) $part ;;
 	*) skip "no part named $part" ;;
 	esac
 done
