@@ -397,7 +397,7 @@ const struct cli_verb verb_map = {
 		"Without -Q, the queue is named after CMD, its arguments and "
 		"the working directory. The queue sets the number of attempts "
 		"for an item, 5 by default. An item fails if its output "
-		"exceeds the limit, 65 MiB by default (ringfs mount "
+		"exceeds what a node stores, 1 GiB by default (ringfs mount "
 		"--output-mib).\n"
 		"An ARG can contain placeholders: {} is the item, {.} the item "
 		"without its extension, {/} its base name, {//} its directory, "
