@@ -22,7 +22,7 @@
 #define MS	 1000u
 #define CLAIMS	 50
 #define EACH_MS	 100
-#define FIRST_MS 1000 /* the node must notice that the leader is silent */
+#define FIRST_MS 1300 /* to notice the silence, and to try both routes */
 #define NEXT_MS	 50
 #define LEAVE_MS 6000 /* a voter is replaced first */
 
