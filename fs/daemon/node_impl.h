@@ -61,8 +61,9 @@ struct node {
 	uv_work_t first_work, log_work;
 	uv_fs_t look; /* at the root of the mount */
 	uv_timer_t tick, join;
-	uint64_t wake_ms;     /* when tick should fire */
-	uint64_t join_due_ms; /* when join should fire */
+	uint64_t wake_ms;	/* when tick should fire */
+	uint64_t join_due_ms;	/* when join should fire */
+	uint64_t lease_wait_ms; /* spent waiting for a former lease to expire */
 	uv_prepare_t flush;
 	uv_signal_t signals[N_SIGNALS];
 	struct state state;

@@ -346,6 +346,19 @@ void node_mount_when_ready(struct node *n)
 		start_tree(n);
 }
 
+/* After a reboot, a node comes up only when its former lease has expired by the
+ * leader's count. Returns whether the start should wait another JOIN_MS for that. */
+static bool wait_for_lease(struct node *n, const struct ring_status *status)
+{
+	if (!status->has_quorum || status->error != 0 ||
+	    ring_self(n->ring) != RING_NONE)
+		return false;
+	uint64_t lease_ms = ring_settings(n->ring)->lease_ms;
+
+	n->lease_wait_ms += JOIN_MS;
+	return n->lease_wait_ms < lease_ms + lease_ms / 10 + JOIN_MS / 2;
+}
+
 static void on_join_timeout(uv_timer_t *handle)
 {
 	struct node *n = handle->data;
@@ -398,13 +411,13 @@ static void on_join_timeout(uv_timer_t *handle)
 	if (n->serving || (n->tree != NULL && !n->is_mounted))
 		return;
 	ring_status(n->ring, &status);
-	if (status.is_receiving) {
-		node_limit_start(n);
-		return;
-	}
 	if (status.error == -EEXIST && /* otherwise it will be declared down */
 	    !cluster_has_name(n->cluster, n->options->name, &n->state.node))
 		status.error = 0;
+	if (status.is_receiving || wait_for_lease(n, &status)) {
+		node_limit_start(n);
+		return;
+	}
 	/* The tree can at least be read; or the others may start later. */
 	if (n->is_mounted ||
 	    (n->options->foreground && n->can_wait && status.error == 0)) {

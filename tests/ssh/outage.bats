@@ -17,3 +17,13 @@ load ../logins
 	run -64 as_ann ringfs up --outage 10m n1
 	run -64 as_ann ringfs map --outage 1m echo ::: 1
 }
+
+@test "up waits for the lease of a host that has rebooted" {
+	logins 2
+	as_ann ringfs up --outage 7s n1 n2
+	power_off 2
+	boot 2
+	root_on 2 sh -c 'cd /proc/sys/kernel/random && cat uuid >/tmp/id && mount --bind /tmp/id boot_id'
+	run -0 as_ann ringfs up n1 n2
+	((${#lines[@]} == 2))
+}
