@@ -25,5 +25,5 @@ load ../logins
 	boot 2
 	root_on 2 sh -c 'cd /proc/sys/kernel/random && cat uuid >/tmp/id && mount --bind /tmp/id boot_id'
 	run -0 as_ann ringfs up n1 n2
-	((${#lines[@]} == 2))
+	[[ $output == *"n2  client"* ]]
 }
