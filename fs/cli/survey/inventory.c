@@ -12,7 +12,7 @@
 #include "fs/cli/nodes.h"
 #include "fs/cli/ssh/instance.h"
 #include "fs/cli/ssh/job.h"
-#include "fs/cli/ssh/keeper.h"
+#include "fs/cli/agent/keeper.h"
 #include "fs/cli/ssh/link.h"
 #include "fs/cli/ssh/place.h"
 #include "fs/cli/ssh/state.h"

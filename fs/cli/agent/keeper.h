@@ -2,8 +2,8 @@
 /* The keeper maintains a batch on a host, even while no caller is connected. It
  * runs workers as its state requires (state.h), restarts a daemon that has died,
  * and removes the work directory (place.h) once the batch is abandoned. */
-#ifndef FS_CLI_SSH_KEEPER_H
-#define FS_CLI_SSH_KEEPER_H
+#ifndef FS_CLI_AGENT_KEEPER_H
+#define FS_CLI_AGENT_KEEPER_H
 
 #include <stdbool.h>
 

@@ -8,10 +8,10 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "fs/cli/batch/advice.h"
-#include "fs/cli/batch/dry_run.h"
+#include "fs/cli/map/advice.h"
+#include "fs/cli/map/dry_run.h"
 #include "fs/cli/batch/messages.h"
-#include "fs/cli/batch/origin.h"
+#include "fs/cli/map/origin.h"
 #include "fs/cli/batch/remote.h"
 #include "fs/cli/items/header.h"
 #include "fs/cli/items/shell.h"

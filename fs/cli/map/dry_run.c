@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/cli/batch/dry_run.h"
+#include "fs/cli/map/dry_run.h"
 
 #include <stdlib.h>
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Parses the arguments of `map` that say where items come from and how they are
  * split. These functions exit on a usage error. */
-#ifndef FS_CLI_BATCH_ORIGIN_H
-#define FS_CLI_BATCH_ORIGIN_H
+#ifndef FS_CLI_MAP_ORIGIN_H
+#define FS_CLI_MAP_ORIGIN_H
 
 #include "fs/cli/batch/batch.h"
 

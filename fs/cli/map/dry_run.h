@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* `map --dry-run`. */
-#ifndef FS_CLI_BATCH_DRY_RUN_H
-#define FS_CLI_BATCH_DRY_RUN_H
+#ifndef FS_CLI_MAP_DRY_RUN_H
+#define FS_CLI_MAP_DRY_RUN_H
 
 #include "fs/cli/batch/batch.h"
 

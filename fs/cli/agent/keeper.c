@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/cli/ssh/keeper.h"
+#include "fs/cli/agent/keeper.h"
 
 #include <fcntl.h>
 #include <poll.h>

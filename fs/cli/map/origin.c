@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/cli/batch/origin.h"
+#include "fs/cli/map/origin.h"
 
 #include <ctype.h>
 #include <fcntl.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/cli/batch/advice.h"
+#include "fs/cli/map/advice.h"
 
 #include <string.h>
 

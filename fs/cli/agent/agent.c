@@ -16,7 +16,7 @@
 #include "fs/cli/proc.h"
 #include "fs/cli/ssh/basefile.h"
 #include "fs/cli/ssh/job.h"
-#include "fs/cli/ssh/keeper.h"
+#include "fs/cli/agent/keeper.h"
 #include "fs/cli/ssh/link.h"
 #include "fs/cli/ssh/net.h"
 #include "fs/cli/ssh/instance.h"
