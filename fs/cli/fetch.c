@@ -65,6 +65,7 @@ static int take_answer(struct fetch *f, struct bytes_in *answers)
 	output_advance(&f->cursor, &a, &f->bytes);
 	f->size = a.size;
 	f->lacks_room = a.lacks_room;
+	f->has_read_error = a.has_read_error;
 	f->is_pinned = a.is_pinned;
 	f->is_too_large = a.is_too_large;
 	f->pressure = a.pressure;

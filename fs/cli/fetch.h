@@ -18,6 +18,7 @@ struct fetch {
 	bool lacks_room;   /* the node's disk is too full for output */
 	bool is_pinned, is_too_large; /* see fs/output/pins.h */
 	enum output_pressure pressure;
+	bool has_read_error; /* the node has answered that it cannot read it */
 	char node[RING_NAME_MAX + 1];
 };
 

@@ -645,6 +645,7 @@ static void answer(struct output_store *s, const struct output_query *q,
 	a.len = (uint32_t)bytes.len;
 	if (s->rc != 0)
 		a = (struct output_answer){.state = OUTPUT_UNREADABLE,
+					   .has_read_error = true,
 					   .name = q->name};
 	a.pressure = q->pressure;
 	a.lacks_room = a.state != OUTPUT_WHOLE &&

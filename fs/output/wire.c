@@ -149,7 +149,7 @@ void output_put_answer(struct buf *out, const struct output_answer *a)
 	buf_u8(out, (uint8_t)a->state);
 	buf_u8(out, (uint8_t)(a->is_over_limit | a->lacks_room << 1 |
 			      a->is_pinned << 2 | a->is_too_large << 3 |
-			      a->pressure << 4));
+			      a->pressure << 4 | a->has_read_error << 6));
 	put_text(out, a->node);
 	buf_u64(out, a->size);
 	buf_u64(out, a->at);
@@ -172,6 +172,7 @@ bool output_get_answer(struct bytes_in *in, struct output_answer *a)
 	a->is_pinned = (flags & 4) != 0;
 	a->is_too_large = (flags & 8) != 0;
 	a->pressure = flags >> 4 & 3;
+	a->has_read_error = (flags & 64) != 0;
 	get_text(&record, a->node);
 	a->size = get_position(&record);
 	a->at = get_position(&record);

@@ -129,6 +129,7 @@ struct output_answer {
 	/* The state at the end of the stream, if the reader saw no gap. */
 	enum output_state state;
 	bool is_over_limit;
+	bool has_read_error; /* OUTPUT_UNREADABLE is the node's own answer */
 	bool lacks_room; /* the node's disk is too full to store output now */
 	bool is_pinned, is_too_large;
 	uint8_t pressure; /* enum output_pressure */

@@ -32,7 +32,10 @@ void delivery_begin(struct delivery *d, struct buf *body)
 	d->reader.state = READER_READING;
 	if (!d->has_view && d->plan->is_guest && !d->retries_failed)
 		d->starts_over |= was_kept(d->plan);
-	buf_u8(body, (d->tasks->n_in[TASK_COLLECTED] > 0 ? READ_RESUMED : 0) |
+	bool is_resumed =
+		d->plan->is_admitted || d->tasks->n_in[TASK_COLLECTED] > 0;
+
+	buf_u8(body, (is_resumed ? READ_RESUMED : 0) |
 			     (d->starts_over ? READ_FRESH : 0));
 	buf_put(body, d->view, VIEW_BYTES);
 	for (size_t i = 0; i < d->tasks->n; i++) {

@@ -48,8 +48,9 @@ static bool may_return(struct losses *l, const char *node)
 
 static bool may_come_later(struct losses *l, const struct fetch *f)
 {
-	bool is_unreachable = f->cursor.state == OUTPUT_NODE_DOWN ||
-			      f->cursor.state == OUTPUT_UNREADABLE;
+	bool is_unreachable =
+		f->cursor.state == OUTPUT_NODE_DOWN ||
+		(f->cursor.state == OUTPUT_UNREADABLE && !f->has_read_error);
 
 	return is_unreachable && f->node[0] != '\0' && may_return(l, f->node);
 }

@@ -5,10 +5,10 @@
  * A node that is unreachable now may be back in a moment, and it may be this node
  * that is partitioned. So output counts as lost only in these cases:
  *
- * - Its node has answered that it does not have all of it, or was forgotten.
+ * - Its node has answered that it cannot supply all of it, or was forgotten.
  * - The ring has evicted its node, and the outage tolerance is over.
  * - Its node is in the ring, but has failed to send it for a minute longer than
- *   that, as with a broken disk.
+ *   that, as with a hung disk.
  *
  * These times count only while this node has a quorum. */
 #ifndef FS_CLI_BATCH_LOSSES_H

@@ -163,7 +163,7 @@ static void name_item(struct messages *m, const struct task *task,
 	}
 	char *item = tasks_item(&m->tracker->tasks, task);
 
-	cli_say(begin(m), "'%s' %s: %s", item, what, why);
+	cli_say(begin(m), "'%s': it %s: %s", item, what, why);
 	free(item);
 }
 

@@ -140,7 +140,8 @@ static struct absence_facts look_up(void *data, const char *name)
 		.has_quorum = strcmp(state, "ready") == 0 ||
 			      strcmp(state, "draining") == 0,
 		.tolerance_ms =
-			(uint64_t)nodes_number(limits, "restart_grace_ms"),
+			(uint64_t)(nodes_number(limits, "lease_ms") +
+				   nodes_number(limits, "restart_grace_ms")),
 		.is_evicted = true};
 
 	for (size_t i = 0; i < json_array_size(nodes); i++) {
