@@ -171,7 +171,7 @@ room fs/cli/reuse "${verb[@]}" fs/cli/{wait,items} fs/cli/work/pool.h
 room fs/cli/flow "${verb[@]}" fs/cli/wait
 room fs/cli/batch "${verb[@]}" fs/cli/flow fs/cli/reuse fs/daemon/mount/mounts.h \
 	fs/cli/ssh fs/cli/{wait,items} fs/cli/keys/adder.h fs/cli/work/pool.h
-room fs/cli/map "${verb[@]}" fs/cli/{batch,items}
+room fs/cli/map "${verb[@]}" fs/cli/{batch,items,reuse}
 room fs fs/cli fs/herald/herald.h fs/daemon/upgrade/passed.h
 
 one_way
