@@ -202,9 +202,11 @@ size_t pins_count(const struct pins *all)
 	return HASH_COUNT(all->by_id);
 }
 
-bool pins_has(const struct pins *all, uint64_t id)
+bool pins_has(const struct pins *all, struct output_name name)
 {
-	return find(all, id) != NULL;
+	const struct pin *p = find(all, name.id);
+
+	return p != NULL && p->name.attempt == name.attempt;
 }
 
 bool pins_admit(struct pins *all, uint32_t queue, const struct output_append *a,

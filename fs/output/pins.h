@@ -43,7 +43,7 @@ struct pins {
 void pins_finish(struct pins *all);
 
 size_t pins_count(const struct pins *all);
-bool pins_has(const struct pins *all, uint64_t id);
+bool pins_has(const struct pins *all, struct output_name name);
 
 /* Return whether a, an append for a key in queue, can be accepted now. */
 bool pins_admit(struct pins *all, uint32_t queue, const struct output_append *a,

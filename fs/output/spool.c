@@ -127,10 +127,13 @@ static bool needs_pin(const struct output_spool *s, const struct ring *ring,
 			   a->sizes[OUTPUT_STDOUT] + a->sizes[OUTPUT_STDERR] <=
 				   BRIEF_BYTES;
 
-	return a->flags & OUTPUT_CAN_WAIT && !goes_to_log &&
-	       (is_awaited(ring, key->queue) || pins_has(&s->pins, key->id)) &&
-	       ring_counts_as_running(ring, key) &&
-	       a->name.attempt >= output_latest(key);
+	if (!(a->flags & OUTPUT_CAN_WAIT) || goes_to_log ||
+	    !ring_counts_as_running(ring, key))
+		return false;
+	/* After a restart, the worker may not know the new attempt yet. */
+	return pins_has(&s->pins, a->name) ||
+	       (is_awaited(ring, key->queue) &&
+		a->name.attempt >= output_latest(key));
 }
 
 static enum pin_state state_of(const void *data, struct output_name name)
