@@ -179,7 +179,7 @@ int gossip_inquire(const struct gossip_config *config,
 
 	if (seal == NULL)
 		return gossip_refuse(errmsg, -EIO,
-				     "libsodium cannot be started");
+				     "libsodium cannot be initialized");
 	int rc = keyring_load(config->key_file, keys, &n_keys, errmsg);
 
 	for (size_t i = 0; rc == 0 && i < n_keys; i++)

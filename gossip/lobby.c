@@ -132,7 +132,7 @@ static void note_reason(struct gossip *g, enum seal_reason reason)
 		else
 			note_wait(g, false,
 				  "the node at %s does not encrypt its "
-				  "traffic; it is no member, or lacks the "
+				  "traffic; it is not a member, or lacks the "
 				  "cluster's secret key",
 				  who);
 		break;
@@ -183,7 +183,7 @@ static void take_lobby_answer(struct gossip *g, struct bytes_in in)
 	const uint8_t *what = bytes_take(&in, n);
 	net_addr_text(&l->asked, who);
 	if (in.bad) {
-		gossip_log(g, 4, "the answer of %s is invalid", who);
+		gossip_log(g, 4, "%s sent an invalid reply", who);
 		return;
 	}
 	if (l->is_check) {

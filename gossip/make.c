@@ -156,10 +156,10 @@ static int check_config(const struct gossip_config *c, char *errmsg)
 			"numeric ADDR:PORT that others can reach",
 			c->advertise);
 	if (c->hello_len > GOSSIP_HELLO_MAX || c->n_joins > JOINS_MAX)
-		return gossip_refuse(
-			errmsg, -EINVAL,
-			"more than %d addresses to join, or too long a request",
-			JOINS_MAX);
+		return gossip_refuse(errmsg, -EINVAL,
+				     "more than %d addresses to join, or the "
+				     "join request is too long",
+				     JOINS_MAX);
 	return check_joins(c, errmsg);
 }
 
@@ -247,7 +247,7 @@ static int open_files(struct gossip *g, char *errmsg)
 	g->lobby_seal = make_seal(g, &nobody);
 	if (g->lobby_seal == NULL)
 		return gossip_refuse(errmsg, -EIO,
-				     "libsodium cannot be started");
+				     "libsodium cannot be initialized");
 	int rc = gossip_keys_load(g, errmsg);
 	return rc == 0 ? gossip_keep_load(g, errmsg) : rc;
 }

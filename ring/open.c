@@ -240,7 +240,8 @@ int ring_open(const struct ring_config *config, uint64_t now_ms,
 
 	if (rc != 0)
 		snprintf(errmsg, RING_ERRMSG_SIZE,
-			 "what was passed on is not understood");
+			 "cannot decode the state handed over by the previous "
+			 "daemon");
 	else
 		rc = open_group(r, started);
 	if (rc != 0)

@@ -122,8 +122,8 @@ static int refuse(const struct backup *b, const struct backup_reader *r,
 	if (rc == -EMEDIUMTYPE)
 		why = xstrdup("it is not a backup of ringfs");
 	else if (rc == -EPROTONOSUPPORT)
-		why = xstrdup("it has the format of a later ringfs, or is "
-			      "damaged");
+		why = xstrdup("it was written by a newer version of ringfs, or "
+			      "is damaged");
 	else if (rc == -EBADMSG)
 		why = xasprintf("it was written by ringfs %s, and contains "
 				"something that " VERSION

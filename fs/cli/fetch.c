@@ -141,10 +141,11 @@ char *fetch_why(const struct fetch *f)
 				 "has dropped the middle; see --output-mib",
 				 attempt, f->size, node);
 	case OUTPUT_PARTIAL:
-		return xasprintf("the output of attempt %u is incomplete: its "
-				 "worker or %s has died, or had no room; or it "
-				 "lost its key while it ran",
-				 attempt, node);
+		return xasprintf(
+			"the output of attempt %u is incomplete: its worker or "
+			"%s has died or ran out of disk space, or the attempt "
+			"lost its key while it ran",
+			attempt, node);
 	case OUTPUT_NO_KEY:
 		return xstrdup("there is no such key, or it has expired");
 	case OUTPUT_NO_ATTEMPT:

@@ -104,7 +104,7 @@ static int on_gossip_asked(void *data, const void *bytes, size_t len,
 			 version, HELLO_VERSION);
 	else if (rc < 0)
 		snprintf(sentence, sizeof(sentence),
-			 "the request of the new node is invalid");
+			 "the new node sent an invalid join request");
 	else
 		rc = judge(c, &hello, sentence);
 	if (rc == 0)
@@ -138,8 +138,9 @@ static void on_gossip_joined(void *data, const struct gossip_id *cluster,
 			 "nodes",
 			 version, HELLO_VERSION);
 	else
-		snprintf(why, sizeof(why),
-			 "the answer of the member is invalid");
+		snprintf(
+			why, sizeof(why),
+			"the member sent an invalid reply to the join request");
 	c->config.on_refused(c->config.data, why);
 }
 

@@ -38,7 +38,7 @@ int kernel_check(char errmsg[RING_ERRMSG_SIZE])
 		return 0;
 	snprintf(errmsg, RING_ERRMSG_SIZE,
 		 "ringfs needs Linux 5.3 or later, and a container must allow "
-		 "its calls: pidfd_open: %s",
+		 "its system calls: pidfd_open: %s",
 		 strerror(errno));
 	return EX_CONFIG;
 }

@@ -253,9 +253,10 @@ int node_run(struct node *n, char *errmsg)
 	init_loop(n);
 	rc = start_herald(n);
 	if (rc != 0)
-		log_warning("no herald: %s; changes that this node does not "
-			    "make itself raise no inotify event",
-			    strerror(-rc));
+		log_warning(
+			"no herald: %s; without this helper process, changes "
+			"made on other nodes raise no inotify event",
+			strerror(-rc));
 	rc = node_make_cluster(n, errmsg);
 	if (rc == 0 && state_has_cluster(&n->state)) {
 		struct ring_config config = {.cluster = n->state.cluster,

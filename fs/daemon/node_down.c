@@ -62,9 +62,8 @@ static void on_close_timeout(uv_timer_t *handle)
 {
 	struct node *n = handle->data;
 
-	log_warning(
-		"the disk or a name server does not answer: the last records "
-		"of other members may not be saved, nor the last output");
+	log_warning("the disk or a name server does not answer: the latest "
+		    "gossip records and command output may not be saved");
 	n->stuck = true;
 	uv_stop(&n->loop);
 }

@@ -167,8 +167,8 @@ static int resume_mount(struct node *n, const struct mount_config *config,
 	if (rc == 0 && tree_load(n->tree, &p->tree) != 0) {
 		snprintf(errmsg, RING_ERRMSG_SIZE,
 			 "the files that are open in the mount cannot be taken "
-			 "over, because the former program saved them in "
-			 "another way");
+			 "over, because the previous version saved them in an "
+			 "incompatible format");
 		rc = -EBADMSG;
 	}
 	if (rc != 0)
@@ -257,9 +257,9 @@ static void renew_log(struct node *n)
 				     .join = true};
 	char errmsg[RING_ERRMSG_SIZE];
 
-	log_warning(
-		"the state was moved or copied, and the cluster has continued "
-		"without it; the other nodes send all keys again");
+	log_warning("the state was moved or copied, and the cluster has "
+		    "continued without it; this node will fetch all keys from "
+		    "the other nodes");
 	bool has_disk = ring_close(n->ring);
 
 	n->ring = NULL;

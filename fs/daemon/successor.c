@@ -98,8 +98,8 @@ static bool can_serve(const struct passed_message *m, const struct options *o)
 
 	if (rc == -EPROTO)
 		fprintf(stderr,
-			"version %s would set up the mount in another way; "
-			"restart the daemon instead\n",
+			"version %s needs different FUSE settings; restart the "
+			"daemon instead\n",
 			VERSION);
 	else if (rc != 0)
 		fprintf(stderr, "version %s " NOT_UNDERSTOOD, VERSION);
@@ -206,7 +206,7 @@ static int go_on(struct buf *bytes)
 	struct options o;
 	struct state_wish wish = {0};
 	char errmsg[RING_ERRMSG_SIZE] =
-		"the state of the former program is invalid";
+		"the state handed over by the previous daemon is invalid";
 	int status = split(bytes, &m), rc;
 
 	if (status != 0)

@@ -520,7 +520,8 @@ static void begin_prolonging(struct node *n, uint64_t now_ms)
 	u->prolong_ms = (uint32_t)least(ms, RING_PROLONG_MAX_MS);
 	u->until_ms = now_ms + TRY_MS;
 	tree_hold(n->tree, false); /* requests need not wait for this */
-	log_info("asking for leases of %u s, which outlast the upgrade",
+	log_info("asking for leases of %u s, so that they do not expire during "
+		 "the upgrade",
 		 u->prolong_ms / 1000);
 }
 
@@ -555,8 +556,8 @@ static const char *why_not_paused(struct node *n, uint64_t now_ms)
 	if (!status.is_shown || !status.has_quorum)
 		return "this node has no lease, or cannot reach a majority";
 	if (status.n_voters > 1 && status.leader == ring_self(n->ring))
-		return "this node leads the cluster's log, and no other node "
-		       "can take over";
+		return "this node is the Raft leader, and no other node can "
+		       "take over";
 	/* Wait for the herald before the pause, which holds up callers. */
 	if (n->herald != NULL && herald_is_starting(n->herald))
 		return "the herald is not ready yet";
@@ -568,21 +569,21 @@ static const char *why_not_paused(struct node *n, uint64_t now_ms)
 	if (n->upgrade->step == PROLONGED && !prolong(n, now_ms))
 		return "the leases are not prolonged";
 	if (tree_is_talking(n->tree))
-		return "a request between two nodes ('ringfs call') does not "
-		       "end";
+		return "a request between two nodes ('ringfs call') is still "
+		       "in progress";
 	if (n->upgrade->step == PROLONGED || why != NULL || is_renewed)
 		return why;
 	/* A long lease may not be renewed while the upgrade waits. */
 	if (time_needed_ms(n) + AMPLE_MS <= time_left_ms(n, now_ms))
 		return NULL;
-	return "the lease is not renewed";
+	return "the lease could not be renewed";
 }
 
 /* Return why the state cannot be saved yet, or NULL. */
 static const char *why_not_passed(const struct node *n, uint64_t now_ms)
 {
 	if (!ring_is_at_rest(n->ring) || tree_is_busy(n->tree))
-		return "a change that has begun does not end";
+		return "a change is still in progress";
 	if (n->herald != NULL && !herald_is_steady(n->herald))
 		return "the herald is not ready yet";
 	return why_too_slow(n, now_ms);

@@ -242,7 +242,7 @@ static _Noreturn void be_front(const struct front_config *config, pid_t child,
 			continue;
 		n_relays++;
 		if (pthread_create(&thread, NULL, relay, &streams[i]) != 0) {
-			perror("ringfs: cannot pass the output on");
+			perror("ringfs: cannot forward the output");
 			_exit(EX_OSERR);
 		}
 		pthread_detach(thread);

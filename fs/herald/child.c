@@ -358,7 +358,7 @@ static void give_job(struct worker *w, const struct job *job)
 {
 	pthread_mutex_lock(&w->lock);
 	if (w->n_jobs == HERALD_WINDOW)
-		die("the daemon has sent more records than it may");
+		die("the daemon has sent too many records");
 	w->ring[(w->first + w->n_jobs) % HERALD_WINDOW] = *job;
 	if (w->n_jobs++ == 0)
 		pthread_cond_signal(&w->filled);

@@ -620,7 +620,7 @@ void herald_post(struct herald *h, unsigned dir, const char *name,
 {
 	assert(dir < HERALD_DIRS && h->dirs[dir] != NULL);
 	if (is_outdated_for(h, dir, name))
-		kill_child(h, "is that of an earlier version");
+		kill_child(h, "runs an earlier version");
 	herald_queue_post(&h->queue, dir, name, what);
 	if (h->queue.delayed >> dir & 1) {
 		if (!uv_is_active((uv_handle_t *)&h->delay))
@@ -738,7 +738,8 @@ static void on_close_limit(uv_timer_t *timer)
 {
 	struct herald *h = timer->data;
 
-	log_warning("herald %d does not end; the daemon ends without it",
+	log_warning("herald %d has not exited; the daemon exits without "
+		    "waiting for it",
 		    h->pid);
 	close_child(h);
 }

@@ -34,7 +34,9 @@
  * namespace of his own. So after a long list, callers in other user namespaces
  * have only their main group for a while. */
 
-#define UNSEEN "only the main group of a caller counts, because "
+#define UNSEEN                                                                 \
+	"only the main group of a caller is checked (not its supplementary "   \
+	"groups), because "
 
 enum {
 	LONG_LIST = 16 << 10, /* bytes of a status */

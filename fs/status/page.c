@@ -415,7 +415,7 @@ static void put_log_lines(struct text *out)
 	size_t len;
 	char *tail = log_tail(&len);
 
-	text_puts(out, "<section><h2>What this node said last</h2><ol>\n");
+	text_puts(out, "<section><h2>Recent log messages</h2><ol>\n");
 	for (int i = 0; i < LOG_LINES && len > 0; i++) {
 		tail[len - 1] = '\0'; /* replaces the newline */
 		char *line = strrchr(tail, '\n');

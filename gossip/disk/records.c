@@ -403,7 +403,7 @@ static int renew(struct records *r, const char *what, char *note)
 		remove_files(r);
 	snprintf(note, GOSSIP_ERRMSG_SIZE,
 		 "'%.100s/records.db' is damaged (%.120s) and %.170s: its "
-		 "intact part is kept, the rest comes back from the other "
+		 "intact part is kept, and the rest is fetched from the other "
 		 "members",
 		 r->path, what, fate);
 	rc = make_folder(r);

@@ -265,8 +265,8 @@ int gossip_keygen_file(const char *path, char errmsg[GOSSIP_ERRMSG_SIZE])
 
 	if (rc != 0)
 		return gossip_refuse(errmsg, rc,
-				     "cannot create a secret key, because "
-				     "there are no random numbers");
+				     "cannot create a secret key, because the "
+				     "random number generator is unavailable");
 	rc = put_key_file(path, text, strlen(text), NULL);
 	seal_wipe(text, sizeof(text));
 	if (rc == -EEXIST)

@@ -151,8 +151,8 @@ static int check_head(struct wal_opening *o, const struct image *m)
 	    (w->server != 0 && h->server != w->server))
 		return wal_fail(o, -EXDEV,
 				"%s/%016" PRIx64
-				".seg belongs to another node, or "
-				"to a former life of this one; " WAL_WAY_OUT,
+				".seg belongs to another node, or to an "
+				"earlier incarnation of this one; " WAL_WAY_OUT,
 				o->path, o->number[o->at]);
 	if (h->number != o->number[o->at])
 		return damaged(o, 56, "the file holds another segment");
@@ -574,12 +574,11 @@ static int wal_read(struct wal_opening *o)
 	}
 	if (rc == 0 && o->config->has_witness &&
 	    witness_contradicts(o->config->dir, w->server, w->seq - 1))
-		rc = wal_fail(
-			o, -ESTALE,
-			"%s: the log is older than the rest of the state: it "
-			"was put back from a copy, or the disk has lost "
-			"writes; " WAL_WAY_OUT,
-			o->path);
+		rc = wal_fail(o, -ESTALE,
+			      "%s: the log is older than the rest of the "
+			      "state: it was restored from a copy, or the disk "
+			      "has lost writes; " WAL_WAY_OUT,
+			      o->path);
 	if (rc == 0 && !o->is_check)
 		rc = enter_last(o, &m);
 	free(m.at);
@@ -613,8 +612,8 @@ static int make_first(struct wal_opening *o, size_t bytes)
 	if (rc == 0)
 		rc = wal_begin_segment(w, w->fd, "spare", &s, w->seq);
 	if (rc != 0)
-		return wal_fail(o, rc, "%s: a log cannot be made: %s", o->path,
-				strerror(-rc));
+		return wal_fail(o, rc, "%s: cannot create the Raft log: %s",
+				o->path, strerror(-rc));
 	w->now = s;
 	w->offset = WAL_BLOCK;
 	w->bytes = bytes;

@@ -363,7 +363,7 @@ void lives_on_leaving(struct ring *r, const struct machine_origin *o)
 static void say_down(struct ring *r, const struct lease_down *d)
 {
 	static const char *const causes[] = {
-		[LEASE_PROOF] = "its daemon has provably ended",
+		[LEASE_PROOF] = "its daemon is known to have exited",
 		[LEASE_DEAD] = "it is dead, and its lease has run out",
 		[LEASE_SILENT] = "it has not renewed its lease for a long time",
 	};

@@ -225,7 +225,8 @@ static void read_done(struct disk_job *job)
 		keep_read(c);
 	if (rc != 0) {
 		if (rc != -ESTALE)
-			group_say(c->g, 4, "the store cannot be sent: %s",
+			group_say(c->g, 4,
+				  "cannot send a snapshot of the store: %s",
 				  strerror(-rc));
 		group_copy_stop(c->peer);
 		return;

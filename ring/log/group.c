@@ -84,9 +84,9 @@ static void check_full(struct group *g)
 		return;
 	g->was_full = full;
 	group_say(g, full ? 4 : 5,
-		  full ? "the disk is full: no changes until there "
-			 "is room in %s"
-		       : "there is room again in %s",
+		  full ? "the disk is full: no changes are accepted until "
+			 "space is freed in %s"
+		       : "disk space is available again in %s",
 		  g->config.dir);
 }
 

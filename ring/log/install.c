@@ -214,10 +214,10 @@ static void part_done(struct disk_job *job)
 		end(a);
 	} else if (rc != 0) {
 		if (rc == -EPROTONOSUPPORT)
-			group_fail(a->g,
-				   "the state that another node has sent is "
-				   "not understood; a newer ringfs may have "
-				   "written it");
+			group_fail(
+				a->g,
+				"cannot decode the snapshot that another node "
+				"sent; a newer ringfs may have written it");
 		else if (rc != -ECANCELED)
 			group_say(a->g, 4, "a snapshot cannot be received: %s",
 				  strerror(-rc));

@@ -110,7 +110,7 @@ void group_moved_open(struct group *g)
 	for (unsigned i = 0; i < c->n; i++)
 		n += c->servers[i].role == RAFT_VOTER;
 	if (g->is_moved && n == 1 && votes(g, group_server_id(g)))
-		go_on(g, "no other node votes");
+		go_on(g, "it is the only voter");
 }
 
 bool group_moved_sends(const struct group *g, const struct raft_message *m)
@@ -151,7 +151,7 @@ static bool takes_vote(struct group *g, const struct peer *p,
 	if (m->raft.request_vote.pre_vote)
 		return true;
 	if (m->by_all && votes(g, p->server))
-		go_on(g, "all voters are there, and another one has the "
+		go_on(g, "all voters are reachable, and another one has the "
 			 "longest log");
 	return !g->is_moved;
 }
@@ -159,8 +159,8 @@ static bool takes_vote(struct group *g, const struct peer *p,
 static bool takes_result(struct group *g)
 {
 	if (group_moved_has_all(g))
-		go_on(g, "all voters are there, and this one has the longest "
-			 "log");
+		go_on(g, "all voters are reachable, and this one has the "
+			 "longest log");
 	return !g->is_moved;
 }
 

@@ -124,8 +124,8 @@ static int check_gap(struct group *g, char *errmsg)
 	if (g->meta.snapshot.len > 0) {
 		if (group_io_snapshot(&g->meta.snapshot, &s, &replaced) != 0) {
 			snprintf(errmsg, RING_ERRMSG_SIZE,
-				 "%s/store: its snapshot record is not "
-				 "understood; " WAL_WAY_OUT,
+				 "%s/store: its snapshot record cannot be "
+				 "decoded; " WAL_WAY_OUT,
 				 g->dir);
 			return -EUCLEAN;
 		}
@@ -164,7 +164,7 @@ static int load_store(struct group *g, char *errmsg)
 		g->config.use(g->config.data, machine);
 	if (rc == -EBADMSG) {
 		snprintf(errmsg, RING_ERRMSG_SIZE,
-			 "%s/store: a record is not understood, or the records "
+			 "%s/store: a record cannot be decoded, or the records "
 			 "are inconsistent; " WAL_WAY_OUT,
 			 g->dir);
 		rc = -EUCLEAN;

@@ -81,8 +81,8 @@ static int look(struct group *g, struct group_log *out, char *errmsg)
 		snprintf(errmsg, RING_ERRMSG_SIZE,
 			 rc == -ENODATA ? "%s: the log has no entries, so "
 					  "there is nothing to recover"
-					: "%s: the log's configuration is not "
-					  "understood",
+					: "%s: the log's configuration cannot "
+					  "be decoded",
 			 g->dir);
 		return rc;
 	}

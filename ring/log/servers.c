@@ -135,7 +135,7 @@ static void set_stalled(struct group *g, bool stalled)
 	g->stalled = stalled;
 	group_say(g, stalled ? 4 : 5,
 		  stalled ? "the log's disk does not answer; until it does, "
-			    "this node does not take part in decisions"
+			    "this node does not take part in Raft"
 			  : "the log's disk answers again");
 }
 

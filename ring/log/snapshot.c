@@ -51,7 +51,7 @@ static void prepare_done(struct disk_job *job)
 	if (g->prepare_full)
 		g->prepare_at_ms = g->now_ms + RETRY_MS;
 	else if (job->rc != 0 && !g->closing)
-		group_fail(g, "no new segment of the log can be made: %s",
+		group_fail(g, "cannot create a new log segment: %s",
 			   strerror(-job->rc));
 	free(job);
 }

@@ -191,10 +191,10 @@ static void put_leaderless(const struct ring *r, char out[RING_ERRMSG_SIZE])
 		put(out, "there is no leader at the moment");
 		return;
 	}
-	put(out, "this node hears no leader, although a majority is in reach; "
+	put(out, "this node hears no leader, although a majority is reachable; "
 		 "the last leader was ");
 	put_node(r, last, out);
-	put(out, "; check the link between the two");
+	put(out, "; check the network between that node and this one");
 }
 
 static void put_copy_full(const struct ring *r, char out[RING_ERRMSG_SIZE])
@@ -252,9 +252,9 @@ static void why_isolated(const struct ring *r, char out[RING_ERRMSG_SIZE])
 static void why_moved(const struct ring *r, char out[RING_ERRMSG_SIZE])
 {
 	put(out, "the state was moved or copied, so this node waits until a "
-		 "leader sends it all keys again, or all voters are there; if "
-		 "it is as it was last used, and "
-		 "there is no other copy, remove '");
+		 "leader sends it all keys again, or all voters are reachable; "
+		 "if the state is unchanged since the node last ran, and there "
+		 "is no other copy, remove '");
 	put(out, r->dir);
 	put(out, "/place' and start again");
 	add_missing(r, out);
@@ -263,10 +263,10 @@ static void why_moved(const struct ring *r, char out[RING_ERRMSG_SIZE])
 static void why_set_back(const struct ring *r, char out[RING_ERRMSG_SIZE])
 {
 	put(out,
-	    "the state was set back, since another node remembers a longer "
-	    "log here; this node waits until a leader sends it all keys "
-	    "again, or all voters are there; start the voters that are "
-	    "down, or if they are lost for good, see recover-quorum");
+	    "the state was set back, since another node remembers a longer log "
+	    "here; this node waits until a leader sends it all keys again, or "
+	    "all voters are reachable; start the voters that are down, or if "
+	    "they are lost for good, see recover-quorum");
 	add_missing(r, out);
 }
 
@@ -341,7 +341,7 @@ static unsigned mib(uint64_t bytes)
 static void put_remedy(const struct ring_memory *m, char out[RING_ERRMSG_SIZE])
 {
 	const struct ring_queue *q = m->largest;
-	const char *remedy = "shorten its keep with 'ringfs queue'";
+	const char *remedy = "shorten its keep= setting with 'ringfs queue'";
 	size_t len = strlen(out);
 	uint64_t most = m->pinned > m->limit ? m->pinned : m->limit;
 
@@ -391,8 +391,7 @@ static void why_ready(const struct ring *r, char out[RING_ERRMSG_SIZE])
 	if (r->log.status.store_full) {
 		put(out, ", but the store's disk is full");
 	} else if (!add_missing(r, out) && r->log.status.n_voters == 2) {
-		put(out, "; with two nodes, neither can replace the other: add "
-			 "a third");
+		put(out, "; with two nodes, there is no failover: add a third");
 	}
 	put_memory(r, out);
 }
@@ -419,9 +418,9 @@ static void why_full(const struct ring *r, char out[RING_ERRMSG_SIZE])
 	}
 	put(out, s->free_bytes == 0
 			 ? "the disk of the state directory is almost full"
-			 : "of the voters in reach, too few have room on their "
-			   "disks");
-	put(out, ": keys can be finished, but not added, and notes not "
+			 : "of the voters that are reachable, too few have "
+			   "room on their disks");
+	put(out, ": keys can be finished, but not added, and notes cannot be "
 		 "written");
 }
 

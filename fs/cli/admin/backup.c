@@ -301,11 +301,12 @@ static void check(const struct cli *c)
 	if (c->args[0][0] == '\0')
 		cli_usage(c->verb, "the name of the file is empty");
 	if (verifies && allows_stale)
-		cli_usage(c->verb, "--verify and --stale are both given");
+		cli_usage(c->verb, "--verify and --stale cannot be combined");
 	if (verifies) /* before a ring is looked for */
 		exit(verify(c));
 	if (strcmp(c->args[0], "-") == 0 && isatty(STDOUT_FILENO))
-		cli_usage(c->verb, "a backup is not written to a terminal");
+		cli_usage(c->verb, "a backup is not written to a terminal; "
+				   "name a file, or redirect the output");
 }
 
 static int run(struct cli *c)

@@ -72,7 +72,8 @@ int cli_daemon_wait(const char *verb, const struct cli_daemon *d,
 
 	if (d->mute) {
 		cli_say(verb,
-			"%s, but its daemon did not answer, and may still run",
+			"%s, but its daemon did not answer, and may still be "
+			"running",
 			done);
 		return CLI_LATE;
 	}

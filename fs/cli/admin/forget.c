@@ -49,8 +49,7 @@ static void check(const struct cli *c)
 {
 	for (size_t i = 0; i < c->n; i++)
 		if (c->args[i][0] == '\0' || strchr(c->args[i], '/') != NULL)
-			cli_usage(c->verb,
-				  "'%s': this cannot be the name of a member",
+			cli_usage(c->verb, "'%s': not a valid member name",
 				  c->args[i]);
 }
 

@@ -96,10 +96,10 @@ static void say_cost(const struct leave *l, const json_t *document)
 			"no other node is alive; keep this node's state, "
 			"because nothing else has its %lld unfinished keys",
 			n_keys);
-	cli_say(l->verb, "if no majority of the voters confirms it in 5 s, "
-			 "this node leaves all the same; the others then count "
-			 "it as a voter until they can remove it, and only "
-			 "recover-quorum accepts its state");
+	cli_say(l->verb,
+		"if no majority of the voters confirms it in 5 s, this node "
+		"leaves anyway; the others then count it as a voter until they "
+		"can remove it, and only recover-quorum accepts its state");
 }
 
 /* ---- The outcome ---- */

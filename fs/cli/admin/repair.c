@@ -163,17 +163,18 @@ static void show(const char *word, const char *text)
 /* ---- If it is not safe ---- */
 
 static const char from_backup[] =
-	"To go on from a backup, check it with 'ringfs backup --verify FILE', "
-	"run this command again with --force, and start the node with "
+	"To restore from a backup, check it with 'ringfs backup --verify "
+	"FILE', run this command again with --force, and start the node with "
 	"--restore FILE.";
 
 static void advise_alone(const struct state_exam *e)
 {
 	puts("safe: no: this node knows no other member, so its files are the "
 	     "only copy");
-	puts("If it has members after all, name one with --join ADDR:PORT.");
+	puts("If the cluster does have other members, name one with --join "
+	     "ADDR:PORT.");
 	if (e->damage == DAMAGE_OUTDATED || e->damage == DAMAGE_LEFT) {
-		printf("To go on with the log as it is, without any later "
+		printf("To continue with the log as it is, without any later "
 		       "changes, run: ");
 		print_command("recover-quorum", e->state.dir,
 			      "--yes-lose-what-only-they-had");
@@ -190,10 +191,9 @@ static void advise_no_majority(const char *who, const struct hello_report *r)
 		printf(" (%u of %u voters)", r->n_others, r->n_voters);
 	puts(", so this copy may be the last one of some changes");
 	puts("Start the voters that are down, and run this command again.");
-	puts("If there are no such voters, or they are lost for good, stop "
-	     "that "
-	     "member, and follow 'ringfs recover-quorum' there. Then run this "
-	     "command again.");
+	puts("If there are no such voters, or they are lost permanently, stop "
+	     "that member, and follow 'ringfs recover-quorum' there. Then run "
+	     "this command again.");
 }
 
 static void advise(const struct state_exam *e, const struct inquiry_result *r)
@@ -212,7 +212,8 @@ static void advise(const struct state_exam *e, const struct inquiry_result *r)
 		launch_print(e->state.dir, "--restore FILE");
 		break;
 	case INQUIRY_OTHER_KEY:
-		printf("safe: unknown: the node at %s has another secret key\n"
+		printf("safe: unknown: the node at %s has a different secret "
+		       "key\n"
 		       "Copy a member's key file, and run this command "
 		       "again.\n",
 		       who);
@@ -229,9 +230,9 @@ static void advise(const struct state_exam *e, const struct inquiry_result *r)
 		break;
 	case INQUIRY_TOO_OLD:
 		printf("safe: unknown: the member at %s runs a release that "
-		       "cannot tell\nIt is safe if 'ringfs status' there says "
-		       "'writable 1'. Then run this command again with "
-		       "--force.\n",
+		       "cannot tell whether a repair is safe\n"
+		       "It is safe if 'ringfs status' there says 'writable 1'. "
+		       "Then run this command again with --force.\n",
 		       who);
 		break;
 	case INQUIRY_MAJORITY:
@@ -243,17 +244,18 @@ static void advise(const struct state_exam *e, const struct inquiry_result *r)
 static void advise_bare_log(const struct ring_bare_log *log)
 {
 	printf("This node's log is sound, with term and index %" PRIu64
-	       " %" PRIu64
-	       ". If 'ringfs recover-quorum' shows less on every other node, "
-	       "going on there may lose changes that were acknowledged.\n",
+	       " %" PRIu64 ". If 'ringfs recover-quorum' shows lower values on "
+	       "every other node, recovering one of those nodes "
+	       "may lose changes that were acknowledged.\n",
 	       log->term, log->index);
 }
 
 /* The folder has no addresses of members, so it stays a ring of its own. */
 static void advise_fork(const char *aside)
 {
-	printf("To see the lost keys, and submit them again, make it a ring of "
-	       "its own, with an empty directory DIR:\n  ");
+	printf("To see the lost keys, and submit them again, mount the old "
+	       "state as a separate ring, using an empty directory DIR:\n"
+	       "  ");
 	print_command("recover-quorum", aside, "--yes-lose-what-only-they-had");
 	printf("  ");
 	print_command("mount", aside, "--bind 127.0.0.1:0 DIR");
@@ -271,7 +273,8 @@ static int mend_counters(const struct cli *c, const struct state_exam *e)
 {
 	char errmsg[RING_ERRMSG_SIZE];
 
-	puts("safe: yes: the log is sound, and has all that is missing");
+	puts("safe: yes: the log is sound, and contains all of the missing "
+	     "data");
 	if (is_dry_run)
 		return EX_OK;
 	int rc = state_mend_counters(e, errmsg);
@@ -287,7 +290,8 @@ static int mend_store(const struct cli *c, const struct state_exam *e)
 	char errmsg[RING_ERRMSG_SIZE];
 	char *aside;
 
-	puts("safe: yes: the log is sound, and has all that the store had");
+	puts("safe: yes: the log is sound, and the store can be rebuilt from "
+	     "it");
 	if (is_dry_run)
 		return EX_OK;
 	int rc = state_set_store_aside(e, &aside, errmsg);
@@ -350,7 +354,8 @@ static int set_aside(const struct cli *c, struct state_exam *e,
 		       e->peers.addresses[0], is_same ? "" : " as a new member",
 		       e->damage == DAMAGE_FORKED
 			       ? "Keep the folder"
-			       : "When it serves, the folder can be removed");
+			       : "Once the node is ready, the folder can be "
+				 "removed");
 	if (e->damage == DAMAGE_FORKED) {
 		advise_fork(aside);
 		advise_start(e, "to rejoin the cluster");
@@ -447,8 +452,8 @@ static int repair(const struct cli *c, const struct options *o,
 		else
 			advise_start(e, "nothing to repair");
 		if (e->damage == DAMAGE_NONE)
-			puts("If it belongs in another cluster, name a member "
-			     "of that with --join ADDR:PORT.");
+			puts("If this node belongs in another cluster, name a "
+			     "member of that cluster with --join ADDR:PORT.");
 		return EX_OK;
 	}
 	if (e->damage == DAMAGE_COUNTERS ||

@@ -721,7 +721,8 @@ static int run_agent(int argc, char **argv)
 		.listener = -1, .starter_errors = -1, .reader_errors = -1};
 
 	if (argc != 3 || !is_place(argv[1]))
-		cli_usage("agent", "only 'up', 'down' and 'map' use this verb");
+		cli_usage("agent",
+			  "only 'up', 'down' and 'map' use this subcommand");
 	a.place = argv[1];
 	a.up_place = argv[2][0] != '\0' ? argv[2] : NULL;
 	a.entered = place_enter(a.place);

@@ -34,7 +34,7 @@ static void check(const struct cli *c)
 	const char *s = batch.token;
 
 	if (keep && batch.force)
-		cli_usage(c->verb, "--keep and --force are both given");
+		cli_usage(c->verb, "--keep and --force cannot be combined");
 	if (s == NULL)
 		return;
 	size_t n = strspn(s, "0123456789");

@@ -399,7 +399,7 @@ static int run(struct cli *c)
 			l.n_left_out);
 	if (behind < 0) {
 		cli_say(c->verb, "the list may be out of date: this node "
-				 "reaches no majority");
+				 "cannot reach a quorum");
 		return EX_TEMPFAIL;
 	}
 	return l.n_left_out > 0 ? EX_DATAERR : EX_OK;

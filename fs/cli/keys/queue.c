@@ -267,7 +267,7 @@ static void check_queue(const struct cli *c)
 	if (force && !removes)
 		cli_usage(c->verb, "--force can only be used with --remove");
 	if (removes && c->n > 1)
-		cli_usage(c->verb, "--remove and a policy are both given");
+		cli_usage(c->verb, "--remove and a policy cannot be combined");
 	for (size_t i = 1; i < c->n; i++)
 		check_setting(c->verb, c->args[i]);
 }

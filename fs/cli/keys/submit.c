@@ -134,7 +134,7 @@ static void check(const struct cli *c)
 		cli_usage(c->verb, "--again and --ignore-existing cannot be "
 				   "combined");
 	if (note_text != NULL && note_file != NULL)
-		cli_usage(c->verb, "--note and --note-file are both given");
+		cli_usage(c->verb, "--note and --note-file cannot be combined");
 	for (size_t i = 0; i < c->n && note_file != NULL; i++)
 		if (strcmp(c->args[i], "-") == 0 && consumes_stdin(note_file))
 			cli_usage(c->verb, "standard input cannot be both the "

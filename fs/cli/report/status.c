@@ -249,9 +249,9 @@ static int show_no_permission(void)
 static void check(const struct cli *c)
 {
 	if (json && for_nagios)
-		cli_usage(c->verb, "--json and --check are both given");
+		cli_usage(c->verb, "--json and --check cannot be combined");
 	if (for_prometheus && (json || for_nagios))
-		cli_usage(c->verb, "--prometheus and --%s are both given",
+		cli_usage(c->verb, "--prometheus and --%s cannot be combined",
 			  json ? "json" : "check");
 }
 

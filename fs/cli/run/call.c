@@ -268,7 +268,7 @@ static void check(const struct cli *c)
 {
 	cli_check_key(c->verb, c->args[0]);
 	if (all && c->n > 1)
-		cli_usage(c->verb, "--all and a key are both given");
+		cli_usage(c->verb, "--all and a key cannot be combined");
 	if (!all && c->n < 2)
 		cli_usage(c->verb, "the key is missing");
 	if (!all && timeout_ms != 0)

@@ -315,7 +315,8 @@ static void check(const struct cli *c)
 			  "bytes",
 			  RING_VALUE_MAX);
 	if (no_wait && timeout_ms != 0)
-		cli_usage(c->verb, "--no-wait and --timeout are both given");
+		cli_usage(c->verb,
+			  "--no-wait and --timeout cannot be combined");
 }
 
 static int run(struct cli *c)

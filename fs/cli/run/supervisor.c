@@ -172,8 +172,8 @@ static int conclude(int status, const struct proc_tree *inherited)
 	errno = EAGAIN;
 	if (signo != 0)
 		cli_say(supervisor.config->verb,
-			"the process that did the work was ended by signal %d; "
-			"its commands are stopped",
+			"the worker process was killed by signal %d; its "
+			"commands are stopped",
 			signo);
 	else
 		cannot_start();

@@ -29,7 +29,7 @@ static const struct cli_option options[] = {
 static void check(const struct cli *c)
 {
 	if (all && c->n_given > 0)
-		cli_usage(c->verb, "--all and a key are both given");
+		cli_usage(c->verb, "--all and a key cannot be combined");
 	if (!all && c->n_given == 0)
 		cli_usage(c->verb, "the name of a key, or --all, is missing");
 }

@@ -130,7 +130,7 @@ static int refuse_mount_option(const char *name)
 	if (strcmp(name, "remount") == 0) {
 		fputs("ringfs: mount: -o remount: a ring keeps its options "
 		      "until it is unmounted; only its weight can be changed "
-		      "before, by: echo weight N > DIR/ctl\n",
+		      "while it is mounted, with: echo weight N > DIR/ctl\n",
 		      stderr);
 		return EX_USAGE;
 	}

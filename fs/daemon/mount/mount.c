@@ -441,9 +441,8 @@ int mount_resume(const struct mount_config *config, int fd, struct bytes_in *in,
 	if (rc != 0) {
 		snprintf(errmsg, RING_ERRMSG_SIZE,
 			 "the new program cannot take over the mount: %s",
-			 rc == -EPROTO
-				 ? "it would set up the mount in another way"
-				 : strerror(-rc));
+			 rc == -EPROTO ? "it needs different FUSE settings"
+				       : strerror(-rc));
 		return rc;
 	}
 	m->is_resumed = true;

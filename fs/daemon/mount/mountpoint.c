@@ -123,15 +123,14 @@ static int judge_mounted(const char *dir, int answer,
 			return 0;
 		return refuse_mountpoint(
 			EX_NOPERM, errmsg,
-			"%s is the mount of a ringfs that has died and "
-			"cannot be detached; do it with: fusermount3 "
-			"-uz %s",
+			"%s is the mount of a ringfs that has died and cannot "
+			"be detached; unmount it with: fusermount3 -uz %s",
 			dir, dir);
 	case -ETIMEDOUT:
 		return refuse_mountpoint(
 			EX_TEMPFAIL, errmsg,
-			"a ringfs is mounted at %s but does not answer; "
-			"continue or end its daemon first",
+			"a ringfs is mounted at %s but does not answer; resume "
+			"(kill -CONT) or kill its daemon first",
 			dir);
 	case EACCES:
 		return refuse_mountpoint(
@@ -194,15 +193,15 @@ static int check_apart(const char *dir, const char *state_dir,
 	if (is_path_inside(dir, state_dir))
 		return refuse_mountpoint(
 			EX_CONFIG, errmsg,
-			"the mountpoint %s is inside the state "
-			"directory %s; choose another of the two",
+			"the mountpoint %s is inside the state directory %s; "
+			"choose a different path for one of them",
 			dir, state_dir);
 	if (is_path_inside(state_dir, dir))
 		return refuse_mountpoint(
 			EX_CONFIG, errmsg,
-			"the state directory %s is inside the "
-			"mountpoint %s, which would hide it; choose "
-			"another of the two",
+			"the state directory %s is inside the mountpoint %s, "
+			"which would hide it; choose a different path for one "
+			"of them",
 			state_dir, dir);
 	return 0;
 }
@@ -223,11 +222,10 @@ static int check_directory(const char *dir, const char *state_dir,
 			"cannot use %s as mountpoint: %s", dir,
 			strerror(errno));
 	if (!S_ISDIR(st.st_mode))
-		return refuse_mountpoint(
-			EX_CONFIG, errmsg,
-			"%s is not a directory; a mountpoint must be an "
-			"empty one",
-			dir);
+		return refuse_mountpoint(EX_CONFIG, errmsg,
+					 "%s is not a directory; a mountpoint "
+					 "must be an empty directory",
+					 dir);
 	int rc = check_apart(dir, state_dir, errmsg);
 
 	if (rc != 0)
@@ -278,11 +276,10 @@ static int check_fuse(char errmsg[RING_ERRMSG_SIZE])
 			"the device",
 			strerror(errno));
 	if (fd < 0)
-		return refuse_mountpoint(
-			EX_CONFIG, errmsg,
-			"/dev/fuse is not there (%s); load the kernel's "
-			"module with: modprobe fuse",
-			strerror(errno));
+		return refuse_mountpoint(EX_CONFIG, errmsg,
+					 "/dev/fuse is missing (%s); load the "
+					 "kernel's module with: modprobe fuse",
+					 strerror(errno));
 	close(fd);
 	if (!may_mount() && access("/usr/bin/fusermount3", X_OK) != 0 &&
 	    !in_path("fusermount3"))

@@ -92,6 +92,6 @@ int group_seed(const struct group_seed *seed, struct store_batch *batch,
 	rc = put_snapshot(seed, server, &batch->snapshot);
 	if (rc != 0)
 		return gossip_refuse(errmsg, rc,
-				     "the list of servers is not understood");
+				     "the list of servers cannot be decoded");
 	return write_store(seed->dir, batch, errmsg);
 }
