@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The main program. It has verbs, like git. When called as mount.ringfs it
- * behaves like `ringfs mount` with the arguments of mount(8). */
+/* The main program, which dispatches to subcommands. When called as
+ * mount.ringfs, it behaves like `ringfs mount` with the arguments of
+ * mount(8). */
 #include "fs/cli/verb.h"
 
 #include <errno.h>

@@ -116,8 +116,8 @@ static void dump_log(struct dump *d, const struct topic *t,
 	}
 }
 
-/* Events that wait for the disk are among the records already, so they must be
- * in the logs, too. Nobody is to be told of them. */
+/* Events that are not yet on disk are already among the records, so they must
+ * be in the logs, too. No notification is sent for them. */
 static void show_all_events(struct gossip *g)
 {
 	g->is_closing = true;

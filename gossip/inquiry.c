@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* An inquiry has a loop and a net of its own. The net is never started, so it
- * listens nowhere, and only its questions' connections exist. */
+/* An inquiry has its own event loop and network layer. The network layer is
+ * never started, so it does not listen, and has only outgoing connections. */
 #include "gossip/inquiry.h"
 
 #include <assert.h>

@@ -96,7 +96,8 @@ static int check_topic(const struct gossip *g, const char *topic)
 	return g->is_full ? -ENOSPC : 0;
 }
 
-/* Return whether there are n topics or more, and this is none of them. */
+/* Return whether there are at least n topics, and this topic is not one of
+ * them. */
 static bool has_topics(const struct gossip *g, const char *topic, size_t n)
 {
 	return g->logs->by_name.n >= n &&
@@ -145,8 +146,8 @@ int gossip_topic_forget(struct gossip *g, const char *topic)
 	return rc;
 }
 
-/* Limit the pace of our events to as many per second as the topic keeps, and
- * half of that at once. So no member that is awake misses any. */
+/* Limit our events per second to the number that the topic keeps, with bursts
+ * of half as many, so that no responsive member misses any. */
 static uint64_t pace(const struct gossip *g, const char *topic)
 {
 	struct topic *t = logs_find_topic(g->logs, topic);

@@ -70,9 +70,8 @@ int backup_write_end(struct backup_writer *w)
 
 /* ---- Reading ---- */
 
-/* Get the size of the part that is being collected, as far as it is known: the
- * start of the file, the length of a block, or the whole block. 0: the length
- * is damaged. */
+/* Get the size of the part being read: the file header, a block's length, or
+ * the whole block. Returns 0 if the length is corrupt. */
 static size_t part_bytes(const struct backup_reader *r)
 {
 	struct bytes_in in = bytes_in_of(r->part.base, r->part.len);

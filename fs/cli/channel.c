@@ -36,7 +36,7 @@ static void on_wake(int signo)
 	(void)signo;
 }
 
-/* The thread takes no signal from the main one. */
+/* The thread blocks signals, so that the main thread receives them. */
 static int start_reader(struct channel *s)
 {
 	sigset_t others;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The question is the hello of a node that does not exist, and never joins. A
- * member keeps nothing of a hello, so every release may be asked. */
+/* An inquiry is sent as the hello message of a fictitious node that never
+ * joins. Members keep no state for a hello, so this is safe with every
+ * release. */
 #include "fs/cluster/inquiry.h"
 
 #include <poll.h>

@@ -49,8 +49,9 @@ static void said_text(const struct gossip *g, const struct gossip_id *id,
 	out[len] = '\0';
 }
 
-/* A trait outlives the start that has published it, and ringfs 1.0.0 would not
- * take this one back. So it counts only for the start that it names. */
+/* A trait survives a restart of its member, and ringfs 1.0.0 would not withdraw
+ * this one after a downgrade. So it is valid only for the start that it
+ * names. */
 unsigned cluster_level_of(const struct gossip *g, const struct gossip_member *m)
 {
 	char text[LEVEL_SIZE], *end;
@@ -228,7 +229,8 @@ void cluster_say_clock(struct cluster *c, uint64_t now_ms, uint64_t log_ms)
 	c->origin_ms = origin_ms;
 }
 
-/* Publish the tags. Those that only the former life had are set to be empty. */
+/* Publish the tags. Tags that only the previous incarnation had are set to
+ * empty. */
 static void say_tags(struct cluster *c)
 {
 	const struct cluster_config *o = &c->config;

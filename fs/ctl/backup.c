@@ -23,7 +23,7 @@ struct tree_backup {
 	struct tree_backup *next;
 };
 
-/* If memory runs out, the kernel shall kill the backup, not the node. */
+/* If memory runs out, the kernel should kill the backup, not the daemon. */
 static void offer_to_oom_killer(void)
 {
 	int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
@@ -34,9 +34,9 @@ static void offer_to_oom_killer(void)
 	close(fd);
 }
 
-/* The child must hold neither the mount's device (fuse 8), nor the state's lock
- * or a socket. Its signals stay blocked: the daemon ends it, or its end does.
- * The exit status is an errno. */
+/* The child must not keep the FUSE device (fuse 8), the state lock or any
+ * socket open. Its signals stay blocked: it is killed by the daemon, or when
+ * the daemon exits. Its exit status is an errno. */
 static _Noreturn void run_child(const struct tree *t, int fd, pid_t daemon)
 {
 	if (dup2(fd, STDOUT_FILENO) < 0)

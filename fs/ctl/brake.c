@@ -6,8 +6,8 @@
 #include "gossip/base/mem.h"
 #include "ring/queues.h"
 
-/* If enough keys are parked, the batch halts within this time. If it does not,
- * they are not of that batch, and must not hold it up for ever. */
+/* If enough keys are parked, the batch halts within this time. Otherwise the
+ * parked keys belong to another batch, and must not block this one forever. */
 #define PARKED_MS 5000
 
 void brake_finish(struct brake *b)

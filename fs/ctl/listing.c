@@ -125,7 +125,7 @@ static const struct heap_order first_first = {.size = sizeof(struct entry),
 
 /* ---- Slices ---- */
 
-/* NULL: the key is gone or hidden, or not in a state that is asked for. */
+/* Returns NULL if the key is gone, hidden, or not in a requested state. */
 static const struct ring_key *find(const struct listing *l, uint64_t id)
 {
 	const struct ring *r = l->stream->tree->ring;
@@ -229,7 +229,7 @@ static bool has_work(const struct listing *l)
 
 /* ---- The request ---- */
 
-/* Returns 0 if one is unknown. */
+/* Returns 0 if a state name is unknown. */
 static unsigned states_of(const struct record *r)
 {
 	unsigned states = 0;

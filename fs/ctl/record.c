@@ -22,7 +22,7 @@ static struct span take_name(struct span *s)
 	return name;
 }
 
-/* False: there is no digit, or the number is too large. */
+/* Returns false if there is no digit, or the number is too large. */
 static bool take_number(struct span *s, uint64_t *out)
 {
 	size_t n = 0;
@@ -35,7 +35,7 @@ static bool take_number(struct span *s, uint64_t *out)
 	return n > 0;
 }
 
-/* Results as of record_take(). */
+/* Returns the same values as record_take(). */
 static int take_field(struct span *s, struct span *name, struct span *value)
 {
 	uint64_t len = 0;

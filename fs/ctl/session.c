@@ -58,7 +58,7 @@ struct want {
 	struct want *prev, *next;
 };
 
-/* A key that a session has. */
+/* A key that a session holds. */
 struct assignment {
 	uint64_t id, token;
 	struct session *session;
@@ -179,8 +179,8 @@ static void send_policy(struct session *s)
 	end_record(out);
 }
 
-/* Count the keys that are on their way to the workers of this node. Whoever ends
- * when no key waits must not miss them. */
+/* Count the keys that were dispatched to this node but not yet begun. A worker
+ * that exits when the queue is empty must not miss them. */
 static uint32_t count_unbegun(const struct session *s)
 {
 	const struct ring *r = s->tree->ring;
@@ -306,7 +306,7 @@ static void hand_out(struct session *s, const struct ring_key *key)
 	review(assign(s, key->id, key->token));
 }
 
-/* ---- Wanting ---- */
+/* ---- Requests for keys ---- */
 
 static void want_free(struct session *s, struct want *w)
 {
@@ -530,7 +530,7 @@ static void settle(struct session *s, const struct record *r,
 	add_op(s, results, op);
 }
 
-/* Fill in op from a record `note` or `set`. 0, or why that is refused. */
+/* Fill in op from a `note` or `set` record. Returns 0, or the error. */
 static int put_saving(struct session *s, const struct call *c,
 		      const struct record *r, struct ring_op *op)
 {

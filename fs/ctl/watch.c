@@ -70,7 +70,8 @@ static void add_discards(const struct watch *w, const struct ring_queue *q,
 
 /* ---- Keys ---- */
 
-/* After a recovery an id may be given again, but not at the same time. */
+/* An id can be reused after a recovery, so combine it with the key's claim
+ * time. */
 static void add_life(const struct ring_key *key, struct text *out)
 {
 	uint64_t hash = XXH3_64bits_withSeed(NULL, 0, key->claimed_us);
@@ -225,7 +226,7 @@ static void add_state(struct watch *w, const struct ring_key *key,
 		record_add_string(out, "item", ring_key_item(key));
 }
 
-/* end is the state of a key whose life is over, or NULL. */
+/* end is the final state of a key that no longer exists, or NULL. */
 static void report(struct watch *w, const struct ring_key *key, const char *end)
 {
 	w->has_missed |= n_unread(w) > UNREAD_BYTES_MAX;
@@ -273,10 +274,10 @@ static void set_stuck(struct watch *w, uint64_t *ids, size_t n)
 	free(former);
 }
 
-/* A key gets stuck without a change of its own, even by one in another queue,
- * so the list is made anew after any entry of the log. That takes time for each
- * blocked key, and is done the less often, the more there are. Returns whether the
- * list is up to date, or has just been made. */
+/* A key can become stuck through a change to another key, even in another
+ * queue, so any log entry invalidates the list. Rebuilding it takes time for
+ * each blocked key, so the interval grows with their number. Returns whether
+ * the list is up to date or has just been rebuilt. */
 static bool list_stuck(struct watch *w, const struct ring_queue *q,
 		       uint64_t now_ms, uint64_t *due_ms)
 {

@@ -18,10 +18,10 @@ static bool is_under_valgrind(void)
 	return preloaded != NULL && strstr(preloaded, "/vgpreload_") != NULL;
 }
 
-/* Only by a pidfd does the herald learn that the daemon has ended. Without one,
- * a crash leaves a dead mount, and `ringfs umount` does not wait for the daemon.
- * The call is tried, because distributions add calls to old kernels, and
- * containers forbid those of new ones. */
+/* The herald needs a pidfd to detect that the daemon has exited. Without one, a
+ * crash leaves a dead mount, and `ringfs umount` does not wait for the daemon.
+ * Try the system call instead of checking the kernel version, because
+ * distributions backport calls and containers block them. */
 int kernel_check(char errmsg[RING_ERRMSG_SIZE])
 {
 	if (access("/proc/self/exe", F_OK) != 0) {

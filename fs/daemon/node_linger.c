@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* A voter that is asked to stop may linger.
+/* Delays the shutdown of a voter.
  *
- * When all machines shut down together, the idle ones would end first. Without
- * their votes, commands on the others could neither save their notes nor give
- * their keys back, and that would count as a failure. */
+ * When all machines shut down together, the idle ones would exit first, and the
+ * quorum would be lost. Commands on the other machines could then neither save
+ * their notes nor give their keys back, which would count as failures. */
 #include "fs/daemon/node_impl.h"
 
 #include <assert.h>
@@ -21,7 +21,7 @@ static bool is_service(void)
 	return socket != NULL && socket[0] != '\0';
 }
 
-/* A node that stops drains, until its workers have ended. */
+/* A stopping node drains until its workers have exited. */
 uint32_t node_linger_ms(struct node *n, uint64_t now_ms)
 {
 	const struct ring_node *other = NULL;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The daemon's part in repairs: it tells the user the command, tells the repair
- * of another node whether the cluster can do without that node's log, and marks
- * this machine as a member. */
+/* The daemon's part in repairs. It tells the user which command to run, reports
+ * to another node's `ringfs repair` whether the cluster needs that node's log,
+ * and marks this machine as a member. */
 #include "fs/daemon/node_impl.h"
 
 #include <stdlib.h>
@@ -125,7 +125,8 @@ static bool is_loopback(const char *address)
 	       strncmp(address, "[::1]", 5) == 0;
 }
 
-/* Nodes that share one machine are a trial, whose states come and go. */
+/* Nodes that share one machine are assumed to be an experiment, whose state
+ * directories are often removed on purpose. */
 void node_mark_member(struct node *n, const struct gossip_id *other)
 {
 	const struct gossip *g = cluster_gossip(n->cluster);

@@ -30,7 +30,7 @@ static int lock_object(struct dl_phdr_info *info, size_t size, void *data)
 	return 0;
 }
 
-/* A score that somebody has set stays. */
+/* Keep an OOM score that was set explicitly. */
 static void lower_score(void)
 {
 	char text[8] = "";

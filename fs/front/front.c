@@ -38,8 +38,8 @@ void front_block_signals(sigset_t *set)
 	pthread_sigmask(SIG_BLOCK, set, NULL);
 }
 
-/* When the terminal is closed, the kernel first tells the leader of the session
- * alone; and an alarm is never for a group. */
+/* When the terminal is closed, the kernel first signals only the session
+ * leader. An alarm is never sent to a process group. */
 bool front_is_from_terminal(const siginfo_t *info)
 {
 	return info->si_code == SI_KERNEL && info->si_signo != SIGALRM &&
@@ -54,8 +54,8 @@ static bool is_fatal(int signo)
 	       action.sa_handler != SIG_IGN;
 }
 
-/* A shell ends its loop only for a command that ^C has really killed. The first
- * process of a container survives its own signals. */
+/* A shell breaks out of a loop only if ^C really killed the command. The init
+ * process of a container is not killed by its own signals. */
 static _Noreturn void die_by(int signo)
 {
 	sigset_t set;
@@ -170,8 +170,9 @@ static void redirect(const struct stream *s, const struct stat *st)
 			dup2(s->ends[1], fd);
 }
 
-/* A verb with a time opens no file of its caller's, such as /dev/fd/63. So it can
- * leave locks and other pipes to the front, too. */
+/* A subcommand with a timeout opens none of its caller's descriptors, such as
+ * /dev/fd/63. So only the front process needs to keep inherited locks and
+ * pipes. */
 static void close_inherited(int mount)
 {
 	if (mount > 3)
@@ -259,8 +260,8 @@ static _Noreturn void be_front(const struct front_config *config, pid_t child,
 	_exit(WEXITSTATUS(status)); /* this kills a child that hangs */
 }
 
-/* Returns whether this is the child. If there can be none, the verb goes on
- * here. */
+/* Returns whether this is the child. If no child can be created, the subcommand
+ * runs in this process. */
 static bool split(const struct front_config *config, const struct stat *st,
 		  const bool *is_relayed)
 {

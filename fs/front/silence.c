@@ -16,8 +16,8 @@
 
 #include "gossip/base/util.h"
 
-/* A silence is measured in looks, and not by the clock, because this process may
- * have been stopped itself. */
+/* Silence is measured by counting checks rather than by the clock, because this
+ * process may itself have been suspended. */
 #define LOOK_MS	      250
 #define LOOKS_TO_HANG 20   /* a silence so long is reported, or ends the time */
 #define LOOKS_TO_OBEY 4	   /* ... is enough after a signal */

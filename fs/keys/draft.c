@@ -1,28 +1,32 @@
 /* SPDX-License-Identifier: MIT */
-/* The kernel locks a directory during a CREATE (fuse 5). So that producers can
- * share commits, a new file in the submit/ of a queue is only a draft, and these
- * calls bring the ring up to date, and wait for it:
+/* Files that are being written in the submit/ directory of a queue.
  *
- *   write, truncation    the key with its note and attributes; or a newer note
- *   change of times      the key, as by touch(1)
- *   close of any copy    the key, if there is none yet; but a shell that redirects
- *                        closes a copy just before it writes, so that one is left out
- *   the producers' last  that the note is whole (producers.h)
- *   a new attribute      only if the key exists; else it goes with the key
+ * The kernel locks a directory during a CREATE (fuse 5). So that producers can
+ * share commits, CREATE only makes a local draft. These later calls commit, and
+ * wait for the result:
  *
- * The last close of all, for which nobody can wait, lets the key join its queue. It
- * withdraws the key instead if a part was refused, or a signal has killed a
- * producer. If the node dies before that, the key is offered if its note is whole,
- * and parked if it is still RING_FLAG_PARTIAL. In a series of files, that close
- * shares the commit of the next write.
+ *   call                   what it commits
+ *   write, truncate        the key with its note and attributes, or a newer note
+ *   change of times        the key, as for touch(1)
+ *   any close              the key, if it does not exist yet; except for the close
+ *                          that a redirecting shell makes just before it writes
+ *   producers' last close  the fact that the note is complete (producers.h)
+ *   new attribute          the attribute if the key exists; otherwise it is sent
+ *                          later, with the key
  *
- * A write cannot leave its commit to the close, because bash ignores errors of
- * that.
+ * The final close, for which no caller can wait, lets the key join its queue.
+ * It withdraws the key instead if part of the submission was refused, or a
+ * signal killed a producer. If the node dies before then, the key is offered if
+ * its note is complete, and parked if it is still RING_FLAG_PARTIAL. In a
+ * series of files, the final close shares the commit of the next write.
  *
- * With the policy `again`, the key may exist, and must stay as it is if the
- * submission is withdrawn. So the ring only checks each write (EALREADY), and
- * key_id stays 0. The producers' last close sends the whole submission; where that
- * close cannot be told from others, the last of all does. */
+ * A write cannot defer its commit to the close, because bash ignores errors
+ * from close(2).
+ *
+ * With the policy `again`, the key may already exist, and must stay unchanged
+ * if the submission is withdrawn. So the ring only validates each write
+ * (EALREADY), and key_id stays 0. The producers' last close sends the whole
+ * submission. If that close cannot be identified, the final close sends it. */
 #include "fs/keys/draft.h"
 
 #include <errno.h>
@@ -42,8 +46,9 @@
 
 #include <utlist.h>
 
-/* While so many drafts wait for the ring, more producers are likely to wait for the
- * directory's lock. A commit takes the processors from them, so it waits for some. */
+/* When this many drafts wait for the ring, more producers are probably waiting
+ * for the directory's lock. A commit would compete with them for CPU time, so
+ * it is delayed until some have joined. */
 #define CROWD 4
 
 /* A call that waits for the ring. */
@@ -53,7 +58,7 @@ struct waiter {
 	struct waiter *next;
 };
 
-/* All bytes of it are the key of a hash. */
+/* The whole struct is a hash table key, including its unused bytes. */
 struct draft_name {
 	uint32_t queue;
 	char name[RING_NAME_MAX + 1];
@@ -226,7 +231,7 @@ static void send_news(struct draft *d)
 	d->waiting = NULL;
 }
 
-/* Attributes that were set meanwhile have callers that wait. */
+/* Keep the attributes if calls are waiting: they may have set new ones. */
 static void set_key(struct draft *d, uint64_t id)
 {
 	d->key_id = id;
@@ -234,8 +239,8 @@ static void set_key(struct draft *d, uint64_t id)
 		attributes_finish(&d->attributes);
 }
 
-/* Nobody else may learn of it. It is not asked for a second time, which could put
- * its note behind a newer one. */
+/* Log the failure, because there may be no caller to report it to. The request
+ * is not retried, because its note could then overwrite a newer one. */
 static void warn_unless_repeated(const struct draft *d, int rc)
 {
 	if (rc != 0)
@@ -291,7 +296,7 @@ static void on_left(void *data)
 	(void)data;
 }
 
-/* Answer c when the ring has all of d. */
+/* Reply to c once everything in d is committed. */
 static void commit(struct draft *d, struct call *c, bool brings_data)
 {
 	if (d->error != 0 || (!d->is_asked && !has_news(d))) {
@@ -405,8 +410,8 @@ static int attr(struct tree *t, uint64_t id, struct stat *st)
 	return 0;
 }
 
-/* The kernel may still have the name of an earlier draft. After ESTALE it looks
- * that up anew. */
+/* The kernel may have cached the name of an earlier draft. ESTALE makes it
+ * repeat the lookup. */
 static void open_again(struct call *c)
 {
 	const struct draft *d = find(c->tree, c->id);
@@ -531,8 +536,9 @@ static void set_xattr(struct call *c, const char *value, size_t len)
 		call_reply(c, rc != 0 ? rc : d->error);
 }
 
-/* The ring has checked all writes, but no close was known to be the last. A note
- * that is doubtful is withdrawn: to park the key would change it. */
+/* Send a resubmission whose writes were all validated, but whose producers'
+ * last close was not identified. If the note may be incomplete, withdraw it
+ * instead: parking would change the existing key. */
 static void repeat_late(struct draft *d)
 {
 	if (d->key_id != 0 || !d->attributes.args.is_again || !d->is_partial ||

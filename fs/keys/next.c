@@ -154,7 +154,7 @@ static uint64_t tick(struct tree *t, uint64_t now_ms)
 	return UINT64_MAX;
 }
 
-/* A request that waits in the ring cannot be passed to the next program. */
+/* A request that is pending in the ring cannot be handed over in an upgrade. */
 static void on_hold(struct tree *t)
 {
 	for (struct taker *k = nexts_of(t)->takers; k != NULL; k = k->next)
@@ -191,7 +191,8 @@ static struct slot *add_slot(struct tree *t, uint64_t id)
 	return s;
 }
 
-/* Return the life of the key of the inode id; 0 if it has none. */
+/* Return the id of the key that belongs to the inode id, or 0 if there is
+ * none. */
 static uint64_t key_id_of(const struct tree *t, uint64_t id)
 {
 	const struct slot *s = find_slot(t, id);

@@ -182,7 +182,7 @@ static int get_policy(struct tree *t, uint64_t id, const char *name,
 	return 0;
 }
 
-/* Set the policy c->name to text; NULL: to its default. */
+/* Set the policy c->name to text, or to its default if text is NULL. */
 static void change_policy(struct call *c, const char *text)
 {
 	enum ring_policy p = ring_policy_find(attributes_word(c->name));
@@ -259,7 +259,8 @@ static void reset_policy(struct call *c)
 		change_policy(c, NULL);
 }
 
-/* Whether the queue is private is for the ring to say: this node may lag. */
+/* The state machine checks whether the queue is private, because this node's
+ * copy may be out of date. */
 static void set_access(struct call *c, const struct stat *st, int to_set)
 {
 	if (ring_level(c->tree->ring) < RING_LEVEL_1_2 ||

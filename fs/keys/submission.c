@@ -31,7 +31,7 @@ void keyfile_submit(struct call *c)
 	keyfile_receive(c, RING_SUBMIT, on_submitted);
 }
 
-/* The key is offered all the same: bash has reported success by now. */
+/* The key is offered even after an error: bash has already reported success. */
 static void on_confirmed(struct call *c, int rc)
 {
 	call_reply(c, rc == -ENOENT ? -ESTALE : call_in_doubt(rc));

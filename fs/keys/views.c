@@ -167,9 +167,8 @@ static void on_source_finished(struct call *c, int rc)
 	call_reply(c, call_in_doubt(rc));
 }
 
-/* The note has arrived, so the key that had it is not needed any more. If both
- * changes were one commit, the key would be gone even if the note came too
- * late. */
+/* Finish the source key, now that its note has been copied. This is a separate
+ * commit, so that the source survives if the copy is refused. */
 static void finish_source(struct call *c, int rc)
 {
 	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
@@ -433,7 +432,8 @@ const struct dir dir_release = {
 /* parked/: keys that failed too often and are offered to nobody. Moving one to
  * recover/ offers it again. Its note can be corrected before that. */
 
-/* The counts of discarded keys are logged rather than passed to the next program. */
+/* The counts of discarded keys are logged instead of handed over in an
+ * upgrade. */
 static void parked_save(struct tree *t, struct buf *out)
 {
 	(void)out;

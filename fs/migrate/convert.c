@@ -135,8 +135,7 @@ static int on_gossip_row(void *data, const struct table_row *row)
 	return 0;
 }
 
-/* Damage here is no reason to leave the keys behind: --join finds the members
- * again. */
+/* Damage here does not stop the conversion: --join finds the members again. */
 static int convert_members(struct conversion *c,
 			   const struct ring_migration *ring, char *errmsg)
 {

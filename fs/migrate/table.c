@@ -125,7 +125,8 @@ struct reading {
 	size_t last_len;
 };
 
-/* Keys rise, so pages that point at each other cannot make an endless table. */
+/* Require increasing keys, so that a cycle of pages cannot cause an endless
+ * loop. */
 static bool follows(const struct reading *r, const uint8_t *key, size_t len)
 {
 	if (r->last_key == NULL)

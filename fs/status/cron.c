@@ -55,7 +55,8 @@ static bool has_room(const struct cron *c, uint32_t payer)
 	       shares_admit(c->shares, payer, 1, CRON_JOBS_MAX);
 }
 
-/* Get the job of which key is a run, and make it if need be. NULL: it is no run. */
+/* Find or create the job of which key is a run. Returns NULL if key is not a
+ * run. */
 static struct cron_job *job_of(struct cron *c, const struct ring_key *key,
 			       struct slot *slot)
 {

@@ -263,7 +263,8 @@ static uint64_t newest_first(const struct ring *r, const struct ring_key *key)
 	return UINT64_MAX - 1 - key->since_us;
 }
 
-/* Shards never end, and would hide the keys that should. */
+/* Shards never finish, so they would crowd out the keys that are running too
+ * long. */
 static uint64_t oldest_first(const struct ring *r, const struct ring_key *key)
 {
 	const struct ring_queue *q = ring_queue_id(r, key->queue);

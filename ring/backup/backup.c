@@ -13,8 +13,8 @@
  * The tree has 56 bits for the id of a key. */
 #define TOKEN_MAX (UINT64_C(1) << 55)
 
-/* Added if the clock is behind the dump, and so says nothing of its age: what
- * a million tokens a second come to in a year. */
+/* Added if the clock is behind the dump, whose age is then unknown. It covers a
+ * year at a million tokens per second. */
 #define BLIND_MARGIN (UINT64_C(1) << 45)
 
 struct ring_image {
@@ -86,11 +86,10 @@ void ring_image_count(const struct ring_image *image, struct ring_census *out)
 		out->n_elections++;
 }
 
-/* Nobody knows how many tokens the old cluster gave out after the dump, or
- * another cluster that was restored before this one. But no cluster keeps up a
- * million a second. So if each restored cluster begins at the number of
- * microseconds since 1970, it is above all earlier ones, from whichever dump
- * they came. */
+/* It is unknown how many tokens were issued after the dump, by the old cluster
+ * or by one that was restored earlier. But no cluster sustains a million per
+ * second. So starting at the number of microseconds since 1970 exceeds all
+ * earlier tokens, whichever dump they came from. */
 uint64_t ring_first_token(uint64_t last, uint64_t taken_us, uint64_t now_us)
 {
 	uint64_t at_dump = last > taken_us ? last : taken_us;

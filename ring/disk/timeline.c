@@ -24,7 +24,7 @@ void timeline_add(struct timeline_terms *h, uint64_t index, uint64_t term)
 		.term = term, .first = index, .last = index};
 }
 
-/* Along a log, terms never fall. */
+/* Terms never decrease within a log. */
 bool timeline_excludes(const struct timeline_terms *h, uint64_t index,
 		       uint64_t term)
 {

@@ -52,7 +52,7 @@ static bool next_witness(DIR *dir, struct found *out)
 	return false;
 }
 
-/* Contents that are torn or damaged say nothing: 0. */
+/* Returns 0 if the contents are torn or damaged. */
 static uint64_t read_seq(int dir_fd, const char *name)
 {
 	uint64_t words[2] = {0};
@@ -84,8 +84,8 @@ bool witness_contradicts(const char *dir, uint64_t server, uint64_t seq)
 	return contradicts;
 }
 
-/* Give each witness of this log the new name. That needs no room on the disk,
- * and at no moment is there none. */
+/* Rename each witness of this log. Renaming needs no disk space, and ensures
+ * that a witness exists at all times. */
 static void gather(const struct witness *w, const char *dir)
 {
 	DIR *d = opendir(dir);

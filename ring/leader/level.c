@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* The leader raises the cluster's feature level, when all members that are not
- * forgotten understand a higher one (holes 32).
+/* The leader raises the cluster's feature level when all members, except
+ * forgotten ones, support a higher level (holes 32).
  *
- * Gossip says what the members understand, and is a little behind: a node may
- * just have gone back to an older program. So the condition must hold for a
- * while. A node that is missed all the same stops at the entry, and is declared
- * down like any other that falls silent. */
+ * The supported levels come from gossip, which lags: a node may just have been
+ * downgraded. So the condition must hold for a while. If such a node is missed
+ * anyway, it stops at the entry that raises the level, and is declared down
+ * like any other unresponsive node. */
 #include <stdlib.h>
 
 #include "ring/ring_impl.h"

@@ -78,7 +78,8 @@ static struct attendee *attendee_of(const struct spread_queue *q, uint32_t node)
 	return a;
 }
 
-/* Note that n is there. Returns whether that, or its weight, is news. */
+/* Record that n is present. Returns whether it is new or its weight has
+ * changed. */
 static bool attend(const struct ring *r, struct spread_queue *q,
 		   const struct ring_shard_node *n)
 {
@@ -103,7 +104,7 @@ static bool attend(const struct ring *r, struct spread_queue *q,
 	return is_news;
 }
 
-/* Returns whether the nodes are others than at the last look. */
+/* Returns whether the set of nodes has changed since the last check. */
 static bool call_roll(const struct ring *r, struct spread_queue *q,
 		      const struct ring_shards *s)
 {
@@ -150,7 +151,8 @@ static uint64_t begin_ms(const struct ring *r, const struct spread_queue *q,
 	return at_ms;
 }
 
-/* Returns whether at_ms has come; else there is another look then. */
+/* Return whether at_ms has been reached. If not, schedule a check for that
+ * time. */
 static bool has_come(struct ring *r, uint64_t at_ms)
 {
 	if (at_ms > r->now_ms)
@@ -177,8 +179,8 @@ static bool is_time(struct ring *r, struct spread_queue *q,
 
 /* ---- What to move ---- */
 
-/* Get how many more keys may be asked for now. None is stopped that the policy
- * would not let start again at once. */
+/* Get how many more keys may be asked to move now. A key is stopped only if the
+ * policy would let it restart at once. */
 static uint32_t allowance(struct ring *r, struct spread_queue *q,
 			  const struct ring_shards *s)
 {

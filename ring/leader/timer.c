@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* The leader lets time pass in the machine.
+/* The leader advances time in the state machine.
  *
- * With every entry the machine does some of what is due: it forgets done keys,
- * and ends the waits of others. If no other entries come, the leader proposes
- * empty ones, one at a time. */
+ * With every entry, the state machine does some of the work that is due: it
+ * expires done keys and wakes waiting keys. If there are no other entries, the
+ * leader proposes empty ones, one at a time. */
 #include <stdlib.h>
 
 #include "gossip/base/util.h"

@@ -1,20 +1,21 @@
 /* SPDX-License-Identifier: MIT */
-/* Replaces a leader that has fallen silent, before the leases that it granted
- * run out (rule 33).
+/* Replaces an unresponsive leader before the leases that it granted expire
+ * (rule 33).
  *
- * The library waits for one to two election timeouts, refuses every vote until
- * its own timer has expired, and resolves a split vote by waiting as long
- * again. That often takes longer than a lease. So after the leader has been
- * silent for a fixed time, all voters stand at once, and agree on the better
- * candidate: the one with the longer log, or else with the lower raft id.
+ * libraft waits for one to two election timeouts, refuses every vote until its
+ * own timer has expired, and resolves a split vote by waiting as long again.
+ * That often takes longer than a lease. So after the leader has been silent for
+ * a fixed time, all voters campaign at once, and agree on the better candidate:
+ * the one with the longer log, or else with the lower raft id.
  *
- *   a better one asks for a pre-vote   it gets it, and this one gives way
- *   a worse one asks for a pre-vote    it gets no answer, and this one stands
- *   a worse one splits the vote        this one stands again soon
+ *   event                                 this server
+ *   a better server requests a pre-vote   grants it, and withdraws
+ *   a worse server requests a pre-vote    ignores it, and campaigns
+ *   a worse server splits the vote        campaigns again soon
  *
- * This only decides when to stand, and drops messages, so it cannot make an
- * election unsafe. The better candidate may be unable to reach a majority; so
- * after a few rounds, the library's random timeouts decide alone. */
+ * This file only decides when to campaign, and drops messages, so it cannot
+ * make an election unsafe. The better candidate may be unable to reach a
+ * quorum, so after a few rounds only libraft's random timeouts apply. */
 #include "ring/log/group_impl.h"
 
 #include "gossip/base/util.h"
@@ -118,7 +119,7 @@ bool group_election_takes(struct group *g, const struct peer *p,
 	       g->now_ms >= g->election.yields_until_ms;
 }
 
-/* A voter that hears the leader by way of others does not stand. */
+/* A voter that hears from the leader through other nodes does not campaign. */
 uint64_t group_election_due_ms(const struct group *g)
 {
 	const struct election *e = &g->election;
@@ -220,8 +221,9 @@ const struct peer *group_next_leader(const struct group *g)
 	return best;
 }
 
-/* A leader that hears no majority steps down. The others may still hear it, and
- * would only begin to wait for it then; so it tells one of them to stand. */
+/* A leader that loses its quorum steps down. The others may still receive its
+ * heartbeats, and would only start their timeouts then. So it tells one of them
+ * to campaign. */
 void group_election_tick_library(struct group *g)
 {
 	if (libraft_state(g) != RAFT_LEADER) {

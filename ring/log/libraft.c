@@ -38,7 +38,7 @@
 
 /* ---- Its state ---- */
 
-/* Some of its functions that only read do not say so. */
+/* Some read-only functions of libraft take a pointer that is not const. */
 static struct raft *for_reading(const struct group *g)
 {
 	return (struct raft *)&g->raft;
@@ -123,7 +123,7 @@ bool libraft_puts_received(const struct group *g)
 	return g->raft.legacy.snapshot_install;
 }
 
-/* Not while it takes a snapshot itself (11). */
+/* libraft cannot install a snapshot while it is taking one (11). */
 bool libraft_can_install(const struct group *g)
 {
 	return libraft_state(g) == RAFT_FOLLOWER &&

@@ -232,8 +232,8 @@ bool old_operate(struct old_machine *m, uint32_t node, const struct old_op *op)
 
 /* ---- Moves ---- */
 
-/* The life of the key's holder is over. A node that has restarted gets back
- * what it worked on, and keeps its offers. */
+/* The incarnation of the key's holder has ended. A restarted node gets back the
+ * keys that it worked on, and keeps its offers. */
 static void rehome(const struct old_machine *m, const struct old_move *move,
 		   struct old_key *key)
 {
@@ -248,7 +248,8 @@ static void rehome(const struct old_machine *m, const struct old_move *move,
 	}
 }
 
-/* The key's vnode has another owner: ask the holder to let go, or no longer. */
+/* The key's vnode has a new owner: request a release, or withdraw that
+ * request. */
 static void ask(const struct old_machine *m, struct old_key *key)
 {
 	uint32_t heir = heir_of(m, key);

@@ -77,8 +77,8 @@ uint32_t old_node_find(const struct old_machine *m, const struct gossip_id *id)
 	return RING_NONE;
 }
 
-/* Read which life an item is about. Returns its node; RING_NONE: that life is
- * not up. */
+/* Read the incarnation that an item refers to. Returns its node, or RING_NONE
+ * if that incarnation is not up. */
 static uint32_t read_life(const struct old_machine *m, struct bytes_in *in)
 {
 	struct gossip_id id;
@@ -95,8 +95,8 @@ static uint32_t read_life(const struct old_machine *m, struct bytes_in *in)
 								: RING_NONE;
 }
 
-/* Divide the ring anew, which is done today as it was then, and move keys. The
- * life of node is over, unless that is RING_NONE. */
+/* Recompute the placement, whose algorithm is unchanged, and move keys. Unless
+ * node is RING_NONE, its incarnation has ended. */
 static void replan(struct old_machine *m, uint32_t node,
 		   enum ring_reason reason)
 {
@@ -126,7 +126,8 @@ static void replan(struct old_machine *m, uint32_t node,
 	m->nodes[node].floor = 1;
 }
 
-/* May the life up begin? node is its index so far, or RING_NONE. */
+/* Return whether the incarnation `up` may start. node is its previous index, or
+ * RING_NONE. */
 static bool admits(const struct old_machine *m, const struct old_node *up,
 		   uint32_t node)
 {

@@ -1,22 +1,23 @@
 /* SPDX-License-Identifier: MIT */
 /* Callers that wait for the next key of a queue (RING_NEXT).
  *
- * The log does not know the callers, only how many keys this node wants for each
- * user and queue. This file keeps that number equal to the callers that wait,
- * by comparing the two whenever one may have changed. So it does not matter
- * whether a request was lost, came late, or outlived its process.
+ * The log does not record callers, only this node's demand: how many keys it
+ * wants for each user and queue. This file reconciles the demand with the
+ * number of waiting callers whenever either may have changed. So a request may
+ * safely be lost, arrive late, or outlive its process.
  *
- * A key that the machine dispatches to this node goes to the caller that has
- * waited longest. If there is none, it is returned, and keeps its place. Tokens
- * only rise, so one number tells which keys were handed on already: no key goes
- * to two callers, even after a store was received or the program replaced.
+ * A key that is dispatched to this node goes to the caller that has waited
+ * longest. If there is no caller, the key is returned, and keeps its place.
+ * Tokens only increase, so one watermark identifies the keys that were already
+ * delivered. No key goes to two callers, even after a snapshot install or an
+ * upgrade.
  *
- * No key may pass one that is being returned. So until the log has that return,
- * the keys that follow it are returned, too, and the demand does not rise. That
- * ends, since each of them uses up a part of the demand.
+ * No key may overtake a key that is being returned. So until that return is in
+ * the log, later keys are returned too, and the demand is not raised. This
+ * terminates, because each of those keys uses up some demand.
  *
- * A key on its last attempt is handed on only when RING_BEGIN is committed. So
- * the log knows that it has not run, if this node was dead when it got the key. */
+ * A key on its last attempt is delivered only after RING_BEGIN is committed. So
+ * if the key was dispatched to a dead node, the log shows that it never ran. */
 #include <assert.h>
 #include <errno.h>
 #include <utlist.h>
@@ -233,7 +234,7 @@ static void hand_on(struct ring *r, const struct ring_key *key)
 	}
 }
 
-/* While this life is not up, the keys are those of a former one. */
+/* Until this incarnation is up, the keys belong to a previous one. */
 static void hand_on_all(struct ring *r)
 {
 	while (r->takers.arrived.n > 0) {
@@ -309,7 +310,8 @@ static void take_answers(struct ring *r)
 	}
 }
 
-/* Make the demand of p fit its callers. False: that has to wait. */
+/* Match the demand of p to its callers. Returns false if that must be done
+ * later. */
 static bool adjust(struct ring *r, struct pool *p)
 {
 	const struct machine_user user = {r->life.self, p->key.uid, p->key.gid};

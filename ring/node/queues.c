@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What this node reports of queues: that they come and go, and the first keys of
- * those whose recover/ is watched. */
+/* Reports the creation and removal of queues, and the first keys of each queue
+ * whose recover/ is watched. */
 #include <utlist.h>
 
 #include "gossip/base/util.h"

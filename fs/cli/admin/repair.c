@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: MIT */
 /* repair: make the damaged state of a stopped node usable again.
  *
- *   lock the state -> check its files -> say what is damaged
+ *   lock the state -> check its files -> report what is damaged
  *      log entries that the store has -> drop them, and check again
  *      one byte of the log of a single node -> correct it, and check again
- *      only identity or boot -> write them anew from the log (0)
+ *      only identity or boot -> rebuild them from the log (exit 0)
  *      no other member is known -> not safe
  *      ask the members
- *         a majority of the voters works without this node -> set aside (0)
- *         else -> not safe
+ *         they have a quorum without this node -> set the files aside (exit 0)
+ *         otherwise -> not safe
  *      not safe
- *         only the store, and the log has every entry -> set that aside (0)
- *         else -> say what to do (1)
+ *         only the store, and the log is complete -> set it aside (exit 0)
+ *         otherwise -> print advice (exit 1)
  *
- * A leader that such a majority follows has every entry that was committed, so
- * this log has nothing that anybody was promised. The node comes back as a new
- * server, which votes only after that leader has filled it (holes 21). */
+ * The leader of such a quorum has every committed entry, so dropping this log
+ * loses no acknowledged change. The node rejoins as a new Raft server, which
+ * votes only after it has caught up with that leader (holes 21). */
 #include "fs/cli/verb.h"
 
 #include <errno.h>
@@ -107,7 +107,8 @@ static int find_node(struct options *out)
 	return status;
 }
 
-/* Talk to the members as the daemon did, unless the user has said how. */
+/* Use the same secret key settings as the daemon did, unless the user gave
+ * others. */
 static void use_recorded_key(struct options *o)
 {
 	struct launch launch;
@@ -250,7 +251,7 @@ static void advise_bare_log(const struct ring_bare_log *log)
 	       log->term, log->index);
 }
 
-/* The folder has no addresses of members, so it stays a ring of its own. */
+/* The folder has no member addresses, so mounting it gives a separate ring. */
 static void advise_fork(const char *aside)
 {
 	printf("To see the lost keys, and submit them again, mount the old "
@@ -305,8 +306,8 @@ static int mend_store(const struct cli *c, const struct state_exam *e)
 	return EX_OK;
 }
 
-/* The node stays the same member, unless another one may run under its id, or
- * nobody knows how often it has started. Returns whether it stays. */
+/* Keep the node's identity, unless another node may be running with its id, or
+ * its start count is unknown. Returns whether the identity is kept. */
 static bool choose_identity(struct state_exam *e,
 			    const struct inquiry_result *r)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* No key is added before all lines are checked, and stdin cannot be read twice. So
- * what the lines say waits in a spool, without the defaults, which could be a
- * thousand times as long:
+/* No key is added until all lines are validated, and stdin cannot be read
+ * twice. So the parsed lines are spooled. Defaults are not spooled, because
+ * they could be a thousand times longer than the lines.
  *
  *   block  length size_t | file u32 | lines
  *   line   number u32 | values | VALUE_END u8
@@ -73,7 +73,7 @@ static _Noreturn void refuse_member(const struct line *l, const char *name,
 		  flaw);
 }
 
-/* Return the string that value is; NULL if it is none, or contains a NUL. */
+/* Return value as a string, or NULL if it is not a string or contains a NUL. */
 static const char *string_in(const json_t *value)
 {
 	const char *s = json_string_value(value);

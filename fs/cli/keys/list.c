@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* list: print the items of keys. The daemon chooses by state, and sorts
- * (fs/ctl/listing.h); patterns are matched here, where they hold up nobody. */
+/* list: print the items of keys. The daemon filters by state and sorts
+ * (fs/ctl/listing.h). Patterns are matched here, so that they cannot stall the
+ * daemon. */
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
@@ -85,7 +86,7 @@ static bool is_word(struct span s, const char *word)
 	return span_take(&s, word) && s.len == 0;
 }
 
-/* Add the fields for one name. False: it is no state. */
+/* Add the fields for one state name. Returns false if the name is unknown. */
 static bool add_state(struct span name, struct text *request)
 {
 	static const char *const names[] = {"running", "waiting",    "delayed",
@@ -235,7 +236,7 @@ static void put_json(struct list *l, const struct key *key)
 		    key->attempts, key->since_us / 1000000);
 }
 
-/* The next verb would read an item with a line end as two other keys. */
+/* The next subcommand in a pipeline would split an item at a line break. */
 /* Readers of lists skip a blank line. */
 static bool is_line(const char *item)
 {

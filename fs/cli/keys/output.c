@@ -136,7 +136,8 @@ static void mention_stderr(const struct cli *c, const struct fetch *f)
 	fetch_finish(&other);
 }
 
-/* Status 0 must not be taken for the result of a key that has none yet. */
+/* Warn that the key is unfinished, so that exit status 0 is not mistaken for
+ * its result. */
 static void mention_unended(const struct cli *c, const struct fetch *f,
 			    bool is_latest)
 {

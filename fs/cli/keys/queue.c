@@ -29,7 +29,7 @@
 static bool json, removes, force;
 static struct survey survey;
 
-/* If that fails, what this node knows has to do. */
+/* If catching up fails, warn and use this node's possibly outdated copy. */
 static void catch_up_or_warn(const struct cli *c)
 {
 	if (cli_catch_up(c->m.dir) < 0)
@@ -200,8 +200,8 @@ static int apply_to(const struct cli *keys, const char *word)
 		       &(struct ctl_batch){.word = word, .may_lack = true});
 }
 
-/* Only keys that were cancelled are finished: to finish another one that runs
- * would count as its success, and let the keys start that wait for it. */
+/* Finish only cancelled keys. Finishing any other running key would count as a
+ * success, and let its dependents start. */
 static int empty_queue(const struct cli *c)
 {
 	uint64_t end_ms = boot_ms() + STOP_MS;

@@ -72,7 +72,7 @@ static void put_dependencies(const struct cli_mount *m, const char *path,
 	text_finish(&after);
 }
 
-/* Say what its group makes a key wait for. False: nothing. */
+/* Describe how the key's group delays it. Returns false if it does not. */
 static bool put_hold(int dir_fd, const char *path, struct text *out)
 {
 	struct text hold = {0}, policy = {0};

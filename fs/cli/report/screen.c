@@ -136,8 +136,8 @@ static bool await_q(const sigset_t *signals, uint64_t ms, int keys)
 	return key == 'q';
 }
 
-/* The terminal is changed only in here, and the signals that would leave it so
- * are held back until it is restored. */
+/* Only this function changes the terminal's mode. Signals that would leave it
+ * changed are blocked until it is restored. */
 bool screen_await_end(const sigset_t *ends, uint64_t ms, bool has_keys)
 {
 	sigset_t signals = *ends;

@@ -90,8 +90,9 @@ static bool is_stalled(const struct captures *all)
 	       all->used_ms >= all->failing_ms + CAPTURE_STALL_MS;
 }
 
-/* Behind its head, the daemon keeps only the tail of a stream. So nothing else
- * need be sent, and a command that floods runs at the speed of its pipe. */
+/* Once the head of a stream is full, the daemon keeps only the tail. So the
+ * middle need not be sent, and a command with huge output is not slowed
+ * down. */
 static bool is_behind_head(const struct stream *s)
 {
 	return (s->capture->is_bounded || which(s) == OUTPUT_STDERR) &&
@@ -180,8 +181,8 @@ static size_t read_piece(struct stream *s)
 	return (size_t)n;
 }
 
-/* Read what is there now. What the command has left behind may write for
- * ever. */
+/* Read only what is available now: a process that the command left behind may
+ * write forever. */
 static void drain(struct capture *c)
 {
 	for (size_t i = 0; i < OUTPUT_N_STREAMS; i++)
@@ -200,7 +201,7 @@ static void read_ready(const struct captures *all)
 			read_piece(events[i].data.ptr);
 }
 
-/* Watch the pipes for whose bytes there is room. */
+/* Watch the pipes whose buffers have room. */
 static void watch_all(struct captures *all)
 {
 	struct epoll_event e = {.events = EPOLLIN};

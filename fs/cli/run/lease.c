@@ -13,11 +13,12 @@
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
-/* The worker hears at once that the daemon stops. This is for a worker that is
- * stopped itself; the daemon waits for 8 s. */
+/* A running worker notices at once that the daemon is stopping. This covers a
+ * suspended worker; the daemon waits for 8 s. */
 #define STATE_MS 1000
 
-/* Many verbs that read without a pause would keep the daemon from renewing. */
+/* Without a minimum pause, many readers could keep the daemon from renewing its
+ * lease. */
 #define PAUSE_MIN_MS 10
 
 int left_read(const char *path, struct left *out)

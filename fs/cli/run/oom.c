@@ -12,8 +12,9 @@
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
-/* The same for all commands, so that the largest one dies. Another program goes
- * first only if it has half of the memory more than that. */
+/* The same for all commands, so that the largest is killed first. Another
+ * program is killed before it only if that program is larger by half of all
+ * memory. */
 #define SCORE	   500
 #define SCORE_TEXT "500"
 #define FRESH_MS   1000

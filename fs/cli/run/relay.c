@@ -27,7 +27,8 @@ static struct relay {
 	bool has_thread;
 } relay;
 
-/* What cannot be written is dropped: nobody could be told. */
+/* Output that cannot be written is dropped: there is nowhere to report the
+ * error. */
 static void write_out(int fd, const char *bytes, size_t n)
 {
 	struct pollfd room = {.fd = fd, .events = POLLOUT};
@@ -72,8 +73,9 @@ static void *write_queue(void *data)
 	return data;
 }
 
-/* The thread takes no signal from the main one. With SIGTTOU blocked, a terminal
- * does not stop the worker for writing from the background. */
+/* The thread blocks signals, so that the main thread receives them. With
+ * SIGTTOU blocked, a terminal does not stop the worker for writing from the
+ * background. */
 static bool start_thread(void)
 {
 	sigset_t all, was;

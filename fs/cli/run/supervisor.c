@@ -290,12 +290,13 @@ static bool is_detached(void)
 	       makedev(st.stx_dev_major, st.stx_dev_minor) != supervisor.device;
 }
 
-/* Runs in the child, so that no command is ever unknown to the watchdog, even
- * if the worker is stopped right after the fork.
+/* Runs in the child, so that the watchdog knows every command, even if the
+ * worker is stopped right after the fork.
  *
- * The fence goes with the message, so it is held however late the watchdog is.
- * The herald detaches the mount before it looks at the fence, and we go the
- * other way: either it waits for the command, or the command does not begin. */
+ * The fence is passed with the message, so it stays held however late the
+ * watchdog reads it. The herald detaches the mount and then checks the fence;
+ * this function uses the opposite order. So either the herald waits for the
+ * command, or the command does not start. */
 static int announce(void *data)
 {
 	struct watchdog_message *m = data;

@@ -113,7 +113,7 @@ static void publish(const struct watchdog *w, const struct command *c,
 		kill(c->owner, SIGCHLD);
 }
 
-/* Begin to stop c with signo; 0: it has got a signal already. */
+/* Start stopping c by sending signo. signo is 0 if c was already signalled. */
 static void stop(struct watchdog *w, struct command *c, enum stop_cause cause,
 		 int signo)
 {
@@ -228,8 +228,8 @@ static bool find_gone(struct watchdog *w)
 	return is_unknown;
 }
 
-/* Return when c needs attention next. Most commands end soon after their
- * signal, so the first looks are the closest. */
+/* Return when to check c next. Most commands exit soon after their signal, so
+ * the first checks are the most frequent. */
 static uint64_t due_of(const struct command *c, const struct lease_deadlines *d)
 {
 	uint64_t now_ms = boot_ms(), kill_ms = least(c->kill_ms, d->kill_ms);
@@ -246,8 +246,9 @@ static uint64_t due_of(const struct command *c, const struct lease_deadlines *d)
 	return kill_ms > now_ms ? least(look_ms, kill_ms) : look_ms;
 }
 
-/* A verb that is to end, and has no commands, does not wait for a daemon that
- * hangs. After a pool's first signal it does, if there may be results to tell. */
+/* A subcommand that was asked to exit, and has no commands left, does not wait
+ * for a hung daemon. After only its first signal, a pool does wait if it may
+ * have results to report. */
 static void mind_ending(struct watchdog *w, bool has_commands)
 {
 	bool has_results = w->has_begun && w->config.verb->holds_keys;
@@ -284,7 +285,7 @@ static struct lease_deadlines deadlines(struct watchdog *w)
 	return lease_watch_deadlines(&w->lease);
 }
 
-/* Do what is due. Returns when the next thing is. */
+/* Do what is due, and return the next deadline. */
 static uint64_t advance(struct watchdog *w)
 {
 	struct lease_deadlines d = deadlines(w);
@@ -535,8 +536,9 @@ static uint64_t awake_ms(void)
 	return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
 }
 
-/* This process was frozen, as by `docker pause`, and its daemon perhaps not. No
- * command is stopped for a report from before that. */
+/* This process was frozen, as by `docker pause`, while its daemon may have kept
+ * running. Do not stop commands because of a lease report from before the
+ * freeze. */
 static void catch_up(struct watchdog *w)
 {
 	struct lease_deadlines d = deadlines(w);
@@ -576,7 +578,7 @@ static void hear(struct watchdog *w, int children, uint64_t due_ms)
 		catch_up(w);
 }
 
-/* The worker has ended with this wait status. Returns the verb's. */
+/* Convert the worker's wait status to the subcommand's exit status. */
 static int conclude(const struct watchdog *w, int status)
 {
 	if (WIFSIGNALED(status) || w->commands != NULL || w->config.signals < 0)

@@ -130,7 +130,8 @@ static int poll_parked(const struct cli *c, const char *item, uint64_t until_ms)
 	}
 }
 
-/* Who may only submit to a private queue cannot watch it. */
+/* Poll, because a user who may only submit to a private queue cannot watch
+ * it. */
 static int poll_all_parked(const struct cli *c)
 {
 	uint64_t until_ms = boot_ms() + timeout_ms;

@@ -171,13 +171,15 @@ static void end(struct outcomes *o, struct task *task, enum outcome outcome,
 		set_failure(o, task, r);
 }
 
-/* The number is a hash, so 32 bits of it tell two lives of one name apart. */
+/* The number is a hash, so 32 bits are enough to distinguish two incarnations
+ * of a key. */
 static uint32_t life_of(const struct record *r)
 {
 	return (uint32_t)record_number(r, "life");
 }
 
-/* r says that the key is pending. The runs for task may have ended all the same. */
+/* r reports the key as pending, but the run for task's own submission may
+ * already have ended. */
 static enum outcome outcome_of_submission(const struct outcomes *o,
 					  struct task *task,
 					  const struct record *r)
@@ -229,7 +231,7 @@ static void note_interruption(struct outcomes *o, struct task *task,
 	free(node);
 }
 
-/* r is about the life of task. */
+/* r describes the incarnation of the key that task tracks. */
 static void set_state(struct outcomes *o, struct task *task,
 		      const struct record *r)
 {
@@ -247,7 +249,7 @@ static void set_state(struct outcomes *o, struct task *task,
 	}
 }
 
-/* The life of task is over, and no report has said how. */
+/* The key that task tracks is gone, and its outcome was not reported. */
 static enum outcome outcome_of_gone(const struct outcomes *o,
 				    const struct task *task)
 {
@@ -257,7 +259,7 @@ static enum outcome outcome_of_gone(const struct outcomes *o,
 							   : OUTCOME_UNKNOWN;
 }
 
-/* A daemon of release 1.1.0 names no lives. */
+/* A 1.1.0 daemon does not report incarnations. */
 static bool is_other_life(const struct task *task, const struct record *r)
 {
 	uint32_t life = life_of(r);
@@ -285,8 +287,9 @@ static void hear_answer(struct outcomes *o, const char *name,
 	}
 }
 
-/* A change that comes before the answer to a question is older than that. But the
- * end of a life is final, and the answer will not tell it. */
+/* A change that arrives before the answer to a query is older than that answer,
+ * and is ignored. The exception is a finished or discarded key, because the
+ * answer will not include its outcome. */
 static bool is_news(const struct task *task, const struct record *r)
 {
 	if (is_other_life(task, r))

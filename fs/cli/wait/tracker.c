@@ -42,8 +42,8 @@ static void lose_daemon(struct tracker *t)
 	}
 }
 
-/* What this node knows must be as new as the verb: the keys may have been
- * submitted on another node a moment ago. */
+/* This node's copy must include all changes made before the subcommand started:
+ * the keys may have been submitted on another node a moment ago. */
 static void connect_to_daemon(struct tracker *t)
 {
 	struct cli_mount *m = &t->c->m;
@@ -254,8 +254,9 @@ static struct reason read_reason(const struct tracker *t)
 	return reason;
 }
 
-/* A full disk holds up only this node, while the keys go on. Full memory is the
- * whole ring's, and may be the caller's own doing. */
+/* Return whether the error rc may be temporary. A full disk blocks only this
+ * node, while work continues elsewhere. The memory limit applies to the whole
+ * cluster, and the caller's own keys may have exhausted it. */
 static bool may_pass(struct tracker *t, int rc)
 {
 	if (rc != -ENOSPC)

@@ -15,7 +15,8 @@ static const struct cli_option options[] = {
 	 .help = "give up after TIME, up to 30d; the keys are not cancelled"},
 	{0}};
 
-/* Returns whether the queue has come to rest before end_ms. */
+/* Returns whether, before end_ms, no key of the queue could make more
+ * progress. */
 static bool wait_for_queue(struct tracker *t, uint64_t end_ms)
 {
 	t->outcomes.is_for_all = true;

@@ -19,7 +19,7 @@
 
 #define TO(state) (1u << (state))
 
-/* ---- Moves ---- */
+/* ---- State transitions ---- */
 
 static const unsigned job_may_follow[JOB_N_STATES] = {
 	[JOB_NEW] = TO(JOB_TAKES) | TO(JOB_RESERVED),
@@ -126,7 +126,8 @@ static void urge(struct pool_core *c, enum pool_urge to)
 	c->due_ms = 0;
 }
 
-/* Return whether it is at_ms. If not, a step is due then. */
+/* Return whether at_ms has been reached. If not, schedule a step for that
+ * time. */
 static bool is_due(struct pool_core *c, uint64_t at_ms)
 {
 	if (at_ms > c->now_ms)
@@ -156,7 +157,8 @@ static bool is_last_attempt(const struct pool_core *c,
 	return job->n_failed + 1 >= c->terms.max_attempts;
 }
 
-/* Return whether job must wait for one that is between first and JOB_STOPS. */
+/* Return whether job must wait for another job whose state is between first and
+ * JOB_STOPS. */
 static bool must_wait(const struct pool_core *c, const struct pool_job *job,
 		      enum job_state first)
 {
@@ -270,8 +272,8 @@ static void judge_slot(struct pool_core *c, struct pool_job *job)
 					       hash_of(job), f);
 }
 
-/* A signal for all processes may reach a command before us. So if it has died
- * of one, the verdict waits. */
+/* A signal that is sent to all processes may reach a command before it reaches
+ * this worker. So if a signal ended the command, delay the verdict. */
 static void flush(struct pool_core *c, struct pool_job *job)
 {
 	uint64_t wait_ms =
@@ -285,7 +287,8 @@ static void flush(struct pool_core *c, struct pool_job *job)
 	wish(c, POOL_WISH_FLUSH, job);
 }
 
-/* The signal for which job has lingered has come. */
+/* This worker has now received the signal for which job's verdict was
+ * delayed. */
 static void doubt(struct pool_core *c, struct pool_job *job)
 {
 	if (job->state != JOB_LINGERS)
@@ -338,8 +341,8 @@ static void on_lost(struct pool_core *c, struct pool_job *job)
 		stop(c, job, JOB_LOST);
 }
 
-/* Its heir, or whoever retries it, may begin only when the command has ended,
- * so the key stays ours until then. */
+/* Keep the key until its command has exited, so that the next attempt cannot
+ * overlap with this one. */
 static void on_released(struct pool_core *c, struct pool_job *job,
 			enum job_end end)
 {
@@ -371,7 +374,7 @@ static enum job_verdict verdict_of(const struct pool_core *c,
 		       : JOB_GIVE;
 }
 
-/* The verdict has failed with rc: try again later, if that makes sense. */
+/* Reporting the verdict failed with rc. Try again later if that can help. */
 static void retry(struct pool_core *c, struct pool_job *job, int rc,
 		  bool is_quiet)
 {
@@ -505,8 +508,8 @@ static void give_up(struct pool_core *c, enum pool_state to, const char *why)
 	stop_all(c, JOB_NODE_STOPS);
 }
 
-/* A command that still runs after the grace works at the same time as the
- * key's heir, so enough of the grace is left for stopping the commands. */
+/* The daemon is gone. Wait for a restart, but leave enough of the restart grace
+ * to stop the commands before their keys are reassigned. */
 static void on_gone(struct pool_core *c)
 {
 	const struct pool_terms *t = &c->terms;
@@ -549,7 +552,8 @@ static void on_retaken(struct pool_core *c, struct pool_job *job)
 	job->due_ms = 0;
 }
 
-/* Take the keys of commands that went on without a daemon from the next one. */
+/* The command of job kept running without a daemon. Try to take its key again
+ * from the restarted daemon, until the deadline. */
 static void mind_adrift(struct pool_core *c, struct pool_job *job)
 {
 	if (is_due(c, c->until_ms)) {
@@ -806,7 +810,8 @@ struct pool_job *pool_job_of_life(struct pool_core *c,
 	return NULL;
 }
 
-/* Keys that go back are not waited for: the end of the pool returns them. */
+/* Do not wait for keys that are being returned: closing the pool returns
+ * them. */
 bool pool_is_over(const struct pool_core *c)
 {
 	for (enum job_state s = JOB_TAKES; s < JOB_OVER; s++)

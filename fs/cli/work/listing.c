@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* Keys from recover/, in the correct order: watch, list, take, work, wait. Each
- * is held by the lock on its file: shared while it is reserved, then exclusive.
+/* Takes keys from recover/. The order is watch, list, take, work, wait, so that
+ * no new key is missed. A key is held by the lock on its file: shared while the
+ * key is reserved, then exclusive.
  *
- * A listing is the truth, and events only wake (ringfs-tree.5). So any event of
- * recover/ means: list again. The names of a listing are taken as commands end
- * and make room. After that, if there was an event in the meantime, the next
- * listing is made. */
+ * Only a listing is authoritative; inotify events are just wake-ups
+ * (ringfs-tree.5). The listed keys are taken as commands finish and free their
+ * slots. When the listing is used up, recover/ is listed again if any event has
+ * arrived in the meantime. */
 #include "fs/cli/work/trust.h"
 
 #include <errno.h>
@@ -265,8 +266,8 @@ static int read_note(struct job *job)
 	return rc;
 }
 
-/* If this process is killed after work_begin(), the key has failed, even if no
- * command has run yet. So all else is read before. */
+/* If this process is killed after work_begin(), the attempt counts as failed
+ * even if no command has run. So read as much as possible before that call. */
 static void start(struct loop *l, struct job *job)
 {
 	int rc = l->may_begin == NULL || l->may_begin(l, job->lock) ? 0
@@ -313,7 +314,7 @@ static void on_answer(struct loop *l, struct job *job, int rc, bool is_parked)
 		TELL(l, job, POOL_ON_SETTLED, .rc = rc, .is_parked = is_parked);
 }
 
-/* Give the key back in the words of ctl that have no place for the history. */
+/* Give the key back with the simpler ctl commands, which carry no history. */
 static int give_back_plainly(const struct loop *l, const struct job *job)
 {
 	char *verb = xasprintf("%s-at", verdict_word(l, job));
@@ -412,7 +413,8 @@ static int watch(const char *dir, const char *name, uint32_t mask)
 	return rc;
 }
 
-/* If the user has no instance or watch left, do without, and look often. */
+/* If the user's inotify instances or watches are exhausted, fall back to
+ * polling. */
 static int watch_tree(const struct loop *l)
 {
 	const uint32_t arrives = IN_CREATE | IN_MOVED_TO;
@@ -438,7 +440,7 @@ static int watch_tree(const struct loop *l)
 	return rc >= 0 || rc == -EMFILE || rc == -ENOSPC ? 0 : rc;
 }
 
-/* The daemon waits for the commands, for some seconds. */
+/* Detect that the daemon is stopping. It gives the commands a few seconds. */
 static void look_at_state(struct loop *l)
 {
 	if (!cli_is_state(l->dir, "stopping"))

@@ -117,7 +117,8 @@ static uint64_t step_place(struct place *place, uint64_t now_ms)
 	return least(erase_ms, blame_resume_ms(r, false));
 }
 
-/* Lower is better: first a place where key has not failed, then a sound one. */
+/* Lower is better. Prefer a place where key has not failed, then a healthy
+ * one. */
 static unsigned rank_of(const struct places *p, uint64_t key,
 			const struct place *place)
 {

@@ -78,7 +78,8 @@ static int send_begin(struct loop *l, const struct job *job)
 	return rc;
 }
 
-/* This comes before a key is given back, which would else come straight back. */
+/* Withdraw surplus requests for keys. Call this before giving a key back, or
+ * the same key would be dispatched here again at once. */
 static void want_less(const struct loop *l)
 {
 	if (session.n_wanted <= pool_room(&l->core) || pool_depth(&l->core) > 0)
@@ -172,8 +173,8 @@ static void on_refused(struct loop *l, int rc)
 	TELL(l, NULL, POOL_ON_UNSURE, .rc = rc);
 }
 
-/* rc is the result of the write that had their `begin`. After an error, each
- * must be asked about. */
+/* rc is the result of the write that sent the jobs' `begin` records. After an
+ * error, resend each record separately to find out which ones failed. */
 static void start_all(struct loop *l, int rc)
 {
 	for (struct pool_job *j = l->core.jobs, *next = NULL; j; j = next) {
@@ -292,8 +293,9 @@ static void on_policy(struct loop *l, const struct record *r)
 		t->n_ahead = 0;
 }
 
-/* A key that the ring has just handed to this node waits no more, and may come
- * after the counts. So it takes two answers in a row to know that none is left. */
+/* A key that was just dispatched to this node no longer counts as waiting, but
+ * may arrive after the counts. So the queue is only known to be empty after two
+ * such answers in a row. */
 static void on_counts(struct loop *l, const struct record *r)
 {
 	uint64_t n = record_number(r, "waiting") + record_number(r, "retrying");

@@ -11,8 +11,9 @@
 
 #define REPORTS_MAX 20
 
-/* Has root, or this user, submitted the key at path? A daemon of release 1.1.0
- * does not tell, so there it counts whether its mount has a group. */
+/* Return whether root or this user submitted the key at path. A 1.1.0 daemon
+ * does not report the submitter; then trust the key only if no other user can
+ * write to the mount. */
 static bool is_trusted(const struct loop *l, const char *path)
 {
 	char number[16] = "";

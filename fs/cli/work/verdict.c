@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What has become of a key, in words: for the daemon, and for people. */
+/* Formats the outcome of an attempt, for the daemon and for messages. */
 #include "fs/cli/work/work_impl.h"
 
 #include <errno.h>
@@ -175,7 +175,8 @@ void verdict_add(const struct loop *l, const struct job *job, struct text *out)
 	text_puts(out, "\n");
 }
 
-/* A key loses its time when it starts, so its command has set this one. */
+/* A key's start time is cleared when it starts. So if it has one now, its
+ * command has set it. */
 static bool is_postponed(const struct loop *l, const struct job *job)
 {
 	char *path = work_path(l->keys_dir, "keys", job->core.key);

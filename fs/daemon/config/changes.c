@@ -60,8 +60,9 @@ static char *read_record(const char *state)
 	return record;
 }
 
-/* Add the name of each line of these that those lack. Both begin with a
- * newline. names has ", " before and after each. */
+/* Add to names the name of each line that is in `these` but not in `those`.
+ * Both begin with a newline. In names, each name has ", " before and after
+ * it. */
 static void add_missing(const char *these, const char *those,
 			struct text *names)
 {

@@ -72,7 +72,7 @@ static char *spell_out(const struct names *all, const char *argument)
 	return quoted;
 }
 
-/* Let getopt_long() find the error again, aloud, in quoted arguments. */
+/* Run getopt_long() again on quoted arguments, so that it prints the error. */
 static void say_wrong_option(const char *verb, const struct names *all,
 			     int argc, char **argv)
 {

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* The options whose value is a path. A misread path does not fail: the node
- * finds no state there, and founds a new cluster. So a path that may be meant
- * otherwise is refused, and so is one whose data is somewhere else. */
+/* Options whose value is a path. A misinterpreted path would cause no error:
+ * the node would find no state there, and bootstrap a new cluster. So ambiguous
+ * paths are rejected, and so is a path whose data is found under another
+ * interpretation. */
 #include "fs/daemon/config/options_impl.h"
 
 #include <errno.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The folders DIR/damaged-N, which keep the files that a state gives up. */
+/* The directories DIR/damaged-N, which hold the files that were set aside. */
 #include "fs/daemon/state/state_impl.h"
 
 #include <errno.h>

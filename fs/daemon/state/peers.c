@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* Two files that lead a node without a log back to its cluster. Each has
- * addresses of members, one to a line, as many as fit into FILE_MAX.
+/* Two files that let a node without a log find its cluster again. Each lists
+ * member addresses, one per line, up to FILE_MAX bytes.
  *
- * DIR/rejoin   is written by a repair. The next start joins those members,
- *              whatever its options say, and then removes the file.
- * DIR.member   lies beside the state, so that it is still there when the state
- *              was removed: this machine must not found a second cluster by
- *              accident (holes 22). */
+ *   DIR/rejoin  Written by a repair. The next start joins these members,
+ *               regardless of its options, and then removes the file.
+ *   DIR.member  Stored next to the state directory, to survive its removal. It
+ *               keeps this machine from bootstrapping a second cluster by
+ *               accident (holes 22). */
 #include "fs/daemon/state/state_impl.h"
 
 #include <errno.h>

@@ -31,8 +31,8 @@ static int open_again(const struct state_exam *e, struct opening *o,
 
 /* ---- Examining ---- */
 
-/* Record the damage, unless a worse one is known. The daemon's sentence ends
- * with the advice that has led here. */
+/* Record the damage, unless worse damage is already known. The daemon's message
+ * ends with the advice to run `ringfs repair`, which is dropped here. */
 static void note(struct state_exam *e, enum state_damage damage,
 		 const char *sentence)
 {
@@ -63,7 +63,7 @@ static void examine_counters(struct opening *o, struct state_exam *e)
 		note(e, DAMAGE_COUNTERS, o->errmsg);
 }
 
-/* Only errors that say nothing about the files are returned. */
+/* Returns only errors that do not indicate damaged files. */
 static int examine_log(const struct opening *o, struct state_exam *e)
 {
 	struct state *s = &e->state;

@@ -8,7 +8,7 @@
 
 #include "gossip/base/mem.h"
 
-/* A tier gets only what the tiers before it have no capacity for. */
+/* A tier gets only the shards that exceed the capacity of the earlier tiers. */
 enum tier {
 	TIER_WEIGHTED,
 	TIER_WEIGHTLESS,
@@ -39,7 +39,8 @@ static struct party party_of(struct ring_shard_node *n)
 				      n->is_draining ? n->n_held : n->capacity};
 }
 
-/* The party that is full soonest comes first. */
+/* Sort by capacity per weight, so that the node that fills up first comes
+ * first. */
 static int by_headroom(const void *a, const void *b)
 {
 	const struct party *x = a, *y = b;
@@ -54,7 +55,7 @@ static bool would_lose(const struct party *p)
 	return p->of->n_held > p->of->share;
 }
 
-/* The party whose quota is rounded up first comes first. */
+/* Sort the parties in the order in which their quotas are rounded up. */
 static int by_priority(const void *a, const void *b)
 {
 	const struct party *x = a, *y = b;

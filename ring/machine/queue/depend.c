@@ -1,22 +1,24 @@
 /* SPDX-License-Identifier: MIT */
 /* Dependencies between keys.
  *
- * A key's record lists what it waits for: lives, and barriers. A barrier stands
- * for all keys of a queue up to some life. Either is open while such a key is
- * unfinished, so the records alone say whether a key may go on. Below feature
- * level 5, dependencies are always older than the key, which rules out cycles. From
- * level 5 on, graph.c looks for them.
+ * A key's record lists what it waits for: single keys, by id, and barriers. A
+ * barrier stands for all keys of a queue up to some id. A dependency is open
+ * while any key that it covers is unfinished, so the records alone determine
+ * whether a key may start. Below feature level 5, dependencies are always older
+ * than the key, which rules out cycles. From level 5 on, graph.c detects
+ * cycles.
  *
- * From feature level 4 on a key keeps its dependencies for life, so that they
- * hold in every run: one that is retried is open again. A key that is ready by
- * then is not linked, and is blocked when its turn comes (schedule_block()).
+ * From feature level 4 on, a key keeps its dependencies as long as it exists,
+ * so they apply to every run: retrying a dependency reopens it. A dependent
+ * that is already ready is not linked, and is only blocked when its turn comes
+ * (schedule_block()).
  *
- * While a key is blocked or being submitted, it is linked to what it waits for,
- * and is told when that changes (waiters.c, sweep.c).
+ * While a key is blocked or being submitted, it is linked to its dependencies,
+ * and is notified when they change (waiters.c, sweep.c).
  *
- * A key that a cancellation has parked is suspended. It stays linked, and its
- * wait is decided when none of its dependencies is cancelled any more, or one
- * is discarded. */
+ * A key that was parked because a dependency was cancelled is suspended. It
+ * stays linked until none of its dependencies is cancelled any more, or one is
+ * discarded. */
 #include "ring/machine/queue/depend_impl.h"
 
 #include <errno.h>
@@ -178,11 +180,11 @@ void depend_on_met(struct machine *k, struct ring_key *key)
 	key->flags &= (uint8_t)~RING_FLAG_SUSPENDED;
 }
 
-/* ---- What users write ---- */
+/* ---- Parsing dependencies ---- */
 
-/* Find what "K", "Q/K" or "Q/" means for a key of own; waiter is NULL if that
- * key is about to be made. Its own queue's newer keys, and those that came
- * during its submission, are not meant. */
+/* Resolve "K", "Q/K" or "Q/" for waiter, a key in the queue own. waiter is NULL
+ * if the key is about to be created. A barrier excludes newer keys of the
+ * waiter's own queue, and keys that arrived during its submission. */
 static int resolve(const struct machine *k, const struct queue *own,
 		   const struct ring_key *waiter, const char *text,
 		   struct target *out)
@@ -316,7 +318,8 @@ bool machine_is_resuming(const struct machine *k, const struct ring_key *key)
 	return true;
 }
 
-/* A key that waits in vain is about to be parked. */
+/* A key whose dependency has failed does not count: it is about to be
+ * parked. */
 static bool stays_blocked(const struct machine *k, const struct ring_key *key)
 {
 	return slot_of(key)->stage == STAGE_BLOCKED && !waits_in_vain(k, key);
@@ -352,7 +355,8 @@ static bool leads_to_parked(const struct machine *k, const struct dependency *d)
 	       has_waiters(d, WAIT_SUCCESS) && !has_failed(d, WAIT_SUCCESS);
 }
 
-/* Could any key be stuck? That is mostly known without a look at the n keys. */
+/* Return whether any key could be stuck. This usually avoids visiting the n
+ * keys. */
 static bool may_be_stuck(const struct machine *k, size_t n)
 {
 	size_t n_parked = 0;

@@ -1,21 +1,23 @@
 /* SPDX-License-Identifier: MIT */
-/* The groups of a queue, and which ready key is the next.
+/* The groups of a queue, and the choice of the next ready key.
  *
- * A group has its waiting keys in a sorted set, its line. It is open while its
- * limit, its rate and its order let one of them start. The open groups are in a
- * heap, by the priority of that key, and then by their rank: the key's place, or
- * the token of the group's last start if that is later. So a group that was served
- * goes behind all that wait, and one that cannot start costs a take nothing. The
- * keys without a group stay in the queue's own heap, and have one such rank.
+ * A group keeps its waiting keys in a sorted set, its line. The group is open
+ * while its limit, rate and ordering allow one of those keys to start. Open
+ * groups are in a heap, sorted by the priority of that key and then by rank.
+ * The rank is the key's place, or the token of the group's last start if that
+ * is later. So a group that was just served moves behind all waiting groups,
+ * and a closed group adds no cost to taking a key. Keys without a group stay in
+ * the queue's own heap, and share one rank.
  *
- * Nearly all of this follows from the keys. The rest is a group's state: its last
- * start, while it has keys that wait or run; and its rate, until that is rested.
- * A group exists while it has keys or a state. In the store:
+ * Nearly all of this is derived from the keys. The rest is the group's state:
+ * its last start, kept while it has waiting or running keys, and its rate
+ * limiter, kept until it has fully recovered. A group exists while it has keys
+ * or state. In the store:
  *
- *   for each group with a state, in no order:
+ *   for each group with state, in any order:
  *       queue u32 | turn u64 | busy_us u64 | is_pausing u8 | name_len u8 | name
  *
- * The hash has the sum of the XXH3 of these. */
+ * The state hash includes the sum of the XXH3 hashes of these records. */
 #include "ring/machine/machine_impl.h"
 
 #include <assert.h>
@@ -130,8 +132,8 @@ static bool is_full(const struct queue *q, const struct key_group *g)
 	return limit != 0 && g->n_running >= limit;
 }
 
-/* Get the key of g that may start now; or NULL. Each step passes a priority that
- * is held up. */
+/* Get the key of g that may start now, or NULL. Each iteration skips a priority
+ * that is held up by an earlier key in its back-off. */
 static struct ring_key *next_of(const struct queue *q,
 				const struct key_group *g)
 {
@@ -156,7 +158,8 @@ static bool has_state(const struct key_group *g)
 	return g->turn != 0 || g->busy_us != 0;
 }
 
-/* Get the machine time at which the rate of g opens, or else is rested. */
+/* Get the machine time at which the rate limit of g allows the next start or,
+ * if g is not pausing, has fully recovered. */
 static uint64_t due_ms(struct pace pace, const struct key_group *g)
 {
 	if (g->is_pausing)
@@ -250,7 +253,7 @@ static size_t list_first(const struct queue *q, enum group_heap heap,
 	return n;
 }
 
-/* ---- A group's life ---- */
+/* ---- Creating and removing groups ---- */
 
 static int compare_names(const void *name, const struct treap *node)
 {
@@ -304,8 +307,8 @@ static void set_busy(struct machine *k, struct queue *q, struct key_group *g,
 				 pace_opens_ms(pace, busy_us) > k->now_ms});
 }
 
-/* Each key counts for the memory of its group (memory.c). Without keys, that is
- * left to the queue. */
+/* A group's memory is normally charged to its keys (memory.c). A group without
+ * keys is charged to the queue. */
 static void count_keyless(struct machine *k, struct queue *q,
 			  const struct key_group *g, int n)
 {
@@ -317,7 +320,8 @@ static void count_keyless(struct machine *k, struct queue *q,
 	q->pub.bytes += bytes;
 }
 
-/* Get the group of q with the name of draft, which it takes. */
+/* Find or insert the group of q that has draft's name. Takes ownership of
+ * draft. */
 static struct key_group *intern(struct machine *k, struct queue *q,
 				struct key_group *draft)
 {
@@ -336,8 +340,8 @@ static struct key_group *intern(struct machine *k, struct queue *q,
 	return draft;
 }
 
-/* Bring all that follows from the keys and the state of g up to date. It may be
- * gone then. */
+/* Recompute everything that is derived from the keys and state of g. Frees g if
+ * it has neither. */
 static void review(struct machine *k, struct queue *q, struct key_group *g)
 {
 	const struct ring_key *next = next_of(q, g);
@@ -565,9 +569,9 @@ void groups_wake(struct machine *k, struct queue *q, size_t most)
 	}
 }
 
-/* Only a group with a state can be held up: one that has a key that runs or rests
- * has had a turn. The order of their heap depends on the rate, so it is made
- * anew. */
+/* Only groups with state can be affected, because a group with a key that is
+ * running or in its back-off has had a turn. Their heap is rebuilt, because its
+ * order depends on the rate. */
 void groups_on_policy(struct machine *k, struct queue *q)
 {
 	struct pace pace = pace_of(q, RING_POLICY_GROUP_RATE);

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* The queues: made, changed and removed; what their policy lets start; and the
- * demand of each node's workers.
+/* Creating, changing and removing queues, enforcing their policy, and tracking
+ * the demand of each node's workers.
  *
- * A queue in the store is a run of tagged fields: its numbers (schema.c), then
+ * A queue is stored as a sequence of tagged fields: its numbers (schema.c),
+ * then
  *
  *   64  its name
  *   65  for each demand, in turn: node u32 | uid u32 | gid u32 | n u32
@@ -184,7 +185,7 @@ void demand_serve(struct machine *k, struct queue *q, struct demand *d)
 	demand_set(k, q, d, d->n - 1);
 }
 
-/* Drop the demands of node; RING_NONE: of all nodes. */
+/* Drop the demands of node, or of all nodes if node is RING_NONE. */
 static void demands_drop(struct machine *k, struct queue *q, uint32_t node)
 {
 	struct demand *d, *next;
@@ -298,7 +299,7 @@ uint32_t machine_n_restarting(const struct machine *k, uint32_t node)
 	return n;
 }
 
-/* ---- A queue's life ---- */
+/* ---- Creating and removing queues ---- */
 
 static void tell(struct machine *k, const struct queue *q,
 		 enum ring_queue_news news)
@@ -307,7 +308,7 @@ static void tell(struct machine *k, const struct queue *q,
 		k->events.on_queue(k->events.data, &q->pub, news);
 }
 
-/* Takes q, whose id is the highest. */
+/* Takes ownership of q, which must have the highest id. */
 static void add(struct machine *k, struct queue *q)
 {
 	k->queues = xgrown((void *)k->queues, k->n_queues, &k->cap_queues,
@@ -357,7 +358,8 @@ void queues_finish(struct machine *k)
 	ids_finish(&k->touched);
 }
 
-/* Whoever has given the ring another `keep` has set that of its queues. */
+/* Inherit the ring's `keep`. If that is not the default, it counts as set
+ * explicitly for the queue, too. */
 static void reset_keep(const struct machine *k, struct queue *q)
 {
 	q->pub.policy[RING_POLICY_KEEP] = k->settings.keep_s;
@@ -439,7 +441,8 @@ static int op_remove(struct machine *k, struct queue *q)
 	return 0;
 }
 
-/* Only a daemon knows a user's groups, so it has checked the new one. */
+/* The proposing daemon has checked the new group, because only a daemon knows a
+ * user's groups. */
 static int op_set_access(struct machine *k, struct queue *q,
 			 const struct entry_op *op)
 {
@@ -505,7 +508,8 @@ static bool is_of_groups(uint64_t p)
 	return p == RING_POLICY_GROUP_LIMIT || p == RING_POLICY_GROUP_RATE;
 }
 
-/* The shares of shards count on every key being free to start. */
+/* Return whether op would combine spread=even with a group limit or rate. The
+ * shares of shards assume that every key is free to start. */
 static bool clashes(const struct queue *q, const struct entry_op *op)
 {
 	if (op->token == 0)
@@ -636,7 +640,7 @@ static bool get_optional(struct field f, struct machine *k, struct queue *q)
 	return true;
 }
 
-/* Read the fields that a queue may lack. */
+/* Read the optional fields of a queue. */
 static bool get_rest(struct bytes_in in, struct machine *k, struct queue *q)
 {
 	struct field f;
@@ -647,7 +651,7 @@ static bool get_rest(struct bytes_in in, struct machine *k, struct queue *q)
 	return !in.bad;
 }
 
-/* Is q, which was read, fit to be added? */
+/* Validate a queue that was read from the store. */
 static bool is_valid(const struct machine *k, const struct queue *q)
 {
 	for (enum ring_policy p = 0; p < RING_N_POLICIES; p++)

@@ -30,7 +30,8 @@ bool schedule_decides(const struct ring_key *key)
 	       (key_after(key) != NULL && !ring_key_is_running(key));
 }
 
-/* Get the state in which key has to wait, and drop the reasons that are over. */
+/* Get the state in which key must wait, and clear the conditions that are
+ * met. */
 static enum ring_state next_state(struct machine *k, struct ring_key *key)
 {
 	if (depend_must_wait(k, key))
@@ -292,8 +293,9 @@ static bool is_spent(const struct queue *q)
 	return q->is_removed && q->all.n == 0 && q->stages[STAGE_DONE].n == 0;
 }
 
-/* Among a million keys a step takes up to 20 us, and a caller waits for about five
- * entries. So from level 4 on, what no worker waits for takes half as many. */
+/* With a million keys, a step takes up to 20 us, and a caller waits for about
+ * five entries. To limit that latency, from level 4 on, waking and expiring
+ * keys get only half of n_steps. */
 static void work(struct machine *k, struct queue *q, size_t n_steps)
 {
 	size_t n_timed =
@@ -349,8 +351,8 @@ static bool has_come(const struct machine *k, struct machine_due due)
 	       (due.us <= k->wall_us && due.us != UINT64_MAX);
 }
 
-/* Take the times of the touched queues into k->due. With busy, those that have
- * come are listed there instead. */
+/* Merge the due times of the touched queues into k->due. If busy is not NULL,
+ * queues that are already due are added to busy instead. */
 static void look(struct machine *k, struct ids *busy)
 {
 	for (uint32_t i = 0; i < k->touched.n; i++) {

@@ -27,7 +27,8 @@ static int by_node(const void *a, const void *b)
 
 _Static_assert(offsetof(struct ring_shard_node, node) == 0, "for by_node()");
 
-/* List the nodes that have workers, by index. capacity has the idle ones. */
+/* List the nodes that have workers, by index. capacity counts the idle
+ * workers. */
 static void list_nodes(const struct queue *q, struct ring_shards *s)
 {
 	size_t n = 0, cap = 0;
@@ -100,8 +101,8 @@ static void describe_nodes(const struct machine *k, const struct queue *q,
 			newest_epoch;
 }
 
-/* A large queue is even by itself. Small ones avoid each other, and the
- * remainders of the large ones. */
+/* Count each node's shards of other queues, so that small queues avoid the
+ * nodes that already have more. A large queue is balanced without this. */
 static void count_others(const struct machine *k, const struct queue *q,
 			 struct ring_shards *s)
 {
@@ -180,7 +181,8 @@ static struct ring_shard_node *node_of(const struct ring_shards *s,
 		       by_node);
 }
 
-/* Was key interrupted on a node whose workers go on? */
+/* Return whether key was interrupted on a node whose workers are still
+ * running. */
 static bool returns(const struct ring_key *key)
 {
 	return key->reason == RING_GIVEN_BACK || key->reason == RING_RESTART;
@@ -196,7 +198,7 @@ static bool leaves(const struct machine *k, const struct queue *q,
 	       (key->attempts > 0 && !fail_has_spare(k, key));
 }
 
-/* How well a node suits a key. Of equals, the one whose turn it is wins. */
+/* How well a node suits a key. Ties go to the node whose turn it is. */
 enum fit {
 	FIT_FAILED,
 	FIT_FAILED_EARLIER,

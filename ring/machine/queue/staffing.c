@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* Since when the keys of a queue have waited without a worker.
+/* Tracks how long the keys of a queue have waited without a worker.
  *
- * The time begins anew when a worker leaves, so that its restart is no alarm. Two
- * kinds of workers do not count: one that only returns its keys, because it cannot
- * run its command; and at the top level, one that takes only keys which are much
- * younger than the oldest, because it does not want that one.
+ * The timer restarts when a worker leaves, so that restarting a worker raises
+ * no warning. Two kinds of worker are ignored: a worker that only returns its
+ * keys, because it cannot run its command; and, at the top level, a worker that
+ * takes only keys much younger than the oldest, because it does not want the
+ * oldest.
  *
- * No entry's result depends on this, so it is neither stored nor hashed. */
+ * No log entry's result depends on this state, so it is neither stored nor
+ * hashed. */
 #include <assert.h>
 
 #include "gossip/base/util.h"

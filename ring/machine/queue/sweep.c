@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: MIT */
-/* Changes to many barriers, a slice at a time.
+/* Updates large numbers of barriers incrementally.
  *
- * Each key can wait for its queue as it was at another time, so the end of one
- * key can change a million barriers. From feature level 4 on, an entry changes
- * only some at once, and leaves a sweep for the others. There are two kinds:
+ * Each key can have its own barrier, so finishing one key can change a million
+ * barriers. From feature level 4 on, a log entry updates only some of them, and
+ * records a sweep that updates the rest. There are two kinds of sweep:
  *
- * - A frontier. The barriers from `at` on are marked as open, and `at` follows
- *   the queue's true frontier, up or down.
- * - A failure. It has yet to reach the barriers from `at` to `last`.
+ *   frontier  The barriers from `at` on are marked as open. `at` moves up or
+ *             down towards the queue's true frontier.
+ *   failure   The failure has yet to reach the barriers from `at` to `last`.
+ *
+ * In the store:
  *
  *   sweep  queue u32 | kind u8 | at u64 | last u64 | cause u64 | why
  *
- * No key starts because of a mark that is out of date: depend.c also asks the
- * queue, and sweep_discard(). */
+ * An outdated mark never lets a key start, because depend.c also checks the
+ * queue itself and sweep_discard(). */
 #include "ring/machine/queue/depend_impl.h"
 
 #include <assert.h>
@@ -52,7 +54,7 @@ static int compare(const struct sweep *a, const struct sweep *b)
 	return (a->at > b->at) - (a->at < b->at);
 }
 
-/* This takes over s.why. */
+/* Takes ownership of s.why. */
 static void add(struct machine *k, struct sweep s)
 {
 	struct sweep *copy = xmalloc(sizeof(*copy)), *next = k->sweeps;
@@ -70,7 +72,7 @@ static void drop(struct machine *k, struct sweep *s)
 	free(s);
 }
 
-/* Find a sweep that has yet to pass some life from t up to last. */
+/* Find a sweep that has yet to pass some key id between t and last. */
 static struct sweep *find(const struct machine *k, unsigned kind,
 			  struct target t, uint64_t last)
 {
@@ -86,8 +88,9 @@ static size_t rank(const struct machine *k, uint32_t queue, uint64_t id)
 	return barrier_rank(k, (struct target){queue, id});
 }
 
-/* Take n barriers from what this entry may change at once. The keys of a move
- * come in no order, so none of them may be the one that gets it. */
+/* Charge n barriers to this entry's budget, and return whether they fit. A move
+ * gets no budget: it visits keys in no fixed order, so the result would not be
+ * deterministic. */
 static bool take_budget(struct machine *k, size_t n)
 {
 	if (k->level < RING_LEVEL_1_2)
@@ -123,7 +126,8 @@ uint64_t sweep_frontier(const struct machine *k, uint32_t queue, enum wait wait)
 	return s != NULL ? s->at : true_frontier(k, queue, wait);
 }
 
-/* Return whether s has arrived. */
+/* Advance s by up to `most` barriers. Returns whether it reached the true
+ * frontier. */
 static bool move_frontier(struct machine *k, struct sweep *s, size_t most)
 {
 	const enum wait wait = (enum wait)(s->kind - KIND_FRONTIER);
@@ -162,8 +166,8 @@ void sweep_on_frontier(struct machine *k, uint32_t queue, enum wait wait,
 
 /* ---- Failures ---- */
 
-/* A cancellation is forgiven when the frontier of cancelled keys passes it. So it
- * may only be put behind that frontier. */
+/* A cancellation is cleared when the frontier of cancelled keys passes it. So
+ * it may only be recorded behind that frontier. */
 static bool awaits_frontier(const struct machine *k, uint32_t queue,
 			    enum loss loss)
 {
@@ -171,7 +175,7 @@ static bool awaits_frontier(const struct machine *k, uint32_t queue,
 	       find_frontier(k, queue, WAIT_RETRY) != NULL;
 }
 
-/* Failures that overlap become one, with the oldest cause. */
+/* Overlapping failures are merged, and keep the oldest cause. */
 static void add_failure(struct machine *k, uint32_t queue,
 			const struct failure *f, uint64_t last)
 {
@@ -244,7 +248,7 @@ const char *sweep_discard(const struct machine *k, struct target t)
 
 /* ---- All sweeps ---- */
 
-/* Each gets an equal share, so a long one delays no other. */
+/* Each sweep gets an equal share, so a long sweep does not delay the others. */
 void sweep_run(struct machine *k)
 {
 	const size_t n_failures = k->n_failures < FAILURES_AHEAD

@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: MIT */
-/* The dependencies that keys are linked to, and what these keys believe.
+/* Links keys to their dependencies, and tracks each key's possibly outdated
+ * view of a dependency (its belief).
  *
- * When one changes, a key is told at the end of the entry: it only counts the
- * change, and may move between two lists. schedule.c then changes the keys whose
- * wait is decided. Both go a slice at a time, the first only from level 4 on.
- * The oldest keys are told first, so this says what each of them believes:
+ * When a dependency changes, its waiters are notified at the end of the log
+ * entry. A notification only updates counters, and may move the key between two
+ * lists. schedule.c then updates the keys whose wait is decided. Both steps are
+ * incremental, notification only from level 4 on. The oldest keys are notified
+ * first, so one record describes the beliefs of all waiters:
  *
  *   round    queue u32 | id u64 | wait u8 | old u8 | news u8 | last u64
  *
- * A key that is gone looks like one that has succeeded. So if it was discarded,
- * or skipped, that is stored as a failure until no linked key is left. So is a
- * cancellation, until it has parked all that were blocked, or is undone:
+ * A key that no longer exists looks as if it had succeeded. So a discarded or
+ * skipped key is stored as a failure until no linked key is left. A
+ * cancellation is stored likewise, until all blocked keys are parked or it is
+ * undone:
  *
  *   failure  queue u32 | id u64 | cause u64 | loss u8 | why */
 #include "ring/machine/queue/depend_impl.h"
@@ -22,7 +25,7 @@
 #include "gossip/base/fields.h"
 #include "gossip/base/util.h"
 
-/* What a key believes of a dependency. */
+/* The state of a dependency as last reported to a waiting key. */
 enum {
 	BELIEF_OPEN = 1,
 	BELIEF_FAILED = 2,
@@ -52,7 +55,7 @@ struct frontiers depend_frontiers(const struct queue *q)
 		{oldest_of(&q->all), oldest_of(&q->stages[STAGE_CANCELLED])}};
 }
 
-/* ---- Telling the keys that wait ---- */
+/* ---- Notifying waiters ---- */
 
 static bool is_older(const void *a, const void *b, const void *data)
 {
@@ -312,8 +315,8 @@ void dependency_set_open(struct machine *k, struct dependency *d,
 	review(k, d);
 }
 
-/* Of equal losses the oldest cause wins, because the keys of a move come in no
- * order. */
+/* Among equal losses the oldest cause wins. This keeps the result
+ * deterministic, although a move visits keys in no fixed order. */
 void dependency_fail(struct machine *k, struct dependency *d,
 		     const struct failure *f)
 {
@@ -427,7 +430,8 @@ void depend_put_rounds(struct buf *b, const struct machine *k)
 	free((void *)all);
 }
 
-/* Let the keys, which know the truth, believe what they did before. */
+/* Freshly loaded keys see the current state of their dependencies. Replay the
+ * stored rounds to restore the beliefs that they had when they were saved. */
 static bool load_rounds(struct machine *k)
 {
 	struct bytes_in in =
