@@ -210,6 +210,8 @@ static void read_end(struct read *r)
 	uid_t uid = c->uid;
 	struct buf answers = {0};
 
+	if (r->parts != NULL) /* growing in steps would copy the bytes again */
+		buf_grow(&answers, r->max_bytes);
 	for (size_t i = 0; i < r->n_slots; i++)
 		put_answer(t, &r->slots[i], &answers);
 	call_go_on(c);

@@ -650,6 +650,8 @@ static void answer(struct output_store *s, const struct output_query *q,
 	a.pressure = q->pressure;
 	a.lacks_room = a.state != OUTPUT_WHOLE &&
 		       output_store_space(s).free_bytes < RESERVE_BYTES;
+	if (a.len == OUTPUT_PIECE_BYTES && out->len == 0) /* more will follow */
+		buf_grow(out, OUTPUT_READ_BYTES);
 	output_put_answer(out, &a);
 	free(bytes.base);
 }

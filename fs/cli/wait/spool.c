@@ -14,7 +14,8 @@
 #include "fs/text/quote.h"
 #include "gossip/base/util.h"
 
-#define TAIL_BYTES (1 << 20)
+#define TAIL_BYTES   (1 << 20)
+#define DIRECT_BYTES (128 << 10) /* so much is not copied to the tail first */
 
 static const char *temporary_dir(void)
 {
@@ -71,6 +72,16 @@ static void write_tail(struct spool *s)
 	}
 }
 
+static void write_directly(struct spool *s, const void *bytes, size_t n)
+{
+	write_tail(s);
+	int rc = write_all(s->fd, bytes, n);
+
+	if (rc < 0)
+		fail(s, -rc);
+	s->n_written += n;
+}
+
 void spool_init(struct spool *s, const char *verb)
 {
 	*s = (struct spool){.verb = verb, .fd = -1, .tail_bytes = TAIL_BYTES};
@@ -90,7 +101,10 @@ uint64_t spool_add(struct spool *s, const void *bytes, size_t n)
 
 	if (s->tail.len >= s->tail_bytes)
 		write_tail(s);
-	text_add(&s->tail, bytes, n);
+	if (n >= DIRECT_BYTES && s->fd >= 0 && s->fallback_bytes == 0)
+		write_directly(s, bytes, n);
+	else
+		text_add(&s->tail, bytes, n);
 	return at;
 }
 
