@@ -164,9 +164,9 @@ static void check_cluster(struct gossip *g, const struct gossip_id *theirs)
 	l->has_refusal = true;
 	snprintf(l->why, sizeof(l->why),
 		 "the member at %s belongs to another cluster than this node's "
-		 "state; do not remove this state. If that member was started "
-		 "anew by mistake, stop it; else, to join that member, start "
-		 "with an empty --state",
+		 "state; do not remove this state. If that member was "
+		 "bootstrapped by mistake, stop it; to join its cluster "
+		 "instead, start with an empty --state",
 		 who);
 }
 

@@ -266,13 +266,14 @@ void facts_foresee(struct facts *f, const struct trend *t, uint64_t now_ms,
 void facts_put_foreign_reason(const struct facts *f, struct text *out)
 {
 	if (f->gossip.foreign[0] != '\0')
-		text_printf(out,
-			    "a member of another cluster, at %s, takes this "
-			    "node for one of its own: there may be two rings "
-			    "where one was meant (if this node was started "
-			    "anew by mistake: stop it, copy that member's key "
-			    "file, and run 'ringfs repair --join %s')",
-			    f->gossip.foreign, f->gossip.foreign);
+		text_printf(
+			out,
+			"a member of another cluster, at %s, takes this node "
+			"for one of its own: there may be two rings where one "
+			"was meant (if this node was bootstrapped by mistake: "
+			"stop it, copy that member's key file, and run 'ringfs "
+			"repair --join %s')",
+			f->gossip.foreign, f->gossip.foreign);
 }
 
 void facts_put_memory_reason(const struct facts *f, struct text *out)

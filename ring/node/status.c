@@ -241,8 +241,8 @@ static void why_isolated(const struct ring *r, char out[RING_ERRMSG_SIZE])
 		put(out,
 		    "this node was declared down, and is now joining again");
 	} else if (r->now_ms < lease_until_ms(r->life.lease)) {
-		put(out, "this node was cut off or stopped, and is learning "
-			 "what has happened meanwhile");
+		put(out, "this node was cut off or stopped, and is catching up "
+			 "on the changes made meanwhile");
 	} else {
 		put(out, "this node's lease has run out: the leader does not "
 			 "answer, or refuses it");
