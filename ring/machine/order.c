@@ -6,17 +6,26 @@
 #include "gossip/base/heap.h"
 #include "ring/machine/machine_impl.h"
 
+/* Heaps hold ids, and looking them up is most of the cost of a change. Each step
+ * compares two children, then uses one of them twice more, so both are cached. */
 struct sorting {
 	const struct machine *k;
 	struct list list;
-	struct ring_key *moving; /* half of all lookups are for it; or NULL */
+	struct ring_key *moving; /* the key that is being placed, or NULL */
+	struct ring_key *
+		*recent; /* the last two that were looked up, or NULLs */
 };
 
-static struct ring_key *key_of(const struct sorting *s, uint64_t id)
+static inline struct ring_key *key_of(const struct sorting *s, uint64_t id)
 {
-	return s->moving != NULL && s->moving->id == id
-		       ? s->moving
-		       : machine_find_id(s->k, id);
+	if (s->moving != NULL && s->moving->id == id)
+		return s->moving;
+	for (size_t i = 0; i < 2; i++)
+		if (s->recent[i] != NULL && s->recent[i]->id == id)
+			return s->recent[i];
+	s->recent[1] = s->recent[0];
+	s->recent[0] = machine_find_id(s->k, id);
+	return s->recent[0];
 }
 
 uint64_t order_since_ms(const struct ring_key *key)
@@ -64,7 +73,8 @@ static void on_move(const void *id, uint32_t at, const void *data)
 void order_settle(const struct machine *k, struct list list,
 		  struct ring_key *key)
 {
-	const struct sorting s = {k, list, key};
+	struct ring_key *recent[2] = {NULL};
+	const struct sorting s = {k, list, key, recent};
 	const struct heap_order order = {sizeof(key->id), is_before, on_move,
 					 &s};
 	struct heap heap = {list.ids->at, list.ids->n, list.ids->cap};
@@ -97,7 +107,8 @@ size_t order_count(const struct machine *k, const struct ids *list,
 size_t order_turns(const struct machine *k, const struct ids *ready,
 		   uint64_t *out, size_t most)
 {
-	const struct sorting s = {k, {.order = ORDER_TURN}, NULL};
+	struct ring_key *recent[2] = {NULL};
+	const struct sorting s = {k, {.order = ORDER_TURN}, NULL, recent};
 	const struct heap_order order = {sizeof(*out), is_before, NULL, &s};
 	struct heap next = {0};
 	size_t n = 0;
