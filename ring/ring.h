@@ -147,20 +147,26 @@ struct ring_again {
 	char *note;
 };
 
+/* Fields that are unset in most keys that have a struct ring_extra. They are
+ * allocated separately, because one restart gives every held key a history. */
+struct ring_rare {
+	uint64_t began_us; /* of the running attempt, if not since_us; or 0 */
+	char *stderr_tail; /* of the last failed attempt: text, or NULL */
+	char *fingerprint; /* see struct ring_args; text, or NULL */
+	struct ring_again *again; /* or NULL */
+	uint32_t retain_s;	  /* see struct ring_args */
+};
+
 /* What most keys do not have. ring/queues.h has the functions that read it. */
 struct ring_extra {
-	uint64_t at_us;	   /* it does not start before this time; 0: no limit */
-	uint64_t began_us; /* of the running attempt, if not since_us; or 0 */
-	char *item;	   /* what the name was derived from, or NULL */
-	char *error;	   /* why the last attempt failed: text, or NULL */
-	char *stderr_tail; /* of the last failed attempt: text, or NULL */
-	struct after *after;	  /* private to machine/ */
-	struct ring_again *again; /* or NULL */
-	char *output;	   /* see struct ring_args; output_len bytes, or NULL */
-	char *fingerprint; /* see struct ring_args; text, or NULL */
-	uint32_t output_len;
-	uint32_t retain_s; /* see struct ring_args */
-	uint32_t n_history;
+	uint64_t at_us; /* it does not start before this time; 0: no limit */
+	char *item;	/* what the name was derived from, or NULL */
+	char *error;	/* why the last attempt failed: text, or NULL */
+	struct after *after;	/* private to machine/ */
+	struct ring_rare *rare; /* or NULL; read it with ring_rare() */
+	char *output; /* see struct ring_args; output_len bytes, or NULL */
+	uint16_t output_len;
+	uint16_t n_history;
 	uint32_t n_attempts; /* that have ended, those not kept included */
 	struct ring_attempt history[];
 };
@@ -246,22 +252,31 @@ static inline const char *ring_key_error(const struct ring_key *key)
 	return key->extra != NULL ? key->extra->error : NULL;
 }
 
+/* Get the rare fields of x, which may be NULL. Unset fields are zero. */
+static inline const struct ring_rare *ring_rare(const struct ring_extra *x)
+{
+	static const struct ring_rare none;
+
+	return x != NULL && x->rare != NULL ? x->rare : &none;
+}
+
 static inline const struct ring_again *
 ring_key_again(const struct ring_key *key)
 {
-	return key->extra != NULL ? key->extra->again : NULL;
+	return ring_rare(key->extra)->again;
 }
 
 /* Get the number of the submission whose note key has got last. */
 static inline uint64_t ring_key_submission(const struct ring_key *key)
 {
-	return ring_key_again(key) != NULL ? key->extra->again->n_noted : 1;
+	return ring_key_again(key) != NULL ? ring_key_again(key)->n_noted : 1;
 }
 
 /* Count the submissions of key, including one that waits for its attempt to end. */
 static inline uint64_t ring_key_n_submissions(const struct ring_key *key)
 {
-	return ring_key_again(key) != NULL ? key->extra->again->n_submitted : 1;
+	return ring_key_again(key) != NULL ? ring_key_again(key)->n_submitted
+					   : 1;
 }
 
 /* May the producer that created key still change or withdraw it? That is so while

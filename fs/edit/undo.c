@@ -151,7 +151,7 @@ static void copy_extra(struct job *job, const struct tree *t,
 	if (key->extra->item != NULL)
 		text_puts(&job->texts[TEXT_ITEM], key->extra->item);
 	job->at_us = key->extra->at_us;
-	job->retain_s = key->extra->retain_s;
+	job->retain_s = ring_rare(key->extra)->retain_s;
 }
 
 void undo_prepare(const struct call *c)

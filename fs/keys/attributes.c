@@ -220,7 +220,7 @@ static bool put(struct tree *t, const struct ring_key *key,
 		return put_hold(t, key, out);
 	case ATTRIBUTE_AGAIN:
 		return ring_key_runs_again(key) &&
-		       !extra->again->is_cancelled && put_number(out, 1);
+		       !ring_key_again(key)->is_cancelled && put_number(out, 1);
 	case ATTRIBUTE_SUBMISSION:
 		return ring_key_submission(key) > 1 &&
 		       put_number(out, ring_key_submission(key));
@@ -250,9 +250,9 @@ static bool put(struct tree *t, const struct ring_key *key,
 	case ATTRIBUTE_AFTER:
 		return put_after(t, key, out);
 	case ATTRIBUTE_FINGERPRINT:
-		return put_string(out, extra->fingerprint);
+		return put_string(out, ring_rare(extra)->fingerprint);
 	case ATTRIBUTE_STDERR:
-		return put_string(out, extra->stderr_tail);
+		return put_string(out, ring_rare(extra)->stderr_tail);
 	case ATTRIBUTE_SUBMITTING:
 		return key->submitting && put_number(out, 1);
 	case ATTRIBUTE_SUBMITTER:

@@ -43,6 +43,9 @@
 
 #define TARGET_BYTES (4 + 8)
 
+_Static_assert(RING_OUTPUT_MAX <= UINT16_MAX, "output_len has 16 bits");
+_Static_assert(sizeof(struct ring_extra) <= 56, "put new fields in ring_rare");
+
 enum {
 	TAG_AT = SCHEMA_TAGS,
 	TAG_ITEM,
@@ -87,6 +90,27 @@ struct ring_extra *extra_of(struct ring_key *key)
 	return key->extra;
 }
 
+struct ring_rare *extra_rare_of(struct ring_key *key)
+{
+	struct ring_extra *x = extra_of(key);
+
+	if (x->rare == NULL)
+		x->rare = xcalloc(1, sizeof(*x->rare));
+	return x->rare;
+}
+
+static void free_rare(struct ring_rare *rare)
+{
+	if (rare == NULL)
+		return;
+	free(rare->stderr_tail);
+	free(rare->fingerprint);
+	if (rare->again != NULL)
+		free(rare->again->note);
+	free(rare->again);
+	free(rare);
+}
+
 void extra_free(struct ring_extra *x)
 {
 	if (x == NULL)
@@ -95,13 +119,9 @@ void extra_free(struct ring_extra *x)
 		free(x->history[i].why);
 	free(x->error);
 	free(x->item);
-	free(x->stderr_tail);
 	free(x->output);
-	free(x->fingerprint);
 	free(x->after);
-	if (x->again != NULL)
-		free(x->again->note);
-	free(x->again);
+	free_rare(x->rare);
 	free(x);
 }
 
@@ -119,14 +139,33 @@ void extra_set_output(struct ring_key *key, const void *bytes, size_t len)
 	if (len == 0 && key->extra == NULL)
 		return;
 	text_replace(&extra_of(key)->output, bytes, len);
-	key->extra->output_len = (uint32_t)len;
+	key->extra->output_len = (uint16_t)len;
+}
+
+void extra_set_fingerprint(struct ring_key *key, const void *text, size_t len)
+{
+	if (len > 0 || ring_rare(key->extra)->fingerprint != NULL)
+		text_replace(&extra_rare_of(key)->fingerprint, text, len);
+}
+
+static void set_stderr_tail(struct ring_key *key, const void *text, size_t len)
+{
+	if (len > 0 || ring_rare(key->extra)->stderr_tail != NULL)
+		text_replace(&extra_rare_of(key)->stderr_tail, text, len);
+}
+
+/* began_us is left out, because it does not count towards the memory limit. */
+static bool has_rare_fields(const struct ring_rare *rare)
+{
+	return rare->stderr_tail != NULL || rare->retain_s != 0 ||
+	       rare->again != NULL || rare->fingerprint != NULL;
 }
 
 static bool has_tagged_fields(const struct ring_extra *x)
 {
 	return x->at_us != 0 || x->item != NULL || x->after != NULL ||
-	       x->n_history > 0 || x->stderr_tail != NULL || x->retain_s != 0 ||
-	       x->output != NULL || x->again != NULL || x->fingerprint != NULL;
+	       x->n_history > 0 || x->output != NULL ||
+	       has_rare_fields(ring_rare(x));
 }
 
 void extra_trim(struct ring_key *key)
@@ -135,9 +174,14 @@ void extra_trim(struct ring_key *key)
 
 	if (x == NULL)
 		return;
-	if (!ring_key_is_running(key))
-		x->began_us = 0;
-	if (x->error != NULL || x->began_us != 0 || has_tagged_fields(x))
+	if (x->rare != NULL && !ring_key_is_running(key))
+		x->rare->began_us = 0;
+	if (x->rare != NULL && x->rare->began_us == 0 &&
+	    !has_rare_fields(x->rare)) {
+		free(x->rare);
+		x->rare = NULL;
+	}
+	if (x->error != NULL || x->rare != NULL || has_tagged_fields(x))
 		return;
 	extra_free(key->extra);
 	key->extra = NULL;
@@ -149,13 +193,14 @@ uint32_t extra_bytes(const struct ring_extra *x)
 		return 0;
 	if (!has_tagged_fields(x))
 		return (uint32_t)length(x->error);
+	const struct ring_rare *rare = ring_rare(x);
 	size_t n = EXTRA_BYTES + length(x->error) + length(x->item) +
-		   length(x->stderr_tail) + x->output_len +
-		   length(x->fingerprint) +
+		   length(rare->stderr_tail) + x->output_len +
+		   length(rare->fingerprint) +
 		   (x->after != NULL ? x->after->n * (size_t)EDGE_BYTES : 0);
 
-	if (x->again != NULL)
-		n += AGAIN_BYTES + x->again->note_len;
+	if (rare->again != NULL)
+		n += AGAIN_BYTES + rare->again->note_len;
 	for (uint32_t i = 0; i < x->n_history; i++)
 		n += EVENT_BYTES + length(x->history[i].why);
 	return (uint32_t)n;
@@ -242,8 +287,8 @@ size_t ring_key_history(const struct ring_key *key,
  * estimated from machine time, which stands still while the cluster is down. */
 uint64_t machine_began_us(const struct machine *k, const struct ring_key *key)
 {
-	if (key->extra != NULL && key->extra->began_us != 0)
-		return key->extra->began_us;
+	if (ring_rare(key->extra)->began_us != 0)
+		return ring_rare(key->extra)->began_us;
 	uint64_t ran_us = (k->now_ms - key->since_ms) * 1000;
 
 	return key->state == RING_HELD || ran_us > k->wall_us
@@ -256,7 +301,7 @@ void history_keep_begin(const struct machine *k, struct ring_key *key)
 	uint64_t began_us = machine_began_us(k, key);
 
 	if (k->level >= RING_LEVEL_1_3)
-		extra_of(key)->began_us = began_us;
+		extra_rare_of(key)->began_us = began_us;
 }
 
 void history_add(const struct machine *k, struct ring_key *key,
@@ -282,8 +327,7 @@ void history_add(const struct machine *k, struct ring_key *key,
 	text_replace(&event.why, e->why.base, e->why.len);
 	append(key, &event);
 	if (event.number != 0)
-		text_replace(&key->extra->stderr_tail, e->stderr_tail.base,
-			     e->stderr_tail.len);
+		set_stderr_tail(key, e->stderr_tail.base, e->stderr_tail.len);
 }
 
 void history_resume(const struct machine *k, struct ring_key *key)
@@ -327,7 +371,7 @@ void extra_abridge(struct ring_key *key)
 		return;
 	for (uint32_t i = 0; i < x->n_history; i++)
 		text_replace(&x->history[i].why, NULL, 0);
-	text_replace(&x->stderr_tail, NULL, 0);
+	set_stderr_tail(key, NULL, 0);
 	extra_set_output(key, NULL, 0);
 	if (length(x->error) > SHORT_ERROR_MAX) {
 		size_t len = SHORT_ERROR_MAX;
@@ -346,7 +390,8 @@ void extra_abridge(struct ring_key *key)
 
 uint32_t extra_details(const struct ring_extra *x)
 {
-	size_t n = x != NULL ? length(x->stderr_tail) + x->output_len : 0;
+	size_t n = x != NULL ? length(ring_rare(x)->stderr_tail) + x->output_len
+			     : 0;
 
 	for (uint32_t i = 0; x != NULL && i < x->n_history; i++)
 		n += (i > 0 ? EVENT_BYTES : 0) + length(x->history[i].why);
@@ -415,6 +460,7 @@ static void put_again(struct buf *b, const struct ring_again *a)
 
 void extra_put(struct buf *b, const struct ring_extra *x)
 {
+	const struct ring_rare *rare = ring_rare(x);
 	struct buf list = {0};
 
 	if (x == NULL)
@@ -434,23 +480,24 @@ void extra_put(struct buf *b, const struct ring_extra *x)
 		put_event(&list, &x->history[i]);
 	if (list.len > 0)
 		field_put_nested(b, TAG_HISTORY, &list);
-	put_text(b, TAG_STDERR, x->stderr_tail);
-	if (x->retain_s != 0)
-		field_put_number(b, TAG_RETAIN, x->retain_s);
+	put_text(b, TAG_STDERR, rare->stderr_tail);
+	if (rare->retain_s != 0)
+		field_put_number(b, TAG_RETAIN, rare->retain_s);
 	if (x->output != NULL)
 		field_put(b, TAG_OUTPUT, x->output, x->output_len);
-	if (x->began_us != 0)
-		field_put_number(b, TAG_BEGAN, x->began_us);
-	if (x->again != NULL) {
-		put_again(&list, x->again);
+	if (rare->began_us != 0)
+		field_put_number(b, TAG_BEGAN, rare->began_us);
+	if (rare->again != NULL) {
+		put_again(&list, rare->again);
 		field_put_nested(b, TAG_AGAIN, &list);
-		if (x->again->n_failed != 0)
+		if (rare->again->n_failed != 0)
 			field_put_number(b, TAG_AGAIN_FAILED,
-					 x->again->n_failed);
-		if (x->again->place != 0)
-			field_put_number(b, TAG_AGAIN_PLACE, x->again->place);
+					 rare->again->n_failed);
+		if (rare->again->place != 0)
+			field_put_number(b, TAG_AGAIN_PLACE,
+					 rare->again->place);
 	}
-	put_text(b, TAG_FINGERPRINT, x->fingerprint);
+	put_text(b, TAG_FINGERPRINT, rare->fingerprint);
 	free(list.base);
 }
 
@@ -518,9 +565,9 @@ static bool get_history(struct bytes_in in, struct ring_key *key)
 	return !in.bad;
 }
 
-static bool get_again(struct bytes_in in, struct ring_extra *x)
+static bool get_again(struct bytes_in in, struct ring_rare *rare)
 {
-	struct ring_again *a = x->again = xcalloc(1, sizeof(*a));
+	struct ring_again *a = rare->again = xcalloc(1, sizeof(*a));
 
 	a->n_submitted = bytes_u64(&in);
 	a->n_noted = bytes_u64(&in);
@@ -541,6 +588,7 @@ static bool get_again(struct bytes_in in, struct ring_extra *x)
 static bool get_field(struct bytes_in *in, struct field f, struct ring_key *key)
 {
 	struct ring_extra *x = extra_of(key);
+	const struct ring_rare *rare = ring_rare(x);
 
 	switch (f.tag) {
 	case TAG_AT:
@@ -556,28 +604,32 @@ static bool get_field(struct bytes_in *in, struct field f, struct ring_key *key)
 	case TAG_HISTORY:
 		return get_history(f.value, key);
 	case TAG_STDERR:
-		return get_text(f.value, RING_STDERR_MAX, &x->stderr_tail);
+		return get_text(f.value, RING_STDERR_MAX,
+				&extra_rare_of(key)->stderr_tail);
 	case TAG_FINGERPRINT:
-		return get_text(f.value, RING_FILES_MAX, &x->fingerprint);
+		return get_text(f.value, RING_FILES_MAX,
+				&extra_rare_of(key)->fingerprint);
 	case TAG_OUTPUT:
 		extra_set_output(key, f.value.at, bytes_left(&f.value));
-		return x->output_len > 0 && x->output_len <= RING_OUTPUT_MAX;
+		return x->output != NULL &&
+		       bytes_left(&f.value) <= RING_OUTPUT_MAX;
 	case TAG_AGAIN:
-		return get_again(f.value, x);
+		return get_again(f.value, extra_rare_of(key));
 	case TAG_AGAIN_FAILED:
-		if (x->again != NULL)
-			x->again->n_failed =
-				field_number(in, f, x->again->n_noted);
-		return x->again != NULL;
+		if (rare->again != NULL)
+			rare->again->n_failed =
+				field_number(in, f, rare->again->n_noted);
+		return rare->again != NULL;
 	case TAG_AGAIN_PLACE:
-		if (x->again != NULL)
-			x->again->place = field_number(in, f, UINT64_MAX);
-		return x->again != NULL;
+		if (rare->again != NULL)
+			rare->again->place = field_number(in, f, UINT64_MAX);
+		return rare->again != NULL;
 	case TAG_BEGAN:
-		x->began_us = field_number(in, f, UINT64_MAX);
+		extra_rare_of(key)->began_us = field_number(in, f, UINT64_MAX);
 		return true;
 	case TAG_RETAIN:
-		x->retain_s = (uint32_t)field_number(in, f, RING_RETAIN_MAX_S);
+		extra_rare_of(key)->retain_s =
+			(uint32_t)field_number(in, f, RING_RETAIN_MAX_S);
 		return true;
 	default:
 		return false;

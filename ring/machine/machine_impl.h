@@ -566,10 +566,12 @@ void text_replace(char **text, const void *bytes, size_t len);
 bool text_fits(const void *bytes, size_t len, size_t most);
 struct ring_extra *extra_of(struct ring_key *key); /* makes it if need be */
 void extra_trim(struct ring_key *key);		   /* frees it if it is empty */
+struct ring_rare *extra_rare_of(struct ring_key *key); /* like extra_of() */
 void extra_free(struct ring_extra *x);
 /* Replace the error of key, and from feature level 5 on its cause. */
 void extra_set_error(const struct machine *k, struct ring_key *key,
 		     enum ring_cause cause, const void *text, size_t len);
+void extra_set_fingerprint(struct ring_key *key, const void *text, size_t len);
 void extra_set_output(struct ring_key *key, const void *bytes, size_t len);
 /* What counts for the limit of memory. */
 uint32_t extra_bytes(const struct ring_extra *x);

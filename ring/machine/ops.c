@@ -143,10 +143,10 @@ static void keep_fingerprint(struct act *a)
 		queue_of(a->k, a->key)->pub.changed_files |=
 			args->changed_files;
 	if (args->fingerprint.len > 0 && memory_is_ample(a->k, a->op, a->key))
-		text_replace(&extra_of(a->key)->fingerprint,
-			     args->fingerprint.base, args->fingerprint.len);
-	else if (a->key->extra != NULL)
-		text_replace(&a->key->extra->fingerprint, NULL, 0);
+		extra_set_fingerprint(a->key, args->fingerprint.base,
+				      args->fingerprint.len);
+	else
+		extra_set_fingerprint(a->key, NULL, 0);
 }
 
 static int op_set(struct act *a)
@@ -271,7 +271,7 @@ static int submit_again(struct act *a, const struct queue *q)
 	/* What is kept apart cannot say 0. No run depends on its own priority,
 	 * so the key can have this one at once. */
 	if (op->args.sets & RING_SETS_PRIORITY && op->args.priority == 0)
-		a->key->priority = a->key->extra->again->priority = 0;
+		a->key->priority = a->key->extra->rare->again->priority = 0;
 	schedule_end(a->k, a->key, &was, false);
 	return 0;
 }
@@ -313,7 +313,7 @@ static int op_create(struct act *a)
 	a->key->vnode = (uint16_t)vnode;
 	set_attributes(a, ~0U, after);
 	if (op->args.retain_s != 0)
-		extra_of(a->key)->retain_s = op->args.retain_s;
+		extra_rare_of(a->key)->retain_s = op->args.retain_s;
 	begin_life(a, q, k->owners[vnode]);
 	keep_fingerprint(a);
 	schedule_end(k, a->key, &was, op->note_len > 0);
@@ -827,8 +827,8 @@ static int make_done(struct act *a)
 	if (is_closed) /* The verdict must outlast an evicted history. */
 		extra_set_error(a->k, key, ring_key_verdict(key).cause, NULL,
 				0);
-	if (key->extra != NULL) /* `keep` counts from since_ms */
-		key->since_ms += key->extra->retain_s * SECOND_MS;
+	/* `keep` counts from since_ms. */
+	key->since_ms += ring_rare(key->extra)->retain_s * SECOND_MS;
 	key->token = ++a->k->token;
 	key->backoff_ms = 0;
 	schedule_end(a->k, key, &was, false);

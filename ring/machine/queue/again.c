@@ -32,14 +32,14 @@ static bool is_over(const struct ring_key *key)
 static struct ring_again *again_of(struct ring_key *key)
 {
 	if (ring_key_again(key) != NULL)
-		return key->extra->again;
+		return key->extra->rare->again;
 	struct ring_again *a = xcalloc(1, sizeof(*a));
 
 	a->n_submitted = a->n_noted = 1;
 	a->n_served = key->state == RING_DONE;
 	if (ring_key_attempt(key) == 1 && !ring_key_is_running(key))
 		a->since_us = key->claimed_us;
-	extra_of(key)->again = a;
+	extra_rare_of(key)->again = a;
 	return a;
 }
 
@@ -84,13 +84,13 @@ void again_submit(struct machine *k, struct ring_key *key,
 void again_cancel(struct ring_key *key)
 {
 	if (ring_key_runs_again(key))
-		key->extra->again->is_cancelled = true;
+		key->extra->rare->again->is_cancelled = true;
 }
 
 /* Give key what was kept apart. Returns whether it has to wait differently. */
 static bool take_effect(struct machine *k, struct ring_key *key)
 {
-	struct ring_again *a = key->extra->again;
+	struct ring_again *a = key->extra->rare->again;
 	bool is_timed =
 		a->at_us != 0 && (a->at_us > k->wall_us || key_at_us(key) != 0);
 
@@ -126,7 +126,7 @@ static void revive(const struct machine *k, struct ring_key *key)
 
 enum again_step again_settle(struct machine *k, struct ring_key *key)
 {
-	struct ring_again *a = key->extra != NULL ? key->extra->again : NULL;
+	struct ring_again *a = ring_rare(key->extra)->again;
 
 	if (a == NULL)
 		return AGAIN_NOTHING;

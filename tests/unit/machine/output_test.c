@@ -63,12 +63,14 @@ static void test_fingerprint(void)
 	args.changed_files = 4;
 	check_int(succeed_with(q, "b", args), 0);
 	snapshot();
-	check(strcmp(key(q, "a")->extra->fingerprint, "files") == 0, "key");
+	check(strcmp(ring_rare(key(q, "a")->extra)->fingerprint, "files") == 0,
+	      "key");
 	check(strcmp(machine_queue_id(w.k, q)->fingerprint, "files") == 0,
 	      "queue");
 	check_int(machine_queue_id(w.k, q)->changed_files, 5);
 	check_int(act(q, RING_RETRY, "a"), 0);
-	check(key(q, "a")->extra->fingerprint == NULL, "a retry drops it");
+	check(ring_rare(key(q, "a")->extra)->fingerprint == NULL,
+	      "a retry drops it");
 	op.args.fingerprint.len = 0;
 	check_int(ask(q, op), 0);
 	check_int(machine_queue_id(w.k, q)->changed_files, 0);

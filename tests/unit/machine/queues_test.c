@@ -607,7 +607,8 @@ static void test_history(void)
 	check(h[15].number == 21 && h[15].status == 3 &&
 		      strcmp(h[15].why, "no") == 0,
 	      "the last");
-	check(strcmp(key("a")->extra->stderr_tail, "tail") == 0, "stderr");
+	check(strcmp(ring_rare(key("a")->extra)->stderr_tail, "tail") == 0,
+	      "stderr");
 	check_int(run(1, (struct ring_op){.type = RING_SET,
 					  .name = "a",
 					  .args = {.sets = RING_SETS_AT,
