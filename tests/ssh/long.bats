@@ -5,6 +5,9 @@ load ../hosts
 load ../logins
 load jobs
 
+# The outage, and the wait for a dead host, take their real time.
+BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-300}
+
 # ./job N runs until the file go/N exists. Its output is too long to be replicated.
 # Items that begin with "bad" fail at once.
 make_long_job() {

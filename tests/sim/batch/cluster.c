@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* A model of the nodes of a batch, and of their workers. */
+#include <assert.h>
 #include <stdio.h>
 
 #include "tests/sim/batch/world.h"
@@ -23,7 +24,7 @@ bool host_has_quorum(const struct host *h)
 {
 	unsigned reached = 0;
 
-	if (!h->has_daemon)
+	if (!h->has_daemon || h->cluster == NULL)
 		return false;
 	for (size_t i = 0; i < bw.n_hosts; i++)
 		if (host_reaches(h, &bw.hosts[i]))
@@ -118,6 +119,7 @@ bool host_start(struct host *h, const struct start *s, const struct host *via)
 		    !(host_is_reachable(via) && host_has_quorum(via)))
 			return false;
 		h->cluster = via != NULL ? via->cluster : bootstrap(h);
+		assert(h->cluster != NULL);
 		h->cluster->members |= h->bit;
 		h->voters = h->cluster->voters;
 		h->quorum_ms = bw.now_ms;

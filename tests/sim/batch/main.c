@@ -69,11 +69,17 @@ static void end_caller(void)
 /* One host may die for good, if the cluster can do without it. */
 static bool may_die(const struct host *h)
 {
-	for (size_t i = 0; i < bw.n_hosts; i++)
-		if (bw.hosts[i].off_ms == FOREVER)
+	int n_left = 0;
+
+	if (h->cluster == NULL)
+		return false;
+	for (const struct host *o = bw.hosts; o < bw.hosts + bw.n_hosts; o++) {
+		if (o->off_ms == FOREVER)
 			return false;
-	return h->cluster != NULL &&
-	       __builtin_popcount(h->cluster->voters) >= 3;
+		n_left += o != h && o->cluster == h->cluster &&
+			  (h->cluster->voters & o->bit) != 0;
+	}
+	return 2 * n_left > __builtin_popcount(h->cluster->voters);
 }
 
 static void cut(struct host *h, unsigned ms)
