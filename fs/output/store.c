@@ -379,12 +379,11 @@ static uint64_t room_of(const struct output_store *s, uint64_t pinned_bytes,
 
 /* ---- Writing ---- */
 
-static void drop_bytes(struct output_store *s, uint64_t id,
+static void drop_files(struct output_store *s, uint64_t id,
 		       uint64_t first_attempt, uint64_t last_attempt)
 {
 	uint64_t file[3] = {0}; /* at, len, attempt */
 
-	change(s, DROP_PIECES, WITH(id, first_attempt, last_attempt));
 	while (s->bulk_bytes > 0 &&
 	       get(s, GET_FILE, WITH(id, first_attempt, last_attempt), file)) {
 		bulk_remove(s->bulk_dir,
@@ -398,7 +397,8 @@ static void drop(struct output_store *s, uint64_t id, uint64_t first_attempt,
 		 uint64_t last_attempt)
 {
 	change(s, DROP_OUTPUTS, WITH(id, first_attempt, last_attempt));
-	drop_bytes(s, id, first_attempt, last_attempt);
+	change(s, DROP_PIECES, WITH(id, first_attempt, last_attempt));
+	drop_files(s, id, first_attempt, last_attempt);
 	change(s, DROP_PINS, WITH(id, first_attempt, last_attempt));
 	change(s, DROP_CHARGES, WITH(id, first_attempt, last_attempt));
 }
@@ -486,7 +486,10 @@ static void append(struct output_store *s, const struct output_append *a)
 	uint64_t ended = a->flags & OUTPUT_TOO_LARGE ? ENDED_TOO_LARGE : 1;
 
 	if (a->flags & OUTPUT_FIRST)
-		drop_bytes(s, id, attempt, attempt);
+		change(s, DROP_PIECES, WITH(id, attempt, attempt));
+	/* A result that has failed must not keep the disk full. */
+	if (a->flags & (OUTPUT_FIRST | OUTPUT_TOO_LARGE))
+		drop_files(s, id, attempt, attempt);
 	if (a->flags & OUTPUT_FIRST && attempt > N_ATTEMPTS)
 		drop(s, id, 2, attempt - N_ATTEMPTS);
 	if (a->former != 0) {

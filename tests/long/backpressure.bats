@@ -50,6 +50,7 @@ abandon() {
 	batch_node
 	wait_for 20 has_pins
 	seq -f '%g-2M' 30 >items
+	# shellcheck disable=SC2094 # the reader waits for the message
 	TMPDIR=$PWD/a/state ringfs map -j2 -k -a items -- sh -c "$JOB" 2>err | {
 		wait_for 60 grep -qs 'pausing new commands' err
 		wc -l <ran >early
@@ -120,4 +121,13 @@ abandon() {
 	start m map -Q q -- sh -c "$JOB"
 	ends m 0
 	expected <m.in | cmp - m.out
+}
+
+@test "a result that can never fit frees its space, and --retry-failed runs it again" {
+	small_node
+	run -1 ringfs map -Q q -- sh -c "$JOB" ::: a-17M
+	[[ $output == *'does not fit on a'* ]]
+	[ -z "$(ls a/state/output.d)" ]
+	run -0 --separate-stderr ringfs map -Q q --retry-failed -- echo ::: a-17M
+	[ "$output" = a-17M ]
 }

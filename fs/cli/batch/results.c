@@ -170,6 +170,12 @@ static enum task_stage judge(struct results *r, struct task *task,
 	    !task->has_run)
 		return stage;
 	r->lacks_room |= is_lost_here(r, f);
+	/* The key of such an item is done, so the review has not retried it. */
+	if (f->cursor.state == OUTPUT_CUT && task->is_old &&
+	    r->batch->retries_failed) {
+		task->is_old = false;
+		return TASK_LOST;
+	}
 	if (stage == TASK_COLLECTED) {
 		fail_for_output(r, task, f);
 		return stage;
