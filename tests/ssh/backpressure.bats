@@ -23,3 +23,10 @@ load ../logins
 	for i in {1..30}; do head -c 2M < <(yes "$i"); done | cmp - out
 	(($(wc -l <ran) == 30))
 }
+
+@test "after --halt, the caller prints the results that were waiting for an earlier item" {
+	logins 1
+	run -1 --separate-stderr as_ann ringfs map -S n1 -j2 -k --tag --attempts 1 \
+		--halt now,fail=1 -- sh -c '[ $0 != 1 ] || sleep 999; echo x; [ $0 = 2 ]' ::: 1 2 3
+	[ "$output" = $'2\tx\n3\tx' ]
+}

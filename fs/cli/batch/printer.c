@@ -280,7 +280,8 @@ enum flow_demand printer_demand(const struct printer *p)
 
 void printer_skip(struct printer *p)
 {
-	if (p->batch->keeps_order)
+	/* The reader of -S collects tasks without adding them here. */
+	if (p->batch->keeps_order && p->n_held > 0)
 		pass_in_order(p, true);
 }
 
