@@ -88,10 +88,6 @@ static struct model_cluster *bootstrap(const struct host *h)
 	c->voters = h->bit;
 	c->began_ms = bw.now_ms;
 	c->caller = batch_totals.n_callers;
-	for (const struct model_cluster *old = bw.clusters; old < c; old++)
-		bw.has_blind_start |= old->keys[0].state != KEY_ABSENT &&
-				      !sim_caller_knows(old);
-	batch_totals.n_blind += bw.has_blind_start;
 	return c;
 }
 
@@ -103,6 +99,18 @@ static void check_replacement(const struct host *h,
 	    host_has_quorum(h))
 		bw_fail("the working cluster on %s is replaced by a new one",
 			h->name);
+}
+
+/* The caller has chosen c, which may be new, or left from an aborted start. */
+static void note_blind_start(const struct model_cluster *c)
+{
+	if (bw.has_blind_start || c->keys[0].state != KEY_ABSENT)
+		return;
+	for (size_t i = 0; i < bw.n_clusters; i++)
+		bw.has_blind_start |=
+			bw.clusters[i].keys[0].state != KEY_ABSENT &&
+			!sim_caller_knows(&bw.clusters[i]);
+	batch_totals.n_blind += bw.has_blind_start;
 }
 
 bool host_start(struct host *h, const struct start *s, const struct host *via)
@@ -124,6 +132,7 @@ bool host_start(struct host *h, const struct start *s, const struct host *via)
 		h->voters = h->cluster->voters;
 		h->quorum_ms = bw.now_ms;
 	}
+	note_blind_start(h->cluster);
 	h->has_daemon = true;
 	h->is_client = s->is_client;
 	bw_trace("%s is a %s of %s", h->name,

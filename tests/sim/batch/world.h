@@ -12,7 +12,7 @@
  * 2. A caller that exits with 0 or 1 has printed all, and its status is right.
  * 3. An item runs again only if the node of its previous run was lost, or the
  *    user interrupted that run. It never does after this caller has printed it.
- * 4. The exception is a blind start: no host that had answered knew of the batch,
+ * 4. The exception is a blind start: no host that had answered had its items,
  *    so there is a second cluster. That must not replace the first one if the
  *    first turns up in working order within the outage tolerance.
  * 5. The batch finishes once the faults have ended. */
