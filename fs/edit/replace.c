@@ -17,7 +17,7 @@
 #define SWEEP_MIN 64	 /* new tools between two sweeps */
 #define VIM_PROBE "4913" /* the file with which vim tests a directory */
 
-/* A thread of one of the programs in enum program. */
+/* A thread of one of the programs in enum program, or whose rename was refused. */
 struct tool {
 	pid_t tid;
 	uint64_t start_time;
@@ -25,7 +25,9 @@ struct tool {
 	struct edit_target target; /* what it has unlinked; id 0: nothing */
 	/* Bits by key id % 64. vim opens a file twice to load it. */
 	uint64_t opened_once, opened_twice;
-	bool may_be_saving; /* it has done more than load each key */
+	bool may_be_saving;    /* it has done more than load each key */
+	uint64_t unmoved;      /* the key whose rename was refused, or 0 */
+	bool has_read_unmoved; /* it has opened that key since, and no other */
 	UT_hash_handle hh;
 };
 
@@ -112,10 +114,17 @@ static bool is_protected(const struct tree *t, const struct ring_key *key)
 void replace_on_open(const struct call *c)
 {
 	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
+	struct tool *tool = find_tool(c->tree, c->pid);
 
+	if (tool != NULL) {
+		/* Only the first open after the rename can be its copy. */
+		if (tool->has_read_unmoved || tool->unmoved != c->id)
+			tool->unmoved = 0;
+		tool->has_read_unmoved = true;
+	}
 	if (!is_protected(c->tree, key) || program_of(c->pid) == PROGRAM_OTHER)
 		return;
-	struct tool *tool = find_or_add_tool(c);
+	tool = find_or_add_tool(c);
 	uint64_t bit = UINT64_C(1) << key->id % 64;
 
 	tool->opened = edit_target_of(c->dir, key);
@@ -236,6 +245,32 @@ bool replace_create(struct call *c)
 	return true;
 }
 
+void replace_on_refused_move(const struct call *c)
+{
+	const struct ring_key *key =
+		ring_find_in(c->tree->ring, c->queue, c->name);
+
+	/* From owned/ to submit/, the copy asks for another run, and the unlink
+	 * ends only the current one. */
+	if (key == NULL || c->pid == 0 ||
+	    (ring_key_is_running(key) && c->to->which == TREE_SUBMIT))
+		return;
+	struct tool *tool = find_or_add_tool(c);
+
+	tool->unmoved = key->id;
+	tool->has_read_unmoved = false;
+}
+
+bool replace_is_self_copy(const struct call *c, const struct ring_key *key)
+{
+	struct tool *tool = key != NULL ? find_tool(c->tree, c->pid) : NULL;
+
+	if (tool == NULL || tool->unmoved != key->id)
+		return false;
+	tool->unmoved = 0;
+	return tool->has_read_unmoved;
+}
+
 bool replace_hides(struct tree *t, fuse_ino_t ino, pid_t tid)
 {
 	const struct tool *tool = find_tool(t, tid);
@@ -260,6 +295,8 @@ void replace_save(struct tree *t, struct buf *out)
 		buf_u64(&one, tool->opened_once);
 		buf_u64(&one, tool->opened_twice);
 		buf_u8(&one, tool->may_be_saving);
+		buf_u64(&one, tool->unmoved);
+		buf_u8(&one, tool->has_read_unmoved);
 		field_put_nested(&fields, TAG_TOOL, &one);
 		free(one.base);
 	}
@@ -282,6 +319,8 @@ void replace_load(struct tree *t, struct bytes_in *in)
 		tool->opened_once = bytes_u64(&f.value);
 		tool->opened_twice = bytes_u64(&f.value);
 		tool->may_be_saving = bytes_u8(&f.value) != 0;
+		tool->unmoved = bytes_u64(&f.value);
+		tool->has_read_unmoved = bytes_u8(&f.value) != 0;
 		insert(tools_of(t), tool);
 		in->bad |= f.value.bad;
 	}

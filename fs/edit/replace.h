@@ -38,6 +38,12 @@ bool replace_create(struct call *c);
  * refused, because the backup would be a key. vim then uses another directory. */
 bool replace_is_backup(const struct call *c, const char *name);
 
+/* After a refused rename, shutil.move() copies the file and removes the source. If
+ * both are the same key, that would destroy it. Record the refused rename c, and return
+ * whether c, which opens key for writing, is that copy. key may be NULL. */
+void replace_on_refused_move(const struct call *c);
+bool replace_is_self_copy(const struct call *c, const struct ring_key *key);
+
 /* For struct dir. */
 bool replace_hides(struct tree *t, fuse_ino_t ino, pid_t tid);
 void replace_save(struct tree *t, struct buf *out);

@@ -190,7 +190,8 @@ void keyfile_move(struct call *c)
 {
 	enum ring_view from = c->dir->view, to = c->to->view;
 
-	if (moves[from][to] == 0) {
+	if (!(c->to->flags & DIR_VIEW) || moves[from][to] == 0) {
+		replace_on_refused_move(c);
 		call_reply(c, -EPERM);
 		return;
 	}
@@ -752,6 +753,9 @@ void held_open(struct call *c)
 		(c->fi.flags & O_ACCMODE) != O_RDONLY || c->fi.flags & O_TRUNC;
 	int rc = writes ? may_write(c) : 0;
 
+	if (writes &&
+	    replace_is_self_copy(c, ring_find_id(c->tree->ring, c->id)))
+		rc = -EPERM;
 	replace_on_open(c);
 	if (rc != 0) {
 		call_reply(c, rc);

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "fs/vfs/errand.h"
+#include "fs/edit/replace.h"
 #include "fs/keys/attributes.h"
 #include "fs/keys/dirs.h"
 #include "fs/keys/draft.h"
@@ -117,7 +118,10 @@ static void set_attr(struct call *c, const struct stat *st, int to_set)
 
 static void create(struct call *c)
 {
-	if (c->handle == NULL)
+	if (replace_is_self_copy(
+		    c, ring_find_in(c->tree->ring, c->queue, c->name)))
+		call_reply(c, -EPERM);
+	else if (c->handle == NULL)
 		keyfile_receive(c, RING_SUBMIT, on_made);
 	else if ((c->fi.flags & O_ACCMODE) == O_RDONLY)
 		keyfile_create(c, RING_SUBMIT);
@@ -204,8 +208,10 @@ static void set_xattr(struct call *c, const char *value, size_t len)
 {
 	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
 
-	if (key != NULL && maker_of(c->tree, c->id) == MAKER_OPEN &&
-	    !key->submitting && ring_key_n_submissions(key) > 1)
+	if (c->id & RECEIPT_PLACEHOLDER) /* copying tools ignore this error */
+		call_reply(c, -EOPNOTSUPP);
+	else if (key != NULL && maker_of(c->tree, c->id) == MAKER_OPEN &&
+		 !key->submitting && ring_key_n_submissions(key) > 1)
 		call_reply(c, -ESTALE);
 	else
 		attributes_set(c, value, len);

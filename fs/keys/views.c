@@ -130,6 +130,7 @@ const struct dir dir_keys = {
 	SHOWS(RING_VIEW_KEYS),
 	.create = keys_create,
 	.unlink = keyfile_finish,
+	.rename = keyfile_move,
 	.receive = keys_receive,
 	.on_change = keyfile_on_change,
 	.finish = maker_finish,

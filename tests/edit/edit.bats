@@ -319,6 +319,30 @@ check_exclusive() { # QUEUE
 	[ -z "$(ls "$Q/keys")" ]
 }
 
+@test "shutil.move of a job onto itself fails, and leaves it unchanged" {
+	need python3
+	start_with_queue
+	park parked
+	ringfs submit -Q q --note wrong waiting
+	echo -n wrong >"$Q/keys/held"
+	ringfs queue q again=1
+	env -C "$Q" python3 - <<-'EOF'
+		import os, pathlib, shutil, unittest
+		refuses = unittest.TestCase().assertRaises
+		for move in ("keys submit waiting", "recover submit waiting", "parked submit parked",
+		             "keys parked parked", "keys owned held"):
+		    source, target, name = move.split()
+		    refuses(PermissionError, shutil.move, f"{source}/{name}", f"{target}/{name}")
+		    assert pathlib.Path(source, name).read_text() == "wrong", move
+
+		refuses(PermissionError, os.rename, "keys/waiting", "submit/waiting")
+		pathlib.Path("submit/waiting").write_text("right")
+		shutil.copyfile("keys/waiting", "submit/waiting")
+		shutil.move("owned/held", "submit/held")
+		assert sorted(os.listdir("recover")) == ["held", "waiting"]
+	EOF
+}
+
 @test "a scratch file that is never renamed is logged" {
 	start_with_queue
 	cp fixed "$Q/submit/.tmp"
