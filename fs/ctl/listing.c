@@ -7,6 +7,7 @@
 #include <utlist.h>
 
 #include "fs/posix/permit.h"
+#include "fs/text/item.h"
 #include "fs/vfs/node.h"
 #include "gossip/base/heap.h"
 #include "gossip/base/util.h"
@@ -185,6 +186,19 @@ static void add_details(const struct tree *t, const struct ring_key *key,
 		record_add_string(out, "error", ring_key_error(key));
 }
 
+/* A listing is piped into other subcommands, where an item that does not match its
+ * key would name a different key. */
+static const char *item_that_names(const struct ring_key *key)
+{
+	const char *item = ring_key_item(key);
+	char room[ITEM_NAME_SIZE];
+
+	return item != key->name &&
+			       strcmp(item_name(item, room), key->name) == 0
+		       ? item
+		       : key->name;
+}
+
 static void tell_slice(struct listing *l)
 {
 	struct text *out = stream_output(l->stream);
@@ -203,7 +217,7 @@ static void tell_slice(struct listing *l)
 			tree_queue_name(l->stream->tree, key->queue);
 
 		text_puts(out, "key");
-		record_add_string(out, "item", ring_key_item(key));
+		record_add_string(out, "item", item_that_names(key));
 		if (key->queue != l->stream->queue)
 			record_add_string(out, "queue",
 					  queue != NULL ? queue : "");

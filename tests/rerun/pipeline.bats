@@ -68,6 +68,9 @@ submit_book() { # CHAPTERS
 	done
 	[ "$(ringfs list -Q mail --state failed 2>&1)" = job ]
 	run -64 ringfs retry --all-queues job
+	run -64 ringfs retry --all-queues -Q mail
+	run -1 ringfs retry job
+	[[ $output == *"'mail' (1)"* ]]
 	ringfs retry --all-queues
 	[ "$(ringfs list --all-queues --state waiting)" = $'mail\tjob\nocr\tjob' ]
 	[ -z "$(ringfs retry 2>&1)" ]

@@ -285,15 +285,20 @@ static void check(const struct cli *c)
 				   "retry particular keys, use -Q QUEUE");
 }
 
+static void check_queue(struct cli *c, const char *queue)
+{
+	if (all_queues && queue != NULL)
+		cli_usage(c->verb, "--all-queues and -Q cannot be combined");
+}
+
 static int run(struct cli *c)
 {
 	int status = EX_OK;
 
-	if (c->n_given > 0)
-		return retry_keys(c);
 	if (!all_queues) {
-		status = retry_parked(c);
-		scope_mention_parked(c);
+		status = c->n_given > 0 ? retry_keys(c) : retry_parked(c);
+		if (c->n_given == 0 || status == 1)
+			scope_mention_parked(c);
 		return status;
 	}
 	int rc = scope_each_queue(&c->m, retry_queue, &status);
@@ -326,5 +331,6 @@ const struct cli_verb verb_retry = {
 	.most = CLI_MANY,
 	.may_lack = true,
 	.check_early = check,
+	.before_ring = check_queue,
 	.run = run,
 };
