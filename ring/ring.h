@@ -590,9 +590,8 @@ struct ring_request {
 		 * -ETIMEDOUT, -EINTR, -ECANCELED: the outcome is unknown. */
 	ring_request_cb cb; /* once, by ring_tell_answers() */
 	void *data;
-	/* Another request is expected. This one may wait a moment, to share its
-	 * commit. */
-	bool expects_more;
+	/* How long this request may wait for others, to share their commit. */
+	uint8_t cork_ms;
 
 	/* Private to ring/. */
 	bool is_answered;

@@ -46,10 +46,15 @@
 
 #include <utlist.h>
 
-/* When this many drafts wait for the ring, more producers are probably waiting
- * for the directory's lock. A commit would compete with them for CPU time, so
- * it is delayed until some have joined. */
-#define CROWD 4
+/* The kernel locks the directory for each create, so many producers arrive one by
+ * one, and each commit takes processor time from those that are still queued. So
+ * requests are corked: the more producers there are, the longer. */
+#define CROWD		 4 /* with more requests in flight, more are expected */
+#define CORK_MS		 2 /* if more are expected */
+#define PRODUCERS_PER_MS 10 /* of corking */
+#define CORK_MAX_MS	 5
+#define BUSY_MS		 100 /* a busy producer sends its next file within this time */
+#define TURNS		 256 /* threads that are remembered */
 
 /* A call that waits for the ring. */
 struct waiter {
@@ -75,7 +80,8 @@ struct draft {
 	struct producers producers;
 	struct attributes attributes; /* those that were not sent yet */
 
-	uint64_t key_id; /* 0: the ring has no key yet */
+	uint64_t key_id;      /* 0: the ring has no key yet */
+	uint64_t n_producers; /* see count_producers() */
 	bool is_partial;
 	bool is_in_series; /* it came before the last file's key was offered */
 	bool is_dirty;	   /* the note or is_partial was not sent yet */
@@ -90,14 +96,45 @@ struct draft {
 	UT_hash_handle hh, by_name;
 };
 
+/* The last file that a thread has sent. */
+struct turn {
+	pid_t tid;
+	uint64_t number, at_ms;
+};
+
 struct drafts {
 	struct draft *by_id, *by_name;
-	size_t n_asked; /* of them, with a request under way */
+	size_t n_asked;		  /* of them, with a request under way */
+	uint64_t n_files;	  /* sent so far */
+	struct turn turns[TURNS]; /* indexed by thread id, modulo TURNS */
 };
 
 static struct drafts *drafts_of(const struct tree *t)
 {
 	return t->data[TREE_DRAFT];
+}
+
+/* Return how long a request may wait to share its commit. */
+static uint8_t cork_ms(const struct draft *d, bool expects_more)
+{
+	uint64_t ms = least(d->n_producers / PRODUCERS_PER_MS, CORK_MAX_MS);
+
+	if (ms >= CORK_MS)
+		return (uint8_t)ms;
+	return expects_more ? CORK_MS : 0;
+}
+
+/* Record a new file of the thread tid, and estimate the number of busy producers.
+ * They take turns, so it is the number of files since this thread's last one. */
+static uint64_t count_producers(struct drafts *all, pid_t tid)
+{
+	struct turn *last = &all->turns[(unsigned)tid % TURNS];
+	const struct turn now = {tid, ++all->n_files, boot_ms()};
+	bool is_busy = last->tid == tid && now.at_ms - last->at_ms <= BUSY_MS;
+	uint64_t n = is_busy ? now.number - last->number : 1;
+
+	*last = now;
+	return n;
 }
 
 static struct draft *find(const struct tree *t, uint64_t id)
@@ -152,10 +189,7 @@ static void end(struct draft *d)
 	};
 
 	if (d->key_id != 0 && !t->draining) {
-		if (d->is_in_series)
-			errand_run_corked(t, &op);
-		else
-			errand_run(t, &op, NULL);
+		errand_run_corked(t, &op, cork_ms(d, d->is_in_series));
 		if (is_whole(d))
 			maker_close(t, maker_add(t, d->key_id, d->tid));
 	}
@@ -205,6 +239,7 @@ static void send_news(struct draft *d)
 		op->args.flags = d->is_partial ? RING_FLAG_PARTIAL : 0;
 	}
 	if (d->key_id == 0) {
+		d->n_producers = count_producers(drafts_of(d->tree), d->tid);
 		d->is_in_series = d->tree->errands != NULL;
 		op->args.queue = d->is.queue;
 		attributes_lend(&d->attributes, &op->args);
@@ -221,7 +256,7 @@ static void send_news(struct draft *d)
 					   .n_ops = (size_t)(op - d->ops) + 1,
 					   .cb = on_answer,
 					   .data = d};
-	d->request.expects_more = drafts_of(d->tree)->n_asked++ >= CROWD;
+	d->request.cork_ms = cork_ms(d, ++drafts_of(d->tree)->n_asked > CROWD);
 	ring_submit(d->tree->ring, boot_ms(), &d->request);
 	if (d->key_id != 0 || !op->args.is_again) /* else they may be needed */
 		attributes_finish(&d->attributes);

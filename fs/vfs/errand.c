@@ -31,7 +31,7 @@ static void forget(struct errand *e)
 
 static void on_answer(struct ring_request *request);
 
-static void ask(struct errand *e, bool expects_more)
+static void ask(struct errand *e, uint8_t cork_ms)
 {
 	e->is_asked = true;
 	e->request = (struct ring_request){
@@ -39,7 +39,7 @@ static void ask(struct errand *e, bool expects_more)
 		.n_ops = 1,
 		.cb = on_answer,
 		.data = e,
-		.expects_more = expects_more,
+		.cork_ms = cork_ms,
 	};
 	ring_submit(e->tree->ring, boot_ms(), &e->request);
 }
@@ -78,16 +78,17 @@ static struct errand *add(struct tree *t, const struct ring_op *op)
 	return e;
 }
 
-void errand_run_corked(struct tree *t, const struct ring_op *op)
+void errand_run_corked(struct tree *t, const struct ring_op *op,
+		       uint8_t cork_ms)
 {
-	ask(add(t, op), true);
+	ask(add(t, op), cork_ms);
 }
 
 void errand_run(struct tree *t, const struct ring_op *op, struct call *c)
 {
 	struct errand *e = add(t, op);
 
-	ask(e, false);
+	ask(e, 0);
 	e->call = c;
 	if (c != NULL)
 		call_wait(c, on_left, e);
@@ -103,7 +104,7 @@ uint64_t errand_tick(struct tree *t, uint64_t now_ms)
 		return t->errands_ms;
 	DL_FOREACH(t->errands, e)
 	if (!e->is_asked)
-		ask(e, false);
+		ask(e, 0);
 	t->errands_ms = now_ms + AGAIN_MS;
 	return t->errands_ms;
 }

@@ -17,8 +17,9 @@
  * the first attempt, always with 0: the ring may be unavailable for long. */
 void errand_run(struct tree *t, const struct ring_op *op, struct call *c);
 
-/* The same without a caller, if another request is expected at any moment. */
-void errand_run_corked(struct tree *t, const struct ring_op *op);
+/* The same without a caller, waiting up to cork_ms to share a commit. */
+void errand_run_corked(struct tree *t, const struct ring_op *op,
+		       uint8_t cork_ms);
 
 /* Repeat the errands that were refused. Returns when the next call is due. */
 uint64_t errand_tick(struct tree *t, uint64_t now_ms);

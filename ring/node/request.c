@@ -747,8 +747,8 @@ void request_submit(struct ring *r, struct ring_request *req)
 	struct ring_pending *p = pending_of(r, req);
 	p->seq = all->next_seq++;
 	set_deadline(r, p);
-	if (req->expects_more)
-		p->corked_ms = r->now_ms + GATHER_MS;
+	if (req->cork_ms != 0)
+		p->corked_ms = r->now_ms + req->cork_ms;
 	all->latest_ms = r->now_ms;
 	req->pending = p;
 	p->at = all->tail;

@@ -8,8 +8,8 @@
  * way, requests are gathered until it is applied, as in Nagle's algorithm, but
  * no longer than GATHER_MS after it was sent: on a slow disk or link, commits
  * must overlap. Nothing waits for a single operation, which is mostly the close
- * of the same caller's last file. If that expects more, it is corked: it waits as
- * long for the next request, although nothing is under way. */
+ * of the same caller's last file. A corked request waits even if nothing is under
+ * way, until its cork_ms has passed or another request must be sent. */
 #include <stdlib.h>
 
 #include "gossip/base/util.h"

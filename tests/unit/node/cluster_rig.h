@@ -661,7 +661,7 @@ static inline void submit_expecting(int host, struct asked *a, bool more)
 	a->began_ms = now_ms();
 	a->req = (struct ring_request){
 		.ops = &a->op, .n_ops = 1, .cb = on_asked, .data = a};
-	a->req.expects_more = more;
+	a->req.cork_ms = more ? 2 : 0;
 	ring_submit(hosts[host].ring, now_ms(), &a->req);
 	hosts[host].due_ms = 0;
 }
