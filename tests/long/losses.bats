@@ -26,7 +26,7 @@ JOB=(sh -c 'echo $1 >>ran; seq $1' sh)
 
 	crash_node c
 	ringfs map -m a/mnt -Q q -k -a list -- "${JOB[@]}" 2>err | cmp - first
-	grep "'1000': it had finished, but runs again: .* on c, which is down" err
+	grep "'1000' had finished, but runs again: .* on c, which is down" err
 	[ "$(sed 1,2d ran)" = 1000 ]
 }
 
@@ -40,7 +40,7 @@ JOB=(sh -c 'echo $1 >>ran; seq $1' sh)
 	wait_for 30 test -e begun
 	kill -KILL $worker
 	wait $worker || true
-	wait_for 30 grep "'x': it was interrupted on .*: its worker process died" err
+	wait_for 30 grep "'x' was interrupted on .*: its worker process died" err
 	spawn "$RINGFS_BIN" work -Q q -- echo >/dev/null
 	worker=$!
 	wait $map

@@ -107,7 +107,8 @@ LONG='printf "%600s %s\n" $0 $RINGFS_NODE'
 		{ mv "$M/queues/q/owned/k" "$M/queues/q/done/"; } 4<>"$M/queues/q/next"
 	done
 	ends m 1
-	[[ $(<m.err) == "ringfs: map: 'k': "*output* ]]
+	[ "$(grep -c "'k' had finished, but runs again" m.err)" = 3 ]
+	[[ $(tail -n 1 m.err) == "ringfs: map: 'k': "*output* ]]
 }
 
 @test "a node whose disk for output is full leaves its items to be made elsewhere" {

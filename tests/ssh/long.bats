@@ -82,9 +82,9 @@ hang_up() { # JOB
 	cut -d ' ' -f 1 starts | sort | uniq -d | cmp - interrupted
 	[ "$(wc -l <starts)" = 20 ]
 	while read -r k; do
-		grep "'$k': it was interrupted on n1: the node died" second.err
+		grep "'$k' was interrupted on n1: the node died" second.err
 	done <interrupted
-	[ "$(cat first.err second.err | grep -cE "'[0-9]+': it (was interrupted|had finished)")" = 2 ]
+	[ "$(cat first.err second.err | grep -cE "'[0-9]+' (was interrupted|had finished)")" = 2 ]
 	for k in 1 2 3; do grep "'bad$k': .*status 3" second.err; done
 	[ "$(sort failures | uniq -d | xargs)" = "bad1 bad2 bad3" ]
 }

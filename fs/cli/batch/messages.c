@@ -163,7 +163,8 @@ static void name_item(struct messages *m, const struct task *task,
 	}
 	char *item = tasks_item(&m->tracker->tasks, task);
 
-	cli_say(begin(m), "'%s': it %s: %s", item, what, why);
+	/* Not "'ITEM': ...", which scripts take for a failed item. */
+	cli_say(begin(m), "'%s' %s: %s", item, what, why);
 	free(item);
 }
 
