@@ -92,3 +92,57 @@ map_on() { # ID DISK ARG...
 	map_on a one "${line[@]}"
 	ran 3
 }
+
+@test "a file that changes during the batch repeats its items if it is only read, and otherwise warns" {
+	batch_node
+	mkdir work && cd work
+	echo '[ ! -e edit ] || { echo new >"$(cat edit)"; rm edit; }' >editor
+	local row script file first second
+	for row in 'cat <cfg; : {}|cfg|cfg*while the batch ran|all items run again' \
+		'cat cfg; : {}|cfg|cfg*while the batch ran|counts as an output' \
+		'cat <{}|a|old|runs again' 'cat {}|a|old|while its command ran' \
+		'cat {}.in|a.in|old|while its command ran' \
+		'cat <{} >{}.t; cp {}.t {}|cfg||while its command ran'; do
+		IFS='|' read -r script file first second <<<"$row"
+		echo old | tee cfg a a.in log
+		echo "$file" >edit
+		run -0 ringfs map -c "$script; sh editor; echo >>log" ::: a
+		[[ $output == *$first* && $output != *"'log'"* ]]
+		run -0 ringfs map -c "$script; sh editor; echo >>log" ::: a
+		[[ $output == *"$second"* ]]
+		run -0 ringfs map -c "$script; sh editor; echo >>log" ::: a
+		[[ $output == *'are reused'*environment* ]]
+	done
+}
+
+@test "a missing shared output runs all items again, and another missing file warns" {
+	batch_node
+	mkdir lib
+	touch x y cfg
+	local file line=(ringfs map -j1 -c ': lib cfg; mkdir -p out; cp {} out/; echo >>all; echo >>ran' ::: x y)
+	"${line[@]}"
+	for file in out all; do
+		rm -r $file
+		run -0 "${line[@]}"
+		[[ $output == *"'$file' is missing, so all items run again"* ]]
+	done
+	for file in cfg lib; do
+		rm -r $file
+		run -0 "${line[@]}"
+		[[ $output == *warning*"'$file' is missing"* ]]
+	done
+	ran 6
+	line=(ringfs map -j1 -c 'echo >>ran; echo >tmp; [ {} = a ] || rm tmp' ::: a b)
+	"${line[@]}"
+	"${line[@]}"
+	ran 8
+}
+
+@test "one warning counts the items that were edited in place" {
+	batch_node
+	echo 1 | tee x y
+	ringfs map -r sed -i s/1/11/ ::: x y
+	run -0 ringfs map -r sed -i s/1/11/ ::: x y
+	[[ $output == *'while its command ran; 2 items have such files'* ]]
+	[ "$(cat x y)" = $'11\n11' ]
+}

@@ -19,11 +19,12 @@ dry() { # ARG...
 	done
 	for script in 'echo "&>" {}' "bash -c '[[ {a,b} ]] &>log' {}" 'echo {} \&>log' \
 		'echo {} &&>log' 'echo {} & >log' 'echo {} # &>' $'cat <<E\n$1 &>\nlet x\nE' \
-		'echo ${x-a,b} {} $(((1)))'; do
+		'echo ${x-a,b} {} $(((1)))' 'echo == ${1:-a/b} ${1%/*} ${#1} ${@} ${!}'; do
 		run -0 --separate-stderr dry --shell dash -c "$script" ::: a
 		[ -z "$stderr" ]
 	done
-	for script in 'if [[ -e {} ]]; then :; fi' 'source env; echo' 'echo {1..3}' "echo \$'a'"; do
+	for script in 'if [[ -e {} ]]; then :; fi' 'source env; echo' 'echo {1..3}' "echo \$'a'" \
+		'[ {} == a ]' 'echo ${1/a/b}' 'echo "${1:0:2}"' 'echo ${1^^}'; do
 		run -0 dry --shell dash -c "$script" ::: a
 		[[ $output == *'is bash syntax'* ]]
 	done

@@ -39,6 +39,12 @@ dry() { # ARG...
 	[[ $output == *'write {1} or {2}'* ]]
 	run -0 --separate-stderr dry --csv --header -c "jq '{x}' {a}" <<<$'a\n1'
 	output_is <<<"jq '{x}' 1"
+	local word table=$'id,Dose (mg),mg/kg\n1,2,3'
+	for word in '{dose (mg)}' '{Dsoe (mg)}' '{Dose(mg)}' "'{mg/Kg}'" '{Dose (mg)} {ID}'; do
+		run -64 dry --csv --header p "$word" <<<"$table"
+		[[ $output == *'is not a column'* ]]
+	done
+	dry --csv --header p '{id: .id}' '{ id }' '{id++}' '{mg,kg}' '{print mg/kg}' <<<"$table"
 	run -64 dry --header p <<<a
 	run -64 dry --csv --header : p <<<a
 	run -64 dry --csv --header p ::: a b

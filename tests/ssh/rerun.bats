@@ -26,3 +26,23 @@ load ../logins
 	run -0 --separate-stderr as_ann "${line[@]}"
 	output_is <<<$'new\nnew'
 }
+
+@test "a kept batch resumes although its ports are taken, and is not discarded silently" {
+	logins 3
+	local k line=(-S 'n1,n2,n3' -j1 --attempts 1 --basefile cfg -- sh job ::: a b bad)
+	cat >job <<-'EOF'
+		echo $1 >>ran
+		until [ $(wc -l <ran) -ge 2 ]; do sleep 0.1; done
+		[ ! -e edit ] || echo >>cfg
+		[ $1 != bad ]
+	EOF
+	as_ann touch cfg a b
+	run -1 as_ann ringfs map "${line[@]}"
+	for k in 1 2 3; do root_on $k /usr/sbin/sshd -f /mnt/etc/sshd_config -p 7400; done
+	run -1 as_ann ringfs map --retry-failed "${line[@]}"
+	[[ $output == *'2 of the results'* && $output != *@(warning|discarded)* ]]
+	touch edit
+	run -1 as_ann ringfs map "${line[@]}"
+	[[ $output == *discarded*"'cfg' has changed while the batch ran"* ]]
+	(($(wc -l <ran) == 7))
+}

@@ -15,6 +15,8 @@ static const char options[] =
 	/* Use a shared connection, but never offer one: the user's other
 	 * sessions would end together with ours. */
 	" -o ControlMaster=no"
+	/* With ControlPersist, ssh discards the errors of a jump host. */
+	" -o ControlPersist=no"
 	/* Many logins run at once, also in the middle of a batch. */
 	" -o BatchMode=yes -o ConnectTimeout=10"
 	/* LogLevel=QUIET would hide that a login was refused. */
@@ -53,6 +55,8 @@ char *openssh_command(const char *ssh)
 #define NEEDS_KEY                                                              \
 	"; ssh must log in without asking: see ssh-copy-id(1) and ssh-add(1)"
 
+#define SEE_CAUSE "; to see the cause, run: ssh -v HOST true"
+
 /* The first matching row applies to a line. The line with the highest rank is the
  * cause. That is often not the last line: after the error of a jump host, ssh
  * also reports that its proxy has closed the connection. */
@@ -73,10 +77,10 @@ static const struct sign {
 	{"*Your * has expired*", 3, OPENSSH_REFUSED, ""},
 	{"*exec: *: not found", 3, OPENSSH_REFUSED,
 	 "; install ssh, or name another with --ssh"},
-	{"* UNKNOWN port 65535*", 0, OPENSSH_UNREACHABLE, ""},
+	{"* UNKNOWN port 65535*", 0, OPENSSH_UNREACHABLE, SEE_CAUSE},
 	{"Connection closed by * port *", 2, OPENSSH_DROPPED, ""},
 	{"Connection reset by * port *", 2, OPENSSH_DROPPED, ""},
-	{"???_exchange_identification: *", 0, OPENSSH_UNREACHABLE, ""},
+	{"???_exchange_identification: *", 0, OPENSSH_UNREACHABLE, SEE_CAUSE},
 	{"stdio forwarding failed", 0, OPENSSH_UNREACHABLE, ""},
 	{"Disconnected from *", 0, OPENSSH_UNREACHABLE, ""},
 	{"Warning: Permanently added *", 0, OPENSSH_UNREACHABLE, ""},

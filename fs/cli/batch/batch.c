@@ -69,7 +69,7 @@ static void submit(struct map *m)
 	take_group(m, TASK_NEW);
 	for (size_t i = 0; i < m->n_group; i++) {
 		char *item = tasks_item(&m->tracker.tasks, m->group[i]);
-		char *copies = recorder_copies(m->batch->paths, item);
+		char *copies = recorder_copies(m->batch->paths, item, NULL);
 
 		messages_check_item(&m->messages, item);
 		adder_add(&adder, &(struct new_key){.item = item,

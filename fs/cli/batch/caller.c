@@ -38,6 +38,13 @@ static void hide_progress(void)
 
 static void begin(struct buf *body)
 {
+	const struct delivery *d = &caller.delivery;
+
+	if (!caller.has_begun && !d->retries_failed &&
+	    !d->plan->may_start_over && delivery_was_kept(d->plan))
+		cli_say(caller.verb, "the results kept from the last run are "
+				     "discarded and all items run again, "
+				     "because --retry-failed was not given");
 	caller.has_begun = true;
 	delivery_begin(&caller.delivery, body);
 }

@@ -12,7 +12,7 @@
 /* ---- To the reader ---- */
 
 /* A host may have missed a later run, so no other may have an unfinished batch. */
-static bool was_kept(const struct plan *p)
+bool delivery_was_kept(const struct plan *p)
 {
 	bool was = false;
 
@@ -31,7 +31,7 @@ void delivery_begin(struct delivery *d, struct buf *body)
 	memset(&d->reader, 0, sizeof(d->reader));
 	d->reader.state = READER_READING;
 	if (!d->has_view && d->plan->is_guest && !d->retries_failed)
-		d->starts_over |= was_kept(d->plan);
+		d->starts_over |= delivery_was_kept(d->plan);
 	bool is_resumed =
 		d->plan->is_admitted || d->tasks->n_in[TASK_COLLECTED] > 0;
 

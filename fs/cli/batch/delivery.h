@@ -88,4 +88,7 @@ bool delivery_is_receiving(const struct delivery *d);
 /* All results so far have been written. Ends the plan if no more will come. */
 void delivery_flushed(struct delivery *d);
 
+/* Return whether the hosts had kept this batch after it ended with failures. */
+bool delivery_was_kept(const struct plan *p);
+
 #endif

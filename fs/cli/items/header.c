@@ -7,6 +7,8 @@
 
 #include "fs/cli/cli.h"
 
+#define SIMPLE_SIZE 128 /* longer names are compared by their beginning */
+
 static char *join(const struct row *names)
 {
 	struct text list = {0};
@@ -42,15 +44,65 @@ static size_t placeholder_len(const char *at)
 	return at[n] == '}' ? n + 1 : 0;
 }
 
-static void report_unknown(const char *verb, const struct row *names,
-			   const char *text, const char *at)
+/* Reduce a name to its letters and digits, in lower case. */
+static size_t simplify(struct span name, char out[SIMPLE_SIZE])
 {
-	/* The braces may belong to a program in Python, jq or TeX. */
-	bool may_be_code = strcspn(text, "'(\\") < (size_t)(at - text);
+	size_t n = 0;
+
+	for (size_t i = 0; i < name.len && n + 1 < SIMPLE_SIZE; i++)
+		if (isalnum((unsigned char)name.at[i]) || !isascii(name.at[i]))
+			out[n++] = (char)tolower((unsigned char)name.at[i]);
+	out[n] = '\0';
+	return n;
+}
+
+/* Return whether word differs from name only in case and punctuation, or in two
+ * adjacent letters of a long name. Operators of awk and jq are not typos. */
+static bool resembles(struct span word, const char *name)
+{
+	char a[SIMPLE_SIZE], b[SIMPLE_SIZE];
+	size_t n = simplify(word, a), same = 0;
+	size_t m = simplify((struct span){name, strlen(name)}, b);
+	size_t tolerance = m >= 6 ? 2 : m >= 4;
+
+	for (size_t i = 0; i < word.len; i++)
+		if (strchr("$:;,=+\"{", word.at[i]) != NULL &&
+		    strchr(name, word.at[i]) == NULL)
+			return false;
+	while (same < n && a[same] == b[same])
+		same++;
+	for (; n > same && m > same && a[n - 1] == b[m - 1]; n--)
+		m--;
+	return a[0] != '\0' && n - same <= tolerance && m - same <= tolerance;
+}
+
+/* Return whether the braces at `at` hold a mistyped column name. A single word
+ * is left to placeholder_len(), because it may be a variable in jq or Python. */
+static bool is_near_miss(const struct row *names, const char *at)
+{
+	struct span word = {at + 1, strcspn(at + 1, "}")};
+	struct span trimmed = span_trim(word);
+	size_t n = 0;
+
+	while (is_letter(trimmed.at[n]) ||
+	       isdigit((unsigned char)trimmed.at[n]))
+		n++;
+	if (word.at[word.len] != '}' || n >= trimmed.len ||
+	    span_take(&trimmed, "print "))
+		return false;
+	for (size_t i = 0; i < names->n; i++)
+		if (resembles(word, names->columns[i]))
+			return true;
+	return false;
+}
+
+static void report_unknown(const char *verb, const struct row *names,
+			   const char *at, bool may_be_code)
+{
 	char *list = join(names);
 
 	cli_say(verb, "%s%.*s is not a column%s; the header has: %.1000s",
-		may_be_code ? "warning: " : "", (int)placeholder_len(at), at,
+		may_be_code ? "warning: " : "", (int)strcspn(at, "}") + 1, at,
 		may_be_code ? ", so it stays plain text" : "", list);
 	free(list);
 	if (!may_be_code)
@@ -73,21 +125,30 @@ static void check_unique(const char *verb, const struct row *names,
 void header_check(const char *verb, const struct mark_syntax *syntax,
 		  const char *text)
 {
+	/* The braces may belong to a program in Python, jq or TeX. */
+	bool may_be_code = false;
+	const char *end = text + strlen(text);
+
 	if (syntax->names.n == 0 || syntax->replacement != NULL)
 		return;
-	for (const char *at = text; (at = strchr(at, '{')) != NULL; at++) {
-		struct span rest = {at, strlen(at)};
+	for (const char *at = text; *at != '\0'; at++) {
+		struct span rest = {at, (size_t)(end - at)};
 		int before = at > text ? at[-1] : ' ';
 		struct mark m;
 
-		if (before == '$')
+		may_be_code |= strchr("'(\\", *at) != NULL;
+		if (*at != '{' || before == '$')
 			continue;
 		if (mark_take(syntax, &rest, &m)) {
 			if (m.is_named)
 				check_unique(verb, &syntax->names, m.column);
-		} else if (placeholder_len(at) > 0 &&
-			   strchr("%@^\\{", before) == NULL) {
-			report_unknown(verb, &syntax->names, text, at);
+			at = rest.at - 1;
+		} else if (strchr("%@^\\{", before) != NULL) {
+			continue;
+		} else if (is_near_miss(&syntax->names, at)) {
+			report_unknown(verb, &syntax->names, at, false);
+		} else if (placeholder_len(at) > 0) {
+			report_unknown(verb, &syntax->names, at, may_be_code);
 		}
 	}
 }

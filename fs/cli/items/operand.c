@@ -120,6 +120,9 @@ void operand_add_word(struct script *s, struct operand_command *c,
 		if (is_one_of(word, "[[ source let declare shopt pushd"))
 			s->bashism = word;
 	}
+	if (is_one_of(c->name, "[ test") && is_one_of(word, "==") &&
+	    !is_one_of(c->previous, "= !="))
+		s->bashism = word;
 	c->is_in_test &= !is_one_of(word, "]]");
 	c->previous = word;
 }

@@ -191,6 +191,8 @@ static void note_redirection(struct scanner *sc)
 		sc->redirection = '&';
 	else if (sc->rest.at[0] == '>' && sc->redirection == SCRIPT_WRITTEN)
 		sc->redirection = SCRIPT_APPENDED;
+	else if (sc->rest.at[1] == '<') /* the word after <<< is text */
+		sc->redirection = SCRIPT_ARGUMENT;
 	else if (sc->rest.at[1] != '(')
 		sc->redirection = sc->rest.at[0];
 }
@@ -270,14 +272,21 @@ static bool enter_index(struct scanner *sc, size_t n)
 }
 
 /* The scanner is after "${". */
-static void take_bash_parameter(struct scanner *sc)
+static void take_braced_parameter(struct scanner *sc)
 {
 	const char *at = sc->rest.at;
 	size_t n = strspn(at, "#!@*");
 
-	sc->script->may_evaluate |= at[0] == '!';
 	while (isalnum((unsigned char)at[n]) || at[n] == '_')
 		n++;
+	if ((at[0] == '!' && n > 1) || strspn(at + n, "/^,[@") > 0 ||
+	    (at[n] == ':' && strchr("-=?+", at[n + 1]) == NULL))
+		sc->script->bashism = (struct span){
+			at - 2,
+			strcspn(at, "}") + 2 + (strchr(at, '}') != NULL)};
+	if (!sc->script->is_bash)
+		return;
+	sc->script->may_evaluate |= at[0] == '!';
 	if (!enter_index(sc, n) && context(sc) == IN_OFFSET)
 		enter(sc, IN_OFFSET); /* to match its closing brace */
 }
@@ -314,8 +323,8 @@ static void take_parameter(struct scanner *sc)
 		sc->script->bashism = (struct span){sc->rest.at - 1, 2};
 		if (sc->script->is_bash && span_take(&sc->rest, "'"))
 			enter(sc, IN_ESCAPES);
-	} else if (sc->script->is_bash && is_braced) {
-		take_bash_parameter(sc);
+	} else if (is_braced) {
+		take_braced_parameter(sc);
 	} else if (sc->script->is_bash && sc->rest.at[0] == '[') {
 		enter_index(sc, 0);
 	}

@@ -366,6 +366,8 @@ static void record_files(const struct cli *c)
 		paths_add_script(&paths, &template.script);
 	else
 		paths_add_words(&paths, template.words, template.n_words);
+	for (size_t i = 0; i < remote.base_files.n; i++)
+		paths_add_input(&paths, remote.base_files.words[i]);
 	batch.paths = &paths;
 	inspect_init(c->m.fd);
 	recorder_attach(&batch.pool, &paths);

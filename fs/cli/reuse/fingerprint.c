@@ -51,7 +51,7 @@ static bool is_valid(struct span text)
 {
 	for (size_t i = 0; i < text.len; i++)
 		if (text.at[i] == '\0' ||
-		    strchr(i % FILE_BYTES == 0 ? "-ipkocd" : digits,
+		    strchr(i % FILE_BYTES == 0 ? "-ipkocdme" : digits,
 			   text.at[i]) == NULL)
 			return false;
 	return text.len % FILE_BYTES == 0;

@@ -18,6 +18,10 @@ enum file_role {
 	FILE_OUTPUT = 'o',
 	FILE_COMMON_OUTPUT = 'c', /* other items may write to it, too */
 	FILE_DIRECTORY = 'd',	  /* an output whose contents are not known */
+	/* These are notes, which are stored in addition to a file's record. */
+	FILE_MODIFIED =
+		'm',	    /* while its command ran, perhaps by someone else */
+	FILE_PRESENT = 'e', /* when the batch ended */
 };
 
 /* One file as one node has seen it. The numbers are hashes; 0 is unknown. */

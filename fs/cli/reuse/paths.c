@@ -48,7 +48,9 @@ static void add(struct path_list *list, size_t most, const char *name,
 	struct path *known = find(list, name);
 
 	if (known != NULL)
-		known->traits |= traits;
+		known->traits =
+			((known->traits | traits) & ~(unsigned)PATH_READ) |
+			(known->traits & traits & PATH_READ);
 	if (known != NULL || list->n == most || name[0] == '\0')
 		return;
 	list->at = xgrown(list->at, list->n, &list->cap, sizeof(*list->at));
@@ -109,13 +111,17 @@ static unsigned advance(struct position *at, const char *word)
 	return traits;
 }
 
-/* A word names a file as a whole, or as in --config=FILE. */
+/* A word names a file as a whole, or as in --config=FILE and -oFILE. The short
+ * endings of words like -la and -j16 are not taken for files. */
 static void add_word(struct paths *p, const char *word, unsigned traits)
 {
 	const char *equals = strchr(word, '=');
 
 	if (word[0] != '-')
 		add_name(p, word, traits);
+	else if (isalpha((unsigned char)word[1]) &&
+		 (strlen(word) > 4 || strpbrk(word, "{$/") != NULL))
+		add_name(p, word + 2, traits);
 	if (equals != NULL)
 		add_name(p, equals + 1, traits);
 }
@@ -137,7 +143,7 @@ static void add_script(struct paths *p, const struct script *s, unsigned traits)
 		else if (kind == SCRIPT_WRITTEN)
 			add_name(p, word, traits | PATH_WRITTEN);
 		else if (kind == SCRIPT_READ)
-			add_name(p, word, traits);
+			add_name(p, word, traits | PATH_READ);
 		else
 			add_word(p, word, traits | advance(&at, word));
 	}
@@ -168,6 +174,16 @@ void paths_add_words(struct paths *p, char *const *words, size_t n)
 void paths_add_script(struct paths *p, const struct script *s)
 {
 	add_script(p, s, PATH_SHELL);
+}
+
+void paths_add_input(struct paths *p, const char *name)
+{
+	struct path *known = find(&p->shared, name);
+
+	if (known == NULL)
+		add(&p->shared, PATHS_SHARED_MAX, name, PATH_READ);
+	else
+		known->traits |= PATH_READ;
 }
 
 void paths_finish(struct paths *p)
@@ -227,9 +243,15 @@ struct path_list paths_of_item(const struct paths *p, const char *item)
 	row_init(&r, p->format, item);
 	for (size_t i = 0; i < p->patterns.n; i++)
 		expand(p, &p->patterns.at[i], &r, &own);
-	for (size_t i = 0; i < r.n; i++)
-		add_own(p, &own, r.columns[i],
-			r.n == 1 ? PATH_ITEM | PATH_UNIQUE : 0);
+	for (size_t i = 0; i < r.n; i++) {
+		struct path *known = find(&own, r.columns[i]);
+		unsigned traits = r.n == 1 ? PATH_ITEM | PATH_UNIQUE : 0;
+
+		if (known == NULL)
+			add_own(p, &own, r.columns[i], traits);
+		else
+			known->traits |= traits;
+	}
 	row_finish(&r);
 	return own;
 }

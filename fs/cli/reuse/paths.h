@@ -21,6 +21,7 @@ enum path_trait {
 	PATH_ITEM = 16,	   /* it is the item itself */
 	PATH_UNIQUE = 32,  /* it is derived from the whole item */
 	PATH_SHELL = 64,   /* a word of -c SCRIPT, in which $1 is a column */
+	PATH_READ = 128,   /* it is a --basefile, or appears only after < */
 };
 
 struct path {
@@ -45,6 +46,8 @@ struct paths {
 
 void paths_add_words(struct paths *p, char *const *words, size_t n);
 void paths_add_script(struct paths *p, const struct script *s);
+/* Add a file that is known to be an input. Call this after adding the command. */
+void paths_add_input(struct paths *p, const char *name);
 void paths_finish(struct paths *p);
 
 /* Give the item's own paths; path_list_finish() releases them. */

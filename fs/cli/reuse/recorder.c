@@ -24,8 +24,7 @@ static void watch_shared(void)
 		if (shared->at[i].traits & (PATH_COMMAND | PATH_SCRIPT) ||
 		    recorder.changed & paths_bit(i))
 			continue;
-		struct file_state now = inspect_quickly(shared->at[i].name);
-		uint64_t version = now.role == FILE_INPUT ? now.version : 0;
+		uint64_t version = inspect_quickly(shared->at[i].name).version;
 
 		if (recorder.has_begun && version != recorder.versions[i])
 			recorder.changed |= paths_bit(i);
@@ -68,8 +67,13 @@ static void add_file(struct fingerprint *f, const struct fingerprint *submitted,
 	file.role = role;
 	if (is_listed)
 		fingerprint_add(f, file);
+	file.role = FILE_MODIFIED;
 	if (before.version == after.version)
 		rule_keep_copy(f, submitted, file);
+	else if (before.role == FILE_INPUT && after.role == FILE_INPUT &&
+		 !(path->traits & PATH_WRITTEN) &&
+		 !rule_is_output(submitted, file.path))
+		fingerprint_add(f, file);
 }
 
 static void after_command(const char *item, const char *facts,
@@ -106,7 +110,8 @@ void recorder_attach(struct pool *pool, const struct paths *paths)
 	pool->after_command = after_command;
 }
 
-char *recorder_copies(const struct paths *paths, const char *item)
+char *recorder_copies(const struct paths *paths, const char *item,
+		      const struct fingerprint *earlier)
 {
 	if (paths == NULL)
 		return NULL;
@@ -119,7 +124,10 @@ char *recorder_copies(const struct paths *paths, const char *item)
 			continue;
 		struct file_state copy = inspect_own(own.at[i].name).state;
 
-		copy.role = FILE_COPY;
+		copy.role =
+			earlier != NULL && rule_is_output(earlier, copy.path)
+				? FILE_OUTPUT
+				: FILE_COPY;
 		fingerprint_add(&f, copy);
 	}
 	if (f.n > 0)

@@ -13,8 +13,10 @@
 void recorder_attach(struct pool *pool, const struct paths *paths);
 
 /* Give the fingerprint with which item is submitted or retried; free() releases
- * it. NULL: paths is NULL, or the item has no files here. */
-char *recorder_copies(const struct paths *paths, const char *item);
+ * it. NULL: paths is NULL, or the item has no files here. earlier is the
+ * fingerprint of its last run, or NULL. */
+char *recorder_copies(const struct paths *paths, const char *item,
+		      const struct fingerprint *earlier);
 
 /* Get the fingerprint from the attributes of a key or a queue. */
 void recorder_parse(const char *facts, struct fingerprint *out);

@@ -31,6 +31,11 @@ static const char *begin_message(const struct review *r)
 	return r->tracker->c->verb;
 }
 
+static const char *describe(enum reuse verdict)
+{
+	return verdict == REUSE_MISSING ? "is missing" : "has changed";
+}
+
 /* ---- Keys ---- */
 
 struct result {
@@ -268,9 +273,9 @@ static int forget_results(struct review *r)
 	if (s.unlinks)
 		rc = forget_all(&s);
 	if (s.n_forgotten > 0 && !r->view.is_fresh)
-		cli_say(begin_message(r),
-			"'%s' has changed, so all items run again",
-			r->shared_doubt.name);
+		cli_say(begin_message(r), "'%s' %s, so all items run again",
+			r->shared_doubt.name,
+			describe(r->shared_doubt.verdict));
 	r->shared_doubt.verdict = REUSE_OK;
 	return rc;
 }
@@ -366,7 +371,8 @@ static struct finding check_own(const struct review *r, const char *item,
 					  &r->view, now.changed_us,
 					  result->ended_us,
 					  !(own.at[i].traits & PATH_UNIQUE))
-				: rule_own(&result->files, now.state);
+				: rule_own(&result->files, now.state,
+					   own.at[i].traits);
 
 		note(&found, verdict, own.at[i].name);
 	}
@@ -384,16 +390,15 @@ static bool must_run_again(struct review *r, const char *item,
 	if (r->paths != NULL)
 		found = check_own(r, item, result);
 	if (found.verdict < REUSE_CHANGED) {
-		note(&r->own_doubt, found.verdict, found.name);
+		note(&r->own_doubts[found.verdict], found.verdict, found.name);
+		r->own_doubts[found.verdict].n_items++;
 		if (r->oldest_us == 0 || result->ended_us < r->oldest_us)
 			r->oldest_us = result->ended_us;
 		return false;
 	}
 	if (++r->n_outdated <= TOLD_MAX)
 		cli_say(begin_message(r), "'%s' runs again, because '%s' %s",
-			item, found.name,
-			found.verdict == REUSE_MISSING ? "is missing"
-						       : "has changed");
+			item, found.name, describe(found.verdict));
 	return true;
 }
 
@@ -408,7 +413,7 @@ static int review_task(struct review *r, struct task *task,
 		rc == 0 && must_run_again(r, item, &result, task->is_parked);
 
 	if (runs_again) {
-		char *copies = recorder_copies(r->paths, item);
+		char *copies = recorder_copies(r->paths, item, &result.files);
 
 		add_change(retries, "retry", item, result.token, copies);
 		free(copies);
@@ -443,14 +448,20 @@ static void tell_doubt(const struct review *r, struct finding *f)
 	static const char *const whys[] = {
 		[REUSE_UNCHECKED] = "was not compared on the other hosts",
 		[REUSE_DOUBTFUL] = "has changed, but counts as an output",
+		[REUSE_MODIFIED] = "changed while its command ran",
+		[REUSE_GONE] = "is missing",
 		[REUSE_CHANGED] = "has changed, but the batch is still running",
 		[REUSE_MISSING] = "is missing, but the batch is still running"};
+	char count[64] = "";
 
+	if (f->n_items > 1)
+		snprintf(count, sizeof(count), "; %zu items have such files",
+			 f->n_items);
 	if (f->verdict > (r->view.is_running ? REUSE_UNCHECKED : REUSE_OK))
 		cli_say(begin_message(r),
-			"warning: results may be out of date: '%s' %s", f->name,
-			whys[f->verdict]);
-	f->verdict = REUSE_OK;
+			"warning: results may be out of date: '%s' %s%s",
+			f->name, whys[f->verdict], count);
+	*f = (struct finding){0};
 }
 
 static const char *caveat(const struct review *r)
@@ -462,7 +473,8 @@ static const char *caveat(const struct review *r)
 		return "an item that has ended in this queue does not run "
 		       "again, even if the command, its directory or its "
 		       "files have changed";
-	return "only files that the command line names are compared";
+	return "only files that the command line names are compared, not "
+	       "other files or the environment";
 }
 
 void review_tell_reused(struct review *r, size_t n, bool has_failures)
@@ -474,7 +486,8 @@ void review_tell_reused(struct review *r, size_t n, bool has_failures)
 	if (oldest != 0 && localtime_r(&oldest, &tm) != NULL)
 		strftime(when, sizeof(when), ", the oldest from %F %R %Z", &tm);
 	tell_doubt(r, &r->shared_doubt);
-	tell_doubt(r, &r->own_doubt);
+	for (size_t i = 0; i < REUSE_CHANGED; i++)
+		tell_doubt(r, &r->own_doubts[i]);
 	cli_say(begin_message(r),
 		"%zu of the results were there already and are reused%s: %s; "
 		"--fresh runs them again%s%s",
@@ -486,8 +499,6 @@ void review_tell_reused(struct review *r, size_t n, bool has_failures)
 
 void review_conclude(struct review *r)
 {
-	struct queue_record q;
-
 	if (r->n_outdated > TOLD_MAX)
 		cli_say(begin_message(r),
 			"%zu items ran again, because their files had changed "
@@ -497,21 +508,33 @@ void review_conclude(struct review *r)
 		return;
 	if (r->shared_doubt.verdict >= REUSE_CHANGED)
 		tell_doubt(r, &r->shared_doubt);
+	struct queue_record q;
+	bool has_record = read_record(r, &q) == 0 && q.files.n > 0;
+	bool has_notes = false;
+
 	for (size_t i = 0; i < r->paths->shared.n; i++) {
 		const struct path *path = &r->paths->shared.at[i];
+		struct file_state was = r->shared[i].state;
+		struct file_state now = inspect_shared(path).state;
 
-		if (r->shared[i].state.role == FILE_PROGRAM &&
-		    inspect_shared(path).state.version !=
-			    r->shared[i].state.version)
+		has_notes |= rule_note_presence(
+			&q.files, now, (q.changed & paths_bit(i)) != 0);
+		if (was.version != 0 && now.version != was.version)
 			cli_say(begin_message(r),
 				"warning: '%s' has changed while the batch "
 				"ran, so the results may come from different "
-				"versions; --fresh runs them again",
-				path->name);
+				"versions%s; --fresh runs them again",
+				path->name,
+				was.role == FILE_PROGRAM ||
+						path->traits & PATH_READ
+					? ""
+					: ", unless it is an output");
 	}
-	/* A node that started at the same time may have overwritten our part. If
-	 * this fails, the next run warns that it could not compare the files. */
-	if (read_record(r, &q) == 0 && q.files.n > 0)
+	/* If these writes fail, the next run can only warn about the files. */
+	if (has_record && has_notes)
+		(void)write_record(r, &q.files);
+	/* A node that started at the same time may have overwritten our part. */
+	if (has_record)
 		(void)complete_record(r, &q.files);
 }
 

@@ -18,6 +18,7 @@
 struct finding {
 	enum reuse verdict;
 	char name[256]; /* may be truncated */
+	size_t n_items; /* that have this verdict; 0 for a shared file */
 };
 
 /* Set the first group, which is borrowed, and leave the rest zero. */
@@ -31,9 +32,10 @@ struct review {
 	bool has_looked;
 	struct inspection
 		*shared; /* of each shared path, at the start; or NULL */
-	struct finding shared_doubt, own_doubt; /* about reused results */
-	uint64_t oldest_us;			/* of the reused results */
-	size_t n_outdated;			/* items that run again */
+	struct finding shared_doubt;		  /* about reused results */
+	struct finding own_doubts[REUSE_CHANGED]; /* likewise, by verdict */
+	uint64_t oldest_us;			  /* of the reused results */
+	size_t n_outdated;			  /* items that run again */
 };
 
 /* Record the initial state of the queue, once. The tracker's counts must be
@@ -51,8 +53,8 @@ int review_tasks(struct review *r, struct task *const *tasks, size_t n);
 /* Say that n results were reused, and why they may be out of date. */
 void review_tell_reused(struct review *r, size_t n, bool has_failures);
 
-/* Call this when the batch has ended. It says how many items ran again, and
- * warns if a program has changed meanwhile. */
+/* Call this when the batch has ended. It says how many items ran again, warns
+ * if a shared file has changed meanwhile, and records which outputs exist. */
 void review_conclude(struct review *r);
 
 void review_finish(struct review *r);

@@ -14,6 +14,26 @@ static bool is_comparable(struct file_state a, struct file_state b)
 	       (a.disk != 0 && a.disk == b.disk);
 }
 
+static bool has_role(const struct fingerprint *f, uint32_t path,
+		     enum file_role role)
+{
+	for (size_t i = 0; i < f->n; i++)
+		if (f->files[i].path == path && f->files[i].role == role)
+			return true;
+	return false;
+}
+
+/* Return the index of the note that the file was present on this disk, or f->n. */
+static size_t find_presence(const struct fingerprint *f, struct file_state now)
+{
+	for (size_t i = 0; i < f->n; i++)
+		if (f->files[i].role == FILE_PRESENT &&
+		    f->files[i].path == now.path &&
+		    is_comparable(f->files[i], now))
+			return i;
+	return f->n;
+}
+
 /* Get the record to compare now with. False: there is none. A file that is not
  * listed was absent wherever the others were recorded, unless f had no room. */
 static bool find(const struct fingerprint *f, struct file_state now,
@@ -23,6 +43,8 @@ static bool find(const struct fingerprint *f, struct file_state now,
 
 	for (size_t i = 0; i < f->n; i++) {
 		*was = f->files[i];
+		if (was->role == FILE_MODIFIED || was->role == FILE_PRESENT)
+			continue;
 		if (was->path == now.path && is_comparable(*was, now))
 			return true;
 		is_listed |= was->path == now.path;
@@ -56,9 +78,9 @@ enum file_role rule_role(unsigned traits, struct file_state before,
 	bool is_new = before.role == FILE_ABSENT;
 	bool is_unique = traits & PATH_UNIQUE && !(traits & PATH_APPENDED);
 	/* An item that is edited in place is still an input. */
-	bool is_output =
-		is_new || traits & PATH_WRITTEN ||
-		(before.version != after.version && !(traits & PATH_ITEM));
+	bool is_output = is_new || traits & PATH_WRITTEN ||
+			 (before.version != after.version &&
+			  !(traits & (PATH_ITEM | PATH_READ)));
 
 	if (after.role == FILE_DIRECTORY && is_output && (is_new || is_unique))
 		return FILE_DIRECTORY;
@@ -81,25 +103,66 @@ void rule_keep_copy(struct fingerprint *f, const struct fingerprint *submitted,
 	}
 }
 
-enum reuse rule_own(const struct fingerprint *f, struct file_state now)
+bool rule_is_output(const struct fingerprint *f, uint32_t path)
+{
+	return has_role(f, path, FILE_OUTPUT) &&
+	       !has_role(f, path, FILE_MODIFIED);
+}
+
+enum reuse rule_own(const struct fingerprint *f, struct file_state now,
+		    unsigned traits)
 {
 	struct file_state was;
+	enum reuse verdict =
+		find(f, now, &was) ? compare(was, now) : REUSE_UNCHECKED;
 
-	return find(f, now, &was) ? compare(was, now) : REUSE_UNCHECKED;
+	/* An equal version shows a shared disk that the hosts name differently. */
+	for (size_t i = 0; i < f->n && verdict == REUSE_UNCHECKED; i++)
+		if (is_regular(now) && f->files[i].path == now.path &&
+		    f->files[i].version == now.version &&
+		    f->files[i].role != FILE_COPY)
+			verdict = REUSE_OK;
+	if (verdict >= REUSE_DOUBTFUL || !has_role(f, now.path, FILE_MODIFIED))
+		return verdict;
+	return traits & PATH_READ && is_regular(now) ? REUSE_CHANGED
+						     : REUSE_MODIFIED;
 }
 
 enum reuse rule_shared(const struct fingerprint *f, struct file_state now,
 		       unsigned traits, bool was_written)
 {
 	struct file_state was;
+	bool is_known = find(f, now, &was);
+	bool is_input = was.role == FILE_PROGRAM ||
+			(was.role == FILE_INPUT && traits & PATH_READ);
 
-	if (traits & PATH_WRITTEN)
-		return was_written && now.role == FILE_ABSENT ? REUSE_DOUBTFUL
-							      : REUSE_OK;
-	if (!find(f, now, &was))
+	if (now.role == FILE_ABSENT && find_presence(f, now) < f->n)
+		return was_written && !is_input ? REUSE_MISSING : REUSE_GONE;
+	if (now.role == FILE_ABSENT && (was_written || is_regular(was)))
+		return REUSE_GONE;
+	if (traits & PATH_WRITTEN ||
+	    (now.role == FILE_DIRECTORY && !is_regular(was)))
+		return REUSE_OK;
+	if (!is_known)
 		return REUSE_UNCHECKED;
-	return was_written && was.role != FILE_PROGRAM ? REUSE_DOUBTFUL
-						       : compare(was, now);
+	if (was_written && is_input && was.version == now.version)
+		return REUSE_UNCHECKED; /* another host's copy has changed */
+	return was_written && !is_input ? REUSE_DOUBTFUL : compare(was, now);
+}
+
+bool rule_note_presence(struct fingerprint *f, struct file_state now,
+			bool was_written)
+{
+	size_t i = find_presence(f, now), n = f->n;
+
+	if (now.role == FILE_ABSENT) {
+		if (i < n && was_written) /* it was a temporary file */
+			f->files[i] = f->files[--f->n];
+	} else if (i == n && (was_written || now.role == FILE_DIRECTORY)) {
+		now.role = FILE_PRESENT;
+		fingerprint_add(f, now);
+	}
+	return f->n != n;
 }
 
 /* Convert a time of the log into one of our clock. */

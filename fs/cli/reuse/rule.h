@@ -3,7 +3,7 @@
  *
  *   recorded as          differs now    is gone now
  *   absent               run again      -
- *   input, program       run again      reuse
+ *   input, program       run again      reuse; warn if it is shared
  *   copy of an input     run again      warn
  *   output               run again      run again
  *   common output        warn           run again
@@ -24,6 +24,8 @@ enum reuse {
 	REUSE_OK,
 	REUSE_UNCHECKED, /* the command used a file on another disk */
 	REUSE_DOUBTFUL,	 /* it changed, but perhaps only by the batch itself */
+	REUSE_MODIFIED,	 /* likewise, while its own command ran */
+	REUSE_GONE,	 /* it is missing, but not known to be an output */
 	REUSE_CHANGED,
 	REUSE_MISSING,
 };
@@ -48,13 +50,22 @@ enum file_role rule_role(unsigned traits, struct file_state before,
 void rule_keep_copy(struct fingerprint *f, const struct fingerprint *submitted,
 		    struct file_state file);
 
+/* Return whether f shows that the command itself writes to path. */
+bool rule_is_output(const struct fingerprint *f, uint32_t path);
+
 /* Compare an item's own file with the item's fingerprint. */
-enum reuse rule_own(const struct fingerprint *f, struct file_state now);
+enum reuse rule_own(const struct fingerprint *f, struct file_state now,
+		    unsigned traits);
 
 /* Compare a shared file with the queue's fingerprint. was_written: a worker saw
  * it change while the batch ran. */
 enum reuse rule_shared(const struct fingerprint *f, struct file_state now,
 		       unsigned traits, bool was_written);
+
+/* Note in the queue's fingerprint whether a shared directory or output exists at
+ * the end of the batch. Returns whether f has changed. */
+bool rule_note_presence(struct fingerprint *f, struct file_state now,
+			bool was_written);
 
 /* Judge a file for a result that has no fingerprint, as in an older ring. The
  * only evidence is then that the file changed after the result's end. */

@@ -24,6 +24,7 @@
 #define LOOK_MS	       2000
 #define STOP_MS	       12000 /* the daemon waits 8 s for its workers */
 #define PROMOTIONS_MAX 3     /* a busy daemon may refuse one */
+#define PORT_RACES_MAX 16
 #define STEP_MS	       5
 #define ROOM_MIB       100 /* the log takes 16, and output needs 64 to be free */
 #define OUTPUT_MIB     "16777216" /* so that a batch's output is never dropped */
@@ -357,16 +358,34 @@ static void discard_state(const char *dir)
 }
 
 /* If the first node of a new ring fails to start, its state must not remain: the
- * next caller would wait for that ring. */
+ * next caller would wait for that ring.
+ *
+ * Another program can take the port before the daemon binds it. The node then
+ * moves to the next free one. */
 static int start_daemon(const char *dir, const struct instance_wish *w,
-			const struct options *o, struct text *said)
+			struct options *o, struct text *said)
 {
 	const bool is_first = is_new_ring(dir, w);
-	int status = mount_node(dir, w, o, said);
 
-	if (status != 0 && is_first)
-		discard_state(dir);
-	return status;
+	for (int i = 0; i < PORT_RACES_MAX; i++) {
+		int status = mount_node(dir, w, o, said);
+
+		if (status != 0 && is_first)
+			discard_state(dir);
+		if (status == 0 ||
+		    strstr(place_last_line(said),
+			   "is in use by another program") == NULL)
+			return status;
+		said->len = 0;
+		o->port++;
+		int listener = net_reserve(o->is_loopback, &o->port);
+
+		if (listener < 0)
+			break;
+		close(listener);
+	}
+	text_puts(said, "no port is free; name one with --port");
+	return 1;
 }
 
 /* Let a running client become a voter. Unlike a restart, this stops no command. */
@@ -403,7 +422,7 @@ static int make_run(const char *dir, const struct instance_wish *w,
 	if (w->is_restart)
 		return ring[0] == '\0' || instance_pid(dir) != 0
 			       ? 0
-			       : mount_node(dir, w, &o, said);
+			       : start_daemon(dir, w, &o, said);
 	if ((ring[0] == '\0' || strcmp(ring, w->start.replaces) == 0) &&
 	    (w->is_batch || !instance_has_served(dir))) {
 		discard_state(dir);

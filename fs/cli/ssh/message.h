@@ -44,7 +44,8 @@ enum frame {
 	FRAME_MESSAGE, /* the reader's standard error */
 	FRAME_EXITED,  /* the reader's exit status u8 */
 	/* From the reader, through the agent. */
-	FRAME_VIEW, /* is_running u8 | began_us u64 | ended_us u64; see stale.h */
+	/* is_running u8 | began_us u64 | ended_us u64; see reuse/rule.h */
+	FRAME_VIEW,
 	FRAME_ADMITTED,
 	FRAME_OUTPUT,	 /* enum part u8 | bytes */
 	FRAME_DELIVERED, /* item u32 | has_failed u8: it ends the item's OUTPUT */

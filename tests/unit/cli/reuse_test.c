@@ -75,15 +75,17 @@ static void test_own(void)
 	for (size_t i = 0; i < N_OF(rows); i++) {
 		const char *s = rows[i].states;
 		struct file_state was = file(s[1]), now = file(s[2]);
+		bool is_same = now.role == FILE_INPUT && s[1] == s[2];
 
 		was.role = rule_role(rows[i].traits, file(s[0]), was);
 		struct fingerprint f = stored(was);
 
 		for (now.node = 1; now.node <= 2; now.node++)
 			for (now.disk = 1; now.disk <= 2; now.disk++) {
-				bool is_apart = now.node == 2 && now.disk == 2;
+				bool is_apart = now.node == 2 &&
+						now.disk == 2 && !is_same;
 
-				check(rule_own(&f, now) ==
+				check(rule_own(&f, now, 0) ==
 					      (is_apart ? REUSE_UNCHECKED
 							: rows[i].expected),
 				      "row %zu, node %u, disk %u", i, now.node,
@@ -104,9 +106,9 @@ static void test_copy(void)
 	check(f.n == 0, "on one disk there is no copy");
 	rule_keep_copy(&f, &submitted,
 		       (struct file_state){FILE_INPUT, 7, 2, 2, '9'});
-	check_int(rule_own(&f, file('1')), REUSE_UNCHECKED);
-	check_int(rule_own(&f, file('-')), REUSE_UNCHECKED);
-	check_int(rule_own(&f, file('2')), REUSE_CHANGED);
+	check_int(rule_own(&f, file('1'), 0), REUSE_UNCHECKED);
+	check_int(rule_own(&f, file('-'), 0), REUSE_UNCHECKED);
+	check_int(rule_own(&f, file('2'), 0), REUSE_CHANGED);
 	ok("the submitter notices a change of its own copy of an input");
 }
 
@@ -124,12 +126,14 @@ static void test_shared(void)
 		{FILE_PROGRAM, '2', true, 0, REUSE_CHANGED},
 		{FILE_INPUT, '2', false, 0, REUSE_CHANGED},
 		{FILE_INPUT, '2', true, 0, REUSE_DOUBTFUL},
-		{FILE_INPUT, '-', false, 0, REUSE_OK},
+		{FILE_INPUT, '-', false, 0, REUSE_GONE},
+		{FILE_INPUT, '2', true, PATH_READ, REUSE_CHANGED},
+		{FILE_ABSENT, 'a', true, 0, REUSE_OK},
 		{FILE_ABSENT, '-', false, 0, REUSE_OK},
 		{FILE_ABSENT, '1', false, 0, REUSE_CHANGED},
 		{FILE_ABSENT, '1', true, 0, REUSE_DOUBTFUL},
 		{FILE_ABSENT, '1', true, PATH_WRITTEN, REUSE_OK},
-		{FILE_ABSENT, '-', true, PATH_WRITTEN, REUSE_DOUBTFUL},
+		{FILE_ABSENT, '-', true, PATH_WRITTEN, REUSE_GONE},
 	};
 
 	for (size_t i = 0; i < N_OF(rows); i++) {
@@ -208,6 +212,7 @@ static void test_paths(void)
 		 "nice! 5 python3! run# app.db | a@* "},
 		{"x --in=~/c y.py 2>&1 | z {} # w", "a",
 		 "x! /h/c y.py# z! | a@* "},
+		{"sort -nr -k1 -o{.}.s {}", "a.b", "sort! | a.s* a.b@* "},
 		{"sqlite3 app.db <q >>log", "log",
 		 "sqlite3! app.db q log>+ | "},
 	};
