@@ -46,3 +46,20 @@ load ../logins
 	[[ $output == *discarded*"'cfg' has changed while the batch ran"* ]]
 	(($(wc -l <ran) == 7))
 }
+
+@test "a node takes the next port if it loses its own just before it starts" {
+	need python3
+	logins 2
+	echo 'until [ $1 = n1 -o -e taken ]; do sleep 0.1; done; exec ssh "$@"' >slow
+	start_as_ann /dev/null out ringfs up --ssh 'sh slow' n1 n2
+	local job=$!
+	# The agent reserves port 7400 (hexadecimal 1CE8) only for TCP.
+	wait_for 30 ann_on 1 grep -q :1CE8 /proc/net/tcp
+	wait_for 30 ann_on 1 python3 -c 'import os, signal, socket
+s = socket.socket(type=socket.SOCK_DGRAM)
+s.bind(("", 7400))
+if os.fork() == 0: os.closerange(0, 3); signal.pause()'
+	touch taken
+	wait $job
+	ann_on 1 grep -q :1CE9 /proc/net/udp
+}

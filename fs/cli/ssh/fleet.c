@@ -7,6 +7,7 @@
 
 #include "fs/cli/cli.h"
 #include "fs/cli/proc.h"
+#include "fs/cli/ssh/census.h"
 #include "fs/cli/ssh/link.h"
 #include "fs/cli/ssh/net.h"
 #include "fs/herald/fence.h"
@@ -82,6 +83,23 @@ static unsigned lease_for(const struct logins *l)
 	return ms > LEASE_MIN_MS ? (unsigned)ms : LEASE_MIN_MS;
 }
 
+/* If the ports of all stopped nodes were taken, none knows where the others are
+ * now. So each gets the address of the next. */
+static void name_next_member(const struct plan *p, size_t i, struct start *s)
+{
+	size_t k = (i + 1) % p->n_hosts;
+
+	while (k != i && !holds(p, k, p->ring))
+		k = (k + 1) % p->n_hosts;
+	if (k == i || p->hosts[k].report.addresses.n == 0)
+		return;
+	char *join = net_with_port(p->hosts[k].report.addresses.at[0],
+				   plan_node(p, k)->port);
+
+	snprintf(s->join, sizeof(s->join), "%s", join);
+	free(join);
+}
+
 static void put_start(const struct driver *d, size_t i, struct buf *b)
 {
 	const struct plan_host *h = &d->plan->hosts[i];
@@ -98,6 +116,8 @@ static void put_start(const struct driver *d, size_t i, struct buf *b)
 		snprintf(s.join, sizeof(s.join), "%s", join);
 		free(join);
 		memcpy(s.key, member->key, sizeof(s.key));
+	} else if (holds(d->plan, i, d->plan->ring)) {
+		name_next_member(d->plan, i, &s);
 	}
 	message_start(&(struct codec){.out = b}, &s);
 }

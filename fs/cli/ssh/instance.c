@@ -34,6 +34,7 @@
 struct options {
 	unsigned port, is_client, is_loopback;
 	char name[NODE_NAME_SIZE];
+	bool has_moved; /* to another port; this is not stored */
 };
 
 /* ---- Disk space ---- */
@@ -63,6 +64,7 @@ static void read_options(const char *dir, struct options *o)
 	char line[2 * NODE_NAME_SIZE], *at = line;
 
 	read_string(dir, "options", line, sizeof(line));
+	o->has_moved = false;
 	o->port = (unsigned)strtoul(at, &at, 10);
 	o->is_client = (unsigned)strtoul(at, &at, 10);
 	o->is_loopback = (unsigned)strtoul(at, &at, 10);
@@ -316,7 +318,8 @@ static int mount_node(const char *dir, const struct instance_wish *w,
 		rc = place_write(dir, "state/key", w->start.key,
 				 strlen(w->start.key));
 	argv[n++] = place_path(dir, "state");
-	if (w->start.join[0] != '\0') {
+	if (w->start.join[0] != '\0' &&
+	    (w->start.key[0] != '\0' || o->has_moved)) {
 		argv[n++] = "--join";
 		argv[n++] = w->start.join;
 	}
@@ -377,6 +380,14 @@ static int start_daemon(const char *dir, const struct instance_wish *w,
 			   "is in use by another program") == NULL)
 			return status;
 		said->len = 0;
+		if (w->is_restart) { /* it may not find the others after a move */
+			text_printf(said,
+				    "another program has taken port %u; "
+				    "'ringfs up' moves the node to a free one",
+				    o->port);
+			return status;
+		}
+		o->has_moved = true;
 		o->port++;
 		int listener = net_reserve(o->is_loopback, &o->port);
 
@@ -444,6 +455,7 @@ static int make_run(const char *dir, const struct instance_wish *w,
 		instance_stop(dir);
 	o.is_client &= w->start.is_client;
 	o.is_loopback &= w->is_loopback;
+	o.has_moved = o.port != w->port;
 	o.port = w->port;
 	return instance_pid(dir) != 0 ? 0 : start_daemon(dir, w, &o, said);
 }

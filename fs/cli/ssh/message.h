@@ -174,7 +174,8 @@ struct start {
 	unsigned lease_ms; /* used only by the first node of a new ring */
 	char name[NODE_NAME_SIZE];
 	char replaces[ID_SIZE]; /* a ring whose state is to be removed */
-	/* Both are empty for the first node, and for an existing node. */
+	/* Both are empty for the first node. An existing node gets no key, and
+	 * uses join only if its port has changed. */
 	char join[ADDRESS_SIZE + 8], key[KEY_FILE_SIZE];
 };
 
