@@ -29,7 +29,7 @@ load ../logins
 
 @test "a kept batch resumes although its ports are taken, and is not discarded silently" {
 	logins 3
-	local k line=(-S 'n1,n2,n3' -j1 --attempts 1 --basefile cfg -- sh job ::: a b bad)
+	local k line=(-S 'n1,n2,n3' --outage 1s -j1 --attempts 1 --basefile cfg -- sh job ::: a b bad)
 	cat >job <<-'EOF'
 		echo $1 >>ran
 		until [ $(wc -l <ran) -ge 2 ]; do sleep 0.1; done
