@@ -245,36 +245,55 @@ print_profiles() {
 
 		## Where the time goes
 
-		These notes come from profiles of the goals that are hardest to meet.
+		These profiles cover the goals that are hardest to meet. They were recorded with
+		`perf record -e cpu-clock` on three nodes that share two processors with other work,
+		separately from the run above. The figures are shares of processor time.
 
-		- **Files in `submit/`.** The kernel locks the directory for each LOOKUP and CREATE, so
-		  producers pass one at a time, and each waits twice for a daemon that shares the
-		  processors with two others. A job takes six FUSE requests. Few jobs get into a commit,
-		  which costs the three nodes about 300 us; most of that is the kernel's, for flushes,
-		  sockets and wake-ups. Records on `ctl` take two requests and no lock. Unlike in 1.1.0, a
-		  close also looks up its process in `/proc` and waits for a commit, so that no part of a
-		  note runs.
-		- **The commits of a file.** Its write needs one, because bash ignores the errors of a
-		  close. The close needs one, which says that the note is whole. Only afterwards does the
-		  kernel tell that this was the last close, so the offer is a third. In a series of files,
-		  that goes with the next write.
-		- **Records on `ctl`.** More than half of the daemons' time is in the kernel and the C
-		  library; no function of ringfs has 2 % of it. NATS has no flush to wait for.
-		- **Many jobs by `ringfs submit`.** The processors are the limit, not the disk. The
-		  command has a ninth of the time, the three stores a third, and the three loops the
-		  rest; no function has 7 % of it. A fifth of the processors' time is unused: the check of
-		  all lines comes before the first key.
-		- **Short commands.** With `gzip | wc`, the commands have seven tenths of the time, the
-		  three daemons a sixth, and `map` with its worker a tenth, on the same processors. Most of
-		  that is the kernel's, for new processes, flushes and wake-ups.
-		- **A node that neither votes nor works.** Its cost is that of its wake-ups: each finds
-		  the caches cold, since 50 nodes share two processors, and each has a flush.
-		- **A start.** Half of it reads the store, and half builds the tables and heaps, on one
-		  processor; that mostly waits for memory.
-		- **A million keys.** A caller waits for about five turns of the loop. Where it waits much
-		  longer, mostly a bare flush does, too. Not done in slices: a node lists the keys of a
-		  store that it has received, and a follower applies its whole backlog when it becomes the
-		  leader, or when two changes of the voters overlap.
+		| work | kernel | libraries and commands | ringfs |
+		|---|--:|--:|--:|
+		| 64 producers write files in `submit/` | 63 % | 20 % | 17 % |
+		| `true` from the top level's `recover/` | 63 % | 25 % | 12 % |
+		| `true` from a queue | 60 % | 26 % | 14 % |
+		| `map` with `gzip` and `wc` | 66 % | 25 % | 9 % |
+		| `submit --jsonl` with notes of 2,000 bytes | 62 % | 31 % | 7 % |
+		| `cancel --all` | 22 % | 35 % | 43 % |
+
+		- **Files in `submit/`.** A job takes six FUSE requests. The kernel locks the directory
+		  for two of them, so producers pass one at a time. Each close also inspects its process
+		  in `/proc` (12 % of the time) and waits for a commit, so that a job never runs with an
+		  incomplete note. With many producers, a request waits up to 5 ms to share its commit.
+		  Records on `ctl` take two requests and no lock.
+		- **The commits of one file.** The write needs a commit, because bash ignores errors from
+		  close. The close needs one to mark the note as complete. The kernel reports only
+		  afterwards that this was the last close, so offering the job is a third commit. In a
+		  series of files, it is shared with the next write.
+		- **Records on `ctl`.** More than half of the daemons' time is spent in the kernel and the
+		  C library. Unlike ringfs, NATS does not wait for a flush.
+		- **Short commands at the top level.** `true` itself uses a quarter of the time. A key
+		  costs the worker about 13 FUSE requests, and its inotify events cost several more.
+		  There are about 7 commits for 10 keys, and each is flushed on three nodes. Reserving more
+		  keys in advance would save commits, but they count as failed if their node dies.
+		- **Short commands from a queue.** `true` itself uses a third of the time; `sh`, `gzip`
+		  and `wc` use 60 %. A key costs fewer than three FUSE requests and about half a commit.
+		  Reporting results less often would save commits, but more finished commands would run
+		  again after a worker is killed.
+		- **Large notes with `submit --jsonl`.** The limit is the processors, not the disk: three
+		  nodes each write every note to their log and their store. A third of the kernel's share
+		  is clearing new pages. The C library takes 14 % for copies, encryption 8 %, and SQLite 7 %.
+		- **`sync` on a follower during a bulk change.** The follower must first apply all earlier
+		  commits, and the leader does not slow down for it. In `cancel --all`, applying commits
+		  takes a quarter of the time, nearly half of it to reorder the queue's heaps. Writing the
+		  stores takes another quarter.
+		- **Memory per key.** Every key has 16 bytes for its group, its submitter and the user who
+		  is charged for its memory, even if they are unused.
+		- **A node that neither votes nor works.** Its cost comes from wake-ups. Each includes a
+		  flush, and finds the caches cold because 50 nodes share two processors.
+		- **Starting a node.** Half of the time reads the store. The other half builds hash tables
+		  and heaps on one processor, and mostly waits for memory.
+		- **A million keys.** A caller waits for about five iterations of the event loop. Longer
+		  waits usually coincide with slow flushes. Two steps still block the loop until they are
+		  complete: listing the keys of a store received from another node, and applying a
+		  follower's backlog when it becomes the leader or two changes of voters overlap.
 	EOT
 }
 
