@@ -8,6 +8,15 @@
 
 #define DIGITS_MAX 20 /* of a uint64_t */
 
+/* Like span_take(), but cheaper: each record_get() parses the fields again. */
+static bool take_char(struct span *s, char c)
+{
+	if (s->len == 0 || s->at[0] != c)
+		return false;
+	*s = span_after(*s, 1);
+	return true;
+}
+
 static struct span take_name(struct span *s)
 {
 	struct span name = {s->at, 0};
@@ -40,11 +49,11 @@ static int take_field(struct span *s, struct span *name, struct span *value)
 {
 	uint64_t len = 0;
 
-	if (!span_take(s, " "))
+	if (!take_char(s, ' '))
 		return s->len == 0 ? 0 : -EINVAL;
 	*name = take_name(s);
-	if (name->len == 0 || !span_take(s, "=") || !take_number(s, &len) ||
-	    !span_take(s, ":"))
+	if (name->len == 0 || !take_char(s, '=') || !take_number(s, &len) ||
+	    !take_char(s, ':'))
 		return s->len == 0 ? 0 : -EINVAL;
 	if (len > s->len)
 		return len > RECORD_BYTES_MAX ? -EINVAL : 0;
@@ -66,7 +75,7 @@ int record_take(struct span *stream, struct record *out)
 	out->fields = s;
 	if (out->word.len == 0)
 		return -EINVAL;
-	while (rc == 1 && !span_take(&s, "\n"))
+	while (rc == 1 && !take_char(&s, '\n'))
 		rc = take_field(&s, &name, &value);
 	if (rc != 1)
 		return stream->len >= RECORD_BYTES_MAX ? -EINVAL : rc;
@@ -87,10 +96,11 @@ bool record_is(const struct record *r, const char *word)
 
 bool record_next(struct span *fields, const char *name, struct span *value)
 {
+	size_t len = strlen(name);
 	struct span found;
 
 	while (take_field(fields, &found, value) == 1)
-		if (equals(found, name))
+		if (found.len == len && memcmp(found.at, name, len) == 0)
 			return true;
 	*value = (struct span){NULL, 0};
 	return false;
