@@ -24,6 +24,8 @@
  * less. */
 #define SLICE_ITEMS    256
 #define SLICE_NEW_KEYS 512
+/* Forced parts are sent one at a time, and each needs two commits. */
+#define SLICE_FORCED 512
 
 /* A user with jobs. */
 struct sender {
@@ -565,6 +567,8 @@ static size_t part_items_of(const struct batch_item *items, size_t n)
 	}
 	if (n_ops <= RING_OPS_MAX || (n_making > 0 && n_making < n))
 		return n;
+	if (items[0].verb == BATCH_FORCE)
+		return SLICE_FORCED;
 	return n_making > 0 ? SLICE_NEW_KEYS : SLICE_ITEMS;
 }
 
