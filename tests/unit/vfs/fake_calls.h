@@ -338,6 +338,11 @@ uint32_t ring_n_restarting(const struct ring *r, uint32_t node)
 	return 0;
 }
 
+size_t ring_n_worker_nodes(const struct ring *r, uint32_t queue)
+{
+	return 0;
+}
+
 size_t ring_bars(const struct ring *r, uint32_t queue, struct ring_bar *out,
 		 size_t most)
 {
@@ -364,6 +369,22 @@ bool ring_shards(const struct ring *r, uint32_t queue, struct ring_shards *out)
 uint64_t ring_oldest_us(const struct ring *r, uint32_t queue)
 {
 	abort();
+}
+
+uint64_t ring_startable_us(const struct ring *r, uint32_t queue)
+{
+	return 0;
+}
+
+uint64_t *ring_dependents(const struct ring *r, const uint64_t *ids, size_t *n)
+{
+	*n = 0;
+	return NULL;
+}
+
+bool ring_is_shut(const struct ring *r)
+{
+	return false;
 }
 
 uint64_t ring_unstaffed_us(const struct ring *r, uint32_t queue,
