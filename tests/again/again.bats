@@ -233,8 +233,9 @@ note_is() { # TEXT
 @test "submit --again says why it refuses a group or a dependency" {
 	alone again=1
 	ringfs submit -Q q --group a --note old k newer
+	ringfs submit -Q q --after k newer
 	run ! ringfs submit -Q q --after newer k
-	[[ $output == *'only for keys that are older'* ]]
+	[[ $output == *'would wait for itself'* ]]
 	exec 5<>"$Q/next"
 	run -1 ringfs submit -Q q --group b k
 	[[ $output == *'cannot change its group while it runs'* ]]

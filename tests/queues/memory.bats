@@ -181,7 +181,8 @@ only_named() { [ "$(ls "$M/queues")" = named ]; }
 	checks 1
 	ringfs work -Q mail --once -- sh -c 'sleep 0.3'
 	checks 0
-	run -0 awk '/^ringfs_queue_(waits|runs)_total/ { print $2 }
+	run -0 awk '!/queue="mail"/ { next }
+		/^ringfs_queue_(waits|runs)_total/ { print $2 }
 		/^ringfs_queue_wait_seconds/ { print ($2 >= 2) }
 		/^ringfs_queue_run_seconds/ { print ($2 >= 0.3) }' "$M/status/metrics.prom"
 	[ "${lines[*]}" = "1 1 1 1" ]
