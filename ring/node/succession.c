@@ -14,14 +14,23 @@
 
 /* ---- Saving ---- */
 
+/* The next process replays the log in the name of the leader (group_recall()). If
+ * this one has just stepped down and knows none yet, its keys would vanish briefly. */
+static bool is_leader_settled(const struct ring *r)
+{
+	if (r->log.status.is_leader)
+		return r->log.is_alone;
+	return ring_other_leader(r) != NULL || !r->views.shows;
+}
+
 bool ring_is_at_rest(const struct ring *r)
 {
 	return r->life.is_up && !r->leave.is_leaving && r->log.in_flight == 0 &&
-	       (!r->log.status.is_leader || r->log.is_alone) &&
-	       r->requests.first == NULL && r->requests.done == NULL &&
-	       r->requests.unwanted == NULL && r->orphans == NULL &&
-	       r->forces.first == NULL && r->forces.wanted == NULL &&
-	       !r->handover.is_busy && r->applied.n == 0 && r->heards.n == 0 &&
+	       is_leader_settled(r) && r->requests.first == NULL &&
+	       r->requests.done == NULL && r->requests.unwanted == NULL &&
+	       r->orphans == NULL && r->forces.first == NULL &&
+	       r->forces.wanted == NULL && !r->handover.is_busy &&
+	       r->applied.n == 0 && r->heards.n == 0 &&
 	       r->views.n_changed == 0 && r->views.n_to_tell == 0 &&
 	       r->takers.arrived.n == 0 && r->takers.asks == NULL &&
 	       r->elections.n_events == 0 && !machine_is_moving(r->keys);
