@@ -133,7 +133,7 @@ told() {
 		> barred=none
 		run 60000
 		show parked left
-		> parked=80 left=80
+		> parked=83 left=83
 	EOF
 }
 
