@@ -169,11 +169,23 @@ size_t view_keep(struct ring *r, const struct ring_key *key)
 	return at;
 }
 
+/* A job that moves between two other nodes may change no view here, but watches
+ * report its interruption. */
+static bool is_restarted_job(const struct ring_change *change)
+{
+	struct ring_attempt events[RING_HISTORY_MAX];
+
+	return change->after != 0 && change->key->queue != RING_TOP &&
+	       ring_key_is_running(change->key) &&
+	       ring_key_history(change->key, events) > 0;
+}
+
 static void add_change(struct ring *r, const struct ring_change *change)
 {
 	struct views *v = &r->views;
 
-	if (change->before == change->after && !change->note)
+	if (change->before == change->after && !change->note &&
+	    !is_restarted_job(change))
 		return;
 	v->changes = xgrown(v->changes, v->n_changes, &v->cap_changes,
 			    sizeof(*v->changes));

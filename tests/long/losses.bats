@@ -49,3 +49,47 @@ JOB=(sh -c 'echo $1 >>ran; seq $1' sh)
 	[ "$(<out)" = x ]
 	[ "$(grep -c interrupted err)" = 1 ]
 }
+
+@test "map reports a command that moves between two other nodes while it still runs" {
+	three_nodes
+	echo x >m.in
+	start m map -m a/mnt -Q q
+	start b work -m b/mnt -Q q -- sh -c 'touch begun; read -r _ <>never'
+	wait_for 30 test -e begun
+	start c work -m c/mnt -Q q -- sh -c 'until [ -e go ]; do sleep 0.1; done'
+	wait_for 30 counts q workers 2
+	kill -KILL "${PID[b]}"
+	ends b 137
+	wait_for 30 grep "'x' was interrupted on b" m.err
+	touch go
+	ends m 0
+	[ "$(wc -l < <(grep interrupted m.err))" = 1 ]
+	kill "${PID[c]}"
+	ends c 0
+}
+
+@test "map names a barred node and its error once" {
+	three_nodes
+	seq 6 >m.in
+	ringfs queue -m a/mnt q backoff=100ms attempts=0
+	start m map -m a/mnt -Q q
+	start b work -m b/mnt -Q q -- sh -c 'touch tried$0; exit 3'
+	wait_for 30 test -e tried6
+	start c work -m c/mnt -Q q -- true
+	ends m 0
+	[ "$(grep -c 'commands fail on' m.err)" = 1 ]
+	grep 'commands fail on b .*status 3' m.err
+	kill "${PID[b]}" "${PID[c]}"
+	ends b 0
+	ends c 0
+}
+
+@test "map --fresh says to resume without that option" {
+	batch_node
+	seq 2 >m.in
+	start m map --fresh -j1 -- sh -c '[ $0 = 1 ] || read -r _ <>never; echo $0'
+	wait_for 30 test -s m.out
+	kill "${PID[m]}"
+	ends m 143
+	grep 'run the same command without --fresh to resume' m.err
+}

@@ -89,7 +89,7 @@ has_no_job() { # K
 	((status == 130))
 	has_no_job 1
 	has_no_job 2
-	grep -q 'the same line goes on; to drop it: ringfs down --batch' out.err
+	grep -q 'run the same command again to resume; to drop it: ringfs down --batch' out.err
 
 	start_as_ann items out ringfs map -S 1/n1,2/n2,1/n3 -k -- ./job
 	job=$!

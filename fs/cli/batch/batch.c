@@ -25,6 +25,7 @@ struct map {
 	struct messages messages;
 	int workers;	   /* see pool_child_start(); -1: none run */
 	uint64_t input_ms; /* when the input was last read */
+	uint64_t bars_ms;  /* when to look for barred nodes again */
 
 	/* The tasks that are being submitted or retried. */
 	struct task *group[BATCH_GROUP_MAX];
@@ -289,6 +290,11 @@ static void collect(struct map *m)
 {
 	m->results.flow.is_unlimited = m->core.phase == BATCH_DRAINING;
 	results_collect(&m->results);
+	/* It takes a success elsewhere to bar a node. */
+	if (boot_ms() >= m->bars_ms && tracker_may_act(&m->tracker)) {
+		messages_barred(&m->messages);
+		m->bars_ms = boot_ms() + SECOND_MS;
+	}
 	if (m->results.lacks_room)
 		batch_core_lacks_room(&m->core);
 	m->results.lacks_room = false;
@@ -403,6 +409,7 @@ static int sum_up(struct map *m)
 	    count_foreign(m, "parked", &n_not_retried) < 0)
 		n_not_retried = 0;
 	pool_child_set_old(0);
+	messages_barred(&m->messages);
 	messages_sum_up(&m->messages, n_not_retried);
 	int status = tracker_sum_up(t);
 
@@ -436,16 +443,18 @@ int batch_run(struct cli *c, const struct batch *b)
 		status = cli_check_keep(c->verb, &c->m);
 	if (status != EX_OK)
 		return status;
+	m.messages.barred = json_object();
 	tracker_init(&m.tracker, c);
 	results_init(&m.results, b, &m.tracker);
 	m.tracker.outcomes.on_interrupted = on_interrupted;
 	m.results.on_lost = on_lost;
 	m.tracker.outcomes.data = m.results.data = &m;
 	if (b->caller == NULL) /* the caller of -S gives its own advice */
-		pool_child_catch_signals(c);
+		pool_child_catch_signals(c, b->is_fresh);
 	while (m.core.phase != BATCH_OVER)
 		step(&m);
 	status = m.tracker.status != 0 ? m.tracker.status : sum_up(&m);
+	json_decref(m.messages.barred);
 	results_finish(&m.results);
 	tracker_finish(&m.tracker);
 	return status;

@@ -6,6 +6,7 @@
 #include <signal.h>
 #include <sysexits.h>
 #include <unistd.h>
+#include <xxhash.h>
 
 #include "fs/cli/batch/delivery.h"
 #include "fs/cli/ssh/basefile.h"
@@ -13,7 +14,8 @@
 #include "fs/cli/ssh/job.h"
 #include "fs/text/quote.h"
 
-#define HINT_BYTES 400 /* a longer command line is not repeated in a message */
+#define HINT_BYTES  400 /* a longer command line is not repeated in a message */
+#define NOTICES_MAX 256 /* the latest ones are remembered */
 
 static struct {
 	const char *verb;
@@ -25,6 +27,11 @@ static struct {
 	struct text messages;	/* they wait for the results before them */
 	bool has_begun;		/* a reader was chosen */
 	enum conflict conflict; /* that a host reported before then */
+	struct notice {
+		uint64_t hash;
+		size_t reader; /* the last one that sent it */
+	} notices[NOTICES_MAX];
+	size_t n_notices, n_readers;
 } caller;
 
 static struct tasks *const tasks = &caller.tracker.tasks;
@@ -46,6 +53,7 @@ static void begin(struct buf *body)
 				     "discarded and all items run again, "
 				     "because --retry-failed was not given");
 	caller.has_begun = true;
+	caller.n_readers++;
 	delivery_begin(&caller.delivery, body);
 }
 
@@ -73,8 +81,21 @@ static void print(struct task *task, const struct extent parts[N_PARTS])
 	printer_add(&caller.printer, task, parts);
 }
 
+/* A new reader repeats what earlier ones have reported, so skip its first copy. */
 static void say_notice(struct bytes_in text)
 {
+	const struct notice now = {XXH3_64bits(text.at, bytes_left(&text)),
+				   caller.n_readers};
+
+	for (size_t i = 0; i < NOTICES_MAX; i++) {
+		struct notice *old = &caller.notices[i];
+
+		if (old->hash == now.hash && old->reader != now.reader) {
+			*old = now;
+			return;
+		}
+	}
+	caller.notices[caller.n_notices++ % NOTICES_MAX] = now;
 	hide_progress();
 	cli_say(caller.verb, "%.*s", (int)bytes_left(&text),
 		(const char *)text.at);
@@ -270,20 +291,26 @@ static void say_how_to_retry(const struct fleet *f)
 	if (f->plan.may_start_over || line.len > HINT_BYTES ||
 	    memchr(line.base, '\n', line.len) != NULL)
 		cli_say(f->verb,
-			"to retry only the failed items, run the same command "
+			"to retry the failed items, run the same command "
 			"with --retry-failed%s",
 			f->plan.may_start_over ? " instead of --fresh" : "");
 	else
 		cli_say(f->verb,
-			"to retry only the failed items, with the same input: "
+			"to retry the failed items, with the same input: "
 			"%.*s",
 			(int)line.len, line.base);
+	cli_say(f->verb, "a retry also repeats any item whose output a host "
+			 "has deleted to free disk space");
 	text_finish(&line);
 }
 
 static void say_what_stays(const struct fleet *f)
 {
 	bool is_kept = f->plan.ending == END_KEEP;
+	const char *resume =
+		f->plan.may_start_over
+			? "; run the same command without --fresh to resume"
+			: "; run the same command again to resume";
 	struct text hosts = {0};
 
 	logins_put_options(f->logins, &hosts);
@@ -299,9 +326,8 @@ static void say_what_stays(const struct fleet *f)
 		cli_say(f->verb,
 			"the batch stays on its hosts%s; to drop it: ringfs "
 			"down --batch %s%.*s",
-			is_kept ? " until it expires"
-				: ", and the same line goes on",
-			f->place, (int)hosts.len, hosts.base);
+			is_kept ? " until it expires" : resume, f->place,
+			(int)hosts.len, hosts.base);
 	text_finish(&hosts);
 }
 

@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include "fs/cli/nodes.h"
 #include "fs/text/quote.h"
 
 #include "gossip/base/util.h"
@@ -150,6 +151,16 @@ void messages_reused(struct messages *m)
 	review_tell_reused(&m->results->review, r->n_old, r->n_old_failed > 0);
 }
 
+/* Print and free text. The caller of -S omits what it has heard from another host. */
+static void notify(struct messages *m, char *text)
+{
+	if (m->batch->caller != NULL)
+		m->batch->caller->warn(text);
+	else
+		cli_say(begin(m), "%s", text);
+	free(text);
+}
+
 static void name_item(struct messages *m, const struct task *task,
 		      const char *what, const char *why)
 {
@@ -164,7 +175,7 @@ static void name_item(struct messages *m, const struct task *task,
 	char *item = tasks_item(&m->tracker->tasks, task);
 
 	/* Not "'ITEM': ...", which scripts take for a failed item. */
-	cli_say(begin(m), "'%s' %s: %s", item, what, why);
+	notify(m, xasprintf("'%s' %s: %s", item, what, why));
 	free(item);
 }
 
@@ -198,6 +209,39 @@ void messages_lost(struct messages *m, const struct task *task, const char *why)
 {
 	m->n_lost++;
 	name_item(m, task, "had finished, but runs again", why);
+}
+
+static void name_barred(struct messages *m, const json_t *bars)
+{
+	for (size_t i = 0; i < json_array_size(bars); i++) {
+		const json_t *bar = json_array_get(bars, i);
+		const char *node = nodes_word(bar, "name");
+
+		if (json_object_get(m->barred, node) != NULL)
+			continue;
+		json_object_set_new(m->barred, node, json_true());
+		notify(m, xasprintf("commands fail on %s but succeed "
+				    "elsewhere, so it gets only an occasional "
+				    "command until one succeeds: %s",
+				    node, nodes_word(bar, "error")));
+	}
+}
+
+void messages_barred(struct messages *m)
+{
+	json_t *status = NULL;
+
+	if (nodes_read(&m->tracker->c->m, NODES_ASK_MS, &status) < 0)
+		return;
+	const json_t *queues = json_object_get(status, "queues");
+
+	for (size_t i = 0; i < json_array_size(queues); i++) {
+		const json_t *q = json_array_get(queues, i);
+
+		if (strcmp(nodes_word(q, "name"), queue(m)) == 0)
+			name_barred(m, json_object_get(q, "barred"));
+	}
+	json_decref(status);
 }
 
 void messages_foreign(struct messages *m, size_t n)

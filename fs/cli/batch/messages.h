@@ -3,6 +3,8 @@
 #ifndef FS_CLI_BATCH_MESSAGES_H
 #define FS_CLI_BATCH_MESSAGES_H
 
+#include <jansson.h>
+
 #include "fs/cli/batch/core.h"
 #include "fs/cli/batch/results.h"
 
@@ -11,6 +13,7 @@ struct messages {
 	const struct batch *batch;
 	struct tracker *tracker;
 	struct results *results;
+	json_t *barred; /* an object with the nodes that have been reported */
 
 	size_t n_reused; /* results of earlier runs that have been reported */
 	bool has_warned_of_dash;
@@ -36,6 +39,9 @@ void messages_interrupted(struct messages *m, const struct task *task,
 			  const char *node, enum ring_cause cause);
 void messages_lost(struct messages *m, const struct task *task,
 		   const char *why);
+
+/* Ask the daemon which nodes are barred from the queue, and report each once. */
+void messages_barred(struct messages *m);
 
 /* Report a fatal error: n unfinished keys are not in the input, the ring has no
  * memory for more keys, or starting the workers failed with errno -rc. */

@@ -82,15 +82,15 @@ void pool_child_set_old(size_t n)
 	n_old = (sig_atomic_t)n;
 }
 
-void pool_child_catch_signals(const struct cli *c)
+void pool_child_catch_signals(const struct cli *c, bool is_fresh)
 {
 	struct sigaction action = {.sa_handler = on_ending}, was;
 	char *queue = cli_printable(c->m.queue);
 
 	text_printf(&farewell,
-		    " left in the queue; run the same command again to resume; "
+		    " left in the queue; run the same command %s to resume; "
 		    "to drop them: ringfs cancel --all -Q '%s'\n",
-		    queue);
+		    is_fresh ? "without --fresh" : "again", queue);
 	free(queue);
 	sigfillset(&action.sa_mask);
 	for (size_t i = 0; i < N_ENDING; i++)

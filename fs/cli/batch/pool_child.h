@@ -11,7 +11,7 @@
  * process. Except after SIGPIPE, a message gives the number of items left in
  * the queue of c, and of reused results that were not yet reported. The two
  * setters update these numbers. */
-void pool_child_catch_signals(const struct cli *c);
+void pool_child_catch_signals(const struct cli *c, bool is_fresh);
 void pool_child_set_left(size_t n);
 void pool_child_set_old(size_t n);
 

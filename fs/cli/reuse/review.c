@@ -493,8 +493,7 @@ void review_tell_reused(struct review *r, size_t n, bool has_failures)
 		"--fresh runs them again%s%s",
 		n, when, caveat(r),
 		r->view.is_running ? " once it has ended" : "",
-		has_failures ? "; --retry-failed reruns only the failed items"
-			     : "");
+		has_failures ? "; --retry-failed reruns the failed items" : "");
 }
 
 void review_conclude(struct review *r)
