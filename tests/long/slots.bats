@@ -25,7 +25,7 @@ survives_dead_gpu() { # DIR
 	for key in k{1..4}; do wait_for 90 has_run "$key" 0 1; done
 	wait_for 90 test -e "$1/parked/bad"
 	has_run bad 0 1
-	wait_for 30 grep -q 'GPU=1: commands fail in this slot' w.err
+	wait_for 30 grep -q 'GPU=1: commands fail in this slot.*status 3' w.err
 	kill "${PID[w]}"
 	ends w 0
 }

@@ -119,3 +119,45 @@ hang_up() { # JOB
 	[ "$(grep -c '^2 ' starts)" = 1 ]
 	are_bare 1 2
 }
+
+@test "map -S names a barred slot, and its hints allow for --fresh and deleted output" {
+	logins 1
+	seq 6 >items
+	# shellcheck disable=SC2016 # the command's own variable
+	start_as_ann items out ringfs map -S n1 --fresh --slots G=0,bad -c \
+		'[ $G = 0 ] || { touch tried{}; echo no device >&2; exit 3; }
+		until [ -e tried6 ]; do sleep 0.1; done'
+	wait $!
+	[ "$(grep -c "'n1': G=bad: commands fail .*no device" out.err)" = 1 ]
+
+	start_as_ann items out ringfs map -S n1 --fresh -c 'touch begun{}; sleep 1000'
+	local job=$!
+	wait_for 60 test -e begun1
+	signal_job INT $job
+	wait $job || (($? == 130))
+	grep 'without --fresh to resume' out.err
+
+	start_as_ann items out ringfs map -S n1 --attempts 1 -- false
+	wait $! || (($? == 1))
+	grep 'a retry also repeats any item whose output' out.err
+}
+
+@test "a new reader does not repeat the report of an interruption" {
+	logins 3
+	make_long_job
+	seq 3 >items
+	start_as_ann items out ringfs map -S n1,n2,n3 -j1 -k --outage 1s -- ./job
+	local job=$!
+	wait_for 60 has_lines 3 starts
+	# shellcheck disable=SC2016 # expanded in the host's PID namespace
+	ann_on 2 sh -c 'kill -KILL $(cat /var/tmp/ringfs-*/state/lock)'
+	release "$(items_of 3)"
+	wait_for 60 grep 'was interrupted on n2' out.err
+	# shellcheck disable=SC2016 # likewise
+	ann_on 1 sh -c 'kill -KILL $(grep -lsz ^RINGFS_MAP_ROLE=r /proc/[0-9]*/environ | cut -d / -f 3 | head -n 1)'
+	release 1 2 3
+	wait $job
+	long_results 3 | cmp - out
+	[ "$(grep -c 'was interrupted on n2' out.err)" = 1 ]
+	run ! grep -E 'reused|out of date' out.err
+}

@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/file.h>
+#include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -495,6 +496,25 @@ static void pass_messages(struct agent *a)
 		close_fd(&a->reader_errors);
 }
 
+/* Forward the lines that the worker has left, and remove them. */
+static void pass_warnings(struct agent *a)
+{
+	char *path = xasprintf("%s/warnings", a->place), line[4096];
+	FILE *f = fopen(path, "r+e");
+
+	free(path);
+	if (f == NULL)
+		return;
+	if (flock(fileno(f), LOCK_EX | LOCK_NB) == 0) {
+		while (fgets(line, sizeof(line), f) != NULL) {
+			line[strcspn(line, "\n")] = '\0';
+			warn_user(a, line);
+		}
+		(void)!ftruncate(fileno(f), 0);
+	}
+	fclose(f);
+}
+
 static void pass_results(struct agent *a)
 {
 	int rc = frames_fill(&a->to_reader), status = -1;
@@ -690,6 +710,8 @@ static void turn(struct agent *a)
 	poll(p, sizeof(p) / sizeof(p[0]), SOON_MS);
 	if (p[1].revents != 0)
 		reap_starter(a);
+	if (a->has_job && !is_behind)
+		pass_warnings(a);
 	if (p[2].revents != 0)
 		pass_results(a);
 	if (p[3].revents != 0)

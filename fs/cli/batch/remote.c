@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <fcntl.h>
+#include <sys/file.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -188,6 +189,20 @@ static void update_limits(struct pool *p)
 	p->timeout_ms = strtoull(at, &at, 10);
 }
 
+/* A worker has no connection to the caller, so the agent forwards this file. */
+static void leave_warning(const char *line)
+{
+	char *path = xasprintf("%s/warnings", place);
+	int fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
+
+	free(path);
+	if (fd < 0)
+		return;
+	flock(fd, LOCK_EX);
+	dprintf(fd, "%s\n", line);
+	close(fd);
+}
+
 static void put_option(struct text *out, const char *option,
 		       const struct cli_words *values)
 {
@@ -238,6 +253,7 @@ int remote_run(struct cli *c, struct batch *b)
 	if (dir != NULL) {
 		place = xstrdup(dir);
 		b->pool.update = update_limits;
+		b->pool.warn = leave_warning;
 		unsetenv(JOB_PLACE);
 	}
 	b->pool.halt_after = b->halt_after;

@@ -47,6 +47,8 @@ struct pool {
 	/* If set, it is called every second, and may change n_jobs, attempts,
 	 * halt_after and timeout_ms. Running commands are not affected. */
 	void (*update)(struct pool *p);
+	/* Gets a copy of each message about a barred slot. May be NULL. */
+	void (*warn)(const char *line);
 	/* Gives the command for an item, terminated by NULL; free() releases each
 	 * word and the array. slot is the slot's value, or its number if there
 	 * are none. NULL: the item is added to the command. */

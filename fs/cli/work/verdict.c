@@ -137,8 +137,23 @@ void verdict_error(const struct loop *l, const struct job *job,
 			 WORK_ERROR_SIZE - n - 3, last);
 }
 
+/* Return the buffer for the last error in the slot with this value. A process has
+ * only one pool. */
+static char *slot_error(const struct pool_slots *s, const char *value)
+{
+	static char(*errors)[WORK_ERROR_SIZE];
+	size_t i = 0;
+
+	if (errors == NULL)
+		errors = xcalloc(s->n, sizeof(*errors));
+	while (strcmp(s->values[i], value) != 0)
+		i++;
+	return errors[i];
+}
+
 void verdict_add(const struct loop *l, const struct job *job, struct text *out)
 {
+	const struct pool_slots *s = &l->pool.slots;
 	enum job_verdict verdict = job->core.verdict;
 	int status = job->proc.status;
 	char tail[CAPTURE_TAIL_BYTES + 1];
@@ -151,6 +166,11 @@ void verdict_add(const struct loop *l, const struct job *job, struct text *out)
 	    verdict == JOB_DECLINE) {
 		verdict_error(l, job, why);
 		record_add_string(out, "why", why);
+		if (s->n > 0 && job->core.last_slot != 0)
+			verdict_error(
+				l, job,
+				slot_error(s,
+					   s->values[job->core.last_slot - 1]));
 		record_add_string(out, "cause", ring_cause_name(cause_of(job)));
 		record_add_number(out, "outcome",
 				  job->core.end == JOB_LATE
@@ -207,13 +227,22 @@ static void say_given(const struct loop *l, const struct job *job,
 static void say_slot(const struct loop *l, const struct pool_wish *wish)
 {
 	char *shown = cli_printable(wish->text);
-
-	cli_say(l->verb, "%s=%s: %s", l->pool.slots.name, shown,
-		wish->kind == POOL_WISH_BARRED
+	bool is_barred = wish->kind == POOL_WISH_BARRED;
+	const char *error =
+		is_barred ? slot_error(&l->pool.slots, wish->text) : "";
+	char *line = xasprintf(
+		"%s=%s: %s%s%s", l->pool.slots.name, shown,
+		is_barred
 			? "commands fail in this slot, but succeed in others; "
 			  "it gets only an occasional command until one "
 			  "succeeds"
-			: "this slot is in full use again");
+			: "this slot is in full use again",
+		error[0] != '\0' ? ": " : "", error);
+
+	cli_say(l->verb, "%s", line);
+	if (l->pool.warn != NULL)
+		l->pool.warn(line);
+	free(line);
 	free(shown);
 }
 
