@@ -207,7 +207,9 @@ static bool refuse_old(struct node *n)
 	else if (option != NULL)
 		refuse(n, "%s has no option --%s", u->program, option);
 	else if (!tree_fits_fixed(n->tree))
-		refuse(n, "%s lacks a directory; restart the daemon instead",
+		refuse(n,
+		       "%s is an older release that lacks a directory "
+		       "which this mount uses; restart the daemon instead",
 		       u->program);
 	return n->upgrade == NULL;
 }
@@ -223,7 +225,9 @@ static void on_tried(struct node *n)
 	/* An empty file, too, ends with 0. Its offset is shared with ours. */
 	if (u->status == 0 &&
 	    lseek(u->message, 0, SEEK_CUR) != (off_t)u->bytes.len) {
-		refuse(n, "%s is not ringfs: it has not read the mount's state",
+		refuse(n,
+		       "%s is not ringfs: it exited without reading the "
+		       "state that this daemon sent",
 		       u->program);
 		return;
 	}
@@ -598,7 +602,8 @@ static void look(struct node *n, uint64_t now_ms)
 	if (n->stop_ms != 0) {
 		refuse(n, "this node stops");
 	} else if (ring_level_due(n->ring) != u->level) {
-		refuse(n, "the cluster's feature level has just risen");
+		refuse(n, "the cluster's feature level rose during the "
+			  "upgrade; try again");
 	} else if (why != NULL && now_ms >= u->until_ms) {
 		refuse(n, "%s", why);
 	} else if (why == NULL && u->step == PAUSED) {

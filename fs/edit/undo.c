@@ -278,7 +278,9 @@ static void on_answer(struct ring_request *request)
 		return;
 	}
 	if (rc != 0)
-		log_warning("cannot restore the overwritten job %s: %s",
+		log_warning("job %s was removed by a program that wanted to "
+			    "replace its file, and cannot be restored: %s; "
+			    "submit it again",
 			    job->key.name, strerror(-rc));
 	answer_create(job, rc);
 	free_job(job);

@@ -72,7 +72,8 @@ void pool_parse_slots(const char *verb, struct pool *p)
 
 	if (list == NULL)
 		cli_usage(verb,
-			  "--slots: %s is not set here; write %s=VALUE,...",
+			  "--slots: the environment variable %s is not set; "
+			  "write %s=VALUE,...",
 			  s->name, s->name);
 	add_values(verb, s, list);
 	if (p->n_jobs == 0 || p->n_jobs > s->n)
