@@ -24,6 +24,28 @@ load ../logins
 	(($(wc -l <ran) == 30))
 }
 
+is_blocked() {
+	as_ann ringfs queues -S n1 | grep ' blocked .* done, waiting for its output to be collected'
+}
+
+@test "queues -S shows that a detached batch waits for its output to be collected" {
+	BEFORE_SSHD=([1]='mount -t tmpfs -o size=135m none /var/tmp')
+	logins 1
+	install -m 666 /dev/null ran
+	: >hold
+	start_as_ann /dev/null out ringfs map -S n1 -j2 -- sh -c '
+		echo >>ran
+		while [ -e hold ]; do sleep 0.2; done
+		yes | head -c 2M' ::: {1..30}
+	local job=$!
+	wait_for 60 test -s ran
+	signal_job KILL $job
+	wait $job || true
+	run -1 is_blocked
+	rm hold
+	wait_for 60 is_blocked
+}
+
 @test "after --halt, the caller prints the results that were waiting for an earlier item" {
 	logins 1
 	run -1 --separate-stderr as_ann ringfs map -S n1 -j2 -k --tag --attempts 1 \

@@ -6,7 +6,6 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/file.h>
-#include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -47,7 +46,7 @@ struct agent {
 	unsigned port;	      /* the listener's */
 	bool moves;	      /* the node must move to that port */
 	char limits[PLACE_VALUE_SIZE]; /* as the checker printed them */
-	bool has_job, works, is_over;
+	bool has_job, works, is_over, is_node_down;
 	uint64_t heard_ms, report_ms, soon_ms;
 
 	pid_t starter, reader; /* 0: none */
@@ -74,11 +73,25 @@ static void close_fd(int *fd)
 	*fd = -1;
 }
 
+/* The keeper does not restart a node of `up`: the user may have stopped it. */
+static void watch_node(struct agent *a)
+{
+	bool was_down = a->is_node_down;
+
+	a->is_node_down = a->works && a->node_dir == a->standing_dir &&
+			  instance_pid(a->node_dir) == 0;
+	if (a->is_node_down && !was_down)
+		warn_user(a,
+			  "its daemon has stopped, so it runs no commands; to "
+			  "restart it, run 'ringfs up' with the ring's hosts");
+}
+
 static void report(struct agent *a)
 {
 	struct report *r = &a->report;
 	struct buf b = {0};
 
+	watch_node(a);
 	instance_look(a->own_dir, &r->own, NULL);
 	if (a->listener >= 0)
 		r->own.port = a->port;
@@ -303,8 +316,11 @@ static void take_job(struct agent *a, struct bytes_in rest)
 	struct text said = {0};
 	const char *flaw = NULL;
 	char *advice = NULL;
+	uint64_t caller_id = bytes_u64(&rest);
 
 	a->has_job = true;
+	if (is_batch)
+		state_replace_agent(a->place, caller_id);
 	bytes_copy(&rest, login, least(bytes_left(&rest), sizeof(login) - 1));
 	find_nodes(a, login);
 	if ((a->job.goal == GOAL_UP || a->job.goal == GOAL_STOP) &&
@@ -555,6 +571,8 @@ static bool destroy(struct agent *a)
 		standing_forget(a->own_dir);
 	bool is_gone = strcmp(a->own_dir, a->place) == 0 || remove_standing(a);
 
+	if (is_gone && a->job.goal == GOAL_REMOVE)
+		is_gone = keeper_clear_guests(a->place, a->own_dir);
 	if (is_for_up(a))
 		standing_remove_empty();
 	return keeper_clear(a->place) && is_gone;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/cli/agent/keeper.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
@@ -23,6 +24,7 @@
 #define RESTART_MS 1000
 #define WAIT_MS	   25000
 #define STEP_MS	   5
+#define MISSES_MAX 3 /* a new queue may not have reached this node yet */
 
 struct keeper {
 	const char *place, *node_dir, *queue;
@@ -30,7 +32,8 @@ struct keeper {
 	int worker_lock;
 	struct job job;			/* of the worker */
 	uint64_t worker_ms, starter_ms; /* earliest time of the next start */
-	uint64_t busy_ms; /* when a caller or a command was last seen */
+	uint64_t busy_ms;  /* when a caller or a command was last seen */
+	unsigned n_misses; /* successive looks that found the queue removed */
 };
 
 static void await_unlocked(const char *place, enum state_lock lock)
@@ -117,7 +120,8 @@ static void tend_worker(struct keeper *k)
 	}
 	if (state == STATE_PAUSED || state == STATE_NEW)
 		stop_worker(k);
-	if (state == STATE_RUNNING && k->worker == 0 &&
+	/* A new worker would create a removed queue again. */
+	if (state == STATE_RUNNING && k->worker == 0 && k->n_misses == 0 &&
 	    boot_ms() >= k->worker_ms && instance_pid(k->node_dir) != 0 &&
 	    instance_has_room(k->node_dir, WORK_ROOM_MIB))
 		start_worker(k);
@@ -143,6 +147,17 @@ static void tend_node(struct keeper *k)
 	k->starter_ms = boot_ms() + RESTART_MS;
 }
 
+/* The status is no evidence: it may omit a batch that has no workers. */
+static bool is_guest_queue_gone(const struct keeper *k)
+{
+	char *path = xasprintf("%s/mnt/queues/%s", k->node_dir, k->queue);
+	bool is_gone = state_is_guest(k->place) && access(path, F_OK) < 0 &&
+		       errno == ENOENT;
+
+	free(path);
+	return is_gone;
+}
+
 static void look_at_queue(struct keeper *k)
 {
 	static const struct duration_rule rule = {SECOND_MS, 0, UINT64_MAX,
@@ -154,6 +169,10 @@ static void look_at_queue(struct keeper *k)
 	instance_look(k->node_dir, &facts, &status);
 	const json_t *queue = instance_queue(status, k->queue);
 
+	if (facts.is_ready && queue == NULL && is_guest_queue_gone(k))
+		k->n_misses++;
+	else
+		k->n_misses = 0;
 	if (queue != NULL) {
 		const char *keep =
 			nodes_word(json_object_get(queue, "policy"), "keep");
@@ -168,22 +187,32 @@ static void look_at_queue(struct keeper *k)
 	json_decref(status);
 }
 
+/* A caller that names only other hosts of the ring of `up` cannot clean up here,
+ * but it removes the queue. */
+static bool has_ended_elsewhere(const struct keeper *k)
+{
+	return k->n_misses >= MISSES_MAX;
+}
+
 static bool is_abandoned(struct keeper *k)
 {
 	if (state_holder(k->place, LOCK_CALLERS) != 0) {
 		k->busy_ms = boot_ms();
+		k->n_misses = 0;
 		return false;
 	}
 	enum batch_state state = state_read(k->place);
 
 	state_touch(k->place);
 	return (state != STATE_PAUSED && state != STATE_RUNNING) ||
+	       has_ended_elsewhere(k) ||
 	       (boot_ms() - k->busy_ms) / SECOND_MS >= state_keep_s(k->place);
 }
 
 /* A caller that has just connected keeps the batch, and starts another keeper. */
-static void clean_up(const char *place)
+static void clean_up(const struct keeper *k)
 {
+	const char *place = k->place;
 	enum batch_state state = state_read(place);
 
 	if (state_try_lock(place, LOCK_CALLERS) < 0 && state != STATE_NEW)
@@ -191,7 +220,8 @@ static void clean_up(const char *place)
 	if (state == STATE_FAILED || state == STATE_KEPT) {
 		shelve(place);
 	} else {
-		remove_guest_queue(place);
+		if (!has_ended_elsewhere(k)) /* a new run may have the name */
+			remove_guest_queue(place);
 		remove_all(place);
 	}
 }
@@ -219,7 +249,7 @@ static _Noreturn void keep(struct keeper *k, const sigset_t *signals)
 	if (state_read(k->place) == STATE_FAILED)
 		look_at_queue(k); /* for the final keep time */
 	if (is_over)
-		clean_up(k->place);
+		clean_up(k);
 	_exit(0);
 }
 
@@ -333,6 +363,27 @@ bool keeper_clear(const char *place)
 	keeper_stop(place);
 	remove_guest_queue(place);
 	return remove_all(place);
+}
+
+bool keeper_clear_guests(const char *place, const char *node_dir)
+{
+	struct strings others = {0};
+	bool are_gone = true;
+
+	place_list_others(place, &others);
+	for (size_t i = 0; i < others.n; i++) {
+		const char *other = others.at[i].base;
+		char *dir = state_node_dir(other);
+
+		if (strcmp(dir, node_dir) == 0 &&
+		    state_holder(other, LOCK_CALLERS) == 0) {
+			keeper_stop(other);
+			are_gone &= !place_has(other, ".") || remove_all(other);
+		}
+		free(dir);
+	}
+	strings_finish(&others);
+	return are_gone;
 }
 
 void keeper_sweep(const char *place)

@@ -33,6 +33,10 @@ void keeper_reset(const char *place);
  * whether all is gone. */
 bool keeper_clear(const char *place);
 
+/* Remove the batches beside place that use the node in node_dir and have no caller.
+ * Their queues stay, for the other hosts. Returns whether that succeeded. */
+bool keeper_clear_guests(const char *place, const char *node_dir);
+
 /* Remove this user's other batch directories next to place if they have expired
  * and have no keeper: those that are KEPT, or were left by a reboot. */
 void keeper_sweep(const char *place);

@@ -307,6 +307,7 @@ static void say_how_to_retry(const struct fleet *f)
 static void say_what_stays(const struct fleet *f)
 {
 	bool is_kept = f->plan.ending == END_KEEP;
+	bool is_done = f->plan.ending == END_REMOVE;
 	const char *resume =
 		f->plan.may_start_over
 			? "; run the same command without --fresh to resume"
@@ -317,11 +318,18 @@ static void say_what_stays(const struct fleet *f)
 	size_t options_len = hosts.len;
 
 	for (size_t i = 0; i < f->logins->n; i++)
-		if (f->plan.hosts[i].may_have_files)
+		if (f->plan.hosts[i].may_have_files &&
+		    !(is_done && f->plan.hosts[i].state == HOST_ENDED))
 			text_printf(&hosts, " %s", f->logins->at[i].host);
 	if (is_kept)
 		say_how_to_retry(f);
-	if (f->plan.ending != END_REMOVE && hosts.len > options_len &&
+	if (is_done && hosts.len > options_len)
+		cli_say(f->verb,
+			"some hosts could not be cleaned up, and may still "
+			"have the batch's processes and files; to remove them: "
+			"ringfs down --batch %s%.*s",
+			f->place, (int)hosts.len, hosts.base);
+	if (!is_done && hosts.len > options_len &&
 	    caller.conflict == CONFLICT_NONE)
 		cli_say(f->verb,
 			"the batch stays on its hosts%s; to drop it: ringfs "

@@ -12,6 +12,7 @@
 #include "fs/cli/ssh/job.h"
 #include "fs/cli/ssh/frames.h"
 #include "fs/cli/ssh/place.h"
+#include "fs/cli/ssh/state.h"
 #include "fs/daemon/mount/mounts.h"
 #include "fs/text/quote.h"
 
@@ -203,6 +204,18 @@ static void leave_warning(const char *line)
 	close(fd);
 }
 
+static void show_backpressure(bool is_blocked)
+{
+	static int lock = -1;
+
+	if (is_blocked && lock < 0) {
+		lock = state_try_lock(place, LOCK_BLOCKED);
+	} else if (!is_blocked && lock >= 0) {
+		close(lock);
+		lock = -1;
+	}
+}
+
 static void put_option(struct text *out, const char *option,
 		       const struct cli_words *values)
 {
@@ -254,6 +267,7 @@ int remote_run(struct cli *c, struct batch *b)
 		place = xstrdup(dir);
 		b->pool.update = update_limits;
 		b->pool.warn = leave_warning;
+		b->pool.on_backpressure = show_backpressure;
 		unsetenv(JOB_PLACE);
 	}
 	b->pool.halt_after = b->halt_after;

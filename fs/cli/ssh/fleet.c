@@ -3,7 +3,9 @@
 
 #include <assert.h>
 #include <signal.h>
+#include <sys/random.h>
 #include <sysexits.h>
+#include <unistd.h>
 
 #include "fs/cli/cli.h"
 #include "fs/cli/proc.h"
@@ -38,6 +40,7 @@ struct driver {
 	struct peer *peers;
 	struct pollfd *fds;
 	uint64_t now_ms, boot_ms, ping_ms;
+	uint64_t id; /* random: lets a host recognize this caller */
 };
 
 static volatile sig_atomic_t interruption;
@@ -53,6 +56,7 @@ static void send_job(struct driver *d, size_t i)
 	job->n_jobs = d->fleet->logins->at[i].n_jobs;
 	job->n_hosts = (unsigned)d->fleet->logins->n;
 	message_job(&(struct codec){.out = &b}, job);
+	buf_u64(&b, d->id + i); /* two logins may lead to one host */
 	buf_put(&b, login, strlen(login));
 	frames_put_buf(&d->peers[i].link.wire, FRAME_JOB, &b);
 	d->peers[i].has_job = true;
@@ -367,6 +371,8 @@ int fleet_run(struct fleet *f)
 			   .fds = xcalloc(n * LINK_N_FDS + 2, sizeof(*d.fds)),
 			   .boot_ms = boot_ms()};
 
+	if (getrandom(&d.id, sizeof(d.id), GRND_NONBLOCK) < 0)
+		d.id = d.boot_ms << 32 ^ (uint64_t)getpid() << 10;
 	f->job.is_loopback = n == 1 && strcmp(f->logins->at[0].host, ":") == 0;
 	f->job.is_port_given = f->logins->port != 0;
 	f->job.port = f->job.is_port_given || f->job.is_loopback

@@ -26,7 +26,7 @@
 
 enum frame {
 	/* To the agent. */
-	FRAME_JOB,   /* struct job, then the login; the first frame */
+	FRAME_JOB,   /* struct job, caller ID 8, login; the first frame */
 	FRAME_PING,  /* each second */
 	FRAME_PROBE, /* struct probe */
 	FRAME_START, /* struct start */

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -31,7 +32,8 @@ static const struct {
 static const char *const lock_files[] = {[LOCK_CALLERS] = "callers",
 					 [LOCK_ADMITTING] = "admitting",
 					 [LOCK_KEEPER] = "keeper",
-					 [LOCK_WORKERS] = "workers"};
+					 [LOCK_WORKERS] = "workers",
+					 [LOCK_BLOCKED] = "blocked"};
 
 struct lifecycle {
 	enum batch_state state;
@@ -239,6 +241,17 @@ int state_try_lock(const char *place, enum state_lock lock)
 		return fd;
 	close(fd);
 	return -1;
+}
+
+void state_replace_agent(const char *place, uint64_t caller_id)
+{
+	char *name = xasprintf("caller-%jx", (uintmax_t)caller_id);
+	pid_t earlier = place_holder(place, name);
+
+	if (earlier != 0)
+		kill(earlier, SIGKILL);
+	place_lock(place, name, F_WRLCK); /* until we exit */
+	free(name);
 }
 
 pid_t state_holder(const char *place, enum state_lock lock)

@@ -84,12 +84,17 @@ enum state_lock {
 	LOCK_ADMITTING, /* an agent that compares and saves its job */
 	LOCK_KEEPER,	/* the keeper */
 	LOCK_WORKERS,	/* the keeper, while commands may run */
+	LOCK_BLOCKED,	/* the worker, while unread output holds it up */
 };
 
 /* Wait for a lock. Returns a descriptor that holds it until closed, or -1. */
 int state_lock(const char *place, enum state_lock lock);
 /* The same, but the lock is exclusive, and the call does not wait. */
 int state_try_lock(const char *place, enum state_lock lock);
+
+/* Become this caller's only agent, and kill that of its last connection. After an
+ * outage, that one would count as a second caller, and prevent the cleanup. */
+void state_replace_agent(const char *place, uint64_t caller_id);
 
 /* Return a process that holds the lock, or 0. If this process holds it, use
  * place_holder_of() instead: this call would release it. */

@@ -89,7 +89,9 @@ static const char *state_word(const char *place, const json_t *status)
 		return "stopped";
 	if (strcmp(nodes_word(status, "state"), "ready") != 0)
 		return "no-quorum";
-	return state_holder(place, LOCK_CALLERS) != 0 ? "attached" : "detached";
+	if (state_holder(place, LOCK_CALLERS) != 0)
+		return "attached";
+	return state_holder(place, LOCK_BLOCKED) != 0 ? "blocked" : "detached";
 }
 
 static json_t *describe(const char *place)

@@ -111,8 +111,9 @@ static void ask_all(struct survey *s)
 /* A host that was cut off or has rebooted knows less than the others. */
 static size_t rank_of(const json_t *batch)
 {
-	static const char *const states[] = {"attached", "detached", "failed",
-					     "stopped", "no-quorum"};
+	static const char *const states[] = {"attached", "blocked",
+					     "detached", "failed",
+					     "stopped",	 "no-quorum"};
 	size_t i = 0;
 
 	while (i < sizeof(states) / sizeof(states[0]) &&
@@ -172,7 +173,9 @@ static void add_progress(struct cli_table *t, const json_t *batch)
 	struct text cell = {0};
 
 	text_printf(&cell, "%lld of %lld done", done, items);
-	if (nodes_number(batch, "running") > 0)
+	if (strcmp(nodes_word(batch, "state"), "blocked") == 0)
+		text_puts(&cell, ", waiting for its output to be collected");
+	else if (nodes_number(batch, "running") > 0)
 		progress_put_left(
 			items - done - nodes_number(batch, "failed"),
 			json_number_value(json_object_get(batch, "rate")),

@@ -229,6 +229,8 @@ static void explain_pause(struct driver *d)
 {
 	enum captures_pause pause = captures_pause(d->loop->captures);
 
+	if (d->loop->pool.on_backpressure != NULL)
+		d->loop->pool.on_backpressure(pause == CAPTURES_UNRECEIVED);
 	if (pause == CAPTURES_NO_PAUSE || d->said_pauses & 1U << pause)
 		return;
 	d->said_pauses |= 1U << pause;

@@ -49,6 +49,8 @@ struct pool {
 	void (*update)(struct pool *p);
 	/* Gets a copy of each message about a barred slot. May be NULL. */
 	void (*warn)(const char *line);
+	/* Told on each turn whether unread output holds up commands. May be NULL. */
+	void (*on_backpressure)(bool is_blocked);
 	/* Gives the command for an item, terminated by NULL; free() releases each
 	 * word and the array. slot is the slot's value, or its number if there
 	 * are none. NULL: the item is added to the command. */
