@@ -70,7 +70,7 @@ has_no_job() { # K
 	results 40 | cmp - out
 	[ "$(awk '$1 <= 10' starts | wc -l)" = 10 ]
 	[ "$(cut -f 1 log | xargs)" = "Seq $(seq 40 | xargs)" ]
-	[ "$(grep -v 'was interrupted on n1' out.err)" = "ringfs: map: 'n1': it does not answer" ]
+	[ "$(grep -v -e 'was interrupted on n1' -e 'down --batch .* n1$' out.err)" = "ringfs: map: 'n1': it does not answer" ]
 	are_bare 2 3
 }
 
