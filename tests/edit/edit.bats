@@ -15,7 +15,7 @@ local_setup() {
 
 local_teardown() {
 	cd /
-	[ -z "${ON-}" ] || umount "$M" # unshare does not forward SIGTERM
+	[[ ${ON-} != unshare* ]] || umount "$M" # unshare does not forward SIGTERM
 }
 
 start_with_queue() { # [ARG...]
@@ -167,13 +167,21 @@ begin_copy() {
 	[ "$(<"$Q/parked/k")" = right ]
 }
 
-check_copies() {
+check_copies() { # [hidden]
 	need python3
 	start_with_queue
-	python3 - "$Q" <<-'EOF'
-		import os, pathlib, shutil, sys, unittest
+	python3 - "$Q" "$@" <<-'EOF'
+		import os, pathlib, shutil, sys, time, unittest
 		queue = sys.argv[1]
 		target, key = f"{queue}/submit/k", f"{queue}/keys/k"
+
+		# If the daemon cannot see our descriptors, it learns of the last close only
+		# after that has returned.
+		def expect(note):
+		    end = time.monotonic() + (60 if "hidden" in sys.argv else 0)
+		    while pathlib.Path(key).read_text() != note:
+		        assert time.monotonic() < end, note
+		        time.sleep(0.01)
 
 		shutil.copyfile("fixed", target)
 		os.unlink(key)
@@ -188,9 +196,9 @@ check_copies() {
 		for submit in shutil.copy, shutil.copyfile, shutil.copy2, shutil.move, shutil.copyfile:
 		    pathlib.Path("note").write_text(submit.__name__)
 		    submit("note", target)
-		    assert pathlib.Path(key).read_text() == submit.__name__
+		    expect(submit.__name__)
 		pathlib.Path(target).touch()
-		assert pathlib.Path(key).read_text() == ""
+		expect("")
 	EOF
 	install fixed "$Q/submit/installed"
 	cmp fixed "$Q/keys/installed"
@@ -203,7 +211,7 @@ check_copies() {
 @test "shutil and install can submit again if the daemon may not trace them" {
 	need root setpriv
 	ON="setpriv --bounding-set -sys_ptrace"
-	check_copies
+	check_copies hidden
 	mkdir "$M/queues/plain"
 	check_exclusive "$M/queues/plain"
 }
