@@ -154,9 +154,9 @@ char *fetch_why(const struct fetch *f)
 						attempt);
 	case OUTPUT_NOT_STORED:
 		return xasprintf(
-			"%s has no output of attempt %u: it was dropped as the "
-			"oldest to free space, unless it was lost or never "
-			"stored",
+			"%s has no output of attempt %u: its worker "
+			"kept none, it was dropped as the oldest, or "
+			"lost in a crash, on a full disk or in a restore",
 			node, attempt);
 	case OUTPUT_NODE_DOWN:
 		return xasprintf("the output of attempt %u is on %s, which is "
