@@ -51,7 +51,8 @@ void gossip_channel_done(struct gossip *g, struct channel *c)
 
 	c->wake_us = out->wake_us;
 	for (size_t i = 0; i < out->n_sends; i++)
-		send_record(g, &out->sends[i]);
+		if (!gossip_catch_up_excludes(g, c, &out->sends[i].to))
+			send_record(g, &out->sends[i]);
 	sb_out_clear(out);
 	if (g->has_events) { /* events are shown when they are on disk */
 		g->has_events = false;

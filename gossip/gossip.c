@@ -55,6 +55,7 @@ static void arm(struct gossip *g)
 		earlier(&at_us, g->swim_wake_us);
 		earlier(&at_us, g->chores_us + SLACK_US);
 		earlier(&at_us, gossip_values_wake(g));
+		earlier(&at_us, gossip_catch_up_wake(g));
 		for (unsigned i = 0; i < N_CHANNELS; i++)
 			earlier(&at_us, g->channels[i].wake_us);
 	}
@@ -89,6 +90,7 @@ static void on_timer(uv_timer_t *timer)
 	for (unsigned i = 0; g->phase == PHASE_MEMBER && i < N_CHANNELS; i++)
 		if (now_us >= g->channels[i].wake_us)
 			gossip_channel_tick(g, &g->channels[i], now_us);
+	gossip_catch_up_tick(g, now_us);
 	gossip_join_tick(g, now_us);
 	gossip_lobby_tick(g, now_us);
 	if (g->phase == PHASE_MEMBER && now_us >= g->chores_us)
@@ -119,7 +121,8 @@ static void recv_record(struct gossip *g, const struct net_from *from,
 	for (unsigned i = 0; len > 2 && i < N_CHANNELS; i++) {
 		struct channel *c = &g->channels[i];
 
-		if (c->number != bytes[2])
+		if (c->number != bytes[2] ||
+		    gossip_catch_up_excludes(g, c, &from->id))
 			continue;
 		/* Invalid messages are counted there, and have no effect. */
 		g->sb_out.wake_us = c->wake_us;

@@ -108,6 +108,12 @@ struct lobby {
 	uint8_t answer[GOSSIP_HELLO_MAX];
 };
 
+struct catch_up {
+	bool is_active;
+	struct gossip_id member; /* whom we ask; zeros: we know nobody yet */
+	uint64_t until_us, ask_us, retry_us;
+};
+
 struct kept_peer {
 	const struct facts *facts; /* holds a reference */
 	uint64_t seen_s;	   /* wall clock; used for ordering only */
@@ -175,6 +181,9 @@ struct gossip {
 
 	/* ---- lobby.c ---- */
 	struct lobby lobby;
+
+	/* ---- catch_up.c ---- */
+	struct catch_up catch_up;
 
 	/* ---- keys.c ---- */
 	struct wish wishes[WISHES_MAX];
@@ -301,6 +310,19 @@ bool gossip_lobby_tell(struct gossip *g);
 size_t gossip_lobby_on_ask(void *data, const struct net_from *from,
 			   const uint8_t *bytes, size_t len, uint8_t *answer,
 			   size_t cap);
+
+/* ---- catch_up.c ---- */
+
+/* This node has just been admitted. */
+void gossip_catch_up_start(struct gossip *g);
+/* The member id is reachable. */
+void gossip_catch_up_meet(struct gossip *g, const struct gossip_id *id);
+/* Return whether the channel's messages to and from id must be dropped. */
+bool gossip_catch_up_excludes(const struct gossip *g,
+			      const struct channel *channel,
+			      const struct gossip_id *id);
+void gossip_catch_up_tick(struct gossip *g, uint64_t now_us);
+uint64_t gossip_catch_up_wake(const struct gossip *g);
 
 /* ---- keys.c ---- */
 

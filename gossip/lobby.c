@@ -210,6 +210,7 @@ static void take_lobby_answer(struct gossip *g, struct bytes_in in)
 	l->answer_len = n;
 	l->is_answered = true;
 	gossip_make_seal(g, &cluster);
+	gossip_catch_up_start(g);
 	gossip_become_member(g);
 	swim_join(g->swim, boot_us(), &l->asked, &g->swim_out);
 	gossip_swim_done(g);

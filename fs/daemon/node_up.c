@@ -332,6 +332,7 @@ void node_mount_when_ready(struct node *n)
 	struct ring_status status;
 
 	if (n->tree != NULL ||
+	    gossip_is_catching_up(cluster_gossip(n->cluster)) ||
 	    (n->passed == NULL && cluster_is_unsure(n->cluster)))
 		return;
 	ring_status(n->ring, &status);

@@ -174,6 +174,16 @@ void sb_tick(struct sb *s, uint64_t now_us, struct sb_out *out)
 	s->out = NULL;
 }
 
+void sb_pull(struct sb *s, uint64_t now_us, const struct gossip_id *from,
+	     struct sb_out *out)
+{
+	s->now_us = now_us;
+	s->out = out;
+	sb_ask(s, from, SB_WHOLE);
+	out->wake_us = next_wake_us(s);
+	s->out = NULL;
+}
+
 int sb_recv(struct sb *s, uint64_t now_us, const struct sb_msg *msg,
 	    struct sb_out *out)
 {

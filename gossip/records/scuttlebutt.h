@@ -229,6 +229,9 @@ void sb_destroy(struct sb *s);
 /* ---- Time and messages ---- */
 
 void sb_tick(struct sb *s, uint64_t now_us, struct sb_out *out);
+/* Ask a member now for all records that we lack. */
+void sb_pull(struct sb *s, uint64_t now_us, const struct gossip_id *from,
+	     struct sb_out *out);
 
 struct sb_msg {
 	struct gossip_id from; /* the member, as authenticated by seal */

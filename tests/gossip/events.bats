@@ -17,20 +17,10 @@ local_teardown() {
 	cd /
 }
 
-# True once a new node has all earlier events: until then it puts what it is told
-# into T.1.
-hears() { # ID
-	echo news >>n1/mnt/events/news
-	sleep 0.2
-	[ -s "$1/mnt/events/news" ]
-}
-
 nodes() { # N: n1, n2 ... in one cluster
 	local i
 	start_node n1
 	for ((i = 2; i <= $1; i++)); do join_node "n$i" n1; done
-	for ((i = 2; i <= $1; i++)); do wait_for 10 hears "n$i"; done
-	rm n1/mnt/events/news
 }
 
 lines() { # FILE N
@@ -273,10 +263,25 @@ says() { # TEXT COMMAND...: the end of its last line
 	start_node n1
 	seq 100 >>n1/mnt/events/d
 	join_node n2 n1
-	wait_for 5 lines n2/mnt/events/d.1 100
-	lines n2/mnt/events/d 0
 	echo deploy >>n1/mnt/events/d
-	wait_for 2 lines n2/mnt/events/d 1
+	wait_for 5 lines n2/mnt/events/d 1
+	lines n2/mnt/events/d.1 100
+}
+
+@test "nodes that join together tell earlier events from those after their mount" {
+	start_node n1
+	echo old >>n1/mnt/events/d
+	address=$(awk '/^address/ { print $2 }' n1/mnt/peers/self)
+	for id in n{2..6}; do
+		install -Dm 600 n1/state/key "$id/state/key"
+		launch_node "$id" --join "$address"
+	done
+	for id in n{2..6}; do started "$id"; done
+	echo new >>n1/mnt/events/d
+	for id in n{2..6}; do
+		wait_for 10 grep -qx new "$id/mnt/events/d"
+		[ "$(<"$id/mnt/events/d.1")" = old ]
+	done
 }
 
 @test "V14: a node that was away for too long says how many events it missed" {

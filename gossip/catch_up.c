@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: MIT */
+/* Fetches the events that were written before this node joined.
+ *
+ * Until a member has sent all of its events, logs.c files every event as history, on
+ * which readers do not act. That must be over before users can see the node, so a new
+ * node asks at once, instead of waiting for the next round of gossip.
+ *
+ * Meanwhile it exchanges events with only one member. Otherwise two new nodes could
+ * agree that there are no events, and then take the whole history for new. */
+#include "gossip/gossip_impl.h"
+
+#define FIRST_RETRY_US (SECOND / 50)
+#define LIMIT_US       (5 * SECOND) /* then ordinary gossip does the rest */
+
+void gossip_catch_up_start(struct gossip *g)
+{
+	uint64_t until_us = boot_us() + LIMIT_US;
+
+	g->catch_up = (struct catch_up){.is_active = true,
+					.until_us = until_us,
+					.ask_us = until_us,
+					.retry_us = FIRST_RETRY_US};
+}
+
+bool gossip_is_catching_up(const struct gossip *g)
+{
+	return g->catch_up.is_active &&
+	       sb_is_new(g->channels[CHANNEL_EVENTS].sb);
+}
+
+void gossip_catch_up_meet(struct gossip *g, const struct gossip_id *id)
+{
+	struct catch_up *c = &g->catch_up;
+
+	if (!c->is_active || !gossip_id_is_zero(&c->member))
+		return;
+	c->member = *id;
+	c->ask_us = boot_us();
+	gossip_wake(g, c->ask_us);
+}
+
+bool gossip_catch_up_excludes(const struct gossip *g,
+			      const struct channel *channel,
+			      const struct gossip_id *id)
+{
+	return channel == &g->channels[CHANNEL_EVENTS] &&
+	       gossip_is_catching_up(g) &&
+	       !gossip_id_equal(id, &g->catch_up.member);
+}
+
+uint64_t gossip_catch_up_wake(const struct gossip *g)
+{
+	return gossip_is_catching_up(g) ? g->catch_up.ask_us : NEVER;
+}
+
+void gossip_catch_up_tick(struct gossip *g, uint64_t now_us)
+{
+	struct channel *events = &g->channels[CHANNEL_EVENTS];
+	struct catch_up *c = &g->catch_up;
+
+	if (now_us < gossip_catch_up_wake(g))
+		return;
+	if (now_us >= c->until_us) {
+		c->is_active = false;
+		gossip_log(g, 4,
+			   "the cluster's earlier events have not all arrived "
+			   "yet; until they have, new events also go to the "
+			   "rotated logs, events/*.1");
+		return;
+	}
+	c->ask_us = now_us + least(c->retry_us, c->until_us - now_us);
+	c->retry_us *= 2;
+	sb_pull(events->sb, now_us, &c->member, &g->sb_out);
+	gossip_channel_done(g, events);
+}
