@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/edit/replace.h"
 #include "fs/posix/producers.h"
 #include "fs/posix/receipt.h"
 #include "gossip/base/util.h"
@@ -140,6 +141,7 @@ static void set_attr(struct call *c, const struct stat *st, int to_set)
 
 static void on_committed(struct call *c, int rc)
 {
+	replace_on_close(c, rc);
 	call_reply(c, rc == -ENOENT ? -ESTALE : rc);
 }
 
@@ -153,7 +155,7 @@ static void commit_edit(struct call *c)
 	if (e->error == 0 && producers_is_killed(c->pid))
 		e->error = -ESTALE;
 	if (e->error != 0) {
-		call_reply(c, e->error);
+		on_committed(c, e->error);
 		return;
 	}
 	c->op = (struct ring_op){

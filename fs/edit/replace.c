@@ -7,6 +7,8 @@
 #include <string.h>
 
 #include "fs/edit/edit.h"
+#include "fs/edit/undo.h"
+#include "fs/edit/vim.h"
 #include "fs/posix/permit.h"
 #include "fs/posix/program.h"
 #include "fs/vfs/save.h"
@@ -23,9 +25,7 @@ struct tool {
 	uint64_t start_time;
 	struct edit_target opened; /* the key that it opened last; id 0: none */
 	struct edit_target target; /* what it has unlinked; id 0: nothing */
-	/* Bits by key id % 64. vim opens a file twice to load it. */
-	uint64_t opened_once, opened_twice;
-	bool may_be_saving;    /* it has done more than load each key */
+	struct vim vim;
 	uint64_t unmoved;      /* the key whose rename was refused, or 0 */
 	bool has_read_unmoved; /* it has opened that key since, and no other */
 	UT_hash_handle hh;
@@ -82,20 +82,25 @@ static struct tool *find_tool(struct tree *t, pid_t tid)
 	return NULL;
 }
 
-static struct tool *find_or_add_tool(const struct call *c)
+static struct tool *find_or_add_tool(struct tree *t, pid_t tid)
 {
-	struct tools *all = tools_of(c->tree);
-	struct tool *tool = find_tool(c->tree, c->pid);
+	struct tools *all = tools_of(t);
+	struct tool *tool = find_tool(t, tid);
 
 	if (tool != NULL)
 		return tool;
 	if (HASH_COUNT(all->by_tid) >= 2 * all->n_after_sweep + SWEEP_MIN)
 		sweep(all, true);
 	tool = xcalloc(1, sizeof(*tool));
-	tool->tid = c->pid;
-	tool->start_time = program_start_time(c->pid);
+	tool->tid = tid;
+	tool->start_time = program_start_time(tid);
 	insert(all, tool);
 	return tool;
+}
+
+static struct tool *tool_of(const struct call *c)
+{
+	return find_or_add_tool(c->tree, c->pid);
 }
 
 /* ---- Requests ---- */
@@ -111,6 +116,35 @@ static bool is_protected(const struct tree *t, const struct ring_key *key)
 	       (key->queue != RING_TOP || key->reason != RING_CLAIMED);
 }
 
+/* A vim that /proc does not show gives itself away with its probe. That is needed
+ * only in keys/, where undo.h cannot put the job back. */
+static bool is_vim(const struct call *c)
+{
+	const struct tool *tool = find_tool(c->tree, c->pid);
+
+	return (tool != NULL && c->dir->view == RING_VIEW_KEYS &&
+		vim_is_saving(&tool->vim, boot_ms())) ||
+	       program_of(c->pid) == PROGRAM_VIM;
+}
+
+static void observe(const struct call *c, enum vim_event event)
+{
+	vim_observe(&tool_of(c)->vim, event, boot_ms());
+}
+
+void replace_on_access(struct tree *t, pid_t tid)
+{
+	if (program_of(tid) == PROGRAM_VIM)
+		vim_observe(&find_or_add_tool(t, tid)->vim, VIM_CHECKS,
+			    boot_ms());
+}
+
+void replace_on_close(const struct call *c, int rc)
+{
+	if (program_of(c->pid) == PROGRAM_VIM)
+		observe(c, rc == 0 ? VIM_HAS_SAVED : VIM_WRITES);
+}
+
 void replace_on_open(const struct call *c)
 {
 	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
@@ -122,27 +156,16 @@ void replace_on_open(const struct call *c)
 			tool->unmoved = 0;
 		tool->has_read_unmoved = true;
 	}
-	if (!is_protected(c->tree, key) || program_of(c->pid) == PROGRAM_OTHER)
+	if (!is_protected(c->tree, key))
 		return;
-	tool = find_or_add_tool(c);
-	uint64_t bit = UINT64_C(1) << key->id % 64;
+	enum program program = program_of(c->pid);
 
-	tool->opened = edit_target_of(c->dir, key);
-	if (tool->opened_twice & bit || (c->fi.flags & O_ACCMODE) != O_RDONLY)
-		tool->may_be_saving = true;
-	tool->opened_twice |= tool->opened_once & bit;
-	tool->opened_once |= bit;
-}
-
-static bool refuse_if_saving(struct call *c, const struct ring_key *key)
-{
-	struct tool *tool = find_or_add_tool(c);
-
-	if (!tool->may_be_saving || tool->opened.id != key->id)
-		return false;
-	tool->may_be_saving = false;
-	call_reply(c, -EBUSY);
-	return true;
+	if (program == PROGRAM_OTHER)
+		return;
+	tool_of(c)->opened = edit_target_of(c->dir, key);
+	if (program == PROGRAM_VIM)
+		observe(c, (c->fi.flags & O_ACCMODE) == O_RDONLY ? VIM_READS
+								 : VIM_WRITES);
 }
 
 /* The directories that accept new notes are those that receive files. */
@@ -163,17 +186,22 @@ bool replace_unlink(struct call *c)
 
 	if (!is_protected(c->tree, key) || !ring_shows(ring, key, c->dir->view))
 		return false;
+	const struct tool *tool = find_tool(c->tree, c->pid);
+
+	if (tool != NULL && tool->opened.id == key->id &&
+	    vim_is_saving(&tool->vim, boot_ms())) {
+		call_reply(c, -EBUSY);
+		return true;
+	}
 	enum program program = program_of(c->pid);
 
-	if (program == PROGRAM_VIM)
-		return refuse_if_saving(c, key);
-	if (program == PROGRAM_OTHER ||
-	    (program == PROGRAM_MV && find_or_add_tool(c)->opened.id != 0))
+	if (program == PROGRAM_OTHER || program == PROGRAM_VIM ||
+	    (program == PROGRAM_MV && tool_of(c)->opened.id != 0))
 		return false;
 	int rc = check_replace(c, key);
 
 	if (rc == 0)
-		find_or_add_tool(c)->target = edit_target_of(c->dir, key);
+		tool_of(c)->target = edit_target_of(c->dir, key);
 	call_reply(c, rc);
 	return true;
 }
@@ -186,16 +214,7 @@ bool replace_in_place(const struct call *c)
 	    !is_protected(c->tree, key) || program_of(c->pid) != PROGRAM_VIM ||
 	    check_replace(c, key) != 0)
 		return false;
-	find_or_add_tool(c)->target = edit_target_of(c->dir, key);
-	return true;
-}
-
-/* c is a step of a save if it comes from vim. Return whether it does. */
-static bool note_if_vim(const struct call *c)
-{
-	if (program_of(c->pid) != PROGRAM_VIM)
-		return false;
-	find_or_add_tool(c)->may_be_saving = true;
+	tool_of(c)->target = edit_target_of(c->dir, key);
 	return true;
 }
 
@@ -211,7 +230,11 @@ bool replace_is_backup(const struct call *c, const char *name)
 	const struct ring_key *key =
 		ring_find_in(c->tree->ring, c->queue, original);
 
-	return is_protected(c->tree, key) && note_if_vim(c);
+	if (!is_protected(c->tree, key) || !is_vim(c))
+		return false;
+	tool_of(c)->opened = edit_target_of(c->dir, key);
+	observe(c, VIM_WRITES);
+	return true;
 }
 
 static bool is_named(const struct edit_target *target, const struct call *c)
@@ -223,8 +246,8 @@ static bool is_named(const struct edit_target *target, const struct call *c)
  * then fails, where a claim would leave a key that nobody works on. */
 bool replace_create(struct call *c)
 {
-	if (strcmp(c->name, VIM_PROBE) == 0)
-		note_if_vim(c);
+	if (strcmp(c->name, VIM_PROBE) == 0 && c->fi.flags & O_NOFOLLOW)
+		observe(c, VIM_WRITES);
 	if (replace_is_backup(c, c->name)) {
 		call_reply(c, -EPERM);
 		return true;
@@ -237,7 +260,8 @@ bool replace_create(struct call *c)
 		if (!is_named(&tool->opened, c) ||
 		    program_of(c->pid) != PROGRAM_VIM)
 			return false;
-		call_reply(c, -ESTALE); /* the job ended while it was edited */
+		if (!undo_create(c, 0)) /* the job ended while it was edited */
+			call_reply(c, -ESTALE);
 		return true;
 	}
 	edit_create(c, &tool->target);
@@ -255,7 +279,7 @@ void replace_on_refused_move(const struct call *c)
 	if (key == NULL || c->pid == 0 ||
 	    (ring_key_is_running(key) && c->to->which == TREE_SUBMIT))
 		return;
-	struct tool *tool = find_or_add_tool(c);
+	struct tool *tool = tool_of(c);
 
 	tool->unmoved = key->id;
 	tool->has_read_unmoved = false;
@@ -292,9 +316,8 @@ void replace_save(struct tree *t, struct buf *out)
 		buf_u64(&one, tool->start_time);
 		edit_target_save(&tool->opened, &one);
 		edit_target_save(&tool->target, &one);
-		buf_u64(&one, tool->opened_once);
-		buf_u64(&one, tool->opened_twice);
-		buf_u8(&one, tool->may_be_saving);
+		buf_u8(&one, tool->vim.state);
+		buf_u64(&one, tool->vim.until_ms);
 		buf_u64(&one, tool->unmoved);
 		buf_u8(&one, tool->has_read_unmoved);
 		field_put_nested(&fields, TAG_TOOL, &one);
@@ -316,9 +339,8 @@ void replace_load(struct tree *t, struct bytes_in *in)
 		tool->start_time = bytes_u64(&f.value);
 		edit_target_load(&tool->opened, &f.value);
 		edit_target_load(&tool->target, &f.value);
-		tool->opened_once = bytes_u64(&f.value);
-		tool->opened_twice = bytes_u64(&f.value);
-		tool->may_be_saving = bytes_u8(&f.value) != 0;
+		tool->vim.state = bytes_u8(&f.value);
+		tool->vim.until_ms = bytes_u64(&f.value);
 		tool->unmoved = bytes_u64(&f.value);
 		tool->has_read_unmoved = bytes_u8(&f.value) != 0;
 		insert(tools_of(t), tool);

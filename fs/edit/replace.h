@@ -13,8 +13,8 @@
  * whose create then begins an edit of the same key (edit.h). Where the note cannot
  * be changed, the unlink fails instead.
  *
- * vim also deletes files on request, so its unlink is never faked. If it may be part
- * of a save, it fails, and vim goes on to write the file in place.
+ * vim also deletes files on request, so its unlink is never faked. If it is part of a
+ * save (vim.h), it fails, and vim goes on to write the file in place.
  *
  * A plain claim at the top level is not a job: these tools finish it and claim it
  * again. Thread: the loop. */
@@ -25,6 +25,9 @@
 
 /* Record that the caller of c tries to open the key c->id. */
 void replace_on_open(const struct call *c);
+
+/* Record the result with which the caller of c has closed an edit. */
+void replace_on_close(const struct call *c, int rc);
 
 /* Return whether the open c is vim saving a job without removing it first. The name
  * is then hidden as after an unlink, so ESTALE turns the open into a create. */
@@ -45,6 +48,7 @@ void replace_on_refused_move(const struct call *c);
 bool replace_is_self_copy(const struct call *c, const struct ring_key *key);
 
 /* For struct dir. */
+void replace_on_access(struct tree *t, pid_t tid);
 bool replace_hides(struct tree *t, fuse_ino_t ino, pid_t tid);
 void replace_save(struct tree *t, struct buf *out);
 void replace_load(struct tree *t, struct bytes_in *in);

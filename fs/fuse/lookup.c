@@ -89,9 +89,11 @@ static void find_name(fuse_req_t req, const struct node *n, const char *name)
 					   t, n, name, fuse_req_ctx(req)->pid)
 				 : 0;
 
-	if (ino != 0)
+	if (ino != 0) {
 		rc = tree_entry(t, tree_dir_of(t, ino), tree_node(t, ino).id,
 				&e);
+		e.attr_timeout = 0; /* it may be hidden from stat(2) */
+	}
 	if (rc != 0)
 		fuse_reply_err(req, ENOENT);
 	else

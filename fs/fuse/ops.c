@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #include "fs/posix/permit.h"
 #include "fs/posix/scratch.h"
@@ -189,8 +190,8 @@ static double dir_attr_timeout(fuse_ino_t ino)
 	return ino == FUSE_ROOT_ID ? CACHED_S : DIR_ATTR_S;
 }
 
-/* Valid replies: attr; err ESTALE. For an open file this is correct; for a
- * path, it lets the kernel look up the name again and find that it is gone. */
+/* Valid replies: attr; err ENOENT, ESTALE. For an open file ESTALE is correct;
+ * for a path, it lets the kernel look up the name again and find that it is gone. */
 static void on_getattr(fuse_req_t req, fuse_ino_t ino,
 		       struct fuse_file_info *fi)
 {
@@ -208,6 +209,10 @@ static void on_getattr(fuse_req_t req, fuse_ino_t ino,
 		tree_attr_dir(t, n.dir, n.queue, &st);
 		st.st_ino = ino;
 		fuse_reply_attr(req, &st, dir_attr_timeout(ino));
+		return;
+	} else if (n.in->hides != NULL &&
+		   n.in->hides(t, ino, fuse_req_ctx(req)->pid)) {
+		fuse_reply_err(req, ENOENT);
 		return;
 	} else if (tree_attr(t, n.in, n.id, &st) != 0) {
 		fuse_reply_err(req, ESTALE);
@@ -266,6 +271,8 @@ static void on_access(fuse_req_t req, fuse_ino_t ino, int mask)
 {
 	struct node n = tree_node(fuse_req_userdata(req), ino);
 
+	if (mask == W_OK && n.in != NULL && n.in->on_access != NULL)
+		n.in->on_access(fuse_req_userdata(req), fuse_req_ctx(req)->pid);
 	fuse_reply_err(req, permit(req, &n, (unsigned)mask));
 }
 

@@ -757,6 +757,8 @@ void held_open(struct call *c)
 	    replace_is_self_copy(c, ring_find_id(c->tree->ring, c->id)))
 		rc = -EPERM;
 	replace_on_open(c);
+	if (rc == 0 && replace_in_place(c))
+		rc = -ESTALE;
 	if (rc != 0) {
 		call_reply(c, rc);
 		return;

@@ -82,6 +82,12 @@ static fuse_ino_t lookup_unlisted(struct tree *t, const struct node *at,
 	return ino != 0 ? ino : receipt_lookup(t, at, name, tid);
 }
 
+static bool hides(struct tree *t, fuse_ino_t ino, pid_t tid)
+{
+	(void)tid;
+	return tree_node(t, ino).id & RECEIPT_PLACEHOLDER;
+}
+
 /* The submitter may set times and mode through the file, so here it belongs to
  * that user, not to the mount's owner. */
 static int attr(struct tree *t, uint64_t id, struct stat *st)
@@ -282,6 +288,7 @@ const struct dir dir_submit = {
 	.files = &submit_files,
 	.lookup = lookup,
 	.lookup_unlisted = lookup_unlisted,
+	.hides = hides,
 	.queue_of = keyfile_queue_of,
 	.create = create,
 	.receive = receive,

@@ -23,7 +23,7 @@
 #define SHOWS(v)                                                               \
 	.view = (v), .lookup = keyfile_lookup, .list = keyfile_list,           \
 	.name_of = keyfile_name_of, .queue_of = keyfile_queue_of,              \
-	.hides = replace_hides
+	.hides = replace_hides, .on_access = replace_on_access
 
 /* keys/: all unfinished keys of the cluster. Creating a file claims the key. */
 

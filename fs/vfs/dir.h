@@ -234,9 +234,12 @@ struct dir {
 	fuse_ino_t (*lookup_unlisted)(struct tree *t, const struct node *at,
 				      const char *name, pid_t tid);
 
-	/* Return whether the entry ino, which lookup() has found, is hidden from
-	 * the thread tid. */
+	/* Return whether the entry ino is hidden from the thread tid. This
+	 * applies to stat(2), and to what lookup() has found. */
 	bool (*hides)(struct tree *t, fuse_ino_t ino, pid_t tid);
+
+	/* The thread tid asks with access(2) whether it may write an entry. */
+	void (*on_access)(struct tree *t, pid_t tid);
 
 	/* Return the ids of all entries, as a new array of *n that free()
 	 * releases (or NULL and 0). Called once per opendir. Each entry is

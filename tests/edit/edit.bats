@@ -185,6 +185,7 @@ check_copies() { # [hidden]
 
 		shutil.copyfile("fixed", target)
 		os.unlink(key)
+		assert not os.path.exists(target)
 		shutil.copystat("fixed", target)
 		assert not os.path.exists(target)
 
@@ -314,17 +315,27 @@ check_exclusive() { # QUEUE
 	need vim
 	start_with_queue
 	local vim=(vim -N -u NONE -i NONE -es -c 'set backupskip=')
-	ringfs submit -Q q --note a k other
+	ringfs submit -Q q --note a k
 	for options in backupcopy={yes,no,auto}\ backupdir={.\,$PWD,$PWD} nowritebackup; do
 		"${vim[@]}" -c "set $options" -c 's/a/ab/' -c 'wq!' "$Q/keys/k" </dev/null
 	done
 	[ "$(<"$Q/recover/k")" = abbbbbbb ]
-	"${vim[@]}" -c 'call writefile([delete(@%)], "status")' -c q "$Q/keys/other" </dev/null
-	[ "$(<status)" = 0 ]
-	[ "$(ls "$Q/keys")" = k ]
-	"${vim[@]}" -c w -c 'call writefile([delete(@%), delete(@%)], "status")' -c q "$Q/keys/k" </dev/null
-	[ "$(xargs <status)" = "-1 0" ]
-	[ -z "$(ls "$Q/keys")" ]
+	id=$(stat -c %i "$Q/keys/k")
+	"${vim[@]}" -c "set backupcopy=no backupdir=$PWD" -c "w! $Q/keys/k" -c q fixed </dev/null
+	run -1 "${vim[@]}" -c "set backupcopy=no backupdir=$PWD" \
+		-c 'call setline(1, repeat("x", 70000))' -c 'w!' -c 'q!' "$Q/keys/k" </dev/null
+	[ "$(<"$Q/recover/k")" = right ]
+	[ "$(stat -c %i "$Q/keys/k")" = "$id" ]
+
+	for path in "$Q"/{keys,parked}/other; do
+		for before in echo w 'e!' 'call readfile(@%)'; do
+			park other
+			"${vim[@]}" -c "$before" -c 'call writefile([delete(@%)], "status")' \
+				-c q "$path" </dev/null
+			[ "$(<status)" = 0 ]
+			[ "$(ls "$Q/keys")" = k ]
+		done
+	done
 }
 
 @test "shutil.move of a job onto itself fails, and leaves it unchanged" {

@@ -56,6 +56,14 @@ for tool in TAR, SCRIPT, VIM:
     assert not succeeds(tool, QUEUE / "recover/k")
     expect("offered", "wrong")
 
+# vim's save may be refused in keys/, but never becomes a claim.
+for save in "w", "w!":
+    submit("offered")
+    is_saved = succeeds(VIM.replace("-c w!", f"-c 'set backupskip=' -c {save}"), KEY)
+    expect("offered", "right\n" if is_saved else "wrong")
+    assert sorted(os.listdir(KEY.parent)) == ["first", "k"]
+    subprocess.check_call([RINGFS, "finish", "-Q", QUEUE.name, "k"])
+
 # Only the user who removed the job gets it back, also after an upgrade.
 submit("parked")
 PARKED.unlink()

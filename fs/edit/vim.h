@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: MIT */
+/* Follows the requests of a vim process, to tell whether its unlink is part of a save.
+ *
+ * vim calls access(2) before it loads or saves a file. A load then opens the file for
+ * reading twice. A save opens it once, to move it to a backup on another filesystem,
+ * or does something that a load never does. No I/O. */
+#ifndef FS_EDIT_VIM_H
+#define FS_EDIT_VIM_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum vim_event {
+	VIM_CHECKS, /* asks whether it may write a job's file */
+	VIM_READS,  /* opens it for reading */
+	VIM_WRITES, /* tries to open it for writing, or to create a backup */
+	VIM_HAS_SAVED,
+};
+
+struct vim { /* initially zero */
+	enum vim_state {
+		VIM_IDLE,
+		VIM_CHECKED,
+		VIM_READ_ONCE,
+		VIM_SAVING,
+	} state;
+	uint64_t until_ms;
+};
+
+void vim_observe(struct vim *v, enum vim_event event, uint64_t now_ms);
+bool vim_is_saving(const struct vim *v, uint64_t now_ms);
+
+#endif
