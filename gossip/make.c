@@ -116,8 +116,9 @@ static int check_joins(const struct gossip_config *c, char *errmsg)
 		if (address_split(c->joins[i], host, &port) != 0)
 			return gossip_refuse(
 				errmsg, -EINVAL,
-				"'%.200s' is not an address to join: it must "
-				"be HOST:PORT, ADDR:PORT, or [IPv6]:PORT",
+				"'%.200s' is not a valid address for --join: "
+				"it must be HOST:PORT, ADDR:PORT, or "
+				"[IPv6]:PORT",
 				c->joins[i]);
 		if (address_parse(c->joins[i], &other) == 0 &&
 		    net_addr_is_ipv4(&other) != net_addr_is_ipv4(&own))
@@ -143,7 +144,7 @@ static int check_config(const struct gossip_config *c, char *errmsg)
 	if (c->boot == 0 || c->boot == UINT32_MAX)
 		return gossip_refuse(
 			errmsg, -EINVAL,
-			"the number of starts, %lu, is out of range",
+			"this node's start counter, %lu, is out of range",
 			(unsigned long)c->boot);
 	if (address_parse(c->bound, &addr) != 0)
 		return gossip_refuse(errmsg, -EINVAL,

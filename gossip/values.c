@@ -54,7 +54,7 @@ static void log_conflict(struct gossip *g, const struct model_view *view)
 
 	gossip_log(g, 5,
 		   "the value '%.*s' that was set on this node was replaced by "
-		   "%s, which had not seen it",
+		   "%s, which had not seen it (a concurrent write)",
 		   (int)view->key_len, view->key,
 		   is_known ? m.name : "a former member");
 }

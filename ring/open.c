@@ -144,8 +144,8 @@ static int mark_started(struct ring *r)
 	if (rc == 0)
 		rc = sync_dir(r->dir);
 	if (rc != 0)
-		snprintf(r->errmsg, RING_ERRMSG_SIZE, "%s: cannot be made: %s",
-			 path, strerror(-rc));
+		snprintf(r->errmsg, RING_ERRMSG_SIZE,
+			 "%s: cannot be created: %s", path, strerror(-rc));
 	free(path);
 	return rc;
 }

@@ -120,7 +120,7 @@ static int refuse(const struct backup *b, const struct backup_reader *r,
 	char *why;
 
 	if (rc == -EMEDIUMTYPE)
-		why = xstrdup("it is not a backup of ringfs");
+		why = xstrdup("it is not a ringfs backup");
 	else if (rc == -EPROTONOSUPPORT)
 		why = xstrdup("it was written by a newer version of ringfs, or "
 			      "is damaged");

@@ -68,11 +68,12 @@ static void add_who_may(struct text *hint, int dir_fd, const char *key,
 		who = "the user who made the queue";
 	else if (cli_read_fact(dir_fd, key, "queue", &fact) == 0 &&
 		 fact.len > 0)
-		who = "the user who last submitted or took the key, the one "
+		who = "the user who last submitted or took the key, the user "
 		      "who made the queue";
 	if (who != NULL)
 		text_printf(hint,
-			    " (only %s, the owner of the mount and root may)",
+			    " (only %s, the owner of the mount and root may do "
+			    "this)",
 			    who);
 	text_finish(&fact);
 }
@@ -124,8 +125,8 @@ static void find_hint(int dir_fd, const char *key, int rc, const char *verb,
 			  "1.3, it also cannot wait for newer keys)");
 		break;
 	case E2BIG:
-		text_puts(hint, " (its own queue has too many new keys to wait "
-				"for; remove the key, and submit it again)");
+		text_puts(hint, " (too many new dependencies in the key's own "
+				"queue; remove the key, and submit it again)");
 		break;
 	case ENOENT:
 	case EBUSY:

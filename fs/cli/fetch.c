@@ -137,8 +137,9 @@ char *fetch_why(const struct fetch *f)
 	case OUTPUT_RUNNING:
 		return xasprintf("attempt %u is running on %s", attempt, node);
 	case OUTPUT_CUT:
-		return xasprintf("attempt %u printed %" PRIu64 " bytes, and %s "
-				 "has dropped the middle; see --output-mib",
+		return xasprintf("attempt %u printed %" PRIu64
+				 " bytes, and %s has dropped the middle of "
+				 "that output; see --output-mib",
 				 attempt, f->size, node);
 	case OUTPUT_PARTIAL:
 		return xasprintf(

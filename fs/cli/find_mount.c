@@ -145,7 +145,7 @@ static int find_only(const char *verb, struct cli_mount *out)
 	}
 	if (all.others != NULL) {
 		cli_say(verb,
-			"several rings are mounted, %s among them; say which "
+			"several rings are mounted, %s among them; choose one "
 			"with -m DIR",
 			all.others);
 		rc = EX_USAGE;
@@ -315,17 +315,18 @@ static int refuse_queue(const char *verb, const struct cli_mount *m, int rc)
 	if (rc == -ENOSPC && !lacks_room(m))
 		return cli_refused(
 			verb, m->queue, rc,
-			" (there can be 4096 queues, 2048 for users other "
-			"than root and the owner of the mount, and 1024 for "
-			"each; 'ringfs queues' "
-			"lists them, and 'ringfs queue --remove' makes room)");
+			" (there can be 4096 queues; users other than root and "
+			"the mount owner may have 1024 each and 2048 together; "
+			"'ringfs queues' lists them, and 'ringfs queue "
+			"--remove' makes room)");
 	if (rc != -ENOENT)
 		return ctl_refused(m, verb, m->queue, rc);
 	bool has_queues = faccessat(m->fd, "queues", F_OK, 0) == 0;
 
 	cli_say(verb, "'%s': %s", m->queue,
 		has_queues ? "there is no such queue"
-			   : "this node is too old for queues");
+			   : "this node's version of ringfs is too old for "
+			     "queues");
 	return has_queues ? 1 : EX_CONFIG;
 }
 

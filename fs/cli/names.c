@@ -68,8 +68,8 @@ static void add_exact(struct names *l, const char *verb, struct span list)
 	if (doubted != 0)
 		cli_say(verb,
 			"warning: standard input, name %u has a line end or a "
-			"byte order mark; the input contains a NUL, so names "
-			"end there, and are taken as they are",
+			"byte order mark, which stays part of the name, "
+			"because the input is NUL-separated",
 			doubted);
 }
 

@@ -143,7 +143,8 @@ static int on_option(void *data, const struct cli_option *o, const char *value)
 		return -1;
 	if (o->is_single && *o->text != NULL && strcmp(*o->text, value) != 0)
 		cli_usage(c->verb,
-			  "--%s is given twice, as '%s' and '%s'; it takes one",
+			  "--%s is given twice, as '%s' and '%s'; it takes "
+			  "only one value",
 			  o->name, *o->text, value);
 	if (o->is_data)
 		warn_if_repeated(c->verb, o, value);

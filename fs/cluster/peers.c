@@ -52,7 +52,7 @@ const char *peers_flaw(const char *name)
 	if (strchr(name, '/') != NULL)
 		return "must not have a slash";
 	if (strcmp(name, "self") == 0)
-		return "is the link peers/self";
+		return "is reserved for the link peers/self";
 	for (const char *p = name; *p != '\0'; p++)
 		if ((unsigned char)*p <= ' ' || *p == 0x7f)
 			return "must not have spaces or control characters";
@@ -72,12 +72,13 @@ const char *peers_tag_flaw(const char *text, size_t len, struct peer_tag *out)
 	while (n < len && is_tag_letter(text[n]))
 		n++;
 	if (n == 0 || len < n + 2 || text[n] != '=')
-		return "must be NAME=VALUE, NAME of letters, digits, - and _";
+		return "must be NAME=VALUE, where NAME consists of letters, "
+		       "digits, - and _";
 	if (len > PEER_TAG_MAX)
 		return "must not be longer than 256 bytes";
 	for (size_t i = n + 1; i < len; i++)
 		if (text[i] <= ' ' || text[i] > '~')
-			return "must be of printable ASCII without blanks";
+			return "must be printable ASCII without spaces";
 	*out = (struct peer_tag){text, len, n};
 	return NULL;
 }

@@ -200,8 +200,8 @@ static void explain_port(int rc, const struct address *a,
 			 a->host);
 	else if (rc == -EADDRNOTAVAIL)
 		snprintf(errmsg, RING_ERRMSG_SIZE,
-			 "'%.255s' is no address of this machine; use --bind "
-			 "ADDR:PORT",
+			 "'%.255s' is not an address of this machine; use "
+			 "--bind ADDR:PORT",
 			 a->host);
 	else
 		snprintf(errmsg, RING_ERRMSG_SIZE,
@@ -251,7 +251,7 @@ int port_open(const char *bind, struct port *out, char errmsg[RING_ERRMSG_SIZE])
 	rc = resolve_address(&a, &list);
 	if (rc != 0) {
 		snprintf(errmsg, RING_ERRMSG_SIZE,
-			 "no address is known for '%.255s': %s", a.host,
+			 "cannot resolve '%.255s': %s", a.host,
 			 gai_strerror(rc));
 		return -EADDRNOTAVAIL;
 	}

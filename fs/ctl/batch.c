@@ -56,13 +56,13 @@ static const struct verb {
 	{"open-at", BATCH_OPEN, true, "open-at T K",
 	 "offer K on all nodes, if its token is still T"},
 	{"let-at", BATCH_LET, true, "let-at T K",
-	 "let go of K in release, if its token is still T"},
+	 "release K from release/, if its token is still T"},
 	{"cancel", BATCH_CANCEL, false, "cancel K",
 	 "park K; if it runs, ask its worker to stop first"},
 	{"memory", BATCH_MEMORY, false, "memory MIB",
 	 "limit the memory that all keys take on each node"},
 	{"patience", BATCH_PATIENCE, false, "patience TIME|none",
-	 "so long without a worker is no warning at the top level"},
+	 "how long top-level keys may lack a worker before status warns"},
 	{"join", BATCH_ADMIN, false, "join ADDR:PORT",
 	 "contact the member at this address"},
 	{"leave", BATCH_ADMIN, false, "leave [force]",
@@ -73,11 +73,11 @@ static const struct verb {
 	{"resume", BATCH_ADMIN, false, "resume",
 	 "cancel drain or leave: own and claim keys again"},
 	{"weight", BATCH_ADMIN, false, "weight W",
-	 "take another share of the ring, 0 to 10000"},
+	 "set this node's share of the ring, 0 to 10000"},
 	{"upgrade", BATCH_ADMIN, false, "upgrade",
 	 "replace the program by the installed one, and keep the mount"},
 	{"forget", BATCH_ADMIN, false, "forget NAME",
-	 "forget a dead or left member"},
+	 "forget a member that is dead or has left"},
 	{"key-add", BATCH_ADMIN, false, "key-add [LINE]",
 	 "add a secret key: a new one, or that in LINE of a key file"},
 	{"key-put", BATCH_ADMIN, false, "key-put LINE",
@@ -538,7 +538,8 @@ void batch_help(struct text *out)
 	for (size_t i = 0; i < N_VERBS; i++)
 		text_printf(out, "%-17s %s\n", verbs[i].usage, verbs[i].help);
 	text_printf(out, "%-17s %s\n", "backup",
-		    "alone in a batch: its answer is a backup of the cluster");
+		    "reply with a backup of the cluster; must be alone in its "
+		    "batch");
 }
 
 #define NAMED(error) [error] = #error

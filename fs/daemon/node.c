@@ -172,7 +172,8 @@ static void init_loop(struct node *n)
 	if (rc == 0)
 		rc = uv_async_init(&n->loop, &n->wake, on_ring_woken);
 	if (rc != 0) {
-		fprintf(stderr, "ringfs: no event loop: %s\n", uv_strerror(rc));
+		fprintf(stderr, "ringfs: cannot create the event loop: %s\n",
+			uv_strerror(rc));
 		abort();
 	}
 	n->wake.data = n;

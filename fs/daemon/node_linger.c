@@ -42,8 +42,8 @@ uint32_t node_linger_ms(struct node *n, uint64_t now_ms)
 	if (until_ms <= now_ms)
 		return 0;
 	if (!n->has_lingered)
-		log_info("voting for a few more seconds, in case the nodes "
-			 "that hold keys are also shutting down");
+		log_info("remaining a voter for a few more seconds, in case "
+			 "the nodes that hold keys are also shutting down");
 	n->has_lingered = true;
 	return (uint32_t)(until_ms - now_ms);
 }

@@ -51,7 +51,7 @@ static int split(const struct buf *bytes, struct passed_message *m)
 	int rc = passed_get(bytes, m);
 
 	if (rc == -EINVAL) {
-		fputs("ringfs takeover: started by ringfs mount only\n",
+		fputs("ringfs takeover: only the daemon uses this subcommand\n",
 		      stderr);
 		return EX_USAGE;
 	}
@@ -251,7 +251,7 @@ int successor_main(int argc, char **argv)
 	alarm(0);		      /* upgrade_exec() may have set one */
 	prctl(PR_SET_NAME, "ringfs"); /* it may have been /proc/self/exe */
 	if (read_file(fd, &bytes) != 0) {
-		fputs("ringfs takeover: started by ringfs mount only\n",
+		fputs("ringfs takeover: only the daemon uses this subcommand\n",
 		      stderr);
 		return EX_USAGE;
 	}

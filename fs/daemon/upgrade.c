@@ -571,7 +571,7 @@ static const char *why_not_paused(struct node *n, uint64_t now_ms)
 	    (why != NULL ? is_renewed : is_tight(n, now_ms)))
 		begin_prolonging(n, now_ms);
 	if (n->upgrade->step == PROLONGED && !prolong(n, now_ms))
-		return "the leases are not prolonged";
+		return "the leases were not prolonged for the upgrade";
 	if (tree_is_talking(n->tree))
 		return "a request between two nodes ('ringfs call') is still "
 		       "in progress";
@@ -600,7 +600,7 @@ static void look(struct node *n, uint64_t now_ms)
 					    : why_not_paused(n, now_ms);
 
 	if (n->stop_ms != 0) {
-		refuse(n, "this node stops");
+		refuse(n, "this node is stopping");
 	} else if (ring_level_due(n->ring) != u->level) {
 		refuse(n, "the cluster's feature level rose during the "
 			  "upgrade; try again");

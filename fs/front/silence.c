@@ -146,8 +146,9 @@ static bool is_answered(void)
 		if (n_looks == LOOKS_TO_HANG)
 			say(silence.lacks_front
 				    ? "the daemon does not answer; waiting for "
-				      "it, perhaps even after a signal, since "
-				      "no output goes to a pipe or terminal"
+				      "it, perhaps even after a signal, "
+				      "because the wait is interruptible only "
+				      "if output goes to a pipe or terminal"
 				    : "the daemon does not answer; waiting for "
 				      "it");
 	}

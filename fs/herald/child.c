@@ -294,7 +294,7 @@ static void start_worker(struct worker *w)
 	pthread_attr_setstacksize(&attr, STACK_SIZE);
 	int rc = pthread_create(&thread, &attr, worker_main, w);
 	if (rc != 0)
-		die("no thread: %s", strerror(rc));
+		die("cannot create a thread: %s", strerror(rc));
 	pthread_attr_destroy(&attr);
 }
 
@@ -537,7 +537,8 @@ int herald_main(int argc, char **argv)
 	if (argc != 1 || /* only the verb */
 	    getsockopt(HERALD_FD_SOCKET, SOL_SOCKET, SO_TYPE, &type, &len) ||
 	    type != SOCK_SEQPACKET) {
-		fputs("ringfs herald: started by ringfs mount only\n", stderr);
+		fputs("ringfs herald: only the daemon uses this subcommand\n",
+		      stderr);
 		return 64;
 	}
 	fd_close_range(HERALD_FD_PLACE + 1, ~0U);

@@ -448,7 +448,8 @@ static void on_poll(uv_poll_t *poll, int status, int events)
 	if (rc == 0 || rc == -EAGAIN)
 		pump(h);
 	else
-		kill_child(h, rc == -EPROTO ? "sends nonsense" : "hangs up");
+		kill_child(h, rc == -EPROTO ? "sent an invalid packet"
+					    : "closed its connection");
 }
 
 /* Handle the end of the child, which was reaped. */
@@ -464,7 +465,7 @@ static void herald_on_exit(struct herald *h, int status, int signal)
 		h->restarts++;
 	if (h->state != DYING) {
 		log_warning("herald %d ended (status %d, signal %d), %zu "
-			    "announcements are pending",
+			    "inotify events are pending",
 			    h->pid, status, signal,
 			    h->queue.n_waiting + h->queue.n_flight);
 	}

@@ -279,9 +279,10 @@ static void set_key(struct draft *d, uint64_t id)
 static void warn_unless_repeated(const struct draft *d, int rc)
 {
 	if (rc != 0)
-		log_warning("a file in submit/ was closed, but its key may not "
-			    "run again: %s: %s",
-			    d->is.name, strerror(-rc));
+		log_warning(
+			"a file in submit/ was closed, but resubmitting its "
+			"key failed, so the key may not run again: %s: %s",
+			d->is.name, strerror(-rc));
 }
 
 static void on_answer(struct ring_request *request)

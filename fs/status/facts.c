@@ -268,11 +268,11 @@ void facts_put_foreign_reason(const struct facts *f, struct text *out)
 	if (f->gossip.foreign[0] != '\0')
 		text_printf(
 			out,
-			"a member of another cluster, at %s, takes this node "
-			"for one of its own: there may be two rings where one "
-			"was meant (if this node was bootstrapped by mistake: "
-			"stop it, copy that member's key file, and run 'ringfs "
-			"repair --join %s')",
+			"a member of another cluster, at %s, treats this node "
+			"as a member of that cluster: there may be two rings "
+			"instead of one (if this node was bootstrapped by "
+			"mistake: stop it, copy that member's key file, and "
+			"run 'ringfs repair --join %s')",
 			f->gossip.foreign, f->gossip.foreign);
 }
 
@@ -379,10 +379,10 @@ void facts_put_cron_reason(const struct facts *f, struct text *out)
 	if (n > FACTS_ROWS)
 		text_printf(out, "; and %zu more", n - FACTS_ROWS);
 	if (has_missed)
-		text_printf(
-			out,
-			" (if that is meant: ringfs history%s --retire NAME)",
-			has_queue ? " -Q QUEUE" : "");
+		text_printf(out,
+			    " (if that is intended: ringfs history%s --retire "
+			    "NAME)",
+			    has_queue ? " -Q QUEUE" : "");
 	if (f->n_failures == 0)
 		return;
 	text_puts(out, n > 0 ? "; " : "");
@@ -459,12 +459,13 @@ void facts_put_worker_reason(const struct facts *f, struct text *out)
 	if (n > FACTS_ROWS)
 		text_printf(out, " and %zu more", n - FACTS_ROWS);
 	if (n > 0)
-		text_puts(out, " (if that is meant: ringfs queue Q "
-			       "patience=none)");
+		text_puts(
+			out,
+			" (if that is intended: ringfs queue Q patience=none)");
 	if (facts_top_lacks_workers(f)) {
 		text_printf(out,
 			    "%skeys have had no worker at the top level for %s "
-			    "(if that is meant: echo patience none >ctl)",
+			    "(if that is intended: echo patience none >ctl)",
 			    n++ > 0 ? "; " : "",
 			    duration_round((double)f->top_unstaffed_s, time));
 		put_offering_nodes(f, out);

@@ -129,7 +129,7 @@ static void put_nodes(const struct facts *f, struct text *out)
 		f, out, "node_draining",
 		"Whether the node owns nothing because it drains or leaves.",
 		draining_of);
-	node_family(f, out, "node_weight", "Share of the ring asked for.",
+	node_family(f, out, "node_weight", "Configured weight of the node.",
 		    peer_weight);
 	node_family(f, out, "node_vnodes", "Vnodes owned by the node.",
 		    vnodes_of);
@@ -148,12 +148,12 @@ static void put_member_metrics(const struct facts *f, struct text *out)
 	struct facts_number states[FACTS_MAX_NUMBERS];
 
 	facts_list_members(f, states);
-	head(out, "members", "gauge", "Members heard, by state.");
+	head(out, "members", "gauge", "Members known by gossip, by state.");
 	for (size_t i = 0; states[i].word != NULL; i++)
 		text_printf(out, "ringfs_members{state=\"%s\"} %" PRIu64 "\n",
 			    states[i].word, states[i].value);
 	gauge(out, "gossip_isolated", f->gossip.is_isolated,
-	      "Whether no other member is heard.");
+	      "Whether no other member is reachable.");
 }
 
 static void put_refused_metrics(const struct cluster_stats *s, struct text *out)
@@ -161,7 +161,7 @@ static void put_refused_metrics(const struct cluster_stats *s, struct text *out)
 	if (s->refused[0].reason == NULL)
 		return;
 	head(out, "gossip_refused_total", "counter",
-	     "Packets and streams that were not taken, by reason.");
+	     "Packets and streams that were rejected, by reason.");
 	for (size_t i = 0; s->refused[i].reason != NULL; i++) {
 		text_puts(out, "ringfs_gossip_refused_total{reason=\"");
 		put_label(out, s->refused[i].reason);
@@ -198,7 +198,7 @@ static void put_status(const struct facts *f, struct text *out)
 	gauge(out, "writable", facts_writable(f),
 	      "Whether changes are accepted.");
 	gauge(out, "leader", f->self != RING_NONE && s->leader == f->self,
-	      "Whether this node leads the log.");
+	      "Whether this node is the Raft leader.");
 	gauge(out, "term", s->term, "Term of the log.");
 	gauge(out, "index", s->index, "Last entry of the log applied.");
 	gauge(out, "epoch", s->epoch, "Epoch of the placement.");
@@ -341,7 +341,8 @@ static void put_warnings(const struct facts *f, struct text *out)
 	      "than "
 	      "their patience.");
 	gauge(out, "once_failed", f->status.n_once_failed,
-	      "Keys of once that have failed, and wait for another caller.");
+	      "Keys of ringfs once that have failed, and wait for another "
+	      "caller.");
 	head(out, "warning", "gauge",
 	     "Whether status has a reason of this kind.");
 	for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++) {
@@ -367,9 +368,11 @@ static void put_crons(const struct facts *f, struct text *out)
 			 "When a run of the cron job has last succeeded, or "
 			 "0."},
 			{NULL, c->n_missed, "cron_missed",
-			 "Slots that have passed since its last run."},
+			 "Time slots that have passed since the cron job last "
+			 "ran."},
 			{NULL, c->n_skipped, "cron_skipped",
-			 "Runs that were skipped behind one that goes on."}};
+			 "Runs that were skipped because an earlier run is "
+			 "still in progress."}};
 
 		for (size_t i = 0; !c->is_retired && i < 3; i++) {
 			if (families[i].len == 0)
@@ -402,7 +405,7 @@ void facts_metrics(const struct facts *f, struct text *out)
 	gauge(out, "keys_bytes", f->memory.used,
 	      "Memory that keys take on each node.");
 	gauge(out, "keys_pinned_bytes", f->memory.pinned,
-	      "Of that, what does not give way to new keys.");
+	      "Memory of keys that cannot be evicted for new keys.");
 	gauge(out, "keys_bytes_limit", f->memory.limit,
 	      "Memory that keys may take on each node.");
 	gauge(out, "elections", f->n_elections, "Elections of the cluster.");

@@ -73,8 +73,8 @@ enum attribute_kind {
 	SHOWN(HOLD, "hold", UNLISTED, IS_OPTIONAL) \
 	GIVEN(AGAIN, "again", LISTED, IS_NUMBER | IS_SUMMED | IS_OPTIONAL, \
 	      FLAG, is_again, RING_SETS_AGAIN, 4, NULL, \
-	      "if a key exists, give it this note, and see to it that a run " \
-	      "with that note, or a newer one, follows") \
+	      "if a key exists, replace its note, and make sure that the " \
+	      "key runs again with that note or a newer one") \
 	SHOWN(SUBMISSION, "submission", UNLISTED, \
 	      IS_NUMBER | IS_SUMMED | IS_OPTIONAL) \
 	SHOWN(READY, "ready", LISTED, IS_NUMBER | IS_SUMMED | IS_OPTIONAL) \

@@ -347,7 +347,7 @@ static bool is_refused(struct net_conn *c)
 	uint8_t reason = bytes_u8(&in);
 	c->reason = reason > SEAL_OK && reason < SEAL_N_REASONS ? reason
 								: SEAL_ALIEN;
-	refuse_stream(c, "the other");
+	refuse_stream(c, "the peer");
 	return true;
 }
 

@@ -30,8 +30,8 @@ static int fail(const struct store *s, int rc, const char *what, char *errmsg)
 			 s->path, what);
 	else if (rc == -EPROTONOSUPPORT)
 		snprintf(errmsg, RING_ERRMSG_SIZE,
-			 "%.200s was written by another version of ringfs; "
-			 "start that one, or " WAL_WAY_OUT,
+			 "%.200s was written by another version of ringfs; use "
+			 "that version, or " WAL_WAY_OUT,
 			 s->path);
 	else
 		snprintf(errmsg, RING_ERRMSG_SIZE,
@@ -392,7 +392,7 @@ int store_open(const char *dir, struct store **out, char *errmsg)
 	if (access(s->path, F_OK) != 0)
 		rc = errno == ENOENT ? make_store(s, dir) : -errno;
 	if (rc != 0)
-		fail(s, rc, "cannot be made", errmsg);
+		fail(s, rc, "cannot be created", errmsg);
 	if (rc == 0)
 		rc = check_file(s, errmsg);
 	if (rc == 0)

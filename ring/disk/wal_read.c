@@ -181,11 +181,11 @@ static int read_head(struct wal_opening *o, int fd, struct image *m)
 	    note_correction(o, block, wal_correct_head(block)))
 		rc = wal_head_decode(&m->head, block);
 	if (rc == -EPROTONOSUPPORT)
-		return wal_fail(
-			o, rc,
-			"%s/%016" PRIx64 ".seg was written by another "
-			"version of ringfs; start that one, or " WAL_WAY_OUT,
-			o->path, o->number[o->at]);
+		return wal_fail(o, rc,
+				"%s/%016" PRIx64
+				".seg was written by another version of "
+				"ringfs; use that version, or " WAL_WAY_OUT,
+				o->path, o->number[o->at]);
 	if (rc != 0)
 		return damaged(o, 0, "the header is damaged");
 	return check_head(o, m);

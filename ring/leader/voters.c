@@ -356,7 +356,7 @@ static void say(struct ring *r, const struct gossip_id *id, enum role_step step,
 	const struct ring_node *n =
 		machine_node(r->keys, machine_find_node(r->keys, id));
 
-	ring_say(r, rc == 0 ? 6 : 4, "the server of %s %s%s%s",
+	ring_say(r, rc == 0 ? 6 : 4, "the Raft server of %s %s%s%s",
 		 n != NULL ? n->name : "a new node", steps[step],
 		 rc != 0 ? ": " : "", rc != 0 ? strerror(-rc) : "");
 }

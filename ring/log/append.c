@@ -161,7 +161,7 @@ static void vote_done(struct disk_job *job)
 	if (g->closing)
 		return;
 	if (rc != 0)
-		group_fail(g, "term and vote cannot be written: %s",
+		group_fail(g, "the Raft term and vote cannot be written: %s",
 			   strerror(-rc));
 	g->n_votes_done++;
 	group_net_release(g);

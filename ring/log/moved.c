@@ -311,7 +311,8 @@ static void note_fork(struct group *g, struct peer *p)
 	if (!p->is_forked)
 		group_say(g, 3,
 			  "this node and the node %.8s have acknowledged "
-			  "different changes: a voter's state was set back",
+			  "different changes: a voter's state was rolled back "
+			  "to an older copy",
 			  node);
 	p->is_forked = true;
 }

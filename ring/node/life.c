@@ -218,8 +218,9 @@ void life_reload(struct ring *r)
 static void refuse_copy(struct ring *r)
 {
 	refuse(r, -ESTALE,
-	       "the state was copied or restored, because the cluster has seen "
-	       "this start of the node before; " WAL_WAY_OUT " --state %s",
+	       "the state was copied or restored: the cluster has already seen "
+	       "this node start from the same state; " WAL_WAY_OUT
+	       " --state %s",
 	       r->dir);
 }
 
@@ -601,9 +602,9 @@ void life_run(struct ring *r)
 	if (r->log.status.is_forked)
 		refuse(r, -EXDEV,
 		       "this node has acknowledged changes that the cluster "
-		       "has lost, because a voter's state was set back; its "
-		       "log is kept as it is; stop this node, and " WAL_WAY_OUT
-		       " --state %s",
+		       "has lost, because a voter's state was rolled back to "
+		       "an older copy; its log is kept as it is; stop this "
+		       "node, and " WAL_WAY_OUT " --state %s",
 		       r->dir);
 	lease_tick(r->life.lease, r->now_ms, &r->life.out);
 	empty_out(r);

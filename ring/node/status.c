@@ -146,7 +146,7 @@ static unsigned put_missing(const struct ring *r, char out[RING_ERRMSG_SIZE])
 	}
 	if (missing == 0)
 		return 0;
-	snprintf(head, sizeof(head), "%u of %u voters %s not in reach", missing,
+	snprintf(head, sizeof(head), "%u of %u voters %s unreachable", missing,
 		 n, missing == 1 ? "is" : "are");
 	put(out, head);
 	for (size_t i = 0; i < r->log.n_servers; i++) {
@@ -191,8 +191,8 @@ static void put_leaderless(const struct ring *r, char out[RING_ERRMSG_SIZE])
 		put(out, "there is no leader at the moment");
 		return;
 	}
-	put(out, "this node hears no leader, although a majority is reachable; "
-		 "the last leader was ");
+	put(out, "this node hears from no leader, although a majority is "
+		 "reachable; the last leader was ");
 	put_node(r, last, out);
 	put(out, "; check the network between that node and this one");
 }
@@ -213,8 +213,8 @@ static void why_isolated(const struct ring *r, char out[RING_ERRMSG_SIZE])
 	if (r->leave.is_leaving)
 		put(out, "this node is leaving; ");
 	if (r->log.status.is_slow) {
-		put(out,
-		    "the log has not answered in time, because the disk of '");
+		put(out, "the Raft log has not answered in time, because the "
+			 "disk of '");
 		put(out, r->dir);
 		put(out, "' is slow or hangs");
 	} else if (!r->log.status.has_leader) {
@@ -231,7 +231,7 @@ static void why_isolated(const struct ring *r, char out[RING_ERRMSG_SIZE])
 	} else if (r->log.status.is_receiving) {
 		put(out, "this node is far behind, and is receiving the keys");
 	} else if (r->requests.stalled) {
-		put(out, "the log has not answered in time");
+		put(out, "the Raft log has not answered in time");
 	} else if (r->life.is_name_taken) {
 		put_name_taken(r, out);
 	} else if (r->leave.is_given) {
@@ -245,7 +245,7 @@ static void why_isolated(const struct ring *r, char out[RING_ERRMSG_SIZE])
 			 "on the changes made meanwhile");
 	} else {
 		put(out, "this node's lease has run out: the leader does not "
-			 "answer, or refuses it");
+			 "answer, or refuses to renew it");
 	}
 }
 
@@ -263,10 +263,10 @@ static void why_moved(const struct ring *r, char out[RING_ERRMSG_SIZE])
 static void why_set_back(const struct ring *r, char out[RING_ERRMSG_SIZE])
 {
 	put(out,
-	    "the state was set back, since another node remembers a longer log "
-	    "here; this node waits until a leader sends it all keys again, or "
-	    "all voters are reachable; start the voters that are down, or if "
-	    "they are lost for good, see recover-quorum");
+	    "the state was rolled back: another node has seen a longer Raft "
+	    "log on this node; this node waits until a leader sends it all "
+	    "keys again, or all voters are reachable; start the voters that "
+	    "are down, or if they are lost for good, see recover-quorum");
 	add_missing(r, out);
 }
 
@@ -279,10 +279,10 @@ static void put_fork(const struct ring *r, char out[RING_ERRMSG_SIZE])
 	put(out, "; ");
 	put_node(r, &r->log.status.forked, out);
 	put(out, " has acknowledged changes that are missing here, because a "
-		 "voter's state was set back");
+		 "voter's state was rolled back to an older copy");
 	if (r->log.status.has_leader)
 		put(out, ": stop it, and run 'ringfs repair' there, which "
-			 "keeps them");
+			 "saves those changes");
 }
 
 /* A node that was a member before knows the voters. */

@@ -27,12 +27,12 @@ static const char *const allowed[] = {
 	[RING_KIND_FLAG] = "0 or 1",
 	[RING_KIND_LIMIT] = "a number from 1 to 1000000, or none",
 	/* NOLINTNEXTLINE(bugprone-suspicious-missing-comma): one sentence */
-	[RING_KIND_RATE] = "1 to 1000000 takes in up to 30d, such as 100/m "
-			   "or 5/10s, or none",
+	[RING_KIND_RATE] = "1 to 1000000 starts per period of up to 30d, such "
+			   "as 100/m or 5/10s, or none",
 	[RING_KIND_ATTEMPTS] = "a number from 1 to 65535, or 0 for no limit",
-	[RING_KIND_BACKOFF] = "a time, or the first and the longest, such as "
-			      "30s..6h, of at most 30d; a bare number is "
-			      "seconds",
+	[RING_KIND_BACKOFF] =
+		"a time, or a range from the first to the longest delay, such "
+		"as 30s..6h, of at most 30d; a bare number is seconds",
 	[RING_KIND_TIMEOUT] = "a time such as 90s or 2h, or none",
 	[RING_KIND_KEEP] =
 		"a time in whole seconds, such as 7d, or 0; at most 3650d",

@@ -28,9 +28,9 @@ enum ring_policy_kind {
 	X(LIMIT, "limit", LIMIT, 3, \
 	  "N|none        keys that run at a time, in the whole cluster") \
 	X(RATE, "rate", RATE, 3, \
-	  "N/TIME|none    takes in a time, such as 100/m") \
+	  "N/TIME|none    keys started per period, such as 100/m") \
 	X(PAUSED, "paused", FLAG, 3, \
-	  "1|0          take nothing; submitting and running go on") \
+	  "1|0          start no keys; still accept new ones") \
 	X(ATTEMPTS, "attempts", ATTEMPTS, 3, \
 	  "N          failures before a key is parked; 0: never") \
 	X(BACKOFF, "backoff", BACKOFF, 3, \
@@ -42,9 +42,9 @@ enum ring_policy_kind {
 	X(SPREAD, "spread", SPREAD, 3, \
 	  "even|none    keys are long-lived, and spread over the nodes") \
 	X(PATIENCE, "patience", PATIENCE, 4, \
-	  "TIME|none  so long without a worker is no warning") \
+	  "TIME|none  time without a worker before status warns") \
 	X(CLOSED, "closed", FLAG, 4, \
-	  "1|0          refuse new keys, and take nothing") \
+	  "1|0          refuse new keys, and start none") \
 	X(PRIVATE, "private", FLAG, 4, \
 	  "0|1         its owner, group and mode say who may use it") \
 	X(GROUP_LIMIT, "group_limit", LIMIT, 4, \

@@ -112,11 +112,11 @@ stop_workers() {
 	grep -qx 'ringfs_writable 0' <(sed 's/{.*}//' "$(mnt n3)/status/metrics.prom")
 	run -75 "$RINGFS_BIN" status -m "$(mnt n3)"
 	[[ ${lines[0]} == isolated* ]]
-	wait_for 10 grep -q '2 of 3 voters are not in reach: n1, n2' \
+	wait_for 10 grep -q '2 of 3 voters are unreachable: n1, n2' \
 		"$(mnt n3)/status/reason"
 	refused n3 bob
 	run -75 "$RINGFS_BIN" claim -m "$(mnt n3)" bob
-	[[ $output == *'2 of 3 voters are not in reach'* ]]
+	[[ $output == *'2 of 3 voters are unreachable'* ]]
 	[ "$(xattr n3 order-77 state)" = parked ]
 	[ "$(xattr n3 order-77 attempts)" = 0 ]
 	for id in n1 n2; do wait_for 10 sees n3 $id dead; done

@@ -83,7 +83,7 @@ setting() { # UNIT NAME
 		ip address add 10.7.0.1/32 dev lo
 		"$@" && "$1" umount "${@: -1}"' - \
 		"$RINGFS_BIN" mount --state "$S" --bind 10.7.0.1:7400 "$M"
-	[[ ${lines[0]} == *"'10.7.0.1' is no address of this machine"* ]]
+	[[ ${lines[0]} == *"'10.7.0.1' is not an address of this machine"* ]]
 	[ "${lines[1]}" = "status 75" ]
 	run -75 ringfs mount --state "$S" --bind no..host:0 "$M"
 	[[ " $(setting ringfs RestartPreventExitStatus) " != *" 75 "* ]]

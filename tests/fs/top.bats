@@ -33,7 +33,7 @@ local_setup() {
 	ringfs ring --svg >"$BATS_TEST_TMPDIR/svg"
 	cmp "$BATS_TEST_TMPDIR/svg" "$M/status/ring.svg"
 	run -64 --separate-stderr ringfs ring --svg --json
-	[[ $stderr == *"--json and --svg are both given"* ]]
+	[[ $stderr == *"--json and --svg cannot be combined"* ]]
 }
 
 @test "vnodes without an owner have a line of their own" {

@@ -660,7 +660,7 @@ family_is_gone() { # other tests have a key k, too
 	crash_node a
 	ends 69
 	((${EPOCHREALTIME/./} - begin > 900000)) || fail "too early"
-	said "no other daemon has come"
+	said "was not restarted in time"
 }
 
 @test "while a command still works on a key, no worker takes it from the new daemon" {

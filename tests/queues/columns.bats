@@ -50,7 +50,7 @@ dry() { # ARG...
 	run -64 dry -c echo word ::: a
 	run -64 --separate-stderr dry -c 'echo $(( {} + 1 ))' ::: 1 'a[$(reboot)]' 3
 	[ "$output" = $'echo $(( 1 + 1 ))\necho $(( 3 + 1 ))' ]
-	[[ $stderr == *'item 2: {} stands in arithmetic'* ]]
+	[[ $stderr == *'item 2: {} is used in shell arithmetic'* ]]
 }
 
 @test "::: names the items unless release 1.1.0 would have read some" {

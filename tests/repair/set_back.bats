@@ -61,7 +61,7 @@ fork() {
 	set_back n3
 	launch_again 2
 	launch_again 3
-	wait_for 20 grep -q 'was set back.*start the voters that are down' "$(log_of n3)"
+	wait_for 20 grep -q 'was rolled back.*start the voters that are down' "$(log_of n3)"
 	back 1
 	started n2
 	started n3

@@ -246,7 +246,7 @@ leader_claims() { # N: sets who, the leader of three nodes; others; and its keys
 	stop_nodes
 	run -75 on 1 "$RINGFS_BIN" mount --name n1 --bind "$(addr 1)" \
 		--state "$BATS_TEST_TMPDIR/n1/state" "$(mnt n1)"
-	[[ $output == *'found no leader; 1 of 2 voters is not in reach; start'* ]]
+	[[ $output == *'found no leader; 1 of 2 voters is unreachable; start'* ]]
 }
 
 lacking() { # ID KEY N: so many members lack the cluster's key
@@ -296,7 +296,7 @@ lacking() { # ID KEY N: so many members lack the cluster's key
 	wait_for 10 sees n1 n3 alive
 	former=$(cd "$(mnt n1)/peers" && echo n3~*)
 	[[ $former =~ ^n3~[0-9a-f]{8}$ ]]
-	wait_for 10 grep -q "1 of 3 voters is not in reach: $former\$" \
+	wait_for 10 grep -q "1 of 3 voters is unreachable: $former\$" \
 		"$(mnt n1)/status/reason"
 	run -1 ringfs status -m "$(mnt n1)"
 	[ "$(grep ^missing <<<"$output")" = "missing $former" ]
@@ -312,7 +312,7 @@ lacking() { # ID KEY N: so many members lack the cluster's key
 	wait_for 10 is "$standby" isolated
 	sleep 3 # a voter would have asked for votes by now
 	reason=$(<"$(mnt "$standby")/status/reason")
-	[[ $reason == "2 of 3 voters are not in reach: "* ]] || fail "$reason"
+	[[ $reason == "2 of 3 voters are unreachable: "* ]] || fail "$reason"
 	[[ $reason != *"$c"* ]]
 }
 

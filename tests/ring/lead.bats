@@ -55,7 +55,7 @@ WAIT='echo "$NODE" >>"$RAN"; read -r _ <>"$GO"'
 	run -124 ringfs lead --timeout 1 web -- true
 	[ -z "$output" ]
 	run -78 ringfs lead --ttl 30 web -- true
-	[[ $output == *"--ttl 30: the election has the value 10, which cannot change while anybody stands for it" ]]
+	[[ $output == *"--ttl 30: the election has the value 10, which cannot change while it has a leader or candidates" ]]
 	echo >"$GO"
 	ends "$leader" 0
 	run -0 ringfs lead -n web -- true

@@ -90,7 +90,7 @@ stays() { # ID...: only one of them is left, which is $last
 	crash_node n2
 	wait_for 15 sees n3 n2 dead
 	run -124 ringfs leave --timeout 2 -m "$(mnt n3)"
-	[[ $output == *'not in reach: n2; --force leaves without'* ]]
+	[[ $output == *'unreachable: n2; --force leaves without'* ]]
 }
 
 @test "leave fails if the daemon is killed or stopped before it has left" {
@@ -305,7 +305,7 @@ held_somewhere() { # KEY: as n1 knows it
 	wait "$LEAVE" && fail "it left"
 	grep -q 'no majority has confirmed it after 6 s, so this node stays: ' \
 		"$BATS_TEST_TMPDIR/leave-n3"
-	grep -q 'not in reach: n1, n2' "$BATS_TEST_TMPDIR/leave-n3"
+	grep -q 'unreachable: n1, n2' "$BATS_TEST_TMPDIR/leave-n3"
 	heal
 	wait_for 15 is n3 draining # as before
 	wait_for 5 inherited n3-3 n1 n2

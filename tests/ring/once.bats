@@ -177,7 +177,7 @@ WAIT='echo "$RINGFS_NODE" >>"$RAN"; read -r _ <>"$GO"'
 	ends 3 0
 	ran 1
 	[[ $(<"$BATS_TEST_TMPDIR/err3") == \
-		"ringfs: once: 'job': cannot take it yet: "*"not in reach"* ]]
+		"ringfs: once: 'job': cannot take it yet: "*"unreachable"* ]]
 }
 
 @test "a key that waits where there are no workers comes to the caller, with its note" {

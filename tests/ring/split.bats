@@ -172,7 +172,7 @@ batch_of_one() { # ID VERB KEY
 	halted n3
 	reads_answer n3 n3-1
 	wait_for 10 heard n3 'owned DELETE n3-' 6
-	grep -q 'voters are not in reach' "$(mnt n3)/status/reason"
+	grep -q 'voters are unreachable' "$(mnt n3)/status/reason"
 	inherited "$keys" n1 n2
 	can_claim n1 meanwhile
 	run -75 "$RINGFS_BIN" status -m "$(mnt n3)"
@@ -181,7 +181,7 @@ batch_of_one() { # ID VERB KEY
 		'lead any -- true' 'once --no-wait any -- true' 'work --once true'; do
 		# shellcheck disable=SC2086
 		RINGFS=$(mnt n3) run -75 "$RINGFS_BIN" $verb </dev/null
-		[[ $output == *"voters are not in reach: n1, n2"* ]] ||
+		[[ $output == *"voters are unreachable: n1, n2"* ]] ||
 			fail "$verb: $output"
 	done
 	# The keys that it may still hold are hidden, so it cannot be empty.

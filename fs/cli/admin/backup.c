@@ -190,7 +190,7 @@ static int catch_up(const struct cli *c)
 	cli_say(c->verb,
 		"the node cannot make sure that it has the latest changes "
 		"(%s)%s",
-		rc == -EROFS ? "it has no majority" : strerror(-rc),
+		rc == -EROFS ? "it has no quorum" : strerror(-rc),
 		allows_stale
 			? "; the backup may lack some"
 			: "; run it with --stale to back up this node's copy");
@@ -266,7 +266,7 @@ static void show_contents(const struct backup_contents *b)
 
 	strftime(date, sizeof(date), "%FT%TZ", gmtime_r(&taken, &tm));
 	printf("ok\ntaken %s\nage %s\nage_s %lld\n", date,
-	       age < 0 ? "unknown: this clock is behind"
+	       age < 0 ? "unknown: this machine's clock is behind"
 		       : duration_round((double)age, rounded),
 	       (long long)age);
 	printf("version %s\nlevel %u\n", b->version, b->ring.level);
@@ -299,7 +299,7 @@ static int verify(const struct cli *c)
 static void check(const struct cli *c)
 {
 	if (c->args[0][0] == '\0')
-		cli_usage(c->verb, "the name of the file is empty");
+		cli_usage(c->verb, "the file name is empty");
 	if (verifies && allows_stale)
 		cli_usage(c->verb, "--verify and --stale cannot be combined");
 	if (verifies) /* before a ring is looked for */

@@ -71,8 +71,9 @@ static int wait_empty(const struct cli_mount *m)
 		return cli_refused("drain", m->dir, (int)n, "");
 	if (n < 0)
 		cli_say("drain",
-			"after %g s this node is cut off, or its daemon hangs, "
-			"so nobody can tell which keys it holds",
+			"after %g s this node is cut off from the cluster, or "
+			"its daemon hangs, so nobody can tell which keys it "
+			"holds",
 			(double)timeout_ms / SECOND_MS);
 	else
 		cli_say("drain",

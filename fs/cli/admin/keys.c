@@ -168,13 +168,13 @@ static const char *hint_of(int rc)
 {
 	switch (-rc) {
 	case EEXIST:
-		return " (the members have this secret key already)";
+		return " (the members already have this secret key)";
 	case ENOENT:
 		return " (there is no such secret key)";
 	case EBUSY:
 		return " (the secret key is in use, or some members lack the "
-		       "one to be used: see 'ringfs keys', and forget members "
-		       "that will not come back)";
+		       "key that would be used: see 'ringfs keys', and forget "
+		       "members that will not come back)";
 	default:
 		return "";
 	}
@@ -458,8 +458,8 @@ static int print_new_key(char errmsg[GOSSIP_ERRMSG_SIZE])
 	if (rc == 0)
 		fputs(text, stdout);
 	else
-		snprintf(errmsg, GOSSIP_ERRMSG_SIZE, "no random numbers: %s",
-			 strerror(-rc));
+		snprintf(errmsg, GOSSIP_ERRMSG_SIZE,
+			 "cannot get random numbers: %s", strerror(-rc));
 	explicit_bzero(text, sizeof(text));
 	return rc;
 }

@@ -96,10 +96,10 @@ static void say_cost(const struct leave *l, const json_t *document)
 			"no other node is alive; keep this node's state, "
 			"because nothing else has its %lld unfinished keys",
 			n_keys);
-	cli_say(l->verb,
-		"if no majority of the voters confirms it in 5 s, this node "
-		"leaves anyway; the others then count it as a voter until they "
-		"can remove it, and only recover-quorum accepts its state");
+	cli_say(l->verb, "if no majority of the voters confirms it in 5 s, "
+			 "this node leaves anyway; the others then count it as "
+			 "a voter until they can remove it, and its state "
+			 "directory is usable only by 'ringfs recover-quorum'");
 }
 
 /* ---- The outcome ---- */
@@ -128,7 +128,8 @@ static int end_late(struct leave *l)
 	    cli_write_ctl(l->m.fd, "stay") != 0) { /* it has left already */
 		json_decref(document);
 		l->d.mute = l->d.fd < 0 && !has_ended(l, 0);
-		return cli_daemon_wait(l->verb, &l->d, 1, "it leaves");
+		return cli_daemon_wait(l->verb, &l->d, 1,
+				       "the node is leaving");
 	}
 	json_decref(document);
 	document = look(&l->m); /* the reason without "this node is leaving" */
@@ -144,7 +145,8 @@ static int end_late(struct leave *l)
 static int wait_left(struct leave *l)
 {
 	if (l->d.mute)
-		return cli_daemon_wait(l->verb, &l->d, timeout_ms, "it leaves");
+		return cli_daemon_wait(l->verb, &l->d, timeout_ms,
+				       "the node is leaving");
 	while (!has_ended(l, LOOK_MS)) {
 		json_t *document = look(&l->m);
 		const char *state = nodes_word(document, "state");
@@ -225,8 +227,9 @@ static int on_refused(const struct leave *l, int rc)
 	}
 	if (rc != -EROFS && cli_status_of(rc) != EX_UNAVAILABLE)
 		return cli_refused(l->verb, l->m.dir, rc, "");
-	cli_say(l->verb, "the daemon has ended before it had left; on another "
-			 "node, 'ringfs members' shows whether it is a member");
+	cli_say(l->verb, "the daemon ended before it had left the cluster; run "
+			 "'ringfs members' on another node to see whether this "
+			 "node is still a member");
 	return EX_UNAVAILABLE;
 }
 

@@ -354,9 +354,10 @@ static int set_aside(const struct cli *c, struct state_exam *e,
 		       "all keys. %s\n",
 		       e->peers.addresses[0], is_same ? "" : " as a new member",
 		       e->damage == DAMAGE_FORKED
-			       ? "Keep the folder"
-			       : "Once the node is ready, the folder can be "
-				 "removed");
+			       ? "Keep the folder with the files that were set "
+				 "aside"
+			       : "Once the node is ready, the files that were "
+				 "set aside can be removed");
 	if (e->damage == DAMAGE_FORKED) {
 		advise_fork(aside);
 		advise_start(e, "to rejoin the cluster");

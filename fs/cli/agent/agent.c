@@ -238,7 +238,8 @@ static const char *admit_job(struct agent *a, struct text *said)
 	a->report.state = state_read(a->place);
 	a->report.conflict = job_find_legacy(a->place, &a->job);
 	if (a->report.conflict != CONFLICT_NONE)
-		return "it has this batch from an older version of ringfs";
+		return "an older version of ringfs started this batch on the "
+		       "host";
 	if (a->report.state == STATE_KEPT &&
 	    (!a->job.retries_failed || state_is_expired(a->place)))
 		keeper_reset(a->place);
@@ -422,7 +423,7 @@ static void reap_starter(struct agent *a)
 	if (status == 0)
 		frames_put(&a->wire, FRAME_STARTED, NULL, 0);
 	else
-		fail(a, said.len > 0 ? said.base : "the node has not started");
+		fail(a, said.len > 0 ? said.base : "the node did not start");
 	text_finish(&said);
 }
 
@@ -459,7 +460,7 @@ static void start_reader(struct agent *a, struct bytes_in body)
 	if (a->reader != 0 || pipe2(in, O_CLOEXEC) < 0 ||
 	    socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, out) < 0 ||
 	    pipe2(errors, O_CLOEXEC) < 0) {
-		fail(a, "cannot start map");
+		fail(a, "cannot start 'ringfs map'");
 		return;
 	}
 	a->reader = job_spawn(&a->job, ROLE_READER, a->node_dir,
@@ -620,7 +621,7 @@ static const char *conclude(struct agent *a, enum batch_state outcome)
 		return NULL;
 	if (outcome == STATE_FAILED && state_read(a->place) >= STATE_FAILED)
 		return keeper_shelve(a->place) ? NULL
-					       : "its daemon does not stop";
+					       : "its daemon did not stop";
 	return destroy(a) ? NULL : "some files could not be removed";
 }
 
@@ -640,7 +641,7 @@ static void end(struct agent *a, enum ending how)
 	/* An orphan may have the last copy of its keys in memory. */
 	if (how == END_STOP && !instance_is_orphan(a->own_dir) &&
 	    !instance_stop(a->own_dir))
-		why = "its daemon does not stop";
+		why = "its daemon did not stop";
 	if (how == END_KEEP || how == END_REMOVE)
 		why = conclude(a, how == END_KEEP ? STATE_FAILED
 						  : STATE_DELIVERED);

@@ -398,7 +398,9 @@ int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 	if (status == EX_OK && caller.delivery.first_failed != NULL) {
 		char *item = tasks_item(tasks, caller.delivery.first_failed);
 
-		cli_say(c->verb, "'%s' had failed when its result was printed",
+		cli_say(c->verb,
+			"'%s' had failed when its result was printed, so it "
+			"counts as failed even if it has succeeded since",
 			item);
 		free(item);
 		status = 1;

@@ -142,7 +142,8 @@ static void end_reader(struct delivery *d, int status)
 		return;
 	}
 	d->reader.state = READER_NONE;
-	plan_failed(d->plan, d->plan->reader, "its map has ended too early",
+	plan_failed(d->plan, d->plan->reader,
+		    "the 'ringfs map' process on this host ended too early",
 		    true);
 	if (++d->n_crashes == CRASHES_MAX)
 		plan_end(d->plan, END_PAUSE, EX_UNAVAILABLE);

@@ -127,14 +127,16 @@ static void refuse_nul(struct input *in, struct span rest)
 				? "it looks like UTF-16; save it as UTF-8, or "
 				  "read it with -a"
 				: "it has a NUL byte, so the rest is not read; "
-				  "if NULs end the items, use -0");
+				  "for NUL-separated items, use -0");
 	in->is_over = true;
 }
 
 static void refuse_endless(struct input *in)
 {
 	in->n_lines++;
-	refuse_line(in, "it has no end within 1 MiB, so the rest is not read");
+	refuse_line(
+		in,
+		"it has no end of line within 1 MiB, so the rest is not read");
 	in->is_over = true;
 }
 

@@ -25,7 +25,7 @@ struct remote {
 	 .help = "run the batch on these hosts, by ssh; N/HOST runs N "        \
 		 "commands at a time there, and : is this machine"},           \
 	{"sshloginfile", .value = "FILE", .words = &(r).files,                 \
-	 .help = "the same, for the hosts in the lines of FILE"},              \
+	 .help = "like -S, but read the hosts from FILE, one per line"},       \
 	{"workdir", .value = "DIR", .text = &(r).workdir,                      \
 	 .help = "with -S: run CMD in DIR (default: the same path as here)"},  \
 	{"basefile", .value = "FILE", .words = &(r).base_files,                \

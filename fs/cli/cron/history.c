@@ -91,7 +91,7 @@ static void add_row(struct report *r, const struct row *row)
 	add_time(r, e, event_put_took);
 	cli_table_printf(&r->table, "%u", row->n_attempts);
 	if (row->n_slots > 1)
-		cli_table_printf(&r->table, "and the %llu after it",
+		cli_table_printf(&r->table, "and the next %llu",
 				 (unsigned long long)row->n_slots - 1);
 	else if (row->verdict.result == RING_RESULT_SUCCEEDED &&
 		 e->why[0] != '\0')
@@ -330,7 +330,7 @@ static int run(struct cli *c)
 				       "root may retire a job)"
 				     : "");
 	} else if (runs.n == 0) {
-		cli_say(c->verb, "'%s': no run of 'once --every' is remembered",
+		cli_say(c->verb, "'%s': no run of 'once --every' is on record",
 			runs.job);
 		status = 1;
 	} else if (!retires) {

@@ -212,10 +212,10 @@ char *operand_flaw(const struct script *s, const struct row *r)
 		const struct script_mark *m = &s->marks[i];
 
 		if (m->must_be_number && !is_number(s, m, r))
-			return xasprintf("%.*s stands in arithmetic, so it "
-					 "must be a whole number of at most 64 "
-					 "bits",
-					 (int)m->source.len, m->source.at);
+			return xasprintf(
+				"%.*s is used in shell arithmetic, so it must "
+				"be a whole number of at most 64 bits",
+				(int)m->source.len, m->source.at);
 	}
 	if (s->may_evaluate && contains(item, "[") && has_substitution(item))
 		return xstrdup("it contains '[' and a substitution, which the "

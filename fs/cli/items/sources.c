@@ -231,9 +231,11 @@ void sources_load(struct sources *s, uint64_t most)
 	for (struct source *source = s->all; source < s->all + s->n; source++) {
 		load(s, source);
 		if (source->n > 0 && s->n_left > most / source->n)
-			cli_usage(s->verb,
-				  "that would be more than %" PRIu64 " items",
-				  most);
+			cli_usage(
+				s->verb,
+				"the lists would combine to more than %" PRIu64
+				" items",
+				most);
 		s->n_left *= source->n;
 	}
 }

@@ -53,7 +53,9 @@ const char *adder_afters_flaw(const char *const *after, size_t n)
 	bool is_long = fields.len > AFTER_BYTES_MAX;
 
 	text_finish(&fields);
-	return is_long ? "the names take more than 180 KiB in total" : NULL;
+	return is_long ? "the names of the dependencies take more than 180 KiB "
+			 "in total"
+		       : NULL;
 }
 
 /* A priority of 0 replaces that of a key which is submitted again. */

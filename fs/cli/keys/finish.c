@@ -39,7 +39,9 @@ static void check(const struct cli *c)
 		return;
 	size_t n = strspn(s, "0123456789");
 	if (n == 0 || n > 20 || s[n] != '\0' || s[0] == '0')
-		cli_usage(c->verb, "--token %s: must be a number, as in 'show'",
+		cli_usage(c->verb,
+			  "--token %s: must be a number, as printed by 'ringfs "
+			  "show'",
 			  s);
 	if (c->n != 1)
 		cli_usage(c->verb, "--token can only be used with one key");
@@ -112,9 +114,9 @@ static void warn_if_taken(const struct cli *c, const char *item)
 	    strncmp(cli_fact_in(facts.base, "state", &len), "held", 4) == 0 &&
 	    strncmp(cli_fact_in(facts.base, "reason", &len), "claimed", 7) != 0)
 		cli_say(c->verb,
-			"warning: '%s' is being worked on; once finished, it "
-			"is a success for wait and --after, unlike after "
-			"'ringfs cancel'",
+			"warning: '%s' is being worked on; finishing it counts "
+			"as a success for 'ringfs wait' and --after; 'ringfs "
+			"cancel' would count as a failure",
 			item);
 	text_finish(&facts);
 	free(path);

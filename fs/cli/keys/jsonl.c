@@ -142,9 +142,9 @@ static const char *spell(struct line *l, enum attribute_kind kind,
 	case KIND_TIME:
 		/* Before 2001 it is rather a date such as 20261227, or a delay. */
 		if (n > 1 && n < 1e9)
-			return "a number counts the seconds since 1970; write "
-			       "a date "
-			       "as \"2027-01-05\", and a delay as \"+10m\"";
+			return "a number means seconds since 1970; write a "
+			       "date as \"2027-01-05\", and a delay as "
+			       "\"+10m\"";
 		if (json_is_number(value))
 			text_printf(text, "@%.6f", n);
 		else /* An empty text would stand for no time. */

@@ -178,10 +178,11 @@ static int run(struct cli *c)
 			     : status_of(f.cursor.state);
 
 	if (rc == 0 && status != EX_OK) {
-		char *why = f.cursor.state == OUTPUT_NOT_STORED && is_of_once(c)
-				    ? xstrdup("'ringfs once' keeps no output: "
-					      "the output went to its caller")
-				    : fetch_why(&f);
+		char *why =
+			f.cursor.state == OUTPUT_NOT_STORED && is_of_once(c)
+				? xstrdup("'ringfs once' keeps no output: the "
+					  "output went to its caller's stdout")
+				: fetch_why(&f);
 
 		cli_say(c->verb, "'%s': %s", c->args[0], why);
 		free(why);

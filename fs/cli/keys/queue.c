@@ -249,7 +249,9 @@ static int remove_queue(const struct cli *c)
 		status = empty_queue(c);
 	}
 	if (rc != 0 && closed != NULL)
-		cli_say(c->verb, "'%s': it stays %s; %s=0 undoes that",
+		cli_say(c->verb,
+			"'%s': the queue was not removed, and stays %s; set "
+			"%s=0 to undo that",
 			c->m.queue, closed, closed);
 	if (rc == 0 || status != EX_OK)
 		return status;

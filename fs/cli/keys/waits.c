@@ -34,7 +34,8 @@ static void put_delay(int dir_fd, const char *path, struct text *out)
 	if (gmtime_r(&ready, &tm) != NULL)
 		strftime(date, sizeof(date), "%FT%TZ", &tm);
 	text_printf(out, "%s, %s",
-		    is_asked ? "its time" : "the end of its back-off", date);
+		    is_asked ? "its start time" : "the end of its back-off",
+		    date);
 }
 
 /* one is K, Q/K or Q/. A key goes by its item. */
@@ -121,11 +122,11 @@ static void put_trust(int dir_fd, const char *path, struct text *out)
 
 	if (uid != 0 && cli_read_xattr(dir_fd, path, "item", &item) == 0 &&
 	    item_is_unsafe(item.base))
-		text_printf(
-			out,
-			"a worker of user %llu, or one with "
-			"--unsafe-items: its item could lead out of a folder",
-			(unsigned long long)uid);
+		text_printf(out,
+			    "a worker of user %llu, or one with "
+			    "--unsafe-items: its item could name a file "
+			    "outside the working directory",
+			    (unsigned long long)uid);
 	text_finish(&item);
 }
 

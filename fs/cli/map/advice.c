@@ -20,16 +20,16 @@ static const struct {
 	{"-o --open-tty --tty --tmux --tmuxpane --fg",
 	 "commands have no terminal, since they may run on any machine; "
 	 "'ringfs output -f' follows one"},
-	{"-q --quote", "leave it out: without -c no shell is involved"},
+	{"-q --quote", "omit this option: without -c no shell is involved"},
 	{"-u --ungroup --line-buffer --linebuffer --lb --latest-line",
 	 "each result is printed whole, since an attempt may fail; 'ringfs "
 	 "output -f' follows a command"},
 	{"--group",
-	 "leave it out: each result is printed whole anyway; to give keys a "
-	 "group, use 'ringfs submit --group' and 'ringfs work'"},
+	 "omit this option: each result is printed whole anyway; to give keys "
+	 "a group, use 'ringfs submit --group' and 'ringfs work'"},
 	{"--will-cite --no-notice --citation --gnu --plain --silent "
 	 "--no-keep-order --controlmaster -M --cleanup",
-	 "leave it out: that is what map does anyway"},
+	 "omit this option: map does that by default"},
 	{"--resume", "run the same command line again to resume"},
 	{"--resume-failed", "write --retry-failed"},
 	{"--bar --eta --progress",
@@ -81,6 +81,6 @@ const char *advice_for(const char *option)
 				return table[i].advice;
 		}
 	}
-	return "if it belongs to the command, write -- before that; for other "
-	       "features of xargs or GNU parallel, use -c SCRIPT";
+	return "if it belongs to the command, write -- before the command; for "
+	       "other features of xargs or GNU parallel, use -c SCRIPT";
 }

@@ -234,8 +234,8 @@ static void read_header(const struct cli *c, size_t n_words)
 
 	if (remote_is_host()) {
 		if (!header_import(&template.syntax.names))
-			cli_usage(c->verb,
-				  "--header: the caller sent no names");
+			cli_usage(c->verb, "--header: this host received no "
+					   "column names from 'ringfs map -S'");
 		return;
 	}
 	origin_open(&origin, c->verb, &batch);

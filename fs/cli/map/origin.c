@@ -120,7 +120,9 @@ static void check_not_joblog(const char *verb, const struct batch *b,
 {
 	if (joblog_is(b->joblog, strcmp(path, "-") != 0 ? path : NULL,
 		      STDIN_FILENO))
-		cli_usage(verb, "--joblog %s: that file has the items",
+		cli_usage(verb,
+			  "--joblog %s: that file is also the input, and would "
+			  "be overwritten",
 			  b->joblog);
 }
 
@@ -156,7 +158,7 @@ size_t origin_parse(struct origin *o, const struct cli *c,
 	if (o->colsep != NULL)
 		parse_colsep(o, c->verb, format);
 	if (o->sources.is_table && o->sources.is_null)
-		cli_usage(c->verb, "--csv and -0 exclude each other");
+		cli_usage(c->verb, "--csv and -0 cannot be combined");
 	parse_arg_file(o, c->verb);
 	size_t n_words = find_sources(o, c);
 

@@ -224,7 +224,7 @@ static int read_all(struct plan *p, const struct cli_mount *m)
 		plan_finish(p);
 		*p = (struct plan){0};
 	}
-	cli_say("ring", "the placement keeps changing; try again");
+	cli_say("ring", "the assignment of vnodes keeps changing; try again");
 	return EX_TEMPFAIL;
 }
 

@@ -133,7 +133,7 @@ static int ring_svg(const struct cli_mount *m)
 static void check(const struct cli *c)
 {
 	if (svg && (json || plan))
-		cli_usage(c->verb, "--%s and --svg are both given",
+		cli_usage(c->verb, "--%s and --svg cannot be combined",
 			  json ? "json" : "plan");
 	if (plan)
 		nodes_check_changes(c->verb, c->args, (int)c->n);

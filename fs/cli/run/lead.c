@@ -74,7 +74,7 @@ static int refuse(const struct lead *l, int rc)
 	if (rc != -ENOLCK)
 		return ctl_refused(l->mount, l->verb, l->name, rc);
 	return cli_refused(l->verb, l->name, rc,
-			   " (there is no majority, or this node drains)");
+			   " (there is no quorum, or this node drains)");
 }
 
 /* A full disk and the limit of elections have the same errno. */
@@ -123,7 +123,7 @@ static int want(const struct lead *l, const char *name, unsigned wanted)
 		return rc < 0 ? refuse(l, rc) : EX_OK;
 	cli_say(l->verb,
 		"'%s': --%s %u: the election has the value %u, which cannot "
-		"change while anybody stands for it",
+		"change while it has a leader or candidates",
 		l->name, name, wanted, setting(l, name));
 	return EX_CONFIG;
 }

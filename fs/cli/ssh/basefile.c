@@ -40,8 +40,8 @@ void basefile_add(const char *verb, struct job *job, const char *path)
 	if (rc == 0 && (!S_ISREG(st.st_mode) ||
 			(n_bytes += (size_t)st.st_size) > FILES_BYTES))
 		cli_usage(verb,
-			  "--basefile %s: must be regular files, of 16 MiB in "
-			  "all",
+			  "--basefile %s: must be a regular file, and all base "
+			  "files together are limited to 16 MiB",
 			  path);
 	uint8_t head[FILE_HEAD_BYTES];
 	struct bytes_out out = bytes_out_of(head, sizeof(head));
@@ -218,14 +218,14 @@ const char *basefile_put_all(const char *place, const struct job *job)
 			rc = 0;
 		if (rc == 0)
 			share(place, path);
-		snprintf(why, sizeof(why), "--basefile: %s: %s", path,
-			 rc == -EEXIST
-				 ? "another file has this name; remove it, "
-				   "or choose a --workdir"
-			 : rc == -EBUSY
-				 ? "another batch uses the old version; drop "
-				   "that batch, or choose a --workdir"
-				 : strerror(-rc));
+		snprintf(
+			why, sizeof(why), "--basefile: %s: %s", path,
+			rc == -EEXIST ? "another file has this name on the "
+					"host; remove it, or choose a --workdir"
+			: rc == -EBUSY
+				? "another batch uses the old version of this "
+				  "file; drop that batch, or choose a --workdir"
+				: strerror(-rc));
 		free(path);
 	}
 	return rc < 0 ? why : NULL;

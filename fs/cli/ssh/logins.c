@@ -21,7 +21,7 @@ static const char *host_flaw(const char *host)
 	if (host[0] == '-' || strstr(host, "@-") != NULL)
 		return "the name of a host cannot begin with a dash";
 	if (strlen(host) >= NODE_NAME_SIZE)
-		return "the name of a host has at most 255 bytes";
+		return "a host name cannot be longer than 255 bytes";
 	for (const char *c = host; *c != '\0'; c++)
 		if (!isalnum((unsigned char)*c) &&
 		    strchr("._-+@:%/[]", *c) == NULL)
@@ -43,7 +43,7 @@ static void add_login(struct logins *l, const char *verb, struct span word)
 	while (i < l->n && strcmp(l->at[i].host, host) != 0)
 		i++;
 	if (has_jobs && (n_jobs < 1 || n_jobs > JOBS_MAX))
-		flaw = "a host runs 1 to 1024 commands at a time";
+		flaw = "the N of N/HOST must be 1 to 1024";
 	if (i == LOGINS_MAX)
 		flaw = "the limit is 1024 hosts";
 	if (flaw != NULL)
@@ -94,7 +94,7 @@ void logins_add_file(struct logins *l, const char *verb, const char *path)
 	}
 	text_finish(&text);
 	if (l->n == 0)
-		cli_usage(verb, "%s: it names no host", path);
+		cli_usage(verb, "%s: no host is listed", path);
 }
 
 void logins_finish(struct logins *l)

@@ -32,8 +32,8 @@ struct logins {
 	{                                                                      \
 		"port", .value = "N", .number = &(logins).port, .least = 1,    \
 			.most = 65535,                                         \
-			.help = "a new node takes the first free port from N " \
-				"on (default: 7400)"                           \
+			.help = "a new node uses the first free port, "        \
+				"starting at N (default: 7400)"                \
 	}
 #define LOGINS_OUTAGE(logins)                                                  \
 	{                                                                      \

@@ -240,7 +240,8 @@ static void start_holders(struct plan *p)
 		else if (p->goal == GOAL_UP && plan_node(p, i)->ring[0] != '\0')
 			set_aside(p, i,
 				  "it has a state of another ring; to delete "
-				  "that state: ringfs down --remove HOST");
+				  "that state directory: ringfs down --remove "
+				  "HOST");
 	}
 }
 
@@ -359,8 +360,9 @@ static void found(struct plan *p, size_t i)
 		if (k == i || p->hosts[k].has_no_state)
 			continue;
 		snprintf(why, sizeof(why),
-			 "no ring is founded, since %s may have one; if it "
-			 "has none, leave it out, and add it later",
+			 "no ring is founded, since %s may have one and could "
+			 "not be checked; if it has none, leave that host out, "
+			 "and add it later",
 			 p->hosts[k].name);
 		say(p, why);
 		plan_end(p, END_DETACH, 1);
@@ -416,7 +418,7 @@ static void step_up(struct plan *p)
 		if (is_in(p, i, TAKES_PART) && !is_ready(p, i))
 			blame(p, i,
 			      "the ring has no majority; name more of its "
-			      "hosts, or give it up: ringfs down --remove "
+			      "hosts, or delete the ring: ringfs down --remove "
 			      "--force HOST...");
 	if (!is_settled && p->status == 0)
 		say(p, "the nodes run, but some have not become voters");
@@ -444,7 +446,8 @@ static void step_down(struct plan *p)
 			      : "its ring has unfinished keys");
 	}
 	if (is_refused)
-		say(p, "nothing was removed; --force removes them, too");
+		say(p, "nothing was removed; use --force to remove the nodes "
+		       "even if keys are unfinished");
 	plan_end(p,
 		 is_refused			     ? END_DETACH
 		 : p->goal == GOAL_STOP		     ? END_STOP
@@ -486,7 +489,7 @@ static void direct_batch(struct plan *p, size_t ready)
 	if (p->reader != PLAN_NOBODY && is_ready(p, p->reader))
 		p->reader_ms = p->now_ms;
 	if (p->reader != PLAN_NOBODY && p->now_ms > p->reader_ms + READER_MS)
-		plan_failed(p, p->reader, "it is cut off from the others",
+		plan_failed(p, p->reader, "it is cut off from the other hosts",
 			    true);
 	if (p->reader == PLAN_NOBODY) {
 		p->reader = ready;
@@ -533,13 +536,14 @@ static void step_batch(struct plan *p)
 		if (!awaits_earlier_host(p, ready))
 			direct_batch(p, ready);
 	} else if (!has_hope || p->now_ms > p->ready_ms + GIVE_UP_MS) {
-		say(p, has_hope ? "no majority of the batch's hosts has come"
-				: "no host can take part");
+		say(p, has_hope ? "timed out waiting for a majority of the "
+				  "batch's hosts"
+				: "no host can take part in the batch");
 		plan_end(p, END_DETACH, failure_status(p));
 	} else if (p->now_ms > p->ready_ms + SAY_WAIT_MS && !p->has_said_wait) {
 		p->has_said_wait = true;
-		say(p, "waiting for a majority of the batch's hosts, for 5 "
-		       "minutes; if they are gone for good, run the command "
+		say(p, "waiting for a majority of the batch's hosts, for up to "
+		       "5 minutes; if they are gone for good, run the command "
 		       "again with --fresh");
 	}
 }

@@ -235,7 +235,7 @@ static void warn_of_unused(const char *place, struct text *out)
 	if (i < dirs.gl_pathc) {
 		text_printf(out,
 			    "warning: starting a new node, although there is a "
-			    "state of another hostname in %s",
+			    "state directory for another hostname in %s",
 			    dirs.gl_pathv[i]);
 		if (link != NULL) {
 			text_puts(out, "; if this host was renamed, run on it: "

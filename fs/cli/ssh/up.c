@@ -70,8 +70,8 @@ static void print_nodes(const struct cli *c, const struct plan *p)
 	}
 	if (only_voter != NULL)
 		cli_say(c->verb,
-			"the loss of %s stops this ring; with a third host it "
-			"survives that of any one",
+			"the loss of %s stops this ring; with a third host the "
+			"ring survives the loss of any one host",
 			only_voter);
 }
 

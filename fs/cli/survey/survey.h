@@ -29,7 +29,7 @@ struct survey {
 	 .help = "show your batches of 'map -S' on these hosts instead; "      \
 		 "needs no mount"},                                            \
 	{"sshloginfile", .value = "FILE", .words = &(s).files,                 \
-	 .help = "the same, for the hosts in the lines of FILE"},              \
+	 .help = "like -S, but read the hosts from FILE, one per line"},       \
 	LOGINS_SSH((s).logins)
 /* clang-format on */
 

@@ -55,9 +55,10 @@ static void explain_stuck(const struct record *r, struct text *why)
 
 static void explain_closed(const struct record *r, struct text *why)
 {
-	text_puts(why, has_value(r, "result", "failed")
-			       ? "it was closed, and has no successful run"
-			       : "it was skipped, and has no successful run");
+	text_puts(why,
+		  has_value(r, "result", "failed")
+			  ? "it was marked as done, but has no successful run"
+			  : "it was skipped, and has no successful run");
 	if (record_get(r, "cause").len == 0)
 		return;
 	text_puts(why, " (");
@@ -82,11 +83,11 @@ static void explain(const struct outcomes *o, const struct task *task,
 			       "without being kept");
 	else if (task->outcome == OUTCOME_UNKNOWN)
 		text_printf(why,
-			    "it is gone, and may have been discarded: its end "
-			    "was not reported, and %s",
+			    "it is gone, and may have been discarded: its "
+			    "outcome was not reported, and %s",
 			    o->last.is_counted
 				    ? "keys were discarded or lost meanwhile"
-				    : "the cluster is of an older release");
+				    : "the cluster runs an older release");
 	else if (task->is_parked)
 		explain_parked(r, why);
 	else if (has_value(r, "state", "stuck"))
@@ -411,9 +412,10 @@ char *outcomes_queue_doubt(const struct outcomes *o)
 	if (o->n_named > 0 && o->tasks->n_failed == 0)
 		return xstrdup("a key was discarded, and submitted again");
 	return o->is_blind ? xstrdup("keys may have been discarded or lost: "
-				     "reports were missed, and the cluster is "
-				     "of an older release, or was restored, or "
-				     "the queue was recreated")
+				     "this command missed some updates, and "
+				     "cannot check them because the cluster "
+				     "runs an older release or was restored, "
+				     "or the queue was recreated")
 			   : NULL;
 }
 

@@ -237,9 +237,9 @@ static void stop(struct pool_core *c, struct pool_job *job, enum job_end end)
 	if (end == JOB_CUT_OFF)
 		say(c, job,
 		    "this node was cut off, or its daemon hung, or its disk "
-		    "did; the command was stopped because the lease expired "
-		    "('ringfs mount --lease' or 'ringfs up --outage' sets a "
-		    "longer one)",
+		    "stalled; the command was stopped because the lease "
+		    "expired ('ringfs mount --lease' or 'ringfs up --outage' "
+		    "sets a longer one)",
 		    0);
 	if (end == JOB_LOST)
 		say(c, job, "it is no longer held here; its command is stopped",
@@ -690,7 +690,8 @@ void pool_step(struct pool_core *c, uint64_t now_ms, enum pool_brake brake)
 	c->brake = brake;
 	c->due_ms = POOL_NEVER;
 	if (c->state == POOL_WAITS && is_due(c, c->until_ms))
-		give_up(c, POOL_GONE, "no other daemon has come");
+		give_up(c, POOL_GONE,
+			"its daemon exited, and was not restarted in time");
 	mind_places(c);
 	/* Verdicts come first: one of them may make the pool rest. */
 	for (struct pool_job *job = c->jobs, *next = NULL; job; job = next) {

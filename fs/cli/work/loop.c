@@ -87,8 +87,7 @@ static void on_gone(struct loop *l)
 	if (l->core.state == POOL_WAITS)
 		cli_say(l->verb,
 			"the daemon is gone; its commands go on, and are "
-			"stopped "
-			"if no other daemon starts within %llu s",
+			"stopped unless the daemon restarts within %llu s",
 			(unsigned long long)(l->core.until_ms - l->core.now_ms +
 					     999) /
 				1000);
@@ -220,8 +219,8 @@ static void warn_if_open(struct driver *d, const struct job *job)
 	d->has_warned = true;
 	cli_say(d->loop->verb,
 		"warning: '%s': the command has left a process behind whose "
-		"further output is not kept; wait for it, or redirect its "
-		"output",
+		"further output is not kept; make the command wait for that "
+		"process, or redirect its output",
 		job_item(job));
 }
 

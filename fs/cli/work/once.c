@@ -392,7 +392,10 @@ static int work(void *loop, int asked)
 	if (l->asked != 0)
 		return 128 + l->asked;
 	if (!is_settled)
-		cli_say(l->verb, "'%s': it is not known to be done", item);
+		cli_say(l->verb,
+			"'%s': cannot confirm that the key is done; check it "
+			"with 'ringfs show'",
+			item);
 	return is_settled ? EX_OK : EX_TEMPFAIL;
 }
 
@@ -487,7 +490,8 @@ static int run(struct cli *c)
 	if (every != NULL && !is_retained && cli_keep_s(&c->m) < slot.every_s)
 		cli_say(c->verb,
 			"'%s' may run twice in a slot: until all nodes have "
-			"release 1.2.0, a run is remembered only for `keep`",
+			"release 1.2.0, a run is remembered only for the time "
+			"set by 'keep'",
 			job);
 	struct loop l = {.verb = c->verb,
 			 .dir = c->m.dir,

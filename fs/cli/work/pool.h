@@ -20,11 +20,10 @@ struct pool_slots {
 	{                                                                      \
 		"slots", .value = "NAME[=A,B]", .text = &(pool).slots.option,  \
 			 .is_single = true,                                    \
-			 .help = "run as many commands at a time as there "    \
-				 "are values, each "                           \
-				 "with a free one in the variable NAME "       \
-				 "(default: the values "                       \
-				 "that NAME has here)"                         \
+			 .help = "run one command at a time for each value, "  \
+				 "with that value in the environment "         \
+				 "variable NAME (default: the values that "    \
+				 "NAME has here)"                              \
 	}
 
 /* The members are the options of `ringfs work`. */

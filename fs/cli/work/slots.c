@@ -62,7 +62,7 @@ void pool_parse_slots(const char *verb, struct pool *p)
 
 	if (!is_name(s->option, len))
 		cli_usage(verb, "--slots must be NAME=VALUE,... or NAME, where "
-				"NAME is that of an environment variable");
+				"NAME is an environment variable");
 	if (strncmp(s->option, "RINGFS", strlen("RINGFS")) == 0)
 		cli_usage(verb, "--slots: names that begin with RINGFS are "
 				"reserved");

@@ -236,7 +236,8 @@ static void say_slot(const struct loop *l, const struct pool_wish *wish)
 			? "commands fail in this slot, but succeed in others; "
 			  "it gets only an occasional command until one "
 			  "succeeds"
-			: "this slot is in full use again",
+			: "commands succeed in this slot again, so it is back "
+			  "in full use",
 		error[0] != '\0' ? ": " : "", error);
 
 	cli_say(l->verb, "%s", line);

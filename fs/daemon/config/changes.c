@@ -104,7 +104,8 @@ static char *compare(const char *path, const char *before)
 	add_missing(now.base, before, &names);
 	add_missing(before, now.base, &names);
 	if (rc != 0)
-		result = xstrdup("all, since the file cannot be read");
+		result = xstrdup("possibly all of them, since the "
+				 "configuration file cannot be read");
 	else if (names.len > comma)
 		result = xasprintf("%.*s",
 				   (int)least(names.len - 2 * comma, NAMES_MAX),

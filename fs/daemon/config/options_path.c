@@ -78,7 +78,7 @@ static int refuse_literal(const char *meant, const char *literal,
 	gossip_refuse(why, 0,
 		      "this means <%.160s>, but ringfs 1.0 took it literally, "
 		      "and has left its data in <%.160s>; move that there, or "
-		      "give its whole path in quotes",
+		      "write the literal path in full, in quotes",
 		      meant, found);
 	free(found);
 	return -EINVAL;

@@ -225,7 +225,7 @@ static const char *store_tag(const char *text)
 		peers_tag_flaw(o->tags[i], strlen(o->tags[i]), &other);
 		if (other.name_len == tag.name_len &&
 		    memcmp(other.text, text, tag.name_len) == 0)
-			return "this tag has a value already";
+			return "this tag already has a value";
 	}
 	o->tags = xrealloc(o->tags, (o->n_tags + 1) * sizeof(o->tags[0]));
 	o->tags[o->n_tags++] = xstrdup(text);
@@ -440,9 +440,9 @@ const struct cli_option options_defs[] = {
 		 "input); the state directory must be empty"},
 	{"insecure", .value = "[=both]", .set = set_insecure,
 	 .section = CLUSTER,
-	 .help = "send unencrypted packets, and accept both kinds; with both, "
-		 "send encrypted packets and accept both kinds, as a step "
-		 "towards encryption"},
+	 .help = "send unencrypted packets, and accept encrypted ones too; "
+		 "with the value 'both', send encrypted packets and still "
+		 "accept unencrypted ones, as a step towards encryption"},
 	{"preset", .value = "P", .set = set_preset, .section = CLUSTER,
 	 .help = "timings of failure detection: lan, local or wan (default: "
 		 "lan)"},

@@ -240,8 +240,8 @@ static int check_directory(const char *dir, const char *state_dir,
 	    (st.st_uid != geteuid() || access(dir, W_OK) != 0))
 		return refuse_mountpoint(
 			EX_NOPERM, errmsg,
-			"%s is not yours to mount on; choose a directory "
-			"that you own and may write to",
+			"you may not mount on %s; choose a directory that you "
+			"own and may write to",
 			dir);
 	return 0;
 }

@@ -56,8 +56,8 @@ static int found(const struct opening *o, struct state *s)
 	if (o->wish->is_client)
 		return state_refuse(
 			o, -EINVAL,
-			"a client does not vote, so it cannot be the "
-			"first of a cluster; start another node without "
+			"a client does not vote, so it cannot be the first "
+			"node of a cluster; start another node without "
 			"--client, and let this one --join it");
 	state_unmark_member(o->dir);
 	unlinkat(o->fd, STATE_REJOIN, 0);
@@ -247,11 +247,10 @@ static int count_start(const struct opening *o, struct state *s)
 static int check_marks(const struct opening *o)
 {
 	if (faccessat(o->fd, "left", F_OK, AT_EACCESS) == 0)
-		return state_refuse(
-			o, -ESTALE,
-			"the node of the state in '%.300s' has left with "
-			"--force; " STATE_REPAIR,
-			o->dir);
+		return state_refuse(o, -ESTALE,
+				    "the node whose state is in '%.300s' has "
+				    "left with --force; " STATE_REPAIR,
+				    o->dir);
 	if (faccessat(o->fd, "copied", F_OK, AT_EACCESS) < 0)
 		return 0;
 	return state_refuse(

@@ -131,10 +131,10 @@ static void names(void)
 	ok("host names are resolved");
 
 	check_int(port_open("no..host:0", &p, errmsg), -EADDRNOTAVAIL);
-	check(strstr(errmsg, "no address is known for 'no..host': ") == errmsg,
-	      "%s", errmsg);
+	check(strstr(errmsg, "cannot resolve 'no..host': ") == errmsg, "%s",
+	      errmsg);
 	check_int(port_open("192.0.2.1:0", &p, errmsg), -EADDRNOTAVAIL);
-	check(strstr(errmsg, "'192.0.2.1' is no address of this machine") ==
+	check(strstr(errmsg, "'192.0.2.1' is not an address of this machine") ==
 		      errmsg,
 	      "%s", errmsg);
 	check_int(port_open("junk", &p, errmsg), -EINVAL);

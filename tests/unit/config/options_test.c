@@ -198,17 +198,17 @@ static void tags(void)
 	static const struct {
 		const char *tag, *why;
 	} wrong[] = {
-		{"role",
-		 "must be NAME=VALUE, NAME of letters, digits, - and _"},
-		{"=web",
-		 "must be NAME=VALUE, NAME of letters, digits, - and _"},
-		{"role=",
-		 "must be NAME=VALUE, NAME of letters, digits, - and _"},
-		{"a.b=c",
-		 "must be NAME=VALUE, NAME of letters, digits, - and _"},
-		{"a=b\xa7", "must be of printable ASCII without blanks"},
-		{"a=\xc3\xa4", "must be of printable ASCII without blanks"},
-		{"a=b a=c", "this tag has a value already"},
+		{"role", "must be NAME=VALUE, where NAME consists of letters, "
+			 "digits, - and _"},
+		{"=web", "must be NAME=VALUE, where NAME consists of letters, "
+			 "digits, - and _"},
+		{"role=", "must be NAME=VALUE, where NAME consists of letters, "
+			  "digits, - and _"},
+		{"a.b=c", "must be NAME=VALUE, where NAME consists of letters, "
+			  "digits, - and _"},
+		{"a=b\xa7", "must be printable ASCII without spaces"},
+		{"a=\xc3\xa4", "must be printable ASCII without spaces"},
+		{"a=b a=c", "this tag already has a value"},
 		{"a=1 b=1 c=1 d=1 e=1 f=1 g=1 h=1 i=1 j=1 k=1 l=1 m=1 n=1 o=1 "
 		 "p=1 q=1",
 		 "a node can have at most 16 tags"},
@@ -338,7 +338,8 @@ static void ranges(void)
 		{"--name=", "--name : must not be empty"},
 		{"--name=.n", "--name .n: must not begin with a dot"},
 		{"--name=a/b", "--name a/b: must not have a slash"},
-		{"--name=self", "--name self: is the link peers/self"},
+		{"--name=self",
+		 "--name self: is reserved for the link peers/self"},
 		{"--name=a b",
 		 "--name a b: must not have spaces or control characters"},
 		{"--state=", "--state : must not be empty"},

@@ -111,21 +111,21 @@ static void test_workers(void)
 	says(facts_put_worker_reason, "");
 	q.unstaffed_s++;
 	says(facts_put_worker_reason,
-	     "keys have had no worker in mail for 61 s (if that is meant: "
+	     "keys have had no worker in mail for 61 s (if that is intended: "
 	     "ringfs queue Q patience=none)");
 	mail.is_batch = true;
 	says(facts_put_worker_reason, "");
 	mail.is_batch = false;
 	mail.policy[RING_POLICY_PATIENCE] = RING_PATIENCE_NONE;
 	says(facts_put_worker_reason, "");
-	ok("a minute without a worker is a warning, unless that is meant");
+	ok("a minute without a worker is a warning, unless that is intended");
 
 	f.top_unstaffed_s = 60;
 	says(facts_put_worker_reason, "");
 	f.top_unstaffed_s++;
 	says(facts_put_worker_reason,
 	     "keys have had no worker at the top level for 61 s (if that is "
-	     "meant: echo patience none >ctl)");
+	     "intended: echo patience none >ctl)");
 	f.top_patience = RING_PATIENCE_NONE;
 	says(facts_put_worker_reason, "");
 	ok("so it is at the top level");
