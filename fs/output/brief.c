@@ -54,7 +54,8 @@ static bool is_running(const struct ring_key *key, uint32_t attempt)
 	       ring_key_attempt(key) == attempt;
 }
 
-/* Drop those of attempts that are over; all, without a ring. */
+/* Drop the buffered output of attempts that have ended, or all of it if ring is
+ * NULL. */
 static void sweep(const struct ring *ring)
 {
 	for (struct brief *b = briefs, *next = NULL; b != NULL; b = next) {

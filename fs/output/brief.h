@@ -12,7 +12,8 @@
 
 #include "fs/output/wire.h"
 
-/* Of both streams together. If only stdout fits, that is kept. */
+/* The size limit for stdout and stderr together. If only stdout fits, stdout
+ * alone is kept. */
 #define BRIEF_BYTES 512
 
 void brief_append(const struct ring *ring, const struct output_append *a);
@@ -22,8 +23,8 @@ void brief_finish(void);
  * output is complete and short. args borrows it until the next append. */
 void brief_lend(const struct ring_key *key, struct ring_args *args);
 
-/* Get a stream of the attempt with which key has succeeded, borrowed like the key.
- * False: the log does not have it. */
+/* Get a stream of key's successful attempt. The bytes are valid as long as key
+ * is. Returns false if the Raft log does not have the stream. */
 bool brief_get(const struct ring_key *key, enum output_stream stream,
 	       struct bytes_in *out);
 

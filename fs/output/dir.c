@@ -25,8 +25,9 @@ struct reader {
 
 /* ---- The hidden file ---- */
 
-/* The attempt may be over, as for a command that is stopped because its key was
- * lost; or be about to go on, after a restart of the daemon. */
+/* The attempt need not be running. It may have ended, as when a command is
+ * being stopped because its key was lost, or be about to resume after a restart
+ * of the daemon. */
 static bool may_append(const struct call *c, const struct ring_key *key,
 		       uint32_t attempt)
 {
@@ -282,8 +283,8 @@ static int attr(struct tree *t, uint64_t id, struct stat *st)
 	return 0;
 }
 
-/* An output that ends with an error has one byte more. tar(1) reads no more than
- * the size, and would miss the error. */
+/* Report one extra byte for output that ends with an error. tar(1) reads only
+ * as far as the size, and would otherwise miss the error. */
 static void reply_size(struct call *c, struct bytes_in answers)
 {
 	struct output_answer a;

@@ -25,7 +25,7 @@ typedef void (*output_query_cb)(struct call *c, struct bytes_in answers);
 void output_query(struct call *c, struct bytes_in queries, size_t max_bytes,
 		  output_query_cb done);
 
-/* For struct dir. */
+/* Callbacks for the struct dir of output/. */
 void output_queries_init(struct tree *t);
 void output_queries_finish(struct tree *t);
 void output_queries_hold(struct tree *t);

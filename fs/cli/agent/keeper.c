@@ -75,7 +75,8 @@ static bool remove_all(const char *place)
 	bool is_stopped = instance_stop(place);
 
 	basefile_remove_all(place);
-	/* If we are killed after this, the remains are not taken for a node. */
+	/* If we are killed after this call, the remaining files are not
+	 * mistaken for a node's state. */
 	instance_disown(place);
 	return is_stopped && place_remove(place) == 0;
 }
@@ -147,7 +148,7 @@ static void tend_node(struct keeper *k)
 	k->starter_ms = boot_ms() + RESTART_MS;
 }
 
-/* The status is no evidence: it may omit a batch that has no workers. */
+/* Do not rely on status/json, which may omit a batch that has no workers. */
 static bool is_guest_queue_gone(const struct keeper *k)
 {
 	char *path = xasprintf("%s/mnt/queues/%s", k->node_dir, k->queue);

@@ -11,7 +11,7 @@
  * of the `up` node if the batch uses that node. */
 void keeper_start(const char *place, const char *node_dir, const char *queue);
 
-/* Make it read the state immediately. */
+/* Make the keeper reread the batch's state immediately. */
 void keeper_wake(const char *place);
 
 /* Stop the commands, and wait until they have ended. */
@@ -29,8 +29,8 @@ bool keeper_shelve(const char *place);
 /* Take a KEPT batch to NEW, deleting its node. */
 void keeper_reset(const char *place);
 
-/* End the keeper and the node, and remove the place and the base files. Returns
- * whether all is gone. */
+/* Stop the keeper and the node, and remove the work directory and the base
+ * files. Returns whether everything was removed. */
 bool keeper_clear(const char *place);
 
 /* Remove the batches beside place that use the node in node_dir and have no caller.

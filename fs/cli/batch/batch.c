@@ -235,7 +235,8 @@ static void on_interrupted(void *data, const struct task *task,
 	struct map *m = data;
 	const struct batch_caller *caller = m->batch->caller;
 
-	/* Not if --halt has stopped it, or an earlier reader has reported it. */
+	/* Do not report a command that --halt stopped, or that an earlier
+	 * reader has reported. */
 	if (m->core.phase == BATCH_RUNNING &&
 	    (caller == NULL || !caller->has(task->number)))
 		messages_interrupted(&m->messages, task, node, cause);
@@ -290,7 +291,7 @@ static void collect(struct map *m)
 {
 	m->results.flow.is_unlimited = m->core.phase == BATCH_DRAINING;
 	results_collect(&m->results);
-	/* It takes a success elsewhere to bar a node. */
+	/* A node can be barred only after a key has succeeded elsewhere. */
 	if (boot_ms() >= m->bars_ms && tracker_may_act(&m->tracker)) {
 		messages_barred(&m->messages);
 		m->bars_ms = boot_ms() + SECOND_MS;

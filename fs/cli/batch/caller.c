@@ -20,11 +20,12 @@
 static struct {
 	const char *verb;
 	struct input *input;
-	/* It has no watch. Tasks whose results have come are COLLECTED. */
+	/* This tracker does not watch a queue. A task becomes COLLECTED when
+	 * its result arrives. */
 	struct tracker tracker;
 	struct delivery delivery;
 	struct printer printer;
-	struct text messages;	/* they wait for the results before them */
+	struct text messages;	/* held until earlier results are printed */
 	bool has_begun;		/* a reader was chosen */
 	enum conflict conflict; /* that a host reported before then */
 	struct notice {
@@ -141,7 +142,8 @@ static int serve(const struct pollfd p[2])
 	check_conflicts(caller.delivery.plan);
 	if (p[0].revents != 0)
 		input_read(caller.input, tasks);
-	/* A reader that leaves when it has everything interrupts nothing. */
+	/* A closed output pipe is not an interruption if all results have been
+	 * written. */
 	if (p[1].events == 0 && p[1].revents != 0 &&
 	    !(caller.input->is_over && tasks->n_in[TASK_COLLECTED] == tasks->n))
 		return 128 + SIGPIPE;

@@ -82,7 +82,7 @@ enum batch_notice {
 enum batch_workers {
 	WORKERS_NONE,
 	WORKERS_RUNNING,
-	WORKERS_NO_ROOM, /* they must stop, since their output would be lost */
+	WORKERS_NO_ROOM, /* disk full: output would be lost */
 };
 
 /* What the driver observes before each decision. */
@@ -90,8 +90,8 @@ struct batch_facts {
 	uint64_t now_ms;
 	const struct tasks *tasks;
 	const struct queue_counts *counts;
-	bool may_act;	/* the daemon is there, and has not just refused */
-	bool has_error; /* a fatal one, which has been reported */
+	bool may_act;	/* the daemon is up; no recent refusal */
+	bool has_error; /* a fatal error was reported */
 	bool is_input_over;
 	uint64_t input_ms;   /* when the input was last read */
 	bool is_printing;    /* output is waiting to be written */
@@ -122,7 +122,7 @@ struct batch_core {
 	uint64_t renew_ms;
 	uint64_t refetch_ms; /* deferred tasks wait until then */
 	enum batch_workers workers;
-	uint64_t workers_ms; /* they do not start before this time */
+	uint64_t workers_ms; /* earliest start of the workers */
 	struct {
 		uint64_t due_ms;     /* dead workers are noticed by then */
 		uint64_t compare_ms; /* the earliest time of the next listing */

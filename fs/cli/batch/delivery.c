@@ -11,7 +11,8 @@
 
 /* ---- To the reader ---- */
 
-/* A host may have missed a later run, so no other may have an unfinished batch. */
+/* A host that reports a kept batch may have missed a later run. So also require
+ * that no other host reports the batch as unfinished. */
 bool delivery_was_kept(const struct plan *p)
 {
 	bool was = false;
@@ -54,8 +55,9 @@ bool delivery_has(struct bytes_in request, uint32_t number)
 	       (request.at[at] >> number % 8 & 1) != 0;
 }
 
-/* Items wait for the view. If a reader changed the queue and was lost before its
- * view arrived, the next would take old results for those of a running batch. */
+/* Send no items until the reader has sent its initial view of the queue. If a
+ * reader changed the queue and died before its view arrived, the next reader
+ * would mistake old results for those of a running batch. */
 bool delivery_take_items(struct delivery *d, bool is_input_over,
 			 struct buf *body)
 {

@@ -56,7 +56,8 @@ struct delivery {
 		size_t n_sent;		      /* items */
 		struct extent parts[N_PARTS]; /* of the incoming result */
 		uint32_t n_received;	      /* results */
-		/* Of the last FRAME_RECEIVED, and the results since. */
+		/* The demand sent in the last FRAME_RECEIVED, and the results
+		 * received since. */
 		enum flow_demand demand;
 		uint64_t reported_ms, n_new_bytes;
 	} reader;
@@ -65,7 +66,8 @@ struct delivery {
 /* There is a new reader. Append the body of its FRAME_READ. */
 void delivery_begin(struct delivery *d, struct buf *body);
 
-/* Return whether request, such a body, says that the caller has a result. */
+/* Return whether request, the body of a FRAME_READ, says that the caller
+ * already has this item's result. */
 bool delivery_has(struct bytes_in request, uint32_t number);
 
 /* Append the body of the next FRAME_ITEMS. Returns false if none is due. */

@@ -12,7 +12,7 @@
 
 #define READ_BYTES 16384
 #define MAKE_ITEMS 1024
-/* A line that is too long is skipped up to here; it may never end. */
+/* Skip at most this much of an overlong line, because it may never end. */
 #define SKIP_BYTES (1 << 20)
 
 static void refuse_line(struct input *in, const char *why)

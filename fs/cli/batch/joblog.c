@@ -23,8 +23,8 @@ bool joblog_is(const char *joblog, const char *path, int fd)
 	       log.st_ino == other.st_ino;
 }
 
-/* A file that also gets the results is written at their offset, so that neither
- * overwrites the other. */
+/* If the results go to the same file, share their file offset, so that the log
+ * and the results do not overwrite each other. */
 static int open_file(const char *path, bool appends)
 {
 	if (strcmp(path + appends, "-") == 0 ||
@@ -52,7 +52,7 @@ int joblog_open(const char *verb, const char *path)
 	exit(EX_OSERR);
 }
 
-/* Which slot a command had is not recorded, so that mark stays. */
+/* A command's slot is not recorded, so {%} is left unexpanded. */
 static void put_command(const struct batch *b, const char *item,
 			struct text *out)
 {
@@ -67,8 +67,8 @@ static void put_command(const struct batch *b, const char *item,
 			out->base[i] = '\0';
 }
 
-/* An item that has failed without a status or a signal has the Exitval -1, as one
- * that is out of time has in GNU parallel. */
+/* An item that failed without an exit status or a signal gets Exitval -1, like
+ * a job that timed out in GNU parallel. */
 static void put_attempt(const struct event *last, const struct joblog_entry *e,
 			struct text *out)
 {

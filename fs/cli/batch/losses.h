@@ -17,7 +17,7 @@
 #include "fs/cli/fetch.h"
 #include "fs/cli/wait/tasks.h"
 
-/* What this node knows about one that has not sent its output. */
+/* What this node knows about another node that has failed to send output. */
 struct absence_facts {
 	uint64_t now_ms;
 	bool has_quorum; /* otherwise the rest may be outdated */

@@ -18,7 +18,7 @@ struct messages {
 	size_t n_reused; /* results of earlier runs that have been reported */
 	bool has_warned_of_dash;
 	size_t n_interrupted, n_lost;
-	size_t n_named; /* of those two kinds, since naming_ms */
+	size_t n_named; /* items with lost work named since naming_ms */
 	uint64_t naming_ms;
 	bool has_unnamed;
 };

@@ -28,7 +28,7 @@ static int lifeline = -1;	    /* a pipe that the child keeps open */
 static volatile sig_atomic_t n_left, n_old;
 static struct text farewell; /* what follows that number in the message */
 
-/* Only what a signal's handler may call. */
+/* Uses only async-signal-safe functions. */
 static void say_number(const char *begin, int number, const char *end,
 		       size_t end_len)
 {
@@ -174,7 +174,7 @@ int pool_child_end(int signo)
 	if (pid == 0)
 		return EX_OK;
 	kill(pid, signo);
-	/* Until it is reaped, a signal's handler may still name it. */
+	/* Do not reap the child yet: a signal handler may still use its pid. */
 	while (waitid(P_PID, (id_t)pid, &info, WEXITED | WNOWAIT) < 0 &&
 	       errno == EINTR)
 		continue;

@@ -63,7 +63,7 @@ void remote_prepare(struct batch *b);
 void remote_prepare_hints(const struct cli *c, const struct remote *r,
 			  struct batch *b);
 
-/* On a host, take the place of batch_run(). */
+/* On a host, call this instead of batch_run(). */
 int remote_run(struct cli *c, struct batch *b);
 
 #endif

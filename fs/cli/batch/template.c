@@ -17,8 +17,9 @@ static struct span span_from(const char *s)
 	return (struct span){s, strlen(s)};
 }
 
-/* Take the text before the next mark in a word, and that mark. False: there is
- * none, and all is text. ${1} and ${%} belong to a shell. */
+/* Consume the text before the next placeholder in a word, and the placeholder.
+ * Returns false if only literal text remains. ${1} and ${%} are shell syntax,
+ * not placeholders. */
 static bool next_mark(const struct mark_syntax *syntax, struct span *rest,
 		      struct span *text, struct mark *m)
 {

@@ -330,7 +330,7 @@ static void take_parameter(struct scanner *sc)
 	}
 }
 
-/* Take what means the same with and without double quotes. */
+/* Consume syntax that has the same meaning inside and outside double quotes. */
 static bool take_expansion(struct scanner *sc)
 {
 	if (sc->rest.len > 1 && span_take(&sc->rest, "\\")) {

@@ -124,7 +124,7 @@ static void parse(struct pass *p, struct span text, char delimiter)
 	text_finish(&p->row);
 }
 
-/* The higher, the better the delimiter of p explains the text. */
+/* Score how well the delimiter of p fits the text; higher is better. */
 static int fit(const struct pass *p)
 {
 	if (p->is_malformed)
@@ -145,7 +145,8 @@ static int guess(struct span text, char *delimiter, char *why)
 		parse(&p, text, delimiters[i]);
 		if (i > 0 && fit(&p) > 1 && fit(&p) == fit(&best))
 			rival = delimiters[i];
-		/* A table with a wrong quote must not pass for one column. */
+		/* Do not mistake a table with a quoting error for a single
+		 * column. */
 		if (i == 0 || (fit(&p) > 1 && fit(&p) > fit(&best)) ||
 		    (p.is_malformed && p.n_split > best.n_split)) {
 			best = p;

@@ -12,9 +12,9 @@
 /* Set the hooks of pool. paths is borrowed until the process exits. */
 void recorder_attach(struct pool *pool, const struct paths *paths);
 
-/* Give the fingerprint with which item is submitted or retried; free() releases
- * it. NULL: paths is NULL, or the item has no files here. earlier is the
- * fingerprint of its last run, or NULL. */
+/* Return the fingerprint to store when item is submitted or retried; free()
+ * releases it. Returns NULL if paths is NULL, or the item has no files on this
+ * node. earlier is the fingerprint of the item's last run, or NULL. */
 char *recorder_copies(const struct paths *paths, const char *item,
 		      const struct fingerprint *earlier);
 

@@ -23,7 +23,7 @@ static void note(struct finding *f, enum reuse verdict, const char *name)
 	snprintf(f->name, sizeof(f->name), "%s", name);
 }
 
-/* Make room for a message, and return its prefix. */
+/* Clear the progress line for a message, and return the message's prefix. */
 static const char *begin_message(const struct review *r)
 {
 	tracker_hide(r->tracker);
@@ -104,7 +104,7 @@ static void add_change(struct changes *c, const char *word, const char *key,
 	text_puts(&c->records, "\n");
 }
 
-/* ENOENT is no error: another machine was faster. */
+/* Ignore ENOENT, which means that another machine made the change first. */
 static int send_changes(const struct review *r, struct changes *c)
 {
 	struct text answer = {0};
@@ -126,7 +126,7 @@ static int send_changes(const struct review *r, struct changes *c)
 struct sweep {
 	const struct review *review;
 	const char *folder;
-	bool unlinks; /* the daemon is of 1.1.0, and has no verb for it */
+	bool unlinks; /* a 1.1.0 daemon has no ctl command for this */
 	struct changes changes;
 	size_t n_forgotten;
 	int rc;
@@ -204,7 +204,7 @@ static int read_record(const struct review *r, struct queue_record *out)
 	return rc == -ENODATA ? 0 : rc;
 }
 
-/* An older ring, or another user's queue, refuses this for good. */
+/* This always fails in an older ring, or in another user's queue. */
 static int write_record(const struct review *r, const struct fingerprint *f)
 {
 	struct text text = {0};
@@ -287,7 +287,8 @@ static bool has_work(const struct review *r)
 	return r->paths != NULL || r->view.is_fresh || r->view.retries_failed;
 }
 
-/* A daemon of 1.1.0 tells only the second of the last success. */
+/* A 1.1.0 daemon reports only the time of the last success, in whole
+ * seconds. */
 static int look_roughly(struct review *r)
 {
 	const struct tracker *t = r->tracker;
@@ -418,7 +419,8 @@ static int review_task(struct review *r, struct task *task,
 		add_change(retries, "retry", item, result.token, copies);
 		free(copies);
 	}
-	/* It stays old until it is seen to run, or the retry has succeeded. */
+	/* The task counts as an old result until it is seen running, or the
+	 * retry has succeeded. */
 	if (runs_again || (rc == -ENOENT && has_work(r)))
 		tasks_move(&r->tracker->tasks, task, TASK_UNKNOWN);
 	free(item);

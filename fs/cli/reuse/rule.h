@@ -45,8 +45,8 @@ struct reuse_view {
 enum file_role rule_role(unsigned traits, struct file_state before,
 			 struct file_state after);
 
-/* Add to f the submitter's copy of a file that the command has not changed, unless
- * the copy is that very file. */
+/* For a file that the command did not change, add the record of the submitting
+ * node's copy to f, unless both nodes see the same file. */
 void rule_keep_copy(struct fingerprint *f, const struct fingerprint *submitted,
 		    struct file_state file);
 

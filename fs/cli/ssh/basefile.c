@@ -59,8 +59,9 @@ void basefile_add(const char *verb, struct job *job, const char *path)
 	text_finish(&bytes);
 }
 
-/* Return the path of the receipt that the file has if the batch has made it. A
- * rename keeps all that the name depends on. free() releases it. */
+/* Return the path of the receipt that would mark this file as created by the
+ * batch. Renaming the file does not change the receipt's name. free() releases
+ * the result. */
 static char *receipt_of(const char *place, const char *path)
 {
 	char digest[ITEM_DIGEST_SIZE];
@@ -99,7 +100,8 @@ static bool is_shared(const char *receipt)
 	return is;
 }
 
-/* If another batch has made the file, keep it from replacing or removing it. */
+/* If another batch created the file, add our receipt, so that the other batch
+ * does not replace or remove it. */
 static void share(const char *place, const char *path)
 {
 	char *receipt = receipt_of(place, path);
@@ -127,7 +129,8 @@ static void note(const char *place, const char *path, size_t len)
 	free(entry);
 }
 
-/* The mtime is the caller's: a newer program would void the results. */
+/* Preserve the caller's mtime, because a program that looks newer would
+ * invalidate earlier results. */
 static int write_draft(int fd, const struct text *bytes)
 {
 	struct bytes_in head = bytes_in_of(bytes->base, FILE_HEAD_BYTES);
@@ -243,7 +246,8 @@ static void remove_file(const char *place, const char *path)
 	free(receipt);
 }
 
-/* Those of other hosts go, too, or the directory might not be empty in time. */
+/* Also remove the receipts of other hosts. Otherwise a shared directory might
+ * not be empty yet when we try to remove it. */
 static void remove_receipts(const char *place, const char *path)
 {
 	char *dir =
@@ -270,7 +274,7 @@ void basefile_remove_all(const char *place)
 		const char *path = made.base + at;
 
 		len = strlen(path);
-		if (path[0] != '/' || at + len == made.len) /* it was cut */
+		if (path[0] != '/' || at + len == made.len) /* truncated */
 			continue;
 		strings_add(&paths, path, len);
 		if (path[len - 1] != '/')

@@ -11,14 +11,16 @@
 
 #include "fs/cli/ssh/message.h"
 
-/* On the caller's machine, add a file to job. Exits with 64 if it is unfit. */
+/* On the caller's machine, add a file to job. Exits with status 64 if the file
+ * cannot be used as a base file. */
 void basefile_add(const char *verb, struct job *job, const char *path);
 
 /* On a host, create the files that are missing or out of date. Returns an error
  * message, or NULL. */
 const char *basefile_put_all(const char *place, const struct job *job);
 
-/* Remove what the batch has made, unless it was changed since. */
+/* Remove the files and directories that the batch created, except for files
+ * that were modified since. */
 void basefile_remove_all(const char *place);
 
 #endif

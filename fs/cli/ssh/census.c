@@ -8,8 +8,8 @@ const struct node_facts *plan_node(const struct plan *p, size_t host)
 	return p->is_guest ? &r->standing : &r->own;
 }
 
-/* A batch stays in the ring in which it has begun. A new one uses the ring of
- * `up` if that runs, and has all hosts. */
+/* A batch stays in the ring in which it started. A new batch uses the ring of
+ * `up` if that ring is running and includes all hosts. */
 bool census_should_be_guest(const struct plan *p)
 {
 	const char *ring = NULL;
@@ -30,8 +30,8 @@ bool census_should_be_guest(const struct plan *p)
 	return was_guest || (has_all && runs);
 }
 
-/* Return whether the ring of holder can never have a majority again: so many of
- * its voters have answered, and have no state of it. */
+/* Return whether the ring on host `holder` can never regain a quorum, because
+ * too many of its voters report that they have lost their state. */
 static bool is_lost(const struct plan *p, size_t holder)
 {
 	const struct node_facts *node = plan_node(p, holder);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What the reports of the hosts say about the rings on them. Private to plan.c.
- * Pure. */
+/* Works out from the hosts' reports which rings exist, and which one to use.
+ * Private to plan.c. Pure. */
 #ifndef FS_CLI_SSH_CENSUS_H
 #define FS_CLI_SSH_CENSUS_H
 

@@ -22,7 +22,7 @@ struct fleet_batch {
 	 * them. serve() returns 0, or an exit status that aborts the batch. */
 	void (*want)(struct pollfd p[2]);
 	int (*serve)(const struct pollfd p[2]);
-	/* There is a new reader: add the body of FRAME_READ. */
+	/* Called for a new reader: append the body of FRAME_READ. */
 	void (*begin)(struct buf *body);
 	/* Append the body of the next FRAME_ITEMS. False: none is ready. */
 	bool (*take_items)(struct buf *body);
@@ -38,7 +38,7 @@ struct fleet {
 	struct job job;	       /* the port and the hosts' jobs are filled in */
 	const char *place;     /* "up", or the name of a batch */
 	const struct fleet_batch *batch; /* for GOAL_BATCH */
-	struct plan plan; /* set is_forced; afterwards it has the outcome */
+	struct plan plan; /* input: is_forced; output: the outcome */
 };
 
 /* Reach job.goal, and return the exit status. Hosts that cannot take part are

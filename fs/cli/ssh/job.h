@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* A batch's processes of `map` on one host. They get the caller's own arguments,
- * and a role in a variable (fs/cli/batch/remote.h). */
+/* Starts the `map` processes of a batch on one host. Each gets the caller's
+ * arguments, and its role in an environment variable
+ * (fs/cli/batch/remote.h). */
 #ifndef FS_CLI_SSH_JOB_H
 #define FS_CLI_SSH_JOB_H
 
@@ -24,7 +25,7 @@ enum job_role {
 
 /* Read the file `job` of the place. Returns whether it has one. */
 bool job_load(const char *place, struct job *out);
-/* Write it. 0 or a negative errno. */
+/* Write the file `job`. Returns 0 or a negative errno. */
 int job_save(const char *place, struct job *job);
 
 /* Digests that do not depend on the order of the options, or on file times. */

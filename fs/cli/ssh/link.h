@@ -59,7 +59,7 @@ void link_close(struct link *l);
  * it may also carry other sessions of the user. */
 void link_release(struct link *l);
 
-/* Fill in what to wait for. */
+/* Fill in the descriptors and events for poll(2). */
 void link_want(const struct link *l, struct pollfd p[LINK_N_FDS]);
 
 /* Call this after each poll(2), and several times a second.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A number is a u32, a truth a u8, a string a chunk (buf.h). A list begins with
- * the number of its members. */
+/* Numbers are encoded as u32, booleans as u8, and strings as chunks (buf.h). A
+ * list begins with its length. */
 #include "fs/cli/ssh/message.h"
 
 #include "gossip/base/mem.h"

@@ -20,7 +20,7 @@
 #define ADDRESSES_MAX  8
 #define PROBES_MAX     16 /* hosts that a new one tries to reach */
 #define VOTERS_MAX     8
-#define WORK_ROOM_MIB  64 /* with less, a node keeps no output */
+#define WORK_ROOM_MIB  64 /* free space needed to store output */
 #define COUNT_UNKNOWN  UINT_MAX
 #define VIEW_BYTES     17 /* all zero: no reader has sent one */
 
@@ -53,7 +53,7 @@ enum frame {
 	/* From the agent. */
 	FRAME_WARNING, /* for the user, as text */
 	/* To and from the reader; see fs/cli/flow/flow.h. */
-	FRAME_RECEIVED, /* its results so far u32 | enum flow_demand u8 */
+	FRAME_RECEIVED, /* results received u32 | enum flow_demand u8 */
 	FRAME_NOTICE,	/* for the user, as text */
 };
 
@@ -111,11 +111,11 @@ void strings_finish(struct strings *s);
 
 struct job {
 	unsigned goal;
-	unsigned port;	    /* the first that a new node tries */
+	unsigned port;	    /* the first port that a new node tries */
 	bool is_port_given; /* by the user */
 	bool is_loopback;   /* this machine is the only host */
 
-	/* Of a batch. */
+	/* The remaining members apply only to a batch. */
 	unsigned n_jobs;  /* on this host; 0: as the arguments say */
 	unsigned n_hosts; /* matters only while a worker starts */
 	bool keeps_queue; /* the user named the queue */
@@ -133,7 +133,8 @@ struct job {
 
 void job_finish(struct job *job);
 
-/* If the node does not run, its members and keys are as last seen. */
+/* Describes a node. For a stopped node, the members and key counts are those
+ * that were last recorded. */
 struct node_facts {
 	char ring[ID_SIZE]; /* empty: there is no state, or a damaged one */
 	char name[NODE_NAME_SIZE], key[KEY_FILE_SIZE];

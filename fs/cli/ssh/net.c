@@ -80,7 +80,7 @@ const char *net_any(bool is_loopback)
 	return strchr(own.at[0], ':') != NULL ? "::" : "0.0.0.0";
 }
 
-/* Return a socket that is bound, or on its way to be connected; or -1. */
+/* Return a bound socket, or one with a connect(2) in progress; or -1. */
 static int open_socket(const char *address, unsigned port, int type,
 		       bool connects)
 {
@@ -109,7 +109,7 @@ static int open_socket(const char *address, unsigned port, int type,
 
 static unsigned port_of(int fd)
 {
-	struct sockaddr_in6 own = {0}; /* the port lies as in a sockaddr_in */
+	struct sockaddr_in6 own = {0}; /* same port offset as sockaddr_in */
 
 	getsockname(fd, (struct sockaddr *)&own, &(socklen_t){sizeof(own)});
 	return ntohs(own.sin6_port);
@@ -146,8 +146,9 @@ static bool has_address(const struct addresses *all, const char *address)
 	return false;
 }
 
-/* Many hosts have the same address on a bridge of their own, which would lead
- * back to us. It is tried only if the target has no other. */
+/* A local bridge often has the same address on every host, so connecting to it
+ * would reach this host. Try an address that we have too only if the target has
+ * no other. */
 static void connect_target(const struct probe_target *t, struct pollfd *p)
 {
 	struct addresses own;
@@ -162,7 +163,7 @@ static void connect_target(const struct probe_target *t, struct pollfd *p)
 					      SOCK_STREAM, true);
 }
 
-/* Returns whether sockets of this target are still to be waited for. */
+/* Returns whether any connection to this target is still in progress. */
 static bool hear_target(struct probe_target *t, struct pollfd *p)
 {
 	bool is_open = false;

@@ -19,8 +19,8 @@ const char *net_any(bool is_loopback);
  * errno. */
 int net_reserve(bool is_loopback, unsigned *port);
 
-/* Connect to all targets at once, for at most 3 seconds. Each is left with the
- * one address that has answered, or with none. */
+/* Connect to all targets in parallel, for at most 3 seconds. Each target's list
+ * of addresses is reduced to the one that answered, or emptied. */
 void net_probe(struct probe *p);
 
 /* Format an address and port for `ringfs mount`. free() releases the result. */

@@ -8,13 +8,13 @@
 #include "fs/cli/ssh/census.h"
 #include "gossip/base/duration.h"
 
-#define SLOW_HOST_MS 2000  /* a batch waits so long for a minority of hosts */
+#define SLOW_HOST_MS 2000  /* wait for a slow minority of hosts */
 #define RETRY_MS     2000  /* doubles, up to 16 times as much */
 #define READER_MS    8000  /* without a quorum, before another host reads */
-#define SETTLE_MS    30000 /* `up` waits so long for nodes that have started */
-#define VOTERS_MS    15000 /* commands wait so long for the voters of a new ring */
-#define FRESH_MS     3000  /* without a majority, before that is given up */
-#define RESUME_MS    60000 /* a new ring yields to an earlier one for so long */
+#define SETTLE_MS    30000 /* `up`: wait for started nodes */
+#define VOTERS_MS    15000 /* wait for the voters of a new ring */
+#define FRESH_MS     3000  /* until a new ring without quorum is dropped */
+#define RESUME_MS    60000 /* time in which to return to an earlier ring */
 #define SAY_WAIT_MS  15000
 #define GIVE_UP_MS   (5 * MINUTE_MS)
 
@@ -68,7 +68,7 @@ static size_t first_ready(const struct plan *p)
 	return PLAN_NOBODY;
 }
 
-/* A host is named once, until it has taken part again. */
+/* Report a failing host only once, until it has worked again. */
 static void blame(struct plan *p, size_t i, const char *why)
 {
 	struct plan_host *h = &p->hosts[i];
@@ -157,8 +157,8 @@ static void consider_resuming(struct plan *p)
 	}
 }
 
-/* Begin again if the ring is lost. New connections make sure that no answer is on
- * its way. */
+/* Start over if the ring is lost. Reconnect, so that no reply about the old
+ * ring can still arrive. */
 static void check_ring(struct plan *p)
 {
 	if (p->is_fresh && p->now_ms > p->ready_ms + FRESH_MS)
@@ -175,7 +175,8 @@ static void check_ring(struct plan *p)
 
 /* ---- Starting nodes ---- */
 
-/* Two voters survive no loss; one voter survives that of its client. */
+/* Two voters tolerate no failure, whereas one voter with a client tolerates the
+ * loss of the client. */
 static bool should_be_client(const struct plan *p, size_t i)
 {
 	size_t n_members = 0, n_new = 0;
@@ -255,7 +256,8 @@ static void add_targets(struct plan *p, size_t i, unsigned states)
 			h->targets[h->n_targets++] = k;
 }
 
-/* New hosts are probed together, while no port changes hands. */
+/* Probe all new hosts together, at a time when no agent is handing its port
+ * over to a daemon. */
 static void probe(struct plan *p)
 {
 	if (count(p, ADMITTING) > 0 ||
@@ -351,7 +353,8 @@ static void join(struct plan *p, size_t i)
 	move(p, i, HOST_GREETED);
 }
 
-/* A second ring of a batch only repeats work, but one of `up` would stay. */
+/* Bootstrap a ring on host i. For `up`, first rule out an existing ring: a
+ * duplicate would be permanent, whereas for a batch it only repeats work. */
 static void found(struct plan *p, size_t i)
 {
 	char why[WHY_SIZE];
@@ -456,7 +459,8 @@ static void step_down(struct plan *p)
 		 p->status);
 }
 
-/* If a host has failed to join, it may be the founder that is dead. */
+/* If a host has failed to join, the cause may be that the first node has
+ * died. */
 static bool is_forming(const struct plan *p)
 {
 	size_t n_coming = count(p, IN(GREETED) | ADMITTING);

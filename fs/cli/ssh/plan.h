@@ -51,7 +51,7 @@ enum plan_action {
 };
 
 struct plan_host {
-	char name[NODE_NAME_SIZE]; /* of its node, if that is new */
+	char name[NODE_NAME_SIZE]; /* the name to give a new node */
 	enum host_state state;
 	struct report report;
 	char why[WHY_SIZE]; /* why the host is excluded, or empty */
@@ -98,7 +98,9 @@ struct plan {
 	uint64_t ready_ms;  /* when a member was last ready */
 	uint64_t reader_ms; /* when the reader was last ready */
 	uint64_t busy_ms;   /* last bootstrap or, for `up`, node start */
-	uint64_t resume_ms; /* until then, the ring yields to one with work */
+	/* Until then, switch to an earlier ring of this batch if one is
+	 * found. */
+	uint64_t resume_ms;
 	uint64_t ending_ms;
 };
 
@@ -115,7 +117,7 @@ const struct node_facts *plan_node(const struct plan *p, size_t host);
 /* ---- Events ---- */
 
 void plan_reported(struct plan *p, size_t host, const struct report *r);
-/* reaches has an entry for each of its targets. */
+/* The host has finished probing. reaches has one entry per target. */
 void plan_probed(struct plan *p, size_t host, const bool *reaches);
 void plan_started(struct plan *p, size_t host);
 void plan_ended(struct plan *p, size_t host);
@@ -128,7 +130,8 @@ void plan_failed(struct plan *p, size_t host, const char *why, bool may_pass);
 
 /* The reader has found that the queue holds nothing but the caller's items. */
 void plan_admitted(struct plan *p);
-/* The batch is over for this caller: with END_REMOVE, or END_PAUSE. */
+/* End this caller's part in the batch, for example with END_REMOVE or
+ * END_PAUSE. */
 void plan_end(struct plan *p, enum ending ending, int status);
 
 #endif

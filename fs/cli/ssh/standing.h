@@ -32,7 +32,8 @@ void standing_warn(const char *place, const char *dir, struct text *out);
 void standing_remember(const char *place, const char *dir);
 void standing_forget(const char *dir);
 
-/* Remove the directories that `up` makes in the home, as far as they are empty. */
+/* Remove the directories that `up` creates below the home directory, if they
+ * are empty. */
 void standing_remove_empty(void);
 
 /* Return what to do if instance_is_orphan(). free() releases it. */

@@ -49,7 +49,7 @@ int state_set_keep(const char *place, uint64_t keep_s);
 
 /* Record that the batch is in use now. */
 void state_touch(const char *place);
-/* Return whether the keep time has passed since then. */
+/* Return whether the keep time has passed since the last state_touch(). */
 bool state_is_expired(const char *place);
 
 /* ---- Progress ---- */
@@ -89,11 +89,12 @@ enum state_lock {
 
 /* Wait for a lock. Returns a descriptor that holds it until closed, or -1. */
 int state_lock(const char *place, enum state_lock lock);
-/* The same, but the lock is exclusive, and the call does not wait. */
+/* Like state_lock(), but the lock is exclusive, and the call does not wait. */
 int state_try_lock(const char *place, enum state_lock lock);
 
-/* Become this caller's only agent, and kill that of its last connection. After an
- * outage, that one would count as a second caller, and prevent the cleanup. */
+/* Kill the agent of this caller's previous connection, and replace it. After a
+ * network outage, the stale agent would otherwise count as a second caller, and
+ * prevent the cleanup. */
 void state_replace_agent(const char *place, uint64_t caller_id);
 
 /* Return a process that holds the lock, or 0. If this process holds it, use
