@@ -2,11 +2,10 @@
 #include "fs/edit/edit.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/edit/replace.h"
+#include "fs/edit/tools.h"
 #include "fs/posix/producers.h"
 #include "fs/posix/receipt.h"
 #include "gossip/base/util.h"
@@ -19,47 +18,6 @@ struct edit {
 	int error;	       /* once set, nothing is committed */
 	struct edit *prev, *next;
 };
-
-struct edit_target edit_target_of(const struct dir *dir,
-				  const struct ring_key *key)
-{
-	struct edit_target target = {
-		.id = key->id,
-		.token = key->token,
-		.n_submissions = ring_key_n_submissions(key),
-		.ino = tree_ino_of(dir->which, key->id),
-		.queue = key->queue,
-		.is_running = ring_key_is_running(key),
-	};
-
-	memcpy(target.name, key->name, key->name_len);
-	return target;
-}
-
-void edit_target_save(const struct edit_target *target, struct buf *out)
-{
-	buf_u64(out, target->id);
-	buf_u64(out, target->token);
-	buf_u64(out, target->n_submissions);
-	buf_u64(out, target->ino);
-	buf_u32(out, target->queue);
-	buf_u8(out, target->is_running);
-	buf_string(out, target->name);
-}
-
-void edit_target_load(struct edit_target *target, struct bytes_in *in)
-{
-	target->id = bytes_u64(in);
-	target->token = bytes_u64(in);
-	target->n_submissions = bytes_u64(in);
-	target->ino = bytes_u64(in);
-	target->queue = bytes_u32(in);
-	target->is_running = bytes_u8(in) != 0;
-	char *name = buf_string_of(in);
-
-	(void)snprintf(target->name, sizeof(target->name), "%s", name);
-	free(name);
-}
 
 static struct edit **edits_of(struct tree *t)
 {
@@ -141,7 +99,11 @@ static void set_attr(struct call *c, const struct stat *st, int to_set)
 
 static void on_committed(struct call *c, int rc)
 {
-	replace_on_close(c, rc);
+	struct tool *tool = tools_find(c->tree, c->pid);
+
+	if (tool != NULL && tool->vim.state != VIM_IDLE)
+		vim_observe(&tool->vim, rc == 0 ? VIM_HAS_SAVED : VIM_WRITES,
+			    boot_ms());
 	call_reply(c, rc == -ENOENT ? -ESTALE : rc);
 }
 

@@ -2,108 +2,21 @@
 #include "fs/edit/replace.h"
 
 #include <errno.h>
-#include <signal.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "fs/edit/edit.h"
+#include "fs/edit/tools.h"
 #include "fs/edit/undo.h"
-#include "fs/edit/vim.h"
 #include "fs/posix/permit.h"
 #include "fs/posix/program.h"
-#include "fs/vfs/save.h"
-#include "gossip/base/fields.h"
 #include "gossip/base/util.h"
 
-#define TAG_TOOL  1	 /* in an upgrade */
-#define SWEEP_MIN 64	 /* new tools between two sweeps */
 #define VIM_PROBE "4913" /* the file with which vim tests a directory */
-
-/* A thread of one of the programs in enum program, or whose rename was refused. */
-struct tool {
-	pid_t tid;
-	uint64_t start_time;
-	struct edit_target opened; /* the key that it opened last; id 0: none */
-	struct edit_target target; /* what it has unlinked; id 0: nothing */
-	struct vim vim;
-	uint64_t unmoved;      /* the key whose rename was refused, or 0 */
-	bool has_read_unmoved; /* it has opened that key since, and no other */
-	UT_hash_handle hh;
-};
-
-struct tools {
-	struct tool *by_tid;
-	unsigned n_after_sweep;
-};
-
-/* ---- The table ---- */
-
-static struct tools *tools_of(struct tree *t)
-{
-	void **data = tree_data(t, TREE_OWNED);
-
-	if (*data == NULL)
-		*data = xcalloc(1, sizeof(struct tools));
-	return *data;
-}
-
-static void insert(struct tools *all, struct tool *tool)
-{
-	HASH_ADD(hh, all->by_tid, tid, sizeof(tool->tid), tool);
-}
-
-/* Forget the tools that have exited, or all of them. */
-static void sweep(struct tools *all, bool keeps_running)
-{
-	struct tool *tool = all->by_tid;
-
-	HASH_CLEAR(hh, all->by_tid);
-	for (struct tool *next = NULL; tool != NULL; tool = next) {
-		next = tool->hh.next;
-		if (keeps_running &&
-		    (kill(tool->tid, 0) == 0 || errno != ESRCH))
-			insert(all, tool);
-		else
-			free(tool);
-	}
-	all->n_after_sweep = HASH_COUNT(all->by_tid);
-}
-
-static struct tool *find_tool(struct tree *t, pid_t tid)
-{
-	struct tools *all = tools_of(t);
-	struct tool *tool = NULL;
-
-	HASH_FIND(hh, all->by_tid, &tid, sizeof(tid), tool);
-	if (tool == NULL || tool->start_time == program_start_time(tid))
-		return tool;
-	HASH_DEL(all->by_tid, tool); /* the id was reused */
-	free(tool);
-	return NULL;
-}
-
-static struct tool *find_or_add_tool(struct tree *t, pid_t tid)
-{
-	struct tools *all = tools_of(t);
-	struct tool *tool = find_tool(t, tid);
-
-	if (tool != NULL)
-		return tool;
-	if (HASH_COUNT(all->by_tid) >= 2 * all->n_after_sweep + SWEEP_MIN)
-		sweep(all, true);
-	tool = xcalloc(1, sizeof(*tool));
-	tool->tid = tid;
-	tool->start_time = program_start_time(tid);
-	insert(all, tool);
-	return tool;
-}
 
 static struct tool *tool_of(const struct call *c)
 {
-	return find_or_add_tool(c->tree, c->pid);
+	return tools_find_or_add(c->tree, c->pid);
 }
-
-/* ---- Requests ---- */
 
 /* Without edits, a running key can only be replaced by claiming it again. */
 static bool is_protected(const struct tree *t, const struct ring_key *key)
@@ -120,7 +33,7 @@ static bool is_protected(const struct tree *t, const struct ring_key *key)
  * only in keys/, where undo.h cannot put the job back. */
 static bool is_vim(const struct call *c)
 {
-	const struct tool *tool = find_tool(c->tree, c->pid);
+	const struct tool *tool = tools_find(c->tree, c->pid);
 
 	return (tool != NULL && c->dir->view == RING_VIEW_KEYS &&
 		vim_is_saving(&tool->vim, boot_ms())) ||
@@ -135,20 +48,14 @@ static void observe(const struct call *c, enum vim_event event)
 void replace_on_access(struct tree *t, pid_t tid)
 {
 	if (program_of(tid) == PROGRAM_VIM)
-		vim_observe(&find_or_add_tool(t, tid)->vim, VIM_CHECKS,
+		vim_observe(&tools_find_or_add(t, tid)->vim, VIM_CHECKS,
 			    boot_ms());
-}
-
-void replace_on_close(const struct call *c, int rc)
-{
-	if (program_of(c->pid) == PROGRAM_VIM)
-		observe(c, rc == 0 ? VIM_HAS_SAVED : VIM_WRITES);
 }
 
 void replace_on_open(const struct call *c)
 {
 	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
-	struct tool *tool = find_tool(c->tree, c->pid);
+	struct tool *tool = tools_find(c->tree, c->pid);
 
 	if (tool != NULL) {
 		/* Only the first open after the rename can be its copy. */
@@ -186,7 +93,7 @@ bool replace_unlink(struct call *c)
 
 	if (!is_protected(c->tree, key) || !ring_shows(ring, key, c->dir->view))
 		return false;
-	const struct tool *tool = find_tool(c->tree, c->pid);
+	const struct tool *tool = tools_find(c->tree, c->pid);
 
 	if (tool != NULL && tool->opened.id == key->id &&
 	    vim_is_saving(&tool->vim, boot_ms())) {
@@ -252,7 +159,7 @@ bool replace_create(struct call *c)
 		call_reply(c, -EPERM);
 		return true;
 	}
-	struct tool *tool = find_tool(c->tree, c->pid);
+	struct tool *tool = tools_find(c->tree, c->pid);
 
 	if (tool == NULL || c->handle == NULL)
 		return false;
@@ -287,7 +194,7 @@ void replace_on_refused_move(const struct call *c)
 
 bool replace_is_self_copy(const struct call *c, const struct ring_key *key)
 {
-	struct tool *tool = key != NULL ? find_tool(c->tree, c->pid) : NULL;
+	struct tool *tool = key != NULL ? tools_find(c->tree, c->pid) : NULL;
 
 	if (tool == NULL || tool->unmoved != key->id)
 		return false;
@@ -297,61 +204,7 @@ bool replace_is_self_copy(const struct call *c, const struct ring_key *key)
 
 bool replace_hides(struct tree *t, fuse_ino_t ino, pid_t tid)
 {
-	const struct tool *tool = find_tool(t, tid);
+	const struct tool *tool = tools_find(t, tid);
 
 	return tool != NULL && tool->target.ino == ino;
-}
-
-/* ---- Upgrades ---- */
-
-void replace_save(struct tree *t, struct buf *out)
-{
-	const struct tool *tool = tools_of(t)->by_tid;
-	struct buf fields = {0};
-
-	for (; tool != NULL; tool = tool->hh.next) {
-		struct buf one = {0};
-
-		buf_u32(&one, (uint32_t)tool->tid);
-		buf_u64(&one, tool->start_time);
-		edit_target_save(&tool->opened, &one);
-		edit_target_save(&tool->target, &one);
-		buf_u8(&one, tool->vim.state);
-		buf_u64(&one, tool->vim.until_ms);
-		buf_u64(&one, tool->unmoved);
-		buf_u8(&one, tool->has_read_unmoved);
-		field_put_nested(&fields, TAG_TOOL, &one);
-		free(one.base);
-	}
-	tree_save_fields(t, &fields, out);
-}
-
-void replace_load(struct tree *t, struct bytes_in *in)
-{
-	struct bytes_in fields = tree_load_fields(t, in);
-
-	for (struct field f; field_next(&fields, &f);) {
-		if (f.tag != TAG_TOOL)
-			continue;
-		struct tool *tool = xcalloc(1, sizeof(*tool));
-
-		tool->tid = (pid_t)bytes_u32(&f.value);
-		tool->start_time = bytes_u64(&f.value);
-		edit_target_load(&tool->opened, &f.value);
-		edit_target_load(&tool->target, &f.value);
-		tool->vim.state = bytes_u8(&f.value);
-		tool->vim.until_ms = bytes_u64(&f.value);
-		tool->unmoved = bytes_u64(&f.value);
-		tool->has_read_unmoved = bytes_u8(&f.value) != 0;
-		insert(tools_of(t), tool);
-		in->bad |= f.value.bad;
-	}
-}
-
-void replace_finish(struct tree *t)
-{
-	struct tools *all = tools_of(t);
-
-	sweep(all, false);
-	free(all);
 }

@@ -26,9 +26,6 @@
 /* Record that the caller of c tries to open the key c->id. */
 void replace_on_open(const struct call *c);
 
-/* Record the result with which the caller of c has closed an edit. */
-void replace_on_close(const struct call *c, int rc);
-
 /* Return whether the open c is vim saving a job without removing it first. The name
  * is then hidden as after an unlink, so ESTALE turns the open into a create. */
 bool replace_in_place(const struct call *c);
@@ -50,8 +47,5 @@ bool replace_is_self_copy(const struct call *c, const struct ring_key *key);
 /* For struct dir. */
 void replace_on_access(struct tree *t, pid_t tid);
 bool replace_hides(struct tree *t, fuse_ino_t ino, pid_t tid);
-void replace_save(struct tree *t, struct buf *out);
-void replace_load(struct tree *t, struct bytes_in *in);
-void replace_finish(struct tree *t);
 
 #endif

@@ -13,6 +13,7 @@
 #include "fs/keys/maker.h"
 #include "fs/keys/parked.h"
 #include "fs/edit/replace.h"
+#include "fs/edit/tools.h"
 #include "fs/edit/undo.h"
 #include "fs/keys/worker.h"
 #include "fs/posix/permit.h"
@@ -246,9 +247,9 @@ const struct dir dir_owned = {
 	.receive = owned_receive,
 	.move = owned_move,
 	.rename = keyfile_move,
-	.finish = replace_finish,
-	.save = replace_save,
-	.load = replace_load,
+	.finish = tools_finish,
+	.save = tools_save,
+	.load = tools_load,
 };
 
 /* recover/: keys that are offered to this node and not yet taken by a worker.

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: MIT */
+/* Remembers what the threads that may be overwriting a job have done so far.
+ * Thread: the loop. */
+#ifndef FS_EDIT_TOOLS_H
+#define FS_EDIT_TOOLS_H
+
+#include "fs/edit/target.h"
+#include "fs/edit/vim.h"
+
+/* A thread of one of the programs in enum program, or whose rename was refused. */
+struct tool {
+	pid_t tid;
+	uint64_t start_time;
+	struct edit_target opened; /* the key that it opened last; id 0: none */
+	struct edit_target target; /* what it has unlinked; id 0: nothing */
+	struct vim vim;
+	uint64_t unmoved;      /* the key whose rename was refused, or 0 */
+	bool has_read_unmoved; /* it has opened that key since, and no other */
+	UT_hash_handle hh;
+};
+
+/* The thread tid must be waiting for our reply. The result is borrowed until that
+ * reply; tools_find() may return NULL. */
+struct tool *tools_find(struct tree *t, pid_t tid);
+struct tool *tools_find_or_add(struct tree *t, pid_t tid);
+
+/* For struct dir. */
+void tools_save(struct tree *t, struct buf *out);
+void tools_load(struct tree *t, struct bytes_in *in);
+void tools_finish(struct tree *t);
+
+#endif
