@@ -53,23 +53,23 @@ uint64_t gossip_catch_up_wake(const struct gossip *g)
 	return gossip_is_catching_up(g) ? g->catch_up.ask_us : NEVER;
 }
 
-void gossip_catch_up_tick(struct gossip *g, uint64_t now_us)
+bool gossip_catch_up_tick(struct gossip *g, uint64_t now_us)
 {
 	struct channel *events = &g->channels[CHANNEL_EVENTS];
 	struct catch_up *c = &g->catch_up;
 
 	if (now_us < gossip_catch_up_wake(g))
-		return;
+		return false;
 	if (now_us >= c->until_us) {
 		c->is_active = false;
 		gossip_log(g, 4,
 			   "the cluster's earlier events have not all arrived "
 			   "yet; until they have, new events also go to the "
 			   "rotated logs, events/*.1");
-		return;
+		return false;
 	}
 	c->ask_us = now_us + least(c->retry_us, c->until_us - now_us);
 	c->retry_us *= 2;
 	sb_pull(events->sb, now_us, &c->member, &g->sb_out);
-	gossip_channel_done(g, events);
+	return true;
 }

@@ -90,7 +90,8 @@ static void on_timer(uv_timer_t *timer)
 	for (unsigned i = 0; g->phase == PHASE_MEMBER && i < N_CHANNELS; i++)
 		if (now_us >= g->channels[i].wake_us)
 			gossip_channel_tick(g, &g->channels[i], now_us);
-	gossip_catch_up_tick(g, now_us);
+	if (gossip_catch_up_tick(g, now_us))
+		gossip_channel_done(g, &g->channels[CHANNEL_EVENTS]);
 	gossip_join_tick(g, now_us);
 	gossip_lobby_tick(g, now_us);
 	if (g->phase == PHASE_MEMBER && now_us >= g->chores_us)

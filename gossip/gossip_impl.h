@@ -321,7 +321,8 @@ void gossip_catch_up_meet(struct gossip *g, const struct gossip_id *id);
 bool gossip_catch_up_excludes(const struct gossip *g,
 			      const struct channel *channel,
 			      const struct gossip_id *id);
-void gossip_catch_up_tick(struct gossip *g, uint64_t now_us);
+/* Returns whether the channel of events has a message to send. */
+bool gossip_catch_up_tick(struct gossip *g, uint64_t now_us);
 uint64_t gossip_catch_up_wake(const struct gossip *g);
 
 /* ---- keys.c ---- */
