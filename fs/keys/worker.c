@@ -25,6 +25,9 @@ enum {
 	/* The two lookups of one open(2) are microseconds apart. */
 	LATE_MS = 1000,
 	LATE_MAX = 1024,
+	/* See cork_ms(). */
+	SERIES_MS = 20,
+	CORK_MS = 2,
 };
 
 /* An open file that has asked for its key, or a key of a session of ctl. */
@@ -54,8 +57,9 @@ struct late {
 
 struct workers {
 	struct worker *by_token;
-	struct worker *kept; /* the one with the least until_ms first */
-	struct late *late;   /* by tid; also oldest first */
+	struct worker *kept;  /* the one with the least until_ms first */
+	struct late *late;    /* by tid; also oldest first */
+	uint64_t reserved_ms; /* when a reservation was last committed */
 };
 
 static struct workers *workers_of(struct tree *t)
@@ -286,6 +290,9 @@ static void on_taken(struct ring_request *request)
 
 static void on_reserved(struct ring_request *request)
 {
+	const struct call *c = request->data;
+
+	workers_of(c->tree)->reserved_ms = boot_ms();
 	settle(request, false);
 }
 
@@ -293,6 +300,16 @@ static void on_reserved(struct ring_request *request)
 static void on_left(void *worker)
 {
 	(void)worker;
+}
+
+/* With short commands, `ringfs work` reserves several keys and finishes others at
+ * nearly the same time. Let the reservations wait for the finishes, so that all
+ * share one commit. */
+static uint8_t cork_ms(const struct workers *all)
+{
+	return all->by_token != NULL && boot_ms() < all->reserved_ms + SERIES_MS
+		       ? CORK_MS
+		       : 0;
 }
 
 static void take(struct call *c, struct worker *w, bool is_exclusive)
@@ -303,6 +320,7 @@ static void take(struct call *c, struct worker *w, bool is_exclusive)
 		.n_ops = 1,
 		.cb = is_exclusive ? on_taken : on_reserved,
 		.data = c,
+		.cork_ms = is_exclusive ? 0 : cork_ms(workers_of(w->tree)),
 	};
 	w->n_asked++;
 	ring_submit(w->tree->ring, boot_ms(), &c->request);

@@ -10,12 +10,38 @@
 #include "fs/cli/ctl.h"
 #include "gossip/base/util.h"
 
-static void *take(void *data)
+static void wait_for(sem_t *semaphore)
 {
-	struct round_take *t = data;
+	while (sem_wait(semaphore) < 0)
+		continue;
+}
+
+static void take_one(struct round *r)
+{
+	struct round_take *t = &r->takes[r->n_begun++];
 
 	t->lock = work_take(t->dir, t->key, t->is_once);
+	if (--r->n_left == 0)
+		sem_post(&r->taken);
+}
+
+static void *run_taker(void *data)
+{
+	struct round *r = data;
+
+	for (;;) {
+		wait_for(&r->wanted);
+		take_one(r);
+	}
 	return NULL;
+}
+
+static int start_thread(struct round *r, void *(*run)(void *round))
+{
+	pthread_t thread;
+	int rc = pthread_create(&thread, NULL, run, r);
+
+	return rc != 0 ? -rc : -pthread_detach(thread);
 }
 
 static void converse(struct round *r)
@@ -31,20 +57,22 @@ static void converse(struct round *r)
  * the ring puts everything into one. */
 static void run(struct round *r)
 {
-	pthread_t threads[ROUND_TAKES_MAX];
-	bool runs[ROUND_TAKES_MAX] = {false};
-
 	/* One request is left for this thread. */
-	for (size_t i = r->ask.len == 0; i < r->n_takes; i++)
-		runs[i] = pthread_create(&threads[i], NULL, take,
-					 &r->takes[i]) == 0;
+	size_t n = r->n_takes - (r->ask.len == 0);
+
+	while (r->n_takers < n && start_thread(r, run_taker) == 0)
+		r->n_takers++;
+	n = least(n, r->n_takers);
+	r->n_begun = 0;
+	r->n_left = r->n_takes;
+	for (size_t i = 0; i < n; i++)
+		sem_post(&r->wanted);
 	if (r->ask.len > 0)
 		converse(r);
-	for (size_t i = 0; i < r->n_takes; i++)
-		if (runs[i])
-			pthread_join(threads[i], NULL);
-		else
-			take(&r->takes[i]);
+	for (size_t i = n; i < r->n_takes; i++)
+		take_one(r);
+	if (r->n_takes > 0)
+		wait_for(&r->taken);
 }
 
 static void *run_all(void *data)
@@ -61,17 +89,14 @@ static void *run_all(void *data)
 
 int round_init(struct round *r, const char *dir)
 {
-	pthread_t thread;
-
 	*r = (struct round){.dir = dir,
 			    .begun = eventfd(0, EFD_CLOEXEC),
 			    .over = eventfd(0, EFD_CLOEXEC)};
 	if (r->begun < 0 || r->over < 0)
 		return -errno;
-	int rc = pthread_create(&thread, NULL, run_all, r);
-	if (rc == 0)
-		rc = pthread_detach(thread);
-	return -rc;
+	sem_init(&r->wanted, 0, 0);
+	sem_init(&r->taken, 0, 0);
+	return start_thread(r, run_all);
 }
 
 bool round_is_next(const struct round *r)

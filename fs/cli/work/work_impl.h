@@ -24,6 +24,8 @@
 #define FS_CLI_WORK_WORK_IMPL_H
 
 #include <jansson.h>
+#include <semaphore.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -116,6 +118,11 @@ struct round {
 	size_t n_takes;
 	struct text ask, answer; /* for ctl, and from it */
 	int rc;			 /* result of that conversation */
+
+	/* Further threads, which make one take each. They are reused. */
+	size_t n_takers;
+	sem_t wanted, taken; /* posted for each take; after the last one */
+	atomic_size_t n_begun, n_left;
 
 	const char *dir; /* that has the keys; borrowed */
 	bool is_running;
