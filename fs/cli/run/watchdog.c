@@ -37,6 +37,7 @@
 #define SETTLE_MS   5000 /* for a silent daemon to take the last results */
 #define RESUME_MS   100	 /* between two looks at a verb that is suspended */
 #define N_LOOKS	    3	 /* in a row, while the tree changes under them */
+#define BATCH_MS    10	 /* between two reads of messages that come fast */
 #define NICE	    (-10)
 
 /* A restarted node's keys can move 5 s after it has rejoined (BACK_MS), or 6 s
@@ -69,9 +70,12 @@ struct watchdog {
 	int fence;    /* -1: not held */
 	int asked;  /* the first signal to end, for which a pool waits; or 0 */
 	int ending; /* the signal for which all is stopped; or 0 */
-	bool has_begun;	  /* a command has */
-	bool is_hurried;  /* a silent daemon ends the verb */
-	uint64_t look_ms; /* when to look at the verb's processes */
+	bool has_begun;	      /* a command has */
+	bool is_hurried;      /* a silent daemon ends the verb */
+	uint64_t look_ms;     /* when to look at the verb's processes */
+	uint64_t released_ms; /* when a command last ended by itself */
+	uint64_t
+		batch_ms; /* until then, a message does not wake this process */
 };
 
 /* ---- The processes of a command ---- */
@@ -341,6 +345,18 @@ static void add(struct watchdog *w, const struct watchdog_message *m)
 		stop(w, c, STOP_SIGNAL, SIGTERM);
 }
 
+/* Two wake-ups for each command are a large part of the cost of a very short one.
+ * So while commands end in quick succession, read their messages in batches. Any
+ * other event ends the wait, and is handled after the messages. */
+static void note_release(struct watchdog *w)
+{
+	uint64_t now_ms = boot_ms();
+
+	if (now_ms < w->released_ms + BATCH_MS)
+		w->batch_ms = now_ms + BATCH_MS;
+	w->released_ms = now_ms;
+}
+
 static void handle(struct watchdog *w, const struct watchdog_message *m)
 {
 	struct command *c;
@@ -366,6 +382,8 @@ static void handle(struct watchdog *w, const struct watchdog_message *m)
 			     w->ending == SIGTERM ? 0 : SIGTERM);
 		break;
 	case WATCHDOG_RELEASE:
+		if (c != NULL && c->cause == STOP_NONE)
+			note_release(w);
 		if (c != NULL)
 			forget(w, c);
 		break;
@@ -553,15 +571,19 @@ static void catch_up(struct watchdog *w)
 /* Wait until due_ms or an event, and handle the events. */
 static void hear(struct watchdog *w, int children, uint64_t due_ms)
 {
-	bool is_busy = w->has_lease && w->commands != NULL;
+	bool is_batching = boot_ms() < w->batch_ms;
+	bool is_busy = w->has_lease && (w->commands != NULL || is_batching);
 	/* A stalled worker may yet start a command for a former daemon's key. */
 	bool needs_mounts = is_busy || w->config.verb->holds_keys;
 	struct pollfd p[] = {
 		{.fd = w->config.signals, .events = POLLIN},
-		{.fd = w->config.messages, .events = POLLIN},
+		{.fd = is_batching ? -1 : w->config.messages, .events = POLLIN},
 		{.fd = children, .events = POLLIN},
 		{.fd = is_busy ? w->lease.news : -1, .events = POLLIN},
 		{.fd = needs_mounts ? w->lease.mounts : -1, .events = POLLPRI}};
+
+	if (is_batching)
+		due_ms = least(due_ms, w->batch_ms);
 	uint64_t wait_ms = least(due_ms - least(due_ms, boot_ms()), TURN_MS);
 	uint64_t late_ms = awake_ms() + wait_ms + FROZEN_MS;
 
