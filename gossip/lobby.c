@@ -145,8 +145,8 @@ static void note_reason(struct gossip *g, enum seal_reason reason)
 						    : "of this node");
 		break;
 	default: /* another program, cut off, or ourselves: go on */
-		gossip_log(g, 5, "%s does not answer like a member (%s)", who,
-			   seal_reason_name(reason));
+		gossip_log(g, 5, "%s does not answer like a ringfs node (%s)",
+			   who, seal_reason_name(reason));
 	}
 }
 

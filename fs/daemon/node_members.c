@@ -124,8 +124,8 @@ static void on_cluster_copied(void *data)
 
 	state_mark_copied(&n->state);
 	node_fail(n, -ESTALE,
-		  "the state in '%s' was copied or restored, and a later start "
-		  "of this node is in the cluster; " STATE_REPAIR,
+		  "the state in '%s' was copied or restored, and a newer "
+		  "instance of this node is in the cluster; " STATE_REPAIR,
 		  n->state.dir);
 }
 

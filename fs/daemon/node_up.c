@@ -403,8 +403,8 @@ static void on_join_timeout(uv_timer_t *handle)
 		node_fail(n, -ETIMEDOUT,
 			  "cannot join: %s; this node's state belongs to "
 			  "another cluster; do not remove it. If that node was "
-			  "bootstrapped by mistake, stop it; else, to join "
-			  "this one, start with an empty --state",
+			  "bootstrapped by mistake, stop it; otherwise, to "
+			  "join this one, start with an empty --state",
 			  why);
 		return;
 	}

@@ -158,8 +158,8 @@ static void take_own(struct ring *r, const struct ring_node *n, bool is_known)
 		r->life.self = RING_NONE;
 	if (has_life && !up && n->boot > r->config.boot)
 		refuse(r, -ESTALE,
-		       "a later start of this node is up, because its state "
-		       "was copied, or another daemon has replaced this "
+		       "a newer instance of this node is running, because its "
+		       "state was copied, or another daemon has replaced this "
 		       "one; " WAL_WAY_OUT " --state %s",
 		       r->dir);
 	r->life.ask_at_ms = 0;

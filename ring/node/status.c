@@ -129,7 +129,7 @@ static void put_node(const struct ring *r, const struct gossip_id *id,
 	put(out, hex);
 }
 
-/* "2 of 3 voters are not in reach: b, c". A node that has just been started may
+/* "2 of 3 voters are unreachable: b, c". A node that has just been started may
  * not know all of their names. */
 static unsigned put_missing(const struct ring *r, char out[RING_ERRMSG_SIZE])
 {

@@ -280,8 +280,8 @@ static int lead(struct lead *l)
 			continue;
 		is_lost = true;
 		cli_say(l->verb,
-			"'%s': this node may no longer lead; the command is "
-			"stopped",
+			"'%s': this node may no longer lead this election; the "
+			"command is stopped",
 			l->name);
 	} while (!supervisor_is_gone(&l->proc));
 	supervisor_release(&l->proc);
