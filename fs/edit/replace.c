@@ -40,6 +40,13 @@ static bool is_vim(const struct call *c)
 	       program_of(c->pid) == PROGRAM_VIM;
 }
 
+static bool is_from(const struct call *c, const char *program)
+{
+	char name[PROGRAM_NAME_SIZE];
+
+	return program_name(c->pid, name) && strcmp(name, program) == 0;
+}
+
 static void observe(const struct call *c, enum vim_event event)
 {
 	vim_observe(&tool_of(c)->vim, event, boot_ms());
@@ -69,10 +76,14 @@ void replace_on_open(const struct call *c)
 
 	if (program == PROGRAM_OTHER)
 		return;
-	tool_of(c)->opened = edit_target_of(c->dir, key);
-	if (program == PROGRAM_VIM)
-		observe(c, (c->fi.flags & O_ACCMODE) == O_RDONLY ? VIM_READS
-								 : VIM_WRITES);
+	tool = tool_of(c);
+	tool->opened = edit_target_of(c->dir, key);
+	if (program != PROGRAM_VIM)
+		return;
+	observe(c,
+		(c->fi.flags & O_ACCMODE) == O_RDONLY ? VIM_READS : VIM_WRITES);
+	if (tool->vim.state == VIM_IDLE)
+		tool->loaded_waiting = ring_key_is_running(key) ? 0 : key->id;
 }
 
 /* The directories that accept new notes are those that receive files. */
@@ -121,12 +132,30 @@ bool replace_in_place(const struct call *c)
 	    !is_protected(c->tree, key) || program_of(c->pid) != PROGRAM_VIM ||
 	    check_replace(c, key) != 0)
 		return false;
+	if (ring_key_is_running(key) && tool_of(c)->loaded_waiting == key->id)
+		return false; /* its worker has read the old note */
 	tool_of(c)->target = edit_target_of(c->dir, key);
 	return true;
 }
 
-bool replace_is_backup(const struct call *c, const char *name)
+bool replace_moves_to_backup(const struct call *c, const struct ring_key *key,
+			     const char *new_name)
 {
+	if (!is_protected(c->tree, key) ||
+	    strncmp(new_name, key->name, key->name_len) != 0)
+		return false;
+	return new_name[strlen(new_name) - 1] == '~' || is_from(c, "sed");
+}
+
+bool replace_is_probe(const struct call *c)
+{
+	return strcmp(c->name, VIM_PROBE) == 0 && c->fi.flags & O_NOFOLLOW;
+}
+
+/* The backup of a job would be a key. If it is refused, vim uses another directory. */
+static bool creates_backup(const struct call *c)
+{
+	const char *name = c->name;
 	size_t len = strlen(name);
 
 	if (len < 2 || name[len - 1] != '~')
@@ -137,8 +166,10 @@ bool replace_is_backup(const struct call *c, const char *name)
 	const struct ring_key *key =
 		ring_find_in(c->tree->ring, c->queue, original);
 
-	if (!is_protected(c->tree, key) || !is_vim(c))
+	if (!is_protected(c->tree, key))
 		return false;
+	if (!is_vim(c))
+		return is_from(c, "rsync");
 	tool_of(c)->opened = edit_target_of(c->dir, key);
 	observe(c, VIM_WRITES);
 	return true;
@@ -153,9 +184,9 @@ static bool is_named(const struct edit_target *target, const struct call *c)
  * then fails, where a claim would leave a key that nobody works on. */
 bool replace_create(struct call *c)
 {
-	if (strcmp(c->name, VIM_PROBE) == 0 && c->fi.flags & O_NOFOLLOW)
+	if (replace_is_probe(c))
 		observe(c, VIM_WRITES);
-	if (replace_is_backup(c, c->name)) {
+	if (creates_backup(c)) {
 		call_reply(c, -EPERM);
 		return true;
 	}

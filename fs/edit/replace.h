@@ -34,9 +34,13 @@ bool replace_in_place(const struct call *c);
 bool replace_unlink(struct call *c);
 bool replace_create(struct call *c);
 
-/* Return whether c would make name as vim's backup file of a job. That must be
- * refused, because the backup would be a key. vim then uses another directory. */
-bool replace_is_backup(const struct call *c, const char *name);
+/* Return whether the rename c moves the job key aside as a backup, as `sed -i.bak`
+ * and `cp -b` do. That must be refused, because it would finish the job. */
+bool replace_moves_to_backup(const struct call *c, const struct ring_key *key,
+			     const char *new_name);
+
+/* Return whether c creates the file with which vim tests a directory. */
+bool replace_is_probe(const struct call *c);
 
 /* After a refused rename, shutil.move() copies the file and removes the source. If
  * both are the same key, that would destroy it. Record the refused rename c, and return

@@ -96,6 +96,7 @@ void tools_save(struct tree *t, struct buf *out)
 		edit_target_save(&tool->target, &one);
 		buf_u8(&one, tool->vim.state);
 		buf_u64(&one, tool->vim.until_ms);
+		buf_u64(&one, tool->loaded_waiting);
 		buf_u64(&one, tool->unmoved);
 		buf_u8(&one, tool->has_read_unmoved);
 		field_put_nested(&fields, TAG_TOOL, &one);
@@ -119,6 +120,7 @@ void tools_load(struct tree *t, struct bytes_in *in)
 		edit_target_load(&tool->target, &f.value);
 		tool->vim.state = bytes_u8(&f.value);
 		tool->vim.until_ms = bytes_u64(&f.value);
+		tool->loaded_waiting = bytes_u64(&f.value);
 		tool->unmoved = bytes_u64(&f.value);
 		tool->has_read_unmoved = bytes_u8(&f.value) != 0;
 		insert(tools_of(t), tool);

@@ -14,8 +14,10 @@ struct tool {
 	struct edit_target opened; /* the key that it opened last; id 0: none */
 	struct edit_target target; /* what it has unlinked; id 0: nothing */
 	struct vim vim;
-	uint64_t unmoved;      /* the key whose rename was refused, or 0 */
-	bool has_read_unmoved; /* it has opened that key since, and no other */
+	uint64_t
+		loaded_waiting; /* the key that vim loaded before it ran, or 0 */
+	uint64_t unmoved;	/* the key whose rename was refused, or 0 */
+	bool has_read_unmoved;	/* it has opened that key since, and no other */
 	UT_hash_handle hh;
 };
 

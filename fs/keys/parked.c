@@ -49,7 +49,8 @@ void parked_create(struct call *c)
 {
 	if (replace_create(c) || undo_create(c, 0))
 		return;
-	if (!is_mkstemp(c) || !redirect_to_scratch(c)) {
+	if (!(is_mkstemp(c) || replace_is_probe(c)) ||
+	    !redirect_to_scratch(c)) {
 		call_reply(c, -EPERM);
 		return;
 	}

@@ -205,7 +205,7 @@ static void owned_move(struct call *c, const char *new_name)
 	if (rc == -ENOENT && key != NULL &&
 	    ring_shows(c->tree->ring, key, RING_VIEW_OWNED))
 		rc = permit_key(c->tree, key, c->uid) &&
-				     !replace_is_backup(c, new_name)
+				     !replace_moves_to_backup(c, key, new_name)
 			     ? 0
 			     : -EPERM;
 	if (rc != 0) {

@@ -311,6 +311,22 @@ check_exclusive() { # QUEUE
 	[ -z "$(ls "$M/keys")" ]
 }
 
+@test "a job that has started is neither saved over by vim, nor finished by a backup" {
+	need vim rsync
+	start_with_queue
+	ringfs submit -Q q --note wrong k
+	ringfs submit -Q q --after k dependent
+	run -1 vim -N -u NONE -i NONE -es -c 'set backupskip=' -c "!mv $Q/recover/k $Q/owned/" \
+		-c s/wrong/right/ -c 'w!' -c 'q!' "$Q/keys/k" </dev/null
+	for edit in "sed -i.bak s/wrong/right/" {cp,install,'rsync -I',mv}" -b fixed"; do
+		run ! $edit "$Q/owned/k"
+		[ "$(<"$Q/owned/k")" = wrong ]
+		[ "$(ls "$Q/keys" | xargs)" = "dependent k" ]
+	done
+	[ -z "$(ls "$Q/recover")" ]
+	mv "$Q/owned/k" "$Q/owned/k.renamed"
+}
+
 @test "vim deletes a job on request, and keeps it through each kind of save" {
 	need vim
 	start_with_queue
