@@ -80,6 +80,9 @@ static int receive(struct talk_end *e, struct buf *out, size_t max_bytes)
 	while ((rc = talk_read(e, &bytes, &n)) == 0 && n > 0) {
 		if (out->len + n > max_bytes)
 			return -EIO;
+		/* Growing in steps would copy the bytes again. */
+		if (out->len == 0 && n >= OUTPUT_PIECE_BYTES)
+			buf_grow(out, max_bytes);
 		buf_put(out, bytes, n);
 		talk_take(e, n);
 	}
@@ -203,17 +206,45 @@ static void on_left(void *data)
 	call_reply(c, -EINTR);
 }
 
+/* Return whether one node has sent all answers, and put_answer() would change
+ * none of them. Older releases leave out the node's name. */
+static bool can_forward(const struct read *r)
+{
+	if (r->parts == NULL)
+		return false;
+	struct bytes_in in = r->parts->rest;
+	struct output_answer a;
+
+	for (size_t i = 0; i < r->n_slots; i++)
+		if (r->slots[i].part != r->parts ||
+		    !output_get_answer(&in, &a) || a.state != OUTPUT_WHOLE ||
+		    a.node[0] == '\0')
+			return false;
+	return bytes_left(&in) == 0;
+}
+
+/* Gives the answers, in the order of the queries. */
+static struct buf merge_answers(struct read *r)
+{
+	struct buf all = {0};
+
+	if (can_forward(r)) {
+		all = r->parts->answers;
+		r->parts->answers = (struct buf){0};
+		return all;
+	}
+	for (size_t i = 0; i < r->n_slots; i++)
+		put_answer(r->call->tree, &r->slots[i], &all);
+	return all;
+}
+
 static void read_end(struct read *r)
 {
 	struct call *c = r->call;
 	struct tree *t = c->tree;
 	uid_t uid = c->uid;
-	struct buf answers = {0};
+	struct buf answers = merge_answers(r);
 
-	if (r->parts != NULL) /* growing in steps would copy the bytes again */
-		buf_grow(&answers, r->max_bytes);
-	for (size_t i = 0; i < r->n_slots; i++)
-		put_answer(t, &r->slots[i], &answers);
 	call_go_on(c);
 	if (answers.len < r->max_bytes)
 		r->done(c, bytes_in_of(answers.base, answers.len));
@@ -330,14 +361,16 @@ static void add_slot(struct read *r, const struct output_query *q,
 	slot->is_running = attempt == output_latest(key) &&
 			   ring_counts_as_running(r->call->tree->ring, key);
 	slot->part = part_for(r, node);
-	output_put_query(&slot->part->queries,
-			 &(struct output_query){
-				 .name = slot->name,
-				 .stream = q->stream,
-				 .at = q->at,
-				 .max_len = max_len,
-				 .receipt = slot->is_running ? OUTPUT_NO_RECEIPT
-							     : q->receipt});
+	struct output_query sent = {
+		.name = slot->name,
+		.stream = q->stream,
+		.at = q->at,
+		.max_len = max_len,
+		.receipt = slot->is_running ? OUTPUT_NO_RECEIPT : q->receipt};
+
+	snprintf(sent.node, sizeof(sent.node), "%s",
+		 tree_node_name(r->call->tree, node));
+	output_put_query(&slot->part->queries, &sent);
 }
 
 static void ask(struct call *c, struct part *p)

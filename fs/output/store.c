@@ -574,7 +574,7 @@ int output_store_write(struct output_store *s, struct bytes_in appends,
 
 /* ---- Reading ---- */
 
-/* Collect the first bytes at or behind q->at, up to the next gap. Returns their
+/* Append the first bytes at or behind q->at, up to the next gap. Returns their
  * position. */
 static uint64_t get_pieces(struct output_store *s, const struct output_query *q,
 			   struct buf *bytes)
@@ -583,25 +583,27 @@ static uint64_t get_pieces(struct output_store *s, const struct output_query *q,
 		bound(s, GET_PIECES,
 		      WITH(q->name.id, q->name.attempt, q->stream, q->at));
 	uint64_t next = q->at;
+	size_t len = 0;
 
-	while (bytes->len < q->max_len && next_row(s, st)) {
+	while (len < q->max_len && next_row(s, st)) {
 		uint64_t at = (uint64_t)sqlite3_column_int64(st, 0);
 		const char *piece = sqlite3_column_blob(st, 1);
 		uint64_t behind = at + (uint64_t)sqlite3_column_bytes(st, 1);
 
-		if (at > next && bytes->len > 0)
+		if (at > next && len > 0)
 			break;
 		if (at > next)
 			next = at;
 		if (behind <= next)
 			continue;
-		size_t n = least(behind - next, q->max_len - bytes->len);
+		size_t n = least(behind - next, q->max_len - len);
 
 		buf_put(bytes, piece + (next - at), n);
 		next += n;
+		len += n;
 	}
 	sqlite3_reset(st);
-	return next - bytes->len;
+	return next - len;
 }
 
 /* The same for a stream of which a part is in a plain file. */
@@ -621,7 +623,6 @@ static void answer(struct output_store *s, const struct output_query *q,
 		   struct buf *out)
 {
 	struct output_answer a = {.state = OUTPUT_NOT_STORED, .name = q->name};
-	struct buf bytes = {0};
 	struct range file = {0};
 	uint64_t row[3] = {0}; /* the sizes of the streams; has_ended */
 
@@ -640,12 +641,20 @@ static void answer(struct output_store *s, const struct output_query *q,
 		a.is_pinned =
 			get(s, GET_PIN, WITH(q->name.id, q->name.attempt), row);
 	}
+	/* Read the bytes into their place, and then correct the head. */
+	size_t head_at = out->len;
+
+	if (head_at == 0 && q->at + OUTPUT_PIECE_BYTES < a.size)
+		buf_grow(out, OUTPUT_READ_BYTES); /* more will follow */
+	memcpy(a.node, q->node, sizeof(a.node));
+	output_put_answer_head(out, &a);
+	size_t bytes_at = out->len;
+
 	if (q->at < a.size)
-		a.at = get_bytes(s, q, file, &bytes);
-	if (bytes.len == 0)
+		a.at = get_bytes(s, q, file, out);
+	a.len = (uint32_t)(out->len - bytes_at);
+	if (a.len == 0)
 		a.at = a.size;
-	a.bytes = bytes.base;
-	a.len = (uint32_t)bytes.len;
 	if (s->rc != 0)
 		a = (struct output_answer){.state = OUTPUT_UNREADABLE,
 					   .has_read_error = true,
@@ -653,10 +662,9 @@ static void answer(struct output_store *s, const struct output_query *q,
 	a.pressure = q->pressure;
 	a.lacks_room = a.state != OUTPUT_WHOLE &&
 		       output_store_space(s).free_bytes < RESERVE_BYTES;
-	if (a.len == OUTPUT_PIECE_BYTES && out->len == 0) /* more will follow */
-		buf_grow(out, OUTPUT_READ_BYTES);
-	output_put_answer(out, &a);
-	free(bytes.base);
+	out->len = head_at;
+	output_put_answer_head(out, &a);
+	out->len += a.len;
 }
 
 int output_store_read(struct output_store *s, struct bytes_in queries,

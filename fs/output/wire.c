@@ -5,7 +5,7 @@
  *	name	id 8, claimed_us 8, attempt 4
  *	append	name, former 4, flags 1, stream 1, sizes 8 + 8, chunk of bytes
  *	query	name, queue text, key text, stream 1, at 8, max_len 4,
- *		optionally receipt 1, pressure 1
+ *		optionally receipt 1, pressure 1, optionally node text
  *	answer	name, state 1, flags 1, node text, size 8, at 8,
  *		chunk of bytes */
 #include "fs/output/wire.h"
@@ -26,11 +26,12 @@ static size_t begin_record(struct buf *out, const struct output_name *name)
 	return start;
 }
 
-static void end_record(struct buf *out, size_t start)
+/* n_more bytes of the record are not in out yet. */
+static void end_record(struct buf *out, size_t start, size_t n_more)
 {
 	struct bytes_out length = bytes_out_of(out->base + start, 4);
 
-	bytes_put_u32(&length, (uint32_t)(out->len - start - 4));
+	bytes_put_u32(&length, (uint32_t)(out->len + n_more - start - 4));
 }
 
 static struct bytes_in get_record(struct bytes_in *in, struct output_name *name)
@@ -66,10 +67,10 @@ static uint64_t get_position(struct bytes_in *in)
 	return position;
 }
 
-static const void *get_piece(struct bytes_in *in, uint32_t *len)
+static const void *get_piece(struct bytes_in *in, uint32_t max, uint32_t *len)
 {
 	*len = bytes_u32(in);
-	in->bad |= *len > OUTPUT_PIECE_BYTES;
+	in->bad |= *len > max;
 	return bytes_take(in, *len);
 }
 
@@ -87,7 +88,7 @@ void output_put_append(struct buf *out, const struct output_append *a)
 	buf_chunk(out, a->bytes, a->len);
 	if (a->payer != 0)
 		buf_u32(out, a->payer);
-	end_record(out, start);
+	end_record(out, start, 0);
 }
 
 bool output_get_append(struct bytes_in *in, struct output_append *a)
@@ -101,7 +102,7 @@ bool output_get_append(struct bytes_in *in, struct output_append *a)
 	a->stream = bytes_u8(&record);
 	a->sizes[OUTPUT_STDOUT] = get_position(&record);
 	a->sizes[OUTPUT_STDERR] = get_position(&record);
-	a->bytes = get_piece(&record, &a->len);
+	a->bytes = get_piece(&record, OUTPUT_APPEND_BYTES, &a->len);
 	a->payer = bytes_left(&record) >= 4 ? bytes_u32(&record) : 0;
 	in->bad |= record.bad || a->stream >= OUTPUT_N_STREAMS ||
 		   a->len > a->sizes[a->stream];
@@ -117,11 +118,13 @@ void output_put_query(struct buf *out, const struct output_query *q)
 	buf_u8(out, q->stream);
 	buf_u64(out, q->at);
 	buf_u32(out, q->max_len);
-	if (q->receipt != 0 || q->pressure != 0) {
+	if (q->receipt != 0 || q->pressure != 0 || q->node[0] != '\0') {
 		buf_u8(out, q->receipt);
 		buf_u8(out, q->pressure);
 	}
-	end_record(out, start);
+	if (q->node[0] != '\0')
+		put_text(out, q->node);
+	end_record(out, start, 0);
 }
 
 bool output_get_query(struct bytes_in *in, struct output_query *q)
@@ -137,12 +140,15 @@ bool output_get_query(struct bytes_in *in, struct output_query *q)
 	q->max_len = bytes_u32(&record);
 	q->receipt = bytes_left(&record) > 0 ? bytes_u8(&record) : 0;
 	q->pressure = bytes_left(&record) > 0 ? bytes_u8(&record) : 0;
+	q->node[0] = '\0';
+	if (bytes_left(&record) > 0)
+		get_text(&record, q->node);
 	in->bad |= record.bad || q->stream >= OUTPUT_N_STREAMS ||
 		   q->max_len > OUTPUT_PIECE_BYTES;
 	return !in->bad;
 }
 
-void output_put_answer(struct buf *out, const struct output_answer *a)
+void output_put_answer_head(struct buf *out, const struct output_answer *a)
 {
 	size_t start = begin_record(out, &a->name);
 
@@ -153,8 +159,14 @@ void output_put_answer(struct buf *out, const struct output_answer *a)
 	put_text(out, a->node);
 	buf_u64(out, a->size);
 	buf_u64(out, a->at);
-	buf_chunk(out, a->bytes, a->len);
-	end_record(out, start);
+	buf_u32(out, a->len);
+	end_record(out, start, a->len);
+}
+
+void output_put_answer(struct buf *out, const struct output_answer *a)
+{
+	output_put_answer_head(out, a);
+	buf_put(out, a->bytes, a->len);
 }
 
 bool output_get_answer(struct bytes_in *in, struct output_answer *a)
@@ -176,7 +188,7 @@ bool output_get_answer(struct bytes_in *in, struct output_answer *a)
 	get_text(&record, a->node);
 	a->size = get_position(&record);
 	a->at = get_position(&record);
-	a->bytes = get_piece(&record, &a->len);
+	a->bytes = get_piece(&record, OUTPUT_PIECE_BYTES, &a->len);
 	in->bad |= record.bad;
 	return !in->bad;
 }

@@ -40,9 +40,12 @@ enum output_verb {
  * standard output. The head's size is a fraction of the node's limit. */
 #define OUTPUT_HEAD_SHARE  16
 #define OUTPUT_TAIL_BYTES  (1u << 20)
-#define OUTPUT_PIECE_BYTES (64u << 10)	/* at most, in an append or an answer */
+#define OUTPUT_PIECE_BYTES (64u << 10)	/* at most, in an answer */
 #define OUTPUT_QUERIES_MAX 128		/* in one write */
 #define OUTPUT_READ_BYTES  (512u << 10) /* at most, in all their answers */
+/* At most, in an append. A daemon of an older release refuses more than
+ * OUTPUT_PIECE_BYTES with EINVAL. */
+#define OUTPUT_APPEND_BYTES (512u << 10)
 
 enum output_stream {
 	OUTPUT_STDOUT,
@@ -123,6 +126,7 @@ struct output_query {
 	uint32_t max_len; /* set by the daemon */
 	uint8_t receipt;  /* enum output_receipt */
 	uint8_t pressure; /* set by the daemon, for its store's answer */
+	char node[RING_NAME_MAX + 1]; /* likewise */
 };
 
 struct output_answer {
@@ -151,6 +155,9 @@ void output_put_query(struct buf *out, const struct output_query *q);
 bool output_get_query(struct bytes_in *in, struct output_query *q);
 void output_put_answer(struct buf *out, const struct output_answer *a);
 bool output_get_answer(struct bytes_in *in, struct output_answer *a);
+
+/* Write all of an answer except its a->len bytes, which must follow. */
+void output_put_answer_head(struct buf *out, const struct output_answer *a);
 
 /* A reader's position in a stream. Start from {0}, and fill in the query. */
 struct output_cursor {

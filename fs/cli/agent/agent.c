@@ -463,6 +463,8 @@ static void start_reader(struct agent *a, struct bytes_in body)
 		fail(a, "cannot start 'ringfs map'");
 		return;
 	}
+	frames_widen(out[1]);
+	frames_widen(a->wire.out);
 	a->reader = job_spawn(&a->job, ROLE_READER, a->node_dir,
 			      (int[]){in[0], out[1], errors[1]});
 	close(in[0]);
@@ -535,11 +537,8 @@ static void pass_warnings(struct agent *a)
 static void pass_results(struct agent *a)
 {
 	int rc = frames_fill(&a->to_reader), status = -1;
-	struct bytes_in body;
-	enum frame type;
 
-	while (frames_next(&a->to_reader, &type, &body))
-		frames_put(&a->wire, type, body.at, bytes_left(&body));
+	frames_forward(&a->to_reader, &a->wire);
 	if (rc == 0 || rc == -EAGAIN)
 		return;
 	if (a->reader > 0)
@@ -717,12 +716,13 @@ static void hear_caller(struct agent *a)
 static void turn(struct agent *a)
 {
 	bool is_behind = a->wire.unsent.len > BACKLOG_BYTES;
+	bool is_sending = a->wire.unsent.len > 0;
 	struct pollfd p[] = {
 		{a->wire.in, POLLIN, 0},
 		{a->starter_errors, POLLIN, 0},
-		{is_behind ? -1 : a->to_reader.in, POLLIN, 0},
-		{is_behind ? -1 : a->reader_errors, POLLIN, 0},
-		{a->wire.unsent.len > 0 ? a->wire.out : -1, POLLOUT, 0},
+		{is_sending ? -1 : a->to_reader.in, POLLIN, 0},
+		{is_sending ? -1 : a->reader_errors, POLLIN, 0},
+		{is_sending ? a->wire.out : -1, POLLOUT, 0},
 		{a->to_reader.unsent.len > 0 ? a->to_reader.out : -1, POLLOUT,
 		 0}};
 
@@ -733,7 +733,7 @@ static void turn(struct agent *a)
 		pass_warnings(a);
 	if (p[2].revents != 0)
 		pass_results(a);
-	if (p[3].revents != 0)
+	else if (p[3].revents != 0) /* they must not overtake results */
 		pass_messages(a);
 	if (p[0].revents != 0)
 		hear_caller(a);

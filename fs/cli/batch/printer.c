@@ -11,7 +11,8 @@
 #include "fs/cli/batch/joblog.h"
 #include "gossip/base/util.h"
 
-#define PIECE_BYTES (64 << 10)
+#define PIECE_BYTES (256 << 10)
+#define PIPE_BYTES (1 << 20) /* for results that are larger */
 #define TURN_BYTES  (16 << 20) /* then results are fetched again */
 #define DUE_BYTES   (64 << 20) /* may wait for a slow reader */
 /* Free space to leave in $TMPDIR, which may share its disk with a node. */
@@ -36,26 +37,34 @@ static char *make_tag(const struct printer *p)
 	return printable;
 }
 
-/* Add lines to the piece, each behind the tag, until it is full. Returns how much
- * of bytes that has taken. */
-static size_t add_tagged(struct printer *p, struct span bytes)
+/* Replace the piece by as many of its lines as fit, each with the tag. Returns
+ * how many of its bytes were used. */
+static size_t tag_piece(struct printer *p)
 {
 	char *tag = make_tag(p);
-	struct span rest = bytes;
+	struct span rest = p->piece;
 
-	while (rest.len > 0 && p->piece.len < PIECE_BYTES) {
+	p->tagged.len = 0;
+	while (rest.len > 0 && p->tagged.len < PIECE_BYTES) {
 		const char *end = memchr(rest.at, '\n', rest.len);
 		size_t len =
 			end != NULL ? (size_t)(end + 1 - rest.at) : rest.len;
 
 		if (!p->is_mid_line)
-			text_printf(&p->piece, "%s\t", tag);
-		text_add(&p->piece, rest.at, len);
+			text_printf(&p->tagged, "%s\t", tag);
+		text_add(&p->tagged, rest.at, len);
 		p->is_mid_line = end == NULL;
 		rest = span_after(rest, len);
 	}
 	free(tag);
-	return bytes.len - rest.len;
+	size_t n = p->piece.len - rest.len;
+
+	if (n == p->rest[p->part].len && p->is_mid_line) {
+		text_puts(&p->tagged, "\n"); /* the next tag must begin a line */
+		p->is_mid_line = false;
+	}
+	p->piece = (struct span){p->tagged.base, p->tagged.len};
+	return n;
 }
 
 static void take_piece(struct printer *p)
@@ -65,16 +74,11 @@ static void take_piece(struct printer *p)
 	size_t n = least(rest->len, sizeof(bytes));
 
 	spool_read(&p->spool, rest->at, bytes, n);
+	p->piece = (struct span){bytes, n};
 	if (p->batch->has_tags && p->part != PART_JOBLOG)
-		n = add_tagged(p, (struct span){bytes, n});
-	else
-		text_add(&p->piece, bytes, n);
+		n = tag_piece(p);
 	rest->at += n;
 	rest->len -= n;
-	if (rest->len == 0 && p->is_mid_line) { /* a tag must begin a line */
-		text_puts(&p->piece, "\n");
-		p->is_mid_line = false;
-	}
 }
 
 static void begin_task(struct printer *p)
@@ -142,7 +146,7 @@ static void fail(struct printer *p, int rc)
 static size_t put(struct printer *p)
 {
 	struct pollfd file = {p->files[p->part].fd, POLLOUT, 0};
-	const char *bytes = p->piece.base + p->n_written;
+	const char *bytes = p->piece.at + p->n_written;
 	size_t n = p->piece.len - p->n_written;
 
 	if (p->files[p->part].may_block) {
@@ -237,7 +241,7 @@ void printer_finish(struct printer *p)
 		if (p->files[i].fd > STDERR_FILENO)
 			close(p->files[i].fd);
 	free(p->due);
-	text_finish(&p->piece);
+	text_finish(&p->tagged);
 	spool_finish(&p->spool);
 }
 
@@ -247,6 +251,8 @@ void printer_add(struct printer *p, struct task *task,
 	assert(task->stage == TASK_COLLECTED);
 	task->output_at = spool_add(&p->spool, parts, N_PARTS * sizeof(*parts));
 	p->n_held++;
+	if (size_of(parts) > PIPE_BYTES && p->largest_bytes <= PIPE_BYTES)
+		fcntl(STDOUT_FILENO, F_SETPIPE_SZ, PIPE_BYTES); /* for speed */
 	if (size_of(parts) > p->largest_bytes)
 		p->largest_bytes = size_of(parts);
 	if (p->batch->keeps_order)
@@ -272,8 +278,11 @@ enum flow_demand printer_demand(const struct printer *p)
 {
 	if (p->due_bytes >= DUE_BYTES)
 		return FLOW_NONE;
-	if (p->n_held == 0 ||
-	    spool_free_bytes(&p->spool) >= SPARE_BYTES + 2 * p->largest_bytes)
+	if (p->spool.fd < 0 && p->largest_bytes < PIPE_BYTES)
+		return FLOW_ALL;
+	if (spool_free_bytes() >= SPARE_BYTES + 2 * p->largest_bytes)
+		return FLOW_AHEAD;
+	if (p->n_held == 0 || p->spool.fd < 0)
 		return FLOW_ALL;
 	return p->task != NULL || p->n_due > 0 ? FLOW_NONE : FLOW_NEXT;
 }

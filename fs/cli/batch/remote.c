@@ -32,11 +32,8 @@ static void put_frame(enum frame type, struct buf *body)
 
 static void put_part(unsigned part, const char *bytes, size_t n)
 {
-	struct buf b = {0};
-
-	buf_u8(&b, (uint8_t)part);
-	buf_put(&b, bytes, n);
-	put_frame(FRAME_OUTPUT, &b);
+	if (frames_write(&wire, FRAME_OUTPUT, (uint8_t)part, bytes, n) < 0)
+		exit(EX_UNAVAILABLE);
 }
 
 static bool has_result(uint32_t number)

@@ -23,6 +23,7 @@ enum flow_demand {
 	FLOW_ALL,
 	FLOW_NEXT, /* with -k: the one that it can print next */
 	FLOW_NONE,
+	FLOW_AHEAD, /* all, and several large ones may be on their way */
 };
 
 /* Set the first group, and leave the rest zero. */

@@ -21,16 +21,19 @@
 #define PAUSE_MS       50   /* the same while a batch waits for space */
 #define ASK_MS	       1000 /* between OUTPUT_MAY_START, with little output */
 #define IDLE_MS	       300 /* until the file is closed: it keeps the mount busy */
-#define WRITE_BYTES    (96u << 10) /* the kernel would split a longer write */
+#define WRITE_BYTES    (96u << 10) /* Linux before 4.20 splits at 128 KiB */
 #define RELAY_BYTES    (64u << 10) /* with more to pass on, commands wait */
 #define PIPE_BYTES     (1u << 20)  /* an unprivileged pipe holds no more */
 #define SHORT_BYTES    512	   /* such output is no reason to ask */
 #define EVENTS_AT_ONCE 64
+/* A user's pipes share 64 MiB. Beyond that, all new ones are tiny. */
+#define WIDE_PIPES_MAX 16
 
 struct stream {
 	struct capture *capture;
 	int fd; /* the read end of its pipe; -1: none */
 	bool is_watched;
+	bool is_wide; /* its pipe holds OUTPUT_APPEND_BYTES */
 	uint64_t size;	   /* of all that was read */
 	struct buf unsent; /* its last bytes, from at on */
 	size_t at;
@@ -68,6 +71,8 @@ struct captures {
 	uint64_t retry_ms;   /* no write before */
 	uint64_t failing_ms; /* since when writes fail; 0: they do not */
 	bool limits_waiting;
+	unsigned n_wide; /* open pipes with is_wide */
+	bool needs_short_appends; /* the daemon or the kernel is old */
 	/* The answer to OUTPUT_MAY_START, and when to ask again. */
 	bool is_batch;
 	enum captures_pause pause;
@@ -104,6 +109,18 @@ static bool may_drop(const struct stream *s)
 	return is_behind_head(s) || is_stalled(s->capture->all);
 }
 
+/* Return how much of s one append may have. Bounded output is dropped in whole
+ * appends, so only a batch's results use long ones. */
+static size_t append_bytes(const struct stream *s)
+{
+	const struct capture *c = s->capture;
+	bool is_long = which(s) == OUTPUT_STDOUT && c->all->is_batch &&
+		       !c->is_bounded && !c->all->needs_short_appends &&
+		       c->all->head_bytes >= OUTPUT_APPEND_BYTES;
+
+	return is_long ? OUTPUT_APPEND_BYTES : OUTPUT_PIECE_BYTES;
+}
+
 /* ---- Reading the pipes ---- */
 
 static void watch(struct stream *s, bool on)
@@ -123,6 +140,17 @@ static void close_pipe(struct stream *s)
 	watch(s, false); /* a child that is being started has a copy */
 	close(s->fd);
 	s->fd = -1;
+	s->capture->all->n_wide -= s->is_wide;
+}
+
+static void widen_pipe(struct stream *s)
+{
+	struct captures *all = s->capture->all;
+
+	if (s->is_wide || all->n_wide == WIDE_PIPES_MAX)
+		return;
+	s->is_wide = fcntl(s->fd, F_SETPIPE_SZ, OUTPUT_APPEND_BYTES) > 0;
+	all->n_wide += s->is_wide;
 }
 
 static void keep_tail(struct capture *c, const char *bytes, size_t n)
@@ -135,10 +163,9 @@ static void keep_tail(struct capture *c, const char *bytes, size_t n)
 	c->tail_len = n_old + n_new;
 }
 
-static void keep(struct stream *s, const char *bytes, size_t n)
+/* Return the place for n more unsent bytes. */
+static char *make_room(struct stream *s, size_t n)
 {
-	struct capture *c = s->capture;
-
 	if (may_drop(s) && n_unsent(s) > OUTPUT_TAIL_BYTES)
 		s->at = s->unsent.len - OUTPUT_TAIL_BYTES;
 	if (s->at > 0 && s->at >= n_unsent(s)) {
@@ -146,14 +173,40 @@ static void keep(struct stream *s, const char *bytes, size_t n)
 		memmove(s->unsent.base, s->unsent.base + s->at, s->unsent.len);
 		s->at = 0;
 	}
-	buf_put(&s->unsent, bytes, n);
+	if (s->unsent.cap - s->unsent.len < n)
+		buf_grow(&s->unsent, n);
+	return (char *)s->unsent.base + s->unsent.len;
+}
+
+/* Keep the n bytes that were put at the place from make_room(). */
+static void keep(struct stream *s, size_t n)
+{
+	struct capture *c = s->capture;
+
+	s->unsent.len += n;
 	s->size += n;
 	if (c->blocked_ms != 0)
 		return;
-	if (n_unsent(s) >= OUTPUT_PIECE_BYTES && !is_behind_head(s))
+	if (n_unsent(s) >= append_bytes(s) && !is_behind_head(s))
 		c->send_ms = boot_ms();
 	else if (c->send_ms == 0)
 		c->send_ms = boot_ms() + SEND_MS;
+}
+
+/* Read up to the end of a long append, straight into the stream's buffer. */
+static size_t read_in_place(struct stream *s)
+{
+	size_t room = OUTPUT_APPEND_BYTES - n_unsent(s) % OUTPUT_APPEND_BYTES;
+
+	widen_pipe(s);
+	ssize_t n = read(s->fd, make_room(s, room), room);
+
+	if (n == 0)
+		close_pipe(s);
+	if (n <= 0)
+		return 0;
+	keep(s, (size_t)n);
+	return (size_t)n;
 }
 
 /* Returns the number of bytes; 0: there are none now. */
@@ -161,6 +214,10 @@ static size_t read_piece(struct stream *s)
 {
 	static char piece[OUTPUT_PIECE_BYTES];
 	struct capture *c = s->capture;
+
+	if (s->fd >= 0 && s->size >= sizeof(piece) && !c->has_ended &&
+	    append_bytes(s) > sizeof(piece) && !c->all->passes_on[which(s)])
+		return read_in_place(s);
 	bool is_stderr = which(s) == OUTPUT_STDERR;
 	ssize_t n = s->fd < 0 ? -1 : read(s->fd, piece, sizeof(piece));
 
@@ -176,8 +233,10 @@ static size_t read_piece(struct stream *s)
 		c->all->is_mid_line = piece[n - 1] != '\n';
 	if (is_stderr)
 		keep_tail(c, piece, (size_t)n);
-	if (c->all->config.keeps && !c->has_ended)
-		keep(s, piece, (size_t)n);
+	if (c->all->config.keeps && !c->has_ended) {
+		memcpy(make_room(s, (size_t)n), piece, (size_t)n);
+		keep(s, (size_t)n);
+	}
 	return (size_t)n;
 }
 
@@ -248,7 +307,8 @@ static int write_ctl(struct captures *all, const struct buf *message)
 }
 
 /* Add to message the next piece of each stream of c, as far as there is
- * room. */
+ * room. Only the last append may go past WRITE_BYTES: if the kernel splits the
+ * write, the daemon then sees a truncated record, and accepts nothing. */
 static void put_appends(struct capture *c, struct buf *message)
 {
 	struct output_append a = {.name = {.id = c->id, .attempt = c->attempt},
@@ -263,6 +323,9 @@ static void put_appends(struct capture *c, struct buf *message)
 		s->n_sending =
 			least(n_unsent(s), least(room, OUTPUT_PIECE_BYTES));
 		room -= s->n_sending;
+		if (append_bytes(s) > OUTPUT_PIECE_BYTES &&
+		    n_unsent(&c->streams[OUTPUT_STDERR]) == 0)
+			s->n_sending = least(n_unsent(s), append_bytes(s));
 		is_last &= s->n_sending == n_unsent(s);
 		a.sizes[i] = s->size - n_unsent(s);
 	}
@@ -376,6 +439,7 @@ static bool send_due(struct captures *all, uint64_t now_ms)
 	int rc = write_ctl(all, &message);
 	bool is_refused = rc == -ENOBUFS || rc == -EFBIG;
 
+	all->needs_short_appends |= rc == -EINVAL;
 	free(message.base);
 	note_result(all, is_refused ? 0 : rc);
 	if (now_ms >= all->asked_ms + ASK_MS)

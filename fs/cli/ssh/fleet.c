@@ -172,6 +172,7 @@ static void on_action(void *data, enum plan_action action, size_t i)
 		put_start(d, i, &body);
 		break;
 	case ACT_READ:
+		frames_widen(d->peers[i].link.wire.in);
 		f->batch->begin(&body);
 		break;
 	case ACT_END:

@@ -27,6 +27,17 @@ void frames_put(struct frames *w, enum frame type, const void *bytes, size_t n);
 /* Like frames_put(), with the bytes of body, which is released. */
 void frames_put_buf(struct frames *w, enum frame type, struct buf *body);
 
+/* Write a frame whose body is `first` and n more bytes, without copying them.
+ * out must block, and nothing may be queued. */
+int frames_write(struct frames *w, enum frame type, uint8_t first,
+		 const void *bytes, size_t n);
+
+/* Take all complete frames that `from` has received, and queue them in `to`. */
+void frames_forward(struct frames *from, struct frames *to);
+
+/* Enlarge the kernel's buffer for fd, a pipe or socket that carries results. */
+void frames_widen(int fd);
+
 /* Write as much of what is queued as out takes. */
 int frames_flush(struct frames *w);
 

@@ -136,11 +136,11 @@ void spool_discard(const struct spool *s, uint64_t at, uint64_t n)
 				(off_t)at, (off_t)least(n, s->n_written - at));
 }
 
-uint64_t spool_free_bytes(const struct spool *s)
+uint64_t spool_free_bytes(void)
 {
 	struct statvfs disk;
 
-	if (s->fd < 0 || fstatvfs(s->fd, &disk) != 0)
+	if (statvfs(temporary_dir(), &disk) != 0)
 		return UINT64_MAX;
 	return (uint64_t)disk.f_bavail * disk.f_frsize;
 }

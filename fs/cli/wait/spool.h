@@ -35,7 +35,7 @@ void spool_read(const struct spool *s, uint64_t at, void *out, size_t n);
 /* Give the disk space of n bytes back, which will not be read again. */
 void spool_discard(const struct spool *s, uint64_t at, uint64_t n);
 
-/* Return the free space in $TMPDIR; UINT64_MAX if s has no file there. */
-uint64_t spool_free_bytes(const struct spool *s);
+/* Return the free space in $TMPDIR, or UINT64_MAX if that is unknown. */
+uint64_t spool_free_bytes(void);
 
 #endif
