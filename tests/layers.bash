@@ -154,7 +154,7 @@ room fs/cli ring/{ring,queues}.h fs/{text,front} fs/ctl/{batch,record}.h fs/outp
 room fs/cli/wait "${verb[@]}"
 room fs/cli/access "${verb[@]}" fs/daemon/mount/mounts.h
 room fs/cli/ssh "${verb[@]}" fs/herald/fence.h fs/cli/access fs/daemon/mount/mounts.h fs/daemon/state/location.h
-room fs/cli/agent "${verb[@]}" fs/front fs/cli/ssh
+room fs/cli/agent "${verb[@]}" fs/output/bulk.h fs/front fs/cli/ssh
 room fs/cli/survey "${verb[@]}" fs/cli/ssh fs/cli/agent/keeper.h
 room fs/cli/keys "${verb[@]}" fs/cli/survey gossip/gossip.h fs/output/wire.h fs/cli/wait/spool.h
 room fs/cli/report "${verb[@]}" fs/cli/survey ring/shards.h fs/status/word.h
@@ -169,7 +169,7 @@ room fs/cli/admin "${verb[@]}" ring/recover/recover.h gossip/gossip.h \
 	fs/cli/ssh/standing.h
 room fs/cli/reuse "${verb[@]}" fs/cli/{wait,items} fs/cli/work/pool.h
 room fs/cli/flow "${verb[@]}" fs/cli/wait
-room fs/cli/batch "${verb[@]}" fs/cli/flow fs/cli/reuse fs/daemon/mount/mounts.h \
+room fs/cli/batch "${verb[@]}" fs/output/bulk.h fs/cli/flow fs/cli/reuse fs/daemon/mount/mounts.h \
 	fs/cli/ssh fs/cli/{wait,items} fs/cli/keys/adder.h fs/cli/work/pool.h
 room fs/cli/map "${verb[@]}" fs/cli/{batch,items,reuse}
 room fs fs/cli fs/herald/herald.h fs/daemon/upgrade/passed.h

@@ -113,6 +113,31 @@ int fetch_next(int fd, struct fetch *const *all, size_t n)
 	return rc;
 }
 
+bool fetch_locate(int fd, const struct fetch *f, struct bytes_in *location)
+{
+	struct output_query q = f->cursor.query;
+	struct buf message = {0};
+	struct bytes_in answers = {0};
+	struct output_answer a;
+
+	q.wants_location = true;
+	buf_u8(&message, OUTPUT_QUERY);
+	output_put_query(&message, &q);
+	int rc = exchange(fd, &message, 1, &answers);
+
+	free(message.base);
+	if (rc < 0 || !output_get_answer(&answers, &a))
+		return false;
+	*location = bytes_in_of(a.bytes, a.len);
+	return a.is_location;
+}
+
+void fetch_skip(struct fetch *f, uint64_t n)
+{
+	f->cursor.query.at += n;
+	f->cursor.is_at_end = f->cursor.query.at >= f->size;
+}
+
 char *fetch_why(const struct fetch *f)
 {
 	const struct output_query *q = &f->cursor.query;

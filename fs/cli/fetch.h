@@ -37,6 +37,13 @@ void fetch_finish(struct fetch *f);
  * single fetch reads ahead, up to OUTPUT_READ_BYTES. */
 int fetch_next(int fd, struct fetch *const *all, size_t n);
 
+/* Ask for the location (fs/output/bulk.h) of the rest of f on its node. Returns
+ * false if there is none. *location is valid until the next fetch. */
+bool fetch_locate(int fd, const struct fetch *f, struct bytes_in *location);
+
+/* Advance f past n bytes that were read from that location. */
+void fetch_skip(struct fetch *f, uint64_t n);
+
 /* Return a sentence that explains why f is incomplete. free() releases it. */
 char *fetch_why(const struct fetch *f);
 

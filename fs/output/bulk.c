@@ -68,6 +68,60 @@ int bulk_read(const char *dir, struct output_name name, uint64_t offset,
 	return rc;
 }
 
+static uint64_t modified_ns(const struct stat *st)
+{
+	return (uint64_t)st->st_mtim.tv_sec * 1000000000 +
+	       (uint64_t)st->st_mtim.tv_nsec;
+}
+
+/* id 8 | attempt 4 | offset 8 | size 8 | inode 8 | modified_ns 8 | dir chunk */
+bool bulk_locate(const char *dir, struct output_name name, uint64_t offset,
+		 uint64_t size, struct buf *out)
+{
+	char *path = path_of(dir, name.id, name.attempt);
+	struct stat st;
+	int rc = stat(path, &st);
+
+	free(path);
+	if (rc < 0 || (uint64_t)st.st_size != size)
+		return false;
+	buf_u64(out, name.id);
+	buf_u32(out, name.attempt);
+	buf_u64(out, offset);
+	buf_u64(out, size);
+	buf_u64(out, st.st_ino);
+	buf_u64(out, modified_ns(&st));
+	buf_string(out, dir);
+	return true;
+}
+
+int bulk_open(struct bytes_in location, uint64_t *offset, uint64_t *size)
+{
+	struct output_name name = {.id = bytes_u64(&location)};
+	struct stat st;
+
+	name.attempt = bytes_u32(&location);
+	*offset = bytes_u64(&location);
+	*size = bytes_u64(&location);
+	uint64_t inode = bytes_u64(&location);
+	uint64_t time_ns = bytes_u64(&location);
+	char *dir = buf_string_of(&location);
+	int fd = location.bad || *offset >= *size
+			 ? -EINVAL
+			 : open_bulk(dir, name,
+				     O_RDONLY | O_NOFOLLOW | O_NONBLOCK);
+
+	free(dir);
+	if (fd < 0)
+		return fd;
+	if (fstat(fd, &st) == 0 && S_ISREG(st.st_mode) &&
+	    st.st_uid == geteuid() && st.st_ino == inode &&
+	    modified_ns(&st) == time_ns && (uint64_t)st.st_size == *size)
+		return fd;
+	close(fd);
+	return -ESTALE;
+}
+
 void bulk_rename(const char *dir, struct output_name name, uint32_t former)
 {
 	char *from = path_of(dir, name.id, former);

@@ -366,6 +366,7 @@ static void add_slot(struct read *r, const struct output_query *q,
 		.stream = q->stream,
 		.at = q->at,
 		.max_len = max_len,
+		.wants_location = q->wants_location,
 		.receipt = slot->is_running ? OUTPUT_NO_RECEIPT : q->receipt};
 
 	snprintf(sent.node, sizeof(sent.node), "%s",

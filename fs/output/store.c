@@ -249,6 +249,11 @@ struct range {
 	uint64_t at, len;
 };
 
+static bool is_within(uint64_t at, struct range r)
+{
+	return at >= r.at && at < r.at + r.len;
+}
+
 static struct range bulk_range(struct output_store *s, struct output_name name)
 {
 	uint64_t row[3] = {0};
@@ -610,7 +615,7 @@ static uint64_t get_pieces(struct output_store *s, const struct output_query *q,
 static uint64_t get_bytes(struct output_store *s, const struct output_query *q,
 			  struct range file, struct buf *bytes)
 {
-	if (s->rc != 0 || q->at < file.at || q->at >= file.at + file.len)
+	if (s->rc != 0 || !is_within(q->at, file))
 		return get_pieces(s, q, bytes);
 	uint64_t offset = q->at - file.at;
 
@@ -650,7 +655,13 @@ static void answer(struct output_store *s, const struct output_query *q,
 	output_put_answer_head(out, &a);
 	size_t bytes_at = out->len;
 
-	if (q->at < a.size)
+	a.at = q->at;
+	a.is_location = q->wants_location && a.state == OUTPUT_WHOLE &&
+			is_within(q->at, file) &&
+			q->max_len >= BULK_LOCATION_BYTES &&
+			bulk_locate(s->bulk_dir, q->name, q->at - file.at,
+				    file.len, out);
+	if (q->at < a.size && !a.is_location)
 		a.at = get_bytes(s, q, file, out);
 	a.len = (uint32_t)(out->len - bytes_at);
 	if (a.len == 0)

@@ -5,7 +5,7 @@
  *	name	id 8, claimed_us 8, attempt 4
  *	append	name, former 4, flags 1, stream 1, sizes 8 + 8, chunk of bytes
  *	query	name, queue text, key text, stream 1, at 8, max_len 4,
- *		optionally receipt 1, pressure 1, optionally node text
+ *		optionally receipt 1, pressure 1, node text, wants_location 1
  *	answer	name, state 1, flags 1, node text, size 8, at 8,
  *		chunk of bytes */
 #include "fs/output/wire.h"
@@ -118,12 +118,13 @@ void output_put_query(struct buf *out, const struct output_query *q)
 	buf_u8(out, q->stream);
 	buf_u64(out, q->at);
 	buf_u32(out, q->max_len);
-	if (q->receipt != 0 || q->pressure != 0 || q->node[0] != '\0') {
+	if (q->receipt != 0 || q->pressure != 0 || q->node[0] != '\0' ||
+	    q->wants_location) {
 		buf_u8(out, q->receipt);
 		buf_u8(out, q->pressure);
-	}
-	if (q->node[0] != '\0')
 		put_text(out, q->node);
+		buf_u8(out, q->wants_location);
+	}
 	end_record(out, start, 0);
 }
 
@@ -143,6 +144,7 @@ bool output_get_query(struct bytes_in *in, struct output_query *q)
 	q->node[0] = '\0';
 	if (bytes_left(&record) > 0)
 		get_text(&record, q->node);
+	q->wants_location = bytes_left(&record) > 0 && bytes_u8(&record) != 0;
 	in->bad |= record.bad || q->stream >= OUTPUT_N_STREAMS ||
 		   q->max_len > OUTPUT_PIECE_BYTES;
 	return !in->bad;
@@ -155,7 +157,8 @@ void output_put_answer_head(struct buf *out, const struct output_answer *a)
 	buf_u8(out, (uint8_t)a->state);
 	buf_u8(out, (uint8_t)(a->is_over_limit | a->lacks_room << 1 |
 			      a->is_pinned << 2 | a->is_too_large << 3 |
-			      a->pressure << 4 | a->has_read_error << 6));
+			      a->pressure << 4 | a->has_read_error << 6 |
+			      a->is_location << 7));
 	put_text(out, a->node);
 	buf_u64(out, a->size);
 	buf_u64(out, a->at);
@@ -185,6 +188,7 @@ bool output_get_answer(struct bytes_in *in, struct output_answer *a)
 	a->is_too_large = (flags & 8) != 0;
 	a->pressure = flags >> 4 & 3;
 	a->has_read_error = (flags & 64) != 0;
+	a->is_location = (flags & 128) != 0;
 	get_text(&record, a->node);
 	a->size = get_position(&record);
 	a->at = get_position(&record);

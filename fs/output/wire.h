@@ -127,6 +127,7 @@ struct output_query {
 	uint8_t receipt;  /* enum output_receipt */
 	uint8_t pressure; /* set by the daemon, for its store's answer */
 	char node[RING_NAME_MAX + 1]; /* likewise */
+	bool wants_location; /* instead of bytes, if they are in a plain file */
 };
 
 struct output_answer {
@@ -136,6 +137,7 @@ struct output_answer {
 	bool has_read_error; /* OUTPUT_UNREADABLE is the node's own answer */
 	bool lacks_room; /* the node's disk is too full to store output now */
 	bool is_pinned, is_too_large;
+	bool is_location; /* `bytes` is one (bulk.h), and not output */
 	uint8_t pressure; /* enum output_pressure */
 	struct output_name name;
 	char node[RING_NAME_MAX + 1]; /* where the attempt ran */

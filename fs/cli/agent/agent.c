@@ -17,6 +17,7 @@
 #include "fs/cli/ssh/basefile.h"
 #include "fs/cli/ssh/job.h"
 #include "fs/cli/agent/keeper.h"
+#include "fs/cli/agent/sender.h"
 #include "fs/cli/ssh/link.h"
 #include "fs/cli/ssh/net.h"
 #include "fs/cli/ssh/instance.h"
@@ -54,6 +55,7 @@ struct agent {
 	int starter_errors, reader_errors;
 	struct frames to_reader; /* the items go unframed */
 	bool has_asked, has_all_items;
+	struct sender sender;
 };
 
 static void fail(struct agent *a, const char *why)
@@ -692,6 +694,9 @@ static void obey(struct agent *a, enum frame type, struct bytes_in body)
 	case FRAME_RECEIVED:
 		pass_receipt(a, body);
 		break;
+	case FRAME_PULL:
+		sender_start(&a->sender, body);
+		break;
 	case FRAME_END:
 		end(a, (enum ending)bytes_u8(&body));
 		break;
@@ -722,7 +727,8 @@ static void turn(struct agent *a)
 		{a->starter_errors, POLLIN, 0},
 		{is_sending ? -1 : a->to_reader.in, POLLIN, 0},
 		{is_sending ? -1 : a->reader_errors, POLLIN, 0},
-		{is_sending ? a->wire.out : -1, POLLOUT, 0},
+		{is_sending || a->sender.is_active ? a->wire.out : -1, POLLOUT,
+		 0},
 		{a->to_reader.unsent.len > 0 ? a->to_reader.out : -1, POLLOUT,
 		 0}};
 
@@ -740,6 +746,8 @@ static void turn(struct agent *a)
 	if (a->is_over)
 		return;
 	feed_reader(a);
+	if (a->sender.is_active && a->wire.unsent.len == 0)
+		sender_put(&a->sender, &a->wire);
 	if (a->has_job && !is_behind && boot_ms() >= a->report_ms)
 		report(a);
 	if (frames_flush(&a->wire) < 0 || boot_ms() - a->heard_ms > SILENCE_MS)

@@ -20,6 +20,7 @@
 
 #define BATCH_NO_ITEM UINT32_MAX
 
+struct bytes_in;
 struct flow;
 
 /* With -S, results are sent to the caller (remote.h) instead of being printed,
@@ -40,6 +41,10 @@ struct batch_caller {
 	/* Pass the caller's reports to flow, when fd is readable. */
 	void (*hear)(struct flow *flow);
 	void (*warn)(const char *text); /* printed ahead of waiting results */
+	/* Let the caller get more of stdout from location, on the host of node.
+	 * Blocks, and returns how many bytes it has got. */
+	uint64_t (*pull)(struct flow *flow, const char *node,
+			 const struct bytes_in *location);
 	int fd;
 	bool is_resumed; /* taking over from another host */
 };

@@ -71,6 +71,11 @@ static bool take_receipt(struct buf *body)
 				     body);
 }
 
+static size_t pull(struct bytes_in located, struct buf *request)
+{
+	return delivery_pull(&caller.delivery, located, request);
+}
+
 static uint64_t store(const void *bytes, size_t n)
 {
 	return spool_add(&caller.printer.spool, bytes, n);
@@ -363,8 +368,8 @@ int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 	       const char *queue, char *(*name_queue)(const struct cli *c))
 {
 	static const struct fleet_batch ends = {
-		want,	      serve,	begin,	      take_items,
-		take_receipt, on_frame, hide_progress};
+		want,	      serve,	begin, take_items,
+		take_receipt, on_frame, pull,  hide_progress};
 	static struct fleet f = {.job.goal = GOAL_BATCH, .batch = &ends};
 
 	f.verb = caller.verb = c->verb;

@@ -75,10 +75,20 @@ bool delivery_take_items(struct delivery *d, bool is_input_over,
 	return true;
 }
 
+static void end_pull(struct delivery *d)
+{
+	d->reader.is_pulling = false;
+	d->reader.awaits_receipt = true;
+	d->reader.n_pulls++;
+}
+
 bool delivery_take_receipt(struct delivery *d, enum flow_demand demand,
 			   uint64_t now_ms, struct buf *body)
 {
-	bool is_due = demand != d->reader.demand ||
+	if (d->reader.is_pulling &&
+	    d->plan->hosts[d->reader.source].state != HOST_MEMBER)
+		end_pull(d);
+	bool is_due = d->reader.awaits_receipt || demand != d->reader.demand ||
 		      d->reader.n_new_bytes >= OUTPUT_PIECE_BYTES ||
 		      now_ms >= d->reader.reported_ms + RECEIPT_MS;
 
@@ -87,17 +97,19 @@ bool delivery_take_receipt(struct delivery *d, enum flow_demand demand,
 	d->reader.demand = demand;
 	d->reader.reported_ms = now_ms;
 	d->reader.n_new_bytes = 0;
+	d->reader.awaits_receipt = false;
 	buf_u32(body, d->reader.n_received);
 	buf_u8(body, (uint8_t)demand);
+	buf_u32(body, d->reader.n_pulls);
+	buf_u64(body, d->reader.pulled_bytes);
 	return true;
 }
 
 /* ---- From the reader ---- */
 
 /* The parts come one after the other, so each is contiguous in the buffer. */
-static void add_piece(struct delivery *d, struct bytes_in body)
+static void add_piece(struct delivery *d, unsigned part, struct bytes_in body)
 {
-	unsigned part = bytes_u8(&body);
 	size_t n = bytes_left(&body);
 
 	if (part >= N_PARTS || n == 0)
@@ -108,6 +120,23 @@ static void add_piece(struct delivery *d, struct bytes_in body)
 	if (extent->len == 0)
 		extent->at = at;
 	extent->len += n;
+}
+
+static void add_output(struct delivery *d, struct bytes_in body)
+{
+	unsigned part = bytes_u8(&body);
+
+	add_piece(d, part, body);
+}
+
+static void add_pulled(struct delivery *d, struct bytes_in body)
+{
+	if (!d->reader.is_pulling || bytes_u32(&body) != d->pull_serial)
+		return;
+	add_piece(d, PART_STDOUT, body);
+	d->reader.pulled_bytes += bytes_left(&body);
+	if (bytes_left(&body) == 0)
+		end_pull(d);
 }
 
 static void end_result(struct delivery *d, struct bytes_in body)
@@ -165,7 +194,10 @@ void delivery_hear(struct delivery *d, enum frame type, struct bytes_in body)
 		plan_admitted(d->plan);
 		break;
 	case FRAME_OUTPUT:
-		add_piece(d, body);
+		add_output(d, body);
+		break;
+	case FRAME_PULLED:
+		add_pulled(d, body);
 		break;
 	case FRAME_DELIVERED:
 		end_result(d, body);
@@ -179,6 +211,33 @@ void delivery_hear(struct delivery *d, enum frame type, struct bytes_in body)
 	default:
 		break;
 	}
+}
+
+static size_t host_of(const struct plan *p, const char *node)
+{
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (p->hosts[i].state == HOST_MEMBER &&
+		    strcmp(plan_node(p, i)->name, node) == 0)
+			return i;
+	return PLAN_NOBODY;
+}
+
+size_t delivery_pull(struct delivery *d, struct bytes_in located,
+		     struct buf *request)
+{
+	char *node = buf_string_of(&located);
+
+	d->reader.source = host_of(d->plan, node);
+	d->reader.pulled_bytes = 0;
+	free(node);
+	if (d->reader.source == PLAN_NOBODY) {
+		end_pull(d);
+		return PLAN_NOBODY;
+	}
+	d->reader.is_pulling = true;
+	buf_u32(request, ++d->pull_serial);
+	buf_put(request, located.at, bytes_left(&located));
+	return d->reader.source;
 }
 
 bool delivery_is_halted(const struct delivery *d)

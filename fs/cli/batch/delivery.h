@@ -16,7 +16,12 @@
  * 2. A printed task is TASK_COLLECTED. A new reader is told not to fetch those
  *    results, and whatever it sends about them is ignored.
  * 3. The hosts keep the batch until the reader is FINISHED, and all output has
- *    been written. */
+ *    been written.
+ *
+ * A large output need not pass through the reader. The reader sends its location
+ * instead, and waits while the caller *pulls* it from the host that has it. The
+ * next receipt says how many bytes came. If that host is not connected, or fails,
+ * the reader fetches the rest as usual, and so it alone decides what is lost. */
 #ifndef FS_CLI_BATCH_DELIVERY_H
 #define FS_CLI_BATCH_DELIVERY_H
 
@@ -49,6 +54,7 @@ struct delivery {
 	bool has_view;
 	uint8_t view[VIEW_BYTES]; /* of the first reader, for all later ones */
 	unsigned n_crashes;	  /* of readers, since the last result */
+	uint32_t pull_serial;	  /* of the latest pull, for any reader */
 	struct {
 		enum reader_state state;
 		int status; /* once it has exited */
@@ -60,6 +66,10 @@ struct delivery {
 		 * received since. */
 		enum flow_demand demand;
 		uint64_t reported_ms, n_new_bytes;
+		bool is_pulling, awaits_receipt;
+		size_t source;	       /* the host of that pull */
+		uint32_t n_pulls;      /* that have finished */
+		uint64_t pulled_bytes; /* in the latest */
 	} reader;
 };
 
@@ -81,8 +91,13 @@ bool delivery_take_receipt(struct delivery *d, enum flow_demand demand,
 /* Return whether --halt has ended the batch, so that no more results come. */
 bool delivery_is_halted(const struct delivery *d);
 
-/* Process a frame from the current reader. */
+/* Process a frame from the current reader, or FRAME_PULLED from any host. */
 void delivery_hear(struct delivery *d, enum frame type, struct bytes_in body);
+
+/* Process FRAME_LOCATED from the current reader. Appends the body of a FRAME_PULL
+ * and returns the host to send it to, or returns PLAN_NOBODY. */
+size_t delivery_pull(struct delivery *d, struct bytes_in located,
+		     struct buf *request);
 
 /* Return whether the buffer holds the beginning of an incoming result. */
 bool delivery_is_receiving(const struct delivery *d);

@@ -12,11 +12,9 @@
 #include "gossip/base/util.h"
 
 #define PIECE_BYTES (256 << 10)
-#define PIPE_BYTES (1 << 20) /* for results that are larger */
+#define PIPE_BYTES  (1 << 20)  /* for results that are larger */
 #define TURN_BYTES  (16 << 20) /* then results are fetched again */
 #define DUE_BYTES   (64 << 20) /* may wait for a slow reader */
-/* Free space to leave in $TMPDIR, which may share its disk with a node. */
-#define SPARE_BYTES (256 << 20)
 
 static uint64_t size_of(const struct extent parts[N_PARTS])
 {
@@ -60,7 +58,8 @@ static size_t tag_piece(struct printer *p)
 	size_t n = p->piece.len - rest.len;
 
 	if (n == p->rest[p->part].len && p->is_mid_line) {
-		text_puts(&p->tagged, "\n"); /* the next tag must begin a line */
+		text_puts(&p->tagged,
+			  "\n"); /* the next tag must begin a line */
 		p->is_mid_line = false;
 	}
 	p->piece = (struct span){p->tagged.base, p->tagged.len};
@@ -280,7 +279,7 @@ enum flow_demand printer_demand(const struct printer *p)
 		return FLOW_NONE;
 	if (p->spool.fd < 0 && p->largest_bytes < PIPE_BYTES)
 		return FLOW_ALL;
-	if (spool_free_bytes() >= SPARE_BYTES + 2 * p->largest_bytes)
+	if (spool_free_bytes() >= SPOOL_SPARE_BYTES + 2 * p->largest_bytes)
 		return FLOW_AHEAD;
 	if (p->n_held == 0 || p->spool.fd < 0)
 		return FLOW_ALL;

@@ -43,7 +43,7 @@ struct printer {
 	const struct task *task;     /* being printed, or NULL */
 	enum part part;		     /* being printed */
 	struct extent rest[N_PARTS]; /* of task, still in the spool */
-	struct text tagged; /* holds the piece, with --tag */
+	struct text tagged;	     /* holds the piece, with --tag */
 	struct span piece;	     /* the chunk being written */
 	size_t n_written;	     /* bytes of piece already written */
 	bool is_mid_line;	     /* piece ends in the middle of a line */

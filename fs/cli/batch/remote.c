@@ -22,6 +22,10 @@ static bool keeps_queue;
 static unsigned n_jobs, n_hosts;
 static struct frames wire = {.in = -1, .out = -1};	/* to the agent */
 static uint8_t request[2 + VIEW_BYTES + TASKS_MAX / 8]; /* of FRAME_READ */
+static struct {
+	uint32_t n_begun, n_finished;
+	uint64_t n_bytes; /* of the last finished one */
+} pulls;
 
 static void put_frame(enum frame type, struct buf *body)
 {
@@ -86,12 +90,31 @@ static void hear(struct flow *flow)
 	struct bytes_in body;
 	enum frame type;
 
-	frames_fill(&wire);
+	int rc = frames_fill(&wire);
+
+	if (rc < 0 && rc != -EAGAIN)
+		exit(EX_UNAVAILABLE);
 	while (frames_next(&wire, &type, &body)) {
 		uint32_t n = bytes_u32(&body);
 
 		flow_received(flow, n, (enum flow_demand)bytes_u8(&body));
+		pulls.n_finished = bytes_u32(&body);
+		pulls.n_bytes = bytes_u64(&body);
 	}
+}
+
+static uint64_t pull(struct flow *flow, const char *node,
+		     const struct bytes_in *location)
+{
+	struct buf b = {0};
+
+	buf_string(&b, node);
+	buf_put(&b, location->at, bytes_left(location));
+	put_frame(FRAME_LOCATED, &b);
+	pulls.n_begun++;
+	while (pulls.n_finished != pulls.n_begun)
+		hear(flow);
+	return pulls.n_bytes;
 }
 
 static void warn(const char *text)
@@ -116,8 +139,9 @@ static void read_exactly(uint8_t *bytes, size_t n)
 static int run_reader(struct cli *c, struct batch *b)
 {
 	static struct batch_caller caller = {
-		put_part, end_result, has_result, share_view, start_workers,
-		complete, hear,	      warn,	  -1,	      false};
+		put_part,      end_result, has_result, share_view,
+		start_workers, complete,   hear,       warn,
+		pull,	       -1,	   false};
 	static struct input input = {.fd = STDIN_FILENO};
 	struct bytes_in length = bytes_in_of(request, 4);
 

@@ -5,7 +5,11 @@
 
 #include "fs/cli/batch/joblog.h"
 #include "fs/cli/fetch.h"
+#include "fs/output/bulk.h"
 #include "gossip/base/util.h"
+
+/* Less is not worth the round trips for reading a node's file directly. */
+#define DIRECT_BYTES (1 << 20)
 
 /* Add bytes to a part of the result that is being collected. */
 static void put(struct results *r, struct extent parts[N_PARTS], enum part part,
@@ -74,10 +78,43 @@ static int accept_task(struct results *r, struct task *task,
 	return 0;
 }
 
+static bool is_here(const struct results *r, const struct fetch *f)
+{
+	const struct cli *c = r->tracker->c;
+	char self[RING_NAME_MAX + 1] = "";
+
+	return readlinkat(c->m.fd, "peers/self", self, RING_NAME_MAX) >= 0 &&
+	       strcmp(self, f->node) == 0;
+}
+
+/* Pass on the rest of f from its node's file, bypassing the daemons. Returns how
+ * many bytes that has worked for. */
+static uint64_t put_directly(struct results *r, const struct fetch *f)
+{
+	const struct batch_caller *caller = r->batch->caller;
+	struct bytes_in location;
+	uint64_t offset, size;
+
+	if (f->cursor.state != OUTPUT_WHOLE ||
+	    f->size < f->cursor.query.at + DIRECT_BYTES ||
+	    (caller == NULL && !is_here(r, f)) ||
+	    !fetch_locate(r->fd, f, &location))
+		return 0;
+	if (caller != NULL)
+		return caller->pull(&r->flow, f->node, &location);
+	int fd = bulk_open(location, &offset, &size);
+
+	return fd >= 0 && spool_attach(&r->printer.spool, fd, offset,
+				       size - offset)
+		       ? size - offset
+		       : 0;
+}
+
 /* Fetch the rest of f into a part. 0 or a negative errno. */
 static int fetch_rest(struct results *r, struct fetch *f,
 		      struct extent parts[N_PARTS], enum part part)
 {
+	bool tries_file = part == PART_STDOUT;
 	int rc = 0;
 
 	while (rc == 0) {
@@ -85,7 +122,16 @@ static int fetch_rest(struct results *r, struct fetch *f,
 		f->bytes.len = 0;
 		if (f->cursor.is_at_end || f->cursor.state == OUTPUT_RUNNING)
 			break;
-		rc = fetch_next(r->fd, &f, 1);
+		/* The first piece may be in the node's database. */
+		if (tries_file && f->cursor.query.at >= OUTPUT_PIECE_BYTES) {
+			uint64_t n = put_directly(r, f);
+
+			parts[part].len += n;
+			fetch_skip(f, n);
+			tries_file = false;
+		} else {
+			rc = fetch_next(r->fd, &f, 1);
+		}
 	}
 	return rc;
 }
@@ -102,17 +148,6 @@ static void fail_for_output(struct results *r, struct task *task,
 	free(message);
 	free(why);
 	free(item);
-}
-
-/* Return whether this node has lost the output for lack of room. */
-static bool is_lost_here(const struct results *r, const struct fetch *f)
-{
-	const struct cli *c = r->tracker->c;
-	char self[RING_NAME_MAX + 1] = "";
-
-	return f->lacks_room &&
-	       readlinkat(c->m.fd, "peers/self", self, RING_NAME_MAX) >= 0 &&
-	       strcmp(self, f->node) == 0;
 }
 
 /* A daemon of an older release reports only what gossip knows. */
@@ -169,7 +204,7 @@ static enum task_stage judge(struct results *r, struct task *task,
 	if (stage == TASK_DEFERRED || f->cursor.state == OUTPUT_WHOLE ||
 	    !task->has_run)
 		return stage;
-	r->lacks_room |= is_lost_here(r, f);
+	r->lacks_room |= f->lacks_room && is_here(r, f);
 	/* The key of such an item is done, so the review has not retried it. */
 	if (f->cursor.state == OUTPUT_CUT && task->is_old &&
 	    r->batch->retries_failed) {

@@ -3,8 +3,8 @@
 
 #include "gossip/base/util.h"
 
-#define WINDOW_BYTES (8u << 20) /* sent, but not yet received */
-#define AHEAD_BYTES (64u << 20) /* the same with FLOW_AHEAD */
+#define WINDOW_BYTES (8u << 20)	 /* sent, but not yet received */
+#define AHEAD_BYTES  (64u << 20) /* the same with FLOW_AHEAD */
 #define PROBE_MS     500
 #define SWEEP_MS     3000 /* without a result, plus 1 ms for each ended key */
 
@@ -90,14 +90,16 @@ static bool may_take_next(const struct flow *f)
 
 bool flow_is_full(const struct flow *f)
 {
-	return !f->is_unlimited && f->sent_bytes >= (f->demand == FLOW_AHEAD ? AHEAD_BYTES : WINDOW_BYTES);
+	return !f->is_unlimited &&
+	       f->sent_bytes >=
+		       (f->demand == FLOW_AHEAD ? AHEAD_BYTES : WINDOW_BYTES);
 }
 
 bool flow_is_held(const struct flow *f)
 {
 	return f->has_pins && !f->is_unlimited &&
-	       (flow_is_full(f) ||
-		f->demand == FLOW_NONE || (f->demand == FLOW_NEXT && !may_take_next(f)));
+	       (flow_is_full(f) || f->demand == FLOW_NONE ||
+		(f->demand == FLOW_NEXT && !may_take_next(f)));
 }
 
 size_t flow_take(struct flow *f, int fd, struct task *out[FLOW_GROUP_MAX])

@@ -33,7 +33,7 @@ struct stream {
 	struct capture *capture;
 	int fd; /* the read end of its pipe; -1: none */
 	bool is_watched;
-	bool is_wide; /* its pipe holds OUTPUT_APPEND_BYTES */
+	bool is_wide;	   /* its pipe holds OUTPUT_APPEND_BYTES */
 	uint64_t size;	   /* of all that was read */
 	struct buf unsent; /* its last bytes, from at on */
 	size_t at;
@@ -71,7 +71,7 @@ struct captures {
 	uint64_t retry_ms;   /* no write before */
 	uint64_t failing_ms; /* since when writes fail; 0: they do not */
 	bool limits_waiting;
-	unsigned n_wide; /* open pipes with is_wide */
+	unsigned n_wide;	  /* open pipes with is_wide */
 	bool needs_short_appends; /* the daemon or the kernel is old */
 	/* The answer to OUTPUT_MAY_START, and when to ask again. */
 	bool is_batch;

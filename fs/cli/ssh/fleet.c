@@ -231,6 +231,24 @@ static void hear_warning(const struct fleet *f, size_t i, struct bytes_in body)
 			text);
 }
 
+static void start_pull(struct driver *d, struct bytes_in located)
+{
+	struct buf request = {0};
+	size_t i = d->fleet->batch->pull(located, &request);
+
+	if (i != PLAN_NOBODY)
+		frames_put_buf(&d->peers[i].link.wire, FRAME_PULL, &request);
+}
+
+static void hear_batch(struct driver *d, size_t i, enum frame type,
+		       struct bytes_in body)
+{
+	if (i == d->plan->reader && type == FRAME_LOCATED)
+		start_pull(d, body);
+	else if (i == d->plan->reader || type == FRAME_PULLED)
+		d->fleet->batch->on_frame(type, body);
+}
+
 static void hear_frame(struct driver *d, size_t i, enum frame type,
 		       struct bytes_in body)
 {
@@ -248,8 +266,8 @@ static void hear_frame(struct driver *d, size_t i, enum frame type,
 		hear_failure(d, i, body);
 	else if (type == FRAME_WARNING)
 		hear_warning(d->fleet, i, body);
-	else if (d->fleet->batch != NULL && i == d->plan->reader)
-		d->fleet->batch->on_frame(type, body);
+	else if (d->fleet->batch != NULL)
+		hear_batch(d, i, type, body);
 	if (c.in.bad)
 		plan_failed(d->plan, i,
 			    "it runs an incompatible build of ringfs", false);

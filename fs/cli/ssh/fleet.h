@@ -27,8 +27,10 @@ struct fleet_batch {
 	/* Append the body of the next FRAME_ITEMS. False: none is ready. */
 	bool (*take_items)(struct buf *body);
 	bool (*take_receipt)(struct buf *body); /* likewise: FRAME_RECEIVED */
-	/* Handle a frame from or about the current reader. */
+	/* Handle a frame from or about the current reader, or FRAME_PULLED. */
 	void (*on_frame)(enum frame type, struct bytes_in body);
+	/* Turn FRAME_LOCATED into FRAME_PULL. Returns its host, or PLAN_NOBODY. */
+	size_t (*pull)(struct bytes_in located, struct buf *request);
 	void (*before_message)(void);
 };
 

@@ -41,6 +41,21 @@ void frames_put_buf(struct frames *w, enum frame type, struct buf *body)
 	*body = (struct buf){0};
 }
 
+uint8_t *frames_reserve(struct frames *w, size_t n)
+{
+	assert(n <= FRAME_BYTES_MAX);
+	buf_grow(&w->unsent, HEAD_BYTES + n + 1);
+	return w->unsent.base + w->unsent.len + HEAD_BYTES;
+}
+
+void frames_commit(struct frames *w, enum frame type, size_t n)
+{
+	buf_u8(&w->unsent, (uint8_t)type);
+	buf_u32(&w->unsent, (uint32_t)n);
+	w->unsent.len += n;
+	buf_u8(&w->unsent, '\n');
+}
+
 int frames_write(struct frames *w, enum frame type, uint8_t first,
 		 const void *bytes, size_t n)
 {

@@ -27,6 +27,11 @@ void frames_put(struct frames *w, enum frame type, const void *bytes, size_t n);
 /* Like frames_put(), with the bytes of body, which is released. */
 void frames_put_buf(struct frames *w, enum frame type, struct buf *body);
 
+/* Queue a frame in two steps: get the place for a body of up to n bytes, and
+ * then say how many were put there. */
+uint8_t *frames_reserve(struct frames *w, size_t n);
+void frames_commit(struct frames *w, enum frame type, size_t n);
+
 /* Write a frame whose body is `first` and n more bytes, without copying them.
  * out must block, and nothing may be queued. */
 int frames_write(struct frames *w, enum frame type, uint8_t first,

@@ -53,8 +53,14 @@ enum frame {
 	/* From the agent. */
 	FRAME_WARNING, /* for the user, as text */
 	/* To and from the reader; see fs/cli/flow/flow.h. */
-	FRAME_RECEIVED, /* results received u32 | enum flow_demand u8 */
-	FRAME_NOTICE,	/* for the user, as text */
+	/* its results so far u32 | enum flow_demand u8 |
+	 * its finished pulls u32 | the bytes of the last one u64 */
+	FRAME_RECEIVED,
+	FRAME_NOTICE, /* for the user, as text */
+	/* A pull; see fs/cli/batch/delivery.h. */
+	FRAME_LOCATED, /* from the reader: node name as a chunk | location */
+	FRAME_PULL,    /* to that node's agent: serial u32 | location */
+	FRAME_PULLED,  /* from it: serial u32 | bytes, or none at the end */
 };
 
 #define READ_RESUMED 1 /* the caller has results from an earlier reader */

@@ -82,6 +82,63 @@ static void write_directly(struct spool *s, const void *bytes, size_t n)
 	s->n_written += n;
 }
 
+/* Close the attached files that begin in a range. */
+static void detach(struct spool *s, uint64_t at, uint64_t n)
+{
+	for (size_t i = s->n_attached; i-- > 0;) {
+		struct spool_attached *a = &s->attached[i];
+
+		if (a->at >= at && a->at - at < n) {
+			close(a->fd);
+			*a = s->attached[--s->n_attached];
+		}
+	}
+}
+
+static bool may_attach(const struct spool *s, int fd, uint64_t n)
+{
+	struct statvfs disk;
+
+	for (size_t i = 0; i < s->n_attached; i++)
+		n += s->attached[i].len;
+	return s->n_attached < SPOOL_ATTACHED_MAX && fstatvfs(fd, &disk) == 0 &&
+	       (uint64_t)disk.f_bavail * disk.f_frsize >=
+		       SPOOL_SPARE_BYTES + 2 * n;
+}
+
+static size_t read_attached(const struct spool *s,
+			    const struct spool_attached *a, uint64_t skip,
+			    void *out, size_t n)
+{
+	ssize_t got = pread(a->fd, out, least(n, a->len - skip),
+			    (off_t)(a->offset + skip));
+
+	if (got > 0)
+		return (size_t)got;
+	quote_say(s->verb,
+		  "cannot read a result from the node's state directory: %s",
+		  strerror(got < 0 ? errno : EIO));
+	exit(EX_OSERR);
+}
+
+/* Read up to n bytes from whichever file has them, and return their number. */
+static size_t read_some(const struct spool *s, uint64_t at, void *out, size_t n)
+{
+	for (size_t i = 0; i < s->n_attached; i++) {
+		const struct spool_attached *a = &s->attached[i];
+
+		if (at < a->at)
+			n = least(n, a->at - at);
+		else if (at - a->at < a->len)
+			return read_attached(s, a, at - a->at, out, n);
+	}
+	ssize_t got = pread(s->fd, out, n, (off_t)at);
+
+	if (got <= 0)
+		fail(s, got < 0 ? errno : EIO);
+	return (size_t)got;
+}
+
 void spool_init(struct spool *s, const char *verb)
 {
 	*s = (struct spool){.verb = verb, .fd = -1, .tail_bytes = TAIL_BYTES};
@@ -91,6 +148,7 @@ void spool_finish(struct spool *s)
 {
 	if (s->fd >= 0)
 		close(s->fd);
+	detach(s, 0, UINT64_MAX);
 	text_finish(&s->tail);
 	spool_init(s, s->verb);
 }
@@ -108,27 +166,41 @@ uint64_t spool_add(struct spool *s, const void *bytes, size_t n)
 	return at;
 }
 
+bool spool_attach(struct spool *s, int fd, uint64_t offset, uint64_t n)
+{
+	assert(s->fallback_bytes == 0);
+	if (!may_attach(s, fd, n)) {
+		close(fd);
+		return false;
+	}
+	write_tail(s);
+	if (lseek(s->fd, (off_t)n, SEEK_CUR) < 0)
+		fail(s, errno);
+	s->attached[s->n_attached++] =
+		(struct spool_attached){fd, s->n_written, n, offset};
+	s->n_written += n;
+	return true;
+}
+
 void spool_read(const struct spool *s, uint64_t at, void *out, size_t n)
 {
 	char *to = out;
 
 	assert(at + n <= spool_size(s));
 	while (n > 0 && at < s->n_written) {
-		ssize_t got = pread(s->fd, to, least(n, s->n_written - at),
-				    (off_t)at);
+		size_t got = read_some(s, at, to, least(n, s->n_written - at));
 
-		if (got <= 0)
-			fail(s, got < 0 ? errno : EIO);
 		to += got;
-		at += (size_t)got;
-		n -= (size_t)got;
+		at += got;
+		n -= got;
 	}
 	if (n > 0)
 		memcpy(to, s->tail.base + (at - s->n_written), n);
 }
 
-void spool_discard(const struct spool *s, uint64_t at, uint64_t n)
+void spool_discard(struct spool *s, uint64_t at, uint64_t n)
 {
+	detach(s, at, n);
 	/* Where holes are not supported, the file only stays larger. */
 	if (n >= BUFSIZ && at < s->n_written)
 		(void)fallocate(s->fd,

@@ -4,9 +4,14 @@
 #ifndef FS_CLI_WAIT_SPOOL_H
 #define FS_CLI_WAIT_SPOOL_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "gossip/base/text.h"
+
+#define SPOOL_ATTACHED_MAX 16
+/* Free space to leave on a disk that a node may use. */
+#define SPOOL_SPARE_BYTES (256 << 20)
 
 struct spool {
 	const char *verb;   /* for the message */
@@ -16,6 +21,12 @@ struct spool {
 	/* The size limit of tail, normally and when the file cannot be created
 	 * or written. The caller may raise both. */
 	size_t tail_bytes, fallback_bytes;
+	/* Ranges that are holes in the file, and are read from other files. */
+	struct spool_attached {
+		int fd;
+		uint64_t at, len, offset; /* offset: of `at`, in fd */
+	} attached[SPOOL_ATTACHED_MAX];
+	size_t n_attached;
 };
 
 void spool_init(struct spool *s, const char *verb);
@@ -29,11 +40,16 @@ static inline uint64_t spool_size(const struct spool *s)
 /* Append n bytes. Returns their position. */
 uint64_t spool_add(struct spool *s, const void *bytes, size_t n);
 
+/* Append n bytes of a file that never changes, without copying them. Takes fd.
+ * An open file keeps its space even if it is removed, so this returns false if
+ * that disk is nearly full, or if too many files are attached. */
+bool spool_attach(struct spool *s, int fd, uint64_t offset, uint64_t n);
+
 /* Copy the n bytes at position at to out. */
 void spool_read(const struct spool *s, uint64_t at, void *out, size_t n);
 
 /* Give the disk space of n bytes back, which will not be read again. */
-void spool_discard(const struct spool *s, uint64_t at, uint64_t n);
+void spool_discard(struct spool *s, uint64_t at, uint64_t n);
 
 /* Return the free space in $TMPDIR, or UINT64_MAX if that is unknown. */
 uint64_t spool_free_bytes(void);
