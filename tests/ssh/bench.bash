@@ -22,6 +22,13 @@ skip() { echo "bench: $*" >&2 && exit 1; }
 
 now_ms() { echo $((${EPOCHREALTIME/./} / 1000)); }
 
+SHARED='ssh -o ControlMaster=auto -o ControlPath=/tmp/%h -o ControlPersist=600'
+
+open_connections() {
+	local k
+	for k in 1 2 3; do as_ann sh -c "$SHARED n$k true" </dev/null >/dev/null 2>&1; done
+}
+
 sent() { # as ssh counts them, from a binary that has its debug information
 	cp "$RINGFS_BIN" ../bin/unstripped
 	as_ann unstripped map -S n1 --ssh 'ssh -v -E ssh.log' true ::: 1
@@ -45,11 +52,13 @@ until_end() { # COMMAND...: it must print the items
 	seq "$N_SHORT" | as_ann "$@" | cmp - <(seq "$N_SHORT") >&2 && echo $(($(now_ms) - begin))
 }
 
+# Without shared connections and -j, parallel logs in several times to probe each host.
 first() {
 	local i
+	open_connections
 	for ((i = 0; i < ROUNDS; i++)); do
-		sample bare "$(until_first 3)"
-		sample parallel "$(until_first 3 parallel --will-cite)"
+		sample bare "$(until_first 3 ringfs map -k -j4 --ssh "$SHARED")"
+		sample parallel "$(until_first 3 parallel --will-cite -k -j4 --ssh "$SHARED")"
 	done
 	versus "first result, 3 bare hosts" bare parallel ms "parallel -S" "<=6"
 	as_ann ringfs up n1 n2 n3 >/dev/null
@@ -69,15 +78,15 @@ many() {
 }
 
 short() {
-	local i k shared='ssh -o ControlMaster=auto -o ControlPath=/tmp/%h -o ControlPersist=600'
+	local i
 	# shellcheck disable=SC2016 # the hosts' shell expands it
 	local script='sleep 0.01; echo $1'
 	printf '#!/bin/sh\n%s\n' "$script" >short
 	chmod 755 short
-	for k in 1 2 3; do as_ann sh -c "$shared n$k true" </dev/null >/dev/null 2>&1; done
+	open_connections
 	for ((i = 0; i < ROUNDS; i++)); do
 		sample ours "$(until_end ringfs map -k -S 4/n1,4/n2,4/n3 -- /mnt/work/short)"
-		sample theirs "$(until_end parallel --will-cite -k --ssh "$shared" \
+		sample theirs "$(until_end parallel --will-cite -k --ssh "$SHARED" \
 			-S 4/n1,4/n2,4/n3 /mnt/work/short)"
 	done
 	UNLIKE="parallel gets open connections; ringfs logs in, makes its ring, and removes it" \
@@ -91,15 +100,15 @@ until_printed() { # COMMAND...: it must print 10 MB for each item
 }
 
 large() {
-	local i k shared='ssh -o ControlMaster=auto -o ControlPath=/tmp/%h -o ControlPersist=600'
+	local i
 	head -c 10000000 /dev/urandom >blob
 	printf '#!/bin/sh\nexec cat /mnt/work/blob\n' >large
 	chmod 755 large blob
-	for k in 1 2 3; do as_ann sh -c "$shared n$k true" </dev/null >/dev/null 2>&1; done
+	open_connections
 	for ((i = 0; i < ROUNDS; i++)); do
-		sample map "$(until_printed ringfs map -k --ssh "$shared" \
+		sample map "$(until_printed ringfs map -k --ssh "$SHARED" \
 			-S 4/n1,4/n2,4/n3 -- /mnt/work/large)"
-		sample parallel "$(until_printed parallel --will-cite -k --ssh "$shared" \
+		sample parallel "$(until_printed parallel --will-cite -k --ssh "$SHARED" \
 			-S 4/n1,4/n2,4/n3 /mnt/work/large)"
 	done
 	versus "40 outputs of 10 MB, by ssh" map parallel ms "parallel -S" "<=1.5"
