@@ -6,7 +6,8 @@
 #define WINDOW_BYTES (8u << 20)	 /* sent, but not yet received */
 #define AHEAD_BYTES  (64u << 20) /* the same with FLOW_AHEAD */
 #define PROBE_MS     500
-#define SWEEP_MS     3000 /* without a result, plus 1 ms for each ended key */
+#define SWEEP_MS     3000  /* without a result, plus 1 ms for each ended key */
+#define CLEAN_MS     60000 /* the same if the last sweep left nothing pinned */
 
 struct flow_result {
 	uint32_t sequence; /* n_sent, including this one */
@@ -20,6 +21,7 @@ struct receipts {
 	int fd;
 	struct fetch fetches[FLOW_GROUP_MAX];
 	size_t n;
+	bool may_leave_pins;
 };
 
 static void note_pressure(struct flow *f, const struct fetch *answer)
@@ -132,9 +134,11 @@ static void flush(struct receipts *r)
 
 	for (size_t i = 0; i < r->n; i++)
 		all[i] = &r->fetches[i];
-	if (r->n > 0)
-		(void)fetch_next(r->fd, all, r->n);
+	if (r->n > 0 && fetch_next(r->fd, all, r->n) < 0)
+		r->may_leave_pins = true;
 	for (size_t i = 0; i < r->n; i++) {
+		r->may_leave_pins |= all[i]->is_pinned ||
+				     all[i]->cursor.state >= OUTPUT_NODE_DOWN;
 		note_pressure(r->flow, &r->fetches[i]);
 		fetch_finish(&r->fetches[i]);
 	}
@@ -183,6 +187,11 @@ static void on_ended_key(void *data, const char *name)
 		add(r, name, OUTPUT_RECEIVED);
 }
 
+static uint64_t n_ended(const struct flow *f)
+{
+	return f->tracker->counts.n_done + f->tracker->counts.n_failed;
+}
+
 /* A receipt can be lost, and an earlier run can leave results that are not in this
  * input. Either could pause the batch for ever. */
 static void sweep(struct flow *f, int fd)
@@ -190,11 +199,14 @@ static void sweep(struct flow *f, int fd)
 	struct receipts r = {.flow = f, .fd = fd};
 	const char *dir = f->tracker->c->m.keys_dir;
 
-	(void)cli_visit(dir, "done", on_ended_key, &r);
-	(void)cli_visit(dir, "parked", on_ended_key, &r);
+	if (boot_ms() < f->clean_ms && n_ended(f) == f->n_swept)
+		return;
+	if (cli_visit(dir, "done", on_ended_key, &r) < 0 ||
+	    cli_visit(dir, "parked", on_ended_key, &r) < 0)
+		r.may_leave_pins = true;
 	flush(&r);
-	if (f->warn != NULL)
-		probe_next(f, fd);
+	f->n_swept = n_ended(f);
+	f->clean_ms = r.may_leave_pins ? 0 : boot_ms() + CLEAN_MS + f->n_swept;
 }
 
 static uint64_t sweep_due(const struct flow *f)
@@ -203,12 +215,13 @@ static uint64_t sweep_due(const struct flow *f)
 
 	if (f->n > 0 || t->tasks.n_in[TASK_PENDING] == 0)
 		return UINT64_MAX;
-	return f->active_ms + SWEEP_MS + t->counts.n_done + t->counts.n_failed;
+	return f->active_ms + SWEEP_MS + n_ended(f);
 }
 
 void flow_sent(struct flow *f, const struct fetch *streams)
 {
 	f->n_sent++;
+	f->clean_ms = 0;
 	f->active_ms = boot_ms();
 	f->probe_ms = f->active_ms + PROBE_MS;
 	while (next_task(f) != NULL && next_task(f)->stage == TASK_COLLECTED)
@@ -240,8 +253,11 @@ void flow_run(struct flow *f, int fd)
 		send_receipts(f, fd);
 	if (boot_ms() < sweep_due(f))
 		return;
-	if (f->active_ms != 0) /* or else the batch has only just begun */
+	if (f->active_ms != 0) { /* or else the batch has only just begun */
 		sweep(f, fd);
+		if (f->warn != NULL)
+			probe_next(f, fd);
+	}
 	f->active_ms = boot_ms();
 }
 

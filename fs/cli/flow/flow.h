@@ -45,6 +45,8 @@ struct flow {
 	size_t next;			 /* the first task not collected */
 	uint64_t probe_ms;		 /* when to ask about that task */
 	uint64_t active_ms;		 /* of the latest result or sweep */
+	/* No sweep before clean_ms, while n_swept keys have ended. */
+	uint64_t clean_ms, n_swept;
 };
 
 void flow_finish(struct flow *f);
