@@ -131,3 +131,15 @@ abandon() {
 	run -0 --separate-stderr ringfs map -Q q --retry-failed -- echo ::: a-17M
 	[ "$output" = a-17M ]
 }
+
+@test "large results that wait for their turn survive eviction from the store" {
+	small_node
+	: >hold-1
+	seq -f '%g-1500K' 24 >m.in
+	start m map -j2 -k -- sh -c "$JOB"
+	wait_for 60 ran 24
+	rm hold-1
+	ends m 0
+	expected <m.in | cmp - m.out
+	ran 24
+}

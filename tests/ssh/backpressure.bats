@@ -52,3 +52,28 @@ is_blocked() {
 		--halt now,fail=1 -- sh -c '[ $0 != 1 ] || sleep 999; echo x; [ $0 = 2 ]' ::: 1 2 3
 	[ "$output" = $'2\tx\n3\tx' ]
 }
+
+# Each host runs at least one item, and its connection passes through FILTER, which
+# finds the host in $1. The results must be complete, and no item may run twice.
+map_through() { # FILTER
+	logins 3
+	install -m 666 /dev/null ran
+	seq 600000 >blob
+	printf '#!/bin/sh\nssh "$@" | %s\n' "$1" | install -m 755 /dev/stdin filtered
+	as_ann ringfs map -S n1,n2,n3 --ssh ./filtered -j1 -k -- sh -c '
+		uname -n >>ran
+		until [ $(sort -u ran | wc -l) = 3 ]; do sleep 0.2; done
+		echo $0; cat blob' ::: {1..6} >out
+	local i
+	for i in {1..6}; do echo "$i" && cat blob; done | cmp - out
+	(($(wc -l <ran) == 6))
+}
+
+@test "each host sends its large results over its own connection" {
+	map_through 'tee -a sent.$1'
+	(($(find . -name 'sent.n?' -size +3M | wc -l) == 3))
+}
+
+@test "a large result is printed whole if its connection breaks in the middle" {
+	map_through 'if mkdir cut.$1 2>/dev/null; then stdbuf -o0 head -c 2M; else cat; fi'
+}

@@ -493,19 +493,6 @@ static void feed_reader(struct agent *a)
 	}
 }
 
-/* The reader's input ends with the items, so a receipt goes to its output socket.
- * If that is full, the receipt is dropped, and the next one replaces it. */
-static void pass_receipt(const struct agent *a, struct bytes_in body)
-{
-	struct frames one = FRAMES_CLOSED;
-
-	frames_put(&one, FRAME_RECEIVED, body.at, bytes_left(&body));
-	if (a->to_reader.in >= 0)
-		(void)send(a->to_reader.in, one.unsent.base, one.unsent.len,
-			   MSG_DONTWAIT);
-	frames_close(&one);
-}
-
 static void pass_messages(struct agent *a)
 {
 	char bytes[4096];
@@ -692,7 +679,9 @@ static void obey(struct agent *a, enum frame type, struct bytes_in body)
 		a->has_asked = false;
 		break;
 	case FRAME_RECEIVED:
-		pass_receipt(a, body);
+		/* The reader's input ends with the items, so use its output
+		 * socket. The next receipt replaces one that is dropped. */
+		frames_try_send(a->to_reader.in, type, body);
 		break;
 	case FRAME_PULL:
 		sender_start(&a->sender, body);

@@ -78,6 +78,16 @@ int frames_write(struct frames *w, enum frame type, uint8_t first,
 	return frames_flush(w);
 }
 
+void frames_try_send(int fd, enum frame type, struct bytes_in body)
+{
+	struct frames one = FRAMES_CLOSED;
+
+	frames_put(&one, type, body.at, bytes_left(&body));
+	if (fd >= 0)
+		(void)send(fd, one.unsent.base, one.unsent.len, MSG_DONTWAIT);
+	frames_close(&one);
+}
+
 void frames_forward(struct frames *from, struct frames *to)
 {
 	size_t at = from->n_taken;

@@ -37,6 +37,9 @@ void frames_commit(struct frames *w, enum frame type, size_t n);
 int frames_write(struct frames *w, enum frame type, uint8_t first,
 		 const void *bytes, size_t n);
 
+/* Send a short frame on a socket, unless that is full or is -1. */
+void frames_try_send(int fd, enum frame type, struct bytes_in body);
+
 /* Take all complete frames that `from` has received, and queue them in `to`. */
 void frames_forward(struct frames *from, struct frames *to);
 

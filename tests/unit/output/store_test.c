@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 
+#include "fs/output/bulk.h"
 #include "gossip/base/db.h"
 #include "gossip/base/util.h"
 #include "tests/unit/scratch.h"
@@ -342,6 +343,56 @@ static void test_bulk(void)
 	free(path);
 }
 
+/* Ask where output 1 is, from its second MiB on. */
+static struct output_answer locate(struct buf *answer)
+{
+	const struct output_query q = {.name = {1, 7, 1},
+				       .at = MIB,
+				       .max_len = OUTPUT_PIECE_BYTES,
+				       .wants_location = true};
+	struct buf query = {0};
+	struct output_answer a;
+
+	answer->len = 0;
+	output_put_query(&query, &q);
+	output_store_read(store, bytes_in_of(query.base, query.len), answer);
+	free(query.base);
+	struct bytes_in in = bytes_in_of(answer->base, answer->len);
+
+	check(output_get_answer(&in, &a), "no answer");
+	return a;
+}
+
+static void test_location(void)
+{
+	struct buf answer = {0};
+	uint64_t offset = 0, size = 0;
+
+	use_store("location");
+	write_range(named(1, 1, OUTPUT_FIRST | OUTPUT_PIN), 0, 2 * MIB);
+	check(!locate(&answer).is_location, "it is still running");
+	write_range(named(1, 1, OUTPUT_LAST | OUTPUT_PIN), 2 * MIB, 3 * MIB);
+	struct output_answer a = locate(&answer);
+	int fd = bulk_open(bytes_in_of(a.bytes, a.len), &offset, &size);
+
+	check(a.is_location && fd >= 0, "it has ended");
+	check_int(size - offset, 2 * MIB);
+	ok("a finished output has a location");
+	write_range(named(1, 1, OUTPUT_FIRST | OUTPUT_LAST | OUTPUT_PIN), 0,
+		    3 * MIB);
+	check_int(bulk_open(bytes_in_of(a.bytes, a.len), &offset, &size),
+		  -ESTALE);
+	ok("which opens no other file of the same name and size");
+	char *path = xasprintf("%s/" OUTPUT_BULK_DIR "/1.1", dir);
+
+	check_int(truncate(path, 2 * MIB), 0);
+	check(!locate(&answer).is_location, "it is truncated");
+	ok("a file that has lost its end has none");
+	free(path);
+	close(fd);
+	free(answer.base);
+}
+
 static void body(uint64_t seed)
 {
 	(void)seed;
@@ -352,6 +403,7 @@ static void body(uint64_t seed)
 	test_shares();
 	test_pins();
 	test_bulk();
+	test_location();
 	test_damage();
 	test_small_disk();
 	output_store_destroy(store);
