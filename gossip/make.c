@@ -142,10 +142,10 @@ static int check_config(const struct gossip_config *c, char *errmsg)
 			"255 bytes, no slash, and no leading dot",
 			c->name);
 	if (c->boot == 0 || c->boot == UINT32_MAX)
-		return gossip_refuse(
-			errmsg, -EINVAL,
-			"this node's start counter, %lu, is out of range",
-			(unsigned long)c->boot);
+		return gossip_refuse(errmsg, -EINVAL,
+				     "this node's start counter, %lu, is out "
+				     "of range; its state directory is damaged",
+				     (unsigned long)c->boot);
 	if (address_parse(c->bound, &addr) != 0)
 		return gossip_refuse(errmsg, -EINVAL,
 				     "'%.90s' is not ADDR:PORT", c->bound);

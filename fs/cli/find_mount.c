@@ -227,7 +227,9 @@ int cli_mount_at(const char *verb, const char *dir, struct cli_mount *out)
 	at[n < 0 ? 0 : n] = '\0';
 	if (strcmp(at, out->dir) == 0)
 		return 0;
-	cli_say(verb, "'%s': the ring is mounted at '%s'", dir, out->dir);
+	cli_say(verb,
+		"'%s' is not the mount point; the ring is mounted at '%s'", dir,
+		out->dir);
 	cli_mount_finish(out);
 	return EX_USAGE;
 }

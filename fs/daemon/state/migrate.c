@@ -176,7 +176,9 @@ static int prepare(struct opening *o, struct state_migration *out)
 		return rc;
 	rc = make_folders(o);
 	if (rc != 0)
-		state_refuse(o, rc, "cannot copy the log in '%.300s': %s",
+		state_refuse(o, rc,
+			     "cannot make a working copy of the old Raft log "
+			     "in '%.300s': %s",
 			     o->dir, strerror(-rc));
 	if (rc == 0)
 		rc = convert(o, &s, out);
