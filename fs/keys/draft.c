@@ -53,6 +53,7 @@
 #define CORK_MS		 2 /* if more are expected */
 #define PRODUCERS_PER_MS 10 /* of corking */
 #define CORK_MAX_MS	 5
+#define INSPECT_MS	 2 /* for which closes are gathered: see flush() */
 #define BUSY_MS		 100 /* a busy producer sends its next file within this time */
 #define TURNS		 256 /* threads that are remembered */
 
@@ -107,6 +108,8 @@ struct drafts {
 	size_t n_asked;		  /* of them, with a request under way */
 	uint64_t n_files;	  /* sent so far */
 	struct turn turns[TURNS]; /* indexed by thread id, modulo TURNS */
+	struct waiter *closing;	  /* closes that were not inspected yet */
+	uint64_t inspect_ms;	  /* when they will be */
 };
 
 static struct drafts *drafts_of(const struct tree *t)
@@ -360,7 +363,7 @@ static bool is_busy(const struct tree *t)
 
 	while (d != NULL && !d->is_asked)
 		d = d->hh.next;
-	return d != NULL;
+	return d != NULL || drafts_of(t)->closing != NULL;
 }
 
 /* ---- Names ---- */
@@ -505,11 +508,12 @@ static void set_attr(struct call *c, const struct stat *st, int to_set)
 	}
 }
 
-static void flush(struct call *c)
+static void inspect_close(struct call *c, struct open_files *shared)
 {
 	struct draft *d = c->handle->data;
-	enum closing how = producers_close(&d->producers, c->pid, d->is.name,
-					   tree_number_of(&dir_draft, d->id));
+	enum closing how =
+		producers_close(&d->producers, c->pid, d->is.name,
+				tree_number_of(&dir_draft, d->id), shared);
 
 	if (how == CLOSING_REDIRECTS) /* a shell has no use for it */
 		receipt_revoke(c->tree, c->pid);
@@ -527,6 +531,50 @@ static void flush(struct call *c)
 		call_reply(c, d->error);
 	else
 		commit(d, c, false);
+}
+
+static void inspect_closes(struct tree *t)
+{
+	struct drafts *all = drafts_of(t);
+	struct open_files shared = {0};
+
+	while (all->closing != NULL) {
+		struct waiter *w = all->closing;
+
+		all->closing = w->next;
+		inspect_close(w->call, &shared);
+		free(w);
+	}
+	free(shared.names.base);
+}
+
+/* If many threads of one process produce, each close would scan the descriptors of
+ * all the others. Their closes are gathered, so that one scan serves them all. */
+static void flush(struct call *c)
+{
+	const struct draft *d = c->handle->data;
+	struct drafts *all = drafts_of(c->tree);
+	bool is_thread = c->pid == d->tid && c->pid != d->producers.all[0];
+
+	if (!is_thread || cork_ms(d, false) == 0 || c->tree->draining) {
+		inspect_close(c, NULL);
+		return;
+	}
+	struct waiter *w = xcalloc(1, sizeof(*w));
+
+	if (all->closing == NULL)
+		all->inspect_ms = boot_ms() + INSPECT_MS;
+	w->call = c;
+	LL_APPEND(all->closing, w);
+}
+
+static uint64_t on_flush(struct tree *t, uint64_t now_ms)
+{
+	const struct drafts *all = drafts_of(t);
+
+	if (now_ms >= all->inspect_ms)
+		inspect_closes(t);
+	return all->closing != NULL ? all->inspect_ms : UINT64_MAX;
 }
 
 static int sync_note(struct tree *t, struct handle *h)
@@ -682,6 +730,8 @@ const struct dir dir_draft = {
 	.flags = DIR_NOT_AT_TOP,
 	.files = &draft_files,
 	.queue_of = queue_of,
+	.on_flush = on_flush,
+	.drain = inspect_closes,
 	.init = init,
 	.finish = finish,
 	.is_busy = is_busy,

@@ -170,7 +170,7 @@ static void flush(struct call *c)
 	}
 	enum closing how =
 		producers_close(&s->producers, c->pid, key->name,
-				tree_number_of(&dir_submit, key->id));
+				tree_number_of(&dir_submit, key->id), NULL);
 
 	if (how == CLOSING_REDIRECTS) /* a shell has no use for it */
 		receipt_revoke(c->tree, c->pid);

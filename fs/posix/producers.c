@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/kcmp.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -156,8 +157,9 @@ static bool is_other_inode(pid_t tid, int fd, uint64_t ino)
 
 /* Return whether a descriptor is open for writing to a file with this name. Its
  * folder says nothing, since that may be mounted anywhere. The kernel may add
- * " (deleted)". */
-static bool is_named(int files, const char *number, const char *name)
+ * " (deleted)". The descriptor's name is added to seen, unless that is NULL. */
+static bool is_named(int files, const char *number, const char *name,
+		     struct open_files *seen)
 {
 	char path[PATH_MAX];
 	ssize_t n = readlinkat(files, number, path, sizeof(path) - 1);
@@ -167,6 +169,8 @@ static bool is_named(int files, const char *number, const char *name)
 	size_t len = strlen(name);
 	struct stat link;
 
+	if (base != NULL && seen != NULL)
+		buf_put(&seen->names, base, strlen(base));
 	if (base == NULL || strncmp(++base, name, len) != 0 ||
 	    (base[len] != '\0' && strcmp(base + len, " (deleted)") != 0))
 		return false;
@@ -178,7 +182,8 @@ static bool is_named(int files, const char *number, const char *name)
  * NO_COPY; or -1 if that is not known. The one that it is closing is gone
  * already. Root may list the descriptors of a process without being allowed to
  * read them, so `exe` is tried first. */
-static int find_copy(pid_t tid, const char *name, uint64_t ino)
+static int scan_files(pid_t tid, const char *name, uint64_t ino,
+		      struct open_files *seen)
 {
 	char path[64], byte;
 	const struct dirent *e;
@@ -198,12 +203,42 @@ static int find_copy(pid_t tid, const char *name, uint64_t ino)
 		if (n > FILES_MAX)
 			found = -1;
 		else if (e->d_name[0] != '.' &&
-			 is_named(dirfd(files), e->d_name, name) &&
+			 is_named(dirfd(files), e->d_name, name, seen) &&
 			 !is_other_inode(tid, fd, ino))
 			found = fd;
 	}
 	closedir(files);
 	return found;
+}
+
+/* Threads usually share their descriptors, but need not. */
+static bool shares_files(pid_t a, pid_t b)
+{
+	return syscall(SYS_kcmp, a, b, KCMP_FILES, 0UL, 0UL) == 0;
+}
+
+/* Like scan_files(), but skip the scan if shared proves that there is no copy. */
+static int find_copy(pid_t tid, const char *name, uint64_t ino,
+		     struct open_files *shared)
+{
+	if (shared == NULL)
+		return scan_files(tid, name, ino, NULL);
+	struct buf *names = &shared->names;
+	char wanted[sizeof("/") + RING_NAME_MAX];
+
+	(void)snprintf(wanted, sizeof(wanted), "/%s", name);
+	if (shared->tid != 0 && names->len > 0 &&
+	    memmem(names->base, names->len, wanted, strlen(wanted)) == NULL &&
+	    shares_files(shared->tid, tid))
+		return NO_COPY;
+	names->len = 0;
+	/* The kernel caches each thread's directory separately, so prefer one. */
+	pid_t pid = process_of(tid);
+	int copy = scan_files(shares_files(pid, tid) ? pid : tid, name, ino,
+			      shared);
+
+	shared->tid = copy == NO_COPY ? tid : 0;
+	return copy;
 }
 
 /* ---- The list ---- */
@@ -247,7 +282,7 @@ void producers_write(struct producers *p, pid_t tid)
 }
 
 enum closing producers_close(struct producers *p, pid_t tid, const char *name,
-			     uint64_t ino)
+			     uint64_t ino, struct open_files *shared)
 {
 	enum stage stage = stage_of(tid);
 
@@ -268,7 +303,8 @@ enum closing producers_close(struct producers *p, pid_t tid, const char *name,
 
 	if (at == p->n || p->n == PRODUCERS_MAX)
 		return CLOSING_COPY;
-	int copy = stage == STAGE_EXITS ? NO_COPY : find_copy(tid, name, ino);
+	int copy = stage == STAGE_EXITS ? NO_COPY
+					: find_copy(tid, name, ino, shared);
 
 	if (stage == STAGE_RUNS && at == 0)
 		p->is_stdout = copy == STDOUT_FILENO;

@@ -46,10 +46,17 @@ enum closing {
 	CLOSING_BYSTANDER, /* another process was killed */
 };
 
+/* The open files of the process that was inspected last. Closes can share this if
+ * all of them began before the first one is inspected. Start from {0}. */
+struct open_files {
+	pid_t tid;	  /* 0: the list is incomplete */
+	struct buf names; /* each after a slash; free() releases its base */
+};
+
 /* The thread tid closes a copy of the file submit/name, and waits for us. ino is
- * its inode number, as stat(2) shows it. */
+ * its inode number, as stat(2) shows it. shared may be NULL. */
 enum closing producers_close(struct producers *p, pid_t tid, const char *name,
-			     uint64_t ino);
+			     uint64_t ino, struct open_files *shared);
 
 /* Return whether the thread tid closes its files because a signal has killed it. */
 bool producers_is_killed(pid_t tid);
