@@ -15,6 +15,8 @@
 
 #define BUSY_MS	     1000 /* an administrator's sqlite3 may be open */
 #define SHRINK_STEPS 16
+#define STEP_BYTES   (4 << 20) /* of a checkpoint, or a step of shrinking */
+#define PAGE_BYTES   4096      /* by default */
 
 int db_err(sqlite3 *db, int rc)
 {
@@ -132,7 +134,41 @@ static int connect_to(const char *path, int flags, sqlite3 **out)
 	return db_err(*out, rc);
 }
 
+static int on_number(void *data, int n, char **columns, char **names)
+{
+	(void)names;
+	*(long *)data = n > 0 && columns[0] != NULL ? atol(columns[0]) : 0;
+	return 0;
+}
+
+static int read_number(sqlite3 *db, const char *sql, long *out)
+{
+	*out = 0;
+	return db_err(db, sqlite3_exec(db, sql, on_number, out, NULL));
+}
+
+static int set_pragma(sqlite3 *db, const char *name, long value)
+{
+	char sql[64];
+
+	(void)snprintf(sql, sizeof(sql), "PRAGMA %s = %ld", name, value);
+	return db_run(db, sql);
+}
+
+static int pages_per_step(sqlite3 *db)
+{
+	long bytes = 0;
+
+	read_number(db, "PRAGMA page_size", &bytes);
+	return (int)(STEP_BYTES / (bytes > 0 ? bytes : PAGE_BYTES));
+}
+
 int db_open(const char *path, sqlite3 **out)
+{
+	return db_open_paged(path, PAGE_BYTES, out);
+}
+
+int db_open_paged(const char *path, int page_bytes, sqlite3 **out)
 {
 	struct stat file;
 	int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
@@ -145,31 +181,24 @@ int db_open(const char *path, sqlite3 **out)
 	if (rc != 0)
 		return rc;
 	sqlite3_busy_timeout(*out, BUSY_MS);
-	if (stat(path, &file) == 0 && file.st_size == 0) /* for db_shrink() */
+	if (stat(path, &file) == 0 && file.st_size == 0) {
+		set_pragma(*out, "page_size", page_bytes);
+		/* db_shrink() needs this. */
 		db_run(*out, "PRAGMA auto_vacuum = INCREMENTAL");
-	return db_run(*out, "PRAGMA cell_size_check = ON;"
-			    "PRAGMA secure_delete = OFF;"
-			    "PRAGMA journal_mode = WAL;"
-			    "PRAGMA journal_size_limit = 67108864;"
-			    "PRAGMA synchronous = FULL");
+	}
+	rc = db_run(*out, "PRAGMA cell_size_check = ON;"
+			  "PRAGMA secure_delete = OFF;"
+			  "PRAGMA journal_mode = WAL;"
+			  "PRAGMA journal_size_limit = 67108864;"
+			  "PRAGMA synchronous = FULL");
+	if (rc == 0)
+		sqlite3_wal_autocheckpoint(*out, pages_per_step(*out));
+	return rc;
 }
 
 int db_open_reader(const char *path, sqlite3 **out)
 {
 	return connect_to(path, SQLITE_OPEN_READONLY, out);
-}
-
-static int on_number(void *data, int n, char **columns, char **names)
-{
-	(void)names;
-	*(long *)data = n > 0 && columns[0] != NULL ? atol(columns[0]) : 0;
-	return 0;
-}
-
-static int read_number(sqlite3 *db, const char *sql, long *out)
-{
-	*out = 0;
-	return db_err(db, sqlite3_exec(db, sql, on_number, out, NULL));
 }
 
 int db_make_tables(sqlite3 *db, const struct db_tables *tables)
@@ -202,7 +231,8 @@ void db_shrink(sqlite3 *db)
 
 		if (read_number(db, "PRAGMA freelist_count", &n_free) != 0 ||
 		    n_free == 0 ||
-		    db_run(db, "PRAGMA incremental_vacuum(1024)") != 0 ||
+		    set_pragma(db, "incremental_vacuum", pages_per_step(db)) !=
+			    0 ||
 		    read_number(db, "PRAGMA wal_checkpoint(TRUNCATE)",
 				&is_busy) != 0 ||
 		    is_busy)

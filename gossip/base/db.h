@@ -26,6 +26,8 @@ int db_err(sqlite3 *db, int rc);
 /* Open the file; a missing one is created, readable by its owner only. Even on
  * an error *out may be set: ask sqlite3_errmsg() for details, then close it. */
 int db_open(const char *path, sqlite3 **out);
+/* The same with a page size for a new file. An existing file keeps its own. */
+int db_open_paged(const char *path, int page_bytes, sqlite3 **out);
 /* Open one more connection to a file that is open, to read in a transaction of
  * its own. Errors as in db_open(). */
 int db_open_reader(const char *path, sqlite3 **out);

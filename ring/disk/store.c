@@ -143,16 +143,55 @@ static int write_record(struct store *s, struct bytes_in *r,
 	return finish(stmt);
 }
 
+struct record_at {
+	uint64_t life;
+	size_t offset; /* in the batch */
+};
+
+static int by_life(const void *record_a, const void *record_b)
+{
+	const struct record_at *a = record_a, *b = record_b;
+
+	if (a->life != b->life)
+		return a->life < b->life ? -1 : 1;
+	return (a->offset > b->offset) - (a->offset < b->offset);
+}
+
+/* List the records in the order of the table, so that each page is read and
+ * written only once. free() releases the list. */
+static struct record_at *sort_records(const struct store_batch *b)
+{
+	struct bytes_in r = bytes_in_of(b->records.base, b->records.len);
+	struct record_at *all = xcalloc(b->n_records + 1, sizeof(*all));
+	bool is_sorted = true;
+
+	for (size_t i = 0; i < b->n_records; i++) {
+		all[i].offset = b->records.len - bytes_left(&r);
+		all[i].life = bytes_u64(&r);
+		bytes_chunk(&r);
+		is_sorted &= i == 0 || all[i - 1].life <= all[i].life;
+	}
+	assert(!r.bad && bytes_left(&r) == 0);
+	if (!is_sorted)
+		qsort(all, b->n_records, sizeof(*all), by_life);
+	return all;
+}
+
 static int write_all(struct store *s, const struct store_batch *b,
 		     struct store_census *c)
 {
-	struct bytes_in r = bytes_in_of(b->records.base, b->records.len);
+	struct record_at *sorted = sort_records(b);
 	int64_t newest = 0;
 	int rc = find_newest(s, &newest);
 
-	for (size_t i = 0; rc == SQLITE_OK && i < b->n_records; i++)
+	for (size_t i = 0; rc == SQLITE_OK && i < b->n_records; i++) {
+		size_t at = sorted[i].offset;
+		struct bytes_in r =
+			bytes_in_of(b->records.base + at, b->records.len - at);
+
 		rc = write_record(s, &r, c, &newest);
-	assert(rc != SQLITE_OK || bytes_left(&r) == 0);
+	}
+	free(sorted);
 	if (rc == SQLITE_OK)
 		rc = put_state(s, STORE_MACHINE, &b->meta);
 	if (rc == SQLITE_OK)

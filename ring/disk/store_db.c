@@ -11,6 +11,9 @@
 
 #define APPLICATION_ID 0x72696e6b
 #define FORMAT	       2
+/* SQLite makes several system calls for each page, and a record of just over 2 KiB
+ * would leave half of a default page empty. */
+#define PAGE_BYTES 16384
 
 /* The SQL comments are for administrators who type .schema. Damage that SQLite
  * itself does not notice shows in the sums, each over a value and seeded with
@@ -64,7 +67,7 @@ int store_open_file(const char *path, sqlite3 **out)
 	char file[STORE_PATH_SIZE];
 
 	snprintf(file, sizeof(file), "%s/" STORE_FILE, path);
-	int rc = db_open(file, out);
+	int rc = db_open_paged(file, PAGE_BYTES, out);
 	return rc == 0 ? db_make_tables(*out, &store_tables) : rc;
 }
 
