@@ -248,9 +248,18 @@ struct ring_after {
 size_t ring_key_after(const struct ring *r, const struct ring_key *key,
 		      struct ring_after out[RING_AFTER_MAX]);
 
-/* List the other keys, in any queue and state, that depend on one of the *n given
- * keys directly or indirectly. Sets *n to their number; free() releases them. */
-uint64_t *ring_dependents(const struct ring *r, const uint64_t *ids, size_t *n);
+/* A search for the other keys, in any queue and state, that depend on some keys
+ * directly or indirectly. It may miss keys that change between its steps. */
+struct ring_search;
+struct ring_search *ring_search_create(void);
+void ring_search_destroy(struct ring_search *s); /* accepts NULL */
+/* Add a key whose dependents are wanted. Call this before the first step. */
+void ring_search_add(struct ring_search *s, const struct ring_key *key);
+/* Examine up to n keys. Returns whether the search is complete. */
+bool ring_search_step(const struct ring *r, struct ring_search *s, size_t n);
+/* Get the *n ids that were found, which are borrowed until the next step. */
+const uint64_t *ring_search_found(const struct ring_search *s, size_t *n);
+size_t ring_search_bytes(const struct ring_search *s); /* of memory, roughly */
 
 /* List the keys of a queue that may be stuck, in no order. The *n ids are borrowed
  * until the next run. */

@@ -43,13 +43,15 @@ struct listing {
 	struct stream *stream;
 	enum {
 		PHASE_WAITS,
+		PHASE_SEARCHES,
 		PHASE_SORTS,
 		PHASE_TELLS,
 		PHASE_OVER
 	} phase;
 	unsigned states; /* bits of enum state */
 	bool has_details;
-	uint64_t *ids; /* those that are not in the heap yet */
+	struct ring_search *search; /* for dependents, or NULL */
+	uint64_t *ids;		    /* those that are not in the heap yet */
 	size_t n_ids, n_sorted;
 	struct heap heap;
 	struct listing *prev, *next;
@@ -145,6 +147,34 @@ static const struct ring_key *find(const struct listing *l, uint64_t id)
 		       : NULL;
 }
 
+static void add_ids(struct listing *l, const uint64_t *ids, size_t n)
+{
+	if (n == 0)
+		return;
+	l->ids = xrealloc(l->ids, (l->n_ids + n) * sizeof(*ids));
+	memcpy(l->ids + l->n_ids, ids, n * sizeof(*ids));
+	l->n_ids += n;
+}
+
+static void end_search(struct listing *l)
+{
+	ring_search_destroy(l->search);
+	l->search = NULL;
+}
+
+static void search_slice(struct listing *l)
+{
+	size_t n = 0;
+
+	if (!ring_search_step(l->stream->tree->ring, l->search, SLICE))
+		return;
+	const uint64_t *ids = ring_search_found(l->search, &n);
+
+	add_ids(l, ids, n);
+	end_search(l);
+	l->phase = PHASE_SORTS;
+}
+
 static void sort_slice(struct listing *l)
 {
 	size_t end = least(l->n_sorted + SLICE, l->n_ids);
@@ -236,7 +266,7 @@ static void tell_slice(struct listing *l)
 
 static bool has_work(const struct listing *l)
 {
-	return l->phase == PHASE_SORTS ||
+	return l->phase == PHASE_SEARCHES || l->phase == PHASE_SORTS ||
 	       (l->phase == PHASE_TELLS &&
 		stream_unread(l->stream) < UNREAD_BYTES_MAX);
 }
@@ -271,12 +301,9 @@ static int copy_ids(struct listing *l, enum ring_view view)
 					 l->stream->queue, view, RING_NONE, &n);
 	int rc = stream_charge(l->stream, n * KEY_BYTES);
 
-	if (rc != 0 || n == 0)
-		return rc;
-	l->ids = xrealloc(l->ids, (l->n_ids + n) * sizeof(*ids));
-	memcpy(l->ids + l->n_ids, ids, n * sizeof(*ids));
-	l->n_ids += n;
-	return 0;
+	if (rc == 0)
+		add_ids(l, ids, n);
+	return rc;
 }
 
 static int select_keys(struct listing *l)
@@ -290,14 +317,18 @@ static int select_keys(struct listing *l)
 					 : RING_VIEW_KEYS);
 	if (rc == 0 && l->states != unfinished)
 		rc = copy_ids(l, RING_VIEW_DONE);
+	l->phase = PHASE_SORTS;
 	return rc;
 }
 
 static int select_dependents(struct listing *l, const struct record *r)
 {
 	const struct ring *ring = l->stream->tree->ring;
-	uint64_t *ids = NULL;
 	struct span field;
+
+	if (l->search == NULL)
+		l->search = ring_search_create();
+	size_t before = ring_search_bytes(l->search);
 
 	for (struct span rest = r->fields; record_next(&rest, "key", &field);) {
 		char *name = span_copy(field);
@@ -305,14 +336,17 @@ static int select_dependents(struct listing *l, const struct record *r)
 			ring_find_in(ring, l->stream->queue, name);
 
 		free(name);
-		if (key == NULL)
-			continue;
-		ids = xrealloc(ids, (l->n_ids + 1) * sizeof(*ids));
-		ids[l->n_ids++] = key->id;
+		if (key != NULL)
+			ring_search_add(l->search, key);
 	}
-	l->ids = ring_dependents(ring, ids, &l->n_ids);
-	free(ids);
-	return stream_charge(l->stream, l->n_ids * KEY_BYTES);
+	if (record_number(r, "more") == 0) {
+		ring_search_step(ring, l->search, 0); /* lists the candidates */
+		l->phase = PHASE_SEARCHES;
+	}
+	/* Each id of the search may become a listed key. */
+	return stream_charge(l->stream,
+			     (ring_search_bytes(l->search) - before) /
+				     sizeof(uint64_t) * KEY_BYTES);
 }
 
 static int request(struct stream *s, const struct record *r)
@@ -321,7 +355,7 @@ static int request(struct stream *s, const struct record *r)
 	bool wants_dependents = record_is(r, "dependents");
 
 	if (l->phase != PHASE_WAITS || states_of(r) == 0 ||
-	    (!wants_dependents && !record_is(r, "keys")))
+	    (!wants_dependents && (!record_is(r, "keys") || l->search != NULL)))
 		return -EINVAL;
 	if (ring_queue_id(l->stream->tree->ring, l->stream->queue) == NULL)
 		return -ENOENT;
@@ -329,7 +363,10 @@ static int request(struct stream *s, const struct record *r)
 	l->has_details = record_number(r, "details") != 0;
 	int rc = wants_dependents ? select_dependents(l, r) : select_keys(l);
 
-	l->phase = rc == 0 ? PHASE_SORTS : PHASE_OVER;
+	if (rc != 0) {
+		end_search(l);
+		l->phase = PHASE_OVER;
+	}
 	return rc;
 }
 
@@ -350,6 +387,7 @@ static void end(struct stream *s)
 
 	assert(listings != NULL);
 	DL_DELETE(listings, l);
+	end_search(l);
 	heap_finish(&l->heap);
 	free(l->ids);
 	free(l);
@@ -371,6 +409,8 @@ uint64_t listings_tick(uint64_t now_ms)
 		l = l->next;
 	if (l == NULL)
 		return UINT64_MAX;
+	if (l->phase == PHASE_SEARCHES)
+		search_slice(l);
 	if (l->phase == PHASE_SORTS)
 		sort_slice(l);
 	if (l->phase == PHASE_TELLS)

@@ -324,8 +324,8 @@ size_t machine_n_worker_nodes(const struct machine *k, uint32_t queue);
 bool machine_is_shut(const struct machine *k, uint32_t node);
 bool machine_shards(const struct machine *k, uint32_t queue,
 		    struct ring_shards *out);
-uint64_t *machine_dependents(const struct machine *k, const uint64_t *ids,
-			     size_t *n);
+bool machine_search_step(const struct machine *k, struct ring_search *s,
+			 size_t n);
 size_t machine_key_after(const struct machine *k, const struct ring_key *key,
 			 struct ring_after out[RING_AFTER_MAX]);
 const uint64_t *machine_list_blocked(struct machine *k, uint32_t queue,

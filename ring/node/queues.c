@@ -243,9 +243,9 @@ uint64_t ring_ready_us(const struct ring *r, const struct ring_key *key)
 	return key->extra != NULL ? key->extra->at_us : 0;
 }
 
-uint64_t *ring_dependents(const struct ring *r, const uint64_t *ids, size_t *n)
+bool ring_search_step(const struct ring *r, struct ring_search *s, size_t n)
 {
-	return machine_dependents(r->keys, ids, n);
+	return machine_search_step(r->keys, s, n);
 }
 
 size_t ring_key_after(const struct ring *r, const struct ring_key *key,

@@ -56,6 +56,17 @@ submit_book() { # CHAPTERS
 	[ "$(ringfs list --all-queues --state blocked)" = $'book\tmerge\nprint\tto paper' ]
 }
 
+@test "retry finds the dependents of more keys than fit into one record" {
+	seq -f '%0200.0f' 1000 >names
+	ringfs submit -Q chapters - <names
+	ringfs submit -Q book --after "chapters/$(head -n 1 names)" first
+	ringfs submit -Q book --after "chapters/$(tail -n 1 names)" last
+	sed 's/^/keep /' names >"$M/queues/chapters/ctl"
+	drain book
+	run -0 ringfs retry -Q chapters - <names
+	[[ $output == *"-Q book first"* && $output == *"-Q book last"* ]]
+}
+
 @test "retry and list name the queues with failed jobs, and --all-queues retries them" {
 	for queue in mail ocr; do
 		ringfs submit -Q "$queue" job

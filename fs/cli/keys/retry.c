@@ -195,20 +195,24 @@ static void on_dependent(void *data, const struct record *r)
 /* Return a new set of the commands that retry the finished dependents. */
 static json_t *list_dependents(const struct cli *c)
 {
-	struct search s = {.c = c, .names = json_object(), .is_over = true};
+	struct search s = {.c = c, .names = json_object()};
+	struct text request = {0};
 	char room[ITEM_NAME_SIZE];
 
-	for (size_t i = 0; i < c->n && s.is_over;) {
-		struct text request = {0};
+	text_puts(&request, "list\n");
+	for (size_t i = 0; i < c->n;) {
+		size_t end = request.len + REQUEST_BYTES;
 
-		text_puts(&request, "list\ndependents state=4:done");
-		while (i < c->n && request.len < REQUEST_BYTES)
+		text_puts(&request, "dependents more=1:1");
+		while (i < c->n && request.len < end)
 			record_add_string(&request, "key",
 					  item_name(c->args[i++], room));
-		text_add(&request, "\n", sizeof("\n"));
-		search(&s, request.base, on_dependent);
-		text_finish(&request);
+		text_puts(&request, "\n");
 	}
+	text_puts(&request, "dependents state=4:done\n");
+	text_add(&request, "", 1);
+	search(&s, request.base, on_dependent);
+	text_finish(&request);
 	return s.names;
 }
 

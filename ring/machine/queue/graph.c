@@ -9,9 +9,15 @@
 
 /* ---- Sets of keys ---- */
 
+#define MARK_KEYS                                                              \
+	64 /* consecutive ids share a mark, to keep large sets small */
+
 struct mark {
-	uint64_t id;	/* of a key or a queue */
-	uint64_t bound; /* for a queue: the id of a key */
+	uint64_t id; /* of a queue, or of a key divided by MARK_KEYS */
+	union {
+		uint64_t bound; /* for a queue: the id of a key */
+		uint64_t bits;	/* for keys: which of them are in the set */
+	};
 	UT_hash_handle hh;
 };
 
@@ -37,6 +43,19 @@ static struct mark *add_mark(struct mark **all, uint64_t id)
 	mark->id = id;
 	HASH_ADD(hh, *all, id, sizeof(mark->id), mark);
 	return mark;
+}
+
+static bool has_id(const struct key_set *set, uint64_t id)
+{
+	const struct mark *mark = find_mark(set->keys, id / MARK_KEYS);
+
+	return mark != NULL && (mark->bits >> id % MARK_KEYS & 1) != 0;
+}
+
+static void add_id(struct key_set *set, uint64_t id)
+{
+	add_mark(&set->keys, id / MARK_KEYS)->bits |= UINT64_C(1)
+						      << id % MARK_KEYS;
 }
 
 static void clear_marks(struct mark **all)
@@ -98,7 +117,7 @@ static bool is_ancestor(const struct machine *k, const struct ring_key *key)
 	const struct mark *queue = find_mark(k->ancestors->queues, key->queue);
 
 	return (queue != NULL && key->id <= queue->bound) ||
-	       find_mark(k->ancestors->keys, key->id) != NULL;
+	       has_id(k->ancestors, key->id);
 }
 
 static void visit(const struct machine *k, struct target t, struct ids *pending)
@@ -111,8 +130,8 @@ static void visit(const struct machine *k, struct target t, struct ids *pending)
 		collect(k, queue_at(k, t.queue), queue->bound + 1, t.id,
 			pending);
 		queue->bound = t.id;
-	} else if (find_mark(k->ancestors->keys, t.id) == NULL) {
-		add_mark(&k->ancestors->keys, t.id);
+	} else if (!has_id(k->ancestors, t.id)) {
+		add_id(k->ancestors, t.id);
 		ids_push(pending, t.id);
 	}
 }
@@ -161,13 +180,51 @@ void graph_forget(struct machine *k)
 
 /* ---- Dependents ----
  *
- * In these sets, the bound of a queue is its oldest key in the set. */
+ * A search passes over all keys with dependencies, oldest first, until a pass finds
+ * no more. Dependencies are usually older than their keys, so the first pass finds
+ * nearly all. It holds only ids, because the machine changes between its steps. */
 
-static void add_key(struct key_set *set, const struct ring_key *key)
+struct ring_search {
+	struct key_set
+		set; /* the bound of a queue is its oldest key in the set */
+	bool has_begun;
+	bool has_grown; /* during this pass */
+	struct ids unsorted;
+	struct heap pass, next_pass; /* of ids */
+	struct ids found;
+};
+
+static bool is_older(const void *a, const void *b, const void *data)
 {
-	struct mark *queue = add_mark(&set->queues, key->queue);
+	(void)data;
+	return *(const uint64_t *)a < *(const uint64_t *)b;
+}
 
-	add_mark(&set->keys, key->id);
+static const struct heap_order oldest_first = {.size = sizeof(uint64_t),
+					       .is_before = is_older};
+
+struct ring_search *ring_search_create(void)
+{
+	return xcalloc(1, sizeof(struct ring_search));
+}
+
+void ring_search_destroy(struct ring_search *s)
+{
+	if (s == NULL)
+		return;
+	clear_set(&s->set);
+	ids_finish(&s->unsorted);
+	heap_finish(&s->pass);
+	heap_finish(&s->next_pass);
+	ids_finish(&s->found);
+	free(s);
+}
+
+void ring_search_add(struct ring_search *s, const struct ring_key *key)
+{
+	struct mark *queue = add_mark(&s->set.queues, key->queue);
+
+	add_id(&s->set, key->id);
 	if (queue->bound == 0 || key->id < queue->bound)
 		queue->bound = key->id;
 }
@@ -176,58 +233,97 @@ static bool depends_on_set(const struct after *a, const struct key_set *set)
 {
 	for (uint32_t i = 0; i < a->n; i++) {
 		struct target t = a->edges[i].target;
-		const struct mark *mark =
-			is_barrier(t) ? find_mark(set->queues, t.queue)
-				      : find_mark(set->keys, t.id);
+		const struct mark *queue = find_mark(set->queues, t.queue);
 
-		if (mark != NULL && mark->bound <= t.id)
+		if (is_barrier(t) ? queue != NULL && queue->bound <= t.id
+				  : has_id(set, t.id))
 			return true;
 	}
 	return false;
 }
 
-/* Add all keys that depend on the set, to the set and to found. Dependencies are
- * usually older than their keys, so the first pass finds nearly all. */
-static void add_dependents(const struct machine *k, struct key_set *set,
-			   struct ids *found)
+static void begin_search(const struct machine *k, struct ring_search *s)
 {
-	struct ids all = {0};
+	for (const struct queue *q = &k->top; q != NULL; q = queue_next(k, q)) {
+		const struct ids *done = &q->stages[STAGE_DONE];
 
-	for (const struct queue *q = &k->top; q != NULL; q = queue_next(k, q))
-		collect(k, q, 0, UINT64_MAX, &all);
-	ids_sort(&all);
-	for (uint32_t before = UINT32_MAX; before != found->n;) {
-		before = found->n;
-		for (uint32_t i = 0; i < all.n; i++) {
-			const struct ring_key *key =
-				machine_find_id(k, all.at[i]);
-
-			if (find_mark(set->keys, key->id) != NULL ||
-			    !depends_on_set(key_after(key), set))
-				continue;
-			add_key(set, key);
-			ids_push(found, key->id);
-		}
+		if (!q->has_dependencies)
+			continue;
+		/* They are taken from the end, and sort fastest in order. */
+		for (uint32_t i = q->all.n; i > 0; i--)
+			ids_push(&s->unsorted, q->all.at[i - 1]);
+		for (uint32_t i = done->n; i > 0; i--)
+			ids_push(&s->unsorted, done->at[i - 1]);
 	}
-	ids_finish(&all);
+	s->has_begun = true;
 }
 
-uint64_t *machine_dependents(const struct machine *k, const uint64_t *ids,
-			     size_t *n)
+static void sort_next(const struct machine *k, struct ring_search *s)
 {
-	struct key_set set = {0};
-	struct ids found = {0};
+	uint64_t id = s->unsorted.at[--s->unsorted.n];
+	const struct ring_key *key = machine_find_id(k, id);
 
-	for (size_t i = 0; i < *n; i++) {
-		const struct ring_key *key = machine_find_id(k, ids[i]);
+	if (key != NULL && key_after(key) != NULL && !has_id(&s->set, id))
+		heap_push(&s->pass, &oldest_first, &id);
+}
 
-		if (key != NULL)
-			add_key(&set, key);
+static void examine_next(const struct machine *k, struct ring_search *s)
+{
+	uint64_t id = 0;
+
+	heap_pop(&s->pass, &oldest_first, &id);
+	const struct ring_key *key = machine_find_id(k, id);
+
+	if (key == NULL || key_after(key) == NULL)
+		return;
+	if (depends_on_set(key_after(key), &s->set)) {
+		ring_search_add(s, key);
+		ids_push(&s->found, id);
+		s->has_grown = true;
+	} else {
+		heap_push(&s->next_pass, &oldest_first, &id);
 	}
-	add_dependents(k, &set, &found);
-	clear_set(&set);
-	*n = found.n;
-	return found.at;
+}
+
+static void begin_pass(struct ring_search *s)
+{
+	heap_finish(&s->pass);
+	s->pass = s->next_pass;
+	s->next_pass = (struct heap){0};
+	s->has_grown = false;
+}
+
+bool machine_search_step(const struct machine *k, struct ring_search *s,
+			 size_t n)
+{
+	if (!s->has_begun)
+		begin_search(k, s);
+	for (; n > 0; n--) {
+		if (s->unsorted.n > 0)
+			sort_next(k, s);
+		else if (s->pass.n > 0)
+			examine_next(k, s);
+		else if (s->has_grown)
+			begin_pass(s);
+		else
+			return true;
+	}
+	return false;
+}
+
+const uint64_t *ring_search_found(const struct ring_search *s, size_t *n)
+{
+	*n = s->found.n;
+	return s->found.at;
+}
+
+size_t ring_search_bytes(const struct ring_search *s)
+{
+	size_t n_ids =
+		(size_t)s->unsorted.n + s->pass.n + s->next_pass.n + s->found.n;
+
+	return n_ids * sizeof(uint64_t) +
+	       HASH_COUNT(s->set.keys) * sizeof(struct mark);
 }
 
 /* ---- A key that waits for its own queue ---- */
@@ -246,8 +342,8 @@ static struct ids list_new_inputs(const struct machine *k,
 				  const struct ring_key *key)
 {
 	const struct ids *all = &queue_of(k, key)->all;
-	struct ids inputs = {0}, dependents = {0};
-	struct key_set set = {0};
+	struct ids inputs = {0};
+	struct ring_search *dependents = NULL;
 
 	for (uint32_t i = 0; i < all->n; i++) {
 		uint64_t id = all->at[i];
@@ -255,15 +351,15 @@ static struct ids list_new_inputs(const struct machine *k,
 		if (id <= key->id ||
 		    has_barrier(key_after(machine_find_id(k, id)), key->queue))
 			continue;
-		if (set.keys == NULL) {
-			add_key(&set, key);
-			add_dependents(k, &set, &dependents);
+		if (dependents == NULL) {
+			dependents = ring_search_create();
+			ring_search_add(dependents, key);
+			machine_search_step(k, dependents, SIZE_MAX);
 		}
-		if (find_mark(set.keys, id) == NULL)
+		if (!has_id(&dependents->set, id))
 			ids_push(&inputs, id);
 	}
-	clear_set(&set);
-	ids_finish(&dependents);
+	ring_search_destroy(dependents);
 	ids_sort(&inputs);
 	return inputs;
 }

@@ -87,9 +87,14 @@ static void change_at_random(const uint32_t *queues, unsigned *awaits,
 		  is_cycle ? -ELOOP : 0);
 	if (!is_cycle)
 		awaits[from] = set;
-	size_t n = 1, expected = 0;
+	struct ring_search *s = ring_search_create();
+	size_t n = 0, expected = 0;
 
-	free(machine_dependents(w.k, &key(q, named("%u", from))->id, &n));
+	ring_search_add(s, key(q, named("%u", from)));
+	while (!machine_search_step(w.k, s, 1 + from))
+		;
+	ring_search_found(s, &n);
+	ring_search_destroy(s);
 	for (unsigned i = 0; i < N_KEYS; i++)
 		expected += closure(awaits, awaits[i]) >> from & 1U;
 	check_int(n, expected);
