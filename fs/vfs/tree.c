@@ -142,8 +142,7 @@ static uint64_t n_events(const struct tree *t)
 
 	if (t->herald != NULL)
 		herald_stats(t->herald, &herald);
-	return t->n_changes + herald.announced +
-	       ring_log_dropped(t->ring) / TRIM_EVENT_BYTES;
+	return t->n_changes + herald.announced;
 }
 
 uint32_t tree_flush(struct tree *t, uint64_t now_ms)
@@ -154,7 +153,8 @@ uint32_t tree_flush(struct tree *t, uint64_t now_ms)
 	due_ms = least(due_ms, call_tick(t, now_ms));
 	due_ms = least(due_ms, turns_tick(t, now_ms));
 	due_ms = least(due_ms, errand_tick(t, now_ms));
-	due_ms = least(due_ms, trim_tick(&t->trim, n_events(t), now_ms));
+	due_ms = least(due_ms, trim_tick(&t->trim, n_events(t),
+					 ring_log_dropped(t->ring), now_ms));
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
 		if (t->dirs[i]->on_flush != NULL)
 			due_ms = least(due_ms, t->dirs[i]->on_flush(t, now_ms));

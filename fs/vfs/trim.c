@@ -9,19 +9,25 @@
 #define TRIM_AFTER  65536
 #define TRIM_AT_END 8192
 #define CALM_MS	    200 /* without an event: the burst is over */
+/* Freed log entries count only at the end of a burst. Until then, new entries reuse
+ * their memory, which the kernel would otherwise have to clear again. */
+#define LOG_BYTES_PER_EVENT 256
 
-uint64_t trim_tick(struct trim *t, uint64_t n_events, uint64_t now_ms)
+uint64_t trim_tick(struct trim *t, uint64_t n_events, uint64_t log_bytes,
+		   uint64_t now_ms)
 {
 	uint64_t n = n_events - t->n_trimmed;
+	uint64_t freed = log_bytes - t->log_bytes_trimmed;
 
-	if (n_events != t->n_seen)
+	if (n_events + log_bytes != t->n_seen)
 		t->calm_ms = now_ms + CALM_MS;
-	t->n_seen = n_events;
-	if (n < TRIM_AT_END)
+	t->n_seen = n_events + log_bytes;
+	if (n + freed / LOG_BYTES_PER_EVENT < TRIM_AT_END)
 		return UINT64_MAX;
 	if (n < TRIM_AFTER && now_ms < t->calm_ms)
 		return t->calm_ms;
 	t->n_trimmed = n_events;
+	t->log_bytes_trimmed = log_bytes;
 	malloc_trim(0);
 	return UINT64_MAX;
 }

@@ -8,18 +8,18 @@
 
 #include <stdint.h>
 
-/* So many bytes of the log count as one event when a snapshot frees them. */
-#define TRIM_EVENT_BYTES 256
-
 /* Start from {0}. */
 struct trim {
-	uint64_t n_trimmed; /* events when memory was last returned */
-	uint64_t n_seen;    /* events at the last tick */
-	uint64_t calm_ms;   /* when the current burst counts as over */
+	uint64_t n_trimmed;	    /* events when memory was last returned */
+	uint64_t log_bytes_trimmed; /* log_bytes at that time */
+	uint64_t n_seen;	    /* events and log_bytes at the last tick */
+	uint64_t calm_ms;	    /* when the current burst counts as over */
 };
 
 /* Return memory if that is due. n_events counts all changes and announcements so
- * far. Returns when the next call is due. */
-uint64_t trim_tick(struct trim *t, uint64_t n_events, uint64_t now_ms);
+ * far, and log_bytes the log entries that snapshots have freed.
+ * Returns when the next call is due. */
+uint64_t trim_tick(struct trim *t, uint64_t n_events, uint64_t log_bytes,
+		   uint64_t now_ms);
 
 #endif

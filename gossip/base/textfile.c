@@ -243,6 +243,22 @@ static int convert_utf16(struct text *x, char why[GOSSIP_ERRMSG_SIZE])
 
 /* ---- Reading ---- */
 
+/* Return the length of a prefix without LF, CR and NUL; 0 if one comes first. */
+static size_t plain_len(const char *at, size_t n)
+{
+	static const char ends[] = {'\n', '\r', '\0'};
+	const size_t window = 512; /* a text may lack some of these entirely */
+
+	n = n < window ? n : window;
+	for (size_t i = 0; i < sizeof(ends); i++) {
+		const char *end = memchr(at, ends[i], n);
+
+		if (end != NULL)
+			n = (size_t)(end - at);
+	}
+	return n;
+}
+
 /* Count the bytes that were added to x since the last call. */
 static int check_limits(const struct text *x,
 			const struct textfile_limits *limits,
@@ -250,12 +266,15 @@ static int check_limits(const struct text *x,
 {
 	bool nul_ends = !has_utf16_bom((struct span){x->base, x->len});
 
-	for (; t->n_bytes < x->len; t->n_bytes++) {
+	for (size_t n = 0; t->n_bytes < x->len; t->n_bytes += n) {
 		char c = x->base[t->n_bytes];
 		bool is_end = c == '\n' || (c == '\0' && nul_ends);
 
+		n = (unsigned char)c <= '\r' ? 1
+					     : plain_len(x->base + t->n_bytes,
+							 x->len - t->n_bytes);
 		t->n_lines += is_end;
-		t->line_bytes = is_end || c == '\r' ? 0 : t->line_bytes + 1;
+		t->line_bytes = is_end || c == '\r' ? 0 : t->line_bytes + n;
 		if (limits->max_line_bytes > 0 &&
 		    t->line_bytes > limits->max_line_bytes)
 			return gossip_refuse(

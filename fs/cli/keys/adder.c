@@ -20,8 +20,9 @@
 /* In a batch. The daemon parses one in a single turn. */
 #define KEYS_MAX 20000
 /* About the most that is sent at a time. It is much less than ctl allows, because
- * a batch counts towards the memory of its user in the daemon. */
-#define BATCH_BYTES (4 << 20)
+ * a batch counts towards the memory of its user in the daemon.
+ * Buffers double, so it leaves room for the last record below a power of two. */
+#define BATCH_BYTES ((2 << 20) - RECORD_BYTES_MAX)
 /* This leaves room in a record for the longest note and item. */
 #define AFTER_BYTES_MAX (180 << 10)
 

@@ -10,6 +10,8 @@
 #include "gossip/base/text.h"
 #include "gossip/base/utf8.h"
 
+#define BLOCK_BYTES 64
+
 /* Return the length of the string at the beginning of s; else 1. */
 static size_t token_len(struct span s)
 {
@@ -28,15 +30,29 @@ static size_t token_len(struct span s)
 	}
 }
 
+/* Return whether BLOCK_BYTES at p are ASCII that needs no escape. The loop has no
+ * branch, so that compilers vectorize it. */
+static bool is_plain_block(const unsigned char *p)
+{
+	unsigned char n_special = 0;
+
+	for (size_t i = 0; i < BLOCK_BYTES; i++)
+		n_special += (p[i] < ' ') + (p[i] > '~') + (p[i] == '"') +
+			     (p[i] == '\\');
+	return n_special == 0;
+}
+
 /* Return whether value is a string that stands for the bytes between its quotes. */
 static bool is_plain_string(struct span value)
 {
 	const unsigned char *p = (const unsigned char *)value.at;
-	size_t end = value.len - 1;
+	size_t i = 1, end = value.len - 1;
 
 	if (value.len < 2 || p[0] != '"' || p[end] != '"')
 		return false;
-	for (size_t i = 1, n = 0; i < end; i += n) {
+	while (i + BLOCK_BYTES <= end && is_plain_block(p + i))
+		i += BLOCK_BYTES;
+	for (size_t n = 0; i < end; i += n) {
 		n = utf8_length(p + i, end - i);
 		if (n == 0 || p[i] < ' ' || p[i] == '"' || p[i] == '\\')
 			return false;
