@@ -94,6 +94,30 @@ after_crash() { # WANTED NAME SCRIPT
 	after_crash parked heir '{ echo DELETE; read -r _ <>"$NEVER" & } >$K; eval "$CRASH"; kill $!'
 }
 
+# The closes of many busy threads are inspected together.
+@test "of many threads, exactly those that keep a copy of their file have it parked" {
+	need python3
+	local q=$M/queues/q pid
+	pid=$(pid_of a)
+	python3 - "$q/submit" "$pid" <<-'EOT'
+		import os, sys
+		from concurrent.futures import ThreadPoolExecutor
+		def submit(i):
+		    fd = os.open(f"{sys.argv[1]}/{i}", os.O_WRONLY | os.O_CREAT)
+		    os.write(fd, b"note")
+		    if i % 10 == 0:
+		        os.dup(fd)
+		    os.close(fd)
+		list(ThreadPoolExecutor(48).map(submit, range(400)))
+		os.kill(int(sys.argv[2]), 9)
+	EOT
+	wait_for 10 gone "$pid"
+	crash_node a 2>/dev/null || true
+	start_node a
+	wait_for 10 lists "$q/parked" {0..399..10}
+	wait_for 10 grep -qx 360 "$q/status/waiting"
+}
+
 # A process that has no part in the note keeps the file open, so the last close
 # never comes. Its parent has ended, as that of a daemon has.
 @test "if the node dies right after the producer's close, the key is offered" {

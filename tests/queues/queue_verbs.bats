@@ -349,6 +349,19 @@ large_lines() { # FORMAT, for the number and 64,000 blanks
 	[ "$(<"$Q/keys/k2200")" = é ]
 }
 
+@test "submit --jsonl finds an escape or a bad byte anywhere in a long note" {
+	local n bad
+	for n in 1 63 64 150; do
+		printf '{"key": %d, "note": "%0*d\\t%070d"}\n' $n $n 0 0 |
+			ringfs submit -Q long --jsonl -
+		[ "$(<"$M/queues/long/keys/$n")" = "$(printf '%0*d\t%070d' $n 0 0)" ]
+		for bad in $'\t' $'\xff'; do
+			run -64 ringfs submit -Q long --jsonl - \
+				< <(printf '{"key": "bad", "note": "%0*d%s%070d"}\n' $n 0 "$bad" 0)
+		done
+	done
+}
+
 @test "submit --jsonl decodes a note that is a string, or refuses it" {
 	local note
 	ringfs submit -Q q --jsonl - <<-'EOF'
