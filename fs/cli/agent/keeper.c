@@ -72,7 +72,10 @@ static bool shelve(const char *place)
 
 static bool remove_all(const char *place)
 {
-	bool is_stopped = instance_stop(place);
+	/* All nodes of a delivered batch stop, so none could take over. */
+	bool is_stopped = state_read(place) == STATE_DELIVERED
+				  ? instance_stop_now(place)
+				  : instance_stop(place);
 
 	basefile_remove_all(place);
 	/* If we are killed after this call, the remaining files are not

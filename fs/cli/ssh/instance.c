@@ -502,7 +502,7 @@ static void unmount(const char *dir)
 	text_finish(&said);
 }
 
-bool instance_stop(const char *dir)
+static bool stop(const char *dir, bool is_immediate)
 {
 	struct node_facts facts;
 	json_t *status = NULL;
@@ -515,6 +515,8 @@ bool instance_stop(const char *dir)
 		kill(pid, SIGTERM);
 	else if (instance_is_orphan(dir))
 		unmount(dir);
+	if (pid > 0 && is_immediate) /* a second SIGTERM could be merged */
+		kill(pid, SIGINT);
 	for (int ms = 0; ms < STOP_MS + LOOK_MS && !is_gone(dir, mountpoint);
 	     ms += STEP_MS) {
 		if (ms == STOP_MS && pid > 0 && instance_pid(dir) == pid)
@@ -530,4 +532,14 @@ bool instance_stop(const char *dir)
 	json_decref(status);
 	free(mountpoint);
 	return is;
+}
+
+bool instance_stop(const char *dir)
+{
+	return stop(dir, false);
+}
+
+bool instance_stop_now(const char *dir)
+{
+	return stop(dir, true);
 }

@@ -65,5 +65,7 @@ pid_t instance_start(const char *dir, const struct instance_wish *wish,
 
 /* Stop the daemon, and wait for the unmount. Returns true on success. */
 bool instance_stop(const char *dir);
+/* The same, without waiting for workers or for a new leader. */
+bool instance_stop_now(const char *dir);
 
 #endif
