@@ -30,6 +30,7 @@
 
 #define REPORT_MS     1000
 #define SOON_MS	      100   /* between reports while voters are chosen */
+#define QUICK_MS      20    /* the same while the node knows fewer than three */
 #define VOTING_MS     3000  /* how long that lasts after a start */
 #define SILENCE_MS    60000 /* until the caller is considered gone */
 #define LEAVING_MS    2000  /* for the agent of a killed caller to exit */
@@ -105,8 +106,10 @@ static void report(struct agent *a)
 	snprintf(r->mount, sizeof(r->mount), "%s/mnt", a->node_dir);
 	message_report(&(struct codec){.out = &b}, r);
 	frames_put_buf(&a->wire, FRAME_REPORT, &b);
+	uint64_t soon_ms = r->own.n_voters < 3 ? QUICK_MS : SOON_MS;
+
 	a->report_ms =
-		boot_ms() + (boot_ms() < a->soon_ms ? SOON_MS : REPORT_MS);
+		boot_ms() + (boot_ms() < a->soon_ms ? soon_ms : REPORT_MS);
 }
 
 /* ---- The first frame ---- */
@@ -684,6 +687,7 @@ static void obey(struct agent *a, enum frame type, struct bytes_in body)
 		frames_try_send(a->to_reader.in, type, body);
 		break;
 	case FRAME_PULL:
+		frames_widen(a->wire.out);
 		sender_start(&a->sender, body);
 		break;
 	case FRAME_END:
@@ -721,7 +725,8 @@ static void turn(struct agent *a)
 		{a->to_reader.unsent.len > 0 ? a->to_reader.out : -1, POLLOUT,
 		 0}};
 
-	poll(p, sizeof(p) / sizeof(p[0]), SOON_MS);
+	poll(p, sizeof(p) / sizeof(p[0]),
+	     boot_ms() < a->soon_ms ? QUICK_MS : SOON_MS);
 	if (p[1].revents != 0)
 		reap_starter(a);
 	if (a->has_job && !is_behind)
