@@ -26,6 +26,8 @@
 #define PIPE_BYTES     (1u << 20)  /* an unprivileged pipe holds no more */
 #define SHORT_BYTES    512	   /* such output is no reason to ask */
 #define EVENTS_AT_ONCE 64
+#define QUICK_MS       20 /* a quick command ends earlier, with short output */
+#define QUICK_SERIES   16 /* after so many, the next is expected to be quick */
 /* A user's pipes share 64 MiB. Beyond that, all new ones are tiny. */
 #define WIDE_PIPES_MAX 16
 
@@ -48,6 +50,10 @@ struct capture {
 	uint64_t send_ms; /* when to send to the daemon; 0: nothing to send */
 	uint64_t
 		linger_ms; /* until when it waits for its pipes to close; or 0 */
+	uint64_t begun_ms;
+	/* It is expected to be quick. Its pipes are read when it has ended or
+	 * after QUICK_MS, which saves up to three wake-ups. */
+	bool is_unwatched;
 	bool is_sending, has_sent, has_ended, is_cut, is_released;
 	bool has_succeeded;
 	bool is_bounded;  /* only the head and the tail of stdout are needed */
@@ -71,6 +77,7 @@ struct captures {
 	uint64_t retry_ms;   /* no write before */
 	uint64_t failing_ms; /* since when writes fail; 0: they do not */
 	bool limits_waiting;
+	unsigned n_quick;	  /* commands in a row, up to QUICK_SERIES */
 	unsigned n_wide;	  /* open pipes with is_wide */
 	bool needs_short_appends; /* the daemon or the kernel is old */
 	/* The answer to OUTPUT_MAY_START, and when to ask again. */
@@ -87,6 +94,13 @@ static enum output_stream which(const struct stream *s)
 static size_t n_unsent(const struct stream *s)
 {
 	return s->unsent.len - s->at;
+}
+
+static bool is_short(const struct capture *c)
+{
+	return c->streams[OUTPUT_STDOUT].size +
+		       c->streams[OUTPUT_STDERR].size <=
+	       SHORT_BYTES;
 }
 
 static bool is_stalled(const struct captures *all)
@@ -277,7 +291,7 @@ static void watch_all(struct captures *all)
 			bool has_room =
 				n_unsent(s) < OUTPUT_TAIL_BYTES || may_drop(s);
 
-			watch(s, s->fd >= 0 && has_room &&
+			watch(s, s->fd >= 0 && has_room && !c->is_unwatched &&
 					 !(is_full && all->passes_on[i]));
 		}
 }
@@ -367,9 +381,7 @@ static void on_sent(struct capture *c)
 	if (n_left > 0)
 		return;
 	c->send_ms = 0;
-	if (c->has_ended && c->all->is_batch &&
-	    c->streams[OUTPUT_STDOUT].size + c->streams[OUTPUT_STDERR].size >
-		    SHORT_BYTES)
+	if (c->has_ended && c->all->is_batch && !is_short(c))
 		c->all->ask_ms = 0; /* before its slot is used again */
 }
 
@@ -614,10 +626,12 @@ void captures_run(struct captures *all, bool is_readable)
 		read_ready(all);
 	uint64_t now_ms = boot_ms();
 
-	for (c = all->captures; c != NULL; c = c->next)
+	for (c = all->captures; c != NULL; c = c->next) {
+		c->is_unwatched &= now_ms < c->begun_ms + QUICK_MS;
 		if (c->linger_ms != 0 &&
 		    (now_ms >= c->linger_ms || !capture_is_open(c)))
 			capture_end(c, false);
+	}
 	now_ms = boot_ms();
 	while (now_ms >= all->retry_ms && send_due(all, now_ms))
 		continue;
@@ -634,16 +648,18 @@ void captures_run(struct captures *all, bool is_readable)
 uint64_t captures_due(const struct captures *all)
 {
 	uint64_t due_ms = all->ctl >= 0 ? all->used_ms + IDLE_MS : UINT64_MAX;
-	uint64_t linger_ms = UINT64_MAX;
+	uint64_t pipes_ms = UINT64_MAX;
 
 	for (const struct capture *c = all->captures; c != NULL; c = c->next) {
 		if (c->send_ms != 0)
 			due_ms = least(due_ms, c->send_ms);
 		if (c->linger_ms != 0)
-			linger_ms = least(linger_ms, c->linger_ms);
+			pipes_ms = least(pipes_ms, c->linger_ms);
+		if (c->is_unwatched)
+			pipes_ms = least(pipes_ms, c->begun_ms + QUICK_MS);
 	}
 	return least(due_ms > all->retry_ms ? due_ms : all->retry_ms,
-		     least(linger_ms, all->ask_ms));
+		     least(pipes_ms, all->ask_ms));
 }
 
 /* ---- One capture ---- */
@@ -667,6 +683,8 @@ struct capture *capture_begin(struct captures *all, uint64_t id,
 
 	c->all = all;
 	c->id = id;
+	c->begun_ms = boot_ms();
+	c->is_unwatched = all->n_quick == QUICK_SERIES;
 	c->is_bounded = all->config.queue == NULL;
 	c->attempt = attempt;
 	for (size_t i = 0; i < OUTPUT_N_STREAMS; i++)
@@ -700,9 +718,16 @@ void capture_resume(struct capture *c, uint32_t attempt)
 
 void capture_end(struct capture *c, bool has_succeeded)
 {
+	struct captures *all = c->all;
+	uint64_t now_ms = boot_ms();
+
 	if (c->has_ended)
 		return;
 	drain(c);
+	bool is_quick = is_short(c) && now_ms < c->begun_ms + QUICK_MS;
+
+	all->n_quick = is_quick ? least(all->n_quick + 1, QUICK_SERIES) : 0;
+	c->is_unwatched = false;
 	c->has_succeeded |= has_succeeded;
 	if (has_succeeded && c->all->config.keeps && capture_is_open(c)) {
 		c->linger_ms = boot_ms() + CAPTURE_LINGER_MS;
@@ -710,8 +735,8 @@ void capture_end(struct capture *c, bool has_succeeded)
 	}
 	c->linger_ms = 0;
 	c->has_ended = true;
-	if (c->all->config.keeps)
-		c->send_ms = boot_ms();
+	if (all->config.keeps)
+		c->send_ms = now_ms;
 }
 
 void capture_cut(struct capture *c)
