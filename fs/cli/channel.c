@@ -148,3 +148,33 @@ int channel_receive(struct channel *s,
 	}
 	return rc < 0 ? -EBADMSG : 0;
 }
+
+struct list_reader {
+	void (*on_key)(void *data, const struct record *r);
+	void *data;
+	bool is_over;
+};
+
+static void on_list_record(void *data, const struct record *r)
+{
+	struct list_reader *l = data;
+
+	l->is_over |= record_is(r, "end");
+	if (record_is(r, "key"))
+		l->on_key(l->data, r);
+}
+
+int channel_list(const char *dir, const char *request,
+		 void (*on_key)(void *data, const struct record *r), void *data)
+{
+	struct list_reader l = {.on_key = on_key, .data = data};
+	struct channel ctl = CHANNEL_CLOSED;
+	int rc = channel_open(&ctl, dir, request);
+
+	while (rc == 0 && !l.is_over) {
+		poll(&(struct pollfd){.fd = ctl.news, .events = POLLIN}, 1, -1);
+		rc = channel_receive(&ctl, on_list_record, &l);
+	}
+	channel_close(&ctl);
+	return l.is_over ? 0 : rc;
+}

@@ -208,6 +208,7 @@ static void add_details(const struct tree *t, const struct ring_key *key,
 		record_add_string(out, "cause", ring_cause_name(v.cause));
 	record_add_number(out, "attempts", key->attempts);
 	record_add_number(out, "since_us", key->since_us);
+	record_add_number(out, "token", key->token);
 	if (node != RING_NONE)
 		record_add_string(out, "node", tree_node_name(t, node));
 	if (key->group != NULL)

@@ -10,7 +10,6 @@
 
 #include <errno.h>
 #include <jansson.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -61,7 +60,6 @@ static bool knows_unpark(const struct cli *c)
 struct search {
 	const struct cli *c;
 	json_t *names; /* an object, as a set */
-	bool is_over;
 };
 
 static void on_listed(void *data, const struct record *r)
@@ -74,7 +72,6 @@ static void on_listed(void *data, const struct record *r)
 	char room[ITEM_NAME_SIZE];
 
 	free(text);
-	s->is_over |= record_is(r, "end");
 	if (cause != RING_CAUSE_INCOMPLETE)
 		return;
 	char *item = span_copy(record_get(r, "item"));
@@ -84,27 +81,14 @@ static void on_listed(void *data, const struct record *r)
 	free(item);
 }
 
-/* Returns false if the listing fails, as with an older daemon. */
-static bool search(struct search *s, const char *request,
-		   void (*on_record)(void *data, const struct record *r))
-{
-	struct channel ctl = CHANNEL_CLOSED;
-	int rc = channel_open(&ctl, s->c->m.keys_dir, request);
-
-	for (s->is_over = false; rc == 0 && !s->is_over;) {
-		poll(&(struct pollfd){.fd = ctl.news, .events = POLLIN}, 1, -1);
-		rc = channel_receive(&ctl, on_record, s);
-	}
-	channel_close(&ctl);
-	return s->is_over;
-}
-
 /* Return a new set of the parked keys whose note may be incomplete, or NULL. */
 static json_t *list_incomplete(const struct cli *c)
 {
 	struct search s = {.c = c, .names = json_object()};
 
-	if (search(&s, "list\nkeys state=6:parked details=1:1\n", on_listed))
+	if (channel_list(c->m.keys_dir,
+			 "list\nkeys state=6:parked details=1:1\n", on_listed,
+			 &s) == 0)
 		return s.names;
 	json_decref(s.names);
 	return NULL;
@@ -173,9 +157,6 @@ static void on_dependent(void *data, const struct record *r)
 	struct span queue = {0}, fields = r->fields;
 	struct text command = {0};
 
-	s->is_over |= record_is(r, "end");
-	if (s->is_over)
-		return;
 	if (!record_next(&fields, "queue", &queue) && s->c->m.queue != NULL)
 		queue = (struct span){s->c->m.queue, strlen(s->c->m.queue)};
 	char *name = queue.len > 0 ? span_copy(queue) : xstrdup("");
@@ -211,7 +192,7 @@ static json_t *list_dependents(const struct cli *c)
 	}
 	text_puts(&request, "dependents state=4:done\n");
 	text_add(&request, "", 1);
-	search(&s, request.base, on_dependent);
+	(void)channel_list(c->m.keys_dir, request.base, on_dependent, &s);
 	text_finish(&request);
 	return s.names;
 }

@@ -6,9 +6,11 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "fs/cli/channel.h"
 #include "fs/cli/ctl.h"
 #include "fs/cli/reuse/recorder.h"
 #include "fs/ctl/record.h"
+#include "fs/text/item.h"
 #include "gossip/base/util.h"
 
 #define SECOND_US 1000000
@@ -143,6 +145,56 @@ static int unlink_key(const struct sweep *s, const char *name)
 	return rc;
 }
 
+static int forget_if_earlier(struct sweep *s, const char *name,
+			     uint64_t ended_us, uint64_t token)
+{
+	if (!rule_is_earlier(&s->review->view, ended_us))
+		return 0;
+	s->n_forgotten++;
+	if (s->unlinks)
+		return unlink_key(s, name);
+	add_change(&s->changes, "remove", name, token, NULL);
+	return s->changes.n == BATCH_MAX ? send_changes(s->review, &s->changes)
+					 : 0;
+}
+
+/* Send the last changes, and return the first error. */
+static int end_sweep(struct sweep *s, int listed)
+{
+	int sent = send_changes(s->review, &s->changes);
+
+	if (s->rc == 0)
+		s->rc = listed != 0 ? listed : sent;
+	return s->rc;
+}
+
+static void on_listed_result(void *data, const struct record *r)
+{
+	struct sweep *s = data;
+	char *item = span_copy(record_get(r, "item"));
+	char room[ITEM_NAME_SIZE];
+
+	if (record_get(r, "token").len == 0) /* the daemon is older */
+		s->rc = -EPROTONOSUPPORT;
+	if (s->rc == 0)
+		s->rc = forget_if_earlier(s, item_name(item, room),
+					  record_number(r, "since_us"),
+					  record_number(r, "token"));
+	free(item);
+}
+
+/* Reading done/ instead takes several requests for each key. It also makes the daemon
+ * raise inotify events for all later results, since done/ might be watched. */
+static int forget_listed(struct sweep *s)
+{
+	int listed = channel_list(
+		s->review->tracker->c->m.keys_dir,
+		"list\nkeys state=4:done state=6:parked details=1:1\n",
+		on_listed_result, s);
+
+	return end_sweep(s, listed);
+}
+
 static void on_result(void *data, const char *name)
 {
 	struct sweep *s = data;
@@ -150,16 +202,8 @@ static void on_result(void *data, const char *name)
 	int rc = s->rc != 0 ? s->rc
 			    : read_result(s->review, s->folder, name, &result);
 
-	if (rc == 0 && rule_is_earlier(&s->review->view, result.ended_us)) {
-		s->n_forgotten++;
-		if (s->unlinks)
-			rc = unlink_key(s, name);
-		else
-			add_change(&s->changes, "remove", name, result.token,
-				   NULL);
-	}
-	if (s->changes.n == BATCH_MAX)
-		rc = send_changes(s->review, &s->changes);
+	if (rc == 0)
+		rc = forget_if_earlier(s, name, result.ended_us, result.token);
 	s->rc = rc == -ENOENT ? 0 : rc;
 }
 
@@ -169,11 +213,8 @@ static int forget_in(struct sweep *s, const char *folder)
 	s->rc = 0;
 	int listed = cli_visit(s->review->tracker->c->m.keys_dir, folder,
 			       on_result, s);
-	int sent = send_changes(s->review, &s->changes);
 
-	if (s->rc == 0)
-		s->rc = listed != 0 ? listed : sent;
-	return s->rc;
+	return end_sweep(s, listed);
 }
 
 static int forget_all(struct sweep *s)
@@ -267,7 +308,7 @@ static struct finding check_shared(struct review *r,
 static int forget_results(struct review *r)
 {
 	struct sweep s = {.review = r};
-	int rc = forget_all(&s);
+	int rc = forget_listed(&s) == 0 ? 0 : forget_all(&s);
 
 	s.unlinks = rc == -EINVAL;
 	if (s.unlinks)
