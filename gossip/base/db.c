@@ -137,7 +137,8 @@ static int connect_to(const char *path, int flags, sqlite3 **out)
 static int on_number(void *data, int n, char **columns, char **names)
 {
 	(void)names;
-	*(long *)data = n > 0 && columns[0] != NULL ? atol(columns[0]) : 0;
+	*(long *)data =
+		n > 0 && columns[0] != NULL ? strtol(columns[0], NULL, 10) : 0;
 	return 0;
 }
 

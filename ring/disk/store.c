@@ -201,7 +201,7 @@ static int write_all(struct store *s, const struct store_batch *b,
 
 int store_write(struct store *s, const struct store_batch *b)
 {
-	struct store_census c;
+	struct store_census c = {0};
 	int rc = s->db == NULL ? store_open_db(s) : 0;
 
 	if (rc == 0)
