@@ -251,18 +251,19 @@ print_profiles() {
 
 		| work | kernel | libraries and commands | ringfs |
 		|---|--:|--:|--:|
-		| 64 producers write files in `submit/` | 63 % | 20 % | 17 % |
+		| 64 producers write files in `submit/` | 62 % | 20 % | 18 % |
 		| `true` from the top level's `recover/` | 63 % | 25 % | 12 % |
 		| `true` from a queue | 60 % | 26 % | 14 % |
 		| `map` with `gzip` and `wc` | 66 % | 25 % | 9 % |
-		| `submit --jsonl` with notes of 2,000 bytes | 62 % | 31 % | 7 % |
+		| `submit --jsonl` with notes of 2,000 bytes | 51 % | 37 % | 12 % |
 		| `cancel --all` | 22 % | 35 % | 43 % |
 
 		- **Files in `submit/`.** A job takes six FUSE requests. The kernel locks the directory
 		  for two of them, so producers pass one at a time. Each close also inspects its process
 		  in `/proc` (12 % of the time) and waits for a commit, so that a job never runs with an
 		  incomplete note. With many producers, a request waits up to 5 ms to share its commit.
-		  Records on `ctl` take two requests and no lock.
+		  Threads of one process share a scan of their descriptors. The processors are idle for
+		  about a fifth of the time. Records on `ctl` take two requests and no lock.
 		- **The commits of one file.** The write needs a commit, because bash ignores errors from
 		  close. The close needs one to mark the note as complete. The kernel reports only
 		  afterwards that this was the last close, so offering the job is a third commit. In a
@@ -277,9 +278,11 @@ print_profiles() {
 		  and `wc` use 60 %. A key costs fewer than three FUSE requests and about half a commit.
 		  Reporting results less often would save commits, but more finished commands would run
 		  again after a worker is killed.
-		- **Large notes with `submit --jsonl`.** The limit is the processors, not the disk: three
-		  nodes each write every note to their log and their store. A third of the kernel's share
-		  is clearing new pages. The C library takes 14 % for copies, encryption 8 %, and SQLite 7 %.
+		- **Large notes with `submit --jsonl`.** Three nodes each write every note to their log
+		  and their store. Two fifths of the kernel's share is clearing new pages. The C library
+		  takes 18 %, mostly for copies, encryption 9 %, and SQLite 7 %. The processors are idle
+		  for about a fifth of the time: the client checks all lines first, and then sends one
+		  batch at a time.
 		- **`sync` on a follower during a bulk change.** The follower must first apply all earlier
 		  commits, and the leader does not slow down for it. In `cancel --all`, applying commits
 		  takes a quarter of the time, nearly half of it to reorder the queue's heaps. Writing the
