@@ -106,12 +106,12 @@ large() {
 	chmod 755 large blob
 	open_connections
 	for ((i = 0; i < ROUNDS; i++)); do
-		sample map "$(until_printed ringfs map -k --ssh "$SHARED" \
+		sample "map large" "$(until_printed ringfs map -k --ssh "$SHARED" \
 			-S 4/n1,4/n2,4/n3 -- /mnt/work/large)"
-		sample parallel "$(until_printed parallel --will-cite -k --ssh "$SHARED" \
+		sample "parallel large" "$(until_printed parallel --will-cite -k --ssh "$SHARED" \
 			-S 4/n1,4/n2,4/n3 /mnt/work/large)"
 	done
-	versus "40 outputs of 10 MB, by ssh" map parallel ms "parallel -S" "<=1.5"
+	versus "40 outputs of 10 MB, by ssh" "map large" "parallel large" ms "parallel -S" "<=1.5"
 }
 
 # The tests' wire is a program, which drops packets when a file is sent.
