@@ -376,33 +376,9 @@ uint64_t ring_startable_us(const struct ring *r, uint32_t queue)
 	return 0;
 }
 
-struct ring_search *ring_search_create(void)
-{
-	return NULL;
-}
-
-void ring_search_destroy(struct ring_search *s)
-{
-}
-
-void ring_search_add(struct ring_search *s, const struct ring_key *key)
-{
-}
-
 bool ring_search_step(const struct ring *r, struct ring_search *s, size_t n)
 {
 	return true;
-}
-
-size_t ring_search_bytes(const struct ring_search *s)
-{
-	return 0;
-}
-
-const uint64_t *ring_search_found(const struct ring_search *s, size_t *n)
-{
-	*n = 0;
-	return NULL;
 }
 
 bool ring_is_shut(const struct ring *r)
