@@ -29,11 +29,10 @@ int state_refuse(const struct opening *o, int rc, const char *format, ...)
 int state_refuse_file(const struct opening *o, int rc, const char *name)
 {
 	if (rc == -ENOSPC || rc == -EDQUOT)
-		return state_refuse(
-			o, rc,
-			"no space is left to write '%.300s/%s'; make "
-			"room and start again",
-			o->dir, name);
+		return state_refuse(o, rc,
+				    "cannot write '%.300s/%s': %s; make room "
+				    "and start again",
+				    o->dir, name, strerror(-rc));
 	return state_refuse(o, rc, "cannot use '%.300s/%s': %s", o->dir, name,
 			    strerror(-rc));
 }
