@@ -252,9 +252,9 @@ print_profiles() {
 		| work | kernel | libraries and commands | ringfs |
 		|---|--:|--:|--:|
 		| 64 producers write files in `submit/` | 62 % | 20 % | 18 % |
-		| `true` from the top level's `recover/` | 63 % | 25 % | 12 % |
-		| `true` from a queue | 60 % | 26 % | 14 % |
-		| `map` with `gzip` and `wc` | 66 % | 25 % | 9 % |
+		| `true` from the top level's `recover/` | 72 % | 20 % | 8 % |
+		| `true` from a queue | 68 % | 22 % | 10 % |
+		| `map` with `gzip` and `wc` | 75 % | 22 % | 3 % |
 		| `submit --jsonl` with notes of 2,000 bytes | 51 % | 37 % | 12 % |
 		| `cancel --all` | 22 % | 35 % | 43 % |
 
@@ -270,12 +270,15 @@ print_profiles() {
 		  series of files, it is shared with the next write.
 		- **Records on `ctl`.** More than half of the daemons' time is spent in the kernel and the
 		  C library. Unlike ringfs, NATS does not wait for a flush.
-		- **Short commands at the top level.** `true` itself uses a quarter of the time. A key
-		  costs the worker about 13 FUSE requests, and its inotify events cost several more.
-		  There are about 7 commits for 10 keys, and each is flushed on three nodes. Reserving more
+		- **Short commands at the top level.** `true` itself uses 30 % of the time. A key
+		  costs the worker about 11 FUSE requests, and its inotify events cost about as many. The
+		  kernel switches between threads 65 times for each key, and 4 times under xargs.
+		  There are about 4 commits for 10 keys, and each is flushed on three nodes. Reserving more
 		  keys in advance would save commits, but they count as failed if their node dies.
-		- **Short commands from a queue.** `true` itself uses a third of the time; `sh`, `gzip`
-		  and `wc` use 60 %. A key costs fewer than three FUSE requests and about half a commit.
+		  The processors are idle for about an eighth of the run.
+		- **Short commands from a queue.** `true` itself uses half of the time; `sh`, `gzip`
+		  and `wc` use 79 %. The processors are idle for 5 % and 12 % of these runs.
+		  A key costs fewer than three FUSE requests and about a quarter of a commit.
 		  Reporting results less often would save commits, but more finished commands would run
 		  again after a worker is killed.
 		- **Large notes with `submit --jsonl`.** Three nodes each write every note to their log
