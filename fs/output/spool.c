@@ -23,8 +23,8 @@
 #define PINS_PER_MS   20    /* that interval grows with their number */
 #define NOTICE_MS     60000 /* between notices of dropped output */
 
-/* What the thread does at a time, in this order. It is the thread's while
- * is_busy is set. */
+/* One round of work for the thread, done in the order of the members. The
+ * thread owns this struct while is_busy is set. */
 struct task {
 	uv_work_t work;
 	struct output_store *store;

@@ -11,8 +11,9 @@
 #include "gossip/base/share.h"
 #include "gossip/base/util.h"
 
-/* The ring needs the disk more. With less free space than this, nothing is
- * written; with less than twice as much, the file does not grow. */
+/* Disk space reserved for the Raft log and the keys. With less free space than
+ * this, no output is written; with less than twice as much, the file does not
+ * grow. */
 #define RESERVE_BYTES RING_DISK_LOW_BYTES
 #define N_ATTEMPTS    16 /* the latest of a key that are kept, besides its first */
 #define ROW_BYTES     128 /* what an output takes besides its bytes, about */

@@ -59,7 +59,7 @@ enum output_state {
 	OUTPUT_RUNNING, /* more may come */
 	OUTPUT_CUT,	/* it was over the limit, and lacks its middle */
 	OUTPUT_PARTIAL, /* parts were lost, or the end may have been */
-	/* With these there are no bytes. */
+	/* Answers with the following states contain no bytes. */
 	OUTPUT_NO_KEY,
 	OUTPUT_NO_ATTEMPT, /* not begun, or no longer in the history */
 	OUTPUT_NOT_STORED, /* never kept, dropped as the oldest, or lost */

@@ -65,7 +65,8 @@ int printer_fd(const struct printer *p);
 /* Return which results there is space for. */
 enum flow_demand printer_demand(const struct printer *p);
 
-/* Stop waiting for the results that are missing from the order. */
+/* With --keep-order, stop waiting for missing results, so that later results
+ * can be printed. */
 void printer_skip(struct printer *p);
 
 /* Write all pending output. With may_skip, also write the results that are

@@ -16,7 +16,7 @@
 #include "fs/daemon/mount/mounts.h"
 #include "fs/text/quote.h"
 
-static enum job_role role; /* 0: this is no host */
+static enum job_role role; /* 0: not started by an agent */
 static char *place;	   /* of a worker */
 static bool keeps_queue;
 static unsigned n_jobs, n_hosts;

@@ -46,7 +46,7 @@ void frames_forward(struct frames *from, struct frames *to);
 /* Enlarge the kernel's buffer for fd, a pipe or socket that carries results. */
 void frames_widen(int fd);
 
-/* Write as much of what is queued as out takes. */
+/* Write as many queued bytes as w->out accepts. */
 int frames_flush(struct frames *w);
 
 /* Read once. -EPIPE at the end; -EAGAIN: nothing has come; -EMSGSIZE: the
