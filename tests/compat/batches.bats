@@ -10,8 +10,7 @@ resumes_after() { # SIGNAL
 	old=$("$ROOT/tests/compat/release.bash" 1.2.0)
 	logins 2
 	make_job 3
-	# Hosts tell programs apart by their versions, which must differ.
-	perl -0777 -pe 's/1\.2\.0(?=[\0\n])/0.2.0/g' "$old" | install /dev/stdin old
+	install "$old" old
 	start_as_ann /dev/null first ./old "${line[@]}"
 	wait_for 60 has_lines 2 first
 	wait_for 60 has_lines 4 starts
