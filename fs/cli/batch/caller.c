@@ -16,6 +16,8 @@
 
 #define HINT_BYTES  400 /* a longer command line is not repeated in a message */
 #define NOTICES_MAX 256 /* the latest ones are remembered */
+/* Print in short turns, so that the next result keeps arriving meanwhile. */
+#define TURN_BYTES (256 << 10)
 
 static struct {
 	const char *verb;
@@ -397,6 +399,7 @@ int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 	caller.input = b->input;
 	tracker_init(&caller.tracker, c);
 	printer_init(&caller.printer, b, &caller.tracker);
+	caller.printer.turn_bytes = TURN_BYTES;
 	int status = run_fleet(&f, queue != NULL ? queue : own_queue);
 
 	free(own_queue);

@@ -219,7 +219,8 @@ void printer_init(struct printer *p, const struct batch *b, struct tracker *t)
 					  : -1};
 	struct stat st;
 
-	*p = (struct printer){.batch = b, .tracker = t};
+	*p = (struct printer){
+		.batch = b, .tracker = t, .turn_bytes = TURN_BYTES};
 	spool_init(&p->spool, t->c->verb);
 	for (size_t i = 0; i < N_PARTS; i++) {
 		int fd = fds[i];
@@ -263,7 +264,7 @@ void printer_add(struct printer *p, struct task *task,
 void printer_run(struct printer *p)
 {
 	for (size_t sum = 0, n = 1;
-	     !p->has_failed && find_bytes(p) && n > 0 && sum < TURN_BYTES;
+	     !p->has_failed && find_bytes(p) && n > 0 && sum < p->turn_bytes;
 	     sum += n)
 		n = put(p);
 }

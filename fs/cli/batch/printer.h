@@ -24,6 +24,7 @@ struct extent {
 struct printer {
 	struct spool spool; /* the caller adds the bytes of results */
 	bool is_filling;    /* the spool has a result that is not added yet */
+	size_t turn_bytes;  /* for one printer_run(); the caller may lower it */
 
 	/* Private to printer.c. */
 	const struct batch *batch;

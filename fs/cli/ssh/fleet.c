@@ -27,6 +27,8 @@
 #define RECOVERY_MS  5000  /* to reconnect, elect a leader and renew a lease */
 #define LEASE_MIN_MS 1500  /* the default of `ringfs mount` */
 
+#define WIDE_LINKS_MAX 8 /* a user's pipes share 64 MiB */
+
 struct peer {
 	struct link link;
 	bool has_job;
@@ -236,8 +238,11 @@ static void start_pull(struct driver *d, struct bytes_in located)
 	struct buf request = {0};
 	size_t i = d->fleet->batch->pull(located, &request);
 
-	if (i != PLAN_NOBODY)
-		frames_put_buf(&d->peers[i].link.wire, FRAME_PULL, &request);
+	if (i == PLAN_NOBODY)
+		return;
+	if (i < WIDE_LINKS_MAX)
+		frames_widen(d->peers[i].link.wire.in);
+	frames_put_buf(&d->peers[i].link.wire, FRAME_PULL, &request);
 }
 
 static void hear_batch(struct driver *d, size_t i, enum frame type,
