@@ -427,7 +427,7 @@ static void not_taken(struct kind_of_node kind, enum seal_reason reason)
 	await(stats_of(a).n_dropped == 1);
 	await(refused(b->seal, reason) + refused(b->lobby, reason) == 2);
 	check(strstr(a->line, seal_reason_name(reason)) != NULL, "%s", a->line);
-	check(strstr(a->line, "by the other") != NULL, "%s", a->line);
+	check(strstr(a->line, "by the peer") != NULL, "%s", a->line);
 	check_int(b->n_messages + b->n_packets, 0);
 	node_close(a);
 	node_close(b);
