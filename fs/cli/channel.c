@@ -169,8 +169,13 @@ int channel_list(const char *dir, const char *request,
 {
 	struct list_reader l = {.on_key = on_key, .data = data};
 	struct channel ctl = CHANNEL_CLOSED;
-	int rc = channel_open(&ctl, dir, request);
+	struct text records = {0};
+	int rc = channel_open(&ctl, dir, "list\n");
 
+	text_puts(&records, request);
+	if (rc == 0)
+		rc = channel_send(&ctl, &records);
+	text_finish(&records);
 	while (rc == 0 && !l.is_over) {
 		poll(&(struct pollfd){.fd = ctl.news, .events = POLLIN}, 1, -1);
 		rc = channel_receive(&ctl, on_list_record, &l);

@@ -40,8 +40,8 @@ int channel_receive(struct channel *s,
 		    void (*on_record)(void *data, const struct record *r),
 		    void *data);
 
-/* Send the request for a listing to DIR/ctl, and call on_key for each key of the
- * reply. An older daemon refuses the request, and an upgrade aborts the reply. */
+/* Send the records that request a listing to DIR/ctl, and call on_key for each key of
+ * the reply. An older daemon refuses the request, and an upgrade aborts the reply. */
 int channel_list(const char *dir, const char *request,
 		 void (*on_key)(void *data, const struct record *r),
 		 void *data);

@@ -86,9 +86,8 @@ static json_t *list_incomplete(const struct cli *c)
 {
 	struct search s = {.c = c, .names = json_object()};
 
-	if (channel_list(c->m.keys_dir,
-			 "list\nkeys state=6:parked details=1:1\n", on_listed,
-			 &s) == 0)
+	if (channel_list(c->m.keys_dir, "keys state=6:parked details=1:1\n",
+			 on_listed, &s) == 0)
 		return s.names;
 	json_decref(s.names);
 	return NULL;
@@ -180,7 +179,6 @@ static json_t *list_dependents(const struct cli *c)
 	struct text request = {0};
 	char room[ITEM_NAME_SIZE];
 
-	text_puts(&request, "list\n");
 	for (size_t i = 0; i < c->n;) {
 		size_t end = request.len + REQUEST_BYTES;
 

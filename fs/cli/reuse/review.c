@@ -187,10 +187,10 @@ static void on_listed_result(void *data, const struct record *r)
  * raise inotify events for all later results, since done/ might be watched. */
 static int forget_listed(struct sweep *s)
 {
-	int listed = channel_list(
-		s->review->tracker->c->m.keys_dir,
-		"list\nkeys state=4:done state=6:parked details=1:1\n",
-		on_listed_result, s);
+	int listed =
+		channel_list(s->review->tracker->c->m.keys_dir,
+			     "keys state=4:done state=6:parked details=1:1\n",
+			     on_listed_result, s);
 
 	return end_sweep(s, listed);
 }
