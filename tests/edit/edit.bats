@@ -321,7 +321,7 @@ check_exclusive() { # QUEUE
 	for edit in "sed -i.bak s/wrong/right/" {cp,install,'rsync -I',mv}" -b fixed"; do
 		run ! $edit "$Q/owned/k"
 		[ "$(<"$Q/owned/k")" = wrong ]
-		[ "$(ls "$Q/keys" | xargs)" = "dependent k" ]
+		[ "$(ls -m "$Q/keys")" = "dependent, k" ]
 	done
 	[ -z "$(ls "$Q/recover")" ]
 	mv "$Q/owned/k" "$Q/owned/k.renamed"
