@@ -146,3 +146,43 @@ map_on() { # ID DISK ARG...
 	[[ $output == *'while its command ran; 2 items have such files'* ]]
 	[ "$(cat x y)" = $'11\n11' ]
 }
+
+@test "a file with a placeholder is found inside a longer word" {
+	batch_node
+	mkdir in
+	local command n=0
+	for command in 'sh -c "cat in/{}.txt"' 'echo | sed -n "r in/{}.txt"' \
+		"awk 'BEGIN { getline x <(\"in/{}.txt\"); print x }'" 'cat "$PWD"/in/{}.txt'; do
+		echo old | tee in/{a,b}.txt
+		local line=(ringfs map -k -c "echo {} >>ran; $command" ::: a b)
+		"${line[@]}"
+		echo new >in/a.txt
+		[ "$("${line[@]}")" = $'new\nold' ]
+		ran $((n += 3))
+	done
+}
+
+@test "an emptied shared output runs all items again, but only warns after a failure" {
+	batch_node
+	mkdir out tmp
+	echo text | tee x y
+	local line=(ringfs map --attempts 1 -c
+		'echo {} >>ran; rm "$(mktemp -p tmp)"; cp {} out/ && cat {} >>all' ::: x y)
+	"${line[@]}"
+	run -0 "${line[@]}" # tmp has always been empty
+	[[ $output != *emptied* ]]
+	ran 2
+	rm out/*
+	run -0 "${line[@]}"
+	[[ $output == *"'out/' was emptied, so all items run again"* ]]
+	[ "$(ls -m out)" = "x, y" ]
+	: >all
+	"${line[@]}"
+	cat x y | cmp - all
+	run -1 "${line[@]}" missing
+	ran 7
+	rm out/*
+	run -1 "${line[@]}" missing
+	[[ $output == *"warning: results may be out of date: 'out/' was emptied"* ]]
+	ran 7
+}

@@ -21,7 +21,7 @@ enum file_role {
 	/* These are notes, which are stored in addition to a file's record. */
 	FILE_MODIFIED =
 		'm',	    /* while its command ran, perhaps by someone else */
-	FILE_PRESENT = 'e', /* when the batch ended */
+	FILE_PRESENT = 'e', /* when the batch ended; version 0: it was empty */
 };
 
 /* One file as one node has seen it. The numbers are hashes; 0 is unknown. */

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/cli/reuse/inspect.h"
 
+#include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <libgen.h>
@@ -177,6 +179,24 @@ static uint64_t hash_head(const char *path, bool *is_program)
 	return hash;
 }
 
+static bool is_empty_directory(const char *path)
+{
+	DIR *dir = opendir(path);
+	const struct dirent *e = NULL;
+
+	if (dir == NULL)
+		return false;
+	do {
+		errno = 0;
+		e = readdir(dir);
+	} while (e != NULL &&
+		 (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0));
+	bool is_empty = e == NULL && errno == 0;
+
+	closedir(dir);
+	return is_empty;
+}
+
 void inspect_init(int mount_fd)
 {
 	if (readlinkat(mount_fd, "peers/self", node_name, NAME_MAX) > 0)
@@ -221,6 +241,9 @@ struct inspection inspect_shared(const struct path *path)
 	struct statx st;
 	struct inspection p = {.state = locate(path->name, file, &st)};
 
+	p.is_empty = p.state.role == FILE_DIRECTORY
+			     ? is_empty_directory(file)
+			     : p.state.role == FILE_INPUT && st.stx_size == 0;
 	if (p.state.role == FILE_INPUT && !(path->traits & PATH_WRITTEN)) {
 		p.changed_us = least(us_of(st.stx_mtime), us_of(st.stx_ctime));
 		p.state.version = version_of(&st, hash_head(file, &is_program),

@@ -11,6 +11,7 @@
 struct inspection {
 	struct file_state state;
 	uint64_t changed_us; /* for rule_unrecorded(); 0: not a regular file */
+	bool is_empty;	     /* a shared file or directory without contents */
 };
 
 /* Learn the name of this node from its mount. Call this first. */

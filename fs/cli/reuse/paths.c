@@ -19,6 +19,9 @@
 	"@(if|then|elif|else|while|until|do|{|!|exec|time|env|nice|ionice|"    \
 	"nohup|timeout|taskset|stdbuf)"
 
+/* These end a path inside a longer word. */
+#define DELIMITERS " \t\n\"'`()[]<>|&;,:=@"
+
 /* What the earlier words of a command say about the next one. */
 struct position {
 	unsigned expected; /* PATH_COMMAND, PATH_SCRIPT or 0 */
@@ -79,15 +82,19 @@ static void add_name(struct paths *p, const char *word, unsigned traits)
 	struct span rest = {word, strlen(word)};
 	bool is_at_home = p->home != NULL && (span_take(&rest, "~/") ||
 					      span_take(&rest, "$HOME/"));
-	char *name = is_at_home ? xasprintf("%s/%s", p->home, rest.at)
-				: xstrdup(word);
+	bool is_here = !is_at_home && span_take(&rest, "$PWD/");
+	char *name =
+		is_at_home || is_here
+			? xasprintf("%s/%s", is_here ? "." : p->home, rest.at)
+			: xstrdup(word);
 	bool has_mark = false;
 
 	for (struct mark m; rest.len > 0 && !has_mark;)
 		if (!(has_mark = take_mark(p, traits, &rest, &m)))
 			rest = span_after(rest, 1);
 	if (has_mark)
-		add(&p->patterns, PATHS_OWN_MAX, name, traits);
+		add(traits & PATH_PART ? &p->parts : &p->patterns,
+		    PATHS_OWN_MAX, name, traits);
 	else
 		add(&p->shared, PATHS_SHARED_MAX, name,
 		    traits | (matches(SCRIPTS, name) ? PATH_SCRIPT : 0));
@@ -111,6 +118,33 @@ static unsigned advance(struct position *at, const char *word)
 	return traits;
 }
 
+/* Add the parts of word that have a placeholder, as in open("in/{}.txt") or
+ * file:{}.png. The other parts are mostly code or prose. */
+static void add_parts(struct paths *p, const char *word, unsigned traits)
+{
+	struct span rest = {word, strlen(word)};
+
+	while (rest.len > 0) {
+		const char *start = rest.at;
+		bool has_mark = false;
+
+		for (struct mark m; rest.len > 0;)
+			if (take_mark(p, traits, &rest, &m))
+				has_mark = true;
+			else if (strchr(DELIMITERS, rest.at[0]) == NULL)
+				rest = span_after(rest, 1);
+			else
+				break;
+		char *part = span_copy(
+			(struct span){start, (size_t)(rest.at - start)});
+
+		if (has_mark && part[0] != '-' && strcmp(part, word) != 0)
+			add_name(p, part, traits | PATH_PART);
+		free(part);
+		rest = span_after(rest, least(rest.len, 1));
+	}
+}
+
 /* A word names a file as a whole, or as in --config=FILE and -oFILE. The short
  * endings of words like -la and -j16 are not taken for files. */
 static void add_word(struct paths *p, const char *word, unsigned traits)
@@ -124,6 +158,7 @@ static void add_word(struct paths *p, const char *word, unsigned traits)
 		add_name(p, word + 2, traits);
 	if (equals != NULL)
 		add_name(p, equals + 1, traits);
+	add_parts(p, word, traits);
 }
 
 static void add_script(struct paths *p, const struct script *s, unsigned traits)
@@ -190,6 +225,7 @@ void paths_finish(struct paths *p)
 {
 	path_list_finish(&p->shared);
 	path_list_finish(&p->patterns);
+	path_list_finish(&p->parts);
 }
 
 /* ---- One item ---- */
@@ -199,6 +235,9 @@ static void add_own(const struct paths *p, struct path_list *own,
 {
 	const struct path *shared = find(&p->shared, name);
 
+	/* A mention, as in echo "reading {}", says nothing about a known file. */
+	if (traits & PATH_PART && find(own, name) != NULL)
+		return;
 	if (shared == NULL || !(shared->traits & PATH_WRITTEN))
 		add(own, PATHS_OWN_MAX, name, traits);
 }
@@ -252,6 +291,8 @@ struct path_list paths_of_item(const struct paths *p, const char *item)
 		else
 			known->traits |= traits;
 	}
+	for (size_t i = 0; i < p->parts.n; i++)
+		expand(p, &p->parts.at[i], &r, &own);
 	row_finish(&r);
 	return own;
 }

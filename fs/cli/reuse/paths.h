@@ -22,6 +22,7 @@ enum path_trait {
 	PATH_UNIQUE = 32,  /* it is derived from the whole item */
 	PATH_SHELL = 64,   /* a word of -c SCRIPT, in which $1 is a column */
 	PATH_READ = 128,   /* it is a --basefile, or appears only after < */
+	PATH_PART = 256,   /* it was found inside a longer word */
 };
 
 struct path {
@@ -42,6 +43,7 @@ struct paths {
 
 	struct path_list shared;
 	struct path_list patterns; /* of the items' own paths */
+	struct path_list parts; /* likewise with PATH_PART; these come last */
 };
 
 void paths_add_words(struct paths *p, char *const *words, size_t n);

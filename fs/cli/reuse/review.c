@@ -35,6 +35,8 @@ static const char *begin_message(const struct review *r)
 
 static const char *describe(enum reuse verdict)
 {
+	if (verdict == REUSE_EMPTIED)
+		return "was emptied";
 	return verdict == REUSE_MISSING ? "is missing" : "has changed";
 }
 
@@ -283,6 +285,9 @@ static struct finding check_shared(struct review *r,
 				   const struct queue_record *q)
 {
 	const struct path_list *shared = &r->paths->shared;
+	const struct queue_counts *counts = &r->tracker->counts;
+	bool is_complete = counts->are_known && counts->n_left == 0 &&
+			   counts->n_failed == 0;
 	struct finding found = {0};
 
 	free(r->shared);
@@ -301,6 +306,11 @@ static struct finding check_shared(struct review *r,
 							  FILE_PROGRAM);
 
 		note(&found, verdict, path->name);
+		if (now.is_empty)
+			note(&found,
+			     rule_empty(&q->files, now.state,
+					was_written && is_complete),
+			     path->name);
 	}
 	return found;
 }
@@ -493,7 +503,9 @@ static void tell_doubt(const struct review *r, struct finding *f)
 		[REUSE_DOUBTFUL] = "has changed, but counts as an output",
 		[REUSE_MODIFIED] = "changed while its command ran",
 		[REUSE_GONE] = "is missing",
+		[REUSE_CLEANED] = "was emptied",
 		[REUSE_CHANGED] = "has changed, but the batch is still running",
+		[REUSE_EMPTIED] = "was emptied, but the batch is still running",
 		[REUSE_MISSING] = "is missing, but the batch is still running"};
 	char count[64] = "";
 
@@ -557,11 +569,12 @@ void review_conclude(struct review *r)
 	for (size_t i = 0; i < r->paths->shared.n; i++) {
 		const struct path *path = &r->paths->shared.at[i];
 		struct file_state was = r->shared[i].state;
-		struct file_state now = inspect_shared(path).state;
+		struct inspection now = inspect_shared(path);
 
-		has_notes |= rule_note_presence(
-			&q.files, now, (q.changed & paths_bit(i)) != 0);
-		if (was.version != 0 && now.version != was.version)
+		has_notes |=
+			rule_note_presence(&q.files, now.state, now.is_empty,
+					   (q.changed & paths_bit(i)) != 0);
+		if (was.version != 0 && now.state.version != was.version)
 			cli_say(begin_message(r),
 				"warning: '%s' has changed while the batch "
 				"ran, so the results may come from different "

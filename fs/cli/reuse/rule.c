@@ -150,17 +150,31 @@ enum reuse rule_shared(const struct fingerprint *f, struct file_state now,
 	return was_written && !is_input ? REUSE_DOUBTFUL : compare(was, now);
 }
 
+enum reuse rule_empty(const struct fingerprint *f, struct file_state now,
+		      bool holds_results)
+{
+	size_t i = find_presence(f, now);
+
+	if (i == f->n || f->files[i].version == 0)
+		return REUSE_OK;
+	return holds_results ? REUSE_EMPTIED : REUSE_CLEANED;
+}
+
 bool rule_note_presence(struct fingerprint *f, struct file_state now,
-			bool was_written)
+			bool is_empty, bool was_written)
 {
 	size_t i = find_presence(f, now), n = f->n;
 
+	now.version = is_empty ? 0 : 1;
 	if (now.role == FILE_ABSENT) {
 		if (i < n && was_written) /* it was a temporary file */
 			f->files[i] = f->files[--f->n];
 	} else if (i == n && (was_written || now.role == FILE_DIRECTORY)) {
 		now.role = FILE_PRESENT;
 		fingerprint_add(f, now);
+	} else if (i < n && f->files[i].version != now.version) {
+		f->files[i].version = now.version;
+		return true;
 	}
 	return f->n != n;
 }

@@ -26,7 +26,9 @@ enum reuse {
 	REUSE_DOUBTFUL,	 /* it changed, but perhaps only by the batch itself */
 	REUSE_MODIFIED,	 /* likewise, while its own command ran */
 	REUSE_GONE,	 /* it is missing, but not known to be an output */
+	REUSE_CLEANED,	 /* it was emptied, perhaps only of temporary files */
 	REUSE_CHANGED,
+	REUSE_EMPTIED,
 	REUSE_MISSING,
 };
 
@@ -62,10 +64,16 @@ enum reuse rule_own(const struct fingerprint *f, struct file_state now,
 enum reuse rule_shared(const struct fingerprint *f, struct file_state now,
 		       unsigned traits, bool was_written);
 
+/* Judge a shared file or directory that is empty now. holds_results: the batch
+ * wrote to it, and no item has failed or is unfinished. Such items can leave
+ * temporary files, and removing those must not repeat the whole batch. */
+enum reuse rule_empty(const struct fingerprint *f, struct file_state now,
+		      bool holds_results);
+
 /* Note in the queue's fingerprint whether a shared directory or output exists at
- * the end of the batch. Returns whether f has changed. */
+ * the end of the batch, and whether it is empty. Returns whether f has changed. */
 bool rule_note_presence(struct fingerprint *f, struct file_state now,
-			bool was_written);
+			bool is_empty, bool was_written);
 
 /* Judge a file for a result that has no fingerprint, as in an older ring. The
  * only evidence is then that the file changed after the result's end. */
