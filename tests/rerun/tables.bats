@@ -35,6 +35,9 @@ dry() { # ARG...
 @test "an unknown or ambiguous column name is refused" {
 	run -64 dry --csv --header p '{dsoe}' <<<$'id,dose\n1,2'
 	[[ $output == *'{dsoe} is not a column; the header has: id dose' ]]
+	run -64 dry --csv --header -c "(cd .); printf '%s\n' {dsoe}" <<<$'id,dose\n1,2'
+	[[ $output == *'{dsoe} is not a column'* ]]
+	dry --csv --header p '{id}' '\textbf{x}' 'print(f"{x}")' <<<$'id\n1'
 	run -64 dry --csv --header p '{a}' <<<$'a,a\n1,2'
 	[[ $output == *'write {1} or {2}'* ]]
 	run -0 --separate-stderr dry --csv --header -c "jq '{x}' {a}" <<<$'a\n1'

@@ -122,11 +122,31 @@ static void check_unique(const char *verb, const struct row *names,
 				  name, column, i + 1);
 }
 
+struct context {
+	bool is_quoted;	    /* by ' */
+	bool has_backslash; /* earlier in this word */
+	size_t depth;	    /* of parentheses */
+};
+
+/* Move to the character ch. Returns whether braces there may belong to a program
+ * in jq, Python or TeX. */
+static bool enter(struct context *c, char ch)
+{
+	if (ch == '\'')
+		c->is_quoted = !c->is_quoted;
+	else if (ch == '(')
+		c->depth++;
+	else if (ch == ')' && c->depth > 0)
+		c->depth--;
+	else if (ch == '\\' || isspace((unsigned char)ch))
+		c->has_backslash = ch == '\\';
+	return c->is_quoted || c->has_backslash || c->depth > 0;
+}
+
 void header_check(const char *verb, const struct mark_syntax *syntax,
 		  const char *text)
 {
-	/* The braces may belong to a program in Python, jq or TeX. */
-	bool may_be_code = false;
+	struct context context = {0};
 	const char *end = text + strlen(text);
 
 	if (syntax->names.n == 0 || syntax->replacement != NULL)
@@ -136,7 +156,8 @@ void header_check(const char *verb, const struct mark_syntax *syntax,
 		int before = at > text ? at[-1] : ' ';
 		struct mark m;
 
-		may_be_code |= strchr("'(\\", *at) != NULL;
+		bool may_be_code = enter(&context, *at);
+
 		if (*at != '{' || before == '$')
 			continue;
 		if (mark_take(syntax, &rest, &m)) {
