@@ -143,7 +143,7 @@ map_on() { # ID DISK ARG...
 	echo 1 | tee x y
 	ringfs map -r sed -i s/1/11/ ::: x y
 	run -0 ringfs map -r sed -i s/1/11/ ::: x y
-	[[ $output == *'while its command ran; 2 items have such files'* ]]
+	[[ $output == *'while its command ran'*'; 2 items have such files'* ]]
 	[ "$(cat x y)" = $'11\n11' ]
 }
 
@@ -185,4 +185,78 @@ map_on() { # ID DISK ARG...
 	run -1 "${line[@]}" missing
 	[[ $output == *"warning: results may be out of date: 'out/' was emptied"* ]]
 	ran 7
+}
+
+@test "a lost log does not repeat the items that have outputs of their own" {
+	batch_node
+	echo text | tee x y config
+	local line=(ringfs map -c 'echo >>ran; cat {} config >{}.out; echo {} >>job.log' ::: x y)
+	"${line[@]}"
+	rm x
+	: >job.log
+	run -0 "${line[@]}"
+	[[ $output == *warning*"'job.log' was emptied"* ]]
+	rm job.log
+	run -0 "${line[@]}"
+	[[ $output == *warning*"'job.log' is missing"* ]]
+	cmp x.out y.out
+	rm y.out
+	"${line[@]}"
+	ran 3
+	rm job.log
+	echo new | tee x config
+	run -0 "${line[@]}"
+	[[ $output == *"'config' has changed, so all items run again"* ]]
+	ran 5
+}
+
+@test "the arguments of sh -c name files through its parameters" {
+	batch_node
+	mkdir in out
+	local item n=0
+	for item in '{}' ''; do
+		echo old | tee in/{x,y,z}
+		local line=(ringfs map sh -c 'echo >>ran; cat "$0/$1" >"out/${1}"' in ${item:+"$item"} ::: x y z)
+		"${line[@]}"
+		echo new >in/x
+		rm out/y
+		"${line[@]}"
+		[ "$(cat out/*)" = $'new\nold\nold' ]
+		ran $((n += 5))
+	done
+}
+
+@test "a removed output that the command had left alone gets a warning" {
+	batch_node
+	touch x x.out
+	local line=(ringfs map cp -u '{}' '{}.out' ::: x)
+	"${line[@]}"
+	rm x
+	run -0 "${line[@]}"
+	[[ $output != *warning* ]]
+	rm x.out
+	run -0 "${line[@]}"
+	[[ $output == *warning*"'x.out' is missing"* ]]
+}
+
+@test "a database that was written only through its write-ahead log is an output" {
+	need python3
+	batch_node
+	local python
+	python=$(python3 -c 'import sys; print(sys.executable)')
+	cat >sql.py <<-'EOT'
+		import os, sqlite3, sys
+		db = sqlite3.connect(sys.argv[1], isolation_level=None)
+		for row in db.execute(sys.argv[2]).fetchall():
+		    print(*row)
+		sys.exit(len(sys.argv) > 3 and os.spawnvp(os.P_WAIT, sys.argv[3], sys.argv[3:]))
+	EOT
+	"$python" sql.py db 'pragma journal_mode=wal'
+	"$python" sql.py db 'create table t(a)'
+	local insert=("$RINGFS_BIN" map -j1 "$python" sql.py db 'insert into t values({})' ::: 1 2)
+	local count=("$RINGFS_BIN" map "$python" sql.py db 'select count(*) from {}' ::: t)
+	[ "$("$python" sql.py db 'select * from t' "${count[@]}")" = 0 ]
+	"$python" sql.py db 'select * from t' "${insert[@]}" # keeps the database open
+	"${insert[@]}"
+	[ "$("${count[@]}")" = 2 ]
 }

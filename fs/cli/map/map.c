@@ -362,6 +362,7 @@ static void record_files(const struct cli *c)
 				     .format = &template.format};
 
 	paths.home = getenv("HOME");
+	paths.appends = template.appends;
 	if (template.source != NULL)
 		paths_add_script(&paths, &template.script);
 	else

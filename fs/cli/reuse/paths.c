@@ -13,7 +13,7 @@
 #define INTERPRETERS                                                           \
 	"@(" SHELLS                                                            \
 	"|.|source|python*([0-9.])|perl|ruby|node|php|Rscript|julia)"
-#define SCRIPTS "*.@(sh|bash|py|pl|rb|R|jl|lua|awk|sed|jar)"
+#define SCRIPTS "*.@(sh|bash|py|pl|rb|R|jl|lua|awk|sed|jq|jar)"
 /* These are followed by another command. */
 #define WRAPPERS                                                               \
 	"@(if|then|elif|else|while|until|do|{|!|exec|time|env|nice|ionice|"    \
@@ -60,18 +60,30 @@ static void add(struct path_list *list, size_t most, const char *name,
 	list->at[list->n++] = (struct path){xstrdup(name), traits};
 }
 
+/* Take $0 to $9, with or without braces, and return the digit's value; or -1. */
+static int take_parameter(struct span *rest)
+{
+	struct span s = *rest;
+	bool is_braced = span_take(&s, "${");
+
+	if (!(is_braced || span_take(&s, "$")) ||
+	    !isdigit((unsigned char)s.at[0]) || (is_braced && s.at[1] != '}'))
+		return -1;
+	*rest = span_after(s, is_braced ? 2 : 1);
+	return s.at[0] - '0';
+}
+
 /* Take a placeholder, or in a script $1 to $9. */
 static bool take_mark(const struct paths *p, unsigned traits, struct span *rest,
 		      struct mark *m)
 {
 	struct span s = *rest;
-	bool is_braced = span_take(&s, "${");
+	int column = traits & PATH_SHELL ? take_parameter(&s) : -1;
 
-	if (!(traits & PATH_SHELL) || !(is_braced || span_take(&s, "$")) ||
-	    s.at[0] < '1' || s.at[0] > '9' || (is_braced && s.at[1] != '}'))
+	if (column < 1)
 		return mark_take(p->syntax, rest, m);
-	*m = (struct mark){.column = (unsigned)(s.at[0] - '0')};
-	*rest = span_after(s, is_braced ? 2 : 1);
+	*m = (struct mark){.column = (unsigned)column};
+	*rest = s;
 	return true;
 }
 
@@ -161,14 +173,14 @@ static void add_word(struct paths *p, const char *word, unsigned traits)
 	add_parts(p, word, traits);
 }
 
-static void add_script(struct paths *p, const struct script *s, unsigned traits)
+static void add_script(struct paths *p, const struct text *names,
+		       unsigned traits)
 {
 	struct position at = {PATH_COMMAND, false};
 
-	for (size_t i = 0; i < s->names.len;
-	     i += strlen(s->names.base + i) + 1) {
-		char kind = s->names.base[i];
-		const char *word = s->names.base + i + 1;
+	for (size_t i = 0; i < names->len; i += strlen(names->base + i) + 1) {
+		char kind = names->base[i];
+		const char *word = names->base + i + 1;
 
 		if (kind == SCRIPT_FIRST)
 			at = (struct position){PATH_COMMAND, false};
@@ -184,6 +196,50 @@ static void add_script(struct paths *p, const struct script *s, unsigned traits)
 	}
 }
 
+/* Append the value of $i in `sh -c SCRIPT ARG...`, which is one of the n ARGs, or
+ * the placeholder of an appended column. False: it cannot be a part of a path. */
+static bool put_argument(const struct paths *p, char *const *args, size_t n,
+			 size_t i, struct text *out)
+{
+	const char *item = p->syntax->replacement;
+
+	if (i < n ? strlen(args[i]) >= PATH_MAX : !p->appends)
+		return false;
+	if (i < n)
+		text_puts(out, args[i]);
+	else if (item == NULL && p->syntax->has_columns)
+		text_printf(out, "{%zu}", i - n + 1);
+	else if (i == n)
+		text_puts(out, item != NULL ? item : "{}");
+	return true;
+}
+
+/* Add the script of `sh -c SCRIPT ARG...`, with its parameters replaced. */
+static void add_inner_script(struct paths *p, const char *source,
+			     char *const *args, size_t n)
+{
+	struct script inner;
+	struct text names = {0};
+
+	/* After a flaw, the words before it still count. */
+	(void)script_init(&inner, p->syntax, source);
+	for (struct span rest = {inner.names.base, inner.names.len};
+	     rest.len > 0;) {
+		struct span after = rest;
+		int i = take_parameter(&after);
+
+		if (i >= 0 && put_argument(p, args, n, (size_t)i, &names)) {
+			rest = after;
+		} else {
+			text_add(&names, rest.at, 1);
+			rest = span_after(rest, 1);
+		}
+	}
+	add_script(p, &names, 0);
+	text_finish(&names);
+	script_finish(&inner);
+}
+
 void paths_add_words(struct paths *p, char *const *words, size_t n)
 {
 	struct position at = {PATH_COMMAND, false};
@@ -191,13 +247,9 @@ void paths_add_words(struct paths *p, char *const *words, size_t n)
 
 	for (size_t i = 0; i < n; i++) {
 		unsigned traits = advance(&at, words[i]);
-		struct script inner;
 
 		if (has_shell && matches("-*([a-z])c", words[i - 1])) {
-			/* After a flaw, the words before it still count. */
-			(void)script_init(&inner, p->syntax, words[i]);
-			add_script(p, &inner, 0);
-			script_finish(&inner);
+			add_inner_script(p, words[i], words + i + 1, n - i - 1);
 			continue;
 		}
 		add_word(p, words[i], traits);
@@ -208,7 +260,7 @@ void paths_add_words(struct paths *p, char *const *words, size_t n)
 
 void paths_add_script(struct paths *p, const struct script *s)
 {
-	add_script(p, s, PATH_SHELL);
+	add_script(p, &s->names, PATH_SHELL);
 }
 
 void paths_add_input(struct paths *p, const char *name)

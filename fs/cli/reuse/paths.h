@@ -40,6 +40,7 @@ struct paths {
 	const struct mark_syntax *syntax;
 	const struct row_format *format;
 	const char *home; /* or NULL */
+	bool appends;	  /* the columns follow the words of the command */
 
 	struct path_list shared;
 	struct path_list patterns; /* of the items' own paths */

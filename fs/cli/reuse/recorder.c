@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "fs/cli/cli.h"
 #include "fs/cli/reuse/inspect.h"
@@ -16,6 +17,25 @@ static struct {
 	uint64_t changed;		     /* a set of paths_bit() */
 } recorder;
 
+/* While a reader has an SQLite database open, writes may reach only its write-ahead
+ * log. Readers alone leave that log empty. */
+static uint64_t shared_version(const char *name)
+{
+	struct file_state file = inspect_quickly(name);
+	struct stat st;
+
+	if (file.role != FILE_INPUT)
+		return file.version;
+	char *log = xasprintf("%s-wal", name);
+
+	if (stat(log, &st) == 0 && st.st_size > 0)
+		file.version += (uint64_t)st.st_size +
+				(uint64_t)st.st_mtim.tv_sec +
+				(uint64_t)st.st_mtim.tv_nsec;
+	free(log);
+	return file.version;
+}
+
 static void watch_shared(void)
 {
 	const struct path_list *shared = &recorder.paths->shared;
@@ -24,7 +44,7 @@ static void watch_shared(void)
 		if (shared->at[i].traits & (PATH_COMMAND | PATH_SCRIPT) ||
 		    recorder.changed & paths_bit(i))
 			continue;
-		uint64_t version = inspect_quickly(shared->at[i].name).version;
+		uint64_t version = shared_version(shared->at[i].name);
 
 		if (recorder.has_begun && version != recorder.versions[i])
 			recorder.changed |= paths_bit(i);

@@ -132,7 +132,8 @@ struct sweep {
 	const char *folder;
 	bool unlinks; /* a 1.1.0 daemon has no ctl command for this */
 	struct changes changes;
-	size_t n_forgotten;
+	bool keeps_outputs; /* skip the items for which rule_has_output() */
+	size_t n_forgotten, n_kept;
 	int rc;
 };
 
@@ -204,7 +205,9 @@ static void on_result(void *data, const char *name)
 	int rc = s->rc != 0 ? s->rc
 			    : read_result(s->review, s->folder, name, &result);
 
-	if (rc == 0)
+	if (rc == 0 && s->keeps_outputs && rule_has_output(&result.files))
+		s->n_kept++;
+	else if (rc == 0)
 		rc = forget_if_earlier(s, name, result.ended_us, result.token);
 	s->rc = rc == -ENOENT ? 0 : rc;
 }
@@ -315,19 +318,24 @@ static struct finding check_shared(struct review *r,
 	return found;
 }
 
-static int forget_results(struct review *r)
+static int forget_results(struct review *r, bool keeps_outputs)
 {
-	struct sweep s = {.review = r};
-	int rc = forget_listed(&s) == 0 ? 0 : forget_all(&s);
+	enum reuse verdict = r->shared_doubt.verdict;
+	struct sweep s = {.review = r, .keeps_outputs = keeps_outputs};
+	int rc = !keeps_outputs && forget_listed(&s) == 0 ? 0 : forget_all(&s);
 
 	s.unlinks = rc == -EINVAL;
 	if (s.unlinks)
 		rc = forget_all(&s);
 	if (s.n_forgotten > 0 && !r->view.is_fresh)
-		cli_say(begin_message(r), "'%s' %s, so all items run again",
-			r->shared_doubt.name,
-			describe(r->shared_doubt.verdict));
-	r->shared_doubt.verdict = REUSE_OK;
+		cli_say(begin_message(r), "'%s' %s, so all items%s run again",
+			r->shared_doubt.name, describe(verdict),
+			s.n_kept > 0 ? " without an output of their own" : "");
+	if (s.n_kept == 0)
+		r->shared_doubt.verdict = REUSE_OK;
+	else
+		r->shared_doubt.verdict =
+			verdict == REUSE_EMPTIED ? REUSE_CLEANED : REUSE_GONE;
 	return rc;
 }
 
@@ -398,11 +406,13 @@ int review_batch(struct review *r)
 	bool is_outdated =
 		r->view.is_fresh
 			? !r->view.is_running
-			: is_idle && r->shared_doubt.verdict >= REUSE_CHANGED;
+			: is_idle && r->shared_doubt.verdict >= REUSE_NEVER;
+	bool starts_over =
+		r->view.is_fresh || r->shared_doubt.verdict == REUSE_CHANGED;
 
 	if (is_outdated)
-		rc = forget_results(r);
-	if (rc == 0 && is_outdated && is_idle && q.files.n > 0) {
+		rc = forget_results(r, !starts_over);
+	if (rc == 0 && starts_over && is_idle && q.files.n > 0) {
 		q.files.n = 0;
 		rc = write_record(r, &q.files);
 	}
@@ -441,7 +451,7 @@ static bool must_run_again(struct review *r, const char *item,
 		return true;
 	if (r->paths != NULL)
 		found = check_own(r, item, result);
-	if (found.verdict < REUSE_CHANGED) {
+	if (found.verdict < REUSE_NEVER) {
 		note(&r->own_doubts[found.verdict], found.verdict, found.name);
 		r->own_doubts[found.verdict].n_items++;
 		if (r->oldest_us == 0 || result->ended_us < r->oldest_us)
@@ -501,7 +511,8 @@ static void tell_doubt(const struct review *r, struct finding *f)
 	static const char *const whys[] = {
 		[REUSE_UNCHECKED] = "was not compared on the other hosts",
 		[REUSE_DOUBTFUL] = "has changed, but counts as an output",
-		[REUSE_MODIFIED] = "changed while its command ran",
+		[REUSE_MODIFIED] = "changed while its command ran, which is "
+				   "harmless if it is an output",
 		[REUSE_GONE] = "is missing",
 		[REUSE_CLEANED] = "was emptied",
 		[REUSE_CHANGED] = "has changed, but the batch is still running",
@@ -541,7 +552,7 @@ void review_tell_reused(struct review *r, size_t n, bool has_failures)
 	if (oldest != 0 && localtime_r(&oldest, &tm) != NULL)
 		strftime(when, sizeof(when), ", the oldest from %F %R %Z", &tm);
 	tell_doubt(r, &r->shared_doubt);
-	for (size_t i = 0; i < REUSE_CHANGED; i++)
+	for (size_t i = 0; i < REUSE_NEVER; i++)
 		tell_doubt(r, &r->own_doubts[i]);
 	cli_say(begin_message(r),
 		"%zu of the results were there already and are reused%s: %s; "
@@ -560,7 +571,7 @@ void review_conclude(struct review *r)
 			r->n_outdated);
 	if (r->shared == NULL)
 		return;
-	if (r->shared_doubt.verdict >= REUSE_CHANGED)
+	if (r->shared_doubt.verdict >= REUSE_NEVER)
 		tell_doubt(r, &r->shared_doubt);
 	struct queue_record q;
 	bool has_record = read_record(r, &q) == 0 && q.files.n > 0;

@@ -32,10 +32,10 @@ struct review {
 	bool has_looked;
 	struct inspection
 		*shared; /* of each shared path, at the start; or NULL */
-	struct finding shared_doubt;		  /* about reused results */
-	struct finding own_doubts[REUSE_CHANGED]; /* likewise, by verdict */
-	uint64_t oldest_us;			  /* of the reused results */
-	size_t n_outdated;			  /* items that run again */
+	struct finding shared_doubt;		/* about reused results */
+	struct finding own_doubts[REUSE_NEVER]; /* likewise, by verdict */
+	uint64_t oldest_us;			/* of the reused results */
+	size_t n_outdated;			/* items that run again */
 };
 
 /* Record the initial state of the queue, once. The tracker's counts must be

@@ -109,6 +109,16 @@ bool rule_is_output(const struct fingerprint *f, uint32_t path)
 	       !has_role(f, path, FILE_MODIFIED);
 }
 
+bool rule_has_output(const struct fingerprint *f)
+{
+	for (size_t i = 0; i < f->n; i++)
+		if (f->files[i].role == FILE_OUTPUT ||
+		    f->files[i].role == FILE_COMMON_OUTPUT ||
+		    f->files[i].role == FILE_DIRECTORY)
+			return true;
+	return false;
+}
+
 enum reuse rule_own(const struct fingerprint *f, struct file_state now,
 		    unsigned traits)
 {
@@ -116,6 +126,11 @@ enum reuse rule_own(const struct fingerprint *f, struct file_state now,
 	enum reuse verdict =
 		find(f, now, &was) ? compare(was, now) : REUSE_UNCHECKED;
 
+	/* An output that `cp -u` left alone was recorded as an input. */
+	if (verdict == REUSE_OK && now.role == FILE_ABSENT &&
+	    was.role == FILE_INPUT && !(traits & (PATH_ITEM | PATH_READ)) &&
+	    !rule_has_output(f))
+		return REUSE_GONE;
 	/* An equal version shows a shared disk that the hosts name differently. */
 	for (size_t i = 0; i < f->n && verdict == REUSE_UNCHECKED; i++)
 		if (is_regular(now) && f->files[i].path == now.path &&

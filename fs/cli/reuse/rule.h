@@ -3,7 +3,8 @@
  *
  *   recorded as          differs now    is gone now
  *   absent               run again      -
- *   input, program       run again      reuse; warn if it is shared
+ *   input, program       run again      reuse; warn if it is shared, or
+ *                                       may be an output that was skipped
  *   copy of an input     run again      warn
  *   output               run again      run again
  *   common output        warn           run again
@@ -19,7 +20,7 @@
 
 #include "fs/cli/reuse/fingerprint.h"
 
-/* In the order of precedence. From REUSE_CHANGED on, the item runs again. */
+/* In the order of precedence. From REUSE_NEVER on, the item runs again. */
 enum reuse {
 	REUSE_OK,
 	REUSE_UNCHECKED, /* the command used a file on another disk */
@@ -27,9 +28,10 @@ enum reuse {
 	REUSE_MODIFIED,	 /* likewise, while its own command ran */
 	REUSE_GONE,	 /* it is missing, but not known to be an output */
 	REUSE_CLEANED,	 /* it was emptied, perhaps only of temporary files */
-	REUSE_CHANGED,
 	REUSE_EMPTIED,
 	REUSE_MISSING,
+	REUSE_CHANGED,
+	REUSE_NEVER = REUSE_EMPTIED,
 };
 
 /* What the user has asked for, and the queue as it was when `map` began. Times
@@ -54,6 +56,11 @@ void rule_keep_copy(struct fingerprint *f, const struct fingerprint *submitted,
 
 /* Return whether f shows that the command itself writes to path. */
 bool rule_is_output(const struct fingerprint *f, uint32_t path);
+
+/* Return whether an item has an output of its own. A lost shared output, which is
+ * often a log, does not repeat such an item: its input may be gone, and a second
+ * run would then overwrite the result. */
+bool rule_has_output(const struct fingerprint *f);
 
 /* Compare an item's own file with the item's fingerprint. */
 enum reuse rule_own(const struct fingerprint *f, struct file_state now,

@@ -50,7 +50,9 @@ static void test_own(void)
 	} rows[] = {
 		{"111", ITEM, REUSE_OK},
 		{"221", ITEM, REUSE_CHANGED},
-		{"11-", OWN, REUSE_OK},
+		{"11-", OWN, REUSE_GONE},
+		{"11-", OWN | PATH_READ, REUSE_OK},
+		{"11-", ITEM, REUSE_OK},
 		{"112", 0, REUSE_CHANGED},
 		{"122", ITEM, REUSE_OK},
 		{"12-", ITEM, REUSE_OK},
@@ -85,7 +87,7 @@ static void test_own(void)
 				bool is_apart = now.node == 2 &&
 						now.disk == 2 && !is_same;
 
-				check(rule_own(&f, now, 0) ==
+				check(rule_own(&f, now, rows[i].traits) ==
 					      (is_apart ? REUSE_UNCHECKED
 							: rows[i].expected),
 				      "row %zu, node %u, disk %u", i, now.node,
