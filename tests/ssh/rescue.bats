@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 # Finding and rescuing a batch from a machine that has no mount.
+# shellcheck disable=SC2016 # the commands' own variables
 load ../helper
 load ../hosts
 load ../logins
@@ -109,4 +110,82 @@ is_listed() { # HOSTS PATTERN
 	halt_host 1
 	boot 1
 	is_listed n1 ' stopped 1 0 0 1 of 2 done'
+}
+
+# Start ./job on three hosts for six items, and kill the caller.
+detach_batch() { # FIRST [OPTION...]
+	logins 3
+	make_job "$1"
+	seq 6 >items
+	start_as_ann items out ringfs map -S n1,n2,n3 -j2 -k "${@:2}" -- ./job
+	local job=$! k
+	wait_for 60 has_lines 6 starts
+	for k in 1 2 3; do wait_for 60 has_recorded_voters $k; done
+	signal_job KILL $job
+	wait $job || true
+}
+
+has_recorded_voters() { # K
+	ann_on "$1" sh -c '[ "$(grep -aoh "n[123]" /var/tmp/*/facts | sort -u | wc -l)" = 3 ]'
+}
+
+batch_has() { # FILTER
+	as_ann ringfs queues -S n1,n2,n3 --json | jq -e ".batches[0] | $1"
+}
+
+@test "a run that --fresh discarded does not return with its majority" {
+	detach_batch 6
+	local line=(-S 'n1,n2,n3' -j2 -k --attempts 1 -- ./job)
+	halt_host 1
+	halt_host 2
+	rm hold
+	echo 'echo new; [ $1 != 6 ] || [ -e fixed ]' >>job
+	run -1 as_ann ringfs map --fresh "${line[@]}" <items
+	[[ $output == *'ringfs down --batch '*' n1 n2 n3' ]]
+	boot 1
+	boot 2
+	touch fixed
+	: >starts
+	as_ann ringfs map --retry-failed "${line[@]}" <items >out
+	results 6 | sed 'a new' | cmp - out
+	[ "$(cut -d ' ' -f 1 starts)" = 6 ]
+}
+
+@test "map names the hosts that it could not clean up because -S leaves them out" {
+	detach_batch 1
+	rm hold
+	as_ann ringfs map -S n1 -j2 -k -- ./job <items >out 2>err
+	results 6 | cmp - out
+	run -1 grep 'add them to -S' err
+	drop_batch <err
+	are_bare 1 2 3
+}
+
+@test "map asks for the left-out hosts of a batch whose nodes are stopped" {
+	detach_batch 1
+	halt_host 1
+	boot 1
+	start_as_ann items again ringfs map -S n1 -j2 -k -- ./job
+	wait_for 60 grep -E 'these hosts: n[23] n[23];.*add them to -S' again.err
+}
+
+@test "--fresh says that it discards the results of a detached run" {
+	detach_batch 1 --fresh
+	run -1 grep discarded out.err
+	rm hold
+	wait_for 60 batch_has '.done == 6'
+	run -0 as_ann ringfs map -S n1,n2,n3 -j2 -k --fresh -- ./job <items
+	[[ $output == *'detached run are discarded'* ]]
+	has_lines 12 starts
+}
+
+@test "a full disk on the caller's machine stops no command" {
+	logins 1
+	make_job 2
+	echo 'until grep -q "^2 " starts; do sleep 0.2; done' >>job
+	run -71 as_ann sh -c 'ringfs map -S n1 -j2 -k ./job ::: 1 2 >/dev/full'
+	rm hold
+	as_ann ringfs map -S n1 -j2 -k ./job ::: 1 2 >out
+	results 2 | cmp - out
+	[ "$(wc -l <starts)" = 2 ]
 }

@@ -241,6 +241,7 @@ static const char *admit_job(struct agent *a, struct text *said)
 	struct job stored;
 
 	a->report.state = state_read(a->place);
+	state_discarded(a->place, a->report.discarded);
 	a->report.conflict = job_find_legacy(a->place, &a->job);
 	if (a->report.conflict != CONFLICT_NONE)
 		return "an older version of ringfs started this batch on the "
@@ -399,8 +400,10 @@ static void start(struct agent *a, struct codec *c)
 		keeper_stop(a->place);
 		state_unset_guest(a->place);
 	}
-	if (wish.start.replaces[0] != '\0')
+	if (wish.start.replaces[0] != '\0') {
+		state_set_discarded(a->place, wish.start.replaces);
 		keeper_pause(a->place);
+	}
 	if (a->job.goal == GOAL_BATCH)
 		keeper_start(a->place, a->node_dir, a->job.queue);
 	a->busy_daemon = state_holder(a->place, LOCK_WORKERS) != 0

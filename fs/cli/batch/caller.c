@@ -109,8 +109,25 @@ static void say_notice(struct bytes_in text)
 		(const char *)text.at);
 }
 
+/* --fresh joins a detached batch that is still running, but repeats one that has
+ * finished. */
+static void say_if_discarded(struct bytes_in view)
+{
+	const struct plan *p = caller.delivery.plan;
+	bool is_running = bytes_u8(&view) != 0, was_detached = false;
+
+	for (size_t i = 0; i < p->n_hosts; i++)
+		was_detached |= p->hosts[i].report.state == STATE_RUNNING;
+	if (p->may_start_over && was_detached && !is_running)
+		cli_say(caller.verb, "the results of the detached run are "
+				     "discarded and all items run again, "
+				     "because --fresh was given");
+}
+
 static void on_frame(enum frame type, struct bytes_in body)
 {
+	if (type == FRAME_VIEW && !caller.delivery.has_view)
+		say_if_discarded(body);
 	if (type == FRAME_MESSAGE)
 		text_add(&caller.messages, body.at, bytes_left(&body));
 	else if (type == FRAME_NOTICE)
@@ -330,12 +347,15 @@ static void say_what_stays(const struct fleet *f)
 		if (f->plan.hosts[i].may_have_files &&
 		    !(is_done && f->plan.hosts[i].state == HOST_ENDED))
 			text_printf(&hosts, " %s", f->logins->at[i].host);
+	plan_put_left_out(&f->plan, &hosts);
 	if (is_kept)
 		say_how_to_retry(f);
 	if (is_done && hosts.len > options_len)
 		cli_say(f->verb,
 			"some hosts could not be cleaned up, and may still "
-			"have the batch's processes and files; to remove them: "
+			"have the batch's processes and files, from which a "
+			"later "
+			"run could reuse results; to remove them: "
 			"ringfs down --batch %s%.*s",
 			f->place, (int)hosts.len, hosts.base);
 	if (!is_done && hosts.len > options_len &&

@@ -53,15 +53,30 @@ static bool is_lost(const struct plan *p, size_t holder)
 	return n_lost > 0 && 2 * (node->n_voters - n_lost) <= node->n_voters;
 }
 
+/* Return whether a host has replaced ring, for example because of --fresh. That no
+ * longer counts once the host has rejoined the ring, or we have begun to use it. */
+static bool is_discarded(const struct plan *p, const char *ring)
+{
+	if (p->is_admitted && strcmp(ring, p->ring) == 0)
+		return false;
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (strcmp(p->hosts[i].report.discarded, ring) == 0 &&
+		    strcmp(plan_node(p, i)->ring, ring) != 0)
+			return true;
+	return false;
+}
+
 /* One holder may have an outdated list of voters, so all must agree. */
 bool census_may_replace(const struct plan *p, const char *ring)
 {
+	bool is_wanted =
+		strcmp(ring, p->abandoned) != 0 && !is_discarded(p, ring);
 	size_t n_holders = 0;
 
 	for (size_t i = 0; i < p->n_hosts; i++) {
 		if (!holds(p, i, ring))
 			continue;
-		if (!is_lost(p, i) && strcmp(ring, p->abandoned) != 0)
+		if (is_wanted && !is_lost(p, i))
 			return false;
 		n_holders++;
 	}
@@ -135,7 +150,7 @@ static bool has_work(const struct plan *p, size_t i)
 {
 	unsigned state = p->hosts[i].report.state;
 
-	return state == STATE_RUNNING ||
+	return state == STATE_RUNNING || state == STATE_KEPT ||
 	       (state == STATE_PAUSED && plan_node(p, i)->n_unfinished > 0);
 }
 
@@ -155,4 +170,44 @@ bool census_has_other_ring(const struct plan *p, size_t i)
 
 	return holds(p, i, ring) && !holds(p, i, p->ring) && has_work(p, i) &&
 	       sees_majority(p, i) && !census_may_replace(p, ring);
+}
+
+/* ---- Hosts that are known only as voters ---- */
+
+static size_t find_host(const struct plan *p, const char *node)
+{
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (strcmp(p->hosts[i].name, node) == 0 ||
+		    strcmp(p->hosts[i].report.own.name, node) == 0)
+			return i;
+	return PLAN_NOBODY;
+}
+
+void census_note_voters(struct plan *p, const struct node_facts *node)
+{
+	for (size_t v = 0; node->ring[0] != '\0' && v < node->n_voters; v++) {
+		size_t k = 0;
+
+		while (k < p->n_voters &&
+		       strcmp(p->voters[k], node->voters[v]) != 0)
+			k++;
+		if (k == p->n_voters && k < VOTERS_MAX)
+			memcpy(p->voters[p->n_voters++], node->voters[v],
+			       NODE_NAME_SIZE);
+	}
+}
+
+bool census_was_voter(const struct plan *p, size_t i)
+{
+	for (size_t v = 0; v < p->n_voters; v++)
+		if (find_host(p, p->voters[v]) == i)
+			return true;
+	return false;
+}
+
+void plan_put_left_out(const struct plan *p, struct text *out)
+{
+	for (size_t v = 0; v < p->n_voters; v++)
+		if (find_host(p, p->voters[v]) == PLAN_NOBODY)
+			text_printf(out, " %s", p->voters[v]);
 }

@@ -29,7 +29,8 @@ static inline bool holds(const struct plan *p, size_t i, const char *ring)
 /* Return whether the batch belongs in the ring of `up`. */
 bool census_should_be_guest(const struct plan *p);
 
-/* Return whether ring was abandoned, or can never have a majority again. */
+/* Return whether ring was abandoned, by this caller or an earlier one, or can
+ * never have a majority again. */
 bool census_may_replace(const struct plan *p, const char *ring);
 
 /* Set p->ring, unless no host has a usable one. */
@@ -44,5 +45,10 @@ bool census_is_idle(const struct plan *p);
 
 /* Return whether host i has begun the batch in a usable ring other than p->ring. */
 bool census_has_other_ring(const struct plan *p, size_t i);
+
+/* Add the voters of a batch's node to p->voters. */
+void census_note_voters(struct plan *p, const struct node_facts *node);
+/* Return whether host i is one of p->voters. */
+bool census_was_voter(const struct plan *p, size_t i);
 
 #endif

@@ -338,8 +338,10 @@ static void serve_batch(struct driver *d, const struct pollfd p[2])
 		interruption != 0 ? 128 + interruption : f->batch->serve(p);
 	struct buf body = {0};
 
+	/* A full disk on this machine is no reason to stop the commands. */
 	if (status != 0)
-		plan_end(d->plan, END_PAUSE, status);
+		plan_end(d->plan, status == EX_OSERR ? END_DETACH : END_PAUSE,
+			 status);
 	if (d->plan->reader == PLAN_NOBODY)
 		return;
 	struct frames *wire = &d->peers[d->plan->reader].link.wire;

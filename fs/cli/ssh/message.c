@@ -148,6 +148,7 @@ void message_report(struct codec *c, struct report *r)
 	code_truth(c, &r->was_guest);
 	code_number(c, &r->state, STATE_KEPT);
 	code_number(c, &r->conflict, CONFLICT_LEGACY_QUEUE);
+	CODE_STRING(c, r->discarded);
 }
 
 void message_probe(struct codec *c, struct probe *p)

@@ -166,6 +166,7 @@ struct report {
 	bool was_guest;	   /* the batch was started in the cluster of `up` */
 	unsigned state;	   /* enum batch_state, as the agent found it */
 	unsigned conflict; /* enum conflict */
+	char discarded[ID_SIZE]; /* the last ring that another replaced here */
 };
 
 struct probe {

@@ -104,17 +104,40 @@ static void say(struct plan *p, const char *why)
 
 /* ---- Which ring ---- */
 
+static bool has_running_node(const struct plan *p)
+{
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (is_in(p, i, HAS_AGENT) && p->hosts[i].report.own.is_ready)
+			return true;
+	return false;
+}
+
 static bool may_decide(const struct plan *p)
 {
 	if (count(p, IN(CONNECTING)) == 0)
 		return true;
-	if (p->goal != GOAL_BATCH)
+	if (p->goal != GOAL_BATCH || p->now_ms < SLOW_HOST_MS)
 		return false;
-	for (size_t i = 0; i < p->n_hosts; i++)
-		if (is_in(p, i, HAS_AGENT) && p->hosts[i].report.own.is_ready)
-			return true;
-	return p->now_ms >= SLOW_HOST_MS &&
-	       2 * count(p, HAS_AGENT) > p->n_hosts;
+	return has_running_node(p) || 2 * count(p, HAS_AGENT) > p->n_hosts;
+}
+
+/* Only a login can restart a node. */
+static void warn_of_left_out(struct plan *p)
+{
+	struct text names = {0};
+	char why[WHY_SIZE];
+
+	plan_put_left_out(p, &names);
+	if (names.len > 0 && !p->may_start_over && !has_running_node(p)) {
+		snprintf(
+			why, sizeof(why),
+			"warning: the batch also used these hosts:%.*s; unless "
+			"they are gone, add them to -S, or their items may run "
+			"again",
+			(int)least(names.len, WHY_SIZE / 2), names.base);
+		say(p, why);
+	}
+	text_finish(&names);
 }
 
 /* With --fresh the old results are not wanted, so there is no reason to wait for
@@ -603,6 +626,7 @@ void plan_step(struct plan *p, uint64_t now_ms)
 		p->is_decided = true;
 		p->is_guest =
 			p->goal == GOAL_BATCH && census_should_be_guest(p);
+		warn_of_left_out(p);
 	}
 	if (p->is_decided && p->ending == END_NONE) {
 		if (p->goal == GOAL_UP || p->goal == GOAL_BATCH)
@@ -647,6 +671,8 @@ void plan_reported(struct plan *p, size_t host, const struct report *r)
 		return;
 	}
 	move(p, host, HOST_GREETED);
+	if (p->goal == GOAL_BATCH)
+		census_note_voters(p, &r->own);
 	h->may_have_files |= r->own.ring[0] != '\0' || r->was_guest;
 	if (r->flaw[0] != '\0')
 		set_aside(p, host, r->flaw);
@@ -720,9 +746,15 @@ void plan_end(struct plan *p, enum ending ending, int status)
 	p->ending_ms = p->now_ms;
 	p->status = status;
 	p->reader = PLAN_NOBODY;
-	/* A host that was lost may be back, with commands that run. */
-	for (size_t i = 0; ending != END_DETACH && i < p->n_hosts; i++)
-		if (is_in(p, i, IN(AWAY)) && p->hosts[i].may_have_files &&
-		    p->goal == GOAL_BATCH)
+	for (size_t i = 0; p->goal == GOAL_BATCH && i < p->n_hosts; i++) {
+		struct plan_host *h = &p->hosts[i];
+		bool may_log_in =
+			h->may_have_files || h->retry_ms != UINT64_MAX;
+
+		h->may_have_files |= !h->has_no_state && census_was_voter(p, i);
+		/* A host that was lost may be back, with commands that run. */
+		if (ending != END_DETACH && is_in(p, i, IN(AWAY)) &&
+		    h->may_have_files && may_log_in)
 			ask(p, i, HOST_CONNECTING, ACT_CONNECT);
+	}
 }

@@ -94,6 +94,9 @@ struct plan {
 	/* A cluster that lost its quorum too early. */
 	char abandoned[ID_SIZE];
 	bool is_fresh; /* we bootstrapped the cluster; no command has run */
+	/* Of the batch's earlier runs, including hosts that have not answered. */
+	char voters[VOTERS_MAX][NODE_NAME_SIZE];
+	size_t n_voters;
 	uint64_t now_ms;
 	uint64_t ready_ms;  /* when a member was last ready */
 	uint64_t reader_ms; /* when the reader was last ready */
@@ -113,6 +116,9 @@ void plan_step(struct plan *p, uint64_t now_ms);
 
 /* Return the facts of host's node in the ring that is used. */
 const struct node_facts *plan_node(const struct plan *p, size_t host);
+
+/* Append a space and the name of each voter of the batch that is not in p->hosts. */
+void plan_put_left_out(const struct plan *p, struct text *out);
 
 /* ---- Events ---- */
 

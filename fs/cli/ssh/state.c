@@ -175,6 +175,21 @@ struct state_progress state_progress(const char *place)
 	return p;
 }
 
+/* ---- Replaced rings ---- */
+
+void state_set_discarded(const char *place, const char *ring)
+{
+	place_set(place, "discarded", ring);
+}
+
+void state_discarded(const char *place, char ring[ID_SIZE])
+{
+	char value[PLACE_VALUE_SIZE];
+
+	place_get(place, "discarded", value);
+	snprintf(ring, ID_SIZE, "%.*s", ID_SIZE - 1, value);
+}
+
 /* ---- The ring of `up` ---- */
 
 bool state_is_guest(const char *place)

@@ -65,6 +65,13 @@ struct state_progress state_progress_of(const json_t *queue);
 void state_set_progress(const char *place, struct state_progress p);
 struct state_progress state_progress(const char *place);
 
+/* ---- Replaced rings ---- */
+
+/* The link `discarded` names the last ring that a caller replaced with another.
+ * Hosts that were down at the time still have it, and may be the majority. */
+void state_set_discarded(const char *place, const char *ring);
+void state_discarded(const char *place, char ring[ID_SIZE]);
+
 /* ---- The ring of `up` ---- */
 
 bool state_is_guest(const char *place);
