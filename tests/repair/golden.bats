@@ -1,14 +1,14 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# A state and a backup that release 1.2.0 wrote at feature level 4.
+# States and backups that releases 1.2.0 and 1.3.0 wrote at feature levels 4 and 5.
 #
 # The queues "stored" and "logged" have the same keys. The first is in the store, and
-# the second only in the log. 1.2.0.contents is the output of contents() with 1.2.0.
+# the second only in the log. RELEASE.contents is that release's output of contents().
 # shellcheck disable=SC2016 # the commands' own variables
 
 load ../helper
 
-GOLDEN=$ROOT/tests/golden/1.2.0
+GOLDEN=$ROOT/tests/golden
 
 local_setup() {
 	need fuse getfattr
@@ -16,15 +16,21 @@ local_setup() {
 }
 
 # Print one line for each note, and for each attribute that a restart does not change.
-contents() (
+contents() ( # RELEASE
 	local keys='id|item|state|attempts|error|priority|at|after|group|submitter|stderr'
 	local queues='limit|keep|backoff|again|private|patience|group_.*'
+	[ "$1" = 1.2.0 ] || keys+='|result|cause'
+	shopt -s nullglob
 	cd "$M" || exit
 	{
 		grep -r '' queues/*/{keys,done} keys model events
 		getfattr -m "ring\.($keys|$queues|ttl)$" -e text -d queues/* \
 			queues/*/{keys,done}/* keys/* leaders/* |
 			awk '/^# file/ { file = $3; next } NF { print file, $0 }'
+		[ "$1" = 1.2.0 ] || {
+			getfattr --only-values -n user.ring queues/cp-*/done/*
+			getfattr --only-values -n user.ring.activity queues/cp-*
+		} | grep '^fingerprint '
 	} | sort
 )
 
@@ -42,19 +48,36 @@ queues_work() {
 	done
 }
 
-@test "a state of 1.2.0 opens with all its contents, and its queues work" {
+state_opens() { # RELEASE
 	mkdir a
-	tar -xzf "$GOLDEN-state.tgz" --no-same-owner -C a
+	tar -xzf "$GOLDEN/$1-state.tgz" --no-same-owner -C a
 	one_node --insecure
-	contents | diff "$GOLDEN.contents" -
+	contents "$1" | diff "$GOLDEN/$1.contents" -
 	crash_node a
 	one_node --insecure
-	contents | diff "$GOLDEN.contents" -
+	contents "$1" | diff "$GOLDEN/$1.contents" -
 	queues_work
 }
 
-@test "a backup of 1.2.0 is restored with all its contents, and its queues work" {
-	one_node --restore "$GOLDEN.backup"
-	contents | diff "$GOLDEN.contents" -
+backup_opens() { # RELEASE
+	one_node --restore "$GOLDEN/$1.backup"
+	contents "$1" | diff "$GOLDEN/$1.contents" -
 	queues_work
+}
+
+@test "a state of 1.2.0 opens with all its contents, and its queues work" {
+	state_opens 1.2.0
+}
+
+@test "a backup of 1.2.0 is restored with all its contents, and its queues work" {
+	backup_opens 1.2.0
+}
+
+@test "a state of 1.3.0 opens with all its contents, and its queues work" {
+	state_opens 1.3.0
+	ringfs output -Q stored-map large | cmp - <(yes | head -c 4000000)
+}
+
+@test "a backup of 1.3.0 is restored with all its contents, and its queues work" {
+	backup_opens 1.3.0
 }
