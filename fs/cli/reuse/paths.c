@@ -17,7 +17,7 @@
 /* These are followed by another command. */
 #define WRAPPERS                                                               \
 	"@(if|then|elif|else|while|until|do|{|!|exec|time|env|nice|ionice|"    \
-	"nohup|timeout|taskset|stdbuf)"
+	"nohup|timeout|taskset|stdbuf|xargs)"
 
 /* These end a path inside a longer word. */
 #define DELIMITERS " \t\n\"'`()[]<>|&;,:=@"

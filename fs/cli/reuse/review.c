@@ -511,8 +511,8 @@ static void tell_doubt(const struct review *r, struct finding *f)
 	static const char *const whys[] = {
 		[REUSE_UNCHECKED] = "was not compared on the other hosts",
 		[REUSE_DOUBTFUL] = "has changed, but counts as an output",
-		[REUSE_MODIFIED] = "changed while its command ran, which is "
-				   "harmless if it is an output",
+		[REUSE_MODIFIED] =
+			"changed while its command ran, as outputs do",
 		[REUSE_GONE] = "is missing",
 		[REUSE_CLEANED] = "was emptied",
 		[REUSE_CHANGED] = "has changed, but the batch is still running",
