@@ -21,7 +21,9 @@ load jobs
 	run -0 --separate-stderr as_ann ringfs map -S n1,n2 --fresh -j1 -k -- ./job <items
 	results 4 | output_is
 	[[ $stderr == *"starting over"* ]]
-	are_bare 2
+	boot 1
+	drop_batch <<<"$stderr"
+	are_bare 1 2
 }
 
 @test "--fresh leaves a ring of up that has lost its majority" {
@@ -149,6 +151,24 @@ batch_has() { # FILTER
 	as_ann ringfs map --retry-failed "${line[@]}" <items >out
 	results 6 | sed 'a new' | cmp - out
 	[ "$(cut -d ' ' -f 1 starts)" = 6 ]
+}
+
+@test "a discarded run does not return after the new run has succeeded" {
+	detach_batch 6
+	local line=(-S 'n1,n2,n3' -j2 -k -- ./job)
+	wait_for 60 batch_has '.done == 5'
+	halt_host 1
+	halt_host 2
+	rm hold
+	as_ann ringfs map --fresh "${line[@]}" <items
+	as_ann ringfs queues -S n3 --json | jq -e '.batches == []'
+	boot 1
+	boot 2
+	: >starts
+	as_ann ringfs map "${line[@]}" <items >out
+	results 6 | cmp - out
+	[ "$(wc -l <starts)" = 6 ]
+	are_bare 1 2 3
 }
 
 @test "map names the hosts that it could not clean up because -S leaves them out" {

@@ -103,6 +103,7 @@ static void report(struct agent *a)
 	r->lacks_room =
 		a->works && !instance_has_room(a->node_dir, WORK_ROOM_MIB);
 	r->was_guest = state_is_guest(a->place);
+	state_discarded(a->place, r->discarded);
 	snprintf(r->mount, sizeof(r->mount), "%s/mnt", a->node_dir);
 	message_report(&(struct codec){.out = &b}, r);
 	frames_put_buf(&a->wire, FRAME_REPORT, &b);
@@ -241,7 +242,6 @@ static const char *admit_job(struct agent *a, struct text *said)
 	struct job stored;
 
 	a->report.state = state_read(a->place);
-	state_discarded(a->place, a->report.discarded);
 	a->report.conflict = job_find_legacy(a->place, &a->job);
 	if (a->report.conflict != CONFLICT_NONE)
 		return "an older version of ringfs started this batch on the "
@@ -400,10 +400,10 @@ static void start(struct agent *a, struct codec *c)
 		keeper_stop(a->place);
 		state_unset_guest(a->place);
 	}
-	if (wish.start.replaces[0] != '\0') {
+	if (wish.start.notes_discard)
 		state_set_discarded(a->place, wish.start.replaces);
+	if (wish.start.replaces[0] != '\0')
 		keeper_pause(a->place);
-	}
 	if (a->job.goal == GOAL_BATCH)
 		keeper_start(a->place, a->node_dir, a->job.queue);
 	a->busy_daemon = state_holder(a->place, LOCK_WORKERS) != 0
@@ -651,6 +651,13 @@ static void end(struct agent *a, enum ending how)
 	text_finish(&said);
 }
 
+static void hear_end(struct agent *a, struct bytes_in body)
+{
+	end(a, (enum ending)bytes_u8(&body));
+	if (bytes_u8(&body) != 0 && a->report.discarded[0] != '\0')
+		state_set_discarded(a->place, a->report.discarded);
+}
+
 /* ---- The loop ---- */
 
 static void obey(struct agent *a, enum frame type, struct bytes_in body)
@@ -694,7 +701,7 @@ static void obey(struct agent *a, enum frame type, struct bytes_in body)
 		sender_start(&a->sender, body);
 		break;
 	case FRAME_END:
-		end(a, (enum ending)bytes_u8(&body));
+		hear_end(a, body);
 		break;
 	default:
 		keep_working(a);

@@ -330,6 +330,13 @@ static void say_how_to_retry(const struct fleet *f)
 	text_finish(&line);
 }
 
+static bool keeps_files(const struct plan *p, const struct plan_host *h)
+{
+	if (p->ending == END_REMOVE && h->state == HOST_ENDED)
+		return p->leaves_note && h->report.discarded[0] != '\0';
+	return h->may_have_files;
+}
+
 static void say_what_stays(const struct fleet *f)
 {
 	bool is_kept = f->plan.ending == END_KEEP;
@@ -344,8 +351,7 @@ static void say_what_stays(const struct fleet *f)
 	size_t options_len = hosts.len;
 
 	for (size_t i = 0; i < f->logins->n; i++)
-		if (f->plan.hosts[i].may_have_files &&
-		    !(is_done && f->plan.hosts[i].state == HOST_ENDED))
+		if (keeps_files(&f->plan, &f->plan.hosts[i]))
 			text_printf(&hosts, " %s", f->logins->at[i].host);
 	plan_put_left_out(&f->plan, &hosts);
 	if (is_kept)

@@ -53,7 +53,7 @@ static bool is_lost(const struct plan *p, size_t holder)
 	return n_lost > 0 && 2 * (node->n_voters - n_lost) <= node->n_voters;
 }
 
-/* Return whether a host has replaced ring, for example because of --fresh. That no
+/* Return whether an earlier --fresh has replaced ring on some host. That no
  * longer counts once the host has rejoined the ring, or we have begun to use it. */
 static bool is_discarded(const struct plan *p, const char *ring)
 {
@@ -203,6 +203,17 @@ bool census_was_voter(const struct plan *p, size_t i)
 		if (find_host(p, p->voters[v]) == i)
 			return true;
 	return false;
+}
+
+bool census_misses_hosts(const struct plan *p)
+{
+	bool misses = false;
+
+	for (size_t i = 0; i < p->n_hosts; i++)
+		misses |= !is_in(p, i, HAS_AGENT);
+	for (size_t v = 0; v < p->n_voters; v++)
+		misses |= find_host(p, p->voters[v]) == PLAN_NOBODY;
+	return misses;
 }
 
 void plan_put_left_out(const struct plan *p, struct text *out)

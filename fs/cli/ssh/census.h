@@ -50,5 +50,7 @@ bool census_has_other_ring(const struct plan *p, size_t i);
 void census_note_voters(struct plan *p, const struct node_facts *node);
 /* Return whether host i is one of p->voters. */
 bool census_was_voter(const struct plan *p, size_t i);
+/* Return whether a host is not connected, or one of p->voters was left out. */
+bool census_misses_hosts(const struct plan *p);
 
 #endif

@@ -179,6 +179,7 @@ static void on_action(void *data, enum plan_action action, size_t i)
 		break;
 	case ACT_END:
 		buf_u8(&body, (uint8_t)d->plan->ending);
+		buf_u8(&body, d->plan->leaves_note);
 		break;
 	case ACT_WORK:
 		break;

@@ -166,6 +166,7 @@ void message_start(struct codec *c, struct start *s)
 	code_truth(c, &s->is_client);
 	CODE_STRING(c, s->name);
 	CODE_STRING(c, s->replaces);
+	code_truth(c, &s->notes_discard);
 	CODE_STRING(c, s->join);
 	CODE_STRING(c, s->key);
 	code_number(c, &s->lease_ms, UINT_MAX);

@@ -33,7 +33,7 @@ enum frame {
 	FRAME_WORK,
 	FRAME_READ,  /* READ_* u8 | VIEW | a bit for each delivered item */
 	FRAME_ITEMS, /* NUL-terminated items; empty at end of input */
-	FRAME_END,   /* enum ending u8 */
+	FRAME_END,   /* enum ending u8 | plan.leaves_note u8 */
 	/* From the agent. */
 	FRAME_REPORT, /* struct report; each second, and before STARTED */
 	FRAME_PROBED, /* struct probe, with the address that was reached first */
@@ -166,7 +166,7 @@ struct report {
 	bool was_guest;	   /* the batch was started in the cluster of `up` */
 	unsigned state;	   /* enum batch_state, as the agent found it */
 	unsigned conflict; /* enum conflict */
-	char discarded[ID_SIZE]; /* the last ring that another replaced here */
+	char discarded[ID_SIZE]; /* a ring that --fresh has replaced here */
 };
 
 struct probe {
@@ -182,6 +182,7 @@ struct start {
 	unsigned lease_ms; /* used only by the first node of a new ring */
 	char name[NODE_NAME_SIZE];
 	char replaces[ID_SIZE]; /* a ring whose state is to be removed */
+	bool notes_discard; /* --fresh gives it up, but absent hosts have it */
 	/* Both are empty for the first node. An existing node gets no key, and
 	 * uses join only if its port has changed. */
 	char join[ADDRESS_SIZE + 8], key[KEY_FILE_SIZE];

@@ -238,6 +238,7 @@ static void start(struct plan *p, size_t i)
 	memcpy(h->start.name, h->name, sizeof(h->name));
 	if (!holds(p, i, p->ring))
 		memcpy(h->start.replaces, plan_node(p, i)->ring, ID_SIZE);
+	h->start.notes_discard = p->may_start_over && holds(p, i, p->abandoned);
 	if (!holds(p, i, p->ring) && p->ring[0] == '\0')
 		h->via = PLAN_NOBODY;
 	assert(h->start.replaces[0] == '\0' || p->goal == GOAL_BATCH);
@@ -744,6 +745,8 @@ void plan_end(struct plan *p, enum ending ending, int status)
 		return;
 	p->ending = ending;
 	p->ending_ms = p->now_ms;
+	p->leaves_note = p->goal == GOAL_BATCH &&
+			 (ending != END_REMOVE || census_misses_hosts(p));
 	p->status = status;
 	p->reader = PLAN_NOBODY;
 	for (size_t i = 0; p->goal == GOAL_BATCH && i < p->n_hosts; i++) {

@@ -84,6 +84,7 @@ struct plan {
 	int status; /* the exit status */
 	char why[WHY_SIZE];
 	enum ending ending;
+	bool leaves_note; /* hosts keep report.discarded after the cleanup */
 	bool is_guest;	  /* the batch uses the ring of `up` */
 	bool is_admitted; /* a reader has let commands run in this ring */
 	size_t reader;	  /* the host whose `map` collects the results */

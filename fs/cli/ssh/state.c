@@ -179,6 +179,14 @@ struct state_progress state_progress(const char *place)
 
 void state_set_discarded(const char *place, const char *ring)
 {
+	struct stat st;
+
+	/* After a cleanup, another user may have taken the name. */
+	mkdir(place, 0700);
+	if (lstat(place, &st) < 0 || !S_ISDIR(st.st_mode) ||
+	    st.st_uid != geteuid())
+		return;
+	mknod(place_path(place, lock_files[LOCK_CALLERS]), S_IFREG | 0600, 0);
 	place_set(place, "discarded", ring);
 }
 

@@ -67,8 +67,9 @@ struct state_progress state_progress(const char *place);
 
 /* ---- Replaced rings ---- */
 
-/* The link `discarded` names the last ring that a caller replaced with another.
- * Hosts that were down at the time still have it, and may be the majority. */
+/* The link `discarded` names a ring that --fresh has replaced while its majority was
+ * down. That majority may return, so the link can outlive the rest of the batch;
+ * setting it creates a work directory, which expires like any other. */
 void state_set_discarded(const char *place, const char *ring);
 void state_discarded(const char *place, char ring[ID_SIZE]);
 
