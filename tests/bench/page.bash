@@ -291,7 +291,8 @@ print_profiles() {
 		  takes a quarter of the time, nearly half of it to reorder the queue's heaps. Writing the
 		  stores takes another quarter.
 		- **Memory per key.** Every key has 16 bytes for its group, its submitter and the user who
-		  is charged for its memory, even if they are unused.
+		  is charged for its memory, even if they are unused. A key with a history, as after a
+		  restart, has 16 more than in 1.1.0, because of the field for short output.
 		- **A node that neither votes nor works.** Its cost comes from wake-ups. Each includes a
 		  flush, and finds the caches cold because 50 nodes share two processors.
 		- **Starting a node.** Half of the time reads the store. The other half builds hash tables
