@@ -160,7 +160,8 @@ batch_has() { # FILTER
 	halt_host 1
 	halt_host 2
 	rm hold
-	as_ann ringfs map --fresh "${line[@]}" <items
+	as_ann ringfs map --fresh "${line[@]}" <items 2>err
+	run -1 drop_batch <err
 	as_ann ringfs queues -S n3 --json | jq -e '.batches == []'
 	boot 1
 	boot 2

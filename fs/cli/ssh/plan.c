@@ -745,8 +745,7 @@ void plan_end(struct plan *p, enum ending ending, int status)
 		return;
 	p->ending = ending;
 	p->ending_ms = p->now_ms;
-	p->leaves_note = p->goal == GOAL_BATCH &&
-			 (ending != END_REMOVE || census_misses_hosts(p));
+	p->leaves_note = ending < END_REMOVE || census_misses_hosts(p);
 	p->status = status;
 	p->reader = PLAN_NOBODY;
 	for (size_t i = 0; p->goal == GOAL_BATCH && i < p->n_hosts; i++) {
