@@ -33,6 +33,9 @@ cp -r "$old"/build/tests/{tools,shim} "$top"/build/tests/{chaos,sim} "$out/tests
 	exit
 ln -s "$top/build/gossip" "$out/" # a test inspects these objects
 export RINGFS_BIN=$out/ringfs BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-300} out
+# The release's own scripts look for libraft, which the system may not have.
+[ ! -e "$top/build/raft/raft.pc" ] ||
+	export PKG_CONFIG_PATH=$top/build/raft LIBRARY_PATH=$top/build/raft CPATH=$top/build/raft
 cd "$old/tests" || exit
 # The others test the release's own checks, or need its history or a browser.
 # shellcheck disable=SC2046 # names without blanks
