@@ -6,7 +6,7 @@
  * and `wait` returns. undo.h cannot repair that, and the create may never come. The
  * request is the same as that of rm(1), so we go by the program that sends it:
  *
- *   cp, install   only remove a file to replace it.
+ *   cp, install   only remove a file to replace it, as do tar -x, unzip and cpio.
  *   mv            also removes its sources, but has opened those before.
  *
  * Such an unlink changes nothing in the ring. It hides the name from its caller,

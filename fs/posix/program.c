@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,13 +11,24 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#define ARGUMENTS_SIZE 8192 /* of a command line that is examined */
+
+/* The options with which tar removes files for good: --remove-files,
+ * --recursive-unlink, and incremental extraction. They may be abbreviated. */
+#define TAR_DELETING_OPTIONS   "--@(rem|recursiv|inc|liste)*"
+#define TAR_DELETING_LETTERS   "gG"
+#define TAR_LETTERS_WITH_VALUE "bCfFHIKLNTVX"
+
 static const struct known_program {
 	const char *name;
 	enum program program;
 	const char *binary; /* a part of the name of its executable */
 } known[] = {
 	{"cp", PROGRAM_CP, "cp"},
+	{"cpio", PROGRAM_ARCHIVER, "cpio"},
 	{"install", PROGRAM_INSTALL, "install"},
+	{"tar", PROGRAM_ARCHIVER, "tar"}, /* unless tar_may_delete() */
+	{"unzip", PROGRAM_ARCHIVER, "unzip"},
 	{"mv", PROGRAM_MV, "mv"},
 	{"vi", PROGRAM_VIM, "vi"},
 	{"vim", PROGRAM_VIM, "vim"},
@@ -31,8 +43,9 @@ static const struct known_program {
 	{0},
 };
 
-/* Read the start of /proc/TID/FILE as a string, which is empty on failure. */
-static void read_start(pid_t tid, const char *file, char *text, size_t size)
+/* Read the start of /proc/TID/FILE as a string, which is empty on failure. Returns
+ * the number of bytes read. */
+static size_t read_start(pid_t tid, const char *file, char *text, size_t size)
 {
 	char path[64];
 
@@ -41,10 +54,11 @@ static void read_start(pid_t tid, const char *file, char *text, size_t size)
 	int fd = open(path, O_RDONLY | O_CLOEXEC);
 
 	if (fd < 0)
-		return;
-	if (read(fd, text, size - 1) < 0)
-		text[0] = '\0';
+		return 0;
+	ssize_t n = read(fd, text, size - 1);
+
 	close(fd);
+	return n > 0 ? (size_t)n : 0;
 }
 
 bool program_name(pid_t tid, char name[PROGRAM_NAME_SIZE])
@@ -70,11 +84,36 @@ static bool runs_other_binary(pid_t tid, const char *binary)
 	       strstr(name, "coreutils") == NULL;
 }
 
+/* The first argument holds option letters even without a dash, but no values. */
+static bool is_deleting_tar_option(const char *word, bool is_first)
+{
+	size_t deleting = strcspn(word, TAR_DELETING_LETTERS);
+
+	if (word[0] != '-')
+		return is_first && word[deleting] != '\0';
+	if (word[1] != '-')
+		return deleting < strcspn(word, TAR_LETTERS_WITH_VALUE);
+	return fnmatch(TAR_DELETING_OPTIONS, word, FNM_EXTMATCH) == 0;
+}
+
+static bool tar_may_delete(pid_t tid)
+{
+	char words[ARGUMENTS_SIZE];
+	size_t len = read_start(tid, "cmdline", words, sizeof(words));
+	size_t first = strlen(words) + 1;
+
+	for (size_t at = first; at < len; at += strlen(words + at) + 1)
+		if (is_deleting_tar_option(words + at, at == first))
+			return true;
+	return len == 0 || len == sizeof(words) - 1; /* we have not seen all */
+}
+
 enum program program_of(pid_t tid)
 {
 	char name[PROGRAM_NAME_SIZE];
 
-	if (!program_name(tid, name))
+	if (!program_name(tid, name) ||
+	    (strcmp(name, "tar") == 0 && tar_may_delete(tid)))
 		return PROGRAM_OTHER;
 	for (const struct known_program *k = known; k->name != NULL; k++)
 		if (strcmp(name, k->name) == 0 &&

@@ -13,6 +13,7 @@
 /* The programs that overwrite a file by removing it and creating it again. */
 enum program {
 	PROGRAM_OTHER, /* or not identified */
+	PROGRAM_ARCHIVER,
 	PROGRAM_CP,
 	PROGRAM_INSTALL,
 	PROGRAM_MV,

@@ -278,6 +278,46 @@ check_undo() { # [outside]
 	check_undo outside
 }
 
+@test "extracting an archive over a job edits it, and loses nothing if killed" {
+	need cpio python3 strace tar unzip
+	start_with_queue
+	cp fixed k
+	tar -cf big.tar k
+	python3 -m zipfile -c k.zip k
+	cpio -o <<<k >k.cpio
+	local extract dir id
+	for extract in 'tar xf big.tar -C' 'tar -xfbig.tar -C' 'unzip -o k.zip -d' 'cpio -iu -F k.cpio -D'; do
+		for dir in keys:recover parked:parked; do
+			ringfs submit -Q q --note wrong k
+			[ $dir = keys:recover ] || mv "$Q/recover/k" "$Q/parked/"
+			id=$(stat -c %i "$Q/keys/k")
+			# shellcheck disable=SC2086 # a command line
+			run ! strace -o trace -e 'inject=/^unlink:signal=USR2' $extract "$Q/${dir%:*}"
+			grep 'unlink.* = 0$' trace
+			[ "$(<"$Q/${dir#*:}/k")" = wrong ]
+			$extract "$Q/${dir%:*}"
+			[ "$(<"$Q/${dir#*:}/k")" = right ]
+			[ "$(stat -c %i "$Q/keys/k")" = "$id" ]
+			rm "$Q/keys/k"
+		done
+	done
+}
+
+@test "tar removes jobs when it is asked to" {
+	need tar
+	start_with_queue
+	mkdir keys
+	tar -cGf empty.tar keys
+	local options
+	for options in '-cf all.tar --rem keys/k' 'xfG empty.tar' '-xg /dev/null -f empty.tar' \
+		'-xf empty.tar --incremental'; do
+		ringfs submit -Q q k
+		read -ra options <<<"$options"
+		tar "${options[@]:0:2}" -C "$Q" "${options[@]:2}" --no-overwrite-dir -m
+		[ -z "$(ls "$Q/keys")" ]
+	done
+}
+
 @test "a finished submission does not exist, and can be created with O_EXCL" {
 	need python3
 	start_with_queue

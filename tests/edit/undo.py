@@ -97,5 +97,5 @@ for mode in "awx":
 os.setxattr(QUEUE, "user.ring.paused", b"1")
 for state in "offered", "blocked", "parked":
     submit(state)
-    assert not succeeds(TAR, KEY)
+    assert not succeeds(TAR if IS_OUTSIDE else SCRIPT, KEY)
     expect(state, "wrong")
