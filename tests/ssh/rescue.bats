@@ -166,17 +166,69 @@ batch_has() { # FILTER
 	boot 1
 	boot 2
 	: >starts
-	as_ann ringfs map "${line[@]}" <items >out
+	# A caller on another machine has only the note on n3.
+	as_ann env XDG_STATE_HOME=/nowhere ringfs map "${line[@]}" <items >out
 	results 6 | cmp - out
 	[ "$(wc -l <starts)" = 6 ]
+	are_bare 1 2 3
+}
+
+# Run the batch on HOSTS, and check that no result is reused.
+runs_all_items() { # HOSTS [OPTION...]
+	: >starts
+	as_ann ringfs map -S "$@" -j2 -k -- ./job <items >out 2>err
+	results 6 | cmp - out
+	[ "$(wc -l <starts)" = 6 ]
+}
+
+@test "a discarded run does not return when only its own hosts answer" {
+	detach_batch 6
+	wait_for 60 batch_has '.done == 5'
+	halt_host 1
+	halt_host 2
+	rm hold
+	as_ann ringfs map -S n1,n2,n3 --fresh -j2 -k -- ./job <items
+	halt_host 3
+	boot 1
+	boot 2
+	runs_all_items n1,n2,n3
+	grep 'an earlier --fresh discarded' err
+	are_bare 1 2
+}
+
+@test "a discarded run does not return with the ring of up" {
+	logins 2
+	as_ann ringfs up n1 n2
+	make_job 6
+	seq 6 >items
+	start_as_ann items out ringfs map -S n1,n2 -j2 -k -- ./job
+	local job=$!
+	wait_for 60 has_lines 5 out
+	signal_job KILL $job
+	wait $job || true
+	halt_host 1
+	rm hold
+	as_ann ringfs map -S n2 --fresh -j2 -k -- ./job <items
+	boot 1
+	as_ann ringfs up n1 n2
+	runs_all_items n1,n2
+	as_ann ringfs down --remove n1 n2 # refuses if the old run has left a key
+}
+
+@test "a delivered run is not reused on the majority that -S had left out" {
+	detach_batch 1
+	rm hold
+	as_ann ringfs map -S n1 -j2 -k -- ./job <items
+	runs_all_items n2,n3
 	are_bare 1 2 3
 }
 
 @test "map names the hosts that it could not clean up because -S leaves them out" {
 	detach_batch 1
 	rm hold
-	as_ann ringfs map -S n1 -j2 -k -- ./job <items >out 2>err
+	as_ann env HOME=/ ringfs map -S n1 -j2 -k -- ./job <items >out 2>err
 	results 6 | cmp - out
+	grep 'warning: cannot record.*no writable HOME' err
 	run -1 grep 'add them to -S' err
 	drop_batch <err
 	are_bare 1 2 3

@@ -398,6 +398,8 @@ static void start(struct agent *a, struct codec *c)
 	    state_is_guest(a->place)) { /* after --fresh */
 		keeper_pause(a->place);
 		keeper_stop(a->place);
+		if (a->report.standing.is_ready && !a->job.keeps_queue)
+			keeper_remove_queue(a->place, a->job.queue);
 		state_unset_guest(a->place);
 	}
 	if (wish.start.notes_discard)

@@ -9,6 +9,7 @@
 #include <xxhash.h>
 
 #include "fs/cli/batch/delivery.h"
+#include "fs/cli/batch/tombstone.h"
 #include "fs/cli/ssh/basefile.h"
 #include "fs/cli/ssh/fleet.h"
 #include "fs/cli/ssh/job.h"
@@ -359,9 +360,7 @@ static void say_what_stays(const struct fleet *f)
 	if (is_done && hosts.len > options_len)
 		cli_say(f->verb,
 			"some hosts could not be cleaned up, and may still "
-			"have the batch's processes and files, from which a "
-			"later "
-			"run could reuse results; to remove them: "
+			"have the batch's processes and files; to remove them: "
 			"ringfs down --batch %s%.*s",
 			f->place, (int)hosts.len, hosts.base);
 	if (!is_done && hosts.len > options_len &&
@@ -396,8 +395,10 @@ int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 	       const char *queue, char *(*name_queue)(const struct cli *c))
 {
 	static const struct fleet_batch ends = {
-		want,	      serve,	begin, take_items,
-		take_receipt, on_frame, pull,  hide_progress};
+		want,	       serve,	      begin,
+		take_items,    take_receipt,  on_frame,
+		pull,	       hide_progress, tombstone_write,
+		tombstone_read};
 	static struct fleet f = {.job.goal = GOAL_BATCH, .batch = &ends};
 
 	f.verb = caller.verb = c->verb;

@@ -9,7 +9,7 @@ const struct node_facts *plan_node(const struct plan *p, size_t host)
 }
 
 /* A batch stays in the ring in which it started. A new batch uses the ring of
- * `up` if that ring is running and includes all hosts. */
+ * `up` if that ring is running and includes all hosts, and has no discarded run. */
 bool census_should_be_guest(const struct plan *p)
 {
 	const char *ring = NULL;
@@ -20,7 +20,8 @@ bool census_should_be_guest(const struct plan *p)
 
 		if (!is_in(p, i, IN(GREETED)))
 			continue;
-		if (r->own.ring[0] != '\0')
+		if (r->own.ring[0] != '\0' ||
+		    r->standing.tombstone != TOMBSTONE_NONE)
 			return false;
 		ring = ring != NULL ? ring : r->standing.ring;
 		has_all &= strcmp(ring, r->standing.ring) == 0;
@@ -53,12 +54,32 @@ static bool is_lost(const struct plan *p, size_t holder)
 	return n_lost > 0 && 2 * (node->n_voters - n_lost) <= node->n_voters;
 }
 
-/* Return whether an earlier --fresh has replaced ring on some host. That no
- * longer counts once the host has rejoined the ring, or we have begun to use it. */
-static bool is_discarded(const struct plan *p, const char *ring)
+/* A run that was delivered is still wanted if another caller has added items. */
+static bool has_tombstone(const struct plan *p, const char *ring)
+{
+	enum tombstone tombstone = TOMBSTONE_NONE;
+	bool has_items = false;
+
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		const struct node_facts *node = plan_node(p, i);
+
+		if (!holds(p, i, ring))
+			continue;
+		tombstone = node->tombstone;
+		has_items |= node->is_ready && node->n_unfinished > 0;
+	}
+	return tombstone == TOMBSTONE_DISCARDED ||
+	       (tombstone == TOMBSTONE_DELIVERED && !has_items);
+}
+
+/* Return whether the caller or a host knows that ring is obsolete. That no longer
+ * counts once we have begun to use the ring, or that host has rejoined it. */
+static bool is_obsolete(const struct plan *p, const char *ring)
 {
 	if (p->is_admitted && strcmp(ring, p->ring) == 0)
 		return false;
+	if (has_tombstone(p, ring))
+		return true;
 	for (size_t i = 0; i < p->n_hosts; i++)
 		if (strcmp(p->hosts[i].report.discarded, ring) == 0 &&
 		    strcmp(plan_node(p, i)->ring, ring) != 0)
@@ -70,7 +91,7 @@ static bool is_discarded(const struct plan *p, const char *ring)
 bool census_may_replace(const struct plan *p, const char *ring)
 {
 	bool is_wanted =
-		strcmp(ring, p->abandoned) != 0 && !is_discarded(p, ring);
+		strcmp(ring, p->abandoned) != 0 && !is_obsolete(p, ring);
 	size_t n_holders = 0;
 
 	for (size_t i = 0; i < p->n_hosts; i++) {
@@ -214,6 +235,26 @@ bool census_misses_hosts(const struct plan *p)
 	for (size_t v = 0; v < p->n_voters; v++)
 		misses |= find_host(p, p->voters[v]) == PLAN_NOBODY;
 	return misses;
+}
+
+bool census_survives_cleanup(const struct plan *p)
+{
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		const struct node_facts *node = plan_node(p, i);
+		size_t n_left = 0;
+
+		if (!node->is_ready || strcmp(node->ring, p->ring) != 0)
+			continue;
+		for (size_t v = 0; v < node->n_voters; v++) {
+			size_t host = find_host(p, node->voters[v]);
+
+			n_left += host == PLAN_NOBODY ||
+				  !is_in(p, host, IN(ENDED));
+		}
+		if (2 * n_left > node->n_voters)
+			return true;
+	}
+	return false;
 }
 
 void plan_put_left_out(const struct plan *p, struct text *out)

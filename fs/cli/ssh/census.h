@@ -52,5 +52,7 @@ void census_note_voters(struct plan *p, const struct node_facts *node);
 bool census_was_voter(const struct plan *p, size_t i);
 /* Return whether a host is not connected, or one of p->voters was left out. */
 bool census_misses_hosts(const struct plan *p);
+/* Return whether most voters of p->ring have not confirmed the cleanup. */
+bool census_survives_cleanup(const struct plan *p);
 
 #endif

@@ -156,6 +156,9 @@ static void on_action(void *data, enum plan_action action, size_t i)
 	case ACT_SAY:
 		say(d, i);
 		return;
+	case ACT_RECORD:
+		f->batch->write_tombstone(f, plan_node(d->plan, i)->ring);
+		return;
 	case ACT_CONNECT:
 		d->peers[i] = (struct peer){.heard_ms = d->now_ms};
 		link_open(&d->peers[i].link, f->logins->ssh,
@@ -190,13 +193,28 @@ static void on_action(void *data, enum plan_action action, size_t i)
 
 /* ---- Events ---- */
 
+static void add_tombstone(const struct fleet *f, struct node_facts *node,
+			  const struct node_facts *last)
+{
+	node->tombstone = strcmp(node->ring, last->ring) == 0
+				  ? last->tombstone
+				  : f->batch->read_tombstone(f, node->ring);
+}
+
 static void hear_report(struct driver *d, size_t i, struct codec *c)
 {
+	const struct fleet *f = d->fleet;
+	const struct report *last = &d->plan->hosts[i].report;
 	struct report r = {0};
 
 	message_report(c, &r);
-	if (!c->in.bad)
-		plan_reported(d->plan, i, &r);
+	if (c->in.bad)
+		return;
+	if (f->batch != NULL) {
+		add_tombstone(f, &r.own, &last->own);
+		add_tombstone(f, &r.standing, &last->standing);
+	}
+	plan_reported(d->plan, i, &r);
 }
 
 static void hear_probed(struct driver *d, size_t i, struct codec *c)

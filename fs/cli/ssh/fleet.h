@@ -16,6 +16,8 @@
 
 #define FLEET_NAME_SIZE 13 /* of a batch */
 
+struct fleet;
+
 /* Callbacks for a batch's input and output on the caller's machine. */
 struct fleet_batch {
 	/* want() fills in two descriptors for poll(2), and serve() handles
@@ -32,6 +34,10 @@ struct fleet_batch {
 	/* Turn FRAME_LOCATED into FRAME_PULL. Returns its host, or PLAN_NOBODY. */
 	size_t (*pull)(struct bytes_in located, struct buf *request);
 	void (*before_message)(void);
+	/* Store f->plan.tombstone for ring; look up what earlier callers stored. */
+	void (*write_tombstone)(const struct fleet *f, const char *ring);
+	enum tombstone (*read_tombstone)(const struct fleet *f,
+					 const char *ring);
 };
 
 struct fleet {

@@ -139,6 +139,13 @@ struct job {
 
 void job_finish(struct job *job);
 
+/* Why a batch's run in some ring is obsolete, although hosts still have it. */
+enum tombstone {
+	TOMBSTONE_NONE,
+	TOMBSTONE_DISCARDED, /* --fresh has started over in another ring */
+	TOMBSTONE_DELIVERED, /* all its results were printed */
+};
+
 /* Describes a node. For a stopped node, the members and key counts are those
  * that were last recorded. */
 struct node_facts {
@@ -147,6 +154,7 @@ struct node_facts {
 	bool has_state, is_ready, is_client, is_loopback;
 	unsigned port, n_members, n_unfinished, n_voters;
 	char voters[VOTERS_MAX][NODE_NAME_SIZE];
+	enum tombstone tombstone; /* not sent: the caller looks it up */
 };
 
 struct addresses {

@@ -33,6 +33,18 @@ const char *place_path(const char *dir, const char *name)
 	return path;
 }
 
+char *place_in_home(const char *name)
+{
+	const char *base = getenv("XDG_STATE_HOME");
+	const char *home = getenv("HOME");
+
+	if (base != NULL && base[0] == '/')
+		return xasprintf("%s/%s", base, name);
+	if (home != NULL && home[0] == '/' && access(home, W_OK) == 0)
+		return xasprintf("%s/.local/state/%s", home, name);
+	return NULL;
+}
+
 bool place_has(const char *dir, const char *name)
 {
 	return access(place_path(dir, name), F_OK) == 0;

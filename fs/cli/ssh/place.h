@@ -21,6 +21,10 @@
 /* Return dir/name. The last four results stay valid. */
 const char *place_path(const char *dir, const char *name);
 
+/* Return $XDG_STATE_HOME/name, or NULL if the user has no home to write to. free()
+ * releases it. */
+char *place_in_home(const char *name);
+
 bool place_has(const char *dir, const char *name);
 /* Make a directory and its parents, with mode 0700. */
 void place_make_dirs(const char *path);

@@ -140,6 +140,18 @@ static void warn_of_left_out(struct plan *p)
 	text_finish(&names);
 }
 
+/* Have the caller remember that the batch's run in p->ring is obsolete. */
+static void record(struct plan *p, enum tombstone tombstone)
+{
+	p->tombstone = tombstone;
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		if (strcmp(plan_node(p, i)->ring, p->ring) == 0) {
+			p->act(p->data, ACT_RECORD, i);
+			return;
+		}
+	}
+}
+
 /* With --fresh the old results are not wanted, so there is no reason to wait for
  * their ring. A ring of `up` is left alone, and the batch gets its own. */
 static void consider_starting_over(struct plan *p)
@@ -149,6 +161,7 @@ static void consider_starting_over(struct plan *p)
 		return;
 	say(p, "the majority of the batch's hosts is gone; starting over on "
 	       "the others");
+	record(p, TOMBSTONE_DISCARDED);
 	memcpy(p->abandoned, p->ring, sizeof(p->ring));
 	p->is_guest = false;
 }
@@ -220,6 +233,24 @@ static bool should_be_client(const struct plan *p, size_t i)
 				    : p->ring[0] != '\0';
 }
 
+/* Return what to say if starting host i deletes another run there, or NULL. */
+static const char *describe_loss(const struct plan *p, size_t i)
+{
+	const struct report *r = &p->hosts[i].report;
+	const struct node_facts *old = r->was_guest ? &r->standing : &r->own;
+
+	if (census_has_other_ring(p, i))
+		return "it has a separate run of this batch, which is stopped "
+		       "and discarded because the other hosts went on without "
+		       "it";
+	if (old->tombstone == TOMBSTONE_DISCARDED && !p->may_start_over &&
+	    !holds(p, i, p->ring))
+		return "it still has the run that an earlier --fresh "
+		       "discarded; "
+		       "that run is now stopped and deleted";
+	return NULL;
+}
+
 static void start(struct plan *p, size_t i)
 {
 	struct plan_host *h = &p->hosts[i];
@@ -228,12 +259,11 @@ static void start(struct plan *p, size_t i)
 				  .is_client = !p->is_guest &&
 					       should_be_client(p, i)};
 	h->has_no_state = false;
-	if (census_has_other_ring(p, i)) {
+	const char *loss = describe_loss(p, i);
+
+	if (loss != NULL) {
 		h->why[0] = '\0';
-		blame(p, i,
-		      "it has a separate run of this batch, which is stopped "
-		      "and discarded because the other hosts went on without "
-		      "it");
+		blame(p, i, loss);
 	}
 	memcpy(h->start.name, h->name, sizeof(h->name));
 	if (!holds(p, i, p->ring))
@@ -571,8 +601,10 @@ static void step_batch(struct plan *p)
 	} else if (p->now_ms > p->ready_ms + SAY_WAIT_MS && !p->has_said_wait) {
 		p->has_said_wait = true;
 		say(p, "waiting for a majority of the batch's hosts, for up to "
-		       "5 minutes; if they are gone for good, run the command "
-		       "again with --fresh");
+		       "5 minutes; the batch continues when they are back; "
+		       "only if "
+		       "they are gone for good, run the command again with "
+		       "--fresh");
 	}
 }
 
@@ -591,6 +623,9 @@ static void step_ending(struct plan *p)
 			plan_failed(p, i, "it has not answered", false);
 	}
 	p->is_over = count(p, IN(AWAY) | IN(ENDED)) == p->n_hosts;
+	if (p->is_over && p->goal == GOAL_BATCH && p->ending == END_REMOVE &&
+	    !p->is_guest && census_survives_cleanup(p))
+		record(p, TOMBSTONE_DELIVERED);
 }
 
 void plan_begin(struct plan *p)

@@ -46,8 +46,9 @@ enum plan_action {
 	ACT_START, /* as plan_host.start and .via say */
 	ACT_WORK,
 	ACT_READ,
-	ACT_END, /* as plan.ending says */
-	ACT_SAY, /* plan_host.why; for PLAN_NOBODY, plan.why */
+	ACT_END,    /* as plan.ending says */
+	ACT_SAY,    /* plan_host.why; for PLAN_NOBODY, plan.why */
+	ACT_RECORD, /* plan.tombstone for the ring of this host's plan_node() */
 };
 
 struct plan_host {
@@ -84,6 +85,7 @@ struct plan {
 	int status; /* the exit status */
 	char why[WHY_SIZE];
 	enum ending ending;
+	enum tombstone tombstone;
 	bool leaves_note; /* hosts keep report.discarded after the cleanup */
 	bool is_guest;	  /* the batch uses the ring of `up` */
 	bool is_admitted; /* a reader has let commands run in this ring */

@@ -44,17 +44,9 @@ static bool is_on_local_disk(const char *path)
 	       type == TMPFS_MAGIC;
 }
 
-/* Return $XDG_STATE_HOME/ringfs-up; NULL if the user has no home to write to. */
 static char *home_base(void)
 {
-	const char *base = getenv("XDG_STATE_HOME");
-	const char *home = getenv("HOME");
-
-	if (base != NULL && base[0] == '/')
-		return xasprintf("%s/ringfs-up", base);
-	if (home != NULL && home[0] == '/' && access(home, W_OK) == 0)
-		return xasprintf("%s/.local/state/ringfs-up", home);
-	return NULL;
+	return place_in_home("ringfs-up");
 }
 
 /* Return the path of HOSTNAME and suffix in home_base(), or NULL. */

@@ -31,6 +31,8 @@ static struct world {
 	unsigned n_rings, n_said;
 	unsigned voters[64]; /* of each ring, as bits */
 	unsigned worked_in;  /* the ring in which a command has run last */
+	enum tombstone tombstones[64]; /* of each ring, on the caller's disk */
+	unsigned n_unfinished;
 } w;
 
 static uint64_t seed;
@@ -44,7 +46,7 @@ static bool has_quorum(unsigned ring)
 {
 	int n_up = 0;
 
-	for (size_t i = 0; i < w.n; i++)
+	for (size_t i = 0; i < N_MOST; i++)
 		n_up += (w.voters[ring] >> i & 1) != 0 && w.hosts[i].runs &&
 			w.hosts[i].ring == ring;
 	return 2 * n_up > __builtin_popcount(w.voters[ring]);
@@ -62,7 +64,9 @@ static void report(size_t i)
 	if (h->ring != 0)
 		snprintf(r.own.ring, sizeof(r.own.ring), "%u", h->ring);
 	r.own.is_ready = h->runs && has_quorum(h->ring);
-	for (size_t k = 0; k < w.n && h->ring != 0; k++) {
+	r.own.tombstone = w.tombstones[h->ring];
+	r.own.n_unfinished = w.n_unfinished;
+	for (size_t k = 0; k < N_MOST && h->ring != 0; k++) {
 		r.own.n_members += w.hosts[k].ring == h->ring;
 		if ((w.voters[h->ring] >> k & 1) != 0)
 			snprintf(r.own.voters[r.own.n_voters++], NODE_NAME_SIZE,
@@ -79,7 +83,8 @@ static void check_start(size_t i)
 
 	/* Work that was done is given up only with a ring that is beyond help. */
 	if (p->start.replaces[0] != '\0' && w.hosts[i].ring == w.worked_in)
-		expect(!has_quorum(w.worked_in));
+		expect(!has_quorum(w.worked_in) ||
+		       w.tombstones[w.worked_in] != TOMBSTONE_NONE);
 	for (size_t k = 0; k < w.n && founds && w.plan.goal == GOAL_UP; k++)
 		expect(w.hosts[k].ring == 0);
 	expect(!founds || !p->start.is_client);
@@ -90,6 +95,11 @@ static void on_action(void *data, enum plan_action action, size_t i)
 	(void)data;
 	if (action == ACT_SAY) {
 		w.n_said++;
+		return;
+	}
+	if (action == ACT_RECORD) {
+		w.tombstones[strtoul(plan_node(&w.plan, i)->ring, NULL, 10)] =
+			w.plan.tombstone;
 		return;
 	}
 	struct host *h = &w.hosts[i];
@@ -268,7 +278,7 @@ static void test_stale_state(void)
 	power_off(victim);
 	deliver();
 	power_on(victim);
-	expect(w.hosts[victim].ring != 0);
+	expect(w.hosts[victim].ring != 0 && w.tombstones[1] == TOMBSTONE_NONE);
 	call(GOAL_BATCH, 3);
 	pass(30000);
 	check_works(PLAN_NOBODY);
@@ -313,6 +323,34 @@ static void test_fresh_starts_over(void)
 		power_off(i);
 	pass(60000);
 	expect(w.n_rings == (survives ? 1 : 2));
+}
+
+/* Host 0 alone ends a run. It is gone when the run's majority is used again. */
+static void test_obsolete_majority(void)
+{
+	bool discards = below(2) == 0;
+
+	call(GOAL_BATCH, 3);
+	pass(20000);
+	for (size_t i = 1; i < 3 && discards; i++)
+		power_off(i);
+	call(GOAL_BATCH, discards ? 1 + below(3) : 1);
+	w.plan.may_start_over = discards;
+	pass(60000);
+	if (!discards || below(2) == 0)
+		deliver();
+	power_off(0);
+	for (size_t i = 1; i < 3; i++) {
+		w.hosts[i].is_off = false;
+		w.hosts[i].runs = below(3) != 0;
+	}
+	w.n_unfinished = below(2);
+	bool has_new_items = !discards && has_quorum(1) && w.n_unfinished > 0;
+
+	call(GOAL_BATCH, 3);
+	pass(60000);
+	check_works(0);
+	expect((w.worked_in == 1) == has_new_items);
 }
 
 static void test_up_grows(void)
@@ -394,6 +432,8 @@ int main(int argc, char **argv)
 	repeat(test_minority_waits, 10, "a minority founds no second ring");
 	repeat(test_fresh_starts_over, RUNS / 4,
 	       "--fresh starts over only if the majority is gone");
+	repeat(test_obsolete_majority, RUNS / 2,
+	       "a run that was discarded or delivered is not resumed");
 	repeat(test_up_grows, RUNS / 4, "up adds hosts to its one ring");
 	repeat(test_up_leaves_out_the_blocked, 20,
 	       "a first host that nobody reaches founds nothing");
