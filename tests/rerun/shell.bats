@@ -37,6 +37,19 @@ dry() { # ARG...
 	run -127 dry --shell /nowhere/bash -c echo ::: a
 }
 
+@test "&> in an explicit sh -c, and a column name without --header, get a warning" {
+	run -0 dry dash -c 'ls "$0" &>log' ::: a
+	[[ $output == *'warning: dash does not support &>'* ]]
+	run -0 dry --csv -c 'echo >{id}.out' <<<a,b
+	[[ $output == *'warning: {id} stays plain text'*--header* ]]
+	{
+		dry bash -c 'ls "$0" &>log' ::: a
+		dry dash -c 'echo "&>"' ::: a
+		dry --csv -c "jq '{id}' {1}" <<<a,b
+	} 2>warnings
+	[ ! -s warnings ]
+}
+
 @test "--shell bash reports failures, and does not reuse the results of another shell" {
 	batch_node
 	run -1 ringfs map --shell bash --attempts 1 -c 'ls {} &>out' ::: missing

@@ -149,7 +149,7 @@ void header_check(const char *verb, const struct mark_syntax *syntax,
 	struct context context = {0};
 	const char *end = text + strlen(text);
 
-	if (syntax->names.n == 0 || syntax->replacement != NULL)
+	if (syntax->replacement != NULL)
 		return;
 	for (const char *at = text; *at != '\0'; at++) {
 		struct span rest = {at, (size_t)(end - at)};
@@ -168,8 +168,13 @@ void header_check(const char *verb, const struct mark_syntax *syntax,
 			continue;
 		} else if (is_near_miss(&syntax->names, at)) {
 			report_unknown(verb, &syntax->names, at, false);
-		} else if (placeholder_len(at) > 0) {
+		} else if (placeholder_len(at) > 0 && syntax->names.n > 0) {
 			report_unknown(verb, &syntax->names, at, may_be_code);
+		} else if (placeholder_len(at) > 0 && !may_be_code) {
+			cli_say(verb,
+				"warning: %.*s stays plain text; to name "
+				"columns, add --header",
+				(int)placeholder_len(at), at);
 		}
 	}
 }

@@ -9,7 +9,7 @@
 #define HEADER_VARIABLE "RINGFS_MAP_HEADER"
 
 /* Check an argument or a script. Exits with status 64 if it has a {name} that
- * matches no column, or several. */
+ * matches no column, or several. Without a header, such a name gets a warning. */
 void header_check(const char *verb, const struct mark_syntax *syntax,
 		  const char *text);
 

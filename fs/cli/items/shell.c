@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <sys/wait.h>
 #include <sysexits.h>
@@ -161,4 +162,23 @@ void shell_warn(const char *verb, const char *shell, const struct script *s)
 			"warning: %.*s is bash syntax, but %s runs the script; "
 			"add --shell bash",
 			(int)s->bashism.len, s->bashism.at, shell);
+}
+
+void shell_warn_of_words(const char *verb, char *const *words, size_t n)
+{
+	if (n < 3 || !shell_is_supported(words[0]) ||
+	    fnmatch("-*([a-z])c", words[1], FNM_EXTMATCH) != 0 ||
+	    strstr(words[2], "&>") == NULL)
+		return;
+	char *path = proc_find_command(words[0]);
+	struct parser p = {.verb = verb, .shell = path};
+
+	if (path != NULL && access(path, X_OK) == 0 &&
+	    misreads_redirection(&p, words[2]))
+		cli_say(verb,
+			"warning: %s does not support &>, so the command runs "
+			"in the background, and its failure counts as a "
+			"success; use bash, or write >FILE 2>&1",
+			words[0]);
+	free(path);
 }

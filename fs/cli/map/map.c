@@ -227,6 +227,14 @@ static void check_script(const char *verb)
 		shell_warn(verb, shell, &template.script);
 }
 
+static void check_names(const struct cli *c, size_t n_words)
+{
+	if (template.source != NULL)
+		header_check(c->verb, &template.syntax, template.source);
+	for (size_t i = 1; i < n_words; i++)
+		header_check(c->verb, &template.syntax, c->args[i]);
+}
+
 /* Read the input early, because the command's placeholders depend on it. */
 static void read_header(const struct cli *c, size_t n_words)
 {
@@ -240,10 +248,8 @@ static void read_header(const struct cli *c, size_t n_words)
 	}
 	origin_open(&origin, c->verb, &batch);
 	template.syntax.names = origin.sources.names;
-	if (template.source != NULL)
-		header_check(c->verb, &template.syntax, template.source);
-	for (size_t i = 1; i < n_words; i++)
-		header_check(c->verb, &template.syntax, c->args[i]);
+	if (template.syntax.names.n > 0)
+		check_names(c, n_words);
 	if (!remote_has_hosts(&remote))
 		return;
 	header_export(&template.syntax.names);
@@ -272,6 +278,9 @@ static void parse_command(const struct cli *c, size_t n_words)
 	parse_shell(c->verb);
 	if (origin.sources.has_header)
 		read_header(c, n_words);
+	else if (!remote_is_host() &&
+		 (origin.sources.is_table || origin.colsep != NULL))
+		check_names(c, n_words);
 	const char *flaw = template_init(&template);
 
 	if (flaw != NULL)
@@ -279,6 +288,8 @@ static void parse_command(const struct cli *c, size_t n_words)
 	if (template.source != NULL) {
 		check_script(c->verb);
 		lend_script(&batch.pool);
+	} else if (!remote_is_host()) {
+		shell_warn_of_words(c->verb, c->args, n_words);
 	}
 	batch.pool.make_command = make_command;
 	warn_of_stray_mark(c->verb);
