@@ -239,6 +239,63 @@ map_on() { # ID DISK ARG...
 	[[ $output == *warning*"'x.out' is missing"* ]]
 }
 
+@test "a skipped output is recognized by what another item or an earlier run has created" {
+	batch_node
+	mkdir in out
+	local make n=0
+	for make in touch mkdir; do
+		touch in/{x,y,z}
+		$make out/x
+		echo "echo >>ran; [ -e \$2 ] || $make \$2" >$make.sh
+		local line=(ringfs map sh "$make.sh" 'in/{}' 'out/{}' ::: x y z)
+		"${line[@]}"
+		rm -r out/x
+		"${line[@]}"
+		ran $((n += 4))
+		echo '# edited' >>$make.sh
+		"${line[@]}"
+		rm -r out/y in/z
+		"${line[@]}"
+		ran $((n += 4))
+		rm -r out/{x,y,z}
+	done
+}
+
+@test "a changed output that is named after one column repeats its item, unless others name it" {
+	batch_node
+	local line=(ringfs map -j1 --csv --header -c 'echo >>ran; echo {dose} >{id}.out')
+	printf '%s\n' id,dose x,1 y,2 y,3 >table
+	"${line[@]}" <table
+	"${line[@]}" <table
+	head -3 table | "${line[@]}" # the last writer of y.out is not in the input
+	ran 3
+	: >x.out
+	run -0 "${line[@]}" <table
+	[[ $output == *"because 'x.out' has changed"* ]]
+	[ "$(cat x.out y.out)" = $'1\n3' ]
+	ran 4
+}
+
+@test "files are found through parameter and brace expansion, and in quoted programs" {
+	batch_node
+	mkdir in
+	local script
+	follows_input() { # ARG...
+		echo old >in/x.1
+		[ "$(ringfs map "$@" ::: d/x.txt)" = old ]
+		echo new >in/x.1
+		[ "$(ringfs map "$@" ::: d/x.txt)" = new ]
+		[[ $(ringfs map "$@" ::: d/x.txt 2>&1) == *'are reused'* ]]
+	}
+	ln -s in d
+	touch in/x.2
+	for script in 'cat "${1%.txt}.1"' 'cat in/{/.}.{1,2}' "awk 'BEGIN { getline x <\"in/x.1\"; print x }'"; do
+		follows_input --shell bash -c "$script"
+	done
+	follows_input sh -c 'cat "${1%%.*}.1"' sh
+	follows_input sh -c 'cat "${0%%.*}.1"' '{}'
+}
+
 @test "a database that was written only through its write-ahead log is an output" {
 	need python3
 	batch_node

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/cli/reuse/expansion.h"
 #include "gossip/base/util.h"
 
 #define SHELLS "@(|a|ba|da|k|z)sh"
@@ -21,6 +22,8 @@
 
 /* These end a path inside a longer word. */
 #define DELIMITERS " \t\n\"'`()[]<>|&;,:=@"
+
+#define MENTIONS_END 48 /* shared paths, after which no mention is added */
 
 /* What the earlier words of a command say about the next one. */
 struct position {
@@ -57,32 +60,28 @@ static void add(struct path_list *list, size_t most, const char *name,
 	if (known != NULL || list->n == most || name[0] == '\0')
 		return;
 	list->at = xgrown(list->at, list->n, &list->cap, sizeof(*list->at));
-	list->at[list->n++] = (struct path){xstrdup(name), traits};
+	list->at[list->n++] =
+		(struct path){.name = xstrdup(name), .traits = traits};
 }
 
-/* Take $0 to $9, with or without braces, and return the digit's value; or -1. */
-static int take_parameter(struct span *rest)
+/* A reference to the item: a placeholder, or in a script $1 to $9. */
+struct reference {
+	struct mark mark;
+	struct span removal; /* see struct parameter */
+};
+
+static bool take_reference(const struct paths *p, unsigned traits,
+			   struct span *rest, struct reference *out)
 {
 	struct span s = *rest;
-	bool is_braced = span_take(&s, "${");
+	struct parameter parameter;
 
-	if (!(is_braced || span_take(&s, "$")) ||
-	    !isdigit((unsigned char)s.at[0]) || (is_braced && s.at[1] != '}'))
-		return -1;
-	*rest = span_after(s, is_braced ? 2 : 1);
-	return s.at[0] - '0';
-}
-
-/* Take a placeholder, or in a script $1 to $9. */
-static bool take_mark(const struct paths *p, unsigned traits, struct span *rest,
-		      struct mark *m)
-{
-	struct span s = *rest;
-	int column = traits & PATH_SHELL ? take_parameter(&s) : -1;
-
-	if (column < 1)
-		return mark_take(p->syntax, rest, m);
-	*m = (struct mark){.column = (unsigned)column};
+	*out = (struct reference){0};
+	if (!(traits & PATH_SHELL) ||
+	    !expansion_take_parameter(&s, &parameter) || parameter.number == 0)
+		return mark_take(p->syntax, rest, &out->mark);
+	out->mark.column = parameter.number;
+	out->removal = parameter.removal;
 	*rest = s;
 	return true;
 }
@@ -101,8 +100,8 @@ static void add_name(struct paths *p, const char *word, unsigned traits)
 			: xstrdup(word);
 	bool has_mark = false;
 
-	for (struct mark m; rest.len > 0 && !has_mark;)
-		if (!(has_mark = take_mark(p, traits, &rest, &m)))
+	for (struct reference ref; rest.len > 0 && !has_mark;)
+		if (!(has_mark = take_reference(p, traits, &rest, &ref)))
 			rest = span_after(rest, 1);
 	if (has_mark)
 		add(traits & PATH_PART ? &p->parts : &p->patterns,
@@ -130,8 +129,19 @@ static unsigned advance(struct position *at, const char *word)
 	return traits;
 }
 
-/* Add the parts of word that have a placeholder, as in open("in/{}.txt") or
- * file:{}.png. The other parts are mostly code or prose. */
+/* Return whether the part of word from start to end is set off like a file name,
+ * as in open("config"), @body.json or file:logo.png. */
+static bool is_set_off(const char *word, const char *start, const char *end)
+{
+	if (start == word || strncmp(start, "//", 2) == 0)
+		return false;
+	return strchr("@:", start[-1]) != NULL
+		       ? *end == '\0'
+		       : strchr("\"'", start[-1]) != NULL && *end == start[-1];
+}
+
+/* Add the parts of word that have a placeholder, as in open("in/{}.txt"), or are
+ * set off. The other parts are mostly code or prose. */
 static void add_parts(struct paths *p, const char *word, unsigned traits)
 {
 	struct span rest = {word, strlen(word)};
@@ -140,8 +150,8 @@ static void add_parts(struct paths *p, const char *word, unsigned traits)
 		const char *start = rest.at;
 		bool has_mark = false;
 
-		for (struct mark m; rest.len > 0;)
-			if (take_mark(p, traits, &rest, &m))
+		for (struct reference ref; rest.len > 0;)
+			if (take_reference(p, traits, &rest, &ref))
 				has_mark = true;
 			else if (strchr(DELIMITERS, rest.at[0]) == NULL)
 				rest = span_after(rest, 1);
@@ -152,6 +162,9 @@ static void add_parts(struct paths *p, const char *word, unsigned traits)
 
 		if (has_mark && part[0] != '-' && strcmp(part, word) != 0)
 			add_name(p, part, traits | PATH_PART);
+		else if (is_set_off(word, start, rest.at) &&
+			 part[strspn(part, "./")] != '\0')
+			add(&p->mentions, PATHS_OWN_MAX, part, PATH_PART);
 		free(part);
 		rest = span_after(rest, least(rest.len, 1));
 	}
@@ -173,11 +186,29 @@ static void add_word(struct paths *p, const char *word, unsigned traits)
 	add_parts(p, word, traits);
 }
 
-static void add_script(struct paths *p, const struct text *names,
-		       unsigned traits)
+static void add_shell_word(struct paths *p, const char *word, unsigned traits)
+{
+	struct text words = {0};
+
+	expansion_put_braces(word, &words);
+	for (size_t i = 0; i < words.len; i += strlen(words.base + i) + 1)
+		add_word(p, words.base + i, traits);
+	text_finish(&words);
+}
+
+/* Such parts are seldom files, so they get only the bits that no word needs. */
+static void add_mentions(struct paths *p)
+{
+	for (size_t i = 0; i < p->mentions.n && p->shared.n < MENTIONS_END; i++)
+		if (find(&p->shared, p->mentions.at[i].name) == NULL)
+			add_name(p, p->mentions.at[i].name, PATH_PART);
+}
+
+static void add_script(struct paths *p, const struct text *names)
 {
 	struct position at = {PATH_COMMAND, false};
 
+	p->has_script = true;
 	for (size_t i = 0; i < names->len; i += strlen(names->base + i) + 1) {
 		char kind = names->base[i];
 		const char *word = names->base + i + 1;
@@ -186,32 +217,46 @@ static void add_script(struct paths *p, const struct text *names,
 			at = (struct position){PATH_COMMAND, false};
 		if (kind == SCRIPT_APPENDED)
 			add_name(p, word,
-				 traits | PATH_WRITTEN | PATH_APPENDED);
+				 PATH_SHELL | PATH_WRITTEN | PATH_APPENDED);
 		else if (kind == SCRIPT_WRITTEN)
-			add_name(p, word, traits | PATH_WRITTEN);
+			add_name(p, word, PATH_SHELL | PATH_WRITTEN);
 		else if (kind == SCRIPT_READ)
-			add_name(p, word, traits | PATH_READ);
+			add_name(p, word, PATH_SHELL | PATH_READ);
 		else
-			add_word(p, word, traits | advance(&at, word));
+			add_shell_word(p, word,
+				       PATH_SHELL | advance(&at, word));
 	}
 }
 
-/* Append the value of $i in `sh -c SCRIPT ARG...`, which is one of the n ARGs, or
- * the placeholder of an appended column. False: it cannot be a part of a path. */
-static bool put_argument(const struct paths *p, char *const *args, size_t n,
-			 size_t i, struct text *out)
+/* Return the column for which the argument word stands as a whole, or 0. */
+static size_t column_of(const struct paths *p, const char *word)
 {
-	const char *item = p->syntax->replacement;
+	struct span rest = {word, strlen(word)};
+	struct mark m;
 
-	if (i < n ? strlen(args[i]) >= PATH_MAX : !p->appends)
-		return false;
-	if (i < n)
+	if (!mark_take(p->syntax, &rest, &m) || rest.len > 0 ||
+	    m.part != MARK_ALL)
+		return 0;
+	return m.column > 0 ? m.column : 1;
+}
+
+/* Append the value of a parameter in `sh -c SCRIPT ARG...`. It is one of the n ARGs,
+ * or a reference to a column. */
+static void put_argument(const struct paths *p, char *const *args, size_t n,
+			 struct parameter parameter, struct text *out)
+{
+	size_t i = parameter.number;
+	size_t column = i < n	     ? column_of(p, args[i])
+			: p->appends ? i - n + 1
+				     : 0;
+
+	if (i < n && parameter.removal.len == 0 && strlen(args[i]) < PATH_MAX)
 		text_puts(out, args[i]);
-	else if (item == NULL && p->syntax->has_columns)
-		text_printf(out, "{%zu}", i - n + 1);
-	else if (i == n)
-		text_puts(out, item != NULL ? item : "{}");
-	return true;
+	else if (column > 0)
+		text_printf(out, "${%zu%.*s}", column,
+			    (int)parameter.removal.len, parameter.removal.at);
+	else
+		text_puts(out, "${unknown}");
 }
 
 /* Add the script of `sh -c SCRIPT ARG...`, with its parameters replaced. */
@@ -225,17 +270,16 @@ static void add_inner_script(struct paths *p, const char *source,
 	(void)script_init(&inner, p->syntax, source);
 	for (struct span rest = {inner.names.base, inner.names.len};
 	     rest.len > 0;) {
-		struct span after = rest;
-		int i = take_parameter(&after);
+		struct parameter parameter;
 
-		if (i >= 0 && put_argument(p, args, n, (size_t)i, &names)) {
-			rest = after;
+		if (expansion_take_parameter(&rest, &parameter)) {
+			put_argument(p, args, n, parameter, &names);
 		} else {
 			text_add(&names, rest.at, 1);
 			rest = span_after(rest, 1);
 		}
 	}
-	add_script(p, &names, 0);
+	add_script(p, &names);
 	text_finish(&names);
 	script_finish(&inner);
 }
@@ -256,11 +300,13 @@ void paths_add_words(struct paths *p, char *const *words, size_t n)
 		has_shell = matches(SHELLS, words[i]) ||
 			    (has_shell && words[i][0] == '-');
 	}
+	add_mentions(p);
 }
 
 void paths_add_script(struct paths *p, const struct script *s)
 {
-	add_script(p, &s->names, PATH_SHELL);
+	add_script(p, &s->names);
+	add_mentions(p);
 }
 
 void paths_add_input(struct paths *p, const char *name)
@@ -278,51 +324,64 @@ void paths_finish(struct paths *p)
 	path_list_finish(&p->shared);
 	path_list_finish(&p->patterns);
 	path_list_finish(&p->parts);
+	path_list_finish(&p->mentions);
 }
 
 /* ---- One item ---- */
 
 static void add_own(const struct paths *p, struct path_list *own,
-		    const char *name, unsigned traits)
+		    const char *name, unsigned traits, size_t origin)
 {
 	const struct path *shared = find(&p->shared, name);
+	size_t n = own->n;
 
 	/* A mention, as in echo "reading {}", says nothing about a known file. */
 	if (traits & PATH_PART && find(own, name) != NULL)
 		return;
 	if (shared == NULL || !(shared->traits & PATH_WRITTEN))
 		add(own, PATHS_OWN_MAX, name, traits);
+	if (own->n > n && origin < PATHS_ORIGINS_MAX)
+		own->at[n].origin = UINT64_C(1) << origin;
+}
+
+/* Return the set of columns whose values ref tells apart. */
+static uint64_t columns_in(struct reference ref)
+{
+	if (ref.mark.part == MARK_DIR || ref.removal.len > 0 ||
+	    ref.mark.column >= 64)
+		return 0;
+	return ref.mark.column == 0 ? UINT64_MAX
+				    : UINT64_C(1) << (ref.mark.column - 1);
 }
 
 /* A word with {%} is skipped, because the next run may use another slot. */
 static void expand(const struct paths *p, const struct path *pattern,
-		   const struct row *r, struct path_list *own)
+		   size_t origin, const struct row *r, struct path_list *own)
 {
 	struct span rest = {pattern->name, strlen(pattern->name)};
 	uint64_t unused = r->n < 64 ? (UINT64_C(1) << r->n) - 1 : UINT64_MAX;
 	struct text name = {0};
-	struct mark m;
+	struct reference ref;
 
 	while (rest.len > 0) {
 		struct span part = {rest.at, 1};
 
-		if (!take_mark(p, pattern->traits, &rest, &m)) {
+		if (!take_reference(p, pattern->traits, &rest, &ref)) {
 			rest = span_after(rest, 1);
-		} else if (m.part == MARK_SLOT || m.column > r->n) {
+		} else if (ref.mark.part == MARK_SLOT ||
+			   ref.mark.column > r->n) {
 			name.len = 0;
 			break;
 		} else {
-			part = mark_value(m, r, "");
-			if (m.part != MARK_DIR && m.column == 0)
-				unused = 0;
-			else if (m.part != MARK_DIR && m.column < 64)
-				unused &= ~(UINT64_C(1) << (m.column - 1));
+			part = expansion_remove(mark_value(ref.mark, r, ""),
+						ref.removal);
+			unused &= ~columns_in(ref);
 		}
 		text_add(&name, part.at, part.len);
 	}
 	text_add(&name, "", 1);
 	add_own(p, own, name.base,
-		pattern->traits | (unused == 0 ? PATH_UNIQUE : 0));
+		pattern->traits | (unused == 0 ? PATH_UNIQUE : 0), origin);
 	text_finish(&name);
 }
 
@@ -333,18 +392,19 @@ struct path_list paths_of_item(const struct paths *p, const char *item)
 
 	row_init(&r, p->format, item);
 	for (size_t i = 0; i < p->patterns.n; i++)
-		expand(p, &p->patterns.at[i], &r, &own);
+		expand(p, &p->patterns.at[i], i, &r, &own);
 	for (size_t i = 0; i < r.n; i++) {
 		struct path *known = find(&own, r.columns[i]);
 		unsigned traits = r.n == 1 ? PATH_ITEM | PATH_UNIQUE : 0;
 
 		if (known == NULL)
-			add_own(p, &own, r.columns[i], traits);
+			add_own(p, &own, r.columns[i], traits,
+				p->patterns.n + p->parts.n + i);
 		else
 			known->traits |= traits;
 	}
 	for (size_t i = 0; i < p->parts.n; i++)
-		expand(p, &p->parts.at[i], &r, &own);
+		expand(p, &p->parts.at[i], p->patterns.n + i, &r, &own);
 	row_finish(&r);
 	return own;
 }
@@ -354,4 +414,14 @@ void path_list_finish(struct path_list *list)
 	for (size_t i = 0; i < list->n; i++)
 		free(list->at[i].name);
 	free(list->at);
+}
+
+uint64_t paths_bits_of_origins(const struct paths *p, uint64_t origins)
+{
+	return origins << least(p->shared.n, PATHS_SHARED_BITS) & INT64_MAX;
+}
+
+uint64_t paths_origins_in(const struct paths *p, uint64_t bits)
+{
+	return bits >> least(p->shared.n, PATHS_SHARED_BITS);
 }

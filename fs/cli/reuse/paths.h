@@ -10,8 +10,10 @@
 
 #include "fs/cli/items/script.h"
 
-#define PATHS_SHARED_MAX 256
-#define PATHS_OWN_MAX	 64
+#define PATHS_SHARED_MAX  256
+#define PATHS_OWN_MAX	  64
+#define PATHS_ORIGINS_MAX 48
+#define PATHS_SHARED_BITS 59
 
 enum path_trait {
 	PATH_COMMAND = 1,  /* it is searched for in $PATH */
@@ -23,11 +25,15 @@ enum path_trait {
 	PATH_SHELL = 64,   /* a word of -c SCRIPT, in which $1 is a column */
 	PATH_READ = 128,   /* it is a --basefile, or appears only after < */
 	PATH_PART = 256,   /* it was found inside a longer word */
+	PATH_CREATED =
+		512, /* some command has created a file of the same origin */
 };
 
 struct path {
 	char *name;
 	unsigned traits;
+	uint64_t
+		origin; /* of an own path: a bit for its word or column, or 0 */
 };
 
 struct path_list {
@@ -45,6 +51,8 @@ struct paths {
 	struct path_list shared;
 	struct path_list patterns; /* of the items' own paths */
 	struct path_list parts; /* likewise with PATH_PART; these come last */
+	struct path_list mentions; /* parts of words that may be shared paths */
+	bool has_script;
 };
 
 void paths_add_words(struct paths *p, char *const *words, size_t n);
@@ -61,7 +69,12 @@ void path_list_finish(struct path_list *list);
  * very long command line, several paths have the same bit. */
 static inline uint64_t paths_bit(size_t i)
 {
-	return UINT64_C(1) << i % 59;
+	return UINT64_C(1) << i % PATHS_SHARED_BITS;
 }
+
+/* The higher bits of that set are the origins of the own files that commands have
+ * created, as far as there is room. These functions convert in each direction. */
+uint64_t paths_bits_of_origins(const struct paths *p, uint64_t origins);
+uint64_t paths_origins_in(const struct paths *p, uint64_t bits);
 
 #endif

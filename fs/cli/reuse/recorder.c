@@ -80,6 +80,9 @@ static void add_file(struct fingerprint *f, const struct fingerprint *submitted,
 	bool is_listed =
 		role != FILE_ABSENT || before.role == FILE_INPUT || has_failed;
 
+	if (before.role == FILE_ABSENT && role != FILE_ABSENT && !has_failed)
+		recorder.changed |=
+			paths_bits_of_origins(recorder.paths, path->origin);
 	if (!is_listed && submitted->n == 0)
 		return;
 	struct file_state file = inspect_own(path->name).state;

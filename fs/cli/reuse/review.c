@@ -281,6 +281,7 @@ static int complete_record(const struct review *r, const struct fingerprint *f)
 		    rule_shared(f, r->shared[i].state, shared->at[i].traits,
 				false) == REUSE_UNCHECKED)
 			fingerprint_add(&all, r->shared[i].state);
+	rule_note_created(&all, r->created);
 	return all.n > f->n ? write_record(r, &all) : 0;
 }
 
@@ -401,6 +402,8 @@ int review_batch(struct review *r)
 
 	if (r->paths == NULL || rc < 0)
 		return rc;
+	r->created |=
+		rule_created(&q.files) | paths_origins_in(r->paths, q.changed);
 	r->shared_doubt = check_shared(r, &q);
 	bool is_idle = !r->view.is_running && !q.is_busy && !r->is_resumed;
 	bool is_outdated =
@@ -419,25 +422,66 @@ int review_batch(struct review *r)
 	return rc == 0 ? complete_record(r, &q.files) : rc;
 }
 
-static struct finding check_own(const struct review *r, const char *item,
+static void on_owner(void *data, const struct record *key)
+{
+	struct review *r = data;
+	char *item = span_copy(record_get(key, "item"));
+
+	owners_add(&r->owners, r->paths, item);
+	free(item);
+}
+
+/* Return whether only one item of the queue and of our input names path. The
+ * items of another `map` may still be arriving, so nothing is known then. */
+static bool has_one_owner(struct review *r, const char *path)
+{
+	const struct tasks *tasks = &r->tracker->tasks;
+	const char *dir = r->tracker->c->m.keys_dir;
+
+	if (!r->has_queue_owners && !r->view.is_running)
+		r->has_queue_owners =
+			channel_list(dir, "keys\n", on_owner, r) == 0 &&
+			channel_list(dir, "keys state=4:done\n", on_owner, r) ==
+				0;
+	if (!r->has_queue_owners)
+		return false;
+	for (; r->n_task_owners < tasks->n; r->n_task_owners++) {
+		char *item =
+			tasks_item(tasks, tasks_at(tasks, r->n_task_owners));
+
+		owners_add(&r->owners, r->paths, item);
+		free(item);
+	}
+	return owners_has_one(&r->owners, path);
+}
+
+static enum reuse check_file(struct review *r, const struct path *path,
+			     const struct result *result)
+{
+	struct inspection now = inspect_own(path->name);
+	unsigned traits =
+		path->traits | (path->origin & r->created ? PATH_CREATED : 0);
+
+	if (result->files.n == 0 && result->is_local)
+		return rule_unrecorded(&r->view, now.changed_us,
+				       result->ended_us,
+				       !(traits & PATH_UNIQUE));
+	enum reuse verdict = rule_own(&result->files, now.state, traits);
+
+	if (verdict == REUSE_DOUBTFUL && !(traits & PATH_APPENDED) &&
+	    has_one_owner(r, path->name))
+		return REUSE_CHANGED;
+	return verdict;
+}
+
+static struct finding check_own(struct review *r, const char *item,
 				const struct result *result)
 {
 	struct path_list own = paths_of_item(r->paths, item);
 	struct finding found = {0};
 
-	for (size_t i = 0; i < own.n; i++) {
-		struct inspection now = inspect_own(own.at[i].name);
-		enum reuse verdict =
-			result->files.n == 0 && result->is_local
-				? rule_unrecorded(
-					  &r->view, now.changed_us,
-					  result->ended_us,
-					  !(own.at[i].traits & PATH_UNIQUE))
-				: rule_own(&result->files, now.state,
-					   own.at[i].traits);
-
-		note(&found, verdict, own.at[i].name);
-	}
+	for (size_t i = 0; i < own.n; i++)
+		note(&found, check_file(r, &own.at[i], result), own.at[i].name);
 	path_list_finish(&own);
 	return found;
 }
@@ -539,6 +583,10 @@ static const char *caveat(const struct review *r)
 		return "an item that has ended in this queue does not run "
 		       "again, even if the command, its directory or its "
 		       "files have changed";
+	if (r->paths->has_script)
+		return "only files that the script names directly are "
+		       "compared, not those behind variables, wildcards, "
+		       "$(...) or cd, nor other files or the environment";
 	return "only files that the command line names are compared, not "
 	       "other files or the environment";
 }
@@ -607,6 +655,7 @@ void review_conclude(struct review *r)
 void review_finish(struct review *r)
 {
 	free(r->shared);
+	owners_finish(&r->owners);
 	if (r->paths != NULL)
 		inspect_await_tick();
 }

@@ -11,6 +11,7 @@
 #define FS_CLI_REUSE_REVIEW_H
 
 #include "fs/cli/reuse/inspect.h"
+#include "fs/cli/reuse/owners.h"
 #include "fs/cli/reuse/rule.h"
 #include "fs/cli/wait/tracker.h"
 
@@ -36,6 +37,12 @@ struct review {
 	struct finding own_doubts[REUSE_NEVER]; /* likewise, by verdict */
 	uint64_t oldest_us;			/* of the reused results */
 	size_t n_outdated;			/* items that run again */
+
+	uint64_t created; /* see rule_created() */
+	/* This table is filled only when a common output has changed. */
+	struct owners owners;
+	bool has_queue_owners; /* the keys of the queue were added */
+	size_t n_task_owners;  /* tasks that were added */
 };
 
 /* Record the initial state of the queue, once. The tracker's counts must be

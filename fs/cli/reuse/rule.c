@@ -84,6 +84,8 @@ enum file_role rule_role(unsigned traits, struct file_state before,
 
 	if (after.role == FILE_DIRECTORY && is_output && (is_new || is_unique))
 		return FILE_DIRECTORY;
+	if (after.role == FILE_DIRECTORY && is_unique && !(traits & PATH_ITEM))
+		return FILE_INPUT; /* or an output that the command has skipped */
 	if (!is_regular(after))
 		return FILE_ABSENT;
 	if (!is_output)
@@ -128,9 +130,12 @@ enum reuse rule_own(const struct fingerprint *f, struct file_state now,
 
 	/* An output that `cp -u` left alone was recorded as an input. */
 	if (verdict == REUSE_OK && now.role == FILE_ABSENT &&
-	    was.role == FILE_INPUT && !(traits & (PATH_ITEM | PATH_READ)) &&
-	    !rule_has_output(f))
-		return REUSE_GONE;
+	    was.role == FILE_INPUT && !(traits & (PATH_ITEM | PATH_READ))) {
+		if (traits & PATH_CREATED)
+			return REUSE_MISSING;
+		if (!rule_has_output(f))
+			return REUSE_GONE;
+	}
 	/* An equal version shows a shared disk that the hosts name differently. */
 	for (size_t i = 0; i < f->n && verdict == REUSE_UNCHECKED; i++)
 		if (is_regular(now) && f->files[i].path == now.path &&
@@ -192,6 +197,24 @@ bool rule_note_presence(struct fingerprint *f, struct file_state now,
 		return true;
 	}
 	return f->n != n;
+}
+
+/* The note is an output without a path, whose version is the set. */
+void rule_note_created(struct fingerprint *f, uint64_t origins)
+{
+	if ((origins & ~rule_created(f)) != 0)
+		fingerprint_add(f, (struct file_state){.role = FILE_OUTPUT,
+						       .version = origins});
+}
+
+uint64_t rule_created(const struct fingerprint *f)
+{
+	uint64_t origins = 0;
+
+	for (size_t i = 0; i < f->n; i++)
+		if (f->files[i].role == FILE_OUTPUT && f->files[i].path == 0)
+			origins |= f->files[i].version;
+	return origins;
 }
 
 /* Convert a time of the log into one of our clock. */

@@ -10,6 +10,10 @@
  *   common output        warn           run again
  *   directory            reuse          run again
  *
+ * An input counts as an output that was skipped, as by `cp -u`, if the same word of
+ * the command line has created a file for another item, or in an earlier run. A common
+ * output is an ordinary one if no other item names it (owners.h).
+ *
  * An item's own files are recorded in its key when its command ends. Shared files
  * are recorded in the queue before the first command starts. A record is compared
  * only on the node that made it, or on the same disk. So that the node which
@@ -81,6 +85,11 @@ enum reuse rule_empty(const struct fingerprint *f, struct file_state now,
  * the end of the batch, and whether it is empty. Returns whether f has changed. */
 bool rule_note_presence(struct fingerprint *f, struct file_state now,
 			bool is_empty, bool was_written);
+
+/* Note in the queue's fingerprint the origins (paths.h) of files that commands have
+ * created, and read them back. Unlike the results, they outlive a changed script. */
+void rule_note_created(struct fingerprint *f, uint64_t origins);
+uint64_t rule_created(const struct fingerprint *f);
 
 /* Judge a file for a result that has no fingerprint, as in an older ring. The
  * only evidence is then that the file changed after the result's end. */
