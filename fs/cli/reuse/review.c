@@ -1,21 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 #include "fs/cli/reuse/review.h"
 
-#include <fcntl.h>
 #include <sys/xattr.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "fs/cli/channel.h"
-#include "fs/cli/ctl.h"
 #include "fs/cli/reuse/recorder.h"
+#include "fs/cli/reuse/stored.h"
 #include "fs/ctl/record.h"
-#include "fs/text/item.h"
 #include "gossip/base/util.h"
 
 #define SECOND_US 1000000
-#define BATCH_MAX 4096 /* keys that are forgotten together */
-#define TOLD_MAX  3    /* items that get their own message */
+#define TOLD_MAX  3 /* items that get their own message */
 
 static void note(struct finding *f, enum reuse verdict, const char *name)
 {
@@ -38,195 +34,6 @@ static const char *describe(enum reuse verdict)
 	if (verdict == REUSE_EMPTIED)
 		return "was emptied";
 	return verdict == REUSE_MISSING ? "is missing" : "has changed";
-}
-
-/* ---- Keys ---- */
-
-struct result {
-	uint64_t ended_us, token;
-	bool is_local; /* it ran on this node */
-	struct fingerprint files;
-};
-
-/* Return the time in a line `NAME SECONDS.MICROSECONDS` of facts, or 0. */
-static uint64_t time_in(const char *facts, const char *name)
-{
-	int len = 0;
-	const char *value = cli_fact_in(facts, name, &len);
-	const char *dot = memchr(value, '.', (size_t)len);
-
-	if (dot == NULL)
-		return 0;
-	return strtoull(value, NULL, 10) * SECOND_US +
-	       strtoull(dot + 1, NULL, 10);
-}
-
-static bool has_fact(const char *facts, const char *name, const char *value)
-{
-	int len = 0;
-	const char *has = cli_fact_in(facts, name, &len);
-
-	return (size_t)len == strlen(value) &&
-	       strncmp(has, value, (size_t)len) == 0;
-}
-
-/* -ENOENT: the key is no longer in folder. */
-static int read_result(const struct review *r, const char *folder,
-		       const char *key, struct result *out)
-{
-	char *path = cli_path_in(folder, key);
-	struct text facts = {0};
-	int rc = cli_read_xattr(r->tracker->c->m.keys_fd, path, NULL, &facts);
-
-	out->ended_us = time_in(facts.base, "since");
-	out->token = cli_number_in(facts.base, "token");
-	out->is_local = has_fact(facts.base, "from", inspect_node());
-	recorder_parse(facts.base, &out->files);
-	if (rc == -ESTALE ||
-	    (rc == 0 && !has_fact(facts.base, "state", folder)))
-		rc = -ENOENT;
-	text_finish(&facts);
-	free(path);
-	return rc;
-}
-
-/* Changes of keys, which are sent together. */
-struct changes {
-	struct text records;
-	size_t n;
-};
-
-static void add_change(struct changes *c, const char *word, const char *key,
-		       uint64_t token, const char *fingerprint)
-{
-	if (c->n++ == 0)
-		text_puts(&c->records, "records\n");
-	ctl_add_key(&c->records, word, key);
-	record_add_number(&c->records, "token", token);
-	if (fingerprint != NULL)
-		record_add_string(&c->records, "fingerprint", fingerprint);
-	text_puts(&c->records, "\n");
-}
-
-/* Ignore ENOENT, which means that another machine made the change first. */
-static int send_changes(const struct review *r, struct changes *c)
-{
-	struct text answer = {0};
-	size_t at = 0;
-	int rc = c->n > 0 ? ctl_converse(r->tracker->c->m.keys_fd, &c->records,
-					 &answer)
-			  : 0;
-
-	for (size_t i = 0; i < c->n && (rc == 0 || rc == -ENOENT); i++)
-		rc = ctl_next_answer(&answer, &at);
-	text_finish(&answer);
-	text_finish(&c->records);
-	c->n = 0;
-	return rc == -ENOENT ? 0 : rc;
-}
-
-/* ---- Forgetting a batch ---- */
-
-struct sweep {
-	const struct review *review;
-	const char *folder;
-	bool unlinks; /* a 1.1.0 daemon has no ctl command for this */
-	struct changes changes;
-	bool keeps_outputs; /* skip the items for which rule_has_output() */
-	size_t n_forgotten, n_kept;
-	int rc;
-};
-
-static int unlink_key(const struct sweep *s, const char *name)
-{
-	char *path = cli_path_in(s->folder, name);
-	int rc = unlinkat(s->review->tracker->c->m.keys_fd, path, 0) < 0
-			 ? -errno
-			 : 0;
-
-	free(path);
-	return rc;
-}
-
-static int forget_if_earlier(struct sweep *s, const char *name,
-			     uint64_t ended_us, uint64_t token)
-{
-	if (!rule_is_earlier(&s->review->view, ended_us))
-		return 0;
-	s->n_forgotten++;
-	if (s->unlinks)
-		return unlink_key(s, name);
-	add_change(&s->changes, "remove", name, token, NULL);
-	return s->changes.n == BATCH_MAX ? send_changes(s->review, &s->changes)
-					 : 0;
-}
-
-/* Send the last changes, and return the first error. */
-static int end_sweep(struct sweep *s, int listed)
-{
-	int sent = send_changes(s->review, &s->changes);
-
-	if (s->rc == 0)
-		s->rc = listed != 0 ? listed : sent;
-	return s->rc;
-}
-
-static void on_listed_result(void *data, const struct record *r)
-{
-	struct sweep *s = data;
-	char *item = span_copy(record_get(r, "item"));
-	char room[ITEM_NAME_SIZE];
-
-	if (record_get(r, "token").len == 0) /* the daemon is older */
-		s->rc = -EPROTONOSUPPORT;
-	if (s->rc == 0)
-		s->rc = forget_if_earlier(s, item_name(item, room),
-					  record_number(r, "since_us"),
-					  record_number(r, "token"));
-	free(item);
-}
-
-/* Reading done/ instead takes several requests for each key. It also makes the daemon
- * raise inotify events for all later results, since done/ might be watched. */
-static int forget_listed(struct sweep *s)
-{
-	int listed =
-		channel_list(s->review->tracker->c->m.keys_dir,
-			     "keys state=4:done state=6:parked details=1:1\n",
-			     on_listed_result, s);
-
-	return end_sweep(s, listed);
-}
-
-static void on_result(void *data, const char *name)
-{
-	struct sweep *s = data;
-	struct result result = {0};
-	int rc = s->rc != 0 ? s->rc
-			    : read_result(s->review, s->folder, name, &result);
-
-	if (rc == 0 && s->keeps_outputs && rule_has_output(&result.files))
-		s->n_kept++;
-	else if (rc == 0)
-		rc = forget_if_earlier(s, name, result.ended_us, result.token);
-	s->rc = rc == -ENOENT ? 0 : rc;
-}
-
-static int forget_in(struct sweep *s, const char *folder)
-{
-	s->folder = folder;
-	s->rc = 0;
-	int listed = cli_visit(s->review->tracker->c->m.keys_dir, folder,
-			       on_result, s);
-
-	return end_sweep(s, listed);
-}
-
-static int forget_all(struct sweep *s)
-{
-	int rc = forget_in(s, "done");
-
-	return rc == 0 ? forget_in(s, "parked") : rc;
 }
 
 /* ---- The shared files ---- */
@@ -322,17 +129,16 @@ static struct finding check_shared(struct review *r,
 static int forget_results(struct review *r, bool keeps_outputs)
 {
 	enum reuse verdict = r->shared_doubt.verdict;
-	struct sweep s = {.review = r, .keeps_outputs = keeps_outputs};
-	int rc = !keeps_outputs && forget_listed(&s) == 0 ? 0 : forget_all(&s);
+	struct stored_counts counts;
+	int rc = stored_forget(&r->tracker->c->m, &r->view, keeps_outputs,
+			       &counts);
 
-	s.unlinks = rc == -EINVAL;
-	if (s.unlinks)
-		rc = forget_all(&s);
-	if (s.n_forgotten > 0 && !r->view.is_fresh)
+	if (counts.n_forgotten > 0 && !r->view.is_fresh)
 		cli_say(begin_message(r), "'%s' %s, so all items%s run again",
 			r->shared_doubt.name, describe(verdict),
-			s.n_kept > 0 ? " without an output of their own" : "");
-	if (s.n_kept == 0)
+			counts.n_kept > 0 ? " without an output of their own"
+					  : "");
+	if (counts.n_kept == 0)
 		r->shared_doubt.verdict = REUSE_OK;
 	else
 		r->shared_doubt.verdict =
@@ -370,8 +176,8 @@ static int look(struct review *r)
 		rc = cli_read_xattr(-1, m->keys_dir, "activity", &facts);
 	if (rc == 0) {
 		r->view.skew_us = rule_skew(
-			before_us, time_in(facts.base, "clock"), wall_us());
-		r->view.ended_us = time_in(facts.base, "ended");
+			before_us, stored_time(facts.base, "clock"), wall_us());
+		r->view.ended_us = stored_time(facts.base, "ended");
 		r->view.is_running = cli_number_in(facts.base, "busy") != 0;
 	} else if (rc == -ENODATA) {
 		rc = look_roughly(r);
@@ -456,7 +262,7 @@ static bool has_one_owner(struct review *r, const char *path)
 }
 
 static enum reuse check_file(struct review *r, const struct path *path,
-			     const struct result *result)
+			     const struct stored_result *result)
 {
 	struct inspection now = inspect_own(path->name);
 	unsigned traits =
@@ -475,7 +281,7 @@ static enum reuse check_file(struct review *r, const struct path *path,
 }
 
 static struct finding check_own(struct review *r, const char *item,
-				const struct result *result)
+				const struct stored_result *result)
 {
 	struct path_list own = paths_of_item(r->paths, item);
 	struct finding found = {0};
@@ -487,7 +293,7 @@ static struct finding check_own(struct review *r, const char *item,
 }
 
 static bool must_run_again(struct review *r, const char *item,
-			   const struct result *result, bool has_failed)
+			   const struct stored_result *result, bool has_failed)
 {
 	struct finding found = {0};
 
@@ -509,19 +315,20 @@ static bool must_run_again(struct review *r, const char *item,
 }
 
 static int review_task(struct review *r, struct task *task,
-		       struct changes *retries)
+		       struct stored_changes *retries)
 {
 	char *item = tasks_item(&r->tracker->tasks, task);
-	struct result result;
-	int rc = read_result(r, task->is_parked ? "parked" : "done", item,
-			     &result);
+	struct stored_result result;
+	int rc =
+		stored_read(&r->tracker->c->m,
+			    task->is_parked ? "parked" : "done", item, &result);
 	bool runs_again =
 		rc == 0 && must_run_again(r, item, &result, task->is_parked);
 
 	if (runs_again) {
 		char *copies = recorder_copies(r->paths, item, &result.files);
 
-		add_change(retries, "retry", item, result.token, copies);
+		stored_add_change(retries, "retry", item, result.token, copies);
 		free(copies);
 	}
 	/* The task counts as an old result until it is seen running, or the
@@ -534,14 +341,14 @@ static int review_task(struct review *r, struct task *task,
 
 int review_tasks(struct review *r, struct task *const *tasks, size_t n)
 {
-	struct changes retries = {0};
+	struct stored_changes retries = {0};
 	int rc = 0;
 
 	for (size_t i = 0; i < n && rc == 0; i++)
 		if (tasks[i]->is_old &&
 		    (tasks[i]->is_parked || !tasks[i]->has_failed))
 			rc = review_task(r, tasks[i], &retries);
-	int sent = send_changes(r, &retries);
+	int sent = stored_send(&r->tracker->c->m, &retries);
 
 	for (size_t i = 0; i < n && sent == 0; i++)
 		tasks[i]->is_old &= tasks[i]->stage == TASK_ENDED;
