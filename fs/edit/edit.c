@@ -107,6 +107,15 @@ static void on_committed(struct call *c, int rc)
 	call_reply(c, rc == -ENOENT ? -ESTALE : rc);
 }
 
+/* The programs that we know close a file that they have completed. tar exits with
+ * the file open if its archive is truncated. */
+static bool is_aborted(const struct call *c)
+{
+	return tools_find(c->tree, c->pid) != NULL
+		       ? producers_is_exiting(c->pid)
+		       : producers_is_killed(c->pid);
+}
+
 static void commit_edit(struct call *c)
 {
 	const struct handle *h = c->handle;
@@ -114,7 +123,7 @@ static void commit_edit(struct call *c)
 
 	if (e->error == 0 && c->tree->draining)
 		e->error = -EROFS;
-	if (e->error == 0 && producers_is_killed(c->pid))
+	if (e->error == 0 && is_aborted(c))
 		e->error = -ESTALE;
 	if (e->error != 0) {
 		on_committed(c, e->error);

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "fs/posix/permit.h"
+#include "fs/posix/program.h"
 #include "fs/posix/scratch.h"
 #include "gossip/base/util.h"
 
@@ -33,6 +34,9 @@ static void create_in(fuse_req_t req, const struct node *n, const char *name,
 	bool scratch = scratch_is_name(n->dir, name);
 
 	if (error == 0 && !scratch && n->dir->create == NULL)
+		error = EPERM;
+	if (error == 0 && fi != NULL &&
+	    program_reserves_link(fuse_req_ctx(req)->pid, mode, fi->flags))
 		error = EPERM;
 	if (error != 0) {
 		fuse_reply_err(req, error);

@@ -317,9 +317,14 @@ enum closing producers_close(struct producers *p, pid_t tid, const char *name,
 							      : CLOSING_COPY;
 }
 
+bool producers_is_exiting(pid_t tid)
+{
+	return stage_of(tid) == STAGE_EXITS;
+}
+
 bool producers_is_killed(pid_t tid)
 {
-	return stage_of(tid) == STAGE_EXITS && signal_of(tid) != 0;
+	return producers_is_exiting(tid) && signal_of(tid) != 0;
 }
 
 enum ring_op_type producers_verdict(const struct producers *p, unsigned level)

@@ -58,7 +58,9 @@ struct open_files {
 enum closing producers_close(struct producers *p, pid_t tid, const char *name,
 			     uint64_t ino, struct open_files *shared);
 
-/* Return whether the thread tid closes its files because a signal has killed it. */
+/* Return whether the thread tid closes its files because it exits, and whether a
+ * signal is the cause. */
+bool producers_is_exiting(pid_t tid);
 bool producers_is_killed(pid_t tid);
 
 /* Return the operation that ends a submission at this feature level, if no data

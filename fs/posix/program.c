@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <fnmatch.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,13 +10,10 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define ARGUMENTS_SIZE 8192 /* of a command line that is examined */
+#include "fs/posix/tar.h"
 
-/* The options with which tar removes files for good: --remove-files,
- * --recursive-unlink, and incremental extraction. They may be abbreviated. */
-#define TAR_DELETING_OPTIONS   "--@(rem|recursiv|inc|liste)*"
-#define TAR_DELETING_LETTERS   "gG"
-#define TAR_LETTERS_WITH_VALUE "bCfFHIKLNTVX"
+#define STRINGS_SIZE                                                           \
+	32768 /* of a command line or an environment that is examined */
 
 static const struct known_program {
 	const char *name;
@@ -84,28 +80,17 @@ static bool runs_other_binary(pid_t tid, const char *binary)
 	       strstr(name, "coreutils") == NULL;
 }
 
-/* The first argument holds option letters even without a dash, but no values. */
-static bool is_deleting_tar_option(const char *word, bool is_first)
-{
-	size_t deleting = strcspn(word, TAR_DELETING_LETTERS);
-
-	if (word[0] != '-')
-		return is_first && word[deleting] != '\0';
-	if (word[1] != '-')
-		return deleting < strcspn(word, TAR_LETTERS_WITH_VALUE);
-	return fnmatch(TAR_DELETING_OPTIONS, word, FNM_EXTMATCH) == 0;
-}
-
+/* Only root may read the environment of another user's tar. */
 static bool tar_may_delete(pid_t tid)
 {
-	char words[ARGUMENTS_SIZE];
-	size_t len = read_start(tid, "cmdline", words, sizeof(words));
-	size_t first = strlen(words) + 1;
+	char strings[STRINGS_SIZE];
+	size_t len = read_start(tid, "cmdline", strings, sizeof(strings));
+	unsigned modes = tar_modes_of_arguments(strings, len);
 
-	for (size_t at = first; at < len; at += strlen(words + at) + 1)
-		if (is_deleting_tar_option(words + at, at == first))
-			return true;
-	return len == 0 || len == sizeof(words) - 1; /* we have not seen all */
+	if (len == sizeof(strings) - 1) /* there may be more options */
+		return true;
+	len = read_start(tid, "environ", strings, sizeof(strings));
+	return (modes | tar_modes_of_environment(strings, len)) != TAR_EXTRACTS;
 }
 
 enum program program_of(pid_t tid)
@@ -120,6 +105,16 @@ enum program program_of(pid_t tid)
 		    !runs_other_binary(tid, k->binary))
 			return k->program;
 	return PROGRAM_OTHER;
+}
+
+bool program_reserves_link(pid_t tid, mode_t mode, int flags)
+{
+	char name[PROGRAM_NAME_SIZE];
+
+	/* For a regular file, tar adds O_NONBLOCK. */
+	return (mode & 0777) == 0 &&
+	       (flags & (O_EXCL | O_NONBLOCK)) == O_EXCL &&
+	       program_name(tid, name) && strcmp(name, "tar") == 0;
 }
 
 /* Return the system call in which tid waits. The kernel only shows it once the

@@ -25,6 +25,10 @@ bool program_name(pid_t tid, char name[PROGRAM_NAME_SIZE]);
 
 enum program program_of(pid_t tid);
 
+/* Return whether a create with this mode and these flags is the empty file that tar
+ * later replaces with a symbolic link. It must not become a job. */
+bool program_reserves_link(pid_t tid, mode_t mode, int flags);
+
 /* Return the start time of the thread tid in clock ticks, or 0. It distinguishes
  * threads with the same id. The thread must be waiting for our reply: for one that
  * is in execve(2), this call could block (fuse 1). */

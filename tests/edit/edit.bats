@@ -316,6 +316,31 @@ check_undo() { # [outside]
 		tar "${options[@]:0:2}" -C "$Q" "${options[@]:2}" --no-overwrite-dir -m
 		[ -z "$(ls "$Q/keys")" ]
 	done
+	ringfs submit -Q q j k
+	TAR_OPTIONS=--remove-files tar -cf all.tar -C "$Q" keys/j
+	[ "$(ls "$Q/keys")" = k ]
+	TAR_OPTIONS='-m --no-overwrite-dir -G' tar -xf empty.tar -C "$Q"
+	[ -z "$(ls "$Q/keys")" ]
+}
+
+@test "a truncated archive or a symbolic link does not replace a note" {
+	need cpio tar
+	start_with_queue
+	ringfs submit -Q q --note old k
+	head -c 40000 /dev/zero >k
+	tar -cf cut.tar k
+	cpio -o <<<k >cut.cpio
+	truncate -s 25000 cut.*
+	ln -sf /nowhere k
+	tar -cf link.tar k
+	run -2 tar -xf cut.tar -C "$Q/keys"
+	run ! cpio -iu -F cut.cpio -D "$Q/keys"
+	run -2 tar -xf link.tar -C "$Q/keys"
+	[ "$(<"$Q/recover/k")" = old ]
+	rm "$Q/keys/k"
+	run -2 tar -xf link.tar -C "$Q/submit"
+	tar -c --mode 0 fixed | tar -x -C "$Q/submit"
+	[ "$(ls "$Q/keys")" = fixed ]
 }
 
 @test "a finished submission does not exist, and can be created with O_EXCL" {
