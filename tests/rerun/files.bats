@@ -267,13 +267,44 @@ map_on() { # ID DISK ARG...
 	printf '%s\n' id,dose x,1 y,2 y,3 >table
 	"${line[@]}" <table
 	"${line[@]}" <table
-	head -3 table | "${line[@]}" # the last writer of y.out is not in the input
 	ran 3
 	: >x.out
 	run -0 "${line[@]}" <table
 	[[ $output == *"because 'x.out' has changed"* ]]
 	[ "$(cat x.out y.out)" = $'1\n3' ]
 	ran 4
+	head -3 table | "${line[@]}" # as after an edit of the table
+	[ "$(<y.out)" = 2 ]
+	ran 5
+}
+
+@test "an item with a changed output waits for later items that may name it" {
+	batch_node
+	local line=(ringfs map -j1 --colsep : -c 'echo >>ran; echo {2} | tee {1}.out')
+	printf '%s\n' y:1 x:2 z:3 y:4 | "${line[@]}"
+	: >x.out
+	# shellcheck disable=SC2094 # the input waits for the output
+	{
+		printf '%s\n' y:1 x:2 z:3
+		wait_for 20 grep -q 3 results
+		echo y:4
+	} | "${line[@]}" >results
+	sort results | cmp - <(seq 4)
+	[ "$(cat x.out y.out)" = $'2\n4' ]
+	ran 5
+}
+
+@test "a changed output is not overwritten once its input is gone" {
+	batch_node
+	echo text | tee x y
+	local line=(ringfs map -c 'echo >>ran; cat {} | cat >{}.out' ::: x y)
+	"${line[@]}"
+	rm x
+	chmod g+w ./*.out
+	run -0 "${line[@]}"
+	[[ $output == *"'x.out' has changed, but is kept because its input is gone"* ]]
+	cmp x.out y
+	ran 3
 }
 
 @test "files are found through parameter and brace expansion, and in quoted programs" {
@@ -292,6 +323,11 @@ map_on() { # ID DISK ARG...
 	for script in 'cat "${1%.txt}.1"' 'cat in/{/.}.{1,2}' "awk 'BEGIN { getline x <\"in/x.1\"; print x }'"; do
 		follows_input --shell bash -c "$script"
 	done
+	ln -s in 'my (in)'
+	follows_input awk 'BEGIN { getline x <"my (in)/{/.}.1"; print x }'
+	follows_input awk 'BEGIN { getline x <"my (in)/x.1"; print x }'
+	follows_input -c "true; sh -c 'cat in/\$2.1' sh {} {/.}"
+	follows_input bash -eo pipefail -c 'cat in/$0.1' '{/.}'
 	follows_input sh -c 'cat "${1%%.*}.1"' sh
 	follows_input sh -c 'cat "${0%%.*}.1"' '{}'
 }

@@ -290,6 +290,8 @@ static void advance(struct map *m, int rc)
 static void collect(struct map *m)
 {
 	m->results.flow.is_unlimited = m->core.phase == BATCH_DRAINING;
+	m->results.review.is_input_over = m->batch->input->is_over;
+	m->results.review.input_ms = m->input_ms;
 	results_collect(&m->results);
 	/* A node can be barred only after a key has succeeded elsewhere. */
 	if (boot_ms() >= m->bars_ms && tracker_may_act(&m->tracker)) {

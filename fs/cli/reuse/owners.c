@@ -9,7 +9,7 @@
 #include "gossip/base/util.h"
 
 struct owner {
-	uint64_t path, item; /* hashes */
+	uint64_t path; /* a hash */
 	bool is_shared;
 };
 
@@ -33,16 +33,16 @@ static struct owner *find(const struct owners *o, const char *path)
 	return found != NULL ? *found : NULL;
 }
 
-static void add(struct owners *o, const char *path, uint64_t item)
+static void add(struct owners *o, const char *path)
 {
 	struct owner *owner = find(o, path);
 
 	if (owner != NULL)
-		owner->is_shared |= owner->item != item;
+		owner->is_shared = true;
 	if (owner != NULL || o->n == OWNERS_MAX)
 		return;
 	owner = xmalloc(sizeof(*owner));
-	*owner = (struct owner){.path = hash_of(path), .item = item};
+	*owner = (struct owner){.path = hash_of(path)};
 	o->n++;
 	if (tsearch(owner, &o->tree, compare) == NULL) {
 		free(owner);
@@ -55,7 +55,7 @@ void owners_add(struct owners *o, const struct paths *p, const char *item)
 	struct path_list own = paths_of_item(p, item);
 
 	for (size_t i = 0; i < own.n; i++)
-		add(o, own.at[i].name, hash_of(item));
+		add(o, own.at[i].name);
 	path_list_finish(&own);
 }
 

@@ -14,7 +14,7 @@ struct owners {
 	size_t n;
 };
 
-/* Add the paths of item. Adding an item again changes nothing. */
+/* Add the paths of an item, once. */
 void owners_add(struct owners *o, const struct paths *p, const char *item);
 
 /* Return whether exactly one of the added items names path. */

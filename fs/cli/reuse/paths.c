@@ -21,6 +21,7 @@
 	"nohup|timeout|taskset|stdbuf|xargs)"
 
 /* These end a path inside a longer word. */
+#define QUOTES	   "\"'"
 #define DELIMITERS " \t\n\"'`()[]<>|&;,:=@"
 
 #define MENTIONS_END 48 /* shared paths, after which no mention is added */
@@ -137,12 +138,13 @@ static bool is_set_off(const char *word, const char *start, const char *end)
 		return false;
 	return strchr("@:", start[-1]) != NULL
 		       ? *end == '\0'
-		       : strchr("\"'", start[-1]) != NULL && *end == start[-1];
+		       : strchr(QUOTES, start[-1]) != NULL && *end == start[-1];
 }
 
 /* Add the parts of word that have a placeholder, as in open("in/{}.txt"), or are
  * set off. The other parts are mostly code or prose. */
-static void add_parts(struct paths *p, const char *word, unsigned traits)
+static void add_parts(struct paths *p, const char *word, unsigned traits,
+		      const char *delimiters)
 {
 	struct span rest = {word, strlen(word)};
 
@@ -153,7 +155,7 @@ static void add_parts(struct paths *p, const char *word, unsigned traits)
 		for (struct reference ref; rest.len > 0;)
 			if (take_reference(p, traits, &rest, &ref))
 				has_mark = true;
-			else if (strchr(DELIMITERS, rest.at[0]) == NULL)
+			else if (strchr(delimiters, rest.at[0]) == NULL)
 				rest = span_after(rest, 1);
 			else
 				break;
@@ -183,7 +185,8 @@ static void add_word(struct paths *p, const char *word, unsigned traits)
 		add_name(p, word + 2, traits);
 	if (equals != NULL)
 		add_name(p, equals + 1, traits);
-	add_parts(p, word, traits);
+	add_parts(p, word, traits, DELIMITERS);
+	add_parts(p, word, traits, QUOTES); /* for names with spaces */
 }
 
 static void add_shell_word(struct paths *p, const char *word, unsigned traits)
@@ -232,12 +235,12 @@ static void add_script(struct paths *p, const struct text *names)
 static size_t column_of(const struct paths *p, const char *word)
 {
 	struct span rest = {word, strlen(word)};
-	struct mark m;
+	struct reference ref;
 
-	if (!mark_take(p->syntax, &rest, &m) || rest.len > 0 ||
-	    m.part != MARK_ALL)
+	if (!take_reference(p, PATH_SHELL, &rest, &ref) || rest.len > 0 ||
+	    ref.mark.part != MARK_ALL || ref.removal.len > 0)
 		return 0;
-	return m.column > 0 ? m.column : 1;
+	return ref.mark.column > 0 ? ref.mark.column : 1;
 }
 
 /* Append the value of a parameter in `sh -c SCRIPT ARG...`. It is one of the n ARGs,
@@ -284,28 +287,58 @@ static void add_inner_script(struct paths *p, const char *source,
 	script_finish(&inner);
 }
 
+/* Return whether words[i] is the SCRIPT of `sh [OPTION]... -c SCRIPT`. */
+static bool is_inner_script(char *const *words, size_t i)
+{
+	if (i < 2 || !matches("-*([a-z])c", words[--i]))
+		return false;
+	while (i > 0 &&
+	       (words[i][0] == '-' || matches("-*([a-z])o", words[i - 1])))
+		i--;
+	return matches(SHELLS, words[i]);
+}
+
 void paths_add_words(struct paths *p, char *const *words, size_t n)
 {
 	struct position at = {PATH_COMMAND, false};
-	bool has_shell = false;
 
 	for (size_t i = 0; i < n; i++) {
 		unsigned traits = advance(&at, words[i]);
 
-		if (has_shell && matches("-*([a-z])c", words[i - 1])) {
+		if (is_inner_script(words, i))
 			add_inner_script(p, words[i], words + i + 1, n - i - 1);
-			continue;
-		}
-		add_word(p, words[i], traits);
-		has_shell = matches(SHELLS, words[i]) ||
-			    (has_shell && words[i][0] == '-');
+		else
+			add_word(p, words[i], traits);
 	}
 	add_mentions(p);
+}
+
+/* Add the inner scripts of the command that begins at this offset of names. Returns
+ * the offset of the next command. */
+static size_t add_nested(struct paths *p, const struct text *names, size_t at)
+{
+	char *words[PATHS_OWN_MAX];
+	size_t n = 0;
+
+	do {
+		char *name = names->base + at;
+
+		if ((name[0] == SCRIPT_FIRST || name[0] == SCRIPT_ARGUMENT) &&
+		    n < PATHS_OWN_MAX)
+			words[n++] = name + 1;
+		at += strlen(name) + 1;
+	} while (at < names->len && names->base[at] != SCRIPT_FIRST);
+	for (size_t i = 0; i < n; i++)
+		if (is_inner_script(words, i))
+			add_inner_script(p, words[i], words + i + 1, n - i - 1);
+	return at;
 }
 
 void paths_add_script(struct paths *p, const struct script *s)
 {
 	add_script(p, &s->names);
+	for (size_t at = 0; at < s->names.len;)
+		at = add_nested(p, &s->names, at);
 	add_mentions(p);
 }
 

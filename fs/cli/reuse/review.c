@@ -4,14 +4,14 @@
 #include <sys/xattr.h>
 #include <time.h>
 
-#include "fs/cli/channel.h"
 #include "fs/cli/reuse/recorder.h"
 #include "fs/cli/reuse/stored.h"
-#include "fs/ctl/record.h"
 #include "gossip/base/util.h"
 
 #define SECOND_US 1000000
-#define TOLD_MAX  3 /* items that get their own message */
+#define INPUT_IDLE_MS                                                          \
+	10000	   /* after which we stop waiting for the end of the input */
+#define TOLD_MAX 3 /* items that get their own message */
 
 static void note(struct finding *f, enum reuse verdict, const char *name)
 {
@@ -228,43 +228,32 @@ int review_batch(struct review *r)
 	return rc == 0 ? complete_record(r, &q.files) : rc;
 }
 
-static void on_owner(void *data, const struct record *key)
-{
-	struct review *r = data;
-	char *item = span_copy(record_get(key, "item"));
-
-	owners_add(&r->owners, r->paths, item);
-	free(item);
-}
-
-/* Return whether only one item of the queue and of our input names path. The
- * items of another `map` may still be arriving, so nothing is known then. */
-static bool has_one_owner(struct review *r, const char *path)
+/* Judge a changed output that other items may name, too. The items of another `map`
+ * are not known, and all of ours only at the end of the input. */
+static enum reuse check_common(struct review *r, const struct path *path)
 {
 	const struct tasks *tasks = &r->tracker->tasks;
-	const char *dir = r->tracker->c->m.keys_dir;
 
-	if (!r->has_queue_owners && !r->view.is_running)
-		r->has_queue_owners =
-			channel_list(dir, "keys\n", on_owner, r) == 0 &&
-			channel_list(dir, "keys state=4:done\n", on_owner, r) ==
-				0;
-	if (!r->has_queue_owners)
-		return false;
-	for (; r->n_task_owners < tasks->n; r->n_task_owners++) {
-		char *item =
-			tasks_item(tasks, tasks_at(tasks, r->n_task_owners));
+	if (path->traits & PATH_APPENDED || r->view.is_running)
+		return REUSE_DOUBTFUL;
+	for (; r->n_owners < tasks->n; r->n_owners++) {
+		char *item = tasks_item(tasks, tasks_at(tasks, r->n_owners));
 
 		owners_add(&r->owners, r->paths, item);
 		free(item);
 	}
-	return owners_has_one(&r->owners, path);
+	if (!owners_has_one(&r->owners, path->name))
+		return REUSE_DOUBTFUL;
+	if (r->is_input_over)
+		return REUSE_CHANGED;
+	return boot_ms() < r->input_ms + INPUT_IDLE_MS ? REUSE_UNDECIDED
+						       : REUSE_DOUBTFUL;
 }
 
 static enum reuse check_file(struct review *r, const struct path *path,
+			     struct inspection now,
 			     const struct stored_result *result)
 {
-	struct inspection now = inspect_own(path->name);
 	unsigned traits =
 		path->traits | (path->origin & r->created ? PATH_CREATED : 0);
 
@@ -274,44 +263,58 @@ static enum reuse check_file(struct review *r, const struct path *path,
 				       !(traits & PATH_UNIQUE));
 	enum reuse verdict = rule_own(&result->files, now.state, traits);
 
-	if (verdict == REUSE_DOUBTFUL && !(traits & PATH_APPENDED) &&
-	    has_one_owner(r, path->name))
-		return REUSE_CHANGED;
-	return verdict;
+	return verdict == REUSE_DOUBTFUL ? check_common(r, path) : verdict;
 }
 
 static struct finding check_own(struct review *r, const char *item,
 				const struct stored_result *result)
 {
 	struct path_list own = paths_of_item(r->paths, item);
-	struct finding found = {0};
+	struct finding found = {0}, changed_output = {0};
+	bool lacks_input = false;
 
-	for (size_t i = 0; i < own.n; i++)
-		note(&found, check_file(r, &own.at[i], result), own.at[i].name);
+	for (size_t i = 0; i < own.n; i++) {
+		struct inspection now = inspect_own(own.at[i].name);
+		enum reuse verdict = check_file(r, &own.at[i], now, result);
+		enum file_role role =
+			rule_recorded_role(&result->files, now.state);
+		bool is_output =
+			role == FILE_COMMON_OUTPUT || role == FILE_OUTPUT;
+
+		lacks_input |=
+			role == FILE_INPUT && now.state.role == FILE_ABSENT;
+		note(is_output && verdict == REUSE_CHANGED ? &changed_output
+							   : &found,
+		     verdict, own.at[i].name);
+	}
+	if (changed_output.verdict != REUSE_OK)
+		note(&found, lacks_input ? REUSE_IRREPLACEABLE : REUSE_CHANGED,
+		     changed_output.name);
 	path_list_finish(&own);
 	return found;
 }
 
-static bool must_run_again(struct review *r, const char *item,
-			   const struct stored_result *result, bool has_failed)
+/* Judge a result, and count or report the verdict. */
+static enum reuse judge(struct review *r, const char *item,
+			const struct stored_result *result, bool has_failed)
 {
 	struct finding found = {0};
 
 	if (rule_is_rejected(&r->view, result->ended_us, has_failed))
-		return true;
+		return REUSE_NEVER;
 	if (r->paths != NULL)
 		found = check_own(r, item, result);
-	if (found.verdict < REUSE_NEVER) {
+	if (found.verdict < REUSE_UNDECIDED) {
 		note(&r->own_doubts[found.verdict], found.verdict, found.name);
 		r->own_doubts[found.verdict].n_items++;
 		if (r->oldest_us == 0 || result->ended_us < r->oldest_us)
 			r->oldest_us = result->ended_us;
-		return false;
-	}
-	if (++r->n_outdated <= TOLD_MAX)
+	} else if (found.verdict >= REUSE_NEVER &&
+		   ++r->n_outdated <= TOLD_MAX) {
 		cli_say(begin_message(r), "'%s' runs again, because '%s' %s",
 			item, found.name, describe(found.verdict));
-	return true;
+	}
+	return found.verdict;
 }
 
 static int review_task(struct review *r, struct task *task,
@@ -322,9 +325,12 @@ static int review_task(struct review *r, struct task *task,
 	int rc =
 		stored_read(&r->tracker->c->m,
 			    task->is_parked ? "parked" : "done", item, &result);
-	bool runs_again =
-		rc == 0 && must_run_again(r, item, &result, task->is_parked);
+	enum reuse verdict =
+		rc == 0 ? judge(r, item, &result, task->is_parked) : REUSE_OK;
+	bool runs_again = verdict >= REUSE_NEVER;
 
+	if (verdict == REUSE_UNDECIDED)
+		tasks_move(&r->tracker->tasks, task, TASK_DEFERRED);
 	if (runs_again) {
 		char *copies = recorder_copies(r->paths, item, &result.files);
 
@@ -351,7 +357,7 @@ int review_tasks(struct review *r, struct task *const *tasks, size_t n)
 	int sent = stored_send(&r->tracker->c->m, &retries);
 
 	for (size_t i = 0; i < n && sent == 0; i++)
-		tasks[i]->is_old &= tasks[i]->stage == TASK_ENDED;
+		tasks[i]->is_old &= tasks[i]->stage != TASK_UNKNOWN;
 	return rc != 0 ? rc : sent;
 }
 
@@ -366,6 +372,8 @@ static void tell_doubt(const struct review *r, struct finding *f)
 			"changed while its command ran, as outputs do",
 		[REUSE_GONE] = "is missing",
 		[REUSE_CLEANED] = "was emptied",
+		[REUSE_IRREPLACEABLE] =
+			"has changed, but is kept because its input is gone",
 		[REUSE_CHANGED] = "has changed, but the batch is still running",
 		[REUSE_EMPTIED] = "was emptied, but the batch is still running",
 		[REUSE_MISSING] = "is missing, but the batch is still running"};

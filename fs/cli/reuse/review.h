@@ -30,6 +30,10 @@ struct review {
 	void (*share_view)(struct reuse_view *view); /* or NULL; see batch.h */
 	bool is_resumed; /* this process replaces a lost reader of `map -S` */
 
+	/* Update these before review_tasks(). */
+	bool is_input_over;
+	uint64_t input_ms; /* when input was last read */
+
 	bool has_looked;
 	struct inspection
 		*shared; /* of each shared path, at the start; or NULL */
@@ -41,8 +45,7 @@ struct review {
 	uint64_t created; /* see rule_created() */
 	/* This table is filled only when a common output has changed. */
 	struct owners owners;
-	bool has_queue_owners; /* the keys of the queue were added */
-	size_t n_task_owners;  /* tasks that were added */
+	size_t n_owners; /* tasks that were added to it */
 };
 
 /* Record the initial state of the queue, once. The tracker's counts must be
@@ -54,7 +57,7 @@ int review_look(struct review *r);
 int review_batch(struct review *r);
 
 /* Of n ended tasks, move those whose old results are out of date to TASK_UNKNOWN,
- * and let them run again. */
+ * and let them run again. Those that depend on further input become TASK_DEFERRED. */
 int review_tasks(struct review *r, struct task *const *tasks, size_t n);
 
 /* Say that n results were reused, and why they may be out of date. */

@@ -121,6 +121,14 @@ bool rule_has_output(const struct fingerprint *f)
 	return false;
 }
 
+enum file_role rule_recorded_role(const struct fingerprint *f,
+				  struct file_state now)
+{
+	struct file_state was;
+
+	return find(f, now, &was) ? was.role : FILE_ABSENT;
+}
+
 enum reuse rule_own(const struct fingerprint *f, struct file_state now,
 		    unsigned traits)
 {

@@ -32,6 +32,8 @@ enum reuse {
 	REUSE_MODIFIED,	 /* likewise, while its own command ran */
 	REUSE_GONE,	 /* it is missing, but not known to be an output */
 	REUSE_CLEANED,	 /* it was emptied, perhaps only of temporary files */
+	REUSE_IRREPLACEABLE, /* an output changed, but an input is gone */
+	REUSE_UNDECIDED,     /* it changed, and later items may name it too */
 	REUSE_EMPTIED,
 	REUSE_MISSING,
 	REUSE_CHANGED,
@@ -65,6 +67,10 @@ bool rule_is_output(const struct fingerprint *f, uint32_t path);
  * often a log, does not repeat such an item: its input may be gone, and a second
  * run would then overwrite the result. */
 bool rule_has_output(const struct fingerprint *f);
+
+/* Return the role of the record in f that can be compared with now, or FILE_ABSENT. */
+enum file_role rule_recorded_role(const struct fingerprint *f,
+				  struct file_state now);
 
 /* Compare an item's own file with the item's fingerprint. */
 enum reuse rule_own(const struct fingerprint *f, struct file_state now,

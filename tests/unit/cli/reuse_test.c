@@ -222,7 +222,7 @@ static void test_paths(void)
 		{"x {{}.i,o{1,}} {y", "a",
 		 "x! o{1,} o1 o {y | {a.i,o{1,}}* a.i* a@* {a.i* "},
 		{"x -d @b 'f(\"c\", d, \"/\")' h://e", "a",
-		 "x! @b f(\"c\", d, \"/\") h://e b c | a@* "},
+		 "x! @b f(\"c\", d, \"/\") h://e b c , d,  | a@* "},
 		{"sqlite3 app.db <q >>log", "log",
 		 "sqlite3! app.db q log>+ | "},
 	};
