@@ -192,7 +192,7 @@ runs_all_items() { # HOSTS [OPTION...]
 	boot 1
 	boot 2
 	runs_all_items n1,n2,n3
-	grep 'an earlier --fresh discarded' err
+	grep 'discarded in its absence' err
 	are_bare 1 2
 }
 
@@ -208,11 +208,53 @@ runs_all_items() { # HOSTS [OPTION...]
 	wait $job || true
 	halt_host 1
 	rm hold
-	as_ann ringfs map -S n2 --fresh -j2 -k -- ./job <items
+	run -0 as_ann ringfs map -S n2 --fresh -j2 -k -- ./job <items
+	[[ $output == *'ringfs down --batch '*' n1'* ]]
 	boot 1
 	as_ann ringfs up n1 n2
 	runs_all_items n1,n2
-	as_ann ringfs down --remove n1 n2 # refuses if the old run has left a key
+	wait_for 60 ann_on 1 sh -c 'cd ~/.local/state/ringfs-up/n1/mnt/queues && [ -z "$(ls)" ]'
+}
+
+@test "a kept run that was discarded does not return with --retry-failed" {
+	logins 2
+	make_job 9
+	seq 3 >items
+	echo 'until [ "$(cut -d " " -f 2 starts | sort -u | wc -l)" = 2 ] || [ -e fixed ]; do sleep 0.2; done' >>job
+	echo 'cat version; [ $1 != 3 ] || [ -e fixed ]' >>job
+	local line=(-j1 -k --attempts 1 -- ./job)
+	echo old >version
+	run -1 as_ann ringfs map -S n1,n2 "${line[@]}" <items
+	echo new >version
+	run -1 as_ann ringfs map -S n2 "${line[@]}" <items
+	touch fixed
+	: >starts
+	as_ann ringfs map -S n1,n2 --retry-failed "${line[@]}" <items >out
+	results 3 | sed 'a new' | cmp - out
+	[ "$(cut -d ' ' -f 1 starts)" = 3 ]
+}
+
+@test "--fresh on a spare host discards the run of the absent hosts in -S, and of no others" {
+	logins 2
+	make_job 6
+	seq 6 >items
+	start_as_ann items out ringfs map -S n1 -j2 -k -- ./job
+	local job=$!
+	wait_for 60 has_lines 5 out
+	signal_job KILL $job
+	wait $job || true
+	as_ann ringfs map -S n2 --fresh -j2 -k -- ./job <<<1
+	start_as_ann items again ringfs map -S n1 --fresh -j2 -k -- ./job
+	job=$!
+	wait_for 60 has_lines 5 again
+	grep 'warning: the batch is still running' again.err
+	signal_job KILL $job
+	wait $job || true
+	halt_host 1
+	rm hold
+	runs_all_items n1,n2 --fresh
+	boot 1
+	runs_all_items n1,n2
 }
 
 @test "a delivered run is not reused on the majority that -S had left out" {

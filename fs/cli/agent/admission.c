@@ -10,6 +10,7 @@
 #include "fs/cli/agent/keeper.h"
 #include "fs/cli/proc.h"
 #include "fs/cli/ssh/basefile.h"
+#include "fs/cli/ssh/instance.h"
 #include "fs/cli/ssh/job.h"
 #include "fs/cli/ssh/place.h"
 #include "fs/cli/ssh/state.h"
@@ -117,8 +118,10 @@ const char *admission_run(struct admission *a, struct text *said)
 		return "an older version of ringfs started this batch on the "
 		       "host";
 	if (a->report->state == STATE_KEPT &&
-	    (!a->job->retries_failed || state_is_expired(a->place)))
+	    (!a->job->retries_failed || state_is_expired(a->place))) {
+		instance_look(a->place, &a->report->former, NULL);
 		keeper_reset(a->place);
+	}
 	if (job_load(a->place, &stored))
 		setting = job_difference(&stored, a->job);
 	else if (state_is_legacy(a->place))

@@ -13,7 +13,7 @@ struct admission {
 	struct job *job;
 	int callers;	       /* the descriptor of our LOCK_CALLERS */
 	struct frames *wire;   /* gets warnings for the user */
-	struct report *report; /* gets state, conflict and command_status */
+	struct report *report; /* gets what was found */
 	char *limits; /* gets the checker's output; PLACE_VALUE_SIZE zero bytes */
 };
 

@@ -284,15 +284,19 @@ static void start(struct agent *a, struct codec *c)
 		keeper_pause(a->place);
 		keeper_stop(a->place);
 		if (a->report.standing.is_ready && !a->job.keeps_queue)
-			keeper_remove_queue(a->place, a->job.queue);
+			keeper_begin_removal(a->place, a->job.queue);
 		state_unset_guest(a->place);
 	}
 	if (wish.start.notes_discard)
 		state_set_discarded(a->place, wish.start.replaces);
-	if (wish.start.replaces[0] != '\0')
+	/* A keeper would restart the old node, whose wait for a quorum holds up
+	 * the new one. */
+	if (wish.start.replaces[0] != '\0') {
 		keeper_pause(a->place);
-	if (a->job.goal == GOAL_BATCH)
+		keeper_stop(a->place);
+	} else if (a->job.goal == GOAL_BATCH) {
 		keeper_start(a->place, a->node_dir, a->job.queue);
+	}
 	a->busy_daemon = state_holder(a->place, LOCK_WORKERS) != 0
 				 ? instance_pid(a->node_dir)
 				 : 0;
@@ -312,6 +316,8 @@ static void reap_starter(struct agent *a)
 	if (a->busy_daemon != 0 && a->busy_daemon != instance_pid(a->node_dir))
 		warn_user(a, "its node had to restart to change its address or "
 			     "role, so its running commands start again");
+	if (status == 0 && a->job.goal == GOAL_BATCH)
+		keeper_start(a->place, a->node_dir, a->job.queue);
 	if (status == 0 && a->job.goal == GOAL_UP)
 		standing_remember(a->place, a->own_dir);
 	report(a);

@@ -257,6 +257,14 @@ static _Noreturn void keep(struct keeper *k, const sigset_t *signals)
 	_exit(0);
 }
 
+static void close_standard_streams(void)
+{
+	int null = open("/dev/null", O_RDWR);
+
+	for (int fd = 0; fd < 3; fd++)
+		dup2(null, fd);
+}
+
 /* Closing `ready` tells the agent that the lock is held. */
 static _Noreturn void be_keeper(struct keeper *k, int ready)
 {
@@ -268,10 +276,7 @@ static _Noreturn void be_keeper(struct keeper *k, int ready)
 	sigaddset(&signals, SIGUSR1);
 	sigaddset(&signals, SIGCHLD);
 	sigprocmask(SIG_BLOCK, &signals, NULL);
-	int null = open("/dev/null", O_RDWR);
-
-	for (int fd = 0; fd < 3; fd++)
-		dup2(null, fd);
+	close_standard_streams();
 	dup2(ready, 3);
 	fd_close_range(4, UINT_MAX);
 	setenv(JOB_PLACE, k->place, 1);
@@ -331,9 +336,8 @@ void keeper_stop(const char *place)
 	await_unlocked(place, LOCK_KEEPER);
 }
 
-void keeper_remove_queue(const char *place, const char *queue)
+static void remove_queue(const char *node_dir, const char *queue)
 {
-	char *node_dir = state_node_dir(place);
 	struct text said = {0};
 
 	place_run((const char *[]){"ringfs", "queue", "--remove", "--force",
@@ -341,6 +345,30 @@ void keeper_remove_queue(const char *place, const char *queue)
 				   queue, NULL},
 		  &said);
 	text_finish(&said);
+}
+
+void keeper_remove_queue(const char *place, const char *queue)
+{
+	char *node_dir = state_node_dir(place);
+
+	remove_queue(node_dir, queue);
+	free(node_dir);
+}
+
+void keeper_begin_removal(const char *place, const char *queue)
+{
+	char *node_dir = state_node_dir(place);
+	pid_t pid = fork();
+
+	if (pid == 0) {
+		close_standard_streams();
+		fd_close_range(3, UINT_MAX);
+		if (setsid() >= 0 && fork() == 0)
+			remove_queue(node_dir, queue);
+		_exit(0);
+	}
+	if (pid > 0)
+		waitpid(pid, NULL, 0);
 	free(node_dir);
 }
 

@@ -22,6 +22,8 @@ void keeper_stop(const char *place);
 
 /* Remove a queue from the batch's ring, if that ring is available. */
 void keeper_remove_queue(const char *place, const char *queue);
+/* Do that in the background, since a dead node's keys delay it for a whole lease. */
+void keeper_begin_removal(const char *place, const char *queue);
 
 /* Take a FAILED batch to KEPT. Returns whether its node has stopped. */
 bool keeper_shelve(const char *place);

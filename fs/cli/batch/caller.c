@@ -119,7 +119,12 @@ static void say_if_discarded(struct bytes_in view)
 
 	for (size_t i = 0; i < p->n_hosts; i++)
 		was_detached |= p->hosts[i].report.state == STATE_RUNNING;
-	if (p->may_start_over && was_detached && !is_running)
+	if (p->may_start_over && is_running)
+		cli_say(caller.verb,
+			"warning: the batch is still running, so this command "
+			"joins it and reuses its results despite --fresh; to "
+			"start over, press ^C and run the command again");
+	else if (p->may_start_over && was_detached)
 		cli_say(caller.verb, "the results of the detached run are "
 				     "discarded and all items run again, "
 				     "because --fresh was given");

@@ -13,17 +13,22 @@
 
 #define DIRECTORY  "ringfs-map"
 #define LIFETIME_S (30L * 24 * 3600)
-#define NAME_SIZE  (FLEET_NAME_SIZE + ID_SIZE)
+#define NAME_SIZE  (FLEET_NAME_SIZE + NODE_NAME_SIZE)
 
 static const char *const targets[] = {[TOMBSTONE_DISCARDED] = "discarded",
 				      [TOMBSTONE_DELIVERED] = "delivered"};
 
-/* ring comes from another host, so it must not lead out of the directory. */
-static void make_name(const struct fleet *f, const char *ring,
+enum kind {
+	OF_RING = '.',
+	OF_HOST = '@'
+};
+
+/* id comes from another host, so it must not lead out of the directory. */
+static void make_name(const struct fleet *f, enum kind kind, const char *id,
 		      char name[NAME_SIZE])
 {
-	snprintf(name, NAME_SIZE, "%s.%.*s", f->place, (int)strcspn(ring, "/"),
-		 ring);
+	snprintf(name, NAME_SIZE, "%s%c%.*s", f->place, (char)kind,
+		 (int)strcspn(id, "/"), id);
 }
 
 static void remove_if_expired(const char *dir, const char *name)
@@ -51,57 +56,102 @@ static int sweep_and_sync(const char *dir)
 	return rc;
 }
 
-static int store(const char *dir, const char *name, enum tombstone tombstone)
+static void warn_once(const struct fleet *f, const char *why)
 {
-	place_make_dirs(dir);
-	int rc = place_set(dir, name, targets[tombstone]);
+	static bool has_warned;
 
-	return rc == 0 ? sweep_and_sync(dir) : rc;
-}
-
-void tombstone_write(const struct fleet *f, const char *ring)
-{
-	/* A queue that -Q names in the ring of `up` outlives every batch. */
-	bool is_users_queue = f->plan.is_guest && f->job.keeps_queue;
-	char *dir = place_in_home(DIRECTORY), name[NAME_SIZE];
-	const char *why = NULL;
-
-	make_name(f, ring, name);
-	if (is_users_queue) {
-		why = "its queue belongs to the ring of 'ringfs up'";
-	} else if (dir == NULL) {
-		why = "there is no writable HOME or XDG_STATE_HOME";
-	} else {
-		int rc = store(dir, name, f->plan.tombstone);
-
-		why = rc < 0 ? strerror(-rc) : NULL;
-	}
-	free(dir);
-	if (why == NULL)
+	if (has_warned)
 		return;
+	has_warned = true;
 	f->batch->before_message();
 	cli_say(f->verb,
-		"warning: cannot record that the run on the absent hosts is "
-		"obsolete (%s); "
-		"when you use them again, add --fresh, or its results may be "
-		"reused",
+		"warning: cannot record that an earlier run on other hosts is "
+		"obsolete (%s); its results may be reused until you run the "
+		"batch there with --fresh",
 		why);
 }
 
-enum tombstone tombstone_read(const struct fleet *f, const char *ring)
+static void store(const struct fleet *f, enum kind kind, const char *id,
+		  const char *target)
 {
 	char *dir = place_in_home(DIRECTORY), name[NAME_SIZE];
-	char target[PLACE_VALUE_SIZE];
 
-	if (dir == NULL)
-		return TOMBSTONE_NONE;
-	make_name(f, ring, name);
+	if (dir == NULL) {
+		warn_once(f, "there is no writable HOME or XDG_STATE_HOME");
+		return;
+	}
+	make_name(f, kind, id, name);
+	place_make_dirs(dir);
+	int rc = place_set(dir, name, target);
+
+	if (rc == 0)
+		rc = sweep_and_sync(dir);
+	if (rc < 0)
+		warn_once(f, strerror(-rc));
+	free(dir);
+}
+
+/* A queue that -Q names in the ring of `up` outlives every batch. */
+static void store_ring(const struct fleet *f, const char *ring, bool is_guest,
+		       enum tombstone tombstone)
+{
+	if (is_guest && f->job.keeps_queue)
+		warn_once(f, "its queue belongs to the ring of 'ringfs up'");
+	else
+		store(f, OF_RING, ring, targets[tombstone]);
+}
+
+void tombstone_write(const struct fleet *f)
+{
+	const struct plan_record *r = &f->plan.record;
+
+	if (r->absent != NULL)
+		store(f, OF_HOST, r->absent, r->ring);
+	else
+		store_ring(f, r->ring, f->plan.is_guest, r->tombstone);
+}
+
+static enum tombstone find(const struct fleet *f, const char *dir,
+			   const char *ring)
+{
+	char name[NAME_SIZE], target[PLACE_VALUE_SIZE];
+
+	make_name(f, OF_RING, ring, name);
 	remove_if_expired(dir, name);
 	place_get(dir, name, target);
-	free(dir);
 	if (strcmp(target, targets[TOMBSTONE_DISCARDED]) == 0)
 		return TOMBSTONE_DISCARDED;
 	return strcmp(target, targets[TOMBSTONE_DELIVERED]) == 0
 		       ? TOMBSTONE_DELIVERED
 		       : TOMBSTONE_NONE;
+}
+
+/* Replace the record of a host with one of the ring that it has reported. */
+static void resolve(const struct fleet *f, const char *dir, const char *host,
+		    const struct report *r)
+{
+	const char *ring = r->was_guest ? r->standing.ring : r->own.ring;
+	char name[NAME_SIZE], successor[PLACE_VALUE_SIZE];
+
+	make_name(f, OF_HOST, host, name);
+	remove_if_expired(dir, name);
+	place_get(dir, name, successor);
+	if (successor[0] == '\0')
+		return;
+	if (ring[0] != '\0' && strcmp(ring, successor) != 0)
+		store_ring(f, ring, r->was_guest, TOMBSTONE_DISCARDED);
+	unlink(place_path(dir, name));
+}
+
+void tombstone_read(const struct fleet *f, const char *host, struct report *r)
+{
+	char *dir = place_in_home(DIRECTORY);
+
+	if (dir == NULL)
+		return;
+	resolve(f, dir, host, r);
+	resolve(f, dir, r->own.name, r); /* -S may use another name for it */
+	r->own.tombstone = find(f, dir, r->own.ring);
+	r->standing.tombstone = find(f, dir, r->standing.ring);
+	free(dir);
 }

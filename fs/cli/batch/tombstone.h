@@ -3,15 +3,21 @@
  * Those hosts still form a majority, and may be the only ones that answer the next
  * `map`, which would then reuse their results.
  *
- * A tombstone is the symbolic link $XDG_STATE_HOME/ringfs-map/BATCH.RING. Its target
- * is "discarded" or "delivered". It expires after 30 days, long after the results. */
+ * The records are symbolic links in $XDG_STATE_HOME/ringfs-map. They expire after 30
+ * days, long after the results.
+ *
+ *   BATCH.RING -> discarded, or delivered
+ *   BATCH@HOST -> RING   HOST was absent when the batch started over in RING
+ *
+ * The second kind covers a run that no host could name. It is removed when HOST
+ * answers, and if HOST has the batch in another ring, that one is discarded. */
 #ifndef FS_CLI_BATCH_TOMBSTONE_H
 #define FS_CLI_BATCH_TOMBSTONE_H
 
 #include "fs/cli/ssh/fleet.h"
 
 /* For struct fleet_batch. A write that fails prints a warning. */
-void tombstone_write(const struct fleet *f, const char *ring);
-enum tombstone tombstone_read(const struct fleet *f, const char *ring);
+void tombstone_write(const struct fleet *f);
+void tombstone_read(const struct fleet *f, const char *host, struct report *r);
 
 #endif

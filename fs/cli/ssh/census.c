@@ -65,7 +65,8 @@ static bool has_tombstone(const struct plan *p, const char *ring)
 
 		if (!holds(p, i, ring))
 			continue;
-		tombstone = node->tombstone;
+		if (node->tombstone != TOMBSTONE_NONE)
+			tombstone = node->tombstone;
 		has_items |= node->is_ready && node->n_unfinished > 0;
 	}
 	return tombstone == TOMBSTONE_DISCARDED ||
@@ -235,6 +236,43 @@ bool census_misses_hosts(const struct plan *p)
 	for (size_t v = 0; v < p->n_voters; v++)
 		misses |= find_host(p, p->voters[v]) == PLAN_NOBODY;
 	return misses;
+}
+
+bool census_discards_runs(const struct plan *p)
+{
+	bool discards = p->may_start_over;
+
+	for (size_t i = 0; i < p->n_hosts; i++)
+		discards |= p->hosts[i].report.former.ring[0] != '\0';
+	return discards;
+}
+
+void census_record_ring(struct plan *p, const char *ring,
+			enum tombstone tombstone)
+{
+	p->record = (struct plan_record){.ring = ring, .tombstone = tombstone};
+	p->act(p->data, ACT_RECORD, PLAN_NOBODY);
+}
+
+static void record_absent(struct plan *p, const char *node)
+{
+	p->record = (struct plan_record){.ring = p->ring, .absent = node};
+	p->act(p->data, ACT_RECORD, PLAN_NOBODY);
+}
+
+/* Without --fresh, only the kept run is obsolete. An absent host may have a later one. */
+void census_record_discards(struct plan *p)
+{
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		const struct plan_host *h = &p->hosts[i];
+		const char *former = h->report.former.ring;
+
+		if (former[0] != '\0' && strcmp(former, p->ring) != 0)
+			census_record_ring(p, former, TOMBSTONE_DISCARDED);
+		if (p->may_start_over && !is_in(p, i, HAS_AGENT) &&
+		    !h->has_no_state)
+			record_absent(p, h->name);
+	}
 }
 
 bool census_survives_cleanup(const struct plan *p)

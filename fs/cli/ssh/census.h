@@ -52,6 +52,13 @@ void census_note_voters(struct plan *p, const struct node_facts *node);
 bool census_was_voter(const struct plan *p, size_t i);
 /* Return whether a host is not connected, or one of p->voters was left out. */
 bool census_misses_hosts(const struct plan *p);
+/* Return whether this caller starts over, by --fresh or after a run with failures. */
+bool census_discards_runs(const struct plan *p);
+/* Ask for ACT_RECORD: of one ring, or of all that absent hosts may have of the runs
+ * that this caller discards. */
+void census_record_ring(struct plan *p, const char *ring,
+			enum tombstone tombstone);
+void census_record_discards(struct plan *p);
 /* Return whether most voters of p->ring have not confirmed the cleanup. */
 bool census_survives_cleanup(const struct plan *p);
 

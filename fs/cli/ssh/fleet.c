@@ -157,7 +157,7 @@ static void on_action(void *data, enum plan_action action, size_t i)
 		say(d, i);
 		return;
 	case ACT_RECORD:
-		f->batch->write_tombstone(f, plan_node(d->plan, i)->ring);
+		f->batch->write_tombstone(f);
 		return;
 	case ACT_CONNECT:
 		d->peers[i] = (struct peer){.heard_ms = d->now_ms};
@@ -193,27 +193,26 @@ static void on_action(void *data, enum plan_action action, size_t i)
 
 /* ---- Events ---- */
 
-static void add_tombstone(const struct fleet *f, struct node_facts *node,
-			  const struct node_facts *last)
+static void keep_tombstone(struct node_facts *node,
+			   const struct node_facts *last)
 {
-	node->tombstone = strcmp(node->ring, last->ring) == 0
-				  ? last->tombstone
-				  : f->batch->read_tombstone(f, node->ring);
+	if (strcmp(node->ring, last->ring) == 0)
+		node->tombstone = last->tombstone;
 }
 
 static void hear_report(struct driver *d, size_t i, struct codec *c)
 {
 	const struct fleet *f = d->fleet;
-	const struct report *last = &d->plan->hosts[i].report;
+	const struct plan_host *h = &d->plan->hosts[i];
 	struct report r = {0};
 
 	message_report(c, &r);
 	if (c->in.bad)
 		return;
-	if (f->batch != NULL) {
-		add_tombstone(f, &r.own, &last->own);
-		add_tombstone(f, &r.standing, &last->standing);
-	}
+	keep_tombstone(&r.own, &h->report.own);
+	keep_tombstone(&r.standing, &h->report.standing);
+	if (f->batch != NULL && h->state == HOST_CONNECTING)
+		f->batch->read_tombstones(f, h->name, &r);
 	plan_reported(d->plan, i, &r);
 }
 

@@ -149,6 +149,7 @@ void message_report(struct codec *c, struct report *r)
 	code_number(c, &r->state, STATE_KEPT);
 	code_number(c, &r->conflict, CONFLICT_LEGACY_QUEUE);
 	CODE_STRING(c, r->discarded);
+	message_node(c, &r->former);
 }
 
 void message_probe(struct codec *c, struct probe *p)

@@ -175,6 +175,8 @@ struct report {
 	unsigned state;	   /* enum batch_state, as the agent found it */
 	unsigned conflict; /* enum conflict */
 	char discarded[ID_SIZE]; /* a ring that --fresh has replaced here */
+	struct node_facts
+		former; /* of a kept run that this agent has deleted */
 };
 
 struct probe {

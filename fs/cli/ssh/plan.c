@@ -128,7 +128,7 @@ static void warn_of_left_out(struct plan *p)
 	char why[WHY_SIZE];
 
 	plan_put_left_out(p, &names);
-	if (names.len > 0 && !p->may_start_over && !has_running_node(p)) {
+	if (names.len > 0 && !census_discards_runs(p) && !has_running_node(p)) {
 		snprintf(
 			why, sizeof(why),
 			"warning: the batch also used these hosts:%.*s; unless "
@@ -140,18 +140,6 @@ static void warn_of_left_out(struct plan *p)
 	text_finish(&names);
 }
 
-/* Have the caller remember that the batch's run in p->ring is obsolete. */
-static void record(struct plan *p, enum tombstone tombstone)
-{
-	p->tombstone = tombstone;
-	for (size_t i = 0; i < p->n_hosts; i++) {
-		if (strcmp(plan_node(p, i)->ring, p->ring) == 0) {
-			p->act(p->data, ACT_RECORD, i);
-			return;
-		}
-	}
-}
-
 /* With --fresh the old results are not wanted, so there is no reason to wait for
  * their ring. A ring of `up` is left alone, and the batch gets its own. */
 static void consider_starting_over(struct plan *p)
@@ -161,7 +149,10 @@ static void consider_starting_over(struct plan *p)
 		return;
 	say(p, "the majority of the batch's hosts is gone; starting over on "
 	       "the others");
-	record(p, TOMBSTONE_DISCARDED);
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (holds(p, i, p->ring))
+			census_note_voters(p, plan_node(p, i));
+	census_record_ring(p, p->ring, TOMBSTONE_DISCARDED);
 	memcpy(p->abandoned, p->ring, sizeof(p->ring));
 	p->is_guest = false;
 }
@@ -245,9 +236,8 @@ static const char *describe_loss(const struct plan *p, size_t i)
 		       "it";
 	if (old->tombstone == TOMBSTONE_DISCARDED && !p->may_start_over &&
 	    !holds(p, i, p->ring))
-		return "it still has the run that an earlier --fresh "
-		       "discarded; "
-		       "that run is now stopped and deleted";
+		return "it still has a run of this batch that was discarded in "
+		       "its absence; that run is now stopped and deleted";
 	return NULL;
 }
 
@@ -264,6 +254,7 @@ static void start(struct plan *p, size_t i)
 	if (loss != NULL) {
 		h->why[0] = '\0';
 		blame(p, i, loss);
+		h->why[0] = '\0'; /* so that a failure is reported, too */
 	}
 	memcpy(h->start.name, h->name, sizeof(h->name));
 	if (!holds(p, i, p->ring))
@@ -625,7 +616,7 @@ static void step_ending(struct plan *p)
 	p->is_over = count(p, IN(AWAY) | IN(ENDED)) == p->n_hosts;
 	if (p->is_over && p->goal == GOAL_BATCH && p->ending == END_REMOVE &&
 	    !p->is_guest && census_survives_cleanup(p))
-		record(p, TOMBSTONE_DELIVERED);
+		census_record_ring(p, p->ring, TOMBSTONE_DELIVERED);
 }
 
 void plan_begin(struct plan *p)
@@ -707,8 +698,10 @@ void plan_reported(struct plan *p, size_t host, const struct report *r)
 		return;
 	}
 	move(p, host, HOST_GREETED);
-	if (p->goal == GOAL_BATCH)
+	if (p->goal == GOAL_BATCH) {
 		census_note_voters(p, &r->own);
+		census_note_voters(p, &r->former);
+	}
 	h->may_have_files |= r->own.ring[0] != '\0' || r->was_guest;
 	if (r->flaw[0] != '\0')
 		set_aside(p, host, r->flaw);
@@ -771,6 +764,8 @@ void plan_failed(struct plan *p, size_t host, const char *why, bool may_pass)
 
 void plan_admitted(struct plan *p)
 {
+	if (!p->is_admitted && census_misses_hosts(p))
+		census_record_discards(p);
 	p->is_admitted = true;
 }
 

@@ -48,7 +48,14 @@ enum plan_action {
 	ACT_READ,
 	ACT_END,    /* as plan.ending says */
 	ACT_SAY,    /* plan_host.why; for PLAN_NOBODY, plan.why */
-	ACT_RECORD, /* plan.tombstone for the ring of this host's plan_node() */
+	ACT_RECORD, /* plan.record; for PLAN_NOBODY */
+};
+
+/* What later callers must know about an obsolete run. The strings are borrowed. */
+struct plan_record {
+	const char *ring;
+	enum tombstone tombstone; /* for ring */
+	const char *absent; /* or instead: a node whose run ring supersedes */
 };
 
 struct plan_host {
@@ -85,7 +92,7 @@ struct plan {
 	int status; /* the exit status */
 	char why[WHY_SIZE];
 	enum ending ending;
-	enum tombstone tombstone;
+	struct plan_record record;
 	bool leaves_note; /* hosts keep report.discarded after the cleanup */
 	bool is_guest;	  /* the batch uses the ring of `up` */
 	bool is_admitted; /* a reader has let commands run in this ring */

@@ -121,8 +121,7 @@ static void on_action(void *data, enum plan_action action, size_t i)
 	} else if (action == ACT_SAY) {
 		bw_trace("map: %s: %s", host_at(i)->name, caller.hosts[i].why);
 	} else if (action == ACT_RECORD) {
-		bw_trace("map: ring %s is obsolete",
-			 plan_node(&caller.plan, i)->ring);
+		bw_trace("map: records an obsolete run");
 	} else if (action == ACT_CONNECT) {
 		caller.links[i] = (struct connection){
 			.is_open = true,

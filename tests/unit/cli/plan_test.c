@@ -90,6 +90,21 @@ static void check_start(size_t i)
 	expect(!founds || !p->start.is_client);
 }
 
+static void record(const struct plan_record *r)
+{
+	unsigned long ring = strtoul(r->ring, NULL, 10);
+
+	if (r->absent == NULL) {
+		w.tombstones[ring] = r->tombstone;
+		return;
+	}
+	unsigned old = w.hosts[r->absent[1] - '0'].ring;
+
+	expect(w.plan.may_start_over);
+	if (old != 0 && old != ring)
+		w.tombstones[old] = TOMBSTONE_DISCARDED;
+}
+
 static void on_action(void *data, enum plan_action action, size_t i)
 {
 	(void)data;
@@ -98,8 +113,7 @@ static void on_action(void *data, enum plan_action action, size_t i)
 		return;
 	}
 	if (action == ACT_RECORD) {
-		w.tombstones[strtoul(plan_node(&w.plan, i)->ring, NULL, 10)] =
-			w.plan.tombstone;
+		record(&w.plan.record);
 		return;
 	}
 	struct host *h = &w.hosts[i];
