@@ -154,7 +154,8 @@ hang_up() { # JOB
 	release "$(items_of 3)"
 	wait_for 60 grep 'was interrupted on n2' out.err
 	# shellcheck disable=SC2016 # likewise
-	ann_on 1 sh -c 'kill -KILL $(grep -lsz ^RINGFS_MAP_ROLE=r /proc/[0-9]*/environ | cut -d / -f 3 | head -n 1)'
+	local kill='kill -KILL $(grep -lsz ^RINGFS_MAP_ROLE=r /proc/[0-9]*/environ | cut -d / -f 3 | head -n 1)'
+	ann_on 1 sh -c "$kill" || ann_on 2 sh -c "$kill" # n2 reads if the login to n1 is slow
 	release 1 2 3
 	wait $job
 	long_results 3 | cmp - out
