@@ -400,10 +400,16 @@ int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 	       const char *queue, char *(*name_queue)(const struct cli *c))
 {
 	static const struct fleet_batch ends = {
-		want,	       serve,	      begin,
-		take_items,    take_receipt,  on_frame,
-		pull,	       hide_progress, tombstone_write,
-		tombstone_read};
+		.want = want,
+		.serve = serve,
+		.begin = begin,
+		.take_items = take_items,
+		.take_receipt = take_receipt,
+		.on_frame = on_frame,
+		.pull = pull,
+		.before_message = hide_progress,
+		.write_tombstone = tombstone_write,
+		.read_tombstones = tombstone_read};
 	static struct fleet f = {.job.goal = GOAL_BATCH, .batch = &ends};
 
 	f.verb = caller.verb = c->verb;

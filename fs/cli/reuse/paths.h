@@ -25,15 +25,15 @@ enum path_trait {
 	PATH_SHELL = 64,   /* a word of -c SCRIPT, in which $1 is a column */
 	PATH_READ = 128,   /* it is a --basefile, or appears only after < */
 	PATH_PART = 256,   /* it was found inside a longer word */
-	PATH_CREATED =
-		512, /* some command has created a file of the same origin */
+	/* Some command has created a file of the same origin. */
+	PATH_CREATED = 512,
 };
 
 struct path {
 	char *name;
 	unsigned traits;
-	uint64_t
-		origin; /* of an own path: a bit for its word or column, or 0 */
+	/* For an own path, a bit that stands for its word or column; or 0. */
+	uint64_t origin;
 };
 
 struct path_list {

@@ -593,9 +593,8 @@ static void step_batch(struct plan *p)
 		p->has_said_wait = true;
 		say(p, "waiting for a majority of the batch's hosts, for up to "
 		       "5 minutes; the batch continues when they are back; "
-		       "only if "
-		       "they are gone for good, run the command again with "
-		       "--fresh");
+		       "only if they are gone for good, run the command again "
+		       "with --fresh");
 	}
 }
 

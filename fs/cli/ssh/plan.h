@@ -55,7 +55,8 @@ enum plan_action {
 struct plan_record {
 	const char *ring;
 	enum tombstone tombstone; /* for ring */
-	const char *absent; /* or instead: a node whose run ring supersedes */
+	/* If not NULL, ring is the new run, and any other one on this node is obsolete. */
+	const char *absent;
 };
 
 struct plan_host {

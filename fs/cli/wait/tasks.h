@@ -16,7 +16,7 @@
 
 /*  NEW -> UNKNOWN -> ASKED -> PENDING <-> ENDED -> COLLECTED
  *   ^        ^                             |
- *   |        |-------- DEFERRED <----------|  its output is unreachable
+ *   |        |-------- DEFERRED <----------|  its result cannot be used yet
  *   |        `---------- LOST <------------|  its output is gone
  *   `--------------------------------------'  its key is gone
  *
@@ -27,7 +27,7 @@ enum task_stage {
 	TASK_ASKED,	/* the answer is on its way */
 	TASK_PENDING,	/* the daemon will report its end */
 	TASK_ENDED,	/* it can make no more progress */
-	TASK_DEFERRED,	/* its output is fetched again later */
+	TASK_DEFERRED,	/* its result is examined again later */
 	TASK_LOST,	/* it must run again */
 	TASK_COLLECTED, /* its output is here, or was printed */
 	TASK_N_STAGES
