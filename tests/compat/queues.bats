@@ -131,8 +131,13 @@ contents() {
 	q=$RINGFS/queues/q
 	insist ringfs submit -Q q --note old parked discarded
 	ringfs cancel -Q q parked
-	run ! cp <(echo new) "$q/parked/parked"
-	[ "$(<"$q/parked/parked")" = old ]
+	if ((OLD_LEVEL < 5)); then
+		run ! cp <(echo new) "$q/parked/parked"
+		[ "$(<"$q/parked/parked")" = old ]
+	else
+		cp <(echo new) "$q/parked/parked"
+		[ "$(<"$q/parked/parked")" = new ]
+	fi
 	rm "$q/keys/discarded"
 	{ echo one && echo two; } >"$q/submit/discarded"
 	ringfs retry -Q q parked
