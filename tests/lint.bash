@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: MIT
 # Checks of form: C code is formatted according to .clang-format, shellcheck
 # accepts the shell code, groff formats the manual pages without warnings, and
-# texts have no trailing blanks.
+# texts have no trailing blanks and keep to their word limits.
 set -u
 cd "$(dirname "$0")/.." || exit
 shopt -s nullglob
@@ -39,6 +39,15 @@ for page in man/*.[1-8].md; do
 	said=$({ man/to-roff.sh "$page" 0 | groff -man -ww -Tutf8 -z; } 2>&1)
 	[ -z "$said" ] || { printf '%s\n' "$page: $said"; bad=1; }
 done
+
+check_words() { # LIMIT FILE...
+	local file
+	for file in "${@:2}"; do
+		(($(wc -w <"$file") <= $1)) ||
+			{ echo "lint: $file has more than $1 words"; bad=1; }
+	done
+}
+check_words 6000 man/*.[1-8].md
 
 for f in "${c[@]}"; do
 	head -n 1 "$f" | grep -q '^/\* SPDX-License-Identifier: MIT \*/$' ||

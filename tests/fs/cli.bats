@@ -60,9 +60,10 @@ without_rings() {
 
 @test "the manual has a form and a paragraph for each verb, and no others" {
 	local page=$ROOT/man/ringfs.1.md
-	[ "$(sed -n 's/^### ringfs //p' "$page" | sort)" = "$(sort <<<"$VERBS")" ]
+	[ "$(sed -nE 's/^### ringfs //p; s/^# ringfs-(work|map)\(1\).*/\1/p' "$ROOT"/man/*.1.md |
+		sort)" = "$(sort <<<"$VERBS")" ]
 	[ "$(sed -n '/^## Synopsis/,/^## Description/p' "$page" |
-		grep -oP '\(#ringfs-\K[a-z-]+' | sort)" = "$(sort <<<"$VERBS")" ]
+		grep -oP '\[\K[a-z-]+(?=\]\()' | sort)" = "$(sort <<<"$VERBS")" ]
 	for verb in $VERBS; do
 		section "$verb" | grep -qE "^ringfs $verb( |$)" || fail "$verb has no form"
 		section "$verb" | sed '1,/^```$/d' | sed '1,/^```$/d' | grep -q '^[A-Z]' ||
@@ -70,13 +71,13 @@ without_rings() {
 	done
 }
 
-section() { # VERB: its own page, or else its section of ringfs(1)
+section() { # VERB: its own page, or else its section of another page
 	if [ -e "$ROOT/man/ringfs-$1.1.md" ]; then
 		cat "$ROOT/man/ringfs-$1.1.md"
 		return
 	fi
 	awk -v verb="$1" '/^###? / { inside = $0 == "### ringfs " verb } inside' \
-		"$ROOT/man/ringfs.1.md"
+		"$ROOT"/man/*.1.md
 }
 
 # Prints the short form of each option, or --name if there is none; without -h.

@@ -122,6 +122,12 @@ run_unit() { # UNIT COMMAND
 	play ringfs-tree.5
 }
 
+@test "ringfs-coordination(5)" {
+	mount_ring
+	cd ring
+	play ringfs-coordination.5
+}
+
 @test "ringfs-ctl(5)" {
 	mount_ring
 	cd ring

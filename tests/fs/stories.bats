@@ -296,7 +296,7 @@ demo_is_gone() { # FOLDER: no files, mounts and processes are left
 @test "the examples in each verb's help run, and none is a wrong call or crashes" {
 	need root unshare ip jq
 	local verb calls=$BATS_TEST_TMPDIR/calls
-	for verb in $(sed -n 's/^### ringfs \([a-z-]*\)$/\1/p' "$ROOT/man/ringfs.1.md"); do
+	for verb in work map $(sed -n 's/^### ringfs \([a-z-]*\)$/\1/p' "$ROOT"/man/*.1.md); do
 		"$ROOT/tests/examples.bash" "$verb" 3>&- >>"$calls"
 	done
 	run -1 grep -E '^(64|70|134|139) ' "$calls"
