@@ -40,15 +40,14 @@ each_group() { # FUNCTION
 }
 
 # The figures at the top: how the name of the row begins, what a user would call
-# it, and what it is compared with.
+# it, and what it is compared with, if anything. A fourth field names another row
+# that has the figure for comparison.
 HEADLINES='claim and finish on the follower, and etcd|claim a key and finish it|etcd, put and delete
-from kill -9 to the handler|a daemon is killed, until `recover.sh` runs the handler elsewhere|`etcdctl lock`, with its shortest lease
+a node has its cable cut|a machine is lost, until its keys are offered elsewhere|`etcdctl lock`, with its shortest lease|from kill -9 to the handler
+from kill -9 to the handler|a daemon is killed, until `recover.sh` runs the handler elsewhere|
 run a command under a free lock|run a command under a cluster-wide lock|`etcdctl lock`
 the same, and NATS|64 producers submit jobs as files|NATS JetStream, which does not wait for its disks
-64 producers, a record|the same through the `ctl` file|NATS JetStream
-ringfs map, and GNU parallel|`map` runs empty commands|GNU parallel
-3000 commands of 10 ms|`map -S` runs 3,000 commands of 10 ms on three hosts|`parallel -S`
-first result, 3 bare|the first result of `map -S`, on hosts without ringfs|`parallel -S`'
+ringfs map, and GNU parallel|`map` runs empty commands|GNU parallel'
 
 # ---- Measuring ----
 
@@ -130,17 +129,22 @@ all_rows() {
 print_headlines() {
 	printf '| | ringfs | for comparison |\n|---|--:|---|\n'
 	all_rows | HEADLINES=$HEADLINES awk -F '\t' "$FORMAT"'
+		function find(name, k) {
+			for (k = 1; k <= NR && index(rows[k], name) != 1; k++)
+				;
+			return rows[k]
+		}
 		{ rows[NR] = $0 }
 		END {
 			n = split(ENVIRON["HEADLINES"], lines, "\n")
 			for (i = 1; i <= n; i++) {
 				split(lines[i], line, "|")
-				for (k = 1; k <= NR && index(rows[k], line[1]) != 1; k++)
-					;
-				split(rows[k], f, "\t")
+				is_measured = split(find(line[1]), f, "\t")
+				split(find(line[4] == "" ? line[1] : line[4]), other, "\t")
+				is_compared = line[3] != "" && other[3] != ""
 				printf "| %s | %s | %s |\n", line[2],
-					(k > NR ? "not measured" : value(f[2], f[4])),
-					(f[3] == "" ? "" : value(f[3], f[4]) ": " line[3])
+					(is_measured ? value(f[2], f[4]) : "not measured"),
+					(is_compared ? value(other[3], other[4]) ": " line[3] : "")
 			}
 		}'
 }
