@@ -3,14 +3,15 @@
 # Usage: man/to-roff.sh man/NAME.SECTION.md VERSION
 # Print a page of the manual in the format of man(1). lowdown does the work, after the
 # parts that only suit a browser are rewritten: the title becomes the section NAME, a link
-# becomes its text, and a table becomes a tagged list, which fits any terminal. A list
-# item whose first line is only "- `TERM`:" also becomes a tagged paragraph.
+# becomes its text, a picture is dropped, and a table becomes a tagged list, which fits any
+# terminal. A list item whose first line is only "- `TERM`:" also becomes a tagged paragraph.
 set -eu
 page=$(basename "$1" .md)
 
 markdown=$(awk '
 	/^```/ || /^ +```/ { in_code = !in_code; print; next }
 	in_code { print; next }
+	/^!\[/ { next }
 	NR == 1 {
 		sub(/\([1-8]\)/, "")
 		print "# NAME\n\n" substr($0, 3)

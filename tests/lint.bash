@@ -47,6 +47,7 @@ check_words() { # LIMIT FILE...
 			{ echo "lint: $file has more than $1 words"; bad=1; }
 	done
 }
+check_words 1500 README.md
 check_words 6000 man/*.[1-8].md
 
 for f in "${c[@]}"; do
