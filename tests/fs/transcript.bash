@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 # Plays the examples of a page in $MAN; man.bats says how they are written.
-# RUN_EXAMPLE may name a function that runs a command somewhere else.
+# RUN_EXAMPLE may name a function that runs a command somewhere else, and
+# EXAMPLE_FILES the folder for the files of the examples (default: $HOME).
 # shellcheck shell=bash
 
 # Prints one line for each line of the examples: "file NAME", "text LINE",
@@ -61,7 +62,7 @@ play() { # PAGE
 		says) SAYS+=${SAYS:+$'\n'}$line ;;
 		file)
 			play_one || return
-			file=$HOME/$line
+			file=${EXAMPLE_FILES:-$HOME}/$line
 			: >"$file"
 			;;
 		text) printf '%s\n' "$line" >>"$file" ;;
