@@ -5,8 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/edit/replace.h"
 #include "fs/edit/tools.h"
-#include "fs/posix/producers.h"
+#include "fs/posix/closer.h"
 #include "fs/posix/receipt.h"
 #include "gossip/base/util.h"
 
@@ -109,21 +110,23 @@ static void on_committed(struct call *c, int rc)
 
 /* The programs that we know close a file that they have completed. tar exits with
  * the file open if its archive is truncated. */
-static bool is_aborted(const struct call *c)
+static bool is_aborted(const struct call *c, const struct closer *closer)
 {
 	return tools_find(c->tree, c->pid) != NULL
-		       ? producers_is_exiting(c->pid)
-		       : producers_is_killed(c->pid);
+		       ? closer->stage == CLOSER_EXITS
+		       : closer->signo != 0;
 }
 
-static void commit_edit(struct call *c)
+static void commit_edit(struct call *c, const struct closer *closer)
 {
 	const struct handle *h = c->handle;
 	struct edit *e = h->data;
 
 	if (e->error == 0 && c->tree->draining)
 		e->error = -EROFS;
-	if (e->error == 0 && is_aborted(c))
+	if (e->error == 0 && closer->stage == CLOSER_ABANDONED)
+		e->error = -EAGAIN;
+	if (e->error == 0 && is_aborted(c, closer))
 		e->error = -ESTALE;
 	if (e->error != 0) {
 		on_committed(c, e->error);
@@ -142,6 +145,11 @@ static void commit_edit(struct call *c)
 		.args.n_submissions = e->target.n_submissions,
 	};
 	call_commit(c, on_committed);
+}
+
+static void flush_edit(struct call *c)
+{
+	closer_inspect(&(struct closer){.call = c, .done = commit_edit}, 1);
 }
 
 static void release_edit(struct tree *t, struct handle *h)
@@ -176,7 +184,7 @@ static const struct files edit_files = {
 	.open = refuse_open,
 	.write = write_edit,
 	.setattr = set_attr,
-	.flush = commit_edit,
+	.flush = flush_edit,
 	.release = release_edit,
 	.save = save_edit,
 	.load = load_edit,
@@ -188,4 +196,5 @@ const struct dir dir_edit = {
 	.level = RING_LEVEL_1_3,
 	.flags = DIR_NOT_AT_TOP,
 	.files = &edit_files,
+	.needs_program = replace_needs_program,
 };

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "fs/edit/edit.h"
 #include "fs/edit/tools.h"
@@ -50,6 +51,43 @@ static bool is_from(const struct call *c, const char *program)
 static void observe(const struct call *c, enum vim_event event)
 {
 	vim_observe(&tool_of(c)->vim, event, boot_ms());
+}
+
+/* Return whether one of the functions below asks for the program behind r, even if it has
+ * not seen that thread before. */
+static bool depends_on_program(const struct tree *t, const struct request *r,
+			       const struct node *n)
+{
+	switch (r->type) {
+	case REQUEST_ACCESS:
+		return r->mode == W_OK;
+	case REQUEST_OPEN:
+		return n->in != NULL &&
+		       (!(n->in->flags & DIR_VIEW) ||
+			is_protected(t, ring_find_id(t->ring, n->id)));
+	case REQUEST_UNLINK:
+		return n->dir != NULL &&
+		       (!(n->dir->flags & DIR_VIEW) ||
+			is_protected(t,
+				     ring_find_in(t->ring, n->queue, r->name)));
+	case REQUEST_CREATE:
+	case REQUEST_MKNOD:
+		return strchr(r->name, '~') != NULL;
+	default:
+		return false;
+	}
+}
+
+bool replace_needs_program(struct tree *t, const struct request *r, pid_t tid)
+{
+	struct node n = tree_node(t, r->ino);
+	const struct dir *d = n.dir != NULL ? n.dir : n.in;
+
+	if (d == NULL || d->hides == NULL) /* it has no keys */
+		return false;
+	/* A known thread is inspected to see whether its id was reused. */
+	return tools_find(t, tid) != NULL ||
+	       (depends_on_program(t, r, &n) && program_has_known_name(tid));
 }
 
 void replace_on_access(struct tree *t, pid_t tid)

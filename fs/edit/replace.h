@@ -49,6 +49,7 @@ void replace_on_refused_move(const struct call *c);
 bool replace_is_self_copy(const struct call *c, const struct ring_key *key);
 
 /* For struct dir. */
+bool replace_needs_program(struct tree *t, const struct request *r, pid_t tid);
 void replace_on_access(struct tree *t, pid_t tid);
 bool replace_hides(struct tree *t, fuse_ino_t ino, pid_t tid);
 

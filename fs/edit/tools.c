@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "fs/posix/program.h"
 #include "fs/vfs/save.h"
@@ -51,14 +52,24 @@ static void sweep(struct tools *all, bool keeps_running)
 	all->n_after_sweep = HASH_COUNT(all->by_tid);
 }
 
+/* Return the start time that a thread would get now. */
+static uint64_t now_ticks(void)
+{
+	return boot_ms() * (uint64_t)sysconf(_SC_CLK_TCK) / 1000;
+}
+
 struct tool *tools_find(struct tree *t, pid_t tid)
 {
 	struct tools *all = tools_of(t);
 	struct tool *tool = NULL;
 
 	HASH_FIND(hh, all->by_tid, &tid, sizeof(tid), tool);
-	if (tool == NULL || tool->start_time == program_start_time(tid))
+	if (tool == NULL || !program_is_current(tid))
 		return tool;
+	if (program_start_time(tid) <= tool->start_time) {
+		tool->start_time = program_start_time(tid);
+		return tool;
+	}
 	HASH_DEL(all->by_tid, tool); /* the id was reused */
 	free(tool);
 	return NULL;
@@ -75,7 +86,8 @@ struct tool *tools_find_or_add(struct tree *t, pid_t tid)
 		sweep(all, true);
 	tool = xcalloc(1, sizeof(*tool));
 	tool->tid = tid;
-	tool->start_time = program_start_time(tid);
+	tool->start_time =
+		program_is_current(tid) ? program_start_time(tid) : now_ticks();
 	insert(all, tool);
 	return tool;
 }

@@ -10,7 +10,7 @@
 /* A thread of one of the programs in enum program, or whose rename was refused. */
 struct tool {
 	pid_t tid;
-	uint64_t start_time;
+	uint64_t start_time; /* until it is inspected: when it was first seen */
 	struct edit_target opened; /* the key that it opened last; id 0: none */
 	struct edit_target target; /* what it has unlinked; id 0: nothing */
 	struct vim vim;
@@ -22,7 +22,8 @@ struct tool {
 };
 
 /* The thread tid must be waiting for our reply. The result is borrowed until that
- * reply; tools_find() may return NULL. */
+ * reply; tools_find() may return NULL. An entry of an earlier thread with the same id
+ * is dropped if the caller was inspected (posix/program.h). */
 struct tool *tools_find(struct tree *t, pid_t tid);
 struct tool *tools_find_or_add(struct tree *t, pid_t tid);
 

@@ -66,6 +66,9 @@ static void on_create(fuse_req_t req, fuse_ino_t parent, const char *name,
 {
 	struct node n = tree_node(fuse_req_userdata(req), parent);
 
+	if (identify_defers(req, &(struct request){REQUEST_CREATE, parent, name,
+						   mode, fi}))
+		return;
 	if (announce_asks(fuse_req_userdata(req), req))
 		fuse_reply_err(req, EPERM);
 	else
@@ -77,6 +80,9 @@ static void on_mknod(fuse_req_t req, fuse_ino_t parent, const char *name,
 {
 	struct node n = tree_node(fuse_req_userdata(req), parent);
 
+	if (identify_defers(req, &(struct request){REQUEST_MKNOD, parent, name,
+						   mode, NULL}))
+		return;
 	(void)rdev;
 	if (announce_asks(fuse_req_userdata(req), req))
 		announce_mknod(req, &n, name);
@@ -92,6 +98,9 @@ static void on_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 	struct tree *t = fuse_req_userdata(req);
 	struct node n = tree_node(t, parent);
 
+	if (identify_defers(req, &(struct request){REQUEST_UNLINK, parent, name,
+						   0, NULL}))
+		return;
 	if (announce_asks(t, req)) {
 		announce_unlink(req, &n, name);
 		return;
@@ -203,6 +212,9 @@ static void on_getattr(fuse_req_t req, fuse_ino_t ino,
 	struct node n = tree_node(t, ino);
 	struct stat st;
 
+	if (identify_defers(req, &(struct request){REQUEST_GETATTR, ino, NULL,
+						   0, NULL}))
+		return;
 	(void)fi;
 	if (n.ghost) {
 		struct fuse_entry_param e;
@@ -275,6 +287,9 @@ static void on_access(fuse_req_t req, fuse_ino_t ino, int mask)
 {
 	struct node n = tree_node(fuse_req_userdata(req), ino);
 
+	if (identify_defers(req, &(struct request){REQUEST_ACCESS, ino, NULL,
+						   (unsigned)mask, NULL}))
+		return;
 	if (mask == W_OK && n.in != NULL && n.in->on_access != NULL)
 		n.in->on_access(fuse_req_userdata(req), fuse_req_ctx(req)->pid);
 	fuse_reply_err(req, permit(req, &n, (unsigned)mask));
@@ -373,6 +388,9 @@ static void on_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	struct node n = tree_node(t, ino);
 	int error;
 
+	if (identify_defers(req,
+			    &(struct request){REQUEST_OPEN, ino, NULL, 0, fi}))
+		return;
 	if (n.ghost || n.root || n.files == NULL) {
 		fuse_reply_err(req, ENOENT);
 	} else if (announce_asks(t, req)) {

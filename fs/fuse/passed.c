@@ -23,6 +23,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/vfs/inspector.h"
 #include "fs/vfs/quota.h"
 #include "fs/vfs/save.h"
 #include "gossip/base/fields.h"
@@ -136,7 +137,7 @@ bool tree_is_busy(const struct tree *t)
 		if (t->dirs[i]->is_busy != NULL && t->dirs[i]->is_busy(t))
 			return true;
 	return has_such(t) || lists_new_dir(t) || t->errands != NULL ||
-	       tree_lock_is_busy(t);
+	       tree_lock_is_busy(t) || inspector_is_busy(t->inspector);
 }
 
 static void save_handle(struct tree *t, const struct handle *h, struct buf *out)

@@ -108,7 +108,7 @@ struct drafts {
 	size_t n_asked;		  /* of them, with a request under way */
 	uint64_t n_files;	  /* sent so far */
 	struct turn turns[TURNS]; /* indexed by thread id, modulo TURNS */
-	struct waiter *closing;	  /* closes that were not inspected yet */
+	struct buf closing;	  /* a struct closer for each gathered close */
 	uint64_t inspect_ms;	  /* when they will be */
 };
 
@@ -363,7 +363,7 @@ static bool is_busy(const struct tree *t)
 
 	while (d != NULL && !d->is_asked)
 		d = d->hh.next;
-	return d != NULL || drafts_of(t)->closing != NULL;
+	return d != NULL || drafts_of(t)->closing.len > 0;
 }
 
 /* ---- Names ---- */
@@ -508,12 +508,10 @@ static void set_attr(struct call *c, const struct stat *st, int to_set)
 	}
 }
 
-static void inspect_close(struct call *c, struct open_files *shared)
+static void on_closed(struct call *c, const struct closer *closer)
 {
 	struct draft *d = c->handle->data;
-	enum closing how =
-		producers_close(&d->producers, c->pid, d->is.name,
-				tree_number_of(&dir_draft, d->id), shared);
+	enum closing how = producers_close(&d->producers, closer);
 
 	if (how == CLOSING_REDIRECTS) /* a shell has no use for it */
 		receipt_revoke(c->tree, c->pid);
@@ -523,7 +521,9 @@ static void inspect_close(struct call *c, struct open_files *shared)
 		d->is_partial = false;
 		d->is_dirty = true;
 	}
-	if (how == CLOSING_KILLED || how == CLOSING_BYSTANDER)
+	if (how == CLOSING_UNKNOWN)
+		call_reply(c, d->error != 0 ? d->error : -ETIMEDOUT);
+	else if (how == CLOSING_KILLED || how == CLOSING_BYSTANDER)
 		call_reply(c, 0);
 	else if (d->producers.lacks_note && d->error == 0)
 		call_reply(c, c->pid == d->tid ? -ESTALE : 0);
@@ -535,17 +535,13 @@ static void inspect_close(struct call *c, struct open_files *shared)
 
 static void inspect_closes(struct tree *t)
 {
-	struct drafts *all = drafts_of(t);
-	struct open_files shared = {0};
+	struct buf closing = drafts_of(t)->closing;
 
-	while (all->closing != NULL) {
-		struct waiter *w = all->closing;
-
-		all->closing = w->next;
-		inspect_close(w->call, &shared);
-		free(w);
-	}
-	free(shared.names.base);
+	drafts_of(t)->closing = (struct buf){0};
+	if (closing.len > 0)
+		closer_inspect((void *)closing.base,
+			       closing.len / sizeof(struct closer));
+	free(closing.base);
 }
 
 /* If many threads of one process produce, each close would scan the descriptors of
@@ -555,17 +551,17 @@ static void flush(struct call *c)
 	const struct draft *d = c->handle->data;
 	struct drafts *all = drafts_of(c->tree);
 	bool is_thread = c->pid == d->tid && c->pid != d->producers.all[0];
+	struct closer closer = producers_ask(&d->producers, c, d->is.name,
+					     tree_number_of(&dir_draft, d->id));
 
+	closer.done = on_closed;
 	if (!is_thread || cork_ms(d, false) == 0 || c->tree->draining) {
-		inspect_close(c, NULL);
+		closer_inspect(&closer, 1);
 		return;
 	}
-	struct waiter *w = xcalloc(1, sizeof(*w));
-
-	if (all->closing == NULL)
+	if (all->closing.len == 0)
 		all->inspect_ms = boot_ms() + INSPECT_MS;
-	w->call = c;
-	LL_APPEND(all->closing, w);
+	buf_put(&all->closing, &closer, sizeof(closer));
 }
 
 static uint64_t on_flush(struct tree *t, uint64_t now_ms)
@@ -574,7 +570,7 @@ static uint64_t on_flush(struct tree *t, uint64_t now_ms)
 
 	if (now_ms >= all->inspect_ms)
 		inspect_closes(t);
-	return all->closing != NULL ? all->inspect_ms : UINT64_MAX;
+	return all->closing.len > 0 ? all->inspect_ms : UINT64_MAX;
 }
 
 static int sync_note(struct tree *t, struct handle *h)

@@ -159,27 +159,41 @@ static bool is_torn(const struct handle *h)
 	       (s != NULL && (s->error != 0 || s->producers.lacks_note));
 }
 
-static void flush(struct call *c)
+static void on_closed(struct call *c, const struct closer *closer)
 {
 	struct submission *s = keyfile_submission(c->handle);
+	enum closing how = producers_close(&s->producers, closer);
+	bool has_key = ring_find_id(c->tree->ring, c->handle->id) != NULL;
+
+	if (how == CLOSING_REDIRECTS) /* a shell has no use for it */
+		receipt_revoke(c->tree, c->pid);
+	if (how == CLOSING_KILLED && s->error == 0)
+		s->error = -ESTALE;
+	if (!has_key)
+		call_reply(c, 0);
+	else if (how == CLOSING_UNKNOWN && !is_torn(c->handle))
+		call_reply(c, -ETIMEDOUT);
+	else if (how == CLOSING_WHOLE && !is_torn(c->handle))
+		keyfile_confirm(c);
+	else
+		call_reply(c, s->producers.lacks_note ? -ESTALE : s->error);
+}
+
+static void flush(struct call *c)
+{
+	const struct submission *s = keyfile_submission(c->handle);
 	const struct ring_key *key = ring_find_id(c->tree->ring, c->handle->id);
 
 	if (s == NULL || key == NULL) {
 		call_reply(c, 0);
 		return;
 	}
-	enum closing how =
-		producers_close(&s->producers, c->pid, key->name,
-				tree_number_of(&dir_submit, key->id), NULL);
+	struct closer closer =
+		producers_ask(&s->producers, c, key->name,
+			      tree_number_of(&dir_submit, key->id));
 
-	if (how == CLOSING_REDIRECTS) /* a shell has no use for it */
-		receipt_revoke(c->tree, c->pid);
-	if (how == CLOSING_KILLED && s->error == 0)
-		s->error = -ESTALE;
-	if (how == CLOSING_WHOLE && !is_torn(c->handle))
-		keyfile_confirm(c);
-	else
-		call_reply(c, s->producers.lacks_note ? -ESTALE : s->error);
+	closer.done = on_closed;
+	closer_inspect(&closer, 1);
 }
 
 static void release(struct tree *t, struct handle *h)
@@ -289,6 +303,7 @@ const struct dir dir_submit = {
 	.lookup = lookup,
 	.lookup_unlisted = lookup_unlisted,
 	.hides = hides,
+	.needs_program = receipt_needs_program,
 	.queue_of = keyfile_queue_of,
 	.create = create,
 	.receive = receive,

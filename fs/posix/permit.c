@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "fs/log/log.h"
+#include "fs/posix/proc.h"
 #include "gossip/base/util.h"
 #include "ring/queues.h"
 
@@ -47,12 +48,11 @@ enum {
  * it contains nothing else. */
 static struct text read_proc(pid_t tid, const char *name)
 {
-	char path[64], some[4096];
+	char some[4096];
 	struct text x = {0};
 	ssize_t n;
 
-	snprintf(path, sizeof(path), "/proc/%d/%s", (int)tid, name);
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	int fd = proc_open(tid, name);
 
 	while (fd >= 0 && (n = read(fd, some, sizeof(some))) > 0)
 		text_add(&x, some, (size_t)n);

@@ -4,7 +4,7 @@
  *
  * The kernel waits for a reply each time a descriptor is closed, but reports
  * the last close only after close(2) has returned. The closing process is
- * therefore inspected in /proc, to see whether a signal killed it, and whether
+ * therefore inspected (closer.h), to see whether a signal killed it, and whether
  * it or a child may have another descriptor. The note is complete when no
  * producer has the file open. A process that cannot be inspected remains a
  * producer. Thread: the loop. */
@@ -15,6 +15,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "fs/posix/closer.h"
 #include "gossip/base/buf.h"
 #include "ring/ring.h"
 
@@ -27,8 +28,8 @@ struct producers {
 	bool is_written;
 	bool lacks_note; /* a process was killed, and nobody has written */
 	bool is_stdout;	 /* was the first producer's stdout at its last close */
-	/* While is_stdout was set, a process was killed, and nothing was
-	 * written since. The note may be incomplete. */
+	/* A process was killed while is_stdout was set, or an inspection was
+	 * abandoned, and nothing was written since. The note may be incomplete. */
 	bool is_doubtful;
 };
 
@@ -44,24 +45,16 @@ enum closing {
 	CLOSING_WHOLE,
 	CLOSING_KILLED,	   /* a producer was killed: withdraw the submission */
 	CLOSING_BYSTANDER, /* another process was killed */
+	CLOSING_UNKNOWN, /* the inspection was abandoned: the close must fail */
 };
 
-/* The open files of the process that was inspected last. Closes can share this if
- * all of them began before the first one is inspected. Start from {0}. */
-struct open_files {
-	pid_t tid;	  /* 0: the list is incomplete */
-	struct buf names; /* each after a slash; free() releases its base */
-};
+/* Return the question for closer_inspect() about the flush c of the file submit/name,
+ * without its done(). ino is the file's inode number, as stat(2) shows it. */
+struct closer producers_ask(const struct producers *p, struct call *c,
+			    const char *name, uint64_t ino);
 
-/* The thread tid closes a copy of the file submit/name, and waits for us. ino is
- * its inode number, as stat(2) shows it. shared may be NULL. */
-enum closing producers_close(struct producers *p, pid_t tid, const char *name,
-			     uint64_t ino, struct open_files *shared);
-
-/* Return whether the thread tid closes its files because it exits, and whether a
- * signal is the cause. */
-bool producers_is_exiting(pid_t tid);
-bool producers_is_killed(pid_t tid);
+/* Record that close, with the answer. */
+enum closing producers_close(struct producers *p, const struct closer *closer);
 
 /* Return the operation that ends a submission at this feature level, if no data
  * is known to be missing. */

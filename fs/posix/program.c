@@ -4,12 +4,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "fs/posix/proc.h"
 #include "fs/posix/tar.h"
 
 #define STRINGS_SIZE                                                           \
@@ -39,21 +39,14 @@ static const struct known_program {
 	{0},
 };
 
-/* Read the start of /proc/TID/FILE as a string, which is empty on failure. Returns
- * the number of bytes read. */
+/* The caller whose request is being handled, or NULL. */
+static const struct identity *current;
+
+/* Like proc_read(), but a failure reads as an empty file. */
 static size_t read_start(pid_t tid, const char *file, char *text, size_t size)
 {
-	char path[64];
+	ssize_t n = proc_read(tid, file, text, size);
 
-	memset(text, 0, size);
-	(void)snprintf(path, sizeof(path), "/proc/%d/%s", (int)tid, file);
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
-
-	if (fd < 0)
-		return 0;
-	ssize_t n = read(fd, text, size - 1);
-
-	close(fd);
 	return n > 0 ? (size_t)n : 0;
 }
 
@@ -68,10 +61,9 @@ bool program_name(pid_t tid, char name[PROGRAM_NAME_SIZE])
  * apart, if we are allowed to see it. */
 static bool runs_other_binary(pid_t tid, const char *binary)
 {
-	char path[64], target[PATH_MAX] = "";
+	char target[PATH_MAX];
 
-	(void)snprintf(path, sizeof(path), "/proc/%d/exe", (int)tid);
-	if (readlink(path, target, sizeof(target) - 1) < 0)
+	if (proc_readlink(tid, "exe", target, sizeof(target)) < 0)
 		return false;
 	const char *name = strrchr(target, '/');
 
@@ -93,7 +85,7 @@ static bool tar_may_delete(pid_t tid)
 	return (modes | tar_modes_of_environment(strings, len)) != TAR_EXTRACTS;
 }
 
-enum program program_of(pid_t tid)
+static enum program identify(pid_t tid)
 {
 	char name[PROGRAM_NAME_SIZE];
 
@@ -105,6 +97,17 @@ enum program program_of(pid_t tid)
 		    !runs_other_binary(tid, k->binary))
 			return k->program;
 	return PROGRAM_OTHER;
+}
+
+bool program_has_known_name(pid_t tid)
+{
+	const struct known_program *k = known;
+	char name[PROGRAM_NAME_SIZE];
+
+	program_name(tid, name);
+	while (k->name != NULL && strcmp(name, k->name) != 0)
+		k++;
+	return k->name != NULL;
 }
 
 bool program_reserves_link(pid_t tid, mode_t mode, int flags)
@@ -135,9 +138,32 @@ static long system_call_of(pid_t tid)
 	return -ETIMEDOUT;
 }
 
+void program_inspect(struct identity *who)
+{
+	who->program = identify(who->tid);
+	who->start_time = proc_stat(who->tid, PROC_START_TIME);
+	who->system_call =
+		who->wants_system_call ? system_call_of(who->tid) : -EACCES;
+}
+
+void program_set_current(const struct identity *who)
+{
+	current = who;
+}
+
+bool program_is_current(pid_t tid)
+{
+	return current != NULL && current->tid == tid;
+}
+
+enum program program_of(pid_t tid)
+{
+	return program_is_current(tid) ? current->program : PROGRAM_OTHER;
+}
+
 bool program_may_set_attributes(pid_t tid, bool if_hidden)
 {
-	switch (system_call_of(tid)) {
+	switch (program_is_current(tid) ? current->system_call : -EACCES) {
 	case -EACCES:
 		return if_hidden;
 	case -ETIMEDOUT:
@@ -161,13 +187,5 @@ bool program_may_set_attributes(pid_t tid, bool if_hidden)
 
 uint64_t program_start_time(pid_t tid)
 {
-	const int start_time_field = 22;
-	char text[1024];
-
-	read_start(tid, "stat", text, sizeof(text));
-	const char *field = strrchr(text, ')'); /* the end of field 2 */
-
-	for (int i = 2; field != NULL && i < start_time_field; i++)
-		field = strchr(field + 1, ' ');
-	return field != NULL ? strtoull(field, NULL, 10) : 0;
+	return program_is_current(tid) ? current->start_time : 0;
 }

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* Identifies the program behind a request, from /proc. A caller outside the
- * daemon's pid namespace, or one that hidepid hides, cannot be identified. */
+ * daemon's pid namespace, or one that hidepid hides, cannot be identified.
+ *
+ * Only the command name can be read on the loop. For the rest, a directory asks with its
+ * needs_program() that the caller be inspected before the request is handled
+ * (fuse/identify.c). Thread: the loop, unless stated otherwise. */
 #ifndef FS_POSIX_PROGRAM_H
 #define FS_POSIX_PROGRAM_H
 
@@ -23,15 +27,34 @@ enum program {
 /* Get the command name of the thread tid. Returns false if it is not known. */
 bool program_name(pid_t tid, char name[PROGRAM_NAME_SIZE]);
 
-enum program program_of(pid_t tid);
+/* Return whether that name is one for which program_of() may not be PROGRAM_OTHER. */
+bool program_has_known_name(pid_t tid);
 
 /* Return whether a create with this mode and these flags is the empty file that tar
  * later replaces with a symbolic link. It must not become a job. */
 bool program_reserves_link(pid_t tid, mode_t mode, int flags);
 
+/* The result of an inspection of a thread that waits for our reply. */
+struct identity {
+	pid_t tid;
+	bool wants_system_call;
+	enum program program;
+	uint64_t start_time;
+	long system_call;
+};
+
+/* Fill in the last three members. Thread: a helper (vfs/inspector.h). */
+void program_inspect(struct identity *who);
+
+/* Set the caller whose request is being handled; NULL ends that. who is borrowed until
+ * then. The functions below treat every other thread as hidden. */
+void program_set_current(const struct identity *who);
+bool program_is_current(pid_t tid);
+
+enum program program_of(pid_t tid);
+
 /* Return the start time of the thread tid in clock ticks, or 0. It distinguishes
- * threads with the same id. The thread must be waiting for our reply: for one that
- * is in execve(2), this call could block (fuse 1). */
+ * threads with the same id. */
 uint64_t program_start_time(pid_t tid);
 
 /* Return whether the thread tid, which waits for our reply, is in a system call that

@@ -157,6 +157,18 @@ fuse_ino_t receipt_lookup(struct tree *t, const struct node *at,
 	return tree_ino_of(TREE_SUBMIT, placeholder_of(r));
 }
 
+bool receipt_needs_program(struct tree *t, const struct request *r, pid_t tid)
+{
+	const struct receipt *own =
+		r->type == REQUEST_LOOKUP ? find_receipt(t, tid) : NULL;
+
+	if (own == NULL || !own->is_submission)
+		return false;
+	struct node at = tree_node(t, r->ino);
+
+	return at.dir == t->dirs[TREE_SUBMIT] && is_for(own, at.queue, r->name);
+}
+
 void receipt_save(struct tree *t, struct buf *out)
 {
 	struct buf fields = {0};

@@ -36,6 +36,7 @@ fuse_ino_t receipt_lookup(struct tree *t, const struct node *at,
 #define RECEIPT_PLACEHOLDER (UINT64_C(1) << 55)
 
 /* For the struct dir of submit/. */
+bool receipt_needs_program(struct tree *t, const struct request *r, pid_t tid);
 void receipt_save(struct tree *t, struct buf *out);
 void receipt_load(struct tree *t, struct bytes_in *in);
 void receipt_finish(struct tree *t);

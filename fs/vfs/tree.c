@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "fs/vfs/errand.h"
+#include "fs/vfs/inspector.h"
 #include "fs/vfs/turns.h"
 #include "gossip/base/buf.h"
 #include "gossip/base/util.h"
@@ -45,6 +46,7 @@ struct tree *tree_create(const struct tree_config *config)
 		if (t->dirs[i]->flags & DIR_VIEW)
 			t->views[t->dirs[i]->view] = i;
 	}
+	t->inspector = inspector_create(config->loop);
 	tree_lock_init(t);
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
 		if (t->dirs[i]->init != NULL)
@@ -56,6 +58,7 @@ void tree_destroy(struct tree *t)
 {
 	if (t == NULL)
 		return;
+	inspector_destroy(t->inspector);
 	errand_finish(t);
 	for (size_t i = 0; i < CALL_BUCKETS; i++)
 		assert(t->waiting[i] == NULL);
@@ -148,6 +151,7 @@ static uint64_t n_events(const struct tree *t)
 uint32_t tree_flush(struct tree *t, uint64_t now_ms)
 {
 	t->turn++;
+	inspector_tick(t->inspector, now_ms);
 	uint64_t due_ms = tree_lock_tick(t, now_ms);
 
 	due_ms = least(due_ms, call_tick(t, now_ms));
@@ -158,6 +162,7 @@ uint32_t tree_flush(struct tree *t, uint64_t now_ms)
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
 		if (t->dirs[i]->on_flush != NULL)
 			due_ms = least(due_ms, t->dirs[i]->on_flush(t, now_ms));
+	due_ms = least(due_ms, inspector_due_ms(t->inspector));
 	return due_ms <= now_ms ? 0
 				: (uint32_t)least(due_ms - now_ms, UINT32_MAX);
 }
@@ -177,6 +182,7 @@ void tree_drain(struct tree *t)
 	t->draining = true;
 	t->output = NULL;
 	tree_lock_drain(t);
+	inspector_drain(t->inspector);
 	turns_drain(t);
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
 		if (t->dirs[i]->drain != NULL)

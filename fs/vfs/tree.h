@@ -27,9 +27,11 @@ struct cluster;
 struct herald;
 struct output_spool;
 struct dir;
+struct uv_loop_s;
 
 struct tree_config {
 	const struct dir *const *dirs; /* by enum tree_dir; borrowed */
+	struct uv_loop_s *loop;	       /* see inspector_create() */
 	struct ring *ring;
 	struct herald *herald;
 	const char *mountpoint; /* copied */

@@ -46,6 +46,7 @@ struct tree {
 	uint64_t last_handle;
 	unsigned n_waiting; /* unread listings of a DIR_AWAITED */
 	struct tree_locks *locks;
+	struct inspector *inspector;
 	struct quota *quotas;
 	size_t n_quota_files, n_quota_bytes; /* sum over all users */
 	uint64_t turn;			     /* counts the turns of the loop */

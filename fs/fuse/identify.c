@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: MIT */
+/* Puts a request aside until a helper thread has identified its caller.
+ *
+ * This happens before the request has changed anything. Its handler then runs from the
+ * start, and finds the result in posix/program.h. */
+#include "fs/fuse/requests.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/posix/program.h"
+#include "fs/vfs/inspector.h"
+
+struct deferred {
+	fuse_req_t req;
+	struct request is;
+	struct fuse_file_info fi;
+	char name[RING_NAME_MAX + 1];
+};
+
+static void handle(struct deferred *d)
+{
+	const struct request *r = &d->is;
+
+	switch (r->type) {
+	case REQUEST_LOOKUP:
+		tree_ops.lookup(d->req, r->ino, d->name);
+		break;
+	case REQUEST_GETATTR:
+		tree_ops.getattr(d->req, r->ino, NULL);
+		break;
+	case REQUEST_ACCESS:
+		tree_ops.access(d->req, r->ino, (int)r->mode);
+		break;
+	case REQUEST_OPEN:
+		tree_ops.open(d->req, r->ino, &d->fi);
+		break;
+	case REQUEST_CREATE:
+		tree_ops.create(d->req, r->ino, d->name, r->mode, &d->fi);
+		break;
+	case REQUEST_MKNOD:
+		tree_ops.mknod(d->req, r->ino, d->name, r->mode, 0);
+		break;
+	case REQUEST_UNLINK:
+		tree_ops.unlink(d->req, r->ino, d->name);
+		break;
+	}
+}
+
+static void inspect(void *facts, size_t size)
+{
+	(void)size;
+	program_inspect(facts);
+}
+
+/* Without a result the request fails: as that of an unknown program, the unlink of
+ * install(1) would end a job. */
+static void on_inspected(void *data, const void *facts)
+{
+	struct deferred *d = data;
+	const struct tree *t = fuse_req_userdata(d->req);
+
+	program_set_current(facts);
+	if (facts != NULL)
+		handle(d);
+	else
+		fuse_reply_err(d->req, t->draining ? EROFS : EAGAIN);
+	program_set_current(NULL);
+	free(d);
+}
+
+static bool is_needed(struct tree *t, const struct request *r, pid_t tid)
+{
+	for (unsigned i = 0; i < TREE_N_DIRS; i++)
+		if (t->dirs[i]->needs_program != NULL &&
+		    t->dirs[i]->needs_program(t, r, tid))
+			return true;
+	return false;
+}
+
+bool identify_defers(fuse_req_t req, const struct request *r)
+{
+	struct tree *t = fuse_req_userdata(req);
+	const struct fuse_ctx *caller = fuse_req_ctx(req);
+	const char *name = r->name != NULL ? r->name : "";
+	size_t len = strlen(name);
+
+	if (caller->pid == 0 || program_is_current(caller->pid) ||
+	    len > RING_NAME_MAX || announce_asks(t, req) ||
+	    !is_needed(t, r, caller->pid))
+		return false;
+	/* Only the lookups in submit/ depend on the system call, which takes long to
+	 * see. */
+	const struct identity who = {
+		.tid = caller->pid,
+		.wants_system_call =
+			r->type == REQUEST_LOOKUP &&
+			tree_node(t, r->ino).dir == t->dirs[TREE_SUBMIT],
+	};
+	struct deferred *d = xcalloc(1, sizeof(*d));
+
+	d->req = req;
+	d->is = (struct request){
+		.type = r->type, .ino = r->ino, .mode = r->mode};
+	if (r->fi != NULL)
+		d->fi = *r->fi;
+	memcpy(d->name, name, len + 1);
+	inspector_start(t->inspector, &(struct inspection){.uid = caller->uid,
+							   .facts = &who,
+							   .size = sizeof(who),
+							   .run = inspect,
+							   .done = on_inspected,
+							   .data = d});
+	return true;
+}

@@ -1,0 +1,227 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/posix/closer.h"
+
+#include <dirent.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "fs/posix/proc.h"
+#include "fs/vfs/inspector.h"
+#include "fs/vfs/vfs.h"
+
+#define FILES_MAX   1024 /* of a process, to look at while its close waits */
+#define SIGNAL_MASK 0x7f /* in an exit code */
+
+/* The open files of the process that was scanned last. All closes of an inspection
+ * began before that scan, so they can share it. */
+struct open_files {
+	pid_t tid;	  /* 0: the list is incomplete */
+	struct buf names; /* each after a slash */
+};
+
+/* ---- On a helper thread ---- */
+
+/* Most files of a process wait for its execve(2), which may wait for this inspection.
+ * `statm` does not, and so comes first: a process that ends has no memory left,
+ * and one that closes files in execve(2) has no code yet. */
+static enum closer_stage stage_of(pid_t tid)
+{
+	char text[256];
+	char *at = text;
+
+	if (tid == 0 || proc_read(tid, "statm", text, sizeof(text)) < 0)
+		return CLOSER_HIDDEN;
+	if (text[0] == '0')
+		return CLOSER_EXITS;
+	for (int i = 0; i < 3; i++) /* size, resident, shared */
+		(void)strtoul(at, &at, 10);
+	return strtoul(at, NULL, 10) != 0 ? CLOSER_RUNS : CLOSER_HIDDEN;
+}
+
+/* Return whether the thread tid may have a child that is younger than the process
+ * since. Ids wrap around. */
+static bool has_child_since(pid_t tid, pid_t since)
+{
+	pid_t now = proc_newest_pid();
+	char name[32], text[4096];
+	long pid;
+
+	if (now == since && since != 0)
+		return false;
+	(void)snprintf(name, sizeof(name), "task/%d/children", (int)tid);
+	ssize_t n = proc_read(tid, name, text, sizeof(text));
+
+	if (n < 0 || (size_t)n == sizeof(text) - 1)
+		return true;
+	for (char *at = text; (pid = strtol(at, &at, 10)) > 0;)
+		if (since != 0 && now > since ? pid > since && pid <= now
+					      : pid > since || pid <= now)
+			return true;
+	return false;
+}
+
+/* Return whether a descriptor of the thread tid is known to have another inode
+ * number than ino. Linux shows it from 5.14 on; stat(2) would call us. A kernel
+ * with 32 bits folds the upper half into the lower. */
+static bool is_other_inode(pid_t tid, int fd, uint64_t ino)
+{
+	static const char label[] = "\nino:";
+	char name[32], text[256];
+
+	(void)snprintf(name, sizeof(name), "fdinfo/%d", fd);
+	proc_read(tid, name, text, sizeof(text));
+	const char *line = strstr(text, label);
+
+	if (line == NULL)
+		return false;
+	uint64_t shown = strtoull(line + strlen(label), NULL, 10);
+
+	return shown != ino && shown != (uint32_t)(ino ^ ino >> 32);
+}
+
+/* Return whether a descriptor is open for writing to a file with this name. Its
+ * folder says nothing, since that may be mounted anywhere. The kernel may add
+ * " (deleted)". The descriptor's name is added to seen. */
+static bool is_named(int files, const char *number, const char *name,
+		     struct open_files *seen)
+{
+	char path[PATH_MAX];
+	ssize_t n = readlinkat(files, number, path, sizeof(path) - 1);
+
+	path[n > 0 ? n : 0] = '\0';
+	const char *base = strrchr(path, '/');
+	size_t len = strlen(name);
+	struct stat link;
+
+	if (base != NULL)
+		buf_put(&seen->names, base, strlen(base));
+	if (base == NULL || strncmp(++base, name, len) != 0 ||
+	    (base[len] != '\0' && strcmp(base + len, " (deleted)") != 0))
+		return false;
+	return fstatat(files, number, &link, AT_SYMLINK_NOFOLLOW) == 0 &&
+	       (link.st_mode & S_IWUSR) != 0;
+}
+
+/* Return closer.copy, from the descriptors of the running thread tid. The one that
+ * is being closed is gone already. Root may list the descriptors of a process without
+ * being allowed to read them, so `exe` is tried first. */
+static int scan_files(pid_t tid, const struct closer *c,
+		      struct open_files *seen)
+{
+	char exe[2];
+	const struct dirent *e;
+	int found = CLOSER_NO_COPY;
+
+	if (proc_readlink(tid, "exe", exe, sizeof(exe)) < 0)
+		return -1;
+	int dir = proc_open(tid, "fd");
+
+	if (dir < 0)
+		return -1;
+	DIR *files = fdopendir(dir);
+
+	if (files == NULL) {
+		close(dir);
+		return -1;
+	}
+	for (int n = 0; found == CLOSER_NO_COPY && (e = readdir(files)) != NULL;
+	     n++) {
+		int fd = (int)strtol(e->d_name, NULL, 10);
+
+		if (n > FILES_MAX)
+			found = -1;
+		else if (e->d_name[0] != '.' &&
+			 is_named(dir, e->d_name, c->name, seen) &&
+			 !is_other_inode(tid, fd, c->ino))
+			found = fd;
+	}
+	closedir(files);
+	return found;
+}
+
+/* Like scan_files(), but skip the scan if shared proves that there is no copy. Threads
+ * usually share their descriptors, but need not. */
+static int find_copy(const struct closer *c, struct open_files *shared)
+{
+	struct buf *names = &shared->names;
+	char wanted[sizeof("/") + RING_NAME_MAX];
+
+	(void)snprintf(wanted, sizeof(wanted), "/%s", c->name);
+	if (shared->tid != 0 && names->len > 0 &&
+	    memmem(names->base, names->len, wanted, strlen(wanted)) == NULL &&
+	    proc_shares_files(shared->tid, c->tid))
+		return CLOSER_NO_COPY;
+	names->len = 0;
+	/* The kernel caches each thread's directory separately, so prefer one. */
+	bool is_shared = c->pid != c->tid && proc_shares_files(c->pid, c->tid);
+	int copy = scan_files(is_shared ? c->pid : c->tid, c, shared);
+
+	shared->tid = copy == CLOSER_NO_COPY ? c->tid : 0;
+	return copy;
+}
+
+static void inspect_one(struct closer *c, struct open_files *shared)
+{
+	c->stage = stage_of(c->tid);
+	if (c->stage == CLOSER_EXITS)
+		c->signo =
+			(int)(proc_stat(c->tid, PROC_EXIT_CODE) & SIGNAL_MASK);
+	if (c->stage == CLOSER_HIDDEN || c->signo != 0 || !c->seeks_copies)
+		return;
+	c->copy = c->stage == CLOSER_EXITS ? CLOSER_NO_COPY
+					   : find_copy(c, shared);
+	c->has_child = c->copy == CLOSER_NO_COPY &&
+		       has_child_since(c->tid, c->newest_pid);
+}
+
+static void inspect_all(void *facts, size_t size)
+{
+	struct closer *all = facts;
+	struct open_files shared = {0};
+
+	for (size_t i = 0; i < size / sizeof(*all); i++)
+		inspect_one(&all[i], &shared);
+	free(shared.names.base);
+}
+
+/* ---- On the loop ---- */
+
+struct questions {
+	size_t n;
+	struct closer all[];
+};
+
+static void on_inspected(void *data, const void *facts)
+{
+	struct questions *asked = data;
+	const struct closer *all = facts != NULL ? facts : asked->all;
+
+	for (size_t i = 0; i < asked->n; i++)
+		all[i].done(all[i].call, &all[i]);
+	free(asked);
+}
+
+void closer_inspect(const struct closer *all, size_t n)
+{
+	struct questions *asked = xmalloc(sizeof(*asked) + n * sizeof(*all));
+
+	asked->n = n;
+	for (size_t i = 0; i < n; i++) {
+		struct closer *c = &asked->all[i];
+
+		*c = all[i];
+		c->tid = c->call->pid;
+		c->stage = CLOSER_ABANDONED;
+		c->copy = -1;
+	}
+	inspector_start(all->call->tree->inspector,
+			&(struct inspection){.uid = all->call->uid,
+					     .facts = asked->all,
+					     .size = n * sizeof(*all),
+					     .run = inspect_all,
+					     .done = on_inspected,
+					     .data = asked});
+}

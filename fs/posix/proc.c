@@ -1,0 +1,120 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/posix/proc.h"
+
+#include <assert.h>
+#include <fcntl.h>
+#include <linux/kcmp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "fs/vfs/inspector.h"
+
+#define PATH_SIZE 64
+
+static bool never_blocks(const char *name)
+{
+	static const char *const names[] = {"comm", "statm", "status",
+					    "gid_map", NULL};
+	const char *const *at = names;
+
+	while (*at != NULL && strcmp(*at, name) != 0)
+		at++;
+	return *at != NULL;
+}
+
+static void get_path(pid_t tid, const char *name, char path[PATH_SIZE])
+{
+	if (!never_blocks(name))
+		assert(inspector_is_running());
+	(void)snprintf(path, PATH_SIZE, "/proc/%d/%s", (int)tid, name);
+}
+
+static ssize_t read_and_close(int fd, char *text, size_t size)
+{
+	ssize_t n = fd < 0 ? -1 : read(fd, text, size - 1);
+
+	if (fd >= 0)
+		close(fd);
+	text[n > 0 ? n : 0] = '\0';
+	return n;
+}
+
+/* Signal 0 sends nothing. False also if we may not signal that process. */
+static bool is_thread_of(pid_t tid, pid_t pid)
+{
+	return syscall(SYS_tgkill, pid, tid, 0) == 0;
+}
+
+int proc_open(pid_t tid, const char *name)
+{
+	char path[PATH_SIZE];
+
+	get_path(tid, name, path);
+	return open(path, O_RDONLY | O_CLOEXEC);
+}
+
+ssize_t proc_read(pid_t tid, const char *name, char *text, size_t size)
+{
+	return read_and_close(proc_open(tid, name), text, size);
+}
+
+ssize_t proc_readlink(pid_t tid, const char *name, char *text, size_t size)
+{
+	char path[PATH_SIZE];
+
+	get_path(tid, name, path);
+	ssize_t n = readlink(path, text, size - 1);
+
+	text[n > 0 ? n : 0] = '\0';
+	return n;
+}
+
+uint64_t proc_stat(pid_t tid, enum proc_field field)
+{
+	char text[2048];
+
+	proc_read(tid, "stat", text, sizeof(text));
+	const char *at = strrchr(text, ')'); /* the end of field 2 */
+
+	for (unsigned i = 2; at != NULL && i < field; i++)
+		at = strchr(at + 1, ' ');
+	return at != NULL ? strtoull(at, NULL, 10) : 0;
+}
+
+bool proc_shares_files(pid_t a, pid_t b)
+{
+	assert(inspector_is_running());
+	return syscall(SYS_kcmp, a, b, KCMP_FILES, 0UL, 0UL) == 0;
+}
+
+/* /proc is slow, so the two likely answers are tried first. */
+pid_t proc_process_of(pid_t tid)
+{
+	static const char label[] = "\nTgid:";
+	static _Thread_local pid_t last;
+	char text[256];
+
+	if (is_thread_of(tid, tid))
+		return tid;
+	if (is_thread_of(tid, last))
+		return last;
+	proc_read(tid, "status", text, sizeof(text));
+	const char *line = strstr(text, label);
+
+	last = line != NULL ? (pid_t)strtol(line + strlen(label), NULL, 10) : 0;
+	return last;
+}
+
+pid_t proc_newest_pid(void)
+{
+	char text[128];
+
+	read_and_close(open("/proc/loadavg", O_RDONLY | O_CLOEXEC), text,
+		       sizeof(text));
+	const char *last = strrchr(text, ' ');
+
+	return last != NULL ? (pid_t)strtol(last, NULL, 10) : 0;
+}

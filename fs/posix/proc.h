@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: MIT */
+/* The daemon's only way to /proc/PID of other processes.
+ *
+ * What each access may wait for:
+ *
+ *   stat, syscall, exe,  The process's exec_update_lock. execve(2) holds it while it
+ *   fd/N, fdinfo/N,      closes files, and so while it waits for our reply to a
+ *   environ, kcmp(2)     flush. Which of these take it depends on the kernel.
+ *   cmdline, environ     Its mmap_lock and its page faults, and so any filesystem.
+ *   fd/, fdinfo/N        The last close of any file, if the process closes it
+ *                        while the kernel holds a reference for us.
+ *   comm, statm, status, Only spinlocks.
+ *   gid_map
+ *
+ * Only the last group may be read outside an inspection (vfs/inspector.h). That is
+ * asserted, so a file that is not listed here counts as one that blocks.
+ * Thread: any. */
+#ifndef FS_POSIX_PROC_H
+#define FS_POSIX_PROC_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+/* Open the file or directory /proc/TID/NAME. Returns -1 on failure. */
+int proc_open(pid_t tid, const char *name);
+
+/* Read the start of that file, or that symbolic link, as a string. Return its
+ * length; or -1, and then the string is empty. */
+ssize_t proc_read(pid_t tid, const char *name, char *text, size_t size);
+ssize_t proc_readlink(pid_t tid, const char *name, char *text, size_t size);
+
+/* Fields of /proc/TID/stat, numbered as in proc(5). */
+enum proc_field {
+	PROC_START_TIME = 22,
+	PROC_EXIT_CODE = 52, /* 0 without the right to trace the thread */
+};
+
+/* Return a field, or 0 if it is not known. */
+uint64_t proc_stat(pid_t tid, enum proc_field field);
+
+/* Return whether two threads have the same table of descriptors. */
+bool proc_shares_files(pid_t a, pid_t b);
+
+/* These two never block. Return the process of the thread tid, and the id that was
+ * last given to a process; 0 if it is not known. */
+pid_t proc_process_of(pid_t tid);
+pid_t proc_newest_pid(void);
+
+#endif

@@ -1,0 +1,325 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/vfs/inspector.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <semaphore.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+#include <uv.h>
+
+#include "fs/log/log.h"
+#include "gossip/base/apart.h"
+#include "gossip/base/util.h"
+
+#include <utlist.h>
+
+enum {
+	HELPERS_MAX = 64,
+	HELPERS_PER_USER = 8,
+	/* The age of a job is counted in checks and not read from the clock, so
+	 * that a stall of the whole daemon abandons nothing. */
+	CHECK_MS = 100,
+	CHECKS_MAX = 30,
+};
+
+struct job {
+	struct inspection is;
+	void *facts;
+	unsigned n_checks;
+	bool is_abandoned;
+	struct job *prev, *next;
+};
+
+/* The loop sets job and posts go. The helper sets is_done and writes to the pipe. */
+struct helper {
+	pthread_t thread;
+	int pipe; /* a descriptor in the loop's table */
+	sem_t go;
+	struct job *job; /* NULL: idle; if go is posted, the thread ends */
+	atomic_bool is_done;
+};
+
+struct inspector {
+	uv_loop_t *loop;
+	int pipe[2]; /* wakes the loop; made with the first helper */
+	uv_poll_t poll;
+	struct helper *helpers[HELPERS_MAX];
+	size_t n_helpers;
+	struct job *queue;
+	size_t n_pending; /* jobs whose done() was not called yet */
+	uint64_t check_ms;
+	bool is_draining;
+};
+
+/* ---- Helpers ---- */
+
+static _Thread_local bool is_running;
+
+static void run_job(struct job *job)
+{
+	is_running = true;
+	job->is.run(job->facts, job->is.size);
+	is_running = false;
+}
+
+/* A helper has its own descriptors (apart.h), so it opens the pipe again. If that
+ * fails, the loop finds the results at its next check. */
+static void *helper_main(void *arg)
+{
+	struct helper *h = arg;
+	char path[64];
+
+	pthread_setname_np(pthread_self(), "ringfs-inspect");
+	(void)snprintf(path, sizeof(path), "/proc/self/fd/%d", h->pipe);
+	int wake = open(path, O_WRONLY | O_NONBLOCK | O_CLOEXEC);
+
+	for (;;) {
+		if (sem_wait(&h->go) != 0)
+			continue;
+		if (h->job == NULL)
+			break;
+		run_job(h->job);
+		atomic_store(&h->is_done, true);
+		(void)!write(wake, "", 1);
+	}
+	if (wake >= 0)
+		close(wake);
+	return NULL;
+}
+
+/* Waking is enough, because inspector_tick() runs before the loop sleeps again. */
+static void on_woken(uv_poll_t *handle, int status, int events)
+{
+	const struct inspector *in = handle->data;
+	char bytes[HELPERS_MAX];
+
+	(void)status;
+	(void)events;
+	(void)!read(in->pipe[0], bytes, sizeof(bytes));
+}
+
+static void close_pipe(struct inspector *in)
+{
+	close(in->pipe[0]);
+	close(in->pipe[1]);
+	in->pipe[0] = in->pipe[1] = -1;
+}
+
+static int open_pipe(struct inspector *in)
+{
+	if (pipe2(in->pipe, O_NONBLOCK | O_CLOEXEC) != 0)
+		return -errno;
+	int rc = uv_poll_init(in->loop, &in->poll, in->pipe[0]);
+
+	if (rc != 0) {
+		close_pipe(in);
+		return rc;
+	}
+	in->poll.data = in;
+	return uv_poll_start(&in->poll, UV_READABLE, on_woken);
+}
+
+static struct helper *add_helper(struct inspector *in)
+{
+	int rc = in->pipe[0] < 0 ? open_pipe(in) : 0;
+	struct helper *h = xcalloc(1, sizeof(*h));
+
+	h->pipe = in->pipe[1];
+	sem_init(&h->go, 0, 0);
+	if (rc == 0)
+		rc = apart_start(&h->thread, helper_main, h);
+	if (rc != 0) {
+		log_warning("cannot start a thread to inspect callers: %s",
+			    strerror(-rc));
+		free(h);
+		return NULL;
+	}
+	in->helpers[in->n_helpers++] = h;
+	return h;
+}
+
+/* ---- Jobs ---- */
+
+static void free_job(struct job *job)
+{
+	free(job->facts);
+	free(job);
+}
+
+static void report(struct inspector *in, const struct job *job,
+		   const void *facts)
+{
+	in->n_pending--;
+	job->is.done(job->is.data, facts);
+}
+
+static void abandon(struct inspector *in, struct job *job)
+{
+	job->is_abandoned = true;
+	report(in, job, NULL);
+}
+
+/* Find a helper for the user uid. 0; -EAGAIN: a job will soon end or be abandoned;
+ * -EBUSY: all threads that this user may have hang. */
+static int find_helper(struct inspector *in, uid_t uid, struct helper **out)
+{
+	size_t n_own = 0;
+	bool may_end = false;
+
+	*out = NULL;
+	for (size_t i = 0; i < in->n_helpers; i++) {
+		const struct job *job = in->helpers[i]->job;
+
+		if (job == NULL && *out == NULL)
+			*out = in->helpers[i];
+		n_own += job != NULL && job->is.uid == uid;
+		may_end |= job != NULL && !job->is_abandoned;
+	}
+	if (n_own >= HELPERS_PER_USER)
+		*out = NULL;
+	else if (*out == NULL && in->n_helpers < HELPERS_MAX)
+		*out = add_helper(in);
+	if (*out != NULL)
+		return 0;
+	return may_end ? -EAGAIN : -EBUSY;
+}
+
+/* Give job to a helper, queue it, or fail it. */
+static void dispatch(struct inspector *in, struct job *job)
+{
+	struct helper *h = NULL;
+	int rc = in->is_draining ? -EBUSY : find_helper(in, job->is.uid, &h);
+
+	if (rc == 0) {
+		h->job = job;
+		sem_post(&h->go);
+	} else if (rc == -EAGAIN) {
+		DL_APPEND(in->queue, job);
+	} else {
+		report(in, job, NULL);
+		free_job(job);
+	}
+}
+
+static void dispatch_queue(struct inspector *in)
+{
+	struct job *job = in->queue;
+
+	in->queue = NULL;
+	for (struct job *next = NULL; job != NULL; job = next) {
+		next = job->next;
+		dispatch(in, job);
+	}
+}
+
+/* Return whether the job of h has ended or was abandoned just now. */
+static bool collect(struct inspector *in, struct helper *h, bool is_check)
+{
+	struct job *job = h->job;
+
+	if (job == NULL)
+		return false;
+	if (atomic_exchange(&h->is_done, false)) {
+		h->job = NULL;
+		if (!job->is_abandoned)
+			report(in, job, job->facts);
+		free_job(job);
+		return true;
+	}
+	if (!is_check || job->is_abandoned || ++job->n_checks < CHECKS_MAX)
+		return false;
+	log_warning("/proc does not answer for a caller with uid %u, so its "
+		    "system call fails",
+		    (unsigned)job->is.uid);
+	abandon(in, job);
+	return true;
+}
+
+struct inspector *inspector_create(struct uv_loop_s *loop)
+{
+	struct inspector *in = xcalloc(1, sizeof(*in));
+
+	in->loop = loop;
+	in->pipe[0] = in->pipe[1] = -1;
+	return in;
+}
+
+void inspector_destroy(struct inspector *in)
+{
+	for (size_t i = 0; i < in->n_helpers; i++) {
+		struct helper *h = in->helpers[i];
+
+		collect(in, h, false);
+		if (h->job != NULL) { /* it ends with the process */
+			pthread_detach(h->thread);
+			continue;
+		}
+		sem_post(&h->go);
+		pthread_join(h->thread, NULL);
+		sem_destroy(&h->go);
+		free(h);
+	}
+	if (in->pipe[0] >= 0)
+		close_pipe(in);
+	free(in);
+}
+
+void inspector_start(struct inspector *in, const struct inspection *inspection)
+{
+	struct job *job = xcalloc(1, sizeof(*job));
+
+	job->is = *inspection;
+	job->facts = memcpy(xmalloc(inspection->size), inspection->facts,
+			    inspection->size);
+	in->n_pending++;
+	if (in->loop != NULL) {
+		dispatch(in, job);
+		return;
+	}
+	run_job(job);
+	report(in, job, job->facts);
+	free_job(job);
+}
+
+void inspector_tick(struct inspector *in, uint64_t now_ms)
+{
+	bool is_check = now_ms >= in->check_ms, has_changed = false;
+
+	if (is_check)
+		in->check_ms = now_ms + CHECK_MS;
+	for (size_t i = 0; i < in->n_helpers; i++)
+		has_changed |= collect(in, in->helpers[i], is_check);
+	if (has_changed)
+		dispatch_queue(in);
+}
+
+uint64_t inspector_due_ms(const struct inspector *in)
+{
+	return in->n_pending > 0 ? in->check_ms : UINT64_MAX;
+}
+
+bool inspector_is_busy(const struct inspector *in)
+{
+	return in->n_pending > 0;
+}
+
+void inspector_drain(struct inspector *in)
+{
+	in->is_draining = true;
+	dispatch_queue(in);
+	for (size_t i = 0; i < in->n_helpers; i++) {
+		struct job *job = in->helpers[i]->job;
+
+		if (job != NULL && !job->is_abandoned)
+			abandon(in, job);
+	}
+}
+
+bool inspector_is_running(void)
+{
+	return is_running;
+}
