@@ -62,6 +62,7 @@ struct call *call_in(fuse_req_t req, enum call_what what, const struct node *at,
 	c->dir = at->dir != NULL ? at->dir : at->in;
 	c->files = c->dir->files;
 	c->queue = at->queue;
+	c->dir_id = at->id;
 	assert(strlen(name) <= RING_NAME_MAX);
 	memcpy(c->name, name, strlen(name) + 1);
 	return c;

@@ -30,6 +30,7 @@ struct call {
 	const struct dir *to;  /* target directory of a rename */
 	const struct files *files;
 	uint32_t queue; /* of dir and to */
+	uint64_t dir_id; /* id of the directory that contains name */
 	uint64_t id;
 	char name[RING_NAME_MAX + 1];
 	mode_t mode; /* mode of the new file */
