@@ -70,6 +70,9 @@ struct ring_config {
 	 * returns. passed_len 0: begin a new life. */
 	const void *passed;
 	size_t passed_len;
+	/* The command that repairs this node's state, for messages. Borrowed.
+	 * NULL: "ringfs repair". */
+	const char *repair_command;
 	/* For a simulator: no threads. ring_disk_step() does their work. */
 	bool inline_jobs;
 	/* For tests: so many keys move in one run; 0: the default. */
@@ -97,7 +100,7 @@ struct ring_config {
  * (config->join). If the other nodes refuse this one, ring_status reports it
  * later. Blocks while it reads.
  *
- * 0; else errmsg says in one sentence what is wrong and what to do:
+ * 0; else errmsg says in one sentence what is wrong:
  * -EINVAL   other settings are in force
  * -EUCLEAN  a file is damaged: errmsg names file and offset
  * -EXDEV    the state belongs to another cluster or another node

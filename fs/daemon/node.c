@@ -247,6 +247,7 @@ static void raise_priority(void)
 int node_run(struct node *n, char *errmsg)
 {
 	raise_priority();
+	n->repair_command = node_repair_command(n->options);
 	int rc = open_port(n, errmsg);
 
 	if (rc != 0)
@@ -301,6 +302,7 @@ int node_run(struct node *n, char *errmsg)
 int node_end(struct node *n, int status, const char *errmsg)
 {
 	bool passes = n->is_passing, was_serving = n->serving;
+	enum state_remedy remedy = n->state.remedy;
 
 	if (passes) {
 		log_end();
@@ -318,13 +320,14 @@ int node_end(struct node *n, int status, const char *errmsg)
 		close(n->place);
 	log_end();
 	if (status != 0 && !was_serving) {
-		char *advice = node_advice(n->options, errmsg);
+		char *advice = node_advice(n->options, remedy, errmsg);
 
 		daemonize_fail(&n->daemonize, status, advice);
 		free(advice);
 	}
 	if (n->stuck)
 		_exit(status); /* exit() would wait for libuv's threads */
+	free(n->repair_command);
 	free(n);
 	return status;
 }

@@ -224,7 +224,7 @@ void node_fail(struct node *n, int rc, const char *format, ...)
 	va_end(args);
 	n->status = exitcode_of(rc);
 	if (n->serving) {
-		char *advice = node_advice(n->options, text);
+		char *advice = node_advice(n->options, n->state.remedy, text);
 
 		log_error("%s", advice);
 		free(advice);

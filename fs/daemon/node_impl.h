@@ -101,6 +101,7 @@ struct node {
 	bool stuck;    /* the cluster cannot be closed */
 	int status;    /* exit status */
 	char errmsg[RING_ERRMSG_SIZE];
+	char *repair_command; /* lent to the ring */
 };
 
 /* ---- node.c ---- */
@@ -203,9 +204,12 @@ uint32_t node_linger_ms(struct node *n, uint64_t now_ms);
 
 /* ---- node_repair.c ---- */
 
-/* Copy sentence. If it advises a repair, add the options that the repair of this
- * node needs. free() releases the result. */
-char *node_advice(const struct options *o, const char *sentence);
+/* Get the command line that repairs this node. free() releases it. */
+char *node_repair_command(const struct options *o);
+/* Copy sentence, and add how to apply the remedy to this node. free() releases
+ * the result. */
+char *node_advice(const struct options *o, enum state_remedy remedy,
+		  const char *sentence);
 /* This is on_inquiry() of struct cluster_config. */
 void node_report(void *node, const struct gossip_id *about,
 		 struct hello_report *out);

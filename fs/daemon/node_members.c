@@ -123,9 +123,10 @@ static void on_cluster_copied(void *data)
 	struct node *n = data;
 
 	state_mark_copied(&n->state);
+	n->state.remedy = REMEDY_REPAIR;
 	node_fail(n, -ESTALE,
 		  "the state in '%s' was copied or restored, and a newer "
-		  "instance of this node is in the cluster; " STATE_REPAIR,
+		  "instance of this node is in the cluster",
 		  n->state.dir);
 }
 

@@ -38,19 +38,12 @@ static char *explain_options(const struct options *o, const char *sentence)
 	return xstrdup(sentence);
 }
 
-char *node_advice(const struct options *o, const char *sentence)
+char *node_repair_command(const struct options *o)
 {
-	const char *advice = strstr(sentence, STATE_REPAIR);
+	char *program = launch_program();
 	struct text out = {0};
 
-	if (advice == NULL)
-		return strstr(sentence, " --new") != NULL
-			       ? explain_options(o, sentence)
-			       : xstrdup(sentence);
-	char *program = launch_program();
-
-	text_add(&out, sentence, (size_t)(advice - sentence));
-	text_printf(&out, "run: %s repair", program);
+	text_printf(&out, "%s repair", program);
 	free(program);
 	put_option(&out, "state", o->state);
 	if (o->key_file != NULL)
@@ -59,6 +52,22 @@ char *node_advice(const struct options *o, const char *sentence)
 		text_puts(&out, " --insecure");
 	text_add(&out, "", 1);
 	return out.base;
+}
+
+char *node_advice(const struct options *o, enum state_remedy remedy,
+		  const char *sentence)
+{
+	const char *lead_in = state_remedy_lead_in(remedy);
+
+	if (remedy == REMEDY_CHOOSE)
+		return explain_options(o, sentence);
+	if (lead_in == NULL)
+		return xstrdup(sentence);
+	char *command = node_repair_command(o);
+	char *advice = xasprintf("%s%srun: %s", sentence, lead_in, command);
+
+	free(command);
+	return advice;
 }
 
 /* ---- Another node's repair ---- */

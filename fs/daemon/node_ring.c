@@ -17,11 +17,8 @@
 
 static void on_ring_log(void *data, int level, const char *line)
 {
-	const struct node *n = data;
-	char *advice = node_advice(n->options, line);
-
-	log_line(level, advice);
-	free(advice);
+	(void)data;
+	log_line(level, line);
 }
 
 static void on_ring_wake(void *data) /* thread: any */
@@ -173,6 +170,7 @@ int node_open_ring(struct node *n, struct ring_config config, char *errmsg)
 	config.restart_grace_ms = o->restart_grace_ms;
 	config.op_timeout_ms = o->op_timeout_ms;
 	config.is_distant = o->preset == OPTIONS_WAN;
+	config.repair_command = n->repair_command;
 	config.on_log = on_ring_log;
 	config.wake = on_ring_wake;
 	config.has_workers = node_has_workers;
@@ -182,6 +180,7 @@ int node_open_ring(struct node *n, struct ring_config config, char *errmsg)
 	port_place(&n->port, config.host);
 	int rc = ring_open(&config, boot_ms(), &n->ring, errmsg);
 
+	n->state.remedy = state_remedy_for_log(rc);
 	if (rc != 0)
 		return rc;
 	cluster_watch(n->cluster);

@@ -23,6 +23,7 @@
 #include "fs/daemon/node_impl.h"
 #include "fs/daemon/dirs.h"
 #include "fs/daemon/state/repair.h"
+#include "fs/daemon/state/reserve.h"
 #include "gossip/base/util.h"
 
 #define TRIAL_FD 3
@@ -113,21 +114,35 @@ static bool can_serve(const struct passed_message *m, const struct options *o)
 static bool can_load(const struct options *o)
 {
 	char errmsg[RING_ERRMSG_SIZE];
+	enum state_remedy remedy = REMEDY_NONE;
 
-	if (state_check_running(o->state, errmsg) == 0)
+	if (state_check_running(o->state, &remedy, errmsg) == 0)
 		return true;
-	char *text = node_advice(o, errmsg);
-	const char *advice = strstr(errmsg, STATE_REPAIR);
+	const char *lead_in = state_remedy_lead_in(remedy);
 
-	if (advice == NULL)
-		fprintf(stderr, "%s\n", text);
-	else
-		fprintf(stderr,
-			"%.*ssave the keys with 'ringfs backup FILE', stop the "
-			"node, and %s\n",
-			(int)(advice - errmsg), text, text + (advice - errmsg));
-	free(text);
+	if (lead_in == NULL) {
+		fprintf(stderr, "%s\n", errmsg);
+		return false;
+	}
+	char *command = node_repair_command(o);
+
+	fprintf(stderr,
+		"%s%ssave the keys with 'ringfs backup FILE', stop the node, "
+		"and run: %s\n",
+		errmsg, lead_in, command);
+	free(command);
 	return false;
+}
+
+/* Reserve the disk space for the start. False: after a message. */
+static bool can_write(const struct options *o)
+{
+	int rc = reserve_make(o->state);
+
+	if (rc != 0)
+		fprintf(stderr, "cannot reserve %d MiB in '%s': %s\n",
+			RESERVE_MIB, o->state, strerror(-rc));
+	return rc == 0;
 }
 
 /* Check whether this program could take over. Return 0, or the exit status
@@ -149,7 +164,8 @@ static int check(const struct buf *bytes)
 			level, VERSION, RING_LEVEL);
 		return EX_CONFIG;
 	}
-	bool can = take_options(&m, &o) && can_serve(&m, &o) && can_load(&o);
+	bool can = take_options(&m, &o) && can_serve(&m, &o) && can_load(&o) &&
+		   can_write(&o);
 
 	options_finish(&o);
 	return can ? 0 : EX_CONFIG;
@@ -231,7 +247,7 @@ static int go_on(struct buf *bytes)
 	if (status == 0)
 		status = node_run(n, errmsg);
 	if (status != 0 && errmsg[0] != '\0') { /* else it is in the log */
-		char *advice = node_advice(&o, errmsg);
+		char *advice = node_advice(&o, n->state.remedy, errmsg);
 
 		log_error("%s", advice);
 		free(advice);

@@ -2,7 +2,8 @@
 /* Handing the node over to another program, while the mount stays.
  *
  *	ASKED    the installed program runs with --check: could it take over?
- *		 If not, it is asked again, in the format of ringfs 1.0.0
+ *		 If not, it is asked again, in the format of ringfs 1.0.0. It
+ *		 reserves the disk space that its start needs
  *	TRIED    it could. Leadership of the log goes to another voter,
  *		 conversations with other nodes end, and the disk shows that it
  *		 answers; callers notice nothing
@@ -36,6 +37,7 @@
 
 #include "fs/log/log.h"
 #include "fs/daemon/mount/mount.h"
+#include "fs/daemon/state/reserve.h"
 #include "fs/daemon/upgrade/passed.h"
 #include "fs/daemon/dirs.h"
 #include "gossip/base/text.h"
@@ -365,6 +367,13 @@ int node_upgrade(void *node, bool promotes)
 	ring_status(n->ring, &status);
 	if (status.is_leaving) {
 		refuse(n, "%s", status.reason);
+		return 0;
+	}
+	/* Releases before 1.4.0 reserve no space in their check. */
+	if (!reserve_would_fit(n->state.lock_fd)) {
+		refuse(n,
+		       "the disk with '%s' is full; make room, and try again",
+		       n->state.dir);
 		return 0;
 	}
 	try_format(n, PASSED_TAGGED);

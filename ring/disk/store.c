@@ -26,12 +26,11 @@ static int fail(const struct store *s, int rc, const char *what, char *errmsg)
 {
 	if (rc == -EUCLEAN)
 		snprintf(errmsg, RING_ERRMSG_SIZE,
-			 "%.200s/" STORE_FILE ": damaged: %.180s; " WAL_WAY_OUT,
-			 s->path, what);
+			 "%.200s/" STORE_FILE ": damaged: %.180s", s->path,
+			 what);
 	else if (rc == -EPROTONOSUPPORT)
 		snprintf(errmsg, RING_ERRMSG_SIZE,
-			 "%.200s was written by another version of ringfs; use "
-			 "that version, or " WAL_WAY_OUT,
+			 "%.200s was written by another version of ringfs",
 			 s->path);
 	else
 		snprintf(errmsg, RING_ERRMSG_SIZE,
@@ -395,8 +394,7 @@ static int check_file(struct store *s, char *errmsg)
 		if (errno != ENOENT)
 			return fail(s, -errno, "cannot be opened", errmsg);
 		snprintf(errmsg, RING_ERRMSG_SIZE,
-			 "%.200s/" STORE_FILE " is missing; " WAL_WAY_OUT,
-			 s->path);
+			 "%.200s/" STORE_FILE " is missing", s->path);
 		return -ENOENT;
 	}
 	s->is_large = st.st_size >= LARGE_BYTES;

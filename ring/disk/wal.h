@@ -30,13 +30,14 @@
 
 #define WAL_SEGMENT_BYTES (8u << 20) /* default size of a segment */
 
-/* The end of each message about a damaged log or store. The daemon adds the
- * command's options. */
-#define WAL_WAY_OUT "run: ringfs repair"
-
 #define WAL_DAMAGED_DIR "damaged-log" /* beside dir/wal: see wal_salvage() */
 
 struct wal;
+
+/* Return whether rc, an error of wal_open() or store_open(), means that a file
+ * is damaged, missing, outdated or foreign. Other errors, such as a full disk or
+ * a denied access, say nothing about the files. */
+bool wal_is_damage(int rc);
 struct witness;
 
 struct wal_entry {

@@ -46,20 +46,25 @@ wal_fail(const struct wal_opening *o, int rc, const char *format, ...)
 	return rc;
 }
 
+bool wal_is_damage(int rc)
+{
+	return rc == -EUCLEAN || rc == -ENOENT || rc == -ENOTDIR ||
+	       rc == -ESTALE || rc == -EXDEV || rc == -EPROTONOSUPPORT ||
+	       rc == -EIO;
+}
+
 /* Report damage in the segment being read. */
 static int damaged(const struct wal_opening *o, size_t offset, const char *what)
 {
 	return wal_fail(o, -EUCLEAN,
-			"%s/%016" PRIx64
-			".seg: damaged at offset %zu: %s; " WAL_WAY_OUT,
+			"%s/%016" PRIx64 ".seg: damaged at offset %zu: %s",
 			o->path, o->number[o->at], offset, what);
 }
 
 static int failed_file(const struct wal_opening *o, const char *what, int rc)
 {
-	return wal_fail(o, rc, "%s/%016" PRIx64 ".seg: %s: %s%s", o->path,
-			o->number[o->at], what, strerror(-rc),
-			rc == -EIO ? "; check the disk, and " WAL_WAY_OUT : "");
+	return wal_fail(o, rc, "%s/%016" PRIx64 ".seg: %s: %s", o->path,
+			o->number[o->at], what, strerror(-rc));
 }
 
 /* ---- The list of segments ---- */
@@ -114,8 +119,7 @@ static int check_sequence(const struct wal_opening *o)
 	for (size_t i = 1; i < o->n; i++)
 		if (o->number[i] != o->number[0] + i)
 			return wal_fail(o, -ENOENT,
-					"%s/%016" PRIx64
-					".seg is missing; " WAL_WAY_OUT,
+					"%s/%016" PRIx64 ".seg is missing",
 					o->path, o->number[0] + i);
 	return 0;
 }
@@ -145,14 +149,14 @@ static int check_head(struct wal_opening *o, const struct image *m)
 	if (memcmp(&h->cluster, &w->cluster, sizeof(h->cluster)) != 0)
 		return wal_fail(o, -EXDEV,
 				"%s/%016" PRIx64
-				".seg belongs to another cluster; " WAL_WAY_OUT,
+				".seg belongs to another cluster",
 				o->path, o->number[o->at]);
 	if (memcmp(&h->node, &w->node, sizeof(h->node)) != 0 ||
 	    (w->server != 0 && h->server != w->server))
 		return wal_fail(o, -EXDEV,
 				"%s/%016" PRIx64
 				".seg belongs to another node, or to an "
-				"earlier incarnation of this one; " WAL_WAY_OUT,
+				"earlier incarnation of this one",
 				o->path, o->number[o->at]);
 	if (h->number != o->number[o->at])
 		return damaged(o, 56, "the file holds another segment");
@@ -184,7 +188,7 @@ static int read_head(struct wal_opening *o, int fd, struct image *m)
 		return wal_fail(o, rc,
 				"%s/%016" PRIx64
 				".seg was written by another version of "
-				"ringfs; use that version, or " WAL_WAY_OUT,
+				"ringfs",
 				o->path, o->number[o->at]);
 	if (rc != 0)
 		return damaged(o, 0, "the header is damaged");
@@ -359,9 +363,8 @@ static int end_closed(struct wal_opening *o, const struct image *m)
 			       "there is data after the segment's end");
 	if (o->at + 1 < o->n)
 		return 0;
-	return wal_fail(o, -ENOENT,
-			"%s/%016" PRIx64 ".seg is missing; " WAL_WAY_OUT,
-			o->path, o->number[o->at] + 1);
+	return wal_fail(o, -ENOENT, "%s/%016" PRIx64 ".seg is missing", o->path,
+			o->number[o->at] + 1);
 }
 
 /* Read all batches of m. */
@@ -577,7 +580,7 @@ static int wal_read(struct wal_opening *o)
 		rc = wal_fail(o, -ESTALE,
 			      "%s: the log is older than the rest of the "
 			      "state: it was restored from a copy, or the disk "
-			      "has lost writes; " WAL_WAY_OUT,
+			      "has lost writes",
 			      o->path);
 	if (rc == 0 && !o->is_check)
 		rc = enter_last(o, &m);
@@ -641,7 +644,7 @@ static int open_folder(struct wal_opening *o, const char *dir, bool create)
 		rc = -errno;
 	close(parent);
 	if (rc != 0)
-		return wal_fail(o, rc, "%s: %s; " WAL_WAY_OUT, o->path,
+		return wal_fail(o, rc, "%s: %s", o->path,
 				rc == -ENOENT ? "the log is missing"
 					      : strerror(-rc));
 	return 0;
@@ -659,9 +662,7 @@ static int open_log(struct wal_opening *o, const struct wal_config *config,
 	if (o->n == 0 && create)
 		return make_first(o, config->segment_bytes);
 	if (o->n == 0)
-		return wal_fail(o, -ENOENT,
-				"%s: the log is missing; " WAL_WAY_OUT,
-				o->path);
+		return wal_fail(o, -ENOENT, "%s: the log is missing", o->path);
 	return wal_read(o);
 }
 

@@ -125,7 +125,7 @@ static int check_gap(struct group *g, char *errmsg)
 		if (group_io_snapshot(&g->meta.snapshot, &s, &replaced) != 0) {
 			snprintf(errmsg, RING_ERRMSG_SIZE,
 				 "%s/store: its snapshot record cannot be "
-				 "decoded; " WAL_WAY_OUT,
+				 "decoded",
 				 g->dir);
 			return -EUCLEAN;
 		}
@@ -141,7 +141,7 @@ static int check_gap(struct group *g, char *errmsg)
 	snprintf(errmsg, RING_ERRMSG_SIZE,
 		 "%s: the log has entries %" PRIu64 " to %" PRIu64
 		 ", the store is as of entry %" PRIu64 ": entries are missing "
-		 "between them; " WAL_WAY_OUT,
+		 "between them",
 		 g->dir, f->first, last, (uint64_t)s.index);
 	return -EUCLEAN;
 }
@@ -165,7 +165,7 @@ static int load_store(struct group *g, char *errmsg)
 	if (rc == -EBADMSG) {
 		snprintf(errmsg, RING_ERRMSG_SIZE,
 			 "%s/store: a record cannot be decoded, or the records "
-			 "are inconsistent; " WAL_WAY_OUT,
+			 "are inconsistent",
 			 g->dir);
 		rc = -EUCLEAN;
 	}
@@ -410,19 +410,14 @@ static int load_or_salvage(const struct group_config *config,
 	char damage[RING_ERRMSG_SIZE];
 	int rc = group_load(config, out, errmsg);
 
-	if (rc == 0)
-		return 0;
-	const char *advice = strstr(errmsg, WAL_WAY_OUT);
-
-	if (advice == NULL || group_salvage(config, false) != 0)
+	if (!wal_is_damage(rc) || group_salvage(config, false) != 0)
 		return rc;
-	snprintf(damage, sizeof(damage), "%.*s", (int)(advice - errmsg),
-		 errmsg);
+	snprintf(damage, sizeof(damage), "%s", errmsg);
 	rc = group_load(config, out, errmsg);
 	if (rc == 0)
 		group_say(*out, 4,
-			  "%sthe store has those entries, so nothing is lost; "
-			  "the old segments are now in " WAL_DAMAGED_DIR,
+			  "%s; the store has those entries, so nothing is "
+			  "lost; the old segments are now in " WAL_DAMAGED_DIR,
 			  damage);
 	return rc;
 }

@@ -71,6 +71,12 @@ refuse(struct ring *r, int rc, const char *format, ...)
 	ring_say(r, 3, "%s", r->life.refusal);
 }
 
+static const char *repair_command(const struct ring *r)
+{
+	return r->config.repair_command != NULL ? r->config.repair_command
+						: "ringfs repair";
+}
+
 void life_on_settings(struct ring *r)
 {
 	char text[RING_ERRMSG_SIZE];
@@ -160,8 +166,8 @@ static void take_own(struct ring *r, const struct ring_node *n, bool is_known)
 		refuse(r, -ESTALE,
 		       "a newer instance of this node is running, because its "
 		       "state was copied, or another daemon has replaced this "
-		       "one; " WAL_WAY_OUT " --state %s",
-		       r->dir);
+		       "one; run: %s",
+		       repair_command(r));
 	r->life.ask_at_ms = 0;
 	if (!up)
 		return;
@@ -219,9 +225,8 @@ static void refuse_copy(struct ring *r)
 {
 	refuse(r, -ESTALE,
 	       "the state was copied or restored: the cluster has already seen "
-	       "this node start from the same state; " WAL_WAY_OUT
-	       " --state %s",
-	       r->dir);
+	       "this node start from the same state; run: %s",
+	       repair_command(r));
 }
 
 /* The name is taken, maybe by a former life of this node, whose state was lost
@@ -563,8 +568,8 @@ void life_on_newer(struct ring *r, uint32_t generation)
 		refuse(r, -EXDEV,
 		       "recover-quorum was run on another node, too, and the "
 		       "cluster continues there; stop this node, "
-		       "and " WAL_WAY_OUT " --state %s",
-		       r->dir);
+		       "and run: %s",
+		       repair_command(r));
 		return;
 	}
 	if (!status_is_leaderless(r)) {
@@ -580,8 +585,8 @@ void life_on_newer(struct ring *r, uint32_t generation)
 	refuse(r, -EXDEV,
 	       "the cluster was recovered without this node, and has "
 	       "generation %" PRIu32 ", but this state has %" PRIu32
-	       "; stop this node, and " WAL_WAY_OUT " --state %s",
-	       theirs, ours, r->dir);
+	       "; stop this node, and run: %s",
+	       theirs, ours, repair_command(r));
 }
 
 /* ---- Running ---- */
@@ -604,8 +609,8 @@ void life_run(struct ring *r)
 		       "this node has acknowledged changes that the cluster "
 		       "has lost, because a voter's state was rolled back to "
 		       "an older copy; its log is kept as it is; stop this "
-		       "node, and " WAL_WAY_OUT " --state %s",
-		       r->dir);
+		       "node, and run: %s",
+		       repair_command(r));
 	lease_tick(r->life.lease, r->now_ms, &r->life.out);
 	empty_out(r);
 	campaign_run(r);

@@ -204,6 +204,11 @@ int ring_check_open_log(const char *dir, const struct gossip_id *cluster,
 	return wal_check(&config, errmsg);
 }
 
+bool ring_is_damage(int rc)
+{
+	return wal_is_damage(rc);
+}
+
 static bool is_store_damaged(const char *dir)
 {
 	char errmsg[RING_ERRMSG_SIZE];

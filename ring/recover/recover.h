@@ -48,6 +48,10 @@ int ring_check_open_log(const char *dir, const struct gossip_id *cluster,
 			const struct gossip_id *id,
 			char errmsg[RING_ERRMSG_SIZE]);
 
+/* Return whether rc, an error of ring_open() or of the functions above, is about
+ * the contents of the log or the store, so that a repair may help. */
+bool ring_is_damage(int rc);
+
 /* A sound log beside a store that cannot be opened. */
 struct ring_bare_log {
 	uint64_t index, term; /* of the last entry */

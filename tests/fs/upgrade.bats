@@ -19,6 +19,9 @@ local_setup() {
 
 local_teardown() {
 	cd /
+	[ -n "${DISK-}" ] || return 0
+	stop_nodes || true # before the disk goes
+	umount "$DISK" || umount -l "$DISK"
 }
 
 # As a package does it: the file is another one.
@@ -267,6 +270,37 @@ upgrade() {
 	wait_for 10 gone "$(pid_of a)"
 	start_node a
 	upgrade
+}
+
+@test "a full disk refuses an upgrade, and one that fills after the check does not stop it" {
+	need root
+	mkdir -p a/state
+	mount -t tmpfs -o size=64m,mode=700 none a/state
+	DISK=$PWD/a/state
+	one_node
+	touch "$M/keys/k"
+	local fill="cat /dev/zero >>$DISK/filler 2>/dev/null"
+	# The disk fills just before the check, and is full at the next request.
+	printf '#!/bin/sh\n%s\nexec "%s" "$@"\n' "$fill" "$OTHER" >other
+	install_program other
+	run -1 upgrade
+	[[ $output == *"continues as before"*"No space left"* ]]
+	run -1 upgrade
+	[[ $output == *"continues as before"*"is full"* ]]
+	[ -e "$M/owned/k" ]
+	rm "$DISK/filler"
+	# It fills when the old program has ended, and has freed some space.
+	cat >other <<-EOT
+		#!/bin/sh
+		[ "\$2" = --check ] || $fill
+		exec "$OTHER" "\$@"
+	EOT
+	install_program other
+	upgrade
+	[ -e "$M/owned/k" ]
+	[ ! -e "$DISK/reserve" ]
+	rm "$DISK/filler"
+	wait_for 20 touch "$M/keys/after"
 }
 
 # The node ends between the old program and the new one.

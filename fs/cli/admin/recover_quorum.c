@@ -54,6 +54,17 @@ static int status_of(int rc)
 	}
 }
 
+static void say_error(const char *verb, enum state_remedy remedy,
+		      const char *errmsg)
+{
+	const char *lead_in = state_remedy_lead_in(remedy);
+
+	if (lead_in != NULL)
+		cli_say(verb, "%s%srun: ringfs repair", errmsg, lead_in);
+	else
+		cli_say(verb, "%s", errmsg);
+}
+
 /* ---- Showing the state ---- */
 
 static void show_time(uint64_t us)
@@ -184,7 +195,7 @@ static int go_on(const char *verb, const struct state *s)
 	if (rc == 0)
 		return status;
 failed:
-	cli_say(verb, "%s", errmsg);
+	say_error(verb, state_remedy_for_log(rc), errmsg);
 	return status_of(rc);
 }
 
@@ -204,7 +215,7 @@ static int run(struct cli *c)
 	int rc = state_look(resolves ? dir : state_dir, &state, errmsg);
 
 	if (rc < 0) {
-		cli_say(c->verb, "%s", errmsg);
+		say_error(c->verb, state.remedy, errmsg);
 		return status_of(rc);
 	}
 	int status = go_on(c->verb, &state);

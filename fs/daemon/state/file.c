@@ -26,6 +26,19 @@ int state_refuse(const struct opening *o, int rc, const char *format, ...)
 	return rc;
 }
 
+int state_refuse_with(const struct opening *o, enum state_remedy remedy, int rc,
+		      const char *format, ...)
+{
+	va_list args;
+
+	if (o->remedy != NULL)
+		*o->remedy = remedy;
+	va_start(args, format);
+	vsnprintf(o->errmsg, RING_ERRMSG_SIZE, format, args);
+	va_end(args);
+	return rc;
+}
+
 int state_refuse_file(const struct opening *o, int rc, const char *name)
 {
 	if (rc == -ENOSPC || rc == -EDQUOT)
@@ -180,10 +193,10 @@ int state_load(const struct opening *o, const char *name, char out[FILE_MAX],
 	*s = (struct scan){.bytes = out};
 	int rc = state_read_file(o->fd, name, out, &s->len);
 	if (rc == -EFBIG)
-		return state_refuse(
-			o, -EUCLEAN,
+		return state_refuse_with(
+			o, REMEDY_REPAIR, -EUCLEAN,
 			"'%.250s/%s' is damaged at byte %d: it is too "
-			"long; " STATE_REPAIR,
+			"long",
 			o->dir, name, FILE_MAX - 1);
 	if (rc < 0 && rc != -ENOENT)
 		return state_refuse_file(o, rc, name);
@@ -193,18 +206,17 @@ int state_load(const struct opening *o, const char *name, char out[FILE_MAX],
 int state_refuse_damage(const struct opening *o, const char *name,
 			const struct scan *s)
 {
-	return state_refuse(o, -EUCLEAN,
-			    "'%.250s/%s' is damaged at byte %zu; " STATE_REPAIR,
-			    o->dir, name, s->at);
+	return state_refuse_with(o, REMEDY_REPAIR, -EUCLEAN,
+				 "'%.250s/%s' is damaged at byte %zu", o->dir,
+				 name, s->at);
 }
 
 int state_refuse_missing(const struct opening *o, const char *name,
 			 const char *because)
 {
-	return state_refuse(
-		o, -EUCLEAN,
-		"'%.250s/%s' is missing, but there is '%s'; " STATE_REPAIR,
-		o->dir, name, because);
+	return state_refuse_with(o, REMEDY_REPAIR, -EUCLEAN,
+				 "'%.250s/%s' is missing, but there is '%s'",
+				 o->dir, name, because);
 }
 
 const char *state_first_of(int dir_fd, const char *const names[])

@@ -83,8 +83,8 @@ int state_check_member(const struct opening *o)
 
 	state_read_member(o->dir, &peers);
 	if (peers.n > 0 && !o->wish->is_new)
-		rc = state_refuse(
-			o, -EINVAL,
+		rc = state_refuse_with(
+			o, REMEDY_CHOOSE, -EINVAL,
 			"this machine was a member of a cluster, but its state "
 			"is gone; copy the file 'key' from a member's state to "
 			"'%.200s/key', and start with --join %.90s; to start a "

@@ -31,19 +31,14 @@ static int open_again(const struct state_exam *e, struct opening *o,
 
 /* ---- Examining ---- */
 
-/* Record the damage, unless worse damage is already known. The daemon's message
- * ends with the advice to run `ringfs repair`, which is dropped here. */
+/* Record the damage, unless worse damage is already known. */
 static void note(struct state_exam *e, enum state_damage damage,
 		 const char *sentence)
 {
-	const char *advice = strstr(sentence, "; " STATE_REPAIR);
-	size_t len =
-		advice != NULL ? (size_t)(advice - sentence) : strlen(sentence);
-
 	if (damage <= e->damage)
 		return;
 	e->damage = damage;
-	snprintf(e->what, sizeof(e->what), "%.*s", (int)len, sentence);
+	snprintf(e->what, sizeof(e->what), "%s", sentence);
 }
 
 static void examine_counters(struct opening *o, struct state_exam *e)
@@ -175,11 +170,13 @@ void state_exam_finish(struct state_exam *e)
 	state_close(&e->state);
 }
 
-int state_check_running(const char *dir, char errmsg[RING_ERRMSG_SIZE])
+int state_check_running(const char *dir, enum state_remedy *remedy,
+			char errmsg[RING_ERRMSG_SIZE])
 {
-	struct opening o = {.dir = dir, .wish = &no_wish};
+	struct opening o = {.dir = dir, .wish = &no_wish, .remedy = remedy};
 	struct state s = {0};
 
+	*remedy = REMEDY_NONE;
 	o.errmsg = errmsg;
 	o.fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (o.fd < 0)
@@ -191,8 +188,11 @@ int state_check_running(const char *dir, char errmsg[RING_ERRMSG_SIZE])
 	if (rc == 0)
 		rc = state_read_boot(&o, &s.boot);
 	close(o.fd);
-	return rc != 0 ? rc
-		       : ring_check_open_log(dir, &s.cluster, &s.node, errmsg);
+	if (rc != 0)
+		return rc;
+	rc = ring_check_open_log(dir, &s.cluster, &s.node, errmsg);
+	*remedy = state_remedy_for_log(rc);
+	return rc;
 }
 
 /* ---- Repairing ---- */

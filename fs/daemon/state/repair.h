@@ -36,8 +36,9 @@ int state_examine(const char *dir, struct state_exam *out,
 void state_exam_finish(struct state_exam *e);
 
 /* Check identity, boot and log of a node whose daemon runs, and change nothing.
- * 0, or a negative errno with errmsg. */
-int state_check_running(const char *dir, char errmsg[RING_ERRMSG_SIZE]);
+ * 0, or a negative errno with errmsg and remedy. */
+int state_check_running(const char *dir, enum state_remedy *remedy,
+			char errmsg[RING_ERRMSG_SIZE]);
 
 /* Rewrite the identity and boot files, and keep the log, which must be valid.
  * 0, or a negative errno with errmsg. */

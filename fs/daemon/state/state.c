@@ -13,6 +13,7 @@
 
 #include "fs/backup/backup.h"
 #include "fs/daemon/state/location.h"
+#include "fs/daemon/state/reserve.h"
 #include "fs/log/log.h"
 #include "gossip/base/apart.h"
 #include "gossip/base/util.h"
@@ -76,18 +77,18 @@ static int check_key(const struct opening *o)
 	    (key == NULL && faccessat(o->fd, "key", F_OK, AT_EACCESS) < 0))
 		return 0;
 	if (key != NULL && access(key, F_OK) < 0 && errno == ENOENT)
-		return state_refuse(
-			o, -EINVAL,
+		return state_refuse_with(
+			o, REMEDY_CHOOSE, -EINVAL,
 			"the key file '%.300s' does not exist; correct "
 			"its path, or start a new cluster with --new, "
 			"which creates it",
 			key);
-	return state_refuse(o, -EINVAL,
-			    "this node has a secret key, '%.300s%s', but no "
-			    "state; join the cluster of that key with --join "
-			    "ADDR:PORT, or start a new cluster with --new",
-			    key != NULL ? key : o->dir,
-			    key != NULL ? "" : "/key");
+	return state_refuse_with(
+		o, REMEDY_CHOOSE, -EINVAL,
+		"this node has a secret key, '%.300s%s', but no "
+		"state; join the cluster of that key with --join "
+		"ADDR:PORT, or start a new cluster with --new",
+		key != NULL ? key : o->dir, key != NULL ? "" : "/key");
 }
 
 static int make_identity(const struct opening *o, struct state *s)
@@ -118,8 +119,8 @@ static int found_late(const struct opening *o, struct state *s)
 	if (o->wish->joins)
 		return 0;
 	if (!o->wish->is_new)
-		return state_refuse(
-			o, -EINVAL,
+		return state_refuse_with(
+			o, REMEDY_CHOOSE, -EINVAL,
 			"the state in '%.300s' has joined no cluster yet; "
 			"use --join ADDR:PORT, or start one with --new",
 			o->dir);
@@ -247,16 +248,17 @@ static int count_start(const struct opening *o, struct state *s)
 static int check_marks(const struct opening *o)
 {
 	if (faccessat(o->fd, "left", F_OK, AT_EACCESS) == 0)
-		return state_refuse(o, -ESTALE,
-				    "the node whose state is in '%.300s' has "
-				    "left with --force; " STATE_REPAIR,
-				    o->dir);
+		return state_refuse_with(
+			o, REMEDY_REPAIR, -ESTALE,
+			"the node whose state is in '%.300s' has "
+			"left with --force",
+			o->dir);
 	if (faccessat(o->fd, "copied", F_OK, AT_EACCESS) < 0)
 		return 0;
-	return state_refuse(
-		o, -ESTALE,
+	return state_refuse_with(
+		o, REMEDY_REPAIR, -ESTALE,
 		"the state in '%.300s' was copied or restored, and "
-		"a later start of this node was in the cluster; " STATE_REPAIR,
+		"a later start of this node was in the cluster",
 		o->dir);
 }
 
@@ -385,8 +387,11 @@ int state_open(const char *dir, const struct state_wish *wish,
 	       struct state *out, char errmsg[RING_ERRMSG_SIZE])
 {
 	static const char *const gossip[] = {"gossip", NULL};
-	struct opening o = {
-		.dir = dir, .wish = wish, .fd = -1, .errmsg = errmsg};
+	struct opening o = {.dir = dir,
+			    .wish = wish,
+			    .fd = -1,
+			    .errmsg = errmsg,
+			    .remedy = &out->remedy};
 
 	assert(dir[0] == '/' && !(wish->joins && wish->is_new));
 	*out = (struct state){.lock_fd = -1};
@@ -400,6 +405,7 @@ int state_open(const char *dir, const struct state_wish *wish,
 		rc = out->lock_fd;
 		goto out_fd;
 	}
+	reserve_release(o.fd);
 	rc = check_marks(&o);
 	if (rc == 0)
 		rc = settle_identity(&o, out);
@@ -430,7 +436,10 @@ int state_look(const char *dir, struct state *out,
 	       char errmsg[RING_ERRMSG_SIZE])
 {
 	const struct state_wish none = {0};
-	struct opening o = {.dir = dir, .wish = &none, .errmsg = errmsg};
+	struct opening o = {.dir = dir,
+			    .wish = &none,
+			    .errmsg = errmsg,
+			    .remedy = &out->remedy};
 
 	*out = (struct state){.lock_fd = -1};
 	int rc = state_open_existing(&o);
@@ -477,6 +486,29 @@ int state_renew(struct state *s, char errmsg[RING_ERRMSG_SIZE])
 		return rc;
 	rc = ring_remove_log(s->dir);
 	return rc < 0 ? state_refuse_file(&o, rc, "wal") : 0;
+}
+
+enum state_remedy state_remedy_for_log(int rc)
+{
+	if (!ring_is_damage(rc))
+		return REMEDY_NONE;
+	if (rc == -EIO)
+		return REMEDY_DISK;
+	return rc == -EPROTONOSUPPORT ? REMEDY_VERSION : REMEDY_REPAIR;
+}
+
+const char *state_remedy_lead_in(enum state_remedy remedy)
+{
+	switch (remedy) {
+	case REMEDY_REPAIR:
+		return "; ";
+	case REMEDY_DISK:
+		return "; check the disk, and ";
+	case REMEDY_VERSION:
+		return "; use that version, or ";
+	default:
+		return NULL;
+	}
 }
 
 bool state_has_cluster(const struct state *s)

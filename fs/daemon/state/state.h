@@ -12,6 +12,7 @@
  * DIR/left        the node has left by force: only recover-quorum may use it
  * DIR/restored    the cluster was founded from a backup (restore.c)
  * DIR/launch      how the node was started (launch.h)
+ * DIR/reserve     disk space for the start that follows an upgrade (reserve.h)
  * DIR/rejoin DIR.member   see peers.c
  * DIR/damaged-N   what a repair has set aside (repair.h)
  * DIR/migrating DIR/before-migration   see migrate.c
@@ -33,10 +34,6 @@
 
 #include "ring/ring.h"
 
-/* The end of each message about a state that cannot be used. node_advice() adds
- * the command's options. */
-#define STATE_REPAIR "run: ringfs repair"
-
 #define STATE_PEERS_MAX 32
 
 /* Addresses of members, each HOST:PORT. Zeros are an empty list. */
@@ -48,6 +45,21 @@ struct state_peers {
 /* Add a copy of address, unless the list has it or is full. */
 void state_peers_add(struct state_peers *p, const char *address);
 void state_peers_finish(struct state_peers *p);
+
+/* What the user can do about a state that cannot be used. */
+enum state_remedy {
+	REMEDY_NONE,	/* the message says it, if anything helps */
+	REMEDY_CHOOSE,	/* say whether to join a cluster or to start one */
+	REMEDY_REPAIR,	/* run `ringfs repair` */
+	REMEDY_DISK,	/* check the disk, then repair */
+	REMEDY_VERSION, /* use the release that wrote the state, or repair */
+};
+
+/* Return the remedy for rc, a result of opening or checking the ring's log. */
+enum state_remedy state_remedy_for_log(int rc);
+/* Return the words between a message and the advice to run `ringfs repair`, or
+ * NULL if the remedy is not a repair. */
+const char *state_remedy_lead_in(enum state_remedy remedy);
 
 struct state {
 	char *dir; /* absolute */
@@ -63,6 +75,7 @@ struct state {
 	bool is_moved;	 /* it is at another place: maybe a copy, or outdated */
 	bool is_restored;	   /* this start has filled it from a backup */
 	struct state_peers rejoin; /* after a repair: the members to join */
+	enum state_remedy remedy;  /* for the last error */
 };
 
 struct backup;
@@ -87,8 +100,8 @@ struct state_wish {
  * mark of a member: the node had a cluster (holes 22), unless wish->is_new is
  * set. With wish->restore, that cluster has the contents of the backup.
  *
- * 0; else errmsg says what is wrong and what to do: -EBUSY (another daemon,
- * with its pid), -EPERM (other users could change it), -EACCES, -ENOSPC,
+ * 0; else errmsg says what is wrong, and out->remedy is set: -EBUSY (another
+ * daemon, with its pid), -EPERM (other users could change it), -EACCES, -ENOSPC,
  * -EUCLEAN (a file is damaged, with the offset, or required but missing),
  * -ENOTDIR, -EINVAL (it is not clear whether to start a cluster or to join
  * one), -EEXIST (it is not empty, and was not restored from that path), ... */

@@ -32,11 +32,16 @@ struct opening {
 	bool is_unserved;      /* the node made its cluster, but never served */
 	struct backup *backup; /* read from wish->restore, or NULL */
 	char *errmsg;
+	enum state_remedy *remedy; /* gives the remedy for an error, or NULL */
 };
 
 /* Write a message to o->errmsg and return rc. */
 int state_refuse(const struct opening *o, int rc, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
+/* The same, for an error that has a remedy. */
+int state_refuse_with(const struct opening *o, enum state_remedy remedy, int rc,
+		      const char *format, ...)
+	__attribute__((format(printf, 4, 5)));
 int state_refuse_file(const struct opening *o, int rc, const char *name);
 
 /* ---- state.c ---- */

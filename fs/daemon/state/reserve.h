@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: MIT */
+/* Reserves disk space for the start that follows an upgrade.
+ *
+ * A start replaces DIR/boot, and SQLite creates its -shm and -wal files again.
+ * In an upgrade, that happens when the old program is gone, and a failure would
+ * end the node. So the new program allocates DIR/reserve during its check, which
+ * may still fail, and removes the file just before it needs the space. */
+#ifndef FS_DAEMON_STATE_RESERVE_H
+#define FS_DAEMON_STATE_RESERVE_H
+
+#include <stdbool.h>
+
+enum {
+	RESERVE_MIB = 1
+}; /* each of the three -shm files takes 32 KiB */
+
+/* Allocate the reserve in the state directory dir. Blocks.
+ * 0, or -ENOSPC, -EDQUOT, -EROFS, ... */
+int reserve_make(const char *dir);
+
+/* Remove the reserve, if there is one, from the directory dir_fd. Blocks. */
+void reserve_release(int dir_fd);
+
+/* Return whether the filesystem of the file fd reports enough free space for a
+ * reserve, or reports nothing. This writes nothing, so the loop may call it. */
+bool reserve_would_fit(int fd);
+
+#endif
