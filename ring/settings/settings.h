@@ -11,7 +11,7 @@
 #include "gossip/base/bytes.h"
 
 #define RING_KEEP_S	 (7 * 86400) /* keep_s, unless it is set */
-#define RING_ERRMSG_SIZE 512 /* bytes in an error message, NUL included */
+#define RING_ERRMSG_SIZE 1024 /* bytes in an error message, NUL included */
 
 /* The highest feature level that this program understands. A cluster has a
  * level in its log, and uses nothing of a higher one. Level 1 is ringfs 1.0.0.
