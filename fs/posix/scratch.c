@@ -53,7 +53,7 @@ static struct scratches *scratches(struct tree *t)
 bool scratch_is_name(const struct dir *d, const char *name)
 {
 	return d != NULL && d->flags & DIR_WRITABLE &&
-	       !(d->flags & DIR_QUEUES) && name[0] == '.';
+	       !(d->flags & (DIR_QUEUES | DIR_UNLISTED)) && name[0] == '.';
 }
 
 static struct scratch *find(struct tree *t, const struct dir *d, uint32_t queue,
@@ -296,6 +296,7 @@ void scratch_rename(struct call *c, const struct node *to, const char *name)
 	int rc = s == NULL ? -ENOENT : call_may(c, s->uid);
 
 	c->queue = to->queue;
+	c->dir_id = to->id;
 	if (rc != 0) {
 		call_reply(c, rc);
 	} else if (scratch_is_name(c->to, name)) {

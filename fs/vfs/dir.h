@@ -179,6 +179,9 @@ enum {
 	DIR_TAKES_TURNS = 1 << 13, /* lookups are throttled: see turns.h */
 	DIR_QUEUES =
 		1 << 14, /* its entries are the roots of the queues, by id */
+	/* No listing shows it. It has no scratch files, and the kernel does not
+	 * cache its entries. */
+	DIR_UNLISTED = 1 << 15,
 };
 
 #define CACHED_S 86400.0 /* the kernel may cache for a day what never changes */
@@ -309,6 +312,8 @@ struct dir {
 	/* Called when this directory of a queue starts or stops being able to
 	 * have inotify watchers (notify.h). */
 	void (*on_watch)(struct tree *t, uint32_t queue, bool on);
+	/* Called when a file has released the local lock ino (flock.h). */
+	void (*on_unlock)(struct tree *t, uint64_t ino);
 	/* Called when members have arrived, changed or gone. */
 	void (*on_peers)(struct tree *t);
 	/* Called once per turn of the loop. Returns when the next call is due

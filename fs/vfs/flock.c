@@ -380,6 +380,12 @@ void tree_lock_drop(struct tree *t, struct handle *h)
 		return;
 	if (f->kept != NULL)
 		leave_place(f->kept);
+	struct lock_wish held = {0};
+
+	if (locks_held(&f->owner, &held))
+		for (unsigned i = 0; i < TREE_N_DIRS; i++)
+			if (t->dirs[i]->on_unlock != NULL)
+				t->dirs[i]->on_unlock(t, held.id);
 	f->is_told = false;
 	locks_drop(t->locks->locks, &f->owner);
 	settle(t);
@@ -423,6 +429,11 @@ bool tree_lock_is_held(const struct handle *h)
 
 	return h->lock != NULL && locks_held(&h->lock->owner, &held) &&
 	       held.exclusive;
+}
+
+bool tree_lock_exists(const struct tree *t, uint64_t ino)
+{
+	return locks_exists(t->locks->locks, ino);
 }
 
 bool tree_lock_is_busy(const struct tree *t)

@@ -115,6 +115,11 @@ void locks_drop(struct locks *l, struct lock_owner *owner)
 	look_again(l, k);
 }
 
+bool locks_exists(struct locks *l, uint64_t id)
+{
+	return find(l, id) != NULL;
+}
+
 void locks_renew(struct locks *l, uint64_t id, uint64_t version)
 {
 	struct lock *k = find(l, id);

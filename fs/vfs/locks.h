@@ -72,6 +72,9 @@ void locks_renew(struct locks *l, uint64_t id, uint64_t version);
  * out to those of the lock. */
 bool locks_held(const struct lock_owner *owner, struct lock_wish *out);
 
+/* Return whether the lock id has a holder or a waiter. */
+bool locks_exists(struct locks *l, uint64_t id);
+
 /* Return the next request that need not wait any more, which is the caller's
  * again; or NULL. Each of the four functions above can end the waiting of many
  * requests.

@@ -127,12 +127,17 @@ const struct dir *tree_dir_of(const struct tree *t, fuse_ino_t ino)
 							  : t->dirs[class - 1];
 }
 
-static struct node entry_of(const struct dir *d, uint64_t id)
+static struct node entry_of(const struct tree *t, const struct dir *d,
+			    uint64_t id)
 {
 	struct node n = {.in = d, .files = d->files, .id = id};
 
-	if (d->below != NULL)
-		return (struct node){.dir = d->below, .id = id};
+	if (d->below != NULL) {
+		n = (struct node){.dir = d->below, .id = id};
+		if (d->queue_of != NULL)
+			n.queue = d->queue_of((struct tree *)t, id);
+		return n;
+	}
 	n.root = d->flags & DIR_QUEUES;
 	if (n.root)
 		n.queue = (uint32_t)id;
@@ -148,7 +153,7 @@ struct node tree_node(const struct tree *t, fuse_ino_t ino)
 	uint8_t which = (uint8_t)(id - FIRST_DIR);
 
 	if (tree_dir_of(t, ino) != NULL)
-		return entry_of(tree_dir_of(t, ino), id);
+		return entry_of(t, tree_dir_of(t, ino), id);
 	if (ino == FUSE_ROOT_ID)
 		return (struct node){.root = true, .id = id};
 	if (class == CLASS_GHOST && id - NEW_DIRS < TREE_N_DIRS)
@@ -160,7 +165,7 @@ struct node tree_node(const struct tree *t, fuse_ino_t ino)
 	const struct dir *d = t->dirs[which];
 
 	if (d->flags & DIR_IS_FILE)
-		return entry_of(d, 0);
+		return entry_of(t, d, 0);
 	return (struct node){.dir = d, .id = id, .queue = (uint32_t)(id >> 8)};
 }
 
@@ -260,7 +265,7 @@ int tree_entry(struct tree *t, const struct dir *d, uint64_t id,
 	int rc = tree_attr(t, d, id, &e->attr);
 
 	e->ino = tree_ino_of(d->which, id);
-	if (d->below != NULL)
+	if (d->below != NULL && !(d->flags & DIR_UNLISTED))
 		e->entry_timeout = CACHED_S;
 	e->attr_timeout = tree_attr_timeout(d);
 	return rc;

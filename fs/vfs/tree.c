@@ -36,6 +36,7 @@ struct tree *tree_create(const struct tree_config *config)
 	t->output = config->output;
 	t->expect = config->expect;
 	t->restart_grace_ms = config->restart_grace_ms;
+	t->recover_after_ms = config->recover_after_ms;
 	clock_gettime(CLOCK_REALTIME, &t->started);
 	t->dirs = config->dirs;
 	for (unsigned i = 0; i < TREE_N_DIRS; i++) {

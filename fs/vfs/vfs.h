@@ -36,6 +36,8 @@ struct tree {
 	struct cluster *cluster;     /* may be NULL */
 	struct output_spool *output; /* may be NULL */
 	uint32_t expect, restart_grace_ms;
+	uint32_t recover_after_ms;   /* 0: never */
+	struct abandoned *abandoned; /* private to keys/abandoned.c */
 	struct timespec started;
 	bool draining;
 	struct call *waiting[CALL_BUCKETS]; /* by name; private to call.c */
