@@ -2,10 +2,18 @@
 # User's CFLAGS, CPPFLAGS, LDFLAGS are added to ours. SAN=address,undefined
 # builds with sanitizers, into a folder of its own; O= names another.
 prefix ?= /usr/local
-override prefix := $(patsubst ~/%,$(HOME)/%,$(prefix))
+# Directories may contain spaces. as_word hides them from make's functions, as_path brings
+# them back, and dest gives the place of a file in the form that the shell needs.
+SPACE := $(subst ,, )
+as_word = $(subst $(SPACE),?,$1)
+as_path = $(subst ?,$(SPACE),$1)
+dest = $(subst $(SPACE),\ ,$(DESTDIR)$1)
+override prefix := $(call as_path,$(patsubst ~/%,$(call as_word,$(HOME))/%,$(call as_word,$(prefix))))
 # An installation for one user stays below its prefix. One for the machine also has
-# files where the machine looks for them: in /etc, and for mount(8) in /sbin.
-FOR_USER := $(or $(filter $(HOME:%/=%)/%,$(filter-out /usr /usr/local,$(prefix))/), \
+# files where the machine looks for them: in /etc, for mount(8) in /sbin, and for
+# systemd-sleep(8) in /usr/lib.
+FOR_USER := $(or $(filter $(patsubst %/,%,$(call as_word,$(HOME)))/%, \
+	    $(filter-out /usr /usr/local,$(call as_word,$(prefix)))/), \
 	    $(if $(DESTDIR),,$(filter-out 0,$(shell id -u))))
 bindir ?= $(prefix)/bin
 sbindir ?= $(prefix)/sbin
@@ -14,8 +22,7 @@ docdir ?= $(prefix)/share/doc/ringfs
 unitdir ?= $(prefix)/lib/systemd/system
 sysconfdir ?= $(if $(FOR_USER),$(prefix))/etc
 helperdir ?= $(if $(FOR_USER)$(filter /usr,$(prefix)),$(sbindir),$(realpath /sbin))
-HELPERS = $(sort $(DESTDIR)$(sbindir) $(DESTDIR)$(helperdir))
-COMPLETION = $(prefix)/share/bash-completion/completions/ringfs
+sleepdir ?= $(if $(FOR_USER),,/usr/lib/systemd/system-sleep)
 SAN    =
 O      = build$(if $(SAN),/san)
 VERSION = 1.3.0
@@ -25,22 +32,20 @@ PKGS   = fuse3 libuv libxxhash libsodium sqlite3 jansson
 WARN   = -Wall -Wextra -Wpedantic -Wshadow -Wvla -Wstrict-prototypes \
 	 -Wmissing-prototypes -Wwrite-strings $(WERROR)
 CFLAGS ?= -O2 -g
-# Without a suitable package, or with RAFT_ARCHIVE=FILE, libraft is built in RAFT_DIR.
+# ringfs uses private fields of libraft, so the pinned release is built here, and becomes
+# part of the program. RAFT_ARCHIVE=FILE names its sources; else they are downloaded.
 RAFT_DIR = build/raft
-OWN_RAFT := $(if $(RAFT_ARCHIVE)$(wildcard $(RAFT_DIR)/libraft.a)$(shell $(PKG_CONFIG) \
-	    --exists 'raft = 0.22.1' 2>/dev/null || echo missing),$(RAFT_DIR))
+RAFT   = $(RAFT_DIR)/libraft.a
 # As system headers, those of the libraries need not satisfy our warnings.
-PKG_CFLAGS := $(OWN_RAFT:%=-I%) \
-	$(shell $(PKG_CONFIG) --cflags $(PKGS) $(if $(OWN_RAFT),,raft) lmdb 2>/dev/null)
+PKG_CFLAGS := -I$(RAFT_DIR) $(shell $(PKG_CONFIG) --cflags $(PKGS) lmdb 2>/dev/null)
 XCFLAGS = -std=c11 $(WARN) -I. -D_GNU_SOURCE -DFUSE_USE_VERSION=314 \
 	  -isystem /usr/include/uthash \
 	  $(PKG_CFLAGS:-I%=-isystem %) \
 	  $(if $(SAN),-fsanitize=$(SAN) -fno-omit-frame-pointer)
-LINK   = $(CC) $(OWN_RAFT:%=-L%) $(LDFLAGS) $(if $(SAN),-fsanitize=$(SAN))
-# The libraries in BUNDLED, such as "raft lz4", become part of the program.
-RAFT  ?= $(if $(OWN_RAFT),-lraft,$(shell $(PKG_CONFIG) --libs raft 2>/dev/null))
-SHARED = $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) $(RAFT) -lcsv
-LIBS   = $(BUNDLED:%=-l:lib%.a) $(filter-out $(BUNDLED:%=-l%),$(SHARED)) -lpthread
+LINK   = $(CC) $(LDFLAGS) $(if $(SAN),-fsanitize=$(SAN))
+# The libraries in BUNDLED, such as "fuse3 csv", become part of the program, too.
+SHARED = $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) -lcsv
+LIBS   = $(RAFT) $(BUNDLED:%=-l:lib%.a) $(filter-out $(BUNDLED:%=-l%),$(SHARED)) -lpthread
 SRC    = $(wildcard fs/*.c fs/*/*.c fs/*/*/*.c ring/*.c ring/*/*.c \
 	 ring/*/*/*.c gossip/*.c gossip/*/*.c)
 OBJ    = $(SRC:%.c=$O/%.o)
@@ -50,9 +55,22 @@ MAN    = $(patsubst %.md,$O/%,$(wildcard man/*.[1-8].md))
 PAGES := $(if $(shell command -v lowdown),$(MAN))
 UNITS  = $(wildcard fs/packaging/units/*.service)
 EXAMPLES = $(wildcard man/examples/*)
-SLEEP  = $(DESTDIR)$(dir $(unitdir))system-sleep/ringfs
-STATIC = $(DESTDIR)$(dir $(bindir))lib/ringfs/ringfs-static
-CONF   = $(DESTDIR)$(sysconfdir)/ringfs.conf
+HELPERS = $(call dest,$(sbindir)) $(call dest,$(helperdir))
+PROGRAM = $(call dest,$(bindir)/ringfs)
+STATIC = $(call dest,$(call as_path,$(dir $(call as_word,$(bindir))))lib/ringfs/ringfs-static)
+COMPLETION = $(call dest,$(prefix)/share/bash-completion/completions/ringfs)
+CONF   = $(call dest,$(sysconfdir)/ringfs.conf)
+DOCDIR = $(call dest,$(docdir))
+MANDIR = $(call dest,$(mandir))
+UNITDIR = $(call dest,$(unitdir))
+# If a package of ringfs is installed as well, the suspend hook is that package's.
+HAS_PACKAGE = $(if $(filter /usr/bin,$(bindir)),,$(wildcard $(call dest,/usr/bin/ringfs)))
+SLEEP  = $(if $(sleepdir),$(if $(HAS_PACKAGE),,$(call dest,$(sleepdir)/ringfs)))
+in_unit = $(if $(word 2,$1),"$1",$1)
+UNSAFE = $(strip $(foreach c,' " ` \ $$ & | ; < > * ? [ ( ),$(findstring $c,$(DESTDIR) \
+	 $(prefix) $(bindir) $(sbindir) $(mandir) $(docdir) $(unitdir) $(sysconfdir) \
+	 $(helperdir) $(sleepdir))))
+check_dirs = $(if $(UNSAFE),$(error the directories to install in must not contain $(UNSAFE)))
 
 all: $O/ringfs $(PAGES)
 man: $(MAN)
@@ -67,17 +85,17 @@ $(LIB): $(filter-out $O/fs/main.o,$(OBJ))
 # One file for any Linux of this architecture, whatever its libraries are.
 $O/ringfs-static: $O/fs/main.o $O/fs/cli/static.o $(LIB)
 	$(LINK) -static -o $@ $^ $(shell $(PKG_CONFIG) --static --libs \
-		$(PKGS:libuv=libuv-static)) -lraft -llz4 -lcsv -Wl,-u,mdb_env_open -llmdb
-	fs/packaging/licenses $O/licenses $(OWN_RAFT)
+		$(PKGS:libuv=libuv-static)) $(RAFT) -lcsv -Wl,-u,mdb_env_open -llmdb
+	fs/packaging/licenses $O/licenses $(RAFT_DIR)
 $O/fs/%.o: XCFLAGS += -DVERSION='"$(VERSION)"'
 $O/fs/cli/ssh/link.o: fs/cli/access/bootstrap.sh
 # Before the first file is compiled, name all that is missing.
 $O/deps-found:
 	@CC='$(CC)' PKG_CONFIG='$(PKG_CONFIG)' fs/packaging/deps --check
 	@mkdir -p $(@D) && touch $@
-$(RAFT_DIR)/libraft.a: | $O/deps-found
+$(RAFT): | $O/deps-found
 	@CC='$(CC)' AR='$(AR)' fs/packaging/raft $(@D)
-$O/%.o: %.c Makefile $(OWN_RAFT:%=%/libraft.a) | $O/deps-found
+$O/%.o: %.c Makefile $(RAFT) | $O/deps-found
 	@mkdir -p $(@D)
 	$(CC) $(XCFLAGS) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
 $O/man/%: man/%.md man/to-roff.sh Makefile
@@ -102,32 +120,34 @@ demo:
 
 # The static program, if it was built, is the one that is sent to other hosts.
 install: all $(wildcard $O/ringfs-static)
-	install -D -m 755 $O/ringfs $(DESTDIR)$(bindir)/ringfs
+	$(check_dirs)
+	install -D -m 755 $O/ringfs $(PROGRAM)
 	[ ! -e $O/ringfs-static ] || install -D -m 755 $O/ringfs-static $(STATIC)
-	[ ! -e $O/licenses ] || install -D -m 644 -t $(DESTDIR)$(docdir)/licenses $O/licenses/*
-	for d in $(HELPERS); do mkdir -p $$d && \
-		ln -sf $(bindir)/ringfs $$d/mount.ringfs || exit; done
+	[ ! -e $O/licenses ] || install -D -m 644 -t $(DOCDIR)/licenses $O/licenses/*
+	for d in $(HELPERS); do mkdir -p "$$d" && \
+		ln -sf '$(bindir)/ringfs' "$$d/mount.ringfs" || exit; done
 	$(if $(PAGES),,@echo "make: lowdown is missing, so the manual is not installed")
 	for m in $(PAGES); do install -D -m 644 $$m \
-		$(DESTDIR)$(mandir)/man$${m##*.}/$${m##*/} || exit; done
+		$(MANDIR)/man$${m##*.}/$${m##*/} || exit; done
 	for e in $(EXAMPLES); do install -D -m $$([ -x $$e ] && echo 755 || echo 644) \
-		$$e $(DESTDIR)$(docdir)/$${e#man/} || exit; done
-	install -D -m 644 fs/cli/ringfs.bash-completion $(DESTDIR)$(COMPLETION)
-	install -d $(DESTDIR)$(unitdir) $(DESTDIR)$(sysconfdir)
-	for u in $(UNITS); do sed -e '/^Exec/s|=ringfs |=$(bindir)/ringfs |' \
-		-e 's| /etc/ringfs.conf| $(sysconfdir)/ringfs.conf|' $$u | \
-		install -m 644 /dev/stdin $(DESTDIR)$(unitdir)/$${u##*/} || exit; done
-	install -D -m 755 fs/packaging/units/ringfs.sleep $(SLEEP)
+		$$e $(DOCDIR)/$${e#man/} || exit; done
+	install -D -m 644 fs/cli/ringfs.bash-completion $(COMPLETION)
+	install -d $(UNITDIR) $(call dest,$(sysconfdir))
+	for u in $(UNITS); do sed -e '/^Exec/s|=ringfs |=$(call in_unit,$(bindir)/ringfs) |' \
+		-e 's| /etc/ringfs.conf| $(call in_unit,$(sysconfdir)/ringfs.conf)|' $$u | \
+		install -m 644 /dev/stdin $(UNITDIR)/$${u##*/} || exit; done
+	$(if $(SLEEP),install -D -m 755 fs/packaging/units/ringfs.sleep $(SLEEP))
 	[ -e $(CONF) ] || install -m 644 fs/packaging/units/ringfs.conf $(CONF)
 uninstall:
-	rm -rf $(DESTDIR)$(docdir)/licenses
-	rm -f $(DESTDIR)$(bindir)/ringfs $(STATIC) $(DESTDIR)$(COMPLETION) $(SLEEP) \
-		$(EXAMPLES:man/%=$(DESTDIR)$(docdir)/%) \
-		$(UNITS:fs/packaging/units/%=$(DESTDIR)$(unitdir)/%)
-	for h in $(HELPERS:=/mount.ringfs); do \
-		[ "$$(readlink $$h)" != $(bindir)/ringfs ] || rm $$h; done
-	for m in $(MAN); do \
-		rm -f $(DESTDIR)$(mandir)/man$${m##*.}/$${m##*/}; done
+	$(check_dirs)
+	rm -rf $(DOCDIR)/licenses
+	rm -f $(PROGRAM) $(STATIC) $(COMPLETION) $(SLEEP)
+	rm -f $(call dest,$(prefix)/lib/systemd/system-sleep/ringfs) # of releases up to 1.3
+	for e in $(EXAMPLES); do rm -f $(DOCDIR)/$${e#man/}; done
+	for u in $(UNITS); do rm -f $(UNITDIR)/$${u##*/}; done
+	for d in $(HELPERS); do h=$$d/mount.ringfs; \
+		[ "$$(readlink "$$h")" != '$(bindir)/ringfs' ] || rm "$$h"; done
+	for m in $(MAN); do rm -f $(MANDIR)/man$${m##*.}/$${m##*/}; done
 	! cmp -s fs/packaging/units/ringfs.conf $(CONF) || rm $(CONF)
 # The Debian package, build/ringfs_*.deb. With ARCH=arm64 it is for that architecture.
 # This needs crossbuild-essential-arm64, pkgconf:arm64, and the libraries in
@@ -144,7 +164,7 @@ rpm:
 # They are installed, upgraded and removed in a clean Debian, under systemd.
 check-deb: deb
 	@fs/packaging/deps package
-	@for release in $(RELEASE); do tests/package.bash $$release \
+	@for release in $(or $(RELEASE),12 13); do tests/package.bash $$release \
 		build/ringfs_$(VERSION)_$$(dpkg --print-architecture).deb || exit; done
 check-rpm: rpm
 	@fs/packaging/deps package
@@ -152,10 +172,11 @@ check-rpm: rpm
 # The package on three booted machines, beside the former release's. TRIALS: see
 # tests/machines/trials.bash.
 FORMER = build/former/build/ringfs_1.1.0_amd64.deb
-$(FORMER):
+$(FORMER): | $(RAFT)
 	@rm -rf build/former && mkdir -p build/former
 	@git archive 1b5729e | tar -x -C build/former
-	@build/former/fs/packaging/deb 1.1.0
+	@dir=$(abspath $(RAFT_DIR)); PKG_CONFIG_PATH=$$dir LIBRARY_PATH=$$dir CPATH=$$dir \
+		build/former/fs/packaging/deb 1.1.0
 .PHONY: check-machines
 check-machines: deb
 	@fs/packaging/deps machines
@@ -164,10 +185,10 @@ check-machines: deb
 # The committed HEAD on each Debian in RELEASE, with nothing but git and make.
 check-bare:
 	@fs/packaging/deps bare
-	@for release in $(RELEASE); do \
+	@for release in $(or $(RELEASE),12 13 unstable); do \
 		tests/bare.bash $$release "$$COMMANDS" || exit; done
 check-bare: export COMMANDS ?= make demo && make check
-RELEASE = 12 13
+RELEASE =
 # This program beside its releases. PARTS: see tests/compat/run.bash.
 .PHONY: check-compat
 check-compat:

@@ -205,8 +205,7 @@ const struct cli_verb verb_version = {
 		 "ringfs is under the MIT License. It uses, and its static "
 		 "build "
 		 "contains, glibc, libfuse, libcsv and libraft (GNU LGPL), and "
-		 "Jansson, libsodium, libuv, LMDB, LZ4, SQLite, uthash, xxHash "
-		 "and "
+		 "Jansson, libsodium, libuv, LMDB, SQLite, uthash, xxHash and "
 		 "zlib. Their notices, and how to get their sources, are in "
 		 "the directory 'licenses' that comes with the static build "
 		 "and the packages.",

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
-# Usage: tests/bare.bash 12|13 COMMAND
+# Usage: tests/bare.bash 12|13|unstable COMMAND
 #
 # Does what a new user does: clones the committed HEAD on a bare Debian that has only
 # git and make, and runs the shell command COMMAND there, as root. A vendor's source

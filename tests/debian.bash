@@ -2,17 +2,18 @@
 # Makes clean Debian systems, for bare.bash and package.bash.
 # shellcheck shell=bash
 
-codename() { # 12|13
+codename() { # 12|13|unstable
 	case $1 in
 	12) echo bookworm ;;
 	13) echo trixie ;;
-	*) echo "Debian $1: the releases are 12 and 13" >&2 && return 1 ;;
+	unstable) echo unstable ;;
+	*) echo "Debian $1: the releases are 12, 13 and unstable" >&2 && return 1 ;;
 	esac
 }
 
 # Use the mirror in $MIRROR, or else this machine's, and its ways to reach that.
 # The mounts of mmdebstrap are private, so that none stays if it is killed.
-bootstrap() { # 12|13 FOLDER PACKAGE,...
+bootstrap() { # 12|13|unstable FOLDER PACKAGE,...
 	local suite mirror f options=()
 	suite=$(codename "$1") || return
 	# shellcheck disable=SC2016  # apt's variable

@@ -1,15 +1,15 @@
-# A distribution builds this with its own libraries. Of them, raft must be at least
-# 0.22.1 (https://raft.readthedocs.io), because older ones lose entries.
+# A distribution builds this with its own libraries, except for raft: the program always
+# contains release 0.22.1. To build offline, set RAFT_ARCHIVE to its source archive.
 #
-# Few distributions have that version, and `make rpm` builds one package for all. It
-# defines `bundled`: then the program contains all libraries but the C library, of
-# which 2.34 is enough. That one is the machine's own, because only it can look up
-# hosts and groups in all places that /etc/nsswitch.conf names.
+# `make rpm` builds one package for all distributions. It defines `bundled`: then the
+# program contains all libraries but the C library, of which 2.34 is enough. That one is
+# the machine's own, because only it can look up hosts and groups in all places that
+# /etc/nsswitch.conf names.
 Name:           ringfs
 Version:        1.3.0
 Release:        1%{?dist}
 Summary:        Who does what in a cluster, as files
-License:        MIT%{?bundled: AND LGPL-2.1-only AND LGPL-3.0-only WITH LGPL-3.0-linking-exception AND BSD-1-Clause AND BSD-2-Clause AND BSD-3-Clause AND ISC AND blessing AND LGPL-2.1-or-later AND OLDAP-2.8 AND Zlib}
+License:        MIT AND LGPL-3.0-only WITH LGPL-3.0-linking-exception%{?bundled: AND LGPL-2.1-only AND BSD-1-Clause AND BSD-2-Clause AND BSD-3-Clause AND ISC AND blessing AND LGPL-2.1-or-later AND OLDAP-2.8 AND Zlib}
 Source0:        %{name}-%{version}.tar.gz
 
 BuildRequires:  gcc
@@ -25,7 +25,6 @@ BuildRequires:  pkgconfig(libsodium)
 BuildRequires:  pkgconfig(libuv)
 BuildRequires:  pkgconfig(libxxhash)
 BuildRequires:  pkgconfig(lmdb)
-BuildRequires:  pkgconfig(raft) >= 0.22.1
 BuildRequires:  pkgconfig(sqlite3)
 Requires:       fuse3
 Requires(pre):  /usr/sbin/useradd
@@ -33,6 +32,7 @@ Recommends:     attr
 Recommends:     inotify-tools
 Suggests:       openssh-clients
 Suggests:       liblmdb.so.0()(64bit)
+Provides:       bundled(raft) = 0.22.1
 %{?bundled:Provides: %{bundled}}
 
 %description
@@ -49,12 +49,13 @@ or for each piece of work.
 
 %build
 %make_build CFLAGS="%{optflags}" LDFLAGS="%{?build_ldflags}" \
-	%{?bundled:LIBS="$(printf -- '-l:lib%%s.a ' fuse3 uv_a xxhash sodium sqlite3 jansson csv raft lz4) -lm"}
+	%{?bundled:LIBS="build/raft/libraft.a $(printf -- '-l:lib%%s.a ' fuse3 uv_a xxhash sodium sqlite3 jansson csv) -lm"}
 # `ringfs up` sends this one to other machines.
 %{?bundled:%make_build CFLAGS="%{optflags}" build/ringfs-static}
 
 %install
-%make_install prefix=%{_prefix} sbindir=%{_sbindir} unitdir=%{_unitdir} EXAMPLES=
+%make_install prefix=%{_prefix} sbindir=%{_sbindir} unitdir=%{_unitdir} \
+	sleepdir=%{_unitdir}-sleep EXAMPLES=
 rm -rf %{buildroot}%{_prefix}/share/doc/ringfs/licenses
 ln -sf ../bin/ringfs %{buildroot}%{_sbindir}/mount.ringfs
 install -d %{buildroot}%{_mandir}/man8 %{buildroot}%{_sharedstatedir}/ringfs

@@ -68,12 +68,6 @@ hide_libraries() { # NAME...
 	export PKG_CONFIG=$T/pkg-config
 }
 
-fake_apt() { # VERSION of its libraft
-	printf '#!/bin/sh\ncase $* in *install*) echo "$*" >packages ;; esac\n' >bin/apt-get
-	printf '#!/bin/sh\necho "  Candidate: %s"\n' "$1" >bin/apt-cache
-	chmod +x bin/apt-*
-}
-
 @test "deps needs neither root nor apt if all is there" {
 	need root setpriv
 	only_programs fusermount3 getfattr inotifywait ps as
@@ -86,9 +80,9 @@ fake_apt() { # VERSION of its libraft
 	only_programs
 	run -0 env PATH="$T/bin" "$ROOT/fs/packaging/deps"
 	[[ $output == *"the program inotifywait (Debian: inotify-tools)"* ]]
-	hide_libraries libsodium raft
+	hide_libraries libsodium
 	run -1 env PATH="$T/bin" "$ROOT/fs/packaging/deps"
-	[[ $output == *"library libsodium"*"package manager"* && $output != *raft* ]]
+	[[ $output == *"library libsodium"*"package manager"* ]]
 }
 
 @test "make names a missing library before it compiles, and warnings do not stop it" {
@@ -100,23 +94,13 @@ fake_apt() { # VERSION of its libraft
 	[[ $output == *-Wall* && $output != *-Werror* ]]
 }
 
-@test "deps installs the package of libraft only if it has the pinned version" {
-	need root
-	only_programs grep
-	hide_libraries raft
-	for version in 0.15.0-1 0.22.0-1 0.22.1-1 0.23.0-1; do
-		fake_apt "$version"
-		run -1 env PATH="$T/bin" "$ROOT/fs/packaging/deps"
-		! grep -q libraft-dev packages || echo "$version" >>installed
-	done
-	[ "$(<installed)" = 0.22.1-1 ]
-}
-
-@test "without a suitable libraft, make builds it, but only from the pinned sources" {
+@test "make builds libraft from the pinned sources, whatever version is installed" {
 	local make=(env -u MAKEFLAGS make -C "$ROOT" O="$T/build" RAFT_DIR="$T/raft")
-	hide_libraries raft
+	printf '%s\n' 'Name: raft' 'Description: master' 'Version: 0.22.1' 'Libs: -lraft' >raft.pc
+	export PKG_CONFIG_PATH=$T
 	run -0 "${make[@]}" -n
-	[[ $output == *"fs/packaging/raft $T/raft"*"-isystem $T/raft"*"-L$T/raft"* ]]
+	[[ $output == *"fs/packaging/raft $T/raft"*"-isystem $T/raft"*" $T/raft/libraft.a "* ]]
+	[[ $output != *" -lraft"* ]]
 	mkdir -p other/{src,include}
 	touch other/{LICENSE,src/raft.c,include/raft.h.in}
 	tar -czf other.tgz other
@@ -142,12 +126,11 @@ fake_apt() { # VERSION of its libraft
 @test "test dependencies start no service, and the machine's own policy comes back" {
 	need root dpkg unshare
 	only_programs dpkg grep mv cat env
-	fake_apt 0.15.0-1
 	mkdir sbin
 	printf '#!/bin/sh\nexit 104\n' >policy
 	install policy sbin/policy-rc.d
 	printf '#!/bin/sh\necho "$*" >>said\n' | install /dev/stdin bin/systemctl
-	cat >bin/apt-get <<-'EOT'
+	install /dev/stdin bin/apt-get <<-'EOT'
 		#!/bin/sh
 		case $* in *install*) echo "$*" >packages ;; *) exit 0 ;; esac
 		/usr/sbin/policy-rc.d ssh start; echo "ours $?" >>said
@@ -174,6 +157,7 @@ fake_apt() { # VERSION of its libraft
 		"$prefix/lib/systemd/system/ringfs.service"
 	run -1 grep '^Exec[A-Za-z]*=ringfs' "$prefix"/lib/systemd/system/*
 	[ -x home/.local/share/doc/ringfs/examples/recover.sh ]
+	[ -z "$(find home -name system-sleep)" ]
 	HOME=$T/home "${NOBODY[@]}" $MAKE uninstall 'prefix=~/.local'
 	[ -z "$(find home ! -type d)" ]
 }
@@ -185,6 +169,28 @@ fake_apt() { # VERSION of its libraft
 	grep -x "ExecStart=/opt/ring/bin/ringfs mount -f --config /etc/opt/ringfs.conf /srv/ring" \
 		root/opt/ring/lib/systemd/system/ringfs.service
 	[ "$(readlink "root$(realpath /sbin)/mount.ringfs")" = /opt/ring/bin/ringfs ]
+	[ -x root/usr/lib/systemd/system-sleep/ringfs ]
+}
+
+@test "directories may contain spaces, and a package keeps its suspend hook" {
+	local dirs=(DESTDIR="$T/my root" prefix="/opt/my ring" sysconfdir="/etc/my ring")
+	local hook="my root/usr/lib/systemd/system-sleep/ringfs"
+	make_source
+	$MAKE install "${dirs[@]}"
+	grep -Fx 'ExecStart="/opt/my ring/bin/ringfs" mount -f --config "/etc/my ring/ringfs.conf" /srv/ring' \
+		"my root/opt/my ring/lib/systemd/system/ringfs.service"
+	[ "$(readlink "my root/opt/my ring/sbin/mount.ringfs")" = "/opt/my ring/bin/ringfs" ]
+	[ -x "$hook" ]
+	$MAKE uninstall "${dirs[@]}"
+	[ -z "$(find "my root" ! -type d)" ]
+	[[ ! -e my && ! -e src/root && ! -e src/ring ]]
+
+	$MAKE install DESTDIR="$T/my root" prefix=/usr
+	$MAKE install "${dirs[@]}"
+	$MAKE uninstall "${dirs[@]}"
+	[ -x "$hook" ]
+	run -2 $MAKE install DESTDIR="$T/other" prefix='/a;b'
+	[[ $output == *"must not contain ;"* && ! -e other ]]
 }
 
 @test "after make install, mount(8) mounts the manual's line for fstab" {
