@@ -2,12 +2,15 @@
 #include "fs/daemon/kernel.h"
 
 #include <errno.h>
+#include <linux/capability.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <sysexits.h>
 #include <unistd.h>
+
+#include "fs/log/log.h"
 
 /* Tell whether valgrind runs this program. Before 3.20 it has no pidfds, and
  * whoever profiles the daemon can do without them. */
@@ -41,4 +44,23 @@ int kernel_check(char errmsg[RING_ERRMSG_SIZE])
 		 "its system calls: pidfd_open: %s",
 		 strerror(errno));
 	return EX_CONFIG;
+}
+
+/* A process may see the exit code of another that has the same user and no more
+ * capabilities. That is enough for the private mount of an ordinary user. */
+void kernel_warn_without_ptrace(bool allows_others)
+{
+	struct __user_cap_header_struct header = {
+		.version = _LINUX_CAPABILITY_VERSION_3};
+	struct __user_cap_data_struct caps[_LINUX_CAPABILITY_U32S_3] = {0};
+
+	if ((!allows_others && geteuid() != 0) ||
+	    syscall(SYS_capget, &header, caps) != 0 ||
+	    caps[0].effective & 1U << CAP_SYS_PTRACE)
+		return;
+	log_warning(
+		"without CAP_SYS_PTRACE, the daemon cannot see that a producer "
+		"was killed if it has another user or more capabilities, so a "
+		"half-written job may run; in a container, use --cap-add "
+		"SYS_PTRACE");
 }

@@ -13,6 +13,7 @@
 #include "fs/daemon/config/changes.h"
 #include "fs/daemon/state/launch.h"
 #include "fs/log/log.h"
+#include "fs/daemon/kernel.h"
 #include "fs/daemon/mount/mount.h"
 #include "fs/daemon/sdnotify.h"
 #include "fs/output/spool.h"
@@ -194,6 +195,7 @@ static void start_tree(struct node *n)
 {
 	const struct options *o = n->options;
 	struct tree_config config = {.dirs = daemon_dirs,
+				     .loop = &n->loop,
 				     .ring = n->ring,
 				     .herald = n->herald,
 				     .mountpoint = o->mountpoint,
@@ -225,6 +227,7 @@ static void start_tree(struct node *n)
 	n->output = output_spool_create(&n->loop, n->state.dir,
 					(uint64_t)o->output_mib << 20);
 	config.output = n->output;
+	kernel_warn_without_ptrace(o->allow_other);
 	n->tree = tree_create(&config);
 	mount.userdata = n->tree;
 	int rc = n->passed != NULL ? resume_mount(n, &mount, errmsg)

@@ -5,7 +5,8 @@
 x-node: &node
   build: {context: ../.., dockerfile: man/examples/Dockerfile}
   devices: [/dev/fuse]
-  cap_add: [SYS_ADMIN]
+  # Without SYS_PTRACE, the daemon cannot see that a producer was killed.
+  cap_add: [SYS_ADMIN, SYS_PTRACE]
   security_opt: ["apparmor:unconfined"]
   restart: unless-stopped
   # The daemon needs up to 8 s to stop the commands of its workers.

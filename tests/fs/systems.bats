@@ -119,6 +119,25 @@ start_under_hidepid() { # CAP...
 	wait_for 10 grep 'only the main group.*hidepid.*CAP_SYS_PTRACE' "$(log_of a)"
 }
 
+# Start node ID as root, but with only the capabilities CAP...
+start_confined() { # ID CAP...
+	local capabilities
+	capabilities=$(printf ',+%s' "${@:2}")
+	ON="setpriv --bounding-set=-all${capabilities,,}" start_node "$1" --allow-other
+}
+
+@test "with the capabilities of compose.yml a killed producer is seen, and with fewer the log warns" {
+	need root setpriv perl
+	# shellcheck disable=SC2046 # a list of words
+	start_confined a DAC_OVERRIDE $(sed -n 's/^ *cap_add://p' "$ROOT/man/examples/compose.yml" |
+		tr '[],' ' ')
+	run -137 perl -e 'open F, ">$ARGV[0]"; syswrite F, "half"; kill 9, $$' "$M/submit/half"
+	wait_for 10 test ! -e "$M/keys/half"
+	run -1 grep PTRACE "$(log_of a)"
+	start_confined b DAC_OVERRIDE SYS_ADMIN
+	grep 'warning: .*CAP_SYS_PTRACE' "$(log_of b)"
+}
+
 @test "the name of a unit's instance is never an option" {
 	one_node
 	mkdir bin
