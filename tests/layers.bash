@@ -122,7 +122,7 @@ room fs/cluster ring/{ring,run}.h gossip/{gossip,line,inquiry}.h fs/log \
 # The tree. What a directory knows of the layers below it:
 below=(ring/{ring,queues,shards}.h gossip/{gossip,line}.h fs/text fs/log/log.h
 	fs/cluster/{cluster,peers}.h fs/{vfs,posix})
-room fs/vfs ring/{ring,queues}.h fs/herald/herald.h
+room fs/vfs ring/{ring,queues}.h fs/herald/herald.h fs/log/log.h
 room fs/posix ring/{ring,queues}.h fs/log/log.h fs/vfs
 room fs/fuse ring/{ring,queues}.h fs/{vfs,posix}
 room fs/election "${below[@]}"
