@@ -9,6 +9,7 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
+#include <sysexits.h>
 #include <unistd.h>
 
 #include "fs/cli/access/mounter.h"
@@ -375,9 +376,8 @@ static int start_daemon(const char *dir, const struct instance_wish *w,
 
 		if (status != 0 && is_first)
 			discard_state(dir);
-		if (status == 0 ||
-		    strstr(place_last_line(said),
-			   "is in use by another program") == NULL)
+		if (status != EX_TEMPFAIL ||
+		    !net_is_taken(o->is_loopback, o->port))
 			return status;
 		said->len = 0;
 		if (w->is_restart) { /* it may not find the others after a move */

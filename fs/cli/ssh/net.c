@@ -115,25 +115,45 @@ static unsigned port_of(int fd)
 	return ntohs(own.sin6_port);
 }
 
+/* Listen on port if it is free for TCP and UDP. Returns the socket, or -1 with
+ * errno set. */
+static int reserve_port(const char *address, unsigned port)
+{
+	int tcp = open_socket(address, port, SOCK_STREAM, false);
+	int udp =
+		tcp >= 0 && listen(tcp, SOMAXCONN) == 0
+			? open_socket(address, port_of(tcp), SOCK_DGRAM, false)
+			: -1;
+
+	if (udp >= 0) {
+		close(udp);
+		return tcp;
+	}
+	if (tcp >= 0)
+		close(tcp);
+	return -1;
+}
+
+bool net_is_taken(bool is_loopback, unsigned port)
+{
+	int fd = reserve_port(net_any(is_loopback), port);
+
+	if (fd >= 0)
+		close(fd);
+	return fd < 0 && errno == EADDRINUSE;
+}
+
 int net_reserve(bool is_loopback, unsigned *port)
 {
 	const char *address = net_any(is_loopback);
 
 	for (unsigned i = 0; i < PORTS_TRIED && *port + i <= UINT16_MAX; i++) {
-		int tcp = open_socket(address, *port != 0 ? *port + i : 0,
-				      SOCK_STREAM, false);
-		int udp = tcp >= 0 && listen(tcp, SOMAXCONN) == 0
-				  ? open_socket(address, port_of(tcp),
-						SOCK_DGRAM, false)
-				  : -1;
+		int fd = reserve_port(address, *port != 0 ? *port + i : 0);
 
-		if (udp >= 0) {
-			close(udp);
-			*port = port_of(tcp);
-			return tcp;
+		if (fd >= 0) {
+			*port = port_of(fd);
+			return fd;
 		}
-		if (tcp >= 0)
-			close(tcp);
 	}
 	return -EADDRINUSE;
 }

@@ -19,6 +19,9 @@ const char *net_any(bool is_loopback);
  * errno. */
 int net_reserve(bool is_loopback, unsigned *port);
 
+/* Return whether another socket is bound to port, for TCP or UDP. */
+bool net_is_taken(bool is_loopback, unsigned port);
+
 /* Connect to all targets in parallel, for at most 3 seconds. Each target's list
  * of addresses is reduced to the one that answered, or emptied. */
 void net_probe(struct probe *p);
