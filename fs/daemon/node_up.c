@@ -146,7 +146,7 @@ static void report_upgrade(struct node *n)
 	}
 	char *warning = xasprintf(
 		"changed options are not applied until a restart: %s", names);
-	char *said = xasprintf("%s; %s", done, warning);
+	char *said = xasprintf("%s; %s\nunapplied %s", done, warning, names);
 	char *status = xasprintf("STATUS=serving; %s", warning);
 
 	log_warning("%s", warning);

@@ -25,6 +25,33 @@ static int wait_end(const struct cli_mount *m, struct text *out)
 	}
 }
 
+/* Get the *len bytes that name the changed options which are not in force. */
+static const char *find_unapplied(const char *result, int *len)
+{
+	/* Daemons up to 1.3.0 name them only in this sentence. */
+	static const char legacy[] =
+		"done the installed program runs; changed "
+		"options are not applied until a restart: ";
+	const char *names = cli_fact_in(result, "unapplied", len);
+
+	if (*len > 0 || strncmp(result, legacy, strlen(legacy)) != 0)
+		return names;
+	names = result + strlen(legacy);
+	*len = (int)strcspn(names, "\n");
+	return names;
+}
+
+static void warn_of_unapplied(const struct cli *c, const char *result)
+{
+	int len = 0;
+	const char *names = find_unapplied(result, &len);
+
+	if (len > 0)
+		cli_say(c->verb,
+			"changed options are not applied until a restart: %.*s",
+			len, names);
+}
+
 static int run(struct cli *c)
 {
 	struct text said = {0};
@@ -45,16 +72,14 @@ static int run(struct cli *c)
 					     "the daemon is stopping)"
 					   : "");
 	}
-	said.base[strcspn(said.base, "\n")] = '\0';
 	bool is_done = strncmp(said.base, "done", 4) == 0;
+	const char *why = said.base + strcspn(said.base, " ");
 
-	const char *warning = strstr(said.base, "; ");
-
-	if (is_done && warning != NULL)
-		cli_say(c->verb, "%s", warning + strlen("; "));
-	if (!is_done)
-		cli_say(c->verb, "the daemon continues as before:%s",
-			said.base + strcspn(said.base, " "));
+	if (is_done)
+		warn_of_unapplied(c, said.base);
+	else
+		cli_say(c->verb, "the daemon continues as before:%.*s",
+			(int)strcspn(why, "\n"), why);
 	text_finish(&said);
 	return is_done ? EX_OK : 1;
 }
