@@ -9,6 +9,7 @@
 #include <signal.h>
 #include <poll.h>
 
+#include "fs/cli/cli.h"
 #include "gossip/base/util.h"
 
 #define PIECE_BYTES (32 << 10)
@@ -81,7 +82,8 @@ int channel_open(struct channel *s, const char *dir, const char *line)
 
 	*s = CHANNEL_CLOSED;
 	s->fd = open(path, O_RDWR | O_CLOEXEC);
-	int rc = s->fd < 0 ? -errno : write_all(s->fd, line, strlen(line));
+	int rc = s->fd < 0 ? cli_mount_error(path, -errno)
+			   : write_all(s->fd, line, strlen(line));
 
 	free(path);
 	if (rc == 0)

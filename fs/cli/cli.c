@@ -175,6 +175,8 @@ int cli_read_xattr(int dir_fd, const char *path, const char *name,
 		n = lgetxattr(at, full, value, sizeof(value));
 	int rc = n < 0 ? -errno : 0;
 
+	if (path[0] == '/')
+		rc = cli_mount_error(path, rc);
 	text_add(out, value, n > 0 ? (size_t)n : 0);
 	free(full);
 	free(at);
@@ -232,7 +234,7 @@ int cli_visit(const char *dir, const char *folder,
 {
 	char *path = xasprintf("%s/%s", dir, folder);
 	DIR *d = opendir(path);
-	int rc = d == NULL ? -errno : 0;
+	int rc = d == NULL ? cli_mount_error(path, -errno) : 0;
 
 	free(path);
 	if (d == NULL)
@@ -320,7 +322,7 @@ int cli_catch_up(const char *dir)
 {
 	char *path = xasprintf("%s/status", dir);
 	int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	int rc = fd < 0 || fsync(fd) < 0 ? -errno : 0;
+	int rc = fd < 0 || fsync(fd) < 0 ? cli_mount_error(path, -errno) : 0;
 
 	if (fd >= 0)
 		close(fd);

@@ -181,6 +181,16 @@ void cli_queue_choose(const char *verb, struct cli_mount *m, const char *given);
  * 0, or after a line on stderr the exit status. */
 int cli_queue_open(const char *verb, struct cli_mount *m, bool makes);
 
+/* Check rc, the result of a system call on an absolute path below a mount point.
+ * Once the ring is unmounted, every such path is missing, so ENOENT alone proves
+ * nothing. Returns rc; but -ENOTCONN instead of -ENOENT if the path no longer
+ * leads into a ring. */
+int cli_mount_error(const char *path, int rc);
+
+/* Open dir, a directory in a ring, with O_PATH. Returns the descriptor or a
+ * negative errno; -ENOTCONN: the ring was unmounted. */
+int cli_open_dir(const char *dir);
+
 /* Catch up, and open the descriptors anew: the daemon may be another one. 0; -ENOTCONN: no ring is
  * mounted there now; -ENOENT: it lacks the queue; or as cli_catch_up(). */
 int cli_mount_return(struct cli_mount *m);

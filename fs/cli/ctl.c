@@ -577,6 +577,13 @@ int ctl_ask_one(const char *dir, struct text *ask)
 	int fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	int rc = fd < 0 ? -errno : ctl_converse(fd, ask, &answer);
 
+	if (rc == -ENOENT) {
+		char *path = xasprintf("%s/ctl", dir);
+
+		rc = cli_mount_error(path, rc);
+		free(path);
+	}
+
 	if (fd >= 0)
 		close(fd);
 	if (rc == 0)

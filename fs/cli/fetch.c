@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "fs/cli/cli.h"
 #include "gossip/base/util.h"
 
 #define ANSWER_BYTES (OUTPUT_PIECE_BYTES + OUTPUT_ANSWER_BYTES)
@@ -19,7 +20,7 @@ int fetch_open(const char *dir)
 	int fd = open(path, O_RDWR | O_CLOEXEC);
 
 	if (fd < 0)
-		fd = -errno;
+		fd = cli_mount_error(path, -errno);
 	free(path);
 	return fd;
 }

@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -97,16 +98,62 @@ static int ring_around(const char *dir, char **dir_of)
 	return 0;
 }
 
+static bool is_in_ring(int fd)
+{
+	struct by_id by = {.id = fd_mount_id(fd)};
+
+	mounts_each(match_id, &by);
+	bool is = by.dir != NULL;
+
+	free(by.device);
+	free(by.dir);
+	return is;
+}
+
+/* The nearest directory above path that exists shows where the path leads. */
+int cli_mount_error(const char *path, int rc)
+{
+	if (rc != -ENOENT)
+		return rc;
+	char *above = xstrdup(path);
+	int fd = -1;
+
+	do
+		fd = open(dirname(above), O_PATH | O_DIRECTORY | O_CLOEXEC);
+	while (fd < 0 && errno == ENOENT && strrchr(above, '/') > above);
+	if (fd < 0)
+		rc = errno == ENOENT ? -ENOTCONN : -errno;
+	else if (!is_in_ring(fd))
+		rc = -ENOTCONN;
+	if (fd >= 0)
+		close(fd);
+	free(above);
+	return rc;
+}
+
+int cli_open_dir(const char *dir)
+{
+	int fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+
+	if (fd < 0)
+		return cli_mount_error(dir, -errno);
+	if (is_in_ring(fd))
+		return fd;
+	close(fd);
+	return -ENOTCONN;
+}
+
 /* Takes dir. */
 static int open_root(const char *verb, char *dir, struct cli_mount *out)
 {
+	int rc = cli_open_dir(dir);
+
 	out->dir = dir;
-	out->fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	out->fd = rc < 0 ? -1 : rc;
 	out->keys_dir = xstrdup(dir);
 	out->keys_fd = out->fd;
 	if (out->fd >= 0)
 		return 0;
-	int rc = -errno;
 	cli_say(verb, "'%s': %s", dir, strerror(-rc));
 	cli_mount_finish(out);
 	return rc == -EACCES ? EX_NOPERM : EX_UNAVAILABLE;
@@ -299,7 +346,7 @@ void cli_queue_choose(const char *verb, struct cli_mount *m, const char *given)
 static int open_queue(struct cli_mount *m)
 {
 	m->keys_fd = open(m->keys_dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	return m->keys_fd < 0 ? -errno : 0;
+	return m->keys_fd < 0 ? cli_mount_error(m->keys_dir, -errno) : 0;
 }
 
 /* Return whether a full disk or memory explains ENOSPC. */
@@ -325,6 +372,8 @@ static int refuse_queue(const char *verb, const struct cli_mount *m, int rc)
 		return ctl_refused(m, verb, m->queue, rc);
 	bool has_queues = faccessat(m->fd, "queues", F_OK, 0) == 0;
 
+	if (!has_queues && errno != ENOENT)
+		return cli_refused(verb, m->queue, -errno, "");
 	cli_say(verb, "'%s': %s", m->queue,
 		has_queues ? "there is no such queue"
 			   : "this node's version of ringfs is too old for "
@@ -338,7 +387,7 @@ int cli_queue_open(const char *verb, struct cli_mount *m, bool makes)
 
 	if (rc == -ENOENT && makes)
 		rc = mkdir(m->keys_dir, 0777) < 0 && errno != EEXIST
-			     ? -errno
+			     ? cli_mount_error(m->keys_dir, -errno)
 			     : open_queue(m);
 	/* Another node may have made it a moment ago. */
 	if (rc == -ENOENT && (rc = cli_catch_up(m->dir)) == 0)
@@ -362,12 +411,14 @@ int cli_mount_return(struct cli_mount *m)
 	close_dirs(m);
 	int rc = mounts_ring_at(m->dir) < 0 ? -ENOTCONN : cli_catch_up(m->dir);
 
-	if (rc == 0)
-		m->keys_fd = m->fd =
-			open(m->dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	if (rc == -ENOENT || (rc == 0 && m->fd < 0))
+	if (rc != 0)
+		return rc;
+	int fd = cli_open_dir(m->dir);
+
+	if (fd < 0)
 		return -ENOTCONN;
-	return rc == 0 && m->queue != NULL ? open_queue(m) : rc;
+	m->keys_fd = m->fd = fd;
+	return m->queue != NULL ? open_queue(m) : 0;
 }
 
 int cli_mount_leave(struct cli_mount *m)

@@ -2,6 +2,7 @@
 #include "fs/cli/verb.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -273,23 +274,27 @@ static void choose_queue(const struct cli_verb *v, struct cli *c)
 static void check_new_queue(const struct cli *c)
 {
 	if (c->m.queue != NULL && strchr("-=", c->m.queue[0]) != NULL &&
-	    access(c->m.keys_dir, F_OK) != 0)
+	    access(c->m.keys_dir, F_OK) != 0 &&
+	    cli_mount_error(c->m.keys_dir, -errno) == -ENOENT)
 		cli_usage(c->verb,
 			  "there is no queue '%s', and that looks like a "
 			  "mistyped option; to create it anyway, mkdir '%s'",
 			  c->m.queue, c->m.keys_dir);
 }
 
-/* Get the owner of the queue name. False: there is no such queue. */
+/* Get the owner of the queue name. False: there is no such queue. Exits if the
+ * daemon is down. */
 static bool find_owner(const struct cli *c, const char *name, uid_t *uid)
 {
 	char *path = xasprintf("queues/%s", name);
 	struct stat st = {0};
-	bool is_there = fstatat(c->m.fd, path, &st, 0) == 0;
+	int rc = fstatat(c->m.fd, path, &st, 0) < 0 ? -errno : 0;
 
 	free(path);
+	if (cli_status_of(rc) == EX_UNAVAILABLE)
+		exit(cli_refused(c->verb, c->m.dir, rc, ""));
 	*uid = st.st_uid;
-	return is_there;
+	return rc == 0;
 }
 
 /* Choose the first of BASE, BASE-uUID, BASE-uUID-2 ... that no other user owns.

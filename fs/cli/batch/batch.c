@@ -212,7 +212,7 @@ static int mark(const struct cli *c, const char *word)
 {
 	int rc = setxattr(c->m.keys_dir, "user.ring.batch", word, strlen(word),
 			  0) < 0
-			 ? -errno
+			 ? cli_mount_error(c->m.keys_dir, -errno)
 			 : 0;
 	int status = cli_status_of(rc);
 

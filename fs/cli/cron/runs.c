@@ -111,7 +111,7 @@ static int read_activity(const struct runs *runs, const struct run *run,
 	char *path = xasprintf("%s/keys/%s", runs->keys_dir, run->name);
 	char facts[FACTS_SIZE] = "";
 	int rc = getxattr(path, "user.ring", facts, sizeof(facts) - 1) < 0
-			 ? -errno
+			 ? cli_mount_error(path, -errno)
 			 : 0;
 	int len = 0;
 	const char *word = cli_fact_in(facts, "state", &len);

@@ -105,8 +105,8 @@ int adder_read_after(const struct cli_mount *m, const char *after,
 		    : after[0] == '/' ? xasprintf("%s", m->dir)
 				      : xasprintf("%s/queues/%.*s", m->dir,
 						  (int)(key - after), after);
-	int fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	int rc = fd < 0 ? -errno : 0;
+	int fd = cli_open_dir(dir);
+	int rc = fd < 0 ? fd : 0;
 
 	if (rc == 0 && key[0] != '\0')
 		rc = cli_read_fact(fd, key, name, out);

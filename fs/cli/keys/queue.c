@@ -172,7 +172,7 @@ static int set_policy(const struct cli *c)
 			ring_policy_names[check_setting(c->verb, c->args[i])]);
 		int rc = setxattr(c->m.keys_dir, name, value, strlen(value),
 				  0) < 0
-				 ? -errno
+				 ? cli_mount_error(c->m.keys_dir, -errno)
 				 : 0;
 
 		free(name);
@@ -240,7 +240,9 @@ static int remove_queue(const struct cli *c)
 	int rc = 0;
 
 	for (int pass = 0; status == EX_OK; pass++) {
-		rc = rmdir(c->m.keys_dir) < 0 ? -errno : 0;
+		rc = rmdir(c->m.keys_dir) < 0
+			     ? cli_mount_error(c->m.keys_dir, -errno)
+			     : 0;
 		if (rc != -ENOTEMPTY || !force || pass == N_PASSES)
 			break;
 		if (closed == NULL)

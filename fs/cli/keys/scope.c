@@ -39,7 +39,7 @@ int scope_each_queue(const struct cli_mount *m,
 			rc = visit(data, &one);
 			close(one.keys_fd);
 		} else if (errno != EACCES) {
-			rc = -errno;
+			rc = cli_mount_error(one.keys_dir, -errno);
 		}
 		free(one.keys_dir);
 	}

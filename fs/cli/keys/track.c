@@ -25,8 +25,8 @@ static int look(const struct cli *c, struct text *last)
 	struct text name = {0};
 	/* Open the root for each look only: an open descriptor keeps the mount
 	 * busy. */
-	int fd = open(c->m.keys_dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	int rc = fd < 0 ? -errno : cli_read_place(&c->m, fd, c->args[0], &name);
+	int fd = cli_open_dir(c->m.keys_dir);
+	int rc = fd < 0 ? fd : cli_read_place(&c->m, fd, c->args[0], &name);
 
 	if (fd >= 0)
 		close(fd);
@@ -83,8 +83,9 @@ static int run(struct cli *c)
 	char *path = xasprintf("%s/status", c->m.dir);
 	struct text last = {0};
 	int fd = inotify_init1(IN_CLOEXEC | IN_NONBLOCK);
-	int rc = fd < 0 || inotify_add_watch(fd, path, IN_MODIFY) < 0 ? -errno
-								      : 0;
+	int rc = fd < 0 || inotify_add_watch(fd, path, IN_MODIFY) < 0
+			 ? cli_mount_error(path, -errno)
+			 : 0;
 
 	while (rc == 0 && (rc = look(c, &last)) == 0 && !ferror(stdout) &&
 	       wait_change(fd, c->m.queue != NULL ? HOLDER_MS : LOOK_MS))

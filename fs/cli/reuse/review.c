@@ -65,7 +65,7 @@ static int write_record(const struct review *r, const struct fingerprint *f)
 	fingerprint_format(f, &text);
 	int rc = setxattr(r->tracker->c->m.keys_dir, "user.ring.fingerprint",
 			  text.base, strlen(text.base), 0) < 0
-			 ? -errno
+			 ? cli_mount_error(r->tracker->c->m.keys_dir, -errno)
 			 : 0;
 
 	text_finish(&text);

@@ -134,7 +134,7 @@ static int enter(struct lead *l)
 	int rc;
 
 	l->fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
-	rc = l->fd < 0 ? refuse_entry(l, -errno) : EX_OK;
+	rc = l->fd < 0 ? refuse_entry(l, cli_mount_error(path, -errno)) : EX_OK;
 	free(path);
 	if (rc == EX_OK)
 		rc = want(l, "ttl", (unsigned)(ttl_ms / SECOND_MS));

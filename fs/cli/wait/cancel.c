@@ -99,25 +99,28 @@ static int await_parked(struct cli *c)
 	return status;
 }
 
-static bool is_in(const struct cli *c, const char *dir, const char *item)
+/* 0 if item is in dir; else -ENOENT or another negative errno. */
+static int look_in(const struct cli *c, const char *dir, const char *item)
 {
 	char room[ITEM_NAME_SIZE];
 	char *path = xasprintf("%s/%s", dir, item_name(item, room));
-	bool is = faccessat(c->m.keys_fd, path, F_OK, 0) == 0;
+	int rc = faccessat(c->m.keys_fd, path, F_OK, 0) < 0 ? -errno : 0;
 
 	free(path);
-	return is;
+	return rc;
 }
 
 /* Wait for item by looking up its name. Returns the exit status. */
 static int poll_parked(const struct cli *c, const char *item, uint64_t until_ms)
 {
 	for (;; poll(NULL, 0, LOOK_MS)) {
-		bool is_unfinished = is_in(c, "keys", item);
+		int rc = look_in(c, "keys", item);
 
-		if (is_in(c, "parked", item))
+		if (look_in(c, "parked", item) == 0)
 			return EX_OK;
-		if (!is_unfinished) {
+		if (cli_status_of(rc) == EX_UNAVAILABLE)
+			return cli_refused(c->verb, item, rc, "");
+		if (rc != 0) {
 			if (!say_done(c, item))
 				cli_say(c->verb, "'%s': there is no such key",
 					item);
