@@ -383,6 +383,8 @@ static int run(struct cli *c)
 			 .now_us = wall_us(),
 			 .is_terminal = isatty(STDOUT_FILENO)};
 
+	if (cli_status_of(behind) == EX_UNAVAILABLE)
+		return cli_refused(c->verb, c->m.dir, behind, "");
 	(void)setlocale(LC_CTYPE, ""); /* ? matches a character, not a byte */
 	int rc = all_queues ? scope_each_queue(&c->m, list_queue, &l)
 			    : list_queue(&l, &c->m);
