@@ -113,7 +113,7 @@ void announce_lookup(fuse_req_t req, const struct node *at, const char *name)
 			herald_refuse(req, at, name, HERALD_MODIFY);
 			return;
 		}
-		fuse_reply_entry(req, &e);
+		pages_reply_entry(req, &e);
 	} else {
 		fuse_reply_err(req, ENOENT);
 	}
@@ -170,7 +170,8 @@ void announce_setattr(fuse_req_t req, const struct node *n)
 	if (name == NULL || !expects(t, &at, name, HERALD_MODIFY) ||
 	    tree_attr(t, d, n->id, &st) != 0)
 		fuse_reply_err(req, EPERM);
-	else if (fuse_reply_attr(req, &st, 0) == 0)
+	else if (pages_reply_setattr(req, tree_ino_of(d->which, n->id), &st) ==
+		 0)
 		settle(t, &at, name, HERALD_MODIFY, true);
 }
 

@@ -97,7 +97,7 @@ static void find_name(fuse_req_t req, const struct node *n, const char *name)
 	if (rc != 0)
 		fuse_reply_err(req, ENOENT);
 	else
-		fuse_reply_entry(req, &e);
+		pages_reply_entry(req, &e);
 }
 
 /* Return whether name may be a queue that another node has made a moment ago.

@@ -215,7 +215,6 @@ static void on_getattr(fuse_req_t req, fuse_ino_t ino,
 	if (identify_defers(req, &(struct request){REQUEST_GETATTR, ino, NULL,
 						   0, NULL}))
 		return;
-	(void)fi;
 	if (n.ghost) {
 		struct fuse_entry_param e;
 
@@ -237,7 +236,8 @@ static void on_getattr(fuse_req_t req, fuse_ino_t ino,
 		n.files->get_size(call_on(req, CALL_ATTR, &n, NULL));
 		return;
 	}
-	fuse_reply_attr(req, &st, n.ghost ? 0 : tree_attr_timeout(n.in));
+	pages_reply_getattr(req, ino, &st,
+			    n.ghost ? 0 : tree_attr_timeout(n.in), fi != NULL);
 }
 
 /* rsync and tar set mode and times of directories that they have written to.
@@ -372,6 +372,7 @@ static void open_file(fuse_req_t req, const struct node *n,
 	}
 	struct call *c = call_on(req, CALL_OPEN, n, fi);
 
+	h->ino = tree_ino_of(n->in->which, n->id);
 	c->handle = h;
 	if (n->files->open != NULL)
 		n->files->open(c);
@@ -404,14 +405,18 @@ static void on_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	}
 }
 
-/* Valid replies: buf; err ESTALE and the files'. */
+/* Valid replies: buf; err ESTALE, EINVAL (pages.h) and the files'. */
 static void on_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 		    struct fuse_file_info *fi)
 {
 	struct node n = tree_node(fuse_req_userdata(req), ino);
 	struct call *c = call_on(req, CALL_READ, &n, fi);
+	int rc = pages_are_wanted(fi) ? pages_admit(c) : 0;
 
-	if (n.files->read == NULL)
+	c->offset = off;
+	if (rc != 0)
+		call_reply(c, rc);
+	else if (n.files->read == NULL)
 		call_reply_slice(c, &c->handle->text, size, off);
 	else
 		n.files->read(c, size, off);
@@ -434,6 +439,7 @@ static void on_write(fuse_req_t req, fuse_ino_t ino, const char *bytes,
 		struct call *c = call_on(req, CALL_WRITE, &n, fi);
 
 		c->size = size;
+		pages_on_write(t, ino);
 		n.files->write(c, bytes, size, off);
 	}
 }

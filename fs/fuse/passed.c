@@ -269,6 +269,7 @@ static void load_handle(struct tree *t, unsigned kind, struct bytes_in *in)
 	tree_lock_load(t, h, in);
 	if (h->files->load != NULL)
 		h->files->load(t, h, in);
+	pages_inherit(t, h);
 }
 
 static void load_counters(struct tree *t, struct bytes_in *in)

@@ -222,7 +222,8 @@ static bool is_being_read(struct call *c)
 {
 	const struct call *other = call_waiting(c->tree, c->name);
 
-	while (other != NULL && other->handle != c->handle)
+	while (other != NULL &&
+	       (other->handle != c->handle || pages_are_wanted(&other->fi)))
 		other = other->next;
 	return other != NULL;
 }
@@ -249,6 +250,41 @@ static void read_key(struct call *c, uint64_t off)
 	}
 	r->read_at = off;
 	fill(c, r->cursor.is_at_end && r->cursor.state == OUTPUT_WHOLE);
+}
+
+static void on_pages(struct call *c, struct bytes_in answers);
+
+/* Fill a request for pages (pages.h), in c->note. Such requests overlap, so they
+ * do not use the reader's position. */
+static void fill_pages(struct call *c)
+{
+	const struct reader *r = c->handle->data;
+	const struct output_query query = {
+		.name = r->cursor.query.name,
+		.at = (uint64_t)c->offset + c->note.len,
+	};
+
+	ask_one(c, &query, least(c->size - c->note.len, OUTPUT_PIECE_BYTES),
+		on_pages);
+}
+
+/* Pages can express neither a gap nor an error at the end. read(2) does. */
+static void on_pages(struct call *c, struct bytes_in answers)
+{
+	uint64_t at = (uint64_t)c->offset + c->note.len;
+	struct output_answer a;
+
+	output_get_answer(&answers, &a);
+	if (errors[a.state] != 0 || a.size != pages_size(c->handle) ||
+	    a.at != at || (a.len == 0 && at < a.size)) {
+		call_reply(c, -EINVAL);
+		return;
+	}
+	text_add(&c->note, a.bytes, a.len);
+	if (c->note.len < c->size && at + a.len < a.size)
+		fill_pages(c);
+	else
+		call_reply_slice(c, &c->note, c->size, 0);
 }
 
 static int open_key(struct call *c)
@@ -314,6 +350,8 @@ static void read_output(struct call *c, size_t size, off_t off)
 	c->size = size;
 	if (c->id == CTL_ID)
 		read_ctl(c, size);
+	else if (pages_are_wanted(&c->fi))
+		fill_pages(c);
 	else
 		read_key(c, (uint64_t)off);
 }

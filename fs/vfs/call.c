@@ -103,6 +103,22 @@ static int reply_open_stream(struct call *c)
 	return fuse_reply_buf(c->req, (const char *)&out, sizeof(out));
 }
 
+/* Answer a setattr, or a getattr for which get_size() has fetched the size. */
+static int reply_attr(const struct call *c)
+{
+	fuse_ino_t ino = tree_ino_of(c->dir->which, c->id);
+	struct stat st;
+	int rc = tree_attr(c->tree, c->dir, c->id, &st);
+
+	if (rc != 0)
+		return fuse_reply_err(c->req, -rc);
+	if (c->files == NULL || c->files->get_size == NULL)
+		return pages_reply_setattr(c->req, ino, &st);
+	st.st_size = (off_t)c->size;
+	st.st_blocks = (st.st_size + 511) / 512;
+	return pages_reply_getattr(c->req, ino, &st, 0, false);
+}
+
 /* Reply to the kernel with success. Fails if the kernel no longer waits for the
  * reply. */
 static int reply_success(struct call *c)
@@ -128,13 +144,7 @@ static int reply_success(struct call *c)
 	case CALL_WRITE:
 		return fuse_reply_write(c->req, c->size);
 	case CALL_ATTR:
-		rc = tree_attr(c->tree, c->dir, c->id, &e.attr);
-		if (c->files != NULL && c->files->get_size != NULL) {
-			e.attr.st_size = (off_t)c->size;
-			e.attr.st_blocks = (e.attr.st_size + 511) / 512;
-		}
-		return rc != 0 ? fuse_reply_err(c->req, -rc)
-			       : fuse_reply_attr(c->req, &e.attr, 0);
+		return reply_attr(c);
 	case CALL_READ:
 		return fuse_reply_buf(c->req, NULL, 0);
 	case CALL_PLAIN:
@@ -227,8 +237,10 @@ void call_reply(struct call *c, int rc)
 	bool kept = false;
 
 	if (c->req != NULL && rc == 0) {
-		if (opens(c))
+		if (opens(c)) {
 			set_fi(c);
+			pages_open(c);
+		}
 		kept = reply_success(c) == 0;
 	} else if (c->req != NULL) {
 		fuse_reply_err(c->req, errno_of(rc));

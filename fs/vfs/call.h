@@ -29,7 +29,7 @@ struct call {
 	const struct dir *dir; /* that of the request, or of the file */
 	const struct dir *to;  /* target directory of a rename */
 	const struct files *files;
-	uint32_t queue; /* of dir and to */
+	uint32_t queue;	 /* of dir and to */
 	uint64_t dir_id; /* id of the directory that contains name */
 	uint64_t id;
 	char name[RING_NAME_MAX + 1];
@@ -40,6 +40,7 @@ struct call {
 	struct handle *handle;
 	struct fuse_file_info fi;
 	size_t size;
+	off_t offset;	 /* of a read */
 	bool is_stream;	 /* the file is read and written in parallel */
 	bool may_repeat; /* blocked, and safe to repeat after an upgrade */
 

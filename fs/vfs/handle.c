@@ -112,6 +112,7 @@ void handle_free(struct tree *t, struct handle *h)
 	if (h->files->release != NULL)
 		h->files->release(t, h);
 	tree_lock_close(t, h);
+	pages_close(t, h);
 	set_poller(h, NULL);
 	HASH_DEL(t->handles, h);
 	quota_give(t, h->uid, 1, h->n_bytes);

@@ -24,6 +24,9 @@ struct handle {
 	struct worker *worker;	/* private to worker.c */
 
 	struct fuse_pollhandle *poller; /* private to handle.c */
+	struct cached_inode *cached;	/* private to pages.c */
+	bool has_pages;			/* likewise */
+	fuse_ino_t ino;			/* for pages.c; 0 after an upgrade */
 
 	uint64_t number; /* struct fuse_file_info's fh */
 	UT_hash_handle hh;

@@ -55,6 +55,11 @@ struct tree *tree_create(const struct tree_config *config)
 	return t;
 }
 
+void tree_set_session(struct tree *t, struct fuse_session *session)
+{
+	t->session = session;
+}
+
 void tree_destroy(struct tree *t)
 {
 	if (t == NULL)

@@ -27,6 +27,7 @@ struct cluster;
 struct herald;
 struct output_spool;
 struct dir;
+struct fuse_session;
 struct uv_loop_s;
 
 struct tree_config {
@@ -57,6 +58,9 @@ struct tree_config {
 
 struct tree *tree_create(const struct tree_config *config);
 void tree_destroy(struct tree *t);
+
+/* Set the session of the mount. It is borrowed while requests arrive. */
+void tree_set_session(struct tree *t, struct fuse_session *session);
 
 /* Fill in which directories the herald announces, and how, by index in the
  * table. */

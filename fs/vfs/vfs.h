@@ -11,6 +11,7 @@
 #include "fs/vfs/handle.h"
 #include "fs/vfs/node.h"
 #include "fs/vfs/notify.h"
+#include "fs/vfs/pages.h"
 #include "fs/vfs/tree.h"
 #include "fs/vfs/trim.h"
 #include "gossip/base/mem.h"
@@ -21,6 +22,7 @@ enum {
 
 struct tree {
 	struct ring *ring;
+	struct fuse_session *session; /* NULL: the kernel is not notified */
 	struct herald *herald; /* may be NULL: then nothing is announced */
 	char *mountpoint;
 	uid_t uid;
@@ -62,6 +64,7 @@ struct tree {
 	struct streams *streams;	      /* private to ctl/stream.c */
 	struct assignment *assignments;	      /* private to ctl/session.c */
 	struct turns *turns;		      /* private to turns.c */
+	struct cached_inode *cached_inodes;   /* private to pages.c */
 	struct fars *fars;		      /* private to rpc/client.c */
 	struct near *nears;		      /* private to rpc/server.c */
 	struct talks *builtin_talks;	      /* see rpc/lines.h; may be NULL */

@@ -124,8 +124,12 @@ static inline int rig_opendir(struct rig *r, uint64_t ino)
 static inline int rig_read_at(struct rig *r, const struct rig_file *f,
 			      uint32_t size, uint64_t off, uint32_t opcode)
 {
-	struct fuse_read_in in = {
-		.fh = f->fh, .offset = off, .size = size, .flags = f->flags};
+	struct fuse_read_in in = {.fh = f->fh,
+				  .offset = off,
+				  .size = size,
+				  .read_flags = FUSE_READ_LOCKOWNER,
+				  .lock_owner = 1,
+				  .flags = f->flags};
 	int error = rig_ask_file(r, opcode, f, &in, sizeof(in));
 
 	check(error != 0 || r->len <= size, "%zu bytes for %u", r->len, size);

@@ -1,0 +1,335 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/vfs/pages.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <xxhash.h>
+
+#include "fs/vfs/vfs.h"
+#include "gossip/base/util.h"
+
+#define UNKNOWN_SIZE ((off_t)-1)
+/* Cached instead of an unknown size. No reader gets that far. */
+#define ENDLESS_SIZE ((off_t)1 << 50)
+
+enum contents {
+	CONTENTS_LIVE,	   /* each read returns the current contents */
+	CONTENTS_SNAPSHOT, /* each open file has a copy in its text */
+	CONTENTS_FETCHED,  /* only a getattr has the size */
+	CONTENTS_STREAM,   /* there is no size, and a read consumes the bytes */
+};
+
+/* An inode is identified by its directory and its id. The directory of an
+ * inherited file is not known, so its struct files stands in for it. */
+struct inode_key {
+	const void *table;
+	uint64_t id;
+};
+
+/* An inode that is open for reading. */
+struct cached_inode {
+	struct inode_key key;
+	enum contents contents;
+	unsigned n_open;
+	unsigned n_served; /* of the open files, those that were given pages */
+	off_t size;	   /* what the kernel has cached, or UNKNOWN_SIZE */
+	uint64_t version;  /* of the contents that were opened or served */
+	bool is_refused;   /* no pages are served until the last close */
+	UT_hash_handle hh;
+};
+
+/* The kernel's own handling is right for these: the contents of an inode never
+ * change, only grow, or change only by local writes. */
+static bool is_ordinary(const struct dir *d)
+{
+	return d->which == TREE_STATUS || d->which == TREE_EVENTS ||
+	       d->which == TREE_SCRATCH || d->which == TREE_DRAFT;
+}
+
+static struct cached_inode *find_key(const struct tree *t, const void *table,
+				     uint64_t id)
+{
+	const struct inode_key key = {table, id};
+	struct cached_inode *inode = NULL;
+
+	HASH_FIND(hh, t->cached_inodes, &key, sizeof(key), inode);
+	return inode;
+}
+
+static struct cached_inode *find(const struct tree *t, fuse_ino_t ino)
+{
+	if (t->cached_inodes == NULL)
+		return NULL;
+	const struct node n = tree_node(t, ino);
+
+	if (n.files == NULL)
+		return NULL;
+	struct cached_inode *inode = find_key(t, n.in, n.id);
+
+	return inode != NULL ? inode : find_key(t, n.files, n.id);
+}
+
+static enum contents contents_of(const struct handle *h, bool is_stream)
+{
+	if (is_stream)
+		return CONTENTS_STREAM;
+	if (h->files->get_size != NULL)
+		return CONTENTS_FETCHED;
+	return h->files->read == NULL ? CONTENTS_SNAPSHOT : CONTENTS_LIVE;
+}
+
+static struct cached_inode *add(struct tree *t, struct inode_key key,
+				const struct handle *h, bool is_stream)
+{
+	struct cached_inode *inode = xcalloc(1, sizeof(*inode));
+
+	inode->key = key;
+	inode->contents = contents_of(h, is_stream);
+	inode->size = UNKNOWN_SIZE;
+	/* An append begins at the cached size, which RLIMIT_FSIZE limits. */
+	if (is_stream)
+		inode->size = h->flags & O_APPEND ? 1 : ENDLESS_SIZE;
+	inode->is_refused = is_stream;
+	HASH_ADD(hh, t->cached_inodes, key, sizeof(inode->key), inode);
+	return inode;
+}
+
+/* ---- Opening and closing ---- */
+
+/* Return the size of what h would read now, or UNKNOWN_SIZE. Set *version to a
+ * number that distinguishes contents of the same size. */
+static off_t measure(struct tree *t, const struct handle *h, uint64_t *version)
+{
+	const struct node n = tree_node(t, h->ino);
+	struct stat st;
+
+	*version = 0;
+	if (h->cached->contents == CONTENTS_SNAPSHOT) {
+		if (h->text.len > 0)
+			*version = XXH3_64bits(h->text.base, h->text.len);
+		return (off_t)h->text.len;
+	}
+	if (h->cached->contents != CONTENTS_LIVE ||
+	    tree_attr(t, n.in, n.id, &st) != 0)
+		return UNKNOWN_SIZE;
+	*version = XXH3_64bits(&st.st_mtim, sizeof(st.st_mtim));
+	return st.st_size;
+}
+
+/* Make the cached size at least size, by storing a last byte. Nobody reads that
+ * byte, because the kernel drops all pages when the open succeeds. The kernel
+ * locks its page, so nobody may have the file open for reading: a request for
+ * that page would hold the lock and wait for the loop (fuse 1). */
+static void raise_size(const struct tree *t, fuse_ino_t ino, off_t size)
+{
+	char byte = 0;
+	struct fuse_bufvec last = FUSE_BUFVEC_INIT(1);
+
+	last.buf[0].mem = &byte;
+	if (t->session != NULL && size > 0)
+		fuse_lowlevel_notify_store(t->session, ino, size - 1, &last, 0);
+}
+
+static void open_first(const struct call *c, const struct node *n)
+{
+	struct handle *h = c->handle;
+	struct cached_inode *inode =
+		add(c->tree, (struct inode_key){n->in, n->id}, h, c->is_stream);
+
+	h->cached = inode;
+	if (inode->contents == CONTENTS_FETCHED)
+		inode->size = ENDLESS_SIZE;
+	else if (!c->is_stream)
+		inode->size = measure(c->tree, h, &inode->version);
+	if (c->what == CALL_OPEN) /* the reply to a CREATE has the size */
+		raise_size(c->tree, h->ino, inode->size);
+}
+
+/* Return whether the reader of c can share pages with the earlier readers. */
+static bool can_share(const struct call *c)
+{
+	const struct cached_inode *inode = c->handle->cached;
+	uint64_t version = 0;
+
+	if (inode->contents != CONTENTS_SNAPSHOT)
+		return inode->contents == CONTENTS_LIVE && !c->is_stream;
+	measure(c->tree, c->handle, &version);
+	return version == inode->version;
+}
+
+void pages_open(const struct call *c)
+{
+	struct handle *h = c->handle;
+
+	if (c->what == CALL_CREATE)
+		h->ino = tree_ino_of(c->dir->which, c->id);
+	const struct node n = tree_node(c->tree, h->ino);
+
+	if (h->flags & O_TRUNC)
+		pages_on_write(c->tree, h->ino);
+	if ((h->flags & O_ACCMODE) == O_WRONLY || is_ordinary(n.in))
+		return;
+	h->cached = find(c->tree, h->ino);
+	if (h->cached == NULL)
+		open_first(c, &n);
+	else if (!can_share(c))
+		h->cached->is_refused = true;
+	h->cached->n_open++;
+}
+
+void pages_inherit(struct tree *t, struct handle *h)
+{
+	uint64_t id = h->node_id != 0 ? h->node_id : h->id;
+	bool is_stream = h->files == t->dirs[TREE_CALL_CMD]->files ||
+			 h->files == t->dirs[TREE_SERVE]->files;
+
+	for (unsigned i = 0; i < TREE_N_DIRS; i++)
+		if (t->dirs[i]->files == h->files && is_ordinary(t->dirs[i]))
+			return;
+	if ((h->flags & O_ACCMODE) == O_WRONLY)
+		return;
+	h->cached = find_key(t, h->files, id);
+	if (h->cached == NULL)
+		h->cached =
+			add(t, (struct inode_key){h->files, id}, h, is_stream);
+	h->cached->is_refused = true;
+	if (h->cached->contents == CONTENTS_SNAPSHOT &&
+	    (off_t)h->text.len > h->cached->size)
+		h->cached->size = (off_t)h->text.len;
+	h->cached->n_open++;
+}
+
+void pages_close(struct tree *t, struct handle *h)
+{
+	if (h->cached == NULL)
+		return;
+	h->cached->n_served -= h->has_pages;
+	if (--h->cached->n_open > 0)
+		return;
+	HASH_DEL(t->cached_inodes, h->cached);
+	free(h->cached);
+}
+
+/* ---- Reading and writing ---- */
+
+int pages_admit(const struct call *c)
+{
+	struct handle *h = c->handle;
+	struct cached_inode *inode = h->cached;
+	uint64_t version = 0;
+
+	if (inode == NULL)
+		return 0;
+	if (inode->is_refused || inode->size == UNKNOWN_SIZE ||
+	    inode->size == ENDLESS_SIZE)
+		return -EINVAL;
+	/* A file that fetches its size compares it with pages_size() itself. */
+	if (inode->contents != CONTENTS_FETCHED &&
+	    measure(c->tree, h, &version) != inode->size)
+		return -EINVAL;
+	if (inode->n_served > 0 && version != inode->version)
+		return -EINVAL;
+	inode->version = version;
+	inode->n_served += !h->has_pages;
+	h->has_pages = true;
+	return 0;
+}
+
+uint64_t pages_size(const struct handle *h)
+{
+	return (uint64_t)h->cached->size;
+}
+
+void pages_on_write(struct tree *t, fuse_ino_t ino)
+{
+	struct cached_inode *inode = find(t, ino);
+
+	if (inode != NULL && inode->contents == CONTENTS_LIVE)
+		inode->size = UNKNOWN_SIZE;
+	else if (inode != NULL)
+		inode->is_refused = true;
+}
+
+/* ---- Replies with a size ---- */
+
+/* Return whether the kernel must keep its cached size instead of taking size. A
+ * reader must not reach a wrong end, because it sends no request there that could
+ * be refused. */
+static bool keeps_size(const struct cached_inode *inode, off_t size)
+{
+	if (inode->size == UNKNOWN_SIZE)
+		return false;
+	switch (inode->contents) {
+	case CONTENTS_LIVE:
+		return inode->n_served > 0 || size == 0;
+	case CONTENTS_SNAPSHOT:
+		return inode->n_served > 0 || size < inode->size;
+	case CONTENTS_FETCHED: /* it may grow by appending */
+		return inode->n_served > 0 && size < inode->size;
+	case CONTENTS_STREAM:
+		break;
+	}
+	return true;
+}
+
+/* Return the size to put in a reply that only the cache sees. size is that of
+ * the file's attributes. */
+static off_t size_to_cache(struct cached_inode *inode, off_t size)
+{
+	if (inode == NULL)
+		return size;
+	if (keeps_size(inode, size))
+		return inode->size;
+	if (inode->contents == CONTENTS_FETCHED) {
+		/* The kernel would ignore a getattr that this reply overtakes. */
+		inode->is_refused = true;
+		size = ENDLESS_SIZE;
+	}
+	inode->size = size;
+	return size;
+}
+
+int pages_reply_entry(fuse_req_t req, const struct fuse_entry_param *e)
+{
+	struct cached_inode *inode = find(fuse_req_userdata(req), e->ino);
+	struct fuse_entry_param cached = *e;
+
+	cached.attr.st_size = size_to_cache(inode, e->attr.st_size);
+	if (cached.attr.st_size != e->attr.st_size)
+		cached.attr_timeout = 0;
+	return fuse_reply_entry(req, &cached);
+}
+
+int pages_reply_setattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st)
+{
+	struct cached_inode *inode = find(fuse_req_userdata(req), ino);
+	struct stat cached = *st;
+
+	cached.st_size = size_to_cache(inode, st->st_size);
+	return fuse_reply_attr(req, &cached, 0);
+}
+
+/* Return whether the size in the reply to a getattr may be cached. */
+static bool may_cache(struct cached_inode *inode, off_t size, bool is_seek)
+{
+	if (size != inode->size && keeps_size(inode, size) &&
+	    (!is_seek || inode->contents == CONTENTS_STREAM))
+		return false;
+	inode->size = size;
+	return true;
+}
+
+int pages_reply_getattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st,
+			double timeout_s, bool is_seek)
+{
+	const struct tree *t = fuse_req_userdata(req);
+	struct cached_inode *inode = find(t, ino);
+
+	/* If the attributes are invalidated during a request, the kernel gives
+	 * the reply to stat(2), but does not cache it. With a negative offset,
+	 * it locks no page. */
+	if (inode != NULL && !may_cache(inode, st->st_size, is_seek) &&
+	    t->session != NULL)
+		fuse_lowlevel_notify_inval_inode(t->session, ino, -1, 0);
+	return fuse_reply_attr(req, st, timeout_s);
+}

@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: MIT */
+/* Keeps reads through the kernel's page cache correct.
+ *
+ * All files are opened with direct_io, so read(2) always asks the daemon.
+ * mmap(2) uses the page cache anyway, and from Linux 6.5 on so do splice(2),
+ * sendfile(2) and copy_file_range(2). They stop at the size that the kernel has
+ * cached, without a request, and all open files of an inode share the pages.
+ * While an inode is open for reading, these rules therefore apply:
+ *
+ *  1. The first open raises the cached size to the size of the contents. If
+ *     that is unknown, it becomes huge, so that the kernel has to ask.
+ *  2. A request for pages is served only if the cached size is right, and all
+ *     readers have the same contents. Otherwise it fails with EINVAL, the error
+ *     of a file that does not support splice(2), and programs then use read(2).
+ *  3. A size that would cut off what a reader gets is kept out of the cache.
+ *     stat(2) still shows it.
+ *
+ * One case is beyond the daemon's control. After an open with O_TRUNC, the
+ * kernel sets the cached size to 0 until the next write, lookup or stat(2).
+ * Only a different INIT reply would prevent that, and upgrades need the same.
+ *
+ * Thread: the loop. */
+#ifndef FS_VFS_PAGES_H
+#define FS_VFS_PAGES_H
+
+#include "fs/vfs/dir.h"
+
+/* Call this before the successful reply to c, which opens or creates a file. */
+void pages_open(const struct call *c);
+/* Record h, which the previous program has opened. The state of its page cache
+ * is unknown, so its requests for pages fail. */
+void pages_inherit(struct tree *t, struct handle *h);
+void pages_close(struct tree *t, struct handle *h);
+
+/* Return whether a READ fills the page cache. The kernel names a lock owner in
+ * all other reads. */
+static inline bool pages_are_wanted(const struct fuse_file_info *fi)
+{
+	return fi->lock_owner == 0;
+}
+
+/* Decide whether the request for pages c may be served. 0 or -EINVAL. */
+int pages_admit(const struct call *c);
+/* Return the cached size of h, for which a request was admitted. */
+uint64_t pages_size(const struct handle *h);
+
+/* Call this when the kernel changes the cached size of ino by itself: for a
+ * write, and for an open with O_TRUNC. */
+void pages_on_write(struct tree *t, fuse_ino_t ino);
+
+/* Use these instead of fuse_reply_entry() and fuse_reply_attr() for a file that
+ * may be open; they return the same. is_seek: the request names an open file,
+ * as that of lseek(2) does, which takes its result from the cache. */
+int pages_reply_entry(fuse_req_t req, const struct fuse_entry_param *e);
+int pages_reply_setattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st);
+int pages_reply_getattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st,
+			double timeout_s, bool is_seek);
+
+#endif
