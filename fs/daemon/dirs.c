@@ -32,4 +32,6 @@ const struct dir *const daemon_dirs[TREE_N_DIRS] = {
 	[TREE_QUEUE_STATUS] = &dir_queue_status,
 	[TREE_OUTPUT] = &dir_output,
 	[TREE_EDIT] = &dir_edit,
+	[TREE_ATTEMPTS] = &dir_attempts,
+	[TREE_ATTEMPT] = &dir_attempt,
 };

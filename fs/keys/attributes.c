@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/keys/attempts.h"
 #include "fs/keys/dirs.h"
 #include "fs/posix/permit.h"
 #include "fs/text/item.h"
@@ -259,6 +260,8 @@ static bool put(struct tree *t, const struct ring_key *key,
 		return put_number(out, ring_key_submitter(key));
 	case ATTRIBUTE_UNATTENDED:
 		return put_unattended(t, key, out);
+	case ATTRIBUTE_PATH:
+		return attempts_put_path(t, key, out);
 	case ATTRIBUTE_HISTORY:
 		return put_history(t, key, out);
 	case N_ATTRIBUTES:
@@ -512,15 +515,13 @@ void attributes_set(struct call *c, const char *value, size_t len)
 		attributes_finish(&a);
 		return;
 	}
-	c->op = (struct ring_op){
-		.type = RING_SET,
-		.name = key->name,
-		.id = key->id,
-		.uid = c->uid,
-		.gid = c->gid,
-		.as_owner = call_may_administer(c) == 0,
-		.args.sets = a.sets,
-	};
+	c->op.type = RING_SET;
+	c->op.name = key->name;
+	c->op.id = key->id;
+	c->op.uid = c->uid;
+	c->op.gid = c->gid;
+	c->op.as_owner = call_may_administer(c) == 0;
+	c->op.args.sets = a.sets;
 	attributes_lend(&a, &c->op.args);
 	call_commit(c, NULL);
 	attributes_finish(&a);

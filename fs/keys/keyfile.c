@@ -186,17 +186,22 @@ static const enum ring_op_type moves[RING_N_VIEWS][RING_N_VIEWS] = {
 	[RING_VIEW_DONE] = {[RING_VIEW_RECOVER] = RING_RETRY},
 };
 
+enum ring_op_type keyfile_move_op(enum ring_view from, const struct dir *to)
+{
+	return to->flags & DIR_VIEW ? moves[from][to->view] : 0;
+}
+
 void keyfile_move(struct call *c)
 {
-	enum ring_view from = c->dir->view, to = c->to->view;
+	enum ring_op_type op = keyfile_move_op(c->dir->view, c->to);
 
-	if (!(c->to->flags & DIR_VIEW) || moves[from][to] == 0) {
+	if (op == 0) {
 		replace_on_refused_move(c);
 		call_reply(c, -EPERM);
 		return;
 	}
-	c->creates = 1u << to;
-	keyfile_act(c, moves[from][to]);
+	c->creates = 1u << c->to->view;
+	keyfile_act(c, op);
 }
 
 /* ---- Attributes ---- */
@@ -423,6 +428,7 @@ static void on_note(struct call *c, int rc)
 	}
 	if (rc == 0 && f != NULL) {
 		f->is_torn = false;
+		f->truncates_later = false;
 		f->hash = hash_of(&c->note);
 		text_finish(&c->handle->text); /* the next read gets the new */
 	}
@@ -457,15 +463,8 @@ void keyfile_replace(struct call *c, const struct ring_key *key)
 	send_note(c, key, c->uid, tree_received);
 }
 
-/* Set the time of the note to the current time. */
-static void keyfile_touch(struct call *c)
+void keyfile_touch(struct call *c, const struct ring_key *key)
 {
-	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
-
-	if (key == NULL) {
-		call_reply(c, -ENOENT);
-		return;
-	}
 	struct text now = note_of(c->tree, key);
 
 	take_note(c, &now, now.len);
@@ -555,6 +554,13 @@ void keyfile_write(struct call *c, const char *bytes, size_t n, off_t off)
 		call_reply(c, f->refusal);
 		return;
 	}
+	if (f->truncates_later) {
+		if (begin_replacing(c, &old) != 0) {
+			call_reply(c, -ENOSPC);
+			return;
+		}
+		old.len = 0;
+	}
 	if (c->fi.flags & O_APPEND) /* current flags: fcntl() may change them */
 		off = (off_t)old.len;
 	if ((uint64_t)off > RING_NOTE_MAX || n > RING_NOTE_MAX - (size_t)off) {
@@ -575,10 +581,14 @@ void keyfile_resize(struct call *c, off_t size)
 				  : ring_find_id(c->tree->ring, c->id);
 
 	set_torn(c, true);
-	if (key == NULL) {
+	if (key == NULL)
 		call_reply(c, c->handle != NULL ? -ESTALE : -ENOENT);
-		return;
-	}
+	else
+		keyfile_resize_key(c, key, size);
+}
+
+void keyfile_resize_key(struct call *c, const struct ring_key *key, off_t size)
+{
 	const struct keyfile *f = c->handle != NULL ? c->handle->data : NULL;
 	struct text old = note_of(c->tree, key);
 	int rc = (uint64_t)size > RING_NOTE_MAX ? -EFBIG : 0;
@@ -589,6 +599,8 @@ void keyfile_resize(struct call *c, off_t size)
 		refuse_note(c, rc);
 		return;
 	}
+	if (f != NULL && f->truncates_later && old.len > 0)
+		old = (struct text){0};
 	if ((size_t)size == old.len && old.base == key->note) {
 		set_torn(c, false);
 		call_reply(c, 0); /* no change */
@@ -783,11 +795,11 @@ void held_write(struct call *c, const char *bytes, size_t n, off_t off)
  * -p, install and rsync. But only the current time is stored: touch says that
  * the work goes on. If the same touch has just made the key, that is already
  * recorded. */
-static void set_others(struct call *c, int to_set)
+static void set_others(struct call *c, const struct ring_key *key, int to_set)
 {
 	if (to_set & FUSE_SET_ATTR_MTIME_NOW &&
 	    maker_is(c, c->id) != MAKER_OPEN)
-		keyfile_touch(c);
+		keyfile_touch(c, key);
 	else
 		call_reply(c, 0);
 }
@@ -808,6 +820,6 @@ void held_setattr(struct call *c, const struct stat *st, int to_set)
 		c->modifies = written_views(c);
 		keyfile_resize(c, st->st_size);
 	} else {
-		set_others(c, to_set);
+		set_others(c, key, to_set);
 	}
 }

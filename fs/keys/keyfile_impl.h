@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What keyfile.c and submission.c share. */
+/* What keyfile.c, submission.c and attempts.c share. */
 #ifndef FS_KEYS_KEYFILE_IMPL_H
 #define FS_KEYS_KEYFILE_IMPL_H
 
@@ -17,6 +17,9 @@ struct keyfile {
 	struct text old; /* the previous note; charged to the handle */
 	uint64_t hash;	 /* of the note after this file's last change */
 	int refusal;	 /* error that restored `old`; later writes fail too */
+
+	/* It was opened with O_TRUNC, and its first write replaces the note. */
+	bool truncates_later;
 };
 
 /* Return the key of h, or NULL if h may not change it any more. */
@@ -26,6 +29,14 @@ const struct ring_key *keyfile_key_of(const struct tree *t,
 /* Commit the note of key once more as it is, with the flags in c->op. */
 void keyfile_resend(struct call *c, const struct ring_key *key,
 		    void (*done)(struct call *c, int rc));
+
+/* Set the time of key's note to the current time. */
+void keyfile_touch(struct call *c, const struct ring_key *key);
+/* Truncate or extend the note of key. */
+void keyfile_resize_key(struct call *c, const struct ring_key *key, off_t size);
+/* Return the operation that moves a key from a view to the directory `to`, or 0
+ * if there is none. */
+enum ring_op_type keyfile_move_op(enum ring_view from, const struct dir *to);
 
 /* Return the flags for a note that may still be incomplete. */
 static inline uint8_t submission_flags(const struct tree *t)

@@ -88,6 +88,7 @@ enum attribute_kind {
 	SHOWN(SUBMITTING, "submitting", UNLISTED, IS_OPTIONAL) \
 	SHOWN(SUBMITTER, "submitter", UNLISTED, IS_OPTIONAL) \
 	SHOWN(UNATTENDED, "unattended", UNLISTED, IS_OPTIONAL) \
+	SHOWN(PATH, "path", UNLISTED, IS_OPTIONAL) \
 	SHOWN(HISTORY, "history", UNLISTED, 0)
 
 #define ATTRIBUTE_SKIP(...)

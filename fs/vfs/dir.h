@@ -67,6 +67,8 @@ enum tree_dir {
 	TREE_QUEUE_STATUS,
 	TREE_OUTPUT,
 	TREE_EDIT,
+	TREE_ATTEMPTS,
+	TREE_ATTEMPT,
 
 	/* A new directory goes here. The numbers are part of node ids, which
 	 * the kernel keeps across an upgrade. */

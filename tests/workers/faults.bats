@@ -45,7 +45,7 @@ start_workers() {
 	export PATH=$PWD/bin:$PATH TEXTS=$PWD RINGFS=$M
 	extract ringfs-queues.7 send.py
 	extract ringfs-recipes.7 answer.sh
-	sed -n '/while { k=/,/3<>next/p' "$ROOT/man/ringfs-queue.5.md" >next.sh
+	sed -n '/while { attempt=/,/3<>next/p' "$ROOT/man/ringfs-queue.5.md" >next.sh
 
 	start top -C "$M" "$EXAMPLES/recover.sh" . true
 	start script "$EXAMPLES/recover.sh" "$M/queues/script" true

@@ -6,9 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
+#include "fs/text/attempt_path.h"
 #include "gossip/base/util.h"
 #include "ring/ring.h"
 
@@ -22,7 +24,7 @@ static const struct variable {
 	{"KEY", NULL},	  {"ITEM", NULL},	{"MOUNT", NULL},
 	{"QUEUE", NULL},  {"NODE", NULL},	{"TOKEN", "token"},
 	{"FROM", "from"}, {"REASON", "reason"}, {"ATTEMPTS", "attempts"},
-	{"SLOT", NULL},	  {"GROUP", "group"},
+	{"SLOT", NULL},	  {"GROUP", "group"},	{"NOTE", NULL},
 };
 
 #define N_VARIABLES (sizeof(variables) / sizeof(variables[0]))
@@ -57,6 +59,12 @@ static const char *node_of(struct loop *l)
 	return l->node;
 }
 
+/* A retake changes job->core.token, but not the facts. */
+static uint64_t first_token_of(const struct job *job)
+{
+	return cli_number_in(job->facts, "token");
+}
+
 static char *make_variable(struct loop *l, const struct job *job,
 			   const struct variable *v)
 {
@@ -65,6 +73,10 @@ static char *make_variable(struct loop *l, const struct job *job,
 
 	if (strcmp(v->name, "SLOT") == 0)
 		return xasprintf("RINGFS_SLOT=%u", job->core.slot);
+	if (strcmp(v->name, "NOTE") == 0)
+		return xasprintf("RINGFS_NOTE=%s/" ATTEMPT_PATH_FORMAT,
+				 l->keys_dir, job->id, first_token_of(job),
+				 job->core.key);
 	if (v->fact != NULL)
 		value = cli_fact_in(job->facts, v->fact, &len);
 	else if (strcmp(v->name, "KEY") == 0)
@@ -105,6 +117,18 @@ void given_free(const struct loop *l, char **all)
 	for (size_t i = 0; i < N_VARIABLES + (l->pool.slots.n > 0); i++)
 		free(all[i]);
 	free(all);
+}
+
+/* If this fails, the key is lost again, or the daemon is too old for such paths. */
+void given_resume(const struct loop *l, const struct job *job)
+{
+	char *path = xasprintf("%s/" ATTEMPT_PATH_FORMAT, l->keys_dir, job->id,
+			       job->core.token, job->core.key);
+	char *token = xasprintf("%" PRIu64, first_token_of(job));
+
+	setxattr(path, ATTEMPT_RESUMES, token, strlen(token), 0);
+	free(token);
+	free(path);
 }
 
 int given_note(const struct text *note)

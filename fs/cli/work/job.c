@@ -162,6 +162,7 @@ void job_adopt(struct loop *l, struct job *job, struct job *taken)
 	taken->lock = -1;
 	job->core.token = taken->core.token;
 	job->core.n_failed = taken->core.n_failed;
+	given_resume(l, job);
 	if (job->capture != NULL)
 		capture_resume(job->capture, (uint32_t)taken->attempt);
 	job_destroy(taken);

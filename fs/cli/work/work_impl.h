@@ -303,6 +303,8 @@ void take_refused(struct loop *l, const char *what, int rc);
  * variables, from the facts of the key. given_free() releases it. */
 char **given_environment(struct loop *l, const struct job *job);
 void given_free(const struct loop *l, char **environment);
+/* Make the job's RINGFS_NOTE valid again, after its key has been retaken. */
+void given_resume(const struct loop *l, const struct job *job);
 
 /* Return a descriptor of a file in memory with the note, positioned at its
  * start, or a negative errno. */

@@ -59,11 +59,35 @@ static void test_late(void)
 		  "resubmission");
 }
 
+/* At the top level, a key that is given back keeps its token. This is how
+ * fs/keys/attempts.c keeps a late operation away from it. */
+static void test_attempt(void)
+{
+	const struct ring_args attempt = {.n_submissions = UINT64_MAX};
+
+	begin_at(RING_LEVEL);
+	check_int(act(RING_TOP, RING_CLAIM, "k"), 0);
+	struct ring_op finish = {.type = RING_FINISH,
+				 .name = "k",
+				 .token = key(RING_TOP, "k")->token,
+				 .args = attempt};
+
+	check_int(ask_with(RING_TOP, RING_RETURN, attempt), 0);
+	check_int(key(RING_TOP, "k")->token, finish.token);
+	check_int(ask(RING_TOP, finish), -ENOENT);
+	check_int(act(RING_TOP, RING_TAKE, "k"), 0);
+	check_int(ask(RING_TOP, finish), -ENOENT);
+	finish.token = key(RING_TOP, "k")->token;
+	check_int(ask(RING_TOP, finish), 0);
+	world_end("a late operation of an attempt that has ended is rejected");
+}
+
 static void run(uint64_t seed)
 {
 	(void)seed;
 	test_states();
 	test_late();
+	test_attempt();
 }
 
 int main(void)

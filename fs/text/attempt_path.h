@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: MIT */
+/* The path of an attempt, which the daemon serves and `ringfs work` passes to its
+ * commands. See fs/keys/attempts.c. */
+#ifndef FS_TEXT_ATTEMPT_PATH_H
+#define FS_TEXT_ATTEMPT_PATH_H
+
+#include <inttypes.h>
+
+/* The directory of all attempts, in the root of each queue. */
+#define ATTEMPTS_DIR ".attempts"
+
+/* The directory of one attempt: the key's id, and the token with which the
+ * attempt began. */
+#define ATTEMPT_NAME_FORMAT "%" PRIu64 "-%" PRIu64
+
+/* The file in that directory has the name of the key. */
+#define ATTEMPT_PATH_FORMAT ATTEMPTS_DIR "/" ATTEMPT_NAME_FORMAT "/%s"
+
+/* A worker that has retaken its key after a restart of the daemon sets this
+ * attribute, on the path with the new token, to the first token. */
+#define ATTEMPT_RESUMES "user.ring.resumes"
+
+#endif

@@ -1,0 +1,189 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# The path of an attempt: user.ring.path, and $RINGFS_NOTE of `ringfs work`.
+# shellcheck disable=SC2016
+load ../helper
+
+local_setup() {
+	need fuse getfattr setfattr
+	T=$BATS_TEST_TMPDIR
+	one_node --restart-grace 30s
+	cd "$M" || return
+}
+
+local_teardown() {
+	cd /
+}
+
+attribute() { # NAME FILE
+	getfattr --absolute-names --only-values -n "user.ring.$1" "$2"
+}
+
+take() { # KEY: sets $P to the path of the new attempt
+	wait_for 10 mv "recover/$1" owned/
+	P=$(attribute path "owned/$1")
+}
+
+is_stale() { # PATH: nothing works through it, and nothing makes it again
+	run ! test -e "$1"
+	run ! sh -c 'echo stale >"$0"' "$1"
+	run ! touch "$1"
+	run ! rm "$1"
+	run ! mv "$1" done/
+	run ! mkdir -p "${1%/*}"
+}
+
+@test "the path saves the note and finishes the key, and leaves a newer job alone" {
+	offer k
+	run ! attribute path recover/k
+	take k
+	old=$P
+	[ "$(<"$P")" = 'note of k' ]
+	echo one >"$P"
+	echo two >>"$P"
+	[ "$(<owned/k)" = $'one\ntwo' ]
+	exec 7>>"$P"
+	rm "$P"
+	[ ! -e keys/k ]
+	is_stale "$old"
+	[ ! -e keys/k ]
+	offer k
+	take k
+	is_stale "$old"
+	run ! sh -c 'echo stale >&7'
+	exec 7>&-
+	[ "$(<owned/k)" = 'note of k' ]
+}
+
+@test "mv moves the key as from owned/, and to submit/ without a failure" {
+	mkdir queues/q
+	for dir in . queues/q; do
+		cd "$M/$dir"
+		echo note >submit/k
+		take k
+		stopped=$P
+		mv "$P" submit/
+		is_stale "$stopped"
+		[ "$(attribute attempts keys/k) $(attribute cause keys/k)" = '0 stopped' ]
+		take k
+		is_stale "$stopped"
+		run ! mv "$P" owned/
+		run ! mv "$P" done/other
+		mv "$P" recover/
+		[ "$(attribute attempts keys/k)" = 1 ]
+		take k
+		mv "$P" parked/
+		mv parked/k recover/
+		take k
+		mv "$P" done/
+		[ "$(attribute result done/k) $(<done/k)" = 'succeeded note' ]
+	done
+}
+
+@test "> keeps the old note until its first write, and other ways to write work" {
+	offer k
+	take k
+	run -137 sh -c 'exec >"$0"; kill -KILL $$' "$P"
+	[ "$(<owned/k)" = 'note of k' ]
+	{ echo a && echo b; } >"$P"
+	[ "$(<owned/k)" = $'a\nb' ]
+	run ! sh -c 'head -c 70000 /dev/zero >"$0"' "$P"
+	[ "$(<owned/k)" = $'a\nb' ]
+	echo renamed >owned/.new
+	mv owned/.new "$P"
+	[ "$(<owned/k)" = renamed ]
+	echo moved >"$T/new"
+	mv "$T/new" "$P"
+	[ "$(<owned/k)" = moved ]
+	before=$(stat -c %y owned/k)
+	touch "$P"
+	[ "$(stat -c %y "$P")" != "$before" ]
+	truncate -s 0 "$P"
+	[ ! -s owned/k ]
+	setfattr -n user.ring.at -v +1h "$P"
+	mv "$P" recover/
+	[ "$(attribute state keys/k)" = delayed ]
+}
+
+@test "the path is not listed, and nothing can be created beside it" {
+	touch keys/k
+	P=$(attribute path owned/k)
+	run -0 find . -name '*attempts*'
+	output_is <<<''
+	run -0 find .attempts "${P%/*}" -mindepth 1
+	output_is <<<''
+	for name in "$P.tmp" "${P%/*}/.tmp" .attempts/k; do run ! touch "$name"; done
+	run ! mkdir .attempts/1-1000
+	run ! rmdir "${P%/*}"
+	for value in '' x 0 99999999; do
+		run ! setfattr -n user.ring.resumes -v "$value" "$P"
+	done
+	[ -e "$P" ]
+}
+
+# The command saves a note, then another one at each line that it is sent.
+start_command() { # [OPTION]...
+	mkfifo "$T/go"
+	spawn "$RINGFS_BIN" work "$@" -- sh -c 'echo "$RINGFS_NOTE" >"$0.path"
+		echo begun >"$RINGFS_NOTE"; read -r line <"$0"; echo "$line" >"$RINGFS_NOTE"' \
+		"$T/go" 2>>"$T/log/work"
+	WORKER=$!
+}
+
+survives_restarts() { # DIR [OPTION]...
+	echo note >"$1/submit/k"
+	cd /
+	start_command --keep "${@:2}"
+	wait_for 10 grep -qx begun "$M/$1/keys/k"
+	P=$(<"$T/go.path")
+	[ "$P" -ef "$M/$1/$(attribute path "$M/$1/owned/k")" ]
+	for _ in 1 2; do
+		crash_node a
+		start_node a --restart-grace 30s
+		wait_for 10 test -e "$P"
+	done
+	exec 7>"$P"
+	ringfs upgrade
+	[ "$(<"$P")" = begun ]
+	echo x >&7
+	exec 7>&-
+	[ "$(<"$P")" = x ]
+	echo ended >"$T/go"
+	wait_for 10 grep -qx ended "$M/$1/done/k"
+	is_stale "$P"
+	kill "$WORKER"
+	wait "$WORKER"
+}
+
+@test "RINGFS_NOTE survives retakes and an upgrade" {
+	survives_restarts .
+}
+
+@test "RINGFS_NOTE survives retakes and an upgrade in a queue" {
+	mkdir queues/q
+	survives_restarts queues/q -Q q
+}
+
+@test "a take after a restart is a new attempt" {
+	touch keys/k
+	old=$(attribute path owned/k)
+	cd /
+	crash_node a
+	start_node a --restart-grace 30s
+	cd "$M"
+	take k
+	is_stale "$old"
+	rm "$P"
+}
+
+@test "the crash-safe worker of the manual cannot finish a newer job" {
+	sed -n '/^    { flock -n 0/,/<"recover/p' "$ROOT/man/ringfs-tree.5.md" >"$T/worker"
+	# While it works, somebody else finishes the key and claims the name again.
+	printf '#!/bin/sh\n[ "$1" = good ] || { rm owned/$1; echo new >keys/$1; }\n' |
+		install /dev/stdin "$T/work"
+	offer good lost
+	k=good PATH=$T:$PATH sh "$T/worker"
+	[ ! -e keys/good ]
+	run ! env k=lost PATH="$T:$PATH" sh "$T/worker"
+	[ "$(<owned/lost)" = new ]
+}
