@@ -100,7 +100,7 @@ free_ports() { # three that nobody listens at just now
 make_worker() {
 	mkdir "$D/bin"
 	ln -s "$RINGFS_BIN" "$D/bin/ringfs"
-	grep -v '^# ' man/examples/recover.sh | expand -t 2 >"$D/recover.sh"
+	cp man/examples/recover.sh "$D"
 	cat >"$D/bin/pack" <<-'EOT'
 		#!/bin/sh
 		echo "$1 resumes $2: $(cat)"
@@ -181,7 +181,6 @@ run 'for k in n3/owned/*; do echo "charged, not yet packed" > $k; done'
 run 'touch n1/keys/order-1' 1
 
 say "The others wait for work, with inotifywait."
-run 'cat recover.sh'
 for id in n1 n2; do start "sh recover.sh $id pack $id"; done
 for pid in "${workers[@]}"; do wait_for 5 "a worker" waits "$pid"; done
 

@@ -1,20 +1,80 @@
 #!/bin/sh
 # SPDX-License-Identifier: MIT
-# Run COMMAND KEY for each key in MOUNT/recover, with the key's note as standard input.
+# Run COMMAND KEY for each key in MOUNT/recover. COMMAND gets the key's note as
+# standard input, and can save its progress by writing to the file $RINGFS_NOTE.
 : "${2:?usage: recover.sh MOUNT COMMAND [ARG]...}"
-dir=$(realpath -m -- "$1/recover"); shift
-hash "$1" inotifywait flock getfattr && ls "$dir" >/dev/null || exit 69
+root=$(realpath "$1") || exit 69
+shift
+hash "$1" inotifywait flock getfattr || exit 69
+ls "$root/recover" >/dev/null || exit 69
+export RINGFS_NOTE=
 
-watch()  { inotifywait -t 1 -e create,moved_to "$dir" || [ $? = 2 ]; } # 2 is a timeout
-take()   { flock -n 0 && getfattr --absolute-names --only-values -n user.ring.token /dev/stdin; }
-run()    { case $key in -*) command "$@" "./$key" ;; *) command "$@" "$key" ;; esac; }
-finish() { printf 'finish-at %s %s\0' "$token" "$key" >&0; grep -zv '^ok ' | tr '\0' '\n' >&2; }
+attempt_path() { # of the open key; a daemon before 1.4.0 has only the key's name
+	[ -d "$root/.attempts" ] || { echo "owned/$key"; return; }
+	getfattr --absolute-names --only-values -n user.ring.path /dev/fd/9
+}
 
-while :; do # List the keys after every line from inotifywait, even "Watches established".
-	{ watch <"$dir" || sleep 1; } 2>&1 | while read -r _; do
-		for file in "$dir"/*; do
-			key=${file##*/}; kill -0 $$ || exit # Stop if the script was killed.
-			{ token=$(take) && run "$@" && finish <>"$dir/../ctl"; } <"$file" 2>&4
-		done 4>&2 2>/dev/null # Skip a key silently if another worker has taken it.
+work_on_key() { # COMMAND...
+	{ command exec 9<"$root/recover/$key"; } 2>/dev/null || return
+	flock -n -s 9 || return             # Reserve the key, unless it is taken.
+	path=$(attempt_path) || return
+	RINGFS_NOTE=$root/${path%/*}/$key
+	flock -n -x 9 || return             # From here on, closing it is a failure.
+	cat <&9 >"$tmp/note" || return
+	case $key in -*) key=./$key ;; esac # A key must not look like an option.
+	exec "$@" "$key" <"$tmp/note" &
+	wait $! || return
+	cat <&9 >/dev/null 2>&1 || return   # This fails if the key has been lost.
+	rm -f "$RINGFS_NOTE"                # Finish the key.
+}
+
+watch() { # for one second, so that a new mount is noticed
+	inotifywait -t 1 -e create,moved_to "$root/recover"
+	[ $? != 1 ]
+}
+
+queue_is_removed() { # It is missing, and not because the daemon is down.
+	[ ! -d "$root" ] || return
+	grep -qsx ready "${root%/queues/*}/status/state" || return
+	[ ! -d "$root" ]
+}
+
+terminate_descendants() { # PID
+	# shellcheck disable=SC2013
+	for child in $(cat /proc/"$1"/task/*/children); do
+		kill -STOP "$child" # It must not start another process now.
+		(terminate_descendants "$child")
+		kill -TERM "$child"
+		kill -CONT "$child"
 	done
+}
+
+stop() {
+	trap '' HUP INT QUIT TERM
+	terminate_descendants $$ 2>/dev/null
+	wait
+	# Give the key back without counting a failure.
+	[ ! -e "$RINGFS_NOTE" ] || mv -f "$RINGFS_NOTE" "$root/submit/"
+	exit 0
+}
+
+tmp=$(mktemp -d) || exit 69
+trap 'rm -r "$tmp"' EXIT
+trap stop HUP INT QUIT TERM
+mkfifo "$tmp/events" || exit 69
+
+until queue_is_removed; do
+	# Holding recover/ open tells the cluster that a worker is waiting here.
+	{ watch <"$root/recover" || sleep 1; } >"$tmp/events" 2>&1 &
+	while read -r _; do # Any line is a reason to look, even "Watches established".
+		for file in "$root"/recover/*; do
+			key=${file##*/}
+			work_on_key "$@"
+			exec 9<&- # Closing gives the key back, unless it is finished.
+			RINGFS_NOTE=
+		done
+	done <"$tmp/events"
+	wait
 done
+echo "recover.sh: $root: the queue has been removed" >&2
+exit 69

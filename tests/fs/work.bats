@@ -797,7 +797,8 @@ recover() { # COMMAND [ARG...]: in the background, in its own group; pid in $WOR
 	mv "$M/recover/lost" "$M/owned/"
 	token=$(xattr token "$M/owned/lost")
 	echo >"$GO"
-	wait_for 10 said "ENOENT lost"
+	submit later
+	wait_for 10 grep -qx later "$RAN"
 	[ "$(xattr token "$M/owned/lost")" = "$token" ]
 	wait_for 10 grep -qx bad "$RAN"
 	wait_for 10 eval "(( \$(grep -cx bad '$RAN') >= 2 ))"

@@ -39,19 +39,65 @@ start() { # COMMAND...
 	done
 }
 
-@test "recover.sh leaves the mount point empty if the daemon dies during a command" {
+# shellcheck disable=SC2016
+@test "if the daemon dies, recover.sh's command gets its note and leaves the mount point empty" {
 	one_node
 	offer k
 	start "$ROOT/man/examples/recover.sh" "$M" \
-		sh -c 'cat >>notes; until [ -e go ]; do sleep 0.1; done'
-	wait_for 10 test -s notes
+		sh -c 'touch begun; until [ -e go ]; do sleep 0.1; done
+			cat >>notes; echo late >"$RINGFS_NOTE"; touch ended'
+	wait_for 10 test -e begun
 	crash_node a
 	touch go
-	wait_for 10 grep -q ctl log/workers
+	wait_for 10 test -e ended
 	[ -z "$(ls -A "$M")" ]
 	start_node a
 	wait_for 20 hides a keys k
 	[ "$(grep -cx 'note of k' notes)" = 2 ]
+}
+
+is_alone() { # PROCESS_GROUP: none of its processes runs
+	! pgrep -g "$1" -r D,R,S,T
+}
+
+# The second stop is that of a service manager, which signals all processes.
+stops_and_resumes() { # SHELL...
+	local target
+	one_node --max-attempts 1
+	mkdir "$M/queues/q" tmp
+	export TMPDIR=$PWD/tmp
+	for dir in "$M" "$M/queues/q"; do
+		echo 0 >"$dir/submit/k"
+		for target in '' -; do
+			rm -f begun
+			# shellcheck disable=SC2016
+			start "$@" "$ROOT/man/examples/recover.sh" "$dir" sh -c \
+				'echo $(($(cat) + 1)) >"$RINGFS_NOTE"; (touch begun; sleep 600; :); :'
+			wait_for 10 test -e begun
+			kill -TERM -- "$target$!"
+			wait $!
+			wait_for 10 is_alone $!
+			[ -e "$dir/recover/k" ]
+		done
+		[ "$(<"$dir/recover/k")" = 2 ]
+	done
+	start "$@" "$ROOT/man/examples/recover.sh" "$M/queues/q" true
+	wait_for 10 rmdir "$M/queues/q"
+	wait_for 10 gone $!
+	exits_with 69 $!
+	[ -z "$(ls tmp)" ]
+}
+
+@test "dash: a stop of recover.sh is no failure and leaves nothing, and it ends with its queue" {
+	need dash
+	stops_and_resumes dash
+}
+
+@test "BusyBox: a stop of recover.sh is no failure and leaves nothing, and it ends with its queue" {
+	need busybox
+	mkdir applets
+	busybox --install -s applets
+	stops_and_resumes env PATH="$PWD/applets:$PATH" busybox sh
 }
 
 # Stop the process group while its inotifywait has a watch.
