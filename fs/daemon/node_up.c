@@ -208,6 +208,7 @@ static void start_tree(struct node *n)
 				     .cluster = n->cluster,
 				     .expect = o->expect,
 				     .restart_grace_ms = o->restart_grace_ms,
+				     .recover_after_ms = o->recover_after_ms,
 				     .on_upgrade = node_upgrade,
 				     .write_backup = write_backup,
 				     .data = n};

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/keys/abandoned.h"
 #include "fs/keys/attributes.h"
 #include "fs/keys/discards.h"
 #include "fs/keys/keyfile.h"
@@ -236,6 +237,12 @@ static const struct files held_files = {
 	.remove_xattr = attributes_remove,
 };
 
+static void owned_finish(struct tree *t)
+{
+	abandoned_finish(t);
+	tools_finish(t);
+}
+
 const struct dir dir_owned = {
 	.which = TREE_OWNED,
 	.name = "owned",
@@ -247,7 +254,12 @@ const struct dir dir_owned = {
 	.receive = owned_receive,
 	.move = owned_move,
 	.rename = keyfile_move,
-	.finish = tools_finish,
+	.on_change = abandoned_on_change,
+	.on_unlock = abandoned_on_unlock,
+	.on_flush = abandoned_tick,
+	.is_busy = abandoned_is_busy,
+	.init = abandoned_init,
+	.finish = owned_finish,
 	.save = tools_save,
 	.load = tools_load,
 };

@@ -401,6 +401,11 @@ bool worker_has_begun(const struct worker *w)
 	return w->has_begun;
 }
 
+bool worker_has_key(struct tree *t, const struct ring_key *key)
+{
+	return worker_of_key(t, key) != NULL;
+}
+
 void worker_end(struct worker *w)
 {
 	/* When draining, it is too late: see errand.h. */

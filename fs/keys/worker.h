@@ -43,6 +43,8 @@ struct worker *worker_make(struct tree *t, uint64_t id, uint64_t token);
 bool worker_begin(struct worker *w, pid_t tid);
 bool worker_has_begun(const struct worker *w);
 void worker_end(struct worker *w);
+/* Return whether a worker has taken or reserved key. */
+bool worker_has_key(struct tree *t, const struct ring_key *key);
 
 /* Handling of flock(1), which opens the file with O_CREAT. If the key was taken
  * a moment ago, the kernel wants to create the file. This must succeed, and

@@ -48,6 +48,20 @@ static int set_restart_grace(const struct cli_option *def, const char *value,
 	return set_duration(def, value, why);
 }
 
+static int set_recover_after(const struct cli_option *def, const char *value,
+			     char *why)
+{
+	struct duration_rule rule = {SECOND_MS, SECOND_MS, def->most, false};
+	uint64_t ms = 0;
+	int rc = strcmp(value, "0") == 0
+			 ? 0
+			 : duration_parse(value, &rule, &ms, why);
+
+	if (rc == 0)
+		*def->number = (uint32_t)ms;
+	return rc;
+}
+
 /* Set one of the settings of the whole cluster. */
 static int set_setting(const struct cli_option *def, const char *value,
 		       char *why)
@@ -469,6 +483,12 @@ const struct cli_option options_defs[] = {
 	 .most = 3600000, .section = NODE,
 	 .help = "if the daemon is killed and is back within this time, the "
 		 "node keeps its keys, 0 to 1h (default: 0)"},
+	{"recover-after", .value = "TIME", .set = set_recover_after,
+	 .number = &options_parsed.recover_after_ms, .most = 30 * DAY_MS,
+	 .section = NODE,
+	 .help = "give back a key of this node that no process has locked, "
+		 "written or touched for this time, 1s to 30d (default: 0, "
+		 "never)"},
 	{"output-mib", .value = "N", .number = &options_parsed.output_mib,
 	 .least = 16, .most = 1u << 24, .section = NODE,
 	 .help = "store at most N MiB of job output, 16 to 16777216; for each "
