@@ -139,7 +139,7 @@ room fs/daemon/config ring/ring.h fs/text fs/log/log.h fs/cluster/{peers,port}.h
 room fs/daemon/state ring/ring.h ring/recover/recover.h fs/log/log.h \
 	fs/backup/backup.h fs/migrate/convert.h gossip/inquiry.h \
 	fs/daemon/config/options.h fs/text/quote.h
-room fs/daemon/mount ring/ring.h fs/log/log.h fs/herald/herald.h
+room fs/daemon/mount ring/ring.h fs/log/log.h fs/herald/herald.h fs/vfs/pending.h
 room fs/daemon/upgrade fs/daemon/config
 room fs/daemon ring/{ring,run,queues}.h fs/{text,log,output} fs/backup/backup.h \
 	gossip/gossip.h fs/cluster/{cluster,hello,peers,port}.h fs/herald/{herald,fence}.h \

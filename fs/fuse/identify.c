@@ -11,6 +11,7 @@
 
 #include "fs/posix/program.h"
 #include "fs/vfs/inspector.h"
+#include "fs/vfs/pending.h"
 
 struct deferred {
 	fuse_req_t req;
@@ -67,6 +68,7 @@ static void on_inspected(void *data, const void *facts)
 	else
 		fuse_reply_err(d->req, t->draining ? EROFS : EAGAIN);
 	program_set_current(NULL);
+	pending_release(d->req);
 	free(d);
 }
 
@@ -101,6 +103,7 @@ bool identify_defers(fuse_req_t req, const struct request *r)
 	struct deferred *d = xcalloc(1, sizeof(*d));
 
 	d->req = req;
+	pending_hold(req);
 	d->is = (struct request){
 		.type = r->type, .ino = r->ino, .mode = r->mode};
 	if (r->fi != NULL)

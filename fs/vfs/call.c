@@ -25,6 +25,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/vfs/pending.h"
 #include "fs/vfs/quota.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
@@ -40,12 +41,21 @@
 
 /* ---- Making and answering ---- */
 
+/* Call this when the request of c has its reply. */
+static void note_reply(struct call *c)
+{
+	if (c->req != NULL)
+		pending_release(c->req);
+	c->req = NULL;
+}
+
 struct call *call_make(fuse_req_t req, enum call_what what)
 {
 	struct call *c = xcalloc(1, sizeof(*c));
 
 	c->tree = fuse_req_userdata(req);
 	c->req = req;
+	pending_hold(req);
 	c->what = what;
 	const struct fuse_ctx *ctx = fuse_req_ctx(req);
 	c->uid = ctx->uid;
@@ -245,7 +255,7 @@ void call_reply(struct call *c, int rc)
 	} else if (c->req != NULL) {
 		fuse_reply_err(c->req, errno_of(rc));
 	}
-	c->req = NULL;
+	note_reply(c);
 	settle(c, kept);
 	/* For the kernel the file was not opened, so there will be no
 	 * release. */
@@ -259,7 +269,7 @@ void call_reply_bytes(struct call *c, const void *bytes, size_t n)
 	assert(c->what == CALL_READ && !c->waits);
 	if (c->req != NULL)
 		fuse_reply_buf(c->req, bytes, n);
-	c->req = NULL;
+	note_reply(c);
 	call_free(c);
 }
 
@@ -387,7 +397,7 @@ static void leave(struct call *c, int error)
 	assert(c->waits && c->req != NULL);
 	calm(c);
 	fuse_reply_err(c->req, c->what == CALL_LOOKUP ? ENOENT : error);
-	c->req = NULL;
+	note_reply(c);
 	if (!opens(c))
 		c->handle = NULL; /* the kernel may release it before us */
 	settle(c, false);
@@ -530,7 +540,7 @@ static void on_look_again(struct call *c, int rc)
 
 	(void)rc;
 	c->look(c->req, &at, c->name);
-	c->req = NULL;
+	note_reply(c);
 	call_free(c);
 }
 

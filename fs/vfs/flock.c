@@ -27,6 +27,7 @@
 #include <sys/file.h>
 
 #include "fs/vfs/locks.h"
+#include "fs/vfs/pending.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
@@ -175,6 +176,7 @@ static void answer(struct waiter *w, int error)
 	DL_DELETE(w->tree->locks->waiters, w);
 	w->handle->lock->is_told |= error == 0;
 	fuse_reply_err(w->req, error);
+	pending_release(w->req);
 	waiter_free(w);
 }
 
@@ -248,6 +250,7 @@ static void on_interrupt(fuse_req_t req, void *data)
 	DL_DELETE(l->waiters, w);
 	DL_APPEND(l->kept, w);
 	fuse_reply_err(req, EINTR);
+	pending_release(req);
 }
 
 static void wait_for_it(struct waiter *w)
@@ -258,6 +261,7 @@ static void wait_for_it(struct waiter *w)
 	w->is_counted = true;
 	w->until_ms = tree_wait_until(t);
 	DL_APPEND(t->locks->waiters, w);
+	pending_hold(w->req);
 	if (t->draining || !may)
 		give_up(w, ENOLCK);
 	else if (fuse_req_interrupted(w->req))

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "fs/vfs/pending.h"
 #include "gossip/base/util.h"
 
 #include <utlist.h>
@@ -119,6 +120,7 @@ bool turns_begin(fuse_req_t req, fuse_ino_t parent, const char *name,
 	};
 	DL_APPEND(q->first, w);
 	all->n_waiting++;
+	pending_hold(req);
 	return false;
 }
 
@@ -141,6 +143,7 @@ static void go_on(struct turns *all, struct queue *q)
 	DL_DELETE(q->first, w);
 	all->n_waiting--;
 	w->look_up(w->req, w->parent, w->name);
+	pending_release(w->req);
 	free(w->name);
 	free(w);
 }

@@ -10,14 +10,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/uio.h>
 #include <unistd.h>
 #include <uv.h>
 
 #include "fs/log/log.h"
 #include "fs/daemon/mount/mountpoint.h"
+#include "fs/vfs/pending.h"
 #include "gossip/base/buf.h"
-#include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
 /* Limits per turn of the loop, so that the cluster is not starved: number of
@@ -32,105 +31,66 @@
  * others are expected to need the loop again. */
 #define YIELD_TURNS 64
 
-/* Replies up to this size are sent in one piece. The kernel has to pin the
- * memory of each piece, which takes longer than copying these. */
-#define SHORT_REPLY 256
-
-/* A request that was received and has no reply yet. */
-struct asked {
-	uint64_t unique;
-	UT_hash_handle hh;
-	size_t len;
-	char bytes[]; /* the message of the kernel */
-};
+#define INIT_REPLY_MAX 512 /* bytes; it has 80 so far */
 
 struct mount {
 	struct mount_config config;
 	char *dir;
 	struct fuse_session *session;
+	/* A duplicate of the session's descriptor, which itself is redirected at
+	 * times: libfuse has no other way to intercept replies. */
+	int device;
 	struct fuse_buf buf; /* managed by libfuse; reused for each request */
 	uv_poll_t poll;
 	unsigned n_yields; /* turns that are left since mount_yield() */
 	bool ready, ended;
-	bool is_silent;		     /* replies are not sent */
 	bool is_resumed;	     /* libfuse cannot unmount it */
-	uint64_t answered;	     /* the request that was replied to last */
-	struct asked *asked;	     /* oldest first */
+	struct bytes_in handed_over; /* requests, until mount_go_on() */
 	struct buf init, init_reply; /* the INIT message */
 	void (*close_cb)(void *data);
 	void *close_data;
 };
 
-/* The mount of this process. libfuse passes the tree to the two functions
- * below, and not the mount. */
-static struct mount *the_mount;
-
-static ssize_t read_device(int fd, void *buf, size_t size, void *userdata)
+/* Send the replies of the session to fd from now on. */
+static void redirect(struct mount *m, int fd)
 {
-	(void)userdata;
-	return read(fd, buf, size);
+	dup3(fd, fuse_session_fd(m->session), O_CLOEXEC);
 }
 
-static ssize_t send_reply(int fd, const struct iovec *iov, int n, size_t len)
+/* Let the session handle the INIT message, and keep it. The reply is kept, too,
+ * instead of being sent. 0 or a negative errno. */
+static int process_init(struct mount *m, const struct fuse_buf *buf)
 {
-	char whole[SHORT_REPLY], *end = whole;
+	char reply[INIT_REPLY_MAX];
+	int ends[2];
 
-	if (len > sizeof(whole))
-		return writev(fd, iov, n);
-	for (int i = 0; i < n; i++)
-		end = mempcpy(end, iov[i].iov_base, iov[i].iov_len);
-	return write(fd, whole, len);
+	if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) < 0)
+		return -errno;
+	buf_put(&m->init, buf->mem, buf->size);
+	redirect(m, ends[1]);
+	fuse_session_process_buf(m->session, buf);
+	redirect(m, m->device);
+	ssize_t n = read(ends[0], reply, sizeof(reply));
+
+	close(ends[0]);
+	close(ends[1]);
+	if (n <= 0)
+		return -EPROTO;
+	buf_put(&m->init_reply, reply, (size_t)n);
+	return 0;
 }
 
-static ssize_t write_device(int fd, struct iovec *iov, int n, void *userdata)
+static bool answer_init(struct mount *m, const struct fuse_buf *buf)
 {
-	struct mount *m = the_mount;
-	const struct fuse_out_header *out = iov[0].iov_base;
-	struct asked *a;
-
-	(void)userdata;
-	HASH_FIND(hh, m->asked, &out->unique, sizeof(out->unique), a);
-	if (a != NULL && !m->is_silent) {
-		HASH_DEL(m->asked, a);
-		free(a);
-	}
-	if (out->unique != 0) /* 0 marks a notification */
-		m->answered = out->unique;
-	for (int i = 0; i < n && !m->ready; i++)
-		buf_put(&m->init_reply, iov[i].iov_base, iov[i].iov_len);
-	return m->is_silent ? (ssize_t)out->len
-			    : send_reply(fd, iov, n, out->len);
+	return process_init(m, buf) == 0 &&
+	       write(m->device, m->init_reply.base, m->init_reply.len) > 0;
 }
 
-static const struct fuse_custom_io device_io = {
-	.read = read_device,
-	.writev = write_device,
-};
-
-static bool has_answer(uint32_t opcode)
-{
-	return opcode != FUSE_FORGET && opcode != FUSE_BATCH_FORGET &&
-	       opcode != FUSE_INTERRUPT;
-}
-
-/* Let the tree handle a request, and keep a copy until it is replied to. */
+/* Let the tree handle a request. */
 static void process(struct mount *m, const struct fuse_buf *buf)
 {
-	const struct fuse_in_header *in = buf->mem;
-	struct asked *a;
-
-	m->answered = 0;
-	if (!m->ready)
-		buf_put(&m->init, buf->mem, buf->size);
 	m->config.on_request(m->config.data);
-	fuse_session_process_buf(m->session, buf);
-	if (m->answered == in->unique || !has_answer(in->opcode))
-		return;
-	a = xmalloc(sizeof(*a) + buf->size);
-	a->unique = in->unique;
-	a->len = buf->size;
-	memcpy(a->bytes, buf->mem, buf->size);
-	HASH_ADD(hh, m->asked, unique, sizeof(a->unique), a);
+	pending_dispatch(m->session, buf);
 }
 
 static void end_mount(struct mount *m)
@@ -150,7 +110,7 @@ void mount_yield(struct mount *m)
 /* Return whether this turn may handle another request. */
 static bool has_time(const struct mount *m, int n_requests, int n_bytes)
 {
-	bool is_alone = m->asked == NULL && m->n_yields == 0;
+	bool is_alone = pending_is_empty() && m->n_yields == 0;
 
 	return n_requests < (is_alone ? REQUESTS_PER_TURN : REQUESTS_BESIDE) &&
 	       n_bytes < BYTES_PER_TURN;
@@ -182,7 +142,10 @@ static void on_readable(uv_poll_t *handle, int status, int events)
 			return;
 		}
 		n_bytes += n;
-		process(m, &m->buf);
+		if (m->ready)
+			process(m, &m->buf);
+		else if (!answer_init(m, &m->buf))
+			fuse_session_exit(m->session);
 		if (fuse_session_exited(m->session)) {
 			end_mount(m);
 			return;
@@ -250,14 +213,21 @@ static struct fuse_session *session_make(const struct mount_config *config)
 
 static struct mount *mount_create(const struct mount_config *config)
 {
-	struct mount *m = the_mount = xcalloc(1, sizeof(*m));
+	struct mount *m = xcalloc(1, sizeof(*m));
 
 	fuse_set_log_func(on_fuse_log);
 	complaint[0] = '\0';
 	m->config = *config;
 	m->dir = xstrdup(config->dir);
+	m->device = -1;
 	m->session = session_make(config);
 	return m;
+}
+
+static int duplicate_device(struct mount *m)
+{
+	m->device = fcntl(fuse_session_fd(m->session), F_DUPFD_CLOEXEC, 0);
+	return m->device < 0 ? -errno : 0;
 }
 
 int mount_start(const struct mount_config *config, struct mount **out,
@@ -274,11 +244,9 @@ int mount_start(const struct mount_config *config, struct mount **out,
 			rc = -EACCES;
 		goto err_session;
 	}
-	rc = fuse_session_custom_io(m->session, &device_io,
-				    fuse_session_fd(m->session));
+	rc = duplicate_device(m);
 	if (rc == 0)
-		rc = uv_poll_init(config->loop, &m->poll,
-				  fuse_session_fd(m->session));
+		rc = uv_poll_init(config->loop, &m->poll, m->device);
 	if (rc != 0)
 		goto err_mounted;
 	m->poll.data = m;
@@ -287,6 +255,7 @@ int mount_start(const struct mount_config *config, struct mount **out,
 	return 0;
 
 err_mounted: /* untested: only if there are no descriptors left */
+	close(m->device);
 	fuse_session_unmount(m->session);
 err_session:
 	fuse_session_destroy(m->session);
@@ -300,13 +269,9 @@ err_mount:
 
 static void mount_destroy(struct mount *m)
 {
-	struct asked *a, *next;
-
 	fuse_session_destroy(m->session);
-	HASH_ITER (hh, m->asked, a, next) {
-		HASH_DEL(m->asked, a);
-		free(a);
-	}
+	if (m->device >= 0)
+		close(m->device);
 	free(m->init.base);
 	free(m->init_reply.base);
 	free(m->buf.mem);
@@ -341,19 +306,24 @@ static void close_poll(struct mount *m, void (*cb)(void *data), void *data)
  * now. */
 static bool is_gone(const struct mount *m)
 {
-	struct pollfd device = {.fd = fuse_session_fd(m->session)};
+	struct pollfd device = {.fd = m->device};
 
 	return poll(&device, 1, 0) == 1 && device.revents & POLLERR;
 }
 
 void mount_close(struct mount *m, void (*cb)(void *data), void *data)
 {
+	bool is_ours = !m->is_resumed;
+
 	m->is_resumed = m->is_resumed && !is_gone(m);
 	close_poll(m, cb, data);
 	/* This closes the device, then detaches the mount, lazily. It must come
 	 * after uv_close(), because libuv must have forgotten the descriptor
 	 * before it is closed. */
-	fuse_session_unmount(m->session);
+	close(m->device);
+	m->device = -1;
+	if (is_ours)
+		fuse_session_unmount(m->session);
 }
 
 /* ---- Takeover by another process ---- */
@@ -370,21 +340,46 @@ void mount_save(const struct mount *m, struct buf *out)
 {
 	buf_chunk(out, m->init.base, m->init.len);
 	buf_chunk(out, m->init_reply.base, m->init_reply.len);
-	buf_u32(out, HASH_COUNT(m->asked));
-	for (const struct asked *a = m->asked; a != NULL; a = a->hh.next)
-		buf_chunk(out, a->bytes, a->len);
+	pending_save(out);
 }
 
 int mount_device(const struct mount *m)
 {
-	return fcntl(fuse_session_fd(m->session), F_DUPFD_CLOEXEC, 0);
+	return fcntl(m->device, F_DUPFD_CLOEXEC, 0);
 }
 
 void mount_leave(struct mount *m, void (*cb)(void *data), void *data)
 {
-	m->is_silent = true;
+	int null = open("/dev/null", O_WRONLY | O_CLOEXEC);
+
+	redirect(m, null);
+	close(null);
 	m->is_resumed = false;
 	close_poll(m, cb, data);
+}
+
+/* Let the session use the open device fd, which it closes in the end. */
+static int attach(struct mount *m, int fd)
+{
+	char path[32];
+
+	snprintf(path, sizeof(path), "/dev/fd/%d", fd);
+	if (m->session == NULL || fuse_session_mount(m->session, path) != 0)
+		return -EIO;
+	return duplicate_device(m);
+}
+
+/* Copy the next chunk, which is a message of the kernel, to aligned memory.
+ * free() releases out->mem. */
+static bool take_message(struct bytes_in *in, struct fuse_buf *out)
+{
+	struct bytes_in chunk = bytes_chunk(in);
+
+	*out = (struct fuse_buf){.size = bytes_left(&chunk)};
+	in->bad |= out->size < sizeof(struct fuse_in_header);
+	if (!in->bad)
+		out->mem = memcpy(xmalloc(out->size), chunk.at, out->size);
+	return !in->bad;
 }
 
 /* Start the libfuse session with the INIT message that the process before
@@ -392,19 +387,18 @@ void mount_leave(struct mount *m, void (*cb)(void *data), void *data)
  * program must be the same, and is not sent. */
 static int begin_again(struct mount *m, struct bytes_in *in)
 {
-	struct bytes_in init = bytes_chunk(in), reply = bytes_chunk(in);
-	size_t n = bytes_left(&reply);
-	struct fuse_buf first = {.size = bytes_left(&init)};
+	struct fuse_buf first;
 
-	if (first.size < sizeof(struct fuse_in_header))
+	if (!take_message(in, &first))
 		return -EBADMSG;
-	first.mem = memcpy(xmalloc(first.size), init.at, first.size);
-	m->is_silent = true;
-	buf_put(&m->init, first.mem, first.size);
-	fuse_session_process_buf(m->session, &first);
-	m->is_silent = false;
+	struct bytes_in reply = bytes_chunk(in);
+	size_t n = bytes_left(&reply);
+	int rc = process_init(m, &first);
+
 	m->ready = true;
 	free(first.mem);
+	if (rc != 0)
+		return rc;
 	return m->init_reply.len == n &&
 			       memcmp(m->init_reply.base, reply.at, n) == 0
 		       ? 0
@@ -414,11 +408,8 @@ static int begin_again(struct mount *m, struct bytes_in *in)
 int mount_check(const struct mount_config *config, struct bytes_in *in)
 {
 	struct mount *m = mount_create(config);
-	int fd = open("/dev/null", O_RDWR | O_CLOEXEC);
-	int rc = m->session == NULL ? -EIO : 0;
+	int rc = attach(m, open("/dev/null", O_RDWR | O_CLOEXEC));
 
-	if (rc == 0)
-		rc = fuse_session_custom_io(m->session, &device_io, fd);
 	if (rc == 0)
 		rc = begin_again(m, in);
 	if (m->session != NULL)
@@ -430,14 +421,12 @@ int mount_resume(const struct mount_config *config, int fd, struct bytes_in *in,
 		 struct mount **out, char errmsg[RING_ERRMSG_SIZE])
 {
 	struct mount *m = mount_create(config);
-	int rc = m->session == NULL ? -EIO : 0;
+	int rc = attach(m, fd);
 
-	if (rc == 0)
-		rc = fuse_session_custom_io(m->session, &device_io, fd);
 	if (rc == 0)
 		rc = begin_again(m, in);
 	if (rc == 0)
-		rc = uv_poll_init(config->loop, &m->poll, fd);
+		rc = uv_poll_init(config->loop, &m->poll, m->device);
 	if (rc != 0) {
 		snprintf(errmsg, RING_ERRMSG_SIZE,
 			 "the new program cannot take over the mount: %s",
@@ -447,32 +436,21 @@ int mount_resume(const struct mount_config *config, int fd, struct bytes_in *in,
 	}
 	m->is_resumed = true;
 	m->poll.data = m;
-	for (uint32_t n = bytes_u32(in); n > 0 && !in->bad; n--) {
-		struct bytes_in chunk = bytes_chunk(in);
-		size_t len = bytes_left(&chunk);
-		struct asked *a = xmalloc(sizeof(*a) + len);
-
-		a->len = len;
-		bytes_copy(&chunk, a->bytes, len);
-		a->unique = ((const struct fuse_in_header *)(void *)a->bytes)
-				    ->unique;
-		HASH_ADD(hh, m->asked, unique, sizeof(a->unique), a);
-	}
+	m->handed_over = *in;
+	for (uint32_t n = bytes_u32(in); n > 0 && !in->bad; n--)
+		bytes_chunk(in);
 	*out = m;
 	return in->bad ? -EBADMSG : 0;
 }
 
 void mount_go_on(struct mount *m)
 {
-	struct asked *all = m->asked, *a, *next;
+	struct bytes_in *in = &m->handed_over;
+	struct fuse_buf buf;
 
-	m->asked = NULL;
-	HASH_ITER (hh, all, a, next) {
-		const struct fuse_buf buf = {.mem = a->bytes, .size = a->len};
-
-		HASH_DEL(all, a);
+	for (uint32_t n = bytes_u32(in); n > 0 && take_message(in, &buf); n--) {
 		process(m, &buf);
-		free(a);
+		free(buf.mem);
 	}
 	mount_pause(m, false);
 }

@@ -72,7 +72,7 @@ int mount_check(const struct mount_config *config, struct bytes_in *in);
 
 /* Take over the mount at config->dir, in place of mount_start(). fd is its
  * device, and belongs to the mount from here on. No request is received before
- * mount_go_on(). Errors are those of mount_check() and mount_start(). */
+ * mount_go_on(), and the bytes of in are borrowed until then. Errors are those of mount_check() and mount_start(). */
 int mount_resume(const struct mount_config *config, int fd, struct bytes_in *in,
 		 struct mount **out, char errmsg[RING_ERRMSG_SIZE]);
 /* Handle the requests that were handed over, and receive new ones. */

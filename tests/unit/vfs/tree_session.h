@@ -4,6 +4,7 @@
  *
  * For every request of every test, the rig checks that
  *   - it is answered exactly once, and FORGET never
+ *   - it is pending (fs/vfs/pending.h) if it is not answered at once
  *   - the errno is one that Linux programs know: 1 to 133
  *   - the handler uses the message only within its size, and not after it has
  *     returned
@@ -30,6 +31,7 @@
 
 #include "fs/log/log.h"
 #include "fs/daemon/dirs.h"
+#include "fs/vfs/pending.h"
 #include "tests/unit/check.h"
 #include "tests/unit/vfs/fake_ring.h"
 
@@ -227,20 +229,17 @@ static inline void rig_take(struct rig *r, const uint8_t *msg, size_t n)
 
 /* ---- Input and output of the session ---- */
 
-static inline ssize_t rig_read(int fd, void *buf, size_t n, void *data)
-{
-	(void)data;
-	return read(fd, buf, n);
-}
-
-/* Send over the socket, and receive it at once. */
-static inline ssize_t rig_writev(int fd, struct iovec *iov, int n, void *data)
+/* Replaces the function of the C library, for libfuse. Sends a reply over the
+ * socket, and receives it at once. */
+ssize_t writev(int fd, const struct iovec *iov, int n)
 {
 	struct rig *r = the_rig;
 	static uint8_t buf[RIG_MSG_MAX];
-	ssize_t sent = writev(fd, iov, n);
+	ssize_t sent = syscall(SYS_writev, fd, iov, n);
 
-	(void)data;
+	if (r == NULL || r->session == NULL ||
+	    fd != fuse_session_fd(r->session))
+		return sent;
 	check(sent > 0, "a reply cannot be sent: %s", strerror(errno));
 	check_int(recv(r->fd, buf, sizeof(buf), MSG_DONTWAIT), sent);
 	rig_take(r, buf, (size_t)sent);
@@ -266,7 +265,7 @@ static inline int rig_deliver(struct rig *r, const void *msg, size_t n)
 	check_int(got, n);
 	exact.size = n;
 	exact.mem = memcpy(xmalloc(n), buf.mem, n);
-	fuse_session_process_buf(r->session, &exact);
+	pending_dispatch(r->session, &exact);
 	memset(exact.mem, 0xdd, n);
 	free(exact.mem);
 	return 0;
@@ -333,6 +332,11 @@ static inline int rig_send(struct rig *r)
 	memcpy(rig_msg + offsetof(struct fuse_in_header, len), &len,
 	       sizeof(len));
 	check_int(rig_deliver(r, rig_msg, r->msg_len), 0);
+	uint32_t opcode = rig_asked(r, unique)->opcode;
+
+	check(rig_error(r, unique) != RIG_WAITS || !pending_is_empty() ||
+		      opcode == FUSE_FORGET || opcode == FUSE_BATCH_FORGET,
+	      "opcode %u waits, but is not pending", opcode);
 	if (!r->slow)
 		rig_turn(r);
 	tree_flush(r->tree, r->boot_ms);
@@ -428,10 +432,9 @@ static inline void rig_mute(enum fuse_log_level level, const char *format,
 
 static inline void rig_start_session(struct rig *r)
 {
-	static const struct fuse_custom_io io = {.writev = rig_writev,
-						 .read = rig_read};
 	static char name[] = "ringfs", *argv[] = {name, NULL};
 	struct fuse_args args = FUSE_ARGS_INIT(1, argv);
+	char device[32];
 	int fds[2];
 
 	check_int(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, fds),
@@ -445,7 +448,8 @@ static inline void rig_start_session(struct rig *r)
 	r->session =
 		fuse_session_new(&args, &tree_ops, sizeof(tree_ops), r->tree);
 	check(r->session != NULL, "no session");
-	check_int(fuse_session_custom_io(r->session, &io, fds[1]), 0);
+	snprintf(device, sizeof(device), "/dev/fd/%d", fds[1]);
+	check_int(fuse_session_mount(r->session, device), 0);
 	fuse_opt_free_args(&args);
 }
 
@@ -510,6 +514,7 @@ static inline void rig_check_all(struct rig *r)
 		      "request %zu, opcode %u, is answered %d times", i,
 		      a->opcode, a->n_replies);
 	}
+	check(pending_is_empty(), "a request is answered, but still pending");
 }
 
 /* End like a daemon: drain, wait for the last answers of the ring, and only
