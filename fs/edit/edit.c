@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/edit/replace.h"
 #include "fs/edit/tools.h"
 #include "fs/posix/closer.h"
 #include "fs/posix/receipt.h"
@@ -196,5 +195,4 @@ const struct dir dir_edit = {
 	.level = RING_LEVEL_1_3,
 	.flags = DIR_NOT_AT_TOP,
 	.files = &edit_files,
-	.needs_program = replace_needs_program,
 };

@@ -130,6 +130,7 @@ const struct dir dir_keys = {
 	.flags = VIEW_FLAGS | DIR_BEST_EFFORT | DIR_DELAYED,
 	.files = &key_files,
 	SHOWS(RING_VIEW_KEYS),
+	.needs_program = replace_needs_program, /* for all directories */
 	.create = keys_create,
 	.unlink = keyfile_finish,
 	.rename = keyfile_move,

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 # shellcheck shell=sh
+# shellcheck disable=SC3065,SC3067 # see is_safe()
 # The first thing that runs on a host. It finds or creates the work directory,
 # asks for the ringfs binary if the host lacks it, and executes that binary.
 #
