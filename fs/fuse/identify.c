@@ -15,6 +15,7 @@
 
 struct deferred {
 	fuse_req_t req;
+	const struct fuse_lowlevel_ops *ops;
 	struct request is;
 	struct fuse_file_info fi;
 	char name[RING_NAME_MAX + 1];
@@ -26,25 +27,25 @@ static void handle(struct deferred *d)
 
 	switch (r->type) {
 	case REQUEST_LOOKUP:
-		tree_ops.lookup(d->req, r->ino, d->name);
+		d->ops->lookup(d->req, r->ino, d->name);
 		break;
 	case REQUEST_GETATTR:
-		tree_ops.getattr(d->req, r->ino, NULL);
+		d->ops->getattr(d->req, r->ino, NULL);
 		break;
 	case REQUEST_ACCESS:
-		tree_ops.access(d->req, r->ino, (int)r->mode);
+		d->ops->access(d->req, r->ino, (int)r->mode);
 		break;
 	case REQUEST_OPEN:
-		tree_ops.open(d->req, r->ino, &d->fi);
+		d->ops->open(d->req, r->ino, &d->fi);
 		break;
 	case REQUEST_CREATE:
-		tree_ops.create(d->req, r->ino, d->name, r->mode, &d->fi);
+		d->ops->create(d->req, r->ino, d->name, r->mode, &d->fi);
 		break;
 	case REQUEST_MKNOD:
-		tree_ops.mknod(d->req, r->ino, d->name, r->mode, 0);
+		d->ops->mknod(d->req, r->ino, d->name, r->mode, 0);
 		break;
 	case REQUEST_UNLINK:
-		tree_ops.unlink(d->req, r->ino, d->name);
+		d->ops->unlink(d->req, r->ino, d->name);
 		break;
 	}
 }
@@ -81,7 +82,8 @@ static bool is_needed(struct tree *t, const struct request *r, pid_t tid)
 	return false;
 }
 
-bool identify_defers(fuse_req_t req, const struct request *r)
+bool identify_defers(fuse_req_t req, const struct request *r,
+		     const struct fuse_lowlevel_ops *ops)
 {
 	struct tree *t = fuse_req_userdata(req);
 	const struct fuse_ctx *caller = fuse_req_ctx(req);
@@ -103,6 +105,7 @@ bool identify_defers(fuse_req_t req, const struct request *r)
 	struct deferred *d = xcalloc(1, sizeof(*d));
 
 	d->req = req;
+	d->ops = ops;
 	pending_hold(req);
 	d->is = (struct request){
 		.type = r->type, .ino = r->ino, .mode = r->mode};

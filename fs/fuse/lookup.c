@@ -136,9 +136,6 @@ void tree_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	struct tree *t = fuse_req_userdata(req);
 	struct node n = tree_node(t, parent);
 
-	if (identify_defers(req, &(struct request){REQUEST_LOOKUP, parent, name,
-						   0, NULL}))
-		return;
 	if (announce_stops_at(req, &n, name))
 		return;
 	if (strlen(name) > RING_NAME_MAX) {

@@ -23,6 +23,19 @@ static void on_init(void *userdata, struct fuse_conn_info *conn)
 	conn->want &= ~(unsigned)FUSE_CAP_ASYNC_DIO;
 }
 
+/* Return whether req will be handled later, when its caller is identified. */
+static bool defers(fuse_req_t req, struct request r)
+{
+	return identify_defers(req, &r, &tree_ops);
+}
+
+static void on_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+	if (!defers(req,
+		    (struct request){REQUEST_LOOKUP, parent, name, 0, NULL}))
+		tree_lookup(req, parent, name);
+}
+
 /* ---- Creating and removing names ---- */
 
 /* Valid replies: entry or create; err EPERM, ENAMETOOLONG, EROFS and the
@@ -66,8 +79,8 @@ static void on_create(fuse_req_t req, fuse_ino_t parent, const char *name,
 {
 	struct node n = tree_node(fuse_req_userdata(req), parent);
 
-	if (identify_defers(req, &(struct request){REQUEST_CREATE, parent, name,
-						   mode, fi}))
+	if (defers(req,
+		   (struct request){REQUEST_CREATE, parent, name, mode, fi}))
 		return;
 	if (announce_asks(fuse_req_userdata(req), req))
 		fuse_reply_err(req, EPERM);
@@ -80,8 +93,8 @@ static void on_mknod(fuse_req_t req, fuse_ino_t parent, const char *name,
 {
 	struct node n = tree_node(fuse_req_userdata(req), parent);
 
-	if (identify_defers(req, &(struct request){REQUEST_MKNOD, parent, name,
-						   mode, NULL}))
+	if (defers(req,
+		   (struct request){REQUEST_MKNOD, parent, name, mode, NULL}))
 		return;
 	(void)rdev;
 	if (announce_asks(fuse_req_userdata(req), req))
@@ -98,8 +111,8 @@ static void on_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 	struct tree *t = fuse_req_userdata(req);
 	struct node n = tree_node(t, parent);
 
-	if (identify_defers(req, &(struct request){REQUEST_UNLINK, parent, name,
-						   0, NULL}))
+	if (defers(req,
+		   (struct request){REQUEST_UNLINK, parent, name, 0, NULL}))
 		return;
 	if (announce_asks(t, req)) {
 		announce_unlink(req, &n, name);
@@ -212,8 +225,7 @@ static void on_getattr(fuse_req_t req, fuse_ino_t ino,
 	struct node n = tree_node(t, ino);
 	struct stat st;
 
-	if (identify_defers(req, &(struct request){REQUEST_GETATTR, ino, NULL,
-						   0, NULL}))
+	if (defers(req, (struct request){REQUEST_GETATTR, ino, NULL, 0, NULL}))
 		return;
 	if (n.ghost) {
 		struct fuse_entry_param e;
@@ -287,8 +299,8 @@ static void on_access(fuse_req_t req, fuse_ino_t ino, int mask)
 {
 	struct node n = tree_node(fuse_req_userdata(req), ino);
 
-	if (identify_defers(req, &(struct request){REQUEST_ACCESS, ino, NULL,
-						   (unsigned)mask, NULL}))
+	if (defers(req, (struct request){REQUEST_ACCESS, ino, NULL,
+					 (unsigned)mask, NULL}))
 		return;
 	if (mask == W_OK && n.in != NULL && n.in->on_access != NULL)
 		n.in->on_access(fuse_req_userdata(req), fuse_req_ctx(req)->pid);
@@ -389,8 +401,7 @@ static void on_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	struct node n = tree_node(t, ino);
 	int error;
 
-	if (identify_defers(req,
-			    &(struct request){REQUEST_OPEN, ino, NULL, 0, fi}))
+	if (defers(req, (struct request){REQUEST_OPEN, ino, NULL, 0, fi}))
 		return;
 	if (n.ghost || n.root || n.files == NULL) {
 		fuse_reply_err(req, ENOENT);
@@ -551,7 +562,7 @@ static void on_fsyncdir(fuse_req_t req, fuse_ino_t ino, int datasync,
  * lookups) and lseek (the kernel's default is correct). */
 const struct fuse_lowlevel_ops tree_ops = {
 	.init = on_init,
-	.lookup = tree_lookup,
+	.lookup = on_lookup,
 	.forget = tree_forget_refs,
 	.forget_multi = tree_forget_batch,
 	.getattr = on_getattr,

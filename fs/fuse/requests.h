@@ -8,9 +8,10 @@
 #include "fs/vfs/vfs.h"
 
 /* Return whether the caller of req must be identified first. If so, this function takes
- * over req, and later passes it to tree_ops again, or fails it with EAGAIN or EROFS.
+ * over req, and later passes it to ops again, or fails it with EAGAIN or EROFS.
  * r is copied. */
-bool identify_defers(fuse_req_t req, const struct request *r);
+bool identify_defers(fuse_req_t req, const struct request *r,
+		     const struct fuse_lowlevel_ops *ops);
 
 /* Look up a name. Replies: entry; err ENOENT, ENAMETOOLONG, ENOSPC. */
 void tree_lookup(fuse_req_t req, fuse_ino_t parent, const char *name);
