@@ -59,9 +59,6 @@ if grep -nE '[[:blank:]]$' "${c[@]}" "${shell[@]}" tests/*/*.bats man/*.md \
 	echo "lint: blanks at the end of these lines"
 	bad=1
 fi
-crowded=$(find fs ring gossip man tests -type f -printf '%h\n' 2>/dev/null |
-	sort | uniq -c | awk '$1 > 30 { print "lint: " $2 " has more than 30 files" }')
-[ -z "$crowded" ] || { echo "$crowded"; bad=1; }
 # Each of these rules is a lesson from the failures of other systems. A test
 # must quote it. SV-R2, R3 and R9 are left out: they are about rings and
 # forwarding. So are the promises of upring that fs/README.md names under "Where

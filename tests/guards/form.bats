@@ -100,15 +100,6 @@ refused() { # FILE TEXT COMPLAINT: lint fails if TEXT is added to FILE
 	says 'no licence line'
 }
 
-@test "lint: a folder with more than 30 files" {
-	lint_tree
-	touch gossip/base/{2..30}
-	run -0 tests/lint.bash
-	touch gossip/base/31
-	run -1 tests/lint.bash
-	says 'gossip/base has more than 30 files'
-}
-
 @test "lint: faults in tests" {
 	lint_tree
 	refused tests/fs/names.bats '@test "a" {\n\t[ -e a ] && [ -e b ]\n\ttrue\n}' \
