@@ -102,6 +102,11 @@ static void end_mount(struct mount *m)
 	m->config.on_end(m->config.data);
 }
 
+struct fuse_session *mount_session(const struct mount *m)
+{
+	return m->session;
+}
+
 void mount_yield(struct mount *m)
 {
 	m->n_yields = YIELD_TURNS;

@@ -15,6 +15,7 @@
 
 struct uv_loop_s;
 struct fuse_lowlevel_ops;
+struct fuse_session;
 struct mount;
 
 struct mount_config {
@@ -35,6 +36,9 @@ struct mount_config {
  * fusermount3 is missing), -EACCES, ... */
 int mount_start(const struct mount_config *config, struct mount **out,
 		char errmsg[RING_ERRMSG_SIZE]);
+
+/* Return the session, which is borrowed until m is released. */
+struct fuse_session *mount_session(const struct mount *m);
 
 /* Receive fewer requests per turn of the loop for some ms, because the cluster
  * needs it, too. */
