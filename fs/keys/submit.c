@@ -77,15 +77,23 @@ static int lookup(struct tree *t, const struct node *at, const char *name,
 static fuse_ino_t lookup_unlisted(struct tree *t, const struct node *at,
 				  const char *name, pid_t tid)
 {
-	fuse_ino_t ino = draft_lookup(t, at, name, tid);
+	uint64_t id = 0;
+	bool is_shown = lookup(t, at, name, &id) == 0; /* but hidden from tid */
+	fuse_ino_t ino = is_shown ? 0 : draft_lookup(t, at, name, tid);
 
-	return ino != 0 ? ino : receipt_lookup(t, at, name, tid);
+	return ino != 0 ? ino : receipt_lookup(t, at, name, tid, is_shown);
 }
 
+/* A thread that is finishing a closed file sees the placeholder instead of the
+ * key, which a worker may end at any moment. Other threads see only the key. */
 static bool hides(struct tree *t, fuse_ino_t ino, pid_t tid)
 {
-	(void)tid;
-	return tree_node(t, ino).id & RECEIPT_PLACEHOLDER;
+	uint64_t id = tree_node(t, ino).id;
+	bool is_finishing = receipt_is_finishing(t, tid, id);
+
+	if (id & RECEIPT_PLACEHOLDER)
+		return !is_finishing;
+	return is_finishing && maker_of(t, id) != MAKER_OPEN;
 }
 
 /* The submitter may set times and mode through the file, so here it belongs to
@@ -211,10 +219,15 @@ static void release(struct tree *t, struct handle *h)
 	keyfile_release(t, h);
 }
 
-/* There is nothing to open for reading, and opening an existing key for writing
- * is refused. ESTALE makes the kernel create the file instead. */
+/* There is nothing to read, but a placeholder may be opened to set attributes.
+ * Opening an existing key for writing is refused. ESTALE makes the kernel create
+ * the file instead. */
 static void open_submitted(struct call *c)
 {
+	if (receipt_may_open(c)) {
+		call_reply(c, 0);
+		return;
+	}
 	if ((c->fi.flags & O_ACCMODE) == O_RDONLY) {
 		call_reply(c, -ENOENT);
 		return;

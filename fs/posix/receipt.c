@@ -16,6 +16,14 @@
 #define TAG_RECEIPT  1	      /* in an upgrade */
 #define COPY_LOOKUPS 3	      /* two by stat(2), and one by open(2) */
 
+/* What a change of mode does to a receipt. An upgrade saves these numbers. */
+enum stage {
+	STAGE_MODE_IS_LAST, /* it ends the receipt */
+	STAGE_PRIVATE,	    /* it leads to the next stage */
+	STAGE_FINISHING,    /* nothing: the times are still to be set */
+	STAGE_HAS_TIMES,    /* nothing: extended attributes may follow */
+};
+
 struct receipt {
 	pid_t tid;
 	uid_t uid;
@@ -24,6 +32,8 @@ struct receipt {
 	bool is_submission;
 	bool is_exclusive; /* it was created with O_EXCL */
 	bool is_copy;	   /* see count_lookup() */
+	bool is_masked;	   /* the umask alone makes a new file private */
+	enum stage stage;
 	uint64_t until_ms;
 	UT_hash_handle hh; /* by tid, oldest first */
 };
@@ -101,12 +111,17 @@ void receipt_issue(const struct call *c)
 	r->is_submission = c->dir->which == TREE_SUBMIT;
 	r->is_exclusive = c->fi.flags & O_EXCL;
 	r->is_copy = count_lookup(c->pid, c->name, 0) >= COPY_LOOKUPS;
+	r->is_masked =
+		c->req == NULL || (~fuse_req_ctx(c->req)->umask & 066) == 0;
+	if ((c->mode & 077) == 0 && !r->is_exclusive &&
+	    (r->is_copy || !r->is_submission))
+		r->stage = STAGE_PRIVATE;
 	r->until_ms = boot_ms() + LIFETIME_MS;
 }
 
-static const struct receipt *find_receipt(struct tree *t, pid_t tid)
+static struct receipt *find_receipt(struct tree *t, pid_t tid)
 {
-	const struct receipt *r = NULL;
+	struct receipt *r = NULL;
 
 	HASH_FIND(hh, *receipts_of(t), &tid, sizeof(tid), r);
 	return r != NULL && boot_ms() < r->until_ms ? r : NULL;
@@ -125,7 +140,7 @@ static uint64_t placeholder_of(const struct receipt *r)
 
 bool receipt_use(const struct call *c, const struct ring_key *key, int to_set)
 {
-	const struct receipt *r = find_receipt(
+	struct receipt *r = find_receipt(
 		c->tree, holder_of(c, key != NULL ? key->name : ""));
 
 	if (r == NULL || r->uid != c->uid ||
@@ -135,19 +150,58 @@ bool receipt_use(const struct call *c, const struct ring_key *key, int to_set)
 	if (key != NULL ? !is_for(r, key->queue, key->name)
 			: c->id != placeholder_of(r))
 		return false;
-	if (to_set & FUSE_SET_ATTR_MODE && c->pid != 0)
+	if (to_set & FUSE_SET_ATTR_MTIME && r->stage == STAGE_PRIVATE)
+		r->stage = STAGE_MODE_IS_LAST;
+	if (to_set & FUSE_SET_ATTR_MTIME && r->stage == STAGE_FINISHING)
+		r->stage = STAGE_HAS_TIMES;
+	if (!(to_set & FUSE_SET_ATTR_MODE) || c->pid == 0)
+		return true;
+	if (r->stage == STAGE_MODE_IS_LAST)
 		receipt_revoke(c->tree, r->tid);
+	else if (r->stage == STAGE_PRIVATE)
+		r->stage = STAGE_FINISHING;
 	return true;
 }
 
+bool receipt_is_finishing(struct tree *t, pid_t tid, uint64_t id)
+{
+	const struct receipt *r = find_receipt(t, tid);
+
+	if (r == NULL || r->stage < STAGE_FINISHING)
+		return false;
+	if (id & RECEIPT_PLACEHOLDER)
+		return id == placeholder_of(r);
+	const struct ring_key *key = ring_find_id(t->ring, id);
+
+	return key != NULL && is_for(r, key->queue, key->name);
+}
+
+bool receipt_may_open(const struct call *c)
+{
+	if (!receipt_is_finishing(c->tree, c->pid, c->id))
+		return false;
+	if ((c->fi.flags & O_ACCMODE) == O_RDONLY)
+		return true;
+	/* Any other open for writing submits the name again. */
+	return find_receipt(c->tree, c->pid)->stage == STAGE_HAS_TIMES &&
+	       (c->fi.flags & (O_ACCMODE | O_TRUNC | O_APPEND | O_NONBLOCK)) ==
+		       O_WRONLY;
+}
+
 fuse_ino_t receipt_lookup(struct tree *t, const struct node *at,
-			  const char *name, pid_t tid)
+			  const char *name, pid_t tid, bool is_shown)
 {
 	const struct receipt *r = find_receipt(t, tid);
 
 	count_lookup(tid, name, 1);
 	if (r == NULL || !r->is_submission || !is_for(r, at->queue, name))
 		return 0;
+	/* With such a umask, the thread may be done, and be asking whether it can
+	 * submit the name again. It gets the same answer as other threads. */
+	if (r->stage >= STAGE_FINISHING)
+		return r->is_masked && !is_shown
+			       ? 0
+			       : tree_ino_of(TREE_SUBMIT, placeholder_of(r));
 	/* A producer that uses O_EXCL may be submitting the name again. If it
 	 * found a placeholder, the kernel would refuse that without asking us. */
 	if (r->is_exclusive && program_of(tid) != PROGRAM_INSTALL)
@@ -184,6 +238,8 @@ void receipt_save(struct tree *t, struct buf *out)
 		buf_u8(&one, r->is_exclusive);
 		buf_u8(&one, r->is_copy);
 		buf_u64(&one, r->until_ms);
+		buf_u8(&one, r->is_masked);
+		buf_u8(&one, (uint8_t)r->stage);
 		field_put_nested(&fields, TAG_RECEIPT, &one);
 		free(one.base);
 	}
@@ -206,6 +262,10 @@ void receipt_load(struct tree *t, struct bytes_in *in)
 		r->is_exclusive = bytes_u8(&f.value) != 0;
 		r->is_copy = bytes_u8(&f.value) != 0;
 		r->until_ms = bytes_u64(&f.value);
+		if (bytes_left(&f.value) > 0) { /* since 1.4.0 */
+			r->is_masked = bytes_u8(&f.value) != 0;
+			r->stage = bytes_u8(&f.value);
+		}
 		in->bad |= f.value.bad;
 	}
 }

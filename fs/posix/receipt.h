@@ -10,7 +10,12 @@
  * each name, and get no placeholder.
  *
  * A receipt ends with the change of mode, which these programs make last, or after
- * 10 seconds. Thread: the loop. */
+ * 10 seconds.
+ *
+ * A copy may also be created private, get its mode first, and then be examined and
+ * opened to get its owner and times, as by the cp of uutils. Such a thread is
+ * "finishing" after the change of mode: it keeps its receipt, and its placeholder
+ * can be examined and opened. Thread: the loop. */
 #ifndef FS_POSIX_RECEIPT_H
 #define FS_POSIX_RECEIPT_H
 
@@ -28,9 +33,17 @@ void receipt_on_duplicate(const struct call *c);
  * touch, whose success would mean that it has created the key. */
 bool receipt_use(const struct call *c, const struct ring_key *key, int to_set);
 
-/* Return the node id of the placeholder that tid finds under name, or 0. */
+/* Return whether tid is finishing id, which is a submitted key or a placeholder. */
+bool receipt_is_finishing(struct tree *t, pid_t tid, uint64_t id);
+
+/* Return whether the open c only serves to set attributes of the file that its
+ * caller is finishing. */
+bool receipt_may_open(const struct call *c);
+
+/* Return the node id of the placeholder that tid finds under name, or 0. is_shown:
+ * other threads find the name. */
 fuse_ino_t receipt_lookup(struct tree *t, const struct node *at,
-			  const char *name, pid_t tid);
+			  const char *name, pid_t tid, bool is_shown);
 
 /* The id of a placeholder is this bit, the thread id, and 32 bits of user id. */
 #define RECEIPT_PLACEHOLDER (UINT64_C(1) << 55)
