@@ -42,6 +42,7 @@ static void settle(struct ring *r)
 		request_unsend(r);
 		lives_unsend(r);
 		voters_unsend(r);
+		stalls_on_leader(r);
 		inbox_clear(r);
 		expire_again(r);
 		level_reset(r);
@@ -120,6 +121,12 @@ static void take_message(struct ring *r, const struct gossip_id *from,
 		break;
 	case MESSAGE_RELAY:
 		take_relay(r, &body);
+		break;
+	case MESSAGE_STALLS:
+		stalls_on_report(r, from, &body);
+		break;
+	case MESSAGE_CAUSE:
+		stalls_on_cause(r, from, &body);
 		break;
 	case MESSAGE_N_KINDS:
 		break;
@@ -359,6 +366,7 @@ static void run_parts(struct ring *r)
 	leave_run(r);
 	workers_run(r);
 	life_run(r);
+	stalls_run(r);
 	if (r->log.status.is_leader) {
 		if (lives_may_move_many(r))
 			send_run(r); /* callers get a turn between long moves */

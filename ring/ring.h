@@ -669,6 +669,18 @@ enum ring_role {
 };
 enum ring_role ring_node_role(const struct ring *r, uint32_t index);
 
+/* Why a voter does not store the log. Messages contain these numbers. */
+enum ring_stall {
+	RING_STALL_NONE,
+	RING_STALL_UNKNOWN,
+	RING_STALL_SILENT, /* it does not answer the leader */
+	RING_STALL_FAILED, /* it is mute until it is restarted (holes 14) */
+	RING_STALL_HUNG,   /* a write to its log is overdue */
+	RING_STALL_FULL,   /* its disk is full */
+};
+/* Get the leader's verdict. A voter that is simply dead has RING_STALL_NONE. */
+enum ring_stall ring_node_stall(const struct ring *r, uint32_t index);
+
 /* This node's index, or RING_NONE before it has joined, or if the others have
  * forgotten it. */
 uint32_t ring_self(const struct ring *r);
@@ -745,6 +757,8 @@ struct ring_status {
 	uint64_t epoch; /* of the placement */
 	unsigned level; /* the cluster's feature level, up to RING_LEVEL */
 	uint32_t n_voters;
+	uint32_t n_tolerated;	/* working voters beyond a majority */
+	bool would_forget_help; /* without the dead voters, that number rises */
 	/* Keys of `once` that were begun, and wait for another attempt. */
 	size_t n_once_failed;
 	uint64_t log_bytes; /* on disk */

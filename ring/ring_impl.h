@@ -27,6 +27,7 @@
  *	node/request.c       requests: each is carried out once, and answered
  *	node/status.c        health, and the sentences that explain it
  *	leader/voters.c      leader: which servers copy the log, and which vote
+ *	leader/stalls.c      tells all nodes which servers do not store the log
  *	leader/lives.c       leader: which nodes come up and go down
  *	leader/level.c       leader: raises the feature level
  *	leader/balance.c     leader: moves offers to where workers wait
@@ -47,6 +48,7 @@
 #include "gossip/base/mem.h"
 #include "ring/common/common.h"
 #include "ring/leader/leader.h"
+#include "ring/leader/stalls.h"
 #include "ring/lease/lease.h"
 #include "ring/log/group.h"
 #include "ring/machine/machine.h"
@@ -553,6 +555,7 @@ struct ring {
 	struct generation generation;
 	struct leave leave;
 	struct applied applied;
+	struct stalls stalls;
 
 	/* Used by the leader only. */
 	struct inbox inbox;

@@ -60,6 +60,9 @@ struct log {
  * which case all pending requests must be resent. */
 bool log_refresh(struct ring *r);
 void log_destroy(struct ring *r);
+/* Get the server of a node, or NULL. */
+const struct group_server *log_server_of(const struct ring *r,
+					 const struct gossip_id *node);
 /* Send items to the leader, which is another node: directly or, after that has
  * failed, by way of the node that feeds this one. */
 void ring_send_items(struct ring *r, const struct buf *items);

@@ -16,6 +16,9 @@
  *             | wish u8
  *   DENIAL    9 u8 | n times, as in FINISH
  *   RELAY    10 u8 | hops u8 | origin 16 | as ITEMS
+ *   STALLS   11 u8 | term u64 | number u64
+ *             | up to 16 times: server u64 | match u64 | cause u8
+ *   CAUSE    12 u8 | cause u8, an enum ring_stall
  *
  *   settings  vnodes u32 | claims u32 | lease_ms u32 | calm_ms u32
  *             | max_attempts u32 | handover_timeout_ms u32 | keep_s u32
@@ -232,6 +235,55 @@ struct message_limits message_get_limits(struct bytes_in body)
 	limits.last_token = bytes_u64(&body);
 	limits.n_submissions = bytes_u32(&body);
 	return limits;
+}
+
+/* A later release may know more causes. */
+static enum ring_stall get_cause(struct bytes_in *body)
+{
+	uint8_t cause = bytes_u8(body);
+
+	return cause > RING_STALL_NONE && cause <= RING_STALL_FULL
+		       ? cause
+		       : RING_STALL_UNKNOWN;
+}
+
+void message_put_stalls(struct buf *b, const struct message_stalls *stalls)
+{
+	message_put_kind(b, MESSAGE_STALLS);
+	buf_u64(b, stalls->term);
+	buf_u64(b, stalls->number);
+	for (size_t i = 0; i < stalls->n; i++) {
+		buf_u64(b, stalls->items[i].server);
+		buf_u64(b, stalls->items[i].match);
+		buf_u8(b, (uint8_t)stalls->items[i].cause);
+	}
+}
+
+int message_get_stalls(struct bytes_in *body, struct message_stalls *out)
+{
+	*out = (struct message_stalls){.term = bytes_u64(body)};
+	out->number = bytes_u64(body);
+	while (!body->bad && bytes_left(body) > 0 &&
+	       out->n < MESSAGE_STALLS_MAX) {
+		struct message_stall *stall = &out->items[out->n++];
+
+		stall->server = bytes_u64(body);
+		stall->match = bytes_u64(body);
+		stall->cause = get_cause(body);
+	}
+	return end(body);
+}
+
+void message_put_cause(struct buf *b, enum ring_stall cause)
+{
+	message_put_kind(b, MESSAGE_CAUSE);
+	buf_u8(b, (uint8_t)cause);
+}
+
+int message_get_cause(struct bytes_in *body, enum ring_stall *out)
+{
+	*out = get_cause(body);
+	return end(body);
 }
 
 static void take_up(const struct item *item, struct message_item *out)

@@ -28,6 +28,8 @@ enum message_kind {
 	MESSAGE_LEAVE,
 	MESSAGE_DENIAL, /* body: see message_next_life() */
 	MESSAGE_RELAY,	/* another node's items, on their way to the leader */
+	MESSAGE_STALLS, /* releases before 1.4.0 drop this kind and the next */
+	MESSAGE_CAUSE,
 	MESSAGE_N_KINDS
 };
 
@@ -135,6 +137,25 @@ struct message_limits {
 void message_put_limits(struct buf *b, const struct message_limits *limits);
 /* If body has no limits, the result allows everything. */
 struct message_limits message_get_limits(struct bytes_in body);
+
+/* The leader's report of the servers that do not store the log (stalls.c). */
+#define MESSAGE_STALLS_MAX 16
+struct message_stall {
+	uint64_t server; /* the raft id */
+	uint64_t match;	 /* the last entry that it is known to have */
+	enum ring_stall cause;
+};
+struct message_stalls {
+	uint64_t term, number; /* together they order the reports */
+	struct message_stall items[MESSAGE_STALLS_MAX];
+	size_t n;
+};
+void message_put_stalls(struct buf *b, const struct message_stalls *stalls);
+int message_get_stalls(struct bytes_in *body, struct message_stalls *out);
+
+/* The answer of a server that is named in such a report. */
+void message_put_cause(struct buf *b, enum ring_stall cause);
+int message_get_cause(struct bytes_in *body, enum ring_stall *out);
 
 /* One item that a node wants to have in the log. */
 struct message_item {

@@ -74,6 +74,15 @@ bool log_refresh(struct ring *r)
 	return true;
 }
 
+const struct group_server *log_server_of(const struct ring *r,
+					 const struct gossip_id *node)
+{
+	for (size_t i = 0; i < r->log.n_servers; i++)
+		if (gossip_id_equal(&r->log.servers[i].node, node))
+			return &r->log.servers[i];
+	return NULL;
+}
+
 void log_destroy(struct ring *r)
 {
 	free(r->log.servers);

@@ -15,6 +15,7 @@
 #define HASTE_MS   1000	    /* the same, if fewer than three vote */
 #define SOON_MS	   10	    /* between checks while a new standby catches up */
 #define DEAD_MS	   10000    /* then a dead voter is replaced */
+#define STORED_MS  2000	    /* then a standby must store another entry */
 #define FORGET_MS  86400000 /* then a dead voter is removed */
 #define PACE_MS	   5000	    /* between changes that are not urgent */
 #define RETRY_MS   10000    /* until a failed change is tried again */
@@ -29,7 +30,7 @@ struct count {
 	size_t n_contact; /* voters in contact */
 	size_t n_keepers; /* voters that may keep their vote */
 	size_t n_known;	  /* nodes that could vote */
-	size_t n_faulty;  /* voters suspect or dead */
+	size_t n_faulty;  /* voters suspect, dead or stalled */
 	size_t n_useful;  /* servers that vote, or could replace one */
 	unsigned target;
 	const struct role_node *self;
@@ -64,13 +65,15 @@ static bool is_paced(struct count *c)
 
 /* ---- Counting ---- */
 
-/* Has raft heard the node lately, and does SWIM not know that it died since? */
+/* Has raft heard the node lately, and does SWIM not know that it died since? A
+ * stalled node may answer, but does not help to commit anything. */
 static bool in_contact(const struct count *c, const struct role_node *n)
 {
 	if (n->is_self)
 		return true;
 	return n->state != ROLE_DEAD && n->state != ROLE_GONE &&
-	       n->heard_ms != 0 && c->now_ms - n->heard_ms <= CONTACT_MS;
+	       !n->is_stalled && n->heard_ms != 0 &&
+	       c->now_ms - n->heard_ms <= CONTACT_MS;
 }
 
 /* Is the node gone for good, or dead for so long that it counts as gone? */
@@ -87,12 +90,19 @@ static bool can_vote(struct count *c, const struct role_node *n)
 	return !n->is_client && n->state != ROLE_LEAVING && !is_over(c, n);
 }
 
-/* Has the node been dead for so long that another one should replace it? What
- * raft has heard since then counts, too. */
+/* Is the node stalled, or has it been dead for so long that another one should
+ * replace it? What raft has heard since then counts, too. */
 static bool is_missed(struct count *c, const struct role_node *n)
 {
-	return n->state == ROLE_DEAD && !n->is_self &&
-	       is_ripe(c, most(n->since_ms, n->heard_ms) + DEAD_MS);
+	return n->is_stalled ||
+	       (n->state == ROLE_DEAD && !n->is_self &&
+		is_ripe(c, most(n->since_ms, n->heard_ms) + DEAD_MS));
+}
+
+/* Is there a reason to wait for this node, which does not vote? */
+static bool is_promising(const struct role_node *n)
+{
+	return n->state != ROLE_DEAD && !n->is_stalled;
 }
 
 /* Does the node vote, or is it ready to? A dead standby is not waited for. */
@@ -100,8 +110,7 @@ static bool is_useful(struct count *c, const struct role_node *n)
 {
 	if (n->role == RING_ROLE_NONE || !can_vote(c, n))
 		return false;
-	return n->role == RING_ROLE_VOTER ? !is_missed(c, n)
-					  : n->state != ROLE_DEAD;
+	return n->role == RING_ROLE_VOTER ? !is_missed(c, n) : is_promising(n);
 }
 
 static struct count counted(const struct role_view *view, uint64_t now_ms)
@@ -121,7 +130,7 @@ static struct count counted(const struct role_view *view, uint64_t now_ms)
 		c.n_keepers += votes && can_vote(&c, n);
 		c.n_useful += is_useful(&c, n);
 		c.n_faulty += votes && (n->state == ROLE_SUSPECT ||
-					n->state == ROLE_DEAD);
+					n->state == ROLE_DEAD || n->is_stalled);
 	}
 	c.target = role_target(c.n_known);
 	return c;
@@ -171,7 +180,7 @@ static size_t n_hopeful(struct count *c)
 		const struct role_node *m = &c->view->nodes[i];
 
 		n += m->role != RING_ROLE_VOTER && can_vote(c, m) &&
-		     m->state != ROLE_DEAD;
+		     is_promising(m);
 	}
 	return n;
 }
@@ -272,7 +281,8 @@ static struct role_change let_in(struct count *c)
 	for (size_t i = 0; i < c->view->n; i++) {
 		const struct role_node *n = &c->view->nodes[i];
 
-		if (n->state != ROLE_ALIVE || n->is_client || !may_try(c, n))
+		if (n->state != ROLE_ALIVE || n->is_client || n->is_stalled ||
+		    !may_try(c, n))
 			continue;
 		if (n->role == RING_ROLE_NONE && c->n_useful < c->target)
 			return change(c, ROLE_ADD, n);
@@ -282,7 +292,7 @@ static struct role_change let_in(struct count *c)
 	return nothing(c);
 }
 
-/* Remove a standby that is a client, dead, or not needed. */
+/* Remove a standby that is a client, stalled, dead, or not needed. */
 static struct role_change let_go(struct count *c)
 {
 	const struct role_node *worst = NULL;
@@ -293,8 +303,9 @@ static struct role_change let_go(struct count *c)
 		if (n->role == RING_ROLE_NONE || n->role == RING_ROLE_VOTER ||
 		    n->is_self || !may_try(c, n))
 			continue;
-		if (n->is_client || (n->state == ROLE_DEAD &&
-				     is_ripe(c, n->since_ms + DEAD_MS)))
+		if (n->is_client || n->is_stalled ||
+		    (n->state == ROLE_DEAD &&
+		     is_ripe(c, n->since_ms + DEAD_MS)))
 			return change(c, ROLE_REMOVE, n);
 		if (is_useful(c, n) && (worst == NULL || is_better(worst, n)))
 			worst = n;
@@ -322,10 +333,15 @@ static uint64_t settle_ms(struct count *c)
 	return HASTE_MS;
 }
 
-/* Demote a dead voter when a standby is ready to replace it. If the number of
- * voters is even, demote it in any case: one voter less bears as many
+static bool has_just_stored(const struct count *c, const struct role_node *n)
+{
+	return n->stored_ms != 0 && c->now_ms - n->stored_ms <= STORED_MS;
+}
+
+/* Demote a dead or stalled voter when a standby is ready to replace it. If the
+ * number of voters is even, demote it in any case: one voter less bears as many
  * failures. */
-static struct role_change replace_dead(struct count *c)
+static struct role_change replace_missed(struct count *c)
 {
 	for (size_t i = 0; i < c->view->n; i++) {
 		const struct role_node *n = &c->view->nodes[i];
@@ -334,9 +350,15 @@ static struct role_change replace_dead(struct count *c)
 		if (n->role != RING_ROLE_VOTER || !may_try(c, n) ||
 		    !can_spare(c, n) || !is_missed(c, n))
 			continue;
-		if (c->n_keepers > c->target || c->n_voters % 2 == 0 ||
-		    candidate(c, settle_ms(c), &n_ready) != NULL)
+		if (c->n_keepers > c->target || c->n_voters % 2 == 0)
 			return change(c, ROLE_TO_SPARE, n);
+		const struct role_node *heir =
+			candidate(c, settle_ms(c), &n_ready);
+
+		if (heir != NULL)
+			return has_just_stored(c, heir)
+				       ? change(c, ROLE_TO_SPARE, n)
+				       : change(c, ROLE_PROBE, heir);
 	}
 	return nothing(c);
 }
@@ -386,8 +408,8 @@ static struct role_change demote(struct count *c)
 struct role_change role_next(const struct role_view *view, uint64_t now_ms)
 {
 	static struct role_change (*const rules[])(struct count * c) = {
-		hand_over,    let_leave, forget, let_in,
-		replace_dead, promote,	 demote, let_go};
+		hand_over,	let_leave, forget, let_in,
+		replace_missed, promote,   demote, let_go};
 	struct count c = counted(view, now_ms);
 
 	assert(c.self != NULL && c.self->role == RING_ROLE_VOTER);

@@ -12,10 +12,10 @@
  *
  * - There is no change without a majority of the voters in contact, nor one
  *   after which there would be none.
- * - A dead voter is replaced only when a standby is ready for it. The dead one
- *   is demoted first, since that never raises the majority. If there is no node
- *   to replace it, it stays: that costs no more than a smaller configuration
- *   would, except with four voters.
+ * - A voter that is dead or stalled (progress.h) is replaced only by a standby
+ *   that has just stored an entry. The voter is demoted first, since that never
+ *   raises the majority. If there is no node to replace it, it stays: that costs
+ *   no more than a smaller configuration would, except with four voters.
  * - The cluster goes from 3 to 5 voters only when both new ones are ready, one
  *   after the other, so that it passes through 4 and does not stay there.
  * - A voter that leaves is replaced, then demoted, then removed; a leader that
@@ -48,10 +48,12 @@ struct role_node {
 	uint64_t since_ms;  /* since when it is in that state */
 	uint64_t heard_ms;  /* when it last answered a message of raft */
 	uint64_t failed_ms; /* when a change of it failed; 0: none has */
+	uint64_t stored_ms; /* when it last stored a new entry; 0: never */
 	uint64_t match;	    /* index up to which it is known to have the log */
 	uint32_t weight;
 	bool is_client;
-	bool is_self; /* the leader */
+	bool is_self;	 /* the leader */
+	bool is_stalled; /* it has stopped storing the log */
 };
 
 struct role_view {
@@ -70,6 +72,7 @@ enum role_step {
 	ROLE_TO_VOTER,
 	ROLE_REMOVE,
 	ROLE_TRANSFER, /* hand leadership to it */
+	ROLE_PROBE,    /* append any entry, to find out whether it stores it */
 };
 
 struct role_change {

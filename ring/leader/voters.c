@@ -43,15 +43,6 @@ void voters_unsend(struct ring *r)
 	r->voters.at_ms = 0;
 }
 
-static const struct group_server *server_of(const struct ring *r,
-					    const struct gossip_id *node)
-{
-	for (size_t i = 0; i < r->log.n_servers; i++)
-		if (gossip_id_equal(&r->log.servers[i].node, node))
-			return &r->log.servers[i];
-	return NULL;
-}
-
 /* ---- Joiners ---- */
 
 static void refuse(struct ring *r, const struct message_join *j,
@@ -154,26 +145,29 @@ void voters_on_join(struct ring *r, struct bytes_in *body,
 		add_joiner(r, &j);
 }
 
-/* Should this node, which is no server, offer to be one? If a server is
- * missing, the nodes offer themselves in the order of their indexes: two at
+/* Should this node, which is no server, offer to be one? If a server is missing
+ * or stalled, the nodes offer themselves in the order of their indexes: two at
  * first, and one more for each REPEAT_MS in which none is taken. */
 bool voters_want(struct ring *r)
 {
-	const struct group_server *old = server_of(r, &r->config.id);
+	const struct group_server *old = log_server_of(r, &r->config.id);
 	const struct ring_node *n = NULL;
 	size_t n_servers = 0, n_able = 0, before = 0;
 
 	if (old != NULL && old->server != group_server_id(r->group))
 		return true; /* the log that it had is lost */
+	if (r->log.status.failed || r->log.status.is_stuck)
+		return false;
 
 	while ((n = machine_next_node(r->keys, n)) != NULL) {
-		bool is_server = server_of(r, &n->id) != NULL;
+		const struct group_server *s = log_server_of(r, &n->id);
 
 		if (!n->up || n->is_client)
 			continue;
 		n_able++;
-		n_servers += is_server;
-		before += !is_server && n->index < r->life.self;
+		n_servers +=
+			s != NULL && stalls_of(r, s->server) == RING_STALL_NONE;
+		before += s == NULL && n->index < r->life.self;
 	}
 	if (!role_lacks(n_servers, n_able)) {
 		r->voters.lacks_ms = 0;
@@ -201,7 +195,7 @@ static void say_farewell(struct ring *r, const struct asker *a)
 {
 	const struct ring_node *n =
 		machine_node(r->keys, machine_find_node(r->keys, &a->node));
-	const struct group_server *s = server_of(r, &a->node);
+	const struct group_server *s = log_server_of(r, &a->node);
 	struct message_farewell f = {.number = a->number};
 	struct buf b = {0};
 
@@ -299,6 +293,8 @@ static struct role_node node_of(const struct ring *r,
 {
 	const struct ring_node *node =
 		machine_node(r->keys, machine_find_node(r->keys, id));
+	const struct progress_server *progress =
+		progress_find(&r->stalls.progress, server);
 	struct role_node n = {.id = *id,
 			      .failed_ms = failed_ms(r, server),
 			      .weight = node != NULL ? node->weight : 0,
@@ -309,6 +305,10 @@ static struct role_node node_of(const struct ring *r,
 		n.role = s->role;
 		n.heard_ms = s->heard_ms != UINT64_MAX ? s->heard_ms : 0;
 		n.match = s->match;
+	}
+	if (progress != NULL) {
+		n.stored_ms = progress->stored_ms;
+		n.is_stalled = progress->is_stalled;
 	}
 	set_state(r, &n, s);
 	return n;
@@ -329,7 +329,7 @@ static size_t make_view(const struct ring *r, struct role_node *nodes,
 	}
 	for (size_t i = 0; i < r->voters.joiners.n; i++) {
 		const struct asker *j = &r->voters.joiners.items[i];
-		const struct group_server *s = server_of(r, &j->node);
+		const struct group_server *s = log_server_of(r, &j->node);
 
 		if (s != NULL && s->server == j->server)
 			continue;
@@ -431,6 +431,18 @@ static void look_back(struct ring *r)
 		say_farewell(r, &r->voters.leavers.items[i]);
 }
 
+/* Propose an empty entry, so that the standbys have something to store. */
+static void probe(struct ring *r)
+{
+	struct buf b = {0};
+
+	if (r->log.in_flight > 0)
+		return;
+	ring_begin_entry(r, &b);
+	(void)ring_propose(r, &b); /* the next look tries again */
+	free(b.base);
+}
+
 static void take_step(struct ring *r, struct role_node *nodes,
 		      uint64_t *servers)
 {
@@ -450,6 +462,10 @@ static void take_step(struct ring *r, struct role_node *nodes,
 			r->voters.at_ms = next.again_ms;
 		return;
 	}
+	if (next.step == ROLE_PROBE) {
+		probe(r);
+		return;
+	}
 	int rc = carry_out(r, next.step, servers[next.node],
 			   &nodes[next.node].id);
 
@@ -459,6 +475,9 @@ static void take_step(struct ring *r, struct role_node *nodes,
 	r->voters.server = servers[next.node];
 	r->voters.since_ms = r->now_ms;
 	if (rc != 0 && rc != -EBUSY)
+		note_failure(r, r->voters.server);
+	/* If it offers itself again at once, other nodes get their turn first. */
+	if (rc == 0 && next.step == ROLE_REMOVE && nodes[next.node].is_stalled)
 		note_failure(r, r->voters.server);
 }
 

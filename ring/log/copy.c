@@ -294,6 +294,7 @@ void group_copy_ack(struct group *g, struct peer *p, const struct wire_ack *a)
 		return;
 	}
 	if (a->next > c->acked) {
+		p->n_chunks += a->next > 1; /* seq 0 has no content */
 		c->acked = a->next;
 		c->sent_ms = g->now_ms; /* progress: wait anew */
 		c->again_ms = AGAIN_MS;

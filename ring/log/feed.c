@@ -307,7 +307,7 @@ static struct feed_reader *admit(struct feed *f, uint64_t now_ms,
 				 const struct feed_log *log,
 				 struct feed_out *out)
 {
-	if (!knows_more(f, now_ms, a)) {
+	if (log->is_stuck || !knows_more(f, now_ms, a)) {
 		refuse(from, NULL, out);
 		return NULL;
 	}
@@ -475,8 +475,8 @@ uint64_t feed_run(struct feed *f, uint64_t now_ms, const struct feed_log *log,
 
 		if (now_ms - r->heard_ms > FORGET_MS) {
 			remove_reader(f, r);
-		} else if (log->leads && log->other != NULL &&
-			   !is_urgent(r, now_ms)) {
+		} else if (log->is_stuck || (log->leads && log->other != NULL &&
+					     !is_urgent(r, now_ms))) {
 			refuse(&r->node, log->other, out);
 			remove_reader(f, r);
 		} else {

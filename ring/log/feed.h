@@ -58,6 +58,7 @@ struct feed_log {
 	const struct gossip_id *other; /* a follower of this leader; or NULL */
 	bool is_receiving; /* another node's store is being received */
 	bool is_idle;	   /* nobody waits for the log on this node */
+	bool is_stuck;	   /* its disk hangs, so readers would get no entries */
 };
 
 struct feed_ask {

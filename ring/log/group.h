@@ -141,6 +141,8 @@ bool group_unfollow(struct group *g, const struct gossip_id *node);
  * once per turn of the loop, after everything else. is_idle: this node can do with
  * entries that come in batches, and all nodes know that request (feed.h). */
 void group_feed(struct group *g, uint64_t now_ms, bool is_idle);
+/* Get the i-th node that reads the log from this one; NULL after the last. */
+const struct gossip_id *group_reader(const struct group *g, size_t i);
 /* Let the next call pass on all entries: idle nodes wait for them, too. */
 void group_feed_hurry(struct group *g);
 
@@ -157,10 +159,11 @@ uint64_t group_due_ms(const struct group *g);
 bool group_is_due(const struct group *g, uint64_t now_ms);
 
 struct group_status {
-	bool is_leader;	     /* and has committed in this term */
-	bool failed;	     /* mute; errmsg says why */
-	bool stalled;	     /* mute until the log's disk answers */
-	bool is_slow;	     /* a write to the log is overdue */
+	bool is_leader; /* and has committed in this term */
+	bool failed;	/* mute; errmsg says why */
+	bool stalled;	/* mute until the log's disk answers */
+	bool is_slow;	/* a write to the log is overdue */
+	bool is_stuck;	/* for 10 s, and the others have committed without it */
 	uint64_t stalled_ms; /* since when, if stalled */
 	bool full;	     /* no room for the log; errmsg says where */
 	bool store_full;     /* no room for the store: the log cannot be cut */
@@ -186,6 +189,7 @@ struct group_status {
 	uint64_t free_bytes; /* on the disk, for new keys and notes */
 	bool lacks_room;     /* too few voters have any for these */
 	uint64_t term, applied, committed;
+	uint64_t last; /* the index of the last entry, committed or not */
 	uint64_t
 		durable_term; /* term, if it and its vote are on disk; else 0 */
 	bool has_voted;	      /* in this term */
@@ -204,6 +208,7 @@ struct group_server {
 	enum ring_role role;
 	uint64_t match;	   /* its last known index; 0 unless we lead */
 	uint64_t heard_ms; /* when last heard; UINT64_MAX: never, or us */
+	uint64_t n_chunks; /* parts of our snapshots that it has stored */
 };
 
 /* Get this server's raft id. */

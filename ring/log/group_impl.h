@@ -152,6 +152,7 @@ struct peer {
 	uint64_t copied;    /* index of the last copy it received, or 0 */
 	uint64_t copied_ms; /* when that was */
 	uint64_t copy_ms;   /* when the last one began, if it reads; or 0 */
+	uint64_t n_chunks;  /* stored by it, of all copies */
 
 	/* When it said that it would vote for us, and our last index at that
 	 * time; 0: it would not. */
@@ -215,6 +216,7 @@ struct group {
 	bool barrier_sent, confirmed;
 	bool is_paused;	      /* see group_pause() */
 	uint64_t backlog_end; /* up to here, entries are stored and committed */
+	uint64_t heard_commit; /* the highest commit index in any message */
 
 	/* Snapshots. */
 	uint64_t bytes_since_snapshot, applied_at_snapshot, snapshot_ms;
@@ -621,5 +623,7 @@ void group_roles_status(const struct group *g, struct group_status *out);
 /* Rule 16: stop leading if the log's disk does not answer. */
 void group_roles_check_disk(struct group *g);
 bool group_is_disk_slow(const struct group *g);
+/* Does the log's disk hang, while the others commit entries without it? */
+bool group_is_stuck(const struct group *g);
 
 #endif

@@ -53,6 +53,7 @@ static struct feed_log log_of(struct group *g)
 		.last_term = libraft_term_at(g, libraft_last_index(g)),
 		.leads = leads,
 		.is_idle = g->is_idle,
+		.is_stuck = !leads && group_is_stuck(g),
 		.other = leads ? follower(g) : NULL,
 		.is_receiving = g->arrival != NULL || libraft_is_installing(g)};
 }
@@ -281,6 +282,11 @@ void group_feed(struct group *g, uint64_t now_ms, bool is_idle)
 		sign(g);
 	if (g->feed.has_feeder || g->feed.n_readers > 0)
 		feed(g);
+}
+
+const struct gossip_id *group_reader(const struct group *g, size_t i)
+{
+	return i < g->feed.n_readers ? &g->feed.readers[i].node : NULL;
 }
 
 void group_feed_hurry(struct group *g)

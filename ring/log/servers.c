@@ -113,7 +113,8 @@ size_t group_servers(const struct group *g, struct group_server *out,
 		out[i] = (struct group_server){
 			.server = s->id,
 			.role = group_role_of(s->role),
-			.heard_ms = p != NULL ? p->heard_ms : NEVER};
+			.heard_ms = p != NULL ? p->heard_ms : NEVER,
+			.n_chunks = p != NULL ? p->n_chunks : 0};
 		bool is_node =
 			group_net_node(g, s->id, s->address, &out[i].node);
 
@@ -176,6 +177,14 @@ bool group_is_disk_slow(const struct group *g)
 	uint64_t oldest = group_io_oldest(g);
 
 	return oldest != NEVER && g->now_ms - oldest > DISK_SLOW_MS;
+}
+
+bool group_is_stuck(const struct group *g)
+{
+	uint64_t oldest = group_io_oldest(g);
+
+	return oldest != NEVER && g->now_ms - oldest > DISK_HUNG_MS &&
+	       g->heard_commit > libraft_last_stored(g);
 }
 
 /* React if the log's disk does not answer. Without other voters there is no

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "gossip/base/util.h"
 #include "ring/ring_impl.h"
 
 /* An election takes 0.7 s, seldom 1.4 s, and more on a busy machine. Callers
@@ -467,6 +468,72 @@ static void reason(const struct ring *r, char out[RING_ERRMSG_SIZE])
 	}
 }
 
+/* ---- Redundancy ---- */
+
+/* Would this voter help to commit an entry now? */
+static bool is_working(const struct ring *r, const struct group_server *s)
+{
+	const struct ring_node *n =
+		machine_node(r->keys, machine_find_node(r->keys, &s->node));
+
+	return n != NULL && n->up && is_in_reach(r, s) &&
+	       stalls_of(r, s->server) == RING_STALL_NONE;
+}
+
+static bool can_be_forgotten(const struct ring *r, const struct group_server *s)
+{
+	const struct member *m = member_find(r, &s->node);
+	const struct ring_node *n =
+		machine_node(r->keys, machine_find_node(r->keys, &s->node));
+
+	return m != NULL && m->state == MEMBER_DEAD && n != NULL && !n->up;
+}
+
+static uint32_t n_beyond_majority(uint32_t n_working, uint32_t n_voters)
+{
+	uint32_t n_needed = n_voters / 2 + 1;
+
+	return n_working > n_needed ? n_working - n_needed : 0;
+}
+
+static void count_tolerated(const struct ring *r, struct ring_status *out)
+{
+	uint32_t n_working = 0, n_left = 0;
+
+	for (size_t i = 0; i < r->log.n_servers; i++) {
+		const struct group_server *s = &r->log.servers[i];
+
+		if (s->role != RING_ROLE_VOTER)
+			continue;
+		n_working += is_working(r, s);
+		n_left += !can_be_forgotten(r, s);
+	}
+	out->n_tolerated = n_beyond_majority(n_working, out->n_voters);
+	if (n_left == out->n_voters)
+		return;
+	if (n_left ==
+	    4) { /* then the leader demotes the worst one (holes 29) */
+		n_left = 3;
+		n_working = least(n_working, n_left);
+	}
+	out->would_forget_help =
+		n_beyond_majority(n_working, n_left) > out->n_tolerated;
+}
+
+enum ring_stall ring_node_stall(const struct ring *r, uint32_t index)
+{
+	const struct ring_node *n = machine_node(r->keys, index);
+	const struct group_server *s =
+		n != NULL ? log_server_of(r, &n->id) : NULL;
+
+	return s != NULL && s->role == RING_ROLE_VOTER &&
+			       !can_be_forgotten(r, s)
+		       ? stalls_of(r, s->server)
+		       : RING_STALL_NONE;
+}
+
+/* ---- The whole status ---- */
+
 static uint64_t lineage(const struct ring *r)
 {
 	const struct gossip_id *id = machine_cluster(r->keys);
@@ -511,6 +578,8 @@ void ring_status(const struct ring *r, struct ring_status *out)
 		.n_entries = now.n_entries,
 		.n_syncs = now.n_syncs,
 	};
+	if (!s->failed && !status_is_leaderless(r))
+		count_tolerated(r, out);
 	reason(r, out->reason);
 }
 

@@ -55,6 +55,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct message_refusal refusal;
 	struct message_leave leave;
 	struct message_farewell farewell;
+	struct message_stalls stalls;
+	enum ring_stall cause;
 	struct buf b = {0};
 
 	switch (message_kind(data, size, &body)) {
@@ -89,6 +91,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	case MESSAGE_FINISH:
 	case MESSAGE_DENIAL:
 		lives(&body);
+		break;
+	case MESSAGE_STALLS:
+		if (message_get_stalls(&body, &stalls) == 0)
+			must(stalls.n <= MESSAGE_STALLS_MAX);
+		break;
+	case MESSAGE_CAUSE:
+		if (message_get_cause(&body, &cause) == 0)
+			must(cause != RING_STALL_NONE);
 		break;
 	default:
 		break;

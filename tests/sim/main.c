@@ -6,6 +6,7 @@
  * sim [--seed N] work ...		see node_work.c
  * sim [--seed N] reach ...		see node_reach.c
  * sim [--seed N] detour ...		see node_detour.c
+ * sim [--seed N] stall ...		see node_stall.c
  * sim [--seed N] queue < SCRIPT	see queue/script.c
  *
  * The seed may also come from $SEED; without either it is 1. */
@@ -13,6 +14,7 @@
 #include <string.h>
 
 #include "tests/sim/batch/main.h"
+#include "tests/sim/node_stall.h"
 #include "tests/sim/queue/queue.h"
 
 static int usage(void)
@@ -27,6 +29,7 @@ static int usage(void)
 	      "       sim [--seed N] work ...\n"
 	      "       sim [--seed N] reach ...\n"
 	      "       sim [--seed N] detour ...\n"
+	      "       sim [--seed N] stall ...\n"
 	      "       sim [--seed N] queue < SCRIPT\n",
 	      stderr);
 	return 64;
@@ -53,6 +56,8 @@ int main(int argc, char **argv)
 		return reach_main(seed, argc - 1, argv + 1);
 	if (argc > 1 && strcmp(argv[1], "detour") == 0)
 		return detour_main(seed, argc - 1, argv + 1);
+	if (argc > 1 && strcmp(argv[1], "stall") == 0)
+		return stall_main(seed, argc - 1, argv + 1);
 	if (argc > 1 && strcmp(argv[1], "queue") == 0)
 		return queue_main(seed, argc - 1, argv + 1);
 	if (argc > 2 && strcmp(argv[1], "measure") == 0)

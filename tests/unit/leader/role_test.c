@@ -95,6 +95,12 @@ static void carry_out(struct role_change c)
 		[ROLE_REMOVE] = RING_ROLE_NONE,
 	};
 
+	/* Each step is an entry, which the servers with working disks store. */
+	for (size_t i = 0; i < view.n; i++)
+		if (nodes[i].state != ROLE_DEAD && !nodes[i].is_stalled)
+			nodes[i].stored_ms = now;
+	if (c.step == ROLE_PROBE)
+		return;
 	n_changes++;
 	view.changed_ms = now;
 	if (c.step != ROLE_TRANSFER) {
@@ -127,7 +133,7 @@ static void expect_all(const char *want)
 			break;
 		carry_out(c);
 		snprintf(got + strlen(got), sizeof(got) - strlen(got),
-			 "%s%c%zu", k ? " " : "", "-APSVRT"[c.step], c.node);
+			 "%s%c%zu", k ? " " : "", "-APSVRT?"[c.step], c.node);
 	}
 	check(strcmp(got, want) == 0, "got \"%s\", want \"%s\"", got, want);
 }
@@ -256,7 +262,7 @@ static void dying(void)
 	cluster("VVVvv");
 	expect_all("");
 	cluster("VVVvvS");
-	expect_all("P3 P4 R3 R4");
+	expect_all("?5 P3 P4 R3 R4");
 	cluster("VVVv");
 	expect_all("P3 R3");
 	ok("a dead voter stays if no other node can replace it");
@@ -273,7 +279,7 @@ static void dying(void)
 	cluster("VVVVs");
 	expect_all("S3 R4");
 	cluster("VVVVvS");
-	expect_all("P4 V5 R4");
+	expect_all("?5 P4 V5 R4");
 	cluster("VVVV");
 	set_state(2, ROLE_SUSPECT);
 	expect_all("");
@@ -310,6 +316,50 @@ static void dying(void)
 	expect_all("R2 A3 S3 V3");
 	ok("holes 21: a server that has lost its log is removed if a majority "
 	   "is left");
+}
+
+static void stalling(void)
+{
+	cluster("VVVN");
+	nodes[2].is_stalled = true;
+	expect_all("A3 S3 P2 V3 R2");
+	cluster("VVVVVN");
+	nodes[2].is_stalled = true;
+	expect_all("A5 S5 P2 V5 R2");
+	ok("holes 36: a stalled voter is replaced, although it is alive and "
+	   "answers");
+
+	cluster("VVVS");
+	nodes[2].is_stalled = true;
+	nodes[3].stored_ms = now - 2001;
+	check_int(next(0).step, ROLE_PROBE);
+	nodes[3].stored_ms++;
+	expect(0, ROLE_TO_SPARE, 2);
+	ok("the standby must have stored an entry within 2 s");
+
+	cluster("VVV");
+	nodes[2].is_stalled = true;
+	expect_all("");
+	cluster("VVVSN");
+	nodes[2].is_stalled = nodes[3].is_stalled = true;
+	expect_all("A4 S4 P2 V4 R2 R3");
+	cluster("VVVS");
+	nodes[2].is_stalled = nodes[3].is_stalled = true;
+	expect_all("R3");
+	ok("a stalled standby replaces nobody, and makes room for another");
+
+	cluster("VVV");
+	nodes[2].is_stalled = true;
+	set_state(1, ROLE_LEAVING);
+	expect_all("");
+	cluster("VVVVV");
+	nodes[1].is_stalled = true;
+	set_state(0, ROLE_LEAVING);
+	expect(0, ROLE_TRANSFER, 2);
+	cluster("VVVV");
+	nodes[1].is_stalled = true;
+	expect_all("P1 R1");
+	ok("no other change relies on a stalled voter");
 }
 
 static void leaving(void)
@@ -516,7 +566,7 @@ static void any(uint64_t seed)
 		}
 		if (verbose)
 			printf("[%llu] %c%zu, %zu voters\n",
-			       (unsigned long long)now, "-APSVRT"[c.step],
+			       (unsigned long long)now, "-APSVRT?"[c.step],
 			       c.node, n_voters());
 		if (below(10) == 0)
 			nodes[c.node].failed_ms = now;
@@ -534,6 +584,7 @@ int main(int argc, char **argv)
 	growing();
 	ripening();
 	dying();
+	stalling();
 	leaving();
 	seed = check_seed(argc, argv);
 	verbose = argc > 3;

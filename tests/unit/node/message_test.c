@@ -287,6 +287,44 @@ static void test_items(void)
 	   "settings");
 }
 
+static int get_stalls(const struct buf *b, size_t len,
+		      struct message_stalls *out)
+{
+	struct bytes_in body;
+
+	check_int(message_kind(b->base, len, &body), MESSAGE_STALLS);
+	return message_get_stalls(&body, out);
+}
+
+static void test_stalls(void)
+{
+	const size_t head = 17, each = 17;
+	struct message_stalls sent = {.term = 3, .number = 9}, got;
+	struct buf b = {0};
+
+	while (sent.n < MESSAGE_STALLS_MAX)
+		sent.items[sent.n++] =
+			(struct message_stall){7, 8, RING_STALL_HUNG};
+	message_put_stalls(&b, &sent);
+	for (size_t len = 1; len <= b.len; len++)
+		check_int(get_stalls(&b, len, &got),
+			  len >= head && (len - head) % each == 0 ? 0
+								  : -EBADMSG);
+	check(got.term == 3 && got.number == 9 && got.n == sent.n, "the head");
+	check(got.items[1].server == 7 && got.items[1].match == 8 &&
+		      got.items[1].cause == RING_STALL_HUNG,
+	      "an item");
+	b.base[b.len - 1] = 200;
+	check_int(get_stalls(&b, b.len, &got), 0);
+	check_int(got.items[got.n - 1].cause, RING_STALL_UNKNOWN);
+	for (size_t i = 0; i < each; i++)
+		buf_u8(&b, 1);
+	check_int(get_stalls(&b, b.len, &got), -EBADMSG);
+	free(b.base);
+	ok("a report of stalls is bounded, and may have a later release's "
+	   "cause");
+}
+
 static void test_kinds(void)
 {
 	struct bytes_in body;
@@ -310,5 +348,6 @@ int main(void)
 	test_farewell();
 	test_finish();
 	test_items();
+	test_stalls();
 	return 0;
 }

@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: MIT */
+/* Decides which servers have stopped storing the log (holes 36).
+ *
+ * A server is stalled if it lacks committed entries, and has stored neither an
+ * entry nor a part of a snapshot for PROGRESS_STALL_MS. It stays stalled until it
+ * stores something. Its answers to heartbeats do not count, because a server whose
+ * disk hangs still sends them.
+ *
+ * A server is blamed only for being slower than the majority. Its time limit
+ * therefore grows with the longest time that a commit has taken meanwhile.
+ *
+ * A function of the leader's indexes and the time: no I/O. Private to ring/. */
+#ifndef RING_LEADER_PROGRESS_H
+#define RING_LEADER_PROGRESS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define PROGRESS_STALL_MS    10000
+#define PROGRESS_SERVERS_MAX 16 /* five vote, and few wait to replace them */
+
+/* What a server has acknowledged to the leader. */
+struct progress_ack {
+	uint64_t server; /* raft id */
+	uint64_t match;	 /* it has all entries up to this one; 0: unknown */
+	uint64_t
+		n_chunks; /* counts the parts of snapshots that it has stored */
+};
+
+/* The leader's log, and the other servers. */
+struct progress_view {
+	uint64_t committed, last;
+	struct progress_ack acks[PROGRESS_SERVERS_MAX];
+	size_t n;
+};
+
+struct progress_server {
+	struct progress_ack ack;
+	uint64_t first_index; /* the log's last index when it was first seen */
+	uint64_t stored_ms;   /* when it last stored a later entry; 0: never */
+	uint64_t since_ms;   /* when it last made progress, or lacked nothing */
+	uint64_t slowest_ms; /* the longest wait for a commit since then */
+	bool is_stalled;
+};
+
+/* Set it to zeros when a leadership begins. */
+struct progress {
+	struct progress_server servers[PROGRESS_SERVERS_MAX];
+	size_t n;
+	uint64_t updated_ms;
+	uint64_t timed_index, timed_ms; /* the commit being timed; 0: none */
+	uint64_t commit_ms;		/* the duration of the previous one */
+};
+
+/* Adopt the former leader's verdict that a server is stalled at index match. Call
+ * this before the first progress_update(). */
+void progress_inherit(struct progress *p, uint64_t server, uint64_t match);
+
+/* Judge the servers of view, and forget all others. Call this several times a
+ * second. */
+void progress_update(struct progress *p, const struct progress_view *view,
+		     uint64_t now_ms);
+
+/* Get a server of the last view, or NULL. */
+const struct progress_server *progress_find(const struct progress *p,
+					    uint64_t server);
+
+#endif
