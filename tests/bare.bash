@@ -62,9 +62,12 @@ within() { # COMMAND
 }
 
 add_vendor() {
-	local index
-	index=$ROOT/opt/vendor/dists/$suite/main/binary-$(dpkg --print-architecture)
-	mkdir -p "$index" && touch "$index/Packages" &&
+	local dist=$ROOT/opt/vendor/dists/$suite index
+	index=main/binary-$(dpkg --print-architecture)/Packages
+	# Without a Release file, newer versions of apt warn of each compression they try.
+	mkdir -p "$dist/${index%/*}" && touch "$dist/$index" &&
+		printf '%s\n' "Suite: $suite" "Date: $(date -Ru)" SHA256: \
+			" $(sha256sum </dev/null | cut -c 1-64) 0 $index" >"$dist/Release" &&
 		printf '%s\n' 'Types: deb' 'URIs: file:/opt/vendor' "Suites: $suite" \
 			'Components: main' 'Trusted: yes' \
 			>"$ROOT/etc/apt/sources.list.d/a-vendor.sources"

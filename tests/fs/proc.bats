@@ -44,10 +44,10 @@ stop_tracing() {
 	tar -c K | tar -x -C "$Q/parked"
 	stop_tracing
 	[ "$(<"$Q/parked/K")" = new ]
+	run -1 grep -E "^$(pid_of a) .*($BLOCKING)" calls
 	for file in stat syscall exe cmdline environ fd; do
 		grep -E "$BLOCKING" calls | grep -q "/$file\""
 	done
-	run -1 grep -E "^$(pid_of a) .*($BLOCKING)" calls
 }
 
 @test "a caller that closes files in execve is not inspected beyond its memory size" {
