@@ -174,7 +174,8 @@ const char *nodes_state(const json_t *node)
 {
 	return word_of_member(nodes_word(node, "state"),
 			      nodes_word(node, "reach"),
-			      json_is_true(json_object_get(node, "draining")));
+			      json_is_true(json_object_get(node, "draining")),
+			      json_object_get(node, "stalled") != NULL);
 }
 
 void nodes_print(json_t *document)

@@ -95,6 +95,20 @@ const char *peers_reach_name(enum peer_reach reach)
 	return names[reach];
 }
 
+const char *peers_stall_name(enum ring_stall stall)
+{
+	static const char *const names[] = {
+		[RING_STALL_NONE] = "",
+		[RING_STALL_UNKNOWN] = "unknown",
+		[RING_STALL_SILENT] = "unreachable",
+		[RING_STALL_FAILED] = "disk-failed",
+		[RING_STALL_HUNG] = "disk-slow",
+		[RING_STALL_FULL] = "disk-full",
+	};
+
+	return names[stall];
+}
+
 const char *peers_role_name(enum ring_role role)
 {
 	switch (role) {

@@ -78,6 +78,7 @@ struct peer {
 	bool is_draining;
 	bool is_evicted; /* the ring has recorded that it is down */
 	enum ring_disk disk;
+	enum ring_stall stall;
 
 	uint64_t n_running; /* keys that it works on, for status/ */
 	uint64_t n_offered; /* top-level keys that wait only on this node */
@@ -98,6 +99,9 @@ const char *peers_tag_flaw(const char *text, size_t len, struct peer_tag *out);
 
 /* Return both, udp, tcp or "". */
 const char *peers_reach_name(enum peer_reach reach);
+
+/* Return the word for the cause of a stall, or "" if there is no stall. */
+const char *peers_stall_name(enum ring_stall stall);
 
 /* Return voter, standby, or "" if it has no copy of the log. */
 const char *peers_role_name(enum ring_role role);

@@ -159,7 +159,8 @@ bool facts_writable(const struct facts *f)
 const char *facts_peer_word(const struct peer *p)
 {
 	return word_of_member(member_state_name(p->state),
-			      peers_reach_name(p->reach), p->is_draining);
+			      peers_reach_name(p->reach), p->is_draining,
+			      p->stall != RING_STALL_NONE);
 }
 
 const char *facts_word(const struct facts *f)

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/status/voters.h"
 #include "fs/text/json.h"
 #include "gossip/base/util.h"
 
@@ -216,6 +217,7 @@ static void add_node(struct json *j, const struct peer *p)
 	}
 	if (p->disk == RING_DISK_LOW || p->disk == RING_DISK_FULL)
 		set_word(j, "disk", p->disk == RING_DISK_LOW ? "low" : "full");
+	set_said(j, "stalled", peers_stall_name(p->stall));
 	set_known(j, "vnodes", p->n_vnodes);
 	set_known(j, "keys", p->n_keys);
 	if (p->node != RING_NONE)
@@ -272,6 +274,7 @@ static void set_quorum(struct json *j, const struct facts *f)
 	set_count(j, "voters", f->status.n_voters);
 	set_count(j, "standbys", f->n_standbys);
 	set_count(j, "needed", facts_needed(f));
+	set_count(j, "tolerates", f->status.n_tolerated);
 	if (f->expect != 0)
 		set_count(j, "expect", f->expect);
 	end(j, "}");
@@ -386,6 +389,7 @@ static void set_status(struct json *j, const struct facts *f)
 	set_reason(j, "level_reason", f, facts_put_level_reason);
 	set_count(j, "clock_skew_ms", facts_clock_skew_ms(f));
 	set_reason(j, "clock_reason", f, facts_put_clock_reason);
+	set_reason(j, "voter_reason", f, voters_put_reason);
 	set_reason(j, "disk_reason", f, facts_put_disk_reason);
 	set_reason(j, "foreign_reason", f, facts_put_foreign_reason);
 	set_reason(j, "memory_reason", f, facts_put_memory_reason);

@@ -59,6 +59,7 @@ void facts_peer(const struct peer *p, struct text *out)
 	if (p->level != 0)
 		text_printf(out, "level %u\n", p->level);
 	put_said(out, "role", p->role);
+	put_said(out, "stalled", peers_stall_name(p->stall));
 	put_said(out, "suspected_by", p->accuser);
 	if (p->seals_with != 0)
 		text_printf(out, "seals_with %016" PRIx64 "\n", p->seals_with);
@@ -112,6 +113,7 @@ static void render_quorum(const struct facts *f, struct text *out)
 	text_printf(out, "needed %" PRIu32 "\n", facts_needed(f));
 	if (f->expect != 0)
 		text_printf(out, "expect %" PRIu32 "\n", f->expect);
+	text_printf(out, "tolerates %" PRIu32 "\n", f->status.n_tolerated);
 }
 
 static void render_keys(const struct facts *f, struct text *out)

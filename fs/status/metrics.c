@@ -10,6 +10,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "fs/status/voters.h"
+
 static void head(struct text *out, const char *name, const char *type,
 		 const char *help)
 {
@@ -206,6 +208,8 @@ static void put_status(const struct facts *f, struct text *out)
 	gauge(out, "voters", s->n_voters, "Nodes that vote on the log.");
 	gauge(out, "standbys", f->n_standbys,
 	      "Nodes that follow the log without a vote.");
+	gauge(out, "failures_tolerated", s->n_tolerated,
+	      "Voters that may fail now without stopping the ring.");
 }
 
 /* ---- Queues ---- */
@@ -334,7 +338,8 @@ static void put_warnings(const struct facts *f, struct text *out)
 		void (*put)(const struct facts *f, struct text *out);
 	} reasons[] = {{"disk", facts_put_disk_reason},
 		       {"foreign", facts_put_foreign_reason},
-		       {"memory", facts_put_memory_reason}};
+		       {"memory", facts_put_memory_reason},
+		       {"voter", voters_put_reason}};
 
 	gauge(out, "keys_unstaffed", facts_top_lacks_workers(f),
 	      "Whether keys of the top level have had no worker for longer "

@@ -18,12 +18,14 @@ const char *word_of_cluster(const char *state, bool is_healthy,
 }
 
 const char *word_of_member(const char *state, const char *reach,
-			   bool is_draining)
+			   bool is_draining, bool is_stalled)
 {
 	if (is(reach, "tcp"))
 		return "no-udp";
 	if (is(reach, "udp"))
 		return "no-tcp";
+	if (is(state, "alive") && is_stalled)
+		return "stalled";
 	return is(state, "alive") && is_draining ? "draining" : state;
 }
 

@@ -45,7 +45,7 @@ static int status_of_word(const char *word)
 	}
 }
 
-/* Print a line for each member that is missing or only partly reachable. */
+/* Print a line for each member that is missing, stalled or only partly reachable. */
 static void show_missing(const json_t *document)
 {
 	const json_t *node;
@@ -54,13 +54,22 @@ static void show_missing(const json_t *document)
 	json_array_foreach(json_object_get(document, "nodes"), i, node)
 	{
 		const char *state = nodes_state(node);
+		bool is_present = strncmp(state, "no-", 3) == 0 ||
+				  strcmp(state, "stalled") == 0;
 
 		if (word_is_missing(state))
-			printf("%s %s\n",
-			       strncmp(state, "no-", 3) == 0 ? state
-							     : "missing",
+			printf("%s %s\n", is_present ? state : "missing",
 			       nodes_word(node, "name"));
 	}
+}
+
+/* Daemons before 1.4.0 do not report this number. */
+static void show_tolerated(const json_t *document)
+{
+	const json_t *quorum = json_object_get(document, "quorum");
+
+	if (json_object_get(quorum, "tolerates") != NULL)
+		printf("tolerates %lld\n", nodes_number(quorum, "tolerates"));
 }
 
 static void show_leads(const json_t *document)
@@ -113,7 +122,8 @@ static void show_text(const json_t *document, const char *word, const char *dir)
 		"parked",	 "done",	  "version",
 		"pid",		 "level",	  "level_reason",
 		"clock_reason",	 "disk_reason",	  "foreign_reason",
-		"memory_reason", "worker_reason", "cron_reason"};
+		"memory_reason", "worker_reason", "cron_reason",
+		"voter_reason"};
 	char *at = cli_printable(dir);
 
 	printf("%s\nmount %s\n", word, at);
@@ -134,6 +144,7 @@ static void show_text(const json_t *document, const char *word, const char *dir)
 	}
 	printf("nodes %zu\n",
 	       json_array_size(json_object_get(document, "nodes")));
+	show_tolerated(document);
 	show_leads(document);
 	show_missing(document);
 	show_queues(document);
@@ -333,9 +344,12 @@ const struct cli_verb verb_status = {
 		"'no-udp' or\n"
 		"             'no-tcp' names a member for which a firewall "
 		"blocks this\n"
-		"             protocol\n"
+		"             protocol; a line 'stalled' names a voter that "
+		"does not\n"
+		"             store the log, and 'voter_reason' says why\n"
 		"  isolated   this node has no quorum: nothing can be changed\n"
 		"  down       there is no ring, or its daemon does not answer\n"
+		"The line 'tolerates' says how many more voters may fail. "
 		"Each queue has a line, with its name at the end. A line "
 		"'clock_reason' says that the clocks of two nodes differ, and "
 		"'disk_reason' names nodes whose disks are low or full; a full "

@@ -22,7 +22,7 @@ static void test_one_line(void)
 	is(&f, "term", "2\n");
 	is(&f, "index", "41\n");
 	is(&f, "hash", "41 000000000000001f\n");
-	is(&f, "quorum", "voters 1\nstandbys 0\nneeded 1\n");
+	is(&f, "quorum", "voters 1\nstandbys 0\nneeded 1\ntolerates 0\n");
 	is(&f, "keys", "7\n");
 	is(&f, "owned", "3\n");
 	is(&f, "recovering", "2\n");
@@ -178,9 +178,10 @@ static void test_keyring(void)
 {
 	struct facts f = make_facts(1);
 
-	is(&f, "quorum", "voters 1\nstandbys 0\nneeded 1\n");
+	is(&f, "quorum", "voters 1\nstandbys 0\nneeded 1\ntolerates 0\n");
 	f.expect = 3;
-	is(&f, "quorum", "voters 1\nstandbys 0\nneeded 1\nexpect 3\n");
+	is(&f, "quorum",
+	   "voters 1\nstandbys 0\nneeded 1\nexpect 3\ntolerates 0\n");
 	make_gossip(&f);
 	is(&f, "keyring", "000000000000001f used 0\n000000000000002f held 3\n");
 	free_facts(&f);

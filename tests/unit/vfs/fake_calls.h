@@ -46,6 +46,13 @@ enum ring_role ring_node_role(const struct ring *r, uint32_t index)
 							: RING_ROLE_NONE;
 }
 
+enum ring_stall ring_node_stall(const struct ring *r, uint32_t index)
+{
+	(void)r;
+	(void)index;
+	return RING_STALL_NONE;
+}
+
 int ring_leave(struct ring *r, uint64_t now_ms, bool force)
 {
 	(void)now_ms;

@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/status/voters.h"
+
+#include <string.h>
+
+static const char *cause_of(const struct peer *p)
+{
+	switch (p->stall) {
+	case RING_STALL_FAILED:
+		return "its disk or log has failed; see 'ringfs status' there";
+	case RING_STALL_HUNG:
+		return "its disk is slow or hangs";
+	case RING_STALL_FULL:
+		return "its disk is full";
+	case RING_STALL_SILENT:
+		return p->reach == PEER_UDP ? "it cannot be reached by TCP"
+					    : "it does not answer the leader";
+	case RING_STALL_NONE:
+	case RING_STALL_UNKNOWN:
+		break;
+	}
+	return NULL;
+}
+
+static void put_stalled(const struct peer *p, struct text *out)
+{
+	text_puts(out, "the voter ");
+	facts_put_name(out, p->shown);
+	text_puts(out, " does not store the log");
+	if (cause_of(p) != NULL)
+		text_printf(out, " (%s)", cause_of(p));
+}
+
+static void put_remedy(const struct facts *f, struct text *out)
+{
+	text_puts(out, "start the dead voters; or if they will not return, "
+		       "'ringfs forget");
+	for (size_t i = 0; i < f->n_peers; i++) {
+		const struct peer *p = &f->peers[i];
+
+		if (p->state != MEMBER_DEAD || !p->is_evicted ||
+		    strcmp(p->role, "voter") != 0)
+			continue;
+		text_puts(out, " ");
+		facts_put_name(out, p->shown);
+	}
+	text_puts(out, "' lets the ring tolerate another failure");
+}
+
+void voters_put_reason(const struct facts *f, struct text *out)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < f->n_peers; i++) {
+		if (f->peers[i].stall == RING_STALL_NONE)
+			continue;
+		text_puts(out, n++ > 0 ? "; " : "");
+		put_stalled(&f->peers[i], out);
+	}
+	/* A standby would replace the dead voters without help. */
+	if (f->status.would_forget_help && f->n_standbys == 0) {
+		text_puts(out, n > 0 ? "; " : "");
+		put_remedy(f, out);
+	}
+}
