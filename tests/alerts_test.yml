@@ -13,6 +13,21 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations: {summary: No daemon of ringfs answers on any machine}
+  - name: one of three voters is stalled for a while; n2 is cut off
+    interval: 1m
+    input_series:
+      - {series: 'ringfs_nodes{instance="n1"}', values: 3x40}
+      - {series: 'ringfs_voters{instance="n1"}', values: 3x40}
+      - {series: 'ringfs_failures_tolerated{instance="n1"}', values: 1x14 0x14 1x10}
+      - {series: 'ringfs_failures_tolerated{instance="n2"}', values: 0x40}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: RingfsBearsNoFailure, exp_alerts: []}
+      - eval_time: 27m
+        alertname: RingfsBearsNoFailure
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: The next failure may stop all changes; see ringfs status}
+      - {eval_time: 32m, alertname: RingfsBearsNoFailure, exp_alerts: []}
   - name: the worker of mail lacks its program for a while; the other queue is served
     interval: 1m
     input_series:

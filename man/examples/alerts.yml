@@ -24,11 +24,11 @@ groups:
         annotations:
           summary: "{{ $labels.node }} is dead: start it, or ringfs forget it"
       - alert: RingfsBearsNoFailure
-        expr: max(ringfs_voters) < 3 and max(ringfs_nodes) >= 3
+        expr: (max(ringfs_failures_tolerated) == 0 or max(ringfs_voters) < 3) and max(ringfs_nodes) >= 3
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Only {{ $value }} nodes vote: the next failure may stop all changes"
+          summary: "The next failure may stop all changes; see ringfs status"
       - alert: RingfsKeysParked
         expr: max(ringfs_cluster_keys{state="parked"} or ringfs_keys_parked) > 0
         labels: {severity: warning}
