@@ -30,6 +30,13 @@ static bool is_protected(const struct tree *t, const struct ring_key *key)
 	       (key->queue != RING_TOP || key->reason != RING_CLAIMED);
 }
 
+/* The path of an attempt cannot be claimed again, so every key is protected there. */
+static bool is_protected_from(const struct call *c, const struct ring_key *key)
+{
+	return is_protected(c->tree, key) ||
+	       (key != NULL && c->dir->which == TREE_ATTEMPT);
+}
+
 /* A vim that /proc does not show gives itself away with its probe. That is needed
  * only in keys/, where undo.h cannot put the job back. */
 static bool is_vim(const struct call *c)
@@ -108,7 +115,7 @@ void replace_on_open(const struct call *c)
 			tool->unmoved = 0;
 		tool->has_read_unmoved = true;
 	}
-	if (!is_protected(c->tree, key))
+	if (!is_protected_from(c, key))
 		return;
 	enum program program = program_of(c->pid);
 
@@ -140,7 +147,7 @@ bool replace_unlink(struct call *c)
 	struct ring *ring = c->tree->ring;
 	const struct ring_key *key = ring_find_in(ring, c->queue, c->name);
 
-	if (!is_protected(c->tree, key) || !ring_shows(ring, key, c->dir->view))
+	if (!is_protected_from(c, key) || !ring_shows(ring, key, c->dir->view))
 		return false;
 	const struct tool *tool = tools_find(c->tree, c->pid);
 

@@ -10,7 +10,8 @@
 #include "fs/vfs/turns.h"
 #include "gossip/base/name.h"
 
-/* Find the directory name in the root of queue. */
+/* Find the directory name in the root of queue. An unlisted one does not exist while
+ * a downgrade to ringfs 1.0.0 is possible, which would not survive its node ids. */
 static const struct dir *dir_named(const struct tree *t, uint32_t queue,
 				   const char *name)
 {
@@ -19,7 +20,10 @@ static const struct dir *dir_named(const struct tree *t, uint32_t queue,
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
 		if (tree_is_shown(t->dirs[i], queue) &&
 		    strcmp(tree_dir_name(t->dirs[i]), name) == 0)
-			return t->dirs[i];
+			return t->dirs[i]->flags & DIR_UNLISTED &&
+					       tree_fits_fixed(t)
+				       ? NULL
+				       : t->dirs[i];
 	return NULL;
 }
 

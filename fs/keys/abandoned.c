@@ -9,6 +9,7 @@
  * key may be in use again by then; its timers start anew. */
 #include "fs/keys/abandoned.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -70,6 +71,7 @@ static struct timer *find_timer(const struct abandoned *a, uint64_t id)
 
 static void remove_timer(struct abandoned *a, struct timer *timer)
 {
+	assert(a->by_id != NULL);
 	DL_DELETE(a->timers, timer);
 	HASH_DEL(a->by_id, timer);
 	free(timer);

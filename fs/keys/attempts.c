@@ -16,6 +16,7 @@
  * ATTEMPT_RESUMES. */
 #include "fs/keys/attempts.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -70,6 +71,7 @@ static void forget(struct tree *t, struct attempt *a)
 {
 	struct attempts *all = attempts_of(t);
 
+	assert(all->by_id != NULL && all->by_token != NULL);
 	HASH_DELETE(by_id, all->by_id, a);
 	HASH_DELETE(by_token, all->by_token, a);
 	free(a);
@@ -129,7 +131,7 @@ static uint64_t first_token_of(const struct tree *t, const struct ring_key *key)
 bool attempts_put_path(const struct tree *t, const struct ring_key *key,
 		       struct text *out)
 {
-	if (!is_owned(t, key))
+	if (!is_owned(t, key) || ring_level(t->ring) < RING_QUEUES_LEVEL)
 		return false;
 	text_printf(out, ATTEMPT_PATH_FORMAT, key->id, first_token_of(t, key),
 		    key->name);
@@ -307,6 +309,8 @@ static void open_file(struct call *c)
 
 	if (key == NULL)
 		return;
+	c->id = key->id;
+	replace_on_open(c);
 	keyfile_adopt(c->handle, key);
 	struct keyfile *f = c->handle->data;
 
@@ -446,9 +450,16 @@ static void init(struct tree *t)
 
 static void finish(struct tree *t)
 {
-	while (attempts_of(t)->by_id != NULL)
-		forget(t, attempts_of(t)->by_id);
-	free(attempts_of(t));
+	struct attempts *all = attempts_of(t);
+	struct attempt *a = all->by_id, *next = NULL;
+
+	HASH_CLEAR(by_token, all->by_token);
+	HASH_CLEAR(by_id, all->by_id);
+	for (; a != NULL; a = next) {
+		next = a->by_id.next;
+		free(a);
+	}
+	free(all);
 }
 
 static const struct files attempt_files = {

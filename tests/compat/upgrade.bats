@@ -121,3 +121,34 @@ end_use() {
 	run -78 "$NEW" takeover --check 3<message
 	[[ $output == *"has no option --later"* ]]
 }
+
+@test "recover.sh works on the release, and attempts have paths before the level has risen" {
+	need inotifywait getfattr
+	cluster_of "$OLD" "$OLD"
+	M=$(mnt n1)
+	# shellcheck disable=SC2016 # the inner shell's
+	spawn sh "$ROOT/man/examples/recover.sh" "$M" \
+		sh -c 'echo saved >"$RINGFS_NOTE" && echo "$RINGFS_NOTE" >>"$0"' paths
+	local script=$! path
+	insist touch "$M/keys/first"
+	mv "$M/owned/first" "$M/recover/"
+	wait_for 20 hides n1 keys first
+	grep -q /owned/first paths
+	kill "$script"
+	wait "$script"
+
+	upgrade_to n1 "$NEW"
+	can_claim n1 k
+	if ((OLD_LEVEL < 3)); then
+		[ ! -e "$M/.attempts" ]
+		return
+	fi
+	path=$M/$(xattr n1 k path)
+	echo saved >"$path"
+	upgrade_to n1 "$OLD"
+	run ! rm "$path"
+	upgrade_to n1 "$NEW"
+	[ "$(<"$path")" = saved ]
+	mv "$path" "$M/submit/"
+	[ "$(xattr n1 k attempts)" = 0 ]
+}

@@ -105,6 +105,17 @@ is_stale() { # PATH: nothing works through it, and nothing makes it again
 	[ "$(attribute state keys/k)" = delayed ]
 }
 
+@test "mv from another filesystem keeps a claimed key, and mv to one finishes it" {
+	touch keys/k
+	P=$(attribute path owned/k)
+	echo moved >"$T/new"
+	mv "$T/new" "$P"
+	[ "$(<"$P")" = moved ]
+	mv "$P" "$T/result"
+	[ "$(<"$T/result")" = moved ]
+	[ ! -e keys/k ]
+}
+
 @test "the path is not listed, and nothing can be created beside it" {
 	touch keys/k
 	P=$(attribute path owned/k)
