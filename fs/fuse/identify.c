@@ -82,6 +82,17 @@ static bool is_needed(struct tree *t, const struct request *r, pid_t tid)
 	return false;
 }
 
+/* Only what submit/ shows depends on the system call, which takes long to see. */
+static bool depends_on_system_call(const struct tree *t,
+				   const struct request *r)
+{
+	const struct node n = tree_node(t, r->ino);
+
+	if (r->type == REQUEST_LOOKUP)
+		return n.dir == t->dirs[TREE_SUBMIT];
+	return r->type == REQUEST_GETATTR && n.in == t->dirs[TREE_SUBMIT];
+}
+
 bool identify_defers(fuse_req_t req, const struct request *r,
 		     const struct fuse_lowlevel_ops *ops)
 {
@@ -94,13 +105,9 @@ bool identify_defers(fuse_req_t req, const struct request *r,
 	    len > RING_NAME_MAX || announce_asks(t, req) ||
 	    !is_needed(t, r, caller->pid))
 		return false;
-	/* Only the lookups in submit/ depend on the system call, which takes long to
-	 * see. */
 	const struct identity who = {
 		.tid = caller->pid,
-		.wants_system_call =
-			r->type == REQUEST_LOOKUP &&
-			tree_node(t, r->ino).dir == t->dirs[TREE_SUBMIT],
+		.wants_system_call = depends_on_system_call(t, r),
 	};
 	struct deferred *d = xcalloc(1, sizeof(*d));
 

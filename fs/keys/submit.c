@@ -14,6 +14,7 @@
 #include "fs/keys/draft.h"
 #include "fs/keys/keyfile.h"
 #include "fs/keys/maker.h"
+#include "fs/posix/program.h"
 #include "fs/posix/receipt.h"
 #include "fs/vfs/save.h"
 #include "gossip/base/fields.h"
@@ -91,8 +92,9 @@ static bool hides(struct tree *t, fuse_ino_t ino, pid_t tid)
 	uint64_t id = tree_node(t, ino).id;
 	bool is_finishing = receipt_is_finishing(t, tid, id);
 
+	/* For chown(2), the kernel fetches the attributes first. */
 	if (id & RECEIPT_PLACEHOLDER)
-		return !is_finishing;
+		return !is_finishing && !program_may_set_attributes(tid, false);
 	return is_finishing && maker_of(t, id) != MAKER_OPEN;
 }
 

@@ -213,14 +213,16 @@ fuse_ino_t receipt_lookup(struct tree *t, const struct node *at,
 
 bool receipt_needs_program(struct tree *t, const struct request *r, pid_t tid)
 {
-	const struct receipt *own =
-		r->type == REQUEST_LOOKUP ? find_receipt(t, tid) : NULL;
+	const struct receipt *own = find_receipt(t, tid);
 
 	if (own == NULL || !own->is_submission)
 		return false;
+	if (r->type == REQUEST_GETATTR)
+		return r->ino == tree_ino_of(TREE_SUBMIT, placeholder_of(own));
 	struct node at = tree_node(t, r->ino);
 
-	return at.dir == t->dirs[TREE_SUBMIT] && is_for(own, at.queue, r->name);
+	return r->type == REQUEST_LOOKUP && at.dir == t->dirs[TREE_SUBMIT] &&
+	       is_for(own, at.queue, r->name);
 }
 
 void receipt_save(struct tree *t, struct buf *out)
