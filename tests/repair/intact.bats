@@ -49,6 +49,20 @@ has_all_keys() {
 	[ -e "$M/queues/q/keys/later" ]
 }
 
+@test "the words in the path of a state change neither the salvage nor the advice" {
+	local state="$PWD/run: ringfs repair"
+	damage_covered_entry
+	mv a/state "$state"
+	rm -f "$state/place"
+	one_node --insecure --state "$state"
+	has_all_keys
+	wait_for 10 grep 'damaged at offset.*nothing is lost' "$(log_of a)"
+	stop_node a
+	rm -r "$state/wal"
+	run -78 ringfs mount -f --state "$state" --insecure --bind 127.0.0.1:0 "$M"
+	[[ $output == *"is missing; run: ringfs repair --state '$state' --insecure" ]]
+}
+
 @test "repair drops a damaged log entry that the store has, and prints the start command" {
 	damage_covered_entry
 	run -0 ringfs repair --state a/state --dry-run

@@ -179,11 +179,12 @@ static void damaged(uint64_t seed)
 	bytes[20] = bytes[20] == 'a' ? 'b' : 'a';
 	write_file("identity", bytes, n);
 	check_int(open_state(&s), -EUCLEAN);
-	check_said("at byte 94;"); /* the checksum */
+	check_said("at byte 94"); /* the checksum */
+	check_int(s.remedy, REMEDY_REPAIR);
 	bytes[20] = 'g';
 	write_file("identity", bytes, n);
 	check_int(open_state(&s), -EUCLEAN);
-	check_said("at byte 20;");
+	check_said("at byte 20");
 	ok("the message names the offset of the damage");
 	remove_state();
 }
@@ -260,6 +261,7 @@ static void founding(void)
 	check_int(open_state(&s), -EINVAL);
 	check_said("/state/key', but no state; join the cluster of that key "
 		   "with --join ADDR:PORT, or start a new cluster with --new");
+	check_int(s.remedy, REMEDY_CHOOSE);
 	check(!exists("identity") && !exists("boot"), "made nevertheless");
 	wish.is_new = true;
 	check_int(open_state(&s), 0);
