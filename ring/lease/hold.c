@@ -32,6 +32,16 @@ uint64_t lease_log_ms(const struct lease *l, uint64_t now_ms)
 	return l->log_ms != 0 ? l->log_ms + past - past / 1000 : 0;
 }
 
+void lease_on_entry_time(struct lease *l, uint64_t now_ms, uint64_t log_ms,
+			 uint64_t term)
+{
+	if (term <= l->log_term || log_ms >= lease_log_ms(l, now_ms))
+		return;
+	l->log_ms = log_ms;
+	l->log_at_ms = now_ms;
+	l->log_term = term;
+}
+
 /* Of one leader's grants, the one that travelled fastest gives the latest time,
  * and that is the best estimate. */
 static void take_log_time(struct lease *l, const struct lease_packet *p)

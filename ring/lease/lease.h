@@ -275,6 +275,12 @@ uint64_t lease_up_ms(const struct lease *l, const struct gossip_id *id);
  * and behind it only by the time that a message takes. 0: unknown. */
 uint64_t lease_log_ms(const struct lease *l, uint64_t now_ms);
 
+/* An entry with the time log_ms was applied in this term. A leader that has just
+ * started goes on from the last entry, which may be old. So drop an estimate from
+ * an earlier term, or the log's time would jump ahead if this node led next. */
+void lease_on_entry_time(struct lease *l, uint64_t now_ms, uint64_t log_ms,
+			 uint64_t term);
+
 /* As the leader, get the time from which that life of a node can no longer use
  * a right that lasts ttl_ms. UINT64_MAX: the life is up, or this node does not
  * lead and cannot know. */

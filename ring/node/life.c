@@ -191,6 +191,11 @@ void life_on_node(struct ring *r, const struct gossip_id *id)
 {
 	const struct ring_node *n = find_node(r, id);
 
+	/* An up begins reservations, which a jump in time would cut short. */
+	if (n != NULL && n->up)
+		lease_on_entry_time(r->life.lease, r->now_ms,
+				    machine_now_ms(r->keys),
+				    r->log.status.term);
 	if (n != NULL)
 		say_life(r, n);
 	else

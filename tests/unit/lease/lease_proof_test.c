@@ -294,6 +294,21 @@ static void grace(void)
 	ok("a down waits for the restart grace, with proof or without");
 }
 
+static void log_time(void)
+{
+	world(3);
+	play(100 * LEASE);
+	struct lease *l = nodes[1].l;
+	uint64_t term = nodes[1].raft.term, told_ms = lease_log_ms(l, now);
+
+	check(told_ms > LEASE, "the grants tell the log's time");
+	lease_on_entry_time(l, now, 5, term);
+	check_int(lease_log_ms(l, now), told_ms);
+	lease_on_entry_time(l, now, 5, term + 1);
+	check_int(lease_log_ms(l, now), 5);
+	ok("the log's time follows a later leader that is behind");
+}
+
 static void long_grace(void)
 {
 	world(3);
@@ -458,6 +473,7 @@ int main(void)
 	unknown_obituaries();
 	grace();
 	long_grace();
+	log_time();
 	wire();
 	wire_lies();
 	world_end();
