@@ -100,6 +100,24 @@ enum ring_flag {
 	RING_FLAG_SILENT = 128,
 };
 
+/* Who stops the command of a running key if the daemon ends (machine/reserve.c).
+ * The numbers are stored, from feature level 6 on. */
+enum ring_supervision {
+	RING_SUPERVISED, /* a watchdog; also if the take was not recorded */
+	RING_UNSUPERVISED,
+	RING_RETAKEN, /* a watchdog; the command has survived a daemon */
+};
+
+#define RING_RESERVE_MIN_MS 6000
+
+/* Get for how long a supervised command may survive a daemon with this restart
+ * grace, and so for how long its key is reserved. The minimum is the time to stop a
+ * command. */
+static inline uint32_t ring_reserve_ms(uint32_t grace_ms)
+{
+	return grace_ms > RING_RESERVE_MIN_MS ? grace_ms : RING_RESERVE_MIN_MS;
+}
+
 /* How an attempt has ended. The numbers are stored. */
 enum ring_outcome {
 	RING_OUTCOME_FAILED, /* given back or parked; see status and why */
@@ -207,10 +225,12 @@ struct ring_key {
 	uint16_t attempts;   /* failed ones since the claim or the last retry */
 	uint16_t vnode;
 	int16_t priority;
-	uint8_t state;	    /* enum ring_state */
-	uint8_t reason;	    /* enum ring_reason */
-	uint8_t submitting; /* 1: the submission's handle is still open */
-	uint8_t flags;	    /* enum ring_flag */
+	uint16_t reserve_s;  /* ring_reserve_ms() at a supervised take; or 0 */
+	uint8_t supervision; /* enum ring_supervision, unless it was claimed */
+	uint8_t state;	     /* enum ring_state */
+	uint8_t reason;	     /* enum ring_reason */
+	uint8_t submitting;  /* 1: the submission's handle is still open */
+	uint8_t flags;	     /* enum ring_flag */
 	uint8_t cause;	 /* enum ring_cause; read it with ring_key_verdict() */
 	uint8_t hidden;	 /* view.c: HIDDEN_ bits, why it is not shown */
 	uint8_t told;	 /* view.c: the views last reported to the daemon */
@@ -375,8 +395,8 @@ enum ring_op_type {
 	RING_NOTE,	/* 0; ENOENT if id or token do not match; ENOSPC */
 	RING_TAKE,	/* take a key that is offered here, or on all nodes. 0;
 		      * ENOENT, also if the policy lets nothing start. A node
-		      * whose daemon was restarted may take the keys of queues
-		      * that it held again, while they are delayed for that */
+		      * whose daemon was restarted may take its reserved keys
+		      * again, unless args.is_unsupervised is set */
 	RING_GIVE,	/* give back a key that is held here, after a failure;
 			 * note: the reason. It is offered again after a
 			 * back-off, or parked when attempts reach max_attempts.
@@ -552,6 +572,13 @@ struct ring_args {
 	/* RING_FINISH, from feature level 5 on: end all submissions up to
 	 * n_submissions in one step, and keep any later one. See ring_force(). */
 	uint8_t is_forced;
+
+	/* These two are dropped below feature level 6. RING_TAKE, RING_NEXT: no
+	 * watchdog stops the taker's work, so a restart does not reserve the key. */
+	uint8_t is_unsupervised;
+	/* RING_GIVE, RING_RETURN: the worker has not asked for this. It has ended,
+	 * or has not confirmed the take. */
+	uint8_t is_implicit;
 };
 
 /* One operation. The caller fills in all but the results. */

@@ -184,6 +184,7 @@ static void adapt_op(const struct ring *r, const struct batch_item *item,
 	}
 	if (item->verb == BATCH_ONCE && ring_level(r) >= 2)
 		op->args.flags = RING_FLAG_ONCE;
+	op->args.is_unsupervised = op->type == RING_TAKE;
 	if (item->verb != BATCH_DECLINE)
 		return;
 	op->args.is_excused = ring_level(r) >= 2;

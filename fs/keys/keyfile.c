@@ -117,6 +117,7 @@ static int mean(struct call *c, const struct ring_key *key, enum ring_view view,
 	c->op.uid = c->uid;
 	c->op.gid = c->gid;
 	c->op.as_owner = call_may_administer(c) == 0;
+	c->op.args.is_unsupervised = op == RING_TAKE;
 	return 0;
 }
 

@@ -67,7 +67,8 @@ static void ask(struct taker *k)
 		.gid = k->config.gid,
 		.as_owner = tree_is_owner(t, k->config.uid),
 		.args = {.queue = k->config.queue,
-			 .is_nowait = k->config.is_nowait},
+			 .is_nowait = k->config.is_nowait,
+			 .is_unsupervised = k->config.is_unsupervised},
 	};
 	k->request = (struct ring_request){
 		.ops = &k->op, .n_ops = 1, .cb = on_answer, .data = k};
@@ -259,6 +260,7 @@ static void open_next(struct call *c)
 		.uid = c->uid,
 		.gid = c->gid,
 		.is_nowait = (c->fi.flags & O_NONBLOCK) != 0,
+		.is_unsupervised = true,
 		.on_taken = on_taken,
 		.data = s,
 	};

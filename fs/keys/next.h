@@ -16,6 +16,7 @@ struct taker_config {
 	uid_t uid;
 	gid_t gid;
 	bool is_nowait; /* ask once, and fail with -EAGAIN if no key may start */
+	bool is_unsupervised; /* as in struct ring_args */
 	/* Called once, in a later loop iteration, after the taker has ended.
 	 * Gets a key that this node holds for the user, or NULL and a negative
 	 * errno (-ENOENT: the queue was removed). Returns true to keep the key,

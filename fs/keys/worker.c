@@ -182,6 +182,7 @@ static struct ring_op giving(const struct worker *w, const struct ring_key *key)
 		.args.cause = w->has_begun ? RING_CAUSE_WORKER_DIED : 0,
 		.args.is_excused = is_excused(w, key),
 		.args.is_sole = is_sole(w, key),
+		.args.is_implicit = true,
 	};
 }
 
@@ -207,8 +208,10 @@ static void give_back(struct worker *w, struct call *c)
 	struct ring_op op = giving(w, key);
 
 	/* The end of a worker whose key is asked for is a handover. If the key
-	 * is no longer asked for by then, the second errand gives it back. */
-	if (key->state == RING_RELEASING || ring_is_let_go(key)) {
+	 * is no longer asked for by then, the second errand gives it back. But
+	 * the command of a retaken key may outlive its worker. */
+	if ((key->state == RING_RELEASING || ring_is_let_go(key)) &&
+	    key->supervision != RING_RETAKEN) {
 		op = (struct ring_op){.type = RING_LET,
 				      .name = key->name,
 				      .id = key->id,
@@ -315,6 +318,7 @@ static uint8_t cork_ms(const struct workers *all)
 static void take(struct call *c, struct worker *w, bool is_exclusive)
 {
 	c->drained = ENOLCK;
+	c->op.args.is_unsupervised = is_exclusive;
 	c->request = (struct ring_request){
 		.ops = &c->op,
 		.n_ops = 1,

@@ -581,6 +581,8 @@ static void set_work(struct json *j, const struct facts *f)
 	begin(j, "totals", "{");
 	set_states(j, &f->totals);
 	end(j, "}");
+	if (f->n_restarting > 0)
+		set_count(j, "restarting", f->n_restarting);
 	begin(j, "top_level", "{");
 	set_states(j, &f->top);
 	set_bars(j, f, &f->top_bars);

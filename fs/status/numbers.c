@@ -66,6 +66,10 @@ void facts_list_limits(const struct facts *f,
 		{.word = "note_bytes", .value = RING_NOTE_MAX},
 		{.word = "batch_ops", .value = BATCH_OPS_MAX},
 		{.word = "restart_grace_ms", .value = f->restart_grace_ms},
+		{.word = "reserve_ms",
+		 .value = f->status.level >= RING_LEVEL_1_4
+				  ? ring_reserve_ms(f->restart_grace_ms)
+				  : 0},
 		{.word = "memory_mib", .value = f->memory.limit >> 20},
 		{.word = "memory_used_mib", .value = f->memory.used >> 20},
 		{.word = "queues", .value = RING_QUEUES_MAX},

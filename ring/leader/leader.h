@@ -139,7 +139,7 @@ uint64_t level_next_ms(const struct ring *r);
 
 /* ---- balance.c ---- */
 
-#define BACK_MS 5000 /* for workers to take their keys after a restart */
+#define BACK_MS 5000 /* for programs to take their claims after a restart */
 
 struct balance {
 	uint64_t look_ms, index; /* time and entry of the last look */

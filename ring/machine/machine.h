@@ -349,6 +349,7 @@ uint64_t machine_queue_version(const struct machine *k, uint32_t queue);
 /* The workers of one user on one node. */
 struct machine_user {
 	uint32_t node, uid, gid;
+	uint32_t is_unsupervised; /* 0 or 1; see struct ring_args */
 };
 /* Get how many keys of the queue they wait for. */
 uint32_t machine_demand(const struct machine *k, uint32_t queue,

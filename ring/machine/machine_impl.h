@@ -8,6 +8,7 @@
  * rows.c      to and from the store, and the hash
  * moves.c     the keys that move with the nodes
  * schedule.c* when a key may start, and on which node
+ * reserve.c   keys whose commands may have survived their daemon
  * shards.c*   the same for queues that are spread; apportion.c has the shares
  * again.c*    keys that are submitted again
  * known.c     the nodes that it knows, and which of them it forgets
@@ -288,8 +289,7 @@ static inline uint64_t key_at_us(const struct ring_key *key)
 	return key->extra != NULL ? key->extra->at_us : 0;
 }
 
-/* Did a node hold key before its daemon was restarted, a moment ago? Its command
- * may still run. */
+/* Is key reserved for a command that may have survived its daemon (reserve.c)? */
 static inline bool key_is_restarting(const struct ring_key *key)
 {
 	return key->state == RING_DELAYED && key->backoff_ms > 0 &&
@@ -1010,10 +1010,24 @@ void move_put(struct buf *b, const struct machine *k); /* its plan */
 bool move_get(struct bytes_in in, struct machine *k);  /* after the nodes */
 void move_list_plan(struct machine *k);		       /* after the keys */
 /* Move up to n of the offers that have waited longest. */
-/* If key is restarting, delay it until its reservation ends, and return true.
- * Call this between key_begin() and key_end(). */
-bool move_defer_cancel(struct machine *k, struct ring_key *key);
 void move_balance(struct machine *k, uint32_t from, uint32_t to, uint32_t n);
+
+/* reserve.c. Call those that change key between key_begin() and key_end(). */
+/* Is key reserved, and may the take op of node have it, whatever the policy says? */
+bool reserve_admits(const struct machine *k, const struct ring_key *key,
+		    uint32_t node, const struct entry_op *op);
+/* Record who takes key. Call this before its state changes. */
+void reserve_on_take(const struct machine *k, struct ring_key *key,
+		     const struct machine_user *user);
+/* Get for how long a restart of its holder reserves key, which runs; or 0. */
+uint32_t reserve_ms_of(const struct machine *k, const struct ring_key *key);
+/* If op gives back a key whose command may still run, reserve it and return true. */
+bool reserve_again(struct machine *k, struct ring_key *key,
+		   const struct entry_op *op);
+/* key was admitted after its reservation: prefer the node that has begun it. */
+void reserve_on_expiry(const struct machine *k, struct ring_key *key);
+/* If key is restarting, delay it until its reservation ends, and return true. */
+bool reserve_defer_cancel(struct machine *k, struct ring_key *key);
 
 /* known.c */
 bool machine_node_has_room(const struct machine *k); /* for a new node */

@@ -5,7 +5,8 @@
  *
  * - The keys of a life that is over go to their heirs: the ring owners by the
  *   new table, or nobody if no node may own anything. If the life was replaced
- *   while it was up, they go to the node itself.
+ *   while it was up, they go to the node itself, unless they are reserved for
+ *   a command that may have survived (reserve.c).
  * - A key that is merely offered goes to its heir, if it was offered to the
  *   owner before, or to a node that drains.
  * - No key moves that any other node holds. Where claims=owner, its keys in
@@ -42,11 +43,6 @@
 #define N_SOURCES   3			  /* lists from which keys move */
 #define GOLDEN	    0x9e3779b97f4a7c15ULL /* spreads consecutive numbers */
 
-/* Commands may outlive their daemon. After a restart, their keys wait so long
- * for the same workers before their queue gives them to others. The watchdog of
- * the commands relies on this time (RETAKE_KILL_MS). */
-#define RESTART_MS 6000
-
 struct move {
 	struct machine *k;
 	uint32_t node; /* whose life ends; RING_NONE: no life does */
@@ -68,32 +64,6 @@ struct plan {
 };
 
 /* ---- One key ---- */
-
-/* At the top level any worker of the node may take the key at once. So it counts
- * only if the node has a restart grace, without which commands are stopped. */
-bool machine_is_restarting(const struct machine *k, const struct ring_key *key,
-			   uint64_t now_ms)
-{
-	if (key->queue != RING_TOP || key->state == RING_DELAYED)
-		return key_is_restarting(key);
-	return key->state == RING_OFFERED && key->reason == RING_RESTART &&
-	       key->holder != RING_NONE && key->holder == key->from &&
-	       node_at(k, key->holder)->grace_ms > 0 &&
-	       now_ms < key->since_ms + RESTART_MS;
-}
-
-bool move_defer_cancel(struct machine *k, struct ring_key *key)
-{
-	if (k->level < RING_LEVEL_1_3 ||
-	    !machine_is_restarting(k, key, k->now_ms))
-		return false;
-	if (key->state == RING_OFFERED) { /* an offer would never expire */
-		key->backoff_ms =
-			(uint32_t)(key->since_ms + RESTART_MS - k->now_ms);
-		key_pass(k, key, RING_DELAYED, RING_NONE);
-	}
-	return true;
-}
 
 static void end_submission(const struct move *m, struct ring_key *key)
 {
@@ -119,15 +89,6 @@ static bool stays(const struct move *m, uint32_t heir)
 	       (heir == RING_NONE || !node_at(m->k, m->node)->pub.is_draining);
 }
 
-/* May the command of a cancelled key have survived? Then the key is not parked
- * yet, since a retry would start a second command. */
-static bool may_be_stopping(const struct move *m, const struct ring_key *key)
-{
-	return m->k->level >= RING_LEVEL_1_3 && m->reason == RING_RESTART &&
-	       !(key->flags & RING_FLAG_UNBEGUN) &&
-	       node_at(m->k, m->node)->grace_ms > 0;
-}
-
 /* Pass on a key that the node has worked on: to its heir; or to the node itself
  * if that is back, since it can finish best what it has begun. The first death
  * delays nobody. A key that has failed before has to wait, like all that have
@@ -137,9 +98,8 @@ static void rehome_held(const struct move *m, struct ring_key *key)
 	struct machine *k = m->k;
 	uint32_t heir = k->owners[key->vnode];
 	bool is_dead = m->reason == RING_DEAD;
-	bool is_delayed =
-		m->reason == RING_RESTART &&
-		(key->queue != RING_TOP || key->flags & RING_FLAG_CANCELLED);
+	uint32_t reserve_ms =
+		m->reason == RING_RESTART ? reserve_ms_of(k, key) : 0;
 	const struct ending ending = {.outcome =
 					      is_dead ? RING_OUTCOME_NODE_DIED
 						      : RING_OUTCOME_STOPPED};
@@ -147,7 +107,7 @@ static void rehome_held(const struct move *m, struct ring_key *key)
 
 	key_begin(k, key, &was);
 	key->backoff_ms = 0;
-	if (key->flags & RING_FLAG_CANCELLED && !may_be_stopping(m, key)) {
+	if (key->flags & RING_FLAG_CANCELLED && reserve_ms == 0) {
 		schedule_cancel(k, key, m->token, &ending);
 		schedule_end(k, key, &was, false);
 		return;
@@ -165,13 +125,13 @@ static void rehome_held(const struct move *m, struct ring_key *key)
 		if (!queue_is_spread(queue_of(k, key)))
 			key->backoff_ms =
 				fail_backoff_ms(k, key, key->attempts - 1u);
-	} else if (is_delayed) {
-		key->backoff_ms = RESTART_MS;
+	} else {
+		key->backoff_ms = reserve_ms;
 	}
 	if (is_dead && fail_is_last(k, key))
 		schedule_park(k, key, m->token);
 	else if (k->level >= RING_LEVEL_1_3 &&
-		 is_delayed) /* whatever else it has to wait for */
+		 reserve_ms > 0) /* whatever else it has to wait for */
 		key_pass(k, key, RING_DELAYED, RING_NONE);
 	else if (schedule_decides(key))
 		schedule_admit(k, key, m->token);

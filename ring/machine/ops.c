@@ -380,22 +380,19 @@ static bool has_moved(const struct act *a)
 	       owner != a->node;
 }
 
-/* May this node have its key back, whatever the policy says now? */
-static bool is_kept_for(const struct act *a)
-{
-	return key_is_restarting(a->key) && a->key->from == a->node;
-}
-
 static int op_take(struct act *a)
 {
-	const struct machine_user user = {a->node, a->op->uid, a->op->gid};
+	const struct machine_user user = {a->node, a->op->uid, a->op->gid,
+					  a->op->args.is_unsupervised != 0};
+	bool is_retake = reserve_admits(a->k, a->key, a->node, a->op);
 	const struct ring_key *ahead;
 	struct machine_was was;
 
 	if (a->key->queue == RING_TOP && !ring_key_is_once(a->key) &&
-	    machine_is_shut(a->k, a->node))
+	    machine_is_shut(a->k, a->node) &&
+	    (!is_retake || a->k->level < RING_LEVEL_1_4))
 		return -ENOENT;
-	if (!is_kept_for(a) &&
+	if (!is_retake &&
 	    (!is_offered_to(a) ||
 	     !queue_may_start(a->k, queue_of(a->k, a->key)) ||
 	     machine_hold(a->k, a->key, &ahead) != RING_HOLD_NONE ||
@@ -574,6 +571,10 @@ static int op_give(struct act *a)
 	if (!works_on(a))
 		return -ENOENT;
 	key_begin(a->k, a->key, &was);
+	if (reserve_again(a->k, a->key, a->op)) {
+		schedule_end(a->k, a->key, &was, false);
+		return 0;
+	}
 	keep_fingerprint(a);
 	if (!end_cancelled(a) && !end_postponed(a))
 		(a->op->args.is_excused ? end_excused : end_failed)(a);
@@ -592,6 +593,10 @@ static int op_return(struct act *a)
 	if (!works_on(a))
 		return -ENOENT;
 	key_begin(a->k, a->key, &was);
+	if (reserve_again(a->k, a->key, a->op)) {
+		schedule_end(a->k, a->key, &was, false);
+		return 0;
+	}
 	if (!end_cancelled(a) && !end_postponed(a))
 		offer_again(a, 0);
 	if (!is_new)
@@ -641,6 +646,10 @@ static int op_park(struct act *a)
 		return park_doubtful(a);
 	if (!works_on(a) && !is_offered_to(a) && !is_waiting(a->key))
 		return -ENOENT;
+	/* A retry would start a second command. */
+	if (a->k->level >= RING_LEVEL_1_4 && key_is_restarting(a->key) &&
+	    !a->op->args.is_forced)
+		return -ENOENT;
 	key_begin(a->k, a->key, &was);
 	keep_fingerprint(a);
 	if (!end_cancelled(a))
@@ -668,7 +677,7 @@ static int op_cancel(struct act *a)
 		key->state = RING_RELEASING;
 		key->since_us = a->k->wall_us;
 	} else if (key->state != RING_RELEASING &&
-		   !move_defer_cancel(a->k, key)) {
+		   !reserve_defer_cancel(a->k, key)) {
 		end_cancelled(a);
 	}
 	schedule_end(a->k, key, &was, false);

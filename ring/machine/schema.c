@@ -84,6 +84,8 @@ static const struct column arg_columns[] = {
 	{52, 5, FIELD_MEMBER(struct ring_args, is_forced)},
 	{60, 5, FIELD_MEMBER(struct ring_args, fingerprint)},
 	{61, 5, FIELD_MEMBER(struct ring_args, changed_files)},
+	{62, 6, FIELD_MEMBER(struct ring_args, is_unsupervised)},
+	{63, 6, FIELD_MEMBER(struct ring_args, is_implicit)},
 };
 
 static const struct column key_columns[] = {
@@ -94,6 +96,8 @@ static const struct column key_columns[] = {
 	{10, 4, FIELD_MEMBER(struct ring_key, submitter)},
 	{11, 4, FIELD_MEMBER(struct ring_key, payer)},
 	{12, 5, FIELD_MEMBER(struct ring_key, cause)},
+	{20, 6, FIELD_MEMBER(struct ring_key, supervision)},
+	{21, 6, FIELD_MEMBER(struct ring_key, reserve_s)},
 };
 
 #define TAG_POLICY 32 /* of its first field */

@@ -37,6 +37,7 @@ struct taker {
 struct pool {
 	struct pool_key {
 		uint32_t queue, uid, gid;
+		uint32_t is_unsupervised;
 	} key;
 	struct taker *takers;
 	uint32_t n_takers;
@@ -136,7 +137,10 @@ void next_submit(struct ring *r, struct ring_request *req)
 	struct taker *t = xcalloc(1, sizeof(*t));
 
 	t->req = req;
-	t->pool = pool_of(r, (struct pool_key){q->id, op->uid, op->gid});
+	t->pool = pool_of(r, (struct pool_key){q->id, op->uid, op->gid,
+					       op->args.is_unsupervised &&
+						       machine_level(r->keys) >=
+							       RING_LEVEL_1_4});
 	DL_APPEND(t->pool->takers, t);
 	t->pool->n_takers++;
 	req->taker = t;
@@ -217,8 +221,9 @@ void next_on_key(struct ring *r, const struct ring_key *key)
 
 static void hand_on(struct ring *r, const struct ring_key *key)
 {
-	struct pool *p =
-		pool_of(r, (struct pool_key){key->queue, key->uid, key->gid});
+	struct pool *p = pool_of(
+		r, (struct pool_key){key->queue, key->uid, key->gid,
+				     key->supervision == RING_UNSUPERVISED});
 
 	if (key->token > r->takers.token)
 		r->takers.token = key->token;
@@ -261,7 +266,9 @@ static void ask(struct ring *r, struct pool *p, int64_t change)
 				.id = change < 0 ? (uint64_t)-change : 0,
 				.uid = p->key.uid,
 				.gid = p->key.gid,
-				.args.queue = p->key.queue},
+				.args.queue = p->key.queue,
+				.args.is_unsupervised =
+					(uint8_t)p->key.is_unsupervised},
 	       change);
 }
 
@@ -314,7 +321,8 @@ static void take_answers(struct ring *r)
  * later. */
 static bool adjust(struct ring *r, struct pool *p)
 {
-	const struct machine_user user = {r->life.self, p->key.uid, p->key.gid};
+	const struct machine_user user = {r->life.self, p->key.uid, p->key.gid,
+					  p->key.is_unsupervised};
 	int64_t wanted = view_may_take(r)
 				 ? p->n_takers - least(p->n_begins, p->n_takers)
 				 : 0;
@@ -358,7 +366,8 @@ static void adjust_all(struct ring *r)
 
 static void on_demand(void *ring, uint32_t queue, const struct machine_user *u)
 {
-	pool_of(ring, (struct pool_key){queue, u->uid, u->gid});
+	pool_of(ring,
+		(struct pool_key){queue, u->uid, u->gid, u->is_unsupervised});
 }
 
 /* Look at everything that the machine has for this node. */

@@ -114,6 +114,8 @@ static struct ring_args args_of(const struct ring *r, const struct ring_op *op)
 		args.n_submissions = args.is_producer = args.blame = 0;
 		args.changed_files = args.fingerprint.len = 0;
 	}
+	if (machine_level(r->keys) < RING_LEVEL_1_4)
+		args.is_unsupervised = args.is_implicit = 0;
 	return args;
 }
 
@@ -484,6 +486,7 @@ static void keep_unwanted(struct ring *r, struct ring_pending *p,
 				.token = a[i].token,
 				.as_owner = true,
 				.args.is_producer = withdraws,
+				.args.is_implicit = p->ops[i].type == RING_TAKE,
 				.args.n_submissions =
 					p->ops[i].type == RING_CLAIM,
 			};

@@ -6,7 +6,8 @@
  * then
  *
  *   64  its name
- *   65  for each demand, in turn: node u32 | uid u32 | gid u32 | n u32
+ *   65  for each demand, in turn: node u32 | uid u32 | gid u32 | n u32;
+ *       from feature level 6 on, n may include DEMAND_UNSUPERVISED
  *   70  its suspects (suspects.c), if it has any
  *   90  its fingerprint, if it has one */
 #include "ring/machine/machine_impl.h"
@@ -22,6 +23,8 @@
 #define DEMANDS_MAX  65536   /* in all queues */
 #define WANTED_MAX   1048576 /* keys that the workers of a queue wait for */
 #define PRIVATE_MODE 0700
+
+#define DEMAND_UNSUPERVISED 0x80000000U
 
 enum {
 	TAG_NAME = SCHEMA_TAGS,
@@ -209,7 +212,8 @@ void queues_on_life(struct machine *k, uint32_t node)
 static int op_demand(struct machine *k, struct queue *q, uint32_t node,
 		     const struct entry_op *op)
 {
-	const struct machine_user user = {node, op->uid, op->gid};
+	const struct machine_user user = {node, op->uid, op->gid,
+					  op->args.is_unsupervised != 0};
 	struct demand *d = demand_find(q, &user);
 
 	if (op->token > 0 && node_at(k, node)->pub.is_draining)
@@ -287,8 +291,7 @@ uint32_t machine_n_restarting(const struct machine *k, uint32_t node)
 {
 	uint32_t n = 0;
 
-	for (size_t i = 0; i < k->n_queues; i++) {
-		const struct queue *q = k->queues[i];
+	for (const struct queue *q = &k->top; q != NULL; q = queue_next(k, q)) {
 		struct load *load = NULL;
 
 		if (q->pub.n_restarting > 0)
@@ -593,7 +596,9 @@ void queue_put(struct buf *b, const struct queue *q)
 		buf_u32(&demands, d->user.node);
 		buf_u32(&demands, d->user.uid);
 		buf_u32(&demands, d->user.gid);
-		buf_u32(&demands, d->n);
+		buf_u32(&demands, d->user.is_unsupervised
+					  ? d->n | DEMAND_UNSUPERVISED
+					  : d->n);
 	}
 	field_put_nested(b, TAG_DEMANDS, &demands);
 	free(demands.base);
@@ -619,6 +624,8 @@ static bool get_demands(struct bytes_in in, struct machine *k, struct queue *q)
 		uint32_t n = bytes_u32(&in);
 		const struct node *node = node_at(k, user.node);
 
+		user.is_unsupervised = (n & DEMAND_UNSUPERVISED) != 0;
+		n &= ~DEMAND_UNSUPERVISED;
 		if (node == NULL || !node->pub.up || n == 0 ||
 		    n > WANTED_MAX - q->pub.n_idle)
 			return false;

@@ -171,6 +171,7 @@ void schedule_start(struct machine *k, struct ring_key *key,
 		    const struct machine_user *user)
 {
 	key->token = ++k->token;
+	reserve_on_take(k, key, user);
 	if (!key_is_restarting(key)) { /* else its command only goes on */
 		queue_count_start(k, queue_of(k, key));
 		key_group_count_start(k, key);
@@ -221,8 +222,8 @@ static struct ring_key *next_awake(const struct machine *k,
 static void wake(struct machine *k, struct ring_key *key)
 {
 	enum loss loss = LOSS_CANCELLED;
-	bool is_cancelled =
-		key_is_restarting(key) && key->flags & RING_FLAG_CANCELLED;
+	bool was_reserved = key_is_restarting(key);
+	bool is_cancelled = was_reserved && key->flags & RING_FLAG_CANCELLED;
 	const char *failure =
 		is_cancelled ? NULL : depend_failure(k, key, &loss);
 	struct machine_was was;
@@ -238,6 +239,8 @@ static void wake(struct machine *k, struct ring_key *key)
 		park_for_dependency(k, key, failure);
 	else
 		schedule_admit(k, key, ++k->token);
+	if (was_reserved)
+		reserve_on_expiry(k, key);
 	if (failure != NULL && loss == LOSS_CANCELLED)
 		key->flags |= RING_FLAG_SUSPENDED;
 	schedule_end(k, key, &was, false);
