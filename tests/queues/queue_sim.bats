@@ -147,3 +147,49 @@ caught() { # NAME SENTENCE
 	caught told 'its command has not succeeded'
 	caught unsure 'held without a worker'
 }
+
+# Node 3 runs endless commands, and restarts. WHERE is `top` or empty. The lines of
+# STORY come just before the restart.
+restart_story() { # WHERE STORY [OPTION]...
+	"$SIM" queue "${@:3}" <<-EOF
+		grace 30000
+		nodes 3
+		$1
+		pool 3 64
+		run 1000
+		shards 64
+		run 10000
+		$2
+		kill 3
+		run 1000
+		start 3
+		run 40000
+		show overdue
+	EOF
+}
+
+@test "commands survive a restart however slow the retakes are, or end before their keys start again" {
+	local where
+	for where in top ''; do
+		run -0 restart_story "$where" $'retake-ms 160\npool 3 1\npool 1 1'
+		output_is <<<overdue=0
+		run -0 restart_story "$where" $'stall 3 60000\npool 3 1\npool 1 1'
+		output_is <<<overdue=64
+	done
+	run -0 queues --grace --only kill "1-${SEEDS:-3}"
+	grep -qE ' [1-9][0-9]* keys taken again' <<<"$output"
+}
+
+@test "planted: a restart that runs a key twice, or stops healthy commands" {
+	# The worker does not see the new daemon, and another node has a worker.
+	run -1 restart_story '' $'stall 3 60000\npool 1 1' --break unreserved
+	grep -q 'has two commands, on n3 and on n1' <<<"$output"
+	# A second worker of the same node is faster than the retakes.
+	run -1 restart_story top $'retake-ms 160\npool 3 1' --break unreserved
+	grep -q 'has two commands, on n3 and on n3' <<<"$output"
+	# The new daemon renews the lease, but the retakes are too slow.
+	run -1 restart_story '' $'retake-ms 1000\npool 1 1' --break overdue
+	grep -q 'has two commands' <<<"$output"
+	run -0 restart_story top 'retake-ms 160' --break hurried
+	[[ $output == overdue=[1-9]* ]]
+}

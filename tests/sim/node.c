@@ -359,6 +359,7 @@ static int open_ring(struct node *n, char *errmsg)
 		.is_client = n->is_client,
 		.settings = n->has_joined ? unset : world.plan.settings,
 		.op_timeout_ms = world.plan.op_timeout_ms,
+		.restart_grace_ms = world.grace_ms,
 		.join = n->has_joined,
 		.level = world_level(),
 		.passed = n->passed.base,
@@ -768,6 +769,7 @@ void world_init(uint64_t seed, const struct plan *plan)
 	enum planted planted = world.planted;
 	bool log = world.log, has_queues = world.has_queues;
 	bool reuses_names = world.reuses_names;
+	uint32_t grace_ms = world.grace_ms;
 	char dir[sizeof(world.dir)];
 
 	memcpy(dir, world.dir, sizeof(dir));
@@ -775,6 +777,7 @@ void world_init(uint64_t seed, const struct plan *plan)
 	memcpy(world.dir, dir, sizeof(dir));
 	world.planted = planted;
 	world.log = log;
+	world.grace_ms = grace_ms;
 	world.has_queues = has_queues;
 	world.reuses_names = reuses_names;
 	world.seed = seed;

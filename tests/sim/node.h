@@ -259,39 +259,42 @@ enum family {
 /* Deliberate bugs, which the checks must find. */
 enum planted {
 	PLANTED_NONE,
-	PLANTED_NOSYNC,	   /* flushes do nothing */
-	PLANTED_LEASE,	   /* a node uses its lease after its end */
-	PLANTED_BEHIND,	   /* or before it has caught up */
-	PLANTED_LIAR,	   /* a herald reports the death of a stopped daemon */
-	PLANTED_SKIP,	   /* a machine skips an entry */
-	PLANTED_TTL,	   /* a death ends an election at once */
-	PLANTED_PRIORITY,  /* a queue ignores priorities */
-	PLANTED_ORDER,	   /* or the order within a batch */
-	PLANTED_PLACE,	   /* the key of a dead worker loses its place */
-	PLANTED_LIMIT,	   /* a queue ignores its limit, */
-	PLANTED_RATE,	   /* its rate, */
-	PLANTED_PAUSE,	   /* that it is paused, */
-	PLANTED_UNEVEN,	   /* that it is to be spread, */
-	PLANTED_EARLY,	   /* the times of keys, */
-	PLANTED_AFTER,	   /* or their dependencies */
-	PLANTED_TURNS,	   /* it ignores the groups of keys, */
-	PLANTED_CROWD,	   /* the limit of groups, */
-	PLANTED_BURST,	   /* or their rate */
-	PLANTED_STALL,	   /* a group stays below its limit */
-	PLANTED_IDLE,	   /* the machine holds keys back from idle workers */
-	PLANTED_DEAF,	   /* a node does not tell the log of its workers */
-	PLANTED_TWICE,	   /* two callers get one key */
-	PLANTED_DROPPED,   /* a key is taken, and its caller is not told */
-	PLANTED_LOST,	   /* a key that is given back is finished */
-	PLANTED_NOTE,	   /* a checkpoint is acknowledged, and not stored */
-	PLANTED_HERD,	   /* each key wakes all workers */
-	PLANTED_ABSENT,	   /* a key that is gone has succeeded */
-	PLANTED_RERUN,	   /* a retry forgets the dependencies */
-	PLANTED_UNWATCHED, /* commands of a pool outlast the lease */
-	PLANTED_HASTY,	   /* a command has ended with its first process */
-	PLANTED_TOLD,	   /* a pool misses the signal that its commands get */
-	PLANTED_UNSURE,	   /* or that its records were refused */
-	PLANTED_MISSED,	   /* a submission of a key that runs is lost */
+	PLANTED_NOSYNC,	    /* flushes do nothing */
+	PLANTED_LEASE,	    /* a node uses its lease after its end */
+	PLANTED_BEHIND,	    /* or before it has caught up */
+	PLANTED_LIAR,	    /* a herald reports the death of a stopped daemon */
+	PLANTED_SKIP,	    /* a machine skips an entry */
+	PLANTED_TTL,	    /* a death ends an election at once */
+	PLANTED_PRIORITY,   /* a queue ignores priorities */
+	PLANTED_ORDER,	    /* or the order within a batch */
+	PLANTED_PLACE,	    /* the key of a dead worker loses its place */
+	PLANTED_LIMIT,	    /* a queue ignores its limit, */
+	PLANTED_RATE,	    /* its rate, */
+	PLANTED_PAUSE,	    /* that it is paused, */
+	PLANTED_UNEVEN,	    /* that it is to be spread, */
+	PLANTED_EARLY,	    /* the times of keys, */
+	PLANTED_AFTER,	    /* or their dependencies */
+	PLANTED_TURNS,	    /* it ignores the groups of keys, */
+	PLANTED_CROWD,	    /* the limit of groups, */
+	PLANTED_BURST,	    /* or their rate */
+	PLANTED_STALL,	    /* a group stays below its limit */
+	PLANTED_IDLE,	    /* the machine holds keys back from idle workers */
+	PLANTED_DEAF,	    /* a node does not tell the log of its workers */
+	PLANTED_TWICE,	    /* two callers get one key */
+	PLANTED_DROPPED,    /* a key is taken, and its caller is not told */
+	PLANTED_LOST,	    /* a key that is given back is finished */
+	PLANTED_NOTE,	    /* a checkpoint is acknowledged, and not stored */
+	PLANTED_HERD,	    /* each key wakes all workers */
+	PLANTED_ABSENT,	    /* a key that is gone has succeeded */
+	PLANTED_RERUN,	    /* a retry forgets the dependencies */
+	PLANTED_UNWATCHED,  /* commands of a pool outlast the lease */
+	PLANTED_UNRESERVED, /* restarts reserve keys as at feature level 5 */
+	PLANTED_OVERDUE, /* commands outlast the reservations of their keys */
+	PLANTED_HURRIED, /* or are stopped 3.5 s after a new daemon is ready */
+	PLANTED_HASTY,	 /* a command has ended with its first process */
+	PLANTED_TOLD,	 /* a pool misses the signal that its commands get */
+	PLANTED_UNSURE,	 /* or that its records were refused */
+	PLANTED_MISSED,	 /* a submission of a key that runs is lost */
 	PLANTED_STALE, /* a key is submitted again, and its note is not kept */
 	PLANTED_UNFENCED, /* a producer does not name its submission */
 	PLANTED_N
@@ -306,6 +309,7 @@ struct world {
 	enum planted planted;
 	bool log;
 	bool has_queues;
+	uint32_t grace_ms; /* the --restart-grace of all nodes */
 	bool reuses_names; /* queue/reuse.c replaces the other users of queues */
 	char dir[256];
 	struct gossip_id cluster;
@@ -326,6 +330,8 @@ extern struct world world;
  * at level 4, so half of the seeds test that. */
 static inline unsigned world_level(void)
 {
+	if (world.planted == PLANTED_UNRESERVED)
+		return RING_LEVEL_1_3;
 	return world.reuses_names && world.seed % 2 == 0 ? RING_LEVEL_1_2
 							 : RING_LEVEL;
 }

@@ -89,11 +89,12 @@ void broken(const char *format, ...)
 	vfprintf(stderr, format, args);
 	va_end(args);
 	fprintf(stderr,
-		"\nseed %llu: again with its log: sim nodes --log %s%llu\n",
+		"\nseed %llu: again with its log: sim nodes --log %s%s%llu\n",
 		(unsigned long long)world.seed,
 		world.reuses_names ? "--reuse "
 		: world.has_queues ? "--queues "
 				   : "",
+		world.grace_ms > 0 ? "--grace " : "",
 		(unsigned long long)world.seed);
 	exit(1);
 }

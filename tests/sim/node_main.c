@@ -57,6 +57,9 @@ static const char *const planted_names[] = {
 	[PLANTED_NOTE] = "note",
 	[PLANTED_HERD] = "herd",
 	[PLANTED_UNWATCHED] = "unwatched",
+	[PLANTED_UNRESERVED] = "unreserved",
+	[PLANTED_OVERDUE] = "overdue",
+	[PLANTED_HURRIED] = "hurried",
 	[PLANTED_HASTY] = "hasty",
 	[PLANTED_TOLD] = "told",
 	[PLANTED_UNSURE] = "unsure",
@@ -73,6 +76,8 @@ static const char *const family_names[] = {
 	[FAMILY_ALL] = "all",	  [FAMILY_UPGRADE] = "upgrade",
 	[FAMILY_CLOCK] = "clock",
 };
+
+#define GRACE_MS 12000 /* with --grace */
 
 static unsigned only;  /* families; 0: as drawn */
 static uint32_t fleet; /* nodes; 0: as drawn */
@@ -299,7 +304,7 @@ static int usage(void)
 {
 	fputs("usage: sim nodes [--log] [--twice] [--break NAME] "
 	      "[--only FAMILY,...] [--fleet N] [--queues | --reuse] "
-	      "SEED[-SEED]...\n",
+	      "[--grace] SEED[-SEED]...\n",
 	      stderr);
 	return 64;
 }
@@ -327,6 +332,8 @@ int nodes_main(int argc, char **argv)
 			twice = true;
 		else if (strcmp(argv[i], "--queues") == 0)
 			world.has_queues = true;
+		else if (strcmp(argv[i], "--grace") == 0)
+			world.grace_ms = GRACE_MS;
 		else if (strcmp(argv[i], "--reuse") == 0)
 			world.has_queues = world.reuses_names = true;
 		else if (strcmp(argv[i], "--break") == 0 &&

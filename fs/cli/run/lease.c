@@ -21,6 +21,12 @@
  * lease. */
 #define PAUSE_MIN_MS 10
 
+/* Below feature level 6, a restarted node's keys can move 5 s after it has
+ * rejoined. It mounts right after that. These times count from when the new daemon
+ * is seen, and so leave a second for mounting. */
+#define SHORT_TERM_MS 3500
+#define SHORT_KILL_MS 4000
+
 int left_read(const char *path, struct left *out)
 {
 	struct text text = {0};
@@ -142,6 +148,14 @@ int lease_watch_start(struct lease_watch *w, const char *dir, const char *path)
 	return rc != 0 ? -rc : -pthread_detach(thread);
 }
 
+void lease_watch_replace(struct lease_watch *w)
+{
+	w->replaced_ms = least(w->replaced_ms, boot_ms());
+	pthread_mutex_lock(&w->lock);
+	w->is_gone = true;
+	pthread_mutex_unlock(&w->lock);
+}
+
 void lease_watch_set(struct lease_watch *w, const struct lease_terms *terms)
 {
 	pthread_mutex_lock(&w->lock);
@@ -209,4 +223,19 @@ struct lease_deadlines lease_watch_deadlines(struct lease_watch *w)
 
 	pthread_mutex_unlock(&w->lock);
 	return d;
+}
+
+struct lease_reservation lease_watch_reservation(struct lease_watch *w)
+{
+	struct lease_reservation r = {UINT64_MAX, UINT64_MAX};
+
+	pthread_mutex_lock(&w->lock);
+	if (w->is_gone)
+		r = lease_reservation(w->left.asked_ms, w->terms.reserve_ms);
+	if (w->terms.is_reserve_short && w->replaced_ms != UINT64_MAX) {
+		r.term_ms = least(r.term_ms, w->replaced_ms + SHORT_TERM_MS);
+		r.kill_ms = least(r.kill_ms, w->replaced_ms + SHORT_KILL_MS);
+	}
+	pthread_mutex_unlock(&w->lock);
+	return r;
 }

@@ -9,6 +9,9 @@
  *   SIGKILL    19/20 lease           5/6 ttl
  *   the heir   lease                 ttl
  *
+ * When the daemon is gone, its successor reserves our keys. Commands whose keys
+ * are not retaken have a second deadline for that: see lease_reservation().
+ *
  * Thread: the main one, on which only left_read() waits for the daemon. */
 #ifndef FS_CLI_RUN_LEASE_H
 #define FS_CLI_RUN_LEASE_H
@@ -16,6 +19,8 @@
 #include <pthread.h>
 #include <stdbool.h>
 #include <stdint.h>
+
+#include "fs/herald/fence.h"
 
 /* When a lease or a leadership expires at the earliest. It uses our own clock,
  * because the daemon may hang at any moment. */
@@ -36,7 +41,26 @@ struct lease_terms {
 	uint64_t kill_ms;   /* from SIGTERM until SIGKILL */
 	/* Other nodes take over as soon as the daemon is gone. */
 	bool ends_with_daemon;
+	uint64_t reserve_ms; /* ring_reserve_ms() */
+	/* The cluster is below feature level 6, and ignores reserve_ms. */
+	bool is_reserve_short;
 };
+
+struct lease_reservation {
+	uint64_t term_ms, kill_ms; /* when a command must get these signals */
+};
+
+/* Get the deadline of a command whose daemon has last answered a request that was
+ * sent at asked_ms. ring/machine/reserve.c explains why it is safe. */
+static inline struct lease_reservation lease_reservation(uint64_t asked_ms,
+							 uint64_t reserve_ms)
+{
+	uint64_t end_ms = asked_ms + reserve_ms;
+	uint64_t notice_ms = fence_notice_ms(reserve_ms);
+
+	return (struct lease_reservation){.term_ms = end_ms - notice_ms,
+					  .kill_ms = end_ms - notice_ms / 4};
+}
 
 struct lease_watch {
 	const char *dir, *path; /* borrowed */
@@ -60,6 +84,9 @@ struct lease_watch {
  * as the process. 0 or a negative errno. */
 int lease_watch_start(struct lease_watch *w, const char *dir, const char *path);
 
+/* Note that a new daemon runs, which another process has seen first. */
+void lease_watch_replace(struct lease_watch *w);
+
 /* Switch to a new daemon. The previous daemon's lease remains valid. */
 void lease_watch_set(struct lease_watch *w, const struct lease_terms *terms);
 
@@ -80,5 +107,9 @@ struct lease_deadlines {
 	bool has_ended;		   /* they must be stopped now */
 };
 struct lease_deadlines lease_watch_deadlines(struct lease_watch *w);
+
+/* Get the deadline for retaking the keys of the tracked daemon. Both times are
+ * UINT64_MAX until that daemon is gone. */
+struct lease_reservation lease_watch_reservation(struct lease_watch *w);
 
 #endif

@@ -103,8 +103,8 @@ enum stop_cause {
 int supervisor_start(struct proc *p, struct proc_how how, uint64_t timeout_ms);
 
 /* Report that the command's key was taken back from the daemon of the last
- * supervisor_set_lease(). With holds_keys, a command is otherwise stopped a few
- * seconds after a new daemon has mounted. */
+ * supervisor_set_lease(). With holds_keys, a command is otherwise stopped before
+ * the reservation of its key ends. */
 void supervisor_retaken(const struct proc *p);
 
 /* Send SIGTERM to the command and its descendants, and SIGKILL after

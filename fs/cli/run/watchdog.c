@@ -40,18 +40,13 @@
 #define BATCH_MS    10	 /* between two reads of messages that come fast */
 #define NICE	    (-10)
 
-/* A restarted node's keys can move 5 s after it has rejoined (BACK_MS), or 6 s
- * in a queue (RESTART_MS). It mounts right after rejoining. These times count
- * from the mount, and so leave a second for mounting. */
-#define RETAKE_TERM_MS 3500
-#define RETAKE_KILL_MS 4000
+static const struct lease_reservation unreserved = {NEVER, NEVER};
 
 struct command {
 	pid_t pid, owner; /* owner 0: it has ended */
 	struct descendants all;
-	uint64_t timeout_ms; /* when its time is up */
-	/* When the first new daemon appeared since its key was taken, or NEVER. */
-	uint64_t restart_ms;
+	uint64_t timeout_ms;		   /* when its time is up */
+	struct lease_reservation reserved; /* until its key is retaken */
 	enum stop_cause cause;
 	uint64_t stopped_ms, kill_ms;
 	uint64_t killed_ms; /* when it got its first SIGKILL */
@@ -160,28 +155,27 @@ static bool is_stopping(const struct command *c)
 	return c->cause != STOP_NONE && !c->is_gone;
 }
 
-/* A new daemon appeared at at_ms, so all keys must be taken back. A further
- * restart does not extend their reservations. */
-static void note_restart(struct watchdog *w, uint64_t at_ms)
+/* If the daemon is gone, all keys must be retaken in time. A further restart does
+ * not extend their reservations. */
+static void note_reservations(struct watchdog *w)
 {
 	if (!w->config.verb->holds_keys)
 		return;
-	for (struct command *c = w->commands; c != NULL; c = c->next)
-		c->restart_ms = least(c->restart_ms, at_ms);
-}
+	struct lease_reservation r = lease_watch_reservation(&w->lease);
 
-static uint64_t retake_due_ms(const struct command *c)
-{
-	return c->restart_ms != NEVER ? c->restart_ms + RETAKE_TERM_MS : NEVER;
+	for (struct command *c = w->commands; c != NULL; c = c->next) {
+		c->reserved.term_ms = least(c->reserved.term_ms, r.term_ms);
+		c->reserved.kill_ms = least(c->reserved.kill_ms, r.kill_ms);
+	}
 }
 
 /* End c before its key can start elsewhere, even if it is stopping already. */
 static void stop_unless_retaken(struct watchdog *w, struct command *c)
 {
-	if (boot_ms() < retake_due_ms(c))
+	if (boot_ms() < c->reserved.term_ms)
 		return;
 	stop(w, c, STOP_RESTART, SIGTERM);
-	c->kill_ms = least(c->kill_ms, c->restart_ms + RETAKE_KILL_MS);
+	c->kill_ms = least(c->kill_ms, c->reserved.kill_ms);
 }
 
 /* Send SIGKILL where it is due. */
@@ -240,7 +234,7 @@ static uint64_t due_of(const struct command *c, const struct lease_deadlines *d)
 
 	if (c->cause == STOP_NONE)
 		return least(least(c->timeout_ms, d->term_ms),
-			     retake_due_ms(c));
+			     c->reserved.term_ms);
 	if (c->is_gone)
 		return NEVER;
 	uint64_t last_ms = kill_ms <= now_ms ? c->kill_ms : c->stopped_ms;
@@ -299,7 +293,7 @@ static uint64_t advance(struct watchdog *w)
 		stop_all(w, STOP_DAEMON, SIGTERM);
 	if (boot_ms() >= d.term_ms)
 		stop_all(w, STOP_LEASE, SIGTERM);
-	note_restart(w, w->lease.replaced_ms);
+	note_reservations(w);
 	for (c = w->commands; c != NULL; c = c->next) {
 		stop_unless_retaken(w, c);
 		if (boot_ms() >= c->timeout_ms)
@@ -327,7 +321,8 @@ static void add(struct watchdog *w, const struct watchdog_message *m)
 	c->pid = m->pid;
 	c->owner = m->owner;
 	c->timeout_ms = m->timeout_ms != 0 ? boot_ms() + m->timeout_ms : NEVER;
-	c->restart_ms = c->kill_ms = c->killed_ms = NEVER;
+	c->reserved = unreserved;
+	c->kill_ms = c->killed_ms = NEVER;
 	c->all = (struct descendants){.command = m->pid,
 				      .worker = w->config.worker,
 				      .is_pool = is_pool(w),
@@ -364,7 +359,8 @@ static void handle(struct watchdog *w, const struct watchdog_message *m)
 	DL_SEARCH_SCALAR(w->commands, c, pid, m->pid);
 	switch (m->request) {
 	case WATCHDOG_LEASE:
-		note_restart(w, boot_ms()); /* the worker may see it first */
+		lease_watch_replace(&w->lease);
+		note_reservations(w);
 		lease_watch_set(&w->lease, &m->terms);
 		w->device = m->terms.ends_with_daemon ? m->device : 0;
 		break;
@@ -373,7 +369,7 @@ static void handle(struct watchdog *w, const struct watchdog_message *m)
 		break;
 	case WATCHDOG_RETAKEN:
 		if (c != NULL)
-			c->restart_ms = NEVER;
+			c->reserved = unreserved;
 		break;
 	case WATCHDOG_STOP:
 		/* To many services a second SIGTERM means: do not clean up. */

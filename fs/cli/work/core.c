@@ -539,7 +539,8 @@ static void on_served(struct pool_core *c)
 {
 	assert(c->state == POOL_WAITS);
 	move_pool(c, POOL_WORKS);
-	c->until_ms = c->now_ms + c->terms.rejoin_ms;
+	for (struct pool_job *job = c->jobs; job != NULL; job = job->next)
+		job->adrift_ms = c->now_ms + c->terms.rejoin_ms;
 }
 
 static void on_retaken(struct pool_core *c, struct pool_job *job)
@@ -553,16 +554,15 @@ static void on_retaken(struct pool_core *c, struct pool_job *job)
 }
 
 /* The command of job kept running without a daemon. Try to take its key again
- * from the restarted daemon, until the deadline. */
+ * from the restarted daemon, for as long as that reserves it. The deadline of the
+ * command itself is the watchdog's. */
 static void mind_adrift(struct pool_core *c, struct pool_job *job)
 {
-	if (is_due(c, c->until_ms)) {
-		on_lost(c, job);
-	} else if (is_due(c, job->retake_ms)) {
-		job->retake_ms = c->now_ms + AGAIN_MS;
-		is_due(c, job->retake_ms);
-		wish(c, POOL_WISH_RETAKE, job);
-	}
+	if (!is_due(c, job->retake_ms))
+		return;
+	job->retake_ms = c->now_ms + AGAIN_MS;
+	is_due(c, job->retake_ms);
+	wish(c, POOL_WISH_RETAKE, job);
 }
 
 static void mind_places(struct pool_core *c)
@@ -623,6 +623,13 @@ void pool_hear(struct pool_core *c, uint64_t now_ms, struct pool_event e)
 		break;
 	case POOL_ON_RETAKEN:
 		on_retaken(c, job);
+		break;
+	case POOL_ON_RESERVED:
+		job->adrift_ms = now_ms + c->terms.rejoin_ms;
+		break;
+	case POOL_ON_UNRESERVED:
+		if (now_ms >= job->adrift_ms)
+			on_lost(c, job);
 		break;
 	case POOL_ON_LOST:
 		on_lost(c, job);

@@ -116,7 +116,8 @@ struct pool_job {
 	bool has_stayed;    /* the key has left release/ again */
 	uint64_t since_ms;  /* when it was reserved, or its command began */
 	uint64_t due_ms, wait_ms, retake_ms;
-	unsigned n_tries; /* verdicts that were not confirmed */
+	uint64_t adrift_ms; /* until when an adrift job waits for its key */
+	unsigned n_tries;   /* verdicts that were not confirmed */
 	struct pool_job *prev, *next;
 };
 
@@ -160,7 +161,7 @@ struct pool_config {
 struct pool_terms {
 	uint64_t grace_ms;     /* how long keys are kept without a daemon */
 	uint64_t stop_ms;      /* time allowed for stopping a command */
-	uint64_t rejoin_ms;    /* time for a new daemon to return our keys */
+	uint64_t rejoin_ms;    /* to retake a key that is not reserved */
 	uint64_t max_attempts; /* the ring's or the queue's */
 	bool is_spread;	       /* the keys are shards */
 	/* Taking a key costs a commit, so up to n_ahead keys are prefetched
@@ -172,12 +173,14 @@ struct pool_terms {
 
 enum pool_event_kind {
 	/* About a job and its key. */
-	POOL_ON_TAKING,	  /* a new job's key was requested */
-	POOL_ON_TAKEN,	  /* may also introduce a new job */
-	POOL_ON_RETAKEN,  /* an adrift job has a new token */
-	POOL_ON_LOST,	  /* the key was lost, or could not be taken */
-	POOL_ON_RELEASED, /* end: JOB_MOVED or JOB_CANCELLED */
-	POOL_ON_SETTLED,  /* rc, is_parked: the answer to a verdict or return */
+	POOL_ON_TAKING,	    /* a new job's key was requested */
+	POOL_ON_TAKEN,	    /* may also introduce a new job */
+	POOL_ON_RETAKEN,    /* an adrift job has a new token */
+	POOL_ON_RESERVED,   /* its key is still reserved for it */
+	POOL_ON_UNRESERVED, /* ... or is not, but may yet be retaken */
+	POOL_ON_LOST,	    /* the key was lost, or could not be taken */
+	POOL_ON_RELEASED,   /* end: JOB_MOVED or JOB_CANCELLED */
+	POOL_ON_SETTLED, /* rc, is_parked: the answer to a verdict or return */
 	/* About a job and its command. */
 	POOL_ON_STARTED,     /* rc < 0: it could not be run */
 	POOL_ON_DEFERRED,    /* it was not started: try again soon */
@@ -212,7 +215,7 @@ enum pool_wish_kind {
 	POOL_WISH_FLUSH,  /* FLUSHED. Its supervision is over */
 	POOL_WISH_SETTLE, /* SETTLED */
 	POOL_WISH_RETURN, /* SETTLED */
-	POOL_WISH_RETAKE, /* RETAKEN, or nothing */
+	POOL_WISH_RETAKE, /* LOST, RESERVED or UNRESERVED; later RETAKEN */
 	POOL_WISH_FORGET, /* the driver may free the job */
 	POOL_WISH_LOOK,	  /* check everything, in case an event was missed */
 	POOL_WISH_SAY,	  /* text, and rc unless it is 0; job may be NULL */
@@ -247,7 +250,7 @@ struct pool_core {
 	uint64_t look_ms;  /* of the next POOL_WISH_LOOK */
 	uint64_t rest_ms;  /* no command begins until then */
 	uint64_t wait_ms;  /* the back-off of POOL_REFUSED */
-	uint64_t until_ms; /* end of POOL_WAITS, or of being adrift after it */
+	uint64_t until_ms; /* end of POOL_WAITS */
 	uint64_t ended_ms, took_ms; /* of the last command that has ended */
 
 	size_t n_done, n_given; /* keys */

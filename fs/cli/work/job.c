@@ -125,7 +125,8 @@ static bool is_among_left(const struct loop *l, const char *key)
  * search. */
 bool job_is_left(struct loop *l, const struct job *job)
 {
-	if (!job_has_fact(job->facts, "reason", "restart"))
+	if (!l->is_reserve_short ||
+	    !job_has_fact(job->facts, "reason", "restart"))
 		return false;
 	if (l->left_ms == 0 || (is_among_left(l, job->core.key) &&
 				boot_ms() >= l->left_ms + POOL_RETRY_MIN_MS))
@@ -133,17 +134,18 @@ bool job_is_left(struct loop *l, const struct job *job)
 	return is_among_left(l, job->core.key);
 }
 
-/* A token that is not newer than the job's means that the daemon is behind. */
-bool job_is_forfeit(const struct loop *l, const struct job *job)
+/* Was the key of job parked, or taken by another worker, while it had no daemon? A
+ * token that is not newer than the job's means that the daemon is behind. */
+static bool is_forfeit(const struct job *job, const char *facts)
 {
-	char *path = work_path(l->keys_dir, "keys", job->core.key);
-	char facts[WORK_FACTS_SIZE];
 	int len = 0;
-	int rc = work_facts_at(path, facts);
 
-	free(path);
-	if (rc < 0 || cli_number_in(facts, "token") <= job->core.token)
+	if (cli_number_in(facts, "token") <= job->core.token)
 		return false;
+	/* A reserved key has the number of its next attempt. If that is higher
+	 * than expected, it is reserved for a later command than ours. */
+	if (job_has_fact(facts, "restarting", "1"))
+		return cli_number_in(facts, "attempt") > job->attempt + 1;
 	if (!job_has_fact(facts, "state", "held"))
 		return job_has_fact(facts, "state", "parked");
 	const char *from = cli_fact_in(facts, "from", &len);
@@ -152,6 +154,23 @@ bool job_is_forfeit(const struct loop *l, const struct job *job)
 
 	free(former);
 	return has_moved;
+}
+
+void job_seek(struct loop *l, struct job *job)
+{
+	char *path = work_path(l->keys_dir, "keys", job->core.key);
+	char facts[WORK_FACTS_SIZE];
+
+	work_facts_at(path, facts);
+	free(path);
+	if (is_forfeit(job, facts))
+		TELL(l, job, POOL_ON_LOST);
+	else if (job_has_fact(facts, "restarting", "1"))
+		TELL(l, job, POOL_ON_RESERVED);
+	else
+		TELL(l, job, POOL_ON_UNRESERVED);
+	if (job->core.is_adrift)
+		l->source->retake(l, job);
 }
 
 void job_adopt(struct loop *l, struct job *job, struct job *taken)
@@ -163,6 +182,7 @@ void job_adopt(struct loop *l, struct job *job, struct job *taken)
 	job->core.token = taken->core.token;
 	job->core.n_failed = taken->core.n_failed;
 	given_resume(l, job);
+	job->attempt = taken->attempt;
 	if (job->capture != NULL)
 		capture_resume(job->capture, (uint32_t)taken->attempt);
 	job_destroy(taken);

@@ -36,13 +36,14 @@ static struct {
 	int idle;
 	struct round round;
 
-	char **names;	   /* the last listing */
-	size_t n, n_seen;  /* names; the first ones were taken, or tried */
-	bool is_stale;	   /* there was an event since */
-	bool is_last;	   /* --once ends if it has no key to take */
-	size_t n_picked;   /* of its keys */
-	size_t n_deferred; /* those that must wait for a suspect */
-	size_t n_cleared;  /* that of the core, when the last one had to */
+	char **names;	     /* the last listing */
+	size_t n, n_seen;    /* names; the first ones were taken, or tried */
+	bool is_stale;	     /* there was an event since */
+	bool is_last;	     /* --once ends if it has no key to take */
+	bool awaits_restart; /* unless keys were still reserved */
+	size_t n_picked;     /* of its keys */
+	size_t n_deferred;   /* those that must wait for a suspect */
+	size_t n_cleared;    /* that of the core, when the last one had to */
 	uint64_t
 		linger_ms; /* with --once: when to list again without an event */
 } offers = {.inotify = -1, .idle = -1};
@@ -116,21 +117,49 @@ static int read_facts(struct job *job)
 	return rc;
 }
 
+/* ---- Retaking ---- */
+
 static void retake(struct loop *l, struct job *job)
 {
-	struct job *taken = job_create(xstrdup(job->core.key));
+	(void)l;
+	job->wants_retake = true;
+}
 
-	/* It may not be offered yet, or not to this node. */
-	taken->lock = work_take(l->keys_dir, job->core.key, l->is_once);
-	if (taken->lock < 0 || read_facts(taken) != 0 ||
-	    pool_job_of_life(&l->core, &taken->core) == NULL ||
-	    work_begin(taken->lock) != 0) {
+/* Add the retakes to the next round, so that they share a commit. */
+static void ask_to_retake(struct loop *l)
+{
+	struct round *r = &offers.round;
+
+	for (struct pool_job *j = l->core.jobs;
+	     j != NULL && r->n_takes < ROUND_TAKES_MAX; j = j->next) {
+		if (!j->is_adrift || !job_from(j)->wants_retake)
+			continue;
+		struct job *taken = job_create(xstrdup(j->key));
+
+		job_from(j)->wants_retake = false;
+		r->takes[r->n_takes++] =
+			(struct round_take){.dir = l->keys_dir,
+					    .key = taken->core.key,
+					    .job = taken,
+					    .flags = l->is_once ? WORK_ONCE : 0,
+					    .is_retake = true};
+	}
+}
+
+static void on_retake(struct loop *l, struct job *taken)
+{
+	struct pool_job *adrift =
+		taken->lock >= 0 && read_facts(taken) == 0
+			? pool_job_of_life(&l->core, &taken->core)
+			: NULL;
+
+	if (adrift == NULL || work_begin(taken->lock) != 0) {
 		job_destroy(taken);
 		return;
 	}
 	if (job_has_fact(taken->facts, "cancelled", "1"))
 		pool_look_in(&l->core, 0);
-	job_adopt(l, job, taken);
+	job_adopt(l, job_from(adrift), taken);
 }
 
 /* ---- Taking ---- */
@@ -147,6 +176,7 @@ static void list(struct loop *l)
 	 * node may not have heard of it yet. No command waits for us here. */
 	if (l->pool.once && pool_n_busy(&l->core) == 0)
 		rc = cli_catch_up(l->dir);
+	offers.awaits_restart = offers.is_last && work_awaits_restart(l->dir);
 	if (rc == 0)
 		rc = l->list(l, &offers.names, &offers.n);
 	offers.is_stale = l->look_again;
@@ -164,11 +194,12 @@ static void found_none(struct loop *l)
 		offers.linger_ms = POOL_NEVER;
 		return;
 	}
-	bool awaits_probe = !l->is_once && work_awaits_probe(l->dir);
+	bool awaits_keys = !l->is_once &&
+			   (offers.awaits_restart || work_awaits_probe(l->dir));
 
-	if (!awaits_probe && offers.is_last && !offers.is_stale)
+	if (!awaits_keys && offers.is_last && !offers.is_stale)
 		TELL(l, NULL, POOL_ON_URGED, .urge = POOL_DRAIN);
-	else if (awaits_probe || work_is_elsewhere(l->dir))
+	else if (awaits_keys || work_is_elsewhere(l->dir))
 		offers.linger_ms = boot_ms() + LINGER_MS;
 }
 
@@ -205,11 +236,14 @@ static void consider(struct loop *l, const char *key)
 		job_destroy(job);
 		return;
 	}
+	unsigned flags = (l->is_once ? WORK_ONCE : 0) |
+			 (l->is_reserve_short ? 0 : WORK_UNRESERVED);
+
 	offers.n_picked++;
 	r->takes[r->n_takes++] = (struct round_take){.dir = l->keys_dir,
 						     .key = job->core.key,
 						     .job = job,
-						     .is_once = l->is_once};
+						     .flags = flags};
 	TELL(l, job, POOL_ON_TAKING);
 }
 
@@ -391,6 +425,10 @@ static void hear_round(struct loop *l)
 		struct job *job = r->takes[i].job;
 
 		job->lock = r->takes[i].lock;
+		if (r->takes[i].is_retake) {
+			on_retake(l, job);
+			continue;
+		}
 		if (job->lock < 0) {
 			miss(l, job, job->lock);
 			continue;
@@ -529,7 +567,8 @@ static uint64_t advance(struct loop *l)
 	if (pool_n_busy(&l->core) < l->pool.n_jobs)
 		r->next_ms = 0; /* a worker waits */
 	if (round_is_next(r)) {
-		if (room(l) > 0 && has_more(l))
+		ask_to_retake(l);
+		if (r->n_takes == 0 && room(l) > 0 && has_more(l))
 			take_next(l);
 		ask_to_finish(l);
 		round_begin(r);

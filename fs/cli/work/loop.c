@@ -60,6 +60,7 @@ static void set_lease(struct loop *l)
 	uint64_t keep_ms = grace_ms > lease_ms ? grace_ms : lease_ms;
 	uint64_t notice_ms = fence_notice_ms(keep_ms);
 
+	l->is_reserve_short = work_limit(l->dir, "reserve_ms") == 0;
 	l->core.terms.grace_ms = grace_ms;
 	l->core.terms.stop_ms = PROC_GRACE_MS;
 	supervisor_set_lease(&(struct lease_terms){
@@ -67,7 +68,9 @@ static void set_lease(struct loop *l)
 		.look_ms = least(keep_ms / 10 + 1, LEASE_LOOK_MS),
 		.notice_ms = notice_ms,
 		.kill_ms = notice_ms - notice_ms / 4,
-		.ends_with_daemon = grace_ms == 0});
+		.ends_with_daemon = grace_ms == 0,
+		.reserve_ms = ring_reserve_ms((uint32_t)grace_ms),
+		.is_reserve_short = l->is_reserve_short});
 }
 
 static void look_at_mount(struct loop *l)
@@ -179,10 +182,7 @@ static void grant(struct driver *d, const struct pool_wish *wish)
 		l->source->put_back(l, job);
 		break;
 	case POOL_WISH_RETAKE:
-		if (job_is_forfeit(l, job))
-			TELL(l, job, POOL_ON_LOST);
-		else
-			l->source->retake(l, job);
+		job_seek(l, job);
 		d->has_flushed = true;
 		break;
 	case POOL_WISH_FORGET:

@@ -30,7 +30,7 @@
 #define AHEAD_MS  50   /* for such a key to wait */
 #define GATHER_MS 10   /* for records, while keys are taken ahead */
 #define COUNT_MS  250  /* with --once: between two looks at the queue */
-#define REJOIN_MS 3000 /* a new daemon keeps our keys for 6 s */
+#define REJOIN_MS 3000 /* for the answer to a retake */
 #define WANTS_MAX (POOL_JOBS_MAX + AHEAD_MAX)
 
 static struct session {

@@ -42,13 +42,25 @@ static int lock(int fd, int how)
 						   : rc;
 }
 
-int work_take(const char *dir, const char *key, bool is_once)
+/* The open file belongs to one daemon, so no restart can come between this check
+ * and the lock. */
+static bool is_reserved(int fd)
+{
+	return fgetxattr(fd, "user.ring.restarting", NULL, 0) > 0;
+}
+
+int work_take(const char *dir, const char *key, unsigned flags)
 {
 	char *path = work_path(dir, "recover", key);
-	int fd = open(path, O_RDONLY | O_CLOEXEC | (is_once ? O_SYNC : 0));
-	int rc = fd < 0 ? -errno : lock(fd, LOCK_SH);
+	int fd = open(path,
+		      O_RDONLY | O_CLOEXEC | (flags & WORK_ONCE ? O_SYNC : 0));
+	int rc = fd < 0 ? -errno : 0;
 
 	free(path);
+	if (rc == 0)
+		rc = flags & WORK_UNRESERVED && is_reserved(fd)
+			     ? -ENOENT
+			     : lock(fd, LOCK_SH);
 	if (rc == 0)
 		return fd;
 	if (fd >= 0)
@@ -133,6 +145,17 @@ bool work_awaits_probe(const char *dir)
 		json_equal(json_object_get(bar, "name"),
 			   json_object_get(document, "name"));
 	is = is && nodes_number(top, "waiting") > 0;
+	json_decref(document);
+	return is;
+}
+
+bool work_awaits_restart(const char *dir)
+{
+	json_t *document = work_status(dir);
+	bool is = nodes_number(document, "restarting") > 0 &&
+		  nodes_number(json_object_get(document, "limits"),
+			       "restart_grace_ms") == 0;
+
 	json_decref(document);
 	return is;
 }

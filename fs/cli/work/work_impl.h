@@ -16,8 +16,8 @@
  * Whoever is killed, the ring offers the key again when the last copy is closed.
  *
  * The daemon may be replaced while commands run. All open files of the tree are
- * dead then, but the commands go on. The new daemon offers their keys with the
- * reason `restart`, and the pool takes them again.
+ * dead then, but the commands go on. The new daemon reserves their keys
+ * (ring/machine/reserve.c), and the pool retakes them by name.
  *
  * Thread: the main one; round.c has some of its own. */
 #ifndef FS_CLI_WORK_WORK_IMPL_H
@@ -49,11 +49,16 @@
  * Functions that return int give 0 or a negative errno. For those about keys,
  * dir is the mountpoint or the directory of a queue. */
 
+enum work_take_flag {
+	WORK_ONCE = 1, /* it may be a key of `once` */
+	/* It must not be reserved for a command that has survived a restart. */
+	WORK_UNRESERVED = 2,
+};
+
 /* Reserve a key by locking its file. Returns the open file, or -ENOENT if
  * another worker was faster, or another error. Closing the file gives the key
- * back. Before work_begin() this is no failure. A key of `once` can be taken
- * only with is_once. */
-int work_take(const char *dir, const char *key, bool is_once);
+ * back. Before work_begin() this is no failure. */
+int work_take(const char *dir, const char *key, unsigned flags);
 /* Work on the key that lock has reserved. -ENOENT: it was taken away. */
 int work_begin(int lock);
 /* Only reserve it again, so that closing the file is no failure. */
@@ -79,6 +84,9 @@ json_t *work_status(const char *dir);
 bool work_is_elsewhere(const char *dir);
 /* Is this node barred, so that it does not show the keys that wait? */
 bool work_awaits_probe(const char *dir);
+/* Has this node reserved keys for commands that are being stopped? Without a
+ * restart grace no worker retakes them, so they are about to be offered. */
+bool work_awaits_restart(const char *dir);
 
 /* Like cli_read_xattr(), for a number. */
 int work_number(const char *path, const char *name, uint64_t *out);
@@ -112,8 +120,9 @@ struct round {
 		const char *dir; /* borrowed */
 		const char *key; /* borrowed from job */
 		struct job *job;
-		bool is_once;
-		int lock; /* result of work_take() */
+		unsigned flags;
+		bool is_retake; /* job is a stand-in for one that is adrift */
+		int lock;	/* result of work_take() */
 	} takes[ROUND_TAKES_MAX];
 	size_t n_takes;
 	struct text ask, answer; /* for ctl, and from it */
@@ -168,10 +177,11 @@ struct loop {
 
 	struct pool_core core;
 	struct captures *captures;
-	uint64_t timeout_ms; /* the queue's */
-	char *node;	     /* the name of this node; NULL: not read yet */
-	/* Keys that commands of other processes still work on, each terminated
-	 * by a NUL, as found at left_ms (0: not looked for yet). */
+	uint64_t timeout_ms;   /* the queue's */
+	char *node;	       /* the name of this node; NULL: not read yet */
+	bool is_reserve_short; /* as in struct lease_terms */
+	/* With that, the keys that commands of other processes still work on, each
+	 * terminated by a NUL, as found at left_ms (0: not looked for yet). */
 	struct text left;
 	uint64_t left_ms;
 	bool has_lost_daemon; /* the core has not been told yet */
@@ -190,7 +200,8 @@ struct job {
 	struct text state; /* see before_command in struct pool */
 	int lock;	  /* the open file that holds only this key; -1: none */
 	bool is_in_round; /* with its verdict */
-	int error;	  /* why the command could not be started */
+	bool wants_retake;     /* in the next round */
+	int error;	       /* why the command could not be started */
 	const char *objection; /* why it must not be started (trust.h) */
 	uint64_t n_oom_kills;  /* oom_count() when the command began */
 	bool is_out_of_memory;
@@ -260,10 +271,12 @@ bool job_has_fact(const char *facts, const char *name, const char *value);
 int job_is_ours(const struct loop *l, const struct job *job);
 
 /* Return whether a command that has lost its daemon still works on the key,
- * which must then be left alone. */
+ * which must then be left alone. From feature level 6 on this is always false,
+ * because the ring reserves such keys. */
 bool job_is_left(struct loop *l, const struct job *job);
-/* Was the key of job parked, or taken by another node, while it had no daemon? */
-bool job_is_forfeit(const struct loop *l, const struct job *job);
+/* Tell the core what has become of the key of job, which is adrift, and try to
+ * retake it. */
+void job_seek(struct loop *l, struct job *job);
 
 /* Run the command, which inherits held, and tell the core. */
 void job_start(struct loop *l, struct job *job, int held);

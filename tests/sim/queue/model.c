@@ -593,10 +593,11 @@ static void note_fate(struct job *job, const struct ring_key *key,
 }
 
 /* Only a key that has failed before waits after the death of its worker; and a
- * shard, for that worker. */
+ * shard, for that worker; and a key that is reserved for its command. */
 static void check_return(const struct job *job, const struct ring_key *key)
 {
 	if (is_asked(job, RING_GIVE) && key->backoff_ms > 0 &&
+	    key->reason != RING_RESTART &&
 	    model.intent->args.outcome == RING_OUTCOME_WORKER_DIED &&
 	    key->attempts <= 1 && !model_is_spread(job->queue))
 		broken("%s loses its place with its worker", job->name);

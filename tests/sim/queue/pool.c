@@ -3,6 +3,7 @@
  * as the daemon keeps it, and commands with their watchdog. Commands fail, run
  * out of time, leave children behind, and end with 0 when they are told to stop.
  * Pools get signals, are suspended and killed, and have their records refused.
+ * Commands survive restarts of their daemon, while their worker may be stalled.
  *
  * The checks go by what the commands really did, never by what the core thinks:
  *
@@ -13,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/cli/run/lease.h"
 #include "fs/cli/work/core.h"
 #include "fs/herald/fence.h"
 #include "tests/sim/queue/queue.h"
@@ -29,7 +31,7 @@ struct task {
 	struct pool_job core; /* first */
 	struct job *job;
 	struct command *command; /* while it is supervised */
-	uint32_t note;
+	uint32_t note, attempt;
 	bool has_begun; /* as the daemon knows it */
 	bool has_succeeded;
 };
@@ -41,6 +43,7 @@ struct command {
 	unsigned slot;
 	uint64_t exit_us, gone_us; /* of its first process, and of its last */
 	uint64_t begun_us, timeout_us;
+	struct lease_reservation reserved; /* by the node's clock */
 	enum job_end status;
 	enum job_end cause; /* for which the watchdog has interrupted it */
 	bool is_signalled;  /* while it ran, by anybody */
@@ -76,6 +79,9 @@ struct sim_pool {
 	struct command *commands;
 	struct ask *asks;
 	uint64_t lease_us;  /* by the node's clock */
+	uint64_t asked_ms;  /* likewise: when that was read */
+	uint64_t stall_us;  /* without a daemon, the worker hangs until then */
+	uint64_t retake_us; /* no key is retaken before then */
 	uint64_t signal_us; /* when the next signal arrives */
 	uint64_t resume_us; /* it is suspended until then */
 	uint64_t mishap_us;
@@ -87,8 +93,10 @@ struct sim_pool {
 
 static struct {
 	struct sim_pool *pools;
-	unsigned long n_starts, n_finishes, n_retaken, n_told;
+	unsigned long n_starts, n_finishes, n_retaken, n_told, n_overdue;
 } all;
+
+static const struct lease_reservation unreserved = {UINT64_MAX, UINT64_MAX};
 
 static struct task *task_from(struct pool_job *core)
 {
@@ -139,18 +147,40 @@ static void signal_command(struct command *c, uint64_t grace_us)
 
 static void interrupt(struct command *c, enum job_end cause, uint64_t grace_us)
 {
-	if (c->cause == JOB_END_NONE && now_us() < c->exit_us)
+	if (c->cause == JOB_END_NONE && now_us() < c->exit_us) {
 		c->cause = cause;
+		all.n_overdue += cause == JOB_CUT_OFF || cause == JOB_LOST;
+	}
 	signal_command(c, grace_us);
 }
 
 /* Get for how long commands may still run before their SIGTERM. */
 static uint64_t time_left_us(const struct sim_pool *p)
 {
-	uint64_t at_us = node_us(p->node) +
-			 fence_notice_ms(world.plan.settings.lease_ms) * MS;
+	uint32_t lease_ms = world.plan.settings.lease_ms;
+	uint32_t keep_ms =
+		world.grace_ms > lease_ms ? world.grace_ms : lease_ms;
+	uint64_t at_us = node_us(p->node) + fence_notice_ms(keep_ms) * MS;
 
 	return p->lease_us - least(p->lease_us, at_us);
+}
+
+/* The keys of all commands must be retaken by this deadline, if not earlier. */
+static void limit_commands(struct sim_pool *p, struct lease_reservation r)
+{
+	for (struct command *c = p->commands; c != NULL; c = c->next)
+		if (r.term_ms < c->reserved.term_ms)
+			c->reserved = r;
+}
+
+static void stop_unless_retaken(const struct sim_pool *p, struct command *c)
+{
+	uint64_t now_ms = node_ms(p->node), kill_ms = c->reserved.kill_ms;
+
+	if (now_ms < c->reserved.term_ms || world.planted == PLANTED_OVERDUE)
+		return;
+	interrupt(c, JOB_LOST, (kill_ms - least(kill_ms, now_ms)) * MS);
+	c->reserved = unreserved;
 }
 
 /* This goes on while the pool hangs with its daemon. Returns when it is due. */
@@ -159,14 +189,17 @@ static uint64_t watch(struct sim_pool *p)
 	struct node *n = p->node;
 	uint64_t due_us = NEVER_US;
 
-	if (n->state == NODE_UP && is_served(p))
+	if (n->state == NODE_UP && is_served(p)) {
+		p->asked_ms = node_ms(n);
 		p->lease_us =
 			node_us(n) + ring_keeps_ms(n->ring, node_ms(n)) * MS;
+	}
 	for (struct command *c = p->commands, *next = NULL; c; c = next) {
 		next = c->next;
 		if (time_left_us(p) == 0 && world.planted != PLANTED_UNWATCHED)
 			interrupt(c, JOB_CUT_OFF,
 				  world.plan.settings.lease_ms * MS / 10);
+		stop_unless_retaken(p, c);
 		if (now_us() >= c->timeout_us)
 			interrupt(c, JOB_LATE, GRACE_US);
 		if (c->task == NULL && now_us() >= c->gone_us) {
@@ -209,8 +242,10 @@ static void start_command(struct sim_pool *p, struct task *t)
 	struct command *c = xcalloc(1, sizeof(*c));
 	uint64_t run_us = one_in(3) ? 10 * MS : crew_manners()->run_us;
 
-	if (errs(4)) /* long enough for a fault to meet it */
-		run_us = 10 * SECOND;
+	if (errs(world.grace_ms > 0
+			 ? 2
+			 : 4)) /* long enough for a fault to meet it */
+		run_us = (world.grace_ms > 0 ? 30 : 10) * SECOND;
 	say("%s begins %s in slot %u", p->node->name, t->job->name,
 	    t->core.slot);
 	check_start(p, t);
@@ -219,6 +254,7 @@ static void start_command(struct sim_pool *p, struct task *t)
 			      .job = t->job,
 			      .slot = t->core.slot,
 			      .begun_us = now_us(),
+			      .reserved = unreserved,
 			      .exit_us = now_us() + 1 + below((uint32_t)run_us),
 			      .timeout_us = errs(10) ? now_us() + run_us / 2
 						     : NEVER_US,
@@ -312,6 +348,7 @@ static void give_back(struct sim_pool *p, const struct job *job, uint64_t token,
 		p, op_on(job, token, has_begun ? RING_GIVE : RING_RETURN));
 
 	a->is_orphan = a->is_errand = true;
+	a->op.args.is_implicit = true;
 	if (!has_begun)
 		return;
 	a->op.args.outcome = RING_OUTCOME_WORKER_DIED;
@@ -347,6 +384,7 @@ static void on_key(struct sim_pool *p, const struct ring_key *key)
 		.token = key->token,
 		.n_failed = key->attempts,
 		.is_suspect = ring_cause_is_crash(ring_key_verdict(key).cause)};
+	t->attempt = ring_key_attempt(key);
 	t->note = note_number_of(key->note, key->note_len);
 	snprintf(t->core.life, sizeof(t->core.life), "%llu/%llu",
 		 (unsigned long long)key->id,
@@ -359,6 +397,9 @@ static void on_key(struct sim_pool *p, const struct ring_key *key)
 	}
 	destroy_task(t);
 	adrift->token = key->token;
+	if (task_from(adrift)->command != NULL)
+		task_from(adrift)->command->reserved = unreserved;
+	task_from(adrift)->attempt = ring_key_attempt(key);
 	all.n_retaken++;
 	TELL(p, POOL_ON_RETAKEN, .job = adrift);
 }
@@ -457,6 +498,23 @@ static void want_none(struct sim_pool *p)
 	}
 }
 
+/* At the top level a worker takes what is listed, one key at a time. */
+static void take_listed(struct sim_pool *p)
+{
+	const struct ring *r = p->node->ring;
+	size_t n = 0;
+	uint64_t *ids = ring_list(r, RING_VIEW_RECOVER, &n);
+
+	for (size_t i = 0; i < n && p->asks == NULL; i++) {
+		const struct ring_key *key = ring_find_id(r, ids[i]);
+
+		if (ring_shows(r, key, RING_VIEW_RECOVER) &&
+		    pool_job_adrift(&p->core, key->name) == NULL)
+			add_ask(p, op_on(job_of(key), key->token, RING_TAKE));
+	}
+	free(ids);
+}
+
 static void send_asks(struct sim_pool *p)
 {
 	size_t room = is_served(p) && p->may_want ? pool_room(&p->core) : 0;
@@ -465,7 +523,9 @@ static void send_asks(struct sim_pool *p)
 		want_none(p);
 	if (now_us() < p->send_us)
 		return;
-	for (size_t n = n_wanted(p); n < room; n++)
+	if (p->queue == RING_TOP && room > 0)
+		take_listed(p);
+	for (size_t n = n_wanted(p); n < room && p->queue != RING_TOP; n++)
 		add_ask(p, (struct ring_op){.type = RING_NEXT,
 					    .name = "",
 					    .args.queue = p->queue});
@@ -521,12 +581,22 @@ static void settle(struct sim_pool *p, struct task *t, enum job_verdict verdict)
 		add_ask(p, op);
 }
 
-static void retake(struct sim_pool *p, const struct task *t)
+static void retake(struct sim_pool *p, struct task *t)
 {
 	const struct ring_key *key = ring_find_id(p->node->ring, t->job->id);
+	bool is_reserved =
+		key != NULL && ring_is_restarting(p->node->ring, key);
 
-	if (key != NULL)
-		add_ask(p, op_on(t->job, key->token, RING_TAKE));
+	if (is_reserved &&
+	    ring_key_attempt(key) > t->attempt + 1) /* for a later command */
+		TELL(p, POOL_ON_LOST, .job = &t->core);
+	else
+		TELL(p, is_reserved ? POOL_ON_RESERVED : POOL_ON_UNRESERVED,
+		     .job = &t->core);
+	if (key == NULL || !t->core.is_adrift || now_us() < p->retake_us)
+		return;
+	p->retake_us = now_us() + crew_manners()->retake_us;
+	add_ask(p, op_on(t->job, key->token, RING_TAKE));
 }
 
 static void grant(struct sim_pool *p, const struct pool_wish *wish)
@@ -685,7 +755,9 @@ static void hear_signal(struct sim_pool *p)
 static void connect_pool(struct sim_pool *p)
 {
 	struct node *n = p->node;
-	const struct ring_queue *q = ring_queue(n->ring, p->queue_name);
+	const struct ring_queue *q =
+		p->queue_name != NULL ? ring_queue(n->ring, p->queue_name)
+				      : ring_queue_id(n->ring, RING_TOP);
 	struct ring_status status;
 
 	ring_status(n->ring, &status);
@@ -696,8 +768,13 @@ static void connect_pool(struct sim_pool *p)
 	p->queue = q->id;
 	if (!p->is_running)
 		begin(p);
-	else if (p->core.state == POOL_WAITS)
-		TELL(p, POOL_ON_SERVED);
+	if (p->core.state != POOL_WAITS)
+		return;
+	TELL(p, POOL_ON_SERVED);
+	if (world.planted == PLANTED_HURRIED)
+		limit_commands(p,
+			       (struct lease_reservation){node_ms(n) + 3500,
+							  node_ms(n) + 4000});
 }
 
 static void advance(struct sim_pool *p)
@@ -731,8 +808,10 @@ void pools_run(const struct event *e)
 
 	if (e->a != p->timer)
 		return;
+	bool is_stalled =
+		p->is_running && !is_served(p) && now_us() < p->stall_us;
 	bool is_up = n->state == NODE_UP && n->upgrade_us == 0 &&
-		     !ring_is_behind(n->ring);
+		     !ring_is_behind(n->ring) && !is_stalled;
 
 	world.now = n;
 	if (is_up) {
@@ -750,11 +829,12 @@ void pools_run(const struct event *e)
 		review(p);
 	}
 	/* Else it hangs with its daemon. */
-	if (p->is_running && (is_up || !is_served(p)))
+	if (p->is_running && !is_stalled && (is_up || !is_served(p)))
 		advance(p);
 	uint64_t due_us = watch(p);
 
-	if (is_up && is_served(p) && now_us() >= p->send_us)
+	if (is_up && is_served(p) && now_us() >= p->send_us &&
+	    p->queue != RING_TOP)
 		wake_at(p, least(due_us, due_of(p)));
 	else
 		wake_at(p, least(due_us, now_us() + AGAIN_US));
@@ -796,6 +876,18 @@ void pools_on_upgrade(const struct node *n)
 	}
 }
 
+void pools_stall(const struct node *n, uint64_t us)
+{
+	for (struct sim_pool *p = all.pools; p != NULL; p = p->next)
+		if (p->node == n)
+			p->stall_us = now_us() + us;
+}
+
+unsigned long pools_n_overdue(void)
+{
+	return all.n_overdue;
+}
+
 static void drop_asks(struct sim_pool *p)
 {
 	while (p->asks != NULL)
@@ -807,7 +899,8 @@ static void drop_asks(struct sim_pool *p)
 void pools_on_end(const struct node *n, enum end how)
 {
 	bool is_reported =
-		how == END_TERM || (how == END_KILL && !n->has_no_herald);
+		world.grace_ms == 0 &&
+		(how == END_TERM || (how == END_KILL && !n->has_no_herald));
 
 	for (struct sim_pool *p = all.pools; p != NULL; p = p->next) {
 		if (p->node != n)
@@ -817,9 +910,16 @@ void pools_on_end(const struct node *n, enum end how)
 			interrupt(c, JOB_NODE_STOPS, 0);
 		if (how == END_POWER && p->is_running)
 			end(p);
-		if (how == END_TERM && is_served(p))
+		if (how == END_TERM && is_served(p) && world.grace_ms == 0)
 			TELL(p, POOL_ON_STOPPING);
-		p->core.terms.grace_ms = one_in(8) ? 0 : 10000;
+		p->core.terms.grace_ms = world.grace_ms;
+		if (world.grace_ms == 0 && !one_in(8))
+			p->core.terms.grace_ms = 10000;
+		if (world.grace_ms > 0 && errs(3))
+			p->stall_us = now_us() + below(2 * world.grace_ms) * MS;
+		limit_commands(
+			p, lease_reservation(p->asked_ms,
+					     ring_reserve_ms(world.grace_ms)));
 		if (is_served(p)) {
 			reap_all(p);
 			TELL(p, POOL_ON_GONE);

@@ -135,6 +135,7 @@ struct manners {
 	/* At the top level, this node takes only is_poison jobs, and no other
 	 * node takes them. */
 	uint32_t picky_node;
+	uint64_t retake_us;    /* between two retakes of a pool */
 	bool has_slots;	       /* pools have --slots, with distinct values */
 	unsigned n_dead_slots; /* commands fail at once in the first slots */
 };
@@ -175,9 +176,14 @@ struct tally crew_take_tally(void);
  *
  * As the functions of the crew. Its counts include those of the pools. */
 
+/* queue is borrowed; NULL is the top level. */
 void pools_add(struct node *n, const char *queue, unsigned n_slots);
 void pools_run(const struct event *e); /* EVENT_POOL */
 void pools_on_change(const struct node *n, const struct ring_change *c);
+/* Keep the workers of n's pools from reaching a new daemon for so long. Their
+ * watchdogs go on. */
+void pools_stall(const struct node *n, uint64_t us);
+unsigned long pools_n_overdue(void); /* commands stopped at a deadline */
 void pools_on_upgrade(const struct node *n);
 void pools_on_end(const struct node *n, enum end how);
 unsigned pools_n_waiting(const struct node *n, uint32_t queue);

@@ -2,7 +2,8 @@
 /* sim [--seed N] queue [--log] [--break NAME] < SCRIPT
  *
  * Tells the story of one queue on whole nodes with a daemon's settings. The
- * checks of queue.h are in force. The first line is `nodes N`; then follow:
+ * checks of queue.h are in force. The first line is `nodes N`, or `grace MS`
+ * for their --restart-grace before that; then follow:
  *
  *	top                the story is about the top level instead
  *	picky NODE         there, its workers take only poison, and others none
@@ -20,6 +21,8 @@
  *	stop-ms MS         so long a command needs after SIGTERM; at first 50
  *	work NODE N        start N workers there; NODE 0: on all nodes
  *	pool NODE N        start the core of `work -j N` there
+ *	stall NODE MS      for so long, its pools do not reach a new daemon
+ *	retake-ms MS       a pool retakes one key in that time
  *	attempts N         with `--attempts N`
  *	dead-slots N       with `--slots`; commands fail at once in the first N
  *	term NODE          its workers get SIGTERM
@@ -38,6 +41,7 @@
  *	   parked, left      keys that are parked now; that are unfinished
  *	   barred            the nodes that are, as barred=n3
  *	   stops             commands that were told to stop
+ *	   overdue           those of pools, ever, as a lease or a reservation ended
  *	   stopping          the most commands that were being stopped at once
  *	   gap               the longest time without a command for a key, in ms
  *	   requests, entries of workers; in the log
@@ -271,7 +275,9 @@ static bool on_node(struct node *n, const char *verb, uint32_t value)
 	if (strcmp(verb, "work") == 0)
 		add_workers(n, value);
 	else if (strcmp(verb, "pool") == 0)
-		pools_add(n, QUEUE, value);
+		pools_add(n, story.queue != RING_TOP ? QUEUE : NULL, value);
+	else if (strcmp(verb, "stall") == 0)
+		pools_stall(n, value * MS);
 	else if (strcmp(verb, "break") == 0 || strcmp(verb, "mend") == 0)
 		crew_set_broken(n, verb[0] == 'b');
 	else if (strcmp(verb, "term") == 0 || strcmp(verb, "slay") == 0)
@@ -376,6 +382,7 @@ static bool print_figure(char *word, const struct tally *t, uint64_t n_failed)
 		{"parked", q->n_parked},
 		{"left", q->n_keys},
 		{"stops", t->n_stops},
+		{"overdue", pools_n_overdue()},
 		{"stopping", t->most_stopping},
 		{"gap", t->longest_gap_us / MS},
 		{"requests", t->n_requests},
@@ -434,6 +441,8 @@ static bool carry_out(uint64_t seed, char *line)
 
 	if (!story.has_begun && strcmp(verb, "nodes") == 0 && n - 1 < NODES_MAX)
 		begin(seed, n);
+	else if (!story.has_begun && strcmp(verb, "grace") == 0)
+		world.grace_ms = n;
 	else if (!story.has_begun)
 		return false;
 	else if (strcmp(verb, "top") == 0)
@@ -466,6 +475,8 @@ static bool carry_out(uint64_t seed, char *line)
 		story.group = (uint8_t)n;
 	else if (strcmp(verb, "again") == 0 && n - 1 < story.n_jobs)
 		resubmit(story.jobs[n - 1]);
+	else if (strcmp(verb, "retake-ms") == 0)
+		story.manners.retake_us = n * MS;
 	else if (strcmp(verb, "stop-ms") == 0)
 		story.manners.stop_us = n * MS;
 	else

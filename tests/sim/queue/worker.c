@@ -113,6 +113,7 @@ static void on_answer(struct ring_request *req);
 
 static void ask(struct worker *w, struct ring_op op)
 {
+	op.args.is_unsupervised = op.type == RING_TAKE || op.type == RING_NEXT;
 	w->op = op;
 	w->req = (struct ring_request){
 		.ops = &w->op, .n_ops = 1, .cb = on_answer, .data = w};
