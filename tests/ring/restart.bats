@@ -6,49 +6,14 @@
 
 load ../helper
 load ../batch
-
-# The parent of a command is the worker process that takes its key back.
-HOLD='echo $PPID >>ran; read -r _ <>never'
-
-restart() { # ID
-	stop_node "$1"
-	start_node "$1" --restart-grace 5m
-}
-
-fact() { # FILE NAME
-	getfattr --absolute-names --only-values -n "user.ring.$2" "$1"
-}
-
-with_slow_clock() { # COMMAND...
-	ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 \
-		LD_PRELOAD=$TOOLS/../shim/slow.so "$@"
-}
-
-parent() { # PID
-	ps -o ppid= -p "$1" | tr -d ' '
-}
-
-is_stopped() { # PID
-	[[ $(ps -o stat= -p "$1") == T* ]]
-}
-
-# Stop all three processes of w. Each would continue the next one.
-freeze() {
-	local pid
-	wait_for 10 ran 1
-	FROZEN=("${PID[w]}" "$(parent "$(<ran)")" "$(<ran)")
-	for pid in "${FROZEN[@]}"; do
-		kill -STOP "$pid"
-		wait_for 10 is_stopped "$pid"
-	done
-}
+load restart
 
 # Restart node a, and keep the worker from taking back the one key in DIR/keys.
 # With the daemon's slow clock, the reservation lasts for minutes.
 restart_with_slow_worker() { # DIR
 	freeze
 	KEY=$(echo "$1"/keys/*)
-	with_slow_clock restart a
+	with_shim slow restart a
 	wait_for 10 fact "$KEY" restarting
 }
 
@@ -137,50 +102,122 @@ stall_on_c() {
 
 second_run_is_alone() {
 	wait_for 20 test -s second
-	kill -CONT "$(<ran)"
-	kill -QUIT "${PID[w]}" "${PID[b]}"
-	wait_for 10 gone "${PID[w]}"
+	kill -QUIT "${PID[b]}"
 	wait_for 10 gone "${PID[b]}"
 	[ "$(<second)" = 0 ]
 }
 
 @test "the command of a stalled worker ends before its key runs elsewhere, and others go on" {
-	three_nodes --restart-grace 5m
+	three_nodes --restart-grace 15s
 	mkfifo go
 	start healthy once -m c/mnt other -- sh -c 'echo run >>other; read -r _ <>go'
 	wait_for 10 test -s other
 	stall_on_c
 	restart c
 	second_run_is_alone
+	kill -QUIT "${PID[w]}"
+	kill -CONT "$(<ran)"
+	wait_for 10 gone "${PID[w]}"
 	echo 1<>go
 	ends healthy 0
 	[ "$(<other)" = run ]
 }
 
 @test "so does a command whose daemon is killed again before its key is taken back" {
-	three_nodes --restart-grace 5m
+	three_nodes --restart-grace 10s
 	stall_on_c
 	crash_node c
 	start_node c --restart-grace 5m
 	crash_node c
 	kill -CONT "$(<ran)"
-	wait_for 20 test -s second
-	start_node c --restart-grace 5m
 	second_run_is_alone
+	ends w 69
 }
 
 @test "a late worker stops its command when it finds the key parked" {
-	batch_node --restart-grace 5m
-	with_slow_clock start w once k -- sh -c "$HOLD" # no timeout stops it
+	batch_node --restart-grace 6s
+	with_shim slow start w once k -- sh -c "$HOLD" # no timeout stops it
 	freeze
-	stop_node a
-	start_node a # without a grace, so that the key is not reserved
+	restart a
 	echo cancel k >"$M/ctl"
-	[ -e "$M/parked/k" ]
+	wait_for 20 test -e "$M/parked/k"
 	# The watchdog is still frozen, so this is the worker's own decision.
 	kill -CONT "$(<ran)"
 	wait_for 10 grep -q 'no longer held here' w.err
 	kill -CONT "${FROZEN[@]}"
 	wait_for 10 gone "${PID[w]}"
 	ran 1
+}
+
+@test "a command whose container cannot see the new mount ends before its key runs elsewhere" {
+	check_unseen_mount "$RINGFS_BIN"
+}
+
+@test "a second worker in another container leaves a surviving command's key alone" {
+	check_second_worker "$RINGFS_BIN"
+}
+
+@test "only supervised keys are reserved, and a plain take cannot have them" {
+	batch_node --restart-grace 5m
+	ringfs submit k
+	start w work --once -- sh -c "$HOLD"
+	freeze
+	ringfs submit moved locked
+	ringfs submit -Q q next
+	touch "$M/keys/claimed" "$M/queues/q/keys/claimed"
+	mv "$M/recover/moved" "$M/owned/"
+	spawn sh -c 'exec 8<"$0/recover/locked" 9<>"$0/queues/q/next"
+		flock 8; echo >taken; exec cat never' "$M"
+	local plain=$!
+	wait_for 10 test -e taken
+	restart a
+	[ "$(cd "$M" && echo recover/*)" = 'recover/claimed recover/locked recover/moved' ]
+	[ "$(cd "$M/queues/q" && echo recover/*)" = 'recover/claimed recover/next' ]
+	[ "$(fact "$M/keys/k" restarting) $(fact "$M/keys/k" state)" = '1 held' ]
+	[ "$(ringfs status --json | jq .top_level.running)" = 1 ]
+	run -1 flock -n "$M/recover/k" true
+	run -1 mv "$M/recover/k" "$M/owned/"
+	kill "$plain"
+	kill -QUIT "${PID[w]}"
+	kill -CONT "${FROZEN[@]}"
+	wait_for 10 gone "${PID[w]}"
+}
+
+@test "if a worker is killed after a retake, its key waits until the command has ended" {
+	batch_node --restart-grace 5m
+	ringfs submit -Q q k
+	start w work -Q q -- sh -c "exec 9>lock; flock 9; (trap '' TERM; exec cat never) & $HOLD"
+	wait_for 10 ran 1
+	restart a
+	wait_for 10 test -e "$M/queues/q/owned/k"
+	start b work -Q q -- sh -c 'flock -n lock true; echo $? >second'
+	kill -KILL "$(<ran)"
+	wait_for 20 test -s second
+	[ "$(<second)" = 0 ]
+	ends w 137
+	kill "${PID[b]}"
+	ends b 0
+}
+
+has_keys() { # DIR N
+	local all=("$1"/*)
+	((${#all[@]} == $2))
+}
+
+# One flush for each key would take longer than the grace.
+@test "top-level keys are retaken together, so slow flushes stop no command" {
+	batch_node --restart-grace 30s
+	seq 64 | xargs "$RINGFS_BIN" submit
+	start w work -j64 -- sh -c "$HOLD"
+	wait_for 30 ran 64
+	kill -STOP "$(head -n 1 ran)"
+	RINGFS_DISK=$PWD/disk with_shim disk restart a
+	echo delay 500 >disk
+	kill -CONT "$(head -n 1 ran)"
+	wait_for 40 has_keys "$M/owned" 64
+	echo ok >disk
+	ran 64
+	run -1 grep 'is stopped' w.err
+	kill -QUIT "${PID[w]}"
+	wait_for 10 gone "${PID[w]}"
 }
