@@ -1,13 +1,39 @@
 /* SPDX-License-Identifier: MIT */
-/* A path for each attempt: .attempts/ID-TOKEN/K. Thread: the loop. */
+/* The running attempts whose paths have been looked up; see attempt_dir.c.
+ * Thread: the loop. */
 #ifndef FS_KEYS_ATTEMPTS_H
 #define FS_KEYS_ATTEMPTS_H
 
 #include "fs/vfs/vfs.h"
 
+struct attempt {
+	uint64_t id, token;   /* of the key */
+	uint64_t first_token; /* differs from token after a retake */
+	UT_hash_handle by_id, by_token;
+};
+
+/* Return the entry for an attempt. It replaces that of an earlier attempt of the
+ * same key, and is borrowed until the next turn of the loop. */
+struct attempt *attempts_remember(struct tree *t, uint64_t id, uint64_t token);
+/* Return the entry with this token, or NULL. */
+struct attempt *attempts_find_token(const struct tree *t, uint64_t token);
+
+/* Return the key of the attempt with this token, or NULL if it has ended. */
+const struct ring_key *attempts_key_of(const struct tree *t, uint64_t token);
+/* Return the token with which the current attempt of key began. */
+uint64_t attempts_first_token_of(const struct tree *t,
+				 const struct ring_key *key);
+
 /* Add the path of the current attempt of key, relative to the root of its queue.
  * Returns false if owned/ does not list the key, or the feature level is too low. */
 bool attempts_put_path(const struct tree *t, const struct ring_key *key,
 		       struct text *out);
+
+/* For struct dir. */
+void attempts_on_change(struct tree *t, const struct ring_change *change);
+void attempts_init(struct tree *t);
+void attempts_finish(struct tree *t);
+void attempts_save(struct tree *t, struct buf *out);
+void attempts_load(struct tree *t, struct bytes_in *in);
 
 #endif

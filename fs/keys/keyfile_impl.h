@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What keyfile.c, submission.c and attempts.c share. */
+/* What keyfile.c, submission.c and attempt_dir.c share. */
 #ifndef FS_KEYS_KEYFILE_IMPL_H
 #define FS_KEYS_KEYFILE_IMPL_H
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The path of an attempt, which the daemon serves and `ringfs work` passes to its
- * commands. See fs/keys/attempts.c. */
+ * commands. See fs/keys/attempt_dir.c. */
 #ifndef FS_TEXT_ATTEMPT_PATH_H
 #define FS_TEXT_ATTEMPT_PATH_H
 

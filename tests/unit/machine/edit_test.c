@@ -60,7 +60,7 @@ static void test_late(void)
 }
 
 /* At the top level, a key that is given back keeps its token. This is how
- * fs/keys/attempts.c keeps a late operation away from it. */
+ * fs/keys/attempt_dir.c keeps a late operation away from it. */
 static void test_attempt(void)
 {
 	const struct ring_args attempt = {.n_submissions = UINT64_MAX};

@@ -1,0 +1,367 @@
+/* SPDX-License-Identifier: MIT */
+/* .attempts/ID-TOKEN/K is owned/K for as long as the key has that id and token.
+ *
+ * Every change through it names both to the ring, so the state machine rejects a
+ * change that arrives after the attempt has ended. Nothing is listed, and nothing
+ * can be created. The file has the name of its key, so that `mv PATH done/` works
+ * and raises the right event.
+ *
+ * The node ids of the directory and the file contain the token, which no other
+ * running key has. A node that the kernel has looked up therefore never refers to
+ * a later attempt. A node id has no room for the key's id as well, so a lookup
+ * adds the attempt to a table (attempts.h), where it stays until it ends.
+ *
+ * A retake after a restart raises the token, but the command still has the old
+ * path. Only its worker knows that the attempt continues, and reports this with
+ * ATTEMPT_RESUMES. */
+#include "fs/keys/attempts.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/edit/replace.h"
+#include "fs/keys/attributes.h"
+#include "fs/keys/dirs.h"
+#include "fs/keys/keyfile_impl.h"
+#include "fs/text/attempt_path.h"
+#include "gossip/base/util.h"
+
+enum {
+	DECIMAL = 10,
+	NAME_SIZE = 48, /* for two numbers of 64 bits */
+};
+
+/* ---- Names ---- */
+
+static bool is_name_of(const char *name, uint64_t id, uint64_t token)
+{
+	char expected[NAME_SIZE];
+
+	(void)snprintf(expected, sizeof(expected), ATTEMPT_NAME_FORMAT, id,
+		       token);
+	return strcmp(name, expected) == 0;
+}
+
+static int lookup_attempt(struct tree *t, const struct node *at,
+			  const char *name, uint64_t *token)
+{
+	const struct ring_key *key =
+		ring_find_id(t->ring, strtoull(name, NULL, DECIMAL));
+
+	if (key == NULL || !ring_shows(t->ring, key, RING_VIEW_OWNED) ||
+	    key->queue != at->queue ||
+	    (!is_name_of(name, key->id, key->token) &&
+	     !is_name_of(name, key->id, attempts_first_token_of(t, key))))
+		return -ENOENT;
+	*token = attempts_remember(t, key->id, key->token)->token;
+	return 0;
+}
+
+static int lookup_file(struct tree *t, const struct node *at, const char *name,
+		       uint64_t *token)
+{
+	const struct ring_key *key = attempts_key_of(t, at->id);
+
+	if (key == NULL || strcmp(key->name, name) != 0)
+		return -ENOENT;
+	*token = key->token;
+	return 0;
+}
+
+static uint32_t queue_of(struct tree *t, uint64_t token)
+{
+	const struct attempt *a = attempts_find_token(t, token);
+
+	return a != NULL ? keyfile_queue_of(t, a->id) : RING_TOP;
+}
+
+/* Return the key that c names in an attempt's directory. If there is none, reply
+ * with an error and return NULL. */
+static const struct ring_key *named_key(struct call *c)
+{
+	const struct ring_key *key = attempts_key_of(c->tree, c->dir_id);
+
+	if (key != NULL && strcmp(key->name, c->name) == 0)
+		return key;
+	call_reply(c, key == NULL ? -ENOENT : -EPERM);
+	return NULL;
+}
+
+/* The same for a call about the file. */
+static const struct ring_key *file_key(struct call *c)
+{
+	const struct ring_key *key = attempts_key_of(c->tree, c->id);
+	bool is_open = c->handle != NULL && c->what != CALL_OPEN;
+
+	if (key == NULL)
+		call_reply(c, is_open ? -ESTALE : -ENOENT);
+	return key;
+}
+
+/* ---- Ending the attempt ---- */
+
+/* Make the operation of c depend on the current attempt of key. The token is not
+ * enough, because a key that is given back can keep it. No key has this number of
+ * submissions, so the operation applies only while the key is running. */
+static void restrict_to(struct call *c, const struct ring_key *key)
+{
+	c->op.id = key->id;
+	c->op.token = key->token;
+	c->op.args.n_submissions = UINT64_MAX;
+}
+
+static void end_attempt(struct call *c, const struct ring_key *key,
+			enum ring_op_type type)
+{
+	restrict_to(c, key);
+	c->op.type = type;
+	c->op.uid = c->uid;
+	c->op.gid = c->gid;
+	c->op.as_owner = call_may_administer(c) == 0;
+	call_commit(c, NULL);
+}
+
+/* Give the key back without counting a failure. If this node has been asked to
+ * give up the key, that is a handover. */
+static void stop_attempt(struct call *c, const struct ring_key *key)
+{
+	static const char why[] = "it was stopped";
+
+	if (key->state == RING_RELEASING) {
+		end_attempt(c, key, RING_LET);
+		return;
+	}
+	c->op.note = why;
+	c->op.note_len = sizeof(why) - 1;
+	c->op.args.is_excused = 1;
+	c->op.args.cause = RING_CAUSE_STOPPED;
+	end_attempt(c, key, RING_GIVE);
+}
+
+static void finish_key(struct call *c)
+{
+	const struct ring_key *key = named_key(c);
+
+	if (key != NULL && !replace_unlink(c))
+		end_attempt(c, key, RING_FINISH);
+}
+
+static void move_key(struct call *c)
+{
+	const struct ring_key *key = named_key(c);
+	enum ring_op_type type = keyfile_move_op(RING_VIEW_OWNED, c->to);
+
+	if (key == NULL)
+		return;
+	if (c->to->which == TREE_SUBMIT) {
+		stop_attempt(c, key);
+	} else if (type != 0) {
+		c->creates = 1U << c->to->view;
+		end_attempt(c, key, type);
+	} else {
+		call_reply(c, -EPERM);
+	}
+}
+
+/* ---- Replacing the file ---- */
+
+static void receive_note(struct call *c)
+{
+	const struct ring_key *key = named_key(c);
+
+	if (key != NULL)
+		keyfile_replace(c, key);
+}
+
+/* Only a tool whose unlink has changed nothing may create the file again. */
+static void create_file(struct call *c)
+{
+	if (named_key(c) != NULL && !replace_create(c))
+		call_reply(c, -EPERM);
+}
+
+static bool hides_file(struct tree *t, fuse_ino_t ino, pid_t tid)
+{
+	const struct attempt *a = attempts_find_token(t, tree_node(t, ino).id);
+
+	return a != NULL &&
+	       replace_hides(t, tree_ino_of(TREE_ATTEMPT, a->id), tid);
+}
+
+/* ---- The file ---- */
+
+static int get_attr(struct tree *t, uint64_t token, struct stat *st)
+{
+	const struct ring_key *key = attempts_key_of(t, token);
+
+	return key != NULL ? keyfile_attr(t, key->id, st) : -ENOENT;
+}
+
+static void open_file(struct call *c)
+{
+	const struct ring_key *key = file_key(c);
+
+	if (key == NULL)
+		return;
+	c->id = key->id;
+	replace_on_open(c);
+	keyfile_adopt(c->handle, key);
+	struct keyfile *f = c->handle->data;
+
+	f->truncates_later = (c->fi.flags & O_TRUNC) != 0;
+	call_reply(c, 0);
+}
+
+static void read_file(struct call *c, size_t size, off_t off)
+{
+	const struct keyfile *f = c->handle->data;
+
+	if (file_key(c) == NULL)
+		return;
+	if (f->truncates_later)
+		call_reply_bytes(c, NULL, 0);
+	else
+		keyfile_read(c, size, off);
+}
+
+static void write_file(struct call *c, const char *bytes, size_t n, off_t off)
+{
+	if (file_key(c) != NULL)
+		keyfile_write(c, bytes, n, off);
+}
+
+/* As in owned/, modes and owners are accepted but not stored. */
+static void set_attr(struct call *c, const struct stat *st, int to_set)
+{
+	const struct ring_key *key = file_key(c);
+
+	if (key == NULL)
+		return;
+	if (to_set & FUSE_SET_ATTR_SIZE)
+		keyfile_resize_key(c, key, st->st_size);
+	else if (to_set & FUSE_SET_ATTR_MTIME_NOW)
+		keyfile_touch(c, key);
+	else
+		call_reply(c, 0);
+}
+
+static int get_xattr(struct tree *t, uint64_t token, const char *name,
+		     struct text *out)
+{
+	const struct ring_key *key = attempts_key_of(t, token);
+
+	return attributes_get(t, key != NULL ? key->id : 0, name, out);
+}
+
+static int resume(struct attempt *a, struct span value)
+{
+	char *text = span_copy(value), *end = NULL;
+	uint64_t token = strtoull(text, &end, DECIMAL);
+	bool is_valid =
+		end == text + value.len && token >= a->id && token <= a->token;
+
+	if (is_valid)
+		a->first_token = token;
+	free(text);
+	return is_valid ? 0 : -EINVAL;
+}
+
+static void set_xattr(struct call *c, const char *value, size_t len)
+{
+	const struct ring_key *key = file_key(c);
+
+	if (key == NULL)
+		return;
+	if (strcmp(c->name, ATTEMPT_RESUMES) == 0) {
+		call_reply(c, resume(attempts_find_token(c->tree, key->token),
+				     (struct span){value, len}));
+		return;
+	}
+	restrict_to(c, key);
+	c->id = key->id;
+	attributes_set(c, value, len);
+}
+
+/* ---- Upgrades ---- */
+
+static void save_file(struct tree *t, const struct handle *h, struct buf *out)
+{
+	const struct keyfile *f = h->data;
+
+	keyfile_save(t, h, out);
+	buf_u8(out, f->truncates_later);
+}
+
+static void load_file(struct tree *t, struct handle *h, struct bytes_in *in)
+{
+	keyfile_load(t, h, in);
+	struct keyfile *f = h->data;
+
+	if (f != NULL)
+		f->truncates_later = bytes_u8(in) != 0;
+	else
+		in->bad = true;
+}
+
+/* Below their feature level, the directories work but are not saved. The next
+ * program may be an older one, which cannot take over an open file of this kind. */
+static bool is_busy(const struct tree *t)
+{
+	if (tree_is_live(t, &dir_attempt))
+		return false;
+	for (const struct handle *h = t->handles; h != NULL; h = h->hh.next)
+		if (h->files == dir_attempt.files)
+			return true;
+	return false;
+}
+
+static const struct files attempt_files = {
+	.attr = get_attr,
+	.open = open_file,
+	.read = read_file,
+	.write = write_file,
+	.setattr = set_attr,
+	.fsync = keyfile_fsync,
+	.lock = keyfile_lock,
+	.release = keyfile_release,
+	.save = save_file,
+	.load = load_file,
+	.xattr_names = attributes_names,
+	.xattr = get_xattr,
+	.set_xattr = set_xattr,
+	.remove_xattr = attributes_remove,
+};
+
+const struct dir dir_attempt = {
+	.which = TREE_ATTEMPT,
+	.name = "attempts/ATTEMPT",
+	.level = RING_LEVEL_1_4,
+	.flags = DIR_WRITABLE | DIR_UNLISTED | DIR_NOT_AT_TOP,
+	.view = RING_VIEW_OWNED,
+	.files = &attempt_files,
+	.lookup = lookup_file,
+	.hides = hides_file,
+	.queue_of = queue_of,
+	.create = create_file,
+	.unlink = finish_key,
+	.rename = move_key,
+	.receive = receive_note,
+};
+
+const struct dir dir_attempts = {
+	.which = TREE_ATTEMPTS,
+	.name = ATTEMPTS_DIR,
+	.level = RING_LEVEL_1_4,
+	.flags = DIR_UNLISTED | DIR_IN_QUEUES,
+	.below = &dir_attempt,
+	.lookup = lookup_attempt,
+	.queue_of = queue_of,
+	.on_change = attempts_on_change,
+	.init = attempts_init,
+	.finish = attempts_finish,
+	.save = attempts_save,
+	.load = attempts_load,
+	.is_busy = is_busy,
+};
