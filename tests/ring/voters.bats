@@ -133,6 +133,10 @@ simulate() { # SCENARIO...: see sim/node_stall.c
 	simulate report-{eio,hang} recover-{full,tcp} standby-{eio,hang} shrink
 }
 
+@test "simulated: a standby whose disk hangs does not keep the log from others" {
+	simulate feeder-hang
+}
+
 @test "simulated: an idle ring, slow disks and a long snapshot cause no replacement" {
 	simulate idle slow snapshot
 }

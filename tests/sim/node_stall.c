@@ -23,6 +23,7 @@
 	9 /* no voter is blamed sooner; clocks have different rates */
 #define LATEST_S     16
 #define N_LARGE_KEYS 200
+#define N_BURST	     2000
 #define WATCH_S	     90
 
 enum fault {
@@ -167,13 +168,14 @@ static bool has_replaced_victim(const struct node *n)
 
 /* ---- Running ---- */
 
-/* Let the leader append an empty entry, unless it is still committing one. */
+/* Let the leader append an empty entry, unless too many are uncommitted. */
 static void append(void)
 {
 	struct node *n = find_leader();
 	struct buf b = {0};
 
-	if (n == NULL || n->state != NODE_UP || n->ring->log.in_flight > 0)
+	if (n == NULL || n->state != NODE_UP ||
+	    n->ring->log.in_flight >= IN_FLIGHT_MAX)
 		return;
 	world.now = n;
 	ring_begin_entry(n->ring, &b);
@@ -329,6 +331,33 @@ static void spoil_standby(enum fault fault)
 	watch(has_victim_as_voter, WATCH_S, false, "the victim votes");
 }
 
+static bool has_caught_up(const struct node *n)
+{
+	return status_of(n).index == status_of(find_leader()).index;
+}
+
+/* A node whose disk hangs commits only a few entries per message. Those that read
+ * the log from it fall behind in a burst, and must find another source. */
+static void spoil_feeder(enum fault fault)
+{
+	for (uint32_t i = 1; i <= world.plan.n_nodes; i++) {
+		struct node *n = &world.nodes[i];
+
+		if (n->ring->log.status.role == RING_ROLE_NONE &&
+		    group_reader(n->group, 0) != NULL)
+			victim = n;
+	}
+	if (victim == NULL)
+		broken("no standby relays the log");
+	spoil(victim, fault);
+	for (unsigned i = 0; i < N_BURST; i++) {
+		for (unsigned k = 0; k < IN_FLIGHT_MAX; k++)
+			append();
+		world_run(world.sim.now_us + MS);
+	}
+	await(has_caught_up, LATEST_S, "all others have the log");
+}
+
 static bool has_same_voters(const struct node *n)
 {
 	static uint64_t first;
@@ -428,6 +457,7 @@ static const struct scenario {
 	{"recover-tcp", recover, 3, FAULT_TCP},
 	{"standby-eio", spoil_standby, 4, FAULT_EIO},
 	{"standby-hang", spoil_standby, 4, FAULT_HANG},
+	{"feeder-hang", spoil_feeder, 60, FAULT_HANG},
 	{"idle", stay_idle, 4, FAULT_NONE},
 	{"slow", slow_down, 4, FAULT_NONE},
 	{"snapshot", send_snapshot, 3, FAULT_NONE},
