@@ -511,6 +511,7 @@ static void on_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi,
 {
 	struct handle *h = handle_find(fuse_req_userdata(req), fi->fh);
 
+	pages_on_lock(h);
 	if (h->files->flock == NULL) {
 		tree_lock_ask(req, ino, h, op);
 		return;

@@ -31,10 +31,14 @@ struct cached_inode {
 	struct inode_key key;
 	enum contents contents;
 	unsigned n_open;
-	unsigned n_served; /* of the open files, those that were given pages */
-	off_t size;	   /* what the kernel has cached, or UNKNOWN_SIZE */
-	uint64_t version;  /* of the contents that were opened or served */
-	bool is_refused;   /* no pages are served until the last close */
+	/* Of the open files, those that may be reading pages. They need no
+	 * request for pages that are cached already. */
+	unsigned n_readers;
+	bool has_pages;	 /* some were served to these readers */
+	bool is_resized; /* under them; the kernel may have missed that reply */
+	off_t size;	 /* what the kernel has cached, or UNKNOWN_SIZE */
+	uint64_t version; /* of the contents that were opened or served */
+	bool is_refused;  /* no pages are served until the last close */
 	UT_hash_handle hh;
 };
 
@@ -92,6 +96,27 @@ static struct cached_inode *add(struct tree *t, struct inode_key key,
 	inode->is_refused = is_stream;
 	HASH_ADD(hh, t->cached_inodes, key, sizeof(inode->key), inode);
 	return inode;
+}
+
+/* A reader has pages, or may have them without the knowledge of the daemon. */
+static void set_reader(struct handle *h, bool is_reader)
+{
+	struct cached_inode *inode = h->cached;
+
+	if (h->has_pages == is_reader)
+		return;
+	h->has_pages = is_reader;
+	if (is_reader)
+		inode->n_readers++;
+	else if (--inode->n_readers == 0)
+		inode->has_pages = inode->is_resized = false;
+}
+
+static void set_size(struct cached_inode *inode, off_t size)
+{
+	if (inode->contents == CONTENTS_LIVE && inode->n_readers > 0)
+		inode->is_resized |= size != inode->size;
+	inode->size = size;
 }
 
 /* ---- Opening and closing ---- */
@@ -175,6 +200,7 @@ void pages_open(const struct call *c)
 	else if (!can_share(c))
 		h->cached->is_refused = true;
 	h->cached->n_open++;
+	set_reader(h, true);
 }
 
 void pages_inherit(struct tree *t, struct handle *h)
@@ -203,7 +229,7 @@ void pages_close(struct tree *t, struct handle *h)
 {
 	if (h->cached == NULL)
 		return;
-	h->cached->n_served -= h->has_pages;
+	set_reader(h, false);
 	if (--h->cached->n_open > 0)
 		return;
 	HASH_DEL(t->cached_inodes, h->cached);
@@ -220,18 +246,18 @@ int pages_admit(const struct call *c)
 
 	if (inode == NULL)
 		return 0;
-	if (inode->is_refused || inode->size == UNKNOWN_SIZE ||
-	    inode->size == ENDLESS_SIZE)
+	if (inode->is_refused || inode->is_resized ||
+	    inode->size == UNKNOWN_SIZE || inode->size == ENDLESS_SIZE)
 		return -EINVAL;
 	/* A file that fetches its size compares it with pages_size() itself. */
 	if (inode->contents != CONTENTS_FETCHED &&
 	    measure(c->tree, h, &version) != inode->size)
 		return -EINVAL;
-	if (inode->n_served > 0 && version != inode->version)
+	if (inode->has_pages && version != inode->version)
 		return -EINVAL;
 	inode->version = version;
-	inode->n_served += !h->has_pages;
-	h->has_pages = true;
+	inode->has_pages = true;
+	set_reader(h, true);
 	return 0;
 }
 
@@ -240,12 +266,19 @@ uint64_t pages_size(const struct handle *h)
 	return (uint64_t)h->cached->size;
 }
 
+void pages_on_lock(struct handle *h)
+{
+	if (h->cached != NULL && h->cached->contents == CONTENTS_LIVE &&
+	    !h->cached->has_pages)
+		set_reader(h, false);
+}
+
 void pages_on_write(struct tree *t, fuse_ino_t ino)
 {
 	struct cached_inode *inode = find(t, ino);
 
 	if (inode != NULL && inode->contents == CONTENTS_LIVE)
-		inode->size = UNKNOWN_SIZE;
+		set_size(inode, UNKNOWN_SIZE);
 	else if (inode != NULL)
 		inode->is_refused = true;
 }
@@ -261,11 +294,11 @@ static bool keeps_size(const struct cached_inode *inode, off_t size)
 		return false;
 	switch (inode->contents) {
 	case CONTENTS_LIVE:
-		return inode->n_served > 0 || size == 0;
+		return inode->has_pages || size == 0;
 	case CONTENTS_SNAPSHOT:
-		return inode->n_served > 0 || size < inode->size;
+		return inode->has_pages || size < inode->size;
 	case CONTENTS_FETCHED: /* it may grow by appending */
-		return inode->n_served > 0 && size < inode->size;
+		return inode->has_pages && size < inode->size;
 	case CONTENTS_STREAM:
 		break;
 	}
@@ -285,7 +318,7 @@ static off_t size_to_cache(struct cached_inode *inode, off_t size)
 		inode->is_refused = true;
 		size = ENDLESS_SIZE;
 	}
-	inode->size = size;
+	set_size(inode, size);
 	return size;
 }
 
@@ -315,7 +348,7 @@ static bool may_cache(struct cached_inode *inode, off_t size, bool is_seek)
 	if (size != inode->size && keeps_size(inode, size) &&
 	    (!is_seek || inode->contents == CONTENTS_STREAM))
 		return false;
-	inode->size = size;
+	set_size(inode, size);
 	return true;
 }
 

@@ -44,6 +44,10 @@ int pages_admit(const struct call *c);
 /* Return the cached size of h, for which a request was admitted. */
 uint64_t pages_size(const struct handle *h);
 
+/* Call this for flock(2). A worker or a candidate keeps its file open through many
+ * changes, and counts as a reader only after its own request for pages. */
+void pages_on_lock(struct handle *h);
+
 /* Call this when the kernel changes the cached size of ino by itself: for a
  * write, and for an open with O_TRUNC. */
 void pages_on_write(struct tree *t, fuse_ino_t ino);
