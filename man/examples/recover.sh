@@ -7,25 +7,28 @@ root=$(realpath "$1") || exit 69
 shift
 hash "$1" inotifywait flock getfattr || exit 69
 ls "$root/recover" >/dev/null || exit 69
-export RINGFS_NOTE=
 
 attempt_path() { # of the open key; a daemon before 1.4.0 has only the key's name
 	[ -d "$root/.attempts" ] || { echo "owned/$key"; return; }
 	getfattr --absolute-names --only-values -n user.ring.path /dev/fd/9
 }
 
+take_key() { # unless another worker has it
+	flock -n 9 || return
+	path=$(attempt_path) || return
+	export RINGFS_NOTE="$root/${path%/*}/$key"
+	cat <&9 >"$tmp/note"
+}
+
 work_on_key() { # COMMAND...
 	{ command exec 9<"$root/recover/$key"; } 2>/dev/null || return
-	flock -n -s 9 || return             # Reserve the key, unless it is taken.
-	path=$(attempt_path) || return
-	RINGFS_NOTE=$root/${path%/*}/$key
-	flock -n -x 9 || return             # From here on, closing it is a failure.
-	cat <&9 >"$tmp/note" || return
-	case $key in -*) key=./$key ;; esac # A key must not look like an option.
-	exec "$@" "$key" <"$tmp/note" &
+	take_key || return
+	argument=$key
+	case $key in -*) argument=./$key ;; esac # It must not look like an option.
+	exec "$@" "$argument" <"$tmp/note" &
 	wait $! || return
-	cat <&9 >/dev/null 2>&1 || return   # This fails if the key has been lost.
-	rm -f "$RINGFS_NOTE"                # Finish the key.
+	cat <&9 >/dev/null 2>&1 || return # This fails if the key has been lost.
+	rm -f "$RINGFS_NOTE"              # Finish the key.
 }
 
 watch() { # for one second, so that a new mount is noticed
@@ -53,8 +56,8 @@ stop() {
 	trap '' HUP INT QUIT TERM
 	terminate_descendants $$ 2>/dev/null
 	wait
-	# Give the key back without counting a failure.
-	[ ! -e "$RINGFS_NOTE" ] || mv -f "$RINGFS_NOTE" "$root/submit/"
+	# If a key is ours, give it back without counting a failure.
+	take_key 2>/dev/null && mv -f "$RINGFS_NOTE" "$root/submit/"
 	exit 0
 }
 
@@ -70,8 +73,7 @@ until queue_is_removed; do
 		for file in "$root"/recover/*; do
 			key=${file##*/}
 			work_on_key "$@"
-			exec 9<&- # Closing gives the key back, unless it is finished.
-			RINGFS_NOTE=
+			exec 9<&- # If the key is not finished, this counts as a failure.
 		done
 	done <"$tmp/events"
 	wait

@@ -41,7 +41,7 @@ start() { # COMMAND...
 
 # shellcheck disable=SC2016
 @test "if the daemon dies, recover.sh's command gets its note and leaves the mount point empty" {
-	one_node
+	one_node --restart-grace 10m # The script cannot retake a key, so none is reserved.
 	offer k
 	start "$ROOT/man/examples/recover.sh" "$M" \
 		sh -c 'touch begun; until [ -e go ]; do sleep 0.1; done
@@ -51,7 +51,7 @@ start() { # COMMAND...
 	touch go
 	wait_for 10 test -e ended
 	[ -z "$(ls -A "$M")" ]
-	start_node a
+	start_node a --restart-grace 10m
 	wait_for 20 hides a keys k
 	[ "$(grep -cx 'note of k' notes)" = 2 ]
 }
