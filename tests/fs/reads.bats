@@ -1,0 +1,66 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# Reads through the kernel's page cache: splice(2), sendfile(2), copy_file_range(2) and
+# mmap(2) give the same bytes as read(2), or an error. The table is in reads.py.
+load ../helper
+
+local_setup() {
+	need fuse python3
+	one_node --output-mib 16
+	export RINGFS=$M
+	TMPDIR=$BATS_TEST_TMPDIR
+	SERVERS=()
+	mkdir "$M"/queues/{out,jobs,cancel}
+	seq 10000 >"$M/keys/held"
+	make_output long seq 100000
+}
+
+local_teardown() {
+	local pid
+	for pid in "${SERVERS[@]}"; do
+		kill "$pid"
+		wait "$pid" || true
+	done
+}
+
+start() { # SUBCOMMAND...
+	spawn "$RINGFS_BIN" "$@"
+	SERVERS+=($!)
+}
+
+make_output() { # KEY COMMAND...
+	ringfs submit -Q out "$1"
+	ringfs work -Q out --once -- sh -c "${*:2}" >/dev/null
+}
+
+@test "each readable file gives its bytes or an error to each system call" {
+	make_output short seq 1
+	make_output cut seq 400000
+	touch "$M/keys/empty"
+	for path in submit/offered keys/failed keys/finished owned/.scratch model/value \
+		queues/out/submit/waiting; do
+		seq 10000 >"$M/$path"
+	done
+	mv "$M/owned/failed" "$M/parked/"
+	mv "$M/owned/finished" "$M/done/"
+	echo event >>"$M/events/topic"
+	start lead lock -- sleep 1000
+	start serve get -- sh -c 'seq 100000'
+	start serve echo -- sh -c cat
+	wait_for 10 test -e "$M/leading/lock"
+	echo value >"$M/leading/lock"
+	wait_for 10 cat "$M/call/get/k" "$M/call/echo/k" "$M/recover/offered" >/dev/null
+	ringfs submit -Q cancel k
+	exec {worker}<>"$M/queues/cancel/next"
+	echo cancel k >"$M/queues/cancel/ctl"
+	python3 "$BATS_TEST_DIRNAME/reads.py" "$M" table
+	exec {worker}>&-
+}
+
+@test "contents that change under a reader are never cut off or mixed" {
+	python3 "$BATS_TEST_DIRNAME/reads.py" "$M" changes
+}
+
+@test "files that were open during an upgrade are not cut off" {
+	python3 "$BATS_TEST_DIRNAME/reads.py" "$M" upgrade
+}

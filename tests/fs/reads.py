@@ -1,0 +1,277 @@
+# SPDX-License-Identifier: MIT
+"""Usage: reads.py MOUNT table|changes|upgrade
+
+Reads files of the mount with each system call that can. reads.bats prepares them.
+"""
+import errno
+import fcntl
+import mmap
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+
+os.chdir(sys.argv[1])
+LONG = b"".join(b"%d\n" % i for i in range(1, 10001))  # seq 10000
+OUTPUT = b"".join(b"%d\n" % i for i in range(1, 100001))
+failures = []
+
+
+def expect(is_true, *what):
+    if not is_true:
+        failures.append(" ".join(map(str, what)))
+
+
+def put(path, data):
+    with open(path, "wb") as f:
+        f.write(data)
+
+
+# Each method returns the next bytes of fd, at most n.
+def through_pipe(move):
+    def method(fd, n):
+        r, w = os.pipe()
+        try:
+            return os.read(r, n) if move(fd, w, n) > 0 else b""
+        finally:
+            os.close(r)
+            os.close(w)
+
+    return method
+
+
+def through_file(move, folder):
+    def method(fd, n):
+        with tempfile.NamedTemporaryFile(dir=folder, prefix=".") as out:
+            return os.pread(out.fileno(), move(fd, out.fileno(), n), 0)
+
+    return method
+
+
+def sendfile(fd, out, n):
+    return os.sendfile(out, fd, None, n)
+
+
+METHODS = {
+    "read": os.read,
+    "splice": through_pipe(os.splice),
+    "sendfile to a pipe": through_pipe(sendfile),
+    "sendfile to a file": through_file(sendfile, None),
+    # The kernel refuses this call between filesystems.
+    "copy_file_range": through_file(os.copy_file_range, "owned"),
+}
+
+
+def read_on(fd, method, n=60000):
+    """Return the bytes up to the end or an error, and that error or 0."""
+    data = b""
+    try:
+        while piece := method(fd, n):
+            data += piece
+    except OSError as e:
+        return data, e.errno
+    return data, 0
+
+
+def check(label, fd, method, want, may_refuse, start=b"", end_error=0):
+    """After a refusal, read(2) must return the rest, as programs expect."""
+    data, error = read_on(fd, method)
+    if may_refuse and method is not os.read and error in (errno.EINVAL, errno.ESPIPE):
+        rest, error = read_on(fd, os.read)
+        data += rest
+    data = start + data
+    expect(error == end_error, label, "ends with errno", error)
+    expect(want(data) if callable(want) else data == want, label, "gives", len(data), "bytes")
+
+
+# ---- The table ----
+
+
+def plain(path, flags=os.O_RDONLY):
+    return lambda: os.open(path, flags)
+
+
+def asking(path, request, flags=0):
+    def opener():
+        fd = os.open(path, os.O_RDWR | flags)
+        os.write(fd, request)
+        if flags & os.O_APPEND:
+            os.fsync(fd)
+        return fd
+
+    return opener
+
+
+def next_key():
+    put(tempfile.mktemp(dir="queues/jobs/submit"), LONG)
+    return os.open("queues/jobs/next", os.O_RDWR)
+
+
+def submission(folder):
+    def opener():
+        fd, _ = tempfile.mkstemp(dir=folder)
+        os.pwrite(fd, LONG, 0)
+        return fd
+
+    return opener
+
+
+def request():
+    def ask():
+        with open("call/own/k", "r+b", 0) as f:
+            f.write(LONG)
+            return read_on(f.fileno(), os.read)[1]
+
+    def ask_when_served():
+        while ask() == errno.EOPNOTSUPP:
+            time.sleep(0.01)
+
+    threading.Thread(target=ask_when_served, daemon=True).start()
+    fd = os.open("serve/own", os.O_RDWR)
+    expect(os.getxattr(fd, "user.ring.key") == b"k", "the key of a request")
+    return fd
+
+
+def contents(path):
+    with open(path, "rb") as f:
+        return f.read()
+
+
+def shaped_like(path):
+    """For files with counters and clocks: the same lines, and the same end."""
+    model = contents(path)
+    return lambda data: data.count(b"\n") >= model.count(b"\n") and data[-1:] == model[-1:]
+
+
+def rows():
+    """Yield (name, opener, contents, may_refuse)."""
+    for path in ("keys/held", "owned/held", "recover/offered", "parked/failed", "done/finished",
+                 "owned/.scratch", "queues/out/recover/waiting", "model/value"):
+        yield path, plain(path), LONG, False
+    yield "owned/held, read-write", plain("owned/held", os.O_RDWR), LONG, False
+    attempt = os.getxattr("owned/held", "user.ring.path").decode()
+    yield "the path of an attempt", plain(attempt), LONG, False
+    yield "an empty note", plain("keys/empty"), b"", False
+    for path in ("events/topic", "leaders/lock", "ctl", "queues/out/ctl"):
+        expect(contents(path), path, "is empty")
+        yield path, plain(path), contents(path), False
+    for folder in ("status", "peers", "leading", "queues/cancel/release", "queues/out/status"):
+        expect(os.listdir(folder), folder, "is empty")
+        for name in os.listdir(folder):
+            path = f"{folder}/{name}"
+            yield path, plain(path), shaped_like(path), folder != "status"
+    for folder in ("submit", "queues/out/submit"):
+        yield folder, submission(folder), LONG, True
+    yield "next", next_key, LONG, False
+    yield "next, read-only", plain("queues/jobs/next"), b"", False
+    yield "output", plain("queues/out/output/long"), OUTPUT, True
+    yield "short output", plain("queues/out/output/short"), b"1\n", True
+    yield "call", plain("call/get/k"), OUTPUT, True
+    yield "call with a request", asking("call/echo/k", LONG), LONG, True
+    yield "call, full duplex", asking("call/echo/k", b"hello", os.O_APPEND), b"hello", True
+    yield "serve", request, LONG, True
+    yield "serve, read-only", plain("serve/own"), b"", True
+    yield "a batch of ctl", asking("ctl", b"finish nothing\n"), lambda d: b"nothing" in d, True
+
+
+def table():
+    for name, opener, want, may_refuse in rows():
+        for how, method in METHODS.items():
+            for uses_fstat in (False, True):
+                label = f"{name}, {how}{', after fstat' * uses_fstat}:"
+                fd = opener()
+                is_stream = name.startswith(("call", "serve", "a batch"))
+                if uses_fstat and not callable(want):
+                    size = os.fstat(fd).st_size
+                    expect(size == (0 if is_stream else len(want)), label, "has size", size)
+                elif uses_fstat:
+                    os.fstat(fd)
+                # Output has a size only after fstat(2).
+                is_sized = uses_fstat and "output" in name
+                check(label, fd, method, want, may_refuse and not is_sized)
+                os.close(fd)
+    for path, want in (("keys/held", LONG), ("model/value", LONG), ("queues/out/output/long", OUTPUT)):
+        with open(path, "rb") as f, mmap.mmap(f.fileno(), 0, mmap.MAP_PRIVATE) as m:
+            expect(m[:] == want, path, "differs in mmap")
+    # Output that lacks its middle ends with an error.
+    with open("queues/out/output/cut", "rb") as f:
+        want, error = read_on(f.fileno(), os.read)
+    expect(error == errno.EFBIG, "the output was not cut")
+    for how, method in METHODS.items():
+        with open("queues/out/output/cut", "rb") as f:
+            os.fstat(f.fileno())
+            check(f"cut output, {how}:", f.fileno(), method, want, True, end_error=error)
+
+
+# ---- Contents that change while the file is open ----
+
+
+def replace(path, data):
+    """Write in place. O_TRUNC would make the kernel reset its cached size."""
+    with open(path, "r+b") as f:
+        f.write(data)
+        f.truncate()
+
+
+def changed_value(label, method, new, head):
+    """A reader keeps the value that it opened, and a later one gets the new one."""
+    put("model/value", LONG)
+    with open("model/value", "rb") as first:
+        start = method(first.fileno(), head) if head else b""
+        replace("model/value", new)
+        expect(os.stat("model/value").st_size == len(new), label, "stat shows an old size")
+        with open("model/value", "rb") as second:
+            check(label + " second reader", second.fileno(), method, new, True)
+            check(label, first.fileno(), method, LONG, True, start)
+            expect(second.seek(0, os.SEEK_END) == len(new), label, "seeks to an old size")
+    with open("model/value", "rb") as later:
+        check(label + " later reader", later.fileno(), method, new, False)
+
+
+def changes():
+    for how, method in METHODS.items():
+        for new in (b"", b"short", LONG[::-1], LONG + b"more"):
+            for head in (0, 4096):
+                changed_value(f"{how}, {len(new)} new bytes after {head}:", method, new, head)
+        # Another lookup must not reset the size of output.
+        with open("queues/out/output/long", "rb") as f:
+            os.fstat(f.fileno())
+            start = method(f.fileno(), 4096)
+            os.access("queues/out/output/long", os.R_OK)
+            check(f"{how}, output:", f.fileno(), method, OUTPUT, False, start)
+        # A process that keeps a note locked does not stop others from getting pages.
+        with open("owned/held", "rb") as holder:
+            fcntl.flock(holder, fcntl.LOCK_EX)
+            for note in (LONG, b"short", LONG[::-1]):
+                put("owned/held", note)
+                with open("owned/held", "rb") as f:
+                    check(f"{how}, a note that is held open:", f.fileno(), method, note, False)
+        # The kernel does not see this note grow, because it has another inode.
+        put("owned/held", b"short")
+        with open("keys/held", "rb") as f:
+            put("owned/held", LONG)
+            check(f"{how}, longer note:", f.fileno(), method, lambda d: d in (b"short", LONG), True)
+    put("model/value", LONG)
+    with open("model/value", "rb") as f, tempfile.TemporaryFile() as out:
+        put("model/value", b"short")
+        shutil.copyfile(f"/proc/self/fd/{f.fileno()}", f"/proc/self/fd/{out.fileno()}")
+        expect(out.read() == b"short", "shutil.copyfile gives another value")
+        check("after O_TRUNC:", f.fileno(), METHODS["splice"], LONG, True)
+
+
+def upgrade():
+    put("model/value", LONG)
+    files = {"serve": request(), "model": plain("model/value")(), "note": plain("keys/held")()}
+    subprocess.run([os.environ["RINGFS_BIN"], "upgrade"], check=True)
+    replace("model/value", b"")
+    for name, fd in files.items():
+        os.fstat(fd)
+        check(f"{name}, after an upgrade:", fd, METHODS["splice"], LONG, True)
+        os.close(fd)
+
+
+{"table": table, "changes": changes, "upgrade": upgrade}[sys.argv[2]]()
+sys.exit("\n".join(failures) or None)
