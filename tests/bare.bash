@@ -84,6 +84,9 @@ furnish() {
 step "making the system" bootstrap "$release" "$ROOT" git,make
 step "cloning $(git log -1 --format='%h %s')" furnish
 step "$command" within "$command"
+[ "$release" != unstable ] ||
+	step "the tools of uutils" within \
+		'fs/packaging/deps uutils && make -s all tools && bats tests/uutils.bats'
 step "apt's configuration is as it was" diff -r "$D/apt" "$ROOT/etc/apt"
 step "apt's sources work" within 'apt-get -qq update --error-on=any'
 say passed

@@ -1,34 +1,15 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# Runs the transcripts of README.md, on a host of their own because the ports are fixed.
+# Runs the transcripts of README.md.
 load ../helper
 load ../hosts
 load ../fs/transcript
+load readme
 
 local_teardown() {
 	cd /
 }
 
-# Run a command as in a terminal: ls prints columns, and inotifywait is ready before
-# the next command has been typed.
-type_in() { # COMMAND
-	eval "${1/#ls /ls -C -T0 }" 3>&-
-	[[ $1 != inotifywait* ]] || wait_for 10 has_watch $!
-}
-
 @test "the transcripts of the README run as printed" {
-	need fuse inotifywait getfattr
-	local MAN=$ROOT RUN_EXAMPLE=type_in
-	hosts 1
-	cd "$BATS_TEST_TMPDIR"
-	mkdir build
-	ln -s "$ROOT/man" man
-	cat >build/ringfs <<-EOT
-		#!/bin/sh
-		exec nsenter --net=/run/netns/$(host_ns 1) "$RINGFS_BIN" "\$@"
-	EOT
-	chmod +x build/ringfs
-	unset -f ringfs
-	RINGFS_TEST=$BATS_TEST_TMPDIR TMPDIR=$BATS_TEST_TMPDIR play README
-	wait_for 20 eval '[ -z "$(mounts)$(ours | grep -vx "$WIRE")" ]'
+	play_readme
 }
