@@ -183,20 +183,17 @@ second_run_is_alone() {
 	wait_for 10 gone "${PID[w]}"
 }
 
-@test "if a worker is killed after a retake, its key waits until the command has ended" {
+# The command does not have the file through which its key was retaken.
+@test "if a worker is killed after a retake, its key is reserved while the command is stopped" {
 	batch_node --restart-grace 5m
 	ringfs submit -Q q k
-	start w work -Q q -- sh -c "exec 9>lock; flock 9; (trap '' TERM; exec cat never) & $HOLD"
+	start w work -Q q -- sh -c "$HOLD"
 	wait_for 10 ran 1
-	restart a
+	with_shim slow restart a
 	wait_for 10 test -e "$M/queues/q/owned/k"
-	start b work -Q q -- sh -c 'flock -n lock true; echo $? >second'
 	kill -KILL "$(<ran)"
-	wait_for 20 test -s second
-	[ "$(<second)" = 0 ]
 	ends w 137
-	kill "${PID[b]}"
-	ends b 0
+	wait_for 10 fact "$M/queues/q/keys/k" restarting
 }
 
 has_keys() { # DIR N
