@@ -145,6 +145,7 @@ static void test_begin(void)
 	restart();
 	check_int(ring_key_history(key(q, "k"), events), 1);
 	check_int(events[0].began_us, began_us);
+	pass(RING_RESERVE_MIN_MS + SECOND_MS);
 	step(q, RING_RETRY);
 	step(q, RING_TAKE);
 	check(machine_began_us(w.k, key(q, "k")) > began_us, "a new attempt");
