@@ -200,7 +200,7 @@ upgrade() {
 	one_node
 	touch "$M/keys/k"
 	local other
-	: >empty
+	echo '#!/bin/sh' >empty
 	printf '#!/bin/sh\nexec sleep 60\n' >hangs
 	for other in empty "$(type -P true)"; do
 		install_program "$other"
