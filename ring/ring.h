@@ -885,6 +885,7 @@ enum ring_election_news {
 			        * rules, or anything in it */
 	RING_ELECTION_LEFT,    /* the candidate is removed after this call */
 	RING_ELECTION_REMOVED, /* the election was removed */
+	RING_ELECTION_EVICTED, /* it was unused, and removed to make room */
 };
 
 /* A change of an election. A candidate that left is shown as it was last; so is

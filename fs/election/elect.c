@@ -7,9 +7,11 @@
 #include <string.h>
 #include <sys/file.h>
 
+#include "fs/election/names.h"
 #include "fs/vfs/errand.h"
 #include "fs/posix/permit.h"
 #include "fs/vfs/save.h"
+#include "gossip/base/fields.h"
 #include "gossip/base/util.h"
 
 #include <utlist.h>
@@ -23,6 +25,10 @@ enum {
 	ELECT_GRACE_MS = 100,
 };
 
+enum {
+	TAG_NAME = 1
+}; /* in a saved file */
+
 /* A flock that waits for its answer. */
 struct asker {
 	struct seat *seat;
@@ -35,14 +41,15 @@ struct asker {
 /* The state of an open file. */
 struct seat {
 	struct tree *tree;
-	uint64_t election;
-	bool as_owner;	 /* root or the mount's owner opened the file */
-	uid_t uid;	 /* the user whose lock made it a candidate */
-	uint64_t number; /* its number as a candidate; 0: it is none */
-	uint64_t term;	 /* term in which it was seen leading; or 0 */
-	bool is_asked;	 /* a request to stand is under way */
-	bool has_stood;	 /* this number has been a candidate */
-	bool is_told;	 /* a caller knows that it leads, and acts on it */
+	uint64_t file;	   /* id of the election for which it was opened */
+	uint64_t election; /* the same, or its successor after an eviction */
+	bool as_owner;	   /* root or the mount's owner opened the file */
+	uid_t uid;	   /* the user whose lock made it a candidate */
+	uint64_t number;   /* its number as a candidate; 0: it is none */
+	uint64_t term;	   /* term in which it was seen leading; or 0 */
+	bool is_asked;	   /* a request to stand is under way */
+	bool has_stood;	   /* this number has been a candidate */
+	bool is_told;	   /* a caller knows that it leads, and acts on it */
 	bool is_lost;
 	bool is_shown; /* announced in leading/ */
 	bool is_marked;
@@ -56,6 +63,7 @@ struct seat {
 struct elect {
 	struct seat *by_number; /* all that stand, or want to */
 	struct seat *marked;	/* to be checked in this turn */
+	struct election_name *names;
 	uint64_t last_number;
 	uint64_t look_ms; /* when to check all of them */
 	bool is_draining;
@@ -97,6 +105,26 @@ static void unmark(struct seat *s)
 	if (s->is_marked)
 		DL_DELETE(elect_of(s->tree)->marked, s);
 	s->is_marked = false;
+}
+
+/* ---- Evicted elections ---- */
+
+bool elect_is_open(const struct tree *t, uint64_t file)
+{
+	return election_names_is_held(elect_of(t)->names, file);
+}
+
+const char *elect_name_of(const struct tree *t, uint64_t file)
+{
+	return election_names_find(elect_of(t)->names, file);
+}
+
+const struct ring_election *elect_find(const struct tree *t, uint64_t file)
+{
+	const struct ring_election *e = ring_election_id(t->ring, file);
+	const char *name = elect_name_of(t, file);
+
+	return e == NULL && name != NULL ? ring_election(t->ring, name) : e;
 }
 
 /* ---- leading/ ---- */
@@ -233,33 +261,51 @@ static void resign(struct seat *s, struct call *c)
  * answer arrives. */
 struct standing {
 	struct tree *tree;
+	uint64_t number;
+	char *name; /* of the election to make first, or NULL */
 	struct ring_op op;
 	struct ring_request request;
 };
 
 static void on_stood(struct ring_request *request);
 
+static struct ring_op op_to_stand(const struct seat *s)
+{
+	bool waits = false;
+
+	for (const struct asker *a = s->askers; a != NULL; a = a->next)
+		waits |= a->may_wait;
+	return (struct ring_op){.type = waits ? RING_STAND : RING_TRY,
+				.name = "",
+				.id = s->election,
+				.token = s->number,
+				.note = s->value.base,
+				.note_len = (uint32_t)s->value.len};
+}
+
+/* Ask to stand; or, if the election was evicted, to make it again first. */
 static void stand(struct seat *s)
 {
 	struct elect *all = elect_of(s->tree);
 	struct standing *q = xcalloc(1, sizeof(*q));
-	bool waits = false;
+	const struct ring_election *e = elect_find(s->tree, s->file);
+	const char *name = elect_name_of(s->tree, s->file);
 
 	if (s->number == 0) {
 		s->number = ++all->last_number;
 		HASH_ADD(hh, all->by_number, number, sizeof(s->number), s);
 	}
-	for (const struct asker *a = s->askers; a != NULL; a = a->next)
-		waits |= a->may_wait;
+	if (e != NULL)
+		s->election = e->id;
+	else if (name != NULL)
+		q->name = xstrdup(name);
 	q->tree = s->tree;
-	q->op = (struct ring_op){.type = waits ? RING_STAND : RING_TRY,
-				 .name = "",
-				 .id = s->election,
-				 .token = s->number,
-				 .note = s->value.base,
-				 .note_len = (uint32_t)s->value.len,
-				 .uid = s->uid,
-				 .as_owner = s->as_owner};
+	q->number = s->number;
+	q->op = q->name != NULL
+			? (struct ring_op){.type = RING_ELECT, .name = q->name}
+			: op_to_stand(s);
+	q->op.uid = s->uid;
+	q->op.as_owner = s->as_owner;
 	q->request = (struct ring_request){
 		.ops = &q->op, .n_ops = 1, .cb = on_stood, .data = q};
 	s->is_asked = true;
@@ -275,7 +321,8 @@ static void refused(struct seat *s, int rc)
 	if (rc == -EWOULDBLOCK) {
 		answer_impatient(s, rc);
 	} else if (rc == -ENOENT) {
-		answer_all(s, -ESTALE);
+		if (elect_name_of(s->tree, s->file) == NULL) /* not evicted */
+			answer_all(s, -ESTALE);
 	} else if (s->has_stood) {
 		answer_impatient(s, -ENOLCK);
 		look_by(all, boot_ms() + AGAIN_MS);
@@ -291,12 +338,23 @@ static void refused(struct seat *s, int rc)
 		stand(s);
 }
 
+/* Handle the answer to a request to make the election of s again. */
+static void on_remade(struct seat *s, int rc)
+{
+	if (rc != 0 && rc != -EEXIST)
+		refused(s, rc);
+	else if (s->askers != NULL)
+		stand(s);
+	else
+		withdraw(s);
+}
+
 static void on_stood(struct ring_request *request)
 {
 	struct standing *q = request->data;
-	struct seat *s = find(q->tree, q->op.token);
+	struct seat *s = find(q->tree, q->number);
 	int rc = request->rc != 0 ? request->rc : q->op.rc;
-	bool stands = rc == 0 || rc == -EINPROGRESS;
+	bool stands = q->name == NULL && (rc == 0 || rc == -EINPROGRESS);
 
 	if (s == NULL && stands) {
 		take_back(q->tree, q->op.id, q->op.token, NULL);
@@ -304,9 +362,12 @@ static void on_stood(struct ring_request *request)
 		s->is_asked = false;
 		if (stands)
 			mark(s);
+		else if (q->name != NULL)
+			on_remade(s, rc);
 		else
 			refused(s, rc);
 	}
+	free(q->name);
 	free(q);
 }
 
@@ -426,6 +487,8 @@ void elect_on_election(struct tree *t,
 {
 	const struct ring_candidate *c = change->candidate;
 
+	if (change->news == RING_ELECTION_REMOVED)
+		election_names_forget(elect_of(t)->names, change->election->id);
 	if (c == NULL) {
 		elect_of(t)->look_ms = 0;
 		for (c = change->election->candidates; c != NULL; c = c->next)
@@ -453,26 +516,22 @@ void elect_on_status(struct tree *t)
 
 /* ---- Open files ---- */
 
-/* Return the seat of h, which is made when it is first needed. */
-/* Return the seat of h, which is made when it is first needed. */
-static struct seat *elect_seat_of(struct tree *t, struct handle *h)
+void elect_open(struct tree *t, struct handle *h, uint64_t file,
+		const char *name)
 {
-	struct seat *s = h->data;
+	struct seat *s = h->data = xcalloc(1, sizeof(*s));
 
-	if (s == NULL) {
-		s = h->data = xcalloc(1, sizeof(*s));
-		s->tree = t;
-		s->election = h->id;
-		s->as_owner = tree_is_owner(t, h->uid);
-	}
-	return s;
+	s->tree = t;
+	s->election = s->file = file;
+	s->as_owner = tree_is_owner(t, h->uid);
+	election_names_hold(&elect_of(t)->names, file, name);
 }
 
 bool elect_has_lost(const struct handle *h)
 {
 	const struct seat *s = h->data;
 
-	return s != NULL && s->is_lost;
+	return s->is_lost;
 }
 
 /* Check that c may stand. Whoever may read a file can open and lock it; but
@@ -509,7 +568,7 @@ static void ask(struct call *c, struct seat *s, bool may_wait)
 
 void elect_flock(struct call *c, int op)
 {
-	struct seat *s = elect_seat_of(c->tree, c->handle);
+	struct seat *s = c->handle->data;
 	int rc = may_stand(c, s, op);
 
 	if (op & LOCK_UN) {
@@ -538,7 +597,7 @@ static void on_said(struct call *c, int rc)
 
 void elect_write(struct call *c, const char *bytes, size_t n)
 {
-	struct seat *s = elect_seat_of(c->tree, c->handle);
+	struct seat *s = c->handle->data;
 	size_t len = n > 0 && bytes[n - 1] == '\n' ? n - 1 : n;
 	int rc = 0;
 
@@ -578,6 +637,7 @@ void elect_release(struct tree *t, struct handle *h)
 		resign(s, NULL);
 	else
 		withdraw(s);
+	election_names_release(&elect_of(t)->names, s->file);
 	text_finish(&s->value);
 	free(s);
 	h->data = NULL;
@@ -598,11 +658,10 @@ void elect_finish(struct tree *t)
 void elect_save(struct tree *t, const struct handle *h, struct buf *out)
 {
 	const struct seat *s = h->data;
+	const char *name = elect_name_of(t, s->file);
+	struct buf fields = {0};
 
-	(void)t;
-	buf_u8(out, s != NULL);
-	if (s == NULL)
-		return;
+	buf_u8(out, true); /* it has a seat */
 	buf_u64(out, s->election);
 	buf_u32(out, s->uid);
 	buf_u64(out, s->number);
@@ -612,15 +671,14 @@ void elect_save(struct tree *t, const struct handle *h, struct buf *out)
 	buf_u8(out, s->is_lost);
 	buf_u8(out, s->is_shown);
 	tree_save_text(&s->value, out);
+	if (name != NULL)
+		field_put(&fields, TAG_NAME, name, strlen(name));
+	tree_save_fields(t, &fields, out);
 }
 
-void elect_load(struct tree *t, struct handle *h, struct bytes_in *in)
+static void load_seat(struct seat *s, struct bytes_in *in)
 {
-	struct elect *all = elect_of(t);
-
-	if (bytes_u8(in) == 0)
-		return;
-	struct seat *s = elect_seat_of(t, h);
+	struct elect *all = elect_of(s->tree);
 
 	s->election = bytes_u64(in);
 	s->uid = bytes_u32(in);
@@ -635,6 +693,30 @@ void elect_load(struct tree *t, struct handle *h, struct bytes_in *in)
 	if (s->number != 0)
 		HASH_ADD(hh, all->by_number, number, sizeof(s->number), s);
 	all->look_ms = 0;
+}
+
+static void load_name(struct tree *t, uint64_t file, struct bytes_in *in)
+{
+	struct bytes_in fields = tree_load_fields(t, in);
+
+	for (struct field f; field_next(&fields, &f);)
+		if (f.tag == TAG_NAME)
+			election_names_learn(elect_of(t)->names, file,
+					     (const char *)f.value.at,
+					     bytes_left(&f.value));
+}
+
+/* Releases before 1.4.0 save no name, and no seat for a file that was neither
+ * locked nor written. They evict nothing, so the ring has the name. */
+void elect_load(struct tree *t, struct handle *h, struct bytes_in *in)
+{
+	const struct ring_election *e = ring_election_id(t->ring, h->id);
+
+	elect_open(t, h, h->id, e != NULL ? e->name : NULL);
+	if (bytes_u8(in) == 0)
+		return;
+	load_seat(h->data, in);
+	load_name(t, h->id, in);
 }
 
 void elect_save_all(struct tree *t, struct buf *out)

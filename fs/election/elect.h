@@ -18,8 +18,21 @@
 
 #include "fs/vfs/vfs.h"
 
+/* Prepare h, a new open file of the election whose id is file. name is copied;
+ * NULL: there is no such election. */
+void elect_open(struct tree *t, struct handle *h, uint64_t file,
+		const char *name);
+
+bool elect_is_open(const struct tree *t, uint64_t file);
+
+/* Get the name of an open file, even if its election was evicted; else NULL. */
+const char *elect_name_of(const struct tree *t, uint64_t file);
+
+/* Get the election to which a file refers now (names.h), or NULL. */
+const struct ring_election *elect_find(const struct tree *t, uint64_t file);
+
 /* For struct files. Replies: 0, EWOULDBLOCK, EINTR, ESTALE (it led, and does so
- * no more; or the election is gone), and ENOLCK (everything else). */
+ * no more; or the election was removed), and ENOLCK (everything else). */
 void elect_flock(struct call *c, int op);
 void elect_release(struct tree *t, struct handle *h);
 void elect_save(struct tree *t, const struct handle *h, struct buf *out);

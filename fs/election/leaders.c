@@ -61,15 +61,23 @@ static void on_made(struct call *c, int rc)
 		c->id = c->op.got_id;
 	if (rc == 0)
 		tree_forget(c->tree, TREE_LEADERS, c->name);
+	if (rc == 0 && c->handle != NULL)
+		elect_open(c->tree, c->handle, c->id,
+			   c->id != 0 ? c->name : NULL);
 	call_reply(c, rc);
 }
 
-static void create(struct call *c)
+static void make_election(struct call *c, void (*done)(struct call *c, int rc))
 {
 	c->op.type = RING_ELECT;
 	c->op.uid = c->uid;
 	c->op.as_owner = call_may_administer(c) == 0;
-	call_commit(c, on_made);
+	call_commit(c, done);
+}
+
+static void create(struct call *c)
+{
+	make_election(c, on_made);
 }
 
 static void on_removed(struct call *c, int rc)
@@ -105,7 +113,7 @@ static void put_leader(const struct tree *t, const struct ring_candidate *c,
 
 static int render(struct tree *t, uint64_t id, struct text *out)
 {
-	const struct ring_election *e = ring_election_id(t->ring, id);
+	const struct ring_election *e = elect_find(t, id);
 	const struct ring_candidate *c = e != NULL ? e->candidates : NULL;
 
 	if (c == NULL)
@@ -119,15 +127,24 @@ static int render(struct tree *t, uint64_t id, struct text *out)
 
 static int attr(struct tree *t, uint64_t id, struct stat *st)
 {
-	const struct ring_election *e = ring_election_id(t->ring, id);
+	const struct ring_election *e = elect_find(t, id);
 
 	if (e != NULL && e->candidates != NULL)
 		st->st_mtim = tree_time_of(e->candidates->since_us);
 	return 0; /* even if it is gone: flock() reports that */
 }
 
+/* If the election was evicted since the lookup, ESTALE lets the kernel look up
+ * the name again. A file that is open can still be reached through /proc. */
 static void open_election(struct call *c)
 {
+	const char *name = name_of(c->tree, NULL, c->id);
+
+	if (name == NULL && !elect_is_open(c->tree, c->id)) {
+		call_reply(c, -ESTALE);
+		return;
+	}
+	elect_open(c->tree, c->handle, c->id, name);
 	call_reply(c, 0);
 }
 
@@ -159,10 +176,14 @@ static const char *const xattr_names[] = {ttl, seats, NULL};
 static int xattr(struct tree *t, uint64_t id, const char *name,
 		 struct text *out)
 {
-	const struct ring_election *e = ring_election_id(t->ring, id);
+	static const struct ring_election evicted = {.ttl_ms = RING_TTL_MS,
+						     .n_seats = 1};
+	const struct ring_election *e = elect_find(t, id);
 
-	if (e == NULL)
+	if (e == NULL && elect_name_of(t, id) == NULL)
 		return -ENOENT;
+	if (e == NULL)
+		e = &evicted;
 	if (strcmp(name, ttl) == 0)
 		text_printf(out, "%" PRIu32, e->ttl_ms / 1000);
 	else if (strcmp(name, seats) == 0)
@@ -172,18 +193,43 @@ static int xattr(struct tree *t, uint64_t id, const char *name,
 	return 0;
 }
 
+/* Set the attribute c->name of the election id to c->op.token. */
+static void commit_setting(struct call *c, uint64_t id)
+{
+	c->op = (struct ring_op){.type = strcmp(c->name, ttl) == 0
+						 ? RING_SET_TTL
+						 : RING_SET_SEATS,
+				 .id = id,
+				 .token = c->op.token};
+	call_commit(c, NULL);
+}
+
+static void on_remade(struct call *c, int rc)
+{
+	if (rc == 0 || rc == -EEXIST)
+		commit_setting(c, c->op.got_id);
+	else
+		call_reply(c, rc);
+}
+
 static void set_xattr(struct call *c, const char *value, size_t len)
 {
+	const struct ring_election *e = elect_find(c->tree, c->id);
+	const char *name = elect_name_of(c->tree, c->id);
 	bool is_ttl = strcmp(c->name, ttl) == 0;
 
 	if (!is_ttl && strcmp(c->name, seats) != 0) {
 		call_reply(c, -EOPNOTSUPP);
 		return;
 	}
-	c->op.type = is_ttl ? RING_SET_TTL : RING_SET_SEATS;
-	c->op.id = c->id;
 	c->op.token = xattr_number(value, len) * (is_ttl ? 1000 : 1);
-	call_commit(c, NULL);
+	if (e != NULL || name == NULL) {
+		commit_setting(c, e != NULL ? e->id : c->id);
+		return;
+	}
+	text_add(&c->note, name, strlen(name) + 1); /* outlives the open file */
+	c->op.name = c->note.base;
+	make_election(c, on_remade);
 }
 
 /* ---- Events of the ring ---- */
@@ -195,7 +241,8 @@ static void on_election(struct tree *t,
 
 	if (change->news == RING_ELECTION_MADE)
 		what = HERALD_CREATE;
-	else if (change->news == RING_ELECTION_REMOVED)
+	else if (change->news == RING_ELECTION_REMOVED ||
+		 change->news == RING_ELECTION_EVICTED)
 		what = HERALD_DELETE;
 	tree_post(t, TREE_LEADERS, change->election->name, what);
 	elect_on_election(t, change);

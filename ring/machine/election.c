@@ -12,7 +12,11 @@
  * So only the leader of the log, which counts the time, ends them
  * (ring/leader/expire.c), and never for a life that is up: before such a node
  * can renew its lease again, it has applied everything that was before in the
- * log, including such an end. */
+ * log, including such an end.
+ *
+ * From feature level 6 on, a new election that finds no room evicts those that
+ * have been unused for longest. Only an election without candidates and with the
+ * default settings is evicted, so making it again loses nothing. */
 #include "ring/machine/machine_impl.h"
 
 #include <assert.h>
@@ -47,11 +51,13 @@ struct election {
 	struct ring_candidate *waits; /* the first one that waits */
 	uint32_t payer;
 	uint64_t sum;
+	struct election *prev, *next; /* in elections.by_use */
 	UT_hash_handle by_id, by_name;
 };
 
 struct elections {
 	struct election *by_id, *by_name;
+	struct election *by_use; /* least recently used first */
 	struct candidate *candidates;
 	struct shares *election_shares, *candidate_shares;
 	uint64_t sum;
@@ -182,10 +188,12 @@ static struct election *add_election(struct machine *k, uint64_t id,
 	memcpy(e->pub.name, name, len);
 	HASH_ADD(by_id, all->by_id, pub.id, sizeof(e->pub.id), e);
 	HASH_ADD_KEYPTR(by_name, all->by_name, e->pub.name, len, e);
+	DL_APPEND(all->by_use, e);
 	return e;
 }
 
-static void end_election(struct machine *k, struct election *e)
+static void end_election(struct machine *k, struct election *e,
+			 enum ring_election_news news)
 {
 	struct elections *all = k->elections;
 
@@ -194,7 +202,8 @@ static void end_election(struct machine *k, struct election *e)
 	shares_add(&all->election_shares, e->payer, -1);
 	HASH_DELETE(by_id, all->by_id, e);
 	HASH_DELETE(by_name, all->by_name, e);
-	tell(k, e, NULL, RING_ELECTION_REMOVED);
+	DL_DELETE(all->by_use, e);
+	tell(k, e, NULL, news);
 	free(e);
 }
 
@@ -256,6 +265,14 @@ static void candidate_free(struct machine *k, struct candidate *c)
 	free(c);
 }
 
+static void mark_used(struct machine *k, struct election *e)
+{
+	if (k->level < RING_LEVEL_1_4)
+		return;
+	DL_DELETE(k->elections->by_use, e);
+	DL_APPEND(k->elections->by_use, e);
+}
+
 static void candidate_remove(struct machine *k, struct candidate *c)
 {
 	struct election *e = c->of;
@@ -269,6 +286,7 @@ static void candidate_remove(struct machine *k, struct candidate *c)
 	k->elections->sum -= c->sum;
 	tell(k, e, &c->pub, RING_ELECTION_LEFT);
 	candidate_free(k, c);
+	mark_used(k, e);
 	fill_seats(k, e);
 }
 
@@ -286,12 +304,75 @@ static uint32_t payer_of(const struct machine *k, const struct entry_op *op)
 							 : share_payer(op->uid);
 }
 
+/* Get how many of the most things there may be after op. */
+static uint64_t limit_for(const struct entry_op *op, uint64_t most)
+{
+	return op->as_owner ? most : most / 2;
+}
+
 /* Return whether op may add one to the n things that there are, of most. */
 static bool has_room(const struct machine *k, const struct entry_op *op,
 		     const struct shares *shares, uint64_t n, uint64_t most)
 {
-	return n < (op->as_owner ? most : most / 2) &&
+	return n < limit_for(op, most) &&
 	       shares_admit(shares, payer_of(k, op), 1, most);
+}
+
+/* Get the first election from e on that may be evicted, or NULL. */
+static struct election *first_unused(struct election *e)
+{
+	while (e != NULL &&
+	       (e->pub.candidates != NULL || e->pub.ttl_ms != RING_TTL_MS ||
+		e->pub.n_seats != 1))
+		e = e->next;
+	return e;
+}
+
+static struct election *first_unused_of(const struct elections *all,
+					uint32_t payer)
+{
+	struct election *e = first_unused(all->by_use);
+
+	while (e != NULL && e->payer != payer)
+		e = first_unused(e->next);
+	return e;
+}
+
+/* Return whether evictions can bring the number of elections below limit. */
+static bool can_shrink(const struct elections *all, uint64_t limit)
+{
+	uint64_t n = HASH_CNT(by_id, all->by_id);
+
+	for (struct election *e = first_unused(all->by_use);
+	     e != NULL && n >= limit; e = first_unused(e->next))
+		n--;
+	return n < limit;
+}
+
+/* Evict elections until op has room for one; or none, if that cannot succeed. */
+static void make_room(struct machine *k, const struct entry_op *op)
+{
+	struct elections *all = k->elections;
+	uint64_t limit = limit_for(op, RING_ELECTIONS_MAX);
+	uint32_t payer = payer_of(k, op);
+
+	if (!can_shrink(all, limit))
+		return;
+	if (!shares_admit(all->election_shares, payer, 1, RING_ELECTIONS_MAX)) {
+		struct election *own = first_unused_of(all, payer);
+
+		if (own == NULL)
+			return;
+		end_election(k, own, RING_ELECTION_EVICTED);
+	}
+	for (struct election *e = all->by_use;
+	     HASH_CNT(by_id, all->by_id) >= limit;) {
+		struct election *victim = first_unused(e);
+
+		assert(victim != NULL);
+		e = victim->next;
+		end_election(k, victim, RING_ELECTION_EVICTED);
+	}
 }
 
 static int op_elect(struct machine *k, const struct entry_op *op,
@@ -307,6 +388,8 @@ static int op_elect(struct machine *k, const struct entry_op *op,
 		answer->id = e->pub.id;
 		return -EEXIST;
 	}
+	if (k->level >= RING_LEVEL_1_4)
+		make_room(k, op);
 	if (!has_room(k, op, k->elections->election_shares,
 		      HASH_CNT(by_id, k->elections->by_id), RING_ELECTIONS_MAX))
 		return -ENOSPC;
@@ -395,7 +478,7 @@ static int op_remove(struct machine *k, struct election *e)
 {
 	if (e->pub.candidates != NULL)
 		return -EBUSY;
-	end_election(k, e);
+	end_election(k, e, RING_ELECTION_REMOVED);
 	return 0;
 }
 
@@ -515,17 +598,19 @@ uint64_t election_sum(const struct machine *k)
 
 /* ---- To and from the store ---- */
 
-/* n u32 | elections, each followed by n_candidates u32 | candidates */
+/* n u32 | elections, each followed by n_candidates u32 | candidates
+ *
+ * The elections are in the order of their last use. */
 void election_put(struct buf *b, const struct machine *k)
 {
-	const struct ring_election *e = NULL;
 	const struct ring_candidate *c;
 
 	buf_u32(b, HASH_CNT(by_id, k->elections->by_id));
-	while ((e = machine_next_election(k, e)) != NULL) {
-		put_election(b, e);
-		buf_u32(b, e->n_candidates);
-		DL_FOREACH(e->candidates, c)
+	for (const struct election *e = k->elections->by_use; e != NULL;
+	     e = e->next) {
+		put_election(b, &e->pub);
+		buf_u32(b, e->pub.n_candidates);
+		DL_FOREACH(e->pub.candidates, c)
 		put_candidate(b, c);
 	}
 }

@@ -87,7 +87,7 @@ void elections_on_change(void *ring, const struct ring_election *e,
 		event.node = c->node;
 		event.number = c->number;
 	}
-	if (news == RING_ELECTION_REMOVED)
+	if (news == RING_ELECTION_REMOVED || news == RING_ELECTION_EVICTED)
 		event.election = keep(r, e, sizeof(*e));
 	if (news == RING_ELECTION_LEFT && c != NULL)
 		event.candidate = keep(r, c, sizeof(*c));
@@ -99,10 +99,15 @@ void elections_on_change(void *ring, const struct ring_election *e,
 void elections_replace(struct ring *r, const struct machine *old)
 {
 	const struct ring_election *e = NULL;
+	/* A snapshot does not say why an election is gone. If it may have been
+	 * evicted, its open files must stay usable. */
+	enum ring_election_news gone = machine_level(r->keys) >= RING_LEVEL_1_4
+					       ? RING_ELECTION_EVICTED
+					       : RING_ELECTION_REMOVED;
 
 	while ((e = machine_next_election(old, e)) != NULL)
 		if (machine_election_id(r->keys, e->id) == NULL)
-			elections_on_change(r, e, NULL, RING_ELECTION_REMOVED);
+			elections_on_change(r, e, NULL, gone);
 	while ((e = machine_next_election(r->keys, e)) != NULL)
 		elections_on_change(r, e, NULL,
 				    machine_election_id(old, e->id) == NULL

@@ -179,10 +179,51 @@ WAIT='echo "$NODE" >>"$RAN"; read -r _ <>"$GO"'
 	kill -CONT "$(pid_of n1)"
 }
 
-@test "the election that is one too many is refused with the limit" {
+@test "unused elections make room, and a file that was open can still be locked" {
+	local term
 	one_node
+	touch "$M/leaders/"{ruled,removed,held,open}
+	setfattr -n user.ring.ttl -v 5 "$M/leaders/ruled"
+	exec 6<"$M/leaders/removed" 7<"$M/leaders/held" 8<"$M/leaders/open"
+	exec 5<>"$M/leaders/late"
+	rm "$M/leaders/removed"
+	flock 7
+	flock 8
+	term=$(sed -n 's/^term //p' "$M/leaders/open")
+	flock -u 8
 	(cd "$M/leaders" && seq 4096 | xargs touch)
+	ringfs lead web -- true
+	[ -e "$M/leaders/ruled" ]
+	run -1 flock -n "$M/leaders/held" true
+	[ ! -e "$M/leaders/open" ]
+	[ ! -e "$M/leaders/late" ]
+	ringfs upgrade
+	# Another caller makes the election again: the old file must wait for it.
+	run -1 flock "$M/leaders/open" flock -n 8
+	flock 8
+	run -1 flock -n "$M/leaders/open" true
+	(($(sed -n 's/^term //p' <&8) > term))
+	setfattr -n user.ring.seats -v 2 /dev/fd/5
+	[ "$(getfattr --only-values -n user.ring.seats "$M/leaders/late")" = 2 ]
+	run -65 flock 6
+	exec 5<&- 6<&- 7<&- 8<&-
+}
+
+@test "a lock makes an evicted election again, unless all others have settings" {
+	need python3
+	one_node
+	touch "$M/leaders/open"
+	exec 8<"$M/leaders/open"
+	python3 -c 'import os, sys
+for i in range(4096):
+    path = f"{sys.argv[1]}/{i}"
+    os.mknod(path)
+    os.setxattr(path, "user.ring.seats", b"2")' "$M/leaders"
 	run -71 ringfs lead web -- true
 	[[ $output == *"'web': a cluster has at most 4096 elections"* ]]
-	ringfs lead 1 -- true
+	run -71 flock 8
+	rm "$M/leaders/1"
+	flock 8
+	run -1 flock -n "$M/leaders/open" true
+	exec 8<&-
 }

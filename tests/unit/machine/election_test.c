@@ -344,6 +344,77 @@ static void test_member_shares(void)
 	ok("one user has a quarter of the elections, and of the candidates");
 }
 
+static bool exists(const struct machine *k, int number)
+{
+	char name[16];
+
+	return machine_election(k, name,
+				(size_t)snprintf(name, sizeof(name), "e%d",
+						 number)) != NULL;
+}
+
+static struct rig *at_level(unsigned level)
+{
+	struct rig *g = rig_new(RING_CLAIMS_ANY, 1);
+
+	entry(g);
+	machine_put_level(&g->e, level, machine_settings(g->k));
+	check_int(apply(g), 0);
+	return g;
+}
+
+static void test_no_eviction(void)
+{
+	struct rig *g = at_level(RING_LEVEL_1_3);
+
+	for (int i = 0; i < RING_ELECTIONS_MAX / 4; i++)
+		check_int(elect_as(g, 7, i), 0);
+	check_int(elect_as(g, 7, -1), -ENOSPC);
+	rig_free(g);
+	ok("below level 6 no election is evicted");
+}
+
+static void test_eviction(void)
+{
+	enum {
+		QUOTA = RING_ELECTIONS_MAX / 4
+	};
+	struct rig *g = at_level(RING_LEVEL_1_4);
+
+	check_int(elect_as(g, 8, -1), 0); /* the oldest, but another user's */
+	check_int(elect_as(g, 7, 0), 0);
+	uint64_t reused = g->answer.id;
+
+	check_int(elect_as(g, 7, 1), 0);
+	election = g->answer.id;
+	check_int(stand_as(g, 7, 1), 0);
+	check_int(elect_as(g, 7, 2), 0);
+	election = g->answer.id;
+	check_int(ask_seat(g, 0, RING_SET_SEATS, 2), 0);
+	for (int i = 3; i < QUOTA; i++)
+		check_int(elect_as(g, 7, i), 0);
+	election = reused;
+	check_int(stand_as(g, 7, 2), 0);
+	check_int(ask_seat(g, 0, RING_RESIGN, 2), 0);
+	struct machine *copy = copy_of(g);
+
+	check_int(elect_as(g, 7, QUOTA), 0);
+	check_int(machine_apply(copy, g->index, g->e.base, g->e.len), 0);
+	check(machine_hash(copy) == machine_hash(g->k),
+	      "a copy evicts the same");
+	for (int i = -1; i <= QUOTA; i++)
+		check_int(exists(g->k, i), i != 3);
+	/* User 9 fills the half of the table that all users share. */
+	for (int i = 1; i < QUOTA; i++)
+		check_int(elect_as(g, 9, QUOTA + i), 0);
+	check(exists(g->k, -1), "there was room");
+	check_int(elect_as(g, 9, 2 * QUOTA), 0);
+	check(!exists(g->k, -1) && exists(g->k, 4), "the oldest of all");
+	machine_destroy(copy);
+	rig_free(g);
+	ok("the election that was unused for longest makes room");
+}
+
 int main(int argc, char **argv)
 {
 	uint64_t seed = check_seed(argc, argv);
@@ -355,5 +426,7 @@ int main(int argc, char **argv)
 	test_replicas(seed);
 	test_shares();
 	test_member_shares();
+	test_no_eviction();
+	test_eviction();
 	return 0;
 }
