@@ -105,6 +105,16 @@ submit_mismatched() { # USER DIR NAME ITEM
 	wait_for 10 grep -qF 'cancelled: pay/(private)' "$M/status/json"
 	run -1 grep -r bonus "$M/status"
 	[[ $(attribute queues/pay/parked/inner error) == *pay/bonus ]]
+	# The error has only 60 bytes of a queue's name, and those name a public one.
+	local long
+	long=$(printf '%060d' 0)
+	as ann ringfs queue "$long" private=0
+	as ann ringfs queue "$long-pay" private=1
+	as ann ringfs submit -Q "$long-pay" raise
+	as ann ringfs submit -Q open --after "$long-pay/raise" k2
+	as ann ringfs cancel -Q "$long-pay" raise
+	wait_for 10 test -e "$M/queues/open/parked/k2"
+	[[ $(attribute queues/open/parked/k2 error) == *"/(private)" ]]
 }
 
 @test "only those who may retry the last run can retire a periodic job" {

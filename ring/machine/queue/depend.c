@@ -21,6 +21,7 @@
  * discarded. */
 #include "ring/machine/queue/depend_impl.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -56,28 +57,70 @@ static bool is_open(const struct machine *k, struct target t, enum wait wait)
 
 /* ---- A key that waits ---- */
 
-const char *depend_failure(const struct machine *k, const struct ring_key *key,
-			   enum loss *loss)
+/* Get the failure that makes key wait in vain. why is NULL if there is none. */
+static struct failure worst_failure(const struct machine *k,
+				    const struct ring_key *key)
 {
 	const struct after *a = key_after(key);
 	const struct dependency *worst = NULL;
 
 	for (uint32_t i = 0; a != NULL && a->is_linked && i < a->n; i++) {
 		const struct dependency *d = a->edges[i].on;
-		const char *discard = sweep_discard(k, d->target);
+		const struct failure discard = sweep_discard(k, d->target);
 
-		if (discard != NULL && !has_failed(d, WAIT_RETRY)) {
-			*loss = LOSS_DISCARDED;
+		if (discard.why != NULL && !has_failed(d, WAIT_RETRY))
 			return discard;
-		}
 		if (has_failed(d, a->wait) &&
 		    (worst == NULL || d->loss > worst->loss))
 			worst = d;
 	}
 	if (worst == NULL)
-		return NULL;
-	*loss = worst->loss;
-	return worst->why;
+		return (struct failure){0};
+	return (struct failure){worst->why, strlen(worst->why), worst->cause,
+				worst->loss, worst->n_public};
+}
+
+const char *depend_failure(const struct machine *k, const struct ring_key *key,
+			   enum loss *loss)
+{
+	const struct failure f = worst_failure(k, key);
+
+	if (f.why != NULL)
+		*loss = f.loss;
+	return f.why;
+}
+
+/* Below level 6, a failure is stored only as a text that ends with
+ * ": QUEUE/ITEM". Its item is public only if that queue is known to be. */
+static void hide_by_text(const struct machine *k, const char *why,
+			 char out[RING_ERROR_MAX + 1])
+{
+	const char *colon = strstr(why, ": ");
+	const char *queue = colon != NULL ? colon + strlen(": ") : why;
+	size_t len = strcspn(queue, "/");
+	const struct queue *q = len > 0 ? queue_named(k, queue, len) : &k->top;
+
+	if (q == NULL || ring_queue_is_private(&q->pub))
+		(void)snprintf(out, RING_ERROR_MAX + 1, "%.*s/%s",
+			       (int)(queue + len - why), why,
+			       q != NULL ? "(private)" : "...");
+}
+
+void depend_explain(const struct machine *k, const struct ring_key *key,
+		    char out[RING_ERROR_MAX + 1])
+{
+	const struct failure f = worst_failure(k, key);
+
+	assert(f.why != NULL);
+	(void)snprintf(out, RING_ERROR_MAX + 1, "%s", f.why);
+	if (k->level < RING_LEVEL_1_3 ||
+	    ring_queue_is_private(&queue_of(k, key)->pub))
+		return;
+	if (f.n_public == 0)
+		hide_by_text(k, f.why, out);
+	else if (f.n_public < f.len)
+		(void)snprintf(out, RING_ERROR_MAX + 1, "%.*s(private)",
+			       f.n_public, f.why);
 }
 
 /* Get a key for which key waits, or NULL. */
@@ -273,14 +316,22 @@ void depend_fail(struct machine *k, const struct ring_key *key, enum loss loss)
 
 	if (d == NULL && k->n_barriers == 0 && k->move == NULL)
 		return;
-	(void)snprintf(why, sizeof(why),
-		       RING_ERROR_DEPENDENCY "%s: %.60s/%.160s",
-		       loss == LOSS_CANCELLED	 ? "cancelled"
-		       : ring_key_is_closed(key) ? "skipped"
-						 : "discarded",
-		       queue_of(k, key)->pub.name, ring_key_item(key));
-	const struct failure f = {why, strlen(why), key->id, loss};
+	const struct ring_queue *q = &queue_of(k, key)->pub;
+	int item_at =
+		snprintf(why, sizeof(why), RING_ERROR_DEPENDENCY "%s: %.60s/",
+			 loss == LOSS_CANCELLED	   ? "cancelled"
+			 : ring_key_is_closed(key) ? "skipped"
+						   : "discarded",
+			 q->name);
 
+	(void)snprintf(why + item_at, sizeof(why) - (size_t)item_at, "%.160s",
+		       ring_key_item(key));
+	struct failure f = {why, strlen(why), key->id, loss, 0};
+
+	if (k->level >= RING_LEVEL_1_4)
+		f.n_public =
+			(uint8_t)(ring_queue_is_private(q) ? (size_t)item_at
+							   : f.len);
 	if (d != NULL)
 		dependency_fail(k, d, &f);
 	if (key->queue != RING_TOP)

@@ -11,7 +11,31 @@ struct failure {
 	size_t len;
 	uint64_t cause; /* id of the key that failed */
 	enum loss loss;
+	/* How many bytes of why everybody may read: all, or those before the
+	 * item of a private key. 0: not recorded, as below feature level 6. */
+	uint8_t n_public;
 };
+
+/* In a stored loss or kind: a byte with n_public follows. */
+enum {
+	HAS_N_PUBLIC = 0x80
+};
+
+static inline void failure_put_kind(struct buf *b, unsigned kind,
+				    uint8_t n_public)
+{
+	buf_u8(b, (uint8_t)(n_public != 0 ? kind | HAS_N_PUBLIC : kind));
+	if (n_public != 0)
+		buf_u8(b, n_public);
+}
+
+static inline unsigned failure_get_kind(struct bytes_in *in, uint8_t *n_public)
+{
+	unsigned kind = bytes_u8(in);
+
+	*n_public = kind & HAS_N_PUBLIC ? bytes_u8(in) : 0;
+	return kind & ~(unsigned)HAS_N_PUBLIC;
+}
 
 /* The keys that wait for the same event. A round notifies all of them of the
  * same state. If the state changes during a round, another round follows. */
@@ -30,6 +54,7 @@ struct dependency {
 	char *why;	       /* failure message, or NULL */
 	uint64_t cause;	       /* id of the key that failed */
 	enum loss loss;
+	uint8_t n_public;		/* as in struct failure */
 	struct dependency *prev, *next; /* in machine.failed, if why is set */
 	UT_hash_handle hh;
 };
@@ -92,8 +117,8 @@ void sweep_on_failure(struct machine *k, uint32_t queue,
  * unsatisfied. */
 uint64_t sweep_frontier(const struct machine *k, uint32_t queue,
 			enum wait wait);
-/* Get the reason of a discard that has yet to reach the barrier t, or NULL. */
-const char *sweep_discard(const struct machine *k, struct target t);
+/* Get a discard that has yet to reach the barrier t; else its why is NULL. */
+struct failure sweep_discard(const struct machine *k, struct target t);
 void sweep_run(struct machine *k); /* at the end of an entry */
 void sweep_finish(struct machine *k);
 

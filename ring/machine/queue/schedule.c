@@ -84,28 +84,6 @@ static void park_for(struct machine *k, struct ring_key *key, uint64_t token,
 	schedule_park(k, key, token);
 }
 
-/* failure ends with ": QUEUE/ITEM". Everybody can read the error of a key in a
- * public queue, so it has the item only if that queue is known to be public too. */
-static void park_for_dependency(struct machine *k, struct ring_key *key,
-				const char *failure)
-{
-	const char *colon = strstr(failure, ": ");
-	const char *queue = colon != NULL ? colon + strlen(": ") : failure;
-	size_t len = strcspn(queue, "/");
-	const struct queue *q = len > 0 ? queue_named(k, queue, len) : &k->top;
-	char hidden[RING_ERROR_MAX + 1];
-
-	if (k->level >= RING_LEVEL_1_3 &&
-	    !ring_queue_is_private(&queue_of(k, key)->pub) &&
-	    (q == NULL || ring_queue_is_private(&q->pub))) {
-		(void)snprintf(hidden, sizeof(hidden), "%.*s/%s",
-			       (int)(queue + len - failure), failure,
-			       q != NULL ? "(private)" : "...");
-		failure = hidden;
-	}
-	park_for(k, key, ++k->token, RING_CAUSE_DEPENDENCY, failure);
-}
-
 void schedule_cancel(struct machine *k, struct ring_key *key, uint64_t token,
 		     const struct ending *e)
 {
@@ -226,8 +204,11 @@ static void wake(struct machine *k, struct ring_key *key)
 	bool is_cancelled = was_reserved && key->flags & RING_FLAG_CANCELLED;
 	const char *failure =
 		is_cancelled ? NULL : depend_failure(k, key, &loss);
+	char why[RING_ERROR_MAX + 1] = "";
 	struct machine_was was;
 
+	if (failure != NULL)
+		depend_explain(k, key, why);
 	key_begin(k, key, &was);
 	key->backoff_ms = 0;
 	if (key->state == RING_PARKED)
@@ -236,7 +217,7 @@ static void wake(struct machine *k, struct ring_key *key)
 		schedule_cancel(k, key, ++k->token,
 				&(struct ending){.node = key->from});
 	else if (failure != NULL)
-		park_for_dependency(k, key, failure);
+		park_for(k, key, ++k->token, RING_CAUSE_DEPENDENCY, why);
 	else
 		schedule_admit(k, key, ++k->token);
 	if (was_reserved)

@@ -11,7 +11,8 @@
  *
  * In the store:
  *
- *   sweep  queue u32 | kind u8 | at u64 | last u64 | cause u64 | why
+ *   sweep  queue u32 | kind u8 | [n_public u8] | at u64 | last u64 | cause u64
+ *          | why
  *
  * An outdated mark never lets a key start, because depend.c also checks the
  * queue itself and sweep_discard(). */
@@ -42,6 +43,7 @@ struct sweep {
 	unsigned kind;
 	uint64_t at, last, cause;
 	char *why;
+	uint8_t n_public;	   /* as in struct failure */
 	struct sweep *prev, *next; /* in machine.sweeps, by compare() */
 };
 
@@ -183,14 +185,17 @@ static void add_failure(struct machine *k, uint32_t queue,
 				.kind = KIND_FAILURE + f->loss,
 				.at = f->cause,
 				.last = last,
-				.cause = f->cause};
+				.cause = f->cause,
+				.n_public = f->n_public};
 
 	text_replace(&s.why, f->why, f->len);
 	while ((old = find(k, s.kind, (struct target){queue, s.at}, s.last))) {
 		s.at = least(s.at, old->at);
 		s.last = s.last > old->last ? s.last : old->last;
-		if (old->cause < s.cause)
+		if (old->cause < s.cause) {
 			text_replace(&s.why, old->why, strlen(old->why));
+			s.n_public = old->n_public;
+		}
 		s.cause = least(s.cause, old->cause);
 		drop(k, old);
 	}
@@ -218,11 +223,17 @@ void sweep_on_failure(struct machine *k, uint32_t queue,
 	}
 }
 
+static struct failure failure_of(const struct sweep *s)
+{
+	return (struct failure){s->why, strlen(s->why), s->cause,
+				(enum loss)(s->kind - KIND_FAILURE),
+				s->n_public};
+}
+
 /* Return whether s has ended. */
 static bool spread_failure(struct machine *k, struct sweep *s, size_t most)
 {
-	const struct failure f = {s->why, strlen(s->why), s->cause,
-				  (enum loss)(s->kind - KIND_FAILURE)};
+	const struct failure f = failure_of(s);
 
 	if (awaits_frontier(k, s->queue, f.loss))
 		return false;
@@ -239,11 +250,11 @@ static bool spread_failure(struct machine *k, struct sweep *s, size_t most)
 	return at >= end;
 }
 
-const char *sweep_discard(const struct machine *k, struct target t)
+struct failure sweep_discard(const struct machine *k, struct target t)
 {
 	const struct sweep *s = find(k, KIND_FAILURE + LOSS_DISCARDED, t, t.id);
 
-	return s != NULL ? s->why : NULL;
+	return s != NULL ? failure_of(s) : (struct failure){0};
 }
 
 /* ---- All sweeps ---- */
@@ -277,7 +288,7 @@ void sweep_put(struct buf *b, const struct machine *k)
 {
 	for (const struct sweep *s = k->sweeps; s != NULL; s = s->next) {
 		buf_u32(b, s->queue);
-		buf_u8(b, (uint8_t)s->kind);
+		failure_put_kind(b, s->kind, s->n_public);
 		buf_u64(b, s->at);
 		buf_u64(b, s->last);
 		buf_u64(b, s->cause);
@@ -290,7 +301,7 @@ bool sweep_get(struct bytes_in in, struct machine *k)
 	while (bytes_left(&in) > 0) {
 		struct sweep s = {.queue = bytes_u32(&in)};
 
-		s.kind = bytes_u8(&in);
+		s.kind = failure_get_kind(&in, &s.n_public);
 		s.at = bytes_u64(&in);
 		s.last = bytes_u64(&in);
 		s.cause = bytes_u64(&in);
@@ -298,7 +309,7 @@ bool sweep_get(struct bytes_in in, struct machine *k)
 		const size_t len = bytes_left(&why);
 
 		if (in.bad || s.queue == RING_TOP || s.kind >= N_KINDS ||
-		    len > RING_ERROR_MAX ||
+		    len > RING_ERROR_MAX || s.n_public > len ||
 		    (len > 0) != (s.kind >= KIND_FAILURE))
 			return false;
 		text_replace(&s.why, (const char *)why.at, len);

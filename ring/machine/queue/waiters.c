@@ -15,7 +15,7 @@
  * cancellation is stored likewise, until all blocked keys are parked or it is
  * undone:
  *
- *   failure  queue u32 | id u64 | cause u64 | loss u8 | why */
+ *   failure  queue u32 | id u64 | cause u64 | loss u8 | [n_public u8] | why */
 #include "ring/machine/queue/depend_impl.h"
 
 #include <assert.h>
@@ -331,6 +331,7 @@ void dependency_fail(struct machine *k, struct dependency *d,
 	text_replace(&d->why, f->why, f->len);
 	d->cause = f->cause;
 	d->loss = f->loss;
+	d->n_public = f->n_public;
 	review(k, d);
 }
 
@@ -388,7 +389,7 @@ void depend_put(struct buf *b, const struct machine *k)
 		buf_u32(b, failed[i]->target.queue);
 		buf_u64(b, failed[i]->target.id);
 		buf_u64(b, failed[i]->cause);
-		buf_u8(b, (uint8_t)failed[i]->loss);
+		failure_put_kind(b, failed[i]->loss, failed[i]->n_public);
 		buf_string(b, failed[i]->why);
 	}
 	free((void *)failed);
@@ -473,17 +474,19 @@ bool waiters_load(struct machine *k)
 
 		t.id = bytes_u64(&in);
 		uint64_t cause = bytes_u64(&in);
-		unsigned loss = bytes_u8(&in);
+		uint8_t n_public = 0;
+		unsigned loss = failure_get_kind(&in, &n_public);
 		struct bytes_in why = bytes_chunk(&in);
 		struct dependency *d = dependency_find(k, t);
 		size_t len = bytes_left(&why);
 
 		if (d == NULL || loss >= N_LOSSES || len == 0 ||
-		    len > RING_ERROR_MAX)
+		    len > RING_ERROR_MAX || n_public > len)
 			return false;
 		dependency_fail(k, d,
 				&(struct failure){(const char *)why.at, len,
-						  cause, (enum loss)loss});
+						  cause, (enum loss)loss,
+						  n_public});
 	}
 	waiters_tell(k, SIZE_MAX);
 	return !in.bad && load_rounds(k);
