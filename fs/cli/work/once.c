@@ -281,11 +281,12 @@ static bool is_restarting(const struct loop *l)
 	return has_flag(l, "restarting");
 }
 
-/* Unlike !work_is_in(), this is false if the daemon does not answer. */
+/* Unlike !work_is_in(), this is false if the daemon is down. */
 static bool is_absent(const struct loop *l, const char *folder)
 {
 	char *path = work_path(l->keys_dir, folder, key);
-	bool is = access(path, F_OK) < 0 && errno == ENOENT;
+	bool is = access(path, F_OK) < 0 &&
+		  cli_mount_error(path, -errno) == -ENOENT;
 
 	free(path);
 	return is;
@@ -329,7 +330,7 @@ static void look_elsewhere(struct loop *l)
 	} else if (is_any && l->queue == NULL &&
 		   strcmp(state.base, "offered") == 0) {
 		fetch(l, token);
-	} else if (no_wait && !work_is_in(l->keys_dir, "recover", key)) {
+	} else if (no_wait && is_absent(l, "recover")) {
 		end(l, 1);
 	}
 	text_finish(&state);

@@ -143,9 +143,11 @@ static void check_attempts(const struct cli *c, unsigned attempts)
 			c->m.queue != NULL ? "attempts=" : "--max-attempts");
 }
 
+/* An older daemon has no output/. One that is down does not count as older. */
 static bool has_output(const struct cli *c)
 {
-	return faccessat(c->m.fd, OUTPUT_CTL, F_OK, 0) == 0;
+	return faccessat(c->m.fd, OUTPUT_CTL, F_OK, 0) == 0 ||
+	       cli_status_of(-errno) == EX_UNAVAILABLE;
 }
 
 int pool_check(const struct cli *c, const struct pool *p)
