@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "fs/herald/herald.h"
+#include "fs/daemon/holder/holder.h"
 #include "fs/daemon/upgrade/passed.h"
 
 /* ---- The table of verbs ---- */
@@ -275,6 +276,8 @@ int main(int argc, char **argv)
 	atexit(close_stdout);
 	if (argc > 0 && strcmp(base_name(argv[0]), "mount.ringfs") == 0)
 		return cli_mount_helper(argc, argv);
+	if (argc > 0 && strcmp(argv[0], HOLDER_NAME) == 0)
+		return holder_main();
 	if (argc < 2) {
 		list_verbs(stderr);
 		return EX_USAGE;

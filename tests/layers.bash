@@ -139,12 +139,14 @@ room fs/daemon/config ring/ring.h fs/text fs/log/log.h fs/cluster/{peers,port}.h
 room fs/daemon/state ring/ring.h ring/recover/recover.h fs/log/log.h \
 	fs/backup/backup.h fs/migrate/convert.h gossip/inquiry.h \
 	fs/daemon/config/options.h fs/text/quote.h
-room fs/daemon/mount ring/ring.h fs/log/log.h fs/herald/herald.h fs/vfs/pending.h
+room fs/daemon/mount ring/ring.h fs/log/log.h fs/herald/herald.h fs/vfs/pending.h \
+	fs/fuse/raw.h fs/daemon/state/launch.h
+room fs/daemon/holder fs/log/log.h fs/vfs/journal.h fs/fuse/raw.h fs/daemon/mount/mounts.h
 room fs/daemon/upgrade fs/daemon/config
 room fs/daemon ring/{ring,run,queues}.h fs/{text,log,output} fs/backup/backup.h \
 	gossip/gossip.h fs/cluster/{cluster,hello,peers,port}.h fs/herald/{herald,fence}.h \
-	fs/vfs/{tree,dir}.h fs/fuse/ops.h fs/{keys,rpc,values}/dirs.h \
-	fs/daemon/{config,state,mount,upgrade}
+	fs/vfs/{tree,dir}.h fs/fuse/{ops,adopt}.h fs/{keys,rpc,values}/dirs.h \
+	fs/daemon/{config,state,mount,holder,upgrade}
 
 # The command. What a verb knows:
 verb=(ring/{ring,queues}.h ring/settings fs/{text,cli} fs/ctl/record.h fs/front/title.h)
@@ -165,14 +167,14 @@ room fs/cli/work "${verb[@]}" ring/blame.h fs/herald/fence.h fs/daemon/mount/mou
 	fs/output/wire.h fs/cli/{run,cron}
 room fs/cli/items "${verb[@]}"
 room fs/cli/admin "${verb[@]}" ring/recover/recover.h gossip/gossip.h \
-	fs/backup fs/cluster/{inquiry,port}.h fs/daemon fs/daemon/{config,state} \
+	fs/backup fs/cluster/{inquiry,port}.h fs/daemon fs/daemon/{config,state,mount} \
 	fs/cli/ssh/standing.h
 room fs/cli/reuse "${verb[@]}" fs/cli/{wait,items} fs/cli/work/pool.h
 room fs/cli/flow "${verb[@]}" fs/cli/wait
 room fs/cli/batch "${verb[@]}" fs/output/bulk.h fs/cli/flow fs/cli/reuse fs/daemon/mount/mounts.h \
 	fs/cli/ssh fs/cli/{wait,items} fs/cli/keys/adder.h fs/cli/work/pool.h
 room fs/cli/map "${verb[@]}" fs/cli/{batch,items,reuse}
-room fs fs/cli fs/herald/herald.h fs/daemon/upgrade/passed.h
+room fs fs/cli fs/herald/herald.h fs/daemon/upgrade/passed.h fs/daemon/holder/holder.h
 
 one_way
 

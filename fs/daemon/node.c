@@ -121,6 +121,7 @@ static void on_turn(uv_prepare_t *handle)
 		return;
 	node_serve_when_ready(n);
 	node_leave_when_ready(n);
+	node_persist_run(n);
 	uint64_t now_ms = boot_ms();
 	uint32_t due_ms = node_say(n, now_ms);
 	if (n->tree != NULL)
@@ -188,9 +189,11 @@ static void init_loop(struct node *n)
 
 static int start_herald(struct node *n)
 {
-	struct herald_config config = {.loop = &n->loop,
-				       .mountpoint = n->options->mountpoint,
-				       .place = n->place};
+	struct herald_config config = {
+		.loop = &n->loop,
+		.mountpoint = n->options->mountpoint,
+		.place = n->persist != NULL ? n->herald_lock : n->place,
+		.is_persistent = n->persist != NULL};
 
 	tree_herald_dirs(daemon_dirs, &config);
 	if (n->passed != NULL && bytes_left(&n->passed->herald) > 0)
@@ -310,10 +313,11 @@ int node_end(struct node *n, int status, const char *errmsg)
 		status = EX_OSERR; /* untested: no program can be run */
 	}
 	upgrade_finish(n);
-	if (passes)
+	if (passes && n->persist == NULL)
 		mountpoint_detach(n->options->mountpoint);
 	if (n->told_leave && !n->stuck)
 		state_unmark_member(n->state.dir);
+	node_persist_finish(n);
 	state_close(&n->state);
 	node_unlock_place(n);
 	if (n->place >= 0)
@@ -406,17 +410,19 @@ int node_main(const struct options *o)
 	n->options = o;
 	n->state.lock_fd = -1;
 	log_set(o->log_level, o->log_json);
-	n->place = -1;
+	n->place = n->herald_lock = -1;
 	status = kernel_check(errmsg);
 	if (status == 0)
-		status = mountpoint_check(o->mountpoint, o->state, &n->place,
-					  errmsg);
+		status = mountpoint_check(o->mountpoint, o->state,
+					  o->is_persistent, &n->place, errmsg);
 	if (status == 0)
 		status = open_state(n, backup, errmsg);
 	backup_destroy(backup);
 	if (status == 0)
 		status =
 			mountpoint_check_state(o->mountpoint, o->state, errmsg);
+	if (status == 0)
+		status = node_persist_init(n, errmsg);
 	if (status == 0)
 		status = node_run(n, errmsg);
 	return node_end(n, status, errmsg);

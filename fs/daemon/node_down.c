@@ -94,6 +94,7 @@ static void on_mount_closed(void *data)
 	struct node *n = data;
 
 	n->mount = NULL;
+	node_persist_stop(n);
 	if (n->herald != NULL)
 		herald_close(n->herald, on_herald_closed, n);
 	else
@@ -106,7 +107,16 @@ static void on_mount_closed(void *data)
 static void end_passed_mount(struct node *n)
 {
 	close(n->passed->device);
-	mountpoint_detach(n->options->mountpoint);
+	if (n->persist == NULL)
+		mountpoint_detach(n->options->mountpoint);
+}
+
+/* A persistent mount stays, unless this node has left the cluster, or has made the
+ * mount in a start that failed. */
+static bool keeps_mount(const struct node *n)
+{
+	return n->persist != NULL && !n->told_leave &&
+	       (n->serving || node_persist_adopts(n));
 }
 
 void node_stop(struct node *n)
@@ -130,7 +140,8 @@ void node_stop(struct node *n)
 	if (n->tree != NULL)
 		tree_drain(n->tree);
 	if (n->mount != NULL) {
-		mount_close(n->mount, on_mount_closed, n);
+		(keeps_mount(n) ? mount_leave
+				: mount_close)(n->mount, on_mount_closed, n);
 		return;
 	}
 	if (n->passed != NULL)

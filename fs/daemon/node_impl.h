@@ -9,6 +9,7 @@
  *	node_ring.c      opening the ring, and processing its output
  *	upgrade.c        handing the node over to another program
  *	node_down.c      stopping
+ *	node_persist.c   adopting a persistent mount, and keeping it for the next daemon
  *	node_linger.c    voting on for nodes that stop at the same time
  *	node_repair.c    the daemon's part in repairs */
 #ifndef FS_DAEMON_NODE_IMPL_H
@@ -37,6 +38,8 @@ enum {
 };
 
 struct hello_report;
+struct mount_config;
+struct persist;
 struct upgrade;
 
 /* What a program received from the one that it takes over from. */
@@ -78,8 +81,10 @@ struct node {
 	struct output_spool *output;
 	struct tree *tree;
 	struct mount *mount;
-	int place;	   /* the lock on the mountpoint, or -1 */
-	bool has_terminal; /* the process has a terminal */
+	struct persist *persist; /* NULL without --persistent */
+	int herald_lock;	 /* see node_persist_init(); or -1 */
+	int place;		 /* the lock on the mountpoint, or -1 */
+	bool has_terminal;	 /* the process has a terminal */
 	bool is_mounted, serving, stopping, has_lingered;
 	uint64_t term_ms; /* when a signal asked it to stop; or 0 */
 	uint64_t stop_ms; /* it stops by then, and waits for workers; or 0 */
@@ -196,6 +201,33 @@ void node_fail(struct node *n, int rc, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
 /* Close the remaining handles, and the loop. */
 void node_close_loop(struct node *n);
+
+/* ---- node_persist.c ----
+ *
+ * All of these may also be called without --persistent. */
+
+/* Wait for the last daemon's herald, after the state is locked. 0, or an exit
+ * status with errmsg. */
+int node_persist_init(struct node *n, char *errmsg);
+/* Decide whether to adopt the mount at config->dir, and detach one that cannot be
+ * adopted. Returns tree_config.first_id. */
+uint64_t node_persist_choose(struct node *n, const struct mount_config *config);
+bool node_persist_adopts(const struct node *n);
+/* Adopt it, in place of mount_start(). */
+int node_persist_adopt(struct node *n, const struct mount_config *config,
+		       char *errmsg);
+/* Give the mount, which serves now, to a holder. */
+void node_persist_begin(struct node *n);
+/* Return whether that is done, or has failed. */
+bool node_persist_is_ready(const struct node *n);
+/* Call this once per turn of the loop. */
+void node_persist_run(struct node *n);
+/* Let the holder answer callers, after the mount was closed. */
+void node_persist_stop(struct node *n);
+void node_persist_finish(struct node *n);
+/* For an upgrade. The next program loads in place of node_persist_init(). */
+void node_persist_save(const struct node *n, struct buf *out);
+void node_persist_load(struct node *n, struct bytes_in in);
 
 /* ---- node_linger.c ---- */
 

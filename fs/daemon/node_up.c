@@ -16,6 +16,7 @@
 #include "fs/daemon/kernel.h"
 #include "fs/daemon/mount/mount.h"
 #include "fs/daemon/sdnotify.h"
+#include "fs/fuse/adopt.h"
 #include "fs/output/spool.h"
 #include "fs/cluster/peers.h"
 #include "fs/daemon/dirs.h"
@@ -45,9 +46,11 @@ static void on_mount_ready(void *data)
 {
 	struct node *n = data;
 
+	tree_set_session(n->tree, mount_session(n->mount));
 	node_unlock_place(n);
 	if (n->herald != NULL)
 		herald_begin(n->herald);
+	node_persist_begin(n);
 	n->look.data = n;
 	uv_fs_stat(&n->loop, &n->look, n->options->mountpoint, on_root_known);
 }
@@ -81,7 +84,7 @@ void node_serve_when_ready(struct node *n)
 {
 	struct ring_status status;
 
-	if (!n->is_mounted || n->serving)
+	if (!n->is_mounted || n->serving || !node_persist_is_ready(n))
 		return;
 	ring_status(n->ring, &status);
 	if (status.health != RING_JOINING)
@@ -103,6 +106,14 @@ static void on_tree_request(void *data)
 	struct node *n = data;
 
 	ring_check(n->ring, boot_ms());
+}
+
+static int screen_request(void *data, const struct fuse_in_header *in,
+			  size_t len)
+{
+	struct node *n = data;
+
+	return adopt_screen(n->tree, in, len);
 }
 
 void node_drop_passed(struct node *n)
@@ -184,6 +195,20 @@ static int resume_mount(struct node *n, const struct mount_config *config,
 	return 0;
 }
 
+static int open_mount(struct node *n, const struct mount_config *config,
+		      char *errmsg)
+{
+	if (n->passed != NULL)
+		return resume_mount(n, config, errmsg);
+	if (!node_persist_adopts(n))
+		return mount_start(config, &n->mount, errmsg);
+	int rc = node_persist_adopt(n, config, errmsg);
+
+	if (rc == 0)
+		on_mount_ready(n);
+	return rc;
+}
+
 static int write_backup(void *data, int fd)
 {
 	struct node *n = data;
@@ -229,10 +254,12 @@ static void start_tree(struct node *n)
 					(uint64_t)o->output_mib << 20);
 	config.output = n->output;
 	kernel_warn_without_ptrace(o->allow_other);
+	config.first_id = node_persist_choose(n, &mount);
 	n->tree = tree_create(&config);
 	mount.userdata = n->tree;
-	int rc = n->passed != NULL ? resume_mount(n, &mount, errmsg)
-				   : mount_start(&mount, &n->mount, errmsg);
+	if (o->is_persistent)
+		mount.screen = screen_request;
+	int rc = open_mount(n, &mount, errmsg);
 
 	/* Not earlier: a start that cannot mount must leave a state that still
 	 * allows any other start. */

@@ -188,6 +188,7 @@ static bool take_parts(struct node *n, const struct passed_message *m,
 	struct bytes_in address = m->parts[PASSED_ADDRESS];
 	struct bytes_in fds = m->parts[PASSED_FDS];
 
+	node_persist_load(n, m->parts[PASSED_PERSIST]);
 	if (bytes_left(&address) == 0 || bytes_left(&fds) == 0)
 		return false;
 	snprintf(n->port.text, sizeof(n->port.text), "%.*s",

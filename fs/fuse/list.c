@@ -12,6 +12,8 @@
 
 #include "fs/posix/permit.h"
 #include "fs/posix/scratch.h"
+#include "fs/vfs/journal.h"
+#include "fs/vfs/quota.h"
 #include "gossip/base/util.h"
 
 struct listing {
@@ -21,10 +23,21 @@ struct listing {
 	bool waits;   /* DIR_AWAITED, open but not read: a worker */
 };
 
+static void journal_waiter(struct tree *t, const struct handle *h, bool waits)
+{
+	journal_add(t->journal,
+		    (struct journal_record){JOURNAL_WAITER, h->number, NULL,
+					    waits});
+}
+
 /* End the waiting of a worker. A program that reads the directory only looks,
  * or removes what it finds; keys that were sent to it would be lost. */
-static void stop_waiting(struct tree *t, struct listing *l)
+static void stop_waiting(struct tree *t, const struct handle *h)
 {
+	struct listing *l = h->data;
+
+	if (l->waits)
+		journal_waiter(t, h, false);
 	if (l->waits && --t->n_waiting == 0 && !t->draining)
 		ring_set_workers(t->ring, boot_ms(), false);
 	l->waits = false;
@@ -34,13 +47,17 @@ static void listing_release(struct tree *t, struct handle *h)
 {
 	struct listing *l = h->data;
 
-	stop_waiting(t, l);
+	stop_waiting(t, h);
 	free(l->ids);
 	free(l);
 }
 
-static void listing_begin(struct tree *t, struct listing *l)
+static void listing_begin(struct tree *t, const struct handle *h)
 {
+	const struct listing *l = h->data;
+
+	if (l->waits)
+		journal_waiter(t, h, true);
 	if (l->waits && t->n_waiting++ == 0)
 		ring_set_workers(t->ring, boot_ms(), true);
 }
@@ -74,7 +91,7 @@ static void listing_load(struct tree *t, struct handle *h, struct bytes_in *in)
 		l->ids = xcalloc((size_t)n, sizeof(*l->ids));
 	for (size_t i = 0; l->ids != NULL && i < n; i++)
 		l->ids[i] = bytes_u64(in);
-	listing_begin(t, l);
+	listing_begin(t, h);
 }
 
 const struct files listing_files = {
@@ -82,6 +99,23 @@ const struct files listing_files = {
 	.save = listing_save,
 	.load = listing_load,
 };
+
+bool listing_is_waiter(const struct handle *h)
+{
+	return h->files == &listing_files &&
+	       ((const struct listing *)h->data)->waits;
+}
+
+void listing_add_waiter(struct tree *t, uint64_t number)
+{
+	struct handle *h = handle_add(t, &listing_files, number);
+	struct listing *l = h->data = xcalloc(1, sizeof(*l));
+
+	h->uid = t->uid;
+	quota_keep(t, h->uid, 1, 0);
+	l->waits = true;
+	listing_begin(t, h);
+}
 
 /* Valid replies: open; err ENOTDIR, EACCES, ENOSPC. */
 void tree_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
@@ -109,7 +143,7 @@ void tree_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	/* Work comes to where workers wait: who may take none is no worker. */
 	l->waits = !n.root && n.dir->flags & DIR_AWAITED && n.queue == 0 &&
 		   permit_change(req);
-	listing_begin(t, l);
+	listing_begin(t, h);
 	fi->fh = h->number;
 	if (fuse_reply_open(req, fi) != 0)
 		handle_free(t, h);
@@ -173,7 +207,7 @@ void tree_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 	struct listing *l = h->data;
 	struct node n = tree_node(t, ino);
 
-	stop_waiting(t, l);
+	stop_waiting(t, h);
 	if (off == 0)
 		listing_take(l, t, &n);
 	if (handle_charge(t, h, l->n * sizeof(l->ids[0])) != 0) {

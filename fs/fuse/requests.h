@@ -47,6 +47,10 @@ extern const struct files announce_files;
 
 /* Listings. Replies: open, err ENOTDIR; buf. */
 extern const struct files listing_files;
+/* A waiter is an open recover/ that attracts keys. One can be added under the
+ * handle that an earlier daemon has given out. */
+bool listing_is_waiter(const struct handle *h);
+void listing_add_waiter(struct tree *t, uint64_t number);
 void tree_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 void tree_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 		  struct fuse_file_info *fi);

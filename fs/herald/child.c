@@ -103,7 +103,9 @@ static struct {
 	const char *queues; /* the name of the directory of HERALD_QUEUES */
 	pthread_barrier_t started;
 	struct obituary obituary;
-} child;
+	pthread_rwlock_t
+		inside; /* shared by the workers that are in the mount */
+} child = {.inside = PTHREAD_RWLOCK_INITIALIZER};
 
 static _Noreturn void __attribute__((format(printf, 1, 2)))
 die(const char *format, ...)
@@ -254,6 +256,7 @@ static void work_batch(struct worker *w)
 	struct job job;
 
 	take_job(w, true, &job);
+	pthread_rwlock_rdlock(&child.inside);
 	int dir = open_dir(w, job.queue);
 	size_t n = 0;
 
@@ -267,6 +270,7 @@ static void work_batch(struct worker *w)
 	} while (++n < BATCH && take_job(w, false, &job));
 	if (dir >= 0)
 		close(dir);
+	pthread_rwlock_unlock(&child.inside);
 	send_packet(&done);
 	if (n == BATCH)
 		herald_cpu_yield();
@@ -528,13 +532,34 @@ static void bury(void)
 		obituary_repeat(&child.obituary);
 }
 
+/* Like bury(), for a mount that stays. The next daemon waits for our lock, because
+ * it would carry out the operations of our workers. */
+static void leave_to_holder(void)
+{
+	int root = open_our_root();
+
+	if (root >= 0) {
+		dev_t device = fence_device(root, "");
+
+		close(root);
+		fence_wait(device, boot_ms() + COMMANDS_MS);
+	}
+	bool is_told = obituary_begin(&child.obituary);
+
+	pthread_rwlock_wrlock(&child.inside);
+	herald_place_unlock(HERALD_FD_PLACE);
+	if (is_told)
+		obituary_repeat(&child.obituary);
+}
+
 int herald_main(int argc, char **argv)
 {
 	int type = 0;
 	socklen_t len = sizeof(type);
+	bool is_persistent =
+		argc == 2 && strcmp(argv[1], HERALD_PERSISTENT) == 0;
 
-	(void)argv;
-	if (argc != 1 || /* only the verb */
+	if ((argc != 1 && !is_persistent) ||
 	    getsockopt(HERALD_FD_SOCKET, SOL_SOCKET, SO_TYPE, &type, &len) ||
 	    type != SOCK_SEQPACKET) {
 		fputs("ringfs herald: only the daemon uses this subcommand\n",
@@ -553,7 +578,7 @@ int herald_main(int argc, char **argv)
 	set_priority(NICE);
 	read_packets();
 	if (daemon_is_gone())
-		bury();
+		(is_persistent ? leave_to_holder : bury)();
 	/* Not exit(): workers may hang in the mount, and still use all this. */
 	_exit(EXIT_SUCCESS);
 }

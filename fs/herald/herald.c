@@ -56,6 +56,7 @@ struct herald {
 	char *mountpoint;
 	char *dirs[HERALD_DIRS];
 	size_t rewritten, queues;
+	bool is_persistent;
 	struct herald_queue queue;
 
 	enum child_state state;
@@ -104,11 +105,11 @@ static void herald_start(struct herald *h);
 
 /* Fork and exec the child, which inherits socket and, if it is not negative,
  * place. The caller must close process in any case. 0, or a negative errno. */
-static int herald_spawn(uv_loop_t *loop, uv_process_t *process,
+static int herald_spawn(const struct herald *h, uv_process_t *process,
 			uv_exit_cb on_exit, int socket, int place)
 {
-	char name[] = "ringfs", verb[] = "herald";
-	char *args[] = {name, verb, NULL};
+	char name[] = "ringfs", verb[] = "herald", keep[] = HERALD_PERSISTENT;
+	char *args[] = {name, verb, h->is_persistent ? keep : NULL, NULL};
 	/* The child identifies us by this pidfd, because a pid may be
 	 * reused. */
 	int self = (int)syscall(SYS_pidfd_open, getpid(), 0);
@@ -138,7 +139,7 @@ static int herald_spawn(uv_loop_t *loop, uv_process_t *process,
 		.stdio = stdio,
 	};
 
-	int rc = uv_spawn(loop, process, &options);
+	int rc = uv_spawn(h->loop, process, &options);
 	if (self >= 0)
 		close(self);
 	return rc;
@@ -519,8 +520,7 @@ static void herald_start(struct herald *h)
 	}
 	h->fd = pair[0];
 	h->n_child = 2;
-	rc = herald_spawn(h->loop, &h->life.process, on_exit_cb, pair[1],
-			  h->place);
+	rc = herald_spawn(h, &h->life.process, on_exit_cb, pair[1], h->place);
 	close(pair[1]);
 	if (rc != 0) {
 		log_warning("the herald cannot be started: %s",
@@ -559,6 +559,7 @@ static int herald_make(const struct herald_config *config, struct herald **out)
 			h->dirs[i] = xstrdup(config->dirs[i]);
 	h->rewritten = config->rewritten;
 	h->queues = config->queues;
+	h->is_persistent = config->is_persistent;
 	herald_queue_init(&h->queue, config->best_effort);
 	h->queue.delayed = config->delayed;
 	h->fd = h->pidfd = -1;

@@ -35,7 +35,8 @@
  * that watchers get IN_UNMOUNT, but only with proof that the daemon has ended
  * (end of file on the socket, and the daemon's pidfd), and only the mount it
  * worked on. Then it notifies the other members, so that they do not have to
- * wait for the lease to run out. This message is the obituary.
+ * wait for the lease to run out. This message is the obituary. A persistent mount
+ * stays, but its holder refuses all calls.
  *
  * Files: queue.c (what is owed), wire.c (the packets), herald.c (the daemon's
  * side), child.c (the child's side), obituary.c.
@@ -85,6 +86,10 @@ struct herald_config {
 	 * there, or detaching a mount, requires this lock (holes 13).
 	 * Copied. */
 	int place;
+	/* The mount outlives the daemon, and the child does not detach it. Then
+	 * place is any lock that the daemon holds. The child releases it when the
+	 * daemon and its commands have ended, and it has left the mount. */
+	bool is_persistent;
 };
 
 /* Start the child. Call this before mounting. If the child cannot be started,

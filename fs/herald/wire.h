@@ -60,6 +60,9 @@ enum herald_kind {
 	HERALD_QUEUES,
 };
 
+/* The child's argument with herald_config.is_persistent. */
+#define HERALD_PERSISTENT "--persistent"
+
 /* The child's descriptors. */
 #define HERALD_FD_SOCKET 3
 #define HERALD_FD_DAEMON 4 /* the daemon's pidfd */

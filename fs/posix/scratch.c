@@ -43,8 +43,11 @@ static struct scratches *scratches(struct tree *t)
 {
 	void **data = tree_data(t, TREE_SCRATCH);
 
-	if (*data == NULL)
-		*data = xcalloc(1, sizeof(struct scratches));
+	if (*data == NULL) {
+		struct scratches *all = *data = xcalloc(1, sizeof(*all));
+
+		all->last_id = t->first_id;
+	}
 	return *data;
 }
 

@@ -47,6 +47,7 @@ static struct talk_files *files_of(struct tree *t)
 		struct talk_files *all = xcalloc(1, sizeof(*all));
 
 		all->talks = talks_create(on_over, t);
+		all->last_id = t->first_id;
 		*data = all;
 	}
 	return *data;

@@ -48,6 +48,7 @@ void values_init(struct tree *t)
 	size_t cursor = 0;
 
 	*tree_data(t, TREE_MODEL) = all;
+	all->last_id = t->first_id;
 	while (t->cluster != NULL &&
 	       gossip_value_next(cluster_gossip(t->cluster), &cursor, &value)) {
 		memcpy(name, value.name, value.name_len);

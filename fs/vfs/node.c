@@ -265,6 +265,8 @@ int tree_entry(struct tree *t, const struct dir *d, uint64_t id,
 	int rc = tree_attr(t, d, id, &e->attr);
 
 	e->ino = tree_ino_of(d->which, id);
+	if (d->flags & DIR_VIEW)
+		e->generation = generation_renew(&t->generation, id, e->ino);
 	if (d->below != NULL && !(d->flags & DIR_UNLISTED))
 		e->entry_timeout = CACHED_S;
 	e->attr_timeout = tree_attr_timeout(d);

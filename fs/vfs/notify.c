@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "fs/vfs/journal.h"
+
 void tree_touch_in(struct tree *t, uint32_t queue, enum tree_dir d)
 {
 	struct known_dir *k = tree_known(t, queue, d);
@@ -69,6 +71,24 @@ void tree_forget_queue(struct tree *t, uint32_t queue, const char *name)
 			herald_forget_queue(t->herald, d, name);
 }
 
+void tree_journal_entry(struct tree *t, uint32_t queue, enum tree_dir d,
+			const char *name, bool exists)
+{
+	journal_add(t->journal,
+		    (struct journal_record){JOURNAL_ENTRY,
+					    tree_ino_of_dir(t->dirs[d], queue),
+					    name, exists});
+}
+
+static void journal_directory(struct tree *t, const struct node *at,
+			      uint64_t n_refs)
+{
+	journal_add(t->journal,
+		    (struct journal_record){JOURNAL_DIRECTORY,
+					    tree_ino_of_dir(at->dir, at->queue),
+					    NULL, n_refs});
+}
+
 void tree_known_add(struct tree *t, const struct node *at, int64_t n)
 {
 	const struct dir *d = at->dir;
@@ -77,6 +97,7 @@ void tree_known_add(struct tree *t, const struct node *at, int64_t n)
 		return;
 	if (at->queue == RING_TOP) {
 		t->looked_up |= (size_t)1 << d->which;
+		journal_directory(t, at, 1);
 		return;
 	}
 	struct known_dir *k = tree_known(t, at->queue, d->which);
@@ -94,6 +115,7 @@ void tree_known_add(struct tree *t, const struct node *at, int64_t n)
 	k->n_refs += (uint64_t)n;
 	bool is_known = (int64_t)k->n_refs > 0;
 
+	journal_directory(t, at, is_known ? k->n_refs : 0);
 	if (!is_known) {
 		HASH_DEL(t->known_dirs, k);
 		free(k);

@@ -23,6 +23,11 @@ void tree_forget_in(struct tree *t, uint32_t queue, enum tree_dir d,
 /* Drop those for all names in a queue that is gone. */
 void tree_forget_queue(struct tree *t, uint32_t queue, const char *name);
 
+/* Record whether name is in d, which shows only what ends with this daemon. On a
+ * persistent mount, the next daemon announces the DELETE. */
+void tree_journal_entry(struct tree *t, uint32_t queue, enum tree_dir d,
+			const char *name, bool exists);
+
 /* Add n, which may be negative, to the kernel's lookup count for `at`. */
 void tree_known_add(struct tree *t, const struct node *at, int64_t n);
 /* Save these references for the program that takes over, and restore them. */

@@ -38,6 +38,8 @@ struct tree *tree_create(const struct tree_config *config)
 	t->restart_grace_ms = config->restart_grace_ms;
 	t->recover_after_ms = config->recover_after_ms;
 	clock_gettime(CLOCK_REALTIME, &t->started);
+	t->last_handle = t->last_serial = t->first_id = config->first_id;
+	t->generation.number = (uint32_t)config->first_id;
 	t->dirs = config->dirs;
 	for (unsigned i = 0; i < TREE_N_DIRS; i++) {
 		assert(t->dirs[i]->which == i);
@@ -73,6 +75,7 @@ void tree_destroy(struct tree *t)
 	tree_lock_finish(t);
 	turns_finish(t);
 	tree_known_finish(t);
+	generation_finish(&t->generation);
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
 		if (t->dirs[i]->finish != NULL)
 			t->dirs[i]->finish(t);
@@ -104,7 +107,12 @@ void tree_herald_dirs(const struct dir *const *dirs,
 
 void tree_on_change(struct tree *t, const struct ring_change *change)
 {
+	const unsigned owned = 1u << RING_VIEW_OWNED;
+
 	t->n_changes++;
+	if ((change->before ^ change->after) & owned)
+		tree_journal_entry(t, change->key->queue, TREE_OWNED,
+				   change->key->name, change->after & owned);
 	call_hear(t, change);
 	for (unsigned i = 0; i < TREE_N_DIRS; i++)
 		if (t->dirs[i]->on_change != NULL)

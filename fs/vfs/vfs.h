@@ -8,6 +8,7 @@
 
 #include "fs/vfs/call.h"
 #include "fs/vfs/flock.h"
+#include "fs/vfs/generation.h"
 #include "fs/vfs/handle.h"
 #include "fs/vfs/node.h"
 #include "fs/vfs/notify.h"
@@ -55,6 +56,9 @@ struct tree {
 	size_t n_quota_files, n_quota_bytes; /* sum over all users */
 	uint64_t turn;			     /* counts the turns of the loop */
 	uint64_t last_serial;
+	uint64_t first_id; /* see struct tree_config */
+	struct generation generation;
+	struct journal *journal; /* NULL unless the mount is persistent */
 	struct errand *errands;
 	uint64_t errands_ms; /* when to retry rejected errands */
 	struct kept_waiter *kept_waiters;

@@ -168,6 +168,20 @@ all_threads_use() { # LOG
 	[ ! -e "$S" ] || fail "a refused mount made a state"
 }
 
+@test "files that were written while a node was down do not keep it down" {
+	one_node
+	stop_node a
+	mkdir -p "$M/submit" "$M/../other/submit"
+	echo lost >"$M/submit/k"
+	refuses 78 empty -- -f --state "$M/../state" "$M/../other"
+	run ! grep hidden "$(log_of a)"
+	start_node a
+	grep 'warning.*hidden' "$(log_of a)"
+	[ -z "$(ls "$M/keys")" ]
+	stop_node a
+	[ "$(cat "$M/submit/k")" = lost ]
+}
+
 @test "a mountpoint where a ringfs is alive is refused" {
 	start_node a
 	refuses 78 "$M" -- -f --state "$BATS_TEST_TMPDIR/other" "$M"

@@ -21,6 +21,8 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/daemon/mount/mountpoint.h"
+#include "fs/daemon/mount/mounts.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
@@ -222,6 +224,7 @@ static int run(struct cli *c)
 	uid_t owner;
 	char *dir = xstrdup(c->m.dir);
 	char *device = cli_mount_device(&c->m, &owner);
+	dev_t number = mounts_device_at(dir);
 
 	cli_daemon_find(&c->m, &d);
 	cli_mount_finish(&c->m); /* our descriptor would keep it busy */
@@ -233,6 +236,9 @@ static int run(struct cli *c)
 		rc = cli_daemon_wait(c->verb, &d, timeout_ms,
 				     "it is unmounted");
 	}
+	/* A daemon that was told to unmount by itself leaves a persistent mount. */
+	if (rc == 0 && number != 0 && mounts_device_at(dir) == number)
+		mountpoint_detach(dir);
 	cli_daemon_finish(&d);
 	free(device);
 	free(dir);
@@ -244,7 +250,8 @@ const struct cli_verb verb_umount = {
 	.summary = "unmount a ring and wait for its daemon to exit",
 	.usage = "[OPTION]... DIR",
 	.about = "Unmount the ring at DIR, as 'fusermount3 -u' does, and wait "
-		 "for its daemon to exit.",
+		 "for its daemon to exit. This also removes a persistent mount "
+		 "that has no daemon.",
 	.options = options,
 	.status = "0 success; 1 DIR is in use (stderr names the processes); 64 "
 		  "usage error; 69 no ring is mounted at DIR; 71 system error; "

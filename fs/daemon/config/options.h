@@ -54,6 +54,7 @@ struct options {
 	bool foreground;
 	char *source; /* what mount(8) shows; NULL: ringfs */
 	bool allow_other;
+	bool is_persistent;
 	bool has_group;
 	gid_t group; /* its members may write, with has_group */
 	uint32_t weight;

@@ -6,7 +6,7 @@
 #include "fs/daemon/config/cmdline.h"
 #include "fs/daemon/config/options.h"
 
-#define OPTIONS_N 31
+#define OPTIONS_N 32
 
 /* A value as it was written. */
 struct options_word {

@@ -419,6 +419,10 @@ enum {
 const struct cli_option options_defs[] = {
 	{"foreground", 'f', .flag = &options_parsed.foreground, .section = NODE,
 	 .help = "stay in the foreground, and log to stderr"},
+	{"persistent", .flag = &options_parsed.is_persistent, .section = NODE,
+	 .help = "keep the mount when the daemon exits: calls fail until the "
+		 "next daemon adopts it, and inotify watches and bind mounts "
+		 "keep working"},
 	{"name", .value = "NAME", .set = set_own_name, .section = NODE,
 	 .help = "name of this node in peers/ (default: host name)"},
 	{"state", .value = "DIR", .set = set_state_dir,
@@ -457,7 +461,8 @@ const struct cli_option options_defs[] = {
 	 .help = "send unencrypted packets, and accept encrypted ones too; "
 		 "with the value 'both', send encrypted packets and still "
 		 "accept unencrypted ones, as a step towards encryption"},
-	{"preset", .value = "P", .set = set_preset, .section = CLUSTER,
+	{"preset", .abbreviations = ABBREVIATIONS("p"), .value = "P",
+	 .set = set_preset, .section = CLUSTER,
 	 .help = "timings of failure detection: lan, local or wan (default: "
 		 "lan)"},
 	{"expect", .value = "N", .number = &options_parsed.expect, .least = 1,
@@ -566,7 +571,8 @@ void options_put_help(void)
 			cmdline_put_option(&options_sources[i]);
 	cmdline_put_text(
 		"The command line overrides -o, and -o overrides FILE. In -o "
-		"and FILE, the values of foreground, allow-other, client and "
+		"and FILE, the values of foreground, persistent, allow-other, "
+		"client and "
 		"new are yes or no, and the value of insecure is yes, no or "
 		"both. The options join and tag can be repeated there. -o "
 		"ignores the options of mount(8) that have no meaning for a "

@@ -15,6 +15,7 @@
 
 #include "fs/log/log.h"
 #include "fs/daemon/mount/mountpoint.h"
+#include "fs/fuse/raw.h"
 #include "fs/vfs/pending.h"
 #include "gossip/base/buf.h"
 #include "gossip/base/util.h"
@@ -89,6 +90,15 @@ static bool answer_init(struct mount *m, const struct fuse_buf *buf)
 /* Let the tree handle a request. */
 static void process(struct mount *m, const struct fuse_buf *buf)
 {
+	int error =
+		m->config.screen == NULL
+			? 0
+			: m->config.screen(m->config.data, buf->mem, buf->size);
+
+	if (error != 0) {
+		raw_refuse(m->device, buf->mem, error);
+		return;
+	}
 	m->config.on_request(m->config.data);
 	pending_dispatch(m->session, buf);
 }
@@ -341,11 +351,27 @@ void mount_pause(struct mount *m, bool on)
 		uv_poll_start(&m->poll, UV_READABLE, on_readable);
 }
 
-void mount_save(const struct mount *m, struct buf *out)
+static void put_init(const struct mount *m, struct buf *out)
 {
 	buf_chunk(out, m->init.base, m->init.len);
 	buf_chunk(out, m->init_reply.base, m->init_reply.len);
+}
+
+void mount_save(const struct mount *m, struct buf *out)
+{
+	put_init(m, out);
 	pending_save(out);
+}
+
+void mount_save_init(const struct mount *m, struct buf *out)
+{
+	put_init(m, out);
+	buf_u32(out, 0);
+}
+
+int mount_fd(const struct mount *m)
+{
+	return m->device;
 }
 
 int mount_device(const struct mount *m)

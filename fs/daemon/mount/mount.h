@@ -14,6 +14,7 @@
 #include "ring/ring.h" /* RING_ERRMSG_SIZE */
 
 struct uv_loop_s;
+struct fuse_in_header;
 struct fuse_lowlevel_ops;
 struct fuse_session;
 struct mount;
@@ -27,8 +28,10 @@ struct mount_config {
 	const struct fuse_lowlevel_ops *ops; /* borrowed */
 	void *userdata;			     /* for the session */
 	void (*on_request)(void *data);	     /* before each request */
-	void (*on_ready)(void *data);	     /* INIT was answered */
-	void (*on_end)(void *data); /* unmounted by somebody, or aborted */
+	/* Before that, if not NULL: return an errno to refuse the request. */
+	int (*screen)(void *data, const struct fuse_in_header *in, size_t len);
+	void (*on_ready)(void *data); /* INIT was answered */
+	void (*on_end)(void *data);   /* unmounted by somebody, or aborted */
 	void *data;
 };
 
@@ -61,6 +64,11 @@ void mount_pause(struct mount *m, bool on);
 
 /* Append to out what mount_resume() needs. */
 void mount_save(const struct mount *m, struct buf *out);
+/* The same without any request, for a daemon that starts after this one. */
+void mount_save_init(const struct mount *m, struct buf *out);
+
+/* Return the descriptor of /dev/fuse, borrowed until m is closed. */
+int mount_fd(const struct mount *m);
 
 /* Return a duplicate of the descriptor of /dev/fuse, for the next process. */
 int mount_device(const struct mount *m);

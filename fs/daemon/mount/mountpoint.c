@@ -21,6 +21,7 @@
 
 #include "fs/log/log.h"
 #include "fs/daemon/mount/mounts.h"
+#include "fs/daemon/state/launch.h"
 #include "fs/herald/herald.h"
 #include "gossip/base/util.h"
 
@@ -111,6 +112,11 @@ static int detach_dead(const char *dir)
 	return rc;
 }
 
+static bool has_no_daemon(int answer)
+{
+	return answer == ENOTCONN || answer == ECONNABORTED;
+}
+
 /* Judge the ringfs mounted at dir; answer is the result of opening it. Returns
  * 0 if it was dead and is now detached, else an exit status with errmsg. */
 static int judge_mounted(const char *dir, int answer,
@@ -149,13 +155,19 @@ static int judge_mounted(const char *dir, int answer,
 
 /* Return 0 when no ringfs is mounted at dir any more, after detaching dead
  * ones. The herald of a dead one may detach it at any moment: then the
- * directory below was opened, and that result does not count. */
-static int check_mounted(const char *dir, char errmsg[RING_ERRMSG_SIZE])
+ * directory below was opened, and that result does not count. With may_adopt, a
+ * mount without a daemon stays. */
+static int check_mounted(const char *dir, bool may_adopt,
+			 char errmsg[RING_ERRMSG_SIZE])
 {
 	int id;
 
 	while ((id = mounts_ring_at(dir)) >= 0) {
-		int rc = judge_mounted(dir, in_child(child_open, dir), errmsg);
+		int answer = in_child(child_open, dir);
+
+		if (may_adopt && has_no_daemon(answer))
+			return 0;
+		int rc = judge_mounted(dir, answer, errmsg);
 
 		if (rc != 0 && mounts_ring_at(dir) == id)
 			return rc;
@@ -206,8 +218,27 @@ static int check_apart(const char *dir, const char *state_dir,
 	return 0;
 }
 
+/* Programs that went on writing while the daemon was down must not keep it down. */
+static int check_empty(const char *dir, bool was_ours,
+		       char errmsg[RING_ERRMSG_SIZE])
+{
+	if (is_empty(dir))
+		return 0;
+	if (!was_ours)
+		return refuse_mountpoint(
+			EX_CONFIG, errmsg,
+			"%s is not empty; the mount would hide what is "
+			"in it: choose an empty directory",
+			dir);
+	log_warning("files were written to %s while it was not mounted; they "
+		    "are not keys, and are hidden until it is unmounted. "
+		    "--persistent makes such writes fail",
+		    dir);
+	return 0;
+}
+
 static int check_directory(const char *dir, const char *state_dir,
-			   char errmsg[RING_ERRMSG_SIZE])
+			   bool was_ours, char errmsg[RING_ERRMSG_SIZE])
 {
 	struct stat st;
 
@@ -228,14 +259,10 @@ static int check_directory(const char *dir, const char *state_dir,
 					 dir);
 	int rc = check_apart(dir, state_dir, errmsg);
 
+	if (rc == 0)
+		rc = check_empty(dir, was_ours, errmsg);
 	if (rc != 0)
 		return rc;
-	if (!is_empty(dir))
-		return refuse_mountpoint(
-			EX_CONFIG, errmsg,
-			"%s is not empty; the mount would hide what is "
-			"in it: choose an empty directory",
-			dir);
 	if (geteuid() != 0 &&
 	    (st.st_uid != geteuid() || access(dir, W_OK) != 0))
 		return refuse_mountpoint(
@@ -351,20 +378,21 @@ int mountpoint_check_state(const char *dir, const char *state_dir,
 	return rc;
 }
 
-int mountpoint_check(const char *dir, const char *state_dir, int *place,
-		     char errmsg[RING_ERRMSG_SIZE])
+int mountpoint_check(const char *dir, const char *state_dir, bool may_adopt,
+		     int *place, char errmsg[RING_ERRMSG_SIZE])
 {
 	char *real_dir = resolve_mountpoint(dir);
 	char *real_state = resolve_mountpoint(state_dir);
-	int rc = check_mounted(real_dir, errmsg);
+	int rc = check_mounted(real_dir, may_adopt, errmsg);
 
 	*place = -1;
 	if (rc == 0)
 		rc = lock_place(real_dir, place, errmsg);
 	if (rc == 0)
-		rc = check_mounted(real_dir, errmsg);
-	if (rc == 0)
-		rc = check_directory(real_dir, real_state, errmsg);
+		rc = check_mounted(real_dir, may_adopt, errmsg);
+	if (rc == 0 && (!may_adopt || mounts_ring_at(real_dir) < 0))
+		rc = check_directory(real_dir, real_state,
+				     launch_was_at(state_dir, dir), errmsg);
 	if (rc == 0)
 		rc = check_fuse(errmsg);
 	if (rc != 0 && *place >= 0) {

@@ -3,8 +3,9 @@
  *
  * The dead mount of a ringfs that crashed ("Transport endpoint is not
  * connected") is detached first. A mountpoint with a living mount is refused
- * with a message, and so is one that is missing, not a directory, not empty,
- * not ours, or inside the state. Temporary obstacles are waited for: a dying
+ * with a message, and so is one that is missing, not a directory, not ours,
+ * inside the state, or not empty (unless this state was last mounted there).
+ * Temporary obstacles are waited for: a dying
  * mount, the herald that detaches it, another ringfs that is just mounting
  * there.
  *
@@ -12,16 +13,19 @@
 #ifndef FS_DAEMON_MOUNT_MOUNTPOINT_H
 #define FS_DAEMON_MOUNT_MOUNTPOINT_H
 
+#include <stdbool.h>
+
 #include "ring/ring.h" /* RING_ERRMSG_SIZE */
 
 /* Detach a dead mount at dir, and check that dir can be mounted on. Returns 0,
- * or an exit status with errmsg. Call this before anything else is started.
+ * or an exit status with errmsg. Call this before anything else is started. With
+ * may_adopt, a mount without a daemon stays, and passes the check.
  *
  * *place is the lock on dir (herald_place_open()), which keeps other ringfs
  * from mounting there at the same time. Unlock and close it when the mount is
  * made. -1 on failure. */
-int mountpoint_check(const char *dir, const char *state_dir, int *place,
-		     char errmsg[RING_ERRMSG_SIZE]);
+int mountpoint_check(const char *dir, const char *state_dir, bool may_adopt,
+		     int *place, char errmsg[RING_ERRMSG_SIZE]);
 
 /* Detach the mount at dir, which no process serves any more. Return 0 or a
  * positive errno. */

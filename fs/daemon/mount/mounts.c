@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/sysmacros.h>
 
 /* Decode octal escapes, such as \040 for a space, in place. */
 static void unescape(char *s)
@@ -74,15 +75,21 @@ void mounts_each(bool (*each)(void *data, const struct mounted *m), void *data)
 
 struct at {
 	const char *dir;
-	int id; /* result */
+	int id; /* results */
+	dev_t number;
 };
 
 static bool is_at(void *data, const struct mounted *m)
 {
 	struct at *at = data;
 
-	if (strcmp(m->dir, at->dir) == 0)
-		at->id = m->is_ring ? m->id : -1;
+	if (strcmp(m->dir, at->dir) != 0)
+		return false;
+	char *colon = NULL;
+	unsigned major_number = (unsigned)strtoul(m->device, &colon, 10);
+
+	at->id = m->is_ring ? m->id : -1;
+	at->number = makedev(major_number, strtoul(colon + 1, NULL, 10));
 	return false;
 }
 
@@ -92,4 +99,12 @@ int mounts_ring_at(const char *dir)
 
 	mounts_each(is_at, &at);
 	return at.id;
+}
+
+dev_t mounts_device_at(const char *dir)
+{
+	struct at at = {.dir = dir, .id = -1};
+
+	mounts_each(is_at, &at);
+	return at.id >= 0 ? at.number : 0;
 }

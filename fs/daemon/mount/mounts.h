@@ -27,6 +27,9 @@ void mounts_each(bool (*each)(void *data, const struct mounted *m), void *data);
 /* Return the id of the ring that is mounted at dir itself, and not covered by
  * another mount; or -1. */
 int mounts_ring_at(const char *dir);
+/* Return the device number of that ring, or 0. Unlike the id, it is not reused
+ * while the ring has a daemon or a holder, and is mounted anywhere. */
+dev_t mounts_device_at(const char *dir);
 
 /* ---- service.c ---- */
 

@@ -143,6 +143,22 @@ bool launch_load(const char *state, struct launch *out)
 	return is_valid;
 }
 
+bool launch_was_at(const char *state, const char *dir)
+{
+	struct launch l;
+	char *word = shell_word(dir);
+	char *end = xasprintf(" umount %s", word);
+	const char *command =
+		launch_load(state, &l) ? l.field[LAUNCH_UMOUNT] : "";
+	size_t len = strlen(command);
+	bool was = strcmp(command + len - least(len, strlen(end)), end) == 0;
+
+	launch_finish(&l);
+	free(end);
+	free(word);
+	return was;
+}
+
 void launch_finish(struct launch *l)
 {
 	free(l->bytes);

@@ -40,6 +40,9 @@ void launch_save(const struct options *o);
 bool launch_load(const char *state, struct launch *out);
 void launch_finish(struct launch *l);
 
+/* Return whether the record says that this state was last mounted at dir. */
+bool launch_was_at(const char *state, const char *dir);
+
 /* Print an indented line with the command that starts the node, if that is known.
  * option is NULL, or one of mount for this start only, such as "--restore FILE". */
 void launch_print(const char *state, const char *option);

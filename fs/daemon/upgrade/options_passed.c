@@ -92,6 +92,7 @@ static const struct passed_option table[] = {
 	{"log-level", NUMBER, FIXED(log_level)},
 	{"log-json", NUMBER, FIXED(log_json)},
 	{"output-mib", NUMBER, MEMBER(output_mib)},
+	{"persistent", NUMBER, MEMBER(is_persistent)},
 	{"recover-after", NUMBER, MEMBER(recover_after_ms)},
 };
 

@@ -38,6 +38,8 @@ enum passed_part {
 	/* For the check, in the tagged format only. */
 	PASSED_LEVEL, /* u8: the cluster's feature level */
 	PASSED_DIRS,  /* tree_save_dirs() */
+
+	PASSED_PERSIST, /* node_persist_save(); in the tagged format only */
 	PASSED_N_PARTS
 };
 

@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: MIT */
+/* The holder: a process that keeps a persistent mount alive between two daemons.
+ *
+ * A FUSE connection lives as long as any descriptor of it is open. The holder and
+ * the daemon each have a clone of their own (FUSE_DEV_IOC_CLONE), so the kernel
+ * fails the requests that a dying daemon has read, and queues all others. While no
+ * daemon is connected, the holder answers those with ENOTCONN. It exits when it has
+ * no daemon, and the mount is no longer at its mountpoint.
+ *
+ * Its standard input is a listening SOCK_SEQPACKET socket, from the daemon or from
+ * systemd. A connection means that a daemon serves the mount. Each message has one
+ * descriptor, except for HOLDER_READY, and goes in either direction:
+ *
+ *	HOLDER_MOUNT    type:1  device number:8  mountpoint;  /dev/fuse
+ *	HOLDER_JOURNAL  type:1;  the journal (fs/vfs/journal.h)
+ *	HOLDER_READY    type:1
+ *
+ * The holder greets a daemon with the first two, if it has a mount, and with
+ * HOLDER_READY when it has stopped answering. It is not replaced in an upgrade, so
+ * messages keep their meaning, and unknown ones are ignored. */
+#ifndef FS_DAEMON_HOLDER_HOLDER_H
+#define FS_DAEMON_HOLDER_HOLDER_H
+
+#include <limits.h>
+#include <stdbool.h>
+#include <sys/types.h>
+
+#define HOLDER_NAME "ringfs-holder" /* its argv[0] */
+
+enum holder_type {
+	HOLDER_MOUNT = 1,
+	HOLDER_JOURNAL,
+	HOLDER_READY,
+};
+
+/* What a holder keeps. A descriptor that is missing is -1. */
+struct holding {
+	int device, journal;
+	dev_t number; /* st_dev of the mount */
+	char dir[PATH_MAX];
+};
+
+void holding_init(struct holding *h);
+void holding_finish(struct holding *h);
+
+/* Send that part of h, without waiting. 0 or a negative errno. */
+int holder_send(int socket, enum holder_type type, const struct holding *h);
+
+/* Receive a message into h, without waiting. Returns its type; -EAGAIN; or another
+ * negative errno if the connection has ended. */
+int holder_receive(int socket, struct holding *h);
+
+/* Connect to the holder that listens at path. With may_start, start one if there
+ * is none. Returns a nonblocking socket, or a negative errno. */
+int holder_connect(const char *path, bool may_start);
+
+/* The main function of the holder. */
+int holder_main(void);
+
+#endif

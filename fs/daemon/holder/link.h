@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: MIT */
+/* The daemon's connection to its holder (holder.h). If the holder exits, another
+ * one is started and given the mount. Thread: the loop. */
+#ifndef FS_DAEMON_HOLDER_LINK_H
+#define FS_DAEMON_HOLDER_LINK_H
+
+#include <uv.h>
+
+#include "fs/daemon/holder/holder.h"
+
+struct holder_link {
+	char *path; /* of the holder's socket; free() releases it */
+	int socket; /* or -1 */
+	/* What a holder is given. The descriptors are borrowed; it gets a clone of
+	 * the device. */
+	struct holding ours;
+	bool is_held;	     /* the holder has the mount */
+	unsigned n_failures; /* since it last had it */
+	bool is_started, is_stopped;
+	uv_poll_t poll; /* open while is_started and socket >= 0 */
+	uv_timer_t timer;
+};
+
+/* The socket is in the state directory, unless the environment names that of a
+ * holder which systemd starts. */
+void holder_link_init(struct holder_link *l, const char *state_dir);
+
+/* Ask a running holder for the mount at dir, and block for a few seconds at most.
+ * On success, callers in the mount wait until this daemon serves them, and
+ * holding_finish() releases out. False: no holder has that mount. */
+bool holder_link_take(struct holder_link *l, const char *dir,
+		      struct holding *out);
+
+/* Close the connection, before holder_link_start(). */
+void holder_link_decline(struct holder_link *l);
+
+/* Keep a holder supplied with l->ours. The first call starts the handles, which
+ * must be closed with the loop. Call it again when the journal was replaced. */
+void holder_link_start(struct holder_link *l, uv_loop_t *loop);
+
+/* Return whether the holder has the mount, or could not be started. */
+bool holder_link_is_settled(const struct holder_link *l);
+
+/* Close the connection, so that the holder answers callers. */
+void holder_link_stop(struct holder_link *l);
+
+/* Return a new nonblocking descriptor of the same FUSE connection, with its own
+ * requests; or a negative errno. */
+int holder_clone_device(int device);
+
+#endif

@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: MIT */
+/* The socket between a daemon and its holder. */
+#include "fs/daemon/holder/holder.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "gossip/base/buf.h"
+#include "gossip/base/fd.h"
+#include "gossip/base/util.h"
+
+static void replace(int *fd, int by)
+{
+	if (*fd >= 0)
+		close(*fd);
+	*fd = by;
+}
+
+void holding_init(struct holding *h)
+{
+	*h = (struct holding){.device = -1, .journal = -1};
+}
+
+void holding_finish(struct holding *h)
+{
+	replace(&h->device, -1);
+	replace(&h->journal, -1);
+}
+
+int holder_send(int socket, enum holder_type type, const struct holding *h)
+{
+	struct buf b = {0};
+	int fd = type == HOLDER_JOURNAL ? h->journal : -1;
+
+	buf_u8(&b, (uint8_t)type);
+	if (type == HOLDER_MOUNT) {
+		buf_u64(&b, h->number);
+		buf_put(&b, h->dir, strlen(h->dir));
+		fd = h->device;
+	}
+	int rc = fd_send(socket, b.base, b.len, fd);
+
+	free(b.base);
+	return rc;
+}
+
+int holder_receive(int socket, struct holding *h)
+{
+	uint8_t bytes[1 + sizeof(uint64_t) + PATH_MAX];
+	int fd = -1;
+	ssize_t n = fd_receive(socket, bytes, sizeof(bytes), &fd);
+
+	if (n <= 0)
+		return n == 0 ? -EPIPE : (int)n;
+	struct bytes_in in = bytes_in_of(bytes, (size_t)n);
+	int type = (int)bytes_u8(&in);
+
+	if (type == HOLDER_MOUNT) {
+		replace(&h->device, fd);
+		h->number = bytes_u64(&in);
+		snprintf(h->dir, sizeof(h->dir), "%.*s", (int)bytes_left(&in),
+			 (const char *)in.at);
+	} else if (type == HOLDER_JOURNAL) {
+		replace(&h->journal, fd);
+	} else {
+		replace(&fd, -1);
+	}
+	return type;
+}
+
+/* ---- Connecting ---- */
+
+static int open_socket(void)
+{
+	return socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK,
+		      0);
+}
+
+static int connect_to(const struct sockaddr_un *address)
+{
+	int fd = open_socket();
+
+	if (fd >= 0 && connect(fd, (const struct sockaddr *)address,
+			       sizeof(*address)) == 0)
+		return fd;
+	int rc = -errno;
+
+	replace(&fd, -1);
+	return rc;
+}
+
+/* The holder must not keep the daemon's standard output open, or get the signals
+ * of its process group. */
+static _Noreturn void exec_holder(int listener)
+{
+	char name[] = HOLDER_NAME;
+	char *args[] = {name, NULL};
+	int null = open("/dev/null", O_WRONLY);
+
+	setsid();
+	dup2(listener, STDIN_FILENO);
+	dup2(null, STDOUT_FILENO);
+	dup2(null, STDERR_FILENO);
+	execv("/proc/self/exe", args);
+	_exit(EXIT_FAILURE);
+}
+
+/* Start the holder as a grandchild, so that no daemon has to reap it. */
+static int start(const struct sockaddr_un *address)
+{
+	int listener = open_socket();
+	pid_t child = -1;
+
+	unlink(address->sun_path);
+	if (listener >= 0 &&
+	    bind(listener, (const struct sockaddr *)address,
+		 sizeof(*address)) == 0 &&
+	    listen(listener, SOMAXCONN) == 0)
+		child = fork();
+	if (child == 0 && fork() == 0)
+		exec_holder(listener);
+	if (child == 0)
+		_exit(EXIT_SUCCESS);
+	int rc = child < 0 ? -errno : 0;
+
+	replace(&listener, -1);
+	while (child > 0 && waitpid(child, NULL, 0) < 0 && errno == EINTR)
+		continue;
+	return rc;
+}
+
+/* An address has room for only 107 bytes, so it names the directory by a
+ * descriptor. */
+int holder_connect(const char *path, bool may_start)
+{
+	struct sockaddr_un address = {.sun_family = AF_UNIX};
+	const char *slash = strrchr(path, '/');
+	char *copy = xstrdup(path);
+	int dir = open(dirname(copy), O_PATH | O_DIRECTORY | O_CLOEXEC);
+	int rc = dir < 0 ? -errno : 0;
+
+	free(copy);
+	if (rc != 0)
+		return rc;
+	snprintf(address.sun_path, sizeof(address.sun_path),
+		 "/proc/self/fd/%d/%s", dir, slash != NULL ? slash + 1 : path);
+	rc = connect_to(&address);
+	if (may_start && (rc == -ENOENT || rc == -ECONNREFUSED)) {
+		rc = start(&address);
+		if (rc == 0)
+			rc = connect_to(&address);
+	}
+	close(dir);
+	return rc;
+}

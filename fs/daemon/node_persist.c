@@ -1,0 +1,335 @@
+/* SPDX-License-Identifier: MIT */
+/* The daemon's part in --persistent: adopting the mount from its holder, and
+ * keeping the holder's journal up to date (fs/daemon/holder/holder.h).
+ *
+ * The head of the journal says whether a daemon can adopt the mount:
+ *
+ *	made_us:8 | chunks: identity, tree_save_dirs(), mount_save_init() */
+#include "fs/daemon/node_impl.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/daemon/dirs.h"
+#include "fs/daemon/holder/link.h"
+#include "fs/daemon/mount/mount.h"
+#include "fs/daemon/mount/mountpoint.h"
+#include "fs/daemon/mount/mounts.h"
+#include "fs/daemon/upgrade/aside.h"
+#include "fs/fuse/adopt.h"
+#include "fs/log/log.h"
+#include "gossip/base/util.h"
+
+#define HERALD_MS      7000 /* a herald waits 5.5 s for commands */
+#define HERALD_STEP_MS 5
+
+/* A daemon counts its ids from the age of the mount in microseconds, which is more
+ * than any daemon before it can have used. Ids have room for four years. */
+#define FIRST_ID_MAX (UINT64_C(1) << 47)
+
+struct persist {
+	struct holder_link link;
+	struct journal journal;
+	uint64_t made_us;  /* when the mount was made, by boot_us() */
+	uint64_t first_id; /* 0: this daemon has made the mount */
+	int aside; /* after an upgrade: the holder's socket, put aside; or -1 */
+
+	/* From node_persist_choose() to node_persist_adopt(). */
+	int device;
+	struct buf former; /* the journal of the last daemon */
+	struct bytes_in init, records;
+};
+
+static void create(struct node *n)
+{
+	struct persist *p = n->persist = xcalloc(1, sizeof(*p));
+
+	holder_link_init(&p->link, n->options->state);
+	p->journal.fd = p->aside = -1;
+}
+
+/* The herald of the last daemon holds this lock until the commands of that daemon
+ * have exited, and its own system calls on the mount have returned. To us, those
+ * would look like claims and finishes. */
+static int lock_out_herald(struct node *n, char *errmsg)
+{
+	char *path = xasprintf("%s/holder.lock", n->state.dir);
+	int create_flag = n->options->is_persistent ? O_CREAT : 0;
+	uint64_t end_ms = boot_ms() + HERALD_MS;
+
+	n->herald_lock = open(path, O_RDWR | O_CLOEXEC | create_flag, 0600);
+	free(path);
+	while (n->herald_lock >= 0 && !herald_place_lock(n->herald_lock)) {
+		if (boot_ms() >= end_ms)
+			return gossip_refuse(
+				errmsg, EX_TEMPFAIL,
+				"the process 'ringfs herald' of the previous "
+				"daemon has not exited; resume or kill it, and "
+				"try again");
+		poll(NULL, 0, HERALD_STEP_MS);
+	}
+	return 0;
+}
+
+int node_persist_init(struct node *n, char *errmsg)
+{
+	int status = lock_out_herald(n, errmsg);
+
+	if (n->options->is_persistent)
+		create(n);
+	return status;
+}
+
+/* ---- Adopting ---- */
+
+/* The ids of keys and queues mean the same only within one history of the log. */
+static void put_identity(const struct node *n, struct buf *out)
+{
+	const struct options *o = n->options;
+
+	buf_put(out, &n->state.cluster, sizeof(n->state.cluster));
+	buf_put(out, &n->state.node, sizeof(n->state.node));
+	buf_u64(out, ring_generation(n->ring));
+	buf_u8(out, o->allow_other);
+	buf_string(out, o->source != NULL ? o->source : "");
+}
+
+static bool has_identity(const struct node *n, struct bytes_in in)
+{
+	struct buf ours = {0};
+
+	put_identity(n, &ours);
+	bool is_same = bytes_left(&in) == ours.len &&
+		       memcmp(in.at, ours.base, ours.len) == 0;
+
+	free(ours.base);
+	return is_same;
+}
+
+/* Read the journal. Returns why the mount cannot be adopted, or NULL. */
+static const char *examine(struct node *n, const struct mount_config *config,
+			   int journal)
+{
+	struct persist *p = n->persist;
+	struct bytes_in head;
+
+	journal_read(journal, &p->former, &head, &p->records);
+	p->made_us = bytes_u64(&head);
+	p->first_id = boot_us() - p->made_us;
+	if (!has_identity(n, bytes_chunk(&head)))
+		return "the state, --allow-other or --source has changed";
+	bool has_dirs = tree_has_dirs(daemon_dirs, bytes_chunk(&head));
+	struct bytes_in init = p->init = bytes_chunk(&head);
+
+	if (!has_dirs || mount_check(config, &init) != 0)
+		return "this version needs different FUSE settings";
+	return p->first_id < FIRST_ID_MAX ? NULL : "it is too old";
+}
+
+/* Take the mount from its holder. Returns why that is not possible, or NULL. */
+static const char *take(struct node *n, const struct mount_config *config)
+{
+	struct persist *p = n->persist;
+	struct holding held;
+
+	if (!holder_link_take(&p->link, config->dir, &held))
+		return "it has no holder, or belongs to another state";
+	const char *why = examine(n, config, held.journal);
+
+	if (why == NULL && (p->device = holder_clone_device(held.device)) < 0)
+		why = strerror(-p->device);
+	holding_finish(&held);
+	if (why != NULL)
+		holder_link_decline(&p->link);
+	return why;
+}
+
+static void forget_former(struct persist *p)
+{
+	free(p->former.base);
+	p->former = (struct buf){0};
+}
+
+uint64_t node_persist_choose(struct node *n, const struct mount_config *config)
+{
+	struct persist *p = n->persist;
+
+	if (p == NULL)
+		return 0;
+	if (n->passed != NULL)
+		return p->first_id;
+	if (mounts_ring_at(config->dir) >= 0) {
+		const char *why = take(n, config);
+
+		if (why == NULL)
+			return p->first_id;
+		log_warning("the mount at %s cannot be adopted: %s; mounting "
+			    "anew, so restart its watchers, and repeat its "
+			    "bind mounts",
+			    config->dir, why);
+		mountpoint_detach(config->dir);
+	}
+	forget_former(p);
+	p->made_us = boot_us();
+	return p->first_id = 0;
+}
+
+bool node_persist_adopts(const struct node *n)
+{
+	return n->persist != NULL && n->persist->first_id != 0;
+}
+
+int node_persist_adopt(struct node *n, const struct mount_config *config,
+		       char *errmsg)
+{
+	struct persist *p = n->persist;
+	int rc = mount_resume(config, p->device, &p->init, &n->mount, errmsg);
+
+	if (rc == 0) {
+		mount_go_on(n->mount);
+		adopt_replay(n->tree, p->records);
+		log_info("adopted the mount at %s", config->dir);
+	}
+	forget_former(p);
+	return rc;
+}
+
+/* ---- Serving ---- */
+
+static void put_head(const struct node *n, struct buf *out)
+{
+	struct buf part = {0};
+
+	buf_u64(out, n->persist->made_us);
+	put_identity(n, &part);
+	buf_chunk(out, part.base, part.len);
+	part.len = 0;
+	tree_save_dirs(n->tree, &part);
+	buf_chunk(out, part.base, part.len);
+	part.len = 0;
+	mount_save_init(n->mount, &part);
+	buf_chunk(out, part.base, part.len);
+	free(part.base);
+}
+
+/* Replace the journal by one that has only the present state. If that fails, the
+ * old one stays in use. */
+static void rewrite_journal(struct node *n)
+{
+	struct persist *p = n->persist;
+	struct journal old = p->journal;
+	struct buf head = {0};
+
+	put_head(n, &head);
+	journal_init(&p->journal, &head);
+	free(head.base);
+	adopt_record(n->tree, &p->journal);
+	int rc = journal_create_file(&p->journal);
+
+	if (rc == 0) {
+		journal_finish(&old);
+	} else {
+		log_warning("cannot write the journal of the mount: %s",
+			    strerror(-rc));
+		journal_finish(&p->journal);
+		p->journal = old;
+		p->journal.limit = 2 * old.len;
+		if (old.fd < 0)
+			adopt_record(n->tree, NULL);
+	}
+	p->link.ours.journal = p->journal.fd;
+	holder_link_start(&p->link, &n->loop);
+}
+
+void node_persist_begin(struct node *n)
+{
+	struct persist *p = n->persist;
+
+	if (p == NULL)
+		return;
+	struct holding *ours = &p->link.ours;
+
+	if (p->aside >= 0) {
+		p->link.socket = aside_take(p->aside);
+		p->link.is_held = p->link.socket >= 0;
+		p->aside = -1;
+	}
+	ours->device = mount_fd(n->mount);
+	snprintf(ours->dir, sizeof(ours->dir), "%s", n->options->mountpoint);
+	ours->number = mounts_device_at(ours->dir);
+	rewrite_journal(n);
+}
+
+bool node_persist_is_ready(const struct node *n)
+{
+	return n->persist == NULL || holder_link_is_settled(&n->persist->link);
+}
+
+void node_persist_run(struct node *n)
+{
+	if (n->persist != NULL && journal_is_long(&n->persist->journal))
+		rewrite_journal(n);
+}
+
+/* ---- Stopping, and upgrades ---- */
+
+void node_persist_stop(struct node *n)
+{
+	struct persist *p = n->persist;
+
+	if (p == NULL)
+		return;
+	if (n->tree != NULL)
+		adopt_record(n->tree, NULL);
+	journal_finish(&p->journal);
+	holder_link_stop(&p->link);
+	if (p->aside >= 0)
+		close(p->aside);
+	p->aside = -1;
+}
+
+void node_persist_finish(struct node *n)
+{
+	if (n->persist != NULL)
+		free(n->persist->link.path);
+	free(n->persist);
+	if (n->herald_lock >= 0)
+		close(n->herald_lock);
+}
+
+/* The duplicates stay open across the exec, so the holder notices nothing. */
+void node_persist_save(const struct node *n, struct buf *out)
+{
+	const struct persist *p = n->persist;
+
+	if (p == NULL)
+		return;
+	int socket = p->link.is_held ? p->link.socket : -1;
+
+	buf_u32(out, (uint32_t)fcntl(socket, F_DUPFD, 0));
+	buf_u32(out, (uint32_t)fcntl(n->herald_lock, F_DUPFD, 0));
+	buf_u64(out, p->made_us);
+	buf_u64(out, p->first_id);
+}
+
+void node_persist_load(struct node *n, struct bytes_in in)
+{
+	n->herald_lock = -1;
+	if (bytes_left(&in) == 0)
+		return;
+	int socket = (int)bytes_u32(&in);
+
+	create(n);
+	if (socket >= 0)
+		n->persist->aside = aside_put(socket);
+	n->herald_lock = (int)bytes_u32(&in);
+	fcntl(n->herald_lock, F_SETFD, FD_CLOEXEC);
+	n->persist->made_us = bytes_u64(&in);
+	n->persist->first_id = bytes_u64(&in);
+}

@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/fuse/adopt.h"
+
+#include <errno.h>
+#include <linux/fuse.h>
+#include <stdlib.h>
+
+#include "fs/fuse/raw.h"
+#include "fs/fuse/requests.h"
+
+typedef void (*entry_cb)(struct tree *t, const struct node *at,
+			 const char *name);
+
+static void each_entry(struct tree *t, uint32_t queue, enum tree_dir which,
+		       entry_cb cb)
+{
+	const struct node at = {.dir = t->dirs[which], .queue = queue};
+	size_t n = 0;
+	uint64_t *ids = at.dir->list(t, &at, &n);
+
+	for (size_t i = 0; i < n; i++) {
+		const char *name = at.dir->name_of(t, &at, ids[i]);
+
+		if (name != NULL)
+			cb(t, &at, name);
+	}
+	free(ids);
+}
+
+/* ---- Replaying ---- */
+
+static void replay_directory(void *tree, const struct journal_record *r)
+{
+	const struct node at = tree_node(tree, r->id);
+
+	tree_known_add(tree, &at, (int64_t)r->value);
+}
+
+static void replay_entry(void *tree, const struct journal_record *r)
+{
+	const struct node at = tree_node(tree, r->id);
+
+	if (at.dir != NULL && at.dir->flags & DIR_HERALDED)
+		tree_post_in(tree, at.queue, at.dir->which, r->name,
+			     HERALD_DELETE);
+}
+
+static void replay_waiter(void *tree, const struct journal_record *r)
+{
+	listing_add_waiter(tree, r->id);
+}
+
+static void post_create(struct tree *t, const struct node *at, const char *name)
+{
+	tree_post_in(t, at->queue, at->dir->which, name, HERALD_CREATE);
+}
+
+static void post_modify(struct tree *t, const struct node *at, const char *name)
+{
+	tree_post_in(t, at->queue, at->dir->which, name, HERALD_MODIFY);
+}
+
+static void find_last_key(struct tree *t, uint32_t queue)
+{
+	size_t n = 0;
+	uint64_t *ids = ring_list_in(t->ring, queue, RING_VIEW_KEYS, &n);
+
+	for (size_t i = 0; i < n; i++)
+		if (ids[i] > t->generation.last_old_key)
+			t->generation.last_old_key = ids[i];
+	free(ids);
+}
+
+static void replay_queue(struct tree *t, uint32_t queue)
+{
+	find_last_key(t, queue);
+	if (queue == RING_TOP || tree_known(t, queue, TREE_RECOVER) != NULL)
+		each_entry(t, queue, TREE_RECOVER, post_create);
+}
+
+void adopt_replay(struct tree *t, struct bytes_in records)
+{
+	const struct ring_queue *q = NULL;
+
+	journal_replay(records, JOURNAL_DIRECTORY, replay_directory, t);
+	journal_replay(records, JOURNAL_ENTRY, replay_entry, t);
+	journal_replay(records, JOURNAL_WAITER, replay_waiter, t);
+	replay_queue(t, RING_TOP);
+	while ((q = ring_next_queue(t->ring, q)) != NULL)
+		replay_queue(t, q->id);
+	/* Any value may have changed meanwhile. */
+	each_entry(t, RING_TOP, TREE_MODEL, post_modify);
+	each_entry(t, RING_TOP, TREE_EVENTS, post_modify);
+}
+
+/* ---- Recording ---- */
+
+static void record_entry(struct tree *t, const struct node *at,
+			 const char *name)
+{
+	tree_journal_entry(t, at->queue, at->dir->which, name, true);
+}
+
+static void record(struct tree *t, enum journal_kind kind, uint64_t id,
+		   uint64_t value)
+{
+	journal_add(t->journal, (struct journal_record){kind, id, NULL, value});
+}
+
+static void record_directories(struct tree *t)
+{
+	for (unsigned i = 0; i < TREE_N_DIRS; i++)
+		if (t->looked_up & (size_t)1 << i)
+			record(t, JOURNAL_DIRECTORY,
+			       tree_ino_of_dir(t->dirs[i], RING_TOP), 1);
+	for (const struct known_dir *k = t->known_dirs; k; k = k->hh.next)
+		record(t, JOURNAL_DIRECTORY, k->ino, k->n_refs);
+}
+
+static void record_handles(struct tree *t)
+{
+	for (const struct handle *h = t->handles; h != NULL; h = h->hh.next) {
+		if (h->poll_handle != 0)
+			record(t, JOURNAL_POLLER, h->poll_handle, 1);
+		if (listing_is_waiter(h))
+			record(t, JOURNAL_WAITER, h->number, 1);
+	}
+}
+
+void adopt_record(struct tree *t, struct journal *j)
+{
+	const struct ring_queue *q = NULL;
+
+	t->journal = j;
+	if (j == NULL)
+		return;
+	record_directories(t);
+	record_handles(t);
+	each_entry(t, RING_TOP, TREE_LEADING, record_entry);
+	each_entry(t, RING_TOP, TREE_OWNED, record_entry);
+	while ((q = ring_next_queue(t->ring, q)) != NULL)
+		each_entry(t, q->id, TREE_OWNED, record_entry);
+}
+
+int adopt_screen(struct tree *t, const struct fuse_in_header *in, size_t len)
+{
+	const struct node n = tree_node(t, in->nodeid);
+	uint64_t number = 0;
+
+	if (n.in != NULL && n.in->flags & DIR_VIEW &&
+	    generation_is_old(&t->generation, n.id, in->nodeid))
+		return ENOTCONN;
+	if (!raw_handle(in, len, &number))
+		return 0;
+	struct handle *h = handle_find(t, number);
+
+	if (h == NULL)
+		return ENOTCONN;
+	if (h->poll_handle == 0 && (h->poll_handle = raw_poller(in, len)) != 0)
+		record(t, JOURNAL_POLLER, h->poll_handle, 1);
+	return 0;
+}

@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/fuse/raw.h"
+
+#include <linux/fuse.h>
+#include <string.h>
+
+#include "gossip/base/util.h"
+
+/* The beginning of a request's arguments. */
+union arguments {
+	uint64_t handle;
+	struct fuse_getattr_in getattr;
+	struct fuse_setattr_in setattr;
+	struct fuse_poll_in poll;
+};
+
+static union arguments arguments_of(const struct fuse_in_header *in, size_t len)
+{
+	union arguments a;
+
+	memset(&a, 0, sizeof(a));
+	memcpy(&a, in + 1, least(len - sizeof(*in), sizeof(a)));
+	return a;
+}
+
+bool raw_handle(const struct fuse_in_header *in, size_t len, uint64_t *handle)
+{
+	const union arguments a = arguments_of(in, len);
+
+	switch (in->opcode) {
+	case FUSE_GETATTR:
+		*handle = a.getattr.fh;
+		return (a.getattr.getattr_flags & FUSE_GETATTR_FH) != 0;
+	case FUSE_SETATTR:
+		*handle = a.setattr.fh;
+		return (a.setattr.valid & FATTR_FH) != 0;
+	case FUSE_READ:
+	case FUSE_WRITE:
+	case FUSE_FLUSH:
+	case FUSE_FSYNC:
+	case FUSE_RELEASE:
+	case FUSE_POLL:
+	case FUSE_GETLK:
+	case FUSE_SETLK:
+	case FUSE_SETLKW:
+	case FUSE_READDIR:
+	case FUSE_FSYNCDIR:
+	case FUSE_RELEASEDIR:
+		*handle = a.handle;
+		return true;
+	default:
+		return false;
+	}
+}
+
+uint64_t raw_poller(const struct fuse_in_header *in, size_t len)
+{
+	return in->opcode == FUSE_POLL ? arguments_of(in, len).poll.kh : 0;
+}
+
+/* Writes fail only if the request or the whole connection has ended. */
+void raw_refuse(int device, const struct fuse_in_header *in, int error)
+{
+	const struct fuse_out_header out = {
+		.len = sizeof(out), .error = -error, .unique = in->unique};
+
+	if (in->opcode != FUSE_FORGET && in->opcode != FUSE_BATCH_FORGET &&
+	    in->opcode != FUSE_INTERRUPT)
+		write_all(device, (const char *)&out, sizeof(out));
+}
+
+void raw_wake(int device, uint64_t poller)
+{
+	const struct {
+		struct fuse_out_header head;
+		struct fuse_notify_poll_wakeup_out body;
+	} out = {{.len = sizeof(out), .error = FUSE_NOTIFY_POLL}, {poller}};
+
+	write_all(device, (const char *)&out, sizeof(out));
+}

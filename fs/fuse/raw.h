@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: MIT */
+/* The few parts of the kernel's protocol that a persistent mount handles without
+ * libfuse. in is a whole request of len bytes. Thread: any. */
+#ifndef FS_FUSE_RAW_H
+#define FS_FUSE_RAW_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct fuse_in_header;
+
+/* Get the handle of the open file that the request is about. False: it has none. */
+bool raw_handle(const struct fuse_in_header *in, size_t len, uint64_t *handle);
+
+/* Return the kernel's poll handle if the request is a POLL, else 0. */
+uint64_t raw_poller(const struct fuse_in_header *in, size_t len);
+
+/* Reply with an error, unless requests of this kind have no reply. */
+void raw_refuse(int device, const struct fuse_in_header *in, int error);
+
+/* Make the kernel poll the file with this poll handle again. */
+void raw_wake(int device, uint64_t poller);
+
+#endif

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: MIT */
+/* Tells the inodes of keys from those that an earlier daemon of a persistent mount
+ * gave out. A descriptor from that time must not see or change a later attempt.
+ *
+ * A key keeps its node id across a restart, and requests such as GETXATTR name no
+ * open file. But each daemon has its own generation number, so the kernel disowns
+ * the old inode at the next lookup. Until then, the daemon refuses the node id.
+ *
+ * Thread: the loop. */
+#ifndef FS_VFS_GENERATION_H
+#define FS_VFS_GENERATION_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct generation {
+	uint32_t number;
+	uint64_t last_old_key; /* the highest id when the mount was adopted */
+	struct renewed
+		*renewed; /* node ids of such keys that were looked up since */
+};
+
+/* Record a lookup of ino, which shows the key with this id. Returns the generation
+ * for the reply. */
+uint32_t generation_renew(struct generation *g, uint64_t key, uint64_t ino);
+
+/* Return whether only an earlier daemon can have given out ino. */
+bool generation_is_old(const struct generation *g, uint64_t key, uint64_t ino);
+
+void generation_finish(struct generation *g);
+
+#endif

@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/vfs/journal.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "gossip/base/hash.h"
+#include "gossip/base/util.h"
+
+/* A journal may grow to twice its first size, and by this much more. */
+#define SLACK_BYTES ((size_t)64 << 10)
+
+void journal_init(struct journal *j, const struct buf *head)
+{
+	*j = (struct journal){.fd = -1};
+	buf_chunk(&j->bytes, head->base, head->len);
+}
+
+static int flush(struct journal *j)
+{
+	int rc = write_all(j->fd, (const char *)j->bytes.base, j->bytes.len);
+
+	j->len += j->bytes.len;
+	j->bytes.len = 0;
+	return rc;
+}
+
+int journal_create_file(struct journal *j)
+{
+	j->fd = memfd_create("ringfs-journal", MFD_CLOEXEC);
+	if (j->fd < 0 || fcntl(j->fd, F_SETFL, O_APPEND) < 0)
+		return -errno;
+	int rc = flush(j);
+
+	free(j->bytes.base); /* it may be large */
+	j->bytes = (struct buf){0};
+	j->limit = 2 * j->len + SLACK_BYTES;
+	return rc;
+}
+
+void journal_finish(struct journal *j)
+{
+	if (j->fd >= 0)
+		close(j->fd);
+	free(j->bytes.base);
+	*j = (struct journal){.fd = -1};
+}
+
+void journal_add(struct journal *j, struct journal_record r)
+{
+	if (j == NULL)
+		return;
+	size_t len = r.name != NULL ? strlen(r.name) : 0;
+
+	assert(len <= UINT8_MAX);
+	buf_u8(&j->bytes, (uint8_t)r.kind);
+	buf_u64(&j->bytes, r.id);
+	buf_u8(&j->bytes, (uint8_t)len);
+	buf_put(&j->bytes, r.name, len);
+	buf_u64(&j->bytes, r.value);
+	if (j->fd >= 0)
+		flush(j);
+}
+
+bool journal_is_long(const struct journal *j)
+{
+	return j->len > j->limit;
+}
+
+/* ---- Reading ---- */
+
+void journal_read(int fd, struct buf *bytes, struct bytes_in *head,
+		  struct bytes_in *records)
+{
+	uint8_t piece[16384];
+	ssize_t n = 0;
+
+	while ((n = pread(fd, piece, sizeof(piece), (off_t)bytes->len)) > 0)
+		buf_put(bytes, piece, (size_t)n);
+	*records = bytes_in_of(bytes->base, bytes->len);
+	*head = bytes_chunk(records);
+}
+
+/* A record that counts. Its key, which is its id and name, stays in the journal. */
+struct current {
+	uint64_t value;
+	UT_hash_handle hh;
+};
+
+static void set(struct current **all, const uint8_t *key, size_t len,
+		uint64_t value)
+{
+	struct current *c = NULL;
+
+	HASH_FIND(hh, *all, key, len, c);
+	if (c == NULL) {
+		c = xmalloc(sizeof(*c));
+		HASH_ADD_KEYPTR(hh, *all, key, len, c);
+	}
+	c->value = value;
+}
+
+static void report(const struct current *c, enum journal_kind kind,
+		   journal_cb cb, void *data)
+{
+	struct bytes_in key = bytes_in_of(c->hh.key, c->hh.keylen);
+	char name[UINT8_MAX + 1] = "";
+	const struct journal_record r = {kind, bytes_u64(&key), name, c->value};
+
+	bytes_copy(&key, name, bytes_u8(&key));
+	cb(data, &r);
+}
+
+void journal_replay(struct bytes_in records, enum journal_kind kind,
+		    journal_cb cb, void *data)
+{
+	struct current *all = NULL;
+
+	while (bytes_left(&records) > 0 && !records.bad) {
+		bool is_wanted = bytes_u8(&records) == kind;
+		const uint8_t *key = bytes_take(&records, sizeof(uint64_t));
+		size_t len = bytes_u8(&records);
+
+		bytes_take(&records, len);
+		uint64_t value = bytes_u64(&records);
+
+		if (is_wanted && !records.bad)
+			set(&all, key, sizeof(uint64_t) + 1 + len, value);
+	}
+	struct current *c = all;
+
+	HASH_CLEAR(hh, all);
+	while (c != NULL) {
+		struct current *next = c->hh.next;
+
+		if (c->value != 0)
+			report(c, kind, cb, data);
+		free(c);
+		c = next;
+	}
+}

@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: MIT */
+/* The journal of a persistent mount: what the next daemon must know about the
+ * kernel's view of the mount, even if this one is killed.
+ *
+ * It is an append-only memfd, which the holder keeps open (fs/daemon/holder/holder.h).
+ * The last record with the same kind, id and name counts, and the value 0 removes
+ * it. Holders and daemons of different releases share a journal, so readers skip
+ * unknown kinds.
+ *
+ *	journal  head length:4  head  record...
+ *	record   kind:1  id:8  name length:1  name  value:8
+ *
+ * Thread: the loop. */
+#ifndef FS_VFS_JOURNAL_H
+#define FS_VFS_JOURNAL_H
+
+#include <stdbool.h>
+
+#include "gossip/base/buf.h"
+
+enum journal_kind {
+	/* A directory that may have watchers. id: its node id; value: the
+	 * kernel's lookup count. */
+	JOURNAL_DIRECTORY = 1,
+	/* A name that ends with the daemon. id: the node id of its directory. */
+	JOURNAL_ENTRY,
+	/* An open recover/ that attracts keys. id: its handle. */
+	JOURNAL_WAITER,
+	/* An open file that was polled. id: the kernel's poll handle. */
+	JOURNAL_POLLER,
+};
+
+struct journal_record {
+	enum journal_kind kind;
+	uint64_t id;
+	const char *name; /* at most 255 bytes; NULL is the same as "" */
+	uint64_t value;
+};
+
+struct journal {
+	int fd;		   /* -1: records are collected in bytes */
+	struct buf bytes;  /* not written yet */
+	size_t len, limit; /* of the file, in bytes */
+};
+
+/* Begin a journal in memory. head is copied. */
+void journal_init(struct journal *j, const struct buf *head);
+/* Write it to a new file, j->fd. 0 or a negative errno. */
+int journal_create_file(struct journal *j);
+void journal_finish(struct journal *j);
+
+/* Append a record. j may be NULL. A record that cannot be written is dropped,
+ * which costs at most an inotify event after a restart. */
+void journal_add(struct journal *j, struct journal_record r);
+
+/* Return whether most records may be obsolete, so that j should be rewritten. */
+bool journal_is_long(const struct journal *j);
+
+/* Read the file fd into bytes, and split it. Both parts are borrowed from bytes,
+ * and are empty if the file cannot be read. */
+void journal_read(int fd, struct buf *bytes, struct bytes_in *head,
+		  struct bytes_in *records);
+
+typedef void (*journal_cb)(void *data, const struct journal_record *r);
+
+/* Call cb for each record of this kind that still counts, oldest first. */
+void journal_replay(struct bytes_in records, enum journal_kind kind,
+		    journal_cb cb, void *data);
+
+#endif

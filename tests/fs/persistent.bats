@@ -1,0 +1,269 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# `ringfs mount --persistent`: the mount outlives its daemon.
+
+load ../helper
+load ../persistent
+
+local_setup() {
+	need fuse inotifywait
+	cd "$BATS_TEST_TMPDIR" || return
+}
+
+restart() { # [ARG...]
+	kill_node a
+	start_node a --persistent "$@"
+}
+
+is_refused() { # COMMAND...
+	run ! "$@"
+	[[ $output == *'not connected'* ]] || fail "$*: $output"
+}
+
+# Let $ON run commands as a user, in a mount namespace where users may use FUSE.
+as_other_user() {
+	mkdir -p a/mnt
+	chown -R 12345:12345 a
+	chmod 1777 log
+	chmod o+x "$BATS_RUN_TMPDIR"
+	install -m 755 "$RINGFS_BIN" ringfs
+	RINGFS_BIN=$PWD/ringfs
+	echo 'user:x:12345:12345::/:/bin/sh' | cat /etc/passwd - >passwd
+	spawn unshare --mount --propagation private sh -c '
+		mount -t tmpfs -o mode=755 none /mnt && mknod -m 666 /mnt/fuse c 10 229 &&
+		mount --bind /mnt/fuse /dev/fuse && mount --bind passwd /etc/passwd &&
+		: >inside && exec sleep 600'
+	ON="nsenter -t $! -m setpriv --reuid 12345 --regid 12345 --clear-groups"
+	wait_for 10 test -e inside
+}
+
+one_node_elsewhere() {
+	M=$BATS_TEST_TMPDIR/a/mnt
+	launch_node a --persistent
+	wait_for 20 $ON grep -qx ready "$M/status/state"
+}
+
+@test "without a daemon every call fails, and nothing reaches the directory below" {
+	for stop in kill_node stop_node; do
+		one_node --persistent
+		mkdir -p "$M/queues/q"
+		touch "$M/keys/$stop"
+		$stop a
+		is_refused ls "$M"
+		is_refused cat "$M/keys/$stop"
+		is_refused touch "$M/submit/job"
+		is_refused touch "$M/stray"
+		is_refused mkdir -p "$M/queues/q/submit"
+		run -69 ringfs status
+	done
+	ringfs umount "$M"
+	[ -z "$(ls -A "$M")" ]
+	wait_for 10 has_no_holder
+}
+
+@test "watchers hear what has changed during a restart, and what happens afterwards" {
+	one_node --persistent
+	mkdir "$M/queues/q"
+	touch "$M"/keys/{held,finished} "$M/queues/q/keys/held"
+	rm "$M/owned/finished"
+	offer waiting
+	spawn flock "$M/leaders/lock" sleep 600
+	wait_for 10 test -e "$M/leading/lock"
+	wait_for 10 has_announced "$M"
+	watch_dirs owned recover leading queues/q/{owned,recover}
+	restart
+	echo new >"$M/submit/new"
+	echo new >"$M/queues/q/submit/new"
+	for dir in '' queues/q/; do
+		wait_for 20 has_seen "${dir}owned/ DELETE held"
+		wait_for 20 has_seen "${dir}recover/ CREATE held"
+		wait_for 10 has_seen "${dir}recover/ CREATE new"
+	done
+	wait_for 10 has_seen 'recover/ CREATE waiting'
+	run ! grep finished seen
+}
+
+@test "the journal stays small, and complete, while many keys come and go" {
+	one_node --persistent
+	touch "$M/keys/first"
+	seq -f 'a-key-with-a-long-name-%g' 500 >keys
+	for _ in {1..8}; do
+		ringfs claim - <keys
+		ringfs finish - <keys
+	done
+	touch "$M/keys/last"
+	journal=$(find "/proc/$(pid_of a)/fd" -lname '*ringfs-journal*')
+	(($(stat -Lc %s "$journal") < 8000 * 20))
+	wait_for 20 has_announced "$M"
+	watch_dirs owned
+	restart
+	wait_for 10 has_seen 'owned/ DELETE last'
+	wait_for 10 has_announced "$M"
+	run -0 sort seen
+	output_is <<-E
+		$M/owned/ DELETE first
+		$M/owned/ DELETE last
+	E
+}
+
+@test "bind mounts and working directories go on working" {
+	need root
+	one_node --persistent
+	mkdir whole part
+	mount --bind "$M" whole
+	mount --bind "$M/submit" part
+	cd "$M/keys"
+	kill_node a
+	is_refused mkdir -p "$M/submit" # the kernel drops its name
+	start_node a --persistent
+	echo note >"$BATS_TEST_TMPDIR/part/job"
+	[ "$(cat job)" = note ]
+	[ "$(cat "$BATS_TEST_TMPDIR/whole/keys/job")" = note ]
+}
+
+@test "files from before a restart fail, and closing them does not touch a running key" {
+	one_node --persistent
+	offer k
+	echo 1 >"$M/model/old"
+	exec 5<"$M/recover/k"
+	flock 5
+	exec 6<>"$M/owned/k" 7<"$M/model/old"
+	restart
+	wait_for 20 test -e "$M/recover/k"
+	exec 8<"$M/recover/k"
+	flock 8
+	echo 2 >"$M/model/new"
+	for fd in 5 6 7; do
+		run ! sh -c "dd status=none <&$fd"
+		run ! flock -u $fd
+	done
+	run ! sh -c 'echo stale >&6'
+	run ! getfattr -n user.ring.token /dev/fd/6
+	run ! cat /dev/fd/7
+	exec 5<&- 6<&- 7<&-
+	sync "$M/keys"
+	[ "$(cat "$M/owned/k")" = 'note of k' ]
+	[ "$(cat "$M/model/old" "$M/model/new")" = $'1\n2' ]
+	exec 8<&-
+}
+
+@test "no kind of file from before a restart harms the next daemon" {
+	one_node --persistent
+	mkdir "$M/queues/q"
+	touch "$M/keys/k" "$M/leaders/l" "$M/submit/.scratch"
+	echo 1 | tee "$M/model/m" "$M/events/e" "$M/queues/q/submit/job"
+	files=("$M"/{keys/k,leaders/l,submit/.scratch,model/m,events/e,ctl,status/json,peers/self}
+		"$M"/queues/q/{keys/job,ctl,status/json,next} "$M"/{call/s,call/s/k,route/k,keys})
+	spawn "$TOOLS/stale" "${files[@]}" >opened
+	holder=$!
+	wait_for 10 test -s opened
+	restart
+	kill -USR1 $holder
+	exits_with 0 $holder
+	[ "$(cat "$M/model/m")" = 1 ]
+}
+
+@test "callers that wait, in a request or in poll, are woken when the daemon dies" {
+	one_node --persistent
+	mkdir "$M/queues/q"
+	exec 5>>"$M/leaders/lock"
+	flock 5
+	spawn flock "$M/leaders/lock" true 5>&-
+	locker=$!
+	spawn "$RINGFS_BIN" work -Q q -- true
+	poller=$!
+	spawn "$RINGFS_BIN" work -- touch ran
+	watcher=$!
+	touch "$M/submit/k"
+	wait_for 10 test -e ran
+	wait_for 10 in_flock $locker
+	wait_for 10 grep -qx 1 "$M/queues/q/status/workers"
+	kill_node a
+	wait_for 10 gone $locker
+	exits_with 69 $poller
+	exits_with 69 $watcher
+	exec 5>&-
+}
+
+@test "the daemon replaces a holder that was killed, also after an upgrade" {
+	one_node --persistent
+	watch_dirs owned
+	for key in before after; do
+		touch "$M/keys/$key"
+		[ $key = before ] || ringfs upgrade
+		holder=$(holder_pid)
+		kill -KILL "$holder"
+		wait_for 10 has_holder_but "$holder"
+		restart
+		wait_for 10 has_seen "owned/ DELETE $key"
+	done
+}
+
+@test "an upgrade keeps the holder, and the files of this daemon" {
+	one_node --persistent
+	holder=$(holder_pid)
+	restart
+	echo note >"$M/keys/k"
+	exec 5<"$M/owned/k"
+	watch_dirs owned
+	ringfs upgrade
+	[ "$(cat "$M/owned/k" - <&5)" = $'note\nnote' ]
+	exec 5<&-
+	restart
+	wait_for 10 has_seen 'owned/ DELETE k'
+	[ "$(holder_pid)" = "$holder" ]
+}
+
+@test "a mount that cannot be adopted is made anew, with a warning" {
+	one_node --persistent
+	restart
+	run ! grep anew "$(log_of a)"
+	restart --source other
+	grep -q 'warning.*anew' "$(log_of a)"
+	stop_node a
+	: >"$(log_of a)"
+	mv a/state a/former
+	start_node a --persistent --source other
+	grep -q 'warning.*anew' "$(log_of a)"
+	stop_node a
+	start_node a
+	wait_for 10 has_no_holder
+	stop_node a
+	run ! is_mounted "$M"
+}
+
+@test "the next daemon waits for the herald of the last one" {
+	one_node --persistent
+	herald=$(herald_of a)
+	kill -STOP "$herald"
+	kill_node a
+	run -75 ringfs mount --persistent --state a/state --name a --bind 127.0.0.1:0 "$M"
+	kill -CONT "$herald"
+	watch=$(stat -c %d "$M")
+	start_node a --persistent
+	[ "$(stat -c %d "$M")" = "$watch" ]
+}
+
+@test "umount ends the daemon and the holder, even if a namespace keeps a copy" {
+	need root unshare
+	one_node --persistent
+	spawn unshare -m --propagation private sh -c ': >inside; exec sleep 600'
+	wait_for 10 test -e inside
+	ringfs umount "$M"
+	gone "$(pid_of a)"
+	wait_for 10 has_no_holder
+}
+
+@test "a user other than root can keep a mount" {
+	need root setpriv unshare nsenter
+	as_other_user
+	one_node_elsewhere
+	$ON touch "$M/keys/k"
+	watch_dirs recover
+	kill_node a
+	one_node_elsewhere
+	wait_for 20 has_seen 'recover/ CREATE k'
+	kill_node a
+	$ON "$RINGFS_BIN" umount "$M"
+	wait_for 10 has_no_holder
+}
