@@ -53,7 +53,7 @@ LIB    = $O/ringfs.a
 MAN    = $(patsubst %.md,$O/%,$(wildcard man/*.[1-8].md))
 # Without lowdown, the program is built and installed without its manual.
 PAGES := $(if $(shell command -v lowdown),$(MAN))
-UNITS  = $(wildcard fs/packaging/units/*.service)
+UNITS  = $(wildcard fs/packaging/units/*.service fs/packaging/units/*.socket)
 EXAMPLES = $(wildcard man/examples/*)
 HELPERS = $(call dest,$(sbindir)) $(call dest,$(helperdir))
 PROGRAM = $(call dest,$(bindir)/ringfs)
@@ -133,7 +133,7 @@ install: all $(wildcard $O/ringfs-static)
 		$$e $(DOCDIR)/$${e#man/} || exit; done
 	install -D -m 644 fs/cli/ringfs.bash-completion $(COMPLETION)
 	install -d $(UNITDIR) $(call dest,$(sysconfdir))
-	for u in $(UNITS); do sed -e '/^Exec/s|=ringfs |=$(call in_unit,$(bindir)/ringfs) |' \
+	for u in $(UNITS); do sed -e '/^Exec/s|\(=@*\)ringfs |\1$(call in_unit,$(bindir)/ringfs) |' \
 		-e 's| /etc/ringfs.conf| $(call in_unit,$(sysconfdir)/ringfs.conf)|' $$u | \
 		install -m 644 /dev/stdin $(UNITDIR)/$${u##*/} || exit; done
 	$(if $(SLEEP),install -D -m 755 fs/packaging/units/ringfs.sleep $(SLEEP))

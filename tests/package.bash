@@ -205,10 +205,26 @@ on n1 "an upgrade interrupts nobody" '
 	[ "/proc/$(cat /var/lib/ringfs/lock)/exe" -ef /usr/bin/ringfs ]
 	while [ -n "$(ls /srv/ring/keys)" ]; do sleep 0.1; done
 	[ "$pids" = "$(systemctl show -P MainPID ringfs ringfs-work@convert)" ]'
+on n1 "a persistent mount outlives a crash, and a restart of the service" '
+	echo "persistent = yes" >>/etc/ringfs.conf
+	systemctl restart ringfs
+	holder=$(systemctl show -P MainPID ringfs-holder)
+	[ "$holder" != 0 ]
+	cd /srv/ring/keys
+	kill -9 "$(cat /var/lib/ringfs/lock)"
+	until touch after-crash; do sleep 0.1; done
+	systemctl restart ringfs
+	until touch after-restart; do sleep 0.1; done
+	[ "$(systemctl show -P MainPID ringfs-holder)" = "$holder" ]
+	systemctl kill -s KILL ringfs-holder
+	until ls -l "/proc/$(systemctl show -P MainPID ringfs-holder)/fd" | grep /dev/fuse &&
+		[ "$(systemctl show -P MainPID ringfs-holder)" != "$holder" ]; do sleep 0.1; done
+	systemctl restart ringfs
+	until touch after-holder; do sleep 0.1; done'
 on n1 "removed, it is stopped, and leaves its state" '
 	$REMOVE
 	[ -z "$(grep " /srv/ring " /proc/mounts)" ]
-	[ -z "$(pgrep -x ringfs)" ]
+	[ -z "$(pgrep -x "ringfs(-holder)?")" ]
 	[ -e /var/lib/ringfs/key ]'
 on n2 "an upgrade keeps the configuration, and so does a removal" '
 	$INSTALL

@@ -82,7 +82,9 @@ getent passwd ringfs >/dev/null ||
 %systemd_post ringfs.service
 
 %preun
-%systemd_preun ringfs.service ringfs-queue@.service ringfs-work@.service ringfs-lead@.service ringfs-serve@.service
+%systemd_preun ringfs.service ringfs-queue@.service ringfs-work@.service ringfs-lead@.service ringfs-serve@.service ringfs-holder.socket ringfs-holder.service
+# A persistent mount has outlived its daemon.
+[ "$1" != 0 ] || [ -d /srv/ring/keys ] || ringfs umount /srv/ring 2>/dev/null || :
 
 %postun
 %systemd_postun ringfs.service
@@ -96,6 +98,7 @@ getent passwd ringfs >/dev/null ||
 %{_datadir}/bash-completion/completions/ringfs
 %{_mandir}/man*/*ringfs*
 %{_unitdir}/ringfs*.service
+%{_unitdir}/ringfs-holder.socket
 %{_unitdir}-sleep/ringfs
 %{?bundled:%{_prefix}/lib/ringfs/}
 %{_unitdir}/plocate-updatedb.service.d/
