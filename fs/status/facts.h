@@ -95,6 +95,7 @@ struct facts {
 	const struct rates *rates;
 	uint32_t expect; /* nodes that should be seen together; 0: not set */
 	uint32_t restart_grace_ms; /* how long this node keeps its keys */
+	bool is_persistent;	   /* the mount outlives the daemon */
 	uint32_t keeps_ms;	   /* ring_keeps_ms() */
 
 	/* Allocated by the caller, and released by facts_finish(). */

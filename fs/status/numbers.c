@@ -66,6 +66,7 @@ void facts_list_limits(const struct facts *f,
 		{.word = "note_bytes", .value = RING_NOTE_MAX},
 		{.word = "batch_ops", .value = BATCH_OPS_MAX},
 		{.word = "restart_grace_ms", .value = f->restart_grace_ms},
+		{.word = "persistent", .value = f->is_persistent},
 		{.word = "reserve_ms",
 		 .value = f->status.level >= RING_LEVEL_1_4
 				  ? ring_reserve_ms(f->restart_grace_ms)

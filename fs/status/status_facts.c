@@ -36,6 +36,7 @@ void dir_status_facts(struct tree *t, unsigned needs, struct facts *out)
 		.rates = &status_of(t)->rates,
 		.expect = t->expect,
 		.restart_grace_ms = t->restart_grace_ms,
+		.is_persistent = t->journal != NULL,
 		.keeps_ms = ring_keeps_ms(t->ring, boot_ms()),
 		.has_gossip = needs & FACTS_GOSSIP && t->cluster != NULL,
 	};

@@ -63,6 +63,7 @@ struct lead {
 	int children; /* readable when a child has ended */
 	int fd;	      /* leaders/N */
 	int mount_id;
+	int daemon; /* from lease_open_daemon() */
 	uint64_t ttl_ms;
 	struct proc proc;
 };
@@ -211,7 +212,8 @@ static int read_term(struct lead *l, uint64_t *term)
 
 	supervisor_set_lease(&(struct lease_terms){.mount = l->mount_id,
 						   .look_ms = l->ttl_ms / 10,
-						   .kill_ms = l->ttl_ms / 6});
+						   .kill_ms = l->ttl_ms / 6},
+			     l->daemon);
 	while (supervisor_read_lease(&left) < 0 || !supervisor_has_time()) {
 		int signo = wait_until(l, boot_ms() + l->ttl_ms / 10);
 		if (signo != 0)
@@ -295,7 +297,9 @@ static int work(void *data, int asked)
 	l->asked = asked;
 	l->children = proc_listen_to_children();
 	l->mount_id = mounts_ring_at(l->dir);
-	int rc = enter(l);
+	int rc = lease_open_daemon(l->dir, &l->daemon);
+
+	rc = rc == 0 ? enter(l) : refuse_entry(l, cli_mount_error(l->dir, rc));
 
 	if (rc == EX_OK)
 		rc = stand(l);

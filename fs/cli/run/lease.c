@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <unistd.h>
 
 #include "fs/cli/cli.h"
 #include "fs/daemon/mount/mounts.h"
@@ -42,6 +43,27 @@ int left_read(const char *path, struct left *out)
 	return rc == 0 && len == 0 ? -ENODATA : rc;
 }
 
+int lease_open_daemon(const char *dir, int *fd)
+{
+	char *path = xasprintf("%s/status/limits", dir);
+	struct text limits = {0};
+	int file = open(path, O_RDONLY | O_CLOEXEC);
+	int rc = file < 0 ? -errno : cli_read_fd(file, &limits);
+
+	*fd = rc == 0 && cli_number_in(limits.base, "persistent") ? file : -1;
+	if (file >= 0 && *fd < 0)
+		close(file);
+	text_finish(&limits);
+	free(path);
+	return rc;
+}
+
+bool lease_daemon_has_ended(int fd, int ms)
+{
+	return (fd >= 0 || ms > 0) &&
+	       poll(&(struct pollfd){.fd = fd}, 1, ms) > 0;
+}
+
 /* ---- The thread ---- */
 
 /* A later daemon at the same path has a lease, too, but not our keys.
@@ -62,40 +84,58 @@ static void take(struct lease_watch *w, const struct left *left)
 		w->left.until_ms = known_ms;
 }
 
-static struct lease_terms wait_until_wanted(struct lease_watch *w)
+/* What the thread knows of the daemon that it tracks. */
+struct tracked {
+	struct lease_terms terms;
+	unsigned n_terms;
+	int daemon; /* from lease_open_daemon() */
+};
+
+static void wait_until_wanted(struct lease_watch *w, struct tracked *t)
 {
+	int former = -1;
+
 	pthread_mutex_lock(&w->lock);
 	while (!w->is_wanted)
 		pthread_cond_wait(&w->wanted, &w->lock);
-	struct lease_terms terms = w->terms;
-
+	if (t->n_terms != w->n_terms) {
+		former = t->daemon;
+		*t = (struct tracked){w->terms, w->n_terms, w->next_daemon};
+		w->next_daemon = -1;
+	}
 	pthread_mutex_unlock(&w->lock);
-	return terms;
+	if (former >= 0)
+		close(former);
 }
 
-/* If the daemon has no lease to report, the previous report remains valid. */
-static void read_lease(struct lease_watch *w, int mount, bool with_state)
+/* If the daemon has no lease to report, the previous report remains valid. Returns
+ * whether the daemon is gone. */
+static bool read_lease(struct lease_watch *w, const struct tracked *t,
+		       bool with_state)
 {
 	struct left left;
 	int rc = left_read(w->path, &left);
-	bool is_dead = rc == -ENOTCONN || rc == -ECONNABORTED;
+	bool has_ended = lease_daemon_has_ended(t->daemon, 0);
+	bool is_dead = has_ended || rc == -ENOTCONN || rc == -ECONNABORTED;
 
 	pthread_mutex_lock(&w->lock);
-	if (rc == 0)
+	if (rc == 0 && !has_ended)
 		take(w, &left);
 	w->tried_ms = left.asked_ms;
 	pthread_mutex_unlock(&w->lock);
 	bool stops = with_state && cli_is_state(w->dir, "stopping");
 
 	if (!is_dead && !stops)
-		return;
+		return false;
 	pthread_mutex_lock(&w->lock);
-	if (mount == w->terms.mount) {
+	if (t->n_terms == w->n_terms) {
 		w->is_gone |= is_dead;
 		w->is_stopping |= stops;
+		w->has_successor |= has_ended && (rc == 0 || rc == -ENODATA);
 	}
 	pthread_mutex_unlock(&w->lock);
 	eventfd_write(w->news, 1);
+	return is_dead;
 }
 
 /* Read more often as the end comes near, so that a renewal that is just in time
@@ -112,17 +152,20 @@ static int pause_ms(struct lease_watch *w, uint64_t look_ms)
 static void *read_on(void *data)
 {
 	struct lease_watch *w = data;
+	struct tracked t = {.daemon = -1};
 	uint64_t state_ms = 0;
 
 	for (;;) {
-		struct lease_terms terms = wait_until_wanted(w);
+		wait_until_wanted(w, &t);
 		bool with_state =
-			terms.ends_with_daemon && boot_ms() >= state_ms;
+			t.terms.ends_with_daemon && boot_ms() >= state_ms;
 
 		if (with_state)
 			state_ms = boot_ms() + STATE_MS;
-		read_lease(w, terms.mount, with_state);
-		poll(NULL, 0, pause_ms(w, terms.look_ms));
+		bool is_gone = read_lease(w, &t, with_state);
+
+		lease_daemon_has_ended(is_gone ? -1 : t.daemon,
+				       pause_ms(w, t.terms.look_ms));
 	}
 	return NULL;
 }
@@ -139,6 +182,7 @@ int lease_watch_start(struct lease_watch *w, const char *dir, const char *path)
 		.news = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK),
 		.mounts = open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC),
 		.replaced_ms = UINT64_MAX,
+		.next_daemon = -1,
 		.lock = PTHREAD_MUTEX_INITIALIZER,
 		.wanted = PTHREAD_COND_INITIALIZER};
 	if (w->news < 0 || w->mounts < 0)
@@ -156,12 +200,19 @@ void lease_watch_replace(struct lease_watch *w)
 	pthread_mutex_unlock(&w->lock);
 }
 
-void lease_watch_set(struct lease_watch *w, const struct lease_terms *terms)
+void lease_watch_set(struct lease_watch *w, const struct lease_terms *terms,
+		     int daemon)
 {
 	pthread_mutex_lock(&w->lock);
+	int unused = w->next_daemon;
+
 	w->terms = *terms;
-	w->is_gone = w->is_stopping = false;
+	w->n_terms++;
+	w->next_daemon = daemon;
+	w->is_gone = w->is_stopping = w->has_successor = false;
 	pthread_mutex_unlock(&w->lock);
+	if (unused >= 0)
+		close(unused);
 	w->seen = terms->mount;
 	w->replaced_ms = UINT64_MAX;
 	lease_watch_hear(w);
@@ -189,10 +240,10 @@ void lease_watch_hear(struct lease_watch *w)
 	int mount = mounts_ring_at(w->dir);
 
 	eventfd_read(w->news, &n);
-	if (mount >= 0 && mount != w->seen)
+	pthread_mutex_lock(&w->lock);
+	if ((mount >= 0 && mount != w->seen) || w->has_successor)
 		w->replaced_ms = least(w->replaced_ms, boot_ms());
 	w->seen = mount;
-	pthread_mutex_lock(&w->lock);
 	w->is_gone |= mount != w->terms.mount;
 	pthread_mutex_unlock(&w->lock);
 }

@@ -34,6 +34,18 @@ struct left {
  * hangs. 0; -ENODATA: the file has no left_ms; or the error of reading it. */
 int left_read(const char *path, struct left *out);
 
+/* A persistent mount keeps its id when its daemon is replaced. A file that is open
+ * there identifies the daemon instead: poll(2) reports POLLERR as soon as that daemon
+ * has ended, and for ever after. Like any call, it blocks while the daemon hangs.
+ *
+ * Open such a file of the ring at dir, before anything is taken from its daemon.
+ * *fd is -1 if the mount is not persistent. 0 or a negative errno. */
+int lease_open_daemon(const char *dir, int *fd);
+
+/* Return whether that daemon has ended, after waiting at most ms for that. With
+ * fd -1, this only waits. */
+bool lease_daemon_has_ended(int fd, int ms);
+
 struct lease_terms {
 	int mount;	    /* id of the mount whose lease is tracked */
 	uint64_t look_ms;   /* polling interval */
@@ -78,6 +90,9 @@ struct lease_watch {
 	uint64_t tried_ms; /* start of the last completed read */
 	bool is_stopping;  /* the daemon waits for the commands to end */
 	bool is_gone;
+	bool has_successor; /* another daemon has answered on a persistent mount */
+	unsigned n_terms; /* counts the calls of lease_watch_set() */
+	int next_daemon; /* for the thread, which alone may block on it; or -1 */
 };
 
 /* Start to follow the lease in the file path of the ring at dir. w lives as long
@@ -87,8 +102,10 @@ int lease_watch_start(struct lease_watch *w, const char *dir, const char *path);
 /* Note that a new daemon runs, which another process has seen first. */
 void lease_watch_replace(struct lease_watch *w);
 
-/* Switch to a new daemon. The previous daemon's lease remains valid. */
-void lease_watch_set(struct lease_watch *w, const struct lease_terms *terms);
+/* Switch to a new daemon. The previous daemon's lease remains valid. Takes daemon,
+ * which is from lease_open_daemon(). */
+void lease_watch_set(struct lease_watch *w, const struct lease_terms *terms,
+		     int daemon);
 
 /* Take a report that another process has read, if it is newer than ours. */
 void lease_watch_report(struct lease_watch *w, const struct left *left);

@@ -42,7 +42,8 @@ static struct {
 	struct lease_terms terms;
 	dev_t device;	  /* of the mount */
 	struct left left; /* the latest lease that the worker has read */
-} supervisor;
+	int daemon;	  /* see supervisor_set_lease() */
+} supervisor = {.daemon = -1};
 
 static int cannot_start(void)
 {
@@ -243,7 +244,7 @@ bool supervisor_is_suspended(void)
 	return supervisor.board->is_suspended;
 }
 
-void supervisor_set_lease(const struct lease_terms *terms)
+void supervisor_set_lease(const struct lease_terms *terms, int daemon)
 {
 	struct stat st = {0};
 
@@ -251,15 +252,20 @@ void supervisor_set_lease(const struct lease_terms *terms)
 	supervisor.terms = *terms;
 	supervisor.device = st.st_dev;
 	supervisor.left = (struct left){0};
-	tell(&(struct watchdog_message){.request = WATCHDOG_LEASE,
-					.terms = *terms,
-					.device = st.st_dev});
+	supervisor.daemon = daemon;
+	const struct watchdog_message m = {.request = WATCHDOG_LEASE,
+					   .terms = *terms,
+					   .device = st.st_dev};
+
+	fd_send(supervisor.messages, &m, sizeof(m), daemon);
 }
 
 int supervisor_read_lease(struct left *out)
 {
 	int rc = left_read(supervisor.config->lease_path, out);
 
+	if (rc == 0 && lease_daemon_has_ended(supervisor.daemon, 0))
+		rc = -ENOTCONN; /* that is the lease of its successor */
 	if (rc == 0)
 		supervisor.left = *out;
 	return rc;

@@ -73,8 +73,9 @@ bool supervisor_is_suspended(void);
 
 /* ---- The lease ---- */
 
-/* Set the terms before the first command, and again for each new daemon. */
-void supervisor_set_lease(const struct lease_terms *terms);
+/* Set the terms before the first command, and again for each new daemon. daemon
+ * is from lease_open_daemon(), and borrowed until the next call. */
+void supervisor_set_lease(const struct lease_terms *terms, int daemon);
 
 /* Read the lease. Blocks while the daemon hangs. Results as of left_read(). */
 int supervisor_read_lease(struct left *out);

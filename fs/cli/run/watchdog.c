@@ -352,7 +352,8 @@ static void note_release(struct watchdog *w)
 	w->released_ms = now_ms;
 }
 
-static void handle(struct watchdog *w, const struct watchdog_message *m)
+/* Takes fd, which came with the message, or is -1. */
+static void handle(struct watchdog *w, const struct watchdog_message *m, int fd)
 {
 	struct command *c;
 
@@ -361,10 +362,14 @@ static void handle(struct watchdog *w, const struct watchdog_message *m)
 	case WATCHDOG_LEASE:
 		lease_watch_replace(&w->lease);
 		note_reservations(w);
-		lease_watch_set(&w->lease, &m->terms);
+		lease_watch_set(&w->lease, &m->terms, fd);
 		w->device = m->terms.ends_with_daemon ? m->device : 0;
 		break;
 	case WATCHDOG_START:
+		if (w->fence < 0)
+			w->fence = fd;
+		else if (fd >= 0)
+			close(fd);
 		add(w, m);
 		break;
 	case WATCHDOG_RETAKEN:
@@ -397,16 +402,10 @@ static void handle(struct watchdog *w, const struct watchdog_message *m)
 static void hear_messages(struct watchdog *w)
 {
 	struct watchdog_message m;
-	int fence;
+	int fd;
 
-	while (fd_receive(w->config.messages, &m, sizeof(m), &fence) ==
-	       sizeof(m)) {
-		if (w->fence < 0)
-			w->fence = fence;
-		else if (fence >= 0)
-			close(fence);
-		handle(w, &m);
-	}
+	while (fd_receive(w->config.messages, &m, sizeof(m), &fd) == sizeof(m))
+		handle(w, &m, fd);
 }
 
 /* ---- Signals ---- */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Drives the core: waits for events, tells it of them, and carries out its
  * wishes. The end of the mount is noticed by the source, or, when an open
- * descriptor keeps the tree alive, by a change of the mount table. */
+ * descriptor keeps the tree alive, by a change of the mount table. The end of the
+ * daemon of a persistent mount is noticed by lease_open_daemon(). */
 #include "fs/cli/work/work_impl.h"
 
 #include <errno.h>
@@ -9,6 +10,7 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -33,6 +35,7 @@ enum ear {
 	EAR_SIGNALS,
 	EAR_CHILDREN,
 	EAR_MOUNTS,
+	EAR_DAEMON,
 	EAR_OUTPUT,
 	EAR_SOURCE, /* it has two */
 	N_EARS = EAR_SOURCE + 2
@@ -41,6 +44,7 @@ enum ear {
 struct driver {
 	struct loop *loop;
 	struct pollfd ears[N_EARS];
+	int daemon;	  /* from lease_open_daemon() */
 	bool has_flushed; /* captures_run() has not seen the end of some output */
 	bool has_warned;      /* of output that is not kept */
 	unsigned said_pauses; /* bit set of enum captures_pause */
@@ -51,10 +55,44 @@ struct driver {
 
 /* ---- The daemon ---- */
 
+static void close_ear(struct pollfd *ear)
+{
+	if (ear->fd >= 0)
+		close(ear->fd);
+	ear->fd = -1;
+}
+
+/* Open the source at the daemon that serves now. 0 or a negative errno. The daemon's
+ * file is polled through epoll, which asks the daemon only when it is woken. */
+static int open_source(struct driver *d)
+{
+	struct loop *l = d->loop;
+	int daemon = -1;
+	int rc = lease_open_daemon(l->dir, &daemon);
+
+	if (rc == 0)
+		rc = l->source->open(l);
+	if (rc < 0) {
+		if (daemon >= 0)
+			close(daemon);
+		return rc;
+	}
+	if (d->daemon >= 0)
+		close(d->daemon);
+	d->daemon = daemon;
+	if (daemon >= 0) {
+		d->ears[EAR_DAEMON].fd = epoll_create1(EPOLL_CLOEXEC);
+		epoll_ctl(d->ears[EAR_DAEMON].fd, EPOLL_CTL_ADD, daemon,
+			  &(struct epoll_event){0});
+	}
+	return 0;
+}
+
 /* Tell the supervisor how long the daemon that serves now keeps our keys. With
  * --restart-grace that can be longer than the lease. */
-static void set_lease(struct loop *l)
+static void set_lease(const struct driver *d)
 {
+	struct loop *l = d->loop;
 	uint64_t lease_ms = work_limit(l->dir, "lease_ms");
 	uint64_t grace_ms = work_limit(l->dir, "restart_grace_ms");
 	uint64_t keep_ms = grace_ms > lease_ms ? grace_ms : lease_ms;
@@ -63,24 +101,32 @@ static void set_lease(struct loop *l)
 	l->is_reserve_short = work_limit(l->dir, "reserve_ms") == 0;
 	l->core.terms.grace_ms = grace_ms;
 	l->core.terms.stop_ms = PROC_GRACE_MS;
-	supervisor_set_lease(&(struct lease_terms){
-		.mount = l->mount,
-		.look_ms = least(keep_ms / 10 + 1, LEASE_LOOK_MS),
-		.notice_ms = notice_ms,
-		.kill_ms = notice_ms - notice_ms / 4,
-		.ends_with_daemon = grace_ms == 0,
-		.reserve_ms = ring_reserve_ms((uint32_t)grace_ms),
-		.is_reserve_short = l->is_reserve_short});
+	supervisor_set_lease(
+		&(struct lease_terms){
+			.mount = l->mount,
+			.look_ms = least(keep_ms / 10 + 1, LEASE_LOOK_MS),
+			.notice_ms = notice_ms,
+			.kill_ms = notice_ms - notice_ms / 4,
+			.ends_with_daemon = grace_ms == 0,
+			.reserve_ms = ring_reserve_ms((uint32_t)grace_ms),
+			.is_reserve_short = l->is_reserve_short},
+		d->daemon);
 }
 
-static void look_at_mount(struct loop *l)
+static void look_at_mount(const struct driver *d)
 {
-	if (pool_is_served(&l->core) && mounts_ring_at(l->dir) != l->mount)
+	struct loop *l = d->loop;
+
+	if (pool_is_served(&l->core) && (mounts_ring_at(l->dir) != l->mount ||
+					 lease_daemon_has_ended(d->daemon, 0)))
 		l->has_lost_daemon = true;
 }
 
-static void on_gone(struct loop *l)
+static void on_gone(struct driver *d)
 {
+	struct loop *l = d->loop;
+
+	close_ear(&d->ears[EAR_DAEMON]);
 	l->source->close(l);
 	l->left_ms = 0;
 	free(l->node);
@@ -98,15 +144,15 @@ static void on_gone(struct loop *l)
 
 /* The next mount may have the id of the former one, if no command has kept
  * that in use. */
-static void look_for_next(struct loop *l)
+static void look_for_next(struct driver *d)
 {
+	struct loop *l = d->loop;
 	int mount = mounts_ring_at(l->dir);
 
-	if (mount < 0 || !cli_is_state(l->dir, "ready") ||
-	    l->source->open(l) < 0)
+	if (mount < 0 || !cli_is_state(l->dir, "ready") || open_source(d) < 0)
 		return;
 	l->mount = mount;
-	set_lease(l);
+	set_lease(d);
 	TELL(l, NULL, POOL_ON_SERVED);
 }
 
@@ -189,7 +235,7 @@ static void grant(struct driver *d, const struct pool_wish *wish)
 		job_destroy(job);
 		break;
 	case POOL_WISH_LOOK:
-		look_at_mount(l);
+		look_at_mount(d);
 		if (pool_is_served(&l->core) && !l->has_lost_daemon)
 			l->source->look(l);
 		break;
@@ -295,9 +341,9 @@ static uint64_t advance(struct driver *d)
 	update_limits(d);
 	grant_all(d);
 	if (l->has_lost_daemon && pool_is_served(&l->core))
-		on_gone(l);
+		on_gone(d);
 	else if (l->core.state == POOL_WAITS)
-		look_for_next(l);
+		look_for_next(d);
 	l->has_lost_daemon = false;
 	grant_all(d);
 	mind_output(d);
@@ -334,13 +380,6 @@ static void hear_asked(struct loop *l, struct pollfd *asked)
 	TELL(l, NULL, POOL_ON_URGED, .urge = n == 0 ? POOL_ORPHAN : urge);
 }
 
-static void close_ear(struct pollfd *ear)
-{
-	if (ear->fd >= 0)
-		close(ear->fd);
-	ear->fd = -1;
-}
-
 /* Wait for events until due_ms, and handle them. */
 static void hear(struct driver *d, uint64_t due_ms)
 {
@@ -369,8 +408,8 @@ static void hear(struct driver *d, uint64_t due_ms)
 		proc_hear_children(ears[EAR_CHILDREN].fd);
 		jobs_reap(l);
 	}
-	if (ears[EAR_MOUNTS].revents != 0)
-		look_at_mount(l);
+	if (ears[EAR_MOUNTS].revents != 0 || ears[EAR_DAEMON].revents != 0)
+		look_at_mount(d);
 	l->source->hear(l, (bool[]){ears[EAR_SOURCE].revents != 0,
 				    ears[EAR_SOURCE + 1].revents != 0});
 }
@@ -382,8 +421,8 @@ static int run(struct driver *d)
 	struct loop *l = d->loop;
 	const struct pool_core *c = &l->core;
 
-	set_lease(l);
-	look_at_mount(l); /* it may have gone before the source was opened */
+	set_lease(d);
+	look_at_mount(d); /* it may have gone before the source was opened */
 	for (uint64_t due_ms = advance(d); !pool_is_over(c);
 	     due_ms = advance(d)) {
 		hear(d, due_ms);
@@ -410,7 +449,7 @@ static unsigned most_jobs(const struct pool *p)
 /* 0 or a negative errno. */
 static int driver_init(struct driver *d, struct loop *l, int asked)
 {
-	*d = (struct driver){.loop = l};
+	*d = (struct driver){.loop = l, .daemon = -1};
 	for (size_t i = 0; i < N_EARS; i++)
 		d->ears[i] = (struct pollfd){.fd = -1, .events = POLLIN};
 	/* Nobody may come for a key of `once`, so it keeps the reason even if it
@@ -447,7 +486,7 @@ static int driver_init(struct driver *d, struct loop *l, int asked)
 	if (l->captures == NULL)
 		return -errno;
 	d->ears[EAR_OUTPUT].fd = captures_fd(l->captures);
-	return l->source->open(l);
+	return open_source(d);
 }
 
 static void driver_finish(struct driver *d)
@@ -466,6 +505,9 @@ static void driver_finish(struct driver *d)
 	close_ear(&d->ears[EAR_SIGNALS]);
 	close_ear(&d->ears[EAR_CHILDREN]);
 	close_ear(&d->ears[EAR_MOUNTS]);
+	close_ear(&d->ears[EAR_DAEMON]);
+	if (d->daemon >= 0)
+		close(d->daemon);
 }
 
 int loop_run(struct loop *l, int asked)
