@@ -149,7 +149,7 @@ caught() { # NAME SENTENCE
 }
 
 # Node 3 runs endless commands, and restarts. WHERE is `top` or empty. The lines of
-# STORY come just before the restart.
+# STORY come just before the restart, and those of $THEN after it.
 restart_story() { # WHERE STORY [OPTION]...
 	"$SIM" queue "${@:3}" <<-EOF
 		grace 30000
@@ -163,6 +163,8 @@ restart_story() { # WHERE STORY [OPTION]...
 		kill 3
 		run 1000
 		start 3
+		run 1000
+		${THEN-}
 		run 40000
 		show overdue
 	EOF
@@ -174,6 +176,8 @@ restart_story() { # WHERE STORY [OPTION]...
 		run -0 restart_story "$where" $'retake-ms 160\npool 3 1\npool 1 1'
 		output_is <<<overdue=0
 		run -0 restart_story "$where" $'stall 3 60000\npool 3 1\npool 1 1'
+		output_is <<<overdue=64
+		THEN='drain 3' run -0 restart_story "$where" $'stall 3 60000\npool 1 1'
 		output_is <<<overdue=64
 	done
 	run -0 queues --grace --only kill "1-${SEEDS:-3}"
@@ -187,6 +191,8 @@ restart_story() { # WHERE STORY [OPTION]...
 	# A second worker of the same node is faster than the retakes.
 	run -1 restart_story top $'retake-ms 160\npool 3 1' --break unreserved
 	grep -q 'has two commands, on n3 and on n3' <<<"$output"
+	THEN='drain 3' run -1 restart_story top $'stall 3 60000\npool 1 1' --break unreserved
+	grep -q 'has two commands' <<<"$output"
 	# The new daemon renews the lease, but the retakes are too slow.
 	run -1 restart_story '' $'retake-ms 1000\npool 1 1' --break overdue
 	grep -q 'has two commands' <<<"$output"
