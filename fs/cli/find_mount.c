@@ -6,7 +6,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -96,51 +95,6 @@ static int ring_around(const char *dir, char **dir_of)
 	free(by.device);
 	*dir_of = by.dir;
 	return 0;
-}
-
-static bool is_in_ring(int fd)
-{
-	struct by_id by = {.id = fd_mount_id(fd)};
-
-	mounts_each(match_id, &by);
-	bool is = by.dir != NULL;
-
-	free(by.device);
-	free(by.dir);
-	return is;
-}
-
-/* The nearest directory above path that exists shows where the path leads. */
-int cli_mount_error(const char *path, int rc)
-{
-	if (rc != -ENOENT)
-		return rc;
-	char *above = xstrdup(path);
-	int fd = -1;
-
-	do
-		fd = open(dirname(above), O_PATH | O_DIRECTORY | O_CLOEXEC);
-	while (fd < 0 && errno == ENOENT && strrchr(above, '/') > above);
-	if (fd < 0)
-		rc = errno == ENOENT ? -ENOTCONN : -errno;
-	else if (!is_in_ring(fd))
-		rc = -ENOTCONN;
-	if (fd >= 0)
-		close(fd);
-	free(above);
-	return rc;
-}
-
-int cli_open_dir(const char *dir)
-{
-	int fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
-
-	if (fd < 0)
-		return cli_mount_error(dir, -errno);
-	if (is_in_ring(fd))
-		return fd;
-	close(fd);
-	return -ENOTCONN;
 }
 
 /* Takes dir. */
