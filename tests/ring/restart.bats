@@ -218,3 +218,19 @@ has_keys() { # DIR N
 	kill -QUIT "${PID[w]}"
 	wait_for 10 gone "${PID[w]}"
 }
+
+@test "on a persistent mount, a late worker retakes its key although it has left owned/" {
+	batch_node --persistent --restart-grace 5m
+	ringfs submit k
+	start w work --once -- sh -c "$HOLD"
+	freeze
+	stop_node a
+	start_node a --persistent --restart-grace 5m
+	wait_for 10 fact "$M/keys/k" restarting
+	kill -CONT "${FROZEN[@]}"
+	wait_for 10 test -e "$M/owned/k"
+	echo >never
+	ends w 0
+	ran 1
+	ringfs umount "$M"
+}

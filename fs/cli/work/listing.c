@@ -77,8 +77,19 @@ static void mind_release(struct loop *l, struct job *job, const char *facts)
 	     .end = is_cancelled ? JOB_CANCELLED : JOB_MOVED);
 }
 
+static bool is_restarting(const struct loop *l, const struct job *job)
+{
+	char *path = work_path(l->keys_dir, "keys", job->core.key);
+	uint64_t is = 0;
+
+	work_number(path, "restarting", &is);
+	free(path);
+	return is != 0;
+}
+
 /* Without a lease a node does not show any key as its own. But within the
- * restart grace the key has not been offered to anybody else yet. */
+ * restart grace the key has not been offered to anybody else yet. Nor is a key
+ * lost that a new daemon has reserved, before the core has heard of the restart. */
 static void check(struct loop *l, struct job *job)
 {
 	char *path = work_path(l->keys_dir, "owned", job->core.key);
@@ -89,8 +100,9 @@ static void check(struct loop *l, struct job *job)
 	free(path);
 	jobs_reap(l); /* the daemon may have hung for long */
 	l->has_lost_daemon |= work_is_gone(rc);
-	if (rc == -ENOENT && supervisor_read_lease(&left) == 0 &&
-	    job_is_ours(l, job) == 0)
+	if (rc == -ENOENT &&
+	    (is_restarting(l, job) ||
+	     (supervisor_read_lease(&left) == 0 && job_is_ours(l, job) == 0)))
 		pool_look_in(&l->core, UNSEEN_MS);
 	else if (rc == -ENOENT ||
 		 (rc == 0 && cli_number_in(facts, "token") != job->core.token))
@@ -342,7 +354,8 @@ static void put_back(struct loop *l, struct job *job)
 
 static void on_answer(struct loop *l, struct job *job, int rc, bool is_parked)
 {
-	if (work_is_gone(rc))
+	/* A new daemon does not know the token of the former one. */
+	if (work_is_gone(rc) || (rc == -ENOENT && l->has_lost_daemon))
 		l->has_lost_daemon = true;
 	else
 		TELL(l, job, POOL_ON_SETTLED, .rc = rc, .is_parked = is_parked);
