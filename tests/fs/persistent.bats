@@ -80,6 +80,7 @@ one_node_elsewhere() {
 		wait_for 10 has_seen "${dir}recover/ CREATE new"
 	done
 	wait_for 10 has_seen 'recover/ CREATE waiting'
+	wait_for 10 has_seen 'leading/ DELETE lock'
 	run ! grep finished seen
 }
 
