@@ -178,7 +178,7 @@ install_and_back() {
 		echo usr/lib/systemd/system-sleep/ringfs
 		[ ! -e build/ringfs-static ] || echo usr/lib/ringfs/ringfs-static
 		[ ! -e build/licenses ] || (cd build && printf 'usr/share/doc/ringfs/%s\n' licenses/*)
-		for unit in fs/packaging/units/*.service; do
+		for unit in fs/packaging/units/*.{service,socket}; do
 			echo "usr/lib/systemd/system/${unit##*/}"
 		done
 		for example in man/examples/*; do
