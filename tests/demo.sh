@@ -13,7 +13,6 @@ cd "$(dirname "$0")/.." || exit
 if [ "${1-}" = --by-hand ]; then
 	printf '\n# To try it by hand, paste these commands. README.md continues from there.\n'
 	sed -n '/^```$/q; s/^\$ //p' README.md
-	printf '\n# To clean up: ringfs umount n1; ringfs umount n2\n'
 	exit
 elif [ $# -gt 0 ]; then
 	tests/demo.sh 2>&1 | tests/picture.sh "$1"
