@@ -2,14 +2,14 @@
 /* Puts a request aside until a helper thread has identified its caller.
  *
  * This happens before the request has changed anything. Its handler then runs from the
- * start, and finds the result in posix/program.h. */
+ * start, and finds the result in workarounds/program.h. */
 #include "fs/fuse/requests.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/posix/program.h"
+#include "fs/workarounds/program.h"
 #include "fs/vfs/inspector.h"
 #include "fs/vfs/pending.h"
 

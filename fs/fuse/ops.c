@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "fs/posix/permit.h"
-#include "fs/posix/program.h"
+#include "fs/workarounds/program.h"
 #include "fs/posix/scratch.h"
 #include "gossip/base/util.h"
 

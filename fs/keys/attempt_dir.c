@@ -21,7 +21,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/edit/replace.h"
+#include "fs/workarounds/replace.h"
 #include "fs/keys/attributes.h"
 #include "fs/keys/dirs.h"
 #include "fs/keys/keyfile_impl.h"

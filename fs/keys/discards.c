@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "fs/log/log.h"
-#include "fs/posix/program.h"
+#include "fs/workarounds/program.h"
 #include "fs/text/quote.h"
 #include "gossip/base/util.h"
 

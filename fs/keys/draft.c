@@ -39,7 +39,7 @@
 #include "fs/keys/maker.h"
 #include "fs/posix/producers.h"
 #include "fs/log/log.h"
-#include "fs/posix/receipt.h"
+#include "fs/workarounds/receipt.h"
 #include "fs/vfs/errand.h"
 #include "fs/vfs/save.h"
 #include "gossip/base/util.h"

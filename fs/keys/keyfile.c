@@ -9,10 +9,10 @@
 #include "fs/keys/discards.h"
 #include "fs/log/log.h"
 #include "fs/keys/maker.h"
-#include "fs/edit/replace.h"
-#include "fs/edit/undo.h"
+#include "fs/workarounds/replace.h"
+#include "fs/workarounds/undo.h"
 #include "fs/posix/permit.h"
-#include "fs/posix/receipt.h"
+#include "fs/workarounds/receipt.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 

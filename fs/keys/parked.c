@@ -10,8 +10,8 @@
 #include <string.h>
 
 #include "fs/keys/keyfile.h"
-#include "fs/edit/replace.h"
-#include "fs/edit/undo.h"
+#include "fs/workarounds/replace.h"
+#include "fs/workarounds/undo.h"
 #include "fs/posix/scratch.h"
 
 /* Returns false if the name is too long to have a scratch file. */

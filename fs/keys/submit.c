@@ -8,14 +8,14 @@
 #include <stdlib.h>
 
 #include "fs/vfs/errand.h"
-#include "fs/edit/replace.h"
+#include "fs/workarounds/replace.h"
 #include "fs/keys/attributes.h"
 #include "fs/keys/dirs.h"
 #include "fs/keys/draft.h"
 #include "fs/keys/keyfile.h"
 #include "fs/keys/maker.h"
-#include "fs/posix/program.h"
-#include "fs/posix/receipt.h"
+#include "fs/workarounds/program.h"
+#include "fs/workarounds/receipt.h"
 #include "fs/vfs/save.h"
 #include "gossip/base/fields.h"
 

@@ -13,12 +13,12 @@
 #include "fs/keys/keyfile.h"
 #include "fs/keys/maker.h"
 #include "fs/keys/parked.h"
-#include "fs/edit/replace.h"
-#include "fs/edit/tools.h"
-#include "fs/edit/undo.h"
+#include "fs/workarounds/replace.h"
+#include "fs/workarounds/tools.h"
+#include "fs/workarounds/undo.h"
 #include "fs/keys/worker.h"
 #include "fs/posix/permit.h"
-#include "fs/posix/receipt.h"
+#include "fs/workarounds/receipt.h"
 #include "gossip/base/util.h"
 
 #define VIEW_FLAGS (DIR_VIEW | DIR_WRITABLE | DIR_HERALDED | DIR_IN_QUEUES)

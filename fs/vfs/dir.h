@@ -262,7 +262,7 @@ struct dir {
 	 * applies to stat(2), and to what lookup() has found. */
 	bool (*hides)(struct tree *t, fuse_ino_t ino, pid_t tid);
 
-	/* Return whether the thread tid must be identified (posix/program.h) before
+	/* Return whether the thread tid must be identified (workarounds/program.h) before
 	 * its request r is handled. r may concern any directory. */
 	bool (*needs_program)(struct tree *t, const struct request *r,
 			      pid_t tid);

@@ -2,10 +2,10 @@
 /* An edit is an open file whose contents replace the note of an existing key when
  * it is closed. That is one commit, so a worker never gets a partial note. If a write
  * was refused or the writer was killed, the key keeps its note. Thread: the loop. */
-#ifndef FS_EDIT_EDIT_H
-#define FS_EDIT_EDIT_H
+#ifndef FS_WORKAROUNDS_EDIT_H
+#define FS_WORKAROUNDS_EDIT_H
 
-#include "fs/edit/target.h"
+#include "fs/workarounds/target.h"
 
 /* Answer the create c with an edit of target, which is copied. */
 void edit_create(struct call *c, const struct edit_target *target);

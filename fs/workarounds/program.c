@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/posix/program.h"
+#include "fs/workarounds/program.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "fs/posix/proc.h"
-#include "fs/posix/tar.h"
+#include "fs/workarounds/tar.h"
 
 #define STRINGS_SIZE                                                           \
 	32768 /* of a command line or an environment that is examined */

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/edit/edit.h"
+#include "fs/workarounds/edit.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/edit/tools.h"
+#include "fs/workarounds/tools.h"
 #include "fs/posix/closer.h"
-#include "fs/posix/receipt.h"
+#include "fs/workarounds/receipt.h"
 #include "gossip/base/util.h"
 
 #include <utlist.h>

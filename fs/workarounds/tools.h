@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /* Remembers what the threads that may be overwriting a job have done so far.
  * Thread: the loop. */
-#ifndef FS_EDIT_TOOLS_H
-#define FS_EDIT_TOOLS_H
+#ifndef FS_WORKAROUNDS_TOOLS_H
+#define FS_WORKAROUNDS_TOOLS_H
 
-#include "fs/edit/target.h"
-#include "fs/edit/vim.h"
+#include "fs/workarounds/target.h"
+#include "fs/workarounds/vim.h"
 
 /* A thread of one of the programs in enum program, or whose rename was refused. */
 struct tool {
@@ -23,7 +23,7 @@ struct tool {
 
 /* The thread tid must be waiting for our reply. The result is borrowed until that
  * reply; tools_find() may return NULL. An entry of an earlier thread with the same id
- * is dropped if the caller was inspected (posix/program.h). */
+ * is dropped if the caller was inspected (workarounds/program.h). */
 struct tool *tools_find(struct tree *t, pid_t tid);
 struct tool *tools_find_or_add(struct tree *t, pid_t tid);
 

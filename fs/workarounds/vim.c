@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/edit/vim.h"
+#include "fs/workarounds/vim.h"
 
 #define FAILED_SAVE_MS 5000 /* no request marks the end of a failed save */
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Identifies the job whose note is being replaced. */
-#ifndef FS_EDIT_TARGET_H
-#define FS_EDIT_TARGET_H
+#ifndef FS_WORKAROUNDS_TARGET_H
+#define FS_WORKAROUNDS_TARGET_H
 
 #include "fs/vfs/vfs.h"
 

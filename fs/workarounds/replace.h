@@ -18,8 +18,8 @@
  *
  * A plain claim at the top level is not a job: these tools finish it and claim it
  * again. Thread: the loop. */
-#ifndef FS_EDIT_REPLACE_H
-#define FS_EDIT_REPLACE_H
+#ifndef FS_WORKAROUNDS_REPLACE_H
+#define FS_WORKAROUNDS_REPLACE_H
 
 #include "fs/vfs/vfs.h"
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/posix/receipt.h"
+#include "fs/workarounds/receipt.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/posix/program.h"
+#include "fs/workarounds/program.h"
 #include "fs/vfs/save.h"
 #include "gossip/base/fields.h"
 #include "gossip/base/hash.h"

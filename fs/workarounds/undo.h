@@ -10,8 +10,8 @@
  * The caller is a thread and a user; outside our pid namespace, only a user. Whoever
  * could remove the job may also retry it. The copy is dropped when a newer key gets
  * its name. Thread: the loop. */
-#ifndef FS_EDIT_UNDO_H
-#define FS_EDIT_UNDO_H
+#ifndef FS_WORKAROUNDS_UNDO_H
+#define FS_WORKAROUNDS_UNDO_H
 
 #include "fs/vfs/vfs.h"
 

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/edit/undo.h"
+#include "fs/workarounds/undo.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/edit/edit.h"
+#include "fs/workarounds/edit.h"
 #include "fs/log/log.h"
 #include "fs/posix/permit.h"
 #include "fs/vfs/save.h"

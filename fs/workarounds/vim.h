@@ -4,8 +4,8 @@
  * vim calls access(2) before it loads or saves a file. A load then opens the file for
  * reading twice. A save opens it once, to move it to a backup on another filesystem,
  * or does something that a load never does. No I/O. */
-#ifndef FS_EDIT_VIM_H
-#define FS_EDIT_VIM_H
+#ifndef FS_WORKAROUNDS_VIM_H
+#define FS_WORKAROUNDS_VIM_H
 
 #include <stdbool.h>
 #include <stdint.h>

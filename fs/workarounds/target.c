@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/edit/target.h"
+#include "fs/workarounds/target.h"
 
 #include <stdio.h>
 #include <stdlib.h>

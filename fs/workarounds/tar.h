@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tells from the options of tar(1) why it may remove a file. Pure. */
-#ifndef FS_POSIX_TAR_H
-#define FS_POSIX_TAR_H
+#ifndef FS_WORKAROUNDS_TAR_H
+#define FS_WORKAROUNDS_TAR_H
 
 #include <stddef.h>
 

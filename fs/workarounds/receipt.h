@@ -16,8 +16,8 @@
  * opened to get its owner and times, as by the cp of uutils. Such a thread is
  * "finishing" after the change of mode: it keeps its receipt, and its placeholder
  * can be examined and opened. Thread: the loop. */
-#ifndef FS_POSIX_RECEIPT_H
-#define FS_POSIX_RECEIPT_H
+#ifndef FS_WORKAROUNDS_RECEIPT_H
+#define FS_WORKAROUNDS_RECEIPT_H
 
 #include "fs/vfs/vfs.h"
 

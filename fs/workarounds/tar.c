@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/posix/tar.h"
+#include "fs/workarounds/tar.h"
 
 #include <fnmatch.h>
 #include <stdbool.h>

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/edit/replace.h"
+#include "fs/workarounds/replace.h"
 
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "fs/edit/edit.h"
-#include "fs/edit/tools.h"
-#include "fs/edit/undo.h"
+#include "fs/workarounds/edit.h"
+#include "fs/workarounds/tools.h"
+#include "fs/workarounds/undo.h"
 #include "fs/posix/permit.h"
-#include "fs/posix/program.h"
+#include "fs/workarounds/program.h"
 #include "gossip/base/util.h"
 
 #define VIM_PROBE "4913" /* the file with which vim tests a directory */

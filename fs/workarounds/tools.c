@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/edit/tools.h"
+#include "fs/workarounds/tools.h"
 
 #include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "fs/posix/program.h"
+#include "fs/workarounds/program.h"
 #include "fs/vfs/save.h"
 #include "gossip/base/fields.h"
 #include "gossip/base/util.h"

@@ -5,8 +5,8 @@
  * Only the command name can be read on the loop. For the rest, a directory asks with its
  * needs_program() that the caller be inspected before the request is handled
  * (fuse/identify.c). Thread: the loop, unless stated otherwise. */
-#ifndef FS_POSIX_PROGRAM_H
-#define FS_POSIX_PROGRAM_H
+#ifndef FS_WORKAROUNDS_PROGRAM_H
+#define FS_WORKAROUNDS_PROGRAM_H
 
 #include <stdbool.h>
 #include <stdint.h>
