@@ -88,7 +88,7 @@ $O/ringfs-static: $O/fs/main.o $O/fs/cli/static.o $(LIB)
 		$(PKGS:libuv=libuv-static)) $(RAFT) -lcsv -Wl,-u,mdb_env_open -llmdb
 	fs/packaging/licenses $O/licenses $(RAFT_DIR)
 $O/fs/%.o: XCFLAGS += -DVERSION='"$(VERSION)"'
-$O/fs/cli/ssh/link.o: fs/cli/access/bootstrap.sh
+$O/fs/batch/hosts/link.o: fs/batch/ssh/bootstrap.sh
 # Before the first file is compiled, name all that is missing.
 $O/deps-found:
 	@CC='$(CC)' PKG_CONFIG='$(PKG_CONFIG)' fs/packaging/deps --check

@@ -154,26 +154,25 @@ room fs/front
 room fs/cli ring/{ring,queues}.h fs/{text,front} fs/ctl/{batch,record}.h fs/output/wire.h \
 	fs/status/word.h fs/daemon/config/cmdline.h fs/daemon/mount/mounts.h
 room fs/cli/wait "${verb[@]}"
-room fs/cli/access "${verb[@]}" fs/daemon/mount/mounts.h
-room fs/cli/ssh "${verb[@]}" fs/herald/fence.h fs/cli/access fs/daemon/mount/mounts.h fs/daemon/state/location.h
-room fs/cli/agent "${verb[@]}" fs/output/bulk.h fs/front fs/cli/ssh
-room fs/cli/survey "${verb[@]}" fs/cli/ssh fs/cli/agent/keeper.h
-room fs/cli/keys "${verb[@]}" fs/cli/survey gossip/gossip.h fs/output/wire.h fs/cli/wait/spool.h
-room fs/cli/report "${verb[@]}" fs/cli/survey ring/shards.h fs/status/word.h
+room fs/batch/ssh "${verb[@]}" fs/daemon/mount/mounts.h
+room fs/batch/hosts "${verb[@]}" fs/herald/fence.h fs/batch/ssh fs/daemon/mount/mounts.h \
+	fs/daemon/state/location.h
+room fs/batch/agent "${verb[@]}" fs/output/bulk.h fs/front fs/batch/hosts
+room fs/cli/keys "${verb[@]}" fs/batch/hosts/survey.h gossip/gossip.h fs/output/wire.h fs/cli/wait/spool.h
+room fs/cli/report "${verb[@]}" fs/batch/hosts/survey.h ring/shards.h fs/status/word.h
 room fs/cli/run "${verb[@]}" fs/front fs/herald/fence.h fs/daemon/sdnotify.h \
 	fs/daemon/mount/mounts.h fs/output/wire.h
 room fs/cli/cron "${verb[@]}"
 room fs/cli/work "${verb[@]}" ring/blame.h fs/herald/fence.h fs/daemon/mount/mounts.h \
 	fs/output/wire.h fs/cli/{run,cron}
-room fs/cli/items "${verb[@]}"
 room fs/cli/admin "${verb[@]}" ring/recover/recover.h gossip/gossip.h \
 	fs/backup fs/cluster/{inquiry,port}.h fs/daemon fs/daemon/{config,state,mount} \
-	fs/cli/ssh/standing.h
-room fs/cli/reuse "${verb[@]}" fs/cli/{wait,items} fs/cli/work/pool.h
-room fs/cli/flow "${verb[@]}" fs/cli/wait
-room fs/cli/batch "${verb[@]}" fs/output/bulk.h fs/cli/flow fs/cli/reuse fs/daemon/mount/mounts.h \
-	fs/cli/ssh fs/cli/{wait,items} fs/cli/keys/adder.h fs/cli/work/pool.h
-room fs/cli/map "${verb[@]}" fs/cli/{batch,items,reuse}
+	fs/batch/hosts/standing.h
+room fs/batch/input "${verb[@]}"
+room fs/batch/reuse "${verb[@]}" fs/cli/wait fs/batch/input fs/cli/work/pool.h
+room fs/batch/run "${verb[@]}" fs/output/bulk.h fs/daemon/mount/mounts.h fs/cli/wait \
+	fs/batch/{hosts,input,reuse} fs/cli/keys/adder.h fs/cli/work/pool.h
+room fs/batch "${verb[@]}" fs/batch/{hosts,input,reuse,run}
 room fs fs/cli fs/herald/herald.h fs/daemon/upgrade/passed.h fs/daemon/holder/holder.h
 
 one_way
@@ -193,7 +192,7 @@ only_in sqlite3 'gossip/base/db\.h'
 only_in uthash 'gossip/base/hash\.h'
 only_in sodium 'gossip/seal/crypto\.c|fs/text/item\.c'
 only_in jansson 'fs/'
-only_in csv.h 'fs/cli/items/sheet.c'
+only_in csv.h 'fs/batch/input/sheet.c'
 only_in uv 'fs/|gossip/(net/)?[a-z_]+\.[ch]'
 only_in '(fuse3/)?fuse' 'fs/(daemon/mount|fuse|vfs|posix|status|rpc|values|election|ctl|keys|output)/'
 exit $bad

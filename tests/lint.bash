@@ -21,7 +21,7 @@ fi
 
 shell=(.ci/run fs/packaging/{deps,deb,rpm,raft,licenses} fs/packaging/debian/ringfs.p*
 	tests/*.bash tests/*.sh tests/*/*.bash tests/*/*.sh
-	man/*.sh man/*/*.sh fs/cli/*.bash-completion fs/cli/*/*.sh)
+	man/*.sh man/*/*.sh fs/cli/*.bash-completion fs/batch/*/*.sh)
 shellcheck -x -S warning "${shell[@]}" || bad=1
 # SC2030, SC2031: each bats test is a subshell. SC2034, SC2154: names that the
 # helper and bats use or set.

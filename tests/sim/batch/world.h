@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* `map -S` in virtual time. The decisions are made by the real code:
  *
- *   caller.c   ssh/plan.c and batch/delivery.c
- *   reader.c   batch/core.c, batch/losses.c and wait/outcomes.c
+ *   caller.c   hosts/plan.c and run/delivery.c
+ *   reader.c   run/core.c, run/losses.c and wait/outcomes.c
  *
  * They exchange real frames. The agents, and in cluster.c the ring and its
  * workers, are models; tests/sim/queue runs the real ring and workers. main.c
@@ -19,7 +19,7 @@
 #ifndef TESTS_SIM_BATCH_WORLD_H
 #define TESTS_SIM_BATCH_WORLD_H
 
-#include "fs/cli/ssh/frames.h"
+#include "fs/batch/hosts/frames.h"
 #include "gossip/base/random.h"
 #include "gossip/base/util.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The options for OpenSSH, and the meaning of its errors. */
-#include "fs/cli/access/openssh.h"
+#include "fs/batch/ssh/openssh.h"
 
 #include <string.h>
 

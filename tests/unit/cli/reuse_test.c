@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* Which files a command of `map` names, and when its result may be reused. */
-#include "fs/cli/reuse/rule.h"
+#include "fs/batch/reuse/rule.h"
 
 #include <string.h>
 
-#include "fs/cli/reuse/paths.h"
+#include "fs/batch/reuse/paths.h"
 #include "tests/unit/check.h"
 
 #define N_OF(table) (sizeof(table) / sizeof((table)[0]))

@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/agent/admission.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/mman.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/batch/agent/keeper.h"
+#include "fs/cli/proc.h"
+#include "fs/batch/hosts/basefile.h"
+#include "fs/batch/hosts/instance.h"
+#include "fs/batch/hosts/job.h"
+#include "fs/batch/hosts/place.h"
+#include "fs/batch/hosts/state.h"
+#include "gossip/base/util.h"
+
+#define LEAVING_MS 2000 /* for the agent of a killed caller to exit */
+#define STEP_MS	   100
+
+/* Return why the command cannot run here, or NULL. */
+static const char *check_command(struct admission *a, struct text *said)
+{
+	const char *flaw = access(a->job->dir, X_OK) == 0
+				   ? basefile_put_all(a->place, a->job)
+				   : NULL;
+	int ends[2];
+
+	if (flaw != NULL || pipe2(ends, O_CLOEXEC) < 0)
+		return flaw;
+	int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+	int limits = memfd_create("limits", MFD_CLOEXEC);
+	pid_t pid =
+		job_spawn(a->job, ROLE_CHECKER, a->place,
+			  (int[]){null, limits >= 0 ? limits : null, ends[1]});
+
+	close(null);
+	close(ends[1]);
+	int status = place_await(pid, ends[0], said);
+
+	if (limits >= 0 &&
+	    pread(limits, a->limits, PLACE_VALUE_SIZE - 1, 0) < 0)
+		status = EX_OSERR;
+	if (limits >= 0)
+		close(limits);
+	if (status == EX_OK)
+		return NULL;
+	if (status == PROC_NOT_EXECUTABLE || status == PROC_NOT_FOUND ||
+	    status == EX_USAGE)
+		a->report->command_status = (unsigned)status;
+	return said->len > 0 ? place_last_line(said)
+			     : "cannot check the command";
+}
+
+static bool is_only_caller(const struct admission *a)
+{
+	for (int ms = 0; ms < LEAVING_MS && place_holder_of(a->callers) != 0;
+	     ms += STEP_MS)
+		poll(NULL, 0, STEP_MS);
+	return place_holder_of(a->callers) == 0;
+}
+
+/* Stop the commands of the stored job, because `setting` has changed. */
+static void retire_job(struct admission *a, const struct job *stored,
+		       const char *setting)
+{
+	bool discards = stored->queue[0] != '\0' &&
+			strcmp(stored->queue, a->job->queue) != 0;
+	bool was_running = state_holder(a->place, LOCK_WORKERS) != 0;
+	char *line = xasprintf(
+		"%s has changed since the last run; %s%s", setting,
+		was_running ? "running commands are stopped, and " : "",
+		discards
+			? "all items run again"
+			: "earlier results are reused unless --fresh is given");
+
+	frames_put(a->wire, FRAME_WARNING, line, strlen(line));
+	free(line);
+	keeper_pause(a->place);
+	keeper_stop(a->place);
+	if (discards)
+		keeper_remove_queue(a->place, stored->queue);
+}
+
+/* Replace the stored job. setting is from job_difference(). A job that cannot run
+ * leaves the old one running, unless the check has to replace its base files. */
+static const char *replace_job(struct admission *a, const struct job *stored,
+			       const char *setting, struct text *said)
+{
+	bool replaces_files = !job_has_same_files(stored, a->job);
+	bool is_new = state_read(a->place) == STATE_NEW;
+
+	if (setting != NULL && !is_new && replaces_files)
+		retire_job(a, stored, setting);
+	const char *flaw = check_command(a, said);
+
+	if (flaw != NULL)
+		return flaw;
+	if (setting != NULL && !is_new && !replaces_files)
+		retire_job(a, stored, setting);
+	/* A job without a recorded state would look like a legacy batch. */
+	if (is_new)
+		state_move(a->place, STATE_NEW);
+	int rc = job_save(a->place, a->job);
+
+	return rc < 0 ? strerror(-rc) : NULL;
+}
+
+const char *admission_run(struct admission *a, struct text *said)
+{
+	const char *setting = NULL, *flaw = NULL;
+	struct job stored;
+
+	a->report->state = state_read(a->place);
+	a->report->conflict = job_find_legacy(a->place, a->job);
+	if (a->report->conflict != CONFLICT_NONE)
+		return "an older version of ringfs started this batch on the "
+		       "host";
+	if (a->report->state == STATE_KEPT &&
+	    (!a->job->retries_failed || state_is_expired(a->place))) {
+		instance_look(a->place, &a->report->former, NULL);
+		keeper_reset(a->place);
+	}
+	if (job_load(a->place, &stored))
+		setting = job_difference(&stored, a->job);
+	else if (state_is_legacy(a->place))
+		setting = "the version of ringfs";
+	if (setting == NULL || is_only_caller(a)) {
+		flaw = replace_job(a, &stored, setting, said);
+	} else {
+		a->report->conflict = CONFLICT_IN_USE;
+		text_printf(said,
+			    "another map is running this batch, and %s "
+			    "differs; stop that map, or wait for it",
+			    setting);
+		flaw = place_last_line(said);
+	}
+	job_finish(&stored);
+	return flaw;
+}

@@ -1,0 +1,702 @@
+/* SPDX-License-Identifier: MIT */
+/* The agent runs on a host for as long as the caller is connected. It reports
+ * the host's state, and executes the requests on its standard input. Nodes and
+ * keepers outlive it. */
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/file.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/cli/proc.h"
+#include "fs/batch/hosts/job.h"
+#include "fs/batch/agent/admission.h"
+#include "fs/batch/agent/keeper.h"
+#include "fs/batch/agent/sender.h"
+#include "fs/batch/hosts/link.h"
+#include "fs/batch/hosts/net.h"
+#include "fs/batch/hosts/instance.h"
+#include "fs/batch/hosts/place.h"
+#include "fs/batch/hosts/standing.h"
+#include "fs/batch/hosts/state.h"
+#include "fs/cli/verb.h"
+#include "fs/front/title.h"
+#include "fs/text/item.h"
+
+#define REPORT_MS     1000
+#define SOON_MS	      100   /* between reports while voters are chosen */
+#define QUICK_MS      20    /* the same while the node knows fewer than three */
+#define VOTING_MS     3000  /* how long that lasts after a start */
+#define SILENCE_MS    60000 /* until the caller is considered gone */
+#define BACKLOG_BYTES (1 << 20)
+
+struct agent {
+	const char *place, *up_place; /* the second may be NULL */
+	char *own_dir, *standing_dir; /* of the nodes; the second may be NULL */
+	const char *node_dir;	      /* the one of them that is used */
+	struct frames wire;
+	struct job job;
+	struct report report;
+	int entered, callers; /* our locks */
+	int listener;	      /* holds the port until the node needs it */
+	unsigned port;	      /* the listener's */
+	bool moves;	      /* the node must move to that port */
+	char limits[PLACE_VALUE_SIZE]; /* as the checker printed them */
+	bool has_job, works, is_over, is_node_down;
+	uint64_t heard_ms, report_ms, soon_ms;
+
+	pid_t starter, reader; /* 0: none */
+	pid_t busy_daemon; /* if it had workers when the starter began; or 0 */
+	int starter_errors, reader_errors;
+	struct frames to_reader; /* the items go unframed */
+	bool has_asked, has_all_items;
+	struct sender sender;
+};
+
+static void fail(struct agent *a, const char *why)
+{
+	frames_put(&a->wire, FRAME_FAILED, why, strlen(why));
+}
+
+static void warn_user(struct agent *a, const char *text)
+{
+	frames_put(&a->wire, FRAME_WARNING, text, strlen(text));
+}
+
+static void close_fd(int *fd)
+{
+	if (*fd >= 0)
+		close(*fd);
+	*fd = -1;
+}
+
+/* The keeper does not restart a node of `up`: the user may have stopped it. */
+static void watch_node(struct agent *a)
+{
+	bool was_down = a->is_node_down;
+
+	a->is_node_down = a->works && a->node_dir == a->standing_dir &&
+			  instance_pid(a->node_dir) == 0;
+	if (a->is_node_down && !was_down)
+		warn_user(a,
+			  "its daemon has stopped, so it runs no commands; to "
+			  "restart it, run 'ringfs up' with the ring's hosts");
+}
+
+static void report(struct agent *a)
+{
+	struct report *r = &a->report;
+	struct buf b = {0};
+
+	watch_node(a);
+	instance_look(a->own_dir, &r->own, NULL);
+	if (a->listener >= 0)
+		r->own.port = a->port;
+	if (a->standing_dir != NULL && !place_has(a->place, "options"))
+		instance_look(a->standing_dir, &r->standing, NULL);
+	r->lacks_room =
+		a->works && !instance_has_room(a->node_dir, WORK_ROOM_MIB);
+	r->was_guest = state_is_guest(a->place);
+	state_discarded(a->place, r->discarded);
+	snprintf(r->mount, sizeof(r->mount), "%s/mnt", a->node_dir);
+	message_report(&(struct codec){.out = &b}, r);
+	frames_put_buf(&a->wire, FRAME_REPORT, &b);
+	uint64_t soon_ms = r->own.n_voters < 3 ? QUICK_MS : SOON_MS;
+
+	a->report_ms =
+		boot_ms() + (boot_ms() < a->soon_ms ? soon_ms : REPORT_MS);
+}
+
+/* ---- The first frame ---- */
+
+static bool is_for_up(const struct agent *a)
+{
+	return strcmp(strrchr(a->place, '-'), "-up") == 0;
+}
+
+/* login is empty until the caller has sent it. */
+static void find_nodes(struct agent *a, const char *login)
+{
+	free(a->own_dir);
+	free(a->standing_dir);
+	if (is_for_up(a)) {
+		a->own_dir = standing_dir(a->place, a->place, login);
+	} else {
+		a->own_dir = xstrdup(a->place);
+		a->standing_dir = standing_dir(a->place, a->up_place, login);
+	}
+	a->node_dir = a->own_dir;
+}
+
+static void identify(struct agent *a)
+{
+	struct text all = {0};
+	struct stat st = {0};
+
+	cli_read_file(AT_FDCWD, "/proc/sys/kernel/random/boot_id", &all);
+	if (stat(a->own_dir, &st) < 0)
+		stat(a->place, &st);
+	text_printf(&all, "%ju %ju", (uintmax_t)st.st_dev,
+		    (uintmax_t)st.st_ino);
+	item_digest(all.base, all.len, a->report.id);
+	text_finish(&all);
+}
+
+/* The nodes of a kept batch will look for each other at their old ports. */
+static bool is_port_kept(const struct agent *a)
+{
+	struct strings others = {0};
+	struct node_facts node = {0};
+
+	place_list_others(a->place, &others);
+	for (size_t i = 0; i < others.n && node.port != a->port; i++)
+		if (state_read(others.at[i].base) == STATE_KEPT)
+			instance_look(others.at[i].base, &node, NULL);
+	strings_finish(&others);
+	return node.port == a->port;
+}
+
+/* A node keeps its port once other members know it. */
+static const char *reserve_port(struct agent *a)
+{
+	struct node_facts *node = &a->report.own;
+
+	instance_look(a->own_dir, node, NULL);
+	a->moves = node->port != 0 && node->n_members <= 1 &&
+		   ((node->is_loopback && !a->job.is_loopback) ||
+		    (a->job.is_port_given && node->port != a->job.port));
+	a->port = node->port != 0 && !a->moves ? node->port : a->job.port;
+	if (instance_pid(a->own_dir) != 0 && !a->moves)
+		return NULL;
+	a->listener = net_reserve(a->job.is_loopback, &a->port);
+	while (a->listener >= 0 && node->port == 0 && !a->job.is_port_given &&
+	       is_port_kept(a)) {
+		close(a->listener);
+		a->port++;
+		a->listener = net_reserve(a->job.is_loopback, &a->port);
+	}
+	return a->listener < 0 ? "no port is free; name one with --port" : NULL;
+}
+
+static void send_warnings(struct agent *a)
+{
+	struct text lines = {0};
+	char *rest = NULL;
+
+	standing_warn(a->place, a->own_dir, &lines);
+	text_add(&lines, "", 1);
+	for (char *line = strtok_r(lines.base, "\n", &rest); line != NULL;
+	     line = strtok_r(NULL, "\n", &rest))
+		warn_user(a, line);
+	text_finish(&lines);
+}
+
+static void take_job(struct agent *a, struct bytes_in rest)
+{
+	char login[NODE_NAME_SIZE] = "";
+	bool is_batch = a->job.goal == GOAL_BATCH;
+	struct text said = {0};
+	const char *flaw = NULL;
+	char *advice = NULL;
+	uint64_t caller_id = bytes_u64(&rest);
+
+	a->has_job = true;
+	if (is_batch)
+		state_replace_agent(a->place, caller_id);
+	bytes_copy(&rest, login, least(bytes_left(&rest), sizeof(login) - 1));
+	find_nodes(a, login);
+	if ((a->job.goal == GOAL_UP || a->job.goal == GOAL_STOP) &&
+	    instance_is_orphan(a->own_dir)) {
+		flaw = advice = standing_orphan_advice(a->own_dir);
+	} else if (is_batch || a->job.goal == GOAL_UP) {
+		if (!is_batch)
+			send_warnings(a);
+		keeper_sweep(a->place);
+		flaw = instance_prepare(a->own_dir, is_batch,
+					state_holder(a->place, LOCK_KEEPER));
+		if (flaw == NULL && is_batch) {
+			int lock = state_lock(a->place, LOCK_ADMITTING);
+			struct admission admission = {.place = a->place,
+						      .job = &a->job,
+						      .callers = a->callers,
+						      .wire = &a->wire,
+						      .report = &a->report,
+						      .limits = a->limits};
+
+			flaw = admission_run(&admission, &said);
+			close_fd(&lock);
+		}
+		if (flaw == NULL)
+			flaw = reserve_port(a);
+	}
+	snprintf(a->report.flaw, WHY_SIZE, "%s", flaw != NULL ? flaw : "");
+	text_finish(&said);
+	free(advice);
+	identify(a);
+	net_addresses(&a->report.addresses);
+	report(a);
+}
+
+/* ---- The node ---- */
+
+static void probe(struct agent *a, struct codec *c)
+{
+	struct probe p = {0};
+	struct buf b = {0};
+
+	message_probe(c, &p);
+	net_probe(&p);
+	message_probe(&(struct codec){.out = &b}, &p);
+	frames_put_buf(&a->wire, FRAME_PROBED, &b);
+}
+
+static void start(struct agent *a, struct codec *c)
+{
+	struct instance_wish wish = {.port = a->port,
+				     .moves = a->moves,
+				     .is_batch = a->job.goal == GOAL_BATCH,
+				     .is_loopback = a->job.is_loopback};
+	int ends[2];
+
+	message_start(c, &wish.start);
+	if (c->in.bad || a->starter != 0 || pipe2(ends, O_CLOEXEC) < 0) {
+		fail(a, "cannot start the node");
+		return;
+	}
+	enum batch_state state = state_read(a->place);
+
+	if (wish.is_batch && (state == STATE_NEW || state == STATE_KEPT))
+		state_move(a->place, STATE_PAUSED);
+	close_fd(&a->listener);
+	if (wish.start.is_guest && a->standing_dir != NULL) {
+		a->node_dir = a->standing_dir;
+		wish = (struct instance_wish){.is_restart = true};
+		state_set_guest(a->place,
+				a->job.keeps_queue ? "" : a->job.queue,
+				a->node_dir);
+	}
+	if (a->node_dir == a->own_dir &&
+	    state_is_guest(a->place)) { /* after --fresh */
+		keeper_pause(a->place);
+		keeper_stop(a->place);
+		if (a->report.standing.is_ready && !a->job.keeps_queue)
+			keeper_begin_removal(a->place, a->job.queue);
+		state_unset_guest(a->place);
+	}
+	if (wish.start.notes_discard)
+		state_set_discarded(a->place, wish.start.replaces);
+	/* A keeper would restart the old node, whose wait for a quorum holds up
+	 * the new one. */
+	if (wish.start.replaces[0] != '\0') {
+		keeper_pause(a->place);
+		keeper_stop(a->place);
+	} else if (a->job.goal == GOAL_BATCH) {
+		keeper_start(a->place, a->node_dir, a->job.queue);
+	}
+	a->busy_daemon = state_holder(a->place, LOCK_WORKERS) != 0
+				 ? instance_pid(a->node_dir)
+				 : 0;
+	a->starter = instance_start(a->node_dir, &wish, ends[1]);
+	a->starter_errors = ends[0];
+	close(ends[1]);
+}
+
+static void reap_starter(struct agent *a)
+{
+	struct text said = {0};
+	int status = place_await(a->starter, a->starter_errors, &said);
+
+	a->starter_errors = -1;
+	a->starter = 0;
+	a->soon_ms = boot_ms() + VOTING_MS;
+	if (a->busy_daemon != 0 && a->busy_daemon != instance_pid(a->node_dir))
+		warn_user(a, "its node had to restart to change its address or "
+			     "role, so its running commands start again");
+	if (status == 0 && a->job.goal == GOAL_BATCH)
+		keeper_start(a->place, a->node_dir, a->job.queue);
+	if (status == 0 && a->job.goal == GOAL_UP)
+		standing_remember(a->place, a->own_dir);
+	report(a);
+	if (status == 0)
+		frames_put(&a->wire, FRAME_STARTED, NULL, 0);
+	else
+		fail(a, said.len > 0 ? said.base : "the node did not start");
+	text_finish(&said);
+}
+
+/* ---- The batch ---- */
+
+static void work(struct agent *a)
+{
+	int rc = place_set(a->place, "limits", a->limits);
+
+	if (rc == 0)
+		rc = state_move(a->place, STATE_RUNNING);
+	a->works = true;
+	a->soon_ms = 0;
+	keeper_start(a->place, a->node_dir, a->job.queue);
+	keeper_wake(a->place);
+	if (rc < 0)
+		fail(a, strerror(-rc));
+}
+
+/* Another caller of the same batch may have stopped or finished it. */
+static void keep_working(struct agent *a)
+{
+	state_touch(a->place);
+	if (a->works && (state_read(a->place) != STATE_RUNNING ||
+			 state_holder(a->place, LOCK_KEEPER) == 0))
+		work(a);
+}
+
+/* The reader's input is a chunk with the body of FRAME_READ, then the items. */
+static void start_reader(struct agent *a, struct bytes_in body)
+{
+	int in[2], out[2], errors[2];
+
+	if (a->reader != 0 || pipe2(in, O_CLOEXEC) < 0 ||
+	    socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, out) < 0 ||
+	    pipe2(errors, O_CLOEXEC) < 0) {
+		fail(a, "cannot start 'ringfs map'");
+		return;
+	}
+	frames_widen(out[1]);
+	frames_widen(a->wire.out);
+	a->reader = job_spawn(&a->job, ROLE_READER, a->node_dir,
+			      (int[]){in[0], out[1], errors[1]});
+	close(in[0]);
+	close(out[1]);
+	close(errors[1]);
+	fcntl(in[1], F_SETFL, O_NONBLOCK);
+	fcntl(errors[0], F_SETFL, O_NONBLOCK);
+	a->to_reader = (struct frames){.in = out[0], .out = in[1]};
+	a->reader_errors = errors[0];
+	buf_chunk(&a->to_reader.unsent, body.at, bytes_left(&body));
+}
+
+static void feed_reader(struct agent *a)
+{
+	struct frames *w = &a->to_reader;
+
+	if (w->out < 0)
+		return;
+	if (frames_flush(w) < 0 || (w->unsent.len == 0 && a->has_all_items)) {
+		close_fd(&w->out);
+	} else if (w->unsent.len == 0 && !a->has_asked) {
+		a->has_asked = true;
+		frames_put(&a->wire, FRAME_MORE, NULL, 0);
+	}
+}
+
+static void pass_messages(struct agent *a)
+{
+	char bytes[4096];
+	ssize_t n = 0;
+
+	while ((n = read(a->reader_errors, bytes, sizeof(bytes))) > 0)
+		frames_put(&a->wire, FRAME_MESSAGE, bytes, (size_t)n);
+	if (n == 0)
+		close_fd(&a->reader_errors);
+}
+
+/* Forward the lines that the worker has left, and remove them. */
+static void pass_warnings(struct agent *a)
+{
+	char *path = xasprintf("%s/warnings", a->place), line[4096];
+	FILE *f = fopen(path, "r+e");
+
+	free(path);
+	if (f == NULL)
+		return;
+	if (flock(fileno(f), LOCK_EX | LOCK_NB) == 0) {
+		while (fgets(line, sizeof(line), f) != NULL) {
+			line[strcspn(line, "\n")] = '\0';
+			warn_user(a, line);
+		}
+		(void)!ftruncate(fileno(f), 0);
+	}
+	fclose(f);
+}
+
+static void pass_results(struct agent *a)
+{
+	int rc = frames_fill(&a->to_reader), status = -1;
+
+	frames_forward(&a->to_reader, &a->wire);
+	if (rc == 0 || rc == -EAGAIN)
+		return;
+	if (a->reader > 0)
+		waitpid(a->reader, &status, 0);
+	a->reader = 0;
+	pass_messages(a);
+	frames_close(&a->to_reader);
+	frames_put(&a->wire, FRAME_EXITED, &(uint8_t){proc_exit_status(status)},
+		   1);
+}
+
+/* ---- The end ---- */
+
+static bool remove_standing(const struct agent *a)
+{
+	if (!instance_stop(a->own_dir))
+		return false;
+	instance_disown(a->own_dir);
+	return place_remove(a->own_dir) == 0;
+}
+
+static bool destroy(struct agent *a)
+{
+	if (a->starter > 0) {
+		kill(-a->starter, SIGTERM);
+		place_end_child(a->starter, SIGTERM);
+		a->starter = 0;
+	}
+	if (a->job.goal == GOAL_REMOVE)
+		standing_forget(a->own_dir);
+	bool is_gone = strcmp(a->own_dir, a->place) == 0 || remove_standing(a);
+
+	if (is_gone && a->job.goal == GOAL_REMOVE)
+		is_gone = keeper_clear_guests(a->place, a->own_dir);
+	if (is_for_up(a))
+		standing_remove_empty();
+	return keeper_clear(a->place) && is_gone;
+}
+
+static const char *leave(const struct agent *a, struct text *said)
+{
+	if (a->report.own.ring[0] == '\0' || instance_pid(a->own_dir) == 0)
+		return NULL;
+	return place_run((const char *[]){"ringfs", "leave", "-m",
+					  place_path(a->own_dir, "mnt"), NULL},
+			 said) == EX_OK
+		       ? NULL
+		       : place_last_line(said);
+}
+
+/* Remove the work directory if no node was ever started in it. */
+static void tidy_up(struct agent *a)
+{
+	bool is_up = is_for_up(a);
+
+	if (a->starter != 0)
+		reap_starter(a);
+	if (place_holder_of(a->callers) != 0 || state_is_guest(a->place))
+		return;
+	if (place_has(a->own_dir, "state/started") ||
+	    (is_up && (instance_has_served(a->own_dir) ||
+		       instance_is_orphan(a->own_dir))))
+		return;
+	/* Another caller may be connecting. Only `map` retries if that fails. */
+	if (!is_up || flock(a->entered, LOCK_EX | LOCK_NB) == 0 ||
+	    errno != EWOULDBLOCK)
+		destroy(a);
+}
+
+/* All results are printed. If other callers are connected, the last of them or the
+ * keeper cleans up. Returns an error message, or NULL. */
+static const char *conclude(struct agent *a, enum batch_state outcome)
+{
+	if (outcome == STATE_FAILED && a->starter != 0)
+		reap_starter(a);
+	if (!state_is_legacy(a->place))
+		state_move(a->place, outcome);
+	if (place_holder_of(a->callers) != 0)
+		return NULL;
+	if (outcome == STATE_FAILED && state_read(a->place) >= STATE_FAILED)
+		return keeper_shelve(a->place) ? NULL
+					       : "its daemon did not stop";
+	return destroy(a) ? NULL : "some files could not be removed";
+}
+
+static void end(struct agent *a, enum ending how)
+{
+	struct text said = {0};
+	const char *why = how == END_LEAVE ? leave(a, &said) : NULL;
+
+	if (a->reader > 0)
+		place_end_child(a->reader, SIGKILL);
+	a->reader = 0;
+	if (a->report.conflict !=
+	    CONFLICT_NONE) /* the batch here is not ours */
+		how = END_DETACH;
+	if (how == END_PAUSE)
+		keeper_pause(a->place);
+	/* An orphan may have the last copy of its keys in memory. */
+	if (how == END_STOP && !instance_is_orphan(a->own_dir) &&
+	    !instance_stop(a->own_dir))
+		why = "its daemon did not stop";
+	if (how == END_KEEP || how == END_REMOVE)
+		why = conclude(a, how == END_KEEP ? STATE_FAILED
+						  : STATE_DELIVERED);
+	else if (how < END_REMOVE)
+		tidy_up(a);
+	else if (why == NULL && !destroy(a))
+		why = "some files could not be removed";
+	if (why != NULL)
+		fail(a, why);
+	else
+		frames_put(&a->wire, FRAME_ENDED, NULL, 0);
+	a->is_over = true;
+	text_finish(&said);
+}
+
+static void hear_end(struct agent *a, struct bytes_in body)
+{
+	end(a, (enum ending)bytes_u8(&body));
+	if (bytes_u8(&body) != 0 && a->report.discarded[0] != '\0')
+		state_set_discarded(a->place, a->report.discarded);
+}
+
+/* ---- The loop ---- */
+
+static void obey(struct agent *a, enum frame type, struct bytes_in body)
+{
+	struct codec c = {.in = body};
+
+	if (type == FRAME_JOB && !a->has_job)
+		message_job(&c, &a->job);
+	if (c.in.bad || a->has_job == (type == FRAME_JOB)) {
+		end(a, END_DETACH);
+		return;
+	}
+	switch (type) {
+	case FRAME_JOB:
+		take_job(a, c.in);
+		break;
+	case FRAME_PROBE:
+		probe(a, &c);
+		break;
+	case FRAME_START:
+		start(a, &c);
+		break;
+	case FRAME_WORK:
+		work(a);
+		break;
+	case FRAME_READ:
+		start_reader(a, body);
+		break;
+	case FRAME_ITEMS:
+		buf_put(&a->to_reader.unsent, body.at, bytes_left(&body));
+		a->has_all_items = bytes_left(&body) == 0;
+		a->has_asked = false;
+		break;
+	case FRAME_RECEIVED:
+		/* The reader's input ends with the items, so use its output
+		 * socket. The next receipt replaces one that is dropped. */
+		frames_try_send(a->to_reader.in, type, body);
+		break;
+	case FRAME_PULL:
+		frames_widen(a->wire.out);
+		sender_start(&a->sender, body);
+		break;
+	case FRAME_END:
+		hear_end(a, body);
+		break;
+	default:
+		keep_working(a);
+	}
+}
+
+static void hear_caller(struct agent *a)
+{
+	int rc = frames_fill(&a->wire);
+	struct bytes_in body;
+	enum frame type;
+
+	while (!a->is_over && frames_next(&a->wire, &type, &body))
+		obey(a, type, body);
+	a->heard_ms = boot_ms();
+	if (rc < 0 && rc != -EAGAIN && !a->is_over)
+		end(a, END_DETACH);
+}
+
+static void turn(struct agent *a)
+{
+	bool is_behind = a->wire.unsent.len > BACKLOG_BYTES;
+	bool is_sending = a->wire.unsent.len > 0;
+	struct pollfd p[] = {
+		{a->wire.in, POLLIN, 0},
+		{a->starter_errors, POLLIN, 0},
+		{is_sending ? -1 : a->to_reader.in, POLLIN, 0},
+		{is_sending ? -1 : a->reader_errors, POLLIN, 0},
+		{is_sending || a->sender.is_active ? a->wire.out : -1, POLLOUT,
+		 0},
+		{a->to_reader.unsent.len > 0 ? a->to_reader.out : -1, POLLOUT,
+		 0}};
+
+	poll(p, sizeof(p) / sizeof(p[0]),
+	     boot_ms() < a->soon_ms ? QUICK_MS : SOON_MS);
+	if (p[1].revents != 0)
+		reap_starter(a);
+	if (a->has_job && !is_behind)
+		pass_warnings(a);
+	if (p[2].revents != 0)
+		pass_results(a);
+	else if (p[3].revents != 0) /* they must not overtake results */
+		pass_messages(a);
+	if (p[0].revents != 0)
+		hear_caller(a);
+	if (a->is_over)
+		return;
+	feed_reader(a);
+	if (a->sender.is_active && a->wire.unsent.len == 0)
+		sender_put(&a->sender, &a->wire);
+	if (a->has_job && !is_behind && boot_ms() >= a->report_ms)
+		report(a);
+	if (frames_flush(&a->wire) < 0 || boot_ms() - a->heard_ms > SILENCE_MS)
+		end(a, END_DETACH);
+}
+
+static bool is_place(const char *path)
+{
+	const char *name = strrchr(path, '/');
+	const char *dash = name != NULL && strncmp(name, "/ringfs-", 8) == 0
+				   ? strchr(name + 8, '-')
+				   : NULL;
+
+	return path[0] == '/' && dash != NULL && strchr(dash + 1, '-') != NULL;
+}
+
+static int run_agent(int argc, char **argv)
+{
+	static struct agent a = {
+		.listener = -1, .starter_errors = -1, .reader_errors = -1};
+
+	if (argc != 3 || !is_place(argv[1]))
+		cli_usage("agent",
+			  "only 'up', 'down' and 'map' use this subcommand");
+	a.place = argv[1];
+	a.up_place = argv[2][0] != '\0' ? argv[2] : NULL;
+	a.entered = place_enter(a.place);
+	a.callers = a.entered < 0 ? -1 : state_lock(a.place, LOCK_CALLERS);
+	if (a.callers < 0) {
+		cli_say("agent", "%s: %s", a.place, strerror(errno));
+		return EX_OSERR;
+	}
+	place_program();
+	title_enable();
+	find_nodes(&a, "");
+	unsetenv("NOTIFY_SOCKET");
+	signal(SIGPIPE, SIG_IGN);
+	signal(SIGHUP, SIG_IGN);
+	a.wire = (struct frames){.in = STDIN_FILENO, .out = STDOUT_FILENO};
+	a.to_reader = FRAMES_CLOSED;
+	buf_put(&a.wire.unsent, LINK_GREETING, strlen(LINK_GREETING));
+	fcntl(STDOUT_FILENO, F_SETFL, O_NONBLOCK);
+	a.heard_ms = boot_ms();
+	while (!a.is_over)
+		turn(&a);
+	close(a.callers);
+	close(a.entered);
+	while (frames_flush(&a.wire) == 0 && a.wire.unsent.len > 0 &&
+	       poll(&(struct pollfd){STDOUT_FILENO, POLLOUT, 0}, 1, REPORT_MS) >
+		       0)
+		continue;
+	return EX_OK;
+}
+
+const struct cli_verb verb_agent = {.name = "agent", .main = run_agent};

@@ -1,0 +1,435 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/agent/keeper.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/file.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "fs/cli/cli.h"
+#include "fs/cli/nodes.h"
+#include "fs/batch/hosts/basefile.h"
+#include "fs/batch/hosts/job.h"
+#include "fs/batch/hosts/instance.h"
+#include "fs/batch/hosts/place.h"
+#include "fs/batch/hosts/state.h"
+#include "fs/front/title.h"
+#include "gossip/base/duration.h"
+#include "gossip/base/fd.h"
+
+#define RESTART_MS 1000
+#define WAIT_MS	   25000
+#define STEP_MS	   5
+#define MISSES_MAX 3 /* a new queue may not have reached this node yet */
+
+struct keeper {
+	const char *place, *node_dir, *queue;
+	pid_t worker, starter; /* 0: none */
+	int worker_lock;
+	struct job job;			/* of the worker */
+	uint64_t worker_ms, starter_ms; /* earliest time of the next start */
+	uint64_t busy_ms;  /* when a caller or a command was last seen */
+	unsigned n_misses; /* successive looks that found the queue removed */
+};
+
+static void await_unlocked(const char *place, enum state_lock lock)
+{
+	for (int ms = 0; ms < WAIT_MS && state_holder(place, lock) != 0;
+	     ms += STEP_MS)
+		poll(NULL, 0, STEP_MS);
+}
+
+static void signal_keeper(const char *place, int signo)
+{
+	pid_t pid = state_holder(place, LOCK_KEEPER);
+
+	if (pid != 0)
+		kill(pid, signo);
+}
+
+static void remove_guest_queue(const char *place)
+{
+	char *queue = state_guest_queue(place);
+
+	if (queue != NULL)
+		keeper_remove_queue(place, queue);
+	free(queue);
+}
+
+/* The next run sends the base files again. */
+static bool shelve(const char *place)
+{
+	if (state_move(place, STATE_KEPT) < 0)
+		return true;
+	state_touch(place);
+	basefile_remove_all(place);
+	return instance_stop(place);
+}
+
+static bool remove_all(const char *place)
+{
+	/* All nodes of a delivered batch stop, so none could take over. */
+	bool is_stopped = state_read(place) == STATE_DELIVERED
+				  ? instance_stop_now(place)
+				  : instance_stop(place);
+
+	basefile_remove_all(place);
+	/* If we are killed after this call, the remaining files are not
+	 * mistaken for a node's state. */
+	instance_disown(place);
+	return is_stopped && place_remove(place) == 0;
+}
+
+/* ---- The keeper's process ---- */
+
+static void forget_worker(struct keeper *k)
+{
+	close(k->worker_lock);
+	job_finish(&k->job);
+	k->worker = 0;
+}
+
+static void stop_worker(struct keeper *k)
+{
+	if (k->worker == 0)
+		return;
+	place_end_child(k->worker, SIGQUIT);
+	forget_worker(k);
+}
+
+/* The lock is taken before the state is read. So an agent that pauses the batch,
+ * and then finds no lock, knows that nothing runs. */
+static void start_worker(struct keeper *k)
+{
+	k->worker_lock = state_lock(k->place, LOCK_WORKERS);
+	if (state_read(k->place) == STATE_RUNNING &&
+	    job_load(k->place, &k->job))
+		k->worker = job_spawn(&k->job, ROLE_WORKER, k->node_dir,
+				      (int[]){0, 1, 2});
+	if (k->worker <= 0)
+		forget_worker(k);
+}
+
+static void tend_worker(struct keeper *k)
+{
+	enum batch_state state = state_read(k->place);
+
+	if (k->worker != 0 && waitpid(k->worker, NULL, WNOHANG) != 0) {
+		forget_worker(k);
+		k->worker_ms = boot_ms() + RESTART_MS;
+	}
+	if (state == STATE_PAUSED || state == STATE_NEW)
+		stop_worker(k);
+	/* A new worker would create a removed queue again. */
+	if (state == STATE_RUNNING && k->worker == 0 && k->n_misses == 0 &&
+	    boot_ms() >= k->worker_ms && instance_pid(k->node_dir) != 0 &&
+	    instance_has_room(k->node_dir, WORK_ROOM_MIB))
+		start_worker(k);
+	/* Another batch with the same file may have ended. */
+	for (size_t i = 0; k->worker != 0 && i < k->job.paths.n; i++)
+		if (!place_has(k->job.dir, k->job.paths.at[i].base))
+			basefile_put_all(k->place, &k->job);
+}
+
+static void tend_node(struct keeper *k)
+{
+	static const struct instance_wish wish = {.is_batch = true,
+						  .is_restart = true};
+
+	if (k->starter > 0 && waitpid(k->starter, NULL, WNOHANG) == 0)
+		return;
+	k->starter = 0;
+	if (boot_ms() < k->starter_ms ||
+	    !place_has(k->place, "state/started") ||
+	    instance_pid(k->place) != 0)
+		return;
+	k->starter = instance_start(k->place, &wish, STDERR_FILENO);
+	k->starter_ms = boot_ms() + RESTART_MS;
+}
+
+/* Do not rely on status/json, which may omit a batch that has no workers. */
+static bool is_guest_queue_gone(const struct keeper *k)
+{
+	char *path = xasprintf("%s/mnt/queues/%s", k->node_dir, k->queue);
+	bool is_gone = state_is_guest(k->place) && access(path, F_OK) < 0 &&
+		       errno == ENOENT;
+
+	free(path);
+	return is_gone;
+}
+
+static void look_at_queue(struct keeper *k)
+{
+	static const struct duration_rule rule = {SECOND_MS, 0, UINT64_MAX,
+						  true};
+	char why[GOSSIP_ERRMSG_SIZE];
+	struct node_facts facts;
+	json_t *status = NULL;
+
+	instance_look(k->node_dir, &facts, &status);
+	const json_t *queue = instance_queue(status, k->queue);
+
+	if (facts.is_ready && queue == NULL && is_guest_queue_gone(k))
+		k->n_misses++;
+	else
+		k->n_misses = 0;
+	if (queue != NULL) {
+		const char *keep =
+			nodes_word(json_object_get(queue, "policy"), "keep");
+		uint64_t ms = state_keep_s(k->place) * SECOND_MS;
+
+		duration_parse(keep, &rule, &ms, why);
+		state_set_keep(k->place, ms / SECOND_MS);
+		if (facts.is_ready && nodes_number(queue, "running") > 0)
+			k->busy_ms = boot_ms();
+		state_set_progress(k->place, state_progress_of(queue));
+	}
+	json_decref(status);
+}
+
+/* A caller that names only other hosts of the ring of `up` cannot clean up here,
+ * but it removes the queue. */
+static bool has_ended_elsewhere(const struct keeper *k)
+{
+	return k->n_misses >= MISSES_MAX;
+}
+
+static bool is_abandoned(struct keeper *k)
+{
+	if (state_holder(k->place, LOCK_CALLERS) != 0) {
+		k->busy_ms = boot_ms();
+		k->n_misses = 0;
+		return false;
+	}
+	enum batch_state state = state_read(k->place);
+
+	state_touch(k->place);
+	return (state != STATE_PAUSED && state != STATE_RUNNING) ||
+	       has_ended_elsewhere(k) ||
+	       (boot_ms() - k->busy_ms) / SECOND_MS >= state_keep_s(k->place);
+}
+
+/* A caller that has just connected keeps the batch, and starts another keeper. */
+static void clean_up(const struct keeper *k)
+{
+	const char *place = k->place;
+	enum batch_state state = state_read(place);
+
+	if (state_try_lock(place, LOCK_CALLERS) < 0 && state != STATE_NEW)
+		return;
+	if (state == STATE_FAILED || state == STATE_KEPT) {
+		shelve(place);
+	} else {
+		if (!has_ended_elsewhere(k)) /* a new run may have the name */
+			remove_guest_queue(place);
+		remove_all(place);
+	}
+}
+
+static _Noreturn void keep(struct keeper *k, const sigset_t *signals)
+{
+	bool is_over = false;
+	int signo = 0;
+
+	while (signo != SIGTERM && !is_over) {
+		tend_node(k);
+		tend_worker(k);
+		signo = sigtimedwait(signals, NULL, &(struct timespec){1, 0});
+		if (signo < 0)
+			look_at_queue(k);
+		is_over = signo != SIGTERM && is_abandoned(k);
+	}
+	if (state_read(k->place) == STATE_FAILED)
+		look_at_queue(k); /* for the final progress */
+	stop_worker(k);
+	if (k->starter > 0) {
+		kill(-k->starter, SIGTERM);
+		place_end_child(k->starter, SIGTERM);
+	}
+	if (state_read(k->place) == STATE_FAILED)
+		look_at_queue(k); /* for the final keep time */
+	if (is_over)
+		clean_up(k);
+	_exit(0);
+}
+
+static void close_standard_streams(void)
+{
+	int null = open("/dev/null", O_RDWR);
+
+	for (int fd = 0; fd < 3; fd++)
+		dup2(null, fd);
+}
+
+/* Closing `ready` tells the agent that the lock is held. */
+static _Noreturn void be_keeper(struct keeper *k, int ready)
+{
+	sigset_t signals;
+
+	title_set("keeper");
+	sigemptyset(&signals);
+	sigaddset(&signals, SIGTERM);
+	sigaddset(&signals, SIGUSR1);
+	sigaddset(&signals, SIGCHLD);
+	sigprocmask(SIG_BLOCK, &signals, NULL);
+	close_standard_streams();
+	dup2(ready, 3);
+	fd_close_range(4, UINT_MAX);
+	setenv(JOB_PLACE, k->place, 1);
+	if (state_try_lock(k->place, LOCK_KEEPER) < 0 || chdir("/") < 0)
+		_exit(0);
+	/* systemd-tmpfiles skips locked directories. */
+	flock(open(k->place, O_RDONLY | O_CLOEXEC), LOCK_SH | LOCK_NB);
+	close(3);
+	keep(k, &signals);
+}
+
+/* ---- For the agent ---- */
+
+void keeper_start(const char *place, const char *node_dir, const char *queue)
+{
+	struct keeper k = {place, node_dir, queue, .busy_ms = boot_ms()};
+	int ends[2];
+
+	if (state_holder(place, LOCK_KEEPER) != 0 || pipe2(ends, O_CLOEXEC) < 0)
+		return;
+	pid_t pid = fork();
+
+	if (pid == 0) {
+		if (setsid() >= 0 && fork() == 0)
+			be_keeper(&k, ends[1]);
+		_exit(0);
+	}
+	close(ends[1]);
+	poll(&(struct pollfd){.fd = ends[0]}, 1, WAIT_MS);
+	close(ends[0]);
+	if (pid > 0)
+		waitpid(pid, NULL, 0);
+}
+
+void keeper_wake(const char *place)
+{
+	signal_keeper(place, SIGUSR1);
+}
+
+void keeper_pause(const char *place)
+{
+	enum batch_state state = state_read(place);
+
+	if (state == STATE_NEW || state == STATE_KEPT)
+		return;
+	if (state_is_legacy(place))
+		keeper_stop(place);
+	if (state_move(place, STATE_PAUSED) < 0)
+		keeper_stop(place);
+	keeper_wake(place);
+	await_unlocked(place, LOCK_WORKERS);
+}
+
+void keeper_stop(const char *place)
+{
+	signal_keeper(place, SIGTERM);
+	await_unlocked(place, LOCK_KEEPER);
+}
+
+static void remove_queue(const char *node_dir, const char *queue)
+{
+	struct text said = {0};
+
+	place_run((const char *[]){"ringfs", "queue", "--remove", "--force",
+				   "-m", place_path(node_dir, "mnt"), "--",
+				   queue, NULL},
+		  &said);
+	text_finish(&said);
+}
+
+void keeper_remove_queue(const char *place, const char *queue)
+{
+	char *node_dir = state_node_dir(place);
+
+	remove_queue(node_dir, queue);
+	free(node_dir);
+}
+
+void keeper_begin_removal(const char *place, const char *queue)
+{
+	char *node_dir = state_node_dir(place);
+	pid_t pid = fork();
+
+	if (pid == 0) {
+		close_standard_streams();
+		fd_close_range(3, UINT_MAX);
+		if (setsid() >= 0 && fork() == 0)
+			remove_queue(node_dir, queue);
+		_exit(0);
+	}
+	if (pid > 0)
+		waitpid(pid, NULL, 0);
+	free(node_dir);
+}
+
+bool keeper_shelve(const char *place)
+{
+	keeper_stop(place);
+	return shelve(place);
+}
+
+/* A queue in the ring of `up` stays, because the new run may already be using it
+ * on other hosts. The reader discards its results. */
+void keeper_reset(const char *place)
+{
+	keeper_stop(place);
+	instance_stop(place);
+	instance_disown(place);
+	place_remove(place_path(place, "state"));
+	unlink(place_path(place, "options"));
+	state_move(place, STATE_NEW);
+}
+
+bool keeper_clear(const char *place)
+{
+	keeper_stop(place);
+	remove_guest_queue(place);
+	return remove_all(place);
+}
+
+bool keeper_clear_guests(const char *place, const char *node_dir)
+{
+	struct strings others = {0};
+	bool are_gone = true;
+
+	place_list_others(place, &others);
+	for (size_t i = 0; i < others.n; i++) {
+		const char *other = others.at[i].base;
+		char *dir = state_node_dir(other);
+
+		if (strcmp(dir, node_dir) == 0 &&
+		    state_holder(other, LOCK_CALLERS) == 0) {
+			keeper_stop(other);
+			are_gone &= !place_has(other, ".") || remove_all(other);
+		}
+		free(dir);
+	}
+	strings_finish(&others);
+	return are_gone;
+}
+
+void keeper_sweep(const char *place)
+{
+	struct strings others = {0};
+
+	place_list_others(place, &others);
+	for (size_t i = 0; i < others.n; i++) {
+		const char *other = others.at[i].base;
+
+		if (state_is_expired(other) &&
+		    state_holder(other, LOCK_KEEPER) == 0 &&
+		    state_holder(other, LOCK_CALLERS) == 0)
+			remove_all(other);
+	}
+	strings_finish(&others);
+}

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: MIT */
+/* Answers FRAME_PULL: sends a large result from this host's store straight to
+ * the caller (fs/batch/run/delivery.h). */
+#ifndef FS_BATCH_AGENT_SENDER_H
+#define FS_BATCH_AGENT_SENDER_H
+
+#include "fs/batch/hosts/frames.h"
+
+/* Start from {0}. */
+struct sender {
+	bool is_active;
+
+	/* Private to sender.c. */
+	uint32_t serial;
+	int fd; /* negative if the file cannot be opened */
+	uint64_t offset, size;
+};
+
+/* Start on request, the body of a FRAME_PULL. Abandons the previous one. */
+void sender_start(struct sender *s, struct bytes_in request);
+
+/* Queue the next FRAME_PULLED. s must be active. */
+void sender_put(struct sender *s, struct frames *wire);
+
+#endif

@@ -1,0 +1,292 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/hosts/basefile.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "fs/cli/cli.h"
+#include "fs/batch/hosts/place.h"
+#include "fs/text/item.h"
+#include "gossip/base/util.h"
+
+#define FILES_BYTES (16 << 20) /* of all base files */
+
+#define RECEIPT ".ringfs%s-" /* with the end of the place's name */
+
+static bool leads_out(const char *path)
+{
+	char *closed = xasprintf("/%s/", path);
+	bool does = path[0] == '/' || strstr(closed, "/../") != NULL;
+
+	free(closed);
+	return does;
+}
+
+void basefile_add(const char *verb, struct job *job, const char *path)
+{
+	static size_t n_bytes;
+	struct text bytes = {0};
+	struct stat st = {0};
+	int rc = stat(path, &st) < 0 ? -errno : 0;
+
+	if (leads_out(path))
+		cli_usage(verb,
+			  "--basefile %s: must be a relative path without '..'",
+			  path);
+	if (rc == 0 && (!S_ISREG(st.st_mode) ||
+			(n_bytes += (size_t)st.st_size) > FILES_BYTES))
+		cli_usage(verb,
+			  "--basefile %s: must be a regular file, and all base "
+			  "files together are limited to 16 MiB",
+			  path);
+	uint8_t head[FILE_HEAD_BYTES];
+	struct bytes_out out = bytes_out_of(head, sizeof(head));
+
+	bytes_put_u8(&out, access(path, X_OK) == 0);
+	bytes_put_u64(&out, (uint64_t)st.st_mtim.tv_sec);
+	bytes_put_u32(&out, (uint32_t)st.st_mtim.tv_nsec);
+	text_add(&bytes, head, sizeof(head));
+	if (rc == 0)
+		rc = cli_read_file(AT_FDCWD, path, &bytes);
+	if (rc < 0)
+		cli_usage(verb, "--basefile %s: %s", path, strerror(-rc));
+	strings_add(&job->paths, path, strlen(path));
+	strings_add(&job->contents, bytes.base, bytes.len);
+	text_finish(&bytes);
+}
+
+/* Return the path of the receipt that would mark this file as created by the
+ * batch. Renaming the file does not change the receipt's name. free() releases
+ * the result. */
+static char *receipt_of(const char *place, const char *path)
+{
+	char digest[ITEM_DIGEST_SIZE];
+	struct statx st = {0};
+
+	statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW | AT_STATX_FORCE_SYNC,
+	      STATX_BASIC_STATS | STATX_BTIME, &st);
+	char *facts =
+		xasprintf("%llu %llu %lld.%u %lld.%u", st.stx_ino, st.stx_size,
+			  st.stx_mtime.tv_sec, st.stx_mtime.tv_nsec,
+			  st.stx_btime.tv_sec, st.stx_btime.tv_nsec);
+
+	item_digest(facts, strlen(facts), digest);
+	free(facts);
+	return xasprintf("%.*s/" RECEIPT "%s", (int)(strrchr(path, '/') - path),
+			 path, strrchr(place, '-'), digest);
+}
+
+/* Return whether another batch has a receipt for the same copy. */
+static bool is_shared(const char *receipt)
+{
+	const char *name = strrchr(receipt, '/') + 1;
+	char *dir = xasprintf("%.*s", (int)(name - receipt), receipt);
+	char *pattern = xasprintf(RECEIPT "%s", "-*", strrchr(name, '-') + 1);
+	DIR *list = opendir(dir);
+	bool is = false;
+
+	for (struct dirent *e;
+	     !is && list != NULL && (e = readdir(list)) != NULL;)
+		is = fnmatch(pattern, e->d_name, 0) == 0 &&
+		     strcmp(e->d_name, name) != 0;
+	if (list != NULL)
+		closedir(list);
+	free(pattern);
+	free(dir);
+	return is;
+}
+
+/* If another batch created the file, add our receipt, so that the other batch
+ * does not replace or remove it. */
+static void share(const char *place, const char *path)
+{
+	char *receipt = receipt_of(place, path);
+	int fd = is_shared(receipt)
+			 ? open(receipt,
+				O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)
+			 : -1;
+
+	if (fd >= 0)
+		close(fd);
+	free(receipt);
+}
+
+/* The path of a directory ends with a slash. */
+static void note(const char *place, const char *path, size_t len)
+{
+	char *entry = xasprintf("%.*s", (int)len, path);
+	int fd = open(place_path(place, "made"),
+		      O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
+
+	if (fd >= 0) {
+		write_all(fd, entry, strlen(entry) + 1);
+		close(fd);
+	}
+	free(entry);
+}
+
+/* Preserve the caller's mtime, because a program that looks newer would
+ * invalidate earlier results. */
+static int write_draft(int fd, const struct text *bytes)
+{
+	struct bytes_in head = bytes_in_of(bytes->base, FILE_HEAD_BYTES);
+	struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}};
+	int rc = write_all(fd, bytes->base + FILE_HEAD_BYTES,
+			   bytes->len - FILE_HEAD_BYTES);
+
+	fchmod(fd, bytes_u8(&head) != 0 ? 0700 : 0600);
+	times[1].tv_sec = (time_t)bytes_u64(&head);
+	times[1].tv_nsec = bytes_u32(&head);
+	futimens(fd, times);
+	return close(fd) < 0 && rc == 0 ? -errno : rc;
+}
+
+/* The receipt comes first, so that no host sees the file without it. Unlike
+ * rename(2), link(2) replaces nothing; but some file systems lack it. */
+static int publish(const char *place, const char *draft, const char *path)
+{
+	char *receipt = receipt_of(place, draft),
+	     *former = receipt_of(place, path);
+	int fd = open(receipt, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	int rc = fd < 0 ? -errno : close(fd);
+
+	if (rc == 0 && link(draft, path) < 0) {
+		if (errno == EEXIST && access(former, F_OK) < 0)
+			rc = -EEXIST;
+		else if (is_shared(former))
+			rc = -EBUSY;
+		else if (rename(draft, path) < 0)
+			rc = -errno;
+	}
+	if (rc < 0)
+		unlink(receipt);
+	free(former);
+	free(receipt);
+	return rc;
+}
+
+static void make_parents(const char *place, char *path, size_t n_dir)
+{
+	bool is_made = false;
+
+	for (char *end = path + n_dir; (end = strchr(end + 1, '/')) != NULL;) {
+		*end = '\0';
+		is_made |= mkdir(path, 0777) == 0;
+		*end = '/';
+		if (is_made)
+			note(place, path, (size_t)(end + 1 - path));
+	}
+}
+
+static int put_file(const char *place, const char *path,
+		    const struct text *bytes)
+{
+	char *draft = xasprintf("%s.ringfs-XXXXXX", path);
+	int fd = mkostemp(draft, O_CLOEXEC);
+	int rc = fd < 0 ? -errno : write_draft(fd, bytes);
+
+	if (rc == 0)
+		rc = publish(place, draft, path);
+	if (fd >= 0)
+		unlink(draft);
+	free(draft);
+	return rc;
+}
+
+static bool is_in_place(const char *path, const struct text *bytes)
+{
+	return place_file_is(path, bytes->base + FILE_HEAD_BYTES,
+			     bytes->len - FILE_HEAD_BYTES);
+}
+
+const char *basefile_put_all(const char *place, const struct job *job)
+{
+	static char why[WHY_SIZE];
+	int rc = 0;
+
+	for (size_t i = 0; i < job->paths.n && rc == 0; i++) {
+		const struct text *bytes = &job->contents.at[i];
+		char *path =
+			xasprintf("%s/%s", job->dir, job->paths.at[i].base);
+
+		make_parents(place, path, strlen(job->dir));
+		note(place, path, strlen(path)); /* whichever host makes it */
+		if (!is_in_place(path, bytes))
+			rc = put_file(place, path, bytes);
+		if (rc < 0 && is_in_place(path, bytes)) /* by another host */
+			rc = 0;
+		if (rc == 0)
+			share(place, path);
+		snprintf(
+			why, sizeof(why), "--basefile: %s: %s", path,
+			rc == -EEXIST ? "another file has this name on the "
+					"host; remove it, or choose a --workdir"
+			: rc == -EBUSY
+				? "another batch uses the old version of this "
+				  "file; drop that batch, or choose a --workdir"
+				: strerror(-rc));
+		free(path);
+	}
+	return rc < 0 ? why : NULL;
+}
+
+static void remove_file(const char *place, const char *path)
+{
+	char *receipt = receipt_of(place, path);
+
+	/* Check twice, in case the other batch ends at the same time. */
+	if (access(receipt, F_OK) == 0 &&
+	    (!is_shared(receipt) ||
+	     (unlink(receipt) == 0 && !is_shared(receipt))))
+		unlink(path);
+	free(receipt);
+}
+
+/* Also remove the receipts of other hosts. Otherwise a shared directory might
+ * not be empty yet when we try to remove it. */
+static void remove_receipts(const char *place, const char *path)
+{
+	char *dir =
+		xasprintf("%.*s", (int)(strrchr(path, '/') + 1 - path), path);
+	char *prefix = xasprintf(RECEIPT, strrchr(place, '-'));
+	DIR *list = opendir(dir);
+
+	for (struct dirent *e; list != NULL && (e = readdir(list)) != NULL;)
+		if (strncmp(e->d_name, prefix, strlen(prefix)) == 0)
+			unlinkat(dirfd(list), e->d_name, 0);
+	if (list != NULL)
+		closedir(list);
+	free(prefix);
+	free(dir);
+}
+
+void basefile_remove_all(const char *place)
+{
+	struct text made = {0};
+	struct strings paths = {0};
+
+	cli_read_file(AT_FDCWD, place_path(place, "made"), &made);
+	for (size_t at = 0, len; at < made.len; at += len + 1) {
+		const char *path = made.base + at;
+
+		len = strlen(path);
+		if (path[0] != '/' || at + len == made.len) /* truncated */
+			continue;
+		strings_add(&paths, path, len);
+		if (path[len - 1] != '/')
+			remove_file(place, path);
+	}
+	for (size_t i = paths.n; i-- > 0;) {
+		const struct text *path = &paths.at[i];
+
+		remove_receipts(place, path->base);
+		if (path->base[path->len - 1] == '/')
+			rmdir(path->base);
+	}
+	strings_finish(&paths);
+	text_finish(&made);
+}

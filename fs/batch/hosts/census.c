@@ -1,0 +1,303 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/hosts/census.h"
+
+const struct node_facts *plan_node(const struct plan *p, size_t host)
+{
+	const struct report *r = &p->hosts[host].report;
+
+	return p->is_guest ? &r->standing : &r->own;
+}
+
+/* A batch stays in the ring in which it started. A new batch uses the ring of
+ * `up` if that ring is running and includes all hosts, and has no discarded run. */
+bool census_should_be_guest(const struct plan *p)
+{
+	const char *ring = NULL;
+	bool was_guest = false, has_all = true, runs = false;
+
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		const struct report *r = &p->hosts[i].report;
+
+		if (!is_in(p, i, IN(GREETED)))
+			continue;
+		if (r->own.ring[0] != '\0' ||
+		    r->standing.tombstone != TOMBSTONE_NONE)
+			return false;
+		ring = ring != NULL ? ring : r->standing.ring;
+		has_all &= strcmp(ring, r->standing.ring) == 0;
+		runs |= r->standing.is_ready;
+		was_guest |= r->was_guest && r->standing.ring[0] != '\0';
+	}
+	return was_guest || (has_all && runs);
+}
+
+/* Return whether the ring on host `holder` can never regain a quorum, because
+ * too many of its voters report that they have lost their state. */
+static bool is_lost(const struct plan *p, size_t holder)
+{
+	const struct node_facts *node = plan_node(p, holder);
+	size_t n_lost = 0;
+
+	for (size_t v = 0; v < node->n_voters; v++) {
+		bool has_none = false, has_state = false;
+
+		for (size_t i = 0; i < p->n_hosts; i++) {
+			if (holds(p, i, node->ring))
+				has_state |= strcmp(plan_node(p, i)->name,
+						    node->voters[v]) == 0;
+			else if (is_in(p, i, HAS_AGENT))
+				has_none |= strcmp(p->hosts[i].name,
+						   node->voters[v]) == 0;
+		}
+		n_lost += has_none && !has_state;
+	}
+	return n_lost > 0 && 2 * (node->n_voters - n_lost) <= node->n_voters;
+}
+
+/* A run that was delivered is still wanted if another caller has added items. */
+static bool has_tombstone(const struct plan *p, const char *ring)
+{
+	enum tombstone tombstone = TOMBSTONE_NONE;
+	bool has_items = false;
+
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		const struct node_facts *node = plan_node(p, i);
+
+		if (!holds(p, i, ring))
+			continue;
+		if (node->tombstone != TOMBSTONE_NONE)
+			tombstone = node->tombstone;
+		has_items |= node->is_ready && node->n_unfinished > 0;
+	}
+	return tombstone == TOMBSTONE_DISCARDED ||
+	       (tombstone == TOMBSTONE_DELIVERED && !has_items);
+}
+
+/* Return whether the caller or a host knows that ring is obsolete. That no longer
+ * counts once we have begun to use the ring, or that host has rejoined it. */
+static bool is_obsolete(const struct plan *p, const char *ring)
+{
+	if (p->is_admitted && strcmp(ring, p->ring) == 0)
+		return false;
+	if (has_tombstone(p, ring))
+		return true;
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (strcmp(p->hosts[i].report.discarded, ring) == 0 &&
+		    strcmp(plan_node(p, i)->ring, ring) != 0)
+			return true;
+	return false;
+}
+
+/* One holder may have an outdated list of voters, so all must agree. */
+bool census_may_replace(const struct plan *p, const char *ring)
+{
+	bool is_wanted =
+		strcmp(ring, p->abandoned) != 0 && !is_obsolete(p, ring);
+	size_t n_holders = 0;
+
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		if (!holds(p, i, ring))
+			continue;
+		if (is_wanted && !is_lost(p, i))
+			return false;
+		n_holders++;
+	}
+	return p->goal == GOAL_BATCH && !p->is_guest && n_holders > 0;
+}
+
+/* Choose the ring that most hosts have. A node that is ready counts twice, and one
+ * that runs commands outweighs all that do not. */
+static size_t weight(const struct plan *p, size_t i)
+{
+	if (!plan_node(p, i)->is_ready)
+		return 1;
+	return p->hosts[i].report.state == STATE_RUNNING ? 2 * p->n_hosts : 2;
+}
+
+void census_choose_ring(struct plan *p)
+{
+	size_t best = 0;
+
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		const char *ring = plan_node(p, i)->ring;
+		size_t score = 0;
+
+		for (size_t k = 0; holds(p, i, ring) && k < p->n_hosts; k++)
+			if (holds(p, k, ring))
+				score += weight(p, k);
+		if (score > best && !census_may_replace(p, ring)) {
+			best = score;
+			memcpy(p->ring, ring, sizeof(p->ring));
+		}
+	}
+}
+
+static bool has_voter(const struct plan *p, const char *ring, const char *name)
+{
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (holds(p, i, ring) &&
+		    strcmp(plan_node(p, i)->name, name) == 0)
+			return true;
+	return false;
+}
+
+/* Return whether the ring of holder runs, or most of its voters have answered. */
+static bool sees_majority(const struct plan *p, size_t holder)
+{
+	const struct node_facts *node = plan_node(p, holder);
+	size_t n_present = 0;
+
+	for (size_t v = 0; v < node->n_voters; v++)
+		n_present += has_voter(p, node->ring, node->voters[v]);
+	return node->is_ready || 2 * n_present > node->n_voters;
+}
+
+bool census_lacks_majority(const struct plan *p, const char *ring)
+{
+	size_t n_holders = 0;
+
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		if (is_in(p, i, IN(CONNECTING)) && p->hosts[i].n_failures == 0)
+			return false;
+		if (!holds(p, i, ring))
+			continue;
+		if (sees_majority(p, i))
+			return false;
+		n_holders++;
+	}
+	return n_holders > 0;
+}
+
+static bool has_work(const struct plan *p, size_t i)
+{
+	unsigned state = p->hosts[i].report.state;
+
+	return state == STATE_RUNNING || state == STATE_KEPT ||
+	       (state == STATE_PAUSED && plan_node(p, i)->n_unfinished > 0);
+}
+
+bool census_is_idle(const struct plan *p)
+{
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (holds(p, i, p->ring) &&
+		    (has_work(p, i) ||
+		     p->hosts[i].report.state > STATE_RUNNING))
+			return false;
+	return true;
+}
+
+bool census_has_other_ring(const struct plan *p, size_t i)
+{
+	const char *ring = plan_node(p, i)->ring;
+
+	return holds(p, i, ring) && !holds(p, i, p->ring) && has_work(p, i) &&
+	       sees_majority(p, i) && !census_may_replace(p, ring);
+}
+
+/* ---- Hosts that are known only as voters ---- */
+
+static size_t find_host(const struct plan *p, const char *node)
+{
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (strcmp(p->hosts[i].name, node) == 0 ||
+		    strcmp(p->hosts[i].report.own.name, node) == 0)
+			return i;
+	return PLAN_NOBODY;
+}
+
+void census_note_voters(struct plan *p, const struct node_facts *node)
+{
+	for (size_t v = 0; node->ring[0] != '\0' && v < node->n_voters; v++) {
+		size_t k = 0;
+
+		while (k < p->n_voters &&
+		       strcmp(p->voters[k], node->voters[v]) != 0)
+			k++;
+		if (k == p->n_voters && k < VOTERS_MAX)
+			memcpy(p->voters[p->n_voters++], node->voters[v],
+			       NODE_NAME_SIZE);
+	}
+}
+
+bool census_was_voter(const struct plan *p, size_t i)
+{
+	for (size_t v = 0; v < p->n_voters; v++)
+		if (find_host(p, p->voters[v]) == i)
+			return true;
+	return false;
+}
+
+bool census_misses_hosts(const struct plan *p)
+{
+	bool misses = false;
+
+	for (size_t i = 0; i < p->n_hosts; i++)
+		misses |= !is_in(p, i, HAS_AGENT);
+	for (size_t v = 0; v < p->n_voters; v++)
+		misses |= find_host(p, p->voters[v]) == PLAN_NOBODY;
+	return misses;
+}
+
+bool census_discards_runs(const struct plan *p)
+{
+	bool discards = p->may_start_over;
+
+	for (size_t i = 0; i < p->n_hosts; i++)
+		discards |= p->hosts[i].report.former.ring[0] != '\0';
+	return discards;
+}
+
+void census_record_ring(struct plan *p, const char *ring,
+			enum tombstone tombstone)
+{
+	p->record = (struct plan_record){.ring = ring, .tombstone = tombstone};
+	p->act(p->data, ACT_RECORD, PLAN_NOBODY);
+}
+
+static void record_absent(struct plan *p, const char *node)
+{
+	p->record = (struct plan_record){.ring = p->ring, .absent = node};
+	p->act(p->data, ACT_RECORD, PLAN_NOBODY);
+}
+
+/* Without --fresh, only the kept run is obsolete. An absent host may have a later one. */
+void census_record_discards(struct plan *p)
+{
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		const struct plan_host *h = &p->hosts[i];
+		const char *former = h->report.former.ring;
+
+		if (former[0] != '\0' && strcmp(former, p->ring) != 0)
+			census_record_ring(p, former, TOMBSTONE_DISCARDED);
+		if (p->may_start_over && !is_in(p, i, HAS_AGENT) &&
+		    !h->has_no_state)
+			record_absent(p, h->name);
+	}
+}
+
+bool census_survives_cleanup(const struct plan *p)
+{
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		const struct node_facts *node = plan_node(p, i);
+		size_t n_left = 0;
+
+		if (!node->is_ready || strcmp(node->ring, p->ring) != 0)
+			continue;
+		for (size_t v = 0; v < node->n_voters; v++) {
+			size_t host = find_host(p, node->voters[v]);
+
+			n_left += host == PLAN_NOBODY ||
+				  !is_in(p, host, IN(ENDED));
+		}
+		if (2 * n_left > node->n_voters)
+			return true;
+	}
+	return false;
+}
+
+void plan_put_left_out(const struct plan *p, struct text *out)
+{
+	for (size_t v = 0; v < p->n_voters; v++)
+		if (find_host(p, p->voters[v]) == PLAN_NOBODY)
+			text_printf(out, " %s", p->voters[v]);
+}

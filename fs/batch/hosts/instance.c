@@ -1,0 +1,545 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/hosts/instance.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/batch/ssh/mounter.h"
+#include "fs/cli/cli.h"
+#include "fs/cli/nodes.h"
+#include "fs/batch/hosts/net.h"
+#include "fs/batch/hosts/place.h"
+#include "fs/daemon/mount/mounts.h"
+#include "fs/front/title.h"
+#include "gossip/base/fd.h"
+#include "gossip/base/util.h"
+
+#define LOOK_MS	       2000
+#define STOP_MS	       12000 /* the daemon waits 8 s for its workers */
+#define PROMOTIONS_MAX 3     /* a busy daemon may refuse one */
+#define PORT_RACES_MAX 16
+#define STEP_MS	       5
+#define ROOM_MIB       100 /* the log takes 16, and output needs 64 to be free */
+#define OUTPUT_MIB     "16777216" /* so that a batch's output is never dropped */
+
+/* The file `options`. Only this host reads it:
+ *   port " " is_client " " is_loopback " " name */
+struct options {
+	unsigned port, is_client, is_loopback;
+	char name[NODE_NAME_SIZE];
+	bool has_moved; /* to another port; this is not stored */
+};
+
+/* ---- Disk space ---- */
+
+bool instance_has_room(const char *dir, unsigned mib)
+{
+	struct statfs fs;
+
+	return statfs(dir, &fs) < 0 ||
+	       fs.f_bavail * (uint64_t)fs.f_bsize >= (uint64_t)mib << 20;
+}
+
+/* ---- Facts ---- */
+
+static void read_string(const char *dir, const char *name, char *out,
+			size_t size)
+{
+	struct text text = {0};
+
+	cli_read_file(AT_FDCWD, place_path(dir, name), &text);
+	snprintf(out, size, "%s", text.base);
+	text_finish(&text);
+}
+
+static void read_options(const char *dir, struct options *o)
+{
+	char line[2 * NODE_NAME_SIZE], *at = line;
+
+	read_string(dir, "options", line, sizeof(line));
+	o->has_moved = false;
+	o->port = (unsigned)strtoul(at, &at, 10);
+	o->is_client = (unsigned)strtoul(at, &at, 10);
+	o->is_loopback = (unsigned)strtoul(at, &at, 10);
+	snprintf(o->name, sizeof(o->name), "%s", at + strspn(at, " "));
+}
+
+static int write_options(const char *dir, const struct options *o)
+{
+	char *line = xasprintf("%u %u %u %s", o->port, o->is_client,
+			       o->is_loopback, o->name);
+	int rc = place_write(dir, "options", line, strlen(line));
+
+	free(line);
+	return rc;
+}
+
+static json_t *read_status(const char *dir)
+{
+	struct cli_mount m = {
+		.fd = open(place_path(dir, "mnt"), O_PATH | O_CLOEXEC)};
+	json_t *document = NULL;
+
+	if (m.fd < 0)
+		return NULL;
+	int rc = nodes_read(&m, LOOK_MS, &document);
+
+	close(m.fd);
+	return rc == 0 ? document : NULL;
+}
+
+pid_t instance_pid(const char *dir)
+{
+	int fd = open(place_path(dir, "state/lock"), O_RDONLY | O_CLOEXEC);
+	char digits[16] = "";
+
+	if (fd < 0)
+		return 0;
+	bool runs = flock(fd, LOCK_SH | LOCK_NB) < 0 &&
+		    read(fd, digits, sizeof(digits) - 1) > 0;
+
+	close(fd);
+	return runs ? (pid_t)strtol(digits, NULL, 10) : 0;
+}
+
+static bool has_log(const char *dir)
+{
+	glob_t segments = {0};
+	bool has = glob(place_path(dir, "state/wal/*.seg"), 0, NULL,
+			&segments) == 0;
+
+	globfree(&segments);
+	return has;
+}
+
+bool instance_has_data(const char *dir)
+{
+	return place_has(dir, "state/identity") || has_log(dir);
+}
+
+/* A cleaner of temporary files deletes the small files long before the log. A log
+ * is therefore enough evidence, unless the first start was incomplete: there is no
+ * file `place`, and the identity says joining (format 2) or bootstrapping (3). */
+bool instance_has_served(const char *dir)
+{
+	char format[sizeof("format N")];
+
+	if (place_has(dir, "facts"))
+		return instance_has_data(dir) ||
+		       place_has(dir, "state/store/keys.db");
+	read_string(dir, "state/identity", format, sizeof(format));
+	const bool is_incomplete = !place_has(dir, "state/place") &&
+				   (strcmp(format, "format 2") == 0 ||
+				    strcmp(format, "format 3") == 0);
+
+	return has_log(dir) && !is_incomplete;
+}
+
+void instance_disown(const char *dir)
+{
+	unlink(place_path(dir, "facts"));
+	unlink(place_path(dir, "state/started"));
+	place_remove(place_path(dir, "state/wal"));
+}
+
+/* A state whose node was never ready belongs to no ring. */
+static void read_ring(const char *dir, char ring[ID_SIZE])
+{
+	char identity[256];
+
+	read_string(dir, "state/identity", identity, sizeof(identity));
+	const char *at = strstr(identity, "cluster ");
+
+	snprintf(ring, ID_SIZE, "%s",
+		 at != NULL && place_has(dir, "state/started") ? at + 8 : "");
+}
+
+static json_t *ask_daemon(const char *dir)
+{
+	return instance_pid(dir) != 0 ? read_status(dir) : NULL;
+}
+
+bool instance_is_orphan(const char *dir)
+{
+	json_t *status = place_has(dir, "state/lock") ? NULL : read_status(dir);
+	const bool is_orphan = status != NULL;
+
+	json_decref(status);
+	return is_orphan;
+}
+
+static void take_members(const json_t *document, struct node_facts *f)
+{
+	const json_t *nodes = json_object_get(document, "nodes");
+
+	f->n_members = f->n_voters = 0;
+	f->n_unfinished = (unsigned)nodes_number(
+		json_object_get(document, "totals"), "keys");
+	for (size_t i = 0; i < json_array_size(nodes); i++) {
+		const json_t *node = json_array_get(nodes, i);
+
+		f->n_members += strcmp(nodes_word(node, "state"), "left") != 0;
+		if (strcmp(nodes_word(node, "role"), "voter") == 0 &&
+		    f->n_voters < VOTERS_MAX)
+			snprintf(f->voters[f->n_voters++], NODE_NAME_SIZE, "%s",
+				 nodes_word(node, "name"));
+	}
+}
+
+static void record(const char *dir, struct node_facts f, unsigned n_unfinished)
+{
+	struct buf b = {0};
+
+	f.key[0] = '\0';
+	f.is_ready = false;
+	f.n_unfinished = n_unfinished;
+	message_node(&(struct codec){.out = &b}, &f);
+	place_write(dir, "facts", b.base, b.len);
+	free(b.base);
+}
+
+void instance_look(const char *dir, struct node_facts *out, json_t **document)
+{
+	struct text was = {0};
+	struct options o;
+
+	*out = (struct node_facts){0};
+	cli_read_file(AT_FDCWD, place_path(dir, "facts"), &was);
+	struct codec c = {.in = bytes_in_of(was.base, was.len)};
+
+	message_node(&c, out);
+	if (c.in.bad)
+		*out = (struct node_facts){.n_unfinished = COUNT_UNKNOWN};
+	read_ring(dir, out->ring);
+	out->has_state = out->ring[0] != '\0' || instance_has_served(dir) ||
+			 instance_is_orphan(dir);
+	read_string(dir, "state/key", out->key, sizeof(out->key));
+	read_options(dir, &o);
+	memcpy(out->name, o.name, sizeof(o.name));
+	out->port = o.port;
+	out->is_client = o.is_client;
+	out->is_loopback = o.is_loopback;
+	json_t *status = out->ring[0] != '\0' ? ask_daemon(dir) : NULL;
+
+	if (status != NULL) {
+		out->is_ready =
+			strcmp(nodes_word(status, "state"), "ready") == 0;
+		take_members(status, out);
+		/* The number of keys would be outdated after a crash. */
+		record(dir, *out, COUNT_UNKNOWN);
+	}
+	text_finish(&was);
+	if (document != NULL)
+		*document = status;
+	else
+		json_decref(status);
+}
+
+json_t *instance_status(const char *dir)
+{
+	json_t *status = ask_daemon(dir);
+
+	if (status != NULL)
+		return status;
+	char *inside =
+		xasprintf("/proc/%d/root%s", (int)instance_pid(dir), dir);
+	char *mountpoint = mounter_path(dir);
+
+	if (mountpoint != NULL && mounts_ring_at(mountpoint) < 0)
+		status = read_status(inside);
+	free(mountpoint);
+	free(inside);
+	return status;
+}
+
+const json_t *instance_queue(const json_t *status, const char *name)
+{
+	const json_t *queues = json_object_get(status, "queues"), *found = NULL;
+
+	for (size_t i = 0; found == NULL && i < json_array_size(queues); i++) {
+		char *other = nodes_name(json_array_get(queues, i));
+
+		if (strcmp(other, name) == 0)
+			found = json_array_get(queues, i);
+		free(other);
+	}
+	return found;
+}
+
+/* ---- Starting and stopping ---- */
+
+const char *instance_prepare(const char *dir, bool is_batch, pid_t keeper)
+{
+	static char why[WHY_SIZE];
+
+	place_make_dirs(dir);
+	if (place_has(dir, "state/started") || instance_has_room(dir, ROOM_MIB))
+		return mounter_prepare(dir, is_batch,
+				       keeper != 0 ? keeper
+						   : instance_pid(dir));
+	snprintf(
+		why, sizeof(why),
+		"no room: the disk of %s has less than %d MiB free; make room, "
+		"or set %s there",
+		dir, ROOM_MIB, is_batch ? "TMPDIR" : "XDG_STATE_HOME");
+	return why;
+}
+
+static bool is_new_ring(const char *dir, const struct instance_wish *w)
+{
+	return !place_has(dir, "state") && w->start.join[0] == '\0';
+}
+
+static int mount_node(const char *dir, const struct instance_wish *w,
+		      const struct options *o, struct text *said)
+{
+	char *bind = net_with_port(net_any(o->is_loopback), o->port);
+	int rc = write_options(dir, o);
+	const char *argv[20] = {"ringfs", "mount", "--name", o->name,
+				"--bind", bind,	   "--state"};
+	size_t n = 7;
+	char lease[32];
+
+	snprintf(lease, sizeof(lease), "--lease=%u", w->start.lease_ms);
+	const bool is_first = is_new_ring(dir, w);
+	char *mountpoint = mounter_create(dir);
+
+	if (mountpoint == NULL)
+		rc = -errno;
+	place_make_dirs(place_path(dir, "state"));
+	if (rc == 0 && w->start.key[0] != '\0' && !place_has(dir, "state/key"))
+		rc = place_write(dir, "state/key", w->start.key,
+				 strlen(w->start.key));
+	argv[n++] = place_path(dir, "state");
+	if (w->start.join[0] != '\0' &&
+	    (w->start.key[0] != '\0' || o->has_moved)) {
+		argv[n++] = "--join";
+		argv[n++] = w->start.join;
+	}
+	if (is_first)
+		argv[n++] = lease;
+	if (is_first && w->is_batch) /* it has no keys to rebalance */
+		argv[n++] = "--calm=0";
+	if (o->is_client)
+		argv[n++] = "--client";
+	if (w->is_batch) {
+		argv[n++] = "--source=" MOUNTS_BATCH_SOURCE;
+		argv[n++] = "--output-mib=" OUTPUT_MIB;
+	}
+	argv[n++] = mountpoint;
+	if (rc < 0)
+		text_printf(said, "%s: %s", dir, strerror(-rc));
+	rc = rc < 0 ? 1 : place_run(argv, said);
+	free(mountpoint);
+	free(bind);
+	return rc;
+}
+
+static bool is_old(const char *dir)
+{
+	json_t *status = ask_daemon(dir);
+	bool is = status != NULL &&
+		  strverscmp(nodes_word(status, "version"), VERSION) < 0;
+
+	json_decref(status);
+	return is;
+}
+
+static void discard_state(const char *dir)
+{
+	instance_stop(dir);
+	instance_disown(dir);
+	unlink(place_path(dir, "state.member"));
+	place_remove(place_path(dir, "state"));
+}
+
+/* If the first node of a new ring fails to start, its state must not remain: the
+ * next caller would wait for that ring.
+ *
+ * Another program can take the port before the daemon binds it. The node then
+ * moves to the next free one. */
+static int start_daemon(const char *dir, const struct instance_wish *w,
+			struct options *o, struct text *said)
+{
+	const bool is_first = is_new_ring(dir, w);
+
+	for (int i = 0; i < PORT_RACES_MAX; i++) {
+		int status = mount_node(dir, w, o, said);
+
+		if (status != 0 && is_first)
+			discard_state(dir);
+		if (status != EX_TEMPFAIL ||
+		    !net_is_taken(o->is_loopback, o->port))
+			return status;
+		said->len = 0;
+		if (w->is_restart) { /* it may not find the others after a move */
+			text_printf(said,
+				    "another program has taken port %u; "
+				    "'ringfs up' moves the node to a free one",
+				    o->port);
+			return status;
+		}
+		o->has_moved = true;
+		o->port++;
+		int listener = net_reserve(o->is_loopback, &o->port);
+
+		if (listener < 0)
+			break;
+		close(listener);
+	}
+	text_puts(said, "no port is free; name one with --port");
+	return 1;
+}
+
+/* Let a running client become a voter. Unlike a restart, this stops no command. */
+static void promote(const char *dir, struct options *o)
+{
+	int fd = open(place_path(dir, "mnt"), O_PATH | O_CLOEXEC);
+
+	for (int i = 0; i < PROMOTIONS_MAX && o->is_client &&
+			cli_write_ctl(fd, "upgrade promote") == 0;
+	     i++) {
+		char outcome[sizeof("running")];
+
+		do {
+			poll(NULL, 0, 10 * STEP_MS);
+			read_string(dir, "mnt/status/upgrade", outcome,
+				    sizeof(outcome));
+		} while (strcmp(outcome, "running") == 0);
+		o->is_client = strncmp(outcome, "done", 4) != 0;
+	}
+	if (!o->is_client)
+		write_options(dir, o);
+	if (fd >= 0)
+		close(fd);
+}
+
+static int make_run(const char *dir, const struct instance_wish *w,
+		    struct text *said)
+{
+	struct options o;
+	char ring[ID_SIZE];
+
+	read_ring(dir, ring);
+	read_options(dir, &o);
+	if (w->is_restart)
+		return ring[0] == '\0' || instance_pid(dir) != 0
+			       ? 0
+			       : start_daemon(dir, w, &o, said);
+	if ((ring[0] == '\0' || strcmp(ring, w->start.replaces) == 0) &&
+	    (w->is_batch || !instance_has_served(dir))) {
+		discard_state(dir);
+		o.name[0] = '\0';
+	}
+	if (o.name[0] == '\0') {
+		o = (struct options){.is_client = w->start.is_client,
+				     .is_loopback = w->is_loopback};
+		memcpy(o.name, w->start.name, sizeof(o.name));
+	}
+	if (is_old(dir))
+		place_run((const char *[]){"ringfs", "upgrade", "-m",
+					   place_path(dir, "mnt"), NULL},
+			  said);
+	if (w->is_batch && o.is_client > w->start.is_client)
+		promote(dir, &o);
+	if (is_old(dir) || o.is_client > w->start.is_client ||
+	    o.is_loopback > w->is_loopback || (w->moves && o.port != w->port))
+		instance_stop(dir);
+	o.is_client &= w->start.is_client;
+	o.is_loopback &= w->is_loopback;
+	o.has_moved = o.port != w->port;
+	o.port = w->port;
+	return instance_pid(dir) != 0 ? 0 : start_daemon(dir, w, &o, said);
+}
+
+pid_t instance_start(const char *dir, const struct instance_wish *wish,
+		     int errors)
+{
+	struct text said = {0};
+	pid_t pid = fork();
+
+	if (pid != 0) {
+		setpgid(pid, pid);
+		return pid;
+	}
+	setpgid(0, 0);
+	dup2(errors, STDERR_FILENO);
+	dup2(open("/dev/null", O_RDWR), STDIN_FILENO);
+	dup2(STDIN_FILENO, STDOUT_FILENO);
+	fd_close_range(3, UINT_MAX);
+	place_reset_signals();
+	title_set("starter");
+	mounter_pass_on_capability();
+	place_lock(dir, "starting", F_WRLCK);
+	int status = make_run(dir, wish, &said);
+
+	if (status != 0)
+		fputs(place_last_line(&said), stderr);
+	_exit(status);
+}
+
+static bool is_gone(const char *dir, const char *mountpoint)
+{
+	return instance_pid(dir) == 0 &&
+	       (mountpoint == NULL || mounts_ring_at(mountpoint) < 0);
+}
+
+static void unmount(const char *dir)
+{
+	struct text said = {0};
+
+	place_run((const char *[]){"ringfs", "umount", place_path(dir, "mnt"),
+				   NULL},
+		  &said);
+	text_finish(&said);
+}
+
+static bool stop(const char *dir, bool is_immediate)
+{
+	struct node_facts facts;
+	json_t *status = NULL;
+	char *mountpoint = mounter_path(dir);
+
+	instance_look(dir, &facts, &status);
+	pid_t pid = instance_pid(dir);
+
+	if (pid > 0)
+		kill(pid, SIGTERM);
+	else if (instance_is_orphan(dir))
+		unmount(dir);
+	if (pid > 0 && is_immediate) /* a second SIGTERM could be merged */
+		kill(pid, SIGINT);
+	for (int ms = 0; ms < STOP_MS + LOOK_MS && !is_gone(dir, mountpoint);
+	     ms += STEP_MS) {
+		if (ms == STOP_MS && pid > 0 && instance_pid(dir) == pid)
+			kill(pid, SIGKILL);
+		poll(NULL, 0, STEP_MS);
+	}
+	if (status != NULL)
+		record(dir, facts, facts.n_unfinished);
+	bool is = is_gone(dir, mountpoint);
+
+	if (is)
+		mounter_remove(dir);
+	json_decref(status);
+	free(mountpoint);
+	return is;
+}
+
+bool instance_stop(const char *dir)
+{
+	return stop(dir, false);
+}
+
+bool instance_stop_now(const char *dir)
+{
+	return stop(dir, true);
+}

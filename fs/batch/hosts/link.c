@@ -1,0 +1,276 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/hosts/link.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/utsname.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "fs/batch/ssh/openssh.h"
+#include "fs/batch/ssh/payload.h"
+#include "fs/cli/proc.h"
+#include "fs/batch/hosts/place.h"
+#include "gossip/base/util.h"
+
+#define SAID_BYTES   4096 /* of ssh's standard error are kept */
+#define BANNER_BYTES (1 << 20)
+#define LAST_WORD_MS 200 /* to wait for the error message of a failed ssh */
+#define REDIAL_MS    200 /* doubles with each attempt */
+#define REDIALS_MAX  5
+#define STARTUPS_MAX 8U /* sshd's default MaxStartups is 10 */
+
+extern const char link_script[];
+__asm__(".pushsection .rodata\n"
+	".globl link_script\n"
+	"link_script: .incbin \"fs/batch/ssh/bootstrap.sh\"\n"
+	".byte 0\n"
+	".popsection");
+
+static unsigned n_redialing; /* links in LINK_REDIALING */
+
+/* ---- ssh ---- */
+
+/* ssh gets its own session, so that it survives ^C and can still carry the request
+ * to stop the commands. */
+static _Noreturn void be_ssh(const char *ssh, const char *host,
+			     int ends[LINK_N_FDS][2])
+{
+	setsid();
+	place_reset_signals();
+	for (int fd = 0; fd < LINK_N_FDS; fd++)
+		dup2(ends[fd][fd != STDIN_FILENO], fd);
+	if (strcmp(host, ":") == 0)
+		execl("/bin/sh", "sh", "-s", place_program(), (char *)NULL);
+	else
+		execl("/bin/sh", "sh", "-c", openssh_command(ssh), "sh", host,
+		      (char *)NULL);
+	_exit(PROC_NOT_FOUND);
+}
+
+static void put_script(struct link *l)
+{
+	struct utsname own = {0};
+
+	uname(&own);
+	char *text =
+		xasprintf("{ subcommand=%s place=%s version='ringfs %s' "
+			  "machine='%s %s'\n%s}\n",
+			  l->place != NULL ? "agent" : "survey",
+			  l->place != NULL ? l->place : "survey.$$.temporary",
+			  VERSION, own.sysname, own.machine, link_script);
+
+	buf_put(&l->wire.unsent, text, strlen(text));
+	free(text);
+}
+
+static void set_phase(struct link *l, enum link_phase phase)
+{
+	n_redialing -= l->phase == LINK_REDIALING;
+	n_redialing += phase == LINK_REDIALING;
+	l->phase = phase;
+}
+
+static void dial(struct link *l)
+{
+	int ends[LINK_N_FDS][2] = {{-1, -1}, {-1, -1}, {-1, -1}}, rc = 0;
+
+	set_phase(l, l->n_drops > 0 ? LINK_REDIALING : LINK_DIALING);
+	for (int fd = 0; fd < LINK_N_FDS && rc == 0; fd++)
+		rc = pipe2(ends[fd], O_CLOEXEC);
+	l->pid = rc == 0 ? fork() : -1;
+	if (l->pid == 0)
+		be_ssh(l->ssh, l->host, ends);
+	if (l->pid < 0)
+		snprintf(l->why, sizeof(l->why), "cannot start ssh: %s",
+			 strerror(errno));
+	for (int fd = 0; fd < LINK_N_FDS; fd++) {
+		close(ends[fd][fd != STDIN_FILENO]);
+		fcntl(ends[fd][fd == STDIN_FILENO], F_SETFL, O_NONBLOCK);
+	}
+	l->wire = (struct frames){.in = ends[1][0], .out = ends[0][1]};
+	l->errors = ends[2][0];
+	put_script(l);
+}
+
+void link_open(struct link *l, const char *ssh, const char *host,
+	       const char *place)
+{
+	*l = (struct link){.ssh = ssh, .host = host, .place = place};
+	dial(l);
+}
+
+void link_release(struct link *l)
+{
+	if (l->pid != 0) {
+		frames_close(&l->wire);
+		if (l->errors >= 0)
+			close(l->errors);
+	}
+	text_finish(&l->said);
+	l->pid = 0;
+	l->has_agent = false;
+	set_phase(l, LINK_CLOSED);
+}
+
+/* The agent cleans up when its input ends. On this machine the agent is our own
+ * child, so it must not be killed. */
+void link_close(struct link *l)
+{
+	pid_t pid = l->pid;
+
+	link_release(l);
+	if (pid > 0 && strcmp(l->host, ":") != 0)
+		place_end_child(pid, SIGTERM);
+}
+
+/* ---- Failures ---- */
+
+static void hear_errors(struct link *l)
+{
+	char bytes[SAID_BYTES];
+	ssize_t n = read(l->errors, bytes, sizeof(bytes));
+
+	if (n > 0)
+		text_add(&l->said, bytes, (size_t)n);
+	if (l->said.len > SAID_BYTES) {
+		memmove(l->said.base, l->said.base + l->said.len - SAID_BYTES,
+			SAID_BYTES);
+		l->said.len = SAID_BYTES;
+	}
+	if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR)) {
+		close(l->errors);
+		l->errors = -1;
+	}
+}
+
+static void hear_last_errors(struct link *l)
+{
+	struct pollfd p = {.fd = l->errors, .events = POLLIN};
+	uint64_t end_ms = boot_ms() + LAST_WORD_MS;
+
+	while (l->errors >= 0 && boot_ms() < end_ms &&
+	       poll(&p, 1, LAST_WORD_MS) > 0)
+		hear_errors(l);
+	text_add(&l->said, "", 1);
+}
+
+/* A jump host drops connections while too many others are authenticating. After
+ * each drop, wait longer and allow fewer logins at the same time. */
+static void redial_when_due(struct link *l)
+{
+	if (boot_ms() >= l->redial_ms &&
+	    (n_redialing == 0 ||
+	     n_redialing < STARTUPS_MAX >> (l->n_drops - 1)))
+		dial(l);
+}
+
+/* Handle the end of the connection. Returns what link_serve() does. */
+static int fail(struct link *l)
+{
+	if (l->why[0] != '\0')
+		return -1;
+	hear_last_errors(l);
+	struct openssh_diagnosis d = openssh_diagnose(l->said.base);
+
+	if (d.failure == OPENSSH_DROPPED && l->phase != LINK_LOGGED_IN &&
+	    l->n_drops < REDIALS_MAX) {
+		link_close(l);
+		set_phase(l, LINK_WAITING);
+		l->redial_ms = boot_ms() + (REDIAL_MS << l->n_drops++);
+		return 1;
+	}
+	l->may_pass = l->has_agent || d.failure != OPENSSH_REFUSED;
+	snprintf(l->why, sizeof(l->why), "%s%s%.*s%s",
+		 l->has_agent ? "the connection is lost" : "cannot log in",
+		 d.cause.len > 0 ? ": " : "", (int)d.cause.len, d.cause.at,
+		 l->has_agent ? "" : d.remedy);
+	return -1;
+}
+
+/* ---- Serving ---- */
+
+static void queue_program(struct link *l, bool may_compress)
+{
+	const struct text *payload = payload_get(place_program(), may_compress);
+
+	l->program = payload->base;
+	l->n_program = payload->len;
+}
+
+/* Skip what the login has printed, up to the agent's greeting. */
+static int hear_script(struct link *l)
+{
+	struct frames *w = &l->wire;
+
+	while (!l->has_agent && w->n_taken < w->received.len) {
+		char *line = (char *)w->received.base + w->n_taken;
+		char *end = memchr(line, '\n', w->received.len - w->n_taken);
+
+		if (end == NULL)
+			return w->received.len > BANNER_BYTES ? fail(l) : 0;
+		*end = '\0';
+		w->n_taken += (size_t)(end + 1 - line);
+		l->has_agent = strcmp(line, "ringfs-agent") == 0;
+		l->is_bare |= strcmp(line, "ringfs-bare") == 0;
+		if (strncmp(line, "ringfs-send ", 12) == 0)
+			queue_program(l, strcmp(line + 12, "gzip") == 0);
+		if (strncmp(line, "ringfs-no ", 10) == 0) {
+			snprintf(l->why, sizeof(l->why), "%s", line + 10);
+			return -1;
+		}
+	}
+	return 0;
+}
+
+/* A failed write is ignored here; the read side reports it, with ssh's reason. */
+static bool send_some(struct link *l)
+{
+	if (frames_flush(&l->wire) < 0)
+		l->wire.n_sent = l->wire.unsent.len = 0;
+	ssize_t n = l->n_program > 0
+			    ? write(l->wire.out, l->program, l->n_program)
+			    : 0;
+
+	if (n < 0 && errno != EAGAIN && errno != EINTR)
+		l->n_program = 0;
+	if (n > 0) {
+		l->program += n;
+		l->n_program -= (size_t)n;
+	}
+	return n > 0;
+}
+
+void link_want(const struct link *l, struct pollfd p[LINK_N_FDS])
+{
+	bool is_open = l->pid > 0;
+	bool has_more = l->wire.unsent.len > 0 || l->n_program > 0;
+
+	p[0] = (struct pollfd){is_open && has_more ? l->wire.out : -1, POLLOUT,
+			       0};
+	p[1] = (struct pollfd){is_open ? l->wire.in : -1, POLLIN, 0};
+	p[2] = (struct pollfd){is_open ? l->errors : -1, POLLIN, 0};
+}
+
+int link_serve(struct link *l, const struct pollfd p[LINK_N_FDS])
+{
+	if (l->phase == LINK_WAITING) {
+		redial_when_due(l);
+		return 1;
+	}
+	if (l->pid < 0)
+		return -1;
+	bool has_sent = p[0].revents != 0 && send_some(l);
+
+	if (p[2].revents != 0)
+		hear_errors(l);
+	int rc = p[1].revents != 0 ? frames_fill(&l->wire) : -EAGAIN;
+
+	if (rc == -EAGAIN)
+		return has_sent;
+	if (rc < 0)
+		return fail(l);
+	set_phase(l, LINK_LOGGED_IN);
+	return hear_script(l) < 0 ? -1 : l->has_agent;
+}

@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: MIT */
+/* The connection to one host: from starting ssh until the agent answers.
+ *
+ * The login shell is given only the command `sh`, which reads ssh/bootstrap.sh
+ * from standard input. The script contains no user-supplied text. It finds or
+ * creates the work directory (place.h), requests the program if necessary, and
+ * runs the agent. All further traffic consists of frames. */
+#ifndef FS_BATCH_HOSTS_LINK_H
+#define FS_BATCH_HOSTS_LINK_H
+
+#include <poll.h>
+#include <sys/types.h>
+
+#include "fs/batch/hosts/frames.h"
+
+#define LINK_GREETING "\nringfs-agent\n" /* the agent's first bytes */
+#define LINK_N_FDS    3
+
+enum link_phase {
+	LINK_CLOSED,
+	LINK_DIALING,
+	LINK_WAITING, /* the server dropped the connection before the login */
+	LINK_REDIALING,
+	LINK_LOGGED_IN,
+};
+
+struct link {
+	enum link_phase phase;
+	struct frames wire;
+	bool has_agent;	    /* frames may be sent */
+	char why[WHY_SIZE]; /* after a failure */
+	bool may_pass;	    /* the failure may be temporary */
+	bool is_bare;	    /* the script has found no state of `up` */
+
+	/* Private to link.c. */
+	const char *ssh, *host, *place;
+	pid_t pid; /* of ssh; 0: none; -1: it could not be started */
+	unsigned n_drops;
+	uint64_t redial_ms;
+	int errors;
+	struct text said; /* the tail of ssh's standard error */
+	const char *program;
+	size_t n_program; /* bytes of program still to send */
+};
+
+/* Start the connection. link_serve() reports a failure. The strings are borrowed.
+ *
+ * ssh    the user's command, or NULL
+ * host   ":" is this machine
+ * place  the end of the work directory's name, in letters and digits; or NULL to
+ *        run a survey (fs/batch/hosts/) instead of the agent */
+void link_open(struct link *l, const char *ssh, const char *host,
+	       const char *place);
+
+/* Close the link, and terminate ssh. */
+void link_close(struct link *l);
+
+/* Close a link whose host is responding, and let ssh exit by itself. With --ssh,
+ * it may also carry other sessions of the user. */
+void link_release(struct link *l);
+
+/* Fill in the descriptors and events for poll(2). */
+void link_want(const struct link *l, struct pollfd p[LINK_N_FDS]);
+
+/* Call this after each poll(2), and several times a second.
+ * Returns 1 if the host was active, 0 if not, and
+ * -1 if the link has failed. Frames received before a failure can still be
+ * read. */
+int link_serve(struct link *l, const struct pollfd p[LINK_N_FDS]);
+
+#endif

@@ -1,0 +1,791 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/hosts/plan.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <sysexits.h>
+
+#include "fs/batch/hosts/census.h"
+#include "gossip/base/duration.h"
+
+#define SLOW_HOST_MS 2000  /* wait for a slow minority of hosts */
+#define RETRY_MS     2000  /* doubles, up to 16 times as much */
+#define READER_MS    8000  /* without a quorum, before another host reads */
+#define SETTLE_MS    30000 /* `up`: wait for started nodes */
+#define VOTERS_MS    15000 /* wait for the voters of a new ring */
+#define FRESH_MS     3000  /* until a new ring without quorum is dropped */
+#define RESUME_MS    60000 /* time in which to return to an earlier ring */
+#define SAY_WAIT_MS  15000
+#define GIVE_UP_MS   (5 * MINUTE_MS)
+
+/* ---- Hosts ---- */
+
+static size_t count(const struct plan *p, unsigned states)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < p->n_hosts; i++)
+		n += is_in(p, i, states);
+	return n;
+}
+
+static void move(struct plan *p, size_t i, enum host_state to)
+{
+	static const unsigned may_precede[HOST_N_STATES] = {
+		[HOST_CONNECTING] = IN(AWAY),
+		[HOST_GREETED] = IN(CONNECTING) | IN(ACCEPTED),
+		[HOST_PROBING] = IN(GREETED),
+		[HOST_PROBED] = IN(GREETED) | IN(PROBING),
+		[HOST_ACCEPTED] = IN(PROBED),
+		[HOST_STARTING] = IN(GREETED) | IN(ACCEPTED),
+		[HOST_MEMBER] = IN(STARTING),
+		[HOST_ASIDE] = IN(GREETED),
+		[HOST_ENDING] = HAS_AGENT,
+		[HOST_AWAY] = IN(CONNECTING) | HAS_AGENT | IN(ENDING),
+		[HOST_ENDED] = IN(ENDING)};
+
+	assert(is_in(p, i, may_precede[to]));
+	p->hosts[i].state = to;
+}
+
+static void ask(struct plan *p, size_t i, enum host_state state,
+		enum plan_action action)
+{
+	move(p, i, state);
+	p->act(p->data, action, i);
+}
+
+static bool is_ready(const struct plan *p, size_t i)
+{
+	return is_in(p, i, IN(MEMBER)) && plan_node(p, i)->is_ready;
+}
+
+static size_t first_ready(const struct plan *p)
+{
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (is_ready(p, i))
+			return i;
+	return PLAN_NOBODY;
+}
+
+/* Report a failing host only once, until it has worked again. */
+static void blame(struct plan *p, size_t i, const char *why)
+{
+	struct plan_host *h = &p->hosts[i];
+
+	if (p->goal != GOAL_BATCH)
+		p->status = 1;
+	if (h->why[0] != '\0')
+		return;
+	snprintf(h->why, sizeof(h->why), "%s", why);
+	p->act(p->data, ACT_SAY, i);
+}
+
+static void set_aside(struct plan *p, size_t i, const char *why)
+{
+	blame(p, i, why);
+	move(p, i, HOST_ASIDE);
+}
+
+static void drop(struct plan *p, size_t i, uint64_t retry_ms)
+{
+	p->hosts[i].retry_ms = retry_ms;
+	p->hosts[i].works = false;
+	if (p->reader == i)
+		p->reader = PLAN_NOBODY;
+	ask(p, i, HOST_AWAY, ACT_DISCONNECT);
+}
+
+static void say(struct plan *p, const char *why)
+{
+	snprintf(p->why, sizeof(p->why), "%s", why);
+	p->act(p->data, ACT_SAY, PLAN_NOBODY);
+}
+
+/* ---- Which ring ---- */
+
+static bool has_running_node(const struct plan *p)
+{
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (is_in(p, i, HAS_AGENT) && p->hosts[i].report.own.is_ready)
+			return true;
+	return false;
+}
+
+static bool may_decide(const struct plan *p)
+{
+	if (count(p, IN(CONNECTING)) == 0)
+		return true;
+	if (p->goal != GOAL_BATCH || p->now_ms < SLOW_HOST_MS)
+		return false;
+	return has_running_node(p) || 2 * count(p, HAS_AGENT) > p->n_hosts;
+}
+
+/* Only a login can restart a node. */
+static void warn_of_left_out(struct plan *p)
+{
+	struct text names = {0};
+	char why[WHY_SIZE];
+
+	plan_put_left_out(p, &names);
+	if (names.len > 0 && !census_discards_runs(p) && !has_running_node(p)) {
+		snprintf(
+			why, sizeof(why),
+			"warning: the batch also used these hosts:%.*s; unless "
+			"they are gone, add them to -S, or their items may run "
+			"again",
+			(int)least(names.len, WHY_SIZE / 2), names.base);
+		say(p, why);
+	}
+	text_finish(&names);
+}
+
+/* With --fresh the old results are not wanted, so there is no reason to wait for
+ * their ring. A ring of `up` is left alone, and the batch gets its own. */
+static void consider_starting_over(struct plan *p)
+{
+	if (!p->may_start_over || p->is_admitted || p->is_fresh ||
+	    !census_lacks_majority(p, p->ring))
+		return;
+	say(p, "the majority of the batch's hosts is gone; starting over on "
+	       "the others");
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (holds(p, i, p->ring))
+			census_note_voters(p, plan_node(p, i));
+	census_record_ring(p, p->ring, TOMBSTONE_DISCARDED);
+	memcpy(p->abandoned, p->ring, sizeof(p->ring));
+	p->is_guest = false;
+}
+
+static void choose_ring(struct plan *p)
+{
+	if (p->ring[0] != '\0' || count(p, IN(STARTING)) > 0)
+		return;
+	census_choose_ring(p);
+	bool may_yield = p->goal == GOAL_BATCH && !p->is_guest &&
+			 !p->may_start_over && census_is_idle(p);
+
+	p->resume_ms = may_yield ? p->now_ms + RESUME_MS : 0;
+}
+
+/* A batch starts without slow or absent hosts, but those may have been running it
+ * for hours. Their work is worth more than that of a ring that has just begun. */
+static void consider_resuming(struct plan *p)
+{
+	for (size_t i = 0; i < p->n_hosts && p->now_ms < p->resume_ms; i++) {
+		if (!is_in(p, i, IN(GREETED)) || p->ring[0] == '\0' ||
+		    !census_has_other_ring(p, i))
+			continue;
+		say(p, "another host already has this batch; "
+		       "resuming that run, and stopping any commands that were "
+		       "started without it");
+		memcpy(p->abandoned, p->ring, sizeof(p->ring));
+		p->resume_ms = 0;
+	}
+}
+
+/* Start over if the ring is lost. Reconnect, so that no reply about the old
+ * ring can still arrive. */
+static void check_ring(struct plan *p)
+{
+	if (p->is_fresh && p->now_ms > p->ready_ms + FRESH_MS)
+		memcpy(p->abandoned, p->ring, sizeof(p->ring));
+	if (p->ring[0] == '\0' || (strcmp(p->ring, p->abandoned) != 0 &&
+				   !census_may_replace(p, p->ring)))
+		return;
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (is_in(p, i, IN(STARTING) | IN(MEMBER)))
+			drop(p, i, p->now_ms);
+	p->ring[0] = '\0';
+	p->is_fresh = p->is_admitted = false;
+}
+
+/* ---- Starting nodes ---- */
+
+/* Two voters tolerate no failure, whereas one voter with a client tolerates the
+ * loss of the client. */
+static bool should_be_client(const struct plan *p, size_t i)
+{
+	size_t n_members = 0, n_new = 0;
+
+	for (size_t k = 0; k < p->n_hosts; k++) {
+		if (!holds(p, k, p->ring))
+			n_new += is_in(p, k, TAKES_PART);
+		else if (plan_node(p, k)->n_members > n_members)
+			n_members = plan_node(p, k)->n_members;
+	}
+	/* The founder's list of members may be behind. */
+	if (n_members + n_new > 2 || count(p, TAKES_PART) > 2)
+		return false;
+	/* A node that was repaired has no ring yet, and keeps its role. */
+	if (p->goal == GOAL_UP && plan_node(p, i)->has_state)
+		return plan_node(p, i)->is_client;
+	return holds(p, i, p->ring) ? plan_node(p, i)->is_client
+				    : p->ring[0] != '\0';
+}
+
+/* Return what to say if starting host i deletes another run there, or NULL. */
+static const char *describe_loss(const struct plan *p, size_t i)
+{
+	const struct report *r = &p->hosts[i].report;
+	const struct node_facts *old = r->was_guest ? &r->standing : &r->own;
+
+	if (census_has_other_ring(p, i))
+		return "it has a separate run of this batch, which is stopped "
+		       "and discarded because the other hosts went on without "
+		       "it";
+	if (old->tombstone == TOMBSTONE_DISCARDED && !p->may_start_over &&
+	    !holds(p, i, p->ring))
+		return "it still has a run of this batch that was discarded in "
+		       "its absence; that run is now stopped and deleted";
+	return NULL;
+}
+
+static void start(struct plan *p, size_t i)
+{
+	struct plan_host *h = &p->hosts[i];
+
+	h->start = (struct start){.is_guest = p->is_guest,
+				  .is_client = !p->is_guest &&
+					       should_be_client(p, i)};
+	h->has_no_state = false;
+	const char *loss = describe_loss(p, i);
+
+	if (loss != NULL) {
+		h->why[0] = '\0';
+		blame(p, i, loss);
+		h->why[0] = '\0'; /* so that a failure is reported, too */
+	}
+	memcpy(h->start.name, h->name, sizeof(h->name));
+	if (!holds(p, i, p->ring))
+		memcpy(h->start.replaces, plan_node(p, i)->ring, ID_SIZE);
+	h->start.notes_discard = p->may_start_over && holds(p, i, p->abandoned);
+	if (!holds(p, i, p->ring) && p->ring[0] == '\0')
+		h->via = PLAN_NOBODY;
+	assert(h->start.replaces[0] == '\0' || p->goal == GOAL_BATCH);
+	ask(p, i, HOST_STARTING, ACT_START);
+}
+
+static void start_holders(struct plan *p)
+{
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		struct plan_host *h = &p->hosts[i];
+
+		if (is_ready(p, i) && !p->is_guest && h->start.is_client &&
+		    !should_be_client(p, i))
+			drop(p, i, p->now_ms); /* it comes back as a voter */
+		if (!is_in(p, i, IN(GREETED)))
+			continue;
+		h->via = PLAN_NOBODY;
+		if (holds(p, i, p->ring))
+			start(p, i);
+		else if (p->is_guest)
+			set_aside(p, i,
+				  "it is not in the ring of 'ringfs up', which "
+				  "has this batch; add it with 'ringfs up'");
+		else if (p->goal == GOAL_UP && plan_node(p, i)->ring[0] != '\0')
+			set_aside(p, i,
+				  "it has a state of another ring; to delete "
+				  "that state directory: ringfs down --remove "
+				  "HOST");
+	}
+}
+
+static void add_targets(struct plan *p, size_t i, unsigned states)
+{
+	struct plan_host *h = &p->hosts[i];
+
+	for (size_t k = 0; k < p->n_hosts && h->n_targets < PROBES_MAX; k++)
+		if (k != i && is_in(p, k, states) &&
+		    (is_ready(p, k) || !is_in(p, k, IN(MEMBER))))
+			h->targets[h->n_targets++] = k;
+}
+
+/* Probe all new hosts together, at a time when no agent is handing its port
+ * over to a daemon. */
+static void probe(struct plan *p)
+{
+	if (count(p, ADMITTING) > 0 ||
+	    (p->ring[0] != '\0' && first_ready(p) == PLAN_NOBODY))
+		return;
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		if (!is_in(p, i, IN(GREETED)))
+			continue;
+		p->hosts[i].n_targets = 0;
+		add_targets(p, i, IN(MEMBER));
+		add_targets(p, i, IN(GREETED) | IN(PROBING));
+		if (p->hosts[i].n_targets == 0)
+			move(p, i, HOST_PROBED);
+		else
+			ask(p, i, HOST_PROBING, ACT_PROBE);
+	}
+}
+
+static bool misses(const struct plan *p, size_t from, size_t to)
+{
+	const struct plan_host *h = &p->hosts[from];
+
+	for (size_t t = 0; t < h->n_targets; t++)
+		if (h->targets[t] == to && !h->reaches[t])
+			return !is_in(p, from, IN(MEMBER));
+	return false;
+}
+
+/* Return how many hosts in these states are cut off from i, in any direction,
+ * and the last of them. */
+static size_t count_cuts(const struct plan *p, size_t i, unsigned states,
+			 size_t *other)
+{
+	size_t n = 0;
+
+	for (size_t k = 0; k < p->n_hosts; k++) {
+		if (is_in(p, k, states) &&
+		    (misses(p, i, k) || misses(p, k, i))) {
+			*other = k;
+			n++;
+		}
+	}
+	return n;
+}
+
+static void refuse_cut(struct plan *p, size_t i, size_t other)
+{
+	size_t from = misses(p, i, other) ? i : other, to = i + other - from;
+	char why[WHY_SIZE];
+
+	snprintf(
+		why, sizeof(why),
+		"%.100s cannot reach port %u of %.100s; open that port for TCP "
+		"and UDP, or name an open one with --port",
+		p->hosts[from].name, plan_node(p, to)->port, p->hosts[to].name);
+	plan_failed(p, i, why, true);
+}
+
+/* Accept hosts that all reach each other, the best connected first. */
+static void select_hosts(struct plan *p)
+{
+	while (count(p, IN(PROBING)) == 0 && count(p, IN(PROBED)) > 0) {
+		size_t best = PLAN_NOBODY, fewest = SIZE_MAX, other = 0;
+
+		for (size_t i = 0; i < p->n_hosts; i++) {
+			size_t n =
+				is_in(p, i, IN(PROBED))
+					? count_cuts(p, i, TAKES_PART, &other)
+					: SIZE_MAX;
+
+			if (n < fewest) {
+				fewest = n;
+				best = i;
+			}
+		}
+		if (count_cuts(p, best, IN(MEMBER) | IN(ACCEPTED), &other) > 0)
+			refuse_cut(p, best, other);
+		else
+			move(p, best, HOST_ACCEPTED);
+	}
+}
+
+static void join(struct plan *p, size_t i)
+{
+	struct plan_host *h = &p->hosts[i];
+
+	for (h->via = 0; h->via < h->n_targets; h->via++) {
+		if (h->reaches[h->via] && is_ready(p, h->targets[h->via])) {
+			start(p, i);
+			return;
+		}
+	}
+	move(p, i, HOST_GREETED);
+}
+
+/* Bootstrap a ring on host i. For `up`, first rule out an existing ring: a
+ * duplicate would be permanent, whereas for a batch it only repeats work. */
+static void found(struct plan *p, size_t i)
+{
+	char why[WHY_SIZE];
+
+	for (size_t k = 0; k < p->n_hosts && p->goal == GOAL_UP; k++) {
+		if (k == i || p->hosts[k].has_no_state)
+			continue;
+		snprintf(why, sizeof(why),
+			 "no ring is founded, since %s may have one and could "
+			 "not be checked; if it has none, leave that host out, "
+			 "and add it later",
+			 p->hosts[k].name);
+		say(p, why);
+		plan_end(p, END_DETACH, 1);
+		return;
+	}
+	start(p, i);
+}
+
+static void start_accepted(struct plan *p)
+{
+	for (size_t i = 0; i < p->n_hosts && p->ending == END_NONE; i++) {
+		if (!is_in(p, i, IN(ACCEPTED)))
+			continue;
+		if (p->ring[0] != '\0')
+			join(p, i);
+		else if (count(p, IN(STARTING)) == 0)
+			found(p, i);
+	}
+}
+
+/* ---- The goals ---- */
+
+/* Return whether all members are ready, and know as many voters as they need to
+ * survive a loss, if there are enough of them. */
+static bool has_voters(const struct plan *p)
+{
+	size_t n_voters = SIZE_MAX, n_needed = 0;
+
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		if (!is_in(p, i, IN(MEMBER)))
+			continue;
+		if (!is_ready(p, i))
+			return false;
+		n_needed += !plan_node(p, i)->is_client;
+		n_voters = least(n_voters, plan_node(p, i)->n_voters);
+	}
+	return n_voters >= least(n_needed, 3);
+}
+
+static void step_up(struct plan *p)
+{
+	bool is_settled = count(p, ON_ITS_WAY) == 0 && has_voters(p);
+
+	if (p->ending != END_NONE)
+		return;
+	if (count(p, ADMITTING | IN(CONNECTING)) > 0)
+		p->busy_ms = p->now_ms;
+	if (!is_settled &&
+	    count(p, ADMITTING | IN(CONNECTING) | IN(MEMBER)) > 0 &&
+	    p->now_ms < p->busy_ms + SETTLE_MS)
+		return;
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (is_in(p, i, TAKES_PART) && !is_ready(p, i))
+			blame(p, i,
+			      "the ring has no majority; name more of its "
+			      "hosts, or delete the ring: ringfs down --remove "
+			      "--force HOST...");
+	if (!is_settled && p->status == 0)
+		say(p, "the nodes run, but some have not become voters");
+	plan_end(p, END_DETACH, is_settled ? p->status : 1);
+}
+
+static void step_down(struct plan *p)
+{
+	bool is_part = false, is_refused = false;
+
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		const struct node_facts *node = plan_node(p, i);
+
+		if (!is_in(p, i, HAS_AGENT) || !node->has_state)
+			continue;
+		is_part |= node->n_members > p->n_hosts;
+		if (p->goal != GOAL_REMOVE || p->is_forced ||
+		    node->n_unfinished == 0)
+			continue;
+		is_refused = true;
+		blame(p, i,
+		      node->n_unfinished == COUNT_UNKNOWN
+			      ? "its node cannot say whether keys are "
+				"unfinished; 'ringfs up' starts it"
+			      : "its ring has unfinished keys");
+	}
+	if (is_refused)
+		say(p, "nothing was removed; use --force to remove the nodes "
+		       "even if keys are unfinished");
+	plan_end(p,
+		 is_refused			     ? END_DETACH
+		 : p->goal == GOAL_STOP		     ? END_STOP
+		 : p->goal == GOAL_REMOVE && is_part ? END_LEAVE
+						     : END_DESTROY,
+		 p->status);
+}
+
+/* If a host has failed to join, the cause may be that the first node has
+ * died. */
+static bool is_forming(const struct plan *p)
+{
+	size_t n_coming = count(p, IN(GREETED) | ADMITTING);
+
+	for (size_t i = 0; i < p->n_hosts; i++)
+		n_coming += is_in(p, i, IN(AWAY) | IN(CONNECTING)) &&
+			    p->hosts[i].may_have_files;
+	return p->now_ms < p->busy_ms + VOTERS_MS &&
+	       (!has_voters(p) || (count(p, IN(MEMBER)) < 3 && n_coming > 0));
+}
+
+/* The reader compares files with what its host recorded in earlier runs, so each
+ * run should have the same reader: the first host that can take part. */
+static bool awaits_earlier_host(const struct plan *p, size_t ready)
+{
+	unsigned coming =
+		TAKES_PART | (p->now_ms < SLOW_HOST_MS ? IN(CONNECTING) : 0);
+
+	if (p->reader != PLAN_NOBODY || p->is_admitted || p->is_fresh ||
+	    p->now_ms >= p->reader_ms + READER_MS)
+		return false;
+	for (size_t i = 0; i < ready; i++)
+		if (is_in(p, i, coming))
+			return true;
+	return false;
+}
+
+static void direct_batch(struct plan *p, size_t ready)
+{
+	if (p->reader != PLAN_NOBODY && is_ready(p, p->reader))
+		p->reader_ms = p->now_ms;
+	if (p->reader != PLAN_NOBODY && p->now_ms > p->reader_ms + READER_MS)
+		plan_failed(p, p->reader, "it is cut off from the other hosts",
+			    true);
+	if (p->reader == PLAN_NOBODY) {
+		p->reader = ready;
+		p->reader_ms = p->now_ms;
+		p->act(p->data, ACT_READ, ready);
+	}
+	if (p->is_fresh && is_forming(p))
+		return;
+	p->is_fresh = false;
+	for (size_t i = 0; p->is_admitted && i < p->n_hosts; i++) {
+		if (!is_ready(p, i) || p->hosts[i].works)
+			continue;
+		p->hosts[i].works = true;
+		p->act(p->data, ACT_WORK, i);
+	}
+}
+
+/* If all hosts find the same fault with the command, the status tells which. */
+static int failure_status(const struct plan *p)
+{
+	unsigned status = p->hosts[0].report.command_status;
+
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (p->hosts[i].report.command_status != status)
+			return EX_UNAVAILABLE;
+	return status != 0 ? (int)status : EX_UNAVAILABLE;
+}
+
+static void step_batch(struct plan *p)
+{
+	size_t ready = first_ready(p);
+	bool has_hope = count(p, ON_ITS_WAY | IN(MEMBER)) > 0;
+
+	for (size_t i = 0; i < p->n_hosts; i++)
+		has_hope |= p->hosts[i].retry_ms <= p->now_ms + MINUTE_MS &&
+			    is_in(p, i, IN(AWAY)) &&
+			    (p->has_served || p->ring[0] != '\0');
+	if (ready != PLAN_NOBODY) {
+		if (!p->has_served)
+			p->reader_ms = p->now_ms;
+		p->has_served = true;
+		p->has_said_wait = false;
+		p->ready_ms = p->now_ms;
+		if (!awaits_earlier_host(p, ready))
+			direct_batch(p, ready);
+	} else if (!has_hope || p->now_ms > p->ready_ms + GIVE_UP_MS) {
+		say(p, has_hope ? "timed out waiting for a majority of the "
+				  "batch's hosts"
+				: "no host can take part in the batch");
+		plan_end(p, END_DETACH, failure_status(p));
+	} else if (p->now_ms > p->ready_ms + SAY_WAIT_MS && !p->has_said_wait) {
+		p->has_said_wait = true;
+		say(p, "waiting for a majority of the batch's hosts, for up to "
+		       "5 minutes; the batch continues when they are back; "
+		       "only if they are gone for good, run the command again "
+		       "with --fresh");
+	}
+}
+
+static void step_ending(struct plan *p)
+{
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		if (is_in(p, i, HAS_AGENT))
+			ask(p, i, HOST_ENDING, ACT_END);
+		if (!is_in(p, i, IN(CONNECTING)))
+			continue;
+		uint64_t patience_ms = p->hosts[i].may_have_files
+					       ? 2 * SLOW_HOST_MS
+					       : SLOW_HOST_MS;
+
+		if (p->now_ms >= p->ending_ms + patience_ms)
+			plan_failed(p, i, "it has not answered", false);
+	}
+	p->is_over = count(p, IN(AWAY) | IN(ENDED)) == p->n_hosts;
+	if (p->is_over && p->goal == GOAL_BATCH && p->ending == END_REMOVE &&
+	    !p->is_guest && census_survives_cleanup(p))
+		census_record_ring(p, p->ring, TOMBSTONE_DELIVERED);
+}
+
+void plan_begin(struct plan *p)
+{
+	assert(p->n_hosts > 0);
+	p->reader = PLAN_NOBODY;
+	for (size_t i = 0; i < p->n_hosts; i++)
+		p->act(p->data, ACT_CONNECT, i);
+}
+
+static void step_ring(struct plan *p)
+{
+	check_ring(p);
+	choose_ring(p);
+	consider_resuming(p);
+	consider_starting_over(p);
+	check_ring(p);
+	choose_ring(p);
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (is_in(p, i, IN(AWAY)) && p->now_ms >= p->hosts[i].retry_ms)
+			ask(p, i, HOST_CONNECTING, ACT_CONNECT);
+	start_holders(p);
+	start_accepted(p);
+	probe(p);
+	select_hosts(p);
+	start_accepted(p);
+}
+
+void plan_step(struct plan *p, uint64_t now_ms)
+{
+	assert(now_ms >= p->now_ms);
+	p->now_ms = now_ms;
+	if (!p->is_decided && p->ending == END_NONE && may_decide(p)) {
+		p->is_decided = true;
+		p->is_guest =
+			p->goal == GOAL_BATCH && census_should_be_guest(p);
+		warn_of_left_out(p);
+	}
+	if (p->is_decided && p->ending == END_NONE) {
+		if (p->goal == GOAL_UP || p->goal == GOAL_BATCH)
+			step_ring(p);
+		if (p->goal == GOAL_UP)
+			step_up(p);
+		else if (p->goal == GOAL_BATCH)
+			step_batch(p);
+		else
+			step_down(p);
+	}
+	if (p->ending != END_NONE)
+		step_ending(p);
+}
+
+/* ---- Events ---- */
+
+void plan_reported(struct plan *p, size_t host, const struct report *r)
+{
+	struct plan_host *h = &p->hosts[host];
+	char why[WHY_SIZE];
+
+	if (r->lacks_room && !h->report.lacks_room) {
+		snprintf(why, sizeof(why),
+			 "'%s': no room: it runs no commands until the disk "
+			 "of %.400s has %d MiB free",
+			 h->name, r->mount, WORK_ROOM_MIB);
+		say(p, why);
+	}
+	h->report = *r;
+	if (!is_in(p, host, IN(CONNECTING)))
+		return;
+	h->has_no_state = !r->own.has_state;
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		if (!is_in(p, i, HAS_AGENT) ||
+		    strcmp(p->hosts[i].report.id, r->id) != 0)
+			continue;
+		snprintf(why, sizeof(why), "it is the same host as %s",
+			 p->hosts[i].name);
+		h->has_no_state = true; /* besides that of the other */
+		plan_failed(p, host, why, false);
+		return;
+	}
+	move(p, host, HOST_GREETED);
+	if (p->goal == GOAL_BATCH) {
+		census_note_voters(p, &r->own);
+		census_note_voters(p, &r->former);
+	}
+	h->may_have_files |= r->own.ring[0] != '\0' || r->was_guest;
+	if (r->flaw[0] != '\0')
+		set_aside(p, host, r->flaw);
+}
+
+void plan_probed(struct plan *p, size_t host, const bool *reaches)
+{
+	struct plan_host *h = &p->hosts[host];
+
+	if (!is_in(p, host, IN(PROBING)))
+		return;
+	memcpy(h->reaches, reaches, h->n_targets * sizeof(*reaches));
+	move(p, host, HOST_PROBED);
+}
+
+void plan_started(struct plan *p, size_t host)
+{
+	struct plan_host *h = &p->hosts[host];
+
+	if (!is_in(p, host, IN(STARTING)))
+		return;
+	h->may_have_files = true;
+	if (p->ring[0] == '\0') {
+		memcpy(p->ring, plan_node(p, host)->ring, sizeof(p->ring));
+		p->is_fresh = p->goal == GOAL_BATCH;
+		p->busy_ms = p->ready_ms = p->now_ms;
+	}
+	if (!holds(p, host, p->ring)) {
+		plan_failed(p, host, "another ring was started there", true);
+		return;
+	}
+	h->why[0] = '\0';
+	move(p, host, HOST_MEMBER);
+}
+
+void plan_ended(struct plan *p, size_t host)
+{
+	if (is_in(p, host, IN(ENDING)))
+		ask(p, host, HOST_ENDED, ACT_DISCONNECT);
+}
+
+void plan_declined(struct plan *p, size_t host)
+{
+	p->hosts[host].has_no_state = !p->hosts[host].report.own.has_state;
+}
+
+void plan_failed(struct plan *p, size_t host, const char *why, bool may_pass)
+{
+	struct plan_host *h = &p->hosts[host];
+
+	if (is_in(p, host, IN(AWAY) | IN(ENDED)))
+		return;
+	h->may_have_files |= is_in(p, host, IN(STARTING));
+	blame(p, host, why);
+	drop(p, host,
+	     may_pass && p->goal == GOAL_BATCH
+		     ? p->now_ms + (RETRY_MS << least(h->n_failures++, 4))
+		     : UINT64_MAX);
+}
+
+void plan_admitted(struct plan *p)
+{
+	if (!p->is_admitted && census_misses_hosts(p))
+		census_record_discards(p);
+	p->is_admitted = true;
+}
+
+void plan_end(struct plan *p, enum ending ending, int status)
+{
+	if (p->ending != END_NONE)
+		return;
+	p->ending = ending;
+	p->ending_ms = p->now_ms;
+	p->leaves_note = ending < END_REMOVE || census_misses_hosts(p);
+	p->status = status;
+	p->reader = PLAN_NOBODY;
+	for (size_t i = 0; p->goal == GOAL_BATCH && i < p->n_hosts; i++) {
+		struct plan_host *h = &p->hosts[i];
+		bool may_log_in =
+			h->may_have_files || h->retry_ms != UINT64_MAX;
+
+		h->may_have_files |= !h->has_no_state && census_was_voter(p, i);
+		/* A host that was lost may be back, with commands that run. */
+		if (ending != END_DETACH && is_in(p, i, IN(AWAY)) &&
+		    h->may_have_files && may_log_in)
+			ask(p, i, HOST_CONNECTING, ACT_CONNECT);
+	}
+}

@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: MIT */
+/* The state of a batch on one host. The agents and the keeper share it through
+ * the work directory (place.h), and access it only through this module.
+ *
+ *   state      node     commands   entered when             next
+ *   NEW        none     none       the job is accepted      PAUSED
+ *   PAUSED     runs     none       the node is started; ^C  RUNNING, or an end
+ *   RUNNING    runs     run        the caller says so       PAUSED, or an end
+ *   DELIVERED  runs     continue   all results are printed  removal
+ *   FAILED     runs     continue   the same, with failures  KEPT
+ *   KEPT       stopped  none       the last caller leaves   PAUSED, or NEW
+ *
+ * The ends, DELIVERED and FAILED, last while another caller is connected, who may
+ * resume or pause the batch. KEPT has no process or mount; --retry-failed resumes
+ * it, and any other run starts over. A batch in any state is removed by
+ * `down --batch`, or when it has been unused for the queue's keep time.
+ *
+ * The symbolic link `lifecycle` holds the state's name and the keep time in
+ * seconds. A reboot does not change it, so only the locks tell what is running.
+ * The file `guest` exists if the batch uses the ring of `up`. It holds the queue
+ * to remove at the end, "/", and the mount point.
+ *
+ * A legacy directory has no `lifecycle`. Its batch is RUNNING if the file `job`
+ * exists, and otherwise PAUSED. Its keeper does not know this table.
+ *
+ * Functions that return int return 0 or a negative errno, unless noted. */
+#ifndef FS_BATCH_HOSTS_STATE_H
+#define FS_BATCH_HOSTS_STATE_H
+
+#include <jansson.h>
+#include <sys/types.h>
+
+#include "fs/batch/hosts/message.h" /* enum batch_state */
+
+#define STATE_KEEP_S (7 * 24 * 3600ULL) /* if the queue's time is unknown */
+
+enum batch_state state_read(const char *place);
+const char *state_name(enum batch_state state);
+bool state_is_legacy(const char *place);
+
+/* Change the state. Returns -EINVAL if the table forbids the move, which happens
+ * if another process was faster. */
+int state_move(const char *place, enum batch_state to);
+
+/* ---- Expiry ---- */
+
+uint64_t state_keep_s(const char *place);
+int state_set_keep(const char *place, uint64_t keep_s);
+
+/* Record that the batch is in use now. */
+void state_touch(const char *place);
+/* Return whether the keep time has passed since the last state_touch(). */
+bool state_is_expired(const char *place);
+
+/* ---- Progress ---- */
+
+struct state_progress {
+	long long n_items, n_done, n_failed;
+};
+
+/* Extract the progress from a queue of status/json. */
+struct state_progress state_progress_of(const json_t *queue);
+
+/* The link `progress` lets `queues -S` describe a batch whose node is stopped. */
+void state_set_progress(const char *place, struct state_progress p);
+struct state_progress state_progress(const char *place);
+
+/* ---- Replaced rings ---- */
+
+/* The link `discarded` names a ring that --fresh has replaced while its majority was
+ * down. That majority may return, so the link can outlive the rest of the batch;
+ * setting it creates a work directory, which expires like any other. */
+void state_set_discarded(const char *place, const char *ring);
+void state_discarded(const char *place, char ring[ID_SIZE]);
+
+/* ---- The ring of `up` ---- */
+
+bool state_is_guest(const char *place);
+/* queue is empty if the queue must outlive the batch. */
+int state_set_guest(const char *place, const char *queue, const char *node_dir);
+void state_unset_guest(const char *place);
+
+/* Return the directory of the batch's node. free() releases it. */
+char *state_node_dir(const char *place);
+/* Return the queue to remove from the ring of `up`, or NULL. free() releases it. */
+char *state_guest_queue(const char *place);
+
+/* ---- Locks ---- */
+
+enum state_lock {
+	LOCK_CALLERS,	/* shared: each agent */
+	LOCK_ADMITTING, /* an agent that compares and saves its job */
+	LOCK_KEEPER,	/* the keeper */
+	LOCK_WORKERS,	/* the keeper, while commands may run */
+	LOCK_BLOCKED,	/* the worker, while unread output holds it up */
+};
+
+/* Wait for a lock. Returns a descriptor that holds it until closed, or -1. */
+int state_lock(const char *place, enum state_lock lock);
+/* Like state_lock(), but the lock is exclusive, and the call does not wait. */
+int state_try_lock(const char *place, enum state_lock lock);
+
+/* Kill the agent of this caller's previous connection, and replace it. After a
+ * network outage, the stale agent would otherwise count as a second caller, and
+ * prevent the cleanup. */
+void state_replace_agent(const char *place, uint64_t caller_id);
+
+/* Return a process that holds the lock, or 0. If this process holds it, use
+ * place_holder_of() instead: this call would release it. */
+pid_t state_holder(const char *place, enum state_lock lock);
+
+#endif

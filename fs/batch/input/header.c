@@ -1,0 +1,199 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/input/header.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <sysexits.h>
+
+#include "fs/cli/cli.h"
+
+#define SIMPLE_SIZE 128 /* longer names are compared by their beginning */
+
+static char *join(const struct row *names)
+{
+	struct text list = {0};
+
+	for (size_t i = 0; i < names->n; i++) {
+		const char *name = names->columns[i];
+
+		text_puts(&list, i > 0 ? " " : "");
+		row_put_word(&list, (struct span){name, strlen(name)});
+	}
+	text_add(&list, "", 1);
+	return list.base;
+}
+
+static bool is_letter(char c)
+{
+	return isalpha((unsigned char)c) || c == '_' || (unsigned char)c > 0x7f;
+}
+
+/* Return the length of what looks like a {name} at the brace `at`, or 0. */
+static size_t placeholder_len(const char *at)
+{
+	size_t n = 1;
+
+	/* {print} is a program for awk. */
+	if (!is_letter(at[1]) || strncmp(at, "{print}", 7) == 0 ||
+	    strncmp(at, "{print ", 7) == 0)
+		return 0;
+	while (is_letter(at[n]) || isdigit((unsigned char)at[n]) ||
+	       at[n] == '-' || at[n] == ' ')
+		n++;
+	n += strspn(at + n, "/.");
+	return at[n] == '}' ? n + 1 : 0;
+}
+
+/* Reduce a name to its letters and digits, in lower case. */
+static size_t simplify(struct span name, char out[SIMPLE_SIZE])
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < name.len && n + 1 < SIMPLE_SIZE; i++)
+		if (isalnum((unsigned char)name.at[i]) || !isascii(name.at[i]))
+			out[n++] = (char)tolower((unsigned char)name.at[i]);
+	out[n] = '\0';
+	return n;
+}
+
+/* Return whether word differs from name only in case and punctuation, or in two
+ * adjacent letters of a long name. Operators of awk and jq are not typos. */
+static bool resembles(struct span word, const char *name)
+{
+	char a[SIMPLE_SIZE], b[SIMPLE_SIZE];
+	size_t n = simplify(word, a), same = 0;
+	size_t m = simplify((struct span){name, strlen(name)}, b);
+	size_t tolerance = m >= 6 ? 2 : m >= 4;
+
+	for (size_t i = 0; i < word.len; i++)
+		if (strchr("$:;,=+\"{", word.at[i]) != NULL &&
+		    strchr(name, word.at[i]) == NULL)
+			return false;
+	while (same < n && a[same] == b[same])
+		same++;
+	for (; n > same && m > same && a[n - 1] == b[m - 1]; n--)
+		m--;
+	return a[0] != '\0' && n - same <= tolerance && m - same <= tolerance;
+}
+
+/* Return whether the braces at `at` hold a mistyped column name. A single word
+ * is left to placeholder_len(), because it may be a variable in jq or Python. */
+static bool is_near_miss(const struct row *names, const char *at)
+{
+	struct span word = {at + 1, strcspn(at + 1, "}")};
+	struct span trimmed = span_trim(word);
+	size_t n = 0;
+
+	while (is_letter(trimmed.at[n]) ||
+	       isdigit((unsigned char)trimmed.at[n]))
+		n++;
+	if (word.at[word.len] != '}' || n >= trimmed.len ||
+	    span_take(&trimmed, "print "))
+		return false;
+	for (size_t i = 0; i < names->n; i++)
+		if (resembles(word, names->columns[i]))
+			return true;
+	return false;
+}
+
+static void report_unknown(const char *verb, const struct row *names,
+			   const char *at, bool may_be_code)
+{
+	char *list = join(names);
+
+	cli_say(verb, "%s%.*s is not a column%s; the header has: %.1000s",
+		may_be_code ? "warning: " : "", (int)strcspn(at, "}") + 1, at,
+		may_be_code ? ", so it stays plain text" : "", list);
+	free(list);
+	if (!may_be_code)
+		exit(EX_USAGE);
+}
+
+static void check_unique(const char *verb, const struct row *names,
+			 unsigned column)
+{
+	const char *name = names->columns[column - 1];
+
+	for (size_t i = column; i < names->n; i++)
+		if (strcmp(names->columns[i], name) == 0)
+			cli_usage(verb,
+				  "several columns are named '%s'; write {%u} "
+				  "or {%zu}",
+				  name, column, i + 1);
+}
+
+struct context {
+	bool is_quoted;	    /* by ' */
+	bool has_backslash; /* earlier in this word */
+	size_t depth;	    /* of parentheses */
+};
+
+/* Move to the character ch. Returns whether braces there may belong to a program
+ * in jq, Python or TeX. */
+static bool enter(struct context *c, char ch)
+{
+	if (ch == '\'')
+		c->is_quoted = !c->is_quoted;
+	else if (ch == '(')
+		c->depth++;
+	else if (ch == ')' && c->depth > 0)
+		c->depth--;
+	else if (ch == '\\' || isspace((unsigned char)ch))
+		c->has_backslash = ch == '\\';
+	return c->is_quoted || c->has_backslash || c->depth > 0;
+}
+
+void header_check(const char *verb, const struct mark_syntax *syntax,
+		  const char *text)
+{
+	struct context context = {0};
+	const char *end = text + strlen(text);
+
+	if (syntax->replacement != NULL)
+		return;
+	for (const char *at = text; *at != '\0'; at++) {
+		struct span rest = {at, (size_t)(end - at)};
+		int before = at > text ? at[-1] : ' ';
+		struct mark m;
+
+		bool may_be_code = enter(&context, *at);
+
+		if (*at != '{' || before == '$')
+			continue;
+		if (mark_take(syntax, &rest, &m)) {
+			if (m.is_named)
+				check_unique(verb, &syntax->names, m.column);
+			at = rest.at - 1;
+		} else if (strchr("%@^\\{", before) != NULL) {
+			continue;
+		} else if (is_near_miss(&syntax->names, at)) {
+			report_unknown(verb, &syntax->names, at, false);
+		} else if (placeholder_len(at) > 0 && syntax->names.n > 0) {
+			report_unknown(verb, &syntax->names, at, may_be_code);
+		} else if (placeholder_len(at) > 0 && !may_be_code) {
+			cli_say(verb,
+				"warning: %.*s stays plain text; to name "
+				"columns, add --header",
+				(int)placeholder_len(at), at);
+		}
+	}
+}
+
+void header_export(const struct row *names)
+{
+	char *list = join(names);
+
+	setenv(HEADER_VARIABLE, list, 1);
+	free(list);
+}
+
+bool header_import(struct row *names)
+{
+	const char *list = getenv(HEADER_VARIABLE);
+
+	if (list == NULL)
+		return false;
+	row_init(names, &(struct row_format){.is_quoted = true}, list);
+	unsetenv(HEADER_VARIABLE);
+	return true;
+}

@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/input/mark.h"
+
+#include <assert.h>
+#include <string.h>
+
+#define COLUMN_DIGITS_MAX 4 /* no item has room for more columns */
+
+static unsigned take_column(struct span *rest)
+{
+	unsigned column = 0;
+	size_t n = 0;
+
+	for (; n < rest->len && n < COLUMN_DIGITS_MAX &&
+	       rest->at[n] >= (n == 0 ? '1' : '0') && rest->at[n] <= '9';
+	     n++)
+		column = column * 10 + (unsigned)(rest->at[n] - '0');
+	*rest = span_after(*rest, n);
+	return column;
+}
+
+/* Take the end of a placeholder, such as "/.}". */
+static bool take_part(struct span *rest, enum mark_part *part)
+{
+	static const char *const ends[] = {
+		[MARK_ALL] = "}",	  [MARK_STEM] = ".}",
+		[MARK_BASE] = "/}",	  [MARK_DIR] = "//}",
+		[MARK_BASE_STEM] = "/.}",
+	};
+
+	for (*part = MARK_ALL; *part < MARK_SLOT; ++*part)
+		if (span_take(rest, ends[*part]))
+			return true;
+	return false;
+}
+
+/* If s begins with a column name and the end of a placeholder, set *rest to the
+ * text after them. The longest name wins, so that {No.} can mean "No.". */
+static bool take_name(const struct row *names, struct span s, struct span *rest,
+		      struct mark *out)
+{
+	size_t longest = 0;
+
+	for (unsigned i = 0; i < names->n; i++) {
+		const char *name = names->columns[i];
+		struct mark m = {.column = i + 1, .is_named = true};
+		struct span after = s;
+
+		if (strlen(name) > longest && span_take(&after, name) &&
+		    take_part(&after, &m.part)) {
+			longest = strlen(name);
+			*rest = after;
+			*out = m;
+		}
+	}
+	return longest > 0;
+}
+
+bool mark_take(const struct mark_syntax *syntax, struct span *rest,
+	       struct mark *out)
+{
+	struct span s = *rest;
+
+	*out = (struct mark){0};
+	if (syntax->replacement != NULL)
+		return span_take(rest, syntax->replacement);
+	if (syntax->has_slot && span_take(rest, "{%}")) {
+		out->part = MARK_SLOT;
+		return true;
+	}
+	if (!span_take(&s, "{"))
+		return false;
+	struct span inside = s;
+
+	out->column = syntax->has_columns ? take_column(&s) : 0;
+	if (!take_part(&s, &out->part))
+		return take_name(&syntax->names, inside, rest, out);
+	*rest = s;
+	if (out->column > syntax->names.n) /* {2024} may be a name */
+		take_name(&syntax->names, inside, rest, out);
+	return true;
+}
+
+static struct span span_from(const char *s)
+{
+	return (struct span){s, strlen(s)};
+}
+
+static const char *base_of(const char *path)
+{
+	const char *slash = strrchr(path, '/');
+
+	return slash != NULL ? slash + 1 : path;
+}
+
+static size_t without_last_slashes(const char *path, size_t len)
+{
+	while (len > 1 && path[len - 1] == '/')
+		len--;
+	return len;
+}
+
+/* As dirname(1). */
+static struct span dir_of(const char *path)
+{
+	size_t len = without_last_slashes(path, strlen(path));
+
+	while (len > 0 && path[len - 1] != '/')
+		len--;
+	if (len == 0)
+		return span_from(".");
+	return (struct span){path, without_last_slashes(path, len)};
+}
+
+static struct span stem_of(const char *path)
+{
+	const char *dot = strrchr(base_of(path), '.');
+
+	return (struct span){path,
+			     dot != NULL ? (size_t)(dot - path) : strlen(path)};
+}
+
+struct span mark_value(struct mark m, const struct row *r, const char *slot)
+{
+	assert(m.column <= r->n);
+	const char *text = m.column > 0 ? r->columns[m.column - 1] : r->whole;
+
+	switch (m.part) {
+	case MARK_STEM:
+		return stem_of(text);
+	case MARK_BASE:
+		return span_from(base_of(text));
+	case MARK_DIR:
+		return dir_of(text);
+	case MARK_BASE_STEM:
+		return stem_of(base_of(text));
+	case MARK_SLOT:
+		return span_from(slot);
+	default:
+		return span_from(text);
+	}
+}

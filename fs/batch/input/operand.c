@@ -1,0 +1,241 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/input/operand.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <stdlib.h>
+
+#include "gossip/base/mem.h"
+
+#define KEYWORDS    "! { if then elif else while until do time command builtin"
+#define COMPARISONS "-eq -ne -lt -le -gt -ge"
+
+/* ---- The script ---- */
+
+static bool is_one_of(struct span word, const char *list)
+{
+	for (struct span rest = {list, strlen(list)}; rest.len > 0;) {
+		struct span entry = span_take_word(&rest);
+
+		if (word.len > 0 && entry.len == word.len &&
+		    memcmp(entry.at, word.at, word.len) == 0)
+			return true;
+	}
+	return false;
+}
+
+static bool contains(struct span text, const char *part)
+{
+	return memmem(text.at, text.len, part, strlen(part)) != NULL;
+}
+
+static bool is_inside(const struct script_mark *m, struct span text)
+{
+	return m->source.at >= text.at && m->source.at < text.at + text.len;
+}
+
+/* Return whether m continues a number or a name, as in 1{} or 0x{}. */
+static bool is_suffix(const struct script *s, const struct script_mark *m)
+{
+	const char *at = m->source.at;
+
+	while (at > s->source.at && strchr("\"'", at[-1]) != NULL)
+		at--;
+	return at > s->source.at && (isalnum((unsigned char)at[-1]) ||
+				     strchr("_#}", at[-1]) != NULL);
+}
+
+void operand_add_expression(struct script *s, struct span text, size_t level)
+{
+	for (size_t i = 0; i < s->n_marks; i++) {
+		struct script_mark *m = &s->marks[i];
+
+		if (!is_inside(m, text))
+			continue;
+		m->must_be_number |= m->level == level && !is_suffix(s, m);
+		s->may_evaluate |= !m->must_be_number;
+	}
+	/* Any variable may have been assigned the item. */
+	for (size_t i = 0; s->is_bash && i < text.len; i++)
+		s->may_evaluate |= isalpha((unsigned char)text.at[i]) ||
+				   strchr("$_", text.at[i]) != NULL;
+}
+
+static bool is_computed(const struct script *s, struct span text)
+{
+	for (size_t i = 0; i < s->n_marks; i++)
+		if (is_inside(&s->marks[i], text))
+			return true;
+	return contains(text, "$");
+}
+
+/* Return whether word makes bash compute the name of a variable, which may have
+ * a subscript, or declares a variable whose values are evaluated. */
+static bool evaluates_name(const struct script *s,
+			   const struct operand_command *c, struct span word)
+{
+	const char *equals = memchr(word.at, '=', word.len);
+	bool declares = is_one_of(c->name, "declare typeset local readonly");
+	bool is_name = declares || contains(word, "]=") ||
+		       contains(word, "]+=") ||
+		       is_one_of(c->name, "read unset") ||
+		       (is_one_of(c->previous, "-v") &&
+			(c->is_in_test || is_one_of(c->name, "printf test [")));
+
+	if (declares && word.at[0] == '-')
+		return contains(word, "i") || contains(word, "n");
+	if (equals != NULL)
+		word.len = (size_t)(equals - word.at);
+	return is_name && is_computed(s, word);
+}
+
+static void add_bash_word(struct script *s, struct operand_command *c,
+			  struct span word)
+{
+	if (c->is_in_test && c->previous.len > 0 &&
+	    is_one_of(word, COMPARISONS))
+		operand_add_expression(s, c->previous, c->level);
+	if (is_one_of(c->name, "let") ||
+	    (c->is_in_test && is_one_of(c->previous, COMPARISONS)))
+		operand_add_expression(s, word, c->level);
+	s->may_evaluate |= evaluates_name(s, c, word);
+}
+
+void operand_add_word(struct script *s, struct operand_command *c,
+		      struct span word)
+{
+	if (s->is_bash)
+		add_bash_word(s, c, word);
+	/* Literal text could be a keyword or an operator in these places. */
+	for (size_t i = 0; i < s->n_marks; i++)
+		if (is_inside(&s->marks[i], word))
+			s->marks[i].needs_variable |=
+				c->is_in_test || is_one_of(c->name, "case") ||
+				(c->name.len == 0 &&
+				 s->marks[i].source.at == word.at);
+	if (c->name.len == 0 && !is_one_of(word, KEYWORDS) &&
+	    !contains(word, "=")) {
+		c->name = word;
+		c->is_in_test |= is_one_of(word, "[[");
+		if (is_one_of(word, "[[ source let declare shopt pushd"))
+			s->bashism = word;
+	}
+	if (is_one_of(c->name, "[ test") && is_one_of(word, "==") &&
+	    !is_one_of(c->previous, "= !="))
+		s->bashism = word;
+	c->is_in_test &= !is_one_of(word, "]]");
+	c->previous = word;
+}
+
+void operand_add_descriptor(struct script *s, struct span word)
+{
+	if (!s->is_bash)
+		return;
+	s->expands_twice |= is_computed(s, word);
+	for (size_t i = 0; i < s->n_marks; i++)
+		s->marks[i].is_expanded_twice |= is_inside(&s->marks[i], word);
+}
+
+/* Only echo and printf %s are known to print their arguments. The item in
+ * $(( $(wc -l <{}) + 1 )) is a file name, and need not be a number. */
+void operand_substitute(struct script *s, const struct operand_command *c,
+			size_t level)
+{
+	if (!is_one_of(c->name, "echo printf"))
+		return;
+	struct span text = {c->name.at, (size_t)(c->previous.at - c->name.at) +
+						c->previous.len};
+
+	if (is_one_of(c->name, "printf") && !contains(text, "%s"))
+		return;
+	for (size_t i = 0; i < s->n_marks; i++)
+		if (is_inside(&s->marks[i], text) &&
+		    s->marks[i].level == c->level)
+			s->marks[i].level = level;
+}
+
+/* ---- Items ---- */
+
+static bool is_integer(const char *text)
+{
+	text += text[0] == '-';
+	return text[0] != '\0' && text[strspn(text, "0123456789")] == '\0';
+}
+
+static bool parse_integer(const char *text, long long *out)
+{
+	errno = 0;
+	*out = strtoll(text, NULL, 10);
+	return errno == 0 && is_integer(text);
+}
+
+static bool is_number(const struct script *s, const struct script_mark *m,
+		      const struct row *r)
+{
+	char *value = span_copy(mark_value(m->mark, r, "1"));
+	long long number;
+	bool is_valid = is_suffix(s, m) ? is_integer(value)
+					: parse_integer(value, &number);
+
+	free(value);
+	return is_valid;
+}
+
+static bool has_substitution(struct span text)
+{
+	return contains(text, "$(") || contains(text, "${") ||
+	       contains(text, "`");
+}
+
+/* A variable after >& usually holds a descriptor rather than the item, so it
+ * excludes only the items that could run a command. */
+static bool is_safe_to_expand(const struct script *s, const struct row *r)
+{
+	struct span item = {r->whole, strlen(r->whole)};
+
+	for (size_t i = 0; i < s->n_marks; i++) {
+		struct span value = mark_value(s->marks[i].mark, r, "1");
+
+		if (s->marks[i].is_expanded_twice &&
+		    strcspn(value.at, "$`\\\"'<>*?[{~") < value.len)
+			return false;
+	}
+	return !has_substitution(item) && !contains(item, "<(") &&
+	       !contains(item, ">(");
+}
+
+char *operand_flaw(const struct script *s, const struct row *r)
+{
+	struct span item = {r->whole, strlen(r->whole)};
+
+	for (size_t i = 0; i < s->n_marks; i++) {
+		const struct script_mark *m = &s->marks[i];
+
+		if (m->must_be_number && !is_number(s, m, r))
+			return xasprintf(
+				"%.*s is used in shell arithmetic, so it must "
+				"be a whole number of at most 64 bits",
+				(int)m->source.len, m->source.at);
+	}
+	if (s->may_evaluate && contains(item, "[") && has_substitution(item))
+		return xstrdup("it contains '[' and a substitution, which the "
+			       "shell could run as a command in the script's "
+			       "arithmetic or variable names");
+	if (s->expands_twice && !is_safe_to_expand(s, r))
+		return xstrdup("it contains shell syntax, which bash would "
+			       "evaluate after >&; write &> in the script");
+	return NULL;
+}
+
+char *operand_value(const struct script *s, const struct script_mark *m,
+		    const struct row *r, const char *slot)
+{
+	char *value = span_copy(mark_value(m->mark, r, slot));
+	long long number;
+
+	if (!m->must_be_number || is_suffix(s, m) ||
+	    !parse_integer(value, &number))
+		return value;
+	free(value);
+	return xasprintf("%lld", number);
+}

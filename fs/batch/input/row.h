@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: MIT */
+/* The columns of an item of `map`. A key has a single string, so a row of a
+ * table, or a combination of arguments, is written as a shell would read it:
+ *
+ *   0.1 'two words' ''
+ *
+ * Such items are stored, so the way they are written must not change. Pure. */
+#ifndef FS_BATCH_INPUT_ROW_H
+#define FS_BATCH_INPUT_ROW_H
+
+#include "gossip/base/textfile.h"
+
+struct row_format {
+	bool is_quoted;	       /* items are written as above */
+	const char *separator; /* splits each column further; or NULL */
+};
+
+struct row {
+	char *whole; /* the item; if quoted, its words joined by spaces */
+	char **columns;
+	size_t n, cap;
+};
+
+/* Return whether s needs no quoting in a shell. */
+bool row_is_plain(struct span s);
+
+/* Add word to out, quoted for a shell if it needs that. */
+void row_put_word(struct text *out, struct span word);
+
+/* Split item, which may be any string. row_finish() releases the row. */
+void row_init(struct row *r, const struct row_format *f, const char *item);
+void row_finish(struct row *r);
+
+/* Append a copy of column to r->columns. */
+void row_add_column(struct row *r, struct span column);
+
+#endif

@@ -1,0 +1,573 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/input/script.h"
+
+#include <assert.h>
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/batch/input/operand.h"
+#include "gossip/base/mem.h"
+
+#define DEPTH_MAX 64
+
+/* ---- Scanning ---- */
+
+enum context {
+	IN_COMMANDS, /* at the top, or in ( ) and $( ) */
+	IN_BACKQUOTES,
+	IN_SINGLE,
+	IN_DOUBLE,
+	IN_ARITHMETIC,
+	IN_COMMENT,
+	/* Only in bash: */
+	IN_ESCAPES,   /* $' ' */
+	IN_SUBSCRIPT, /* ${a[ ]} and $[ ] */
+	IN_OFFSET,    /* ${a: } */
+};
+
+struct frame {
+	enum context context;
+	const char *start;
+	/* The rest is used in contexts that contain commands. */
+	struct operand_command command;
+	const char *word;	 /* the start of the current word, or NULL */
+	const char *redirection; /* the operator before that word, or NULL */
+	const char *bracket;	 /* an unquoted {, [ or ~ in it, or NULL */
+};
+
+struct scanner {
+	struct script *script;
+	const struct mark_syntax *syntax;
+	struct span rest;
+	struct frame stack[DEPTH_MAX];
+	size_t depth;
+	bool is_at_command; /* the next word would name a program */
+	bool is_at_word;    /* a word may begin here */
+	bool is_literal;    /* the current word has no mark and no variable */
+	bool is_written;    /* it follows a > */
+	size_t word_at;	    /* where it begins in script->words */
+	unsigned n_words;   /* of the current command, so far */
+	char redirection;   /* an enum script_word, & for a descriptor, or 0 */
+	bool has_here, is_in_here; /* a here-document comes, or has come */
+	bool names_item;
+	const char *flaw;
+};
+
+static enum context context(const struct scanner *sc)
+{
+	return sc->stack[sc->depth].context;
+}
+
+/* Return the depth of the innermost command. */
+static size_t level(const struct scanner *sc)
+{
+	size_t i = sc->depth;
+
+	while (sc->stack[i].context != IN_COMMANDS &&
+	       sc->stack[i].context != IN_BACKQUOTES)
+		i--;
+	return i;
+}
+
+static void enter(struct scanner *sc, enum context c)
+{
+	if (sc->depth + 1 == DEPTH_MAX) {
+		sc->flaw = "its quotes and brackets are nested too deeply";
+		return;
+	}
+	bool is_in_test = sc->stack[sc->depth].command.is_in_test &&
+			  sc->stack[sc->depth].word == NULL;
+
+	sc->depth++;
+	sc->stack[sc->depth] = (struct frame){
+		.context = c,
+		.start = sc->rest.at,
+		.command = {.level = sc->depth, .is_in_test = is_in_test}};
+}
+
+static void leave(struct scanner *sc)
+{
+	if (sc->depth == 0)
+		return;
+	const struct frame *f = &sc->stack[sc->depth--];
+	struct span text = {f->start, (size_t)(sc->rest.at - f->start)};
+	struct script *s = sc->script;
+
+	operand_substitute(s, &f->command, level(sc));
+	/* After `declare -A`, a subscript may be any text. */
+	if (f->context == IN_SUBSCRIPT && strstr(s->source.at, " -A") != NULL)
+		s->may_evaluate = true;
+	else if (f->context == IN_ARITHMETIC || f->context == IN_SUBSCRIPT ||
+		 f->context == IN_OFFSET)
+		operand_add_expression(s, text, level(sc));
+}
+
+/* The braces of bash's {a,b} or {1..3} end here. */
+static void note_braces(struct scanner *sc, const char *open)
+{
+	struct script *s = sc->script;
+	struct span text = {open, (size_t)(sc->rest.at + 1 - open)};
+	bool is_list = memchr(text.at, ',', text.len) != NULL;
+
+	if (!is_list && memmem(text.at, text.len, "..", 2) == NULL)
+		return;
+	s->bashism = text;
+	if (!is_list && s->is_bash && s->n_marks > 0 &&
+	    s->marks[s->n_marks - 1].source.at > open)
+		sc->flaw = "a placeholder cannot be used in {A..B}; write "
+			   "$(seq A B)";
+}
+
+/* Split commands into words for operand.h. c is the next character. */
+static void track_command(struct scanner *sc, char c)
+{
+	struct frame *f = &sc->stack[sc->depth];
+
+	if (level(sc) != sc->depth)
+		return;
+	if (strchr(" \t\n;|&()<>", c) == NULL &&
+	    !(c == '`' && f->context == IN_BACKQUOTES)) {
+		f->word = f->word != NULL ? f->word : sc->rest.at;
+		return;
+	}
+	if (f->word != NULL) {
+		struct span word = {f->word, (size_t)(sc->rest.at - f->word)};
+
+		if (f->redirection == NULL)
+			operand_add_word(sc->script, &f->command, word);
+		else if (strncmp(f->redirection, ">&", 2) == 0)
+			operand_add_descriptor(sc->script, word);
+		f->word = f->redirection = f->bracket = NULL;
+	}
+	if (c == '<' || c == '>')
+		f->redirection = sc->rest.at;
+	else if (c == '(')
+		f->redirection = NULL;
+	else if (strchr("\n;|&", c) != NULL || (c == ')' && sc->depth == 0))
+		f->command.name.len = 0;
+}
+
+/* Track brace, pathname and tilde expansion. c is unquoted text. */
+static void track_brackets(struct scanner *sc, char c)
+{
+	struct frame *f = &sc->stack[sc->depth];
+	int open = f->bracket != NULL ? *f->bracket : 0;
+
+	if (open == '{' && c == '}' && !sc->is_in_here)
+		note_braces(sc, f->bracket);
+	if (strchr("{[~", c) != NULL)
+		f->bracket = sc->rest.at;
+	else if ((open == '{' && c == '}') || (open == '~' && c == '/'))
+		f->bracket = NULL;
+}
+
+/* Add the current word, which has ended, to the names. */
+static void add_name(struct scanner *sc)
+{
+	struct script *s = sc->script;
+	size_t len = s->words.len - sc->word_at;
+	char kind = sc->redirection;
+
+	sc->redirection = 0;
+	if (len == 0 || kind == '&' || context(sc) == IN_ARITHMETIC)
+		return;
+	const char *word = s->words.base + sc->word_at;
+
+	if (len == 1 && isdigit((unsigned char)word[0]) &&
+	    sc->rest.at[0] == '>')
+		return;
+	if (kind == 0)
+		kind = sc->n_words++ == 0 ? SCRIPT_FIRST : SCRIPT_ARGUMENT;
+	text_add(&s->names, &kind, 1);
+	text_add(&s->names, word, len);
+	text_add(&s->names, "", 1);
+}
+
+/* The rest begins with < or >. */
+static void note_redirection(struct scanner *sc)
+{
+	if (sc->rest.at[1] == '&')
+		sc->redirection = '&';
+	else if (sc->rest.at[0] == '>' && sc->redirection == SCRIPT_WRITTEN)
+		sc->redirection = SCRIPT_APPENDED;
+	else if (sc->rest.at[1] == '<') /* the word after <<< is text */
+		sc->redirection = SCRIPT_ARGUMENT;
+	else if (sc->rest.at[1] != '(')
+		sc->redirection = sc->rest.at[0];
+}
+
+static void end_word(struct scanner *sc)
+{
+	struct text *words = &sc->script->words;
+
+	bool is_word = words->len > sc->word_at || !sc->is_literal;
+
+	if (is_word)
+		add_name(sc);
+	if (!sc->is_literal || sc->is_written)
+		words->len = sc->word_at;
+	else if (is_word)
+		text_add(words, "", 1);
+	sc->is_written &= !is_word;
+	sc->word_at = words->len;
+	sc->is_literal = sc->is_at_word = true;
+}
+
+static void begin_command(struct scanner *sc)
+{
+	end_word(sc);
+	sc->is_at_command = true;
+	sc->n_words = 0;
+}
+
+/* Take n bytes as a part of the current word. */
+static void take_text(struct scanner *sc, size_t n)
+{
+	text_add(&sc->script->words, sc->rest.at, n);
+	sc->rest = span_after(sc->rest, n);
+	sc->is_at_command = sc->is_at_word = false;
+}
+
+static bool take_mark(struct scanner *sc)
+{
+	struct script *s = sc->script;
+	struct script_mark m = {.source.at = sc->rest.at,
+				.level = level(sc),
+				.quote = context(sc) == IN_SINGLE    ? "'"
+					 : context(sc) == IN_ESCAPES ? "$'"
+								     : "",
+				.needs_variable =
+					sc->stack[sc->depth].bracket != NULL};
+
+	if (context(sc) == IN_COMMENT ||
+	    !mark_take(sc->syntax, &sc->rest, &m.mark))
+		return false;
+	m.source.len = (size_t)(sc->rest.at - m.source.at);
+	for (size_t i = sc->depth; i > m.level; i--)
+		m.must_be_number |= sc->stack[i].context == IN_ARITHMETIC;
+	if (sc->is_in_here)
+		sc->flaw = "a placeholder cannot be used in or after a "
+			   "here-document; write $1 there";
+	else if (sc->is_at_command)
+		sc->flaw = "an item cannot be the name of a command";
+	s->marks = xgrown(s->marks, s->n_marks, &s->cap, sizeof(m));
+	s->marks[s->n_marks++] = m;
+	text_add(&s->words, m.source.at, m.source.len);
+	sc->names_item |= m.mark.part != MARK_SLOT;
+	sc->is_literal = sc->is_at_word = false;
+	return true;
+}
+
+/* Enter the subscript or offset, if any, that begins after n more bytes. */
+static bool enter_index(struct scanner *sc, size_t n)
+{
+	const char *at = sc->rest.at + n;
+
+	if (at[0] != '[' && (at[0] != ':' || strchr("-=?+", at[1]) != NULL))
+		return false;
+	sc->rest = span_after(sc->rest, n + 1);
+	enter(sc, at[0] == '[' ? IN_SUBSCRIPT : IN_OFFSET);
+	return true;
+}
+
+/* The scanner is after "${". */
+static void take_braced_parameter(struct scanner *sc)
+{
+	const char *at = sc->rest.at;
+	size_t n = strspn(at, "#!@*");
+
+	while (isalnum((unsigned char)at[n]) || at[n] == '_')
+		n++;
+	if ((at[0] == '!' && n > 1) || strspn(at + n, "/^,[@") > 0 ||
+	    (at[n] == ':' && strchr("-=?+", at[n + 1]) == NULL))
+		sc->script->bashism = (struct span){
+			at - 2,
+			strcspn(at, "}") + 2 + (strchr(at, '}') != NULL)};
+	if (!sc->script->is_bash)
+		return;
+	sc->script->may_evaluate |= at[0] == '!';
+	if (!enter_index(sc, n) && context(sc) == IN_OFFSET)
+		enter(sc, IN_OFFSET); /* to match its closing brace */
+}
+
+static void step_in_index(struct scanner *sc, char c)
+{
+	bool is_end = c == (context(sc) == IN_SUBSCRIPT ? ']' : '}');
+
+	take_text(sc, 1);
+	if (c == '[')
+		enter(sc, IN_SUBSCRIPT);
+	if (is_end)
+		leave(sc);
+	if (is_end && c == ']' && sc->rest.at[0] == ':' &&
+	    sc->stack[sc->depth + 1].start[-2] != '$')
+		enter_index(sc, 0);
+}
+
+/* The scanner is after the dollar sign. */
+static void take_parameter(struct scanner *sc)
+{
+	bool is_braced = span_take(&sc->rest, "{");
+	struct span name = sc->rest;
+
+	text_puts(&sc->script->words, is_braced ? "${" : "$");
+	if (is_braced) /* ${#1} is the length of $1 */
+		span_take(&name, "#");
+	sc->script->reads_arguments |=
+		name.len > 0 && strchr("123456789@*", name.at[0]) != NULL;
+	sc->names_item |= span_take(&name, "RINGFS_ITEM") ||
+			  span_take(&name, "RINGFS_KEY");
+	sc->is_literal = sc->is_at_command = sc->is_at_word = false;
+	if (!is_braced && sc->rest.at[0] == '\'' && context(sc) != IN_DOUBLE) {
+		sc->script->bashism = (struct span){sc->rest.at - 1, 2};
+		if (sc->script->is_bash && span_take(&sc->rest, "'"))
+			enter(sc, IN_ESCAPES);
+	} else if (is_braced) {
+		take_braced_parameter(sc);
+	} else if (sc->script->is_bash && sc->rest.at[0] == '[') {
+		enter_index(sc, 0);
+	}
+}
+
+/* Consume syntax that has the same meaning inside and outside double quotes. */
+static bool take_expansion(struct scanner *sc)
+{
+	if (sc->rest.len > 1 && span_take(&sc->rest, "\\")) {
+		take_text(sc, 1);
+	} else if (span_take(&sc->rest, "$((")) {
+		enter(sc, IN_ARITHMETIC);
+		enter(sc, IN_ARITHMETIC);
+		sc->is_literal = sc->is_at_command = false;
+	} else if (span_take(&sc->rest, "$(")) {
+		enter(sc, IN_COMMANDS);
+		begin_command(sc);
+	} else if (span_take(&sc->rest, "$")) {
+		take_parameter(sc);
+	} else if (!span_take(&sc->rest, "`")) {
+		return false;
+	} else if (context(sc) == IN_BACKQUOTES) {
+		end_word(sc);
+		leave(sc);
+	} else {
+		enter(sc, IN_BACKQUOTES);
+		begin_command(sc);
+	}
+	return true;
+}
+
+/* Take the character c, which is not quoted, if it is an operator. */
+static bool take_operator(struct scanner *sc, char c)
+{
+	bool is_arithmetic = context(sc) == IN_ARITHMETIC;
+
+	if (strchr(" \t\n;|&()<>", c) == NULL)
+		return false;
+	end_word(sc);
+	if (c == '<' || c == '>')
+		note_redirection(sc);
+	sc->is_written |= c == '>';
+	if (span_take(&sc->rest, "<<<") || span_take(&sc->rest, ">&") ||
+	    span_take(&sc->rest, "<&") || span_take(&sc->rest, ">|")) {
+		sc->is_at_command = false;
+		return true;
+	}
+	sc->has_here |= !is_arithmetic && strncmp(sc->rest.at, "<<", 2) == 0;
+	sc->is_in_here |= sc->has_here && c == '\n';
+	if (!is_arithmetic && strncmp(sc->rest.at, "((", 2) == 0)
+		sc->script->bashism = (struct span){sc->rest.at, 2};
+	/* The array a=({} x) and the pattern !({}) are not subshells. */
+	bool is_list = c == '(' && sc->rest.at > sc->script->source.at &&
+		       strchr("=!@?*+", sc->rest.at[-1]) != NULL;
+
+	if (c == '(')
+		enter(sc, is_arithmetic || sc->rest.at[1] == '(' ? IN_ARITHMETIC
+								 : IN_COMMANDS);
+	if (c == ')')
+		leave(sc);
+	if (c != ' ' && c != '\t')
+		sc->is_at_command = strchr("\n;|&(", c) != NULL &&
+				    context(sc) != IN_ARITHMETIC && !is_list &&
+				    !sc->stack[sc->depth].command.is_in_test;
+	if (c != ' ' && c != '\t' && sc->is_at_command)
+		sc->n_words = 0;
+	sc->rest = span_after(sc->rest, 1);
+	return true;
+}
+
+static void step(struct scanner *sc)
+{
+	enum context in = context(sc);
+	char c = sc->rest.at[0];
+
+	track_command(sc, c);
+	if (take_mark(sc))
+		return;
+	if (in == IN_COMMENT && c == '\n') {
+		leave(sc);
+	} else if (in == IN_COMMENT) {
+		sc->rest = span_after(sc->rest, 1);
+	} else if (in == IN_ESCAPES && c == '\\' && sc->rest.len > 1) {
+		take_text(sc, 2);
+	} else if (in == IN_SINGLE || in == IN_ESCAPES) {
+		if (span_take(&sc->rest, "'"))
+			leave(sc);
+		else
+			take_text(sc, 1);
+	} else if (take_expansion(sc)) {
+		return;
+	} else if (in == IN_DOUBLE) {
+		if (span_take(&sc->rest, "\""))
+			leave(sc);
+		else
+			take_text(sc, 1);
+	} else if (c == '\'' || c == '"') {
+		sc->rest = span_after(sc->rest, 1);
+		sc->is_at_word = false;
+		enter(sc, c == '"' ? IN_DOUBLE : IN_SINGLE);
+	} else if (in == IN_SUBSCRIPT || in == IN_OFFSET) {
+		step_in_index(sc, c);
+	} else if (c == '#' && sc->is_at_word && in != IN_ARITHMETIC) {
+		enter(sc, IN_COMMENT);
+	} else if (!take_operator(sc, c)) {
+		track_brackets(sc, c);
+		take_text(sc, 1);
+	}
+}
+
+const char *script_init(struct script *s, const struct mark_syntax *syntax,
+			const char *source)
+{
+	struct scanner sc = {.script = s, .syntax = syntax};
+	size_t len = strlen(source);
+
+	while (len > 0 && source[len - 1] == '\n')
+		len--;
+	*s = (struct script){.source = {source, len},
+			     .is_bash = syntax->is_bash};
+	sc.rest = s->source;
+	begin_command(&sc);
+	while (sc.rest.len > 0 && sc.flaw == NULL && !sc.is_in_here)
+		step(&sc);
+	track_command(&sc, '\n');
+	struct span bashism = s->bashism;
+
+	while (sc.rest.len > 0 && sc.flaw == NULL)
+		step(&sc);
+	track_command(&sc, '\n');
+	if (sc.is_in_here) /* Its text may be in any language. */
+		s->bashism = bashism;
+	end_word(&sc);
+	s->appends = !sc.names_item && !s->reads_arguments;
+	/* In a here-document, quotes are text. */
+	if (sc.flaw == NULL && !sc.is_in_here &&
+	    (context(&sc) == IN_SINGLE || context(&sc) == IN_DOUBLE))
+		return "a quote is not closed";
+	if (sc.flaw == NULL && s->appends &&
+	    (sc.is_at_command || sc.is_in_here || sc.depth > 0))
+		return "the script has no placeholder; write {} where the item "
+		       "belongs";
+	return sc.flaw;
+}
+
+void script_finish(struct script *s)
+{
+	free(s->marks);
+	text_finish(&s->words);
+	text_finish(&s->names);
+}
+
+/* ---- Writing ---- */
+
+/* Add the source, with each mark as its variable, or as values[i] if that is not
+ * NULL. values may be NULL. */
+static void put_body(const struct script *s, char *const *values,
+		     struct text *out)
+{
+	const char *at = s->source.at;
+
+	for (size_t i = 0; i < s->n_marks; i++) {
+		const struct script_mark *m = &s->marks[i];
+		const char *close = m->quote[0] != '\0' ? "'" : "";
+
+		assert(at <= m->source.at);
+		text_add(out, at, (size_t)(m->source.at - at));
+		at = m->source.at + m->source.len;
+		if (values != NULL && values[i] != NULL)
+			text_puts(out, values[i]);
+		else if (m->must_be_number)
+			text_printf(out, "%s${ringfs_%zu}%s", close, i + 1,
+				    m->quote);
+		else
+			text_printf(out, "%s${ringfs_%zu+\"$ringfs_%zu\"}%s",
+				    close, i + 1, i + 1, m->quote);
+	}
+	text_add(out, at, (size_t)(s->source.at + s->source.len - at));
+}
+
+void script_put(const struct script *s, struct text *out)
+{
+	for (size_t i = 1; i <= s->n_marks; i++)
+		text_printf(out, "ringfs_%zu=${%zu}; ", i, i);
+	if (s->n_marks > 0)
+		text_printf(out, "shift %zu; ", s->n_marks);
+	put_body(s, NULL, out);
+	if (s->appends)
+		text_puts(out, " \"$@\"");
+}
+
+/* Would a value in the place of m join its neighbours, as in $x{} or {}>f? */
+static bool would_join(const struct script *s, const struct script_mark *m)
+{
+	const char *before = m->source.at;
+	const char *after = m->source.at + m->source.len;
+	char next = after[strspn(after, "0123456789")];
+
+	while (before > s->source.at &&
+	       (isalnum((unsigned char)before[-1]) || before[-1] == '_'))
+		before--;
+	return next == '<' || next == '>' || next == '(' ||
+	       (before > s->source.at && strchr("$~\\", before[-1]) != NULL);
+}
+
+static void put_columns(const struct row *r, struct text *out)
+{
+	for (size_t i = 0; i < r->n; i++) {
+		text_puts(out, " ");
+		row_put_word(out, (struct span){r->columns[i],
+						strlen(r->columns[i])});
+	}
+}
+
+void script_put_for(const struct script *s, const struct row *r,
+		    const char *slot, struct text *out)
+{
+	char **values = (char **)xcalloc(s->n_marks + 1, sizeof(*values));
+
+	if (s->reads_arguments) {
+		text_puts(out, "set --");
+		put_columns(r, out);
+		text_puts(out, "; ");
+	}
+	for (size_t i = 0; i < s->n_marks; i++) {
+		const struct script_mark *m = &s->marks[i];
+		char *text = operand_value(s, m, r, slot);
+		struct span value = {text, strlen(text)};
+
+		if (row_is_plain(value) && !m->needs_variable &&
+		    !would_join(s, m)) {
+			values[i] = text;
+			continue;
+		}
+		text_printf(out, "ringfs_%zu=", i + 1);
+		row_put_word(out, value);
+		free(text);
+		text_puts(out, "; ");
+	}
+	put_body(s, values, out);
+	if (s->appends)
+		put_columns(r, out);
+	for (size_t i = 0; i < s->n_marks; i++)
+		free(values[i]);
+	free((void *)values);
+}

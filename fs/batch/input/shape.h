@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: MIT */
+/* Checks that the rows of a table have the same columns, and reads its header. */
+#ifndef FS_BATCH_INPUT_SHAPE_H
+#define FS_BATCH_INPUT_SHAPE_H
+
+#include "fs/batch/input/sources.h"
+
+#define SHAPE_WARNINGS_MAX 5 /* about unequal rows, for each file */
+
+/* Report title rows and rows of unequal length in a loaded file. With --header
+ * this exits with status 64. Otherwise it warns, as they may be intended. */
+void shape_check(const struct sources *s, const struct source *source);
+
+/* Move the header of source to s->names. The columns of a ::: list, which has no
+ * header, get empty names. */
+void shape_take_header(struct sources *s, struct source *source);
+
+#endif

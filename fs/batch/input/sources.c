@@ -1,0 +1,280 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/input/sources.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/cli/cli.h"
+#include "fs/batch/input/shape.h"
+#include "fs/batch/input/sheet.h"
+#include "fs/cli/names.h"
+#include "fs/text/json.h"
+#include "gossip/base/mem.h"
+
+/* ---- The command line ---- */
+
+static bool is_separator(const char *word)
+{
+	size_t n = strspn(word, ":");
+
+	return (n == 3 || n == 4) &&
+	       (word[n] == '\0' || strcmp(word + n, "+") == 0);
+}
+
+size_t sources_find(char *const *words, size_t n)
+{
+	size_t i = 0;
+
+	while (i < n && !is_separator(words[i]))
+		i++;
+	return i;
+}
+
+static void add_source(struct sources *s, struct source source)
+{
+	s->all = xgrown(s->all, s->n, &s->cap, sizeof(source));
+	s->all[s->n++] = source;
+}
+
+void sources_add_file(struct sources *s, const char *path)
+{
+	add_source(s, (struct source){.path = path});
+}
+
+void sources_parse(struct sources *s, char *const *words, size_t n)
+{
+	while (n > 0) {
+		size_t n_args = sources_find(words + 1, n - 1);
+		bool are_files = words[0][3] == ':';
+
+		assert(is_separator(words[0]));
+		if (strchr(words[0], '+') != NULL)
+			cli_usage(
+				s->verb,
+				"%s: to pair lists, write: paste A B | ringfs "
+				"map --colsep '\\t'",
+				words[0]);
+		if (n_args == 0)
+			cli_usage(s->verb, "%s has no %s after it", words[0],
+				  are_files ? "file" : "item");
+		for (size_t i = 1; are_files && i <= n_args; i++)
+			sources_add_file(s, words[i]);
+		if (!are_files)
+			add_source(s, (struct source){.args = words + 1,
+						      .n_args = n_args});
+		words += n_args + 1;
+		n -= n_args + 1;
+	}
+}
+
+/* ---- Loading ---- */
+
+static void add_row(void *data, struct span row, unsigned line)
+{
+	struct source *source = data;
+
+	text_add(&source->values, row.at, row.len);
+	text_add(&source->values, "", 1);
+	source->lines =
+		xgrown(source->lines, source->n, &source->cap, sizeof(line));
+	source->lines[source->n++] = line;
+}
+
+static void add_value(const struct sources *s, struct source *source,
+		      struct span value, unsigned line)
+{
+	if (sources_are_quoted(s)) {
+		row_put_word(&source->values, value);
+		value.len = 0;
+	}
+	add_row(source, value, line);
+}
+
+/* The bytes are not converted: the encoding is unknown, and they may be the
+ * correct name of a file. */
+static void check_encoding(const struct sources *s, const struct source *source,
+			   struct span text)
+{
+	struct textfile f;
+
+	for (textfile_init(&f, text); textfile_next(&f);)
+		if (!json_is_utf8(f.line.at, f.line.len)) {
+			cli_say(s->verb,
+				"warning: %s, line %u is not UTF-8, and is "
+				"passed on unchanged; if it is Windows-1252, "
+				"save it as CSV UTF-8, or convert it with "
+				"iconv -f WINDOWS-1252 -t UTF-8",
+				sources_name(source), f.number);
+			return;
+		}
+}
+
+static char choose_delimiter(const struct sources *s,
+			     const struct source *source, struct span text)
+{
+	if (s->delimiter != 0 || !sheet_is_decimal_column(text))
+		return s->delimiter;
+	if (s->has_header)
+		return ';';
+	cli_say(s->verb,
+		"warning: %s looks like a heading above numbers with decimal "
+		"commas; to read it as one column, add --header",
+		sources_name(source));
+	return 0;
+}
+
+static void add_table(const struct sources *s, struct source *source,
+		      struct span text)
+{
+	char why[GOSSIP_ERRMSG_SIZE] = "it has a NUL byte";
+
+	if (memchr(text.at, '\0', text.len) != NULL ||
+	    sheet_read(text, choose_delimiter(s, source, text), add_row, source,
+		       why) < 0)
+		cli_usage(s->verb, "%s: %s", sources_name(source), why);
+	check_encoding(s, source, text);
+}
+
+static void add_lines(const struct sources *s, struct source *source,
+		      struct span text)
+{
+	struct textfile f;
+	bool has_warned = false;
+
+	textfile_init(&f, text);
+	while (textfile_next(&f)) {
+		if (textfile_flaw(f.line) != NULL)
+			cli_usage(s->verb, "%s: line %u %s",
+				  sources_name(source), f.number,
+				  textfile_flaw(f.line));
+		if (!has_warned && names_doubt(f.line) != NULL) {
+			cli_say(s->verb,
+				"warning: %s, line %u %s; items are taken as "
+				"they are",
+				sources_name(source), f.number,
+				names_doubt(f.line));
+			has_warned = true;
+		}
+		add_value(s, source, f.line, f.number);
+	}
+}
+
+/* An editor may have added a newline after the last NUL. */
+static void add_strings(const struct sources *s, struct source *source,
+			const struct text *text)
+{
+	const char *end = text->base + text->len;
+
+	for (const char *at = text->base; at < end; at += strlen(at) + 1)
+		if (at + 1 != end || *at != '\n')
+			add_value(s, source, (struct span){at, strlen(at)},
+				  (unsigned)source->n + 1);
+}
+
+static void load_file(const struct sources *s, struct source *source)
+{
+	static const struct textfile_limits limits = {NAMES_LIST_BYTES_MAX,
+						      NAMES_LIST_MAX, 1 << 20};
+	bool is_stdin = strcmp(source->path, "-") == 0;
+	int fd = is_stdin ? STDIN_FILENO
+			  : open(source->path, O_RDONLY | O_CLOEXEC);
+	char why[GOSSIP_ERRMSG_SIZE];
+	struct text text = {0};
+	int rc = fd < 0 ? gossip_refuse(why, -EIO, "%s", strerror(errno))
+			: textfile_read(fd, &limits, &text, why);
+
+	if (fd < 0 || rc < 0) {
+		cli_say(s->verb, "%s: %s", sources_name(source), why);
+		exit(rc == -EFBIG || rc == -EILSEQ ? EX_USAGE : EX_OSERR);
+	}
+	if (!is_stdin)
+		close(fd);
+	if (s->is_table)
+		add_table(s, source, (struct span){text.base, text.len});
+	else if (s->is_null)
+		add_strings(s, source, &text);
+	else
+		add_lines(s, source, (struct span){text.base, text.len});
+	text_finish(&text);
+}
+
+static void load(struct sources *s, struct source *source)
+{
+	if (source->path != NULL)
+		load_file(s, source);
+	for (size_t i = 0; i < source->n_args; i++) {
+		struct span arg = {source->args[i], strlen(source->args[i])};
+
+		if (s->is_table)
+			add_table(s, source, arg);
+		else
+			add_value(s, source, arg, 0);
+	}
+	if (source->path != NULL && (s->is_table || s->separator != NULL))
+		shape_check(s, source);
+	if (s->has_header && source->n > 0)
+		shape_take_header(s, source);
+	if (source->n == 0 && s->n > 1)
+		cli_usage(s->verb, "%s is empty, so there is no combination",
+			  sources_name(source));
+}
+
+void sources_load(struct sources *s, uint64_t most)
+{
+	s->n_left = 1;
+	for (struct source *source = s->all; source < s->all + s->n; source++) {
+		load(s, source);
+		if (source->n > 0 && s->n_left > most / source->n)
+			cli_usage(
+				s->verb,
+				"the lists would combine to more than %" PRIu64
+				" items",
+				most);
+		s->n_left *= source->n;
+	}
+}
+
+/* ---- Combining ---- */
+
+unsigned sources_next(struct sources *s, struct text *out)
+{
+	assert(s->n > 0 && s->n_left > 0);
+	bool has_lines = s->n == 1 && s->all->path != NULL && !s->is_null;
+	unsigned line = has_lines ? s->all->lines[s->all->index] : 0;
+
+	out->len = 0;
+	for (size_t i = 0; i < s->n; i++) {
+		text_puts(out, s->all[i].values.base + s->all[i].at);
+		text_add(out, i + 1 < s->n ? " " : "", 1);
+	}
+	out->len--;
+	for (size_t i = s->n; i-- > 0;) {
+		struct source *source = &s->all[i];
+
+		source->at += strlen(source->values.base + source->at) + 1;
+		if (++source->index < source->n)
+			break;
+		source->index = source->at = 0;
+	}
+	s->n_left--;
+	return line;
+}
+
+void sources_finish(struct sources *s)
+{
+	for (size_t i = 0; i < s->n; i++) {
+		text_finish(&s->all[i].values);
+		free(s->all[i].lines);
+	}
+	row_finish(&s->names);
+	s->names = (struct row){0};
+	free(s->all);
+	s->all = NULL;
+	s->n = 0;
+}

@@ -1,0 +1,449 @@
+/* SPDX-License-Identifier: MIT */
+/* map: xargs for a cluster. This is its command line; input.c reads the items,
+ * from where origin.c says; template.c makes their commands, and batch.c runs
+ * them. */
+#include <limits.h>
+#include <sched.h>
+#include <sys/xattr.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/batch/advice.h"
+#include "fs/batch/dry_run.h"
+#include "fs/batch/run/messages.h"
+#include "fs/batch/origin.h"
+#include "fs/batch/run/remote.h"
+#include "fs/batch/input/header.h"
+#include "fs/batch/input/shell.h"
+#include "fs/cli/proc.h"
+#include "fs/batch/reuse/inspect.h"
+#include "fs/batch/reuse/recorder.h"
+#include "fs/front/title.h"
+#include "gossip/base/textfile.h"
+#include "gossip/base/util.h"
+
+#define NOT_GIVEN UINT_MAX
+
+static struct template template;
+static struct origin origin;
+static struct remote remote;
+static struct input input = {.fd = STDIN_FILENO, .template = &template};
+static struct batch batch = {.input = &input,
+			     .template = &template,
+			     .pool.is_quiet = true};
+static bool is_dry, skips_empty_input;
+static const char *halt, *max_args;
+static unsigned n_jobs = NOT_GIVEN, n_retries = NOT_GIVEN;
+
+static const struct cli_option options[] = {
+	{"jobs", 'j', .value = "N", .number = &n_jobs, .most = POOL_JOBS_MAX,
+	 .abbreviations = ABBREVIATIONS("j", "jo", "job"),
+	 .help = "run up to N commands at a time on this machine, 1 to 1024, "
+		 "or 0 for 1024 (default: one for each processor)"},
+	{"max-procs", 'P', .value = "N", .number = &n_jobs,
+	 .most = POOL_JOBS_MAX,
+	 .abbreviations = ABBREVIATIONS("ma", "max", "max-"),
+	 .help = "the same as --jobs"},
+	POOL_SLOTS_OPTION(batch.pool),
+	{"command", 'c', .value = "SCRIPT", .text = &template.source,
+	 .is_single = true,
+	 .help = "run SCRIPT with /bin/sh instead of CMD; each placeholder "
+		 "expands to one word, and is not executed unless SCRIPT "
+		 "evaluates it, as eval, ssh and sh -c do"},
+	{"shell", .value = "SHELL", .text = &template.shell, .is_single = true,
+	 .help = "run SCRIPT with SHELL: bash, dash, sh, or a path to one"},
+	{"dry-run", .flag = &is_dry,
+	 .help = "print the commands without running them; needs no mount"},
+	{"keep-order", 'k', .flag = &batch.keeps_order,
+	 .help = "print the results in the order of the input"},
+	{"tag", .flag = &batch.has_tags,
+	 .help = "begin each line of output with its item and a tab"},
+	{"null", '0', .flag = &origin.sources.is_null,
+	 .abbreviations = ABBREVIATIONS("n"),
+	 .help = "items end with a NUL byte, as with 'find -print0'"},
+	{"arg-file", 'a', .value = "FILE", .words = &origin.arg_files,
+	 .help = "read the items from FILE; - is stdin"},
+	{"colsep", 'C', .value = "TEXT", .text = &origin.colsep,
+	 .is_single = true,
+	 .help = "split items into {1}, {2} ... at TEXT; \\t is a tab"},
+	{"csv", .flag = &origin.sources.is_table,
+	 .help = "parse the input as CSV"},
+	{"header", .flag = &origin.sources.has_header,
+	 .help = "with --csv or --colsep: the first row names the columns, and "
+		 "{name} expands to a column"},
+	{"replace", 'I', .value = "TEXT", .text = &template.syntax.replacement,
+	 .help = "use TEXT as the placeholder instead of {}"},
+	{"timeout", .value = "TIME", .duration_ms = &batch.pool.timeout_ms,
+	 .least = 1, .most = 7 * DAY_MS,
+	 .help = "stop a CMD that runs for longer than TIME, up to 7d"},
+	{"attempts", .value = "N", .number = &batch.pool.attempts, .least = 1,
+	 .most = 65535,
+	 .help = "give up on an item after N attempts (default and maximum: "
+		 "the queue's attempts)"},
+	{"retries", .value = "N", .number = &n_retries, .most = 65535,
+	 .abbreviations = ABBREVIATIONS("ret", "retr"),
+	 .help = "the same as --attempts; 0: until it succeeds"},
+	{"max-args", 'n', .value = "1", .text = &max_args,
+	 .help = "for compatibility: each command always gets one item"},
+	{"no-run-if-empty", 'r', .flag = &skips_empty_input,
+	 .help = "for compatibility: nothing runs if there are no items"},
+	{"halt", .value = "N", .text = &halt,
+	 .help = "after N items have failed, wait for the running commands and "
+		 "exit; now,fail=N stops them instead"},
+	{"fresh", .flag = &batch.is_fresh,
+	 .help = "forget the results of earlier runs, and run all items"},
+	{"retry-failed", .flag = &batch.retries_failed,
+	 .help = "retry the items that failed in an earlier run"},
+	{"joblog", .value = "FILE", .text = &batch.joblog, .is_single = true,
+	 .help = "write a line for each item to FILE, as GNU parallel does; "
+		 "+FILE appends"},
+	REMOTE_OPTIONS(remote),
+	{0}};
+
+static void parse_halt(const char *verb)
+{
+	struct span rest = {halt, strlen(halt)};
+
+	if (strcmp(halt, "never") == 0)
+		return;
+	batch.halts_now = span_take(&rest, "now,fail=");
+	if (!batch.halts_now)
+		span_take(&rest, "soon,fail=");
+	if (rest.len == 0 || rest.len > 8 ||
+	    strspn(rest.at, "0123456789") != rest.len)
+		cli_usage(verb,
+			  "--halt %s: must be N, soon,fail=N, now,fail=N or "
+			  "never",
+			  halt);
+	batch.halt_after = (unsigned)strtoul(rest.at, NULL, 10);
+}
+
+static char **make_command(const struct pool *p, const char *item,
+			   const char *slot)
+{
+	(void)p;
+	return template_fill(&template, item, slot);
+}
+
+static unsigned count_processors(void)
+{
+	cpu_set_t set;
+
+	if (sched_getaffinity(0, sizeof(set), &set) < 0)
+		return 1;
+	return (unsigned)least((uint64_t)CPU_COUNT(&set), POOL_JOBS_MAX);
+}
+
+static void parse_numbers(const char *verb)
+{
+	if (halt != NULL)
+		parse_halt(verb);
+	if (max_args != NULL && strcmp(max_args, "1") != 0)
+		cli_usage(verb, "--max-args %s: %s", max_args,
+			  advice_for("-N"));
+	if (n_retries != NOT_GIVEN)
+		batch.pool.attempts = n_retries;
+	if (n_jobs != NOT_GIVEN)
+		batch.pool.n_jobs = n_jobs != 0 ? n_jobs : POOL_JOBS_MAX;
+	if (!remote_has_hosts(&remote) || remote_is_host() || is_dry)
+		pool_parse_slots(verb, &batch.pool);
+	if (batch.pool.n_jobs == 0)
+		batch.pool.n_jobs = count_processors();
+}
+
+/* Would release 1.1.0 have refused these options? */
+static bool has_new_option(void)
+{
+	return template.source != NULL || origin.colsep != NULL ||
+	       origin.sources.is_table || is_dry ||
+	       batch.pool.slots.option != NULL || max_args != NULL ||
+	       skips_empty_input || n_jobs == 0 || n_retries == 0 ||
+	       batch.is_fresh || batch.retries_failed || batch.joblog != NULL ||
+	       remote_has_hosts(&remote);
+}
+
+/* ---- The command ---- */
+
+static const char *why_text(struct span mark)
+{
+	switch (mark.at[1]) {
+	case '#':
+		return "here; to number the items: nl -w1 | ringfs map "
+		       "--colsep '\\t'";
+	case '=':
+		return "here; compute it in a script: -c SCRIPT";
+	case '-':
+		return "here; count the columns from the left: {1}, {2}";
+	case '%':
+		return "without --slots";
+	default:
+		return "without :::, --colsep or --csv";
+	}
+}
+
+static void warn_of_stray_mark(const char *verb)
+{
+	struct span mark = template_stray_mark(&template);
+
+	if (mark.len == 0 || remote_is_host())
+		return;
+	cli_say(verb, "warning: %.*s is plain text %s", (int)mark.len, mark.at,
+		why_text(mark));
+}
+
+static void lend_script(struct pool *p)
+{
+	static char option[] = "-c";
+
+	p->command = xcalloc(4, sizeof(*p->command));
+	p->command[p->n_words++] = xstrdup(template_shell(&template));
+	p->command[p->n_words++] = option;
+	p->command[p->n_words++] = xstrdup(template.source);
+}
+
+static void parse_shell(const char *verb)
+{
+	const char *shell = template_shell(&template);
+
+	if (template.shell != NULL && template.source == NULL)
+		cli_usage(verb, "--shell needs -c SCRIPT");
+	if (!shell_is_supported(shell))
+		cli_usage(verb,
+			  "--shell %s: must be bash, dash, sh, or a path to "
+			  "one of them",
+			  shell);
+	template.syntax.is_bash =
+		template.source != NULL &&shell_is_bash(shell);
+}
+
+/* With -S, each host checks the script, since its shell may differ from ours. */
+static void check_script(const char *verb)
+{
+	const char *shell = template_shell(&template);
+
+	if (!remote_has_hosts(&remote) || remote_is_host() || is_dry)
+		shell_check(verb, shell, &template.script);
+	if (!remote_is_host())
+		shell_warn(verb, shell, &template.script);
+}
+
+static void check_names(const struct cli *c, size_t n_words)
+{
+	if (template.source != NULL)
+		header_check(c->verb, &template.syntax, template.source);
+	for (size_t i = 1; i < n_words; i++)
+		header_check(c->verb, &template.syntax, c->args[i]);
+}
+
+/* Read the input early, because the command's placeholders depend on it. */
+static void read_header(const struct cli *c, size_t n_words)
+{
+	struct cli_words *sent = &remote.variables;
+
+	if (remote_is_host()) {
+		if (!header_import(&template.syntax.names))
+			cli_usage(c->verb, "--header: this host received no "
+					   "column names from 'ringfs map -S'");
+		return;
+	}
+	origin_open(&origin, c->verb, &batch);
+	template.syntax.names = origin.sources.names;
+	if (template.syntax.names.n > 0)
+		check_names(c, n_words);
+	if (!remote_has_hosts(&remote))
+		return;
+	header_export(&template.syntax.names);
+	sent->words = (const char **)xrealloc(
+		(void *)sent->words, (sent->n + 1) * sizeof(*sent->words));
+	sent->words[sent->n++] = HEADER_VARIABLE;
+}
+
+static void parse_command(const struct cli *c, size_t n_words)
+{
+	const char *replacement = template.syntax.replacement;
+
+	if (replacement != NULL && replacement[0] == '\0')
+		cli_usage(c->verb, "--replace: the text is empty");
+	if (template.source != NULL && n_words > 0)
+		cli_usage(c->verb,
+			  "'%s': with -c, the whole script is one "
+			  "argument, and there is no other command",
+			  c->args[0]);
+	template.words = batch.pool.command = c->args;
+	template.n_words = batch.pool.n_words = n_words;
+	template.syntax.has_columns =
+		origin.sources.n > 0 || origin.colsep != NULL;
+	template.syntax.has_slot = batch.pool.slots.option != NULL;
+	template.format.is_quoted = sources_are_quoted(&origin.sources);
+	parse_shell(c->verb);
+	if (origin.sources.has_header)
+		read_header(c, n_words);
+	else if (!remote_is_host() &&
+		 (origin.sources.is_table || origin.colsep != NULL))
+		check_names(c, n_words);
+	const char *flaw = template_init(&template);
+
+	if (flaw != NULL)
+		cli_usage(c->verb, "-c: %s", flaw);
+	if (template.source != NULL) {
+		check_script(c->verb);
+		lend_script(&batch.pool);
+	} else if (!remote_is_host()) {
+		shell_warn_of_words(c->verb, c->args, n_words);
+	}
+	batch.pool.make_command = make_command;
+	warn_of_stray_mark(c->verb);
+}
+
+static void check(const struct cli *c)
+{
+	batch.began_us = wall_us();
+	parse_numbers(c->verb);
+	origin.has_new_option = has_new_option();
+	parse_command(c, origin_parse(&origin, c, &template.format));
+	if (!remote_is_host() && !origin.sources.has_header)
+		origin_open(&origin, c->verb, &batch);
+	if (is_dry)
+		exit(dry_run(c->verb, &batch));
+	if (!remote_has_hosts(&remote) || remote_is_worker())
+		pool_await_slots(&batch.pool);
+}
+
+/* No queue is made for a command that cannot be run. */
+static void check_command(const struct cli *c)
+{
+	const struct pool *p = &batch.pool;
+	int status = p->n_words > 0 ? proc_check_command(c->verb, p->command[0])
+				    : EX_OK;
+
+	if (status == EX_OK)
+		return;
+	if (strpbrk(p->command[0], " |;<>") != NULL)
+		cli_say(c->verb, "no shell is involved; to use a shell, write: "
+				 "-c 'gzip <{} | wc -c'");
+	exit(status);
+}
+
+static char *name_queue(const struct cli *c)
+{
+	if (batch.pool.n_words == 0)
+		cli_usage(c->verb, "the command, or -Q, is missing");
+	char *dir = getcwd(NULL, 0);
+
+	if (dir == NULL)
+		cli_usage(c->verb,
+			  "the working directory: %s; name a queue with -Q",
+			  strerror(errno));
+	char *name = template_queue(&template, dir,
+				    n_retries == 0 ? "endless" : NULL);
+
+	free(dir);
+	batch.owns_queue = true;
+	return name;
+}
+
+/* The queue decides when an item is parked. Only map's own may be changed. */
+static void lift_attempts(const struct cli *c)
+{
+	struct text limit = {0};
+
+	if (batch.owns_queue || batch.has_temporary_ring)
+		setxattr(c->m.keys_dir, "user.ring.attempts", "0", 1, 0);
+	if (cli_read_xattr(-1, c->m.keys_dir, "attempts", &limit) == 0 &&
+	    strcmp(limit.base, "0") != 0)
+		messages_attempts_limited(c, &batch, limit.base);
+	text_finish(&limit);
+}
+
+static void go_remote(struct cli *c, const char *queue)
+{
+	title_enable();
+	if (remote_is_host()) {
+		title_set(remote_is_worker() ? "supervisor" : "relay");
+		check_command(c);
+		remote_prepare(&batch);
+	} else if (caller_is_wanted(c, &remote)) {
+		exit(caller_run(c, &remote, &batch, queue, name_queue));
+	}
+}
+
+static void record_files(const struct cli *c)
+{
+	static struct paths paths = {.syntax = &template.syntax,
+				     .format = &template.format};
+
+	paths.home = getenv("HOME");
+	paths.appends = template.appends;
+	if (template.source != NULL)
+		paths_add_script(&paths, &template.script);
+	else
+		paths_add_words(&paths, template.words, template.n_words);
+	for (size_t i = 0; i < remote.base_files.n; i++)
+		paths_add_input(&paths, remote.base_files.words[i]);
+	batch.paths = &paths;
+	inspect_init(c->m.fd);
+	recorder_attach(&batch.pool, &paths);
+}
+
+static int run(struct cli *c)
+{
+	if (batch.owns_queue)
+		record_files(c);
+	title_set_if_forked(remote_is_worker() ? "supervisor" : "reader");
+	if (remote_is_host())
+		remote_prepare_hints(c, &remote, &batch);
+	if (n_retries == 0)
+		lift_attempts(c);
+	return remote_is_host() ? remote_run(c, &batch) : batch_run(c, &batch);
+}
+
+const struct cli_verb verb_map = {
+	.name = "map",
+	.summary = "run a command for each line of stdin, on the cluster",
+	.usage = "[OPTION]... [--] CMD [ARG]... [::: ITEM...]...\n"
+		 "[OPTION]... -c SCRIPT [::: ITEM...]...\n"
+		 "[OPTION]... -Q QUEUE",
+	.about =
+		"Submit each line of stdin as an item, run CMD for each item, "
+		"and print each item's complete output once. To add workers, "
+		"run the same command line or 'ringfs work -Q' on other "
+		"machines. Without CMD, only those workers run the items. "
+		"Without -Q, the queue is named after CMD, its arguments and "
+		"the working directory. The queue sets the number of attempts "
+		"for an item, 5 by default. An item fails if its output "
+		"exceeds what a node stores, 1 GiB by default (ringfs mount "
+		"--output-mib).\n"
+		"An ARG can contain placeholders: {} is the item, {.} the item "
+		"without its extension, {/} its base name, {//} its directory, "
+		"and {/.} its base name without the extension. Without a "
+		"placeholder, the item is the last argument. Without -c, no "
+		"shell is involved. Items may also follow :::, or be in files "
+		"that follow ::::. Several such lists give all their "
+		"combinations, as {1}, {2} and so on. With --slots, {%} is the "
+		"value assigned to the command.\n"
+		"After ^C or a machine failure, run the same command line "
+		"again to resume and print all results. A completed item runs "
+		"again if a file that its command line names has changed, or "
+		"its output file is missing; "
+		"with -Q, only if --fresh or --retry-failed is given.",
+	.options = options,
+	.status = "0 all items have succeeded; 1 some have not: stderr has a "
+		  "line for each; 64 an item was refused; 78 the queue has "
+		  "keep=0, or has abandoned items that are not in the input; "
+		  "126, 127 CMD cannot be run, or does not exist",
+	.examples =
+		{"find scans -name '*.tif' | ringfs map -S n1,n2,n3 -k -- ocr",
+		 "ringfs map -j4 -c 'flac -c {} >out/{/.}.flac' ::: *.wav",
+		 "ringfs map -Q urls --tag --timeout 30s -- curl -sI <urls"},
+	.ring = CLI_ANY_RING,
+	.queue = CLI_QUEUE_MAKES,
+	.name_queue = name_queue,
+	.arguments = CLI_COMMAND,
+	.most = CLI_MANY,
+	.check = check,
+	.before_ring = go_remote,
+	.check_queue = check_command,
+	.advise = advice_for,
+	.prints_results = true,
+	.run = run,
+};

@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/origin.h"
+
+#include <ctype.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/batch/run/joblog.h"
+#include "gossip/base/util.h"
+
+/* Return whether *at looks like an operator of a regular expression, as in ' +'
+ * or '[,;]'. Alone or doubled, such a character is an ordinary separator. */
+static bool is_operator(const char *text, const char *at)
+{
+	return *at == '[' ? strchr(at, ']') != NULL
+			  : strchr("+*", *at) != NULL && at > text &&
+				    at[-1] != *at;
+}
+
+/* GNU parallel takes a regular expression, so people escape what is special in
+ * one. */
+static void parse_colsep(struct origin *o, const char *verb,
+			 struct row_format *format)
+{
+	static char text[64];
+	size_t n = 0;
+
+	for (const char *at = o->colsep; *at != '\0'; at++) {
+		bool is_escape = at[0] == '\\' && at[1] != '\0';
+
+		at += is_escape;
+		if (n + 1 == sizeof(text) ||
+		    (is_escape ? *at != 't' && isalnum((unsigned char)*at)
+			       : is_operator(o->colsep, at)))
+			cli_usage(
+				verb,
+				"--colsep is not a regular expression, but "
+				"literal text of up to 63 bytes; \\t is a tab, "
+				"and \\+, \\* and \\[ are these characters");
+		text[n++] = is_escape && *at == 't' ? '\t' : *at;
+	}
+	if (n == 0)
+		cli_usage(verb, "--colsep: the text is empty");
+	if (o->sources.is_table && n > 1)
+		cli_usage(verb, "with --csv, --colsep must be one character");
+	o->sources.delimiter = text[0];
+	format->separator = o->sources.is_table ? NULL : text;
+	o->sources.separator = format->separator;
+}
+
+/* xargs and release 1.1.0 read only the last file; GNU parallel combines them. */
+static void parse_arg_file(struct origin *o, const char *verb)
+{
+	static const char advice[] =
+		"for the items of all files: cat A B | ringfs map; for their "
+		"combinations: :::: A B";
+
+	if (o->arg_files.n > 0)
+		o->arg_file = o->arg_files.words[o->arg_files.n - 1];
+	if (o->arg_files.n > 1 && o->has_new_option)
+		cli_usage(verb, "-a is given twice; %s", advice);
+	if (o->arg_files.n > 1)
+		cli_say(verb, "warning: only the last -a counts; %s", advice);
+}
+
+static bool has_idle_stdin(void)
+{
+	struct stat in, null;
+
+	return fstat(STDIN_FILENO, &in) < 0 || isatty(STDIN_FILENO) ||
+	       (stat("/dev/null", &null) == 0 && S_ISCHR(in.st_mode) &&
+		in.st_rdev == null.st_rdev);
+}
+
+/* Find the sources after the command, and return the number of its words. In
+ * release 1.1.0, ::: is an argument like any other. It stays one where that
+ * release had items to read. */
+static size_t find_sources(struct origin *o, const struct cli *c)
+{
+	size_t n = sources_find(c->args, c->n);
+
+	o->sources.verb = c->verb;
+	if (n < c->n && o->arg_file == NULL &&
+	    (o->has_new_option || has_idle_stdin())) {
+		sources_parse(&o->sources, c->args + n, c->n - n);
+		return n;
+	}
+	if (n < c->n)
+		cli_say(c->verb,
+			"warning: %s is an argument of the command, since %s",
+			c->args[n],
+			o->arg_file != NULL
+				? "-a names the items"
+				: "stdin has the items; to use the arguments "
+				  "after it instead, add -r or </dev/null");
+	if (n < c->n && o->arg_file == NULL)
+		o->stray = c->args[n];
+	if (o->sources.is_table || o->sources.has_header)
+		sources_add_file(&o->sources,
+				 o->arg_file != NULL ? o->arg_file : "-");
+	return c->n;
+}
+
+/* GNU parallel finds the failed commands in its job log, and reads no items. */
+static void check_retry(const struct origin *o, const char *verb,
+			const struct batch *b)
+{
+	if (b->retries_failed && o->sources.n == 0 && o->arg_file == NULL &&
+	    has_idle_stdin())
+		cli_usage(verb,
+			  "--retry-failed needs the items: add it to the "
+			  "command line that failed, with the same input");
+}
+
+/* path may be -, for stdin. */
+static void check_not_joblog(const char *verb, const struct batch *b,
+			     const char *path)
+{
+	if (joblog_is(b->joblog, strcmp(path, "-") != 0 ? path : NULL,
+		      STDIN_FILENO))
+		cli_usage(verb,
+			  "--joblog %s: that file is also the input, and would "
+			  "be overwritten",
+			  b->joblog);
+}
+
+static void check_joblog(const struct origin *o, const char *verb,
+			 const struct batch *b)
+{
+	if (b->joblog == NULL)
+		return;
+	if (o->sources.n == 0)
+		check_not_joblog(verb, b,
+				 o->arg_file != NULL ? o->arg_file : "-");
+	for (size_t i = 0; i < o->sources.n; i++)
+		if (o->sources.all[i].path != NULL)
+			check_not_joblog(verb, b, o->sources.all[i].path);
+}
+
+static void check_header(const struct origin *o, const struct cli *c)
+{
+	if (c->n > 0 && strcmp(c->args[0], ":") == 0)
+		cli_usage(c->verb, "--header takes no value; remove the ':'");
+	if (!o->sources.is_table && o->colsep == NULL)
+		cli_usage(c->verb, "--header needs --csv or --colsep");
+	for (size_t i = 0; i < o->sources.n; i++)
+		if (o->sources.all[i].path != NULL)
+			return;
+	cli_usage(c->verb, "--header needs a file or standard input; a list "
+			   "after ::: has no header");
+}
+
+size_t origin_parse(struct origin *o, const struct cli *c,
+		    struct row_format *format)
+{
+	if (o->colsep != NULL)
+		parse_colsep(o, c->verb, format);
+	if (o->sources.is_table && o->sources.is_null)
+		cli_usage(c->verb, "--csv and -0 cannot be combined");
+	parse_arg_file(o, c->verb);
+	size_t n_words = find_sources(o, c);
+
+	if (o->sources.has_header)
+		check_header(o, c);
+	return n_words;
+}
+
+void origin_open(struct origin *o, const char *verb, const struct batch *b)
+{
+	const char *path = o->arg_file;
+
+	check_retry(o, verb, b);
+	check_joblog(o, verb, b);
+	b->input->stray = o->stray;
+	b->input->verb = verb;
+	b->input->is_arg_file = path != NULL && !o->sources.is_null;
+	b->input->delimiter = o->sources.is_null ? '\0' : '\n';
+	if (o->sources.n > 0) {
+		sources_load(&o->sources, TASKS_MAX);
+		b->input->sources = &o->sources;
+		path = "/dev/null";
+	}
+	if (path != NULL && strcmp(path, "-") != 0)
+		b->input->fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (b->input->fd < 0) {
+		cli_say(verb, "--arg-file %s: %s", path, strerror(errno));
+		exit(EX_OSERR);
+	}
+}

@@ -1,0 +1,269 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/reuse/inspect.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <libgen.h>
+#include <limits.h>
+#include <poll.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "fs/cli/cli.h"
+#include "fs/cli/proc.h"
+#include "gossip/base/util.h"
+
+#define HEAD_BYTES  (1 << 20) /* of a shared file that are hashed */
+#define DISKS_MAX   16	      /* that are cached */
+#define TICK_MAX_MS 20
+
+#define NETWORK_TYPES                                                          \
+	"@(nfs*|cifs|smb3|ceph|lustre|gpfs|beegfs|fuse.sshfs|fuse.glusterfs)"
+/* On these, a file may have another inode number after the next mount. */
+#define RENUMBERING_TYPES "@(fuse*|*fat|cifs|smb3|9p|overlay|vboxsf)"
+
+struct disk {
+	uint64_t mount;
+	uint32_t major, minor;
+	uint32_t id; /* 0: unknown */
+	bool keeps_inodes;
+};
+
+static char node_name[NAME_MAX + 1];
+static uint32_t node;
+
+/* ---- Disks ---- */
+
+/* Fill in d if line, from mountinfo, is its mount. A disk is one directory of a
+ * file server, or of a device of this running kernel, at one mount point. */
+static void identify(struct disk *d, char *line, const char *boot)
+{
+	enum {
+		MOUNT,
+		PARENT,
+		DEVICE,
+		ROOT,
+		POINT,
+		N_FIELDS
+	};
+	char *tail = strstr(line, " - "), *fields[N_FIELDS], device[32];
+
+	for (size_t i = 0; i < N_FIELDS; i++)
+		if ((fields[i] = strsep(&line, " ")) == NULL)
+			return;
+	snprintf(device, sizeof(device), "%u:%u", d->major, d->minor);
+	if (tail == NULL ||
+	    (d->mount != 0 ? strtoull(fields[MOUNT], NULL, 10) != d->mount
+			   : strcmp(fields[DEVICE], device) != 0))
+		return;
+	tail += strlen(" - ");
+	const char *type = strsep(&tail, " "), *source = strsep(&tail, " ");
+	bool is_remote = source != NULL &&
+			 fnmatch(NETWORK_TYPES, type, FNM_EXTMATCH) == 0;
+	char *name = xasprintf("%s %s %s %s", is_remote ? "" : boot,
+			       is_remote ? source : fields[DEVICE],
+			       fields[ROOT], fields[POINT]);
+
+	d->id = fingerprint_id(name);
+	d->keeps_inodes = fnmatch(RENUMBERING_TYPES, type, FNM_EXTMATCH) != 0;
+	free(name);
+}
+
+static struct disk disk_of(const struct statx *st)
+{
+	static struct disk known[DISKS_MAX];
+	static size_t n_seen;
+	struct disk d = {.mount = st->stx_mask & STATX_MNT_ID ? st->stx_mnt_id
+							      : 0,
+			 .major = st->stx_dev_major,
+			 .minor = st->stx_dev_minor};
+	struct text mounts = {0}, boot = {0};
+
+	for (size_t i = 0; i < least(n_seen, DISKS_MAX); i++)
+		if (known[i].mount == d.mount && known[i].major == d.major &&
+		    known[i].minor == d.minor)
+			return known[i];
+	if (cli_read_file(-1, "/proc/sys/kernel/random/boot_id", &boot) == 0 &&
+	    cli_read_file(-1, "/proc/self/mountinfo", &mounts) == 0)
+		for (char *rest = mounts.base; rest != NULL && d.id == 0;)
+			identify(&d, strsep(&rest, "\n"), boot.base);
+	text_finish(&mounts);
+	text_finish(&boot);
+	known[n_seen++ % DISKS_MAX] = d;
+	return d;
+}
+
+/* A missing file belongs to the disk of its nearest existing directory. */
+static struct disk disk_above(const char *path)
+{
+	char *copy = xstrdup(path), *dir = copy;
+	struct statx st;
+	int rc = 0;
+
+	do {
+		dir = dirname(dir);
+		rc = statx(AT_FDCWD, dir, 0, STATX_MNT_ID, &st);
+	} while (rc < 0 && strcmp(dir, ".") != 0 &&
+		 dir[strspn(dir, "/")] != '\0');
+	free(copy);
+	return rc == 0 ? disk_of(&st) : (struct disk){0};
+}
+
+/* ---- Files ---- */
+
+/* /dev/stdout, for example, leads to another file in each process. */
+static bool is_virtual(const char *path)
+{
+	struct span s = {path, strlen(path)};
+
+	return !span_take(&s, "/dev/shm/") &&
+	       (span_take(&s, "/dev/") || span_take(&s, "/proc/") ||
+		span_take(&s, "/sys/"));
+}
+
+static enum file_role stat_file(const char *path, int flags, struct statx *st)
+{
+	if (is_virtual(path) || statx(AT_FDCWD, path, flags,
+				      STATX_BASIC_STATS | STATX_MNT_ID, st) < 0)
+		return FILE_ABSENT;
+	if (S_ISDIR(st->stx_mode))
+		return FILE_DIRECTORY;
+	return S_ISREG(st->stx_mode) ? FILE_INPUT : FILE_ABSENT;
+}
+
+static uint64_t us_of(struct statx_timestamp t)
+{
+	return t.tv_sec < 0 ? 0
+			    : (uint64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000;
+}
+
+static uint64_t version_of(const struct statx *st, uint64_t a, uint64_t b)
+{
+	const uint64_t facts[] = {htole64(st->stx_size),
+				  htole64(us_of(st->stx_mtime)), htole64(a),
+				  htole64(b)};
+
+	return fingerprint_hash(facts, sizeof(facts));
+}
+
+/* Get all but the version. Attributes that NFS has cached may predate the write
+ * of another host. */
+static struct file_state locate(const char *name, const char *path,
+				struct statx *st)
+{
+	enum file_role role = stat_file(path, AT_STATX_FORCE_SYNC, st);
+	struct disk disk = role != FILE_ABSENT ? disk_of(st) : disk_above(path);
+
+	return (struct file_state){role, fingerprint_id(name), node, disk.id,
+				   0};
+}
+
+static uint64_t hash_head(const char *path, bool *is_program)
+{
+	int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	char *head = xmalloc(HEAD_BYTES);
+	struct span s = {head, 0};
+	ssize_t n = 0;
+
+	while (fd >= 0 && (n = read(fd, head + s.len, HEAD_BYTES - s.len)) > 0)
+		s.len += (size_t)n;
+	uint64_t hash = fingerprint_hash(s.at, s.len);
+
+	*is_program |= span_take(&s, "#!") || span_take(&s, "\177ELF");
+	if (fd >= 0)
+		close(fd);
+	free(head);
+	return hash;
+}
+
+static bool is_empty_directory(const char *path)
+{
+	DIR *dir = opendir(path);
+	const struct dirent *e = NULL;
+
+	if (dir == NULL)
+		return false;
+	do {
+		errno = 0;
+		e = readdir(dir);
+	} while (e != NULL &&
+		 (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0));
+	bool is_empty = e == NULL && errno == 0;
+
+	closedir(dir);
+	return is_empty;
+}
+
+void inspect_init(int mount_fd)
+{
+	if (readlinkat(mount_fd, "peers/self", node_name, NAME_MAX) > 0)
+		node = fingerprint_id(node_name);
+}
+
+const char *inspect_node(void)
+{
+	return node_name;
+}
+
+struct file_state inspect_quickly(const char *path)
+{
+	struct statx st;
+	struct file_state file = {.role = stat_file(path, 0, &st)};
+
+	if (file.role != FILE_ABSENT)
+		file.version = version_of(&st, us_of(st.stx_ctime), st.stx_ino);
+	return file;
+}
+
+struct inspection inspect_own(const char *path)
+{
+	struct statx st;
+	struct inspection p = {.state = locate(path, path, &st)};
+
+	if (p.state.role != FILE_INPUT)
+		return p;
+	p.changed_us = us_of(st.stx_ctime);
+	p.state.version = version_of(
+		&st, p.changed_us, disk_of(&st).keeps_inodes ? st.stx_ino : 0);
+	return p;
+}
+
+struct inspection inspect_shared(const struct path *path)
+{
+	bool is_program = (path->traits & (PATH_COMMAND | PATH_SCRIPT)) != 0;
+	char *found = path->traits & PATH_COMMAND
+			      ? proc_find_command(path->name)
+			      : NULL;
+	const char *file = found != NULL ? found : path->name;
+	struct statx st;
+	struct inspection p = {.state = locate(path->name, file, &st)};
+
+	p.is_empty = p.state.role == FILE_DIRECTORY
+			     ? is_empty_directory(file)
+			     : p.state.role == FILE_INPUT && st.stx_size == 0;
+	if (p.state.role == FILE_INPUT && !(path->traits & PATH_WRITTEN)) {
+		p.changed_us = least(us_of(st.stx_mtime), us_of(st.stx_ctime));
+		p.state.version = version_of(&st, hash_head(file, &is_program),
+					     st.stx_mode & S_IXUSR);
+		p.state.role = is_program ? FILE_PROGRAM : FILE_INPUT;
+	}
+	free(found);
+	return p;
+}
+
+void inspect_await_tick(void)
+{
+	uint64_t now_us = wall_us();
+	struct timespec t;
+
+	for (int n = 0; n < TICK_MAX_MS; n++) {
+		clock_gettime(CLOCK_REALTIME_COARSE, &t);
+		if ((uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000 >
+		    now_us)
+			return;
+		poll(NULL, 0, 1);
+	}
+}

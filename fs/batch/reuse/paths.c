@@ -1,0 +1,460 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/reuse/paths.h"
+
+#include <ctype.h>
+#include <fnmatch.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/batch/reuse/expansion.h"
+#include "gossip/base/util.h"
+
+#define SHELLS "@(|a|ba|da|k|z)sh"
+#define INTERPRETERS                                                           \
+	"@(" SHELLS                                                            \
+	"|.|source|python*([0-9.])|perl|ruby|node|php|Rscript|julia)"
+#define SCRIPTS "*.@(sh|bash|py|pl|rb|R|jl|lua|awk|sed|jq|jar)"
+/* These are followed by another command. */
+#define WRAPPERS                                                               \
+	"@(if|then|elif|else|while|until|do|{|!|exec|time|env|nice|ionice|"    \
+	"nohup|timeout|taskset|stdbuf|xargs)"
+
+/* These end a path inside a longer word. */
+#define QUOTES	   "\"'"
+#define DELIMITERS " \t\n\"'`()[]<>|&;,:=@"
+
+#define MENTIONS_END 48 /* shared paths, after which no mention is added */
+
+/* What the earlier words of a command say about the next one. */
+struct position {
+	unsigned expected; /* PATH_COMMAND, PATH_SCRIPT or 0 */
+	bool is_wrapped;
+};
+
+static bool matches(const char *pattern, const char *path)
+{
+	const char *slash = strrchr(path, '/');
+	const char *base = slash != NULL ? slash + 1 : path;
+
+	return strlen(base) <= NAME_MAX &&
+	       fnmatch(pattern, base, FNM_EXTMATCH) == 0;
+}
+
+static struct path *find(const struct path_list *list, const char *name)
+{
+	for (size_t i = 0; i < list->n; i++)
+		if (strcmp(list->at[i].name, name) == 0)
+			return &list->at[i];
+	return NULL;
+}
+
+static void add(struct path_list *list, size_t most, const char *name,
+		unsigned traits)
+{
+	struct path *known = find(list, name);
+
+	if (known != NULL)
+		known->traits =
+			((known->traits | traits) & ~(unsigned)PATH_READ) |
+			(known->traits & traits & PATH_READ);
+	if (known != NULL || list->n == most || name[0] == '\0')
+		return;
+	list->at = xgrown(list->at, list->n, &list->cap, sizeof(*list->at));
+	list->at[list->n++] =
+		(struct path){.name = xstrdup(name), .traits = traits};
+}
+
+/* A reference to the item: a placeholder, or in a script $1 to $9. */
+struct reference {
+	struct mark mark;
+	struct span removal; /* see struct parameter */
+};
+
+static bool take_reference(const struct paths *p, unsigned traits,
+			   struct span *rest, struct reference *out)
+{
+	struct span s = *rest;
+	struct parameter parameter;
+
+	*out = (struct reference){0};
+	if (!(traits & PATH_SHELL) ||
+	    !expansion_take_parameter(&s, &parameter) || parameter.number == 0)
+		return mark_take(p->syntax, rest, &out->mark);
+	out->mark.column = parameter.number;
+	out->removal = parameter.removal;
+	*rest = s;
+	return true;
+}
+
+/* ---- The command line ---- */
+
+static void add_name(struct paths *p, const char *word, unsigned traits)
+{
+	struct span rest = {word, strlen(word)};
+	bool is_at_home = p->home != NULL && (span_take(&rest, "~/") ||
+					      span_take(&rest, "$HOME/"));
+	bool is_here = !is_at_home && span_take(&rest, "$PWD/");
+	char *name =
+		is_at_home || is_here
+			? xasprintf("%s/%s", is_here ? "." : p->home, rest.at)
+			: xstrdup(word);
+	bool has_mark = false;
+
+	for (struct reference ref; rest.len > 0 && !has_mark;)
+		if (!(has_mark = take_reference(p, traits, &rest, &ref)))
+			rest = span_after(rest, 1);
+	if (has_mark)
+		add(traits & PATH_PART ? &p->parts : &p->patterns,
+		    PATHS_OWN_MAX, name, traits);
+	else
+		add(&p->shared, PATHS_SHARED_MAX, name,
+		    traits | (matches(SCRIPTS, name) ? PATH_SCRIPT : 0));
+	free(name);
+}
+
+/* Return the traits of word, and move past it. */
+static unsigned advance(struct position *at, const char *word)
+{
+	unsigned traits = at->expected;
+
+	if (word[0] == '-' || strchr(word, '=') != NULL ||
+	    (at->is_wrapped && isdigit((unsigned char)word[0])))
+		return 0;
+	at->is_wrapped = traits == PATH_COMMAND && matches(WRAPPERS, word);
+	if (!at->is_wrapped)
+		at->expected = matches(INTERPRETERS, word) &&
+					       (traits != 0 || word[1] != '\0')
+				       ? PATH_SCRIPT
+				       : 0;
+	return traits;
+}
+
+/* Return whether the part of word from start to end is set off like a file name,
+ * as in open("config"), @body.json or file:logo.png. */
+static bool is_set_off(const char *word, const char *start, const char *end)
+{
+	if (start == word || strncmp(start, "//", 2) == 0)
+		return false;
+	return strchr("@:", start[-1]) != NULL
+		       ? *end == '\0'
+		       : strchr(QUOTES, start[-1]) != NULL && *end == start[-1];
+}
+
+/* Add the parts of word that have a placeholder, as in open("in/{}.txt"), or are
+ * set off. The other parts are mostly code or prose. */
+static void add_parts(struct paths *p, const char *word, unsigned traits,
+		      const char *delimiters)
+{
+	struct span rest = {word, strlen(word)};
+
+	while (rest.len > 0) {
+		const char *start = rest.at;
+		bool has_mark = false;
+
+		for (struct reference ref; rest.len > 0;)
+			if (take_reference(p, traits, &rest, &ref))
+				has_mark = true;
+			else if (strchr(delimiters, rest.at[0]) == NULL)
+				rest = span_after(rest, 1);
+			else
+				break;
+		char *part = span_copy(
+			(struct span){start, (size_t)(rest.at - start)});
+
+		if (has_mark && part[0] != '-' && strcmp(part, word) != 0)
+			add_name(p, part, traits | PATH_PART);
+		else if (is_set_off(word, start, rest.at) &&
+			 part[strspn(part, "./")] != '\0')
+			add(&p->mentions, PATHS_OWN_MAX, part, PATH_PART);
+		free(part);
+		rest = span_after(rest, least(rest.len, 1));
+	}
+}
+
+/* A word names a file as a whole, or as in --config=FILE and -oFILE. The short
+ * endings of words like -la and -j16 are not taken for files. */
+static void add_word(struct paths *p, const char *word, unsigned traits)
+{
+	const char *equals = strchr(word, '=');
+
+	if (word[0] != '-')
+		add_name(p, word, traits);
+	else if (isalpha((unsigned char)word[1]) &&
+		 (strlen(word) > 4 || strpbrk(word, "{$/") != NULL))
+		add_name(p, word + 2, traits);
+	if (equals != NULL)
+		add_name(p, equals + 1, traits);
+	add_parts(p, word, traits, DELIMITERS);
+	add_parts(p, word, traits, QUOTES); /* for names with spaces */
+}
+
+static void add_shell_word(struct paths *p, const char *word, unsigned traits)
+{
+	struct text words = {0};
+
+	expansion_put_braces(word, &words);
+	for (size_t i = 0; i < words.len; i += strlen(words.base + i) + 1)
+		add_word(p, words.base + i, traits);
+	text_finish(&words);
+}
+
+/* Such parts are seldom files, so they get only the bits that no word needs. */
+static void add_mentions(struct paths *p)
+{
+	for (size_t i = 0; i < p->mentions.n && p->shared.n < MENTIONS_END; i++)
+		if (find(&p->shared, p->mentions.at[i].name) == NULL)
+			add_name(p, p->mentions.at[i].name, PATH_PART);
+}
+
+static void add_script(struct paths *p, const struct text *names)
+{
+	struct position at = {PATH_COMMAND, false};
+
+	p->has_script = true;
+	for (size_t i = 0; i < names->len; i += strlen(names->base + i) + 1) {
+		char kind = names->base[i];
+		const char *word = names->base + i + 1;
+
+		if (kind == SCRIPT_FIRST)
+			at = (struct position){PATH_COMMAND, false};
+		if (kind == SCRIPT_APPENDED)
+			add_name(p, word,
+				 PATH_SHELL | PATH_WRITTEN | PATH_APPENDED);
+		else if (kind == SCRIPT_WRITTEN)
+			add_name(p, word, PATH_SHELL | PATH_WRITTEN);
+		else if (kind == SCRIPT_READ)
+			add_name(p, word, PATH_SHELL | PATH_READ);
+		else
+			add_shell_word(p, word,
+				       PATH_SHELL | advance(&at, word));
+	}
+}
+
+/* Return the column for which the argument word stands as a whole, or 0. */
+static size_t column_of(const struct paths *p, const char *word)
+{
+	struct span rest = {word, strlen(word)};
+	struct reference ref;
+
+	if (!take_reference(p, PATH_SHELL, &rest, &ref) || rest.len > 0 ||
+	    ref.mark.part != MARK_ALL || ref.removal.len > 0)
+		return 0;
+	return ref.mark.column > 0 ? ref.mark.column : 1;
+}
+
+/* Append the value of a parameter in `sh -c SCRIPT ARG...`. It is one of the n ARGs,
+ * or a reference to a column. */
+static void put_argument(const struct paths *p, char *const *args, size_t n,
+			 struct parameter parameter, struct text *out)
+{
+	size_t i = parameter.number;
+	size_t column = i < n	     ? column_of(p, args[i])
+			: p->appends ? i - n + 1
+				     : 0;
+
+	if (i < n && parameter.removal.len == 0 && strlen(args[i]) < PATH_MAX)
+		text_puts(out, args[i]);
+	else if (column > 0)
+		text_printf(out, "${%zu%.*s}", column,
+			    (int)parameter.removal.len, parameter.removal.at);
+	else
+		text_puts(out, "${unknown}");
+}
+
+/* Add the script of `sh -c SCRIPT ARG...`, with its parameters replaced. */
+static void add_inner_script(struct paths *p, const char *source,
+			     char *const *args, size_t n)
+{
+	struct script inner;
+	struct text names = {0};
+
+	/* After a flaw, the words before it still count. */
+	(void)script_init(&inner, p->syntax, source);
+	for (struct span rest = {inner.names.base, inner.names.len};
+	     rest.len > 0;) {
+		struct parameter parameter;
+
+		if (expansion_take_parameter(&rest, &parameter)) {
+			put_argument(p, args, n, parameter, &names);
+		} else {
+			text_add(&names, rest.at, 1);
+			rest = span_after(rest, 1);
+		}
+	}
+	add_script(p, &names);
+	text_finish(&names);
+	script_finish(&inner);
+}
+
+/* Return whether words[i] is the SCRIPT of `sh [OPTION]... -c SCRIPT`. */
+static bool is_inner_script(char *const *words, size_t i)
+{
+	if (i < 2 || !matches("-*([a-z])c", words[--i]))
+		return false;
+	while (i > 0 &&
+	       (words[i][0] == '-' || matches("-*([a-z])o", words[i - 1])))
+		i--;
+	return matches(SHELLS, words[i]);
+}
+
+void paths_add_words(struct paths *p, char *const *words, size_t n)
+{
+	struct position at = {PATH_COMMAND, false};
+
+	for (size_t i = 0; i < n; i++) {
+		unsigned traits = advance(&at, words[i]);
+
+		if (is_inner_script(words, i))
+			add_inner_script(p, words[i], words + i + 1, n - i - 1);
+		else
+			add_word(p, words[i], traits);
+	}
+	add_mentions(p);
+}
+
+/* Add the inner scripts of the command that begins at this offset of names. Returns
+ * the offset of the next command. */
+static size_t add_nested(struct paths *p, const struct text *names, size_t at)
+{
+	char *words[PATHS_OWN_MAX];
+	size_t n = 0;
+
+	do {
+		char *name = names->base + at;
+
+		if ((name[0] == SCRIPT_FIRST || name[0] == SCRIPT_ARGUMENT) &&
+		    n < PATHS_OWN_MAX)
+			words[n++] = name + 1;
+		at += strlen(name) + 1;
+	} while (at < names->len && names->base[at] != SCRIPT_FIRST);
+	for (size_t i = 0; i < n; i++)
+		if (is_inner_script(words, i))
+			add_inner_script(p, words[i], words + i + 1, n - i - 1);
+	return at;
+}
+
+void paths_add_script(struct paths *p, const struct script *s)
+{
+	add_script(p, &s->names);
+	for (size_t at = 0; at < s->names.len;)
+		at = add_nested(p, &s->names, at);
+	add_mentions(p);
+}
+
+void paths_add_input(struct paths *p, const char *name)
+{
+	struct path *known = find(&p->shared, name);
+
+	if (known == NULL)
+		add(&p->shared, PATHS_SHARED_MAX, name, PATH_READ);
+	else
+		known->traits |= PATH_READ;
+}
+
+void paths_finish(struct paths *p)
+{
+	path_list_finish(&p->shared);
+	path_list_finish(&p->patterns);
+	path_list_finish(&p->parts);
+	path_list_finish(&p->mentions);
+}
+
+/* ---- One item ---- */
+
+static void add_own(const struct paths *p, struct path_list *own,
+		    const char *name, unsigned traits, size_t origin)
+{
+	const struct path *shared = find(&p->shared, name);
+	size_t n = own->n;
+
+	/* A mention, as in echo "reading {}", says nothing about a known file. */
+	if (traits & PATH_PART && find(own, name) != NULL)
+		return;
+	if (shared == NULL || !(shared->traits & PATH_WRITTEN))
+		add(own, PATHS_OWN_MAX, name, traits);
+	if (own->n > n && origin < PATHS_ORIGINS_MAX)
+		own->at[n].origin = UINT64_C(1) << origin;
+}
+
+/* Return the set of columns whose values ref tells apart. */
+static uint64_t columns_in(struct reference ref)
+{
+	if (ref.mark.part == MARK_DIR || ref.removal.len > 0 ||
+	    ref.mark.column >= 64)
+		return 0;
+	return ref.mark.column == 0 ? UINT64_MAX
+				    : UINT64_C(1) << (ref.mark.column - 1);
+}
+
+/* A word with {%} is skipped, because the next run may use another slot. */
+static void expand(const struct paths *p, const struct path *pattern,
+		   size_t origin, const struct row *r, struct path_list *own)
+{
+	struct span rest = {pattern->name, strlen(pattern->name)};
+	uint64_t unused = r->n < 64 ? (UINT64_C(1) << r->n) - 1 : UINT64_MAX;
+	struct text name = {0};
+	struct reference ref;
+
+	while (rest.len > 0) {
+		struct span part = {rest.at, 1};
+
+		if (!take_reference(p, pattern->traits, &rest, &ref)) {
+			rest = span_after(rest, 1);
+		} else if (ref.mark.part == MARK_SLOT ||
+			   ref.mark.column > r->n) {
+			name.len = 0;
+			break;
+		} else {
+			part = expansion_remove(mark_value(ref.mark, r, ""),
+						ref.removal);
+			unused &= ~columns_in(ref);
+		}
+		text_add(&name, part.at, part.len);
+	}
+	text_add(&name, "", 1);
+	add_own(p, own, name.base,
+		pattern->traits | (unused == 0 ? PATH_UNIQUE : 0), origin);
+	text_finish(&name);
+}
+
+struct path_list paths_of_item(const struct paths *p, const char *item)
+{
+	struct path_list own = {0};
+	struct row r;
+
+	row_init(&r, p->format, item);
+	for (size_t i = 0; i < p->patterns.n; i++)
+		expand(p, &p->patterns.at[i], i, &r, &own);
+	for (size_t i = 0; i < r.n; i++) {
+		struct path *known = find(&own, r.columns[i]);
+		unsigned traits = r.n == 1 ? PATH_ITEM | PATH_UNIQUE : 0;
+
+		if (known == NULL)
+			add_own(p, &own, r.columns[i], traits,
+				p->patterns.n + p->parts.n + i);
+		else
+			known->traits |= traits;
+	}
+	for (size_t i = 0; i < p->parts.n; i++)
+		expand(p, &p->parts.at[i], p->patterns.n + i, &r, &own);
+	row_finish(&r);
+	return own;
+}
+
+void path_list_finish(struct path_list *list)
+{
+	for (size_t i = 0; i < list->n; i++)
+		free(list->at[i].name);
+	free(list->at);
+}
+
+uint64_t paths_bits_of_origins(const struct paths *p, uint64_t origins)
+{
+	return origins << least(p->shared.n, PATHS_SHARED_BITS) & INT64_MAX;
+}
+
+uint64_t paths_origins_in(const struct paths *p, uint64_t bits)
+{
+	return bits >> least(p->shared.n, PATHS_SHARED_BITS);
+}

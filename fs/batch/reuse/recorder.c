@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/reuse/recorder.h"
+
+#include <assert.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "fs/cli/cli.h"
+#include "fs/batch/reuse/inspect.h"
+#include "fs/batch/reuse/rule.h"
+#include "fs/ctl/record.h"
+
+static struct {
+	const struct paths *paths;
+	bool has_begun;
+	uint64_t versions[PATHS_SHARED_MAX]; /* before the first command */
+	uint64_t changed;		     /* a set of paths_bit() */
+} recorder;
+
+/* While a reader has an SQLite database open, writes may reach only its write-ahead
+ * log. Readers alone leave that log empty. */
+static uint64_t shared_version(const char *name)
+{
+	struct file_state file = inspect_quickly(name);
+	struct stat st;
+
+	if (file.role != FILE_INPUT)
+		return file.version;
+	char *log = xasprintf("%s-wal", name);
+
+	if (stat(log, &st) == 0 && st.st_size > 0)
+		file.version += (uint64_t)st.st_size +
+				(uint64_t)st.st_mtim.tv_sec +
+				(uint64_t)st.st_mtim.tv_nsec;
+	free(log);
+	return file.version;
+}
+
+static void watch_shared(void)
+{
+	const struct path_list *shared = &recorder.paths->shared;
+
+	for (size_t i = 0; i < shared->n; i++) {
+		if (shared->at[i].traits & (PATH_COMMAND | PATH_SCRIPT) ||
+		    recorder.changed & paths_bit(i))
+			continue;
+		uint64_t version = shared_version(shared->at[i].name);
+
+		if (recorder.has_begun && version != recorder.versions[i])
+			recorder.changed |= paths_bit(i);
+		recorder.versions[i] = version;
+	}
+	recorder.has_begun = true;
+}
+
+/* The state is one struct file_state for each own path. */
+static void before_command(const char *item, struct text *state)
+{
+	struct path_list own = paths_of_item(recorder.paths, item);
+
+	if (!recorder.has_begun)
+		watch_shared();
+	state->len = 0;
+	for (size_t i = 0; i < own.n; i++) {
+		struct file_state file = inspect_quickly(own.at[i].name);
+
+		text_add(state, &file, sizeof(file));
+	}
+	path_list_finish(&own);
+}
+
+/* A word that never named a file is left out, unless that may be why the command
+ * has failed. */
+static void add_file(struct fingerprint *f, const struct fingerprint *submitted,
+		     const struct path *path, struct file_state before,
+		     bool has_failed)
+{
+	struct file_state after = inspect_quickly(path->name);
+	enum file_role role = rule_role(path->traits, before, after);
+	bool is_listed =
+		role != FILE_ABSENT || before.role == FILE_INPUT || has_failed;
+
+	if (before.role == FILE_ABSENT && role != FILE_ABSENT && !has_failed)
+		recorder.changed |=
+			paths_bits_of_origins(recorder.paths, path->origin);
+	if (!is_listed && submitted->n == 0)
+		return;
+	struct file_state file = inspect_own(path->name).state;
+
+	file.role = role;
+	if (is_listed)
+		fingerprint_add(f, file);
+	file.role = FILE_MODIFIED;
+	if (before.version == after.version)
+		rule_keep_copy(f, submitted, file);
+	else if (before.role == FILE_INPUT && after.role == FILE_INPUT &&
+		 !(path->traits & PATH_WRITTEN) &&
+		 !rule_is_output(submitted, file.path))
+		fingerprint_add(f, file);
+}
+
+static void after_command(const char *item, const char *facts,
+			  const struct text *state, bool has_failed,
+			  struct text *record)
+{
+	struct path_list own = paths_of_item(recorder.paths, item);
+	struct fingerprint f = {0}, submitted;
+	struct file_state before;
+	struct text text = {0};
+
+	recorder_parse(facts, &submitted);
+	for (size_t i = 0; i < state->len / sizeof(before); i++) {
+		assert(i < own.n);
+		memcpy(&before, state->base + i * sizeof(before),
+		       sizeof(before));
+		add_file(&f, &submitted, &own.at[i], before, has_failed);
+	}
+	if (f.n > 0) {
+		fingerprint_format(&f, &text);
+		record_add_string(record, "fingerprint", text.base);
+	}
+	watch_shared();
+	if (recorder.changed != 0)
+		record_add_number(record, "changed", recorder.changed);
+	text_finish(&text);
+	path_list_finish(&own);
+}
+
+void recorder_attach(struct pool *pool, const struct paths *paths)
+{
+	recorder.paths = paths;
+	pool->before_command = before_command;
+	pool->after_command = after_command;
+}
+
+char *recorder_copies(const struct paths *paths, const char *item,
+		      const struct fingerprint *earlier)
+{
+	if (paths == NULL)
+		return NULL;
+	struct path_list own = paths_of_item(paths, item);
+	struct fingerprint f = {0};
+	struct text text = {0};
+
+	for (size_t i = 0; i < own.n; i++) {
+		if (inspect_quickly(own.at[i].name).role != FILE_INPUT)
+			continue;
+		struct file_state copy = inspect_own(own.at[i].name).state;
+
+		copy.role =
+			earlier != NULL && rule_is_output(earlier, copy.path)
+				? FILE_OUTPUT
+				: FILE_COPY;
+		fingerprint_add(&f, copy);
+	}
+	if (f.n > 0)
+		fingerprint_format(&f, &text);
+	path_list_finish(&own);
+	return text.base;
+}
+
+void recorder_parse(const char *facts, struct fingerprint *out)
+{
+	int len = 0;
+	const char *value = cli_fact_in(facts, "fingerprint", &len);
+
+	fingerprint_parse(out, (struct span){value, (size_t)len});
+}

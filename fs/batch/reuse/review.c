@@ -1,0 +1,476 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/reuse/review.h"
+
+#include <sys/xattr.h>
+#include <time.h>
+
+#include "fs/batch/reuse/recorder.h"
+#include "fs/batch/reuse/stored.h"
+#include "gossip/base/util.h"
+
+#define SECOND_US 1000000
+#define INPUT_IDLE_MS                                                          \
+	10000	   /* after which we stop waiting for the end of the input */
+#define TOLD_MAX 3 /* items that get their own message */
+
+static void note(struct finding *f, enum reuse verdict, const char *name)
+{
+	if (verdict <= f->verdict)
+		return;
+	f->verdict = verdict;
+	snprintf(f->name, sizeof(f->name), "%s", name);
+}
+
+/* Clear the progress line for a message, and return the message's prefix. */
+static const char *begin_message(const struct review *r)
+{
+	tracker_hide(r->tracker);
+	tracker_end_line(r->tracker);
+	return r->tracker->c->verb;
+}
+
+static const char *describe(enum reuse verdict)
+{
+	if (verdict == REUSE_EMPTIED)
+		return "was emptied";
+	return verdict == REUSE_MISSING ? "is missing" : "has changed";
+}
+
+/* ---- The shared files ---- */
+
+struct queue_record {
+	struct fingerprint files;
+	uint64_t changed; /* a set of paths_bit() */
+	bool is_busy;
+};
+
+static int read_record(const struct review *r, struct queue_record *out)
+{
+	struct text facts = {0};
+	int rc = cli_read_xattr(-1, r->tracker->c->m.keys_dir, "activity",
+				&facts);
+
+	recorder_parse(facts.base, &out->files);
+	out->changed = cli_number_in(facts.base, "changed");
+	out->is_busy = cli_number_in(facts.base, "busy") != 0;
+	text_finish(&facts);
+	return rc == -ENODATA ? 0 : rc;
+}
+
+/* This always fails in an older ring, or in another user's queue. */
+static int write_record(const struct review *r, const struct fingerprint *f)
+{
+	struct text text = {0};
+
+	fingerprint_format(f, &text);
+	int rc = setxattr(r->tracker->c->m.keys_dir, "user.ring.fingerprint",
+			  text.base, strlen(text.base), 0) < 0
+			 ? cli_mount_error(r->tracker->c->m.keys_dir, -errno)
+			 : 0;
+
+	text_finish(&text);
+	return rc == -EOPNOTSUPP || rc == -EPROTONOSUPPORT || rc == -EPERM ||
+			       rc == -EACCES
+		       ? 0
+		       : rc;
+}
+
+/* Add the regular files that f has no record of for their disks. */
+static int complete_record(const struct review *r, const struct fingerprint *f)
+{
+	const struct path_list *shared = &r->paths->shared;
+	struct fingerprint all = *f;
+
+	if (all.n == 0) /* so that it is not empty if all files are absent */
+		fingerprint_add(&all, inspect_own(".").state);
+	for (size_t i = 0; i < shared->n; i++)
+		if (r->shared[i].state.version != 0 &&
+		    rule_shared(f, r->shared[i].state, shared->at[i].traits,
+				false) == REUSE_UNCHECKED)
+			fingerprint_add(&all, r->shared[i].state);
+	rule_note_created(&all, r->created);
+	return all.n > f->n ? write_record(r, &all) : 0;
+}
+
+static struct finding check_shared(struct review *r,
+				   const struct queue_record *q)
+{
+	const struct path_list *shared = &r->paths->shared;
+	const struct queue_counts *counts = &r->tracker->counts;
+	bool is_complete = counts->are_known && counts->n_left == 0 &&
+			   counts->n_failed == 0;
+	struct finding found = {0};
+
+	free(r->shared);
+	r->shared = xcalloc(shared->n + 1, sizeof(*r->shared));
+	for (size_t i = 0; i < shared->n; i++) {
+		const struct path *path = &shared->at[i];
+		struct inspection now = r->shared[i] = inspect_shared(path);
+		bool was_written = (q->changed & paths_bit(i)) != 0;
+		enum reuse verdict =
+			q->files.n > 0
+				? rule_shared(&q->files, now.state,
+					      path->traits, was_written)
+				: rule_unrecorded(&r->view, now.changed_us,
+						  r->view.ended_us,
+						  now.state.role !=
+							  FILE_PROGRAM);
+
+		note(&found, verdict, path->name);
+		if (now.is_empty)
+			note(&found,
+			     rule_empty(&q->files, now.state,
+					was_written && is_complete),
+			     path->name);
+	}
+	return found;
+}
+
+static int forget_results(struct review *r, bool keeps_outputs)
+{
+	enum reuse verdict = r->shared_doubt.verdict;
+	struct stored_counts counts;
+	int rc = stored_forget(&r->tracker->c->m, &r->view, keeps_outputs,
+			       &counts);
+
+	if (counts.n_forgotten > 0 && !r->view.is_fresh)
+		cli_say(begin_message(r), "'%s' %s, so all items%s run again",
+			r->shared_doubt.name, describe(verdict),
+			counts.n_kept > 0 ? " without an output of their own"
+					  : "");
+	if (counts.n_kept == 0)
+		r->shared_doubt.verdict = REUSE_OK;
+	else
+		r->shared_doubt.verdict =
+			verdict == REUSE_EMPTIED ? REUSE_CLEANED : REUSE_GONE;
+	return rc;
+}
+
+/* ---- The review ---- */
+
+static bool has_work(const struct review *r)
+{
+	return r->paths != NULL || r->view.is_fresh || r->view.retries_failed;
+}
+
+/* A 1.1.0 daemon reports only the time of the last success, in whole
+ * seconds. */
+static int look_roughly(struct review *r)
+{
+	const struct tracker *t = r->tracker;
+	long long done_s = cli_read_number(t->c->m.keys_fd, "status/last_done");
+
+	r->view.is_running = t->counts.n_left > 0 && !t->counts.lacks_workers;
+	r->view.ended_us = done_s > 0 ? (uint64_t)(done_s + 1) * SECOND_US : 0;
+	return done_s < 0 && done_s != -ENOENT ? (int)done_s : 0;
+}
+
+static int look(struct review *r)
+{
+	const struct cli_mount *m = &r->tracker->c->m;
+	uint64_t before_us = wall_us();
+	struct text facts = {0};
+	int rc = cli_catch_up(m->dir);
+
+	if (rc == 0)
+		rc = cli_read_xattr(-1, m->keys_dir, "activity", &facts);
+	if (rc == 0) {
+		r->view.skew_us = rule_skew(
+			before_us, stored_time(facts.base, "clock"), wall_us());
+		r->view.ended_us = stored_time(facts.base, "ended");
+		r->view.is_running = cli_number_in(facts.base, "busy") != 0;
+	} else if (rc == -ENODATA) {
+		rc = look_roughly(r);
+	}
+	text_finish(&facts);
+	return rc;
+}
+
+int review_look(struct review *r)
+{
+	if (r->has_looked)
+		return 0;
+	int rc = has_work(r) ? look(r) : 0;
+
+	r->has_looked = rc == 0;
+	if (r->has_looked && r->share_view != NULL)
+		r->share_view(&r->view);
+	return rc;
+}
+
+/* The results are removed before the record is replaced, so a `map` that is killed
+ * in between leaves no wrong result. A running batch keeps its record, because its
+ * commands may still use the old files; the next run then sees the change. */
+int review_batch(struct review *r)
+{
+	struct queue_record q;
+	int rc = r->paths != NULL ? read_record(r, &q) : 0;
+
+	if (r->paths == NULL || rc < 0)
+		return rc;
+	r->created |=
+		rule_created(&q.files) | paths_origins_in(r->paths, q.changed);
+	r->shared_doubt = check_shared(r, &q);
+	bool is_idle = !r->view.is_running && !q.is_busy && !r->is_resumed;
+	bool is_outdated =
+		r->view.is_fresh
+			? !r->view.is_running
+			: is_idle && r->shared_doubt.verdict >= REUSE_NEVER;
+	bool starts_over =
+		r->view.is_fresh || r->shared_doubt.verdict == REUSE_CHANGED;
+
+	if (is_outdated)
+		rc = forget_results(r, !starts_over);
+	if (rc == 0 && starts_over && is_idle && q.files.n > 0) {
+		q.files.n = 0;
+		rc = write_record(r, &q.files);
+	}
+	return rc == 0 ? complete_record(r, &q.files) : rc;
+}
+
+/* Judge a changed output that other items may name, too. The items of another `map`
+ * are not known, and all of ours only at the end of the input. */
+static enum reuse check_common(struct review *r, const struct path *path)
+{
+	const struct tasks *tasks = &r->tracker->tasks;
+
+	if (path->traits & PATH_APPENDED || r->view.is_running)
+		return REUSE_DOUBTFUL;
+	for (; r->n_owners < tasks->n; r->n_owners++) {
+		char *item = tasks_item(tasks, tasks_at(tasks, r->n_owners));
+
+		owners_add(&r->owners, r->paths, item);
+		free(item);
+	}
+	if (!owners_has_one(&r->owners, path->name))
+		return REUSE_DOUBTFUL;
+	if (r->is_input_over)
+		return REUSE_CHANGED;
+	return boot_ms() < r->input_ms + INPUT_IDLE_MS ? REUSE_UNDECIDED
+						       : REUSE_DOUBTFUL;
+}
+
+static enum reuse check_file(struct review *r, const struct path *path,
+			     struct inspection now,
+			     const struct stored_result *result)
+{
+	unsigned traits =
+		path->traits | (path->origin & r->created ? PATH_CREATED : 0);
+
+	if (result->files.n == 0 && result->is_local)
+		return rule_unrecorded(&r->view, now.changed_us,
+				       result->ended_us,
+				       !(traits & PATH_UNIQUE));
+	enum reuse verdict = rule_own(&result->files, now.state, traits);
+
+	return verdict == REUSE_DOUBTFUL ? check_common(r, path) : verdict;
+}
+
+static struct finding check_own(struct review *r, const char *item,
+				const struct stored_result *result)
+{
+	struct path_list own = paths_of_item(r->paths, item);
+	struct finding found = {0}, changed_output = {0};
+	bool lacks_input = false;
+
+	for (size_t i = 0; i < own.n; i++) {
+		struct inspection now = inspect_own(own.at[i].name);
+		enum reuse verdict = check_file(r, &own.at[i], now, result);
+		enum file_role role =
+			rule_recorded_role(&result->files, now.state);
+		bool is_output =
+			role == FILE_COMMON_OUTPUT || role == FILE_OUTPUT;
+
+		lacks_input |=
+			role == FILE_INPUT && now.state.role == FILE_ABSENT;
+		note(is_output && verdict == REUSE_CHANGED ? &changed_output
+							   : &found,
+		     verdict, own.at[i].name);
+	}
+	if (changed_output.verdict != REUSE_OK)
+		note(&found, lacks_input ? REUSE_IRREPLACEABLE : REUSE_CHANGED,
+		     changed_output.name);
+	path_list_finish(&own);
+	return found;
+}
+
+/* Judge a result, and count or report the verdict. */
+static enum reuse judge(struct review *r, const char *item,
+			const struct stored_result *result, bool has_failed)
+{
+	struct finding found = {0};
+
+	if (rule_is_rejected(&r->view, result->ended_us, has_failed))
+		return REUSE_NEVER;
+	if (r->paths != NULL)
+		found = check_own(r, item, result);
+	if (found.verdict < REUSE_UNDECIDED) {
+		note(&r->own_doubts[found.verdict], found.verdict, found.name);
+		r->own_doubts[found.verdict].n_items++;
+		if (r->oldest_us == 0 || result->ended_us < r->oldest_us)
+			r->oldest_us = result->ended_us;
+	} else if (found.verdict >= REUSE_NEVER &&
+		   ++r->n_outdated <= TOLD_MAX) {
+		cli_say(begin_message(r), "'%s' runs again, because '%s' %s",
+			item, found.name, describe(found.verdict));
+	}
+	return found.verdict;
+}
+
+static int review_task(struct review *r, struct task *task,
+		       struct stored_changes *retries)
+{
+	char *item = tasks_item(&r->tracker->tasks, task);
+	struct stored_result result;
+	int rc =
+		stored_read(&r->tracker->c->m,
+			    task->is_parked ? "parked" : "done", item, &result);
+	enum reuse verdict =
+		rc == 0 ? judge(r, item, &result, task->is_parked) : REUSE_OK;
+	bool runs_again = verdict >= REUSE_NEVER;
+
+	if (verdict == REUSE_UNDECIDED)
+		tasks_move(&r->tracker->tasks, task, TASK_DEFERRED);
+	if (runs_again) {
+		char *copies = recorder_copies(r->paths, item, &result.files);
+
+		stored_add_change(retries, "retry", item, result.token, copies);
+		free(copies);
+	}
+	/* The task counts as an old result until it is seen running, or the
+	 * retry has succeeded. */
+	if (runs_again || (rc == -ENOENT && has_work(r)))
+		tasks_move(&r->tracker->tasks, task, TASK_UNKNOWN);
+	free(item);
+	return rc == -ENOENT ? 0 : rc;
+}
+
+int review_tasks(struct review *r, struct task *const *tasks, size_t n)
+{
+	struct stored_changes retries = {0};
+	int rc = 0;
+
+	for (size_t i = 0; i < n && rc == 0; i++)
+		if (tasks[i]->is_old &&
+		    (tasks[i]->is_parked || !tasks[i]->has_failed))
+			rc = review_task(r, tasks[i], &retries);
+	int sent = stored_send(&r->tracker->c->m, &retries);
+
+	for (size_t i = 0; i < n && sent == 0; i++)
+		tasks[i]->is_old &= tasks[i]->stage != TASK_UNKNOWN;
+	return rc != 0 ? rc : sent;
+}
+
+/* ---- Messages ---- */
+
+static void tell_doubt(const struct review *r, struct finding *f)
+{
+	static const char *const whys[] = {
+		[REUSE_UNCHECKED] = "was not compared on the other hosts",
+		[REUSE_DOUBTFUL] = "has changed, but counts as an output",
+		[REUSE_MODIFIED] =
+			"changed while its command ran, as outputs do",
+		[REUSE_GONE] = "is missing",
+		[REUSE_CLEANED] = "was emptied",
+		[REUSE_IRREPLACEABLE] =
+			"has changed, but is kept because its input is gone",
+		[REUSE_CHANGED] = "has changed, but the batch is still running",
+		[REUSE_EMPTIED] = "was emptied, but the batch is still running",
+		[REUSE_MISSING] = "is missing, but the batch is still running"};
+	char count[64] = "";
+
+	if (f->n_items > 1)
+		snprintf(count, sizeof(count), "; %zu items have such files",
+			 f->n_items);
+	if (f->verdict > (r->view.is_running ? REUSE_UNCHECKED : REUSE_OK))
+		cli_say(begin_message(r),
+			"warning: results may be out of date: '%s' %s%s",
+			f->name, whys[f->verdict], count);
+	*f = (struct finding){0};
+}
+
+static const char *caveat(const struct review *r)
+{
+	if (r->view.is_running)
+		return "the batch was already running, and this command has "
+		       "joined it";
+	if (r->paths == NULL)
+		return "an item that has ended in this queue does not run "
+		       "again, even if the command, its directory or its "
+		       "files have changed";
+	if (r->paths->has_script)
+		return "only files that the script names directly are "
+		       "compared, not those behind variables, wildcards, "
+		       "$(...) or cd, nor other files or the environment";
+	return "only files that the command line names are compared, not "
+	       "other files or the environment";
+}
+
+void review_tell_reused(struct review *r, size_t n, bool has_failures)
+{
+	time_t oldest = (time_t)(r->oldest_us / SECOND_US);
+	char when[64] = "";
+	struct tm tm;
+
+	if (oldest != 0 && localtime_r(&oldest, &tm) != NULL)
+		strftime(when, sizeof(when), ", the oldest from %F %R %Z", &tm);
+	tell_doubt(r, &r->shared_doubt);
+	for (size_t i = 0; i < REUSE_NEVER; i++)
+		tell_doubt(r, &r->own_doubts[i]);
+	cli_say(begin_message(r),
+		"%zu of the results were there already and are reused%s: %s; "
+		"--fresh runs them again%s%s",
+		n, when, caveat(r),
+		r->view.is_running ? " once it has ended" : "",
+		has_failures ? "; --retry-failed reruns the failed items" : "");
+}
+
+void review_conclude(struct review *r)
+{
+	if (r->n_outdated > TOLD_MAX)
+		cli_say(begin_message(r),
+			"%zu items ran again, because their files had changed "
+			"or were missing",
+			r->n_outdated);
+	if (r->shared == NULL)
+		return;
+	if (r->shared_doubt.verdict >= REUSE_NEVER)
+		tell_doubt(r, &r->shared_doubt);
+	struct queue_record q;
+	bool has_record = read_record(r, &q) == 0 && q.files.n > 0;
+	bool has_notes = false;
+
+	for (size_t i = 0; i < r->paths->shared.n; i++) {
+		const struct path *path = &r->paths->shared.at[i];
+		struct file_state was = r->shared[i].state;
+		struct inspection now = inspect_shared(path);
+
+		has_notes |=
+			rule_note_presence(&q.files, now.state, now.is_empty,
+					   (q.changed & paths_bit(i)) != 0);
+		if (was.version != 0 && now.state.version != was.version)
+			cli_say(begin_message(r),
+				"warning: '%s' has changed while the batch "
+				"ran, so the results may come from different "
+				"versions%s; --fresh runs them again",
+				path->name,
+				was.role == FILE_PROGRAM ||
+						path->traits & PATH_READ
+					? ""
+					: ", unless it is an output");
+	}
+	/* If these writes fail, the next run can only warn about the files. */
+	if (has_record && has_notes)
+		(void)write_record(r, &q.files);
+	/* A node that started at the same time may have overwritten our part. */
+	if (has_record)
+		(void)complete_record(r, &q.files);
+}
+
+void review_finish(struct review *r)
+{
+	free(r->shared);
+	owners_finish(&r->owners);
+	if (r->paths != NULL)
+		inspect_await_tick();
+}

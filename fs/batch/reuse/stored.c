@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/reuse/stored.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "fs/cli/channel.h"
+#include "fs/cli/ctl.h"
+#include "fs/batch/reuse/inspect.h"
+#include "fs/batch/reuse/recorder.h"
+#include "fs/ctl/record.h"
+#include "fs/text/item.h"
+
+#define SECOND_US 1000000
+#define BATCH_MAX 4096 /* keys that are forgotten together */
+
+/* ---- Keys ---- */
+
+uint64_t stored_time(const char *facts, const char *name)
+{
+	int len = 0;
+	const char *value = cli_fact_in(facts, name, &len);
+	const char *dot = memchr(value, '.', (size_t)len);
+
+	if (dot == NULL)
+		return 0;
+	return strtoull(value, NULL, 10) * SECOND_US +
+	       strtoull(dot + 1, NULL, 10);
+}
+
+static bool has_fact(const char *facts, const char *name, const char *value)
+{
+	int len = 0;
+	const char *has = cli_fact_in(facts, name, &len);
+
+	return (size_t)len == strlen(value) &&
+	       strncmp(has, value, (size_t)len) == 0;
+}
+
+int stored_read(const struct cli_mount *m, const char *folder, const char *key,
+		struct stored_result *out)
+{
+	char *path = cli_path_in(folder, key);
+	struct text facts = {0};
+	int rc = cli_read_xattr(m->keys_fd, path, NULL, &facts);
+
+	out->ended_us = stored_time(facts.base, "since");
+	out->token = cli_number_in(facts.base, "token");
+	out->is_local = has_fact(facts.base, "from", inspect_node());
+	recorder_parse(facts.base, &out->files);
+	if (rc == -ESTALE ||
+	    (rc == 0 && !has_fact(facts.base, "state", folder)))
+		rc = -ENOENT;
+	text_finish(&facts);
+	free(path);
+	return rc;
+}
+
+void stored_add_change(struct stored_changes *c, const char *word,
+		       const char *key, uint64_t token, const char *fingerprint)
+{
+	if (c->n++ == 0)
+		text_puts(&c->records, "records\n");
+	ctl_add_key(&c->records, word, key);
+	record_add_number(&c->records, "token", token);
+	if (fingerprint != NULL)
+		record_add_string(&c->records, "fingerprint", fingerprint);
+	text_puts(&c->records, "\n");
+}
+
+int stored_send(const struct cli_mount *m, struct stored_changes *c)
+{
+	struct text answer = {0};
+	size_t at = 0;
+	int rc = c->n > 0 ? ctl_converse(m->keys_fd, &c->records, &answer) : 0;
+
+	for (size_t i = 0; i < c->n && (rc == 0 || rc == -ENOENT); i++)
+		rc = ctl_next_answer(&answer, &at);
+	text_finish(&answer);
+	text_finish(&c->records);
+	c->n = 0;
+	return rc == -ENOENT ? 0 : rc;
+}
+
+/* ---- Forgetting a batch ---- */
+
+struct sweep {
+	const struct cli_mount *m;
+	const struct reuse_view *view;
+	const char *folder;
+	bool unlinks; /* a 1.1.0 daemon has no ctl command for this */
+	struct stored_changes changes;
+	bool keeps_outputs; /* skip the items for which rule_has_output() */
+	struct stored_counts counts;
+	int rc;
+};
+
+static int unlink_key(const struct sweep *s, const char *name)
+{
+	char *path = cli_path_in(s->folder, name);
+	int rc = unlinkat(s->m->keys_fd, path, 0) < 0 ? -errno : 0;
+
+	free(path);
+	return rc;
+}
+
+static int forget_if_earlier(struct sweep *s, const char *name,
+			     uint64_t ended_us, uint64_t token)
+{
+	if (!rule_is_earlier(s->view, ended_us))
+		return 0;
+	s->counts.n_forgotten++;
+	if (s->unlinks)
+		return unlink_key(s, name);
+	stored_add_change(&s->changes, "remove", name, token, NULL);
+	return s->changes.n == BATCH_MAX ? stored_send(s->m, &s->changes) : 0;
+}
+
+/* Send the last changes, and return the first error. */
+static int end_sweep(struct sweep *s, int listed)
+{
+	int sent = stored_send(s->m, &s->changes);
+
+	if (s->rc == 0)
+		s->rc = listed != 0 ? listed : sent;
+	return s->rc;
+}
+
+static void on_listed_result(void *data, const struct record *r)
+{
+	struct sweep *s = data;
+	char *item = span_copy(record_get(r, "item"));
+	char room[ITEM_NAME_SIZE];
+
+	if (record_get(r, "token").len == 0) /* the daemon is older */
+		s->rc = -EPROTONOSUPPORT;
+	if (s->rc == 0)
+		s->rc = forget_if_earlier(s, item_name(item, room),
+					  record_number(r, "since_us"),
+					  record_number(r, "token"));
+	free(item);
+}
+
+/* Reading done/ instead takes several requests for each key. It also makes the daemon
+ * raise inotify events for all later results, since done/ might be watched. */
+static int forget_listed(struct sweep *s)
+{
+	int listed =
+		channel_list(s->m->keys_dir,
+			     "keys state=4:done state=6:parked details=1:1\n",
+			     on_listed_result, s);
+
+	return end_sweep(s, listed);
+}
+
+static void on_result(void *data, const char *name)
+{
+	struct sweep *s = data;
+	struct stored_result result = {0};
+	int rc = s->rc != 0 ? s->rc
+			    : stored_read(s->m, s->folder, name, &result);
+
+	if (rc == 0 && s->keeps_outputs && rule_has_output(&result.files))
+		s->counts.n_kept++;
+	else if (rc == 0)
+		rc = forget_if_earlier(s, name, result.ended_us, result.token);
+	s->rc = rc == -ENOENT ? 0 : rc;
+}
+
+static int forget_in(struct sweep *s, const char *folder)
+{
+	s->folder = folder;
+	s->rc = 0;
+	int listed = cli_visit(s->m->keys_dir, folder, on_result, s);
+
+	return end_sweep(s, listed);
+}
+
+static int forget_all(struct sweep *s)
+{
+	int rc = forget_in(s, "done");
+
+	return rc == 0 ? forget_in(s, "parked") : rc;
+}
+
+int stored_forget(const struct cli_mount *m, const struct reuse_view *view,
+		  bool keeps_outputs, struct stored_counts *out)
+{
+	struct sweep s = {.m = m, .view = view, .keeps_outputs = keeps_outputs};
+	int rc = !keeps_outputs && forget_listed(&s) == 0 ? 0 : forget_all(&s);
+
+	s.unlinks = rc == -EINVAL;
+	if (s.unlinks)
+		rc = forget_all(&s);
+	*out = s.counts;
+	return rc;
+}

@@ -1,0 +1,464 @@
+/* SPDX-License-Identifier: MIT */
+/* Performs the actions that core.h asks for. */
+#include "fs/batch/run/batch.h"
+
+#include <signal.h>
+#include <sys/xattr.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/batch/run/messages.h"
+#include "fs/batch/run/pool_child.h"
+#include "fs/cli/ctl.h"
+#include "fs/cli/keys/adder.h"
+#include "fs/cli/nodes.h"
+#include "fs/batch/reuse/recorder.h"
+#include "gossip/base/util.h"
+
+#define NODES_MS 2000 /* for the daemon to list the nodes */
+
+struct map {
+	const struct batch *batch;
+	struct batch_core core;
+	struct tracker tracker;
+	struct results results;
+	struct messages messages;
+	int workers;	   /* see pool_child_start(); -1: none run */
+	uint64_t input_ms; /* when the input was last read */
+	uint64_t bars_ms;  /* when to look for barred nodes again */
+
+	/* The tasks that are being submitted or retried. */
+	struct task *group[BATCH_GROUP_MAX];
+	size_t n_group, n_answered;
+};
+
+/* ---- Submitting ---- */
+
+static void take_group(struct map *m, enum task_stage stage)
+{
+	struct task *task = NULL;
+
+	m->n_group = m->n_answered = 0;
+	while (m->n_group < BATCH_GROUP_MAX &&
+	       (task = tasks_take(&m->tracker.tasks, stage)) != NULL)
+		m->group[m->n_group++] = task;
+}
+
+/* The results come in the order of the group. */
+static void on_submitted(void *data, const char *name, int rc)
+{
+	struct map *m = data;
+	struct task *task = m->group[m->n_answered++];
+	bool is_there = rc == 0 || rc == -EEXIST;
+
+	(void)name;
+	task->was_seen |= is_there;
+	task->is_old = rc == -EEXIST;
+	tasks_move(&m->tracker.tasks, task, is_there ? TASK_UNKNOWN : TASK_NEW);
+	if (is_there || !tracker_may_act(&m->tracker))
+		return;
+	tracker_fail(&m->tracker, rc);
+	if (rc == -ENOSPC && m->tracker.status != 0)
+		messages_no_memory(&m->messages);
+}
+
+static void submit(struct map *m)
+{
+	struct adder adder = {
+		.m = &m->tracker.c->m, .on_result = on_submitted, .data = m};
+
+	take_group(m, TASK_NEW);
+	for (size_t i = 0; i < m->n_group; i++) {
+		char *item = tasks_item(&m->tracker.tasks, m->group[i]);
+		char *copies = recorder_copies(m->batch->paths, item, NULL);
+
+		messages_check_item(&m->messages, item);
+		adder_add(&adder, &(struct new_key){.item = item,
+						    .fingerprint = copies,
+						    .args.is_exclusive = 1});
+		free(copies);
+		free(item);
+	}
+	int rc = m->n_group > 0 ? adder_send(&adder) : 0;
+
+	while (m->n_answered < m->n_group)
+		on_submitted(m, NULL, rc < 0 ? rc : -EIO);
+}
+
+/* Run the tasks whose output is lost again. ENOENT means that another `map` was
+ * faster. Each task is queried afterwards, even if its retry was refused. */
+static void retry(struct map *m)
+{
+	struct tracker *t = &m->tracker;
+	char *names[BATCH_GROUP_MAX];
+	int rcs[BATCH_GROUP_MAX];
+
+	take_group(m, TASK_LOST);
+	if (m->n_group == 0)
+		return;
+	for (size_t i = 0; i < m->n_group; i++)
+		names[i] = tasks_name(&t->tasks, m->group[i]);
+	ctl_ask(t->c, &(struct ctl_batch){.word = "retry"}, names, m->n_group,
+		rcs);
+	for (size_t i = 0; i < m->n_group; i++) {
+		bool is_refused = rcs[i] < 0 && rcs[i] != -ENOENT;
+
+		m->group[i]->n_losses -= is_refused;
+		tasks_move(&t->tasks, m->group[i], TASK_UNKNOWN);
+		if (is_refused && tracker_may_act(t))
+			tracker_fail(t, rcs[i]);
+		free(names[i]);
+	}
+}
+
+/* ---- The workers ---- */
+
+/* Return whether this node says that it keeps no output. */
+static bool lacks_room(const struct cli *c)
+{
+	json_t *document = NULL;
+	bool lacks = false;
+
+	if (nodes_read(&c->m, NODES_MS, &document) < 0)
+		return false;
+	const json_t *nodes = json_object_get(document, "nodes");
+
+	for (size_t i = 0; i < json_array_size(nodes); i++) {
+		const json_t *node = json_array_get(nodes, i);
+
+		lacks |= json_is_true(json_object_get(node, "self")) &&
+			 json_object_get(node, "disk") != NULL;
+	}
+	json_decref(document);
+	return lacks;
+}
+
+static void start_workers(struct map *m)
+{
+	if (m->batch->caller != NULL) {
+		m->batch->caller->start_workers();
+		return;
+	}
+	if (lacks_room(m->tracker.c)) {
+		batch_core_lacks_room(&m->core);
+		return;
+	}
+	struct pool pool = m->batch->pool;
+
+	pool.halt_after = m->batch->halt_after;
+	m->workers = pool_child_start(m->tracker.c, &pool);
+	if (m->workers >= 0)
+		return;
+	messages_cannot_start(&m->messages, m->workers);
+	m->tracker.status = EX_OSERR;
+}
+
+static int end_workers(struct map *m, int signo)
+{
+	m->workers = -1;
+	return pool_child_end(signo);
+}
+
+static void reap_workers(struct map *m)
+{
+	int status = batch_core_workers_exited(&m->core, end_workers(m, 0),
+					       boot_ms());
+
+	if (status != 0)
+		m->tracker.status = status;
+}
+
+/* ---- The queue ---- */
+
+struct foreign {
+	const struct tasks *input;
+	size_t n;
+};
+
+static void on_listed(void *data, const char *name)
+{
+	struct foreign *f = data;
+
+	f->n += tasks_find(f->input, name) == NULL;
+}
+
+/* Count the keys in folder that are not in the input. 0 or a negative errno. */
+static int count_foreign(const struct map *m, const char *folder,
+			 size_t *n_foreign)
+{
+	struct foreign f = {.input = &m->tracker.tasks};
+	int rc = cli_visit(m->tracker.c->m.keys_dir, folder, on_listed, &f);
+
+	*n_foreign = f.n;
+	return rc;
+}
+
+static void compare(struct map *m)
+{
+	size_t n = 0, n_parked = 0;
+	int rc = count_foreign(m, "keys", &n);
+
+	if (rc == 0)
+		rc = count_foreign(m, "parked", &n_parked);
+	if (rc < 0)
+		tracker_fail(&m->tracker, rc);
+	else
+		batch_core_compared(&m->core, n - least(n, n_parked));
+}
+
+/* Set user.ring.batch. An older ring, or another user's queue, always refuses
+ * that, and the batch runs without it. Returns 0 or a temporary error. */
+static int mark(const struct cli *c, const char *word)
+{
+	int rc = setxattr(c->m.keys_dir, "user.ring.batch", word, strlen(word),
+			  0) < 0
+			 ? cli_mount_error(c->m.keys_dir, -errno)
+			 : 0;
+	int status = cli_status_of(rc);
+
+	return status == EX_TEMPFAIL || status == EX_UNAVAILABLE ? rc : 0;
+}
+
+static int mark_open(struct map *m, const struct cli *c)
+{
+	int rc = mark(c, m->batch->owns_queue ? "own" : "open");
+
+	batch_core_renewed(&m->core, cli_keep_s(&c->m), boot_ms());
+	return rc;
+}
+
+/* ---- Lost work ---- */
+
+static void on_interrupted(void *data, const struct task *task,
+			   const char *node, enum ring_cause cause)
+{
+	struct map *m = data;
+	const struct batch_caller *caller = m->batch->caller;
+
+	/* Do not report a command that --halt stopped, or that an earlier
+	 * reader has reported. */
+	if (m->core.phase == BATCH_RUNNING &&
+	    (caller == NULL || !caller->has(task->number)))
+		messages_interrupted(&m->messages, task, node, cause);
+}
+
+static void on_lost(void *data, const struct task *task, const char *why)
+{
+	struct map *m = data;
+
+	if (m->core.phase == BATCH_RUNNING)
+		messages_lost(&m->messages, task, why);
+}
+
+/* ---- The loop ---- */
+
+static void await_event(struct map *m)
+{
+	const struct batch_caller *caller = m->batch->caller;
+	struct input *input = m->batch->input;
+	struct pollfd p[] = {
+		{.fd = batch_core_wants_input(&m->core) ? input->fd : -1,
+		 .events = POLLIN},
+		{.fd = m->workers},
+		{.fd = caller != NULL ? caller->fd : STDOUT_FILENO,
+		 .events = caller != NULL ? POLLIN : 0},
+		{.fd = printer_fd(&m->results.printer), .events = POLLOUT}};
+
+	tracker_wait(&m->tracker, p, m->core.phase == BATCH_DRAINING ? 0 : 4,
+		     batch_core_due(&m->core));
+	if (caller != NULL && p[2].revents == POLLIN)
+		caller->hear(&m->results.flow);
+	else if (p[2].revents != 0) /* nobody reads the results any more */
+		raise(SIGPIPE);
+	if (p[1].revents != 0)
+		reap_workers(m);
+	if (p[0].revents != 0) {
+		tracker_hide(&m->tracker);
+		m->input_ms = boot_ms();
+		input_read(input, &m->tracker.tasks);
+	}
+}
+
+static void advance(struct map *m, int rc)
+{
+	if (rc < 0)
+		tracker_fail(&m->tracker, rc);
+	else
+		batch_core_advance(&m->core);
+}
+
+static void collect(struct map *m)
+{
+	m->results.flow.is_unlimited = m->core.phase == BATCH_DRAINING;
+	m->results.review.is_input_over = m->batch->input->is_over;
+	m->results.review.input_ms = m->input_ms;
+	results_collect(&m->results);
+	/* A node can be barred only after a key has succeeded elsewhere. */
+	if (boot_ms() >= m->bars_ms && tracker_may_act(&m->tracker)) {
+		messages_barred(&m->messages);
+		m->bars_ms = boot_ms() + SECOND_MS;
+	}
+	if (m->results.lacks_room)
+		batch_core_lacks_room(&m->core);
+	m->results.lacks_room = false;
+}
+
+static void perform(struct map *m, enum batch_action action)
+{
+	struct tracker *t = &m->tracker;
+
+	switch (action) {
+	case BATCH_WAIT:
+		await_event(m);
+		break;
+	case BATCH_OPEN:
+		advance(m, mark_open(m, t->c));
+		break;
+	case BATCH_LOOK:
+		advance(m, review_look(&m->results.review));
+		break;
+	case BATCH_REVIEW:
+		advance(m, review_batch(&m->results.review));
+		break;
+	case BATCH_COMPARE:
+		compare(m);
+		break;
+	case BATCH_REFUSE:
+		messages_foreign(&m->messages, m->core.n_foreign);
+		t->status = EX_CONFIG;
+		break;
+	case BATCH_RENEW:
+		(void)mark_open(m, t->c); /* the next one is still in time */
+		break;
+	case BATCH_START_WORKERS:
+		start_workers(m);
+		break;
+	case BATCH_FINISH_WORKERS:
+		end_workers(m, SIGTERM);
+		break;
+	case BATCH_STOP_WORKERS:
+		end_workers(m, SIGQUIT);
+		break;
+	case BATCH_SUBMIT:
+		submit(m);
+		break;
+	case BATCH_COLLECT:
+		collect(m);
+		break;
+	case BATCH_RETRY:
+		retry(m);
+		break;
+	case BATCH_ASK_AGAIN:
+		tracker_ask_again(t);
+		break;
+	case BATCH_ASK_DEFERRED:
+		outcomes_ask_deferred(&t->outcomes);
+		break;
+	case BATCH_PRINT:
+		results_print(&m->results);
+		break;
+	case BATCH_FLUSH:
+		printer_flush(&m->results.printer,
+			      batch_core_is_halted(&m->core));
+		break;
+	case BATCH_MARK_DELIVERED:
+		(void)mark(t->c, "delivered"); /* or else the queue expires */
+		break;
+	case BATCH_COMPLETE:
+		if (m->batch->caller != NULL)
+			m->batch->caller->complete();
+		break;
+	case BATCH_SAY:
+		messages_notice(&m->messages, m->core.notice);
+		break;
+	case BATCH_SAY_REUSED:
+		pool_child_set_old(0);
+		messages_reused(&m->messages);
+		break;
+	case BATCH_EXIT:
+		break;
+	}
+}
+
+static void step(struct map *m)
+{
+	const struct tracker *t = &m->tracker;
+	const struct batch_facts facts = {
+		.now_ms = boot_ms(),
+		.tasks = &t->tasks,
+		.counts = &t->counts,
+		.may_act = tracker_may_act(t),
+		.has_error = t->status != 0,
+		.is_input_over = m->batch->input->is_over,
+		.input_ms = m->input_ms,
+		.is_printing = printer_fd(&m->results.printer) >= 0,
+		.is_backlogged = flow_is_held(&m->results.flow),
+		.collect_ms = flow_due(&m->results.flow),
+		.n_failed = m->results.n_failed,
+		.n_reused = m->results.n_old - m->messages.n_reused};
+
+	pool_child_set_left(tracker_left(t) - t->tasks.n_in[TASK_NEW]);
+	pool_child_set_old(facts.n_reused);
+	perform(m, batch_core_next(&m->core, &facts));
+}
+
+static int sum_up(struct map *m)
+{
+	struct tracker *t = &m->tracker;
+	const struct input *input = m->batch->input;
+	size_t n_not_retried = 0;
+
+	if (m->batch->retries_failed && input->is_over &&
+	    count_foreign(m, "parked", &n_not_retried) < 0)
+		n_not_retried = 0;
+	pool_child_set_old(0);
+	messages_barred(&m->messages);
+	messages_sum_up(&m->messages, n_not_retried);
+	int status = tracker_sum_up(t);
+
+	/* --retry-failed applies only to the input, and there was none. */
+	if (status == EX_OK && n_not_retried > 0 && t->tasks.n == 0)
+		status = EX_USAGE;
+	if (batch_core_is_halted(&m->core) &&
+	    (tracker_left(t) > 0 || !input->is_over))
+		messages_halted(&m->messages);
+	return input->status != 0 ? input->status : status;
+}
+
+int batch_run(struct cli *c, const struct batch *b)
+{
+	static struct map m = {.workers = -1};
+
+	m.batch = b;
+	m.core.config =
+		(struct batch_config){.has_command = b->pool.n_words > 0,
+				      .halt_after = b->halt_after,
+				      .halts_now = b->halts_now,
+				      .timeout_ms = b->pool.timeout_ms};
+	m.messages = (struct messages){
+		.batch = b, .tracker = &m.tracker, .results = &m.results};
+	/* Mark the queue first, so that it expires even if a check fails. */
+	if (mark_open(&m, c) == 0)
+		batch_core_advance(&m.core);
+	int status = b->pool.n_words > 0 ? pool_check(c, &b->pool) : EX_OK;
+
+	if (status == EX_OK)
+		status = cli_check_keep(c->verb, &c->m);
+	if (status != EX_OK)
+		return status;
+	m.messages.barred = json_object();
+	tracker_init(&m.tracker, c);
+	results_init(&m.results, b, &m.tracker);
+	m.tracker.outcomes.on_interrupted = on_interrupted;
+	m.results.on_lost = on_lost;
+	m.tracker.outcomes.data = m.results.data = &m;
+	if (b->caller == NULL) /* the caller of -S gives its own advice */
+		pool_child_catch_signals(c, b->is_fresh);
+	while (m.core.phase != BATCH_OVER)
+		step(&m);
+	status = m.tracker.status != 0 ? m.tracker.status : sum_up(&m);
+	json_decref(m.messages.barred);
+	results_finish(&m.results);
+	tracker_finish(&m.tracker);
+	return status;
+}

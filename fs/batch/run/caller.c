@@ -1,0 +1,468 @@
+/* SPDX-License-Identifier: MIT */
+/* The caller of `map -S`. It reads the items and prints the results, as
+ * delivery.h decides. */
+#include "fs/batch/run/remote.h"
+
+#include <signal.h>
+#include <sysexits.h>
+#include <unistd.h>
+#include <xxhash.h>
+
+#include "fs/batch/run/delivery.h"
+#include "fs/batch/run/tombstone.h"
+#include "fs/batch/hosts/basefile.h"
+#include "fs/batch/hosts/fleet.h"
+#include "fs/batch/hosts/job.h"
+#include "fs/text/quote.h"
+
+#define HINT_BYTES  400 /* a longer command line is not repeated in a message */
+#define NOTICES_MAX 256 /* the latest ones are remembered */
+/* Print in short turns, so that the next result keeps arriving meanwhile. */
+#define TURN_BYTES (256 << 10)
+
+static struct {
+	const char *verb;
+	struct input *input;
+	/* This tracker does not watch a queue. A task becomes COLLECTED when
+	 * its result arrives. */
+	struct tracker tracker;
+	struct delivery delivery;
+	struct printer printer;
+	struct text messages;	/* held until earlier results are printed */
+	bool has_begun;		/* a reader was chosen */
+	enum conflict conflict; /* that a host reported before then */
+	struct notice {
+		uint64_t hash;
+		size_t reader; /* the last one that sent it */
+	} notices[NOTICES_MAX];
+	size_t n_notices, n_readers;
+} caller;
+
+static struct tasks *const tasks = &caller.tracker.tasks;
+
+static void hide_progress(void)
+{
+	tracker_hide(&caller.tracker);
+}
+
+/* ---- Items and results ---- */
+
+static void begin(struct buf *body)
+{
+	const struct delivery *d = &caller.delivery;
+
+	if (!caller.has_begun && !d->retries_failed &&
+	    !d->plan->may_start_over && delivery_was_kept(d->plan))
+		cli_say(caller.verb, "the results kept from the last run are "
+				     "discarded and all items run again, "
+				     "because --retry-failed was not given");
+	caller.has_begun = true;
+	caller.n_readers++;
+	delivery_begin(&caller.delivery, body);
+}
+
+static bool take_items(struct buf *body)
+{
+	return delivery_take_items(&caller.delivery, caller.input->is_over,
+				   body);
+}
+
+static bool take_receipt(struct buf *body)
+{
+	return delivery_take_receipt(&caller.delivery,
+				     printer_demand(&caller.printer), boot_ms(),
+				     body);
+}
+
+static size_t pull(struct bytes_in located, struct buf *request)
+{
+	return delivery_pull(&caller.delivery, located, request);
+}
+
+static uint64_t store(const void *bytes, size_t n)
+{
+	return spool_add(&caller.printer.spool, bytes, n);
+}
+
+static void print(struct task *task, const struct extent parts[N_PARTS])
+{
+	caller.tracker.outcomes.n_ends++;
+	printer_add(&caller.printer, task, parts);
+}
+
+/* A new reader repeats what earlier ones have reported, so skip its first copy. */
+static void say_notice(struct bytes_in text)
+{
+	const struct notice now = {XXH3_64bits(text.at, bytes_left(&text)),
+				   caller.n_readers};
+
+	for (size_t i = 0; i < NOTICES_MAX; i++) {
+		struct notice *old = &caller.notices[i];
+
+		if (old->hash == now.hash && old->reader != now.reader) {
+			*old = now;
+			return;
+		}
+	}
+	caller.notices[caller.n_notices++ % NOTICES_MAX] = now;
+	hide_progress();
+	cli_say(caller.verb, "%.*s", (int)bytes_left(&text),
+		(const char *)text.at);
+}
+
+/* --fresh joins a detached batch that is still running, but repeats one that has
+ * finished. */
+static void say_if_discarded(struct bytes_in view)
+{
+	const struct plan *p = caller.delivery.plan;
+	bool is_running = bytes_u8(&view) != 0, was_detached = false;
+
+	for (size_t i = 0; i < p->n_hosts; i++)
+		was_detached |= p->hosts[i].report.state == STATE_RUNNING;
+	if (p->may_start_over && is_running)
+		cli_say(caller.verb,
+			"warning: the batch is still running, so this command "
+			"joins it and reuses its results despite --fresh; to "
+			"start over, press ^C and run the command again");
+	else if (p->may_start_over && was_detached)
+		cli_say(caller.verb, "the results of the detached run are "
+				     "discarded and all items run again, "
+				     "because --fresh was given");
+}
+
+static void on_frame(enum frame type, struct bytes_in body)
+{
+	if (type == FRAME_VIEW && !caller.delivery.has_view)
+		say_if_discarded(body);
+	if (type == FRAME_MESSAGE)
+		text_add(&caller.messages, body.at, bytes_left(&body));
+	else if (type == FRAME_NOTICE)
+		say_notice(body);
+	else
+		delivery_hear(&caller.delivery, type, body);
+}
+
+static bool has_printed_all(void)
+{
+	return printer_fd(&caller.printer) < 0;
+}
+
+static void want(struct pollfd p[2])
+{
+	p[0] = (struct pollfd){caller.input->is_over ? -1 : caller.input->fd,
+			       POLLIN, 0};
+	p[1] = has_printed_all() ? (struct pollfd){STDOUT_FILENO, 0, 0}
+				 : (struct pollfd){printer_fd(&caller.printer),
+						   POLLOUT, 0};
+}
+
+/* Once the batch has begun, a conflict only excludes the host that reports it. */
+static void check_conflicts(struct plan *plan)
+{
+	for (size_t i = 0; i < plan->n_hosts && !caller.has_begun; i++) {
+		if (plan->hosts[i].report.conflict == CONFLICT_NONE)
+			continue;
+		caller.conflict = (enum conflict)plan->hosts[i].report.conflict;
+		plan_end(plan, END_DETACH, EX_TEMPFAIL);
+	}
+}
+
+static int serve(const struct pollfd p[2])
+{
+	check_conflicts(caller.delivery.plan);
+	if (p[0].revents != 0)
+		input_read(caller.input, tasks);
+	/* A closed output pipe is not an interruption if all results have been
+	 * written. */
+	if (p[1].events == 0 && p[1].revents != 0 &&
+	    !(caller.input->is_over && tasks->n_in[TASK_COLLECTED] == tasks->n))
+		return 128 + SIGPIPE;
+	caller.printer.is_filling = delivery_is_receiving(&caller.delivery);
+	if (delivery_is_halted(&caller.delivery))
+		printer_skip(&caller.printer);
+	printer_run(&caller.printer);
+	if (has_printed_all() && caller.messages.len > 0) {
+		hide_progress();
+		write_all(STDERR_FILENO, caller.messages.base,
+			  caller.messages.len);
+		caller.messages.len = 0;
+	}
+	tracker_show(&caller.tracker, boot_ms());
+	if (caller.tracker.status == 0 && has_printed_all())
+		delivery_flushed(&caller.delivery);
+	return caller.tracker.status;
+}
+
+/* ---- The job ---- */
+
+static void add_variable(struct job *job, const char *name)
+{
+	if (getenv(name) == NULL || strchr(name, '=') != NULL)
+		cli_usage(caller.verb,
+			  "--env %s: no such variable is exported here", name);
+	char *pair = xasprintf("%s=%s", name, getenv(name));
+
+	strings_add(&job->variables, pair, strlen(pair));
+	free(pair);
+}
+
+static void set_dir(struct job *job, const char *given)
+{
+	char *here = getcwd(NULL, 0);
+	bool is_whole = given != NULL && given[0] == '/';
+
+	if (here == NULL && !is_whole)
+		cli_usage(caller.verb, "the working directory: %s",
+			  strerror(errno));
+	if (snprintf(job->dir, sizeof(job->dir), "%s%s%s", is_whole ? "" : here,
+		     given != NULL && !is_whole ? "/" : "",
+		     given != NULL ? given : "") >= (int)sizeof(job->dir))
+		cli_usage(caller.verb, "--workdir: the path is too long");
+	free(here);
+}
+
+static void make_job(struct job *job, const struct cli *c,
+		     const struct remote *r)
+{
+	set_dir(job, r->workdir);
+	for (char *const *word = c->argv; *word != NULL; word++)
+		strings_add(&job->arguments, *word, strlen(*word));
+	for (size_t i = 0; i < r->variables.n; i++)
+		add_variable(job, r->variables.words[i]);
+	for (size_t i = 0; i < r->base_files.n; i++)
+		basefile_add(c->verb, job, r->base_files.words[i]);
+}
+
+/* Add what the hosts need to compare this job with the one that they have. */
+static void describe_job(struct job *job, const struct batch *b)
+{
+	const char *slots =
+		b->pool.slots.option != NULL ? b->pool.slots.option : "";
+	char *command = template_queue(b->template, "", NULL);
+
+	item_digest(command, strlen(command), job->command);
+	item_digest(slots, strlen(slots), job->slots);
+	job->retries_failed = b->retries_failed;
+	job->queue_names_files = !job->keeps_queue && job->paths.n > 0;
+	free(command);
+}
+
+/* Name the work directory. queue covers the command and the caller's directory.
+ * Batches with different variables get different names, and run independently. */
+static void name_place(const struct job *job, const char *queue,
+		       bool with_variables, char name[ID_SIZE])
+{
+	char variables[ID_SIZE] = "";
+
+	if (with_variables)
+		job_digest_variables(job, variables);
+	char *all = xasprintf("%s%s/%s", queue, variables,
+			      job->keeps_queue ? "" : job->dir);
+
+	item_digest(all, strlen(all), name);
+	name[FLEET_NAME_SIZE - 1] = '\0';
+	free(all);
+}
+
+/* Two versions of a base file cannot coexist, so the new one takes over the work
+ * directory. It gets its own queue, to which a host that still runs the old
+ * version cannot add results. */
+static void set_queue(struct job *job, const char *queue, const char *place)
+{
+	char files[ID_SIZE] = "";
+
+	if (job->queue_names_files)
+		job_digest_files(job, files);
+	snprintf(job->queue, sizeof(job->queue), "%s%s%.4s%.12s", queue,
+		 job->keeps_queue ? "" : "-", job->keeps_queue ? "" : place,
+		 files);
+}
+
+/* ---- Running ---- */
+
+/* Legacy names cover neither the variables nor the base files. If a host has the
+ * batch under such a name, connect again with that name. */
+static int run_fleet(struct fleet *f, const char *queue)
+{
+	static char name[ID_SIZE];
+	const struct plan unused = f->plan;
+	struct job *job = &f->job;
+	bool with_variables = !job->keeps_queue && job->variables.n > 0;
+
+	f->place = name;
+	name_place(job, queue, false, job->legacy_place);
+	for (;;) {
+		name_place(job, queue, with_variables, name);
+		set_queue(job, queue, name);
+		caller.conflict = CONFLICT_NONE;
+		int status = fleet_run(f);
+
+		if (caller.conflict == CONFLICT_LEGACY_PLACE && with_variables)
+			with_variables = false;
+		else if (caller.conflict == CONFLICT_LEGACY_QUEUE &&
+			 job->queue_names_files)
+			job->queue_names_files = false;
+		else
+			return status;
+		free(f->plan.hosts);
+		f->plan = unused;
+	}
+}
+
+static void say_how_to_retry(const struct fleet *f)
+{
+	const struct strings *words = &f->job.arguments;
+	struct text line = {0};
+
+	text_puts(&line, f->job.retries_failed ? "ringfs map"
+					       : "ringfs map --retry-failed");
+	for (size_t i = 1; i < words->n; i++) {
+		text_puts(&line, " ");
+		quote_for_shell(&line, words->at[i].base);
+	}
+	if (f->plan.may_start_over || line.len > HINT_BYTES ||
+	    memchr(line.base, '\n', line.len) != NULL)
+		cli_say(f->verb,
+			"to retry the failed items, run the same command "
+			"with --retry-failed%s",
+			f->plan.may_start_over ? " instead of --fresh" : "");
+	else
+		cli_say(f->verb,
+			"to retry the failed items, with the same input: "
+			"%.*s",
+			(int)line.len, line.base);
+	cli_say(f->verb, "a retry also repeats any item whose output a host "
+			 "has deleted to free disk space");
+	text_finish(&line);
+}
+
+static bool keeps_files(const struct plan *p, const struct plan_host *h)
+{
+	if (p->ending == END_REMOVE && h->state == HOST_ENDED)
+		return p->leaves_note && h->report.discarded[0] != '\0';
+	return h->may_have_files;
+}
+
+static void say_what_stays(const struct fleet *f)
+{
+	bool is_kept = f->plan.ending == END_KEEP;
+	bool is_done = f->plan.ending == END_REMOVE;
+	const char *resume =
+		f->plan.may_start_over
+			? "; run the same command without --fresh to resume"
+			: "; run the same command again to resume";
+	struct text hosts = {0};
+
+	logins_put_options(f->logins, &hosts);
+	size_t options_len = hosts.len;
+
+	for (size_t i = 0; i < f->logins->n; i++)
+		if (keeps_files(&f->plan, &f->plan.hosts[i]))
+			text_printf(&hosts, " %s", f->logins->at[i].host);
+	plan_put_left_out(&f->plan, &hosts);
+	if (is_kept)
+		say_how_to_retry(f);
+	if (is_done && hosts.len > options_len)
+		cli_say(f->verb,
+			"some hosts could not be cleaned up, and may still "
+			"have the batch's processes and files; to remove them: "
+			"ringfs down --batch %s%.*s",
+			f->place, (int)hosts.len, hosts.base);
+	if (!is_done && hosts.len > options_len &&
+	    caller.conflict == CONFLICT_NONE)
+		cli_say(f->verb,
+			"the batch stays on its hosts%s; to drop it: ringfs "
+			"down --batch %s%.*s",
+			is_kept ? " until it expires" : resume, f->place,
+			(int)hosts.len, hosts.base);
+	text_finish(&hosts);
+}
+
+bool caller_is_wanted(const struct cli *c, const struct remote *r)
+{
+	bool is_wanted = remote_has_hosts(r);
+
+	if (!is_wanted &&
+	    (r->base_files.n + r->variables.n + r->logins.port > 0 ||
+	     r->workdir != NULL || r->logins.ssh != NULL))
+		cli_usage(c->verb, "--workdir, --basefile, --env, --ssh and "
+				   "--port need -S");
+	if (!is_wanted && r->logins.outage_ms != 0)
+		cli_usage(c->verb, "--outage needs -S; for a mounted ring, see "
+				   "'ringfs mount --lease'");
+	if (is_wanted && c->given_mount != NULL)
+		cli_usage(c->verb, "-S finds or creates its ring on the hosts; "
+				   "leave out -m");
+	return is_wanted;
+}
+
+int caller_run(struct cli *c, struct remote *r, const struct batch *b,
+	       const char *queue, char *(*name_queue)(const struct cli *c))
+{
+	static const struct fleet_batch ends = {
+		.want = want,
+		.serve = serve,
+		.begin = begin,
+		.take_items = take_items,
+		.take_receipt = take_receipt,
+		.on_frame = on_frame,
+		.pull = pull,
+		.before_message = hide_progress,
+		.write_tombstone = tombstone_write,
+		.read_tombstones = tombstone_read};
+	static struct fleet f = {.job.goal = GOAL_BATCH, .batch = &ends};
+
+	f.verb = caller.verb = c->verb;
+	f.logins = &r->logins;
+	f.plan.may_start_over = b->is_fresh;
+	f.job.keeps_queue = queue != NULL;
+	caller.delivery = (struct delivery){.plan = &f.plan,
+					    .tasks = tasks,
+					    .retries_failed = b->retries_failed,
+					    .keeps_queue = queue != NULL,
+					    .store = store,
+					    .print = print};
+	if (b->pool.n_words == 0)
+		cli_usage(c->verb, "-S needs a command");
+	if (queue != NULL)
+		cli_check_key(c->verb, queue);
+	char *own_queue = queue == NULL ? name_queue(c) : NULL;
+
+	for (size_t i = 0; i < r->hosts.n; i++)
+		logins_add(f.logins, c->verb, r->hosts.words[i]);
+	for (size_t i = 0; i < r->files.n; i++)
+		logins_add_file(f.logins, c->verb, r->files.words[i]);
+	make_job(&f.job, c, r);
+	describe_job(&f.job, b);
+	caller.input = b->input;
+	tracker_init(&caller.tracker, c);
+	printer_init(&caller.printer, b, &caller.tracker);
+	caller.printer.turn_bytes = TURN_BYTES;
+	int status = run_fleet(&f, queue != NULL ? queue : own_queue);
+
+	free(own_queue);
+	hide_progress();
+	/* A later reader does not fetch that output, and may find the key done. */
+	if (status == EX_OK && caller.delivery.first_failed != NULL) {
+		char *item = tasks_item(tasks, caller.delivery.first_failed);
+
+		cli_say(c->verb,
+			"'%s' had failed when its result was printed, so it "
+			"counts as failed even if it has succeeded since",
+			item);
+		free(item);
+		status = 1;
+	}
+	if (b->input->n_repeated > 0)
+		cli_say(c->verb, "repeated items count once: %zu left out",
+			b->input->n_repeated);
+	say_what_stays(&f);
+	fleet_finish(&f);
+	printer_finish(&caller.printer);
+	tracker_finish(&caller.tracker);
+	if (status > 128) {
+		signal(status - 128, SIG_DFL);
+		raise(status - 128);
+	}
+	return status <= 1 && b->input->status != 0 ? b->input->status : status;
+}

@@ -1,0 +1,410 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/run/core.h"
+
+#include <assert.h>
+#include <sysexits.h>
+
+#include "gossip/base/duration.h"
+#include "gossip/base/util.h"
+
+#define GUARD_MS   3000	 /* for dead workers to be noticed */
+#define STALL_MS   10000 /* beyond --timeout, before the user is told */
+#define POLL_MS	   500	 /* between two checks before RUNNING */
+#define RESTART_MS 500	 /* after the workers have exited by themselves */
+#define ROOM_MS	   2000	 /* between two checks of a full disk */
+#define REFETCH_MS 250	 /* between two fetches of unreachable output */
+#define RENEW_MS   20000 /* at most, between two marks */
+
+#define IN(phase) (1U << BATCH_##phase)
+
+static void enter(struct batch_core *b, enum batch_phase phase)
+{
+	static const unsigned may_precede[BATCH_N_PHASES] = {
+		[BATCH_LOOKING] = IN(OPENING),
+		[BATCH_GUARDING] = IN(LOOKING),
+		[BATCH_REVIEWING] = IN(GUARDING),
+		[BATCH_RUNNING] = IN(REVIEWING),
+		[BATCH_STOPPING] = IN(OPENING) | IN(LOOKING) | IN(GUARDING) |
+				   IN(REVIEWING) | IN(RUNNING),
+		[BATCH_DRAINING] = IN(STOPPING),
+		[BATCH_CLOSING] = IN(STOPPING) | IN(DRAINING),
+		[BATCH_OVER] = IN(CLOSING)};
+
+	assert((may_precede[phase] & 1U << b->phase) != 0);
+	b->phase = phase;
+	b->taken = 0;
+}
+
+static size_t count(const struct batch_core *b, enum task_stage stage)
+{
+	return b->facts.tasks->n_in[stage];
+}
+
+static bool has_collected_all(const struct batch_core *b)
+{
+	return count(b, TASK_COLLECTED) == b->facts.tasks->n;
+}
+
+/* Return whether action has not been taken since the last wait. */
+static bool may_take(const struct batch_core *b, enum batch_action action)
+{
+	return (b->taken & 1U << action) == 0;
+}
+
+/* The same, for an action that needs the daemon. */
+static bool may_request(const struct batch_core *b, enum batch_action action)
+{
+	return b->facts.may_act && may_take(b, action);
+}
+
+static bool has_said(const struct batch_core *b, enum batch_notice notice)
+{
+	return (b->said & 1U << notice) != 0;
+}
+
+static enum batch_action say(struct batch_core *b, enum batch_notice notice)
+{
+	assert(!has_said(b, notice));
+	b->said |= 1U << notice;
+	b->notice = notice;
+	return BATCH_SAY;
+}
+
+/* ---- GUARDING ---- */
+
+/* A listing takes time for each key. While the input is open, it is therefore
+ * made only if the input may have named all unfinished keys. */
+static bool should_compare(const struct batch_core *b)
+{
+	const struct batch_facts *f = &b->facts;
+	bool has_changed = f->tasks->n > b->guard.n_tasks ||
+			   f->counts->n_left != b->guard.n_left;
+
+	return f->is_input_over ||
+	       (f->tasks->n >= f->counts->n_left && has_changed &&
+		f->now_ms >= b->guard.compare_ms);
+}
+
+static enum batch_action guard(struct batch_core *b)
+{
+	const struct batch_facts *f = &b->facts;
+
+	if (!f->may_act || !f->counts->are_known)
+		return BATCH_WAIT;
+	if (b->guard.due_ms == 0)
+		b->guard.due_ms = f->now_ms + GUARD_MS;
+	bool is_due = f->now_ms >= b->guard.due_ms;
+
+	if (!b->config.has_command || f->counts->n_left == 0 ||
+	    (is_due && !f->counts->lacks_workers)) {
+		enter(b, BATCH_REVIEWING);
+		return BATCH_REVIEW;
+	}
+	if (should_compare(b) && may_take(b, BATCH_COMPARE)) {
+		b->n_foreign = 0;
+		return BATCH_COMPARE;
+	}
+	if (is_due && f->is_input_over && b->n_foreign > 0)
+		return BATCH_REFUSE;
+	/* An input such as `tail -f` may neither name the keys nor end. */
+	if (!f->is_input_over && f->now_ms >= b->guard.due_ms + POLL_MS &&
+	    !has_said(b, NOTICE_GUARDING))
+		return say(b, NOTICE_GUARDING);
+	return BATCH_WAIT;
+}
+
+/* ---- RUNNING ---- */
+
+static uint64_t workers_due(const struct batch_core *b)
+{
+	bool are_needed = b->config.has_command && b->workers == WORKERS_NONE &&
+			  count(b, TASK_PENDING) > 0;
+
+	return are_needed ? b->workers_ms : BATCH_NEVER;
+}
+
+static void note_progress(struct batch_core *b)
+{
+	if (count(b, TASK_COLLECTED) != b->progress.n_collected ||
+	    count(b, TASK_PENDING) == 0 || b->facts.counts->n_retrying > 0)
+		b->progress.at_ms = b->facts.now_ms;
+	b->progress.n_collected = count(b, TASK_COLLECTED);
+}
+
+static enum batch_notice stall_notice(const struct batch_core *b)
+{
+	return !b->config.has_command && b->facts.counts->lacks_workers
+		       ? NOTICE_NO_WORKERS
+		       : NOTICE_OVERDUE;
+}
+
+/* Return when to explain why no item ends. */
+static uint64_t stall_due(const struct batch_core *b)
+{
+	const struct queue_counts *counts = b->facts.counts;
+
+	if (has_said(b, stall_notice(b)) || count(b, TASK_PENDING) == 0 ||
+	    counts->is_paused || count(b, TASK_ENDED) > 0)
+		return BATCH_NEVER;
+	if (stall_notice(b) == NOTICE_NO_WORKERS)
+		return b->progress.at_ms + GUARD_MS;
+	if (b->config.timeout_ms == 0 || counts->n_retrying > 0)
+		return BATCH_NEVER;
+	return b->progress.at_ms + b->config.timeout_ms + STALL_MS;
+}
+
+static uint64_t collect_due(const struct batch_core *b)
+{
+	if (count(b, TASK_ENDED) > 0 && !b->facts.is_backlogged)
+		return 0;
+	return b->facts.collect_ms != 0 ? b->facts.collect_ms : BATCH_NEVER;
+}
+
+/* Reused results are reported at the end, or when an open input is idle. */
+static uint64_t reused_due(const struct batch_core *b)
+{
+	const struct batch_facts *f = &b->facts;
+	bool is_idle =
+		!f->is_input_over && has_collected_all(b) && !f->is_printing;
+
+	return f->n_reused > 0 && is_idle ? f->input_ms + SECOND_MS
+					  : BATCH_NEVER;
+}
+
+static uint64_t refetch_due(const struct batch_core *b)
+{
+	return count(b, TASK_DEFERRED) > 0 ? b->refetch_ms : BATCH_NEVER;
+}
+
+/* Each task costs a query, so many tasks are fetched less often. */
+static enum batch_action refetch(struct batch_core *b)
+{
+	b->refetch_ms = b->facts.now_ms + REFETCH_MS +
+			least(count(b, TASK_DEFERRED), 5 * SECOND_MS);
+	return BATCH_ASK_DEFERRED;
+}
+
+/* The items are left to other nodes until there is room again. */
+static enum batch_action pause_workers(struct batch_core *b)
+{
+	if (!has_said(b, NOTICE_NO_ROOM))
+		return say(b, NOTICE_NO_ROOM);
+	b->workers = WORKERS_NONE;
+	b->workers_ms = b->facts.now_ms + ROOM_MS;
+	return BATCH_STOP_WORKERS;
+}
+
+static enum batch_action run(struct batch_core *b)
+{
+	const struct batch_facts *f = &b->facts;
+
+	if (batch_core_is_halted(b))
+		return may_take(b, BATCH_PRINT) ? BATCH_PRINT : BATCH_WAIT;
+	note_progress(b);
+	if (f->counts->n_retrying > 0 && !has_said(b, NOTICE_RETRYING))
+		return say(b, NOTICE_RETRYING);
+	if (b->workers == WORKERS_NO_ROOM)
+		return pause_workers(b);
+	if (f->now_ms >= workers_due(b) &&
+	    may_request(b, BATCH_START_WORKERS)) {
+		b->workers = WORKERS_RUNNING;
+		return BATCH_START_WORKERS;
+	}
+	if (f->now_ms >= collect_due(b) && may_request(b, BATCH_COLLECT))
+		return BATCH_COLLECT;
+	if (f->now_ms >= refetch_due(b) && may_request(b, BATCH_ASK_DEFERRED))
+		return refetch(b);
+	if (count(b, TASK_LOST) > 0 && may_request(b, BATCH_RETRY))
+		return BATCH_RETRY;
+	if (count(b, TASK_NEW) > 0 && may_request(b, BATCH_SUBMIT))
+		return BATCH_SUBMIT;
+	if (may_take(b, BATCH_PRINT))
+		return BATCH_PRINT;
+	if (f->now_ms >= stall_due(b))
+		return say(b, stall_notice(b));
+	if (f->now_ms >= reused_due(b) && may_take(b, BATCH_SAY_REUSED))
+		return BATCH_SAY_REUSED;
+	return BATCH_WAIT;
+}
+
+/* ---- The end ---- */
+
+static bool should_stop(const struct batch_core *b)
+{
+	return b->facts.has_error || batch_core_is_halted(b) ||
+	       (b->facts.is_input_over && has_collected_all(b));
+}
+
+static enum batch_action stop(struct batch_core *b)
+{
+	bool is_urgent = b->facts.has_error ||
+			 (batch_core_is_halted(b) && b->config.halts_now);
+
+	enter(b, BATCH_STOPPING);
+	b->workers = WORKERS_NONE;
+	return is_urgent ? BATCH_STOP_WORKERS : BATCH_FINISH_WORKERS;
+}
+
+static enum batch_action begin_closing(struct batch_core *b)
+{
+	enter(b, BATCH_CLOSING);
+	return BATCH_FLUSH;
+}
+
+static enum batch_action begin_draining(struct batch_core *b)
+{
+	enter(b, BATCH_DRAINING);
+	return BATCH_ASK_AGAIN;
+}
+
+static enum batch_action drain(struct batch_core *b)
+{
+	size_t n_unsure = count(b, TASK_UNKNOWN) + count(b, TASK_ASKED);
+
+	if (!b->facts.may_act || n_unsure + count(b, TASK_ENDED) == 0)
+		return begin_closing(b);
+	return count(b, TASK_ENDED) > 0 && may_take(b, BATCH_COLLECT)
+		       ? BATCH_COLLECT
+		       : BATCH_WAIT;
+}
+
+static enum batch_action close_batch(struct batch_core *b)
+{
+	bool is_complete = !b->facts.has_error && b->facts.is_input_over &&
+			   has_collected_all(b);
+
+	if (is_complete && !batch_core_is_halted(b) &&
+	    may_take(b, BATCH_MARK_DELIVERED))
+		return BATCH_MARK_DELIVERED;
+	enter(b, BATCH_OVER);
+	return is_complete ? BATCH_COMPLETE : BATCH_EXIT;
+}
+
+/* ---- Decisions ---- */
+
+static enum batch_action decide(struct batch_core *b)
+{
+	bool has_counts = b->facts.counts->are_known;
+
+	switch (b->phase) {
+	case BATCH_OPENING:
+		return may_request(b, BATCH_OPEN) ? BATCH_OPEN : BATCH_WAIT;
+	case BATCH_LOOKING:
+		return has_counts && may_request(b, BATCH_LOOK) ? BATCH_LOOK
+								: BATCH_WAIT;
+	case BATCH_GUARDING:
+		return guard(b);
+	case BATCH_REVIEWING:
+		return has_counts && may_request(b, BATCH_REVIEW) ? BATCH_REVIEW
+								  : BATCH_WAIT;
+	case BATCH_RUNNING:
+		return run(b);
+	case BATCH_STOPPING:
+		return batch_core_is_halted(b) ? begin_draining(b)
+					       : begin_closing(b);
+	case BATCH_DRAINING:
+		return drain(b);
+	case BATCH_CLOSING:
+		return close_batch(b);
+	default:
+		return BATCH_EXIT;
+	}
+}
+
+enum batch_action batch_core_next(struct batch_core *b,
+				  const struct batch_facts *facts)
+{
+	b->facts = *facts;
+	enum batch_action action = decide(b);
+
+	if (action == BATCH_WAIT && b->phase < BATCH_STOPPING) {
+		if (should_stop(b))
+			action = stop(b);
+		else if (facts->now_ms >= b->renew_ms &&
+			 may_request(b, BATCH_RENEW))
+			action = BATCH_RENEW;
+	}
+	b->taken = action == BATCH_WAIT ? 0 : b->taken | 1U << action;
+	return action;
+}
+
+static uint64_t phase_due(const struct batch_core *b)
+{
+	uint64_t now_ms = b->facts.now_ms;
+
+	if (b->phase != BATCH_RUNNING)
+		return b->guard.due_ms > now_ms ? b->guard.due_ms
+						: now_ms + POLL_MS;
+	if (count(b, TASK_NEW) + count(b, TASK_LOST) > 0)
+		return 0;
+	return least(
+		least(workers_due(b), least(collect_due(b), refetch_due(b))),
+		least(stall_due(b), reused_due(b)));
+}
+
+uint64_t batch_core_due(const struct batch_core *b)
+{
+	if (!b->facts.may_act)
+		return BATCH_NEVER;
+	if (b->phase == BATCH_DRAINING)
+		return count(b, TASK_ENDED) > 0 ? 0 : BATCH_NEVER;
+	return least(phase_due(b), b->renew_ms);
+}
+
+bool batch_core_wants_input(const struct batch_core *b)
+{
+	if (b->facts.is_input_over || b->phase > BATCH_RUNNING)
+		return false;
+	/* The guard may need the whole input. */
+	if (b->phase <= BATCH_GUARDING && b->config.has_command)
+		return true;
+	return count(b, TASK_NEW) + count(b, TASK_UNKNOWN) < BATCH_GROUP_MAX;
+}
+
+bool batch_core_is_halted(const struct batch_core *b)
+{
+	return b->config.halt_after > 0 &&
+	       b->facts.n_failed >= b->config.halt_after;
+}
+
+/* ---- Events ---- */
+
+void batch_core_advance(struct batch_core *b)
+{
+	assert(b->phase < BATCH_RUNNING && b->phase != BATCH_GUARDING);
+	enter(b, b->phase + 1);
+}
+
+void batch_core_compared(struct batch_core *b, size_t n_foreign)
+{
+	assert(b->phase == BATCH_GUARDING);
+	b->n_foreign = n_foreign;
+	b->guard.n_tasks = b->facts.tasks->n;
+	b->guard.n_left = b->facts.counts->n_left;
+	b->guard.compare_ms = b->facts.now_ms + GUARD_MS;
+	if (n_foreign == 0)
+		enter(b, BATCH_REVIEWING);
+}
+
+void batch_core_renewed(struct batch_core *b, uint64_t keep_s, uint64_t now_ms)
+{
+	uint64_t keep_ms = (least(keep_s, RENEW_MS) + 1) * SECOND_MS;
+
+	b->renew_ms = now_ms + least(keep_ms / 4, RENEW_MS);
+}
+
+int batch_core_workers_exited(struct batch_core *b, int status, uint64_t now_ms)
+{
+	bool has_lost_daemon =
+		status == EX_UNAVAILABLE || status == EX_TEMPFAIL;
+	bool was_killed = status >= 128;
+
+	b->workers = WORKERS_NONE;
+	b->workers_ms = now_ms + RESTART_MS;
+	return has_lost_daemon || was_killed ? 0 : status;
+}
+
+void batch_core_lacks_room(struct batch_core *b)
+{
+	b->workers = WORKERS_NO_ROOM;
+}

@@ -1,0 +1,266 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/run/delivery.h"
+
+#include <sysexits.h>
+
+#include "fs/cli/proc.h"
+
+#define ITEMS_BYTES (256 << 10) /* in one frame */
+#define RECEIPT_MS  500 /* it is repeated, because the agent may drop it */
+#define CRASHES_MAX 6	/* of readers, without a result between them */
+
+/* ---- To the reader ---- */
+
+/* A host that reports a kept batch may have missed a later run. So also require
+ * that no other host reports the batch as unfinished. */
+bool delivery_was_kept(const struct plan *p)
+{
+	bool was = false;
+
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		unsigned state = p->hosts[i].report.state;
+
+		if (state != STATE_NEW && state != STATE_KEPT)
+			return false;
+		was |= state == STATE_KEPT;
+	}
+	return was;
+}
+
+void delivery_begin(struct delivery *d, struct buf *body)
+{
+	memset(&d->reader, 0, sizeof(d->reader));
+	d->reader.state = READER_READING;
+	if (!d->has_view && d->plan->is_guest && !d->retries_failed)
+		d->starts_over |= delivery_was_kept(d->plan);
+	bool is_resumed =
+		d->plan->is_admitted || d->tasks->n_in[TASK_COLLECTED] > 0;
+
+	buf_u8(body, (is_resumed ? READ_RESUMED : 0) |
+			     (d->starts_over ? READ_FRESH : 0));
+	buf_put(body, d->view, VIEW_BYTES);
+	for (size_t i = 0; i < d->tasks->n; i++) {
+		if (i % 8 == 0)
+			buf_u8(body, 0);
+		if (tasks_at(d->tasks, i)->stage == TASK_COLLECTED)
+			body->base[body->len - 1] |= 1U << i % 8;
+	}
+}
+
+bool delivery_has(struct bytes_in request, uint32_t number)
+{
+	size_t at = 1 + VIEW_BYTES + number / 8;
+
+	return at < bytes_left(&request) &&
+	       (request.at[at] >> number % 8 & 1) != 0;
+}
+
+/* Send no items until the reader has sent its initial view of the queue. If a
+ * reader changed the queue and died before its view arrived, the next reader
+ * would mistake old results for those of a running batch. */
+bool delivery_take_items(struct delivery *d, bool is_input_over,
+			 struct buf *body)
+{
+	if (!d->has_view || !d->reader.wants_items ||
+	    (d->reader.n_sent == d->tasks->n && !is_input_over))
+		return false;
+	while (d->reader.n_sent < d->tasks->n && body->len < ITEMS_BYTES) {
+		char *item = tasks_item(d->tasks,
+					tasks_at(d->tasks, d->reader.n_sent++));
+
+		buf_put(body, item, strlen(item) + 1);
+		free(item);
+	}
+	d->reader.wants_items = false;
+	return true;
+}
+
+static void end_pull(struct delivery *d)
+{
+	d->reader.is_pulling = false;
+	d->reader.awaits_receipt = true;
+	d->reader.n_pulls++;
+}
+
+bool delivery_take_receipt(struct delivery *d, enum flow_demand demand,
+			   uint64_t now_ms, struct buf *body)
+{
+	if (d->reader.is_pulling &&
+	    d->plan->hosts[d->reader.source].state != HOST_MEMBER)
+		end_pull(d);
+	bool is_due = d->reader.awaits_receipt || demand != d->reader.demand ||
+		      d->reader.n_new_bytes >= OUTPUT_PIECE_BYTES ||
+		      now_ms >= d->reader.reported_ms + RECEIPT_MS;
+
+	if (d->reader.state != READER_READING || !is_due)
+		return false;
+	d->reader.demand = demand;
+	d->reader.reported_ms = now_ms;
+	d->reader.n_new_bytes = 0;
+	d->reader.awaits_receipt = false;
+	buf_u32(body, d->reader.n_received);
+	buf_u8(body, (uint8_t)demand);
+	buf_u32(body, d->reader.n_pulls);
+	buf_u64(body, d->reader.pulled_bytes);
+	return true;
+}
+
+/* ---- From the reader ---- */
+
+/* The parts come one after the other, so each is contiguous in the buffer. */
+static void add_piece(struct delivery *d, unsigned part, struct bytes_in body)
+{
+	size_t n = bytes_left(&body);
+
+	if (part >= N_PARTS || n == 0)
+		return;
+	struct extent *extent = &d->reader.parts[part];
+	uint64_t at = d->store(body.at, n);
+
+	if (extent->len == 0)
+		extent->at = at;
+	extent->len += n;
+}
+
+static void add_output(struct delivery *d, struct bytes_in body)
+{
+	unsigned part = bytes_u8(&body);
+
+	add_piece(d, part, body);
+}
+
+static void add_pulled(struct delivery *d, struct bytes_in body)
+{
+	if (!d->reader.is_pulling || bytes_u32(&body) != d->pull_serial)
+		return;
+	add_piece(d, PART_STDOUT, body);
+	d->reader.pulled_bytes += bytes_left(&body);
+	if (bytes_left(&body) == 0)
+		end_pull(d);
+}
+
+static void end_result(struct delivery *d, struct bytes_in body)
+{
+	uint32_t number = bytes_u32(&body);
+	bool has_failed = bytes_u8(&body) != 0;
+	struct task *task =
+		number < d->tasks->n ? tasks_at(d->tasks, number) : NULL;
+
+	d->reader.n_received += task != NULL;
+	for (size_t i = 0; i < N_PARTS; i++)
+		d->reader.n_new_bytes += d->reader.parts[i].len;
+	if (task != NULL && task->stage != TASK_COLLECTED) {
+		if (has_failed && d->first_failed == NULL)
+			d->first_failed = task;
+		d->n_crashes = 0;
+		tasks_set_failure(d->tasks, task, has_failed ? "" : NULL);
+		tasks_move(d->tasks, task, TASK_COLLECTED);
+		d->print(task, d->reader.parts);
+	}
+	memset(d->reader.parts, 0, sizeof(d->reader.parts));
+}
+
+static void end_reader(struct delivery *d, int status)
+{
+	bool has_crashed = status == EX_UNAVAILABLE || status == EX_TEMPFAIL ||
+			   status >= PROC_NOT_EXECUTABLE;
+
+	if (!has_crashed) {
+		d->reader.status = status;
+		d->reader.state = d->reader.state == READER_COMPLETE
+					  ? READER_FINISHED
+					  : READER_STOPPED;
+		return;
+	}
+	d->reader.state = READER_NONE;
+	plan_failed(d->plan, d->plan->reader,
+		    "the 'ringfs map' process on this host ended too early",
+		    true);
+	if (++d->n_crashes == CRASHES_MAX)
+		plan_end(d->plan, END_PAUSE, EX_UNAVAILABLE);
+}
+
+void delivery_hear(struct delivery *d, enum frame type, struct bytes_in body)
+{
+	switch (type) {
+	case FRAME_MORE:
+		d->reader.wants_items = true;
+		break;
+	case FRAME_VIEW:
+		bytes_copy(&body, d->view, VIEW_BYTES);
+		d->has_view = true;
+		break;
+	case FRAME_ADMITTED:
+		plan_admitted(d->plan);
+		break;
+	case FRAME_OUTPUT:
+		add_output(d, body);
+		break;
+	case FRAME_PULLED:
+		add_pulled(d, body);
+		break;
+	case FRAME_DELIVERED:
+		end_result(d, body);
+		break;
+	case FRAME_COMPLETE:
+		d->reader.state = READER_COMPLETE;
+		break;
+	case FRAME_EXITED:
+		end_reader(d, bytes_u8(&body));
+		break;
+	default:
+		break;
+	}
+}
+
+static size_t host_of(const struct plan *p, const char *node)
+{
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (p->hosts[i].state == HOST_MEMBER &&
+		    strcmp(plan_node(p, i)->name, node) == 0)
+			return i;
+	return PLAN_NOBODY;
+}
+
+size_t delivery_pull(struct delivery *d, struct bytes_in located,
+		     struct buf *request)
+{
+	char *node = buf_string_of(&located);
+
+	d->reader.source = host_of(d->plan, node);
+	d->reader.pulled_bytes = 0;
+	free(node);
+	if (d->reader.source == PLAN_NOBODY) {
+		end_pull(d);
+		return PLAN_NOBODY;
+	}
+	d->reader.is_pulling = true;
+	buf_u32(request, ++d->pull_serial);
+	buf_put(request, located.at, bytes_left(&located));
+	return d->reader.source;
+}
+
+bool delivery_is_halted(const struct delivery *d)
+{
+	return d->reader.state == READER_STOPPED && d->reader.status == 1;
+}
+
+bool delivery_is_receiving(const struct delivery *d)
+{
+	for (size_t i = 0; i < N_PARTS; i++)
+		if (d->reader.parts[i].len > 0)
+			return true;
+	return false;
+}
+
+void delivery_flushed(struct delivery *d)
+{
+	int status = d->reader.status;
+	/* A named queue in the ring of `up` outlives the batch anyway. */
+	bool keeps = status == 1 && !(d->plan->is_guest && d->keeps_queue);
+
+	if (d->reader.state == READER_STOPPED)
+		plan_end(d->plan, END_PAUSE, status);
+	else if (d->reader.state == READER_FINISHED)
+		plan_end(d->plan, keeps ? END_KEEP : END_REMOVE, status);
+}

@@ -1,0 +1,273 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/run/input.h"
+
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/batch/input/shape.h"
+#include "fs/cli/names.h"
+#include "fs/text/quote.h"
+#include "gossip/base/textfile.h"
+#include "gossip/base/util.h"
+
+#define READ_BYTES 16384
+#define MAKE_ITEMS 1024
+/* Skip at most this much of an overlong line, because it may never end. */
+#define SKIP_BYTES (1 << 20)
+
+static void refuse_line(struct input *in, const char *why)
+{
+	quote_say(in->verb, "input, %s %zu: %s",
+		  in->delimiter == '\n' ? "line" : "item", in->n_lines, why);
+	in->status = EX_USAGE;
+}
+
+/* Later rows of a stream are not known yet, so compare with the first. */
+static void check_width(struct input *in, const char *item)
+{
+	const char *unit = in->delimiter == '\n' ? "line" : "item";
+	struct row r;
+
+	if (in->sources != NULL || in->template == NULL ||
+	    in->template->format.separator == NULL)
+		return;
+	row_init(&r, &in->template->format, item);
+	if (in->first_line == 0) {
+		in->first_line = in->n_lines;
+		in->first_width = r.n;
+	}
+	if (r.n != in->first_width && ++in->n_unequal <= SHAPE_WARNINGS_MAX)
+		quote_say(in->verb,
+			  "warning: input, %s %zu has %zu column%s, but %s %zu "
+			  "has %zu; %s",
+			  unit, in->n_lines, r.n, r.n == 1 ? "" : "s", unit,
+			  in->first_line, in->first_width,
+			  in->n_unequal == SHAPE_WARNINGS_MAX
+				  ? "further such rows are not reported"
+				  : "check for a title, or a separator inside "
+				    "a cell");
+	row_finish(&r);
+}
+
+static void add_item(struct input *in, struct span item, struct tasks *all)
+{
+	char *text = span_copy(item);
+	char *misfit =
+		in->template != NULL ? template_flaw(in->template, text) : NULL;
+	const char *flaw = item_flaw(text) != NULL ? item_flaw(text) : misfit;
+	int rc = flaw == NULL ? tasks_add(all, text, TASK_NEW) : 0;
+
+	if (flaw == NULL)
+		check_width(in, text);
+	free(text);
+	in->n_repeated += rc == -EEXIST;
+	if (flaw != NULL)
+		refuse_line(in, flaw);
+	free(misfit);
+	_Static_assert(TASKS_MAX == 10000000, "see the message");
+	if (rc == -EFBIG) {
+		refuse_line(
+			in,
+			"the limit is 10,000,000 items; the rest is not read");
+		in->is_over = true;
+	}
+}
+
+static void add_line(struct input *in, struct span line, struct tasks *all)
+{
+	const char *doubt = in->has_warned ? NULL : names_doubt(line);
+
+	if (textfile_flaw(line) != NULL) {
+		refuse_line(in, "it has a carriage return before its end; "
+				"lines must end with LF or CRLF");
+		return;
+	}
+	if (doubt != NULL && line.len <= ITEM_BYTES_MAX) {
+		quote_say(in->verb,
+			  "warning: input, line %zu %s; items are taken as "
+			  "they are",
+			  in->n_lines, doubt);
+		in->has_warned = true;
+	}
+	add_item(in, line, all);
+}
+
+static void skip_empty(struct input *in)
+{
+	if (!in->has_had_empty)
+		quote_say(in->verb,
+			  "warning: input, item %zu is empty; such items are "
+			  "left out",
+			  in->n_lines);
+	in->has_had_empty = true;
+}
+
+static void end_line(struct input *in, struct tasks *all)
+{
+	struct span item = {in->line, in->len};
+	bool is_cut = in->len == sizeof(in->line);
+
+	in->len = in->n_skipped = 0;
+	in->n_lines++;
+	if (in->delimiter == '\0' && item.len > 0)
+		add_item(in, item, all);
+	else if (in->delimiter == '\0')
+		skip_empty(in);
+	else if (is_cut)
+		add_line(in, item, all);
+	else if (span_trim(textfile_clean(item)).len > 0)
+		add_line(in, textfile_clean(item), all);
+}
+
+/* rest begins with a line that has a NUL. */
+static void refuse_nul(struct input *in, struct span rest)
+{
+	in->n_lines++;
+	refuse_line(in, textfile_is_wide(rest)
+				? "it looks like UTF-16; save it as UTF-8, or "
+				  "read it with -a"
+				: "it has a NUL byte, so the rest is not read; "
+				  "for NUL-separated items, use -0");
+	in->is_over = true;
+}
+
+static void refuse_endless(struct input *in)
+{
+	in->n_lines++;
+	refuse_line(
+		in,
+		"it has no end of line within 1 MiB, so the rest is not read");
+	in->is_over = true;
+}
+
+static void add_bytes(struct input *in, struct span rest, struct tasks *all)
+{
+	while (rest.len > 0 && !in->is_over) {
+		const char *end = memchr(rest.at, in->delimiter, rest.len);
+		size_t len = end != NULL ? (size_t)(end - rest.at) : rest.len;
+		size_t kept = least(len, sizeof(in->line) - in->len);
+
+		if (memchr(rest.at, '\0', len) != NULL) {
+			refuse_nul(in, rest);
+			return;
+		}
+		memcpy(in->line + in->len, rest.at, kept);
+		in->len += kept;
+		in->n_skipped += len - kept;
+		if (in->n_skipped > SKIP_BYTES) {
+			refuse_endless(in);
+			return;
+		}
+		rest = span_after(rest, len + (end != NULL));
+		if (end != NULL)
+			end_line(in, all);
+	}
+}
+
+static void decode_held(struct input *in, struct tasks *all)
+{
+	static const struct textfile_limits limits = {
+		.max_bytes = NAMES_LIST_BYTES_MAX};
+	struct textfile_reader reader = {
+		.fd = in->fd, .limits = &limits, .text = in->held};
+	char why[GOSSIP_ERRMSG_SIZE];
+	struct textfile f;
+	struct span text;
+
+	in->held = (struct text){0};
+	if (textfile_read_part(&reader, &text, why) < 0) {
+		quote_say(in->verb, "input: %s", why);
+		in->status = EX_USAGE;
+		text.len = 0;
+	}
+	for (textfile_init(&f, text); !in->is_over && textfile_next(&f);) {
+		in->n_lines = f.number - 1;
+		add_bytes(in, f.raw, all);
+		add_bytes(in, (struct span){"\n", 1}, all);
+	}
+	text_finish(&reader.text);
+	in->is_over = true;
+}
+
+static void hold_bytes(struct input *in, struct span bytes, struct tasks *all)
+{
+	text_add(&in->held, bytes.at, bytes.len);
+	struct span held = {in->held.base, in->held.len};
+	bool has_bom =
+		textfile_is_wide((struct span){held.at, least(held.len, 2)});
+
+	in->is_plain =
+		!has_bom && (memchr(bytes.at, '\n', bytes.len) != NULL ||
+			     memchr(bytes.at, '\0', bytes.len) != NULL ||
+			     (held.len > SKIP_BYTES &&
+			      memchr(held.at, '\r', SKIP_BYTES) == NULL));
+	if (in->is_plain) {
+		add_bytes(in, held, all);
+		text_finish(&in->held);
+	} else if (held.len > NAMES_LIST_BYTES_MAX) {
+		quote_say(in->verb,
+			  "input: the limit for UTF-16 or CR line ends "
+			  "is 128 MiB; convert it to UTF-8 with LF");
+		in->status = EX_USAGE;
+		in->is_over = true;
+		text_finish(&in->held);
+	}
+}
+
+static void make_items(struct input *in, struct tasks *all)
+{
+	struct text item = {0};
+
+	for (int i = 0; i < MAKE_ITEMS && in->sources->n_left > 0; i++) {
+		unsigned line = sources_next(in->sources, &item);
+
+		in->delimiter = line != 0 ? '\n' : '\0'; /* for messages */
+		in->n_lines = line != 0 ? line : in->n_lines + 1;
+		add_item(in, (struct span){item.base, item.len}, all);
+	}
+	text_finish(&item);
+	in->is_over = in->sources->n_left == 0;
+}
+
+static void refuse_empty(struct input *in)
+{
+	quote_say(in->verb,
+		  "nothing was run: stdin has no items; for the items after "
+		  "%s, add -r or </dev/null",
+		  in->stray);
+	in->status = EX_USAGE;
+}
+
+static void read_items(struct input *in, struct tasks *all)
+{
+	char bytes[READ_BYTES];
+	ssize_t n = read(in->fd, bytes, sizeof(bytes));
+
+	if (n > 0 && in->is_arg_file && !in->is_plain) {
+		hold_bytes(in, (struct span){bytes, (size_t)n}, all);
+	} else if (n > 0) {
+		add_bytes(in, (struct span){bytes, (size_t)n}, all);
+	} else if (n == 0 && in->held.len > 0) {
+		decode_held(in, all);
+	} else if (n == 0) {
+		if (in->is_arg_file && in->len > 0 &&
+		    in->line[in->len - 1] == '\x1a')
+			in->len--; /* DOS ends a file with Ctrl-Z. */
+		if (in->len > 0 &&
+		    !names_is_line_end((struct span){in->line, in->len}))
+			end_line(in, all);
+		if (in->stray != NULL && all->n == 0)
+			refuse_empty(in);
+		in->is_over = true;
+	} else if (errno != EINTR && errno != EAGAIN) {
+		quote_say(in->verb, "cannot read the items: %s",
+			  strerror(errno));
+		in->status = EX_OSERR;
+		in->is_over = true;
+	}
+}
+
+void input_read(struct input *in, struct tasks *all)
+{
+	(in->sources != NULL ? make_items : read_items)(in, all);
+}

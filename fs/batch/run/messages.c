@@ -1,0 +1,307 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/run/messages.h"
+
+#include <unistd.h>
+
+#include "fs/cli/nodes.h"
+#include "fs/text/quote.h"
+
+#include "gossip/base/util.h"
+
+#define NAMED_MAX 10 /* items with lost work, in a minute */
+
+/* Make room for a message on the terminal, and return its prefix. */
+static const char *begin(struct messages *m)
+{
+	tracker_hide(m->tracker);
+	tracker_end_line(m->tracker);
+	return m->tracker->c->verb;
+}
+
+static const char *queue(const struct messages *m)
+{
+	return m->tracker->c->m.queue;
+}
+
+/* Suggest `ringfs SUBCOMMAND QUEUE LAST`. The caller of -S has no mount, so there
+ * the command runs as a batch of one item, in the ring of `up`. */
+static void suggest(const struct cli *c, const struct batch *b,
+		    const char *purpose, const char *subcommand,
+		    const char *last)
+{
+	struct text name = {0};
+
+	quote_for_shell(&name, c->m.queue);
+	text_add(&name, "", 1);
+	if (b->host_options == NULL)
+		cli_say(c->verb, "%s: ringfs %s '%s'%s", purpose, subcommand,
+			c->m.queue, last);
+	else
+		cli_say(c->verb,
+			"%s: ringfs map%s --workdir / -- ringfs %s {}%s ::: %s",
+			purpose, b->host_options, subcommand, last, name.base);
+	text_finish(&name);
+}
+
+static void advise_on_foreign(struct messages *m)
+{
+	const struct batch *b = m->batch;
+
+	if (b->host_options == NULL)
+		cli_say(begin(m),
+			"to run them, supply the earlier input again, or: "
+			"ringfs work "
+			"-Q '%s' -- CMD",
+			queue(m));
+	else
+		cli_say(begin(m),
+			"to run them, supply the earlier input again");
+	if (b->has_temporary_ring)
+		cli_say(begin(m), "to drop them, drop the batch; map prints "
+				  "the command when it exits");
+	else
+		suggest(m->tracker->c, b, "to drop them", "cancel --all -Q",
+			"");
+}
+
+void messages_attempts_limited(const struct cli *c, const struct batch *b,
+			       const char *limit)
+{
+	char *why = xasprintf("--retries 0 has no effect: the queue parks an "
+			      "item after %s attempts; try",
+			      limit);
+
+	suggest(c, b, why, "queue", " attempts=0");
+	free(why);
+}
+
+void messages_notice(struct messages *m, enum batch_notice notice)
+{
+	switch (notice) {
+	case NOTICE_GUARDING:
+		cli_say(begin(m),
+			"nothing runs yet: the queue has unfinished items from "
+			"an earlier run, and no workers; waiting until all of "
+			"them have appeared in the input");
+		advise_on_foreign(m);
+		break;
+	case NOTICE_NO_ROOM:
+		cli_say(begin(m),
+			"the disk with this node's state directory is nearly "
+			"full, and storing output needs 64 MiB free; waiting "
+			"for free space, or for workers on other nodes");
+		break;
+	case NOTICE_RETRYING:
+		if (m->tracker->has_terminal)
+			cli_say(begin(m),
+				"a command has failed, and will be tried "
+				"again; --attempts 1 gives up at once");
+		break;
+	case NOTICE_NO_WORKERS:
+		cli_say(begin(m),
+			"waiting for workers, such as: ringfs work -Q '%s' -- "
+			"CMD",
+			queue(m));
+		break;
+	case NOTICE_OVERDUE:
+		cli_say(begin(m),
+			"no item has completed for longer than --timeout, "
+			"which does not apply to other workers; to see where "
+			"the items are: ringfs top%s",
+			m->batch->host_options != NULL ? m->batch->host_options
+						       : "");
+		break;
+	}
+}
+
+static bool is_passed_as_option(const struct pool *p, const char *item)
+{
+	char **argv = p->make_command(p, item, pool_any_slot(p));
+	bool is_option = false, has_options = true;
+
+	for (size_t i = 0; argv[i] != NULL; i++) {
+		has_options &= strcmp(argv[i], "--") != 0;
+		is_option |= has_options && strcmp(argv[i], item) == 0;
+		free(argv[i]);
+	}
+	free((void *)argv);
+	return is_option;
+}
+
+void messages_check_item(struct messages *m, const char *item)
+{
+	const struct pool *p = &m->batch->pool;
+
+	if (item[0] != '-' || m->has_warned_of_dash || p->n_words == 0 ||
+	    access(item, F_OK) < 0 || !is_passed_as_option(p, item))
+		return;
+	m->has_warned_of_dash = true;
+	cli_say(begin(m),
+		"warning: the file '%s' may be taken for an option; write ./{}",
+		item);
+}
+
+void messages_reused(struct messages *m)
+{
+	const struct results *r = m->results;
+
+	if (r->n_old == m->n_reused)
+		return;
+	m->n_reused = r->n_old;
+	review_tell_reused(&m->results->review, r->n_old, r->n_old_failed > 0);
+}
+
+/* Print and free text. The caller of -S omits what it has heard from another host. */
+static void notify(struct messages *m, char *text)
+{
+	if (m->batch->caller != NULL)
+		m->batch->caller->warn(text);
+	else
+		cli_say(begin(m), "%s", text);
+	free(text);
+}
+
+static void name_item(struct messages *m, const struct task *task,
+		      const char *what, const char *why)
+{
+	if (m->n_named == 0 || boot_ms() >= m->naming_ms + MINUTE_MS) {
+		m->naming_ms = boot_ms();
+		m->n_named = 0;
+	}
+	if (++m->n_named > NAMED_MAX) {
+		m->has_unnamed = true;
+		return;
+	}
+	char *item = tasks_item(&m->tracker->tasks, task);
+
+	/* Not "'ITEM': ...", which scripts take for a failed item. */
+	notify(m, xasprintf("'%s' %s: %s", item, what, why));
+	free(item);
+}
+
+static const char *why_interrupted(enum ring_cause cause)
+{
+	switch (cause) {
+	case RING_CAUSE_NODE_DIED:
+		return "the node died, or was unreachable for too long";
+	case RING_CAUSE_LEASE_LOST:
+		return "the node could not renew its lease in time; see "
+		       "--outage, or 'ringfs mount --lease'";
+	case RING_CAUSE_WORKER_DIED:
+		return "its worker process died";
+	default:
+		return "its worker or the node was stopped";
+	}
+}
+
+void messages_interrupted(struct messages *m, const struct task *task,
+			  const char *node, enum ring_cause cause)
+{
+	char *what = xasprintf("was interrupted on %s",
+			       node[0] != '\0' ? node : "a forgotten node");
+
+	m->n_interrupted++;
+	name_item(m, task, what, why_interrupted(cause));
+	free(what);
+}
+
+void messages_lost(struct messages *m, const struct task *task, const char *why)
+{
+	m->n_lost++;
+	name_item(m, task, "had finished, but runs again", why);
+}
+
+static void name_barred(struct messages *m, const json_t *bars)
+{
+	for (size_t i = 0; i < json_array_size(bars); i++) {
+		const json_t *bar = json_array_get(bars, i);
+		const char *node = nodes_word(bar, "name");
+
+		if (json_object_get(m->barred, node) != NULL)
+			continue;
+		json_object_set_new(m->barred, node, json_true());
+		notify(m, xasprintf("commands fail on %s but succeed "
+				    "elsewhere, so it gets only an occasional "
+				    "command until one succeeds: %s",
+				    node, nodes_word(bar, "error")));
+	}
+}
+
+void messages_barred(struct messages *m)
+{
+	json_t *status = NULL;
+
+	if (nodes_read(&m->tracker->c->m, NODES_ASK_MS, &status) < 0)
+		return;
+	const json_t *queues = json_object_get(status, "queues");
+
+	for (size_t i = 0; i < json_array_size(queues); i++) {
+		const json_t *q = json_array_get(queues, i);
+
+		if (strcmp(nodes_word(q, "name"), queue(m)) == 0)
+			name_barred(m, json_object_get(q, "barred"));
+	}
+	json_decref(status);
+}
+
+void messages_foreign(struct messages *m, size_t n)
+{
+	cli_say(begin(m),
+		"nothing was run: the queue has no workers, and has unfinished "
+		"items that are not in this input; their number is %zu",
+		n);
+	advise_on_foreign(m);
+}
+
+void messages_no_memory(struct messages *m)
+{
+	cli_say(begin(m), "stopped, so the output is incomplete; all items of "
+			  "a batch must fit in memory at once: free some and "
+			  "run the command again, or split the input");
+}
+
+void messages_cannot_start(struct messages *m, int rc)
+{
+	cli_say(begin(m), "cannot start the workers: %s", strerror(-rc));
+}
+
+void messages_sum_up(struct messages *m, size_t n_not_retried)
+{
+	const struct results *r = m->results;
+
+	if (m->batch->input->n_repeated > 0)
+		cli_say(begin(m), "repeated items count once: %zu left out",
+			m->batch->input->n_repeated);
+	messages_reused(m);
+	if (m->has_unnamed)
+		cli_say(begin(m),
+			"in total, %zu commands were interrupted, and %zu ran "
+			"again because their output was lost",
+			m->n_interrupted, m->n_lost);
+	if (r->n_without_stderr > 0)
+		cli_say(begin(m),
+			"in the output of %zu of the items, all or part of the "
+			"standard error is lost; those items are not run again",
+			r->n_without_stderr);
+	review_conclude(&m->results->review);
+	if (n_not_retried > 0 && m->batch->host_options != NULL)
+		cli_say(begin(m),
+			"failed items that are not in this input were not "
+			"retried; their number is %zu; to retry them, supply "
+			"the earlier input again",
+			n_not_retried);
+	else if (n_not_retried > 0)
+		cli_say(begin(m),
+			"failed items that are not in this input were not "
+			"retried; their number is %zu: ringfs list -Q '%s' "
+			"--state parked",
+			n_not_retried, queue(m));
+}
+
+void messages_halted(struct messages *m)
+{
+	cli_say(begin(m),
+		"halted; the remaining items stay in the queue '%s' until they "
+		"are run or cancelled",
+		queue(m));
+}

@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: MIT */
+/* What a batch tells its user on stderr. core.h decides when. */
+#ifndef FS_BATCH_RUN_MESSAGES_H
+#define FS_BATCH_RUN_MESSAGES_H
+
+#include <jansson.h>
+
+#include "fs/batch/run/core.h"
+#include "fs/batch/run/results.h"
+
+/* Set the pointers, which are borrowed, and leave the rest zero. */
+struct messages {
+	const struct batch *batch;
+	struct tracker *tracker;
+	struct results *results;
+	json_t *barred; /* an object with the nodes that have been reported */
+
+	size_t n_reused; /* results of earlier runs that have been reported */
+	bool has_warned_of_dash;
+	size_t n_interrupted, n_lost;
+	size_t n_named; /* items with lost work named since naming_ms */
+	uint64_t naming_ms;
+	bool has_unnamed;
+};
+
+/* Explain why the batch is slow. */
+void messages_notice(struct messages *m, enum batch_notice notice);
+
+/* Warn once if item is a file that the command would take for an option. */
+void messages_check_item(struct messages *m, const char *item);
+
+/* Report the results that came from an earlier run, if there are new ones. */
+void messages_reused(struct messages *m);
+
+/* Report lost work: a command was interrupted on node, or a finished task runs
+ * again. A dead node may affect thousands of items, so only a few are named in each
+ * minute. The summary counts all of them. */
+void messages_interrupted(struct messages *m, const struct task *task,
+			  const char *node, enum ring_cause cause);
+void messages_lost(struct messages *m, const struct task *task,
+		   const char *why);
+
+/* Ask the daemon which nodes are barred from the queue, and report each once. */
+void messages_barred(struct messages *m);
+
+/* Report a fatal error: n unfinished keys are not in the input, the ring has no
+ * memory for more keys, or starting the workers failed with errno -rc. */
+void messages_foreign(struct messages *m, size_t n);
+void messages_no_memory(struct messages *m);
+void messages_cannot_start(struct messages *m, int rc);
+
+/* Report everything noteworthy at the end, except for the failed items.
+ * n_not_retried: failed keys that --retry-failed did not find in the input. */
+void messages_sum_up(struct messages *m, size_t n_not_retried);
+
+/* Report that --halt has left items unfinished. */
+void messages_halted(struct messages *m);
+
+/* Warn that the queue's limit on attempts overrides --retries 0. */
+void messages_attempts_limited(const struct cli *c, const struct batch *b,
+			       const char *limit);
+
+#endif

@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/run/pool_child.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/cli/proc.h"
+#include "fs/front/title.h"
+#include "gossip/base/text.h"
+#include "gossip/base/util.h"
+
+static const int ending[] = {SIGTERM, SIGINT, SIGHUP, SIGPIPE};
+
+#define N_ENDING (sizeof(ending) / sizeof(ending[0]))
+
+static volatile sig_atomic_t child; /* its process id; 0: there is none */
+static int lifeline = -1;	    /* a pipe that the child keeps open */
+
+static volatile sig_atomic_t n_left, n_old;
+static struct text farewell; /* what follows that number in the message */
+
+/* Uses only async-signal-safe functions. */
+static void say_number(const char *begin, int number, const char *end,
+		       size_t end_len)
+{
+	char digits[16];
+	size_t at = sizeof(digits);
+
+	if (number == 0 ||
+	    poll(&(struct pollfd){STDERR_FILENO, POLLOUT, 0}, 1, 0) <= 0)
+		return;
+	for (int n = number; n > 0; n /= 10)
+		digits[--at] = (char)('0' + n % 10);
+	write_all(STDERR_FILENO, begin, strlen(begin));
+	write_all(STDERR_FILENO, digits + at, sizeof(digits) - at);
+	write_all(STDERR_FILENO, end, end_len);
+}
+
+static void on_ending(int signo)
+{
+	static const char old[] = " of the results were there already; --fresh "
+				  "runs them again\n";
+	static const char left[] = "\nringfs: map: interrupted, with ";
+
+	if (child != 0 && kill(child, SIGQUIT) == 0)
+		waitpid(child, NULL, 0);
+	signal(signo, SIG_DFL);
+	if (signo != SIGPIPE)
+		say_number(left + !isatty(STDERR_FILENO), n_left, farewell.base,
+			   farewell.len);
+	say_number("ringfs: map: ", n_old, old, sizeof(old) - 1);
+	raise(signo);
+}
+
+static void block_signals(sigset_t *was)
+{
+	sigset_t set;
+
+	sigemptyset(&set);
+	sigaddset(&set, SIGQUIT);
+	for (size_t i = 0; i < N_ENDING; i++)
+		sigaddset(&set, ending[i]);
+	pthread_sigmask(SIG_BLOCK, &set, was);
+}
+
+void pool_child_set_left(size_t n)
+{
+	n_left = (sig_atomic_t)n;
+}
+
+void pool_child_set_old(size_t n)
+{
+	n_old = (sig_atomic_t)n;
+}
+
+void pool_child_catch_signals(const struct cli *c, bool is_fresh)
+{
+	struct sigaction action = {.sa_handler = on_ending}, was;
+	char *queue = cli_printable(c->m.queue);
+
+	text_printf(&farewell,
+		    " left in the queue; run the same command %s to resume; "
+		    "to drop them: ringfs cancel --all -Q '%s'\n",
+		    is_fresh ? "without --fresh" : "again", queue);
+	free(queue);
+	sigfillset(&action.sa_mask);
+	for (size_t i = 0; i < N_ENDING; i++)
+		if (sigaction(ending[i], NULL, &was) == 0 &&
+		    (was.sa_handler != SIG_IGN || ending[i] == SIGPIPE))
+			sigaction(ending[i], &action, NULL);
+}
+
+/* Close what exec(2) would, except for what the pool needs. The parent's watch
+ * must end when the parent closes it. */
+static void close_inherited(const struct cli_mount *m, const struct pool *p,
+			    int kept)
+{
+	char **names = NULL;
+	size_t n = 0;
+
+	cli_list("/proc/self", "fd", &names, &n);
+	for (size_t i = 0; i < n; i++) {
+		int fd = (int)strtol(names[i], NULL, 10);
+
+		if (fd != kept && fd != m->fd && fd != m->keys_fd &&
+		    fd != p->slots.presence && fcntl(fd, F_GETFD) == FD_CLOEXEC)
+			close(fd);
+	}
+	cli_list_free(names, n);
+}
+
+/* The signals stay blocked, as the supervisor wants them. */
+static _Noreturn void be_child(struct cli *c, const struct pool *p,
+			       pid_t parent)
+{
+	int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+	struct pool own = *p;
+
+	own.parent = parent;
+	child = 0;
+	prctl(PR_SET_PDEATHSIG, SIGQUIT);
+	if (getppid() != parent || null < 0)
+		_exit(EX_OSERR);
+	dup2(null, STDIN_FILENO);
+	dup2(null, STDOUT_FILENO);
+	_exit(pool_run(c, &own));
+}
+
+int pool_child_start(struct cli *c, const struct pool *p)
+{
+	pid_t parent = getpid();
+	int ends[2];
+	sigset_t was;
+
+	if (pipe2(ends, O_CLOEXEC) < 0)
+		return -errno;
+	signal(SIGCHLD, SIG_DFL); /* if it is ignored, the status is lost */
+	block_signals(&was);
+	pid_t pid = fork();
+
+	if (pid == 0) {
+		close_inherited(&c->m, p, ends[1]);
+		title_set("supervisor");
+		be_child(c, p, parent);
+	}
+	int rc = pid < 0 ? -errno : ends[0];
+
+	close(ends[1]);
+	if (pid < 0) {
+		close(ends[0]);
+	} else {
+		child = pid;
+		lifeline = ends[0];
+	}
+	pthread_sigmask(SIG_SETMASK, &was, NULL);
+	return rc;
+}
+
+int pool_child_end(int signo)
+{
+	siginfo_t info;
+	int status = 0;
+	pid_t pid = child;
+
+	if (pid == 0)
+		return EX_OK;
+	kill(pid, signo);
+	/* Do not reap the child yet: a signal handler may still use its pid. */
+	while (waitid(P_PID, (id_t)pid, &info, WEXITED | WNOWAIT) < 0 &&
+	       errno == EINTR)
+		continue;
+	child = 0;
+	waitpid(pid, &status, 0);
+	close(lifeline);
+	return proc_exit_status(status);
+}

@@ -1,0 +1,303 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/run/printer.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <signal.h>
+#include <sys/stat.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/batch/run/joblog.h"
+#include "gossip/base/util.h"
+
+#define PIECE_BYTES (256 << 10)
+#define PIPE_BYTES  (1 << 20)  /* for results that are larger */
+#define TURN_BYTES  (16 << 20) /* then results are fetched again */
+#define DUE_BYTES   (64 << 20) /* may wait for a slow reader */
+
+static uint64_t size_of(const struct extent parts[N_PARTS])
+{
+	return parts[PART_STDOUT].len + parts[PART_STDERR].len;
+}
+
+/* ---- From the spool to pieces ---- */
+
+static char *make_tag(const struct printer *p)
+{
+	char *item = tasks_item(&p->tracker->tasks, p->task);
+
+	if (!p->files[p->part].is_terminal)
+		return item;
+	char *printable = cli_printable(item);
+
+	free(item);
+	return printable;
+}
+
+/* Replace the piece by as many of its lines as fit, each with the tag. Returns
+ * how many of its bytes were used. */
+static size_t tag_piece(struct printer *p)
+{
+	char *tag = make_tag(p);
+	struct span rest = p->piece;
+
+	p->tagged.len = 0;
+	while (rest.len > 0 && p->tagged.len < PIECE_BYTES) {
+		const char *end = memchr(rest.at, '\n', rest.len);
+		size_t len =
+			end != NULL ? (size_t)(end + 1 - rest.at) : rest.len;
+
+		if (!p->is_mid_line)
+			text_printf(&p->tagged, "%s\t", tag);
+		text_add(&p->tagged, rest.at, len);
+		p->is_mid_line = end == NULL;
+		rest = span_after(rest, len);
+	}
+	free(tag);
+	size_t n = p->piece.len - rest.len;
+
+	if (n == p->rest[p->part].len && p->is_mid_line) {
+		text_puts(&p->tagged,
+			  "\n"); /* the next tag must begin a line */
+		p->is_mid_line = false;
+	}
+	p->piece = (struct span){p->tagged.base, p->tagged.len};
+	return n;
+}
+
+static void take_piece(struct printer *p)
+{
+	static char bytes[PIECE_BYTES];
+	struct extent *rest = &p->rest[p->part];
+	size_t n = least(rest->len, sizeof(bytes));
+
+	spool_read(&p->spool, rest->at, bytes, n);
+	p->piece = (struct span){bytes, n};
+	if (p->batch->has_tags && p->part != PART_JOBLOG)
+		n = tag_piece(p);
+	rest->at += n;
+	rest->len -= n;
+}
+
+static void begin_task(struct printer *p)
+{
+	p->task = tasks_at(&p->tracker->tasks, p->due[p->head++]);
+	if (p->head == p->n_due)
+		p->head = p->n_due = 0;
+	p->part = PART_STDOUT;
+	spool_read(&p->spool, p->task->output_at, p->rest, sizeof(p->rest));
+}
+
+static void end_task(struct printer *p)
+{
+	struct extent parts[N_PARTS];
+
+	spool_read(&p->spool, p->task->output_at, parts, sizeof(parts));
+	for (size_t i = 0; i < N_PARTS; i++)
+		spool_discard(&p->spool, parts[i].at, parts[i].len);
+	p->due_bytes -= size_of(parts);
+	p->task = NULL;
+	assert(p->n_held > 0);
+	if (--p->n_held == 0 && !p->is_filling)
+		spool_finish(&p->spool);
+}
+
+/* Return whether there are bytes to write; they are then in the piece. */
+static bool find_bytes(struct printer *p)
+{
+	while (p->n_written == p->piece.len) {
+		p->n_written = p->piece.len = 0;
+		if (p->task == NULL && p->n_due == 0)
+			return false;
+		if (p->task == NULL)
+			begin_task(p);
+		else if (p->rest[p->part].len > 0)
+			take_piece(p);
+		else if (p->part < PART_JOBLOG)
+			p->part++;
+		else
+			end_task(p);
+	}
+	return true;
+}
+
+/* ---- Writing ---- */
+
+static void fail(struct printer *p, int rc)
+{
+	struct tracker *t = p->tracker;
+
+	p->has_failed = true;
+	tracker_hide(t);
+	if (rc == -EPIPE) { /* and SIGPIPE is ignored */
+		t->status = 128 + SIGPIPE;
+		return;
+	}
+	cli_say(t->c->verb, "cannot write the %s: %s",
+		p->part == PART_JOBLOG ? "job log" : "results", strerror(-rc));
+	if (t->status == 0)
+		t->status = EX_OSERR;
+}
+
+/* Write the next bytes of the piece, and return their number; 0: the reader is
+ * behind. A file that may block takes PIPE_BUF bytes once it is writable. */
+static size_t put(struct printer *p)
+{
+	struct pollfd file = {p->files[p->part].fd, POLLOUT, 0};
+	const char *bytes = p->piece.at + p->n_written;
+	size_t n = p->piece.len - p->n_written;
+
+	if (p->files[p->part].may_block) {
+		if (poll(&file, 1, 0) <= 0)
+			return 0;
+		n = least(n, PIPE_BUF);
+	}
+	if (p->files[p->part].is_terminal)
+		tracker_hide(p->tracker);
+	/* Another process may have made the file non-blocking. */
+	ssize_t n_written = write(file.fd, bytes, n);
+
+	if (n_written < 0 && (errno == EAGAIN || errno == EINTR))
+		return 0;
+	if (n_written < 0 && p->part != PART_STDERR)
+		fail(p, -errno);
+	if (n_written > 0)
+		n = (size_t)n_written;
+	if (p->files[p->part].is_terminal)
+		p->tracker->is_mid_line = bytes[n - 1] != '\n';
+	p->n_written += n;
+	return n;
+}
+
+/* ---- The order ---- */
+
+static void add_due(struct printer *p, const struct task *task)
+{
+	struct extent parts[N_PARTS];
+
+	spool_read(&p->spool, task->output_at, parts, sizeof(parts));
+	p->due_bytes += size_of(parts);
+	p->due = xgrown(p->due, p->n_due, &p->cap, sizeof(*p->due));
+	p->due[p->n_due++] = task->number;
+}
+
+static void pass_in_order(struct printer *p, bool may_skip)
+{
+	const struct tasks *all = &p->tracker->tasks;
+
+	for (; p->n_passed < all->n; p->n_passed++) {
+		const struct task *task = tasks_at(all, p->n_passed);
+
+		if (task->stage == TASK_COLLECTED)
+			add_due(p, task);
+		else if (!may_skip)
+			return;
+	}
+}
+
+/* Other processes share stdout, so it cannot be made non-blocking. A pipe can be
+ * opened again, however, which allows large writes. */
+static void reopen_pipe(struct printer *p)
+{
+	int fd = fcntl(STDOUT_FILENO, F_GETPIPE_SZ) < 0
+			 ? -1
+			 : open("/proc/self/fd/1",
+				O_WRONLY | O_NONBLOCK | O_CLOEXEC);
+
+	if (fd < 0)
+		return;
+	p->files[PART_STDOUT].fd = fd;
+	p->files[PART_STDOUT].may_block = false;
+}
+
+void printer_init(struct printer *p, const struct batch *b, struct tracker *t)
+{
+	const int fds[N_PARTS] = {STDOUT_FILENO, STDERR_FILENO,
+				  b->joblog != NULL && b->caller == NULL
+					  ? joblog_open(t->c->verb, b->joblog)
+					  : -1};
+	struct stat st;
+
+	*p = (struct printer){
+		.batch = b, .tracker = t, .turn_bytes = TURN_BYTES};
+	spool_init(&p->spool, t->c->verb);
+	for (size_t i = 0; i < N_PARTS; i++) {
+		int fd = fds[i];
+
+		p->files[i].fd = fd;
+		p->files[i].is_terminal = isatty(fd);
+		p->files[i].may_block =
+			p->files[i].is_terminal ||
+			(fstat(fd, &st) == 0 &&
+			 (S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode)));
+	}
+	reopen_pipe(p);
+}
+
+void printer_finish(struct printer *p)
+{
+	for (size_t i = 0; i < N_PARTS; i++)
+		if (p->files[i].fd > STDERR_FILENO)
+			close(p->files[i].fd);
+	free(p->due);
+	text_finish(&p->tagged);
+	spool_finish(&p->spool);
+}
+
+void printer_add(struct printer *p, struct task *task,
+		 const struct extent parts[N_PARTS])
+{
+	assert(task->stage == TASK_COLLECTED);
+	task->output_at = spool_add(&p->spool, parts, N_PARTS * sizeof(*parts));
+	p->n_held++;
+	if (size_of(parts) > PIPE_BYTES && p->largest_bytes <= PIPE_BYTES)
+		fcntl(STDOUT_FILENO, F_SETPIPE_SZ, PIPE_BYTES); /* for speed */
+	if (size_of(parts) > p->largest_bytes)
+		p->largest_bytes = size_of(parts);
+	if (p->batch->keeps_order)
+		pass_in_order(p, false);
+	else
+		add_due(p, task);
+}
+
+void printer_run(struct printer *p)
+{
+	for (size_t sum = 0, n = 1;
+	     !p->has_failed && find_bytes(p) && n > 0 && sum < p->turn_bytes;
+	     sum += n)
+		n = put(p);
+}
+
+int printer_fd(const struct printer *p)
+{
+	return !p->has_failed && p->task != NULL ? p->files[p->part].fd : -1;
+}
+
+enum flow_demand printer_demand(const struct printer *p)
+{
+	if (p->due_bytes >= DUE_BYTES)
+		return FLOW_NONE;
+	if (p->spool.fd < 0 && p->largest_bytes < PIPE_BYTES)
+		return FLOW_ALL;
+	if (spool_free_bytes() >= SPOOL_SPARE_BYTES + 2 * p->largest_bytes)
+		return FLOW_AHEAD;
+	if (p->n_held == 0 || p->spool.fd < 0)
+		return FLOW_ALL;
+	return p->task != NULL || p->n_due > 0 ? FLOW_NONE : FLOW_NEXT;
+}
+
+void printer_skip(struct printer *p)
+{
+	/* The reader of -S collects tasks without adding them here. */
+	if (p->batch->keeps_order && p->n_held > 0)
+		pass_in_order(p, true);
+}
+
+void printer_flush(struct printer *p, bool may_skip)
+{
+	if (may_skip)
+		printer_skip(p);
+	for (printer_run(p); printer_fd(p) >= 0; printer_run(p))
+		poll(&(struct pollfd){printer_fd(p), POLLOUT, 0}, 1, -1);
+}

@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: MIT */
+/* Prints each result of `map` once, without interleaving. Results are buffered
+ * in a spool, and printer_demand() keeps that from growing too large. */
+#ifndef FS_BATCH_RUN_PRINTER_H
+#define FS_BATCH_RUN_PRINTER_H
+
+#include "fs/batch/run/batch.h"
+#include "fs/batch/run/flow.h"
+#include "fs/cli/wait/tracker.h"
+
+/* The parts of a result, in the order in which they are written. */
+enum part {
+	PART_STDOUT,
+	PART_STDERR,
+	PART_JOBLOG,
+	N_PARTS
+};
+
+/* Where a part is in the spool. */
+struct extent {
+	uint64_t at, len;
+};
+
+struct printer {
+	struct spool spool; /* the caller adds the bytes of results */
+	bool is_filling;    /* the spool has a result that is not added yet */
+	size_t turn_bytes;  /* for one printer_run(); the caller may lower it */
+
+	/* Private to printer.c. */
+	const struct batch *batch;
+	struct tracker *tracker;
+	struct {
+		int fd; /* -1: none */
+		bool is_terminal, may_block;
+	} files[N_PARTS];
+	bool has_failed;
+	size_t n_held;	 /* results that are not printed yet */
+	size_t n_passed; /* with keeps_order: tasks whose turn has come */
+	uint32_t *due;	 /* tasks ready to print, from index head */
+	size_t head, n_due, cap;
+	uint64_t due_bytes;	/* of those tasks, and the one being printed */
+	uint64_t largest_bytes; /* of any result so far */
+
+	const struct task *task;     /* being printed, or NULL */
+	enum part part;		     /* being printed */
+	struct extent rest[N_PARTS]; /* of task, still in the spool */
+	struct text tagged;	     /* holds the piece, with --tag */
+	struct span piece;	     /* the chunk being written */
+	size_t n_written;	     /* bytes of piece already written */
+	bool is_mid_line;	     /* piece ends in the middle of a line */
+};
+
+void printer_init(struct printer *p, const struct batch *b, struct tracker *t);
+void printer_finish(struct printer *p);
+
+/* Accept the result of task, which has become TASK_COLLECTED. */
+void printer_add(struct printer *p, struct task *task,
+		 const struct extent parts[N_PARTS]);
+
+/* Write some of the pending output, without blocking. */
+void printer_run(struct printer *p);
+
+/* Return the descriptor to poll for writing, or -1 if no output is pending. */
+int printer_fd(const struct printer *p);
+
+/* Return which results there is space for. */
+enum flow_demand printer_demand(const struct printer *p);
+
+/* With --keep-order, stop waiting for missing results, so that later results
+ * can be printed. */
+void printer_skip(struct printer *p);
+
+/* Write all pending output. With may_skip, also write the results that are
+ * waiting for an earlier item. */
+void printer_flush(struct printer *p, bool may_skip);
+
+#endif

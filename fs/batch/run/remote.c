@@ -1,0 +1,298 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/run/remote.h"
+
+#include <inttypes.h>
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "fs/batch/run/delivery.h"
+#include "fs/batch/run/flow.h"
+#include "fs/batch/hosts/job.h"
+#include "fs/batch/hosts/frames.h"
+#include "fs/batch/hosts/place.h"
+#include "fs/batch/hosts/state.h"
+#include "fs/daemon/mount/mounts.h"
+#include "fs/text/quote.h"
+
+static enum job_role role; /* 0: not started by an agent */
+static char *place;	   /* of a worker */
+static bool keeps_queue;
+static unsigned n_jobs, n_hosts;
+static struct frames wire = {.in = -1, .out = -1};	/* to the agent */
+static uint8_t request[2 + VIEW_BYTES + TASKS_MAX / 8]; /* of FRAME_READ */
+static struct {
+	uint32_t n_begun, n_finished;
+	uint64_t n_bytes; /* of the last finished one */
+} pulls;
+
+static void put_frame(enum frame type, struct buf *body)
+{
+	frames_put_buf(&wire, type, body);
+	if (frames_flush(&wire) < 0)
+		exit(EX_UNAVAILABLE);
+}
+
+static void put_part(unsigned part, const char *bytes, size_t n)
+{
+	if (frames_write(&wire, FRAME_OUTPUT, (uint8_t)part, bytes, n) < 0)
+		exit(EX_UNAVAILABLE);
+}
+
+static bool has_result(uint32_t number)
+{
+	return delivery_has(bytes_in_of(request, sizeof(request)), number);
+}
+
+static void end_result(uint32_t number, bool has_failed)
+{
+	struct buf b = {0};
+
+	buf_u32(&b, number);
+	buf_u8(&b, has_failed);
+	put_frame(FRAME_DELIVERED, &b);
+}
+
+/* Hosts have clocks of their own, so the times travel as those of the log. */
+static void share_view(struct reuse_view *view)
+{
+	struct bytes_in first = bytes_in_of(request + 1, VIEW_BYTES);
+	bool was_running = bytes_u8(&first) != 0;
+	uint64_t began_us = bytes_u64(&first);
+	struct buf b = {0};
+
+	if (began_us != 0) {
+		view->is_running = was_running;
+		view->began_us = began_us - (uint64_t)view->skew_us;
+		view->ended_us = bytes_u64(&first);
+		return;
+	}
+	buf_u8(&b, view->is_running);
+	buf_u64(&b, view->began_us + (uint64_t)view->skew_us);
+	buf_u64(&b, view->ended_us);
+	put_frame(FRAME_VIEW, &b);
+}
+
+static void start_workers(void)
+{
+	put_frame(FRAME_ADMITTED, &(struct buf){0});
+}
+
+static void complete(void)
+{
+	put_frame(FRAME_COMPLETE, &(struct buf){0});
+}
+
+/* The agent sends only FRAME_RECEIVED on this socket. */
+static void hear(struct flow *flow)
+{
+	struct bytes_in body;
+	enum frame type;
+
+	int rc = frames_fill(&wire);
+
+	if (rc < 0 && rc != -EAGAIN)
+		exit(EX_UNAVAILABLE);
+	while (frames_next(&wire, &type, &body)) {
+		uint32_t n = bytes_u32(&body);
+
+		flow_received(flow, n, (enum flow_demand)bytes_u8(&body));
+		pulls.n_finished = bytes_u32(&body);
+		pulls.n_bytes = bytes_u64(&body);
+	}
+}
+
+static uint64_t pull(struct flow *flow, const char *node,
+		     const struct bytes_in *location)
+{
+	struct buf b = {0};
+
+	buf_string(&b, node);
+	buf_put(&b, location->at, bytes_left(location));
+	put_frame(FRAME_LOCATED, &b);
+	pulls.n_begun++;
+	while (pulls.n_finished != pulls.n_begun)
+		hear(flow);
+	return pulls.n_bytes;
+}
+
+static void warn(const char *text)
+{
+	struct buf b = {0};
+
+	buf_put(&b, text, strlen(text));
+	put_frame(FRAME_NOTICE, &b);
+}
+
+static void read_exactly(uint8_t *bytes, size_t n)
+{
+	for (size_t at = 0; at < n;) {
+		ssize_t more = read(STDIN_FILENO, bytes + at, n - at);
+
+		if (more <= 0)
+			exit(EX_UNAVAILABLE);
+		at += (size_t)more;
+	}
+}
+
+static int run_reader(struct cli *c, struct batch *b)
+{
+	static struct batch_caller caller = {
+		put_part,      end_result, has_result, share_view,
+		start_workers, complete,   hear,       warn,
+		pull,	       -1,	   false};
+	static struct input input = {.fd = STDIN_FILENO};
+	struct bytes_in length = bytes_in_of(request, 4);
+
+	read_exactly(request, 4);
+	size_t n = least(bytes_u32(&length), sizeof(request));
+
+	memset(request, 0, 4);
+	read_exactly(request, n);
+	caller.fd = wire.in;
+	caller.is_resumed = (request[0] & READ_RESUMED) != 0;
+	b->is_fresh |= (request[0] & READ_FRESH) != 0;
+	input.verb = c->verb;
+	b->input = &input;
+	b->caller = &caller;
+	return batch_run(c, b);
+}
+
+bool remote_is_host(void)
+{
+	const char *value = getenv(JOB_ROLE);
+	char *rest = NULL;
+
+	if (value != NULL && strlen(value) > 2) {
+		role = (enum job_role)value[0];
+		keeps_queue = value[1] == '1';
+		n_jobs = (unsigned)strtoul(value + 2, &rest, 10);
+		n_hosts = (unsigned)strtoul(rest, NULL, 10);
+		unsetenv(JOB_ROLE); /* a command may run a `map` of its own */
+	}
+	/* Keep the agent's socket: the front replaces stdout with a pipe. */
+	if (role == ROLE_READER && wire.in < 0)
+		wire.in = wire.out = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 3);
+	return role != 0;
+}
+
+bool remote_is_worker(void)
+{
+	return remote_is_host() && role == ROLE_WORKER;
+}
+
+void remote_prepare(struct batch *b)
+{
+	b->owns_queue = !keeps_queue;
+	b->pool.n_hosts = n_hosts;
+	if (n_jobs > 0 && (b->pool.slots.n == 0 || n_jobs < b->pool.slots.n))
+		b->pool.n_jobs = n_jobs;
+	if (role != ROLE_CHECKER)
+		return;
+	dprintf(STDOUT_FILENO, "%u %u %u %" PRIu64, b->pool.n_jobs,
+		b->pool.attempts, b->halt_after, b->pool.timeout_ms);
+	exit(EX_OK);
+}
+
+/* Follow what the checker of the latest caller has printed. */
+static void update_limits(struct pool *p)
+{
+	char limits[PLACE_VALUE_SIZE], *at = limits;
+
+	place_get(place, "limits", limits);
+	unsigned n = (unsigned)strtoul(at, &at, 10);
+
+	if (n == 0)
+		return;
+	p->n_jobs = n;
+	p->attempts = (unsigned)strtoul(at, &at, 10);
+	p->halt_after = (unsigned)strtoul(at, &at, 10);
+	p->timeout_ms = strtoull(at, &at, 10);
+}
+
+/* A worker has no connection to the caller, so the agent forwards this file. */
+static void leave_warning(const char *line)
+{
+	char *path = xasprintf("%s/warnings", place);
+	int fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
+
+	free(path);
+	if (fd < 0)
+		return;
+	flock(fd, LOCK_EX);
+	dprintf(fd, "%s\n", line);
+	close(fd);
+}
+
+static void show_backpressure(bool is_blocked)
+{
+	static int lock = -1;
+
+	if (is_blocked && lock < 0) {
+		lock = state_try_lock(place, LOCK_BLOCKED);
+	} else if (!is_blocked && lock >= 0) {
+		close(lock);
+		lock = -1;
+	}
+}
+
+static void put_option(struct text *out, const char *option,
+		       const struct cli_words *values)
+{
+	for (size_t i = 0; i < values->n; i++) {
+		text_printf(out, " %s ", option);
+		quote_for_shell(out, values->words[i]);
+	}
+}
+
+struct ring_search {
+	const char *dir;
+	bool is_of_batch;
+};
+
+static bool on_mount(void *data, const struct mounted *m)
+{
+	struct ring_search *search = data;
+
+	search->is_of_batch =
+		m->is_of_batch && strcmp(m->dir, search->dir) == 0;
+	return search->is_of_batch;
+}
+
+void remote_prepare_hints(const struct cli *c, const struct remote *r,
+			  struct batch *b)
+{
+	struct ring_search search = {.dir = c->m.dir};
+	struct text options = {0};
+
+	put_option(&options, "-S", &r->hosts);
+	for (size_t i = 0; i < options.len; i++)
+		if (options.base[i] == '\n') /* a message has only one line */
+			options.base[i] = ',';
+	put_option(&options, "--sshloginfile", &r->files);
+	logins_put_options(&r->logins, &options);
+	text_add(&options, "", 1);
+	b->host_options = options.base;
+	mounts_each(on_mount, &search);
+	b->has_temporary_ring = search.is_of_batch;
+}
+
+int remote_run(struct cli *c, struct batch *b)
+{
+	if (role == ROLE_READER)
+		return run_reader(c, b);
+	const char *dir = getenv(JOB_PLACE);
+
+	if (dir != NULL) {
+		place = xstrdup(dir);
+		b->pool.update = update_limits;
+		b->pool.warn = leave_warning;
+		b->pool.on_backpressure = show_backpressure;
+		unsetenv(JOB_PLACE);
+	}
+	b->pool.halt_after = b->halt_after;
+	int status = pool_check(c, &b->pool);
+
+	return status == EX_OK ? pool_run(c, &b->pool) : status;
+}

@@ -1,0 +1,376 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/run/results.h"
+
+#include <unistd.h>
+
+#include "fs/batch/run/joblog.h"
+#include "fs/cli/fetch.h"
+#include "fs/output/bulk.h"
+#include "gossip/base/util.h"
+
+/* Less is not worth the round trips for reading a node's file directly. */
+#define DIRECT_BYTES (1 << 20)
+
+/* Add bytes to a part of the result that is being collected. */
+static void put(struct results *r, struct extent parts[N_PARTS], enum part part,
+		const struct text *bytes)
+{
+	if (bytes->len == 0)
+		return;
+	if (parts[part].len == 0)
+		parts[part].at = spool_size(&r->printer.spool);
+	parts[part].len += bytes->len;
+	if (r->batch->caller != NULL)
+		r->batch->caller->put(part, bytes->base, bytes->len);
+	else
+		spool_add(&r->printer.spool, bytes->base, bytes->len);
+}
+
+/* Undo put() for a result that is incomplete. */
+static void discard(struct results *r, const struct extent parts[N_PARTS])
+{
+	if (r->batch->caller != NULL)
+		r->batch->caller->end(BATCH_NO_ITEM, false);
+	else
+		for (size_t i = 0; i < N_PARTS; i++)
+			spool_discard(&r->printer.spool, parts[i].at,
+				      parts[i].len);
+}
+
+static int add_joblog(struct results *r, const struct task *task,
+		      struct extent parts[N_PARTS])
+{
+	char *item = tasks_item(&r->tracker->tasks, task);
+	const struct joblog_entry entry = {.item = item,
+					   .number = task->number + 1ULL,
+					   .n_bytes = parts[PART_STDOUT].len,
+					   .has_failed = task->has_failed};
+	struct text line = {0};
+	int rc = joblog_put(&r->tracker->c->m, r->batch, &entry, &line);
+
+	if (rc == 0)
+		put(r, parts, PART_JOBLOG, &line);
+	text_finish(&line);
+	free(item);
+	return rc;
+}
+
+/* parts has the output of streams, which may be NULL. 0 or a negative errno. */
+static int accept_task(struct results *r, struct task *task,
+		       struct extent parts[N_PARTS],
+		       const struct fetch *streams)
+{
+	const struct batch_caller *caller = r->batch->caller;
+	int rc = r->batch->joblog != NULL ? add_joblog(r, task, parts) : 0;
+
+	if (rc < 0)
+		return rc;
+	tasks_move(&r->tracker->tasks, task, TASK_COLLECTED);
+	task->is_old &= caller == NULL || !caller->is_resumed;
+	r->n_failed += task->has_failed;
+	r->n_old += task->is_old;
+	r->n_old_failed += task->is_old && task->is_parked;
+	flow_sent(&r->flow, streams);
+	if (caller != NULL)
+		caller->end(task->number, task->has_failed);
+	else
+		printer_add(&r->printer, task, parts);
+	return 0;
+}
+
+static bool is_here(const struct results *r, const struct fetch *f)
+{
+	const struct cli *c = r->tracker->c;
+	char self[RING_NAME_MAX + 1] = "";
+
+	return readlinkat(c->m.fd, "peers/self", self, RING_NAME_MAX) >= 0 &&
+	       strcmp(self, f->node) == 0;
+}
+
+/* Pass on the rest of f from its node's file, bypassing the daemons. Returns how
+ * many bytes that has worked for. */
+static uint64_t put_directly(struct results *r, const struct fetch *f)
+{
+	const struct batch_caller *caller = r->batch->caller;
+	struct bytes_in location;
+	uint64_t offset, size;
+
+	if (f->cursor.state != OUTPUT_WHOLE ||
+	    f->size < f->cursor.query.at + DIRECT_BYTES ||
+	    (caller == NULL && !is_here(r, f)) ||
+	    !fetch_locate(r->fd, f, &location))
+		return 0;
+	if (caller != NULL)
+		return caller->pull(&r->flow, f->node, &location);
+	int fd = bulk_open(location, &offset, &size);
+
+	return fd >= 0 && spool_attach(&r->printer.spool, fd, offset,
+				       size - offset)
+		       ? size - offset
+		       : 0;
+}
+
+/* Fetch the rest of f into a part. 0 or a negative errno. */
+static int fetch_rest(struct results *r, struct fetch *f,
+		      struct extent parts[N_PARTS], enum part part)
+{
+	bool tries_file = part == PART_STDOUT;
+	int rc = 0;
+
+	while (rc == 0) {
+		put(r, parts, part, &f->bytes);
+		f->bytes.len = 0;
+		if (f->cursor.is_at_end || f->cursor.state == OUTPUT_RUNNING)
+			break;
+		/* The first piece may be in the node's database. */
+		if (tries_file && f->cursor.query.at >= OUTPUT_PIECE_BYTES) {
+			uint64_t n = put_directly(r, f);
+
+			parts[part].len += n;
+			fetch_skip(f, n);
+			tries_file = false;
+		} else {
+			rc = fetch_next(r->fd, &f, 1);
+		}
+	}
+	return rc;
+}
+
+static void fail_for_output(struct results *r, struct task *task,
+			    const struct fetch *f)
+{
+	struct tasks *all = &r->tracker->tasks;
+	char *item = tasks_item(all, task), *why = fetch_why(f);
+	char *message = xasprintf("'%s': %s", item, why);
+
+	if (!task->has_failed)
+		tasks_set_failure(all, task, message);
+	free(message);
+	free(why);
+	free(item);
+}
+
+/* A daemon of an older release reports only what gossip knows. */
+static bool is_evicted(const json_t *node)
+{
+	const json_t *evicted = json_object_get(node, "evicted");
+
+	return evicted != NULL
+		       ? json_is_true(evicted)
+		       : strcmp(nodes_word(node, "state"), "alive") != 0;
+}
+
+static struct absence_facts look_up(void *data, const char *name)
+{
+	struct results *r = data;
+
+	if (r->status == NULL &&
+	    nodes_read(&r->tracker->c->m, NODES_ASK_MS, &r->status) < 0)
+		r->status = json_object();
+	const json_t *nodes = json_object_get(r->status, "nodes");
+	const json_t *limits = json_object_get(r->status, "limits");
+	const char *state = nodes_word(r->status, "state");
+	struct absence_facts facts = {
+		.now_ms = boot_ms(),
+		.has_quorum = strcmp(state, "ready") == 0 ||
+			      strcmp(state, "draining") == 0,
+		.tolerance_ms =
+			(uint64_t)(nodes_number(limits, "lease_ms") +
+				   nodes_number(limits, "restart_grace_ms")),
+		.is_evicted = true};
+
+	for (size_t i = 0; i < json_array_size(nodes); i++) {
+		const json_t *node = json_array_get(nodes, i);
+		double since_s =
+			json_number_value(json_object_get(node, "since"));
+		char *its = nodes_name(node);
+
+		if (strcmp(its, name) == 0) {
+			facts.is_evicted = is_evicted(node);
+			facts.since_ms = (uint64_t)(since_s * SECOND_MS);
+		}
+		free(its);
+	}
+	return facts;
+}
+
+/* Return the next stage of task, and report its output if that is lost. */
+static enum task_stage judge(struct results *r, struct task *task,
+			     const struct fetch streams[OUTPUT_N_STREAMS])
+{
+	const struct fetch *f = &streams[OUTPUT_STDOUT];
+	enum task_stage stage = losses_judge(&r->losses, task, streams);
+
+	if (stage == TASK_DEFERRED || f->cursor.state == OUTPUT_WHOLE ||
+	    !task->has_run)
+		return stage;
+	r->lacks_room |= f->lacks_room && is_here(r, f);
+	/* The key of such an item is done, so the review has not retried it. */
+	if (f->cursor.state == OUTPUT_CUT && task->is_old &&
+	    r->batch->retries_failed) {
+		task->is_old = false;
+		return TASK_LOST;
+	}
+	if (stage == TASK_COLLECTED) {
+		fail_for_output(r, task, f);
+		return stage;
+	}
+	char *why = fetch_why(f);
+
+	r->on_lost(r->data, task, why);
+	free(why);
+	return stage;
+}
+
+/* f has the first piece of both streams. 0 or a negative errno. */
+static int collect_task(struct results *r, struct task *task, struct fetch *f)
+{
+	struct extent parts[N_PARTS] = {{0}};
+	int rc = fetch_rest(r, &f[OUTPUT_STDOUT], parts, PART_STDOUT);
+
+	if (rc == 0)
+		rc = fetch_rest(r, &f[OUTPUT_STDERR], parts, PART_STDERR);
+	enum task_stage stage = rc == 0 ? judge(r, task, f) : TASK_ENDED;
+
+	if (stage == TASK_COLLECTED)
+		rc = accept_task(r, task, parts, f);
+	else
+		tasks_move(&r->tracker->tasks, task, stage);
+	if (task->stage != TASK_COLLECTED)
+		discard(r, parts);
+	r->n_without_stderr += task->stage == TASK_COLLECTED &&
+			       f[OUTPUT_STDOUT].cursor.state == OUTPUT_WHOLE &&
+			       f[OUTPUT_STDERR].cursor.state != OUTPUT_WHOLE;
+	return rc;
+}
+
+static int open_output(struct results *r)
+{
+	if (r->fd >= 0 && r->connection == r->tracker->n_connections)
+		return 0;
+	if (r->fd >= 0)
+		close(r->fd);
+	r->connection = r->tracker->n_connections;
+	r->fd = fetch_open(r->tracker->c->m.dir);
+	return r->fd < 0 ? r->fd : 0;
+}
+
+/* After an error, or once the flow is full, the remaining tasks stay ended. */
+static int collect_group(struct results *r, struct task **group, size_t n)
+{
+	struct tracker *t = r->tracker;
+	struct fetch *fetches = xcalloc(n * OUTPUT_N_STREAMS, sizeof(*fetches));
+	struct fetch *all[OUTPUT_QUERIES_MAX];
+
+	for (size_t i = 0; i < n * OUTPUT_N_STREAMS; i++) {
+		char *name = tasks_name(&t->tasks, group[i / OUTPUT_N_STREAMS]);
+
+		all[i] = &fetches[i];
+		fetch_init(all[i], t->c->m.queue, name, i % OUTPUT_N_STREAMS);
+		free(name);
+	}
+	int rc = fetch_next(r->fd, all, n * OUTPUT_N_STREAMS);
+
+	for (size_t i = 0; i < n && rc == 0 && !flow_is_full(&r->flow); i++)
+		rc = collect_task(r, group[i], all[i * OUTPUT_N_STREAMS]);
+	for (size_t i = 0; i < n * OUTPUT_N_STREAMS; i++)
+		fetch_finish(all[i]);
+	free(fetches);
+	json_decref(r->status);
+	r->status = NULL;
+	return rc;
+}
+
+static void warn_here(const char *text)
+{
+	cli_say("map", "%s", text);
+}
+
+void results_init(struct results *r, const struct batch *b, struct tracker *t)
+{
+	*r = (struct results){.batch = b, .tracker = t, .fd = -1};
+	r->losses = (struct losses){.look_up = look_up, .data = r};
+	r->review =
+		(struct review){.tracker = t,
+				.paths = b->paths,
+				.view = {.is_fresh = b->is_fresh,
+					 .retries_failed = b->retries_failed,
+					 .began_us = b->began_us}};
+	if (b->caller != NULL) {
+		r->review.share_view = b->caller->share_view;
+		r->review.is_resumed = b->caller->is_resumed;
+	}
+	r->flow.tracker = t;
+	if (b->caller != NULL)
+		r->flow.warn = b->caller->warn;
+	else if (b->pool.n_words == 0) /* local workers report a pause */
+		r->flow.warn = warn_here;
+	printer_init(&r->printer, b, t);
+}
+
+void results_finish(struct results *r)
+{
+	if (r->fd >= 0)
+		close(r->fd);
+	flow_finish(&r->flow);
+	losses_finish(&r->losses);
+	printer_finish(&r->printer);
+	review_finish(&r->review);
+}
+
+static bool is_delivered(const struct results *r, const struct task *task)
+{
+	return r->batch->caller != NULL && r->batch->caller->has(task->number);
+}
+
+/* 0 or a negative errno. */
+static int collect_ended(struct results *r)
+{
+	struct tasks *all = &r->tracker->tasks;
+	struct task *ended[FLOW_GROUP_MAX], *begun[FLOW_GROUP_MAX];
+	size_t n = flow_take(&r->flow, r->fd, ended), n_begun = 0;
+	int rc = n > 0 ? review_tasks(&r->review, ended, n) : 0;
+
+	for (size_t i = 0; i < n && rc == 0; i++) {
+		if (ended[i]->stage != TASK_ENDED)
+			continue;
+		if (ended[i]->has_begun && !is_delivered(r, ended[i]))
+			begun[n_begun++] = ended[i];
+		else
+			rc = accept_task(r, ended[i],
+					 (struct extent[N_PARTS]){{0}}, NULL);
+	}
+	if (rc == 0 && n_begun > 0)
+		rc = collect_group(r, begun, n_begun);
+	for (size_t i = 0; i < n; i++)
+		if (ended[i]->stage == TASK_ENDED)
+			tasks_move(all, ended[i], TASK_ENDED);
+	return rc;
+}
+
+/* With -S, the caller reports this instead. */
+static void update_demand(struct results *r)
+{
+	if (r->batch->caller == NULL)
+		flow_received(&r->flow, r->flow.n_sent,
+			      printer_demand(&r->printer));
+}
+
+void results_collect(struct results *r)
+{
+	int rc = open_output(r);
+
+	if (rc == 0)
+		rc = collect_ended(r);
+	update_demand(r);
+	if (rc == 0)
+		flow_run(&r->flow, r->fd);
+	else
+		tracker_fail(r->tracker, rc);
+}
+
+void results_print(struct results *r)
+{
+	printer_run(&r->printer);
+	update_demand(r);
+}

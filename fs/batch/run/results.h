@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: MIT */
+/* Collects the output of `map`. Output is fetched as soon as a task ends,
+ * because its node may die, unless the printer is behind (flow.h). With -S, it
+ * goes straight to the caller, without a copy on this host's disk. */
+#ifndef FS_BATCH_RUN_RESULTS_H
+#define FS_BATCH_RUN_RESULTS_H
+
+#include "fs/batch/run/losses.h"
+#include "fs/batch/run/printer.h"
+#include "fs/batch/reuse/review.h"
+#include "fs/cli/nodes.h"
+
+struct results {
+	struct review review;
+	struct printer printer;
+	struct flow flow;
+	size_t n_failed; /* of the tasks that are collected */
+	/* Tasks that had ended before `map` started, and how many failed. */
+	size_t n_old, n_old_failed;
+	size_t n_without_stderr; /* tasks with incomplete stderr */
+	/* This node had no room for a result. The caller clears it. */
+	bool lacks_room;
+	/* Called when a finished task has to run again. The caller sets these. */
+	void (*on_lost)(void *data, const struct task *task, const char *why);
+	void *data;
+
+	/* Private to results.c. */
+	struct losses losses;
+	json_t *status; /* of the daemon; read at most once for each group */
+	const struct batch *batch;
+	struct tracker *tracker;
+	int fd;		     /* for fetch.h; -1: none */
+	unsigned connection; /* of the tracker, when fd was opened */
+};
+
+void results_init(struct results *r, const struct batch *b, struct tracker *t);
+void results_finish(struct results *r);
+
+/* Collect the results of some TASK_ENDED tasks, and pass them to the printer. A
+ * task whose output is missing moves to the stage that losses.h chooses. */
+void results_collect(struct results *r);
+
+/* Write some of the collected results, without blocking. */
+void results_print(struct results *r);
+
+#endif

@@ -1,0 +1,313 @@
+/* SPDX-License-Identifier: MIT */
+#include "fs/batch/run/template.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "fs/batch/input/operand.h"
+#include "fs/cli/verb.h"
+#include "fs/text/item.h"
+#include "gossip/base/mem.h"
+
+#define QUEUE_WORD_BYTES 64
+#define QUEUE_DIGITS	 12
+
+static struct span span_from(const char *s)
+{
+	return (struct span){s, strlen(s)};
+}
+
+/* Consume the text before the next placeholder in a word, and the placeholder.
+ * Returns false if only literal text remains. ${1} and ${%} are shell syntax,
+ * not placeholders. */
+static bool next_mark(const struct mark_syntax *syntax, struct span *rest,
+		      struct span *text, struct mark *m)
+{
+	for (*text = (struct span){rest->at, 0}; rest->len > 0; text->len++) {
+		bool is_shells = text->len > 0 && rest->at[-1] == '$';
+		struct span after = *rest;
+
+		if (mark_take(syntax, &after, m) &&
+		    !(is_shells && (m->column > 0 || m->part == MARK_SLOT))) {
+			*rest = after;
+			return true;
+		}
+		*rest = span_after(*rest, 1);
+	}
+	return false;
+}
+
+static void note_mark(struct template *t, struct mark m)
+{
+	t->n_columns = m.column > t->n_columns ? m.column : t->n_columns;
+	t->appends &= m.part == MARK_SLOT;
+	t->names_slot |= m.part == MARK_SLOT;
+	if (m.is_named)
+		text_printf(&t->named, "{%s}=%u",
+			    t->syntax.names.columns[m.column - 1], m.column);
+}
+
+const char *template_init(struct template *t)
+{
+	const char *flaw = NULL;
+	struct span text;
+	struct mark m;
+
+	t->appends = true;
+	if (t->source != NULL)
+		flaw = script_init(&t->script, &t->syntax, t->source);
+	for (size_t i = 0; i < t->script.n_marks; i++)
+		note_mark(t, t->script.marks[i].mark);
+	for (size_t i = 1; i < t->n_words; i++)
+		for (struct span rest = span_from(t->words[i]);
+		     next_mark(&t->syntax, &rest, &text, &m);)
+			note_mark(t, m);
+	if (t->named.len > 0)
+		text_add(&t->named, "", 1);
+	return flaw;
+}
+
+/* Take a mark that only GNU parallel has: {#}, {= perl =}, or a column that is
+ * counted from the end. */
+static bool take_foreign_mark(struct span *rest)
+{
+	const char *end = strstr(rest->at, "=}");
+	struct span s = *rest;
+
+	if (span_take(&s, "{=") && end != NULL && end >= s.at) {
+		*rest = span_from(end + strlen("=}"));
+		return true;
+	}
+	s = *rest;
+	if (!span_take(&s, "{-") || s.at[0] < '1' || s.at[0] > '9')
+		return span_take(rest, "{#}");
+	s = span_after(s, strspn(s.at, "0123456789"));
+	s = span_after(s, strspn(s.at, "/."));
+	if (!span_take(&s, "}"))
+		return false;
+	*rest = s;
+	return true;
+}
+
+static struct span stray_mark_in(const struct template *t, const char *word)
+{
+	static const struct mark_syntax all = {.has_columns = true,
+					       .has_slot = true};
+	struct mark m;
+
+	for (const char *at = word; (at = strchr(at, '{')) != NULL; at++) {
+		struct span ours = span_from(at), theirs = ours;
+
+		if ((at == word || at[-1] != '$') &&
+		    !mark_take(&t->syntax, &ours, &m) &&
+		    (mark_take(&all, &theirs, &m) ||
+		     take_foreign_mark(&theirs)))
+			return (struct span){at, (size_t)(theirs.at - at)};
+	}
+	return (struct span){0};
+}
+
+struct span template_stray_mark(const struct template *t)
+{
+	struct span mark = {0};
+
+	if (t->syntax.replacement != NULL)
+		return mark;
+	if (t->source != NULL)
+		mark = stray_mark_in(t, t->source);
+	for (size_t i = 1; i < t->n_words && mark.len == 0; i++)
+		mark = stray_mark_in(t, t->words[i]);
+	return mark;
+}
+
+static char *row_flaw(const struct template *t, const struct row *r)
+{
+	if (r->n < t->n_columns)
+		return xasprintf("it has no column for {%u}", t->n_columns);
+	return operand_flaw(&t->script, r);
+}
+
+char *template_flaw(const struct template *t, const char *item)
+{
+	struct row r;
+
+	if (t->n_columns == 0 && t->source == NULL)
+		return NULL;
+	row_init(&r, &t->format, item);
+	char *flaw = row_flaw(t, &r);
+
+	row_finish(&r);
+	return flaw;
+}
+
+/* ---- The command for one item ---- */
+
+struct argv {
+	char **words;
+	size_t n, cap;
+};
+
+/* Takes word. */
+static void add_word(struct argv *a, char *word)
+{
+	a->words = xgrown(a->words, a->n + 1, &a->cap, sizeof(*a->words));
+	a->words[a->n++] = word;
+	a->words[a->n] = NULL;
+}
+
+static void add_shell(const struct template *t, struct argv *a,
+		      const char *script, const char *name)
+{
+	add_word(a, xstrdup(template_shell(t)));
+	/* Under sshd, bash would read ~/.bashrc for every item. */
+	if (t->shell != NULL && t->syntax.is_bash)
+		add_word(a, xstrdup("--norc"));
+	add_word(a, xstrdup("-c"));
+	add_word(a, xstrdup(script));
+	add_word(a, xstrdup(name));
+}
+
+static void add_columns(struct argv *a, const struct row *r)
+{
+	for (size_t i = 0; i < r->n; i++)
+		add_word(a, xstrdup(r->columns[i]));
+}
+
+static char *fill_word(const struct template *t, const char *word,
+		       const struct row *r, const char *slot)
+{
+	struct span rest = span_from(word), text;
+	struct text filled = {0};
+	struct mark m;
+
+	while (next_mark(&t->syntax, &rest, &text, &m)) {
+		struct span value = mark_value(m, r, slot);
+
+		text_add(&filled, text.at, text.len);
+		text_add(&filled, value.at, value.len);
+	}
+	text_add(&filled, text.at, text.len + 1);
+	return filled.base;
+}
+
+static void fill_words(const struct template *t, const struct row *r,
+		       const char *slot, struct argv *a)
+{
+	/* The program is never chosen by an item: whoever may submit one could
+	 * run anything. */
+	add_word(a, xstrdup(t->words[0]));
+	for (size_t i = 1; i < t->n_words; i++)
+		add_word(a, fill_word(t, t->words[i], r, slot));
+	if (t->appends)
+		add_columns(a, r);
+}
+
+static void fill_script(const struct template *t, const struct row *r,
+			const char *slot, struct argv *a)
+{
+	struct text script = {0};
+
+	script_put(&t->script, &script);
+	text_add(&script, "", 1);
+	add_shell(t, a, script.base, basename(template_shell(t)));
+	text_finish(&script);
+	for (size_t i = 0; i < t->script.n_marks; i++)
+		add_word(a, operand_value(&t->script, &t->script.marks[i], r,
+					  slot));
+	add_columns(a, r);
+}
+
+char **template_fill(const struct template *t, const char *item,
+		     const char *slot)
+{
+	struct argv a = {0};
+	struct row r;
+
+	row_init(&r, &t->format, item);
+	char *flaw = row_flaw(t, &r);
+
+	/* The item may have been submitted without `map`, and not checked. */
+	if (flaw != NULL)
+		add_shell(t, &a, "echo \"ringfs: map: $0\" >&2; exit 64", flaw);
+	else if (t->source != NULL)
+		fill_script(t, &r, slot, &a);
+	else
+		fill_words(t, &r, slot, &a);
+	free(flaw);
+	row_finish(&r);
+	return a.words;
+}
+
+void template_put(const struct template *t, const char *item, const char *slot,
+		  struct text *out)
+{
+	struct argv a = {0};
+	struct row r;
+
+	row_init(&r, &t->format, item);
+	assert(r.n >= t->n_columns);
+	if (t->source != NULL)
+		script_put_for(&t->script, &r, slot, out);
+	else
+		fill_words(t, &r, slot, &a);
+	for (size_t i = 0; i < a.n; i++) {
+		text_puts(out, i > 0 ? " " : "");
+		row_put_word(out, span_from(a.words[i]));
+		free(a.words[i]);
+	}
+	free(a.words);
+	row_finish(&r);
+}
+
+/* ---- The queue ---- */
+
+static const char *program_of(const struct template *t)
+{
+	const char *word = t->source == NULL	     ? t->words[0]
+			   : t->script.words.len > 0 ? t->script.words.base
+						     : "sh";
+	const char *slash = strrchr(word, '/');
+	const char *program = slash != NULL ? slash + 1 : word;
+
+	return strlen(program) <= QUEUE_WORD_BYTES &&
+			       name_is_good(program, strlen(program))
+		       ? program
+		       : "map";
+}
+
+/* Add a part of the line that only some commands have. */
+static void add_part(struct text *line, const char *name, const char *value)
+{
+	if (value == NULL)
+		return;
+	text_add(line, "", 1);
+	text_printf(line, "%s%s", name, value);
+}
+
+/* A command line must keep its queue across releases, so that it can resume. */
+char *template_queue(const struct template *t, const char *dir,
+		     const char *variant)
+{
+	const char *outer = cli_job_queue();
+	char digest[ITEM_DIGEST_SIZE];
+	struct text line = {0};
+
+	text_add(&line, dir, strlen(dir) + 1);
+	for (size_t i = 0; i < t->n_words; i++)
+		text_add(&line, t->words[i], strlen(t->words[i]) + 1);
+	if (t->syntax.replacement != NULL)
+		text_puts(&line, t->syntax.replacement);
+	/* A recursive `map` must not use the queue of its parent. */
+	add_part(&line, "", outer != NULL && outer[0] != '\0' ? outer : NULL);
+	add_part(&line, "/script ", t->source);
+	add_part(&line, "/separator ", t->format.separator);
+	add_part(&line, "/quoted", t->format.is_quoted ? "" : NULL);
+	add_part(&line, "/columns", t->n_columns > 0 ? "" : NULL);
+	add_part(&line, "/slot", t->names_slot ? "" : NULL);
+	add_part(&line, "/shell ", t->shell);
+	add_part(&line, "/names ", t->named.base);
+	add_part(&line, "/", variant);
+	item_digest(line.base, line.len, digest);
+	text_finish(&line);
+	return xasprintf("%s-%.*s", program_of(t), QUEUE_DIGITS, digest);
+}

@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: MIT */
+/* Expands the command of `map` for each item. Pure. */
+#ifndef FS_BATCH_RUN_TEMPLATE_H
+#define FS_BATCH_RUN_TEMPLATE_H
+
+#include "fs/batch/input/script.h"
+
+#define TEMPLATE_SHELL "/bin/sh"
+
+/* Set the first group, and call template_init(). */
+struct template
+{
+	char *const *words; /* or none, for a script */
+	size_t n_words;
+	const char *source; /* of the script; or NULL */
+	const char *shell;  /* --shell, or NULL */
+	struct mark_syntax syntax;
+	struct row_format format;
+
+	struct script script;
+	unsigned n_columns; /* that an item must have */
+	bool appends;	    /* no item placeholder: append the columns */
+	bool names_slot;    /* the command contains {%} */
+	struct text named; /* the column of each {name}, for template_queue() */
+};
+
+static inline const char *template_shell(const struct template *t)
+{
+	return t->shell != NULL ? t->shell : TEMPLATE_SHELL;
+}
+
+/* Returns why the script cannot be used, as a sentence, or NULL. */
+const char *template_init(struct template *t);
+
+/* Find text that is a placeholder in GNU parallel but literal here. Returns an
+ * empty span if there is none. */
+struct span template_stray_mark(const struct template *t);
+
+/* Return why the command cannot be run for item, or NULL. free() releases it. */
+char *template_flaw(const struct template *t, const char *item);
+
+/* Build the NULL-terminated argv for item. If template_flaw() rejects the item,
+ * the command prints the reason and fails. slot is the value of {%}. free()
+ * releases each word and the array. */
+char **template_fill(const struct template *t, const char *item,
+		     const char *slot);
+
+/* Append the command to out in shell syntax, without a newline. item must pass
+ * template_flaw(). */
+void template_put(const struct template *t, const char *item, const char *slot,
+		  struct text *out);
+
+/* Derive a queue name from the command, the working directory, the queue of the
+ * enclosing job, and variant, which may be NULL. free() releases it. */
+char *template_queue(const struct template *t, const char *dir,
+		     const char *variant);
+
+#endif

@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: MIT */
+/* The caller's record of obsolete runs that it could not delete from their hosts.
+ * Those hosts still form a majority, and may be the only ones that answer the next
+ * `map`, which would then reuse their results.
+ *
+ * The records are symbolic links in $XDG_STATE_HOME/ringfs-map. They expire after 30
+ * days, long after the results.
+ *
+ *   BATCH.RING -> discarded, or delivered
+ *   BATCH@HOST -> RING   HOST was absent when the batch started over in RING
+ *
+ * The second kind covers a run that no host could name. It is removed when HOST
+ * answers, and if HOST has the batch in another ring, that one is discarded. */
+#ifndef FS_BATCH_RUN_TOMBSTONE_H
+#define FS_BATCH_RUN_TOMBSTONE_H
+
+#include "fs/batch/hosts/fleet.h"
+
+/* For struct fleet_batch. A write that fails prints a warning. */
+void tombstone_write(const struct fleet *f);
+void tombstone_read(const struct fleet *f, const char *host, struct report *r);
+
+#endif

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: MIT */
+/* The ringfs binary as it is sent to a host: without symbols and debug
+ * information, and compressed if both machines have gzip. Each form is prepared
+ * once, and stays in memory. */
+#ifndef FS_BATCH_SSH_PAYLOAD_H
+#define FS_BATCH_SSH_PAYLOAD_H
+
+#include "gossip/base/text.h"
+
+#include <stdbool.h>
+
+/* Return the answer to the request of bootstrap.sh:
+ *
+ *   "gzip" or "plain" | " " | bytes that follow | " " | size of the binary | "\n"
+ *   the bytes
+ *
+ * self is the path of the running program. Both numbers are 0 if no binary can be
+ * read. */
+const struct text *payload_get(const char *self, bool may_compress);
+
+#endif
