@@ -11,7 +11,7 @@ struct renewed {
 	UT_hash_handle hh;
 };
 
-uint32_t generation_renew(struct generation *g, uint64_t key, uint64_t ino)
+void generation_renew(struct generation *g, uint64_t key, uint64_t ino)
 {
 	if (generation_is_old(g, key, ino)) {
 		struct renewed *r = xmalloc(sizeof(*r));
@@ -19,7 +19,6 @@ uint32_t generation_renew(struct generation *g, uint64_t key, uint64_t ino)
 		r->ino = ino;
 		HASH_ADD(hh, g->renewed, ino, sizeof(r->ino), r);
 	}
-	return g->number;
 }
 
 bool generation_is_old(const struct generation *g, uint64_t key, uint64_t ino)

@@ -14,15 +14,15 @@
 #include <stdint.h>
 
 struct generation {
-	uint32_t number;
+	uint32_t
+		number; /* for all files: old readers must not share their pages */
 	uint64_t last_old_key; /* the highest id when the mount was adopted */
 	struct renewed
 		*renewed; /* node ids of such keys that were looked up since */
 };
 
-/* Record a lookup of ino, which shows the key with this id. Returns the generation
- * for the reply. */
-uint32_t generation_renew(struct generation *g, uint64_t key, uint64_t ino);
+/* Record a lookup of ino, which shows the key with this id. */
+void generation_renew(struct generation *g, uint64_t key, uint64_t ino);
 
 /* Return whether only an earlier daemon can have given out ino. */
 bool generation_is_old(const struct generation *g, uint64_t key, uint64_t ino);

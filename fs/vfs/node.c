@@ -265,8 +265,10 @@ int tree_entry(struct tree *t, const struct dir *d, uint64_t id,
 	int rc = tree_attr(t, d, id, &e->attr);
 
 	e->ino = tree_ino_of(d->which, id);
+	if (!S_ISDIR(e->attr.st_mode))
+		e->generation = t->generation.number;
 	if (d->flags & DIR_VIEW)
-		e->generation = generation_renew(&t->generation, id, e->ino);
+		generation_renew(&t->generation, id, e->ino);
 	if (d->below != NULL && !(d->flags & DIR_UNLISTED))
 		e->entry_timeout = CACHED_S;
 	e->attr_timeout = tree_attr_timeout(d);
