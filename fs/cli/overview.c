@@ -54,7 +54,7 @@ bool overview_put_warnings(const json_t *document, struct text *out)
 	static const char *const names[] = {"voter_reason",  "clock_reason",
 					    "disk_reason",   "foreign_reason",
 					    "memory_reason", "worker_reason",
-					    "cron_reason"};
+					    "cron_reason",   "events_reason"};
 	size_t len = out->len;
 
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)

@@ -216,6 +216,13 @@ static int write_backup(void *data, int fd)
 	return backup_dump(n->ring, cluster_gossip(n->cluster), fd);
 }
 
+static bool is_displaced(void *data)
+{
+	struct node *n = data;
+
+	return n->mount != NULL && mount_is_displaced(n->mount);
+}
+
 static void start_tree(struct node *n)
 {
 	const struct options *o = n->options;
@@ -236,6 +243,7 @@ static void start_tree(struct node *n)
 				     .recover_after_ms = o->recover_after_ms,
 				     .on_upgrade = node_upgrade,
 				     .write_backup = write_backup,
+				     .is_displaced = is_displaced,
 				     .data = n};
 	struct mount_config mount = {.loop = &n->loop,
 				     .dir = o->mountpoint,

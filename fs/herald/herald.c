@@ -703,6 +703,8 @@ void herald_stats(const struct herald *h, struct herald_stats *out)
 		.restarts = h->restarts,
 		.waiting = h->queue.n_waiting + h->queue.n_flight,
 		.pid = h->state == DOWN ? 0 : h->pid,
+		.is_failing =
+			h->state != SERVING && h->backoff_ms == BACKOFF_MAX_MS,
 	};
 }
 

@@ -194,6 +194,7 @@ struct herald_stats {
 	uint64_t restarts;  /* children lost */
 	size_t waiting;	    /* owed records, including those in flight */
 	pid_t pid;	    /* of the child; 0: there is none */
+	bool is_failing;    /* many attempts in a row to start it have failed */
 };
 void herald_stats(const struct herald *h, struct herald_stats *out);
 

@@ -277,6 +277,17 @@ void facts_put_foreign_reason(const struct facts *f, struct text *out)
 			f->gossip.foreign, f->gossip.foreign);
 }
 
+void facts_put_events_reason(const struct facts *f, struct text *out)
+{
+	if (f->is_displaced)
+		text_puts(out, "this node sends no inotify events, because its "
+			       "mount point was unmounted or covered; restart "
+			       "the daemon");
+	else if (f->herald.is_failing)
+		text_puts(out, "this node sends no inotify events, because its "
+			       "herald cannot be started; see status/log");
+}
+
 void facts_put_memory_reason(const struct facts *f, struct text *out)
 {
 	const struct ring_queue *q = f->memory.largest;

@@ -96,7 +96,8 @@ struct facts {
 	uint32_t expect; /* nodes that should be seen together; 0: not set */
 	uint32_t restart_grace_ms; /* how long this node keeps its keys */
 	bool is_persistent;	   /* the mount outlives the daemon */
-	uint32_t keeps_ms;	   /* ring_keeps_ms() */
+	bool is_displaced; /* the mount is no longer at its mountpoint */
+	uint32_t keeps_ms; /* ring_keeps_ms() */
 
 	/* Allocated by the caller, and released by facts_finish(). */
 	struct peer *peers; /* n_peers, in order of their arrival */
@@ -220,6 +221,8 @@ void facts_put_clock_reason(const struct facts *f, struct text *out);
 void facts_put_disk_reason(const struct facts *f, struct text *out);
 /* The same, if members of another cluster call this node. */
 void facts_put_foreign_reason(const struct facts *f, struct text *out);
+/* Say why this node sends no inotify events, if so. */
+void facts_put_events_reason(const struct facts *f, struct text *out);
 /* Add a sentence if the memory is full, or is foreseen to be. */
 void facts_put_memory_reason(const struct facts *f, struct text *out);
 /* Add a sentence that names the queues whose keys have had no worker for longer

@@ -390,6 +390,7 @@ static void set_status(struct json *j, const struct facts *f)
 	set_count(j, "clock_skew_ms", facts_clock_skew_ms(f));
 	set_reason(j, "clock_reason", f, facts_put_clock_reason);
 	set_reason(j, "voter_reason", f, voters_put_reason);
+	set_reason(j, "events_reason", f, facts_put_events_reason);
 	set_reason(j, "disk_reason", f, facts_put_disk_reason);
 	set_reason(j, "foreign_reason", f, facts_put_foreign_reason);
 	set_reason(j, "memory_reason", f, facts_put_memory_reason);

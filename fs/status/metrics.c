@@ -339,7 +339,8 @@ static void put_warnings(const struct facts *f, struct text *out)
 	} reasons[] = {{"disk", facts_put_disk_reason},
 		       {"foreign", facts_put_foreign_reason},
 		       {"memory", facts_put_memory_reason},
-		       {"voter", voters_put_reason}};
+		       {"voter", voters_put_reason},
+		       {"events", facts_put_events_reason}};
 
 	gauge(out, "keys_unstaffed", facts_top_lacks_workers(f),
 	      "Whether keys of the top level have had no worker for longer "

@@ -148,6 +148,7 @@ static void put_page_head(const struct facts *f, struct text *out)
 	if (n_missing > FACTS_ROWS)
 		text_printf(out, "; and %zu more", n_missing - FACTS_ROWS);
 	put_warning(f, voters_put_reason, out);
+	put_warning(f, facts_put_events_reason, out);
 	put_warning(f, facts_put_clock_reason, out);
 	put_warning(f, facts_put_disk_reason, out);
 	put_warning(f, facts_put_foreign_reason, out);

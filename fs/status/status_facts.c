@@ -37,6 +37,9 @@ void dir_status_facts(struct tree *t, unsigned needs, struct facts *out)
 		.expect = t->expect,
 		.restart_grace_ms = t->restart_grace_ms,
 		.is_persistent = t->journal != NULL,
+		.is_displaced = needs & FACTS_PEERS &&
+				t->is_displaced != NULL &&
+				t->is_displaced(t->data_of_owner),
 		.keeps_ms = ring_keeps_ms(t->ring, boot_ms()),
 		.has_gossip = needs & FACTS_GOSSIP && t->cluster != NULL,
 	};

@@ -31,6 +31,7 @@ struct tree *tree_create(const struct tree_config *config)
 	t->upgrade = xstrdup("none");
 	t->on_upgrade = config->on_upgrade;
 	t->write_backup = config->write_backup;
+	t->is_displaced = config->is_displaced;
 	t->data_of_owner = config->data;
 	t->cluster = config->cluster;
 	t->output = config->output;

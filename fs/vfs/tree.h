@@ -55,6 +55,8 @@ struct tree_config {
 	/* Write a backup to fd, in a forked child. Return 0 or a negative errno.
 	 * May be NULL. */
 	int (*write_backup)(void *data, int fd);
+	/* Return whether the mount has left its mountpoint. May be NULL. */
+	bool (*is_displaced)(void *data);
 	void *data;
 };
 

@@ -34,6 +34,7 @@ struct tree {
 	char *upgrade; /* content of status/upgrade */
 	int (*on_upgrade)(void *data, bool promotes); /* may be NULL */
 	int (*write_backup)(void *data, int fd);      /* may be NULL */
+	bool (*is_displaced)(void *data);	      /* may be NULL */
 	struct tree_backup *backups;		      /* a list */
 	void *data_of_owner;
 	struct cluster *cluster;     /* may be NULL */

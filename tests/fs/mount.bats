@@ -168,6 +168,25 @@ all_threads_use() { # LOG
 	[ ! -e "$S" ] || fail "a refused mount made a state"
 }
 
+@test "status warns that a node sends no events if only a bind mount is left" {
+	need root
+	one_node
+	mkdir "$M/../bound"
+	bound=$(realpath "$M/../bound")
+	mount --make-private "$M"
+	mount --bind "$M" "$bound"
+	run -0 ringfs status --check -m "$bound"
+	mount -t tmpfs none "$M"
+	run -1 ringfs status --check -m "$bound"
+	umount "$M"
+	run -0 ringfs status --check -m "$bound"
+	umount "$M"
+	run -1 ringfs status --check -m "$bound"
+	[[ $output == *inotify* ]]
+	jq -e .events_reason "$bound/status/json"
+	umount "$bound"
+}
+
 @test "files that were written while a node was down do not keep it down" {
 	one_node
 	stop_node a

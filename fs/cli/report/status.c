@@ -123,7 +123,7 @@ static void show_text(const json_t *document, const char *word, const char *dir)
 		"pid",		 "level",	  "level_reason",
 		"clock_reason",	 "disk_reason",	  "foreign_reason",
 		"memory_reason", "worker_reason", "cron_reason",
-		"voter_reason"};
+		"voter_reason",	 "events_reason"};
 	char *at = cli_printable(dir);
 
 	printf("%s\nmount %s\n", word, at);

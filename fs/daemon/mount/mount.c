@@ -15,6 +15,7 @@
 
 #include "fs/log/log.h"
 #include "fs/daemon/mount/mountpoint.h"
+#include "fs/daemon/mount/mounts.h"
 #include "fs/fuse/raw.h"
 #include "fs/vfs/pending.h"
 #include "gossip/base/buf.h"
@@ -44,6 +45,9 @@ struct mount {
 	struct fuse_buf buf; /* managed by libfuse; reused for each request */
 	uv_poll_t poll;
 	unsigned n_yields; /* turns that are left since mount_yield() */
+	int id;		   /* in mountinfo; -1: it was not at dir */
+	int mounts;	   /* has POLLPRI when any mount has changed */
+	bool is_displaced;
 	bool ready, ended;
 	bool is_resumed;	     /* libfuse cannot unmount it */
 	struct bytes_in handed_over; /* requests, until mount_go_on() */
@@ -115,6 +119,22 @@ static void end_mount(struct mount *m)
 struct fuse_session *mount_session(const struct mount *m)
 {
 	return m->session;
+}
+
+static void note_position(struct mount *m)
+{
+	m->mounts = open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC);
+	m->id = mounts_ring_at(m->dir);
+	m->is_displaced = m->id < 0;
+}
+
+bool mount_is_displaced(struct mount *m)
+{
+	struct pollfd changes = {.fd = m->mounts, .events = POLLPRI};
+
+	if (m->id >= 0 && poll(&changes, 1, 0) == 1)
+		m->is_displaced = mounts_ring_at(m->dir) != m->id;
+	return m->is_displaced;
 }
 
 void mount_yield(struct mount *m)
@@ -234,7 +254,7 @@ static struct mount *mount_create(const struct mount_config *config)
 	complaint[0] = '\0';
 	m->config = *config;
 	m->dir = xstrdup(config->dir);
-	m->device = -1;
+	m->device = m->mounts = -1;
 	m->session = session_make(config);
 	return m;
 }
@@ -265,6 +285,7 @@ int mount_start(const struct mount_config *config, struct mount **out,
 	if (rc != 0)
 		goto err_mounted;
 	m->poll.data = m;
+	note_position(m);
 	uv_poll_start(&m->poll, UV_READABLE, on_readable);
 	*out = m;
 	return 0;
@@ -287,6 +308,8 @@ static void mount_destroy(struct mount *m)
 	fuse_session_destroy(m->session);
 	if (m->device >= 0)
 		close(m->device);
+	if (m->mounts >= 0)
+		close(m->mounts);
 	free(m->init.base);
 	free(m->init_reply.base);
 	free(m->buf.mem);
@@ -467,6 +490,7 @@ int mount_resume(const struct mount_config *config, int fd, struct bytes_in *in,
 	}
 	m->is_resumed = true;
 	m->poll.data = m;
+	note_position(m);
 	m->handed_over = *in;
 	for (uint32_t n = bytes_u32(in); n > 0 && !in->bad; n--)
 		bytes_chunk(in);

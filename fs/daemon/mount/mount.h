@@ -43,6 +43,10 @@ int mount_start(const struct mount_config *config, struct mount **out,
 /* Return the session, which is borrowed until m is released. */
 struct fuse_session *mount_session(const struct mount *m);
 
+/* Return whether the mount was unmounted from its directory, or covered there. It is
+ * then in use through a bind mount, where the herald cannot reach it. */
+bool mount_is_displaced(struct mount *m);
+
 /* Receive fewer requests per turn of the loop for some ms, because the cluster
  * needs it, too. */
 void mount_yield(struct mount *m);
