@@ -164,9 +164,9 @@ static bool has_new_option(void)
 
 /* ---- The command ---- */
 
-static const char *why_text(struct span mark)
+static const char *why_text(struct span placeholder)
 {
-	switch (mark.at[1]) {
+	switch (placeholder.at[1]) {
 	case '#':
 		return "here; to number the items: nl -w1 | ringfs map "
 		       "--colsep '\\t'";
@@ -181,14 +181,14 @@ static const char *why_text(struct span mark)
 	}
 }
 
-static void warn_of_stray_mark(const char *verb)
+static void warn_of_stray_placeholder(const char *verb)
 {
-	struct span mark = template_stray_mark(&template);
+	struct span placeholder = template_stray_placeholder(&template);
 
-	if (mark.len == 0 || remote_is_host())
+	if (placeholder.len == 0 || remote_is_host())
 		return;
-	cli_say(verb, "warning: %.*s is plain text %s", (int)mark.len, mark.at,
-		why_text(mark));
+	cli_say(verb, "warning: %.*s is plain text %s", (int)placeholder.len,
+		placeholder.at, why_text(placeholder));
 }
 
 static void lend_script(struct pool *p)
@@ -292,7 +292,7 @@ static void parse_command(const struct cli *c, size_t n_words)
 		shell_warn_of_words(c->verb, c->args, n_words);
 	}
 	batch.pool.make_command = make_command;
-	warn_of_stray_mark(c->verb);
+	warn_of_stray_placeholder(c->verb);
 }
 
 static void check(const struct cli *c)

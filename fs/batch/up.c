@@ -21,7 +21,7 @@ static int run_fleet(const struct cli *c, struct fleet *f)
 		logins_add(&logins, c->verb, ":");
 	f->verb = c->verb;
 	f->logins = &logins;
-	f->place = batch != NULL ? batch : "up";
+	f->dir_id = batch != NULL ? batch : "up";
 	return fleet_run(f);
 }
 

@@ -12,7 +12,7 @@
 #include "fs/batch/hosts/basefile.h"
 #include "fs/batch/hosts/instance.h"
 #include "fs/batch/hosts/job.h"
-#include "fs/batch/hosts/place.h"
+#include "fs/batch/hosts/workdir.h"
 #include "fs/batch/hosts/state.h"
 #include "gossip/base/util.h"
 
@@ -23,7 +23,7 @@
 static const char *check_command(struct admission *a, struct text *said)
 {
 	const char *flaw = access(a->job->dir, X_OK) == 0
-				   ? basefile_put_all(a->place, a->job)
+				   ? basefile_put_all(a->workdir, a->job)
 				   : NULL;
 	int ends[2];
 
@@ -32,15 +32,15 @@ static const char *check_command(struct admission *a, struct text *said)
 	int null = open("/dev/null", O_RDWR | O_CLOEXEC);
 	int limits = memfd_create("limits", MFD_CLOEXEC);
 	pid_t pid =
-		job_spawn(a->job, ROLE_CHECKER, a->place,
+		job_spawn(a->job, ROLE_CHECKER, a->workdir,
 			  (int[]){null, limits >= 0 ? limits : null, ends[1]});
 
 	close(null);
 	close(ends[1]);
-	int status = place_await(pid, ends[0], said);
+	int status = workdir_await(pid, ends[0], said);
 
 	if (limits >= 0 &&
-	    pread(limits, a->limits, PLACE_VALUE_SIZE - 1, 0) < 0)
+	    pread(limits, a->limits, WORKDIR_VALUE_SIZE - 1, 0) < 0)
 		status = EX_OSERR;
 	if (limits >= 0)
 		close(limits);
@@ -49,16 +49,16 @@ static const char *check_command(struct admission *a, struct text *said)
 	if (status == PROC_NOT_EXECUTABLE || status == PROC_NOT_FOUND ||
 	    status == EX_USAGE)
 		a->report->command_status = (unsigned)status;
-	return said->len > 0 ? place_last_line(said)
+	return said->len > 0 ? workdir_last_line(said)
 			     : "cannot check the command";
 }
 
 static bool is_only_caller(const struct admission *a)
 {
-	for (int ms = 0; ms < LEAVING_MS && place_holder_of(a->callers) != 0;
+	for (int ms = 0; ms < LEAVING_MS && workdir_holder_of(a->callers) != 0;
 	     ms += STEP_MS)
 		poll(NULL, 0, STEP_MS);
-	return place_holder_of(a->callers) == 0;
+	return workdir_holder_of(a->callers) == 0;
 }
 
 /* Stop the commands of the stored job, because `setting` has changed. */
@@ -67,7 +67,7 @@ static void retire_job(struct admission *a, const struct job *stored,
 {
 	bool discards = stored->queue[0] != '\0' &&
 			strcmp(stored->queue, a->job->queue) != 0;
-	bool was_running = state_holder(a->place, LOCK_WORKERS) != 0;
+	bool was_running = state_holder(a->workdir, LOCK_WORKERS) != 0;
 	char *line = xasprintf(
 		"%s has changed since the last run; %s%s", setting,
 		was_running ? "running commands are stopped, and " : "",
@@ -77,10 +77,10 @@ static void retire_job(struct admission *a, const struct job *stored,
 
 	frames_put(a->wire, FRAME_WARNING, line, strlen(line));
 	free(line);
-	keeper_pause(a->place);
-	keeper_stop(a->place);
+	keeper_pause(a->workdir);
+	keeper_stop(a->workdir);
 	if (discards)
-		keeper_remove_queue(a->place, stored->queue);
+		keeper_remove_queue(a->workdir, stored->queue);
 }
 
 /* Replace the stored job. setting is from job_difference(). A job that cannot run
@@ -89,7 +89,7 @@ static const char *replace_job(struct admission *a, const struct job *stored,
 			       const char *setting, struct text *said)
 {
 	bool replaces_files = !job_has_same_files(stored, a->job);
-	bool is_new = state_read(a->place) == STATE_NEW;
+	bool is_new = state_read(a->workdir) == STATE_NEW;
 
 	if (setting != NULL && !is_new && replaces_files)
 		retire_job(a, stored, setting);
@@ -101,8 +101,8 @@ static const char *replace_job(struct admission *a, const struct job *stored,
 		retire_job(a, stored, setting);
 	/* A job without a recorded state would look like a legacy batch. */
 	if (is_new)
-		state_move(a->place, STATE_NEW);
-	int rc = job_save(a->place, a->job);
+		state_move(a->workdir, STATE_NEW);
+	int rc = job_save(a->workdir, a->job);
 
 	return rc < 0 ? strerror(-rc) : NULL;
 }
@@ -112,19 +112,19 @@ const char *admission_run(struct admission *a, struct text *said)
 	const char *setting = NULL, *flaw = NULL;
 	struct job stored;
 
-	a->report->state = state_read(a->place);
-	a->report->conflict = job_find_legacy(a->place, a->job);
+	a->report->state = state_read(a->workdir);
+	a->report->conflict = job_find_legacy(a->workdir, a->job);
 	if (a->report->conflict != CONFLICT_NONE)
 		return "an older version of ringfs started this batch on the "
 		       "host";
 	if (a->report->state == STATE_KEPT &&
-	    (!a->job->retries_failed || state_is_expired(a->place))) {
-		instance_look(a->place, &a->report->former, NULL);
-		keeper_reset(a->place);
+	    (!a->job->retries_failed || state_is_expired(a->workdir))) {
+		instance_look(a->workdir, &a->report->former, NULL);
+		keeper_reset(a->workdir);
 	}
-	if (job_load(a->place, &stored))
+	if (job_load(a->workdir, &stored))
 		setting = job_difference(&stored, a->job);
-	else if (state_is_legacy(a->place))
+	else if (state_is_legacy(a->workdir))
 		setting = "the version of ringfs";
 	if (setting == NULL || is_only_caller(a)) {
 		flaw = replace_job(a, &stored, setting, said);
@@ -134,7 +134,7 @@ const char *admission_run(struct admission *a, struct text *said)
 			    "another map is running this batch, and %s "
 			    "differs; stop that map, or wait for it",
 			    setting);
-		flaw = place_last_line(said);
+		flaw = workdir_last_line(said);
 	}
 	job_finish(&stored);
 	return flaw;

@@ -9,12 +9,12 @@
 
 /* All members are borrowed. */
 struct admission {
-	const char *place;
+	const char *workdir;
 	struct job *job;
 	int callers;	       /* the descriptor of our LOCK_CALLERS */
 	struct frames *wire;   /* gets warnings for the user */
 	struct report *report; /* gets what was found */
-	char *limits; /* gets the checker's output; PLACE_VALUE_SIZE zero bytes */
+	char *limits; /* gets the checker's output; WORKDIR_VALUE_SIZE zero bytes */
 };
 
 /* Hold LOCK_ADMITTING during this call. Returns why the job was refused, which may

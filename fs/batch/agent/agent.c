@@ -20,7 +20,7 @@
 #include "fs/batch/hosts/link.h"
 #include "fs/batch/hosts/net.h"
 #include "fs/batch/hosts/instance.h"
-#include "fs/batch/hosts/place.h"
+#include "fs/batch/hosts/workdir.h"
 #include "fs/batch/hosts/standing.h"
 #include "fs/batch/hosts/state.h"
 #include "fs/cli/verb.h"
@@ -35,7 +35,7 @@
 #define BACKLOG_BYTES (1 << 20)
 
 struct agent {
-	const char *place, *up_place; /* the second may be NULL */
+	const char *workdir, *up_workdir; /* the second may be NULL */
 	char *own_dir, *standing_dir; /* of the nodes; the second may be NULL */
 	const char *node_dir;	      /* the one of them that is used */
 	struct frames wire;
@@ -45,7 +45,7 @@ struct agent {
 	int listener;	      /* holds the port until the node needs it */
 	unsigned port;	      /* the listener's */
 	bool moves;	      /* the node must move to that port */
-	char limits[PLACE_VALUE_SIZE]; /* as the checker printed them */
+	char limits[WORKDIR_VALUE_SIZE]; /* as the checker printed them */
 	bool has_job, works, is_over, is_node_down;
 	uint64_t heard_ms, report_ms, soon_ms;
 
@@ -96,12 +96,12 @@ static void report(struct agent *a)
 	instance_look(a->own_dir, &r->own, NULL);
 	if (a->listener >= 0)
 		r->own.port = a->port;
-	if (a->standing_dir != NULL && !place_has(a->place, "options"))
+	if (a->standing_dir != NULL && !workdir_has(a->workdir, "options"))
 		instance_look(a->standing_dir, &r->standing, NULL);
 	r->lacks_room =
 		a->works && !instance_has_room(a->node_dir, WORK_ROOM_MIB);
-	r->was_guest = state_is_guest(a->place);
-	state_discarded(a->place, r->discarded);
+	r->was_guest = state_is_guest(a->workdir);
+	state_discarded(a->workdir, r->discarded);
 	snprintf(r->mount, sizeof(r->mount), "%s/mnt", a->node_dir);
 	message_report(&(struct codec){.out = &b}, r);
 	frames_put_buf(&a->wire, FRAME_REPORT, &b);
@@ -115,7 +115,7 @@ static void report(struct agent *a)
 
 static bool is_for_up(const struct agent *a)
 {
-	return strcmp(strrchr(a->place, '-'), "-up") == 0;
+	return strcmp(strrchr(a->workdir, '-'), "-up") == 0;
 }
 
 /* login is empty until the caller has sent it. */
@@ -124,10 +124,11 @@ static void find_nodes(struct agent *a, const char *login)
 	free(a->own_dir);
 	free(a->standing_dir);
 	if (is_for_up(a)) {
-		a->own_dir = standing_dir(a->place, a->place, login);
+		a->own_dir = standing_dir(a->workdir, a->workdir, login);
 	} else {
-		a->own_dir = xstrdup(a->place);
-		a->standing_dir = standing_dir(a->place, a->up_place, login);
+		a->own_dir = xstrdup(a->workdir);
+		a->standing_dir =
+			standing_dir(a->workdir, a->up_workdir, login);
 	}
 	a->node_dir = a->own_dir;
 }
@@ -139,7 +140,7 @@ static void identify(struct agent *a)
 
 	cli_read_file(AT_FDCWD, "/proc/sys/kernel/random/boot_id", &all);
 	if (stat(a->own_dir, &st) < 0)
-		stat(a->place, &st);
+		stat(a->workdir, &st);
 	text_printf(&all, "%ju %ju", (uintmax_t)st.st_dev,
 		    (uintmax_t)st.st_ino);
 	item_digest(all.base, all.len, a->report.id);
@@ -152,7 +153,7 @@ static bool is_port_kept(const struct agent *a)
 	struct strings others = {0};
 	struct node_facts node = {0};
 
-	place_list_others(a->place, &others);
+	workdir_list_others(a->workdir, &others);
 	for (size_t i = 0; i < others.n && node.port != a->port; i++)
 		if (state_read(others.at[i].base) == STATE_KEPT)
 			instance_look(others.at[i].base, &node, NULL);
@@ -187,7 +188,7 @@ static void send_warnings(struct agent *a)
 	struct text lines = {0};
 	char *rest = NULL;
 
-	standing_warn(a->place, a->own_dir, &lines);
+	standing_warn(a->workdir, a->own_dir, &lines);
 	text_add(&lines, "", 1);
 	for (char *line = strtok_r(lines.base, "\n", &rest); line != NULL;
 	     line = strtok_r(NULL, "\n", &rest))
@@ -206,7 +207,7 @@ static void take_job(struct agent *a, struct bytes_in rest)
 
 	a->has_job = true;
 	if (is_batch)
-		state_replace_agent(a->place, caller_id);
+		state_replace_agent(a->workdir, caller_id);
 	bytes_copy(&rest, login, least(bytes_left(&rest), sizeof(login) - 1));
 	find_nodes(a, login);
 	if ((a->job.goal == GOAL_UP || a->job.goal == GOAL_STOP) &&
@@ -215,12 +216,12 @@ static void take_job(struct agent *a, struct bytes_in rest)
 	} else if (is_batch || a->job.goal == GOAL_UP) {
 		if (!is_batch)
 			send_warnings(a);
-		keeper_sweep(a->place);
+		keeper_sweep(a->workdir);
 		flaw = instance_prepare(a->own_dir, is_batch,
-					state_holder(a->place, LOCK_KEEPER));
+					state_holder(a->workdir, LOCK_KEEPER));
 		if (flaw == NULL && is_batch) {
-			int lock = state_lock(a->place, LOCK_ADMITTING);
-			struct admission admission = {.place = a->place,
+			int lock = state_lock(a->workdir, LOCK_ADMITTING);
+			struct admission admission = {.workdir = a->workdir,
 						      .job = &a->job,
 						      .callers = a->callers,
 						      .wire = &a->wire,
@@ -267,37 +268,37 @@ static void start(struct agent *a, struct codec *c)
 		fail(a, "cannot start the node");
 		return;
 	}
-	enum batch_state state = state_read(a->place);
+	enum batch_state state = state_read(a->workdir);
 
 	if (wish.is_batch && (state == STATE_NEW || state == STATE_KEPT))
-		state_move(a->place, STATE_PAUSED);
+		state_move(a->workdir, STATE_PAUSED);
 	close_fd(&a->listener);
 	if (wish.start.is_guest && a->standing_dir != NULL) {
 		a->node_dir = a->standing_dir;
 		wish = (struct instance_wish){.is_restart = true};
-		state_set_guest(a->place,
+		state_set_guest(a->workdir,
 				a->job.keeps_queue ? "" : a->job.queue,
 				a->node_dir);
 	}
 	if (a->node_dir == a->own_dir &&
-	    state_is_guest(a->place)) { /* after --fresh */
-		keeper_pause(a->place);
-		keeper_stop(a->place);
+	    state_is_guest(a->workdir)) { /* after --fresh */
+		keeper_pause(a->workdir);
+		keeper_stop(a->workdir);
 		if (a->report.standing.is_ready && !a->job.keeps_queue)
-			keeper_begin_removal(a->place, a->job.queue);
-		state_unset_guest(a->place);
+			keeper_begin_removal(a->workdir, a->job.queue);
+		state_unset_guest(a->workdir);
 	}
 	if (wish.start.notes_discard)
-		state_set_discarded(a->place, wish.start.replaces);
+		state_set_discarded(a->workdir, wish.start.replaces);
 	/* A keeper would restart the old node, whose wait for a quorum holds up
 	 * the new one. */
 	if (wish.start.replaces[0] != '\0') {
-		keeper_pause(a->place);
-		keeper_stop(a->place);
+		keeper_pause(a->workdir);
+		keeper_stop(a->workdir);
 	} else if (a->job.goal == GOAL_BATCH) {
-		keeper_start(a->place, a->node_dir, a->job.queue);
+		keeper_start(a->workdir, a->node_dir, a->job.queue);
 	}
-	a->busy_daemon = state_holder(a->place, LOCK_WORKERS) != 0
+	a->busy_daemon = state_holder(a->workdir, LOCK_WORKERS) != 0
 				 ? instance_pid(a->node_dir)
 				 : 0;
 	a->starter = instance_start(a->node_dir, &wish, ends[1]);
@@ -308,7 +309,7 @@ static void start(struct agent *a, struct codec *c)
 static void reap_starter(struct agent *a)
 {
 	struct text said = {0};
-	int status = place_await(a->starter, a->starter_errors, &said);
+	int status = workdir_await(a->starter, a->starter_errors, &said);
 
 	a->starter_errors = -1;
 	a->starter = 0;
@@ -317,9 +318,9 @@ static void reap_starter(struct agent *a)
 		warn_user(a, "its node had to restart to change its address or "
 			     "role, so its running commands start again");
 	if (status == 0 && a->job.goal == GOAL_BATCH)
-		keeper_start(a->place, a->node_dir, a->job.queue);
+		keeper_start(a->workdir, a->node_dir, a->job.queue);
 	if (status == 0 && a->job.goal == GOAL_UP)
-		standing_remember(a->place, a->own_dir);
+		standing_remember(a->workdir, a->own_dir);
 	report(a);
 	if (status == 0)
 		frames_put(&a->wire, FRAME_STARTED, NULL, 0);
@@ -332,14 +333,14 @@ static void reap_starter(struct agent *a)
 
 static void work(struct agent *a)
 {
-	int rc = place_set(a->place, "limits", a->limits);
+	int rc = workdir_set(a->workdir, "limits", a->limits);
 
 	if (rc == 0)
-		rc = state_move(a->place, STATE_RUNNING);
+		rc = state_move(a->workdir, STATE_RUNNING);
 	a->works = true;
 	a->soon_ms = 0;
-	keeper_start(a->place, a->node_dir, a->job.queue);
-	keeper_wake(a->place);
+	keeper_start(a->workdir, a->node_dir, a->job.queue);
+	keeper_wake(a->workdir);
 	if (rc < 0)
 		fail(a, strerror(-rc));
 }
@@ -347,9 +348,9 @@ static void work(struct agent *a)
 /* Another caller of the same batch may have stopped or finished it. */
 static void keep_working(struct agent *a)
 {
-	state_touch(a->place);
-	if (a->works && (state_read(a->place) != STATE_RUNNING ||
-			 state_holder(a->place, LOCK_KEEPER) == 0))
+	state_touch(a->workdir);
+	if (a->works && (state_read(a->workdir) != STATE_RUNNING ||
+			 state_holder(a->workdir, LOCK_KEEPER) == 0))
 		work(a);
 }
 
@@ -406,7 +407,7 @@ static void pass_messages(struct agent *a)
 /* Forward the lines that the worker has left, and remove them. */
 static void pass_warnings(struct agent *a)
 {
-	char *path = xasprintf("%s/warnings", a->place), line[4096];
+	char *path = xasprintf("%s/warnings", a->workdir), line[4096];
 	FILE *f = fopen(path, "r+e");
 
 	free(path);
@@ -445,36 +446,38 @@ static bool remove_standing(const struct agent *a)
 	if (!instance_stop(a->own_dir))
 		return false;
 	instance_disown(a->own_dir);
-	return place_remove(a->own_dir) == 0;
+	return workdir_remove(a->own_dir) == 0;
 }
 
 static bool destroy(struct agent *a)
 {
 	if (a->starter > 0) {
 		kill(-a->starter, SIGTERM);
-		place_end_child(a->starter, SIGTERM);
+		workdir_end_child(a->starter, SIGTERM);
 		a->starter = 0;
 	}
 	if (a->job.goal == GOAL_REMOVE)
 		standing_forget(a->own_dir);
-	bool is_gone = strcmp(a->own_dir, a->place) == 0 || remove_standing(a);
+	bool is_gone =
+		strcmp(a->own_dir, a->workdir) == 0 || remove_standing(a);
 
 	if (is_gone && a->job.goal == GOAL_REMOVE)
-		is_gone = keeper_clear_guests(a->place, a->own_dir);
+		is_gone = keeper_clear_guests(a->workdir, a->own_dir);
 	if (is_for_up(a))
 		standing_remove_empty();
-	return keeper_clear(a->place) && is_gone;
+	return keeper_clear(a->workdir) && is_gone;
 }
 
 static const char *leave(const struct agent *a, struct text *said)
 {
 	if (a->report.own.ring[0] == '\0' || instance_pid(a->own_dir) == 0)
 		return NULL;
-	return place_run((const char *[]){"ringfs", "leave", "-m",
-					  place_path(a->own_dir, "mnt"), NULL},
-			 said) == EX_OK
+	return workdir_run((const char *[]){"ringfs", "leave", "-m",
+					    workdir_path(a->own_dir, "mnt"),
+					    NULL},
+			   said) == EX_OK
 		       ? NULL
-		       : place_last_line(said);
+		       : workdir_last_line(said);
 }
 
 /* Remove the work directory if no node was ever started in it. */
@@ -484,9 +487,9 @@ static void tidy_up(struct agent *a)
 
 	if (a->starter != 0)
 		reap_starter(a);
-	if (place_holder_of(a->callers) != 0 || state_is_guest(a->place))
+	if (workdir_holder_of(a->callers) != 0 || state_is_guest(a->workdir))
 		return;
-	if (place_has(a->own_dir, "state/started") ||
+	if (workdir_has(a->own_dir, "state/started") ||
 	    (is_up && (instance_has_served(a->own_dir) ||
 		       instance_is_orphan(a->own_dir))))
 		return;
@@ -502,13 +505,13 @@ static const char *conclude(struct agent *a, enum batch_state outcome)
 {
 	if (outcome == STATE_FAILED && a->starter != 0)
 		reap_starter(a);
-	if (!state_is_legacy(a->place))
-		state_move(a->place, outcome);
-	if (place_holder_of(a->callers) != 0)
+	if (!state_is_legacy(a->workdir))
+		state_move(a->workdir, outcome);
+	if (workdir_holder_of(a->callers) != 0)
 		return NULL;
-	if (outcome == STATE_FAILED && state_read(a->place) >= STATE_FAILED)
-		return keeper_shelve(a->place) ? NULL
-					       : "its daemon did not stop";
+	if (outcome == STATE_FAILED && state_read(a->workdir) >= STATE_FAILED)
+		return keeper_shelve(a->workdir) ? NULL
+						 : "its daemon did not stop";
 	return destroy(a) ? NULL : "some files could not be removed";
 }
 
@@ -518,13 +521,13 @@ static void end(struct agent *a, enum ending how)
 	const char *why = how == END_LEAVE ? leave(a, &said) : NULL;
 
 	if (a->reader > 0)
-		place_end_child(a->reader, SIGKILL);
+		workdir_end_child(a->reader, SIGKILL);
 	a->reader = 0;
 	if (a->report.conflict !=
 	    CONFLICT_NONE) /* the batch here is not ours */
 		how = END_DETACH;
 	if (how == END_PAUSE)
-		keeper_pause(a->place);
+		keeper_pause(a->workdir);
 	/* An orphan may have the last copy of its keys in memory. */
 	if (how == END_STOP && !instance_is_orphan(a->own_dir) &&
 	    !instance_stop(a->own_dir))
@@ -548,7 +551,7 @@ static void hear_end(struct agent *a, struct bytes_in body)
 {
 	end(a, (enum ending)bytes_u8(&body));
 	if (bytes_u8(&body) != 0 && a->report.discarded[0] != '\0')
-		state_set_discarded(a->place, a->report.discarded);
+		state_set_discarded(a->workdir, a->report.discarded);
 }
 
 /* ---- The loop ---- */
@@ -651,7 +654,7 @@ static void turn(struct agent *a)
 		end(a, END_DETACH);
 }
 
-static bool is_place(const char *path)
+static bool is_workdir(const char *path)
 {
 	const char *name = strrchr(path, '/');
 	const char *dash = name != NULL && strncmp(name, "/ringfs-", 8) == 0
@@ -666,18 +669,18 @@ static int run_agent(int argc, char **argv)
 	static struct agent a = {
 		.listener = -1, .starter_errors = -1, .reader_errors = -1};
 
-	if (argc != 3 || !is_place(argv[1]))
+	if (argc != 3 || !is_workdir(argv[1]))
 		cli_usage("agent",
 			  "only 'up', 'down' and 'map' use this subcommand");
-	a.place = argv[1];
-	a.up_place = argv[2][0] != '\0' ? argv[2] : NULL;
-	a.entered = place_enter(a.place);
-	a.callers = a.entered < 0 ? -1 : state_lock(a.place, LOCK_CALLERS);
+	a.workdir = argv[1];
+	a.up_workdir = argv[2][0] != '\0' ? argv[2] : NULL;
+	a.entered = workdir_enter(a.workdir);
+	a.callers = a.entered < 0 ? -1 : state_lock(a.workdir, LOCK_CALLERS);
 	if (a.callers < 0) {
-		cli_say("agent", "%s: %s", a.place, strerror(errno));
+		cli_say("agent", "%s: %s", a.workdir, strerror(errno));
 		return EX_OSERR;
 	}
-	place_program();
+	workdir_program();
 	title_enable();
 	find_nodes(&a, "");
 	unsetenv("NOTIFY_SOCKET");

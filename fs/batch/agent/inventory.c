@@ -14,7 +14,7 @@
 #include "fs/batch/hosts/job.h"
 #include "fs/batch/agent/keeper.h"
 #include "fs/batch/hosts/link.h"
-#include "fs/batch/hosts/place.h"
+#include "fs/batch/hosts/workdir.h"
 #include "fs/batch/hosts/state.h"
 #include "fs/cli/verb.h"
 #include "fs/text/quote.h"
@@ -51,10 +51,11 @@ static void set_command(json_t *batch, const struct job *job)
 }
 
 /* queue is NULL if the node is not running. */
-static void set_progress(json_t *batch, const char *place, const json_t *queue)
+static void set_progress(json_t *batch, const char *workdir,
+			 const json_t *queue)
 {
 	struct state_progress p = queue != NULL ? state_progress_of(queue)
-						: state_progress(place);
+						: state_progress(workdir);
 
 	set_number(batch, "items", p.n_items);
 	set_number(batch, "done", p.n_done);
@@ -79,37 +80,38 @@ static void set_keys(json_t *batch, const json_t *status, const json_t *queue,
 	json_object_set_new(batch, list, keys);
 }
 
-static const char *state_word(const char *place, const json_t *status)
+static const char *state_word(const char *workdir, const json_t *status)
 {
-	enum batch_state state = state_read(place);
+	enum batch_state state = state_read(workdir);
 
 	if (state == STATE_FAILED || state == STATE_KEPT)
 		return "failed";
-	if (state == STATE_PAUSED || state_holder(place, LOCK_KEEPER) == 0)
+	if (state == STATE_PAUSED || state_holder(workdir, LOCK_KEEPER) == 0)
 		return "stopped";
 	if (strcmp(nodes_word(status, "state"), "ready") != 0)
 		return "no-quorum";
-	if (state_holder(place, LOCK_CALLERS) != 0)
+	if (state_holder(workdir, LOCK_CALLERS) != 0)
 		return "attached";
-	return state_holder(place, LOCK_BLOCKED) != 0 ? "blocked" : "detached";
+	return state_holder(workdir, LOCK_BLOCKED) != 0 ? "blocked"
+							: "detached";
 }
 
-static json_t *describe(const char *place)
+static json_t *describe(const char *workdir)
 {
-	char *node_dir = state_node_dir(place);
+	char *node_dir = state_node_dir(workdir);
 	json_t *status = instance_status(node_dir), *batch = json_object();
 	struct job job;
 
-	if (!job_load(place, &job))
+	if (!job_load(workdir, &job))
 		job = (struct job){0};
 	const json_t *queue = instance_queue(status, job.queue);
 
-	set_string(batch, "id", strrchr(place, '-') + 1);
+	set_string(batch, "id", strrchr(workdir, '-') + 1);
 	set_string(batch, "queue", job.queue);
-	set_string(batch, "state", state_word(place, status));
+	set_string(batch, "state", state_word(workdir, status));
 	set_string(batch, "directory", job.dir);
 	set_command(batch, &job);
-	set_progress(batch, place, queue);
+	set_progress(batch, workdir, queue);
 	set_keys(batch, status, queue, "running_keys");
 	set_keys(batch, status, queue, "retrying_keys");
 	set_keys(batch, status, queue, "parked_keys");
@@ -122,15 +124,15 @@ static json_t *describe(const char *place)
 static void add_batches(json_t *batches, const char *base, const char *stem)
 {
 	char *sibling = xasprintf("%s/%s-up", base, stem);
-	struct strings places = {0};
+	struct strings workdirs = {0};
 
 	keeper_sweep(sibling);
-	place_list_others(sibling, &places);
-	for (size_t i = 0; i < places.n; i++)
-		if (state_read(places.at[i].base) != STATE_NEW)
+	workdir_list_others(sibling, &workdirs);
+	for (size_t i = 0; i < workdirs.n; i++)
+		if (state_read(workdirs.at[i].base) != STATE_NEW)
 			json_array_append_new(batches,
-					      describe(places.at[i].base));
-	strings_finish(&places);
+					      describe(workdirs.at[i].base));
+	strings_finish(&workdirs);
 	free(sibling);
 }
 
@@ -188,7 +190,7 @@ static int run_survey(int argc, char **argv)
 			  "only 'queues -S' and 'top -S' use this subcommand");
 	/* Clean up first, so that nothing remains if this process is killed. */
 	if (strstr(argv[1], "-survey.") != NULL) {
-		unlink(place_path(argv[1], "ringfs"));
+		unlink(workdir_path(argv[1], "ringfs"));
 		rmdir(argv[1]);
 	}
 	buf_put(&wire.unsent, LINK_GREETING, strlen(LINK_GREETING));

@@ -15,7 +15,7 @@
 #include "fs/batch/hosts/basefile.h"
 #include "fs/batch/hosts/job.h"
 #include "fs/batch/hosts/instance.h"
-#include "fs/batch/hosts/place.h"
+#include "fs/batch/hosts/workdir.h"
 #include "fs/batch/hosts/state.h"
 #include "fs/front/title.h"
 #include "gossip/base/duration.h"
@@ -27,7 +27,7 @@
 #define MISSES_MAX 3 /* a new queue may not have reached this node yet */
 
 struct keeper {
-	const char *place, *node_dir, *queue;
+	const char *workdir, *node_dir, *queue;
 	pid_t worker, starter; /* 0: none */
 	int worker_lock;
 	struct job job;			/* of the worker */
@@ -36,52 +36,52 @@ struct keeper {
 	unsigned n_misses; /* successive looks that found the queue removed */
 };
 
-static void await_unlocked(const char *place, enum state_lock lock)
+static void await_unlocked(const char *workdir, enum state_lock lock)
 {
-	for (int ms = 0; ms < WAIT_MS && state_holder(place, lock) != 0;
+	for (int ms = 0; ms < WAIT_MS && state_holder(workdir, lock) != 0;
 	     ms += STEP_MS)
 		poll(NULL, 0, STEP_MS);
 }
 
-static void signal_keeper(const char *place, int signo)
+static void signal_keeper(const char *workdir, int signo)
 {
-	pid_t pid = state_holder(place, LOCK_KEEPER);
+	pid_t pid = state_holder(workdir, LOCK_KEEPER);
 
 	if (pid != 0)
 		kill(pid, signo);
 }
 
-static void remove_guest_queue(const char *place)
+static void remove_guest_queue(const char *workdir)
 {
-	char *queue = state_guest_queue(place);
+	char *queue = state_guest_queue(workdir);
 
 	if (queue != NULL)
-		keeper_remove_queue(place, queue);
+		keeper_remove_queue(workdir, queue);
 	free(queue);
 }
 
 /* The next run sends the base files again. */
-static bool shelve(const char *place)
+static bool shelve(const char *workdir)
 {
-	if (state_move(place, STATE_KEPT) < 0)
+	if (state_move(workdir, STATE_KEPT) < 0)
 		return true;
-	state_touch(place);
-	basefile_remove_all(place);
-	return instance_stop(place);
+	state_touch(workdir);
+	basefile_remove_all(workdir);
+	return instance_stop(workdir);
 }
 
-static bool remove_all(const char *place)
+static bool remove_all(const char *workdir)
 {
 	/* All nodes of a delivered batch stop, so none could take over. */
-	bool is_stopped = state_read(place) == STATE_DELIVERED
-				  ? instance_stop_now(place)
-				  : instance_stop(place);
+	bool is_stopped = state_read(workdir) == STATE_DELIVERED
+				  ? instance_stop_now(workdir)
+				  : instance_stop(workdir);
 
-	basefile_remove_all(place);
+	basefile_remove_all(workdir);
 	/* If we are killed after this call, the remaining files are not
 	 * mistaken for a node's state. */
-	instance_disown(place);
-	return is_stopped && place_remove(place) == 0;
+	instance_disown(workdir);
+	return is_stopped && workdir_remove(workdir) == 0;
 }
 
 /* ---- The keeper's process ---- */
@@ -97,7 +97,7 @@ static void stop_worker(struct keeper *k)
 {
 	if (k->worker == 0)
 		return;
-	place_end_child(k->worker, SIGQUIT);
+	workdir_end_child(k->worker, SIGQUIT);
 	forget_worker(k);
 }
 
@@ -105,9 +105,9 @@ static void stop_worker(struct keeper *k)
  * and then finds no lock, knows that nothing runs. */
 static void start_worker(struct keeper *k)
 {
-	k->worker_lock = state_lock(k->place, LOCK_WORKERS);
-	if (state_read(k->place) == STATE_RUNNING &&
-	    job_load(k->place, &k->job))
+	k->worker_lock = state_lock(k->workdir, LOCK_WORKERS);
+	if (state_read(k->workdir) == STATE_RUNNING &&
+	    job_load(k->workdir, &k->job))
 		k->worker = job_spawn(&k->job, ROLE_WORKER, k->node_dir,
 				      (int[]){0, 1, 2});
 	if (k->worker <= 0)
@@ -116,7 +116,7 @@ static void start_worker(struct keeper *k)
 
 static void tend_worker(struct keeper *k)
 {
-	enum batch_state state = state_read(k->place);
+	enum batch_state state = state_read(k->workdir);
 
 	if (k->worker != 0 && waitpid(k->worker, NULL, WNOHANG) != 0) {
 		forget_worker(k);
@@ -131,8 +131,8 @@ static void tend_worker(struct keeper *k)
 		start_worker(k);
 	/* Another batch with the same file may have ended. */
 	for (size_t i = 0; k->worker != 0 && i < k->job.paths.n; i++)
-		if (!place_has(k->job.dir, k->job.paths.at[i].base))
-			basefile_put_all(k->place, &k->job);
+		if (!workdir_has(k->job.dir, k->job.paths.at[i].base))
+			basefile_put_all(k->workdir, &k->job);
 }
 
 static void tend_node(struct keeper *k)
@@ -144,10 +144,10 @@ static void tend_node(struct keeper *k)
 		return;
 	k->starter = 0;
 	if (boot_ms() < k->starter_ms ||
-	    !place_has(k->place, "state/started") ||
-	    instance_pid(k->place) != 0)
+	    !workdir_has(k->workdir, "state/started") ||
+	    instance_pid(k->workdir) != 0)
 		return;
-	k->starter = instance_start(k->place, &wish, STDERR_FILENO);
+	k->starter = instance_start(k->workdir, &wish, STDERR_FILENO);
 	k->starter_ms = boot_ms() + RESTART_MS;
 }
 
@@ -155,7 +155,7 @@ static void tend_node(struct keeper *k)
 static bool is_guest_queue_gone(const struct keeper *k)
 {
 	char *path = xasprintf("%s/mnt/queues/%s", k->node_dir, k->queue);
-	bool is_gone = state_is_guest(k->place) && access(path, F_OK) < 0 &&
+	bool is_gone = state_is_guest(k->workdir) && access(path, F_OK) < 0 &&
 		       errno == ENOENT;
 
 	free(path);
@@ -180,13 +180,13 @@ static void look_at_queue(struct keeper *k)
 	if (queue != NULL) {
 		const char *keep =
 			nodes_word(json_object_get(queue, "policy"), "keep");
-		uint64_t ms = state_keep_s(k->place) * SECOND_MS;
+		uint64_t ms = state_keep_s(k->workdir) * SECOND_MS;
 
 		duration_parse(keep, &rule, &ms, why);
-		state_set_keep(k->place, ms / SECOND_MS);
+		state_set_keep(k->workdir, ms / SECOND_MS);
 		if (facts.is_ready && nodes_number(queue, "running") > 0)
 			k->busy_ms = boot_ms();
-		state_set_progress(k->place, state_progress_of(queue));
+		state_set_progress(k->workdir, state_progress_of(queue));
 	}
 	json_decref(status);
 }
@@ -200,33 +200,33 @@ static bool has_ended_elsewhere(const struct keeper *k)
 
 static bool is_abandoned(struct keeper *k)
 {
-	if (state_holder(k->place, LOCK_CALLERS) != 0) {
+	if (state_holder(k->workdir, LOCK_CALLERS) != 0) {
 		k->busy_ms = boot_ms();
 		k->n_misses = 0;
 		return false;
 	}
-	enum batch_state state = state_read(k->place);
+	enum batch_state state = state_read(k->workdir);
 
-	state_touch(k->place);
+	state_touch(k->workdir);
 	return (state != STATE_PAUSED && state != STATE_RUNNING) ||
 	       has_ended_elsewhere(k) ||
-	       (boot_ms() - k->busy_ms) / SECOND_MS >= state_keep_s(k->place);
+	       (boot_ms() - k->busy_ms) / SECOND_MS >= state_keep_s(k->workdir);
 }
 
 /* A caller that has just connected keeps the batch, and starts another keeper. */
 static void clean_up(const struct keeper *k)
 {
-	const char *place = k->place;
-	enum batch_state state = state_read(place);
+	const char *workdir = k->workdir;
+	enum batch_state state = state_read(workdir);
 
-	if (state_try_lock(place, LOCK_CALLERS) < 0 && state != STATE_NEW)
+	if (state_try_lock(workdir, LOCK_CALLERS) < 0 && state != STATE_NEW)
 		return;
 	if (state == STATE_FAILED || state == STATE_KEPT) {
-		shelve(place);
+		shelve(workdir);
 	} else {
 		if (!has_ended_elsewhere(k)) /* a new run may have the name */
-			remove_guest_queue(place);
-		remove_all(place);
+			remove_guest_queue(workdir);
+		remove_all(workdir);
 	}
 }
 
@@ -243,14 +243,14 @@ static _Noreturn void keep(struct keeper *k, const sigset_t *signals)
 			look_at_queue(k);
 		is_over = signo != SIGTERM && is_abandoned(k);
 	}
-	if (state_read(k->place) == STATE_FAILED)
+	if (state_read(k->workdir) == STATE_FAILED)
 		look_at_queue(k); /* for the final progress */
 	stop_worker(k);
 	if (k->starter > 0) {
 		kill(-k->starter, SIGTERM);
-		place_end_child(k->starter, SIGTERM);
+		workdir_end_child(k->starter, SIGTERM);
 	}
-	if (state_read(k->place) == STATE_FAILED)
+	if (state_read(k->workdir) == STATE_FAILED)
 		look_at_queue(k); /* for the final keep time */
 	if (is_over)
 		clean_up(k);
@@ -279,23 +279,24 @@ static _Noreturn void be_keeper(struct keeper *k, int ready)
 	close_standard_streams();
 	dup2(ready, 3);
 	fd_close_range(4, UINT_MAX);
-	setenv(JOB_PLACE, k->place, 1);
-	if (state_try_lock(k->place, LOCK_KEEPER) < 0 || chdir("/") < 0)
+	setenv(JOB_WORKDIR, k->workdir, 1);
+	if (state_try_lock(k->workdir, LOCK_KEEPER) < 0 || chdir("/") < 0)
 		_exit(0);
 	/* systemd-tmpfiles skips locked directories. */
-	flock(open(k->place, O_RDONLY | O_CLOEXEC), LOCK_SH | LOCK_NB);
+	flock(open(k->workdir, O_RDONLY | O_CLOEXEC), LOCK_SH | LOCK_NB);
 	close(3);
 	keep(k, &signals);
 }
 
 /* ---- For the agent ---- */
 
-void keeper_start(const char *place, const char *node_dir, const char *queue)
+void keeper_start(const char *workdir, const char *node_dir, const char *queue)
 {
-	struct keeper k = {place, node_dir, queue, .busy_ms = boot_ms()};
+	struct keeper k = {workdir, node_dir, queue, .busy_ms = boot_ms()};
 	int ends[2];
 
-	if (state_holder(place, LOCK_KEEPER) != 0 || pipe2(ends, O_CLOEXEC) < 0)
+	if (state_holder(workdir, LOCK_KEEPER) != 0 ||
+	    pipe2(ends, O_CLOEXEC) < 0)
 		return;
 	pid_t pid = fork();
 
@@ -311,53 +312,53 @@ void keeper_start(const char *place, const char *node_dir, const char *queue)
 		waitpid(pid, NULL, 0);
 }
 
-void keeper_wake(const char *place)
+void keeper_wake(const char *workdir)
 {
-	signal_keeper(place, SIGUSR1);
+	signal_keeper(workdir, SIGUSR1);
 }
 
-void keeper_pause(const char *place)
+void keeper_pause(const char *workdir)
 {
-	enum batch_state state = state_read(place);
+	enum batch_state state = state_read(workdir);
 
 	if (state == STATE_NEW || state == STATE_KEPT)
 		return;
-	if (state_is_legacy(place))
-		keeper_stop(place);
-	if (state_move(place, STATE_PAUSED) < 0)
-		keeper_stop(place);
-	keeper_wake(place);
-	await_unlocked(place, LOCK_WORKERS);
+	if (state_is_legacy(workdir))
+		keeper_stop(workdir);
+	if (state_move(workdir, STATE_PAUSED) < 0)
+		keeper_stop(workdir);
+	keeper_wake(workdir);
+	await_unlocked(workdir, LOCK_WORKERS);
 }
 
-void keeper_stop(const char *place)
+void keeper_stop(const char *workdir)
 {
-	signal_keeper(place, SIGTERM);
-	await_unlocked(place, LOCK_KEEPER);
+	signal_keeper(workdir, SIGTERM);
+	await_unlocked(workdir, LOCK_KEEPER);
 }
 
 static void remove_queue(const char *node_dir, const char *queue)
 {
 	struct text said = {0};
 
-	place_run((const char *[]){"ringfs", "queue", "--remove", "--force",
-				   "-m", place_path(node_dir, "mnt"), "--",
-				   queue, NULL},
-		  &said);
+	workdir_run((const char *[]){"ringfs", "queue", "--remove", "--force",
+				     "-m", workdir_path(node_dir, "mnt"), "--",
+				     queue, NULL},
+		    &said);
 	text_finish(&said);
 }
 
-void keeper_remove_queue(const char *place, const char *queue)
+void keeper_remove_queue(const char *workdir, const char *queue)
 {
-	char *node_dir = state_node_dir(place);
+	char *node_dir = state_node_dir(workdir);
 
 	remove_queue(node_dir, queue);
 	free(node_dir);
 }
 
-void keeper_begin_removal(const char *place, const char *queue)
+void keeper_begin_removal(const char *workdir, const char *queue)
 {
-	char *node_dir = state_node_dir(place);
+	char *node_dir = state_node_dir(workdir);
 	pid_t pid = fork();
 
 	if (pid == 0) {
@@ -372,37 +373,37 @@ void keeper_begin_removal(const char *place, const char *queue)
 	free(node_dir);
 }
 
-bool keeper_shelve(const char *place)
+bool keeper_shelve(const char *workdir)
 {
-	keeper_stop(place);
-	return shelve(place);
+	keeper_stop(workdir);
+	return shelve(workdir);
 }
 
 /* A queue in the ring of `up` stays, because the new run may already be using it
  * on other hosts. The reader discards its results. */
-void keeper_reset(const char *place)
+void keeper_reset(const char *workdir)
 {
-	keeper_stop(place);
-	instance_stop(place);
-	instance_disown(place);
-	place_remove(place_path(place, "state"));
-	unlink(place_path(place, "options"));
-	state_move(place, STATE_NEW);
+	keeper_stop(workdir);
+	instance_stop(workdir);
+	instance_disown(workdir);
+	workdir_remove(workdir_path(workdir, "state"));
+	unlink(workdir_path(workdir, "options"));
+	state_move(workdir, STATE_NEW);
 }
 
-bool keeper_clear(const char *place)
+bool keeper_clear(const char *workdir)
 {
-	keeper_stop(place);
-	remove_guest_queue(place);
-	return remove_all(place);
+	keeper_stop(workdir);
+	remove_guest_queue(workdir);
+	return remove_all(workdir);
 }
 
-bool keeper_clear_guests(const char *place, const char *node_dir)
+bool keeper_clear_guests(const char *workdir, const char *node_dir)
 {
 	struct strings others = {0};
 	bool are_gone = true;
 
-	place_list_others(place, &others);
+	workdir_list_others(workdir, &others);
 	for (size_t i = 0; i < others.n; i++) {
 		const char *other = others.at[i].base;
 		char *dir = state_node_dir(other);
@@ -410,7 +411,8 @@ bool keeper_clear_guests(const char *place, const char *node_dir)
 		if (strcmp(dir, node_dir) == 0 &&
 		    state_holder(other, LOCK_CALLERS) == 0) {
 			keeper_stop(other);
-			are_gone &= !place_has(other, ".") || remove_all(other);
+			are_gone &=
+				!workdir_has(other, ".") || remove_all(other);
 		}
 		free(dir);
 	}
@@ -418,11 +420,11 @@ bool keeper_clear_guests(const char *place, const char *node_dir)
 	return are_gone;
 }
 
-void keeper_sweep(const char *place)
+void keeper_sweep(const char *workdir)
 {
 	struct strings others = {0};
 
-	place_list_others(place, &others);
+	workdir_list_others(workdir, &others);
 	for (size_t i = 0; i < others.n; i++) {
 		const char *other = others.at[i].base;
 

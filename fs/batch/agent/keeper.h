@@ -1,46 +1,46 @@
 /* SPDX-License-Identifier: MIT */
 /* The keeper maintains a batch on a host, even while no caller is connected. It
  * runs workers as its state requires (state.h), restarts a daemon that has died,
- * and removes the work directory (place.h) once the batch is abandoned. */
+ * and removes the work directory (workdir.h) once the batch is abandoned. */
 #ifndef FS_BATCH_AGENT_KEEPER_H
 #define FS_BATCH_AGENT_KEEPER_H
 
 #include <stdbool.h>
 
-/* Start the keeper, unless it is running. node_dir is place, or the directory
+/* Start the keeper, unless it is running. node_dir is workdir, or the directory
  * of the `up` node if the batch uses that node. */
-void keeper_start(const char *place, const char *node_dir, const char *queue);
+void keeper_start(const char *workdir, const char *node_dir, const char *queue);
 
 /* Make the keeper reread the batch's state immediately. */
-void keeper_wake(const char *place);
+void keeper_wake(const char *workdir);
 
 /* Stop the commands, and wait until they have ended. */
-void keeper_pause(const char *place);
+void keeper_pause(const char *workdir);
 
 /* Stop the commands and the keeper, but not the node. */
-void keeper_stop(const char *place);
+void keeper_stop(const char *workdir);
 
 /* Remove a queue from the batch's ring, if that ring is available. */
-void keeper_remove_queue(const char *place, const char *queue);
+void keeper_remove_queue(const char *workdir, const char *queue);
 /* Do that in the background, since a dead node's keys delay it for a whole lease. */
-void keeper_begin_removal(const char *place, const char *queue);
+void keeper_begin_removal(const char *workdir, const char *queue);
 
 /* Take a FAILED batch to KEPT. Returns whether its node has stopped. */
-bool keeper_shelve(const char *place);
+bool keeper_shelve(const char *workdir);
 
 /* Take a KEPT batch to NEW, deleting its node. */
-void keeper_reset(const char *place);
+void keeper_reset(const char *workdir);
 
 /* Stop the keeper and the node, and remove the work directory and the base
  * files. Returns whether everything was removed. */
-bool keeper_clear(const char *place);
+bool keeper_clear(const char *workdir);
 
-/* Remove the batches beside place that use the node in node_dir and have no caller.
+/* Remove the batches beside workdir that use the node in node_dir and have no caller.
  * Their queues stay, for the other hosts. Returns whether that succeeded. */
-bool keeper_clear_guests(const char *place, const char *node_dir);
+bool keeper_clear_guests(const char *workdir, const char *node_dir);
 
-/* Remove this user's other batch directories next to place if they have expired
+/* Remove this user's other batch directories next to workdir if they have expired
  * and have no keeper: those that are KEPT, or were left by a reboot. */
-void keeper_sweep(const char *place);
+void keeper_sweep(const char *workdir);
 
 #endif

@@ -9,13 +9,13 @@
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
-#include "fs/batch/hosts/place.h"
+#include "fs/batch/hosts/workdir.h"
 #include "fs/text/item.h"
 #include "gossip/base/util.h"
 
 #define FILES_BYTES (16 << 20) /* of all base files */
 
-#define RECEIPT ".ringfs%s-" /* with the end of the place's name */
+#define MARKER ".ringfs%s-" /* with the end of the work directory's name */
 
 static bool leads_out(const char *path)
 {
@@ -59,10 +59,10 @@ void basefile_add(const char *verb, struct job *job, const char *path)
 	text_finish(&bytes);
 }
 
-/* Return the path of the receipt that would mark this file as created by the
- * batch. Renaming the file does not change the receipt's name. free() releases
+/* Return the path of the marker that would mark this file as created by the
+ * batch. Renaming the file does not change the marker's name. free() releases
  * the result. */
-static char *receipt_of(const char *place, const char *path)
+static char *marker_of(const char *workdir, const char *path)
 {
 	char digest[ITEM_DIGEST_SIZE];
 	struct statx st = {0};
@@ -76,16 +76,16 @@ static char *receipt_of(const char *place, const char *path)
 
 	item_digest(facts, strlen(facts), digest);
 	free(facts);
-	return xasprintf("%.*s/" RECEIPT "%s", (int)(strrchr(path, '/') - path),
-			 path, strrchr(place, '-'), digest);
+	return xasprintf("%.*s/" MARKER "%s", (int)(strrchr(path, '/') - path),
+			 path, strrchr(workdir, '-'), digest);
 }
 
-/* Return whether another batch has a receipt for the same copy. */
-static bool is_shared(const char *receipt)
+/* Return whether another batch has a marker for the same copy. */
+static bool is_shared(const char *marker)
 {
-	const char *name = strrchr(receipt, '/') + 1;
-	char *dir = xasprintf("%.*s", (int)(name - receipt), receipt);
-	char *pattern = xasprintf(RECEIPT "%s", "-*", strrchr(name, '-') + 1);
+	const char *name = strrchr(marker, '/') + 1;
+	char *dir = xasprintf("%.*s", (int)(name - marker), marker);
+	char *pattern = xasprintf(MARKER "%s", "-*", strrchr(name, '-') + 1);
 	DIR *list = opendir(dir);
 	bool is = false;
 
@@ -100,26 +100,26 @@ static bool is_shared(const char *receipt)
 	return is;
 }
 
-/* If another batch created the file, add our receipt, so that the other batch
+/* If another batch created the file, add our marker, so that the other batch
  * does not replace or remove it. */
-static void share(const char *place, const char *path)
+static void share(const char *workdir, const char *path)
 {
-	char *receipt = receipt_of(place, path);
-	int fd = is_shared(receipt)
-			 ? open(receipt,
-				O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)
+	char *marker = marker_of(workdir, path);
+	int fd = is_shared(marker)
+			 ? open(marker, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
+				0600)
 			 : -1;
 
 	if (fd >= 0)
 		close(fd);
-	free(receipt);
+	free(marker);
 }
 
 /* The path of a directory ends with a slash. */
-static void note(const char *place, const char *path, size_t len)
+static void note(const char *workdir, const char *path, size_t len)
 {
 	char *entry = xasprintf("%.*s", (int)len, path);
-	int fd = open(place_path(place, "made"),
+	int fd = open(workdir_path(workdir, "made"),
 		      O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
 
 	if (fd >= 0) {
@@ -145,13 +145,13 @@ static int write_draft(int fd, const struct text *bytes)
 	return close(fd) < 0 && rc == 0 ? -errno : rc;
 }
 
-/* The receipt comes first, so that no host sees the file without it. Unlike
+/* The marker comes first, so that no host sees the file without it. Unlike
  * rename(2), link(2) replaces nothing; but some file systems lack it. */
-static int publish(const char *place, const char *draft, const char *path)
+static int publish(const char *workdir, const char *draft, const char *path)
 {
-	char *receipt = receipt_of(place, draft),
-	     *former = receipt_of(place, path);
-	int fd = open(receipt, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	char *marker = marker_of(workdir, draft),
+	     *former = marker_of(workdir, path);
+	int fd = open(marker, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	int rc = fd < 0 ? -errno : close(fd);
 
 	if (rc == 0 && link(draft, path) < 0) {
@@ -163,13 +163,13 @@ static int publish(const char *place, const char *draft, const char *path)
 			rc = -errno;
 	}
 	if (rc < 0)
-		unlink(receipt);
+		unlink(marker);
 	free(former);
-	free(receipt);
+	free(marker);
 	return rc;
 }
 
-static void make_parents(const char *place, char *path, size_t n_dir)
+static void make_parents(const char *workdir, char *path, size_t n_dir)
 {
 	bool is_made = false;
 
@@ -178,11 +178,11 @@ static void make_parents(const char *place, char *path, size_t n_dir)
 		is_made |= mkdir(path, 0777) == 0;
 		*end = '/';
 		if (is_made)
-			note(place, path, (size_t)(end + 1 - path));
+			note(workdir, path, (size_t)(end + 1 - path));
 	}
 }
 
-static int put_file(const char *place, const char *path,
+static int put_file(const char *workdir, const char *path,
 		    const struct text *bytes)
 {
 	char *draft = xasprintf("%s.ringfs-XXXXXX", path);
@@ -190,7 +190,7 @@ static int put_file(const char *place, const char *path,
 	int rc = fd < 0 ? -errno : write_draft(fd, bytes);
 
 	if (rc == 0)
-		rc = publish(place, draft, path);
+		rc = publish(workdir, draft, path);
 	if (fd >= 0)
 		unlink(draft);
 	free(draft);
@@ -199,11 +199,11 @@ static int put_file(const char *place, const char *path,
 
 static bool is_in_place(const char *path, const struct text *bytes)
 {
-	return place_file_is(path, bytes->base + FILE_HEAD_BYTES,
-			     bytes->len - FILE_HEAD_BYTES);
+	return workdir_file_is(path, bytes->base + FILE_HEAD_BYTES,
+			       bytes->len - FILE_HEAD_BYTES);
 }
 
-const char *basefile_put_all(const char *place, const struct job *job)
+const char *basefile_put_all(const char *workdir, const struct job *job)
 {
 	static char why[WHY_SIZE];
 	int rc = 0;
@@ -213,14 +213,14 @@ const char *basefile_put_all(const char *place, const struct job *job)
 		char *path =
 			xasprintf("%s/%s", job->dir, job->paths.at[i].base);
 
-		make_parents(place, path, strlen(job->dir));
-		note(place, path, strlen(path)); /* whichever host makes it */
+		make_parents(workdir, path, strlen(job->dir));
+		note(workdir, path, strlen(path)); /* whichever host makes it */
 		if (!is_in_place(path, bytes))
-			rc = put_file(place, path, bytes);
+			rc = put_file(workdir, path, bytes);
 		if (rc < 0 && is_in_place(path, bytes)) /* by another host */
 			rc = 0;
 		if (rc == 0)
-			share(place, path);
+			share(workdir, path);
 		snprintf(
 			why, sizeof(why), "--basefile: %s: %s", path,
 			rc == -EEXIST ? "another file has this name on the "
@@ -234,25 +234,24 @@ const char *basefile_put_all(const char *place, const struct job *job)
 	return rc < 0 ? why : NULL;
 }
 
-static void remove_file(const char *place, const char *path)
+static void remove_file(const char *workdir, const char *path)
 {
-	char *receipt = receipt_of(place, path);
+	char *marker = marker_of(workdir, path);
 
 	/* Check twice, in case the other batch ends at the same time. */
-	if (access(receipt, F_OK) == 0 &&
-	    (!is_shared(receipt) ||
-	     (unlink(receipt) == 0 && !is_shared(receipt))))
+	if (access(marker, F_OK) == 0 &&
+	    (!is_shared(marker) || (unlink(marker) == 0 && !is_shared(marker))))
 		unlink(path);
-	free(receipt);
+	free(marker);
 }
 
-/* Also remove the receipts of other hosts. Otherwise a shared directory might
+/* Also remove the markers of other hosts. Otherwise a shared directory might
  * not be empty yet when we try to remove it. */
-static void remove_receipts(const char *place, const char *path)
+static void remove_markers(const char *workdir, const char *path)
 {
 	char *dir =
 		xasprintf("%.*s", (int)(strrchr(path, '/') + 1 - path), path);
-	char *prefix = xasprintf(RECEIPT, strrchr(place, '-'));
+	char *prefix = xasprintf(MARKER, strrchr(workdir, '-'));
 	DIR *list = opendir(dir);
 
 	for (struct dirent *e; list != NULL && (e = readdir(list)) != NULL;)
@@ -264,12 +263,12 @@ static void remove_receipts(const char *place, const char *path)
 	free(dir);
 }
 
-void basefile_remove_all(const char *place)
+void basefile_remove_all(const char *workdir)
 {
 	struct text made = {0};
 	struct strings paths = {0};
 
-	cli_read_file(AT_FDCWD, place_path(place, "made"), &made);
+	cli_read_file(AT_FDCWD, workdir_path(workdir, "made"), &made);
 	for (size_t at = 0, len; at < made.len; at += len + 1) {
 		const char *path = made.base + at;
 
@@ -278,12 +277,12 @@ void basefile_remove_all(const char *place)
 			continue;
 		strings_add(&paths, path, len);
 		if (path[len - 1] != '/')
-			remove_file(place, path);
+			remove_file(workdir, path);
 	}
 	for (size_t i = paths.n; i-- > 0;) {
 		const struct text *path = &paths.at[i];
 
-		remove_receipts(place, path->base);
+		remove_markers(workdir, path->base);
 		if (path->base[path->len - 1] == '/')
 			rmdir(path->base);
 	}

@@ -162,7 +162,7 @@ static void on_action(void *data, enum plan_action action, size_t i)
 	case ACT_CONNECT:
 		d->peers[i] = (struct peer){.heard_ms = d->now_ms};
 		link_open(&d->peers[i].link, f->logins->ssh,
-			  f->logins->at[i].host, f->place);
+			  f->logins->at[i].host, f->dir_id);
 		return;
 	case ACT_DISCONNECT:
 		if (d->plan->hosts[i].state == HOST_ENDED)

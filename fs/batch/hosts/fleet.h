@@ -44,7 +44,7 @@ struct fleet {
 	const char *verb;
 	struct logins *logins; /* at least one */
 	struct job job;	       /* the port and the hosts' jobs are filled in */
-	const char *place;     /* "up", or the name of a batch */
+	const char *dir_id;    /* "up", or the name of a batch */
 	const struct fleet_batch *batch; /* for GOAL_BATCH */
 	struct plan plan; /* input: is_forced; output: the outcome */
 };

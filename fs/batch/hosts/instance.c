@@ -16,7 +16,7 @@
 #include "fs/cli/cli.h"
 #include "fs/cli/nodes.h"
 #include "fs/batch/hosts/net.h"
-#include "fs/batch/hosts/place.h"
+#include "fs/batch/hosts/workdir.h"
 #include "fs/daemon/mount/mounts.h"
 #include "fs/front/title.h"
 #include "gossip/base/fd.h"
@@ -55,7 +55,7 @@ static void read_string(const char *dir, const char *name, char *out,
 {
 	struct text text = {0};
 
-	cli_read_file(AT_FDCWD, place_path(dir, name), &text);
+	cli_read_file(AT_FDCWD, workdir_path(dir, name), &text);
 	snprintf(out, size, "%s", text.base);
 	text_finish(&text);
 }
@@ -76,7 +76,7 @@ static int write_options(const char *dir, const struct options *o)
 {
 	char *line = xasprintf("%u %u %u %s", o->port, o->is_client,
 			       o->is_loopback, o->name);
-	int rc = place_write(dir, "options", line, strlen(line));
+	int rc = workdir_write(dir, "options", line, strlen(line));
 
 	free(line);
 	return rc;
@@ -85,7 +85,7 @@ static int write_options(const char *dir, const struct options *o)
 static json_t *read_status(const char *dir)
 {
 	struct cli_mount m = {
-		.fd = open(place_path(dir, "mnt"), O_PATH | O_CLOEXEC)};
+		.fd = open(workdir_path(dir, "mnt"), O_PATH | O_CLOEXEC)};
 	json_t *document = NULL;
 
 	if (m.fd < 0)
@@ -98,7 +98,7 @@ static json_t *read_status(const char *dir)
 
 pid_t instance_pid(const char *dir)
 {
-	int fd = open(place_path(dir, "state/lock"), O_RDONLY | O_CLOEXEC);
+	int fd = open(workdir_path(dir, "state/lock"), O_RDONLY | O_CLOEXEC);
 	char digits[16] = "";
 
 	if (fd < 0)
@@ -113,7 +113,7 @@ pid_t instance_pid(const char *dir)
 static bool has_log(const char *dir)
 {
 	glob_t segments = {0};
-	bool has = glob(place_path(dir, "state/wal/*.seg"), 0, NULL,
+	bool has = glob(workdir_path(dir, "state/wal/*.seg"), 0, NULL,
 			&segments) == 0;
 
 	globfree(&segments);
@@ -122,7 +122,7 @@ static bool has_log(const char *dir)
 
 bool instance_has_data(const char *dir)
 {
-	return place_has(dir, "state/identity") || has_log(dir);
+	return workdir_has(dir, "state/identity") || has_log(dir);
 }
 
 /* A cleaner of temporary files deletes the small files long before the log. A log
@@ -132,11 +132,11 @@ bool instance_has_served(const char *dir)
 {
 	char format[sizeof("format N")];
 
-	if (place_has(dir, "facts"))
+	if (workdir_has(dir, "facts"))
 		return instance_has_data(dir) ||
-		       place_has(dir, "state/store/keys.db");
+		       workdir_has(dir, "state/store/keys.db");
 	read_string(dir, "state/identity", format, sizeof(format));
-	const bool is_incomplete = !place_has(dir, "state/place") &&
+	const bool is_incomplete = !workdir_has(dir, "state/place") &&
 				   (strcmp(format, "format 2") == 0 ||
 				    strcmp(format, "format 3") == 0);
 
@@ -145,9 +145,9 @@ bool instance_has_served(const char *dir)
 
 void instance_disown(const char *dir)
 {
-	unlink(place_path(dir, "facts"));
-	unlink(place_path(dir, "state/started"));
-	place_remove(place_path(dir, "state/wal"));
+	unlink(workdir_path(dir, "facts"));
+	unlink(workdir_path(dir, "state/started"));
+	workdir_remove(workdir_path(dir, "state/wal"));
 }
 
 /* A state whose node was never ready belongs to no ring. */
@@ -159,7 +159,7 @@ static void read_ring(const char *dir, char ring[ID_SIZE])
 	const char *at = strstr(identity, "cluster ");
 
 	snprintf(ring, ID_SIZE, "%s",
-		 at != NULL && place_has(dir, "state/started") ? at + 8 : "");
+		 at != NULL && workdir_has(dir, "state/started") ? at + 8 : "");
 }
 
 static json_t *ask_daemon(const char *dir)
@@ -169,7 +169,8 @@ static json_t *ask_daemon(const char *dir)
 
 bool instance_is_orphan(const char *dir)
 {
-	json_t *status = place_has(dir, "state/lock") ? NULL : read_status(dir);
+	json_t *status =
+		workdir_has(dir, "state/lock") ? NULL : read_status(dir);
 	const bool is_orphan = status != NULL;
 
 	json_decref(status);
@@ -202,7 +203,7 @@ static void record(const char *dir, struct node_facts f, unsigned n_unfinished)
 	f.is_ready = false;
 	f.n_unfinished = n_unfinished;
 	message_node(&(struct codec){.out = &b}, &f);
-	place_write(dir, "facts", b.base, b.len);
+	workdir_write(dir, "facts", b.base, b.len);
 	free(b.base);
 }
 
@@ -212,7 +213,7 @@ void instance_look(const char *dir, struct node_facts *out, json_t **document)
 	struct options o;
 
 	*out = (struct node_facts){0};
-	cli_read_file(AT_FDCWD, place_path(dir, "facts"), &was);
+	cli_read_file(AT_FDCWD, workdir_path(dir, "facts"), &was);
 	struct codec c = {.in = bytes_in_of(was.base, was.len)};
 
 	message_node(&c, out);
@@ -280,8 +281,9 @@ const char *instance_prepare(const char *dir, bool is_batch, pid_t keeper)
 {
 	static char why[WHY_SIZE];
 
-	place_make_dirs(dir);
-	if (place_has(dir, "state/started") || instance_has_room(dir, ROOM_MIB))
+	workdir_make_dirs(dir);
+	if (workdir_has(dir, "state/started") ||
+	    instance_has_room(dir, ROOM_MIB))
 		return mounter_prepare(dir, is_batch,
 				       keeper != 0 ? keeper
 						   : instance_pid(dir));
@@ -295,7 +297,7 @@ const char *instance_prepare(const char *dir, bool is_batch, pid_t keeper)
 
 static bool is_new_ring(const char *dir, const struct instance_wish *w)
 {
-	return !place_has(dir, "state") && w->start.join[0] == '\0';
+	return !workdir_has(dir, "state") && w->start.join[0] == '\0';
 }
 
 static int mount_node(const char *dir, const struct instance_wish *w,
@@ -314,11 +316,12 @@ static int mount_node(const char *dir, const struct instance_wish *w,
 
 	if (mountpoint == NULL)
 		rc = -errno;
-	place_make_dirs(place_path(dir, "state"));
-	if (rc == 0 && w->start.key[0] != '\0' && !place_has(dir, "state/key"))
-		rc = place_write(dir, "state/key", w->start.key,
-				 strlen(w->start.key));
-	argv[n++] = place_path(dir, "state");
+	workdir_make_dirs(workdir_path(dir, "state"));
+	if (rc == 0 && w->start.key[0] != '\0' &&
+	    !workdir_has(dir, "state/key"))
+		rc = workdir_write(dir, "state/key", w->start.key,
+				   strlen(w->start.key));
+	argv[n++] = workdir_path(dir, "state");
 	if (w->start.join[0] != '\0' &&
 	    (w->start.key[0] != '\0' || o->has_moved)) {
 		argv[n++] = "--join";
@@ -337,7 +340,7 @@ static int mount_node(const char *dir, const struct instance_wish *w,
 	argv[n++] = mountpoint;
 	if (rc < 0)
 		text_printf(said, "%s: %s", dir, strerror(-rc));
-	rc = rc < 0 ? 1 : place_run(argv, said);
+	rc = rc < 0 ? 1 : workdir_run(argv, said);
 	free(mountpoint);
 	free(bind);
 	return rc;
@@ -357,8 +360,8 @@ static void discard_state(const char *dir)
 {
 	instance_stop(dir);
 	instance_disown(dir);
-	unlink(place_path(dir, "state.member"));
-	place_remove(place_path(dir, "state"));
+	unlink(workdir_path(dir, "state.member"));
+	workdir_remove(workdir_path(dir, "state"));
 }
 
 /* If the first node of a new ring fails to start, its state must not remain: the
@@ -402,7 +405,7 @@ static int start_daemon(const char *dir, const struct instance_wish *w,
 /* Let a running client become a voter. Unlike a restart, this stops no command. */
 static void promote(const char *dir, struct options *o)
 {
-	int fd = open(place_path(dir, "mnt"), O_PATH | O_CLOEXEC);
+	int fd = open(workdir_path(dir, "mnt"), O_PATH | O_CLOEXEC);
 
 	for (int i = 0; i < PROMOTIONS_MAX && o->is_client &&
 			cli_write_ctl(fd, "upgrade promote") == 0;
@@ -445,9 +448,9 @@ static int make_run(const char *dir, const struct instance_wish *w,
 		memcpy(o.name, w->start.name, sizeof(o.name));
 	}
 	if (is_old(dir))
-		place_run((const char *[]){"ringfs", "upgrade", "-m",
-					   place_path(dir, "mnt"), NULL},
-			  said);
+		workdir_run((const char *[]){"ringfs", "upgrade", "-m",
+					     workdir_path(dir, "mnt"), NULL},
+			    said);
 	if (w->is_batch && o.is_client > w->start.is_client)
 		promote(dir, &o);
 	if (is_old(dir) || o.is_client > w->start.is_client ||
@@ -475,14 +478,14 @@ pid_t instance_start(const char *dir, const struct instance_wish *wish,
 	dup2(open("/dev/null", O_RDWR), STDIN_FILENO);
 	dup2(STDIN_FILENO, STDOUT_FILENO);
 	fd_close_range(3, UINT_MAX);
-	place_reset_signals();
+	workdir_reset_signals();
 	title_set("starter");
 	mounter_pass_on_capability();
-	place_lock(dir, "starting", F_WRLCK);
+	workdir_lock(dir, "starting", F_WRLCK);
 	int status = make_run(dir, wish, &said);
 
 	if (status != 0)
-		fputs(place_last_line(&said), stderr);
+		fputs(workdir_last_line(&said), stderr);
 	_exit(status);
 }
 
@@ -496,9 +499,9 @@ static void unmount(const char *dir)
 {
 	struct text said = {0};
 
-	place_run((const char *[]){"ringfs", "umount", place_path(dir, "mnt"),
-				   NULL},
-		  &said);
+	workdir_run((const char *[]){"ringfs", "umount",
+				     workdir_path(dir, "mnt"), NULL},
+		    &said);
 	text_finish(&said);
 }
 

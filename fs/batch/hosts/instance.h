@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The node that an agent starts, with the ordinary `ringfs mount`. Its directory
- * is the place; or, for `up`, the one that standing.h chooses.
+ * is the work directory; or, for `up`, the one that standing.h chooses.
  *
  *   state, mnt  the daemon's state, and its mountpoint
  *   options     those with which it was started

@@ -8,17 +8,17 @@
 
 #include "fs/cli/cli.h"
 #include "fs/cli/proc.h"
-#include "fs/batch/hosts/place.h"
+#include "fs/batch/hosts/workdir.h"
 #include "fs/batch/hosts/state.h"
 #include "fs/text/item.h"
 #include "gossip/base/util.h"
 
-bool job_load(const char *place, struct job *out)
+bool job_load(const char *workdir, struct job *out)
 {
 	struct text text = {0};
 
 	*out = (struct job){0};
-	cli_read_file(AT_FDCWD, place_path(place, "job"), &text);
+	cli_read_file(AT_FDCWD, workdir_path(workdir, "job"), &text);
 	struct codec c = {.in = bytes_in_of(text.base, text.len)};
 
 	message_job(&c, out);
@@ -28,12 +28,12 @@ bool job_load(const char *place, struct job *out)
 	return !c.in.bad;
 }
 
-int job_save(const char *place, struct job *job)
+int job_save(const char *workdir, struct job *job)
 {
 	struct buf b = {0};
 
 	message_job(&(struct codec){.out = &b}, job);
-	int rc = place_write(place, "job", b.base, b.len);
+	int rc = workdir_write(workdir, "job", b.base, b.len);
 
 	free(b.base);
 	return rc;
@@ -130,32 +130,33 @@ static bool has_legacy_queue(const struct job *stored, const struct job *job)
 }
 
 /* A paused legacy batch has no stored job, so it is assumed to match. */
-static bool holds(const char *place, const struct job *job,
+static bool holds(const char *workdir, const struct job *job,
 		  bool (*matches)(const struct job *, const struct job *))
 {
 	struct job stored;
-	bool does = job_load(place, &stored) ? matches(&stored, job)
-					     : state_is_legacy(place);
+	bool does = job_load(workdir, &stored) ? matches(&stored, job)
+					       : state_is_legacy(workdir);
 
 	job_finish(&stored);
 	return does;
 }
 
-enum conflict job_find_legacy(const char *place, const struct job *job)
+enum conflict job_find_legacy(const char *workdir, const struct job *job)
 {
 	enum conflict found = CONFLICT_NONE;
 	struct strings others = {0};
 
-	if (state_read(place) == STATE_NEW)
-		place_list_others(place, &others);
-	else if (job->queue_names_files && holds(place, job, has_legacy_queue))
+	if (state_read(workdir) == STATE_NEW)
+		workdir_list_others(workdir, &others);
+	else if (job->queue_names_files &&
+		 holds(workdir, job, has_legacy_queue))
 		found = CONFLICT_LEGACY_QUEUE;
 	for (size_t i = 0; i < others.n; i++) {
 		const char *other = others.at[i].base;
 
-		if (strcmp(strrchr(other, '-') + 1, job->legacy_place) == 0 &&
+		if (strcmp(strrchr(other, '-') + 1, job->legacy_dir_id) == 0 &&
 		    holds(other, job, has_same_variables))
-			found = CONFLICT_LEGACY_PLACE;
+			found = CONFLICT_LEGACY_DIR;
 	}
 	strings_finish(&others);
 	return found;
@@ -167,7 +168,7 @@ enum conflict job_find_legacy(const char *place, const struct job *job)
 static void set_environment(const struct job *job, enum job_role role,
 			    const char *node_dir)
 {
-	const char *self = place_program();
+	const char *self = workdir_program();
 
 	unsetenv("RINGFS_KEY");
 	for (size_t i = 0; i < job->variables.n; i++)
@@ -178,7 +179,7 @@ static void set_environment(const struct job *job, enum job_role role,
 			 (int)(strrchr(self, '/') - self), self));
 	putenv(xasprintf(JOB_ROLE "=%c%d%u %u", role, job->keeps_queue,
 			 job->n_jobs, job->n_hosts));
-	setenv("RINGFS", place_path(node_dir, "mnt"), 1);
+	setenv("RINGFS", workdir_path(node_dir, "mnt"), 1);
 	setenv("RINGFS_QUEUE", job->queue, 1);
 	setenv("PWD", job->dir, 1);
 }
@@ -194,7 +195,7 @@ pid_t job_spawn(const struct job *job, enum job_role role, const char *node_dir,
 		return pid;
 	char **argv = (char **)xcalloc(job->arguments.n + 2, sizeof(*argv));
 
-	place_reset_signals();
+	workdir_reset_signals();
 	for (int fd = 0; fd < 3; fd++)
 		dup2(streams[fd], fd);
 	if (chdir(job->dir) < 0) {
@@ -207,7 +208,7 @@ pid_t job_spawn(const struct job *job, enum job_role role, const char *node_dir,
 	argv[0] = xstrdup("ringfs");
 	for (size_t i = 0; i < job->arguments.n; i++)
 		argv[i + 1] = job->arguments.at[i].base;
-	execv(place_program(), argv);
-	perror(place_program());
+	execv(workdir_program(), argv);
+	perror(workdir_program());
 	_exit(EX_OSERR);
 }

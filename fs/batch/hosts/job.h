@@ -15,7 +15,7 @@
 
 /* The work directory, for a worker. The checker prints the limits for this host,
  * such as -j. The agent stores them as `limits`, which the worker polls. */
-#define JOB_PLACE "RINGFS_MAP_PLACE"
+#define JOB_WORKDIR "RINGFS_MAP_PLACE"
 
 enum job_role {
 	ROLE_CHECKER = 'c', /* check that the command can run */
@@ -23,10 +23,10 @@ enum job_role {
 	ROLE_READER = 'r', /* submit the items, and collect the results */
 };
 
-/* Read the file `job` of the place. Returns whether it has one. */
-bool job_load(const char *place, struct job *out);
+/* Read the file `job` of the work directory. Returns whether it has one. */
+bool job_load(const char *workdir, struct job *out);
 /* Write the file `job`. Returns 0 or a negative errno. */
-int job_save(const char *place, struct job *job);
+int job_save(const char *workdir, struct job *job);
 
 /* Digests that do not depend on the order of the options, or on file times. */
 void job_digest_variables(const struct job *job, char out[ID_SIZE]);
@@ -38,7 +38,7 @@ bool job_has_same_files(const struct job *a, const struct job *b);
 const char *job_difference(const struct job *stored, const struct job *job);
 
 /* Return whether this host has job's batch under a legacy name. */
-enum conflict job_find_legacy(const char *place, const struct job *job);
+enum conflict job_find_legacy(const char *workdir, const struct job *job);
 
 /* Start `map` for the ring in node_dir, with these standard streams. Returns its
  * process id, or a negative errno. */

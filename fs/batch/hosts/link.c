@@ -11,7 +11,7 @@
 #include "fs/batch/ssh/openssh.h"
 #include "fs/batch/ssh/payload.h"
 #include "fs/cli/proc.h"
-#include "fs/batch/hosts/place.h"
+#include "fs/batch/hosts/workdir.h"
 #include "gossip/base/util.h"
 
 #define SAID_BYTES   4096 /* of ssh's standard error are kept */
@@ -38,11 +38,11 @@ static _Noreturn void be_ssh(const char *ssh, const char *host,
 			     int ends[LINK_N_FDS][2])
 {
 	setsid();
-	place_reset_signals();
+	workdir_reset_signals();
 	for (int fd = 0; fd < LINK_N_FDS; fd++)
 		dup2(ends[fd][fd != STDIN_FILENO], fd);
 	if (strcmp(host, ":") == 0)
-		execl("/bin/sh", "sh", "-s", place_program(), (char *)NULL);
+		execl("/bin/sh", "sh", "-s", workdir_program(), (char *)NULL);
 	else
 		execl("/bin/sh", "sh", "-c", openssh_command(ssh), "sh", host,
 		      (char *)NULL);
@@ -55,10 +55,10 @@ static void put_script(struct link *l)
 
 	uname(&own);
 	char *text =
-		xasprintf("{ subcommand=%s place=%s version='ringfs %s' "
+		xasprintf("{ subcommand=%s dir_id=%s version='ringfs %s' "
 			  "machine='%s %s'\n%s}\n",
-			  l->place != NULL ? "agent" : "survey",
-			  l->place != NULL ? l->place : "survey.$$.temporary",
+			  l->dir_id != NULL ? "agent" : "survey",
+			  l->dir_id != NULL ? l->dir_id : "survey.$$.temporary",
 			  VERSION, own.sysname, own.machine, link_script);
 
 	buf_put(&l->wire.unsent, text, strlen(text));
@@ -95,9 +95,9 @@ static void dial(struct link *l)
 }
 
 void link_open(struct link *l, const char *ssh, const char *host,
-	       const char *place)
+	       const char *dir_id)
 {
-	*l = (struct link){.ssh = ssh, .host = host, .place = place};
+	*l = (struct link){.ssh = ssh, .host = host, .dir_id = dir_id};
 	dial(l);
 }
 
@@ -122,7 +122,7 @@ void link_close(struct link *l)
 
 	link_release(l);
 	if (pid > 0 && strcmp(l->host, ":") != 0)
-		place_end_child(pid, SIGTERM);
+		workdir_end_child(pid, SIGTERM);
 }
 
 /* ---- Failures ---- */
@@ -193,7 +193,8 @@ static int fail(struct link *l)
 
 static void queue_program(struct link *l, bool may_compress)
 {
-	const struct text *payload = payload_get(place_program(), may_compress);
+	const struct text *payload =
+		payload_get(workdir_program(), may_compress);
 
 	l->program = payload->base;
 	l->n_program = payload->len;

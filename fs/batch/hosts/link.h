@@ -3,7 +3,7 @@
  *
  * The login shell is given only the command `sh`, which reads ssh/bootstrap.sh
  * from standard input. The script contains no user-supplied text. It finds or
- * creates the work directory (place.h), requests the program if necessary, and
+ * creates the work directory (workdir.h), requests the program if necessary, and
  * runs the agent. All further traffic consists of frames. */
 #ifndef FS_BATCH_HOSTS_LINK_H
 #define FS_BATCH_HOSTS_LINK_H
@@ -33,7 +33,7 @@ struct link {
 	bool is_bare;	    /* the script has found no state of `up` */
 
 	/* Private to link.c. */
-	const char *ssh, *host, *place;
+	const char *ssh, *host, *dir_id;
 	pid_t pid; /* of ssh; 0: none; -1: it could not be started */
 	unsigned n_drops;
 	uint64_t redial_ms;
@@ -47,10 +47,10 @@ struct link {
  *
  * ssh    the user's command, or NULL
  * host   ":" is this machine
- * place  the end of the work directory's name, in letters and digits; or NULL to
+ * dir_id the end of the work directory's name, in letters and digits; or NULL to
  *        run a survey (fs/batch/hosts/) instead of the agent */
 void link_open(struct link *l, const char *ssh, const char *host,
-	       const char *place);
+	       const char *dir_id);
 
 /* Close the link, and terminate ssh. */
 void link_close(struct link *l);

@@ -113,7 +113,7 @@ void message_job(struct codec *c, struct job *job)
 	code_number(c, &job->n_hosts, UINT_MAX);
 	CODE_STRING(c, job->command);
 	CODE_STRING(c, job->slots);
-	CODE_STRING(c, job->legacy_place);
+	CODE_STRING(c, job->legacy_dir_id);
 	code_truth(c, &job->queue_names_files);
 	code_truth(c, &job->retries_failed);
 }

@@ -100,7 +100,7 @@ enum conflict {
 	CONFLICT_NONE,
 	CONFLICT_IN_USE, /* another caller runs it with different settings */
 	/* It has the batch under a legacy name; see run/caller.c. */
-	CONFLICT_LEGACY_PLACE,
+	CONFLICT_LEGACY_DIR,
 	CONFLICT_LEGACY_QUEUE,
 };
 
@@ -131,8 +131,9 @@ struct job {
 	struct strings paths;	  /* of the base files, relative to dir */
 	struct strings contents;  /* of each: a head, then its bytes */
 	char command[ID_SIZE],
-		slots[ID_SIZE];	    /* digests; empty in a legacy job */
-	char legacy_place[ID_SIZE]; /* the batch's name without its variables */
+		slots[ID_SIZE]; /* digests; empty in a legacy job */
+	char legacy_dir_id
+		[ID_SIZE];	/* the batch's name without its variables */
 	bool queue_names_files; /* queue ends in a digest of the base files */
 	bool retries_failed;
 };

@@ -12,7 +12,7 @@
 
 #include "fs/cli/cli.h"
 #include "fs/batch/hosts/instance.h"
-#include "fs/batch/hosts/place.h"
+#include "fs/batch/hosts/workdir.h"
 #include "fs/daemon/state/location.h"
 #include "fs/text/quote.h"
 #include "gossip/base/util.h"
@@ -46,14 +46,14 @@ static bool is_on_local_disk(const char *path)
 
 static char *home_base(void)
 {
-	return place_in_home("ringfs-up");
+	return workdir_in_home("ringfs-up");
 }
 
 /* Return the path of HOSTNAME and suffix in home_base(), or NULL. */
-static char *home_path(const char *place, const char *suffix)
+static char *home_path(const char *workdir, const char *suffix)
 {
 	const char *host =
-		strchr(strrchr(place, '/') + strlen("/ringfs-"), '-') + 1;
+		strchr(strrchr(workdir, '/') + strlen("/ringfs-"), '-') + 1;
 	int len = (int)(strrchr(host, '-') - host);
 	char *base = home_base();
 	char *path = NULL;
@@ -72,9 +72,9 @@ static void read_link(const char *link, char target[PATH_MAX])
 	target[n > 0 && target[0] == '/' ? n : 0] = '\0';
 }
 
-static void read_remembered(const char *place, char dir[PATH_MAX])
+static void read_remembered(const char *workdir, char dir[PATH_MAX])
 {
-	char *link = home_path(place, LINK);
+	char *link = home_path(workdir, LINK);
 
 	read_link(link, dir);
 	free(link);
@@ -96,7 +96,7 @@ static bool has_own_node(const char *dir)
 static bool may_be_ours(const char *dir)
 {
 	return has_own_node(dir) && is_on_local_disk(dir) &&
-	       (instance_pid(dir) == 0 || place_has(dir, "mnt/status"));
+	       (instance_pid(dir) == 0 || workdir_has(dir, "mnt/status"));
 }
 
 static bool has_our_machine_id(const char *dir)
@@ -105,7 +105,7 @@ static bool has_our_machine_id(const char *dir)
 	struct location here;
 
 	location_look(-1, &here);
-	cli_read_file(AT_FDCWD, place_path(dir, "state/place"), &recorded);
+	cli_read_file(AT_FDCWD, workdir_path(dir, "state/place"), &recorded);
 	char *line = xasprintf("machine %016" PRIx64, here.machine);
 	bool has = here.machine != 0 && strstr(recorded.base, line) != NULL;
 
@@ -130,13 +130,13 @@ static bool is_ours(const char *dir, const char *login)
 static void list_dirs(glob_t *out)
 {
 	char *base = home_base();
-	char *places = xasprintf("{/var,}/tmp/ringfs-%u-*-up", geteuid());
+	char *workdirs = xasprintf("{/var,}/tmp/ringfs-%u-*-up", geteuid());
 
 	*out = (glob_t){0};
-	glob(places, GLOB_BRACE, NULL, out);
+	glob(workdirs, GLOB_BRACE, NULL, out);
 	if (base != NULL)
-		glob(place_path(base, "*"), GLOB_APPEND, NULL, out);
-	free(places);
+		glob(workdir_path(base, "*"), GLOB_APPEND, NULL, out);
+	free(workdirs);
 	free(base);
 }
 
@@ -163,25 +163,26 @@ static char *find_renamed(const char *login)
 
 /* ---- Choosing the directory ---- */
 
-static char *default_dir(const char *place, const char *up_place)
+static char *default_dir(const char *workdir, const char *up_workdir)
 {
-	char *dir = home_path(place, "");
+	char *dir = home_path(workdir, "");
 
 	if (dir != NULL && is_on_local_disk(dir) &&
-	    (up_place == NULL || !place_has(up_place, "options")))
+	    (up_workdir == NULL || !workdir_has(up_workdir, "options")))
 		return dir;
 	free(dir);
-	return up_place != NULL ? xstrdup(up_place) : NULL;
+	return up_workdir != NULL ? xstrdup(up_workdir) : NULL;
 }
 
-char *standing_dir(const char *place, const char *up_place, const char *login)
+char *standing_dir(const char *workdir, const char *up_workdir,
+		   const char *login)
 {
 	char remembered[PATH_MAX];
 
-	read_remembered(place, remembered);
+	read_remembered(workdir, remembered);
 	if (has_own_node(remembered))
 		return xstrdup(remembered);
-	char *dir = default_dir(place, up_place);
+	char *dir = default_dir(workdir, up_workdir);
 
 	if (remembered[0] != '\0' || (dir != NULL && instance_has_data(dir)))
 		return dir;
@@ -201,23 +202,23 @@ char *standing_state(void)
 	for (char *c = host; *c != '\0'; c++) /* as in ssh/bootstrap.sh */
 		if (!isalnum((unsigned char)*c) && *c != '.' && *c != '-')
 			*c = '_';
-	char *place = xasprintf("/var/tmp/ringfs-%u-%s-up", geteuid(), host);
-	char *dir = standing_dir(place, place, ":");
-	char *state =
-		dir != NULL && (has_own_node(dir) || place_has(dir, "options"))
-			? xasprintf("%s/state", dir)
-			: NULL;
+	char *workdir = xasprintf("/var/tmp/ringfs-%u-%s-up", geteuid(), host);
+	char *dir = standing_dir(workdir, workdir, ":");
+	char *state = dir != NULL && (has_own_node(dir) ||
+				      workdir_has(dir, "options"))
+			      ? xasprintf("%s/state", dir)
+			      : NULL;
 
 	free(dir);
-	free(place);
+	free(workdir);
 	return state;
 }
 
 /* ---- Warnings ---- */
 
-static void warn_of_unused(const char *place, struct text *out)
+static void warn_of_unused(const char *workdir, struct text *out)
 {
-	char *link = home_path(place, LINK);
+	char *link = home_path(workdir, LINK);
 	size_t i = 0;
 	glob_t dirs;
 
@@ -267,12 +268,12 @@ static bool is_temporary(const char *dir)
 	       file_system_of(dir) == TMPFS_MAGIC;
 }
 
-void standing_warn(const char *place, const char *dir, struct text *out)
+void standing_warn(const char *workdir, const char *dir, struct text *out)
 {
 	char remembered[PATH_MAX];
-	char *usual = default_dir(place, place);
+	char *usual = default_dir(workdir, workdir);
 
-	read_remembered(place, remembered);
+	read_remembered(workdir, remembered);
 	const bool is_remembered = remembered[0] != '\0';
 
 	if (instance_has_data(dir)) {
@@ -281,14 +282,14 @@ void standing_warn(const char *place, const char *dir, struct text *out)
 				    "the hostname has changed; using the state "
 				    "in %s\n",
 				    dir);
-	} else if (is_remembered || place_has(dir, "facts")) {
+	} else if (is_remembered || workdir_has(dir, "facts")) {
 		text_printf(
 			out,
 			"warning: the state in %s is gone, with all keys that "
 			"no other node has; starting with an empty state\n",
 			is_remembered ? remembered : dir);
 	} else {
-		warn_of_unused(place, out);
+		warn_of_unused(workdir, out);
 	}
 	if (is_temporary(dir) && instance_pid(dir) == 0)
 		text_printf(out,
@@ -301,15 +302,15 @@ void standing_warn(const char *place, const char *dir, struct text *out)
 
 /* ---- The link ---- */
 
-void standing_remember(const char *place, const char *dir)
+void standing_remember(const char *workdir, const char *dir)
 {
 	char remembered[PATH_MAX];
-	char *link = home_path(place, LINK);
+	char *link = home_path(workdir, LINK);
 	char *base = home_base();
 
 	read_link(link, remembered);
 	if (link != NULL && base != NULL && strcmp(remembered, dir) != 0) {
-		place_make_dirs(base);
+		workdir_make_dirs(base);
 		unlink(link);
 		/* A node must also start if the home directory is full. */
 		(void)!symlink(dir, link);
@@ -326,7 +327,7 @@ void standing_forget(const char *dir)
 
 	if (base == NULL)
 		return;
-	glob(place_path(base, "*" LINK), 0, NULL, &links);
+	glob(workdir_path(base, "*" LINK), 0, NULL, &links);
 	for (size_t i = 0; i < links.gl_pathc; i++) {
 		read_link(links.gl_pathv[i], target);
 		if (strcmp(target, dir) == 0)

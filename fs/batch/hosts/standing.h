@@ -2,11 +2,11 @@
 /* Where the node of `up` has its directory, and what users must be told about it.
  *
  * The directory is $XDG_STATE_HOME/ringfs-up/HOSTNAME if that is on a local disk,
- * and otherwise the place in /var/tmp. Once a node has started, the symbolic link
+ * and otherwise the work directory in /var/tmp. Once a node has started, the symbolic link
  * $XDG_STATE_HOME/ringfs-up/HOSTNAME.link points to its directory. The link outlives
  * a state that is deleted, and leads to one that was made under another hostname.
  *
- * In these functions, place is any place of this host (place.h). */
+ * In these functions, workdir is any work directory of this host (workdir.h). */
 #ifndef FS_BATCH_HOSTS_STANDING_H
 #define FS_BATCH_HOSTS_STANDING_H
 
@@ -16,20 +16,21 @@ struct text;
 
 /* Return the directory; it may not exist, or be NULL. free() releases it.
  *
- * up_place  the place of `up`, or NULL
+ * up_workdir  the work directory of `up`, or NULL
  * login     the name by which the caller has reached this host, or ":" */
-char *standing_dir(const char *place, const char *up_place, const char *login);
+char *standing_dir(const char *workdir, const char *up_workdir,
+		   const char *login);
 
 /* Return the state directory of this user's node, for a subcommand that has no
- * place; NULL if there is none. free() releases it. */
+ * workdir; NULL if there is none. free() releases it. */
 char *standing_state(void);
 
 /* Add a line to out for each thing that a user should know before a node starts in
  * dir: a state is gone, may be deleted, or was made under another hostname. */
-void standing_warn(const char *place, const char *dir, struct text *out);
+void standing_warn(const char *workdir, const char *dir, struct text *out);
 
 /* Record that a node has started in dir, or that it was removed on purpose. */
-void standing_remember(const char *place, const char *dir);
+void standing_remember(const char *workdir, const char *dir);
 void standing_forget(const char *dir);
 
 /* Remove the directories that `up` creates below the home directory, if they

@@ -11,7 +11,7 @@
 
 #include "fs/cli/cli.h"
 #include "fs/cli/nodes.h"
-#include "fs/batch/hosts/place.h"
+#include "fs/batch/hosts/workdir.h"
 #include "gossip/base/util.h"
 
 #define TO(state) (1U << STATE_##state)
@@ -41,12 +41,12 @@ struct lifecycle {
 	bool is_legacy;
 };
 
-static struct lifecycle load(const char *place)
+static struct lifecycle load(const char *workdir)
 {
 	struct lifecycle l = {.state = STATE_NEW, .keep_s = STATE_KEEP_S};
-	char value[PLACE_VALUE_SIZE], *keep = value;
+	char value[WORKDIR_VALUE_SIZE], *keep = value;
 
-	place_get(place, "lifecycle", value);
+	workdir_get(workdir, "lifecycle", value);
 	const char *name = strsep(&keep, " ");
 
 	for (unsigned i = 0; keep != NULL && i <= STATE_KEPT; i++)
@@ -54,26 +54,27 @@ static struct lifecycle load(const char *place)
 			return (struct lifecycle){(enum batch_state)i,
 						  strtoull(keep, NULL, 10),
 						  false};
-	if (place_has(place, "job"))
+	if (workdir_has(workdir, "job"))
 		l.state = STATE_RUNNING;
-	else if (place_has(place, "state/started") || state_is_guest(place))
+	else if (workdir_has(workdir, "state/started") ||
+		 state_is_guest(workdir))
 		l.state = STATE_PAUSED;
 	l.is_legacy = l.state != STATE_NEW;
 	return l;
 }
 
-static int save(const char *place, enum batch_state state, uint64_t keep_s)
+static int save(const char *workdir, enum batch_state state, uint64_t keep_s)
 {
-	char value[PLACE_VALUE_SIZE];
+	char value[WORKDIR_VALUE_SIZE];
 
 	snprintf(value, sizeof(value), "%s %" PRIu64, states[state].name,
 		 keep_s);
-	return place_set(place, "lifecycle", value);
+	return workdir_set(workdir, "lifecycle", value);
 }
 
-enum batch_state state_read(const char *place)
+enum batch_state state_read(const char *workdir)
 {
-	return load(place).state;
+	return load(workdir).state;
 }
 
 const char *state_name(enum batch_state state)
@@ -81,23 +82,25 @@ const char *state_name(enum batch_state state)
 	return states[state].name;
 }
 
-bool state_is_legacy(const char *place)
+bool state_is_legacy(const char *workdir)
 {
-	return load(place).is_legacy;
+	return load(workdir).is_legacy;
 }
 
-int state_move(const char *place, enum batch_state to)
+int state_move(const char *workdir, enum batch_state to)
 {
-	int lock = place_lock(place, "lifecycle.lock", F_WRLCK), rc = -EINVAL;
+	int lock = workdir_lock(workdir, "lifecycle.lock", F_WRLCK),
+	    rc = -EINVAL;
 
 	if (lock < 0)
 		return -errno;
-	struct lifecycle l = load(place);
+	struct lifecycle l = load(workdir);
 
 	if (states[l.state].may_follow & 1U << to) {
 		if (to == STATE_NEW)
-			state_unset_guest(place);
-		rc = save(place, to, to == STATE_NEW ? STATE_KEEP_S : l.keep_s);
+			state_unset_guest(workdir);
+		rc = save(workdir, to,
+			  to == STATE_NEW ? STATE_KEEP_S : l.keep_s);
 	}
 	close(lock);
 	return rc;
@@ -105,38 +108,39 @@ int state_move(const char *place, enum batch_state to)
 
 /* ---- Expiry ---- */
 
-uint64_t state_keep_s(const char *place)
+uint64_t state_keep_s(const char *workdir)
 {
-	return load(place).keep_s;
+	return load(workdir).keep_s;
 }
 
-int state_set_keep(const char *place, uint64_t keep_s)
+int state_set_keep(const char *workdir, uint64_t keep_s)
 {
-	int lock = place_lock(place, "lifecycle.lock", F_WRLCK);
+	int lock = workdir_lock(workdir, "lifecycle.lock", F_WRLCK);
 
 	if (lock < 0)
 		return -errno;
-	struct lifecycle l = load(place);
-	int rc = l.keep_s != keep_s ? save(place, l.state, keep_s) : 0;
+	struct lifecycle l = load(workdir);
+	int rc = l.keep_s != keep_s ? save(workdir, l.state, keep_s) : 0;
 
 	close(lock);
 	return rc;
 }
 
-void state_touch(const char *place)
+void state_touch(const char *workdir)
 {
-	utimensat(AT_FDCWD, place_path(place, lock_files[LOCK_CALLERS]), NULL,
-		  0);
+	utimensat(AT_FDCWD, workdir_path(workdir, lock_files[LOCK_CALLERS]),
+		  NULL, 0);
 }
 
-bool state_is_expired(const char *place)
+bool state_is_expired(const char *workdir)
 {
 	time_t now = time(NULL);
 	struct stat st;
 
-	return stat(place_path(place, lock_files[LOCK_CALLERS]), &st) == 0 &&
+	return stat(workdir_path(workdir, lock_files[LOCK_CALLERS]), &st) ==
+		       0 &&
 	       now > st.st_mtime &&
-	       (uint64_t)(now - st.st_mtime) > state_keep_s(place);
+	       (uint64_t)(now - st.st_mtime) > state_keep_s(workdir);
 }
 
 /* ---- Progress ---- */
@@ -151,24 +155,24 @@ struct state_progress state_progress_of(const json_t *queue)
 		.n_failed = nodes_number(queue, "parked")};
 }
 
-void state_set_progress(const char *place, struct state_progress p)
+void state_set_progress(const char *workdir, struct state_progress p)
 {
-	char old[PLACE_VALUE_SIZE];
+	char old[WORKDIR_VALUE_SIZE];
 	char *value =
 		xasprintf("%lld %lld %lld", p.n_items, p.n_done, p.n_failed);
 
-	place_get(place, "progress", old);
+	workdir_get(workdir, "progress", old);
 	if (strcmp(old, value) != 0)
-		place_set(place, "progress", value);
+		workdir_set(workdir, "progress", value);
 	free(value);
 }
 
-struct state_progress state_progress(const char *place)
+struct state_progress state_progress(const char *workdir)
 {
-	char value[PLACE_VALUE_SIZE], *at = value;
+	char value[WORKDIR_VALUE_SIZE], *at = value;
 	struct state_progress p;
 
-	place_get(place, "progress", value);
+	workdir_get(workdir, "progress", value);
 	p.n_items = strtoll(at, &at, 10);
 	p.n_done = strtoll(at, &at, 10);
 	p.n_failed = strtoll(at, &at, 10);
@@ -177,68 +181,70 @@ struct state_progress state_progress(const char *place)
 
 /* ---- Replaced rings ---- */
 
-void state_set_discarded(const char *place, const char *ring)
+void state_set_discarded(const char *workdir, const char *ring)
 {
 	struct stat st;
 
 	/* After a cleanup, another user may have taken the name. */
-	mkdir(place, 0700);
-	if (lstat(place, &st) < 0 || !S_ISDIR(st.st_mode) ||
+	mkdir(workdir, 0700);
+	if (lstat(workdir, &st) < 0 || !S_ISDIR(st.st_mode) ||
 	    st.st_uid != geteuid())
 		return;
-	mknod(place_path(place, lock_files[LOCK_CALLERS]), S_IFREG | 0600, 0);
-	place_set(place, "discarded", ring);
+	mknod(workdir_path(workdir, lock_files[LOCK_CALLERS]), S_IFREG | 0600,
+	      0);
+	workdir_set(workdir, "discarded", ring);
 }
 
-void state_discarded(const char *place, char ring[ID_SIZE])
+void state_discarded(const char *workdir, char ring[ID_SIZE])
 {
-	char value[PLACE_VALUE_SIZE];
+	char value[WORKDIR_VALUE_SIZE];
 
-	place_get(place, "discarded", value);
+	workdir_get(workdir, "discarded", value);
 	snprintf(ring, ID_SIZE, "%.*s", ID_SIZE - 1, value);
 }
 
 /* ---- The ring of `up` ---- */
 
-bool state_is_guest(const char *place)
+bool state_is_guest(const char *workdir)
 {
-	return place_has(place, "guest");
+	return workdir_has(workdir, "guest");
 }
 
-int state_set_guest(const char *place, const char *queue, const char *node_dir)
+int state_set_guest(const char *workdir, const char *queue,
+		    const char *node_dir)
 {
 	char *line = xasprintf("%s/%s/mnt", queue, node_dir);
-	int rc = place_write(place, "guest", line, strlen(line));
+	int rc = workdir_write(workdir, "guest", line, strlen(line));
 
 	free(line);
 	return rc;
 }
 
-void state_unset_guest(const char *place)
+void state_unset_guest(const char *workdir)
 {
-	unlink(place_path(place, "guest"));
+	unlink(workdir_path(workdir, "guest"));
 }
 
-char *state_node_dir(const char *place)
+char *state_node_dir(const char *workdir)
 {
 	struct text line = {0};
 
-	cli_read_file(AT_FDCWD, place_path(place, "guest"), &line);
+	cli_read_file(AT_FDCWD, workdir_path(workdir, "guest"), &line);
 	const char *first = strchr(line.base, '/'),
 		   *last = strrchr(line.base, '/');
 	char *dir = first != last ? xasprintf("%.*s", (int)(last - first - 1),
 					      first + 1)
-				  : xstrdup(place);
+				  : xstrdup(workdir);
 
 	text_finish(&line);
 	return dir;
 }
 
-char *state_guest_queue(const char *place)
+char *state_guest_queue(const char *workdir)
 {
 	struct text line = {0};
 
-	cli_read_file(AT_FDCWD, place_path(place, "guest"), &line);
+	cli_read_file(AT_FDCWD, workdir_path(workdir, "guest"), &line);
 	int len = (int)strcspn(line.base, "/");
 	char *queue = len > 0 ? xasprintf("%.*s", len, line.base) : NULL;
 
@@ -248,15 +254,15 @@ char *state_guest_queue(const char *place)
 
 /* ---- Locks ---- */
 
-int state_lock(const char *place, enum state_lock lock)
+int state_lock(const char *workdir, enum state_lock lock)
 {
-	return place_lock(place, lock_files[lock],
-			  lock == LOCK_CALLERS ? F_RDLCK : F_WRLCK);
+	return workdir_lock(workdir, lock_files[lock],
+			    lock == LOCK_CALLERS ? F_RDLCK : F_WRLCK);
 }
 
-int state_try_lock(const char *place, enum state_lock lock)
+int state_try_lock(const char *workdir, enum state_lock lock)
 {
-	int fd = open(place_path(place, lock_files[lock]),
+	int fd = open(workdir_path(workdir, lock_files[lock]),
 		      O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 
 	if (fd < 0 ||
@@ -266,18 +272,18 @@ int state_try_lock(const char *place, enum state_lock lock)
 	return -1;
 }
 
-void state_replace_agent(const char *place, uint64_t caller_id)
+void state_replace_agent(const char *workdir, uint64_t caller_id)
 {
 	char *name = xasprintf("caller-%jx", (uintmax_t)caller_id);
-	pid_t earlier = place_holder(place, name);
+	pid_t earlier = workdir_holder(workdir, name);
 
 	if (earlier != 0)
 		kill(earlier, SIGKILL);
-	place_lock(place, name, F_WRLCK); /* until we exit */
+	workdir_lock(workdir, name, F_WRLCK); /* until we exit */
 	free(name);
 }
 
-pid_t state_holder(const char *place, enum state_lock lock)
+pid_t state_holder(const char *workdir, enum state_lock lock)
 {
-	return place_holder(place, lock_files[lock]);
+	return workdir_holder(workdir, lock_files[lock]);
 }

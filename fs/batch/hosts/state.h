@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The state of a batch on one host. The agents and the keeper share it through
- * the work directory (place.h), and access it only through this module.
+ * the work directory (workdir.h), and access it only through this module.
  *
  *   state      node     commands   entered when             next
  *   NEW        none     none       the job is accepted      PAUSED
@@ -34,23 +34,23 @@
 
 #define STATE_KEEP_S (7 * 24 * 3600ULL) /* if the queue's time is unknown */
 
-enum batch_state state_read(const char *place);
+enum batch_state state_read(const char *workdir);
 const char *state_name(enum batch_state state);
-bool state_is_legacy(const char *place);
+bool state_is_legacy(const char *workdir);
 
 /* Change the state. Returns -EINVAL if the table forbids the move, which happens
  * if another process was faster. */
-int state_move(const char *place, enum batch_state to);
+int state_move(const char *workdir, enum batch_state to);
 
 /* ---- Expiry ---- */
 
-uint64_t state_keep_s(const char *place);
-int state_set_keep(const char *place, uint64_t keep_s);
+uint64_t state_keep_s(const char *workdir);
+int state_set_keep(const char *workdir, uint64_t keep_s);
 
 /* Record that the batch is in use now. */
-void state_touch(const char *place);
+void state_touch(const char *workdir);
 /* Return whether the keep time has passed since the last state_touch(). */
-bool state_is_expired(const char *place);
+bool state_is_expired(const char *workdir);
 
 /* ---- Progress ---- */
 
@@ -62,28 +62,29 @@ struct state_progress {
 struct state_progress state_progress_of(const json_t *queue);
 
 /* The link `progress` lets `queues -S` describe a batch whose node is stopped. */
-void state_set_progress(const char *place, struct state_progress p);
-struct state_progress state_progress(const char *place);
+void state_set_progress(const char *workdir, struct state_progress p);
+struct state_progress state_progress(const char *workdir);
 
 /* ---- Replaced rings ---- */
 
 /* The link `discarded` names a ring that --fresh has replaced while its majority was
  * down. That majority may return, so the link can outlive the rest of the batch;
  * setting it creates a work directory, which expires like any other. */
-void state_set_discarded(const char *place, const char *ring);
-void state_discarded(const char *place, char ring[ID_SIZE]);
+void state_set_discarded(const char *workdir, const char *ring);
+void state_discarded(const char *workdir, char ring[ID_SIZE]);
 
 /* ---- The ring of `up` ---- */
 
-bool state_is_guest(const char *place);
+bool state_is_guest(const char *workdir);
 /* queue is empty if the queue must outlive the batch. */
-int state_set_guest(const char *place, const char *queue, const char *node_dir);
-void state_unset_guest(const char *place);
+int state_set_guest(const char *workdir, const char *queue,
+		    const char *node_dir);
+void state_unset_guest(const char *workdir);
 
 /* Return the directory of the batch's node. free() releases it. */
-char *state_node_dir(const char *place);
+char *state_node_dir(const char *workdir);
 /* Return the queue to remove from the ring of `up`, or NULL. free() releases it. */
-char *state_guest_queue(const char *place);
+char *state_guest_queue(const char *workdir);
 
 /* ---- Locks ---- */
 
@@ -96,17 +97,17 @@ enum state_lock {
 };
 
 /* Wait for a lock. Returns a descriptor that holds it until closed, or -1. */
-int state_lock(const char *place, enum state_lock lock);
+int state_lock(const char *workdir, enum state_lock lock);
 /* Like state_lock(), but the lock is exclusive, and the call does not wait. */
-int state_try_lock(const char *place, enum state_lock lock);
+int state_try_lock(const char *workdir, enum state_lock lock);
 
 /* Kill the agent of this caller's previous connection, and replace it. After a
  * network outage, the stale agent would otherwise count as a second caller, and
  * prevent the cleanup. */
-void state_replace_agent(const char *place, uint64_t caller_id);
+void state_replace_agent(const char *workdir, uint64_t caller_id);
 
 /* Return a process that holds the lock, or 0. If this process holds it, use
- * place_holder_of() instead: this call would release it. */
-pid_t state_holder(const char *place, enum state_lock lock);
+ * workdir_holder_of() instead: this call would release it. */
+pid_t state_holder(const char *workdir, enum state_lock lock);
 
 #endif

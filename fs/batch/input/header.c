@@ -143,7 +143,7 @@ static bool enter(struct context *c, char ch)
 	return c->is_quoted || c->has_backslash || c->depth > 0;
 }
 
-void header_check(const char *verb, const struct mark_syntax *syntax,
+void header_check(const char *verb, const struct placeholder_syntax *syntax,
 		  const char *text)
 {
 	struct context context = {0};
@@ -154,13 +154,13 @@ void header_check(const char *verb, const struct mark_syntax *syntax,
 	for (const char *at = text; *at != '\0'; at++) {
 		struct span rest = {at, (size_t)(end - at)};
 		int before = at > text ? at[-1] : ' ';
-		struct mark m;
+		struct placeholder m;
 
 		bool may_be_code = enter(&context, *at);
 
 		if (*at != '{' || before == '$')
 			continue;
-		if (mark_take(syntax, &rest, &m)) {
+		if (placeholder_take(syntax, &rest, &m)) {
 			if (m.is_named)
 				check_unique(verb, &syntax->names, m.column);
 			at = rest.at - 1;

@@ -3,14 +3,14 @@
 #ifndef FS_BATCH_INPUT_HEADER_H
 #define FS_BATCH_INPUT_HEADER_H
 
-#include "fs/batch/input/mark.h"
+#include "fs/batch/input/placeholder.h"
 
 /* Hosts of `map -S` get the names in this variable, as they see only items. */
 #define HEADER_VARIABLE "RINGFS_MAP_HEADER"
 
 /* Check an argument or a script. Exits with status 64 if it has a {name} that
  * matches no column, or several. Without a header, such a name gets a warning. */
-void header_check(const char *verb, const struct mark_syntax *syntax,
+void header_check(const char *verb, const struct placeholder_syntax *syntax,
 		  const char *text);
 
 /* Set HEADER_VARIABLE to names. */

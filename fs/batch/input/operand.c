@@ -29,13 +29,14 @@ static bool contains(struct span text, const char *part)
 	return memmem(text.at, text.len, part, strlen(part)) != NULL;
 }
 
-static bool is_inside(const struct script_mark *m, struct span text)
+static bool is_inside(const struct script_placeholder *m, struct span text)
 {
 	return m->source.at >= text.at && m->source.at < text.at + text.len;
 }
 
 /* Return whether m continues a number or a name, as in 1{} or 0x{}. */
-static bool is_suffix(const struct script *s, const struct script_mark *m)
+static bool is_suffix(const struct script *s,
+		      const struct script_placeholder *m)
 {
 	const char *at = m->source.at;
 
@@ -47,8 +48,8 @@ static bool is_suffix(const struct script *s, const struct script_mark *m)
 
 void operand_add_expression(struct script *s, struct span text, size_t level)
 {
-	for (size_t i = 0; i < s->n_marks; i++) {
-		struct script_mark *m = &s->marks[i];
+	for (size_t i = 0; i < s->n_placeholders; i++) {
+		struct script_placeholder *m = &s->placeholders[i];
 
 		if (!is_inside(m, text))
 			continue;
@@ -63,8 +64,8 @@ void operand_add_expression(struct script *s, struct span text, size_t level)
 
 static bool is_computed(const struct script *s, struct span text)
 {
-	for (size_t i = 0; i < s->n_marks; i++)
-		if (is_inside(&s->marks[i], text))
+	for (size_t i = 0; i < s->n_placeholders; i++)
+		if (is_inside(&s->placeholders[i], text))
 			return true;
 	return contains(text, "$");
 }
@@ -107,12 +108,12 @@ void operand_add_word(struct script *s, struct operand_command *c,
 	if (s->is_bash)
 		add_bash_word(s, c, word);
 	/* Literal text could be a keyword or an operator in these places. */
-	for (size_t i = 0; i < s->n_marks; i++)
-		if (is_inside(&s->marks[i], word))
-			s->marks[i].needs_variable |=
+	for (size_t i = 0; i < s->n_placeholders; i++)
+		if (is_inside(&s->placeholders[i], word))
+			s->placeholders[i].needs_variable |=
 				c->is_in_test || is_one_of(c->name, "case") ||
 				(c->name.len == 0 &&
-				 s->marks[i].source.at == word.at);
+				 s->placeholders[i].source.at == word.at);
 	if (c->name.len == 0 && !is_one_of(word, KEYWORDS) &&
 	    !contains(word, "=")) {
 		c->name = word;
@@ -132,8 +133,9 @@ void operand_add_descriptor(struct script *s, struct span word)
 	if (!s->is_bash)
 		return;
 	s->expands_twice |= is_computed(s, word);
-	for (size_t i = 0; i < s->n_marks; i++)
-		s->marks[i].is_expanded_twice |= is_inside(&s->marks[i], word);
+	for (size_t i = 0; i < s->n_placeholders; i++)
+		s->placeholders[i].is_expanded_twice |=
+			is_inside(&s->placeholders[i], word);
 }
 
 /* Only echo and printf %s are known to print their arguments. The item in
@@ -148,10 +150,10 @@ void operand_substitute(struct script *s, const struct operand_command *c,
 
 	if (is_one_of(c->name, "printf") && !contains(text, "%s"))
 		return;
-	for (size_t i = 0; i < s->n_marks; i++)
-		if (is_inside(&s->marks[i], text) &&
-		    s->marks[i].level == c->level)
-			s->marks[i].level = level;
+	for (size_t i = 0; i < s->n_placeholders; i++)
+		if (is_inside(&s->placeholders[i], text) &&
+		    s->placeholders[i].level == c->level)
+			s->placeholders[i].level = level;
 }
 
 /* ---- Items ---- */
@@ -169,10 +171,10 @@ static bool parse_integer(const char *text, long long *out)
 	return errno == 0 && is_integer(text);
 }
 
-static bool is_number(const struct script *s, const struct script_mark *m,
-		      const struct row *r)
+static bool is_number(const struct script *s,
+		      const struct script_placeholder *m, const struct row *r)
 {
-	char *value = span_copy(mark_value(m->mark, r, "1"));
+	char *value = span_copy(placeholder_value(m->placeholder, r, "1"));
 	long long number;
 	bool is_valid = is_suffix(s, m) ? is_integer(value)
 					: parse_integer(value, &number);
@@ -193,10 +195,11 @@ static bool is_safe_to_expand(const struct script *s, const struct row *r)
 {
 	struct span item = {r->whole, strlen(r->whole)};
 
-	for (size_t i = 0; i < s->n_marks; i++) {
-		struct span value = mark_value(s->marks[i].mark, r, "1");
+	for (size_t i = 0; i < s->n_placeholders; i++) {
+		struct span value = placeholder_value(
+			s->placeholders[i].placeholder, r, "1");
 
-		if (s->marks[i].is_expanded_twice &&
+		if (s->placeholders[i].is_expanded_twice &&
 		    strcspn(value.at, "$`\\\"'<>*?[{~") < value.len)
 			return false;
 	}
@@ -208,8 +211,8 @@ char *operand_flaw(const struct script *s, const struct row *r)
 {
 	struct span item = {r->whole, strlen(r->whole)};
 
-	for (size_t i = 0; i < s->n_marks; i++) {
-		const struct script_mark *m = &s->marks[i];
+	for (size_t i = 0; i < s->n_placeholders; i++) {
+		const struct script_placeholder *m = &s->placeholders[i];
 
 		if (m->must_be_number && !is_number(s, m, r))
 			return xasprintf(
@@ -227,10 +230,10 @@ char *operand_flaw(const struct script *s, const struct row *r)
 	return NULL;
 }
 
-char *operand_value(const struct script *s, const struct script_mark *m,
+char *operand_value(const struct script *s, const struct script_placeholder *m,
 		    const struct row *r, const char *slot)
 {
-	char *value = span_copy(mark_value(m->mark, r, slot));
+	char *value = span_copy(placeholder_value(m->placeholder, r, slot));
 	long long number;
 
 	if (!m->must_be_number || is_suffix(s, m) ||

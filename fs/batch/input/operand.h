@@ -35,7 +35,7 @@ char *operand_flaw(const struct script *s, const struct row *r);
 
 /* Return the value to pass for m. Numbers lose their leading zeros, which would
  * make them octal. free() releases it. */
-char *operand_value(const struct script *s, const struct script_mark *m,
+char *operand_value(const struct script *s, const struct script_placeholder *m,
 		    const struct row *r, const char *slot);
 
 #endif

@@ -38,17 +38,17 @@ struct frame {
 
 struct scanner {
 	struct script *script;
-	const struct mark_syntax *syntax;
+	const struct placeholder_syntax *syntax;
 	struct span rest;
 	struct frame stack[DEPTH_MAX];
 	size_t depth;
 	bool is_at_command; /* the next word would name a program */
 	bool is_at_word;    /* a word may begin here */
-	bool is_literal;    /* the current word has no mark and no variable */
-	bool is_written;    /* it follows a > */
-	size_t word_at;	    /* where it begins in script->words */
-	unsigned n_words;   /* of the current command, so far */
-	char redirection;   /* an enum script_word, & for a descriptor, or 0 */
+	bool is_literal; /* the current word has no placeholder and no variable */
+	bool is_written;  /* it follows a > */
+	size_t word_at;	  /* where it begins in script->words */
+	unsigned n_words; /* of the current command, so far */
+	char redirection; /* an enum script_word, & for a descriptor, or 0 */
 	bool has_here, is_in_here; /* a here-document comes, or has come */
 	bool names_item;
 	const char *flaw;
@@ -113,8 +113,8 @@ static void note_braces(struct scanner *sc, const char *open)
 	if (!is_list && memmem(text.at, text.len, "..", 2) == NULL)
 		return;
 	s->bashism = text;
-	if (!is_list && s->is_bash && s->n_marks > 0 &&
-	    s->marks[s->n_marks - 1].source.at > open)
+	if (!is_list && s->is_bash && s->n_placeholders > 0 &&
+	    s->placeholders[s->n_placeholders - 1].source.at > open)
 		sc->flaw = "a placeholder cannot be used in {A..B}; write "
 			   "$(seq A B)";
 }
@@ -229,19 +229,19 @@ static void take_text(struct scanner *sc, size_t n)
 	sc->is_at_command = sc->is_at_word = false;
 }
 
-static bool take_mark(struct scanner *sc)
+static bool take_placeholder(struct scanner *sc)
 {
 	struct script *s = sc->script;
-	struct script_mark m = {.source.at = sc->rest.at,
-				.level = level(sc),
-				.quote = context(sc) == IN_SINGLE    ? "'"
-					 : context(sc) == IN_ESCAPES ? "$'"
-								     : "",
-				.needs_variable =
-					sc->stack[sc->depth].bracket != NULL};
+	struct script_placeholder m = {
+		.source.at = sc->rest.at,
+		.level = level(sc),
+		.quote = context(sc) == IN_SINGLE    ? "'"
+			 : context(sc) == IN_ESCAPES ? "$'"
+						     : "",
+		.needs_variable = sc->stack[sc->depth].bracket != NULL};
 
 	if (context(sc) == IN_COMMENT ||
-	    !mark_take(sc->syntax, &sc->rest, &m.mark))
+	    !placeholder_take(sc->syntax, &sc->rest, &m.placeholder))
 		return false;
 	m.source.len = (size_t)(sc->rest.at - m.source.at);
 	for (size_t i = sc->depth; i > m.level; i--)
@@ -251,10 +251,11 @@ static bool take_mark(struct scanner *sc)
 			   "here-document; write $1 there";
 	else if (sc->is_at_command)
 		sc->flaw = "an item cannot be the name of a command";
-	s->marks = xgrown(s->marks, s->n_marks, &s->cap, sizeof(m));
-	s->marks[s->n_marks++] = m;
+	s->placeholders =
+		xgrown(s->placeholders, s->n_placeholders, &s->cap, sizeof(m));
+	s->placeholders[s->n_placeholders++] = m;
 	text_add(&s->words, m.source.at, m.source.len);
-	sc->names_item |= m.mark.part != MARK_SLOT;
+	sc->names_item |= m.placeholder.part != PLACEHOLDER_SLOT;
 	sc->is_literal = sc->is_at_word = false;
 	return true;
 }
@@ -401,7 +402,7 @@ static void step(struct scanner *sc)
 	char c = sc->rest.at[0];
 
 	track_command(sc, c);
-	if (take_mark(sc))
+	if (take_placeholder(sc))
 		return;
 	if (in == IN_COMMENT && c == '\n') {
 		leave(sc);
@@ -435,7 +436,8 @@ static void step(struct scanner *sc)
 	}
 }
 
-const char *script_init(struct script *s, const struct mark_syntax *syntax,
+const char *script_init(struct script *s,
+			const struct placeholder_syntax *syntax,
 			const char *source)
 {
 	struct scanner sc = {.script = s, .syntax = syntax};
@@ -472,22 +474,22 @@ const char *script_init(struct script *s, const struct mark_syntax *syntax,
 
 void script_finish(struct script *s)
 {
-	free(s->marks);
+	free(s->placeholders);
 	text_finish(&s->words);
 	text_finish(&s->names);
 }
 
 /* ---- Writing ---- */
 
-/* Add the source, with each mark as its variable, or as values[i] if that is not
+/* Add the source, with each placeholder as its variable, or as values[i] if that is not
  * NULL. values may be NULL. */
 static void put_body(const struct script *s, char *const *values,
 		     struct text *out)
 {
 	const char *at = s->source.at;
 
-	for (size_t i = 0; i < s->n_marks; i++) {
-		const struct script_mark *m = &s->marks[i];
+	for (size_t i = 0; i < s->n_placeholders; i++) {
+		const struct script_placeholder *m = &s->placeholders[i];
 		const char *close = m->quote[0] != '\0' ? "'" : "";
 
 		assert(at <= m->source.at);
@@ -507,17 +509,18 @@ static void put_body(const struct script *s, char *const *values,
 
 void script_put(const struct script *s, struct text *out)
 {
-	for (size_t i = 1; i <= s->n_marks; i++)
+	for (size_t i = 1; i <= s->n_placeholders; i++)
 		text_printf(out, "ringfs_%zu=${%zu}; ", i, i);
-	if (s->n_marks > 0)
-		text_printf(out, "shift %zu; ", s->n_marks);
+	if (s->n_placeholders > 0)
+		text_printf(out, "shift %zu; ", s->n_placeholders);
 	put_body(s, NULL, out);
 	if (s->appends)
 		text_puts(out, " \"$@\"");
 }
 
 /* Would a value in the place of m join its neighbours, as in $x{} or {}>f? */
-static bool would_join(const struct script *s, const struct script_mark *m)
+static bool would_join(const struct script *s,
+		       const struct script_placeholder *m)
 {
 	const char *before = m->source.at;
 	const char *after = m->source.at + m->source.len;
@@ -542,15 +545,16 @@ static void put_columns(const struct row *r, struct text *out)
 void script_put_for(const struct script *s, const struct row *r,
 		    const char *slot, struct text *out)
 {
-	char **values = (char **)xcalloc(s->n_marks + 1, sizeof(*values));
+	char **values =
+		(char **)xcalloc(s->n_placeholders + 1, sizeof(*values));
 
 	if (s->reads_arguments) {
 		text_puts(out, "set --");
 		put_columns(r, out);
 		text_puts(out, "; ");
 	}
-	for (size_t i = 0; i < s->n_marks; i++) {
-		const struct script_mark *m = &s->marks[i];
+	for (size_t i = 0; i < s->n_placeholders; i++) {
+		const struct script_placeholder *m = &s->placeholders[i];
 		char *text = operand_value(s, m, r, slot);
 		struct span value = {text, strlen(text)};
 
@@ -567,7 +571,7 @@ void script_put_for(const struct script *s, const struct row *r,
 	put_body(s, values, out);
 	if (s->appends)
 		put_columns(r, out);
-	for (size_t i = 0; i < s->n_marks; i++)
+	for (size_t i = 0; i < s->n_placeholders; i++)
 		free(values[i]);
 	free((void *)values);
 }

@@ -11,11 +11,11 @@
 #ifndef FS_BATCH_INPUT_SCRIPT_H
 #define FS_BATCH_INPUT_SCRIPT_H
 
-#include "fs/batch/input/mark.h"
+#include "fs/batch/input/placeholder.h"
 
 /* A placeholder and its position in the script. */
-struct script_mark {
-	struct mark mark;
+struct script_placeholder {
+	struct placeholder placeholder;
 	struct span source;
 	const char *quote;   /* the ' or $' that is open here, or "" */
 	size_t level;	     /* nesting depth of the command that receives it */
@@ -35,8 +35,8 @@ enum script_word {
 
 struct script {
 	struct span source;
-	struct script_mark *marks;
-	size_t n_marks, cap;
+	struct script_placeholder *placeholders;
+	size_t n_placeholders, cap;
 	bool is_bash;
 	bool may_evaluate;    /* the item may reach arithmetic indirectly */
 	bool expands_twice;   /* the item may be part of the word after >& */
@@ -52,11 +52,12 @@ struct script {
 
 /* source is borrowed until script_finish(). Returns why it cannot be used, as a
  * sentence, or NULL. */
-const char *script_init(struct script *s, const struct mark_syntax *syntax,
+const char *script_init(struct script *s,
+			const struct placeholder_syntax *syntax,
 			const char *source);
 void script_finish(struct script *s);
 
-/* Add the script for `sh -c`. Its arguments are the values of the marks, and
+/* Add the script for `sh -c`. Its arguments are the values of the placeholders, and
  * then the columns. */
 void script_put(const struct script *s, struct text *out);
 

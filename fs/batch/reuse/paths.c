@@ -67,7 +67,7 @@ static void add(struct path_list *list, size_t most, const char *name,
 
 /* A reference to the item: a placeholder, or in a script $1 to $9. */
 struct reference {
-	struct mark mark;
+	struct placeholder placeholder;
 	struct span removal; /* see struct parameter */
 };
 
@@ -80,8 +80,8 @@ static bool take_reference(const struct paths *p, unsigned traits,
 	*out = (struct reference){0};
 	if (!(traits & PATH_SHELL) ||
 	    !expansion_take_parameter(&s, &parameter) || parameter.number == 0)
-		return mark_take(p->syntax, rest, &out->mark);
-	out->mark.column = parameter.number;
+		return placeholder_take(p->syntax, rest, &out->placeholder);
+	out->placeholder.column = parameter.number;
 	out->removal = parameter.removal;
 	*rest = s;
 	return true;
@@ -99,12 +99,12 @@ static void add_name(struct paths *p, const char *word, unsigned traits)
 		is_at_home || is_here
 			? xasprintf("%s/%s", is_here ? "." : p->home, rest.at)
 			: xstrdup(word);
-	bool has_mark = false;
+	bool has_placeholder = false;
 
-	for (struct reference ref; rest.len > 0 && !has_mark;)
-		if (!(has_mark = take_reference(p, traits, &rest, &ref)))
+	for (struct reference ref; rest.len > 0 && !has_placeholder;)
+		if (!(has_placeholder = take_reference(p, traits, &rest, &ref)))
 			rest = span_after(rest, 1);
-	if (has_mark)
+	if (has_placeholder)
 		add(traits & PATH_PART ? &p->parts : &p->patterns,
 		    PATHS_OWN_MAX, name, traits);
 	else
@@ -150,11 +150,11 @@ static void add_parts(struct paths *p, const char *word, unsigned traits,
 
 	while (rest.len > 0) {
 		const char *start = rest.at;
-		bool has_mark = false;
+		bool has_placeholder = false;
 
 		for (struct reference ref; rest.len > 0;)
 			if (take_reference(p, traits, &rest, &ref))
-				has_mark = true;
+				has_placeholder = true;
 			else if (strchr(delimiters, rest.at[0]) == NULL)
 				rest = span_after(rest, 1);
 			else
@@ -162,7 +162,8 @@ static void add_parts(struct paths *p, const char *word, unsigned traits,
 		char *part = span_copy(
 			(struct span){start, (size_t)(rest.at - start)});
 
-		if (has_mark && part[0] != '-' && strcmp(part, word) != 0)
+		if (has_placeholder && part[0] != '-' &&
+		    strcmp(part, word) != 0)
 			add_name(p, part, traits | PATH_PART);
 		else if (is_set_off(word, start, rest.at) &&
 			 part[strspn(part, "./")] != '\0')
@@ -238,9 +239,9 @@ static size_t column_of(const struct paths *p, const char *word)
 	struct reference ref;
 
 	if (!take_reference(p, PATH_SHELL, &rest, &ref) || rest.len > 0 ||
-	    ref.mark.part != MARK_ALL || ref.removal.len > 0)
+	    ref.placeholder.part != PLACEHOLDER_ALL || ref.removal.len > 0)
 		return 0;
-	return ref.mark.column > 0 ? ref.mark.column : 1;
+	return ref.placeholder.column > 0 ? ref.placeholder.column : 1;
 }
 
 /* Append the value of a parameter in `sh -c SCRIPT ARG...`. It is one of the n ARGs,
@@ -380,11 +381,12 @@ static void add_own(const struct paths *p, struct path_list *own,
 /* Return the set of columns whose values ref tells apart. */
 static uint64_t columns_in(struct reference ref)
 {
-	if (ref.mark.part == MARK_DIR || ref.removal.len > 0 ||
-	    ref.mark.column >= 64)
+	if (ref.placeholder.part == PLACEHOLDER_DIR || ref.removal.len > 0 ||
+	    ref.placeholder.column >= 64)
 		return 0;
-	return ref.mark.column == 0 ? UINT64_MAX
-				    : UINT64_C(1) << (ref.mark.column - 1);
+	return ref.placeholder.column == 0
+		       ? UINT64_MAX
+		       : UINT64_C(1) << (ref.placeholder.column - 1);
 }
 
 /* A word with {%} is skipped, because the next run may use another slot. */
@@ -401,13 +403,14 @@ static void expand(const struct paths *p, const struct path *pattern,
 
 		if (!take_reference(p, pattern->traits, &rest, &ref)) {
 			rest = span_after(rest, 1);
-		} else if (ref.mark.part == MARK_SLOT ||
-			   ref.mark.column > r->n) {
+		} else if (ref.placeholder.part == PLACEHOLDER_SLOT ||
+			   ref.placeholder.column > r->n) {
 			name.len = 0;
 			break;
 		} else {
-			part = expansion_remove(mark_value(ref.mark, r, ""),
-						ref.removal);
+			part = expansion_remove(
+				placeholder_value(ref.placeholder, r, ""),
+				ref.removal);
 			unused &= ~columns_in(ref);
 		}
 		text_add(&name, part.at, part.len);

@@ -43,7 +43,7 @@ struct path_list {
 
 /* Set the first group, which is borrowed, and then add the command. */
 struct paths {
-	const struct mark_syntax *syntax;
+	const struct placeholder_syntax *syntax;
 	const struct row_format *format;
 	const char *home; /* or NULL */
 	bool appends;	  /* the columns follow the words of the command */

@@ -224,7 +224,7 @@ static void set_dir(struct job *job, const char *given)
 static void make_job(struct job *job, const struct cli *c,
 		     const struct remote *r)
 {
-	set_dir(job, r->workdir);
+	set_dir(job, r->cwd);
 	for (char *const *word = c->argv; *word != NULL; word++)
 		strings_add(&job->arguments, *word, strlen(*word));
 	for (size_t i = 0; i < r->variables.n; i++)
@@ -249,8 +249,8 @@ static void describe_job(struct job *job, const struct batch *b)
 
 /* Name the work directory. queue covers the command and the caller's directory.
  * Batches with different variables get different names, and run independently. */
-static void name_place(const struct job *job, const char *queue,
-		       bool with_variables, char name[ID_SIZE])
+static void make_dir_id(const struct job *job, const char *queue,
+			bool with_variables, char name[ID_SIZE])
 {
 	char variables[ID_SIZE] = "";
 
@@ -267,14 +267,14 @@ static void name_place(const struct job *job, const char *queue,
 /* Two versions of a base file cannot coexist, so the new one takes over the work
  * directory. It gets its own queue, to which a host that still runs the old
  * version cannot add results. */
-static void set_queue(struct job *job, const char *queue, const char *place)
+static void set_queue(struct job *job, const char *queue, const char *dir_id)
 {
 	char files[ID_SIZE] = "";
 
 	if (job->queue_names_files)
 		job_digest_files(job, files);
 	snprintf(job->queue, sizeof(job->queue), "%s%s%.4s%.12s", queue,
-		 job->keeps_queue ? "" : "-", job->keeps_queue ? "" : place,
+		 job->keeps_queue ? "" : "-", job->keeps_queue ? "" : dir_id,
 		 files);
 }
 
@@ -289,15 +289,15 @@ static int run_fleet(struct fleet *f, const char *queue)
 	struct job *job = &f->job;
 	bool with_variables = !job->keeps_queue && job->variables.n > 0;
 
-	f->place = name;
-	name_place(job, queue, false, job->legacy_place);
+	f->dir_id = name;
+	make_dir_id(job, queue, false, job->legacy_dir_id);
 	for (;;) {
-		name_place(job, queue, with_variables, name);
+		make_dir_id(job, queue, with_variables, name);
 		set_queue(job, queue, name);
 		caller.conflict = CONFLICT_NONE;
 		int status = fleet_run(f);
 
-		if (caller.conflict == CONFLICT_LEGACY_PLACE && with_variables)
+		if (caller.conflict == CONFLICT_LEGACY_DIR && with_variables)
 			with_variables = false;
 		else if (caller.conflict == CONFLICT_LEGACY_QUEUE &&
 			 job->queue_names_files)
@@ -367,13 +367,13 @@ static void say_what_stays(const struct fleet *f)
 			"some hosts could not be cleaned up, and may still "
 			"have the batch's processes and files; to remove them: "
 			"ringfs down --batch %s%.*s",
-			f->place, (int)hosts.len, hosts.base);
+			f->dir_id, (int)hosts.len, hosts.base);
 	if (!is_done && hosts.len > options_len &&
 	    caller.conflict == CONFLICT_NONE)
 		cli_say(f->verb,
 			"the batch stays on its hosts%s; to drop it: ringfs "
 			"down --batch %s%.*s",
-			is_kept ? " until it expires" : resume, f->place,
+			is_kept ? " until it expires" : resume, f->dir_id,
 			(int)hosts.len, hosts.base);
 	text_finish(&hosts);
 }
@@ -384,7 +384,7 @@ bool caller_is_wanted(const struct cli *c, const struct remote *r)
 
 	if (!is_wanted &&
 	    (r->base_files.n + r->variables.n + r->logins.port > 0 ||
-	     r->workdir != NULL || r->logins.ssh != NULL))
+	     r->cwd != NULL || r->logins.ssh != NULL))
 		cli_usage(c->verb, "--workdir, --basefile, --env, --ssh and "
 				   "--port need -S");
 	if (!is_wanted && r->logins.outage_ms != 0)

@@ -11,13 +11,13 @@
 #include "fs/batch/run/flow.h"
 #include "fs/batch/hosts/job.h"
 #include "fs/batch/hosts/frames.h"
-#include "fs/batch/hosts/place.h"
+#include "fs/batch/hosts/workdir.h"
 #include "fs/batch/hosts/state.h"
 #include "fs/daemon/mount/mounts.h"
 #include "fs/text/quote.h"
 
 static enum job_role role; /* 0: not started by an agent */
-static char *place;	   /* of a worker */
+static char *workdir;	   /* of a worker */
 static bool keeps_queue;
 static unsigned n_jobs, n_hosts;
 static struct frames wire = {.in = -1, .out = -1};	/* to the agent */
@@ -198,9 +198,9 @@ void remote_prepare(struct batch *b)
 /* Follow what the checker of the latest caller has printed. */
 static void update_limits(struct pool *p)
 {
-	char limits[PLACE_VALUE_SIZE], *at = limits;
+	char limits[WORKDIR_VALUE_SIZE], *at = limits;
 
-	place_get(place, "limits", limits);
+	workdir_get(workdir, "limits", limits);
 	unsigned n = (unsigned)strtoul(at, &at, 10);
 
 	if (n == 0)
@@ -214,7 +214,7 @@ static void update_limits(struct pool *p)
 /* A worker has no connection to the caller, so the agent forwards this file. */
 static void leave_warning(const char *line)
 {
-	char *path = xasprintf("%s/warnings", place);
+	char *path = xasprintf("%s/warnings", workdir);
 	int fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
 
 	free(path);
@@ -230,7 +230,7 @@ static void show_backpressure(bool is_blocked)
 	static int lock = -1;
 
 	if (is_blocked && lock < 0) {
-		lock = state_try_lock(place, LOCK_BLOCKED);
+		lock = state_try_lock(workdir, LOCK_BLOCKED);
 	} else if (!is_blocked && lock >= 0) {
 		close(lock);
 		lock = -1;
@@ -282,14 +282,14 @@ int remote_run(struct cli *c, struct batch *b)
 {
 	if (role == ROLE_READER)
 		return run_reader(c, b);
-	const char *dir = getenv(JOB_PLACE);
+	const char *dir = getenv(JOB_WORKDIR);
 
 	if (dir != NULL) {
-		place = xstrdup(dir);
+		workdir = xstrdup(dir);
 		b->pool.update = update_limits;
 		b->pool.warn = leave_warning;
 		b->pool.on_backpressure = show_backpressure;
-		unsetenv(JOB_PLACE);
+		unsetenv(JOB_WORKDIR);
 	}
 	b->pool.halt_after = b->halt_after;
 	int status = pool_check(c, &b->pool);

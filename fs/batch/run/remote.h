@@ -15,7 +15,7 @@
 /* The options of -S. */
 struct remote {
 	struct cli_words hosts, files, base_files, variables;
-	const char *workdir;
+	const char *cwd; /* --workdir */
 	struct logins logins;
 };
 
@@ -26,7 +26,7 @@ struct remote {
 		 "commands at a time there, and : is this machine"},           \
 	{"sshloginfile", .value = "FILE", .words = &(r).files,                 \
 	 .help = "like -S, but read the hosts from FILE, one per line"},       \
-	{"workdir", .value = "DIR", .text = &(r).workdir,                      \
+	{"workdir", .value = "DIR", .text = &(r).cwd,                      \
 	 .help = "with -S: run CMD in DIR (default: the same path as here)"},  \
 	{"basefile", .value = "FILE", .words = &(r).base_files,                \
 	 .help = "with -S: send FILE to that directory; may be repeated"},     \

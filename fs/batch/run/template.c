@@ -20,15 +20,17 @@ static struct span span_from(const char *s)
 /* Consume the text before the next placeholder in a word, and the placeholder.
  * Returns false if only literal text remains. ${1} and ${%} are shell syntax,
  * not placeholders. */
-static bool next_mark(const struct mark_syntax *syntax, struct span *rest,
-		      struct span *text, struct mark *m)
+static bool next_placeholder(const struct placeholder_syntax *syntax,
+			     struct span *rest, struct span *text,
+			     struct placeholder *m)
 {
 	for (*text = (struct span){rest->at, 0}; rest->len > 0; text->len++) {
 		bool is_shells = text->len > 0 && rest->at[-1] == '$';
 		struct span after = *rest;
 
-		if (mark_take(syntax, &after, m) &&
-		    !(is_shells && (m->column > 0 || m->part == MARK_SLOT))) {
+		if (placeholder_take(syntax, &after, m) &&
+		    !(is_shells &&
+		      (m->column > 0 || m->part == PLACEHOLDER_SLOT))) {
 			*rest = after;
 			return true;
 		}
@@ -37,11 +39,11 @@ static bool next_mark(const struct mark_syntax *syntax, struct span *rest,
 	return false;
 }
 
-static void note_mark(struct template *t, struct mark m)
+static void note_placeholder(struct template *t, struct placeholder m)
 {
 	t->n_columns = m.column > t->n_columns ? m.column : t->n_columns;
-	t->appends &= m.part == MARK_SLOT;
-	t->names_slot |= m.part == MARK_SLOT;
+	t->appends &= m.part == PLACEHOLDER_SLOT;
+	t->names_slot |= m.part == PLACEHOLDER_SLOT;
 	if (m.is_named)
 		text_printf(&t->named, "{%s}=%u",
 			    t->syntax.names.columns[m.column - 1], m.column);
@@ -51,25 +53,25 @@ const char *template_init(struct template *t)
 {
 	const char *flaw = NULL;
 	struct span text;
-	struct mark m;
+	struct placeholder m;
 
 	t->appends = true;
 	if (t->source != NULL)
 		flaw = script_init(&t->script, &t->syntax, t->source);
-	for (size_t i = 0; i < t->script.n_marks; i++)
-		note_mark(t, t->script.marks[i].mark);
+	for (size_t i = 0; i < t->script.n_placeholders; i++)
+		note_placeholder(t, t->script.placeholders[i].placeholder);
 	for (size_t i = 1; i < t->n_words; i++)
 		for (struct span rest = span_from(t->words[i]);
-		     next_mark(&t->syntax, &rest, &text, &m);)
-			note_mark(t, m);
+		     next_placeholder(&t->syntax, &rest, &text, &m);)
+			note_placeholder(t, m);
 	if (t->named.len > 0)
 		text_add(&t->named, "", 1);
 	return flaw;
 }
 
-/* Take a mark that only GNU parallel has: {#}, {= perl =}, or a column that is
+/* Take a placeholder that only GNU parallel has: {#}, {= perl =}, or a column that is
  * counted from the end. */
-static bool take_foreign_mark(struct span *rest)
+static bool take_foreign_placeholder(struct span *rest)
 {
 	const char *end = strstr(rest->at, "=}");
 	struct span s = *rest;
@@ -89,35 +91,36 @@ static bool take_foreign_mark(struct span *rest)
 	return true;
 }
 
-static struct span stray_mark_in(const struct template *t, const char *word)
+static struct span stray_placeholder_in(const struct template *t,
+					const char *word)
 {
-	static const struct mark_syntax all = {.has_columns = true,
-					       .has_slot = true};
-	struct mark m;
+	static const struct placeholder_syntax all = {.has_columns = true,
+						      .has_slot = true};
+	struct placeholder m;
 
 	for (const char *at = word; (at = strchr(at, '{')) != NULL; at++) {
 		struct span ours = span_from(at), theirs = ours;
 
 		if ((at == word || at[-1] != '$') &&
-		    !mark_take(&t->syntax, &ours, &m) &&
-		    (mark_take(&all, &theirs, &m) ||
-		     take_foreign_mark(&theirs)))
+		    !placeholder_take(&t->syntax, &ours, &m) &&
+		    (placeholder_take(&all, &theirs, &m) ||
+		     take_foreign_placeholder(&theirs)))
 			return (struct span){at, (size_t)(theirs.at - at)};
 	}
 	return (struct span){0};
 }
 
-struct span template_stray_mark(const struct template *t)
+struct span template_stray_placeholder(const struct template *t)
 {
-	struct span mark = {0};
+	struct span placeholder = {0};
 
 	if (t->syntax.replacement != NULL)
-		return mark;
+		return placeholder;
 	if (t->source != NULL)
-		mark = stray_mark_in(t, t->source);
-	for (size_t i = 1; i < t->n_words && mark.len == 0; i++)
-		mark = stray_mark_in(t, t->words[i]);
-	return mark;
+		placeholder = stray_placeholder_in(t, t->source);
+	for (size_t i = 1; i < t->n_words && placeholder.len == 0; i++)
+		placeholder = stray_placeholder_in(t, t->words[i]);
+	return placeholder;
 }
 
 static char *row_flaw(const struct template *t, const struct row *r)
@@ -178,10 +181,10 @@ static char *fill_word(const struct template *t, const char *word,
 {
 	struct span rest = span_from(word), text;
 	struct text filled = {0};
-	struct mark m;
+	struct placeholder m;
 
-	while (next_mark(&t->syntax, &rest, &text, &m)) {
-		struct span value = mark_value(m, r, slot);
+	while (next_placeholder(&t->syntax, &rest, &text, &m)) {
+		struct span value = placeholder_value(m, r, slot);
 
 		text_add(&filled, text.at, text.len);
 		text_add(&filled, value.at, value.len);
@@ -211,9 +214,9 @@ static void fill_script(const struct template *t, const struct row *r,
 	text_add(&script, "", 1);
 	add_shell(t, a, script.base, basename(template_shell(t)));
 	text_finish(&script);
-	for (size_t i = 0; i < t->script.n_marks; i++)
-		add_word(a, operand_value(&t->script, &t->script.marks[i], r,
-					  slot));
+	for (size_t i = 0; i < t->script.n_placeholders; i++)
+		add_word(a, operand_value(&t->script,
+					  &t->script.placeholders[i], r, slot));
 	add_columns(a, r);
 }
 

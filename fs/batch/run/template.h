@@ -14,7 +14,7 @@ struct template
 	size_t n_words;
 	const char *source; /* of the script; or NULL */
 	const char *shell;  /* --shell, or NULL */
-	struct mark_syntax syntax;
+	struct placeholder_syntax syntax;
 	struct row_format format;
 
 	struct script script;
@@ -34,7 +34,7 @@ const char *template_init(struct template *t);
 
 /* Find text that is a placeholder in GNU parallel but literal here. Returns an
  * empty span if there is none. */
-struct span template_stray_mark(const struct template *t);
+struct span template_stray_placeholder(const struct template *t);
 
 /* Return why the command cannot be run for item, or NULL. free() releases it. */
 char *template_flaw(const struct template *t, const char *item);

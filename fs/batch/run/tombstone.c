@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
-#include "fs/batch/hosts/place.h"
+#include "fs/batch/hosts/workdir.h"
 #include "gossip/base/util.h"
 
 #define DIRECTORY  "ringfs-map"
@@ -27,13 +27,13 @@ enum kind {
 static void make_name(const struct fleet *f, enum kind kind, const char *id,
 		      char name[NAME_SIZE])
 {
-	snprintf(name, NAME_SIZE, "%s%c%.*s", f->place, (char)kind,
+	snprintf(name, NAME_SIZE, "%s%c%.*s", f->dir_id, (char)kind,
 		 (int)strcspn(id, "/"), id);
 }
 
 static void remove_if_expired(const char *dir, const char *name)
 {
-	const char *path = place_path(dir, name);
+	const char *path = workdir_path(dir, name);
 	struct stat st;
 
 	if (lstat(path, &st) == 0 && S_ISLNK(st.st_mode) &&
@@ -74,15 +74,15 @@ static void warn_once(const struct fleet *f, const char *why)
 static void store(const struct fleet *f, enum kind kind, const char *id,
 		  const char *target)
 {
-	char *dir = place_in_home(DIRECTORY), name[NAME_SIZE];
+	char *dir = workdir_in_home(DIRECTORY), name[NAME_SIZE];
 
 	if (dir == NULL) {
 		warn_once(f, "there is no writable HOME or XDG_STATE_HOME");
 		return;
 	}
 	make_name(f, kind, id, name);
-	place_make_dirs(dir);
-	int rc = place_set(dir, name, target);
+	workdir_make_dirs(dir);
+	int rc = workdir_set(dir, name, target);
 
 	if (rc == 0)
 		rc = sweep_and_sync(dir);
@@ -114,11 +114,11 @@ void tombstone_write(const struct fleet *f)
 static enum tombstone find(const struct fleet *f, const char *dir,
 			   const char *ring)
 {
-	char name[NAME_SIZE], target[PLACE_VALUE_SIZE];
+	char name[NAME_SIZE], target[WORKDIR_VALUE_SIZE];
 
 	make_name(f, OF_RING, ring, name);
 	remove_if_expired(dir, name);
-	place_get(dir, name, target);
+	workdir_get(dir, name, target);
 	if (strcmp(target, targets[TOMBSTONE_DISCARDED]) == 0)
 		return TOMBSTONE_DISCARDED;
 	return strcmp(target, targets[TOMBSTONE_DELIVERED]) == 0
@@ -131,21 +131,21 @@ static void resolve(const struct fleet *f, const char *dir, const char *host,
 		    const struct report *r)
 {
 	const char *ring = r->was_guest ? r->standing.ring : r->own.ring;
-	char name[NAME_SIZE], successor[PLACE_VALUE_SIZE];
+	char name[NAME_SIZE], successor[WORKDIR_VALUE_SIZE];
 
 	make_name(f, OF_HOST, host, name);
 	remove_if_expired(dir, name);
-	place_get(dir, name, successor);
+	workdir_get(dir, name, successor);
 	if (successor[0] == '\0')
 		return;
 	if (ring[0] != '\0' && strcmp(ring, successor) != 0)
 		store_ring(f, ring, r->was_guest, TOMBSTONE_DISCARDED);
-	unlink(place_path(dir, name));
+	unlink(workdir_path(dir, name));
 }
 
 void tombstone_read(const struct fleet *f, const char *host, struct report *r)
 {
-	char *dir = place_in_home(DIRECTORY);
+	char *dir = workdir_in_home(DIRECTORY);
 
 	if (dir == NULL)
 		return;

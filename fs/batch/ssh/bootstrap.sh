@@ -15,7 +15,7 @@
 
 # link.c sets these variables.
 : "${subcommand:?}" # agent or survey
-: "${place:?}"      # the last part of the work directory's name
+: "${dir_id:?}"     # the last part of the work directory's name
 : "${version:?}"    # the output of `ringfs version` on the caller's machine
 : "${machine:?}"    # the output of `uname -sm` there
 
@@ -74,7 +74,7 @@ try_binaries_of_batches() {
 
 find_dirs() {
 	for base in /tmp /var/tmp "$preferred"; do # the last match wins
-		is_ours "$base/$stem-$place" && dir=$base/$stem-$place
+		is_ours "$base/$stem-$dir_id" && dir=$base/$stem-$dir_id
 	done
 	for base in /tmp /var/tmp; do
 		is_ours "$base/$stem-up" && up_dir=$base/$stem-up
@@ -84,7 +84,7 @@ find_dirs() {
 create_dir() {
 	for base in "$preferred" /var/tmp /tmp; do
 		is_safe "$base" || continue
-		dir=$base/$stem-$place
+		dir=$base/$stem-$dir_id
 		mkdir -m 700 "$dir"
 		is_ours "$dir" || continue
 		allows_programs "$dir" && return
@@ -133,7 +133,7 @@ host=$(uname -n | tr -c 'A-Za-z0-9.\n-' _)
 stem=ringfs-$(id -u)-$host
 dir='' up_dir='' make_room='make room, or set TMPDIR there'
 preferred=${TMPDIR-}
-case $place:$preferred in up:* | *:[!/]* | *:) preferred=/var/tmp ;; esac
+case $dir_id:$preferred in up:* | *:[!/]* | *:) preferred=/var/tmp ;; esac
 
 if [ "$subcommand" = survey ]; then
 	try_binaries "${1-}" "$(command -v ringfs)"

@@ -226,8 +226,8 @@ static void test_paths(void)
 		{"sqlite3 app.db <q >>log", "log",
 		 "sqlite3! app.db q log>+ | "},
 	};
-	const struct mark_syntax syntax = {.has_columns = true,
-					   .has_slot = true};
+	const struct placeholder_syntax syntax = {.has_columns = true,
+						  .has_slot = true};
 	const struct row_format format = {.separator = ","};
 
 	for (size_t i = 0; i < N_OF(rows); i++) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* A place is the private work directory of one batch, or of `up`, on a host.
+/* A work directory is the private directory of one batch, or of `up`, on a host.
  * Its name is ringfs-UID-HOSTNAME-up, or ends in the digest of the batch's
  * queue. It contains:
  *
@@ -11,75 +11,77 @@
  * It also has the files of state.h and instance.h. The locks are fcntl(2) locks,
  * which identify their holder. Functions that return int return 0 or a negative
  * errno. */
-#ifndef FS_BATCH_HOSTS_PLACE_H
-#define FS_BATCH_HOSTS_PLACE_H
+#ifndef FS_BATCH_HOSTS_WORKDIR_H
+#define FS_BATCH_HOSTS_WORKDIR_H
 
 #include <sys/types.h>
 
 #include "fs/batch/hosts/message.h"
 
 /* Return dir/name. The last four results stay valid. */
-const char *place_path(const char *dir, const char *name);
+const char *workdir_path(const char *dir, const char *name);
 
 /* Return $XDG_STATE_HOME/name, or NULL if the user has no home to write to. free()
  * releases it. */
-char *place_in_home(const char *name);
+char *workdir_in_home(const char *name);
 
-bool place_has(const char *dir, const char *name);
+bool workdir_has(const char *dir, const char *name);
 /* Make a directory and its parents, with mode 0700. */
-void place_make_dirs(const char *path);
+void workdir_make_dirs(const char *path);
 /* Return whether the file has these contents. */
-bool place_file_is(const char *path, const void *bytes, size_t n);
+bool workdir_file_is(const char *path, const void *bytes, size_t n);
 /* Replace a file atomically, unless it already has these contents. */
-int place_write(const char *dir, const char *name, const void *bytes, size_t n);
+int workdir_write(const char *dir, const char *name, const void *bytes,
+		  size_t n);
 
 /* Store a short string as a symbolic link. That needs no data block, so it works
- * on a full disk. place_get() gives an empty string if there is no such link. */
-#define PLACE_VALUE_SIZE 60
-int place_set(const char *dir, const char *name, const char *value);
-void place_get(const char *dir, const char *name, char value[PLACE_VALUE_SIZE]);
+ * on a full disk. workdir_get() gives an empty string if there is no such link. */
+#define WORKDIR_VALUE_SIZE 60
+int workdir_set(const char *dir, const char *name, const char *value);
+void workdir_get(const char *dir, const char *name,
+		 char value[WORKDIR_VALUE_SIZE]);
 
-/* Add the paths of this user's other batch directories next to place. */
-void place_list_others(const char *place, struct strings *out);
+/* Add the paths of this user's other batch directories next to workdir. */
+void workdir_list_others(const char *workdir, struct strings *out);
 
-/* Take a shared flock(2) on the place, and return the descriptor or -1. A
- * process that removes an unused place of `up` holds an exclusive lock. In that
- * case, wait and recreate the place, including this program if it was stored
+/* Take a shared flock(2) on the work directory, and return the descriptor or -1. A
+ * process that removes an unused work directory of `up` holds an exclusive lock. In that
+ * case, wait and recreate the work directory, including this program if it was stored
  * there. */
-int place_enter(const char *dir);
+int workdir_enter(const char *dir);
 
 /* Wait for a lock, F_RDLCK or F_WRLCK, and return its descriptor, or -1. */
-int place_lock(const char *dir, const char *name, short type);
+int workdir_lock(const char *dir, const char *name, short type);
 /* Return another process that has a lock on the file; 0 if there is none. It
  * releases this process's own lock on that file. */
-pid_t place_holder(const char *dir, const char *name);
-/* Like place_holder(), for an open file. This process keeps its lock. */
-pid_t place_holder_of(int fd);
+pid_t workdir_holder(const char *dir, const char *name);
+/* Like workdir_holder(), for an open file. This process keeps its lock. */
+pid_t workdir_holder_of(int fd);
 
 /* Remove a tree, but nothing that is mounted in it. */
-int place_remove(const char *path);
+int workdir_remove(const char *path);
 
 /* ---- Processes ---- */
 
 /* Return the path of this program, as it was at the first call. */
-const char *place_program(void);
+const char *workdir_program(void);
 
 /* In a child: unblock all signals, and give them their default actions. */
-void place_reset_signals(void);
+void workdir_reset_signals(void);
 
 /* Read the pipe `errors` into `said`, close the pipe, and reap the child pid,
  * which may be negative. Returns the child's exit status. */
-int place_await(pid_t pid, int errors, struct text *said);
+int workdir_await(pid_t pid, int errors, struct text *said);
 
 /* Run this program with argv, and wait for it. Returns its exit status; its
  * standard error is added to said. */
-int place_run(const char *const *argv, struct text *said);
+int workdir_run(const char *const *argv, struct text *said);
 
 /* Return the last line of said that is not empty, without "ringfs: VERB: ". It
  * is borrowed from said, which is changed. */
-const char *place_last_line(struct text *said);
+const char *workdir_last_line(struct text *said);
 
 /* Send signo to a child, and reap it. After 10 seconds it is killed. */
-void place_end_child(pid_t pid, int signo);
+void workdir_end_child(pid_t pid, int signo);
 
 #endif

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* Placeholders ("marks") in a command of `map`, which GNU parallel calls
+/* Placeholders in a command of `map`, which GNU parallel calls
  * replacement strings: {}, {.}, {/}, {//} and {/.}, their column forms such as
  * {2/} and {name/}, and {%}. Pure. */
-#ifndef FS_BATCH_INPUT_MARK_H
-#define FS_BATCH_INPUT_MARK_H
+#ifndef FS_BATCH_INPUT_PLACEHOLDER_H
+#define FS_BATCH_INPUT_PLACEHOLDER_H
 
 #include "fs/batch/input/row.h"
 
 /* Which placeholders are enabled. All others are literal text. */
-struct mark_syntax {
+struct placeholder_syntax {
 	/* With -I, the only placeholder; it expands to the item. */
 	const char *replacement;
 	bool has_columns, has_slot;
@@ -16,26 +16,27 @@ struct mark_syntax {
 	bool is_bash;	  /* the surrounding script is run by bash */
 };
 
-enum mark_part {
-	MARK_ALL,
-	MARK_STEM, /* without the extension */
-	MARK_BASE,
-	MARK_DIR,
-	MARK_BASE_STEM,
-	MARK_SLOT,
+enum placeholder_part {
+	PLACEHOLDER_ALL,
+	PLACEHOLDER_STEM, /* without the extension */
+	PLACEHOLDER_BASE,
+	PLACEHOLDER_DIR,
+	PLACEHOLDER_BASE_STEM,
+	PLACEHOLDER_SLOT,
 };
 
-struct mark {
+struct placeholder {
 	unsigned column; /* from 1; 0: the whole item */
-	enum mark_part part;
+	enum placeholder_part part;
 	bool is_named; /* written as {name} */
 };
 
-/* If rest begins with a mark, advance past it and return true. */
-bool mark_take(const struct mark_syntax *syntax, struct span *rest,
-	       struct mark *out);
+/* If rest begins with a placeholder, advance past it and return true. */
+bool placeholder_take(const struct placeholder_syntax *syntax,
+		      struct span *rest, struct placeholder *out);
 
 /* Return the value of m, borrowed from r or slot. m.column must exist in r. */
-struct span mark_value(struct mark m, const struct row *r, const char *slot);
+struct span placeholder_value(struct placeholder m, const struct row *r,
+			      const char *slot);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/batch/input/mark.h"
+#include "fs/batch/input/placeholder.h"
 
 #include <assert.h>
 #include <string.h>
@@ -20,15 +20,15 @@ static unsigned take_column(struct span *rest)
 }
 
 /* Take the end of a placeholder, such as "/.}". */
-static bool take_part(struct span *rest, enum mark_part *part)
+static bool take_part(struct span *rest, enum placeholder_part *part)
 {
 	static const char *const ends[] = {
-		[MARK_ALL] = "}",	  [MARK_STEM] = ".}",
-		[MARK_BASE] = "/}",	  [MARK_DIR] = "//}",
-		[MARK_BASE_STEM] = "/.}",
+		[PLACEHOLDER_ALL] = "}",	 [PLACEHOLDER_STEM] = ".}",
+		[PLACEHOLDER_BASE] = "/}",	 [PLACEHOLDER_DIR] = "//}",
+		[PLACEHOLDER_BASE_STEM] = "/.}",
 	};
 
-	for (*part = MARK_ALL; *part < MARK_SLOT; ++*part)
+	for (*part = PLACEHOLDER_ALL; *part < PLACEHOLDER_SLOT; ++*part)
 		if (span_take(rest, ends[*part]))
 			return true;
 	return false;
@@ -37,13 +37,13 @@ static bool take_part(struct span *rest, enum mark_part *part)
 /* If s begins with a column name and the end of a placeholder, set *rest to the
  * text after them. The longest name wins, so that {No.} can mean "No.". */
 static bool take_name(const struct row *names, struct span s, struct span *rest,
-		      struct mark *out)
+		      struct placeholder *out)
 {
 	size_t longest = 0;
 
 	for (unsigned i = 0; i < names->n; i++) {
 		const char *name = names->columns[i];
-		struct mark m = {.column = i + 1, .is_named = true};
+		struct placeholder m = {.column = i + 1, .is_named = true};
 		struct span after = s;
 
 		if (strlen(name) > longest && span_take(&after, name) &&
@@ -56,16 +56,16 @@ static bool take_name(const struct row *names, struct span s, struct span *rest,
 	return longest > 0;
 }
 
-bool mark_take(const struct mark_syntax *syntax, struct span *rest,
-	       struct mark *out)
+bool placeholder_take(const struct placeholder_syntax *syntax,
+		      struct span *rest, struct placeholder *out)
 {
 	struct span s = *rest;
 
-	*out = (struct mark){0};
+	*out = (struct placeholder){0};
 	if (syntax->replacement != NULL)
 		return span_take(rest, syntax->replacement);
 	if (syntax->has_slot && span_take(rest, "{%}")) {
-		out->part = MARK_SLOT;
+		out->part = PLACEHOLDER_SLOT;
 		return true;
 	}
 	if (!span_take(&s, "{"))
@@ -120,21 +120,22 @@ static struct span stem_of(const char *path)
 			     dot != NULL ? (size_t)(dot - path) : strlen(path)};
 }
 
-struct span mark_value(struct mark m, const struct row *r, const char *slot)
+struct span placeholder_value(struct placeholder m, const struct row *r,
+			      const char *slot)
 {
 	assert(m.column <= r->n);
 	const char *text = m.column > 0 ? r->columns[m.column - 1] : r->whole;
 
 	switch (m.part) {
-	case MARK_STEM:
+	case PLACEHOLDER_STEM:
 		return stem_of(text);
-	case MARK_BASE:
+	case PLACEHOLDER_BASE:
 		return span_from(base_of(text));
-	case MARK_DIR:
+	case PLACEHOLDER_DIR:
 		return dir_of(text);
-	case MARK_BASE_STEM:
+	case PLACEHOLDER_BASE_STEM:
 		return stem_of(base_of(text));
-	case MARK_SLOT:
+	case PLACEHOLDER_SLOT:
 		return span_from(slot);
 	default:
 		return span_from(text);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/batch/hosts/place.h"
+#include "fs/batch/hosts/workdir.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,11 +17,12 @@
 #include "fs/cli/proc.h"
 #include "gossip/base/util.h"
 
-#define END_MS	    10000
-#define STEP_MS	    2
-#define ENTRIES_MAX 3 /* times that a place may vanish before it is entered */
+#define END_MS	10000
+#define STEP_MS 2
+#define ENTRIES_MAX                                                            \
+	3 /* times that a work directory may vanish before it is entered */
 
-const char *place_path(const char *dir, const char *name)
+const char *workdir_path(const char *dir, const char *name)
 {
 	static char paths[4][PATH_MAX];
 	static unsigned next;
@@ -33,7 +34,7 @@ const char *place_path(const char *dir, const char *name)
 	return path;
 }
 
-char *place_in_home(const char *name)
+char *workdir_in_home(const char *name)
 {
 	const char *base = getenv("XDG_STATE_HOME");
 	const char *home = getenv("HOME");
@@ -45,12 +46,12 @@ char *place_in_home(const char *name)
 	return NULL;
 }
 
-bool place_has(const char *dir, const char *name)
+bool workdir_has(const char *dir, const char *name)
 {
-	return access(place_path(dir, name), F_OK) == 0;
+	return access(workdir_path(dir, name), F_OK) == 0;
 }
 
-void place_make_dirs(const char *path)
+void workdir_make_dirs(const char *path)
 {
 	char *at = xasprintf("%s/", path);
 
@@ -62,7 +63,7 @@ void place_make_dirs(const char *path)
 	free(at);
 }
 
-bool place_file_is(const char *path, const void *bytes, size_t n)
+bool workdir_file_is(const char *path, const void *bytes, size_t n)
 {
 	struct text text = {0};
 	struct stat st;
@@ -75,9 +76,10 @@ bool place_file_is(const char *path, const void *bytes, size_t n)
 	return is;
 }
 
-int place_write(const char *dir, const char *name, const void *bytes, size_t n)
+int workdir_write(const char *dir, const char *name, const void *bytes,
+		  size_t n)
 {
-	if (place_file_is(place_path(dir, name), bytes, n))
+	if (workdir_file_is(workdir_path(dir, name), bytes, n))
 		return 0;
 	char *draft = xasprintf("%s/%s.%d", dir, name, (int)getpid());
 	int fd = open(draft, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
@@ -85,7 +87,7 @@ int place_write(const char *dir, const char *name, const void *bytes, size_t n)
 
 	if (fd >= 0)
 		close(fd);
-	if (rc == 0 && rename(draft, place_path(dir, name)) < 0)
+	if (rc == 0 && rename(draft, workdir_path(dir, name)) < 0)
 		rc = -errno;
 	if (rc < 0)
 		unlink(draft);
@@ -93,31 +95,33 @@ int place_write(const char *dir, const char *name, const void *bytes, size_t n)
 	return rc;
 }
 
-int place_set(const char *dir, const char *name, const char *value)
+int workdir_set(const char *dir, const char *name, const char *value)
 {
 	char *draft = xasprintf("%s/%s.%d", dir, name, (int)getpid());
 	int rc = 0;
 
 	unlink(draft);
 	if (symlink(value, draft) < 0 ||
-	    rename(draft, place_path(dir, name)) < 0)
+	    rename(draft, workdir_path(dir, name)) < 0)
 		rc = -errno;
 	free(draft);
 	return rc;
 }
 
-void place_get(const char *dir, const char *name, char value[PLACE_VALUE_SIZE])
+void workdir_get(const char *dir, const char *name,
+		 char value[WORKDIR_VALUE_SIZE])
 {
-	ssize_t n =
-		readlink(place_path(dir, name), value, PLACE_VALUE_SIZE - 1);
+	ssize_t n = readlink(workdir_path(dir, name), value,
+			     WORKDIR_VALUE_SIZE - 1);
 
 	value[n > 0 ? n : 0] = '\0';
 }
 
-void place_list_others(const char *place, struct strings *out)
+void workdir_list_others(const char *workdir, struct strings *out)
 {
-	char *pattern = xasprintf("%.*s-????????????",
-				  (int)(strrchr(place, '-') - place), place);
+	char *pattern =
+		xasprintf("%.*s-????????????",
+			  (int)(strrchr(workdir, '-') - workdir), workdir);
 	glob_t found = {0};
 
 	glob(pattern, GLOB_NOSORT, NULL, &found);
@@ -125,7 +129,7 @@ void place_list_others(const char *place, struct strings *out)
 		const char *other = found.gl_pathv[i];
 		struct stat st;
 
-		if (strcmp(other, place) != 0 && lstat(other, &st) == 0 &&
+		if (strcmp(other, workdir) != 0 && lstat(other, &st) == 0 &&
 		    S_ISDIR(st.st_mode) && st.st_uid == geteuid())
 			strings_add(out, other, strlen(other));
 	}
@@ -137,15 +141,15 @@ static void restore_program(const char *dir)
 {
 	struct text bytes = {0};
 
-	if (strcmp(place_program(), place_path(dir, "ringfs")) == 0 &&
-	    !place_has(dir, "ringfs") &&
+	if (strcmp(workdir_program(), workdir_path(dir, "ringfs")) == 0 &&
+	    !workdir_has(dir, "ringfs") &&
 	    cli_read_file(AT_FDCWD, "/proc/self/exe", &bytes) == 0 &&
-	    place_write(dir, "ringfs", bytes.base, bytes.len) == 0)
-		chmod(place_program(), 0700);
+	    workdir_write(dir, "ringfs", bytes.base, bytes.len) == 0)
+		chmod(workdir_program(), 0700);
 	text_finish(&bytes);
 }
 
-int place_enter(const char *dir)
+int workdir_enter(const char *dir)
 {
 	for (int i = 0; i < ENTRIES_MAX; i++) {
 		struct stat held, named;
@@ -172,10 +176,10 @@ int place_enter(const char *dir)
 	return -1;
 }
 
-int place_lock(const char *dir, const char *name, short type)
+int workdir_lock(const char *dir, const char *name, short type)
 {
-	int fd =
-		open(place_path(dir, name), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	int fd = open(workdir_path(dir, name), O_RDWR | O_CREAT | O_CLOEXEC,
+		      0600);
 	struct flock lock = {.l_type = type};
 
 	if (fd < 0 || fcntl(fd, F_SETLKW, &lock) == 0)
@@ -184,7 +188,7 @@ int place_lock(const char *dir, const char *name, short type)
 	return -1;
 }
 
-pid_t place_holder_of(int fd)
+pid_t workdir_holder_of(int fd)
 {
 	struct flock lock = {.l_type = F_WRLCK};
 
@@ -193,13 +197,13 @@ pid_t place_holder_of(int fd)
 	return lock.l_pid > 0 ? lock.l_pid : 0;
 }
 
-pid_t place_holder(const char *dir, const char *name)
+pid_t workdir_holder(const char *dir, const char *name)
 {
-	int fd = open(place_path(dir, name), O_RDWR | O_CLOEXEC);
+	int fd = open(workdir_path(dir, name), O_RDWR | O_CLOEXEC);
 
 	if (fd < 0)
 		return 0;
-	pid_t pid = place_holder_of(fd);
+	pid_t pid = workdir_holder_of(fd);
 
 	close(fd);
 	return pid;
@@ -215,7 +219,7 @@ static int on_entry(const char *path, const struct stat *st, int type,
 	return 0;
 }
 
-int place_remove(const char *path)
+int workdir_remove(const char *path)
 {
 	/* An exiting process may create a file during the walk. */
 	for (int i = 0; i < 3 && access(path, F_OK) == 0; i++)
@@ -225,21 +229,21 @@ int place_remove(const char *path)
 
 /* ---- Processes ---- */
 
-const char *place_program(void)
+const char *workdir_program(void)
 {
 	static char path[PATH_MAX];
 
 	if (path[0] == '\0' &&
 	    readlink("/proc/self/exe", path, sizeof(path) - 1) < 0)
 		snprintf(path, sizeof(path), "/proc/self/exe");
-	char *mark = strstr(path, " (deleted)");
+	char *suffix = strstr(path, " (deleted)");
 
-	if (mark != NULL) /* another caller has sent the same program */
-		*mark = '\0';
+	if (suffix != NULL) /* another caller has sent the same program */
+		*suffix = '\0';
 	return path;
 }
 
-void place_reset_signals(void)
+void workdir_reset_signals(void)
 {
 	sigset_t none;
 
@@ -249,7 +253,7 @@ void place_reset_signals(void)
 	sigprocmask(SIG_SETMASK, &none, NULL);
 }
 
-int place_await(pid_t pid, int errors, struct text *said)
+int workdir_await(pid_t pid, int errors, struct text *said)
 {
 	int status = 0;
 
@@ -260,7 +264,7 @@ int place_await(pid_t pid, int errors, struct text *said)
 	return proc_exit_status(status);
 }
 
-int place_run(const char *const *argv, struct text *said)
+int workdir_run(const char *const *argv, struct text *said)
 {
 	int ends[2];
 
@@ -274,16 +278,16 @@ int place_run(const char *const *argv, struct text *said)
 		dup2(null, STDIN_FILENO);
 		dup2(null, STDOUT_FILENO);
 		dup2(ends[1], STDERR_FILENO);
-		place_reset_signals();
-		execv(place_program(), (char *const *)argv);
-		perror(place_program());
+		workdir_reset_signals();
+		execv(workdir_program(), (char *const *)argv);
+		perror(workdir_program());
 		_exit(PROC_NOT_FOUND);
 	}
 	close(ends[1]);
-	return place_await(pid, ends[0], said);
+	return workdir_await(pid, ends[0], said);
 }
 
-const char *place_last_line(struct text *said)
+const char *workdir_last_line(struct text *said)
 {
 	while (said->len > 0 && strchr("\r\n .", said->base[said->len - 1]))
 		said->len--;
@@ -298,7 +302,7 @@ const char *place_last_line(struct text *said)
 	return rest != NULL ? rest + 2 : line;
 }
 
-void place_end_child(pid_t pid, int signo)
+void workdir_end_child(pid_t pid, int signo)
 {
 	kill(pid, signo);
 	for (int ms = 0; waitpid(pid, NULL, WNOHANG) == 0; ms += STEP_MS) {
