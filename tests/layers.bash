@@ -158,7 +158,7 @@ room fs/batch/ssh "${verb[@]}" fs/daemon/mount/mounts.h
 room fs/batch/hosts "${verb[@]}" fs/herald/fence.h fs/batch/ssh fs/daemon/mount/mounts.h \
 	fs/daemon/state/location.h
 room fs/batch/agent "${verb[@]}" fs/output/bulk.h fs/front fs/batch/hosts
-room fs/cli/keys "${verb[@]}" fs/batch/hosts/survey.h gossip/gossip.h fs/output/wire.h fs/cli/wait/spool.h
+room fs/cli/keys "${verb[@]}" fs/batch/hosts/survey.h gossip/gossip.h fs/output/wire.h fs/cli/wait/spill.h
 room fs/cli/report "${verb[@]}" fs/batch/hosts/survey.h ring/shards.h fs/status/word.h
 room fs/cli/run "${verb[@]}" fs/front fs/herald/fence.h fs/daemon/sdnotify.h \
 	fs/daemon/mount/mounts.h fs/output/wire.h

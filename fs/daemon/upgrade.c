@@ -438,7 +438,7 @@ static uint64_t others_left_ms(const struct node *n, uint64_t now_ms)
 {
 	uint64_t ms = ring_lease_ms(n->ring, now_ms);
 
-	ms -= least(ms, fence_notice_ms(ring_settings(n->ring)->lease_ms));
+	ms -= least(ms, stop_notice_ms(ring_settings(n->ring)->lease_ms));
 	return has_others(n) ? ms : UINT64_MAX;
 }
 
@@ -449,7 +449,7 @@ static uint64_t time_left_ms(const struct node *n, uint64_t now_ms)
 	uint64_t lease_ms = ring_settings(n->ring)->lease_ms;
 	uint64_t grace_ms = n->options->restart_grace_ms;
 	uint64_t notice_ms =
-		fence_notice_ms(lease_ms > grace_ms ? lease_ms : grace_ms);
+		stop_notice_ms(lease_ms > grace_ms ? lease_ms : grace_ms);
 	uint64_t ms = ring_keeps_ms(n->ring, now_ms);
 	const struct ring_election *e = NULL;
 
@@ -527,8 +527,8 @@ static void begin_prolonging(struct node *n, uint64_t now_ms)
 	struct upgrade *u = n->upgrade;
 	uint64_t ms = time_to_spread_ms(n) + 2 * time_needed_ms(n) +
 		      CONNECT_MS +
-		      fence_notice_ms(ring_settings(n->ring)->lease_ms +
-				      n->options->restart_grace_ms);
+		      stop_notice_ms(ring_settings(n->ring)->lease_ms +
+				     n->options->restart_grace_ms);
 
 	u->step = PROLONGED;
 	u->prolong_ms = (uint32_t)least(ms, RING_PROLONG_MAX_MS);

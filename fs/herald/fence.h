@@ -18,7 +18,7 @@
 
 /* Return how long before expiry commands are stopped: a fifth of keep_ms, at
  * most 5 s. keep_ms is the lease, or the restart grace period if longer. */
-static inline uint64_t fence_notice_ms(uint64_t keep_ms)
+static inline uint64_t stop_notice_ms(uint64_t keep_ms)
 {
 	return keep_ms < 25000 ? keep_ms / 5 : 5000;
 }

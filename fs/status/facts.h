@@ -67,7 +67,7 @@ struct facts_bars {
 
 struct facts_queue {
 	const struct ring_queue *queue;
-	const char *state; /* one word: see state_of() in survey.c */
+	const char *state; /* one word: see state_of() in scan.c */
 	struct facts_counts counts;
 	uint64_t n_workers;
 	uint64_t oldest_s;    /* the longest wait for a worker */
@@ -157,7 +157,7 @@ void facts_gather(struct facts *f, const struct ring *r, const struct herald *h,
 		  unsigned needs);
 void facts_finish(struct facts *f);
 
-/* Parts of that: the nodes; FACTS_QUEUES, and FACTS_LISTS (survey.c). */
+/* Parts of that: the nodes; FACTS_QUEUES, and FACTS_LISTS (scan.c). */
 void facts_gather_nodes(struct facts *f, const struct ring *r);
 void facts_gather_queues(struct facts *f, const struct ring *r);
 void facts_gather_keys(struct facts *f, const struct ring *r);

@@ -85,7 +85,7 @@ static unsigned lease_for(const struct logins *l)
 	uint64_t ms = l->outage_ms != 0 ? l->outage_ms : OUTAGE_MS;
 
 	ms += least(2 * ms, RECOVERY_MS);
-	ms += fence_notice_ms(ms + ms / 4);
+	ms += stop_notice_ms(ms + ms / 4);
 	return ms > LEASE_MIN_MS ? (unsigned)ms : LEASE_MIN_MS;
 }
 

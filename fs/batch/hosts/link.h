@@ -48,7 +48,7 @@ struct link {
  * ssh    the user's command, or NULL
  * host   ":" is this machine
  * dir_id the end of the work directory's name, in letters and digits; or NULL to
- *        run a survey (fs/batch/hosts/) instead of the agent */
+ *        run a survey (survey.c) instead of the agent */
 void link_open(struct link *l, const char *ssh, const char *host,
 	       const char *dir_id);
 

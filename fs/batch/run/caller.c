@@ -81,7 +81,7 @@ static size_t pull(struct bytes_in located, struct buf *request)
 
 static uint64_t store(const void *bytes, size_t n)
 {
-	return spool_add(&caller.printer.spool, bytes, n);
+	return spill_add(&caller.printer.spill, bytes, n);
 }
 
 static void print(struct task *task, const struct extent parts[N_PARTS])

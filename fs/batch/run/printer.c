@@ -21,7 +21,7 @@ static uint64_t size_of(const struct extent parts[N_PARTS])
 	return parts[PART_STDOUT].len + parts[PART_STDERR].len;
 }
 
-/* ---- From the spool to pieces ---- */
+/* ---- From the spill buffer to pieces ---- */
 
 static char *make_tag(const struct printer *p)
 {
@@ -72,7 +72,7 @@ static void take_piece(struct printer *p)
 	struct extent *rest = &p->rest[p->part];
 	size_t n = least(rest->len, sizeof(bytes));
 
-	spool_read(&p->spool, rest->at, bytes, n);
+	spill_read(&p->spill, rest->at, bytes, n);
 	p->piece = (struct span){bytes, n};
 	if (p->batch->has_tags && p->part != PART_JOBLOG)
 		n = tag_piece(p);
@@ -86,21 +86,21 @@ static void begin_task(struct printer *p)
 	if (p->head == p->n_due)
 		p->head = p->n_due = 0;
 	p->part = PART_STDOUT;
-	spool_read(&p->spool, p->task->output_at, p->rest, sizeof(p->rest));
+	spill_read(&p->spill, p->task->output_at, p->rest, sizeof(p->rest));
 }
 
 static void end_task(struct printer *p)
 {
 	struct extent parts[N_PARTS];
 
-	spool_read(&p->spool, p->task->output_at, parts, sizeof(parts));
+	spill_read(&p->spill, p->task->output_at, parts, sizeof(parts));
 	for (size_t i = 0; i < N_PARTS; i++)
-		spool_discard(&p->spool, parts[i].at, parts[i].len);
+		spill_discard(&p->spill, parts[i].at, parts[i].len);
 	p->due_bytes -= size_of(parts);
 	p->task = NULL;
 	assert(p->n_held > 0);
 	if (--p->n_held == 0 && !p->is_filling)
-		spool_finish(&p->spool);
+		spill_finish(&p->spill);
 }
 
 /* Return whether there are bytes to write; they are then in the piece. */
@@ -176,7 +176,7 @@ static void add_due(struct printer *p, const struct task *task)
 {
 	struct extent parts[N_PARTS];
 
-	spool_read(&p->spool, task->output_at, parts, sizeof(parts));
+	spill_read(&p->spill, task->output_at, parts, sizeof(parts));
 	p->due_bytes += size_of(parts);
 	p->due = xgrown(p->due, p->n_due, &p->cap, sizeof(*p->due));
 	p->due[p->n_due++] = task->number;
@@ -221,7 +221,7 @@ void printer_init(struct printer *p, const struct batch *b, struct tracker *t)
 
 	*p = (struct printer){
 		.batch = b, .tracker = t, .turn_bytes = TURN_BYTES};
-	spool_init(&p->spool, t->c->verb);
+	spill_init(&p->spill, t->c->verb);
 	for (size_t i = 0; i < N_PARTS; i++) {
 		int fd = fds[i];
 
@@ -242,14 +242,14 @@ void printer_finish(struct printer *p)
 			close(p->files[i].fd);
 	free(p->due);
 	text_finish(&p->tagged);
-	spool_finish(&p->spool);
+	spill_finish(&p->spill);
 }
 
 void printer_add(struct printer *p, struct task *task,
 		 const struct extent parts[N_PARTS])
 {
 	assert(task->stage == TASK_COLLECTED);
-	task->output_at = spool_add(&p->spool, parts, N_PARTS * sizeof(*parts));
+	task->output_at = spill_add(&p->spill, parts, N_PARTS * sizeof(*parts));
 	p->n_held++;
 	if (size_of(parts) > PIPE_BYTES && p->largest_bytes <= PIPE_BYTES)
 		fcntl(STDOUT_FILENO, F_SETPIPE_SZ, PIPE_BYTES); /* for speed */
@@ -278,11 +278,11 @@ enum flow_demand printer_demand(const struct printer *p)
 {
 	if (p->due_bytes >= DUE_BYTES)
 		return FLOW_NONE;
-	if (p->spool.fd < 0 && p->largest_bytes < PIPE_BYTES)
+	if (p->spill.fd < 0 && p->largest_bytes < PIPE_BYTES)
 		return FLOW_ALL;
-	if (spool_free_bytes() >= SPOOL_SPARE_BYTES + 2 * p->largest_bytes)
+	if (spill_free_bytes() >= SPILL_SPARE_BYTES + 2 * p->largest_bytes)
 		return FLOW_AHEAD;
-	if (p->n_held == 0 || p->spool.fd < 0)
+	if (p->n_held == 0 || p->spill.fd < 0)
 		return FLOW_ALL;
 	return p->task != NULL || p->n_due > 0 ? FLOW_NONE : FLOW_NEXT;
 }

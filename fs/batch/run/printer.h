@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Prints each result of `map` once, without interleaving. Results are buffered
- * in a spool, and printer_demand() keeps that from growing too large. */
+ * in a spill buffer, and printer_demand() keeps that from growing too large. */
 #ifndef FS_BATCH_RUN_PRINTER_H
 #define FS_BATCH_RUN_PRINTER_H
 
@@ -16,15 +16,15 @@ enum part {
 	N_PARTS
 };
 
-/* Where a part is in the spool. */
+/* Where a part is in the spill buffer. */
 struct extent {
 	uint64_t at, len;
 };
 
 struct printer {
-	struct spool spool; /* the caller adds the bytes of results */
-	bool is_filling;    /* the spool has a result that is not added yet */
-	size_t turn_bytes;  /* for one printer_run(); the caller may lower it */
+	struct spill spill; /* the caller adds the bytes of results */
+	bool is_filling; /* the spill buffer has a result that is not added yet */
+	size_t turn_bytes; /* for one printer_run(); the caller may lower it */
 
 	/* Private to printer.c. */
 	const struct batch *batch;
@@ -43,7 +43,7 @@ struct printer {
 
 	const struct task *task;     /* being printed, or NULL */
 	enum part part;		     /* being printed */
-	struct extent rest[N_PARTS]; /* of task, still in the spool */
+	struct extent rest[N_PARTS]; /* of task, still in the spill buffer */
 	struct text tagged;	     /* holds the piece, with --tag */
 	struct span piece;	     /* the chunk being written */
 	size_t n_written;	     /* bytes of piece already written */

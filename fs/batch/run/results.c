@@ -18,12 +18,12 @@ static void put(struct results *r, struct extent parts[N_PARTS], enum part part,
 	if (bytes->len == 0)
 		return;
 	if (parts[part].len == 0)
-		parts[part].at = spool_size(&r->printer.spool);
+		parts[part].at = spill_size(&r->printer.spill);
 	parts[part].len += bytes->len;
 	if (r->batch->caller != NULL)
 		r->batch->caller->put(part, bytes->base, bytes->len);
 	else
-		spool_add(&r->printer.spool, bytes->base, bytes->len);
+		spill_add(&r->printer.spill, bytes->base, bytes->len);
 }
 
 /* Undo put() for a result that is incomplete. */
@@ -33,7 +33,7 @@ static void discard(struct results *r, const struct extent parts[N_PARTS])
 		r->batch->caller->end(BATCH_NO_ITEM, false);
 	else
 		for (size_t i = 0; i < N_PARTS; i++)
-			spool_discard(&r->printer.spool, parts[i].at,
+			spill_discard(&r->printer.spill, parts[i].at,
 				      parts[i].len);
 }
 
@@ -104,7 +104,7 @@ static uint64_t put_directly(struct results *r, const struct fetch *f)
 		return caller->pull(&r->flow, f->node, &location);
 	int fd = bulk_open(location, &offset, &size);
 
-	return fd >= 0 && spool_attach(&r->printer.spool, fd, offset,
+	return fd >= 0 && spill_attach(&r->printer.spill, fd, offset,
 				       size - offset)
 		       ? size - offset
 		       : 0;

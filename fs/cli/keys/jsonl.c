@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* No key is added until all lines are validated, and stdin cannot be read
- * twice. So the parsed lines are spooled. Defaults are not spooled, because
+ * twice. So the parsed lines are buffered. Defaults are not buffered, because
  * they could be a thousand times longer than the lines.
  *
  *   block  length size_t | file u32 | lines
@@ -30,7 +30,7 @@
 #define VERB	       "submit"
 #define LINE_BYTES_MAX (1 << 20) /* has room for a note that is all escapes */
 #define BLOCK_BYTES    (256 << 10)
-#define MEMORY_BYTES   (64 << 20) /* of the spool */
+#define MEMORY_BYTES   (64 << 20) /* of the spill buffer */
 
 /* The ids of attributes are tags, too. */
 enum {
@@ -234,12 +234,12 @@ static const char *read_member(struct line *l, const char *name,
 	return "is not " JSONL_MEMBERS " or after";
 }
 
-/* ---- Into the spool ---- */
+/* ---- Into the spill buffer ---- */
 
 static void end_block(struct line *l)
 {
-	spool_add(&l->all->lines, &l->block.len, sizeof(l->block.len));
-	spool_add(&l->all->lines, l->block.base, l->block.len);
+	spill_add(&l->all->lines, &l->block.len, sizeof(l->block.len));
+	spill_add(&l->all->lines, l->block.base, l->block.len);
 	l->block.len = 0;
 }
 
@@ -308,7 +308,7 @@ void jsonl_init(struct jsonl *j, const struct new_key *defaults,
 {
 	*j = (struct jsonl){
 		.defaults = defaults, .names = names, .is_queued = is_queued};
-	spool_init(&j->lines, VERB);
+	spill_init(&j->lines, VERB);
 	j->lines.tail_bytes = MEMORY_BYTES;
 	/* Release 1.1.0 reads so much text without a temporary file. */
 	j->lines.fallback_bytes = 4 * (size_t)NAMES_LIST_BYTES_MAX;
@@ -336,7 +336,7 @@ void jsonl_read(struct jsonl *j, const char *path)
 		close(fd);
 }
 
-/* ---- Out of the spool ---- */
+/* ---- Out of the spill buffer ---- */
 
 static void take_value(struct line *l, unsigned tag, struct span value)
 {
@@ -377,11 +377,11 @@ static void each_line(struct jsonl *j,
 	void *bytes = NULL;
 	size_t len = 0;
 
-	for (uint64_t at = 0; at < spool_size(&j->lines); at += len) {
-		spool_read(&j->lines, at, &len, sizeof(len));
+	for (uint64_t at = 0; at < spill_size(&j->lines); at += len) {
+		spill_read(&j->lines, at, &len, sizeof(len));
 		at += sizeof(len);
 		bytes = xrealloc(bytes, len);
-		spool_read(&j->lines, at, bytes, len);
+		spill_read(&j->lines, at, bytes, len);
 		struct bytes_in block = bytes_in_of(bytes, len);
 
 		l.file = j->files[bytes_u32(&block)];
@@ -429,6 +429,6 @@ static void add_line(struct line *l, void *adder)
 void jsonl_add(struct jsonl *j, struct adder *a)
 {
 	each_line(j, add_line, a);
-	spool_finish(&j->lines);
+	spill_finish(&j->lines);
 	free((void *)j->files);
 }

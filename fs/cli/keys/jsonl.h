@@ -7,7 +7,7 @@
 
 #include "fs/cli/keys/adder.h"
 #include "fs/cli/keys/after.h"
-#include "fs/cli/wait/spool.h"
+#include "fs/cli/wait/spill.h"
 
 #define JSONL_MEMBER(id, name, ...) ", " name
 #define JSONL_MEMBERS		    "key, note" ATTRIBUTES(ATTRIBUTE_SKIP, JSONL_MEMBER)
@@ -20,7 +20,7 @@ struct jsonl {
 	bool has_after;	    /* in any line */
 	const char **files; /* for messages */
 	size_t n_files;
-	struct spool lines; /* validated lines */
+	struct spill lines; /* validated lines */
 };
 
 /* defaults and names are borrowed. */

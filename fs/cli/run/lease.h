@@ -68,7 +68,7 @@ static inline struct lease_reservation lease_reservation(uint64_t asked_ms,
 							 uint64_t reserve_ms)
 {
 	uint64_t end_ms = asked_ms + reserve_ms;
-	uint64_t notice_ms = fence_notice_ms(reserve_ms);
+	uint64_t notice_ms = stop_notice_ms(reserve_ms);
 
 	return (struct lease_reservation){.term_ms = end_ms - notice_ms,
 					  .kill_ms = end_ms - notice_ms / 4};

@@ -7,9 +7,9 @@
 static uint64_t add_text(struct tasks *all, const char *text)
 {
 	uint32_t len = (uint32_t)strlen(text);
-	uint64_t at = spool_add(&all->texts, &len, sizeof(len));
+	uint64_t at = spill_add(&all->texts, &len, sizeof(len));
 
-	spool_add(&all->texts, text, len);
+	spill_add(&all->texts, text, len);
 	return at;
 }
 
@@ -17,10 +17,10 @@ static char *read_text(const struct tasks *all, uint64_t at)
 {
 	uint32_t len;
 
-	spool_read(&all->texts, at, &len, sizeof(len));
+	spill_read(&all->texts, at, &len, sizeof(len));
 	char *text = xcalloc((size_t)len + 1, 1);
 
-	spool_read(&all->texts, at + sizeof(len), text, len);
+	spill_read(&all->texts, at + sizeof(len), text, len);
 	return text;
 }
 
@@ -48,7 +48,7 @@ static void enter(struct tasks *all, struct task *t, enum task_stage stage)
 void tasks_init(struct tasks *all, const char *verb)
 {
 	*all = (struct tasks){0};
-	spool_init(&all->texts, verb);
+	spill_init(&all->texts, verb);
 }
 
 void tasks_finish(struct tasks *all)
@@ -58,7 +58,7 @@ void tasks_finish(struct tasks *all)
 	for (size_t i = 0; i < TASK_N_STAGES; i++)
 		free(all->queues[i].numbers);
 	index_finish(&all->by_name);
-	spool_finish(&all->texts);
+	spill_finish(&all->texts);
 }
 
 int tasks_add(struct tasks *all, const char *item, enum task_stage stage)

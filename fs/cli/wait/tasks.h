@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /* The items that a subcommand waits for, in input order, and their progress. A
  * task uses about 70 bytes of memory regardless of the item's length, because
- * strings are kept in a spool. */
+ * strings are kept in a spill buffer. */
 #ifndef FS_CLI_WAIT_TASKS_H
 #define FS_CLI_WAIT_TASKS_H
 
 #include <stdbool.h>
 
-#include "fs/cli/wait/spool.h"
+#include "fs/cli/wait/spill.h"
 #include "gossip/base/index.h"
 #include "fs/text/item.h"
 
@@ -43,7 +43,7 @@ enum outcome {
 };
 
 struct task {
-	uint64_t item_at; /* in the spool of texts */
+	uint64_t item_at; /* in the spill buffer of texts */
 	uint64_t why_at;  /* likewise, if it has failed */
 	union {
 		uint64_t output_at;  /* for results.c */
@@ -77,7 +77,7 @@ struct tasks {
 	size_t n_in[TASK_N_STAGES];
 	struct task_queue queues[TASK_N_STAGES];
 	struct index by_name;
-	struct spool texts;
+	struct spill texts;
 };
 
 void tasks_init(struct tasks *all, const char *verb);

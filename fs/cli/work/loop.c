@@ -96,7 +96,7 @@ static void set_lease(const struct driver *d)
 	uint64_t lease_ms = work_limit(l->dir, "lease_ms");
 	uint64_t grace_ms = work_limit(l->dir, "restart_grace_ms");
 	uint64_t keep_ms = grace_ms > lease_ms ? grace_ms : lease_ms;
-	uint64_t notice_ms = fence_notice_ms(keep_ms);
+	uint64_t notice_ms = stop_notice_ms(keep_ms);
 
 	l->is_reserve_short = work_limit(l->dir, "reserve_ms") == 0;
 	l->core.terms.grace_ms = grace_ms;

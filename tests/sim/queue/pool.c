@@ -160,7 +160,7 @@ static uint64_t time_left_us(const struct sim_pool *p)
 	uint32_t lease_ms = world.plan.settings.lease_ms;
 	uint32_t keep_ms =
 		world.grace_ms > lease_ms ? world.grace_ms : lease_ms;
-	uint64_t at_us = node_us(p->node) + fence_notice_ms(keep_ms) * MS;
+	uint64_t at_us = node_us(p->node) + stop_notice_ms(keep_ms) * MS;
 
 	return p->lease_us - least(p->lease_us, at_us);
 }

@@ -207,7 +207,7 @@ void facts_gather_queues(struct facts *f, const struct ring *r)
  * read the same lists, so a shared mount leaves out private queues. */
 typedef uint64_t rank_fn(const struct ring *r, const struct ring_key *key);
 
-struct survey {
+struct scan {
 	const struct ring *ring;
 	struct facts_rows *rows;
 	rank_fn *rank_of;
@@ -216,7 +216,7 @@ struct survey {
 	uint64_t ranks[FACTS_ROWS];
 };
 
-static void consider(struct survey *s, const struct ring_key *key)
+static void consider(struct scan *s, const struct ring_key *key)
 {
 	struct facts_rows *rows = s->rows;
 	uint64_t rank = s->rank_of(s->ring, key);
@@ -239,7 +239,7 @@ static void consider(struct survey *s, const struct ring_key *key)
 
 /* Examine a list's part of the sample, and at least one key. Lists mostly have
  * their oldest keys first, so it is taken from both ends. */
-static void examine(struct survey *s, const uint64_t *ids, size_t n)
+static void examine(struct scan *s, const uint64_t *ids, size_t n)
 {
 	size_t part = s->n_all <= SAMPLE ? n : n * SAMPLE / s->n_all + 1;
 
@@ -249,7 +249,7 @@ static void examine(struct survey *s, const uint64_t *ids, size_t n)
 				      ids[i % 2 == 0 ? i / 2 : n - 1 - i / 2]));
 }
 
-static void examine_view(struct survey *s, uint32_t queue, enum ring_view view,
+static void examine_view(struct scan *s, uint32_t queue, enum ring_view view,
 			 uint32_t node)
 {
 	size_t n;
@@ -287,12 +287,12 @@ static uint64_t last_failed_first(const struct ring *r,
 
 static void list_running(struct facts *f, const struct ring *r)
 {
-	struct survey s = {r,
-			   &f->worked_on,
-			   oldest_first,
-			   f->totals.running,
-			   f->is_shared,
-			   {0}};
+	struct scan s = {r,
+			 &f->worked_on,
+			 oldest_first,
+			 f->totals.running,
+			 f->is_shared,
+			 {0}};
 
 	f->worked_on.n_all = s.n_all;
 	for (uint32_t i = 0; i < f->n_nodes; i++) {
@@ -306,7 +306,7 @@ static void list_running(struct facts *f, const struct ring *r)
 
 static void list_waiting(struct facts *f, const struct ring *r)
 {
-	struct survey s = {
+	struct scan s = {
 		r,  &f->waiting, oldest_first, f->top.waiting, f->is_shared,
 		{0}};
 
@@ -319,7 +319,7 @@ static void list_waiting(struct facts *f, const struct ring *r)
 
 static void list_parked(struct facts *f, const struct ring *r)
 {
-	struct survey s = {
+	struct scan s = {
 		r,  &f->failed, newest_first, f->totals.parked, f->is_shared,
 		{0}};
 
@@ -333,8 +333,8 @@ static void list_parked(struct facts *f, const struct ring *r)
 /* The ring does not count the keys that wait for another attempt. */
 static void list_retrying(struct facts *f, const struct ring *r)
 {
-	struct survey s = {r,		&f->retrying, last_failed_first,
-			   f->top.keys, f->is_shared, {0}};
+	struct scan s = {r,	      &f->retrying, last_failed_first,
+			 f->top.keys, f->is_shared, {0}};
 
 	for (size_t i = 0; i < f->n_queues; i++)
 		if (f->queues[i].queue->n_failed > 0)

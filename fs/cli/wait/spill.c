@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/cli/wait/spool.h"
+#include "fs/cli/wait/spill.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -24,7 +24,7 @@ static const char *temporary_dir(void)
 	return dir != NULL && dir[0] != '\0' ? dir : "/tmp";
 }
 
-static _Noreturn void fail(const struct spool *s, int err)
+static _Noreturn void fail(const struct spill *s, int err)
 {
 	quote_say(s->verb,
 		  "a temporary file in '%s': %s; set TMPDIR to use another "
@@ -34,7 +34,7 @@ static _Noreturn void fail(const struct spool *s, int err)
 }
 
 /* 0 or a negative errno. */
-static int make_file(struct spool *s)
+static int make_file(struct spill *s)
 {
 	char *path = xasprintf("%s/ringfs.XXXXXX", temporary_dir());
 
@@ -48,7 +48,7 @@ static int make_file(struct spool *s)
 }
 
 /* Undo a write that has failed halfway. False: that fails, too. */
-static bool cut_back(const struct spool *s)
+static bool cut_back(const struct spill *s)
 {
 	off_t end = (off_t)s->n_written;
 
@@ -56,7 +56,7 @@ static bool cut_back(const struct spool *s)
 			     lseek(s->fd, end, SEEK_SET) == end);
 }
 
-static void write_tail(struct spool *s)
+static void write_tail(struct spill *s)
 {
 	int rc = s->fd < 0 ? make_file(s) : 0;
 
@@ -72,7 +72,7 @@ static void write_tail(struct spool *s)
 	}
 }
 
-static void write_directly(struct spool *s, const void *bytes, size_t n)
+static void write_directly(struct spill *s, const void *bytes, size_t n)
 {
 	write_tail(s);
 	int rc = write_all(s->fd, bytes, n);
@@ -83,10 +83,10 @@ static void write_directly(struct spool *s, const void *bytes, size_t n)
 }
 
 /* Close the attached files that begin in a range. */
-static void detach(struct spool *s, uint64_t at, uint64_t n)
+static void detach(struct spill *s, uint64_t at, uint64_t n)
 {
 	for (size_t i = s->n_attached; i-- > 0;) {
-		struct spool_attached *a = &s->attached[i];
+		struct spill_attached *a = &s->attached[i];
 
 		if (a->at >= at && a->at - at < n) {
 			close(a->fd);
@@ -95,19 +95,19 @@ static void detach(struct spool *s, uint64_t at, uint64_t n)
 	}
 }
 
-static bool may_attach(const struct spool *s, int fd, uint64_t n)
+static bool may_attach(const struct spill *s, int fd, uint64_t n)
 {
 	struct statvfs disk;
 
 	for (size_t i = 0; i < s->n_attached; i++)
 		n += s->attached[i].len;
-	return s->n_attached < SPOOL_ATTACHED_MAX && fstatvfs(fd, &disk) == 0 &&
+	return s->n_attached < SPILL_ATTACHED_MAX && fstatvfs(fd, &disk) == 0 &&
 	       (uint64_t)disk.f_bavail * disk.f_frsize >=
-		       SPOOL_SPARE_BYTES + 2 * n;
+		       SPILL_SPARE_BYTES + 2 * n;
 }
 
-static size_t read_attached(const struct spool *s,
-			    const struct spool_attached *a, uint64_t skip,
+static size_t read_attached(const struct spill *s,
+			    const struct spill_attached *a, uint64_t skip,
 			    void *out, size_t n)
 {
 	ssize_t got = pread(a->fd, out, least(n, a->len - skip),
@@ -122,10 +122,10 @@ static size_t read_attached(const struct spool *s,
 }
 
 /* Read up to n bytes from whichever file has them, and return their number. */
-static size_t read_some(const struct spool *s, uint64_t at, void *out, size_t n)
+static size_t read_some(const struct spill *s, uint64_t at, void *out, size_t n)
 {
 	for (size_t i = 0; i < s->n_attached; i++) {
-		const struct spool_attached *a = &s->attached[i];
+		const struct spill_attached *a = &s->attached[i];
 
 		if (at < a->at)
 			n = least(n, a->at - at);
@@ -139,23 +139,23 @@ static size_t read_some(const struct spool *s, uint64_t at, void *out, size_t n)
 	return (size_t)got;
 }
 
-void spool_init(struct spool *s, const char *verb)
+void spill_init(struct spill *s, const char *verb)
 {
-	*s = (struct spool){.verb = verb, .fd = -1, .tail_bytes = TAIL_BYTES};
+	*s = (struct spill){.verb = verb, .fd = -1, .tail_bytes = TAIL_BYTES};
 }
 
-void spool_finish(struct spool *s)
+void spill_finish(struct spill *s)
 {
 	if (s->fd >= 0)
 		close(s->fd);
 	detach(s, 0, UINT64_MAX);
 	text_finish(&s->tail);
-	spool_init(s, s->verb);
+	spill_init(s, s->verb);
 }
 
-uint64_t spool_add(struct spool *s, const void *bytes, size_t n)
+uint64_t spill_add(struct spill *s, const void *bytes, size_t n)
 {
-	uint64_t at = spool_size(s);
+	uint64_t at = spill_size(s);
 
 	if (s->tail.len >= s->tail_bytes)
 		write_tail(s);
@@ -166,7 +166,7 @@ uint64_t spool_add(struct spool *s, const void *bytes, size_t n)
 	return at;
 }
 
-bool spool_attach(struct spool *s, int fd, uint64_t offset, uint64_t n)
+bool spill_attach(struct spill *s, int fd, uint64_t offset, uint64_t n)
 {
 	assert(s->fallback_bytes == 0);
 	if (!may_attach(s, fd, n)) {
@@ -177,16 +177,16 @@ bool spool_attach(struct spool *s, int fd, uint64_t offset, uint64_t n)
 	if (lseek(s->fd, (off_t)n, SEEK_CUR) < 0)
 		fail(s, errno);
 	s->attached[s->n_attached++] =
-		(struct spool_attached){fd, s->n_written, n, offset};
+		(struct spill_attached){fd, s->n_written, n, offset};
 	s->n_written += n;
 	return true;
 }
 
-void spool_read(const struct spool *s, uint64_t at, void *out, size_t n)
+void spill_read(const struct spill *s, uint64_t at, void *out, size_t n)
 {
 	char *to = out;
 
-	assert(at + n <= spool_size(s));
+	assert(at + n <= spill_size(s));
 	while (n > 0 && at < s->n_written) {
 		size_t got = read_some(s, at, to, least(n, s->n_written - at));
 
@@ -198,7 +198,7 @@ void spool_read(const struct spool *s, uint64_t at, void *out, size_t n)
 		memcpy(to, s->tail.base + (at - s->n_written), n);
 }
 
-void spool_discard(struct spool *s, uint64_t at, uint64_t n)
+void spill_discard(struct spill *s, uint64_t at, uint64_t n)
 {
 	detach(s, at, n);
 	/* Where holes are not supported, the file only stays larger. */
@@ -208,7 +208,7 @@ void spool_discard(struct spool *s, uint64_t at, uint64_t n)
 				(off_t)at, (off_t)least(n, s->n_written - at));
 }
 
-uint64_t spool_free_bytes(void)
+uint64_t spill_free_bytes(void)
 {
 	struct statvfs disk;
 
