@@ -14,6 +14,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/batch/batch.h"
 #include "fs/herald/herald.h"
 #include "fs/daemon/holder/holder.h"
 #include "fs/daemon/upgrade/passed.h"

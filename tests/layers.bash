@@ -17,7 +17,7 @@ room() { # ROOM [ROOM|HEADER]...
 	local room=$1 allowed='' other
 	for other in "${@:2}"; do
 		# The headers of a whole folder declare what its rooms implement.
-		[[ $other =~ ^(ring|gossip)/[a-z_]+\.h$ ||
+		[[ $other =~ ^(ring|gossip)/[a-z_]+\.h$ || $other == fs/batch/batch.h ||
 			" ${rooms[*]} " == *" ${other%/*.h} "* ]] ||
 			complain "$room may not use what is not below it" "$other"
 	done
@@ -156,10 +156,10 @@ room fs/cli ring/{ring,queues}.h fs/{text,front} fs/ctl/{batch,record}.h fs/outp
 room fs/cli/wait "${verb[@]}"
 room fs/batch/ssh "${verb[@]}" fs/daemon/mount/mounts.h
 room fs/batch/hosts "${verb[@]}" fs/herald/fence.h fs/batch/ssh fs/daemon/mount/mounts.h \
-	fs/daemon/state/location.h
+	fs/daemon/state/location.h fs/batch/batch.h
 room fs/batch/agent "${verb[@]}" fs/output/bulk.h fs/front fs/batch/hosts
-room fs/cli/keys "${verb[@]}" fs/batch/hosts/survey.h gossip/gossip.h fs/output/wire.h fs/cli/wait/spill.h
-room fs/cli/report "${verb[@]}" fs/batch/hosts/survey.h ring/shards.h fs/status/word.h
+room fs/cli/keys "${verb[@]}" fs/batch/batch.h gossip/gossip.h fs/output/wire.h fs/cli/wait/spill.h
+room fs/cli/report "${verb[@]}" fs/batch/batch.h ring/shards.h fs/status/word.h
 room fs/cli/run "${verb[@]}" fs/front fs/herald/fence.h fs/daemon/sdnotify.h \
 	fs/daemon/mount/mounts.h fs/output/wire.h
 room fs/cli/cron "${verb[@]}"
@@ -167,13 +167,13 @@ room fs/cli/work "${verb[@]}" ring/blame.h fs/herald/fence.h fs/daemon/mount/mou
 	fs/output/wire.h fs/cli/{run,cron}
 room fs/cli/admin "${verb[@]}" ring/recover/recover.h gossip/gossip.h \
 	fs/backup fs/cluster/{inquiry,port}.h fs/daemon fs/daemon/{config,state,mount} \
-	fs/batch/hosts/standing.h
+	fs/batch/batch.h
 room fs/batch/input "${verb[@]}"
 room fs/batch/reuse "${verb[@]}" fs/cli/wait fs/batch/input fs/cli/work/pool.h
 room fs/batch/run "${verb[@]}" fs/output/bulk.h fs/daemon/mount/mounts.h fs/cli/wait \
 	fs/batch/{hosts,input,reuse} fs/cli/keys/adder.h fs/cli/work/pool.h
 room fs/batch "${verb[@]}" fs/batch/{hosts,input,reuse,run}
-room fs fs/cli fs/herald/herald.h fs/daemon/upgrade/passed.h fs/daemon/holder/holder.h
+room fs fs/cli fs/batch/batch.h fs/herald/herald.h fs/daemon/upgrade/passed.h fs/daemon/holder/holder.h
 
 one_way
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The host's side of a survey (survey.h): describes this user's batches.
+/* The host's side of a survey (hosts/survey.c): describes this user's batches.
  *
  * ssh/bootstrap.sh runs `ringfs survey DIR STEM`. DIR is empty, or a temporary
  * directory that holds the binary. STEM begins the names of all work directories

@@ -12,6 +12,7 @@
 
 #include "fs/cli/cli.h"
 #include "fs/batch/hosts/instance.h"
+#include "fs/batch/batch.h"
 #include "fs/batch/hosts/workdir.h"
 #include "fs/daemon/state/location.h"
 #include "fs/text/quote.h"

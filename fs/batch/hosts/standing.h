@@ -21,10 +21,6 @@ struct text;
 char *standing_dir(const char *workdir, const char *up_workdir,
 		   const char *login);
 
-/* Return the state directory of this user's node, for a subcommand that has no
- * workdir; NULL if there is none. free() releases it. */
-char *standing_state(void);
-
 /* Add a line to out for each thing that a user should know before a node starts in
  * dir: a state is gone, may be deleted, or was made under another hostname. */
 void standing_warn(const char *workdir, const char *dir, struct text *out);

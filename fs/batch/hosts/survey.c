@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/batch/hosts/survey.h"
+/* The caller's side of a survey. Each host runs agent/inventory.c, which answers
+ * each FRAME_PING with a FRAME_REPORT that holds a JSON array of its batches. */
+#include "fs/batch/batch.h"
 
 #include <signal.h>
 #include <sysexits.h>
@@ -8,6 +10,7 @@
 #include "fs/cli/proc.h"
 #include "fs/cli/progress.h"
 #include "fs/batch/hosts/link.h"
+#include "fs/batch/hosts/logins.h"
 #include "fs/cli/table.h"
 #include "gossip/base/util.h"
 
@@ -63,7 +66,7 @@ static bool turn(struct survey *s, struct pollfd *fds)
 {
 	bool is_first = s->batches == NULL, waits = false;
 
-	for (size_t i = 0; i < s->logins.n; i++) {
+	for (size_t i = 0; i < s->logins->n; i++) {
 		struct survey_host *h = &s->hosts[i];
 
 		if (h->link.has_agent && !h->is_asked)
@@ -71,9 +74,9 @@ static bool turn(struct survey *s, struct pollfd *fds)
 		h->is_asked = h->link.has_agent;
 		link_want(&h->link, &fds[i * LINK_N_FDS]);
 	}
-	bool is_active = poll(fds, s->logins.n * LINK_N_FDS, TURN_MS) > 0;
+	bool is_active = poll(fds, s->logins->n * LINK_N_FDS, TURN_MS) > 0;
 
-	for (size_t i = 0; i < s->logins.n; i++) {
+	for (size_t i = 0; i < s->logins->n; i++) {
 		struct survey_host *h = &s->hosts[i];
 
 		if (h->link.phase != LINK_CLOSED)
@@ -87,17 +90,17 @@ static bool turn(struct survey *s, struct pollfd *fds)
 
 static void ask_all(struct survey *s)
 {
-	struct pollfd *fds = xcalloc(s->logins.n * LINK_N_FDS, sizeof(*fds));
+	struct pollfd *fds = xcalloc(s->logins->n * LINK_N_FDS, sizeof(*fds));
 	sighandler_t on_pipe = signal(SIGPIPE, SIG_IGN);
 
-	for (size_t i = 0; i < s->logins.n; i++) {
+	for (size_t i = 0; i < s->logins->n; i++) {
 		struct survey_host *h = &s->hosts[i];
 
 		h->is_asked = false;
 		h->heard_ms = boot_ms();
 		if (h->link.phase == LINK_CLOSED &&
 		    h->heard_ms >= h->reconnect_ms)
-			link_open(&h->link, s->logins.ssh, s->logins.at[i].host,
+			link_open(&h->link, s->ssh, s->logins->at[i].host,
 				  NULL);
 	}
 	while (turn(s, fds))
@@ -205,24 +208,25 @@ static void add_row(struct cli_table *t, const json_t *batch)
 
 bool survey_init(struct survey *s, const struct cli *c)
 {
+	s->logins = xcalloc(1, sizeof(*s->logins));
 	for (size_t i = 0; i < s->lists.n; i++)
-		logins_add(&s->logins, c->verb, s->lists.words[i]);
+		logins_add(s->logins, c->verb, s->lists.words[i]);
 	for (size_t i = 0; i < s->files.n; i++)
-		logins_add_file(&s->logins, c->verb, s->files.words[i]);
-	if (s->logins.n == 0 && s->logins.ssh != NULL)
+		logins_add_file(s->logins, c->verb, s->files.words[i]);
+	if (s->logins->n == 0 && s->ssh != NULL)
 		cli_usage(c->verb, "--ssh needs -S");
-	if (s->logins.n == 0)
+	if (s->logins->n == 0)
 		return false;
 	if (c->given_mount != NULL)
 		cli_usage(c->verb, "-S and -m cannot be used together");
-	s->hosts = xcalloc(s->logins.n, sizeof(*s->hosts));
-	proc_allow_files((unsigned)s->logins.n * LINK_N_FDS + 64);
+	s->hosts = xcalloc(s->logins->n, sizeof(*s->hosts));
+	proc_allow_files((unsigned)s->logins->n * LINK_N_FDS + 64);
 	return true;
 }
 
 void survey_finish(struct survey *s)
 {
-	for (size_t i = 0; i < s->logins.n; i++)
+	for (size_t i = 0; i < s->logins->n; i++)
 		if (s->hosts[i].link.has_agent)
 			link_release(&s->hosts[i].link);
 		else
@@ -230,7 +234,8 @@ void survey_finish(struct survey *s)
 	free(s->hosts);
 	json_decref(s->batches);
 	json_decref(s->errors);
-	logins_finish(&s->logins);
+	logins_finish(s->logins);
+	free(s->logins);
 }
 
 int survey_read(struct survey *s)
@@ -240,11 +245,11 @@ int survey_read(struct survey *s)
 	json_decref(s->errors);
 	s->batches = json_array();
 	s->errors = json_array();
-	for (size_t i = 0; i < s->logins.n; i++)
-		take_answer(s, &s->hosts[i], s->logins.at[i].host);
+	for (size_t i = 0; i < s->logins->n; i++)
+		take_answer(s, &s->hosts[i], s->logins->at[i].host);
 	size_t n_errors = json_array_size(s->errors);
 
-	return n_errors == s->logins.n ? EX_UNAVAILABLE : n_errors > 0;
+	return n_errors == s->logins->n ? EX_UNAVAILABLE : n_errors > 0;
 }
 
 void survey_put_table(const struct survey *s, struct text *out)

@@ -27,7 +27,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "fs/batch/hosts/standing.h"
+#include "fs/batch/batch.h"
 #include "fs/cluster/inquiry.h"
 #include "fs/daemon/config/options.h"
 #include "fs/daemon/exitcode.h"

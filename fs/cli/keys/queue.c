@@ -15,7 +15,7 @@
 #include "fs/cli/ctl.h"
 #include "fs/cli/nodes.h"
 #include "fs/cli/overview.h"
-#include "fs/batch/hosts/survey.h"
+#include "fs/batch/batch.h"
 #include "gossip/base/textfile.h"
 #include "gossip/base/util.h"
 #include "ring/queues.h"

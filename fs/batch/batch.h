@@ -1,26 +1,42 @@
 /* SPDX-License-Identifier: MIT */
-/* Asks hosts which batches of `map -S` they have, for `queues -S` and `top -S`.
- *
- * Each host runs inventory.c, which answers each FRAME_PING with a FRAME_REPORT
- * that holds a JSON array of its batches. A survey removes expired batches,
- * but changes nothing else, and does not keep an abandoned batch alive. */
-#ifndef FS_BATCH_HOSTS_SURVEY_H
-#define FS_BATCH_HOSTS_SURVEY_H
+/* The batch runner, as the rest of the program sees it. No file outside of
+ * fs/batch/ includes any of its other headers. */
+#ifndef FS_BATCH_BATCH_H
+#define FS_BATCH_BATCH_H
 
 #include <jansson.h>
 
-#include "fs/batch/hosts/logins.h"
 #include "fs/cli/verb.h"
+
+/* ---- Subcommands ---- */
+
+extern const struct cli_verb verb_map, verb_up, verb_down;
+/* Internal: ssh starts these two on a host. */
+extern const struct cli_verb verb_agent, verb_survey;
+
+/* ---- The node of `up` ---- */
+
+/* Return the state directory of this user's node, or NULL if there is none.
+ * free() releases it. */
+char *standing_state(void);
+
+/* ---- Batches on other hosts ----
+ *
+ * A survey asks hosts which batches of `map -S` they have, for `queues -S` and
+ * `top -S`. It removes expired batches, but changes nothing else, and does not
+ * keep an abandoned batch alive. */
 
 struct survey {
 	struct cli_words lists, files;
-	struct logins logins;
+	const char *ssh; /* --ssh, or NULL */
 
 	/* The results of the last survey_read(). */
 	json_t *batches; /* as ringfs(1) describes for `queues -S --json` */
 	json_t *errors;	 /* a message for each host that did not answer */
 
-	struct survey_host *hosts; /* private */
+	/* Private. */
+	struct logins *logins;
+	struct survey_host *hosts;
 };
 
 /* clang-format off */
@@ -30,7 +46,8 @@ struct survey {
 		 "needs no mount"},                                            \
 	{"sshloginfile", .value = "FILE", .words = &(s).files,                 \
 	 .help = "like -S, but read the hosts from FILE, one per line"},       \
-	LOGINS_SSH((s).logins)
+	{"ssh", .value = "COMMAND", .text = &(s).ssh,                          \
+	 .help = "connect with COMMAND HOST sh (default: ssh)"}
 /* clang-format on */
 
 /* Check the options, and return whether they name any host. Exits with status 64
