@@ -10,7 +10,7 @@
 # are gone at the end, also after an interrupt. This needs root and mmdebstrap.
 set -u
 cd "$(dirname "$0")/.." || exit
-. tests/debian.bash
+. tests/lib/debian.bash
 (($# == 2)) || { sed -n 's/^# Usage/Usage/p' "$0" >&2; exit 64; }
 release=$1 command=$2
 suite=$(codename "$release") || exit 64

@@ -5,7 +5,7 @@
 # shellcheck disable=SC2016 # the commands' own variables
 
 load helper
-load batch
+load lib/batch
 
 # Make a cgroup of our own with this controller, and print its folder.
 make_cgroup() { # V1_CONTROLLER

@@ -20,16 +20,17 @@ else
 fi
 
 shell=(.ci/run fs/packaging/{deps,deb,rpm,raft,licenses} fs/packaging/debian/ringfs.p*
-	tests/*.bash tests/*.sh tests/*/*.bash tests/*/*.sh
+	tests/*.bash tests/*.sh tests/*/*.bash tests/*/*/*.bash tests/*/*.sh
 	man/*.sh man/*/*.sh fs/cli/*.bash-completion fs/batch/*/*.sh)
+bats=(tests/*/*.bats tests/*/*/*.bats tests/*/*/*/*.bats)
 shellcheck -x -S warning "${shell[@]}" || bad=1
 # SC2030, SC2031: each bats test is a subshell. SC2034, SC2154: names that the
 # helper and bats use or set.
-shellcheck -S warning -e SC2030,SC2031,SC2034,SC2154 tests/*/*.bats tests/*/*/*.bats || bad=1
-awk -f tests/assertions.awk tests/*/*.bats tests/*/*/*.bats ||
+shellcheck -S warning -e SC2030,SC2031,SC2034,SC2154 "${bats[@]}" || bad=1
+awk -f tests/lib/assertions.awk "${bats[@]}" ||
 	{ echo "lint: these lines cannot fail a test"; bad=1; }
 # Only the simulator can keep a test to a bound of time.
-if grep -LE '^load \.\./swim|^SIM=' tests/*/*.bats | xargs grep -HnE \
+if grep -LE '^load \.\./swim|^SIM=' "${bats[@]}" | xargs grep -HnE \
 	'^@test.* within ([0-9.]+|an?|one|two|three|five|ten) (ms|s|(milli)?seconds?)\b'; then
 	echo "lint: these names claim a time that is not virtual"
 	bad=1
@@ -54,7 +55,7 @@ for f in "${c[@]}"; do
 	head -n 1 "$f" | grep -q '^/\* SPDX-License-Identifier: MIT \*/$' ||
 		{ echo "lint: $f: no licence line"; bad=1; }
 done
-if grep -nE '[[:blank:]]$' "${c[@]}" "${shell[@]}" tests/*/*.bats man/*.md \
+if grep -nE '[[:blank:]]$' "${c[@]}" "${shell[@]}" "${bats[@]}" man/*.md \
 	Makefile tests/tests.mk README.md CHANGES.md; then
 	echo "lint: blanks at the end of these lines"
 	bad=1
@@ -65,7 +66,7 @@ fi
 # requests come from": UP-6 to 10, 18 to 22, 25 and 39.
 ids=(F{1..9} T1 D{1..11} I{1..13} S{1..5} K{1..5} UP-{1..5} UP-{11..17} UP-{23,24}
 	UP-{26..38} SV-R{1,4,5,6,7,8} SB-{1..21})
-quoted=$(grep -hE '@test|ok\("' tests/*/*.bats tests/unit/*/*_test.c |
+quoted=$(grep -hE '@test|ok\("' "${bats[@]}" tests/unit/*/*_test.c |
 	grep -oE '\b(SV-R|SB-|UP-|[FTDISK])[0-9]+\b' | sort -u)
 for id in "${ids[@]}"; do
 	grep -qx -- "$id" <<<"$quoted" ||

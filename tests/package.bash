@@ -8,7 +8,7 @@
 # in README.md, and it is upgraded while it works, then removed. This needs root,
 # mmdebstrap and systemd-container, and takes minutes.
 set -u
-. "$(dirname "$0")/debian.bash"
+. "$(dirname "$0")/lib/debian.bash"
 release=$1
 package=$(realpath "$2") || exit
 case $package in

@@ -223,8 +223,8 @@ build_unit() { # FOLDER SANITIZERS LIST...
 # Print all bats files: first those with several nodes, which take longest, and in
 # each group the largest first.
 bats_files() {
-	local several='^load \.\./(hosts|cluster)|^# Several nodes' files
-	mapfile -t files < <(ls -S tests/*/*.bats)
+	local several='^load (\.\./)+(hosts|cluster)|^# Several nodes' files
+	mapfile -t files < <(ls -S tests/*/*.bats tests/*/*/*.bats)
 	grep -lE "$several" "${files[@]}"
 	grep -LE "$several" "${files[@]}"
 }

@@ -39,8 +39,8 @@ stage_sizes() {
 	KEYS=1000000 CANCELS=5000 long_tests "listings and cancels" \
 		-f 'listed exactly|random cancels' tests/fs
 	FILES=3000 ITEMS=$(share 1000000) FLOOD=10G long_tests "large batches" \
-		-f 'serial result|little memory|over the limit' tests/queues/{batches,map}.bats
-	SITES=200 PAGES=$(share 50000) GAP_MS=10 long_tests "crawler" tests/groups/crawler.bats
+		-f 'serial result|little memory|over the limit' tests/batch/{batches,map}.bats
+	SITES=200 PAGES=$(share 50000) GAP_MS=10 long_tests "crawler" tests/queues/crawler.bats
 	SHARDS=64 long_tests "shards" tests/queues/shards.bats
 }
 

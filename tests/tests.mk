@@ -74,7 +74,7 @@ check-ssh:
 	@fs/packaging/deps bare
 	@$(MAKE) -s -j$$(nproc) all tools
 	@$(MAKE) -s static
-	@BATS_TEST_TIMEOUT=600 bats tests/ssh/slow
+	@BATS_TEST_TIMEOUT=600 bats tests/batch/hosts/slow
 bench:
 	@fs/packaging/deps bench
 	@$(MAKE) -s -j$$(nproc) all benches tools

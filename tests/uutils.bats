@@ -4,9 +4,9 @@
 # `make check-bare` runs this file on Debian unstable.
 load helper
 load hosts
-load fs/transcript
-load workers/readme
-load toolsets
+load lib/transcript
+load lib/readme
+load lib/toolsets
 
 @test "uutils claims, writes notes, finishes, submits and reads" {
 	use_tools coreutils

@@ -63,7 +63,7 @@ run_part() { # SCRIPT PART
 	local at=$OUT/$1-$2 status=0 begin=$SECONDS LIMIT_S=$LIMIT_S
 	[[ $2 != endure && $2 != short ]] || LIMIT_S=$((4 * LIMIT_S))
 	local script=tests/bench/$1.bash
-	[ "$1" != ssh ] || script=tests/ssh/bench.bash
+	[ "$1" != ssh ] || script=tests/batch/hosts/bench.bash
 	echo interrupted >"$at.missing"
 	[ -z "$INTERRUPTED" ] || return
 	env -i PATH="$PATH" HOME="$HOME" LC_ALL=C \

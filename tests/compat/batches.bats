@@ -2,8 +2,8 @@
 # Batches that `map -S` of release 1.2.0 has begun.
 load ../helper
 load ../hosts
-load ../logins
-load ../ssh/jobs
+load ../lib/logins
+load ../batch/hosts/jobs
 
 resumes_after() { # SIGNAL
 	local old line=(map -S 'n1,n2' -j1 -k --env HOME --basefile job ./job ::: 1 2 3 4)

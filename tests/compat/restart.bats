@@ -3,7 +3,7 @@
 # Commands that survive a restart, with a worker or a daemon of release 1.3.0.
 
 load ../helper
-load ../batch
+load ../lib/batch
 load ../ring/restart
 
 setup_file() {

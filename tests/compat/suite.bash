@@ -39,7 +39,14 @@ export RINGFS_BIN=$out/ringfs BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-300} out
 cd "$old/tests" || exit
 # The others test the release's own checks, or need its history or a browser.
 # shellcheck disable=SC2046 # names without blanks
-(($# > 0)) || set -- $(printf '%s\n' */*.bats | grep -vE '^(compat/|guards/|status/page)')
+(($# > 0)) || set -- $(ls -- */*.bats batch/*/*.bats 2>/dev/null |
+	grep -vE '^(compat/|guards/|status/page)')
+
+today() { # FILE: prints where the release's FILE is now
+	awk -F '\t' -v file="$(realpath -m --relative-to=. "$1")" -v tests="$top/tests" '
+		$1 == file { file = $2; exit }
+		END { print tests "/" file }' "$top/tests/compat/moved.tsv"
+}
 
 # Print the tests of the release's FILE that are listed, that read the release's
 # other files, or that today's FILE does not have word for word. These are all, if
@@ -48,11 +55,12 @@ changed_tests() { # FILE
 	local helper is_whole=0
 	while read -r helper; do
 		helper=${1%/*}/$helper.bash
-		! grep -qvxFf "$top/tests/$helper" "$helper" || is_whole=1
+		! grep -qvxFf "$(today "$helper")" "$helper" || is_whole=1
 	done < <(sed -n '/helper$/d; s/^load //p' "$1")
 	awk -F '\t' -v file="$1" -v is_whole=$is_whole '
 		FNR == 1 { part++ }
 		part == 1 { if ($1 == file) is_listed[$2]; next }
+		/^load / { sub(/ .*\//, " ") }
 		/^@test "/ { name = $0; gsub(/^@test "|" {$/, "", name) }
 		name != "" { text[part, name] = text[part, name] "\n" $0 }
 		name != "" && part == 3 { names[name] }
@@ -64,7 +72,7 @@ changed_tests() { # FILE
 				if (is_whole || name in is_listed || text[3, name] ~ /ROOT/ ||
 				    text[2, name] != text[3, name])
 					print name
-		}' "$listed" <(echo; cat "$top/tests/$1" 2>/dev/null) "$1"
+		}' "$listed" <(echo; cat "$(today "$1")" 2>/dev/null) "$1"
 }
 
 filter_for() { # prints a pattern for the names of tests on stdin

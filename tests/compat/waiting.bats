@@ -3,7 +3,7 @@
 # The verbs of this program that wait and retry, with a daemon of release 1.1.0.
 
 load ../helper
-load ../batch
+load ../lib/batch
 
 setup_file() {
 	OLD=$("$ROOT/tests/compat/release.bash" 1.1.0)

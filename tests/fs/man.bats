@@ -7,7 +7,7 @@
 # "Examples" no other blocks are allowed.
 
 load ../helper
-load transcript
+load ../lib/transcript
 
 local_setup() {
 	need fuse
@@ -49,7 +49,7 @@ mount_ring() { # a node n1 for the examples
 	for page in "$MAN"/*.[1-8].md; do
 		[ -n "$(examples "$page")" ] || continue
 		page=$(basename "$page" .md)
-		grep -q "^	play $page\$" "$BATS_TEST_FILENAME" "$ROOT/tests/ssh/guide.bats" ||
+		grep -q "^	play $page\$" "$BATS_TEST_FILENAME" "$ROOT/tests/batch/hosts/guide.bats" ||
 			fail "$page is not played"
 	done
 }

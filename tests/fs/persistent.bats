@@ -3,7 +3,7 @@
 # `ringfs mount --persistent`: the mount outlives its daemon.
 
 load ../helper
-load ../persistent
+load ../lib/persistent
 
 local_setup() {
 	need fuse inotifywait

@@ -297,7 +297,7 @@ demo_is_gone() { # FOLDER: no files, mounts and processes are left
 	need root unshare ip jq
 	local verb calls=$BATS_TEST_TMPDIR/calls
 	for verb in work map $(sed -n 's/^### ringfs \([a-z-]*\)$/\1/p' "$ROOT"/man/*.1.md); do
-		"$ROOT/tests/examples.bash" "$verb" 3>&- >>"$calls"
+		"$ROOT/tests/lib/examples.bash" "$verb" 3>&- >>"$calls"
 	done
 	run -1 grep -E '^(64|70|134|139) ' "$calls"
 	(($(grep -c '^0 ' "$calls") >= 30))

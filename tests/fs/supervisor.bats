@@ -5,7 +5,7 @@
 # shellcheck disable=SC2016 # the commands expand their own variables
 
 load ../helper
-load ../verbs
+load ../lib/verbs
 
 @test "USR1 and USR2 reach the command alone, and end no verb" {
 	one_node

@@ -8,7 +8,7 @@ load guards
 
 @test "an example in the manual that prints something else fails" {
 	need fuse
-	small_tree man tests/helper.bash tests/fs/{man.bats,transcript.bash}
+	small_tree man tests/helper.bash tests/fs/man.bats tests/lib/transcript.bash
 	played=(without_bats bats -f '^ringfs.conf\(5\)$' tests/fs/man.bats)
 	run -0 "${played[@]}"
 	says 'ok 1'

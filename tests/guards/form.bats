@@ -65,7 +65,7 @@ layers_tree() {
 # One file of each kind. The tests that quote rules are reduced to their names.
 lint_tree() {
 	local f
-	small_tree .clang-format .ci fs/packaging tests/{lint.bash,assertions.awk,tests.mk} \
+	small_tree .clang-format .ci fs/packaging tests/{lint.bash,lib/assertions.awk,tests.mk} \
 		man/{to-roff.sh,ringfs.conf.5.md} gossip/base/hash.c \
 		{fs,ring}/README.md Makefile README.md CHANGES.md
 	for f in $(grep -rl '^#!' .ci fs/packaging); do echo '#!/bin/sh' >"$f"; done
@@ -114,7 +114,7 @@ refused() { # FILE TEXT COMPLAINT: lint fails if TEXT is added to FILE
 
 can_fail() { # STATEMENT: in the middle of a test
 	printf '@test "a" {\n\t%b\n\ttrue\n}\n' "$1" |
-		awk -f "$ROOT/tests/assertions.awk"
+		awk -f "$ROOT/tests/lib/assertions.awk"
 }
 
 @test "lint tells statements that cannot fail a test from those that can" {

@@ -10,7 +10,7 @@
 # ACCEL   kvm or tcg; by default KVM if it works. Emulated, each trial takes minutes
 set -eu
 HERE=$(realpath "$(dirname "$0")")
-. "$HERE/../debian.bash"
+. "$HERE/../lib/debian.bash"
 . "$HERE/image.bash"
 . "$HERE/guests.bash"
 . "$HERE/trials.bash"

@@ -5,7 +5,7 @@
 # shellcheck disable=SC2016 # the commands' own variables
 
 load ../helper
-load ../batch
+load ../lib/batch
 
 holds() { # ID N: so many keys of the queue q
 	(($(ls "$1/mnt/queues/q/owned" | wc -l) == $2))

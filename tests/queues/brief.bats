@@ -4,7 +4,7 @@
 # shellcheck disable=SC2016 # the commands' own variables
 
 load ../helper
-load ../batch
+load ../lib/batch
 
 # The item is OUT-ERR: so many bytes go to each stream.
 PRINT='echo "$0" >>ran; head -c ${0%-*} data; head -c ${0#*-} data >&2'

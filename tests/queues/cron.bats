@@ -5,7 +5,7 @@
 # shellcheck disable=SC2016 # the commands' own variables
 
 load ../helper
-load ../batch
+load ../lib/batch
 
 NOTE='echo "$RINGFS_ITEM" >>ran'
 HOLD="$NOTE; read -r _ <>never"

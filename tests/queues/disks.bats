@@ -4,7 +4,7 @@
 # shellcheck disable=SC2016 # the commands' own variables
 
 load ../helper
-load ../batch
+load ../lib/batch
 
 # Leave so many MiB free on the disk of a node.
 leave_free() { # ID MIB

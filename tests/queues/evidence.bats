@@ -4,7 +4,7 @@
 # shellcheck disable=SC2016 # the commands' own variables
 
 load ../helper
-load ../batch
+load ../lib/batch
 
 # Let the verbs miss all that happens until `go_on`.
 restart_behind() { # NAME...

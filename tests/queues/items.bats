@@ -4,7 +4,7 @@
 # shellcheck disable=SC2016 # the commands' own variables
 
 load ../helper
-load ../batch
+load ../lib/batch
 
 @test "a path is a key in every verb, and is shown as itself" {
 	batch_node

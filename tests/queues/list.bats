@@ -4,7 +4,7 @@
 # shellcheck disable=SC2016 # the commands' own variables
 
 load ../helper
-load ../batch
+load ../lib/batch
 
 LONG=/srv/customer-3/$(printf 'deep/%.0s' {1..20})
 

@@ -3,7 +3,7 @@
 # What is finished never stops what is new, and status says when something does.
 
 load ../helper
-load ../batch
+load ../lib/batch
 
 small_node() {
 	batch_node

@@ -4,7 +4,7 @@
 # shellcheck disable=SC2016 # the commands' own variables
 
 load ../helper
-load ../batch
+load ../lib/batch
 
 INNER='echo "real $1"; echo "$1.part" | "$0" map -- echo inner'
 

@@ -3,7 +3,7 @@
 # Keys that are discarded while their workers ignore the cancellation.
 
 load ../helper
-load ../batch
+load ../lib/batch
 
 @test "queue --remove --force parks what waits for keys that still run, or begin meanwhile" {
 	batch_node

@@ -5,7 +5,7 @@
 # shellcheck disable=SC2016 # the commands' own variables
 
 load ../helper
-load ../batch
+load ../lib/batch
 
 # Like start, but the verb writes both its streams to a pipe. So ${PID[NAME]} ends
 # only when no process has that open.

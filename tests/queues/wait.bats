@@ -4,7 +4,7 @@
 # shellcheck disable=SC2016 # the commands' own variables
 
 load ../helper
-load ../batch
+load ../lib/batch
 
 switches() { # NAME: how often its threads have gone to sleep
 	awk '/^voluntary/ { n += $2 } END { print n }' "/proc/${PID[$1]}"/task/*/status

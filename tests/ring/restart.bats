@@ -5,7 +5,7 @@
 # shellcheck disable=SC2016 # the commands' own variables
 
 load ../helper
-load ../batch
+load ../lib/batch
 load restart
 
 # Restart node a, and keep the worker from taking back the one key in DIR/keys.

@@ -7,7 +7,7 @@
 load ../helper
 load ../hosts
 load ../cluster
-load ../verbs
+load ../lib/verbs
 
 # The heir writes down which processes of the first command still run. One that
 # was killed may hang in the kernel with its daemon, but has no memory any more.

@@ -4,7 +4,7 @@
 # shellcheck disable=SC2016 # the commands' own variables
 
 load ../helper
-load ../batch
+load ../lib/batch
 
 # Run COMMAND on a machine whose clock is so many days behind.
 days_ago() { # DAYS COMMAND...

@@ -6,7 +6,7 @@
 # shellcheck disable=SC2016 # the commands' own variables
 
 load ../helper
-load ../batch
+load ../lib/batch
 
 # result and cause are what the attributes, `show` and `list` say. slot and job are
 # from `history`. wait, check, cancel and once are exit statuses. after is the state

@@ -46,7 +46,7 @@ while [[ ${1-} == [+-]* ]]; do
 	lists+=("$1")
 	shift
 done
-(($#)) || set -- tests/*/*.bats tests/unit/*/*_test.c
+(($#)) || set -- tests/*/*.bats tests/*/*/*.bats tests/unit/*/*_test.c
 tests=$(tests_in '' "$@") || die "a test file is missing or malformed"
 for list in "${lists[@]}"; do
 	members=$(listed "${list#?}") || exit

@@ -5,7 +5,7 @@
 load ../helper
 load ../hosts
 load ../cluster
-load ../fs/transcript
+load ../lib/transcript
 
 EXAMPLES=$ROOT/man/examples
 QUEUES=(script work loop next mail python node)

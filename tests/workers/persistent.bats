@@ -7,8 +7,8 @@
 load ../helper
 load ../hosts
 load ../cluster
-load ../persistent
-load ../fs/transcript
+load ../lib/persistent
+load ../lib/transcript
 
 local_setup() {
 	need fuse inotifywait getfattr

@@ -3,8 +3,8 @@
 # Runs the transcripts of README.md.
 load ../helper
 load ../hosts
-load ../fs/transcript
-load readme
+load ../lib/transcript
+load ../lib/readme
 
 local_teardown() {
 	cd /

@@ -4,7 +4,7 @@
 load ../helper
 load ../hosts
 load ../cluster
-load ../fs/transcript
+load ../lib/transcript
 
 local_setup() {
 	need fuse inotifywait getfattr

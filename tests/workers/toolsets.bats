@@ -3,9 +3,9 @@
 # The plain files with the tools of GNU and of BusyBox. ../uutils.bats has a third set.
 load ../helper
 load ../hosts
-load ../fs/transcript
-load readme
-load ../toolsets
+load ../lib/transcript
+load ../lib/readme
+load ../lib/toolsets
 
 @test "GNU tools claim, write notes, finish, submit and read" {
 	test_plain_files

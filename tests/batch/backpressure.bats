@@ -1,0 +1,145 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# Batches that print more than their node can store.
+# shellcheck disable=SC2016 # the commands' own variables
+
+load ../helper
+load ../lib/batch
+
+# The item NAME-SIZE prints SIZE bytes, once the file hold-NAME is gone.
+JOB='echo "$0" >>ran
+	while [ -e "hold-${0%-*}" ]; do sleep 0.1; done
+	! rm "fail-${0%-*}" 2>/dev/null && yes "$0" | head -c "${0#*-}"'
+
+expected() { # reads the items
+	local item
+	while read -r item; do head -c "${item#*-}" < <(yes "$item"); done
+}
+
+has_pins() {
+	(($(ringfs status --json | jq .level) >= 5))
+}
+
+small_node() {
+	batch_node --output-mib 16
+	wait_for 20 has_pins
+}
+
+small_tmpdir() { # SIZE
+	need root
+	small_state tmp "$1"
+	SMALL=$PWD/tmp/state
+}
+
+# Leave the batch m.in in queue q without a caller, and run it until it pauses.
+abandon() {
+	start m map -Q q
+	wait_for 20 counts q waiting "$(wc -l <m.in)"
+	kill "${PID[m]}"
+	ends m 143
+	ln -s /dev/null w.out
+	start w work -Q q -- sh -c "$JOB"
+	wait_for 30 grep -q 'pausing new commands' w.err
+	kill "${PID[w]}"
+	ends w 0
+}
+
+@test "a slow reader pauses the commands, with state and TMPDIR on one small disk" {
+	need root
+	small_state a 130m
+	batch_node
+	wait_for 20 has_pins
+	seq -f '%g-2M' 30 >items
+	# shellcheck disable=SC2094 # the reader waits for the message
+	TMPDIR=$PWD/a/state ringfs map -j2 -k -a items -- sh -c "$JOB" 2>err | {
+		wait_for 60 grep -qs 'pausing new commands' err
+		wc -l <ran >early
+		cmp - <(expected <items)
+	}
+	[ "${PIPESTATUS[*]}" = '0 0' ]
+	(($(<early) < 30))
+	ran 30
+}
+
+@test "with -k, results that wait for a slow first item do not fill TMPDIR" {
+	small_tmpdir 20m
+	small_node
+	seq -f '%g-1M' 30 >m.in
+	touch hold-1
+	TMPDIR=$SMALL start m map -j2 -k -- sh -c "$JOB"
+	wait_for 30 grep -q 'pausing new commands' m.err
+	rm hold-1
+	ends m 0
+	expected <m.in | cmp - m.out
+	ran 30
+}
+
+@test "with -k, they give way to a first item that must start again and needs their space" {
+	small_tmpdir 60m
+	small_node
+	{ echo 1-10M && seq -f '%g-1M' 2 22; } >m.in
+	touch hold-1 fail-1
+	TMPDIR=$SMALL start m map -j2 -k -- sh -c "$JOB"
+	wait_for 30 grep -q 'pausing new commands' m.err
+	rm hold-1
+	ends m 0
+	expected <m.in | cmp - m.out
+	ran 23
+}
+
+@test "running commands whose outputs do not fit together take turns" {
+	small_node
+	seq -f '%g-7M' 5 >m.in
+	start m map -j5 -k -- sh -c "$JOB"
+	ends m 0
+	expected <m.in | cmp - m.out
+	ran 5
+}
+
+@test "an abandoned batch keeps its results through a restart, and blocks no other queue" {
+	small_node
+	seq -f '%g-1M' 12 >m.in
+	abandon
+	stop_node a
+	small_node
+	seq 12 | ringfs submit -Q plain -
+	ringfs work -Q plain --once -- sh -c 'head -c 1M /dev/zero' >/dev/null 2>err
+	run ! grep pausing err
+	ringfs output -Q plain 12 | cmp - <(head -c 1M /dev/zero)
+	ringfs map -- sh -c "$JOB" ::: other-3M | cmp - <(expected <<<other-3M)
+	start m map -Q q -k -- sh -c "$JOB"
+	ends m 0
+	expected <m.in | cmp - m.out
+	ran 13
+}
+
+@test "unread results of other items do not pause a batch for ever" {
+	small_node
+	echo old-9M >m.in
+	abandon
+	echo new-1M >m.in
+	start m map -Q q -- sh -c "$JOB"
+	ends m 0
+	expected <m.in | cmp - m.out
+}
+
+@test "a result that can never fit frees its space, and --retry-failed runs it again" {
+	small_node
+	run -1 ringfs map -Q q -- sh -c "$JOB" ::: a-17M
+	[[ $output == *'does not fit on a'* ]]
+	[ -z "$(ls a/state/output.d)" ]
+	run -0 --separate-stderr ringfs map -Q q --retry-failed -- echo ::: a-17M
+	[ "$output" = a-17M ]
+}
+
+@test "large results that wait for their turn survive eviction from the store" {
+	small_node
+	: >hold-1
+	seq -f '%g-1500K' 24 >m.in
+	start m map -j2 -k -- sh -c "$JOB"
+	wait_for 60 ran 24
+	rm hold-1
+	ends m 0
+	expected <m.in | cmp - m.out
+	ran 24
+}

@@ -1,0 +1,40 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# ringfs map --halt.
+# shellcheck disable=SC2016 # the commands' own variables
+
+load ../helper
+load ../lib/batch
+
+@test "while enough items are failing to halt the batch, no new ones begin" {
+	batch_node
+	mkdir "$M/queues/q"
+	ringfs queue q backoff=100ms..100ms
+	run -1 ringfs map -Q q -j2 --halt now,fail=1 -- sh -c 'echo "$0" >>ran; exit 1' < <(seq 150)
+	[[ $output == *'(5 attempts)'*halted* ]]
+	(($(sort -u ran | wc -l) <= 2))
+	counts q running 0
+}
+
+@test "an item that recovers lets the batch go on, and fewer failures hold up nothing" {
+	batch_node
+	run -0 ringfs map -j1 --halt 1 -- sh -c 'echo "$0" >>ran; [ $0 != 2 ] || ! mkdir once 2>&-' < <(seq 4)
+	[ "$(paste -s ran)" = $'1\t2\t2\t3\t4' ]
+	: >ran
+	run -1 ringfs map -j1 --attempts 2 --halt 2 -- sh -c 'echo "$0" >>ran; [ $0 != 2 ]' < <(seq 4)
+	[ "$(head -3 ran | paste -s)" = $'1\t2\t3' ]
+	ran 5
+}
+
+@test "an upgrade keeps the items that hold up the others" {
+	batch_node
+	mkdir "$M/queues/q"
+	ringfs queue q backoff=1h..1h attempts=2
+	seq 5 >m.in
+	start m map -Q q -j1 --halt 1 -- sh -c 'echo "$0" >>ran; exit 1'
+	wait_for 10 counts q delayed 1
+	ringfs upgrade
+	ringfs retry -Q q 1
+	ends m 1
+	[ "$(xargs <ran)" = '1 1' ]
+}

@@ -1,0 +1,211 @@
+# SPDX-License-Identifier: MIT
+# `up` and `down`, on hosts that have OpenSSH's server and no ringfs.
+load ../../helper
+load ../../hosts
+load ../../lib/logins
+
+cluster_of() { # K
+	ann_on "$1" ringfs status --json | jq -r .cluster
+}
+
+@test "up alone starts one node on loopback, which verbs find; down keeps its state" {
+	logins 1
+	run -69 ann_on 1 ringfs submit k
+	[[ $output == *"ringfs up"* ]]
+	run -0 ann_on 1 ringfs up
+	output_is <<</home/ann/.local/state/ringfs-up/n1/mnt
+	ann_on 1 grep -q '^address 127.0.0.1:' "$output/peers/self"
+	run -0 ann_on 1 ringfs up
+	output_is <<</home/ann/.local/state/ringfs-up/n1/mnt
+	ann_on 1 ringfs submit k
+	ann_on 1 ringfs down
+	run -69 ann_on 1 ringfs status
+	run -1 ann_on 1 ringfs down --remove
+	[[ $output == *"unfinished keys"*"nothing was removed"* ]]
+	ann_on 1 env RINGFS=/home/ann/.local/state/ringfs-up/n1/mnt ringfs up
+	ann_on 1 ringfs work --once -- true
+	run -0 ann_on 1 ringfs map -S : -- echo <<<here
+	output_is <<<here
+	# A batch that has halted stays in this ring until it is dropped.
+	run -1 ann_on 1 ringfs map -S : -j1 --attempts 1 --halt 1 -c 'sleep {}; false' ::: 0 60
+	[ -n "$(ann_on 1 ls /home/ann/.local/state/ringfs-up/n1/mnt/queues)" ]
+	# shellcheck disable=SC2046 # a command line
+	ann_on 1 $(grep -o 'ringfs down .*' <<<"$output")
+	[ -z "$(ann_on 1 ls /home/ann/.local/state/ringfs-up/n1/mnt/queues)" ]
+	ann_on 1 ringfs down
+	ann_on 1 ringfs down --remove
+	are_bare 1
+
+	# A ring that the verbs find is printed, and no other is started.
+	ann_on 1 sh -c 'mkdir /tmp/m && ringfs mount --state /tmp/s --bind 127.0.0.1:0 /tmp/m'
+	run -0 ann_on 1 ringfs up
+	output_is <<</tmp/m
+}
+
+@test "the same line starts what is down and adds what is new, in a home that all share" {
+	BEFORE_SSHD=([1]='mount --bind /mnt/home /home')
+	BEFORE_SSHD[2]=${BEFORE_SSHD[1]} BEFORE_SSHD[3]=${BEFORE_SSHD[1]}
+	mkdir -p "$BATS_TEST_TMPDIR/shared/home"
+	logins 3
+	cp -a "$BATS_TEST_TMPDIR/h1/home/ann" ../home
+	ann_on 1 ringfs up
+	local ring
+	ring=$(cluster_of 1)
+	run -0 --separate-stderr ann_on 1 ringfs up : n2
+	output_is <<-EOF
+		:   voter    /home/ann/.local/state/ringfs-up/n1/mnt
+		n2  client   /home/ann/.local/state/ringfs-up/n2/mnt
+	EOF
+	ann_on 2 sh -c 'ringfs members | grep -q 10.77.0.1:7400'
+	[[ $stderr == *"the loss of n1 stops this ring"* ]]
+	run -0 ann_on 1 ringfs up : n2 n3
+	[ "$(grep -c ' voter ' <<<"$output")" = 3 ]
+	local key
+	key=$(awk '/^ringfs-key/ { print $2 }' ../home/ann/.local/state/ringfs-up/n2/state/key)
+	run -1 root_on 2 sh -c 'grep -lsFf - /proc/[0-9]*/cmdline /proc/[0-9]*/environ | grep .' <<<"$key"
+
+	halt_host 1
+	run -1 as_ann ringfs up n1 n2 n3
+	[[ $output == *"'n1': cannot log in"*"n2  voter"*"n3  voter"* ]]
+	boot 1
+	as_ann ringfs down n2 n3
+	as_ann ringfs up n3 n2 n1
+	[ "$(cluster_of 1)" = "$ring" ]
+	[ "$(cluster_of 3)" = "$ring" ]
+
+	# A batch uses this ring, and leaves it as it was.
+	run -0 as_ann ringfs map -S n1,n2,n3 -- sh -c 'ringfs status --json | jq -r .cluster' <<<x
+	output_is <<<"$ring"
+	[ -z "$(ann_on 1 ls /home/ann/.local/state/ringfs-up/n1/mnt/queues)" ]
+
+	as_ann ringfs down --remove n3
+	are_bare 3
+	as_ann ringfs down --remove n2
+	ann_on 1 ringfs submit k
+	run -1 as_ann ringfs down --remove n1
+	as_ann ringfs down --remove --force n1
+	are_bare 1 2
+	[ "$(ls -A ../home/ann)" = .ssh ]
+}
+
+@test "while a host is down, or refuses the login, the others found no ring beside its own" {
+	logins 3
+	as_ann ringfs up n1
+	local ring
+	ring=$(cluster_of 1)
+	halt_host 1
+	run -1 as_ann ringfs up n1 n2 n3
+	[[ $output == *"no ring is founded, since n1 may have one"* ]]
+	run -1 as_ann ringfs up n3 n2 n1
+	[[ $output == *"no ring is founded, since n1 may have one"* ]]
+	boot 1
+	ann_on 1 mv /home/ann/.ssh/authorized_keys keys
+	run -1 as_ann ringfs up n2 n1
+	[[ $output == *"Permission denied"*"no ring is founded"* ]]
+	ann_on 1 mv keys /home/ann/.ssh/authorized_keys
+	root_on 1 mount -t tmpfs -o size=100k none /var/tmp
+	run -1 as_ann ringfs up n2 n1
+	[[ $output == *"no room for the program"*"no ring is founded"* ]]
+	root_on 1 umount /var/tmp
+	are_bare 2 3
+	run -1 as_ann ringfs down --remove n1
+	[[ $output == *"'ringfs up' starts it"* ]]
+	as_ann ringfs up n1 n2
+	[ "$(cluster_of 2)" = "$ring" ]
+}
+
+@test "hosts that cannot take part, and have no state, hold up no ring" {
+	BEFORE_SSHD=([1]='chmod 600 /dev/fuse' [2]='mount -t tmpfs -o size=100k none /var/tmp')
+	logins 3
+	run -1 --separate-stderr as_ann ringfs up n1 n2 n3
+	output_is <<<"n3  voter    /home/ann/.local/state/ringfs-up/n3/mnt"
+	[[ $stderr == *"'n1': no FUSE"* && $stderr == *"'n2': no room"* ]]
+	are_bare 1 2
+}
+
+@test "a host with the state of another ring is named, and keeps it" {
+	logins 3
+	as_ann ringfs up n1
+	as_ann ringfs up --port 7500 n1 n2
+	as_ann ringfs up --ssh 'ssh -l ann' n3
+	local ring
+	ring=$(cluster_of 3)
+	run -1 as_ann ringfs up n3 n1 n2
+	[[ $output == *"'n3': it has a state of another ring"*"n1  voter"* ]]
+	[ "$(cluster_of 3)" = "$ring" ]
+	ann_on 2 sh -c 'ringfs members | grep -q 10.77.0.1:7500'
+	run -1 as_ann ringfs up --ssh no-such-ssh n1
+	[[ $output == *"install ssh, or name another with --ssh"* ]]
+}
+
+@test "up and down remove no state that is damaged, and found no ring beside it" {
+	logins 2
+	local state=/home/ann/.local/state/ringfs-up/n1/state
+	ann_on 1 ringfs up
+	ann_on 1 ringfs submit k
+	ann_on 1 ringfs down
+	ann_on 1 mv $state/identity identity
+	run -1 ann_on 1 ringfs up
+	[[ $output == *identity* ]]
+	run -1 ann_on 1 ringfs down --remove
+	[[ $output == *"unfinished keys"*"nothing was removed"* ]]
+	run -1 ann_on 1 ringfs up n2 :
+	[[ $output == *"no ring is founded, since n1 may have one"* ]]
+	# So it is after `repair`, until the node has joined again.
+	ann_on 1 mv $state/started started
+	ann_on 1 ringfs down
+	run -1 ann_on 1 ringfs down --remove
+	ann_on 1 mv identity started $state
+	ann_on 1 ringfs up
+	run -0 ann_on 1 ringfs list
+	output_is <<<k
+}
+
+@test "up upgrades an old node in place, sends no program to a host that has it, and avoids a network's disk" {
+	BEFORE_SSHD=([1]='mount -t ramfs none /home/ann/.local; chown ann /home/ann/.local'
+		[2]='mount -c --bind /mnt/bin /usr/local/bin')
+	mkdir -p "$BATS_TEST_TMPDIR/shared/skel/.local"
+	logins 2
+	local version pid
+	version=$(ringfs version | cut -d ' ' -f 2)
+	perl -0777 -pe "s/\\Q$version\\E(?=[\\0\\n])/0${version:1}/g" ../bin/ringfs | install /dev/stdin old
+	run -0 --separate-stderr as_ann ./old up n1
+	output_is <<<"n1  voter    /var/tmp/ringfs-$ANN-n1-up/mnt"
+	[ "$(ann_on 1 ringfs status --json | jq -r .version)" = "0${version:1}" ]
+	pid=$(ann_on 1 cat "/var/tmp/ringfs-$ANN-n1-up/state/lock")
+	as_ann ringfs up n1 n2
+	[ "$(ann_on 1 ringfs status --json | jq -r .version)" = "$version" ]
+	[ "$(ann_on 1 cat "/var/tmp/ringfs-$ANN-n1-up/state/lock")" = "$pid" ]
+	ann_on 2 test ! -e "/var/tmp/ringfs-$ANN-n2-up/ringfs"
+	as_ann ringfs down --remove n1 n2
+	run -0 --separate-stderr ann_on 2 env XDG_STATE_HOME=/tmp/xdg ringfs up
+	output_is <<</tmp/xdg/ringfs-up/n2/mnt
+}
+
+@test "a place that a killed caller's agent removes while the program comes is made again" {
+	BEFORE_SSHD=([1]='mount -t tmpfs none /usr/local/bin')
+	logins 1
+	root_on 1 install /dev/stdin /usr/local/bin/head <<-'EOF'
+		#!/bin/sh
+		! mkdir /mnt/work/removed || rm -r /var/tmp/ringfs-*
+		exec /usr/bin/head "$@"
+	EOF
+	as_ann ringfs up n1
+	[ -d removed ]
+}
+
+@test "an agent that comes while its place is removed waits, and makes it again" {
+	logins 1
+	cat >remover <<-'EOF'
+		place=/var/tmp/ringfs-$(id -u)-$(uname -n)-up
+		mkdir -m 700 "$place" && exec flock "$place" sh -c '
+			echo locked
+			until grep -q -- "-> FLOCK .*:$(stat -c %i "$0") " /proc/locks; do sleep 0.1; done
+			[ -x "$0/ringfs" ] && rm -r "$0"' "$place"
+	EOF
+	ann_on 1 sh <remover >said 3>&- &
+	local remover=$!
+	wait_for 20 test -s said
+	as_ann ringfs up n1
+	wait $remover
+}

@@ -1,0 +1,95 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: MIT
+# `map` repeats work only if it is really lost, and then says why.
+# shellcheck disable=SC2016 # the commands' own variables
+
+load ../helper
+load ../lib/batch
+
+JOB=(sh -c 'echo $1 >>ran; seq $1' sh)
+
+@test "map waits for the output on a node that restarts, and repeats it only if the node stays down" {
+	three_nodes
+	ringfs map -m c/mnt -Q q -k -- "${JOB[@]}" <<<$'1000\n1' >first
+	crash_node c
+	sync a/mnt/status
+	printf '%s\n' 1000 1 >list
+	spawn "$RINGFS_BIN" map -m a/mnt -Q q -a list -- "${JOB[@]}" >second 2>err
+	local map=$!
+	# The short output is replicated, and is fetched after the long one.
+	wait_for 30 test -s second
+	join_node c a
+	wait $map
+	cmp second <(seq 1 && seq 1000)
+	[ "$(wc -l <ran)" = 2 ]
+	run ! grep 'runs again' err
+
+	crash_node c
+	ringfs map -m a/mnt -Q q -k -a list -- "${JOB[@]}" 2>err | cmp - first
+	grep "'1000' had finished, but runs again: .* on c, which is down" err
+	[ "$(sed 1,2d ran)" = 1000 ]
+}
+
+@test "map reports an interrupted command at once, and only once" {
+	batch_node
+	echo x >list
+	spawn "$RINGFS_BIN" map -Q q -a list >out 2>err
+	local map=$!
+	spawn "$RINGFS_BIN" work -Q q -- sh -c 'touch begun; exec sleep 1000'
+	local worker=$!
+	wait_for 30 test -e begun
+	kill -KILL $worker
+	wait $worker || true
+	wait_for 30 grep "'x' was interrupted on .*: its worker process died" err
+	spawn "$RINGFS_BIN" work -Q q -- echo >/dev/null
+	worker=$!
+	wait $map
+	kill $worker
+	wait $worker
+	[ "$(<out)" = x ]
+	[ "$(grep -c interrupted err)" = 1 ]
+}
+
+@test "map reports a command that moves between two other nodes while it still runs" {
+	three_nodes
+	echo x >m.in
+	start m map -m a/mnt -Q q
+	start b work -m b/mnt -Q q -- sh -c 'touch begun; read -r _ <>never'
+	wait_for 30 test -e begun
+	start c work -m c/mnt -Q q -- sh -c 'until [ -e go ]; do sleep 0.1; done'
+	wait_for 30 counts q workers 2
+	kill -KILL "${PID[b]}"
+	ends b 137
+	wait_for 30 grep "'x' was interrupted on b" m.err
+	touch go
+	ends m 0
+	[ "$(wc -l < <(grep interrupted m.err))" = 1 ]
+	kill "${PID[c]}"
+	ends c 0
+}
+
+@test "map names a barred node and its error once" {
+	three_nodes
+	seq 6 >m.in
+	ringfs queue -m a/mnt q backoff=100ms attempts=0
+	start m map -m a/mnt -Q q
+	start b work -m b/mnt -Q q -- sh -c 'touch tried$0; exit 3'
+	wait_for 30 test -e tried6
+	start c work -m c/mnt -Q q -- true
+	ends m 0
+	[ "$(grep -c 'commands fail on' m.err)" = 1 ]
+	grep 'commands fail on b .*status 3' m.err
+	kill "${PID[b]}" "${PID[c]}"
+	ends b 0
+	ends c 0
+}
+
+@test "map --fresh says to resume without that option" {
+	batch_node
+	seq 2 >m.in
+	start m map --fresh -j1 -- sh -c '[ $0 = 1 ] || read -r _ <>never; echo $0'
+	wait_for 30 test -s m.out
+	kill "${PID[m]}"
+	ends m 143
+	grep 'run the same command without --fresh to resume' m.err
+}
