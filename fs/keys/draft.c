@@ -39,7 +39,7 @@
 #include "fs/keys/maker.h"
 #include "fs/posix/producers.h"
 #include "fs/log/log.h"
-#include "fs/workarounds/receipt.h"
+#include "fs/workarounds/last_file.h"
 #include "fs/vfs/errand.h"
 #include "fs/vfs/save.h"
 #include "gossip/base/util.h"
@@ -404,7 +404,7 @@ void draft_create(struct call *c)
 	int rc = refusal(c);
 
 	if (rc == 0) {
-		receipt_issue(c);
+		last_file_record(c);
 		c->dir = &dir_draft;
 		c->files = c->handle->files = dir_draft.files;
 		c->id = c->handle->id = ++c->tree->last_serial;
@@ -514,7 +514,7 @@ static void on_closed(struct call *c, const struct closer *closer)
 	enum closing how = producers_close(&d->producers, closer);
 
 	if (how == CLOSING_REDIRECTS) /* a shell has no use for it */
-		receipt_revoke(c->tree, c->pid);
+		last_file_forget(c->tree, c->pid);
 	if (how == CLOSING_KILLED && d->error == 0)
 		d->error = -ESTALE;
 	if (how == CLOSING_WHOLE && d->is_partial && !d->is_torn) {

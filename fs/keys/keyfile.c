@@ -12,7 +12,7 @@
 #include "fs/workarounds/replace.h"
 #include "fs/workarounds/undo.h"
 #include "fs/posix/permit.h"
-#include "fs/workarounds/receipt.h"
+#include "fs/workarounds/last_file.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
@@ -67,7 +67,7 @@ void keyfile_set_created(struct call *c)
 	f->token = c->op.got_token;
 	f->maker = maker_add(c->tree, c->id, c->pid);
 	c->handle->data = f;
-	receipt_issue(c);
+	last_file_record(c);
 }
 
 static void on_created(struct call *c, int rc)
@@ -254,7 +254,7 @@ void keyfile_setattr(struct call *c, const struct stat *st, int to_set)
 			return;
 		}
 		rc = -EEXIST;
-	} else if (receipt_use(c, key, to_set)) {
+	} else if (last_file_allows(c, key, to_set)) {
 		rc = 0;
 	} else if (to_set & KEYFILE_TIMES && maker != MAKER_OPEN) {
 		/* Answer as for an existing key: this caller has not claimed

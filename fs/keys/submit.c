@@ -15,7 +15,7 @@
 #include "fs/keys/keyfile.h"
 #include "fs/keys/maker.h"
 #include "fs/workarounds/program.h"
-#include "fs/workarounds/receipt.h"
+#include "fs/workarounds/last_file.h"
 #include "fs/vfs/save.h"
 #include "gossip/base/fields.h"
 
@@ -82,18 +82,18 @@ static fuse_ino_t lookup_unlisted(struct tree *t, const struct node *at,
 	bool is_shown = lookup(t, at, name, &id) == 0; /* but hidden from tid */
 	fuse_ino_t ino = is_shown ? 0 : draft_lookup(t, at, name, tid);
 
-	return ino != 0 ? ino : receipt_lookup(t, at, name, tid, is_shown);
+	return ino != 0 ? ino : last_file_lookup(t, at, name, tid, is_shown);
 }
 
-/* A thread that is finishing a closed file sees the placeholder instead of the
+/* A thread that is finishing a closed file sees the stub instead of the
  * key, which a worker may end at any moment. Other threads see only the key. */
 static bool hides(struct tree *t, fuse_ino_t ino, pid_t tid)
 {
 	uint64_t id = tree_node(t, ino).id;
-	bool is_finishing = receipt_is_finishing(t, tid, id);
+	bool is_finishing = last_file_is_finishing(t, tid, id);
 
 	/* For chown(2), the kernel fetches the attributes first. */
-	if (id & RECEIPT_PLACEHOLDER)
+	if (id & LAST_FILE_STUB)
 		return !is_finishing && !program_may_set_attributes(tid, false);
 	return is_finishing && maker_of(t, id) != MAKER_OPEN;
 }
@@ -102,7 +102,7 @@ static bool hides(struct tree *t, fuse_ino_t ino, pid_t tid)
  * that user, not to the mount's owner. */
 static int attr(struct tree *t, uint64_t id, struct stat *st)
 {
-	if (id & RECEIPT_PLACEHOLDER) {
+	if (id & LAST_FILE_STUB) {
 		st->st_uid = (uint32_t)id;
 		return 0;
 	}
@@ -120,11 +120,11 @@ static int attr(struct tree *t, uint64_t id, struct stat *st)
 }
 
 /* A worker may have finished the key since its lookup. After ESTALE the kernel looks
- * up the name again, and the submitter gets its placeholder. */
+ * up the name again, and the submitter gets its stub. */
 static void set_attr(struct call *c, const struct stat *st, int to_set)
 {
-	if (c->id & RECEIPT_PLACEHOLDER)
-		call_reply(c, receipt_use(c, NULL, to_set) ? 0 : -ENOENT);
+	if (c->id & LAST_FILE_STUB)
+		call_reply(c, last_file_allows(c, NULL, to_set) ? 0 : -ENOENT);
 	else if (ring_find_id(c->tree->ring, c->id) == NULL &&
 		 maker_of(c->tree, c->id) != MAKER_OPEN)
 		call_reply(c, -ESTALE);
@@ -176,7 +176,7 @@ static void on_closed(struct call *c, const struct closer *closer)
 	bool has_key = ring_find_id(c->tree->ring, c->handle->id) != NULL;
 
 	if (how == CLOSING_REDIRECTS) /* a shell has no use for it */
-		receipt_revoke(c->tree, c->pid);
+		last_file_forget(c->tree, c->pid);
 	if (how == CLOSING_KILLED && s->error == 0)
 		s->error = -ESTALE;
 	if (!has_key)
@@ -221,12 +221,12 @@ static void release(struct tree *t, struct handle *h)
 	keyfile_release(t, h);
 }
 
-/* There is nothing to read, but a placeholder may be opened to set attributes.
+/* There is nothing to read, but a stub may be opened to set attributes.
  * Opening an existing key for writing is refused. ESTALE makes the kernel create
  * the file instead. */
 static void open_submitted(struct call *c)
 {
-	if (receipt_may_open(c)) {
+	if (last_file_may_open(c)) {
 		call_reply(c, 0);
 		return;
 	}
@@ -234,8 +234,8 @@ static void open_submitted(struct call *c)
 		call_reply(c, -ENOENT);
 		return;
 	}
-	receipt_on_duplicate(c);
-	call_reply(c, c->id & RECEIPT_PLACEHOLDER ? -ESTALE : -EEXIST);
+	last_file_on_duplicate(c);
+	call_reply(c, c->id & LAST_FILE_STUB ? -ESTALE : -EEXIST);
 }
 
 /* The kernel passes no handle, but only the producer can have this file open. */
@@ -243,7 +243,7 @@ static void set_xattr(struct call *c, const char *value, size_t len)
 {
 	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
 
-	if (c->id & RECEIPT_PLACEHOLDER) /* copying tools ignore this error */
+	if (c->id & LAST_FILE_STUB) /* copying tools ignore this error */
 		call_reply(c, -EOPNOTSUPP);
 	else if (key != NULL && maker_of(c->tree, c->id) == MAKER_OPEN &&
 		 !key->submitting && ring_key_n_submissions(key) > 1)
@@ -318,11 +318,11 @@ const struct dir dir_submit = {
 	.lookup = lookup,
 	.lookup_unlisted = lookup_unlisted,
 	.hides = hides,
-	.needs_program = receipt_needs_program,
+	.needs_program = last_file_needs_program,
 	.queue_of = keyfile_queue_of,
 	.create = create,
 	.receive = receive,
-	.finish = receipt_finish,
-	.save = receipt_save,
-	.load = receipt_load,
+	.finish = last_file_finish,
+	.save = last_file_save,
+	.load = last_file_load,
 };

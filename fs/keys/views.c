@@ -18,7 +18,7 @@
 #include "fs/workarounds/undo.h"
 #include "fs/keys/worker.h"
 #include "fs/posix/permit.h"
-#include "fs/workarounds/receipt.h"
+#include "fs/workarounds/last_file.h"
 #include "gossip/base/util.h"
 
 #define VIEW_FLAGS (DIR_VIEW | DIR_WRITABLE | DIR_HERALDED | DIR_IN_QUEUES)
@@ -86,7 +86,7 @@ static void open_key(struct call *c)
 		keyfile_open(c);
 		return;
 	}
-	receipt_on_duplicate(c);
+	last_file_on_duplicate(c);
 	if (replace_in_place(c))
 		call_reply(c, -ESTALE);
 	else if (is_ours(c->tree, key))

@@ -7,7 +7,7 @@
 
 #include "fs/workarounds/tools.h"
 #include "fs/posix/closer.h"
-#include "fs/workarounds/receipt.h"
+#include "fs/workarounds/last_file.h"
 #include "gossip/base/util.h"
 
 #include <utlist.h>
@@ -36,7 +36,7 @@ static struct edit *add_edit(struct tree *t, struct handle *h)
 
 void edit_create(struct call *c, const struct edit_target *target)
 {
-	receipt_issue(c);
+	last_file_record(c);
 	c->dir = &dir_edit;
 	c->files = c->handle->files = dir_edit.files;
 	c->id = c->handle->id = ++c->tree->last_serial;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/workarounds/receipt.h"
+#include "fs/workarounds/last_file.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -11,20 +11,20 @@
 #include "gossip/base/util.h"
 
 #define LIFETIME_MS  10000
-#define RECEIPTS_MAX 4096     /* beyond that, the oldest ends early */
+#define RECORDS_MAX  4096     /* beyond that, the oldest ends early */
 #define TID_MASK     0x3fffff /* Linux has at most 2^22 threads */
-#define TAG_RECEIPT  1	      /* in an upgrade */
+#define TAG_RECORD   1	      /* in an upgrade */
 #define COPY_LOOKUPS 3	      /* two by stat(2), and one by open(2) */
 
-/* What a change of mode does to a receipt. An upgrade saves these numbers. */
+/* What a change of mode does to a record. An upgrade saves these numbers. */
 enum stage {
-	STAGE_MODE_IS_LAST, /* it ends the receipt */
+	STAGE_MODE_IS_LAST, /* it ends the record */
 	STAGE_PRIVATE,	    /* it leads to the next stage */
 	STAGE_FINISHING,    /* nothing: the times are still to be set */
 	STAGE_HAS_TIMES,    /* nothing: extended attributes may follow */
 };
 
-struct receipt {
+struct last_file {
 	pid_t tid;
 	uid_t uid;
 	uint32_t queue;
@@ -38,14 +38,14 @@ struct receipt {
 	UT_hash_handle hh; /* by tid, oldest first */
 };
 
-static struct receipt **receipts_of(struct tree *t)
+static struct last_file **records_of(struct tree *t)
 {
-	return (struct receipt **)tree_data(t, TREE_SUBMIT);
+	return (struct last_file **)tree_data(t, TREE_SUBMIT);
 }
 
-void receipt_revoke(struct tree *t, pid_t tid)
+void last_file_forget(struct tree *t, pid_t tid)
 {
-	struct receipt **all = receipts_of(t), *r = NULL;
+	struct last_file **all = records_of(t), *r = NULL;
 
 	HASH_FIND(hh, *all, &tid, sizeof(tid), r);
 	if (r == NULL)
@@ -55,15 +55,15 @@ void receipt_revoke(struct tree *t, pid_t tid)
 	free(r);
 }
 
-static struct receipt *add_receipt(struct tree *t, pid_t tid)
+static struct last_file *add_record(struct tree *t, pid_t tid)
 {
-	struct receipt **all = receipts_of(t);
-	struct receipt *r = xcalloc(1, sizeof(*r));
+	struct last_file **all = records_of(t);
+	struct last_file *r = xcalloc(1, sizeof(*r));
 
-	receipt_revoke(t, tid);
+	last_file_forget(t, tid);
 	if (*all != NULL &&
-	    (HASH_COUNT(*all) == RECEIPTS_MAX || (*all)->until_ms <= boot_ms()))
-		receipt_revoke(t, (*all)->tid);
+	    (HASH_COUNT(*all) == RECORDS_MAX || (*all)->until_ms <= boot_ms()))
+		last_file_forget(t, (*all)->tid);
 	r->tid = tid;
 	HASH_ADD(hh, *all, tid, sizeof(r->tid), r);
 	return r;
@@ -77,11 +77,11 @@ static pid_t holder_of(const struct call *c, const char *name)
 	return -1 - (pid_t)(hash_bytes(name, strlen(name)) & INT32_MAX);
 }
 
-void receipt_on_duplicate(const struct call *c)
+void last_file_on_duplicate(const struct call *c)
 {
 	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
 
-	receipt_revoke(c->tree, holder_of(c, key != NULL ? key->name : ""));
+	last_file_forget(c->tree, holder_of(c, key != NULL ? key->name : ""));
 }
 
 /* Add n to the consecutive lookups of name by tid, and return their number; n = 0
@@ -92,8 +92,8 @@ static unsigned count_lookup(pid_t tid, const char *name, unsigned n)
 	static struct lookups {
 		uint64_t hash;
 		unsigned n;
-	} by_tid[RECEIPTS_MAX];
-	struct lookups *l = &by_tid[(unsigned)tid % RECEIPTS_MAX];
+	} by_tid[RECORDS_MAX];
+	struct lookups *l = &by_tid[(unsigned)tid % RECORDS_MAX];
 	uint64_t hash = hash_bytes(name, strlen(name)) ^ (uint64_t)tid;
 	unsigned total = (l->hash == hash ? l->n : 0) + n;
 
@@ -101,9 +101,9 @@ static unsigned count_lookup(pid_t tid, const char *name, unsigned n)
 	return total;
 }
 
-void receipt_issue(const struct call *c)
+void last_file_record(const struct call *c)
 {
-	struct receipt *r = add_receipt(c->tree, holder_of(c, c->name));
+	struct last_file *r = add_record(c->tree, holder_of(c, c->name));
 
 	r->uid = c->uid;
 	r->queue = c->queue;
@@ -119,28 +119,28 @@ void receipt_issue(const struct call *c)
 	r->until_ms = boot_ms() + LIFETIME_MS;
 }
 
-static struct receipt *find_receipt(struct tree *t, pid_t tid)
+static struct last_file *find_record(struct tree *t, pid_t tid)
 {
-	struct receipt *r = NULL;
+	struct last_file *r = NULL;
 
-	HASH_FIND(hh, *receipts_of(t), &tid, sizeof(tid), r);
+	HASH_FIND(hh, *records_of(t), &tid, sizeof(tid), r);
 	return r != NULL && boot_ms() < r->until_ms ? r : NULL;
 }
 
-static bool is_for(const struct receipt *r, uint32_t queue, const char *name)
+static bool is_for(const struct last_file *r, uint32_t queue, const char *name)
 {
 	return r->queue == queue && strcmp(r->name, name) == 0;
 }
 
-static uint64_t placeholder_of(const struct receipt *r)
+static uint64_t stub_of(const struct last_file *r)
 {
-	return RECEIPT_PLACEHOLDER | (uint64_t)(r->tid & TID_MASK) << 32 |
-	       r->uid;
+	return LAST_FILE_STUB | (uint64_t)(r->tid & TID_MASK) << 32 | r->uid;
 }
 
-bool receipt_use(const struct call *c, const struct ring_key *key, int to_set)
+bool last_file_allows(const struct call *c, const struct ring_key *key,
+		      int to_set)
 {
-	struct receipt *r = find_receipt(
+	struct last_file *r = find_record(
 		c->tree, holder_of(c, key != NULL ? key->name : ""));
 
 	if (r == NULL || r->uid != c->uid ||
@@ -148,7 +148,7 @@ bool receipt_use(const struct call *c, const struct ring_key *key, int to_set)
 		      FUSE_SET_ATTR_MTIME_NOW))
 		return false;
 	if (key != NULL ? !is_for(r, key->queue, key->name)
-			: c->id != placeholder_of(r))
+			: c->id != stub_of(r))
 		return false;
 	if (to_set & FUSE_SET_ATTR_MTIME && r->stage == STAGE_PRIVATE)
 		r->stage = STAGE_MODE_IS_LAST;
@@ -157,41 +157,41 @@ bool receipt_use(const struct call *c, const struct ring_key *key, int to_set)
 	if (!(to_set & FUSE_SET_ATTR_MODE) || c->pid == 0)
 		return true;
 	if (r->stage == STAGE_MODE_IS_LAST)
-		receipt_revoke(c->tree, r->tid);
+		last_file_forget(c->tree, r->tid);
 	else if (r->stage == STAGE_PRIVATE)
 		r->stage = STAGE_FINISHING;
 	return true;
 }
 
-bool receipt_is_finishing(struct tree *t, pid_t tid, uint64_t id)
+bool last_file_is_finishing(struct tree *t, pid_t tid, uint64_t id)
 {
-	const struct receipt *r = find_receipt(t, tid);
+	const struct last_file *r = find_record(t, tid);
 
 	if (r == NULL || r->stage < STAGE_FINISHING)
 		return false;
-	if (id & RECEIPT_PLACEHOLDER)
-		return id == placeholder_of(r);
+	if (id & LAST_FILE_STUB)
+		return id == stub_of(r);
 	const struct ring_key *key = ring_find_id(t->ring, id);
 
 	return key != NULL && is_for(r, key->queue, key->name);
 }
 
-bool receipt_may_open(const struct call *c)
+bool last_file_may_open(const struct call *c)
 {
-	if (!receipt_is_finishing(c->tree, c->pid, c->id))
+	if (!last_file_is_finishing(c->tree, c->pid, c->id))
 		return false;
 	if ((c->fi.flags & O_ACCMODE) == O_RDONLY)
 		return true;
 	/* Any other open for writing submits the name again. */
-	return find_receipt(c->tree, c->pid)->stage == STAGE_HAS_TIMES &&
+	return find_record(c->tree, c->pid)->stage == STAGE_HAS_TIMES &&
 	       (c->fi.flags & (O_ACCMODE | O_TRUNC | O_APPEND | O_NONBLOCK)) ==
 		       O_WRONLY;
 }
 
-fuse_ino_t receipt_lookup(struct tree *t, const struct node *at,
-			  const char *name, pid_t tid, bool is_shown)
+fuse_ino_t last_file_lookup(struct tree *t, const struct node *at,
+			    const char *name, pid_t tid, bool is_shown)
 {
-	const struct receipt *r = find_receipt(t, tid);
+	const struct last_file *r = find_record(t, tid);
 
 	count_lookup(tid, name, 1);
 	if (r == NULL || !r->is_submission || !is_for(r, at->queue, name))
@@ -201,35 +201,35 @@ fuse_ino_t receipt_lookup(struct tree *t, const struct node *at,
 	if (r->stage >= STAGE_FINISHING)
 		return r->is_masked && !is_shown
 			       ? 0
-			       : tree_ino_of(TREE_SUBMIT, placeholder_of(r));
+			       : tree_ino_of(TREE_SUBMIT, stub_of(r));
 	/* A producer that uses O_EXCL may be submitting the name again. If it
-	 * found a placeholder, the kernel would refuse that without asking us. */
+	 * found a stub, the kernel would refuse that without asking us. */
 	if (r->is_exclusive && program_of(tid) != PROGRAM_INSTALL)
 		return 0;
 	if (!program_may_set_attributes(tid, r->is_exclusive || r->is_copy))
 		return 0;
-	return tree_ino_of(TREE_SUBMIT, placeholder_of(r));
+	return tree_ino_of(TREE_SUBMIT, stub_of(r));
 }
 
-bool receipt_needs_program(struct tree *t, const struct request *r, pid_t tid)
+bool last_file_needs_program(struct tree *t, const struct request *r, pid_t tid)
 {
-	const struct receipt *own = find_receipt(t, tid);
+	const struct last_file *own = find_record(t, tid);
 
 	if (own == NULL || !own->is_submission)
 		return false;
 	if (r->type == REQUEST_GETATTR)
-		return r->ino == tree_ino_of(TREE_SUBMIT, placeholder_of(own));
+		return r->ino == tree_ino_of(TREE_SUBMIT, stub_of(own));
 	struct node at = tree_node(t, r->ino);
 
 	return r->type == REQUEST_LOOKUP && at.dir == t->dirs[TREE_SUBMIT] &&
 	       is_for(own, at.queue, r->name);
 }
 
-void receipt_save(struct tree *t, struct buf *out)
+void last_file_save(struct tree *t, struct buf *out)
 {
 	struct buf fields = {0};
 
-	for (const struct receipt *r = *receipts_of(t); r; r = r->hh.next) {
+	for (const struct last_file *r = *records_of(t); r; r = r->hh.next) {
 		struct buf one = {0};
 
 		buf_u32(&one, (uint32_t)r->tid);
@@ -242,20 +242,20 @@ void receipt_save(struct tree *t, struct buf *out)
 		buf_u64(&one, r->until_ms);
 		buf_u8(&one, r->is_masked);
 		buf_u8(&one, (uint8_t)r->stage);
-		field_put_nested(&fields, TAG_RECEIPT, &one);
+		field_put_nested(&fields, TAG_RECORD, &one);
 		free(one.base);
 	}
 	tree_save_fields(t, &fields, out);
 }
 
-void receipt_load(struct tree *t, struct bytes_in *in)
+void last_file_load(struct tree *t, struct bytes_in *in)
 {
 	struct bytes_in fields = tree_load_fields(t, in);
 
 	for (struct field f; field_next(&fields, &f);) {
-		if (f.tag != TAG_RECEIPT)
+		if (f.tag != TAG_RECORD)
 			continue;
-		struct receipt *r = add_receipt(t, (pid_t)bytes_u32(&f.value));
+		struct last_file *r = add_record(t, (pid_t)bytes_u32(&f.value));
 
 		r->uid = bytes_u32(&f.value);
 		r->queue = bytes_u32(&f.value);
@@ -272,8 +272,8 @@ void receipt_load(struct tree *t, struct bytes_in *in)
 	}
 }
 
-void receipt_finish(struct tree *t)
+void last_file_finish(struct tree *t)
 {
-	while (*receipts_of(t) != NULL)
-		receipt_revoke(t, (*receipts_of(t))->tid);
+	while (*records_of(t) != NULL)
+		last_file_forget(t, (*records_of(t))->tid);
 }
