@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "fs/posix/permit.h"
-#include "fs/workarounds/program.h"
 #include "fs/posix/scratch.h"
+#include "fs/workarounds/workarounds.h"
 #include "gossip/base/util.h"
 
 /* The kernel limits the number of background requests, and these include
@@ -26,7 +26,8 @@ static void on_init(void *userdata, struct fuse_conn_info *conn)
 /* Return whether req will be handled later, when its caller is identified. */
 static bool defers(fuse_req_t req, struct request r)
 {
-	return identify_defers(req, &r, &tree_ops);
+	return !announce_asks(fuse_req_userdata(req), req) &&
+	       workarounds_defer(req, &r, &tree_ops);
 }
 
 static void on_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
@@ -49,7 +50,7 @@ static void create_in(fuse_req_t req, const struct node *n, const char *name,
 	if (error == 0 && !scratch && n->dir->create == NULL)
 		error = EPERM;
 	if (error == 0 && fi != NULL &&
-	    program_reserves_link(fuse_req_ctx(req)->pid, mode, fi->flags))
+	    workarounds_forbid_create(fuse_req_ctx(req)->pid, mode, fi->flags))
 		error = EPERM;
 	if (error != 0) {
 		fuse_reply_err(req, error);
@@ -302,8 +303,6 @@ static void on_access(fuse_req_t req, fuse_ino_t ino, int mask)
 	if (defers(req, (struct request){REQUEST_ACCESS, ino, NULL,
 					 (unsigned)mask, NULL}))
 		return;
-	if (mask == W_OK && n.in != NULL && n.in->on_access != NULL)
-		n.in->on_access(fuse_req_userdata(req), fuse_req_ctx(req)->pid);
 	fuse_reply_err(req, permit(req, &n, (unsigned)mask));
 }
 

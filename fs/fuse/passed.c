@@ -26,6 +26,7 @@
 #include "fs/vfs/inspector.h"
 #include "fs/vfs/quota.h"
 #include "fs/vfs/save.h"
+#include "fs/workarounds/workarounds.h"
 #include "gossip/base/fields.h"
 #include "gossip/base/util.h"
 
@@ -184,6 +185,7 @@ static uint8_t fixed_kind(unsigned kind)
 static void save_dir(struct tree *t, unsigned i, struct buf *out)
 {
 	tree_save_time(&t->changed[i], out);
+	workarounds_save(t, i, out);
 	if (t->dirs[i]->save != NULL)
 		t->dirs[i]->save(t, out);
 }
@@ -286,6 +288,7 @@ static void load_dir(struct tree *t, unsigned i, struct bytes_in *in)
 		return;
 	}
 	tree_load_time(&t->changed[i], in);
+	workarounds_load(t, i, in);
 	if (t->dirs[i]->load != NULL)
 		t->dirs[i]->load(t, in);
 }

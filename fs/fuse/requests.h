@@ -7,12 +7,6 @@
 #include "fs/fuse/ops.h"
 #include "fs/vfs/vfs.h"
 
-/* Return whether the caller of req must be identified first. If so, this function takes
- * over req, and later passes it to ops again, or fails it with EAGAIN or EROFS.
- * r is copied. */
-bool identify_defers(fuse_req_t req, const struct request *r,
-		     const struct fuse_lowlevel_ops *ops);
-
 /* Look up a name. Replies: entry; err ENOENT, ENAMETOOLONG, ENOSPC. */
 void tree_lookup(fuse_req_t req, fuse_ino_t parent, const char *name);
 /* The kernel drops nlookup references that it got from lookups. */

@@ -21,11 +21,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/workarounds/replace.h"
 #include "fs/keys/attributes.h"
 #include "fs/keys/dirs.h"
 #include "fs/keys/keyfile_impl.h"
 #include "fs/text/attempt_path.h"
+#include "fs/workarounds/workarounds.h"
 #include "gossip/base/util.h"
 
 enum {
@@ -144,7 +144,7 @@ static void finish_key(struct call *c)
 {
 	const struct ring_key *key = named_key(c);
 
-	if (key != NULL && !replace_unlink(c))
+	if (key != NULL && !workarounds_unlink(c))
 		end_attempt(c, key, RING_FINISH);
 }
 
@@ -178,7 +178,7 @@ static void receive_note(struct call *c)
 /* Only a tool whose unlink has changed nothing may create the file again. */
 static void create_file(struct call *c)
 {
-	if (named_key(c) != NULL && !replace_create(c))
+	if (named_key(c) != NULL && !workarounds_create(c))
 		call_reply(c, -EPERM);
 }
 
@@ -187,7 +187,7 @@ static bool hides_file(struct tree *t, fuse_ino_t ino, pid_t tid)
 	const struct attempt *a = attempts_find_token(t, tree_node(t, ino).id);
 
 	return a != NULL &&
-	       replace_hides(t, tree_ino_of(TREE_ATTEMPT, a->id), tid);
+	       workarounds_hide(t, tree_ino_of(TREE_ATTEMPT, a->id), tid);
 }
 
 /* ---- The file ---- */
@@ -206,7 +206,8 @@ static void open_file(struct call *c)
 	if (key == NULL)
 		return;
 	c->id = key->id;
-	replace_on_open(c);
+	if (workarounds_open(c, 0))
+		return;
 	keyfile_adopt(c->handle, key);
 	struct keyfile *f = c->handle->data;
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "fs/log/log.h"
-#include "fs/workarounds/program.h"
+#include "fs/posix/proc.h"
 #include "fs/text/quote.h"
 #include "gossip/base/util.h"
 
@@ -27,13 +27,13 @@ struct discards {
 static char *describe(const struct call *c)
 {
 	const char *queue = tree_queue_name(c->tree, c->queue);
-	char program[PROGRAM_NAME_SIZE];
+	char program[PROC_NAME_SIZE];
 	struct text text = {0};
 
 	if (queue != NULL)
 		text_printf(&text, "queues/%s/", queue);
 	text_printf(&text, "%s/%s", c->dir->name, c->name);
-	if (program_name(c->pid, program))
+	if (proc_name(c->pid, program))
 		text_printf(&text, " (%s, pid %d)", program, (int)c->pid);
 	text_add(&text, "", 1);
 	char *quoted = quote_string(text.base);

@@ -39,9 +39,9 @@
 #include "fs/keys/maker.h"
 #include "fs/posix/producers.h"
 #include "fs/log/log.h"
-#include "fs/workarounds/last_file.h"
 #include "fs/vfs/errand.h"
 #include "fs/vfs/save.h"
+#include "fs/workarounds/workarounds.h"
 #include "gossip/base/util.h"
 
 #include <utlist.h>
@@ -404,7 +404,7 @@ void draft_create(struct call *c)
 	int rc = refusal(c);
 
 	if (rc == 0) {
-		last_file_record(c);
+		workarounds_notify(c, WORKAROUNDS_CREATED);
 		c->dir = &dir_draft;
 		c->files = c->handle->files = dir_draft.files;
 		c->id = c->handle->id = ++c->tree->last_serial;
@@ -513,8 +513,8 @@ static void on_closed(struct call *c, const struct closer *closer)
 	struct draft *d = c->handle->data;
 	enum closing how = producers_close(&d->producers, closer);
 
-	if (how == CLOSING_REDIRECTS) /* a shell has no use for it */
-		last_file_forget(c->tree, c->pid);
+	if (how == CLOSING_REDIRECTS)
+		workarounds_notify(c, WORKAROUNDS_REDIRECTED);
 	if (how == CLOSING_KILLED && d->error == 0)
 		d->error = -ESTALE;
 	if (how == CLOSING_WHOLE && d->is_partial && !d->is_torn) {

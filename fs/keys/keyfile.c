@@ -9,10 +9,8 @@
 #include "fs/keys/discards.h"
 #include "fs/log/log.h"
 #include "fs/keys/maker.h"
-#include "fs/workarounds/replace.h"
-#include "fs/workarounds/undo.h"
 #include "fs/posix/permit.h"
-#include "fs/workarounds/last_file.h"
+#include "fs/workarounds/workarounds.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
 
@@ -67,7 +65,7 @@ void keyfile_set_created(struct call *c)
 	f->token = c->op.got_token;
 	f->maker = maker_add(c->tree, c->id, c->pid);
 	c->handle->data = f;
-	last_file_record(c);
+	workarounds_notify(c, WORKAROUNDS_CREATED);
 }
 
 static void on_created(struct call *c, int rc)
@@ -155,7 +153,7 @@ static bool is_discard(const struct call *c)
 static void on_finished(struct call *c, int rc)
 {
 	if (rc == 0)
-		undo_confirm(c);
+		workarounds_notify(c, WORKAROUNDS_UNLINKED);
 	call_reply(c, rc);
 }
 
@@ -168,9 +166,8 @@ static void on_discarded(struct call *c, int rc)
 
 void keyfile_finish(struct call *c)
 {
-	if (replace_unlink(c))
+	if (workarounds_unlink(c))
 		return;
-	undo_prepare(c);
 	act(c, RING_FINISH, is_discard(c) ? on_discarded : on_finished);
 }
 
@@ -197,7 +194,7 @@ void keyfile_move(struct call *c)
 	enum ring_op_type op = keyfile_move_op(c->dir->view, c->to);
 
 	if (op == 0) {
-		replace_on_refused_move(c);
+		workarounds_notify(c, WORKAROUNDS_MOVE_REFUSED);
 		call_reply(c, -EPERM);
 		return;
 	}
@@ -254,7 +251,7 @@ void keyfile_setattr(struct call *c, const struct stat *st, int to_set)
 			return;
 		}
 		rc = -EEXIST;
-	} else if (last_file_allows(c, key, to_set)) {
+	} else if (workarounds_allow_setattr(c, key, to_set)) {
 		rc = 0;
 	} else if (to_set & KEYFILE_TIMES && maker != MAKER_OPEN) {
 		/* Answer as for an existing key: this caller has not claimed
@@ -766,12 +763,8 @@ void held_open(struct call *c)
 		(c->fi.flags & O_ACCMODE) != O_RDONLY || c->fi.flags & O_TRUNC;
 	int rc = writes ? may_write(c) : 0;
 
-	if (writes &&
-	    replace_is_self_copy(c, ring_find_id(c->tree->ring, c->id)))
-		rc = -EPERM;
-	replace_on_open(c);
-	if (rc == 0 && replace_in_place(c))
-		rc = -ESTALE;
+	if (workarounds_open(c, rc))
+		return;
 	if (rc != 0) {
 		call_reply(c, rc);
 		return;

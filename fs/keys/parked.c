@@ -10,9 +10,8 @@
 #include <string.h>
 
 #include "fs/keys/keyfile.h"
-#include "fs/workarounds/replace.h"
-#include "fs/workarounds/undo.h"
 #include "fs/posix/scratch.h"
+#include "fs/workarounds/workarounds.h"
 
 /* Returns false if the name is too long to have a scratch file. */
 static bool scratch_name_for(const char *name, char out[RING_NAME_MAX + 1])
@@ -39,18 +38,11 @@ static const struct ring_key *find_parked(const struct call *c)
 	return key != NULL && key->state == RING_PARKED ? key : NULL;
 }
 
-static bool is_mkstemp(const struct call *c)
-{
-	return c->handle != NULL && (c->mode & 0777) == 0600 &&
-	       (c->fi.flags & (O_ACCMODE | O_EXCL)) == (O_RDWR | O_EXCL);
-}
-
 void parked_create(struct call *c)
 {
-	if (replace_create(c) || undo_create(c, 0))
+	if (workarounds_create(c))
 		return;
-	if (!(is_mkstemp(c) || replace_is_probe(c)) ||
-	    !redirect_to_scratch(c)) {
+	if (!workarounds_is_temporary(c) || !redirect_to_scratch(c)) {
 		call_reply(c, -EPERM);
 		return;
 	}

@@ -8,15 +8,13 @@
 #include <stdlib.h>
 
 #include "fs/vfs/errand.h"
-#include "fs/workarounds/replace.h"
 #include "fs/keys/attributes.h"
 #include "fs/keys/dirs.h"
 #include "fs/keys/draft.h"
 #include "fs/keys/keyfile.h"
 #include "fs/keys/maker.h"
-#include "fs/workarounds/program.h"
-#include "fs/workarounds/last_file.h"
 #include "fs/vfs/save.h"
+#include "fs/workarounds/workarounds.h"
 #include "gossip/base/fields.h"
 
 #define TAG_SUBMISSION 1 /* in an upgrade */
@@ -82,27 +80,22 @@ static fuse_ino_t lookup_unlisted(struct tree *t, const struct node *at,
 	bool is_shown = lookup(t, at, name, &id) == 0; /* but hidden from tid */
 	fuse_ino_t ino = is_shown ? 0 : draft_lookup(t, at, name, tid);
 
-	return ino != 0 ? ino : last_file_lookup(t, at, name, tid, is_shown);
+	return ino != 0 ? ino
+			: workarounds_lookup_stub(t, at, name, tid, is_shown);
 }
 
-/* A thread that is finishing a closed file sees the stub instead of the
- * key, which a worker may end at any moment. Other threads see only the key. */
+/* A key is never hidden while its file is still open. */
 static bool hides(struct tree *t, fuse_ino_t ino, pid_t tid)
 {
-	uint64_t id = tree_node(t, ino).id;
-	bool is_finishing = last_file_is_finishing(t, tid, id);
-
-	/* For chown(2), the kernel fetches the attributes first. */
-	if (id & LAST_FILE_STUB)
-		return !is_finishing && !program_may_set_attributes(tid, false);
-	return is_finishing && maker_of(t, id) != MAKER_OPEN;
+	return workarounds_hide(t, ino, tid) &&
+	       maker_of(t, tree_node(t, ino).id) != MAKER_OPEN;
 }
 
 /* The submitter may set times and mode through the file, so here it belongs to
  * that user, not to the mount's owner. */
 static int attr(struct tree *t, uint64_t id, struct stat *st)
 {
-	if (id & LAST_FILE_STUB) {
+	if (id & WORKAROUNDS_STUB) {
 		st->st_uid = (uint32_t)id;
 		return 0;
 	}
@@ -123,8 +116,10 @@ static int attr(struct tree *t, uint64_t id, struct stat *st)
  * up the name again, and the submitter gets its stub. */
 static void set_attr(struct call *c, const struct stat *st, int to_set)
 {
-	if (c->id & LAST_FILE_STUB)
-		call_reply(c, last_file_allows(c, NULL, to_set) ? 0 : -ENOENT);
+	if (c->id & WORKAROUNDS_STUB)
+		call_reply(c, workarounds_allow_setattr(c, NULL, to_set)
+				      ? 0
+				      : -ENOENT);
 	else if (ring_find_id(c->tree->ring, c->id) == NULL &&
 		 maker_of(c->tree, c->id) != MAKER_OPEN)
 		call_reply(c, -ESTALE);
@@ -134,10 +129,9 @@ static void set_attr(struct call *c, const struct stat *st, int to_set)
 
 static void create(struct call *c)
 {
-	if (replace_is_self_copy(
-		    c, ring_find_in(c->tree->ring, c->queue, c->name)))
-		call_reply(c, -EPERM);
-	else if (c->handle == NULL)
+	if (workarounds_create(c))
+		return;
+	if (c->handle == NULL)
 		keyfile_receive(c, RING_SUBMIT, on_made);
 	else if ((c->fi.flags & O_ACCMODE) == O_RDONLY)
 		keyfile_create(c, RING_SUBMIT);
@@ -175,8 +169,8 @@ static void on_closed(struct call *c, const struct closer *closer)
 	enum closing how = producers_close(&s->producers, closer);
 	bool has_key = ring_find_id(c->tree->ring, c->handle->id) != NULL;
 
-	if (how == CLOSING_REDIRECTS) /* a shell has no use for it */
-		last_file_forget(c->tree, c->pid);
+	if (how == CLOSING_REDIRECTS)
+		workarounds_notify(c, WORKAROUNDS_REDIRECTED);
 	if (how == CLOSING_KILLED && s->error == 0)
 		s->error = -ESTALE;
 	if (!has_key)
@@ -221,21 +215,13 @@ static void release(struct tree *t, struct handle *h)
 	keyfile_release(t, h);
 }
 
-/* There is nothing to read, but a stub may be opened to set attributes.
- * Opening an existing key for writing is refused. ESTALE makes the kernel create
- * the file instead. */
+/* There is nothing to read, and opening an existing key for writing is refused. */
 static void open_submitted(struct call *c)
 {
-	if (last_file_may_open(c)) {
-		call_reply(c, 0);
-		return;
-	}
-	if ((c->fi.flags & O_ACCMODE) == O_RDONLY) {
-		call_reply(c, -ENOENT);
-		return;
-	}
-	last_file_on_duplicate(c);
-	call_reply(c, c->id & LAST_FILE_STUB ? -ESTALE : -EEXIST);
+	bool reads = (c->fi.flags & O_ACCMODE) == O_RDONLY;
+
+	if (!workarounds_open(c, 0))
+		call_reply(c, reads ? -ENOENT : -EEXIST);
 }
 
 /* The kernel passes no handle, but only the producer can have this file open. */
@@ -243,7 +229,7 @@ static void set_xattr(struct call *c, const char *value, size_t len)
 {
 	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
 
-	if (c->id & LAST_FILE_STUB) /* copying tools ignore this error */
+	if (c->id & WORKAROUNDS_STUB) /* copying tools ignore this error */
 		call_reply(c, -EOPNOTSUPP);
 	else if (key != NULL && maker_of(c->tree, c->id) == MAKER_OPEN &&
 		 !key->submitting && ring_key_n_submissions(key) > 1)
@@ -318,11 +304,7 @@ const struct dir dir_submit = {
 	.lookup = lookup,
 	.lookup_unlisted = lookup_unlisted,
 	.hides = hides,
-	.needs_program = last_file_needs_program,
 	.queue_of = keyfile_queue_of,
 	.create = create,
 	.receive = receive,
-	.finish = last_file_finish,
-	.save = last_file_save,
-	.load = last_file_load,
 };

@@ -13,19 +13,16 @@
 #include "fs/keys/keyfile.h"
 #include "fs/keys/maker.h"
 #include "fs/keys/parked.h"
-#include "fs/workarounds/replace.h"
-#include "fs/workarounds/tools.h"
-#include "fs/workarounds/undo.h"
 #include "fs/keys/worker.h"
 #include "fs/posix/permit.h"
-#include "fs/workarounds/last_file.h"
+#include "fs/workarounds/workarounds.h"
 #include "gossip/base/util.h"
 
 #define VIEW_FLAGS (DIR_VIEW | DIR_WRITABLE | DIR_HERALDED | DIR_IN_QUEUES)
 #define SHOWS(v)                                                               \
 	.view = (v), .lookup = keyfile_lookup, .list = keyfile_list,           \
 	.name_of = keyfile_name_of, .queue_of = keyfile_queue_of,              \
-	.hides = replace_hides, .on_access = replace_on_access
+	.hides = workarounds_hide
 
 /* keys/: all unfinished keys of the cluster. Creating a file claims the key. */
 
@@ -33,14 +30,14 @@ static void on_claimed(struct call *c, int rc)
 {
 	if (rc == 0)
 		keyfile_set_created(c);
-	else if (rc != -EEXIST && undo_create(c, rc))
+	else if (workarounds_refuse_claim(c, rc))
 		return;
 	call_reply(c, rc);
 }
 
 static void keys_create(struct call *c)
 {
-	if (replace_create(c))
+	if (workarounds_create(c))
 		return;
 	c->creates = 1u << RING_VIEW_KEYS;
 	keyfile_receive(c, RING_CLAIM, on_claimed);
@@ -81,15 +78,13 @@ static void open_key(struct call *c)
 {
 	const struct ring_key *key = ring_find_id(c->tree->ring, c->id);
 
-	replace_on_open(c);
+	if (workarounds_open(c, 0))
+		return;
 	if ((c->fi.flags & O_ACCMODE) == O_RDONLY && !(c->fi.flags & O_TRUNC)) {
 		keyfile_open(c);
 		return;
 	}
-	last_file_on_duplicate(c);
-	if (replace_in_place(c))
-		call_reply(c, -ESTALE);
-	else if (is_ours(c->tree, key))
+	if (is_ours(c->tree, key))
 		call_reply(c, -EEXIST);
 	else
 		call_catch_up(c, refuse_if_there);
@@ -130,7 +125,6 @@ const struct dir dir_keys = {
 	.flags = VIEW_FLAGS | DIR_BEST_EFFORT | DIR_DELAYED,
 	.files = &key_files,
 	SHOWS(RING_VIEW_KEYS),
-	.needs_program = replace_needs_program, /* for all directories */
 	.create = keys_create,
 	.unlink = keyfile_finish,
 	.rename = keyfile_move,
@@ -147,7 +141,7 @@ const struct dir dir_keys = {
 
 static void owned_create(struct call *c)
 {
-	if (replace_create(c))
+	if (workarounds_create(c))
 		return;
 	c->creates = 1u << RING_VIEW_OWNED;
 	keyfile_create(c, RING_CLAIM);
@@ -207,7 +201,7 @@ static void owned_move(struct call *c, const char *new_name)
 	if (rc == -ENOENT && key != NULL &&
 	    ring_shows(c->tree->ring, key, RING_VIEW_OWNED))
 		rc = permit_key(c->tree, key, c->uid) &&
-				     !replace_moves_to_backup(c, key, new_name)
+				     !workarounds_forbid_move(c, key, new_name)
 			     ? 0
 			     : -EPERM;
 	if (rc != 0) {
@@ -238,12 +232,6 @@ static const struct files held_files = {
 	.remove_xattr = attributes_remove,
 };
 
-static void owned_finish(struct tree *t)
-{
-	abandoned_finish(t);
-	tools_finish(t);
-}
-
 const struct dir dir_owned = {
 	.which = TREE_OWNED,
 	.name = "owned",
@@ -260,9 +248,7 @@ const struct dir dir_owned = {
 	.on_flush = abandoned_tick,
 	.is_busy = abandoned_is_busy,
 	.init = abandoned_init,
-	.finish = owned_finish,
-	.save = tools_save,
-	.load = tools_load,
+	.finish = abandoned_finish,
 };
 
 /* recover/: keys that are offered to this node and not yet taken by a worker.
@@ -308,7 +294,7 @@ static const struct files recover_files = {
 
 static void recover_create(struct call *c)
 {
-	if (!undo_create(c, -EPERM))
+	if (!workarounds_create(c))
 		worker_create(c);
 }
 
@@ -368,13 +354,14 @@ static void release_open(struct call *c)
 {
 	bool reads = (c->fi.flags & (O_ACCMODE | O_TRUNC)) == O_RDONLY;
 
-	replace_on_open(c);
+	if (workarounds_open(c, 0))
+		return;
 	call_reply(c, reads ? handle_render(c->tree, c->handle) : -EPERM);
 }
 
 static void let_go(struct call *c)
 {
-	if (replace_unlink(c))
+	if (workarounds_unlink(c))
 		return;
 	struct ring *r = c->tree->ring;
 	const struct ring_key *key = ring_find_in(r, c->queue, c->name);
@@ -485,10 +472,4 @@ const struct dir dir_done = {
 	SHOWS(RING_VIEW_DONE),
 	.unlink = keyfile_finish,
 	.rename = keyfile_move,
-	.init = undo_init,
-	.on_change = undo_on_change,
-	.is_busy = undo_is_busy,
-	.save = undo_save,
-	.load = undo_load,
-	.finish = undo_finish,
 };

@@ -72,6 +72,13 @@ ssize_t proc_readlink(pid_t tid, const char *name, char *text, size_t size)
 	return n;
 }
 
+bool proc_name(pid_t tid, char name[PROC_NAME_SIZE])
+{
+	proc_read(tid, "comm", name, PROC_NAME_SIZE);
+	name[strcspn(name, "\n")] = '\0';
+	return name[0] != '\0';
+}
+
 uint64_t proc_stat(pid_t tid, enum proc_field field)
 {
 	char text[2048];

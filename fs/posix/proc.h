@@ -30,6 +30,11 @@ int proc_open(pid_t tid, const char *name);
 ssize_t proc_read(pid_t tid, const char *name, char *text, size_t size);
 ssize_t proc_readlink(pid_t tid, const char *name, char *text, size_t size);
 
+#define PROC_NAME_SIZE 16
+
+/* Get the command name of the thread tid. Returns false if it is not known. */
+bool proc_name(pid_t tid, char name[PROC_NAME_SIZE]);
+
 /* Fields of /proc/TID/stat, numbered as in proc(5). */
 enum proc_field {
 	PROC_START_TIME = 22,

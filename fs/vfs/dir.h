@@ -202,25 +202,6 @@ enum {
 	DIR_ID_BITS = 8
 };
 
-enum request_type {
-	REQUEST_LOOKUP,
-	REQUEST_GETATTR,
-	REQUEST_ACCESS,
-	REQUEST_OPEN,
-	REQUEST_CREATE,
-	REQUEST_MKNOD,
-	REQUEST_UNLINK,
-};
-
-/* A request whose result may depend on the program that has sent it. */
-struct request {
-	enum request_type type;
-	fuse_ino_t ino;	  /* of the file; of its directory if there is a name */
-	const char *name; /* or NULL */
-	unsigned mode;	  /* of a new file, or the mask of access(2) */
-	struct fuse_file_info *fi; /* or NULL */
-};
-
 /* A directory. Each function may be NULL. */
 struct dir {
 	enum tree_dir which;
@@ -261,14 +242,6 @@ struct dir {
 	/* Return whether the entry ino is hidden from the thread tid. This
 	 * applies to stat(2), and to what lookup() has found. */
 	bool (*hides)(struct tree *t, fuse_ino_t ino, pid_t tid);
-
-	/* Return whether the thread tid must be identified (workarounds/program.h) before
-	 * its request r is handled. r may concern any directory. */
-	bool (*needs_program)(struct tree *t, const struct request *r,
-			      pid_t tid);
-
-	/* The thread tid asks with access(2) whether it may write an entry. */
-	void (*on_access)(struct tree *t, pid_t tid);
 
 	/* Return the ids of all entries, as a new array of *n that free()
 	 * releases (or NULL and 0). Called once per opendir. Each entry is

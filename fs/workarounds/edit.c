@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/workarounds/tools.h"
 #include "fs/posix/closer.h"
 #include "fs/workarounds/last_file.h"
+#include "fs/workarounds/tools.h"
 #include "gossip/base/util.h"
 
 #include <utlist.h>
@@ -34,11 +34,16 @@ static struct edit *add_edit(struct tree *t, struct handle *h)
 	return e;
 }
 
+bool edit_is_available(const struct tree *t)
+{
+	return tree_is_live(t, t->dirs[TREE_EDIT]);
+}
+
 void edit_create(struct call *c, const struct edit_target *target)
 {
 	last_file_record(c);
-	c->dir = &dir_edit;
-	c->files = c->handle->files = dir_edit.files;
+	c->dir = c->tree->dirs[TREE_EDIT];
+	c->files = c->handle->files = &edit_files;
 	c->id = c->handle->id = ++c->tree->last_serial;
 	add_edit(c->tree, c->handle)->target = *target;
 	call_reply(c, 0);
@@ -178,7 +183,7 @@ static void load_edit(struct tree *t, struct handle *h, struct bytes_in *in)
 	e->error = (int)-bytes_u32(in);
 }
 
-static const struct files edit_files = {
+const struct files edit_files = {
 	.attr = get_attr,
 	.open = refuse_open,
 	.write = write_edit,
@@ -187,12 +192,4 @@ static const struct files edit_files = {
 	.release = release_edit,
 	.save = save_edit,
 	.load = load_edit,
-};
-
-const struct dir dir_edit = {
-	.which = TREE_EDIT,
-	.name = "edit",
-	.level = RING_LEVEL_1_3,
-	.flags = DIR_NOT_AT_TOP,
-	.files = &edit_files,
 };

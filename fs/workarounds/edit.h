@@ -7,10 +7,12 @@
 
 #include "fs/workarounds/target.h"
 
+/* Return whether the feature level allows edits. */
+bool edit_is_available(const struct tree *t);
+
 /* Answer the create c with an edit of target, which is copied. */
 void edit_create(struct call *c, const struct edit_target *target);
 
-/* Not shown; it only provides the node ids of edits. */
-extern const struct dir dir_edit;
+extern const struct files edit_files;
 
 #endif

@@ -1,17 +1,15 @@
 /* SPDX-License-Identifier: MIT */
-/* Puts a request aside until a helper thread has identified its caller.
- *
- * This happens before the request has changed anything. Its handler then runs from the
- * start, and finds the result in workarounds/program.h. */
-#include "fs/fuse/requests.h"
+#include "fs/workarounds/identify.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/workarounds/program.h"
 #include "fs/vfs/inspector.h"
 #include "fs/vfs/pending.h"
+#include "fs/workarounds/last_file.h"
+#include "fs/workarounds/program.h"
+#include "fs/workarounds/replace.h"
 
 struct deferred {
 	fuse_req_t req;
@@ -75,11 +73,8 @@ static void on_inspected(void *data, const void *facts)
 
 static bool is_needed(struct tree *t, const struct request *r, pid_t tid)
 {
-	for (unsigned i = 0; i < TREE_N_DIRS; i++)
-		if (t->dirs[i]->needs_program != NULL &&
-		    t->dirs[i]->needs_program(t, r, tid))
-			return true;
-	return false;
+	return replace_needs_program(t, r, tid) ||
+	       last_file_needs_program(t, r, tid);
 }
 
 /* Only what submit/ shows depends on the system call, which takes long to see. */
@@ -102,8 +97,7 @@ bool identify_defers(fuse_req_t req, const struct request *r,
 	size_t len = strlen(name);
 
 	if (caller->pid == 0 || program_is_current(caller->pid) ||
-	    len > RING_NAME_MAX || announce_asks(t, req) ||
-	    !is_needed(t, r, caller->pid))
+	    len > RING_NAME_MAX || !is_needed(t, r, caller->pid))
 		return false;
 	const struct identity who = {
 		.tid = caller->pid,

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/workarounds/program.h"
 #include "fs/vfs/save.h"
+#include "fs/workarounds/program.h"
 #include "gossip/base/fields.h"
 #include "gossip/base/hash.h"
 #include "gossip/base/util.h"
@@ -134,7 +134,7 @@ static bool is_for(const struct last_file *r, uint32_t queue, const char *name)
 
 static uint64_t stub_of(const struct last_file *r)
 {
-	return LAST_FILE_STUB | (uint64_t)(r->tid & TID_MASK) << 32 | r->uid;
+	return WORKAROUNDS_STUB | (uint64_t)(r->tid & TID_MASK) << 32 | r->uid;
 }
 
 bool last_file_allows(const struct call *c, const struct ring_key *key,
@@ -163,22 +163,33 @@ bool last_file_allows(const struct call *c, const struct ring_key *key,
 	return true;
 }
 
-bool last_file_is_finishing(struct tree *t, pid_t tid, uint64_t id)
+static bool is_finishing(struct tree *t, pid_t tid, uint64_t id)
 {
 	const struct last_file *r = find_record(t, tid);
 
 	if (r == NULL || r->stage < STAGE_FINISHING)
 		return false;
-	if (id & LAST_FILE_STUB)
+	if (id & WORKAROUNDS_STUB)
 		return id == stub_of(r);
 	const struct ring_key *key = ring_find_id(t->ring, id);
 
 	return key != NULL && is_for(r, key->queue, key->name);
 }
 
+bool last_file_hides(struct tree *t, fuse_ino_t ino, pid_t tid)
+{
+	uint64_t id = tree_node(t, ino).id;
+
+	if (!(id & WORKAROUNDS_STUB))
+		return is_finishing(t, tid, id);
+	/* For chown(2), the kernel fetches the attributes first. */
+	return !is_finishing(t, tid, id) &&
+	       !program_may_set_attributes(tid, false);
+}
+
 bool last_file_may_open(const struct call *c)
 {
-	if (!last_file_is_finishing(c->tree, c->pid, c->id))
+	if (!is_finishing(c->tree, c->pid, c->id))
 		return false;
 	if ((c->fi.flags & O_ACCMODE) == O_RDONLY)
 		return true;

@@ -19,7 +19,7 @@
 #ifndef FS_WORKAROUNDS_LAST_FILE_H
 #define FS_WORKAROUNDS_LAST_FILE_H
 
-#include "fs/vfs/vfs.h"
+#include "fs/workarounds/workarounds.h"
 
 /* The caller of c has created c->name. This replaces its previous record. */
 void last_file_record(const struct call *c);
@@ -34,8 +34,10 @@ void last_file_on_duplicate(const struct call *c);
 bool last_file_allows(const struct call *c, const struct ring_key *key,
 		      int to_set);
 
-/* Return whether tid is finishing id, which is a submitted key or a stub. */
-bool last_file_is_finishing(struct tree *t, pid_t tid, uint64_t id);
+/* Return whether ino, a submitted key or a stub, is hidden from tid. A thread that is
+ * finishing sees the stub instead of the key, which a worker may end at any moment.
+ * Other threads see only the key. */
+bool last_file_hides(struct tree *t, fuse_ino_t ino, pid_t tid);
 
 /* Return whether the open c only serves to set attributes of the file that its
  * caller is finishing. */
@@ -46,12 +48,11 @@ bool last_file_may_open(const struct call *c);
 fuse_ino_t last_file_lookup(struct tree *t, const struct node *at,
 			    const char *name, pid_t tid, bool is_shown);
 
-/* The id of a stub is this bit, the thread id, and 32 bits of user id. */
-#define LAST_FILE_STUB (UINT64_C(1) << 55)
-
-/* For the struct dir of submit/. */
+/* Return whether the thread tid must be identified before its request r. */
 bool last_file_needs_program(struct tree *t, const struct request *r,
 			     pid_t tid);
+
+/* For upgrades, and the end of the tree. */
 void last_file_save(struct tree *t, struct buf *out);
 void last_file_load(struct tree *t, struct bytes_in *in);
 void last_file_finish(struct tree *t);

@@ -50,13 +50,6 @@ static size_t read_start(pid_t tid, const char *file, char *text, size_t size)
 	return n > 0 ? (size_t)n : 0;
 }
 
-bool program_name(pid_t tid, char name[PROGRAM_NAME_SIZE])
-{
-	read_start(tid, "comm", name, PROGRAM_NAME_SIZE);
-	name[strcspn(name, "\n")] = '\0';
-	return name[0] != '\0';
-}
-
 /* A script called "install" has that command name, too. Its executable tells them
  * apart, if we are allowed to see it. */
 static bool runs_other_binary(pid_t tid, const char *binary)
@@ -87,9 +80,9 @@ static bool tar_may_delete(pid_t tid)
 
 static enum program identify(pid_t tid)
 {
-	char name[PROGRAM_NAME_SIZE];
+	char name[PROC_NAME_SIZE];
 
-	if (!program_name(tid, name) ||
+	if (!proc_name(tid, name) ||
 	    (strcmp(name, "tar") == 0 && tar_may_delete(tid)))
 		return PROGRAM_OTHER;
 	for (const struct known_program *k = known; k->name != NULL; k++)
@@ -102,9 +95,9 @@ static enum program identify(pid_t tid)
 bool program_has_known_name(pid_t tid)
 {
 	const struct known_program *k = known;
-	char name[PROGRAM_NAME_SIZE];
+	char name[PROC_NAME_SIZE];
 
-	program_name(tid, name);
+	proc_name(tid, name);
 	while (k->name != NULL && strcmp(name, k->name) != 0)
 		k++;
 	return k->name != NULL;
@@ -112,12 +105,12 @@ bool program_has_known_name(pid_t tid)
 
 bool program_reserves_link(pid_t tid, mode_t mode, int flags)
 {
-	char name[PROGRAM_NAME_SIZE];
+	char name[PROC_NAME_SIZE];
 
 	/* For a regular file, tar adds O_NONBLOCK. */
 	return (mode & 0777) == 0 &&
 	       (flags & (O_EXCL | O_NONBLOCK)) == O_EXCL &&
-	       program_name(tid, name) && strcmp(name, "tar") == 0;
+	       proc_name(tid, name) && strcmp(name, "tar") == 0;
 }
 
 /* Return the system call in which tid waits. The kernel only shows it once the

@@ -2,17 +2,14 @@
 /* Identifies the program behind a request, from /proc. A caller outside the
  * daemon's pid namespace, or one that hidepid hides, cannot be identified.
  *
- * Only the command name can be read on the loop. For the rest, a directory asks with its
- * needs_program() that the caller be inspected before the request is handled
- * (fuse/identify.c). Thread: the loop, unless stated otherwise. */
+ * Only the command name can be read on the loop. For the rest, the caller is inspected
+ * before its request is handled (identify.h). Thread: the loop, unless stated otherwise. */
 #ifndef FS_WORKAROUNDS_PROGRAM_H
 #define FS_WORKAROUNDS_PROGRAM_H
 
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
-
-#define PROGRAM_NAME_SIZE 16
 
 /* The programs that overwrite a file by removing it and creating it again. */
 enum program {
@@ -24,10 +21,8 @@ enum program {
 	PROGRAM_VIM,
 };
 
-/* Get the command name of the thread tid. Returns false if it is not known. */
-bool program_name(pid_t tid, char name[PROGRAM_NAME_SIZE]);
-
-/* Return whether that name is one for which program_of() may not be PROGRAM_OTHER. */
+/* Return whether tid has a command name for which program_of() may not be
+ * PROGRAM_OTHER. */
 bool program_has_known_name(pid_t tid);
 
 /* Return whether a create with this mode and these flags is the empty file that tar

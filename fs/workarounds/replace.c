@@ -5,11 +5,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "fs/posix/permit.h"
+#include "fs/posix/proc.h"
 #include "fs/workarounds/edit.h"
+#include "fs/workarounds/program.h"
 #include "fs/workarounds/tools.h"
 #include "fs/workarounds/undo.h"
-#include "fs/posix/permit.h"
-#include "fs/workarounds/program.h"
 #include "gossip/base/util.h"
 
 #define VIM_PROBE "4913" /* the file with which vim tests a directory */
@@ -26,7 +27,7 @@ static bool is_protected(const struct tree *t, const struct ring_key *key)
 		return false;
 	if (!ring_key_is_running(key))
 		return true;
-	return tree_is_live(t, &dir_edit) &&
+	return edit_is_available(t) &&
 	       (key->queue != RING_TOP || key->reason != RING_CLAIMED);
 }
 
@@ -50,9 +51,9 @@ static bool is_vim(const struct call *c)
 
 static bool is_from(const struct call *c, const char *program)
 {
-	char name[PROGRAM_NAME_SIZE];
+	char name[PROC_NAME_SIZE];
 
-	return program_name(c->pid, name) && strcmp(name, program) == 0;
+	return proc_name(c->pid, name) && strcmp(name, program) == 0;
 }
 
 static void observe(const struct call *c, enum vim_event event)
@@ -97,9 +98,12 @@ bool replace_needs_program(struct tree *t, const struct request *r, pid_t tid)
 	       (depends_on_program(t, r, &n) && program_has_known_name(tid));
 }
 
-void replace_on_access(struct tree *t, pid_t tid)
+void replace_on_access(struct tree *t, const struct request *r, pid_t tid)
 {
-	if (program_of(tid) == PROGRAM_VIM)
+	const struct dir *d = tree_node(t, r->ino).in;
+
+	if (r->mode == W_OK && d != NULL && d->flags & DIR_VIEW &&
+	    program_of(tid) == PROGRAM_VIM)
 		vim_observe(&tools_find_or_add(t, tid)->vim, VIM_CHECKS,
 			    boot_ms());
 }
@@ -134,7 +138,7 @@ void replace_on_open(const struct call *c)
 /* The directories that accept new notes are those that receive files. */
 static int check_replace(const struct call *c, const struct ring_key *key)
 {
-	if (c->dir->receive == NULL || !tree_is_live(c->tree, &dir_edit) ||
+	if (c->dir->receive == NULL || !edit_is_available(c->tree) ||
 	    !permit_key(c->tree, key, c->uid))
 		return -EPERM;
 	if (ring_key_is_running(key) && key->holder != ring_self(c->tree->ring))

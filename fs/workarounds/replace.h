@@ -21,7 +21,7 @@
 #ifndef FS_WORKAROUNDS_REPLACE_H
 #define FS_WORKAROUNDS_REPLACE_H
 
-#include "fs/vfs/vfs.h"
+#include "fs/workarounds/workarounds.h"
 
 /* Record that the caller of c tries to open the key c->id. */
 void replace_on_open(const struct call *c);
@@ -48,9 +48,13 @@ bool replace_is_probe(const struct call *c);
 void replace_on_refused_move(const struct call *c);
 bool replace_is_self_copy(const struct call *c, const struct ring_key *key);
 
-/* For struct dir. */
+/* Return whether the thread tid must be identified before its request r. */
 bool replace_needs_program(struct tree *t, const struct request *r, pid_t tid);
-void replace_on_access(struct tree *t, pid_t tid);
+
+/* Record the call r of access(2) by the thread tid. */
+void replace_on_access(struct tree *t, const struct request *r, pid_t tid);
+
+/* Return whether ino is the file that the thread tid believes to have removed. */
 bool replace_hides(struct tree *t, fuse_ino_t ino, pid_t tid);
 
 #endif

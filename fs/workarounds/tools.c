@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "fs/workarounds/program.h"
 #include "fs/vfs/save.h"
+#include "fs/workarounds/program.h"
 #include "gossip/base/fields.h"
 #include "gossip/base/util.h"
 

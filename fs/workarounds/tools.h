@@ -23,11 +23,11 @@ struct tool {
 
 /* The thread tid must be waiting for our reply. The result is borrowed until that
  * reply; tools_find() may return NULL. An entry of an earlier thread with the same id
- * is dropped if the caller was inspected (workarounds/program.h). */
+ * is dropped if the caller was inspected (program.h). */
 struct tool *tools_find(struct tree *t, pid_t tid);
 struct tool *tools_find_or_add(struct tree *t, pid_t tid);
 
-/* For struct dir. */
+/* For upgrades, and the end of the tree. */
 void tools_save(struct tree *t, struct buf *out);
 void tools_load(struct tree *t, struct bytes_in *in);
 void tools_finish(struct tree *t);

@@ -5,12 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fs/workarounds/edit.h"
 #include "fs/log/log.h"
 #include "fs/posix/permit.h"
 #include "fs/vfs/save.h"
-#include "gossip/base/fields.h"
+#include "fs/workarounds/edit.h"
 #include "gossip/base/duration.h"
+#include "gossip/base/fields.h"
 #include "gossip/base/util.h"
 
 #define LIFETIME_MS 60000
@@ -161,7 +161,7 @@ void undo_prepare(const struct call *c)
 
 	if (key == NULL || ring_key_is_running(key) ||
 	    key->state == RING_DONE || key->submitting ||
-	    ring_key_is_once(key) || !tree_is_live(t, &dir_edit) ||
+	    ring_key_is_once(key) || !edit_is_available(t) ||
 	    !permit_key(t, key, c->uid))
 		return;
 	struct job *job = find_job(t, c->queue, c->name);

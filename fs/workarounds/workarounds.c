@@ -1,0 +1,207 @@
+/* SPDX-License-Identifier: MIT */
+/* Passes each hook to the workarounds that apply in the directory of the request. */
+#include "fs/workarounds/workarounds.h"
+
+#include <errno.h>
+
+#include "fs/workarounds/edit.h"
+#include "fs/workarounds/identify.h"
+#include "fs/workarounds/last_file.h"
+#include "fs/workarounds/program.h"
+#include "fs/workarounds/replace.h"
+#include "fs/workarounds/tools.h"
+#include "fs/workarounds/undo.h"
+
+/* ---- Requests ---- */
+
+static bool answer(struct call *c, int rc)
+{
+	call_reply(c, rc);
+	return true;
+}
+
+bool workarounds_defer(fuse_req_t req, const struct request *r,
+		       const struct fuse_lowlevel_ops *ops)
+{
+	if (identify_defers(req, r, ops))
+		return true;
+	if (r->type == REQUEST_ACCESS)
+		replace_on_access(fuse_req_userdata(req), r,
+				  fuse_req_ctx(req)->pid);
+	return false;
+}
+
+/* ESTALE makes the kernel create the file instead of opening the stub. */
+static bool open_submitted(struct call *c)
+{
+	if (last_file_may_open(c))
+		return answer(c, 0);
+	if ((c->fi.flags & O_ACCMODE) == O_RDONLY)
+		return false;
+	last_file_on_duplicate(c);
+	return c->id & WORKAROUNDS_STUB && answer(c, -ESTALE);
+}
+
+bool workarounds_open(struct call *c, int refusal)
+{
+	bool writes =
+		(c->fi.flags & O_ACCMODE) != O_RDONLY || c->fi.flags & O_TRUNC;
+	bool is_self_copy = false;
+
+	switch (c->dir->which) {
+	case TREE_SUBMIT:
+		return open_submitted(c);
+	case TREE_RELEASE:
+	case TREE_ATTEMPT:
+		replace_on_open(c);
+		return false;
+	case TREE_KEYS:
+		if (writes)
+			last_file_on_duplicate(c);
+		break;
+	default:
+		is_self_copy = writes &&
+			       replace_is_self_copy(
+				       c, ring_find_id(c->tree->ring, c->id));
+	}
+	replace_on_open(c);
+	if (is_self_copy)
+		return answer(c, -EPERM);
+	return refusal == 0 && replace_in_place(c) && answer(c, -ESTALE);
+}
+
+bool workarounds_create(struct call *c)
+{
+	switch (c->dir->which) {
+	case TREE_SUBMIT:
+		return replace_is_self_copy(c,
+					    ring_find_in(c->tree->ring,
+							 c->queue, c->name)) &&
+		       answer(c, -EPERM);
+	case TREE_RECOVER:
+		return undo_create(c, -EPERM);
+	case TREE_PARKED:
+		return replace_create(c) || undo_create(c, 0);
+	default:
+		return replace_create(c);
+	}
+}
+
+bool workarounds_unlink(struct call *c)
+{
+	if (replace_unlink(c))
+		return true;
+	if (c->dir->which != TREE_RELEASE && c->dir->which != TREE_ATTEMPT)
+		undo_prepare(c);
+	return false;
+}
+
+bool workarounds_refuse_claim(struct call *c, int refusal)
+{
+	return refusal != -EEXIST && undo_create(c, refusal);
+}
+
+/* ---- Questions ---- */
+
+bool workarounds_forbid_create(pid_t tid, mode_t mode, int flags)
+{
+	return program_reserves_link(tid, mode, flags);
+}
+
+bool workarounds_forbid_move(const struct call *c, const struct ring_key *key,
+			     const char *new_name)
+{
+	return replace_moves_to_backup(c, key, new_name);
+}
+
+bool workarounds_allow_setattr(const struct call *c, const struct ring_key *key,
+			       int to_set)
+{
+	return last_file_allows(c, key, to_set);
+}
+
+static bool is_mkstemp(const struct call *c)
+{
+	return c->handle != NULL && (c->mode & 0777) == 0600 &&
+	       (c->fi.flags & (O_ACCMODE | O_EXCL)) == (O_RDWR | O_EXCL);
+}
+
+bool workarounds_is_temporary(const struct call *c)
+{
+	return is_mkstemp(c) || replace_is_probe(c);
+}
+
+bool workarounds_hide(struct tree *t, fuse_ino_t ino, pid_t tid)
+{
+	return tree_dir_of(t, ino) == t->dirs[TREE_SUBMIT]
+		       ? last_file_hides(t, ino, tid)
+		       : replace_hides(t, ino, tid);
+}
+
+fuse_ino_t workarounds_lookup_stub(struct tree *t, const struct node *at,
+				   const char *name, pid_t tid, bool is_shown)
+{
+	return last_file_lookup(t, at, name, tid, is_shown);
+}
+
+/* ---- Notifications and state ---- */
+
+void workarounds_notify(const struct call *c, enum workarounds_event event)
+{
+	switch (event) {
+	case WORKAROUNDS_CREATED:
+		last_file_record(c);
+		break;
+	case WORKAROUNDS_REDIRECTED: /* a shell sets no attributes afterwards */
+		last_file_forget(c->tree, c->pid);
+		break;
+	case WORKAROUNDS_UNLINKED:
+		undo_confirm(c);
+		break;
+	case WORKAROUNDS_MOVE_REFUSED:
+		replace_on_refused_move(c);
+		break;
+	}
+}
+
+/* Each table lives in the tree_data() of one directory, and an upgrade passes it on
+ * under the name of that directory. */
+static const struct {
+	void (*save)(struct tree *t, struct buf *out);
+	void (*load)(struct tree *t, struct bytes_in *in);
+} tables[TREE_N_DIRS] = {
+	[TREE_OWNED] = {tools_save, tools_load},
+	[TREE_DONE] = {undo_save, undo_load},
+	[TREE_SUBMIT] = {last_file_save, last_file_load},
+};
+
+void workarounds_save(struct tree *t, enum tree_dir dir, struct buf *out)
+{
+	if (tables[dir].save != NULL)
+		tables[dir].save(t, out);
+}
+
+void workarounds_load(struct tree *t, enum tree_dir dir, struct bytes_in *in)
+{
+	if (tables[dir].load != NULL)
+		tables[dir].load(t, in);
+}
+
+static void finish_tables(struct tree *t)
+{
+	tools_finish(t);
+	undo_finish(t);
+	last_file_finish(t);
+}
+
+const struct dir dir_edit = {
+	.which = TREE_EDIT,
+	.name = "edit",
+	.level = RING_LEVEL_1_3,
+	.flags = DIR_NOT_AT_TOP,
+	.files = &edit_files,
+	.init = undo_init,
+	.on_change = undo_on_change,
+	.is_busy = undo_is_busy,
+	.finish = finish_tables,
+};

@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: MIT */
+/* The hooks through which the daemon reaches the workarounds for particular programs.
+ * README.md lists the programs.
+ *
+ * The filesystem is complete without them: every hook may do nothing and return false
+ * or 0, as in tests/plain/workarounds.c. Thread: the loop. */
+#ifndef FS_WORKAROUNDS_WORKAROUNDS_H
+#define FS_WORKAROUNDS_WORKAROUNDS_H
+
+#include "fs/vfs/vfs.h"
+
+/* ---- Hooks that may take over a request; they then return true ---- */
+
+enum request_type {
+	REQUEST_LOOKUP,
+	REQUEST_GETATTR,
+	REQUEST_ACCESS,
+	REQUEST_OPEN,
+	REQUEST_CREATE,
+	REQUEST_MKNOD,
+	REQUEST_UNLINK,
+};
+
+/* A request whose result may depend on the program that has sent it. */
+struct request {
+	enum request_type type;
+	fuse_ino_t ino;	  /* of the file; of its directory if there is a name */
+	const char *name; /* or NULL */
+	unsigned mode;	  /* of a new file, or the mask of access(2) */
+	struct fuse_file_info *fi; /* or NULL */
+};
+
+/* Call this before req has changed anything. If its caller must be identified first,
+ * req is later passed to ops again, or fails with EAGAIN or EROFS. r is copied. */
+bool workarounds_defer(fuse_req_t req, const struct request *r,
+		       const struct fuse_lowlevel_ops *ops);
+
+/* Call these first in a directory of keys. refusal is the error with which the
+ * directory is going to refuse the open, or 0. */
+bool workarounds_open(struct call *c, int refusal);
+bool workarounds_create(struct call *c);
+bool workarounds_unlink(struct call *c);
+
+/* Call this before the create c in keys/ fails with refusal. */
+bool workarounds_refuse_claim(struct call *c, int refusal);
+
+/* ---- Questions ---- */
+
+/* Return whether a create by the thread tid, in any directory, must be refused. */
+bool workarounds_forbid_create(pid_t tid, mode_t mode, int flags);
+
+/* Return whether the rename c of key within its directory must be refused. */
+bool workarounds_forbid_move(const struct call *c, const struct ring_key *key,
+			     const char *new_name);
+
+/* Return whether the caller of c may set the attributes to_set of key, although it has
+ * closed the file. key is NULL for a stub. */
+bool workarounds_allow_setattr(const struct call *c, const struct ring_key *key,
+			       int to_set);
+
+/* Return whether c creates a temporary file, although its name has no leading dot. */
+bool workarounds_is_temporary(const struct call *c);
+
+/* Return whether the file ino is hidden from the thread tid. */
+bool workarounds_hide(struct tree *t, fuse_ino_t ino, pid_t tid);
+
+/* A stub is an empty file in submit/ that only one thread finds, under the name that
+ * it has submitted. Its id has this bit, and the user id in its lowest 32 bits. */
+#define WORKAROUNDS_STUB (UINT64_C(1) << 55)
+
+/* Return the node id of the stub that tid finds under name, or 0. is_shown: other
+ * threads find the name. */
+fuse_ino_t workarounds_lookup_stub(struct tree *t, const struct node *at,
+				   const char *name, pid_t tid, bool is_shown);
+
+/* ---- Notifications and state ---- */
+
+enum workarounds_event {
+	WORKAROUNDS_CREATED,	  /* c has created and opened c->name */
+	WORKAROUNDS_REDIRECTED,	  /* c is the close before a shell writes */
+	WORKAROUNDS_UNLINKED,	  /* c has ended the key c->name */
+	WORKAROUNDS_MOVE_REFUSED, /* c may not rename from c->dir to c->to */
+};
+
+void workarounds_notify(const struct call *c, enum workarounds_event event);
+
+/* Save or load the state that an upgrade passes on with the directory dir. */
+void workarounds_save(struct tree *t, enum tree_dir dir, struct buf *out);
+void workarounds_load(struct tree *t, enum tree_dir dir, struct bytes_in *in);
+
+/* The entry TREE_EDIT in the table of directories, which is not shown. It provides the
+ * node ids of edits, and its functions create and release the state of all hooks. */
+extern const struct dir dir_edit;
+
+#endif
