@@ -265,16 +265,3 @@ unsigned sources_next(struct sources *s, struct text *out)
 	s->n_left--;
 	return line;
 }
-
-void sources_finish(struct sources *s)
-{
-	for (size_t i = 0; i < s->n; i++) {
-		text_finish(&s->all[i].values);
-		free(s->all[i].lines);
-	}
-	row_finish(&s->names);
-	s->names = (struct row){0};
-	free(s->all);
-	s->all = NULL;
-	s->n = 0;
-}

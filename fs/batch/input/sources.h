@@ -66,6 +66,4 @@ void sources_load(struct sources *s, uint64_t most);
  * its line if the only source is a file, else 0. */
 unsigned sources_next(struct sources *s, struct text *out);
 
-void sources_finish(struct sources *s);
-
 #endif
