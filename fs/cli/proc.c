@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "fs/cli/cli.h"
+#include "gossip/base/proc_stat.h"
 #include "gossip/base/text.h"
 #include "gossip/base/util.h"
 
@@ -227,16 +228,13 @@ void proc_hear_children(int fd)
 
 pid_t proc_parent(const char *pid)
 {
-	char *path = xasprintf("/proc/%s/stat", pid), state = 'Z';
+	char *path = xasprintf("/proc/%s/stat", pid);
 	struct text stat = {0};
-	int parent = 0;
+	pid_t parent = 0;
 
 	cli_read_file(-1, path, &stat);
-	const char *behind_name = strrchr(stat.base, ')');
-	if (behind_name == NULL ||
-	    sscanf(behind_name, ") %c %d", &state, &parent) != 2 ||
-	    state == 'Z')
-		parent = 0;
+	if (*proc_stat_field(stat.base, PROC_STATE) != 'Z')
+		parent = (pid_t)proc_stat_number(stat.base, PROC_PARENT);
 	text_finish(&stat);
 	free(path);
 	return parent;

@@ -7,26 +7,11 @@
 
 #include <fcntl.h>
 #include <stdint.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "gossip/base/proc_stat.h"
 #include "gossip/base/text.h"
-
-/* Fields of /proc/PID/stat, numbered as in proc(5). */
-enum {
-	STAT_NAME = 2,
-	STAT_START_CODE = 26,
-	STAT_END_CODE,
-	STAT_START_STACK,
-	STAT_START_DATA = 45,
-	STAT_END_DATA,
-	STAT_START_BRK,
-	STAT_ENV_START = 50,
-	STAT_ENV_END,
-	N_STAT
-};
 
 static pid_t first_pid;
 static struct text arguments, title;
@@ -44,42 +29,29 @@ static void read_proc(const char *path, struct text *out)
 	close(fd);
 }
 
-static void read_stat(uint64_t fields[N_STAT])
-{
-	struct text line = {0};
-
-	read_proc("/proc/self/stat", &line);
-	text_add(&line, "", 1);
-	const char *at = strrchr(line.base, ')');
-
-	for (int i = STAT_NAME; i < N_STAT && at != NULL; i++) {
-		fields[i] = strtoull(at, NULL, 10);
-		at = strchr(at + 1, ' ');
-	}
-	text_finish(&line);
-}
-
 /* The call sets all addresses at once, so the others must be passed unchanged.
  * The kernel rejects it if one of them could not be read and is 0. */
 static int show(const struct text *words)
 {
-	uint64_t fields[N_STAT] = {0};
+	struct text stat = {0};
 
-	read_stat(fields);
-	struct prctl_mm_map map = {.start_code = fields[STAT_START_CODE],
-				   .end_code = fields[STAT_END_CODE],
-				   .start_data = fields[STAT_START_DATA],
-				   .end_data = fields[STAT_END_DATA],
-				   .start_brk = fields[STAT_START_BRK],
-				   .brk = (uintptr_t)sbrk(0),
-				   .start_stack = fields[STAT_START_STACK],
-				   .arg_start = (uintptr_t)words->base,
-				   .arg_end =
-					   (uintptr_t)words->base + words->len,
-				   .env_start = fields[STAT_ENV_START],
-				   .env_end = fields[STAT_ENV_END],
-				   .exe_fd = UINT32_MAX};
+	read_proc("/proc/self/stat", &stat);
+	text_add(&stat, "", 1);
+	struct prctl_mm_map map = {
+		.start_code = proc_stat_number(stat.base, PROC_START_CODE),
+		.end_code = proc_stat_number(stat.base, PROC_END_CODE),
+		.start_data = proc_stat_number(stat.base, PROC_START_DATA),
+		.end_data = proc_stat_number(stat.base, PROC_END_DATA),
+		.start_brk = proc_stat_number(stat.base, PROC_START_BRK),
+		.start_stack = proc_stat_number(stat.base, PROC_START_STACK),
+		.arg_start = (uintptr_t)words->base,
+		.arg_end = (uintptr_t)words->base + words->len,
+		.env_start = proc_stat_number(stat.base, PROC_ENV_START),
+		.env_end = proc_stat_number(stat.base, PROC_ENV_END),
+		.exe_fd = UINT32_MAX};
 
+	text_finish(&stat);
+	map.brk = (uintptr_t)sbrk(0); /* after free(), which may change it */
 	return prctl(PR_SET_MM, PR_SET_MM_MAP, &map, sizeof(map), 0);
 }
 
