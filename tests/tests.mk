@@ -12,6 +12,10 @@ SIMWRAP = openat open close pwrite fdatasync fsync renameat unlinkat mkdirat \
 	  machine_destroy machine_apply placement_plan lease_create \
 	  lease_is_held lease_over_ms
 HASTY  = $O/tests/chaos/ringfs
+# The program without the batch runner and the workarounds. It is linked from objects and
+# not from the archive, so that any other use of those two folders is an error.
+PLAIN  = $O/plain/ringfs
+PLAINOBJ = $(patsubst %.c,$O/%.o,$(wildcard tests/plain/*.c))
 SHIM   = $(patsubst %.c,$O/%.so,$(wildcard tests/shim/*.c))
 FUZZ   = $(patsubst %.c,$O/%,$(wildcard tests/fuzz/*_fuzz.c))
 
@@ -25,6 +29,9 @@ $(SIM): $(SIMOBJ) $(LIB)
 	$(LINK) $(SIMWRAP:%=-Wl,--wrap=%) -o $@ $^ $(LIBS)
 $(HASTY): $O/fs/main.o $(HASTY).o $(LIB)
 	$(LINK) -Wl,--wrap=group_open -o $@ $^ $(LIBS)
+$(PLAIN): $(PLAINOBJ) $(filter-out $O/fs/batch/% $O/fs/workarounds/% $O/fs/cli/static.o,$(OBJ))
+	@mkdir -p $(@D) && ln -sfn ../tests $(@D)/tests # tests look for their tools there
+	$(LINK) -o $@ $^ $(LIBS)
 # Loaded into a daemon by LD_PRELOAD; never with sanitizers of its own.
 $(SHIM): $O/%.so: %.c Makefile
 	@mkdir -p $(@D)
@@ -35,10 +42,12 @@ $(UNIT): %: %.o $(LIB)
 $(filter $O/tests/unit/values/%,$(UNIT)): LIBS += -Wl,-z,muldefs
 $(FUZZ): %: %.o $(LIB)
 	$(LINK) -fsanitize=fuzzer -o $@ $^ $(LIBS)
--include $(SIMOBJ:.o=.d) $(UNIT:=.d) $(TOOL:=.d) $(BENCH:=.d) $(FUZZ:=.d) $(HASTY).d
+-include $(SIMOBJ:.o=.d) $(UNIT:=.d) $(TOOL:=.d) $(BENCH:=.d) $(FUZZ:=.d) $(HASTY).d \
+	$(PLAINOBJ:.o=.d)
 
 unit: $(UNIT)
 tools: $(TOOL) $(SHIM) $(SIM) $(HASTY)
+plain: $(PLAIN)
 benches: $(BENCH)
 fuzzers: $(FUZZ)
 
@@ -83,5 +92,5 @@ bench:
 # The ratios that matter, beside those kept last. KEEP=keep keeps these.
 bench-quick: all benches tools
 	@tests/bench/quick.bash $(KEEP)
-.PHONY: unit tools benches fuzzers check check-all coverage \
+.PHONY: unit tools plain benches fuzzers check check-all coverage \
 	lint tidy layers fuzz soak bench bench-quick
