@@ -187,6 +187,11 @@ complain "only ring/log/libraft.c may look into struct raft" "$(
 	grep -nE 'g->raft\.|struct raft \*[a-z_]+ =' ring/log/{,seed/}*.[ch] |
 		grep -v '^ring/log/libraft\.c:'
 )"
+# Only log_warning_in() hides the names in private queues.
+complain "code that handles keys may log strings only with log_warning_in()" "$(
+	grep -rlPz --include='*.c' '\blog_(line\(|(error|warning|info|debug)\((?:"(?:[^"\\]|\\.)*"|[^;"])*?"[^"\n]*%[-.*0-9]*s)' \
+		fs/{keys,workarounds,posix,fuse,ctl,rpc}
+)"
 only_in lmdb 'fs/migrate/table\.c'
 only_in sqlite3 'gossip/base/db\.h'
 only_in uthash 'gossip/base/hash\.h'

@@ -17,10 +17,22 @@ static void reply_xattr(fuse_req_t req, const struct text *x, size_t size)
 		fuse_reply_buf(req, x->base, x->len);
 }
 
-/* The policy of a queue is for all to read, as in status/. */
 static bool is_secret(fuse_req_t req, const struct node *n)
 {
-	return !n->root && permit_within(req, n, PERMIT_READ) != 0;
+	return n->files->public_xattr == NULL &&
+	       permit_within(req, n, PERMIT_READ) != 0;
+}
+
+static int get(fuse_req_t req, const struct node *n, const char *name,
+	       struct text *out)
+{
+	struct tree *t = fuse_req_userdata(req);
+
+	if (permit_within(req, n, PERMIT_READ) == 0)
+		return n->files->xattr(t, n->id, name, out);
+	return n->files->public_xattr != NULL
+		       ? n->files->public_xattr(t, n->id, name, out)
+		       : -EACCES;
 }
 
 /* Valid replies: buf, xattr; err EACCES, ENODATA, ENOENT, ERANGE. */
@@ -33,8 +45,7 @@ void tree_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name,
 	int rc = -ENODATA;
 
 	if (n.files != NULL && n.files->xattr != NULL)
-		rc = is_secret(req, &n) ? -EACCES
-					: n.files->xattr(t, n.id, name, &x);
+		rc = get(req, &n, name, &x);
 	if (rc != 0)
 		fuse_reply_err(req, -rc);
 	else

@@ -180,8 +180,11 @@ static void on_given(struct ring_request *request)
 	for (size_t i = 0; request->rc == 0 && i < request->n_ops; i++)
 		n += request->ops[i].rc == 0;
 	if (n > 0)
-		log_info("gave back %zu abandoned %s (--recover-after)", n,
-			 n == 1 ? "key" : "keys");
+		log_info(
+			n == 1 ? "gave back %zu abandoned key (--recover-after)"
+			       : "gave back %zu abandoned keys "
+				 "(--recover-after)",
+			n);
 }
 
 static bool has_due_timer(const struct abandoned *a)

@@ -14,7 +14,8 @@
 struct tally {
 	uid_t uid;
 	size_t n_keys;
-	char *first; /* describes the first key, and who removed it */
+	char *first;	     /* describes the first key, and who removed it */
+	char *private_queue; /* of the first key, or NULL */
 };
 
 struct discards {
@@ -42,6 +43,14 @@ static char *describe(const struct call *c)
 	return quoted;
 }
 
+static struct tally tally_of(const struct call *c)
+{
+	const char *queue = tree_private_queue(c->tree, c->queue);
+
+	return (struct tally){c->uid, 1, describe(c),
+			      queue != NULL ? xstrdup(queue) : NULL};
+}
+
 void discards_add(const struct call *c)
 {
 	void **data = tree_data(c->tree, TREE_PARKED);
@@ -58,18 +67,22 @@ void discards_add(const struct call *c)
 	if (d->n_users == USERS_MAX)
 		d->n_other_keys++;
 	else
-		d->users[d->n_users++] = (struct tally){c->uid, 1, describe(c)};
+		d->users[d->n_users++] = tally_of(c);
 	discards_tick(c->tree, boot_ms());
 }
 
 static void log_counts(struct discards *d)
 {
 	for (struct tally *u = d->users; u < d->users + d->n_users; u++) {
-		log_warning("user %u discarded %zu unfinished %s %s", u->uid,
-			    u->n_keys,
-			    u->n_keys == 1 ? "key:" : "keys, starting with",
-			    u->first);
+		log_warning_in(
+			u->private_queue, 0,
+			u->n_keys == 1
+				? "user %u discarded %zu unfinished key: %s"
+				: "user %u discarded %zu unfinished keys, "
+				  "starting with %s",
+			u->uid, u->n_keys, u->first);
 		free(u->first);
+		free(u->private_queue);
 	}
 	if (d->n_other_keys > 0)
 		log_warning("other users discarded %zu unfinished keys",

@@ -282,10 +282,11 @@ static void set_key(struct draft *d, uint64_t id)
 static void warn_unless_repeated(const struct draft *d, int rc)
 {
 	if (rc != 0)
-		log_warning(
+		log_warning_in(
+			tree_private_queue(d->tree, d->is.queue), rc,
 			"a file in submit/ was closed, but resubmitting its "
-			"key failed, so the key may not run again: %s: %s",
-			d->is.name, strerror(-rc));
+			"key failed, so the key may not run again: %s",
+			d->is.name);
 }
 
 static void on_answer(struct ring_request *request)

@@ -154,12 +154,10 @@ static int get_activity(const struct ring *ring, const struct ring_queue *q,
 	text_printf(out, "busy %d\n",
 		    q->n_running > 0 || (q->n_idle > 0 &&
 					 q->n_waiting + q->n_retrying > 0));
-	if (q->fingerprint != NULL)
-		text_printf(out, "changed %" PRIu64 "\nfingerprint %s\n",
-			    q->changed_files, q->fingerprint);
 	return 0;
 }
 
+/* Every user may read the policy and the counts of a queue, as in status/. */
 static int get_policy(struct tree *t, uint64_t id, const char *name,
 		      struct text *out)
 {
@@ -180,6 +178,19 @@ static int get_policy(struct tree *t, uint64_t id, const char *name,
 	ring_policy_text(p, q->policy[p], value);
 	text_puts(out, value);
 	return 0;
+}
+
+static int get_with_fingerprint(struct tree *t, uint64_t id, const char *name,
+				struct text *out)
+{
+	const struct ring_queue *q = ring_queue_id(t->ring, (uint32_t)id);
+	int rc = get_policy(t, id, name, out);
+
+	if (q != NULL && q->fingerprint != NULL &&
+	    strcmp(attributes_word(name), "activity") == 0)
+		text_printf(out, "changed %" PRIu64 "\nfingerprint %s\n",
+			    q->changed_files, q->fingerprint);
+	return rc;
 }
 
 /* Set the policy c->name to text, or to its default if text is NULL. */
@@ -282,7 +293,8 @@ static const struct files queue_files = {
 	.attr = attr,
 	.setattr = set_access,
 	.xattr_names = policy_attributes,
-	.xattr = get_policy,
+	.xattr = get_with_fingerprint,
+	.public_xattr = get_policy,
 	.set_xattr = set_policy,
 	.remove_xattr = reset_policy,
 };

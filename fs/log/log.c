@@ -430,6 +430,48 @@ void log_warning(const char *format, ...)
 	va_end(args);
 }
 
+/* Return a format that takes the same arguments, but prints no string. It ends at
+ * a string conversion with flags, a width or a precision. free() releases it. */
+static char *hide_strings(const char *format)
+{
+	struct text out = {0};
+
+	for (const char *at = format; *at != '\0';) {
+		size_t len = *at == '%' ? 2 + strspn(at + 1,
+						     "-+ #'.*0123456789hjltz")
+					: 1;
+
+		if (*at != '%' || at[len - 1] != 's')
+			text_add(&out, at, len);
+		else if (len == 2)
+			text_puts(&out, "(private)%.0s");
+		else
+			break;
+		at += strnlen(at, len);
+	}
+	text_add(&out, "", 1);
+	return out.base;
+}
+
+void log_warning_in(const char *private_queue, int rc, const char *format, ...)
+{
+	bool is_private = private_queue != NULL;
+	char *used = is_private ? hide_strings(format) : xstrdup(format);
+	char *line = NULL;
+	va_list args;
+
+	va_start(args, format);
+	if (vasprintf(&line, used, args) >= 0) {
+		log_warning("%s%s%s%s%s", line, rc != 0 ? ": " : "",
+			    rc != 0 ? strerror(-rc) : "",
+			    is_private ? "; in queue " : "",
+			    is_private ? private_queue : "");
+		free(line);
+	}
+	va_end(args);
+	free(used);
+}
+
 void log_info(const char *format, ...)
 {
 	va_list args;

@@ -51,6 +51,15 @@ void log_info(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void log_debug(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void log_line(int level, const char *line); /* not a format */
 
+/* Log a warning that may name keys or files of a queue. Every user of the mount
+ * can read the log, so all such messages must go through this function.
+ *
+ * private_queue is the result of tree_private_queue(). Unless it is NULL, every
+ * string argument is logged as "(private)", and the queue's name is appended.
+ * Unless rc is 0, the text of that negative errno is appended. */
+void log_warning_in(const char *private_queue, int rc, const char *format, ...)
+	__attribute__((format(printf, 3, 4)));
+
 /* Return the level called word (error, warning, notice, info, debug), or -1. */
 int log_level_of(const char *word);
 

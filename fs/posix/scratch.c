@@ -136,6 +136,9 @@ static void remove_name(struct tree *t, struct scratch *s)
 	free_if_unused(t, s);
 }
 
+#define FORGOTTEN                                                              \
+	"%s is a scratch file, not a key; rename it without the leading dot"
+
 /* `mv .env submit/` succeeds, but submits nothing. Log one line about such files:
  * those that are idle, or all that remain when they are about to be dropped. */
 static void report_forgotten(struct tree *t, bool is_last)
@@ -155,12 +158,15 @@ static void report_forgotten(struct tree *t, bool is_last)
 	if (first == NULL)
 		return;
 	const char *queue = tree_queue_name(t, first->queue);
+	char *path = xasprintf("%s/%s%s%s", first->dir->name, first->name,
+			       queue != NULL ? " in queue " : "",
+			       queue != NULL ? queue : "");
 
-	log_warning("%s/%s%s%s is a scratch file, not a key; rename it without "
-		    "the leading dot (%zu such %s)",
-		    first->dir->name, first->name,
-		    queue != NULL ? " in queue " : "",
-		    queue != NULL ? queue : "", n, n == 1 ? "file" : "files");
+	log_warning_in(tree_private_queue(t, first->queue), 0,
+		       n == 1 ? FORGOTTEN " (%zu such file)"
+			      : FORGOTTEN " (%zu such files)",
+		       path, n);
+	free(path);
 }
 
 static uint64_t check_forgotten(struct tree *t, uint64_t now_ms)

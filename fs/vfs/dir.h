@@ -149,6 +149,10 @@ struct files {
 	const char *const *xattr_names;
 	int (*xattr)(struct tree *t, uint64_t id, const char *name,
 		     struct text *out);
+	/* The same, for a caller who may not read the file's private queue.
+	 * NULL: EACCES. */
+	int (*public_xattr)(struct tree *t, uint64_t id, const char *name,
+			    struct text *out);
 	/* Set the attribute c->name. value is borrowed during the call. NULL:
 	 * EPERM. */
 	void (*set_xattr)(struct call *c, const char *value, size_t len);

@@ -57,6 +57,17 @@ const char *tree_queue_name(const struct tree *t, uint32_t queue)
 	return q != NULL ? q->name : NULL;
 }
 
+const char *tree_private_queue(const struct tree *t, uint32_t queue)
+{
+	if (queue == RING_TOP)
+		return NULL;
+	const struct ring_queue *q = ring_queue_id(t->ring, queue);
+
+	if (q == NULL)
+		return "(removed)";
+	return ring_queue_is_private(q) ? q->name : NULL;
+}
+
 bool tree_is_shown(const struct dir *d, uint32_t queue)
 {
 	return queue != 0 ? d->flags & DIR_IN_QUEUES

@@ -36,6 +36,9 @@ const char *tree_dir_name(const struct dir *d);
 /* Return the name of a queue, borrowed until the next turn of the loop; NULL if
  * it is gone, or the top level. */
 const char *tree_queue_name(const struct tree *t, uint32_t queue);
+/* Return NULL if the names in a queue are public. Otherwise return the queue's name,
+ * borrowed likewise. A removed queue may have been private, and is "(removed)". */
+const char *tree_private_queue(const struct tree *t, uint32_t queue);
 /* Return whether the root of queue has an entry for d. */
 bool tree_is_shown(const struct dir *d, uint32_t queue);
 fuse_ino_t tree_ino_of_dir(const struct dir *d, uint32_t queue);

@@ -278,10 +278,12 @@ static void on_answer(struct ring_request *request)
 		return;
 	}
 	if (rc != 0)
-		log_warning("job %s was removed by a program that wanted to "
-			    "replace its file, and cannot be restored: %s; "
-			    "submit it again",
-			    job->key.name, strerror(-rc));
+		log_warning_in(
+			tree_private_queue(job->tree, job->key.queue), rc,
+			"submit job %s again: it was removed by a program "
+			"that wanted to replace its file, and cannot be "
+			"restored",
+			job->key.name);
 	answer_create(job, rc);
 	free_job(job);
 }

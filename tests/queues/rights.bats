@@ -472,3 +472,35 @@ may() { # USER QUEUE WAY...: these, and no others
 	[ "$(as bob "${line[@]}" <<<x)" = "${UIDS[bob]}" ]
 	[ "$(as root ringfs output -Q "$queue" x)" = "${UIDS[ann]}" ]
 }
+
+@test "names in a private queue appear nowhere that other users can read" {
+	need perl getfattr
+	local q=$M/queues/hr
+	wait_for 20 as root ringfs queue open protect=0 # Feature level 6 has been reached.
+	as ann mkdir -m 1700 "$q"
+	as ann ringfs submit -Q hr MARKER-removed MARKER-replaced
+	as ann ringfs cancel -Q hr MARKER-replaced
+	as ann rm "$q/keys/MARKER-removed"
+	as ann touch "$q/submit/.MARKER-scratch"
+	as ann setfattr -n user.ring.fingerprint -v MARKER-file "$q"
+	# The job cannot be put back into a closed queue.
+	as ann ringfs queue hr closed=1
+	as ann perl -e 'unlink $ARGV[0]; open F, ">", $ARGV[0]' "$q/parked/MARKER-replaced"
+	wait_for 10 grep -q "user ${UIDS[ann]} discarded.*(private).*hr" "$M/status/log"
+	wait_for 10 grep -q '(private).*cannot be restored' "$M/status/log"
+
+	as stranger grep -q '(private)' "$M/status/index.html"
+	local user
+	for user in bob stranger; do
+		run as "$user" grep -rs MARKER "$M/status" "$M/peers" "$q"
+		[ -z "$output" ]
+		run -0 as "$user" getfattr -n user.ring.activity "$q"
+		[[ $output == *busy* && $output != *MARKER* ]]
+	done
+	[[ $(as ann getfattr -n user.ring.activity "$q") == *MARKER-file* ]]
+
+	# At its end, the daemon logs scratch files and the remaining discards.
+	stop_node a
+	grep '(private) is a scratch file' "$(log_of a)"
+	run -1 grep MARKER "$(log_of a)"
+}

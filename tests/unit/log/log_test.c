@@ -46,6 +46,24 @@ static void check_matches(const char *pattern)
 	regfree(&re);
 }
 
+static void private_names(void)
+{
+	watch();
+	log_warning_in(NULL, -EPERM, "%s has %d", "key", 2);
+	unwatch();
+	check_matches("warning: key has 2: Operation not permitted\n$");
+	watch();
+	log_warning_in("hr", -EPERM, "%s has %zu%%s, %s", "a", (size_t)2, "b");
+	unwatch();
+	check_matches("warning: \\(private\\) has 2%s, \\(private\\): "
+		      "Operation not permitted; in queue hr\n$");
+	watch();
+	log_warning_in("hr", 0, "key %.*s of %s", 2, "secret", "ann");
+	unwatch();
+	check_matches("warning: key ; in queue hr\n$");
+	ok("a message about a private queue shows none of its strings");
+}
+
 static void text_lines(void)
 {
 	watch();
@@ -308,6 +326,7 @@ int main(void)
 	real_stderr = dup(STDERR_FILENO);
 	unsetenv("JOURNAL_STREAM");
 	levels();
+	private_names();
 	text_lines();
 	journal();
 	json_lines();
