@@ -81,6 +81,15 @@ static inline bool ring_queue_is_private(const struct ring_queue *q)
 	return q != NULL && q->policy[RING_POLICY_PRIVATE] != 0;
 }
 
+/* Return whether the policy of q, which may be NULL, forbids unlinking its key. A
+ * plain claim is exempt until it is offered to workers. */
+static inline bool ring_key_is_protected(const struct ring_queue *q,
+					 const struct ring_key *key)
+{
+	return q != NULL && q->policy[RING_POLICY_PROTECT] != 0 &&
+	       (key->reason != RING_CLAIMED || ring_key_is_once(key));
+}
+
 /* Arguments of RING_MARK_QUEUE. These numbers are stored in the log. */
 enum ring_mark {
 	RING_MARK_DEFAULT_KEEP, /* as if nobody had set `keep` */

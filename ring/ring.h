@@ -453,7 +453,8 @@ enum ring_op_type {
 	 * others get EPERM. */
 	RING_MAKE_QUEUE,   /* name: its name; got_id: its id. 0; EEXIST, ENOSPC,
 			    * EINVAL */
-	RING_REMOVE_QUEUE, /* 0; ENOENT; ENOTEMPTY: it has unfinished keys */
+	RING_REMOVE_QUEUE, /* 0; ENOENT; ENOTEMPTY: it has unfinished keys;
+			    * EPERM: it is protected, and has done keys */
 	RING_SET_POLICY,   /* id: an enum ring_policy; token: the value. 0;
 			    * ENOENT, EINVAL. RING_TOP has only a patience */
 	RING_DEMAND,	   /* private to ring/: this node wants token more keys
@@ -579,6 +580,9 @@ struct ring_args {
 	/* RING_GIVE, RING_RETURN: the worker has not asked for this. It has ended,
 	 * or has not confirmed the take. */
 	uint8_t is_implicit;
+	/* RING_FINISH: a file was unlinked or renamed away, so the result is EPERM
+	 * if ring_key_is_protected(). Dropped below feature level 6. */
+	uint8_t is_unlink;
 };
 
 /* One operation. The caller fills in all but the results. */

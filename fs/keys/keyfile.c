@@ -164,11 +164,22 @@ static void on_discarded(struct call *c, int rc)
 	on_finished(c, rc);
 }
 
+bool keyfile_is_protected(const struct call *c)
+{
+	const struct ring *r = c->tree->ring;
+	const struct ring_key *key = ring_find_in(r, c->queue, c->name);
+
+	return key != NULL && ring_shows(r, key, c->dir->view) &&
+	       ring_key_is_protected(ring_queue_id(r, c->queue), key);
+}
+
 void keyfile_finish(struct call *c)
 {
-	if (workarounds_unlink(c))
-		return;
-	act(c, RING_FINISH, is_discard(c) ? on_discarded : on_finished);
+	c->op.args.is_unlink = 1;
+	if (keyfile_is_protected(c))
+		call_reply(c, -EPERM);
+	else if (!workarounds_unlink(c))
+		act(c, RING_FINISH, is_discard(c) ? on_discarded : on_finished);
 }
 
 /* The operation for a rename between two directories; 0: there is none. */

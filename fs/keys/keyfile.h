@@ -47,6 +47,10 @@ void keyfile_replace(struct call *c, const struct ring_key *key);
 /* Apply op, which removes the key from c->dir, to the life that c->dir shows as
  * c->name now. */
 void keyfile_act(struct call *c, enum ring_op_type op);
+/* Return whether the policy `protect` forbids removing c->name from c->dir. Check
+ * this first, because a request hides a running key from its worker until the
+ * answer arrives. Set is_unlink as well, because this node may be behind. */
+bool keyfile_is_protected(const struct call *c);
 /* For unlink(). */
 void keyfile_finish(struct call *c);
 /* For rename(): from the view of c->dir to that of c->to. */

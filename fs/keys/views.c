@@ -185,6 +185,7 @@ static void finish_source(struct call *c, int rc)
 		.uid = c->uid,
 		.gid = c->gid,
 		.as_owner = call_may_administer(c) == 0,
+		.args.is_unlink = 1,
 	};
 	call_commit(c, on_source_finished);
 }
@@ -201,6 +202,7 @@ static void owned_move(struct call *c, const char *new_name)
 	if (rc == -ENOENT && key != NULL &&
 	    ring_shows(c->tree->ring, key, RING_VIEW_OWNED))
 		rc = permit_key(c->tree, key, c->uid) &&
+				     !keyfile_is_protected(c) &&
 				     !workarounds_forbid_move(c, key, new_name)
 			     ? 0
 			     : -EPERM;

@@ -886,6 +886,9 @@ static int finish_by_force(struct act *a)
 
 static int op_finish(struct act *a)
 {
+	if (a->op->args.is_unlink &&
+	    ring_key_is_protected(&queue_of(a->k, a->key)->pub, a->key))
+		return -EPERM;
 	if (is_remote(a))
 		return -EREMOTE;
 	if (a->op->args.is_forced)

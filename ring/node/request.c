@@ -115,7 +115,7 @@ static struct ring_args args_of(const struct ring *r, const struct ring_op *op)
 		args.changed_files = args.fingerprint.len = 0;
 	}
 	if (machine_level(r->keys) < RING_LEVEL_1_4)
-		args.is_unsupervised = args.is_implicit = 0;
+		args.is_unsupervised = args.is_implicit = args.is_unlink = 0;
 	return args;
 }
 

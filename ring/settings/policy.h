@@ -54,7 +54,9 @@ enum ring_policy_kind {
 	X(AGAIN, "again", FLAG, 4, \
 	  "0|1           a name that exists is run again, not refused") \
 	X(GROUP_BY_USER, "group_by_user", FLAG, 4, \
-	  "0|1   a new key's group is the user who submits it")
+	  "0|1   a new key's group is the user who submits it") \
+	X(PROTECT, "protect", FLAG, 6, \
+	  "0|1         rm and rmdir cannot remove jobs or their records")
 
 enum ring_policy {
 #define X(id, name, kind, level, help) RING_POLICY_##id,

@@ -233,6 +233,30 @@ static const char *close_queue(const struct cli *c)
 		       : NULL;
 }
 
+static int remove_dir(const struct cli *c)
+{
+	return rmdir(c->m.keys_dir) < 0 ? cli_mount_error(c->m.keys_dir, -errno)
+					: 0;
+}
+
+/* Only users who may remove the queue can lift its protection. */
+static int remove_with_records(const struct cli *c)
+{
+	int rc = remove_dir(c);
+
+	if (rc != -EPERM ||
+	    setxattr(c->m.keys_dir, "user.ring.protect", "0", 1, 0) < 0)
+		return rc;
+	rc = remove_dir(c);
+	if (rc != 0 && rc != -ENOENT &&
+	    setxattr(c->m.keys_dir, "user.ring.protect", "1", 1, 0) < 0)
+		cli_say(c->verb,
+			"'%s': the queue may have lost its protection; set "
+			"protect=1 again",
+			c->m.queue);
+	return rc;
+}
+
 static int remove_queue(const struct cli *c)
 {
 	const char *closed = NULL;
@@ -240,9 +264,7 @@ static int remove_queue(const struct cli *c)
 	int rc = 0;
 
 	for (int pass = 0; status == EX_OK; pass++) {
-		rc = rmdir(c->m.keys_dir) < 0
-			     ? cli_mount_error(c->m.keys_dir, -errno)
-			     : 0;
+		rc = remove_with_records(c);
 		if (rc != -ENOTEMPTY || !force || pass == N_PASSES)
 			break;
 		if (closed == NULL)

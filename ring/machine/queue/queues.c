@@ -440,6 +440,8 @@ static int op_remove(struct machine *k, struct queue *q)
 {
 	if (q->all.n > 0)
 		return -ENOTEMPTY;
+	if (q->pub.policy[RING_POLICY_PROTECT] != 0 && q->pub.n_done > 0)
+		return -EPERM;
 	queue_remove(k, q);
 	return 0;
 }
