@@ -104,12 +104,16 @@ dry() { # ARG...
 		n={}; echo $((n))
 		echo $(($1))
 		declare -i n; n={}
+		RANDOM={}; echo $RANDOM
+		n={}; export "OPTIND+=$n"
+		read -r SECONDS <<<{}
 		printf -v {} x
 		read {}
 		echo ${!1} {}
 		echo >&{}.log
 	EOT
 	dry --shell bash -c 'declare -A m; echo ${m[{}]} $((n + 1)) >&$fd' ::: "it's [1]"
+	dry --shell bash -c 'RANDOM_SEED={} sim $RANDOM' ::: 'a[$(touch run)]'
 }
 
 @test "numbers in arithmetic are decimal, and file names there need not be numbers" {

@@ -9,6 +9,8 @@
 
 #define KEYWORDS    "! { if then elif else while until do time command builtin"
 #define COMPARISONS "-eq -ne -lt -le -gt -ge"
+/* Bash evaluates what is assigned to these, as after `declare -i`. */
+#define INTEGERS "RANDOM SRANDOM OPTIND SECONDS LINENO HISTCMD BASHPID"
 
 /* ---- The script ---- */
 
@@ -90,6 +92,17 @@ static bool evaluates_name(const struct script *s,
 	return is_name && is_computed(s, word);
 }
 
+/* The variable may be assigned by NAME=, or be an argument of read, for or printf. */
+static bool names_integer(struct span word)
+{
+	const char *name = word.at + strspn(word.at, "\"'");
+	size_t len = 0;
+
+	while (isalnum((unsigned char)name[len]) || name[len] == '_')
+		len++;
+	return is_one_of((struct span){name, len}, INTEGERS);
+}
+
 static void add_bash_word(struct script *s, struct operand_command *c,
 			  struct span word)
 {
@@ -99,7 +112,7 @@ static void add_bash_word(struct script *s, struct operand_command *c,
 	if (is_one_of(c->name, "let") ||
 	    (c->is_in_test && is_one_of(c->previous, COMPARISONS)))
 		operand_add_expression(s, word, c->level);
-	s->may_evaluate |= evaluates_name(s, c, word);
+	s->may_evaluate |= evaluates_name(s, c, word) || names_integer(word);
 }
 
 void operand_add_word(struct script *s, struct operand_command *c,
