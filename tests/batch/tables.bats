@@ -94,6 +94,14 @@ dry() { # ARG...
 	run -64 dry --csv p <<<'a,"27" monitor"'
 }
 
+@test "a number is a position, with a warning if another column has it as its name" {
+	run -0 --separate-stderr dry --csv --header p {0} {1} <<<$',0,1,2\nrow,a,b,c'
+	output_is <<<'p a row'
+	[[ $stderr == *'warning: {1} '*'{3}' ]]
+	run -0 dry --csv --header p {1} {2} <<<$'1,x\na,b'
+	output_is <<<'p a b'
+}
+
 @test "-a accepts the encodings and line ends that :::: does" {
 	local list
 	for list in 'a\rb\r' 'a\r\nb\r\n\x1a' '\xff\xfea\0\n\0b\0' '\xfe\xff\0a\0\r\0b\0\r'; do

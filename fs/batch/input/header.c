@@ -122,6 +122,21 @@ static void check_unique(const char *verb, const struct row *names,
 				  name, column, i + 1);
 }
 
+/* {1} is the first column, even if another one is named 1. */
+static void check_position(const char *verb, const struct row *names,
+			   unsigned column)
+{
+	char number[16];
+
+	snprintf(number, sizeof(number), "%u", column);
+	for (size_t i = 0; i < names->n; i++)
+		if (i + 1 != column && strcmp(names->columns[i], number) == 0)
+			cli_say(verb,
+				"warning: {%u} is column number %u; the column "
+				"named '%u' is {%zu}",
+				column, column, column, i + 1);
+}
+
 struct context {
 	bool is_quoted;	    /* by ' */
 	bool has_backslash; /* earlier in this word */
@@ -163,6 +178,8 @@ void header_check(const char *verb, const struct placeholder_syntax *syntax,
 		if (placeholder_take(syntax, &rest, &m)) {
 			if (m.is_named)
 				check_unique(verb, &syntax->names, m.column);
+			else if (m.column > 0)
+				check_position(verb, &syntax->names, m.column);
 			at = rest.at - 1;
 		} else if (strchr("%@^\\{", before) != NULL) {
 			continue;
