@@ -31,7 +31,7 @@ static struct input input = {.fd = STDIN_FILENO, .template = &template};
 static struct batch batch = {.input = &input,
 			     .template = &template,
 			     .pool.is_quiet = true};
-static bool is_dry, skips_empty_input;
+static bool is_dry, skips_empty_input, is_mount_named;
 static const char *halt, *max_args;
 static unsigned n_jobs = NOT_GIVEN, n_retries = NOT_GIVEN;
 
@@ -358,6 +358,7 @@ static void lift_attempts(const struct cli *c)
 static void go_remote(struct cli *c, const char *queue)
 {
 	title_enable();
+	is_mount_named = c->given_mount != NULL;
 	if (remote_is_host()) {
 		title_set(remote_is_worker() ? "supervisor" : "relay");
 		check_command(c);
@@ -365,6 +366,15 @@ static void go_remote(struct cli *c, const char *queue)
 	} else if (caller_is_wanted(c, &remote)) {
 		exit(caller_run(c, &remote, &batch, queue, name_queue));
 	}
+}
+
+static int suggest_hosts(void)
+{
+	if (!is_mount_named && batch.pool.n_words > 0 && !remote_is_host() &&
+	    !cli_mount_is_expected())
+		cli_say("map",
+			"or add '-S :' to run on this machine without a mount");
+	return EX_UNAVAILABLE;
 }
 
 static void record_files(const struct cli *c)
@@ -422,10 +432,11 @@ const struct cli_verb verb_map = {
 		"combinations, as {1}, {2} and so on. With --slots, {%} is the "
 		"value assigned to the command.\n"
 		"After ^C or a machine failure, run the same command line "
-		"again to resume and print all results. A completed item runs "
-		"again if a file that its command line names has changed, or "
-		"its output file is missing; "
-		"with -Q, only if --fresh or --retry-failed is given.",
+		"again to resume and print all results. Once a batch has "
+		"ended, a second run repeats it with -S or --fresh. With -Q it "
+		"runs only items that have no result. Otherwise it also runs "
+		"items whose named files have changed, but cannot notice any "
+		"other change.",
 	.options = options,
 	.status = "0 all items have succeeded; 1 some have not: stderr has a "
 		  "line for each; 64 an item was refused; 78 the queue has "
@@ -433,7 +444,7 @@ const struct cli_verb verb_map = {
 		  "126, 127 CMD cannot be run, or does not exist",
 	.examples =
 		{"find scans -name '*.tif' | ringfs map -S n1,n2,n3 -k -- ocr",
-		 "ringfs map -j4 -c 'flac -c {} >out/{/.}.flac' ::: *.wav",
+		 "ringfs map -S : -c 'flac -c {} >out/{/.}.flac' ::: *.wav",
 		 "ringfs map -Q urls --tag --timeout 30s -- curl -sI <urls"},
 	.ring = CLI_ANY_RING,
 	.queue = CLI_QUEUE_MAKES,
@@ -442,6 +453,7 @@ const struct cli_verb verb_map = {
 	.most = CLI_MANY,
 	.check = check,
 	.before_ring = go_remote,
+	.no_ring = suggest_hosts,
 	.check_queue = check_command,
 	.advise = advice_for,
 	.prints_results = true,

@@ -47,7 +47,7 @@ ECHO='echo "$0" >>ran; echo "out $0"'
 	ringfs map -Q same -- echo first <<<a
 	run -0 --separate-stderr ringfs map -k -Q same -- echo second <<<$'a\nb'
 	output_is <<<$'first a\nsecond b'
-	[[ $stderr == *"even if the command, its directory or its files have changed"* ]]
+	[[ $stderr == *'not run'*--fresh* ]]
 }
 
 @test "no items, blank lines, repeated items, and items that are refused" {

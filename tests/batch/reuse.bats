@@ -63,11 +63,13 @@ make_job() { # LINE...
 	local line=(-k --attempts 1 ./job)
 	run -1 ringfs map "${line[@]}" <<<$'x\ny\nz'
 	run -1 ringfs map "${line[@]}" <<<$'x\ny\nz'
-	[[ $output == *'3 of the results were there already'*--fresh*--retry-failed* ]]
+	[[ $output == *'3 of the results were there already'*--fresh* && ${lines[-1]} == *'2 of these'*--retry-failed ]]
 	ran 3
 	echo good >y
 	run -1 ringfs map --halt 2 "${line[@]}" <<<$'x\ny\nz'
 	[[ $output != *"'y':"* ]]
+	run -1 ringfs map --halt 1 "${line[@]}" <<<z
+	[[ ${lines[-1]} == *halted*'earlier run'*--retry-failed ]]
 	ran 4
 	touch mended
 	run -0 ringfs map --retry-failed "${line[@]}" <<<$'x\ny\nz'
@@ -101,6 +103,27 @@ make_job() { # LINE...
 	output_is <<<a
 	ran 7
 	counts q 'done' 2
+}
+
+@test "--fresh drops what an interrupted run has left, except in a named queue" {
+	batch_node
+	make_job '[ -e go ] || read -r _ <>never; echo "$1"'
+	seq 4 >m.in
+	start m map -j1 ./job
+	wait_for 10 ran 1
+	kill -INT "${PID[m]}"
+	ends m 130
+	touch go
+	local queue
+	queue=$(ls "$M/queues")
+	wait_for 10 counts "$queue" workers 0
+	run -78 ringfs map -Q "$queue" --fresh ./job <<<2
+	[ "$(ringfs list -Q "$queue" | wc -l)" = 4 ]
+	run -0 ringfs map -k --fresh ./job <<<$'2\n5'
+	output_is <<<$'2\n5'
+	ran 3
+	run -0 ringfs map ./job <<<4 # a dropped item has not failed
+	output_is <<<4
 }
 
 @test "machines that find a batch out of date at the same time share one run" {

@@ -23,7 +23,7 @@ map_on() { # ID DISK ARG...
 	run -0 "${line[@]}"
 	[[ $output == *"'a' runs again, because 'in/a.txt' has changed"* ]]
 	[[ $output == *"'b' runs again, because 'out/b' is missing"* ]]
-	[[ $output == *'1 of the results'*'the oldest from 2'*--fresh* ]]
+	[[ $output == *'1 of the results'*' old)'*'not run'*--fresh* ]]
 	[ "$(cat out/*)" = $'new\nold\nold' ]
 	run -0 "${line[@]}"
 	[[ $output != *warning* ]]
@@ -99,7 +99,7 @@ map_on() { # ID DISK ARG...
 	echo '[ ! -e edit ] || { echo new >"$(cat edit)"; rm edit; }' >editor
 	local row script file first second
 	for row in 'cat <cfg; : {}|cfg|cfg*while the batch ran|all items run again' \
-		'cat cfg; : {}|cfg|cfg*while the batch ran|counts as an output' \
+		'cat cfg; : {}|cfg|cfg*while the batch ran|not run' \
 		'cat <{}|a|old|runs again' 'cat {}|a|old|while its command ran' \
 		'cat {}.in|a.in|old|while its command ran' \
 		'cat <{} >{}.t; cp {}.t {}|cfg||while its command ran'; do
@@ -111,7 +111,7 @@ map_on() { # ID DISK ARG...
 		run -0 ringfs map -c "$script; sh editor; echo >>log" ::: a
 		[[ $output == *"$second"* ]]
 		run -0 ringfs map -c "$script; sh editor; echo >>log" ::: a
-		[[ $output == *'are reused'*environment* ]]
+		[[ $output == *'not run'* ]]
 	done
 }
 
@@ -138,13 +138,56 @@ map_on() { # ID DISK ARG...
 	ran 8
 }
 
-@test "one warning counts the items that were edited in place" {
+@test "one warning counts the items that were edited in place, unless all were" {
 	batch_node
 	echo 1 | tee x y
-	ringfs map -r sed -i s/1/11/ ::: x y
-	run -0 ringfs map -r sed -i s/1/11/ ::: x y
+	echo 2 >z
+	local line=(ringfs map -c '! grep -q 1 {} || sed -i s/1/11/ {}' ::: x y)
+	"${line[@]}" z
+	run -0 "${line[@]}" z
 	[[ $output == *'while its command ran'*'; 2 items have such files'* ]]
+	run -0 "${line[@]}"
+	[[ $output != *warning* ]]
 	[ "$(cat x y)" = $'11\n11' ]
+}
+
+@test "a log that the commands write causes a warning only if someone else changes it" {
+	batch_node
+	mkdir d
+	echo 'echo $1 | tee -a ran $2 $3' >job
+	local line=(ringfs map -j1 sh job {} all '{//}/log' ::: d/x d/y)
+	"${line[@]}"
+	run -0 "${line[@]}" d/z
+	[[ $output != *warning* ]]
+	touch -d '1 minute' all d/log
+	run -0 "${line[@]}"
+	[[ $output == *warning*"'all' has changed"*warning*"'d/log' has changed"* ]]
+	ran 3
+}
+
+@test "no output runs an item again whose command removed its input; a new input or program does" {
+	batch_node
+	mkdir out
+	local how
+	for how in 'cat {} >{}.out; rm {}|rm x.out' 'cp -r {} {}.out; rm -r {}|echo >>x.out' \
+		'mv {} out/|rm out/x'; do
+		: >ran
+		echo 'echo >>ran' >job
+		echo old >x
+		local line=(ringfs map --attempts 1 -c "sh job; ${how%|*}" ::: x)
+		"${line[@]}"
+		eval "${how#*|}"
+		run -0 "${line[@]}"
+		[[ $output == *warning*out* ]]
+		ran 1
+		echo new >x
+		"${line[@]}"
+		ran 2
+		echo '# edited' >>job
+		run "${line[@]}"
+		ran 3
+		rm -f x.out out/x
+	done
 }
 
 @test "a file with a placeholder is found inside a longer word" {
@@ -316,7 +359,7 @@ map_on() { # ID DISK ARG...
 		[ "$(ringfs map "$@" ::: d/x.txt)" = old ]
 		echo new >in/x.1
 		[ "$(ringfs map "$@" ::: d/x.txt)" = new ]
-		[[ $(ringfs map "$@" ::: d/x.txt 2>&1) == *'are reused'* ]]
+		[[ $(ringfs map "$@" ::: d/x.txt 2>&1) == *'not run'* ]]
 	}
 	ln -s in d
 	touch in/x.2

@@ -238,6 +238,15 @@ $(try "$verb")" ]
 	[ "$stderr" = "ringfs: claim: no ringfs is mounted; start one with: ringfs up" ]
 }
 
+@test "without any ring, map suggests -S, unless a mount was named" {
+	cd "$BATS_TEST_TMPDIR"
+	unset RINGFS
+	run -69 without_rings map echo ::: a
+	[[ $output == *'-S :'* ]]
+	run -69 without_rings map -m . echo ::: a
+	[[ $output != *'-S :'* ]]
+}
+
 @test "an answer that cannot be written is an error" {
 	[ -c /dev/full ] || skip "/dev/full is missing"
 	# shellcheck disable=SC2016 # bash -c expands it

@@ -212,7 +212,6 @@ static void add_script(struct paths *p, const struct text *names)
 {
 	struct position at = {PATH_COMMAND, false};
 
-	p->has_script = true;
 	for (size_t i = 0; i < names->len; i += strlen(names->base + i) + 1) {
 		char kind = names->base[i];
 		const char *word = names->base + i + 1;

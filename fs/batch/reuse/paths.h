@@ -52,7 +52,6 @@ struct paths {
 	struct path_list patterns; /* of the items' own paths */
 	struct path_list parts; /* likewise with PATH_PART; these come last */
 	struct path_list mentions; /* parts of words that may be shared paths */
-	bool has_script;
 };
 
 void paths_add_words(struct paths *p, char *const *words, size_t n);

@@ -77,8 +77,10 @@ static void add_file(struct fingerprint *f, const struct fingerprint *submitted,
 {
 	struct file_state after = inspect_quickly(path->name);
 	enum file_role role = rule_role(path->traits, before, after);
-	bool is_listed =
-		role != FILE_ABSENT || before.role == FILE_INPUT || has_failed;
+	bool was_removed = before.role != FILE_ABSENT &&
+			   after.role == FILE_ABSENT &&
+			   !(path->traits & PATH_WRITTEN);
+	bool is_listed = role != FILE_ABSENT || was_removed || has_failed;
 
 	if (before.role == FILE_ABSENT && role != FILE_ABSENT && !has_failed)
 		recorder.changed |=

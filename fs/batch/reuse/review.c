@@ -2,10 +2,10 @@
 #include "fs/batch/reuse/review.h"
 
 #include <sys/xattr.h>
-#include <time.h>
 
 #include "fs/batch/reuse/recorder.h"
 #include "fs/batch/reuse/stored.h"
+#include "gossip/base/duration.h"
 #include "gossip/base/util.h"
 
 #define SECOND_US 1000000
@@ -34,6 +34,14 @@ static const char *describe(enum reuse verdict)
 	if (verdict == REUSE_EMPTIED)
 		return "was emptied";
 	return verdict == REUSE_MISSING ? "is missing" : "has changed";
+}
+
+/* Judge a file that commands of the batch write to. It deserves a warning only if
+ * someone else has changed it, after the last command. */
+static enum reuse check_written(const struct review *r, struct inspection now)
+{
+	return rule_unrecorded(&r->view, now.changed_us, r->view.ended_us,
+			       true);
 }
 
 /* ---- The shared files ---- */
@@ -116,6 +124,9 @@ static struct finding check_shared(struct review *r,
 						  now.state.role !=
 							  FILE_PROGRAM);
 
+		/* A run that ended has warned of changes during the batch. */
+		if (verdict == REUSE_DOUBTFUL && counts->n_left == 0)
+			verdict = check_written(r, now);
 		note(&found, verdict, path->name);
 		if (now.is_empty)
 			note(&found,
@@ -210,6 +221,7 @@ int review_batch(struct review *r)
 		return rc;
 	r->created |=
 		rule_created(&q.files) | paths_origins_in(r->paths, q.changed);
+	r->was_written = q.changed;
 	r->shared_doubt = check_shared(r, &q);
 	bool is_idle = !r->view.is_running && !q.is_busy && !r->is_resumed;
 	bool is_outdated =
@@ -263,15 +275,23 @@ static enum reuse check_file(struct review *r, const struct path *path,
 				       !(traits & PATH_UNIQUE));
 	enum reuse verdict = rule_own(&result->files, now.state, traits);
 
-	return verdict == REUSE_DOUBTFUL ? check_common(r, path) : verdict;
+	if (verdict == REUSE_MODIFIED && traits & PATH_CREATED)
+		return REUSE_OK; /* it is known to be an output */
+	if (verdict == REUSE_DOUBTFUL)
+		verdict = check_common(r, path);
+	if (verdict != REUSE_DOUBTFUL)
+		return verdict;
+	/* Other items of this run may have written to it already. */
+	return now.changed_us > r->view.began_us ? REUSE_OK
+						 : check_written(r, now);
 }
 
 static struct finding check_own(struct review *r, const char *item,
 				const struct stored_result *result)
 {
 	struct path_list own = paths_of_item(r->paths, item);
-	struct finding found = {0}, changed_output = {0};
-	bool lacks_input = false;
+	struct finding found = {0}, changed = {0}, missing = {0};
+	bool lacks_input = false, is_consumed = false;
 
 	for (size_t i = 0; i < own.n; i++) {
 		struct inspection now = inspect_own(own.at[i].name);
@@ -281,26 +301,38 @@ static struct finding check_own(struct review *r, const char *item,
 		bool is_output =
 			role == FILE_COMMON_OUTPUT || role == FILE_OUTPUT;
 
-		lacks_input |=
-			role == FILE_INPUT && now.state.role == FILE_ABSENT;
-		note(is_output && verdict == REUSE_CHANGED ? &changed_output
-							   : &found,
-		     verdict, own.at[i].name);
+		if (now.state.role == FILE_ABSENT) {
+			lacks_input |= role == FILE_INPUT;
+			is_consumed |= !result->has_failed &&
+				       rule_has_removed(&result->files,
+							now.state.path);
+		}
+		if (verdict == REUSE_MISSING)
+			note(&missing, verdict, own.at[i].name);
+		else if (verdict == REUSE_CHANGED && is_output)
+			note(&changed, verdict, own.at[i].name);
+		else
+			note(&found, verdict, own.at[i].name);
 	}
-	if (changed_output.verdict != REUSE_OK)
-		note(&found, lacks_input ? REUSE_IRREPLACEABLE : REUSE_CHANGED,
-		     changed_output.name);
+	if (changed.verdict != REUSE_OK)
+		note(&found,
+		     lacks_input || is_consumed ? REUSE_IRREPLACEABLE
+						: REUSE_CHANGED,
+		     changed.name);
+	if (missing.verdict != REUSE_OK)
+		note(&found, is_consumed ? REUSE_CONSUMED : REUSE_MISSING,
+		     missing.name);
 	path_list_finish(&own);
 	return found;
 }
 
 /* Judge a result, and count or report the verdict. */
 static enum reuse judge(struct review *r, const char *item,
-			const struct stored_result *result, bool has_failed)
+			const struct stored_result *result)
 {
 	struct finding found = {0};
 
-	if (rule_is_rejected(&r->view, result->ended_us, has_failed))
+	if (rule_is_rejected(&r->view, result->ended_us, result->has_failed))
 		return REUSE_NEVER;
 	if (r->paths != NULL)
 		found = check_own(r, item, result);
@@ -325,8 +357,7 @@ static int review_task(struct review *r, struct task *task,
 	int rc =
 		stored_read(&r->tracker->c->m,
 			    task->is_parked ? "parked" : "done", item, &result);
-	enum reuse verdict =
-		rc == 0 ? judge(r, item, &result, task->is_parked) : REUSE_OK;
+	enum reuse verdict = rc == 0 ? judge(r, item, &result) : REUSE_OK;
 	bool runs_again = verdict >= REUSE_NEVER;
 
 	if (verdict == REUSE_UNDECIDED)
@@ -374,6 +405,8 @@ static void tell_doubt(const struct review *r, struct finding *f)
 		[REUSE_CLEANED] = "was emptied",
 		[REUSE_IRREPLACEABLE] =
 			"has changed, but is kept because its input is gone",
+		[REUSE_CONSUMED] = "is missing, but is not made again because "
+				   "its command removed the input",
 		[REUSE_CHANGED] = "has changed, but the batch is still running",
 		[REUSE_EMPTIED] = "was emptied, but the batch is still running",
 		[REUSE_MISSING] = "is missing, but the batch is still running"};
@@ -389,40 +422,28 @@ static void tell_doubt(const struct review *r, struct finding *f)
 	*f = (struct finding){0};
 }
 
-static const char *caveat(const struct review *r)
+void review_tell_reused(struct review *r, size_t n)
 {
-	if (r->view.is_running)
-		return "the batch was already running, and this command has "
-		       "joined it";
-	if (r->paths == NULL)
-		return "an item that has ended in this queue does not run "
-		       "again, even if the command, its directory or its "
-		       "files have changed";
-	if (r->paths->has_script)
-		return "only files that the script names directly are "
-		       "compared, not those behind variables, wildcards, "
-		       "$(...) or cd, nor other files or the environment";
-	return "only files that the command line names are compared, not "
-	       "other files or the environment";
-}
+	struct finding *modified = &r->own_doubts[REUSE_MODIFIED];
+	int64_t age_us = (int64_t)(wall_us() - r->oldest_us) + r->view.skew_us;
+	char rounded[DURATION_TEXT_SIZE], age[64] = "";
 
-void review_tell_reused(struct review *r, size_t n, bool has_failures)
-{
-	time_t oldest = (time_t)(r->oldest_us / SECOND_US);
-	char when[64] = "";
-	struct tm tm;
-
-	if (oldest != 0 && localtime_r(&oldest, &tm) != NULL)
-		strftime(when, sizeof(when), ", the oldest from %F %R %Z", &tm);
+	if (r->oldest_us != 0)
+		snprintf(age, sizeof(age), " (up to %s old)",
+			 duration_round(age_us > SECOND_US
+						? (double)age_us / SECOND_US
+						: 1,
+					rounded));
+	/* Nobody edits every item just while its command runs. */
+	if (n > 1 && modified->n_items == n)
+		*modified = (struct finding){0};
 	tell_doubt(r, &r->shared_doubt);
 	for (size_t i = 0; i < REUSE_NEVER; i++)
 		tell_doubt(r, &r->own_doubts[i]);
 	cli_say(begin_message(r),
-		"%zu of the results were there already and are reused%s: %s; "
-		"--fresh runs them again%s%s",
-		n, when, caveat(r),
-		r->view.is_running ? " once it has ended" : "",
-		has_failures ? "; --retry-failed reruns the failed items" : "");
+		"%zu of the results were there already%s, so their commands "
+		"were not run; --fresh runs them%s",
+		n, age, r->view.is_running ? " once the batch has ended" : "");
 }
 
 void review_conclude(struct review *r)
@@ -444,20 +465,20 @@ void review_conclude(struct review *r)
 		const struct path *path = &r->paths->shared.at[i];
 		struct file_state was = r->shared[i].state;
 		struct inspection now = inspect_shared(path);
+		bool is_input =
+			was.role == FILE_PROGRAM || path->traits & PATH_READ;
 
 		has_notes |=
 			rule_note_presence(&q.files, now.state, now.is_empty,
 					   (q.changed & paths_bit(i)) != 0);
-		if (was.version != 0 && now.state.version != was.version)
+		if (was.version != 0 && now.state.version != was.version &&
+		    (is_input || !(r->was_written & paths_bit(i))))
 			cli_say(begin_message(r),
 				"warning: '%s' has changed while the batch "
 				"ran, so the results may come from different "
 				"versions%s; --fresh runs them again",
 				path->name,
-				was.role == FILE_PROGRAM ||
-						path->traits & PATH_READ
-					? ""
-					: ", unless it is an output");
+				is_input ? "" : ", unless it is an output");
 	}
 	/* If these writes fail, the next run can only warn about the files. */
 	if (has_record && has_notes)

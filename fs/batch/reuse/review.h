@@ -42,7 +42,9 @@ struct review {
 	uint64_t oldest_us;			/* of the reused results */
 	size_t n_outdated;			/* items that run again */
 
-	uint64_t created; /* see rule_created() */
+	uint64_t
+		was_written; /* shared files, by earlier runs; see paths_bit() */
+	uint64_t created;    /* see rule_created() */
 	/* This table is filled only when a common output has changed. */
 	struct owners owners;
 	size_t n_owners; /* tasks that were added to it */
@@ -61,7 +63,7 @@ int review_batch(struct review *r);
 int review_tasks(struct review *r, struct task *const *tasks, size_t n);
 
 /* Say that n results were reused, and why they may be out of date. */
-void review_tell_reused(struct review *r, size_t n, bool has_failures);
+void review_tell_reused(struct review *r, size_t n);
 
 /* Call this when the batch has ended. It says how many items ran again, warns
  * if a shared file has changed meanwhile, and records which outputs exist. */

@@ -121,6 +121,15 @@ bool rule_has_output(const struct fingerprint *f)
 	return false;
 }
 
+bool rule_has_removed(const struct fingerprint *f, uint32_t path)
+{
+	for (size_t i = 0; i < f->n; i++)
+		if (f->files[i].role == FILE_ABSENT &&
+		    (path == 0 || f->files[i].path == path))
+			return true;
+	return false;
+}
+
 enum file_role rule_recorded_role(const struct fingerprint *f,
 				  struct file_state now)
 {

@@ -14,6 +14,9 @@
  * the command line has created a file for another item, or in an earlier run. A common
  * output is an ordinary one if no other item names it (owners.h).
  *
+ * No output makes an item run again if its command has removed one of its inputs.
+ * That run could only fail, and might leave an empty output.
+ *
  * An item's own files are recorded in its key when its command ends. Shared files
  * are recorded in the queue before the first command starts. A record is compared
  * only on the node that made it, or on the same disk. So that the node which
@@ -33,7 +36,8 @@ enum reuse {
 	REUSE_GONE,	 /* it is missing, but not known to be an output */
 	REUSE_CLEANED,	 /* it was emptied, perhaps only of temporary files */
 	REUSE_IRREPLACEABLE, /* an output changed, but an input is gone */
-	REUSE_UNDECIDED,     /* it changed, and later items may name it too */
+	REUSE_CONSUMED, /* an output is missing, but the command removed an input */
+	REUSE_UNDECIDED, /* it changed, and later items may name it too */
 	REUSE_EMPTIED,
 	REUSE_MISSING,
 	REUSE_CHANGED,
@@ -67,6 +71,10 @@ bool rule_is_output(const struct fingerprint *f, uint32_t path);
  * often a log, does not repeat such an item: its input may be gone, and a second
  * run would then overwrite the result. */
 bool rule_has_output(const struct fingerprint *f);
+
+/* Return whether a command that succeeded has removed the file at path, or any file
+ * if path is 0. The fingerprint of a failed command does not show this. */
+bool rule_has_removed(const struct fingerprint *f, uint32_t path);
 
 /* Return the role of the record in f that can be compared with now, or FILE_ABSENT. */
 enum file_role rule_recorded_role(const struct fingerprint *f,

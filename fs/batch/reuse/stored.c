@@ -48,6 +48,7 @@ int stored_read(const struct cli_mount *m, const char *folder, const char *key,
 	out->ended_us = stored_time(facts.base, "since");
 	out->token = cli_number_in(facts.base, "token");
 	out->is_local = has_fact(facts.base, "from", inspect_node());
+	out->has_failed = strcmp(folder, "parked") == 0;
 	recorder_parse(facts.base, &out->files);
 	if (rc == -ESTALE ||
 	    (rc == 0 && !has_fact(facts.base, "state", folder)))
@@ -63,7 +64,8 @@ void stored_add_change(struct stored_changes *c, const char *word,
 	if (c->n++ == 0)
 		text_puts(&c->records, "records\n");
 	ctl_add_key(&c->records, word, key);
-	record_add_number(&c->records, "token", token);
+	if (token != 0)
+		record_add_number(&c->records, "token", token);
 	if (fingerprint != NULL)
 		record_add_string(&c->records, "fingerprint", fingerprint);
 	text_puts(&c->records, "\n");
@@ -87,11 +89,13 @@ int stored_send(const struct cli_mount *m, struct stored_changes *c)
 
 struct sweep {
 	const struct cli_mount *m;
+	/* Remove the keys that are not in input; if it is NULL, earlier results. */
+	const struct tasks *input;
 	const struct reuse_view *view;
 	const char *folder;
 	bool unlinks; /* a 1.1.0 daemon has no ctl command for this */
 	struct stored_changes changes;
-	bool keeps_outputs; /* skip the items for which rule_has_output() */
+	bool keeps_outputs; /* see stored_forget() */
 	struct stored_counts counts;
 	int rc;
 };
@@ -105,16 +109,22 @@ static int unlink_key(const struct sweep *s, const char *name)
 	return rc;
 }
 
-static int forget_if_earlier(struct sweep *s, const char *name,
-			     uint64_t ended_us, uint64_t token)
+static int add_change(struct sweep *s, const char *word, const char *name,
+		      uint64_t token)
 {
-	if (!rule_is_earlier(s->view, ended_us))
+	stored_add_change(&s->changes, word, name, token, NULL);
+	return s->changes.n == BATCH_MAX ? stored_send(s->m, &s->changes) : 0;
+}
+
+static int forget_if_obsolete(struct sweep *s, const char *name,
+			      uint64_t ended_us, uint64_t token)
+{
+	if (s->input != NULL ? tasks_find(s->input, name) != NULL
+			     : !rule_is_earlier(s->view, ended_us))
 		return 0;
 	s->counts.n_forgotten++;
-	if (s->unlinks)
-		return unlink_key(s, name);
-	stored_add_change(&s->changes, "remove", name, token, NULL);
-	return s->changes.n == BATCH_MAX ? stored_send(s->m, &s->changes) : 0;
+	return s->unlinks ? unlink_key(s, name)
+			  : add_change(s, "remove", name, token);
 }
 
 /* Send the last changes, and return the first error. */
@@ -136,9 +146,9 @@ static void on_listed_result(void *data, const struct record *r)
 	if (record_get(r, "token").len == 0) /* the daemon is older */
 		s->rc = -EPROTONOSUPPORT;
 	if (s->rc == 0)
-		s->rc = forget_if_earlier(s, item_name(item, room),
-					  record_number(r, "since_us"),
-					  record_number(r, "token"));
+		s->rc = forget_if_obsolete(s, item_name(item, room),
+					   record_number(r, "since_us"),
+					   record_number(r, "token"));
 	free(item);
 }
 
@@ -161,10 +171,12 @@ static void on_result(void *data, const char *name)
 	int rc = s->rc != 0 ? s->rc
 			    : stored_read(s->m, s->folder, name, &result);
 
-	if (rc == 0 && s->keeps_outputs && rule_has_output(&result.files))
+	if (rc == 0 && s->keeps_outputs &&
+	    (rule_has_output(&result.files) ||
+	     (!result.has_failed && rule_has_removed(&result.files, 0))))
 		s->counts.n_kept++;
 	else if (rc == 0)
-		rc = forget_if_earlier(s, name, result.ended_us, result.token);
+		rc = forget_if_obsolete(s, name, result.ended_us, result.token);
 	s->rc = rc == -ENOENT ? 0 : rc;
 }
 
@@ -184,15 +196,37 @@ static int forget_all(struct sweep *s)
 	return rc == 0 ? forget_in(s, "parked") : rc;
 }
 
+static int forget(struct sweep *s)
+{
+	int rc = !s->keeps_outputs && forget_listed(s) == 0 ? 0 : forget_all(s);
+
+	s->unlinks = rc == -EINVAL;
+	return s->unlinks ? forget_all(s) : rc;
+}
+
 int stored_forget(const struct cli_mount *m, const struct reuse_view *view,
 		  bool keeps_outputs, struct stored_counts *out)
 {
 	struct sweep s = {.m = m, .view = view, .keeps_outputs = keeps_outputs};
-	int rc = !keeps_outputs && forget_listed(&s) == 0 ? 0 : forget_all(&s);
+	int rc = forget(&s);
 
-	s.unlinks = rc == -EINVAL;
-	if (s.unlinks)
-		rc = forget_all(&s);
 	*out = s.counts;
 	return rc;
+}
+
+static void on_unfinished(void *data, const char *name)
+{
+	struct sweep *s = data;
+
+	if (s->rc == 0 && tasks_find(s->input, name) == NULL)
+		s->rc = add_change(s, "cancel", name, 0);
+}
+
+int stored_drop_others(const struct cli_mount *m, const struct tasks *input)
+{
+	struct sweep s = {.m = m, .input = input};
+	int rc = end_sweep(&s,
+			   cli_visit(m->keys_dir, "keys", on_unfinished, &s));
+
+	return rc == 0 ? forget(&s) : rc;
 }

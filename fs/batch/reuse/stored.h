@@ -4,12 +4,14 @@
 #ifndef FS_BATCH_REUSE_STORED_H
 #define FS_BATCH_REUSE_STORED_H
 
-#include "fs/cli/cli.h"
 #include "fs/batch/reuse/rule.h"
+#include "fs/cli/cli.h"
+#include "fs/cli/wait/tasks.h"
 
 struct stored_result {
 	uint64_t ended_us, token;
 	bool is_local; /* it ran on this node */
+	bool has_failed;
 	struct fingerprint files;
 };
 
@@ -26,7 +28,7 @@ struct stored_changes {
 	size_t n;
 };
 
-/* word is a command of `ctl`. fingerprint may be NULL. */
+/* word is a command of `ctl`. token may be 0, and fingerprint NULL. */
 void stored_add_change(struct stored_changes *c, const char *word,
 		       const char *key, uint64_t token,
 		       const char *fingerprint);
@@ -39,8 +41,12 @@ struct stored_counts {
 };
 
 /* Remove the results for which rule_is_earlier(). With keeps_outputs, keep those for
- * which rule_has_output(). */
+ * which rule_has_output() or rule_has_removed(). */
 int stored_forget(const struct cli_mount *m, const struct reuse_view *view,
 		  bool keeps_outputs, struct stored_counts *out);
+
+/* Remove the keys that are not in input, whether they have ended or not. A key that
+ * is running is only cancelled. */
+int stored_drop_others(const struct cli_mount *m, const struct tasks *input);
 
 #endif

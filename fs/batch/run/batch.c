@@ -13,6 +13,7 @@
 #include "fs/cli/keys/adder.h"
 #include "fs/cli/nodes.h"
 #include "fs/batch/reuse/recorder.h"
+#include "fs/batch/reuse/stored.h"
 #include "gossip/base/util.h"
 
 #define NODES_MS 2000 /* for the daemon to list the nodes */
@@ -206,6 +207,18 @@ static void compare(struct map *m)
 		batch_core_compared(&m->core, n - least(n, n_parked));
 }
 
+static void drop_foreign(struct map *m)
+{
+	int rc = stored_drop_others(&m->tracker.c->m, &m->tracker.tasks);
+
+	if (rc < 0) {
+		tracker_fail(&m->tracker, rc);
+		return;
+	}
+	batch_core_dropped(&m->core);
+	compare(m);
+}
+
 /* Set user.ring.batch. An older ring, or another user's queue, always refuses
  * that, and the batch runs without it. Returns 0 or a temporary error. */
 static int mark(const struct cli *c, const char *word)
@@ -323,6 +336,9 @@ static void perform(struct map *m, enum batch_action action)
 	case BATCH_COMPARE:
 		compare(m);
 		break;
+	case BATCH_DROP:
+		drop_foreign(m);
+		break;
 	case BATCH_REFUSE:
 		messages_foreign(&m->messages, m->core.n_foreign);
 		t->status = EX_CONFIG;
@@ -419,9 +435,7 @@ static int sum_up(struct map *m)
 	/* --retry-failed applies only to the input, and there was none. */
 	if (status == EX_OK && n_not_retried > 0 && t->tasks.n == 0)
 		status = EX_USAGE;
-	if (batch_core_is_halted(&m->core) &&
-	    (tracker_left(t) > 0 || !input->is_over))
-		messages_halted(&m->messages);
+	messages_failures(&m->messages, batch_core_is_halted(&m->core));
 	return input->status != 0 ? input->status : status;
 }
 
@@ -430,11 +444,12 @@ int batch_run(struct cli *c, const struct batch *b)
 	static struct map m = {.workers = -1};
 
 	m.batch = b;
-	m.core.config =
-		(struct batch_config){.has_command = b->pool.n_words > 0,
-				      .halt_after = b->halt_after,
-				      .halts_now = b->halts_now,
-				      .timeout_ms = b->pool.timeout_ms};
+	m.core.config = (struct batch_config){
+		.has_command = b->pool.n_words > 0,
+		.drops_foreign = b->is_fresh && b->owns_queue,
+		.halt_after = b->halt_after,
+		.halts_now = b->halts_now,
+		.timeout_ms = b->pool.timeout_ms};
 	m.messages = (struct messages){
 		.batch = b, .tracker = &m.tracker, .results = &m.results};
 	/* Mark the queue first, so that it expires even if a check fails. */

@@ -320,6 +320,8 @@ static void say_how_to_retry(const struct fleet *f)
 		text_puts(&line, " ");
 		quote_for_shell(&line, words->at[i].base);
 	}
+	cli_say(f->verb, "a retry also repeats any item whose output a host "
+			 "has deleted to free disk space");
 	if (f->plan.may_start_over || line.len > HINT_BYTES ||
 	    memchr(line.base, '\n', line.len) != NULL)
 		cli_say(f->verb,
@@ -331,8 +333,6 @@ static void say_how_to_retry(const struct fleet *f)
 			"to retry the failed items, with the same input: "
 			"%.*s",
 			(int)line.len, line.base);
-	cli_say(f->verb, "a retry also repeats any item whose output a host "
-			 "has deleted to free disk space");
 	text_finish(&line);
 }
 
@@ -343,14 +343,23 @@ static bool keeps_files(const struct plan *p, const struct plan_host *h)
 	return h->may_have_files;
 }
 
+static const char *how_to_resume(const struct fleet *f)
+{
+	if (delivery_is_halted(&caller.delivery))
+		return f->plan.may_start_over
+			       ? "; it has halted, so replace --fresh with "
+				 "--retry-failed to resume"
+			       : "; it has halted, so run the same command "
+				 "with --retry-failed to resume";
+	return f->plan.may_start_over
+		       ? "; run the same command without --fresh to resume"
+		       : "; run the same command again to resume";
+}
+
 static void say_what_stays(const struct fleet *f)
 {
 	bool is_kept = f->plan.ending == END_KEEP;
 	bool is_done = f->plan.ending == END_REMOVE;
-	const char *resume =
-		f->plan.may_start_over
-			? "; run the same command without --fresh to resume"
-			: "; run the same command again to resume";
 	struct text hosts = {0};
 
 	logins_put_options(f->logins, &hosts);
@@ -360,8 +369,6 @@ static void say_what_stays(const struct fleet *f)
 		if (keeps_files(&f->plan, &f->plan.hosts[i]))
 			text_printf(&hosts, " %s", f->logins->at[i].host);
 	plan_put_left_out(&f->plan, &hosts);
-	if (is_kept)
-		say_how_to_retry(f);
 	if (is_done && hosts.len > options_len)
 		cli_say(f->verb,
 			"some hosts could not be cleaned up, and may still "
@@ -373,8 +380,10 @@ static void say_what_stays(const struct fleet *f)
 		cli_say(f->verb,
 			"the batch stays on its hosts%s; to drop it: ringfs "
 			"down --batch %s%.*s",
-			is_kept ? " until it expires" : resume, f->dir_id,
-			(int)hosts.len, hosts.base);
+			is_kept ? " until it expires" : how_to_resume(f),
+			f->dir_id, (int)hosts.len, hosts.base);
+	if (is_kept)
+		say_how_to_retry(f);
 	text_finish(&hosts);
 }
 

@@ -104,6 +104,8 @@ static enum batch_action guard(struct batch_core *b)
 		b->n_foreign = 0;
 		return BATCH_COMPARE;
 	}
+	if (is_due && b->config.drops_foreign && !b->guard.has_dropped)
+		return may_take(b, BATCH_DROP) ? BATCH_DROP : BATCH_WAIT;
 	if (is_due && f->is_input_over && b->n_foreign > 0)
 		return BATCH_REFUSE;
 	/* An input such as `tail -f` may neither name the keys nor end. */
@@ -384,6 +386,12 @@ void batch_core_compared(struct batch_core *b, size_t n_foreign)
 	b->guard.compare_ms = b->facts.now_ms + GUARD_MS;
 	if (n_foreign == 0)
 		enter(b, BATCH_REVIEWING);
+}
+
+void batch_core_dropped(struct batch_core *b)
+{
+	b->guard.has_dropped = true;
+	b->guard.due_ms = 0; /* cancelled keys may still have to be released */
 }
 
 void batch_core_renewed(struct batch_core *b, uint64_t keep_s, uint64_t now_ms)

@@ -17,6 +17,7 @@
  * 2. Workers take whatever is in the queue. A batch that was interrupted because
  *    its input was wrong must not be finished by the next one. So GUARDING lasts
  *    until the input has named all unfinished keys, or others work on them.
+ *    --fresh removes the other keys instead, unless the queue has a name.
  * 3. The batch is marked as delivered only after all output has been written.
  * 4. A request is made at most once between two waits, so a request that
  *    fails, or has much to do, cannot starve the others.
@@ -51,8 +52,9 @@ enum batch_action {
 	BATCH_REVIEW,
 
 	BATCH_COMPARE, /* list the queue, and call batch_core_compared() */
-	BATCH_REFUSE,  /* fail because of the n_foreign keys */
-	BATCH_RENEW,   /* repeat the mark, so that the queue does not expire */
+	BATCH_DROP, /* remove keys not in the input; call batch_core_dropped() */
+	BATCH_REFUSE, /* fail because of the n_foreign keys */
+	BATCH_RENEW,  /* repeat the mark, so that the queue does not expire */
 	BATCH_START_WORKERS,
 	BATCH_FINISH_WORKERS, /* let the running commands finish */
 	BATCH_STOP_WORKERS,   /* stop the running commands */
@@ -103,6 +105,7 @@ struct batch_facts {
 
 struct batch_config {
 	bool has_command;    /* otherwise only others run the items */
+	bool drops_foreign;  /* see invariant 2 */
 	unsigned halt_after; /* failures; 0: never */
 	bool halts_now;	     /* halting also stops running commands */
 	uint64_t timeout_ms; /* of a command; 0: none */
@@ -127,6 +130,7 @@ struct batch_core {
 		uint64_t due_ms;     /* dead workers are noticed by then */
 		uint64_t compare_ms; /* the earliest time of the next listing */
 		uint64_t n_tasks, n_left; /* at the last listing */
+		bool has_dropped;
 	} guard;
 	struct {
 		uint64_t at_ms;
@@ -153,6 +157,9 @@ void batch_core_advance(struct batch_core *b);
 
 /* n_foreign keys are waiting or running, and are not in the input so far. */
 void batch_core_compared(struct batch_core *b, size_t n_foreign);
+
+/* BATCH_DROP has succeeded. */
+void batch_core_dropped(struct batch_core *b);
 
 /* The queue was marked. It expires if nothing happens in it for keep_s. */
 void batch_core_renewed(struct batch_core *b, uint64_t keep_s, uint64_t now_ms);

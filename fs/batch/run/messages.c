@@ -56,6 +56,8 @@ static void advise_on_foreign(struct messages *m)
 	else
 		cli_say(begin(m),
 			"to run them, supply the earlier input again");
+	if (b->owns_queue && !b->is_fresh)
+		cli_say(begin(m), "to drop them and start over, add --fresh");
 	if (b->has_temporary_ring)
 		cli_say(begin(m), "to drop them, drop the batch; map prints "
 				  "the command when it exits");
@@ -148,7 +150,7 @@ void messages_reused(struct messages *m)
 	if (r->n_old == m->n_reused)
 		return;
 	m->n_reused = r->n_old;
-	review_tell_reused(&m->results->review, r->n_old, r->n_old_failed > 0);
+	review_tell_reused(&m->results->review, r->n_old);
 }
 
 /* Print and free text. The caller of -S omits what it has heard from another host. */
@@ -298,10 +300,22 @@ void messages_sum_up(struct messages *m, size_t n_not_retried)
 			n_not_retried, queue(m));
 }
 
-void messages_halted(struct messages *m)
+void messages_failures(struct messages *m, bool is_halted)
 {
-	cli_say(begin(m),
-		"halted; the remaining items stay in the queue '%s' until they "
-		"are run or cancelled",
-		queue(m));
+	const char *how = m->batch->is_fresh ? " instead of --fresh" : "";
+	size_t n_old = m->results->n_old_failed;
+
+	if (is_halted)
+		cli_say(begin(m),
+			"halted%s; any remaining items stay in the queue '%s'; "
+			"to continue, run the same command with "
+			"--retry-failed%s",
+			n_old > 0 ? " by failures of an earlier run" : "",
+			queue(m), how);
+	else if (n_old > 0)
+		cli_say(begin(m),
+			"%zu of these failures are from an earlier run; to try "
+			"those items again, run the same command with "
+			"--retry-failed%s",
+			n_old, how);
 }

@@ -53,8 +53,9 @@ void messages_cannot_start(struct messages *m, int rc);
  * n_not_retried: failed keys that --retry-failed did not find in the input. */
 void messages_sum_up(struct messages *m, size_t n_not_retried);
 
-/* Report that --halt has left items unfinished. */
-void messages_halted(struct messages *m);
+/* Print the last line, if --halt has triggered or failures of an earlier run were
+ * reported again. Repeating the command would not help in either case. */
+void messages_failures(struct messages *m, bool is_halted);
 
 /* Warn that the queue's limit on attempts overrides --retries 0. */
 void messages_attempts_limited(const struct cli *c, const struct batch *b,

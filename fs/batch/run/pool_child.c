@@ -47,8 +47,9 @@ static void say_number(const char *begin, int number, const char *end,
 
 static void on_ending(int signo)
 {
-	static const char old[] = " of the results were there already; --fresh "
-				  "runs them again\n";
+	static const char old[] =
+		" of the results were there already, so their commands were "
+		"not run; --fresh runs them\n";
 	static const char left[] = "\nringfs: map: interrupted, with ";
 
 	if (child != 0 && kill(child, SIGQUIT) == 0)
