@@ -6,40 +6,49 @@
 root=$(realpath "$1") || exit 69
 shift
 hash "$1" inotifywait flock getfattr || exit 69
+case $1 in */*) [ -x "$1" ] || { echo "recover.sh: cannot run $1" >&2; exit 69; } ;; esac
 ls "$root/recover" >/dev/null || exit 69
 
-attempt_path() { # of the open key; a daemon before 1.4.0 has only the key's name
-	[ -d "$root/.attempts" ] || { echo "owned/$key"; return; }
-	getfattr --absolute-names --only-values -n user.ring.path /dev/fd/9
+attribute() { # NAME: of the key, whose file is always descriptor 9
+	getfattr --absolute-names --only-values -n "user.ring.$1" /dev/fd/9
 }
 
-take_key() { # unless another worker has it
-	flock -n 9 || return
-	path=$(attempt_path) || return
-	export RINGFS_NOTE="$root/${path%/*}/$key"
+attempt_directory() {
+	if [ -d "$root/.attempts" ]; then
+		path=$(attribute path) && echo "${path%/*}"
+	else # A daemon before 1.4.0 knows a key only by its name.
+		attribute token >/dev/null && echo owned
+	fi
+}
+
+take_key() {
+	flock -n 9 || return # The lock takes the key, unless another worker has it.
+	directory=$(attempt_directory) || return
+	export RINGFS_NOTE="$root/$directory/$key"
 	cat <&9 >"$tmp/note"
 }
 
 work_on_key() { # COMMAND...
+	# The key may be gone. Without "command", that would end the shell.
 	{ command exec 9<"$root/recover/$key"; } 2>/dev/null || return
 	take_key || return
 	argument=$key
 	case $key in -*) argument=./$key ;; esac # It must not look like an option.
-	exec "$@" "$argument" <"$tmp/note" &
-	wait $! || return
+	exec "$@" "$argument" <"$tmp/note" & # In the background, so that traps run at once.
+	wait $! || { flock -u 9 2>/dev/null; return; } # Give the key back as failed.
 	cat <&9 >/dev/null 2>&1 || return # This fails if the key has been lost.
 	rm -f "$RINGFS_NOTE"              # Finish the key.
 }
 
 watch() { # for one second, so that a new mount is noticed
 	inotifywait -t 1 -e create,moved_to "$root/recover"
-	[ $? != 1 ]
+	[ $? != 1 ] # 1 is an error, and 2 a timeout.
 }
 
 queue_is_removed() { # It is missing, and not because the daemon is down.
 	[ ! -d "$root" ] || return
 	grep -qsx ready "${root%/queues/*}/status/state" || return
-	[ ! -d "$root" ]
+	[ ! -d "$root" ] # The daemon may have returned after the first test.
 }
 
 terminate_descendants() { # PID
@@ -56,7 +65,7 @@ stop() {
 	trap '' HUP INT QUIT TERM
 	terminate_descendants $$ 2>/dev/null
 	wait
-	# If a key is ours, give it back without counting a failure.
+	# If a key is ours, or was just being taken, give it back without counting a failure.
 	take_key 2>/dev/null && mv -f "$RINGFS_NOTE" "$root/submit/"
 	exit 0
 }

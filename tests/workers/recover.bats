@@ -56,6 +56,26 @@ start() { # COMMAND...
 	[ "$(grep -cx 'note of k' notes)" = 2 ]
 }
 
+@test "recover.sh takes no key for a command that cannot run, and no stray file" {
+	one_node
+	offer k
+	touch order.sh
+	run -69 "$ROOT/man/examples/recover.sh" "$M" ./order.sh
+	shows a recover k
+	mkdir -p plain/recover
+	touch plain/recover/stray
+	start "$ROOT/man/examples/recover.sh" plain touch ran
+	wait_for 10 grep -q user.ring.token log/workers
+	[ ! -e ran ]
+}
+
+@test "recover.sh gives back the key of a failed command that has left a process behind" {
+	one_node --max-attempts 1
+	offer k
+	start "$ROOT/man/examples/recover.sh" "$M" sh -c 'sleep 600 & exit 1'
+	wait_for 10 shows a parked k
+}
+
 is_alone() { # PROCESS_GROUP: none of its processes runs
 	! pgrep -g "$1" -r D,R,S,T
 }

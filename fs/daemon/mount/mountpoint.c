@@ -231,8 +231,7 @@ static int check_empty(const char *dir, bool was_ours,
 			"in it: choose an empty directory",
 			dir);
 	log_warning("files were written to %s while it was not mounted; they "
-		    "are not keys, and are hidden until it is unmounted. "
-		    "--persistent makes such writes fail",
+		    "are not keys, and are hidden until it is unmounted",
 		    dir);
 	return 0;
 }
