@@ -297,8 +297,10 @@ static int work(void *data, int asked)
 	l->asked = asked;
 	l->children = proc_listen_to_children();
 	l->mount_id = mounts_ring_at(l->dir);
-	int rc = lease_open_daemon(l->dir, &l->daemon);
+	struct text limits = {0};
+	int rc = lease_open_daemon(l->dir, &l->daemon, &limits);
 
+	text_finish(&limits);
 	rc = rc == 0 ? enter(l) : refuse_entry(l, cli_mount_error(l->dir, rc));
 
 	if (rc == EX_OK)

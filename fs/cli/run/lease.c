@@ -43,17 +43,15 @@ int left_read(const char *path, struct left *out)
 	return rc == 0 && len == 0 ? -ENODATA : rc;
 }
 
-int lease_open_daemon(const char *dir, int *fd)
+int lease_open_daemon(const char *dir, int *fd, struct text *limits)
 {
 	char *path = xasprintf("%s/status/limits", dir);
-	struct text limits = {0};
 	int file = open(path, O_RDONLY | O_CLOEXEC);
-	int rc = file < 0 ? -errno : cli_read_fd(file, &limits);
+	int rc = file < 0 ? -errno : cli_read_fd(file, limits);
 
-	*fd = rc == 0 && cli_number_in(limits.base, "persistent") ? file : -1;
+	*fd = rc == 0 && cli_number_in(limits->base, "persistent") ? file : -1;
 	if (file >= 0 && *fd < 0)
 		close(file);
-	text_finish(&limits);
 	free(path);
 	return rc;
 }

@@ -39,8 +39,10 @@ int left_read(const char *path, struct left *out);
  * has ended, and for ever after. Like any call, it blocks while the daemon hangs.
  *
  * Open such a file of the ring at dir, before anything is taken from its daemon.
- * *fd is -1 if the mount is not persistent. 0 or a negative errno. */
-int lease_open_daemon(const char *dir, int *fd);
+ * *fd is -1 if the mount is not persistent. That daemon's status/limits is
+ * appended to limits. 0 or a negative errno. */
+struct text;
+int lease_open_daemon(const char *dir, int *fd, struct text *limits);
 
 /* Return whether that daemon has ended, after waiting at most ms for that. With
  * fd -1, this only waits. */

@@ -45,6 +45,9 @@ struct driver {
 	struct loop *loop;
 	struct pollfd ears[N_EARS];
 	int daemon;	  /* from lease_open_daemon() */
+	/* Its status/limits. A later read could fail, which must not pass for a
+	 * restart grace of 0. */
+	struct text limits;
 	bool has_flushed; /* captures_run() has not seen the end of some output */
 	bool has_warned;      /* of output that is not kept */
 	unsigned said_pauses; /* bit set of enum captures_pause */
@@ -68,7 +71,9 @@ static int open_source(struct driver *d)
 {
 	struct loop *l = d->loop;
 	int daemon = -1;
-	int rc = lease_open_daemon(l->dir, &daemon);
+
+	d->limits.len = 0;
+	int rc = lease_open_daemon(l->dir, &daemon, &d->limits);
 
 	if (rc == 0)
 		rc = l->source->open(l);
@@ -93,12 +98,12 @@ static int open_source(struct driver *d)
 static void set_lease(const struct driver *d)
 {
 	struct loop *l = d->loop;
-	uint64_t lease_ms = work_limit(l->dir, "lease_ms");
-	uint64_t grace_ms = work_limit(l->dir, "restart_grace_ms");
+	uint64_t lease_ms = cli_number_in(d->limits.base, "lease_ms");
+	uint64_t grace_ms = cli_number_in(d->limits.base, "restart_grace_ms");
 	uint64_t keep_ms = grace_ms > lease_ms ? grace_ms : lease_ms;
 	uint64_t notice_ms = stop_notice_ms(keep_ms);
 
-	l->is_reserve_short = work_limit(l->dir, "reserve_ms") == 0;
+	l->is_reserve_short = cli_number_in(d->limits.base, "reserve_ms") == 0;
 	l->core.terms.grace_ms = grace_ms;
 	l->core.terms.stop_ms = PROC_GRACE_MS;
 	supervisor_set_lease(
@@ -501,6 +506,7 @@ static void driver_finish(struct driver *d)
 	pool_core_finish(&l->core);
 	captures_destroy(l->captures);
 	text_finish(&l->left);
+	text_finish(&d->limits);
 	free(l->node);
 	close_ear(&d->ears[EAR_SIGNALS]);
 	close_ear(&d->ears[EAR_CHILDREN]);
