@@ -280,7 +280,10 @@ int tree_entry(struct tree *t, const struct dir *d, uint64_t id,
 		e->generation = t->generation.number;
 	if (d->flags & DIR_VIEW)
 		generation_renew(&t->generation, id, e->ino);
-	if (d->below != NULL && !(d->flags & DIR_UNLISTED))
+	/* The next daemon of a persistent mount knows no subdirectory until it is
+	 * looked up. */
+	if (d->below != NULL && !(d->flags & DIR_UNLISTED) &&
+	    t->journal == NULL)
 		e->entry_timeout = CACHED_S;
 	e->attr_timeout = tree_attr_timeout(d);
 	return rc;

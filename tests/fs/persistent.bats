@@ -164,6 +164,15 @@ one_node_elsewhere() {
 	[ "$(cat "$M/model/m")" = 1 ]
 }
 
+@test "a command that was called before a restart can be called again" {
+	one_node --persistent
+	for _ in before after; do
+		spawn "$RINGFS_BIN" serve greet -- echo hello
+		wait_for 10 ringfs call greet k </dev/null
+		restart
+	done
+}
+
 @test "callers that wait, in a request or in poll, are woken when the daemon dies" {
 	one_node --persistent
 	mkdir "$M/queues/q"
