@@ -44,7 +44,7 @@ enum ear {
 struct driver {
 	struct loop *loop;
 	struct pollfd ears[N_EARS];
-	int daemon;	  /* from lease_open_daemon() */
+	int daemon; /* from lease_open_daemon() */
 	/* Its status/limits. A later read could fail, which must not pass for a
 	 * restart grace of 0. */
 	struct text limits;
