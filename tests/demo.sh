@@ -2,9 +2,9 @@
 # SPDX-License-Identifier: MIT
 # Usage: tests/demo.sh [PICTURE | --by-hand]
 #
-# Starts three nodes on 127.0.0.1. One claims keys and is killed, and recover.sh
-# finishes its work on the others. Then the nodes share a batch, and the same node is
-# killed again. The demo takes a few seconds and cleans up, even if it is interrupted.
+# Starts three nodes on 127.0.0.1. One claims keys and is killed, and the recovery loop
+# of README.md finishes its work on the others. Then the nodes share a batch, and the same
+# node is killed again. The demo takes a few seconds and cleans up, even if it is interrupted.
 #
 # With PICTURE, the output is also drawn into that file: `make demo PICTURE=man/demo.svg`
 # updates the picture in README.md. --by-hand only prints commands for the user to try.
@@ -78,6 +78,7 @@ clean_up() {
 	for id in $NODES; do
 		wait_for 5 "node $id stops" is_gone "$id"
 		! grep -q " $D/$id " /proc/self/mounts ||
+			"$RINGFS_BIN" umount "$D/$id" 2>/dev/null ||
 			fusermount3 -uz "$D/$id"
 	done
 	for pid in "${workers[@]}"; do
@@ -95,14 +96,14 @@ free_ports() { # three that nobody listens at just now
 	done
 }
 
-# What the workers do with each key, whose note is their standard input.
+# The loop of README.md, for any mount as its working directory, and the commands.
 make_worker() {
 	mkdir "$D/bin"
 	ln -s "$RINGFS_BIN" "$D/bin/ringfs"
-	cp man/examples/recover.sh "$D"
-	cat >"$D/bin/pack" <<-'EOT'
+	sed -n '/^    inotifywait -m/,/^    done$/ { s/^    //; s|n1/||g; p; }' README.md >"$D/loop"
+	cat >"$D/bin/ship" <<-'EOT'
 		#!/bin/sh
-		echo "$1 resumes $2: $(cat)"
+		echo "${PWD##*/} resumes $1: $(cat "owned/$1")"
 	EOT
 	cat >"$D/bin/square" <<-'EOT'
 		#!/bin/sh
@@ -110,7 +111,7 @@ make_worker() {
 		sleep 0.3
 		echo $(($1 * $1))
 	EOT
-	chmod +x "$D/bin/pack" "$D/bin/square"
+	chmod +x "$D/bin/ship" "$D/bin/square"
 }
 
 start() { # COMMAND: in the background, in a process group of its own
@@ -125,9 +126,8 @@ n3_has_a_result() { # ... and is in the middle of the next
 	(($(grep -cx n3 "$D/squared") >= 2))
 }
 
-waits() { # WORKER: one of its processes has the directory open
-	pgrep -g "$1" | sed 's|.*|/proc/&/fd|' |
-		xargs -r sh -c 'find "$@" -lname "*/recover"' sh | grep -q .
+waits() { # WORKER: one of its processes has an inotify watch
+	pgrep -g "$1" | sed 's|.*|/proc/&/fdinfo|' | xargs -r grep -rq '^inotify wd:'
 }
 
 all_finished() {
@@ -171,16 +171,17 @@ mapfile -t ports < <(free_ports)
 for k in 1 2 3; do configure $k; done
 
 say "Three nodes, all on this machine, mount one ring."
-run 'for n in n1 n2 n3; do ringfs mount --config $n.conf $n; done'
+run 'for n in n1 n2 n3; do ringfs mount --persistent --config $n.conf $n; done'
 wait_for 10 "three voters" grep -qx 'voters 3' "$D/n1/status/quorum"
 
 say "n3 claims four orders and records its progress. Nobody else can claim them."
 run 'touch n3/keys/order-{1..4}'
-run 'for k in n3/owned/*; do echo "charged, not yet packed" > $k; done'
+run 'for k in n3/owned/*; do echo "charged, not yet shipped" > $k; done'
 run 'touch n1/keys/order-1' 1
 
 say "The others wait for work, with inotifywait."
-for id in n1 n2; do start "sh recover.sh $id pack $id"; done
+run 'cat loop'
+for id in n1 n2; do start "cd $id && sh ../loop"; done
 for pid in "${workers[@]}"; do wait_for 5 "a worker" waits "$pid"; done
 
 say "n3 dies."
@@ -193,7 +194,7 @@ say "All four orders were finished $took ms later."
 run 'ringfs ring -m n1'
 
 say "n3 is back. Now a batch: the same command on each node."
-run 'ringfs mount --config n3.conf n3'
+run 'ringfs mount --persistent --config n3.conf n3'
 for id in n3 n2 n1; do start "seq 18 | ringfs map -m $id -j1 -k -- square > $id.out"; done
 wait_for 20 "n3 works on the batch" n3_has_a_result
 

@@ -274,7 +274,7 @@ demo_is_gone() { # FOLDER: no files, mounts and processes are left
 	mkdir "$BATS_TEST_TMPDIR/tmp"
 	TMPDIR=$BATS_TEST_TMPDIR/tmp run -0 "$ROOT/tests/demo.sh" \
 		"$BATS_TEST_TMPDIR/demo.svg" 3>&-
-	[[ $output == *" resumes order-1: charged, not yet packed"* ]]
+	[[ $output == *" resumes order-1: charged, not yet shipped"* ]]
 	# The nodes and the times differ between runs.
 	diff <(sed 's/[0-9][0-9]*/0/g' "$ROOT/man/demo.svg") \
 		<(sed 's/[0-9][0-9]*/0/g' "$BATS_TEST_TMPDIR/demo.svg")
