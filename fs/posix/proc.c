@@ -84,11 +84,7 @@ uint64_t proc_stat(pid_t tid, enum proc_field field)
 	char text[2048];
 
 	proc_read(tid, "stat", text, sizeof(text));
-	const char *at = strrchr(text, ')'); /* the end of field 2 */
-
-	for (unsigned i = 2; at != NULL && i < field; i++)
-		at = strchr(at + 1, ' ');
-	return at != NULL ? strtoull(at, NULL, 10) : 0;
+	return proc_stat_number(text, field);
 }
 
 bool proc_shares_files(pid_t a, pid_t b)

@@ -22,6 +22,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "gossip/base/proc_stat.h"
+
 /* Open the file or directory /proc/TID/NAME. Returns -1 on failure. */
 int proc_open(pid_t tid, const char *name);
 
@@ -35,13 +37,7 @@ ssize_t proc_readlink(pid_t tid, const char *name, char *text, size_t size);
 /* Get the command name of the thread tid. Returns false if it is not known. */
 bool proc_name(pid_t tid, char name[PROC_NAME_SIZE]);
 
-/* Fields of /proc/TID/stat, numbered as in proc(5). */
-enum proc_field {
-	PROC_START_TIME = 22,
-	PROC_EXIT_CODE = 52, /* 0 without the right to trace the thread */
-};
-
-/* Return a field, or 0 if it is not known. */
+/* Return a field of /proc/TID/stat, or 0 if it is not known. */
 uint64_t proc_stat(pid_t tid, enum proc_field field);
 
 /* Return whether two threads have the same table of descriptors. */
