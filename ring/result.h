@@ -79,7 +79,8 @@ bool ring_key_is_failing(const struct ring_key *key);
 /* May the key have brought down its worker or node, and other keys with it? */
 bool ring_cause_is_crash(enum ring_cause cause);
 
-/* Name a result or a cause as in ringfs-tree(5). RING_CAUSE_NONE gives NULL. */
+/* Name a result or a cause as in ringfs-attributes(5).
+ * RING_CAUSE_NONE gives NULL. */
 const char *ring_result_name(enum ring_result result);
 const char *ring_cause_name(enum ring_cause cause);
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: MIT
-# The tree of queues (ringfs-tree.5), through plain system calls.
+# The tree of queues (ringfs-queue.5), through plain system calls.
 # shellcheck disable=SC2016 # inner shells and perl have their own variables
 
 load ../helper
