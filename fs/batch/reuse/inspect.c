@@ -14,6 +14,7 @@
 
 #include "fs/cli/cli.h"
 #include "fs/cli/proc.h"
+#include "fs/daemon/mount/mounts.h"
 #include "gossip/base/util.h"
 
 #define HEAD_BYTES  (1 << 20) /* of a shared file that are hashed */
@@ -37,39 +38,33 @@ static uint32_t node;
 
 /* ---- Disks ---- */
 
-/* Fill in d if line, from mountinfo, is its mount. A disk is one directory of a
- * file server, or of a device of this running kernel, at one mount point. */
-static void identify(struct disk *d, char *line, const char *boot)
-{
-	enum {
-		MOUNT,
-		PARENT,
-		DEVICE,
-		ROOT,
-		POINT,
-		N_FIELDS
-	};
-	char *tail = strstr(line, " - "), *fields[N_FIELDS], device[32];
+struct disk_search {
+	struct disk *disk;
+	const char *boot;
+};
 
-	for (size_t i = 0; i < N_FIELDS; i++)
-		if ((fields[i] = strsep(&line, " ")) == NULL)
-			return;
+/* Fill in the disk if m is its mount. A disk is one directory of a file server,
+ * or of a device of this running kernel, at one mount point. */
+static bool identify(void *data, const struct mounted *m)
+{
+	const struct disk_search *search = data;
+	struct disk *d = search->disk;
+	char device[32];
+
 	snprintf(device, sizeof(device), "%u:%u", d->major, d->minor);
-	if (tail == NULL ||
-	    (d->mount != 0 ? strtoull(fields[MOUNT], NULL, 10) != d->mount
-			   : strcmp(fields[DEVICE], device) != 0))
-		return;
-	tail += strlen(" - ");
-	const char *type = strsep(&tail, " "), *source = strsep(&tail, " ");
-	bool is_remote = source != NULL &&
-			 fnmatch(NETWORK_TYPES, type, FNM_EXTMATCH) == 0;
-	char *name = xasprintf("%s %s %s %s", is_remote ? "" : boot,
-			       is_remote ? source : fields[DEVICE],
-			       fields[ROOT], fields[POINT]);
+	if (d->mount != 0 ? (uint64_t)m->id != d->mount
+			  : strcmp(m->device, device) != 0)
+		return false;
+	bool is_remote = fnmatch(NETWORK_TYPES, m->type, FNM_EXTMATCH) == 0;
+	char *name = xasprintf("%s %s %s %s", is_remote ? "" : search->boot,
+			       is_remote ? m->source : m->device, m->root,
+			       m->escaped_dir);
 
 	d->id = fingerprint_id(name);
-	d->keeps_inodes = fnmatch(RENUMBERING_TYPES, type, FNM_EXTMATCH) != 0;
+	d->keeps_inodes =
+		fnmatch(RENUMBERING_TYPES, m->type, FNM_EXTMATCH) != 0;
 	free(name);
+	return d->id != 0;
 }
 
 static struct disk disk_of(const struct statx *st)
@@ -80,17 +75,14 @@ static struct disk disk_of(const struct statx *st)
 							      : 0,
 			 .major = st->stx_dev_major,
 			 .minor = st->stx_dev_minor};
-	struct text mounts = {0}, boot = {0};
+	struct text boot = {0};
 
 	for (size_t i = 0; i < least(n_seen, DISKS_MAX); i++)
 		if (known[i].mount == d.mount && known[i].major == d.major &&
 		    known[i].minor == d.minor)
 			return known[i];
-	if (cli_read_file(-1, "/proc/sys/kernel/random/boot_id", &boot) == 0 &&
-	    cli_read_file(-1, "/proc/self/mountinfo", &mounts) == 0)
-		for (char *rest = mounts.base; rest != NULL && d.id == 0;)
-			identify(&d, strsep(&rest, "\n"), boot.base);
-	text_finish(&mounts);
+	if (cli_read_file(-1, "/proc/sys/kernel/random/boot_id", &boot) == 0)
+		mounts_each(identify, &(struct disk_search){&d, boot.base});
 	text_finish(&boot);
 	known[n_seen++ % DISKS_MAX] = d;
 	return d;

@@ -6,6 +6,8 @@
 #include <string.h>
 #include <sys/sysmacros.h>
 
+#include "gossip/base/util.h"
+
 /* Decode octal escapes, such as \040 for a space, in place. */
 static void unescape(char *s)
 {
@@ -28,7 +30,7 @@ static void unescape(char *s)
  *   id parent device root dir options [tag...] - type source super-options
  *
  * The owner is only looked for in the last field, because any user can choose
- * the source. */
+ * the source. The caller frees m->dir. */
 static bool parse(char *line, struct mounted *m)
 {
 	char *words[5], *rest = line, *word;
@@ -47,7 +49,10 @@ static bool parse(char *line, struct mounted *m)
 		.id = atoi(words[0]),
 		.device = words[2],
 		.root = words[3],
-		.dir = words[4],
+		.dir = xstrdup(words[4]),
+		.escaped_dir = words[4],
+		.type = type,
+		.source = source,
 		.is_ring = strcmp(type, "fuse.ringfs") == 0,
 		.is_of_batch = strcmp(source, MOUNTS_BATCH_SOURCE) == 0,
 		.owner = owner != NULL ? (uid_t)strtoul(owner + 8, NULL, 10)
@@ -66,7 +71,10 @@ void mounts_each(bool (*each)(void *data, const struct mounted *m), void *data)
 	while (f != NULL && !found && getline(&line, &cap, f) > 0) {
 		struct mounted m;
 		line[strcspn(line, "\n")] = '\0';
-		found = parse(line, &m) && each(data, &m);
+		if (!parse(line, &m))
+			continue;
+		found = each(data, &m);
+		free(m.dir);
 	}
 	free(line);
 	if (f != NULL)

@@ -16,6 +16,8 @@ struct mounted {
 	char *device; /* "major:minor": the same wherever it is mounted */
 	char *root;   /* which part of the file system is mounted */
 	char *dir;    /* mountpoint */
+	/* As the kernel lists them: with escapes such as \040 for a space. */
+	const char *escaped_dir, *type, *source;
 	bool is_ring, is_of_batch;
 	uid_t owner; /* the user who mounted it, if it is a ring */
 };
