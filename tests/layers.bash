@@ -124,14 +124,14 @@ below=(ring/{ring,queues,shards}.h gossip/{gossip,line}.h fs/text fs/log/log.h
 	fs/cluster/{cluster,peers}.h fs/{vfs,posix})
 room fs/vfs ring/{ring,queues}.h fs/herald/herald.h fs/log/log.h
 room fs/posix ring/{ring,queues}.h fs/log/log.h fs/vfs
-room fs/fuse ring/{ring,queues}.h fs/{vfs,posix}
+room fs/workarounds ring/{ring,queues}.h fs/log/log.h fs/{vfs,posix}
+room fs/fuse ring/{ring,queues}.h fs/{vfs,posix} fs/workarounds/workarounds.h
 room fs/election "${below[@]}"
 room fs/status "${below[@]}" fs/herald/herald.h fs/election/elect.h
 room fs/values "${below[@]}"
 room fs/rpc "${below[@]}" fs/status/status.h
 room fs/output "${below[@]}" fs/rpc/lines.h
-room fs/edit "${below[@]}"
-room fs/keys "${below[@]}" fs/status/status.h fs/output fs/edit
+room fs/keys "${below[@]}" fs/status/status.h fs/output fs/workarounds/workarounds.h
 room fs/ctl "${below[@]}" fs/status/status.h fs/election/elect.h fs/keys \
 	fs/output/brief.h
 
