@@ -51,16 +51,22 @@ static size_t read_start(pid_t tid, const char *file, char *text, size_t size)
 }
 
 /* A script called "install" has that command name, too. Its executable tells them
- * apart, if we are allowed to see it. */
-static bool runs_other_binary(pid_t tid, const char *binary)
+ * apart. If we may not see that, the first word of the command line takes its place:
+ * for a script, the kernel puts the interpreter there. */
+static bool runs_other_binary(pid_t tid, const struct known_program *k)
 {
-	char target[PATH_MAX];
+	char path[PATH_MAX];
+	bool has_executable =
+		proc_readlink(tid, "exe", path, sizeof(path)) >= 0;
 
-	if (proc_readlink(tid, "exe", target, sizeof(target)) < 0)
+	if (!has_executable &&
+	    read_start(tid, "cmdline", path, sizeof(path)) == 0)
 		return false;
-	const char *name = strrchr(target, '/');
+	const char *name = basename(path);
 
-	return name != NULL && strstr(name, binary) == NULL &&
+	if (!has_executable && strcmp(name, k->name) == 0) /* such as "view" */
+		return false;
+	return strstr(name, k->binary) == NULL &&
 	       strstr(name, "busybox") == NULL &&
 	       strstr(name, "coreutils") == NULL;
 }
@@ -86,8 +92,7 @@ static enum program identify(pid_t tid)
 	    (strcmp(name, "tar") == 0 && tar_may_delete(tid)))
 		return PROGRAM_OTHER;
 	for (const struct known_program *k = known; k->name != NULL; k++)
-		if (strcmp(name, k->name) == 0 &&
-		    !runs_other_binary(tid, k->binary))
+		if (strcmp(name, k->name) == 0 && !runs_other_binary(tid, k))
 			return k->program;
 	return PROGRAM_OTHER;
 }
