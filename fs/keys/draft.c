@@ -514,8 +514,7 @@ static void on_closed(struct call *c, const struct closer *closer)
 	struct draft *d = c->handle->data;
 	enum closing how = producers_close(&d->producers, closer);
 
-	if (how == CLOSING_REDIRECTS)
-		workarounds_notify(c, WORKAROUNDS_REDIRECTED);
+	workarounds_close(c, how, d->producers.is_written);
 	if (how == CLOSING_KILLED && d->error == 0)
 		d->error = -ESTALE;
 	if (how == CLOSING_WHOLE && d->is_partial && !d->is_torn) {

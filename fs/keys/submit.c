@@ -169,8 +169,7 @@ static void on_closed(struct call *c, const struct closer *closer)
 	enum closing how = producers_close(&s->producers, closer);
 	bool has_key = ring_find_id(c->tree->ring, c->handle->id) != NULL;
 
-	if (how == CLOSING_REDIRECTS)
-		workarounds_notify(c, WORKAROUNDS_REDIRECTED);
+	workarounds_close(c, how, s->producers.is_written);
 	if (how == CLOSING_KILLED && s->error == 0)
 		s->error = -ESTALE;
 	if (!has_key)

@@ -11,10 +11,11 @@
 #include "gossip/base/util.h"
 
 #define LIFETIME_MS  10000
-#define RECORDS_MAX  4096     /* beyond that, the oldest ends early */
-#define TID_MASK     0x3fffff /* Linux has at most 2^22 threads */
-#define TAG_RECORD   1	      /* in an upgrade */
-#define COPY_LOOKUPS 3	      /* two by stat(2), and one by open(2) */
+#define RECORDS_MAX  4096	/* beyond that, the oldest ends early */
+#define TID_MASK     0x3fffff	/* Linux has at most 2^22 threads */
+#define TAG_RECORD   1		/* in an upgrade */
+#define COPY_LOOKUPS 3		/* two by stat(2), and one by open(2) */
+#define CREATED_INO  UINT64_MAX /* stands for any node id but that of a stub */
 
 /* What a change of mode does to a record. An upgrade saves these numbers. */
 enum stage {
@@ -29,10 +30,13 @@ struct last_file {
 	uid_t uid;
 	uint32_t queue;
 	char *name;
+	uint64_t handle;    /* the number of the open file */
+	bool refuses_times; /* it was closed without a write */
 	bool is_submission;
-	bool is_exclusive; /* it was created with O_EXCL */
-	bool is_copy;	   /* see count_lookup() */
-	bool is_masked;	   /* the umask alone makes a new file private */
+	bool is_exclusive;    /* it was created with O_EXCL */
+	bool is_copy;	      /* see count_lookup() */
+	bool is_certain_copy; /* even if one lookup was counted twice */
+	bool is_masked;	      /* the umask alone makes a new file private */
 	enum stage stage;
 	uint64_t until_ms;
 	UT_hash_handle hh; /* by tid, oldest first */
@@ -101,22 +105,65 @@ static unsigned count_lookup(pid_t tid, const char *name, unsigned n)
 	return total;
 }
 
+/* What the kernel has cached for a name in submit/. If a lookup has another result, the
+ * kernel drops its entry and repeats the lookup, which must not be counted twice. */
+struct cached_entry {
+	uint64_t hash;
+	fuse_ino_t ino;	   /* 0: nothing */
+	bool is_uncertain; /* an entry in this slot was overwritten */
+};
+
+static struct cached_entry *cached_entry_of(uint32_t queue, const char *name)
+{
+	static struct cached_entry by_name[RECORDS_MAX];
+	uint64_t hash = hash_bytes(name, strlen(name)) ^ queue;
+	struct cached_entry *e = &by_name[hash % RECORDS_MAX];
+
+	if (e->hash != hash)
+		*e = (struct cached_entry){hash, 0,
+					   e->is_uncertain || e->ino != 0};
+	return e;
+}
+
 void last_file_record(const struct call *c)
 {
 	struct last_file *r = add_record(c->tree, holder_of(c, c->name));
+	unsigned n_lookups = count_lookup(c->pid, c->name, 0);
 
 	r->uid = c->uid;
 	r->queue = c->queue;
 	r->name = xstrdup(c->name);
 	r->is_submission = c->dir->which == TREE_SUBMIT;
+	r->handle = c->handle->number;
 	r->is_exclusive = c->fi.flags & O_EXCL;
-	r->is_copy = count_lookup(c->pid, c->name, 0) >= COPY_LOOKUPS;
+	r->is_copy = n_lookups >= COPY_LOOKUPS;
 	r->is_masked =
 		c->req == NULL || (~fuse_req_ctx(c->req)->umask & 066) == 0;
 	if ((c->mode & 077) == 0 && !r->is_exclusive &&
 	    (r->is_copy || !r->is_submission))
 		r->stage = STAGE_PRIVATE;
 	r->until_ms = boot_ms() + LIFETIME_MS;
+	if (!r->is_submission)
+		return;
+	struct cached_entry *cached = cached_entry_of(c->queue, c->name);
+
+	cached->ino = CREATED_INO;
+	r->is_certain_copy =
+		n_lookups >= COPY_LOOKUPS + (cached->is_uncertain ? 1U : 0U);
+}
+
+/* The search starts with the newest record, which is the most likely one.
+ * A shared record stays as it is: touch(1) needs it while its file is still open. */
+void last_file_on_close(const struct call *c, bool is_written)
+{
+	struct last_file *r = *records_of(c->tree);
+
+	if (r != NULL)
+		r = ELMT_FROM_HH(r->hh.tbl, r->hh.tbl->tail);
+	while (r != NULL && r->handle != c->handle->number)
+		r = r->hh.prev;
+	if (r != NULL && r->tid > 0)
+		r->refuses_times = !is_written && !r->is_certain_copy;
 }
 
 static struct last_file *find_record(struct tree *t, pid_t tid)
@@ -124,7 +171,12 @@ static struct last_file *find_record(struct tree *t, pid_t tid)
 	struct last_file *r = NULL;
 
 	HASH_FIND(hh, *records_of(t), &tid, sizeof(tid), r);
-	return r != NULL && boot_ms() < r->until_ms ? r : NULL;
+	if (r == NULL || boot_ms() >= r->until_ms)
+		return NULL;
+	/* The program is known during the lookup, but not during the setattr. */
+	if (program_of(tid) != PROGRAM_OTHER)
+		r->refuses_times = false;
+	return r;
 }
 
 static bool is_for(const struct last_file *r, uint32_t queue, const char *name)
@@ -144,6 +196,8 @@ bool last_file_allows(const struct call *c, const struct ring_key *key,
 		c->tree, holder_of(c, key != NULL ? key->name : ""));
 
 	if (r == NULL || r->uid != c->uid ||
+	    (r->refuses_times &&
+	     to_set & (FUSE_SET_ATTR_ATIME | FUSE_SET_ATTR_MTIME)) ||
 	    to_set & (FUSE_SET_ATTR_SIZE | FUSE_SET_ATTR_ATIME_NOW |
 		      FUSE_SET_ATTR_MTIME_NOW))
 		return false;
@@ -199,12 +253,11 @@ bool last_file_may_open(const struct call *c)
 		       O_WRONLY;
 }
 
-fuse_ino_t last_file_lookup(struct tree *t, const struct node *at,
+static fuse_ino_t find_stub(struct tree *t, const struct node *at,
 			    const char *name, pid_t tid, bool is_shown)
 {
 	const struct last_file *r = find_record(t, tid);
 
-	count_lookup(tid, name, 1);
 	if (r == NULL || !r->is_submission || !is_for(r, at->queue, name))
 		return 0;
 	/* With such a umask, the thread may be done, and be asking whether it can
@@ -220,6 +273,19 @@ fuse_ino_t last_file_lookup(struct tree *t, const struct node *at,
 	if (!program_may_set_attributes(tid, r->is_exclusive || r->is_copy))
 		return 0;
 	return tree_ino_of(TREE_SUBMIT, stub_of(r));
+}
+
+fuse_ino_t last_file_lookup(struct tree *t, const struct node *at,
+			    const char *name, pid_t tid, bool is_shown)
+{
+	fuse_ino_t ino = find_stub(t, at, name, tid, is_shown);
+	struct cached_entry *cached = cached_entry_of(at->queue, name);
+	bool is_repeated = cached->ino != 0 && cached->ino != ino;
+
+	cached->ino = is_repeated ? 0 : ino;
+	if (!is_repeated)
+		count_lookup(tid, name, 1);
+	return ino;
 }
 
 bool last_file_needs_program(struct tree *t, const struct request *r, pid_t tid)
@@ -253,6 +319,9 @@ void last_file_save(struct tree *t, struct buf *out)
 		buf_u64(&one, r->until_ms);
 		buf_u8(&one, r->is_masked);
 		buf_u8(&one, (uint8_t)r->stage);
+		buf_u64(&one, r->handle);
+		buf_u8(&one, r->refuses_times);
+		buf_u8(&one, r->is_certain_copy);
 		field_put_nested(&fields, TAG_RECORD, &one);
 		free(one.base);
 	}
@@ -278,7 +347,12 @@ void last_file_load(struct tree *t, struct bytes_in *in)
 		if (bytes_left(&f.value) > 0) { /* since 1.4.0 */
 			r->is_masked = bytes_u8(&f.value) != 0;
 			r->stage = bytes_u8(&f.value);
+			r->handle = bytes_u64(&f.value);
+			r->refuses_times = bytes_u8(&f.value) != 0;
+			r->is_certain_copy = bytes_u8(&f.value) != 0;
 		}
+		if (r->is_submission)
+			cached_entry_of(r->queue, r->name)->ino = CREATED_INO;
 		in->bad |= f.value.bad;
 	}
 }

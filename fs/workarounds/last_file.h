@@ -12,6 +12,10 @@
  * A record ends with the change of mode, which these programs make last, or after
  * 10 seconds.
  *
+ * A producer may also set the times to learn whether the name exists, and create an
+ * empty file if that fails. Success would lose its submission. So after the close of a
+ * file that was never written, only a recognized copy may set the times.
+ *
  * A copy may also be created private, get its mode first, and then be examined and
  * opened to get its owner and times, as by the cp of uutils. Such a thread is
  * "finishing" after the change of mode: it keeps its record, and its stub
@@ -24,6 +28,9 @@
 /* The caller of c has created c->name. This replaces its previous record. */
 void last_file_record(const struct call *c);
 void last_file_forget(struct tree *t, pid_t tid);
+
+/* Some thread closes c->handle, a file in submit/. */
+void last_file_on_close(const struct call *c, bool is_written);
 
 /* The caller of c has tried to create the existing key c->id: end its record. */
 void last_file_on_duplicate(const struct call *c);

@@ -152,9 +152,6 @@ void workarounds_notify(const struct call *c, enum workarounds_event event)
 	case WORKAROUNDS_CREATED:
 		last_file_record(c);
 		break;
-	case WORKAROUNDS_REDIRECTED: /* a shell sets no attributes afterwards */
-		last_file_forget(c->tree, c->pid);
-		break;
 	case WORKAROUNDS_UNLINKED:
 		undo_confirm(c);
 		break;
@@ -162,6 +159,15 @@ void workarounds_notify(const struct call *c, enum workarounds_event event)
 		replace_on_refused_move(c);
 		break;
 	}
+}
+
+void workarounds_close(const struct call *c, enum closing how, bool is_written)
+{
+	if (how ==
+	    CLOSING_REDIRECTS) /* a shell sets no attributes afterwards */
+		last_file_forget(c->tree, c->pid);
+	else
+		last_file_on_close(c, is_written);
 }
 
 /* Each table lives in the tree_data() of one directory, and an upgrade passes it on

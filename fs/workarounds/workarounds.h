@@ -7,6 +7,7 @@
 #ifndef FS_WORKAROUNDS_WORKAROUNDS_H
 #define FS_WORKAROUNDS_WORKAROUNDS_H
 
+#include "fs/posix/producers.h"
 #include "fs/vfs/vfs.h"
 
 /* ---- Hooks that may take over a request; they then return true ---- */
@@ -77,12 +78,14 @@ fuse_ino_t workarounds_lookup_stub(struct tree *t, const struct node *at,
 
 enum workarounds_event {
 	WORKAROUNDS_CREATED,	  /* c has created and opened c->name */
-	WORKAROUNDS_REDIRECTED,	  /* c is the close before a shell writes */
 	WORKAROUNDS_UNLINKED,	  /* c has ended the key c->name */
 	WORKAROUNDS_MOVE_REFUSED, /* c may not rename from c->dir to c->to */
 };
 
 void workarounds_notify(const struct call *c, enum workarounds_event event);
+
+/* c closes a descriptor of a file in submit/. */
+void workarounds_close(const struct call *c, enum closing how, bool is_written);
 
 /* Save or load the state that an upgrade passes on with the directory dir. */
 void workarounds_save(struct tree *t, enum tree_dir dir, struct buf *out);

@@ -67,6 +67,10 @@ void workarounds_notify(const struct call *c, enum workarounds_event event)
 {
 }
 
+void workarounds_close(const struct call *c, enum closing how, bool is_written)
+{
+}
+
 void workarounds_save(struct tree *t, enum tree_dir dir, struct buf *out)
 {
 }

@@ -147,6 +147,28 @@ begin_copy() {
 	[ -z "$(ls -A "$Q/keys")" ]
 }
 
+@test "a script is told from install and vim if the daemon may not see its executable" {
+	need root setpriv perl vim
+	ON="setpriv --bounding-set -sys_ptrace"
+	start_with_queue
+	mkdir scripts
+	for name in install cp view; do
+		printf '#!%s\nunlink @ARGV or die' "$(command -v perl)" >scripts/$name
+		chmod +x scripts/$name
+		touch "$Q/owned/k"
+		scripts/$name "$Q/owned/k"
+		[ ! -e "$Q/keys/k" ]
+	done
+	ringfs submit -Q q --note wrong k
+	id=$(stat -c %i "$Q/keys/k")
+	"$(command -v install)" fixed "$Q/keys/k"
+	[ "$(<"$Q/recover/k")" = right ]
+	ln -s "$(command -v vim)" ex # this name is not part of the executable's
+	./ex -N -u NONE -i NONE -s -c s/right/edited/ -c w! -c q! "$Q/keys/k" </dev/null
+	[ "$(<"$Q/recover/k")" = edited ]
+	[ "$(stat -c %i "$Q/keys/k")" = "$id" ]
+}
+
 @test "only those who may retry a parked job may correct it" {
 	need root setpriv
 	chmod a+x "$BATS_RUN_TMPDIR"
@@ -215,6 +237,25 @@ check_copies() { # [hidden]
 	check_copies hidden
 	mkdir "$M/queues/plain"
 	check_exclusive "$M/queues/plain"
+}
+
+check_times() {
+	need python3
+	start_with_queue
+	ringfs queue again again=1
+	python3 "$BATS_TEST_DIRNAME/times.py" "$M"
+	python3 "$BATS_TEST_DIRNAME/times.py" "$Q"
+	python3 "$BATS_TEST_DIRNAME/times.py" "$M/queues/again" again
+}
+
+@test "setting the times of an empty submission fails, unless it is a copy" {
+	check_times
+}
+
+@test "setting the times of an empty submission fails if the daemon may not trace the caller" {
+	need root setpriv
+	ON="setpriv --bounding-set -sys_ptrace"
+	check_times
 }
 
 @test "rm -rf logs who discarded how many keys, and finishing a key logs nothing" {
