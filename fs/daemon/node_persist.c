@@ -273,7 +273,11 @@ bool node_persist_is_ready(const struct node *n)
 
 void node_persist_run(struct node *n)
 {
-	if (n->persist != NULL && journal_is_long(&n->persist->journal))
+	if (n->persist == NULL)
+		return;
+	if (n->term_ms != 0)
+		n->persist->journal.keeps_entries = true;
+	else if (journal_is_long(&n->persist->journal))
 		rewrite_journal(n);
 }
 

@@ -41,6 +41,9 @@ struct journal {
 	int fd;		   /* -1: records are collected in bytes */
 	struct buf bytes;  /* not written yet */
 	size_t len, limit; /* of the file, in bytes */
+	/* The daemon is stopping, and may exit before it has announced a removal. So
+	 * entries stay, and the next daemon announces them, perhaps once more. */
+	bool keeps_entries;
 };
 
 /* Begin a journal in memory. head is copied. */

@@ -74,6 +74,8 @@ void tree_forget_queue(struct tree *t, uint32_t queue, const char *name)
 void tree_journal_entry(struct tree *t, uint32_t queue, enum tree_dir d,
 			const char *name, bool exists)
 {
+	if (t->journal == NULL || (!exists && t->journal->keeps_entries))
+		return;
 	journal_add(t->journal,
 		    (struct journal_record){JOURNAL_ENTRY,
 					    tree_ino_of_dir(t->dirs[d], queue),

@@ -84,6 +84,17 @@ one_node_elsewhere() {
 	run ! grep finished seen
 }
 
+@test "watchers hear of the keys that workers gave back as the daemon stopped" {
+	one_node --persistent
+	watch_dirs owned
+	offer k{1..8}
+	spawn "$RINGFS_BIN" work -j8 -- sh -c 'exec sleep 600'
+	for k in k{1..8}; do wait_for 10 has_seen "owned/ CREATE $k"; done
+	stop_node a
+	start_node a --persistent
+	for k in k{1..8}; do wait_for 10 has_seen "owned/ DELETE $k"; done
+}
+
 @test "the journal stays small, and complete, while many keys come and go" {
 	one_node --persistent
 	touch "$M/keys/first"
