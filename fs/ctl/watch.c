@@ -101,6 +101,27 @@ static void add_dependency(const struct watch *w, const struct ring_key *key,
 		record_add_string(out, "queue", q->name);
 }
 
+/* Count the attempts among a key's n events since it was last submitted or retried.
+ * key->attempts omits those that did not count towards the limit. */
+static uint32_t count_runs(const struct ring_attempt *events, size_t n)
+{
+	uint32_t first = 0, last = 0;
+
+	for (size_t i = n; i-- > 0;) {
+		const struct ring_attempt *e = &events[i];
+
+		if (e->outcome == RING_OUTCOME_SUCCEEDED ||
+		    e->outcome == RING_OUTCOME_RETRIED ||
+		    e->outcome == RING_OUTCOME_RESUBMITTED)
+			return last != 0 ? last - first + 1 : 0;
+		if (e->number != 0)
+			first = e->number;
+		if (last == 0)
+			last = e->number;
+	}
+	return last; /* including any retries that the history has dropped */
+}
+
 static void add_failure(const struct ring_key *key, struct text *out)
 {
 	struct ring_attempt events[RING_HISTORY_MAX];
@@ -111,6 +132,7 @@ static void add_failure(const struct ring_key *key, struct text *out)
 	if (ring_key_error(key) != NULL)
 		record_add_string(out, "error", ring_key_error(key));
 	record_add_number(out, "attempts", key->attempts);
+	record_add_number(out, "runs", count_runs(events, n));
 	if (n > 0 && events[n - 1].number != 0)
 		record_add_string(out, "outcome",
 				  ring_outcome_name(events[n - 1].outcome));
@@ -185,6 +207,7 @@ static void add_interruption(const struct watch *w, const struct ring_key *key,
 					     : NULL;
 
 		record_add_number(out, "interrupted", e->number);
+		record_add_number(out, "interrupted_us", e->ended_us);
 		record_add_string(out, "interrupted_on",
 				  node != NULL ? node->name : "");
 		record_add_string(out, "interrupted_by",

@@ -50,6 +50,32 @@ JOB=(sh -c 'echo $1 >>ran; seq $1' sh)
 	[ "$(grep -c interrupted err)" = 1 ]
 }
 
+@test "a resumed map does not repeat the report of an interruption, and counts every run" {
+	batch_node
+	echo x >m.in
+	ringfs queue q attempts=3 backoff=10ms
+	start m map -Q q
+	start w work -Q q -- sh -c 'echo >>ran; read -r _ <>never'
+	wait_for 30 ran 1
+	kill -QUIT "${PID[w]}"
+	wait "${PID[w]}" || true
+	wait_for 30 grep "'x' was interrupted" m.err
+	start w work -Q q -- sh -c 'echo >>ran; read -r _ <>never'
+	wait_for 30 ran 2
+	kill -KILL "${PID[w]}"
+	ends w 137
+	wait_for 30 grep "'x' was interrupted.*died" m.err
+	kill "${PID[m]}"
+	ends m 143
+
+	run -1 ringfs map -Q q -- sh -c 'echo >>ran; exit 3' <m.in
+	[ "$(wc -l <ran)" = 4 ]
+	[[ $output == *'(4 attempts)'* ]]
+	[[ $output != *interrupted* ]]
+	run -1 ringfs map -Q q --retry-failed -- false <m.in
+	[[ $output == *'(3 attempts)'* ]]
+}
+
 @test "map reports a command that moves between two other nodes while it still runs" {
 	three_nodes
 	echo x >m.in

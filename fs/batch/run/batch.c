@@ -243,11 +243,15 @@ static int mark_open(struct map *m, const struct cli *c)
 /* ---- Lost work ---- */
 
 static void on_interrupted(void *data, const struct task *task,
-			   const char *node, enum ring_cause cause)
+			   const char *node, enum ring_cause cause,
+			   uint64_t ended_us)
 {
 	struct map *m = data;
 	const struct batch_caller *caller = m->batch->caller;
 
+	if (task->is_old && ended_us != 0 &&
+	    rule_is_earlier(&m->results.review.view, ended_us))
+		return; /* it belongs to an earlier run */
 	/* Do not report a command that --halt stopped, or that an earlier
 	 * reader has reported. */
 	if (m->core.phase == BATCH_RUNNING &&

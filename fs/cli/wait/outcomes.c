@@ -28,8 +28,10 @@ static void add_field(struct text *out, const struct record *r,
 
 static void explain_parked(const struct record *r, struct text *why)
 {
-	uint64_t n_attempts = record_number(r, "attempts");
+	uint64_t n_attempts = record_number(r, "runs");
 
+	if (n_attempts == 0) /* an older daemon reports only counted failures */
+		n_attempts = record_number(r, "attempts");
 	if (record_number(r, "cancelled") != 0) {
 		text_puts(why, "it was cancelled");
 		return;
@@ -228,7 +230,8 @@ static void note_interruption(struct outcomes *o, struct task *task,
 		return;
 	char *node = span_copy(record_get(r, "interrupted_on"));
 
-	o->on_interrupted(o->data, task, node, cause);
+	o->on_interrupted(o->data, task, node, cause,
+			  record_number(r, "interrupted_us"));
 	free(node);
 }
 

@@ -62,7 +62,8 @@ struct outcomes {
 	/* Called for an attempt that ended through no fault of its command. May
 	 * be NULL. */
 	void (*on_interrupted)(void *data, const struct task *task,
-			       const char *node, enum ring_cause cause);
+			       const char *node, enum ring_cause cause,
+			       uint64_t ended_us /* 0: unknown */);
 	void *data;
 
 	/* Private to outcomes.c. */
