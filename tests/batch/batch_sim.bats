@@ -26,3 +26,8 @@ finds() { # BUG MESSAGE
 	finds usurper 'is replaced by a new one'
 	finds patient 'does not finish'
 }
+
+@test "planted: a batch that starts without a slow third host, or goes on after ^C" {
+	finds rash 'but no host has failed'
+	finds runaway 'after the batch was stopped'
+}

@@ -46,7 +46,7 @@ struct agent {
 	unsigned port;	      /* the listener's */
 	bool moves;	      /* the node must move to that port */
 	char limits[WORKDIR_VALUE_SIZE]; /* as the checker printed them */
-	bool has_job, works, is_over, is_node_down;
+	bool has_job, works, has_read, is_over, is_node_down;
 	uint64_t heard_ms, report_ms, soon_ms;
 
 	pid_t starter, reader; /* 0: none */
@@ -87,6 +87,12 @@ static void watch_node(struct agent *a)
 			  "restart it, run 'ringfs up' with the ring's hosts");
 }
 
+static bool is_node_ready(const struct agent *a)
+{
+	return a->report.was_guest ? a->report.standing.is_ready
+				   : a->report.own.is_ready;
+}
+
 static void report(struct agent *a)
 {
 	struct report *r = &a->report;
@@ -101,6 +107,9 @@ static void report(struct agent *a)
 	r->lacks_room =
 		a->works && !instance_has_room(a->node_dir, WORK_ROOM_MIB);
 	r->was_guest = state_is_guest(a->workdir);
+	r->was_reader = workdir_has(a->workdir, "reader");
+	r->is_closed = a->job.goal == GOAL_BATCH && is_node_ready(a) &&
+		       keeper_is_closed(a->workdir, a->job.queue);
 	state_discarded(a->workdir, r->discarded);
 	snprintf(r->mount, sizeof(r->mount), "%s/mnt", a->node_dir);
 	message_report(&(struct codec){.out = &b}, r);
@@ -337,6 +346,8 @@ static void work(struct agent *a)
 
 	if (rc == 0)
 		rc = state_move(a->workdir, STATE_RUNNING);
+	if (!a->has_read)
+		unlink(workdir_path(a->workdir, "reader"));
 	a->works = true;
 	a->soon_ms = 0;
 	keeper_start(a->workdir, a->node_dir, a->job.queue);
@@ -354,6 +365,16 @@ static void keep_working(struct agent *a)
 		work(a);
 }
 
+/* Confirm first, because a command may take seconds to end. */
+static void stop_working(struct agent *a)
+{
+	a->works = false;
+	frames_put(&a->wire, FRAME_STOPPED, NULL, 0);
+	frames_flush(&a->wire);
+	if (a->report.conflict == CONFLICT_NONE)
+		keeper_pause(a->workdir);
+}
+
 /* The reader's input is a chunk with the body of FRAME_READ, then the items. */
 static void start_reader(struct agent *a, struct bytes_in body)
 {
@@ -365,6 +386,8 @@ static void start_reader(struct agent *a, struct bytes_in body)
 		fail(a, "cannot start 'ringfs map'");
 		return;
 	}
+	a->has_read = true;
+	workdir_write(a->workdir, "reader", "", 0);
 	frames_widen(out[1]);
 	frames_widen(a->wire.out);
 	a->reader = job_spawn(&a->job, ROLE_READER, a->node_dir,
@@ -549,7 +572,14 @@ static void end(struct agent *a, enum ending how)
 
 static void hear_end(struct agent *a, struct bytes_in body)
 {
-	end(a, (enum ending)bytes_u8(&body));
+	enum ending how = (enum ending)bytes_u8(&body);
+
+	if (bytes_u8(&body) != 0 && is_node_ready(a) &&
+	    a->report.conflict == CONFLICT_NONE) {
+		keeper_set_closed(a->workdir, a->job.queue, true);
+		report(a);
+	}
+	end(a, how);
 	if (bytes_u8(&body) != 0 && a->report.discarded[0] != '\0')
 		state_set_discarded(a->workdir, a->report.discarded);
 }
@@ -595,6 +625,12 @@ static void obey(struct agent *a, enum frame type, struct bytes_in body)
 	case FRAME_PULL:
 		frames_widen(a->wire.out);
 		sender_start(&a->sender, body);
+		break;
+	case FRAME_REOPEN:
+		keeper_set_closed(a->workdir, a->job.queue, false);
+		break;
+	case FRAME_STOP:
+		stop_working(a);
 		break;
 	case FRAME_END:
 		hear_end(a, body);

@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <sys/file.h>
 #include <sys/wait.h>
+#include <sys/xattr.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -58,6 +59,21 @@ static void remove_guest_queue(const char *workdir)
 	if (queue != NULL)
 		keeper_remove_queue(workdir, queue);
 	free(queue);
+}
+
+/* Return the path of queue, or NULL if the batch does not own it. free() releases
+ * it. */
+static char *own_queue_path(const char *workdir, const char *queue)
+{
+	char *node_dir = state_node_dir(workdir);
+	char *own = state_guest_queue(workdir);
+	char *path = own != NULL || !state_is_guest(workdir)
+			     ? xasprintf("%s/mnt/queues/%s", node_dir, queue)
+			     : NULL;
+
+	free(own);
+	free(node_dir);
+	return path;
 }
 
 /* The next run sends the base files again. */
@@ -177,6 +193,9 @@ static void look_at_queue(struct keeper *k)
 		k->n_misses++;
 	else
 		k->n_misses = 0;
+	if (facts.is_ready && state_read(k->workdir) == STATE_RUNNING &&
+	    keeper_is_closed(k->workdir, k->queue))
+		state_move(k->workdir, STATE_PAUSED);
 	if (queue != NULL) {
 		const char *keep =
 			nodes_word(json_object_get(queue, "policy"), "keep");
@@ -329,6 +348,25 @@ void keeper_pause(const char *workdir)
 		keeper_stop(workdir);
 	keeper_wake(workdir);
 	await_unlocked(workdir, LOCK_WORKERS);
+}
+
+void keeper_set_closed(const char *workdir, const char *queue, bool is_closed)
+{
+	char *path = own_queue_path(workdir, queue);
+
+	if (path != NULL) /* the next report shows whether this has worked */
+		setxattr(path, "user.ring.closed", is_closed ? "1" : "0", 1, 0);
+	free(path);
+}
+
+bool keeper_is_closed(const char *workdir, const char *queue)
+{
+	char *path = own_queue_path(workdir, queue), value = '0';
+
+	if (path != NULL)
+		getxattr(path, "user.ring.closed", &value, 1);
+	free(path);
+	return value == '1';
 }
 
 void keeper_stop(const char *workdir)

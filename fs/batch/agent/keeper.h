@@ -17,6 +17,13 @@ void keeper_wake(const char *workdir);
 /* Stop the commands, and wait until they have ended. */
 void keeper_pause(const char *workdir);
 
+/* Closing the batch's queue pauses the batch on all hosts, including those that
+ * are unreachable now. A queue that the user has named in the ring of `up` may
+ * have other users, so it is left alone, and never counts as closed. Call these
+ * only while the node is ready. */
+void keeper_set_closed(const char *workdir, const char *queue, bool is_closed);
+bool keeper_is_closed(const char *workdir, const char *queue);
+
 /* Stop the commands and the keeper, but not the node. */
 void keeper_stop(const char *workdir);
 

@@ -238,6 +238,22 @@ bool census_misses_hosts(const struct plan *p)
 	return misses;
 }
 
+bool census_misses_workers(const struct plan *p)
+{
+	size_t n_members = 0, n_stopped = 0;
+
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		const struct plan_host *h = &p->hosts[i];
+
+		if (!h->has_stopped && (h->may_have_files || !h->has_no_state))
+			return true;
+		n_stopped += h->has_stopped && h->report.own.has_state;
+		if (h->report.own.n_members > n_members)
+			n_members = h->report.own.n_members;
+	}
+	return n_stopped < n_members; /* some are left out of -S */
+}
+
 bool census_discards_runs(const struct plan *p)
 {
 	bool discards = p->may_start_over;

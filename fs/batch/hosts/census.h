@@ -52,6 +52,8 @@ void census_note_voters(struct plan *p, const struct node_facts *node);
 bool census_was_voter(const struct plan *p, size_t i);
 /* Return whether a host is not connected, or one of p->voters was left out. */
 bool census_misses_hosts(const struct plan *p);
+/* Return whether a host that has not confirmed its stop may have workers. */
+bool census_misses_workers(const struct plan *p);
 /* Return whether this caller starts over, by --fresh or after a run with failures. */
 bool census_discards_runs(const struct plan *p);
 /* Ask for ACT_RECORD: of one ring, or of all that absent hosts may have of the runs

@@ -143,11 +143,11 @@ static void say(const struct driver *d, size_t i)
 
 static void on_action(void *data, enum plan_action action, size_t i)
 {
-	static const enum frame frames[] = {[ACT_PROBE] = FRAME_PROBE,
-					    [ACT_START] = FRAME_START,
-					    [ACT_WORK] = FRAME_WORK,
-					    [ACT_READ] = FRAME_READ,
-					    [ACT_END] = FRAME_END};
+	static const enum frame frames[] = {
+		[ACT_PROBE] = FRAME_PROBE,   [ACT_START] = FRAME_START,
+		[ACT_WORK] = FRAME_WORK,     [ACT_READ] = FRAME_READ,
+		[ACT_REOPEN] = FRAME_REOPEN, [ACT_STOP] = FRAME_STOP,
+		[ACT_END] = FRAME_END};
 	struct driver *d = data;
 	const struct fleet *f = d->fleet;
 	struct buf body = {0};
@@ -182,9 +182,12 @@ static void on_action(void *data, enum plan_action action, size_t i)
 		break;
 	case ACT_END:
 		buf_u8(&body, (uint8_t)d->plan->ending);
+		buf_u8(&body, d->plan->closes_queue);
 		buf_u8(&body, d->plan->leaves_note);
 		break;
 	case ACT_WORK:
+	case ACT_REOPEN:
+	case ACT_STOP:
 		break;
 	}
 	assert(d->peers[i].has_job);
@@ -283,6 +286,8 @@ static void hear_frame(struct driver *d, size_t i, enum frame type,
 		hear_probed(d, i, &c);
 	else if (type == FRAME_STARTED)
 		plan_started(d->plan, i);
+	else if (type == FRAME_STOPPED)
+		plan_stopped(d->plan, i);
 	else if (type == FRAME_ENDED)
 		plan_ended(d->plan, i);
 	else if (type == FRAME_FAILED)

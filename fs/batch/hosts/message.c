@@ -146,6 +146,8 @@ void message_report(struct codec *c, struct report *r)
 	message_node(c, &r->standing);
 	code_truth(c, &r->lacks_room);
 	code_truth(c, &r->was_guest);
+	code_truth(c, &r->was_reader);
+	code_truth(c, &r->is_closed);
 	code_number(c, &r->state, STATE_KEPT);
 	code_number(c, &r->conflict, CONFLICT_LEGACY_QUEUE);
 	CODE_STRING(c, r->discarded);

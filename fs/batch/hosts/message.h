@@ -31,13 +31,16 @@ enum frame {
 	FRAME_PROBE, /* struct probe */
 	FRAME_START, /* struct start */
 	FRAME_WORK,
-	FRAME_READ,  /* READ_* u8 | VIEW | a bit for each delivered item */
-	FRAME_ITEMS, /* NUL-terminated items; empty at end of input */
-	FRAME_END,   /* enum ending u8 | plan.leaves_note u8 */
+	FRAME_READ,   /* READ_* u8 | VIEW | a bit for each delivered item */
+	FRAME_ITEMS,  /* NUL-terminated items; empty at end of input */
+	FRAME_REOPEN, /* the queue, which an earlier FRAME_END has closed */
+	FRAME_STOP,   /* the commands; it precedes END_PAUSE */
+	FRAME_END,    /* enum ending u8 | closes_queue u8 | leaves_note u8 */
 	/* From the agent. */
 	FRAME_REPORT, /* struct report; each second, and before STARTED */
 	FRAME_PROBED, /* struct probe, with the address that was reached first */
 	FRAME_STARTED,
+	FRAME_STOPPED,
 	FRAME_ENDED,
 	FRAME_FAILED,  /* why, as text */
 	FRAME_MORE,    /* the reader has taken all ITEMS so far */
@@ -173,6 +176,8 @@ struct report {
 	struct node_facts standing; /* for a batch: the node of `up` */
 	bool lacks_room;	    /* low disk space: workers are paused */
 	bool was_guest;	   /* the batch was started in the cluster of `up` */
+	bool was_reader;   /* when the batch last ran on this host */
+	bool is_closed;	   /* the batch's queue; see plan.h */
 	unsigned state;	   /* enum batch_state, as the agent found it */
 	unsigned conflict; /* enum conflict */
 	char discarded[ID_SIZE]; /* a ring that --fresh has replaced here */

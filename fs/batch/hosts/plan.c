@@ -13,6 +13,8 @@
 #define READER_MS    8000  /* without a quorum, before another host reads */
 #define SETTLE_MS    30000 /* `up`: wait for started nodes */
 #define VOTERS_MS    15000 /* wait for the voters of a new ring */
+#define RECORD_MS    15000 /* wait for the host that has recorded the files */
+#define STOP_MS	     1000  /* for hosts to confirm that they stop */
 #define FRESH_MS     3000  /* until a new ring without quorum is dropped */
 #define RESUME_MS    60000 /* time in which to return to an earlier ring */
 #define SAY_WAIT_MS  15000
@@ -197,7 +199,7 @@ static void check_ring(struct plan *p)
 		if (is_in(p, i, IN(STARTING) | IN(MEMBER)))
 			drop(p, i, p->now_ms);
 	p->ring[0] = '\0';
-	p->is_fresh = p->is_admitted = false;
+	p->is_fresh = p->is_admitted = p->has_begun = false;
 }
 
 /* ---- Starting nodes ---- */
@@ -504,51 +506,91 @@ static void step_down(struct plan *p)
 		 p->status);
 }
 
+static bool is_in_first_login(const struct plan *p, size_t i)
+{
+	return is_in(p, i, IN(CONNECTING)) && p->hosts[i].n_failures == 0;
+}
+
 /* If a host has failed to join, the cause may be that the first node has
  * died. */
 static bool is_forming(const struct plan *p)
 {
+	size_t n_members = count(p, IN(MEMBER)), n_slow = 0;
 	size_t n_coming = count(p, IN(GREETED) | ADMITTING);
 
-	for (size_t i = 0; i < p->n_hosts; i++)
-		n_coming += is_in(p, i, IN(AWAY) | IN(CONNECTING)) &&
-			    p->hosts[i].may_have_files;
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		if (p->hosts[i].may_have_files)
+			n_coming += is_in(p, i, IN(AWAY) | IN(CONNECTING));
+		else
+			n_slow += is_in_first_login(p, i);
+	}
+	bool may_grow = n_coming > 0 || n_members + n_slow >= 3;
+
 	return p->now_ms < p->busy_ms + VOTERS_MS &&
-	       (!has_voters(p) || (count(p, IN(MEMBER)) < 3 && n_coming > 0));
+	       (!has_voters(p) || (n_members < 3 && may_grow));
 }
 
-/* The reader compares files with what its host recorded in earlier runs, so each
- * run should have the same reader: the first host that can take part. */
-static bool awaits_earlier_host(const struct plan *p, size_t ready)
+/* A reader can compare files only with what its own host has recorded, so a batch
+ * that is resumed gets the same reader again. Returns PLAN_NOBODY to wait for it. */
+static size_t choose_reader(const struct plan *p, size_t ready)
 {
-	unsigned coming =
-		TAKES_PART | (p->now_ms < SLOW_HOST_MS ? IN(CONNECTING) : 0);
+	bool is_resumed = false, may_come = false;
 
-	if (p->reader != PLAN_NOBODY || p->is_admitted || p->is_fresh ||
-	    p->now_ms >= p->reader_ms + READER_MS)
-		return false;
-	for (size_t i = 0; i < ready; i++)
-		if (is_in(p, i, coming))
-			return true;
-	return false;
+	if (p->is_admitted || p->is_fresh)
+		return ready;
+	for (size_t i = 0; i < p->n_hosts; i++) {
+		const struct report *r = &p->hosts[i].report;
+
+		if (r->was_reader && is_ready(p, i))
+			return i;
+		is_resumed |= r->state != STATE_NEW;
+		may_come |=
+			is_in_first_login(p, i) ||
+			(r->was_reader && is_in(p, i, ON_ITS_WAY | IN(MEMBER)));
+	}
+	return is_resumed && may_come && p->now_ms < p->reader_ms + RECORD_MS
+		       ? PLAN_NOBODY
+		       : ready;
 }
 
-static void direct_batch(struct plan *p, size_t ready)
+static void direct_reader(struct plan *p, size_t ready)
 {
 	if (p->reader != PLAN_NOBODY && is_ready(p, p->reader))
 		p->reader_ms = p->now_ms;
 	if (p->reader != PLAN_NOBODY && p->now_ms > p->reader_ms + READER_MS)
 		plan_failed(p, p->reader, "it is cut off from the other hosts",
 			    true);
-	if (p->reader == PLAN_NOBODY) {
-		p->reader = ready;
-		p->reader_ms = p->now_ms;
-		p->act(p->data, ACT_READ, ready);
+	size_t i =
+		p->reader != PLAN_NOBODY ? p->reader : choose_reader(p, ready);
+
+	if (i == PLAN_NOBODY)
+		return;
+	if (p->hosts[i].report.is_closed) {
+		p->hosts[i].report.is_closed = false;
+		p->act(p->data, ACT_REOPEN, i);
 	}
-	if (p->is_fresh && is_forming(p))
+	if (p->reader == PLAN_NOBODY) {
+		p->reader = i;
+		p->reader_ms = p->now_ms;
+		p->act(p->data, ACT_READ, i);
+	}
+}
+
+static void direct_workers(struct plan *p, size_t ready)
+{
+	bool lacks_voters = !p->has_begun && p->n_hosts >= 3 &&
+			    plan_node(p, ready)->n_voters < 3;
+
+	if ((p->is_fresh || lacks_voters) && is_forming(p))
 		return;
 	p->is_fresh = false;
-	for (size_t i = 0; p->is_admitted && i < p->n_hosts; i++) {
+	if (!p->is_admitted)
+		return;
+	if (lacks_voters)
+		say(p, "warning: the batch has no failover yet, because fewer "
+		       "than three hosts have joined it");
+	p->has_begun = true;
+	for (size_t i = 0; i < p->n_hosts; i++) {
 		if (!is_ready(p, i) || p->hosts[i].works)
 			continue;
 		p->hosts[i].works = true;
@@ -582,8 +624,8 @@ static void step_batch(struct plan *p)
 		p->has_served = true;
 		p->has_said_wait = false;
 		p->ready_ms = p->now_ms;
-		if (!awaits_earlier_host(p, ready))
-			direct_batch(p, ready);
+		direct_reader(p, ready);
+		direct_workers(p, ready);
 	} else if (!has_hope || p->now_ms > p->ready_ms + GIVE_UP_MS) {
 		say(p, has_hope ? "timed out waiting for a majority of the "
 				  "batch's hosts"
@@ -598,8 +640,27 @@ static void step_batch(struct plan *p)
 	}
 }
 
+static void report_missed_stop(struct plan *p)
+{
+	bool is_closed = false;
+
+	for (size_t i = 0; i < p->n_hosts; i++)
+		is_closed |=
+			is_in(p, i, IN(ENDED)) && p->hosts[i].report.is_closed;
+	say(p, is_closed
+		       ? "some hosts were not reached; they start no more "
+			 "items, and stop their commands once they reach "
+			 "the other hosts"
+		       : "warning: some hosts were not reached, and may go on "
+			 "with the batch; to stop them, resume it when they "
+			 "are back, and press ^C");
+}
+
 static void step_ending(struct plan *p)
 {
+	p->closes_queue = p->ending == END_PAUSE && census_misses_workers(p);
+	if (p->closes_queue && p->now_ms < p->ending_ms + STOP_MS)
+		return;
 	for (size_t i = 0; i < p->n_hosts; i++) {
 		if (is_in(p, i, HAS_AGENT))
 			ask(p, i, HOST_ENDING, ACT_END);
@@ -613,6 +674,8 @@ static void step_ending(struct plan *p)
 			plan_failed(p, i, "it has not answered", false);
 	}
 	p->is_over = count(p, IN(AWAY) | IN(ENDED)) == p->n_hosts;
+	if (p->is_over && p->closes_queue && p->ring[0] != '\0')
+		report_missed_stop(p);
 	if (p->is_over && p->goal == GOAL_BATCH && p->ending == END_REMOVE &&
 	    !p->is_guest && census_survives_cleanup(p))
 		census_record_ring(p, p->ring, TOMBSTONE_DELIVERED);
@@ -736,8 +799,14 @@ void plan_started(struct plan *p, size_t host)
 	move(p, host, HOST_MEMBER);
 }
 
+void plan_stopped(struct plan *p, size_t host)
+{
+	p->hosts[host].has_stopped = true;
+}
+
 void plan_ended(struct plan *p, size_t host)
 {
+	plan_stopped(p, host);
 	if (is_in(p, host, IN(ENDING)))
 		ask(p, host, HOST_ENDED, ACT_DISCONNECT);
 }
@@ -783,6 +852,8 @@ void plan_end(struct plan *p, enum ending ending, int status)
 			h->may_have_files || h->retry_ms != UINT64_MAX;
 
 		h->may_have_files |= !h->has_no_state && census_was_voter(p, i);
+		if (ending == END_PAUSE && is_in(p, i, HAS_AGENT))
+			p->act(p->data, ACT_STOP, i);
 		/* A host that was lost may be back, with commands that run. */
 		if (ending != END_DETACH && is_in(p, i, IN(AWAY)) &&
 		    h->may_have_files && may_log_in)

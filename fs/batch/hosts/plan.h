@@ -16,7 +16,12 @@
  * the voters of a batch's cluster are known to have lost theirs (with
  * --fresh: are absent). `up` needs a
  * response from every host. In a new cluster, commands wait until it can
- * tolerate a failure; until then the cluster may be abandoned. */
+ * tolerate a failure; until then the cluster may be abandoned.
+ *
+ * To pause a batch, all hosts are first told to stop their commands. If one does
+ * not confirm that, the others close the queue, so the log gives it no more keys.
+ * A caller that runs the batch reopens the queue whenever it is reported closed.
+ * An agent never does that by itself, because its caller may be gone. */
 #ifndef FS_BATCH_HOSTS_PLAN_H
 #define FS_BATCH_HOSTS_PLAN_H
 
@@ -46,6 +51,8 @@ enum plan_action {
 	ACT_START, /* as plan_host.start and .via say */
 	ACT_WORK,
 	ACT_READ,
+	ACT_REOPEN,
+	ACT_STOP,
 	ACT_END,    /* as plan.ending says */
 	ACT_SAY,    /* plan_host.why; for PLAN_NOBODY, plan.why */
 	ACT_RECORD, /* plan.record; for PLAN_NOBODY */
@@ -71,6 +78,7 @@ struct plan_host {
 	size_t via; /* the index in targets of the member that it joins */
 
 	bool works;
+	bool has_stopped; /* its commands, at the end */
 	bool may_have_files;
 	bool has_no_state; /* as reported, and no node was started since */
 	uint64_t retry_ms; /* when it is AWAY; UINT64_MAX: never */
@@ -94,14 +102,16 @@ struct plan {
 	char why[WHY_SIZE];
 	enum ending ending;
 	struct plan_record record;
-	bool leaves_note; /* hosts keep report.discarded after the cleanup */
-	bool is_guest;	  /* the batch uses the ring of `up` */
-	bool is_admitted; /* a reader has let commands run in this ring */
-	size_t reader;	  /* the host whose `map` collects the results */
+	bool leaves_note;  /* hosts keep report.discarded after the cleanup */
+	bool closes_queue; /* with END_PAUSE: some host may still have workers */
+	bool is_guest;	   /* the batch uses the ring of `up` */
+	bool is_admitted;  /* a reader has let commands run in this ring */
+	size_t reader;	   /* the host whose `map` collects the results */
 
 	/* Private to plan.c and census.c. */
 	char ring[ID_SIZE]; /* empty: there is none yet */
 	bool is_decided, has_served, has_said_wait;
+	bool has_begun; /* commands may run in this ring */
 	/* A cluster that lost its quorum too early. */
 	char abandoned[ID_SIZE];
 	bool is_fresh; /* we bootstrapped the cluster; no command has run */
@@ -137,6 +147,7 @@ void plan_reported(struct plan *p, size_t host, const struct report *r);
 /* The host has finished probing. reaches has one entry per target. */
 void plan_probed(struct plan *p, size_t host, const bool *reaches);
 void plan_started(struct plan *p, size_t host);
+void plan_stopped(struct plan *p, size_t host);
 void plan_ended(struct plan *p, size_t host);
 /* The host has answered with a failure, so its last report is complete; without
  * a report, it has no state. Call plan_failed() next. */

@@ -6,6 +6,7 @@
  *   ringfs     the program, if it was sent
  *   job        the command line, variables and base files (job.h)
  *   limits     the options that a running worker follows (job.h)
+ *   reader     exists if this host had the reader when the batch last ran here
  *   made       the paths of base files and their new directories, each ended by a NUL
  *
  * It also has the files of state.h and instance.h. The locks are fcntl(2) locks,

@@ -100,6 +100,23 @@ static int complete_record(const struct review *r, const struct fingerprint *f)
 	return all.n > f->n ? write_record(r, &all) : 0;
 }
 
+/* The host that recorded the files of a `map -S` may be gone, and then only the time
+ * is known. A copy of the recorded version may be newer than the results. */
+static enum reuse check_elsewhere(const struct review *r,
+				  const struct fingerprint *f,
+				  struct inspection now)
+{
+	for (size_t i = 0; i < f->n; i++)
+		if (f->files[i].path == now.state.path &&
+		    f->files[i].version == now.state.version)
+			return REUSE_UNCHECKED;
+	enum reuse verdict =
+		rule_unrecorded(&r->view, now.changed_us, r->view.ended_us,
+				now.state.role != FILE_PROGRAM);
+
+	return verdict == REUSE_CHANGED ? verdict : REUSE_UNCHECKED;
+}
+
 static struct finding check_shared(struct review *r,
 				   const struct queue_record *q)
 {
@@ -124,6 +141,8 @@ static struct finding check_shared(struct review *r,
 						  now.state.role !=
 							  FILE_PROGRAM);
 
+		if (verdict == REUSE_UNCHECKED && r->share_view != NULL)
+			verdict = check_elsewhere(r, &q->files, now);
 		/* A run that ended has warned of changes during the batch. */
 		if (verdict == REUSE_DOUBTFUL && counts->n_left == 0)
 			verdict = check_written(r, now);

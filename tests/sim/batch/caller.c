@@ -7,11 +7,13 @@
 #include "tests/sim/batch/world.h"
 
 #define REPORT_MS  1000
-#define SILENCE_MS 8000 /* as in fleet.c */
+#define SILENCE_MS 8000	 /* as in fleet.c */
+#define VOTERS_MS  15000 /* as in the manual */
 
 /* An ssh connection. A partition delays its frames, and loses none. */
 struct connection {
 	bool is_open, is_broken;
+	bool works; /* the agent restarts workers that have stopped */
 	struct frames down, up; /* to the agent, and from it */
 	uint64_t login_ms, report_ms, heard_ms;
 };
@@ -24,6 +26,7 @@ static struct {
 	struct tasks tasks;
 	struct text buffer;
 	uint64_t began_ms;
+	bool has_warned; /* that there is no failover */
 	bool has_heard[N_CLUSTERS_MAX];
 	bool had_heard[N_CLUSTERS_MAX]; /* when it last started a node */
 	size_t first;	/* the order of the hosts differs between callers */
@@ -106,18 +109,34 @@ static void disconnect(size_t i)
 	c->is_open = false;
 }
 
+static void check_failover(const struct host *h)
+{
+	if (caller.plan.n_hosts < 3 || h->cluster == NULL ||
+	    __builtin_popcount(h->cluster->voters) >= 3)
+		return;
+	batch_totals.n_without_failover++;
+	if (!caller.has_warned)
+		bw_fail("commands start without failover, and without a "
+			"warning");
+	if (!bw.has_fault && bw.now_ms < caller.began_ms + VOTERS_MS)
+		bw_fail("commands start without failover, but no host has "
+			"failed");
+}
+
 static void on_action(void *data, enum plan_action action, size_t i)
 {
-	static const enum frame frames[] = {[ACT_PROBE] = FRAME_PROBE,
-					    [ACT_START] = FRAME_START,
-					    [ACT_WORK] = FRAME_WORK,
-					    [ACT_READ] = FRAME_READ,
-					    [ACT_END] = FRAME_END};
+	static const enum frame frames[] = {
+		[ACT_PROBE] = FRAME_PROBE,   [ACT_START] = FRAME_START,
+		[ACT_WORK] = FRAME_WORK,     [ACT_READ] = FRAME_READ,
+		[ACT_REOPEN] = FRAME_REOPEN, [ACT_STOP] = FRAME_STOP,
+		[ACT_END] = FRAME_END};
 	struct buf body = {0};
 
 	(void)data;
 	if (action == ACT_SAY && i == PLAN_NOBODY) {
 		bw_trace("map: %s", caller.plan.why);
+		caller.has_warned |=
+			strstr(caller.plan.why, "failover") != NULL;
 	} else if (action == ACT_SAY) {
 		bw_trace("map: %s: %s", host_at(i)->name, caller.hosts[i].why);
 	} else if (action == ACT_RECORD) {
@@ -128,7 +147,7 @@ static void on_action(void *data, enum plan_action action, size_t i)
 			.down = FRAMES_CLOSED,
 			.up = FRAMES_CLOSED,
 			.login_ms = bw.now_ms +
-				    bw_below(bw_below(6) == 0 ? 5000 : 500),
+				    bw_below(bw_below(6) == 0 ? 20000 : 500),
 			.heard_ms = bw.now_ms};
 	} else if (action == ACT_DISCONNECT) {
 		disconnect(i);
@@ -136,6 +155,8 @@ static void on_action(void *data, enum plan_action action, size_t i)
 		if (action == ACT_START)
 			memcpy(caller.had_heard, caller.has_heard,
 			       sizeof(caller.has_heard));
+		if (action == ACT_WORK)
+			check_failover(host_at(i));
 		if (action == ACT_READ)
 			begin_reading(&body);
 		frames_put_buf(&caller.links[i].down, frames[action], &body);
@@ -181,11 +202,29 @@ static void start(size_t i)
 	plan_failed(&caller.plan, i, "its node cannot join", true);
 }
 
+static void stop(size_t i)
+{
+	caller.links[i].works = false;
+	host_stop_workers(host_at(i), caller.plan.status == 128 + SIGINT);
+}
+
+static void pause_cluster(struct model_cluster *c)
+{
+	c->paused_by = batch_totals.n_callers;
+	if (!caller.plan.closes_queue || bw.planted == PLANTED_RUNAWAY)
+		return;
+	batch_totals.n_closed += !c->is_closed;
+	c->is_closed = true;
+}
+
 static void end(size_t i)
 {
 	if (caller.plan.ending != END_DETACH)
-		host_stop_workers(host_at(i),
-				  caller.plan.status == 128 + SIGINT);
+		stop(i);
+	if (caller.plan.ending == END_PAUSE && host_has_quorum(host_at(i))) {
+		pause_cluster(host_at(i)->cluster);
+		report(i);
+	}
 	for (size_t k = 0; k < N_ITEMS && caller.plan.ending == END_REMOVE; k++)
 		if (!bw.items[k].is_printed)
 			bw_fail("the batch is removed, but item %zu was not "
@@ -196,18 +235,35 @@ static void end(size_t i)
 
 static void obey(size_t i, enum frame type, struct bytes_in body)
 {
-	if (type == FRAME_PROBE)
+	struct host *h = host_at(i);
+
+	switch (type) {
+	case FRAME_PROBE:
 		probe(i);
-	else if (type == FRAME_START)
+		break;
+	case FRAME_START:
 		start(i);
-	else if (type == FRAME_WORK)
-		host_at(i)->has_workers = true;
-	else if (type == FRAME_READ)
-		sim_reader_start(host_at(i), &caller.links[i].up, body);
-	else if (type == FRAME_ITEMS)
+		break;
+	case FRAME_WORK:
+		caller.links[i].works = h->has_workers = true;
+		break;
+	case FRAME_READ:
+		sim_reader_start(h, &caller.links[i].up, body);
+		break;
+	case FRAME_ITEMS:
 		sim_reader_feed(body);
-	else
+		break;
+	case FRAME_REOPEN:
+		if (host_has_quorum(h))
+			h->cluster->is_closed = false;
+		break;
+	case FRAME_STOP:
+		stop(i);
+		plan_stopped(&caller.plan, i);
+		break;
+	default:
 		end(i);
+	}
 }
 
 static void serve(size_t i)
@@ -229,6 +285,7 @@ static void serve(size_t i)
 		return;
 	}
 	c->heard_ms = bw.now_ms;
+	host_at(i)->has_workers |= c->works;
 	if (bw.now_ms >= c->report_ms)
 		report(i);
 	while (c->is_open && receive(&c->up, &type, &body))
@@ -284,6 +341,8 @@ int sim_caller_tick(void)
 			       &items);
 	if (bw.planted == PLANTED_USURPER)
 		p->resume_ms = 0;
+	for (size_t i = 0; bw.planted == PLANTED_RASH && i < p->n_hosts; i++)
+		caller.hosts[i].n_failures |= 1;
 	plan_step(p, bw.now_ms - caller.began_ms);
 	return p->is_over ? p->status : -1;
 }

@@ -53,6 +53,7 @@ void host_report(const struct host *h, struct report *r)
 	for (size_t i = 0; i < N_ITEMS; i++)
 		node->n_unfinished += key_is_unfinished(&h->cluster->keys[i]);
 	node->is_ready = host_is_ready(h);
+	r->is_closed = node->is_ready && h->cluster->is_closed;
 	node->is_client = h->is_client;
 	node->n_members = count_bits(h->cluster->members);
 	for (size_t i = 0; i < bw.n_hosts; i++)
@@ -158,6 +159,10 @@ static void start_command(struct host *h, size_t i)
 	struct model_item *item = &bw.items[i];
 
 	bw_trace("%s runs item %zu", h->name, i);
+	if (h->cluster->paused_by == batch_totals.n_callers &&
+	    !bw.has_blind_start)
+		bw_fail("%s starts item %zu after the batch was stopped",
+			h->name, i);
 	item->is_excused |= bw.has_blind_start;
 	if (item->is_printed && !bw.has_blind_start)
 		bw_fail("item %zu runs again after it was printed", i);
@@ -204,6 +209,8 @@ static void take_part(struct host *h)
 	if (!h->is_client && bw_below(3) == 0)
 		c->voters |= h->bit;
 	h->voters = c->voters;
+	if (h->has_workers && c->is_closed)
+		host_stop_workers(h, true);
 	if (h->has_workers)
 		work(h);
 }

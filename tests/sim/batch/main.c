@@ -104,6 +104,7 @@ static void inject_fault(void)
 	struct host *h = &bw.hosts[bw_below(bw.n_hosts)];
 	unsigned ms = bw_below(bw_below(4) == 0 ? 90000 : 25000);
 
+	bw.has_fault = true;
 	switch (bw_below(8)) {
 	case 0:
 		for (size_t i = 0; i < bw.n_hosts; i++)
@@ -200,8 +201,8 @@ static void run_seed(uint64_t seed)
 static bool plant(const char *name)
 {
 	static const char *const names[N_PLANTED] = {
-		"none",	 "forgetful", "splice", "early",
-		"hasty", "patient",   "usurper"};
+		"none",	   "forgetful", "splice", "early",  "hasty",
+		"patient", "usurper",	"rash",	  "runaway"};
 
 	for (bw.planted = 0; bw.planted < N_PLANTED; bw.planted++)
 		if (strcmp(name, names[bw.planted]) == 0)
@@ -234,8 +235,9 @@ int batch_main(int argc, char **argv)
 	for (uint64_t seed = first; seed <= last; seed++)
 		run_seed(seed);
 	printf("# %u callers, %u readers, %u torn results, %u deferred "
-	       "fetches, %u lost outputs, %u repeated runs, %u blind starts\n",
+	       "fetches, %u lost outputs, %u repeated runs, %u blind starts, "
+	       "%u closed queues, %u starts without failover\n",
 	       t->n_callers, t->n_readers, t->n_torn, t->n_deferred, t->n_lost,
-	       t->n_repeats, t->n_blind);
+	       t->n_repeats, t->n_blind, t->n_closed, t->n_without_failover);
 	return 0;
 }

@@ -158,7 +158,7 @@ static void enqueue(enum task_stage stage, unsigned state)
 {
 	struct task *task = NULL;
 
-	if (!host_has_quorum(reader.host))
+	if (!host_has_quorum(reader.host) || reader.host->cluster->is_closed)
 		return;
 	while ((task = tasks_take(&reader.tasks, stage)) != NULL) {
 		struct model_key *key =

@@ -15,7 +15,11 @@
  * 4. The exception is a blind start: no host that had answered had its items,
  *    so there is a second cluster. That must not replace the first one if the
  *    first turns up in working order within the outage tolerance.
- * 5. The batch finishes once the faults have ended. */
+ * 5. The batch finishes once the faults have ended.
+ * 6. With three or more hosts, commands start in a cluster without three voters
+ *    only after a warning, and never early unless there was a fault.
+ * 7. After a host with a quorum has ended its part in a paused batch, no command
+ *    starts until the user runs `map` again. */
 #ifndef TESTS_SIM_BATCH_WORLD_H
 #define TESTS_SIM_BATCH_WORLD_H
 
@@ -40,6 +44,8 @@ enum planted {
 	PLANTED_HASTY,	   /* unreachable output counts as lost */
 	PLANTED_PATIENT,   /* it never does */
 	PLANTED_USURPER,   /* a new cluster never yields to an earlier one */
+	PLANTED_RASH,	   /* a slow login counts as failed */
+	PLANTED_RUNAWAY,   /* the queue is never closed */
 	N_PLANTED
 };
 
@@ -61,6 +67,8 @@ struct model_cluster {
 	uint64_t began_ms;
 	unsigned caller; /* that has bootstrapped it */
 	unsigned voters, members, evicted;
+	bool is_closed;	    /* its queue */
+	unsigned paused_by; /* the last caller that has paused it */
 	struct model_key keys[N_ITEMS];
 };
 
@@ -89,7 +97,7 @@ extern struct batch_world {
 	struct random random;
 	enum planted planted;
 	bool is_traced;
-	bool has_blind_start;
+	bool has_blind_start, has_fault;
 	uint64_t ready_ms; /* see host_is_ready() */
 	struct host hosts[N_HOSTS_MAX];
 	size_t n_hosts, n_clusters;
@@ -100,7 +108,7 @@ extern struct batch_world {
 /* Of all seeds. They show that the interesting cases occur. */
 extern struct batch_totals {
 	unsigned n_callers, n_readers, n_torn, n_deferred, n_lost, n_repeats,
-		n_blind;
+		n_blind, n_closed, n_without_failover;
 } batch_totals;
 
 static inline uint32_t bw_below(size_t n)
