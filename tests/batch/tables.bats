@@ -95,10 +95,10 @@ dry() { # ARG...
 }
 
 @test "a number is a position, with a warning if another column has it as its name" {
-	run -0 --separate-stderr dry --csv --header p {0} {1} <<<$',0,1,2\nrow,a,b,c'
+	run -0 --separate-stderr dry --csv --header p '{0}' '{1}' <<<$',0,1,2\nrow,a,b,c'
 	output_is <<<'p a row'
 	[[ $stderr == *'warning: {1} '*'{3}' ]]
-	run -0 dry --csv --header p {1} {2} <<<$'1,x\na,b'
+	run -0 dry --csv --header p '{1}' '{2}' <<<$'1,x\na,b'
 	output_is <<<'p a b'
 }
 

@@ -39,7 +39,7 @@ export RINGFS_BIN=$out/ringfs BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-300} out
 cd "$old/tests" || exit
 # The others test the release's own checks, or need its history or a browser.
 # shellcheck disable=SC2046 # names without blanks
-(($# > 0)) || set -- $(ls -- */*.bats batch/*/*.bats 2>/dev/null |
+(($# > 0)) || set -- $({ compgen -G '*/*.bats'; compgen -G 'batch/*/*.bats'; } | sort |
 	grep -vE '^(compat/|guards/|status/page)')
 
 today() { # FILE: prints where the release's FILE is now
