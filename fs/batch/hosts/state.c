@@ -77,11 +77,6 @@ enum batch_state state_read(const char *workdir)
 	return load(workdir).state;
 }
 
-const char *state_name(enum batch_state state)
-{
-	return states[state].name;
-}
-
 bool state_is_legacy(const char *workdir)
 {
 	return load(workdir).is_legacy;

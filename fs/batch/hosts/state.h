@@ -35,7 +35,6 @@
 #define STATE_KEEP_S (7 * 24 * 3600ULL) /* if the queue's time is unknown */
 
 enum batch_state state_read(const char *workdir);
-const char *state_name(enum batch_state state);
 bool state_is_legacy(const char *workdir);
 
 /* Change the state. Returns -EINVAL if the table forbids the move, which happens
