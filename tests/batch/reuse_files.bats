@@ -190,6 +190,20 @@ map_on() { # ID DISK ARG...
 	done
 }
 
+@test "a fingerprint sends no request to a call/ file that the command names" {
+	batch_node
+	start s serve ping -- sh -c 'echo >>ran'
+	wait_for 10 ringfs call ping k
+	ringfs map -c ": $M/call/ping/k {}" ::: a
+	ringfs call ping k
+	ran 2
+	local value
+	for value in 1 2; do
+		echo $value >"$M/model/value"
+		[ "$(ringfs map -c "cat $M/model/value; : {}" ::: a)" = $value ]
+	done
+}
+
 @test "a file with a placeholder is found inside a longer word" {
 	batch_node
 	mkdir in

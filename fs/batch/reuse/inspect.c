@@ -30,7 +30,7 @@ struct disk {
 	uint64_t mount;
 	uint32_t major, minor;
 	uint32_t id; /* 0: unknown */
-	bool keeps_inodes;
+	bool keeps_inodes, is_ring;
 };
 
 static char node_name[NAME_MAX + 1];
@@ -61,6 +61,7 @@ static bool identify(void *data, const struct mounted *m)
 			       m->escaped_dir);
 
 	d->id = fingerprint_id(name);
+	d->is_ring = m->is_ring;
 	d->keeps_inodes =
 		fnmatch(RENUMBERING_TYPES, m->type, FNM_EXTMATCH) != 0;
 	free(name);
@@ -238,8 +239,11 @@ struct inspection inspect_shared(const struct path *path)
 			     : p.state.role == FILE_INPUT && st.stx_size == 0;
 	if (p.state.role == FILE_INPUT && !(path->traits & PATH_WRITTEN)) {
 		p.changed_us = least(us_of(st.stx_mtime), us_of(st.stx_ctime));
-		p.state.version = version_of(&st, hash_head(file, &is_program),
-					     st.stx_mode & S_IXUSR);
+		/* In a ring, opening a file can send a request or take a key. */
+		uint64_t head =
+			disk_of(&st).is_ring ? 0 : hash_head(file, &is_program);
+
+		p.state.version = version_of(&st, head, st.stx_mode & S_IXUSR);
 		p.state.role = is_program ? FILE_PROGRAM : FILE_INPUT;
 	}
 	free(found);
