@@ -320,8 +320,6 @@ static void say_how_to_retry(const struct fleet *f)
 		text_puts(&line, " ");
 		quote_for_shell(&line, words->at[i].base);
 	}
-	cli_say(f->verb, "a retry also repeats any item whose output a host "
-			 "has deleted to free disk space");
 	if (f->plan.may_start_over || line.len > HINT_BYTES ||
 	    memchr(line.base, '\n', line.len) != NULL)
 		cli_say(f->verb,
@@ -333,6 +331,8 @@ static void say_how_to_retry(const struct fleet *f)
 			"to retry the failed items, with the same input: "
 			"%.*s",
 			(int)line.len, line.base);
+	cli_say(f->verb, "a retry also repeats any item whose output a host "
+			 "has deleted to free disk space");
 	text_finish(&line);
 }
 
@@ -369,6 +369,8 @@ static void say_what_stays(const struct fleet *f)
 		if (keeps_files(&f->plan, &f->plan.hosts[i]))
 			text_printf(&hosts, " %s", f->logins->at[i].host);
 	plan_put_left_out(&f->plan, &hosts);
+	if (is_kept)
+		say_how_to_retry(f);
 	if (is_done && hosts.len > options_len)
 		cli_say(f->verb,
 			"some hosts could not be cleaned up, and may still "
@@ -380,10 +382,9 @@ static void say_what_stays(const struct fleet *f)
 		cli_say(f->verb,
 			"the batch stays on its hosts%s; to drop it: ringfs "
 			"down --batch %s%.*s",
-			is_kept ? " until it expires" : how_to_resume(f),
+			is_kept ? " for --retry-failed until it expires"
+				: how_to_resume(f),
 			f->dir_id, (int)hosts.len, hosts.base);
-	if (is_kept)
-		say_how_to_retry(f);
 	text_finish(&hosts);
 }
 
