@@ -65,6 +65,7 @@ enum ring_state {
 	RING_BLOCKED,	/* waits for other keys; no holder */
 };
 
+/* These fill the three bits of ring_key.reason. */
 enum ring_reason {
 	RING_CLAIMED,
 	RING_SUBMITTED,
@@ -227,14 +228,17 @@ struct ring_key {
 	int16_t priority;
 	uint16_t reserve_s;  /* ring_reserve_ms() at a supervised take; or 0 */
 	uint8_t supervision; /* enum ring_supervision, unless it was claimed */
-	uint8_t state;	     /* enum ring_state */
-	uint8_t reason;	     /* enum ring_reason */
-	uint8_t submitting;  /* 1: the submission's handle is still open */
-	uint8_t flags;	     /* enum ring_flag */
-	uint8_t cause;	 /* enum ring_cause; read it with ring_key_verdict() */
-	uint8_t hidden;	 /* view.c: HIDDEN_ bits, why it is not shown */
-	uint8_t told;	 /* view.c: the views last reported to the daemon */
-	bool is_aborted; /* a forced finish is discarding it; never stored */
+
+	/* These share a byte, to keep a key small. */
+	uint8_t state : 3;	/* enum ring_state */
+	uint8_t reason : 3;	/* enum ring_reason */
+	uint8_t submitting : 1; /* the submission's handle is still open */
+	bool is_aborted : 1; /* a forced finish is discarding it; never stored */
+
+	uint8_t flags;	/* enum ring_flag */
+	uint8_t cause;	/* enum ring_cause; read it with ring_key_verdict() */
+	uint8_t hidden; /* view.c: HIDDEN_ bits, why it is not shown */
+	uint8_t told;	/* view.c: the views last reported to the daemon */
 	uint8_t name_len;
 	char name[]; /* name_len bytes and a NUL */
 };

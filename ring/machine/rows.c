@@ -321,7 +321,8 @@ static int bad_unless(bool cond)
 	return cond ? 0 : -EBADMSG;
 }
 
-static void get_fields(struct bytes_in *r, struct ring_key *key)
+/* False: a value is out of range, and may not fit its bit field. */
+static bool get_fields(struct bytes_in *r, struct ring_key *key)
 {
 	key->id = bytes_u64(r);
 	key->token = bytes_u64(r);
@@ -336,9 +337,15 @@ static void get_fields(struct bytes_in *r, struct ring_key *key)
 	key->gid = bytes_u32(r);
 	key->backoff_ms = bytes_u32(r);
 	key->attempts = bytes_u16(r);
-	key->state = bytes_u8(r);
-	key->reason = bytes_u8(r);
-	key->submitting = bytes_u8(r);
+	uint8_t state = bytes_u8(r);
+	uint8_t reason = bytes_u8(r);
+	uint8_t submitting = bytes_u8(r);
+
+	key->state = state;
+	key->reason = reason;
+	key->submitting = submitting;
+	return state <= RING_BLOCKED && reason <= RING_RETRIED &&
+	       submitting <= 1;
 }
 
 static bool fields_valid(const struct ring_key *key)
@@ -346,7 +353,6 @@ static bool fields_valid(const struct ring_key *key)
 	bool held = key->state == RING_HELD || key->state == RING_RELEASING;
 
 	return key->id > 0 && key->id <= key->token &&
-	       key->state <= RING_BLOCKED && key->reason <= RING_RETRIED &&
 	       key->cause < RING_N_CAUSES &&
 	       (!held || key->holder != RING_NONE) &&
 	       (key->state < RING_PARKED || key->holder == RING_NONE) &&
@@ -377,7 +383,8 @@ int machine_load_key(struct machine *k, const void *record, size_t len)
 	uint32_t note_len;
 
 	k->loading = true;
-	get_fields(&r, &fields);
+	if (!get_fields(&r, &fields))
+		return -EBADMSG;
 	name_len = bytes_u8(&r);
 	name = (const char *)bytes_take(&r, name_len);
 	error_len = bytes_u16(&r);
