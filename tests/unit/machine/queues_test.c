@@ -638,16 +638,20 @@ static void test_lives(void)
 					  .name = "b",
 					  .args.flags = RING_FLAG_PARTIAL}),
 		  0);
-	check_int(act(1, RING_CLAIM, "c"), 0);
+	add("c");
+	check_int(act(1, RING_TAKE, "c"), 0);
+	check_int(act(1, RING_CLAIM, "d"), 0);
 	want(1, 1);
 	come_up(1);
-	order_is("a");
+	check_int(key("a")->state, RING_OFFERED);
+	check_int(key("d")->state, RING_OFFERED);
+	order_is("da");
 	check_int(key("b")->state, RING_PARKED);
 	check_int(queue()->n_idle, 0);
 	check_int(act(2, RING_TAKE, "c"), -ENOENT);
 	check_int(act(2, RING_SET, "c"), -EBUSY);
 	check_int(act(1, RING_TAKE, "c"), 0);
-	end("a restart offers no half note, and keeps running keys for the "
+	end("a restart offers no half note, and keeps supervised keys for the "
 	    "node");
 
 	begin();
@@ -661,7 +665,7 @@ static void test_lives(void)
 	check_int(act(1, RING_TAKE, "a"), 0);
 	check_int(queue()->n_running, 1);
 	come_up(1);
-	pass(6000);
+	pass(6006); /* 6 s of a clock that is slower by 0.1% */
 	check(key("a")->holder == 2 && key("b")->holder == RING_NONE, "first");
 	end("a command that may outlive its daemon counts for the limit");
 

@@ -303,7 +303,12 @@ static void test_chain_move(void)
 	uint32_t q = begin_chain();
 
 	asker = 0;
-	check_int(act(q, RING_TAKE, "a") + act(q, RING_CANCEL, "a"), 0);
+	/* A supervised key would be reserved first, and parked after the move. */
+	check_int(ask(q, (struct ring_op){.type = RING_TAKE,
+					  .name = "a",
+					  .args.is_unsupervised = 1}),
+		  0);
+	check_int(act(q, RING_CANCEL, "a"), 0);
 	come_up(0, 1);
 	check_int(queue(q)->n_parked, 1);
 	snapshot();
