@@ -139,7 +139,10 @@ static bool can_write(const struct options *o)
 {
 	int rc = reserve_make(o->state);
 
-	if (rc != 0)
+	if (rc == -ETIMEDOUT)
+		fputs("the disk with this node's state does not answer\n",
+		      stderr);
+	else if (rc != 0)
 		fprintf(stderr, "cannot reserve %d MiB in '%s': %s\n",
 			RESERVE_MIB, o->state, strerror(-rc));
 	return rc == 0;
@@ -164,11 +167,12 @@ static int check(const struct buf *bytes)
 			level, VERSION, RING_LEVEL);
 		return EX_CONFIG;
 	}
-	bool can = take_options(&m, &o) && can_serve(&m, &o) && can_load(&o) &&
-		   can_write(&o);
-
+	if (!take_options(&m, &o) || !can_serve(&m, &o) || !can_load(&o))
+		status = EX_CONFIG;
+	else if (!can_write(&o))
+		status = EX_IOERR; /* after EX_CONFIG, the daemon asks again */
 	options_finish(&o);
-	return can ? 0 : EX_CONFIG;
+	return status;
 }
 
 static int take_fd(struct bytes_in *in)

@@ -3,14 +3,18 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
 #include <stdint.h>
 #include <sys/statvfs.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #define RESERVE_FILE  "reserve"
 #define RESERVE_BYTES ((off_t)RESERVE_MIB << 20)
+#define WAIT_MS	      3000 /* less than the daemon allows for the whole check */
 
-int reserve_make(const char *dir)
+static int allocate(const char *dir)
 {
 	int dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
@@ -25,6 +29,35 @@ int reserve_make(const char *dir)
 	if (rc != 0)
 		reserve_release(dir_fd);
 	close(dir_fd);
+	return rc;
+}
+
+/* A process that hangs in a dead disk cannot be killed, and the daemon waits for
+ * the check to exit and to close its standard error. So a child does the work. */
+int reserve_make(const char *dir)
+{
+	int fds[2], rc = -ETIMEDOUT;
+
+	if (pipe(fds) != 0)
+		return -errno;
+	pid_t child = fork();
+
+	if (child == 0) {
+		close(STDERR_FILENO);
+		rc = allocate(dir);
+		_exit(write(fds[1], &rc, sizeof(rc)) < 0);
+	}
+	struct pollfd answer = {.fd = fds[0], .events = POLLIN};
+
+	if (child < 0)
+		rc = -errno;
+	else if (poll(&answer, 1, WAIT_MS) == 1 &&
+		 read(fds[0], &rc, sizeof(rc)) == sizeof(rc))
+		waitpid(child, NULL, 0);
+	else
+		kill(child, SIGKILL);
+	close(fds[0]);
+	close(fds[1]);
 	return rc;
 }
 

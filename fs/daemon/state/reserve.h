@@ -14,8 +14,8 @@ enum {
 	RESERVE_MIB = 1
 }; /* each of the three -shm files takes 32 KiB */
 
-/* Allocate the reserve in the state directory dir. Blocks.
- * 0, or -ENOSPC, -EDQUOT, -EROFS, ... */
+/* Allocate the reserve in the state directory dir. Blocks for a few seconds at most.
+ * 0, -ETIMEDOUT if the disk does not answer, or -ENOSPC, -EDQUOT, -EROFS, ... */
 int reserve_make(const char *dir);
 
 /* Remove the reserve, if there is one, from the directory dir_fd. Blocks. */
