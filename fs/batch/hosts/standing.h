@@ -2,9 +2,10 @@
 /* Where the node of `up` has its directory, and what users must be told about it.
  *
  * The directory is $XDG_STATE_HOME/ringfs-up/HOSTNAME if that is on a local disk,
- * and otherwise the work directory in /var/tmp. Once a node has started, the symbolic link
- * $XDG_STATE_HOME/ringfs-up/HOSTNAME.link points to its directory. The link outlives
- * a state that is deleted, and leads to one that was made under another hostname.
+ * and otherwise the work directory in /var/tmp. Once a node has started, the
+ * symbolic link $XDG_STATE_HOME/ringfs-up/HOSTNAME.link points to its directory. The
+ * link outlives a state that is deleted, and leads to one that was made under another
+ * hostname.
  *
  * In these functions, workdir is any work directory of this host (workdir.h). */
 #ifndef FS_BATCH_HOSTS_STANDING_H

@@ -424,8 +424,8 @@ static void tell_doubt(const struct review *r, struct finding *f)
 		[REUSE_CLEANED] = "was emptied",
 		[REUSE_IRREPLACEABLE] =
 			"has changed, but is kept because its input is gone",
-		[REUSE_CONSUMED] = "is missing, but is not made again because "
-				   "its command removed the input",
+		[REUSE_CONSUMED] =
+			"is missing, but not made again: its input is gone",
 		[REUSE_CHANGED] = "has changed, but the batch is still running",
 		[REUSE_EMPTIED] = "was emptied, but the batch is still running",
 		[REUSE_MISSING] = "is missing, but the batch is still running"};
