@@ -33,13 +33,14 @@ watch() { # ID
 	wait_for 10 grep -q established "$1.watch"
 }
 
+# Sets $output. It cannot be called with `run`, whose subshell cannot wait for $WATCH.
 watched() { # ID: the events so far
 	wait_for 10 has_announced "$1/mnt"
 	echo >"$1/mnt/model/end"
 	wait_for 5 grep -q end "$1.events"
 	kill "$WATCH"
 	wait "$WATCH" || true
-	grep -v end "$1.events" || true
+	output=$(grep -v end "$1.events") || true
 }
 
 @test "TV1: a value is on all nodes a moment later, and sed -i changes it" {
@@ -75,7 +76,7 @@ watched() { # ID: the events so far
 	wait_for 2 is n2 limit i40
 	touch stop
 	wait "$reader"
-	run -0 watched n2
+	watched n2
 	grep -q CLOSE_WRITE <<<"$output"
 	# The event of the first value may have come after the watch was set.
 	run -1 grep -vE '^(MODIFY|CLOSE_WRITE,CLOSE) limit$' <<<"${output#$'CREATE limit\n'}"
@@ -87,7 +88,7 @@ watched() { # ID: the events so far
 	watch n2
 	echo 1 >n1/mnt/model/first
 	wait_for 10 grep -qx 'CREATE first' n2.events
-	run -0 watched n2
+	watched n2
 }
 
 @test "the first removal that arrives after a restart is announced" {
@@ -99,7 +100,7 @@ watched() { # ID: the events so far
 	watch n2
 	rm n1/mnt/model/old
 	wait_for 10 grep -qx 'DELETE old' n2.events
-	run -0 watched n2
+	watched n2
 }
 
 # An O_PATH descriptor holds the moment between looking up a name and opening the
@@ -169,7 +170,7 @@ watched() { # ID: the events so far
 	wait_for 3 diff -r conf n2/mnt/model
 	watch n2
 	rsync -a conf/ n1/mnt/model/
-	run -0 watched n2
+	watched n2
 	[ -z "$output" ]
 }
 
@@ -259,7 +260,7 @@ watched() { # ID: the events so far
 	run -1 sh -c "{ cat long; echo more; } >$m/k"
 	run -1 cp long $m/new
 	[ ! -e $m/new ]
-	run -0 watched n1
+	watched n1
 	[ "$(grep new <<<"$output" | tail -n 1)" = "DELETE new" ]
 	[ "$(stat -c %s $m/k)" = 65536 ]
 	wait_for 2 test -e n2/mnt/model/end
