@@ -9,9 +9,16 @@ hash "$1" inotifywait flock getfattr || exit 69
 case $1 in */*) [ -x "$1" ] || { echo "recover.sh: cannot run $1" >&2; exit 69; } ;; esac
 ls "$root/recover" >/dev/null || exit 69
 
-attribute() { # NAME: of the key, whose file is always descriptor 9
-	getfattr --absolute-names --only-values -n "user.ring.$1" /dev/fd/9
-}
+# attribute NAME prints an attribute of the key, whose file is always descriptor 9.
+if getfattr --version >/dev/null 2>&1; then
+	attribute() { getfattr --absolute-names --only-values -n "user.ring.$1" /dev/fd/9; }
+else # The getfattr of BusyBox has no long options, and always prints NAME="VALUE".
+	attribute() {
+		value=$(getfattr -n "user.ring.$1" /dev/fd/9) || return
+		value=${value#*=\"}
+		printf %s "${value%\"}"
+	}
+fi
 
 attempt_directory() {
 	if [ -d "$root/.attempts" ]; then
