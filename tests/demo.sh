@@ -36,7 +36,7 @@ say() {
 # the three mounts n1, n2 and n3 are.
 run() { # COMMAND [STATUS]
 	printf '$ %s\n' "$1"
-	(cd "$D" && PATH=$D/bin:$PATH bash -c "$1")
+	(cd "$D" && RINGFS_DEMO=$D PATH=$D/bin:$PATH bash -c "$1")
 	[ $? = "${2-0}" ] || die "unexpected exit status: $1"
 }
 
@@ -61,15 +61,17 @@ is_gone() { # NODE
 	[ -z "$(pid_of "$1")" ]
 }
 
-has_ended() { # WORKER: with all that it has started
-	! pgrep -g "$1" -r RSDT
+# This includes a daemon's helper processes, which end after it has released its lock.
+all_ended() {
+	! grep -qszxF "RINGFS_DEMO=$D" /proc/[0-9]*/environ
 }
 
 # Whatever there is by then: workers, daemons, mounts, files.
 clean_up() {
 	local id pid
 	trap '' INT TERM HUP
-	for pid in "${workers[@]}"; do # and what it has started
+	# A signal may have come between the start of a worker and its entry in the list.
+	for pid in "${workers[@]}" $(jobs -p); do
 		kill -TERM -- "-$pid" 2>/dev/null
 	done
 	for id in $NODES; do
@@ -81,9 +83,7 @@ clean_up() {
 			"$RINGFS_BIN" umount "$D/$id" 2>/dev/null ||
 			fusermount3 -uz "$D/$id"
 	done
-	for pid in "${workers[@]}"; do
-		wait_for 5 "a worker ends" has_ended "$pid"
-	done
+	wait_for 5 "all processes end" all_ended
 	rm -rf "$D"
 }
 
@@ -117,7 +117,7 @@ make_worker() {
 start() { # COMMAND: in the background, in a process group of its own
 	printf '$ %s &\n' "$1"
 	set -m
-	(cd "$D" && PATH=$D/bin:$PATH exec bash -c "$1") 2>>"$D/work.log" &
+	(cd "$D" && RINGFS_DEMO=$D PATH=$D/bin:$PATH exec bash -c "$1") 2>>"$D/work.log" &
 	workers+=($!)
 	set +m
 }
