@@ -44,6 +44,13 @@ is_paused() { # K
 }
 
 @test "after ^C and an edit of the script, no old result is printed if another host answers first" {
+	# With its own boot ID, no host can tell that it shares the script with another.
+	local k
+	# shellcheck disable=SC2034 # for logins.bash
+	for k in 1 2 3; do
+		BEFORE_SSHD[k]='cat /proc/sys/kernel/random/uuid >/run/id
+			mount -c --bind /run/id /proc/sys/kernel/random/boot_id'
+	done
 	logins 3
 	seq 4 >items
 	# shellcheck disable=SC2016 # the script's own variables
@@ -59,6 +66,8 @@ is_paused() { # K
 		reader=$(cd "$BATS_TEST_TMPDIR" && echo h?/var-tmp/*/reader)
 		echo "n${reader:1:1}" >$fault
 		sed -i 's/result of/new/' job
+		# Then only the reader's record shows the change.
+		[ $fault = dead ] || touch -d yesterday job
 		rm hold
 		as_ann "${line[@]}" <items >out
 		seq -f 'new %g' 4 | cmp - out
