@@ -421,7 +421,7 @@ static void mount_options(void)
 
 	check_int(PARSE("-o", "rw,nosuch=1", "mnt"), 64);
 	check(strstr(said, "-o nosuch: unknown option\nThere are "
-			   "foreground, name, ") != NULL,
+			   "foreground, persistent, name, ") != NULL,
 	      "%s", said);
 	check_int(PARSE("-o", "remount,weight=5", "mnt"), 64);
 	check(strstr(said, "keeps its options until it is unmounted") != NULL,
