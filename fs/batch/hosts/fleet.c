@@ -22,6 +22,7 @@
 #define SILENCE_MS 8000	 /* afterwards, when one is due each second */
 #define ENDING_MS  20000 /* an agent does not report while it cleans up */
 #define LEAVING_MS 60000
+#define HURRY_MS   3000 /* the wait after a second signal */
 
 #define OUTAGE_MS    30000 /* the default of --outage */
 #define RECOVERY_MS  5000  /* to reconnect, elect a leader and renew a lease */
@@ -42,10 +43,11 @@ struct driver {
 	struct peer *peers;
 	struct pollfd *fds;
 	uint64_t now_ms, boot_ms, ping_ms;
-	uint64_t id; /* random: lets a host recognize this caller */
+	uint64_t calm_ms; /* the last turn before a second signal */
+	uint64_t id;	  /* random: lets a host recognize this caller */
 };
 
-static volatile sig_atomic_t interruption;
+static volatile sig_atomic_t interruption, is_hurried;
 
 /* ---- Actions ---- */
 
@@ -332,21 +334,25 @@ static void serve_host(struct driver *d, size_t i)
 		plan_failed(d->plan, i, p->link.why, p->link.may_pass);
 	else if (d->now_ms - p->heard_ms > patience_ms(d, i))
 		plan_failed(d->plan, i, "it does not answer", true);
+	else if (d->now_ms - d->calm_ms > HURRY_MS)
+		plan_failed(d->plan, i,
+			    "no longer waiting for it after a second signal",
+			    false);
 }
 
 /* ---- The loop ---- */
 
 static void on_signal(int signo)
 {
+	is_hurried = interruption != 0;
 	interruption = signo;
 }
 
-/* A second signal, or a hangup, terminates the caller immediately. The batch then
- * continues on the hosts. */
+/* One ^C can arrive twice, for example through timeout(1), so a second signal only
+ * shortens the wait. A hangup terminates the caller, and the batch continues. */
 static void catch_signals(void)
 {
-	struct sigaction action = {.sa_handler = on_signal,
-				   .sa_flags = (int)SA_RESETHAND};
+	struct sigaction action = {.sa_handler = on_signal};
 	struct sigaction was;
 
 	if (sigaction(SIGINT, NULL, &was) == 0 && was.sa_handler != SIG_IGN)
@@ -404,6 +410,8 @@ static void turn(struct driver *d)
 		d->fleet->batch->want(own);
 	poll(d->fds, n * LINK_N_FDS + (has_batch ? 2 : 0), TURN_MS);
 	advance_clock(d);
+	if (!is_hurried)
+		d->calm_ms = d->now_ms;
 	for (size_t i = 0; i < n; i++)
 		serve_host(d, i);
 	if (has_batch)
