@@ -117,10 +117,22 @@ static enum batch_action guard(struct batch_core *b)
 
 /* ---- RUNNING ---- */
 
+/* Return whether failures of an earlier run may be about to halt the batch. During
+ * a backlog, the ended tasks may be waiting for one that has yet to run. */
+static bool may_halt_soon(const struct batch_core *b)
+{
+	size_t n_unseen = count(b, TASK_NEW) + count(b, TASK_UNKNOWN) +
+			  count(b, TASK_ASKED) + count(b, TASK_ENDED);
+
+	return b->config.halt_after > 0 &&
+	       b->facts.counts->n_failed >= b->config.halt_after &&
+	       n_unseen > 0 && !b->facts.is_backlogged;
+}
+
 static uint64_t workers_due(const struct batch_core *b)
 {
 	bool are_needed = b->config.has_command && b->workers == WORKERS_NONE &&
-			  count(b, TASK_PENDING) > 0;
+			  count(b, TASK_PENDING) > 0 && !may_halt_soon(b);
 
 	return are_needed ? b->workers_ms : BATCH_NEVER;
 }
