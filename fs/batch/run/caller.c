@@ -345,6 +345,8 @@ static bool keeps_files(const struct plan *p, const struct plan_host *h)
 
 static const char *how_to_resume(const struct fleet *f)
 {
+	if (f->plan.status == EX_CONFIG) /* it would be refused again */
+		return "";
 	if (delivery_is_halted(&caller.delivery))
 		return f->plan.may_start_over
 			       ? "; it has halted, so replace --fresh with "

@@ -73,3 +73,33 @@ is_paused() { # K
 		seq -f 'new %g' 4 | cmp - out
 	done
 }
+
+@test "after a second signal, a stop that is not confirmed is reported" {
+	logins 1
+	make_job 1
+	seq 3 >items
+	start_as_ann items out ringfs map -S n1 -j1 -- ./job
+	local job=$! pid
+	wait_for 60 has_lines 1 starts
+	pid=$(grep -o '[0-9]*' "/proc/$job/task/$job/children")
+	split 1 0
+	kill -INT "$pid"
+	# A signal that is still pending would absorb the second one.
+	wait_for 10 grep -q '^ShdPnd:\s*0*$' "/proc/$pid/status"
+	interrupt $job
+	grep 'second signal' out.err
+	grep 'may go on' out.err
+}
+
+@test "a halted batch starts nothing when it is run again, and a refused input is not told to resume" {
+	logins 1
+	install -m 666 /dev/null starts
+	local line=(ringfs map -S n1 -j1 --attempts 1 --halt 1 -c 'echo {} >>starts; [ {} != 2 ]')
+	for _ in 1 2 3 4; do
+		run -1 as_ann "${line[@]}" ::: 1 2 3 4 5 6
+		[ "$(xargs <starts)" = '1 2' ]
+	done
+	run -78 as_ann "${line[@]}" ::: 1
+	[[ $output == *'down --batch'* && $output != *resume* ]]
+	run -0 as_ann "${line[@]}" --fresh ::: 1
+}
