@@ -195,11 +195,16 @@ is_full_for() { # USER FILE
 	join_node b a --group "$GROUP" --allow-other
 	for dir in events leaders; do
 		wait_for 60 eval '[ "$(ls "$other/$dir" | wc -l)" = 1024 ]'
-		is_full_for ann "$other/$dir/more"
 		as bob touch "$other/$dir/his"
-		as ann rm "$other/$dir/her-1"
-		as ann touch "$other/$dir/more"
 	done
+	is_full_for ann "$other/events/more"
+	as ann rm "$other/events/her-1"
+	as ann touch "$other/events/more"
+	# From feature level 6 on, one of her own unused elections makes room.
+	wait_for 20 jq -e '.level >= 6' "$other/status/json"
+	as ann touch "$other/leaders/more"
+	[ "$(ls "$other/leaders" | wc -l)" = 1025 ]
+	[ -e "$other/leaders/his" ]
 }
 
 @test "one member can fill only a quarter of a node's values, also after a restart" {
