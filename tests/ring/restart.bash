@@ -39,7 +39,7 @@ freeze() {
 	done
 }
 
-# Run PROGRAM as a worker of q in a container that has its own /dev, and so no
+# Run PROGRAM as a worker of q in a container that has its own /dev/null, and so no
 # fence, and that was given the mount of node c itself. Restart c while a worker on
 # b waits. The first run ignores SIGTERM, and the second fails if it overlaps.
 check_unseen_mount() { # PROGRAM
@@ -50,8 +50,9 @@ check_unseen_mount() { # PROGRAM
 	declare -gA PID
 	spawn unshare -m --propagation private sh -ec '
 		mount --bind c/mnt box
-		mount -t tmpfs none /dev
-		mknod -m 666 /dev/null c 1 3
+		mount -t tmpfs none /mnt
+		mknod -m 666 /mnt/null c 1 3
+		mount --bind /mnt/null /dev/null
 		exec "$0" work -m box -Q q -- sh -c "$1"' \
 		"$1" "trap '' TERM; exec 9>lock; flock 9; $HOLD" 2>w.err
 	PID[w]=$!
