@@ -105,7 +105,7 @@ static bool has_identity(const struct node *n, struct bytes_in in)
 	struct buf ours = {0};
 
 	put_identity(n, &ours);
-	bool is_same = bytes_left(&in) == ours.len &&
+	bool is_same = in.at != NULL && bytes_left(&in) == ours.len &&
 		       memcmp(in.at, ours.base, ours.len) == 0;
 
 	free(ours.base);
