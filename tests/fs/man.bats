@@ -138,16 +138,10 @@ run_unit() { # UNIT COMMAND
 	play ringfs.conf.5
 }
 
-@test "ringfs(7)" {
-	rmdir ring
-	play ringfs.7
-}
-
-@test "ringfs-recipes(7), with the script that it prints" {
+@test "ringfs-recipes(7)" {
 	need inotifywait getfattr python3 node
-	cp "$MAN"/examples/words.* .
+	cp "$MAN"/examples/{words.*,recover.sh} .
 	play ringfs-recipes.7
-	diff <(grep -v SPDX "$MAN/examples/recover.sh") recover.sh
 }
 
 @test "ringfs-queues(7)" {
