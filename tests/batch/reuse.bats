@@ -63,7 +63,7 @@ make_job() { # LINE...
 	local line=(-k --attempts 1 ./job)
 	run -1 ringfs map "${line[@]}" <<<$'x\ny\nz'
 	run -1 ringfs map "${line[@]}" <<<$'x\ny\nz'
-	[[ $output == *'3 of the results were there already'*--fresh* && ${lines[-1]} == *'2 of these'*--retry-failed ]]
+	[[ $output == *' 3 '*results*--fresh* && ${lines[-1]} == *' 2 '*failures*--retry-failed ]]
 	ran 3
 	echo good >y
 	run -1 ringfs map --halt 2 "${line[@]}" <<<$'x\ny\nz'

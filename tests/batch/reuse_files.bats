@@ -23,7 +23,7 @@ map_on() { # ID DISK ARG...
 	run -0 "${line[@]}"
 	[[ $output == *"'a' runs again, because 'in/a.txt' has changed"* ]]
 	[[ $output == *"'b' runs again, because 'out/b' is missing"* ]]
-	[[ $output == *'1 of the results'*' old)'*'not run'*--fresh* ]]
+	[[ $output == *' 1 '*results*' old)'*'not run'*--fresh* ]]
 	[ "$(cat out/*)" = $'new\nold\nold' ]
 	run -0 "${line[@]}"
 	[[ $output != *warning* ]]
@@ -161,7 +161,7 @@ map_on() { # ID DISK ARG...
 	[[ $output != *warning* ]]
 	touch -d '1 minute' all d/log
 	run -0 "${line[@]}"
-	[[ $output == *warning*"'all' has changed"*warning*"'d/log' has changed"* ]]
+	[[ $output == *warning*"'all'"*changed*warning*"'d/log'"*changed* ]]
 	ran 3
 }
 

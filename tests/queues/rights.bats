@@ -506,6 +506,6 @@ may() { # USER QUEUE WAY...: these, and no others
 
 	# At its end, the daemon logs scratch files and the remaining discards.
 	stop_node a
-	grep '(private) is a scratch file' "$(log_of a)"
+	grep '(private).*scratch' "$(log_of a)"
 	run -1 grep MARKER "$(log_of a)"
 }

@@ -60,7 +60,7 @@ has_all_keys() {
 	stop_node a
 	rm -r "$state/wal"
 	run -78 ringfs mount -f --state "$state" --insecure --bind 127.0.0.1:0 "$M"
-	[[ $output == *"is missing; run: ringfs repair --state '$state' --insecure" ]]
+	[[ $output == *missing*"ringfs repair --state '$state' --insecure" ]]
 }
 
 @test "repair drops a damaged log entry that the store has, and prints the start command" {
