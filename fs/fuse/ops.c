@@ -449,7 +449,7 @@ static void on_write(fuse_req_t req, fuse_ino_t ino, const char *bytes,
 		struct call *c = call_on(req, CALL_WRITE, &n, fi);
 
 		c->size = size;
-		pages_on_write(t, ino);
+		pages_on_write(t, ino, off + (off_t)size);
 		n.files->write(c, bytes, size, off);
 	}
 }
@@ -510,7 +510,6 @@ static void on_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi,
 {
 	struct handle *h = handle_find(fuse_req_userdata(req), fi->fh);
 
-	pages_on_lock(h);
 	if (h->files->flock == NULL) {
 		tree_lock_ask(req, ino, h, op);
 		return;

@@ -26,7 +26,6 @@ struct handle {
 	struct fuse_pollhandle *poller; /* private to handle.c */
 	uint64_t poll_handle;		/* private to adopt.c */
 	struct cached_inode *cached;	/* private to pages.c */
-	bool has_pages;			/* likewise */
 	fuse_ino_t ino;			/* for pages.c; 0 after an upgrade */
 
 	uint64_t number; /* struct fuse_file_info's fh */

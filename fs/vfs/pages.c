@@ -31,12 +31,12 @@ struct cached_inode {
 	struct inode_key key;
 	enum contents contents;
 	unsigned n_open;
-	/* Of the open files, those that may be reading pages. They need no
-	 * request for pages that are cached already. */
-	unsigned n_readers;
-	bool has_pages;	 /* some were served to these readers */
-	bool is_resized; /* under them; the kernel may have missed that reply */
-	off_t size;	 /* what the kernel has cached, or UNKNOWN_SIZE */
+	/* Some were served. Any of the open files can read them without a request. */
+	bool has_pages;
+	/* By a reply, which the kernel drops if another one overtakes it. */
+	bool is_resized;
+	off_t size;	  /* what the kernel has cached, or UNKNOWN_SIZE */
+	off_t expected;	  /* what it will have cached after the writes so far */
 	uint64_t version; /* of the contents that were opened or served */
 	bool is_refused;  /* no pages are served until the last close */
 	UT_hash_handle hh;
@@ -98,25 +98,12 @@ static struct cached_inode *add(struct tree *t, struct inode_key key,
 	return inode;
 }
 
-/* A reader has pages, or may have them without the knowledge of the daemon. */
-static void set_reader(struct handle *h, bool is_reader)
-{
-	struct cached_inode *inode = h->cached;
-
-	if (h->has_pages == is_reader)
-		return;
-	h->has_pages = is_reader;
-	if (is_reader)
-		inode->n_readers++;
-	else if (--inode->n_readers == 0)
-		inode->has_pages = inode->is_resized = false;
-}
-
 static void set_size(struct cached_inode *inode, off_t size)
 {
-	if (inode->contents == CONTENTS_LIVE && inode->n_readers > 0)
-		inode->is_resized |= size != inode->size;
-	inode->size = size;
+	if (inode->contents == CONTENTS_LIVE)
+		inode->is_resized |= size != inode->expected;
+	inode->size = inode->expected = size;
+	inode->has_pages &= size != 0;
 }
 
 /* ---- Opening and closing ---- */
@@ -166,6 +153,7 @@ static void open_first(const struct call *c, const struct node *n)
 		inode->size = ENDLESS_SIZE;
 	else if (!c->is_stream)
 		inode->size = measure(c->tree, h, &inode->version);
+	inode->expected = inode->size;
 	if (c->what == CALL_OPEN) /* the reply to a CREATE has the size */
 		raise_size(c->tree, h->ino, inode->size);
 }
@@ -191,7 +179,7 @@ void pages_open(const struct call *c)
 	const struct node n = tree_node(c->tree, h->ino);
 
 	if (h->flags & O_TRUNC)
-		pages_on_write(c->tree, h->ino);
+		pages_on_write(c->tree, h->ino, 0);
 	if ((h->flags & O_ACCMODE) == O_WRONLY || is_ordinary(n.in))
 		return;
 	h->cached = find(c->tree, h->ino);
@@ -200,7 +188,6 @@ void pages_open(const struct call *c)
 	else if (!can_share(c))
 		h->cached->is_refused = true;
 	h->cached->n_open++;
-	set_reader(h, true);
 }
 
 void pages_inherit(struct tree *t, struct handle *h)
@@ -227,10 +214,7 @@ void pages_inherit(struct tree *t, struct handle *h)
 
 void pages_close(struct tree *t, struct handle *h)
 {
-	if (h->cached == NULL)
-		return;
-	set_reader(h, false);
-	if (--h->cached->n_open > 0)
+	if (h->cached == NULL || --h->cached->n_open > 0)
 		return;
 	HASH_DEL(t->cached_inodes, h->cached);
 	free(h->cached);
@@ -257,7 +241,6 @@ int pages_admit(const struct call *c)
 		return -EINVAL;
 	inode->version = version;
 	inode->has_pages = true;
-	set_reader(h, true);
 	return 0;
 }
 
@@ -266,21 +249,21 @@ uint64_t pages_size(const struct handle *h)
 	return (uint64_t)h->cached->size;
 }
 
-void pages_on_lock(struct handle *h)
-{
-	if (h->cached != NULL && h->cached->contents == CONTENTS_LIVE &&
-	    !h->cached->has_pages)
-		set_reader(h, false);
-}
-
-void pages_on_write(struct tree *t, fuse_ino_t ino)
+void pages_on_write(struct tree *t, fuse_ino_t ino, off_t end)
 {
 	struct cached_inode *inode = find(t, ino);
 
-	if (inode != NULL && inode->contents == CONTENTS_LIVE)
-		set_size(inode, UNKNOWN_SIZE);
-	else if (inode != NULL)
+	if (inode == NULL)
+		return;
+	if (inode->contents != CONTENTS_LIVE) {
 		inode->is_refused = true;
+		return;
+	}
+	inode->size = UNKNOWN_SIZE;
+	if (end == 0) /* the kernel drops all pages and pending replies */
+		inode->has_pages = inode->is_resized = false;
+	if (end == 0 || end > inode->expected)
+		inode->expected = end;
 }
 
 /* ---- Replies with a size ---- */

@@ -44,13 +44,9 @@ int pages_admit(const struct call *c);
 /* Return the cached size of h, for which a request was admitted. */
 uint64_t pages_size(const struct handle *h);
 
-/* Call this for flock(2). A worker or a candidate keeps its file open through many
- * changes, and counts as a reader only after its own request for pages. */
-void pages_on_lock(struct handle *h);
-
-/* Call this when the kernel changes the cached size of ino by itself: for a
- * write, and for an open with O_TRUNC. */
-void pages_on_write(struct tree *t, fuse_ino_t ino);
+/* Call this when the kernel changes the cached size of ino by itself: for a write
+ * that ends at the offset end, and with an end of 0 for an open with O_TRUNC. */
+void pages_on_write(struct tree *t, fuse_ino_t ino, off_t end);
 
 /* Use these instead of fuse_reply_entry() and fuse_reply_attr() for a file that
  * may be open; they return the same. is_seek: the request names an open file,

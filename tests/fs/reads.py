@@ -7,6 +7,7 @@ import errno
 import fcntl
 import mmap
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -157,7 +158,8 @@ def rows():
     yield "an empty note", plain("keys/empty"), b"", False
     for path in ("events/topic", "leaders/lock", "ctl", "queues/out/ctl"):
         expect(contents(path), path, "is empty")
-        yield path, plain(path), contents(path), False
+        # The lock has got its value while its holder had it open.
+        yield path, plain(path), contents(path), path == "leaders/lock"
     for folder in ("status", "peers", "leading", "queues/cancel/release", "queues/out/status"):
         expect(os.listdir(folder), folder, "is empty")
         for name in os.listdir(folder):
@@ -231,7 +233,51 @@ def changed_value(label, method, new, head):
         check(label + " later reader", later.fileno(), method, new, False)
 
 
+def mapped_after_write():
+    for note in (b"short", LONG):
+        with open("owned/held", "w+b", 0) as f:
+            f.write(note)
+            with mmap.mmap(f.fileno(), 0, mmap.MAP_PRIVATE) as m:
+                expect(m[:] == note, "a note differs in mmap after a write")
+
+
+def racing(holds_lock):
+    """The kernel drops a size if another reply overtakes it, so many callers ask."""
+    notes = [b"a" * 100, b"b" * 3000, b"c" * 700, b"d" * 1500]
+
+    def write_notes():
+        for note in notes * 100:
+            put("owned/.new", note)
+            os.rename("owned/.new", "owned/held")
+
+    def examine():
+        while writer.is_alive():
+            os.stat("keys/held")
+
+    def read_notes():
+        while writer.is_alive():
+            with open("keys/held", "rb") as f:
+                if holds_lock:
+                    fcntl.flock(f, fcntl.LOCK_SH)
+                    time.sleep(0.0005)
+                data, error = read_on(f.fileno(), METHODS["splice"])
+            if not error and data not in notes:
+                sys.exit(f"splice gives {len(data)} bytes of a note that is changing")
+
+    put("owned/held", notes[-1])
+    writer = threading.Thread(target=write_notes, daemon=True)
+    writer.start()
+    for _ in range(3):
+        threading.Thread(target=examine, daemon=True).start()
+    read_notes()
+
+
 def changes():
+    mapped_after_write()
+    # Before Linux 6.5, splice(2) is like read(2), which sees each new note.
+    if tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) >= (6, 5):
+        racing(holds_lock=False)
+        racing(holds_lock=True)
     for how, method in METHODS.items():
         for new in (b"", b"short", LONG[::-1], LONG + b"more"):
             for head in (0, 4096):
