@@ -11,11 +11,10 @@
 #include "gossip/base/util.h"
 
 #define LIFETIME_MS  10000
-#define RECORDS_MAX  4096	/* beyond that, the oldest ends early */
-#define TID_MASK     0x3fffff	/* Linux has at most 2^22 threads */
-#define TAG_RECORD   1		/* in an upgrade */
-#define COPY_LOOKUPS 3		/* two by stat(2), and one by open(2) */
-#define CREATED_INO  UINT64_MAX /* stands for any node id but that of a stub */
+#define RECORDS_MAX  4096     /* beyond that, the oldest ends early */
+#define TID_MASK     0x3fffff /* Linux has at most 2^22 threads */
+#define TAG_RECORD   1	      /* in an upgrade */
+#define COPY_LOOKUPS 3	      /* two by stat(2), and one by open(2) */
 
 /* What a change of mode does to a record. An upgrade saves these numbers. */
 enum stage {
@@ -30,12 +29,12 @@ struct last_file {
 	uid_t uid;
 	uint32_t queue;
 	char *name;
-	uint64_t handle;    /* the number of the open file */
-	bool refuses_times; /* it was closed without a write */
+	uint64_t handle; /* the number of the open file */
+	bool is_empty;	 /* it was closed without a write */
 	bool is_submission;
 	bool is_exclusive;    /* it was created with O_EXCL */
 	bool is_copy;	      /* see count_lookup() */
-	bool is_certain_copy; /* even if one lookup was counted twice */
+	bool is_certain_copy; /* it may set the times of an empty file */
 	bool is_masked;	      /* the umask alone makes a new file private */
 	enum stage stage;
 	uint64_t until_ms;
@@ -105,26 +104,6 @@ static unsigned count_lookup(pid_t tid, const char *name, unsigned n)
 	return total;
 }
 
-/* What the kernel has cached for a name in submit/. If a lookup has another result, the
- * kernel drops its entry and repeats the lookup, which must not be counted twice. */
-struct cached_entry {
-	uint64_t hash;
-	fuse_ino_t ino;	   /* 0: nothing */
-	bool is_uncertain; /* an entry in this slot was overwritten */
-};
-
-static struct cached_entry *cached_entry_of(uint32_t queue, const char *name)
-{
-	static struct cached_entry by_name[RECORDS_MAX];
-	uint64_t hash = hash_bytes(name, strlen(name)) ^ queue;
-	struct cached_entry *e = &by_name[hash % RECORDS_MAX];
-
-	if (e->hash != hash)
-		*e = (struct cached_entry){hash, 0,
-					   e->is_uncertain || e->ino != 0};
-	return e;
-}
-
 void last_file_record(const struct call *c)
 {
 	struct last_file *r = add_record(c->tree, holder_of(c, c->name));
@@ -137,19 +116,14 @@ void last_file_record(const struct call *c)
 	r->handle = c->handle->number;
 	r->is_exclusive = c->fi.flags & O_EXCL;
 	r->is_copy = n_lookups >= COPY_LOOKUPS;
+	/* The kernel repeats one lookup if it has a stale entry for the name. */
+	r->is_certain_copy = n_lookups > COPY_LOOKUPS;
 	r->is_masked =
 		c->req == NULL || (~fuse_req_ctx(c->req)->umask & 066) == 0;
 	if ((c->mode & 077) == 0 && !r->is_exclusive &&
 	    (r->is_copy || !r->is_submission))
 		r->stage = STAGE_PRIVATE;
 	r->until_ms = boot_ms() + LIFETIME_MS;
-	if (!r->is_submission)
-		return;
-	struct cached_entry *cached = cached_entry_of(c->queue, c->name);
-
-	cached->ino = CREATED_INO;
-	r->is_certain_copy =
-		n_lookups >= COPY_LOOKUPS + (cached->is_uncertain ? 1U : 0U);
 }
 
 /* The search starts with the newest record, which is the most likely one.
@@ -163,7 +137,7 @@ void last_file_on_close(const struct call *c, bool is_written)
 	while (r != NULL && r->handle != c->handle->number)
 		r = r->hh.prev;
 	if (r != NULL && r->tid > 0)
-		r->refuses_times = !is_written && !r->is_certain_copy;
+		r->is_empty = !is_written;
 }
 
 static struct last_file *find_record(struct tree *t, pid_t tid)
@@ -175,7 +149,7 @@ static struct last_file *find_record(struct tree *t, pid_t tid)
 		return NULL;
 	/* The program is known during the lookup, but not during the setattr. */
 	if (program_of(tid) != PROGRAM_OTHER)
-		r->refuses_times = false;
+		r->is_certain_copy = true;
 	return r;
 }
 
@@ -195,8 +169,10 @@ bool last_file_allows(const struct call *c, const struct ring_key *key,
 	struct last_file *r = find_record(
 		c->tree, holder_of(c, key != NULL ? key->name : ""));
 
+	/* The lookups of this call do not make the next file a copy. */
+	count_lookup(c->pid, "", 0);
 	if (r == NULL || r->uid != c->uid ||
-	    (r->refuses_times &&
+	    (r->is_empty && !r->is_certain_copy &&
 	     to_set & (FUSE_SET_ATTR_ATIME | FUSE_SET_ATTR_MTIME)) ||
 	    to_set & (FUSE_SET_ATTR_SIZE | FUSE_SET_ATTR_ATIME_NOW |
 		      FUSE_SET_ATTR_MTIME_NOW))
@@ -230,6 +206,19 @@ static bool is_finishing(struct tree *t, pid_t tid, uint64_t id)
 	return key != NULL && is_for(r, key->queue, key->name);
 }
 
+/* Return whether the thread tid is in a call that sets attributes. If it is not, it
+ * learns that its file is gone, and may go on to submit the name again. */
+static bool sees_stub(struct tree *t, pid_t tid, bool if_hidden)
+{
+	struct last_file *r = find_record(t, tid);
+
+	if (program_may_set_attributes(tid, if_hidden))
+		return true;
+	if (r != NULL)
+		r->is_certain_copy = false;
+	return false;
+}
+
 bool last_file_hides(struct tree *t, fuse_ino_t ino, pid_t tid)
 {
 	uint64_t id = tree_node(t, ino).id;
@@ -237,8 +226,7 @@ bool last_file_hides(struct tree *t, fuse_ino_t ino, pid_t tid)
 	if (!(id & WORKAROUNDS_STUB))
 		return is_finishing(t, tid, id);
 	/* For chown(2), the kernel fetches the attributes first. */
-	return !is_finishing(t, tid, id) &&
-	       !program_may_set_attributes(tid, false);
+	return !is_finishing(t, tid, id) && !sees_stub(t, tid, false);
 }
 
 bool last_file_may_open(const struct call *c)
@@ -253,11 +241,12 @@ bool last_file_may_open(const struct call *c)
 		       O_WRONLY;
 }
 
-static fuse_ino_t find_stub(struct tree *t, const struct node *at,
+fuse_ino_t last_file_lookup(struct tree *t, const struct node *at,
 			    const char *name, pid_t tid, bool is_shown)
 {
 	const struct last_file *r = find_record(t, tid);
 
+	count_lookup(tid, name, 1);
 	if (r == NULL || !r->is_submission || !is_for(r, at->queue, name))
 		return 0;
 	/* With such a umask, the thread may be done, and be asking whether it can
@@ -270,22 +259,9 @@ static fuse_ino_t find_stub(struct tree *t, const struct node *at,
 	 * found a stub, the kernel would refuse that without asking us. */
 	if (r->is_exclusive && program_of(tid) != PROGRAM_INSTALL)
 		return 0;
-	if (!program_may_set_attributes(tid, r->is_exclusive || r->is_copy))
+	if (!sees_stub(t, tid, r->is_exclusive || r->is_copy))
 		return 0;
 	return tree_ino_of(TREE_SUBMIT, stub_of(r));
-}
-
-fuse_ino_t last_file_lookup(struct tree *t, const struct node *at,
-			    const char *name, pid_t tid, bool is_shown)
-{
-	fuse_ino_t ino = find_stub(t, at, name, tid, is_shown);
-	struct cached_entry *cached = cached_entry_of(at->queue, name);
-	bool is_repeated = cached->ino != 0 && cached->ino != ino;
-
-	cached->ino = is_repeated ? 0 : ino;
-	if (!is_repeated)
-		count_lookup(tid, name, 1);
-	return ino;
 }
 
 bool last_file_needs_program(struct tree *t, const struct request *r, pid_t tid)
@@ -320,7 +296,7 @@ void last_file_save(struct tree *t, struct buf *out)
 		buf_u8(&one, r->is_masked);
 		buf_u8(&one, (uint8_t)r->stage);
 		buf_u64(&one, r->handle);
-		buf_u8(&one, r->refuses_times);
+		buf_u8(&one, r->is_empty);
 		buf_u8(&one, r->is_certain_copy);
 		field_put_nested(&fields, TAG_RECORD, &one);
 		free(one.base);
@@ -348,11 +324,9 @@ void last_file_load(struct tree *t, struct bytes_in *in)
 			r->is_masked = bytes_u8(&f.value) != 0;
 			r->stage = bytes_u8(&f.value);
 			r->handle = bytes_u64(&f.value);
-			r->refuses_times = bytes_u8(&f.value) != 0;
+			r->is_empty = bytes_u8(&f.value) != 0;
 			r->is_certain_copy = bytes_u8(&f.value) != 0;
 		}
-		if (r->is_submission)
-			cached_entry_of(r->queue, r->name)->ino = CREATED_INO;
 		in->bad |= f.value.bad;
 	}
 }

@@ -3,8 +3,7 @@
 
 A producer that sets the times of a name in submit/, and creates the file only if that
 fails, submits a job each time. Copies of an empty file can still set their times.
-ROOT is the mount or a queue. With "again", it has that policy, and the daemon is also
-made to forget which names the kernel has cached.
+ROOT is the mount or a queue. With "again", it has that policy.
 """
 import os
 import shutil
@@ -47,6 +46,12 @@ for n, close in enumerate([os.close] * 4 + [close_in_thread] * 2):
     assert touch("k", close), f"submission {n} was lost"
     finish("k")
 
+# Asking first makes the producer look like a copy, until it asks again.
+for n in range(3):
+    assert not os.path.exists(f"{root}/submit/asked")
+    assert touch("asked"), f"submission {n} was lost after a stat"
+    finish("asked")
+
 # A job that still exists is not reported as submitted either.
 if "again" not in sys.argv:
     assert touch("waits")
@@ -58,18 +63,12 @@ if "again" not in sys.argv:
         finish("waits")
 
 for _ in range(3):
-    shutil.copyfile("empty", f"{root}/submit/copy")
+    shutil.copy2("empty", f"{root}/submit/copy")
     finish("copy")
-    shutil.copystat("empty", f"{root}/submit/copy")
+    # The kernel still has an entry for this name, and so looks it up once more.
+    for n in range(2):
+        assert touch("copy"), f"submission {n} was lost after a copy"
+        finish("copy")
 
 subprocess.check_call(["install", "-p", "empty", f"{root}/submit/installed"])
 finish("installed")
-
-if "again" in sys.argv:
-    for n in range(40000):
-        os.path.exists(f"{root}/submit/other{n}")
-    for n in range(4):
-        assert touch("k"), f"submission {n} was lost after many other names"
-        finish("k")
-    shutil.copy2("empty", f"{root}/submit/copy2")
-    finish("copy2")
