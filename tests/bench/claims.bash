@@ -49,6 +49,31 @@ serial() {
 	stop_floor
 }
 
+# The keys are finished after each turn, and that is not timed.
+touch_turn() { # PROCESSES N
+	local rate dir
+	dir=$(mnt "$FOLLOWER")
+	rate=$("$BENCH/meter" touch "$dir/keys" "$1" "$2") || die "touch has failed"
+	sample "touch $1" "$rate"
+	names "$FOLLOWER" owned | must ringfs finish -m "$dir" -
+	heralds_rest
+}
+
+touches() {
+	local i note="the kernel locks a directory while a file is created in it, so"
+	note+=" each claim has a commit of its own; the clients of etcd share theirs"
+	((${#ETCD[@]} > 0)) || sample puts 0
+	for i in 1 2 3; do
+		touch_turn 64 1280
+		touch_turn 1 500
+		((${#ETCD[@]} == 0)) ||
+			sample puts "$("$BENCH/etcd" many 3200 64 "$ETCD_FOLLOWER")"
+	done
+	UNLIKE=$note versus "64 processes touch keys on one node" "touch 64" puts /s \
+		"etcd with 64 clients"
+	versus "the same, and one process" "touch 64" "touch 1" /s "one process"
+}
+
 heralds_rest() { # [ID...]: those of n1, n2 and n3 by default
 	local id
 	(($# > 0)) || set -- n1 n2 n3

@@ -1,19 +1,19 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 # Usage: tests/bench/cluster.bash [PART...]
-# Parts: serial batch isolated elect waiters events requests grow behind work
+# Parts: serial touches batch isolated elect waiters events requests grow behind work
 # jobs_rate crowds commands large_notes large_outputs growth release_claims release_queues fleet
-# older_queues follower slow_link release_failover kill script busy freeze siege many
+# options follower slow_link release_failover kill script busy freeze siege many
 #
-# Three real daemons on one disk. The first seven parts run on loopback. They
+# Three real daemons on one disk. The first eight parts run on loopback. They
 # compare the daemons with the floor (floor.c) and with Debian's etcd: three
 # members on the same disk, in the same run, in alternation; a client in C asks
 # them in gRPC over a connection that stays open. `grow` uses more nodes and
 # callers, and makes the curves of README.md; `behind` has a node that missed
 # many claims; `fleet` compares a large cluster with a small one. queues.bash,
-# commands.bash and release.bash describe their parts. The last eight parts run on
-# separate hosts. All but the first of them lose a node, and measure the time from
-# the loss to the first IN_CREATE in recover/ of a surviving node.
+# commands.bash, options.bash and release.bash describe their parts. The last eight
+# parts run on separate hosts. All but the first of them lose a node, and measure the
+# time from the loss to the first IN_CREATE in recover/ of a surviving node.
 #
 # There are ROUNDS of kill -9 (30), and SLOW_ROUNDS of the other losses (3). A
 # missed goal is printed, but is not a failure. This needs root; without etcd
@@ -73,6 +73,8 @@ BATS_TEST_TMPDIR=$D
 . tests/bench/queues.bash
 # shellcheck source=tests/bench/commands.bash
 . tests/bench/commands.bash
+# shellcheck source=tests/bench/options.bash
+. tests/bench/options.bash
 # shellcheck source=tests/bench/release.bash
 . tests/bench/release.bash
 
@@ -116,6 +118,17 @@ start_ring() { # N
 stop_ring() {
 	must stop_nodes
 	rm -rf "${D:?}"/n[0-9]*
+}
+
+start_beside() { # PREFIX [OPTION...]: another cluster, of nodes PREFIX1 to PREFIX3
+	local k
+	must start_node "${1}1" "${@:2}"
+	for k in 2 3; do must join_node "$1$k" "${1}1" "${@:2}"; done
+	must wait_for 40 voters "${1}1" 3
+}
+
+follower_beside() { # PREFIX: prints its mount
+	if [ "$(leader "${1}1")" = "${1}2" ]; then mnt "${1}3"; else mnt "${1}2"; fi
 }
 
 etcd_addr() { # K
@@ -395,9 +408,9 @@ many() {
 
 need fuse root ip nsenter
 [ -x "$BENCH/takeover" ] || die "run it as 'make bench'"
-(($# > 0)) || set -- serial batch isolated elect waiters events requests grow \
+(($# > 0)) || set -- serial touches batch isolated elect waiters events requests grow \
 	behind work jobs_rate crowds commands large_notes large_outputs growth release_claims \
-	release_queues older_queues follower fleet slow_link release_failover kill script \
+	release_queues options follower fleet slow_link release_failover kill script \
 	busy freeze siege many
 trap clean_up EXIT
 trap 'exit 1' INT TERM
@@ -405,9 +418,9 @@ rm -rf "$D"
 mkdir -p "$D/log"
 for part; do
 	case $part in
-	serial | batch | elect | events) SPEED=1 WITH_ETCD=1 ;;
+	serial | touches | batch | elect | events) SPEED=1 WITH_ETCD=1 ;;
 	isolated | waiters | requests) SPEED=1 ;;
-	grow | behind | work | jobs_rate | fleet | follower | older_queues) ALONE+=("$part") ;;
+	grow | behind | work | jobs_rate | fleet | follower | options) ALONE+=("$part") ;;
 	crowds | commands | large_notes | large_outputs | growth | release_claims | release_queues) ALONE+=("$part") ;;
 	kill) MANY+=(kill_9) ;;
 	siege) MANY+=(besieged) ;;
@@ -421,7 +434,7 @@ if [ -n "${SPEED-}" ]; then
 	start_ring 3
 	for part; do
 		case $part in
-		serial | batch | isolated | elect | waiters | events | requests) $part ;;
+		serial | touches | batch | isolated | elect | waiters | events | requests) $part ;;
 		esac
 	done
 	stop_etcd

@@ -132,6 +132,12 @@ run_all() { # NAME N COMMAND...
 	sample "$1" "$(quotient "$2" "$(seconds_since "$begin")")"
 }
 
+true_versus_xargs() { # WHERE NAME GOAL
+	row "$N_TRUE times true $1, including submit, 12 at a time" \
+		"$(quotient "$N_TRUE" "$(median "$2")")" \
+		"$(quotient "$N_TRUE" "$(median xargs)")" s xargs "$3"
+}
+
 hire_for_true() { # adds their pids to crew
 	local k
 	make_queue true
@@ -155,8 +161,7 @@ run_true() {
 	done
 	kill "${crew[@]}"
 	wait "${crew[@]}"
-	versus "ringfs work runs true, 12 at a time, and keeps the output" work xargs /s \
-		xargs ">=0.8"
+	true_versus_xargs "from a queue" work "<=1.25"
 	versus "ringfs map does the same, on one node" map xargs /s xargs ">=0.8"
 	versus "ringfs map, and GNU parallel" map parallel /s parallel
 }
@@ -211,7 +216,7 @@ longest_ms() { # COMMAND...: runs it until $D/over exists
 	done | quantile 100
 }
 
-sync_during() { # WHAT SUBCOMMAND ARG...
+sync_during() { # NAME SUBCOMMAND ARG...
 	local pids=()
 	rm -f "$D/over"
 	longest_ms sync "$(mnt "$FOLLOWER")" >"$D/sync" &
@@ -219,23 +224,40 @@ sync_during() { # WHAT SUBCOMMAND ARG...
 	longest_ms dd if=/dev/zero of="$D/flushed" count=1 conv=notrunc,fdatasync status=none \
 		>"$D/flush" &
 	pids+=($!)
-	must ringfs "$2" -m "$(mnt "$LEADER")" "${@:3}"
+	must ringfs "$2" -m "$(mnt "$LEADER")" "${@:3}" >/dev/null
 	sleep 1
 	touch "$D/over"
 	wait "${pids[@]}"
-	print_row "longest sync on a follower during $1 of $N_CHANGED keys" "$(<"$D/sync")" \
-		"$(<"$D/flush")" ms "" "<=$(($(<"$D/flush") + 100))" \
-		" ms, which is 100 ms beyond a bare flush"
+	sample "$1" "$(<"$D/sync")"
+	sample "$1 flush" "$(<"$D/flush")"
 }
 
-follower() {
+follower_turn() { # NAME PROGRAM
+	local RINGFS_BIN=$2
 	start_ring 3
 	seq "$N_CHANGED" | must submit_to q -
 	sleep 2
-	sync_during "cancel --all" cancel -Q q --all
-	sync_during retry retry -Q q
-	sync_during "queue --remove" queue --remove --force q
+	sync_during "$1 cancel --all" cancel -Q q --all
+	sync_during "$1 retry" retry -Q q
+	sync_during "$1 queue --remove" queue --remove --force q
 	stop_ring
+}
+
+# The figures are the medians of three turns, in alternation with the release.
+follower() {
+	local i old what flush
+	old=$(optimized_release) || exit
+	for i in 1 2 3; do
+		follower_turn old "$old"
+		follower_turn new "$RINGFS_BIN"
+	done
+	for what in "cancel --all" retry "queue --remove"; do
+		flush=$(median "new $what flush")
+		print_row "longest sync on a follower during $what of $N_CHANGED keys" \
+			"$(median "new $what")" "$flush" ms "" "<=$((flush + 100))" \
+			" ms, which is 100 ms beyond a bare flush"
+		versus "the same, and $BESIDE" "new $what" "old $what" ms "$BESIDE" "<=1.25"
+	done
 }
 
 commands() {

@@ -21,6 +21,11 @@
  *   meter beside FILE N MNT        the longest stat of FILE, in milliseconds, while
  *                                  one batch claims N in MNT, and while one
  *                                  finishes them; names per second of both
+ *   meter touch DIR PROCESSES N    claims per second, N in all, with the system
+ *                                  calls of touch(1); the keys stay
+ *   meter producer DIR OPEN N FILE a process with OPEN more descriptors writes N
+ *                                  files in DIR, while another one reads FILE.
+ *                                  Microseconds (means): a write, a read
  *   meter run N CMD [ARG]...       the median time of CMD from its start to its
  *                                  end, in milliseconds, without its output
  *   meter job FILE MS KEY          a command for `ringfs work` that takes MS: adds
@@ -40,6 +45,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/inotify.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -452,6 +458,96 @@ static void beside(const char *path, size_t n, const char *mnt)
 	       (double)n / claim.seconds, (double)n / finish.seconds);
 }
 
+/* ---- Several processes ---- */
+
+/* Return whether a child has exited. If it has failed, so do we. */
+static bool reap(int options)
+{
+	int status = 0;
+	pid_t pid = waitpid(-1, &status, options);
+
+	if (pid < 0 || status != 0)
+		exit(1);
+	return pid > 0;
+}
+
+static bool is_new_child(void)
+{
+	pid_t pid = fork();
+
+	if (pid < 0)
+		die("fork");
+	return pid == 0;
+}
+
+/* Without a note, set the time of each file instead, as touch(1) does. */
+static void create_files(const char *dir, size_t n, const char *note)
+{
+	char path[PATH_MAX];
+
+	for (size_t i = 0; i < n; i++) {
+		snprintf(path, sizeof(path), "%s/p%d-%zu", dir, (int)getpid(),
+			 i);
+		int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
+
+		if (fd < 0 ||
+		    (note ? write(fd, note, strlen(note))
+			  : futimens(fd, NULL)) < 0 ||
+		    close(fd) != 0)
+			die(path);
+	}
+}
+
+static void touch(const char *dir, size_t n_processes, size_t n)
+{
+	size_t each = n / n_processes;
+	double begin = now();
+
+	for (size_t i = 0; i < n_processes; i++)
+		if (is_new_child()) {
+			create_files(dir, each, NULL);
+			exit(0);
+		}
+	for (size_t i = 0; i < n_processes; i++)
+		reap(0);
+	printf("%.0f\n", (double)(each * n_processes) / (now() - begin));
+}
+
+static void produce(const char *dir, size_t n_open, size_t n)
+{
+	const struct rlimit limit = {n_open + 64, n_open + 64};
+
+	if (setrlimit(RLIMIT_NOFILE, &limit) != 0)
+		die("setrlimit");
+	for (size_t i = 0; i < n_open; i++)
+		if (open("/dev/null", O_RDONLY | O_CLOEXEC) < 0)
+			die("/dev/null");
+	double begin = now();
+
+	create_files(dir, n, "note");
+	printf("%.1f ", (now() - begin) / (double)n * 1e6);
+}
+
+static void producer(const char *dir, size_t n_open, size_t n, const char *file)
+{
+	const struct timespec rest = {.tv_nsec = 2000000};
+	double spent = 0, n_reads = 0;
+
+	if (is_new_child()) {
+		produce(dir, n_open, n);
+		exit(0);
+	}
+	do {
+		nanosleep(&rest, NULL);
+		double begin = now();
+
+		one_read(file);
+		spent += now() - begin;
+		n_reads++;
+	} while (!reap(WNOHANG));
+	printf("%.1f\n", spent / n_reads * 1e6);
+}
+
 /* ---- Commands ---- */
 
 static double timed_run(char **argv)
@@ -554,6 +650,10 @@ int main(int argc, char **argv)
 		heard(a[0], count(a[1]));
 	else if (strcmp(what, "beside") == 0 && argc == 5)
 		beside(a[0], count(a[1]), a[2]);
+	else if (strcmp(what, "touch") == 0 && argc == 5)
+		touch(a[0], count(a[1]), count(a[2]));
+	else if (strcmp(what, "producer") == 0 && argc == 6)
+		producer(a[0], strtoul(a[1], NULL, 10), count(a[2]), a[3]);
 	else if (strcmp(what, "run") == 0 && argc > 3)
 		run(a + 1, count(a[0]));
 	else if (strcmp(what, "job") == 0 && argc == 5)

@@ -19,7 +19,7 @@ RUNNING='' INTERRUPTED='' FAILED=0
 
 # Call FUNCTION for each group of figures, with: TITLE SCRIPT PART...
 each_group() { # FUNCTION
-	"$1" "Three nodes" cluster serial batch isolated grow behind follower
+	"$1" "Three nodes" cluster serial touches batch isolated grow behind follower
 	"$1" "Queues: producers and workers" cluster crowds slow_link growth
 	"$1" "Queues: the command" cluster commands large_notes large_outputs
 	"$1" "Queues: a long backlog, on one node" run backlog lines
@@ -29,20 +29,22 @@ each_group() { # FUNCTION
 	"$1" "From ssh to a running batch" ssh first many short large
 	"$1" "Workers at the top level" cluster jobs_rate work
 	"$1" "Loss of a node, until others offer its keys" cluster kill script busy freeze siege many
+	"$1" "Persistent mounts and abandoned keys" cluster options
 	"$1" "Locks" cluster elect waiters
 	"$1" "Events and values" cluster events
 	"$1" "Requests" cluster requests
 	"$1" "One node" run memory durable batch read herald beside keys snapshot
 	"$1" "A large cluster" cluster fleet
 	"$1" "Membership" net 10
-	"$1" "Beside earlier releases" cluster release_{claims,queues,failover} older_queues
-	"$1" "Beside earlier releases, on one node" run release
+	"$1" "Beside the previous release" cluster release_{claims,queues,failover}
+	"$1" "Beside the previous release, on one node" run release
 }
 
 # The figures at the top: how the name of the row begins, what a user would call
 # it, and what it is compared with, if anything. A fourth field names another row
 # that has the figure for comparison.
 HEADLINES='claim and finish on the follower, and etcd|claim a key and finish it|etcd, put and delete
+64 processes touch|64 processes claim keys on one node|etcd, 64 clients
 a node has its cable cut|a machine is lost, until its keys are offered elsewhere|`etcdctl lock`, with its shortest lease|from kill -9 to the handler
 from kill -9 to the handler|a daemon is killed, until `recover.sh` runs the handler elsewhere|
 run a command under a free lock|run a command under a cluster-wide lock|`etcdctl lock`
@@ -356,8 +358,8 @@ print_page() {
 		    tests/bench/cluster.bash kill    # one part, which writes no page
 
 		\`make bench\` installs Debian's etcd, serf, nats-server, beanstalkd, parallel and gnuplot,
-		and turns off the services that come with those that were missing. It builds releases
-		1.1.0 and 1.2.0 from the history.
+		and turns off the services that come with those that were missing. It builds release
+		$BESIDE from the history.
 	EOT
 }
 
@@ -376,9 +378,8 @@ print_readme() {
 	exit 64
 }
 fs/packaging/deps bench || exit
-for release in 1.1.0 1.2.0; do # not on a part's time
-	RINGFS_RELEASE_OPT=-O2 tests/compat/release.bash $release >/dev/null
-done
+BESIDE=$(. tests/bench/rows.bash && echo "$BESIDE")
+RINGFS_RELEASE_OPT=-O2 tests/compat/release.bash "$BESIDE" >/dev/null # not on a part's time
 SECONDS=0
 BUSY=$(busy_percent)
 trap interrupt INT TERM HUP

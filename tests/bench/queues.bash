@@ -6,6 +6,7 @@
 TURNS=${TURNS:-5}
 TURN_S=${TURN_S:-0.5}
 N_WOKEN=${N_WOKEN:-200}
+N_IDLE=${N_IDLE:-1000}
 read -ra N_CALLERS <<<"${N_CALLERS:-1 4 16 64 256}"
 read -ra N_QUEUES <<<"${N_QUEUES:-1 16 256 4096}"
 
@@ -88,6 +89,28 @@ claim_turn() {
 	sample_pair claim "$BENCH/meter" claims "$(mnt "$FOLLOWER")" "$N_WOKEN"
 }
 
+# The queue must be empty.
+descriptors_turn() { # NAME DESCRIPTORS
+	local write other JOBS=200
+	read -r write other < <("$BENCH/meter" producer "${QUEUE[0]}/submit" "$2" $JOBS \
+		"$(mnt "$FOLLOWER")/status/state") || die "$1 has failed"
+	sample "$1" "$write"
+	sample "$1-other" "$other"
+	consume rest session 16 20 "${QUEUE[@]}"
+}
+
+many_descriptors() {
+	local i
+	for ((i = 0; i < TURNS; i++)); do
+		descriptors_turn many 1000
+		descriptors_turn few 0
+	done
+	versus "a process with 1000 open descriptors submits a file" many few us \
+		"one with none"
+	versus "meanwhile, another caller reads status/state" many-other few-other us \
+		"with none" "<=2"
+}
+
 on_fast_disk() {
 	local i
 	for ((i = 0; i < TURNS; i++)); do
@@ -101,7 +124,7 @@ on_fast_disk() {
 		versus "64 producers write files in submit/ of one node" file bare /s \
 		"a bare FUSE loop" ">=0.4"
 	UNLIKE=$NATS_PROMISE versus "the same, and NATS" file publish /s \
-		"NATS JetStream" ">=0.3"
+		"NATS JetStream" ">=0.35"
 	versus_nats "" ">=1" ">=0.5"
 	versus_beanstalkd ""
 }
@@ -112,7 +135,7 @@ waking() {
 		wake_turn wake record 1
 		claim_turn
 		wake_turn "wake by file" file 1
-		wake_turn "wake of many" record 1000
+		wake_turn "wake of many" record "$N_IDLE"
 	done
 	versus "from a submission to an idle worker on another node" wake claim us \
 		"a claim" "<=2"
@@ -120,7 +143,7 @@ waking() {
 	UNLIKE="a file takes three commits: its write, its close, and its offer" \
 		versus "the same by a file in submit/, median" "wake by file" claim us \
 		"a claim"
-	versus "the same with 1000 idle workers, median" "wake of many" wake us \
+	versus "the same with $N_IDLE idle workers, median" "wake of many" wake us \
 		"with one" "<=1.5"
 }
 
@@ -154,6 +177,7 @@ crowds() {
 	make_queue jobs
 	nats_ready
 	on_fast_disk
+	many_descriptors
 	waking
 	on_slow_disk
 	stop_peers

@@ -5,17 +5,13 @@
 
 # Two clusters run side by side.
 release_claims() {
-	local i old old_follower k
+	local i old
 	old=$(optimized_release) || exit
-	RINGFS_BIN=$old must start_node o1
-	for k in 2 3; do RINGFS_BIN=$old must join_node "o$k" o1; done
+	RINGFS_BIN=$old start_beside o
 	start_ring 3
-	must wait_for 40 voters o1 3
-	old_follower=o2
-	[ "$(leader o1)" != o2 ] || old_follower=o3
 	for ((i = 0; i < 21; i++)); do
 		sample new "$(claim_and_finish "$(mnt "$FOLLOWER")" 100)"
-		sample old "$(claim_and_finish "$(mnt $old_follower)" 100)"
+		sample old "$(claim_and_finish "$(follower_beside o)" 100)"
 	done
 	versus "claim and finish on a follower, and $BESIDE" new old us "$BESIDE" "<=1.1"
 	stop_ring
@@ -30,10 +26,17 @@ queues_turn() { # NAME PROGRAM
 	produce "$1 record" record 64 "${QUEUE[@]}"
 	consume "$1 session" session 64 20 "${QUEUE[@]}"
 	wake_turn "$1 wake" record 1
+	descriptors_turn "$1 descriptors" 1000
 	hire_for_true
 	run_all "$1 work" "$N_TRUE" by_work k
 	kill "${crew[@]}"
 	wait "${crew[@]}"
+	crew=()
+	hire_at_top_level
+	run_all "$1 top" "$N_TRUE" by_top_level k
+	kill "${crew[@]}"
+	wait "${crew[@]}"
+	heralds_rest
 	run_all "$1 map" "$N_TRUE" ringfs map -m "$(mnt "$FOLLOWER")" -Q map -j 12 -- /bin/true
 	noted_lines 100000 100 >"$D/in"
 	timed "$1 lines" submit_to lines --jsonl "$D/in"
@@ -54,13 +57,14 @@ release_queues() {
 		record /s >=0.9 records of 64 producers
 		session /s >=0.9 takes of 64 workers
 		wake us <=1.1 a job for an idle worker
-		work /s >=0.9 true by ringfs work
+		descriptors us <=1.1 a file of a process with 1000 descriptors
+		descriptors-other us <=1.1 another caller meanwhile
+		top /s >=0.9 true from the top level
+		work /s >=0.9 true from a queue
 		map /s >=0.9 true by ringfs map
 		lines s <=1.1 100000 lines for ringfs submit
 	EOT
 }
-
-older_queues() { BESIDE=1.1.0 release_queues; }
 
 failover_turn() { # NAME PROGRAM
 	local first RINGFS_BIN=$2

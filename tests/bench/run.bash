@@ -208,7 +208,7 @@ memory() {
 	bytes=$((($(rss) - before) * 1024 / N_MEMORY - 24))
 	[ "$(ls -f "$D/mnt/recover" | wc -l)" -ge "$N_MEMORY" ] ||
 		die "keys are missing after the start"
-	limit "memory per key, besides its name" $bytes bytes "<=250"
+	limit "memory per claimed key after a restart, besides its name" $bytes bytes "<=250"
 	limit "the same at most, during a start" \
 		$((($(peak) - before) * 1024 / N_MEMORY - 24)) bytes
 	limit "start with $N_MEMORY keys" "$seconds" s "<=3"
@@ -388,11 +388,8 @@ weigh_beside_release() { # WHAT claim|submit
 }
 
 release() {
-	local BESIDE
-	for BESIDE in 1.2.0 1.1.0; do
-		weigh_beside_release "memory for a key that was submitted at the top" submit
-		weigh_beside_release "memory for a key whose node has restarted" claim
-	done
+	weigh_beside_release "memory for a key that was submitted at the top" submit
+	weigh_beside_release "memory for a claimed key whose node has restarted" claim
 }
 
 # Up to 50,000 keys have changed when a snapshot is due.

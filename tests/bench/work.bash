@@ -63,41 +63,36 @@ seconds_since() { # MICROSECONDS
 	quotient $((${EPOCHREALTIME/./} - $1)) 1000000
 }
 
-# Print the commands per second of four workers on each of three nodes, from the
-# submission until no key is left.
-jobs_by_ring() { # ROUND
-	local begin=${EPOCHREALTIME/./} end=$((SECONDS + 60))
-	seq -f "r$1-%.0f" "$N_WORK" | must ringfs submit -m "$(mnt "$LEADER")" -
-	until [ "$(<"$(mnt "$LEADER")/status/keys")" = 0 ]; do
+by_top_level() { # PREFIX: submits the keys, and waits until none is left
+	local end=$((SECONDS + 60)) dir
+	dir=$(mnt "$LEADER")
+	sed "s/^/$1/" | ringfs submit -m "$dir" - || return
+	until [ "$(<"$dir/status/keys")" = 0 ]; do
 		((SECONDS < end)) || die "keys are left after a minute"
 		sleep 0.02
 	done
-	quotient "$N_WORK" "$(seconds_since "$begin")"
 }
 
-jobs_by_xargs() {
-	local begin=${EPOCHREALTIME/./}
-	seq "$N_WORK" | xargs -n 1 -P 12 /bin/true
-	quotient "$N_WORK" "$(seconds_since "$begin")"
-}
-
-# What a job costs besides its command.
-jobs_rate() {
-	local k crew=() ours=() theirs=()
-	start_ring 3
+hire_at_top_level() { # adds their pids to crew
+	local k
 	for k in 1 2 3; do
 		spawn "$RINGFS_BIN" work -j 4 -m "$(mnt "n$k")" -- /bin/true 2>>"$D/log/work"
 		crew+=($!)
 	done
-	for k in 0 1 2; do
-		ours[k]=$(jobs_by_ring $k) || exit
+}
+
+# What a job costs besides its command.
+jobs_rate() {
+	local i crew=()
+	start_ring 3
+	hire_at_top_level
+	for i in 1 2 3; do
+		run_all top "$N_TRUE" by_top_level "r$i-"
 		heralds_rest
-		theirs[k]=$(jobs_by_xargs)
+		run_all xargs "$N_TRUE" xargs -n 1 -P 12 /bin/true
 	done
 	UNLIKE="xargs runs on one machine, and stores nothing" \
-		row "jobs that do nothing, 12 at a time" \
-		"$(printf '%s\n' "${ours[@]}" | quantile 50)" \
-		"$(printf '%s\n' "${theirs[@]}" | quantile 50)" /s xargs ">=0.5"
+		true_versus_xargs "from the top level" top "<=1.6"
 	kill "${crew[@]}"
 	wait "${crew[@]}"
 	stop_ring
@@ -164,20 +159,33 @@ kill_for_etcd() { # ROUND
 }
 
 script_rate() { # NAME SCRIPT DIR
-	local begin=${EPOCHREALTIME/./} keys=("$3"/recover/*)
+	local begin=${EPOCHREALTIME/./} end=$((SECONDS + 60)) keys=("$3"/recover/*)
 	start_script "$2" "$3" true
-	while [ -e "${keys[-1]}" ]; do sleep 0.05; done
+	while [ -e "${keys[-1]}" ]; do
+		((SECONDS < end)) || die "$1: keys are left after a minute"
+		sleep 0.05
+	done
 	sample "$1" "$(quotient ${#keys[@]} "$(seconds_since "$begin")")"
 	stop_scripts
 }
 
-# It runs on hosts. A plain directory has no ctl, so there the script uses rm.
+# A plain directory has no .attempts/, so there the script finishes a key with rm.
+plain_script() {
+	sed 's|^\texport RINGFS_NOTE=.*|\texport RINGFS_NOTE="$root/recover/$key"|' $SCRIPT
+}
+
+open_stamps() {
+	[ -p "$D/stamps" ] || mkfifo "$D/stamps"
+	exec {STAMPS}<>"$D/stamps"
+}
+
+# It runs on hosts.
 script() {
 	local i id SCRIPTS=() STAMPS
-	sed 's/^finish() .*/finish() { rm "$file"; }/' $SCRIPT >"$D/plain.sh"
+	plain_script >"$D/plain.sh"
+	! cmp -s $SCRIPT "$D/plain.sh" || die "plain_script does not fit $SCRIPT"
 	mkdir -p "$D/plain/recover"
-	mkfifo "$D/stamps"
-	exec {STAMPS}<>"$D/stamps"
+	open_stamps
 	must start_etcd
 	for i in 1 2 3 4 5; do
 		kill_for_script $i

@@ -86,6 +86,7 @@ short() {
 	open_connections
 	for ((i = 0; i < ROUNDS; i++)); do
 		sample ours "$(until_end ringfs map -k -S 4/n1,4/n2,4/n3 -- /mnt/work/short)"
+		((i == 0)) || continue # It takes ten times as long.
 		sample theirs "$(until_end parallel --will-cite -k --ssh "$SHARED" \
 			-S 4/n1,4/n2,4/n3 /mnt/work/short)"
 	done
