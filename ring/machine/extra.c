@@ -22,9 +22,14 @@
  *   96  the name of its group, which is no part of the struct
  *
  * A key that succeeds at its first attempt needs none of this. Its record has
- * the node and the end anyway, and the begin takes the room of its place. */
+ * the node and the end anyway, and the begin takes the room of its place.
+ *
+ * A restart gives every claimed key a history of one event, whose times and node
+ * are in the key's record, too. These keys share one struct, `restarted`, except
+ * between key_begin() and key_end(). They are stored and counted like any other. */
 #include "ring/machine/machine_impl.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "gossip/base/fields.h"
@@ -62,6 +67,12 @@ enum {
 	TAG_FINGERPRINT = 90,
 };
 
+__extension__ static const struct ring_extra restarted = {
+	.n_history = 1,
+	.n_attempts = 1,
+	.history = {{.number = 1, .outcome = RING_OUTCOME_STOPPED}},
+};
+
 static size_t length(const char *text)
 {
 	return text != NULL ? strlen(text) : 0;
@@ -85,6 +96,7 @@ bool text_fits(const void *bytes, size_t len, size_t most)
 
 struct ring_extra *extra_of(struct ring_key *key)
 {
+	assert(key->extra != &restarted);
 	if (key->extra == NULL)
 		key->extra = xcalloc(1, sizeof(*key->extra));
 	return key->extra;
@@ -113,7 +125,7 @@ static void free_rare(struct ring_rare *rare)
 
 void extra_free(struct ring_extra *x)
 {
-	if (x == NULL)
+	if (x == NULL || x == &restarted)
 		return;
 	for (uint32_t i = 0; i < x->n_history; i++)
 		free(x->history[i].why);
@@ -265,12 +277,51 @@ static void append(struct ring_key *key, const struct ring_attempt *event)
 		x->n_attempts = event->number;
 }
 
+static struct ring_attempt event_at(const struct ring_key *key, size_t i)
+{
+	struct ring_attempt event = key->extra->history[i];
+
+	if (key->extra == &restarted) {
+		event.began_us = key->claimed_us;
+		event.ended_us = key->since_us;
+		event.node = key->from;
+	}
+	return event;
+}
+
+void extra_share(struct ring_key *key)
+{
+	struct ring_extra *x = key->extra;
+
+	if (x == NULL || key->state != RING_OFFERED ||
+	    memcmp(x, &restarted, sizeof(*x)) != 0)
+		return;
+	const struct ring_attempt *e = x->history;
+
+	if (e->number != 1 || e->outcome != RING_OUTCOME_STOPPED ||
+	    e->status != 0 || e->why != NULL || e->node != key->from ||
+	    e->began_us != key->claimed_us || e->ended_us != key->since_us)
+		return;
+	extra_free(x);
+	key->extra = (struct ring_extra *)&restarted;
+}
+
+void extra_unshare(struct ring_key *key)
+{
+	if (key->extra != &restarted)
+		return;
+	const struct ring_attempt event = event_at(key, 0);
+
+	key->extra = NULL;
+	append(key, &event);
+}
+
 size_t ring_key_history(const struct ring_key *key,
 			struct ring_attempt out[RING_HISTORY_MAX])
 {
 	if (has_history(key)) {
-		memcpy(out, key->extra->history,
-		       key->extra->n_history * sizeof(*out));
+		for (size_t i = 0; i < key->extra->n_history; i++)
+			out[i] = event_at(key, i);
 		return key->extra->n_history;
 	}
 	if (key->state != RING_DONE || key->began_us == 0)
@@ -435,15 +486,15 @@ static void put_text(struct buf *b, uint32_t tag, const char *text)
 		field_put(b, tag, text, strlen(text));
 }
 
-static void put_event(struct buf *b, const struct ring_attempt *e)
+static void put_event(struct buf *b, struct ring_attempt e)
 {
-	buf_u64(b, e->began_us);
-	buf_u64(b, e->ended_us);
-	buf_u32(b, e->number);
-	buf_u32(b, e->node);
-	buf_u16(b, (uint16_t)e->status);
-	buf_u8(b, e->outcome);
-	buf_chunk(b, e->why, length(e->why));
+	buf_u64(b, e.began_us);
+	buf_u64(b, e.ended_us);
+	buf_u32(b, e.number);
+	buf_u32(b, e.node);
+	buf_u16(b, (uint16_t)e.status);
+	buf_u8(b, e.outcome);
+	buf_chunk(b, e.why, length(e.why));
 }
 
 static void put_again(struct buf *b, const struct ring_again *a)
@@ -458,8 +509,9 @@ static void put_again(struct buf *b, const struct ring_again *a)
 	buf_chunk(b, a->note, a->note_len);
 }
 
-void extra_put(struct buf *b, const struct ring_extra *x)
+void extra_put(struct buf *b, const struct ring_key *key)
 {
+	const struct ring_extra *x = key->extra;
 	const struct ring_rare *rare = ring_rare(x);
 	struct buf list = {0};
 
@@ -477,7 +529,7 @@ void extra_put(struct buf *b, const struct ring_extra *x)
 	if (x->n_attempts != 0)
 		field_put_number(b, TAG_ATTEMPTS, x->n_attempts);
 	for (uint32_t i = 0; i < x->n_history; i++)
-		put_event(&list, &x->history[i]);
+		put_event(&list, event_at(key, i));
 	if (list.len > 0)
 		field_put_nested(b, TAG_HISTORY, &list);
 	put_text(b, TAG_STDERR, rare->stderr_tail);

@@ -101,6 +101,7 @@ void key_begin(struct machine *k, struct ring_key *key, struct machine_was *was)
 {
 	key_collect(k, key);
 	*was = was_of(key);
+	extra_unshare(key);
 	key_group_leave(key);
 	index_pin_after(k, key, -1);
 	k->key_sum -= slot_of(key)->sum;
@@ -140,6 +141,7 @@ void key_end(struct machine *k, struct ring_key *key,
 	if (was->state != RING_DONE || key->state != RING_DONE)
 		queue_note_activity(k, queue_of(k, key));
 	extra_trim(key);
+	extra_share(key);
 	depend_link(k, key);
 	key_group_join(k, key);
 	if (was->existed) {
@@ -278,6 +280,7 @@ void key_collect(struct machine *k, struct ring_key *key)
 
 void key_loaded(struct machine *k, struct ring_key *key)
 {
+	extra_share(key);
 	slot_of(key)->stored = true;
 	slot_of(key)->sum = record_sum(k, key);
 	k->key_sum += slot_of(key)->sum + note_sum(key);
@@ -288,7 +291,7 @@ void key_loaded(struct machine *k, struct ring_key *key)
 void key_put_fields(struct buf *b, const struct ring_key *key)
 {
 	schema_put(&schema_key, b, key);
-	extra_put(b, key->extra);
+	extra_put(b, key);
 	key_group_put_name(b, key);
 }
 

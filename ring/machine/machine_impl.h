@@ -568,6 +568,9 @@ struct ring_extra *extra_of(struct ring_key *key); /* makes it if need be */
 void extra_trim(struct ring_key *key);		   /* frees it if it is empty */
 struct ring_rare *extra_rare_of(struct ring_key *key); /* like extra_of() */
 void extra_free(struct ring_extra *x);
+/* Free key->extra if a shared, read-only one can replace it; and undo that. */
+void extra_share(struct ring_key *key);
+void extra_unshare(struct ring_key *key);
 /* Replace the error of key, and from feature level 5 on its cause. */
 void extra_set_error(const struct machine *k, struct ring_key *key,
 		     enum ring_cause cause, const void *text, size_t len);
@@ -582,7 +585,7 @@ void extra_abridge(struct ring_key *key);
 uint32_t extra_details(const struct ring_extra *x); /* bytes that this frees */
 /* Get how many bytes x may gain by failures, if it is abridged after each. */
 uint32_t extra_reserve(const struct ring_extra *x);
-void extra_put(struct buf *b, const struct ring_extra *x);
+void extra_put(struct buf *b, const struct ring_key *key);
 bool extra_get(struct bytes_in in, struct ring_key *key);
 struct after *after_create(size_t n); /* free() releases it */
 /* Between begin and end, before the key's state changes. */

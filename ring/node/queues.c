@@ -169,13 +169,13 @@ uint64_t ring_ended_us(const struct ring *r, uint32_t queue)
 	uint64_t us = ring_queue_id(r, queue)->last_done_us;
 
 	for (size_t i = 0; i < n; i++) {
-		const struct ring_extra *x =
-			machine_find_id(r->keys, ids[i])->extra;
+		struct ring_attempt events[RING_HISTORY_MAX];
+		size_t n_events = ring_key_history(
+			machine_find_id(r->keys, ids[i]), events);
 
-		for (uint32_t j = 0; x != NULL && j < x->n_history; j++)
-			if (x->history[j].number != 0 &&
-			    x->history[j].ended_us > us)
-				us = x->history[j].ended_us;
+		for (size_t j = 0; j < n_events; j++)
+			if (events[j].number != 0 && events[j].ended_us > us)
+				us = events[j].ended_us;
 	}
 	return us;
 }

@@ -224,6 +224,38 @@ static void test_next_run(void)
 	world_end("a dependency of the next run does not end the present one");
 }
 
+static void check_stopped(const char *name, const struct ring_attempt *want)
+{
+	struct ring_attempt events[RING_HISTORY_MAX];
+
+	check_int(ring_key_history(key(RING_TOP, name), events), 1);
+	check_int(events[0].outcome, RING_OUTCOME_STOPPED);
+	check_int(events[0].number, 1);
+	check_int(events[0].began_us, want->began_us);
+	check_int(events[0].ended_us, want->ended_us);
+	check_int(events[0].node, want->node);
+}
+
+static void test_claimed(void)
+{
+	world_begin(RING_LEVEL, RING_KEEP_S, 1);
+	check_int(act(RING_TOP, RING_CLAIM, "other"), 0);
+	check_int(act(RING_TOP, RING_CLAIM, "k"), 0);
+	struct ring_attempt want = {.began_us = w.now_ms * 1000,
+				    .node = key(RING_TOP, "k")->holder};
+
+	restart();
+	want.ended_us = w.now_ms * 1000;
+	check(key(RING_TOP, "k")->extra == key(RING_TOP, "other")->extra,
+	      "the history takes no memory");
+	check_stopped("k", &want);
+	snapshot();
+	restart();
+	check_stopped("k", &want);
+	step(RING_TOP, RING_TAKE, RING_HELD);
+	world_end("claimed keys keep their own history after a restart");
+}
+
 static void run(uint64_t seed)
 {
 	(void)seed;
@@ -239,6 +271,7 @@ static void run(uint64_t seed)
 	test_cancel("q");
 	test_cancel(NULL);
 	test_next_run();
+	test_claimed();
 }
 
 int main(void)
