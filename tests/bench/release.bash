@@ -38,7 +38,7 @@ queues_turn() { # NAME PROGRAM
 	wait "${crew[@]}"
 	heralds_rest
 	run_all "$1 map" "$N_TRUE" ringfs map -m "$(mnt "$FOLLOWER")" -Q map -j 12 -- /bin/true
-	noted_lines 100000 100 >"$D/in"
+	noted_lines "$N_NOTED" 100 >"$D/in"
 	timed "$1 lines" submit_to lines --jsonl "$D/in"
 	stop_ring
 }
@@ -62,7 +62,7 @@ release_queues() {
 		top /s >=0.9 true from the top level
 		work /s >=0.9 true from a queue
 		map /s >=0.9 true by ringfs map
-		lines s <=1.1 100000 lines for ringfs submit
+		lines s <=1.1 $N_NOTED lines for ringfs submit
 	EOT
 }
 
