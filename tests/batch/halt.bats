@@ -26,6 +26,33 @@ load ../lib/batch
 	ran 5
 }
 
+@test "a halted batch starts nothing while its failed item has yet to arrive" {
+	batch_node
+	local line=(map -j1 --attempts 1 --halt 1 -c 'echo {} >>ran; [ {} != bad ]') input
+	run -1 ringfs "${line[@]}" ::: bad
+	mkfifo m.in
+	start m "${line[@]}"
+	exec {input}>m.in
+	echo 1 >&$input
+	wait_for 20 grep -q -e 1 -e --retry-failed ran m.err
+	echo bad >&$input
+	ends m 1
+	exec {input}>&-
+	ran 1
+	# Failures hold up neither a complete input, nor a retry, nor a named queue.
+	run -0 ringfs "${line[@]}" ::: 1
+	run -1 ringfs map -Q q "${line[@]:1}" ::: bad
+	local option
+	for option in --retry-failed -Qq; do
+		start m map $option "${line[@]:1}"
+		exec {input}>m.in
+		echo "x$option" >&$input
+		wait_for 20 grep -qx -e "x$option" ran
+		exec {input}>&-
+		ends m 0
+	done
+}
+
 @test "an upgrade keeps the items that hold up the others" {
 	batch_node
 	mkdir "$M/queues/q"

@@ -103,6 +103,11 @@ make_job() { # LINE...
 	output_is <<<a
 	ran 7
 	counts q 'done' 2
+	ringfs queue q keep=1s
+	wait_for 20 counts q 'done' 0
+	ringfs queue q keep=1h
+	ringfs map -Q q ./job <<<a
+	ran 8
 }
 
 @test "--fresh drops what an interrupted run has left, except in a named queue" {

@@ -430,10 +430,9 @@ static void pass_messages(struct agent *a)
 /* Forward the lines that the worker has left, and remove them. */
 static void pass_warnings(struct agent *a)
 {
-	char *path = xasprintf("%s/warnings", a->workdir), line[4096];
-	FILE *f = fopen(path, "r+e");
+	FILE *f = fopen(workdir_path(a->workdir, "warnings"), "r+e");
+	char line[4096];
 
-	free(path);
 	if (f == NULL)
 		return;
 	if (flock(fileno(f), LOCK_EX | LOCK_NB) == 0) {
@@ -466,7 +465,7 @@ static void pass_results(struct agent *a)
 
 static bool remove_standing(const struct agent *a)
 {
-	if (!instance_stop(a->own_dir))
+	if (!instance_stop(a->own_dir, STOP_ORDERLY))
 		return false;
 	instance_disown(a->own_dir);
 	return workdir_remove(a->own_dir) == 0;
@@ -553,7 +552,7 @@ static void end(struct agent *a, enum ending how)
 		keeper_pause(a->workdir);
 	/* An orphan may have the last copy of its keys in memory. */
 	if (how == END_STOP && !instance_is_orphan(a->own_dir) &&
-	    !instance_stop(a->own_dir))
+	    !instance_stop(a->own_dir, STOP_ORDERLY))
 		why = "its daemon did not stop";
 	if (how == END_KEEP || how == END_REMOVE)
 		why = conclude(a, how == END_KEEP ? STATE_FAILED

@@ -11,7 +11,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "fs/cli/cli.h"
 #include "fs/cli/nodes.h"
 #include "fs/batch/hosts/basefile.h"
 #include "fs/batch/hosts/job.h"
@@ -83,15 +82,15 @@ static bool shelve(const char *workdir)
 		return true;
 	state_touch(workdir);
 	basefile_remove_all(workdir);
-	return instance_stop(workdir);
+	return instance_stop(workdir, STOP_ORDERLY);
 }
 
 static bool remove_all(const char *workdir)
 {
 	/* All nodes of a delivered batch stop, so none could take over. */
-	bool is_stopped = state_read(workdir) == STATE_DELIVERED
-				  ? instance_stop_now(workdir)
-				  : instance_stop(workdir);
+	bool is_stopped = instance_stop(
+		workdir, state_read(workdir) == STATE_DELIVERED ? STOP_NOW
+								: STOP_ORDERLY);
 
 	basefile_remove_all(workdir);
 	/* If we are killed after this call, the remaining files are not
@@ -377,13 +376,10 @@ void keeper_stop(const char *workdir)
 
 static void remove_queue(const char *node_dir, const char *queue)
 {
-	struct text said = {0};
-
 	workdir_run((const char *[]){"ringfs", "queue", "--remove", "--force",
 				     "-m", workdir_path(node_dir, "mnt"), "--",
 				     queue, NULL},
-		    &said);
-	text_finish(&said);
+		    NULL);
 }
 
 void keeper_remove_queue(const char *workdir, const char *queue)
@@ -422,7 +418,7 @@ bool keeper_shelve(const char *workdir)
 void keeper_reset(const char *workdir)
 {
 	keeper_stop(workdir);
-	instance_stop(workdir);
+	instance_stop(workdir, STOP_ORDERLY);
 	instance_disown(workdir);
 	workdir_remove(workdir_path(workdir, "state"));
 	unlink(workdir_path(workdir, "options"));

@@ -157,7 +157,7 @@ bool census_lacks_majority(const struct plan *p, const char *ring)
 	size_t n_holders = 0;
 
 	for (size_t i = 0; i < p->n_hosts; i++) {
-		if (is_in(p, i, IN(CONNECTING)) && p->hosts[i].n_failures == 0)
+		if (is_in_first_login(p, i))
 			return false;
 		if (!holds(p, i, ring))
 			continue;

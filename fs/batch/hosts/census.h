@@ -20,6 +20,11 @@ static inline bool is_in(const struct plan *p, size_t i, unsigned states)
 	return (states & 1U << p->hosts[i].state) != 0;
 }
 
+static inline bool is_in_first_login(const struct plan *p, size_t i)
+{
+	return is_in(p, i, IN(CONNECTING)) && p->hosts[i].n_failures == 0;
+}
+
 static inline bool holds(const struct plan *p, size_t i, const char *ring)
 {
 	return is_in(p, i, HAS_AGENT) && ring[0] != '\0' &&

@@ -3,7 +3,6 @@
 
 #include <assert.h>
 #include <signal.h>
-#include <sys/random.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -12,6 +11,7 @@
 #include "fs/batch/hosts/census.h"
 #include "fs/batch/hosts/link.h"
 #include "fs/batch/hosts/net.h"
+#include "fs/batch/hosts/tombstone.h"
 #include "fs/herald/fence.h"
 #include "gossip/base/util.h"
 
@@ -159,7 +159,7 @@ static void on_action(void *data, enum plan_action action, size_t i)
 		say(d, i);
 		return;
 	case ACT_RECORD:
-		f->batch->write_tombstone(f);
+		tombstone_write(f);
 		return;
 	case ACT_CONNECT:
 		d->peers[i] = (struct peer){.heard_ms = d->now_ms};
@@ -217,7 +217,7 @@ static void hear_report(struct driver *d, size_t i, struct codec *c)
 	keep_tombstone(&r.own, &h->report.own);
 	keep_tombstone(&r.standing, &h->report.standing);
 	if (f->batch != NULL && h->state == HOST_CONNECTING)
-		f->batch->read_tombstones(f, h->name, &r);
+		tombstone_read(f, h->name, &r);
 	plan_reported(d->plan, i, &r);
 }
 
@@ -428,8 +428,7 @@ int fleet_run(struct fleet *f)
 			   .fds = xcalloc(n * LINK_N_FDS + 2, sizeof(*d.fds)),
 			   .boot_ms = boot_ms()};
 
-	if (getrandom(&d.id, sizeof(d.id), GRND_NONBLOCK) < 0)
-		d.id = d.boot_ms << 32 ^ (uint64_t)getpid() << 10;
+	random_fill(&d.id, sizeof(d.id));
 	f->job.is_loopback = n == 1 && strcmp(f->logins->at[0].host, ":") == 0;
 	f->job.is_port_given = f->logins->port != 0;
 	f->job.port = f->job.is_port_given || f->job.is_loopback

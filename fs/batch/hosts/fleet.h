@@ -34,10 +34,6 @@ struct fleet_batch {
 	/* Turn FRAME_LOCATED into FRAME_PULL. Returns its host, or PLAN_NOBODY. */
 	size_t (*pull)(struct bytes_in located, struct buf *request);
 	void (*before_message)(void);
-	void (*write_tombstone)(const struct fleet *f); /* for ACT_RECORD */
-	/* Fill in the tombstones of a host's first report. */
-	void (*read_tombstones)(const struct fleet *f, const char *host,
-				struct report *r);
 };
 
 struct fleet {

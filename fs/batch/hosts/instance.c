@@ -358,7 +358,7 @@ static bool is_old(const char *dir)
 
 static void discard_state(const char *dir)
 {
-	instance_stop(dir);
+	instance_stop(dir, STOP_ORDERLY);
 	instance_disown(dir);
 	unlink(workdir_path(dir, "state.member"));
 	workdir_remove(workdir_path(dir, "state"));
@@ -455,7 +455,7 @@ static int make_run(const char *dir, const struct instance_wish *w,
 		promote(dir, &o);
 	if (is_old(dir) || o.is_client > w->start.is_client ||
 	    o.is_loopback > w->is_loopback || (w->moves && o.port != w->port))
-		instance_stop(dir);
+		instance_stop(dir, STOP_ORDERLY);
 	o.is_client &= w->start.is_client;
 	o.is_loopback &= w->is_loopback;
 	o.has_moved = o.port != w->port;
@@ -481,7 +481,7 @@ pid_t instance_start(const char *dir, const struct instance_wish *wish,
 	workdir_reset_signals();
 	title_set("starter");
 	mounter_pass_on_capability();
-	workdir_lock(dir, "starting", F_WRLCK);
+	workdir_lock(dir, "starting", F_SETLKW, F_WRLCK);
 	int status = make_run(dir, wish, &said);
 
 	if (status != 0)
@@ -495,17 +495,7 @@ static bool is_gone(const char *dir, const char *mountpoint)
 	       (mountpoint == NULL || mounts_ring_at(mountpoint) < 0);
 }
 
-static void unmount(const char *dir)
-{
-	struct text said = {0};
-
-	workdir_run((const char *[]){"ringfs", "umount",
-				     workdir_path(dir, "mnt"), NULL},
-		    &said);
-	text_finish(&said);
-}
-
-static bool stop(const char *dir, bool is_immediate)
+bool instance_stop(const char *dir, enum instance_stop how)
 {
 	struct node_facts facts;
 	json_t *status = NULL;
@@ -517,8 +507,10 @@ static bool stop(const char *dir, bool is_immediate)
 	if (pid > 0)
 		kill(pid, SIGTERM);
 	else if (instance_is_orphan(dir))
-		unmount(dir);
-	if (pid > 0 && is_immediate) /* a second SIGTERM could be merged */
+		workdir_run((const char *[]){"ringfs", "umount",
+					     workdir_path(dir, "mnt"), NULL},
+			    NULL);
+	if (pid > 0 && how == STOP_NOW) /* a second SIGTERM could be merged */
 		kill(pid, SIGINT);
 	for (int ms = 0; ms < STOP_MS + LOOK_MS && !is_gone(dir, mountpoint);
 	     ms += STEP_MS) {
@@ -535,14 +527,4 @@ static bool stop(const char *dir, bool is_immediate)
 	json_decref(status);
 	free(mountpoint);
 	return is;
-}
-
-bool instance_stop(const char *dir)
-{
-	return stop(dir, false);
-}
-
-bool instance_stop_now(const char *dir)
-{
-	return stop(dir, true);
 }

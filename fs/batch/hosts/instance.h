@@ -63,9 +63,12 @@ struct instance_wish {
 pid_t instance_start(const char *dir, const struct instance_wish *wish,
 		     int errors);
 
+enum instance_stop {
+	STOP_ORDERLY,
+	STOP_NOW, /* without waiting for workers or for a new leader */
+};
+
 /* Stop the daemon, and wait for the unmount. Returns true on success. */
-bool instance_stop(const char *dir);
-/* The same, without waiting for workers or for a new leader. */
-bool instance_stop_now(const char *dir);
+bool instance_stop(const char *dir, enum instance_stop how);
 
 #endif

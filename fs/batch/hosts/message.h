@@ -68,6 +68,7 @@ enum frame {
 
 #define READ_RESUMED 1 /* the caller has results from an earlier reader */
 #define READ_FRESH   2 /* act as if --fresh had been given */
+#define READ_STOPPED 4 /* the last run was stopped, as by ^C */
 
 enum goal {
 	GOAL_UP,

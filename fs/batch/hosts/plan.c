@@ -506,11 +506,6 @@ static void step_down(struct plan *p)
 		 p->status);
 }
 
-static bool is_in_first_login(const struct plan *p, size_t i)
-{
-	return is_in(p, i, IN(CONNECTING)) && p->hosts[i].n_failures == 0;
-}
-
 /* If a host has failed to join, the cause may be that the first node has
  * died. */
 static bool is_forming(const struct plan *p)
@@ -530,27 +525,27 @@ static bool is_forming(const struct plan *p)
 	       (!has_voters(p) || (n_members < 3 && may_grow));
 }
 
-/* A reader can compare files only with what its own host has recorded, so a batch
- * that is resumed gets the same reader again. Returns PLAN_NOBODY to wait for it. */
+/* Any host may be the only one that knows that the results in an existing ring are
+ * obsolete, so each gets one attempt to log in. Then prefer the last reader, whose
+ * records fit its copies of the files. Returns PLAN_NOBODY to wait. */
 static size_t choose_reader(const struct plan *p, size_t ready)
 {
-	bool is_resumed = false, may_come = false;
+	bool may_come = false;
 
 	if (p->is_admitted || p->is_fresh)
 		return ready;
+	for (size_t i = 0; i < p->n_hosts; i++)
+		if (is_in_first_login(p, i))
+			return PLAN_NOBODY;
 	for (size_t i = 0; i < p->n_hosts; i++) {
-		const struct report *r = &p->hosts[i].report;
-
-		if (r->was_reader && is_ready(p, i))
+		if (!p->hosts[i].report.was_reader)
+			continue;
+		if (is_ready(p, i))
 			return i;
-		is_resumed |= r->state != STATE_NEW;
-		may_come |=
-			is_in_first_login(p, i) ||
-			(r->was_reader && is_in(p, i, ON_ITS_WAY | IN(MEMBER)));
+		may_come |= is_in(p, i, ON_ITS_WAY | IN(MEMBER));
 	}
-	return is_resumed && may_come && p->now_ms < p->reader_ms + RECORD_MS
-		       ? PLAN_NOBODY
-		       : ready;
+	return may_come && p->now_ms < p->reader_ms + RECORD_MS ? PLAN_NOBODY
+								: ready;
 }
 
 static void direct_reader(struct plan *p, size_t ready)

@@ -6,10 +6,10 @@
 #include <glob.h>
 #include <inttypes.h>
 #include <linux/magic.h>
-#include <sys/stat.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include "fs/batch/ssh/mounter.h"
 #include "fs/cli/cli.h"
 #include "fs/batch/hosts/instance.h"
 #include "fs/batch/batch.h"
@@ -81,13 +81,9 @@ static void read_remembered(const char *workdir, char dir[PATH_MAX])
 	free(link);
 }
 
-/* In /var/tmp, another user can create a directory of any name. */
 static bool has_own_node(const char *dir)
 {
-	struct stat st;
-
-	return lstat(dir, &st) == 0 && S_ISDIR(st.st_mode) &&
-	       st.st_uid == geteuid() && instance_has_data(dir);
+	return mounter_owns_dir(dir) && instance_has_data(dir);
 }
 
 /* ---- States that were made under another hostname ---- */

@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "fs/batch/ssh/mounter.h"
 #include "fs/cli/cli.h"
 #include "fs/cli/nodes.h"
 #include "fs/batch/hosts/workdir.h"
@@ -84,7 +85,7 @@ bool state_is_legacy(const char *workdir)
 
 int state_move(const char *workdir, enum batch_state to)
 {
-	int lock = workdir_lock(workdir, "lifecycle.lock", F_WRLCK),
+	int lock = workdir_lock(workdir, "lifecycle.lock", F_SETLKW, F_WRLCK),
 	    rc = -EINVAL;
 
 	if (lock < 0)
@@ -110,7 +111,7 @@ uint64_t state_keep_s(const char *workdir)
 
 int state_set_keep(const char *workdir, uint64_t keep_s)
 {
-	int lock = workdir_lock(workdir, "lifecycle.lock", F_WRLCK);
+	int lock = workdir_lock(workdir, "lifecycle.lock", F_SETLKW, F_WRLCK);
 
 	if (lock < 0)
 		return -errno;
@@ -178,12 +179,8 @@ struct state_progress state_progress(const char *workdir)
 
 void state_set_discarded(const char *workdir, const char *ring)
 {
-	struct stat st;
-
-	/* After a cleanup, another user may have taken the name. */
 	mkdir(workdir, 0700);
-	if (lstat(workdir, &st) < 0 || !S_ISDIR(st.st_mode) ||
-	    st.st_uid != geteuid())
+	if (!mounter_owns_dir(workdir))
 		return;
 	mknod(workdir_path(workdir, lock_files[LOCK_CALLERS]), S_IFREG | 0600,
 	      0);
@@ -251,20 +248,13 @@ char *state_guest_queue(const char *workdir)
 
 int state_lock(const char *workdir, enum state_lock lock)
 {
-	return workdir_lock(workdir, lock_files[lock],
+	return workdir_lock(workdir, lock_files[lock], F_SETLKW,
 			    lock == LOCK_CALLERS ? F_RDLCK : F_WRLCK);
 }
 
 int state_try_lock(const char *workdir, enum state_lock lock)
 {
-	int fd = open(workdir_path(workdir, lock_files[lock]),
-		      O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-
-	if (fd < 0 ||
-	    fcntl(fd, F_SETLK, &(struct flock){.l_type = F_WRLCK}) == 0)
-		return fd;
-	close(fd);
-	return -1;
+	return workdir_lock(workdir, lock_files[lock], F_SETLK, F_WRLCK);
 }
 
 void state_replace_agent(const char *workdir, uint64_t caller_id)
@@ -274,7 +264,7 @@ void state_replace_agent(const char *workdir, uint64_t caller_id)
 
 	if (earlier != 0)
 		kill(earlier, SIGKILL);
-	workdir_lock(workdir, name, F_WRLCK); /* until we exit */
+	workdir_lock(workdir, name, F_SETLKW, F_WRLCK); /* until we exit */
 	free(name);
 }
 

@@ -13,6 +13,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "fs/batch/ssh/mounter.h"
 #include "fs/cli/cli.h"
 #include "fs/cli/proc.h"
 #include "gossip/base/util.h"
@@ -127,10 +128,8 @@ void workdir_list_others(const char *workdir, struct strings *out)
 	glob(pattern, GLOB_NOSORT, NULL, &found);
 	for (size_t i = 0; i < found.gl_pathc; i++) {
 		const char *other = found.gl_pathv[i];
-		struct stat st;
 
-		if (strcmp(other, workdir) != 0 && lstat(other, &st) == 0 &&
-		    S_ISDIR(st.st_mode) && st.st_uid == geteuid())
+		if (strcmp(other, workdir) != 0 && mounter_owns_dir(other))
 			strings_add(out, other, strlen(other));
 	}
 	globfree(&found);
@@ -176,13 +175,13 @@ int workdir_enter(const char *dir)
 	return -1;
 }
 
-int workdir_lock(const char *dir, const char *name, short type)
+int workdir_lock(const char *dir, const char *name, int command, short type)
 {
 	int fd = open(workdir_path(dir, name), O_RDWR | O_CREAT | O_CLOEXEC,
 		      0600);
 	struct flock lock = {.l_type = type};
 
-	if (fd < 0 || fcntl(fd, F_SETLKW, &lock) == 0)
+	if (fd < 0 || fcntl(fd, command, &lock) == 0)
 		return fd;
 	close(fd);
 	return -1;
@@ -255,9 +254,11 @@ void workdir_reset_signals(void)
 
 int workdir_await(pid_t pid, int errors, struct text *said)
 {
+	struct text ignored = {0};
 	int status = 0;
 
-	cli_read_fd(errors, said);
+	cli_read_fd(errors, said != NULL ? said : &ignored);
+	text_finish(&ignored);
 	close(errors);
 	if (pid <= 0 || waitpid(pid, &status, 0) < 0)
 		return EX_OSERR;

@@ -51,8 +51,8 @@ void workdir_list_others(const char *workdir, struct strings *out);
  * there. */
 int workdir_enter(const char *dir);
 
-/* Wait for a lock, F_RDLCK or F_WRLCK, and return its descriptor, or -1. */
-int workdir_lock(const char *dir, const char *name, short type);
+/* Lock a file with fcntl(2)'s command and type. Returns its descriptor, or -1. */
+int workdir_lock(const char *dir, const char *name, int command, short type);
 /* Return another process that has a lock on the file; 0 if there is none. It
  * releases this process's own lock on that file. */
 pid_t workdir_holder(const char *dir, const char *name);
@@ -75,7 +75,7 @@ void workdir_reset_signals(void);
 int workdir_await(pid_t pid, int errors, struct text *said);
 
 /* Run this program with argv, and wait for it. Returns its exit status; its
- * standard error is added to said. */
+ * standard error is added to said, unless that is NULL. */
 int workdir_run(const char *const *argv, struct text *said);
 
 /* Return the last line of said that is not empty, without "ringfs: VERB: ". It

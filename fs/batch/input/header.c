@@ -6,6 +6,7 @@
 #include <sysexits.h>
 
 #include "fs/cli/cli.h"
+#include "fs/text/quote.h"
 
 #define SIMPLE_SIZE 128 /* longer names are compared by their beginning */
 
@@ -14,10 +15,8 @@ static char *join(const struct row *names)
 	struct text list = {0};
 
 	for (size_t i = 0; i < names->n; i++) {
-		const char *name = names->columns[i];
-
 		text_puts(&list, i > 0 ? " " : "");
-		row_put_word(&list, (struct span){name, strlen(name)});
+		quote_for_shell(&list, names->columns[i]);
 	}
 	text_add(&list, "", 1);
 	return list.base;

@@ -7,7 +7,8 @@
 
 #include "gossip/base/textfile.h"
 
-#define FINGERPRINT_FILES 96
+#define FINGERPRINT_FILES    96
+#define FINGERPRINT_ANY_NODE UINT32_MAX /* matches every record; not stored */
 
 /* These characters are stored. */
 enum file_role {

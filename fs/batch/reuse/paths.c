@@ -352,14 +352,6 @@ void paths_add_input(struct paths *p, const char *name)
 		known->traits |= PATH_READ;
 }
 
-void paths_finish(struct paths *p)
-{
-	path_list_finish(&p->shared);
-	path_list_finish(&p->patterns);
-	path_list_finish(&p->parts);
-	path_list_finish(&p->mentions);
-}
-
 /* ---- One item ---- */
 
 static void add_own(const struct paths *p, struct path_list *own,

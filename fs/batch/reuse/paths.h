@@ -58,7 +58,6 @@ void paths_add_words(struct paths *p, char *const *words, size_t n);
 void paths_add_script(struct paths *p, const struct script *s);
 /* Add a file that is known to be an input. Call this after adding the command. */
 void paths_add_input(struct paths *p, const char *name);
-void paths_finish(struct paths *p);
 
 /* Give the item's own paths; path_list_finish() releases them. */
 struct path_list paths_of_item(const struct paths *p, const char *item);

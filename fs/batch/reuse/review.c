@@ -21,18 +21,12 @@ static void note(struct finding *f, enum reuse verdict, const char *name)
 	snprintf(f->name, sizeof(f->name), "%s", name);
 }
 
-/* Clear the progress line for a message, and return the message's prefix. */
-static const char *begin_message(const struct review *r)
-{
-	tracker_hide(r->tracker);
-	tracker_end_line(r->tracker);
-	return r->tracker->c->verb;
-}
-
 static const char *describe(enum reuse verdict)
 {
 	if (verdict == REUSE_EMPTIED)
 		return "was emptied";
+	if (verdict == REUSE_UNVERIFIED)
+		return "may have changed (another host recorded it)";
 	return verdict == REUSE_MISSING ? "is missing" : "has changed";
 }
 
@@ -83,38 +77,36 @@ static int write_record(const struct review *r, const struct fingerprint *f)
 		       : rc;
 }
 
+/* With -S, the host that recorded the files may be gone. Then its record counts for
+ * this host's copy, so that no change goes unnoticed. */
+static enum reuse compare_shared(const struct review *r,
+				 const struct fingerprint *f, size_t i,
+				 bool was_written)
+{
+	struct file_state now = r->shared[i].state;
+	unsigned traits = r->paths->shared.at[i].traits;
+	enum reuse verdict = rule_shared(f, now, traits, was_written);
+
+	if (verdict != REUSE_UNCHECKED || r->share_view == NULL)
+		return verdict;
+	now.node = FINGERPRINT_ANY_NODE;
+	verdict = rule_shared(f, now, traits, was_written);
+	return verdict == REUSE_CHANGED ? REUSE_UNVERIFIED : verdict;
+}
+
 /* Add the regular files that f has no record of for their disks. */
 static int complete_record(const struct review *r, const struct fingerprint *f)
 {
-	const struct path_list *shared = &r->paths->shared;
 	struct fingerprint all = *f;
 
 	if (all.n == 0) /* so that it is not empty if all files are absent */
 		fingerprint_add(&all, inspect_own(".").state);
-	for (size_t i = 0; i < shared->n; i++)
+	for (size_t i = 0; i < r->paths->shared.n; i++)
 		if (r->shared[i].state.version != 0 &&
-		    rule_shared(f, r->shared[i].state, shared->at[i].traits,
-				false) == REUSE_UNCHECKED)
+		    compare_shared(r, f, i, false) == REUSE_UNCHECKED)
 			fingerprint_add(&all, r->shared[i].state);
 	rule_note_created(&all, r->created);
 	return all.n > f->n ? write_record(r, &all) : 0;
-}
-
-/* The host that recorded the files of a `map -S` may be gone, and then only the time
- * is known. A copy of the recorded version may be newer than the results. */
-static enum reuse check_elsewhere(const struct review *r,
-				  const struct fingerprint *f,
-				  struct inspection now)
-{
-	for (size_t i = 0; i < f->n; i++)
-		if (f->files[i].path == now.state.path &&
-		    f->files[i].version == now.state.version)
-			return REUSE_UNCHECKED;
-	enum reuse verdict =
-		rule_unrecorded(&r->view, now.changed_us, r->view.ended_us,
-				now.state.role != FILE_PROGRAM);
-
-	return verdict == REUSE_CHANGED ? verdict : REUSE_UNCHECKED;
 }
 
 static struct finding check_shared(struct review *r,
@@ -134,15 +126,16 @@ static struct finding check_shared(struct review *r,
 		bool was_written = (q->changed & paths_bit(i)) != 0;
 		enum reuse verdict =
 			q->files.n > 0
-				? rule_shared(&q->files, now.state,
-					      path->traits, was_written)
+				? compare_shared(r, &q->files, i, was_written)
 				: rule_unrecorded(&r->view, now.changed_us,
 						  r->view.ended_us,
 						  now.state.role !=
 							  FILE_PROGRAM);
 
-		if (verdict == REUSE_UNCHECKED && r->share_view != NULL)
-			verdict = check_elsewhere(r, &q->files, now);
+		/* The first reader has checked the files as they were then. */
+		if (verdict == REUSE_UNVERIFIED && r->is_resumed &&
+		    now.changed_us < r->view.began_us)
+			verdict = REUSE_OK;
 		/* A run that ended has warned of changes during the batch. */
 		if (verdict == REUSE_DOUBTFUL && counts->n_left == 0)
 			verdict = check_written(r, now);
@@ -164,7 +157,8 @@ static int forget_results(struct review *r, bool keeps_outputs)
 			       &counts);
 
 	if (counts.n_forgotten > 0 && !r->view.is_fresh)
-		cli_say(begin_message(r), "'%s' %s, so all items%s run again",
+		cli_say(tracker_begin_message(r->tracker),
+			"'%s' %s, so all items%s run again",
 			r->shared_doubt.name, describe(verdict),
 			counts.n_kept > 0 ? " without an output of their own"
 					  : "");
@@ -216,16 +210,35 @@ static int look(struct review *r)
 	return rc;
 }
 
+/* A host that missed the ^C holds its keys until its lease expires. It may still
+ * deliver their results, so the batch cannot start over before then. */
+static bool must_wait(struct review *r)
+{
+	struct queue_record q;
+
+	if (!r->was_stopped || !r->view.is_running || r->paths == NULL)
+		return false;
+	return r->view.is_fresh || read_record(r, &q) < 0 ||
+	       check_shared(r, &q).verdict >= REUSE_NEVER;
+}
+
 int review_look(struct review *r)
 {
-	if (r->has_looked)
-		return 0;
 	int rc = has_work(r) ? look(r) : 0;
 
-	r->has_looked = rc == 0;
-	if (r->has_looked && r->share_view != NULL)
+	if (rc < 0)
+		return rc;
+	if (r->is_waiting)
+		r->view.began_us = wall_us();
+	bool waits = must_wait(r);
+
+	if (waits && !r->is_waiting)
+		cli_say(tracker_begin_message(r->tracker),
+			"waiting for a host that missed the last stop");
+	r->is_waiting = waits;
+	if (!waits && r->share_view != NULL)
 		r->share_view(&r->view);
-	return rc;
+	return 0;
 }
 
 /* The results are removed before the record is replaced, so a `map` that is killed
@@ -248,7 +261,7 @@ int review_batch(struct review *r)
 			? !r->view.is_running
 			: is_idle && r->shared_doubt.verdict >= REUSE_NEVER;
 	bool starts_over =
-		r->view.is_fresh || r->shared_doubt.verdict == REUSE_CHANGED;
+		r->view.is_fresh || r->shared_doubt.verdict >= REUSE_CHANGED;
 
 	if (is_outdated)
 		rc = forget_results(r, !starts_over);
@@ -294,6 +307,10 @@ static enum reuse check_file(struct review *r, const struct path *path,
 				       !(traits & PATH_UNIQUE));
 	enum reuse verdict = rule_own(&result->files, now.state, traits);
 
+	if (verdict == REUSE_UNCHECKED && r->share_view != NULL &&
+	    rule_is_earlier(&r->view, result->ended_us) &&
+	    rule_is_unverified(&result->files, now.state))
+		return REUSE_UNVERIFIED;
 	if (verdict == REUSE_MODIFIED && traits & PATH_CREATED)
 		return REUSE_OK; /* it is known to be an output */
 	if (verdict == REUSE_DOUBTFUL)
@@ -362,8 +379,9 @@ static enum reuse judge(struct review *r, const char *item,
 			r->oldest_us = result->ended_us;
 	} else if (found.verdict >= REUSE_NEVER &&
 		   ++r->n_outdated <= TOLD_MAX) {
-		cli_say(begin_message(r), "'%s' runs again, because '%s' %s",
-			item, found.name, describe(found.verdict));
+		cli_say(tracker_begin_message(r->tracker),
+			"'%s' runs again, because '%s' %s", item, found.name,
+			describe(found.verdict));
 	}
 	return found.verdict;
 }
@@ -425,19 +443,20 @@ static void tell_doubt(const struct review *r, struct finding *f)
 		[REUSE_IRREPLACEABLE] =
 			"has changed, but is kept because its input is gone",
 		[REUSE_CONSUMED] =
-			"is missing, but not made again: its input is gone",
-		[REUSE_CHANGED] = "has changed, but the batch is still running",
-		[REUSE_EMPTIED] = "was emptied, but the batch is still running",
-		[REUSE_MISSING] = "is missing, but the batch is still running"};
+			"is missing, but not made again: its input is gone"};
+	bool is_outdated = f->verdict >= REUSE_NEVER;
 	char count[64] = "";
 
 	if (f->n_items > 1)
 		snprintf(count, sizeof(count), "; %zu items have such files",
 			 f->n_items);
 	if (f->verdict > (r->view.is_running ? REUSE_UNCHECKED : REUSE_OK))
-		cli_say(begin_message(r),
+		cli_say(tracker_begin_message(r->tracker),
 			"warning: results may be out of date: '%s' %s%s",
-			f->name, whys[f->verdict], count);
+			f->name,
+			is_outdated ? describe(f->verdict) : whys[f->verdict],
+			is_outdated ? ", but the batch is still running"
+				    : count);
 	*f = (struct finding){0};
 }
 
@@ -459,7 +478,7 @@ void review_tell_reused(struct review *r, size_t n)
 	tell_doubt(r, &r->shared_doubt);
 	for (size_t i = 0; i < REUSE_NEVER; i++)
 		tell_doubt(r, &r->own_doubts[i]);
-	cli_say(begin_message(r),
+	cli_say(tracker_begin_message(r->tracker),
 		"%zu of the results were there already%s, so their commands "
 		"were not run; --fresh runs them%s",
 		n, age, r->view.is_running ? " once the batch has ended" : "");
@@ -468,7 +487,7 @@ void review_tell_reused(struct review *r, size_t n)
 void review_conclude(struct review *r)
 {
 	if (r->n_outdated > TOLD_MAX)
-		cli_say(begin_message(r),
+		cli_say(tracker_begin_message(r->tracker),
 			"%zu items ran again, because their files had changed "
 			"or were missing",
 			r->n_outdated);
@@ -492,7 +511,7 @@ void review_conclude(struct review *r)
 					   (q.changed & paths_bit(i)) != 0);
 		if (was.version != 0 && now.state.version != was.version &&
 		    (is_input || !(r->was_written & paths_bit(i))))
-			cli_say(begin_message(r),
+			cli_say(tracker_begin_message(r->tracker),
 				"warning: '%s' has changed while the batch "
 				"ran, so the results may come from different "
 				"versions%s; --fresh runs them again",

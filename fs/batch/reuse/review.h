@@ -28,13 +28,14 @@ struct review {
 	const struct paths *paths; /* NULL: files are not compared */
 	struct reuse_view view;	   /* the options and began_us */
 	void (*share_view)(struct reuse_view *view); /* or NULL; see batch.h */
-	bool is_resumed; /* this process replaces a lost reader of `map -S` */
+	bool is_resumed;  /* this process replaces a lost reader of `map -S` */
+	bool was_stopped; /* the last run of `map -S`, as by ^C */
 
 	/* Update these before review_tasks(). */
 	bool is_input_over;
 	uint64_t input_ms; /* when input was last read */
 
-	bool has_looked;
+	bool is_waiting; /* see review_look() */
 	struct inspection
 		*shared; /* of each shared path, at the start; or NULL */
 	struct finding shared_doubt;		/* about reused results */
@@ -50,8 +51,8 @@ struct review {
 	size_t n_owners; /* tasks that were added to it */
 };
 
-/* Record the initial state of the queue, once. The tracker's counts must be
- * known. */
+/* Record the initial state of the queue. The tracker's counts must be known. If
+ * this sets is_waiting, call it again later. */
 int review_look(struct review *r);
 
 /* Record the shared files. If they have changed, first remove all results, also

@@ -10,7 +10,8 @@ static bool is_regular(struct file_state file)
 
 static bool is_comparable(struct file_state a, struct file_state b)
 {
-	return (a.node != 0 && a.node == b.node) ||
+	return b.node == FINGERPRINT_ANY_NODE ||
+	       (a.node != 0 && a.node == b.node) ||
 	       (a.disk != 0 && a.disk == b.disk);
 }
 
@@ -163,6 +164,18 @@ enum reuse rule_own(const struct fingerprint *f, struct file_state now,
 		return verdict;
 	return traits & PATH_READ && is_regular(now) ? REUSE_CHANGED
 						     : REUSE_MODIFIED;
+}
+
+bool rule_is_unverified(const struct fingerprint *f, struct file_state now)
+{
+	struct file_state was;
+
+	for (size_t i = 0; i < f->n; i++)
+		if (f->files[i].path == now.path &&
+		    f->files[i].role != FILE_INPUT &&
+		    f->files[i].role != FILE_COPY)
+			return false;
+	return is_regular(now) && !find(f, now, &was);
 }
 
 enum reuse rule_shared(const struct fingerprint *f, struct file_state now,

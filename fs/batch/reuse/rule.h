@@ -41,6 +41,7 @@ enum reuse {
 	REUSE_EMPTIED,
 	REUSE_MISSING,
 	REUSE_CHANGED,
+	REUSE_UNVERIFIED, /* -S: it matches no record, but may be a mere copy */
 	REUSE_NEVER = REUSE_EMPTIED,
 };
 
@@ -83,6 +84,9 @@ enum file_role rule_recorded_role(const struct fingerprint *f,
 /* Compare an item's own file with the item's fingerprint. */
 enum reuse rule_own(const struct fingerprint *f, struct file_state now,
 		    unsigned traits);
+
+/* Return whether f has no record from this node or disk of an existing input. */
+bool rule_is_unverified(const struct fingerprint *f, struct file_state now);
 
 /* Compare a shared file with the queue's fingerprint. was_written: a worker saw
  * it change while the batch ran. */

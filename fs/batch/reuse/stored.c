@@ -2,7 +2,6 @@
 #include "fs/batch/reuse/stored.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <unistd.h>
 
 #include "fs/cli/channel.h"

@@ -60,7 +60,10 @@ static void on_submitted(void *data, const char *name, int rc)
 		return;
 	tracker_fail(&m->tracker, rc);
 	if (rc == -ENOSPC && m->tracker.status != 0)
-		messages_no_memory(&m->messages);
+		cli_say(tracker_begin_message(&m->tracker),
+			"stopped, so the output is incomplete; all items of a "
+			"batch must fit in memory at once: free some and run "
+			"the command again, or split the input");
 }
 
 static void submit(struct map *m)
@@ -150,7 +153,8 @@ static void start_workers(struct map *m)
 	m->workers = pool_child_start(m->tracker.c, &pool);
 	if (m->workers >= 0)
 		return;
-	messages_cannot_start(&m->messages, m->workers);
+	cli_say(tracker_begin_message(&m->tracker),
+		"cannot start the workers: %s", strerror(-m->workers));
 	m->tracker.status = EX_OSERR;
 }
 
@@ -300,7 +304,7 @@ static void advance(struct map *m, int rc)
 {
 	if (rc < 0)
 		tracker_fail(&m->tracker, rc);
-	else
+	else if (!m->results.review.is_waiting)
 		batch_core_advance(&m->core);
 }
 
@@ -451,6 +455,8 @@ int batch_run(struct cli *c, const struct batch *b)
 	m.core.config = (struct batch_config){
 		.has_command = b->pool.n_words > 0,
 		.drops_foreign = b->is_fresh && b->owns_queue,
+		.owns_failures =
+			b->owns_queue && !b->retries_failed && !b->is_fresh,
 		.halt_after = b->halt_after,
 		.halts_now = b->halts_now,
 		.timeout_ms = b->pool.timeout_ms};

@@ -46,7 +46,8 @@ struct batch_caller {
 	uint64_t (*pull)(struct flow *flow, const char *node,
 			 const struct bytes_in *location);
 	int fd;
-	bool is_resumed; /* taking over from another host */
+	bool is_resumed;  /* taking over from another host */
+	bool was_stopped; /* the last run, as by ^C */
 };
 
 struct batch {

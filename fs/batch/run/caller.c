@@ -9,7 +9,6 @@
 #include <xxhash.h>
 
 #include "fs/batch/run/delivery.h"
-#include "fs/batch/run/tombstone.h"
 #include "fs/batch/hosts/basefile.h"
 #include "fs/batch/hosts/fleet.h"
 #include "fs/batch/hosts/job.h"
@@ -411,17 +410,15 @@ bool caller_is_wanted(const struct cli *c, const struct remote *r)
 int caller_run(struct cli *c, struct remote *r, const struct batch *b,
 	       const char *queue, char *(*name_queue)(const struct cli *c))
 {
-	static const struct fleet_batch ends = {
-		.want = want,
-		.serve = serve,
-		.begin = begin,
-		.take_items = take_items,
-		.take_receipt = take_receipt,
-		.on_frame = on_frame,
-		.pull = pull,
-		.before_message = hide_progress,
-		.write_tombstone = tombstone_write,
-		.read_tombstones = tombstone_read};
+	static const struct fleet_batch ends = {.want = want,
+						.serve = serve,
+						.begin = begin,
+						.take_items = take_items,
+						.take_receipt = take_receipt,
+						.on_frame = on_frame,
+						.pull = pull,
+						.before_message =
+							hide_progress};
 	static struct fleet f = {.job.goal = GOAL_BATCH, .batch = &ends};
 
 	f.verb = caller.verb = c->verb;

@@ -123,10 +123,11 @@ static bool may_halt_soon(const struct batch_core *b)
 {
 	size_t n_unseen = count(b, TASK_NEW) + count(b, TASK_UNKNOWN) +
 			  count(b, TASK_ASKED) + count(b, TASK_ENDED);
+	bool may_come = b->config.owns_failures && !b->facts.is_input_over;
 
 	return b->config.halt_after > 0 &&
 	       b->facts.counts->n_failed >= b->config.halt_after &&
-	       n_unseen > 0 && !b->facts.is_backlogged;
+	       (n_unseen > 0 || may_come) && !b->facts.is_backlogged;
 }
 
 static uint64_t workers_due(const struct batch_core *b)
@@ -147,6 +148,9 @@ static void note_progress(struct batch_core *b)
 
 static enum batch_notice stall_notice(const struct batch_core *b)
 {
+	if (b->workers == WORKERS_NONE && may_halt_soon(b) &&
+	    b->config.owns_failures)
+		return NOTICE_HALTING;
 	return !b->config.has_command && b->facts.counts->lacks_workers
 		       ? NOTICE_NO_WORKERS
 		       : NOTICE_OVERDUE;
@@ -160,7 +164,7 @@ static uint64_t stall_due(const struct batch_core *b)
 	if (has_said(b, stall_notice(b)) || count(b, TASK_PENDING) == 0 ||
 	    counts->is_paused || count(b, TASK_ENDED) > 0)
 		return BATCH_NEVER;
-	if (stall_notice(b) == NOTICE_NO_WORKERS)
+	if (stall_notice(b) != NOTICE_OVERDUE)
 		return b->progress.at_ms + GUARD_MS;
 	if (b->config.timeout_ms == 0 || counts->n_retrying > 0)
 		return BATCH_NEVER;

@@ -75,6 +75,7 @@ enum batch_action {
 /* Why a batch is slow. Each notice is given at most once. */
 enum batch_notice {
 	NOTICE_GUARDING,
+	NOTICE_HALTING, /* the rest of the input may have old failures */
 	NOTICE_NO_ROOM,
 	NOTICE_RETRYING,
 	NOTICE_NO_WORKERS,
@@ -104,8 +105,9 @@ struct batch_facts {
 };
 
 struct batch_config {
-	bool has_command;    /* otherwise only others run the items */
-	bool drops_foreign;  /* see invariant 2 */
+	bool has_command;   /* otherwise only others run the items */
+	bool drops_foreign; /* see invariant 2 */
+	bool owns_failures; /* in the queue: the input is likely to name them */
 	unsigned halt_after; /* failures; 0: never */
 	bool halts_now;	     /* halting also stops running commands */
 	uint64_t timeout_ms; /* of a command; 0: none */

@@ -11,20 +11,22 @@
 
 /* ---- To the reader ---- */
 
+static size_t count_hosts(const struct plan *p, enum batch_state state)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < p->n_hosts; i++)
+		n += p->hosts[i].report.state == state;
+	return n;
+}
+
 /* A host that reports a kept batch may have missed a later run. So also require
  * that no other host reports the batch as unfinished. */
 bool delivery_was_kept(const struct plan *p)
 {
-	bool was = false;
+	size_t n = count_hosts(p, STATE_KEPT);
 
-	for (size_t i = 0; i < p->n_hosts; i++) {
-		unsigned state = p->hosts[i].report.state;
-
-		if (state != STATE_NEW && state != STATE_KEPT)
-			return false;
-		was |= state == STATE_KEPT;
-	}
-	return was;
+	return n > 0 && n + count_hosts(p, STATE_NEW) == p->n_hosts;
 }
 
 void delivery_begin(struct delivery *d, struct buf *body)
@@ -35,8 +37,12 @@ void delivery_begin(struct delivery *d, struct buf *body)
 		d->starts_over |= delivery_was_kept(d->plan);
 	bool is_resumed =
 		d->plan->is_admitted || d->tasks->n_in[TASK_COLLECTED] > 0;
+	bool was_stopped =
+		!d->has_view && count_hosts(d->plan, STATE_PAUSED) >
+					count_hosts(d->plan, STATE_RUNNING);
 
 	buf_u8(body, (is_resumed ? READ_RESUMED : 0) |
+			     (was_stopped ? READ_STOPPED : 0) |
 			     (d->starts_over ? READ_FRESH : 0));
 	buf_put(body, d->view, VIEW_BYTES);
 	for (size_t i = 0; i < d->tasks->n; i++) {

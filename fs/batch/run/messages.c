@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include "fs/batch/hosts/instance.h"
 #include "fs/cli/nodes.h"
 #include "fs/text/quote.h"
 
@@ -10,12 +11,9 @@
 
 #define NAMED_MAX 10 /* items with lost work, in a minute */
 
-/* Make room for a message on the terminal, and return its prefix. */
 static const char *begin(struct messages *m)
 {
-	tracker_hide(m->tracker);
-	tracker_end_line(m->tracker);
-	return m->tracker->c->verb;
+	return tracker_begin_message(m->tracker);
 }
 
 static const char *queue(const struct messages *m)
@@ -86,6 +84,12 @@ void messages_notice(struct messages *m, enum batch_notice notice)
 			"an earlier run, and no workers; waiting until all of "
 			"them have appeared in the input");
 		advise_on_foreign(m);
+		break;
+	case NOTICE_HALTING:
+		cli_say(begin(m),
+			"nothing runs until the input ends, because earlier "
+			"failures may halt the batch; to go on, add "
+			"--retry-failed");
 		break;
 	case NOTICE_NO_ROOM:
 		cli_say(begin(m),
@@ -235,14 +239,8 @@ void messages_barred(struct messages *m)
 
 	if (nodes_read(&m->tracker->c->m, NODES_ASK_MS, &status) < 0)
 		return;
-	const json_t *queues = json_object_get(status, "queues");
-
-	for (size_t i = 0; i < json_array_size(queues); i++) {
-		const json_t *q = json_array_get(queues, i);
-
-		if (strcmp(nodes_word(q, "name"), queue(m)) == 0)
-			name_barred(m, json_object_get(q, "barred"));
-	}
+	name_barred(
+		m, json_object_get(instance_queue(status, queue(m)), "barred"));
 	json_decref(status);
 }
 
@@ -253,18 +251,6 @@ void messages_foreign(struct messages *m, size_t n)
 		"items that are not in this input; their number is %zu",
 		n);
 	advise_on_foreign(m);
-}
-
-void messages_no_memory(struct messages *m)
-{
-	cli_say(begin(m), "stopped, so the output is incomplete; all items of "
-			  "a batch must fit in memory at once: free some and "
-			  "run the command again, or split the input");
-}
-
-void messages_cannot_start(struct messages *m, int rc)
-{
-	cli_say(begin(m), "cannot start the workers: %s", strerror(-rc));
 }
 
 void messages_sum_up(struct messages *m, size_t n_not_retried)

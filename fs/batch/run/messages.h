@@ -43,11 +43,8 @@ void messages_lost(struct messages *m, const struct task *task,
 /* Ask the daemon which nodes are barred from the queue, and report each once. */
 void messages_barred(struct messages *m);
 
-/* Report a fatal error: n unfinished keys are not in the input, the ring has no
- * memory for more keys, or starting the workers failed with errno -rc. */
+/* Report a fatal error: n unfinished keys are not in the input. */
 void messages_foreign(struct messages *m, size_t n);
-void messages_no_memory(struct messages *m);
-void messages_cannot_start(struct messages *m, int rc);
 
 /* Report everything noteworthy at the end, except for the failed items.
  * n_not_retried: failed keys that --retry-failed did not find in the input. */

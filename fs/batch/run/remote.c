@@ -141,7 +141,7 @@ static int run_reader(struct cli *c, struct batch *b)
 	static struct batch_caller caller = {
 		put_part,      end_result, has_result, share_view,
 		start_workers, complete,   hear,       warn,
-		pull,	       -1,	   false};
+		pull,	       -1,	   false,      false};
 	static struct input input = {.fd = STDIN_FILENO};
 	struct bytes_in length = bytes_in_of(request, 4);
 
@@ -152,6 +152,7 @@ static int run_reader(struct cli *c, struct batch *b)
 	read_exactly(request, n);
 	caller.fd = wire.in;
 	caller.is_resumed = (request[0] & READ_RESUMED) != 0;
+	caller.was_stopped = (request[0] & READ_STOPPED) != 0;
 	b->is_fresh |= (request[0] & READ_FRESH) != 0;
 	input.verb = c->verb;
 	b->input = &input;
@@ -214,10 +215,9 @@ static void update_limits(struct pool *p)
 /* A worker has no connection to the caller, so the agent forwards this file. */
 static void leave_warning(const char *line)
 {
-	char *path = xasprintf("%s/warnings", workdir);
-	int fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
+	int fd = open(workdir_path(workdir, "warnings"),
+		      O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
 
-	free(path);
 	if (fd < 0)
 		return;
 	flock(fd, LOCK_EX);

@@ -299,6 +299,7 @@ void results_init(struct results *r, const struct batch *b, struct tracker *t)
 	if (b->caller != NULL) {
 		r->review.share_view = b->caller->share_view;
 		r->review.is_resumed = b->caller->is_resumed;
+		r->review.was_stopped = b->caller->was_stopped;
 	}
 	r->flow.tracker = t;
 	if (b->caller != NULL)
@@ -329,6 +330,9 @@ static int collect_ended(struct results *r)
 	struct tasks *all = &r->tracker->tasks;
 	struct task *ended[FLOW_GROUP_MAX], *begun[FLOW_GROUP_MAX];
 	size_t n = flow_take(&r->flow, r->fd, ended), n_begun = 0;
+
+	for (size_t i = 0; i < n; i++)
+		ended[i]->is_old &= !is_delivered(r, ended[i]);
 	int rc = n > 0 ? review_tasks(&r->review, ended, n) : 0;
 
 	for (size_t i = 0; i < n && rc == 0; i++) {

@@ -40,8 +40,7 @@ static bool find_parent(const char *dir, char parent[PATH_MAX])
 	return is_link;
 }
 
-/* After /tmp was cleaned, another user may have taken the name. */
-static bool is_own_dir(const char *path)
+bool mounter_owns_dir(const char *path)
 {
 	struct stat st;
 
@@ -54,7 +53,7 @@ char *mounter_path(const char *dir)
 {
 	char parent[PATH_MAX], real[PATH_MAX];
 
-	if (find_parent(dir, parent) && !is_own_dir(parent))
+	if (find_parent(dir, parent) && !mounter_owns_dir(parent))
 		return NULL;
 	return realpath(parent, real) != NULL ? xasprintf("%s/mnt", real)
 					      : NULL;
@@ -175,7 +174,7 @@ static bool has_outside_mount_point(const char *dir)
 {
 	char parent[PATH_MAX];
 
-	return find_parent(dir, parent) && is_own_dir(parent);
+	return find_parent(dir, parent) && mounter_owns_dir(parent);
 }
 
 /* ---- User namespaces ---- */

@@ -33,4 +33,8 @@ char *mounter_create(const char *dir);
 /* After unmounting, remove the mount point if it is outside dir. */
 void mounter_remove(const char *dir);
 
+/* Return whether path is a directory of this user. In /tmp and /var/tmp, another user
+ * can take any name that is free. */
+bool mounter_owns_dir(const char *path);
+
 #endif

@@ -4,7 +4,6 @@
 #include <fnmatch.h>
 #include <string.h>
 
-#include "gossip/base/mem.h"
 #include "gossip/base/util.h"
 
 /* ---- Options ---- */

@@ -321,11 +321,13 @@ void tracker_hide(struct tracker *t)
 	t->draw_ms = 0;
 }
 
-void tracker_end_line(struct tracker *t)
+const char *tracker_begin_message(struct tracker *t)
 {
+	tracker_hide(t);
 	if (t->is_mid_line && t->has_terminal)
 		fputs("\n", stderr);
 	t->is_mid_line = false;
+	return t->c->verb;
 }
 
 static void advise(const struct tracker *t)
@@ -354,7 +356,7 @@ int tracker_sum_up(struct tracker *t)
 	char *doubt = outcomes_queue_doubt(&t->outcomes);
 
 	if (all->n_failed > 0 || doubt != NULL)
-		tracker_end_line(t);
+		tracker_begin_message(t);
 	if (doubt != NULL)
 		cli_say(t->c->verb, "%s", doubt);
 	free(doubt);

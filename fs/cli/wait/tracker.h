@@ -82,8 +82,8 @@ void tracker_show(struct tracker *t, uint64_t now_ms);
 /* Erase the progress, before something else is printed. */
 void tracker_hide(struct tracker *t);
 
-/* End a line of the terminal that other output has left unfinished. */
-void tracker_end_line(struct tracker *t);
+/* Make room for a message on the terminal, and return its prefix. */
+const char *tracker_begin_message(struct tracker *t);
 
 /* Print a line for each task that has failed; on a terminal also how to look at
  * them, and how to retry them. Returns the exit status: 0 if all have provably

@@ -20,6 +20,18 @@ make_job() { # FIRST
 	: >hold
 }
 
+# With --ssh 'sh via', a login to the host in the file `slow` takes 6 s, and one to the
+# host in `dead` fails.
+make_via() {
+	cat >via <<-'EOF'
+		case " $* " in
+		*" $(cat slow 2>&-) "*) sleep 6 ;;
+		*" $(cat dead 2>&-) "*) exit 255 ;;
+		esac
+		exec ssh "$@"
+	EOF
+}
+
 drop_batch() { # with the command that map has suggested on stdin
 	as_ann sh -c "$(grep -o 'ringfs down .*')"
 }

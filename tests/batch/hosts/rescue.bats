@@ -166,8 +166,10 @@ batch_has() { # FILTER
 	boot 1
 	boot 2
 	: >starts
-	# A caller on another machine has only the note on n3.
-	as_ann env XDG_STATE_HOME=/nowhere ringfs map "${line[@]}" <items >out
+	# A caller on another machine has only the note on n3, which answers last.
+	make_via
+	echo n3 >slow
+	as_ann env XDG_STATE_HOME=/nowhere ringfs map --ssh 'sh via' "${line[@]}" <items >out
 	results 6 | cmp - out
 	[ "$(wc -l <starts)" = 6 ]
 	are_bare 1 2 3
@@ -232,6 +234,19 @@ runs_all_items() { # HOSTS [OPTION...]
 	as_ann ringfs map -S n1,n2 --retry-failed "${line[@]}" <items >out
 	results 3 | sed 'a new' | cmp - out
 	[ "$(cut -d ' ' -f 1 starts)" = 3 ]
+}
+
+@test "a run that has ended in the ring of up is repeated, although its only host logs in slowly" {
+	logins 3
+	as_ann ringfs up n1 n2 n3
+	make_job 9
+	make_via
+	seq 6 >items
+	echo '[ $1 != 6 ] || [ -e fixed ]' >>job
+	run -1 as_ann ringfs map -S n1 --attempts 1 -- ./job <items
+	touch fixed
+	echo n1 >slow
+	runs_all_items n1,n2,n3 --ssh 'sh via'
 }
 
 @test "--fresh on a spare host discards the run of the absent hosts in -S, and of no others" {

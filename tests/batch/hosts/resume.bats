@@ -10,6 +10,25 @@ interrupt() { # JOB
 	wait "$1" || (($? == 130))
 }
 
+# Interrupt a batch of ./job once it has printed the first result.
+stop_after_first() { # COMMAND...
+	make_job 2
+	: >out
+	start_as_ann items out "$@"
+	local job=$!
+	wait_for 60 has_lines 1 out
+	interrupt $job
+	rm hold
+}
+
+# Check that `map` prints the results of N items, and starts only these.
+runs() { # ITEMS N ARG...
+	: >starts
+	seq "$2" | as_ann ringfs map "${@:3}" >out
+	results "$2" | cmp - out
+	[ "$(cut -d ' ' -f 1 starts | sort | xargs)" = "$1" ]
+}
+
 is_paused() { # K
 	ann_on "$1" sh -c 'readlink /var/tmp/*/lifecycle' | grep ^paused
 }
@@ -43,8 +62,8 @@ is_paused() { # K
 	are_bare 1 2 3
 }
 
-@test "after ^C and an edit of the script, no old result is printed if another host answers first" {
-	# With its own boot ID, no host can tell that it shares the script with another.
+# With its own boot ID, no host can tell that it shares a file with another.
+strangers() {
 	local k
 	# shellcheck disable=SC2034 # for logins.bash
 	for k in 1 2 3; do
@@ -52,26 +71,87 @@ is_paused() { # K
 			mount -c --bind /run/id /proc/sys/kernel/random/boot_id'
 	done
 	logins 3
-	seq 4 >items
-	# shellcheck disable=SC2016 # the script's own variables
-	echo 'case " $* " in *" $(cat slow) "*) sleep 3 ;; *" $(cat dead) "*) exit 255 ;; esac; exec ssh "$@"' >via
-	local fault job reader line=(ringfs map --ssh 'sh via' -S 'n1,n2,n3' -j1 -k -- ./job)
-	for fault in slow dead; do
-		echo none | tee slow >dead
+}
+
+last_reader() {
+	(cd "$BATS_TEST_TMPDIR" && echo h?/var-tmp/*/reader | cut -c 2)
+}
+
+@test "after ^C, exactly the results of edited files are made again, although the host that recorded them is slow or gone" {
+	strangers
+	make_via
+	seq 6 >items
+	local round job line=(ringfs map --ssh 'sh via' -S 'n1,n2,n3' -j1 -k -- ./job {} data 'in{}')
+	for round in slow:job dead:job dead:data dead:in1 dead:other; do
 		make_job 2
+		# shellcheck disable=SC2016 # the script's own variables
+		echo 'echo old; cat $2 $3' >>job
+		echo old | tee other data in{1..6} >/dev/null
+		: >out
 		start_as_ann items out "${line[@]}"
 		job=$!
-		wait_for 60 has_lines 1 out
+		wait_for 60 has_lines 4 out
 		interrupt $job
-		reader=$(cd "$BATS_TEST_TMPDIR" && echo h?/var-tmp/*/reader)
-		echo "n${reader:1:1}" >$fault
-		sed -i 's/result of/new/' job
-		# Then only the reader's record shows the change.
-		[ $fault = dead ] || touch -d yesterday job
+		echo "n$(last_reader)" >"${round%:*}"
+		sed -i s/old/new/ "${round#*:}"
+		touch -d yesterday "${round#*:}"
 		rm hold
-		as_ann "${line[@]}" <items >out
-		seq -f 'new %g' 4 | cmp - out
+		as_ann "${line[@]}" <items >out 2>err
+		(for k in {1..6}; do ./job "$k" data "in$k"; done) | cmp - out
+		[ $round != dead:other ] || grep '1 of the results' err
+		rm "${round%:*}"
+		[ $round = slow:job ] || drop_batch <err
 	done
+}
+
+@test "after ^C, a dead host's keys keep neither an edit nor --fresh from starting over" {
+	logins 3
+	local change job line=(-S 'n1,n2,n3' --outage 8s -j1 -k -- ./job)
+	for change in edit fresh; do
+		make_job 2
+		seq 6 >items
+		: >out
+		start_as_ann items out ringfs map "${line[@]}"
+		job=$!
+		wait_for 60 has_lines 1 out
+		wait_for 60 has_lines 4 starts
+		halt_host 1
+		interrupt $job
+		rm hold
+		: >starts
+		if [ $change = edit ]; then
+			sed -i 's/result of/new/' job
+			as_ann ringfs map "${line[@]}" <items >out 2>err
+			seq -f 'new %g' 6 | cmp - out
+			boot 1
+			drop_batch <err
+		else
+			as_ann ringfs map --fresh "${line[@]}" <<<$'1\n2' >out
+			results 2 | cmp - out
+			[ "$(cut -d ' ' -f 1 starts | sort | xargs)" = '1 2' ]
+		fi
+	done
+}
+
+@test "an interrupted batch is resumed, one that has ended is repeated, and --fresh drops what is left" {
+	logins 2
+	local ring line=(-S 'n1,n2' -j1 -k -- ./job)
+	seq 6 >items
+	make_job 9
+	for _ in 1 2; do ann_on 1 ringfs map -S : ./job ::: 1; done
+	[ "$(wc -l <starts)" = 2 ]
+	for ring in temporary up; do
+		[ $ring = temporary ] || as_ann ringfs up n1 n2
+		stop_after_first ringfs map "${line[@]}"
+		runs '2 3 4 5 6' 6 "${line[@]}"
+		runs '1 2 3 4 5 6' 6 "${line[@]}"
+		stop_after_first ringfs map "${line[@]}"
+		runs '1 2' 2 --fresh "${line[@]}"
+	done
+	runs '1 2' 2 -Q q "${line[@]}"
+	touch job
+	runs 3 3 -Q q "${line[@]}"
+	runs '1 2 3' 3 -Q q --fresh "${line[@]}"
 }
 
 @test "after a second signal, a stop that is not confirmed is reported" {

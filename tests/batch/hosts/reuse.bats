@@ -4,6 +4,7 @@
 load ../../helper
 load ../../hosts
 load ../../lib/logins
+load jobs
 
 @test "separate disks repeat no item, and a changed input is seen wherever its item ran" {
 	logins 2
@@ -25,6 +26,27 @@ load ../../lib/logins
 	touch fixed
 	run -0 --separate-stderr as_ann "${line[@]}"
 	output_is <<<$'new\nnew'
+}
+
+@test "separate copies of the files repeat nothing when another host takes over as the reader" {
+	logins 3
+	make_job 4
+	sed -i 's|starts|/mnt/work/&|; s|hold|/mnt/work/&|' job
+	local k job
+	for k in 1 2 3; do ann_on $k sh -c 'cp job /tmp && cd /tmp && touch 1 2 3 4'; done
+	seq 4 >items
+	start_as_ann items out ringfs map -S n1,n2,n3 -j1 -k --workdir /tmp -- ./job
+	job=$!
+	wait_for 60 has_lines 3 out
+	for k in 1 2 3; do
+		ann_on $k sh -c 'kill -KILL $(ps -C ringfs -o pid,args | awk "/[[]reader]/ { print \$1 }") 2>&-' && break
+	done
+	wait_for 60 grep 'ended too early' out.err
+	rm hold
+	wait $job
+	results 4 | cmp - out
+	[ "$(wc -l <starts)" = 4 ]
+	run -1 grep 'out of date' out.err
 }
 
 @test "a kept batch resumes although its ports are taken, and is not discarded silently" {

@@ -249,7 +249,10 @@ static void test_paths(void)
 		      found.base);
 		text_finish(&found);
 		path_list_finish(&own);
-		paths_finish(&p);
+		path_list_finish(&p.shared);
+		path_list_finish(&p.patterns);
+		path_list_finish(&p.parts);
+		path_list_finish(&p.mentions);
 		script_finish(&s);
 	}
 	ok("the words of a script are expanded to paths");

@@ -11,13 +11,14 @@
  *
  * The second kind covers a run that no host could name. It is removed when HOST
  * answers, and if HOST has the batch in another ring, that one is discarded. */
-#ifndef FS_BATCH_RUN_TOMBSTONE_H
-#define FS_BATCH_RUN_TOMBSTONE_H
+#ifndef FS_BATCH_HOSTS_TOMBSTONE_H
+#define FS_BATCH_HOSTS_TOMBSTONE_H
 
 #include "fs/batch/hosts/fleet.h"
 
-/* For struct fleet_batch. A write that fails prints a warning. */
+/* Perform ACT_RECORD. A write that fails prints a warning. */
 void tombstone_write(const struct fleet *f);
+/* Fill in the tombstones of a host's first report. */
 void tombstone_read(const struct fleet *f, const char *host, struct report *r);
 
 #endif

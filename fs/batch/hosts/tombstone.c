@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/batch/run/tombstone.h"
+#include "fs/batch/hosts/tombstone.h"
 
 #include <dirent.h>
 #include <errno.h>
