@@ -171,12 +171,11 @@ check-rpm: rpm
 	@tests/package.bash 13 build/ringfs-$(VERSION)-*.rpm
 # The package on three booted machines, beside the former release's. TRIALS: see
 # tests/machines/trials.bash.
-FORMER = build/former/build/ringfs_1.1.0_amd64.deb
-$(FORMER): | $(RAFT)
+FORMER = build/former/build/ringfs_1.3.0_amd64.deb
+$(FORMER):
 	@rm -rf build/former && mkdir -p build/former
-	@git archive 1b5729e | tar -x -C build/former
-	@dir=$(abspath $(RAFT_DIR)); PKG_CONFIG_PATH=$$dir LIBRARY_PATH=$$dir CPATH=$$dir \
-		build/former/fs/packaging/deb 1.1.0
+	@git archive 1cd2b58 | tar -x -C build/former
+	@build/former/fs/packaging/deb 1.3.0
 .PHONY: check-machines
 check-machines: deb
 	@fs/packaging/deps machines
