@@ -146,15 +146,11 @@ static void ask_to_retake(struct loop *l)
 	     j != NULL && r->n_takes < ROUND_TAKES_MAX; j = j->next) {
 		if (!j->is_adrift || !job_from(j)->wants_retake)
 			continue;
-		struct job *taken = job_create(xstrdup(j->key));
-
 		job_from(j)->wants_retake = false;
-		r->takes[r->n_takes++] =
-			(struct round_take){.dir = l->keys_dir,
-					    .key = taken->core.key,
-					    .job = taken,
-					    .flags = l->is_once ? WORK_ONCE : 0,
-					    .is_retake = true};
+		r->takes[r->n_takes++] = (struct round_take){
+			.job = job_create(xstrdup(j->key)),
+			.lock = work_open(l->keys_dir, j->key, l->is_once),
+			.is_retake = true};
 	}
 }
 
@@ -215,17 +211,15 @@ static void found_none(struct loop *l)
 		offers.linger_ms = boot_ms() + LINGER_MS;
 }
 
-/* Decide whether the key of job, which is new, is to be taken now. */
+/* Decide whether the key of job, which is new, is to be taken now. job->lock is the
+ * result of work_open(). */
 static bool is_picked(struct loop *l, struct job *job)
 {
-	char facts[WORK_FACTS_SIZE];
-	char *path = work_path(l->keys_dir, "recover", job->core.key);
-	int rc = work_facts_at(path, facts);
+	int rc = read_facts(job);
 
-	free(path);
-	job_set_facts(job, facts);
 	/* The attempt to take it reports other errors. */
-	if (rc == -ENOENT || (!l->is_once && job_has_fact(facts, "once", "1")))
+	if (job->lock == -ENOENT || rc == -ENOENT ||
+	    (!l->is_once && job_has_fact(job->facts, "once", "1")))
 		return false;
 	if (pool_job_adrift(&l->core, job->core.key) != NULL ||
 	    job_is_left(l, job)) {
@@ -244,18 +238,22 @@ static void consider(struct loop *l, const char *key)
 	struct round *r = &offers.round;
 	struct job *job = job_create(xstrdup(key));
 
+	job->lock = work_open(l->keys_dir, key, l->is_once);
 	if (!is_picked(l, job)) {
 		job_destroy(job);
 		return;
 	}
-	unsigned flags = (l->is_once ? WORK_ONCE : 0) |
-			 (l->is_reserve_short ? 0 : WORK_UNRESERVED);
-
+	/* The key is reserved for a command that has survived a restart. The open
+	 * file belongs to one daemon, so no restart can come before the lock. */
+	if (!l->is_reserve_short &&
+	    job_has_fact(job->facts, "restarting", "1")) {
+		close_fd(&job->lock);
+		job->lock = -ENOENT;
+	}
 	offers.n_picked++;
-	r->takes[r->n_takes++] = (struct round_take){.dir = l->keys_dir,
-						     .key = job->core.key,
-						     .job = job,
-						     .flags = flags};
+	r->takes[r->n_takes++] =
+		(struct round_take){.job = job, .lock = job->lock};
+	job->lock = -1;
 	TELL(l, job, POOL_ON_TAKING);
 }
 

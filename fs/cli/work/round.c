@@ -20,7 +20,7 @@ static void take_one(struct round *r)
 {
 	struct round_take *t = &r->takes[r->n_begun++];
 
-	t->lock = work_take(t->dir, t->key, t->flags);
+	t->lock = work_take(t->lock);
 	if (--r->n_left == 0)
 		sem_post(&r->taken);
 }

@@ -42,30 +42,23 @@ static int lock(int fd, int how)
 						   : rc;
 }
 
-/* The open file belongs to one daemon, so no restart can come between this check
- * and the lock. */
-static bool is_reserved(int fd)
-{
-	return fgetxattr(fd, "user.ring.restarting", NULL, 0) > 0;
-}
-
-int work_take(const char *dir, const char *key, unsigned flags)
+int work_open(const char *dir, const char *key, bool is_once)
 {
 	char *path = work_path(dir, "recover", key);
-	int fd = open(path,
-		      O_RDONLY | O_CLOEXEC | (flags & WORK_ONCE ? O_SYNC : 0));
-	int rc = fd < 0 ? -errno : 0;
+	int fd = open(path, O_RDONLY | O_CLOEXEC | (is_once ? O_SYNC : 0));
+	int rc = fd < 0 ? -errno : fd;
 
 	free(path);
-	if (rc == 0)
-		rc = flags & WORK_UNRESERVED && is_reserved(fd)
-			     ? -ENOENT
-			     : lock(fd, LOCK_SH);
-	if (rc == 0)
-		return fd;
-	if (fd >= 0)
-		close(fd);
 	return rc == -ESTALE ? -ENOENT : rc;
+}
+
+int work_take(int fd)
+{
+	int rc = fd < 0 ? fd : lock(fd, LOCK_SH);
+
+	if (rc < 0 && fd >= 0)
+		close(fd);
+	return rc < 0 ? rc : fd;
 }
 
 int work_begin(int fd)

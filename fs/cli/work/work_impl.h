@@ -49,16 +49,12 @@
  * Functions that return int give 0 or a negative errno. For those about keys,
  * dir is the mountpoint or the directory of a queue. */
 
-enum work_take_flag {
-	WORK_ONCE = 1, /* it may be a key of `once` */
-	/* It must not be reserved for a command that has survived a restart. */
-	WORK_UNRESERVED = 2,
-};
-
-/* Reserve a key by locking its file. Returns the open file, or -ENOENT if
- * another worker was faster, or another error. Closing the file gives the key
- * back. Before work_begin() this is no failure. */
-int work_take(const char *dir, const char *key, unsigned flags);
+/* Open an offered key, and return its file. is_once: it may be a key of `once`. */
+int work_open(const char *dir, const char *key, bool is_once);
+/* Reserve the key by locking fd, which is a result of work_open() and is taken.
+ * Returns fd, or -ENOENT if another worker was faster, or another error. Closing
+ * the file gives the key back. Before work_begin() this is no failure. */
+int work_take(int fd);
 /* Work on the key that lock has reserved. -ENOENT: it was taken away. */
 int work_begin(int lock);
 /* Only reserve it again, so that closing the file is no failure. */
@@ -117,12 +113,9 @@ bool work_is_gone(int rc);
 struct round {
 	/* While is_running, only the thread may touch these. */
 	struct round_take {
-		const char *dir; /* borrowed */
-		const char *key; /* borrowed from job */
 		struct job *job;
-		unsigned flags;
 		bool is_retake; /* job is a stand-in for one that is adrift */
-		int lock;	/* result of work_take() */
+		int lock;	/* result of work_open(), then of work_take() */
 	} takes[ROUND_TAKES_MAX];
 	size_t n_takes;
 	struct text ask, answer; /* for ctl, and from it */
