@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "fs/posix/proc.h"
@@ -18,7 +19,7 @@
 /* The open files of the process that was scanned last. All closes of an inspection
  * began before that scan, so they can share it. */
 struct open_files {
-	pid_t tid;	  /* 0: the list is incomplete */
+	pid_t pid, tid;	  /* tid is 0 if the list is incomplete */
 	struct buf names; /* each after a slash */
 };
 
@@ -42,10 +43,9 @@ static enum closer_stage stage_of(pid_t tid)
 }
 
 /* Return whether the thread tid may have a child that is younger than the process
- * since. Ids wrap around. */
-static bool has_child_since(pid_t tid, pid_t since)
+ * since, and not younger than now. Ids wrap around. */
+static bool has_child_since(pid_t tid, pid_t since, pid_t now)
 {
-	pid_t now = proc_newest_pid();
 	char name[32], text[4096];
 	long pid;
 
@@ -105,15 +105,47 @@ static bool is_named(int files, const char *number, const char *name,
 	       (link.st_mode & S_IWUSR) != 0;
 }
 
-/* Return closer.copy, from the descriptors of the running thread tid. The one that
- * is being closed is gone already. Root may list the descriptors of a process without
- * being allowed to read them, so `exe` is tried first. */
-static int scan_files(pid_t tid, const struct closer *c,
-		      struct open_files *seen)
+/* Return closer.copy, from the directory of descriptors of the thread tid. If it has
+ * too many, only a copy among the standard streams makes a difference. Linux gives their
+ * number as the size from 6.2 on. readdir(3) would fetch a thousand entries at once. */
+static int scan_directory(int dir, pid_t tid, const struct closer *c,
+			  struct open_files *seen)
 {
+	_Alignas(struct dirent64) char entries[1024];
+	struct stat st;
+	bool has_too_many = fstat(dir, &st) == 0 && st.st_size > FILES_MAX;
+	int n_seen = 0;
+	long size = 0;
+
+	while ((size = syscall(SYS_getdents64, dir, entries, sizeof(entries))) >
+	       0) {
+		for (const char *at = entries; at < entries + size;) {
+			const struct dirent64 *e = (const void *)at;
+			int fd = (int)strtol(e->d_name, NULL, 10);
+
+			at += e->d_reclen;
+			if (e->d_name[0] == '.')
+				continue;
+			if (++n_seen > FILES_MAX ||
+			    (has_too_many && fd > STDERR_FILENO))
+				return -1;
+			if (is_named(dir, e->d_name, c->name, seen) &&
+			    !is_other_inode(tid, fd, c->ino))
+				return fd;
+		}
+	}
+	return size == 0 ? CLOSER_NO_COPY : -1;
+}
+
+/* Return closer.copy for a running thread. The descriptor that it closes is gone
+ * already. Root may list the descriptors of a process without being allowed to read
+ * them, so `exe` is tried first. */
+static int scan_files(const struct closer *c, struct open_files *seen)
+{
+	/* The kernel caches each thread's directory separately, so prefer one. */
+	bool is_shared = c->pid != c->tid && proc_shares_files(c->pid, c->tid);
+	pid_t tid = is_shared ? c->pid : c->tid;
 	char exe[2];
-	const struct dirent *e;
-	int found = CLOSER_NO_COPY;
 
 	if (proc_readlink(tid, "exe", exe, sizeof(exe)) < 0)
 		return -1;
@@ -121,69 +153,57 @@ static int scan_files(pid_t tid, const struct closer *c,
 
 	if (dir < 0)
 		return -1;
-	DIR *files = fdopendir(dir);
+	seen->names.len = 0;
+	int copy = scan_directory(dir, tid, c, seen);
 
-	if (files == NULL) {
-		close(dir);
-		return -1;
-	}
-	for (int n = 0; found == CLOSER_NO_COPY && (e = readdir(files)) != NULL;
-	     n++) {
-		int fd = (int)strtol(e->d_name, NULL, 10);
-
-		if (n > FILES_MAX)
-			found = -1;
-		else if (e->d_name[0] != '.' &&
-			 is_named(dir, e->d_name, c->name, seen) &&
-			 !is_other_inode(tid, fd, c->ino))
-			found = fd;
-	}
-	closedir(files);
-	return found;
-}
-
-/* Like scan_files(), but skip the scan if shared proves that there is no copy. Threads
- * usually share their descriptors, but need not. */
-static int find_copy(const struct closer *c, struct open_files *shared)
-{
-	struct buf *names = &shared->names;
-	char wanted[sizeof("/") + RING_NAME_MAX];
-
-	(void)snprintf(wanted, sizeof(wanted), "/%s", c->name);
-	if (shared->tid != 0 && names->len > 0 &&
-	    memmem(names->base, names->len, wanted, strlen(wanted)) == NULL &&
-	    proc_shares_files(shared->tid, c->tid))
-		return CLOSER_NO_COPY;
-	names->len = 0;
-	/* The kernel caches each thread's directory separately, so prefer one. */
-	bool is_shared = c->pid != c->tid && proc_shares_files(c->pid, c->tid);
-	int copy = scan_files(is_shared ? c->pid : c->tid, c, shared);
-
-	shared->tid = copy == CLOSER_NO_COPY ? c->tid : 0;
+	close(dir);
+	seen->pid = c->pid;
+	seen->tid = copy == CLOSER_NO_COPY ? c->tid : 0;
 	return copy;
 }
 
-static void inspect_one(struct closer *c, struct open_files *shared)
+/* Return whether the last scan proves that c runs and has no copy. Threads usually share
+ * their descriptors, but need not. One that exits has let go of them before it closes
+ * any, and one in execve(2) is the main thread by then. */
+static bool is_cleared(const struct closer *c, const struct open_files *seen)
 {
-	c->stage = stage_of(c->tid);
+	const struct buf *names = &seen->names;
+	char wanted[sizeof("/") + RING_NAME_MAX];
+
+	if (seen->tid == 0 || c->pid != seen->pid || c->tid == c->pid)
+		return false;
+	(void)snprintf(wanted, sizeof(wanted), "/%s", c->name);
+	return (names->len == 0 || memmem(names->base, names->len, wanted,
+					  strlen(wanted)) == NULL) &&
+	       proc_shares_files(seen->tid, c->tid);
+}
+
+static void inspect_one(struct closer *c, struct open_files *shared,
+			pid_t newest_pid)
+{
+	bool has_no_copy = is_cleared(c, shared);
+
+	c->stage = has_no_copy ? CLOSER_RUNS : stage_of(c->tid);
 	if (c->stage == CLOSER_EXITS)
 		c->signo =
 			(int)(proc_stat(c->tid, PROC_EXIT_CODE) & SIGNAL_MASK);
 	if (c->stage == CLOSER_HIDDEN || c->signo != 0 || !c->seeks_copies)
 		return;
-	c->copy = c->stage == CLOSER_EXITS ? CLOSER_NO_COPY
-					   : find_copy(c, shared);
+	c->copy = has_no_copy || c->stage == CLOSER_EXITS
+			  ? CLOSER_NO_COPY
+			  : scan_files(c, shared);
 	c->has_child = c->copy == CLOSER_NO_COPY &&
-		       has_child_since(c->tid, c->newest_pid);
+		       has_child_since(c->tid, c->newest_pid, newest_pid);
 }
 
 static void inspect_all(void *facts, size_t size)
 {
 	struct closer *all = facts;
 	struct open_files shared = {0};
+	pid_t newest_pid = proc_newest_pid(); /* none of them can fork now */
 
 	for (size_t i = 0; i < size / sizeof(*all); i++)
-		inspect_one(&all[i], &shared);
+		inspect_one(&all[i], &shared, newest_pid);
 	free(shared.names.base);
 }
 

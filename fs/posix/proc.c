@@ -32,12 +32,10 @@ static void get_path(pid_t tid, const char *name, char path[PATH_SIZE])
 	(void)snprintf(path, PATH_SIZE, "/proc/%d/%s", (int)tid, name);
 }
 
-static ssize_t read_and_close(int fd, char *text, size_t size)
+static ssize_t read_start(int fd, char *text, size_t size)
 {
-	ssize_t n = fd < 0 ? -1 : read(fd, text, size - 1);
+	ssize_t n = fd < 0 ? -1 : pread(fd, text, size - 1, 0);
 
-	if (fd >= 0)
-		close(fd);
 	text[n > 0 ? n : 0] = '\0';
 	return n;
 }
@@ -58,7 +56,12 @@ int proc_open(pid_t tid, const char *name)
 
 ssize_t proc_read(pid_t tid, const char *name, char *text, size_t size)
 {
-	return read_and_close(proc_open(tid, name), text, size);
+	int fd = proc_open(tid, name);
+	ssize_t n = read_start(fd, text, size);
+
+	if (fd >= 0)
+		close(fd);
+	return n;
 }
 
 ssize_t proc_readlink(pid_t tid, const char *name, char *text, size_t size)
@@ -100,10 +103,10 @@ pid_t proc_process_of(pid_t tid)
 	static _Thread_local pid_t last;
 	char text[256];
 
+	if (last != 0 && is_thread_of(tid, last))
+		return last;
 	if (is_thread_of(tid, tid))
 		return tid;
-	if (is_thread_of(tid, last))
-		return last;
 	proc_read(tid, "status", text, sizeof(text));
 	const char *line = strstr(text, label);
 
@@ -111,12 +114,15 @@ pid_t proc_process_of(pid_t tid)
 	return last;
 }
 
+/* Opening the file costs more than reading it, so each thread keeps it open. */
 pid_t proc_newest_pid(void)
 {
+	static _Thread_local int fd = -1;
 	char text[128];
 
-	read_and_close(open("/proc/loadavg", O_RDONLY | O_CLOEXEC), text,
-		       sizeof(text));
+	if (fd < 0)
+		fd = open("/proc/loadavg", O_RDONLY | O_CLOEXEC);
+	read_start(fd, text, sizeof(text));
 	const char *last = strrchr(text, ' ');
 
 	return last != NULL ? (pid_t)strtol(last, NULL, 10) : 0;

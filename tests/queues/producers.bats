@@ -94,6 +94,15 @@ after_crash() { # WANTED NAME SCRIPT
 	after_crash parked heir '{ echo DELETE; read -r _ <>"$NEVER" & } >$K; eval "$CRASH"; kill $!'
 }
 
+@test "a copy of the file counts however many descriptors come before it" {
+	local n
+	for n in 1000 1100; do
+		after_crash parked "copy$n" "n=$n"'; ulimit -n 2000
+			for ((i = 0; i < n; i++)); do exec {fd}</dev/null; done
+			exec {fd}>$K; echo DELETE >&$fd; eval "$CRASH"'
+	done
+}
+
 # The closes of many busy threads are inspected together.
 @test "of many threads, exactly those that keep a copy of their file have it parked" {
 	need python3
