@@ -42,6 +42,23 @@ struct cached_inode {
 	UT_hash_handle hh;
 };
 
+/* For recently looked up inodes, a lower bound of the cached size. It holds
+ * whichever replies the kernel drops, and saves raise_size() its system call. */
+#define N_BOUNDS 1021 /* a prime, so that the directory counts, too */
+
+static struct size_bound {
+	fuse_ino_t ino;
+	off_t size;
+} bounds[N_BOUNDS];
+
+static void reduce_bound(fuse_ino_t ino, off_t size)
+{
+	struct size_bound *bound = &bounds[ino % N_BOUNDS];
+
+	if (bound->ino == ino && size < bound->size)
+		bound->size = size;
+}
+
 /* The kernel's own handling is right for these: the contents of an inode never
  * change, only grow, or change only by local writes. */
 static bool is_ordinary(const struct dir *d)
@@ -134,12 +151,18 @@ static off_t measure(struct tree *t, const struct handle *h, uint64_t *version)
  * that page would hold the lock and wait for the loop (fuse 1). */
 static void raise_size(const struct tree *t, fuse_ino_t ino, off_t size)
 {
+	struct size_bound *bound = &bounds[ino % N_BOUNDS];
 	char byte = 0;
 	struct fuse_bufvec last = FUSE_BUFVEC_INIT(1);
 
 	last.buf[0].mem = &byte;
-	if (t->session != NULL && size > 0)
+	if (t->session == NULL || size <= (bound->ino == ino ? bound->size : 0))
+		return;
+	int rc =
 		fuse_lowlevel_notify_store(t->session, ino, size - 1, &last, 0);
+
+	if (rc == 0 && bound->ino == ino)
+		bound->size = size;
 }
 
 static void open_first(const struct call *c, const struct node *n)
@@ -154,7 +177,8 @@ static void open_first(const struct call *c, const struct node *n)
 	else if (!c->is_stream)
 		inode->size = measure(c->tree, h, &inode->version);
 	inode->expected = inode->size;
-	if (c->what == CALL_OPEN) /* the reply to a CREATE has the size */
+	/* The reply to a CREATE has the size, and O_TRUNC resets it. */
+	if (c->what == CALL_OPEN && !(h->flags & O_TRUNC))
 		raise_size(c->tree, h->ino, inode->size);
 }
 
@@ -178,6 +202,8 @@ void pages_open(const struct call *c)
 		h->ino = tree_ino_of(c->dir->which, c->id);
 	const struct node n = tree_node(c->tree, h->ino);
 
+	if (c->what == CALL_CREATE)
+		reduce_bound(h->ino, 0);
 	if (h->flags & O_TRUNC)
 		pages_on_write(c->tree, h->ino, 0);
 	if ((h->flags & O_ACCMODE) == O_WRONLY || is_ordinary(n.in))
@@ -230,6 +256,7 @@ int pages_admit(const struct call *c)
 
 	if (inode == NULL)
 		return 0;
+	reduce_bound(h->ino, 0); /* a short read lowers the cached size */
 	if (inode->is_refused || inode->is_resized ||
 	    inode->size == UNKNOWN_SIZE || inode->size == ENDLESS_SIZE)
 		return -EINVAL;
@@ -253,6 +280,7 @@ void pages_on_write(struct tree *t, fuse_ino_t ino, off_t end)
 {
 	struct cached_inode *inode = find(t, ino);
 
+	reduce_bound(ino, 0);
 	if (inode == NULL)
 		return;
 	if (inode->contents != CONTENTS_LIVE) {
@@ -313,6 +341,9 @@ int pages_reply_entry(fuse_req_t req, const struct fuse_entry_param *e)
 	cached.attr.st_size = size_to_cache(inode, e->attr.st_size);
 	if (cached.attr.st_size != e->attr.st_size)
 		cached.attr_timeout = 0;
+	if (bounds[e->ino % N_BOUNDS].ino != e->ino)
+		bounds[e->ino % N_BOUNDS] = (struct size_bound){e->ino, 0};
+	reduce_bound(e->ino, cached.attr.st_size);
 	return fuse_reply_entry(req, &cached);
 }
 
@@ -322,6 +353,7 @@ int pages_reply_setattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st)
 	struct stat cached = *st;
 
 	cached.st_size = size_to_cache(inode, st->st_size);
+	reduce_bound(ino, cached.st_size);
 	return fuse_reply_attr(req, &cached, 0);
 }
 
@@ -347,5 +379,6 @@ int pages_reply_getattr(fuse_req_t req, fuse_ino_t ino, const struct stat *st,
 	if (inode != NULL && !may_cache(inode, st->st_size, is_seek) &&
 	    t->session != NULL)
 		fuse_lowlevel_notify_inval_inode(t->session, ino, -1, 0);
+	reduce_bound(ino, st->st_size);
 	return fuse_reply_attr(req, st, timeout_s);
 }

@@ -241,6 +241,20 @@ def mapped_after_write():
                 expect(m[:] == note, "a note differs in mmap after a write")
 
 
+def grown_after_lookup():
+    """An O_PATH descriptor holds the moment between a lookup and an open."""
+    for _ in range(40):  # the herald's lookup often corrects the cached size
+        put("owned/held", b"short")
+        path = os.open("keys/held", os.O_PATH)
+        put("owned/held", LONG)
+        for method in (METHODS["splice"], os.read):
+            fd = os.open(f"/proc/self/fd/{path}", os.O_RDONLY)
+            check("a note that grew after its lookup:", fd, method, LONG, True)
+            os.close(fd)
+            os.stat("keys/held")  # the release is sent before this lookup
+        os.close(path)
+
+
 def racing(holds_lock):
     """The kernel drops a size if another reply overtakes it, so many callers ask."""
     notes = [b"a" * 100, b"b" * 3000, b"c" * 700, b"d" * 1500]
@@ -274,6 +288,7 @@ def racing(holds_lock):
 
 def changes():
     mapped_after_write()
+    grown_after_lookup()
     # Before Linux 6.5, splice(2) is like read(2), which sees each new note.
     if tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) >= (6, 5):
         racing(holds_lock=False)
