@@ -65,8 +65,20 @@ static void close_ear(struct pollfd *ear)
 	ear->fd = -1;
 }
 
-/* Open the source at the daemon that serves now. 0 or a negative errno. The daemon's
- * file is polled through epoll, which asks the daemon only when it is woken. */
+/* Poll the daemon's file through epoll, which asks the daemon only when it is woken.
+ * 0 or a negative errno. */
+static int watch_daemon(struct pollfd *ear, int daemon)
+{
+	struct epoll_event errors_only = {0};
+
+	ear->fd = epoll_create1(EPOLL_CLOEXEC);
+	if (ear->fd < 0 ||
+	    epoll_ctl(ear->fd, EPOLL_CTL_ADD, daemon, &errors_only) < 0)
+		return -errno;
+	return 0;
+}
+
+/* Open the source at the daemon that serves now. 0 or a negative errno. */
 static int open_source(struct driver *d)
 {
 	struct loop *l = d->loop;
@@ -75,9 +87,12 @@ static int open_source(struct driver *d)
 	d->limits.len = 0;
 	int rc = lease_open_daemon(l->dir, &daemon, &d->limits);
 
+	if (daemon >= 0)
+		rc = watch_daemon(&d->ears[EAR_DAEMON], daemon);
 	if (rc == 0)
 		rc = l->source->open(l);
 	if (rc < 0) {
+		close_ear(&d->ears[EAR_DAEMON]);
 		if (daemon >= 0)
 			close(daemon);
 		return rc;
@@ -85,11 +100,6 @@ static int open_source(struct driver *d)
 	if (d->daemon >= 0)
 		close(d->daemon);
 	d->daemon = daemon;
-	if (daemon >= 0) {
-		d->ears[EAR_DAEMON].fd = epoll_create1(EPOLL_CLOEXEC);
-		epoll_ctl(d->ears[EAR_DAEMON].fd, EPOLL_CTL_ADD, daemon,
-			  &(struct epoll_event){0});
-	}
 	return 0;
 }
 
