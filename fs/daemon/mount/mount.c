@@ -42,6 +42,7 @@ struct mount {
 	/* A duplicate of the session's descriptor, which itself is redirected at
 	 * times: libfuse has no other way to intercept replies. */
 	int device;
+	int null; /* /dev/null, opened early because mount_leave() cannot fail */
 	struct fuse_buf buf; /* managed by libfuse; reused for each request */
 	uv_poll_t poll;
 	unsigned n_yields; /* turns that are left since mount_yield() */
@@ -254,13 +255,16 @@ static struct mount *mount_create(const struct mount_config *config)
 	complaint[0] = '\0';
 	m->config = *config;
 	m->dir = xstrdup(config->dir);
-	m->device = m->mounts = -1;
+	m->device = m->null = m->mounts = -1;
 	m->session = session_make(config);
 	return m;
 }
 
-static int duplicate_device(struct mount *m)
+static int open_descriptors(struct mount *m)
 {
+	m->null = open("/dev/null", O_WRONLY | O_CLOEXEC);
+	if (m->null < 0)
+		return -errno;
 	m->device = fcntl(fuse_session_fd(m->session), F_DUPFD_CLOEXEC, 0);
 	return m->device < 0 ? -errno : 0;
 }
@@ -279,7 +283,7 @@ int mount_start(const struct mount_config *config, struct mount **out,
 			rc = -EACCES;
 		goto err_session;
 	}
-	rc = duplicate_device(m);
+	rc = open_descriptors(m);
 	if (rc == 0)
 		rc = uv_poll_init(config->loop, &m->poll, m->device);
 	if (rc != 0)
@@ -292,6 +296,7 @@ int mount_start(const struct mount_config *config, struct mount **out,
 
 err_mounted: /* untested: only if there are no descriptors left */
 	close(m->device);
+	close(m->null);
 	fuse_session_unmount(m->session);
 err_session:
 	fuse_session_destroy(m->session);
@@ -308,6 +313,8 @@ static void mount_destroy(struct mount *m)
 	fuse_session_destroy(m->session);
 	if (m->device >= 0)
 		close(m->device);
+	if (m->null >= 0)
+		close(m->null);
 	if (m->mounts >= 0)
 		close(m->mounts);
 	free(m->init.base);
@@ -404,10 +411,7 @@ int mount_device(const struct mount *m)
 
 void mount_leave(struct mount *m, void (*cb)(void *data), void *data)
 {
-	int null = open("/dev/null", O_WRONLY | O_CLOEXEC);
-
-	redirect(m, null);
-	close(null);
+	redirect(m, m->null);
 	m->is_resumed = false;
 	close_poll(m, cb, data);
 }
@@ -420,7 +424,7 @@ static int attach(struct mount *m, int fd)
 	snprintf(path, sizeof(path), "/dev/fd/%d", fd);
 	if (m->session == NULL || fuse_session_mount(m->session, path) != 0)
 		return -EIO;
-	return duplicate_device(m);
+	return open_descriptors(m);
 }
 
 /* Copy the next chunk, which is a message of the kernel, to aligned memory.
