@@ -204,8 +204,7 @@ int cli_mount_leave(struct cli_mount *m);
  * it. */
 char *cli_mount_device(const struct cli_mount *m, uid_t *owner);
 
-/* Return whether the ring with that device is mounted anywhere in our mount
- * namespace. */
-bool cli_mount_is_anywhere(const char *device);
+/* Count the mounts of the ring with that device in our mount namespace. */
+size_t cli_mount_count(const char *device);
 
 #endif

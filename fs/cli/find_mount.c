@@ -47,15 +47,15 @@ static bool match_id(void *data, const struct mounted *m)
 
 struct by_device {
 	const char *device;
-	bool found; /* result */
+	size_t n; /* result */
 };
 
 static bool match_device(void *data, const struct mounted *m)
 {
 	struct by_device *by = data;
 
-	by->found = is_ring(m) && strcmp(m->device, by->device) == 0;
-	return by->found;
+	by->n += is_ring(m) && strcmp(m->device, by->device) == 0;
+	return false;
 }
 
 struct all {
@@ -245,12 +245,12 @@ char *cli_mount_device(const struct cli_mount *m, uid_t *owner)
 	return by.device;
 }
 
-bool cli_mount_is_anywhere(const char *device)
+size_t cli_mount_count(const char *device)
 {
 	struct by_device by = {.device = device};
 
 	mounts_each(match_device, &by);
-	return by.found;
+	return by.n;
 }
 
 /* ---- The queue ---- */

@@ -151,10 +151,10 @@ const char *nodes_word(const json_t *object, const char *name)
 	return s != NULL && s[0] != '\0' ? s : "-";
 }
 
-char *nodes_name(const json_t *node)
+char *nodes_decode(const json_t *object, const char *member, const char *flag)
 {
-	const char *p = nodes_word(node, "name");
-	bool is_encoded = json_is_true(json_object_get(node, "name_encoded"));
+	const char *p = nodes_word(object, member);
+	bool is_encoded = json_is_true(json_object_get(object, flag));
 	char *name = xstrdup(p), *end = name;
 
 	for (; *p != '\0'; p++) {
@@ -168,6 +168,11 @@ char *nodes_name(const json_t *node)
 	}
 	*end = '\0';
 	return name;
+}
+
+char *nodes_name(const json_t *node)
+{
+	return nodes_decode(node, "name", "name_encoded");
 }
 
 const char *nodes_state(const json_t *node)

@@ -35,6 +35,8 @@ const char *nodes_word(const json_t *object, const char *name);
 /* Return the name of node as it is in peers/, without percent-encoding. free()
  * releases it. */
 char *nodes_name(const json_t *node);
+/* The same for any member, which is percent-encoded if the member flag is true. */
+char *nodes_decode(const json_t *object, const char *member, const char *flag);
 
 /* Return a node's state. A node that is only partly reachable, or draining,
  * gets a more telling word than "alive" or "dead": no-tcp, no-udp, draining. */

@@ -479,14 +479,25 @@ inside() { # PID: returns whether the process has the mount in its own namespace
 	kill "$keeper"
 }
 
-@test "ringfs umount of a second mountpoint leaves the daemon running" {
+@test "ringfs umount of a bind mount leaves the daemon running, unless it is the last mount" {
 	need root
 	start_node a
-	mkdir "$BATS_TEST_TMPDIR/b"
-	mount --bind "$M" "$BATS_TEST_TMPDIR/b"
-	run -124 ringfs umount --timeout 2 "$BATS_TEST_TMPDIR/b"
-	[[ $output == *"still runs; if nobody needs it, end it with: kill $(pid_of a)" ]]
+	local bind=$BATS_TEST_TMPDIR/b
+	mkdir "$bind"
+	mount --bind "$M" "$bind"
+	# It is busy, although no process is inside.
+	mount -t tmpfs none "$bind/peers"
+	run -1 ringfs umount "$bind"
+	umount "$bind/peers"
+	run -0 ringfs umount "$bind"
+	[ ! -e "$bind/keys" ]
 	touch "$M/keys/k"
+
+	mount --bind "$M" "$bind"
+	run -124 ringfs umount --timeout 1 "$M"
+	[[ $output == *"still runs"*"kill $(pid_of a)" ]]
+	run -0 ringfs umount "$bind"
+	gone "$(pid_of a)"
 }
 
 @test "READY=1 is sent to the notify socket when the mount serves" {

@@ -40,6 +40,10 @@ void cli_daemon_find(const struct cli_mount *m, struct cli_daemon *d)
 	d->mute = rc == -ETIMEDOUT;
 	if (rc < 0)
 		return;
+	char *dir = nodes_decode(document, "mountpoint", "mountpoint_encoded");
+
+	d->has_other_dir = strcmp(dir, m->dir) != 0;
+	free(dir);
 	d->pid = (pid_t)nodes_number(document, "pid");
 	json_decref(document);
 	if (d->pid <= 0)

@@ -12,8 +12,9 @@ struct cli_mount;
 
 struct cli_daemon {
 	pid_t pid;
-	int fd;	   /* pidfd: readable once it has ended; -1: none */
-	bool mute; /* a daemon may be running, but did not answer */
+	int fd;		    /* pidfd: readable once it has ended; -1: none */
+	bool mute;	    /* a daemon may be running, but did not answer */
+	bool has_other_dir; /* it has mounted the ring at another path */
 };
 
 /* Find the daemon that serves m. cli_daemon_finish() releases d. */

@@ -214,7 +214,7 @@ static void end_late(const struct cli_daemon *d, const char *device)
 	struct pollfd p = {.fd = d->fd, .events = POLLIN};
 
 	if (d->fd >= 0 && device != NULL && poll(&p, 1, LATE_MS) == 0 &&
-	    !cli_mount_is_anywhere(device))
+	    cli_mount_count(device) == 0)
 		cli_daemon_stop(d);
 }
 
@@ -227,6 +227,9 @@ static int run(struct cli *c)
 	dev_t number = mounts_device_at(dir);
 
 	cli_daemon_find(&c->m, &d);
+	/* The daemon of a bind mount goes on: neither stop it nor wait for it. */
+	if (d.has_other_dir && device != NULL && cli_mount_count(device) > 1)
+		cli_daemon_finish(&d);
 	cli_mount_finish(&c->m); /* our descriptor would keep it busy */
 	int rc = geteuid() == 0 || geteuid() == owner
 			 ? unmount(dir, &d)
@@ -237,7 +240,8 @@ static int run(struct cli *c)
 				     "it is unmounted");
 	}
 	/* A daemon that was told to unmount by itself leaves a persistent mount. */
-	if (rc == 0 && number != 0 && mounts_device_at(dir) == number)
+	if (rc == 0 && d.fd >= 0 && number != 0 &&
+	    mounts_device_at(dir) == number)
 		mountpoint_detach(dir);
 	cli_daemon_finish(&d);
 	free(device);
@@ -251,7 +255,8 @@ const struct cli_verb verb_umount = {
 	.usage = "[OPTION]... DIR",
 	.about = "Unmount the ring at DIR, as 'fusermount3 -u' does, and wait "
 		 "for its daemon to exit. This also removes a persistent mount "
-		 "that has no daemon.",
+		 "that has no daemon. If DIR is a bind mount, only DIR is "
+		 "unmounted, and the daemon keeps running.",
 	.options = options,
 	.status = "0 success; 1 DIR is in use (stderr names the processes); 64 "
 		  "usage error; 69 no ring is mounted at DIR; 71 system error; "
