@@ -134,6 +134,25 @@ second_run_is_alone() {
 	ends w 69
 }
 
+@test "a command survives a second daemon that is killed just after its worker has attached" {
+	batch_node --restart-grace 5m
+	ringfs submit -Q q k
+	with_shim attach start w work -Q q --once -- sh -c "$HOLD"
+	wait_for 10 ran 1
+	touch hold
+	restart a
+	wait_for 10 test -s hold
+	crash_node a
+	rm hold
+	# The worker has reported the end of both daemons.
+	wait_for 10 awk '/daemon/ { n++ } END { exit n < 2 }' w.err
+	start_node a --restart-grace 5m
+	wait_for 10 test -e "$M/queues/q/owned/k"
+	echo 1<>never
+	ends w 0
+	ran 1
+}
+
 @test "a late worker stops its command when it finds the key parked" {
 	batch_node --restart-grace 6s
 	with_shim slow start w once k -- sh -c "$HOLD" # no timeout stops it
