@@ -2,16 +2,19 @@
 #include "gossip/base/apart.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <string.h>
+#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "gossip/base/fd.h"
 #include "gossip/base/mem.h"
 
-#define WAIT_S 3 /* a flush may take a second on a busy machine */
+#define WAIT_S	3 /* a flush may take a second on a busy machine */
+#define STEP_MS 5 /* between two checks of a child */
 
 struct start {
 	void *(*run)(void *arg);
@@ -152,4 +155,26 @@ int apart_run(int (*work)(const void *arg), const void *arg, size_t size)
 
 	pthread_mutex_unlock(&the_thread.lock);
 	return rc;
+}
+
+int apart_in_child(int (*f)(const char *dir), const char *dir, int wait_ms)
+{
+	int status;
+	pid_t pid = fork();
+
+	if (pid < 0)
+		return -errno;
+	if (pid == 0)
+		_exit(f(dir));
+	for (int ms = 0; ms < wait_ms; ms += STEP_MS) {
+		pid_t ended = waitpid(pid, &status, WNOHANG);
+
+		if (ended == pid)
+			return WIFEXITED(status) ? WEXITSTATUS(status) : -EINTR;
+		if (ended < 0 && errno != EINTR)
+			return -errno;
+		poll(NULL, 0, STEP_MS);
+	}
+	kill(pid, SIGKILL);
+	return -ETIMEDOUT;
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Threads that may hang in a dead disk, so that nothing else does. */
+/* Threads and processes that may hang in a dead disk or mount, so that nothing else
+ * does. */
 #ifndef GOSSIP_BASE_APART_H
 #define GOSSIP_BASE_APART_H
 
@@ -23,5 +24,12 @@ int apart_start(pthread_t *out, void *(*run)(void *arg), void *arg);
  * What work() returns; -ETIMEDOUT: it may still be done, and all further calls
  * fail at once until then; -EAGAIN: there is no thread */
 int apart_run(int (*work)(const void *arg), const void *arg, size_t size);
+
+/* Run f(dir) in a child process, and wait at most wait_ms for it. A child that is
+ * late is killed, but stays until its system call returns.
+ *
+ * The child's exit status, which is what f() returns; -ETIMEDOUT; -EINTR: a signal
+ * has killed it; or the error of fork(2) */
+int apart_in_child(int (*f)(const char *dir), const char *dir, int wait_ms);
 
 #endif

@@ -6,7 +6,6 @@
 #include <fcntl.h>
 #include <linux/capability.h>
 #include <poll.h>
-#include <signal.h>
 #include <stdarg.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -15,7 +14,6 @@
 #include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -23,11 +21,11 @@
 #include "fs/daemon/mount/mounts.h"
 #include "fs/daemon/state/launch.h"
 #include "fs/herald/herald.h"
+#include "gossip/base/apart.h"
 #include "gossip/base/util.h"
 
 /* A mount that does not answer for so long counts as hung. */
-#define ALIVE_MS      2000
-#define ALIVE_STEP_MS 5
+#define ALIVE_MS 2000
 
 /* A herald that detaches a dead mount holds the lock for at most this long. */
 #define PLACE_MS      6000
@@ -46,32 +44,6 @@ static int refuse_mountpoint(int status, char errmsg[RING_ERRMSG_SIZE],
 	vsnprintf(errmsg, RING_ERRMSG_SIZE, format, args);
 	va_end(args);
 	return status;
-}
-
-/* Run f(dir) in a child process, and return its exit status; -ETIMEDOUT if it
- * hangs. Then the child is killed, but stays until the mount answers. The
- * parent itself never touches a mount that may not answer, and uses nothing
- * that an old kernel may lack. */
-static int in_child(int (*f)(const char *dir), const char *dir)
-{
-	int status;
-	pid_t pid = fork();
-
-	if (pid < 0)
-		return -errno;
-	if (pid == 0)
-		_exit(f(dir));
-	for (int ms = 0; ms < ALIVE_MS; ms += ALIVE_STEP_MS) {
-		pid_t ended = waitpid(pid, &status, WNOHANG);
-
-		if (ended == pid)
-			return WIFEXITED(status) ? WEXITSTATUS(status) : -EINTR;
-		if (ended < 0 && errno != EINTR)
-			return -errno;
-		poll(NULL, 0, ALIVE_STEP_MS);
-	}
-	kill(pid, SIGKILL);
-	return -ETIMEDOUT;
 }
 
 /* Open the directory, because a stat might be answered from the kernel's
@@ -98,7 +70,7 @@ int mountpoint_detach(const char *dir)
 {
 	if (may_mount())
 		return umount2(dir, MNT_DETACH) == 0 ? 0 : errno;
-	return in_child(child_fusermount, dir);
+	return apart_in_child(child_fusermount, dir, ALIVE_MS);
 }
 
 static int detach_dead(const char *dir)
@@ -163,7 +135,7 @@ static int check_mounted(const char *dir, bool may_adopt,
 	int id;
 
 	while ((id = mounts_ring_at(dir)) >= 0) {
-		int answer = in_child(child_open, dir);
+		int answer = apart_in_child(child_open, dir, ALIVE_MS);
 
 		if (may_adopt && has_no_daemon(answer))
 			return 0;
