@@ -23,7 +23,7 @@
 #include "fs/daemon/node_impl.h"
 #include "fs/daemon/dirs.h"
 #include "fs/daemon/state/repair.h"
-#include "fs/daemon/state/reserve.h"
+#include "fs/daemon/state/ballast.h"
 #include "gossip/base/util.h"
 
 #define TRIAL_FD 3
@@ -134,17 +134,17 @@ static bool can_load(const struct options *o)
 	return false;
 }
 
-/* Reserve the disk space for the start. False: after a message. */
+/* Allocate the disk space for the start. False: after a message. */
 static bool can_write(const struct options *o)
 {
-	int rc = reserve_make(o->state);
+	int rc = ballast_make(o->state);
 
 	if (rc == -ETIMEDOUT)
 		fputs("the disk with this node's state does not answer\n",
 		      stderr);
 	else if (rc != 0)
-		fprintf(stderr, "cannot reserve %d MiB in '%s': %s\n",
-			RESERVE_MIB, o->state, strerror(-rc));
+		fprintf(stderr, "cannot allocate %d MiB in '%s': %s\n",
+			BALLAST_MIB, o->state, strerror(-rc));
 	return rc == 0;
 }
 

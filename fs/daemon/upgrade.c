@@ -3,7 +3,7 @@
  *
  *	ASKED    the installed program runs with --check: could it take over?
  *		 If not, it is asked again, in the format of ringfs 1.0.0. It
- *		 reserves the disk space that its start needs
+ *		 allocates the disk space that its start needs
  *	TRIED    it could. Leadership of the log goes to another voter,
  *		 conversations with other nodes end, and the disk shows that it
  *		 answers; callers notice nothing
@@ -37,7 +37,7 @@
 
 #include "fs/log/log.h"
 #include "fs/daemon/mount/mount.h"
-#include "fs/daemon/state/reserve.h"
+#include "fs/daemon/state/ballast.h"
 #include "fs/daemon/upgrade/passed.h"
 #include "fs/daemon/dirs.h"
 #include "gossip/base/text.h"
@@ -369,8 +369,8 @@ int node_upgrade(void *node, bool promotes)
 		refuse(n, "%s", status.reason);
 		return 0;
 	}
-	/* Releases before 1.4.0 reserve no space in their check. */
-	if (!reserve_would_fit(n->state.lock_fd)) {
+	/* Releases before 1.4.0 allocate no ballast in their check. */
+	if (!ballast_would_fit(n->state.lock_fd)) {
 		refuse(n,
 		       "the disk with '%s' is full; make room, and try again",
 		       n->state.dir);

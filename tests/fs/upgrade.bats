@@ -298,7 +298,7 @@ upgrade() {
 	install_program other
 	upgrade
 	[ -e "$M/owned/k" ]
-	[ ! -e "$DISK/reserve" ]
+	[ ! -e "$DISK/ballast" ]
 	rm "$DISK/filler"
 	wait_for 20 touch "$M/keys/after"
 }

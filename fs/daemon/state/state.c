@@ -13,7 +13,7 @@
 
 #include "fs/backup/backup.h"
 #include "fs/daemon/state/location.h"
-#include "fs/daemon/state/reserve.h"
+#include "fs/daemon/state/ballast.h"
 #include "fs/log/log.h"
 #include "gossip/base/apart.h"
 #include "gossip/base/util.h"
@@ -405,7 +405,7 @@ int state_open(const char *dir, const struct state_wish *wish,
 		rc = out->lock_fd;
 		goto out_fd;
 	}
-	reserve_release(o.fd);
+	ballast_release(o.fd);
 	rc = check_marks(&o);
 	if (rc == 0)
 		rc = settle_identity(&o, out);

@@ -12,7 +12,7 @@
  * DIR/left        the node has left by force: only recover-quorum may use it
  * DIR/restored    the cluster was founded from a backup (restore.c)
  * DIR/launch      how the node was started (launch.h)
- * DIR/reserve     disk space for the start that follows an upgrade (reserve.h)
+ * DIR/ballast     disk space for the start that follows an upgrade (ballast.h)
  * DIR/rejoin DIR.member   see peers.c
  * DIR/damaged-N   what a repair has set aside (repair.h)
  * DIR/migrating DIR/before-migration   see migrate.c

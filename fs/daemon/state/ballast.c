@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "fs/daemon/state/reserve.h"
+#include "fs/daemon/state/ballast.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -10,8 +10,8 @@
 
 #include "gossip/base/apart.h"
 
-#define RESERVE_FILE  "reserve"
-#define RESERVE_BYTES ((off_t)RESERVE_MIB << 20)
+#define BALLAST_FILE  "ballast"
+#define BALLAST_BYTES ((off_t)BALLAST_MIB << 20)
 #define WAIT_MS	      3000 /* less than the daemon allows for the whole check */
 
 /* Run in a child, which may hang in a dead disk where it cannot be killed. The daemon
@@ -23,26 +23,26 @@ static int allocate(const char *dir)
 
 	if (dir_fd < 0)
 		return errno;
-	int fd = openat(dir_fd, RESERVE_FILE,
+	int fd = openat(dir_fd, BALLAST_FILE,
 			O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-	int error = fd < 0 ? errno : posix_fallocate(fd, 0, RESERVE_BYTES);
+	int error = fd < 0 ? errno : posix_fallocate(fd, 0, BALLAST_BYTES);
 
 	if (error != 0)
-		reserve_release(dir_fd);
+		ballast_release(dir_fd);
 	return error;
 }
 
-int reserve_make(const char *dir)
+int ballast_make(const char *dir)
 {
 	return -abs(apart_in_child(allocate, dir, WAIT_MS));
 }
 
-void reserve_release(int dir_fd)
+void ballast_release(int dir_fd)
 {
-	unlinkat(dir_fd, RESERVE_FILE, 0);
+	unlinkat(dir_fd, BALLAST_FILE, 0);
 }
 
-bool reserve_would_fit(int fd)
+bool ballast_would_fit(int fd)
 {
 	struct statvfs disk;
 
@@ -51,5 +51,5 @@ bool reserve_would_fit(int fd)
 	uint64_t n_blocks = geteuid() == 0 ? disk.f_bfree : disk.f_bavail;
 	bool has_inode = disk.f_files == 0 || disk.f_ffree > 0;
 
-	return has_inode && n_blocks * disk.f_frsize >= RESERVE_BYTES;
+	return has_inode && n_blocks * disk.f_frsize >= BALLAST_BYTES;
 }
