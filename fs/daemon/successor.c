@@ -11,7 +11,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <sys/stat.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -31,20 +30,6 @@
 #define NOT_UNDERSTOOD                                                         \
 	"does not understand this daemon's state; restart the daemon "         \
 	"instead\n"
-
-/* Read the whole file. Return 0 or a negative errno. */
-static int read_file(int fd, struct buf *out)
-{
-	struct stat st;
-	uint8_t piece[4096];
-	ssize_t n;
-
-	if (fstat(fd, &st) < 0 || !S_ISREG(st.st_mode))
-		return -EINVAL;
-	while ((n = read(fd, piece, sizeof(piece))) > 0)
-		buf_put(out, piece, (size_t)n);
-	return n < 0 ? -errno : 0;
-}
 
 /* Split the message. Return 0, or the exit status after a message. */
 static int split(const struct buf *bytes, struct passed_message *m)
@@ -271,11 +256,12 @@ int successor_main(int argc, char **argv)
 
 	alarm(0);		      /* upgrade_exec() may have set one */
 	prctl(PR_SET_NAME, "ringfs"); /* it may have been /proc/self/exe */
-	if (read_file(fd, &bytes) != 0) {
+	if (buf_read_file(&bytes, fd) != 0) {
 		fputs("ringfs takeover: only the daemon uses this subcommand\n",
 		      stderr);
 		return EX_USAGE;
 	}
+	lseek(fd, 0, SEEK_END); /* shows the daemon that it was read */
 	close(fd);
 	if (!is_trial)
 		return go_on(&bytes);

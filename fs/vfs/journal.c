@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "gossip/base/hash.h"
@@ -78,11 +77,7 @@ bool journal_is_long(const struct journal *j)
 void journal_read(int fd, struct buf *bytes, struct bytes_in *head,
 		  struct bytes_in *records)
 {
-	uint8_t piece[16384];
-	ssize_t n = 0;
-
-	while ((n = pread(fd, piece, sizeof(piece), (off_t)bytes->len)) > 0)
-		buf_put(bytes, piece, (size_t)n);
+	buf_read_file(bytes, fd);
 	*records = bytes_in_of(bytes->base, bytes->len);
 	*head = bytes_chunk(records);
 }

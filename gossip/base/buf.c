@@ -2,7 +2,10 @@
 #include "gossip/base/buf.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "gossip/base/mem.h"
 
@@ -33,4 +36,17 @@ char *buf_string_of(struct bytes_in *in)
 
 	bytes_copy(&chunk, s, n);
 	return s;
+}
+
+int buf_read_file(struct buf *b, int fd)
+{
+	struct stat st;
+	uint8_t piece[16384];
+	ssize_t n;
+
+	if (fstat(fd, &st) < 0 || !S_ISREG(st.st_mode))
+		return -EINVAL;
+	while ((n = pread(fd, piece, sizeof(piece), (off_t)b->len)) > 0)
+		buf_put(b, piece, (size_t)n);
+	return n < 0 ? -errno : 0;
 }

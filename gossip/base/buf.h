@@ -59,4 +59,8 @@ void buf_chunk(struct buf *b, const void *bytes, size_t n);
 void buf_string(struct buf *b, const char *s);
 char *buf_string_of(struct bytes_in *in);
 
+/* Read the regular file fd from its start into b, which is empty. Its offset, which
+ * other processes may share, stays as it is. 0 or a negative errno. */
+int buf_read_file(struct buf *b, int fd);
+
 #endif
