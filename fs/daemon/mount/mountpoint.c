@@ -50,7 +50,10 @@ static int refuse_mountpoint(int status, char errmsg[RING_ERRMSG_SIZE],
  * cache. */
 static int child_open(const char *dir)
 {
-	return open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC) >= 0 ? 0 : errno;
+	if (open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC) >= 0)
+		return 0;
+	/* ECONNABORTED: the daemon died while it served the request. */
+	return errno == ECONNABORTED ? ENOTCONN : errno;
 }
 
 static int child_fusermount(const char *dir)
@@ -84,11 +87,6 @@ static int detach_dead(const char *dir)
 	return rc;
 }
 
-static bool has_no_daemon(int answer)
-{
-	return answer == ENOTCONN || answer == ECONNABORTED;
-}
-
 /* Judge the ringfs mounted at dir; answer is the result of opening it. Returns
  * 0 if it was dead and is now detached, else an exit status with errmsg. */
 static int judge_mounted(const char *dir, int answer,
@@ -96,7 +94,6 @@ static int judge_mounted(const char *dir, int answer,
 {
 	switch (answer) {
 	case ENOTCONN:
-	case ECONNABORTED: /* it died while it served the request */
 		if (detach_dead(dir) == 0)
 			return 0;
 		return refuse_mountpoint(
@@ -137,7 +134,7 @@ static int check_mounted(const char *dir, bool may_adopt,
 	while ((id = mounts_ring_at(dir)) >= 0) {
 		int answer = apart_in_child(child_open, dir, ALIVE_MS);
 
-		if (may_adopt && has_no_daemon(answer))
+		if (may_adopt && answer == ENOTCONN)
 			return 0;
 		int rc = judge_mounted(dir, answer, errmsg);
 
