@@ -409,7 +409,7 @@ static void pass(struct node *n)
 	struct buf parts[PASSED_N_PARTS] = {0};
 
 	log_info("%s takes over", u->program);
-	u->device = mount_device(n->mount);
+	u->device = fcntl(mount_fd(n->mount), F_DUPFD_CLOEXEC, 0);
 	put_head(n, parts);
 	put_rest(n, parts);
 	put_message(u, parts);

@@ -404,11 +404,6 @@ int mount_fd(const struct mount *m)
 	return m->device;
 }
 
-int mount_device(const struct mount *m)
-{
-	return fcntl(m->device, F_DUPFD_CLOEXEC, 0);
-}
-
 void mount_leave(struct mount *m, void (*cb)(void *data), void *data)
 {
 	redirect(m, m->null);

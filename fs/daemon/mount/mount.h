@@ -74,9 +74,6 @@ void mount_save_init(const struct mount *m, struct buf *out);
 /* Return the descriptor of /dev/fuse, borrowed until m is closed. */
 int mount_fd(const struct mount *m);
 
-/* Return a duplicate of the descriptor of /dev/fuse, for the next process. */
-int mount_device(const struct mount *m);
-
 /* Release m as mount_close() does, but without an unmount. No reply is sent
  * from here on. */
 void mount_leave(struct mount *m, void (*cb)(void *data), void *data);
@@ -88,7 +85,8 @@ int mount_check(const struct mount_config *config, struct bytes_in *in);
 
 /* Take over the mount at config->dir, in place of mount_start(). fd is its
  * device, and belongs to the mount from here on. No request is received before
- * mount_go_on(), and the bytes of in are borrowed until then. Errors are those of mount_check() and mount_start(). */
+ * mount_go_on(), and the bytes of in are borrowed until then. Errors are those of
+ * mount_check() and mount_start(). */
 int mount_resume(const struct mount_config *config, int fd, struct bytes_in *in,
 		 struct mount **out, char errmsg[RING_ERRMSG_SIZE]);
 /* Handle the requests that were handed over, and receive new ones. */
