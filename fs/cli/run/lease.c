@@ -56,10 +56,9 @@ int lease_open_daemon(const char *dir, int *fd, struct text *limits)
 	return rc;
 }
 
-bool lease_daemon_has_ended(int fd, int ms)
+bool lease_daemon_has_ended(int fd)
 {
-	return (fd >= 0 || ms > 0) &&
-	       poll(&(struct pollfd){.fd = fd}, 1, ms) > 0;
+	return fd >= 0 && poll(&(struct pollfd){.fd = fd}, 1, 0) > 0;
 }
 
 /* ---- The thread ---- */
@@ -113,7 +112,7 @@ static bool read_lease(struct lease_watch *w, const struct tracked *t,
 {
 	struct left left;
 	int rc = left_read(w->path, &left);
-	bool has_ended = lease_daemon_has_ended(t->daemon, 0);
+	bool has_ended = lease_daemon_has_ended(t->daemon);
 	bool is_dead = has_ended || rc == -ENOTCONN || rc == -ECONNABORTED;
 
 	pthread_mutex_lock(&w->lock);
@@ -161,9 +160,10 @@ static void *read_on(void *data)
 		if (with_state)
 			state_ms = boot_ms() + STATE_MS;
 		bool is_gone = read_lease(w, &t, with_state);
+		/* The daemon's end cuts the pause short, but only once. */
+		struct pollfd end = {.fd = is_gone ? -1 : t.daemon};
 
-		lease_daemon_has_ended(is_gone ? -1 : t.daemon,
-				       pause_ms(w, t.terms.look_ms));
+		poll(&end, 1, pause_ms(w, t.terms.look_ms));
 	}
 	return NULL;
 }

@@ -44,9 +44,8 @@ int left_read(const char *path, struct left *out);
 struct text;
 int lease_open_daemon(const char *dir, int *fd, struct text *limits);
 
-/* Return whether that daemon has ended, after waiting at most ms for that. With
- * fd -1, this only waits. */
-bool lease_daemon_has_ended(int fd, int ms);
+/* Return whether that daemon has ended. False if fd is -1. */
+bool lease_daemon_has_ended(int fd);
 
 struct lease_terms {
 	int mount;	    /* id of the mount whose lease is tracked */

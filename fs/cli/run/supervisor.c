@@ -264,7 +264,7 @@ int supervisor_read_lease(struct left *out)
 {
 	int rc = left_read(supervisor.config->lease_path, out);
 
-	if (rc == 0 && lease_daemon_has_ended(supervisor.daemon, 0))
+	if (rc == 0 && lease_daemon_has_ended(supervisor.daemon))
 		rc = -ENOTCONN; /* that is the lease of its successor */
 	if (rc == 0)
 		supervisor.left = *out;

@@ -133,7 +133,7 @@ static void look_at_mount(const struct driver *d)
 	struct loop *l = d->loop;
 
 	if (pool_is_served(&l->core) && (mounts_ring_at(l->dir) != l->mount ||
-					 lease_daemon_has_ended(d->daemon, 0)))
+					 lease_daemon_has_ended(d->daemon)))
 		l->has_lost_daemon = true;
 }
 
