@@ -101,6 +101,7 @@ static void put_record(struct text *out, const struct options *o)
 	text_printf(out, "%s umount %s%c", program, dir, 0);
 	text_printf(out, "%s%c", o->key_file != NULL ? o->key_file : "", 0);
 	text_printf(out, "%s%c", o->seal == OPTIONS_CLEAR ? "yes" : "", 0);
+	text_printf(out, "%s%c", o->mountpoint, 0);
 	free(dir);
 	free(service);
 	free(program);
@@ -128,14 +129,16 @@ bool launch_load(const char *state, struct launch *out)
 	char *path = xasprintf("%s/launch", state);
 	size_t len = 0;
 	size_t at = 0;
+	size_t n = 0;
 	struct launch l = {.bytes = read_start(path, &len)};
 
 	free(path);
-	for (size_t i = 0; i < LAUNCH_N_FIELDS && at <= len; i++) {
-		l.field[i] = l.bytes[at] != '\0' ? l.bytes + at : NULL;
+	for (; n < LAUNCH_N_FIELDS && at < len; n++) {
+		l.field[n] = l.bytes[at] != '\0' ? l.bytes + at : NULL;
 		at += strlen(l.bytes + at) + 1;
 	}
-	bool is_valid = at <= len && strcmp(l.bytes, state) == 0;
+	bool is_valid =
+		n >= LAUNCH_DIR && at <= len && strcmp(l.bytes, state) == 0;
 
 	for (size_t i = 0; i < LAUNCH_KEY_FILE; i++)
 		is_valid = is_valid && l.field[i] != NULL;
@@ -146,16 +149,10 @@ bool launch_load(const char *state, struct launch *out)
 bool launch_was_at(const char *state, const char *dir)
 {
 	struct launch l;
-	char *word = shell_word(dir);
-	char *end = xasprintf(" umount %s", word);
-	const char *command =
-		launch_load(state, &l) ? l.field[LAUNCH_UMOUNT] : "";
-	size_t len = strlen(command);
-	bool was = strcmp(command + len - least(len, strlen(end)), end) == 0;
+	bool was = launch_load(state, &l) && l.field[LAUNCH_DIR] != NULL &&
+		   strcmp(l.field[LAUNCH_DIR], dir) == 0;
 
 	launch_finish(&l);
-	free(end);
-	free(word);
 	return was;
 }
 

@@ -18,6 +18,7 @@ enum launch_field {
 	LAUNCH_UMOUNT,	 /* the command that undoes that */
 	LAUNCH_KEY_FILE, /* or empty */
 	LAUNCH_INSECURE, /* "yes", or empty */
+	LAUNCH_DIR,	 /* the mountpoint; releases before 1.4.0 omit it */
 	LAUNCH_N_FIELDS
 };
 
