@@ -59,19 +59,6 @@ static bool is_void(const struct herald_queue_dir *d,
 	return len < r->len && t != NULL && r->seq <= t->seq;
 }
 
-static void free_tombstones(struct herald_queue_dir *d)
-{
-	struct herald_tombstone *t = d->tombstones;
-
-	HASH_CLEAR(hh, d->tombstones);
-	while (t != NULL) {
-		struct herald_tombstone *next = t->hh.next;
-
-		free(t);
-		t = next;
-	}
-}
-
 /* uthash chooses the bucket by the low bits of a hash. */
 static size_t table_of(unsigned hash)
 {
@@ -233,7 +220,7 @@ void herald_queue_finish(struct herald_queue *q)
 			HASH_CLEAR(hh, q->dirs[i].names[table]);
 		free_list(q->dirs[i].waiting);
 		free_list(q->dirs[i].flight);
-		free_tombstones(&q->dirs[i]);
+		HASH_FREE_ALL(q->dirs[i].tombstones);
 	}
 }
 
@@ -302,7 +289,7 @@ bool herald_queue_sweep(struct herald_queue *q)
 			leave_waiting(q, d, r);
 			forget(d, r);
 		}
-		free_tombstones(d);
+		HASH_FREE_ALL(d->tombstones);
 	}
 	return false;
 }

@@ -20,7 +20,7 @@ static struct attempt *find_id(const struct tree *t, uint64_t id)
 {
 	struct attempt *a = NULL;
 
-	HASH_FIND(by_id, attempts_of(t)->by_id, &id, sizeof(id), a);
+	HASH_FIND(hh, attempts_of(t)->by_id, &id, sizeof(id), a);
 	return a;
 }
 
@@ -37,7 +37,7 @@ static void forget(struct tree *t, struct attempt *a)
 	struct attempts *all = attempts_of(t);
 
 	assert(all->by_id != NULL && all->by_token != NULL);
-	HASH_DELETE(by_id, all->by_id, a);
+	HASH_DELETE(hh, all->by_id, a);
 	HASH_DELETE(by_token, all->by_token, a);
 	free(a);
 }
@@ -54,7 +54,7 @@ struct attempt *attempts_remember(struct tree *t, uint64_t id, uint64_t token)
 	a = xcalloc(1, sizeof(*a));
 	a->id = id;
 	a->token = a->first_token = token;
-	HASH_ADD(by_id, all->by_id, id, sizeof(a->id), a);
+	HASH_ADD(hh, all->by_id, id, sizeof(a->id), a);
 	HASH_ADD(by_token, all->by_token, token, sizeof(a->token), a);
 	return a;
 }
@@ -110,14 +110,9 @@ void attempts_init(struct tree *t)
 void attempts_finish(struct tree *t)
 {
 	struct attempts *all = attempts_of(t);
-	struct attempt *a = all->by_id, *next = NULL;
 
 	HASH_CLEAR(by_token, all->by_token);
-	HASH_CLEAR(by_id, all->by_id);
-	for (; a != NULL; a = next) {
-		next = a->by_id.next;
-		free(a);
-	}
+	HASH_FREE_ALL(all->by_id);
 	free(all);
 }
 
@@ -125,8 +120,8 @@ void attempts_save(struct tree *t, struct buf *out)
 {
 	const struct attempts *all = attempts_of(t);
 
-	buf_u32(out, HASH_CNT(by_id, all->by_id));
-	for (const struct attempt *a = all->by_id; a; a = a->by_id.next) {
+	buf_u32(out, HASH_CNT(hh, all->by_id));
+	for (const struct attempt *a = all->by_id; a; a = a->hh.next) {
 		buf_u64(out, a->id);
 		buf_u64(out, a->token);
 		buf_u64(out, a->first_token);

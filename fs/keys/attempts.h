@@ -9,7 +9,8 @@
 struct attempt {
 	uint64_t id, token;   /* of the key */
 	uint64_t first_token; /* differs from token after a retake */
-	UT_hash_handle by_id, by_token;
+	UT_hash_handle hh;    /* by id */
+	UT_hash_handle by_token;
 };
 
 /* Return the entry for an attempt. It replaces that of an earlier attempt of the

@@ -56,15 +56,7 @@ static void add(struct rate *r, uint64_t n, uint64_t now_ms)
 
 void rates_finish(struct rates *all)
 {
-	struct rate *r = all->by_queue;
-
-	HASH_CLEAR(hh, all->by_queue);
-	while (r != NULL) {
-		struct rate *next = r->hh.next;
-
-		free(r);
-		r = next;
-	}
+	HASH_FREE_ALL(all->by_queue);
 }
 
 void rates_note(struct rates *all, uint32_t queue, uint64_t total,

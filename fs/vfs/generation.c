@@ -33,13 +33,5 @@ bool generation_is_old(const struct generation *g, uint64_t key, uint64_t ino)
 
 void generation_finish(struct generation *g)
 {
-	struct renewed *r = g->renewed;
-
-	HASH_CLEAR(hh, g->renewed);
-	while (r != NULL) {
-		struct renewed *next = r->hh.next;
-
-		free(r);
-		r = next;
-	}
+	HASH_FREE_ALL(g->renewed);
 }

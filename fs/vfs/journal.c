@@ -128,15 +128,8 @@ void journal_replay(struct bytes_in records, enum journal_kind kind,
 		if (is_wanted && !records.bad)
 			set(&all, key, sizeof(uint64_t) + 1 + len, value);
 	}
-	struct current *c = all;
-
-	HASH_CLEAR(hh, all);
-	while (c != NULL) {
-		struct current *next = c->hh.next;
-
+	for (const struct current *c = all; c != NULL; c = c->hh.next)
 		if (c->value != 0)
 			report(c, kind, cb, data);
-		free(c);
-		c = next;
-	}
+	HASH_FREE_ALL(all);
 }

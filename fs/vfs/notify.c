@@ -145,11 +145,5 @@ void tree_known_load(struct tree *t, struct bytes_in *in)
 
 void tree_known_finish(struct tree *t)
 {
-	struct known_dir *k = t->known_dirs, *next = NULL;
-
-	HASH_CLEAR(hh, t->known_dirs);
-	for (; k != NULL; k = next) {
-		next = k->hh.next;
-		free(k);
-	}
+	HASH_FREE_ALL(t->known_dirs);
 }

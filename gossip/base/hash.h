@@ -23,4 +23,15 @@ uint64_t hash_number(uint64_t number);
 #define uthash_malloc(size)	      xmalloc(size)
 #include <uthash.h>
 
+/* Empty the table head, and free() its items. Their handle must be called hh. */
+#define HASH_FREE_ALL(head)                                                    \
+	do {                                                                   \
+		__typeof__(head) item_ = (head);                               \
+		HASH_CLEAR(hh, head);                                          \
+		for (void *next_ = NULL; item_ != NULL; item_ = next_) {       \
+			next_ = item_->hh.next;                                \
+			free(item_);                                           \
+		}                                                              \
+	} while (0)
+
 #endif

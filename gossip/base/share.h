@@ -69,17 +69,4 @@ static inline bool shares_admit(const struct shares *table, uint32_t payer,
 	return (s != NULL ? s->used : 0) + n <= share_max(room);
 }
 
-static inline void shares_finish(struct shares **table)
-{
-	struct shares *s = *table;
-
-	HASH_CLEAR(hh, *table);
-	while (s != NULL) {
-		struct shares *next = s->hh.next;
-
-		free(s);
-		s = next;
-	}
-}
-
 #endif

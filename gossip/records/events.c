@@ -363,7 +363,7 @@ void events_destroy(struct events *e)
 		if (e->topics.slots[i].item != NULL)
 			free_topic(e->topics.slots[i].item);
 	index_finish(&e->topics);
-	shares_finish(&e->shares);
+	HASH_FREE_ALL(e->shares);
 	free(e);
 }
 

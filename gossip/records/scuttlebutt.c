@@ -67,8 +67,8 @@ void sb_destroy(struct sb *s)
 	index_finish(&s->sources);
 	free(s->members);
 	free(s->journal);
-	shares_finish(&s->shares);
-	shares_finish(&s->own_shares);
+	HASH_FREE_ALL(s->shares);
+	HASH_FREE_ALL(s->own_shares);
 	free(s);
 }
 

@@ -46,13 +46,7 @@ struct spread_queue {
 
 static void free_queue(struct spread_queue *q)
 {
-	struct attendee *a = q->attendees;
-
-	HASH_CLEAR(hh, q->attendees);
-	for (struct attendee *next = NULL; a != NULL; a = next) {
-		next = a->hh.next;
-		free(a);
-	}
+	HASH_FREE_ALL(q->attendees);
 	free(q);
 }
 

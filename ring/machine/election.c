@@ -699,6 +699,6 @@ void election_finish(struct machine *k)
 		HASH_DELETE(by_name, k->elections->by_name, e);
 		free(e);
 	}
-	shares_finish(&k->elections->election_shares);
+	HASH_FREE_ALL(k->elections->election_shares);
 	free(k->elections);
 }

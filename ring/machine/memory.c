@@ -100,15 +100,7 @@ static void count_user(struct user **users, uint32_t uid, int64_t bytes,
 
 void memory_free_users(struct user **users)
 {
-	struct user *u = *users;
-
-	HASH_CLEAR(hh, *users);
-	while (u != NULL) {
-		struct user *next = u->hh.next;
-
-		free(u);
-		u = next;
-	}
+	HASH_FREE_ALL(*users);
 }
 
 uint32_t memory_payer(const struct ring_key *key)

@@ -427,15 +427,10 @@ void next_cancel(struct ring *r)
 
 void next_destroy(struct ring *r)
 {
-	struct pool *p = r->takers.pools, *next_pool;
 	struct ask *a, *next;
 
 	DL_FOREACH_SAFE(r->takers.asks, a, next)
 	free(a);
-	HASH_CLEAR(hh, r->takers.pools);
-	for (; p != NULL; p = next_pool) {
-		next_pool = p->hh.next;
-		free(p);
-	}
+	HASH_FREE_ALL(r->takers.pools);
 	heap_finish(&r->takers.arrived);
 }

@@ -153,13 +153,7 @@ void places_destroy(struct places *p)
 {
 	if (p == NULL)
 		return;
-	struct failure *f = p->failures;
-
-	HASH_CLEAR(hh, p->failures);
-	for (struct failure *next = NULL; f != NULL; f = next) {
-		next = f->hh.next;
-		free(f);
-	}
+	HASH_FREE_ALL(p->failures);
 	free(p->slots);
 	free(p->at);
 	free(p);

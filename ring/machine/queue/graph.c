@@ -58,21 +58,10 @@ static void add_id(struct key_set *set, uint64_t id)
 						      << id % MARK_KEYS;
 }
 
-static void clear_marks(struct mark **all)
-{
-	struct mark *mark = *all;
-
-	HASH_CLEAR(hh, *all);
-	for (struct mark *next = NULL; mark != NULL; mark = next) {
-		next = mark->hh.next;
-		free(mark);
-	}
-}
-
 static void clear_set(struct key_set *set)
 {
-	clear_marks(&set->keys);
-	clear_marks(&set->queues);
+	HASH_FREE_ALL(set->keys);
+	HASH_FREE_ALL(set->queues);
 }
 
 /* Add the keys of q that have dependencies, with ids from low to high. */
